@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/enginetest"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
@@ -74,7 +75,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 		}
 		return vars[name]
 	}
-	var in fencing.Info
+	var in api.FenceDomain
 	domain := func(want int) {
 		t.Helper()
 		platformtest.Eventually(t, fmt.Sprintf("the fence domain has %d members", want), func() error {
@@ -82,7 +83,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 			if err := c.Do(t.Context(), "GET", "/v1/domain", nil, &in); err != nil {
 				return err
 			}
-			if !in.Joined || len(in.Members) != want || in.Wait != fencing.WaitNone {
+			if !in.Joined || len(in.Members) != want || in.Wait != api.PhaseIdle {
 				return fmt.Errorf("it is %+v", in)
 			}
 			return nil

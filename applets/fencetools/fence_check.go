@@ -17,11 +17,11 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -217,7 +217,7 @@ func (t *checkCmd) check(ctx context.Context, conf *config.Config) error {
 		return t.unable(checkExitNotReady, "node is not quorate")
 	}
 	tell("node is in fence domain")
-	var in fencing.Info
+	var in api.FenceDomain
 	if err := daemon.Client(t.env, "fenced").Do(ctx, "GET", "/v1/domain", nil, &in); err != nil || !in.Joined {
 		return t.unable(checkExitNotReady, "node is not part of the fence domain")
 	}
@@ -233,7 +233,7 @@ func (t *checkCmd) check(ctx context.Context, conf *config.Config) error {
 }
 
 // test asks method m of a node, from 1, and adds the answers to a proof.
-func (t *checkCmd) test(ctx context.Context, conf *config.Config, n *config.Node, m int, proof *fencing.Proof) bool {
+func (t *checkCmd) test(ctx context.Context, conf *config.Config, n *config.Node, m int, proof *api.Proof) bool {
 	run, actions, err := method.New(t.env.Clock.Now(), method.ModeStatus, conf, n.Name, method.Options{Method: m})
 	if err != nil {
 		return false
@@ -248,11 +248,11 @@ func (t *checkCmd) test(ctx context.Context, conf *config.Config, n *config.Node
 	}
 	t.print("Testing %s method %d: FAILED", n.Name, m)
 	for i, e := range entries {
-		if p.Answers[i].Outcome == fencing.OutcomeWorks {
+		if p.Answers[i].Outcome == api.OutcomeWorks {
 			continue
 		}
 		t.print("status %s", e.Line(n.Name))
-		if e.Code == fencing.CodeStatusOff {
+		if e.Code == api.CodeStatusOff {
 			e.Detail = p.Answers[i].Detail
 		}
 		if e.Detail != "" {
@@ -269,13 +269,13 @@ func (t *checkCmd) test(ctx context.Context, conf *config.Config, n *config.Node
 
 // runs reports whether fenced has a node as a member.
 func (t *checkCmd) runs(ctx context.Context, n *config.Node) bool {
-	var in fencing.Info
+	var in api.FenceDomain
 	return fencedClient(t.env).Do(ctx, "GET", "/v1/domain", nil, &in) == nil &&
-		slices.ContainsFunc(in.Nodes, func(x fencing.NodeInfo) bool { return x.Name == n.Name && x.Member })
+		slices.ContainsFunc(in.Nodes, func(x api.DomainNode) bool { return x.Name == n.Name && x.Member })
 }
 
 // keep gives fenced the result for a node. A trial with -c proves nothing about the running cluster.
-func (t *checkCmd) keep(ctx context.Context, p fencing.Proof) {
+func (t *checkCmd) keep(ctx context.Context, p api.Proof) {
 	if t.file != "" || t.unkept || len(p.Answers) == 0 {
 		return
 	}

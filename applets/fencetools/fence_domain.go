@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
@@ -124,7 +124,7 @@ func waitDomain(ctx context.Context, env platform.Env, r domainRequest) error {
 	first := true
 	var off uint64
 	err := daemon.Client(env, "fenced").Lines(ctx, "/v1/events", func(line []byte) error {
-		var n fencing.NodeView
+		var n api.FenceNode
 		if err := json.Unmarshal(line, &n); err != nil {
 			return fmt.Errorf("read fenced's answer: %w", err)
 		}
@@ -135,9 +135,9 @@ func waitDomain(ctx context.Context, env platform.Env, r domainRequest) error {
 			first, off = false, n.Off
 		}
 		switch {
-		case n.State == fencing.StateOff, n.Off > off:
+		case n.State == api.NodeOff, n.Off > off:
 			return errSafe
-		case n.State == fencing.StateLeft:
+		case n.State == api.NodeLeft:
 			return errors.New("it left the fence domain before it failed: nobody fences it")
 		}
 		return nil

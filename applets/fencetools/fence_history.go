@@ -20,10 +20,10 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/history"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
@@ -87,7 +87,7 @@ type object struct {
 	Detail   string    `json:"detail,omitempty"`
 }
 
-func objectOf(op fencing.Op, conf *config.Config) object {
+func objectOf(op api.FenceOp, conf *config.Config) object {
 	by := fmt.Sprintf("node %d", op.Master)
 	if conf != nil {
 		if n := conf.NodeByID(int(op.Master)); n != nil {
@@ -107,7 +107,7 @@ func objectOf(op fencing.Op, conf *config.Config) object {
 func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 	client := daemon.Client(env, "fenced")
 	table := tabwriter.NewWriter(env.Stdout, 0, 8, 2, ' ', 0) // JSON has no tabs and passes through
-	show := func(ops ...fencing.Op) error {
+	show := func(ops ...api.FenceOp) error {
 		for _, op := range ops {
 			if node := c.String("node"); node == "" || strings.EqualFold(node, op.Name) {
 				if err := historyLine(table, objectOf(op, conf), c.Bool("json")); err != nil {
@@ -126,7 +126,7 @@ func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 	}
 	past, node := history.Ops(events), c.String("node")
 	if node != "" && conf != nil &&
-		!slices.ContainsFunc(past, func(op fencing.Op) bool { return strings.EqualFold(node, op.Name) }) &&
+		!slices.ContainsFunc(past, func(op api.FenceOp) bool { return strings.EqualFold(node, op.Name) }) &&
 		!slices.ContainsFunc(conf.Nodes, func(n config.Node) bool { return strings.EqualFold(node, n.Name) }) {
 		fmt.Fprintf(env.Stderr, "fence_history: neither cluster.conf nor the history has a node '%s'\n", node)
 	}
@@ -137,11 +137,11 @@ func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 		return err
 	}
 	err = client.Lines(c.Context, "/v1/history?follow=1", func(b []byte) error {
-		var op fencing.Op
+		var op api.FenceOp
 		if err := json.Unmarshal(b, &op); err != nil {
 			return fmt.Errorf("read fenced's answer: %w", err)
 		}
-		if slices.ContainsFunc(past, func(o fencing.Op) bool { return o.Node == op.Node && o.End.Equal(op.End) }) {
+		if slices.ContainsFunc(past, func(o api.FenceOp) bool { return o.Node == op.Node && o.End.Equal(op.End) }) {
 			return nil
 		}
 		return show(op)
@@ -166,7 +166,7 @@ func historyLine(w io.Writer, o object, asJSON bool) error {
 	if o.OK {
 		result = "off"
 	}
-	if o.How == fencing.HowMember.String() {
+	if o.How == api.HowMember.String() {
 		result = "came back"
 	}
 	agent, device := "-", "-"

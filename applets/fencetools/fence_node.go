@@ -15,10 +15,10 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -186,7 +186,7 @@ func (t *nodeCmd) connect(ctx context.Context) (cluster.Engine, error) {
 
 // ring is what fenced knows of the node before it is fenced; 0 without fenced.
 func (t *nodeCmd) ring(ctx context.Context, id cluster.NodeID) uint64 {
-	var nodes []fencing.NodeView
+	var nodes []api.FenceNode
 	if daemon.Client(t.env, "fenced").Do(ctx, "GET", "/v1/nodes", nil, &nodes) != nil {
 		return 0
 	}

@@ -18,10 +18,10 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -160,7 +160,7 @@ func (t *toolCmd) until(seconds int, waiting string, look func() bool) bool {
 
 func (t *toolCmd) fenced() *unixhttp.Client { return daemon.Client(t.env, "fenced") }
 
-func (t *toolCmd) domain() (in fencing.Info, err error) {
+func (t *toolCmd) domain() (in api.FenceDomain, err error) {
 	err = t.fenced().Do(t.ctx, "GET", "/v1/domain", nil, &in)
 	return in, err
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // idle is "haobox idle NODE": a person vouches that a member of the cluster
@@ -57,10 +56,10 @@ func (t tool) vouchIdle(c *cli.Context) error {
 		return err
 	}
 	switch a.Code {
-	case executor.OK:
+	case api.ResultOK:
 		return cmdline.Print(t.env.Stdout,
 			fmt.Sprintf("%s runs no services, as you confirmed. Services that waited for it are started.\n", n.Name))
-	case executor.Invalid:
+	case api.ResultInvalid:
 		return cmdline.Print(t.env.Stdout, fmt.Sprintf("Nothing waits for %s.\n", n.Name))
 	}
 	return cmdline.Fail("haobox idle: %s: %s", n.Name, a.Code)

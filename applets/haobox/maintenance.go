@@ -11,7 +11,6 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -79,7 +78,7 @@ func (t tool) putOnStandby(c *cli.Context) error {
 		&a); err != nil {
 		return err
 	}
-	if a.Code != executor.OK {
+	if a.Code != api.ResultOK {
 		return cmdline.Fail("haobox standby: %s: %s%s", n.Name, a.Text, olderRelease(a))
 	}
 	if !on {
@@ -100,10 +99,10 @@ func unsaved(c *cli.Context, a api.Answer) error {
 
 // awaitStandby waits for the planned moves and reports the services that remain on n.
 func (t tool) awaitStandby(c *cli.Context, n *api.Node, plan api.Plan) error {
-	runs := func(g api.Service) bool { return g.State == executor.Started && g.Owner != n.ID }
+	runs := func(g api.Service) bool { return g.State == api.ServiceStarted && g.Owner != n.ID }
 	moving := func(g api.Service) bool {
 		return slices.ContainsFunc(plan.After, func(x api.Service) bool { return x.Name == g.Name }) && !runs(g) &&
-			g.State != executor.Failed && g.State != executor.Disabled
+			g.State != api.ServiceFailed && g.State != api.ServiceDisabled
 	}
 	if err := t.waitUntilMoved(c, moving); err != nil {
 		return err
@@ -135,7 +134,7 @@ func (t tool) awaitStandby(c *cli.Context, n *api.Node, plan api.Plan) error {
 
 // olderRelease explains the answer to what older members do not know.
 func olderRelease(a api.Answer) string {
-	if a.Code == executor.Invalid {
+	if a.Code == api.ResultInvalid {
 		return " (another node has an older release of haobox: update it first)"
 	}
 	return ""
@@ -223,7 +222,7 @@ func (t tool) setDisarmed(c *cli.Context, in api.Disarm, done string) error {
 		if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/disarm", in, &a); err != nil {
 			return err
 		}
-		if a.Code != executor.OK {
+		if a.Code != api.ResultOK {
 			return cmdline.Fail("haobox %s: rgmanager: %s%s", c.Command.Name, a.Text, olderRelease(a))
 		}
 		return nil

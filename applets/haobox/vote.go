@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -35,7 +36,7 @@ func (t tool) vote() *cli.Command {
 }
 
 func (t tool) castVote(c *cli.Context) error {
-	q := fencing.VoteRequest{Verb: fencing.Verb(c.Args().Get(0)), Name: c.Args().Get(1), Voter: "haobox vote"}
+	q := api.VoteRequest{Verb: api.VoteVerb(c.Args().Get(0)), Name: c.Args().Get(1), Voter: "haobox vote"}
 	if c.NArg() > 2 || c.Bool("virsh") == c.Args().Present() {
 		return exit.Errorf(cmdline.ExitUsage, "haobox vote: use one of: watch, failed NODE, off NODE, --virsh")
 	}
@@ -57,7 +58,7 @@ func (t tool) castVote(c *cli.Context) error {
 
 // followVirsh votes for as long as virsh reports. It outlives a restart of fenced.
 func (t tool) followVirsh(ctx context.Context, client *unixhttp.Client) error {
-	tell := func(q fencing.VoteRequest) {
+	tell := func(q api.VoteRequest) {
 		q.Voter = "libvirt"
 		err := client.Do(ctx, "POST", "/v1/vote", q, nil)
 		if e, is := errors.AsType[*unixhttp.Error](err); is && e.Status == http.StatusNotFound && q.Name != "" {
@@ -67,10 +68,10 @@ func (t tool) followVirsh(ctx context.Context, client *unixhttp.Client) error {
 			fmt.Fprintf(t.env.Stderr, "haobox vote: tell fenced: %v\n", err)
 		}
 	}
-	votes := make(chan fencing.VoteRequest)
+	votes := make(chan api.VoteRequest)
 	go t.readVirsh(ctx, votes)
 	for {
-		tell(fencing.VoteRequest{Verb: fencing.VerbWatch})
+		tell(api.VoteRequest{Verb: api.VoteWatch})
 		renew, stop := t.env.Clock.After(fencing.WatchLease / 3)
 		select {
 		case <-renew:
@@ -90,20 +91,20 @@ func (t tool) followVirsh(ctx context.Context, client *unixhttp.Client) error {
 
 // virshVote reads a line of "virsh event". A guest that migrates or is saved also counts
 // as stopped for libvirt, but lives on. One that runs a crash kernel may finish its dump.
-func virshVote(line string) (q fencing.VoteRequest, ok bool) {
+func virshVote(line string) (q api.VoteRequest, ok bool) {
 	_, rest, _ := strings.Cut(line, "event 'lifecycle' for domain ")
 	name, what, _ := strings.Cut(rest, ": ")
 	switch what {
 	case "Crashed Panicked":
-		q.Verb = fencing.VerbFailed
+		q.Verb = api.VoteFailed
 	case "Stopped Shutdown", "Stopped Destroyed", "Stopped Crashed", "Stopped Failed":
-		q.Verb = fencing.VerbOff
+		q.Verb = api.VoteOff
 	}
 	q.Name = strings.Trim(name, "'")
 	return q, q.Verb != ""
 }
 
-func (t tool) readVirsh(ctx context.Context, votes chan<- fencing.VoteRequest) {
+func (t tool) readVirsh(ctx context.Context, votes chan<- api.VoteRequest) {
 	defer close(votes)
 	for lines := bufio.NewScanner(t.env.Stdin); lines.Scan(); {
 		q, ok := virshVote(lines.Text())

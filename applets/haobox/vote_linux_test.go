@@ -6,8 +6,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 )
 
@@ -53,7 +53,7 @@ func fenceDomain(t *testing.T) *cmdtest.Node {
 func TestVote(t *testing.T) {
 	n := fenceDomain(t)
 	watched := func(t *testing.T) bool {
-		var nodes []fencing.NodeView
+		var nodes []api.FenceNode
 		if err := daemon.Client(envOf(t, n).Env, "fenced").
 			Do(t.Context(), "GET", "/v1/nodes", nil, &nodes); err != nil {
 			t.Fatal(err)

@@ -7,9 +7,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/history"
-	"github.com/haobox/haobox/internal/fencing"
 )
 
 // histories returns those of fenced and of rgmanager. conf may be nil.
@@ -51,13 +51,13 @@ func (t tool) whyNode(c *cli.Context, conf *config.Config, name string, unknown 
 	if err != nil {
 		return err
 	}
-	story := history.Story{Node: configuredNode(conf, name), State: fencing.StateUnknown}
+	story := history.Story{Node: configuredNode(conf, name), State: api.NodeUnknown}
 	configured := story.Node != ""
 	if !configured {
 		story.Node, story.Notes = name, []string{"It is not in cluster.conf."}
 	}
 	events, err := fenced.Fencing(c.Context)
-	var nodes []fencing.NodeView
+	var nodes []api.FenceNode
 	if err == nil {
 		err = fenced.Client.Do(c.Context, "GET", "/v1/nodes", nil, &nodes)
 	}

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // TestChoices: a disable outlives the daemon, and counts only in its cluster.
@@ -19,7 +18,7 @@ func TestChoices(t *testing.T) {
 	l := newLab(t, 1, "", `<service name="web"/>`).local()
 	m := l.nodes[0]
 	m.run()
-	m.in("web", executor.Started, 1)
+	m.in("web", api.ServiceStarted, 1)
 	m.ask("disable", "service:web", 0)
 	file := filepath.Join(m.root, api.ChoicesFile)
 	var text []byte
@@ -30,9 +29,9 @@ func TestChoices(t *testing.T) {
 	m.kill(syscall.SIGKILL)
 	m.run()
 	m.members(1)
-	m.in("web", executor.Disabled, 0)
+	m.in("web", api.ServiceDisabled, 0)
 	m.kill(syscall.SIGKILL)
 	l.write(file, strings.Replace(string(text), `"lab"`, `"other"`, 1), 0o644)
 	m.run()
-	m.in("web", executor.Started, 1)
+	m.in("web", api.ServiceStarted, 1)
 }

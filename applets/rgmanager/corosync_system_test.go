@@ -14,8 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 	"github.com/haobox/haobox/platform/host"
@@ -158,7 +158,7 @@ func TestCorosync(t *testing.T) {
 	l := newLab(t, 3, token, domain+service, "web")
 	c := l.onCorosync(corotest.Options{})
 	n1, n2, n3 := l.nodes[0], l.nodes[1], l.nodes[2]
-	n3.in("web", executor.Started, 1)
+	n3.in("web", api.ServiceStarted, 1)
 	ends := map[int]string{} // before which entry of the journal a node was off
 	fenced := l.fenceDomain(c)
 	// off is a person who says that n1 is off, which is not always true here. Its fenced
@@ -185,7 +185,7 @@ func TestCorosync(t *testing.T) {
 				t.Fatalf("relocate web to n1: %+v, %v", a, err)
 			}
 		}
-		n3.in("web", executor.Started, 1)
+		n3.in("web", api.ServiceStarted, 1)
 	}
 	ok := true
 	sub := func(name string, f func(t *testing.T)) {
@@ -205,10 +205,10 @@ func TestCorosync(t *testing.T) {
 		before, pid := l.journal("web"), n1.pid("web")
 		n1.kill(syscall.SIGKILL)
 		n2.members(2)
-		n2.in("web", executor.Started, 1)
+		n2.in("web", api.ServiceStarted, 1)
 		n1.run()
 		n1.members(3)
-		n1.in("web", executor.Started, 1)
+		n1.in("web", api.ServiceStarted, 1)
 		if diff := cmp.Diff(before, l.journal("web")); diff != "" || n1.pid("web") != pid {
 			t.Errorf("the service was touched (-want +got)\n%s", diff)
 		}
@@ -221,7 +221,7 @@ func TestCorosync(t *testing.T) {
 		c.Nodes[1].WaitMembers(2)
 		n2.members(2)
 		// Nobody touches its service: unknown is not off.
-		n2.in("web", executor.Recover, 1)
+		n2.in("web", api.ServiceRecovering, 1)
 		if a := n2.ask("relocate", "service:web", 2); a.Code != -13 {
 			t.Errorf("relocate from a node that is not known to be off: %+v", a)
 		}
@@ -229,13 +229,13 @@ func TestCorosync(t *testing.T) {
 			t.Errorf("touched before n1 is off: %v", j[starts:])
 		}
 		off()
-		n3.in("web", executor.Started, 2)
+		n3.in("web", api.ServiceStarted, 2)
 		// This one was not really off. It may stop, and nothing else.
 		c.Nodes[0].Thaw()
 		n1.kill(syscall.SIGCONT)
 		n1.members(3)
 		fenced.start(0)
-		n1.in("web", executor.Started, 2)
+		n1.in("web", api.ServiceStarted, 2)
 		l.eventually("n1 stops what it does not own any more", func() error {
 			if j := l.journal("web")[starts:]; !slices.Equal(j, []string{"start n2", "stop n1"}) {
 				return errShort(j)
@@ -267,9 +267,9 @@ func TestCorosync(t *testing.T) {
 		n1.kill(syscall.SIGKILL)
 		os.Remove(filepath.Join(n1.root, daemon.KeptFile)) // gone with the machine
 		n2.members(2)
-		n2.in("web", executor.Recover, 1)
+		n2.in("web", api.ServiceRecovering, 1)
 		off()
-		n3.in("web", executor.Started, 2)
+		n3.in("web", api.ServiceStarted, 2)
 		if j := l.journal("web")[starts:]; !slices.Contains(j, "start n2") {
 			t.Errorf("the journal has %v", j)
 		}
@@ -278,7 +278,7 @@ func TestCorosync(t *testing.T) {
 		fenced.start(0)
 		n1.run()
 		n1.members(3)
-		n1.in("web", executor.Started, 2)
+		n1.in("web", api.ServiceStarted, 2)
 	})
 
 	sub("the node is cut off", func(t *testing.T) {
@@ -293,16 +293,16 @@ func TestCorosync(t *testing.T) {
 			return nil
 		})
 		n2.members(2)
-		n2.in("web", executor.Recover, 1) // n2 cannot know that it has stopped
+		n2.in("web", api.ServiceRecovering, 1) // n2 cannot know that it has stopped
 		off()
-		n3.in("web", executor.Started, 2)
+		n3.in("web", api.ServiceStarted, 2)
 		if a := n1.ask("enable", "service:web", 0); a.Code != -9 {
 			t.Errorf("enable without quorum: %+v", a)
 		}
 		c.Nodes[0].Heal()
 		fenced.start(0)
 		n1.members(3)
-		n1.in("web", executor.Started, 2)
+		n1.in("web", api.ServiceStarted, 2)
 		if j := l.journal("web")[starts:]; !slices.Equal(j, []string{"stop n1", "start n2"}) {
 			t.Errorf("the journal has %v", j)
 		}
@@ -319,7 +319,7 @@ func TestCorosync(t *testing.T) {
 		}
 		n2.members(2)
 		off()
-		n3.in("web", executor.Started, 2)
+		n3.in("web", api.ServiceStarted, 2)
 		c.Nodes[0].Start()
 		fenced.start(0)
 		n1.run()
@@ -332,7 +332,7 @@ func TestCorosync(t *testing.T) {
 		if a := n2.ask("relocate", "service:web", 2); a.Code == 0 {
 			t.Errorf("relocate: %+v", a)
 		}
-		n3.in("web", executor.Failed, 0)
+		n3.in("web", api.ServiceFailed, 0)
 		n1.logged("#12: RG service:web failed to stop; intervention required")
 		if a := n2.ask("enable", "service:web", 0); a.Code != -1 {
 			t.Errorf("enable of a failed service: %+v", a)
@@ -362,7 +362,7 @@ func TestCorosync(t *testing.T) {
 		os.Remove(filepath.Join(n1.root, daemon.KeptFile))
 		n2.members(2)
 		off()
-		n3.in("web", executor.Started, 2)
+		n3.in("web", api.ServiceStarted, 2)
 		c.Nodes[0].Heal()
 		fenced.start(0)
 		n1.run()
@@ -392,7 +392,7 @@ func TestCorosync(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				if g := st.Service("service:web"); g.State != executor.Started || g.Owner == uint32(i+1) {
+				if g := st.Service("service:web"); g.State != api.ServiceStarted || g.Owner == uint32(i+1) {
 					return errShort{g.StateName}
 				}
 				return nil

@@ -63,7 +63,7 @@ func atMost(limit func() int, h http.HandlerFunc) http.HandlerFunc {
 		n := now.Add(1)
 		defer now.Add(-1)
 		if most := limit(); most > 0 && n > int64(most) {
-			unixhttp.Fail(w, http.StatusServiceUnavailable, errors.New(executor.Again.String()))
+			unixhttp.Fail(w, http.StatusServiceUnavailable, errors.New(api.ResultAgain.String()))
 			return
 		}
 		h(w, r)
@@ -226,7 +226,7 @@ func (m *machine) lock(ctx context.Context, in *api.Lock) (any, error) {
 	if err == nil && a.Result < 0 {
 		err = errors.New(a.Result.String())
 	}
-	return api.Lock{Locked: req.Kind == executor.Lock || req.Kind == executor.QueryLock && a.Result == executor.Yes},
+	return api.Lock{Locked: req.Kind == executor.Lock || req.Kind == executor.QueryLock && a.Result == api.ResultYes},
 		err
 }
 

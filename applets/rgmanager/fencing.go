@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/fencing"
 )
 
 // fenceRetry is the pause before fenced is asked again. Our choice: a failed node's
@@ -21,13 +21,13 @@ func (m *machine) listen() {
 	silent := false
 	for m.ctx.Err() == nil {
 		err := client.Lines(m.ctx, "/v1/events", func(line []byte) error {
-			var n fencing.NodeView
+			var n api.FenceNode
 			if err := json.Unmarshal(line, &n); err != nil {
 				return fmt.Errorf("read what fenced says: %w", err)
 			}
 			silent = false
 			m.d.Loop.Post(func() {
-				if off := n.State == fencing.StateOff; off || n.State == fencing.StateLeft {
+				if off := n.State == api.NodeOff; off || n.State == api.NodeLeft {
 					m.metrics.safe(m.Now(), n.ID, !off)
 				}
 				m.Fenced(n)

@@ -21,7 +21,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/host"
@@ -298,7 +297,7 @@ func (l *lab) eventually(what string, f func() error) {
 }
 
 // in waits until a node sees a service in a state, on a node or on none.
-func (m *labNode) in(service string, state executor.State, owner uint32) {
+func (m *labNode) in(service string, state api.ServiceState, owner uint32) {
 	m.l.t.Helper()
 	m.l.eventually(fmt.Sprintf("%s sees %s %s on %d", m.name, service, state.String(), owner), func() error {
 		st, err := m.status()

@@ -19,7 +19,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -42,7 +41,7 @@ func TestLife(t *testing.T) {
 	l := newLab(t, 1, "", unpolledWeb, "web").local()
 	m := l.nodes[0]
 	m.run("--metrics", "127.0.0.1:0")
-	m.in("web", executor.Started, 1)
+	m.in("web", api.ServiceStarted, 1)
 	first := m.pid("web")
 
 	// What Prometheus gets is what the control socket gives, and nothing else
@@ -76,7 +75,7 @@ func TestLife(t *testing.T) {
 		}
 		return nil
 	})
-	m.in("web", executor.Started, 1)
+	m.in("web", api.ServiceStarted, 1)
 	want := []string{
 		`status on script "web" returned 1 (generic error)`,
 		"Stopping service service:web",
@@ -116,7 +115,7 @@ func TestLife(t *testing.T) {
 			t.Errorf("%s %s: %d (%s), want %d", tc.action, tc.service, a.Code, a.Text, tc.code)
 		}
 	}
-	m.in("web", executor.Started, 1)
+	m.in("web", api.ServiceStarted, 1)
 
 	// fenced asks what the services here are worth, and when that changes.
 	client := m.client()
@@ -158,7 +157,7 @@ func TestLife(t *testing.T) {
 	if a := m.ask("enable", "service:web", 0); a.Code != 0 {
 		t.Errorf("enable web: %d (%s)", a.Code, a.Text)
 	}
-	m.in("web", executor.Started, 1)
+	m.in("web", api.ServiceStarted, 1)
 
 	// rgmanager is killed: the service does not notice.
 	before, pid := len(l.journal("web")), m.pid("web")
@@ -168,7 +167,7 @@ func TestLife(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.run()
-	m.in("web", executor.Started, 1)
+	m.in("web", api.ServiceStarted, 1)
 	if j := l.journal("web"); len(j) != before || m.pid("web") != pid {
 		t.Errorf("the service was touched: %v", j[before:])
 	}
@@ -183,7 +182,7 @@ func TestLife(t *testing.T) {
 		}
 		return nil
 	})
-	m.in("web", executor.Started, 1)
+	m.in("web", api.ServiceStarted, 1)
 	if page := m.page(
 		"/v1/metrics"); !strings.Contains(page, `haobox_service_started{cluster="lab",service="service:web"} 1`) ||
 		!strings.Contains(page, `haobox_phase_seconds_count{cluster="lab",phase="detect"} 1`) {
@@ -193,7 +192,7 @@ func TestLife(t *testing.T) {
 	var plan api.Plan
 	if err := m.client().
 		Do(t.Context(), "POST", "/v1/plan", api.PlanRequest{Event: "disable web"}, &plan); err != nil ||
-		len(plan.After) != 1 || plan.After[0].State != executor.Disabled {
+		len(plan.After) != 1 || plan.After[0].State != api.ServiceDisabled {
 		t.Errorf("plan: %+v, %v", plan, err)
 	}
 	var why api.Why
@@ -208,7 +207,7 @@ func TestLife(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.run()
-	m.in("web", executor.Started, 1)
+	m.in("web", api.ServiceStarted, 1)
 	if err := syscall.Kill(m.pid("web"), 0); err != nil {
 		t.Errorf("the service's process: %v", err)
 	}
@@ -234,7 +233,7 @@ func TestRestart_CannotWork(t *testing.T) {
 	l := newLab(t, 1, "", unpolledWeb, "web").local()
 	m := l.nodes[0]
 	m.run()
-	m.in("web", executor.Started, 1)
+	m.in("web", api.ServiceStarted, 1)
 	if err := os.Chmod(filepath.Join(m.root, "web"), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -291,7 +290,7 @@ func TestReload(t *testing.T) {
 	}
 	for _, s := range []string{"a", "b", "gone"} {
 		l.eventually(s+" runs", func() error {
-			if g := state(n1, s); g == nil || g.State != executor.Started {
+			if g := state(n1, s); g == nil || g.State != api.ServiceStarted {
 				return errShort{s}
 			}
 			return nil
@@ -308,13 +307,13 @@ func TestReload(t *testing.T) {
 		m.kill(syscall.SIGHUP)
 	}
 	l.eventually("the new service runs", func() error {
-		if g := state(n2, "fresh"); g == nil || g.State != executor.Started {
+		if g := state(n2, "fresh"); g == nil || g.State != api.ServiceStarted {
 			return errShort{"fresh"}
 		}
 		if g := state(n2, "gone"); g != nil {
 			return errShort{"gone " + g.StateName}
 		}
-		if g := state(n2, "b"); g.State != executor.Started || len(l.journal("b")) < b+2 {
+		if g := state(n2, "b"); g.State != api.ServiceStarted || len(l.journal("b")) < b+2 {
 			return errShort(l.journal("b"))
 		}
 		return nil
@@ -339,7 +338,7 @@ func TestReload(t *testing.T) {
 		}
 		l.eventually("a in part", func() error {
 			// Another node can be a message ahead of the owner, or behind it.
-			if g := state(owner, "a"); g.Flags != executor.Partial {
+			if g := state(owner, "a"); g.Flags != api.FlagPartial {
 				return errShort{fmt.Sprint(g)}
 			}
 			return nil
@@ -372,18 +371,18 @@ func TestHangingStop(t *testing.T) {
 		`<action name="stop" timeout="5s"/></script></service>`, "web").local()
 	m := l.nodes[0]
 	m.run()
-	m.in("web", executor.Started, 1)
+	m.in("web", api.ServiceStarted, 1)
 	l.write(filepath.Join(l.shared, "hang.stop"), "", 0o644)
 	if a := m.ask("disable", "service:web", 0); a.Code != -1 {
 		t.Errorf("disable: %+v", a)
 	}
-	m.in("web", executor.Failed, 0)
+	m.in("web", api.ServiceFailed, 0)
 	m.logged(`stop on script:web timed out after 5 seconds`)
 	os.Remove(filepath.Join(l.shared, "hang.stop"))
 	if a := m.ask("disable", "service:web", 0); a.Code != 0 {
 		t.Errorf("disable a failed service: %+v", a)
 	}
-	m.in("web", executor.Disabled, 0)
+	m.in("web", api.ServiceDisabled, 0)
 }
 
 // odd is an agent of somebody else that does everything wrong. Files say what.
@@ -419,8 +418,8 @@ func TestNonsense(t *testing.T) {
 	l.write(filepath.Join(dir, "broken.sh"), "#!/bin/sh\necho '<resource-agent name=\"broken\"><parameters'\n", 0o755)
 	l.write(filepath.Join(dir, "script.sh~"), "not run", 0o755)
 	m.run()
-	m.in("odd", executor.Started, 1)
-	m.in("web", executor.Started, 1)
+	m.in("odd", api.ServiceStarted, 1)
+	m.in("web", api.ServiceStarted, 1)
 	seen := func(want string) {
 		t.Helper()
 		l.eventually("the agent sees "+want, func() error {
@@ -436,14 +435,14 @@ func TestNonsense(t *testing.T) {
 	seen("stop start stop start")
 	m.logged(`status on odd "o" returned 200 (unspecified)`)
 	m.logged("more lines of output were dropped")
-	m.in("odd", executor.Started, 1)
+	m.in("odd", api.ServiceStarted, 1)
 	l.write(filepath.Join(l.shared, "killed"), "", 0o644)
 	if a := m.ask("stop", "service:odd", 0); a.Code != -1 {
 		t.Errorf("stop: %+v", a)
 	}
 	m.logged("stop on odd:o was ended by signal 9")
-	m.in("odd", executor.Failed, 0)
-	m.in("web", executor.Started, 1)
+	m.in("odd", api.ServiceFailed, 0)
+	m.in("web", api.ServiceStarted, 1)
 	text, err := os.ReadFile(filepath.Join(m.root, "var/log/cluster/rgmanager.log"))
 	if err != nil {
 		t.Fatal(err)
@@ -471,7 +470,7 @@ func TestStrictExit(t *testing.T) {
 	}
 	m.done = make(chan error, 1)
 	go func(c *exec.Cmd, done chan error) { done <- c.Wait() }(m.cmd, m.done)
-	m.in("web", executor.Started, 1)
+	m.in("web", api.ServiceStarted, 1)
 	text, err := os.ReadFile(filepath.Join(m.root, "run/rgmanager.pid"))
 	if err != nil {
 		t.Fatal(err)
@@ -493,7 +492,7 @@ func TestStrictExit(t *testing.T) {
 	// The next one begins from nothing: it stops the service before it starts it.
 	before := len(l.journal("web"))
 	m.run("--strict-exit")
-	m.in("web", executor.Started, 1)
+	m.in("web", api.ServiceStarted, 1)
 	if j := l.journal("web")[before:]; !slices.Equal(j, []string{"stop n1", "start n1"}) {
 		t.Errorf("the journal has %v", j)
 	}

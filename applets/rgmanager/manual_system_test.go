@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )
@@ -137,7 +136,7 @@ func TestManual(t *testing.T) {
 				if err := get("/v1/status", &st); err != nil {
 					return err
 				}
-				if g := st.Service("service:ZHA_WEBSERVICE"); g == nil || g.State != executor.Started ||
+				if g := st.Service("service:ZHA_WEBSERVICE"); g == nil || g.State != api.ServiceStarted ||
 					g.Owner != owner {
 					return fmt.Errorf("it is %+v", g)
 				}

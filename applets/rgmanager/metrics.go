@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -134,19 +135,19 @@ func (m *metrics) changed(now time.Time, a executor.Changed) {
 		return
 	}
 	m.transitions[[2]string{name, a.New.State.String()}]++
-	m.transitions[[2]string{name, executor.Recover.String()}] += 0 // or increase() would miss the first recovery
+	m.transitions[[2]string{name, api.ServiceRecovering.String()}] += 0 // or increase() would miss the first recovery
 	at, known := m.since[name]
 	m.since[name] = now
 	switch {
-	case a.New.State == executor.Error:
+	case a.New.State == api.ServiceRecoverable:
 		if seen, ok := m.seenAt[name]; ok && now.Sub(seen) < seenFor {
 			m.phase("detect", now.Sub(seen))
 		}
 		delete(m.seenAt, name)
 	case !known:
-	case a.Old.State == executor.Starting && a.New.State == executor.Started:
+	case a.Old.State == api.ServiceStarting && a.New.State == api.ServiceStarted:
 		m.phase("start", now.Sub(at))
-	case a.Old.State == executor.Stopping || a.Old.State == executor.Error:
+	case a.Old.State == api.ServiceStopping || a.Old.State == api.ServiceRecoverable:
 		m.phase("stop", now.Sub(at))
 	}
 }
@@ -178,15 +179,15 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 	}
 	p.Family("haobox_service_started", "Whether a service is started somewhere.")
 	for _, g := range st.Services {
-		p.Sample(g.State == executor.Started, "service", g.Name)
+		p.Sample(g.State == api.ServiceStarted, "service", g.Name)
 	}
 	p.Family("haobox_service_local", "Whether a service is started on this node.")
 	for _, g := range st.Services {
-		p.Sample(g.State == executor.Started && g.Owner == st.Self, "service", g.Name)
+		p.Sample(g.State == api.ServiceStarted && g.Owner == st.Self, "service", g.Name)
 	}
 	p.Family("haobox_service_frozen", "Whether a service is frozen.")
 	for _, g := range st.Services {
-		p.Sample(g.Flags&executor.Frozen != 0, "service", g.Name)
+		p.Sample(g.Flags&api.FlagFrozen != 0, "service", g.Name)
 	}
 	p.Family("haobox_service_restarts", "Restarts of a service in a row.")
 	for _, g := range st.Services {

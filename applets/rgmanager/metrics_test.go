@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -31,18 +32,19 @@ func page() (string, *metrics) {
 			Ring: cluster.RingID{Seq: 8}, Members: []cluster.NodeID{1, 2, 3}, Joined: []cluster.NodeID{1, 2, 3},
 		})
 	m.engine(at(0), cluster.Quorum{Quorate: true})
-	record := func(state executor.State, owner cluster.NodeID) executor.Service {
+	record := func(state api.ServiceState, owner cluster.NodeID) executor.Service {
 		return executor.Service{Name: "service:web", State: state, Owner: owner}
 	}
 	life := []struct {
 		ms    int
-		state executor.State
-	}{{0, executor.Stopped}, {10, executor.Starting}, {60, executor.Started}, {5000, executor.Error},
-		{5400, executor.Recover}, {5410, executor.Starting}, {5500, executor.Started}, {9000, executor.Stopping},
-		{9700, executor.Stopped}}
+		state api.ServiceState
+	}{{0, api.ServiceStopped}, {10, api.ServiceStarting}, {60, api.ServiceStarted}, {5000, api.ServiceRecoverable},
+		{5400, api.ServiceRecovering}, {5410, api.ServiceStarting}, {5500, api.ServiceStarted},
+		{9000, api.ServiceStopping},
+		{9700, api.ServiceStopped}}
 	old := executor.Service{}
 	for _, s := range life {
-		if s.state == executor.Error {
+		if s.state == api.ServiceRecoverable {
 			m.seen(at(s.ms-2), "service:web")
 		}
 		now := record(s.state, 1)
@@ -60,8 +62,8 @@ func page() (string, *metrics) {
 	p := m.page(executor.Status{Self: 1, ConfigVersion: 7,
 		Nodes: []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", Waiting: true}},
 		Services: []executor.ServiceStatus{
-			{Name: "service:web", State: executor.Started, Owner: 1, OwnerName: "n1"},
-			{Name: "vm:two", State: executor.Disabled, Flags: executor.Frozen, OwnerName: "none",
+			{Name: "service:web", State: api.ServiceStarted, Owner: 1, OwnerName: "n1"},
+			{Name: "vm:two", State: api.ServiceDisabled, Flags: api.FlagFrozen, OwnerName: "none",
 				Reason: `n2: [vm] no "disk"`},
 		}}, 2)
 	disarmed := health.Problem{Level: health.Bad, Kind: health.KindDisarmed, Since: at(0)}
@@ -325,7 +327,7 @@ func TestDashboard_Panels(t *testing.T) {
 		if len(p.words()) > 0 && p.FieldConfig.Defaults.Color.Mode != "fixed" {
 			t.Errorf("%s leaves its colours to Grafana's thresholds, where all below 80 is green", p.Title)
 		}
-		for s := executor.Stopped; p.Type == "state-timeline" && s.String() != executor.State(0).String(); s++ {
+		for s := api.ServiceStopped; p.Type == "state-timeline" && s.String() != api.ServiceState(0).String(); s++ {
 			if p.words()[s.String()] != int(s) {
 				t.Errorf("%s does not show %d as %q", p.Title, s, s)
 			}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )
 
@@ -47,7 +47,7 @@ exec ./real "$@"
 	sh(t, "cd %s; mkdir outer; ln -s outer link; cp $(command -v mount) real", dir)
 	inside, n := l.onCorosync(corotest.Options{}).Nodes[0], l.nodes[0]
 	l.inside(inside, "mount --bind %s/mount $(command -v mount)", dir)
-	n.in("plain", executor.Disabled, 0)
+	n.in("plain", api.ServiceDisabled, 0)
 	n.must("enable", "plain")
 	n.must("enable", "linked")
 	l.inside(inside, "cd %s; for d in a b outer outer/inner; do mountpoint $d; done", dir)
@@ -80,7 +80,7 @@ func BenchmarkFileSystems(b *testing.B) {
 			l := newLab(b, 1, token, `<service name="data">`+rm+`</service>`).machines()
 			l.onCorosync(corotest.Options{})
 			n := l.nodes[0]
-			n.in("data", executor.Started, 1)
+			n.in("data", api.ServiceStarted, 1)
 			var stops, starts []time.Duration
 			for b.Loop() {
 				stops = append(stops, n.must("disable", "data"))

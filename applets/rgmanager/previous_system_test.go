@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/testskip"
 )
@@ -107,7 +107,7 @@ func (l *lab) troubles(m, o *labNode) {
 	l.t.Helper()
 	id := func(m *labNode) uint32 { return uint32(m.name[1] - '0') }
 	m.ask("relocate", "service:web", id(m))
-	m.in("web", executor.Started, id(m))
+	m.in("web", api.ServiceStarted, id(m))
 	l.write(filepath.Join(l.shared, "fail.stop"), "", 0o600)
 	for range 3 {
 		m.ask("disable", "service:web", 0)
@@ -125,8 +125,8 @@ func (l *lab) troubles(m, o *labNode) {
 	if a := m.ask("relocate", "service:web", id(o)); a.Code != 0 {
 		l.t.Errorf("relocate to %s: %+v", o.name, a)
 	}
-	o.in("web", executor.Started, id(o))
-	m.in("web", executor.Started, id(o))
+	o.in("web", api.ServiceStarted, id(o))
+	m.in("web", api.ServiceStarted, id(o))
 	l.agree("after it was moved")
 }
 

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -51,7 +52,7 @@ func (n *scraped) set(daemon, series string, value int) {
 
 func (n *scraped) web() *executor.ServiceStatus { return &n.status.Services[0] }
 
-func (n *scraped) change(from, to executor.State) {
+func (n *scraped) change(from, to api.ServiceState) {
 	name := n.web().Name
 	n.counts.changed(time.Time{},
 		executor.Changed{Old: executor.Service{Name: name, State: from}, New: executor.Service{Name: name, State: to}})
@@ -60,8 +61,10 @@ func (n *scraped) change(from, to executor.State) {
 // scrape returns the series of one minute with their values.
 func (n *scraped) scrape(name string, version int, fault func(*scraped)) map[string]string {
 	n.status = executor.Status{Self: n.id, ConfigVersion: version,
-		Nodes:    []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
-		Services: []executor.ServiceStatus{{Name: "service:web", State: executor.Started, Owner: 1, OwnerName: "n1"}}}
+		Nodes: []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
+		Services: []executor.ServiceStatus{
+			{Name: "service:web", State: api.ServiceStarted, Owner: 1, OwnerName: "n1"},
+		}}
 	n.health = health.Page{Nodes: []health.Node{{Name: "n1", State: "online"}, {Name: "n2", State: "online"}}}
 	n.daemons = map[string]string{}
 	for _, daemon := range []string{"fenced", "qdiskd"} {
@@ -73,7 +76,7 @@ func (n *scraped) scrape(name string, version int, fault func(*scraped)) map[str
 	n.counts.engine(time.Time{}, cluster.Membership{Members: []cluster.NodeID{1, 2}})
 	n.counts.engine(time.Time{}, cluster.Quorum{Quorate: true})
 	if n.minute == 0 {
-		n.change(executor.Starting, executor.Started)
+		n.change(api.ServiceStarting, api.ServiceStarted)
 	}
 	fault(n)
 
@@ -135,9 +138,9 @@ func only(id cluster.NodeID, fault func(*scraped)) func(*scraped) {
 
 func stories() []story {
 	silent := func(n *scraped) { n.silent = true }
-	state := func(s executor.State) func(*scraped) { return func(n *scraped) { n.web().State = s } }
+	state := func(s api.ServiceState) func(*scraped) { return func(n *scraped) { n.web().State = s } }
 	inquorate := func(n *scraped) { n.counts.engine(time.Time{}, cluster.Quorum{}) }
-	recovered := func(n *scraped) { n.change(executor.Error, executor.Recover) }
+	recovered := func(n *scraped) { n.change(api.ServiceRecoverable, api.ServiceRecovering) }
 	fenced := func(took time.Duration) func(*scraped) {
 		return func(n *scraped) {
 			n.counts.engine(time.Time{}, cluster.Membership{Members: []cluster.NodeID{1}, Left: []cluster.NodeID{2}})
@@ -199,17 +202,17 @@ func stories() []story {
 			firing: map[int]string{4: "", 5: "NodeDown instance=b2"}},
 		{name: "the job is gone", begin: 2, both: true, fault: func(n *scraped) { n.unlisted = true },
 			firing: map[int]string{6: "", 7: "NothingScraped"}},
-		{name: "a service stops", begin: 2, end: 5, fault: state(executor.Stopped),
+		{name: "a service stops", begin: 2, end: 5, fault: state(api.ServiceStopped),
 			firing: map[int]string{3: "", 4: "ServiceDown" + web, 5: ""}},
-		{name: "it is disabled", begin: 2, fault: state(executor.Disabled), firing: map[int]string{5: ""},
+		{name: "it is disabled", begin: 2, fault: state(api.ServiceDisabled), firing: map[int]string{5: ""},
 			shows: map[string]string{states: "disabled", "Services started": "0"}},
-		{name: "it fails", begin: 2, fault: state(executor.Failed),
+		{name: "it fails", begin: 2, fault: state(api.ServiceFailed),
 			firing: map[int]string{1: "", 2: "ServiceFailed" + web},
 			shows:  map[string]string{states: "failed"}},
 		{name: "it runs twice", begin: 2, end: 4, fault: func(n *scraped) { n.web().Owner = n.id },
 			firing: map[int]string{2: "", 3: "ServiceOnTwoNodes" + web, 4: ""}},
 		{name: "only a node without quorum says started", begin: 2,
-			fault:  func(n *scraped) { only(1, inquorate)(n); only(2, state(executor.Stopped))(n) },
+			fault:  func(n *scraped) { only(1, inquorate)(n); only(2, state(api.ServiceStopped))(n) },
 			firing: map[int]string{2: "", 4: "NoQuorum cluster=b instance=b1, ServiceDown" + web},
 			shows:  map[string]string{"Quorum": "some nodes lack it", states: "stopped", "Services started": "0"}},
 		{name: "no node has quorum", begin: 2, fault: inquorate,

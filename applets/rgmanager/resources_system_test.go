@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )
 
@@ -66,7 +66,7 @@ func TestResources(t *testing.T) {
 	}
 	c := l.onCorosync(corotest.Options{TokenMS: 6000, Quorum: []string{"two_node: 1", "wait_for_all: 0"}})
 	n1, n2 := l.nodes[0], l.nodes[1]
-	n2.in("data", executor.Started, 1)
+	n2.in("data", api.ServiceStarted, 1)
 	has := func(node int) error {
 		if out := l.inside(c.Nodes[node],
 			"ip -o addr show; cat /proc/mounts"); !strings.Contains(out, address+"/24") ||
@@ -93,14 +93,14 @@ func TestResources(t *testing.T) {
 				old := l.t
 				l.t = st
 				defer func() { l.t = old }()
-				n2.in("data", executor.Started, 1)
+				n2.in("data", api.ServiceStarted, 1)
 				f(st, len(l.journal("data")))
 			})
 		}
 	}
 	settled := func() { // recovered on n1, all of it
 		t.Helper()
-		n2.in("data", executor.Started, 1)
+		n2.in("data", api.ServiceStarted, 1)
 		l.eventually("n1 has all of the service", func() error { return has(0) })
 	}
 
@@ -138,7 +138,7 @@ func TestResources(t *testing.T) {
 			t.Errorf("enable: %+v", a)
 		}
 		// Tried on both, and running on none: what was started is stopped.
-		n1.in("data", executor.Stopped, 0)
+		n1.in("data", api.ServiceStopped, 0)
 		for i, m := range l.nodes {
 			m.logged("[ip] IPv4 address collision " + address + ": ")
 			m.logged("#68: Failed to start service:data; return value: 1")
@@ -178,7 +178,7 @@ func TestResources(t *testing.T) {
 		if a := n2.ask("relocate", "service:data", 2); a.Code != -2 {
 			t.Errorf("relocate: %+v", a)
 		}
-		n2.in("data", executor.Failed, 0)
+		n2.in("data", api.ServiceFailed, 0)
 		n1.logged("(sleep) still uses " + point + ": cwd")
 		n1.logged("#12: RG service:data failed to stop; intervention required")
 		if a := n2.ask("enable", "service:data", 0); a.Code != -1 {
@@ -218,7 +218,7 @@ func TestResources(t *testing.T) {
 
 	act("the configuration changes, and who holds the disk is killed", func(t *testing.T, before int) {
 		reload(2, rm(` force_unmount="1"`, slow("3s")))
-		n2.in("slow", executor.Started, 1)
+		n2.in("slow", api.ServiceStarted, 1)
 		n1.logged("Node fs:disk - CONDSTART") // each service changes over by itself
 		settled()
 		again(before) // the rest of it was not restarted
@@ -230,7 +230,7 @@ func TestResources(t *testing.T) {
 		if err := holder.Wait(); !late.Stop() || err == nil {
 			t.Fatal("the holder was not killed")
 		}
-		n1.in("data", executor.Started, 2)
+		n1.in("data", api.ServiceStarted, 2)
 		if a := n2.ask("relocate", "service:data", 1); a.Code != 0 || a.Owner != 1 {
 			t.Errorf("relocate: %+v", a)
 		}
@@ -243,7 +243,7 @@ func TestResources(t *testing.T) {
 		if a := n2.ask("disable", "service:slow", 0); a.Code != -1 {
 			t.Errorf("disable: %+v", a)
 		}
-		n2.in("slow", executor.Failed, 0)
+		n2.in("slow", api.ServiceFailed, 0)
 		n1.logged("stop on script:slow timed out after 3 seconds")
 		os.Remove(filepath.Join(l.shared, "hang.stop"))
 		reload(3, rm(` force_unmount="1"`, slow("60s"))) // the stop that works must not race against its limit
@@ -263,7 +263,7 @@ func TestResources(t *testing.T) {
 				if g.Name == "service:slow" {
 					continue
 				}
-				if g.State != executor.Started || owner != 0 && g.Owner != owner {
+				if g.State != api.ServiceStarted || owner != 0 && g.Owner != owner {
 					return errShort{g.Name, g.StateName, g.OwnerName}
 				}
 			}

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )
@@ -135,7 +135,7 @@ func (l *bigLab) awaitServices(m *labNode, members int) {
 			}
 		}
 		for _, s := range st.Services {
-			if s.State == executor.Started && working[s.Owner] {
+			if s.State == api.ServiceStarted && working[s.Owner] {
 				started++
 			}
 		}

@@ -62,8 +62,8 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 	for _, n := range nodes {
 		text := fmt.Sprintf("%s did not say within %v whether anything starts resources outside the cluster",
 			m.nodeName(n), answersLimit)
-		silent := executor.Finding{Verdict: executor.FoundUnknown, Text: text, Node: m.nodeName(n)}
-		out = append(out, api.Rivals{Local: n == m.Self().Node, Findings: []executor.Finding{silent}})
+		silent := api.Finding{Verdict: api.SeverityUnknown, Text: text, Node: m.nodeName(n)}
+		out = append(out, api.Rivals{Local: n == m.Self().Node, Findings: []api.Finding{silent}})
 	}
 	over, stop := m.d.Env.Clock.After(answersLimit)
 	defer stop()
@@ -122,7 +122,7 @@ func (m *machine) look() {
 	go func() {
 		ctx, cancel := context.WithTimeout(m.ctx, lookLimit)
 		defer cancel()
-		var found []executor.Finding
+		var found []api.Finding
 		if len(claims) > 0 {
 			found = node.Look(ctx, claims)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/enginetest"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/services/executor"
@@ -38,7 +39,7 @@ func TestAnotherVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	n1.members(1)
-	n1.in("web", executor.Started, 1)
+	n1.in("web", api.ServiceStarted, 1)
 
 	env := platformtest.NewEnv(t)
 	env.Env.FS = host.NewFS(n2.root)
@@ -87,7 +88,7 @@ func TestAnotherVersion(t *testing.T) {
 	if a := n1.ask("unfreeze", "service:web", 0); a.Code != 0 {
 		t.Errorf("unfreeze: %+v", a)
 	}
-	n1.in("web", executor.Started, 1)
+	n1.in("web", api.ServiceStarted, 1)
 	want := []string{"rgmanager of n2 is ignored: another version of rgmanager: " +
 		"it speaks version 5, this one 1 to 4; install the same haobox on all nodes"}
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {
@@ -121,7 +122,7 @@ func TestAnotherVersion(t *testing.T) {
 	// When the future is gone this version finds what it had left running.
 	stranger.Leave()
 	n1.run()
-	n1.in("web", executor.Started, 1)
+	n1.in("web", api.ServiceStarted, 1)
 	if diff := cmp.Diff(before, l.journal("web")); diff != "" {
 		t.Errorf("the service (-want +got)\n%s", diff)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/executor"
@@ -94,7 +95,7 @@ func (x *watching) close() { x.w.Close() }
 func (x *watching) changed(a executor.Changed) {
 	name := cmp.Or(a.New.Name, a.Old.Name)
 	switch {
-	case a.New.State != executor.Started || a.New.Owner != x.m.Self().Node:
+	case a.New.State != api.ServiceStarted || a.New.Owner != x.m.Self().Node:
 		x.forget(name)
 	case len(x.services[name]) == 0:
 		x.follow(name)

@@ -24,7 +24,6 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -72,7 +71,7 @@ type clustatCmd struct {
 	ctx                          context.Context
 	limit                        time.Duration // callLimit
 	env                          platform.Env
-	view                         api.View
+	view                         clustatView
 	every                        time.Duration
 	xml, json, fast, quorum, own bool
 }
@@ -198,22 +197,22 @@ func (t *clustatCmd) render(st *api.Status) (out string, code int) {
 		if g := st.Service(t.view.Service); g != nil {
 			code = int(g.State)
 			switch g.State {
-			case executor.Starting, executor.Started, executor.Stopping:
+			case api.ServiceStarting, api.ServiceStarted, api.ServiceStopping:
 				code = 0
 			}
 		}
 	}
 	switch {
 	case t.json:
-		text, err := st.JSON(t.view)
+		text, err := clustatJSON(st, t.view)
 		if err != nil {
 			return err.Error() + "\n", clustatExitError
 		}
 		return text, code
 	case t.xml:
-		return st.XML(t.view), code
+		return clustatXML(st, t.view), code
 	}
-	return st.Text(t.view) + t.problems(st), code
+	return clustatText(st, t.view) + t.problems(st), code
 }
 
 // problems are the lines of "haobox status". Only a person gets them: scripts parse the rest.

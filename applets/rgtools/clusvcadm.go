@@ -18,7 +18,6 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -216,16 +215,16 @@ func (t *clusvcadmCmd) request() error {
 // report prints rgmanager's answer and turns it into an exit status.
 func (t *clusvcadmCmd) report(st *api.Status, a api.Answer, target uint32) error {
 	fmt.Fprintln(t.out, a.Code)
-	if a.Code == executor.Again && st.Locked {
+	if a.Code == api.ResultAgain && st.Locked {
 		a.Reason = "clusvcadm: services are locked; clusvcadm -u unlocks them"
 	}
 	if a.Reason != "" {
 		fmt.Fprintln(t.env.Stderr, a.Reason) // scripts read the other lines
 	}
 	switch {
-	case a.Code == executor.Running:
+	case a.Code == api.ResultAlreadyRunning:
 		return nil
-	case a.Code != executor.OK:
+	case a.Code != api.ResultOK:
 		return exit.With(a.Code.ExitCode())
 	}
 	if t.do.action == "enable" || t.do.action == "relocate" {

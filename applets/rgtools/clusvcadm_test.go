@@ -10,7 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -146,7 +145,7 @@ func TestTexts(t *testing.T) {
 func TestReport(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		code executor.Result
+		code api.Result
 		out  string
 		exit int
 	}{{0, "Success\n", 0}, {-1, "Failure\n", 255}, {-19, "Warning; see system logs\n", 237}, {-99, "Unknown\n", 157}} {

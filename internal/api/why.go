@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-
-	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // Plan is the answer to POST /v1/plan: what would happen, and nothing done.
@@ -50,8 +48,8 @@ func (w *Why) Text(zone *time.Location) string {
 		fmt.Fprintf(&b, "%s is %s", w.Service.Name, w.Service.where())
 	}
 	// What a lack of quorum or a lost owner does to a service is no transition: the time is that of the state before.
-	before := w.Service.Wait.For == executor.ForQuorum && w.Service.State != executor.Started ||
-		w.Service.State == executor.Recover && w.Service.Owner != 0
+	before := w.Service.Wait.For == WaitForQuorum && w.Service.State != ServiceStarted ||
+		w.Service.State == ServiceRecovering && w.Service.Owner != 0
 	if !w.Service.Transition.IsZero() && !before {
 		fmt.Fprintf(&b, " since %s", w.Service.Transition.In(zone).Format(time.DateTime))
 	}

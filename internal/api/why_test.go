@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/haobox/haobox/internal/services/executor"
 )
 
 func decision() Decision {
@@ -21,8 +19,8 @@ func decision() Decision {
 func TestWhy_Text(t *testing.T) {
 	t.Parallel()
 	w := Why{Service: Service{
-		Name: "service:web", State: executor.Started, Owner: 2, OwnerName: "CNODE2", Restarts: 2,
-		Flags: executor.Frozen, Transition: time.Unix(1270000001, 0),
+		Name: "service:web", State: ServiceStarted, Owner: 2, OwnerName: "CNODE2", Restarts: 2,
+		Flags: FlagFrozen, Transition: time.Unix(1270000001, 0),
 	},
 		Decisions: []Decision{decision(),
 			{Time: time.UnixMilli(1270000002034), Cause: "request", Why: "asked to freeze", From: "started",
@@ -40,7 +38,7 @@ func TestWhy_Text(t *testing.T) {
 	if diff := cmp.Diff(want, w.Text(time.UTC)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
-	w = Why{Service: Service{Name: "service:x", State: executor.Started, Owner: 2, OwnerName: "CNODE2", Restarts: 1}}
+	w = Why{Service: Service{Name: "service:x", State: ServiceStarted, Owner: 2, OwnerName: "CNODE2", Restarts: 1}}
 	if got := w.Text(time.UTC); !strings.HasPrefix(got, "service:x is started on CNODE2, after a restart.\n") {
 		t.Errorf("after one restart: %s", got)
 	}
@@ -48,12 +46,12 @@ func TestWhy_Text(t *testing.T) {
 	if got := w.Text(time.UTC); !strings.Contains(got, ".\nIts heir is CNODE1, ") {
 		t.Errorf("with an heir: %s", got)
 	}
-	w = Why{Service: Service{Name: "service:x", State: executor.Stopped, Transition: time.Unix(1270000001, 0)}}
-	w.Service.Wait.For = executor.ForQuorum
+	w = Why{Service: Service{Name: "service:x", State: ServiceStopped, Transition: time.Unix(1270000001, 0)}}
+	w.Service.Wait.For = WaitForQuorum
 	if got := w.Text(time.UTC); !strings.HasPrefix(got, "service:x is stopped.\n") {
 		t.Errorf("without quorum: %s", got)
 	}
-	w = Why{Service: Service{Name: "service:x", State: executor.Stopped}}
+	w = Why{Service: Service{Name: "service:x", State: ServiceStopped}}
 	if diff := cmp.Diff("service:x is stopped.\n\nNo decision about it is left in the history.\n",
 		w.Text(time.UTC)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
@@ -63,8 +61,8 @@ func TestWhy_Text(t *testing.T) {
 func TestPlan_Text(t *testing.T) {
 	t.Parallel()
 	p := Plan{Event: "CNODE1 fails", Assumed: "it is fenced", Decisions: []Decision{decision()},
-		Before: []Service{{Name: "service:web", State: executor.Started, Owner: 1, OwnerName: "CNODE1"}},
-		After:  []Service{{Name: "service:web", State: executor.Started, Owner: 2, OwnerName: "CNODE2"}}}
+		Before: []Service{{Name: "service:web", State: ServiceStarted, Owner: 1, OwnerName: "CNODE1"}},
+		After:  []Service{{Name: "service:web", State: ServiceStarted, Owner: 2, OwnerName: "CNODE2"}}}
 	want := `If CNODE1 fails:
   service:web  started on CNODE1  =>  started on CNODE2
 

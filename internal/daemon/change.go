@@ -23,7 +23,6 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/systemd"
@@ -91,14 +90,14 @@ func keyChanges(env platform.Env, old, next *config.Config) bool {
 // hasLostMembers reports whether this node has worked in the fence domain, and nodes have failed since.
 // A node that waits for its first quorum has victims too, or its fenced does not answer.
 func hasLostMembers(ctx context.Context, env platform.Env) bool {
-	var domain fencing.Info
+	var domain api.FenceDomain
 	_, err := Ask(ctx, env, "fenced", "GET", "/v1/domain", &domain)
 	return err == nil && domain.Complete && len(domain.Victims) > 0
 }
 
 // unfenced returns the victims of fenced, and the absent nodes that still own a service.
 func unfenced(ctx context.Context, env platform.Env, members []int) (ids []int, err error) {
-	var domain fencing.Info
+	var domain api.FenceDomain
 	var status api.Status
 	_, noDomain := Ask(ctx, env, "fenced", "GET", "/v1/domain", &domain)
 	_, noStatus := Ask(ctx, env, "rgmanager", "GET", "/v1/status", &status)

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -48,7 +48,7 @@ func TestFacts_NodeLeavesMeanwhile(t *testing.T) {
 		case <-t.Context().Done():
 		}
 	})
-	views := make(chan []fencing.NodeView, 1)
+	views := make(chan []api.FenceNode, 1)
 	go func() {
 		f, _ := Facts(t.Context(), asker.Env, cmdtest.Patience)
 		views <- f.Nodes
@@ -60,8 +60,8 @@ func TestFacts_NodeLeavesMeanwhile(t *testing.T) {
 	close(gone)
 
 	got := <-views
-	if !slices.ContainsFunc(got, func(n fencing.NodeView) bool {
-		return n.Name == "b" && n.State == fencing.StateLeft
+	if !slices.ContainsFunc(got, func(n api.FenceNode) bool {
+		return n.Name == "b" && n.State == api.NodeLeft
 	}) {
 		t.Errorf("b is offline, and fenced says %+v", got)
 	}

@@ -39,9 +39,9 @@ func Rivals(env platform.Env, name string) rivals.Node {
 const rivalsFile = RunDir + "/rgmanager.rivals"
 
 // NoteRivals puts the result of a look into the node's report. What could not be found out is left out.
-func NoteRivals(files platform.FS, found []executor.Finding) error {
-	found = slices.DeleteFunc(slices.Clone(found), func(x executor.Finding) bool {
-		return x.Verdict == executor.FoundUnknown
+func NoteRivals(files platform.FS, found []api.Finding) error {
+	found = slices.DeleteFunc(slices.Clone(found), func(x api.Finding) bool {
+		return x.Verdict == api.SeverityUnknown
 	})
 	switch {
 	case slices.Equal(found, notedRivals(files)):
@@ -53,7 +53,7 @@ func NoteRivals(files platform.FS, found []executor.Finding) error {
 	return files.WriteFile(rivalsFile, text, 0o600)
 }
 
-func notedRivals(files platform.FS) (found []executor.Finding) {
+func notedRivals(files platform.FS) (found []api.Finding) {
 	if text, err := files.ReadFile(rivalsFile); err != nil || json.Unmarshal(text, &found) != nil {
 		return nil
 	}
@@ -65,7 +65,7 @@ const rivalsLimit = 6 * time.Second
 
 // AskRivals returns what the rgmanagers of the other nodes find, and with local also that of
 // this node. It returns nothing if rgmanager is not running, or is too old to know the question.
-func AskRivals(ctx context.Context, env platform.Env, local bool) (out []executor.Finding) {
+func AskRivals(ctx context.Context, env platform.Env, local bool) (out []api.Finding) {
 	rgmanager := Client(env, "rgmanager")
 	rgmanager.Limit = rivalsLimit
 	var all []api.Rivals
@@ -76,7 +76,7 @@ func AskRivals(ctx context.Context, env platform.Env, local bool) (out []executo
 	}
 	if err != nil {
 		text := "cannot ask the nodes what starts resources outside the cluster: " + err.Error()
-		return []executor.Finding{{Verdict: executor.FoundUnknown, Text: text}}
+		return []api.Finding{{Verdict: api.SeverityUnknown, Text: text}}
 	}
 	for _, node := range all {
 		if local || !node.Local {

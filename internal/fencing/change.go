@@ -5,13 +5,14 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
 // change is this node's progress through the newest change of the domain.
 type change struct {
 	id      uint64
-	wait    WaitState
+	wait    api.DomainPhase
 	master  cluster.NodeID
 	blocked bool // fencing waits for quorum
 }
@@ -26,31 +27,31 @@ func (c *Core) advanceChange() {
 	}
 	mine := c.mine()
 	if mine == nil {
-		c.change.wait, c.change.id, c.change.blocked = WaitNone, 0, false
+		c.change.wait, c.change.id, c.change.blocked = api.PhaseIdle, 0, false
 		c.dropJobs()
 		return
 	}
 	if c.change.id != c.st.change {
-		c.change.id, c.change.wait, c.said.notQuorate, c.change.blocked = c.st.change, WaitQuorum, false, false
+		c.change.id, c.change.wait, c.said.notQuorate, c.change.blocked = c.st.change, api.PhaseQuorum, false, false
 	}
-	if c.change.wait == WaitMessages && c.sent.start != c.change.id {
-		c.change.wait = WaitQuorum // what was sent is lost
+	if c.change.wait == api.PhaseMessages && c.sent.start != c.change.id {
+		c.change.wait = api.PhaseQuorum // what was sent is lost
 	}
-	if c.change.wait == WaitQuorum && !c.awaitQuorum(mine) {
+	if c.change.wait == api.PhaseQuorum && !c.awaitQuorum(mine) {
 		return
 	}
-	if c.change.wait == WaitMessages && !c.awaitMessages() {
+	if c.change.wait == api.PhaseMessages && !c.awaitMessages() {
 		return
 	}
 	if c.change.master != c.self.Node {
 		c.dropJobs()
-		if c.change.wait == WaitFencing && len(c.st.victims) > 0 {
+		if c.change.wait == api.PhaseFencing && len(c.st.victims) > 0 {
 			c.log(slog.LevelInfo, "fencing deferred to %s", c.name(c.change.master))
 		}
-		c.change.wait = WaitNone
+		c.change.wait = api.PhaseIdle
 		return
 	}
-	if c.change.wait == WaitFencing {
+	if c.change.wait == api.PhaseFencing {
 		c.fence()
 	}
 }
@@ -85,7 +86,7 @@ func (c *Core) awaitQuorum(mine *member) bool {
 			c.self.Node, c.change.id, bit(!mine.complete)|bit(mine.complete)<<1, c.said.counts)
 		c.send(command{kind: kindStart, change: c.change.id})
 	}
-	c.change.wait = WaitMessages
+	c.change.wait = api.PhaseMessages
 	return true
 }
 
@@ -102,7 +103,7 @@ func (c *Core) awaitMessages() bool {
 		word = "complete"
 	}
 	c.log(slog.LevelDebug, "set_master from %d to %s node %d", c.change.master, word, master)
-	c.change.master, c.change.wait = master, WaitFencing
+	c.change.master, c.change.wait = master, api.PhaseFencing
 	return true
 }
 

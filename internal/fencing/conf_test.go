@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 )
 
@@ -96,15 +97,15 @@ func TestWords(t *testing.T) {
 	if _, ok := ParseRace("both"); ok {
 		t.Error("both is a policy")
 	}
-	for c, want := range map[Code]string{0: "error unknown", CodeSuccess: "success",
-		CodeConfigDevice: "error config device",
-		CodeStatusError:  "status error", 16: "error unknown"} {
+	for c, want := range map[api.FenceCode]string{0: "error unknown", api.CodeSuccess: "success",
+		api.CodeConfigDevice: "error config device",
+		api.CodeStatusError:  "status error", 16: "error unknown"} {
 		if got := c.String(); got != want {
 			t.Errorf("code %d is %q, want %q", c, got, want)
 		}
 	}
-	if got := WaitMessages.String() + " " + HowExternal.String() + " " +
-		ReasonProcess.String(); got != "messages external fence daemon failed" {
+	if got := api.PhaseMessages.String() + " " + api.HowExternal.String() + " " +
+		api.ReasonProcess.String(); got != "messages external fence daemon failed" {
 		t.Error(got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -106,7 +107,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 // shown is what Info and Nodes show beside the state.
 type shown struct {
 	ready, blocked bool
-	wait           WaitState
+	wait           api.DomainPhase
 	master         cluster.NodeID
 	ring           uint64
 }
@@ -158,8 +159,8 @@ func (c *Core) take(ev Event) {
 		c.beginProof(ev.Node)
 	case ProveAgain:
 		clear(c.proving.tries)
-	case Proof:
-		c.tellProof(ev)
+	case Proved:
+		c.tellProof(ev.Proof)
 	case Proofs:
 		c.proving.saved, c.sent.oldProofs = slices.Clone(ev), false
 	case Check:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 )
@@ -143,7 +144,7 @@ func splitOff() (cluster.Membership, cluster.Quorum, cluster.View) {
 
 func ok(at time.Time) fencing.Result {
 	return fencing.Result{
-		OK: true, Entries: []fencing.Entry{{Agent: "fence_zvmip", Code: fencing.CodeSuccess, Start: at, End: at}},
+		OK: true, Entries: []fencing.Entry{{Agent: "fence_zvmip", Code: api.CodeSuccess, Start: at, End: at}},
 	}
 }
 
@@ -195,7 +196,7 @@ func TestCore_LogOfAFailure(t *testing.T) {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 	hist := s.core.History()
-	if len(hist) != 1 || !hist[0].OK || hist[0].How != fencing.HowAgent || hist[0].Master != 1 ||
+	if len(hist) != 1 || !hist[0].OK || hist[0].How != api.HowAgent || hist[0].Master != 1 ||
 		hist[0].Agent != "fence_zvmip" || hist[0].End.Sub(hist[0].Start) != time.Second {
 		t.Errorf("history %+v", hist)
 	}
@@ -248,7 +249,7 @@ func (s *solo) fail() {
 		Run: f[len(f)-1].Run,
 		Result: fencing.Result{
 			Entries: []fencing.Entry{
-				{Agent: "fence_zvmip", Code: fencing.CodeAgent, Start: at, End: at, Detail: "Connection timed out"},
+				{Agent: "fence_zvmip", Code: api.CodeAgent, Start: at, End: at, Detail: "Connection timed out"},
 			},
 		},
 	})
@@ -311,12 +312,12 @@ func TestCore_Retries(t *testing.T) {
 	// A result that differs is logged in full again.
 	f := s.fences()
 	s.feed(fencing.Ended{
-		Run: f[len(f)-1].Run, Result: fencing.Result{Entries: []fencing.Entry{{Code: fencing.CodeNoMethod}}},
+		Run: f[len(f)-1].Run, Result: fencing.Result{Entries: []fencing.Entry{{Code: api.CodeNoMethod}}},
 	})
 	if n := count("fence CNODE1 dev 0.0 agent none result: error no method"); n != 1 {
 		t.Errorf("a new result is not in the log:\n%s", strings.Join(s.log, "\n"))
 	}
-	if s.core.Nodes()[1].State != fencing.StateVictim {
+	if s.core.Nodes()[1].State != api.NodeVictim {
 		t.Errorf("node 2 is %s", s.core.Nodes()[1].State)
 	}
 }
@@ -436,13 +437,13 @@ func TestCore_OffIsOfTheLifeBefore(t *testing.T) {
 	mb, q, v := splitOff()
 	s.engine(mb, v, q)
 	s.feed(fencing.Ended{Run: s.fences()[0].Run, Result: ok(s.now)})
-	is := func(what string, state fencing.NodeState, ring uint64) {
+	is := func(what string, state api.FenceState, ring uint64) {
 		t.Helper()
 		if n := s.core.Nodes()[1]; n.State != state || n.Ring != ring {
 			t.Errorf("%s: %s as of ring %d, want %s as of %d", what, n.State, n.Ring, state, ring)
 		}
 	}
-	is("fenced", fencing.StateOff, 8)
+	is("fenced", api.NodeOff, 8)
 	one := cluster.Member{Node: 1, Instance: 1}
 	next := func(seq uint64, members, joined, left []cluster.NodeID) {
 		s.engine(cluster.Membership{Ring: ring(seq), Members: members, Joined: joined, Left: left},
@@ -450,15 +451,15 @@ func TestCore_OffIsOfTheLifeBefore(t *testing.T) {
 			cluster.Quorum{Ring: ring(seq), Quorate: true})
 	}
 	next(12, []cluster.NodeID{1, 3}, []cluster.NodeID{3}, nil)
-	is("while another node comes", fencing.StateOff, 12)
+	is("while another node comes", api.NodeOff, 12)
 	next(16, []cluster.NodeID{1, 2, 3}, []cluster.NodeID{2}, nil)
-	is("back in the cluster", fencing.StateOff, 15)
+	is("back in the cluster", api.NodeOff, 15)
 	next(20, []cluster.NodeID{1, 2}, nil, []cluster.NodeID{3})
-	is("still there", fencing.StateOff, 15)
+	is("still there", api.NodeOff, 15)
 	next(24, []cluster.NodeID{1, 2}, []cluster.NodeID{2}, []cluster.NodeID{2})
-	is("gone and back at once", fencing.StateOff, 23)
+	is("gone and back at once", api.NodeOff, 23)
 	next(28, []cluster.NodeID{1}, nil, []cluster.NodeID{2})
-	is("gone again, and not fenced", fencing.StateOff, 23)
+	is("gone again, and not fenced", api.NodeOff, 23)
 }
 
 func TestCore_Lost(t *testing.T) {
@@ -480,7 +481,7 @@ func TestCore_Lost(t *testing.T) {
 	}
 	s.acts = nil
 	s.feed(fencing.Ended{Run: run, Result: ok(s.now)}, fencing.Tick{}, fencing.Join{})
-	if len(s.acts) > 0 || s.core.Nodes()[1].State != fencing.StateUnknown {
+	if len(s.acts) > 0 || s.core.Nodes()[1].State != api.NodeUnknown {
 		t.Errorf("after the end: %+v, %+v", s.acts, s.core.Nodes())
 	}
 }
@@ -540,7 +541,7 @@ func TestCore_Unfence(t *testing.T) {
 		r := ok(s.now)
 		r.OK = works
 		if !works {
-			r.Entries[0].Code = fencing.CodeAgent
+			r.Entries[0].Code = api.CodeAgent
 		}
 		s.feed(fencing.Unfenced{Result: r})
 		if got := s.core.Info().Joined; got != works {

@@ -2,14 +2,12 @@ package fencing
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -17,19 +15,6 @@ import (
 // on such reports while the ring is broken and nothing can be agreed on. It changes
 // nothing in the fence domain: the node becomes a victim as usual when corosync has
 // noticed, and is switched on again then. See docs/adr/0045.
-
-// Verb is what a voter says about a node.
-type Verb string
-
-// The verbs. A report proves nothing: it only makes fenced look.
-const (
-	// VerbWatch promises to report the node's failure, for WatchLease.
-	VerbWatch Verb = "watch"
-	// VerbFailed reports that the node has power but cannot run.
-	VerbFailed Verb = "failed"
-	// VerbOff reports that the node has lost its power.
-	VerbOff Verb = "off"
-)
 
 const (
 	// WatchLease is how long VerbWatch counts. Ours: three heartbeats of a voter.
@@ -47,13 +32,11 @@ const (
 	// long enough for SMAPI to restart.
 	maxSwitchOns  = 10
 	switchOnPause = 30 * time.Second
-	// maxVoter bounds the name of a voter, in bytes.
-	maxVoter = 64
 )
 
 // Vote is the event of a voter's report.
 type Vote struct {
-	Verb Verb
+	Verb api.VoteVerb
 	Node cluster.NodeID
 	// Voter is a name for the log.
 	Voter string
@@ -66,27 +49,6 @@ type Vote struct {
 }
 
 func (Vote) event() {}
-
-// VoteRequest is the body of POST /v1/vote on fenced's control socket.
-type VoteRequest struct {
-	Verb Verb `json:"verb"`
-	// Name is a node, or the port of its fence device. With VerbWatch, "" means this node.
-	Name  string `json:"name"`
-	Voter string `json:"voter"`
-}
-
-// Check returns what is wrong with a request, in words for its sender.
-func (r VoteRequest) Check() error {
-	switch {
-	case r.Verb != VerbWatch && r.Verb != VerbFailed && r.Verb != VerbOff:
-		return fmt.Errorf("unknown verb %.32q: use watch, failed or off", r.Verb)
-	case r.Verb != VerbWatch && r.Name == "":
-		return fmt.Errorf("%q needs the name of a node", r.Verb)
-	case r.Voter == "" || len(r.Voter) > maxVoter || strings.ContainsFunc(r.Voter, unicode.IsControl):
-		return errors.New("the voter needs a name of 1 to 64 printable characters")
-	}
-	return nil
-}
 
 // early holds the reports about the members of one ring.
 type early struct {
@@ -152,7 +114,7 @@ func (c *Core) mayActEarly() bool {
 // vote takes a report.
 func (c *Core) vote(v Vote) {
 	e := &c.early
-	if v.Verb == VerbWatch {
+	if v.Verb == api.VoteWatch {
 		if v.Node == c.self.Node {
 			c.revision += uint64(bit(e.watchedUntil.IsZero()))
 			e.watchedUntil = c.now.Add(cmp.Or(v.Lease, WatchLease))
@@ -170,7 +132,7 @@ func (c *Core) vote(v Vote) {
 		e.suspects = append(e.suspects, s)
 	}
 	e.ring, e.spare = c.engine.members.Ring.Seq, v.Spare
-	if v.Verb == VerbOff && s.offAt.IsZero() {
+	if v.Verb == api.VoteOff && s.offAt.IsZero() {
 		s.offAt = c.now
 	}
 }
@@ -388,7 +350,7 @@ func lastFault(r Result) string {
 }
 
 // showEarly adds what is known from voters to the view of a node.
-func (c *Core) showEarly(n *NodeView) {
+func (c *Core) showEarly(n *api.FenceNode) {
 	n.Watched = n.ID == c.self.Node && !c.early.watchedUntil.IsZero()
 	if s := c.early.suspect(n.ID); s != nil && s.proven && n.Ring == c.early.ring {
 		n.OffAt = s.offAt.UnixMilli()

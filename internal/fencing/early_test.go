@@ -5,20 +5,21 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
 func TestVoteRequest_Check(t *testing.T) {
 	t.Parallel()
-	for r, ok := range map[VoteRequest]bool{
-		{VerbWatch, "", "z/VM"}:                  true,
-		{VerbFailed, "n1", "z/VM"}:               true,
-		{VerbOff, "n1", strings.Repeat("x", 64)}: true,
-		{VerbOff, "n1", strings.Repeat("x", 65)}: false,
-		{VerbOff, "n1", ""}:                      false,
-		{VerbOff, "n1", "two\nlines"}:            false,
-		{VerbOff, "", "z/VM"}:                    false,
-		{"on", "n1", "z/VM"}:                     false,
+	for r, ok := range map[api.VoteRequest]bool{
+		{api.VoteWatch, "", "z/VM"}:                  true,
+		{api.VoteFailed, "n1", "z/VM"}:               true,
+		{api.VoteOff, "n1", strings.Repeat("x", 64)}: true,
+		{api.VoteOff, "n1", strings.Repeat("x", 65)}: false,
+		{api.VoteOff, "n1", ""}:                      false,
+		{api.VoteOff, "n1", "two\nlines"}:            false,
+		{api.VoteOff, "", "z/VM"}:                    false,
+		{"on", "n1", "z/VM"}:                         false,
 	} {
 		if err := r.Check(); (err == nil) != ok {
 			t.Errorf("%q: %v", r, err)
@@ -35,9 +36,9 @@ func TestEarly_Watched(t *testing.T) {
 			t.Fatalf("watched should be %v for node 2 alone: %+v", watched, n)
 		}
 	}
-	r.report(VerbWatch, 1, 2)
+	r.report(api.VoteWatch, 1, 2)
 	want(false)
-	r.report(VerbWatch, 2, 2)
+	r.report(api.VoteWatch, 2, 2)
 	r.wait(WatchLease - 1)
 	want(true)
 	r.wait(1)
@@ -47,7 +48,7 @@ func TestEarly_Watched(t *testing.T) {
 	if r.core(2).Revision() != revision {
 		t.Error("a Tick at rest makes a new revision")
 	}
-	r.report(VerbWatch, 2, 2)
+	r.report(api.VoteWatch, 2, 2)
 	r.cfg.Events = false
 	r.tell(2, Reconfigured{r.cfg})
 	want(false)
@@ -75,7 +76,7 @@ func TestEarly_IgnoredReports(t *testing.T) {
 			r := newRig(t, 3)
 			prepare(r)
 			r.still = true
-			r.report(VerbOff, 3, 1)
+			r.report(api.VoteOff, 3, 1)
 			r.wait(time.Second)
 			r.want()
 		})
@@ -86,7 +87,7 @@ func TestEarly_RepeatedReports(t *testing.T) {
 	t.Parallel()
 	r := seenOff(t)
 	r.wait(time.Second)
-	r.report(VerbOff, 3, 1)
+	r.report(api.VoteOff, 3, 1)
 	r.wait(time.Minute)
 	r.want()
 	r.wantLog(1, "z/VM reports n3")
@@ -103,7 +104,7 @@ func TestEarly_ThreeLooks(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3)
 	r.still = true
-	r.report(VerbOff, 3, 1)
+	r.report(api.VoteOff, 3, 1)
 	r.want("1: look 3")
 	for range 2 {
 		r.end("1: look 3", false)
@@ -130,7 +131,7 @@ func TestEarly_ReportInTheNextRing(t *testing.T) {
 	r := seenOff(t)
 	r.queue = nil
 	r.setRing(r.in)
-	r.report(VerbFailed, 3, 1)
+	r.report(api.VoteFailed, 3, 1)
 	r.wait(time.Second)
 	r.want()
 	r.wantLog(1, "ignoring the report of z/VM: n3 still answers")
@@ -141,8 +142,8 @@ func TestEarly_EchoOfAnEarlierReport(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 5)
 	r.still = true
-	r.report(VerbFailed, 3, 1)
-	r.report(VerbFailed, 4, 1)
+	r.report(api.VoteFailed, 3, 1)
+	r.report(api.VoteFailed, 4, 1)
 	r.deliver()
 	r.deliver()
 	r.after(stallTime, "1: off 4")
@@ -155,7 +156,7 @@ func TestEarly_ShotIsCanceled(t *testing.T) {
 	r.want("1: cancel off 3")
 
 	r = shotEarly(t)
-	r.report(VerbOff, 3, 1)
+	r.report(api.VoteOff, 3, 1)
 	r.end("1: look 3", true)
 	r.want("1: look 3", "1: cancel off 3")
 	r.resume()
@@ -171,7 +172,7 @@ func TestEarly_OffAtTheReport(t *testing.T) {
 	t.Parallel()
 	r := shotEarly(t)
 	at := r.now
-	r.report(VerbOff, 3, 1)
+	r.report(api.VoteOff, 3, 1)
 	r.wait(time.Second)
 	r.end("1: off 3", true)
 	r.end("1: look 3", true)
@@ -188,7 +189,7 @@ func TestEarly_NewMemberDoesNotShoot(t *testing.T) {
 	r.still = true
 	r.tell(1, Join{})
 	r.deliver()
-	r.report(VerbFailed, 3, 1, 2)
+	r.report(api.VoteFailed, 3, 1, 2)
 	r.after(stallTime, "2: off 3")
 }
 
@@ -197,8 +198,8 @@ func TestEarly_OnAgain(t *testing.T) {
 	shots := func(t *testing.T) *rig {
 		r := newRig(t, 5)
 		r.still = true
-		r.report(VerbFailed, 4, 1)
-		r.report(VerbFailed, 5, 1)
+		r.report(api.VoteFailed, 4, 1)
+		r.report(api.VoteFailed, 5, 1)
 		r.after(stallTime, "1: off 4", "1: off 5")
 		r.end("1: off 5", false)
 		return r

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -40,7 +41,7 @@ type job struct {
 	started     time.Time
 	next        time.Time
 	// done is the operation that made it off, if it did.
-	done     *Op
+	done     *api.FenceOp
 	sentDone bool
 	result   string // of the last attempt, for the limits of logging
 	still    time.Time
@@ -65,7 +66,7 @@ func (c *Core) fence() {
 		gone := v == nil || v.id != j.id
 		switch r := c.find(j.node); {
 		case !gone || !j.running:
-		case !j.look && r != nil && r.how == HowMember:
+		case !j.look && r != nil && r.how == api.HowMember:
 			c.work.letGo = append(c.work.letGo, j)
 		default:
 			c.out = append(c.out, Cancel{j.run})
@@ -73,7 +74,7 @@ func (c *Core) fence() {
 		return gone
 	})
 	if len(c.st.victims) == 0 {
-		c.change.blocked, c.change.wait = false, WaitNone
+		c.change.blocked, c.change.wait = false, api.PhaseIdle
 		c.complete()
 		return
 	}
@@ -182,7 +183,7 @@ func (c *Core) ended(ev Ended) {
 		return
 	}
 	name := c.name(j.node)
-	op := Op{
+	op := api.FenceOp{
 		Node: j.node, Name: name, Master: c.self.Node, OK: ev.Result.OK, Start: j.started, End: c.now, Attempts: 1,
 	}
 	if v := c.st.victim(j.node); v != nil {
@@ -196,7 +197,7 @@ func (c *Core) ended(ev Ended) {
 	if loud := j.attempt <= loggedRetries || lines.String() != j.result; loud || ev.Result.OK {
 		for _, e := range ev.Result.Entries {
 			level := slog.LevelDebug
-			if e.Code != CodeSuccess {
+			if e.Code != api.CodeSuccess {
 				level = slog.LevelError
 			}
 			c.log(level, "fence %s", e.Line(name))
@@ -209,7 +210,7 @@ func (c *Core) ended(ev Ended) {
 	}
 	j.result = lines.String()
 	if ev.Result.OK {
-		op.How = HowAgent
+		op.How = api.HowAgent
 		j.done = &op
 		return
 	}
@@ -255,7 +256,7 @@ func (c *Core) back(v *victim) bool {
 func (c *Core) kill(v *victim) {
 	stale := c.replica.View().Has(cluster.Member{Node: v.node, Instance: v.instance})
 	k := killed{v.node, c.engine.members.Ring.Seq}
-	if v.reason != ReasonProcess && !stale || !c.engine.has(v.node) || slices.Contains(c.work.killed, k) {
+	if v.reason != api.ReasonProcess && !stale || !c.engine.has(v.node) || slices.Contains(c.work.killed, k) {
 		return
 	}
 	c.work.killed = append(slices.DeleteFunc(c.work.killed, func(o killed) bool { return o.node == v.node }), k)

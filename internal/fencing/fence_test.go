@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -34,7 +35,8 @@ func TestChange_MasterLeaves(t *testing.T) {
 	r.tell(1, Leave{})
 	r.tell(1, Tick{})
 	r.want("1: fence 4", "1: fence 5", "1: cancel fence 5", "2: fence 4", "2: fence 5")
-	if in := r.core(1).Info(); in.Wait != WaitNone || in.Master != 0 || in.Nodes[0].Member || !in.Nodes[1].Member ||
+	if in := r.core(1).
+		Info(); in.Wait != api.PhaseIdle || in.Master != 0 || in.Nodes[0].Member || !in.Nodes[1].Member ||
 		in.Nodes[1].Victim || !in.Nodes[3].Victim {
 		t.Errorf("%+v", in)
 	}
@@ -74,7 +76,8 @@ func TestChange_LostMessagesAreSentAgain(t *testing.T) {
 	r.drop()
 	r.wantNodes(2, "member member off")
 	if h := r.core(2).
-		History(); h[0].Reason != ReasonNode || r.core(1).Info().Wait != WaitNone || !r.core(2).Next().IsZero() {
+		History(); h[0].Reason != api.ReasonNode || r.core(1).Info().Wait != api.PhaseIdle ||
+		!r.core(2).Next().IsZero() {
 		t.Errorf("history %+v, %+v, next Tick at %v", h, r.core(1).Info(), r.core(2).Next())
 	}
 	r.wantLog(0, "was lost")
@@ -129,7 +132,7 @@ func TestFence_WaitsForTheView(t *testing.T) {
 		quorum := r.nextRing(tc.members)[1]
 		r.tellAll(Cluster{cluster.Membership{Ring: r.ring, Members: tc.members, Left: tc.left}}, quorum)
 		r.wait(time.Second)
-		if in := r.core(1).Info(); (len(r.did) == 0) != tc.waits || (in.Wait == WaitQuorum) != tc.waits {
+		if in := r.core(1).Info(); (len(r.did) == 0) != tc.waits || (in.Wait == api.PhaseQuorum) != tc.waits {
 			t.Errorf("%s: the cores did %q; %+v", tc.name, r.did, in)
 		}
 	}
@@ -289,7 +292,7 @@ func TestRace_NoneAgainstADaemon(t *testing.T) {
 	r.wait(8 * time.Second)
 	r.end("2: fence 1", false)
 	r.after(defaultOverrideTime, "2: fence 1")
-	if n := r.cfg.rank(&victim{reason: ReasonProcess}) + (&Config{}).rank(&victim{}); n != 0 {
+	if n := r.cfg.rank(&victim{reason: api.ReasonProcess}) + (&Config{}).rank(&victim{}); n != 0 {
 		t.Errorf("without a race the rank is %d", n)
 	}
 }
@@ -434,7 +437,7 @@ func TestFence_LateOff(t *testing.T) {
 func TestFence_VictimNow(t *testing.T) {
 	t.Parallel()
 	w := work{
-		jobs: []*job{{node: 1}, {node: 2, attempt: 1, done: &Op{}}, {node: 3, attempt: 1},
+		jobs: []*job{{node: 1}, {node: 2, attempt: 1, done: &api.FenceOp{}}, {node: 3, attempt: 1},
 			{node: 4, attempt: 1, running: true}},
 	}
 	for _, want := range []cluster.NodeID{4, 3, 0} {
@@ -475,7 +478,10 @@ func TestJoin_Unfence(t *testing.T) {
 	r.want() // it does not know yet who is missing
 	r.tellAll(events[:2]...)
 	r.want("1: unfence")
-	r.tell(1, Unfenced{Result{Entries: []Entry{{Agent: "good", Code: CodeSuccess}, {Agent: "bad", Code: CodeAgent}}}})
+	r.tell(1,
+		Unfenced{Result{
+			Entries: []Entry{{Agent: "good", Code: api.CodeSuccess}, {Agent: "bad", Code: api.CodeAgent}},
+		}})
 	r.wantLog(0, "good")
 	r.wantLog(1, "bad")
 }
@@ -507,7 +513,7 @@ func TestManual_FenceNode(t *testing.T) {
 	r.tell(2, External{Node: 3, Ring: r.ring.Seq})
 	r.fail(3)
 	r.want()
-	if h := r.core(1).History(); len(h) != 1 || h[0].How != HowExternal {
+	if h := r.core(1).History(); len(h) != 1 || h[0].How != api.HowExternal {
 		t.Errorf("%+v", h)
 	}
 
@@ -528,7 +534,7 @@ func TestStartup_Looks(t *testing.T) {
 	}
 	for i, linked := range []bool{true, false, true, true} {
 		r.wantLog(0, "can be reached")
-		r.endWith("1: look 3", Result{Linked: linked, Entries: []Entry{{Code: CodeStatusError}}})
+		r.endWith("1: look 3", Result{Linked: linked, Entries: []Entry{{Code: api.CodeStatusError}}})
 		r.after(defaultOverrideTime<<i, "1: look 3")
 	}
 	r.wantLog(1, "it is not known to be off")

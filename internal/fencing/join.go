@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -77,7 +78,7 @@ func (c *Core) unfenced(r Result) {
 	name := c.name(c.self.Node)
 	for _, e := range r.Entries {
 		level := slog.LevelDebug
-		if e.Code != CodeSuccess {
+		if e.Code != api.CodeSuccess {
 			level = slog.LevelError
 		}
 		c.log(level, "unfence %s", e.Line(name))

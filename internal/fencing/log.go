@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -56,10 +57,10 @@ func (c *Core) logNotes() {
 			c.log(slog.LevelInfo,
 				"node %d failed outside the fence domain: it is not fenced, and its state is unknown", n.node)
 		case noteDone:
-			if j := c.job(n.node); j != nil && (n.how == HowMember || n.how == HowExternal) {
+			if j := c.job(n.node); j != nil && (n.how == api.HowMember || n.how == api.HowExternal) {
 				c.log(slog.LevelDebug, "averting fence of node %s cluster member %d cpg member %d external %d",
 					c.name(n.node),
-					bit(c.engine.has(n.node)), bit(hasNode(c.replica.View(), n.node)), bit(n.how == HowExternal))
+					bit(c.engine.has(n.node)), bit(hasNode(c.replica.View(), n.node)), bit(n.how == api.HowExternal))
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -15,7 +16,7 @@ func seenOff(t *testing.T) *rig {
 	t.Helper()
 	r := newRig(t, 3)
 	r.still = true
-	r.report(VerbOff, 3, 1)
+	r.report(api.VoteOff, 3, 1)
 	r.want("1: look 3")
 	r.end("1: look 3", true)
 	return r
@@ -26,7 +27,7 @@ func shotEarly(t *testing.T) *rig {
 	t.Helper()
 	r := newRig(t, 3)
 	r.still = true
-	r.report(VerbFailed, 3, 1, 2)
+	r.report(api.VoteFailed, 3, 1, 2)
 	r.after(150*time.Millisecond, "1: off 3")
 	return r
 }
@@ -51,11 +52,11 @@ func TestProof_RingStandsStill(t *testing.T) {
 // The messages may have come back long ago, and wait for fenced to read them.
 func TestProof_FencedWasPaused(t *testing.T) {
 	t.Parallel()
-	for _, verb := range []Verb{VerbOff, VerbFailed} {
+	for _, verb := range []api.VoteVerb{api.VoteOff, api.VoteFailed} {
 		r := newRig(t, 3)
 		r.still = true
 		r.report(verb, 3, 1)
-		if verb == VerbOff {
+		if verb == api.VoteOff {
 			r.want("1: look 3")
 			r.end("1: look 3", true)
 		}
@@ -80,8 +81,8 @@ func TestProof_OthersKeepQuorum(t *testing.T) {
 		"member member proven proven"} {
 		r := newRig(t, 4, func(c *Config) { c.Nodes[3].Votes = 2 })
 		r.still = true
-		r.tell(1, Vote{Verb: VerbOff, Node: 3, Spare: spare})
-		r.tell(1, Vote{Verb: VerbOff, Node: 4, Spare: spare})
+		r.tell(1, Vote{Verb: api.VoteOff, Node: 3, Spare: spare})
+		r.tell(1, Vote{Verb: api.VoteOff, Node: 4, Spare: spare})
 		r.end("1: look 3", true)
 		r.end("1: look 4", true)
 		r.wait(time.Second)
@@ -89,8 +90,8 @@ func TestProof_OthersKeepQuorum(t *testing.T) {
 	}
 	r := newRig(t, 3)
 	r.still = true
-	r.report(VerbFailed, 2, 1)
-	r.report(VerbFailed, 3, 1)
+	r.report(api.VoteFailed, 2, 1)
+	r.report(api.VoteFailed, 3, 1)
 	r.wait(time.Second)
 	r.want()
 	r.wantLog(2, "the cluster would have no quorum without")
@@ -113,11 +114,11 @@ func TestProof_DevicesSayOff(t *testing.T) {
 func TestProof_AskedAfterTheReport(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3)
-	r.report(VerbOff, 3, 1)
+	r.report(api.VoteOff, 3, 1)
 	r.want("1: look 3", "1: cancel look 3")
 	earlier := r.runs["1: look 3"]
 	r.still = true
-	r.report(VerbOff, 3, 1)
+	r.report(api.VoteOff, 3, 1)
 	r.tell(1, Ended{Run: earlier, Result: Result{OK: true}})
 	r.wait(time.Second)
 	r.wantNodes(1, "member member member")
@@ -128,11 +129,11 @@ func TestProof_AskedAfterTheReport(t *testing.T) {
 func TestProof_MasterSwitchesOff(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3)
-	r.report(VerbFailed, 1, 2, 3)
+	r.report(api.VoteFailed, 1, 2, 3)
 	r.wait(time.Second)
 	r.want() // the ring works
 	r.still = true
-	r.report(VerbFailed, 1, 1, 2, 3)
+	r.report(api.VoteFailed, 1, 1, 2, 3)
 	r.after(150*time.Millisecond, "2: off 1")
 	r.end("2: off 1", false)
 	r.wait(time.Minute)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 )
@@ -32,71 +33,15 @@ const (
 // Withheld is the Detail of a device that was not asked, because its last failure may have been a wrong password.
 const Withheld = "not asked again after a failure, because wrong passwords may lock the account"
 
-// Outcome is what a device has shown.
-type Outcome uint8
-
-// The outcomes.
-const (
-	// OutcomeUntold is that of an agent that cannot be asked about a node without harm.
-	OutcomeUntold Outcome = iota
-	// OutcomeWorks means that the device answers and knows the node, or has fenced it.
-	OutcomeWorks
-	OutcomeFailed
-	// OutcomeDenied means that a real fencing lacked the authority. No status disproves that.
-	OutcomeDenied
-)
-
-// Answer is what one device has said about a node. Method and Device are names in cluster.conf.
-type Answer struct {
-	Method  string  `json:"method"`
-	Device  string  `json:"device"`
-	Outcome Outcome `json:"outcome"`
-	Detail  string  `json:"detail"`
-}
-
-// Failed reports whether the device would not fence the node.
-func (a Answer) Failed() bool { return a.Outcome >= OutcomeFailed }
-
-// Proof is what the devices of a node have said last. As an event it is a result of
-// this node, and the core fills in By, Time and Since.
-type Proof struct {
-	// By has asked about Node.
-	Node cluster.NodeID `json:"node"`
-	By   cluster.NodeID `json:"by"`
-	// Sum is SumOf the node in the configuration that was used.
-	Sum uint64 `json:"sum"`
-	// Time is when it ended. Since is when the proofs began to fail, or to work.
-	Time  time.Time `json:"time"`
-	Since time.Time `json:"since"`
-	// Final marks a real fencing, or the check of a person who insists.
-	Final bool `json:"final,omitempty"`
-	// Answers end for each method at the first device that does not work.
-	Answers []Answer `json:"answers"`
-}
-
 // Proofs outlive the daemons. As an action, the shell saves them on disk; as an event, they are what was saved.
-type Proofs []Proof
+type Proofs []api.Proof
 
-func (Proof) event()   {}
+// Proved is the event of a proof that this node has made. The core fills in By, Time and Since.
+type Proved struct{ Proof api.Proof }
+
+func (Proved) event()  {}
 func (Proofs) event()  {}
 func (Proofs) action() {}
-
-// Works reports whether all devices of some method work.
-func (p Proof) Works() bool {
-	return slices.ContainsFunc(p.Answers, func(a Answer) bool {
-		return !slices.ContainsFunc(p.Answers, func(o Answer) bool {
-			return o.Method == a.Method && o.Outcome != OutcomeWorks
-		})
-	})
-}
-
-// Failure returns the first device that failed, or nil.
-func (p Proof) Failure() *Answer {
-	if i := slices.IndexFunc(p.Answers, Answer.Failed); i >= 0 {
-		return &p.Answers[i]
-	}
-	return nil
-}
 
 // SumOf is the fingerprint of all that cluster.conf says about fencing a node. A secret counts with
 // the 16 bits of Login.Password. What a password script prints does not count.
@@ -123,24 +68,24 @@ func SumOf(c *config.Config, n *config.Node) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-func (all Proofs) find(id cluster.NodeID) *Proof {
-	if i := slices.IndexFunc(all, func(p Proof) bool { return p.Node == id }); i >= 0 {
+func (all Proofs) find(id cluster.NodeID) *api.Proof {
+	if i := slices.IndexFunc(all, func(p api.Proof) bool { return p.Node == id }); i >= 0 {
 		return &all[i]
 	}
 	return nil
 }
 
 // put keeps a proof unless a later one of its node is known. It reports whether it did.
-func (all *Proofs) put(p Proof) bool {
+func (all *Proofs) put(p api.Proof) bool {
 	if !all.lacks(p) {
 		return false
 	}
-	*all = append(slices.DeleteFunc(*all, func(o Proof) bool { return o.Node == p.Node }), p)
+	*all = append(slices.DeleteFunc(*all, func(o api.Proof) bool { return o.Node == p.Node }), p)
 	*all = (*all)[max(0, len(*all)-maxProofs):]
 	return true
 }
 
-func (all Proofs) lacks(p Proof) bool {
+func (all Proofs) lacks(p api.Proof) bool {
 	old := all.find(p.Node)
 	return old == nil || p.Time.After(old.Time)
 }
@@ -157,20 +102,20 @@ func (s *state) applyProof(cmd command) {
 	case old != nil:
 		p.Time = later(p.Time, old.Time.Add(1))
 		if old.Sum == p.Sum {
-			p.inherit(*old)
+			inheritFailures(&p, *old)
 		}
 	}
 	s.proofs.put(p)
 }
 
-// inherit keeps the failures of the proof before that this one does not disprove.
-func (p *Proof) inherit(old Proof) {
+// inheritFailures keeps the failures of the proof before that this one does not disprove.
+func inheritFailures(p *api.Proof, old api.Proof) {
 	p.Answers = slices.Clone(p.Answers)
 	for i, a := range p.Answers {
 		for _, o := range old.Answers {
-			unasked := a.Outcome == OutcomeUntold || a.Detail == Withheld
+			unasked := a.Outcome == api.OutcomeUnknown || a.Detail == Withheld
 			if o.Method == a.Method && o.Device == a.Device &&
-				(o.Failed() && unasked || o.Outcome == OutcomeDenied && !p.Final) {
+				(o.Failed() && unasked || o.Outcome == api.OutcomeDenied && !p.Final) {
 				p.Answers[i] = o
 			}
 		}
@@ -286,7 +231,7 @@ func (c *Core) MayTellProof() error {
 // TellingProof reports whether a Proof of this node is on its way to all nodes.
 func (c *Core) TellingProof() bool { return c.sent.proofs > 0 }
 
-func (c *Core) tellProof(p Proof) {
+func (c *Core) tellProof(p api.Proof) {
 	if c.MayTellProof() != nil || len(p.Answers) == 0 {
 		return
 	}
@@ -300,10 +245,10 @@ func (c *Core) tellProof(p Proof) {
 }
 
 // own reports whether a node has asked about itself, although another one would fence it.
-func (c *Core) own(p Proof) bool { return p.By == p.Node && len(c.cfg.Nodes) > 1 }
+func (c *Core) own(p api.Proof) bool { return p.By == p.Node && len(c.cfg.Nodes) > 1 }
 
 // heardProof sees a new proof before the state takes it.
-func (c *Core) heardProof(from cluster.Member, p Proof) {
+func (c *Core) heardProof(from cluster.Member, p api.Proof) {
 	c.sent.proofs = max(c.sent.proofs-bit(from == c.self), 0)
 	if from != c.self || p.Final {
 		// The node that would fence has the last word, and fence_node may have hit another machine.
@@ -348,33 +293,10 @@ func (c *Core) shareProofs() {
 	}
 }
 
-// Standing says how far the fencing of a node is proven.
-type Standing struct {
-	Name string `json:"name"`
-	// Methods says that the node has a fence method, Member that it is in the fence domain.
-	Methods bool `json:"methods"`
-	Member  bool `json:"member"`
-	// Waits says why no proof comes by itself now. It is empty if one does.
-	Waits string `json:"waits,omitempty"`
-	// Proof is the last one, or nil, and By the name of the node that has asked.
-	Proof *Proof `json:"proof,omitempty"`
-	By    string `json:"by,omitempty"`
-	// Changed says that cluster.conf has changed since then, Old that it is older than
-	// ProofLife, and Own that the node has only asked about itself.
-	Changed bool `json:"changed,omitempty"`
-	Old     bool `json:"old,omitempty"`
-	Own     bool `json:"own,omitempty"`
-}
-
-// Proven reports whether the node can be fenced, as far as a proof shows it.
-func (s Standing) Proven() bool {
-	return s.Methods && s.Proof != nil && s.Proof.Works() && !s.Changed && !s.Old && !s.Own
-}
-
 // Standings returns those of all nodes of the configuration, at a time.
-func (c *Core) Standings(now time.Time) (all []Standing) {
+func (c *Core) Standings(now time.Time) (all []api.ProofStatus) {
 	for _, n := range c.cfg.Nodes {
-		s := Standing{Name: n.Name, Methods: n.Methods, Member: c.st.member(n.ID) != nil}
+		s := api.ProofStatus{Name: n.Name, Methods: n.Methods, Member: c.st.member(n.ID) != nil}
 		switch err := c.MayTellProof(); {
 		case err != nil:
 			s.Waits = err.Error()
@@ -397,7 +319,7 @@ func (c *Core) Standings(now time.Time) (all []Standing) {
 	return all
 }
 
-func (e *encoder) proof(p Proof) {
+func (e *encoder) proof(p api.Proof) {
 	e.Node(p.Node)
 	e.Node(p.By)
 	e.U64(p.Sum)
@@ -413,10 +335,10 @@ func (e *encoder) proof(p Proof) {
 	}
 }
 
-func (d *decoder) proof() Proof {
-	p := Proof{Node: d.Node(), By: d.Node(), Sum: d.U64(), Time: d.time(), Since: d.time(), Final: d.Bool()}
+func (d *decoder) proof() api.Proof {
+	p := api.Proof{Node: d.Node(), By: d.Node(), Sum: d.U64(), Time: d.time(), Since: d.time(), Final: d.Bool()}
 	for range d.Count(maxAnswers, 7) {
-		p.Answers = append(p.Answers, Answer{d.Text(), d.Text(), Outcome(d.U8()), d.Text()})
+		p.Answers = append(p.Answers, api.DeviceAnswer{d.Text(), d.Text(), api.Outcome(d.U8()), d.Text()})
 	}
 	return p
 }

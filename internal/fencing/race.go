@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -90,7 +91,7 @@ func (c *Config) Turn() time.Duration {
 // than that; two settled sides have the same input. Unsettled sides come after
 // settled ones, and among themselves by the lowest node.
 func (c *Config) rank(v *victim) int {
-	if c.Race == RaceNone || v.reason == ReasonProcess {
+	if c.Race == RaceNone || v.reason == api.ReasonProcess {
 		return 0
 	}
 	policy, first := c.Race, 0
@@ -107,7 +108,7 @@ func (c *Config) rank(v *victim) int {
 // being when its delay ended without the race: in the first half of a turn of
 // this side's. If not, it says when.
 func (c *Config) mayStart(v *victim, base, now time.Time) (bool, time.Time) {
-	if c.Race == RaceNone || v.reason == ReasonProcess {
+	if c.Race == RaceNone || v.reason == api.ReasonProcess {
 		return !now.Before(base), base
 	}
 	turn := c.Turn()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -101,7 +102,7 @@ func (m *machine) Restore(b []byte, replaced bool) {
 		c.end(err)
 		return
 	}
-	c.st, c.sent, c.change.id, c.change.wait = st, sent{}, 0, WaitNone
+	c.st, c.sent, c.change.id, c.change.wait = st, sent{}, 0, api.PhaseIdle
 	c.revision++
 	c.sync.transfers++
 	clear(c.proving.tries)

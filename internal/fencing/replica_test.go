@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -53,7 +54,7 @@ func TestReplica_Restore(t *testing.T) {
 	}{{true, true, false, true, 0}, {false, true, false, false, 0}, {true, false, false, false, 0},
 		{true, true, true, false, 1}, {false, true, true, false, 0}, {true, false, true, false, 0}} {
 		r := fencing3(t)
-		c, other := r.core(1), &state{victims: []victim{{node: 1, reason: ReasonNode}}}
+		c, other := r.core(1), &state{victims: []victim{{node: 1, reason: api.ReasonNode}}}
 		if tc.disarmed {
 			other.decision.Until = r.now.Add(time.Hour)
 		}
@@ -137,7 +138,7 @@ func TestReplica_WhatIsAnEcho(t *testing.T) {
 	r := newRig(t, 3)
 	r.still = true
 	r.tell(1, Weight{Weight: 1})
-	r.report(VerbOff, 3, 1, 2)
+	r.report(api.VoteOff, 3, 1, 2)
 	r.end("1: look 3", true)
 	for range 6 { // the weight, an echo of each, and three confirmations of the weight
 		r.deliver()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -246,7 +247,10 @@ func (r *rig) pause(d time.Duration) { r.now = r.now.Add(d) }
 // end ends the last run of a line of did.
 func (r *rig) end(line string, ok bool) {
 	r.t.Helper()
-	r.endWith(line, Result{OK: ok, Entries: []Entry{{Code: map[bool]Code{true: CodeSuccess, false: CodeAgent}[ok]}}})
+	r.endWith(line,
+		Result{
+			OK: ok, Entries: []Entry{{Code: map[bool]api.FenceCode{true: api.CodeSuccess, false: api.CodeAgent}[ok]}},
+		})
 }
 
 func (r *rig) endWith(line string, result Result) {
@@ -359,7 +363,7 @@ func (r *rig) newCore(id cluster.NodeID) *Core {
 }
 
 // report is z/VM's word about a node to some others.
-func (r *rig) report(verb Verb, about cluster.NodeID, to ...cluster.NodeID) {
+func (r *rig) report(verb api.VoteVerb, about cluster.NodeID, to ...cluster.NodeID) {
 	r.t.Helper()
 	for _, id := range to {
 		r.tell(id, Vote{Verb: verb, Node: about, Voter: "z/VM", Spare: len(r.in) - len(r.cfg.Nodes)/2 - 1})

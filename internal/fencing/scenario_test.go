@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/goldentest"
@@ -123,7 +124,7 @@ func (p *play) do(w []string) {
 	case "vote":
 		for by := cluster.NodeID(1); int(by) <= len(p.nodes); by++ {
 			o := p.nodes[by]
-			o.do(func() { o.Vote(fencing.Vote{Verb: fencing.Verb(w[2]), Node: id, Voter: "z/VM"}) })
+			o.do(func() { o.Vote(fencing.Vote{Verb: api.VoteVerb(w[2]), Node: id, Voter: "z/VM"}) })
 		}
 	case "freeze":
 		p.sim.Freeze(id)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/enginetest"
 	"github.com/haobox/haobox/internal/config"
@@ -524,7 +525,7 @@ func TestCore_NextMaster(t *testing.T) {
 	l.run(20 * time.Second)
 	l.crash(5)
 	l.run(3 * time.Second)
-	if in := l.nodes[1].Core().Info(); in.VictimNow != 5 || in.Wait != fencing.WaitFencing || in.Master != 1 {
+	if in := l.nodes[1].Core().Info(); in.VictimNow != 5 || in.Wait != api.PhaseFencing || in.Master != 1 {
 		t.Errorf("%+v", in)
 	}
 	l.crash(1)
@@ -579,7 +580,7 @@ func TestCore_Rejoin(t *testing.T) {
 	l.run(30 * time.Second)
 	l.want(1, "1:member 2:member 3:member")
 	l.wantFenced()
-	if n := l.nodes[1].Core().Info().Nodes[1]; n.LastHow != fencing.HowMember || n.LastTime.IsZero() {
+	if n := l.nodes[1].Core().Info().Nodes[1]; n.LastHow != api.HowMember || n.LastTime.IsZero() {
 		t.Errorf("%+v", n)
 	}
 }
@@ -678,7 +679,7 @@ func TestCore_NoQuorum(t *testing.T) {
 	l.crash(3)
 	l.run(60 * time.Second)
 	l.wantFenced()
-	if in := l.nodes[1].Core().Info(); in.Wait != fencing.WaitQuorum || len(in.Victims) != 2 {
+	if in := l.nodes[1].Core().Info(); in.Wait != api.PhaseQuorum || len(in.Victims) != 2 {
 		t.Errorf("%+v", in)
 	}
 	l.boot(2)
@@ -735,7 +736,7 @@ func TestCore_Override(t *testing.T) {
 	if l.nodes[1].open || len(l.nodes[1].runs) > 0 {
 		t.Error("it goes on")
 	}
-	if h := l.nodes[1].Core().History(); h[len(h)-1].How != fencing.HowOverride || h[len(h)-1].Master != 3 {
+	if h := l.nodes[1].Core().History(); h[len(h)-1].How != api.HowOverride || h[len(h)-1].Master != 3 {
 		t.Errorf("%+v", h)
 	}
 }

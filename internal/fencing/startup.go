@@ -3,6 +3,8 @@ package fencing
 import (
 	"log/slog"
 	"slices"
+
+	"github.com/haobox/haobox/internal/api"
 )
 
 // candidates are the nodes to be fenced if the domain begins with this node.
@@ -21,7 +23,7 @@ func (c *Core) candidates() (out []named) {
 // neverSeen says that a victim was never seen, neither by this daemon nor by the one
 // before it.
 func (c *Core) neverSeen(v *victim) bool {
-	return v.reason == ReasonStartup && !slices.Contains(c.join.before, v.node)
+	return v.reason == api.ReasonStartup && !slices.Contains(c.join.before, v.node)
 }
 
 // look finds out whether a node is off that was never seen since the domain began.
@@ -32,9 +34,9 @@ func (c *Core) look(j *job) {
 	switch {
 	case j.running:
 	case c.engine.has(j.node):
-		j.done = &Op{
-			Node: j.node, Name: c.name(j.node), Master: c.self.Node, How: HowMember, OK: true, Start: c.now,
-			End: c.now, Attempts: 1, Reason: ReasonStartup,
+		j.done = &api.FenceOp{
+			Node: j.node, Name: c.name(j.node), Master: c.self.Node, How: api.HowMember, OK: true, Start: c.now,
+			End: c.now, Attempts: 1, Reason: api.ReasonStartup,
 		}
 		c.attempt(j)
 	case c.now.Before(j.next):
@@ -54,21 +56,22 @@ func (c *Core) looked(j *job, r Result) {
 	j.linked = r.Linked
 	var last Entry // that decides: methods that cannot tell may follow it
 	for _, e := range r.Entries {
-		if last.Code != CodeStatusOn && (!r.OK || e.Code == CodeStatusOff) {
+		if last.Code != api.CodeStatusOn && (!r.OK || e.Code == api.CodeStatusOff) {
 			last = e
 		}
 	}
 	switch {
 	case r.OK:
 		c.log(slog.LevelInfo, "%s is off: no need to fence it", name)
-		j.done = &Op{Node: j.node, Name: name, Master: c.self.Node, How: HowAgent, OK: true, Start: j.started,
-			End: c.now, Attempts: 1, Reason: ReasonStartup,
+		j.done = &api.FenceOp{Node: j.node, Name: name, Master: c.self.Node, How: api.HowAgent, OK: true,
+			Start: j.started,
+			End:   c.now, Attempts: 1, Reason: api.ReasonStartup,
 			Method: last.Method, Device: last.Device, Agent: last.Agent, Code: last.Code}
 		return
 	case r.Linked && linked: // twice: it may have been about to join
 		text = "corosync there can be reached, but does not join: " +
 			"is its byte order, version or configuration another one?"
-	case last.Code == CodeStatusOn:
+	case last.Code == api.CodeStatusOn:
 		text = "it is on: start the cluster there"
 	default:
 		text = "it is not known to be off: " + last.Code.String()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -23,7 +24,7 @@ type state struct {
 	domain      []member // sorted by node, as all lists here
 	victims     []victim
 	records     []record
-	history     []Op // oldest first
+	history     []api.FenceOp // oldest first
 	decision    Decision
 	// turn is the daemon that may log in at a fence device: see login.go.
 	turn     cluster.Member
@@ -59,7 +60,7 @@ type victim struct {
 	name     string // "" if the configuration names it
 	instance uint32
 	complete bool
-	reason   Reason
+	reason   api.FenceReason
 	// id names this fate of the node: a number of a change.
 	id uint64
 	// ring is the one in which it failed; life is one in which it lived, or may
@@ -90,7 +91,7 @@ type record struct {
 	// off is the ring in which it was last known to be off.
 	off    uint64
 	master cluster.NodeID
-	how    How
+	how    api.FenceHow
 	time   time.Time
 }
 
@@ -98,7 +99,7 @@ type record struct {
 type note struct {
 	kind noteKind
 	node cluster.NodeID
-	how  How
+	how  api.FenceHow
 	by   cluster.NodeID
 }
 
@@ -163,12 +164,12 @@ func (s *state) addVictim(v victim) {
 }
 
 // endVictim takes a victim away: its node is off, or a clean member again.
-func (s *state) endVictim(id cluster.NodeID, how How, by cluster.NodeID, at time.Time, ring uint64) {
+func (s *state) endVictim(id cluster.NodeID, how api.FenceHow, by cluster.NodeID, at time.Time, ring uint64) {
 	s.victims = slices.DeleteFunc(s.victims, func(v victim) bool { return v.node == id })
 	r := s.record(id)
 	r.master, r.how, r.time = by, how, at
 	r.fate = fateUnknown
-	if how != HowMember {
+	if how != api.HowMember {
 		r.fate, r.off = fateOff, ring
 	}
 	s.notes = append(s.notes, note{kind: noteDone, node: id, how: how, by: by})
@@ -238,13 +239,14 @@ func (s *state) fail(failed []cluster.NodeID, v cluster.View) {
 	for _, id := range failed {
 		m := *s.member(id)
 		vi := victim{
-			node: id, instance: m.instance, complete: m.complete, reason: ReasonNode, id: s.change, ring: v.Ring.Seq,
+			node: id, instance: m.instance, complete: m.complete, reason: api.ReasonNode, id: s.change,
+			ring: v.Ring.Seq,
 			life: m.ring, settled: settled, wins: wins,
 		}
 		if slices.ContainsFunc(v.Left, func(c cluster.Change) bool {
 			return c.Node == id && c.Instance == m.instance && c.Reason == cluster.Died
 		}) {
-			vi.reason = ReasonProcess
+			vi.reason = api.ReasonProcess
 			s.note(noteProcess, id)
 		} else {
 			s.note(noteDown, id)
@@ -278,7 +280,7 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 		x := s.victim(from.Node)
 		again := x != nil && x.instance == from.Instance && x.complete && s.forgives(x, c.time)
 		if again {
-			s.endVictim(from.Node, HowMember, from.Node, c.time, 0)
+			s.endVictim(from.Node, api.HowMember, from.Node, c.time, 0)
 		}
 		if s.clean(from, c.time) {
 			s.join(from, v, c)
@@ -289,9 +291,10 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 		// It ran in a domain that this one has not heard of.
 		s.change++
 		s.note(noteDown, from.Node)
-		s.addVictim(victim{node: from.Node, instance: from.Instance, complete: true, reason: ReasonNode, id: s.change,
-			ring: v.Ring.Seq,
-			life: v.Ring.Seq, settled: true, wins: 1<<RaceServices | 1<<RaceLowest | 1<<RaceQdisk})
+		s.addVictim(
+			victim{node: from.Node, instance: from.Instance, complete: true, reason: api.ReasonNode, id: s.change,
+				ring: v.Ring.Seq,
+				life: v.Ring.Seq, settled: true, wins: 1<<RaceServices | 1<<RaceLowest | 1<<RaceQdisk})
 	}
 }
 
@@ -363,11 +366,11 @@ func (s *state) applyVictim(from cluster.Member, v cluster.View, c command) {
 	case kindShot:
 		x.shot = c.on
 	case kindOverride:
-		s.remember(Op{
-			Node: c.node, Name: x.name, Master: from.Node, How: HowOverride, OK: true, Start: c.time, End: c.time,
+		s.remember(api.FenceOp{
+			Node: c.node, Name: x.name, Master: from.Node, How: api.HowOverride, OK: true, Start: c.time, End: c.time,
 			Attempts: 1, Reason: x.reason,
 		})
-		s.endVictim(c.node, HowOverride, from.Node, c.time, max(v.Ring.Seq, x.ring))
+		s.endVictim(c.node, api.HowOverride, from.Node, c.time, max(v.Ring.Seq, x.ring))
 	}
 }
 
@@ -386,7 +389,7 @@ func (s *state) clean(from cluster.Member, at time.Time) bool {
 	}
 	if x != nil {
 		by, _ := s.master()
-		s.endVictim(from.Node, HowMember, by, at, 0)
+		s.endVictim(from.Node, api.HowMember, by, at, 0)
 	}
 	s.record(from.Node).fate = fateUnknown
 	if s.member(from.Node) != nil {
@@ -420,7 +423,7 @@ func (s *state) join(from cluster.Member, v cluster.View, c command) {
 			wins = 1<<RaceServices | 1<<RaceLowest | 1<<RaceQdisk
 		}
 		s.addVictim(victim{
-			node: n.id, name: n.name, reason: ReasonStartup, id: s.change, ring: v.Ring.Seq, life: v.Ring.Seq,
+			node: n.id, name: n.name, reason: api.ReasonStartup, id: s.change, ring: v.Ring.Seq, life: v.Ring.Seq,
 			settled: true, wins: wins,
 		})
 	}
@@ -432,17 +435,17 @@ func (s *state) join(from cluster.Member, v cluster.View, c command) {
 // one are numbers of another sequence.
 func (s *state) external(by *member, v cluster.View, c command) {
 	if x := s.victim(c.node); x != nil && x.life <= c.ring && by.ring <= c.ring {
-		s.remember(Op{
-			Node: c.node, Name: x.name, How: HowExternal, OK: true, Start: c.time, End: c.time, Attempts: 1,
+		s.remember(api.FenceOp{
+			Node: c.node, Name: x.name, How: api.HowExternal, OK: true, Start: c.time, End: c.time, Attempts: 1,
 			Reason: x.reason,
 		})
-		s.endVictim(c.node, HowExternal, 0, c.time, max(v.Ring.Seq, x.ring))
+		s.endVictim(c.node, api.HowExternal, 0, c.time, max(v.Ring.Seq, x.ring))
 	}
 }
 
 // remember adds an operation to the history. Failures in a row that differ in
 // nothing but their times are one entry.
-func (s *state) remember(o Op) {
+func (s *state) remember(o api.FenceOp) {
 	if n := len(s.history); !o.OK {
 		for i := n - 1; i >= 0; i-- {
 			last := &s.history[i]

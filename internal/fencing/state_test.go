@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -58,11 +59,11 @@ func TestState_LaterLife(t *testing.T) {
 		}
 		v = gone(v, 16, again, cluster.Failed)
 		s.view(v)
-		s.apply(one, v, command{kind: k, node: 3, id: old.id, how: HowAgent})
+		s.apply(one, v, command{kind: k, node: 3, id: old.id, how: api.HowAgent})
 		if s.victim(3) == nil {
 			t.Errorf("kind %d for the first life ends the second", k)
 		}
-		s.apply(one, v, command{kind: k, node: 3, id: s.victim(3).id, how: HowAgent})
+		s.apply(one, v, command{kind: k, node: 3, id: s.victim(3).id, how: api.HowAgent})
 		if s.victim(3) != nil || s.record(3).off != 16 || s.record(3).fate != fateOff {
 			t.Errorf("kind %d: %+v", k, s.record(3))
 		}
@@ -91,7 +92,7 @@ func TestState_Trust(t *testing.T) {
 			t.Fatalf("kind %d lets a stale node go", k)
 		}
 	}
-	s.apply(three, back, command{kind: kindDone, node: 3, id: id, how: HowAgent})
+	s.apply(three, back, command{kind: kindDone, node: 3, id: id, how: api.HowAgent})
 	s.apply(three, back, command{kind: kindOverride, node: 3, id: id})
 	if s.victim(3) == nil {
 		t.Error("a stale node says that it is off")
@@ -181,7 +182,7 @@ func TestState_NotBesideAVictim(t *testing.T) {
 	if complete() {
 		t.Error("it is a whole member while there is a victim")
 	}
-	s.apply(one, v, command{kind: kindDone, node: 3, id: s.victim(3).id, how: HowAgent})
+	s.apply(one, v, command{kind: kindDone, node: 3, id: s.victim(3).id, how: api.HowAgent})
 	if !complete() {
 		t.Error("it is none when the victim is off")
 	}
@@ -221,11 +222,11 @@ func TestState_Departures(t *testing.T) {
 		name   string
 		why    cluster.Reason
 		leave  bool // the domain, before
-		victim Reason
+		victim api.FenceReason
 		fate   fate
 	}{
-		{"a failed node", cluster.Failed, false, ReasonNode, fateUnknown},
-		{"a daemon that ended", cluster.Died, false, ReasonProcess, fateUnknown},
+		{"a failed node", cluster.Failed, false, api.ReasonNode, fateUnknown},
+		{"a daemon that ended", cluster.Died, false, api.ReasonProcess, fateUnknown},
 		{"an orderly departure", cluster.Left, false, 0, fateLeft},
 		{"an orderly departure after leaving the domain", cluster.Left, true, 0, fateLeft},
 		{"a failure after leaving the domain", cluster.Failed, true, 0, fateUnknown},
@@ -236,7 +237,7 @@ func TestState_Departures(t *testing.T) {
 			s.apply(three, v, command{kind: kindLeave})
 		}
 		s.view(gone(v, 8, three, tc.why))
-		got := Reason(0)
+		got := api.FenceReason(0)
 		if x := s.victim(3); x != nil {
 			got = x.reason
 		}
@@ -255,7 +256,8 @@ func summary(s *state) string {
 	}
 	for _, v := range s.victims {
 		text += fmt.Sprintf(" %d=%s", v.node,
-			map[Reason]string{ReasonNode: "node", ReasonProcess: "process", ReasonStartup: "startup"}[v.reason])
+			map[api.FenceReason]string{api.ReasonNode: "node", api.ReasonProcess: "process",
+				api.ReasonStartup: "startup"}[v.reason])
 	}
 	for _, r := range s.records {
 		if r.fate != fateUnknown {
@@ -304,14 +306,14 @@ func TestState_Commands(t *testing.T) {
 	fails := func(instance uint32, complete bool) func(*state) {
 		return func(s *state) {
 			s.decision.Until = time.Unix(1, 0)
-			s.addVictim(victim{node: 4, instance: instance, complete: complete, reason: ReasonNode})
+			s.addVictim(victim{node: 4, instance: instance, complete: complete, reason: api.ReasonNode})
 		}
 	}
 	young := func(s *state) { s.domain[0].complete, s.domain[1].started, s.domain[2].complete = false, 2, false }
 	fresh := func(s *state) {
 		s.domain = []member{{node: 9}}
 		s.record(5).fate = fateOff
-		s.addVictim(victim{node: 6, reason: ReasonNode})
+		s.addVictim(victim{node: 6, reason: api.ReasonNode})
 	}
 	others := []named{{1, ""}, {5, ""}, {6, ""}, {7, ""}, {9, ""}}
 	for _, tc := range []struct {
@@ -331,7 +333,8 @@ func TestState_Commands(t *testing.T) {
 		{"the old one is forgiven", fails(40, true), four, command{kind: kindJoin}, "4: 1+ 2+ 3+ 4+"},
 		{"a node that speaks is not off", func(s *state) { s.record(4).fate = fateOff }, four,
 			command{kind: kindClean}, "3: 1+ 2+ 3+"},
-		{"nor is one that has joined the ring", fails(0, false), one, command{kind: kindDone, node: 4, how: HowMember},
+		{"nor is one that has joined the ring", fails(0, false), one,
+			command{kind: kindDone, node: 4, how: api.HowMember},
 			"3: 1+ 2+ 3+"},
 		{"nobody has failed", nil, one, command{kind: kindDone, node: 3}, "3: 1+ 2+ 3+"},
 		{"nor was fenced", nil, one, command{kind: kindExternal, node: 3, ring: 4}, "3: 1+ 2+ 3+"},
@@ -417,17 +420,17 @@ func TestState_History(t *testing.T) {
 	t.Parallel()
 	end := time.Unix(1000, 0)
 	s := &state{}
-	s.remember(Op{Attempts: 1})
-	s.remember(Op{Attempts: 1, End: end})
-	if !slices.Equal(s.history, []Op{{Attempts: 2, End: end}}) {
+	s.remember(api.FenceOp{Attempts: 1})
+	s.remember(api.FenceOp{Attempts: 1, End: end})
+	if !slices.Equal(s.history, []api.FenceOp{{Attempts: 2, End: end}}) {
 		t.Errorf("two equal failures: %+v", s.history)
 	}
-	for _, other := range []Op{{OK: true}, {Master: 1}, {Method: 1}, {Device: 1}, {Agent: "a"}, {Detail: "d"},
+	for _, other := range []api.FenceOp{{OK: true}, {Master: 1}, {Method: 1}, {Device: 1}, {Agent: "a"}, {Detail: "d"},
 		{Reason: 1}} {
 		s := &state{}
-		s.remember(Op{})
+		s.remember(api.FenceOp{})
 		s.remember(other)
-		s.remember(Op{})
+		s.remember(api.FenceOp{})
 		if len(s.history) != 3 {
 			t.Errorf("%+v between two failures: %+v", other, s.history)
 		}

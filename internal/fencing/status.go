@@ -3,13 +3,14 @@ package fencing
 import (
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
 // Info returns what fence_tool ls shows.
-func (c *Core) Info() Info {
+func (c *Core) Info() api.FenceDomain {
 	mine := c.mine()
-	in := Info{
+	in := api.FenceDomain{
 		Joined: mine != nil, Complete: mine != nil && mine.complete && c.ready(), Wait: c.change.wait,
 		Current: c.sync.usable && !c.over, Stale: c.sync.stale,
 	}
@@ -17,8 +18,8 @@ func (c *Core) Info() Info {
 	if !in.Joined {
 		in.Master = 0
 	}
-	if c.change.blocked && c.change.wait == WaitFencing {
-		in.Wait = WaitQuorum
+	if c.change.blocked && c.change.wait == api.PhaseFencing {
+		in.Wait = api.PhaseQuorum
 	}
 	if c.disarmed() {
 		in.DisarmedUntil, in.Disarmed = c.st.decision.Until, c.st.decision.By
@@ -29,7 +30,7 @@ func (c *Core) Info() Info {
 	}
 	in.VictimNow = c.work.victimNow()
 	for _, id := range c.known() {
-		n := NodeInfo{ID: id, Name: c.name(id), Member: c.st.member(id) != nil, Victim: c.st.victim(id) != nil}
+		n := api.DomainNode{ID: id, Name: c.name(id), Member: c.st.member(id) != nil, Victim: c.st.victim(id) != nil}
 		if r := c.find(id); r != nil {
 			n.LastMaster, n.LastHow, n.LastTime = r.master, r.how, r.time
 		}
@@ -39,8 +40,8 @@ func (c *Core) Info() Info {
 }
 
 // Nodes returns every node as rgmanager sees it, sorted by id.
-func (c *Core) Nodes() []NodeView {
-	out := make([]NodeView, 0, len(c.cfg.Nodes))
+func (c *Core) Nodes() []api.FenceNode {
+	out := make([]api.FenceNode, 0, len(c.cfg.Nodes))
 	ring := c.engine.ring
 	if !c.ready() {
 		ring = 0
@@ -52,8 +53,8 @@ func (c *Core) Nodes() []NodeView {
 }
 
 // nodeView returns one node as of a ring.
-func (c *Core) nodeView(id cluster.NodeID, ring uint64) NodeView {
-	n := NodeView{ID: id, Name: c.name(id), State: StateUnknown, Ring: ring}
+func (c *Core) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
+	n := api.FenceNode{ID: id, Name: c.name(id), State: api.NodeUnknown, Ring: ring}
 	r := c.find(id)
 	if r != nil {
 		n.Off = r.off
@@ -64,18 +65,18 @@ func (c *Core) nodeView(id cluster.NodeID, ring uint64) NodeView {
 		m := c.st.member(id)
 		n.Instance = m.instance
 		if m.complete {
-			n.State = StateMember
+			n.State = api.NodeMember
 		}
 	case c.st.victim(id) != nil:
-		n.State, n.Instance = StateVictim, c.st.victim(id).instance
+		n.State, n.Instance = api.NodeVictim, c.st.victim(id).instance
 	case r != nil && r.fate == fateOff:
-		n.State = StateOff
+		n.State = api.NodeOff
 	case r != nil && r.fate == fateLeft:
-		n.State = StateLeft
+		n.State = api.NodeLeft
 	}
 	c.showEarly(&n)
 	since, here := c.engine.since[id], c.engine.has(id)
-	if n.State == StateOff && ring >= since && (since > r.off || here && since == r.off) {
+	if n.State == api.NodeOff && ring >= since && (since > r.off || here && since == r.off) {
 		// It came back, and its daemon did not: what is known is of the life
 		// before, also when it is gone again.
 		n.Ring = since - 1
@@ -123,7 +124,7 @@ func (c *Core) Revision() uint64 { return c.revision }
 
 // History returns the last HistorySize operations of the domain, oldest first.
 // The slice is the caller's.
-func (c *Core) History() []Op {
+func (c *Core) History() []api.FenceOp {
 	ops := slices.Clone(c.st.history)
 	for i := range ops {
 		if ops[i].Name == "" { // fenced by hand: the state has no names of configured nodes

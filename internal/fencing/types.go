@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -102,47 +103,13 @@ func ParseRace(word string) (Race, bool) {
 	return RaceNone, false
 }
 
-// Code is the result of one device (fenced(8)); 0 is not used.
-type Code uint8
-
-// The codes; up to 10 they are those of the original.
-const (
-	CodeSuccess      Code = 1
-	CodeAgent        Code = 2
-	CodeFork         Code = 3
-	CodeConfig       Code = 4
-	CodeNoMethod     Code = 5
-	CodeNoDevice     Code = 6
-	CodeConfigAgent  Code = 7
-	CodeConfigArgs   Code = 8
-	CodeConfigMethod Code = 9
-	CodeConfigDevice Code = 10
-	CodeMethodNumber Code = 11
-	CodeStatusOn     Code = 12
-	CodeStatusOff    Code = 13
-	CodeStatusError  Code = 14
-	CodeNotAsked     Code = 15
-)
-
-// String returns the text of log lines.
-func (c Code) String() string {
-	words := [...]string{"", "success", "error from agent", "error from fork", "error from ccs", "error no method",
-		"error no device",
-		"error config agent", "error config args", "error config method", "error config device",
-		"error method number", "status on", "status off", "status error", "not asked"}
-	if c >= 1 && int(c) < len(words) {
-		return words[c]
-	}
-	return "error unknown"
-}
-
 // Entry is one device of an attempt.
 type Entry struct {
 	// Method and Device count from 0, as in log lines "dev M.D".
 	Method, Device int
 	// Agent is "" where no agent was found.
 	Agent      string
-	Code       Code
+	Code       api.FenceCode
 	Start, End time.Time
 	// Detail is one line more of what went wrong, or "". Nothing secret.
 	Detail string
@@ -169,176 +136,8 @@ type Result struct {
 	Linked bool
 }
 
-// How says what ended a victim, with the numbers of the original.
-type How uint8
-
-// The ways in which a node stops being a victim.
-const (
-	HowNone     How = 0
-	HowAgent    How = 1 // an agent said that it is off
-	HowMember   How = 2 // it came back as a clean member
-	HowOverride How = 3 // a person said so
-	HowExternal How = 4 // fence_node, elsewhere
-)
-
-// String returns the word of fence_tool ls.
-func (h How) String() string {
-	words := [...]string{"none", "agent", "member", "override", "external"}
-	if int(h) < len(words) {
-		return words[h]
-	}
-	return "unknown"
-}
-
-// Reason says why a node became a victim.
-type Reason uint8
-
-// The reasons.
-const (
-	ReasonStartup Reason = iota + 1 // never seen since the domain began
-	ReasonNode                      // its node failed
-	ReasonProcess                   // its fence daemon ended, the node is there
-)
-
-// String returns the words of the history.
-func (r Reason) String() string {
-	switch r {
-	case ReasonStartup:
-		return "not seen at start"
-	case ReasonNode:
-		return "node failed"
-	case ReasonProcess:
-		return "fence daemon failed"
-	}
-	return "unknown"
-}
-
-// Op is an entry of the replicated history.
-type Op struct {
-	Node cluster.NodeID `json:"node"`
-	Name string         `json:"name"`
-	// Master is the node that did it.
-	Master cluster.NodeID `json:"master"`
-	How    How            `json:"how"`
-	// Method and Device count from 0, as in log lines; of the last device that
-	// was tried.
-	Method int    `json:"method"`
-	Device int    `json:"device"`
-	Agent  string `json:"agent"`
-	Code   Code   `json:"code"`
-	OK     bool   `json:"ok"`
-	// Start and End are the wall clock of the master.
-	Start time.Time `json:"start"`
-	End   time.Time `json:"end"`
-	// Attempts is how many attempts in a row ended in this way.
-	Attempts int    `json:"attempts"`
-	Reason   Reason `json:"reason"`
-	Detail   string `json:"detail,omitempty"`
-}
-
 // HistorySize is how many operations are remembered.
 const HistorySize = 1000
-
-// NodeState is what the domain knows of a node.
-type NodeState string
-
-// States of a node, as rgmanager reads them.
-const (
-	// StateMember: in the fence domain, and has been through a whole change. Only
-	// then may anything run on the node that relies on fencing: until then there
-	// may be nodes that run and were not heard of, and if the node is cut off now,
-	// it comes back as one that did nothing.
-	StateMember NodeState = "member"
-	// StateVictim: to be fenced.
-	StateVictim NodeState = "victim"
-	// StateOff: fenced, and not back yet.
-	StateOff NodeState = "off"
-	// StateLeft: left the domain in order.
-	StateLeft NodeState = "left"
-	// StateUnknown: none of these, or about to become a member. Unknown is not
-	// off.
-	StateUnknown NodeState = "unknown"
-)
-
-// NodeView is a node as rgmanager sees it. A failed node is safe when State is
-// off or left and Ring is at or past the ring in which it was seen to go, or
-// when Off is: that one survives the node's coming back.
-type NodeView struct {
-	ID    cluster.NodeID `json:"id"`
-	Name  string         `json:"name"`
-	State NodeState      `json:"state"`
-	// Ring is the last ring whose consequences are in State; 0 while this node
-	// does not know the state of the domain. Of a node that was off and came
-	// back to the cluster without its daemon it is a ring before that.
-	Ring uint64 `json:"ring"`
-	// Off is the ring in which the node was last known to be off.
-	Off uint64 `json:"off"`
-	// OffAt says of a member of Ring that it is proven off and that the others keep
-	// quorum. It is the time of the logoff in Unix milliseconds, and 0 otherwise.
-	OffAt int64 `json:"offAt,omitempty"`
-	// Watched says of this node that a voter would report its failure.
-	Watched bool `json:"watched,omitempty"`
-	// Instance is that of its daemon in Group as a member or victim; 0 if none
-	// is known.
-	Instance uint32 `json:"-"`
-}
-
-// WaitState is the state of the newest change, with the numbers of the
-// original.
-type WaitState int
-
-// States of a change.
-const (
-	WaitNone     WaitState = 0
-	WaitQuorum   WaitState = 1
-	WaitMessages WaitState = 2
-	WaitFencing  WaitState = 3
-)
-
-// String returns the words of fence_tool ls.
-func (w WaitState) String() string {
-	words := [...]string{"none", "quorum", "messages", "fencing"}
-	if w >= 0 && int(w) < len(words) {
-		return words[w]
-	}
-	return strconv.Itoa(int(w))
-}
-
-// Info is what fence_tool ls shows.
-type Info struct {
-	// Joined says that this node is in the domain, Complete that it has been
-	// through a whole change: see StateMember.
-	Joined   bool             `json:"joined"`
-	Complete bool             `json:"complete"`
-	Members  []cluster.NodeID `json:"members"`
-	Victims  []cluster.NodeID `json:"victims"`
-	// VictimNow is the victim of the attempt that runs; between attempts, one
-	// of those that are tried again.
-	VictimNow cluster.NodeID `json:"victim_now"`
-	Master    cluster.NodeID `json:"master"`
-	Wait      WaitState      `json:"wait"`
-	// Current says that this node knows the state of the domain; Stale that it
-	// was cut off from the cluster and must be restarted.
-	Current bool `json:"current"`
-	Stale   bool `json:"stale"`
-	// DisarmedUntil is until when nobody is fenced, zero for armed; Disarmed says
-	// who wants that, and why.
-	DisarmedUntil time.Time `json:"disarmed_until,omitzero"`
-	Disarmed      string    `json:"disarmed,omitempty"`
-	// Nodes are all nodes, for fence_tool ls -n.
-	Nodes []NodeInfo `json:"nodes"`
-}
-
-// NodeInfo is a line of fence_tool ls -n.
-type NodeInfo struct {
-	ID         cluster.NodeID `json:"id"`
-	Name       string         `json:"name"`
-	Member     bool           `json:"member"`
-	Victim     bool           `json:"victim"`
-	LastMaster cluster.NodeID `json:"last_master"`
-	LastHow    How            `json:"last_how"`
-	LastTime   time.Time      `json:"last_time"`
-}
 
 // Feeds are the events of this name that the core needs now: see Core.Feeds.
 type Feeds struct{ Weight, QuorumDisk, Check bool }

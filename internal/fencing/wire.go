@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/wire"
 )
@@ -67,15 +68,15 @@ type command struct {
 	node cluster.NodeID
 	id   uint64
 	ring uint64
-	how  How
-	op   Op
+	how  api.FenceHow
+	op   api.FenceOp
 	// nodes are the candidates of kindJoin.
 	nodes []named
 	// on is that of kindShot and kindTurn. With kindVerdict it says that password was accepted.
 	on       bool
 	password string
 	// proof is that of kindProof. With on, an earlier daemon has saved it.
-	proof Proof
+	proof api.Proof
 	// until and by are those of Disarm; with at they are the Decision of kindRecall.
 	until, at time.Time
 	by        string
@@ -134,7 +135,7 @@ func (d *decoder) time() time.Time {
 	return time.Time{}
 }
 
-func (e *encoder) op(o Op) {
+func (e *encoder) op(o api.FenceOp) {
 	e.Node(o.Node)
 	e.Text(o.Name)
 	e.Node(o.Master)
@@ -154,12 +155,13 @@ func (e *encoder) op(o Op) {
 // opSize is the least size of an operation.
 const opSize = 4 + 2 + 4 + 3 + 2 + 2 + 16 + 4 + 1 + 2
 
-func (d *decoder) op() Op {
-	return Op{
-		Node: d.Node(), Name: d.Text(), Master: d.Node(), How: How(d.U8()), Method: int(d.U8()), Device: int(d.U8()),
-		Agent: d.Text(),
-		Code:  Code(d.U8()), OK: d.Bool(), Start: d.time(), End: d.time(), Attempts: int(d.U32()),
-		Reason: Reason(d.U8()), Detail: d.Text(),
+func (d *decoder) op() api.FenceOp {
+	return api.FenceOp{
+		Node: d.Node(), Name: d.Text(), Master: d.Node(), How: api.FenceHow(d.U8()), Method: int(d.U8()),
+		Device: int(d.U8()),
+		Agent:  d.Text(),
+		Code:   api.FenceCode(d.U8()), OK: d.Bool(), Start: d.time(), End: d.time(), Attempts: int(d.U32()),
+		Reason: api.FenceReason(d.U8()), Detail: d.Text(),
 	}
 }
 
@@ -241,7 +243,7 @@ func (d *decoder) body(c *command) {
 	case kindStart, kindComplete, kindRaceAck:
 		c.change = d.U64()
 	case kindDone:
-		c.node, c.id, c.how, c.op = d.Node(), d.U64(), How(d.U8()), d.op()
+		c.node, c.id, c.how, c.op = d.Node(), d.U64(), api.FenceHow(d.U8()), d.op()
 	case kindFailed:
 		c.op = d.op()
 	case kindExternal:
@@ -347,11 +349,13 @@ func decodeState(b []byte) (*state, error) {
 	}
 	for range d.Count(maxNodes, 38) {
 		s.victims = append(s.victims,
-			victim{d.Node(), d.Text(), d.U32(), d.Bool(), Reason(d.U8()), d.U64(), d.U64(), d.U64(), d.Bool(), d.U8(),
+			victim{d.Node(), d.Text(), d.U32(), d.Bool(), api.FenceReason(d.U8()), d.U64(), d.U64(), d.U64(),
+				d.Bool(), d.U8(),
 				d.Version >= 2 && d.Bool()})
 	}
 	for range d.Count(maxNodes, 26) {
-		s.records = append(s.records, record{d.Node(), fate(d.U8()), d.U64(), d.Node(), How(d.U8()), d.time()})
+		s.records = append(s.records,
+			record{d.Node(), fate(d.U8()), d.U64(), d.Node(), api.FenceHow(d.U8()), d.time()})
 	}
 	for range d.Count(maxOps, opSize) {
 		s.history = append(s.history, d.op())

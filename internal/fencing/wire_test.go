@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/rapidtest"
@@ -33,27 +34,28 @@ func drawText(t *rapid.T, label string) string {
 	return rapid.StringN(0, 20, 60).Draw(t, label)
 }
 
-func drawOp(t *rapid.T) Op {
-	return Op{
+func drawOp(t *rapid.T) api.FenceOp {
+	return api.FenceOp{
 		Node: drawID(t, "node"), Name: drawText(t, "name"), Master: drawID(t, "master"),
-		How:    How(rapid.IntRange(0, 4).Draw(t, "how")),
+		How:    api.FenceHow(rapid.IntRange(0, 4).Draw(t, "how")),
 		Method: rapid.IntRange(0, 7).Draw(t, "method"), Device: rapid.IntRange(0, 7).Draw(t, "device"),
 		Agent: drawText(t, "agent"),
-		Code:  Code(rapid.IntRange(0, 14).Draw(t, "code")), OK: rapid.Bool().Draw(t, "ok"),
+		Code:  api.FenceCode(rapid.IntRange(0, 14).Draw(t, "code")), OK: rapid.Bool().Draw(t, "ok"),
 		Start:    drawTime(t, "start"),
 		End:      drawTime(t, "end"),
-		Attempts: rapid.IntRange(0, 1<<30).Draw(t, "attempts"), Reason: Reason(rapid.IntRange(0, 3).Draw(t, "reason")),
-		Detail: drawText(t, "detail"),
+		Attempts: rapid.IntRange(0, 1<<30).Draw(t, "attempts"),
+		Reason:   api.FenceReason(rapid.IntRange(0, 3).Draw(t, "reason")),
+		Detail:   drawText(t, "detail"),
 	}
 }
 
-func drawProof(t *rapid.T) Proof {
-	p := Proof{Node: drawID(t, "node"), By: drawID(t, "by"), Sum: rapid.Uint64().Draw(t, "sum"),
+func drawProof(t *rapid.T) api.Proof {
+	p := api.Proof{Node: drawID(t, "node"), By: drawID(t, "by"), Sum: rapid.Uint64().Draw(t, "sum"),
 		Time:  drawTime(t, "time"),
 		Since: drawTime(t, "since"), Final: rapid.Bool().Draw(t, "final")}
 	for range rapid.IntRange(0, 3).Draw(t, "answers") {
 		p.Answers = append(p.Answers,
-			Answer{drawText(t, "method"), drawText(t, "device"), OutcomeFailed, drawText(t, "detail")})
+			api.DeviceAnswer{drawText(t, "method"), drawText(t, "device"), api.OutcomeFailed, drawText(t, "detail")})
 	}
 	return p
 }
@@ -72,7 +74,7 @@ func TestCommand_RoundTrip(t *testing.T) {
 		case kindStart, kindComplete, kindRaceAck:
 			c.change = rapid.Uint64().Draw(t, "change")
 		case kindDone:
-			c.node, c.id, c.how, c.op = drawID(t, "victim"), rapid.Uint64().Draw(t, "id"), HowAgent, drawOp(t)
+			c.node, c.id, c.how, c.op = drawID(t, "victim"), rapid.Uint64().Draw(t, "id"), api.HowAgent, drawOp(t)
 		case kindFailed:
 			c.op = drawOp(t)
 		case kindExternal:
@@ -130,14 +132,14 @@ func drawState(t *rapid.T) *state {
 		s.victims = append(s.victims,
 			victim{drawID(t, "id"), drawText(t, "name"), rapid.Uint32().Draw(t, "instance"),
 				rapid.Bool().Draw(t, "complete"),
-				ReasonNode, rapid.Uint64().Draw(t, "fate"), rapid.Uint64().Draw(t, "ring"),
+				api.ReasonNode, rapid.Uint64().Draw(t, "fate"), rapid.Uint64().Draw(t, "ring"),
 				rapid.Uint64().Draw(t, "life"),
 				rapid.Bool().Draw(t, "settled"), uint8(rapid.IntRange(0, 15).Draw(t, "wins")),
 				rapid.Bool().Draw(t, "shot")})
 	}
 	for range few.Draw(t, "records") {
 		s.records = append(s.records,
-			record{drawID(t, "id"), fateOff, rapid.Uint64().Draw(t, "off"), drawID(t, "master"), HowMember,
+			record{drawID(t, "id"), fateOff, rapid.Uint64().Draw(t, "off"), drawID(t, "master"), api.HowMember,
 				drawTime(t, "time")})
 	}
 	for range few.Draw(t, "history") {
@@ -177,7 +179,7 @@ func TestState_RoundTrip(t *testing.T) {
 func TestState_EachVersion(t *testing.T) {
 	t.Parallel()
 	for v := uint8(oldest); v <= version; v++ {
-		s := &state{version: v, victims: []victim{{node: 2}, {node: 3}}, history: make([]Op, HistorySize)}
+		s := &state{version: v, victims: []victim{{node: 2}, {node: 3}}, history: make([]api.FenceOp, HistorySize)}
 		if got, err := decodeState(s.encode()); err != nil || !cmp.Equal(s, got, everything) {
 			t.Errorf("version %d: %+v, %v", v, got, err)
 		}
@@ -218,7 +220,7 @@ func TestWire_Refusals(t *testing.T) {
 // FuzzCommand: no message makes the decoder panic or a state machine fall over.
 func FuzzCommand(f *testing.F) {
 	for k := kindClean; k <= kindProof; k++ {
-		f.Add(command{kind: k, node: 2, nodes: []named{{2, "CNODE2"}}, op: Op{Name: "CNODE2"}}.encode())
+		f.Add(command{kind: k, node: 2, nodes: []named{{2, "CNODE2"}}, op: api.FenceOp{Name: "CNODE2"}}.encode())
 	}
 	f.Add([]byte{1, byte(kindJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -241,7 +243,7 @@ func FuzzCommand(f *testing.F) {
 func FuzzState(f *testing.F) {
 	f.Add((&state{}).encode())
 	f.Add((&state{domain: []member{{node: 1}}, victims: []victim{{node: 2}}, records: []record{{node: 3}},
-		history: []Op{{Node: 4}}}).encode())
+		history: []api.FenceOp{{Node: 4}}}).encode())
 	f.Add(append((&state{}).encode()[:18], 0xff, 0xff, 0xff, 0xff))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := decodeState(b)
@@ -259,15 +261,15 @@ func TestHistory_Limit(t *testing.T) {
 	t.Parallel()
 	s := &state{}
 	for i := range HistorySize + 10 {
-		s.remember(Op{Node: cluster.NodeID(i), OK: true})
+		s.remember(api.FenceOp{Node: cluster.NodeID(i), OK: true})
 	}
 	if len(s.history) != HistorySize || s.history[0].Node != 10 {
 		t.Errorf("%d operations from node %d on", len(s.history), s.history[0].Node)
 	}
 	s.history = nil
-	for _, o := range []Op{{Node: 1, Attempts: 1}, {Node: 2, Attempts: 1}, {Node: 1, Attempts: 1},
-		{Node: 1, Code: CodeAgent, Attempts: 1}, {Node: 1, OK: true, Attempts: 1},
-		{Node: 1, Code: CodeAgent, Attempts: 1}} {
+	for _, o := range []api.FenceOp{{Node: 1, Attempts: 1}, {Node: 2, Attempts: 1}, {Node: 1, Attempts: 1},
+		{Node: 1, Code: api.CodeAgent, Attempts: 1}, {Node: 1, OK: true, Attempts: 1},
+		{Node: 1, Code: api.CodeAgent, Attempts: 1}} {
 		s.remember(o)
 	}
 	var got []int
@@ -336,7 +338,7 @@ func TestRank(t *testing.T) {
 				do(s)
 			}
 			settled, wins := s.race([]cluster.NodeID{cluster.NodeID(2 - side)})
-			rank[side] = cfg.rank(&victim{reason: ReasonNode, settled: settled, wins: wins})
+			rank[side] = cfg.rank(&victim{reason: api.ReasonNode, settled: settled, wins: wins})
 		}
 		if rank[0] == rank[1] {
 			t.Fatalf("both sides have rank %d; seen %v of %d", rank[0], seen, len(log))
@@ -372,19 +374,22 @@ func TestTurn(t *testing.T) {
 		want bool
 		next time.Duration
 	}{
-		{"the winner at once", victim{reason: ReasonNode, settled: true, wins: 1 << RaceLowest}, 0, true, 0},
-		{"the winner in the first half of its turn", victim{reason: ReasonNode, settled: true, wins: 1 << RaceLowest},
+		{"the winner at once", victim{reason: api.ReasonNode, settled: true, wins: 1 << RaceLowest}, 0, true, 0},
+		{"the winner in the first half of its turn",
+			victim{reason: api.ReasonNode, settled: true, wins: 1 << RaceLowest},
 			3 * time.Second, true, 3 * time.Second},
-		{"but not in the second", victim{reason: ReasonNode, settled: true, wins: 1 << RaceLowest}, 4 * time.Second,
+		{"but not in the second", victim{reason: api.ReasonNode, settled: true, wins: 1 << RaceLowest},
+			4 * time.Second,
 			false, 12 * time.Second},
-		{"nor in the other's turn", victim{reason: ReasonNode, settled: true, wins: 1 << RaceLowest}, 7 * time.Second,
+		{"nor in the other's turn", victim{reason: api.ReasonNode, settled: true, wins: 1 << RaceLowest},
+			7 * time.Second,
 			false, 12 * time.Second},
-		{"the loser waits", victim{reason: ReasonNode, settled: true}, 0, false, 6 * time.Second},
-		{"for its turn", victim{reason: ReasonNode, settled: true}, 6 * time.Second, true, 6 * time.Second},
-		{"in doubt the lower waits two turns", victim{reason: ReasonNode, wins: 1 << RaceLowest}, 0, false,
+		{"the loser waits", victim{reason: api.ReasonNode, settled: true}, 0, false, 6 * time.Second},
+		{"for its turn", victim{reason: api.ReasonNode, settled: true}, 6 * time.Second, true, 6 * time.Second},
+		{"in doubt the lower waits two turns", victim{reason: api.ReasonNode, wins: 1 << RaceLowest}, 0, false,
 			12 * time.Second},
-		{"and the higher three", victim{reason: ReasonNode}, 0, false, 18 * time.Second},
-		{"there is no race with a dead daemon", victim{reason: ReasonProcess}, 0, true, 0},
+		{"and the higher three", victim{reason: api.ReasonNode}, 0, false, 18 * time.Second},
+		{"there is no race with a dead daemon", victim{reason: api.ReasonProcess}, 0, true, 0},
 	} {
 		ok, next := cfg.mayStart(&tc.v, base, base.Add(tc.at))
 		if ok != tc.want || next.Sub(base) != tc.next {
@@ -405,10 +410,11 @@ func TestWire_Golden(t *testing.T) {
 
 func wireOf(version uint8) string {
 	at := func(n int64) time.Time { return time.Unix(n, n).UTC() }
-	op := Op{Node: 2, Name: "CNODE2", Master: 1, How: HowAgent, Method: 3, Device: 4, Agent: "fence_zvmip",
-		Code: CodeAgent, OK: true,
-		Start: at(5), End: at(6), Attempts: 7, Reason: ReasonNode, Detail: strings.Repeat("x", maxText+1)}
-	proof := Proof{50, 51, 52, at(53), at(54), true, []Answer{{"m", "d", OutcomeFailed, "why"}}}
+	op := api.FenceOp{Node: 2, Name: "CNODE2", Master: 1, How: api.HowAgent, Method: 3, Device: 4,
+		Agent: "fence_zvmip",
+		Code:  api.CodeAgent, OK: true,
+		Start: at(5), End: at(6), Attempts: 7, Reason: api.ReasonNode, Detail: strings.Repeat("x", maxText+1)}
+	proof := api.Proof{50, 51, 52, at(53), at(54), true, []api.DeviceAnswer{{"m", "d", api.OutcomeFailed, "why"}}}
 	var out strings.Builder
 	last := kindStale
 	if version >= 2 {
@@ -418,7 +424,8 @@ func wireOf(version uint8) string {
 		last = kindProof
 	}
 	for k := kindClean; k <= last; k++ {
-		c := command{version: version, kind: k, change: 1<<40 + 8, node: 9, id: 10, ring: 11, how: HowMember, op: op,
+		c := command{version: version, kind: k, change: 1<<40 + 8, node: 9, id: 10, ring: 11,
+			how: api.HowMember, op: op,
 			nodes: []named{{12, "a"}, {13, ""}}, weight: 14, master: 15,
 			on: true, until: at(36), at: at(39), password: "U/1", proof: proof, by: "root: why", time: at(16)}
 		fmt.Fprintf(&out, "command %d: %x\n", k, c.encode())
@@ -429,12 +436,12 @@ func wireOf(version uint8) string {
 			{node: 26},
 		},
 		victims: []victim{
-			{node: 27, name: "b", instance: 28, complete: true, reason: ReasonProcess, id: 29, ring: 30, life: 31,
+			{node: 27, name: "b", instance: 28, complete: true, reason: api.ReasonProcess, id: 29, ring: 30, life: 31,
 				settled: true, wins: 5, shot: true},
 		},
-		records: []record{{node: 32, fate: fateOff, off: 33, master: 34, how: HowAgent, time: at(35)}},
+		records: []record{{node: 32, fate: fateOff, off: 33, master: 34, how: api.HowAgent, time: at(35)}},
 		proofs:  Proofs{proof},
-		history: []Op{op, {}}, decision: Decision{at(37), "root: why", at(38)},
+		history: []api.FenceOp{op, {}}, decision: Decision{at(37), "root: why", at(38)},
 		turn: cluster.Member{Node: 40, Instance: 41}, refusals: refusals{{"U/1", 2, 42}},
 	}
 	fmt.Fprintf(&out, "snapshot: %x\n", s.encode())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -22,11 +23,11 @@ func TestWitnessed(t *testing.T) {
 		"its daemon ends": {func(r *rig) { r.quit(3, cluster.Died) }, []string{"daemon-ended n3"}},
 		"it leaves and joins": {func(r *rig) { r.tell(3, Leave{}); r.wait(time.Second); r.tell(3, Join{}) },
 			[]string{"left n3", "joined n3"}},
-		"a false report": {func(r *rig) { r.report(VerbFailed, 3, 1, 2) },
+		"a false report": {func(r *rig) { r.report(api.VoteFailed, 3, 1, 2) },
 			[]string{"reported n3 failed", "refuted n3"}},
-		"a true report": {func(r *rig) { r.still = true; r.report(VerbFailed, 3, 1, 2); r.wait(stallTime) },
+		"a true report": {func(r *rig) { r.still = true; r.report(api.VoteFailed, 3, 1, 2); r.wait(stallTime) },
 			[]string{"reported n3 failed", "switched-off n3"}},
-		"the logoff of a victim": {func(r *rig) { r.fail(3); r.report(VerbOff, 3, 1, 2) }, []string{"lost n3"}},
+		"the logoff of a victim": {func(r *rig) { r.fail(3); r.report(api.VoteOff, 3, 1, 2) }, []string{"lost n3"}},
 		"this node was paused": {func(r *rig) {
 			c := r.core(1)
 			r.step(c,
@@ -60,7 +61,7 @@ func TestHistory_NamesANodeThatWasFencedByHand(t *testing.T) {
 	r := newRig(t, 3)
 	r.fail(3)
 	r.tell(2, Ack{"n3"})
-	if ops := r.core(1).History(); len(ops) != 1 || ops[0].Name != "n3" || ops[0].How != HowOverride {
+	if ops := r.core(1).History(); len(ops) != 1 || ops[0].Name != "n3" || ops[0].How != api.HowOverride {
 		t.Errorf("%+v", ops)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/executor"
 )
 
@@ -72,7 +73,7 @@ func (w *world) overhear(p *proc, r executor.Request) func(executor.Reply) {
 	asked := w.sim.Now()
 	return func(a executor.Reply) {
 		open := slices.ContainsFunc(c.contrary, func(p *proc) bool { return !p.dead })
-		if a.Result == executor.OK && !open && asked > c.contraryAt+choiceGap {
+		if a.Result == api.ResultOK && !open && asked > c.contraryAt+choiceGap {
 			c.confirmed = p.h
 		}
 	}
@@ -111,11 +112,11 @@ func (c *choice) forgotten(st executor.Status) string {
 		}
 	}
 	for _, x := range st.Services {
-		switch frozen := x.Flags&executor.Frozen != 0; {
+		switch frozen := x.Flags&api.FlagFrozen != 0; {
 		case x.Name != c.service || frozen:
 		case c.kind == executor.Freeze:
 			return x.Name + " is frozen"
-		case (x.State == executor.Started || x.State == executor.Stopped) && st.DisarmedUntil == 0:
+		case (x.State == api.ServiceStarted || x.State == api.ServiceStopped) && st.DisarmedUntil == 0:
 			return x.Name + " is disabled"
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
@@ -54,7 +55,7 @@ func (w *world) eventFault(h *host, s *service) {
 }
 
 // report sends an event about a host to the subscription of every fenced.
-func (h *host) report(verb fencing.Verb) {
+func (h *host) report(verb api.VoteVerb) {
 	if !h.watched {
 		return
 	}
@@ -89,7 +90,7 @@ func (h *host) panics() {
 	if h.power {
 		h.off("its kernel panicked")
 		h.bootLater()
-		h.report(fencing.VerbFailed)
+		h.report(api.VoteFailed)
 	}
 }
 
@@ -120,11 +121,11 @@ func (h *host) relocates() {
 		h.freeze()
 		h.thawIn(w.between(200*time.Millisecond, 2*time.Second))
 	}
-	w.soon(200*time.Millisecond, func() { h.report(fencing.VerbOff) })
+	w.soon(200*time.Millisecond, func() { h.report(api.VoteOff) })
 }
 
 func (h *host) isSlandered() {
-	h.report([]fencing.Verb{fencing.VerbFailed, fencing.VerbOff}[h.w.rng.IntN(2)])
+	h.report([]api.VoteVerb{api.VoteFailed, api.VoteOff}[h.w.rng.IntN(2)])
 }
 
 func (h *host) diesUnheard() {
@@ -149,7 +150,7 @@ func (h *host) diesAsLeaseEnds() {
 	if d == nil {
 		return
 	}
-	watch := func(lease time.Duration) { d.Vote(fencing.Vote{Verb: fencing.VerbWatch, Node: h.id, Lease: lease}) }
+	watch := func(lease time.Duration) { d.Vote(fencing.Vote{Verb: api.VoteWatch, Node: h.id, Lease: lease}) }
 	d.After(0, func() { watch(span / 2) })
 	d.After(w.between(span/2, span), func() { watch(wholeRun) })
 	w.soon(span, h.dies)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/services/executor"
@@ -495,7 +496,7 @@ func (w *world) byHand(s *service) {
 		return // nobody would find it there
 	}
 	for _, x := range st.Services {
-		if x.Name == s.name && (x.State != executor.Started || x.Owner != h.id || x.Flags&executor.Frozen != 0) {
+		if x.Name == s.name && (x.State != api.ServiceStarted || x.Owner != h.id || x.Flags&api.FlagFrozen != 0) {
 			return // or nobody would look after it
 		}
 	}
@@ -513,7 +514,7 @@ func (w *world) byHand(s *service) {
 			// Checks of what is well are left out, but this may have been broken off.
 			if h.parts[s.name+"/"+s.parts[0]] == down &&
 				slices.ContainsFunc(p.Core().Status().Services, func(x executor.ServiceStatus) bool {
-					return x.Name == s.name && x.State == executor.Started && x.Owner == h.id
+					return x.Name == s.name && x.State == api.ServiceStarted && x.Owner == h.id
 				}) {
 				w.sim.After(missedAgain, check)
 			}
@@ -534,7 +535,7 @@ func (w *world) failed(s *service) bool {
 		}
 		for _, x := range h.proc.Core().Status().Services {
 			if x.Name == s.name &&
-				(x.State == executor.Failed || x.State == executor.Error || x.State == executor.Stopping) {
+				(x.State == api.ServiceFailed || x.State == api.ServiceRecoverable || x.State == api.ServiceStopping) {
 				return true
 			}
 		}
@@ -605,14 +606,14 @@ func (w *world) repair() {
 					}
 				}
 				for _, x := range st.Services {
-					if x.Flags&executor.Frozen != 0 {
+					if x.Flags&api.FlagFrozen != 0 {
 						w.ask(h, executor.Request{Kind: executor.Unfreeze, Service: x.Name})
 					}
-					if x.Flags&executor.Partial != 0 {
+					if x.Flags&api.FlagPartial != 0 {
 						w.ask(h, executor.Request{Kind: executor.Convalesce, Service: x.Name})
 					}
 					if s := w.service(x.Name); s != nil && s.autostart &&
-						(x.State == executor.Disabled || i > 0 && w.leftStopped(s, x)) {
+						(x.State == api.ServiceDisabled || i > 0 && w.leftStopped(s, x)) {
 						w.ask(h, executor.Request{Kind: executor.Enable, Service: x.Name, Best: true})
 					}
 				}
@@ -625,5 +626,5 @@ func (w *world) repair() {
 // leftStopped reports whether a person or an event script may have stopped a service. Any
 // other must start without help.
 func (w *world) leftStopped(s *service, x executor.ServiceStatus) bool {
-	return x.State == executor.Stopped && (s.userStop || w.cfg.Conf.RM.CentralProcessing)
+	return x.State == api.ServiceStopped && (s.userStop || w.cfg.Conf.RM.CentralProcessing)
 }

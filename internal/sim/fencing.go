@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
@@ -76,7 +77,7 @@ type fdaemon struct {
 
 // known is what a daemon last said of a node.
 type known struct {
-	fencing.NodeView
+	api.FenceNode
 	// life is that which must be over before the node may be called off; 0 for no
 	// rule.
 	life int
@@ -197,7 +198,7 @@ func (f *fences) changed(a zvmsim.Changed) {
 		switch a.To {
 		case zvmsim.Off:
 			f.down(h, "z/VM logged it off")
-			h.report(fencing.VerbOff)
+			h.report(api.VoteOff)
 		case zvmsim.On:
 			h.powerOn()
 		}
@@ -292,7 +293,7 @@ func (h *host) startFenced() {
 	d.Step(h.w.fences.decisions[h.id])
 	d.Step(fencing.Join{})
 	if h.watched {
-		d.Vote(fencing.Vote{Verb: fencing.VerbWatch, Node: h.id, Lease: wholeRun})
+		d.Vote(fencing.Vote{Verb: api.VoteWatch, Node: h.id, Lease: wholeRun})
 	}
 }
 
@@ -329,7 +330,7 @@ func (d *fdaemon) Engine() cluster.Engine {
 			}
 		case cluster.View:
 			for _, c := range ev.Left {
-				if c.Reason == cluster.Left && d.known[c.Node].State == fencing.StateMember {
+				if c.Reason == cluster.Left && d.known[c.Node].State == api.NodeMember {
 					d.stopped[c.Member] = true
 				}
 			}
@@ -554,7 +555,7 @@ func (d *fdaemon) judge(at *attempt) {
 				!slices.Contains(o.Core().Info().Members, x.id) || !o.Core().Info().Current {
 				continue
 			}
-			if k := o.known[h.id]; k.Ring != 0 && k.State == fencing.StateVictim && k.Instance == d.Self().Instance {
+			if k := o.known[h.id]; k.Ring != 0 && k.State == api.NodeVictim && k.Instance == d.Self().Instance {
 				w.violation("fencing by a victim", "%s fences %s, but is a victim itself, as %s knows",
 					h.name, at.victim.name, x.name)
 			}
@@ -571,7 +572,7 @@ func (d *fdaemon) gaveUp(at *attempt) {
 		return
 	}
 	for _, n := range in.Nodes {
-		if n.ID == at.victim.id && !n.Victim && n.LastHow == fencing.HowMember {
+		if n.ID == at.victim.id && !n.Victim && n.LastHow == api.HowMember {
 			w.violation("half-way", "%s stops fencing %s half-way", d.h.name, at.victim.name)
 		}
 	}
@@ -643,8 +644,8 @@ func (d *fdaemon) Changed() {
 		clear(d.stopped)
 	}
 	nodes := d.Core().Nodes()
-	self := slices.ContainsFunc(nodes, func(n fencing.NodeView) bool {
-		return n.ID == h.id && n.State == fencing.StateMember
+	self := slices.ContainsFunc(nodes, func(n api.FenceNode) bool {
+		return n.ID == h.id && n.State == api.NodeMember
 	})
 	for _, n := range nodes {
 		if o := w.host(n.ID); n.Ring != 0 && o != nil { // else it does not say anything at the moment
@@ -656,11 +657,11 @@ func (d *fdaemon) Changed() {
 }
 
 // hold holds what fenced says of a host against the rules. self: its own is a member.
-func (d *fdaemon) hold(n fencing.NodeView, o *host, self bool) {
+func (d *fdaemon) hold(n api.FenceNode, o *host, self bool) {
 	w, f := d.h.w, d.h.w.fences
 	old, seen := d.known[n.ID]
 	now, was := known{n, old.life}, cluster.Member{Node: n.ID, Instance: old.Instance}
-	if n.State == fencing.StateMember {
+	if n.State == api.NodeMember {
 		f.relied[cluster.Member{Node: n.ID, Instance: n.Instance}] = true
 		f.member[n.ID] = w.sim.Now()
 	}
@@ -668,26 +669,26 @@ func (d *fdaemon) hold(n fencing.NodeView, o *host, self bool) {
 		w.violation("called off", "fenced of %s calls the member %s off, which runs", d.h.name, o.name)
 	}
 	switch {
-	case n.State == fencing.StateMember, n.State == fencing.StateVictim && n.Instance != 0:
+	case n.State == api.NodeMember, n.State == api.NodeVictim && n.Instance != 0:
 		now.life = f.lives[cluster.Member{Node: n.ID, Instance: n.Instance}]
-	case n.State == fencing.StateVictim && old.State != fencing.StateVictim:
+	case n.State == api.NodeVictim && old.State != api.NodeVictim:
 		now.life = 0
-		if seen && old.State == fencing.StateUnknown && o.power {
+		if seen && old.State == api.NodeUnknown && o.power {
 			now.life = o.life
 		}
-	case n.State == fencing.StateOff && (old.State == fencing.StateVictim || old.State == fencing.StateMember):
+	case n.State == api.NodeOff && (old.State == api.NodeVictim || old.State == api.NodeMember):
 		if o.power && o.life == old.life && o.vouched != o.life {
 			w.violation("called off", "fenced of %s calls %s off, which runs", d.h.name, o.name)
 		}
-	case !self || !d.wasSelf || old.Instance == 0 || n.State == fencing.StateVictim || n.State == fencing.StateOff:
-	case old.State == fencing.StateMember && f.left[was]:
+	case !self || !d.wasSelf || old.Instance == 0 || n.State == api.NodeVictim || n.State == api.NodeOff:
+	case old.State == api.NodeMember && f.left[was]:
 		// It left in order.
-	case old.State == fencing.StateVictim, old.State == fencing.StateMember:
+	case old.State == api.NodeVictim, old.State == api.NodeMember:
 		// Only by a daemon that was restarted, or had never been relied on, may a
 		// node that was either become something else than off.
 		back := f.newest[n.ID] != old.Instance || !f.relied[was]
 		for _, i := range d.Core().Info().Nodes {
-			if i.ID == n.ID && (i.LastHow != fencing.HowMember || !back) {
+			if i.ID == n.ID && (i.LastHow != api.HowMember || !back) {
 				w.violation("forgotten", "fenced of %s forgets %s: it was %s, is %s, last how %s, back %v",
 					d.h.name, o.name, old.State, n.State, i.LastHow, back)
 			}
@@ -705,7 +706,7 @@ func (d *fdaemon) tell() {
 		if d.h.proc == nil {
 			return // it ended by what it heard
 		}
-		if !d.h.proc.Heard(n) && (n.State == fencing.StateOff || n.State == fencing.StateLeft) {
+		if !d.h.proc.Heard(n) && (n.State == api.NodeOff || n.State == api.NodeLeft) {
 			d.h.w.line(d.h.id, true, executor.LevelInfo, "rgmanager hears that %s is %s as of ring %d",
 				n.Name, n.State, n.Ring)
 		}

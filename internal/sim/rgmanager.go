@@ -4,10 +4,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rgmanager"
 )
@@ -50,7 +50,7 @@ func (h *host) startProc(life int) {
 			return
 		}
 		if h.w.fences == nil {
-			p.Fenced(fencing.NodeView{ID: h.id, State: fencing.StateMember})
+			p.Fenced(api.FenceNode{ID: h.id, State: api.NodeMember})
 		}
 		h.After(time.Millisecond, h.fenced.tell)
 		for _, o := range h.w.hosts {

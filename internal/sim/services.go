@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -213,9 +214,9 @@ func (w *world) runAgain(st *executor.Status, limit time.Duration) {
 			continue
 		}
 		switch {
-		case x.State == executor.Failed:
-		case x.State == executor.Started && s.node == x.Owner:
-		case x.State == executor.Started:
+		case x.State == api.ServiceFailed:
+		case x.State == api.ServiceStarted && s.node == x.Owner:
+		case x.State == api.ServiceStarted:
 			w.violation("runs again", "%s is called started on %s, but does not run there", x.Name, x.OwnerName)
 		case s.depend != "" && w.notRunning(st, s.depend), !w.room(st, s):
 		default:
@@ -231,7 +232,7 @@ func (w *world) room(st *executor.Status, s *service) bool {
 	return slices.ContainsFunc(w.hosts, func(h *host) bool {
 		return s.allows(h.id) && !slices.ContainsFunc(st.Services, func(x executor.ServiceStatus) bool {
 			o := w.service(x.Name)
-			if o == nil || o == s || x.State != executor.Started || x.Owner != h.id {
+			if o == nil || o == s || x.State != api.ServiceStarted || x.Owner != h.id {
 				return false
 			}
 			weaker := w.cfg.Conf.RM.CentralProcessing && o.exclusive > s.exclusive
@@ -243,7 +244,7 @@ func (w *world) room(st *executor.Status, s *service) bool {
 func (w *world) notRunning(st *executor.Status, name string) bool {
 	for _, x := range st.Services {
 		if x.Name == name {
-			return x.State != executor.Started
+			return x.State != api.ServiceStarted
 		}
 	}
 	return false

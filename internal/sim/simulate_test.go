@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -461,7 +462,7 @@ func TestRunsAgain(t *testing.T) {
 		st := &executor.Status{}
 		for i, name := range tc.runs {
 			st.Services = append(st.Services,
-				executor.ServiceStatus{Name: name, State: executor.Started, Owner: cluster.NodeID(i + 1)})
+				executor.ServiceStatus{Name: name, State: api.ServiceStarted, Owner: cluster.NodeID(i + 1)})
 		}
 		if got := w.room(st, w.service(tc.name)); got != tc.want {
 			t.Errorf("room for %s, central %v, beside %q: %v", tc.name, tc.central, tc.runs, got)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -99,6 +100,6 @@ func (h *host) well() bool {
 		}
 	}
 	return !slices.ContainsFunc(h.proc.Core().Status().Services, func(s executor.ServiceStatus) bool {
-		return s.State != executor.Started && s.State != executor.Failed && s.State != executor.Disabled
+		return s.State != api.ServiceStarted && s.State != api.ServiceFailed && s.State != api.ServiceDisabled
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -324,7 +325,7 @@ func (h *host) outside() string {
 		return "does not see all in the domain"
 	case len(in.Victims) > 0:
 		return "has victims"
-	case in.Wait != fencing.WaitNone:
+	case in.Wait != api.PhaseIdle:
 		return "waits for " + in.Wait.String()
 	}
 	return ""
@@ -338,8 +339,8 @@ func (s *story) services() string {
 		}
 		for _, x := range h.proc.Core().Status().Services {
 			switch {
-			case x.State == executor.Failed:
-			case x.State != executor.Started:
+			case x.State == api.ServiceFailed:
+			case x.State != api.ServiceStarted:
 				return x.Name + " is " + x.StateText
 			case s.w.service(x.Name).node != x.Owner:
 				return x.Name + " does not run on " + x.OwnerName
@@ -400,8 +401,8 @@ func (s *story) split() {
 		}
 	}
 	if h.fenced == nil ||
-		slices.ContainsFunc(h.fenced.Core().Nodes(), func(n fencing.NodeView) bool {
-			return n.ID != h.id && n.State != fencing.StateOff
+		slices.ContainsFunc(h.fenced.Core().Nodes(), func(n api.FenceNode) bool {
+			return n.ID != h.id && n.State != api.NodeOff
 		}) {
 		w.violation("fence race", "the node that survived does not know that the other is off")
 	}
@@ -684,8 +685,8 @@ func (s *story) operate(h *host) {
 			continue
 		}
 		if in := o.fenced.Core().
-			Info(); in.Complete && in.Wait == fencing.WaitFencing &&
-			o.fenced.known[h.id].State == fencing.StateVictim {
+			Info(); in.Complete && in.Wait == api.PhaseFencing &&
+			o.fenced.known[h.id].State == api.NodeVictim {
 			w.violation("fenced by itself", "%s has not fenced %s, although nothing has been wrong for five minutes",
 				o.name, h.name)
 		}

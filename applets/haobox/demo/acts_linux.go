@@ -9,8 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/platform/proc"
 )
 
@@ -133,7 +132,7 @@ func (x *scene) crashWeb(ctx context.Context) error {
 	}
 	var err error
 	row.detected, err = x.noticed(ctx, "rgmanager sees that the web server is gone", row.start, func(s sight) bool {
-		return s.state != executor.Started || s.owner != n2.name
+		return s.state != api.ServiceStarted || s.owner != n2.name
 	})
 	if err != nil {
 		return err
@@ -157,13 +156,13 @@ func (x *scene) freeze(ctx context.Context) error {
 	}
 	s.at(row.detected, "rgmanager", "shows that CNODE1 is gone, after %.3f s; the service waits for fenced",
 		row.detected.Sub(row.start).Seconds())
-	var op fencing.Op
+	var op api.FenceOp
 	if err := x.eventually(ctx, "z/VM says that CNODE1 is off", func() bool {
-		var ops []fencing.Op
+		var ops []api.FenceOp
 		if n2.fenced.Do(ctx, "GET", "/v1/history", nil, &ops) != nil {
 			return false
 		}
-		i := slices.IndexFunc(ops, func(o fencing.Op) bool { return o.Name == n1.name && o.OK })
+		i := slices.IndexFunc(ops, func(o api.FenceOp) bool { return o.Name == n1.name && o.OK })
 		if i >= 0 {
 			op = ops[i]
 		}

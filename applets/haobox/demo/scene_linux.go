@@ -17,8 +17,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/sim/smapid"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -103,7 +101,7 @@ type scene struct {
 // sight is what rgmanager of CNODE2 shows from a time on.
 type sight struct {
 	at    time.Time
-	state executor.State
+	state api.ServiceState
 	owner string
 	// lost: CNODE1 is not a member, or has no rgmanager.
 	lost bool
@@ -176,7 +174,7 @@ func (x *scene) reboots(ctx, living context.Context) {
 			on := slices.ContainsFunc(lines, func(l smapid.LogLine) bool {
 				return l.Time.After(off) && strings.Contains(l.Line, "LOGON") && strings.Contains(l.Line, m.name)
 			})
-			var in fencing.Info
+			var in api.FenceDomain
 			return err == nil && on && other.fenced.Do(ctx, "GET", "/v1/domain", nil, &in) == nil &&
 				len(in.Victims) == 0
 		})
@@ -511,7 +509,7 @@ func (x *scene) noticed(
 func (x *scene) runsOn(ctx context.Context, m *member, since time.Time) (lost int, back time.Time, err error) {
 	if err := x.eventually(ctx, "ZHA_WEBSERVICE is started on "+m.name, func() bool {
 		st, s, ok := x.status(ctx, x.nodes[0])
-		return ok && s.State == executor.Started && st.NodeName(s.Owner) == m.name
+		return ok && s.State == api.ServiceStarted && st.NodeName(s.Owner) == m.name
 	}); err != nil {
 		return 0, time.Time{}, err
 	}
@@ -526,9 +524,9 @@ func (x *scene) runsOn(ctx context.Context, m *member, since time.Time) (lost in
 // domain waits until both nodes are in the fence domain.
 func (x *scene) domain(ctx context.Context, m *member) error {
 	return x.eventually(ctx, fmt.Sprintf("%s sees %d members of the fence domain", m.name, len(x.nodes)), func() bool {
-		var in fencing.Info
+		var in api.FenceDomain
 		return m.fenced.Do(ctx, "GET", "/v1/domain", nil, &in) == nil && in.Joined &&
-			len(in.Members) == len(x.nodes) && in.Wait == fencing.WaitNone
+			len(in.Members) == len(x.nodes) && in.Wait == api.PhaseIdle
 	})
 }
 

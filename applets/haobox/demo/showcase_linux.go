@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // showcase is a cluster that the playground starts with. It runs on the embedded
@@ -110,7 +109,8 @@ func (s *showcase) settled(ctx context.Context) bool {
 		return false
 	}
 	for i, name := range s.services {
-		if g := st.Service("service:" + name); g == nil || g.State != executor.Started || int(g.Owner) != i%s.size+1 {
+		if g := st.Service("service:" + name); g == nil || g.State != api.ServiceStarted ||
+			int(g.Owner) != i%s.size+1 {
 			return false
 		}
 	}

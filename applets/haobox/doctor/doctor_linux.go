@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -27,7 +28,6 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	zvmfence "github.com/haobox/haobox/internal/hypervisor/zvm"
@@ -469,7 +469,7 @@ func (e examiner) fencing(ctx context.Context, f *doctor.Facts) (answer, error) 
 	}
 	fenced := daemon.Client(e.env, "fenced")
 	fenced.Limit = corosyncLimit
-	var domain fencing.Info
+	var domain api.FenceDomain
 	if fenced.Do(ctx, "GET", "/v1/domain", nil, &domain) == nil && len(domain.Victims) > 0 {
 		return nil,
 			errors.New("not asked, because fenced is fencing a node now and would have to wait; " +

@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/internal/config"
@@ -20,7 +21,6 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/agents/qeth"
-	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // Verdict is the result of a check. The worst sorts first.
@@ -142,7 +142,7 @@ type Facts struct {
 	// Volumes are the lvm resources.
 	Volumes []Volume
 	// Rivals is what starts resources outside the cluster, here and on the other nodes.
-	Rivals []executor.Finding
+	Rivals []api.Finding
 
 	// Disks are the devices with the quorum disk's label, or the one that
 	// cluster.conf names. DiskFault is why that cannot be used.

@@ -9,13 +9,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/agents/qeth"
-	"github.com/haobox/haobox/internal/services/executor"
 )
 
 const conf = `<cluster name="Z" config_version="4">
@@ -245,7 +245,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			plant(func(f *Facts) { f.Volumes[0].Fault = "HA LVM:  LVM has no system ID; set one" }),
 			`^problem lvm lvm:data: LVM has no system ID -> set one$`},
 		{"a unit that is enabled", plant(func(f *Facts) {
-			f.Rivals = []executor.Finding{{Verdict: executor.FoundWarning, Text: "a is enabled", Fix: "disable it"}}
+			f.Rivals = []api.Finding{{Verdict: api.SeverityWarning, Text: "a is enabled", Fix: "disable it"}}
 		}),
 			`^warning resources a is enabled -> disable it$`},
 		{"no quorum disk", plant(func(f *Facts) { f.Disks = nil }),

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/fencing"
 )
 
 // snapshot is what luci knows of a cluster at one moment. It never changes.
@@ -232,7 +232,7 @@ func (s *snapshot) active(name string) bool {
 
 // unfenced is a node that has failed and is not known to be off.
 func (s *snapshot) unfenced(name string) bool {
-	return s.node(name).Fencing == string(fencing.StateVictim)
+	return s.node(name).Fencing == string(api.NodeVictim)
 }
 
 func canBeFenced(n *config.Node) bool {

@@ -14,7 +14,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -128,9 +127,9 @@ func service(now time.Time, st *api.Status, e *xmldoc.Element) Service {
 		return s
 	}
 	switch x.State {
-	case executor.Started, executor.Starting, executor.Checking, executor.Migrating:
+	case api.ServiceStarted, api.ServiceStarting, api.ServiceChecking, api.ServiceMigrating:
 		s.Running, s.Node = true, st.NodeName(x.Owner)
-	case executor.Failed:
+	case api.ServiceFailed:
 		s.Failed = true
 	}
 	if !x.Transition.IsZero() {

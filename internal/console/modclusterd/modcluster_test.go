@@ -9,7 +9,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -32,8 +31,8 @@ func status() *api.Status {
 	return &api.Status{Quorate: true,
 		Nodes: []api.Node{{ID: 1, Name: "CNODE1", Online: true}, {ID: 2, Name: "CNODE2", Online: true}},
 		Services: []api.Service{
-			{Name: "service:ZHA_WEBSERVICE", State: executor.Started, Owner: 1, Transition: time.Unix(917, 0)},
-			{Name: "vm:guest", State: executor.Failed},
+			{Name: "service:ZHA_WEBSERVICE", State: api.ServiceStarted, Owner: 1, Transition: time.Unix(917, 0)},
+			{Name: "vm:guest", State: api.ServiceFailed},
 		}}
 }
 

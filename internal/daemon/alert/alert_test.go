@@ -7,9 +7,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/services/executor"
 )
 
@@ -201,39 +201,39 @@ func TestDomain(t *testing.T) {
 	for id := range cluster.NodeID(4) {
 		nodes[id] = Domain{Self: cluster.Node{ID: id, Name: nameOf(id)}, Member: id != 3}
 	}
-	var history []fencing.Op
-	failure, victim := &fencing.Op{Master: 2, Detail: "bad password"}, []cluster.NodeID{4}
+	var history []api.FenceOp
+	failure, victim := &api.FenceOp{Master: 2, Detail: "bad password"}, []cluster.NodeID{4}
 	const failed = "2 fence-failed: n2 cannot fence n4, whose services must wait: bad password"
 	for i, step := range []struct {
 		name    string
-		op      *fencing.Op
+		op      *api.FenceOp
 		victims []cluster.NodeID
 		want    string
 	}{
-		{"old history, and two restarted daemons", &fencing.Op{Master: 2, OK: true}, nil,
+		{"old history, and two restarted daemons", &api.FenceOp{Master: 2, OK: true}, nil,
 			"3 node-joined: n3 joined the cluster"},
 		{"a failure", failure, victim, failed},
 		{"the next attempt", failure, victim, ""},
 		{"the victim returns", nil, nil, ""},
 		{"it fails again", failure, victim, failed},
-		{"success", &fencing.Op{Master: 2, OK: true, Reason: fencing.ReasonNode}, nil,
+		{"success", &api.FenceOp{Master: 2, OK: true, Reason: api.ReasonNode}, nil,
 			"2 fence-succeeded: n2 fenced n4 (node failed)"},
 		{"nothing new", nil, nil, ""},
-		{"fence_node", &fencing.Op{OK: true, How: fencing.HowExternal}, nil,
+		{"fence_node", &api.FenceOp{OK: true, How: api.HowExternal}, nil,
 			"1 fence-succeeded: n4 was fenced with fence_node"},
 	} {
 		if op := step.op; op != nil {
 			op.Node, op.Name, op.End = 4, "n4", time.Unix(int64(i), 0)
 			history = append(history, *op)
 		}
-		in := fencing.Info{Current: true, Joined: true, Complete: true, Master: 1, Victims: step.victims}
+		in := api.FenceDomain{Current: true, Joined: true, Complete: true, Master: 1, Victims: step.victims}
 		reports(t, step.name, step.want, func(id cluster.NodeID) []Event { return nodes[id].Step(in, history) })
 	}
 }
 
 func TestOfService(t *testing.T) {
 	t.Parallel()
-	web := func(s executor.State, owner cluster.NodeID) executor.Service {
+	web := func(s api.ServiceState, owner cluster.NodeID) executor.Service {
 		return executor.Service{Name: "web", State: s, Owner: owner}
 	}
 	for _, tc := range []struct {
@@ -241,15 +241,15 @@ func TestOfService(t *testing.T) {
 		was, is executor.Service
 		want    string
 	}{
-		{"a start", web(executor.Starting, 3), web(executor.Started, 3), "3 service-started: web started on n3"},
-		{"a failed check", web(executor.Started, 3), web(executor.Error, 3),
+		{"a start", web(api.ServiceStarting, 3), web(api.ServiceStarted, 3), "3 service-started: web started on n3"},
+		{"a failed check", web(api.ServiceStarted, 3), web(api.ServiceRecoverable, 3),
 			"3 service-recovering: web failed on n3 and is being recovered: why"},
-		{"a failed stop", web(executor.Stopping, 3), web(executor.Failed, 0),
+		{"a failed stop", web(api.ServiceStopping, 3), web(api.ServiceFailed, 0),
 			"3 service-failed: web could not be stopped on n3 and needs an administrator: why"},
-		{"a dead owner", web(executor.Started, 1), web(executor.Stopped, 0),
+		{"a dead owner", web(api.ServiceStarted, 1), web(api.ServiceStopped, 0),
 			"2 service-stopped: web is no longer running on n1: why"},
-		{"no autostart", web(executor.Stopped, 0), web(executor.Disabled, 0), ""},
-		{"state from the others", executor.Service{}, web(executor.Started, 3), ""},
+		{"no autostart", web(api.ServiceStopped, 0), web(api.ServiceDisabled, 0), ""},
+		{"state from the others", executor.Service{}, web(api.ServiceStarted, 3), ""},
 	} {
 		reports(t, tc.name, tc.want, func(id cluster.NodeID) []Event {
 			return OfService(executor.Changed{Old: tc.was, New: tc.is}, func() executor.Status {

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/services/executor"
 )
 
@@ -88,13 +88,13 @@ type Domain struct {
 
 	begun, joined bool
 	disarmed      time.Time
-	last          map[cluster.NodeID]fencing.Op
+	last          map[cluster.NodeID]api.FenceOp
 	failing       []cluster.NodeID // victims whose failure was reported
 }
 
 // Step takes the state of the domain after each change, and returns the events that this
 // node reports.
-func (d *Domain) Step(in fencing.Info, history []fencing.Op) []Event {
+func (d *Domain) Step(in api.FenceDomain, history []api.FenceOp) []Event {
 	if !in.Current {
 		return nil
 	}
@@ -114,7 +114,7 @@ func (d *Domain) Step(in fencing.Info, history []fencing.Op) []Event {
 	return news
 }
 
-func (d *Domain) arming(in fencing.Info) []Event {
+func (d *Domain) arming(in api.FenceDomain) []Event {
 	was := d.disarmed
 	d.disarmed = in.DisarmedUntil
 	switch {
@@ -132,9 +132,9 @@ func (d *Domain) arming(in fencing.Info) []Event {
 
 // fencing looks at the newest operation of each node. fenced tries forever, so only the
 // first failure in a row is an event.
-func (d *Domain) fencing(in fencing.Info, history []fencing.Op) (out []Event) {
+func (d *Domain) fencing(in api.FenceDomain, history []api.FenceOp) (out []Event) {
 	before := d.last
-	d.last = map[cluster.NodeID]fencing.Op{}
+	d.last = map[cluster.NodeID]api.FenceOp{}
 	for _, op := range slices.Backward(history) {
 		if _, newer := d.last[op.Node]; newer {
 			continue
@@ -147,7 +147,7 @@ func (d *Domain) fencing(in fencing.Info, history []fencing.Op) (out []Event) {
 		if !op.OK {
 			d.failing = append(d.failing, op.Node)
 		}
-		if cmp.Or(op.Master, in.Master) == d.Self.ID && op.How != fencing.HowMember {
+		if cmp.Or(op.Master, in.Master) == d.Self.ID && op.How != api.HowMember {
 			out = append(out, d.ofOp(op))
 		}
 	}
@@ -155,16 +155,16 @@ func (d *Domain) fencing(in fencing.Info, history []fencing.Op) (out []Event) {
 	return out
 }
 
-func (d *Domain) ofOp(op fencing.Op) Event {
+func (d *Domain) ofOp(op api.FenceOp) Event {
 	e := Event{Kind: config.FenceSucceeded, Node: op.Name}
 	switch {
 	case !op.OK:
 		e.Kind = config.FenceFailed
 		e.Text = fmt.Sprintf("%s cannot fence %s, whose services must wait: %s",
 			d.Self.Name, op.Name, cmp.Or(op.Detail, op.Code.String()))
-	case op.How == fencing.HowOverride:
+	case op.How == api.HowOverride:
 		e.Text = "an administrator confirmed that " + op.Name + " is off"
-	case op.How == fencing.HowExternal:
+	case op.How == api.HowExternal:
 		e.Text = op.Name + " was fenced with fence_node"
 	default:
 		e.Text = fmt.Sprintf("%s fenced %s (%v)", d.Self.Name, op.Name, op.Reason)
@@ -206,14 +206,16 @@ func OfService(c executor.Changed, status func() executor.Status) []Event {
 
 // serviceEvent returns the kind of a change, or "", and a text for service and node.
 func serviceEvent(c executor.Changed) (kind config.EventKind, format string) {
-	down := func(s executor.State) bool { return s == executor.Stopped || s == executor.Disabled }
+	down := func(s api.ServiceState) bool {
+		return s == api.ServiceStopped || s == api.ServiceDisabled
+	}
 	switch was, is := c.Old.State, c.New.State; {
 	case c.Old.Name == "" || was == is:
-	case is == executor.Started:
+	case is == api.ServiceStarted:
 		return config.ServiceStarted, "%s started on %s"
-	case is == executor.Error:
+	case is == api.ServiceRecoverable:
 		return config.ServiceRecovering, "%s failed on %s and is being recovered"
-	case is == executor.Failed:
+	case is == api.ServiceFailed:
 		return config.ServiceFailed, "%s could not be stopped on %s and needs an administrator"
 	case down(is) && !down(was):
 		return config.ServiceStopped, "%s is no longer running on %s"

@@ -14,8 +14,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // TestKinds_AreExplained compares the constants of this package with the table in docs/problems.md.
@@ -84,12 +82,12 @@ func TestLosses(t *testing.T) {
 		{"fenced is disarmed", func(f *Facts) { f.Domain.DisarmedUntil = now }, 0, "disarmed"},
 		{"locked", func(f *Facts) { f.Status.Locked = true }, 0, "locked"},
 		{"no fenced here", func(f *Facts) { f.Fenced = errors.New("no") }, 0, "fenced is not working"},
-		{"no fenced there", func(f *Facts) { f.Nodes[1].State = fencing.StateLeft }, 0,
+		{"no fenced there", func(f *Facts) { f.Nodes[1].State = api.NodeLeft }, 0,
 			"CNODE2 is not in the fence domain"},
 		{"no rgmanager there", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, 0,
 			"rgmanager is not working on CNODE2"},
 		{"a victim", func(f *Facts) {
-			f.Nodes = append(f.Nodes, fencing.NodeView{Name: "C", State: fencing.StateVictim})
+			f.Nodes = append(f.Nodes, api.FenceNode{Name: "C", State: api.NodeVictim})
 		},
 			0, "C is not fenced"},
 		{"a logoff", func(f *Facts) { f.Nodes[1].OffAt = 1 }, 0, "CNODE2 has just failed"},
@@ -126,43 +124,43 @@ func TestDisk_BeingAdded(t *testing.T) {
 func TestWaits(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		why    executor.Obstacle
+		why    api.Obstacle
 		on     string
 		change func(*Facts)
 		level  Level
 		kind   Kind
 		remedy string
 	}{
-		{executor.ForOwner, "CNODE2", func(f *Facts) { f.Nodes[1].State = fencing.StateVictim },
+		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Nodes[1].State = api.NodeVictim },
 			Bad, KindWaitFencing, "fence_ack_manual CNODE2"},
-		{executor.ForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].Online = false }, Bad, KindWaitNode,
+		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].Online = false }, Bad, KindWaitNode,
 			`cluster.target" on CNODE2`},
-		{executor.ForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode,
+		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode,
 			"fence_node CNODE2"},
-		{executor.ForNode, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode,
+		{api.WaitForNode, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode,
 			"haobox idle CNODE2"},
-		{executor.ForLease, "CNODE2", nil, Busy, KindWaitHeir, ""},
-		{executor.ForUnlock, "", nil, Bad, KindWaitPerson, "clusvcadm -u"},
-		{executor.ForArming, "", nil, Bad, KindWaitPerson, "haobox arm"},
-		{executor.ForThaw, "", nil, Bad, KindServiceDown, "clusvcadm -U web"},
-		{executor.ForDependency, "service:db", nil, Busy, KindWaitDependency, "haobox why db"},
-		{executor.ForDependency, "service:db", func(f *Facts) { f.Status.Services[1].State = executor.Disabled },
+		{api.WaitForLease, "CNODE2", nil, Busy, KindWaitHeir, ""},
+		{api.WaitForUnlock, "", nil, Bad, KindWaitPerson, "clusvcadm -u"},
+		{api.WaitForArming, "", nil, Bad, KindWaitPerson, "haobox arm"},
+		{api.WaitForThaw, "", nil, Bad, KindServiceDown, "clusvcadm -U web"},
+		{api.WaitForDependency, "service:db", nil, Busy, KindWaitDependency, "haobox why db"},
+		{api.WaitForDependency, "service:db", func(f *Facts) { f.Status.Services[1].State = api.ServiceDisabled },
 			Bad, KindWaitDependency, "clusvcadm -e db"},
-		{executor.ForStandby, "CNODE2", nil, Bad, KindWaitPlace, "haobox standby --off CNODE2"},
-		{executor.ForExclusive, "CNODE2", nil, Bad, KindWaitPlace, "make room on CNODE2"},
-		{executor.ForDomain, "CNODE2", nil, Bad, KindWaitPlace, "failover domain"},
-		{executor.ForConfig, "CNODE2", nil, Bad, KindWaitPlace, "cman_tool version -r"},
-		{executor.ForRetry, "", nil, Bad, KindWaitRetry, "clusvcadm -e web"},
-		{executor.ForCheck, "CNODE1", nil, Bad, KindUnchecked, "memory of CNODE1"},
-		{executor.ForAgent, "CNODE1", nil, Busy, KindChanging, ""},
-		{executor.ForAgent, "CNODE1", func(f *Facts) { f.Now = now.Add(slowAfter) }, Busy, KindServiceSlow,
+		{api.WaitForStandby, "CNODE2", nil, Bad, KindWaitPlace, "haobox standby --off CNODE2"},
+		{api.WaitForExclusive, "CNODE2", nil, Bad, KindWaitPlace, "make room on CNODE2"},
+		{api.WaitForDomain, "CNODE2", nil, Bad, KindWaitPlace, "failover domain"},
+		{api.WaitForConfig, "CNODE2", nil, Bad, KindWaitPlace, "cman_tool version -r"},
+		{api.WaitForRetry, "", nil, Bad, KindWaitRetry, "clusvcadm -e web"},
+		{api.WaitForCheck, "CNODE1", nil, Bad, KindUnchecked, "memory of CNODE1"},
+		{api.WaitForAgent, "CNODE1", nil, Busy, KindChanging, ""},
+		{api.WaitForAgent, "CNODE1", func(f *Facts) { f.Now = now.Add(slowAfter) }, Busy, KindServiceSlow,
 			"rgmanager.log on CNODE1"},
-		{executor.ForGiver, "service:db", func(f *Facts) { f.Now = now.Add(stuckAfter) }, Bad, KindServiceSlow,
+		{api.WaitForResource, "service:db", func(f *Facts) { f.Now = now.Add(stuckAfter) }, Bad, KindServiceSlow,
 			"clusvcadm -U db"},
 	} {
 		f := well()
-		f.Status.Services[0] = api.Service{Name: "service:web", State: executor.Starting, Transition: now,
-			Wait: executor.Wait{For: tc.why, On: tc.on, Text: "waits"}}
+		f.Status.Services[0] = api.Service{Name: "service:web", State: api.ServiceStarting, Transition: now,
+			Wait: api.Wait{For: tc.why, On: tc.on, Text: "waits"}}
 		if tc.change != nil {
 			tc.change(&f)
 		}
@@ -181,7 +179,7 @@ func TestWaits_Shared(t *testing.T) {
 	t.Parallel()
 	f := well()
 	for i := range f.Status.Services {
-		f.Status.Services[i].Wait = executor.Wait{For: executor.ForOwner, On: "CNODE2", Text: "waits"}
+		f.Status.Services[i].Wait = api.Wait{For: api.WaitForOwner, On: "CNODE2", Text: "waits"}
 	}
 	p := Judge(f)
 	if reached, _ := p.Reached("db=started"); reached || len(p.Problems) != 1 ||
@@ -193,14 +191,14 @@ func TestWaits_Shared(t *testing.T) {
 // TestMemory gives each letter one page, Patience after the last.
 func TestMemory(t *testing.T) {
 	t.Parallel()
-	partial := func(f *Facts) { f.Status.Services[0].Flags = executor.Partial }
+	partial := func(f *Facts) { f.Status.Services[0].Flags = api.FlagPartial }
 	pages := map[rune]func(*Facts){
 		'.': func(*Facts) {},
 		'p': partial,
 		'y': func(f *Facts) { partial(f); f.Status.Eldest = false },
 		'q': func(f *Facts) { partial(f); f.Status.Quorate = false },
 		'r': func(f *Facts) { f.Status.Services, f.Status.ConfigVersion = nil, 0 },
-		'o': func(f *Facts) { f.Status.Services[0].State = executor.Failed },
+		'o': func(f *Facts) { f.Status.Services[0].State = api.ServiceFailed },
 		's': func(f *Facts) { f.Status.Nodes[1].Standby = true },
 		'd': func(f *Facts) {
 			f.Status.Eldest, f.Status.Nodes = false, append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true})

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/fencing"
 )
 
 // Disk is the part of qdiskd's answer to GET /v1/status that the judge needs.
@@ -59,7 +58,7 @@ func (p *Page) cannotLoseAny(f Facts) string {
 		}
 	}
 	for _, n := range f.Nodes {
-		if n.State == fencing.StateVictim {
+		if n.State == api.NodeVictim {
 			return n.Name + " is not fenced yet"
 		}
 		if n.OffAt != 0 {
@@ -71,7 +70,7 @@ func (p *Page) cannotLoseAny(f Facts) string {
 		case n.QDisk || !n.Online:
 		case !n.RGManager:
 			return "rgmanager is not working on " + n.Name
-		case f.fenceState(n.Name) != fencing.StateMember:
+		case f.fenceState(n.Name) != api.NodeMember:
 			return n.Name + " is not in the fence domain"
 		}
 	}

@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // Facts are what the daemons of this node answered.
@@ -29,15 +27,15 @@ type Facts struct {
 	Status            *api.Status
 	RGManager, Engine error
 	// Domain, Nodes and History are fenced's answers; Fenced is its error.
-	Domain  fencing.Info
-	Nodes   []fencing.NodeView
-	History []fencing.Op
+	Domain  api.FenceDomain
+	Nodes   []api.FenceNode
+	History []api.FenceOp
 	Fenced  error
 	// Proofs is fenced's word on the fencing of each node. It is empty if fenced does not say.
-	Proofs []fencing.Standing
+	Proofs []api.ProofStatus
 	// Rivals is what the nodes found that starts resources outside the cluster.
 	// Surveyed says that they were asked just now, so that their older reports on it do not count.
-	Rivals   []executor.Finding
+	Rivals   []api.Finding
 	Surveyed bool
 	// Reports is what the nodes say about themselves. It is nil if fenced could not be asked.
 	Reports []Report
@@ -216,12 +214,12 @@ func (f Facts) localName() string {
 }
 
 // fenceState is the fence domain's word on a node.
-func (f Facts) fenceState(node string) fencing.NodeState {
+func (f Facts) fenceState(node string) api.FenceState {
 	if i := slices.IndexFunc(f.Nodes,
-		func(v fencing.NodeView) bool { return v.Name == node }); i >= 0 && f.Fenced == nil {
+		func(v api.FenceNode) bool { return v.Name == node }); i >= 0 && f.Fenced == nil {
 		return f.Nodes[i].State
 	}
-	return fencing.StateUnknown
+	return api.NodeUnknown
 }
 
 func (p *Page) fencing(f Facts) {
@@ -241,7 +239,7 @@ func (p *Page) fencing(f Facts) {
 		p.disarmed(st.DisarmedUntil, "no service is monitored", st.Disarmed)
 	}
 	for _, n := range f.Nodes {
-		if n.State != fencing.StateVictim || f.Fenced != nil {
+		if n.State != api.NodeVictim || f.Fenced != nil {
 			continue
 		}
 		switch last, tried := f.lastAttempt(n); {
@@ -266,7 +264,7 @@ func (p *Page) disarmed(until time.Time, effect, by string) {
 }
 
 // lastAttempt returns the newest attempt to fence a node.
-func (f Facts) lastAttempt(n fencing.NodeView) (last fencing.Op, tried bool) {
+func (f Facts) lastAttempt(n api.FenceNode) (last api.FenceOp, tried bool) {
 	for _, o := range f.History {
 		if o.Node == n.ID && (!tried || o.End.After(last.End)) {
 			last, tried = o, true
@@ -275,10 +273,10 @@ func (f Facts) lastAttempt(n fencing.NodeView) (last fencing.Op, tried bool) {
 	return last, tried
 }
 
-func (p *Page) rivals(all []executor.Finding) {
+func (p *Page) rivals(all []api.Finding) {
 	for _, x := range all {
 		level := Bad
-		if x.Verdict == executor.FoundUnknown {
+		if x.Verdict == api.SeverityUnknown {
 			level = Busy // a node that really hangs is soon reported as offline
 		}
 		p.say(level, KindRival, x.Node, x.Text, x.Fix)
@@ -291,7 +289,7 @@ func clock(t time.Time) string { return t.Format("15:04:05 MST on 2 January") }
 func (p *Page) nodes(f Facts) {
 	st, running := f.Status, map[uint32]int{}
 	for _, g := range st.Services {
-		if g.State.Running() || g.State == executor.Stopping {
+		if g.State.Running() || g.State == api.ServiceStopping {
 			running[g.Owner]++
 		}
 	}
@@ -329,7 +327,7 @@ func (p *Page) node(f Facts, n api.Node) (worst Level) {
 	case !n.Online:
 		say(Bad, KindNodeOffline, n.Name+" is offline", "once it is up, "+startCluster(n.Name))
 		return worst
-	case slices.ContainsFunc(f.Nodes, func(v fencing.NodeView) bool { return v.Name == n.Name && v.OffAt != 0 }):
+	case slices.ContainsFunc(f.Nodes, func(v api.FenceNode) bool { return v.Name == n.Name && v.OffAt != 0 }):
 		say(Bad, KindNodeOffline, n.Name+" is off, and corosync has yet to notice",
 			"once it is up, "+startCluster(n.Name))
 		return worst
@@ -348,8 +346,8 @@ func (p *Page) node(f Facts, n api.Node) (worst Level) {
 	}
 	// Only a member of the domain knows who else is one. A victim has a problem of its own.
 	state := f.fenceState(n.Name)
-	if f.fenceState(f.localName()) == fencing.StateMember && state != fencing.StateMember &&
-		state != fencing.StateVictim {
+	if f.fenceState(f.localName()) == api.NodeMember && state != api.NodeMember &&
+		state != api.NodeVictim {
 		say(Bad, KindFencedDown, n.Name+" is not in the fence domain",
 			startDaemon("fenced", n.Name)+`, or "fence_tool join" if it runs`)
 	}

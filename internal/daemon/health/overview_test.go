@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
@@ -19,10 +17,10 @@ var now = time.Unix(1797900000, 0).UTC()
 
 // well is a cluster that needs nobody.
 func well() Facts {
-	proof := &fencing.Proof{Answers: []fencing.Answer{{Outcome: fencing.OutcomeWorks}}}
+	proof := &api.Proof{Answers: []api.DeviceAnswer{{Outcome: api.OutcomeWorks}}}
 	return Facts{
 		Now: now,
-		Proofs: []fencing.Standing{
+		Proofs: []api.ProofStatus{
 			{Name: "CNODE1", Methods: true, Member: true, Proof: proof},
 			{Name: "CNODE2", Methods: true, Member: true, Proof: proof},
 		},
@@ -33,13 +31,13 @@ func well() Facts {
 				{ID: 2, Name: "CNODE2", Online: true, RGManager: true, Votes: 1},
 			},
 			Services: []api.Service{
-				{Name: "service:web", State: executor.Started, Owner: 1, Transition: now.Add(-3 * time.Hour),
+				{Name: "service:web", State: api.ServiceStarted, Owner: 1, Transition: now.Add(-3 * time.Hour),
 					Reason: "CNODE2: [apache] old"},
-				{Name: "service:db", State: executor.Started, Owner: 2, Transition: now.Add(-50 * time.Hour)},
+				{Name: "service:db", State: api.ServiceStarted, Owner: 2, Transition: now.Add(-50 * time.Hour)},
 			}},
-		Domain: fencing.Info{Joined: true},
-		Nodes: []fencing.NodeView{{ID: 1, Name: "CNODE1", State: fencing.StateMember},
-			{ID: 2, Name: "CNODE2", State: fencing.StateMember}},
+		Domain: api.FenceDomain{Joined: true},
+		Nodes: []api.FenceNode{{ID: 1, Name: "CNODE1", State: api.NodeMember},
+			{ID: 2, Name: "CNODE2", State: api.NodeMember}},
 	}
 }
 
@@ -48,10 +46,10 @@ func TestJudge(t *testing.T) {
 	t.Parallel()
 	victim := func(f *Facts) {
 		f.Status.Nodes[1].Online, f.Status.Nodes[1].RGManager = false, false
-		f.Nodes[1].State = fencing.StateVictim
+		f.Nodes[1].State = api.NodeVictim
 		db := &f.Status.Services[1]
-		db.State = executor.Recover
-		db.Wait = executor.Wait{For: executor.ForOwner, On: "CNODE2", Text: "waits until CNODE2 is known to be off"}
+		db.State = api.ServiceRecovering
+		db.Wait = api.Wait{For: api.WaitForOwner, On: "CNODE2", Text: "waits until CNODE2 is known to be off"}
 	}
 	var got strings.Builder
 	for _, tc := range []struct {
@@ -63,24 +61,24 @@ func TestJudge(t *testing.T) {
 		{"a node is being fenced", victim, Bad},
 		{"it cannot be fenced", func(f *Facts) {
 			victim(f)
-			f.History = []fencing.Op{{Node: 2, OK: true, End: now.Add(-time.Hour)},
+			f.History = []api.FenceOp{{Node: 2, OK: true, End: now.Add(-time.Hour)},
 				{Node: 2, Agent: "fence_zvmip", Attempts: 4, End: now, Detail: "SMAPI refused the password"}}
 		}, Bad},
 		{"no quorum, and a release that still says started", func(f *Facts) {
-			f.Status.Nodes[1].Online, f.Nodes[1].State = false, fencing.StateVictim
+			f.Status.Nodes[1].Online, f.Nodes[1].State = false, api.NodeVictim
 			f.Status.Quorate, f.Status.Nodes[0].RGManager = false, false
 		}, Bad},
 		{"a service failed", func(f *Facts) {
 			g := &f.Status.Services[1]
-			g.State, g.Owner, g.LastOwner, g.Reason = executor.Failed, 0, 2, "CNODE2: [fs] /dev/dasdc1 is in use"
+			g.State, g.Owner, g.LastOwner, g.Reason = api.ServiceFailed, 0, 2, "CNODE2: [fs] /dev/dasdc1 is in use"
 		}, Bad},
 		{"a service runs nowhere",
-			func(f *Facts) { f.Status.Services[0].State, f.Status.Services[0].Owner = executor.Stopped, 0 }, Bad},
+			func(f *Facts) { f.Status.Services[0].State, f.Status.Services[0].Owner = api.ServiceStopped, 0 }, Bad},
 		{"disabled and frozen", func(f *Facts) {
-			f.Status.Services[0].State, f.Status.Services[0].Owner = executor.Disabled, 0
-			f.Status.Services[1].Flags = executor.Frozen
+			f.Status.Services[0].State, f.Status.Services[0].Owner = api.ServiceDisabled, 0
+			f.Status.Services[1].Flags = api.FlagFrozen
 		}, Busy},
-		{"without a resource", func(f *Facts) { f.Status.Services[0].Flags = executor.Partial }, Bad},
+		{"without a resource", func(f *Facts) { f.Status.Services[0].Flags = api.FlagPartial }, Bad},
 		{"locked", func(f *Facts) { f.Status.Locked = true }, Busy},
 		{"on standby", func(f *Facts) { f.Status.Nodes[1].Standby = true }, Busy},
 		{"disarmed", func(f *Facts) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
 )
 
@@ -20,7 +21,7 @@ const (
 
 // proven reports whether the others could fence a node, as far as a proof shows it.
 func (f Facts) proven(node string) bool {
-	return slices.ContainsFunc(f.Proofs, func(s fencing.Standing) bool { return s.Name == node && s.Proven() })
+	return slices.ContainsFunc(f.Proofs, func(s api.ProofStatus) bool { return s.Name == node && s.Proven() })
 }
 
 // proofs adds at most one problem for each node. Only a missing method and a failure concern a node that is away.
@@ -48,14 +49,14 @@ func (p *Page) proofs(f Facts) {
 	}
 }
 
-func broken(s fencing.Standing) Problem {
+func broken(s api.ProofStatus) Problem {
 	a, what := s.Proof.Failure(), s.Name+" cannot be fenced"
 	if s.Proof.Works() {
 		what += " by method " + a.Method
 	}
 	why, remedy := a.Detail, `mend the device or its entry in cluster.conf; "fence_check -f" asks it again`
 	switch {
-	case a.Outcome == fencing.OutcomeDenied:
+	case a.Outcome == api.OutcomeDenied:
 		remedy = `let the device's user switch the node off, then run "fence_check -f -r"`
 	case strings.Contains(why, "BAD_USER_PW") || strings.Contains(why, "PW_EXPIRED"):
 		why = "z/VM refuses the password (BAD_USER_PW or PW_EXPIRED), so it is no longer sent"
@@ -66,7 +67,7 @@ func broken(s fencing.Standing) Problem {
 }
 
 // unproven is Busy while a proof is under way, or if somebody chose an agent or a setting that gives none.
-func unproven(s fencing.Standing) Problem {
+func unproven(s api.ProofStatus) Problem {
 	x := Problem{Level: Busy, Kind: KindFencingUnproven, Object: s.Name, Text: "the fencing of " + s.Name}
 	why, byHand := cmp.Or(s.Waits, "a proof is under way"), s.Waits != ""
 	switch {
@@ -76,8 +77,8 @@ func unproven(s fencing.Standing) Problem {
 		x.Kind, x.Text = KindFencingChanged, x.Text+" has changed since its proof"
 		why = cmp.Or(s.Waits, "the next one comes as soon as the nodes use the same cluster.conf")
 	case !s.Proof.Works():
-		i := slices.IndexFunc(s.Proof.Answers, func(a fencing.Answer) bool {
-			return a.Outcome == fencing.OutcomeUntold
+		i := slices.IndexFunc(s.Proof.Answers, func(a api.DeviceAnswer) bool {
+			return a.Outcome == api.OutcomeUnknown
 		})
 		x.Text += " cannot be proven without harm"
 		if i >= 0 {

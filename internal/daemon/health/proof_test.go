@@ -5,22 +5,22 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/fencing"
 )
 
 func TestProofs(t *testing.T) {
 	t.Parallel()
-	answer := func(method string, o fencing.Outcome, detail string) fencing.Answer {
-		return fencing.Answer{Method: method, Device: "d", Outcome: o, Detail: detail}
+	answer := func(method string, o api.Outcome, detail string) api.DeviceAnswer {
+		return api.DeviceAnswer{Method: method, Device: "d", Outcome: o, Detail: detail}
 	}
-	works, fails := answer("1", fencing.OutcomeWorks, ""), answer("2", fencing.OutcomeFailed, "no guest")
-	untold := answer("0", fencing.OutcomeUntold, "it has no status")
-	type standing = fencing.Standing
-	with := func(s standing, answers ...fencing.Answer) standing {
+	works, fails := answer("1", api.OutcomeWorks, ""), answer("2", api.OutcomeFailed, "no guest")
+	untold := answer("0", api.OutcomeUnknown, "it has no status")
+	type standing = api.ProofStatus
+	with := func(s standing, answers ...api.DeviceAnswer) standing {
 		s.Methods, s.By = true, "b"
 		if answers != nil {
-			s.Proof = &fencing.Proof{Node: 1, Time: now, Since: now, Answers: answers}
+			s.Proof = &api.Proof{Node: 1, Time: now, Since: now, Answers: answers}
 		}
 		return s
 	}
@@ -51,10 +51,10 @@ func TestProofs(t *testing.T) {
 		{name: "a victim", standing: with(standing{}, fails), victim: true},
 		{name: "one method", standing: with(member, works, fails), proven: true, want: "2 fencing-broken",
 			part: "by method 2"},
-		{name: "password", standing: with(member, answer("1", fencing.OutcomeFailed, "BAD_USER_PW")),
+		{name: "password", standing: with(member, answer("1", api.OutcomeFailed, "BAD_USER_PW")),
 			want: "2 fencing-broken",
 			part: "|correct the password"},
-		{name: "authority", standing: with(member, answer("1", fencing.OutcomeDenied, "no")), want: "2 fencing-broken",
+		{name: "authority", standing: with(member, answer("1", api.OutcomeDenied, "no")), want: "2 fencing-broken",
 			part: "-f -r"},
 	} {
 		tc.standing.Name = "a"

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // A start or stop is worth a line of its own after slowAfter, and needs a person after
@@ -43,7 +41,7 @@ type sharedWait struct {
 func (p *Page) services(f Facts) {
 	j := serviceJudge{Page: p, f: f, disabled: map[string]bool{}}
 	for _, g := range f.Status.Services {
-		if g.State == executor.Disabled {
+		if g.State == api.ServiceDisabled {
 			j.disabled[g.Name] = true
 		}
 	}
@@ -72,40 +70,41 @@ func (j *serviceJudge) row(g api.Service) Service {
 	if g.Owner != 0 {
 		row.Node = st.NodeName(g.Owner)
 		if n := st.Node(row.Node); g.Wait.For == "" && (!st.Quorate || n == nil || !n.Online) {
-			g.State = executor.Recover // an older release still calls it started
+			g.State = api.ServiceRecovering // an older release still calls it started
 		}
 	}
 	row.State = g.State.String()
 	switch g.State {
-	case executor.Started, executor.Starting, executor.Stopping, executor.Migrating, executor.Disabled:
+	case api.ServiceStarted, api.ServiceStarting, api.ServiceStopping, api.ServiceMigrating, api.ServiceDisabled:
 		row.Reason = "" // it is over
 	}
-	if g.State == executor.Recover && g.Owner != 0 || g.Wait.For == executor.ForQuorum && g.State != executor.Started {
+	if g.State == api.ServiceRecovering && g.Owner != 0 ||
+		g.Wait.For == api.WaitForQuorum && g.State != api.ServiceStarted {
 		row.Since = time.Time{} // the last transition was that into the state before
 	}
 	switch {
 	case g.Wait.For != "":
 		j.waits(g, &row)
-	case g.State == executor.Started:
-	case g.State == executor.Failed:
+	case g.State == api.ServiceStarted:
+	case g.State == api.ServiceFailed:
 		text := strings.TrimSuffix("failed, and may be half stopped on "+st.NodeName(g.LastOwner), " on none")
 		report(Bad, KindServiceFailed, g.Transition, text,
 			fmt.Sprintf(`once all of it has stopped: "clusvcadm -d %s", then "clusvcadm -e %[1]s"`, name))
-	case g.State == executor.Stopped && j.f.sketch:
+	case g.State == api.ServiceStopped && j.f.sketch:
 		report(Busy, KindServiceDown, g.Transition, "is stopped", "")
-	case g.State == executor.Stopped:
+	case g.State == api.ServiceStopped:
 		report(Bad, KindServiceDown, g.Transition, "is stopped",
 			fmt.Sprintf(`"haobox why %s" tells why, and "clusvcadm -e %[1]s" starts it`, name))
-	case g.State == executor.Recover || g.State == executor.Error || g.State == executor.Checking:
+	case g.State == api.ServiceRecovering || g.State == api.ServiceRecoverable || g.State == api.ServiceChecking:
 		report(Bad, KindServiceDown, row.Since, "is "+row.State, `"haobox why `+name+`" tells why`)
 	default: // disabled, as somebody wanted it
 		row.Level = Busy
 	}
-	if g.Flags&executor.Frozen != 0 {
+	if g.Flags&api.FlagFrozen != 0 {
 		report(Busy, KindServiceFrozen, time.Time{}, "is frozen: nobody checks, starts or stops it",
 			`"clusvcadm -U `+name+`" ends that`)
 	}
-	if g.Flags&executor.Partial != 0 {
+	if g.Flags&api.FlagPartial != 0 {
 		report(Bad, KindServicePartial, time.Time{}, "runs without some of its resources",
 			`"clusvcadm -c `+name+`" starts them again`)
 	}
@@ -139,50 +138,50 @@ func (j *serviceJudge) ofWait(g api.Service) Problem {
 	name, on := shortName(g.Name), shortName(g.Wait.On)
 	bad := func(kind Kind, remedy string) Problem { return Problem{Level: Bad, Kind: kind, Remedy: remedy} }
 	switch g.Wait.For {
-	case executor.ForQuorum:
+	case api.WaitForQuorum:
 		return bad(KindNoQuorum, "")
-	case executor.ForOwner, executor.ForNode:
+	case api.WaitForOwner, api.WaitForNode:
 		return j.ofAbsent(g.Wait)
-	case executor.ForLease:
+	case api.WaitForLease:
 		return Problem{Level: Busy, Kind: KindWaitHeir, Object: on}
-	case executor.ForArming:
+	case api.WaitForArming:
 		return bad(KindWaitPerson, `"haobox arm" does that`)
-	case executor.ForUnlock:
+	case api.WaitForUnlock:
 		return bad(KindWaitPerson, `"clusvcadm -u" does that`)
-	case executor.ForThaw:
+	case api.WaitForThaw:
 		return bad(KindServiceDown, `"clusvcadm -U `+name+`" does that`)
-	case executor.ForDependency:
+	case api.WaitForDependency:
 		if !j.disabled[g.Wait.On] { // that one has a problem of its own, or is on its way
 			return Problem{Level: Busy, Kind: KindWaitDependency, Remedy: `"haobox why ` + on + `" tells why`}
 		}
 		return bad(KindWaitDependency, `"clusvcadm -e `+on+`" starts both`)
-	case executor.ForStandby:
+	case api.WaitForStandby:
 		return bad(KindWaitPlace, `"haobox standby --off `+on+`" gives it a node`)
-	case executor.ForExclusive:
+	case api.WaitForExclusive:
 		return bad(KindWaitPlace, `make room on `+on+`: "clusvcadm -r" moves a service, "clusvcadm -d" disables it`)
-	case executor.ForDomain:
+	case api.WaitForDomain:
 		if on == "" {
 			return bad(KindWaitPlace, "add a node to its failover domain")
 		}
 		return bad(KindWaitPlace, startCluster(on)+", or add a node to its failover domain")
-	case executor.ForConfig:
+	case api.WaitForConfig:
 		if on == "" {
 			return Problem{Level: Busy, Kind: KindChanging}
 		}
 		return bad(KindWaitPlace, `"cman_tool version -r" gives `+on+" the configuration")
-	case executor.ForRetry:
+	case api.WaitForRetry:
 		return bad(KindWaitRetry, `repair the cause, then "clusvcadm -e `+name+`" tries at once`)
-	case executor.ForCheck:
+	case api.WaitForCheck:
 		return bad(KindUnchecked, "look at the processes, descriptors and memory of "+on)
 	}
 	return j.ofWork(g)
 }
 
 // ofAbsent judges the wait for a node whose rgmanager is not a working member.
-func (j *serviceJudge) ofAbsent(w executor.Wait) Problem {
+func (j *serviceJudge) ofAbsent(w api.Wait) Problem {
 	x := Problem{Level: Bad, Kind: KindWaitNode, Object: w.On}
 	switch n := j.f.Status.Node(w.On); {
-	case j.f.fenceState(w.On) == fencing.StateVictim:
+	case j.f.fenceState(w.On) == api.NodeVictim:
 		x.Kind, x.Remedy = KindWaitFencing, confirmOff(w.On)
 	case n == nil || !n.Online:
 		x.Remedy = startCluster(w.On) + "; " + confirmOff(w.On)
@@ -190,7 +189,7 @@ func (j *serviceJudge) ofAbsent(w executor.Wait) Problem {
 		x.Kind = KindWaitFencing
 	case n.Joining:
 		x.Remedy = joinHint(w.On)
-	case w.For == executor.ForNode:
+	case w.For == api.WaitForNode:
 		x.Remedy = startDaemon("rgmanager", w.On) + `; if no service runs there, say so with "haobox idle ` + w.On +
 			`"`
 	default:
@@ -202,12 +201,12 @@ func (j *serviceJudge) ofAbsent(w executor.Wait) Problem {
 // ofWork judges a service whose agents are at work.
 func (j *serviceJudge) ofWork(g api.Service) Problem {
 	x := Problem{Level: Busy, Kind: KindChanging}
-	if g.State == executor.Error {
+	if g.State == api.ServiceRecoverable {
 		x.Level, x.Kind, x.Since = Bad, KindServiceDown, g.Transition
 		x.Remedy = `"haobox why ` + shortName(g.Name) + `" tells what failed`
 	}
 	// In these states, the last transition was not the beginning of the work.
-	untimed := g.State == executor.Started || g.State == executor.Stopped || g.State == executor.Disabled ||
+	untimed := g.State == api.ServiceStarted || g.State == api.ServiceStopped || g.State == api.ServiceDisabled ||
 		g.Transition.IsZero()
 	if took := j.f.Now.Sub(g.Transition); took >= slowAfter && !untimed {
 		x.Kind, x.Since = KindServiceSlow, g.Transition
@@ -216,7 +215,7 @@ func (j *serviceJudge) ofWork(g api.Service) Problem {
 			x.Level = Bad
 		}
 	}
-	if giver := shortName(g.Wait.On); g.Wait.For == executor.ForGiver {
+	if giver := shortName(g.Wait.On); g.Wait.For == api.WaitForResource {
 		x.Remedy = fmt.Sprintf(`if %s is frozen or failed: "clusvcadm -U %[1]s" or "clusvcadm -d %[1]s"`, giver)
 	}
 	return x

@@ -7,7 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/api"
 )
 
 // View holds the options for printing a page.
@@ -152,8 +152,8 @@ func (p *Page) Text(v View) string {
 }
 
 // states are those that a service can be waited for in.
-var states = []executor.State{executor.Stopped, executor.Starting, executor.Started, executor.Stopping,
-	executor.Failed, executor.Recover, executor.Disabled, executor.Migrating}
+var states = []api.ServiceState{api.ServiceStopped, api.ServiceStarting, api.ServiceStarted, api.ServiceStopping,
+	api.ServiceFailed, api.ServiceRecovering, api.ServiceDisabled, api.ServiceMigrating}
 
 // Reached reports whether the page shows what somebody waits for: "good", "quorate",
 // NODE=online, or SERVICE=started with any state of a node or a service. known is
@@ -174,9 +174,9 @@ func (p *Page) Reached(want string) (reached, known bool) {
 	for _, g := range p.Services {
 		if g.Name == strings.TrimPrefix(name, "service:") {
 			// While its rgmanager is away, nobody sees whether a started service still runs.
-			doubtful := g.State == executor.Started.String() && g.Waits != ""
+			doubtful := g.State == api.ServiceStarted.String() && g.Waits != ""
 			return g.State == state &&
-				!doubtful, slices.ContainsFunc(states, func(s executor.State) bool { return s.String() == state })
+				!doubtful, slices.ContainsFunc(states, func(s api.ServiceState) bool { return s.String() == state })
 		}
 	}
 	return false, false

@@ -70,7 +70,7 @@ type Event struct {
 	// Method and Device are the names that those of Op had then.
 	Method   string        `json:"method,omitempty"`
 	Device   string        `json:"device,omitempty"`
-	Op       *fencing.Op   `json:"op,omitempty"`
+	Op       *api.FenceOp  `json:"op,omitempty"`
 	Decision *api.Decision `json:"decision,omitempty"`
 }
 
@@ -125,7 +125,7 @@ func OfWitness(w fencing.Witnessed, now time.Time, silence time.Duration) Event 
 }
 
 // OfOp returns the event for an operation of the fence domain.
-func OfOp(op fencing.Op, conf *config.Config) Event {
+func OfOp(op api.FenceOp, conf *config.Config) Event {
 	e := Event{
 		Time: op.Start.UTC(), Kind: FenceFailed, ID: fmt.Sprint(op.Start.UnixNano(), "/", op.Master),
 		Node: op.Name, Op: &op,
@@ -155,8 +155,8 @@ func OfDecision(d api.Decision, at int64) Event {
 }
 
 // Ops returns the operations of the fence domain among events.
-func Ops(events []Event) []fencing.Op {
-	ops := []fencing.Op{}
+func Ops(events []Event) []api.FenceOp {
+	ops := []api.FenceOp{}
 	for _, e := range events {
 		if e.Op != nil {
 			ops = append(ops, *e.Op)
@@ -206,17 +206,17 @@ func (m *Moves) Step(c executor.Changed, away func(cluster.NodeID) bool) {
 		return
 	}
 	// Only an heir starts a service that was not stopped. Its claim may come before the owner is missed.
-	inherited := c.Old.State == executor.Started && c.New.State == executor.Starting && c.Old.Owner != c.New.Owner
+	inherited := c.Old.State == api.ServiceStarted && c.New.State == api.ServiceStarting && c.Old.Owner != c.New.Owner
 	if m.from[name] == 0 && c.Old.Owner != 0 && (inherited || away(c.Old.Owner)) {
 		if m.from == nil {
 			m.from = map[string]cluster.NodeID{}
 		}
 		m.from[name] = c.Old.Owner
 	}
-	if from := m.from[name]; from != 0 && c.New.State == executor.Started {
+	if from := m.from[name]; from != 0 && c.New.State == api.ServiceStarted {
 		m.done = append(m.done, move{c.New, from})
 	}
-	if c.New.State == executor.Started || c.New.State == executor.Disabled {
+	if c.New.State == api.ServiceStarted || c.New.State == api.ServiceDisabled {
 		delete(m.from, name)
 	}
 }
@@ -233,7 +233,7 @@ func (m *Moves) Take(now time.Time, decided []Event, conf *config.Config) (event
 		if now.Sub(e.Time).Abs() < 2*time.Second { // Transition was cut to a second
 			e.Time = now.UTC()
 		}
-		started := func(d Event) bool { return d.Service == x.Name && d.Decision.To == executor.Started.String() }
+		started := func(d Event) bool { return d.Service == x.Name && d.Decision.To == api.ServiceStarted.String() }
 		if i := slices.IndexFunc(decided, started); i >= 0 {
 			e.Detail = decided[i].Decision.Why
 		}

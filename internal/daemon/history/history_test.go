@@ -46,10 +46,10 @@ func saw(second int, what fencing.Sight, node, by, detail string) Event {
 }
 
 // op is an attempt of a to fence b, which takes a second. change may be nil.
-func op(second int, ok bool, change func(*fencing.Op)) Event {
-	o := fencing.Op{Node: 2, Name: "b", Master: 1, OK: ok, How: fencing.HowAgent, Method: 1,
+func op(second int, ok bool, change func(*api.FenceOp)) Event {
+	o := api.FenceOp{Node: 2, Name: "b", Master: 1, OK: ok, How: api.HowAgent, Method: 1,
 		Agent: "fence_zvmip", Attempts: 1,
-		Start: at(second), End: at(second + 1), Reason: fencing.ReasonNode, Code: fencing.CodeAgent}
+		Start: at(second), End: at(second + 1), Reason: api.ReasonNode, Code: api.CodeAgent}
 	if change != nil {
 		change(&o)
 	}
@@ -106,7 +106,7 @@ func TestLog_OneRecordOfEachEvent(t *testing.T) {
 	later.By, later.Time, otherLife.Time = "c", at(6), at(500)
 	exact := decided("web", 7, "")
 	exact.Decision.Time = at(7).Add(time.Millisecond)
-	more := op(8, false, func(o *fencing.Op) { o.Attempts = 3 })
+	more := op(8, false, func(o *api.FenceOp) { o.Attempts = 3 })
 	all := []Event{later, loss, otherLife, decided("web", 7, ""), exact, op(8, false, nil), more}
 	for range 2 {
 		var l Log
@@ -234,16 +234,17 @@ func TestMoves(t *testing.T) {
 			m.Step(executor.Changed{Old: steps[i-1], New: steps[i]}, func(id cluster.NodeID) bool { return id == 2 })
 		}
 	}
-	in := func(s executor.State, owner cluster.NodeID) executor.Service {
+	in := func(s api.ServiceState, owner cluster.NodeID) executor.Service {
 		return executor.Service{State: s, Owner: owner}
 	}
-	walk("lost", in(executor.Started, 2), in(executor.Stopped, 0), in(executor.Starting, 3), in(executor.Starting, 1),
-		in(executor.Started, 1))
-	walk("lost", in(executor.Started, 1), in(executor.Stopping, 1), in(executor.Started, 3))
-	walk("disabled", in(executor.Started, 2), in(executor.Disabled, 0), in(executor.Started, 1))
-	walk("claimed", in(executor.Started, 3), in(executor.Starting, 1), in(executor.Started, 1))
+	walk("lost", in(api.ServiceStarted, 2), in(api.ServiceStopped, 0), in(api.ServiceStarting, 3),
+		in(api.ServiceStarting, 1),
+		in(api.ServiceStarted, 1))
+	walk("lost", in(api.ServiceStarted, 1), in(api.ServiceStopping, 1), in(api.ServiceStarted, 3))
+	walk("disabled", in(api.ServiceStarted, 2), in(api.ServiceDisabled, 0), in(api.ServiceStarted, 1))
+	walk("claimed", in(api.ServiceStarted, 3), in(api.ServiceStarting, 1), in(api.ServiceStarted, 1))
 	heir := decided("lost", 9, "as heir")
-	heir.Decision.To = executor.Started.String()
+	heir.Decision.To = api.ServiceStarted.String()
 	want := []Event{{Time: at(9), Kind: Moved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "b", Service: "lost", To: "a",
 		Detail: "as heir"},
 		{Time: at(9), Kind: Moved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "c", Service: "claimed", To: "a"}}
@@ -258,14 +259,16 @@ func TestNarrate(t *testing.T) {
 	moved := func(second int, service, to string) Event {
 		return Event{Time: at(second), Kind: Moved, Node: "b", Service: "service:" + service, To: to}
 	}
-	how := func(h fencing.How) func(*fencing.Op) { return func(o *fencing.Op) { o.How, o.Agent = h, "" } }
+	how := func(h api.FenceHow) func(*api.FenceOp) {
+		return func(o *api.FenceOp) { o.How, o.Agent = h, "" }
+	}
 	for name, tc := range map[string]struct {
 		events []Event
 		want   string
 	}{
 		"a hang": {[]Event{b(0, fencing.SawJoin), b(30, fencing.SawLoss),
-			op(31, false, func(o *fencing.Op) { o.Attempts = 2 }),
-			op(35, false, func(o *fencing.Op) { o.Detail = "no route" }), op(40, true, nil), moved(42, "web", "a"),
+			op(31, false, func(o *api.FenceOp) { o.Attempts = 2 }),
+			op(35, false, func(o *api.FenceOp) { o.Detail = "no route" }), op(40, true, nil), moved(42, "web", "a"),
 			moved(43, "db", "c"),
 			moved(44, "nfs", "a"), b(80, fencing.SawJoin), b(82, fencing.SawJoin)}, `
 00:00 joined the cluster
@@ -279,7 +282,7 @@ func TestNarrate(t *testing.T) {
 		"a false report, and a logoff": {[]Event{saw(1, fencing.SawReport, "b", "z/VM", "panic"),
 			saw(2, fencing.SawRefutation, "b", "z/VM", ""),
 			saw(17, fencing.SawReport, "b", "z/VM", "logoff"), b(30, fencing.SawLoss),
-			op(31, true, how(fencing.HowOverride))}, `
+			op(31, true, how(api.HowOverride))}, `
 00:01 z/VM reported: panic
 00:02 it still answered, so the report of z/VM was ignored
 00:16 last heard at about this time
@@ -296,10 +299,10 @@ func TestNarrate(t *testing.T) {
 00:08 its fenced is back after 1.0 s
 00:50 joined the cluster again; no node saw it go, as when all fail at once`},
 		"it wins a split": {[]Event{b(30, fencing.SawLoss),
-			op(31, true, func(o *fencing.Op) { o.Node, o.Name, o.Master = 1, "a", 2 })}, `
+			op(31, true, func(o *api.FenceOp) { o.Node, o.Name, o.Master = 1, "a", 2 })}, `
 00:30 a lost contact with it, and was fenced itself`},
 		"it stays off at a start": {[]Event{
-			op(1, true, func(o *fencing.Op) { o.Reason, o.Code = fencing.ReasonStartup, fencing.CodeStatusOff })}, `
+			op(1, true, func(o *api.FenceOp) { o.Reason, o.Code = api.ReasonStartup, api.CodeStatusOff })}, `
 00:02 a found it off with method power, device zvm (fence_zvmip); it had not been seen since the cluster started`},
 	} {
 		got := ""

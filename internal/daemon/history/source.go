@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
@@ -63,7 +63,7 @@ func (s Source) Events(ctx context.Context, q Query) ([]Event, error) {
 func (s Source) Fencing(ctx context.Context) ([]Event, error) {
 	events, err := s.Events(ctx, Query{})
 	var refused *unixhttp.Error
-	var ops []fencing.Op
+	var ops []api.FenceOp
 	if !errors.As(err, &refused) || refused.Status != http.StatusNotFound ||
 		s.Client.Do(ctx, "GET", "/v1/history", nil, &ops) != nil {
 		return events, err

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/api"
 )
 
 // LastHeard is a kind that only a Line has.
@@ -20,7 +20,7 @@ const namedServices = 10
 type Story struct {
 	Node string `json:"node"`
 	// State is what fenced says of the node now. It never comes from the history.
-	State fencing.NodeState `json:"state"`
+	State api.FenceState `json:"state"`
 	// Notes say what could not be asked.
 	Notes []string `json:"notes,omitempty"`
 	Lines []Line   `json:"events"`
@@ -207,17 +207,17 @@ func (t *teller) fenced(e Event) {
 	l, device := opLine(e)
 	l.Failed = t.failed
 	notes := ""
-	if op.Reason == fencing.ReasonStartup {
+	if op.Reason == api.ReasonStartup {
 		notes += "; it had not been seen since the cluster started"
 	}
 	switch {
-	case op.How == fencing.HowMember: // its join follows
+	case op.How == api.HowMember: // its join follows
 		return
-	case op.How == fencing.HowOverride:
+	case op.How == api.HowOverride:
 		t.say(l, "fenced by hand: an administrator on %s confirmed that it is off (fence_ack_manual)%s", e.By, notes)
-	case op.How == fencing.HowExternal:
+	case op.How == api.HowExternal:
 		t.say(l, "fenced by hand, with fence_node%s", notes)
-	case op.Code == fencing.CodeStatusOff && op.Reason == fencing.ReasonStartup:
+	case op.Code == api.CodeStatusOff && op.Reason == api.ReasonStartup:
 		t.say(l, "%s found it off%s%s", e.By, device, notes)
 	default:
 		if op.Method > 0 {
@@ -283,11 +283,11 @@ func length(d time.Duration) string {
 // Text is the output of "haobox why NODE". zone is where times are shown.
 func (s *Story) Text(zone *time.Location) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, cmp.Or(map[fencing.NodeState]string{
-		fencing.StateMember: "%s is a member of the cluster.\n",
-		fencing.StateVictim: "%s is waiting to be fenced.\n",
-		fencing.StateOff:    "%s was fenced or found off, and is not back.\n",
-		fencing.StateLeft:   "%s has left the cluster in order.\n",
+	fmt.Fprintf(&b, cmp.Or(map[api.FenceState]string{
+		api.NodeMember: "%s is a member of the cluster.\n",
+		api.NodeVictim: "%s is waiting to be fenced.\n",
+		api.NodeOff:    "%s was fenced or found off, and is not back.\n",
+		api.NodeLeft:   "%s has left the cluster in order.\n",
 	}[s.State], "The present state of %s is not known.\n"), s.Node)
 	for _, note := range s.Notes {
 		b.WriteString(note + "\n")

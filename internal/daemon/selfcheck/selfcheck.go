@@ -11,11 +11,11 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
-	"github.com/haobox/haobox/internal/services/executor"
 )
 
 func problem(kind health.Kind, object, text, remedy string) []health.Problem {
@@ -174,7 +174,7 @@ func AlertsFailed(node string, all []Failure) []health.Problem {
 }
 
 // Rivals takes what starts resources outside the cluster. The remedy is that of the first.
-func Rivals(node string, all []executor.Finding) []health.Problem {
+func Rivals(node string, all []api.Finding) []health.Problem {
 	texts, remedy := []string(nil), ""
 	for _, x := range all {
 		texts, remedy = append(texts, x.Text), cmp.Or(remedy, x.Fix)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
@@ -143,7 +144,7 @@ func (d *Daemon) Ack(name string) bool {
 
 // Vote takes what a hypervisor or another voter says about a node.
 func (d *Daemon) Vote(v fencing.Vote) {
-	if v.Verb == fencing.VerbWatch {
+	if v.Verb == api.VoteWatch {
 		d.Step(v)
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
@@ -138,9 +139,9 @@ func TestVote(t *testing.T) {
 	t.Parallel()
 	n, _ := pair(t, setup{})
 	n.answers = map[Question][]answer{SpareVotes{}: {{err: ErrNoAnswer}}}
-	n.Vote(fencing.Vote{Verb: fencing.VerbWatch, Node: 1})
+	n.Vote(fencing.Vote{Verb: api.VoteWatch, Node: 1})
 	n.sim.Run(time.Second)
-	n.Vote(fencing.Vote{Verb: fencing.VerbOff, Node: 2})
+	n.Vote(fencing.Vote{Verb: api.VoteOff, Node: 2})
 	if got := strings.Join(n.story, ", "); got != "1s SpareVotes, 1s WARN" || !n.Core().Nodes()[0].Watched {
 		t.Errorf("%s; %+v", got, n.Core().Nodes()[0])
 	}

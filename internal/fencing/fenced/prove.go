@@ -76,7 +76,7 @@ func (d *Daemon) beginProof(world Prover, id cluster.NodeID) {
 		method.Options{AgentLimit: proofLimit})
 	kill = run.Go(d.world.Now, actions, world.Question, func(done method.Done) {
 		d.proving.kill = nil
-		d.Step(method.ProofOfStatus(conf, n, done.Result.Entries, true))
+		d.Step(fencing.Proved{Proof: method.ProofOfStatus(conf, n, done.Result.Entries, true)})
 	})
 }
 
@@ -91,6 +91,6 @@ func (d *Daemon) stopProof() {
 func (d *Daemon) proveByFencing(conf *config.Config, a fencing.Fence, r fencing.Result) {
 	_, can := d.world.(Prover)
 	if n := conf.NodeByID(int(a.Node)); can && n != nil && !a.Look && !a.Early {
-		d.Step(method.ProofOfFencing(conf, n, r))
+		d.Step(fencing.Proved{Proof: method.ProofOfFencing(conf, n, r)})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/agent"
@@ -99,10 +100,10 @@ func (p *prover) hasAsked(t *testing.T, want int) {
 }
 
 // check is fence_check on this node.
-func (p *prover) check(id int, code fencing.Code, insist bool) {
+func (p *prover) check(id int, code api.FenceCode, insist bool) {
 	proof := method.ProofOfStatus(p.conf, p.conf.NodeByID(id), []fencing.Entry{{Code: code}}, true)
 	proof.Final = insist
-	p.Step(proof)
+	p.Step(fencing.Proved{Proof: proof})
 }
 
 const bothProven = "proven by n2, proven by n1"
@@ -150,7 +151,7 @@ func TestProve_Failures(t *testing.T) {
 			a.status = method.Ended{}
 			b.knows(t, 11*time.Minute, "failed by n2, proven by n1")
 			// The check of a node about itself calls for the other one's word.
-			a.check(1, fencing.CodeStatusOn, false)
+			a.check(1, api.CodeStatusOn, false)
 			b.knows(t, 500*time.Millisecond, "own by n1, proven by n1")
 			b.knows(t, time.Second, "failed by n2, proven by n1")
 		})
@@ -164,8 +165,8 @@ func TestProve_ByHand(t *testing.T) {
 	a, b := provers(t, unasked)
 	a.knows(t, 0, "untold by n2, untold by n1")
 	for _, p := range []*prover{a, b} {
-		p.check(1, fencing.CodeStatusOn, false)
-		p.check(2, fencing.CodeStatusOn, false)
+		p.check(1, api.CodeStatusOn, false)
+		p.check(2, api.CodeStatusOn, false)
 		p.sim.Run(time.Minute)
 	}
 	a.knows(t, 0, bothProven)
@@ -204,7 +205,7 @@ func TestProve_Fencing(t *testing.T) {
 	bootProver(t, a.sim, 2, nil)
 	a.knows(t, 2*time.Minute, "proven by n2, failed by n1")
 	a.hasAsked(t, 2)
-	a.check(2, fencing.CodeStatusOn, true)
+	a.check(2, api.CodeStatusOn, true)
 	a.knows(t, time.Second, bothProven)
 
 	a, b = provers(t, func(p *prover) { p.status.Exit = 1 })

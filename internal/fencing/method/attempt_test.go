@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 )
@@ -171,8 +172,8 @@ func TestRun_Entries(t *testing.T) {
 		}
 	}
 	want := []fencing.Entry{
-		{Agent: "a", Code: fencing.CodeStatusError, Start: at(0), End: at(2), Detail: "no answer"},
-		{Agent: "b", Code: fencing.CodeAgent, Start: at(2), End: at(3), Detail: "no route", Method: 1},
+		{Agent: "a", Code: api.CodeStatusError, Start: at(0), End: at(2), Detail: "no answer"},
+		{Agent: "b", Code: api.CodeAgent, Start: at(2), End: at(3), Detail: "no route", Method: 1},
 	}
 	if diff := cmp.Diff(want, actions[0].(Done).Result.Entries); diff != "" {
 		t.Errorf("entries (-want +got):\n%s", diff)

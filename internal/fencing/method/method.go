@@ -51,6 +51,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 )
@@ -185,7 +186,7 @@ type op struct {
 	// check says what an exit status means.
 	check check
 	// code is why it cannot be run.
-	code fencing.Code
+	code api.FenceCode
 }
 
 type check uint8
@@ -286,7 +287,7 @@ func (r *Run) Args() []Args { return r.args }
 
 // plan makes the list of what to run.
 func (r *Run) plan(n *config.Node) {
-	fault := func(m int, code fencing.Code) []op { return []op{{method: m, code: code}} }
+	fault := func(m int, code api.FenceCode) []op { return []op{{method: m, code: code}} }
 	switch {
 	case r.mode == ModeUnfence && n != nil:
 		all := n.Unfence[:min(len(n.Unfence), MaxDevices)]
@@ -295,17 +296,17 @@ func (r *Run) plan(n *config.Node) {
 		}
 		if len(all) == 0 {
 			r.done.Undefined = true
-			r.groups = append(r.groups, fault(0, fencing.CodeNoDevice))
+			r.groups = append(r.groups, fault(0, api.CodeNoDevice))
 		}
 		return
 	case n == nil, len(n.Methods) == 0:
 		r.done.Undefined = true
-		r.groups = append(r.groups, fault(0, fencing.CodeNoMethod))
+		r.groups = append(r.groups, fault(0, api.CodeNoMethod))
 		return
 	}
 	methods := n.Methods[:min(len(n.Methods), MaxMethods)]
 	if r.opt.Method > len(methods) {
-		r.groups = append(r.groups, fault(r.opt.Method-1, fencing.CodeMethodNumber))
+		r.groups = append(r.groups, fault(r.opt.Method-1, api.CodeMethodNumber))
 		return
 	}
 	for m := range methods {
@@ -320,7 +321,7 @@ func (r *Run) plan(n *config.Node) {
 				return
 			}
 		case len(devices) == 0:
-			r.groups = append(r.groups, fault(m, fencing.CodeNoDevice))
+			r.groups = append(r.groups, fault(m, api.CodeNoDevice))
 		case r.mode == ModeStatus:
 			r.groups = append(r.groups, r.questions(m, devices))
 		default:
@@ -339,7 +340,7 @@ func (r *Run) questions(m int, devices []config.Device) (g []op) {
 		}
 	}
 	if g == nil {
-		return []op{{method: m, dev: devices[0], code: fencing.CodeStatusError}}
+		return []op{{method: m, dev: devices[0], code: api.CodeStatusError}}
 	}
 	return g
 }
@@ -371,7 +372,7 @@ func (r *Run) sequence(m int, devices []config.Device) []op {
 		}
 	}
 	if several == 0 { // success would say nothing
-		return []op{{method: m, code: fencing.CodeNoDevice}}
+		return []op{{method: m, code: api.CodeNoDevice}}
 	}
 	var off, on []op
 	for i, d := range devices {
@@ -382,7 +383,7 @@ func (r *Run) sequence(m int, devices []config.Device) []op {
 			continue
 		}
 		if OnlyAsks(r.action(d)) {
-			o.code = fencing.CodeConfigArgs
+			o.code = api.CodeConfigArgs
 		}
 		verify := r.attr(d, "verify") == "1"
 		switch {
@@ -509,14 +510,14 @@ func (r *Run) attr(d config.Device, name string) string {
 }
 
 // fault is why a device cannot be used, or 0.
-func (r *Run) fault(d config.Device) fencing.Code {
+func (r *Run) fault(d config.Device) api.FenceCode {
 	fd := r.conf.FenceDevice(d.Name)
 	switch {
 	case fd == nil, fd.Agent == "":
-		return fencing.CodeConfigAgent
+		return api.CodeConfigAgent
 	case len(text(d, *fd, r.victim, "")) > config.MaxFenceArgs,
 		broken(r.victim), slices.ContainsFunc(d.Args, brokenArg), slices.ContainsFunc(fd.Args, brokenArg):
-		return fencing.CodeConfigArgs
+		return api.CodeConfigArgs
 	}
 	return 0
 }
@@ -561,25 +562,25 @@ func (r *Run) Step(now time.Time, ev Ended) []Action {
 	}
 	o := r.groups[r.group][r.next]
 	good := ev.Failure == ExitedItself && ev.Exit == 0
-	code := fencing.CodeSuccess
+	code := api.CodeSuccess
 	switch o.check {
 	case mustSucceed, maySucceed:
 		if !good {
-			code = fencing.CodeAgent
+			code = api.CodeAgent
 			if ev.Failure == CannotFork {
-				code = fencing.CodeFork
+				code = api.CodeFork
 			}
 		}
 	case mustBeOff, reportStatus:
 		switch {
 		case good:
-			code = fencing.CodeStatusOn
+			code = api.CodeStatusOn
 		case ev.Failure == ExitedItself && ev.Exit == 2: // the agents' API, action status
-			code = fencing.CodeStatusOff
+			code = api.CodeStatusOff
 		case ev.Failure == NotAsked:
-			code = fencing.CodeNotAsked
+			code = api.CodeNotAsked
 		default:
-			code = fencing.CodeStatusError
+			code = api.CodeStatusError
 		}
 	}
 	detail := ev.Detail
@@ -604,7 +605,7 @@ func describe(ev Ended) string {
 }
 
 // judge takes the code of an op and goes on.
-func (r *Run) judge(now time.Time, o op, code fencing.Code, detail string) []Action {
+func (r *Run) judge(now time.Time, o op, code api.FenceCode, detail string) []Action {
 	e := fencing.Entry{Method: o.method, Device: o.device, Code: code, Start: r.begun, End: now, Detail: detail}
 	if fd := r.conf.FenceDevice(o.dev.Name); fd != nil {
 		e.Agent = fd.Agent
@@ -613,7 +614,7 @@ func (r *Run) judge(now time.Time, o op, code fencing.Code, detail string) []Act
 	verified := r.next+1 < len(g) && g[r.next+1].check == mustBeOff && g[r.next+1].device == o.device
 	switch o.check {
 	case mustSucceed:
-		if code != fencing.CodeSuccess {
+		if code != api.CodeSuccess {
 			r.note(e)
 			return r.fail(now)
 		}
@@ -623,26 +624,26 @@ func (r *Run) judge(now time.Time, o op, code fencing.Code, detail string) []Act
 		}
 		r.note(e)
 	case mustBeOff:
-		if code != fencing.CodeStatusOff {
+		if code != api.CodeStatusOff {
 			if e.Detail == "" {
 				e.Detail = "the agent reported success, its status says otherwise"
 			}
 			r.note(e)
 			return r.fail(now)
 		}
-		e.Code = fencing.CodeSuccess
+		e.Code = api.CodeSuccess
 		r.note(e)
 	case maySucceed:
-		if code != fencing.CodeSuccess {
+		if code != api.CodeSuccess {
 			e.Detail = strings.TrimSuffix("the node is off, but was not switched on: "+e.Detail, ": ")
 			r.note(e)
 		}
 	case reportStatus:
 		r.note(e)
 		switch code {
-		case fencing.CodeStatusOn:
+		case api.CodeStatusOn:
 			r.allOff = false
-		case fencing.CodeStatusOff:
+		case api.CodeStatusOff:
 		default:
 			return r.fail(now)
 		}

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
@@ -17,27 +18,27 @@ const wrongMachine = "the device says that the node is off, but it runs: " +
 
 // ProofOfStatus is what the entries of ModeStatus prove, with one answer for each.
 // runs says that the node is known to run.
-func ProofOfStatus(conf *config.Config, n *config.Node, entries []fencing.Entry, runs bool) fencing.Proof {
-	return proofOf(conf, n, entries, func(e fencing.Entry, a *fencing.Answer) {
+func ProofOfStatus(conf *config.Config, n *config.Node, entries []fencing.Entry, runs bool) api.Proof {
+	return proofOf(conf, n, entries, func(e fencing.Entry, a *api.DeviceAnswer) {
 		switch {
-		case e.Code == fencing.CodeStatusOff && runs:
+		case e.Code == api.CodeStatusOff && runs:
 			a.Detail = wrongMachine
-		case e.Code == fencing.CodeStatusOn, e.Code == fencing.CodeStatusOff:
-			a.Outcome, a.Detail = fencing.OutcomeWorks, e.Code.String()
-		case e.Code == fencing.CodeNotAsked:
-			a.Outcome = fencing.OutcomeUntold
+		case e.Code == api.CodeStatusOn, e.Code == api.CodeStatusOff:
+			a.Outcome, a.Detail = api.OutcomeWorks, e.Code.String()
+		case e.Code == api.CodeNotAsked:
+			a.Outcome = api.OutcomeUnknown
 		}
 	})
 }
 
 // ProofOfFencing is what the result of ModeFence proves.
-func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) fencing.Proof {
-	p := proofOf(conf, n, r.Entries, func(e fencing.Entry, a *fencing.Answer) {
+func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) api.Proof {
+	p := proofOf(conf, n, r.Entries, func(e fencing.Entry, a *api.DeviceAnswer) {
 		switch {
-		case e.Code == fencing.CodeSuccess, r.OK && e.Method == r.Entries[len(r.Entries)-1].Method: // "on" may fail
-			a.Outcome = fencing.OutcomeWorks
+		case e.Code == api.CodeSuccess, r.OK && e.Method == r.Entries[len(r.Entries)-1].Method: // "on" may fail
+			a.Outcome = api.OutcomeWorks
 		case strings.Contains(e.Detail, agent.PrivilegesMissing.String()):
-			a.Outcome = fencing.OutcomeDenied
+			a.Outcome = api.OutcomeDenied
 		}
 	})
 	p.Final = true
@@ -46,8 +47,8 @@ func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) fenci
 
 // proofOf makes a failure of each entry, and lets judge change it.
 func proofOf(conf *config.Config, n *config.Node, entries []fencing.Entry,
-	judge func(fencing.Entry, *fencing.Answer)) fencing.Proof {
-	p := fencing.Proof{Node: cluster.NodeID(n.ID), Sum: fencing.SumOf(conf, n)}
+	judge func(fencing.Entry, *api.DeviceAnswer)) api.Proof {
+	p := api.Proof{Node: cluster.NodeID(n.ID), Sum: fencing.SumOf(conf, n)}
 	// How fence agents begin their lines, after the exit status.
 	prefix := regexp.MustCompile(`^exit status \d+: (\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} [A-Z]+: )?`)
 	for _, e := range entries {
@@ -55,12 +56,12 @@ func proofOf(conf *config.Config, n *config.Node, entries []fencing.Entry,
 			continue
 		}
 		m := first(n.Methods, n.Methods[e.Method].Name)
-		a := fencing.Answer{Method: m.Name, Outcome: fencing.OutcomeFailed}
+		a := api.DeviceAnswer{Method: m.Name, Outcome: api.OutcomeFailed}
 		a.Detail = cmp.Or(prefix.ReplaceAllString(e.Detail, ""), e.Code.String())
 		if e.Device < len(m.Devices) {
 			a.Device = m.Devices[e.Device].Name
-			if e.Code != fencing.CodeSuccess && !HasStatus(conf, m.Devices[e.Device]) {
-				a.Outcome, a.Detail = fencing.OutcomeUntold, "fence_kdump has no status"
+			if e.Code != api.CodeSuccess && !HasStatus(conf, m.Devices[e.Device]) {
+				a.Outcome, a.Detail = api.OutcomeUnknown, "fence_kdump has no status"
 			}
 		}
 		judge(e, &a)

@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/platform"
 )
@@ -34,7 +34,7 @@ const (
 
 // ProofRequest is the body of POST /v1/proofs on fenced's control socket.
 type ProofRequest struct {
-	Proof fencing.Proof `json:"proof"`
+	Proof api.Proof `json:"proof"`
 	// Wait delays the answer until all nodes have the proof.
 	Wait bool `json:"wait"`
 }

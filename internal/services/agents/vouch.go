@@ -11,7 +11,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
@@ -88,7 +87,7 @@ func (m Machine) vouch(ctx context.Context, c *Call, node string) (proof string,
 		switch refusal := new(unixhttp.Error); {
 		case errors.As(err, &refusal), errors.Is(err, context.DeadlineExceeded):
 			return err // rgmanager is starting, or the other node has gone meanwhile
-		case err == nil && (a.Code == executor.Again || a.Code == executor.FencePending):
+		case err == nil && (a.Code == api.ResultAgain || a.Code == api.ResultFencePending):
 			return fmt.Errorf("%s has %s: %s", node, c.Instance(), cmp.Or(a.Reason, a.Text))
 		}
 		return nil
@@ -96,9 +95,9 @@ func (m Machine) vouch(ctx context.Context, c *Call, node string) (proof string,
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("only rgmanager can tell whether that node still uses it: %w", err)
-	case a.Code == executor.NoNode:
+	case a.Code == api.ResultNoNode:
 		return "", errNoNode
-	case a.Code != executor.OK:
+	case a.Code != api.ResultOK:
 		return "", errors.New(cmp.Or(a.Reason, a.Text))
 	}
 	return a.Reason, nil

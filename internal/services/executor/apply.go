@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -119,7 +120,7 @@ func (s *state) applyConfig(p *policy) {
 		name := p.Services[i].Name
 		r := s.records[name]
 		if r == nil {
-			r = &record{Service: Service{Name: name, State: Stopped}}
+			r = &record{Service: Service{Name: name, State: api.ServiceStopped}}
 			s.records[name] = r
 			s.order = nil
 			s.changes = append(s.changes, Changed{New: r.Service})
@@ -163,7 +164,7 @@ func (s *state) applyCheck(cmd command, m checkMsg) {
 func (s *state) applyRetry() {
 	s.cause = "retry"
 	for _, r := range s.ordered() {
-		if r.RetryAt != 0 && r.RetryAt <= s.now && r.State == Stopped && r.Task == noTask {
+		if r.RetryAt != 0 && r.RetryAt <= s.now && r.State == api.ServiceStopped && r.Task == noTask {
 			s.consider(r)
 			if r.RetryAt <= s.now {
 				r.RetryAt = 0
@@ -192,7 +193,7 @@ func (s *state) applyService(cmd command, m doneMsg) {
 	}
 	if cmd == cmdDone {
 		s.taskDone(r, m)
-	} else if r.State == Started {
+	} else if r.State == api.ServiceStarted {
 		s.applyNews(r, cmd)
 	}
 }
@@ -204,15 +205,15 @@ func (s *state) applyNews(r *record, cmd command) {
 		if r.Task == noTask && !s.frozen(r) {
 			s.cause = "status check of " + r.Name + " failed" + s.reason
 			if !s.look(r, 0) {
-				s.stop(r, thenRecover, Error)
+				s.stop(r, thenRecover, api.ServiceRecoverable)
 			}
 		}
 	case cmdPartial:
-		s.set(r, func() { r.Flags |= Partial })
+		s.set(r, func() { r.Flags |= api.FlagPartial })
 	case cmdChanged:
 		if r.Task == noTask && (!s.frozen(r) || s.version < 4) {
 			s.cause = "its configuration changed"
-			s.stop(r, thenEvaluate, Stopping)
+			s.stop(r, thenEvaluate, api.ServiceStopping)
 		}
 	}
 }

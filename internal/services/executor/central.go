@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 )
@@ -228,7 +229,7 @@ func (t *trigger) fits(ev trigger) bool {
 // serviceEvent is what central processing does when a service changed; true if
 // it did anything.
 func (s *state) serviceEvent(c Service) bool {
-	if c.State == Recover {
+	if c.State == api.ServiceRecovering {
 		return false // its events came when it was stopped
 	}
 	before := len(s.changes)
@@ -242,7 +243,8 @@ func (s *state) serviceEvent(c Service) bool {
 	var waiting []*record
 	for _, r := range s.ordered() {
 		if x := s.pol(r).
-			Exclusive; r.State == Stopped && r.Task == noTask && (r.Claims || x >= 2 && r.Known && r.RetryAt == 0) {
+			Exclusive; r.State == api.ServiceStopped && r.Task == noTask &&
+			(r.Claims || x >= 2 && r.Known && r.RetryAt == 0) {
 			waiting = append(waiting, r)
 		}
 	}
@@ -255,7 +257,7 @@ func (s *state) serviceEvent(c Service) bool {
 		}
 		s.consider(r)
 		switch {
-		case r.State != Stopped:
+		case r.State != api.ServiceStopped:
 			r.Claims = false
 		case !r.Claims:
 			r.RetryAt = s.now + int64(RetryAfter.Seconds())
@@ -271,17 +273,18 @@ func (s *state) displace(r *record) bool {
 	online := s.usableNodes()
 	for _, o := range s.ordered() {
 		x := s.pol(o).Exclusive
-		if o.State != Started || o.Task != noTask || s.frozen(o) || x <= s.pol(r).Exclusive ||
+		if o.State != api.ServiceStarted || o.Task != noTask || s.frozen(o) || x <= s.pol(r).Exclusive ||
 			s.rank(r, online).Score(o.Owner) == 0 {
 			continue
 		}
 		s.log(o.Owner, LevelInfo, o, "STOPPING service %s because %s is a higher priority.", o.Name, r.Name)
 		s.decide(Decision{
-			Service: o.Name, From: Started, To: Stopping, Why: r.Name + " is exclusive and has a stronger claim",
+			Service: o.Name, From: api.ServiceStarted, To: api.ServiceStopping,
+			Why: r.Name + " is exclusive and has a stronger claim",
 		})
 		r.Claims = true
 		o.endWalk()
-		s.stop(o, thenStopped, Stopping)
+		s.stop(o, thenStopped, api.ServiceStopping)
 		return true
 	}
 	return false

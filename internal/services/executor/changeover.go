@@ -3,6 +3,7 @@ package executor
 import (
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
@@ -17,7 +18,7 @@ func (c *Core) Changeover() (version int, services []string) {
 	for _, l := range c.sortedLocals() {
 		r := c.st.records[l.name]
 		updating := l.job != nil && (l.job.why == forUpdate || l.job.why == forInit)
-		outdated := l.mayRun && c.owns(r) && r.State != Failed && !c.st.frozen(r) &&
+		outdated := l.mayRun && c.owns(r) && r.State != api.ServiceFailed && !c.st.frozen(r) &&
 			!sameTree(l.node, c.conf.tree[l.name])
 		if updating || outdated {
 			services = append(services, l.name)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -68,7 +69,7 @@ func manyIPs(n int) string {
 func BenchmarkCheck(b *testing.B) {
 	a := newAlone(b, manyIPs(1000))
 	for _, s := range a.c.Status().Services {
-		if s.State != Started {
+		if s.State != api.ServiceStarted {
 			b.Fatalf("%s is %v", s.Name, s.State)
 		}
 	}

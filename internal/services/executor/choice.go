@@ -3,6 +3,8 @@ package executor
 import (
 	"cmp"
 	"slices"
+
+	"github.com/haobox/haobox/internal/api"
 )
 
 // What a person decided outlives the daemons. The state has a table of choices, each node
@@ -130,9 +132,10 @@ func (s *state) recordChoices() {
 			continue // nothing has happened to it
 		}
 		used = true
-		disabled := r.State == Disabled && s.pol(r).Autostart || r.Task == taskStop && r.Then == thenDisabled
+		disabled := r.State == api.ServiceDisabled && s.pol(r).Autostart ||
+			r.Task == taskStop && r.Then == thenDisabled
 		s.choose(choiceDisabled, r.Name, disabled)
-		s.choose(choiceFrozen, r.Name, r.Flags&Frozen != 0)
+		s.choose(choiceFrozen, r.Name, r.Flags&api.FlagFrozen != 0)
 	}
 	for _, n := range s.nodes {
 		if used || n.Standby {
@@ -166,8 +169,8 @@ func (s *state) recall(saved choices) {
 		}
 	}
 	for _, r := range s.ordered() {
-		if c := s.choices.get(choiceFrozen, r.Name); c.At != 0 && c.On != (r.Flags&Frozen != 0) {
-			s.set(r, func() { r.Flags ^= Frozen })
+		if c := s.choices.get(choiceFrozen, r.Name); c.At != 0 && c.On != (r.Flags&api.FlagFrozen != 0) {
+			s.set(r, func() { r.Flags ^= api.FlagFrozen })
 			s.decide(Decision{Service: r.Name, From: r.State, Why: "a saved decision freezes or unfreezes it"})
 		}
 		if before.get(choiceDisabled, r.Name).On && !s.disabled(r) && s.pol(r).Autostart {
@@ -183,9 +186,10 @@ func (s *state) disabled(r *record) bool { return s.choices.get(choiceDisabled, 
 func (s *state) undoDisable(r *record) {
 	switch {
 	case r.FailedOn != 0: // it may still be running there
-	case r.State == Disabled:
-		s.set(r, func() { r.State = Stopped })
-		s.decide(Decision{Service: r.Name, From: Disabled, To: Stopped, Why: "it was enabled later"})
+	case r.State == api.ServiceDisabled:
+		s.set(r, func() { r.State = api.ServiceStopped })
+		s.decide(
+			Decision{Service: r.Name, From: api.ServiceDisabled, To: api.ServiceStopped, Why: "it was enabled later"})
 	case r.Task == taskStop && r.Then == thenDisabled:
 		r.Then = thenEvaluate
 	}
@@ -197,15 +201,15 @@ func (s *state) keepDisabled(r *record) bool {
 	switch {
 	case r.Task != noTask || !s.disabled(r):
 		return false
-	case r.State == Stopped || r.State == Recover:
-		s.decide(Decision{Service: r.Name, From: r.State, To: Disabled, Why: why})
+	case r.State == api.ServiceStopped || r.State == api.ServiceRecovering:
+		s.decide(Decision{Service: r.Name, From: r.State, To: api.ServiceDisabled, Why: why})
 		s.log(s.lowest(), LevelNotice, r, "Service %s is disabled", r.Name)
-		s.set(r, func() { r.State = Disabled })
-		s.answer(r, Fail)
+		s.set(r, func() { r.State = api.ServiceDisabled })
+		s.answer(r, api.ResultFail)
 		r.endWalk()
-	case r.State == Started && !s.frozen(r) && !s.ownerLost(r):
-		s.decide(Decision{Service: r.Name, From: Started, To: Stopping, Why: why})
-		s.stop(r, thenDisabled, Stopping)
+	case r.State == api.ServiceStarted && !s.frozen(r) && !s.ownerLost(r):
+		s.decide(Decision{Service: r.Name, From: api.ServiceStarted, To: api.ServiceStopping, Why: why})
+		s.stop(r, thenDisabled, api.ServiceStopping)
 	default:
 		return false
 	}

@@ -3,6 +3,7 @@ package executor
 import (
 	"maps"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
@@ -118,7 +119,7 @@ func (c *Core) changeOver() {
 	c.log(LevelInfo, "", "Restarting changed resources.")
 	for _, l := range c.sortedLocals() {
 		c.catchUp(l)
-		if r := c.st.records[l.name]; l.mayRun && c.owns(r) && r.Flags&Frozen != 0 {
+		if r := c.st.records[l.name]; l.mayRun && c.owns(r) && r.Flags&api.FlagFrozen != 0 {
 			c.log(LevelNotice, l.name, "Service %s is frozen: it gets the new configuration when it is unfrozen",
 				l.name)
 		}

@@ -3,6 +3,7 @@ package executor
 import (
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 )
@@ -117,7 +118,7 @@ func (c *Core) claimMigrated() {
 	for _, r := range c.st.records {
 		if l := c.locals[r.Name]; l != nil && !l.mayRun && l.node != nil && l.node.KeepOnAdd() &&
 			l.job == nil && !l.left &&
-			c.owns(r) && r.State == Started {
+			c.owns(r) && r.State == api.ServiceStarted {
 			l.mayRun, l.started, l.left = true, true, true
 		}
 	}

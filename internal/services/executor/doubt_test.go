@@ -3,6 +3,7 @@ package executor
 import (
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -27,7 +28,7 @@ func trio(t *testing.T) (*planner, *record) {
 		requestMsg{1, Request{Kind: Relocate, Service: "service:web", Target: 1}}.encode(at(1000)))
 	run.finish()
 	r := run.st.records["service:web"]
-	if run.err != nil || r.State != Started || r.Owner != 1 {
+	if run.err != nil || r.State != api.ServiceStarted || r.Owner != 1 {
 		t.Fatalf("%v on %d: %v", r.State, r.Owner, run.err)
 	}
 	return run, r
@@ -54,7 +55,7 @@ func TestState_StaleSafe(t *testing.T) {
 		t.Fatalf("it was taken over by node %d on an old word", r.Owner)
 	}
 	run.send(run.st.node(3), safeMsg{node: 1, ring: 12}.encode(at(1002)))
-	if r.Owner == 1 || r.State != Starting {
+	if r.Owner == 1 || r.State != api.ServiceStarting {
 		t.Errorf("it is %v on node %d", r.State, r.Owner)
 	}
 }
@@ -82,11 +83,11 @@ func TestState_OwnerMayHavePassedItOn(t *testing.T) {
 	see(run, 16, cluster.Failed, again, cluster.Member{Node: 3, Instance: 3})
 	run.send(&node{ID: 1, Instance: 11}, viewMsg{ring: 16, quorate: true, members: run.view.Members}.encode(at(1003)))
 	run.send(&node{ID: 1, Instance: 11}, joinMsg{life: 1, config: 1}.encode(at(1003)))
-	if r.State != Stopped || r.Owner != 0 {
+	if r.State != api.ServiceStopped || r.Owner != 0 {
 		t.Fatalf("it is %v on node %d", r.State, r.Owner)
 	}
 	run.send(run.st.node(3), safeMsg{node: 2, ring: 16}.encode(at(1004)))
-	if r.State != Starting {
+	if r.State != api.ServiceStarting {
 		t.Errorf("it is %v although all is known", r.State)
 	}
 }
@@ -101,20 +102,20 @@ func TestState_WordsOfThePast(t *testing.T) {
 		age  uint64 // epochs
 		cmd  command
 		ok   bool
-		want State
+		want api.ServiceState
 	}{
-		{"the owner", node{ID: 1, Instance: 1}, 0, cmdDone, true, Stopped},
-		{"of an earlier task", node{ID: 1, Instance: 1}, 1, cmdDone, true, Stopping},
-		{"of an earlier task, which failed", node{ID: 1, Instance: 1}, 1, cmdDone, false, Stopping},
-		{"the process before", node{ID: 1, Instance: 9}, 0, cmdDone, true, Stopping},
-		{"another node", node{ID: 2, Instance: 2}, 0, cmdDone, true, Stopping},
-		{"a check that failed meanwhile", node{ID: 1, Instance: 1}, 0, cmdFail, false, Stopping},
+		{"the owner", node{ID: 1, Instance: 1}, 0, cmdDone, true, api.ServiceStopped},
+		{"of an earlier task", node{ID: 1, Instance: 1}, 1, cmdDone, true, api.ServiceStopping},
+		{"of an earlier task, which failed", node{ID: 1, Instance: 1}, 1, cmdDone, false, api.ServiceStopping},
+		{"the process before", node{ID: 1, Instance: 9}, 0, cmdDone, true, api.ServiceStopping},
+		{"another node", node{ID: 2, Instance: 2}, 0, cmdDone, true, api.ServiceStopping},
+		{"a check that failed meanwhile", node{ID: 1, Instance: 1}, 0, cmdFail, false, api.ServiceStopping},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			run, r := trio(t)
 			run.send(run.st.node(3), requestMsg{2, Request{Kind: UserStop, Service: "service:web"}}.encode(at(1001)))
-			if r.State != Stopping {
+			if r.State != api.ServiceStopping {
 				t.Fatalf("it is %v", r.State)
 			}
 			run.send(&tc.from, doneMsg{service: r.Name, epoch: r.Epoch - tc.age, ok: tc.ok}.encode(tc.cmd, at(1002)))

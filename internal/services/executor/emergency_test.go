@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 )
@@ -183,7 +184,7 @@ func TestEmergency_GuestThatCame(t *testing.T) {
 		"it is known":            func(l *local, _ *record) { l.mayRun = true },
 		"it has no tree":         func(l *local, _ *record) { l.node = nil },
 		"it is elsewhere":        func(_ *local, w *record) { w.Owner = 3 },
-		"it is not started":      func(_ *local, w *record) { w.State = Starting },
+		"it is not started":      func(_ *local, w *record) { w.State = api.ServiceStarting },
 	} {
 		r := emptyRig(t, 3, guest+web)
 		r.fails["1: status guest"], r.fails["2: status guest"], r.fails["3: status guest"] = true, true, true
@@ -191,7 +192,7 @@ func TestEmergency_GuestThatCame(t *testing.T) {
 		p := r.proc(2)
 		p.st.records["service:unknown"] = &record{Service: Service{Name: "service:unknown"}}
 		for _, w := range p.st.records {
-			w.Owner, w.Instance, w.State = 2, p.self.Instance, Started
+			w.Owner, w.Instance, w.State = 2, p.self.Instance, api.ServiceStarted
 		}
 		l := p.local("vm:guest")
 		change(l, p.st.records[l.name])

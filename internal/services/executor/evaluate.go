@@ -3,6 +3,7 @@ package executor
 import (
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
@@ -21,7 +22,7 @@ func (s *state) evaluate(id cluster.NodeID, up bool) {
 			continue
 		}
 		switch {
-		case r.State == Stopped:
+		case r.State == api.ServiceStopped:
 			s.considerWith(r, &l)
 		case up && s.onStandby(r):
 			s.moveAway(r)
@@ -46,23 +47,23 @@ func (s *state) consider(r *record) {
 
 func (s *state) considerWith(r *record, l *load) {
 	p := s.pol(r)
-	if r.State != Stopped || r.Task != noTask || s.frozen(r) || r.Removed || s.locked {
+	if r.State != api.ServiceStopped || r.Task != noTask || s.frozen(r) || r.Removed || s.locked {
 		return
 	}
 	if r.Transition == 0 && !p.Autostart && !r.Known {
-		s.set(r, func() { r.State = Disabled })
-		s.decide(Decision{Service: r.Name, From: Stopped, To: Disabled, Why: "autostart is off"})
+		s.set(r, func() { r.State = api.ServiceDisabled })
+		s.decide(Decision{Service: r.Name, From: api.ServiceStopped, To: api.ServiceDisabled, Why: "autostart is off"})
 		return
 	}
 	if blocked := s.unknownNodes(); !r.Known && len(blocked) > 0 {
-		s.decide(Decision{Service: r.Name, From: Stopped, To: Stopped,
+		s.decide(Decision{Service: r.Name, From: api.ServiceStopped, To: api.ServiceStopped,
 			Why: "it is not known whether it runs on " + s.names(blocked) +
 				", which is not there and not known to be off"})
 		return
 	}
 	if !s.canDepend(r) {
 		s.log(s.lowest(), LevelDebug, r, "Skipping RG %s: Dependency missing", r.Name)
-		s.decide(Decision{Service: r.Name, From: Stopped, To: Stopped, Why: s.whyNeeds(r)})
+		s.decide(Decision{Service: r.Name, From: api.ServiceStopped, To: api.ServiceStopped, Why: s.whyNeeds(r)})
 		return
 	}
 	if !s.awaitConfig(r) {
@@ -104,9 +105,12 @@ func (s *state) startOnBest(r *record, l *load) {
 		if slices.ContainsFunc(all, scheduler.Candidate.Occupied) {
 			r.RetryAt = s.now + int64(RetryAfter.Seconds())
 		}
-		s.decide(Decision{Service: r.Name, From: Stopped, To: Stopped, Why: "no node may run it", Candidates: all})
+		s.decide(Decision{
+			Service: r.Name, From: api.ServiceStopped, To: api.ServiceStopped, Why: "no node may run it",
+			Candidates: all,
+		})
 		if !r.Claims {
-			s.answer(r, NotExclusive)
+			s.answer(r, api.ResultNotExclusive)
 		}
 		return
 	}
@@ -128,7 +132,7 @@ func (s *state) dependOK(r *record) bool {
 		return true
 	}
 	d := s.records[dep]
-	return d == nil || d.State == Started
+	return d == nil || d.State == api.ServiceStarted
 }
 
 // canDepend is dependOK for a start: what ran on a node that is gone counts no
@@ -140,7 +144,7 @@ func (s *state) canDepend(r *record) bool {
 
 // onStandby: a service works on a node that is to run none.
 func (s *state) onStandby(r *record) bool {
-	return r.State == Started && !s.ownerLost(r) && s.node(r.Owner).Standby
+	return r.State == api.ServiceStarted && !s.ownerLost(r) && s.node(r.Owner).Standby
 }
 
 // moveAway moves a service from a node on standby as soon as another one can run it.
@@ -155,7 +159,8 @@ func (s *state) moveAway(r *record) {
 		})
 	case s.pol(r).Migratory:
 		s.decide(Decision{
-			Service: r.Name, From: r.State, To: Migrating, Node: best, Why: s.nodeName(r.Owner) + " is on standby",
+			Service: r.Name, From: r.State, To: api.ServiceMigrating, Node: best,
+			Why: s.nodeName(r.Owner) + " is on standby",
 		})
 		s.migrate(r, best)
 	default:
@@ -181,7 +186,7 @@ func (s *state) considerBetter(r *record, id cluster.NodeID, asked bool) {
 	s.log(r.Owner, LevelNotice, r, "%s %s to better node %s", word, r.Name, s.nodeName(id))
 	_, all := s.candidates(r, nil)
 	s.decide(Decision{
-		Service: r.Name, From: r.State, To: Stopping, Node: id,
+		Service: r.Name, From: r.State, To: api.ServiceStopping, Node: id,
 		Why: "its failover domain likes " + s.nodeName(id) + " better", Candidates: all,
 	})
 	if migrate {
@@ -190,7 +195,7 @@ func (s *state) considerBetter(r *record, id cluster.NodeID, asked bool) {
 	}
 	r.endWalk()
 	r.Target, r.Origin = id, r.Owner
-	s.stop(r, thenRelocate, Stopping)
+	s.stop(r, thenRelocate, api.ServiceStopping)
 }
 
 // started considers what depends on a service that came up.
@@ -200,7 +205,7 @@ func (s *state) started(r *record) {
 		return
 	}
 	for _, o := range s.ordered() {
-		if s.pol(o).Depend == r.Name && o.State == Stopped {
+		if s.pol(o).Depend == r.Name && o.State == api.ServiceStopped {
 			s.consider(o)
 		}
 	}
@@ -247,10 +252,10 @@ func (s *state) follow(r *record) bool {
 	if r.Task != noTask || s.ownerLost(r) {
 		return false
 	}
-	if s.keepDisabled(r) || r.State == Started && s.stopIfUnwanted(r) {
+	if s.keepDisabled(r) || r.State == api.ServiceStarted && s.stopIfUnwanted(r) {
 		return true
 	}
-	if r.Removed && r.State != Started && r.State != Failed {
+	if r.Removed && r.State != api.ServiceStarted && r.State != api.ServiceFailed {
 		s.drop(r)
 		return true
 	}
@@ -273,18 +278,18 @@ func (s *state) stopIfUnwanted(r *record) bool {
 	switch owner := s.node(r.Owner); {
 	case r.Removed && s.disarmed == 0:
 		s.cause = "it was removed from the configuration"
-		r.Flags &^= Frozen
-		s.stop(r, thenRemove, Stopping)
+		r.Flags &^= api.FlagFrozen
+		s.stop(r, thenRemove, api.ServiceStopping)
 		return true
 	case owner.Leaving && !s.frozen(r):
 		s.cause = "node " + owner.Name + " leaves"
-		s.stop(r, thenEvaluate, Stopping)
+		s.stop(r, thenEvaluate, api.ServiceStopping)
 		return true
 	case !s.frozen(r) && !s.dependOK(r) && !(p.DependSoft && (s.policy.Central || s.version >= 4)):
 		s.log(r.Owner, LevelWarning, r, "Stopping service %s: Dependency missing", r.Name)
 		s.cause = s.whyNeeds(r)
-		s.decide(Decision{Service: r.Name, From: r.State, To: Stopping, Why: s.cause})
-		s.stop(r, thenEvaluate, Stopping)
+		s.decide(Decision{Service: r.Name, From: r.State, To: api.ServiceStopping, Why: s.cause})
+		s.stop(r, thenEvaluate, api.ServiceStopping)
 		return true
 	}
 	return false

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -183,7 +184,7 @@ const (
 // Reply answers a Client event.
 type Reply struct {
 	ID     uint64
-	Result Result
+	Result api.Result
 	// Owner is where the service is now, 0 for nowhere.
 	Owner cluster.NodeID
 	// Reason is why it failed, as in ServiceStatus.

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -16,7 +17,8 @@ func TestFarewell_WithoutQuorum(t *testing.T) {
 		r.quit(leaver, cluster.Left)
 		r.boot(3, 4)
 		r.tellAll(NodeSafe{Node: leaver, Ring: r.ring.Seq, Left: true})
-		if w := r.proc(3).st.records["service:web"]; w.State != Started || w.Owner == leaver || w.Heir == leaver {
+		if w := r.proc(3).st.records["service:web"]; w.State != api.ServiceStarted || w.Owner == leaver ||
+			w.Heir == leaver {
 			t.Errorf("node %d has left: %s", leaver, describe(w))
 		}
 	}

@@ -3,6 +3,7 @@ package executor
 import (
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -40,7 +41,9 @@ func (s *state) fenceOwner(r *record) bool {
 		slices.ContainsFunc(s.nodes, func(n *node) bool { return n.Member && !n.Joined }) {
 		return false
 	}
-	stopped := record{Service: Service{Name: r.Name, State: Stopped}, Tried: append(slices.Clone(r.Tried), r.Owner)}
+	stopped := record{
+		Service: Service{Name: r.Name, State: api.ServiceStopped}, Tried: append(slices.Clone(r.Tried), r.Owner),
+	}
 	if next, _ := s.candidates(&stopped, nil); next == 0 {
 		return false
 	}
@@ -51,7 +54,7 @@ func (s *state) fenceOwner(r *record) bool {
 		r.Name, n.Name)
 	s.decide(
 		Decision{Service: r.Name, From: r.State, To: r.State, Why: "hardrecovery is set: " + n.Name + " is fenced"})
-	s.answer(r, Fail)
+	s.answer(r, api.ResultFail)
 	return true
 }
 

@@ -3,6 +3,7 @@ package executor
 import (
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
@@ -26,7 +27,7 @@ type will struct {
 
 // inheritable reports whether the heir may still use its right. If not, it resigns.
 func (r *record) inheritable() bool {
-	return r.Heir != 0 && !r.Revoked && r.Testator == r.Owner && r.State == Started
+	return r.Heir != 0 && !r.Revoked && r.Testator == r.Owner && r.State == api.ServiceStarted
 }
 
 // waitsForHeir reports whether the owner must put off its task until the heir has
@@ -39,7 +40,7 @@ func (r *record) waitsForHeir() bool {
 	case r.Task == taskStart:
 		return r.Owner != r.Testator
 	}
-	return r.Task == taskStop && r.State == Stopping && r.Then == thenRelocate
+	return r.Task == taskStop && r.State == api.ServiceStopping && r.Then == thenRelocate
 }
 
 // heirOp is what an heirMsg says about a service.
@@ -120,20 +121,22 @@ func (s *state) changeWill(r *record, x heirItem) {
 // wanted, the heir stops it and resigns.
 func (s *state) applyClaim(r *record) {
 	n := s.sender()
-	unwanted := r.State == Disabled || r.State == Failed || r.Task == taskStop && r.Then <= thenDisabled
+	unwanted := r.State == api.ServiceDisabled || r.State == api.ServiceFailed ||
+		r.Task == taskStop && r.Then <= thenDisabled
 	if unwanted || !n.alive() || s.crowded(r, n.ID) {
 		r.Revoked = true
 		return
 	}
 	s.cause = "its owner was proven off before the token timeout"
-	s.decide(Decision{Service: r.Name, From: r.State, To: Starting, Node: n.ID, Why: n.Name + " was its heir"})
+	s.decide(
+		Decision{Service: r.Name, From: r.State, To: api.ServiceStarting, Node: n.ID, Why: n.Name + " was its heir"})
 	s.endTask(r)
 	s.set(r, func() {
 		if r.Testator != 0 {
 			r.LastOwner = r.Testator
 		}
-		r.State, r.Owner, r.Restarts = Starting, n.ID, 0
-		r.Flags &^= Partial
+		r.State, r.Owner, r.Restarts = api.ServiceStarting, n.ID, 0
+		r.Flags &^= api.FlagPartial
 	})
 	r.will, r.Instance, r.Known, r.RetryAt = will{}, n.Instance, true, 0
 	s.give(r, taskStart)
@@ -214,7 +217,7 @@ func (s *state) mayHaveHeir(r *record) bool {
 // chooseHeir returns the node that would get a service. s lacks its owner. The
 // present heir stays unless another node has a better score.
 func (s *state) chooseHeir(r *record, l *load) cluster.NodeID {
-	best, all := s.candidates(&record{Service: Service{Name: r.Name, State: Stopped}}, l)
+	best, all := s.candidates(&record{Service: Service{Name: r.Name, State: api.ServiceStopped}}, l)
 	if best == 0 {
 		return 0
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -12,22 +13,23 @@ func TestWill_Rights(t *testing.T) {
 	for _, tc := range []struct {
 		name         string
 		owner        cluster.NodeID
-		state        State
+		state        api.ServiceState
 		task         task
 		then         then
 		will         will
 		right, waits bool
 	}{
-		{"started by the testator", 1, Started, noTask, thenStopped, will{2, 1, false}, true, false},
-		{"without an heir", 1, Started, noTask, thenStopped, will{0, 1, false}, false, false},
-		{"revoked", 1, Started, noTask, thenStopped, will{2, 1, true}, false, false},
-		{"adopted by another node", 3, Started, noTask, thenStopped, will{2, 1, false}, false, false},
-		{"restarting in place", 1, Starting, taskStart, thenRelocate, will{2, 1, false}, false, false},
-		{"starting elsewhere", 3, Starting, taskStart, thenStopped, will{2, 1, false}, false, true},
-		{"starting on the heir", 2, Starting, taskStart, thenStopped, will{2, 1, false}, false, false},
-		{"stopping for a move", 1, Stopping, taskStop, thenRelocate, will{2, 1, false}, false, true},
-		{"stopping for good", 1, Stopping, taskStop, thenStopped, will{2, 1, false}, false, false},
-		{"stopping after a failure", 1, Error, taskStop, thenRelocate, will{2, 1, false}, false, false},
+		{"started by the testator", 1, api.ServiceStarted, noTask, thenStopped, will{2, 1, false}, true, false},
+		{"without an heir", 1, api.ServiceStarted, noTask, thenStopped, will{0, 1, false}, false, false},
+		{"revoked", 1, api.ServiceStarted, noTask, thenStopped, will{2, 1, true}, false, false},
+		{"adopted by another node", 3, api.ServiceStarted, noTask, thenStopped, will{2, 1, false}, false, false},
+		{"restarting in place", 1, api.ServiceStarting, taskStart, thenRelocate, will{2, 1, false}, false, false},
+		{"starting elsewhere", 3, api.ServiceStarting, taskStart, thenStopped, will{2, 1, false}, false, true},
+		{"starting on the heir", 2, api.ServiceStarting, taskStart, thenStopped, will{2, 1, false}, false, false},
+		{"stopping for a move", 1, api.ServiceStopping, taskStop, thenRelocate, will{2, 1, false}, false, true},
+		{"stopping for good", 1, api.ServiceStopping, taskStop, thenStopped, will{2, 1, false}, false, false},
+		{"stopping after a failure", 1, api.ServiceRecoverable, taskStop, thenRelocate, will{2, 1, false},
+			false, false},
 	} {
 		r := &record{Service: Service{Owner: tc.owner, State: tc.state}, will: tc.will, Task: tc.task, Then: tc.then}
 		if r.inheritable() != tc.right || r.waitsForHeir() != tc.waits {
@@ -122,7 +124,7 @@ func TestHeir_Claims(t *testing.T) {
 		before func(*planner, *record)
 		want   string
 	}{
-		{"partly failed", func(_ *planner, r *record) { r.Flags |= Partial }, "web starting on 2"},
+		{"partly failed", func(_ *planner, r *record) { r.Flags |= api.FlagPartial }, "web starting on 2"},
 		{"being moved", ask(Relocate, 3), "web starting on 2"},
 		{"after the owner has joined again", func(run *planner, r *record) {
 			run.send(run.st.node(1), joinMsg{life: 2, config: 1}.encode(at(1001)))

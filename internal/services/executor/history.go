@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
@@ -22,8 +23,8 @@ type Decision struct {
 	// Cause is the event.
 	Cause string `json:"cause"`
 	// From and To are states; To is 0 for a request that was only asked.
-	From State `json:"from"`
-	To   State `json:"to"`
+	From api.ServiceState `json:"from"`
+	To   api.ServiceState `json:"to"`
 	// Node is the one chosen or meant, 0 for none.
 	Node cluster.NodeID `json:"node"`
 	Why  string         `json:"why"`

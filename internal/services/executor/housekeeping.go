@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -31,7 +32,7 @@ func (c *Core) housekeeping() {
 	}
 	c.awaitUnknownNodes()
 	for _, r := range c.st.ordered() {
-		if r.RetryAt != 0 && r.RetryAt <= unix(c.now) && r.State == Stopped && r.Task == noTask {
+		if r.RetryAt != 0 && r.RetryAt <= unix(c.now) && r.State == api.ServiceStopped && r.Task == noTask {
 			c.command("retry", newWriter(cmdRetry, c.stamp()).Bytes())
 			break
 		}
@@ -79,7 +80,7 @@ func (c *Core) idleNames() string {
 func (c *Core) choresDue(next *earliest) {
 	if c.join.phase == phaseReady && c.st.lowest() == c.self.Node {
 		for _, r := range c.st.ordered() {
-			if r.RetryAt != 0 && r.State == Stopped && r.Task == noTask {
+			if r.RetryAt != 0 && r.State == api.ServiceStopped && r.Task == noTask {
 				next.add(time.Unix(r.RetryAt+1, 0))
 			}
 		}

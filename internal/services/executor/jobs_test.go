@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 )
@@ -102,7 +103,7 @@ func TestJobs_OptionalPartCannotStop(t *testing.T) {
 	r, _, _, w := owner(t, webWithPart(`__independent_subtree="2" __max_restarts="1" __restart_expire_time="60"`))
 	r.fails["1: stop a"] = true
 	r.breaks("a")
-	if w.Flags != Partial {
+	if w.Flags != api.FlagPartial {
 		t.Errorf("the flags are %q", w.Flags.Names())
 	}
 	r.wantLog(1, "Failed to stop subtree script:a")

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/scheduler"
@@ -123,16 +124,16 @@ func (s *state) found(r *record, n *node) {
 		if owner != 0 {
 			r.LastOwner = owner
 		}
-		r.State, r.Owner, r.Restarts = Started, n.ID, 0
-		r.Flags &^= Partial
+		r.State, r.Owner, r.Restarts = api.ServiceStarted, n.ID, 0
+		r.Flags &^= api.FlagPartial
 	})
 	s.serial++
 	r.Instance, r.Known, r.RetryAt, r.FailedOn, r.StartedAt = n.Instance, true, 0, 0, s.serial
 	s.decide(Decision{
-		Service: r.Name, From: was, To: Started, Node: n.ID,
+		Service: r.Name, From: was, To: api.ServiceStarted, Node: n.ID,
 		Why: "it runs there already, though rgmanager did not start it",
 	})
-	s.answer(r, OK)
+	s.answer(r, api.ResultOK)
 	r.endWalk()
 	s.started(r)
 }
@@ -146,20 +147,20 @@ func (s *state) looked(r *record) {
 	s.cause = r.Cause
 	s.endLook(r)
 	r.Looked = true
-	defer func() { r.Looked = r.Looked && r.State == Error }()
+	defer func() { r.Looked = r.Looked && r.State == api.ServiceRecoverable }()
 	switch n := s.node(target); {
 	case target == 0 && s.ownerLost(r):
 	case target == 0:
 		// What follows its stop need not look again.
-		s.stop(r, thenRecover, Error)
+		s.stop(r, thenRecover, api.ServiceRecoverable)
 	case r.Removed:
 		s.drop(r)
 	case s.locked, s.frozen(r):
-		s.exhausted(r, Again, "services are locked", nil)
+		s.exhausted(r, api.ResultAgain, "services are locked", nil)
 	case !r.Known && len(s.unknownNodes()) > 0:
-		s.exhausted(r, FencePending, "it is not known whether it runs on "+s.names(s.unknownNodes()), nil)
+		s.exhausted(r, api.ResultFencePending, "it is not known whether it runs on "+s.names(s.unknownNodes()), nil)
 	case !s.canDepend(r):
-		s.exhausted(r, Depend, s.whyNeeds(r), nil)
+		s.exhausted(r, api.ResultDepend, s.whyNeeds(r), nil)
 	case s.usable(n) && s.may(r, target) == scheduler.Fits:
 		s.startOn(r, target, "no other member runs it")
 	default:

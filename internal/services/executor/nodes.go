@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -98,7 +99,7 @@ func (s *state) nodeDown(n *node) {
 	for _, r := range s.ordered() {
 		if r.Owner == n.ID && r.Asker.Node != 0 {
 			s.log(r.Asker.Node, LevelErr, r, "#XX: Cancelling relocation: Target node down")
-			s.answer(r, Fail)
+			s.answer(r, api.ResultFail)
 		}
 		if r.Owner == n.ID && s.ownerLost(r) {
 			s.decide(Decision{Service: r.Name, From: r.State, To: r.State, Node: 0, Why: whyOwnerGone(n.Name)})
@@ -178,7 +179,7 @@ func (s *state) applyJoin(m joinMsg) {
 	for _, r := range s.ordered() {
 		r.rejoined(n.ID,
 			s.version >= leaseVersion && (again || r.Testator == n.ID && slices.Contains(m.running, r.Name)))
-		if r.Owner == n.ID || r.Owner == 0 && !r.Known && r.State != Failed {
+		if r.Owner == n.ID || r.Owner == 0 && !r.Known && r.State != api.ServiceFailed {
 			s.reconcile(r, n, m)
 		}
 	}
@@ -191,7 +192,7 @@ func (s *state) reconcile(r *record, n *node, m joinMsg) {
 	runs, failed := slices.Contains(m.running, r.Name), slices.Contains(m.failed, r.Name)
 	switch {
 	case r.Owner == n.ID && failed:
-		s.markFailed(r, Fail)
+		s.markFailed(r, api.ResultFail)
 	case r.Owner == n.ID && runs && r.Task == taskStop:
 		r.Instance = n.Instance
 		s.give(r, taskStop)
@@ -200,22 +201,25 @@ func (s *state) reconcile(r *record, n *node, m joinMsg) {
 		s.endTask(r)
 		r.Instance, r.Known = n.Instance, true
 		s.set(r, func() {
-			r.State, r.Owner, r.Flags = Started, n.ID, withPartial(r.Flags, slices.Contains(m.partial, r.Name))
+			r.State, r.Owner, r.Flags = api.ServiceStarted, n.ID,
+				withPartial(r.Flags, slices.Contains(m.partial, r.Name))
 		})
-		s.decide(Decision{Service: r.Name, From: was, To: Started, Node: n.ID, Why: "was left running and is adopted"})
+		s.decide(Decision{
+			Service: r.Name, From: was, To: api.ServiceStarted, Node: n.ID, Why: "was left running and is adopted",
+		})
 	case r.Owner == n.ID:
 		s.ownerStopped(r, "no longer runs on "+n.Name)
 	case failed:
 		r.LastOwner, r.Known = n.ID, true
-		s.markFailed(r, Fail)
+		s.markFailed(r, api.ResultFail)
 	}
 }
 
-func withPartial(f Flags, partial bool) Flags {
+func withPartial(f api.ServiceFlags, partial bool) api.ServiceFlags {
 	if partial {
-		return f | Partial
+		return f | api.FlagPartial
 	}
-	return f &^ Partial
+	return f &^ api.FlagPartial
 }
 
 // applySafe releases the services of a node that has gone and is off.
@@ -236,13 +240,13 @@ func (s *state) applySafe(m safeMsg) {
 		case r.Owner == n.ID:
 			s.ownerStopped(r, s.cause)
 		case m.left || r.FailedOn != n.ID:
-		case r.State == Failed:
+		case r.State == api.ServiceFailed:
 			s.log(s.lowest(), LevelNotice, r, "Service %s is stopped: %s, where it could not be stopped, is off",
 				r.Name, n.Name)
 			r.FailedOn = 0
-			s.set(r, func() { r.State = Stopped })
-			s.decide(Decision{Service: r.Name, From: Failed, To: Stopped, Why: s.cause})
-		case r.State == Disabled:
+			s.set(r, func() { r.State = api.ServiceStopped })
+			s.decide(Decision{Service: r.Name, From: api.ServiceFailed, To: api.ServiceStopped, Why: s.cause})
+		case r.State == api.ServiceDisabled:
 			r.FailedOn = 0
 		}
 	}
@@ -271,16 +275,16 @@ func (s *state) ownerStopped(r *record, why string) {
 	removed, migrating := r.Removed, r.Task == taskMigrate
 	stopping := r.Task == taskStop
 	s.endTask(r)
-	s.set(r, func() { r.LastOwner, r.Owner, r.State = r.Owner, 0, Stopped; r.Flags &^= Partial })
+	s.set(r, func() { r.LastOwner, r.Owner, r.State = r.Owner, 0, api.ServiceStopped; r.Flags &^= api.FlagPartial })
 	// Others that failed with the owner may have taken it over from it before
 	// anybody here could know.
 	r.Instance, r.Known = 0, len(s.unknownNodes()) == 0
-	s.decide(Decision{Service: r.Name, From: was, To: Stopped, Why: why})
+	s.decide(Decision{Service: r.Name, From: was, To: api.ServiceStopped, Why: why})
 	switch {
 	case removed:
 		s.drop(r)
 	case stopping && follow == thenDisabled:
-		s.set(r, func() { r.State = Disabled })
+		s.set(r, func() { r.State = api.ServiceDisabled })
 	case migrating && target != n.ID:
 		// The guest may be there already; its agent finds out.
 		t := s.node(target)
@@ -289,9 +293,9 @@ func (s *state) ownerStopped(r *record, why string) {
 			s.startOn(r, target, "the migration from "+n.Name+" may have been completed")
 			return
 		}
-		s.set(r, func() { r.State, r.Owner = Started, target })
+		s.set(r, func() { r.State, r.Owner = api.ServiceStarted, target })
 		s.decide(Decision{
-			Service: r.Name, From: Stopped, To: Started, Node: target,
+			Service: r.Name, From: api.ServiceStopped, To: api.ServiceStarted, Node: target,
 			Why: "the migration from " + n.Name + " may have been completed",
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -130,7 +131,7 @@ func TestNodes_Join(t *testing.T) {
 	t.Parallel()
 	name := []string{"service:web"}
 	runs, failed := joinMsg{running: name}, joinMsg{failed: name}
-	nowhere := func(state State, known bool) func(*record) {
+	nowhere := func(state api.ServiceState, known bool) func(*record) {
 		return func(r *record) { r.Owner, r.LastOwner, r.State, r.Known = 0, 3, state, known }
 	}
 	for _, tc := range []struct {
@@ -139,19 +140,22 @@ func TestNodes_Join(t *testing.T) {
 		m      joinMsg
 		want   string
 	}{
-		{"it runs its own", func(r *record) { r.Flags |= Partial }, runs, "web started on 1"},
+		{"it runs its own", func(r *record) { r.Flags |= api.FlagPartial }, runs, "web started on 1"},
 		{"in part", func(*record) {}, joinMsg{running: name, partial: name}, "web started on 1, partly"},
-		{"while it was starting", func(r *record) { r.State, r.Task, r.Known = Starting, taskStart, false }, runs,
+		{"while it was starting", func(r *record) { r.State, r.Task, r.Known = api.ServiceStarting, taskStart, false },
+			runs,
 			"web started on 1"},
-		{"while it was stopping", func(r *record) { r.State, r.Task = Stopping, taskStop }, runs,
+		{"while it was stopping", func(r *record) { r.State, r.Task = api.ServiceStopping, taskStop }, runs,
 			"web stopping on 1, task 2, told again"},
-		{"it has stopped it", func(r *record) { r.State, r.Task, r.Then = Stopping, taskStop, thenDisabled },
+		{"it has stopped it", func(r *record) {
+			r.State, r.Task, r.Then = api.ServiceStopping, taskStop, thenDisabled
+		},
 			joinMsg{}, "web disabled"},
 		{"it cannot stop its own", func(*record) {}, failed, "web failed, on 1"},
-		{"it runs one that was not known", nowhere(Disabled, false), runs, "web started on 1"},
-		{"it cannot stop that", nowhere(Disabled, false), failed, "web failed, on 1"},
-		{"one that is known to be disabled", nowhere(Disabled, true), runs, "web disabled"},
-		{"one that has failed", nowhere(Failed, false), runs, "web failed, not known"},
+		{"it runs one that was not known", nowhere(api.ServiceDisabled, false), runs, "web started on 1"},
+		{"it cannot stop that", nowhere(api.ServiceDisabled, false), failed, "web failed, on 1"},
+		{"one that is known to be disabled", nowhere(api.ServiceDisabled, true), runs, "web disabled"},
+		{"one that has failed", nowhere(api.ServiceFailed, false), runs, "web failed, not known"},
 		{"one of another node", func(r *record) { r.Owner, r.Instance, r.Known = 2, 2, false }, runs,
 			"web started on 2, not known"},
 	} {
@@ -166,7 +170,7 @@ func TestNodes_Join(t *testing.T) {
 		for _, x := range []struct {
 			is   bool
 			text string
-		}{{r.Flags&Partial != 0, "partly"}, {r.Task != noTask, fmt.Sprint("task ", r.Task)},
+		}{{r.Flags&api.FlagPartial != 0, "partly"}, {r.Task != noTask, fmt.Sprint("task ", r.Task)},
 			{r.Epoch != epoch, "told again"},
 			{r.FailedOn != 0, fmt.Sprint("on ", r.FailedOn)}, {!r.Known, "not known"}, {run.st.ownerLost(r), "lost"}} {
 			if x.is {
@@ -187,15 +191,20 @@ func TestNodes_Off(t *testing.T) {
 		before func(*record)
 		want   string
 	}{
-		{"it was being disabled", func(r *record) { r.Task, r.Then, r.Flags = taskStop, thenDisabled, Partial },
+		{"it was being disabled", func(r *record) {
+			r.Task, r.Then, r.Flags = taskStop, thenDisabled, api.FlagPartial
+		},
 			"web disabled"},
 		{"it was being stopped", func(r *record) { r.Task = taskStop }, "web starting on 3"},
 		{"it was migrating", func(r *record) { r.Task, r.Target = taskMigrate, 2 }, "web starting on 2"},
 		{"it was moving", func(r *record) { r.Task, r.Target = taskStop, 2 }, "web starting on 3"},
-		{"it could not be stopped there", func(r *record) { r.Owner, r.State, r.FailedOn = 0, Failed, 1 },
+		{"it could not be stopped there", func(r *record) { r.Owner, r.State, r.FailedOn = 0, api.ServiceFailed, 1 },
 			"web starting on 3"},
-		{"and was disabled", func(r *record) { r.Owner, r.State, r.FailedOn = 0, Disabled, 1 }, "web disabled"},
-		{"it could not be stopped elsewhere", func(r *record) { r.Owner, r.State, r.FailedOn = 0, Failed, 2 },
+		{"and was disabled", func(r *record) { r.Owner, r.State, r.FailedOn = 0, api.ServiceDisabled, 1 },
+			"web disabled"},
+		{"it could not be stopped elsewhere", func(r *record) {
+			r.Owner, r.State, r.FailedOn = 0, api.ServiceFailed, 2
+		},
 			"web failed"},
 	} {
 		run, r := trio(t)
@@ -251,7 +260,7 @@ func TestNodes_WhatEndsWithAMember(t *testing.T) {
 	run, r = trio(t)
 	run.send(run.st.node(3), requestMsg{7, Request{Kind: UserStop, Service: r.Name}}.encode(at(1001)))
 	see(run, 8, cluster.Failed, members(2, 3)...)
-	if last := run.replies[len(run.replies)-1]; last.id != 7 || last.result != Fail {
+	if last := run.replies[len(run.replies)-1]; last.id != 7 || last.result != api.ResultFail {
 		t.Errorf("the last reply is %+v", last)
 	}
 }
@@ -279,7 +288,7 @@ func TestNodes_OffButNoStart(t *testing.T) {
 		run.send(run.st.node(3), safeMsg{node: 1, ring: 8}.encode(at(1002)))
 	}
 	run, r := trio(t)
-	r.Owner, r.State, r.FailedOn, run.st.locked = 0, Failed, 1, true
+	r.Owner, r.State, r.FailedOn, run.st.locked = 0, api.ServiceFailed, 1, true
 	fence(run, 2, 3)
 	if describe(r) != "web stopped" || r.FailedOn != 0 {
 		t.Errorf("%+v", r)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -14,13 +15,13 @@ func TestOlder_Forgets(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		from, to uint8
-		state    State
+		state    api.ServiceState
 		want     string
 	}{
-		{3, 2, Disabled, "may run, standby"},
-		{3, 1, Disabled, ""},
-		{3, 1, Failed, "may run"},
-		{1, 1, Disabled, "may run, standby, heir"},
+		{3, 2, api.ServiceDisabled, "may run, standby"},
+		{3, 1, api.ServiceDisabled, ""},
+		{3, 1, api.ServiceFailed, "may run"},
+		{1, 1, api.ServiceDisabled, "may run, standby, heir"},
 	} {
 		_, p, _, w := owner(t, web)
 		w.State, w.FailedOn, w.Heir, p.st.node(2).Standby = tc.state, 1, 2, true
@@ -69,7 +70,7 @@ func TestOlder_OwnStop(t *testing.T) {
 			})
 		}
 	}
-	disabled := func(w *world) { w.web.State, w.web.Owner, w.web.FailedOn = Disabled, 0, 1 }
+	disabled := func(w *world) { w.web.State, w.web.Owner, w.web.FailedOn = api.ServiceDisabled, 0, 1 }
 	missed := func(w *world) { w.guest(); w.checkFails() }
 	const stays, waits = "web disabled, may run on 1", "web started on 1, asks [2 3]"
 	checkRules(t, []rule{
@@ -78,7 +79,7 @@ func TestOlder_OwnStop(t *testing.T) {
 		{"another node reports it", stopped(2, 1, true, disabled), stays},
 		{"it is an old report", stopped(1, 0, true, disabled), stays},
 		{"the node is not older", stopped(1, 1, true, disabled, func(w *world) { w.st.silent = nil }), stays},
-		{"the service is failed", stopped(1, 1, true, disabled, func(w *world) { w.web.State = Failed }),
+		{"the service is failed", stopped(1, 1, true, disabled, func(w *world) { w.web.State = api.ServiceFailed }),
 			"web failed, may run on 1"},
 		{"it is being enabled", stopped(1, 1, true, disabled, func(w *world) { w.guest(); w.ask(Enable, 3) }),
 			"web disabled, asks [1 2], may run on 1"},
@@ -99,7 +100,7 @@ func TestOlder_SecondStopFails(t *testing.T) {
 		want   string
 	}{
 		{"as usual", func(*Core, *local, *record, *record) {}, "2 [service:db] [] [service:web]"},
-		{"db runs in part", func(_ *Core, _ *local, _, db *record) { db.Flags = Partial },
+		{"db runs in part", func(_ *Core, _ *local, _, db *record) { db.Flags = api.FlagPartial },
 			"2 [service:db] [service:db] [service:web]"},
 		{"db is busy", func(c *Core, _ *local, _, db *record) { db.Task = taskStop; delete(c.locals, db.Name) }, ""},
 		{"a join is on its way", func(c *Core, _ *local, _, _ *record) { c.sent["join"] = true }, ""},

@@ -3,6 +3,7 @@ package executor
 import (
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
@@ -29,7 +30,7 @@ type load struct{ running, exclusive map[cluster.NodeID]int }
 func (s *state) loads() load {
 	l := load{map[cluster.NodeID]int{}, map[cluster.NodeID]int{}}
 	for _, r := range s.ordered() {
-		if r.Owner != 0 && r.State != Failed {
+		if r.Owner != 0 && r.State != api.ServiceFailed {
 			l.running[r.Owner]++
 			if s.pol(r).Exclusive > 0 {
 				l.exclusive[r.Owner]++
@@ -60,7 +61,7 @@ func (s *state) candidates(r *record, l *load) (best cluster.NodeID, all []sched
 	all = make([]scheduler.Candidate, 0, len(s.nodes))
 	for _, n := range s.nodes {
 		running, excl := l.running[n.ID], l.exclusive[n.ID]
-		if r.Owner == n.ID && r.State != Failed {
+		if r.Owner == n.ID && r.State != api.ServiceFailed {
 			running--
 			if exclusive {
 				excl--
@@ -120,7 +121,7 @@ func (s *state) mayKeep(r *record, id cluster.NodeID) bool {
 // better reports whether the failover domain of a service that works likes a node
 // better than the owner.
 func (s *state) better(r *record, id cluster.NodeID) bool {
-	if r.State != Started || r.Owner == id || s.ownerLost(r) || !s.usable(s.node(id)) {
+	if r.State != api.ServiceStarted || r.Owner == id || s.ownerLost(r) || !s.usable(s.node(id)) {
 		return false
 	}
 	// A node that has not got a new configuration yet is there anyway.

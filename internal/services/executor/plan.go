@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 )
@@ -119,7 +120,7 @@ func (p *planner) nodeEvent(plan *Plan, asker *node, word, what string) error {
 func (p *planner) failure(plan *Plan, what string) error {
 	st := p.st
 	r := st.records[st.full(what)]
-	if r == nil || r.State != Started || st.ownerLost(r) {
+	if r == nil || r.State != api.ServiceStarted || st.ownerLost(r) {
 		return fmt.Errorf("no service %q is started: %w", what, ErrPlan)
 	}
 	plan.Event = "a status check of " + r.Name + " fails"

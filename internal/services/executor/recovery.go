@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
@@ -13,14 +14,17 @@ func (s *state) recoverStopped(r *record, owner cluster.NodeID) {
 	if s.policy.Central && !r.Removed {
 		// The table of events comes first.
 		r.endWalk()
-		final := s.fire(trigger{Class: classService, Service: r.Name, ServiceState: int(Recover)})
-		if r.State != Recover || r.Task != noTask {
+		final := s.fire(trigger{Class: classService, Service: r.Name, ServiceState: int(api.ServiceRecovering)})
+		if r.State != api.ServiceRecovering || r.Task != noTask {
 			return
 		}
 		if final {
-			s.set(r, func() { r.State = Stopped })
+			s.set(r, func() { r.State = api.ServiceStopped })
 			s.decide(
-				Decision{Service: r.Name, From: Recover, To: Stopped, Why: "an event leaves the default policy out"})
+				Decision{
+					Service: r.Name, From: api.ServiceRecovering, To: api.ServiceStopped,
+					Why: "an event leaves the default policy out",
+				})
 			return
 		}
 	}
@@ -54,12 +58,12 @@ func (s *state) recover(r *record, owner cluster.NodeID) {
 	}
 	switch {
 	case policy == recoverDisable:
-		s.disable(r, owner, why, OK)
+		s.disable(r, owner, why, api.ResultOK)
 	case !s.canDepend(r):
 		s.log(owner, LevelInfo, r, "Dependency for %s missing during recovery; marking as stopped", r.Name)
-		s.set(r, func() { r.State = Stopped })
-		s.decide(Decision{Service: r.Name, From: Recover, To: Stopped, Why: s.whyNeeds(r)})
-		s.answer(r, Depend)
+		s.set(r, func() { r.State = api.ServiceStopped })
+		s.decide(Decision{Service: r.Name, From: api.ServiceRecovering, To: api.ServiceStopped, Why: s.whyNeeds(r)})
+		s.answer(r, api.ResultDepend)
 	case policy == recoverRelocate:
 		r.RestartTimes = nil
 		r.Tried = []cluster.NodeID{owner}
@@ -82,12 +86,12 @@ func (s *state) recover(r *record, owner cluster.NodeID) {
 }
 
 // disable leaves a service that failed, and was stopped, to a person.
-func (s *state) disable(r *record, owner cluster.NodeID, why string, res Result) {
+func (s *state) disable(r *record, owner cluster.NodeID, why string, res api.Result) {
 	r.RestartTimes = nil
 	s.choose(choiceDisabled, r.Name, true)
-	s.set(r, func() { r.State = Disabled })
+	s.set(r, func() { r.State = api.ServiceDisabled })
 	s.log(owner, LevelNotice, r, "Service %s is disabled", r.Name)
-	s.decide(Decision{Service: r.Name, From: Recover, To: Disabled, Why: why})
+	s.decide(Decision{Service: r.Name, From: api.ServiceRecovering, To: api.ServiceDisabled, Why: why})
 	s.answer(r, res)
 	r.endWalk()
 }
@@ -98,7 +102,8 @@ func (s *state) relocateStopped(r *record, owner cluster.NodeID, recovering bool
 		if s.disablesAfterStart(r) && !r.Removed && (r.Origin == 0 || r.Home) {
 			// Not tried elsewhere, but a relocation that was asked for may go
 			// back to where the service ran.
-			s.disable(r, owner, "its start failed, and the recovery policy is "+s.pol(r).Recovery.String(), Fail)
+			s.disable(r, owner, "its start failed, and the recovery policy is "+s.pol(r).Recovery.String(),
+				api.ResultFail)
 			return
 		}
 		s.log(owner, LevelWarning, r, "#71: Relocating failed service %s", r.Name)
@@ -127,10 +132,10 @@ func (s *state) walk(r *record) {
 		s.drop(r)
 		return
 	case s.locked, s.disarmed != 0:
-		s.exhausted(r, Again, "services are locked", nil)
+		s.exhausted(r, api.ResultAgain, "services are locked", nil)
 		return
 	case !s.canDepend(r):
-		s.exhausted(r, Depend, s.whyNeeds(r), nil)
+		s.exhausted(r, api.ResultDepend, s.whyNeeds(r), nil)
 		return
 	}
 	if r.Origin != 0 && !slices.Contains(r.Tried, r.Origin) && !r.Home {
@@ -154,20 +159,20 @@ func (s *state) walk(r *record) {
 			return
 		}
 	}
-	res := Fail
+	res := api.ResultFail
 	if !slices.ContainsFunc(all, func(c scheduler.Candidate) bool { return !c.Occupied() }) {
-		res = NotExclusive
+		res = api.ResultNotExclusive
 	}
 	s.exhausted(r, res, "no node could start it", all)
 }
 
 // exhausted ends a walk without success: it stays stopped, and is tried again
 // when something changes or after RetryAfter.
-func (s *state) exhausted(r *record, res Result, why string, all []scheduler.Candidate) {
+func (s *state) exhausted(r *record, res api.Result, why string, all []scheduler.Candidate) {
 	was := r.State
-	s.set(r, func() { r.State = Stopped })
+	s.set(r, func() { r.State = api.ServiceStopped })
 	r.RetryAt = s.now + int64(RetryAfter.Seconds())
-	s.decide(Decision{Service: r.Name, From: was, To: Stopped, Why: why, Candidates: all})
+	s.decide(Decision{Service: r.Name, From: was, To: api.ServiceStopped, Why: why, Candidates: all})
 	s.answer(r, res)
 	r.endWalk()
 }
@@ -178,9 +183,11 @@ func (s *state) stopFailed(r *record) {
 	if r.WasFailed {
 		s.log(owner, LevelAlert, r, "Marking %s as 'disabled', but some resources may still be allocated!", r.Name)
 		was := r.State
-		s.set(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, Disabled; r.Flags &^= Partial })
-		s.decide(Decision{Service: r.Name, From: was, To: Disabled, Why: "asked for, though its stop failed again"})
-		s.answer(r, Warning)
+		s.set(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, api.ServiceDisabled; r.Flags &^= api.FlagPartial })
+		s.decide(Decision{
+			Service: r.Name, From: was, To: api.ServiceDisabled, Why: "asked for, though its stop failed again",
+		})
+		s.answer(r, api.ResultWarning)
 		r.endWalk()
 		return
 	}
@@ -189,27 +196,28 @@ func (s *state) stopFailed(r *record) {
 	} else {
 		s.log(owner, LevelCrit, r, "#12: RG %s failed to stop; intervention required", r.Name)
 	}
-	res := Fail
+	res := api.ResultFail
 	if r.Then == thenRelocate {
-		res = Abort
+		res = api.ResultAbort
 	}
 	s.markFailed(r, res)
 }
 
 // markFailed: it could not be stopped, and nobody may start it.
-func (s *state) markFailed(r *record, res Result) {
+func (s *state) markFailed(r *record, res api.Result) {
 	owner, was := r.Owner, r.State
 	if owner == 0 {
 		owner = r.LastOwner
 	}
 	r.Task = noTask
-	s.set(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, Failed; r.Flags &^= Partial })
+	s.set(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, api.ServiceFailed; r.Flags &^= api.FlagPartial })
 	r.FailedOn, r.Known, r.Instance = owner, true, 0
 	s.log(owner, LevelNotice, r, "Service %s is failed", r.Name)
 	s.log(owner, LevelAlert, r, "#2: Service %s returned failure code.  Last Owner: %s", r.Name, s.nodeName(owner))
 	s.log(owner, LevelAlert, r, "#4: Administrator intervention required.")
 	s.decide(Decision{
-		Service: r.Name, From: was, To: Failed, Why: "could not be stopped on " + s.nodeName(owner) + s.reason,
+		Service: r.Name, From: was, To: api.ServiceFailed,
+		Why: "could not be stopped on " + s.nodeName(owner) + s.reason,
 	})
 	s.answer(r, res)
 	r.endWalk()

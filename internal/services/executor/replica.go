@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -119,7 +120,7 @@ func (m machine) Restore(b []byte, replaced bool) {
 		}
 		c.join.phase = phaseWait
 		for _, id := range slices.Sorted(maps.Keys(c.asked)) {
-			c.do(Reply{ID: id, Result: Again})
+			c.do(Reply{ID: id, Result: api.ResultAgain})
 		}
 		clear(c.asked)
 	}
@@ -140,7 +141,7 @@ func (m machine) Dropped(b []byte) {
 	if cmd, _, r, err := open(b); err == nil && cmd == cmdRequest {
 		if q, err := decodeRequest(r); err == nil && m.c.asked[q.id] {
 			delete(m.c.asked, q.id)
-			m.c.do(Reply{ID: q.id, Result: Again})
+			m.c.do(Reply{ID: q.id, Result: api.ResultAgain})
 		}
 	}
 	m.c.applied(b)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -70,7 +71,7 @@ func TestReplica_Restore(t *testing.T) {
 		_, p, _, _ := owner(t, web)
 		p.join.phase, p.asked[7], p.sent["join"], p.sync.agreed.Version = tc.from, true, true, 2
 		machine{p.Core}.Restore(p.st.snapshot(), tc.replaced)
-		answered := slices.Contains(p.out, Action(Reply{ID: 7, Result: Again}))
+		answered := slices.Contains(p.out, Action(Reply{ID: 7, Result: api.ResultAgain}))
 		if p.join.phase != tc.to || answered != (tc.to == phaseWait) || p.asked[7] == answered {
 			t.Errorf("%+v: phase %d, answered %v, asked %v", tc, p.join.phase, answered, p.asked)
 		}
@@ -176,7 +177,8 @@ func TestReplica_OneReply(t *testing.T) {
 		t.Error("another command counts as the request")
 	}
 	r.drop(1)
-	if want := []Reply{{ID: 1, Result: No}, {ID: 2, Result: Again}}; !slices.Equal(r.replies, want) {
+	if want := []Reply{{ID: 1, Result: api.ResultNo},
+		{ID: 2, Result: api.ResultAgain}}; !slices.Equal(r.replies, want) {
 		t.Errorf("the replies are %+v", r.replies)
 	}
 }

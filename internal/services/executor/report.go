@@ -5,55 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
 // The replicated state says who is responsible for a service, which is not always what
 // the service does. This file says what people are shown (docs/adr/0063). It decides nothing.
-
-// Obstacle is what a service waits for.
-type Obstacle string
-
-// The obstacles. Wait.On names a node unless the comment says otherwise.
-const (
-	// ForQuorum has no On.
-	ForQuorum Obstacle = "quorum"
-	// ForOwner ends when the owner's rgmanager has joined, or the owner is known to be off.
-	ForOwner Obstacle = "owner"
-	// ForNode is a node that may run the service without being its owner. "haobox idle" ends that too.
-	ForNode Obstacle = "node"
-	// ForLease ends when an heir answers, or after HeirLimit.
-	ForLease Obstacle = "lease"
-	// ForUnlock, ForThaw and ForArming have no On.
-	ForUnlock Obstacle = "lock"
-	ForThaw   Obstacle = "frozen"
-	ForArming Obstacle = "disarmed"
-	// ForDependency has a service in On.
-	ForDependency Obstacle = "dependency"
-	// ForDomain has a node of the failover domain in On, if it has any.
-	ForDomain    Obstacle = "domain"
-	ForStandby   Obstacle = "standby"
-	ForExclusive Obstacle = "exclusive"
-	// ForConfig is a node that lacks the configuration. On is empty while that is still normal.
-	ForConfig Obstacle = "configuration"
-	// ForRetry ends after RetryAfter, and has no On.
-	ForRetry Obstacle = "retry"
-	// ForAgent is a start, stop or change that is under way.
-	ForAgent Obstacle = "agent"
-	// ForGiver has in On the service that must first stop a resource. Only the owner knows of it.
-	ForGiver Obstacle = "resource"
-	// ForCheck is a check that finds nothing out. Only the owner knows of it.
-	ForCheck Obstacle = "check"
-)
-
-// Wait says what keeps a service from running, or from being known to run. It is zero if nothing does.
-type Wait struct {
-	For Obstacle `json:"for"`
-	On  string   `json:"on,omitempty"`
-	// Text has the words of "haobox why".
-	Text string `json:"text"`
-}
 
 // Report is Status for people and their programs. A service is started only if it is
 // thought to run; one whose node is out of reach is "recovering". Services say what they
@@ -67,7 +25,7 @@ func (c *Core) Report() Status {
 		r := s.records[g.Name]
 		g.Wait, g.State = c.wait(r, &l), c.shown(r)
 		g.StateText = g.State.String()
-		if g.State == Stopped && g.Owner != 0 {
+		if g.State == api.ServiceStopped && g.Owner != 0 {
 			g.LastOwner, g.LastOwnerName, g.Owner, g.OwnerName = g.Owner, g.OwnerName, 0, ""
 		}
 	}
@@ -87,31 +45,31 @@ func (c *Core) away(id cluster.NodeID) bool {
 }
 
 // shown returns the state that is true of a service, as far as this node can tell.
-func (c *Core) shown(r *record) State {
+func (c *Core) shown(r *record) api.ServiceState {
 	n, l := c.st.node(r.Owner), c.locals[r.Name]
 	switch {
 	case n == nil || c.hasQuorum() && !c.away(n.ID) && !c.st.ownerLost(r):
 		return r.State
 	case n.ID == c.self.Node && (l == nil || !l.mayRun):
-		return Stopped
+		return api.ServiceStopped
 	case n.ID == c.self.Node && !l.started:
-		return Stopping
+		return api.ServiceStopping
 	case n.ID == c.self.Node:
 		return r.State
 	case c.hasQuorum() && !c.away(n.ID) && n.Known && !(n.Member && n.Instance == r.Instance):
 		return r.State // only its rgmanager has ended, and services outlive that
 	}
-	return Recover
+	return api.ServiceRecovering
 }
 
 // wait returns what a service waits for.
-func (c *Core) wait(r *record, l *load) Wait {
+func (c *Core) wait(r *record, l *load) api.Wait {
 	s := c.st
 	switch {
-	case r.Owner == 0 && (r.State == Disabled || r.State == Failed):
-		return Wait{}
+	case r.Owner == 0 && (r.State == api.ServiceDisabled || r.State == api.ServiceFailed):
+		return api.Wait{}
 	case !c.hasQuorum():
-		return Wait{ForQuorum, "", "waits for quorum"}
+		return api.Wait{api.WaitForQuorum, "", "waits for quorum"}
 	case r.Owner != 0 && (c.away(r.Owner) || s.ownerLost(r)):
 		return c.waitForOwner(r)
 	case r.waitsForHeir():
@@ -121,15 +79,15 @@ func (c *Core) wait(r *record, l *load) Wait {
 	}
 	for _, id := range r.Look {
 		if !s.node(id).alive() {
-			return c.waitForNode(ForOwner, id)
+			return c.waitForNode(api.WaitForOwner, id)
 		}
 	}
 	return c.waitForAgent(r)
 }
 
 // waitForOwner also names the heir. Only that node knows of its takeover until the cluster has noticed.
-func (c *Core) waitForOwner(r *record) Wait {
-	w := c.waitForNode(ForOwner, r.Owner)
+func (c *Core) waitForOwner(r *record) api.Wait {
+	w := c.waitForNode(api.WaitForOwner, r.Owner)
 	switch _, off := c.succession.off[r.Owner]; {
 	case c.takingOver(r.Name) && c.locals[r.Name].started:
 		w.Text += "; its heir " + c.st.nodeName(c.self.Node) + " runs it already"
@@ -139,15 +97,15 @@ func (c *Core) waitForOwner(r *record) Wait {
 	return w
 }
 
-func (c *Core) waitForNode(why Obstacle, id cluster.NodeID) Wait {
+func (c *Core) waitForNode(why api.Obstacle, id cluster.NodeID) api.Wait {
 	name := c.st.nodeName(id)
 	switch {
 	case !slices.Contains(c.engine.members, id):
-		return Wait{why, name, whyOwnerGone(name)}
+		return api.Wait{why, name, whyOwnerGone(name)}
 	case c.away(id):
-		return Wait{why, name, "waits until the cluster has noticed that " + name + " is off"}
+		return api.Wait{why, name, "waits until the cluster has noticed that " + name + " is off"}
 	}
-	return Wait{why, name, "waits until rgmanager on " + name + " has joined"}
+	return api.Wait{why, name, "waits until rgmanager on " + name + " has joined"}
 }
 
 func whyOwnerGone(name string) string { return "waits until " + name + " is known to be off" }
@@ -156,46 +114,47 @@ func (s *state) whyNeeds(r *record) string {
 	return "needs " + s.pol(r).Depend + ", which is not started"
 }
 
-func (c *Core) waitForHeir(r *record) Wait {
+func (c *Core) waitForHeir(r *record) api.Wait {
 	s := c.st
 	heir := s.nodeName(r.Heir)
 	if s.node(r.Heir).alive() || s.node(r.Testator).alive() && s.dismissible(r) {
-		return Wait{ForLease, heir, "waits until its heir " + heir + " has answered, or its lease has run out"}
+		return api.Wait{api.WaitForLease, heir,
+			"waits until its heir " + heir + " has answered, or its lease has run out"}
 	}
-	w := c.waitForNode(ForNode, r.Heir)
+	w := c.waitForNode(api.WaitForNode, r.Heir)
 	w.Text += ", because that node is its heir"
 	return w
 }
 
 // waitToStart asks what considerWith asks, in the same order.
-func (c *Core) waitToStart(r *record, l *load) Wait {
+func (c *Core) waitToStart(r *record, l *load) api.Wait {
 	s := c.st
 	switch unknown := s.unknownNodes(); {
 	case s.disarmed != 0:
-		return Wait{ForArming, "", "waits until the cluster is armed"}
+		return api.Wait{api.WaitForArming, "", "waits until the cluster is armed"}
 	case s.frozen(r):
-		return Wait{ForThaw, "", "waits until it is unfrozen"}
+		return api.Wait{api.WaitForThaw, "", "waits until it is unfrozen"}
 	case s.locked:
-		return Wait{ForUnlock, "", "waits until services are unlocked"}
+		return api.Wait{api.WaitForUnlock, "", "waits until services are unlocked"}
 	case !r.Known && len(unknown) > 0:
-		return c.waitForNode(ForNode, unknown[0])
+		return c.waitForNode(api.WaitForNode, unknown[0])
 	case !s.canDepend(r):
-		return Wait{ForDependency, s.pol(r).Depend, s.whyNeeds(r)}
+		return api.Wait{api.WaitForDependency, s.pol(r).Depend, s.whyNeeds(r)}
 	}
 	switch best, all := s.candidates(r, l); {
 	case best == 0:
 		return s.waitForPlace(r, all)
 	case r.RetryAt == 0: // a person has stopped it
-		return Wait{}
+		return api.Wait{}
 	case r.Transition == 0:
-		return Wait{ForConfig, "", "waits until its failover domain has the new configuration"}
+		return api.Wait{api.WaitForConfig, "", "waits until its failover domain has the new configuration"}
 	}
-	return Wait{ForRetry, "", "no node could start it, and it is tried again every minute"}
+	return api.Wait{api.WaitForRetry, "", "no node could start it, and it is tried again every minute"}
 }
 
 // waitForPlace names the node that is the easiest to make fit, among those that the failover domain allows.
-func (s *state) waitForPlace(r *record, all []scheduler.Candidate) Wait {
-	w, verdicts := Wait{For: ForDomain}, []string{}
+func (s *state) waitForPlace(r *record, all []scheduler.Candidate) api.Wait {
+	w, verdicts := api.Wait{For: api.WaitForDomain}, []string{}
 	for _, x := range all {
 		if s.rank(r, []cluster.NodeID{x.Node}).Score(x.Node) == 0 {
 			continue
@@ -203,13 +162,13 @@ func (s *state) waitForPlace(r *record, all []scheduler.Candidate) Wait {
 		name := s.nodeName(x.Node)
 		verdicts = append(verdicts, name+": "+x.Verdict.String())
 		switch {
-		case w.For == ForStandby:
+		case w.For == api.WaitForStandby:
 		case x.Verdict == scheduler.OnStandby:
-			w.For, w.On = ForStandby, name
+			w.For, w.On = api.WaitForStandby, name
 		case x.Verdict == scheduler.OtherConfig:
-			w.For, w.On = ForConfig, name
+			w.For, w.On = api.WaitForConfig, name
 		case x.Occupied():
-			w.For, w.On = ForExclusive, name
+			w.For, w.On = api.WaitForExclusive, name
 		case w.On == "":
 			w.On = name
 		}
@@ -222,28 +181,30 @@ func (s *state) waitForPlace(r *record, all []scheduler.Candidate) Wait {
 }
 
 // waitForAgent names the agent if it runs on this node.
-func (c *Core) waitForAgent(r *record) Wait {
+func (c *Core) waitForAgent(r *record) api.Wait {
 	l, self := c.locals[r.Name], c.st.nodeName(c.self.Node)
 	if l != nil && l.job != nil && len(l.job.runs) > 0 && (l.job.why == forTask || l.job.why == forUpdate) {
 		step := l.job.runs[0].step
 		if giver := c.giver(step.Node); giver != nil && l.job.runs[0].awaits {
-			return Wait{ForGiver, giver.name, "waits until " + giver.name + " has stopped " + step.Node.ID()}
+			return api.Wait{api.WaitForResource, giver.name,
+				"waits until " + giver.name + " has stopped " + step.Node.ID()}
 		}
 		if l.job.why == forUpdate {
-			return Wait{ForAgent, self,
+			return api.Wait{api.WaitForAgent, self,
 				"changes over to the new configuration, and waits for the " + step.Action + " of " + step.Node.ID()}
 		}
-		return Wait{ForAgent, self, "waits for the " + step.Action + " of " + step.Node.ID() + " on " + self}
+		return api.Wait{api.WaitForAgent, self,
+			"waits for the " + step.Action + " of " + step.Node.ID() + " on " + self}
 	}
 	switch {
 	case len(r.Look) > 0:
-		return Wait{ForAgent, c.st.nodeName(r.Look[0]), "is being looked for on " + c.st.names(r.Look)}
+		return api.Wait{api.WaitForAgent, c.st.nodeName(r.Look[0]), "is being looked for on " + c.st.names(r.Look)}
 	case r.Task != noTask:
-		return Wait{ForAgent, c.st.nodeName(r.Owner), "waits for its agents on " + c.st.nodeName(r.Owner)}
+		return api.Wait{api.WaitForAgent, c.st.nodeName(r.Owner), "waits for its agents on " + c.st.nodeName(r.Owner)}
 	case l != nil && l.started && l.unchecked != "":
-		return Wait{ForCheck, self, "cannot check " + l.unchecked + ": " + shortReason}
+		return api.Wait{api.WaitForCheck, self, "cannot check " + l.unchecked + ": " + shortReason}
 	}
-	return Wait{}
+	return api.Wait{}
 }
 
 // strands says which service would stay down if a node failed now and was fenced, or returns "".
@@ -265,7 +226,7 @@ func (s *state) strands(lost *node, now load) string {
 	l := load{maps.Clone(now.running), maps.Clone(now.exclusive)}
 	for _, r := range s.ordered() {
 		switch {
-		case r.Owner == 0 && r.State == Stopped && !s.frozen(r):
+		case r.Owner == 0 && r.State == api.ServiceStopped && !s.frozen(r):
 			without.chooseHeir(r, &l) // it would start too, and may take the place of an exclusive one
 		case r.Owner != lost.ID || r.Removed:
 		case s.frozen(r):

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
@@ -22,37 +23,37 @@ func (s *state) request(q queued) {
 }
 
 // route passes a request to its handler. over reports whether the result is known.
-func (s *state) route(q queued) (res Result, over bool) {
+func (s *state) route(q queued) (res api.Result, over bool) {
 	switch q.Kind {
 	case Lock, Unlock:
 		s.setLocked(q.Kind == Lock)
-		return OK, true
+		return api.ResultOK, true
 	case AssumeIdleRequest:
 		return s.assumeIdle(q), true
 	case NodeStandby, NodeActive:
 		return s.setStandby(q.Target, q.Kind == NodeStandby), true
 	case Disarm, Arm:
 		s.setDisarmed(q.Until, q.Service)
-		return OK, true
+		return api.ResultOK, true
 	case QueryLock:
 		if s.locked {
-			return Yes, true
+			return api.ResultYes, true
 		}
-		return No, true
+		return api.ResultNo, true
 	}
 	return s.routeToService(q)
 }
 
 // routeToService is route for a request about one service.
-func (s *state) routeToService(q queued) (res Result, over bool) {
+func (s *state) routeToService(q queued) (res api.Result, over bool) {
 	r := s.records[q.Service]
 	switch {
 	case r == nil || r.Removed:
-		return NoService, true
+		return api.ResultNoService, true
 	case s.behind:
-		return Again, true
+		return api.ResultAgain, true
 	case s.ownerLost(r):
-		return FencePending, true
+		return api.ResultFencePending, true
 	case q.Kind == moveBetter:
 		if r.Task == noTask && !s.frozen(r) && !s.locked {
 			s.cause = "node " + s.nodeName(q.Target) + " can run it"
@@ -66,13 +67,13 @@ func (s *state) routeToService(q queued) (res Result, over bool) {
 }
 
 // enqueue makes a request wait for a busy service, or refuses it.
-func (r *record) enqueue(q queued) (res Result, over bool) {
+func (r *record) enqueue(q queued) (res api.Result, over bool) {
 	start := q.Kind == Enable || q.Kind == StartRequest || q.Kind == Relocate
 	switch {
 	case r.Kind == Relocate && start:
-		return Deadlock, true
+		return api.ResultDeadlock, true
 	case len(r.Queue) >= maxQueue:
-		return Again, true
+		return api.ResultAgain, true
 	}
 	r.Queue = append(r.Queue, q)
 	return 0, false
@@ -93,9 +94,9 @@ func (s *state) setLocked(on bool) {
 }
 
 // assumeIdle takes an administrator's word that a node runs no services.
-func (s *state) assumeIdle(q queued) Result {
+func (s *state) assumeIdle(q queued) api.Result {
 	if n := s.node(q.Target); n == nil || n.Member || n.Known && !s.isHeir(n.ID) {
-		return Invalid
+		return api.ResultInvalid
 	}
 	who := q.Service
 	if who == "" {
@@ -104,20 +105,20 @@ func (s *state) assumeIdle(q queued) Result {
 	s.log(0, LevelWarning, nil, "%s on %s says that %s runs no services",
 		who, s.nodeName(q.From.Node), s.nodeName(q.Target))
 	s.assume(q.Target, who+" says that "+s.nodeName(q.Target)+" runs no services")
-	return OK
+	return api.ResultOK
 }
 
 // setStandby takes a node out of service, or back.
-func (s *state) setStandby(id cluster.NodeID, on bool) Result {
+func (s *state) setStandby(id cluster.NodeID, on bool) api.Result {
 	n := s.node(id)
 	if n == nil {
-		return NoNode
+		return api.ResultNoNode
 	}
 	s.choose(choiceStandby, n.Name, on)
 	if s.markStandby(n, on) {
 		s.evaluate(id, true)
 	}
-	return OK
+	return api.ResultOK
 }
 
 // markStandby reports whether it has changed anything.
@@ -165,14 +166,14 @@ func (r *record) wait(q queued) { r.Asker, r.Ask, r.Kind = q.From, q.id, q.Kind 
 
 // serve begins a request on a service that is not busy. over says that the
 // result is known already; the history has it if nothing was done.
-func (s *state) serve(r *record, q queued) (res Result, over bool) {
+func (s *state) serve(r *record, q queued) (res api.Result, over bool) {
 	asked := s.nextDec + 1
 	s.decide(Decision{
 		Service: r.Name, From: r.State,
 		Why: "asked to " + strings.TrimPrefix(q.Kind.word(), "user ") + s.where(q.Request),
 	})
 	res, over = s.begin(r, q)
-	if over && res != OK {
+	if over && res != api.ResultOK {
 		s.amend(asked, ": "+res.String())
 	}
 	return res, over
@@ -198,7 +199,7 @@ func (s *state) where(q Request) string {
 	return " on " + s.nodeName(q.Target)
 }
 
-func (s *state) begin(r *record, q queued) (res Result, over bool) {
+func (s *state) begin(r *record, q queued) (res api.Result, over bool) {
 	frozen := s.frozen(r)
 	switch q.Kind {
 	case Freeze, Unfreeze:
@@ -207,7 +208,7 @@ func (s *state) begin(r *record, q queued) (res Result, over bool) {
 		return s.serveEnable(r, q)
 	}
 	if frozen {
-		return IsFrozen, true
+		return api.ResultFrozen, true
 	}
 	switch q.Kind {
 	case Disable, UserStop:
@@ -221,90 +222,92 @@ func (s *state) begin(r *record, q queued) (res Result, over bool) {
 	case Convalesce:
 		return s.serveConvalesce(r, q)
 	}
-	return Invalid, true
+	return api.ResultInvalid, true
 }
 
-func (s *state) serveFreeze(r *record, q queued) (Result, bool) {
+func (s *state) serveFreeze(r *record, q queued) (api.Result, bool) {
 	switch r.State {
-	case Stopped, Started, Disabled:
+	case api.ServiceStopped, api.ServiceStarted, api.ServiceDisabled:
 	default:
-		return Again, true
+		return api.ResultAgain, true
 	}
 	s.choose(choiceFrozen, r.Name, q.Kind == Freeze)
 	s.set(r, func() {
 		if q.Kind == Freeze {
-			r.Flags |= Frozen
+			r.Flags |= api.FlagFrozen
 		} else {
-			r.Flags &^= Frozen
+			r.Flags &^= api.FlagFrozen
 		}
 	})
-	if q.Kind == Unfreeze && r.State == Stopped {
+	if q.Kind == Unfreeze && r.State == api.ServiceStopped {
 		s.consider(r)
 	}
-	return OK, true
+	return api.ResultOK, true
 }
 
-func (s *state) serveRestart(r *record, q queued) (Result, bool) {
+func (s *state) serveRestart(r *record, q queued) (api.Result, bool) {
 	switch r.State {
-	case Started:
+	case api.ServiceStarted:
 		// Differs from rgmanager, whose lock holds back the start alone: it
 		// stops the service, answers the same, and leaves it stopped
 		// (clusvcadm(8), docs/adr/0013).
 		if s.locked {
-			return Again, true
+			return api.ResultAgain, true
 		}
-		if res := s.restartable(r, q); res != OK {
+		if res := s.restartable(r, q); res != api.ResultOK {
 			return res, true
 		}
 		r.endWalk()
 		r.wait(q)
-		s.stop(r, thenRestart, Stopping)
+		s.stop(r, thenRestart, api.ServiceStopping)
 		return 0, false
-	case Stopped, Recover, Error:
+	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
 		q.Kind = Enable
 		return s.serveEnable(r, q)
 	}
-	return Fail, true
+	return api.ResultFail, true
 }
 
-func (s *state) serveConvalesce(r *record, q queued) (Result, bool) {
+func (s *state) serveConvalesce(r *record, q queued) (api.Result, bool) {
 	switch {
-	case r.State == Starting, r.State == Stopping, r.State == Recover, r.State == Migrating, r.State == Error:
-		return Again, true
-	case r.State != Started:
-		return Invalid, true
-	case r.Flags&Partial == 0:
-		return Running, true
+	case r.State == api.ServiceStarting, r.State == api.ServiceStopping, r.State == api.ServiceRecovering,
+		r.State == api.ServiceMigrating, r.State == api.ServiceRecoverable:
+		return api.ResultAgain, true
+	case r.State != api.ServiceStarted:
+		return api.ResultInvalid, true
+	case r.Flags&api.FlagPartial == 0:
+		return api.ResultAlreadyRunning, true
 	}
 	r.wait(q)
 	s.give(r, taskConvalesce)
 	return 0, false
 }
 
-func (s *state) serveEnable(r *record, q queued) (Result, bool) {
+func (s *state) serveEnable(r *record, q queued) (api.Result, bool) {
 	switch {
 	case s.frozen(r):
-		return IsFrozen, true
-	case r.State == Failed:
+		return api.ResultFrozen, true
+	case r.State == api.ServiceFailed:
 		s.log(q.From.Node, LevelErr, r, "#43: Service %s has failed; can not start.", r.Name)
-		return Fail, true
-	case r.State == Migrating || r.State.Running() || r.State == Stopping || r.State == Checking:
+		return api.ResultFail, true
+	case r.State == api.ServiceMigrating || r.State.Running() || r.State == api.ServiceStopping ||
+		r.State == api.ServiceChecking:
 		s.choose(choiceDisabled, r.Name, false) // a node that is away may have saved otherwise
-		return Running, true
-	case r.State == Disabled && q.Kind == StartRequest:
-		return Fail, true
+		return api.ResultAlreadyRunning, true
+	case r.State == api.ServiceDisabled && q.Kind == StartRequest:
+		return api.ResultFail, true
 	case s.locked:
-		return Again, true
+		return api.ResultAgain, true
 	case !r.Known && len(s.unknownNodes()) > 0:
-		return FencePending, true
+		return api.ResultFencePending, true
 	case !s.canDepend(r):
-		return Depend, true
+		return api.ResultDepend, true
 	}
 	return s.enable(r, q)
 }
 
 // enable starts a service on the node that a request prefers, or else on the best one.
-func (s *state) enable(r *record, q queued) (Result, bool) {
+func (s *state) enable(r *record, q queued) (api.Result, bool) {
 	r.endWalk()
 	target := q.Target
 	if target == 0 && !q.Best {
@@ -316,24 +319,24 @@ func (s *state) enable(r *record, q queued) (Result, bool) {
 		case scheduler.Fits:
 			best = target
 		case scheduler.NotInDomain:
-			return Fail, true
+			return api.ResultFail, true
 		case scheduler.NotMember, scheduler.NotQuorate, scheduler.NodeLeaving:
 			if q.Target != 0 {
-				return NoNode, true
+				return api.ResultNoNode, true
 			}
 		}
 	}
 	if best == 0 && s.policy.Central && s.pol(r).Exclusive > 0 && s.displace(r) {
 		s.choose(choiceDisabled, r.Name, false)
-		s.set(r, func() { r.State = Stopped })
+		s.set(r, func() { r.State = api.ServiceStopped })
 		r.wait(q)
 		return 0, false
 	}
 	if best == 0 {
 		if slices.ContainsFunc(all, scheduler.Candidate.Occupied) {
-			return NotExclusive, true
+			return api.ResultNotExclusive, true
 		}
-		return NotRunnable, true
+		return api.ResultNotRunnable, true
 	}
 	s.choose(choiceDisabled, r.Name, false)
 	r.wait(q)
@@ -341,37 +344,37 @@ func (s *state) enable(r *record, q queued) (Result, bool) {
 	return 0, false
 }
 
-func (s *state) serveStop(r *record, q queued) (Result, bool) {
+func (s *state) serveStop(r *record, q queued) (api.Result, bool) {
 	next := thenStopped
 	if q.Kind == Disable {
 		next = thenDisabled
 		s.choose(choiceDisabled, r.Name, true)
 	}
 	switch r.State {
-	case Stopped, Recover, Error:
+	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
 		r.RetryAt = 0
 		if next == thenStopped {
-			s.set(r, func() { r.State = Stopped })
-			return OK, true
+			s.set(r, func() { r.State = api.ServiceStopped })
+			return api.ResultOK, true
 		}
-		s.set(r, func() { r.State = Disabled })
+		s.set(r, func() { r.State = api.ServiceDisabled })
 		s.log(q.From.Node, LevelNotice, r, "Service %s is disabled", r.Name)
-		return OK, true
-	case Disabled, Uninitialized:
+		return api.ResultOK, true
+	case api.ServiceDisabled, api.ServiceUninitialized:
 		if next == thenDisabled {
 			s.log(q.From.Node, LevelNotice, r, "Disabling disabled service %s", r.Name)
 		}
 		if next != thenDisabled || r.FailedOn == 0 || s.isSilent(r.FailedOn) {
-			return OK, true
+			return api.ResultOK, true
 		}
 		// Its stop failed, and is tried once more.
-	case Failed:
+	case api.ServiceFailed:
 		if next != thenDisabled {
-			return Fail, true
+			return api.ResultFail, true
 		}
 		s.log(q.From.Node, LevelDebug, r, "Stopping failed service %s", r.Name)
 	}
-	if r.State == Failed || r.State == Disabled {
+	if r.State == api.ServiceFailed || r.State == api.ServiceDisabled {
 		on := s.node(r.FailedOn)
 		r.endWalk()
 		r.WasFailed = true
@@ -384,12 +387,12 @@ func (s *state) serveStop(r *record, q queued) (Result, bool) {
 		}
 		s.set(r, func() { r.Owner = on.ID })
 		r.Instance = on.Instance
-		s.stop(r, thenDisabled, Stopping)
+		s.stop(r, thenDisabled, api.ServiceStopping)
 		return 0, false
 	}
 	r.endWalk()
 	r.wait(q)
-	s.stop(r, next, Stopping)
+	s.stop(r, next, api.ServiceStopping)
 	return 0, false
 }
 
@@ -398,73 +401,74 @@ func (s *state) stopDoneFailed(r *record) {
 	s.stopDone(r, false)
 }
 
-func (s *state) serveRelocate(r *record, q queued) (Result, bool) {
+func (s *state) serveRelocate(r *record, q queued) (api.Result, bool) {
 	switch {
-	case r.State == Disabled || r.State == Uninitialized:
-		return Invalid, true
-	case r.State == Failed:
-		return Fail, true
+	case r.State == api.ServiceDisabled || r.State == api.ServiceUninitialized:
+		return api.ResultInvalid, true
+	case r.State == api.ServiceFailed:
+		return api.ResultFail, true
 	case s.locked:
-		return Again, true
-	case r.State != Started:
+		return api.ResultAgain, true
+	case r.State != api.ServiceStarted:
 		q.Kind, q.Best = Enable, q.Target == 0
 		return s.serveEnable(r, q)
 	case q.Target == r.Owner:
 		// Where it is to be, it is: a stop would only cost an outage.
-		return OK, true
+		return api.ResultOK, true
 	}
 	target := q.Target
 	if target != 0 {
 		switch s.may(r, target) {
 		case scheduler.ExclusiveThere, scheduler.NotEmpty:
-			return Depend, true
+			return api.ResultDepend, true
 		case scheduler.Fits:
 		default:
 			target = 0
 		}
 	}
-	if res := s.restartable(r, q); res != OK {
+	if res := s.restartable(r, q); res != api.ResultOK {
 		return res, true
 	}
 	r.endWalk()
 	r.wait(q)
 	r.Target, r.Origin = target, r.Owner
-	s.stop(r, thenRelocate, Stopping)
+	s.stop(r, thenRelocate, api.ServiceStopping)
 	return 0, false
 }
 
 // restartable says why nobody could start a service again after a request stopped it; OK
 // if somebody can. Older members find that out when it is stopped.
-func (s *state) restartable(r *record, q queued) Result {
+func (s *state) restartable(r *record, q queued) api.Result {
 	if s.version < 2 {
-		return OK
+		return api.ResultOK
 	}
 	if !s.canDepend(r) {
-		return Depend
+		return api.ResultDepend
 	}
 	if next, _ := s.successor(q.Request, nil); next == 0 {
-		return Restored
+		return api.ResultRestored
 	}
-	return OK
+	return api.ResultOK
 }
 
-func (s *state) serveMigrate(r *record, q queued) (Result, bool) {
+func (s *state) serveMigrate(r *record, q queued) (api.Result, bool) {
 	n := s.node(q.Target)
 	switch {
 	case !s.pol(r).Migratory || n == nil:
-		return Invalid, true
+		return api.ResultInvalid, true
 	case !s.usable(n):
-		return NoNode, true
-	case r.Owner == n.ID && r.State == Started:
-		return OK, true
-	case r.State != Started:
+		return api.ResultNoNode, true
+	case r.Owner == n.ID && r.State == api.ServiceStarted:
+		return api.ResultOK, true
+	case r.State != api.ServiceStarted:
 		switch r.State {
-		case Starting, Stopping, Migrating, Recover, Error:
-			return Again, true
+		case api.ServiceStarting, api.ServiceStopping, api.ServiceMigrating, api.ServiceRecovering,
+			api.ServiceRecoverable:
+			return api.ResultAgain, true
 		}
-		return Fail, true
+		return api.ResultFail, true
 	case s.may(r, n.ID) != scheduler.Fits:
-		return Depend, true
+		return api.ResultDepend, true
 	}
 	s.migrate(r, n.ID)
 	r.wait(q)

@@ -3,6 +3,7 @@ package executor
 import (
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -17,7 +18,7 @@ func TestRequests(t *testing.T) {
 			w.ask(kind, target)
 		}
 	}
-	in := func(state State) change { return func(w *world) { w.web.State, w.web.Owner = state, 0 } }
+	in := func(state api.ServiceState) change { return func(w *world) { w.web.State, w.web.Owner = state, 0 } }
 	db := func(central bool, web, db int) change {
 		return func(w *world) {
 			w.st.policy.Central, w.pol().Exclusive = central, web
@@ -25,7 +26,7 @@ func TestRequests(t *testing.T) {
 		}
 	}
 	var (
-		stopped, guest        = in(Stopped), (*world).guest
+		stopped, guest        = in(api.ServiceStopped), (*world).guest
 		locked         change = func(w *world) { w.st.locked = true }
 		better         change = func(w *world) { w.prefers(2, 1, 3) }
 		only2          change = func(w *world) { w.standby(1, 3) }
@@ -74,15 +75,16 @@ func TestRequests(t *testing.T) {
 
 		{"a stop ends the retries", ask(UserStop, 0, stopped, func(w *world) { w.web.RetryAt = 1 }),
 			"web stopped; = Success"},
-		{"and a recovery", ask(UserStop, 0, in(Recover)), "web stopped; = Success"},
-		{"only disable repeats a failed stop", ask(UserStop, 0, in(Disabled), func(w *world) { w.web.FailedOn = 1 }),
+		{"and a recovery", ask(UserStop, 0, in(api.ServiceRecovering)), "web stopped; = Success"},
+		{"only disable repeats a failed stop",
+			ask(UserStop, 0, in(api.ServiceDisabled), func(w *world) { w.web.FailedOn = 1 }),
 			"web disabled, may run on 1; = Success"},
 
 		{"a restart without the dependency", ask(Restart, 0, func(w *world) {
 			w.needsDisabled()
 			w.pol().DependSoft, w.st.policy.Central = true, true
 		}), runs + "; db disabled; = Operation violates dependency rule"},
-		{"relocate a failed one", ask(Relocate, 2, in(Failed), locked), "web failed; = Failure"},
+		{"relocate a failed one", ask(Relocate, 2, in(api.ServiceFailed), locked), "web failed; = Failure"},
 		{"relocate during a lock", ask(Relocate, 2, locked), runs + again},
 		{"relocate a stopped one", ask(Relocate, 0, stopped, better), "web starting on 2"},
 		{"relocate to a node that leaves", ask(Relocate, 3, leaving3), "web stopping on 1, from 1"},
@@ -99,13 +101,16 @@ func TestRequests_InBetween(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		kind   Kind
-		states []State
-		want   Result
+		states []api.ServiceState
+		want   api.Result
 	}{
-		{Convalesce, []State{Starting, Stopping, Recover, Migrating, Error}, Again},
-		{Enable, []State{Checking, Stopping, Migrating}, Running},
-		{Relocate, []State{Uninitialized}, Invalid},
-		{Migrate, []State{Starting}, Again},
+		{Convalesce,
+			[]api.ServiceState{api.ServiceStarting, api.ServiceStopping, api.ServiceRecovering, api.ServiceMigrating,
+				api.ServiceRecoverable}, api.ResultAgain},
+		{Enable, []api.ServiceState{api.ServiceChecking, api.ServiceStopping, api.ServiceMigrating},
+			api.ResultAlreadyRunning},
+		{Relocate, []api.ServiceState{api.ServiceUninitialized}, api.ResultInvalid},
+		{Migrate, []api.ServiceState{api.ServiceStarting}, api.ResultAgain},
 	} {
 		for _, state := range tc.states {
 			w := newWorld(t)
@@ -143,7 +148,7 @@ func TestRequests_IdleOutsideTheCluster(t *testing.T) {
 	r := newRig(t, 3, web)
 	r.fail(3)
 	r.ask(1, AssumeIdleRequest, "", 3)
-	if len(r.replies) != 1 || r.replies[0].Result != NoNode || r.proc(1).st.node(3).Known {
+	if len(r.replies) != 1 || r.replies[0].Result != api.ResultNoNode || r.proc(1).st.node(3).Known {
 		t.Errorf("the replies are %+v", r.replies)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -58,8 +59,8 @@ func TestCore_OneNode(t *testing.T) {
 		}
 	}
 	st := c.Status()
-	if len(st.Services) != 2 || st.Services[1].State != Started || st.Services[1].Owner != 1 ||
-		st.Services[0].State != Disabled {
+	if len(st.Services) != 2 || st.Services[1].State != api.ServiceStarted || st.Services[1].Owner != 1 ||
+		st.Services[0].State != api.ServiceDisabled {
 		t.Errorf("services %+v\n%q\n%q", st.Services, calls, logs)
 	}
 	want := []string{"stop service:off", "stop script:s", "stop ip:10.0.0.1", "stop service:web", "start service:web",
@@ -158,7 +159,7 @@ func TestCore_OffAsOfItsOwnRing(t *testing.T) {
 				a.now = a.now.Add(100 * time.Millisecond)
 				a.step(Tick{})
 			}
-			if got := a.c.Status().Services[1].State; (got == Started) != tc.starts {
+			if got := a.c.Status().Services[1].State; (got == api.ServiceStarted) != tc.starts {
 				t.Errorf("the service is %v", got)
 			}
 		})

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
@@ -57,7 +58,9 @@ func (w *world) String() string {
 		}
 		note(r.Flags != 0, strings.Join(r.Flags.Names(), " "))
 		note(r.Task == taskLook, "asks ", r.Look)
-		shown := r.Task == taskLook || slices.Contains([]State{Starting, Stopping, Error, Migrating}, r.State)
+		shown := r.Task == taskLook ||
+			slices.Contains([]api.ServiceState{api.ServiceStarting, api.ServiceStopping, api.ServiceRecoverable,
+				api.ServiceMigrating}, r.State)
 		note(r.Task != noTask && !shown, "busy")
 		note(r.Task == noTask && r.Then != thenStopped, "has a plan")
 		note(r.Origin != 0, "from ", r.Origin)
@@ -150,14 +153,14 @@ func (w *world) pol() *svcPolicy { return w.st.pol(w.web) }
 func (w *world) guest() { w.pol().Migratory = true }
 
 // stopped makes web a service that was stopped, and may start.
-func (w *world) stopped() { w.web.State, w.web.Owner = Stopped, 0 }
+func (w *world) stopped() { w.web.State, w.web.Owner = api.ServiceStopped, 0 }
 
 // add adds a service that runs on a node, or is stopped if that is 0.
 func (w *world) add(name string, owner cluster.NodeID, p svcPolicy) *record {
 	p.Name = "service:" + name
-	r := &record{Service: Service{Name: p.Name, State: Stopped, Transition: 1}, Known: true}
+	r := &record{Service: Service{Name: p.Name, State: api.ServiceStopped, Transition: 1}, Known: true}
 	if owner != 0 {
-		r.State, r.Owner, r.Instance = Started, owner, uint32(owner)
+		r.State, r.Owner, r.Instance = api.ServiceStarted, owner, uint32(owner)
 	}
 	w.st.records[p.Name], w.st.policy.Services = r, append(w.st.policy.Services, p)
 	w.st.setPolicy(w.st.policy)
@@ -167,7 +170,7 @@ func (w *world) add(name string, owner cluster.NodeID, p svcPolicy) *record {
 // needsDisabled makes web depend on a service that is disabled.
 func (w *world) needsDisabled() {
 	w.pol().Depend = "service:db"
-	w.add("db", 0, svcPolicy{}).State = Disabled
+	w.add("db", 0, svcPolicy{}).State = api.ServiceDisabled
 }
 
 // prefers gives web an ordered failover domain with failback.
@@ -195,7 +198,7 @@ func (w *world) event(central bool, ev trigger, disable string) {
 
 func farewell(s stamp) []byte { return newWriter(cmdLeaving, s).Bytes() }
 
-func whenWeb(state State) trigger {
+func whenWeb(state api.ServiceState) trigger {
 	return trigger{Class: classService, Service: "service:web", ServiceState: int(state)}
 }
 
@@ -258,7 +261,7 @@ func TestRules_StartsAreNumbered(t *testing.T) {
 
 func TestRules_Stop(t *testing.T) {
 	used := func(w *world) {
-		w.web.Flags, w.web.RestartTimes, w.web.Reason, w.web.Known = Partial, []int64{1}, "old", false
+		w.web.Flags, w.web.RestartTimes, w.web.Reason, w.web.Known = api.FlagPartial, []int64{1}, "old", false
 	}
 	checkRules(t, []rule{
 		{"a stop keeps the count of restarts", func(w *world) { used(w); w.ask(UserStop, 0); w.done(true) },
@@ -270,7 +273,7 @@ func TestRules_Stop(t *testing.T) {
 			w.done(true)
 		},
 			"web disabled, may run on 2; = Success"},
-		{"a failed stop", func(w *world) { w.web.Flags = Partial; w.ask(Relocate, 2); w.done(false) },
+		{"a failed stop", func(w *world) { w.web.Flags = api.FlagPartial; w.ask(Relocate, 2); w.done(false) },
 			"web failed, may run on 1; = Aborted; service failed"},
 		{"the owner joins again, and cannot stop it", func(w *world) {
 			w.ask(UserStop, 0)
@@ -279,7 +282,7 @@ func TestRules_Stop(t *testing.T) {
 		{"the second stop fails too", func(w *world) {
 			w.checkFails()
 			w.done(false)
-			w.web.Flags = Partial
+			w.web.Flags = api.FlagPartial
 			w.ask(Disable, 0)
 			w.done(false)
 		}, "web disabled, may run on 1; = Warning; see system logs | though its stop failed again"},
@@ -300,7 +303,7 @@ func TestRules_Removed(t *testing.T) {
 	const gone = "= Service does not exist"
 	back := func(w *world) { p := *w.pol(); w.removed(); w.configure(3, p); w.done(true) }
 	checkRules(t, []rule{
-		{"it is stopped, also if it is frozen", func(w *world) { w.web.Flags = Frozen; w.removed() },
+		{"it is stopped, also if it is frozen", func(w *world) { w.web.Flags = api.FlagFrozen; w.removed() },
 			"web stopping on 1"},
 		{"not while rgmanager is disarmed", func(w *world) { w.disarm(); w.removed() }, "web started on 1"},
 		{"not before its owner is off", func(w *world) { w.goes(1, cluster.Failed); w.removed() }, "web started on 1"},
@@ -319,7 +322,7 @@ func TestRules_Removed(t *testing.T) {
 			w.checkFails()
 			w.removed()
 			w.add("db", 2, svcPolicy{})
-			w.event(true, whenWeb(Recover), "db")
+			w.event(true, whenWeb(api.ServiceRecovering), "db")
 			w.done(true)
 		}, "db started on 2"},
 		{"it is not disabled", func(w *world) {
@@ -363,7 +366,7 @@ func TestRules_Recovery(t *testing.T) {
 	}
 	event := func(central, final bool, disable string) func(*world) {
 		return func(w *world) {
-			ev := whenWeb(Recover)
+			ev := whenWeb(api.ServiceRecovering)
 			ev.Final = final
 			w.event(central, ev, disable)
 			recovers(recoverRestart, 0)(w)
@@ -401,7 +404,7 @@ func TestRules_Recovery(t *testing.T) {
 			"web stopped | an event leaves the default policy out"},
 		{"only with central processing", event(false, true, "web"), "web starting on 1"},
 		{"it chooses the node for a guest", func(w *world) {
-			w.event(true, whenWeb(Recover), "")
+			w.event(true, whenWeb(api.ServiceRecovering), "")
 			w.st.policy.Triggers[0].Orders = []order{{Kind: Enable, Service: w.web.Name, On: 2}}
 			w.checkFails()
 			w.guest()
@@ -481,7 +484,8 @@ func TestRules_Look(t *testing.T) {
 			w.done(true)
 			w.ask(Enable, 1)
 		}), "web disabled, asks [2 3]"},
-		{"it is found", func(w *world) { w.web.Flags = Partial; found(two, "service:web", 0)(w) }, "web started on 2"},
+		{"it is found", func(w *world) { w.web.Flags = api.FlagPartial; found(two, "service:web", 0)(w) },
+			"web started on 2"},
 		{"in an earlier look", found(two, "service:web", 1), waits},
 		{"by a node that was not asked", found(members(1)[0], "service:web", 0), waits},
 		{"by another process", found(cluster.Member{Node: 2, Instance: 9}, "service:web", 0), waits},
@@ -530,7 +534,7 @@ func TestRules_Moves(t *testing.T) {
 	checkRules(t, []rule{
 		{"from a node on standby", standby(func(*world) {}), stays + "; move service:web"},
 		{"not during a lock", standby(func(w *world) { w.st.locked = true }), stays},
-		{"not if it is frozen", standby(func(w *world) { w.web.Flags = Frozen }), stays + ", frozen"},
+		{"not if it is frozen", standby(func(w *world) { w.web.Flags = api.FlagFrozen }), stays + ", frozen"},
 		{"not if it is busy", standby(func(w *world) { w.web.Task = taskConvalesce }), stays + ", busy"},
 		{"not if its owner has failed", standby(func(w *world) { w.goes(1, cluster.Failed) }), stays},
 		{"not when a node goes", func(w *world) { w.standby(1); w.goes(2, cluster.Died) }, stays},
@@ -578,9 +582,9 @@ func TestRules_StoppedServices(t *testing.T) {
 	const noRoom = "web stopped, again in 60; db started on 2"
 	checkRules(t, []rule{
 		{"it starts", consider(nothing), "web starting on 3"},
-		{"not if it is disabled", consider(func(w *world) { w.web.State = Disabled }), "web disabled"},
+		{"not if it is disabled", consider(func(w *world) { w.web.State = api.ServiceDisabled }), "web disabled"},
 		{"not while it is looked for", consider(func(w *world) { w.web.Task = taskLook }), "web stopped, asks []"},
-		{"not if it is frozen", consider(func(w *world) { w.web.Flags = Frozen }), "web stopped, frozen"},
+		{"not if it is frozen", consider(func(w *world) { w.web.Flags = api.FlagFrozen }), "web stopped, frozen"},
 		{"not if it is removed", consider(func(w *world) { w.web.Removed = true }), "web stopped"},
 		{"not during a lock", consider(func(w *world) { w.st.locked = true }), "web stopped"},
 
@@ -602,7 +606,7 @@ func TestRules_StoppedServices(t *testing.T) {
 		{"it is tried again", retry(0, nothing), "web starting on 3 | retry: best node"},
 		{"not too early", retry(1, nothing), "web stopped, again in 1"},
 		{"not after a person has stopped it", retry(0, func(w *world) { w.web.RetryAt = 0 }), "web stopped"},
-		{"not if it is disabled by then", retry(0, func(w *world) { w.web.State = Disabled }),
+		{"not if it is disabled by then", retry(0, func(w *world) { w.web.State = api.ServiceDisabled }),
 			"web disabled, again in 0"},
 		{"not during a look", retry(0, func(w *world) { w.web.Task = taskLook }), "web stopped, asks [], again in 0"},
 		{"once, if no node is there", retry(0, func(w *world) { w.standby(1, 2, 3) }), "web stopped"},
@@ -656,7 +660,7 @@ func TestRules_Dependencies(t *testing.T) {
 		{"but not with older releases", func(w *world) { w.st.version = 3; missing(false, true)(w) },
 			"web stopping on 1; db disabled"},
 		{"a hard one may not", missing(true, false), "web stopping on 1; db disabled"},
-		{"a frozen service runs on", func(w *world) { w.web.Flags = Frozen; missing(false, false)(w) },
+		{"a frozen service runs on", func(w *world) { w.web.Flags = api.FlagFrozen; missing(false, false)(w) },
 			"web started on 1, frozen; db disabled"},
 		{"one that does not exist is ignored", func(w *world) { w.pol().Depend = "service:none"; w.has(2) },
 			"web started on 1"},
@@ -678,23 +682,24 @@ func TestRules_Events(t *testing.T) {
 		}
 	}
 	comes, goes := func(w *world) { w.has(2) }, func(w *world) { w.goes(2, cluster.Left) }
-	db := func(central bool, state State, then func(w *world)) func(*world) {
+	db := func(central bool, state api.ServiceState, then func(w *world)) func(*world) {
 		return func(w *world) { w.add("db", 2, svcPolicy{}); w.event(central, whenWeb(state), "db"); then(w) }
 	}
 	checkRules(t, []rule{
 		{"a node comes, and the policy is left out", node2(true, 1, comes), "web stopped"},
 		{"a node goes", node2(true, 0, goes), "web stopped"},
 		{"only with central processing", node2(false, 1, comes), "web starting on 3"},
-		{"a service changes its state", db(true, Error, (*world).checkFails),
+		{"a service changes its state", db(true, api.ServiceRecoverable, (*world).checkFails),
 			"web recoverable on 1; db stopping on 2"},
-		{"only with central processing, too", db(false, Error, (*world).checkFails),
+		{"only with central processing, too", db(false, api.ServiceRecoverable, (*world).checkFails),
 			"web recoverable on 1; db started on 2"},
-		{"a flag is no event", db(true, Started, func(w *world) { w.says(1, cmdPartial, doneMsg{}) }),
+		{"a flag is no event", db(true, api.ServiceStarted, func(w *world) { w.says(1, cmdPartial, doneMsg{}) }),
 			"web started on 1, partial; db started on 2"},
 		{"what the policy does is one", func(w *world) {
 			w.add("x", 0, svcPolicy{Exclusive: 2})
 			w.add("db", 2, svcPolicy{})
-			w.event(true, trigger{Class: classService, Service: "service:x", ServiceState: int(Starting)}, "db")
+			w.event(true, trigger{Class: classService, Service: "service:x", ServiceState: int(api.ServiceStarting)},
+				"db")
 			w.checkFails()
 		}, "web recoverable on 1; x starting on 3; db stopping on 2"},
 	})
@@ -758,14 +763,14 @@ func TestRules_IgnoredCommands(t *testing.T) {
 			w.send(&node{ID: 2, Instance: 1},
 				doneMsg{service: w.web.Name, epoch: w.web.Epoch}.encode(cmdFail, w.stamp()))
 		}, same},
-		{"a failed check of a frozen service", func(w *world) { w.web.Flags = Frozen; w.checkFails() },
+		{"a failed check of a frozen service", func(w *world) { w.web.Flags = api.FlagFrozen; w.checkFails() },
 			same + ", frozen"},
 		{"of a busy one", busy(cmdFail), same + ", busy"},
 		{"a change of a busy one", busy(cmdChanged), same + ", busy"},
 		{"news of one that is not started", func(w *world) { w.ask(UserStop, 0); w.says(1, cmdPartial, doneMsg{}) },
 			"web stopping on 1"},
 		{"only the end of a task proves an older release's stop", func(w *world) {
-			w.st.silent, w.web.State, w.web.Owner, w.web.FailedOn = []cluster.NodeID{1}, Disabled, 0, 1
+			w.st.silent, w.web.State, w.web.Owner, w.web.FailedOn = []cluster.NodeID{1}, api.ServiceDisabled, 0, 1
 			w.from(1, func(s stamp) []byte {
 				return doneMsg{service: w.web.Name, epoch: w.web.Epoch + 1, ok: true}.encode(cmdPartial, s)
 			})

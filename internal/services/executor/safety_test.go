@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -65,12 +66,12 @@ func TestState_FailedStopOutlivesLeaving(t *testing.T) {
 		run, r := trio(t)
 		run.send(run.st.node(3), requestMsg{2, Request{Kind: UserStop, Service: r.Name}}.encode(at(1001)))
 		run.send(run.st.node(1), doneMsg{service: r.Name, epoch: r.Epoch}.encode(cmdDone, at(1002)))
-		if r.State != Failed || r.FailedOn != 1 {
+		if r.State != api.ServiceFailed || r.FailedOn != 1 {
 			t.Fatalf("after a stop that failed it is %v, on %d", r.State, r.FailedOn)
 		}
 		see(run, 12, cluster.Left, cluster.Member{Node: 2, Instance: 2}, cluster.Member{Node: 3, Instance: 3})
 		run.send(run.st.node(3), safeMsg{node: 1, ring: 12, left: left}.encode(at(1003)))
-		if (r.State == Failed) != left {
+		if (r.State == api.ServiceFailed) != left {
 			t.Errorf("the node left in order %v: the service is %v", left, r.State)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	sys "golang.org/x/sys/unix"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -109,13 +110,13 @@ func (f *fleet) finish(t testing.TB) {
 		}
 		f.tell(Tick{})
 	}
-	if got, want := f.count(Started), len(f.conf.Set.Tree); got != want {
+	if got, want := f.count(api.ServiceStarted), len(f.conf.Set.Tree); got != want {
 		t.Fatalf("%d of %d services have started", got, want)
 	}
 }
 
 // count returns how many services are in a state on a working node.
-func (f *fleet) count(state State) (n int) {
+func (f *fleet) count(state api.ServiceState) (n int) {
 	s := f.cores[0].st
 	for _, r := range s.records {
 		if r.State == state && !s.ownerLost(r) {
@@ -152,7 +153,7 @@ func BenchmarkScale(b *testing.B) {
 		f.newRing(nil, []cluster.Change{{Member: lost, Reason: cluster.Failed}})
 		f.tell(NodeSafe{Node: lost.Node, Ring: f.ring.Seq})
 		note("ms/decided")
-		if n := f.count(Starting); n < 300 || len(f.agents) != n {
+		if n := f.count(api.ServiceStarting); n < 300 || len(f.agents) != n {
 			b.Fatalf("%d services are starting, with %d agents", n, len(f.agents))
 		}
 		f.finish(b)

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/sim/clustersim"
@@ -388,7 +388,7 @@ func (p *play) start(name string) {
 		p.t.Fatal(err)
 	}
 	if !p.bare {
-		a.Fenced(fencing.NodeView{ID: p.id(name), State: fencing.StateMember})
+		a.Fenced(api.FenceNode{ID: p.id(name), State: api.NodeMember})
 	}
 }
 

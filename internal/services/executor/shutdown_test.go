@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -62,7 +63,7 @@ func TestShutdown_Services(t *testing.T) {
 		out     change = func(c *Core, _ *record) { c.me().Joined = false }
 		noVotes change = func(c *Core, _ *record) { c.engine.quorum.Quorate = false }
 		leaving change = func(c *Core, _ *record) { c.shutdown.announced, c.me().Leaving = true, true }
-		frozen  change = func(_ *Core, r *record) { r.Flags = Frozen }
+		frozen  change = func(_ *Core, r *record) { r.Flags = api.FlagFrozen }
 	)
 	for _, tc := range []struct {
 		name    string

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/wire"
 	"github.com/haobox/haobox/internal/services/scheduler"
@@ -129,9 +130,10 @@ func (w *writer) record(r *record, words bool) {
 }
 
 func (r *reader) record() *record {
-	x := &record{Service: Service{Name: r.Text(), State: State(r.U8()), Owner: r.Node(), LastOwner: r.Node(),
+	x := &record{Service: Service{Name: r.Text(), State: api.ServiceState(r.U8()), Owner: r.Node(),
+		LastOwner:  r.Node(),
 		Restarts:   r.U32(),
-		Transition: r.I64(), Flags: Flags(r.U32())}, Instance: r.U32(), Epoch: r.U64(), Task: task(r.U8()),
+		Transition: r.I64(), Flags: api.ServiceFlags(r.U32())}, Instance: r.U32(), Epoch: r.U64(), Task: task(r.U8()),
 		Then:  then(r.U8()),
 		Cause: r.Text(), Target: r.Node(), Origin: r.Node()}
 	bits := r.U8()
@@ -153,7 +155,8 @@ func (r *reader) record() *record {
 	if r.Version >= heirVersion {
 		x.will = will{r.Node(), r.Node(), r.Bool()}
 	}
-	if x.Name == "" || x.State < Stopped || x.State > Migrating || x.Task >= taskLast || x.Then >= thenLast {
+	if x.Name == "" || x.State < api.ServiceStopped || x.State > api.ServiceMigrating || x.Task >= taskLast ||
+		x.Then >= thenLast {
 		r.Fail("service %q, state %d", x.Name, x.State)
 	}
 	return x
@@ -179,7 +182,8 @@ func (w *writer) decision(d *Decision) {
 
 func (r *reader) decision() Decision {
 	d := Decision{
-		Serial: r.U64(), At: r.I64(), Service: r.Text(), Cause: r.Text(), From: State(r.U8()), To: State(r.U8()),
+		Serial: r.U64(), At: r.I64(), Service: r.Text(), Cause: r.Text(), From: api.ServiceState(r.U8()),
+		To:   api.ServiceState(r.U8()),
 		Node: r.Node(), Why: r.Text(),
 	}
 	for range r.Count(maxNodes, 8) {

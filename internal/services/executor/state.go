@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -200,7 +201,7 @@ type note struct {
 type reply struct {
 	to     cluster.Member
 	id     uint64
-	result Result
+	result api.Result
 	owner  cluster.NodeID
 	reason string
 }
@@ -264,7 +265,7 @@ func (s *state) able(n *node) bool {
 }
 
 // frozen: nothing is done about a service, whatever happens to it.
-func (s *state) frozen(r *record) bool { return r.Flags&Frozen != 0 || s.disarmed != 0 }
+func (s *state) frozen(r *record) bool { return r.Flags&api.FlagFrozen != 0 || s.disarmed != 0 }
 
 // alive reports whether a node is there to act on what it owns.
 func (n *node) alive() bool { return n != nil && n.Member && n.Joined }
@@ -333,10 +334,10 @@ func (s *state) give(r *record, t task) {
 }
 
 // answer ends the request that waits for a service.
-func (s *state) answer(r *record, res Result) {
+func (s *state) answer(r *record, res api.Result) {
 	if r.Asker.Node != 0 {
 		a := reply{to: r.Asker, id: r.Ask, result: res, owner: r.Owner}
-		if res != OK {
+		if res != api.ResultOK {
 			a.reason = r.Reason
 		}
 		s.replies = append(s.replies, a)

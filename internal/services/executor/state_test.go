@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -43,7 +44,7 @@ func TestState_Order(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for _, name := range []string{"c", "a", "d", "b"} {
-		w.add(name, 0, svcPolicy{}).State = Failed
+		w.add(name, 0, svcPolicy{}).State = api.ServiceFailed
 	}
 	w.configure(2, svcPolicy{Name: "service:z", Priority: 2}, svcPolicy{Name: w.web.Name, Priority: 1})
 	if got := w.String(); got != "z stopped, not known; web started on 1; a failed; b failed; c failed; d failed" {
@@ -80,10 +81,10 @@ func TestSnapshot_Sum(t *testing.T) {
 func TestSnapshot_Invalid(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(s *state, r *record){
-		"":                     func(_ *state, r *record) { r.State = Migrating },
+		"":                     func(_ *state, r *record) { r.State = api.ServiceMigrating },
 		"no name":              func(_ *state, r *record) { r.Name = "" },
-		"a state is too low":   func(_ *state, r *record) { r.State = Stopped - 1 },
-		"a state is too high":  func(_ *state, r *record) { r.State = Migrating + 1 },
+		"a state is too low":   func(_ *state, r *record) { r.State = api.ServiceStopped - 1 },
+		"a state is too high":  func(_ *state, r *record) { r.State = api.ServiceMigrating + 1 },
 		"an unknown task":      func(_ *state, r *record) { r.Task = taskLast },
 		"an unknown next step": func(_ *state, r *record) { r.Then = thenLast },
 		"a service twice":      func(s *state, r *record) { s.order, s.records["x"] = []*record{r, r}, r },
@@ -115,7 +116,7 @@ func TestHousekeeping(t *testing.T) {
 	type change = func(c *Core, r *record)
 	var (
 		over  change = func(c *Core, _ *record) { c.st.disarmed = c.now.Unix() }
-		retry change = func(c *Core, r *record) { r.State, r.RetryAt = Stopped, c.now.Unix() }
+		retry change = func(c *Core, r *record) { r.State, r.RetryAt = api.ServiceStopped, c.now.Unix() }
 		// Node 3 has been in the cluster without rgmanager for just as long as the option allows.
 		idle change = func(c *Core, _ *record) {
 			c.opt.AssumeIdle, c.now = time.Minute, c.now.Add(time.Minute)
@@ -131,7 +132,7 @@ func TestHousekeeping(t *testing.T) {
 		{"not after a pause", []change{over, func(c *Core, _ *record) { c.doubt.active = true }}, ""},
 		{"not before it has joined", []change{over, func(c *Core, _ *record) { c.join.phase = phaseJoining }}, ""},
 		{"a retry", []change{retry}, "retry"},
-		{"not of a disabled service", []change{retry, func(_ *Core, r *record) { r.State = Disabled }}, ""},
+		{"not of a disabled service", []change{retry, func(_ *Core, r *record) { r.State = api.ServiceDisabled }}, ""},
 		{"not during a look", []change{retry, func(_ *Core, r *record) { r.Task = taskLook }}, ""},
 		{"a node is taken to be idle", []change{idle}, "idle, hint"},
 		{"not if it came later",
@@ -160,7 +161,7 @@ func TestHousekeeping_Due(t *testing.T) {
 	t.Parallel()
 	type change = func(c *Core, r *record)
 	var (
-		retry   change = func(c *Core, r *record) { r.State, r.RetryAt = Stopped, c.now.Unix()+4 }
+		retry   change = func(c *Core, r *record) { r.State, r.RetryAt = api.ServiceStopped, c.now.Unix()+4 }
 		option  change = func(c *Core, _ *record) { c.opt.AssumeIdle = time.Minute }
 		unknown change = func(c *Core, _ *record) { c.st.node(3).Known = false }
 	)
@@ -171,7 +172,7 @@ func TestHousekeeping_Due(t *testing.T) {
 	}{
 		{"a retry", []change{retry}, 5},
 		{"no retry", []change{retry, func(_ *Core, r *record) { r.RetryAt = 0 }}, 0},
-		{"a disabled service", []change{retry, func(_ *Core, r *record) { r.State = Disabled }}, 0},
+		{"a disabled service", []change{retry, func(_ *Core, r *record) { r.State = api.ServiceDisabled }}, 0},
 		{"a look", []change{retry, func(_ *Core, r *record) { r.Task = taskLook }}, 0},
 		{"it has not joined", []change{retry, func(c *Core, _ *record) { c.join.phase = phaseJoining }}, 0},
 		{"it is not the lowest node", []change{retry, func(c *Core, _ *record) { c.self.Node = 2 }}, 0},

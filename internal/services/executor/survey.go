@@ -3,6 +3,7 @@ package executor
 import (
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -17,26 +18,6 @@ const (
 	maxFindings = 100
 )
 
-// Verdict says how bad a Finding is, in the words of "haobox doctor".
-type Verdict string
-
-// The verdicts.
-const (
-	FoundProblem Verdict = "problem"
-	FoundWarning Verdict = "warning"
-	FoundUnknown Verdict = "unknown"
-)
-
-// Finding is something that a node has found on its machine. Both texts name the node.
-type Finding struct {
-	Verdict Verdict `json:"verdict"`
-	Text    string  `json:"text"`
-	// Fix says what to do, or is "".
-	Fix string `json:"fix,omitempty"`
-	// Node is the name of the node. It is not in the message: the node that has asked fills it in.
-	Node string `json:"node,omitempty"`
-}
-
 // Survey is a question to all members, or an answer. As an Event it is sent. It then
 // arrives as an Action: a question on all nodes of Surveyed, an answer on the node that asked.
 type Survey struct {
@@ -45,7 +26,7 @@ type Survey struct {
 	ID    uint64
 	// From is the node that answers. It is 0 in a question.
 	From     cluster.NodeID
-	Findings []Finding
+	Findings []api.Finding
 }
 
 func (Survey) rgmEvent()  {}
@@ -103,7 +84,7 @@ func (m Survey) encode(s stamp) []byte {
 func decodeSurvey(r *reader) (m Survey, err error) {
 	m = Survey{Asker: r.member(), ID: r.U64(), From: r.Node()}
 	for range r.Count(maxFindings, 6) {
-		m.Findings = append(m.Findings, Finding{Verdict: Verdict(r.Text()), Text: r.Text(), Fix: r.Text()})
+		m.Findings = append(m.Findings, api.Finding{Verdict: api.Severity(r.Text()), Text: r.Text(), Fix: r.Text()})
 	}
 	return m, r.End()
 }

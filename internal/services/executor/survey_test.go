@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -17,7 +18,9 @@ func TestSurvey(t *testing.T) {
 	before := r.proc(3).st.snapshot()
 	question := Survey{Asker: r.proc(1).self, ID: 7}
 	own, other := question, question
-	own.From, other.From, other.Findings = 1, 2, []Finding{{Verdict: FoundProblem, Text: "it runs", Fix: "stop it"}}
+	own.From = 1
+	other.From = 2
+	other.Findings = []api.Finding{{Verdict: api.SeverityProblem, Text: "it runs", Fix: "stop it"}}
 	r.tell(1, question)
 	r.tell(1, own)
 	r.tell(2, other)

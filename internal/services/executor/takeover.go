@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 )
@@ -95,7 +96,7 @@ func (c *Core) reviewHeirs() (m heirMsg) {
 	without.nodes = slices.DeleteFunc(slices.Clone(c.st.nodes), func(n *node) bool { return n.ID == c.self.Node })
 	loads := without.loads()
 	for _, r := range c.st.ordered() {
-		if !c.owns(r) || r.State != Started {
+		if !c.owns(r) || r.State != api.ServiceStarted {
 			continue
 		}
 		var want cluster.NodeID

@@ -6,84 +6,18 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
 // Group is the name of the group that all rgmanagers of a cluster are in.
 const Group = "haobox:rgmanager"
 
-// State is the state of a service, with rgmanager's numbers.
-type State uint8
-
-// The states of a service.
-const (
-	Stopped       State = 110
-	Starting      State = 111
-	Started       State = 112
-	Stopping      State = 113
-	Failed        State = 114
-	Uninitialized State = 115
-	Checking      State = 116
-	// Error: it is being stopped because something of it failed.
-	Error State = 117
-	// Recover: stopped after a failure, and about to be started again.
-	Recover   State = 118
-	Disabled  State = 119
-	Migrating State = 120
-)
-
-// String returns the word that clustat shows.
-func (s State) String() string {
-	words := [...]string{"stopped", "starting", "started", "stopping", "failed", "uninitialized", "checking",
-		"recoverable", "recovering", "disabled", "migrating"}
-	if s < Stopped || int(s-Stopped) >= len(words) {
-		return "Unknown"
-	}
-	return words[s-Stopped]
-}
-
-// Running reports whether a service in this state counts as running, for
-// exclusive services and the like: started or starting.
-func (s State) Running() bool { return s == Started || s == Starting }
-
-// Flags of a service.
-type Flags uint32
-
-// The flags, with rgmanager's numbers.
-const (
-	Frozen  Flags = 1
-	Partial Flags = 2
-)
-
-// Names returns the names of the flags that are set.
-func (f Flags) Names() []string {
-	var out []string
-	if f&Frozen != 0 {
-		out = append(out, "frozen")
-	}
-	if f&Partial != 0 {
-		out = append(out, "partial")
-	}
-	return out
-}
-
-// Letters returns the letters that clustat shows, "ZP" for both.
-func (f Flags) Letters() string {
-	s := ""
-	if f&Frozen != 0 {
-		s += "Z"
-	}
-	if f&Partial != 0 {
-		s += "P"
-	}
-	return s
-}
-
 // Service is the state record of a service.
 type Service struct {
 	// Name is "type:name".
 	Name  string
-	State State
+	State api.ServiceState
 	// Owner and LastOwner are 0 for none.
 	Owner, LastOwner cluster.NodeID
 	// Restarts in a row after failures.
@@ -91,7 +25,7 @@ type Service struct {
 	// Transition is when the state last changed, in Unix seconds; 0 for a
 	// service that nobody touched yet.
 	Transition int64
-	Flags      Flags
+	Flags      api.ServiceFlags
 }
 
 // Kind is what a request asks for, with rgmanager's numbers.
@@ -184,66 +118,6 @@ type Request struct {
 	Until int64
 }
 
-// Result is what became of a request, with rgmanager's numbers.
-type Result int
-
-// The results.
-const (
-	OK           Result = 0
-	Yes          Result = 1
-	No           Result = 2
-	Fail         Result = -1
-	Abort        Result = -2
-	Forward      Result = -3
-	NoService    Result = -4
-	Deadlock     Result = -5
-	Again        Result = -6
-	Depend       Result = -7
-	Invalid      Result = -8
-	NoQuorum     Result = -9
-	Running      Result = -10
-	IsFrozen     Result = -11
-	NoNode       Result = -12
-	FencePending Result = -13
-	ScriptError  Result = -14
-	NotRunnable  Result = -15
-	NotExclusive Result = -16
-	Restored     Result = -17
-	Permission   Result = -18
-	Warning      Result = -19
-)
-
-// String returns the text that clusvcadm prints.
-func (r Result) String() string {
-	switch r {
-	case Yes:
-		return "Yes"
-	case No:
-		return "No"
-	}
-	texts := [...]string{"Success", "Failure", "Aborted; service failed", "Service not mastered locally",
-		"Service does not exist",
-		"Operation would cause a deadlock", "Temporary failure; try again", "Operation violates dependency rule",
-		"Invalid operation for resource", "Operation requires quorum", "Service is already running",
-		"Failure: Service is frozen",
-		"Target node dead / nonexistent", "Fencing operation pending; try again later", "S/Lang Script Error",
-		"Service not runnable",
-		"Service not runnable: cannot run exclusive", "Failed; service running on original owner", "Permission denied",
-		"Warning; see system logs"}
-	if r > 0 || int(-r) >= len(texts) {
-		return "Unknown"
-	}
-	return texts[-r]
-}
-
-// ExitCode is clusvcadm's exit status for the result.
-func (r Result) ExitCode() int {
-	if r == Running {
-		return 0
-	}
-	return int(r) & 0xff
-}
-
 // Status is what clustat and others show, as of the last step. Its JSON form is
 // api.Status.
 type Status struct {
@@ -285,25 +159,25 @@ type NodeStatus struct {
 
 // ServiceStatus is a service in a Status.
 type ServiceStatus struct {
-	Name          string         `json:"name"`
-	State         State          `json:"state"`
-	StateText     string         `json:"stateText"`
-	Owner         cluster.NodeID `json:"owner"`
-	OwnerName     string         `json:"ownerName"`
-	LastOwner     cluster.NodeID `json:"lastOwner"`
-	LastOwnerName string         `json:"lastOwnerName"`
-	Restarts      uint32         `json:"restarts"`
+	Name          string           `json:"name"`
+	State         api.ServiceState `json:"state"`
+	StateText     string           `json:"stateText"`
+	Owner         cluster.NodeID   `json:"owner"`
+	OwnerName     string           `json:"ownerName"`
+	LastOwner     cluster.NodeID   `json:"lastOwner"`
+	LastOwnerName string           `json:"lastOwnerName"`
+	Restarts      uint32           `json:"restarts"`
 	// Transition is in Unix seconds, 0 for never.
-	Transition int64    `json:"transition"`
-	Flags      Flags    `json:"flags"`
-	FlagNames  []string `json:"flagNames"`
+	Transition int64            `json:"transition"`
+	Flags      api.ServiceFlags `json:"flags"`
+	FlagNames  []string         `json:"flagNames"`
 	// Reason is why it failed last, in the words of an agent, with the node in
 	// front. It is "" once the service is started again, or stopped by a person.
 	Reason string `json:"reason,omitempty"`
 	// Heir is the node that starts it as soon as its owner is proven off; "" for none.
 	Heir string `json:"heir,omitempty"`
 	// Wait is what it waits for. Only Report sets it.
-	Wait Wait `json:"wait,omitzero"`
+	Wait api.Wait `json:"wait,omitzero"`
 }
 
 // Kept is a service that a process of rgmanager may have left running on this node,

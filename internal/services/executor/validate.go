@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/scheduler"
@@ -60,7 +61,7 @@ func (s *state) successor(q Request, not []cluster.NodeID) (next cluster.NodeID,
 	}
 	// As it will be when it is stopped.
 	x := *r
-	x.State, x.Owner, x.Tried = Stopped, 0, append(slices.Clone(not), r.Owner)
+	x.State, x.Owner, x.Tried = api.ServiceStopped, 0, append(slices.Clone(not), r.Owner)
 	next, _ = s.candidates(&x, nil)
 	if q.Kind == Relocate && q.Target != 0 && s.may(&x, q.Target) == scheduler.Fits {
 		next = q.Target
@@ -70,7 +71,7 @@ func (s *state) successor(q Request, not []cluster.NodeID) (next cluster.NodeID,
 
 // movable reports whether a service is running and a request may stop it now.
 func (s *state) movable(r *record) bool {
-	return r.State == Started && r.Task == noTask && !r.Removed && !s.frozen(r) && !s.behind && !s.locked &&
+	return r.State == api.ServiceStarted && r.Task == noTask && !r.Removed && !s.frozen(r) && !s.behind && !s.locked &&
 		!s.ownerLost(r)
 }
 
@@ -96,7 +97,7 @@ func (c *Core) forward(q *question) {
 
 // send makes a client's request known to all.
 func (c *Core) send(q *question) {
-	if res := c.unable(q.Request); res != OK {
+	if res := c.unable(q.Request); res != api.ResultOK {
 		c.reply(q, Reply{Result: res})
 		if q.ID == 0 {
 			c.validation.moves = append(c.validation.moves, q.Request) // later
@@ -111,7 +112,7 @@ func (c *Core) send(q *question) {
 
 func (c *Core) refuse(q *question) {
 	c.log(LevelWarning, q.Request.Service, "Service %s is not stopped: %s", q.Request.Service, q.reason)
-	c.reply(q, Reply{Result: Restored, Reason: q.reason + "; clusvcadm --force skips this check"})
+	c.reply(q, Reply{Result: api.ResultRestored, Reason: q.reason + "; clusvcadm --force skips this check"})
 }
 
 // reply answers a client whose request comes to nothing.
@@ -212,7 +213,7 @@ func (c *Core) consult() {
 		}
 	}
 	var moves []Request
-	if len(c.validation.moves) > 0 && c.unable(Request{}) == OK {
+	if len(c.validation.moves) > 0 && c.unable(Request{}) == api.ResultOK {
 		moves, c.validation.moves = c.validation.moves, nil
 	}
 	for _, m := range moves {
@@ -236,7 +237,7 @@ func (c *Core) expireValidations() {
 		switch {
 		case over: // it has its answer
 		case gone && q.Request.Target == q.node.Node:
-			c.reply(q, Reply{Result: Again})
+			c.reply(q, Reply{Result: api.ResultAgain})
 		case gone:
 			c.forward(q)
 		case q.ID == 0:
@@ -299,7 +300,7 @@ type validation struct {
 }
 
 func (c *Core) client(ev Client) {
-	if res := c.unable(ev.Request); res != OK {
+	if res := c.unable(ev.Request); res != api.ResultOK {
 		c.do(Reply{ID: ev.ID, Result: res})
 		return
 	}
@@ -308,16 +309,16 @@ func (c *Core) client(ev Client) {
 }
 
 // unable says why this node cannot take a request now; OK if it can.
-func (c *Core) unable(r Request) Result {
+func (c *Core) unable(r Request) api.Result {
 	switch {
 	case c.engine.lost || !c.engine.quorum.Quorate:
-		return NoQuorum
+		return api.ResultNoQuorum
 	case !c.current() || c.join.phase != phaseReady || c.shutdown.asked:
-		return Again
+		return api.ResultAgain
 	case r.Kind == AssumeIdleRequest && !slices.Contains(c.engine.members, r.Target):
-		return NoNode // fence_ack_manual is for those
+		return api.ResultNoNode // fence_ack_manual is for those
 	case r.Kind >= NodeStandby && c.st.version < 2:
-		return Invalid // older releases do not know it
+		return api.ResultInvalid // older releases do not know it
 	}
-	return OK
+	return api.ResultOK
 }

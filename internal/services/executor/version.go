@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 )
@@ -83,7 +84,7 @@ func (c *Core) agree() {
 	}
 	if c.st.version < 2 {
 		for _, r := range c.st.records {
-			if r.State == Disabled {
+			if r.State == api.ServiceDisabled {
 				r.FailedOn = 0
 			}
 		}
@@ -139,7 +140,7 @@ func (s *state) followSilent(r *record, m doneMsg) {
 		return
 	}
 	switch {
-	case r.State == Disabled && r.Task == noTask && r.FailedOn == s.from.Node:
+	case r.State == api.ServiceDisabled && r.Task == noTask && r.FailedOn == s.from.Node:
 		// It stopped a disabled service once more whose stop had failed.
 		r.Epoch = m.epoch
 		if m.ok {
@@ -163,7 +164,7 @@ func (c *Core) failAnew() {
 		case r.Owner != c.self.Node:
 		case r.Task == noTask:
 			m.running = append(m.running, r.Name)
-			if r.Flags&Partial != 0 {
+			if r.Flags&api.FlagPartial != 0 {
 				m.partial = append(m.partial, r.Name)
 			}
 		case c.failsAgain(l, r):

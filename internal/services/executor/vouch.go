@@ -3,6 +3,7 @@ package executor
 import (
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 )
@@ -24,7 +25,7 @@ type handover struct {
 // noteHandover remembers who has stopped a service, if the command b gave it to this node.
 func (c *Core) noteHandover(from cluster.Member, b []byte) {
 	for _, x := range c.st.changes {
-		if x.New.Owner != c.self.Node || x.New.State != Starting || x.New.LastOwner != from.Node {
+		if x.New.Owner != c.self.Node || x.New.State != api.ServiceStarting || x.New.LastOwner != from.Node {
 			continue
 		}
 		if cmd, _, r, err := open(b); err == nil && cmd == cmdDone {
@@ -37,9 +38,9 @@ func (c *Core) noteHandover(from cluster.Member, b []byte) {
 
 // vouch answers a Vouch request, or passes it on to the node that it is about.
 func (c *Core) vouch(ev Client) {
-	say := func(res Result, reason string) { c.do(Reply{ID: ev.ID, Result: res, Reason: reason}) }
+	say := func(res api.Result, reason string) { c.do(Reply{ID: ev.ID, Result: res, Reason: reason}) }
 	if !c.mayAct() || c.join.phase != phaseReady || c.me() == nil {
-		say(Again, "this node is not a working member of a cluster with quorum")
+		say(api.ResultAgain, "this node is not a working member of a cluster with quorum")
 		return
 	}
 	n, l := c.st.node(ev.Request.Target), c.starting(ev.Request.Service)
@@ -47,19 +48,20 @@ func (c *Core) vouch(ev Client) {
 	canAnswer := n.alive() && c.st.version >= vouchVersion && n.Sum == c.me().Sum
 	switch {
 	case n == nil:
-		say(NoNode, "no node of the cluster has that name")
+		say(api.ResultNoNode, "no node of the cluster has that name")
 	case !there && !n.Member && c.gone(n):
-		say(OK, "it is not in the cluster")
+		say(api.ResultOK, "it is not in the cluster")
 	case l != nil && l.handover == (handover{n.ID, l.epoch}) && (!canAnswer || n.Leaving):
-		say(OK, "it has just stopped "+l.name)
+		say(api.ResultOK, "it has just stopped "+l.name)
 	case !there && (n.Member || n.Gone == cluster.Failed):
-		say(FencePending, "it has failed and is not known to be off")
+		say(api.ResultFencePending, "it has failed and is not known to be off")
 	case !there:
-		say(Fail, "it has left the cluster and may still be running; let it join again, or fence it")
+		say(api.ResultFail, "it has left the cluster and may still be running; let it join again, or fence it")
 	case l == nil:
-		say(Fail, "it is a member of the cluster")
+		say(api.ResultFail, "it is a member of the cluster")
 	case !canAnswer:
-		say(Again, "it is a member of the cluster, and its rgmanager is missing, is older or has another cluster.conf")
+		say(api.ResultAgain,
+			"it is a member of the cluster, and its rgmanager is missing, is older or has another cluster.conf")
 	default:
 		c.asked[ev.ID] = true
 		m := checkMsg{
@@ -143,9 +145,9 @@ func (c *Core) vouched(m check) {
 		return
 	}
 	delete(c.asked, m.id)
-	res := Fail
+	res := api.ResultFail
 	if m.ok {
-		res = OK
+		res = api.ResultOK
 	}
 	c.do(Reply{ID: m.id, Result: res, Reason: Line(m.reason)})
 }

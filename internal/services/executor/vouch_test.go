@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -33,52 +34,58 @@ func TestVouch(t *testing.T) {
 		unknown      bool
 		withoutFence bool
 		before       func(r *rig)
-		want         Result
+		want         api.Result
 	}{
-		{name: "a member finds it stopped", status: notRunning, before: enabled, want: OK},
-		{name: "also after a move", status: notRunning, before: func(r *rig) { starting(r, Relocate) }, want: OK},
-		{name: "somebody has started it there by hand", status: 0, before: enabled, want: Fail},
-		{name: "the check fails there", status: 1, before: enabled, want: Fail},
-		{name: "the check finds nothing out", status: notRunning, unknown: true, before: enabled, want: Fail},
-		{name: "by hand, while the service runs there", status: -1, before: func(*rig) {}, want: Fail},
+		{name: "a member finds it stopped", status: notRunning, before: enabled, want: api.ResultOK},
+		{name: "also after a move", status: notRunning, before: func(r *rig) { starting(r, Relocate) },
+			want: api.ResultOK},
+		{name: "somebody has started it there by hand", status: 0, before: enabled, want: api.ResultFail},
+		{name: "the check fails there", status: 1, before: enabled, want: api.ResultFail},
+		{name: "the check finds nothing out", status: notRunning, unknown: true, before: enabled,
+			want: api.ResultFail},
+		{name: "by hand, while the service runs there", status: -1, before: func(*rig) {}, want: api.ResultFail},
 		{name: "by hand, while the service is disabled", status: -1,
-			before: func(r *rig) { r.ask(2, Disable, "db", 0) }, want: Fail},
-		{name: "its stop has failed", status: -1, want: Fail, before: func(r *rig) {
+			before: func(r *rig) { r.ask(2, Disable, "db", 0) }, want: api.ResultFail},
+		{name: "its stop has failed", status: -1, want: api.ResultFail, before: func(r *rig) {
 			r.fails["1: stop vg"] = true
 			r.ask(2, Disable, "db", 0)
 			r.ask(2, Disable, "db", 0)
 			clear(r.runs) // the administrator takes the risk
 			starting(r, Enable)
 		}},
-		{name: "a member without rgmanager", status: -1, want: Again, before: func(r *rig) {
+		{name: "a member without rgmanager", status: -1, want: api.ResultAgain, before: func(r *rig) {
 			enabled(r)
 			r.quit(1, cluster.Died)
 		}},
-		{name: "a node that has failed", status: -1, before: func(r *rig) { r.fail(1) }, want: FencePending},
-		{name: "a node that is fenced", status: -1, before: func(r *rig) { r.fail(1); r.fence(1) }, want: OK},
+		{name: "a node that has failed", status: -1, before: func(r *rig) { r.fail(1) }, want: api.ResultFencePending},
+		{name: "a node that is fenced", status: -1, before: func(r *rig) { r.fail(1); r.fence(1) },
+			want: api.ResultOK},
 		{name: "a node that was fenced and is back", status: -1,
-			before: func(r *rig) { r.fail(1); r.fence(1); r.boot(1) }, want: Fail},
-		{name: "without quorum", status: -1, before: func(r *rig) { r.fail(1); r.fence(1); r.fail(3) }, want: Again},
-		{name: "a node that has handed it over and left", status: -1, want: OK, before: func(r *rig) {
+			before: func(r *rig) { r.fail(1); r.fence(1); r.boot(1) }, want: api.ResultFail},
+		{name: "without quorum", status: -1, before: func(r *rig) { r.fail(1); r.fence(1); r.fail(3) },
+			want: api.ResultAgain},
+		{name: "a node that has handed it over and left", status: -1, want: api.ResultOK, before: func(r *rig) {
 			r.slow["2: start vg"] = true
 			leave(r)
 		}},
-		{name: "a node that left before the service was enabled", status: -1, want: Fail, before: func(r *rig) {
-			r.ask(2, Disable, "db", 0)
-			leave(r)
-			starting(r, Enable)
-		}},
-		{name: "a node that left and was fenced", status: -1, want: OK, before: func(r *rig) {
+		{name: "a node that left before the service was enabled", status: -1, want: api.ResultFail,
+			before: func(r *rig) {
+				r.ask(2, Disable, "db", 0)
+				leave(r)
+				starting(r, Enable)
+			}},
+		{name: "a node that left and was fenced", status: -1, want: api.ResultOK, before: func(r *rig) {
 			r.ask(2, Disable, "db", 0)
 			leave(r)
 			r.fence(1)
 		}},
-		{name: "a failed node without a fence method", status: -1, withoutFence: true, want: OK, before: func(r *rig) {
-			r.ask(2, Disable, "db", 0)
-			r.fail(1)
-		}},
+		{name: "a failed node without a fence method", status: -1, withoutFence: true, want: api.ResultOK,
+			before: func(r *rig) {
+				r.ask(2, Disable, "db", 0)
+				r.fail(1)
+			}},
 		{name: "but not while it has a service", status: -1, withoutFence: true, before: func(r *rig) { r.fail(1) },
-			want: FencePending},
+			want: api.ResultFencePending},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -111,7 +118,7 @@ func TestVouch_UnknownNode(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.tell(2, Client{ID: 1000, Request: Request{Kind: Vouch, Service: "lvm:vg"}})
-	if len(r.replies) != 1 || r.replies[0].Result != NoNode {
+	if len(r.replies) != 1 || r.replies[0].Result != api.ResultNoNode {
 		t.Errorf("the replies are %+v", r.replies)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/internal/util/goldentest"
@@ -36,7 +37,7 @@ func messages(t testing.TB) [][]byte {
 		requestMsg{5, Request{Relocate, "service:web", 2, true, false, 0}}.encode(at(1007)),
 		newWriter(cmdLeaving, at(1008)).Bytes(), newWriter(cmdRetry, at(1009)).Bytes(), pingMsg(at(1010), 3),
 		heirMsg{{opAppoint, "service:web", 2}, {opClaim, "service:web", 0}}.encode(at(1011)),
-		Survey{m, 6, 2, []Finding{{Verdict: FoundWarning, Text: "a", Fix: "b"}}}.encode(at(1012)),
+		Survey{m, 6, 2, []api.Finding{{Verdict: api.SeverityWarning, Text: "a", Fix: "b"}}}.encode(at(1012)),
 		beatMsg{5, []echo{{2, 6}}}.encode(at(1013)), farewellMsg{"service:gone"}.encode(at(1014)),
 	}
 }
@@ -55,7 +56,7 @@ func rich(t testing.TB) *state {
 	}
 	for _, r := range s.records {
 		r.Cause, r.Reason, r.will = "a cause", "a reason", will{2, 1, true}
-		r.Tried, r.RestartTimes, r.Flags = []cluster.NodeID{1, 2}, []int64{5, 6}, Frozen|Partial
+		r.Tried, r.RestartTimes, r.Flags = []cluster.NodeID{1, 2}, []int64{5, 6}, api.FlagFrozen|api.FlagPartial
 		r.Queue = []queued{
 			{cluster.Member{Node: 2, Instance: 9}, requestMsg{4, Request{Enable, r.Name, 1, false, false, 0}}},
 		}
@@ -201,19 +202,22 @@ func TestTexts(t *testing.T) {
 		"service running on original owner|" +
 		"Permission denied|Warning; see system logs|Unknown|"
 	got := ""
-	for r := OK; r >= -20; r-- {
+	for r := api.ResultOK; r >= -20; r-- {
 		got += r.String() + "|"
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("results (-want +got):\n%s", diff)
 	}
-	for r, code := range map[Result]int{OK: 0, Fail: 255, NoService: 252, Invalid: 248, Warning: 237, Running: 0} {
+	for r, code := range map[api.Result]int{
+		api.ResultOK: 0, api.ResultFail: 255, api.ResultNoService: 252, api.ResultInvalid: 248, api.ResultWarning: 237,
+		api.ResultAlreadyRunning: 0,
+	} {
 		if r.ExitCode() != code {
 			t.Errorf("%v exits with %d, want %d", r, r.ExitCode(), code)
 		}
 	}
 	states := ""
-	for s := Stopped; s <= Migrating+1; s++ {
+	for s := api.ServiceStopped; s <= api.ServiceMigrating+1; s++ {
 		states += s.String() + " "
 	}
 	if states != "stopped starting started stopping failed uninitialized checking recoverable recovering disabled "+
@@ -264,7 +268,7 @@ func big(t testing.TB) (*state, cluster.View) {
 		t.Fatal(run.err)
 	}
 	for _, r := range s.records {
-		if r.State != Started {
+		if r.State != api.ServiceStarted {
 			t.Fatalf("%s is %v", r.Name, r.State)
 		}
 	}
@@ -288,7 +292,7 @@ func TestBig_Size(t *testing.T) {
 		t.Errorf("the snapshot has %d bytes", n)
 	}
 	for _, r := range s.records {
-		if r.State != Started || r.Owner == 3 || r.Owner == 4 {
+		if r.State != api.ServiceStarted || r.Owner == 3 || r.Owner == 4 {
 			t.Errorf("%s is %v on %d", r.Name, r.State, r.Owner)
 		}
 	}
@@ -371,7 +375,7 @@ func wireOf(version uint8) string {
 		fmt.Fprintf(&out, "message %d: %x\n", cmdFarewell, farewellMsg{"a", "b"}.encode(at(95)))
 	}
 	if version >= surveyVersion {
-		found := []Finding{{Verdict: FoundProblem, Text: "t", Fix: "f"}, {}}
+		found := []api.Finding{{Verdict: api.SeverityProblem, Text: "t", Fix: "f"}, {}}
 		fmt.Fprintf(&out, "message %d: %x\n", cmdSurvey, Survey{one, 88, 89, found}.encode(at(90)))
 	}
 	s := newState()
@@ -383,17 +387,20 @@ func wireOf(version uint8) string {
 		GoneRing: 55, Gone: cluster.Died, Config: 56, Sum: 57},
 		{ID: 58, Joined: true, Leaving: true, Safe: true, Leases: true}}
 	s.records = map[string]*record{
-		"service:s": {Service: Service{Name: "service:s", State: Started, Owner: 59, LastOwner: 60, Restarts: 61,
-			Transition: 62, Flags: Frozen}, Instance: 63, Epoch: 64,
+		"service:s": {Service: Service{Name: "service:s", State: api.ServiceStarted, Owner: 59,
+			LastOwner: 60, Restarts: 61,
+			Transition: 62, Flags: api.FlagFrozen}, Instance: 63, Epoch: 64,
 			Task: taskLast - 1, Then: thenLast - 1, Target: 65, Origin: 66, Home: true,
 			Tried: []cluster.NodeID{67, 68}, Removed: true, Asker: one, Ask: 69, Kind: Relocate,
 			FailedOn: 70, Claims: true, RetryAt: 71, StartedAt: 72, RestartTimes: []int64{73, -74},
 			Look: []cluster.NodeID{75}, LookFor: 76,
 			Queue: []queued{{one, request}, {cluster.Member{Node: 77}, requestMsg{}}}},
-		"vm:g": {Service: Service{Name: "vm:g", State: Stopped, Flags: Partial}, WasFailed: true, Known: true,
+		"vm:g": {Service: Service{Name: "vm:g", State: api.ServiceStopped, Flags: api.FlagPartial},
+			WasFailed: true, Known: true,
 			Looked: true, will: will{86, 87, true}},
 	}
-	s.history = []Decision{{Serial: 78, At: 79, Service: "vm:g", Cause: "c", From: Stopped, To: Starting,
+	s.history = []Decision{{Serial: 78, At: 79, Service: "vm:g", Cause: "c", From: api.ServiceStopped,
+		To:   api.ServiceStarting,
 		Node: 80, Why: "w",
 		Candidates: []scheduler.Candidate{{Node: 81, Score: 82, Running: 1 << 17, Verdict: 2}, {Node: 83}}}, {}}
 	fmt.Fprintf(&out, "snapshot: %x\n", s.snapshot())

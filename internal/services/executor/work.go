@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 )
@@ -37,7 +38,7 @@ func (c *Core) involved(r *record) bool {
 // atRest reports whether a service runs here and needs nothing but its checks. A report
 // that leaves it so gives no other service anything to do. r may be nil.
 func (c *Core) atRest(r *record) bool {
-	return c.owns(r) && r.State == Started && r.Task == noTask && r.Heir == 0
+	return c.owns(r) && r.State == api.ServiceStarted && r.Task == noTask && r.Heir == 0
 }
 
 // assigned reports whether a node owns the service or has to look for it.
@@ -145,7 +146,7 @@ func (c *Core) workOn(l *local) {
 		c.awaitHeir(l, r)
 	case r.Task != noTask:
 		c.beginTask(l, r)
-	case r.State == Started:
+	case r.State == api.ServiceStarted:
 		c.monitor(l, r)
 	}
 }
@@ -183,14 +184,14 @@ func (c *Core) wanted(l *local, r *record) bool {
 	if l.report == cmdDone {
 		return r.Task != noTask
 	}
-	if r.Task != noTask || r.State != Started {
+	if r.Task != noTask || r.State != api.ServiceStarted {
 		return false
 	}
 	switch l.report {
 	case cmdFail, cmdChanged:
 		return !c.st.frozen(r)
 	case cmdPartial:
-		return r.Flags&Partial == 0
+		return r.Flags&api.FlagPartial == 0
 	}
 	return true
 }
@@ -206,7 +207,7 @@ func (c *Core) outdated(j *job, r *record) bool {
 // disown stops a service that this node no longer owns.
 func (c *Core) disown(l *local, r *record) {
 	failedHere := r != nil && r.FailedOn == c.self.Node
-	if failedHere && (r.State == Failed || l.stuck) {
+	if failedHere && (r.State == api.ServiceFailed || l.stuck) {
 		l.started, l.excused, l.retried = false, l.stuck, 0 // a person looks after it
 		return
 	}
@@ -236,7 +237,7 @@ func (c *Core) disownedStuck(l *local) {
 	case r == nil || r.Owner == c.self.Node:
 		return
 	case r.Heir == c.self.Node && r.FailedOn != c.self.Node: // nobody knows that it is stuck here
-	case r.State == Failed || r.State == Disabled:
+	case r.State == api.ServiceFailed || r.State == api.ServiceDisabled:
 		return
 	}
 	c.hardDown("service " + l.name + " runs here, belongs to another node and could not be stopped")

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 )
@@ -29,10 +30,10 @@ func TestWork_WantedReports(t *testing.T) {
 		want   []command
 	}{
 		{"started", func(*record) {}, []command{cmdFail, cmdPartial, cmdChanged}},
-		{"frozen", func(r *record) { r.Flags = Frozen }, []command{cmdPartial}},
-		{"partly failed", func(r *record) { r.Flags = Partial }, []command{cmdFail, cmdChanged}},
+		{"frozen", func(r *record) { r.Flags = api.FlagFrozen }, []command{cmdPartial}},
+		{"partly failed", func(r *record) { r.Flags = api.FlagPartial }, []command{cmdFail, cmdChanged}},
 		{"busy", func(r *record) { r.Task = taskConvalesce }, []command{cmdDone}},
-		{"not started", func(r *record) { r.State = Error }, nil},
+		{"not started", func(r *record) { r.State = api.ServiceRecoverable }, nil},
 		{"told something since", func(r *record) { r.Epoch++ }, nil},
 		{"another node's", func(r *record) { r.Owner = 2 }, nil},
 		{"an earlier process's", func(r *record) { r.Instance++ }, nil},
@@ -96,13 +97,18 @@ func TestWork_Disowned(t *testing.T) {
 			[]string{stop, reboot}},
 		{"an earlier process has it", func(_ *proc, _ *local, r *record) { r.Instance++ }, []string{stop}},
 		{"it is not known", func(p *proc, _ *local, r *record) { p.st.drop(r) }, []string{stop}},
-		{"it is disabled", func(_ *proc, _ *local, r *record) { r.Owner, r.State = 0, Disabled }, []string{stop}},
-		{"after a failure here", func(_ *proc, _ *local, r *record) {
-			r.Owner, r.State, r.FailedOn, r.will = 0, Disabled, 1, will{Heir: 1}
-		}, []string{stop}},
-		{"it has failed elsewhere", func(_ *proc, _ *local, r *record) { r.Owner, r.State, r.FailedOn = 0, Failed, 2 },
+		{"it is disabled", func(_ *proc, _ *local, r *record) { r.Owner, r.State = 0, api.ServiceDisabled },
 			[]string{stop}},
-		{"it has failed here", func(_ *proc, _ *local, r *record) { r.Owner, r.State, r.FailedOn = 0, Failed, 1 },
+		{"after a failure here", func(_ *proc, _ *local, r *record) {
+			r.Owner, r.State, r.FailedOn, r.will = 0, api.ServiceDisabled, 1, will{Heir: 1}
+		}, []string{stop}},
+		{"it has failed elsewhere", func(_ *proc, _ *local, r *record) {
+			r.Owner, r.State, r.FailedOn = 0, api.ServiceFailed, 2
+		},
+			[]string{stop}},
+		{"it has failed here", func(_ *proc, _ *local, r *record) {
+			r.Owner, r.State, r.FailedOn = 0, api.ServiceFailed, 1
+		},
 			nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -126,7 +132,7 @@ func TestWork_NoNewJob(t *testing.T) {
 		"the services are left running": func(c *Core) { c.shutdown.keep = true },
 	} {
 		_, p, l, w := owner(t, web)
-		p.st.stop(w, thenStopped, Stopping)
+		p.st.stop(w, thenStopped, api.ServiceStopping)
 		change(p.Core)
 		p.workOn(l)
 		if (l.job != nil) != (name == "") {
@@ -239,7 +245,7 @@ func TestWork_GuestArrives(t *testing.T) {
 	for _, configured := range []bool{true, false} {
 		p := withGuest(t).proc(2)
 		l, w := p.local("vm:guest"), p.st.records["vm:guest"]
-		w.Flags = Frozen
+		w.Flags = api.FlagFrozen
 		if !configured {
 			l.node, w.Flags = nil, 0
 		}
@@ -296,7 +302,7 @@ func TestWork_WhichTreeIsUsed(t *testing.T) {
 	r.ask(1, Restart, "web", 0)
 	r.want("1: stop web", "1: start web")
 	l.node = nil
-	p.st.stop(w, thenRemove, Stopping)
+	p.st.stop(w, thenRemove, api.ServiceStopping)
 	p.beginTask(l, w)
 	if l.mayRun {
 		t.Error("a service without a tree is not stopped")

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/services/executor"
 )
 
@@ -36,7 +36,7 @@ type Daemon struct {
 	// managing: services may be managed, since this node is in the fence domain.
 	managing bool
 	orphans  bool // the process before this one left services running
-	heard    map[cluster.NodeID]fencing.NodeView
+	heard    map[cluster.NodeID]api.FenceNode
 
 	agents   agents
 	asked    map[uint64]func(executor.Reply)
@@ -53,7 +53,7 @@ type weigher struct {
 // New makes a daemon for Start, which completes the options.
 func New(w World, opt executor.Options) *Daemon {
 	return &Daemon{
-		world: w, opt: opt, heard: map[cluster.NodeID]fencing.NodeView{}, asked: map[uint64]func(executor.Reply){},
+		world: w, opt: opt, heard: map[cluster.NodeID]api.FenceNode{}, asked: map[uint64]func(executor.Reply){},
 		agents: agents{all: map[uint64]*agent{}},
 	}
 }
@@ -121,7 +121,7 @@ func (d *Daemon) tick() {
 
 // Fenced takes what fenced of this node says of a node. A failed node's services
 // move when it says that the node is off, never after a time.
-func (d *Daemon) Fenced(n fencing.NodeView) {
+func (d *Daemon) Fenced(n api.FenceNode) {
 	if d.core == nil || d.Heard(n) {
 		return
 	}
@@ -136,9 +136,9 @@ func (d *Daemon) Fenced(n fencing.NodeView) {
 		d.Step(executor.MemberOff{Node: n.ID})
 	}
 	switch n.State {
-	case fencing.StateOff, fencing.StateLeft:
-		d.Step(executor.NodeSafe{Node: n.ID, Ring: n.Ring, Left: n.State == fencing.StateLeft})
-	case fencing.StateMember:
+	case api.NodeOff, api.NodeLeft:
+		d.Step(executor.NodeSafe{Node: n.ID, Ring: n.Ring, Left: n.State == api.NodeLeft})
+	case api.NodeMember:
 		if n.ID == d.self.ID && !d.managing {
 			d.log(executor.LevelInfo, "", "Fence domain joined")
 			d.manage()
@@ -147,7 +147,7 @@ func (d *Daemon) Fenced(n fencing.NodeView) {
 }
 
 // Heard says that Fenced was told just that before.
-func (d *Daemon) Heard(n fencing.NodeView) bool { return d.heard[n.ID] == n }
+func (d *Daemon) Heard(n api.FenceNode) bool { return d.heard[n.ID] == n }
 
 // manage lets the core know the services.
 func (d *Daemon) manage() {

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/sim/clustersim"
 )
@@ -134,14 +134,14 @@ func (m *machine) Do(a executor.Action) {
 func TestDaemon_WaitsForTheFenceDomain(t *testing.T) {
 	t.Parallel()
 	m := newMachines(t, 1, method, web)[0]
-	member := fencing.NodeView{ID: 1, State: fencing.StateMember}
+	member := api.FenceNode{ID: 1, State: api.NodeMember}
 	m.Fenced(member)
 	if m.Managing() != ErrStarting {
 		t.Errorf("before the start: %v", m.Managing())
 	}
 	m.start()
 	m.Reload()
-	m.Fenced(fencing.NodeView{ID: 2, State: fencing.StateMember})
+	m.Fenced(api.FenceNode{ID: 2, State: api.NodeMember})
 	m.want()
 	if m.Managing() != ErrFencing || m.Set() != nil || m.Heard(member) {
 		t.Errorf("outside the domain: %v", m.Managing())
@@ -188,7 +188,7 @@ func TestDaemon_Orphans(t *testing.T) {
 // Node 3 runs web and crashes. Only a word of fenced that it is off lets web move.
 func TestDaemon_WordsOfFenced(t *testing.T) {
 	t.Parallel()
-	for _, state := range []fencing.NodeState{fencing.StateOff, fencing.StateLeft, fencing.StateVictim} {
+	for _, state := range []api.FenceState{api.NodeOff, api.NodeLeft, api.NodeVictim} {
 		all := newMachines(t, 3, "", web)
 		for _, m := range all {
 			m.start()
@@ -198,9 +198,9 @@ func TestDaemon_WordsOfFenced(t *testing.T) {
 		m.sim.Crash(3)
 		m.sim.Run(3 * time.Second)
 		ring, _ := m.sim.Ring(1)
-		m.Fenced(fencing.NodeView{ID: 3, State: state, Ring: ring.Seq})
+		m.Fenced(api.FenceNode{ID: 3, State: state, Ring: ring.Seq})
 		m.sim.Run(time.Second)
-		if s := m.Core().Status().Services[0]; (s.Owner != 3) != (state == fencing.StateOff) {
+		if s := m.Core().Status().Services[0]; (s.Owner != 3) != (state == api.NodeOff) {
 			t.Errorf("after %q it is %v on node %d", state, s.State, s.Owner)
 		}
 	}
@@ -211,8 +211,8 @@ func TestDaemon_Proof(t *testing.T) {
 	t.Parallel()
 	m := working(t)
 	m.busy = true // what the core would be told waits
-	off := fencing.NodeView{ID: 3, Ring: 4, OffAt: 1}
-	for _, n := range []fencing.NodeView{{ID: 3, Ring: 4}, off, off, {ID: 3, Ring: 4}, {ID: 1, Watched: true}} {
+	off := api.FenceNode{ID: 3, Ring: 4, OffAt: 1}
+	for _, n := range []api.FenceNode{{ID: 3, Ring: 4}, off, off, {ID: 3, Ring: 4}, {ID: 1, Watched: true}} {
 		m.Fenced(n)
 	}
 	want := []executor.Event{executor.MemberOff{Node: 3, Ring: 4, At: time.UnixMilli(1)}, executor.MemberOff{Node: 3},
@@ -352,13 +352,13 @@ func TestDaemon_LeaveLimit(t *testing.T) {
 func TestDaemon_Ask(t *testing.T) {
 	t.Parallel()
 	m := working(t)
-	var got []executor.Result
+	var got []api.Result
 	answer := func(a executor.Reply) { got = append(got, a.Result) }
 	m.Ask(executor.Request{Kind: executor.QueryLock}, answer)()
 	m.Ask(executor.Request{Kind: executor.Freeze, Service: "web"}, answer)
 	m.Ask(executor.Request{Kind: executor.QueryLock}, answer)
 	m.sim.Run(time.Second)
-	if !slices.Equal(got, []executor.Result{executor.OK, executor.No}) || len(m.asked) > 0 {
+	if !slices.Equal(got, []api.Result{api.ResultOK, api.ResultNo}) || len(m.asked) > 0 {
 		t.Errorf("the answers are %v", got)
 	}
 }

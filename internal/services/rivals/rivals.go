@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/executor"
@@ -124,7 +125,7 @@ type Node struct {
 
 // sighting is a finding that is void if the cluster itself runs one of some services here.
 type sighting struct {
-	executor.Finding
+	api.Finding
 	unless []string
 }
 
@@ -135,23 +136,23 @@ type survey struct {
 }
 
 // add notes a finding, and what to do about it on this node.
-func (s *survey) add(v executor.Verdict, unless []string, fix, format string, args ...any) {
+func (s *survey) add(v api.Severity, unless []string, fix, format string, args ...any) {
 	if fix != "" {
 		fix = "on " + s.Name + ": " + fix
 	}
-	s.all = append(s.all, sighting{executor.Finding{Verdict: v, Text: fmt.Sprintf(format, args...), Fix: fix}, unless})
+	s.all = append(s.all, sighting{api.Finding{Verdict: v, Text: fmt.Sprintf(format, args...), Fix: fix}, unless})
 }
 
 // Look examines the node. What it cannot find out is a finding too.
-func (n Node) Look(ctx context.Context, claims []Claim) (out []executor.Finding) {
+func (n Node) Look(ctx context.Context, claims []Claim) (out []api.Finding) {
 	s := &survey{Node: n}
 	// A service may start or stop meanwhile, so what the cluster runs is read twice.
 	before, early := n.Running()
 	if err := s.units(ctx, claims); err != nil {
-		s.add(executor.FoundUnknown, nil, "", "cannot check the units of systemd on %s: %v", n.Name, err)
+		s.add(api.SeverityUnknown, nil, "", "cannot check the units of systemd on %s: %v", n.Name, err)
 	}
 	if err := s.mounts(claims); err != nil {
-		s.add(executor.FoundUnknown, nil, "", "cannot check the file systems on %s: %v", n.Name, err)
+		s.add(api.SeverityUnknown, nil, "", "cannot check the file systems on %s: %v", n.Name, err)
 	}
 	after, err := n.Running()
 	if early != nil {
@@ -163,8 +164,8 @@ func (n Node) Look(ctx context.Context, claims []Claim) (out []executor.Finding)
 	}
 	for _, x := range s.all {
 		if err != nil && x.unless != nil {
-			x.Finding = executor.Finding{
-				Verdict: executor.FoundUnknown,
+			x.Finding = api.Finding{
+				Verdict: api.SeverityUnknown,
 				Text:    fmt.Sprintf("cannot tell which services run on %s: %v", n.Name, err),
 			}
 		} else if slices.ContainsFunc(x.unless, func(service string) bool { return here[service] }) {

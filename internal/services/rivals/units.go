@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/agents"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -22,7 +22,7 @@ func (s *survey) units(ctx context.Context, claims []Claim) error {
 	if !s.Units.Running() {
 		for _, c := range claims {
 			if c.Required {
-				s.add(executor.FoundProblem, nil, "", "%s cannot start on %s, which does not run systemd",
+				s.add(api.SeverityProblem, nil, "", "%s cannot start on %s, which does not run systemd",
 					c.Resource, s.Name)
 			}
 		}
@@ -103,7 +103,7 @@ func (s *survey) installed(c *Claim, u *platform.Unit) {
 	case "masked":
 		fix = "systemctl unmask " + word(u.Name)
 	}
-	s.add(executor.FoundProblem, nil, fix, "%s %s on %s: %s cannot start there", u.Name, why, s.Name, c.Resource)
+	s.add(api.SeverityProblem, nil, fix, "%s %s on %s: %s cannot start there", u.Name, why, s.Name, c.Resource)
 }
 
 // running reports second copies, and the triggers that wait to start one.
@@ -114,14 +114,14 @@ func (s *survey) running(c *Claim, f *agents.Family, owners map[string][]string)
 			if u.Down() {
 				fix = "systemctl kill " + word(u.Name)
 			}
-			s.add(executor.FoundProblem, owners[u.Name], fix,
+			s.add(api.SeverityProblem, owners[u.Name], fix,
 				"%s is running on %s outside the cluster: it can be a second copy of %s",
 				u.Name, s.Name, c.Resource)
 		}
 	}
 	for _, u := range f.Triggers {
 		if !u.Down() {
-			s.add(executor.FoundWarning, owners[u.Name], "systemctl stop "+word(u.Name),
+			s.add(api.SeverityWarning, owners[u.Name], "systemctl stop "+word(u.Name),
 				"%s is active on %s: it can trigger a second copy of %s",
 				u.Name, s.Name, c.Resource)
 		}
@@ -146,7 +146,7 @@ func (s *survey) enabled(ctx context.Context, describe agents.Describe, c *Claim
 			if !f.Has(cause.Name) {
 				fix += ", or keep it from starting " + u.Name
 			}
-			s.add(executor.FoundWarning, nil, fix,
+			s.add(api.SeverityWarning, nil, fix,
 				"%s is enabled on %s: after a boot it can start a second copy of %s",
 				cause.Name, s.Name, c.Resource)
 		}

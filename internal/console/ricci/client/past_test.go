@@ -7,9 +7,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/history"
-	"github.com/haobox/haobox/internal/fencing"
 )
 
 // TestWithPast: last night is on the timeline, and what this node has seen itself is there once.
@@ -19,7 +19,7 @@ func TestWithPast(t *testing.T) {
 	b := func(second int64, kind history.Kind) history.Event {
 		return history.Event{Time: time.Unix(second, 0), Kind: kind, Node: "b"}
 	}
-	op := fencing.Op{Name: "b", Master: 1, OK: true, How: fencing.HowAgent, Reason: fencing.ReasonNode,
+	op := api.FenceOp{Name: "b", Master: 1, OK: true, How: api.HowAgent, Reason: api.ReasonNode,
 		Start: time.Unix(6, 0), End: time.Unix(7, 0)}
 	past := []history.Event{b(1, history.Lost), history.OfOp(op, conf), b(50, history.Joined), b(500, history.Left),
 		b(902, history.Joined)}

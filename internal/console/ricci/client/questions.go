@@ -12,7 +12,6 @@ import (
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -108,7 +107,7 @@ func (c *Client) Plan(ctx context.Context, event string) (*Plan, error) {
 }
 
 // FenceHistory returns the operations of the fence domain, oldest first.
-func (c *Client) FenceHistory(ctx context.Context) (ops []fencing.Op, err error) {
+func (c *Client) FenceHistory(ctx context.Context) (ops []api.FenceOp, err error) {
 	err = c.askJSON(ctx, &ops, "fence_history")
 	return ops, err
 }

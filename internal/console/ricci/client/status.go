@@ -13,7 +13,6 @@ import (
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // Times of Watch, all ours.
@@ -206,15 +205,15 @@ func limited(c *modclusterd.Cluster) *Status {
 	}
 	s.Expected = max(s.Expected, s.Votes) // a quorum disk is not listed
 	for _, g := range c.Services {
-		x := api.Service{Name: g.Name, State: executor.Stopped}
+		x := api.Service{Name: g.Name, State: api.ServiceStopped}
 		if g.VM {
 			x.Name = "vm:" + strings.TrimPrefix(g.Name, "vm:")
 		}
 		switch n := st.Node(g.Node); {
 		case g.Failed:
-			x.State = executor.Failed
+			x.State = api.ServiceFailed
 		case g.Running && n != nil:
-			x.State, x.Owner = executor.Started, n.ID
+			x.State, x.Owner = api.ServiceStarted, n.ID
 		}
 		st.Services = append(st.Services, x)
 	}

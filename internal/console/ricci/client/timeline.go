@@ -11,8 +11,6 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/history"
-	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // MaxEvents is the length of a timeline.
@@ -86,7 +84,7 @@ func Observe(events []Event, at time.Time, was, is *Status, conf *config.Config)
 	}
 	for _, s := range is.Services {
 		old := before[s.Name]
-		if s.State != executor.Started.String() && s.State != executor.Disabled.String() || s.Since.IsZero() ||
+		if s.State != api.ServiceStarted.String() && s.State != api.ServiceDisabled.String() || s.Since.IsZero() ||
 			s.State == old.State && s.Node == old.Node && s.Since.Equal(old.Since) {
 			continue
 		}
@@ -126,10 +124,10 @@ func membership(at time.Time, was, is *Status, conf *config.Config) (events []Ev
 
 func gone(at time.Time, n health.Node, conf *config.Config) Event {
 	e := Event{Time: at, Node: n.Name, Kind: Left, Level: health.Busy, Text: n.Name + " left the cluster"}
-	switch fencing.NodeState(n.Fencing) {
-	case fencing.StateLeft:
+	switch api.FenceState(n.Fencing) {
+	case api.NodeLeft:
 		e.Why = "it shut down cleanly, so it is not fenced"
-	case fencing.StateUnknown:
+	case api.NodeUnknown:
 		e.Why = "fenced does not say whether it shut down cleanly"
 	default:
 		return lost(at, n.Name, conf)
@@ -156,7 +154,7 @@ func WithPast(observed []Event, past []history.Event, conf *config.Config) []Eve
 		switch p.Kind {
 		case history.Joined:
 		case history.Left:
-			e = gone(p.Time, health.Node{Name: p.Node, Fencing: string(fencing.StateLeft)}, conf)
+			e = gone(p.Time, health.Node{Name: p.Node, Fencing: string(api.NodeLeft)}, conf)
 		case history.Lost:
 			e = lost(p.Time, p.Node, conf)
 		default:
@@ -172,11 +170,11 @@ func WithPast(observed []Event, past []history.Event, conf *config.Config) []Eve
 
 // Timeline merges what a node observed with the histories of fenced and
 // rgmanager, which are the same on all members.
-func Timeline(observed []Event, ops []fencing.Op, decisions []api.Decision, conf *config.Config) []Event {
+func Timeline(observed []Event, ops []api.FenceOp, decisions []api.Decision, conf *config.Config) []Event {
 	events := slices.DeleteFunc(slices.Clone(observed), func(e Event) bool { return e.Service != "" })
 	fenced := map[string]time.Time{} // when each node was last dealt with
 	for _, op := range ops {
-		if op.Reason != fencing.ReasonStartup {
+		if op.Reason != api.ReasonStartup {
 			events = withLoss(events, op, fenced[op.Name], conf)
 		}
 		if op.OK {
@@ -203,12 +201,12 @@ func decided(decisions []api.Decision, nodes []Event) (events []Event) {
 		before, target := previous[d.Service], d.Node
 		previous[d.Service] = d
 		switch d.To {
-		case executor.Stopping.String(): // its node is where the service goes
+		case api.ServiceStopping.String(): // its node is where the service goes
 			d.Node = owner[d.Service]
-		case executor.Starting.String(), executor.Started.String():
+		case api.ServiceStarting.String(), api.ServiceStarted.String():
 			d.Node = cmp.Or(d.Node, owner[d.Service])
 			owner[d.Service] = d.Node
-			if before.To == executor.Stopping.String() && before.Node == d.Node { // the second half of a move
+			if before.To == api.ServiceStopping.String() && before.Node == d.Node { // the second half of a move
 				d.Cause, d.Why, d.Candidates = before.Cause, before.Why, nil
 			}
 		default:
@@ -233,7 +231,7 @@ func decided(decisions []api.Decision, nodes []Event) (events []Event) {
 // passing reports whether a service was stopped only for a moment: between the
 // fencing and the next start, or while the nodes of a cluster start.
 func passing(d api.Decision, later []api.Decision) bool {
-	return d.To == executor.Stopped.String() && (d.From == d.To || d.Cause == d.Why) &&
+	return d.To == api.ServiceStopped.String() && (d.From == d.To || d.Cause == d.Why) &&
 		slices.ContainsFunc(later, func(l api.Decision) bool {
 			return l.Service == d.Service && l.Time.Sub(d.Time) < lag
 		})
@@ -273,7 +271,7 @@ func explained(events []Event) []Event {
 				continue
 			}
 			e.Why, e.Node = before.Why, cmp.Or(e.Node, before.Node)
-			if before.Kind == Kind(executor.Starting.String()) && e.Time.Sub(before.Time) < lag {
+			if before.Kind == Kind(api.ServiceStarting.String()) && e.Time.Sub(before.Time) < lag {
 				before.Kind = ""
 			}
 		}
@@ -286,7 +284,7 @@ func explained(events []Event) []Event {
 
 // withLoss makes sure that a loss precedes the fencing of a failed node. ricci
 // may have noticed it after fenced did, or may not have been running.
-func withLoss(events []Event, op fencing.Op, after time.Time, conf *config.Config) []Event {
+func withLoss(events []Event, op api.FenceOp, after time.Time, conf *config.Config) []Event {
 	for i, e := range events {
 		if e.Kind == Lost && e.Node == op.Name && e.Time.After(after) && e.Time.Before(op.End.Add(lag)) {
 			if e.Time.After(op.Start) {
@@ -295,13 +293,13 @@ func withLoss(events []Event, op fencing.Op, after time.Time, conf *config.Confi
 			return events
 		}
 	}
-	if op.Reason != fencing.ReasonNode {
+	if op.Reason != api.ReasonNode {
 		return events
 	}
 	return append(events, lost(op.Start, op.Name, conf))
 }
 
-func fenceEvents(op fencing.Op, conf *config.Config) []Event {
+func fenceEvents(op api.FenceOp, conf *config.Config) []Event {
 	master := fmt.Sprint("node ", op.Master)
 	if n := conf.NodeByID(int(op.Master)); n != nil {
 		master = n.Name
@@ -311,16 +309,16 @@ func fenceEvents(op fencing.Op, conf *config.Config) []Event {
 	case !op.OK:
 		end.Kind, end.Level, end.Text = FenceFailed, health.Bad, op.Name+" could not be fenced"
 		end.Why = fmt.Sprintf("%s (attempts: %d)", cmp.Or(op.Detail, op.Code.String()), max(op.Attempts, 1))
-	case op.How == fencing.HowAgent:
+	case op.How == api.HowAgent:
 		end.Why = fmt.Sprintf("%s confirmed it after %.1f s, so its services can start elsewhere",
 			op.Agent, op.End.Sub(op.Start).Seconds())
-	case op.How == fencing.HowMember:
+	case op.How == api.HowMember:
 		end.Kind, end.Text, end.Why = Joined, op.Name+" needs no fencing", "it came back with a clean start"
 		return []Event{end}
-	case op.How == fencing.HowOverride:
+	case op.How == api.HowOverride:
 		end.Why = "an administrator confirmed that it is off (fence_ack_manual)"
 		return []Event{end}
-	case op.How == fencing.HowExternal:
+	case op.How == api.HowExternal:
 		end.Why = "fence_node ran on " + master
 		return []Event{end}
 	default:
@@ -344,9 +342,9 @@ func serviceEvent(d api.Decision) Event {
 			e.Text = name + " stays " + d.To
 		}
 		return e
-	case executor.Started.String():
+	case api.ServiceStarted.String():
 		e.Level = health.Good
-	case executor.Failed.String(), executor.Error.String(), executor.Recover.String():
+	case api.ServiceFailed.String(), api.ServiceRecoverable.String(), api.ServiceRecovering.String():
 		e.Level = health.Bad
 	}
 	if d.Node != "" {

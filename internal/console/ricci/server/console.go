@@ -24,7 +24,6 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/history"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -156,14 +155,14 @@ func (w *Worker) fenceProofs(ctx context.Context, _ ricci.Vars) (ricci.Vars, err
 
 // proofs asks fenced for the answers that count.
 func (w *Worker) proofs(ctx context.Context) (proofs []client.Proof, err error) {
-	var all []fencing.Standing
+	var all []api.ProofStatus
 	err = w.Node.Daemon("fenced").Do(ctx, "GET", "/v1/proofs", nil, &all)
 	for _, s := range all {
 		if s.Proof == nil || s.Changed {
 			continue
 		}
 		for _, a := range s.Proof.Answers {
-			if a.Failed() || a.Outcome == fencing.OutcomeWorks && !s.Old && !s.Own {
+			if a.Failed() || a.Outcome == api.OutcomeWorks && !s.Old && !s.Own {
 				proofs = append(proofs,
 					client.Proof{Time: s.Proof.Time, Node: s.Name, Method: a.Method, Device: a.Device,
 						OK: !a.Failed(), Detail: a.Detail})
@@ -176,7 +175,7 @@ func (w *Worker) proofs(ctx context.Context) (proofs []client.Proof, err error) 
 // fenceCheck runs fence_check, also if this node is not the fence master. It
 // succeeds if there are new proofs, good or bad.
 func (w *Worker) fenceCheck(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
-	var domain fencing.Info
+	var domain api.FenceDomain
 	if w.Node.Daemon("fenced").Do(ctx, "GET", "/v1/domain", nil, &domain) == nil && len(domain.Victims) > 0 {
 		return nil,
 			errors.New("a node is being fenced, and a check could delay that; " +

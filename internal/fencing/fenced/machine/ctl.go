@@ -26,7 +26,7 @@ const maxQueue = 4096
 // the loop when the reader is too slow.
 type watcher struct {
 	history bool
-	last    []fencing.Op // what it knows of the history
+	last    []api.FenceOp // what it knows of the history
 	c       chan any
 }
 
@@ -179,9 +179,9 @@ func (m *machine) historyOf(w http.ResponseWriter, r *http.Request) {
 		m.stream(w, r, &watcher{history: true})
 		return
 	}
-	var all []fencing.Op
+	var all []api.FenceOp
 	if m.d.Loop.Do(r.Context(), func() { all = m.Core().History() }) == nil {
-		unixhttp.Reply(w, append([]fencing.Op{}, all...))
+		unixhttp.Reply(w, append([]api.FenceOp{}, all...))
 	}
 }
 

@@ -5,6 +5,7 @@ package machine
 import (
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/history"
@@ -14,7 +15,7 @@ import (
 // past is the history for people. The core never gets any of it back.
 type past struct {
 	*daemon.History
-	ops map[fencing.Op]bool // those of the domain that it has got
+	ops map[api.FenceOp]bool // those of the domain that it has got
 }
 
 // witnessed keeps what has happened to a node.
@@ -29,7 +30,7 @@ func (m *machine) witnessed(w fencing.Witnessed) {
 // recordOps keeps the operations of the domain that are new.
 func (m *machine) recordOps() {
 	ops := m.Core().History()
-	known := make(map[fencing.Op]bool, len(ops))
+	known := make(map[api.FenceOp]bool, len(ops))
 	var news []history.Event
 	for _, op := range ops {
 		known[op] = true

@@ -20,6 +20,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -66,8 +67,8 @@ type machine struct {
 	attempts attempts
 	pipe     *proc.FIFO
 	watchers map[*watcher]bool
-	nodes    []fencing.NodeView // as the watchers know them
-	silent   bool               // the engine gets no good-bye
+	nodes    []api.FenceNode // as the watchers know them
+	silent   bool            // the engine gets no good-bye
 	keep     chan []cluster.NodeID
 	kept     chan struct{} // closed when all of keep was taken
 	saving   saving

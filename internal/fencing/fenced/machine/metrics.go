@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
@@ -42,7 +42,7 @@ func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func metrics(in fencing.Info, tried attempts) *unixhttp.Metrics {
+func metrics(in api.FenceDomain, tried attempts) *unixhttp.Metrics {
 	p := new(unixhttp.Metrics)
 	p.Family("haobox_fence_joined", "Whether this node is a full member of the fence domain.").Sample(in.Complete)
 	p.Family("haobox_fence_members", "Members of the fence domain.").Sample(len(in.Members))
@@ -54,7 +54,7 @@ func metrics(in fencing.Info, tried attempts) *unixhttp.Metrics {
 	}
 	p.Family("haobox_fence_last_timestamp_seconds", "When a node was last fenced.")
 	for _, n := range in.Nodes {
-		if n.LastHow != fencing.HowNone && n.LastHow != fencing.HowMember {
+		if n.LastHow != api.HowNone && n.LastHow != api.HowMember {
 			p.Sample(n.LastTime.Unix(), "node", n.Name)
 		}
 	}

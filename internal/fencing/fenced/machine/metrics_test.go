@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
@@ -26,8 +27,8 @@ func TestMetrics(t *testing.T) {
 	} {
 		tried.add(a)
 	}
-	in := fencing.Info{Complete: true, Members: []cluster.NodeID{1}, Nodes: []fencing.NodeInfo{
-		{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", LastHow: fencing.HowAgent, LastTime: at},
+	in := api.FenceDomain{Complete: true, Members: []cluster.NodeID{1}, Nodes: []api.DomainNode{
+		{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", LastHow: api.HowAgent, LastTime: at},
 		{ID: 3, Name: `n"3`, Victim: true}}}
 	goldentest.Compare(t, "testdata/metrics.golden", metrics(in, tried).String())
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/platform/host"
@@ -215,7 +216,7 @@ func (m *machine) oldQuery(r oldRequest) []byte {
 
 // oldNode is a record of 32 bytes: id, member, victim, last master, last how,
 // padding, and the time in seconds since 1970.
-func oldNode(n fencing.NodeInfo) []byte {
+func oldNode(n api.DomainNode) []byte {
 	order := binary.NativeEndian
 	b := order.AppendUint32(nil, uint32(n.ID))
 	b = order.AppendUint32(b, bit(n.Member))

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/api"
 )
 
 // header is a request of the old tools, for tests.
@@ -63,8 +63,8 @@ func TestOldReply(t *testing.T) {
 		node = binary.NativeEndian.AppendUint32(node, v)
 	}
 	node = binary.NativeEndian.AppendUint64(node, 1388500000)
-	n := fencing.NodeInfo{
-		ID: 2, Member: true, LastMaster: 1, LastHow: fencing.HowExternal, LastTime: time.Unix(1388500000, 0),
+	n := api.DomainNode{
+		ID: 2, Member: true, LastMaster: 1, LastHow: api.HowExternal, LastTime: time.Unix(1388500000, 0),
 	}
 	if diff := cmp.Diff(node, oldNode(n)); diff != "" || len(node) != 32 {
 		t.Errorf("node record of %d bytes (-want +got):\n%s", len(node), diff)

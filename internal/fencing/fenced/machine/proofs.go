@@ -57,7 +57,8 @@ func (m *machine) recallProofs() {
 // the proof, or after saveLimit. After fence_node the ring stands still, so nobody waits.
 func (m *machine) takeProof(ctx context.Context, in *runner.ProofRequest) (any, error) {
 	var refused error
-	if err := m.in(ctx, func() { refused = m.Core().MayTellProof(); m.Step(in.Proof) }); err != nil {
+	if err := m.in(ctx,
+		func() { refused = m.Core().MayTellProof(); m.Step(fencing.Proved{Proof: in.Proof}) }); err != nil {
 		return nil, err
 	}
 	for telling, left := in.Wait, saveLimit; telling && left > 0; left -= toldEvery {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
@@ -115,7 +116,7 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 	if len(dev.addresses) > 1 {
 		name += " at " + dev.addresses[server]
 	}
-	vote := func(verb fencing.Verb, id cluster.NodeID, event string) {
+	vote := func(verb api.VoteVerb, id cluster.NodeID, event string) {
 		m.d.Loop.Post(func() { m.Vote(fencing.Vote{Verb: verb, Node: id, Voter: "z/VM", Event: event}) })
 	}
 	proveAgain := func() { m.d.Loop.Post(func() { m.Step(fencing.ProveAgain{}) }) }
@@ -132,7 +133,7 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 		}
 		works, advised = true, ""
 		for _, id := range dev.nodes {
-			vote(fencing.VerbWatch, id, "")
+			vote(api.VoteWatch, id, "")
 		}
 	}
 	l.Broken = func(err error, advice string) {
@@ -149,9 +150,9 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 	l.Event = func(e smapi.GuestEvent) {
 		switch id, ours := dev.nodes[e.Guest]; {
 		case ours && e.Kind == smapi.GuestLogoff:
-			vote(fencing.VerbOff, id, "logoff of guest "+e.Guest)
+			vote(api.VoteOff, id, "logoff of guest "+e.Guest)
 		case ours && m.provable(ctx, dev, id, "z/VM"):
-			vote(fencing.VerbFailed, id, "guest "+e.Guest+" cannot run on, as after a kernel panic")
+			vote(api.VoteFailed, id, "guest "+e.Guest+" cannot run on, as after a kernel panic")
 		}
 	}
 	dev.listener.Store(&l)
@@ -165,7 +166,7 @@ func (m *machine) noEvents(device string, err error, advice string) {
 }
 
 // vote serves an external voter, such as "haobox vote".
-func (m *machine) vote(ctx context.Context, in *fencing.VoteRequest) (any, error) {
+func (m *machine) vote(ctx context.Context, in *api.VoteRequest) (any, error) {
 	if err := in.Check(); err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
@@ -183,7 +184,7 @@ func (m *machine) vote(ctx context.Context, in *fencing.VoteRequest) (any, error
 		}
 	}
 	var devices []*zvmDevice
-	if v.Verb == fencing.VerbFailed {
+	if v.Verb == api.VoteFailed {
 		if err := m.in(ctx, func() { devices = m.zvmDevices }); err != nil {
 			return nil, err
 		}

@@ -1,4 +1,6 @@
-package api
+//go:build linux
+
+package rgtools
 
 import (
 	"cmp"
@@ -8,13 +10,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/api"
 )
 
 const (
-	// DefaultWidth is the width of clustat's text when standard output is not
+	// defaultWidth is the width of clustat's text when standard output is not
 	// a terminal.
-	DefaultWidth = 80
+	defaultWidth = 80
 	// maxName is the widest column of names.
 	maxName = 64
 	// stateWidth is the column of the state.
@@ -23,9 +25,9 @@ const (
 	xmlVersion = "4.1.1"
 )
 
-// View says what clustat shows.
-type View struct {
-	// Width is that of the terminal in columns; 0 means DefaultWidth.
+// clustatView says what clustat shows.
+type clustatView struct {
+	// Width is that of the terminal in columns; 0 means defaultWidth.
 	Width int
 	// Member and Service restrict the output to one; Service is a full name.
 	Member, Service string
@@ -36,19 +38,21 @@ type View struct {
 }
 
 // time formats t as ctime(3) does, without the line end.
-func (v *View) time(t time.Time) string { return t.In(cmp.Or(v.Zone, time.Local)).Format(time.ANSIC) }
+func (v *clustatView) time(t time.Time) string {
+	return t.In(cmp.Or(v.Zone, time.Local)).Format(time.ANSIC)
+}
 
 // pad cuts or fills s to width bytes, as printf(3) does; fmt counts characters.
 func pad(s string, width int) string { return (s + strings.Repeat(" ", width))[:width] }
 
-// Text is clustat's plain and long output.
-func (s *Status) Text(v View) string {
+// clustatText is clustat's plain and long output.
+func clustatText(s *api.Status, v clustatView) string {
 	if v.Width <= 0 {
-		v.Width = DefaultWidth
+		v.Width = defaultWidth
 	}
 	var b strings.Builder
 	if v.Member != "" {
-		s.members(&b, v)
+		writeMembers(s, &b, v)
 		return b.String()
 	}
 	if v.Service == "" {
@@ -62,39 +66,39 @@ func (s *Status) Text(v View) string {
 			fmt.Fprintf(&b, "Disarmed until %s (%s)\n", v.time(s.DisarmedUntil), s.Disarmed)
 		}
 		b.WriteByte('\n')
-		s.members(&b, v)
+		writeMembers(s, &b, v)
 		b.WriteByte('\n')
 	}
 	if len(s.Services) == 0 {
 		return b.String()
 	}
 	if v.Long {
-		s.long(&b, v)
+		writeServiceDetails(s, &b, v)
 	} else {
-		s.table(&b, v)
+		writeServiceTable(s, &b, v)
 	}
 	return b.String()
 }
 
-// members is the table of nodes.
-func (s *Status) members(b *strings.Builder, v View) {
+// writeMembers is the table of nodes.
+func writeMembers(s *api.Status, b *strings.Builder, v clustatView) {
 	w := min(max(v.Width/2, 1), maxName)
 	fmt.Fprintf(b, " %s%-4.4s %s\n", pad("Member Name", w), "ID", "Status")
 	fmt.Fprintf(b, " %s%-4.4s %s\n", pad("------ ----", w), "----", "------")
-	for _, n := range s.sortedNodes(v.Member) {
-		fmt.Fprintf(b, " %s %4d %s\n", pad(n.Name, w), n.ID, n.words())
+	for _, n := range sortedNodes(s, v.Member) {
+		fmt.Fprintf(b, " %s %4d %s\n", pad(n.Name, w), n.ID, nodeWords(n))
 	}
 }
 
-func (s *Status) sortedNodes(only string) []Node {
-	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n Node) bool {
+func sortedNodes(s *api.Status, only string) []api.Node {
+	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n api.Node) bool {
 		return n.Estranged && !n.Online || only != "" && n.Name != only
 	})
-	slices.SortStableFunc(nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(nodes, func(a, b api.Node) int { return cmp.Compare(a.ID, b.ID) })
 	return nodes
 }
 
-func (n *Node) words() string {
+func nodeWords(n api.Node) string {
 	out := "Offline"
 	if n.Online {
 		out = "Online"
@@ -115,26 +119,26 @@ func (n *Node) words() string {
 	return out
 }
 
-func (s *Status) table(b *strings.Builder, v View) {
+func writeServiceTable(s *api.Status, b *strings.Builder, v clustatView) {
 	a := min(max((v.Width-20)/2, 3), maxName)
 	row := func(name, owner, state string) {
 		fmt.Fprintf(b, " %s %s %s\n", pad(name, a), pad(owner, a), pad(state, stateWidth))
 	}
 	row("Service Name", "Owner (Last)", "State")
 	row("------- ----", "----- ------", "-----")
-	for _, g := range s.sortedServices(v.Service) {
+	for _, g := range sortedServices(s, v.Service) {
 		owner := s.NodeName(g.Owner)
 		switch g.State {
-		case executor.Stopped, executor.Disabled, executor.Error, executor.Failed:
+		case api.ServiceStopped, api.ServiceDisabled, api.ServiceRecoverable, api.ServiceFailed:
 			last := s.NodeName(g.LastOwner)
 			owner = "(" + last[:min(len(last), a-2)] + ")"
 		}
-		row(g.Name, owner, g.stateField())
+		row(g.Name, owner, stateField(g))
 	}
 }
 
 // stateField is the state with the letters of its flags.
-func (g *Service) stateField() string {
+func stateField(g api.Service) string {
 	letters := g.Flags.Letters()
 	state := g.State.String()
 	if letters == "" {
@@ -144,20 +148,20 @@ func (g *Service) stateField() string {
 	return pad(state, w) + "[" + letters + "]"
 }
 
-func (s *Status) sortedServices(only string) []Service {
-	var out []Service
+func sortedServices(s *api.Status, only string) []api.Service {
+	var out []api.Service
 	for _, g := range s.Services {
 		if only == "" || g.Name == only {
 			out = append(out, g)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b Service) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(out, func(a, b api.Service) int { return cmp.Compare(a.Name, b.Name) })
 	return out
 }
 
-func (s *Status) long(b *strings.Builder, v View) {
+func writeServiceDetails(s *api.Status, b *strings.Builder, v clustatView) {
 	b.WriteString("Service Information\n------- -----------\n\n")
-	for _, g := range s.sortedServices(v.Service) {
+	for _, g := range sortedServices(s, v.Service) {
 		names := cmp.Or(strings.Join(g.Flags.Names(), ", "), "none")
 		fmt.Fprintf(b, "Service Name      : %s\n", g.Name)
 		fmt.Fprintf(b, "  Current State   : %s (%d)\n", g.State.String(), g.State)
@@ -196,8 +200,8 @@ func bit(b bool) int {
 	return 0
 }
 
-// XML is the output of clustat -x.
-func (s *Status) XML(v View) string {
+// clustatXML is the output of clustat -x.
+func clustatXML(s *api.Status, v clustatView) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line(`<?xml version="1.0"?>`)
@@ -213,7 +217,7 @@ func (s *Status) XML(v View) string {
 	}
 	if v.Service == "" {
 		line(`  <nodes>`)
-		for _, n := range s.sortedNodes(v.Member) {
+		for _, n := range sortedNodes(s, v.Member) {
 			line(`    <node name="%s" state="%d" local="%d" estranged="%d" rgmanager="%d" rgmanager_master="%d" `+
 				`qdisk="%d" nodeid="0x%08x"/>`,
 				attr(n.Name), bit(n.Online), bit(n.Local), bit(n.Estranged), bit(n.RGManager), bit(n.Master),
@@ -223,7 +227,7 @@ func (s *Status) XML(v View) string {
 	}
 	if v.Member == "" && len(s.Services) > 0 {
 		line(`  <groups>`)
-		for _, g := range s.sortedServices(v.Service) {
+		for _, g := range sortedServices(s, v.Service) {
 			t, reason := transition(g.Transition), ""
 			if g.Reason != "" {
 				reason = fmt.Sprintf(` reason="%s"`, attr(g.Reason))
@@ -242,12 +246,12 @@ func (s *Status) XML(v View) string {
 	return b.String()
 }
 
-// JSON is the output of clustat --json: Status, with names beside the ids,
+// clustatJSON is the output of clustat --json: Status, with names beside the ids,
 // restricted as the text is.
-func (s *Status) JSON(v View) (string, error) {
+func clustatJSON(s *api.Status, v clustatView) (string, error) {
 	out := *s
-	out.Nodes = s.sortedNodes(v.Member)
-	out.Services = s.sortedServices(v.Service)
+	out.Nodes = sortedNodes(s, v.Member)
+	out.Services = sortedServices(s, v.Service)
 	for i := range out.Services {
 		g := &out.Services[i]
 		g.StateName = g.State.String()

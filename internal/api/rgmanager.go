@@ -13,7 +13,6 @@ import (
 	"unicode"
 
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // Status is the answer to GET /v1/status.
@@ -69,14 +68,14 @@ type Node struct {
 
 // Service is a resource group.
 type Service struct {
-	Name       string         `json:"name"` // "service:web"
-	State      executor.State `json:"state"`
-	StateName  string         `json:"stateName"`
-	Flags      executor.Flags `json:"flags"`
-	Owner      uint32         `json:"owner"`
-	LastOwner  uint32         `json:"lastOwner"`
-	Restarts   uint32         `json:"restarts"`
-	Transition time.Time      `json:"transition"`
+	Name       string       `json:"name"` // "service:web"
+	State      ServiceState `json:"state"`
+	StateName  string       `json:"stateName"`
+	Flags      ServiceFlags `json:"flags"`
+	Owner      uint32       `json:"owner"`
+	LastOwner  uint32       `json:"lastOwner"`
+	Restarts   uint32       `json:"restarts"`
+	Transition time.Time    `json:"transition"`
 	// OwnerName and LastOwnerName are for readers of the JSON.
 	OwnerName     string `json:"ownerName,omitempty"`
 	LastOwnerName string `json:"lastOwnerName,omitempty"`
@@ -85,7 +84,7 @@ type Service struct {
 	// Heir is the node that starts it as soon as its owner is proven off; "" for none.
 	Heir string `json:"heir,omitempty"`
 	// Wait is what it waits for.
-	Wait executor.Wait `json:"wait,omitzero"`
+	Wait Wait `json:"wait,omitzero"`
 }
 
 // Changeover is the answer to GET /v1/changeover.
@@ -100,8 +99,8 @@ type Changeover struct {
 // outside the cluster.
 type Rivals struct {
 	// Local says that it is the node that was asked.
-	Local    bool               `json:"local,omitempty"`
-	Findings []executor.Finding `json:"findings,omitempty"`
+	Local    bool      `json:"local,omitempty"`
+	Findings []Finding `json:"findings,omitempty"`
 }
 
 // Request is the body of POST /v1/request: something to do with a service.
@@ -121,7 +120,7 @@ type Request struct {
 // Answer is what a request came to.
 type Answer struct {
 	// Code is rgmanager's result code, 0 or negative.
-	Code executor.Result `json:"code"`
+	Code Result `json:"code"`
 	// Owner is the node that the service runs on now.
 	Owner uint32 `json:"owner,omitempty"`
 	// Text is the code in words.

@@ -1,0 +1,251 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// FenceCode is the result of one device (fenced(8)); 0 is not used.
+type FenceCode uint8
+
+// String returns the text of log lines.
+func (c FenceCode) String() string {
+	words := [...]string{"", "success", "error from agent", "error from fork", "error from ccs", "error no method",
+		"error no device",
+		"error config agent", "error config args", "error config method", "error config device",
+		"error method number", "status on", "status off", "status error", "not asked"}
+	if c >= 1 && int(c) < len(words) {
+		return words[c]
+	}
+	return "error unknown"
+}
+
+// The codes; up to 10 they are those of the original.
+const (
+	CodeSuccess      FenceCode = 1
+	CodeAgent        FenceCode = 2
+	CodeFork         FenceCode = 3
+	CodeConfig       FenceCode = 4
+	CodeNoMethod     FenceCode = 5
+	CodeNoDevice     FenceCode = 6
+	CodeConfigAgent  FenceCode = 7
+	CodeConfigArgs   FenceCode = 8
+	CodeConfigMethod FenceCode = 9
+	CodeConfigDevice FenceCode = 10
+	CodeMethodNumber FenceCode = 11
+	CodeStatusOn     FenceCode = 12
+	CodeStatusOff    FenceCode = 13
+	CodeStatusError  FenceCode = 14
+	CodeNotAsked     FenceCode = 15
+)
+
+// FenceHow says what ended a victim, with the numbers of the original.
+type FenceHow uint8
+
+// String returns the word of fence_tool ls.
+func (h FenceHow) String() string {
+	words := [...]string{"none", "agent", "member", "override", "external"}
+	if int(h) < len(words) {
+		return words[h]
+	}
+	return "unknown"
+}
+
+// The ways in which a node stops being a victim.
+const (
+	HowNone     FenceHow = 0
+	HowAgent    FenceHow = 1 // an agent said that it is off
+	HowMember   FenceHow = 2 // it came back as a clean member
+	HowOverride FenceHow = 3 // a person said so
+	HowExternal FenceHow = 4 // fence_node, elsewhere
+)
+
+// FenceReason says why a node became a victim.
+type FenceReason uint8
+
+// String returns the words of the history.
+func (r FenceReason) String() string {
+	switch r {
+	case ReasonStartup:
+		return "not seen at start"
+	case ReasonNode:
+		return "node failed"
+	case ReasonProcess:
+		return "fence daemon failed"
+	}
+	return "unknown"
+}
+
+// The reasons.
+const (
+	ReasonStartup FenceReason = iota + 1 // never seen since the domain began
+	ReasonNode                           // its node failed
+	ReasonProcess                        // its fence daemon ended, the node is there
+)
+
+// FenceOp is an entry of the replicated history.
+type FenceOp struct {
+	Node cluster.NodeID `json:"node"`
+	Name string         `json:"name"`
+	// Master is the node that did it.
+	Master cluster.NodeID `json:"master"`
+	How    FenceHow       `json:"how"`
+	// Method and Device count from 0, as in log lines; of the last device that
+	// was tried.
+	Method int       `json:"method"`
+	Device int       `json:"device"`
+	Agent  string    `json:"agent"`
+	Code   FenceCode `json:"code"`
+	OK     bool      `json:"ok"`
+	// Start and End are the wall clock of the master.
+	Start time.Time `json:"start"`
+	End   time.Time `json:"end"`
+	// Attempts is how many attempts in a row ended in this way.
+	Attempts int         `json:"attempts"`
+	Reason   FenceReason `json:"reason"`
+	Detail   string      `json:"detail,omitempty"`
+}
+
+// FenceState is what the domain knows of a node.
+type FenceState string
+
+// States of a node, as rgmanager reads them.
+const (
+	// NodeMember: in the fence domain, and has been through a whole change. Only
+	// then may anything run on the node that relies on fencing: until then there
+	// may be nodes that run and were not heard of, and if the node is cut off now,
+	// it comes back as one that did nothing.
+	NodeMember FenceState = "member"
+	// NodeVictim: to be fenced.
+	NodeVictim FenceState = "victim"
+	// NodeOff: fenced, and not back yet.
+	NodeOff FenceState = "off"
+	// NodeLeft: left the domain in order.
+	NodeLeft FenceState = "left"
+	// NodeUnknown: none of these, or about to become a member. Unknown is not
+	// off.
+	NodeUnknown FenceState = "unknown"
+)
+
+// FenceNode is a node as rgmanager sees it. A failed node is safe when State is
+// off or left and Ring is at or past the ring in which it was seen to go, or
+// when Off is: that one survives the node's coming back.
+type FenceNode struct {
+	ID    cluster.NodeID `json:"id"`
+	Name  string         `json:"name"`
+	State FenceState     `json:"state"`
+	// Ring is the last ring whose consequences are in State; 0 while this node
+	// does not know the state of the domain. Of a node that was off and came
+	// back to the cluster without its daemon it is a ring before that.
+	Ring uint64 `json:"ring"`
+	// Off is the ring in which the node was last known to be off.
+	Off uint64 `json:"off"`
+	// OffAt says of a member of Ring that it is proven off and that the others keep
+	// quorum. It is the time of the logoff in Unix milliseconds, and 0 otherwise.
+	OffAt int64 `json:"offAt,omitempty"`
+	// Watched says of this node that a voter would report its failure.
+	Watched bool `json:"watched,omitempty"`
+	// Instance is that of its daemon in Group as a member or victim; 0 if none
+	// is known.
+	Instance uint32 `json:"-"`
+}
+
+// DomainPhase is the state of the newest change, with the numbers of the
+// original.
+type DomainPhase int
+
+// String returns the words of fence_tool ls.
+func (w DomainPhase) String() string {
+	words := [...]string{"none", "quorum", "messages", "fencing"}
+	if w >= 0 && int(w) < len(words) {
+		return words[w]
+	}
+	return strconv.Itoa(int(w))
+}
+
+// States of a change.
+const (
+	PhaseIdle     DomainPhase = 0
+	PhaseQuorum   DomainPhase = 1
+	PhaseMessages DomainPhase = 2
+	PhaseFencing  DomainPhase = 3
+)
+
+// FenceDomain is what fence_tool ls shows.
+type FenceDomain struct {
+	// Joined says that this node is in the domain, Complete that it has been
+	// through a whole change: see StateMember.
+	Joined   bool             `json:"joined"`
+	Complete bool             `json:"complete"`
+	Members  []cluster.NodeID `json:"members"`
+	Victims  []cluster.NodeID `json:"victims"`
+	// VictimNow is the victim of the attempt that runs; between attempts, one
+	// of those that are tried again.
+	VictimNow cluster.NodeID `json:"victim_now"`
+	Master    cluster.NodeID `json:"master"`
+	Wait      DomainPhase    `json:"wait"`
+	// Current says that this node knows the state of the domain; Stale that it
+	// was cut off from the cluster and must be restarted.
+	Current bool `json:"current"`
+	Stale   bool `json:"stale"`
+	// DisarmedUntil is until when nobody is fenced, zero for armed; Disarmed says
+	// who wants that, and why.
+	DisarmedUntil time.Time `json:"disarmed_until,omitzero"`
+	Disarmed      string    `json:"disarmed,omitempty"`
+	// Nodes are all nodes, for fence_tool ls -n.
+	Nodes []DomainNode `json:"nodes"`
+}
+
+// DomainNode is a line of fence_tool ls -n.
+type DomainNode struct {
+	ID         cluster.NodeID `json:"id"`
+	Name       string         `json:"name"`
+	Member     bool           `json:"member"`
+	Victim     bool           `json:"victim"`
+	LastMaster cluster.NodeID `json:"last_master"`
+	LastHow    FenceHow       `json:"last_how"`
+	LastTime   time.Time      `json:"last_time"`
+}
+
+// VoteVerb is what a voter says about a node.
+type VoteVerb string
+
+// The verbs. A report proves nothing: it only makes fenced look.
+const (
+	// VoteWatch promises to report the node's failure, for WatchLease.
+	VoteWatch VoteVerb = "watch"
+	// VoteFailed reports that the node has power but cannot run.
+	VoteFailed VoteVerb = "failed"
+	// VoteOff reports that the node has lost its power.
+	VoteOff VoteVerb = "off"
+)
+
+// maxVoter bounds the name of a voter, in bytes.
+const maxVoter = 64
+
+// VoteRequest is the body of POST /v1/vote on fenced's control socket.
+type VoteRequest struct {
+	Verb VoteVerb `json:"verb"`
+	// Name is a node, or the port of its fence device. With VerbWatch, "" means this node.
+	Name  string `json:"name"`
+	Voter string `json:"voter"`
+}
+
+// Check returns what is wrong with a request, in words for its sender.
+func (r VoteRequest) Check() error {
+	switch {
+	case r.Verb != VoteWatch && r.Verb != VoteFailed && r.Verb != VoteOff:
+		return fmt.Errorf("unknown verb %.32q: use watch, failed or off", r.Verb)
+	case r.Verb != VoteWatch && r.Name == "":
+		return fmt.Errorf("%q needs the name of a node", r.Verb)
+	case r.Voter == "" || len(r.Voter) > maxVoter || strings.ContainsFunc(r.Voter, unicode.IsControl):
+		return errors.New("the voter needs a name of 1 to 64 printable characters")
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package api
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Outcome is what a device has shown.
+type Outcome uint8
+
+// The outcomes.
+const (
+	// OutcomeUnknown is that of an agent that cannot be asked about a node without harm.
+	OutcomeUnknown Outcome = iota
+	// OutcomeWorks means that the device answers and knows the node, or has fenced it.
+	OutcomeWorks
+	OutcomeFailed
+	// OutcomeDenied means that a real fencing lacked the authority. No status disproves that.
+	OutcomeDenied
+)
+
+// DeviceAnswer is what one device has said about a node. Method and Device are names in cluster.conf.
+type DeviceAnswer struct {
+	Method  string  `json:"method"`
+	Device  string  `json:"device"`
+	Outcome Outcome `json:"outcome"`
+	Detail  string  `json:"detail"`
+}
+
+// Failed reports whether the device would not fence the node.
+func (a DeviceAnswer) Failed() bool { return a.Outcome >= OutcomeFailed }
+
+// Proof is what the devices of a node have said last.
+type Proof struct {
+	// By has asked about Node.
+	Node cluster.NodeID `json:"node"`
+	By   cluster.NodeID `json:"by"`
+	// Sum is SumOf the node in the configuration that was used.
+	Sum uint64 `json:"sum"`
+	// Time is when it ended. Since is when the proofs began to fail, or to work.
+	Time  time.Time `json:"time"`
+	Since time.Time `json:"since"`
+	// Final marks a real fencing, or the check of a person who insists.
+	Final bool `json:"final,omitempty"`
+	// Answers end for each method at the first device that does not work.
+	Answers []DeviceAnswer `json:"answers"`
+}
+
+// Works reports whether all devices of some method work.
+func (p Proof) Works() bool {
+	return slices.ContainsFunc(p.Answers, func(a DeviceAnswer) bool {
+		return !slices.ContainsFunc(p.Answers, func(o DeviceAnswer) bool {
+			return o.Method == a.Method && o.Outcome != OutcomeWorks
+		})
+	})
+}
+
+// Failure returns the first device that failed, or nil.
+func (p Proof) Failure() *DeviceAnswer {
+	if i := slices.IndexFunc(p.Answers, DeviceAnswer.Failed); i >= 0 {
+		return &p.Answers[i]
+	}
+	return nil
+}
+
+// ProofStatus says how far the fencing of a node is proven.
+type ProofStatus struct {
+	Name string `json:"name"`
+	// Methods says that the node has a fence method, Member that it is in the fence domain.
+	Methods bool `json:"methods"`
+	Member  bool `json:"member"`
+	// Waits says why no proof comes by itself now. It is empty if one does.
+	Waits string `json:"waits,omitempty"`
+	// Proof is the last one, or nil, and By the name of the node that has asked.
+	Proof *Proof `json:"proof,omitempty"`
+	By    string `json:"by,omitempty"`
+	// Changed says that cluster.conf has changed since then, Old that it is older than
+	// ProofLife, and Own that the node has only asked about itself.
+	Changed bool `json:"changed,omitempty"`
+	Old     bool `json:"old,omitempty"`
+	Own     bool `json:"own,omitempty"`
+}
+
+// Proven reports whether the node can be fenced, as far as a proof shows it.
+func (s ProofStatus) Proven() bool {
+	return s.Methods && s.Proof != nil && s.Proof.Works() && !s.Changed && !s.Old && !s.Own
+}
