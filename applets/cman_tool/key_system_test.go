@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform/corosync"
@@ -102,7 +102,7 @@ func TestKey(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				stop, err := rollout.ListenForKeys(e, secret, func(key []byte) error {
+				stop, err := channel.ListenForKeys(e, secret, func(key []byte) error {
 					_, err := sh(2, "umask 377; cat >/etc/corosync/authkey.new", string(key))
 					return err
 				}, func() error {

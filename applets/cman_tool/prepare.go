@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
@@ -173,16 +172,16 @@ func (t *tool) stillRunning(file *config.Config) *config.Config {
 
 // quorateNodes returns the answers of the other nodes of cfg that have quorum, sorted by name. It works without
 // corosync.
-func (t *tool) quorateNodes(cfg *config.Config, local string) (out []confsync.Message) {
-	k := rollout.Known{Keys: rollout.Keys(t.env, cfg), Own: confsync.Message{Node: local}}
-	p, err := rollout.OpenPeers(0, func() rollout.Known { return k }, nil)
+func (t *tool) quorateNodes(cfg *config.Config, local string) (out []rollout.Packet) {
+	k := rollout.PeerState{Keys: rollout.KeysOf(t.env, cfg), Own: rollout.Packet{Node: local}}
+	p, err := rollout.OpenPeers(0, func() rollout.PeerState { return k }, nil)
 	if err != nil {
 		return nil // like nodes that do not answer
 	}
 	defer p.Close()
 	answers := p.Survey(t.ctx, t.env.Clock, joinPatience, t.addresses(cfg, local))
 	for _, name := range slices.Sorted(maps.Keys(answers)) {
-		if answers[name].State == confsync.Quorate {
+		if answers[name].State == rollout.Quorate {
 			out = append(out, answers[name])
 		}
 	}
@@ -199,14 +198,14 @@ func (t *tool) agree(
 		return cfg, nil
 	}
 	var mu sync.Mutex
-	know := func(cfg *config.Config) rollout.Known {
-		return rollout.Known{
-			Keys: rollout.Keys(t.env, cfg), Own: rollout.Self(t.env, local, cfg), File: cfg.Doc.Bytes(),
+	know := func(cfg *config.Config) rollout.PeerState {
+		return rollout.PeerState{
+			Keys: rollout.KeysOf(t.env, cfg), Own: rollout.OwnPacket(t.env, local, cfg), File: cfg.Doc.Bytes(),
 		}
 	}
 	k := know(cfg)
-	known := func() rollout.Known { mu.Lock(); defer mu.Unlock(); return k }
-	p, err := rollout.OpenPeers(rollout.Port(cfg), known, nil)
+	known := func() rollout.PeerState { mu.Lock(); defer mu.Unlock(); return k }
+	p, err := rollout.OpenPeers(rollout.PeerPort(cfg), known, nil)
 	if err != nil { // a daemon answers already
 		p, err = rollout.OpenPeers(0, known, nil)
 	}
@@ -214,7 +213,7 @@ func (t *tool) agree(
 		return nil, err
 	}
 	defer p.Close()
-	err = p.Agree(t.ctx, t.env.Clock, patience, nodes, func(file []byte, from confsync.Message) error {
+	err = p.Agree(t.ctx, t.env.Clock, patience, nodes, func(file []byte, from rollout.Packet) error {
 		doc, err := config.Parse("cluster.conf of "+from.Node, file)
 		if err != nil {
 			return err
@@ -242,7 +241,7 @@ func (t *tool) agree(
 		defer mu.Unlock()
 		cfg, k = next, know(next)
 		return nil
-	}, func(m confsync.Message) { *crypto = m.Crypto })
+	}, func(m rollout.Packet) { *crypto = m.Crypto })
 	return cfg, err
 }
 
@@ -275,7 +274,7 @@ func (t *tool) addresses(cfg *config.Config, local string) map[string]netip.Addr
 			if found := t.lookup(n.Name); len(found) > 0 {
 				mu.Lock()
 				defer mu.Unlock()
-				out[n.Name] = netip.AddrPortFrom(found[0].Unmap(), uint16(rollout.Port(cfg)))
+				out[n.Name] = netip.AddrPortFrom(found[0].Unmap(), uint16(rollout.PeerPort(cfg)))
 			}
 		})
 	}

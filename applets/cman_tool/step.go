@@ -68,7 +68,7 @@ func (t *tool) step(o rollout.Order) (a rollout.Answer) {
 
 // sum identifies a file, and tells nothing about its passwords.
 func (t *tool) sum(cfg *config.Config) []byte {
-	return rollout.Keys(t.env, cfg).Sum(config.Dump(cfg.Doc))
+	return rollout.KeysOf(t.env, cfg).Sum(config.Dump(cfg.Doc))
 }
 
 // checkOwn checks that this node has the file of the order, and can take it.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -83,7 +84,7 @@ func (t tool) switchKey(ctx context.Context, e cluster.Engine, secret, key []byt
 		return cmdline.Fail("haobox key: %v", err)
 	}
 	if len(others) > 0 {
-		if err := rollout.HandKey(ctx, e, secret, key, others); err != nil {
+		if err := channel.HandKey(ctx, e, secret, key, others); err != nil {
 			return cmdline.Fail("haobox key: the cluster keeps its key: %v", err)
 		}
 	}

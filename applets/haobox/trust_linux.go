@@ -14,8 +14,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci/server"
@@ -188,7 +188,7 @@ func (t tool) surveyTrust(ctx context.Context) (*survey, error) {
 	for _, n := range conf.Nodes {
 		var theirs trust.Records
 		why := silent
-		if i := slices.IndexFunc(replies, func(r rollout.Reply) bool { return r.Node == n.Name }); i >= 0 {
+		if i := slices.IndexFunc(replies, func(r channel.Reply) bool { return r.Node == n.Name }); i >= 0 {
 			why = replies[i].Err
 			if why == nil {
 				why = json.Unmarshal(replies[i].Data, &theirs)
@@ -203,7 +203,7 @@ func (t tool) surveyTrust(ctx context.Context) (*survey, error) {
 }
 
 // tellTrust returns the replies of the other members. The error is that of a node without a reply.
-func (t tool) tellTrust(ctx context.Context, file *config.Config, request []byte) ([]rollout.Reply, error) {
+func (t tool) tellTrust(ctx context.Context, file *config.Config, request []byte) ([]channel.Reply, error) {
 	conf, err := t.runningCluster()
 	if err != nil || len(file.Nodes) < 2 {
 		return nil, err
@@ -213,7 +213,7 @@ func (t tool) tellTrust(ctx context.Context, file *config.Config, request []byte
 		return nil, err
 	}
 	defer e.Close()
-	replies, err := rollout.Tell(ctx, t.env, e, conf, trust.Topic, request)
+	replies, err := channel.Tell(ctx, t.env, e, conf, trust.Topic, request)
 	if err == nil {
 		err = errors.New("it is not in the running configuration")
 	}

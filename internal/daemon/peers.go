@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/confsync"
+	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
@@ -24,12 +24,12 @@ func (d *Daemon) answerStarters(e cluster.Engine) {
 		return
 	}
 	state := new(atomic.Int64)
-	state.Store(int64(confsync.Waiting))
+	state.Store(int64(rollout.Waiting))
 	stop, err := e.Watch(func(ev cluster.Event) {
 		if q, is := ev.(cluster.Quorum); is && q.Quorate {
-			state.Store(int64(confsync.Quorate))
+			state.Store(int64(rollout.Quorate))
 		} else if is {
-			state.Store(int64(confsync.Waiting))
+			state.Store(int64(rollout.Waiting))
 		}
 	})
 	if err != nil {
@@ -38,8 +38,8 @@ func (d *Daemon) answerStarters(e cluster.Engine) {
 	ctx, cancel := context.WithCancel(context.Background())
 	newer := make(chan struct{}, 1)
 	known := d.known(e.Local().Name, state)
-	p, err := rollout.OpenPeers(rollout.Port(conf), known, func(q confsync.Message) {
-		if own := known().Own; own.State == confsync.Waiting && q.Version > own.Version {
+	p, err := rollout.OpenPeers(rollout.PeerPort(conf), known, func(q rollout.Packet) {
+		if own := known().Own; own.State == rollout.Waiting && q.Version > own.Version {
 			select {
 			case newer <- struct{}{}:
 			default:
@@ -73,7 +73,7 @@ func (d *Daemon) hearOfKeys(e cluster.Engine) {
 	const settled = time.Minute // after that, the change is over
 	ctx, cancel := context.WithCancel(context.Background())
 	secret := func() []byte { return localnode.Secret(d.Env, d.Conf()) }
-	stop, err := rollout.ListenForKeys(e, secret, rollout.StageKey(d.Env), rollout.UseKey(ctx, d.Env), func() {
+	stop, err := channel.ListenForKeys(e, secret, rollout.StageKey(d.Env), rollout.UseKey(ctx, d.Env), func() {
 		conf := d.Conf()
 		patient := *conf
 		if least := 2*(conf.Totem.Token+conf.Totem.Consensus) +
@@ -99,11 +99,11 @@ func (d *Daemon) hearOfKeys(e cluster.Engine) {
 
 // known returns a function that says what this node runs with. It makes keys
 // only when a file changed: they cost time on purpose.
-func (d *Daemon) known(name string, state *atomic.Int64) func() rollout.Known {
+func (d *Daemon) known(name string, state *atomic.Int64) func() rollout.PeerState {
 	var conf *config.Config
 	var key fileID
-	var k rollout.Known
-	return func() rollout.Known {
+	var k rollout.PeerState
+	return func() rollout.PeerState {
 		d.Refresh()
 		var id fileID
 		now := d.Conf()
@@ -113,11 +113,11 @@ func (d *Daemon) known(name string, state *atomic.Int64) func() rollout.Known {
 		}
 		if now != conf || id != key {
 			conf, key = now, id
-			k = rollout.Known{
-				Keys: rollout.Keys(d.Env, now), File: now.Doc.Bytes(), Own: rollout.Self(d.Env, name, now),
+			k = rollout.PeerState{
+				Keys: rollout.KeysOf(d.Env, now), File: now.Doc.Bytes(), Own: rollout.OwnPacket(d.Env, name, now),
 			}
 		}
-		k.Own.State = confsync.State(state.Load())
+		k.Own.State = rollout.JoinState(state.Load())
 		return k
 	}
 }

@@ -253,22 +253,22 @@ func (e examiner) members(ctx context.Context, f *doctor.Facts) (answer, error) 
 	if os.Geteuid() != 0 { // the key of the cluster is root's
 		return nil, errRoot
 	}
-	keys := rollout.Keys(e.env, f.Conf)
-	self := rollout.Self(e.env, f.Host, f.Conf)
+	keys := rollout.KeysOf(e.env, f.Conf)
+	self := rollout.OwnPacket(e.env, f.Host, f.Conf)
 	self.Version = 0
-	p, err := rollout.OpenPeers(0, func() rollout.Known { return rollout.Known{Keys: keys, Own: self} }, nil)
+	p, err := rollout.OpenPeers(0, func() rollout.PeerState { return rollout.PeerState{Keys: keys, Own: self} }, nil)
 	if err != nil {
 		return nil, err
 	}
 	defer p.Close()
 	nodes := map[string]netip.AddrPort{}
 	for name, a := range e.others(ctx, f) {
-		nodes[name] = netip.AddrPortFrom(a, uint16(rollout.Port(f.Conf)))
+		nodes[name] = netip.AddrPortFrom(a, uint16(rollout.PeerPort(f.Conf)))
 	}
 	heard := p.Survey(ctx, e.env.Clock, memberLimit, nodes)
 	sum, running := keys.Sum(f.Conf.Doc.Bytes()), []byte(nil)
 	if f.Running != nil {
-		running = rollout.Keys(e.env, f.Running).Sum(f.Running.Doc.Bytes())
+		running = rollout.KeysOf(e.env, f.Running).Sum(f.Running.Doc.Bytes())
 	}
 	return func(f *doctor.Facts) { f.Members, f.Sum, f.RunningSum = heard, sum, running }, nil
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/confsync"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -74,7 +74,7 @@ type Facts struct {
 
 	// Members are the answers of other nodes by name. Sum and RunningSum are the
 	// checksums of Conf and Running.
-	Members         map[string]confsync.Message
+	Members         map[string]rollout.Packet
 	Sum, RunningSum []byte
 
 	// Status is nil where corosync is not running.

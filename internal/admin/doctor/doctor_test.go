@@ -11,7 +11,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/confsync"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -51,7 +51,7 @@ func healthy(t *testing.T) *Facts {
 	return &Facts{
 		Silent: map[string]string{}, Host: "cnode1", Arch: "s390x", File: config.Path, Mode: 0o600,
 		Conf: parse(t, conf), Running: parse(t, conf),
-		Members: map[string]confsync.Message{"cnode2": {Version: 4, State: confsync.Quorate, Sum: []byte("same")}},
+		Members: map[string]rollout.Packet{"cnode2": {Version: 4, State: rollout.Quorate, Sum: []byte("same")}},
 		Sum:     []byte("same"), RunningSum: []byte("same"),
 		Status: &cluster.Status{Local: 1, Quorate: true, Total: 3, Needed: 2, Nodes: []cluster.NodeStatus{
 			{Node: cluster.Node{ID: 1, Name: "cnode1"}, State: cluster.NodeMember},
@@ -133,13 +133,13 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			`^warning config the cluster uses version 4.* -> run "cman_tool version -r"`},
 		{"an edit without a new version", func(t *testing.T, f *Facts) { f.Conf = parse(t, conf+"<!-- -->") },
 			`^warning config .*was changed and still has version 4.* -> set config_version to 5`},
-		{"another version on a node", plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 3} }),
+		{"another version on a node", plant(func(f *Facts) { f.Members["cnode2"] = rollout.Packet{Version: 3} }),
 			`^problem members not all nodes .*: this node has version 4, cnode2 has version 3 -> set`},
 		{"a cluster with a newer version",
-			plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 5, State: confsync.Quorate} }),
+			plant(func(f *Facts) { f.Members["cnode2"] = rollout.Packet{Version: 5, State: rollout.Quorate} }),
 			`^problem members the cluster uses a newer .* version 4: cnode2 has version 5 -> cman_tool join`},
 		{"another file with the same version",
-			plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 4, Sum: []byte("other")} }),
+			plant(func(f *Facts) { f.Members["cnode2"] = rollout.Packet{Version: 4, Sum: []byte("other")} }),
 			`^problem members cluster.conf on cnode2 differs.* -> set config_version to 5`},
 		{"a node that does not answer", plant(func(f *Facts) { f.Members = nil }),
 			`^unknown members cnode2 did not say .* -> .*UDP port 5404`},

@@ -10,7 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/cman"
-	"github.com/haobox/haobox/internal/cluster/confsync"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -72,7 +72,7 @@ func members(f *Facts, r *report) string {
 		case n.Name == self:
 		case !heard:
 			silent = append(silent, n.Name)
-		case m.Version > mine.Version && m.State == confsync.Quorate:
+		case m.Version > mine.Version && m.State == rollout.Quorate:
 			newer = append(newer, fmt.Sprintf("%s has version %d", n.Name, m.Version))
 		default:
 			same = append(same, n.Name)

@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -32,56 +31,56 @@ const (
 	corosyncPort = 5405
 )
 
-// Port is the UDP port for configurations: the one below corosync's, which cman
+// PeerPort is the UDP port for configurations: the one below corosync's, which cman
 // used as well, so that firewalls for clusters have it open.
-func Port(cfg *config.Config) int {
+func PeerPort(cfg *config.Config) int {
 	if cfg.Cman.Port > 1 {
 		return cfg.Cman.Port - 1
 	}
 	return corosyncPort - 1
 }
 
-// Keys makes the keys of this node for a configuration.
-func Keys(env platform.Env, cfg *config.Config) confsync.Keys {
+// KeysOf makes the keys of this node for a configuration.
+func KeysOf(env platform.Env, cfg *config.Config) Keys {
 	name, _ := corosyncconf.KeyFile(cfg, corosyncconf.Options{})
 	if key, err := env.FS.ReadFile(name); err == nil {
-		return confsync.NewKeys(key, true, cfg)
+		return NewKeys(key, true, cfg)
 	}
-	return confsync.NewKeys([]byte(corosyncconf.PublicKey(cfg.Name)), false, cfg)
+	return NewKeys([]byte(corosyncconf.PublicKey(cfg.Name)), false, cfg)
 }
 
-// Self describes this node before its corosync is running.
-func Self(env platform.Env, name string, cfg *config.Config) confsync.Message {
-	return confsync.Message{
+// OwnPacket describes this node before its corosync is running.
+func OwnPacket(env platform.Env, name string, cfg *config.Config) Packet {
+	return Packet{
 		Node: name, Version: cfg.Version, Crypto: localnode.Crypto(env),
 		BigEndian: binary.NativeEndian.Uint16([]byte{0, 1}) == 1,
 	}
 }
 
-// Known holds the information that a node shares with its peers.
-type Known struct {
-	Keys confsync.Keys
-	Own  confsync.Message
+// PeerState holds the information that a node shares with its peers.
+type PeerState struct {
+	Keys Keys
+	Own  Packet
 	File []byte
 }
 
 // Peers talks with the other nodes about configurations.
 type Peers struct {
 	conn    *net.UDPConn
-	known   func() Known
-	heard   func(confsync.Message)
-	answers chan confsync.Message
+	known   func() PeerState
+	heard   func(Packet)
+	answers chan Packet
 	idle    sync.WaitGroup
 }
 
 // OpenPeers answers questions on port until Close. known is called for each
 // packet of a node; heard, which may be nil, gets the questions.
-func OpenPeers(port int, known func() Known, heard func(confsync.Message)) (*Peers, error) {
+func OpenPeers(port int, known func() PeerState, heard func(Packet)) (*Peers, error) {
 	conn, err := net.ListenUDP("udp", &net.UDPAddr{Port: port})
 	if err != nil {
 		return nil, fmt.Errorf("answer questions for the configuration: %w", err)
 	}
-	p := &Peers{conn: conn, known: known, heard: heard, answers: make(chan confsync.Message, 64)}
+	p := &Peers{conn: conn, known: known, heard: heard, answers: make(chan Packet, 64)}
 	p.idle.Go(p.receive)
 	return p, nil
 }
@@ -93,8 +92,8 @@ func (p *Peers) Close() {
 }
 
 func (p *Peers) receive() {
-	b := make([]byte, confsync.PacketSize+1)
-	var k Known
+	b := make([]byte, PacketSize+1)
+	var k PeerState
 	var looked time.Time
 	for {
 		n, from, err := p.conn.ReadFromUDPAddrPort(b)
@@ -128,14 +127,14 @@ func (p *Peers) receive() {
 }
 
 // send sends a question to a node; one that is lost is repeated.
-func (p *Peers) send(k Known, q confsync.Message, to netip.AddrPort) {
+func (p *Peers) send(k PeerState, q Packet, to netip.AddrPort) {
 	_, _ = p.conn.WriteToUDPAddrPort(k.Keys.Seal(q), to)
 }
 
 // round passes answers to done until it returns true or it is time to ask again.
 // The error is that of ctx, or errGone when over delivers.
 func (p *Peers) round(
-	ctx context.Context, clock platform.Clock, over <-chan time.Time, done func(confsync.Message) bool,
+	ctx context.Context, clock platform.Clock, over <-chan time.Time, done func(Packet) bool,
 ) error {
 	again, stop := clock.After(askEvery)
 	defer stop()
@@ -162,9 +161,9 @@ func (p *Peers) round(
 // Nodes of another byte order are an error: corosync would not join them.
 func (p *Peers) Agree(
 	ctx context.Context, clock platform.Clock, patience time.Duration, nodes map[string]netip.AddrPort,
-	take func(file []byte, from confsync.Message) error, member func(confsync.Message),
+	take func(file []byte, from Packet) error, member func(Packet),
 ) error {
-	answers := map[string]confsync.Message{}
+	answers := map[string]Packet{}
 	over, stop := clock.After(patience)
 	defer stop()
 	id := rand.Uint64()
@@ -175,23 +174,23 @@ func (p *Peers) Agree(
 		for _, to := range nodes {
 			p.send(k, q, to)
 		}
-		var best confsync.Message
+		var best Packet
 		var other, final bool
 		var foreign error
-		err := p.round(ctx, clock, over, func(m confsync.Message) bool {
+		err := p.round(ctx, clock, over, func(m Packet) bool {
 			if _, listed := nodes[m.Node]; !listed || m.ID != id {
 				return false
 			}
-			if m.BigEndian != k.Own.BigEndian && (m.State != confsync.Starting || m.Node < k.Own.Node) {
+			if m.BigEndian != k.Own.BigEndian && (m.State != Starting || m.Node < k.Own.Node) {
 				foreign = fmt.Errorf("node %s has another byte order than this one, "+
 					"and corosync cannot have both in one cluster; see docs/mixed.md for what works", m.Node)
 				return true
 			}
 			answers[m.Node] = m
-			if m.State != confsync.Starting {
+			if m.State != Starting {
 				member(m)
 			}
-			best, other, final = confsync.Choose(k.Own, len(nodes), answers)
+			best, other, final = Choose(k.Own, len(nodes), answers)
 			return other || final
 		})
 		err = cmp.Or(err, foreign)
@@ -208,12 +207,12 @@ func (p *Peers) Agree(
 			err = take(file, best)
 		}
 		switch {
-		case errors.Is(err, errGone) && best.State != confsync.Quorate:
+		case errors.Is(err, errGone) && best.State != Quorate:
 			delete(answers, best.Node) // it starts as well, and is back soon
 		case err != nil:
 			return fmt.Errorf("node %s has version %d of cluster.conf, this node %d: %w",
 				best.Node, best.Version, k.Own.Version, err)
-		case best.State == confsync.Quorate:
+		case best.State == Quorate:
 			return nil
 		}
 	}
@@ -224,8 +223,8 @@ func (p *Peers) Agree(
 // node adopts.
 func (p *Peers) Survey(
 	ctx context.Context, clock platform.Clock, patience time.Duration, nodes map[string]netip.AddrPort,
-) map[string]confsync.Message {
-	answers := map[string]confsync.Message{}
+) map[string]Packet {
+	answers := map[string]Packet{}
 	over, stop := clock.After(patience)
 	defer stop()
 	k := p.known()
@@ -236,7 +235,7 @@ func (p *Peers) Survey(
 				p.send(k, k.Own, to)
 			}
 		}
-		err := p.round(ctx, clock, over, func(m confsync.Message) bool {
+		err := p.round(ctx, clock, over, func(m Packet) bool {
 			if _, listed := nodes[m.Node]; listed && m.ID == k.Own.ID {
 				answers[m.Node] = m
 			}
@@ -257,7 +256,7 @@ var (
 )
 
 // fetch gets the file of a node, part by part.
-func (p *Peers) fetch(ctx context.Context, clock platform.Clock, k Known, from netip.AddrPort) ([]byte, error) {
+func (p *Peers) fetch(ctx context.Context, clock platform.Clock, k PeerState, from netip.AddrPort) ([]byte, error) {
 	over, stop := clock.After(fetchLimit)
 	defer stop()
 	var file []byte
@@ -266,9 +265,9 @@ func (p *Peers) fetch(ctx context.Context, clock platform.Clock, k Known, from n
 		q.ID = rand.Uint64()
 		q = k.Keys.Ask(q, i, len(file))
 		p.send(k, q, from)
-		var m confsync.Message
+		var m Packet
 		answered := false
-		err := p.round(ctx, clock, over, func(a confsync.Message) bool {
+		err := p.round(ctx, clock, over, func(a Packet) bool {
 			m, answered = a, a.ID == q.ID
 			return answered
 		})

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
@@ -19,30 +18,30 @@ import (
 // node is a node of TestAgree.
 type node struct {
 	mu sync.Mutex
-	k  Known
+	k  PeerState
 	p  *Peers
 }
 
-func (n *node) known() Known { n.mu.Lock(); defer n.mu.Unlock(); return n.k }
+func (n *node) known() PeerState { n.mu.Lock(); defer n.mu.Unlock(); return n.k }
 
 // TestAgree: nodes that start at once end with the newest file, a quorate member
 // has the last word, and a node of another byte order is refused.
 func TestAgree(t *testing.T) {
 	t.Parallel()
-	const starting, waiting, quorate = confsync.Starting, confsync.Waiting, confsync.Quorate
+	const starting, waiting, quorate = Starting, Waiting, Quorate
 	for _, tc := range []struct {
 		name     string
 		versions []int // of the nodes a, b, ...
-		states   []confsync.State
+		states   []JoinState
 		want     []int // 0: not asked
 		foreign  int   // index of a node with another byte order
 		err      string
 	}{
-		{"all start, one is old", []int{1, 2, 2}, []confsync.State{starting, starting, starting},
+		{"all start, one is old", []int{1, 2, 2}, []JoinState{starting, starting, starting},
 			[]int{2, 2, 2}, -1, ""},
-		{"the cluster has a newer one", []int{1, 3}, []confsync.State{starting, quorate}, []int{3, 0}, -1, ""},
-		{"the cluster has an older one", []int{4, 3}, []confsync.State{starting, quorate}, []int{3, 0}, -1, ""},
-		{"another byte order", []int{1, 1}, []confsync.State{starting, waiting}, []int{1, 0}, 1,
+		{"the cluster has a newer one", []int{1, 3}, []JoinState{starting, quorate}, []int{3, 0}, -1, ""},
+		{"the cluster has an older one", []int{4, 3}, []JoinState{starting, quorate}, []int{3, 0}, -1, ""},
+		{"another byte order", []int{1, 1}, []JoinState{starting, waiting}, []int{1, 0}, 1,
 			"node b has another byte order"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -75,12 +74,12 @@ func TestAgree(t *testing.T) {
 						}
 					}
 					err := n.p.Agree(t.Context(), platform.SystemClock{}, time.Minute, others,
-						func(file []byte, from confsync.Message) error {
+						func(file []byte, from Packet) error {
 							n.mu.Lock()
 							defer n.mu.Unlock()
 							n.k.Own.Version, n.k.File = from.Version, file
 							return nil
-						}, func(confsync.Message) {})
+						}, func(Packet) {})
 					if (err == nil) != (tc.err == "") || err != nil && !strings.Contains(err.Error(), tc.err) {
 						t.Errorf("node %s: %v, want %q", n.k.Own.Node, err, tc.err)
 					}
@@ -98,7 +97,7 @@ func TestAgree(t *testing.T) {
 	}
 }
 
-func known(t *testing.T, name string, version int) Known {
+func known(t *testing.T, name string, version int) PeerState {
 	t.Helper()
 	text := fmt.Sprintf(`<cluster name="c" config_version="%d">%s</cluster>`, version,
 		strings.Repeat("<!-- long -->", 100))
@@ -107,8 +106,8 @@ func known(t *testing.T, name string, version int) Known {
 		t.Fatal(err)
 	}
 	cfg := config.Decode(doc)
-	return Known{
-		Keys: confsync.NewKeys([]byte("key"), true, cfg), Own: confsync.Message{Node: name, Version: version},
+	return PeerState{
+		Keys: NewKeys([]byte("key"), true, cfg), Own: Packet{Node: name, Version: version},
 		File: []byte(text),
 	}
 }

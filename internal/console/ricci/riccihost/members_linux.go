@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
@@ -37,7 +38,7 @@ type Outcome struct {
 }
 
 // ConfHandler answers CheckTopic or SetTopic. The checks look at disks and run agents, so env must not be confined.
-func ConfHandler(env platform.Env, topic string, infof func(format string, args ...any)) rollout.Handler {
+func ConfHandler(env platform.Env, topic string, infof func(format string, args ...any)) channel.Handler {
 	return func(ctx context.Context, from string, file []byte) ([]byte, error) {
 		if topic == SetTopic {
 			infof("node %s sends a cluster.conf", from)
@@ -61,7 +62,7 @@ func forMember(ctx context.Context, env platform.Env, topic string, file []byte)
 }
 
 // FingerprintHandler answers FingerprintTopic.
-func FingerprintHandler(env platform.Env) rollout.Handler {
+func FingerprintHandler(env platform.Env) channel.Handler {
 	return func(context.Context, string, []byte) ([]byte, error) {
 		print, err := OwnFingerprint(env.FS)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -74,7 +75,7 @@ func FingerprintHandler(env platform.Env) rollout.Handler {
 // tell asks those hosts that are other members of the cluster that runs here. conf is its running configuration.
 func tell(
 	ctx context.Context, env platform.Env, conf *config.Config, hosts []string, topic string, payload []byte,
-) []rollout.Reply {
+) []channel.Reply {
 	// On the embedded engine, joining would make a member of a node that is stopped.
 	e, err := localnode.Observe(ctx, env, conf, corosync.Config{})
 	if err != nil {
@@ -85,17 +86,17 @@ func tell(
 	if err != nil || !slices.Contains(s.Members(), s.Local) {
 		return nil
 	}
-	var replies []rollout.Reply
+	var replies []channel.Reply
 	e, err = localnode.OpenEngine(ctx, env, conf, corosync.Config{})
 	if err == nil {
 		defer e.Close()
-		replies, err = rollout.TellSome(ctx, env, e, conf, topic, payload, func(node string) bool {
+		replies, err = channel.TellSome(ctx, env, e, conf, topic, payload, func(node string) bool {
 			return slices.Contains(hosts, node)
 		})
 	}
 	if err != nil {
 		for _, host := range hosts {
-			replies = append(replies, rollout.Reply{Node: host, Err: err})
+			replies = append(replies, channel.Reply{Node: host, Err: err})
 		}
 	}
 	return replies
@@ -133,14 +134,14 @@ func memberFingerprint(ctx context.Context, env platform.Env, host string) (prin
 // running member, and otherwise through its ricci with viaRicci. The results are in the order of the hosts.
 func (c *Client) deliver(ctx context.Context, hosts []string, topic string, file []byte,
 	viaRicci func(*Session) (confchange.Plan, error)) ([]confchange.Plan, []error) {
-	replies := map[string]rollout.Reply{}
+	replies := map[string]channel.Reply{}
 	if conf, err := localnode.ReadConfig(c.Env, config.RunningPath, localnode.Running); err == nil && len(hosts) > 0 {
 		for _, r := range tell(ctx, c.Env, conf, hosts, topic, file) {
 			replies[r.Node] = r
 		}
 		if local := localName(ctx, c.Env, conf); slices.Contains(hosts, local) {
 			data, err := forMember(ctx, c.Env, topic, file)
-			replies[local] = rollout.Reply{Data: data, Err: err}
+			replies[local] = channel.Reply{Data: data, Err: err}
 		}
 	}
 	return inParallel(hosts, func(host string) (confchange.Plan, error) {
@@ -155,7 +156,7 @@ func (c *Client) deliver(ctx context.Context, hosts []string, topic string, file
 			return o.Plan, nil
 		}
 		p, err := c.plan(ctx, host, viaRicci)
-		if err != nil && asked && !errors.Is(r.Err, rollout.ErrNotMember) {
+		if err != nil && asked && !errors.Is(r.Err, channel.ErrNotMember) {
 			err = fmt.Errorf("%w; and without ricci: %w", err, r.Err)
 		}
 		return p, err

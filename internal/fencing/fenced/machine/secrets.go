@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon"
@@ -141,7 +141,7 @@ func (m *machine) exchange(ctx context.Context) (s secrets.Survey, err error) {
 	// The second round passes on what one member had and another lacks.
 	for range 2 {
 		sent, _ := json.Marshal(own) // strings and numbers
-		replies, err := rollout.Tell(ctx, m.d.Env, e, conf, secretsTopic, sent)
+		replies, err := channel.Tell(ctx, m.d.Env, e, conf, secretsTopic, sent)
 		if err != nil {
 			return s, err
 		}
@@ -158,7 +158,7 @@ func (m *machine) exchange(ctx context.Context) (s secrets.Survey, err error) {
 		}
 		for i, r := range replies {
 			h := secrets.Compare(r.Node, own, theirs[i])
-			h.Down = errors.Is(r.Err, rollout.ErrNotMember)
+			h.Down = errors.Is(r.Err, channel.ErrNotMember)
 			if r.Err != nil && !h.Down {
 				h.Error = r.Err.Error()
 			}

@@ -3,15 +3,15 @@
 package machine
 
 import (
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 )
 
-// topics are the requests that other members can make with rollout.Tell. A handler
+// topics are the requests that other members can make with channel.Tell. A handler
 // runs outside the daemon's loop, and inside its sandbox.
-func (m *machine) topics() map[string]rollout.Handler {
-	all := map[string]rollout.Handler{}
+func (m *machine) topics() map[string]channel.Handler {
+	all := map[string]channel.Handler{}
 	all[riccihost.CheckTopic] = riccihost.ConfHandler(m.agents, riccihost.CheckTopic, m.d.Infof)
 	all[riccihost.SetTopic] = riccihost.ConfHandler(m.agents, riccihost.SetTopic, m.d.Infof)
 	all[riccihost.FingerprintTopic] = riccihost.FingerprintHandler(m.d.Env)
@@ -22,7 +22,7 @@ func (m *machine) topics() map[string]rollout.Handler {
 
 // hearMembers serves the members' channel until the daemon ends.
 func (m *machine) hearMembers() {
-	stop, err := rollout.Serve(m.d.Env, m.engine, m.Conf, m.topics())
+	stop, err := channel.Serve(m.d.Env, m.engine, m.Conf, m.topics())
 	if err != nil {
 		m.d.Warnf("other members cannot send files and requests to this node: %v", err)
 		return

@@ -1,6 +1,6 @@
 //go:build linux
 
-package rollout
+package channel
 
 import (
 	"bytes"
@@ -91,19 +91,17 @@ func (b *bus) serve(id cluster.NodeID, env platform.Env, conf *config.Config) {
 		b.t.Fatal(err)
 	}
 	b.t.Cleanup(stop)
-	ctx, cancel := context.WithCancel(b.t.Context())
-	defer cancel()
-	g, events, err := join(ctx, b.open(id), ChannelGroup)
+	g, err := JoinGroup(b.t.Context(), b.open(id), Group)
 	if err != nil {
 		b.t.Fatal(err)
 	}
 	for seen := false; !seen; {
-		v, _ := (<-events).(cluster.View)
+		v, _ := (<-g.events).(cluster.View)
 		for _, m := range v.Members {
 			seen = seen || m.Node == id && m != g.Self()
 		}
 	}
-	(&teller{group: g, events: events}).leave(ctx)
+	g.Close()
 }
 
 func TestTell(t *testing.T) {
@@ -145,11 +143,11 @@ func TestTell_Stranger(t *testing.T) {
 	t.Parallel()
 	env, conf := keyed(t, "", 0), fiveNodes(t, "S3CRET")
 	b := newBus(t, env, conf)
-	g, events, err := join(t.Context(), b.open(1), ChannelGroup) // with the id of the node that asks
+	g, err := JoinGroup(t.Context(), b.open(1), Group) // with the id of the node that asks
 	if err != nil {
 		t.Fatal(err)
 	}
-	<-events // the first view
+	<-g.events // the first view
 	const text = "for members only"
 	got, err := Tell(t.Context(), env, b.open(1), conf, "echo", []byte(text))
 	if err != nil || string(got[0].Data) != "n1 said "+text {
@@ -158,7 +156,7 @@ func TestTell_Stranger(t *testing.T) {
 	// record returns the envelopes up to the next reply.
 	record := func() (all []envelope) {
 		for len(all) == 0 || all[len(all)-1].Kind != kindReply {
-			if ev, is := (<-events).(cluster.Message); is {
+			if ev, is := (<-g.events).(cluster.Message); is {
 				m, _ := decodeEnvelope(ev.Payload)
 				all = append(all, m)
 			}

@@ -1,4 +1,4 @@
-package confsync
+package rollout
 
 import (
 	"bytes"
@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
-func conf(t testing.TB, devices string) *config.Config {
+func withDevices(t testing.TB, devices string) *config.Config {
 	t.Helper()
 	doc, err := config.Parse("cluster.conf",
 		[]byte(`<cluster name="c" config_version="2"><fencedevices>`+devices+`</fencedevices></cluster>`))
@@ -47,19 +47,19 @@ func TestKeys_File(t *testing.T) {
 		{"public key, a stranger offers a file to a node with a named secret", false, named, none, false, false},
 	} {
 		key := []byte("key")
-		b := NewKeys(key, tc.secret, conf(t, tc.answers))
+		b := NewKeys(key, tc.secret, withDevices(t, tc.answers))
 		if tc.otherKey {
 			key = []byte("another")
 		}
-		a := NewKeys(key, tc.secret, conf(t, tc.asks))
+		a := NewKeys(key, tc.secret, withDevices(t, tc.asks))
 		var got []byte
 		for i := range a.Files {
 			for got = nil; len(got) < len(file); {
-				q, ok := b.Open(a.Seal(a.Ask(Message{ID: 7, Node: "a", Version: 1}, i, len(got))))
+				q, ok := b.Open(a.Seal(a.Ask(Packet{ID: 7, Node: "a", Version: 1}, i, len(got))))
 				if !ok {
 					break
 				}
-				r, ok := a.Open(b.Seal(b.Reply(q, Message{Node: "b", Version: 2}, file)))
+				r, ok := a.Open(b.Seal(b.Reply(q, Packet{Node: "b", Version: 2}, file)))
 				if !ok || r.ID != 7 || !r.Answer || r.Version != 2 {
 					t.Fatalf("%s: answer %+v, %v", tc.name, r, ok)
 				}
@@ -82,44 +82,44 @@ func TestKeys_File(t *testing.T) {
 // TestSeal_Size: a question is as long as the longest answer.
 func TestSeal_Size(t *testing.T) {
 	t.Parallel()
-	k := NewKeys([]byte("key"), true, conf(t, ""))
-	long := Message{
+	k := NewKeys([]byte("key"), true, withDevices(t, ""))
+	long := Packet{
 		ID: 1<<64 - 1, Node: "a-node-with-a-rather-long-name.example.com", Version: 1 << 31, State: Quorate,
 		BigEndian: true, Crypto: corosyncconf.Crypto{Cipher: "aes256", Hash: "sha512"},
 	}
 	r := k.Reply(k.Ask(long, 0, 0), long, make([]byte, MaxFile))
-	if a, q := len(k.Seal(r)), len(k.Seal(Message{})); a != PacketSize || q != PacketSize {
+	if a, q := len(k.Seal(r)), len(k.Seal(Packet{})); a != PacketSize || q != PacketSize {
 		t.Errorf("answer %d bytes, question %d, want %d", a, q, PacketSize)
 	}
 }
 
 func TestChoose(t *testing.T) {
 	t.Parallel()
-	m := func(node string, version int, s State) Message {
-		return Message{Node: node, Version: version, State: s}
+	m := func(node string, version int, s JoinState) Packet {
+		return Packet{Node: node, Version: version, State: s}
 	}
 	for _, tc := range []struct {
 		name    string
 		own     int
-		answers []Message
+		answers []Packet
 		from    string
 		final   bool
 	}{
 		{"nobody yet", 1, nil, "", false},
-		{"all agree", 1, []Message{m("a", 1, Starting), m("b", 1, Waiting)}, "", true},
-		{"one is missing", 1, []Message{m("a", 1, Waiting)}, "", false},
-		{"the cluster has a newer one", 1, []Message{m("a", 3, Quorate)}, "a", true},
-		{"the cluster has an older one", 4, []Message{m("a", 3, Quorate)}, "a", true},
-		{"the cluster has the same", 3, []Message{m("a", 3, Quorate)}, "", true},
-		{"the cluster counts, not who starts", 1, []Message{m("a", 9, Starting), m("b", 2, Quorate)}, "b", true},
-		{"the highest of those that start", 1, []Message{m("a", 2, Starting), m("b", 3, Waiting)}, "b", false},
-		{"others have an older one", 3, []Message{m("a", 2, Starting), m("b", 3, Waiting)}, "", false},
+		{"all agree", 1, []Packet{m("a", 1, Starting), m("b", 1, Waiting)}, "", true},
+		{"one is missing", 1, []Packet{m("a", 1, Waiting)}, "", false},
+		{"the cluster has a newer one", 1, []Packet{m("a", 3, Quorate)}, "a", true},
+		{"the cluster has an older one", 4, []Packet{m("a", 3, Quorate)}, "a", true},
+		{"the cluster has the same", 3, []Packet{m("a", 3, Quorate)}, "", true},
+		{"the cluster counts, not who starts", 1, []Packet{m("a", 9, Starting), m("b", 2, Quorate)}, "b", true},
+		{"the highest of those that start", 1, []Packet{m("a", 2, Starting), m("b", 3, Waiting)}, "b", false},
+		{"others have an older one", 3, []Packet{m("a", 2, Starting), m("b", 3, Waiting)}, "", false},
 	} {
-		answers := map[string]Message{}
+		answers := map[string]Packet{}
 		for _, a := range tc.answers {
 			answers[a.Node] = a
 		}
-		best, other, final := Choose(Message{Version: tc.own}, 2, answers)
+		best, other, final := Choose(Packet{Version: tc.own}, 2, answers)
 		if !other {
 			best.Node = ""
 		}
@@ -129,22 +129,22 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-// FuzzDecode: what is in packets of nodes that have the key.
-func FuzzDecode(f *testing.F) {
-	b, _ := json.Marshal(Message{Format: format, ID: 1, Node: "a", Version: 3, Data: []byte("x")})
+// FuzzDecodePacket: what is in packets of nodes that have the key.
+func FuzzDecodePacket(f *testing.F) {
+	b, _ := json.Marshal(Packet{Format: packetFormat, ID: 1, Node: "a", Version: 3, Data: []byte("x")})
 	f.Add(b)
 	f.Add([]byte(`{"f":1,"v":-1}`))
 	f.Add([]byte(`{"f":2}`))
-	k := NewKeys([]byte("key"), true, conf(f, ""))
+	k := NewKeys([]byte("key"), true, withDevices(f, ""))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m, ok := decode(b)
+		m, ok := decodePacket(b)
 		if !ok {
 			return
 		}
 		if m.Version < 0 || m.Offset < 0 || m.Size > MaxFile {
 			t.Errorf("%q: %+v", b, m)
 		}
-		k.Reply(m, Message{}, []byte("file"))
+		k.Reply(m, Packet{}, []byte("file"))
 		k.Part(m, 0)
 	})
 }
@@ -154,9 +154,9 @@ func TestSum(t *testing.T) {
 	t.Parallel()
 	const one, two = `<fencedevice name="a" agent="x" passwd="one"/>`, `<fencedevice name="a" agent="x" passwd="two"/>`
 	for _, secret := range []bool{true, false} {
-		a, b := NewKeys([]byte("key"), secret, conf(t, one)), NewKeys([]byte("key"), secret, conf(t, two))
+		a, b := NewKeys([]byte("key"), secret, withDevices(t, one)), NewKeys([]byte("key"), secret, withDevices(t, two))
 		answer := func(k Keys, file string) []byte {
-			m, ok := a.Open(k.Seal(k.Reply(Message{ID: 1}, Message{Node: "b", Version: 2}, []byte(file))))
+			m, ok := a.Open(k.Seal(k.Reply(Packet{ID: 1}, Packet{Node: "b", Version: 2}, []byte(file))))
 			if !ok {
 				t.Fatal("no answer")
 			}

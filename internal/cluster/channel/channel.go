@@ -1,8 +1,6 @@
 //go:build linux
 
-// This file is the members' channel; see docs/adr/0069.
-
-package rollout
+package channel
 
 import (
 	"cmp"
@@ -18,6 +16,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -25,16 +24,23 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// ChannelGroup is the group of the members' channel.
-const ChannelGroup = "haobox:channel"
+// Group is the group of the members' channel.
+const Group = "haobox:channel"
 
 const (
+	// Limit bounds the work on one request: reading and writing some small files, on a busy machine.
+	Limit = 30 * time.Second
+	// answerMargin is how much longer than Limit a member may take to answer. Our choice.
+	answerMargin = 10 * time.Second
+	// format is the version of the messages. Others are ignored.
+	format = 1
+
 	// MaxPayload is the largest request or reply in bytes. It is that of a cluster.conf.
 	MaxPayload = 8 << 20
 	// maxEnvelope has room for a payload in base64, and is far below cluster.MaxMessage.
 	maxEnvelope = MaxPayload/3*4 + 1<<20
-	// maxOpen is how many exchanges may wait for their request. Our choice: one for each node of the largest cluster,
-	// twice.
+	// maxOpen is how many exchanges may wait for their request. Our choice: two for each node of the largest
+	// cluster.
 	maxOpen = 32
 )
 
@@ -67,7 +73,7 @@ const (
 	kindReply // without Body: the request could not be opened
 )
 
-// envelope is a message of ChannelGroup. Whoever has corosync's key, which may be public, can read and forge it.
+// envelope is a message of Group. Whoever has corosync's key, which may be public, can read and forge it.
 type envelope struct {
 	Format int  `json:"format"`
 	Kind   kind `json:"kind"`
@@ -145,7 +151,7 @@ func Serve(
 ) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &server{env: env, conf: conf, topics: topics}
-	leave, err := serve(e, ChannelGroup, func(ev cluster.Message) job {
+	leave, err := ServeGroup(e, Group, func(ev cluster.Message) Job {
 		m, ok := decodeEnvelope(ev.Payload)
 		switch {
 		case ok && m.Kind == kindHello:
@@ -265,7 +271,7 @@ func Tell(ctx context.Context, env platform.Env, e cluster.Engine, conf *config.
 func TellSome(ctx context.Context, env platform.Env, e cluster.Engine, conf *config.Config, topic string,
 	payload []byte,
 	wanted func(node string) bool) ([]Reply, error) {
-	t := &teller{conf: conf, salt: localnode.Secret(env, conf), replies: map[cluster.NodeID]*Reply{}}
+	t := &asker{conf: conf, salt: localnode.Secret(env, conf), replies: map[cluster.NodeID]*Reply{}}
 	switch {
 	case t.salt == nil:
 		return nil, localnode.ErrNoSecret
@@ -283,7 +289,8 @@ func TellSome(ctx context.Context, env platform.Env, e cluster.Engine, conf *con
 			continue
 		}
 		replies = append(replies, Reply{Node: n.Name, Err: ErrNotMember})
-		if r := &replies[len(replies)-1]; slices.Contains(status.Members(), id) {
+		if slices.Contains(status.Members(), id) {
+			r := &replies[len(replies)-1]
 			r.Err, t.replies[id] = ErrNoAnswer, r
 		}
 	}
@@ -295,18 +302,16 @@ func TellSome(ctx context.Context, env platform.Env, e cluster.Engine, conf *con
 	return replies, nil
 }
 
-// teller is the side that asks, for one exchange.
-type teller struct {
+// asker is the side that asks, for one exchange.
+type asker struct {
 	conf    *config.Config
 	salt    []byte
 	replies map[cluster.NodeID]*Reply // of the members that are asked
 
-	group  cluster.Group
-	events <-chan cluster.Event
-	view   []cluster.Member
+	caller *Caller
 }
 
-func (t *teller) tell(ctx context.Context, e cluster.Engine, body []byte) error {
+func (t *asker) tell(ctx context.Context, e cluster.Engine, body []byte) error {
 	own, err := ecdh.X25519().GenerateKey(rand.Reader)
 	if err != nil {
 		return err
@@ -317,21 +322,20 @@ func (t *teller) tell(ctx context.Context, e cluster.Engine, body []byte) error 
 	if err != nil {
 		return err
 	}
-	life, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if t.group, t.events, err = join(life, e, ChannelGroup); err != nil {
+	t.caller, err = JoinGroup(ctx, e, Group)
+	if err != nil {
 		return err
 	}
-	defer t.leave(life)
-	asker := own.PublicKey().Bytes()
+	defer t.caller.Close()
+	public := own.PublicKey().Bytes()
 	request := envelope{
-		Kind: kindRequest, Asker: asker, Keys: map[cluster.NodeID][]byte{}, Body: all.Seal(nil, nil, body, nil),
+		Kind: kindRequest, Asker: public, Keys: map[cluster.NodeID][]byte{}, Body: all.Seal(nil, nil, body, nil),
 	}
 	ciphers := map[cluster.Member]cipher.AEAD{}
-	unheard := func(x cluster.Member) bool { return t.replies[x.Node] != nil && request.Keys[x.Node] == nil }
-	err = t.round(ctx, envelope{Kind: kindHello, Asker: asker}, unheard, func(from cluster.Member, m envelope) {
+	unanswered := func(x cluster.Member) bool { return t.replies[x.Node] != nil && request.Keys[x.Node] == nil }
+	err = t.round(ctx, envelope{Kind: kindHello, Asker: public}, unanswered, func(from cluster.Member, m envelope) {
 		if a, err := shared(own, m.Public, t.salt,
-			binding(t.conf, t.group.Self().Node, from.Node, asker, m.Public)); err == nil {
+			binding(t.conf, t.caller.Self().Node, from.Node, public, m.Public)); err == nil {
 			ciphers[from], request.Keys[from.Node] = a, a.Seal(nil, nil, key, []byte(asRequest))
 		}
 	})
@@ -354,53 +358,28 @@ func (t *teller) tell(ctx context.Context, e cluster.Engine, body []byte) error 
 		})
 }
 
-// round sends an envelope, and passes the answers of members that owe one to heard, until
+// round sends an envelope, and passes the answers of members that owe one to onAnswer, until
 // none of them is left in the group or their time is over.
-func (t *teller) round(
-	ctx context.Context, sent envelope, owes func(cluster.Member) bool, heard func(cluster.Member, envelope),
+func (t *asker) round(
+	ctx context.Context, sent envelope, owes func(cluster.Member) bool, onAnswer func(cluster.Member, envelope),
 ) error {
-	patience, cancel := context.WithTimeout(ctx, Limit+answerMargin)
-	defer cancel()
-	if err := t.group.Send(sent.bytes()); err != nil {
-		return err
-	}
-	// Once the envelope has come back, all who are in the view have it.
-	for back := false; !back || slices.ContainsFunc(t.view, owes); {
-		select {
-		case <-patience.Done():
-			return ctx.Err()
-		case ev := <-t.events:
-			switch ev := ev.(type) {
-			case cluster.Lost:
-				return ev.Err
-			case cluster.View:
-				t.view = see(t.view, ev, back)
-			case cluster.Message:
-				switch m, ok := decodeEnvelope(ev.Payload); {
-				case !ok || !slices.Equal(m.Asker, sent.Asker):
-				case ev.From == t.group.Self():
-					back = back || m.Kind == sent.Kind
-				case m.Kind == sent.Kind+1 && owes(ev.From):
-					heard(ev.From, m)
-				}
-			}
+	receive := func(ev cluster.Message) (isSent bool) {
+		m, ok := decodeEnvelope(ev.Payload)
+		if !ok || !slices.Equal(m.Asker, sent.Asker) {
+			return false
 		}
-	}
-	return nil
-}
-
-// leave waits until the group is left, so that the next exchange can join it.
-func (t *teller) leave(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, answerMargin)
-	defer cancel()
-	for gone := t.group.Leave() != nil; !gone; {
-		select {
-		case <-ctx.Done():
-			return
-		case ev := <-t.events:
-			v, isView := ev.(cluster.View)
-			_, lost := ev.(cluster.Lost)
-			gone = lost || isView && !v.Has(t.group.Self()) && !v.Transitional
+		if ev.From == t.caller.Self() {
+			return m.Kind == sent.Kind
 		}
+		if m.Kind == sent.Kind+1 && owes(ev.From) {
+			onAnswer(ev.From, m)
+		}
+		return false
 	}
+	done := func() bool { return !slices.ContainsFunc(t.caller.Members, owes) }
+	err := t.caller.Exchange(ctx, Limit+answerMargin, sent.bytes(), receive, done)
+	if errors.Is(err, ErrTimeUp) {
+		return ctx.Err() // The replies of the silent members say so.
+	}
+	return err
 }

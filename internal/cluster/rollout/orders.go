@@ -1,9 +1,5 @@
 //go:build linux
 
-// Package rollout takes the members of the cluster through the steps of a new
-// cluster.conf: the daemons of haobox listen
-// on every node, and "cman_tool version -r" on one of them speaks. It also has
-// the members' channel, on which they send each other what must stay secret: see Tell.
 package rollout
 
 import (
@@ -15,10 +11,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/platform"
 )
@@ -83,7 +80,7 @@ func decode(b []byte) (m message, ok bool) {
 // Listen has do called for each order of another node, one at a time, until
 // stop is called or the engine is gone. stop waits for a running call.
 func Listen(e cluster.Engine, do func(Order) Answer) (stop func(), err error) {
-	return serve(e, Group, func(ev cluster.Message) job {
+	return channel.ServeGroup(e, Group, func(ev cluster.Message) channel.Job {
 		m, ok := decode(ev.Payload)
 		if !ok || m.Answer != nil {
 			return nil
@@ -101,49 +98,6 @@ func Listen(e cluster.Engine, do func(Order) Answer) (stop func(), err error) {
 	})
 }
 
-// job carries out an order and answers it.
-type job func(cluster.Group)
-
-// serve joins a group and passes each message to accept, which returns a job or nil.
-// It runs the jobs that other nodes ordered, one at a time, until stop is called or
-// the engine is gone.
-func serve(e cluster.Engine, group string, accept func(cluster.Message) job) (stop func(), err error) {
-	jobs, over := make(chan job, 16), make(chan struct{})
-	end := sync.OnceFunc(func() { close(over) })
-	g, err := e.Join(group, func(ev cluster.Event) {
-		switch ev := ev.(type) {
-		case cluster.Lost:
-			end()
-		case cluster.Message:
-			if j := accept(ev); j != nil && ev.From.Node != e.Local().ID {
-				select {
-				case jobs <- j:
-				default: // too many orders: this one gets no answer
-				}
-			}
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	var idle sync.WaitGroup
-	idle.Go(func() {
-		for {
-			select {
-			case j := <-jobs:
-				j(g)
-			case <-over:
-				return
-			}
-		}
-	})
-	return func() {
-		end()
-		idle.Wait()
-		_ = g.Leave()
-	}, nil
-}
-
 // Command returns a function that has the cman_tool of this program carry out an order.
 func Command(ctx context.Context, env platform.Env) func(Order) Answer {
 	return func(o Order) (a Answer) {
@@ -152,7 +106,7 @@ func Command(ctx context.Context, env platform.Env) func(Order) Answer {
 		_, err := env.Runner.Run(ctx,
 			platform.Cmd{Path: "/proc/self/exe", Args: []string{"cman_tool", "version", "step"},
 				Env: env.Environ(), Stdin: bytes.NewReader(in), Stdout: &out, Stderr: &out,
-				Limit: o.Limit + answerMargin})
+				Limit: o.Limit + AnswerMargin})
 		if err != nil || json.Unmarshal([]byte(lastLine(out.String())), &a) != nil {
 			return Answer{
 				Error: fmt.Sprint("cman_tool has failed there: ", cmp.Or(err, errors.New(lastLine(out.String())))),
@@ -186,37 +140,36 @@ func cmanTool(ctx context.Context, env platform.Env, environ []string, args ...s
 	return nil
 }
 
-// answerMargin is how much longer than its step a member may take to answer. Our choice.
-const answerMargin = 10 * time.Second
+// AnswerMargin is how much longer than its step a member may take to answer. Our choice.
+const AnswerMargin = 10 * time.Second
 
 // Members talks to one daemon on each of the other members.
 type Members struct {
-	group   cluster.Group
-	events  <-chan cluster.Event
-	cancel  func()
-	round   int
-	view    []cluster.Member
+	caller  *channel.Caller
 	daemons map[cluster.NodeID]cluster.Member
 }
 
+// rounds numbers the orders of this process. A daemon that leads one activation after another is the same
+// asker each time, and must not take a late answer for that to a new order.
+var rounds atomic.Int64
+
 // Call finds out which nodes listen. It fails if one is in the group and does not answer.
 func Call(ctx context.Context, e cluster.Engine) (*Members, error) {
-	life, cancel := context.WithCancel(ctx)
-	g, events, err := join(life, e, Group)
+	caller, err := channel.JoinGroup(ctx, e, Group)
 	if err != nil {
-		cancel()
 		return nil, fmt.Errorf("call the other members: %w", err)
 	}
-	m := &Members{group: g, events: events, cancel: cancel, daemons: map[cluster.NodeID]cluster.Member{}}
-	unknown := func(x cluster.Member) bool { return x.Node != g.Self().Node && !m.Listens(x.Node) }
+	m := &Members{caller: caller, daemons: map[cluster.NodeID]cluster.Member{}}
+	unknown := func(x cluster.Member) bool { return x.Node != caller.Self().Node && !m.Listens(x.Node) }
 	err = m.exchange(ctx, message{Order: Order{Limit: Limit}}, func(from cluster.Member, _ Answer) {
 		if unknown(from) {
 			m.daemons[from.Node] = from
 		}
-	}, func() bool { return !slices.ContainsFunc(m.view, unknown) })
+	}, func() bool { return !slices.ContainsFunc(m.caller.Members, unknown) })
 	if err != nil {
-		if i := slices.IndexFunc(m.view, unknown); i >= 0 {
-			err = fmt.Errorf("node %d: %w; another activation may be under way", m.view[i].Node, err)
+		i := slices.IndexFunc(m.caller.Members, unknown)
+		if i >= 0 {
+			err = fmt.Errorf("node %d: %w; another activation may be under way", m.caller.Members[i].Node, err)
 		}
 		m.Close()
 		return nil, fmt.Errorf("call the other members: %w", err)
@@ -228,10 +181,7 @@ func Call(ctx context.Context, e cluster.Engine) (*Members, error) {
 func (m *Members) Listens(id cluster.NodeID) bool { _, has := m.daemons[id]; return has }
 
 // Close leaves the group.
-func (m *Members) Close() {
-	m.cancel()
-	_ = m.group.Leave()
-}
+func (m *Members) Close() { m.caller.Close() }
 
 // Ask gives an order to nodes that listen, and returns an answer for each of them.
 func (m *Members) Ask(ctx context.Context, o Order, nodes []cluster.NodeID) map[cluster.NodeID]Answer {
@@ -239,7 +189,10 @@ func (m *Members) Ask(ctx context.Context, o Order, nodes []cluster.NodeID) map[
 	for _, id := range nodes {
 		order.To = append(order.To, m.daemons[id])
 	}
-	owes := func(x cluster.Member) bool { _, has := answers[x.Node]; return !has && slices.Contains(m.view, x) }
+	owes := func(x cluster.Member) bool {
+		_, answered := answers[x.Node]
+		return !answered && slices.Contains(m.caller.Members, x)
+	}
 	err := m.exchange(ctx, order, func(from cluster.Member, a Answer) { answers[from.Node] = a },
 		func() bool { return !slices.ContainsFunc(order.To, owes) })
 	for _, id := range nodes {
@@ -250,59 +203,24 @@ func (m *Members) Ask(ctx context.Context, o Order, nodes []cluster.NodeID) map[
 	return answers
 }
 
-// exchange sends an order, and passes its answers to heard until done returns true.
+// exchange sends an order, and passes its answers to onAnswer until done returns true.
 func (m *Members) exchange(
-	ctx context.Context, order message, heard func(cluster.Member, Answer), done func() bool,
+	ctx context.Context, order message, onAnswer func(cluster.Member, Answer), done func() bool,
 ) error {
-	limit := order.Order.Limit + 2*answerMargin
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	m.round++
-	order.Asker, order.Round = m.group.Self(), m.round
-	if err := m.group.Send(order.bytes()); err != nil {
-		return err
-	}
-	// Once the order has come back, all who are in the view have it.
-	for sent := false; !sent || !done(); {
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("no answer within %v", limit)
-		case ev := <-m.events:
-			switch ev := ev.(type) {
-			case cluster.Lost:
-				return ev.Err
-			case cluster.View:
-				m.view = see(m.view, ev, sent)
-			case cluster.Message:
-				switch got, ok := decode(ev.Payload); {
-				case !ok || got.Asker != order.Asker || got.Round != order.Round:
-				case got.Answer == nil:
-					sent = true
-				default:
-					heard(ev.From, *got.Answer)
-				}
-			}
+	limit := order.Order.Limit + 2*AnswerMargin
+	order.Asker, order.Round = m.caller.Self(), int(rounds.Add(1))
+	err := m.caller.Exchange(ctx, limit, order.bytes(), func(ev cluster.Message) (isOrder bool) {
+		got, ok := decode(ev.Payload)
+		if !ok || got.Asker != order.Asker || got.Round != order.Round {
+			return false
 		}
-	}
-	return nil
-}
-
-// see returns the members after a view. Who joins after an order was sent has not got it.
-func see(before []cluster.Member, v cluster.View, sent bool) []cluster.Member {
-	if sent {
-		return slices.DeleteFunc(before, func(x cluster.Member) bool { return !v.Has(x) })
-	}
-	return slices.Clone(v.Members)
-}
-
-// join joins a group and delivers its events to a channel until ctx ends.
-func join(ctx context.Context, e cluster.Engine, group string) (cluster.Group, <-chan cluster.Event, error) {
-	events := make(chan cluster.Event, 64)
-	g, err := e.Join(group, func(ev cluster.Event) {
-		select {
-		case events <- ev:
-		case <-ctx.Done():
+		if got.Answer != nil {
+			onAnswer(ev.From, *got.Answer)
 		}
-	})
-	return g, events, err
+		return got.Answer == nil
+	}, done)
+	if errors.Is(err, channel.ErrTimeUp) {
+		return fmt.Errorf("no answer within %v", limit)
+	}
+	return err
 }

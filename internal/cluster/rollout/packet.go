@@ -1,11 +1,4 @@
-// Package confsync lets a node that starts find out which cluster.conf the
-// cluster uses, before its corosync joins: with an old list of nodes it could
-// break a membership that works.
-//
-// Nodes ask and answer in single packets of one size, encrypted with a key made
-// from the one that corosync uses. This package has the packets and the choice
-// among answers; the socket is the caller's.
-package confsync
+package rollout
 
 import (
 	"crypto/aes"
@@ -27,21 +20,21 @@ const (
 	// so that nobody can use a node to flood others. It fits into the MTU of
 	// 1492 bytes that OSA cards use.
 	PacketSize = 1400
-	// Chunk is how much of a file is in one answer.
-	Chunk = 640
+	// chunkSize is how much of a file is in one answer.
+	chunkSize = 640
 	// MaxFile is the largest file that is fetched.
 	MaxFile = 8 << 20
 
-	// format is the version of the packets; others are ignored.
-	format = 1
+	// packetFormat is the version of the packets; others are ignored.
+	packetFormat = 1
 )
 
-// State is a node's progress in joining the cluster.
-type State int
+// JoinState is a node's progress in joining the cluster.
+type JoinState int
 
 const (
 	// Starting: its corosync is not running yet.
-	Starting State = iota
+	Starting JoinState = iota
 	// Waiting: its corosync runs, without quorum.
 	Waiting
 	// Quorate: it is a member of the cluster, and its configuration is the
@@ -49,17 +42,17 @@ const (
 	Quorate
 )
 
-// Message is a question or an answer. Both say who sends it and what it has.
-type Message struct {
+// Packet is a question or an answer. Both say who sends it and what it has.
+type Packet struct {
 	Format int `json:"f"`
 	// ID is chosen at random by who asks; the answer repeats it.
 	ID     uint64 `json:"id"`
 	Answer bool   `json:"a,omitempty"`
 
-	Node      string `json:"n"`
-	Version   int    `json:"v"` // config_version
-	State     State  `json:"s"`
-	BigEndian bool   `json:"be,omitempty"`
+	Node      string    `json:"n"`
+	Version   int       `json:"v"` // config_version
+	State     JoinState `json:"s"`
+	BigEndian bool      `json:"be,omitempty"`
 	// Crypto is how its corosync protects what it sends.
 	Crypto corosyncconf.Crypto `json:"c"`
 	// Sum tells files of one version apart, see Keys.Sum. Older releases do not
@@ -132,8 +125,8 @@ func (k Keys) Sum(file []byte) []byte {
 }
 
 // Seal makes the packet of a message.
-func (k Keys) Seal(m Message) []byte {
-	m.Format = format
+func (k Keys) Seal(m Packet) []byte {
+	m.Format = packetFormat
 	b, _ := json.Marshal(m) // cannot fail: numbers, strings and bytes
 	a := k.Packet.aead()
 	if room := PacketSize - a.Overhead() - len(b); room > 0 {
@@ -143,33 +136,33 @@ func (k Keys) Seal(m Message) []byte {
 }
 
 // Open returns false for anything that is not a packet of this cluster.
-func (k Keys) Open(packet []byte) (m Message, ok bool) {
+func (k Keys) Open(packet []byte) (m Packet, ok bool) {
 	if len(packet) != PacketSize {
-		return Message{}, false
+		return Packet{}, false
 	}
 	b, err := k.Packet.aead().Open(nil, nil, packet, nil)
 	if err != nil {
-		return Message{}, false
+		return Packet{}, false
 	}
-	return decode(b)
+	return decodePacket(b)
 }
 
-func decode(b []byte) (m Message, ok bool) {
-	if json.Unmarshal(b, &m) != nil || m.Format != format || m.Version < 0 || m.Offset < 0 || m.Size < 0 ||
+func decodePacket(b []byte) (m Packet, ok bool) {
+	if json.Unmarshal(b, &m) != nil || m.Format != packetFormat || m.Version < 0 || m.Offset < 0 || m.Size < 0 ||
 		m.Size > MaxFile || len(m.Node) > 255 {
-		return Message{}, false
+		return Packet{}, false
 	}
 	return m, true
 }
 
 // Ask is the question for a part of the file, with the i-th key.
-func (k Keys) Ask(m Message, i, offset int) Message {
+func (k Keys) Ask(m Packet, i, offset int) Packet {
 	m.Answer, m.Proof, m.Offset = false, k.Files[i].prove(m.ID), offset
 	return m
 }
 
 // Reply makes the answer to q of own, what the node says of itself, and file.
-func (k Keys) Reply(q, own Message, file []byte) Message {
+func (k Keys) Reply(q, own Packet, file []byte) Packet {
 	own.Answer, own.ID = true, q.ID
 	if q.Proof == nil {
 		own.Sum = k.Sum(file)
@@ -179,7 +172,7 @@ func (k Keys) Reply(q, own Message, file []byte) Message {
 	}
 	for _, f := range k.Files {
 		if hmac.Equal(f.prove(q.ID), q.Proof) {
-			part := file[q.Offset:min(len(file), q.Offset+Chunk)]
+			part := file[q.Offset:min(len(file), q.Offset+chunkSize)]
 			own.Offset, own.Size, own.Data = q.Offset, len(file), f.aead().Seal(nil, nil, part, nil)
 			break
 		}
@@ -188,7 +181,7 @@ func (k Keys) Reply(q, own Message, file []byte) Message {
 }
 
 // Part decrypts what an answer has of the file.
-func (k Keys) Part(m Message, i int) (part []byte, ok bool) {
+func (k Keys) Part(m Packet, i int) (part []byte, ok bool) {
 	part, err := k.Files[i].aead().Open(nil, nil, m.Data, nil)
 	return part, err == nil && !k.closed && m.Offset+len(part) <= m.Size
 }
@@ -197,7 +190,7 @@ func (k Keys) Part(m Message, i int) (part []byte, ok bool) {
 // quorate member wins even over a newer local file, which was never activated.
 // Otherwise the highest version wins. final reports that all nodes agree or that
 // the running cluster has answered.
-func Choose(own Message, peers int, answers map[string]Message) (m Message, other, final bool) {
+func Choose(own Packet, peers int, answers map[string]Packet) (m Packet, other, final bool) {
 	same := len(answers) >= peers
 	for _, name := range slices.Sorted(maps.Keys(answers)) {
 		a := answers[name]

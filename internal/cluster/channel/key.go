@@ -1,6 +1,6 @@
 //go:build linux
 
-package rollout
+package channel
 
 import (
 	"context"
@@ -11,8 +11,6 @@ import (
 	"fmt"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/platform"
 )
 
 // KeyGroup is where members get a new key for corosync. What corosync sends may
@@ -20,15 +18,8 @@ import (
 // member (X25519, mixed with the cluster's Secret): who lacks that neither learns a key nor sets one.
 const KeyGroup = "haobox:key"
 
-const (
-	// LocalKey is the value of LocalVariable that makes "cman_tool version -r"
-	// write corosync.conf again, for a key that is new.
-	LocalKey = "key"
-	// stagedKey is where a key waits until all members have it.
-	stagedKey = corosyncconf.KeyPath + ".new"
-	// keyInfo is for HKDF.
-	keyInfo = "haobox key"
-)
+// keyInfo is the info of HKDF for the exchange of a key.
+const keyInfo = "haobox key"
 
 // step is what a message of KeyGroup asks for; an answer repeats it.
 type step string
@@ -70,7 +61,7 @@ func decodeKey(b []byte) (m keyMessage, ok bool) {
 func ListenForKeys(e cluster.Engine, secret func() []byte, stage func(key []byte) error, use func() error,
 	changing func()) (stop func(), err error) {
 	var own *ecdh.PrivateKey
-	return serve(e, KeyGroup, func(ev cluster.Message) job {
+	return ServeGroup(e, KeyGroup, func(ev cluster.Message) Job {
 		m, ok := decodeKey(ev.Payload)
 		if !ok || m.Answer {
 			return nil
@@ -128,17 +119,17 @@ func open(own *ecdh.PrivateKey, secret []byte, m keyMessage, node cluster.NodeID
 func HandKey(ctx context.Context, e cluster.Engine, secret, key []byte, nodes []cluster.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, Limit)
 	defer cancel()
-	g, events, err := join(ctx, e, KeyGroup)
+	caller, err := JoinGroup(ctx, e, KeyGroup)
 	if err != nil {
 		return err
 	}
-	defer g.Leave()
+	defer caller.Close()
 	// all sends an order and returns the answer of each node.
 	all := func(m keyMessage) (map[cluster.NodeID]keyMessage, error) {
-		if err := g.Send(m.bytes()); err != nil {
+		if err := caller.Send(m.bytes()); err != nil {
 			return nil, err
 		}
-		return collect(ctx, events, m, nodes)
+		return collect(ctx, caller.events, m, nodes)
 	}
 	hellos, err := all(keyMessage{Step: stepHello})
 	if err != nil {
@@ -194,20 +185,4 @@ func collect(
 		}
 	}
 	return got, nil
-}
-
-// StageKey keeps a key beside the one in use.
-func StageKey(env platform.Env) func([]byte) error {
-	return func(key []byte) error { return env.FS.WriteFile(stagedKey, key, 0o400) }
-}
-
-// UseKey installs the key and writes a matching corosync.conf. corosync keeps the
-// old key until all nodes reload.
-func UseKey(ctx context.Context, env platform.Env) func() error {
-	return func() error {
-		if err := env.FS.Rename(stagedKey, corosyncconf.KeyPath); err != nil {
-			return err
-		}
-		return cmanTool(ctx, env, append(env.Environ(), LocalVariable+"="+LocalKey), "version", "-r", "-S")
-	}
 }
