@@ -21,7 +21,6 @@
 package main
 
 import (
-	"bufio"
 	_ "embed"
 	"encoding/json"
 	"errors"
@@ -34,6 +33,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"gotest.tools/gotestsum/testjson"
 )
 
 // absentList names the features that no stage has, a line each with the reason.
@@ -145,10 +146,9 @@ func execute(w io.Writer, stage string, command []string) (results []result, cod
 	if err := cmd.Start(); err != nil {
 		return nil, 1, fmt.Errorf("start %s: %w", command[0], err)
 	}
-	r := newReader(stage, w)
-	readErr := r.read(stdout)
+	results, readErr := read(w, stage, stdout)
+	stdout.Close() // after an error of reading, the command would wait to write
 	waitErr := cmd.Wait()
-	results = r.finish()
 	var exit *exec.ExitError
 	switch {
 	case errors.As(waitErr, &exit):
@@ -156,7 +156,7 @@ func execute(w io.Writer, stage string, command []string) (results []result, cod
 	case waitErr != nil:
 		return results, 1, waitErr
 	}
-	if r.failed {
+	if count(results).failed > 0 {
 		code = max(code, 1)
 	}
 	return results, code, readErr
@@ -189,12 +189,6 @@ func merge(first, second []result) []result {
 	return first
 }
 
-// event is a line of test2json; see "go doc test2json".
-type event struct {
-	Action, Package, Test, Output string
-	Key, Value                    string
-}
-
 // result is how a test ended in a stage.
 type result struct {
 	Stage, Package, Test string
@@ -214,122 +208,55 @@ type result struct {
 
 type key struct{ pkg, test string }
 
-// reader turns a stream of events into results and readable text.
-type reader struct {
-	stage   string
-	w       io.Writer
-	output  map[key][]string
-	order   []key
-	results []result
-	failed  bool
-	// timedOut has the tests that said so, and grave the packages that printed a grave word.
-	timedOut map[key]bool
-	grave    map[string]bool
+// progress prints the line of each package as it ends, and notes the packages that print a grave word.
+type progress struct {
+	testjson.EventFormatter
+	w     io.Writer
+	grave map[string]bool
 }
 
-func newReader(stage string, w io.Writer) *reader {
-	return &reader{stage: stage, w: w, output: map[key][]string{}, timedOut: map[key]bool{}, grave: map[string]bool{}}
-}
-
-// read consumes the stream. A line that is not an event is printed as it is: the
-// go command reports what it cannot even start that way.
-func (r *reader) read(in io.Reader) error {
-	sc := bufio.NewScanner(in)
-	sc.Buffer(nil, 64<<20)
-	for sc.Scan() {
-		var e event
-		if line := sc.Bytes(); len(line) == 0 || line[0] != '{' || json.Unmarshal(line, &e) != nil {
-			fmt.Fprintf(r.w, "%s\n", line)
-			continue
-		}
-		r.event(e)
+func (p progress) Event(e testjson.TestEvent, all *testjson.Execution) error {
+	if slices.ContainsFunc(grave, func(word string) bool { return strings.Contains(e.Output, word) }) {
+		p.grave[e.Package] = true
 	}
-	return sc.Err()
-}
-
-func (r *reader) event(e event) {
-	k := key{e.Package, e.Test}
-	switch e.Action {
-	case "build-output":
-		fmt.Fprint(r.w, e.Output)
-	case "build-fail":
-		r.failed = true
-	case "attr":
-		if e.Key == "failure" && e.Value == "timeout" {
-			r.timedOut[k] = true
-		}
-	case "output":
-		if slices.ContainsFunc(grave, func(word string) bool { return strings.Contains(e.Output, word) }) {
-			r.grave[e.Package] = true
-		}
-		if e.Test == "" {
-			r.packageOutput(e)
-			return
-		}
-		if _, ok := r.output[k]; !ok {
-			r.order = append(r.order, k)
-		}
-		r.output[k] = append(r.output[k], e.Output)
-	case "pass", "skip", "fail":
-		if e.Test == "" {
-			if e.Action == "fail" {
-				r.failed = true
-				r.unfinished(e.Package)
-				explained := slices.ContainsFunc(r.results, func(x result) bool {
-					return x.Package == e.Package && x.Action == "fail"
-				})
-				if !explained { // a build, or the end of the program
-					r.results = append(r.results, result{Stage: r.stage, Package: e.Package, Action: "fail"})
-				}
-			}
-			return
-		}
-		r.end(k, e.Action)
+	if strings.HasSuffix(e.Output, "[no test files]\n") {
+		return nil
 	}
+	return p.Format(e, all)
 }
 
-// packageOutput prints the closing line of a package, and everything that a
-// package prints outside of its tests except the bare verdict.
-func (r *reader) packageOutput(e event) {
-	line := strings.TrimSpace(e.Output)
-	if line == "PASS" || line == "FAIL" || line == "" || strings.HasSuffix(line, "[no test files]") {
-		return
+// Err prints a line that is not an event. The go command reports what it cannot even start that way.
+func (p progress) Err(line string) error {
+	_, err := fmt.Fprintln(p.w, line)
+	return err
+}
+
+// read consumes a stream of test2json with gotestsum's reader, and prints the output of the failed tests at the end. A
+// test that never ended has failed.
+func read(w io.Writer, stage string, stream io.Reader) (results []result, err error) {
+	p := progress{testjson.NewEventFormatter(w, "standard-quiet", testjson.FormatOptions{}), w, map[string]bool{}}
+	all, err := testjson.ScanTestOutput(testjson.ScanConfig{Stdout: stream, Handler: p, IgnoreNonJSONOutputLines: true})
+	testjson.PrintSummary(w, all, testjson.SummarizeFailed|testjson.SummarizeErrors|testjson.SummarizeOutput)
+	resultOf := func(action string, t testjson.TestCase) result {
+		return result{Stage: stage, Package: t.Package, Test: t.Test.Name(), Action: action}
 	}
-	fmt.Fprint(r.w, e.Output)
-}
-
-// end records a finished test; the output of a failed one is printed.
-func (r *reader) end(k key, action string) {
-	res := result{Stage: r.stage, Package: k.pkg, Test: k.test, Action: action}
-	switch action {
-	case "fail":
-		r.failed = true
-		res.silent = reason(r.output[k]) == ""
-		fmt.Fprint(r.w, strings.Join(r.output[k], ""))
-	case "skip":
-		res.Reason = reason(r.output[k])
-	}
-	r.results = append(r.results, res)
-	delete(r.output, k)
-}
-
-// unfinished prints what is known of tests that never ended, as after a panic
-// or a timeout, and counts them as failed.
-func (r *reader) unfinished(pkg string) {
-	for _, k := range r.order {
-		if _, open := r.output[k]; open && (pkg == "" || k.pkg == pkg) {
-			r.end(k, "fail")
+	for _, name := range all.Packages() {
+		for _, t := range all.Package(name).Passed {
+			results = append(results, resultOf("pass", t))
 		}
 	}
-}
-
-// finish closes what the end of the stream left open.
-func (r *reader) finish() []result {
-	r.unfinished("")
-	for i, x := range r.results {
-		r.results[i].timedOut = r.timedOut[key{x.Package, x.Test}] && !r.grave[x.Package]
+	for _, t := range all.Skipped() {
+		r := resultOf("skip", t)
+		r.Reason = reason(all.OutputLines(t))
+		results = append(results, r)
 	}
-	return r.results
+	for _, t := range all.Failed() {
+		r := resultOf("fail", t)
+		r.timedOut = t.Attributes["failure"] == "timeout" && !p.grave[t.Package]
+		r.silent = reason(all.OutputLines(t)) == ""
+		results = append(results, r)
+	}
+	return results, err
 }
 
 // reason is the text given to t.Skip: the first line of the output in a form

@@ -29,16 +29,13 @@ func TestReader(t *testing.T) {
 {"Action":"pass","Package":"q"}
 `
 	var w bytes.Buffer
-	r := newReader("race", &w)
-	if err := r.read(strings.NewReader(stream)); err != nil {
+	results, err := read(&w, "race", strings.NewReader(stream))
+	if err != nil {
 		t.Fatal(err)
 	}
-	got := count(r.finish())
+	got := count(results)
 	if want := (totals{passed: 1, failed: 2, skipped: 1}); got != want {
 		t.Errorf("totals: got %v, want %v", got, want)
-	}
-	if !r.failed {
-		t.Error("a stream with a failed test counts as passed")
 	}
 	for _, want := range []string{"not an event\n", "why: it broke\n", "panic: oh\n", "FAIL\tp\t0.1s\n",
 		"ok  \tq\t0.1s\n"} {
@@ -49,7 +46,7 @@ func TestReader(t *testing.T) {
 	if strings.Contains(w.String(), "PASS") {
 		t.Errorf("output has the bare verdict:\n%s", w.String())
 	}
-	for _, res := range r.results {
+	for _, res := range results {
 		if res.Test == "TestB" && res.Reason != "kernel lacks sch_netem: no such file" {
 			t.Errorf("reason of TestB: %q", res.Reason)
 		}
