@@ -210,7 +210,7 @@ test-gfs2: tools ## as root: docs/gfs2.md on one s390x guest with systemd; takes
 	$(MAKE) dist DIST=linux/s390x
 	tools/try-gfs2 dist/haobox-linux-s390x
 
-check: ## as root: gofmt, vet, staticcheck, lints, the builds for all targets, packages
+check: ## as root: golangci-lint, other lints, the builds for all targets, packages
 	tools/check $(CHECKS)
 
 # Two at a time: a case waits most of its time.

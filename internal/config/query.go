@@ -15,10 +15,10 @@ import (
 // The outcomes of a query other than a value.
 var (
 	// ErrNoData is a path that nothing in the file has.
-	//lint:ignore ST1005 the text of the system's error, which scripts see
+	//nolint:staticcheck // the text of the system's error, which scripts see
 	ErrNoData = errors.New("No data available")
 	// ErrBadQuery means that a path is malformed.
-	//lint:ignore ST1005 likewise
+	//nolint:staticcheck // likewise
 	ErrBadQuery = errors.New("Invalid argument")
 )
 

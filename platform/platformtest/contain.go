@@ -17,7 +17,7 @@ for try in 1 2 3 4 5 6 7 8 9 10; do find "$0" -depth -type d -exec rmdir {} + &&
 
 // lifeline is the sweeper's standard input. It closes when this process ends, however it ends.
 //
-//lint:ignore U1000 It keeps the garbage collector from closing the file.
+//nolint:unused // It keeps the garbage collector from closing the file.
 var lifeline *os.File
 
 // Contain moves this process into a control group of its own, which disappears with all

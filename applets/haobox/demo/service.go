@@ -32,7 +32,7 @@ type serviceOptions struct {
 	// luci shows the nodes in a web console, which is reached through door, a
 	// listening socket. playground is "demo luci": no acts, and more nodes.
 	luci, playground bool
-	//lint:ignore U1000 only Linux has this demo
+	//nolint:unused // only Linux has this demo
 	door *os.File
 }
 

@@ -173,7 +173,7 @@ func (c *Client) connect(ctx context.Context, host, address string) (*Session, e
 	}
 	plain, err := dial(short, "tcp", to)
 	if err != nil {
-		//lint:ignore ST1005 the words of the original
+		//nolint:staticcheck // the words of the original
 		return nil, fmt.Errorf("Unable to connect to %s, make sure the ricci server is started: %w", host, err)
 	}
 	conn := tls.Client(plain, &tls.Config{Certificates: []tls.Certificate{*pair}, MinVersion: tls.VersionTLS12,
