@@ -187,7 +187,7 @@ KERNEL_MODULES := af_iucv,vsock_loopback,loop,softdog,veth,bridge,macvlan,bondin
 KERNEL_PACKAGES := busybox-static,lvm2,nfs-kernel-server,mount,iproute2,util-linux,coreutils
 # The packages that need the guest's kernel, or whose formats depend on the byte order.
 # With all tests the guest needs 20 minutes, so test-long runs those.
-KERNEL_TESTS ?= ./ ./platform/... ./applets/mkqdisk ./applets/qdiskd \
+KERNEL_TESTS ?= ./ ./platform/... ./applets/mkqdisk ./internal/quorumdisk/qdiskd/machine \
 	$(addprefix ./internal/,services/agents services/executor quorumdisk hypervisor/zvm/smapi cluster/wire)
 KERNEL_SKIP  ?= ^TestScripts$$|^TestFS_
 test-kernel: tools ## a stage of test-system: tests as s390x on Debian's s390x kernel, under emulation
@@ -241,7 +241,7 @@ bench: build dist tools ## as root: ours and the commands it replaces, in turn: 
 	bin/tools/bench $(BENCHFLAGS)
 	go test -run '^$$' -bench 'NodeLoss|Snapshot|Check' ./internal/services/executor
 	go test -tags system -run '^$$' -bench 'IP_1000Checks|ThousandServices' -benchtime 20x ./internal/services/agents ./internal/config | grep '^Benchmark'
-	go test -tags system -run '^$$' -bench Cycle ./applets/qdiskd # a cycle of 16 nodes on a loop device, and the memory of the daemon
+	go test -tags system -run '^$$' -bench Cycle ./internal/quorumdisk/qdiskd/machine # a cycle of 16 nodes on a loop device, and the memory of the daemon
 
 lab-bench: build tools ## as root: ours, Pacemaker and keepalived on the same nodes, in turn: outages, processor time, memory
 	tools/setup keepalived

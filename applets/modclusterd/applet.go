@@ -22,6 +22,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
@@ -92,14 +93,14 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 // localListener returns the socket that systemd has opened, see sd_listen_fds(3), or else opens it.
 func localListener(ctx context.Context, env platform.Env) (net.Listener, error) {
 	if env.Getenv("LISTEN_PID") == strconv.Itoa(os.Getpid()) {
-		f := os.NewFile(3, modclusterd.Socket)
+		f := os.NewFile(3, api.ModclusterdSocket)
 		defer f.Close()
 		return net.FileListener(f)
 	}
 	if err := env.FS.MkdirAll("/var/run", 0o755); err != nil {
 		return nil, err
 	}
-	return transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(modclusterd.Socket)},
+	return transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(api.ModclusterdSocket)},
 		nil)
 }
 

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/platform"
@@ -209,7 +210,7 @@ func FuzzClientSocket(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		n, _ := pair(t)
 		n.env.FS = host.NewFS(platformtest.ShortDir(t))
-		path := n.env.FS.Path(modclusterd.Socket)
+		path := n.env.FS.Path(api.ModclusterdSocket)
 		go n.accept(t.Context(), must(localListener(t.Context(), n.env)), n.client)
 		platformtest.Private(t, path)
 		if answer := platformtest.Feed(t, platformtest.Dial(t, "unix", path), data); len(answer) > 0 {

@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/confcheck"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
@@ -189,7 +189,7 @@ func (m machine) view(ctx context.Context) (*xmldoc.Element, error) {
 
 func (m machine) modclusterd(ctx context.Context) (*xmldoc.Element, error) {
 	d := transport.Dialer{
-		Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: m.env.FS.Path(modclusterd.Socket)},
+		Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: m.env.FS.Path(api.ModclusterdSocket)},
 		Clock:    m.env.Clock,
 	}
 	conn, err := d.Dial(ctx)

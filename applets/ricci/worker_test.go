@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/console/modclusterd"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
 )
@@ -31,8 +31,8 @@ func TestWorker_OwnView(t *testing.T) {
 <service name="db" autostart="0"><script name="db" file="/etc/init.d/db"/></service></rm></cluster>`)
 	n.Join()
 	n.Run("haobox", "status", "--wait-for", "web=started")
-	check(os.MkdirAll(path.Dir(n.Root+modclusterd.Socket), 0o755))
-	liar, err := net.Listen("unix", n.Root+modclusterd.Socket)
+	check(os.MkdirAll(path.Dir(n.Root+api.ModclusterdSocket), 0o755))
+	liar, err := net.Listen("unix", n.Root+api.ModclusterdSocket)
 	check(err)
 	defer liar.Close()
 	go func() {

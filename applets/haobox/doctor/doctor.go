@@ -1,13 +1,8 @@
-// Package doctor is "haobox doctor": it collects facts about this node, and
-// internal/admin/doctor judges them.
+// Package doctor is the command line of "haobox doctor". internal/admin/doctor collects the facts and judges them.
 package doctor
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -17,9 +12,6 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
-
-// fixLimit bounds each command of "doctor --fix".
-const fixLimit = 30 * time.Second
 
 type tool struct {
 	env platform.Env
@@ -81,13 +73,13 @@ func (t tool) examine(c *cli.Context) error {
 	if c.Bool("fix") && t.env.FS.Path("/") != "/" {
 		return cmdline.Fail("haobox doctor: --fix is for the machine itself: unset HAOBOX_ROOT")
 	}
-	facts, err := t.symptoms(c.Context)
+	facts, err := doctor.Gather(c.Context, t.env)
 	if err != nil {
 		return cmdline.Fail("haobox doctor: %v", err)
 	}
 	all := doctor.Judge(facts)
-	if c.Bool("fix") && t.fix(c.Context, all) {
-		if facts, err = t.symptoms(c.Context); err != nil {
+	if c.Bool("fix") && doctor.Fix(c.Context, t.env, all) {
+		if facts, err = doctor.Gather(c.Context, t.env); err != nil {
 			return cmdline.Fail("haobox doctor: %v", err)
 		}
 		all = doctor.Judge(facts)
@@ -104,43 +96,4 @@ func (t tool) examine(c *cli.Context) error {
 		return exit.With(cmdline.ExitFailed)
 	}
 	return nil
-}
-
-// fix runs the safe commands among findings, and says so before and after each. It
-// reports whether there were any.
-func (t tool) fix(ctx context.Context, all []doctor.Finding) (ran bool) {
-	for _, f := range all {
-		if !f.Safe {
-			continue
-		}
-		ran = true
-		if f.Open != nil {
-			result := "done"
-			if err := openFirewall(ctx, f.Open); err != nil {
-				result = "failed: " + err.Error()
-			}
-			fmt.Fprintf(t.env.Stderr, "%s\n  opening them, now and for good: %s\n", f.Text, result)
-			continue
-		}
-		fmt.Fprintf(t.env.Stderr, "%s\n  running: %s\n", f.Text, f.Fix)
-		var out strings.Builder
-		res, err := t.env.Runner.Run(ctx,
-			platform.Cmd{
-				Path: "/bin/sh", Args: []string{"sh", "-c", f.Fix}, Stdout: &out, Stderr: &out, Limit: fixLimit,
-			})
-		result := "done"
-		switch {
-		case err != nil:
-			result = "failed: " + err.Error()
-		case res.TimedOut:
-			result = fmt.Sprintf("failed: ended after %v", fixLimit)
-		case !res.OK():
-			result = "failed: " + strings.TrimSpace(out.String())
-		}
-		fmt.Fprintf(t.env.Stderr, "  %s\n", result)
-	}
-	if !ran {
-		fmt.Fprintln(t.env.Stderr, "nothing that --fix can do")
-	}
-	return ran
 }

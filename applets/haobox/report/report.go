@@ -1,5 +1,4 @@
-// Package report is "haobox report": it writes an archive for a support case,
-// with all secrets removed.
+// Package report is the command line of "haobox report". internal/admin/report writes the archive.
 package report
 
 import (
@@ -8,17 +7,13 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/report"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
-type tool struct {
-	env platform.Env
-}
-
 // Command returns "haobox report".
 func Command(env platform.Env) *cli.Command {
-	t := tool{env: env}
 	return &cli.Command{
 		Name:      "report",
 		Usage:     "collect logs, configuration, status and history for a support case",
@@ -37,7 +32,11 @@ func Command(env platform.Env) *cli.Command {
 			case c.IsSet("o") && c.String("o") == "":
 				return exit.Errorf(cmdline.ExitUsage, "haobox report: -o needs the name of a file")
 			}
-			return t.writeReport(c.Context, c.String("o"))
+			err := report.Write(c.Context, env, c.String("o"))
+			if err != nil {
+				return cmdline.Fail("haobox report: %v", err)
+			}
+			return nil
 		},
 	}
 }

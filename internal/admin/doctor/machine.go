@@ -81,8 +81,8 @@ func kernel(f *Facts, r *report) string {
 	return "has " + list(needed) + ", which cluster.conf needs"
 }
 
-// zvm is about z/VM around this guest.
-func zvm(f *Facts, r *report) string {
+// checkZVM is about z/VM around this guest.
+func checkZVM(f *Facts, r *report) string {
 	if f.Guest == "" {
 		if f.uses("fence_zvm") {
 			r.add(Problem, "fence_zvm needs IUCV, and this Linux does not run in a z/VM guest",
@@ -336,8 +336,8 @@ func (f *Facts) helpers() (out []helper) {
 	return out
 }
 
-// agents is about the programs for fence devices and resources.
-func agents(f *Facts, r *report) string {
+// checkAgents is about the programs for fence devices and resources.
+func checkAgents(f *Facts, r *report) string {
 	if f.Conf == nil {
 		return ""
 	}

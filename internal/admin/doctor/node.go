@@ -114,8 +114,8 @@ func clusterState(f *Facts, r *report) string {
 	return fmt.Sprintf("quorate, %s", count(len(s.Members()), "member"))
 }
 
-// corosync is about the program and its configuration.
-func corosync(f *Facts, r *report) string {
+// checkCorosync is about the program and its configuration.
+func checkCorosync(f *Facts, r *report) string {
 	version := strings.TrimSuffix(f.Corosync, ".")
 	switch {
 	case f.Corosync == "":

@@ -35,11 +35,11 @@ func ReadModules(text string) map[string]bool {
 	return out
 }
 
-// device is a device's name in the channel subsystem: "0.0.0200".
-const device = `[0-9a-f]\.[0-3]\.[0-9a-f]{4}`
+// busID is a device's name in the channel subsystem: "0.0.0200".
+const busID = `[0-9a-f]\.[0-3]\.[0-9a-f]{4}`
 
 // deviceInPath matches a device in a path of sysfs.
-var deviceInPath = regexp.MustCompile(`/(` + device + `)\b`)
+var deviceInPath = regexp.MustCompile(`/(` + busID + `)\b`)
 
 // BusOf finds a disk's device of the channel subsystem in its path in sysfs, and
 // what chzdev calls its type. Of a SCSI disk it is the adapter. It returns nothing
@@ -57,7 +57,7 @@ func BusOf(sysfs string) (bus, typ string) {
 }
 
 // deviceRange matches a device, or a range of them.
-var deviceRange = regexp.MustCompile(`(` + device + `)(?:-(` + device + `))?`)
+var deviceRange = regexp.MustCompile(`(` + busID + `)(?:-(` + busID + `))?`)
 
 // dasdParameter matches the kernel's parameter dasd.
 var dasdParameter = regexp.MustCompile(`\bdasd=([0-9a-f,-]+)`)

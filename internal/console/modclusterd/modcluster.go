@@ -20,8 +20,6 @@ import (
 const (
 	// Port is modclusterd's TCP port.
 	Port = 16851
-	// Socket is where a client on this node writes "GET" and gets the document.
-	Socket = "/var/run/clumond.sock"
 	// Every is the pause between two messages to a node; after Stale without one it
 	// counts as silent. Both are the original's.
 	Every = 5 * time.Second

@@ -1,5 +1,5 @@
 // Package qdiskd is the daemon of the quorum disk, written once for two worlds: the
-// machine (applets/qdiskd) and virtual time (internal/sim/disksim, which
+// machine (internal/quorumdisk/qdiskd/machine) and virtual time (internal/sim/disksim, which
 // internal/sim uses). What simulations find is therefore true of
 // the daemon that ships.
 //

@@ -1,0 +1,686 @@
+package doctor
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/fencing/runner"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/quorumdisk/device"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/blockdev"
+	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/platform/firewalld"
+	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/iucv"
+	netprobe "github.com/haobox/haobox/platform/probe"
+)
+
+// The time limits of the checks, all ours: an answer that takes longer is too slow
+// for a cluster either. haobox(8) has them.
+const (
+	machineLimit   = 15 * time.Second // files and programs of this machine; all questions may share one slow processor
+	corosyncLimit  = 15 * time.Second // corosync of this node
+	nameLimit      = 15 * time.Second // the name service
+	memberLimit    = 3 * time.Second  // other nodes, which answer at once
+	diskLimit      = 15 * time.Second // all block devices; qdiskd gives up a disk earlier
+	zvmLimit       = 15 * time.Second // z/VM and its directory manager
+	fenceLimit     = 60 * time.Second // all fence devices together
+	patience       = 4 * time.Second  // until the person is told what takes so long
+	questionsGrace = 2 * time.Second  // for a question to end by its limit with half an answer
+)
+
+// errRoot is the answer to other users.
+var errRoot = errors.New("only root can find this out: run this command as root")
+
+// answer puts what was found out into the facts.
+type answer = func(*Facts)
+
+// question is how the facts of a check are found out. It must not write to the facts
+// that it gets: an answer that comes too late is thrown away.
+type question struct {
+	check string
+	limit time.Duration
+	ask   func(ctx context.Context, f *Facts) (answer, error)
+}
+
+// Gather collects the facts about this node for Judge. It asks all questions at the same time; only those that log in
+// at z/VM wait for another one. If some take long, it names them in a line on env.Stderr.
+func Gather(ctx context.Context, env platform.Env) (*Facts, error) {
+	e := examiner{env}
+	hostname, err := env.Hostname()
+	if err != nil {
+		return nil, fmt.Errorf("ask for the host name: %w", err)
+	}
+	base := &Facts{
+		Silent: map[string]string{}, Host: hostname, Arch: runtime.GOARCH, Local: host.Local(),
+		Program: "/usr/sbin/haobox",
+	}
+	e.readConfig(ctx, base)
+	sysinfo, _ := e.env.FS.ReadFile("/proc/sysinfo") // only Linux on IBM Z has it
+	base.Guest, _ = iucv.Identity(string(sysinfo))
+	tell := func(checks []string) {
+		fmt.Fprintf(e.env.Stderr, "waiting for an answer about %s\n", strings.Join(checks, ", "))
+	}
+	login := firstLogin{done: make(chan struct{})}
+	f := gather(ctx, base, tell, []question{
+		{"cluster", corosyncLimit, e.cluster}, {"members", nameLimit + memberLimit, e.members},
+		{"corosync", machineLimit, e.corosync},
+		{"names", nameLimit, e.names}, {"ports", machineLimit, e.ports}, {"firewall", nameLimit, e.firewall},
+		{"clock", nameLimit + memberLimit, e.clock}, {"qeth", machineLimit, e.takeover},
+		{"kernel", machineLimit, e.kernel}, {"zvm", zvmLimit, e.zvm}, {"fencing", fenceLimit, login.by(e.fencing)},
+		{"directory", fenceLimit + zvmLimit, login.then(zvmLimit, e.directory)},
+		{"agents", machineLimit, e.agents}, {"quorum-disk", diskLimit, e.quorumDisk},
+		{"lvm", diskLimit + machineLimit, e.volumes}, {"ssi", fenceLimit + zvmLimit, login.then(zvmLimit, e.ssi)},
+		{"disk-links", fenceLimit + diskLimit + zvmLimit, login.then(diskLimit+zvmLimit, e.diskLinks)},
+		{"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
+		{"resources", machineLimit, e.resources}, {"daemons", machineLimit, e.daemons},
+	})
+	return f, ctx.Err()
+}
+
+// gather adds the answers to base. waiting is called with the checks that have none
+// after a while.
+func gather(ctx context.Context, base *Facts, waiting func(checks []string), all []question) *Facts {
+	type result struct {
+		check string
+		limit time.Duration
+		set   answer
+		err   error
+	}
+	results := make(chan result, 2*len(all)) // nobody waits for a reader that is gone
+	for _, q := range all {
+		ctx, cancel := context.WithTimeout(ctx, q.limit)
+		go func() {
+			set, err := q.ask(ctx, base)
+			results <- result{q.check, q.limit, set, err}
+		}()
+		context.AfterFunc(ctx, func() {
+			time.AfterFunc(questionsGrace, func() {
+				results <- result{q.check, q.limit, nil, context.DeadlineExceeded}
+			})
+		})
+		defer cancel()
+	}
+	out := *base
+	seen := map[string]bool{}
+	slow := time.NewTimer(patience)
+	defer slow.Stop()
+	for len(seen) < len(all) {
+		var r result
+		select {
+		case r = <-results:
+		case <-slow.C:
+			var left []string
+			for _, q := range all {
+				if !seen[q.check] {
+					left = append(left, q.check)
+				}
+			}
+			waiting(left)
+			continue
+		}
+		if seen[r.check] {
+			continue
+		}
+		seen[r.check] = true
+		switch {
+		case errors.Is(r.err, context.DeadlineExceeded), errors.Is(r.err, os.ErrDeadlineExceeded):
+			out.Silent[r.check] = fmt.Sprintf("no answer within %v", r.limit)
+		case errors.Is(r.err, fs.ErrPermission):
+			out.Silent[r.check] = errRoot.Error()
+		case r.err != nil:
+			out.Silent[r.check] = r.err.Error()
+		case r.set != nil:
+			r.set(&out)
+		}
+	}
+	return &out
+}
+
+// readConfig reads cluster.conf and what the daemons run with.
+func (e examiner) readConfig(ctx context.Context, f *Facts) {
+	f.File = localnode.File(e.env)
+	text, err := e.env.FS.ReadFile(f.File)
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		f.Silent["config"] = errRoot.Error()
+		return
+	case errors.Is(err, fs.ErrNotExist):
+		return
+	case err != nil:
+		f.Fault = err.Error()
+		return
+	}
+	doc, err := config.Parse(f.File, text)
+	if err != nil {
+		f.Fault = err.Error()
+		return
+	}
+	f.Conf, f.Rules = config.Decode(doc), localnode.Rules(ctx, e.env, doc, nil)
+	f.OCF = map[resource.OCFAgent]*resource.Rule{}
+	doc.Root.Walk(func(el *xmldoc.Element) {
+		if a, ok := resource.ParseOCFAgent(el.Get("agent")); ok && el.Name == "ocf" && f.OCF[a] == nil {
+			f.OCF[a] = a.Rule(ctx, e.env.FS, e.env.Runner)
+		}
+	})
+	if info, err := e.env.FS.Stat(f.File); err == nil {
+		f.Mode = info.Mode()
+	}
+	f.Running, _ = localnode.ReadConfig(e.env, config.RunningPath, localnode.Running)
+}
+
+// examiner has the questions.
+type examiner struct{ env platform.Env }
+
+func (e examiner) cluster(ctx context.Context, f *Facts) (answer, error) {
+	engine, err := localnode.Observe(ctx, e.env, f.Conf, corosync.Config{Limit: corosyncLimit})
+	switch {
+	case errors.Is(err, cluster.ErrNotRunning):
+		text, _ := e.env.FS.ReadFile(corosyncconf.Path) // a missing one is made at the start
+		if f.Conf == nil || !localnode.OnCorosync(e.env) || !corosyncconf.Foreign(text) {
+			return nil, nil
+		}
+		differences := localnode.Compare(ctx, e.env, corosyncconf.IdentityOf(text), f.Conf)
+		return func(f *Facts) { f.Match.Differences = differences }, nil
+	case errors.Is(err, localnode.ErrConfig):
+		return nil, nil
+	case errors.Is(err, corosync.ErrNotAllowed):
+		return nil, errRoot
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer engine.Close()
+	s, err := engine.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	_, m, err := localnode.Fit(ctx, e.env, cmp.Or(f.Running, f.Conf), corosync.Config{Limit: corosyncLimit})
+	return func(f *Facts) { f.Status, f.Match = &s, m }, err
+}
+
+// others are the addresses of the other nodes.
+func (e examiner) others(ctx context.Context, f *Facts) map[string]netip.Addr {
+	out := map[string]netip.Addr{}
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for _, n := range f.Conf.Nodes {
+		all.Go(func() {
+			found, _ := host.Addresses(ctx, e.env.Runner, n.Name) // names reports it
+			if len(found) == 0 || slices.Contains(f.Local, found[0].Unmap()) || found[0].IsLoopback() {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			out[n.Name] = found[0].Unmap()
+		})
+	}
+	all.Wait()
+	return out
+}
+
+func (e examiner) members(ctx context.Context, f *Facts) (answer, error) {
+	if f.Conf == nil || len(f.Conf.Nodes) < 2 {
+		return nil, nil
+	}
+	if os.Geteuid() != 0 { // the key of the cluster is root's
+		return nil, errRoot
+	}
+	keys := rollout.KeysOf(e.env, f.Conf)
+	self := rollout.OwnPacket(e.env, f.Host, f.Conf)
+	self.Version = 0
+	p, err := rollout.OpenPeers(0, func() rollout.PeerState { return rollout.PeerState{Keys: keys, Own: self} }, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer p.Close()
+	nodes := map[string]netip.AddrPort{}
+	for name, a := range e.others(ctx, f) {
+		nodes[name] = netip.AddrPortFrom(a, uint16(rollout.PeerPort(f.Conf)))
+	}
+	heard := p.Survey(ctx, e.env.Clock, memberLimit, nodes)
+	sum, running := keys.Sum(f.Conf.Doc.Bytes()), []byte(nil)
+	if f.Running != nil {
+		running = rollout.KeysOf(e.env, f.Running).Sum(f.Running.Doc.Bytes())
+	}
+	return func(f *Facts) { f.Members, f.Sum, f.RunningSum = heard, sum, running }, nil
+}
+
+func (e examiner) corosync(ctx context.Context, f *Facts) (answer, error) {
+	var out bytes.Buffer
+	_, err := e.env.Runner.Run(ctx,
+		platform.Cmd{Path: "corosync", Args: []string{"corosync", "-v"}, Stdout: &out, Limit: machineLimit})
+	if errors.Is(err, exec.ErrNotFound) && os.Geteuid() != 0 {
+		return nil, errRoot // sbin is not in everybody's PATH
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, exec.ErrNotFound) {
+		return nil, err
+	}
+	version, _, _ := strings.Cut(out.String(), "\n")
+	o, fault := corosyncconf.Options{Crypto: localnode.Crypto(e.env)}, ""
+	if f.Conf != nil {
+		if err := localnode.ForCorosync(ctx, e.env, f.Conf, &o); err != nil {
+			fault = err.Error()
+		}
+	}
+	return func(f *Facts) { f.Corosync, f.CorosyncFault, f.Options = version, fault, o }, nil
+}
+
+func (e examiner) names(ctx context.Context, f *Facts) (answer, error) {
+	if f.Conf == nil {
+		return nil, nil
+	}
+	found, back, silent := map[string][]netip.Addr{}, map[netip.Addr][]string{}, []string{}
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for _, name := range AllNames(f.Conf) {
+		all.Go(func() {
+			addresses, err := host.Addresses(ctx, e.env.Runner, name)
+			reverse := map[netip.Addr][]string{}
+			for i, a := range addresses {
+				addresses[i] = a.Unmap()
+				reverse[a.Unmap()] = host.Names(ctx, a.Unmap())
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			found[name] = addresses
+			if err != nil {
+				silent = append(silent, name)
+			}
+			for a, names := range reverse {
+				back[a] = names
+			}
+		})
+	}
+	all.Wait()
+	slices.Sort(silent)
+	return func(f *Facts) { f.Names, f.Reverse, f.Nameless = found, back, silent }, nil
+}
+
+func (e examiner) ports(context.Context, *Facts) (answer, error) {
+	sockets := map[string]int{} // by inode
+	for _, file := range []string{"/proc/net/udp", "/proc/net/udp6"} {
+		text, err := e.env.FS.ReadFile(file)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a kernel without IPv6
+			return nil, err
+		}
+		ReadSockets(string(text), sockets)
+	}
+	used := map[int]string{}
+	for _, port := range sockets {
+		used[port] = ""
+	}
+	processes, err := e.env.FS.ReadDir("/proc")
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range processes {
+		dir := "/proc/" + p.Name()
+		open, _ := e.env.FS.ReadDir(dir + "/fd") // no process, gone, or another user's
+		for _, fd := range open {
+			link, _ := e.env.FS.Readlink(dir + "/fd/" + fd.Name())
+			inode, is := strings.CutPrefix(link, "socket:[")
+			if port, known := sockets[strings.TrimSuffix(inode, "]")]; is && known {
+				name, _ := e.env.FS.ReadFile(dir + "/comm")
+				used[port] = strings.TrimSpace(string(name))
+			}
+		}
+	}
+	return func(f *Facts) { f.UDP = used }, nil
+}
+
+// firewall asks firewalld about the interfaces with addresses of this node.
+func (e examiner) firewall(ctx context.Context, f *Facts) (answer, error) {
+	if f.Conf == nil {
+		return nil, nil
+	}
+	var own []netip.Addr
+	for _, name := range AllNames(f.Conf) {
+		all, _ := host.Addresses(ctx, e.env.Runner, name) // names reports it
+		for _, a := range all {
+			own = append(own, a.Unmap())
+		}
+	}
+	ports := f.Ports()
+	if _, err := e.env.FS.Stat(api.ModclusterdSocket); err == nil {
+		ports = append(ports, ModclusterdPort)
+	}
+	closed, known := []Zone{}, map[string]bool{}
+	interfaces, err := host.Interfaces(own)
+	for _, i := range interfaces {
+		zone, open, err := firewalld.Ports(ctx, i)
+		if errors.Is(err, firewalld.ErrNotRunning) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		missing := slices.DeleteFunc(slices.Clone(ports), func(p string) bool { return firewalld.Covers(open, p) })
+		if len(missing) > 0 && !known[zone] {
+			closed = append(closed, Zone{Name: zone, Ports: missing})
+		}
+		known[zone] = true
+	}
+	return func(f *Facts) { f.Closed, f.Firewall = closed, len(interfaces) > 0 }, err
+}
+
+// openFirewall is "doctor --fix" for a zone.
+func openFirewall(ctx context.Context, z *Zone) error {
+	ctx, cancel := context.WithTimeout(ctx, fixLimit)
+	defer cancel()
+	return firewalld.Open(ctx, z.Name, FirewallService, z.Ports)
+}
+
+func (e examiner) clock(ctx context.Context, f *Facts) (answer, error) {
+	synchronised, err := netprobe.Client{}.Synchronised()
+	if err != nil {
+		return nil, err
+	}
+	clocks := map[string]time.Duration{}
+	if f.Conf != nil && os.Geteuid() == 0 {
+		var mu sync.Mutex
+		var all sync.WaitGroup
+		for name, a := range e.others(ctx, f) {
+			all.Go(func() {
+				ctx, cancel := context.WithTimeout(ctx, memberLimit)
+				defer cancel()
+				if ahead, err := (netprobe.Client{}).Clock(ctx, a); err == nil { // many networks do not let it through
+					mu.Lock()
+					defer mu.Unlock()
+					clocks[name] = ahead
+				}
+			})
+		}
+		all.Wait()
+	}
+	return func(f *Facts) { f.Synchronised, f.Clocks = synchronised, clocks }, nil
+}
+
+func (e examiner) kernel(context.Context, *Facts) (answer, error) {
+	release, err := e.env.FS.ReadFile("/proc/sys/kernel/osrelease")
+	if err != nil {
+		return nil, err
+	}
+	dir := "/lib/modules/" + strings.TrimSpace(string(release))
+	running, _ := e.env.FS.ReadFile("/proc/modules")
+	builtin, _ := e.env.FS.ReadFile(dir + "/modules.builtin")
+	systems, _ := e.env.FS.ReadFile("/proc/filesystems")
+	loaded := ReadModules(string(running) + string(builtin) + strings.ReplaceAll(string(systems), "nodev", ""))
+	var installed map[string]bool
+	if text, err := e.env.FS.ReadFile(dir + "/modules.dep"); err == nil {
+		installed = ReadModules(string(text))
+	}
+	return func(f *Facts) { f.Loaded, f.Installed = loaded, installed }, nil
+}
+
+func (e examiner) zvm(ctx context.Context, f *Facts) (answer, error) {
+	if f.Guest == "" {
+		return nil, nil
+	}
+	_, err := e.env.FS.Stat("/dev/vmcp")
+	fault := ""
+	if f.Conf == nil { // else the fence devices say more
+		switch conn, err := (&iucv.Dialer{Guest: smapi.RequestServer, Program: smapi.Program,
+			Clock: e.env.Clock}).Dial(ctx); err {
+		case nil:
+			conn.Close()
+		default:
+			fault = err.Error()
+		}
+	}
+	return func(f *Facts) { f.VMCP, f.IUCV = err == nil, fault }, nil
+}
+
+// fencing has fence_check ask all devices: as a process of its own, because fenced
+// ends it when it has to fence.
+func (e examiner) fencing(ctx context.Context, f *Facts) (answer, error) {
+	if f.Conf == nil || !slices.ContainsFunc(f.Conf.Nodes, func(n config.Node) bool { return len(n.Methods) > 0 }) {
+		return nil, nil
+	}
+	if os.Geteuid() != 0 {
+		return nil, errRoot
+	}
+	fenced := daemon.Client(e.env, "fenced")
+	fenced.Limit = corosyncLimit
+	var domain api.FenceDomain
+	if fenced.Do(ctx, "GET", "/v1/domain", nil, &domain) == nil && len(domain.Victims) > 0 {
+		return nil,
+			errors.New("not asked, because fenced is fencing a node now and would have to wait; " +
+				"haobox status shows how far it is")
+	}
+	var out, fault bytes.Buffer
+	res, err := e.env.Runner.Run(ctx,
+		platform.Cmd{Path: "/proc/self/exe", Args: []string{"fence_check", "-d", "-f", "-c", f.File},
+			Stdout: &out, Stderr: &fault, Limit: fenceLimit, Grace: questionsGrace / 2})
+	text := out.String()
+	switch {
+	case err != nil:
+		return nil, err
+	case res.TimedOut:
+		text += fmt.Sprintf("\nUnable to perform fence_check: no answer within %v\n", fenceLimit)
+	case fault.Len() > 0:
+		text += "\nUnable to perform fence_check: " + strings.TrimSpace(fault.String()) + "\n"
+	}
+	return func(f *Facts) { f.Fencing = text }, nil
+}
+
+// smapi returns a client for the first z/VM fence device, with the guests of all
+// nodes by name, or nil.
+func (e examiner) smapi(
+	ctx context.Context, conf *config.Config,
+) (client *smapi.Client, guests map[string]string, err error) {
+	guests = map[string]string{}
+	if conf == nil {
+		return nil, nil, nil
+	}
+	for _, n := range conf.Nodes {
+		for _, m := range n.Methods {
+			for _, d := range m.Devices {
+				fd := conf.FenceDevice(d.Name)
+				if guests[n.Name] != "" || fd == nil || !strings.HasPrefix(path.Base(fd.Agent), "fence_zvm") {
+					continue
+				}
+				clients, plugs, err := (&zvm.Agent{Name: path.Base(fd.Agent), Dial: zvm.Dial}).Clients(ctx,
+					e.env, config.FenceArgs(d, *fd, n.Name))
+				if err != nil {
+					return nil, nil, err
+				}
+				if client == nil {
+					client = reachable(ctx, clients)
+				}
+				guests[n.Name] = plugs[0]
+			}
+		}
+	}
+	return client, guests, nil
+}
+
+func (e examiner) directory(ctx context.Context, f *Facts) (answer, error) {
+	client, _, _ := e.smapi(ctx, f.Conf)
+	if client == nil {
+		return nil, nil // fencing says what is wrong
+	}
+	client.ExchangeLimit = zvmLimit
+	begin := e.env.Clock.Now()
+	_, err := client.DirectoryManagerLevel(ctx)
+	took := e.env.Clock.Now().Sub(begin)
+	if errors.Is(err, smapi.ErrTimeout) {
+		return nil,
+			fmt.Errorf("z/VM's directory manager gave no answer within %v; "+
+				"if it is DirMaint, have it sleep 10 seconds instead of 2 minutes", zvmLimit)
+	}
+	if err != nil {
+		return nil, nil // the user may not ask it, or fencing says why
+	}
+	return func(f *Facts) { f.Directory = took }, nil
+}
+
+func (e examiner) agents(_ context.Context, f *Facts) (answer, error) {
+	if f.Conf == nil {
+		return nil, nil
+	}
+	faults, files := map[string]string{}, map[string]bool{}
+	for _, d := range f.Conf.FenceDevices {
+		if _, err := runner.Find(e.env, d.Agent); err != nil {
+			faults[d.Agent] = err.Error()
+		}
+	}
+	for _, file := range f.Wanted() {
+		_, err := e.env.FS.Stat(file)
+		files[file] = err == nil
+	}
+	return func(f *Facts) { f.Agents, f.Files = faults, files }, nil
+}
+
+// disks finds the quorum disk of cluster.conf.
+func (e examiner) disks(f *Facts) (found []Disk, fault string, err error) {
+	if f.Conf == nil || f.Conf.Quorumd == nil {
+		return nil, "", nil
+	}
+	if os.Geteuid() != 0 {
+		return nil, "", errRoot
+	}
+	var paths []string
+	if q := f.Conf.Quorumd; q.Label != "" {
+		all, err := device.LabelledDisk(blockdev.SystemRoots(e.env.FS.Path), q.Label, nil)
+		if err != nil {
+			return nil, "", err
+		}
+		for _, d := range all {
+			paths = append(paths, d.Path())
+		}
+	} else if d, err := device.ProbeDisk(e.env.FS.Path(q.Device)); errors.Is(err, blockdev.ErrTimeout) {
+		return nil, "", err
+	} else if err == nil {
+		if err := d.Header.Check(d.Sector); err != nil {
+			fault = err.Error()
+		} else {
+			paths = d.Paths
+		}
+	} else {
+		fault = err.Error()
+	}
+	boot := e.bootText()
+	for _, p := range paths {
+		d := Disk{Path: p}
+		if n, err := blockdev.NumberOf(p); err == nil {
+			where, _ := e.env.FS.Readlink("/sys/dev/block/" + n.String())
+			d.Bus, d.Type = BusOf(where)
+			d.AtBoot = AtBoot(d.Bus, boot)
+		}
+		found = append(found, d)
+	}
+	return found, fault, nil
+}
+
+// bootText is all that says which devices come online at a boot: the rules that
+// chzdev writes, the files of older tools, the kernel's parameters.
+func (e examiner) bootText() string {
+	const rules = "/etc/udev/rules.d"
+	var all strings.Builder
+	files := []string{"/etc/dasd.conf", "/etc/zfcp.conf", "/proc/cmdline"}
+	list, _ := e.env.FS.ReadDir(rules)
+	for _, r := range list {
+		files = append(files, rules+"/"+r.Name())
+	}
+	for _, file := range files {
+		text, _ := e.env.FS.ReadFile(file)
+		all.Write(text)
+		all.WriteByte('\n')
+	}
+	return all.String()
+}
+
+func (e examiner) quorumDisk(_ context.Context, f *Facts) (answer, error) {
+	found, fault, err := e.disks(f)
+	return func(f *Facts) { f.Disks, f.DiskFault = found, fault }, err
+}
+
+// diskLinks asks z/VM which guests have the quorum disk.
+func (e examiner) diskLinks(ctx context.Context, f *Facts) (answer, error) {
+	found, _, err := e.disks(f)
+	if err != nil || len(found) == 0 || found[0].Type != "dasd" || f.Guest == "" {
+		return nil, nil // quorumDisk says what is wrong
+	}
+	client, guests, err := e.smapi(ctx, f.Conf)
+	if client == nil {
+		return nil, err
+	}
+	without, err := unlinked(ctx, client, f.Guest, found[0].Bus, guests)
+	return func(f *Facts) { f.Unlinked = without }, err
+}
+
+// unlinked are the guests that run without a link to the disk that self has at the
+// address of the device bus ("0.0.0200"). One that is off has no links.
+func unlinked(
+	ctx context.Context, client *smapi.Client, self, bus string, guests map[string]string,
+) ([]string, error) {
+	links, err := client.DiskLinks(ctx, self, bus[strings.LastIndexByte(bus, '.')+1:])
+	if err != nil {
+		return nil, fmt.Errorf("ask z/VM who has the quorum disk: %w", err)
+	}
+	out := []string{}
+	for _, guest := range smapi.WithoutLink(links, slices.Sorted(maps.Values(guests))) {
+		switch power, err := client.ImageStatus(ctx, guest); {
+		case err != nil:
+			return nil, fmt.Errorf("ask z/VM whether %s runs: %w", guest, err)
+		case power == smapi.PowerOn:
+			out = append(out, guest)
+		}
+	}
+	return out, nil
+}
+
+func (e examiner) watchdog(_ context.Context, f *Facts) (answer, error) {
+	info, err := host.InspectWatchdog(e.env.FS, f.WatchdogPath())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return func(f *Facts) { f.Watchdog = (*Watchdog)(&info) }, err
+}
+
+func (e examiner) selinux(ctx context.Context, f *Facts) (answer, error) {
+	mode, err := e.env.FS.ReadFile("/sys/fs/selinux/enforce")
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	state := "permissive"
+	if strings.TrimSpace(string(mode)) == "1" {
+		state = "enforcing"
+	}
+	var label bytes.Buffer
+	if _, err := e.env.Runner.Run(ctx,
+		platform.Cmd{Path: "stat", Args: []string{"stat", "-L", "-c", "%C", e.env.FS.Path(f.Program)}, Stdout: &label,
+			Limit: machineLimit}); err != nil {
+		return nil, err
+	}
+	return func(f *Facts) { f.SELinux, f.Label = state, strings.TrimSpace(label.String()) }, nil
+}

@@ -1,0 +1,48 @@
+package doctor
+
+import (
+	"context"
+	"strings"
+	"time"
+)
+
+// asker is question.ask.
+type asker = func(context.Context, *Facts) (answer, error)
+
+// firstLogin has fence_check try the SMAPI password before other questions send it: z/VM
+// may revoke the user after three wrong ones.
+type firstLogin struct {
+	done    chan struct{}
+	refused bool
+}
+
+// by is the question that runs fence_check.
+func (l *firstLogin) by(ask asker) asker {
+	return func(ctx context.Context, f *Facts) (answer, error) {
+		defer close(l.done)
+		set, err := ask(ctx, f)
+		if set != nil {
+			var found Facts
+			set(&found)
+			l.refused = strings.Contains(found.Fencing, "BAD_USER_PW") || strings.Contains(found.Fencing, "PW_EXPIRED")
+		}
+		return set, err
+	}
+}
+
+// then is a question that waits for that one, and has limit for itself.
+func (l *firstLogin) then(limit time.Duration, ask asker) asker {
+	return func(ctx context.Context, f *Facts) (answer, error) {
+		select {
+		case <-l.done:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		if l.refused {
+			return nil, nil // fencing says what is wrong
+		}
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		return ask(ctx, f)
+	}
+}

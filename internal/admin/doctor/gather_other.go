@@ -1,0 +1,17 @@
+//go:build !linux
+
+package doctor
+
+import (
+	"context"
+	"errors"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// Gather fails: the nodes of a cluster run Linux.
+func Gather(context.Context, platform.Env) (*Facts, error) {
+	return nil, errors.New("nodes of a cluster run Linux")
+}
+
+func openFirewall(context.Context, *Zone) error { return errors.ErrUnsupported }

@@ -1,0 +1,35 @@
+package doctor
+
+import (
+	"context"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/qeth"
+	"github.com/haobox/haobox/platform/netif"
+)
+
+// takeover finds the qeth cards in layer 3 mode that the addresses of services would use.
+func (e examiner) takeover(_ context.Context, f *Facts) (answer, error) {
+	addresses := f.Addresses()
+	if len(addresses) == 0 {
+		return nil, nil
+	}
+	net, err := netif.Open(false)
+	if err != nil {
+		return nil, err
+	}
+	defer net.Close()
+	state, err := net.State()
+	if err != nil {
+		return nil, err
+	}
+	var all []qeth.Card
+	for _, r := range addresses {
+		cards, err := agents.Cards(e.env.FS, state, r.Value("address"), r.Value("prefer_interface"))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, cards...)
+	}
+	return func(f *Facts) { f.Cards = all }, nil
+}

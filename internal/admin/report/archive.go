@@ -1,0 +1,161 @@
+// Package report writes the archive for a support case: logs, configuration, status and history of a node, with all
+// secrets removed.
+package report
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+)
+
+// Source is something to gather: one of Path, Command and Ask is set.
+type Source struct {
+	// Name is that of the file in the archive.
+	Name string
+	// Path is a file of the machine.
+	Path string
+	// Command is a program with its arguments. Ours is an applet of this binary.
+	Command []string
+	Ours    bool
+	// Daemon is one of ours, which is asked for Ask.
+	Daemon, Ask string
+	// Limit is how long it may take, 0 for the usual.
+	Limit time.Duration
+}
+
+// doctorLimit is longer than that of the slowest question of "haobox doctor", its
+// fence devices: haobox(8).
+const doctorLimit = 80 * time.Second
+
+// Sources lists what to collect for a cluster with these nodes and services. Logs and
+// configuration files are added separately, because their names vary.
+func Sources(subjects []string) []Source {
+	ours := func(name string, command ...string) Source { return Source{Name: name, Command: command, Ours: true} }
+	program := func(name string, command ...string) Source { return Source{Name: name, Command: command} }
+	ask := func(name, daemon, path string) Source { return Source{Name: name, Daemon: daemon, Ask: path} }
+	file := func(name, path string) Source { return Source{Name: name, Path: path} }
+	doctor := ours("status/doctor.txt", "haobox", "doctor")
+	doctor.Limit = doctorLimit
+	out := []Source{
+		doctor,
+		ours("status/version.txt", "haobox", "--version"), ours("status/overview.txt", "haobox", "status"),
+		ours("status/times.txt", "haobox", "doctor", "--times"),
+		ours("status/clustat.txt", "clustat"), ours("status/cman.txt", "cman_tool", "status"),
+		ours("status/nodes.txt", "cman_tool", "nodes", "-a"),
+		ours("status/fence-domain.txt", "fence_tool", "ls", "-n"), ours("status/quorum-disks.txt", "mkqdisk", "-L"),
+		ours("history/fencing.json", "fence_history", "--json"),
+		ask("status/rgmanager.json", "rgmanager", "/v1/status"), ask("status/metrics.txt", "rgmanager", "/v1/metrics"),
+		ask("status/qdiskd.json", "qdiskd", "/v1/status"),
+		ask("log/rgmanager.debug", "rgmanager", "/v1/dump"), ask("log/fenced.debug", "fenced", "/v1/dump"),
+		ask("log/qdiskd.debug", "qdiskd", "/v1/dump"),
+		program("log/journal.txt", "journalctl", "--no-pager", "-o", "short-precise", "-n", "50000", "-u", "haobox-*",
+			"-u", "corosync", "-u", "pacemaker", "-u", "dlm"),
+		program("log/kernel.txt", "dmesg", "-T"),
+		program("machine/units.txt", "systemctl", "--no-pager", "--full", "status", "haobox-*", "corosync"),
+		program("machine/corosync.txt", "corosync", "-v"), program("machine/links.txt", "corosync-cfgtool", "-s"),
+		program("machine/quorum.txt", "corosync-quorumtool", "-s"),
+		program("machine/addresses.txt", "ip", "-s", "address"), program("machine/routes.txt", "ip", "route"),
+		program("machine/sockets.txt", "ss", "-uanp"),
+		program("machine/disks.txt", "lsblk", "-o", "NAME,SIZE,TYPE,FSTYPE,MOUNTPOINT"),
+		program("machine/kernel.txt", "uname", "-a"), program("machine/uptime.txt", "uptime"),
+		file("machine/os-release", "/etc/os-release"), file("machine/hosts", "/etc/hosts"),
+		file("machine/mounts", "/proc/mounts"), file("machine/memory", "/proc/meminfo"),
+		file("machine/sysinfo", "/proc/sysinfo"), file("config/corosync.conf", "/etc/corosync/corosync.conf"),
+		file("config/dlm.conf", "/etc/dlm/dlm.conf"),
+		file("config/smapi.conf", "/etc/haobox/smapi.conf"),
+	}
+	// Each also has a file of its own, so that no unit pushes out the lines of another. The
+	// servers of all services log in the unit of rgmanager.
+	for _, unit := range []string{"corosync", "haobox-fenced", "haobox-qdiskd", "haobox-rgmanager", "haobox-ricci",
+		"haobox-ricci-worker"} {
+		own := program("log/journal-"+unit+".txt", "journalctl", "--no-pager", "-o", "short-precise", "-n",
+			"5000", "-u", unit)
+		if unit == "haobox-rgmanager" {
+			own.Command = append(own.Command, "-t", "rgmanager", "_UID=0")
+		}
+		out = append(out, own)
+	}
+	for _, s := range subjects {
+		out = append(out, ours("history/"+strings.Map(fileRune, s)+".txt", "haobox", "why", s))
+	}
+	return out
+}
+
+// fileRune keeps the name of a service from being a path.
+func fileRune(r rune) rune {
+	if r == '/' || r < ' ' {
+		return '_'
+	}
+	return r
+}
+
+// Entry is a file of the archive. Fault says why it is not there, or not whole.
+type Entry struct {
+	Name, Fault string
+	Size        int
+}
+
+// Index is the first thing to read in the archive: what is in it, what is not, and
+// how to get the same of the other nodes.
+func Index(host string, at time.Time, entries []Entry, others []string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "haobox report of %s, %s\n\nPasswords and other secrets are replaced by ***. "+
+		"Host names, addresses and names of services are not.\n", host, at.Format(time.RFC3339))
+	b.WriteString(
+		"log/journal.txt has the last 50,000 lines of all units, and log/journal-UNIT.txt the last 5,000 of one.\n")
+	if len(others) > 0 {
+		b.WriteString("\nThe history of services and of fencing is that of the whole cluster, " +
+			"and status/doctor.txt compares the nodes. For the\nlogs of the others:\n\n")
+		for _, n := range others {
+			fmt.Fprintf(&b, "  ssh root@%s haobox report -o - > haobox-%[1]s.tar.gz\n", n)
+		}
+	}
+	b.WriteString("\n")
+	for _, e := range entries {
+		fmt.Fprintf(&b, "%-32s  %8d bytes", e.Name, e.Size)
+		if e.Fault != "" {
+			b.WriteString("  " + strings.TrimSpace(e.Fault))
+		}
+		b.WriteString("\n")
+	}
+	return b.String()
+}
+
+// The parts of a header of tar(5), ustar. A library for it is larger than what is
+// needed here.
+const (
+	block    = 512
+	maxName  = 100
+	checksum = 148
+)
+
+// Tar writes archives.
+type Tar struct{ W io.Writer }
+
+// Add adds a file that only root can read. Names are cut to 100 bytes.
+func (t Tar) Add(name, text string, at time.Time) error {
+	h := make([]byte, block)
+	copy(h, name[:min(len(name), maxName)])
+	copy(h[100:],
+		fmt.Sprintf("%07o\x00%07o\x00%07o\x00%011o\x00%011o\x00        0", 0o600, 0, 0, len(text), at.Unix()))
+	copy(h[257:], "ustar\x0000")
+	sum := 0
+	for _, c := range h {
+		sum += int(c)
+	}
+	copy(h[checksum:], fmt.Sprintf("%06o\x00 ", sum))
+	padding := make([]byte, (block-len(text)%block)%block)
+	for _, part := range [][]byte{h, []byte(text), padding} {
+		if _, err := t.W.Write(part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// End ends the archive.
+func (t Tar) End() error {
+	_, err := t.W.Write(make([]byte, 2*block))
+	return err
+}

@@ -1,0 +1,401 @@
+package report
+
+import (
+	"cmp"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// The limits of a report, all ours.
+const (
+	sourceLimit = 20 * time.Second // each file, program and daemon
+	scriptLimit = 10 * time.Second // each script that prints a password, as in fence_zvmip(8)
+	packLimit   = 5 * time.Minute  // the whole
+	atOnce      = 4                // sources at a time: the machine has other things to do
+	maxGathered = 8 << 20          // bytes of each source: the last ones
+	maxSecrets  = 1 << 20          // bytes of a file with passwords
+)
+
+const (
+	clusterLogs = "/var/log/cluster"
+	clusterDir  = "/etc/cluster"
+)
+
+// knownConf is what a report has to know before it begins.
+type knownConf struct {
+	redactor *config.Redactor
+	files    map[string]string // configurations without secrets, or what is wrong with them
+	subjects []string          // of "haobox why": services and nodes
+	others   []string          // nodes
+}
+
+// collector gathers a report on one node.
+type collector struct{ env platform.Env }
+
+// Write gathers the report and writes it to a new file. The name "" is haobox-HOST-TIME.tar.gz, and "-" is env.Stdout.
+// It says on env.Stderr when a file is ready, and leaves no file after an error.
+func Write(ctx context.Context, env platform.Env, to string) (err error) {
+	c := collector{env}
+	ctx, cancel := context.WithTimeout(ctx, packLimit)
+	defer cancel()
+	host, err := c.env.Hostname()
+	if err != nil {
+		return fmt.Errorf("ask for the host name: %w", err)
+	}
+	now := c.env.Clock.Now()
+	folder := "haobox-" + host + "-" + now.Format("20060102-150405")
+	k, err := c.learn(ctx, host)
+	if err != nil {
+		return err
+	}
+	out := c.env.Stdout
+	if to != "-" {
+		to = cmp.Or(to, folder+".tar.gz")
+		var f platform.File // the deferred function must see the result err
+		f, err = c.env.FS.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		if err != nil {
+			return fmt.Errorf("make the archive: %w", err)
+		}
+		defer func() {
+			if closing := f.Close(); err == nil && closing != nil {
+				err = fmt.Errorf("write the archive: %w", closing)
+			}
+			if err != nil {
+				_ = c.env.FS.Remove(to)
+			}
+		}()
+		out = f
+	}
+	r, w := io.Pipe()
+	var packing sync.WaitGroup
+	packing.Go(func() { w.CloseWithError(c.pack(ctx, Tar{W: w}, folder, host, now, k)) })
+	var fault strings.Builder
+	res, err := c.env.Runner.Run(ctx,
+		platform.Cmd{Path: "gzip", Args: []string{"gzip", "-c"}, Stdin: r, Stdout: out, Stderr: &fault})
+	r.Close()
+	cancel()
+	packing.Wait() // if gzip has failed, programs may still be gathering
+	switch {
+	case err != nil:
+		return fmt.Errorf("pack the archive: %w", err)
+	case !res.OK():
+		return fmt.Errorf("pack the archive: gzip failed: %s", strings.TrimSpace(fault.String()))
+	}
+	if to != "-" {
+		fmt.Fprintf(c.env.Stderr,
+			"%s is ready; README in it says what it holds, and how to get the logs of the other nodes\n", to)
+	}
+	return nil
+}
+
+// unread is the error of a file that may have passwords, nil if there is no such file. A
+// password that is not known would stay in the logs, so there is no report then.
+func unread(file string, err error) error {
+	switch {
+	case err == nil, errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR),
+		errors.Is(err, syscall.ENAMETOOLONG):
+		return nil
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("read %s, to know which passwords to leave out: run this command as root", file)
+	case errors.Is(err, platform.ErrTooLong):
+		return fmt.Errorf("read %s, to know which passwords to leave out: %w; shorten the file, or move it away",
+			file, err)
+	}
+	return fmt.Errorf("read the passwords to leave out: %w; make %s readable, or remove it", err, file)
+}
+
+// learn reads the configurations, and all secrets that are where they belong.
+func (c collector) learn(ctx context.Context, host string) (*knownConf, error) {
+	k := &knownConf{redactor: config.NewRedactor(), files: map[string]string{}}
+	main := localnode.File(c.env)
+	files, err := c.configFiles(main)
+	if err != nil {
+		return nil, err
+	}
+	units, err := c.below("/run/credentials")
+	if err != nil {
+		return nil, err
+	}
+	var secrets config.Elsewhere
+	// The others are where systemd has secrets for services (systemd-creds(1)).
+	for _, dir := range append([]string{"/etc/haobox", "/etc/credstore"}, units...) {
+		found, err := c.below(dir)
+		if err != nil {
+			return nil, err
+		}
+		secrets.Files = append(secrets.Files, found...)
+	}
+	named, err := c.below(clusterDir + "/secrets")
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range named {
+		text, err := c.secret(file)
+		if err := unread(file, err); err != nil {
+			return nil, err
+		}
+		k.redactor.Learn(strings.TrimSpace(text))
+	}
+	for i, file := range files {
+		text, err := config.Read(c.env.FS, file)
+		if err := unread(file, err); err != nil {
+			return nil, err
+		}
+		if err != nil {
+			continue
+		}
+		doc, err := config.Parse(file, text)
+		if err != nil {
+			k.redactor.LearnBroken(string(text), &secrets)
+			if i < 2 {
+				k.files[file] = "left out, because the passwords in it cannot be identified: " + err.Error() + "\n"
+			}
+			continue
+		}
+		k.redactor.LearnConfig(doc, &secrets)
+		if i < 2 {
+			k.files[file] = config.WithoutSecrets(doc)
+		}
+		if file == main {
+			c.members(ctx, k, doc, host)
+		}
+	}
+	if err := c.learnSecrets(ctx, k, secrets); err != nil {
+		return nil, err
+	}
+	return k, nil
+}
+
+// configFiles lists main, the running configuration, and then all older versions.
+func (c collector) configFiles(main string) ([]string, error) {
+	files := []string{main, config.RunningPath}
+	// Older versions have passwords that logs still know.
+	olds, err := c.below(clusterDir)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range olds {
+		info, err := c.env.FS.Stat(f)
+		if err := unread(f, err); err != nil {
+			return nil, err
+		}
+		if err == nil && info.Mode().IsRegular() && f != main {
+			files = append(files, f)
+		}
+	}
+	return files, nil
+}
+
+// learnSecrets reads the secrets that password scripts and files hold.
+func (c collector) learnSecrets(ctx context.Context, k *knownConf, secrets config.Elsewhere) error {
+	for _, script := range secrets.Scripts {
+		out := platform.Tail{Limit: maxGathered}
+		_, _ = c.env.Runner.Run(ctx,
+			platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Limit: scriptLimit})
+		k.redactor.LearnFile(lastLines(&out))
+	}
+	for _, file := range secrets.Files {
+		text, err := c.secret(file)
+		if err := unread(file, err); err != nil {
+			return err
+		}
+		k.redactor.LearnFile(text)
+	}
+	return nil
+}
+
+// secret reads a file with passwords.
+func (c collector) secret(file string) (string, error) {
+	info, err := c.env.FS.Stat(file)
+	if err != nil || !info.Mode().IsRegular() {
+		return "", err // a pipe would never end
+	}
+	f, err := c.env.FS.Open(file)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	text, err := platform.ReadAtMost(f, maxSecrets)
+	return string(text), err
+}
+
+// below are the names in a folder, none if there is no such folder.
+func (c collector) below(dir string) (out []string, err error) {
+	entries, err := c.env.FS.ReadDir(dir)
+	for _, e := range entries {
+		out = append(out, path.Join(dir, e.Name()))
+	}
+	return out, unread(dir, err)
+}
+
+// members are the other nodes, and the services.
+func (c collector) members(ctx context.Context, k *knownConf, doc *xmldoc.Document, host string) {
+	conf := config.Decode(doc)
+	for _, n := range conf.Nodes {
+		k.subjects = append(k.subjects, "node:"+n.Name)
+	}
+	for _, top := range conf.Set(localnode.Rules(ctx, c.env, doc, nil)).Tree {
+		k.subjects = append(k.subjects, top.ID())
+	}
+	local := cmp.Or(c.env.Getenv(localnode.NodeVariable), conf.LocalNode(host))
+	for _, n := range conf.Nodes {
+		if n.Name != local {
+			k.others = append(k.others, n.Name)
+		}
+	}
+}
+
+// gathered is the text of a source, and why it is incomplete.
+type gathered struct {
+	text string
+	err  error
+}
+
+// pack writes the archive. What cannot be had is said in its README.
+func (c collector) pack(ctx context.Context, tar Tar, folder, host string, now time.Time, k *knownConf) error {
+	var index []Entry
+	add := func(name, text string, err error) error {
+		e := Entry{Name: name, Size: len(text)}
+		if err != nil {
+			e.Fault = err.Error()
+		}
+		index = append(index, e)
+		if err != nil && text == "" {
+			return nil
+		}
+		return tar.Add(folder+"/"+name, text, now)
+	}
+	for _, file := range slices.Sorted(maps.Keys(k.files)) {
+		name := "config/" + strings.TrimPrefix(strings.TrimPrefix(file, clusterDir), "/")
+		if err := add(name, k.redactor.Text(k.files[file]), nil); err != nil {
+			return err
+		}
+	}
+	sources := Sources(k.subjects)
+	logs, _ := c.env.FS.ReadDir(clusterLogs)
+	for _, e := range logs {
+		if e.Type().IsRegular() {
+			sources = append(sources,
+				Source{Name: "log/" + strings.TrimSuffix(e.Name(), ".gz"), Path: path.Join(clusterLogs, e.Name())})
+		}
+	}
+	results := make([]chan gathered, len(sources))
+	slots := make(chan struct{}, atOnce)
+	var gathering sync.WaitGroup
+	defer gathering.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for i, s := range sources {
+		results[i] = make(chan gathered, 1) // nobody waits for a reader that is gone
+		gathering.Go(func() {
+			select {
+			case slots <- struct{}{}:
+			case <-ctx.Done():
+				results[i] <- gathered{err: ctx.Err()}
+				return
+			}
+			defer func() { <-slots }()
+			text, err := c.gatherSource(ctx, s)
+			results[i] <- gathered{k.redactor.Text(text), err}
+		})
+	}
+	for i, s := range sources {
+		g := <-results[i]
+		if err := add(s.Name, g.text, g.err); err != nil {
+			return err
+		}
+	}
+	if err := tar.Add(folder+"/README", k.redactor.Text(Index(host, now, index, k.others)), now); err != nil {
+		return err
+	}
+	return tar.End()
+}
+
+// gatherSource gets one source, or as much of it as there is within its limit.
+func (c collector) gatherSource(ctx context.Context, s Source) (string, error) {
+	limit := max(s.Limit, sourceLimit)
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	switch {
+	case s.Ask != "":
+		out := platform.Tail{Limit: maxGathered}
+		err := daemon.Client(c.env, s.Daemon).Lines(ctx, s.Ask, func(line []byte) error {
+			out.Write(append(line, '\n'))
+			return nil
+		})
+		return lastLines(&out), err
+	case s.Path != "":
+		done := make(chan gathered, 1) // a file system that hangs holds up its reader alone
+		go func() {
+			text, err := c.readLast(s.Path)
+			done <- gathered{text, err}
+		}()
+		select {
+		case r := <-done:
+			return r.text, r.err
+		case <-ctx.Done():
+			return "", fmt.Errorf("no answer within %v", limit)
+		}
+	}
+	cmd := platform.Cmd{Path: s.Command[0], Args: s.Command, Limit: limit}
+	if s.Ours {
+		self, err := os.Executable()
+		if err != nil {
+			return "", err
+		}
+		cmd.Path = self
+	}
+	out := platform.Tail{Limit: maxGathered}
+	cmd.Stdout, cmd.Stderr = &out, &out
+	res, err := c.env.Runner.Run(ctx, cmd)
+	if err == nil && res.TimedOut {
+		err = fmt.Errorf("ended after %v", limit)
+	}
+	return lastLines(&out), err // a status of 1 is an answer, too
+}
+
+// readLast reads the end of a file, which may be packed.
+func (c collector) readLast(name string) (string, error) {
+	f, err := c.env.FS.Open(name)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	out := platform.Tail{Limit: maxGathered}
+	var in io.Reader = f
+	if strings.HasSuffix(name, ".gz") {
+		if in, err = gzip.NewReader(f); err != nil {
+			return "", err
+		}
+	}
+	_, err = io.Copy(&out, in)
+	return lastLines(&out), err
+}
+
+// lastLines returns what t kept, from the first whole line on.
+func lastLines(t *platform.Tail) string {
+	text := string(t.Bytes())
+	if !t.Dropped() {
+		return text
+	}
+	_, text, _ = strings.Cut(text, "\n")
+	return "[the beginning is left out]\n" + text
+}

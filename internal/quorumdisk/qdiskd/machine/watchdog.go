@@ -1,0 +1,114 @@
+//go:build linux
+
+package machine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
+)
+
+const (
+	// armedPath has the timeout of the watchdog for as long as that is armed. A boot removes it.
+	armedPath = daemon.RunDir + "/qdiskd.armed"
+	// resetSlack is how much later than its timeout a watchdog may reset the machine. Our choice.
+	resetSlack = 5 * time.Second
+)
+
+// watchdog is a host.Watchdog.
+type watchdog interface {
+	Timeout() time.Duration
+	Feed() error
+	Stop() error
+	Abandon()
+}
+
+// openWatchdog arms a watchdog of the machine.
+func openWatchdog(path string, timeout time.Duration) (watchdog, error) {
+	return host.OpenWatchdog(path, timeout)
+}
+
+// watchdogPath returns the device to use, or "". A trial with the cluster.conf of a real cluster must not reset the
+// machine.
+func (b *boot) watchdogPath(setup *quorumdisk.Setup, local bool) string {
+	if b.Watchdog == "" && setup.WatchdogPath != "" && (local || b.NoReboot) {
+		b.d.Warnf("Ignoring the watchdog of cluster.conf: this qdiskd must not reboot the machine")
+		setup.Watchdog = 0
+		return ""
+	}
+	return cmp.Or(b.Watchdog, setup.WatchdogPath)
+}
+
+// armed is a watchdog that armedPath tells the next daemon about.
+type armed struct {
+	watchdog
+	files platform.FS
+}
+
+// Stop disarms the watchdog, so that the next daemon need not wait for it.
+func (a armed) Stop() error {
+	if err := a.watchdog.Stop(); err != nil {
+		return err
+	}
+	return a.files.Remove(armedPath)
+}
+
+// arm starts the watchdog at a path with open, and puts the timeout that the device took into setup.
+func arm(
+	d *daemon.Daemon, path string, setup *quorumdisk.Setup, open func(string, time.Duration) (watchdog, error),
+) (watchdog, error) {
+	if info, _ := host.InspectWatchdog(d.Env.FS, path); info.NoWayOut { // if the device is missing, open says so
+		return nil, fmt.Errorf("the watchdog %s cannot be disarmed, so each stop of qdiskd would reset this node: "+
+			"load its module with nowayout=0", path)
+	}
+	wanted := setup.WatchdogTimeout
+	w, err := open(path, wanted)
+	if err != nil {
+		return nil, fmt.Errorf("%w; \"haobox doctor\" checks the watchdog", err)
+	}
+	setup.Watchdog = w.Timeout()
+	err = setup.Validate()
+	if err == nil {
+		err = d.Env.FS.WriteFile(armedPath, []byte(setup.Watchdog.String()), 0o644)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("arm the watchdog %s: %w", path, errors.Join(err, w.Stop()))
+	}
+	if setup.Watchdog != wanted {
+		d.Warnf("The watchdog %s does not take a timeout of %v; the nearest one is %v", path, wanted, setup.Watchdog)
+	}
+	d.Infof("Watchdog %s armed, with a timeout of %v", path, setup.Watchdog)
+	return armed{w, d.Env.FS}, nil
+}
+
+// awaitReset waits for a watchdog that the last daemon left armed. systemd starts the next
+// daemon sooner than most watchdogs expire, and opening the device would call off the reset.
+func awaitReset(ctx context.Context, d *daemon.Daemon) error {
+	text, err := d.Env.FS.ReadFile(armedPath)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	var timeout time.Duration
+	if err == nil {
+		timeout, err = time.ParseDuration(string(text))
+	}
+	if err != nil {
+		return fmt.Errorf("find out from %s whether the watchdog is armed: %w; remove the file", armedPath, err)
+	}
+	limit := timeout + resetSlack
+	d.Line(quorumdisk.Critical,
+		fmt.Sprintf("The last qdiskd did not stop cleanly; waiting up to %v for the watchdog's reset", limit))
+	if err := d.Env.Clock.Sleep(ctx, limit); err != nil {
+		return err
+	}
+	d.Warnf("The watchdog did not reset this node; starting anyway")
+	return d.Env.FS.Remove(armedPath)
+}

@@ -1,0 +1,93 @@
+//go:build linux
+
+package machine
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+// bare is a daemon without a loop, on a machine with these files. Its clock does not wait.
+func bare(t *testing.T, files map[string]string) (*daemon.Daemon, *platformtest.Clock) {
+	env := platformtest.NewEnv(t)
+	env.Env.FS, env.Clock.Auto = host.NewFS(t.TempDir()), true
+	err := env.Env.FS.MkdirAll(daemon.RunDir, 0o755)
+	for name, text := range files {
+		err = errors.Join(err, env.Env.FS.MkdirAll(path.Dir(name), 0o755),
+			env.Env.FS.WriteFile(name, []byte(text), 0o644))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := daemon.NewLog(env.Env, daemon.Config{Name: name})
+	t.Cleanup(func() { log.Close() })
+	return &daemon.Daemon{Env: env.Env, Log: log}, env.Clock
+}
+
+// TestArm: the daemon goes by the timeout that the device took. A device that it cannot use is not left armed.
+func TestArm(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name, nowayout string
+		takes          time.Duration
+		openErr        error
+		says           string
+		refused, stops bool
+	}{
+		{"as asked", "0", 8 * time.Second, nil, "Watchdog /dev/watchdog armed, with a timeout of 8s", false, false},
+		{"longer", "0", 15 * time.Second, nil, "does not take a timeout of 8s; the nearest one is 15s", false, false},
+		{"too short", "0", 3 * time.Second, nil, "it must be at least 4s", true, true},
+		{"nowayout", "1\n", 8 * time.Second, errBroken, "load its module with nowayout=0", true, false},
+		{"busy", "0", 0, errBroken, "broken", true, false},
+	} {
+		d, _ := bare(t, map[string]string{"/dev/watchdog": "", "/sys/class/watchdog/watchdog0/nowayout": tc.nowayout})
+		setup, w := oneNode(), &dog{timeout: tc.takes}
+		setup.WatchdogTimeout = 8 * time.Second
+		_, err := arm(d, "/dev/watchdog", &setup, func(string, time.Duration) (watchdog, error) {
+			return w, tc.openErr
+		})
+		said := fmt.Sprint(err, string(d.Dump()))
+		if (err != nil) != tc.refused || !strings.Contains(said, tc.says) || w.stopped.Load() != tc.stops {
+			t.Errorf("%s: disarmed %v; it says %s", tc.name, w.stopped.Load(), said)
+		}
+		if err == nil && setup.Watchdog != tc.takes {
+			t.Errorf("%s: the core gets %v", tc.name, setup.Watchdog)
+		}
+	}
+}
+
+// TestAwaitReset: a new daemon leaves the watchdog alone until that has expired, unless the last one disarmed it.
+func TestAwaitReset(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name string
+		end  func(watchdog, *dog)
+		want time.Duration
+	}{
+		{"stopped", func(w watchdog, _ *dog) { w.Stop() }, 0},
+		{"the stop failed", func(w watchdog, d *dog) { d.err = errBroken; w.Stop() }, 20 * time.Second},
+		{"abandoned", func(w watchdog, _ *dog) { w.Abandon() }, 20 * time.Second},
+		{"killed", func(watchdog, *dog) {}, 20 * time.Second},
+	} {
+		d, clock := bare(t, nil)
+		setup, device := oneNode(), &dog{timeout: 15 * time.Second}
+		w, err := arm(d, "/dev/watchdog", &setup, func(string, time.Duration) (watchdog, error) { return device, nil })
+		if err != nil {
+			t.Fatal(err)
+		}
+		tc.end(w, device)
+		// The machine is still up after the first wait, so the second start does not wait again.
+		if err := errors.Join(awaitReset(t.Context(), d),
+			awaitReset(t.Context(), d)); err != nil || clock.Slept != tc.want {
+			t.Errorf("%s: it waits for %v: %v", tc.name, clock.Slept, err)
+		}
+	}
+}
