@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rgmanager"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // rememberLimit is how long the daemon waits for the disk; then the write goes on by
@@ -23,8 +23,8 @@ const rememberLimit = time.Second
 // savedChoices is the content of api.ChoicesFile.
 type savedChoices struct {
 	// Cluster keeps a node from taking them along to another cluster.
-	Cluster string            `json:"cluster"`
-	Choices []executor.Choice `json:"choices"`
+	Cluster string          `json:"cluster"`
+	Choices []state.Setting `json:"choices"`
 }
 
 // memory is the state of writing api.ChoicesFile.
@@ -32,12 +32,12 @@ type memory struct {
 	wanted  *savedChoices // nil if the file has the newest
 	writing *savedChoices // nil unless a write is under way
 	written chan error
-	failed  error             // of the last write; the log has said so
-	saved   []executor.Choice // what the file has
+	failed  error           // of the last write; the log has said so
+	saved   []state.Setting // what the file has
 }
 
 // recall reads the choices that were saved on this node.
-func (m *machine) recall() []executor.Choice {
+func (m *machine) recall() []state.Setting {
 	var saved savedChoices
 	text, err := m.d.Env.FS.ReadFile(api.ChoicesFile)
 	if err == nil {
@@ -55,7 +55,7 @@ func (m *machine) recall() []executor.Choice {
 }
 
 // remember saves the choices.
-func (m *machine) remember(all []executor.Choice) {
+func (m *machine) remember(all []state.Setting) {
 	m.memory.wanted = &savedChoices{m.Conf().Name, all}
 	m.writeChoices()
 }
@@ -112,9 +112,9 @@ func (m *machine) choicesWritten(err error) {
 // lacks reports whether the file would bring back other choices about a service, a node or,
 // for "", the cluster.
 func (x *memory) lacks(name string) bool {
-	inForce := func(all []executor.Choice) (on []executor.Choice) {
+	inForce := func(all []state.Setting) (on []state.Setting) {
 		for _, c := range all {
-			c.At = 0
+			c.MadeAt = 0
 			if c.Name == name && c.On {
 				on = append(on, c)
 			}

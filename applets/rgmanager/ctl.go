@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rgmanager"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -170,10 +171,10 @@ func service(g executor.ServiceStatus) api.Service {
 const maxName = 256
 
 func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
-	kind, known := map[string]executor.Kind{
-		"enable": executor.Enable, "disable": executor.Disable, "stop": executor.UserStop,
-		"restart": executor.Restart, "relocate": executor.Relocate, "migrate": executor.Migrate,
-		"freeze": executor.Freeze, "unfreeze": executor.Unfreeze, "convalesce": executor.Convalesce,
+	kind, known := map[string]state.Kind{
+		"enable": state.Enable, "disable": state.Disable, "stop": state.UserStop,
+		"restart": state.Restart, "relocate": state.Relocate, "migrate": state.Migrate,
+		"freeze": state.Freeze, "unfreeze": state.Unfreeze, "convalesce": state.Convalesce,
 	}[in.Action]
 	if !known {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("no such action: %q", in.Action))
@@ -182,11 +183,11 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("a service's name has 1 to %d bytes", maxName))
 	}
 	a, err := m.ask(ctx,
-		executor.Request{Kind: kind, Service: in.Service, Target: cluster.NodeID(in.Target), Best: in.ByDomain,
+		state.Request{Kind: kind, Service: in.Service, Target: cluster.NodeID(in.Target), Best: in.ByDomain,
 			Force: in.Force})
 	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: uint32(a.Owner), Reason: a.Reason}
 	if err == nil &&
-		slices.Contains([]executor.Kind{executor.Enable, executor.Disable, executor.Freeze, executor.Unfreeze}, kind) {
+		slices.Contains([]state.Kind{state.Enable, state.Disable, state.Freeze, state.Unfreeze}, kind) {
 		var name string
 		err = m.in(ctx, func() error { name = m.Core().FullName(in.Service); return nil })
 		if err == nil {
@@ -198,7 +199,7 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 
 // ask gives the core a request and waits for its answer, as long as the client
 // does.
-func (m *machine) ask(ctx context.Context, req executor.Request) (executor.Reply, error) {
+func (m *machine) ask(ctx context.Context, req state.Request) (executor.Reply, error) {
 	c := make(chan executor.Reply, 1)
 	var cancel func()
 	if err := m.managing(ctx,
@@ -215,18 +216,18 @@ func (m *machine) ask(ctx context.Context, req executor.Request) (executor.Reply
 }
 
 func (m *machine) lock(ctx context.Context, in *api.Lock) (any, error) {
-	req := executor.Request{Kind: executor.QueryLock}
+	req := state.Request{Kind: state.QueryLock}
 	if in.Lock != nil {
-		req.Kind = executor.Unlock
+		req.Kind = state.Unlock
 		if *in.Lock {
-			req.Kind = executor.Lock
+			req.Kind = state.Lock
 		}
 	}
 	a, err := m.ask(ctx, req)
 	if err == nil && a.Result < 0 {
 		err = errors.New(a.Result.String())
 	}
-	return api.Lock{Locked: req.Kind == executor.Lock || req.Kind == executor.QueryLock && a.Result == api.ResultYes},
+	return api.Lock{Locked: req.Kind == state.Lock || req.Kind == state.QueryLock && a.Result == api.ResultYes},
 		err
 }
 
@@ -237,7 +238,7 @@ func (m *machine) idle(ctx context.Context, in *api.Idle) (any, error) {
 			fmt.Errorf("the user name must be at most %d printable characters", maxName))
 	}
 	return m.reply(ctx,
-		executor.Request{Kind: executor.AssumeIdleRequest, Service: in.By, Target: cluster.NodeID(in.Node)})
+		state.Request{Kind: state.AssumeIdleRequest, Service: in.By, Target: cluster.NodeID(in.Node)})
 }
 
 // self tells an agent the name of its node.
@@ -251,7 +252,7 @@ func (m *machine) self(r *http.Request) (any, error) {
 
 // vouch tells an agent whether it may take a resource from another node.
 func (m *machine) vouch(ctx context.Context, in *api.Vouch) (any, error) {
-	req := executor.Request{Kind: executor.Vouch, Service: in.Resource}
+	req := state.Request{Kind: state.Vouch, Service: in.Resource}
 	if n := m.d.Conf().Node(in.Node); n != nil {
 		req.Target = cluster.NodeID(n.ID)
 	}
@@ -261,9 +262,9 @@ func (m *machine) vouch(ctx context.Context, in *api.Vouch) (any, error) {
 
 // standby takes a node out of service, or back.
 func (m *machine) standby(ctx context.Context, in *api.Standby) (any, error) {
-	req := executor.Request{Kind: executor.NodeActive, Target: cluster.NodeID(in.Node)}
+	req := state.Request{Kind: state.NodeActive, Target: cluster.NodeID(in.Node)}
 	if in.On {
-		req.Kind = executor.NodeStandby
+		req.Kind = state.NodeStandby
 	}
 	return m.choose(ctx, req, m.nodeName(req.Target))
 }
@@ -273,17 +274,17 @@ func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
 	if err := in.Check(); err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
-	req := executor.Request{Kind: executor.Arm}
+	req := state.Request{Kind: state.Arm}
 	if in.Seconds > 0 {
-		req = executor.Request{
-			Kind: executor.Disarm, Service: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds),
+		req = state.Request{
+			Kind: state.Disarm, Service: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds),
 		}
 	}
 	return m.choose(ctx, req, "")
 }
 
 // choose is reply for a decision about a subject that has to be saved.
-func (m *machine) choose(ctx context.Context, req executor.Request, subject string) (any, error) {
+func (m *machine) choose(ctx context.Context, req state.Request, subject string) (any, error) {
 	a, err := m.reply(ctx, req)
 	if err == nil {
 		a.Unsaved = m.awaitSaved(ctx, subject)
@@ -292,7 +293,7 @@ func (m *machine) choose(ctx context.Context, req executor.Request, subject stri
 }
 
 // reply answers with what a request came to.
-func (m *machine) reply(ctx context.Context, req executor.Request) (api.Answer, error) {
+func (m *machine) reply(ctx context.Context, req state.Request) (api.Answer, error) {
 	a, err := m.ask(ctx, req)
 	return api.Answer{Code: a.Result, Text: a.Result.String()}, err
 }
@@ -318,7 +319,7 @@ func (m *machine) why(r *http.Request) (any, error) {
 	return &out, err
 }
 
-func (m *machine) decisions(all []executor.Decision) (out []api.Decision) {
+func (m *machine) decisions(all []state.Decision) (out []api.Decision) {
 	for _, d := range all {
 		if d.To == 0 { // nothing was decided yet
 			d.To = d.From
@@ -329,8 +330,8 @@ func (m *machine) decisions(all []executor.Decision) (out []api.Decision) {
 		if d.Node != 0 {
 			x.Node = m.nodeName(d.Node)
 		}
-		if d.Heard != 0 {
-			x.Time = time.UnixMilli(d.Heard).UTC()
+		if d.ReceivedAt != 0 {
+			x.Time = time.UnixMilli(d.ReceivedAt).UTC()
 		}
 		for _, c := range d.Candidates {
 			x.Candidates = append(x.Candidates,

@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -26,7 +27,7 @@ type past struct {
 
 // record hands the decisions and moves of a step to the history, which writes them later.
 func (m *machine) record() {
-	var news []executor.Decision
+	var news []state.Decision
 	news, m.past.mark = m.Core().Since(m.past.mark)
 	if len(news) > 0 || m.past.moves.Done() {
 		events := m.events(news)
@@ -35,7 +36,7 @@ func (m *machine) record() {
 }
 
 // events returns decisions in the form of the history.
-func (m *machine) events(all []executor.Decision) []history.Event {
+func (m *machine) events(all []state.Decision) []history.Event {
 	events := make([]history.Event, len(all))
 	for i, d := range m.decisions(all) {
 		events[i] = history.OfDecision(d, all[i].At)

@@ -60,7 +60,7 @@ type machine struct {
 	alerts  *daemon.Alerts
 	health  *healthWatch
 	ready   bool
-	unsaved []executor.Kept // what could not be written for the next process
+	unsaved []executor.SavedService // what could not be written for the next process
 
 	nextChange chan struct{} // nil while nobody waits for one
 }
@@ -122,7 +122,7 @@ func (m *machine) start(ctx context.Context) error {
 // join has the daemon join the cluster.
 func (m *machine) join(e cluster.Engine) error {
 	m.engine, m.alerts = e, m.d.Alerts(e, m.d.Env)
-	var kept []executor.Kept
+	var kept []executor.SavedService
 	if !m.o.strict {
 		kept = m.kept()
 	}
@@ -206,7 +206,7 @@ func (m *machine) Do(a executor.Action) {
 	switch a := a.(type) {
 	case executor.Log:
 		m.log(a)
-		if a.Level >= executor.LevelInfo { // such as a join, a lock or the loss of quorum
+		if a.Level >= platform.LevelInfo { // such as a join, a lock or the loss of quorum
 			m.health.poke()
 		}
 	case executor.Changed:
@@ -218,9 +218,9 @@ func (m *machine) Do(a executor.Action) {
 			m.alerts.Report(alert.OfService(a, m.Core().Status))
 		}
 	case executor.Save:
-		m.save(a.Kept)
-	case executor.Remember:
-		m.remember(a.Choices)
+		m.save(a.Services)
+	case executor.SaveSettings:
+		m.remember(a.Settings)
 	case executor.Survey:
 		m.surveyed(a)
 	case executor.HardDown:
@@ -308,7 +308,7 @@ func (m *machine) line(level slog.Level, service, resource, text string) {
 }
 
 // kept reads what the process before this one had in its hands.
-func (m *machine) kept() []executor.Kept {
+func (m *machine) kept() []executor.SavedService {
 	f, err := m.d.Env.FS.Open(daemon.KeptFile)
 	if err != nil {
 		return nil
@@ -320,7 +320,7 @@ func (m *machine) kept() []executor.Kept {
 			daemon.KeptFile, maxKept)
 		return nil
 	}
-	var kept []executor.Kept
+	var kept []executor.SavedService
 	if err := json.NewDecoder(f).Decode(&kept); err != nil {
 		m.d.Errorf("read %s: %v; every service is stopped and started", daemon.KeptFile, err)
 		return nil
@@ -328,9 +328,9 @@ func (m *machine) kept() []executor.Kept {
 	return kept
 }
 
-func (m *machine) save(kept []executor.Kept) {
+func (m *machine) save(kept []executor.SavedService) {
 	if kept == nil {
-		kept = []executor.Kept{}
+		kept = []executor.SavedService{}
 	}
 	text, err := json.Marshal(kept)
 	if err == nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/runner"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
@@ -32,8 +33,8 @@ func page() (string, *metrics) {
 			Ring: cluster.RingID{Seq: 8}, Members: []cluster.NodeID{1, 2, 3}, Joined: []cluster.NodeID{1, 2, 3},
 		})
 	m.engine(at(0), cluster.Quorum{Quorate: true})
-	record := func(state api.ServiceState, owner cluster.NodeID) executor.Service {
-		return executor.Service{Name: "service:web", State: state, Owner: owner}
+	record := func(s api.ServiceState, owner cluster.NodeID) state.Service {
+		return state.Service{Name: "service:web", State: s, Owner: owner}
 	}
 	life := []struct {
 		ms    int
@@ -42,7 +43,7 @@ func page() (string, *metrics) {
 		{5400, api.ServiceRecovering}, {5410, api.ServiceStarting}, {5500, api.ServiceStarted},
 		{9000, api.ServiceStopping},
 		{9700, api.ServiceStopped}}
-	old := executor.Service{}
+	old := state.Service{}
 	for _, s := range life {
 		if s.state == api.ServiceRecoverable {
 			m.seen(at(s.ms-2), "service:web")

@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/runner"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -55,7 +56,7 @@ func (n *scraped) web() *executor.ServiceStatus { return &n.status.Services[0] }
 func (n *scraped) change(from, to api.ServiceState) {
 	name := n.web().Name
 	n.counts.changed(time.Time{},
-		executor.Changed{Old: executor.Service{Name: name, State: from}, New: executor.Service{Name: name, State: to}})
+		executor.Changed{Old: state.Service{Name: name, State: from}, New: state.Service{Name: name, State: to}})
 }
 
 // scrape returns the series of one minute with their values.

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/enginetest"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -60,7 +61,7 @@ func TestAnotherVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer engine.Close()
-	future := byte(executor.Version + 1)
+	future := byte(state.Version + 1)
 	stranger := enginetest.NewStranger(t, engine, executor.Group, []byte{'R', 'S', future, 1, 2, 3})
 	group := func(n int) {
 		t.Helper()

@@ -22,7 +22,7 @@ import (
 // Rivals returns this machine for package rivals. It needs no daemon: KeptFile says what the cluster runs here.
 func Rivals(env platform.Env, name string) rivals.Node {
 	return rivals.Node{Name: name, Env: env, Units: systemd.Manager{},
-		Running: func() (kept []executor.Kept, err error) {
+		Running: func() (kept []executor.SavedService, err error) {
 			text, err := env.FS.ReadFile(KeptFile)
 			if errors.Is(err, fs.ErrNotExist) {
 				return nil, nil

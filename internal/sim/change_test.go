@@ -9,11 +9,12 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // changeLimit is how long the other services may take to run again: a fencing, some
 // agents, and one retry.
-const changeLimit = executor.RetryAfter + time.Minute
+const changeLimit = state.RetryAfter + time.Minute
 
 // TestChanges: new configurations arrive while one service is busy for minutes, or frozen.
 // That service holds up no other one, and a frozen one is not touched.
@@ -52,10 +53,10 @@ func playChange(w *world) {
 	busy := w.anyService()
 	h, outages, frozen := w.host(busy.node), busy.stats.Outages, w.chance(30)
 	if frozen {
-		w.ask(h, executor.Request{Kind: executor.Freeze, Service: busy.name})
+		w.ask(h, state.Request{Kind: state.Freeze, Service: busy.name})
 	} else {
 		h.short[busy.name+"/"+busy.checked[0]] = w.sim.Now() + executor.RepeatStop // its stop is tried again and again
-		w.ask(h, executor.Request{Kind: executor.Restart, Service: busy.name, Force: true})
+		w.ask(h, state.Request{Kind: state.Restart, Service: busy.name, Force: true})
 	}
 	for range w.cfg.Updates {
 		pass(w.between(time.Second, 10*time.Second))

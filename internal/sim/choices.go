@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // This file has the rule that what a person decided outlives every daemon. It binds the
@@ -22,7 +23,7 @@ const (
 
 // subject is what a request decides: a service is disabled or frozen, or a node is on standby.
 type subject struct {
-	kind    executor.Kind
+	kind    state.Kind
 	service string
 	node    *host
 }
@@ -37,16 +38,16 @@ type choice struct {
 }
 
 // choice returns what a request is about, or nil, and whether it is for that or against it.
-func (w *world) choice(r executor.Request) (c *choice, pro bool) {
+func (w *world) choice(r state.Request) (c *choice, pro bool) {
 	var s subject
 	switch r.Kind {
-	case executor.Disable, executor.Enable, executor.Relocate, executor.Restart:
+	case state.Disable, state.Enable, state.Relocate, state.Restart:
 		// the last two enable a stopped service
-		s = subject{kind: executor.Disable, service: r.Service}
-	case executor.Freeze, executor.Unfreeze:
-		s = subject{kind: executor.Freeze, service: r.Service}
-	case executor.NodeStandby, executor.NodeActive:
-		s = subject{kind: executor.NodeStandby, node: w.host(r.Target)}
+		s = subject{kind: state.Disable, service: r.Service}
+	case state.Freeze, state.Unfreeze:
+		s = subject{kind: state.Freeze, service: r.Service}
+	case state.NodeStandby, state.NodeActive:
+		s = subject{kind: state.NodeStandby, node: w.host(r.Target)}
 	default:
 		return nil, false
 	}
@@ -58,7 +59,7 @@ func (w *world) choice(r executor.Request) (c *choice, pro bool) {
 }
 
 // overhear notes a request, and returns what takes its answer.
-func (w *world) overhear(p *proc, r executor.Request) func(executor.Reply) {
+func (w *world) overhear(p *proc, r state.Request) func(executor.Reply) {
 	c, pro := w.choice(r)
 	if c == nil || w.cfg.Releases || w.cfg.Conf.Doc.Root.Child("rm").Child("events") != nil {
 		return func(executor.Reply) {} // older releases forget, and events decide, too
@@ -82,7 +83,7 @@ func (w *world) overhear(p *proc, r executor.Request) func(executor.Reply) {
 // checkDisabled holds a start against the decisions.
 func (w *world) checkDisabled(h *host, s *service) {
 	for _, c := range w.choices {
-		if c.confirmed == h && c.subject == (subject{kind: executor.Disable, service: s.name}) {
+		if c.confirmed == h && c.subject == (subject{kind: state.Disable, service: s.name}) {
 			w.violation("decided", "%s starts %s, which a person has disabled there", h.name, s.name)
 		}
 	}
@@ -114,7 +115,7 @@ func (c *choice) forgotten(st executor.Status) string {
 	for _, x := range st.Services {
 		switch frozen := x.Flags&api.FlagFrozen != 0; {
 		case x.Name != c.service || frozen:
-		case c.kind == executor.Freeze:
+		case c.kind == state.Freeze:
 			return x.Name + " is frozen"
 		case (x.State == api.ServiceStarted || x.State == api.ServiceStopped) && st.DisarmedUntil == 0:
 			return x.Name + " is disabled"
@@ -126,9 +127,9 @@ func (c *choice) forgotten(st executor.Status) string {
 // blackout lets a person decide something, and then takes the power from all nodes.
 // They come back in any order, and some have missed the decision.
 func (w *world) blackout(h *host, s *service) {
-	kinds := []executor.Kind{executor.Disable, executor.Disable, executor.Enable, executor.Freeze, executor.Unfreeze,
-		executor.NodeStandby, executor.NodeActive}
-	if r := (executor.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name,
+	kinds := []state.Kind{state.Disable, state.Disable, state.Enable, state.Freeze, state.Unfreeze,
+		state.NodeStandby, state.NodeActive}
+	if r := (state.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name,
 		Target: w.anyHost().id}); !w.failed(s) {
 		w.ask(h, r)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/quorumdisk"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/sim/disksim"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -84,7 +84,7 @@ func (w *world) addDisk(setups []quorumdisk.Setup) {
 	rng := rand.New(rand.NewPCG(w.cfg.Seed, 0x6469736b))
 	w.disk = &disksim.Cluster{Sim: w.sim, Disk: disksim.NewDisk(w.sim, rng), Rand: rng, Span: diskSpan * silent,
 		Slowest: silent * diskSlow / 2,
-		Trace:   func(format string, args ...any) { w.line(0, true, executor.LevelInfo, format, args...) },
+		Trace:   func(format string, args ...any) { w.line(0, true, platform.LevelInfo, format, args...) },
 		Violate: func(format string, args ...any) { w.violation("quorum disk", format, args...) },
 		Mended:  func() bool { return w.calm }}
 	for i, n := range w.cfg.Conf.Nodes {
@@ -124,7 +124,7 @@ func (h diskHost) LeaveCluster() {
 	if !h.power || !h.engine || h.w.sim.Frozen(h.id) {
 		return
 	}
-	h.w.line(h.id, true, executor.LevelInfo, "%s leaves the cluster", h.name)
+	h.w.line(h.id, true, platform.LevelInfo, "%s leaves the cluster", h.name)
 	h.engine = false
 	h.w.sim.Stop(h.id)
 	h.engineEnded()

@@ -8,8 +8,9 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
-	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
+	"github.com/haobox/haobox/platform"
 )
 
 // wholeRun is the lease of a simulated subscription: its heartbeats are not played,
@@ -49,7 +50,7 @@ func (w *world) eventFault(h *host, s *service) {
 	}
 	f := eventFaults[w.rng.IntN(len(eventFaults))]
 	w.count(f.name)
-	w.line(h.id, true, executor.LevelInfo, "%s: %s", h.name, f.name)
+	w.line(h.id, true, platform.LevelInfo, "%s: %s", h.name, f.name)
 	w.fences.lastBad = max(w.fences.lastBad, w.elapsed()) // who is off now did not lose a race
 	f.do(h)
 }
@@ -174,8 +175,8 @@ func (h *host) diesDuringMove() {
 // diesAsHeirIsDismissed is diesDuringMove with heirs that stay behind for longer than their lease.
 func (h *host) diesAsHeirIsDismissed() {
 	if h.proc != nil {
-		h.moveUnheard(2 * executor.HeirLimit)
-		h.After(h.w.between(executor.HeirLimit/2, 3*executor.HeirLimit/2), h.dies)
+		h.moveUnheard(2 * state.HeirLimit)
+		h.After(h.w.between(state.HeirLimit/2, 3*state.HeirLimit/2), h.dies)
 	}
 }
 
@@ -186,7 +187,7 @@ func (h *host) moveUnheard(span time.Duration) {
 		if s.Owner != h.id {
 			continue
 		}
-		r := executor.Request{Kind: executor.Relocate, Service: s.Name}
+		r := state.Request{Kind: state.Relocate, Service: s.Name}
 		for _, o := range w.hosts {
 			if o.name == s.Heir && o.proc != nil {
 				o.proc.lag(span)
@@ -196,8 +197,8 @@ func (h *host) moveUnheard(span time.Duration) {
 		}
 		if w.chance(30) {
 			w.service(s.Name).userStop = true
-			w.ask(h, executor.Request{Kind: executor.UserStop, Service: s.Name})
-			r.Kind = executor.Enable
+			w.ask(h, state.Request{Kind: state.UserStop, Service: s.Name})
+			r.Kind = state.Enable
 		}
 		w.ask(h, r)
 	}
@@ -209,7 +210,7 @@ func (h *host) diesWithRgmanager() {
 	h.dies()
 	w.soon(2*time.Second, func() {
 		if life := o.life; o.proc != nil && !w.sim.Frozen(o.id) {
-			w.line(o.id, true, executor.LevelInfo, "rgmanager of %s is killed", o.name)
+			w.line(o.id, true, platform.LevelInfo, "rgmanager of %s is killed", o.name)
 			o.proc.kill()
 			w.sim.After(w.upTo(15*time.Second), func() { o.startProc(life) })
 		}

@@ -8,6 +8,8 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // ring is what a host's engine says.
@@ -71,14 +73,14 @@ func (w *world) shoot(by, h *host) {
 		case !ok || !r.quorate || slices.Contains(r.members, h.id):
 			return // it came back, or the one that shoots is gone itself
 		case w.sim.Now() < w.fenceBad:
-			w.line(by.id, true, executor.LevelInfo, "fencing of %s fails", h.name)
+			w.line(by.id, true, platform.LevelInfo, "fencing of %s fails", h.name)
 			return
 		}
 		was := h.power
 		h.off("fenced by " + by.name)
 		h.offNow, h.offRing = true, r.seq
 		w.idle(h)
-		w.line(by.id, true, executor.LevelInfo, "%s is fenced", h.name)
+		w.line(by.id, true, platform.LevelInfo, "%s is fenced", h.name)
 		w.tellSafe(h)
 		if was {
 			h.bootLater()
@@ -196,7 +198,7 @@ func (w *world) commonFault(h *host, s *service) {
 
 // note writes a line about a fault of the host.
 func (h *host) note(format string, args ...any) {
-	h.w.line(h.id, true, executor.LevelInfo, format, args...)
+	h.w.line(h.id, true, platform.LevelInfo, format, args...)
 }
 
 func (h *host) crash() {
@@ -244,7 +246,7 @@ func (h *host) spoil(until map[string]time.Duration, s *service, d time.Duration
 }
 
 func (w *world) spoilFencing() {
-	w.line(0, true, executor.LevelInfo, "fencing fails for a while")
+	w.line(0, true, platform.LevelInfo, "fencing fails for a while")
 	if w.fences != nil {
 		w.fences.fail(w.upTo(2 * time.Minute))
 		return
@@ -311,7 +313,7 @@ func (w *world) release() uint8 {
 		return 0
 	}
 	w.count("older releases")
-	return uint8(executor.Oldest + w.rng.IntN(executor.Version-executor.Oldest))
+	return uint8(state.Oldest + w.rng.IntN(state.Version-state.Oldest))
 }
 
 // shortage leaves a node without descriptors, processes or memory for a while, or
@@ -326,7 +328,7 @@ func (w *world) shortage(h *host, s *service) {
 		key, what = s.name+"/"+part, "nobody knows about "+part+" on "+h.name
 	}
 	d := w.between(100*time.Millisecond, 50*time.Second)
-	w.line(h.id, true, executor.LevelInfo, "%s for %v", what, d.Round(time.Millisecond))
+	w.line(h.id, true, platform.LevelInfo, "%s for %v", what, d.Round(time.Millisecond))
 	h.short[key] = w.sim.Now() + w.lasts(d)
 	p := h.proc
 	if p == nil {
@@ -372,7 +374,7 @@ func (w *world) pauseSome() {
 				d = w.between(200*time.Millisecond, last)
 			}
 			if h.power && !w.sim.Frozen(h.id) {
-				w.line(h.id, true, executor.LevelInfo, "%s is frozen, at the same time as others", h.name)
+				w.line(h.id, true, platform.LevelInfo, "%s is frozen, at the same time as others", h.name)
 				h.freeze()
 				h.thawIn(d)
 			}
@@ -396,11 +398,11 @@ func (w *world) split() {
 		part = append(part, w.hosts[i].id)
 	}
 	slices.Sort(part)
-	w.line(0, true, executor.LevelInfo, "the network splits: %v on one side", part)
+	w.line(0, true, platform.LevelInfo, "the network splits: %v on one side", part)
 	w.parted = true
 	w.sim.Partition(part)
 	w.sim.After(w.lasts(w.between(time.Second, 40*time.Second)), func() {
-		w.line(0, true, executor.LevelInfo, "the network is whole again")
+		w.line(0, true, platform.LevelInfo, "the network is whole again")
 		w.parted, w.healedAt = false, w.sim.Now()
 		w.sim.Heal()
 	})
@@ -420,7 +422,7 @@ func (w *world) update() {
 	conf := w.cfg.Updates[w.version]
 	w.version++
 	w.learn(conf)
-	w.line(0, true, executor.LevelInfo, "configuration %d", conf.Version)
+	w.line(0, true, platform.LevelInfo, "configuration %d", conf.Version)
 	for _, h := range w.hosts {
 		p := h.proc
 		w.sim.After(w.upTo(3*time.Second), func() {
@@ -443,17 +445,17 @@ func (w *world) person(h *host, s *service) {
 		w.maintain(h)
 		return
 	}
-	kinds := []executor.Kind{executor.Relocate, executor.Restart, executor.Disable, executor.Enable, executor.UserStop,
-		executor.Freeze, executor.Unfreeze, executor.Lock, executor.Unlock, executor.Migrate, executor.Convalesce}
-	r := executor.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name}
+	kinds := []state.Kind{state.Relocate, state.Restart, state.Disable, state.Enable, state.UserStop,
+		state.Freeze, state.Unfreeze, state.Lock, state.Unlock, state.Migrate, state.Convalesce}
+	r := state.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name}
 	if w.chance(50) {
 		r.Target = w.anyHost().id
 	}
-	if r.Kind == executor.Disable && w.failed(s) {
+	if r.Kind == state.Disable && w.failed(s) {
 		return // the person would have to look after what may still run
 	}
-	s.userStop = s.userStop || r.Kind == executor.UserStop
-	if r.Kind == executor.Lock || r.Kind == executor.Unlock {
+	s.userStop = s.userStop || r.Kind == state.UserStop
+	if r.Kind == state.Lock || r.Kind == state.Unlock {
 		r.Service, r.Target = "", 0
 	}
 	w.ask(h, r)
@@ -461,14 +463,14 @@ func (w *world) person(h *host, s *service) {
 
 // maintain: somebody puts a node on standby, or disarms the cluster.
 func (w *world) maintain(h *host) {
-	kinds := []executor.Kind{executor.NodeStandby, executor.NodeStandby, executor.NodeActive,
-		executor.Disarm, executor.Arm}
-	r := executor.Request{Kind: kinds[w.rng.IntN(len(kinds))], Target: w.anyHost().id}
-	if r.Kind == executor.Disarm {
+	kinds := []state.Kind{state.NodeStandby, state.NodeStandby, state.NodeActive,
+		state.Disarm, state.Arm}
+	r := state.Request{Kind: kinds[w.rng.IntN(len(kinds))], Target: w.anyHost().id}
+	if r.Kind == state.Disarm {
 		r.Until = w.now().Add(w.lasts(time.Duration(1+w.rng.IntN(300)) * time.Second)).Unix()
 	}
 	w.ask(h, r)
-	if d := h.fenced; d.runs() && (r.Kind == executor.Disarm || r.Kind == executor.Arm) {
+	if d := h.fenced; d.runs() && (r.Kind == state.Disarm || r.Kind == state.Arm) {
 		ev := fencing.Disarm{}
 		if r.Until != 0 {
 			ev.Until = time.Unix(r.Until, 0)
@@ -500,7 +502,7 @@ func (w *world) byHand(s *service) {
 			return // or nobody would look after it
 		}
 	}
-	w.line(0, true, executor.LevelInfo, "somebody moves %s from %s to %s by hand", s.name, h.name, to.name)
+	w.line(0, true, platform.LevelInfo, "somebody moves %s from %s to %s by hand", s.name, h.name, to.name)
 	h.migrated(s, to.name)
 	w.quiet = w.sim.Now() + w.lasts(20*time.Second)
 	p := h.proc
@@ -543,9 +545,9 @@ func (w *world) failed(s *service) bool {
 	return false
 }
 
-func (w *world) ask(h *host, r executor.Request) {
+func (w *world) ask(h *host, r state.Request) {
 	if p := h.proc; p != nil && !w.sim.Frozen(h.id) {
-		w.line(h.id, true, executor.LevelInfo, "somebody on %s asks to %s %s", h.name, r.Kind, r.Service)
+		w.line(h.id, true, platform.LevelInfo, "somebody on %s asks to %s %s", h.name, r.Kind, r.Service)
 		p.Ask(r, w.overhear(p, r))
 	}
 }
@@ -553,7 +555,7 @@ func (w *world) ask(h *host, r executor.Request) {
 // repair ends all faults.
 func (w *world) repair() {
 	w.calm = true
-	w.line(0, true, executor.LevelInfo, "all faults end")
+	w.line(0, true, platform.LevelInfo, "all faults end")
 	w.parted, w.healedAt = false, w.sim.Now()
 	w.sim.Heal()
 	w.fenceBad = 0
@@ -595,26 +597,26 @@ func (w *world) repair() {
 				}
 				st := h.proc.Core().Status()
 				if st.DisarmedUntil != 0 && i == 2 { // the last round repairs what shows then
-					w.ask(h, executor.Request{Kind: executor.Arm})
+					w.ask(h, state.Request{Kind: state.Arm})
 				}
 				if st.Locked {
-					w.ask(h, executor.Request{Kind: executor.Unlock})
+					w.ask(h, state.Request{Kind: state.Unlock})
 				}
 				for _, n := range st.Nodes {
 					if n.Standby {
-						w.ask(h, executor.Request{Kind: executor.NodeActive, Target: n.ID})
+						w.ask(h, state.Request{Kind: state.NodeActive, Target: n.ID})
 					}
 				}
 				for _, x := range st.Services {
 					if x.Flags&api.FlagFrozen != 0 {
-						w.ask(h, executor.Request{Kind: executor.Unfreeze, Service: x.Name})
+						w.ask(h, state.Request{Kind: state.Unfreeze, Service: x.Name})
 					}
 					if x.Flags&api.FlagPartial != 0 {
-						w.ask(h, executor.Request{Kind: executor.Convalesce, Service: x.Name})
+						w.ask(h, state.Request{Kind: state.Convalesce, Service: x.Name})
 					}
 					if s := w.service(x.Name); s != nil && s.autostart &&
 						(x.State == api.ServiceDisabled || i > 0 && w.leftStopped(s, x)) {
-						w.ask(h, executor.Request{Kind: executor.Enable, Service: x.Name, Best: true})
+						w.ask(h, state.Request{Kind: state.Enable, Service: x.Name, Best: true})
 					}
 				}
 				break

@@ -16,10 +16,10 @@ import (
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/sim/disksim"
 	"github.com/haobox/haobox/internal/sim/vmsim"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
+	"github.com/haobox/haobox/platform"
 )
 
 // fences is the real way of fencing: fenced on every host, the methods of the
@@ -417,7 +417,7 @@ func (d *fdaemon) Log(level slog.Level, text string) {
 	if c := d.Core(); c != nil && c.Differed() > 0 {
 		d.h.w.violation("one state", "%s: %s", d.h.name, text)
 	}
-	if level >= executor.LevelInfo || d.h.w.story != nil {
+	if level >= platform.LevelInfo || d.h.w.story != nil {
 		d.h.w.line(d.h.id, false, level, "fenced: %s", text)
 	}
 }
@@ -464,7 +464,7 @@ func (d *fdaemon) begin(a fencing.Fence) {
 	h, w := d.h, d.h.w
 	at := &attempt{Fence: a, d: d, victim: w.host(a.Node), begun: w.sim.Now()}
 	w.fences.attempts = append(w.fences.attempts, at)
-	w.line(h.id, true, executor.LevelInfo, "%s begins to fence %s", h.name, at.victim.name)
+	w.line(h.id, true, platform.LevelInfo, "%s begins to fence %s", h.name, at.victim.name)
 	if k := d.known[a.Node]; k.Instance != 0 && d.stopped[cluster.Member{Node: a.Node, Instance: k.Instance}] {
 		w.violation("fencing who left", "%s fences %s, whose fenced was stopped in order", h.name, at.victim.name)
 	}
@@ -707,7 +707,7 @@ func (d *fdaemon) tell() {
 			return // it ended by what it heard
 		}
 		if !d.h.proc.Heard(n) && (n.State == api.NodeOff || n.State == api.NodeLeft) {
-			d.h.w.line(d.h.id, true, executor.LevelInfo, "rgmanager hears that %s is %s as of ring %d",
+			d.h.w.line(d.h.id, true, platform.LevelInfo, "rgmanager hears that %s is %s as of ring %d",
 				n.Name, n.State, n.Ring)
 		}
 		d.h.proc.Fenced(n)

@@ -5,7 +5,9 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
+	"github.com/haobox/haobox/platform"
 )
 
 // host is a machine.
@@ -18,8 +20,8 @@ type host struct {
 	engine  bool
 	domain  []cluster.NodeID // what the engine keeps for the next fence daemon
 	proc    *proc
-	kept    []executor.Kept
-	choices []executor.Choice // on its disk
+	kept    []executor.SavedService
+	choices []state.Setting // on its disk
 	parts   map[string]condition
 	late    []func() // what waits while it is frozen
 	paused  bool     // since its rgmanager was last stepped
@@ -60,7 +62,7 @@ func (h *host) powerOn() {
 		return
 	}
 	h.shot, h.halted = false, false
-	h.w.line(h.id, true, executor.LevelInfo, "%s boots", h.name)
+	h.w.line(h.id, true, platform.LevelInfo, "%s boots", h.name)
 	h.span("off", h.offFrom)
 	h.power, h.offNow, h.offRing = true, false, 0
 	h.life++
@@ -108,7 +110,7 @@ func (h *host) off(why string) {
 	if !h.power {
 		return
 	}
-	h.w.line(h.id, true, executor.LevelInfo, "%s is off: %s", h.name, why)
+	h.w.line(h.id, true, platform.LevelInfo, "%s is off: %s", h.name, why)
 	h.power, h.engine = false, false
 	h.life++
 	h.offFrom = h.w.elapsed()
@@ -174,7 +176,7 @@ func (h *host) loseEngine() {
 	if !h.power || !h.engine || w.sim.Frozen(h.id) {
 		return
 	}
-	w.line(h.id, true, executor.LevelInfo, "the cluster engine of %s ends", h.name)
+	w.line(h.id, true, platform.LevelInfo, "the cluster engine of %s ends", h.name)
 	h.engine = false
 	w.sim.Lose(h.id)
 	h.engineEnded()
@@ -206,7 +208,7 @@ func (h *host) thaw() {
 	if !h.w.sim.Frozen(h.id) {
 		return
 	}
-	h.w.line(h.id, true, executor.LevelInfo, "%s goes on", h.name)
+	h.w.line(h.id, true, platform.LevelInfo, "%s goes on", h.name)
 	h.span("frozen", h.frozenFrom)
 	h.thawedAt = h.w.elapsed()
 	h.w.sim.Thaw(h.id)
@@ -219,7 +221,7 @@ func (h *host) thaw() {
 }
 
 func (h *host) restartEngine() {
-	h.w.line(h.id, true, executor.LevelInfo, "the cluster engine of %s starts", h.name)
+	h.w.line(h.id, true, platform.LevelInfo, "the cluster engine of %s starts", h.name)
 	h.startEngine(time.Second, 3*time.Second)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rgmanager"
+	"github.com/haobox/haobox/platform"
 )
 
 // proc is a process of rgmanager, and the world that it lives in.
@@ -152,13 +153,13 @@ func (p *proc) Do(a executor.Action) {
 		if strings.Contains(a.Text, "is no longer the heir") {
 			w.count("dismissals")
 		}
-		if w.cfg.Trace && a.Level >= executor.LevelInfo {
+		if w.cfg.Trace && a.Level >= platform.LevelInfo {
 			w.line(h.id, false, a.Level, "%s", a.Text)
 		}
 	case executor.Save:
-		h.kept = a.Kept
-	case executor.Remember:
-		h.choices = a.Choices
+		h.kept = a.Services
+	case executor.SaveSettings:
+		h.choices = a.Settings
 	case executor.HardDown:
 		w.count("resets")
 		h.off("it went down by itself: " + a.Reason)

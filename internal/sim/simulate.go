@@ -33,6 +33,7 @@ import (
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/sim/clustersim"
 	"github.com/haobox/haobox/internal/sim/disksim"
+	"github.com/haobox/haobox/platform"
 )
 
 // Config describes a run.
@@ -169,7 +170,7 @@ func (w *world) crashed(why any, stack []byte) {
 	w.res.Failure = fmt.Sprintf("%v into the story: %s", at, text)
 	w.line(0, true, slog.LevelError, "the story cannot go on: %s", text)
 	for line := range strings.Lines(string(stack)) {
-		w.line(0, true, executor.LevelDebug, "%s", strings.TrimSuffix(line, "\n"))
+		w.line(0, true, platform.LevelDebug, "%s", strings.TrimSuffix(line, "\n"))
 	}
 	w.res.Length = w.elapsed()
 }
@@ -370,7 +371,7 @@ func (r *Result) String() string {
 func (w *world) dump() {
 	for _, h := range w.hosts {
 		if h.proc != nil {
-			w.line(h.id, true, executor.LevelDebug, "%s", h.proc.Core().Dump())
+			w.line(h.id, true, platform.LevelDebug, "%s", h.proc.Core().Dump())
 		}
 	}
 }

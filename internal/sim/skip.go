@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -54,7 +55,7 @@ func (w *world) skipTo(at time.Duration, then func()) {
 		case now-unwell <= w.memory+wait:
 			w.sim.After(wait, look)
 		default:
-			w.line(0, true, executor.LevelInfo, "nothing happens for %v", left.Round(time.Second))
+			w.line(0, true, platform.LevelInfo, "nothing happens for %v", left.Round(time.Second))
 			w.skipped += left
 			then()
 		}

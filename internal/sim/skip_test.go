@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // TestSkip: the daemons live through a fault and its repair, but not through the day after it.
@@ -22,7 +22,7 @@ func TestSkip(t *testing.T) {
 		{"a fault that does not show", func(w *world) { w.lasts(time.Hour) }, time.Hour, 2 * time.Hour, true},
 		{"restart_expire_time", func(w *world) { w.memory = time.Hour }, time.Hour, 2 * time.Hour, true},
 		{"a person stops the service", func(w *world) {
-			w.ask(w.hosts[0], executor.Request{Kind: executor.UserStop, Service: "web"})
+			w.ask(w.hosts[0], state.Request{Kind: state.UserStop, Service: "web"})
 		}, DefaultSettle, 2 * DefaultSettle, false},
 	} {
 		w := newWorld(Config{Conf: decode(t, withFences(confs()[1], 0)), Rules: resource.Builtin(), Fencing: true,

@@ -15,9 +15,9 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/quorumdisk"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/sim/disksim"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
+	"github.com/haobox/haobox/platform"
 )
 
 // Story is a short story of a random cluster of z/VM guests: many faults in a row,
@@ -118,7 +118,7 @@ func (s *story) play() {
 
 // note writes a line of the simulation's doing.
 func (w *world) note(format string, args ...any) {
-	w.line(0, true, executor.LevelInfo, format, args...)
+	w.line(0, true, platform.LevelInfo, format, args...)
 }
 
 // boots is how long a node takes until its cluster is started.

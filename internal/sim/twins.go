@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
+	"github.com/haobox/haobox/platform"
 )
 
 // The faults of Run depend on what the cluster does, and all of them are mended before
@@ -69,7 +70,7 @@ func playPlot(cfg Config, acts []act) (w *world, places [][]cluster.NodeID) {
 		w.build()
 		for i, a := range acts {
 			w.faults++
-			w.line(0, true, executor.LevelInfo, "act %d: %s", i, a.text)
+			w.line(0, true, platform.LevelInfo, "act %d: %s", i, a.text)
 			a.do(w)
 			w.run(w.elapsed() + RecoveryLimit)
 			w.judgeAct()
@@ -174,7 +175,7 @@ func (p *plot) stopFails(service int) {
 			}
 			h.stopBad[s.name] = wholeRun
 			for range 2 {
-				w.ask(h, executor.Request{Kind: executor.Disable, Service: s.name})
+				w.ask(h, state.Request{Kind: state.Disable, Service: s.name})
 				w.run(w.elapsed() + 10*time.Second)
 			}
 			clear(h.stopBad)
@@ -182,7 +183,7 @@ func (p *plot) stopFails(service int) {
 				h.set(s.name+"/"+part, down)
 			}
 			s.settle(h)
-			w.ask(h, executor.Request{Kind: executor.Enable, Service: s.name, Target: w.hosts[to].id})
+			w.ask(h, state.Request{Kind: state.Enable, Service: s.name, Target: w.hosts[to].id})
 		})
 	if p.IntN(3) == 0 {
 		p.powerFails(service)
@@ -215,7 +216,7 @@ func (p *plot) anything(service int) {
 		to := p.IntN(p.nodes)
 		onOwner(fmt.Sprint("is asked to move it to the node at ", to), func(h *host, w *world) {
 			w.ask(h,
-				executor.Request{Kind: executor.Relocate, Service: w.services[service].name, Target: w.hosts[to].id})
+				state.Request{Kind: state.Relocate, Service: w.services[service].name, Target: w.hosts[to].id})
 		})
 		p.acts[len(p.acts)-1].moves = true
 	}

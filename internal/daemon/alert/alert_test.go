@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 func viewOf(ids ...cluster.NodeID) (v cluster.View) {
@@ -233,12 +234,12 @@ func TestDomain(t *testing.T) {
 
 func TestOfService(t *testing.T) {
 	t.Parallel()
-	web := func(s api.ServiceState, owner cluster.NodeID) executor.Service {
-		return executor.Service{Name: "web", State: s, Owner: owner}
+	web := func(s api.ServiceState, owner cluster.NodeID) state.Service {
+		return state.Service{Name: "web", State: s, Owner: owner}
 	}
 	for _, tc := range []struct {
 		name    string
-		was, is executor.Service
+		was, is state.Service
 		want    string
 	}{
 		{"a start", web(api.ServiceStarting, 3), web(api.ServiceStarted, 3), "3 service-started: web started on n3"},
@@ -249,7 +250,7 @@ func TestOfService(t *testing.T) {
 		{"a dead owner", web(api.ServiceStarted, 1), web(api.ServiceStopped, 0),
 			"2 service-stopped: web is no longer running on n1: why"},
 		{"no autostart", web(api.ServiceStopped, 0), web(api.ServiceDisabled, 0), ""},
-		{"state from the others", executor.Service{}, web(api.ServiceStarted, 3), ""},
+		{"state from the others", state.Service{}, web(api.ServiceStarted, 3), ""},
 	} {
 		reports(t, tc.name, tc.want, func(id cluster.NodeID) []Event {
 			return OfService(executor.Changed{Old: tc.was, New: tc.is}, func() executor.Status {

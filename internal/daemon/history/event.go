@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // Kind says what an event is. Kinds of later releases are kept, and not shown.
@@ -195,7 +196,7 @@ type Moves struct {
 }
 
 type move struct {
-	executor.Service
+	state.Service
 	from cluster.NodeID
 }
 

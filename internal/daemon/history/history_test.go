@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 const sample = `<cluster name="z" config_version="1"><clusternodes><clusternode name="a" nodeid="1"/>
@@ -228,14 +229,14 @@ func TestDecisions(t *testing.T) {
 func TestMoves(t *testing.T) {
 	t.Parallel()
 	var m Moves
-	walk := func(name string, steps ...executor.Service) {
+	walk := func(name string, steps ...state.Service) {
 		for i := 1; i < len(steps); i++ {
 			steps[i].Name, steps[i].Transition = name, at(9).Unix()
 			m.Step(executor.Changed{Old: steps[i-1], New: steps[i]}, func(id cluster.NodeID) bool { return id == 2 })
 		}
 	}
-	in := func(s api.ServiceState, owner cluster.NodeID) executor.Service {
-		return executor.Service{State: s, Owner: owner}
+	in := func(s api.ServiceState, owner cluster.NodeID) state.Service {
+		return state.Service{State: s, Owner: owner}
 	}
 	walk("lost", in(api.ServiceStarted, 2), in(api.ServiceStopped, 0), in(api.ServiceStarting, 3),
 		in(api.ServiceStarting, 1),

@@ -16,15 +16,15 @@ func (c *Core) Changeover() (version int, services []string) {
 		return 0, nil
 	}
 	for _, l := range c.sortedLocals() {
-		r := c.st.records[l.name]
+		r := c.st.Records[l.name]
 		updating := l.job != nil && (l.job.why == forUpdate || l.job.why == forInit)
-		outdated := l.mayRun && c.owns(r) && r.State != api.ServiceFailed && !c.st.frozen(r) &&
+		outdated := l.mayRun && c.owns(r) && r.State != api.ServiceFailed && !c.st.Frozen(r) &&
 			!sameTree(l.node, c.conf.tree[l.name])
 		if updating || outdated {
 			services = append(services, l.name)
 		}
 	}
-	return int(me.Config), services
+	return int(me.ConfigVersion), services
 }
 
 // sameTree reports whether two trees, which may be nil, have the same resources with the same parameters.

@@ -5,12 +5,14 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // configuration holds the cluster.conf in use, and the one that waits to replace it.
 type configuration struct {
 	current, next      *Config
-	policy, nextPolicy *policy
+	policy, nextPolicy *state.Policy
 	tree               map[string]*resource.Node // the services of current, by name
 	// givers are the services that may still run a resource which they no longer have in
 	// current, by the ID of the resource.
@@ -19,17 +21,17 @@ type configuration struct {
 
 // configure takes a new configuration.
 func (c *Core) configure(ev Config) {
-	p := newPolicy(ev.Config, ev.Set)
+	p := state.NewPolicy(ev.Config, ev.Set)
 	switch {
 	case c.conf.current == nil:
 		c.conf.current, c.conf.policy = &ev, p
-		c.log(LevelInfo, "", "I am node #%d", c.self.Node)
-		c.log(LevelNotice, "", "Resource Group Manager Starting")
-		c.log(LevelInfo, "", "Loading Service Data")
+		c.log(platform.LevelInfo, "", "I am node #%d", c.self.Node)
+		c.log(platform.LevelNotice, "", "Resource Group Manager Starting")
+		c.log(platform.LevelInfo, "", "Loading Service Data")
 		if p.Central {
-			c.log(LevelNotice, "", "Centralized Event Processing enabled")
-			for _, f := range triggerFaults(ev.Set, p) {
-				c.log(LevelErr, "", "%s", f)
+			c.log(platform.LevelNotice, "", "Centralized Event Processing enabled")
+			for _, f := range state.TriggerFaults(ev.Set, p) {
+				c.log(platform.LevelErr, "", "%s", f)
 			}
 		}
 		c.setTree(ev.Set)
@@ -37,26 +39,26 @@ func (c *Core) configure(ev Config) {
 		for _, n := range ev.Set.Tree {
 			c.local(n.ID()).node = n
 		}
-		for _, k := range c.opt.Kept {
+		for _, k := range c.opt.Saved {
 			l := c.local(k.Name)
 			l.mayRun, l.started, l.epoch = true, k.Started, k.Epoch
 		}
 	case p.Version <= c.conf.policy.Version:
 		if p.Sum != c.conf.policy.Sum || p.Version < c.conf.policy.Version {
-			c.log(LevelErr, "", "configuration %d is not taken: version %d is in use and it is not newer",
+			c.log(platform.LevelErr, "", "configuration %d is not taken: version %d is in use and it is not newer",
 				p.Version, c.conf.policy.Version)
 		}
 	default:
-		c.log(LevelNotice, "", "Reconfiguring")
+		c.log(platform.LevelNotice, "", "Reconfiguring")
 		c.warnDomains(p)
 		c.conf.next, c.conf.nextPolicy = &ev, p
 	}
 }
 
-func (c *Core) warnDomains(p *policy) {
+func (c *Core) warnDomains(p *state.Policy) {
 	for i := range p.Services {
-		if s := &p.Services[i]; s.Domain != "" && p.domain(s.Domain) == nil {
-			c.log(LevelWarning, s.Name, "#66: Domain '%s' specified for resource group %s nonexistent!",
+		if s := &p.Services[i]; s.Domain != "" && p.Domain(s.Domain) == nil {
+			c.log(platform.LevelWarning, s.Name, "#66: Domain '%s' specified for resource group %s nonexistent!",
 				s.Domain, s.Name)
 		}
 	}
@@ -78,12 +80,12 @@ func (c *Core) tellConfig() {
 	if p == nil {
 		return
 	}
-	if p.Version > c.st.policy.Version || len(c.st.policy.Nodes) == 0 {
-		c.command("config", configMsg(c.stamp(), p))
+	if p.Version > c.st.Policy.Version || len(c.st.Policy.Nodes) == 0 {
+		c.command("config", state.ConfigMsg(c.stamp(), p))
 	}
 	if me := c.me(); c.join.phase == phaseReady && me != nil && c.conf.next == nil &&
-		(me.Config != p.Version || me.Sum != p.Sum) {
-		c.command("have", haveMsg{p.Version, p.Sum}.encode(c.stamp()))
+		(me.ConfigVersion != p.Version || me.ConfigSum != p.Sum) {
+		c.command("have", state.ConfigLoadedMsg{Version: p.Version, Sum: p.Sum}.Encode(c.stamp()))
 	}
 }
 
@@ -92,9 +94,9 @@ func (c *Core) update() {
 	if c.conf.next == nil {
 		return
 	}
-	if p := c.st.policy; p.Version != c.conf.nextPolicy.Version || p.Sum != c.conf.nextPolicy.Sum {
+	if p := c.st.Policy; p.Version != c.conf.nextPolicy.Version || p.Sum != c.conf.nextPolicy.Sum {
 		if p.Version >= c.conf.nextPolicy.Version {
-			c.log(LevelErr, "", "configuration %d is not taken: the cluster runs another %d",
+			c.log(platform.LevelErr, "", "configuration %d is not taken: the cluster runs another %d",
 				c.conf.nextPolicy.Version, p.Version)
 			c.conf.next, c.conf.nextPolicy = nil, nil
 		}
@@ -110,17 +112,17 @@ func (c *Core) update() {
 // keeps its old tree until it is idle: see catchUp and change.
 func (c *Core) changeOver() {
 	now := c.conf.next
-	c.log(LevelInfo, "", "Stopping changed resources.")
+	c.log(platform.LevelInfo, "", "Stopping changed resources.")
 	resource.Inherit(c.conf.current.Set, now.Set)
 	c.conf.current, c.conf.policy, c.conf.next, c.conf.nextPolicy = now, c.conf.nextPolicy, nil, nil
 	c.setTree(now.Set)
 	c.noteGivers()
 	c.agenda.all = true
-	c.log(LevelInfo, "", "Restarting changed resources.")
+	c.log(platform.LevelInfo, "", "Restarting changed resources.")
 	for _, l := range c.sortedLocals() {
 		c.catchUp(l)
-		if r := c.st.records[l.name]; l.mayRun && c.owns(r) && r.Flags&api.FlagFrozen != 0 {
-			c.log(LevelNotice, l.name, "Service %s is frozen: it gets the new configuration when it is unfrozen",
+		if r := c.st.Records[l.name]; l.mayRun && c.owns(r) && r.Flags&api.FlagFrozen != 0 {
+			c.log(platform.LevelNotice, l.name, "Service %s is frozen: it gets the new configuration when it is unfrozen",
 				l.name)
 		}
 	}
@@ -129,7 +131,7 @@ func (c *Core) changeOver() {
 			c.initAdded(n)
 		}
 	}
-	c.log(LevelInfo, "", "Starting changed resources.")
+	c.log(platform.LevelInfo, "", "Starting changed resources.")
 }
 
 // initAdded stops a new service once, before this node starts it. That must not hit a
@@ -139,11 +141,11 @@ func (c *Core) initAdded(n *resource.Node) {
 	l.node, l.initDone = n, true
 	n.All(func(x *resource.Node) { skip = skip || c.giver(x) != nil })
 	if skip {
-		c.log(LevelInfo, l.name, "%s was added to the config, but I am not initializing it.", l.name)
+		c.log(platform.LevelInfo, l.name, "%s was added to the config, but I am not initializing it.", l.name)
 		return
 	}
-	c.log(LevelNotice, l.name, "Initializing %s", l.name)
-	c.begin(l, resource.Stop, forInit, noTask, "")
+	c.log(platform.LevelNotice, l.name, "Initializing %s", l.name)
+	c.begin(l, resource.Stop, forInit, state.NoTask, "")
 }
 
 // catchUp gives an idle service the newest tree, unless it may be running: what has been
@@ -166,17 +168,17 @@ func (c *Core) change(l *local, n *resource.Node) {
 	switch {
 	case l.report != 0: // the state has yet to hear something else
 	case !n.Continues(l.node):
-		c.report(l, cmdChanged, l.epoch, true, 0) // all of it has to be stopped
+		c.report(l, state.CmdChanged, l.epoch, true, 0) // all of it has to be stopped
 		c.agenda.touched = append(c.agenda.touched, l)
 	default:
 		resource.DeltaNode(l.node, n)
 		n.All(func(x *resource.Node) {
 			if x.Readdressed {
-				c.log(LevelNotice, l.name, "Restarting %s: the addresses of %s have changed", x.ID(), l.name)
+				c.log(platform.LevelNotice, l.name, "Restarting %s: the addresses of %s have changed", x.ID(), l.name)
 			}
 		})
 		l.update = n
-		c.begin(l, resource.CondStop, forUpdate, noTask, "")
+		c.begin(l, resource.CondStop, forUpdate, state.NoTask, "")
 	}
 }
 
@@ -220,7 +222,7 @@ func (c *Core) awaitsGiver(r *run) bool {
 	}
 	if !r.awaits {
 		r.awaits = true
-		c.log(LevelNotice, l.name,
+		c.log(platform.LevelNotice, l.name,
 			"Service %s waits until %s has stopped %s; if %[2]s is frozen or failed, unfreeze or disable it",
 			l.name, giver.name, r.step.Node.ID())
 	}
@@ -247,14 +249,14 @@ func (c *Core) updateDone(j *job, ok bool) {
 		c.failure(l, j.reason)
 	case j.op == resource.CondStop:
 		l.node, l.update = l.update, nil
-		c.begin(l, resource.CondStart, forUpdate, noTask, "")
+		c.begin(l, resource.CondStart, forUpdate, state.NoTask, "")
 	}
 }
 
 // letGo leaves a guest running that is no longer in the configuration.
 func (c *Core) letGo(l *local) {
 	if l.mayRun {
-		c.log(LevelNotice, l.name, "%s removed from the config, but I am not stopping it.", l.name)
+		c.log(platform.LevelNotice, l.name, "%s removed from the config, but I am not stopping it.", l.name)
 	}
 	l.mayRun, l.started, l.node = false, false, nil
 	c.save()

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // Core is one node's resource group manager. The package comment describes it.
@@ -19,7 +21,7 @@ type Core struct {
 	exited bool
 	doom   string // why this node is to be fenced; see hardrecovery.go
 
-	st  *state
+	st  *state.State
 	rep *cluster.Replica
 	// sent holds the subjects of the commands that have not come back yet.
 	sent map[string]bool
@@ -29,16 +31,16 @@ type Core struct {
 	safe  map[cluster.NodeID]NodeSafe
 	heard heard
 	// inspections holds the questions of other members, by the ID of the agent run that answers each.
-	inspections map[uint64]check
+	inspections map[uint64]state.ReceivedCheck
 
 	locals map[string]*local
-	sorted []*local // cache of sortedLocals
-	saved  []Kept   // as of the last Save
+	sorted []*local       // cache of sortedLocals
+	saved  []SavedService // as of the last Save
 	// unsaved says that this step may need a Save, before out[saveAt].
 	unsaved bool
 	saveAt  int
 
-	choices choices // as of the last Remember
+	choices state.Settings // as of the last Remember
 
 	engine     engineView    // membership.go
 	sync       replication   // replica.go
@@ -61,16 +63,16 @@ func New(opt Options) *Core {
 		opt.Pause = DefaultPause
 	}
 	c := &Core{
-		opt: opt, self: opt.Self, st: newState(), heard: heard{first: 1}, saved: slices.Clone(opt.Kept),
+		opt: opt, self: opt.Self, st: state.New(), heard: heard{first: 1}, saved: slices.Clone(opt.Saved),
 		sent: map[string]bool{}, asked: map[uint64]bool{}, safe: map[cluster.NodeID]NodeSafe{},
 		locals:      map[string]*local{},
-		inspections: map[uint64]check{},
+		inspections: map[uint64]state.ReceivedCheck{},
 		engine:      engineView{since: map[cluster.NodeID]time.Time{}},
 		jobs:        jobTable{running: map[uint64]*run{}},
 		succession:  succession{resigning: map[string]bool{}, off: map[cluster.NodeID]MemberOff{}},
 		leases:      newLeases(),
 	}
-	c.choices.merge(opt.Choices...)
+	c.choices.Merge(opt.Settings...)
 	c.rep = cluster.NewReplica(machine{c}, opt.Self)
 	return c
 }
@@ -132,7 +134,7 @@ func (c *Core) take(ev Event) {
 	case Check:
 		c.check(ev)
 	case Client:
-		if ev.Request.Kind == Vouch {
+		if ev.Request.Kind == state.Vouch {
 			c.vouch(ev)
 		} else {
 			c.client(ev)
@@ -142,7 +144,7 @@ func (c *Core) take(ev Event) {
 	case Shutdown:
 		if !c.shutdown.asked {
 			c.shutdown.asked, c.shutdown.keep = true, ev.Keep
-			c.log(LevelNotice, "", "Shutting down")
+			c.log(platform.LevelNotice, "", "Shutting down")
 		}
 	}
 }
@@ -196,7 +198,7 @@ func (c *Core) Close() {
 func (c *Core) do(a Action) { c.out = append(c.out, a) }
 
 func (c *Core) log(level slog.Level, service, format string, args ...any) {
-	if level < LevelInfo && !c.opt.Debug {
+	if level < platform.LevelInfo && !c.opt.Debug {
 		return
 	}
 	c.logNode(0, level, service, fmt.Sprintf(format, args...))
@@ -204,7 +206,7 @@ func (c *Core) log(level slog.Level, service, format string, args ...any) {
 
 // logNode writes a line that is about a node, 0 for this one.
 func (c *Core) logNode(about cluster.NodeID, level slog.Level, service, text string) {
-	if level < LevelInfo && !c.opt.Debug {
+	if level < platform.LevelInfo && !c.opt.Debug {
 		return
 	}
 	if about == 0 {
@@ -223,8 +225,8 @@ func (c *Core) mayAct() bool {
 // actions of that Step have killed whatever must no longer run.
 func (c *Core) MayAct() bool { return c.mayAct() }
 
-func (c *Core) me() *node {
-	n := c.st.node(c.self.Node)
+func (c *Core) me() *state.Node {
+	n := c.st.Node(c.self.Node)
 	if n == nil || n.Instance != c.self.Instance {
 		return nil
 	}
@@ -245,7 +247,7 @@ func (c *Core) react() {
 	}
 	if c.current() && !c.engine.lost && !c.shutdown.left {
 		if c.doubt.needsPing() {
-			c.command("ping", pingMsg(c.stamp(), c.doubt.pauses))
+			c.command("ping", state.PingMsg(c.stamp(), c.doubt.pauses))
 		}
 		c.tellView()
 		c.tellSafe()
@@ -272,4 +274,8 @@ func (e *earliest) add(t time.Time) {
 	if !e.found || t.Before(e.at) {
 		e.at, e.found = t, true
 	}
+}
+
+func remove[T comparable](s []T, x T) []T {
+	return slices.DeleteFunc(s, func(y T) bool { return x == y })
 }

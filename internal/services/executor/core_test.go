@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // Wake names the first time at which something is due, and no time that has passed for good.
@@ -47,7 +49,7 @@ func TestCore_Wake(t *testing.T) {
 		{"the votes of the disk after a pause", false, []change{doubt, until}, soon},
 		{"a review of the heirs", false, []change{stale, until}, soon},
 		{"both wait for something else", false, []change{doubt, stale}, never},
-		{"the end of disarming", false, []change{func(c *Core, _ *local, at time.Time) { c.st.disarmed = at.Unix() }},
+		{"the end of disarming", false, []change{func(c *Core, _ *local, at time.Time) { c.st.DisarmedUntil = at.Unix() }},
 			soon},
 		{"a question",
 			false, []change{func(c *Core, _ *local, at time.Time) {
@@ -56,10 +58,10 @@ func TestCore_Wake(t *testing.T) {
 		{"a trial", false,
 			[]change{func(c *Core, _ *local, at time.Time) { c.validation.trials = []*trial{{until: at}} }}, soon},
 		{"the first of three",
-			true, []change{shutdown, due, func(c *Core, _ *local, at time.Time) { c.st.disarmed = at.Unix() + 60 }},
+			true, []change{shutdown, due, func(c *Core, _ *local, at time.Time) { c.st.DisarmedUntil = at.Unix() + 60 }},
 			soon},
 		{"the first of two",
-			false, []change{shutdown, func(c *Core, _ *local, at time.Time) { c.st.disarmed = at.Unix() + 60 }},
+			false, []change{shutdown, func(c *Core, _ *local, at time.Time) { c.st.DisarmedUntil = at.Unix() + 60 }},
 			LeaveLimit},
 	} {
 		_, p, l, _ := owner(t, web)
@@ -77,7 +79,7 @@ func TestCore_Close(t *testing.T) {
 	t.Parallel()
 	r, p, l, _ := owner(t, webWithScripts)
 	r.slow["1: stop b"] = true
-	r.ask(1, UserStop, "web", 0)
+	r.ask(1, state.UserStop, "web", 0)
 	p.Close()
 	if _, more := l.job.o.Next(); more {
 		t.Error("the job is still open")
@@ -88,10 +90,10 @@ func TestCore_Log(t *testing.T) {
 	t.Parallel()
 	for _, debug := range []bool{false, true} {
 		c := New(Options{Self: cluster.Member{Node: 1}, Debug: debug})
-		c.logNode(2, LevelInfo, "", "a")
-		c.log(LevelDebug, "", "b")
-		c.logNode(0, LevelDebug, "", "c")
-		want := []Action{Log{LevelInfo, "a", "", 2}, Log{LevelDebug, "b", "", 1}, Log{LevelDebug, "c", "", 1}}
+		c.logNode(2, platform.LevelInfo, "", "a")
+		c.log(platform.LevelDebug, "", "b")
+		c.logNode(0, platform.LevelDebug, "", "c")
+		want := []Action{Log{platform.LevelInfo, "a", "", 2}, Log{platform.LevelDebug, "b", "", 1}, Log{platform.LevelDebug, "c", "", 1}}
 		if !debug {
 			want = want[:1]
 		}

@@ -6,6 +6,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // When corosync ends or stays silent, or when quorum is lost, other nodes may take
@@ -32,7 +34,7 @@ func (c *Core) engineLost() {
 		c.finish(0) // it was on its way out
 	default:
 		c.engine.lost = true
-		c.log(LevelWarning, "", "#67: Shutting down uncleanly")
+		c.log(platform.LevelWarning, "", "#67: Shutting down uncleanly")
 		c.beginEmergency("the cluster engine is gone")
 	}
 }
@@ -43,10 +45,10 @@ func (c *Core) quorumChanged(ev cluster.Quorum) {
 	c.engine.quorum = ev
 	switch {
 	case !ev.Quorate && had:
-		c.log(LevelEmerg, "", "#1: Quorum Dissolved")
+		c.log(platform.LevelEmerg, "", "#1: Quorum Dissolved")
 		c.beginEmergency("quorum was lost")
 	case ev.Quorate && !had && c.join.initialized:
-		c.log(LevelNotice, "", "Quorum Regained")
+		c.log(platform.LevelNotice, "", "Quorum Regained")
 	}
 }
 
@@ -80,7 +82,7 @@ func (c *Core) handleEmergency() {
 // spared reports whether an emergency stops nothing because rgmanager is disarmed.
 // No other node starts a service before this one is off.
 func (c *Core) spared() bool {
-	if c.st.disarmed <= unix(c.now) || c.engine.lost || c.shutdown.asked {
+	if c.st.DisarmedUntil <= c.now.Unix() || c.engine.lost || c.shutdown.asked {
 		return false
 	}
 	c.emergency.since = c.now
@@ -115,7 +117,7 @@ func (c *Core) stopAll() {
 // claimMigrated marks the guests that have migrated here unnoticed, so that they are
 // stopped too.
 func (c *Core) claimMigrated() {
-	for _, r := range c.st.records {
+	for _, r := range c.st.Records {
 		if l := c.locals[r.Name]; l != nil && !l.mayRun && l.node != nil && l.node.KeepOnAdd() &&
 			l.job == nil && !l.left &&
 			c.owns(r) && r.State == api.ServiceStarted {
@@ -139,14 +141,14 @@ func (c *Core) stopUnclean(l *local) bool {
 		return true
 	}
 	if !l.stuck {
-		c.log(LevelWarning, l.name, "#69: Unclean stop of %s", l.name)
-		c.begin(l, resource.Stop, forDisowned, noTask, "")
+		c.log(platform.LevelWarning, l.name, "#69: Unclean stop of %s", l.name)
+		c.begin(l, resource.Stop, forDisowned, state.NoTask, "")
 	}
 	return !l.stuck
 }
 
 func (c *Core) hardDown(why string) {
-	c.log(LevelEmerg, "", "%s; this node goes down", why)
+	c.log(platform.LevelEmerg, "", "%s; this node goes down", why)
 	c.do(HardDown{Reason: why})
 	c.exited = true
 }

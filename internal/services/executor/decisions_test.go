@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/enginetest"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
@@ -70,8 +71,8 @@ func known(c *executor.Core) string {
 // made. There is a folder of recordings for each build whose decisions differ.
 func TestDecisions(t *testing.T) {
 	t.Parallel()
-	newest := fmt.Sprintf("testdata/decisions/%d", executor.Version)
-	if goldentest.Updating() && executor.Version > released {
+	newest := fmt.Sprintf("testdata/decisions/%d", state.Version)
+	if goldentest.Updating() && state.Version > released {
 		for _, name := range recorded {
 			text, err := os.ReadFile("testdata/scenarios/" + name + ".txt")
 			if err != nil {
@@ -94,7 +95,7 @@ func TestDecisions(t *testing.T) {
 	}
 	if own, _ := filepath.Glob(newest + "/*"); len(own) != len(recorded) {
 		t.Errorf("%d recordings of version %d, want %d: write them with -update",
-			len(own), executor.Version, len(recorded))
+			len(own), state.Version, len(recorded))
 	}
 	for _, file := range files {
 		t.Run(strings.TrimPrefix(file, "testdata/decisions/"), func(t *testing.T) {

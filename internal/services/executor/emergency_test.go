@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 const guest = `<vm name="guest" domain="d"/>`
@@ -89,7 +90,7 @@ func TestEmergency_EndsAStart(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.slow["1: start web"], r.slow["1: kill"] = true, true
-	r.ask(1, Restart, "web", 0)
+	r.ask(1, state.Restart, "web", 0)
 	r.loseQuorum(1)
 	r.wait(time.Second)
 	r.want("1: stop web", "1: start web", "1: kill start web")
@@ -112,7 +113,7 @@ func TestEmergency_AfterAPause(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, `<service name="web" domain="d"><script name="a" file="/a"/></service>`)
 	r.slow["1: stop a"] = true
-	r.ask(1, UserStop, "web", 0)
+	r.ask(1, state.UserStop, "web", 0)
 	r.pause(time.Minute)
 	r.still = true
 	r.end("1: stop a")
@@ -127,7 +128,7 @@ func TestEmergency_AtTheStart(t *testing.T) {
 	for _, quorate := range []bool{true, false} {
 		r := emptyRig(t, 3, web)
 		p := &proc{
-			Core: New(Options{Self: cluster.Member{Node: 1}, Kept: []Kept{{Name: "service:web", Started: true}}}),
+			Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []SavedService{{Name: "service:web", Started: true}}}),
 		}
 		r.step(p, parse(t, r.conf))
 		r.want()
@@ -140,7 +141,7 @@ func TestEmergency_AtTheStart(t *testing.T) {
 	}
 	// It cannot stop anything before it has its configuration, and must not end before.
 	r := emptyRig(t, 3, web)
-	p := &proc{Core: New(Options{Self: cluster.Member{Node: 1}, Kept: []Kept{{Name: "service:web", Started: true}}})}
+	p := &proc{Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []SavedService{{Name: "service:web", Started: true}}})}
 	r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 4}}})
 	r.step(p, Engine{cluster.Lost{}})
 	r.want()
@@ -163,7 +164,7 @@ func TestEmergency_Disarmed(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, 3, web)
-			r.tell(1, Client{ID: 1, Request: Request{Kind: Disarm, Until: r.now.Add(5 * time.Minute).Unix()}})
+			r.tell(1, Client{ID: 1, Request: state.Request{Kind: state.Disarm, Until: r.now.Add(5 * time.Minute).Unix()}})
 			r.slow["1: stop web"] = true
 			r.loseQuorum(1)
 			r.wait(time.Second)
@@ -177,25 +178,25 @@ func TestEmergency_Disarmed(t *testing.T) {
 // A guest has migrated to node 2, which has had no time to look at it.
 func TestEmergency_GuestThatCame(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(l *local, w *record){
-		"":                       func(*local, *record) {},
-		"it was stopped already": func(l *local, _ *record) { l.left = true },
-		"it is being stopped":    func(l *local, _ *record) { l.job = &job{} },
-		"it is known":            func(l *local, _ *record) { l.mayRun = true },
-		"it has no tree":         func(l *local, _ *record) { l.node = nil },
-		"it is elsewhere":        func(_ *local, w *record) { w.Owner = 3 },
-		"it is not started":      func(_ *local, w *record) { w.State = api.ServiceStarting },
+	for name, change := range map[string]func(l *local, w *state.Record){
+		"":                       func(*local, *state.Record) {},
+		"it was stopped already": func(l *local, _ *state.Record) { l.left = true },
+		"it is being stopped":    func(l *local, _ *state.Record) { l.job = &job{} },
+		"it is known":            func(l *local, _ *state.Record) { l.mayRun = true },
+		"it has no tree":         func(l *local, _ *state.Record) { l.node = nil },
+		"it is elsewhere":        func(_ *local, w *state.Record) { w.Owner = 3 },
+		"it is not started":      func(_ *local, w *state.Record) { w.State = api.ServiceStarting },
 	} {
 		r := emptyRig(t, 3, guest+web)
 		r.fails["1: status guest"], r.fails["2: status guest"], r.fails["3: status guest"] = true, true, true
 		r.boot(1, 2, 3)
 		p := r.proc(2)
-		p.st.records["service:unknown"] = &record{Service: Service{Name: "service:unknown"}}
-		for _, w := range p.st.records {
-			w.Owner, w.Instance, w.State = 2, p.self.Instance, api.ServiceStarted
+		p.st.Records["service:unknown"] = &state.Record{Service: state.Service{Name: "service:unknown"}}
+		for _, w := range p.st.Records {
+			w.Owner, w.OwnerInstance, w.State = 2, p.self.Instance, api.ServiceStarted
 		}
 		l := p.local("vm:guest")
-		change(l, p.st.records[l.name])
+		change(l, p.st.Records[l.name])
 		p.claimMigrated()
 		if l.started != (name == "") || p.local("service:web").mayRun {
 			t.Errorf("%q: the guest is to be stopped: %v; web: %v", name, l.started, p.local("service:web").mayRun)
@@ -267,10 +268,10 @@ func TestEmergency_WithoutAConfiguration(t *testing.T) {
 	r.want("1: exit 1")
 
 	// A service that is no longer configured has nothing to stop.
-	r.step(r.newProc(1, Kept{Name: "service:gone"}), Engine{cluster.Lost{}})
+	r.step(r.newProc(1, SavedService{Name: "service:gone"}), Engine{cluster.Lost{}})
 	r.want("1: exit 1")
 
-	p := &proc{Core: New(Options{Self: cluster.Member{Node: 1}, Kept: []Kept{{Name: "service:web", Started: true}}})}
+	p := &proc{Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []SavedService{{Name: "service:web", Started: true}}})}
 	r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 4}}})
 	r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 8}, Quorate: true}})
 	r.step(p, parse(t, r.conf))
@@ -280,8 +281,8 @@ func TestEmergency_WithoutAConfiguration(t *testing.T) {
 func TestEmergency_StopsAGuestThatCame(t *testing.T) {
 	t.Parallel()
 	r := withGuest(t)
-	w := r.proc(2).st.records["vm:guest"]
-	w.Owner, w.Instance = 2, r.proc(2).self.Instance
+	w := r.proc(2).st.Records["vm:guest"]
+	w.Owner, w.OwnerInstance = 2, r.proc(2).self.Instance
 	r.loseQuorum(2)
 	r.want("2: stop guest")
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // Options are what a Core knows from the beginning.
@@ -16,11 +16,11 @@ type Options struct {
 	// Self is this process in the group. Name is the node's name.
 	Self cluster.Member
 	Name string
-	// Kept are the services that the process before this one left, from the
+	// Saved are the services that the process before this one left, from the
 	// last Save; nil after a boot. They are checked and adopted if all is well.
-	Kept []Kept
-	// Choices are those of the last Remember on this node.
-	Choices []Choice
+	Saved []SavedService
+	// Settings are those of the last Remember on this node.
+	Settings []state.Setting
 	// SkipInit leaves out stopping every service once at the start (option -N).
 	SkipInit bool
 	// Pause is how long the time between two steps may be before the node
@@ -44,11 +44,6 @@ type Options struct {
 	// protocol, for simulations. 0 means Version.
 	Newest uint8
 }
-
-// RetryAfter is how long a service waits that no node could start, before it
-// is tried again without any other reason. Ours; rgmanager waits for the next
-// change of members.
-const RetryAfter = 60 * time.Second
 
 // Event is something that happens to a Core.
 type Event interface{ rgmEvent() }
@@ -111,7 +106,7 @@ type Check struct{ Service, Resource string }
 // Client is a request that came in on this node. It gets one Reply.
 type Client struct {
 	ID      uint64
-	Request Request
+	Request state.Request
 }
 
 // Shutdown ends the daemon: it stops its services, which others then start.
@@ -169,18 +164,6 @@ type Log struct {
 	Node    cluster.NodeID
 }
 
-// The levels of platform, by the names that the core uses.
-const (
-	LevelDebug   = platform.LevelDebug
-	LevelInfo    = platform.LevelInfo
-	LevelNotice  = platform.LevelNotice
-	LevelWarning = platform.LevelWarning
-	LevelErr     = platform.LevelErr
-	LevelCrit    = platform.LevelCrit
-	LevelAlert   = platform.LevelAlert
-	LevelEmerg   = platform.LevelEmerg
-)
-
 // Reply answers a Client event.
 type Reply struct {
 	ID     uint64
@@ -193,12 +176,12 @@ type Reply struct {
 
 // Changed tells that a service changed, on every node. Old is the zero value
 // for a new service, New for a removed one.
-type Changed struct{ Old, New Service }
+type Changed state.ServiceChange
 
 // Save records the services that may be running here for the next process. It must be
 // done before the actions that follow. A step has at most one. A file that does not survive a boot is
 // the place.
-type Save struct{ Kept []Kept }
+type Save struct{ Services []SavedService }
 
 // HardDown makes the node go down at once without stopping anything: it has
 // to be gone and could not stop its services.
@@ -224,3 +207,22 @@ func (Save) rgmAction()      {}
 func (HardDown) rgmAction()  {}
 func (Leave) rgmAction()     {}
 func (Exit) rgmAction()      {}
+
+// Group is the name of the group that all rgmanagers of a cluster are in.
+const Group = "haobox:rgmanager"
+
+// SavedService is a service that a process of rgmanager may have left running on this node,
+// for the next process (Save, Options.Kept).
+type SavedService struct {
+	Name string `json:"name"`
+	// Started: it was wholly started. Otherwise something of it may run.
+	Started bool `json:"started"`
+	// Owner epoch of the start.
+	Epoch uint64 `json:"epoch"`
+}
+
+// SaveSettings saves the choices for Options.Choices of every later process, also after a boot.
+// It must be done before the actions that follow.
+type SaveSettings struct{ Settings []state.Setting }
+
+func (SaveSettings) rgmAction() {}

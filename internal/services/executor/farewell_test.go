@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 func TestFarewell_WithoutQuorum(t *testing.T) {
@@ -17,9 +18,9 @@ func TestFarewell_WithoutQuorum(t *testing.T) {
 		r.quit(leaver, cluster.Left)
 		r.boot(3, 4)
 		r.tellAll(NodeSafe{Node: leaver, Ring: r.ring.Seq, Left: true})
-		if w := r.proc(3).st.records["service:web"]; w.State != api.ServiceStarted || w.Owner == leaver ||
+		if w := r.proc(3).st.Records["service:web"]; w.State != api.ServiceStarted || w.Owner == leaver ||
 			w.Heir == leaver {
-			t.Errorf("node %d has left: %s", leaver, describe(w))
+			t.Errorf("node %d has left: %s", leaver, w.Summary())
 		}
 	}
 }
@@ -41,10 +42,10 @@ func TestFarewell_BeforeTheFirstJoin(t *testing.T) {
 func TestFarewell_NotForWhatRuns(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
-	r.ask(3, Freeze, "web", 0)
+	r.ask(3, state.Freeze, "web", 0)
 	r.tell(1, Shutdown{})
 	r.want("1: leave")
-	r.say(3, farewellMsg{"service:web", "service:gone"}.encode)
+	r.say(3, state.ReleaseMsg{"service:web", "service:gone"}.Encode)
 	r.wantState(2, "web started on 1")
 }
 
@@ -53,8 +54,8 @@ func cleanedByHand(t *testing.T) *rig {
 	t.Helper()
 	r := newRig(t, 3, web)
 	r.fails["1: stop web"] = true
-	r.ask(3, Disable, "web", 0)
-	r.ask(3, Disable, "web", 0)
+	r.ask(3, state.Disable, "web", 0)
+	r.ask(3, state.Disable, "web", 0)
 	r.want("1: stop web", "1: stop web")
 	r.cutPower(1) // for the rig, that is the same as a person who cleans up
 	return r
@@ -64,7 +65,7 @@ func TestFailedStop_IsTriedAgain(t *testing.T) {
 	t.Parallel()
 	r := cleanedByHand(t)
 	clear(r.fails)
-	r.ask(3, Enable, "web", 3)
+	r.ask(3, state.Enable, "web", 3)
 	r.want("1: stop web", "3: start web")
 	r.watch()
 	r.logOff(3)
@@ -74,11 +75,11 @@ func TestFailedStop_IsTriedAgain(t *testing.T) {
 func TestFailedStop_HeirResignsAnyway(t *testing.T) {
 	t.Parallel()
 	r := cleanedByHand(t)
-	r.ask(3, Enable, "web", 3)
+	r.ask(3, state.Enable, "web", 3)
 	r.watch()
 	r.wait(time.Second)
 	r.wantState(3, "web started on 3, heir 1")
-	r.ask(3, Relocate, "web", 2)
+	r.ask(3, state.Relocate, "web", 2)
 	r.want("1: stop web", "3: start web", "3: stop web", "2: start web")
 	r.wantLog(1, "1: Service service:web still cannot be stopped here: it is broken")
 }

@@ -3,6 +3,8 @@ package executor
 import (
 	"testing"
 	"time"
+
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // TestHeard: a decision has a time in milliseconds where this process heard of it
@@ -34,20 +36,20 @@ func TestHeard(t *testing.T) {
 		if tc.want != 0 {
 			want = second*1000 + tc.want
 		}
-		if got := h.of(Decision{Serial: tc.serial, At: second}); got != want {
+		if got := h.of(state.Decision{Serial: tc.serial, At: second}); got != want {
 			t.Errorf("%s: %d, want %d", tc.name, got, want)
 		}
 	}
-	h.upTo(10*maxHistory, at(7))
-	if len(h.at) >= 2*maxHistory {
+	h.upTo(10*state.MaxHistory, at(7))
+	if len(h.at) >= 2*state.MaxHistory {
 		t.Errorf("%d times are kept", len(h.at))
 	}
-	for _, serial := range []uint64{10*maxHistory - maxHistory + 1, 10 * maxHistory} {
-		if got := h.of(Decision{Serial: serial, At: second}); got != second*1000+7 {
-			t.Errorf("decision %d of %d: %d", serial, 10*maxHistory, got)
+	for _, serial := range []uint64{10*state.MaxHistory - state.MaxHistory + 1, 10 * state.MaxHistory} {
+		if got := h.of(state.Decision{Serial: serial, At: second}); got != second*1000+7 {
+			t.Errorf("decision %d of %d: %d", serial, 10*state.MaxHistory, got)
 		}
 	}
-	if got := h.of(Decision{Serial: 6, At: second}); got != 0 {
+	if got := h.of(state.Decision{Serial: 6, At: second}); got != 0 {
 		t.Errorf("one that is long forgotten: %d", got)
 	}
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // hintAfter is how long services wait for a node before the log says what a
@@ -22,18 +24,18 @@ type chores struct {
 
 // housekeeping is what the lowest member does for all.
 func (c *Core) housekeeping() {
-	if c.join.phase != phaseReady || c.now.Before(c.chores.nextAt) || c.st.lowest() != c.self.Node || !c.mayAct() {
+	if c.join.phase != phaseReady || c.now.Before(c.chores.nextAt) || c.st.LowestMember() != c.self.Node || !c.mayAct() {
 		return
 	}
 	c.chores.nextAt = c.now.Add(time.Second)
 	c.compare()
-	if t := c.st.disarmed; t != 0 && t <= unix(c.now) {
-		c.command("arm", requestMsg{Request: Request{Kind: Arm}}.encode(c.stamp()))
+	if t := c.st.DisarmedUntil; t != 0 && t <= c.now.Unix() {
+		c.command("arm", state.RequestMsg{Request: state.Request{Kind: state.Arm}}.Encode(c.stamp()))
 	}
 	c.awaitUnknownNodes()
-	for _, r := range c.st.ordered() {
-		if r.RetryAt != 0 && r.RetryAt <= unix(c.now) && r.State == api.ServiceStopped && r.Task == noTask {
-			c.command("retry", newWriter(cmdRetry, c.stamp()).Bytes())
+	for _, r := range c.st.OrderedRecords() {
+		if r.RetryAt != 0 && r.RetryAt <= c.now.Unix() && r.State == api.ServiceStopped && r.Task == state.NoTask {
+			c.command("retry", state.NewWriter(state.CmdRetry, c.stamp()).Bytes())
 			break
 		}
 	}
@@ -42,24 +44,24 @@ func (c *Core) housekeeping() {
 // awaitUnknownNodes logs which nodes the services wait for, and ends the wait after
 // Options.AssumeIdle.
 func (c *Core) awaitUnknownNodes() {
-	unknown := c.st.unknownNodes()
-	if names := c.st.names(unknown); names != c.chores.waitsFor {
+	unknown := c.st.UnknownNodes()
+	if names := c.st.NodeNames(unknown); names != c.chores.waitsFor {
 		c.chores.waitsFor = names
 		if names != "" {
-			c.log(LevelNotice, "", "Services wait until rgmanager runs on %s, or it is known to be off", names)
+			c.log(platform.LevelNotice, "", "Services wait until rgmanager runs on %s, or it is known to be off", names)
 		}
 		c.chores.hintAt = c.now.Add(hintAfter)
 	}
 	if idle := c.idleNames(); idle != "" && !c.chores.hintAt.IsZero() && !c.now.Before(c.chores.hintAt) {
 		c.chores.hintAt = time.Time{}
-		c.log(LevelNotice, "", "If you know that none of them runs there, confirm it: haobox idle %s", idle)
+		c.log(platform.LevelNotice, "", "If you know that none of them runs there, confirm it: haobox idle %s", idle)
 	}
 	for _, id := range unknown {
-		n := c.st.node(id)
+		n := c.st.Node(id)
 		since, there := c.engine.since[id]
 		if !n.Member && there && c.opt.AssumeIdle > 0 && c.now.Sub(since) >= c.opt.AssumeIdle &&
 			c.now.Sub(c.join.readyAt) >= c.opt.AssumeIdle {
-			c.command(fmt.Sprint(cmdAssume, id), assumeMsg(c.stamp(), id))
+			c.command(fmt.Sprint(state.CmdAssumeIdle, id), state.AssumeMsg(c.stamp(), id))
 		}
 	}
 }
@@ -68,27 +70,27 @@ func (c *Core) awaitUnknownNodes() {
 // but not of the group. For others there is fence_ack_manual.
 func (c *Core) idleNames() string {
 	var ids []cluster.NodeID
-	for _, id := range c.st.unknownNodes() {
-		if n := c.st.node(id); !n.Member && slices.Contains(c.engine.members, id) {
+	for _, id := range c.st.UnknownNodes() {
+		if n := c.st.Node(id); !n.Member && slices.Contains(c.engine.members, id) {
 			ids = append(ids, id)
 		}
 	}
-	return c.st.names(ids)
+	return c.st.NodeNames(ids)
 }
 
 // choresDue adds the times at which housekeeping has something to do.
 func (c *Core) choresDue(next *earliest) {
-	if c.join.phase == phaseReady && c.st.lowest() == c.self.Node {
-		for _, r := range c.st.ordered() {
-			if r.RetryAt != 0 && r.State == api.ServiceStopped && r.Task == noTask {
+	if c.join.phase == phaseReady && c.st.LowestMember() == c.self.Node {
+		for _, r := range c.st.OrderedRecords() {
+			if r.RetryAt != 0 && r.State == api.ServiceStopped && r.Task == state.NoTask {
 				next.add(time.Unix(r.RetryAt+1, 0))
 			}
 		}
-		if c.opt.AssumeIdle > 0 && len(c.st.unknownNodes()) > 0 {
+		if c.opt.AssumeIdle > 0 && len(c.st.UnknownNodes()) > 0 {
 			next.add(c.now.Add(time.Second))
 		}
 	}
-	if t := c.st.disarmed; t != 0 {
-		next.add(time.Unix(max(t, unix(c.now)+1), 0))
+	if t := c.st.DisarmedUntil; t != 0 {
+		next.add(time.Unix(max(t, c.now.Unix()+1), 0))
 	}
 }

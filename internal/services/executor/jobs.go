@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // purpose is why a job is done.
@@ -30,7 +32,7 @@ type job struct {
 	l    *local
 	op   resource.Op
 	why  purpose
-	task task
+	task state.Task
 	o    *resource.Operation
 	// runs are the agent calls that must end before the job can go on.
 	runs []*run
@@ -94,7 +96,7 @@ func (t *jobTable) hold(j *job) {
 }
 
 // begin starts a job on a service that has none.
-func (c *Core) begin(l *local, op resource.Op, why purpose, t task, target string) {
+func (c *Core) begin(l *local, op resource.Op, why purpose, t state.Task, target string) {
 	j := &job{l: l, op: op, why: why, task: t, epoch: l.epoch}
 	l.job = j
 	if l.node == nil {
@@ -120,9 +122,9 @@ func (c *Core) begin(l *local, op resource.Op, why purpose, t task, target strin
 	sh := resource.Shell{Now: func() time.Time { return c.now }, Target: target,
 		Note: func(kind resource.Kind, text string) {
 			if kind == resource.KindWarning {
-				c.log(LevelWarning, l.name, "%s", text)
+				c.log(platform.LevelWarning, l.name, "%s", text)
 			} else {
-				c.log(LevelDebug, l.name, "%s", text)
+				c.log(platform.LevelDebug, l.name, "%s", text)
 			}
 		}}
 	if op == resource.Status && c.conf.current.Config.RM.StatusChildMax > 0 {
@@ -170,7 +172,7 @@ func (c *Core) issue(j *job) {
 				call.Action == "status" && call.Node.State != resource.Started
 			a := RunAgent{ID: r.id, Service: j.l.name, Call: call, Silent: silent}
 			if t := j.l.takeover; t != nil {
-				a.Off = c.st.nodeName(t.owner)
+				a.Off = c.st.NodeName(t.owner)
 			}
 			c.do(a)
 		}
@@ -206,7 +208,7 @@ func (c *Core) agentEnded(ev AgentEnded) {
 	j, question := r.job, r.step.Action == resource.CheckParallel
 	r.id, j.exit = 0, ev.Exit
 	if ev.Exit != 0 && !ev.Unknown && !question {
-		j.reason = Line(ev.Reason)
+		j.reason = state.OneLine(ev.Reason)
 	}
 	if j.kill {
 		c.closeIfIdle(j)
@@ -259,10 +261,10 @@ func (c *Core) jobDone(j *job, res resource.Result) {
 		c.scheduleCheck(l)
 	}
 	c.agenda.touched = append(c.agenda.touched, l)
-	before := Kept{Started: l.started, Epoch: l.epoch}
+	before := SavedService{Started: l.started, Epoch: l.epoch}
 	had := l.mayRun
 	defer func() {
-		if j.why == forUpdate || had != l.mayRun || before != (Kept{Started: l.started, Epoch: l.epoch}) {
+		if j.why == forUpdate || had != l.mayRun || before != (SavedService{Started: l.started, Epoch: l.epoch}) {
 			c.save()
 		}
 	}()
@@ -300,7 +302,7 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 		c.statusDone(j, res)
 	case forWatch:
 		if !ok && !l.failed {
-			c.log(LevelErr, l.name, "Service %s failed, and this rgmanager may not restart it: "+
+			c.log(platform.LevelErr, l.name, "Service %s failed, and this rgmanager may not restart it: "+
 				"it does not know the version of the others", l.name)
 		}
 		l.failed = !ok
@@ -318,7 +320,7 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 		}
 	case forRetry:
 		if !ok {
-			c.log(LevelErr, l.name,
+			c.log(platform.LevelErr, l.name,
 				"Service %s still cannot be stopped here: %s; repair that, or this node reboots if it loses quorum",
 				l.name, j.reason)
 		}
@@ -331,27 +333,27 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 func (c *Core) taskDone(j *job, ok bool) {
 	l := j.l
 	switch j.task {
-	case taskStop:
+	case state.TaskStop:
 		if !ok && c.wantsFencing(l) {
-			j.exit = codeFence
+			j.exit = state.CodeFence
 		}
-	case taskStart:
+	case state.TaskStart:
 		l.started = ok
-	case taskMigrate:
+	case state.TaskMigrate:
 		if ok {
 			l.mayRun, l.started = false, false
 			l.node.State = resource.Stopped
 		}
-	case taskConvalesce:
+	case state.TaskConvalesce:
 		if ok {
-			c.log(LevelInfo, l.name, "Repair of %s was successful", l.name)
+			c.log(platform.LevelInfo, l.name, "Repair of %s was successful", l.name)
 		} else {
-			c.log(LevelWarning, l.name, "Failed to repair %s", l.name)
+			c.log(platform.LevelWarning, l.name, "Failed to repair %s", l.name)
 		}
 	}
-	c.report(l, cmdDone, j.epoch, ok, j.exit)
+	c.report(l, state.CmdDone, j.epoch, ok, j.exit)
 	if !ok {
-		l.message.reason = j.reason
+		l.message.Reason = j.reason
 	}
 }
 
@@ -361,9 +363,9 @@ func (c *Core) statusDone(j *job, res resource.Result) {
 	case res&resource.Failure != 0:
 		c.failure(l, j.reason)
 	case res&resource.Recoverable != 0:
-		c.log(LevelWarning, l.name, "Some independent resources in %s failed; Attempting inline recovery", l.name)
+		c.log(platform.LevelWarning, l.name, "Some independent resources in %s failed; Attempting inline recovery", l.name)
 		l.partial = res & resource.Partial
-		c.begin(l, resource.CondStop, forRepair, noTask, "")
+		c.begin(l, resource.CondStop, forRepair, state.NoTask, "")
 	}
 }
 
@@ -373,17 +375,17 @@ func (c *Core) repairDone(j *job, res resource.Result) {
 	l.partial |= res & resource.Partial
 	switch {
 	case j.op == resource.CondStop && !ok:
-		c.log(LevelWarning, l.name, "Inline recovery of %s failed", l.name)
+		c.log(platform.LevelWarning, l.name, "Inline recovery of %s failed", l.name)
 		c.failure(l, j.reason)
 	case j.op == resource.CondStop:
-		c.begin(l, resource.CondStart, forRepair, noTask, "")
+		c.begin(l, resource.CondStart, forRepair, state.NoTask, "")
 	default:
 		// Whether it came up is seen by the next check.
-		c.log(LevelNotice, l.name, "Inline recovery of %s complete", l.name)
+		c.log(platform.LevelNotice, l.name, "Inline recovery of %s complete", l.name)
 		if l.partial != 0 {
-			c.log(LevelNotice, l.name, "Note: Some non-critical resources were stopped during recovery.")
-			c.log(LevelNotice, l.name, "Run 'clusvcadm -c %s' to restore them to operation.", l.name)
-			c.report(l, cmdPartial, l.epoch, true, 0)
+			c.log(platform.LevelNotice, l.name, "Note: Some non-critical resources were stopped during recovery.")
+			c.log(platform.LevelNotice, l.name, "Run 'clusvcadm -c %s' to restore them to operation.", l.name)
+			c.report(l, state.CmdPartial, l.epoch, true, 0)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // The file systems x and y start and stop side by side.
@@ -46,7 +47,7 @@ func TestJobs_SavedBeforeAStart(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.slow["1: start web"] = true
-	r.ask(1, Restart, "web", 0)
+	r.ask(1, state.Restart, "web", 0)
 	r.wantKept(1, "service:web?")
 	r.end("1: start web")
 	r.wantKept(1, "service:web")
@@ -61,7 +62,7 @@ func TestJobs_Migration(t *testing.T) {
 	for _, fails := range []bool{false, true} {
 		r := withGuest(t)
 		r.fails["1: migrate guest"], r.fails["2: status guest"] = fails, false
-		r.tell(1, Client{ID: 1, Request: Request{Kind: Migrate, Service: "vm:guest", Target: 2}})
+		r.tell(1, Client{ID: 1, Request: state.Request{Kind: state.Migrate, Service: "vm:guest", Target: 2}})
 		if p := r.proc(1); (len(p.kept) > 0) != fails ||
 			(p.local("vm:guest").node.State == resource.Started) != fails {
 			t.Errorf("it fails: %v; node 1 takes %+v to be running", fails, p.kept)
@@ -114,8 +115,8 @@ func TestJobs_ReasonOfAFailedCheck(t *testing.T) {
 	r, _, _, w := owner(t, webWithScripts)
 	r.slow["1: stop web"] = true
 	r.breaks("a")
-	if w.Reason != "n1: it is broken" {
-		t.Errorf("it is %q", w.Reason)
+	if w.FailureReason != "n1: it is broken" {
+		t.Errorf("it is %q", w.FailureReason)
 	}
 }
 
@@ -130,7 +131,7 @@ func TestJobs_StatusChildMax(t *testing.T) {
 		r.slow[agent], r.slow["1: status a"] = true, true
 		r.tell(1, Check{Service: "service:db"})
 		if len(r.running) == 0 {
-			r.ask(1, UserStop, "db", 0)
+			r.ask(1, state.UserStop, "db", 0)
 		}
 		r.tell(1, Check{Service: "service:web"})
 		r.want(want...)
@@ -178,7 +179,7 @@ func TestJobs_NoAnswerMeansOneByOne(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, webWithDisks)
 	r.unknown["1: check-parallel x"], r.slow["1: stop y"] = true, true
-	r.ask(1, UserStop, "web", 0)
+	r.ask(1, state.UserStop, "web", 0)
 	r.want("1: stop y")
 }
 
@@ -191,7 +192,7 @@ func TestJobs_Abandoned(t *testing.T) {
 		_, p, l, _ := owner(t, webWithScripts)
 		l.node.All(func(n *resource.Node) { n.NeedStop = true; n.Recheck() })
 		l.started, p.doubt.active = tc.started, true // so its agent waits
-		p.begin(l, tc.op, forRepair, noTask, "")
+		p.begin(l, tc.op, forRepair, state.NoTask, "")
 		j := l.job
 		p.abandon(j)
 		if _, more := j.o.Next(); more || l.job != nil || l.started != tc.really || len(p.jobs.running) > 0 {
@@ -207,7 +208,7 @@ func TestJobs_AbandonedJobRepeatsNothing(t *testing.T) {
 	t.Parallel()
 	r, p, l, _ := owner(t, webWithDisks)
 	r.unknown["1: start x"], r.slow["1: start y"], r.slow["1: kill"] = true, true, true
-	r.ask(1, Restart, "web", 0)
+	r.ask(1, state.Restart, "web", 0)
 	r.did = nil
 	p.abandon(l.job)
 	r.wait(2 * time.Second)
@@ -218,7 +219,7 @@ func TestJobs_HeldOnce(t *testing.T) {
 	t.Parallel()
 	r, p, _, _ := owner(t, webWithDisks)
 	r.unknown["1: stop x"], r.unknown["1: stop y"] = true, true
-	r.ask(1, UserStop, "web", 0)
+	r.ask(1, state.UserStop, "web", 0)
 	r.wait(time.Second)
 	if len(p.jobs.held) != 1 {
 		t.Errorf("%d jobs wait", len(p.jobs.held))
@@ -288,7 +289,7 @@ func TestUnknown_NewLimit(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, webWithScripts)
 	r.unknown["1: stop b"], r.unknown["1: stop web"] = true, true
-	r.ask(1, UserStop, "web", 0)
+	r.ask(1, state.UserStop, "web", 0)
 	r.wait(RepeatStop + time.Minute)
 	r.wantState(1, "web stopping on 1")
 	r.wantLog(1, "Cannot stop service:web now")
@@ -299,25 +300,25 @@ func TestLook_Begins(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name   string
-		change func(c *Core, l *local, r *record)
+		change func(c *Core, l *local, r *state.Record)
 		want   string
 	}{
-		{"as usual", func(*Core, *local, *record) {}, "looks"},
-		{"it has looked", func(_ *Core, l *local, r *record) { l.lookEpoch = r.Epoch }, ""},
-		{"an earlier report is on its way", func(_ *Core, l *local, _ *record) { l.report = cmdDone }, ""},
-		{"it has just been removed", func(c *Core, _ *local, _ *record) { clear(c.conf.tree) }, "looks"},
-		{"it is not in the configuration", func(c *Core, l *local, _ *record) { l.node = nil; clear(c.conf.tree) },
+		{"as usual", func(*Core, *local, *state.Record) {}, "looks"},
+		{"it has looked", func(_ *Core, l *local, r *state.Record) { l.lookEpoch = r.Epoch }, ""},
+		{"an earlier report is on its way", func(_ *Core, l *local, _ *state.Record) { l.report = state.CmdDone }, ""},
+		{"it has just been removed", func(c *Core, _ *local, _ *state.Record) { clear(c.conf.tree) }, "looks"},
+		{"it is not in the configuration", func(c *Core, l *local, _ *state.Record) { l.node = nil; clear(c.conf.tree) },
 			"not here"},
 	} {
 		p := withGuest(t).proc(2)
-		l, w := p.local("vm:guest"), p.st.records["vm:guest"]
-		p.st.look(w, 0)
+		l, w := p.local("vm:guest"), p.st.Records["vm:guest"]
+		p.st.BeginProbes(w, 0)
 		tc.change(p.Core, l, w)
 		got := ""
 		p.lookOn(l, w)
 		if l.job != nil {
 			got = "looks"
-		} else if l.report == cmdLooked && !l.message.ok && slices.Contains(p.agenda.touched, l) {
+		} else if l.report == state.CmdProbed && !l.message.OK && slices.Contains(p.agenda.touched, l) {
 			got = "not here"
 		}
 		if got != tc.want {
@@ -342,10 +343,10 @@ func TestLook_LimitEndsOnlyTheLook(t *testing.T) {
 	t.Parallel()
 	r := withGuest(t)
 	r.slow["2: start guest"] = true
-	r.tell(1, Client{ID: 1, Request: Request{Kind: Restart, Service: "vm:guest"}})
-	r.tell(1, Client{ID: 2, Request: Request{Kind: Disable, Service: "vm:guest"}})
+	r.tell(1, Client{ID: 1, Request: state.Request{Kind: state.Restart, Service: "vm:guest"}})
+	r.tell(1, Client{ID: 2, Request: state.Request{Kind: state.Disable, Service: "vm:guest"}})
 	r.fails["1: status guest"] = true
-	r.tell(2, Client{ID: 3, Request: Request{Kind: Enable, Service: "vm:guest"}})
+	r.tell(2, Client{ID: 3, Request: state.Request{Kind: state.Enable, Service: "vm:guest"}})
 	r.did = nil
 	r.wait(LookLimit)
 	r.want()
@@ -357,7 +358,7 @@ func TestLook_WaitsForLookers(t *testing.T) {
 	for _, tc := range []struct{ guest, member, waits bool }{{true, true, true}, {false, true, false},
 		{true, false, false}} {
 		_, p, l, w := owner(t, web)
-		p.st.pol(w).Migratory, p.st.node(2).Member, p.st.node(2).Joined, l.failedAt = tc.guest, tc.member, false, p.now
+		p.st.PolicyOf(w).Migratory, p.st.Node(2).Member, p.st.Node(2).Joined, l.failedAt = tc.guest, tc.member, false, p.now
 		if p.waitsForLookers(l, w) != tc.waits {
 			t.Errorf("%+v: it waits: %v", tc, !tc.waits)
 		}

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // phase is how far this node is on its way to being a working member.
@@ -19,17 +21,17 @@ const (
 // joining is this node's progress toward being a working member.
 type joining struct {
 	phase       phase
-	life        uint32    // counts the attempts to join
-	initialized bool      // every service was stopped or adopted once
-	readyAt     time.Time // when phaseReady began
-	elders      []node    // the other working members then
+	life        uint32       // counts the attempts to join
+	initialized bool         // every service was stopped or adopted once
+	readyAt     time.Time    // when phaseReady began
+	elders      []state.Node // the other working members then
 }
 
 // advanceJoin takes this node through the phases of joining as far as it can go now.
 func (c *Core) advanceJoin() {
-	if me := c.me(); me != nil && me.Joined && me.Life == c.join.life && c.join.phase == phaseJoining {
+	if me := c.me(); me != nil && me.Joined && me.JoinSerial == c.join.life && c.join.phase == phaseJoining {
 		c.join.phase = phaseReady
-		c.join.readyAt, c.join.elders = c.now, c.st.others(c.self.Node)
+		c.join.readyAt, c.join.elders = c.now, c.st.OtherMembers(c.self.Node)
 	} else if c.join.phase == phaseReady && (me == nil || !me.Joined) {
 		c.join.phase = phaseWait
 	}
@@ -47,15 +49,15 @@ func (c *Core) mayJoin() bool {
 		return false
 	}
 	me := c.me()
-	return c.conf.current != nil && len(c.st.policy.Nodes) > 0 && c.quorate() && me != nil && me.Member && me.Quorate
+	return c.conf.current != nil && len(c.st.Policy.Nodes) > 0 && c.quorate() && me != nil && me.Member && me.Quorate
 }
 
 // beginInit begins a new attempt to join.
 func (c *Core) beginInit() {
 	if !c.join.initialized {
-		c.log(LevelInfo, "", "Initializing Services")
+		c.log(platform.LevelInfo, "", "Initializing Services")
 		if c.opt.SkipInit {
-			c.log(LevelInfo, "", "Skipping stop-before-start: overridden by administrator")
+			c.log(platform.LevelInfo, "", "Skipping stop-before-start: overridden by administrator")
 		}
 	}
 	for _, l := range c.sortedLocals() {
@@ -80,9 +82,9 @@ func (c *Core) initAndJoin() {
 		return // refill the window in one pass, not after each agent
 	}
 	busy := false
-	m := joinMsg{
-		life: c.join.life, leaving: c.shutdown.asked, config: c.conf.policy.Version, sum: c.conf.policy.Sum,
-		choices: c.choices,
+	m := state.JoinMsg{
+		Serial: c.join.life, Leaving: c.shutdown.asked, ConfigVersion: c.conf.policy.Version, ConfigSum: c.conf.policy.Sum,
+		Settings: c.choices,
 	}
 	for _, l := range c.sortedLocals() {
 		if !l.mayRun && len(c.jobs.running) >= initWindow {
@@ -103,31 +105,31 @@ func (c *Core) initAndJoin() {
 	}
 	if !c.join.initialized {
 		c.join.initialized = true
-		c.log(LevelInfo, "", "Services Initialized")
+		c.log(platform.LevelInfo, "", "Services Initialized")
 	}
 	c.join.phase = phaseJoining
 	for _, l := range c.locals {
 		// What the state wants from now on is counted again.
 		l.report, l.failed, l.epoch, l.lookEpoch, l.left = 0, false, 0, 0, false
 	}
-	c.command("join", m.encode(c.stamp()))
+	c.command("join", m.Encode(c.stamp()))
 }
 
 // declare adds a service to the join message if it may be running here.
-func (c *Core) declare(l *local, m *joinMsg) {
+func (c *Core) declare(l *local, m *state.JoinMsg) {
 	switch name := l.name; {
 	case l.started && !l.stuck:
-		m.running = append(m.running, name)
+		m.Running = append(m.Running, name)
 		if l.node != nil {
 			partial := false
 			l.node.All(func(n *resource.Node) { partial = partial || n.State == resource.Disabled })
 			if partial {
-				m.partial = append(m.partial, name)
+				m.Partial = append(m.Partial, name)
 			}
 		}
 	case l.mayRun:
-		m.failed = append(m.failed, name)
-		if r := c.st.records[name]; r != nil && r.Known {
+		m.Failed = append(m.Failed, name)
+		if r := c.st.Records[name]; r != nil && r.LocationKnown {
 			c.disownedStuck(l)
 		}
 	}
@@ -135,25 +137,25 @@ func (c *Core) declare(l *local, m *joinMsg) {
 
 // settleBeforeJoin stops, adopts or leaves alone a service before this node joins.
 func (c *Core) settleBeforeJoin(l *local) {
-	r := c.st.records[l.name]
-	mine := r == nil || r.Owner == c.self.Node || r.Owner == 0 && !r.Known
+	r := c.st.Records[l.name]
+	mine := r == nil || r.Owner == c.self.Node || r.Owner == 0 && !r.LocationKnown
 	switch {
 	case l.stuck:
 		c.stopAgain(l, r)
 	case !l.mayRun:
 		c.initialize(l, r)
 	case !c.join.initialized && l.started && !l.initDone && mine && l.node != nil:
-		c.begin(l, resource.Status, forAdopt, noTask, "")
+		c.begin(l, resource.Status, forAdopt, state.NoTask, "")
 	case !l.started || !mine:
 		// It was being started or stopped when this process or its part of the
 		// cluster ended, or others have it.
-		c.begin(l, resource.Stop, forDisowned, noTask, "")
+		c.begin(l, resource.Stop, forDisowned, state.NoTask, "")
 	}
 }
 
 // initialize makes sure that a service that is not known to run here is stopped.
 // A healthy guest is adopted instead.
-func (c *Core) initialize(l *local, r *record) {
+func (c *Core) initialize(l *local, r *state.Record) {
 	guest := l.node != nil && l.node.KeepOnAdd()
 	switch {
 	case guest && l.looked != c.join.life:
@@ -165,15 +167,15 @@ func (c *Core) initialize(l *local, r *record) {
 			l.mayRun, l.started = true, true
 			c.save()
 		}
-		c.begin(l, resource.Status, forAdopt, noTask, "")
+		c.begin(l, resource.Status, forAdopt, state.NoTask, "")
 	case guest && l.sick:
 		// Something of it may run anyway.
 		l.sick = false
-		c.begin(l, resource.Stop, forInit, noTask, "")
+		c.begin(l, resource.Stop, forInit, state.NoTask, "")
 	case !c.join.initialized && !l.initDone:
 		l.initDone = true
 		if l.node != nil && !c.opt.SkipInit && !guest {
-			c.begin(l, resource.Stop, forInit, noTask, "")
+			c.begin(l, resource.Stop, forInit, state.NoTask, "")
 		}
 	}
 }
@@ -181,7 +183,7 @@ func (c *Core) initialize(l *local, r *record) {
 // adoptDone takes the result of checking a service that was left running.
 func (c *Core) adoptDone(l *local, ok bool) {
 	l.initDone = true
-	frozen := c.choices.get(choiceFrozen, l.name).On || c.choices.get(choiceDisarmed, "").Until > unix(c.now)
+	frozen := c.choices.Get(state.SettingFrozen, l.name).On || c.choices.Get(state.SettingDisarmed, "").Until > c.now.Unix()
 	if !ok && l.started && frozen {
 		// A person may be working on it. It is checked again when it is unfrozen.
 		ok = true

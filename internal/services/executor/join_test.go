@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 func TestJoin_Phases(t *testing.T) {
@@ -52,7 +53,7 @@ func TestJoin_Again(t *testing.T) {
 		r := emptyRig(t, 3, web)
 		r.boot(1, 2, 3)
 		r.did, r.slow["1: "+op+" web"] = nil, true
-		r.ask(1, Restart, "web", 0)
+		r.ask(1, state.Restart, "web", 0)
 		p := r.proc(1)
 		r.still, p.join.phase, p.succession.resigning["service:web"] = true, phaseWait, true
 		r.tell(1, Tick{})
@@ -68,16 +69,16 @@ func TestJoin_Again(t *testing.T) {
 // Each case says what node 1 does first about a service before it joins.
 func TestJoin_Settle(t *testing.T) {
 	t.Parallel()
-	type change = func(c *Core, l *local, r *record)
+	type change = func(c *Core, l *local, r *state.Record)
 	var (
-		first   change = func(c *Core, l *local, _ *record) { c.join.initialized = false }
-		idle    change = func(_ *Core, l *local, _ *record) { l.mayRun, l.started = false, false }
-		others  change = func(_ *Core, _ *local, r *record) { r.Owner = 2 }
-		unknown change = func(c *Core, _ *local, r *record) { c.st.drop(r) }
-		noTree  change = func(_ *Core, l *local, _ *record) { l.node = nil }
-		looked  change = func(c *Core, l *local, _ *record) { l.looked = c.join.life }
-		sick    change = func(_ *Core, l *local, _ *record) { l.sick = true }
-		skip    change = func(c *Core, _ *local, _ *record) { c.opt.SkipInit = true }
+		first   change = func(c *Core, l *local, _ *state.Record) { c.join.initialized = false }
+		idle    change = func(_ *Core, l *local, _ *state.Record) { l.mayRun, l.started = false, false }
+		others  change = func(_ *Core, _ *local, r *state.Record) { r.Owner = 2 }
+		unknown change = func(c *Core, _ *local, r *state.Record) { c.st.DropRecord(r) }
+		noTree  change = func(_ *Core, l *local, _ *state.Record) { l.node = nil }
+		looked  change = func(c *Core, l *local, _ *state.Record) { l.looked = c.join.life }
+		sick    change = func(_ *Core, l *local, _ *state.Record) { l.sick = true }
+		skip    change = func(c *Core, _ *local, _ *state.Record) { c.opt.SkipInit = true }
 	)
 	const check, stop = "status, kept", "stop, kept"
 	for _, tc := range []struct {
@@ -91,8 +92,8 @@ func TestJoin_Settle(t *testing.T) {
 		{"and the state does not have it", false, []change{first, unknown}, check},
 		{"and the configuration does not", false, []change{first, noTree}, ", kept"},
 		{"and another node has it", false, []change{first, others}, stop},
-		{"it is known to be stopped", false, []change{func(_ *Core, _ *local, r *record) { r.Owner = 0 }}, stop},
-		{"its stop has failed", false, []change{others, func(_ *Core, l *local, _ *record) { l.stuck = true }},
+		{"it is known to be stopped", false, []change{func(_ *Core, _ *local, r *state.Record) { r.Owner = 0 }}, stop},
+		{"its stop has failed", false, []change{others, func(_ *Core, l *local, _ *state.Record) { l.stuck = true }},
 			", kept"},
 		{"the first stop", false, []change{first, idle}, "stop"},
 		{"not with -N", false, []change{first, idle, skip}, ""},
@@ -109,7 +110,7 @@ func TestJoin_Settle(t *testing.T) {
 			r, name = withGuest(t), "vm:guest"
 		}
 		p := r.proc(1)
-		l, w := p.local(name), p.st.records[name]
+		l, w := p.local(name), p.st.Records[name]
 		l.initDone, l.looked, l.sick = false, 0, false
 		for _, f := range tc.changes {
 			f(p.Core, l, w)
@@ -169,30 +170,30 @@ func TestJoin_AdoptsSharedResources(t *testing.T) {
 
 func TestJoin_Declare(t *testing.T) {
 	t.Parallel()
-	stuck := func(l *local, r *record) { l.stuck, r.Owner = true, 2 }
+	stuck := func(l *local, r *state.Record) { l.stuck, r.Owner = true, 2 }
 	for _, tc := range []struct {
 		name   string
-		change func(c *Core, l *local, r *record)
+		change func(c *Core, l *local, r *state.Record)
 		want   string
 	}{
-		{"it runs", func(*Core, *local, *record) {}, "1 running, 0 partial, 0 failed, reboot false"},
-		{"without a tree", func(_ *Core, l *local, _ *record) { l.node = nil },
+		{"it runs", func(*Core, *local, *state.Record) {}, "1 running, 0 partial, 0 failed, reboot false"},
+		{"without a tree", func(_ *Core, l *local, _ *state.Record) { l.node = nil },
 			"1 running, 0 partial, 0 failed, reboot false"},
-		{"in part", func(_ *Core, l *local, _ *record) { l.node.Children[0].State = resource.Disabled },
+		{"in part", func(_ *Core, l *local, _ *state.Record) { l.node.Children[0].State = resource.Disabled },
 			"1 running, 1 partial, 0 failed, reboot false"},
-		{"it is stuck, and runs elsewhere", func(_ *Core, l *local, r *record) { stuck(l, r) },
+		{"it is stuck, and runs elsewhere", func(_ *Core, l *local, r *state.Record) { stuck(l, r) },
 			"0 running, 0 partial, 1 failed, reboot true"},
-		{"nobody knows where it runs", func(_ *Core, l *local, r *record) { stuck(l, r); r.Known = false },
+		{"nobody knows where it runs", func(_ *Core, l *local, r *state.Record) { stuck(l, r); r.LocationKnown = false },
 			"0 running, 0 partial, 1 failed, reboot false"},
-		{"the state does not have it", func(c *Core, l *local, r *record) { stuck(l, r); c.st.drop(r) },
+		{"the state does not have it", func(c *Core, l *local, r *state.Record) { stuck(l, r); c.st.DropRecord(r) },
 			"0 running, 0 partial, 1 failed, reboot false"},
 	} {
 		_, p, l, w := owner(t, webWithScripts)
 		tc.change(p.Core, l, w)
-		var m joinMsg
+		var m state.JoinMsg
 		p.declare(l, &m)
 		got := fmt.Sprintf("%d running, %d partial, %d failed, reboot %v",
-			len(m.running), len(m.partial), len(m.failed), p.exited)
+			len(m.Running), len(m.Partial), len(m.Failed), p.exited)
 		if got != tc.want {
 			t.Errorf("%s: %s", tc.name, got)
 		}
@@ -249,9 +250,9 @@ func TestMembership_SaysNothing(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(c *Core){
 		"":                            func(*Core) {},
-		"the node is in the group":    func(c *Core) { c.st.node(3).Member = true },
-		"the state is of an old ring": func(c *Core) { c.st.ring-- },
-		"fenced has said nothing":     func(c *Core) { clear(c.safe); c.st.node(3).GoneRing = 0 },
+		"the node is in the group":    func(c *Core) { c.st.Node(3).Member = true },
+		"the state is of an old ring": func(c *Core) { c.st.Ring-- },
+		"fenced has said nothing":     func(c *Core) { clear(c.safe); c.st.Node(3).GoneRing = 0 },
 	} {
 		r, p, _, _ := owner(t, web)
 		r.fail(3)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // These tests stand for the sentences of docs/adr/0057. Node 1 is the owner, and node 2 its heir.
@@ -13,7 +14,7 @@ import (
 func TestLease_IsRenewed(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
-	r.wait(4 * heirLease)
+	r.wait(4 * state.HeirLease)
 	r.logOff(1)
 	r.want("2: start web")
 }
@@ -22,9 +23,9 @@ func TestLease_NoBeatsWithoutWills(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
 	r.tell(1, Watched(false))
-	r.wait(2 * heirLease)
+	r.wait(2 * state.HeirLease)
 	for _, p := range r.procs {
-		if p.leases.beating || r.now.Sub(p.leases.heard[1].at) < heirLease {
+		if p.leases.beating || r.now.Sub(p.leases.heard[1].at) < state.HeirLease {
 			t.Errorf("node %d still sends or hears beats", p.self.Node)
 		}
 	}
@@ -34,7 +35,7 @@ func TestLease_NoBeatsWithoutWills(t *testing.T) {
 func TestProof_HeirWithoutLease(t *testing.T) {
 	t.Parallel()
 	r := toldToStart(t)
-	r.wait(HeirLimit) // the heir has sent one more beat meanwhile
+	r.wait(state.HeirLimit) // the heir has sent one more beat meanwhile
 	r.want()
 	r.wait(beatEvery)
 	r.want("3: start web")
@@ -49,7 +50,7 @@ func TestProof_LateAnswerGivesNoLease(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
 	r.proc(2).deaf = true
-	r.wait(beatEvery + heirLease)
+	r.wait(beatEvery + state.HeirLease)
 	r.still = true
 	r.hear(2)
 	r.logOff(1)
@@ -60,17 +61,17 @@ func TestProof_LateAnswerGivesNoLease(t *testing.T) {
 func TestProof_OlderHeirIsNotDismissed(t *testing.T) {
 	t.Parallel()
 	r := emptyRig(t, 3, web)
-	r.opt.Newest = leaseVersion - 1
+	r.opt.Newest = state.LeaseVersion - 1
 	r.boot(2)
 	r.opt.Newest = 0
 	r.boot(1, 3)
 	r.watch()
 	r.wantState(3, "web started on 1, heir 2")
 	r.fail(2)
-	r.ask(3, UserStop, "web", 0)
-	r.ask(3, Enable, "web", 3)
-	r.wait(2 * HeirLimit)
-	if v := r.proc(1).st.version; v != Version || slices.Contains(r.did, "3: start web") {
+	r.ask(3, state.UserStop, "web", 0)
+	r.ask(3, state.Enable, "web", 3)
+	r.wait(2 * state.HeirLimit)
+	if v := r.proc(1).st.Version; v != state.Version || slices.Contains(r.did, "3: start web") {
 		t.Errorf("version %d; they did %q", v, r.did)
 	}
 	r.fence(2)
@@ -80,8 +81,8 @@ func TestProof_OlderHeirIsNotDismissed(t *testing.T) {
 func TestProof_OnlyTheTestatorDismisses(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
-	r.say(3, aboutWeb(opDismiss, 2))
-	r.say(1, aboutWeb(opDismiss, 3))
+	r.say(3, aboutWeb(state.OpDismiss, 2))
+	r.say(1, aboutWeb(state.OpDismiss, 3))
 	r.wantState(3, "web started on 1, heir 2")
 }
 
@@ -94,14 +95,14 @@ func TestProof_OwnerThatBootedDismissesNobody(t *testing.T) {
 	r.want("2: start web")
 	r.fail(1, 2)
 	r.boot(1)
-	r.wait(2 * HeirLimit)
+	r.wait(2 * state.HeirLimit)
 	r.wantState(3, "web stopped, heir 2 revoked")
 }
 
 func TestLease_HeirThatIsNotFenced(t *testing.T) {
 	t.Parallel()
 	for name, move := range map[string]func(r *rig){
-		"a relocation": func(r *rig) { r.ask(3, Relocate, "web", 3) },
+		"a relocation": func(r *rig) { r.ask(3, state.Relocate, "web", 3) },
 		"a shutdown":   func(r *rig) { r.tell(1, Shutdown{}) },
 		"a relocation after a restart of rgmanager": func(r *rig) {
 			kept := r.proc(1).kept
@@ -109,7 +110,7 @@ func TestLease_HeirThatIsNotFenced(t *testing.T) {
 			r.tellAll(r.view(r.add(r.newProc(1, kept...), cluster.Joined)))
 			r.step(r.proc(1), Engine{cluster.Membership{Ring: r.ring, Members: r.in}})
 			r.tell(1, Engine{cluster.Quorum{Ring: r.ring, Quorate: true}})
-			r.ask(3, Relocate, "web", 3)
+			r.ask(3, state.Relocate, "web", 3)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -117,11 +118,11 @@ func TestLease_HeirThatIsNotFenced(t *testing.T) {
 			r := withHeir(t, 5)
 			r.fail(2)
 			move(r)
-			r.wait(heirLease)
+			r.wait(state.HeirLease)
 			if r.runs["3: web"] {
 				t.Error("it has moved while the heir had its lease")
 			}
-			r.wait(HeirLimit - heirLease)
+			r.wait(state.HeirLimit - state.HeirLease)
 			r.wantState(3, "web started on 3")
 		})
 	}
@@ -132,7 +133,7 @@ func TestLease_NoNeedlessDismissal(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
 	r.fail(2)
-	r.wait(2 * HeirLimit)
-	r.ask(3, Restart, "web", 0)
+	r.wait(2 * state.HeirLimit)
+	r.ask(3, state.Restart, "web", 0)
 	r.wantState(3, "web started on 1, heir 2 revoked")
 }

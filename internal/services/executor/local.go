@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // local is a service on this node.
@@ -36,8 +37,8 @@ type local struct {
 	heirHintAt time.Time
 	// report is the command about what came of a task or a check, until it
 	// came through.
-	report    command
-	message   doneMsg
+	report    state.Command
+	message   state.ReportMsg
 	reportOut bool
 	// failed: a check failed, and the state does not show it yet. failedAt is when.
 	failed   bool
@@ -90,9 +91,9 @@ func (l *local) forgetTasks() {
 
 // reported notes that a report has come back or was dropped. It is sent again if
 // the state still waits for it.
-func (l *local) reported(cmd command, epoch uint64) {
+func (l *local) reported(cmd state.Command, epoch uint64) {
 	want := l.epoch
-	if cmd == cmdLooked {
+	if cmd == state.CmdProbed {
 		want = l.lookEpoch
 	}
 	if l.report == cmd && epoch == want {
@@ -114,29 +115,29 @@ func (c *Core) insertSave() {
 		return
 	}
 	c.unsaved = false
-	var kept []Kept
+	var kept []SavedService
 	for _, l := range c.sortedLocals() {
 		if l.mayRun {
 			changing := l.job != nil && l.job.why == forUpdate // parts of it are stopped
-			kept = append(kept, Kept{Name: l.name, Started: l.started && !changing, Epoch: l.epoch})
+			kept = append(kept, SavedService{Name: l.name, Started: l.started && !changing, Epoch: l.epoch})
 		}
 	}
 	if !slices.Equal(kept, c.saved) {
 		c.saved = kept
-		c.out = slices.Insert(c.out, c.saveAt, Action(Save{Kept: slices.Clone(kept)}))
+		c.out = slices.Insert(c.out, c.saveAt, Action(Save{Services: slices.Clone(kept)}))
 	}
 }
 
 // failure tells the cluster that a check failed.
 func (c *Core) failure(l *local, reason string) {
 	l.failed, l.failedAt = true, c.now
-	c.report(l, cmdFail, l.epoch, false, 0)
-	l.message.reason = reason
+	c.report(l, state.CmdFail, l.epoch, false, 0)
+	l.message.Reason = reason
 }
 
-func (c *Core) report(l *local, cmd command, epoch uint64, ok bool, code int) {
+func (c *Core) report(l *local, cmd state.Command, epoch uint64, ok bool, code int) {
 	l.report, l.reportOut = cmd, false
-	l.message = doneMsg{service: l.name, epoch: epoch, ok: ok, code: int32(code)}
+	l.message = state.ReportMsg{Service: l.name, Epoch: epoch, OK: ok, Code: int32(code)}
 }
 
 // nextDue adds the times at which the service needs attention.
@@ -160,4 +161,22 @@ func (l *local) nextDue(next *earliest, now time.Time, checks bool) {
 // anyMayRun reports whether any service may be running here.
 func (c *Core) anyMayRun() bool {
 	return slices.ContainsFunc(c.sortedLocals(), func(l *local) bool { return l.mayRun })
+}
+
+// remember saves the choices if they have changed. Once this node has joined, the state
+// has all that it knows. With older releases that is nothing, which is better than what
+// goes out of date.
+func (c *Core) remember() {
+	if !c.st.SettingsChanged {
+		return
+	}
+	c.st.SettingsChanged = false
+	all := slices.Clone(c.st.Settings)
+	if c.join.phase != phaseReady {
+		all.Merge(c.choices...)
+	}
+	if !slices.Equal(all, c.choices) {
+		c.choices = all
+		c.do(SaveSettings{Settings: all})
+	}
 }

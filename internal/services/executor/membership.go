@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // engineView is what the cluster engine has reported to this node.
@@ -62,7 +64,7 @@ func (c *Core) engineEvent(ev cluster.Event) {
 	if !c.engine.lost {
 		send, err := c.rep.Step(ev)
 		if err != nil {
-			c.log(LevelErr, "", "%v", err)
+			c.log(platform.LevelErr, "", "%v", err)
 		}
 		for _, b := range send {
 			c.do(Send{Payload: b})
@@ -81,28 +83,28 @@ func (c *Core) tellView() {
 		return
 	}
 	q := c.quorate()
-	same := c.st.ring == c.engine.view.Ring.Seq
+	same := c.st.Ring == c.engine.view.Ring.Seq
 	if me := c.me(); me == nil || me.Quorate != q {
 		same = false
 	}
-	for _, n := range c.st.nodes {
+	for _, n := range c.st.Nodes {
 		same = same && n.Member == c.engine.view.Has(cluster.Member{Node: n.ID, Instance: n.Instance})
 	}
 	for _, m := range c.engine.view.Members {
-		if n := c.st.node(m.Node); n == nil || n.Instance != m.Instance {
+		if n := c.st.Node(m.Node); n == nil || n.Instance != m.Instance {
 			same = false
 		}
 	}
 	if same {
 		return
 	}
-	m := viewMsg{ring: c.engine.view.Ring.Seq, quorate: q, members: c.engine.view.Members}
+	m := state.ViewMsg{Ring: c.engine.view.Ring.Seq, Quorate: q, Members: c.engine.view.Members}
 	for _, g := range c.engine.gone {
 		if !c.engine.view.Has(g.Member) {
-			m.gone = append(m.gone, g)
+			m.Gone = append(m.Gone, g)
 		}
 	}
-	c.command("view", m.encode(c.stamp()))
+	c.command("view", m.Encode(c.stamp()))
 }
 
 // obsolete reports whether a node that was off has come back since. A report from a
@@ -113,12 +115,12 @@ func (c *Core) obsolete(s NodeSafe) bool {
 
 // tellSafe says which nodes are off.
 func (c *Core) tellSafe() {
-	for _, n := range c.st.nodes {
+	for _, n := range c.st.Nodes {
 		s, ok := c.safe[n.ID]
 		if !ok || !s.Left && slices.Contains(c.engine.members, n.ID) || n.Member || n.Safe || s.Ring < n.GoneRing ||
-			c.st.ring != c.engine.view.Ring.Seq || s.Left && !c.st.leftIsEnough(n) {
+			c.st.Ring != c.engine.view.Ring.Seq || s.Left && !c.st.LeftIsEnough(n) {
 			continue
 		}
-		c.command(fmt.Sprint(cmdSafe, n.ID), safeMsg{n.ID, s.Ring, s.Left}.encode(c.stamp()))
+		c.command(fmt.Sprint(state.CmdSafe, n.ID), state.SafeMsg{Node: n.ID, Ring: s.Ring, Left: s.Left}.Encode(c.stamp()))
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // When the group goes back to an older version, all members forget what that one does not have.
@@ -24,11 +25,11 @@ func TestOlder_Forgets(t *testing.T) {
 		{1, 1, api.ServiceDisabled, "may run, standby, heir"},
 	} {
 		_, p, _, w := owner(t, web)
-		w.State, w.FailedOn, w.Heir, p.st.node(2).Standby = tc.state, 1, 2, true
-		p.st.version, p.sync.agreed.Version = tc.from, tc.to
+		w.State, w.StopFailedOn, w.Heir, p.st.Node(2).Standby = tc.state, 1, 2, true
+		p.st.Version, p.sync.agreed.Version = tc.from, tc.to
 		p.agree()
-		w = p.st.records[w.Name]
-		if got := words(w.FailedOn != 0, "may run", p.st.node(2).Standby, "standby", w.Heir != 0,
+		w = p.st.Records[w.Name]
+		if got := words(w.StopFailedOn != 0, "may run", p.st.Node(2).Standby, "standby", w.Heir != 0,
 			"heir"); got != tc.want {
 			t.Errorf("%+v: %q", tc, got)
 		}
@@ -40,7 +41,7 @@ func TestOlder_NoCommonVersion(t *testing.T) {
 	t.Parallel()
 	r := emptyRig(t, 3, web)
 	p := r.newProc(1)
-	machine{p.Core}.Agreed(cluster.Agreement{Outside: true, Silent: members(2)})
+	machine{p.Core}.Agreed(cluster.Agreement{Outside: true, Silent: []cluster.Member{{Node: 2}}})
 	r.step(p, Tick{})
 	r.want("1: leave", "1: exit 1")
 	r.wantLog(1, "rgmanager of n2 is an older release")
@@ -49,45 +50,12 @@ func TestOlder_NoCommonVersion(t *testing.T) {
 func TestOlder_StatesDiffer(t *testing.T) {
 	t.Parallel()
 	r, p, _, _ := owner(t, web)
-	r.proc(3).st.locked = true
+	r.proc(3).st.Locked = true
 	r.wait(CompareEvery + time.Second)
-	if p.Differed() != 1 || r.proc(3).st.locked {
-		t.Errorf("%d differences; node 3 keeps its own state: %v", p.Differed(), r.proc(3).st.locked)
+	if p.Differed() != 1 || r.proc(3).st.Locked {
+		t.Errorf("%d differences; node 3 keeps its own state: %v", p.Differed(), r.proc(3).st.Locked)
 	}
 	r.wantLog(1, "1: The services as rgmanager of n3 knows them differ")
-}
-
-// Node 1 has an older release, and reports a stop on which only that one has decided.
-func TestOlder_OwnStop(t *testing.T) {
-	stopped := func(id cluster.NodeID, ahead uint64, ok bool, changes ...func(w *world)) func(*world) {
-		return func(w *world) {
-			w.st.silent = []cluster.NodeID{1, 2}
-			for _, f := range changes {
-				f(w)
-			}
-			w.from(id, func(s stamp) []byte {
-				return doneMsg{service: w.web.Name, epoch: w.web.Epoch + ahead, ok: ok}.encode(cmdDone, s)
-			})
-		}
-	}
-	disabled := func(w *world) { w.web.State, w.web.Owner, w.web.FailedOn = api.ServiceDisabled, 0, 1 }
-	missed := func(w *world) { w.guest(); w.checkFails() }
-	const stays, waits = "web disabled, may run on 1", "web started on 1, asks [2 3]"
-	checkRules(t, []rule{
-		{"of a disabled service", stopped(1, 1, true, disabled), "web disabled"},
-		{"it has failed again", stopped(1, 1, false, disabled), stays},
-		{"another node reports it", stopped(2, 1, true, disabled), stays},
-		{"it is an old report", stopped(1, 0, true, disabled), stays},
-		{"the node is not older", stopped(1, 1, true, disabled, func(w *world) { w.st.silent = nil }), stays},
-		{"the service is failed", stopped(1, 1, true, disabled, func(w *world) { w.web.State = api.ServiceFailed }),
-			"web failed, may run on 1"},
-		{"it is being enabled", stopped(1, 1, true, disabled, func(w *world) { w.guest(); w.ask(Enable, 3) }),
-			"web disabled, asks [1 2], may run on 1"},
-		{"of a missed guest", stopped(1, 1, true, missed), "web starting on 1"},
-		{"by another node than its owner", stopped(2, 1, true, missed), waits},
-		{"of one that is to be started", stopped(1, 1, true, missed, func(w *world) { w.web.LookFor = 2 }), waits},
-		{"of one that is well", stopped(1, 1, true), "web started on 1"},
-	})
 }
 
 // Beside an older release, a second stop that has failed is reported by a join. That must name all that runs here.
@@ -96,43 +64,33 @@ func TestOlder_SecondStopFails(t *testing.T) {
 	const others = `<service name="db" domain="d"/><service name="far" domain="only2"/>`
 	for _, tc := range []struct {
 		name   string
-		change func(c *Core, l *local, web, db *record)
+		change func(c *Core, l *local, web, db *state.Record)
 		want   string
 	}{
-		{"as usual", func(*Core, *local, *record, *record) {}, "2 [service:db] [] [service:web]"},
-		{"db runs in part", func(_ *Core, _ *local, _, db *record) { db.Flags = api.FlagPartial },
+		{"as usual", func(*Core, *local, *state.Record, *state.Record) {}, "2 [service:db] [] [service:web]"},
+		{"db runs in part", func(_ *Core, _ *local, _, db *state.Record) { db.Flags = api.FlagPartial },
 			"2 [service:db] [service:db] [service:web]"},
-		{"db is busy", func(c *Core, _ *local, _, db *record) { db.Task = taskStop; delete(c.locals, db.Name) }, ""},
-		{"a join is on its way", func(c *Core, _ *local, _, _ *record) { c.sent["join"] = true }, ""},
-		{"it is the first stop", func(_ *Core, _ *local, web, _ *record) { web.WasFailed = false }, ""},
-		{"it is no stop", func(_ *Core, _ *local, web, _ *record) { web.Task = taskStart }, ""},
-		{"it has worked", func(_ *Core, l *local, _, _ *record) { l.message.ok = true }, ""},
-		{"it has not ended", func(_ *Core, l *local, _, _ *record) { l.report = 0 }, ""},
+		{"db is busy", func(c *Core, _ *local, _, db *state.Record) { db.Task = state.TaskStop; delete(c.locals, db.Name) }, ""},
+		{"a join is on its way", func(c *Core, _ *local, _, _ *state.Record) { c.sent["join"] = true }, ""},
+		{"it is the first stop", func(_ *Core, _ *local, web, _ *state.Record) { web.RetriesFailedStop = false }, ""},
+		{"it is no stop", func(_ *Core, _ *local, web, _ *state.Record) { web.Task = state.TaskStart }, ""},
+		{"it has worked", func(_ *Core, l *local, _, _ *state.Record) { l.message.OK = true }, ""},
+		{"it has not ended", func(_ *Core, l *local, _, _ *state.Record) { l.report = 0 }, ""},
 	} {
 		_, p, l, w := owner(t, web+others)
-		p.st.silent, w.Task, w.WasFailed = []cluster.NodeID{2}, taskStop, true
-		p.report(l, cmdDone, w.Epoch, false, 0)
-		tc.change(p.Core, l, w, p.st.records["service:db"])
+		p.st.Silent, w.Task, w.RetriesFailedStop = []cluster.NodeID{2}, state.TaskStop, true
+		p.report(l, state.CmdDone, w.Epoch, false, 0)
+		tc.change(p.Core, l, w, p.st.Records["service:db"])
 		got := ""
 		p.failAnew()
 		if len(p.out) > 0 {
-			_, _, r, _ := open(p.out[0].(Send).Payload[len(p.rep.Command(nil)):])
-			m, _ := decodeJoin(r)
-			got = fmt.Sprint(m.life, m.running, m.partial, m.failed)
+			_, _, r, _ := state.Open(p.out[0].(Send).Payload[len(p.rep.Command(nil)):])
+			m, _ := state.DecodeJoin(r)
+			got = fmt.Sprint(m.Serial, m.Running, m.Partial, m.Failed)
 		}
 		if got != tc.want || (p.join.life == 2) != (got != "") {
 			t.Errorf("%s: %q, want %q; the life is %d", tc.name, got, tc.want, p.join.life)
 		}
-	}
-}
-
-// Only a node that is gone can hide a guest.
-func TestOlder_Hidden(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.st.silent, w.st.node(2).Safe, w.st.node(2).Gone = []cluster.NodeID{3}, false, cluster.Failed
-	if w.st.hidden() {
-		t.Error("a member hides it")
 	}
 }
 

@@ -5,38 +5,24 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // Each test here stands for a sentence of docs/adr/0045, which names it. As a rule node 1
 // is the owner O, node 2 the heir H, and node 3 the other node T.
 
-func aboutWeb(op heirOp, heir cluster.NodeID) func(stamp) []byte {
-	return heirMsg{{op, "service:web", heir}}.encode
-}
-
-func TestProof_OnlyTheOwnerAppoints(t *testing.T) {
-	t.Parallel()
-	run, r := trio(t)
-	for _, other := range []node{{ID: 2, Instance: 2}, {ID: 2, Instance: 1}, {ID: 1, Instance: 9}} {
-		run.send(&other, aboutWeb(opAppoint, 3)(at(1001)))
-		if r.Heir != 0 {
-			t.Fatalf("process %d of node %d has appointed an heir", other.Instance, other.ID)
-		}
-	}
-	run.send(run.st.node(1), aboutWeb(opAppoint, 3)(at(1001)))
-	if r.will != (will{Heir: 3, Testator: 1}) {
-		t.Errorf("after the owner's appointment the will is %+v", r.will)
-	}
+func aboutWeb(op state.HeirOp, heir cluster.NodeID) func(state.Stamp) []byte {
+	return state.HeirMsg{{Op: op, Service: "service:web", Heir: heir}}.Encode
 }
 
 func TestProof_NoSecondHeir(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
 	r.proc(2).deaf = true
-	r.say(1, aboutWeb(opAppoint, 3))
+	r.say(1, aboutWeb(state.OpAppoint, 3))
 	r.wantState(3, "web started on 1, heir 2")
-	r.say(1, aboutWeb(opRevoke, 0))
-	r.say(1, aboutWeb(opAppoint, 3))
+	r.say(1, aboutWeb(state.OpRevoke, 0))
+	r.say(1, aboutWeb(state.OpAppoint, 3))
 	r.wantState(3, "web started on 1, heir 2 revoked")
 	r.logOff(1)
 	r.want("2: start web")
@@ -51,9 +37,9 @@ func TestProof_Revoke(t *testing.T) {
 	}{
 		{"by the owner", func(r *rig) { r.tell(1, Watched(false)); r.wait(time.Second) },
 			"web started on 1, heir 2 revoked", "web started on 1"},
-		{"by a stop", func(r *rig) { r.ask(3, UserStop, "web", 0) }, "web stopped, heir 2", "web stopped"},
-		{"by a move", func(r *rig) { r.ask(3, Relocate, "web", 3) }, "web stopping on 1, heir 2", "web started on 3"},
-		{"not by others", func(r *rig) { r.say(3, aboutWeb(opRevoke, 0)) }, "web started on 1, heir 2",
+		{"by a stop", func(r *rig) { r.ask(3, state.UserStop, "web", 0) }, "web stopped, heir 2", "web stopped"},
+		{"by a move", func(r *rig) { r.ask(3, state.Relocate, "web", 3) }, "web stopping on 1, heir 2", "web started on 3"},
+		{"not by others", func(r *rig) { r.say(3, aboutWeb(state.OpRevoke, 0)) }, "web started on 1, heir 2",
 			"web started on 1, heir 2"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -72,7 +58,7 @@ func TestProof_Revoke(t *testing.T) {
 func TestProof_OnlyTheHeirResignsOrClaims(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
-	for _, op := range []heirOp{opResign, opClaim} {
+	for _, op := range []state.HeirOp{state.OpResign, state.OpClaim} {
 		r.say(1, aboutWeb(op, 0))
 		r.say(3, aboutWeb(op, 0))
 		r.wantState(3, "web started on 1, heir 2")
@@ -84,14 +70,14 @@ func TestProof_ResignationCountsWhenSent(t *testing.T) {
 	r := withHeir(t, 3)
 	r.tell(1, Watched(false))
 	r.proc(2).deaf = true
-	r.ask(3, Restart, "web", 0)
+	r.ask(3, state.Restart, "web", 0)
 	r.want("1: stop web", "1: start web")
 	// The heir resigns when it hears of the stop. Then it hears that the service is started
 	// again, with the same will.
 	r.still = true
 	r.hear(2)
-	if w := r.proc(2).st.records["service:web"]; !w.inheritable() {
-		t.Fatalf("not the situation to be tested: %s", describe(w))
+	if w := r.proc(2).st.Records["service:web"]; !w.HeirMayStart() {
+		t.Fatalf("not the situation to be tested: %s", w.Summary())
 	}
 	r.logOff(1)
 	r.want()
@@ -158,13 +144,18 @@ func TestProof_OwnerThatBootsIsAnotherNode(t *testing.T) {
 	r.cutPower(1)
 	r.quit(1, cluster.Died)
 	// Node 1 comes back and is told to start the service. It is no longer the testator.
-	run := &planner{st: r.proc(3).st, view: r.proc(3).engine.view}
-	again := &node{ID: 1, Instance: 9}
-	run.view.Members = append([]cluster.Member{{Node: 1, Instance: 9}}, run.view.Members...)
-	run.send(again, viewMsg{ring: 4, quorate: true, members: run.view.Members}.encode(at(1001)))
-	run.send(again, joinMsg{life: 1, config: 1, sum: run.st.policy.Sum}.encode(at(1001)))
-	if w := run.st.records["service:web"]; describe(w) != "web starting on 1, heir 2 revoked" || !w.waitsForHeir() {
-		t.Errorf("%s; waits for the heir: %v", describe(w), w.waitsForHeir())
+	st, view, again := r.proc(3).st, r.proc(3).engine.view, cluster.Member{Node: 1, Instance: 9}
+	view.Members = append([]cluster.Member{again}, view.Members...)
+	for _, b := range [][]byte{
+		state.ViewMsg{Ring: 4, Quorate: true, Members: view.Members}.Encode(r.proc(3).stamp()),
+		state.JoinMsg{Serial: 1, ConfigVersion: 1, ConfigSum: st.Policy.Sum}.Encode(r.proc(3).stamp()),
+	} {
+		if err := st.Apply(again, view, b); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if w := st.Records["service:web"]; w.Summary() != "web starting on 1, heir 2 revoked" || !w.WaitsForHeir() {
+		t.Errorf("%s; waits for the heir: %v", w.Summary(), w.WaitsForHeir())
 	}
 }
 
@@ -175,8 +166,8 @@ func toldToStart(t *testing.T) *rig {
 	r := withHeir(t, 3)
 	r.tellAll(Watched(false))
 	r.proc(2).deaf = true
-	r.ask(3, UserStop, "web", 0)
-	r.ask(3, Enable, "web", 3)
+	r.ask(3, state.UserStop, "web", 0)
+	r.ask(3, state.Enable, "web", 3)
 	r.want("1: stop web")
 	return r
 }
@@ -184,7 +175,7 @@ func toldToStart(t *testing.T) *rig {
 func TestProof_OthersWaitForTheHeir(t *testing.T) {
 	t.Parallel()
 	r := toldToStart(t)
-	r.wait(heirLease)
+	r.wait(state.HeirLease)
 	r.wantState(3, "web starting on 3, heir 2")
 	r.want()
 	r.hear(2)
@@ -197,7 +188,7 @@ func refusedClaim(t *testing.T) *rig {
 	t.Helper()
 	r := withHeir(t, 3)
 	r.proc(2).deaf = true
-	r.ask(3, Disable, "web", 0)
+	r.ask(3, state.Disable, "web", 0)
 	r.logOff(1)
 	r.want("1: stop web", "2: start web")
 	r.hear(2)
@@ -210,7 +201,7 @@ func TestProof_HeirResignsAfterItsStop(t *testing.T) {
 	r.slow["2: stop web"] = true
 	r.fail(1)
 	r.fence(1)
-	r.ask(3, Enable, "web", 3)
+	r.ask(3, state.Enable, "web", 3)
 	r.wait(time.Second)
 	r.want("2: stop web")
 	r.wantState(3, "web starting on 3, heir 2 revoked")
@@ -233,7 +224,7 @@ func TestProof_HeirIsFenced(t *testing.T) {
 		"fenced": func(r *rig) { r.fence(2) },
 		"vouched for": func(r *rig) {
 			r.tellAll(r.nextRing([]cluster.NodeID{1, 2, 3})...)
-			r.ask(3, AssumeIdleRequest, "", 2)
+			r.ask(3, state.AssumeIdleRequest, "", 2)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -305,7 +296,7 @@ func TestProof_MissedAppointment(t *testing.T) {
 func TestProof_PausedHeir(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
-	r.pause(heirLease / 2)
+	r.pause(state.HeirLease / 2)
 	r.logOff(1)
 	r.wait(time.Second)
 	r.want()

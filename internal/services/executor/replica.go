@@ -9,6 +9,8 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // replication tracks how this node's copy of the state relates to the others.
@@ -34,15 +36,15 @@ func (c *Core) tellQuorum() {
 		return
 	}
 	if !c.sync.informed {
-		c.sync.informed = len(c.st.records) > 0 && len(c.st.unknownNodes()) == 0 ||
-			slices.ContainsFunc(c.st.ordered(), func(r *record) bool { return r.Known })
+		c.sync.informed = len(c.st.Records) > 0 && len(c.st.UnknownNodes()) == 0 ||
+			slices.ContainsFunc(c.st.OrderedRecords(), func(r *state.Record) bool { return r.LocationKnown })
 		if !c.sync.informed {
 			return
 		}
 	}
 	c.sync.quorum = c.engine.quorum
 	if _, err := c.rep.Step(c.engine.quorum); err != nil {
-		c.log(LevelErr, "", "%v", err)
+		c.log(platform.LevelErr, "", "%v", err)
 	}
 }
 
@@ -51,21 +53,21 @@ type machine struct{ c *Core }
 
 func (m machine) Apply(from cluster.Member, b []byte) {
 	c := m.c
-	if err := c.st.apply(from, c.engine.view, b); err != nil {
-		if errors.Is(err, ErrVersion) {
+	if err := c.st.Apply(from, c.engine.view, b); err != nil {
+		if errors.Is(err, state.ErrVersion) {
 			if who := fmt.Sprint("version ", from); !c.sent[who] {
 				c.sent[who] = true
-				c.logNode(from.Node, LevelErr, "",
+				c.logNode(from.Node, platform.LevelErr, "",
 					fmt.Sprintf("rgmanager of %s is ignored: %v; install the same haobox on all nodes",
-						c.st.nodeName(from.Node), err))
+						c.st.NodeName(from.Node), err))
 			}
 		} else {
-			c.log(LevelErr, "", "%v", err)
+			c.log(platform.LevelErr, "", "%v", err)
 		}
 	}
-	if c.st.beat != nil {
-		c.heardBeat(from, *c.st.beat)
-		if c.st.redundant {
+	if c.st.Beat != nil {
+		c.heardBeat(from, *c.st.Beat)
+		if c.st.Redundant {
 			return // a cluster at rest must not look at every service
 		}
 	}
@@ -73,10 +75,10 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 	c.takeDoom()
 	c.collect()
 	c.succession.stale = c.succession.stale || c.succession.watched
-	switch r := c.st.only; {
+	switch r := c.st.Only; {
 	case from == c.self && c.atRest(r):
 		c.agenda.touched = append(c.agenda.touched, c.local(r.Name))
-	case from == c.self || !c.st.redundant && (r == nil || c.involved(r)):
+	case from == c.self || !c.st.Redundant && (r == nil || c.involved(r)):
 		c.agenda.all = true
 	}
 	if from == c.self {
@@ -84,28 +86,28 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 	}
 }
 
-func (m machine) Snapshot() []byte { return m.c.st.snapshot() }
+func (m machine) Snapshot() []byte { return m.c.st.Snapshot() }
 
 func (m machine) Restore(b []byte, replaced bool) {
 	c := m.c
 	c.agenda.all = true
-	st, err := restore(b)
+	st, err := state.Restore(b)
 	if err != nil {
 		c.sync.refused = fmt.Errorf("the state of the group: %w", err)
 		what := ""
-		if errors.Is(err, ErrVersion) {
+		if errors.Is(err, state.ErrVersion) {
 			what = ": install the haobox that the other nodes have, or stop their rgmanagers first"
 		}
-		c.log(LevelErr, "", "%v; rgmanager ends%s", c.sync.refused, what)
+		c.log(platform.LevelErr, "", "%v; rgmanager ends%s", c.sync.refused, what)
 		return
 	}
 	c.sync.informed = false
 	old := c.st
-	c.st, c.heard = st, heard{first: st.nextDec + 1}
+	c.st, c.heard = st, heard{first: st.LastDecision + 1}
 	c.agree()
-	for _, r := range st.ordered() {
-		was := Service{}
-		if o := old.records[r.Name]; o != nil {
+	for _, r := range st.OrderedRecords() {
+		was := state.Service{}
+		if o := old.Records[r.Name]; o != nil {
 			was = o.Service
 		}
 		if was != r.Service {
@@ -116,7 +118,7 @@ func (m machine) Restore(b []byte, replaced bool) {
 		// This node was cut off from the cluster: what it runs is its own only
 		// if the state says so.
 		if c.join.initialized && replaced {
-			c.log(LevelWarning, "", "This node was cut off from the cluster; checking which services it may keep")
+			c.log(platform.LevelWarning, "", "This node was cut off from the cluster; checking which services it may keep")
 		}
 		c.join.phase = phaseWait
 		for _, id := range slices.Sorted(maps.Keys(c.asked)) {
@@ -138,10 +140,10 @@ func (m machine) Changed(v cluster.View, current bool) {
 
 func (m machine) Dropped(b []byte) {
 	m.c.agenda.all = true
-	if cmd, _, r, err := open(b); err == nil && cmd == cmdRequest {
-		if q, err := decodeRequest(r); err == nil && m.c.asked[q.id] {
-			delete(m.c.asked, q.id)
-			m.c.do(Reply{ID: q.id, Result: api.ResultAgain})
+	if cmd, _, r, err := state.Open(b); err == nil && cmd == state.CmdRequest {
+		if q, err := state.DecodeRequest(r); err == nil && m.c.asked[q.ID] {
+			delete(m.c.asked, q.ID)
+			m.c.do(Reply{ID: q.ID, Result: api.ResultAgain})
 		}
 	}
 	m.c.applied(b)
@@ -160,71 +162,71 @@ func (c *Core) command(key string, b []byte) {
 
 // applied notes that a command of this node has come back, or never will.
 func (c *Core) applied(b []byte) {
-	cmd, _, r, err := open(b)
+	cmd, _, r, err := state.Open(b)
 	if err != nil {
 		return
 	}
 	switch cmd {
-	case cmdView, cmdConfig, cmdHave, cmdLeaving, cmdRetry, cmdBeat:
+	case state.CmdView, state.CmdConfig, state.CmdConfigLoaded, state.CmdLeaving, state.CmdRetry, state.CmdHeartbeat:
 		delete(c.sent, subject(cmd))
-	case cmdJoin:
+	case state.CmdJoin:
 		delete(c.sent, "join")
 		if me := c.me(); c.join.phase == phaseJoining && (me == nil || !me.Joined) {
 			// A report that quorum was lost for a moment came first. Join again.
 			c.join.phase = phaseWait
 		}
-	case cmdRequest:
-		if q, err := decodeRequest(r); err == nil && q.Kind == Arm {
+	case state.CmdRequest:
+		if q, err := state.DecodeRequest(r); err == nil && q.Kind == state.Arm {
 			delete(c.sent, "arm")
 		}
-	case cmdSafe, cmdAssume:
+	case state.CmdSafe, state.CmdAssumeIdle:
 		delete(c.sent, fmt.Sprint(cmd, r.Node()))
-	case cmdHeir:
+	case state.CmdHeir:
 		c.heirMsgReturned(r)
-	case cmdPing:
+	case state.CmdPing:
 		n := r.U64()
 		delete(c.sent, "ping")
 		c.doubt.answered = max(c.doubt.answered, n)
-	case cmdDone, cmdFail, cmdPartial, cmdChanged, cmdLooked:
-		if m, err := decodeDone(r); err == nil && c.locals[m.service] != nil {
-			c.locals[m.service].reported(cmd, m.epoch)
+	case state.CmdDone, state.CmdFail, state.CmdPartial, state.CmdChanged, state.CmdProbed:
+		if m, err := state.DecodeReport(r); err == nil && c.locals[m.Service] != nil {
+			c.locals[m.Service].reported(cmd, m.Epoch)
 		}
 	}
 }
 
 // subject is the key in Core.sent of a command that is sent one at a time.
-func subject(cmd command) string {
-	return [cmdLast]string{cmdView: "view", cmdConfig: "config", cmdHave: "have", cmdLeaving: "leaving",
-		cmdRetry: "retry", cmdBeat: "beat"}[cmd]
+func subject(cmd state.Command) string {
+	return [state.CmdCount]string{state.CmdView: "view", state.CmdConfig: "config", state.CmdConfigLoaded: "have", state.CmdLeaving: "leaving",
+		state.CmdRetry: "retry", state.CmdHeartbeat: "beat"}[cmd]
 }
 
 // collect turns what a command left to do into actions.
 func (c *Core) collect() {
 	s := c.st
 	c.remember() // before any reply
-	for _, n := range s.notes {
-		if n.node == 0 || n.node == c.self.Node {
-			c.logNode(n.about, n.level, n.service, n.text)
+	for _, n := range s.Logs {
+		if n.Node == 0 || n.Node == c.self.Node {
+			c.logNode(n.About, n.Level, n.Service, n.Text)
 		}
 	}
-	for _, r := range s.replies {
-		if r.to == c.self && c.asked[r.id] {
-			delete(c.asked, r.id)
-			c.do(Reply{ID: r.id, Result: r.result, Owner: r.owner, Reason: r.reason})
+	for _, r := range s.Replies {
+		if r.To == c.self && c.asked[r.ID] {
+			delete(c.asked, r.ID)
+			c.do(Reply{ID: r.ID, Result: r.Result, Owner: r.Owner, Reason: r.Reason})
 		}
 	}
-	for _, x := range s.changes {
+	for _, x := range s.Changes {
 		if l := c.locals[x.Old.Name]; l != nil && x.New.Name == "" {
 			l.forgetTasks() // if the service is added again, its epochs begin at 0
 		}
-		c.do(x)
+		c.do(Changed(x))
 	}
-	for _, m := range s.surveys {
-		c.surveyed(m)
+	for _, m := range s.Surveys {
+		c.surveyed(Survey(m))
 	}
-	s.surveys = nil
-	c.heard.upTo(s.nextDec, c.now)
-	c.validation.checks, c.validation.moves = append(c.validation.checks, s.checks...),
-		append(c.validation.moves, s.moves...)
-	s.notes, s.replies, s.changes, s.checks, s.moves, s.fresh = nil, nil, nil, nil, nil, 0
+	s.Surveys = nil
+	c.heard.upTo(s.LastDecision, c.now)
+	c.validation.checks, c.validation.moves = append(c.validation.checks, s.Checks...),
+		append(c.validation.moves, s.Moves...)
+	s.Logs, s.Replies, s.Changes, s.Checks, s.Moves, s.ChangesSeen = nil, nil, nil, nil, nil, 0
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // A state that knows nothing must not win against that of a node that has been working.
@@ -14,19 +15,21 @@ func TestReplica_QuorumCounts(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name   string
-		change func(c *Core, r *record)
+		change func(c *Core, r *state.Record)
 		want   bool
 	}{
-		{"all nodes are known", func(_ *Core, r *record) { r.Known = false }, true},
-		{"a service is", func(c *Core, _ *record) { c.st.node(3).Known = false }, true},
-		{"neither", func(c *Core, r *record) { c.st.doubt(c.st.node(3)); r.Known = false }, false},
+		{"all nodes are known", func(_ *Core, r *state.Record) { r.LocationKnown = false }, true},
+		{"a service is", func(c *Core, _ *state.Record) { c.st.Node(3).ServicesKnown = false }, true},
+		{"neither", func(c *Core, r *state.Record) { c.st.MarkServicesUnknown(c.st.Node(3)); r.LocationKnown = false }, false},
 		{"it knew them once",
-			func(c *Core, r *record) { c.st.node(3).Known, r.Known, c.sync.informed = false, false, true }, true},
-		{"but has taken another state", func(c *Core, r *record) {
-			c.st.node(3).Known, r.Known, c.sync.informed = false, false, true
-			machine{c}.Restore(c.st.snapshot(), true)
+			func(c *Core, r *state.Record) {
+				c.st.Node(3).ServicesKnown, r.LocationKnown, c.sync.informed = false, false, true
+			}, true},
+		{"but has taken another state", func(c *Core, r *state.Record) {
+			c.st.Node(3).ServicesKnown, r.LocationKnown, c.sync.informed = false, false, true
+			machine{c}.Restore(c.st.Snapshot(), true)
 		}, false},
-		{"its state is not the cluster's", func(c *Core, _ *record) { c.rep = cluster.NewReplica(machine{c}, c.self) },
+		{"its state is not the cluster's", func(c *Core, _ *state.Record) { c.rep = cluster.NewReplica(machine{c}, c.self) },
 			false},
 	} {
 		_, p, _, w := owner(t, web)
@@ -43,8 +46,10 @@ func TestReplica_BadCommands(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 2, web)
 	for range 2 {
-		r.say(2, func(s stamp) []byte { return farewell(stamp{Version + 1, s.at}) })
-		r.say(2, func(s stamp) []byte { return append(farewell(s), 0) })
+		r.say(2, func(s state.Stamp) []byte {
+			return state.NewWriter(state.CmdLeaving, state.Stamp{Version: state.Version + 1}).Bytes()
+		})
+		r.say(2, func(s state.Stamp) []byte { return append(state.NewWriter(state.CmdLeaving, s).Bytes(), 0) })
 	}
 	r.wantLog(1, "1: rgmanager of n2 is ignored")
 	r.wantLog(2, "1: message 12 of node 2")
@@ -70,13 +75,13 @@ func TestReplica_Restore(t *testing.T) {
 	}{{true, phaseJoining, phaseWait}, {false, phaseReady, phaseWait}, {false, phaseInit, phaseInit}} {
 		_, p, _, _ := owner(t, web)
 		p.join.phase, p.asked[7], p.sent["join"], p.sync.agreed.Version = tc.from, true, true, 2
-		machine{p.Core}.Restore(p.st.snapshot(), tc.replaced)
+		machine{p.Core}.Restore(p.st.Snapshot(), tc.replaced)
 		answered := slices.Contains(p.out, Action(Reply{ID: 7, Result: api.ResultAgain}))
 		if p.join.phase != tc.to || answered != (tc.to == phaseWait) || p.asked[7] == answered {
 			t.Errorf("%+v: phase %d, answered %v, asked %v", tc, p.join.phase, answered, p.asked)
 		}
-		if len(p.sent) > 0 || p.st.version != 2 {
-			t.Errorf("%+v: sent %v, version %d", tc, p.sent, p.st.version)
+		if len(p.sent) > 0 || p.st.Version != 2 {
+			t.Errorf("%+v: sent %v, version %d", tc, p.sent, p.st.Version)
 		}
 	}
 }
@@ -86,14 +91,14 @@ func TestReplica_Changes(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web+`<service name="db" domain="d"/>`)
 	p := r.proc(2)
-	if first := p.changed[0]; first.Old != (Service{}) {
+	if first := p.changed[0]; first.Old != (state.Service{}) {
 		t.Errorf("the first change is %+v", first)
 	}
-	old, state := p.st.records["service:web"].Service, p.st.snapshot()
-	r.ask(1, Freeze, "web", 0)
-	frozen := p.st.records["service:web"].Service
+	old, snapshot := p.st.Records["service:web"].Service, p.st.Snapshot()
+	r.ask(1, state.Freeze, "web", 0)
+	frozen := p.st.Records["service:web"].Service
 	p.changed, r.still = nil, true
-	machine{p.Core}.Restore(state, true)
+	machine{p.Core}.Restore(snapshot, true)
 	r.step(p, Tick{})
 	if !slices.Equal(p.changed, []Changed{{frozen, old}}) {
 		t.Errorf("another state brings %+v", p.changed)
@@ -102,7 +107,7 @@ func TestReplica_Changes(t *testing.T) {
 	r = newRig(t, 1, web)
 	r.configure(2, "", 1)
 	r.wait(time.Second)
-	if all := r.proc(1).changed; all[len(all)-1].New != (Service{}) {
+	if all := r.proc(1).changed; all[len(all)-1].New != (state.Service{}) {
 		t.Errorf("a removal ends with %+v", all[len(all)-1])
 	}
 }
@@ -113,11 +118,11 @@ func TestReplica_Heard(t *testing.T) {
 	r := emptyRig(t, 2, web)
 	r.boot(1)
 	r.boot(2)
-	r.ask(1, Freeze, "web", 0)
-	machine{r.proc(2).Core}.Restore(r.proc(1).st.snapshot(), false)
+	r.ask(1, state.Freeze, "web", 0)
+	machine{r.proc(2).Core}.Restore(r.proc(1).st.Snapshot(), false)
 	r.proc(2).join.phase = phaseReady
-	r.ask(1, Unfreeze, "web", 0)
-	if all := r.proc(2).History(); all[len(all)-2].Heard != 0 || all[len(all)-1].Heard != r.now.UnixMilli() {
+	r.ask(1, state.Unfreeze, "web", 0)
+	if all := r.proc(2).History(); all[len(all)-2].ReceivedAt != 0 || all[len(all)-1].ReceivedAt != r.now.UnixMilli() {
 		t.Errorf("%+v", all)
 	}
 }
@@ -136,7 +141,7 @@ func TestReplica_DroppedReportIsSentAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.slow["1: stop web"] = true
-	r.ask(1, UserStop, "web", 0)
+	r.ask(1, state.UserStop, "web", 0)
 	r.still = true
 	r.end("1: stop web")
 	r.drop(1)
@@ -147,11 +152,11 @@ func TestReplica_DroppedReportIsSentAgain(t *testing.T) {
 func TestReplica_WhichReportHasReturned(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		sent, back command
+		sent, back state.Command
 		epoch      uint64
 		want       bool
-	}{{cmdDone, cmdDone, 1, true}, {cmdLooked, cmdLooked, 2, true}, {cmdDone, cmdDone, 2, false},
-		{cmdDone, cmdFail, 1, false}} {
+	}{{state.CmdDone, state.CmdDone, 1, true}, {state.CmdProbed, state.CmdProbed, 2, true}, {state.CmdDone, state.CmdDone, 2, false},
+		{state.CmdDone, state.CmdFail, 1, false}} {
 		l := &local{epoch: 1, lookEpoch: 2, report: tc.sent, reportOut: true}
 		l.reported(tc.back, tc.epoch)
 		if l.reportOut == tc.want {
@@ -164,14 +169,16 @@ func TestReplica_WhichReportHasReturned(t *testing.T) {
 func TestReplica_OneReply(t *testing.T) {
 	t.Parallel()
 	r, p, _, _ := owner(t, web)
-	request := func(id uint64) func(stamp) []byte { return requestMsg{id, Request{Kind: QueryLock}}.encode }
-	r.tell(1, Client{ID: 1, Request: Request{Kind: QueryLock}})
+	request := func(id uint64) func(state.Stamp) []byte {
+		return state.RequestMsg{id, state.Request{Kind: state.QueryLock}}.Encode
+	}
+	r.tell(1, Client{ID: 1, Request: state.Request{Kind: state.QueryLock}})
 	r.say(1, request(1))
 	r.still = true
-	r.tell(1, Client{ID: 2, Request: Request{Kind: QueryLock}})
+	r.tell(1, Client{ID: 2, Request: state.Request{Kind: state.QueryLock}})
 	r.say(1, request(2))
 	other := request(2)(p.stamp())
-	other[3] = byte(cmdPing)
+	other[3] = byte(state.CmdPing)
 	(machine{p.Core}).Dropped(other)
 	if !p.asked[2] {
 		t.Error("another command counts as the request")
@@ -188,7 +195,7 @@ func TestReplica_DroppedJoin(t *testing.T) {
 	_, p, _, _ := owner(t, web)
 	p.join.phase = phaseJoining
 	p.me().Instance++
-	(machine{p.Core}).Dropped(joinMsg{}.encode(p.stamp()))
+	(machine{p.Core}).Dropped(state.JoinMsg{}.Encode(p.stamp()))
 	if p.join.phase != phaseWait {
 		t.Error("it does not join again")
 	}
@@ -198,7 +205,7 @@ func TestReplica_DisarmedTwice(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 2, web)
 	for id := range uint64(2) {
-		r.tell(2, Client{ID: id + 1, Request: Request{Kind: Disarm, Until: r.now.Unix() + 1}})
+		r.tell(2, Client{ID: id + 1, Request: state.Request{Kind: state.Disarm, Until: r.now.Unix() + 1}})
 		r.wait(3 * time.Second)
 	}
 	r.wantLog(2, "1: Armed: ")
@@ -210,7 +217,30 @@ func TestReplica_ReviewIsNotForgotten(t *testing.T) {
 	r := withHeir(t, 3)
 	r.proc(1).succession.reviewAt = r.now.Add(time.Second)
 	r.tell(1, Watched(false))
-	r.ask(2, QueryLock, "", 0)
+	r.ask(2, state.QueryLock, "", 0)
 	r.wait(time.Second)
 	r.wantState(1, "web started on 1")
+}
+
+// TestCore_RefusesOtherState: a process that joins a group with the state of
+// another version says so and ends, and touches nothing.
+func TestCore_RefusesOtherState(t *testing.T) {
+	t.Parallel()
+	old := state.New().Snapshot()
+	old[2] = state.Version + 1
+	self := cluster.Member{Node: 2, Instance: 9}
+	c := New(Options{Self: self})
+	machine{c}.Restore(old, false)
+	var exit, touched bool
+	for _, a := range append(c.Step(time.Unix(1, 0), parse(t, oneNode)), c.Step(time.Unix(2, 0), Tick{})...) {
+		switch a := a.(type) {
+		case Exit:
+			exit = a.Code != 0
+		case RunAgent, HardDown:
+			touched = true
+		}
+	}
+	if !exit || touched {
+		t.Errorf("exit %v, touched something %v", exit, touched)
+	}
 }

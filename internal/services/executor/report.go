@@ -1,13 +1,11 @@
 package executor
 
 import (
-	"maps"
 	"slices"
-	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // The replicated state says who is responsible for a service, which is not always what
@@ -19,18 +17,18 @@ import (
 func (c *Core) Report() Status {
 	s, st := c.st, c.Status()
 	st.Eldest = c.eldest()
-	l := s.loads()
+	l := s.Loads()
 	for i := range st.Services {
 		g := &st.Services[i]
-		r := s.records[g.Name]
+		r := s.Records[g.Name]
 		g.Wait, g.State = c.wait(r, &l), c.shown(r)
 		g.StateText = g.State.String()
 		if g.State == api.ServiceStopped && g.Owner != 0 {
 			g.LastOwner, g.LastOwnerName, g.Owner, g.OwnerName = g.Owner, g.OwnerName, 0, ""
 		}
 	}
-	for i, n := range s.nodes {
-		st.Nodes[i].Joining, st.Nodes[i].Strands = n.Member && !n.Joined, s.strands(n, l)
+	for i, n := range s.Nodes {
+		st.Nodes[i].Joining, st.Nodes[i].Strands = n.Member && !n.Joined, s.Strands(n, l)
 	}
 	return st
 }
@@ -45,10 +43,10 @@ func (c *Core) away(id cluster.NodeID) bool {
 }
 
 // shown returns the state that is true of a service, as far as this node can tell.
-func (c *Core) shown(r *record) api.ServiceState {
-	n, l := c.st.node(r.Owner), c.locals[r.Name]
+func (c *Core) shown(r *state.Record) api.ServiceState {
+	n, l := c.st.Node(r.Owner), c.locals[r.Name]
 	switch {
-	case n == nil || c.hasQuorum() && !c.away(n.ID) && !c.st.ownerLost(r):
+	case n == nil || c.hasQuorum() && !c.away(n.ID) && !c.st.OwnerLost(r):
 		return r.State
 	case n.ID == c.self.Node && (l == nil || !l.mayRun):
 		return api.ServiceStopped
@@ -56,29 +54,29 @@ func (c *Core) shown(r *record) api.ServiceState {
 		return api.ServiceStopping
 	case n.ID == c.self.Node:
 		return r.State
-	case c.hasQuorum() && !c.away(n.ID) && n.Known && !(n.Member && n.Instance == r.Instance):
+	case c.hasQuorum() && !c.away(n.ID) && n.ServicesKnown && !(n.Member && n.Instance == r.OwnerInstance):
 		return r.State // only its rgmanager has ended, and services outlive that
 	}
 	return api.ServiceRecovering
 }
 
 // wait returns what a service waits for.
-func (c *Core) wait(r *record, l *load) api.Wait {
+func (c *Core) wait(r *state.Record, l *state.Load) api.Wait {
 	s := c.st
 	switch {
 	case r.Owner == 0 && (r.State == api.ServiceDisabled || r.State == api.ServiceFailed):
 		return api.Wait{}
 	case !c.hasQuorum():
 		return api.Wait{api.WaitForQuorum, "", "waits for quorum"}
-	case r.Owner != 0 && (c.away(r.Owner) || s.ownerLost(r)):
+	case r.Owner != 0 && (c.away(r.Owner) || s.OwnerLost(r)):
 		return c.waitForOwner(r)
-	case r.waitsForHeir():
+	case r.WaitsForHeir():
 		return c.waitForHeir(r)
-	case r.Task == noTask && r.Owner == 0:
+	case r.Task == state.NoTask && r.Owner == 0:
 		return c.waitToStart(r, l)
 	}
-	for _, id := range r.Look {
-		if !s.node(id).alive() {
+	for _, id := range r.PendingProbes {
+		if !s.Node(id).Alive() {
 			return c.waitForNode(api.WaitForOwner, id)
 		}
 	}
@@ -86,38 +84,32 @@ func (c *Core) wait(r *record, l *load) api.Wait {
 }
 
 // waitForOwner also names the heir. Only that node knows of its takeover until the cluster has noticed.
-func (c *Core) waitForOwner(r *record) api.Wait {
+func (c *Core) waitForOwner(r *state.Record) api.Wait {
 	w := c.waitForNode(api.WaitForOwner, r.Owner)
 	switch _, off := c.succession.off[r.Owner]; {
 	case c.takingOver(r.Name) && c.locals[r.Name].started:
-		w.Text += "; its heir " + c.st.nodeName(c.self.Node) + " runs it already"
+		w.Text += "; its heir " + c.st.NodeName(c.self.Node) + " runs it already"
 	case off && r.Heir != 0 && r.Heir != c.self.Node:
-		w.Text += "; its heir " + c.st.nodeName(r.Heir) + " may run it already"
+		w.Text += "; its heir " + c.st.NodeName(r.Heir) + " may run it already"
 	}
 	return w
 }
 
 func (c *Core) waitForNode(why api.Obstacle, id cluster.NodeID) api.Wait {
-	name := c.st.nodeName(id)
+	name := c.st.NodeName(id)
 	switch {
 	case !slices.Contains(c.engine.members, id):
-		return api.Wait{why, name, whyOwnerGone(name)}
+		return api.Wait{why, name, state.WhyOwnerGone(name)}
 	case c.away(id):
 		return api.Wait{why, name, "waits until the cluster has noticed that " + name + " is off"}
 	}
 	return api.Wait{why, name, "waits until rgmanager on " + name + " has joined"}
 }
 
-func whyOwnerGone(name string) string { return "waits until " + name + " is known to be off" }
-
-func (s *state) whyNeeds(r *record) string {
-	return "needs " + s.pol(r).Depend + ", which is not started"
-}
-
-func (c *Core) waitForHeir(r *record) api.Wait {
+func (c *Core) waitForHeir(r *state.Record) api.Wait {
 	s := c.st
-	heir := s.nodeName(r.Heir)
-	if s.node(r.Heir).alive() || s.node(r.Testator).alive() && s.dismissible(r) {
+	heir := s.NodeName(r.Heir)
+	if s.Node(r.Heir).Alive() || s.Node(r.AppointedBy).Alive() && s.Dismissible(r) {
 		return api.Wait{api.WaitForLease, heir,
 			"waits until its heir " + heir + " has answered, or its lease has run out"}
 	}
@@ -127,23 +119,23 @@ func (c *Core) waitForHeir(r *record) api.Wait {
 }
 
 // waitToStart asks what considerWith asks, in the same order.
-func (c *Core) waitToStart(r *record, l *load) api.Wait {
+func (c *Core) waitToStart(r *state.Record, l *state.Load) api.Wait {
 	s := c.st
-	switch unknown := s.unknownNodes(); {
-	case s.disarmed != 0:
+	switch unknown := s.UnknownNodes(); {
+	case s.DisarmedUntil != 0:
 		return api.Wait{api.WaitForArming, "", "waits until the cluster is armed"}
-	case s.frozen(r):
+	case s.Frozen(r):
 		return api.Wait{api.WaitForThaw, "", "waits until it is unfrozen"}
-	case s.locked:
+	case s.Locked:
 		return api.Wait{api.WaitForUnlock, "", "waits until services are unlocked"}
-	case !r.Known && len(unknown) > 0:
+	case !r.LocationKnown && len(unknown) > 0:
 		return c.waitForNode(api.WaitForNode, unknown[0])
-	case !s.canDepend(r):
-		return api.Wait{api.WaitForDependency, s.pol(r).Depend, s.whyNeeds(r)}
+	case !s.CanDepend(r):
+		return api.Wait{api.WaitForDependency, s.PolicyOf(r).Depend, s.MissingDependency(r)}
 	}
-	switch best, all := s.candidates(r, l); {
+	switch best, all := s.Candidates(r, l); {
 	case best == 0:
-		return s.waitForPlace(r, all)
+		return s.WaitForPlace(r, all)
 	case r.RetryAt == 0: // a person has stopped it
 		return api.Wait{}
 	case r.Transition == 0:
@@ -152,37 +144,9 @@ func (c *Core) waitToStart(r *record, l *load) api.Wait {
 	return api.Wait{api.WaitForRetry, "", "no node could start it, and it is tried again every minute"}
 }
 
-// waitForPlace names the node that is the easiest to make fit, among those that the failover domain allows.
-func (s *state) waitForPlace(r *record, all []scheduler.Candidate) api.Wait {
-	w, verdicts := api.Wait{For: api.WaitForDomain}, []string{}
-	for _, x := range all {
-		if s.rank(r, []cluster.NodeID{x.Node}).Score(x.Node) == 0 {
-			continue
-		}
-		name := s.nodeName(x.Node)
-		verdicts = append(verdicts, name+": "+x.Verdict.String())
-		switch {
-		case w.For == api.WaitForStandby:
-		case x.Verdict == scheduler.OnStandby:
-			w.For, w.On = api.WaitForStandby, name
-		case x.Verdict == scheduler.OtherConfig:
-			w.For, w.On = api.WaitForConfig, name
-		case x.Occupied():
-			w.For, w.On = api.WaitForExclusive, name
-		case w.On == "":
-			w.On = name
-		}
-	}
-	if len(verdicts) < len(all) {
-		verdicts = append(verdicts, "the others: "+scheduler.NotInDomain.String())
-	}
-	w.Text = "no node may run it (" + strings.Join(verdicts, "; ") + ")"
-	return w
-}
-
 // waitForAgent names the agent if it runs on this node.
-func (c *Core) waitForAgent(r *record) api.Wait {
-	l, self := c.locals[r.Name], c.st.nodeName(c.self.Node)
+func (c *Core) waitForAgent(r *state.Record) api.Wait {
+	l, self := c.locals[r.Name], c.st.NodeName(c.self.Node)
 	if l != nil && l.job != nil && len(l.job.runs) > 0 && (l.job.why == forTask || l.job.why == forUpdate) {
 		step := l.job.runs[0].step
 		if giver := c.giver(step.Node); giver != nil && l.job.runs[0].awaits {
@@ -197,64 +161,21 @@ func (c *Core) waitForAgent(r *record) api.Wait {
 			"waits for the " + step.Action + " of " + step.Node.ID() + " on " + self}
 	}
 	switch {
-	case len(r.Look) > 0:
-		return api.Wait{api.WaitForAgent, c.st.nodeName(r.Look[0]), "is being looked for on " + c.st.names(r.Look)}
-	case r.Task != noTask:
-		return api.Wait{api.WaitForAgent, c.st.nodeName(r.Owner), "waits for its agents on " + c.st.nodeName(r.Owner)}
+	case len(r.PendingProbes) > 0:
+		return api.Wait{api.WaitForAgent, c.st.NodeName(r.PendingProbes[0]), "is being looked for on " + c.st.NodeNames(r.PendingProbes)}
+	case r.Task != state.NoTask:
+		return api.Wait{api.WaitForAgent, c.st.NodeName(r.Owner), "waits for its agents on " + c.st.NodeName(r.Owner)}
 	case l != nil && l.started && l.unchecked != "":
 		return api.Wait{api.WaitForCheck, self, "cannot check " + l.unchecked + ": " + shortReason}
 	}
 	return api.Wait{}
 }
 
-// strands says which service would stay down if a node failed now and was fenced, or returns "".
-// It places the services as evaluate would.
-func (s *state) strands(lost *node, now load) string {
-	for _, n := range s.nodes {
-		if n != lost && n.alive() && n.Leaving {
-			return n.Name + " is shutting down" // and its votes may go with it
-		}
-	}
-	if now.running[lost.ID] == 0 {
-		return ""
-	}
-	if unknown := s.unknownNodes(); len(unknown) > 0 {
-		return "its services would wait for " + s.names(unknown)
-	}
-	without := *s
-	without.nodes = slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n == lost })
-	l := load{maps.Clone(now.running), maps.Clone(now.exclusive)}
-	for _, r := range s.ordered() {
-		switch {
-		case r.Owner == 0 && r.State == api.ServiceStopped && !s.frozen(r):
-			without.chooseHeir(r, &l) // it would start too, and may take the place of an exclusive one
-		case r.Owner != lost.ID || r.Removed:
-		case s.frozen(r):
-			return r.Name + " is frozen"
-		case !s.canDepend(r):
-			return r.Name + " " + s.whyNeeds(r)
-		case without.chooseHeir(r, &l) == 0:
-			return "no other node may run " + r.Name
-		}
-	}
-	return ""
-}
-
 // eldest reports whether this node has been a working member for longer than all others.
 // Joins have an agreed order, so one node of the quorate part is.
 func (c *Core) eldest() bool {
-	return c.join.phase == phaseReady && !slices.ContainsFunc(c.join.elders, func(e node) bool {
-		n := c.st.node(e.ID)
-		return n.alive() && n.Instance == e.Instance && n.Life == e.Life
+	return c.join.phase == phaseReady && !slices.ContainsFunc(c.join.elders, func(e state.Node) bool {
+		n := c.st.Node(e.ID)
+		return n.Alive() && n.Instance == e.Instance && n.JoinSerial == e.JoinSerial
 	})
-}
-
-// others returns the working members but one.
-func (s *state) others(but cluster.NodeID) (out []node) {
-	for _, n := range s.nodes {
-		if n.alive() && n.ID != but {
-			out = append(out, *n)
-		}
-	}
-	return out
 }

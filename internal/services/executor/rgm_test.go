@@ -116,9 +116,6 @@ func TestCore_QuorumForAMoment(t *testing.T) {
 
 func (c Config) event() Event { return c }
 
-// at is the stamp of a message of this version.
-func at(unix int64) stamp { return stamp{Version, unix} }
-
 // TestCore_OffAsOfItsOwnRing: fenced says that a node is off as of a ring in
 // which its engine is up again, before its fenced has joined. That is no word
 // about what it runs now.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // rig is a cluster of cores in which the test decides when each message arrives and when
@@ -36,7 +37,7 @@ type rig struct {
 	did                  []string        // since the last want; without checks that succeed
 	log                  []string
 	replies              []Reply
-	choices              map[cluster.NodeID]choices // on the disks
+	choices              map[cluster.NodeID]state.Settings // on the disks
 }
 
 // proc is a process of rgmanager.
@@ -45,7 +46,7 @@ type proc struct {
 	// deaf says that its messages wait in inbox.
 	deaf    bool
 	inbox   []cluster.Message
-	kept    []Kept
+	kept    []SavedService
 	changed []Changed
 	surveys []Survey
 }
@@ -67,7 +68,7 @@ func newRig(t *testing.T, n int, services string) *rig {
 }
 
 func emptyRig(t *testing.T, n int, services string) *rig {
-	r := &rig{t: t, size: n, now: time.Unix(1000, 0), choices: map[cluster.NodeID]choices{},
+	r := &rig{t: t, size: n, now: time.Unix(1000, 0), choices: map[cluster.NodeID]state.Settings{},
 		fails: map[string]bool{}, slow: map[string]bool{}, unknown: map[string]bool{},
 		calls: map[string]RunAgent{}, running: map[string]uint64{}, runs: map[string]bool{}}
 	r.conf = r.confText(1, services)
@@ -128,9 +129,9 @@ func (r *rig) act(p *proc, a Action) []Event {
 	case Log:
 		r.log = append(r.log, node+a.Text)
 	case Save:
-		p.kept = a.Kept
-	case Remember:
-		r.choices[p.self.Node] = a.Choices
+		p.kept = a.Services
+	case SaveSettings:
+		r.choices[p.self.Node] = a.Settings
 	case Changed:
 		p.changed = append(p.changed, a)
 	case Survey:
@@ -273,17 +274,17 @@ func (r *rig) wait(d time.Duration) {
 func (r *rig) pause(d time.Duration) { r.now = r.now.Add(d) }
 
 // ask makes a request on a node.
-func (r *rig) ask(id cluster.NodeID, kind Kind, service string, target cluster.NodeID) {
+func (r *rig) ask(id cluster.NodeID, kind state.Kind, service string, target cluster.NodeID) {
 	r.t.Helper()
 	if service != "" {
 		service = "service:" + service
 	}
 	r.lives++
-	r.tell(id, Client{ID: uint64(r.lives), Request: Request{Kind: kind, Service: service, Target: target}})
+	r.tell(id, Client{ID: uint64(r.lives), Request: state.Request{Kind: kind, Service: service, Target: target}})
 }
 
 // say sends a command in the name of a node, whatever its core thinks.
-func (r *rig) say(id cluster.NodeID, encode func(stamp) []byte) {
+func (r *rig) say(id cluster.NodeID, encode func(state.Stamp) []byte) {
 	p := r.proc(id)
 	r.act(p, Send{Payload: p.rep.Command(encode(p.stamp()))})
 	r.flow()
@@ -332,10 +333,10 @@ func (r *rig) add(p *proc, why cluster.Reason) cluster.Change {
 }
 
 // newProc returns a process that has its configuration.
-func (r *rig) newProc(id cluster.NodeID, kept ...Kept) *proc {
+func (r *rig) newProc(id cluster.NodeID, kept ...SavedService) *proc {
 	r.lives++
 	opt := r.opt
-	opt.Self, opt.Kept, opt.Choices = cluster.Member{Node: id, Instance: r.lives}, kept, r.choices[id]
+	opt.Self, opt.Saved, opt.Settings = cluster.Member{Node: id, Instance: r.lives}, kept, r.choices[id]
 	p := &proc{Core: New(opt), kept: kept}
 	r.step(p, parse(r.t, r.conf))
 	return p
@@ -415,25 +416,10 @@ func (r *rig) wantLog(n int, text string) {
 func (r *rig) wantState(id cluster.NodeID, want ...string) {
 	r.t.Helper()
 	var got []string
-	for _, x := range r.proc(id).st.ordered() {
-		got = append(got, describe(x))
+	for _, x := range r.proc(id).st.OrderedRecords() {
+		got = append(got, x.Summary())
 	}
 	if !slices.Equal(got, want) {
 		r.t.Fatalf("node %d knows %q, want %q; the log:\n%s", id, got, want, strings.Join(r.log, "\n"))
 	}
-}
-
-// describe returns a text such as "web started on 1, heir 2 revoked".
-func describe(r *record) string {
-	text := fmt.Sprint(r.Name[strings.Index(r.Name, ":")+1:], " ", r.State)
-	if r.Owner != 0 {
-		text += fmt.Sprint(" on ", r.Owner)
-	}
-	if r.Heir != 0 {
-		text += fmt.Sprint(", heir ", r.Heir)
-	}
-	if r.Revoked {
-		text += " revoked"
-	}
-	return text
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -55,24 +54,5 @@ func TestCore_StopLimit(t *testing.T) {
 	a.now = a.now.Add(time.Second)
 	if !hard(Tick{}) {
 		t.Errorf("it does not go down %v after it lost quorum", StopLimit)
-	}
-}
-
-// TestState_FailedStopOutlivesLeaving: where a service could not be stopped it may
-// still run after the node left in order. Only when the node is off it may start.
-func TestState_FailedStopOutlivesLeaving(t *testing.T) {
-	t.Parallel()
-	for _, left := range []bool{true, false} {
-		run, r := trio(t)
-		run.send(run.st.node(3), requestMsg{2, Request{Kind: UserStop, Service: r.Name}}.encode(at(1001)))
-		run.send(run.st.node(1), doneMsg{service: r.Name, epoch: r.Epoch}.encode(cmdDone, at(1002)))
-		if r.State != api.ServiceFailed || r.FailedOn != 1 {
-			t.Fatalf("after a stop that failed it is %v, on %d", r.State, r.FailedOn)
-		}
-		see(run, 12, cluster.Left, cluster.Member{Node: 2, Instance: 2}, cluster.Member{Node: 3, Instance: 3})
-		run.send(run.st.node(3), safeMsg{node: 1, ring: 12, left: left}.encode(at(1003)))
-		if (r.State == api.ServiceFailed) != left {
-			t.Errorf("the node left in order %v: the service is %v", left, r.State)
-		}
 	}
 }

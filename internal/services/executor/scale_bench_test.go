@@ -118,8 +118,8 @@ func (f *fleet) finish(t testing.TB) {
 // count returns how many services are in a state on a working node.
 func (f *fleet) count(state api.ServiceState) (n int) {
 	s := f.cores[0].st
-	for _, r := range s.records {
-		if r.State == state && !s.ownerLost(r) {
+	for _, r := range s.Records {
+		if r.State == state && !s.OwnerLost(r) {
 			n++
 		}
 	}

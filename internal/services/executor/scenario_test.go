@@ -14,8 +14,10 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rgmanager"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/sim/clustersim"
 	"github.com/haobox/haobox/internal/util/goldentest"
+	"github.com/haobox/haobox/platform"
 )
 
 // TestScenarios plays the files of testdata/scenarios: what happens to a small
@@ -66,7 +68,7 @@ type play struct {
 	conf    *config.Config
 	head    string
 	procs   map[string]*actor
-	kept    map[string][]executor.Kept
+	kept    map[string][]executor.SavedService
 	broken  map[string]bool
 	fails   map[string]int
 	says    map[string]string // what agents say when they fail
@@ -151,7 +153,7 @@ func (p *play) do(w []string) {
 			}
 		}
 		p.head += "</clusternodes>"
-		p.sim, p.procs, p.kept = clustersim.New(cfg), map[string]*actor{}, map[string][]executor.Kept{}
+		p.sim, p.procs, p.kept = clustersim.New(cfg), map[string]*actor{}, map[string][]executor.SavedService{}
 		return
 	case "start":
 		for _, n := range w[1:] {
@@ -342,13 +344,13 @@ func (p *play) show() {
 }
 
 func (p *play) ask(w []string) {
-	words := map[string]executor.Kind{"enable": executor.Enable, "disable": executor.Disable,
-		"stop": executor.UserStop, "restart": executor.Restart, "relocate": executor.Relocate,
-		"migrate": executor.Migrate, "freeze": executor.Freeze, "unfreeze": executor.Unfreeze, "lock": executor.Lock,
-		"unlock": executor.Unlock, "query": executor.QueryLock,
-		"convalesce": executor.Convalesce, "start": executor.StartRequest, "idle": executor.AssumeIdleRequest,
-		"standby": executor.NodeStandby, "active": executor.NodeActive, "disarm": executor.Disarm, "arm": executor.Arm}
-	r := executor.Request{Kind: words[w[1]]}
+	words := map[string]state.Kind{"enable": state.Enable, "disable": state.Disable,
+		"stop": state.UserStop, "restart": state.Restart, "relocate": state.Relocate,
+		"migrate": state.Migrate, "freeze": state.Freeze, "unfreeze": state.Unfreeze, "lock": state.Lock,
+		"unlock": state.Unlock, "query": state.QueryLock,
+		"convalesce": state.Convalesce, "start": state.StartRequest, "idle": state.AssumeIdleRequest,
+		"standby": state.NodeStandby, "active": state.NodeActive, "disarm": state.Disarm, "arm": state.Arm}
+	r := state.Request{Kind: words[w[1]]}
 	if r.Kind == 0 {
 		p.t.Fatalf("unknown request %q", w[1])
 	}
@@ -511,11 +513,11 @@ func (a *actor) Do(x executor.Action) {
 			"Initializing Services", "Services Initialized",
 			"Waiting for fence domain join operation to complete", "Fence domain joined"}, x.Text) ||
 			strings.HasPrefix(x.Text, "I am node")
-		if x.Level >= executor.LevelInfo && !boot {
+		if x.Level >= platform.LevelInfo && !boot {
 			a.say("| %s", x.Text)
 		}
 	case executor.Save:
-		p.kept[a.name] = x.Kept
+		p.kept[a.name] = x.Services
 	case executor.HardDown:
 		a.say("! reboots at once")
 		a.dead = true
@@ -526,7 +528,7 @@ func (a *actor) Do(x executor.Action) {
 
 // explained writes decisions down, oldest first, without their times. name turns a
 // node's number into its name.
-func explained(all []executor.Decision, name func(cluster.NodeID) string) string {
+func explained(all []state.Decision, name func(cluster.NodeID) string) string {
 	var b strings.Builder
 	for i := range all {
 		d := &all[i]

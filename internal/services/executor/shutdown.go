@@ -3,6 +3,10 @@ package executor
 import (
 	"slices"
 	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // LeaveLimit is how long a shutdown goes on while neither the cluster nor an agent
@@ -37,7 +41,7 @@ func (c *Core) advanceShutdown() {
 	if !c.releaseServices() || busy || !c.sayFarewell() {
 		return
 	}
-	c.log(LevelNotice, "", "Disconnecting from CMAN")
+	c.log(platform.LevelNotice, "", "Disconnecting from CMAN")
 	c.shutdown.left = true
 	c.do(Leave{})
 	if c.engine.lost {
@@ -64,17 +68,17 @@ func (c *Core) releaseServices() bool {
 }
 
 // handOver asks the cluster to move this node's services, and reports whether it has.
-func (c *Core) handOver(me *node) bool {
+func (c *Core) handOver(me *state.Node) bool {
 	if !c.shutdown.announced || !me.Leaving {
 		c.shutdown.announced = true
-		c.command("leaving", newWriter(cmdLeaving, c.stamp()).Bytes())
+		c.command("leaving", state.NewWriter(state.CmdLeaving, c.stamp()).Bytes())
 		return false
 	}
-	for _, r := range c.st.ordered() {
-		if r.Owner == c.self.Node && !(c.st.frozen(r) && r.Task == noTask) {
+	for _, r := range c.st.OrderedRecords() {
+		if r.Owner == c.self.Node && !(c.st.Frozen(r) && r.Task == state.NoTask) {
 			return false
 		}
-		if r.Testator == c.self.Node && r.Owner != c.self.Node && c.st.dismissible(r) {
+		if r.AppointedBy == c.self.Node && r.Owner != c.self.Node && c.st.Dismissible(r) {
 			return false // only this node can dismiss the heir
 		}
 	}
@@ -93,7 +97,41 @@ func (c *Core) giveUp() {
 func (c *Core) finish(code int) {
 	if !c.exited {
 		c.exited = true
-		c.log(LevelNotice, "", "Exiting")
+		c.log(platform.LevelNotice, "", "Exiting")
 		c.do(Exit{Code: code})
 	}
+}
+
+// Answerable reports whether other nodes must assume that a service runs on this one.
+func (c *Core) Answerable() bool {
+	return c.st.Version >= state.FarewellVersion && c.current() && !c.st.LeftIsEnough(&state.Node{ID: c.self.Node})
+}
+
+// sayFarewell sends the last message of this process, and reports whether it may leave.
+// It first stops what may have come here unnoticed: a guest, or anything before the first join.
+func (c *Core) sayFarewell() bool {
+	if c.shutdown.keep || c.engine.lost || c.conf.current == nil || !c.Answerable() {
+		return true
+	}
+	var m state.ReleaseMsg
+	busy := false
+	for _, r := range c.st.OrderedRecords() {
+		l := c.locals[r.Name]
+		if r.Owner != c.self.Node && r.Heir != c.self.Node || l == nil || l.node == nil || l.mayRun {
+			continue
+		}
+		sure := c.join.initialized && !l.node.KeepOnAdd()
+		if !sure && !l.swept && l.job == nil && !c.shutdown.alone {
+			c.begin(l, resource.Stop, forFarewell, state.NoTask, "")
+		}
+		if sure || l.swept && !l.stuck {
+			m = append(m, r.Name)
+		} else if l.job != nil && !c.shutdown.alone {
+			busy = true
+		}
+	}
+	if !busy && len(m) > 0 {
+		c.command("", m.Encode(c.stamp()))
+	}
+	return !busy
 }

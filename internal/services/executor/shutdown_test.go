@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 func TestShutdown_ClusterDoesNotAnswer(t *testing.T) {
@@ -58,12 +59,12 @@ func TestShutdown_KeepWaitsForAgents(t *testing.T) {
 // What node 1, which runs web, does about it.
 func TestShutdown_Services(t *testing.T) {
 	t.Parallel()
-	type change = func(c *Core, r *record)
+	type change = func(c *Core, r *state.Record)
 	var (
-		out     change = func(c *Core, _ *record) { c.me().Joined = false }
-		noVotes change = func(c *Core, _ *record) { c.engine.quorum.Quorate = false }
-		leaving change = func(c *Core, _ *record) { c.shutdown.announced, c.me().Leaving = true, true }
-		frozen  change = func(_ *Core, r *record) { r.Flags = api.FlagFrozen }
+		out     change = func(c *Core, _ *state.Record) { c.me().Joined = false }
+		noVotes change = func(c *Core, _ *state.Record) { c.engine.quorum.Quorate = false }
+		leaving change = func(c *Core, _ *state.Record) { c.shutdown.announced, c.me().Leaving = true, true }
+		frozen  change = func(_ *Core, r *state.Record) { r.Flags = api.FlagFrozen }
 	)
 	for _, tc := range []struct {
 		name    string
@@ -73,15 +74,15 @@ func TestShutdown_Services(t *testing.T) {
 		{"a member", nil, "asks"},
 		{"it has asked", []change{leaving}, "waits"},
 		{"a frozen service stays", []change{leaving, frozen}, "leaves"},
-		{"unless it is busy", []change{leaving, frozen, func(_ *Core, r *record) { r.Task = taskStop }}, "waits"},
-		{"between two rings", []change{func(c *Core, _ *record) { c.engine.view.Transitional = true }}, "waits"},
-		{"the state does not know it yet", []change{func(c *Core, _ *record) { c.me().Instance++ }}, "waits"},
-		{"it has never joined", []change{out, func(c *Core, _ *record) { c.join.initialized = false }}, "stops"},
-		{"without the engine", []change{out, func(c *Core, _ *record) { c.engine.lost = true }}, "stops"},
+		{"unless it is busy", []change{leaving, frozen, func(_ *Core, r *state.Record) { r.Task = state.TaskStop }}, "waits"},
+		{"between two rings", []change{func(c *Core, _ *state.Record) { c.engine.view.Transitional = true }}, "waits"},
+		{"the state does not know it yet", []change{func(c *Core, _ *state.Record) { c.me().Instance++ }}, "waits"},
+		{"it has never joined", []change{out, func(c *Core, _ *state.Record) { c.join.initialized = false }}, "stops"},
+		{"without the engine", []change{out, func(c *Core, _ *state.Record) { c.engine.lost = true }}, "stops"},
 		{"without quorum", []change{out, noVotes}, "stops"},
-		{"and without services", []change{out, noVotes, func(c *Core, r *record) { c.local(r.Name).mayRun = false }},
+		{"and without services", []change{out, noVotes, func(c *Core, r *state.Record) { c.local(r.Name).mayRun = false }},
 			"leaves"},
-		{"an emergency stops them", []change{out, noVotes, func(c *Core, _ *record) { c.beginEmergency("test") }},
+		{"an emergency stops them", []change{out, noVotes, func(c *Core, _ *state.Record) { c.beginEmergency("test") }},
 			"waits"},
 	} {
 		_, p, _, w := owner(t, web)
@@ -113,7 +114,7 @@ func TestShutdown_EngineLost(t *testing.T) {
 	r.want("1: stop web", "1: exit 1")
 
 	// Without a configuration it can stop nothing, and no view will say that it has left.
-	p := &proc{Core: New(Options{Self: cluster.Member{Node: 1}, Kept: []Kept{{Name: "service:web"}}})}
+	p := &proc{Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []SavedService{{Name: "service:web"}}})}
 	r.step(p, Engine{cluster.Lost{}})
 	r.step(p, Shutdown{})
 	r.want("1: leave", "1: exit 0")

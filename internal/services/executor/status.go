@@ -5,42 +5,43 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
 // Status is the state as of the last step.
 func (c *Core) Status() Status {
 	s := c.st
-	st := Status{Self: c.self.Node, Current: c.current(), Quorate: c.quorate(), Locked: s.locked,
-		Ring: c.engine.view.Ring.Seq, ConfigVersion: int(s.policy.Version),
-		DisarmedUntil: s.disarmed, Disarmed: s.disarmedBy}
-	for _, n := range s.nodes {
+	st := Status{Self: c.self.Node, Current: c.current(), Quorate: c.quorate(), Locked: s.Locked,
+		Ring: c.engine.view.Ring.Seq, ConfigVersion: int(s.Policy.Version),
+		DisarmedUntil: s.DisarmedUntil, Disarmed: s.DisarmedBy}
+	for _, n := range s.Nodes {
 		waiting := false
 		if !n.Member && !n.Safe {
-			waiting = !n.Known
-			for _, r := range s.records {
+			waiting = !n.ServicesKnown
+			for _, r := range s.Records {
 				waiting = waiting || r.Owner == n.ID
 			}
 		}
 		st.Nodes = append(st.Nodes,
 			NodeStatus{
-				ID: n.ID, Name: n.Name, RGManager: n.alive(), Waiting: waiting, Leaving: n.Leaving, Standby: n.Standby,
-				ConfigVersion: int(n.Config),
+				ID: n.ID, Name: n.Name, RGManager: n.Alive(), Waiting: waiting, Leaving: n.Leaving, Standby: n.Standby,
+				ConfigVersion: int(n.ConfigVersion),
 			})
 	}
 	name := func(id cluster.NodeID) string {
 		if id == 0 {
 			return ""
 		}
-		return s.nodeName(id)
+		return s.NodeName(id)
 	}
-	for _, r := range s.ordered() {
+	for _, r := range s.OrderedRecords() {
 		st.Services = append(st.Services,
 			ServiceStatus{Name: r.Name, State: r.State, StateText: r.State.String(), Owner: r.Owner,
 				OwnerName: name(r.Owner),
 				LastOwner: r.LastOwner, LastOwnerName: name(r.LastOwner), Restarts: r.Restarts,
 				Transition: r.Transition,
-				Flags:      r.Flags, FlagNames: r.Flags.Names(), Reason: r.Reason, Heir: name(r.Heir)})
+				Flags:      r.Flags, FlagNames: r.Flags.Names(), Reason: r.FailureReason, Heir: name(r.Heir)})
 	}
 	slices.SortFunc(st.Services, byName)
 	return st
@@ -51,12 +52,12 @@ func (c *Core) Status() Status {
 // number, at least 1.
 func (c *Core) Weight() int {
 	sum := 0
-	for _, r := range c.st.records {
+	for _, r := range c.st.Records {
 		if r.Owner != c.self.Node || !r.State.Running() {
 			continue
 		}
 		w := 1
-		if p := c.st.pol(r).Priority; p > 0 {
+		if p := c.st.PolicyOf(r).Priority; p > 0 {
 			w = max(100-p, 1)
 		}
 		sum += w
@@ -67,21 +68,6 @@ func (c *Core) Weight() int {
 // Ready reports whether this node is a working member of the group.
 func (c *Core) Ready() bool { return c.join.phase == phaseReady && c.current() && c.quorate() }
 
-// Why returns the decisions about a service that are still known, oldest first.
-func (c *Core) Why(service string) []Decision {
-	var out []Decision
-	for _, d := range c.st.kept() {
-		if d.Service == service {
-			d.Candidates, d.Heard = slices.Clone(d.Candidates), c.heard.of(d)
-			out = append(out, d)
-		}
-	}
-	return out
-}
-
-// History returns all decisions that are still known, oldest first.
-func (c *Core) History() []Decision { return c.withHeard(c.st.kept()) }
-
 // Dump writes what the core knows and does, for a dump file or a bug report.
 func (c *Core) Dump() string {
 	var b strings.Builder
@@ -90,19 +76,19 @@ func (c *Core) Dump() string {
 			"%v config %d of %d\n",
 		c.self.Node, c.self.Instance, c.join.phase, c.join.life, c.engine.view.Ring.Seq, c.current(), c.quorate(),
 		c.doubt.active, c.emergency.why, c.engine.lost, c.shutdown.announced, c.shutdown.left,
-		c.polVersion(), c.st.policy.Version)
-	for _, n := range c.st.nodes {
+		c.polVersion(), c.st.Policy.Version)
+	for _, n := range c.st.Nodes {
 		fmt.Fprintf(&b,
 			"node %d.%d %s life %d member %v joined %v quorate %v leaving %v known %v safe %v gone %d %v config %d\n",
-			n.ID, n.Instance, n.Name, n.Life, n.Member, n.Joined, n.Quorate, n.Leaving, n.Known, n.Safe, n.GoneRing,
-			n.Gone, n.Config)
+			n.ID, n.Instance, n.Name, n.JoinSerial, n.Member, n.Joined, n.Quorate, n.Leaving, n.ServicesKnown, n.Safe, n.GoneRing,
+			n.GoneReason, n.ConfigVersion)
 	}
-	for _, r := range c.st.ordered() {
+	for _, r := range c.st.OrderedRecords() {
 		fmt.Fprintf(&b,
 			"service %s %v owner %d.%d last %d epoch %d task %d then %d known %v queue %d tried %v failed on "+
 				"%d retry %d\n",
-			r.Name, r.State, r.Owner, r.Instance, r.LastOwner, r.Epoch, r.Task, r.Then, r.Known, len(r.Queue), r.Tried,
-			r.FailedOn, r.RetryAt)
+			r.Name, r.State, r.Owner, r.OwnerInstance, r.LastOwner, r.Epoch, r.Task, r.AfterStop, r.LocationKnown, len(r.Queue), r.Tried,
+			r.StopFailedOn, r.RetryAt)
 	}
 	for _, l := range c.sortedLocals() {
 		fmt.Fprintf(&b, "local %s mayRun %v started %v stuck %v epoch %d report %d failed %v",
@@ -122,3 +108,77 @@ func (c *Core) polVersion() uint64 {
 	}
 	return c.conf.policy.Version
 }
+
+// Status is what clustat and others show, as of the last step. Its JSON form is
+// api.Status.
+type Status struct {
+	Self cluster.NodeID
+	// Current says that the state is that of the cluster; if not, the services
+	// are the last that was known.
+	Current bool
+	Quorate bool
+	Locked  bool
+	// Eldest says that this node has been a working member for longer than all others. Only Report sets it.
+	Eldest bool
+	// DisarmedUntil is in Unix seconds, 0 for armed; Disarmed says who wanted
+	// it, and why.
+	DisarmedUntil int64
+	Disarmed      string
+	// Ring is the sequence of the ring of the last view.
+	Ring          uint64
+	ConfigVersion int
+	Nodes         []NodeStatus
+	Services      []ServiceStatus
+}
+
+// NodeStatus is a node as rgmanager sees it.
+type NodeStatus struct {
+	ID   cluster.NodeID
+	Name string
+	// RGManager: its rgmanager is a working member.
+	RGManager bool
+	// Waiting: it is gone and not known to be off; its services wait.
+	Waiting       bool
+	Leaving       bool
+	Standby       bool
+	ConfigVersion int
+	// Joining says that its rgmanager runs, but is not a working member. Strands says which
+	// service would stay down after its loss, "" for none. Only Report sets them.
+	Joining bool
+	Strands string
+}
+
+// ServiceStatus is a service in a Status.
+type ServiceStatus struct {
+	Name          string           `json:"name"`
+	State         api.ServiceState `json:"state"`
+	StateText     string           `json:"stateText"`
+	Owner         cluster.NodeID   `json:"owner"`
+	OwnerName     string           `json:"ownerName"`
+	LastOwner     cluster.NodeID   `json:"lastOwner"`
+	LastOwnerName string           `json:"lastOwnerName"`
+	Restarts      uint32           `json:"restarts"`
+	// Transition is in Unix seconds, 0 for never.
+	Transition int64            `json:"transition"`
+	Flags      api.ServiceFlags `json:"flags"`
+	FlagNames  []string         `json:"flagNames"`
+	// Reason is why it failed last, in the words of an agent, with the node in
+	// front. It is "" once the service is started again, or stopped by a person.
+	Reason string `json:"reason,omitempty"`
+	// Heir is the node that starts it as soon as its owner is proven off; "" for none.
+	Heir string `json:"heir,omitempty"`
+	// Wait is what it waits for. Only Report sets it.
+	Wait api.Wait `json:"wait,omitzero"`
+}
+
+// byName sorts services as clustat does.
+func byName(a, b ServiceStatus) int { return strings.Compare(a.Name, b.Name) }
+
+// Away reports whether a node's rgmanager has gone or is leaving.
+func (c *Core) Away(id cluster.NodeID) bool {
+	n := c.st.Node(id)
+	return !n.Alive() || n.Leaving
+}
+
+// FullName is the name of a service or virtual machine with its type.
+func (c *Core) FullName(name string) string { return c.st.FullName(name) }

@@ -9,13 +9,14 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // TestSurvey: a question reaches each node once, an answer only the node that asked, and the state stays as it is.
 func TestSurvey(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
-	before := r.proc(3).st.snapshot()
+	before := r.proc(3).st.Snapshot()
 	question := Survey{Asker: r.proc(1).self, ID: 7}
 	own, other := question, question
 	own.From = 1
@@ -32,7 +33,7 @@ func TestSurvey(t *testing.T) {
 	if got := r.proc(1).Surveyed(); !slices.Equal(got, []cluster.NodeID{1, 2, 3}) {
 		t.Errorf("the question is said to reach %v", got)
 	}
-	if !bytes.Equal(before, r.proc(3).st.snapshot()) {
+	if !bytes.Equal(before, r.proc(3).st.Snapshot()) {
 		t.Error("the state changed")
 	}
 }
@@ -41,7 +42,7 @@ func TestSurvey(t *testing.T) {
 func TestSurvey_OlderRelease(t *testing.T) {
 	t.Parallel()
 	r := emptyRig(t, 2, web)
-	r.opt.Newest = surveyVersion - 1
+	r.opt.Newest = state.SurveyVersion - 1
 	r.boot(1, 2)
 	r.tell(1, Survey{Asker: r.proc(1).self, ID: 7})
 	if one, two := r.proc(1), r.proc(2); len(one.surveys) != 1 || len(two.surveys) != 0 || len(one.Surveyed()) != 1 {

@@ -8,6 +8,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -57,13 +59,13 @@ func (t *takeover) String() string {
 // succeed does what this node has to do as an owner and as an heir.
 func (c *Core) succeed() {
 	h := &c.succession
-	if c.st.version < heirVersion || c.shutdown.left {
+	if c.st.Version < state.HeirVersion || c.shutdown.left {
 		return
 	}
 	if h.stale && !c.now.Before(h.reviewAt) && !c.sent["wills"] {
 		h.stale, h.reviewAt = false, c.now.Add(appointEvery)
 		if m := c.reviewHeirs(); len(m) > 0 {
-			c.command("wills", m.encode(c.stamp()))
+			c.command("wills", m.Encode(c.stamp()))
 		}
 	}
 	c.beat()
@@ -72,64 +74,64 @@ func (c *Core) succeed() {
 	}
 	h.stopped = false
 	h.dismissAt = time.Time{} // mayDismiss finds the next one
-	var m heirMsg
-	for _, r := range c.st.ordered() {
+	var m state.HeirMsg
+	for _, r := range c.st.OrderedRecords() {
 		switch {
 		case h.resigning[r.Name]:
 		case r.Heir == c.self.Node:
 			if op, due := c.actAsHeir(c.local(r.Name), r); due {
-				m = append(m, heirItem{op: op, service: r.Name})
+				m = append(m, state.HeirItem{Op: op, Service: r.Name})
 			}
 		case c.mayDismiss(r):
 			h.resigning[r.Name] = true
-			m = append(m, heirItem{opDismiss, r.Name, r.Heir})
+			m = append(m, state.HeirItem{state.OpDismiss, r.Name, r.Heir})
 		}
 	}
 	if len(m) > 0 {
-		c.command("", m.encode(c.stamp()))
+		c.command("", m.Encode(c.stamp()))
 	}
 }
 
 // reviewHeirs returns what has to change in the wills of this node's services.
-func (c *Core) reviewHeirs() (m heirMsg) {
+func (c *Core) reviewHeirs() (m state.HeirMsg) {
 	without := *c.st
-	without.nodes = slices.DeleteFunc(slices.Clone(c.st.nodes), func(n *node) bool { return n.ID == c.self.Node })
-	loads := without.loads()
-	for _, r := range c.st.ordered() {
+	without.Nodes = slices.DeleteFunc(slices.Clone(c.st.Nodes), func(n *state.Node) bool { return n.ID == c.self.Node })
+	loads := without.Loads()
+	for _, r := range c.st.OrderedRecords() {
 		if !c.owns(r) || r.State != api.ServiceStarted {
 			continue
 		}
 		var want cluster.NodeID
-		if c.succession.watched && c.st.mayHaveHeir(r) {
-			want = without.chooseHeir(r, &loads)
+		if c.succession.watched && c.st.MayHaveHeir(r) {
+			want = without.ChooseHeir(r, &loads)
 		}
 		switch {
 		case want == r.Heir:
 		case r.Heir == 0:
-			m = append(m, heirItem{opAppoint, r.Name, want})
-		case r.inheritable():
-			m = append(m, heirItem{op: opRevoke, service: r.Name})
+			m = append(m, state.HeirItem{state.OpAppoint, r.Name, want})
+		case r.HeirMayStart():
+			m = append(m, state.HeirItem{Op: state.OpRevoke, Service: r.Name})
 		}
 	}
 	return m
 }
 
 // actAsHeir resigns or takes a service over, and returns what to tell the others.
-func (c *Core) actAsHeir(l *local, r *record) (op heirOp, due bool) {
+func (c *Core) actAsHeir(l *local, r *state.Record) (op state.HeirOp, due bool) {
 	switch {
 	case l.takeover != nil:
-	case !r.inheritable():
-		if c.owns(r) || !l.mayRun || l.excused || r.FailedOn == c.self.Node {
+	case !r.HeirMayStart():
+		if c.owns(r) || !l.mayRun || l.excused || r.StopFailedOn == c.self.Node {
 			c.succession.resigning[r.Name] = true
-			return opResign, true
+			return state.OpResign, true
 		}
 	case c.provenOff(r.Owner) && c.leased(r.Owner) && c.mayInherit(l, r):
-		c.log(LevelNotice, r.Name, "Taking over service %s from down member %s", r.Name, c.st.nodeName(r.Owner))
+		c.log(platform.LevelNotice, r.Name, "Taking over service %s from down member %s", r.Name, c.st.NodeName(r.Owner))
 		proof := c.succession.off[r.Owner]
 		l.takeover = &takeover{offAt: proof.At, owner: r.Owner, ring: proof.Ring}
 		l.node, l.stuck = c.conf.tree[r.Name], false
-		c.begin(l, resource.Start, forTakeover, noTask, "")
-		return opClaim, true
+		c.begin(l, resource.Start, forTakeover, state.NoTask, "")
+		return state.OpClaim, true
 	}
 	return 0, false
 }
@@ -142,20 +144,20 @@ func (c *Core) provenOff(id cluster.NodeID) bool {
 }
 
 // mayInherit reports whether the rules of placement let this node start a service now.
-func (c *Core) mayInherit(l *local, r *record) bool {
+func (c *Core) mayInherit(l *local, r *state.Record) bool {
 	if l.mayRun || l.job != nil || c.shutdown.asked || c.conf.next != nil {
 		return false
 	}
 	s := c.st
-	return s.mayHaveHeir(r) && s.usable(c.me()) && s.rank(r, []cluster.NodeID{c.self.Node}).Score(c.self.Node) > 0 &&
+	return s.MayHaveHeir(r) && s.Usable(c.me()) && s.Rank(r, []cluster.NodeID{c.self.Node}).Score(c.self.Node) > 0 &&
 		!c.crowdedHere(r) && c.dependencyRuns(r)
 }
 
 // crowdedHere is state.crowded with the takeovers that the state does not know yet.
-func (c *Core) crowdedHere(r *record) bool {
+func (c *Core) crowdedHere(r *state.Record) bool {
 	s := c.st
-	return s.policy.anyExclusive() && slices.ContainsFunc(s.ordered(), func(o *record) bool {
-		return (o.Owner == c.self.Node || c.takingOver(o.Name)) && s.pol(r).Exclusive+s.pol(o).Exclusive > 0
+	return s.Policy.AnyExclusive() && slices.ContainsFunc(s.OrderedRecords(), func(o *state.Record) bool {
+		return (o.Owner == c.self.Node || c.takingOver(o.Name)) && s.PolicyOf(r).Exclusive+s.PolicyOf(o).Exclusive > 0
 	})
 }
 
@@ -165,31 +167,31 @@ func (c *Core) takingOver(service string) bool {
 }
 
 // dependencyRuns reports whether the service that r depends on is known to be running.
-func (c *Core) dependencyRuns(r *record) bool {
-	d := c.st.records[c.st.pol(r).Depend]
+func (c *Core) dependencyRuns(r *state.Record) bool {
+	d := c.st.Records[c.st.PolicyOf(r).Depend]
 	switch {
 	case d == nil:
 		return true
 	case c.takingOver(d.Name):
 		return c.locals[d.Name].started
 	}
-	return c.st.canDepend(r) && !c.provenOff(d.Owner)
+	return c.st.CanDepend(r) && !c.provenOff(d.Owner)
 }
 
 // heirMsgReturned notes that a cmdHeir of this node has come back, or never will.
-func (c *Core) heirMsgReturned(r *reader) {
-	m, _ := decodeHeir(r) // our own
+func (c *Core) heirMsgReturned(r *state.Reader) {
+	m, _ := state.DecodeHeir(r) // our own
 	for _, x := range m {
-		switch x.op {
-		case opAppoint, opRevoke:
+		switch x.Op {
+		case state.OpAppoint, state.OpRevoke:
 			delete(c.sent, "wills")
 			c.succession.stale = true
-		case opResign, opDismiss:
-			delete(c.succession.resigning, x.service)
-		case opClaim:
+		case state.OpResign, state.OpDismiss:
+			delete(c.succession.resigning, x.Service)
+		case state.OpClaim:
 			clear(c.succession.off) // the ring works again
-			if c.takingOver(x.service) {
-				c.locals[x.service].takeover.noticedAt = c.now
+			if c.takingOver(x.Service) {
+				c.locals[x.Service].takeover.noticedAt = c.now
 			}
 		}
 	}
@@ -201,10 +203,10 @@ func (c *Core) takeoverDone(j *job, ok bool) {
 	l.started = ok
 	l.takeover.endedAt = c.now
 	if ok {
-		c.log(LevelNotice, l.name, "Service %s is running here, %.2f s after its owner went off",
+		c.log(platform.LevelNotice, l.name, "Service %s is running here, %.2f s after its owner went off",
 			l.name, c.now.Sub(l.takeover.offAt).Seconds())
 	} else {
-		c.log(LevelWarning, l.name,
+		c.log(platform.LevelWarning, l.name,
 			"Could not take over service %s early; trying again when the cluster has noticed the failure", l.name)
 	}
 }
@@ -212,11 +214,11 @@ func (c *Core) takeoverDone(j *job, ok bool) {
 // finishTakeover reports a takeover as the start that the state now asks for. A failed
 // one does not count, because an agent may need the new membership: the service is
 // stopped, and then started as usual.
-func (c *Core) finishTakeover(l *local, r *record) {
+func (c *Core) finishTakeover(l *local, r *state.Record) {
 	switch t := l.takeover; {
 	case t.noticedAt.IsZero():
 		return
-	case !c.owns(r) || r.Task != taskStart: // the claim was refused
+	case !c.owns(r) || r.Task != state.TaskStart: // the claim was refused
 		if l.job != nil && l.job.why == forTakeover {
 			c.abandon(l.job)
 		}
@@ -224,13 +226,13 @@ func (c *Core) finishTakeover(l *local, r *record) {
 		return
 	case l.started:
 		l.epoch = r.Epoch
-		c.report(l, cmdDone, r.Epoch, true, 0)
-		l.message.reason = t.String()
+		c.report(l, state.CmdDone, r.Epoch, true, 0)
+		l.message.Reason = t.String()
 	case l.stuck:
 		l.epoch = r.Epoch
-		c.report(l, cmdDone, r.Epoch, false, 0)
+		c.report(l, state.CmdDone, r.Epoch, false, 0)
 	case l.mayRun:
-		c.begin(l, resource.Stop, forDisowned, noTask, "")
+		c.begin(l, resource.Stop, forDisowned, state.NoTask, "")
 		return
 	case c.engine.view.Ring.Seq <= t.ring:
 		return
@@ -241,13 +243,13 @@ func (c *Core) finishTakeover(l *local, r *record) {
 
 // dependencyStarts reports whether the cluster has yet to hear that what r depends on
 // is running here. It would stop r if it heard of r first.
-func (c *Core) dependencyStarts(r *record) bool {
-	d := c.st.records[c.st.pol(r).Depend]
-	return c.owns(d) && d.Task == taskStart && c.local(d.Name).started
+func (c *Core) dependencyStarts(r *state.Record) bool {
+	d := c.st.Records[c.st.PolicyOf(r).Depend]
+	return c.owns(d) && d.Task == state.TaskStart && c.local(d.Name).started
 }
 
 // awaitHeir explains a long wait for an heir, once.
-func (c *Core) awaitHeir(l *local, r *record) {
+func (c *Core) awaitHeir(l *local, r *state.Record) {
 	if l.heirEpoch != r.Epoch {
 		l.heirEpoch, l.heirHintAt = r.Epoch, c.now.Add(heirPatience)
 	}
@@ -257,12 +259,12 @@ func (c *Core) awaitHeir(l *local, r *record) {
 		c.agenda.dueBy(l.heirHintAt)
 	default:
 		l.heirHintAt = time.Time{}
-		if heir := c.st.nodeName(r.Heir); c.st.node(r.Testator).alive() && c.st.dismissible(r) {
-			c.log(LevelWarning, l.name,
+		if heir := c.st.NodeName(r.Heir); c.st.Node(r.AppointedBy).Alive() && c.st.Dismissible(r) {
+			c.log(platform.LevelWarning, l.name,
 				"Service %s waits for its heir %s, until that node answers or has been silent for %v",
-				l.name, heir, HeirLimit)
+				l.name, heir, state.HeirLimit)
 		} else {
-			c.log(LevelWarning, l.name,
+			c.log(platform.LevelWarning, l.name,
 				"Service %s cannot move until its heir %s answers or is fenced; check rgmanager on that node",
 				l.name, heir)
 		}

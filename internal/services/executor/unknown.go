@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/platform"
 )
 
 // A run of an agent has three results: good, bad, and nothing found out
@@ -66,17 +67,17 @@ func (c *Core) repeat(r *run) bool {
 	case past >= limit && j.why != forLook:
 		if check && l.mayRun {
 			// It was well when the last process looked. The next checks go on.
-			c.log(LevelAlert, l.name, "Could not %s for %v; it counts as running", what(l, call), limit)
+			c.log(platform.LevelAlert, l.name, "Could not %s for %v; it counts as running", what(l, call), limit)
 			r.step.Exit = resource.ExitUnknown
 		} else {
-			c.log(LevelAlert, l.name, "Could not %s for %v; this counts as a failure", what(l, call), limit)
+			c.log(platform.LevelAlert, l.name, "Could not %s for %v; this counts as a failure", what(l, call), limit)
 		}
 		return false
 	case r.unknown == 0:
-		c.log(LevelErr, l.name, "Cannot %s now: %s; trying again for up to %v", what(l, call), shortReason, limit)
+		c.log(platform.LevelErr, l.name, "Cannot %s now: %s; trying again for up to %v", what(l, call), shortReason, limit)
 	case past >= AlarmAfter && !r.alarmed:
 		r.alarmed = true
-		c.log(LevelAlert, l.name,
+		c.log(platform.LevelAlert, l.name,
 			"Still cannot %s after %v; look at the processes, descriptors and memory of this node",
 			what(l, call), past.Round(time.Second))
 	}
@@ -92,10 +93,10 @@ func (c *Core) unchecked(l *local, call *resource.Call) {
 	switch {
 	case l.unchecked == "":
 		l.unchecked, l.uncheckedSince, l.alarmed = call.Node.ID(), c.now, false
-		c.log(LevelWarning, l.name, "Cannot %s now: %s; it counts as running", what(l, call), shortReason)
+		c.log(platform.LevelWarning, l.name, "Cannot %s now: %s; it counts as running", what(l, call), shortReason)
 	case l.unchecked == call.Node.ID() && !l.alarmed && past >= AlarmAfter:
 		l.alarmed = true
-		c.log(LevelAlert, l.name,
+		c.log(platform.LevelAlert, l.name,
 			"Still cannot %s after %v; look at the processes, descriptors and memory of this node",
 			what(l, call), past.Round(time.Second))
 	}
@@ -104,7 +105,7 @@ func (c *Core) unchecked(l *local, call *resource.Call) {
 // checked notes that an agent found something out or did something.
 func (c *Core) checked(l *local, resource string) {
 	if l.unchecked == resource {
-		c.log(LevelNotice, l.name, "%s can be checked again", resource)
+		c.log(platform.LevelNotice, l.name, "%s can be checked again", resource)
 		l.unchecked = ""
 	}
 }

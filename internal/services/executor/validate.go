@@ -7,7 +7,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // A restart and a relocation stop a service that works, for a person or because a better
@@ -38,56 +39,25 @@ type question struct {
 
 // trial is a service that this node validates for the one that asked.
 type trial struct {
-	check
+	state.ReceivedCheck
 	calls []RunAgent // left to be run
 	run   uint64     // the one under way
 	until time.Time
 }
 
-// successor is the node that would start a service after a request stopped it, 0 for
-// none; stops is false for a request that stops nothing now. Nodes in not are left out.
-func (s *state) successor(q Request, not []cluster.NodeID) (next cluster.NodeID, stops bool) {
-	r := s.records[q.Service]
-	if r == nil || !s.movable(r) {
-		return 0, false
-	}
-	switch {
-	case q.Kind == moveBetter && s.better(r, q.Target):
-		return q.Target, true
-	case q.Kind == Restart && s.mayKeep(r, r.Owner):
-		return r.Owner, true
-	case q.Kind != Restart && q.Kind != Relocate, q.Kind == Relocate && q.Target == r.Owner:
-		return 0, false
-	}
-	// As it will be when it is stopped.
-	x := *r
-	x.State, x.Owner, x.Tried = api.ServiceStopped, 0, append(slices.Clone(not), r.Owner)
-	next, _ = s.candidates(&x, nil)
-	if q.Kind == Relocate && q.Target != 0 && s.may(&x, q.Target) == scheduler.Fits {
-		next = q.Target
-	}
-	return next, true
-}
-
-// movable reports whether a service is running and a request may stop it now.
-func (s *state) movable(r *record) bool {
-	return r.State == api.ServiceStarted && r.Task == noTask && !r.Removed && !s.frozen(r) && !s.behind && !s.locked &&
-		!s.ownerLost(r)
-}
-
 // forward sends a client's request on its way, after the node that would start the
 // service was asked.
 func (c *Core) forward(q *question) {
-	next, stops := c.st.successor(q.Request, q.refused)
-	switch n := c.st.node(next); {
+	next, stops := c.st.NextOwner(q.Request, q.refused)
+	switch n := c.st.Node(next); {
 	case stops && next != 0 && q.Request.Force:
-		c.log(LevelNotice, q.Request.Service,
+		c.log(platform.LevelNotice, q.Request.Service,
 			"Service %s is stopped without a check of the next node, as was asked for", q.Request.Service)
 		c.send(q)
-	case stops && next != 0 && c.st.version >= 2:
+	case stops && next != 0 && c.st.Version >= 2:
 		q.node, q.until = cluster.Member{Node: n.ID, Instance: n.Instance}, c.now.Add(ValidateLimit)
 		c.validation.questions = append(c.validation.questions, q)
-		c.command("", checkMsg{id: q.ID, to: q.node, service: q.Request.Service}.encode(cmdCheck, c.stamp()))
+		c.command("", state.CheckMsg{ID: q.ID, To: q.node, Service: q.Request.Service}.Encode(state.CmdValidate, c.stamp()))
 	case stops && len(q.refused) > 0:
 		c.refuse(q)
 	default:
@@ -107,11 +77,11 @@ func (c *Core) send(q *question) {
 	if len(q.refused) > 0 {
 		q.Request.Target = q.node.Node // all others would take one that refused
 	}
-	c.command("", requestMsg{q.ID, q.Request}.encode(c.stamp()))
+	c.command("", state.RequestMsg{q.ID, q.Request}.Encode(c.stamp()))
 }
 
 func (c *Core) refuse(q *question) {
-	c.log(LevelWarning, q.Request.Service, "Service %s is not stopped: %s", q.Request.Service, q.reason)
+	c.log(platform.LevelWarning, q.Request.Service, "Service %s is not stopped: %s", q.Request.Service, q.reason)
 	c.reply(q, Reply{Result: api.ResultRestored, Reason: q.reason + "; clusvcadm --force skips this check"})
 }
 
@@ -121,7 +91,7 @@ func (c *Core) reply(q *question, a Reply) {
 		return
 	}
 	delete(c.asked, q.ID)
-	if r := c.st.records[q.Request.Service]; r != nil {
+	if r := c.st.Records[q.Request.Service]; r != nil {
 		a.Owner = r.Owner
 	}
 	a.ID = q.ID
@@ -129,10 +99,10 @@ func (c *Core) reply(q *question, a Reply) {
 }
 
 // try begins to validate a service for another node.
-func (c *Core) try(m check) {
-	t := &trial{check: m, until: c.now.Add(ValidateLimit)}
-	if n := c.conf.tree[m.service]; n != nil {
-		l := c.locals[m.service]
+func (c *Core) try(m state.ReceivedCheck) {
+	t := &trial{ReceivedCheck: m, until: c.now.Add(ValidateLimit)}
+	if n := c.conf.tree[m.Service]; n != nil {
+		l := c.locals[m.Service]
 		t.calls = validations(n, l != nil && l.started)
 	}
 	c.validation.trials = append(c.validation.trials, t)
@@ -140,24 +110,24 @@ func (c *Core) try(m check) {
 }
 
 // told takes the answer to a question.
-func (c *Core) told(m check) {
+func (c *Core) told(m state.ReceivedCheck) {
 	i := slices.IndexFunc(c.validation.questions, func(q *question) bool {
-		return q.ID == m.id && q.node == m.from && q.Request.Service == m.service
+		return q.ID == m.ID && q.node == m.From && q.Request.Service == m.Service
 	})
 	if i < 0 {
 		return // too late
 	}
 	q := c.validation.questions[i]
 	c.validation.questions = slices.Delete(c.validation.questions, i, i+1)
-	if m.ok {
+	if m.OK {
 		c.send(q)
 		return
 	}
 	if q.reason == "" {
-		q.reason = c.st.nodeName(m.from.Node) + ": " + Line(m.reason)
+		q.reason = c.st.NodeName(m.From.Node) + ": " + state.OneLine(m.Reason)
 	}
-	q.refused = append(q.refused, m.from.Node)
-	if q.Request.Kind != Relocate || q.Request.Target == m.from.Node {
+	q.refused = append(q.refused, m.From.Node)
+	if q.Request.Kind != state.Relocate || q.Request.Target == m.From.Node {
 		c.refuse(q)
 		return
 	}
@@ -172,14 +142,14 @@ func (c *Core) proceed(t *trial) {
 	}
 	t.run = c.jobs.newID()
 	run := t.calls[0]
-	run.ID, run.Service, t.calls = t.run, t.service, t.calls[1:]
+	run.ID, run.Service, t.calls = t.run, t.Service, t.calls[1:]
 	c.do(run)
 }
 
 func (c *Core) answer(t *trial, ok bool, reason string) {
 	c.validation.trials = remove(c.validation.trials, t)
 	c.command("",
-		checkMsg{id: t.id, to: t.from, service: t.service, ok: ok, reason: reason}.encode(cmdChecked, c.stamp()))
+		state.CheckMsg{ID: t.ID, To: t.From, Service: t.Service, OK: ok, Reason: reason}.Encode(state.CmdValidated, c.stamp()))
 }
 
 // validated takes the end of a validate-all.
@@ -191,7 +161,7 @@ func (c *Core) validated(ev AgentEnded) {
 	if t := c.validation.trials[i]; ev.Exit == 0 || ev.Exit == unimplemented || ev.Unknown {
 		c.proceed(t)
 	} else {
-		c.answer(t, false, Line(ev.Reason))
+		c.answer(t, false, state.OneLine(ev.Reason))
 	}
 }
 
@@ -201,24 +171,24 @@ func (c *Core) consult() {
 	c.validation.checks = nil
 	for _, m := range checks {
 		switch {
-		case m.to != c.self:
-		case m.cmd == cmdCheck:
+		case m.To != c.self:
+		case m.Cmd == state.CmdValidate:
 			c.try(m)
-		case m.cmd == cmdVouch:
+		case m.Cmd == state.CmdInspect:
 			c.inspect(m)
-		case m.cmd == cmdVouched:
+		case m.Cmd == state.CmdInspected:
 			c.vouched(m)
 		default:
 			c.told(m)
 		}
 	}
-	var moves []Request
-	if len(c.validation.moves) > 0 && c.unable(Request{}) == api.ResultOK {
+	var moves []state.Request
+	if len(c.validation.moves) > 0 && c.unable(state.Request{}) == api.ResultOK {
 		moves, c.validation.moves = c.validation.moves, nil
 	}
 	for _, m := range moves {
 		again := slices.ContainsFunc(c.validation.questions, func(q *question) bool { return q.Request == m })
-		if c.owns(c.st.records[m.Service]) && !again {
+		if c.owns(c.st.Records[m.Service]) && !again {
 			c.forward(&question{Client: Client{Request: m}})
 		}
 	}
@@ -233,7 +203,7 @@ func (c *Core) expireValidations() {
 			continue
 		}
 		c.validation.questions = remove(c.validation.questions, q)
-		name := c.st.nodeName(q.node.Node)
+		name := c.st.NodeName(q.node.Node)
 		switch {
 		case over: // it has its answer
 		case gone && q.Request.Target == q.node.Node:
@@ -241,11 +211,11 @@ func (c *Core) expireValidations() {
 		case gone:
 			c.forward(q)
 		case q.ID == 0:
-			c.log(LevelWarning, q.Request.Service,
+			c.log(platform.LevelWarning, q.Request.Service,
 				"Service %s is not stopped: %s did not say within %v whether it can run it",
 				q.Request.Service, name, ValidateLimit)
 		default:
-			c.log(LevelWarning, q.Request.Service, "%s did not say within %v whether it can run %s; "+
+			c.log(platform.LevelWarning, q.Request.Service, "%s did not say within %v whether it can run %s; "+
 				"continuing without its answer", name, ValidateLimit, q.Request.Service)
 			c.send(q)
 		}
@@ -293,10 +263,10 @@ func validations(n *resource.Node, runs bool) (out []RunAgent) {
 
 // validation holds the checks that come before a working service is stopped.
 type validation struct {
-	questions []*question // asked by this node
-	trials    []*trial    // run by this node
-	checks    []check     // received in this step
-	moves     []Request   // that the state wants the owners to make
+	questions []*question           // asked by this node
+	trials    []*trial              // run by this node
+	checks    []state.ReceivedCheck // received in this step
+	moves     []state.Request       // that the state wants the owners to make
 }
 
 func (c *Core) client(ev Client) {
@@ -309,15 +279,15 @@ func (c *Core) client(ev Client) {
 }
 
 // unable says why this node cannot take a request now; OK if it can.
-func (c *Core) unable(r Request) api.Result {
+func (c *Core) unable(r state.Request) api.Result {
 	switch {
 	case c.engine.lost || !c.engine.quorum.Quorate:
 		return api.ResultNoQuorum
 	case !c.current() || c.join.phase != phaseReady || c.shutdown.asked:
 		return api.ResultAgain
-	case r.Kind == AssumeIdleRequest && !slices.Contains(c.engine.members, r.Target):
+	case r.Kind == state.AssumeIdleRequest && !slices.Contains(c.engine.members, r.Target):
 		return api.ResultNoNode // fence_ack_manual is for those
-	case r.Kind >= NodeStandby && c.st.version < 2:
+	case r.Kind >= state.NodeStandby && c.st.Version < 2:
 		return api.ResultInvalid // older releases do not know it
 	}
 	return api.ResultOK

@@ -3,13 +3,14 @@ package executor
 import (
 	"cmp"
 	"errors"
-	"hash/fnv"
 	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // Nodes are updated one by one, so several releases decide together. They use the
@@ -29,10 +30,12 @@ const CompareEvery = 10 * time.Second
 // they know.
 var errOutside = errors.New("the other nodes have a release that this one does not know")
 
-func (c *Core) stamp() stamp { return stamp{c.st.version, unix(c.now)} }
+func (c *Core) stamp() state.Stamp { return state.Stamp{Version: c.st.Version, At: c.now.Unix()} }
 
 // Versions implements cluster.Versioned, as the next methods do.
-func (m machine) Versions() (oldest, newest uint8) { return Oldest, cmp.Or(m.c.opt.Newest, Version) }
+func (m machine) Versions() (oldest, newest uint8) {
+	return state.Oldest, cmp.Or(m.c.opt.Newest, state.Version)
+}
 
 func (m machine) Agreed(a cluster.Agreement) {
 	c := m.c
@@ -40,15 +43,15 @@ func (m machine) Agreed(a cluster.Agreement) {
 	c.sync.agreed, c.agenda.all = a, true
 	silent := a.SilentNodes()
 	if len(silent) > 0 && !slices.Equal(silent, was.SilentNodes()) {
-		c.log(LevelNotice, "", "rgmanager of %s is an older release: all nodes behave like it until it is updated",
+		c.log(platform.LevelNotice, "", "rgmanager of %s is an older release: all nodes behave like it until it is updated",
 			c.namesOf(silent))
 	}
 	if a.Outside {
 		if !was.Outside {
-			c.log(LevelErr, "",
+			c.log(platform.LevelErr, "",
 				"The other rgmanagers use version %d of their protocol, and this one knows %d to %d: "+
 					"it starts and stops nothing; update the nodes that are behind",
-				a.Version, Oldest, Version)
+				a.Version, state.Oldest, state.Version)
 		}
 		if len(silent) > 0 {
 			c.sync.refused = errOutside
@@ -56,7 +59,7 @@ func (m machine) Agreed(a cluster.Agreement) {
 		return
 	}
 	if was.Outside {
-		c.log(LevelNotice, "", "The other rgmanagers and this one have version %d of their protocol in common again",
+		c.log(platform.LevelNotice, "", "The other rgmanagers and this one have version %d of their protocol in common again",
 			a.Version)
 	}
 	c.agree()
@@ -64,39 +67,39 @@ func (m machine) Agreed(a cluster.Agreement) {
 
 // namesOf names nodes also before there is a state.
 func (c *Core) namesOf(ids []cluster.NodeID) string {
-	st := newState()
+	st := state.New()
 	if c.conf.policy != nil {
-		st.setPolicy(c.conf.policy)
+		st.SetPolicy(c.conf.policy)
 	}
 	for _, id := range ids {
-		st.ensureNode(id)
+		st.EnsureNode(id)
 	}
-	return st.names(ids)
+	return st.NodeNames(ids)
 }
 
 // agree makes the state one of the version that was agreed on.
 func (c *Core) agree() {
-	was := c.st.version
-	c.st.version, c.st.silent = c.sync.agreed.Version, c.sync.agreed.SilentNodes()
-	c.st.unrecorded = c.st.unrecorded || c.st.version < choiceVersion
-	if c.st.version >= was {
+	was := c.st.Version
+	c.st.Version, c.st.Silent = c.sync.agreed.Version, c.sync.agreed.SilentNodes()
+	c.st.Unrecorded = c.st.Unrecorded || c.st.Version < state.ChoiceVersion
+	if c.st.Version >= was {
 		return
 	}
-	if c.st.version < 2 {
-		for _, r := range c.st.records {
+	if c.st.Version < 2 {
+		for _, r := range c.st.Records {
 			if r.State == api.ServiceDisabled {
-				r.FailedOn = 0
+				r.StopFailedOn = 0
 			}
 		}
 	}
 	// What the version does not have is forgotten by all.
-	if st, err := restore(c.st.snapshot()); err == nil {
-		st.silent = c.st.silent
+	if st, err := state.Restore(c.st.Snapshot()); err == nil {
+		st.Silent = c.st.Silent
 		c.st = st
 	}
 }
 
-func (m machine) Sum() uint64 { return m.c.st.sum() }
+func (m machine) Sum() uint64 { return m.c.st.Checksum() }
 
 func (m machine) Differed(members []cluster.Member) {
 	c := m.c
@@ -105,19 +108,12 @@ func (m machine) Differed(members []cluster.Member) {
 	for _, x := range members {
 		ids = append(ids, x.Node)
 	}
-	c.log(LevelAlert, "", "The services as rgmanager of %s knows them differ from those of the others: "+
-		"it takes theirs over. Please report this", c.st.names(ids))
+	c.log(platform.LevelAlert, "", "The services as rgmanager of %s knows them differ from those of the others: "+
+		"it takes theirs over. Please report this", c.st.NodeNames(ids))
 }
 
 // Differed is how often the states of members were found to differ, and made equal.
 func (c *Core) Differed() int { return c.sync.differed }
-
-// sum is a checksum of what decides, without words.
-func (s *state) sum() uint64 {
-	h := fnv.New64a()
-	h.Write(s.write(false))
-	return h.Sum64()
-}
 
 // compare makes the members compare their states now and then.
 func (c *Core) compare() {
@@ -130,45 +126,22 @@ func (c *Core) compare() {
 	}
 }
 
-// isSilent reports whether a node has a release from before there were versions.
-func (s *state) isSilent(id cluster.NodeID) bool { return slices.Contains(s.silent, id) }
-
-// followSilent follows the node of an older release that says what came of a stop
-// which only its own release has decided on.
-func (s *state) followSilent(r *record, m doneMsg) {
-	if !s.isSilent(s.from.Node) || m.epoch != r.Epoch+1 {
-		return
-	}
-	switch {
-	case r.State == api.ServiceDisabled && r.Task == noTask && r.FailedOn == s.from.Node:
-		// It stopped a disabled service once more whose stop had failed.
-		r.Epoch = m.epoch
-		if m.ok {
-			r.FailedOn, r.RestartTimes, r.Known = 0, nil, true
-		}
-	case r.Task == taskLook && r.LookFor == 0 && r.Owner == s.from.Node:
-		// It did not wait until a missed guest cannot run elsewhere.
-		r.Look = nil
-		s.looked(r)
-	}
-}
-
 // failAnew says that a disabled service could not be stopped once more. Older
 // releases disagree about what follows when its owner says so; when a node joins
 // again and says that a service failed there, they all agree that it is failed.
 func (c *Core) failAnew() {
-	m := joinMsg{life: c.join.life + 1, config: c.conf.policy.Version, sum: c.conf.policy.Sum}
-	for _, r := range c.st.ordered() {
+	m := state.JoinMsg{Serial: c.join.life + 1, ConfigVersion: c.conf.policy.Version, ConfigSum: c.conf.policy.Sum}
+	for _, r := range c.st.OrderedRecords() {
 		l := c.locals[r.Name]
 		switch {
 		case r.Owner != c.self.Node:
-		case r.Task == noTask:
-			m.running = append(m.running, r.Name)
+		case r.Task == state.NoTask:
+			m.Running = append(m.Running, r.Name)
 			if r.Flags&api.FlagPartial != 0 {
-				m.partial = append(m.partial, r.Name)
+				m.Partial = append(m.Partial, r.Name)
 			}
 		case c.failsAgain(l, r):
-			m.failed = append(m.failed, r.Name)
+			m.Failed = append(m.Failed, r.Name)
 		default:
 			return // later: something else is on its way
 		}
@@ -177,30 +150,14 @@ func (c *Core) failAnew() {
 		return
 	}
 	c.join.life++
-	c.command("join", m.encode(c.stamp()))
+	c.command("join", m.Encode(c.stamp()))
 }
 
 // failsAgain reports whether a disabled service could not be stopped once more, and
 // somebody has an older release.
-func (c *Core) failsAgain(l *local, r *record) bool {
-	return len(c.st.silent) > 0 && l != nil && l.report == cmdDone && !l.message.ok &&
-		r.Task == taskStop && r.WasFailed
-}
-
-// hidden: a guest that is missed may run on a node that failed. Older releases do
-// not all wait for that one.
-func (s *state) hidden() bool {
-	return len(s.silent) > 0 && len(s.mayHide()) > 0
-}
-
-// mayHide are the nodes that failed and are not known to be off.
-func (s *state) mayHide() (out []cluster.NodeID) {
-	for _, n := range s.nodes {
-		if !n.Member && !n.Safe && n.Gone == cluster.Failed {
-			out = append(out, n.ID)
-		}
-	}
-	return out
+func (c *Core) failsAgain(l *local, r *state.Record) bool {
+	return len(c.st.Silent) > 0 && l != nil && l.report == state.CmdDone && !l.message.OK &&
+		r.Task == state.TaskStop && r.RetriesFailedStop
 }
 
 // watch checks what a former process left running, while this one has no part in
@@ -209,7 +166,7 @@ func (c *Core) watch() {
 	c.agenda.touched, c.agenda.all = nil, true // nobody else works
 	for _, l := range c.sortedLocals() {
 		if l.started && l.job == nil && l.node != nil && !c.now.Before(l.due) {
-			c.begin(l, resource.Status, forWatch, noTask, "")
+			c.begin(l, resource.Status, forWatch, state.NoTask, "")
 		}
 	}
 }

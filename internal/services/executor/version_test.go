@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // foreigner is the state of a rgmanager that knows other versions.
@@ -54,9 +55,9 @@ boot a`)
 	if group, err = e.Join(executor.Group, event); err != nil {
 		t.Fatal(err)
 	}
-	replica = cluster.NewReplica(foreigner{executor.Version + 1, executor.Version + 2}, group.Self())
+	replica = cluster.NewReplica(foreigner{state.Version + 1, state.Version + 2}, group.Self())
 	p.sim.Run(time.Second)
-	p.kept["b"] = []executor.Kept{{Name: "service:db", Started: true, Epoch: 1},
+	p.kept["b"] = []executor.SavedService{{Name: "service:db", Started: true, Epoch: 1},
 		{Name: "service:web", Started: true, Epoch: 1}}
 	p.run("start b\nbreak script:d on b\nwait 2m")
 	b := p.procs["b"]

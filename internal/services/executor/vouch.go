@@ -6,6 +6,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // An agent may find another node's mark on shared storage, such as a tag of LVM. Before it
@@ -24,13 +25,13 @@ type handover struct {
 
 // noteHandover remembers who has stopped a service, if the command b gave it to this node.
 func (c *Core) noteHandover(from cluster.Member, b []byte) {
-	for _, x := range c.st.changes {
+	for _, x := range c.st.Changes {
 		if x.New.Owner != c.self.Node || x.New.State != api.ServiceStarting || x.New.LastOwner != from.Node {
 			continue
 		}
-		if cmd, _, r, err := open(b); err == nil && cmd == cmdDone {
-			if m, err := decodeDone(r); err == nil && m.ok && m.service == x.New.Name {
-				c.local(m.service).handover = handover{from.Node, c.st.records[m.service].Epoch}
+		if cmd, _, r, err := state.Open(b); err == nil && cmd == state.CmdDone {
+			if m, err := state.DecodeReport(r); err == nil && m.OK && m.Service == x.New.Name {
+				c.local(m.Service).handover = handover{from.Node, c.st.Records[m.Service].Epoch}
 			}
 		}
 	}
@@ -43,9 +44,9 @@ func (c *Core) vouch(ev Client) {
 		say(api.ResultAgain, "this node is not a working member of a cluster with quorum")
 		return
 	}
-	n, l := c.st.node(ev.Request.Target), c.starting(ev.Request.Service)
+	n, l := c.st.Node(ev.Request.Target), c.starting(ev.Request.Service)
 	there := slices.Contains(c.engine.members, ev.Request.Target)
-	canAnswer := n.alive() && c.st.version >= vouchVersion && n.Sum == c.me().Sum
+	canAnswer := n.Alive() && c.st.Version >= vouchVersion && n.ConfigSum == c.me().ConfigSum
 	switch {
 	case n == nil:
 		say(api.ResultNoNode, "no node of the cluster has that name")
@@ -53,7 +54,7 @@ func (c *Core) vouch(ev Client) {
 		say(api.ResultOK, "it is not in the cluster")
 	case l != nil && l.handover == (handover{n.ID, l.epoch}) && (!canAnswer || n.Leaving):
 		say(api.ResultOK, "it has just stopped "+l.name)
-	case !there && (n.Member || n.Gone == cluster.Failed):
+	case !there && (n.Member || n.GoneReason == cluster.Failed):
 		say(api.ResultFencePending, "it has failed and is not known to be off")
 	case !there:
 		say(api.ResultFail, "it has left the cluster and may still be running; let it join again, or fence it")
@@ -64,24 +65,24 @@ func (c *Core) vouch(ev Client) {
 			"it is a member of the cluster, and its rgmanager is missing, is older or has another cluster.conf")
 	default:
 		c.asked[ev.ID] = true
-		m := checkMsg{
-			id: ev.ID, to: cluster.Member{Node: n.ID, Instance: n.Instance}, service: l.name,
-			reason: ev.Request.Service,
+		m := state.CheckMsg{
+			ID: ev.ID, To: cluster.Member{Node: n.ID, Instance: n.Instance}, Service: l.name,
+			Reason: ev.Request.Service,
 		}
-		c.command("", m.encode(cmdVouch, c.stamp()))
+		c.command("", m.Encode(state.CmdInspect, c.stamp()))
 	}
 }
 
 // gone reports whether a node outside the cluster has stopped using all shared storage.
 // To have left in order is not enough: an administrator may be working there.
-func (c *Core) gone(n *node) bool {
-	if s, ok := c.safe[n.ID]; ok && !s.Left && s.Ring >= n.GoneRing || n.Safe && n.Gone == cluster.Failed {
+func (c *Core) gone(n *state.Node) bool {
+	if s, ok := c.safe[n.ID]; ok && !s.Left && s.Ring >= n.GoneRing || n.Safe && n.GoneReason == cluster.Failed {
 		return true
 	}
 	// Nothing can prove a node off that has no fence method.
 	x := c.conf.current.Config.NodeByID(int(n.ID))
-	return x != nil && len(x.Methods) == 0 && n.Gone == cluster.Failed &&
-		!slices.ContainsFunc(c.st.ordered(), func(r *record) bool { return r.Owner == n.ID || r.FailedOn == n.ID })
+	return x != nil && len(x.Methods) == 0 && n.GoneReason == cluster.Failed &&
+		!slices.ContainsFunc(c.st.OrderedRecords(), func(r *state.Record) bool { return r.Owner == n.ID || r.StopFailedOn == n.ID })
 }
 
 // starting returns the service for which this node is starting a resource now, or nil.
@@ -97,22 +98,22 @@ func (c *Core) starting(resource string) *local {
 }
 
 // inspect runs the check of the resource that another member asks about.
-func (c *Core) inspect(m check) {
+func (c *Core) inspect(m state.ReceivedCheck) {
 	var res *resource.Node
-	if n := c.conf.tree[m.service]; n != nil && !c.local(m.service).mayRun {
+	if n := c.conf.tree[m.Service]; n != nil && !c.local(m.Service).mayRun {
 		n.All(func(x *resource.Node) {
-			if x.ID() == m.reason {
+			if x.ID() == m.Reason {
 				res = x
 			}
 		})
 	}
 	if res == nil {
-		c.testify(m, false, "parts of "+m.service+" may be running there")
+		c.testify(m, false, "parts of "+m.Service+" may be running there")
 		return
 	}
 	id := c.jobs.newID()
 	c.inspections[id] = m
-	c.do(RunAgent{ID: id, Service: m.service, Call: resource.Call{Node: res, Action: "status"}, Silent: true})
+	c.do(RunAgent{ID: id, Service: m.Service, Call: resource.Call{Node: res, Action: "status"}, Silent: true})
 }
 
 // notRunning is the status of an agent whose resource is cleanly stopped: OCF resource
@@ -126,28 +127,28 @@ func (c *Core) inspected(ev AgentEnded) {
 	switch {
 	case !ok:
 	case ev.Exit == 0:
-		c.testify(m, false, m.reason+" is active there, though rgmanager did not start it; stop it there")
+		c.testify(m, false, m.Reason+" is active there, though rgmanager did not start it; stop it there")
 	case ev.Exit == notRunning && !ev.Unknown:
-		c.testify(m, true, "it has checked that "+m.reason+" is not active there")
+		c.testify(m, true, "it has checked that "+m.Reason+" is not active there")
 	default:
-		c.testify(m, false, "its check says: "+Line(ev.Reason))
+		c.testify(m, false, "its check says: "+state.OneLine(ev.Reason))
 	}
 }
 
-func (c *Core) testify(m check, stopped bool, reason string) {
+func (c *Core) testify(m state.ReceivedCheck, stopped bool, reason string) {
 	c.command("",
-		checkMsg{id: m.id, to: m.from, service: m.service, ok: stopped, reason: reason}.encode(cmdVouched, c.stamp()))
+		state.CheckMsg{ID: m.ID, To: m.From, Service: m.Service, OK: stopped, Reason: reason}.Encode(state.CmdInspected, c.stamp()))
 }
 
 // vouched hands a member's answer to the agent that waits for it.
-func (c *Core) vouched(m check) {
-	if !c.asked[m.id] {
+func (c *Core) vouched(m state.ReceivedCheck) {
+	if !c.asked[m.ID] {
 		return
 	}
-	delete(c.asked, m.id)
+	delete(c.asked, m.ID)
 	res := api.ResultFail
-	if m.ok {
+	if m.OK {
 		res = api.ResultOK
 	}
-	c.do(Reply{ID: m.id, Result: res, Reason: Line(m.reason)})
+	c.do(Reply{ID: m.ID, Result: res, Reason: state.OneLine(m.Reason)})
 }

@@ -23,8 +23,8 @@ func TestWave_OneSaveBeforeAllReports(t *testing.T) {
 		switch a := a.(type) {
 		case Save:
 			order = append(order, "save")
-			if len(a.Kept) != 2 || !a.Kept[0].Started || !a.Kept[1].Started {
-				t.Errorf("it saves %+v", a.Kept)
+			if len(a.Services) != 2 || !a.Services[0].Started || !a.Services[1].Started {
+				t.Errorf("it saves %+v", a.Services)
 			}
 		case Send:
 			order = append(order, "send")

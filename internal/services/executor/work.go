@@ -7,6 +7,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // agenda says which services need attention, so that most steps look at few of them.
@@ -31,19 +33,14 @@ func (a *agenda) note(ev Event) {
 }
 
 // involved reports whether this node has, or had until now, anything to do with a service.
-func (c *Core) involved(r *record) bool {
-	return r.assigned(c.self.Node) || r.Heir == c.self.Node || c.locals[r.Name].active()
+func (c *Core) involved(r *state.Record) bool {
+	return r.AssignedTo(c.self.Node) || r.Heir == c.self.Node || c.locals[r.Name].active()
 }
 
 // atRest reports whether a service runs here and needs nothing but its checks. A report
 // that leaves it so gives no other service anything to do. r may be nil.
-func (c *Core) atRest(r *record) bool {
-	return c.owns(r) && r.State == api.ServiceStarted && r.Task == noTask && r.Heir == 0
-}
-
-// assigned reports whether a node owns the service or has to look for it.
-func (r *record) assigned(id cluster.NodeID) bool {
-	return r.Owner == id || slices.Contains(r.Look, id)
+func (c *Core) atRest(r *state.Record) bool {
+	return c.owns(r) && r.State == api.ServiceStarted && r.Task == state.NoTask && r.Heir == 0
 }
 
 // active reports whether the service may be running here or has a report pending. l may be nil.
@@ -103,19 +100,19 @@ func (c *Core) issueHeld() {
 // workList are the services that this node may have to do something about.
 func (c *Core) workList() []string {
 	var out, unlisted []string
-	stray := map[*record]bool{} // active here, but not this node's
+	stray := map[*state.Record]bool{} // active here, but not this node's
 	for _, l := range c.sortedLocals() {
 		if !l.active() {
 			continue
 		}
-		if r := c.st.records[l.name]; r == nil && l.mayRun {
+		if r := c.st.Records[l.name]; r == nil && l.mayRun {
 			unlisted = append(unlisted, l.name)
 		} else if r != nil && r.Owner != c.self.Node {
 			stray[r] = true
 		}
 	}
-	for _, r := range c.st.ordered() {
-		if r.assigned(c.self.Node) || stray[r] {
+	for _, r := range c.st.OrderedRecords() {
+		if r.AssignedTo(c.self.Node) || stray[r] {
 			out = append(out, r.Name)
 		}
 	}
@@ -124,7 +121,7 @@ func (c *Core) workList() []string {
 
 // workOn takes the next step that brings a local service in line with the state.
 func (c *Core) workOn(l *local) {
-	r := c.st.records[l.name]
+	r := c.st.Records[l.name]
 	c.catchUp(l)
 	if l.report != 0 {
 		c.sendReport(l, r)
@@ -136,15 +133,15 @@ func (c *Core) workOn(l *local) {
 		if c.outdated(l.job, r) {
 			c.abandon(l.job)
 		}
-	case r != nil && slices.Contains(r.Look, c.self.Node):
+	case r != nil && slices.Contains(r.PendingProbes, c.self.Node):
 		c.lookOn(l, r)
 	case !c.owns(r):
 		c.disown(l, r)
 	case c.shutdown.keep:
 	// No new job may begin.
-	case r.waitsForHeir():
+	case r.WaitsForHeir():
 		c.awaitHeir(l, r)
-	case r.Task != noTask:
+	case r.Task != state.NoTask:
 		c.beginTask(l, r)
 	case r.State == api.ServiceStarted:
 		c.monitor(l, r)
@@ -152,61 +149,61 @@ func (c *Core) workOn(l *local) {
 }
 
 // owns reports whether this process owns a service. r may be nil.
-func (c *Core) owns(r *record) bool {
-	return r != nil && r.Owner == c.self.Node && r.Instance == c.self.Instance
+func (c *Core) owns(r *state.Record) bool {
+	return r != nil && r.Owner == c.self.Node && r.OwnerInstance == c.self.Instance
 }
 
 // sendReport sends, delays or drops the pending report about a service.
-func (c *Core) sendReport(l *local, r *record) {
+func (c *Core) sendReport(l *local, r *state.Record) {
 	switch {
 	case !c.wanted(l, r):
 		l.report, l.failed = 0, false
-	case l.report == cmdFail && (c.waitsForLookers(l, r) || c.st.pol(r).Migratory && c.st.hidden()):
+	case l.report == state.CmdFail && (c.waitsForLookers(l, r) || c.st.PolicyOf(r).Migratory && c.st.Hidden()):
 	case c.failsAgain(l, r):
 		c.failAnew()
 	case !l.reportOut:
 		l.reportOut = true
-		c.command("", l.message.encode(l.report, c.stamp()))
+		c.command("", l.message.Encode(l.report, c.stamp()))
 	}
 }
 
 // wanted reports whether the state still waits for the report about a service.
-func (c *Core) wanted(l *local, r *record) bool {
-	if r == nil || r.Epoch != l.message.epoch {
+func (c *Core) wanted(l *local, r *state.Record) bool {
+	if r == nil || r.Epoch != l.message.Epoch {
 		return false
 	}
-	if l.report == cmdLooked {
-		return slices.Contains(r.Look, c.self.Node)
+	if l.report == state.CmdProbed {
+		return slices.Contains(r.PendingProbes, c.self.Node)
 	}
 	if !c.owns(r) {
 		return false
 	}
-	if l.report == cmdDone {
-		return r.Task != noTask
+	if l.report == state.CmdDone {
+		return r.Task != state.NoTask
 	}
-	if r.Task != noTask || r.State != api.ServiceStarted {
+	if r.Task != state.NoTask || r.State != api.ServiceStarted {
 		return false
 	}
 	switch l.report {
-	case cmdFail, cmdChanged:
-		return !c.st.frozen(r)
-	case cmdPartial:
+	case state.CmdFail, state.CmdChanged:
+		return !c.st.Frozen(r)
+	case state.CmdPartial:
 		return r.Flags&api.FlagPartial == 0
 	}
 	return true
 }
 
 // outdated reports whether the state has moved on, so that a job is no longer useful.
-func (c *Core) outdated(j *job, r *record) bool {
+func (c *Core) outdated(j *job, r *state.Record) bool {
 	if c.owns(r) {
-		return j.why == forStatus && r.Task != noTask
+		return j.why == forStatus && r.Task != state.NoTask
 	}
 	return j.why == forTask && j.op != resource.Stop
 }
 
 // disown stops a service that this node no longer owns.
-func (c *Core) disown(l *local, r *record) {
-	failedHere := r != nil && r.FailedOn == c.self.Node
+func (c *Core) disown(l *local, r *state.Record) {
+	failedHere := r != nil && r.StopFailedOn == c.self.Node
 	if failedHere && (r.State == api.ServiceFailed || l.stuck) {
 		l.started, l.excused, l.retried = false, l.stuck, 0 // a person looks after it
 		return
@@ -215,28 +212,28 @@ func (c *Core) disown(l *local, r *record) {
 	case l.stuck:
 		c.stopAgain(l, r)
 	case l.mayRun:
-		c.log(LevelWarning, l.name, "Stopping service %s: it now belongs to another node", l.name)
-		c.begin(l, resource.Stop, forDisowned, noTask, "")
+		c.log(platform.LevelWarning, l.name, "Stopping service %s: it now belongs to another node", l.name)
+		c.begin(l, resource.Stop, forDisowned, state.NoTask, "")
 	}
 }
 
 // stopAgain repeats a failed stop once a person has given the service to another node, and
 // again before each join. Only the agents can tell this node that the person has cleaned up.
-func (c *Core) stopAgain(l *local, r *record) {
-	if !l.excused || l.retried == c.join.life || r != nil && (r.FailedOn == c.self.Node || r.Owner == c.self.Node) {
+func (c *Core) stopAgain(l *local, r *state.Record) {
+	if !l.excused || l.retried == c.join.life || r != nil && (r.StopFailedOn == c.self.Node || r.Owner == c.self.Node) {
 		return
 	}
 	l.retried = c.join.life
-	c.log(LevelNotice, l.name, "Stopping service %s once more: its last stop here failed", l.name)
-	c.begin(l, resource.Stop, forRetry, noTask, "")
+	c.log(platform.LevelNotice, l.name, "Stopping service %s once more: its last stop here failed", l.name)
+	c.begin(l, resource.Stop, forRetry, state.NoTask, "")
 }
 
 // disownedStuck reboots this node if it cannot stop a service of another node.
 func (c *Core) disownedStuck(l *local) {
-	switch r := c.st.records[l.name]; {
+	switch r := c.st.Records[l.name]; {
 	case r == nil || r.Owner == c.self.Node:
 		return
-	case r.Heir == c.self.Node && r.FailedOn != c.self.Node: // nobody knows that it is stuck here
+	case r.Heir == c.self.Node && r.StopFailedOn != c.self.Node: // nobody knows that it is stuck here
 	case r.State == api.ServiceFailed || r.State == api.ServiceDisabled:
 		return
 	}
@@ -244,13 +241,13 @@ func (c *Core) disownedStuck(l *local) {
 }
 
 // beginTask begins what the state tells this node to do with a service.
-func (c *Core) beginTask(l *local, r *record) {
+func (c *Core) beginTask(l *local, r *state.Record) {
 	if l.epoch == r.Epoch {
 		return // done; the report is on its way
 	}
 	l.epoch, l.failed, l.stuck = r.Epoch, false, false
 	switch r.Task {
-	case taskStart:
+	case state.TaskStart:
 		if n := c.conf.tree[l.name]; n != nil && n != l.node {
 			if l.mayRun && l.node != nil {
 				resource.DeltaNode(l.node, n) // what could not be stopped still counts as in use
@@ -258,25 +255,25 @@ func (c *Core) beginTask(l *local, r *record) {
 			l.node = n
 		}
 		if silent := c.cannotLook(r); len(silent) > 0 {
-			c.log(LevelNotice, l.name, "Could not check whether %s runs on %s: rgmanager is not running there",
-				l.name, c.st.names(silent))
+			c.log(platform.LevelNotice, l.name, "Could not check whether %s runs on %s: rgmanager is not running there",
+				l.name, c.st.NodeNames(silent))
 		}
 		c.begin(l, resource.Start, forTask, r.Task, "")
-	case taskStop:
-		if r.Then == thenRemove && l.node != nil && l.node.KeepOnDelete() {
+	case state.TaskStop:
+		if r.AfterStop == state.AfterStopRemove && l.node != nil && l.node.KeepOnDelete() {
 			c.letGo(l)
 		}
 		c.begin(l, resource.Stop, forTask, r.Task, "")
-	case taskMigrate:
-		c.begin(l, resource.Migrate, forTask, r.Task, c.st.nodeName(r.Target))
-	case taskConvalesce:
-		c.log(LevelInfo, l.name, "Repairing %s", l.name)
+	case state.TaskMigrate:
+		c.begin(l, resource.Migrate, forTask, r.Task, c.st.NodeName(r.Target))
+	case state.TaskConvalesce:
+		c.log(platform.LevelInfo, l.name, "Repairing %s", l.name)
 		c.begin(l, resource.Convalesce, forTask, r.Task, "")
 	}
 }
 
 // monitor applies a new configuration to a started service, and checks it when due.
-func (c *Core) monitor(l *local, r *record) {
+func (c *Core) monitor(l *local, r *state.Record) {
 	if !l.mayRun && !r.Removed {
 		// It came by a migration.
 		l.mayRun, l.started = true, true
@@ -288,7 +285,7 @@ func (c *Core) monitor(l *local, r *record) {
 		c.save()
 	}
 	l.epoch = r.Epoch
-	if c.st.frozen(r) || l.failed || l.node == nil {
+	if c.st.Frozen(r) || l.failed || l.node == nil {
 		return
 	}
 	if n := c.conf.tree[l.name]; n != nil && n != l.node {
@@ -304,7 +301,7 @@ func (c *Core) monitor(l *local, r *record) {
 	}
 	if l.check || !c.now.Before(l.due) {
 		l.check = false
-		c.begin(l, resource.Status, forStatus, noTask, "")
+		c.begin(l, resource.Status, forStatus, state.NoTask, "")
 		return
 	}
 	c.agenda.dueBy(l.due)

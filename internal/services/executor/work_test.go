@@ -8,17 +8,18 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 const webWithScripts = `<service name="web" domain="d"><script name="a" file="/a"/>` +
 	`<script name="b" file="/b"/></service>`
 
 // owner returns node 1 of three, with what it knows about its service web.
-func owner(t *testing.T, services string) (*rig, *proc, *local, *record) {
+func owner(t *testing.T, services string) (*rig, *proc, *local, *state.Record) {
 	t.Helper()
 	r := newRig(t, 3, services)
 	p := r.proc(1)
-	return r, p, p.local("service:web"), p.st.records["service:web"]
+	return r, p, p.local("service:web"), p.st.Records["service:web"]
 }
 
 func TestWork_WantedReports(t *testing.T) {
@@ -26,22 +27,22 @@ func TestWork_WantedReports(t *testing.T) {
 	_, p, l, started := owner(t, web)
 	for _, tc := range []struct {
 		name   string
-		change func(r *record)
-		want   []command
+		change func(r *state.Record)
+		want   []state.Command
 	}{
-		{"started", func(*record) {}, []command{cmdFail, cmdPartial, cmdChanged}},
-		{"frozen", func(r *record) { r.Flags = api.FlagFrozen }, []command{cmdPartial}},
-		{"partly failed", func(r *record) { r.Flags = api.FlagPartial }, []command{cmdFail, cmdChanged}},
-		{"busy", func(r *record) { r.Task = taskConvalesce }, []command{cmdDone}},
-		{"not started", func(r *record) { r.State = api.ServiceRecoverable }, nil},
-		{"told something since", func(r *record) { r.Epoch++ }, nil},
-		{"another node's", func(r *record) { r.Owner = 2 }, nil},
-		{"an earlier process's", func(r *record) { r.Instance++ }, nil},
-		{"looked for here", func(r *record) { r.Owner, r.Look = 2, []cluster.NodeID{1} }, []command{cmdLooked}},
+		{"started", func(*state.Record) {}, []state.Command{state.CmdFail, state.CmdPartial, state.CmdChanged}},
+		{"frozen", func(r *state.Record) { r.Flags = api.FlagFrozen }, []state.Command{state.CmdPartial}},
+		{"partly failed", func(r *state.Record) { r.Flags = api.FlagPartial }, []state.Command{state.CmdFail, state.CmdChanged}},
+		{"busy", func(r *state.Record) { r.Task = state.TaskConvalesce }, []state.Command{state.CmdDone}},
+		{"not started", func(r *state.Record) { r.State = api.ServiceRecoverable }, nil},
+		{"told something since", func(r *state.Record) { r.Epoch++ }, nil},
+		{"another node's", func(r *state.Record) { r.Owner = 2 }, nil},
+		{"an earlier process's", func(r *state.Record) { r.OwnerInstance++ }, nil},
+		{"looked for here", func(r *state.Record) { r.Owner, r.PendingProbes = 2, []cluster.NodeID{1} }, []state.Command{state.CmdProbed}},
 	} {
 		r := *started
 		tc.change(&r)
-		for _, cmd := range []command{cmdDone, cmdFail, cmdPartial, cmdChanged, cmdLooked} {
+		for _, cmd := range []state.Command{state.CmdDone, state.CmdFail, state.CmdPartial, state.CmdChanged, state.CmdProbed} {
 			p.report(l, cmd, started.Epoch, true, 0)
 			if p.wanted(l, &r) != slices.Contains(tc.want, cmd) || p.wanted(l, nil) {
 				t.Errorf("%s: report %d is wanted: %v", tc.name, cmd, p.wanted(l, &r))
@@ -54,10 +55,10 @@ func TestWork_OutdatedJobs(t *testing.T) {
 	t.Parallel()
 	_, p, _, started := owner(t, web)
 	busy, gone := *started, *started
-	busy.Task, gone.Owner = taskStop, 2
+	busy.Task, gone.Owner = state.TaskStop, 2
 	for i, tc := range []struct {
 		j    job
-		r    *record
+		r    *state.Record
 		want bool
 	}{
 		{job{why: forStatus}, started, false},
@@ -80,7 +81,7 @@ func TestWork_StopEndsACheck(t *testing.T) {
 	r := newRig(t, 3, webWithScripts)
 	r.slow["1: status a"] = true
 	r.tell(1, Check{Service: "service:web"})
-	r.ask(3, UserStop, "web", 0)
+	r.ask(3, state.UserStop, "web", 0)
 	r.want("1: status a", "1: kill status a", "1: stop b", "1: stop a", "1: stop web")
 }
 
@@ -90,24 +91,24 @@ func TestWork_Disowned(t *testing.T) {
 	const stop, reboot = "1: stop web", "1: reboot"
 	for _, tc := range []struct {
 		name   string
-		change func(p *proc, l *local, r *record)
+		change func(p *proc, l *local, r *state.Record)
 		want   []string
 	}{
-		{"another node has it", func(_ *proc, _ *local, r *record) { r.Owner, r.Instance = 2, 2 },
+		{"another node has it", func(_ *proc, _ *local, r *state.Record) { r.Owner, r.OwnerInstance = 2, 2 },
 			[]string{stop, reboot}},
-		{"an earlier process has it", func(_ *proc, _ *local, r *record) { r.Instance++ }, []string{stop}},
-		{"it is not known", func(p *proc, _ *local, r *record) { p.st.drop(r) }, []string{stop}},
-		{"it is disabled", func(_ *proc, _ *local, r *record) { r.Owner, r.State = 0, api.ServiceDisabled },
+		{"an earlier process has it", func(_ *proc, _ *local, r *state.Record) { r.OwnerInstance++ }, []string{stop}},
+		{"it is not known", func(p *proc, _ *local, r *state.Record) { p.st.DropRecord(r) }, []string{stop}},
+		{"it is disabled", func(_ *proc, _ *local, r *state.Record) { r.Owner, r.State = 0, api.ServiceDisabled },
 			[]string{stop}},
-		{"after a failure here", func(_ *proc, _ *local, r *record) {
-			r.Owner, r.State, r.FailedOn, r.will = 0, api.ServiceDisabled, 1, will{Heir: 1}
+		{"after a failure here", func(_ *proc, _ *local, r *state.Record) {
+			r.Owner, r.State, r.StopFailedOn, r.Appointment = 0, api.ServiceDisabled, 1, state.Appointment{Heir: 1}
 		}, []string{stop}},
-		{"it has failed elsewhere", func(_ *proc, _ *local, r *record) {
-			r.Owner, r.State, r.FailedOn = 0, api.ServiceFailed, 2
+		{"it has failed elsewhere", func(_ *proc, _ *local, r *state.Record) {
+			r.Owner, r.State, r.StopFailedOn = 0, api.ServiceFailed, 2
 		},
 			[]string{stop}},
-		{"it has failed here", func(_ *proc, _ *local, r *record) {
-			r.Owner, r.State, r.FailedOn = 0, api.ServiceFailed, 1
+		{"it has failed here", func(_ *proc, _ *local, r *state.Record) {
+			r.Owner, r.State, r.StopFailedOn = 0, api.ServiceFailed, 1
 		},
 			nil},
 	} {
@@ -132,7 +133,7 @@ func TestWork_NoNewJob(t *testing.T) {
 		"the services are left running": func(c *Core) { c.shutdown.keep = true },
 	} {
 		_, p, l, w := owner(t, web)
-		p.st.stop(w, thenStopped, api.ServiceStopping)
+		p.st.Stop(w, state.AfterStopStay, api.ServiceStopping)
 		change(p.Core)
 		p.workOn(l)
 		if (l.job != nil) != (name == "") {
@@ -160,7 +161,7 @@ func TestWork_Checks(t *testing.T) {
 	}
 
 	r = newRig(t, 3, webWithScripts)
-	r.ask(1, Freeze, "web", 0)
+	r.ask(1, state.Freeze, "web", 0)
 	r.slow["1: status a"] = true
 	r.wait(time.Minute)
 	r.want()
@@ -203,14 +204,14 @@ func TestWork_Agenda(t *testing.T) {
 			t.Errorf("after event %d, all services are looked at: %v", i, a.all)
 		}
 	}
-	for name, change := range map[string]func(l *local, r *record){
-		"":                func(*local, *record) {},
-		"it is the heir":  func(_ *local, r *record) { r.Heir = 2 },
-		"it may run here": func(l *local, _ *record) { l.mayRun = true },
-		"a report waits":  func(l *local, _ *record) { l.report = cmdLooked },
+	for name, change := range map[string]func(l *local, r *state.Record){
+		"":                func(*local, *state.Record) {},
+		"it is the heir":  func(_ *local, r *state.Record) { r.Heir = 2 },
+		"it may run here": func(l *local, _ *state.Record) { l.mayRun = true },
+		"a report waits":  func(l *local, _ *state.Record) { l.report = state.CmdProbed },
 	} {
 		p := newRig(t, 3, web).proc(2)
-		r := p.st.records["service:web"]
+		r := p.st.Records["service:web"]
 		change(p.local(r.Name), r)
 		if p.involved(r) != (name != "") {
 			t.Errorf("%q: node 2 is involved: %v", name, name == "")
@@ -244,14 +245,14 @@ func TestWork_GuestArrives(t *testing.T) {
 	t.Parallel()
 	for _, configured := range []bool{true, false} {
 		p := withGuest(t).proc(2)
-		l, w := p.local("vm:guest"), p.st.records["vm:guest"]
+		l, w := p.local("vm:guest"), p.st.Records["vm:guest"]
 		w.Flags = api.FlagFrozen
 		if !configured {
 			l.node, w.Flags = nil, 0
 		}
 		p.monitor(l, w)
 		p.insertSave()
-		if want := (Kept{Name: l.name, Started: true, Epoch: w.Epoch}); !slices.Equal(p.saved, []Kept{want}) {
+		if want := (SavedService{Name: l.name, Started: true, Epoch: w.Epoch}); !slices.Equal(p.saved, []SavedService{want}) {
 			t.Errorf("the next process finds %+v", p.saved)
 		}
 		if configured && l.node.State != resource.Started {
@@ -270,12 +271,12 @@ func TestWork_ReportsBesideAnOlderRelease(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		guest bool
-		cmd   command
+		cmd   state.Command
 		sent  bool
-	}{{true, cmdFail, false}, {true, cmdChanged, true}, {false, cmdFail, true}} {
+	}{{true, state.CmdFail, false}, {true, state.CmdChanged, true}, {false, state.CmdFail, true}} {
 		r, p, l, w := owner(t, web)
 		r.fail(3)
-		p.st.silent, p.st.policy.Services[0].Migratory = []cluster.NodeID{2}, tc.guest
+		p.st.Silent, p.st.Policy.Services[0].Migratory = []cluster.NodeID{2}, tc.guest
 		p.report(l, tc.cmd, w.Epoch, false, 0)
 		p.sendReport(l, w)
 		if l.reportOut != tc.sent {
@@ -283,8 +284,8 @@ func TestWork_ReportsBesideAnOlderRelease(t *testing.T) {
 		}
 	}
 	_, p, l, w := owner(t, web)
-	p.st.silent, w.Task, w.WasFailed = []cluster.NodeID{2}, taskStop, true
-	p.report(l, cmdDone, w.Epoch, false, 0)
+	p.st.Silent, w.Task, w.RetriesFailedStop = []cluster.NodeID{2}, state.TaskStop, true
+	p.report(l, state.CmdDone, w.Epoch, false, 0)
 	p.sendReport(l, w)
 	if l.reportOut || !p.sent["join"] {
 		t.Error("a second stop that failed is not reported by a join")
@@ -296,13 +297,13 @@ func TestWork_WhichTreeIsUsed(t *testing.T) {
 	r, p, l, w := owner(t, web)
 	l.node = nil
 	r.tell(1, Check{Service: l.name})
-	r.ask(1, Restart, "web", 0)
+	r.ask(1, state.Restart, "web", 0)
 	r.want("1: start web")
 	clear(p.conf.tree)
-	r.ask(1, Restart, "web", 0)
+	r.ask(1, state.Restart, "web", 0)
 	r.want("1: stop web", "1: start web")
 	l.node = nil
-	p.st.stop(w, thenRemove, api.ServiceStopping)
+	p.st.Stop(w, state.AfterStopRemove, api.ServiceStopping)
 	p.beginTask(l, w)
 	if l.mayRun {
 		t.Error("a service without a tree is not stopped")

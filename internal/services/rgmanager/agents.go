@@ -5,6 +5,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/platform"
 )
 
 // How many agents run at a time. Our choice: enough for a node that takes over 200
@@ -152,6 +153,6 @@ func (d *Daemon) Again(id uint64) {
 	}
 	a.kill = nil
 	d.agents.waiting = append([]*agent{a}, d.agents.waiting...)
-	d.log(executor.LevelDebug, a.Service, "%s on %s waits: this process was paused", a.Call.Action, a.Call.Node.ID())
+	d.log(platform.LevelDebug, a.Service, "%s on %s waits: this process was paused", a.Call.Action, a.Call.Node.ID())
 	d.Step(executor.Tick{}) // the core notices the pause, too
 }

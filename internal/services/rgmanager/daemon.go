@@ -12,6 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // leaveLimit is how long the end waits for the group to confirm that this node
@@ -59,11 +61,11 @@ func New(w World, opt executor.Options) *Daemon {
 }
 
 // Recall takes the last Remember on this node, before Start.
-func (d *Daemon) Recall(choices []executor.Choice) { d.opt.Choices = choices }
+func (d *Daemon) Recall(choices []state.Setting) { d.opt.Settings = choices }
 
 // Start joins the group. kept is the last Save of the process before this one, nil
 // after a boot.
-func (d *Daemon) Start(kept []executor.Kept) error {
+func (d *Daemon) Start(kept []executor.SavedService) error {
 	e, conf := d.world.Engine(), d.world.Conf()
 	d.self, d.base = e.Local(), d.world.Now()
 	n := conf.NodeByID(int(d.self.ID))
@@ -75,7 +77,7 @@ func (d *Daemon) Start(kept []executor.Kept) error {
 		return fmt.Errorf("join the group of resource group managers: %w", err)
 	}
 	d.orphans = len(kept) > 0
-	d.opt.Self, d.opt.Name, d.opt.Kept, d.opt.Pause = d.group.Self(), d.self.Name, kept, executor.PauseFor(conf)
+	d.opt.Self, d.opt.Name, d.opt.Saved, d.opt.Pause = d.group.Self(), d.self.Name, kept, executor.PauseFor(conf)
 	d.core = executor.New(d.opt)
 	if _, err = e.Watch(d.event); err != nil {
 		return fmt.Errorf("watch the cluster: %w", err)
@@ -83,7 +85,7 @@ func (d *Daemon) Start(kept []executor.Kept) error {
 	if n == nil || len(n.Methods) == 0 {
 		d.manage()
 	} else {
-		d.log(executor.LevelInfo, "", "Waiting for fence domain join operation to complete")
+		d.log(platform.LevelInfo, "", "Waiting for fence domain join operation to complete")
 	}
 	if d.opt.Awake == nil {
 		d.tick()
@@ -140,7 +142,7 @@ func (d *Daemon) Fenced(n api.FenceNode) {
 		d.Step(executor.NodeSafe{Node: n.ID, Ring: n.Ring, Left: n.State == api.NodeLeft})
 	case api.NodeMember:
 		if n.ID == d.self.ID && !d.managing {
-			d.log(executor.LevelInfo, "", "Fence domain joined")
+			d.log(platform.LevelInfo, "", "Fence domain joined")
 			d.manage()
 		}
 	}
@@ -165,24 +167,24 @@ func (d *Daemon) Reload() {
 	}
 	c := d.world.Conf()
 	if c.RM.Disabled {
-		d.log(executor.LevelNotice, "", "Resource Group Manager Disabled")
+		d.log(platform.LevelNotice, "", "Resource Group Manager Disabled")
 		d.Step(executor.Shutdown{})
 		return
 	}
 	if rm := c.RM; rm.StatusPollSet && rm.StatusPollInterval != d.told.StatusPollInterval {
-		d.log(executor.LevelNotice, "", "Status Polling Interval set to %d", rm.StatusPollInterval/time.Second)
+		d.log(platform.LevelNotice, "", "Status Polling Interval set to %d", rm.StatusPollInterval/time.Second)
 	}
 	if rm := c.RM; rm.StatusChildMax > 0 && rm.StatusChildMax != d.told.StatusChildMax {
-		d.log(executor.LevelNotice, "", "Status Child Max set to %d", rm.StatusChildMax)
+		d.log(platform.LevelNotice, "", "Status Child Max set to %d", rm.StatusChildMax)
 	}
 	d.told = c.RM
 	set, left := d.world.Services(c)
 	for _, l := range left {
-		d.log(executor.LevelErr, l.ID, "%s is left out, repair the configuration: %v", l.ID, l.Why)
+		d.log(platform.LevelErr, l.ID, "%s is left out, repair the configuration: %v", l.ID, l.Why)
 	}
 	for _, m := range set.Messages {
 		if m.Kind == resource.KindError || m.Kind == resource.KindWarning || m.Kind == resource.KindStderr {
-			d.log(executor.LevelErr, "", "%s", m.Text)
+			d.log(platform.LevelErr, "", "%s", m.Text)
 		}
 	}
 	d.set = set
@@ -243,7 +245,7 @@ func (d *Daemon) perform(a executor.Action) {
 	switch a := a.(type) {
 	case executor.Send:
 		if err := d.group.Send(a.Payload); err != nil {
-			d.log(executor.LevelErr, "", "send to the other rgmanagers: %v", err)
+			d.log(platform.LevelErr, "", "send to the other rgmanagers: %v", err)
 		}
 	case executor.RunAgent:
 		d.agents.add(a, d.world.Agent(a))
@@ -256,7 +258,7 @@ func (d *Daemon) perform(a executor.Action) {
 		}
 	case executor.Leave:
 		if err := d.group.Leave(); err != nil {
-			d.log(executor.LevelDebug, "", "leave the group: %v", err)
+			d.log(platform.LevelDebug, "", "leave the group: %v", err)
 		}
 		// The end of the connection says it as well.
 		d.world.After(leaveLimit, func() { d.end(0) })
@@ -311,7 +313,7 @@ func (d *Daemon) Managing() error {
 }
 
 // Ask hands on a request. There is one answer, unless it is canceled.
-func (d *Daemon) Ask(r executor.Request, answer func(executor.Reply)) (cancel func()) {
+func (d *Daemon) Ask(r state.Request, answer func(executor.Reply)) (cancel func()) {
 	d.requests++
 	id := d.requests
 	d.asked[id] = answer

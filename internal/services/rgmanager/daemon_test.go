@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/sim/clustersim"
 )
 
@@ -71,7 +72,7 @@ func working(t *testing.T) *machine {
 	return m
 }
 
-func (m *machine) start(kept ...executor.Kept) {
+func (m *machine) start(kept ...executor.SavedService) {
 	if err := m.Start(kept); err != nil {
 		m.t.Fatal(err)
 	}
@@ -122,7 +123,7 @@ func (m *machine) Do(a executor.Action) {
 	case executor.Log:
 		m.log += a.Text + "\n"
 	case executor.Save:
-		m.did = append(m.did, fmt.Sprint("save ", len(a.Kept)))
+		m.did = append(m.did, fmt.Sprint("save ", len(a.Services)))
 	case executor.HardDown:
 		m.did = append(m.did, "reboot")
 	case nil:
@@ -160,11 +161,11 @@ func TestDaemon_WaitsForTheFenceDomain(t *testing.T) {
 // What the last process left running is stopped even outside the fence domain, unless it is to stay.
 func TestDaemon_Orphans(t *testing.T) {
 	t.Parallel()
-	orphan := []executor.Kept{{Name: "service:web", Started: true}}
+	orphan := []executor.SavedService{{Name: "service:web", Started: true}}
 	lose := func(m *machine) { m.sim.Lose(1) }
 	for _, tc := range []struct {
 		name  string
-		kept  []executor.Kept
+		kept  []executor.SavedService
 		end   func(m *machine)
 		loads bool
 	}{
@@ -248,7 +249,7 @@ func TestDaemon_OrderOfActions(t *testing.T) {
 	t.Parallel()
 	m := working(t)
 	m.execute(
-		[]executor.Action{executor.Save{Kept: make([]executor.Kept, 2)}, executor.HardDown{}, executor.HardDown{}})
+		[]executor.Action{executor.Save{Services: make([]executor.SavedService, 2)}, executor.HardDown{}, executor.HardDown{}})
 	m.want("save 2", "reboot")
 	timers := m.timers
 	m.Shutdown(false)
@@ -263,7 +264,7 @@ func TestDaemon_OrderOfActions(t *testing.T) {
 func TestDaemon_OneEventAtATime(t *testing.T) {
 	t.Parallel()
 	m := working(t)
-	m.Ask(executor.Request{Kind: executor.QueryLock}, func(executor.Reply) {
+	m.Ask(state.Request{Kind: state.QueryLock}, func(executor.Reply) {
 		m.Shutdown(true)
 		m.wantLog(0, "Shutting down")
 	})
@@ -354,9 +355,9 @@ func TestDaemon_Ask(t *testing.T) {
 	m := working(t)
 	var got []api.Result
 	answer := func(a executor.Reply) { got = append(got, a.Result) }
-	m.Ask(executor.Request{Kind: executor.QueryLock}, answer)()
-	m.Ask(executor.Request{Kind: executor.Freeze, Service: "web"}, answer)
-	m.Ask(executor.Request{Kind: executor.QueryLock}, answer)
+	m.Ask(state.Request{Kind: state.QueryLock}, answer)()
+	m.Ask(state.Request{Kind: state.Freeze, Service: "web"}, answer)
+	m.Ask(state.Request{Kind: state.QueryLock}, answer)
 	m.sim.Run(time.Second)
 	if !slices.Equal(got, []api.Result{api.ResultOK, api.ResultNo}) || len(m.asked) > 0 {
 		t.Errorf("the answers are %v", got)

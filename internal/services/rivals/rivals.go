@@ -120,7 +120,7 @@ type Node struct {
 	Env   platform.Env
 	Units Units
 	// Running returns the services that the cluster may be running here.
-	Running func() ([]executor.Kept, error)
+	Running func() ([]executor.SavedService, error)
 }
 
 // sighting is a finding that is void if the cluster itself runs one of some services here.

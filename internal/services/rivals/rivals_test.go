@@ -146,10 +146,10 @@ func TestLook(t *testing.T) {
 				t.Fatal(err)
 			}
 			looks := 0
-			node := Node{Name: "n1", Env: env, Units: tc.units, Running: func() ([]executor.Kept, error) {
+			node := Node{Name: "n1", Env: env, Units: tc.units, Running: func() ([]executor.SavedService, error) {
 				looks++
 				if looks == tc.here {
-					return []executor.Kept{{Name: "service:s"}}, nil
+					return []executor.SavedService{{Name: "service:s"}}, nil
 				}
 				return nil, nil
 			}}

@@ -1,4 +1,4 @@
-package executor
+package state
 
 import (
 	"testing"
@@ -8,26 +8,26 @@ import (
 )
 
 // trio is a state of three nodes with one service that runs on node 1.
-func trio(t *testing.T) (*planner, *record) {
-	p := &policy{Version: 1, Services: []svcPolicy{{Name: "service:web", Autostart: true}}}
-	run := &planner{st: newState(), now: 1000, view: cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}}}
+func trio(t *testing.T) (*planner, *Record) {
+	p := &Policy{Version: 1, Services: []servicePolicy{{Name: "service:web", Autostart: true}}}
+	run := &planner{st: New(), now: 1000, view: cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}}}
 	for id := cluster.NodeID(1); id <= 3; id++ {
 		p.Nodes = append(p.Nodes, nodeName{id, "lnx" + string(rune('0'+id))})
 		run.view.Members = append(run.view.Members, cluster.Member{Node: id, Instance: uint32(id)})
 	}
-	run.send(&node{ID: 1, Instance: 1}, configMsg(at(1000), p))
+	run.send(&Node{ID: 1, Instance: 1}, ConfigMsg(at(1000), p))
 	for id := cluster.NodeID(1); id <= 3; id++ {
-		run.send(&node{ID: id, Instance: uint32(id)},
-			viewMsg{ring: 4, quorate: true, members: run.view.Members}.encode(at(1000)))
+		run.send(&Node{ID: id, Instance: uint32(id)},
+			ViewMsg{Ring: 4, Quorate: true, Members: run.view.Members}.Encode(at(1000)))
 	}
 	for id := cluster.NodeID(1); id <= 3; id++ {
-		run.send(&node{ID: id, Instance: uint32(id)}, joinMsg{life: 1, config: 1}.encode(at(1000)))
+		run.send(&Node{ID: id, Instance: uint32(id)}, JoinMsg{Serial: 1, ConfigVersion: 1}.Encode(at(1000)))
 	}
 	run.finish()
-	run.send(run.st.node(3),
-		requestMsg{1, Request{Kind: Relocate, Service: "service:web", Target: 1}}.encode(at(1000)))
+	run.send(run.st.Node(3),
+		RequestMsg{1, Request{Kind: Relocate, Service: "service:web", Target: 1}}.Encode(at(1000)))
 	run.finish()
-	r := run.st.records["service:web"]
+	r := run.st.Records["service:web"]
 	if run.err != nil || r.State != api.ServiceStarted || r.Owner != 1 {
 		t.Fatalf("%v on %d: %v", r.State, r.Owner, run.err)
 	}
@@ -41,8 +41,8 @@ func see(run *planner, ring uint64, reason cluster.Reason, members ...cluster.Me
 		gone = append(gone, cluster.Change{Member: m, Reason: reason})
 	}
 	run.view.Ring.Seq, run.view.Members = ring, members
-	run.send(&node{ID: 3, Instance: 3},
-		viewMsg{ring: ring, quorate: true, members: members, gone: gone}.encode(at(1001)))
+	run.send(&Node{ID: 3, Instance: 3},
+		ViewMsg{Ring: ring, Quorate: true, Members: members, Gone: gone}.Encode(at(1001)))
 }
 
 // TestState_StaleSafe: that a node was off as of an older ring says nothing.
@@ -50,11 +50,11 @@ func TestState_StaleSafe(t *testing.T) {
 	t.Parallel()
 	run, r := trio(t)
 	see(run, 12, cluster.Failed, cluster.Member{Node: 2, Instance: 2}, cluster.Member{Node: 3, Instance: 3})
-	run.send(run.st.node(3), safeMsg{node: 1, ring: 8}.encode(at(1002)))
-	if r.Owner != 1 || r.Task != noTask {
+	run.send(run.st.Node(3), SafeMsg{Node: 1, Ring: 8}.Encode(at(1002)))
+	if r.Owner != 1 || r.Task != NoTask {
 		t.Fatalf("it was taken over by node %d on an old word", r.Owner)
 	}
-	run.send(run.st.node(3), safeMsg{node: 1, ring: 12}.encode(at(1002)))
+	run.send(run.st.Node(3), SafeMsg{Node: 1, Ring: 12}.Encode(at(1002)))
 	if r.Owner == 1 || r.State != api.ServiceStarting {
 		t.Errorf("it is %v on node %d", r.State, r.Owner)
 	}
@@ -66,8 +66,8 @@ func TestState_LeftIsNotOff(t *testing.T) {
 	t.Parallel()
 	run, r := trio(t)
 	see(run, 12, cluster.Died, cluster.Member{Node: 2, Instance: 2}, cluster.Member{Node: 3, Instance: 3})
-	run.send(run.st.node(3), safeMsg{node: 1, ring: 16, left: true}.encode(at(1002)))
-	if r.Owner != 1 || r.Task != noTask {
+	run.send(run.st.Node(3), SafeMsg{Node: 1, Ring: 16, Left: true}.Encode(at(1002)))
+	if r.Owner != 1 || r.Task != NoTask {
 		t.Fatalf("it was taken over by node %d", r.Owner)
 	}
 }
@@ -81,12 +81,12 @@ func TestState_OwnerMayHavePassedItOn(t *testing.T) {
 	see(run, 12, cluster.Failed, cluster.Member{Node: 3, Instance: 3})
 	again := cluster.Member{Node: 1, Instance: 11}
 	see(run, 16, cluster.Failed, again, cluster.Member{Node: 3, Instance: 3})
-	run.send(&node{ID: 1, Instance: 11}, viewMsg{ring: 16, quorate: true, members: run.view.Members}.encode(at(1003)))
-	run.send(&node{ID: 1, Instance: 11}, joinMsg{life: 1, config: 1}.encode(at(1003)))
+	run.send(&Node{ID: 1, Instance: 11}, ViewMsg{Ring: 16, Quorate: true, Members: run.view.Members}.Encode(at(1003)))
+	run.send(&Node{ID: 1, Instance: 11}, JoinMsg{Serial: 1, ConfigVersion: 1}.Encode(at(1003)))
 	if r.State != api.ServiceStopped || r.Owner != 0 {
 		t.Fatalf("it is %v on node %d", r.State, r.Owner)
 	}
-	run.send(run.st.node(3), safeMsg{node: 2, ring: 16}.encode(at(1004)))
+	run.send(run.st.Node(3), SafeMsg{Node: 2, Ring: 16}.Encode(at(1004)))
 	if r.State != api.ServiceStarting {
 		t.Errorf("it is %v although all is known", r.State)
 	}
@@ -98,27 +98,27 @@ func TestState_WordsOfThePast(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name string
-		from node
+		from Node
 		age  uint64 // epochs
-		cmd  command
+		cmd  Command
 		ok   bool
 		want api.ServiceState
 	}{
-		{"the owner", node{ID: 1, Instance: 1}, 0, cmdDone, true, api.ServiceStopped},
-		{"of an earlier task", node{ID: 1, Instance: 1}, 1, cmdDone, true, api.ServiceStopping},
-		{"of an earlier task, which failed", node{ID: 1, Instance: 1}, 1, cmdDone, false, api.ServiceStopping},
-		{"the process before", node{ID: 1, Instance: 9}, 0, cmdDone, true, api.ServiceStopping},
-		{"another node", node{ID: 2, Instance: 2}, 0, cmdDone, true, api.ServiceStopping},
-		{"a check that failed meanwhile", node{ID: 1, Instance: 1}, 0, cmdFail, false, api.ServiceStopping},
+		{"the owner", Node{ID: 1, Instance: 1}, 0, CmdDone, true, api.ServiceStopped},
+		{"of an earlier task", Node{ID: 1, Instance: 1}, 1, CmdDone, true, api.ServiceStopping},
+		{"of an earlier task, which failed", Node{ID: 1, Instance: 1}, 1, CmdDone, false, api.ServiceStopping},
+		{"the process before", Node{ID: 1, Instance: 9}, 0, CmdDone, true, api.ServiceStopping},
+		{"another node", Node{ID: 2, Instance: 2}, 0, CmdDone, true, api.ServiceStopping},
+		{"a check that failed meanwhile", Node{ID: 1, Instance: 1}, 0, CmdFail, false, api.ServiceStopping},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			run, r := trio(t)
-			run.send(run.st.node(3), requestMsg{2, Request{Kind: UserStop, Service: "service:web"}}.encode(at(1001)))
+			run.send(run.st.Node(3), RequestMsg{2, Request{Kind: UserStop, Service: "service:web"}}.Encode(at(1001)))
 			if r.State != api.ServiceStopping {
 				t.Fatalf("it is %v", r.State)
 			}
-			run.send(&tc.from, doneMsg{service: r.Name, epoch: r.Epoch - tc.age, ok: tc.ok}.encode(tc.cmd, at(1002)))
+			run.send(&tc.from, ReportMsg{Service: r.Name, Epoch: r.Epoch - tc.age, OK: tc.ok}.Encode(tc.cmd, at(1002)))
 			if r.State != tc.want {
 				t.Errorf("it is %v, want %v", r.State, tc.want)
 			}
@@ -144,20 +144,42 @@ func TestState_PausedAlone(t *testing.T) {
 			t.Parallel()
 			run, _ := trio(t)
 			see(run, 12, cluster.Failed, two, three)
-			run.send(run.st.node(3), safeMsg{node: 1, ring: 12}.encode(at(1002)))
+			run.send(run.st.Node(3), SafeMsg{Node: 1, Ring: 12}.Encode(at(1002)))
 			run.view.Ring.Seq, run.view.Members = 20, tc.members
-			run.send(&node{ID: 3, Instance: 3}, pingMsg(at(1003), 1))
-			if got := run.st.node(1).Known; got != tc.known {
+			run.send(&Node{ID: 3, Instance: 3}, PingMsg(at(1003), 1))
+			if got := run.st.Node(1).ServicesKnown; got != tc.known {
 				t.Fatalf("what the node that was off runs is known: %v", got)
 			}
-			run.send(&node{ID: 3, Instance: 3}, safeMsg{node: 1, ring: 12}.encode(at(1004)))
-			if got := run.st.node(1).Known; got != tc.known {
+			run.send(&Node{ID: 3, Instance: 3}, SafeMsg{Node: 1, Ring: 12}.Encode(at(1004)))
+			if got := run.st.Node(1).ServicesKnown; got != tc.known {
 				t.Errorf("an old word counts: %v", got)
 			}
-			run.send(&node{ID: 3, Instance: 3}, safeMsg{node: 1, ring: 20}.encode(at(1005)))
-			if !run.st.node(1).Known {
+			run.send(&Node{ID: 3, Instance: 3}, SafeMsg{Node: 1, Ring: 20}.Encode(at(1005)))
+			if !run.st.Node(1).ServicesKnown {
 				t.Error("a new word does not count")
 			}
 		})
 	}
 }
+
+// TestState_FailedStopOutlivesLeaving: where a service could not be stopped it may
+// still run after the node left in order. Only when the node is off it may start.
+func TestState_FailedStopOutlivesLeaving(t *testing.T) {
+	t.Parallel()
+	for _, left := range []bool{true, false} {
+		run, r := trio(t)
+		run.send(run.st.Node(3), RequestMsg{2, Request{Kind: UserStop, Service: r.Name}}.Encode(at(1001)))
+		run.send(run.st.Node(1), ReportMsg{Service: r.Name, Epoch: r.Epoch}.Encode(CmdDone, at(1002)))
+		if r.State != api.ServiceFailed || r.StopFailedOn != 1 {
+			t.Fatalf("after a stop that failed it is %v, on %d", r.State, r.StopFailedOn)
+		}
+		see(run, 12, cluster.Left, cluster.Member{Node: 2, Instance: 2}, cluster.Member{Node: 3, Instance: 3})
+		run.send(run.st.Node(3), SafeMsg{Node: 1, Ring: 12, Left: left}.Encode(at(1003)))
+		if (r.State == api.ServiceFailed) != left {
+			t.Errorf("the node left in order %v: the service is %v", left, r.State)
+		}
+	}
+}
+
+// at is the stamp of a message of this version.
+func at(unix int64) Stamp { return Stamp{Version, unix} }

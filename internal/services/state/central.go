@@ -1,4 +1,4 @@
-package executor
+package state
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/platform"
 )
 
 // trigger is an <event> of central processing: what to do when something
@@ -35,7 +36,7 @@ type order struct {
 
 // newTriggers reads the events of a configuration in the order of their
 // priorities. What is not in the language is left out.
-func newTriggers(set *resource.Set, p *policy) []trigger {
+func newTriggers(set *resource.Set, p *Policy) []trigger {
 	var out []trigger
 	for prio := 1; prio <= 100; prio++ {
 		for i := range set.Events {
@@ -49,8 +50,8 @@ func newTriggers(set *resource.Set, p *policy) []trigger {
 	return out
 }
 
-// triggerFaults says which events are not in the language.
-func triggerFaults(set *resource.Set, p *policy) (out []string) {
+// TriggerFaults says which events are not in the language.
+func TriggerFaults(set *resource.Set, p *Policy) (out []string) {
 	for i := range set.Events {
 		e := &set.Events[i]
 		if e.File == resource.DefaultEventScript {
@@ -66,7 +67,7 @@ func triggerFaults(set *resource.Set, p *policy) (out []string) {
 	return out
 }
 
-func parseTrigger(e *resource.Event, p *policy) (trigger, error) {
+func parseTrigger(e *resource.Event, p *Policy) (trigger, error) {
 	t := trigger{Name: e.Name, Class: uint8(e.Class), NodeID: e.NodeID, NodeState: e.NodeState,
 		Service: e.Service, ServiceState: e.ServiceState, ServiceOwner: e.ServiceOwner}
 	for _, line := range strings.FieldsFunc(e.Script, func(r rune) bool { return r == '\n' || r == ';' }) {
@@ -91,7 +92,7 @@ func parseTrigger(e *resource.Event, p *policy) (trigger, error) {
 }
 
 // parseOrder reads a line of an event. The line must not be blank.
-func parseOrder(line string, p *policy) (order, error) {
+func parseOrder(line string, p *Policy) (order, error) {
 	w := strings.Fields(line)
 	o := order{Kind: orderKind(w[0])}
 	if o.Kind == 0 || len(w) < 2 {
@@ -165,7 +166,7 @@ func (w *writer) triggers(all []trigger) {
 	}
 }
 
-func (r *reader) triggers() (out []trigger) {
+func (r *Reader) triggers() (out []trigger) {
 	for range r.Count(maxServices, 26) {
 		t := trigger{Name: r.Text(), Class: r.U8(), NodeID: int(int32(r.U32())), NodeState: int(int32(r.U32())),
 			Service: r.Text(), ServiceState: int(int32(r.U32())), ServiceOwner: int(int32(r.U32())), Final: r.Bool()}
@@ -183,15 +184,15 @@ const (
 	classService = uint8(resource.ServiceEvent)
 )
 
-// fire runs the orders of the events that fit; true says that the default
+// runTriggers runs the orders of the events that fit; true says that the default
 // policy is left out.
-func (s *state) fire(ev trigger) bool {
-	if s.firing {
+func (s *State) runTriggers(ev trigger) bool {
+	if s.inTrigger {
 		return false // what an order does is not an event for the table
 	}
-	s.firing = true
-	defer func() { s.firing = false }()
-	for _, t := range s.policy.Triggers {
+	s.inTrigger = true
+	defer func() { s.inTrigger = false }()
+	for _, t := range s.Policy.Triggers {
 		if !t.fits(ev) {
 			continue
 		}
@@ -199,7 +200,7 @@ func (s *state) fire(ev trigger) bool {
 			s.cause = "event " + t.Name
 			s.request(queued{
 				From: cluster.Member{},
-				requestMsg: requestMsg{
+				RequestMsg: RequestMsg{
 					Request: Request{Kind: o.Kind, Service: o.Service, Target: o.On, Best: o.Best || o.On == 0},
 				},
 			})
@@ -228,63 +229,63 @@ func (t *trigger) fits(ev trigger) bool {
 
 // serviceEvent is what central processing does when a service changed; true if
 // it did anything.
-func (s *state) serviceEvent(c Service) bool {
+func (s *State) serviceEvent(c Service) bool {
 	if c.State == api.ServiceRecovering {
 		return false // its events came when it was stopped
 	}
-	before := len(s.changes)
-	final := s.fire(
+	before := len(s.Changes)
+	final := s.runTriggers(
 		trigger{Class: classService, Service: c.Name, ServiceState: int(c.State), ServiceOwner: int(c.Owner)})
 	if final {
-		return len(s.changes) > before
+		return len(s.Changes) > before
 	}
 	// A stop of a service with a number of exclusiveness of 2 or more does not
 	// last: only disabling it does. The stronger come first.
-	var waiting []*record
-	for _, r := range s.ordered() {
-		if x := s.pol(r).
-			Exclusive; r.State == api.ServiceStopped && r.Task == noTask &&
-			(r.Claims || x >= 2 && r.Known && r.RetryAt == 0) {
+	var waiting []*Record
+	for _, r := range s.OrderedRecords() {
+		if x := s.PolicyOf(r).
+			Exclusive; r.State == api.ServiceStopped && r.Task == NoTask &&
+			(r.displacing || x >= 2 && r.LocationKnown && r.RetryAt == 0) {
 			waiting = append(waiting, r)
 		}
 	}
-	slices.SortStableFunc(waiting, func(a, b *record) int { return s.pol(a).Exclusive - s.pol(b).Exclusive })
+	slices.SortStableFunc(waiting, func(a, b *Record) int { return s.PolicyOf(a).Exclusive - s.PolicyOf(b).Exclusive })
 	for _, r := range waiting {
-		if !r.Claims {
-			s.log(s.lowest(), LevelInfo, r, "Restarting stopped exclusive priority %d service %s",
-				s.pol(r).Exclusive, r.Name)
+		if !r.displacing {
+			s.log(s.LowestMember(), platform.LevelInfo, r, "Restarting stopped exclusive priority %d service %s",
+				s.PolicyOf(r).Exclusive, r.Name)
 			s.cause = "a stopped exclusive service is started again"
 		}
 		s.consider(r)
 		switch {
 		case r.State != api.ServiceStopped:
-			r.Claims = false
-		case !r.Claims:
+			r.displacing = false
+		case !r.displacing:
 			r.RetryAt = s.now + int64(RetryAfter.Seconds())
 		}
 	}
-	return len(s.changes) > before
+	return len(s.Changes) > before
 }
 
 // displace makes room for an exclusive service of central processing: the first
 // weaker exclusive one that runs on a node it may use is stopped. The service
 // is considered again when that is done.
-func (s *state) displace(r *record) bool {
+func (s *State) displace(r *Record) bool {
 	online := s.usableNodes()
-	for _, o := range s.ordered() {
-		x := s.pol(o).Exclusive
-		if o.State != api.ServiceStarted || o.Task != noTask || s.frozen(o) || x <= s.pol(r).Exclusive ||
-			s.rank(r, online).Score(o.Owner) == 0 {
+	for _, o := range s.OrderedRecords() {
+		x := s.PolicyOf(o).Exclusive
+		if o.State != api.ServiceStarted || o.Task != NoTask || s.Frozen(o) || x <= s.PolicyOf(r).Exclusive ||
+			s.Rank(r, online).Score(o.Owner) == 0 {
 			continue
 		}
-		s.log(o.Owner, LevelInfo, o, "STOPPING service %s because %s is a higher priority.", o.Name, r.Name)
-		s.decide(Decision{
+		s.log(o.Owner, platform.LevelInfo, o, "STOPPING service %s because %s is a higher priority.", o.Name, r.Name)
+		s.addDecision(Decision{
 			Service: o.Name, From: api.ServiceStarted, To: api.ServiceStopping,
 			Why: r.Name + " is exclusive and has a stronger claim",
 		})
-		r.Claims = true
-		o.endWalk()
-		s.stop(o, thenStopped, api.ServiceStopping)
+		r.displacing = true
+		o.resetAttempt()
+		s.Stop(o, AfterStopStay, api.ServiceStopping)
 		return true
 	}
 	return false

@@ -1,4 +1,4 @@
-package executor
+package state
 
 import (
 	"hash/fnv"
@@ -36,8 +36,8 @@ func parseRecovery(s string) recovery {
 	return recoverRestart
 }
 
-// svcPolicy is what decisions need to know of a service.
-type svcPolicy struct {
+// servicePolicy is what decisions need to know of a service.
+type servicePolicy struct {
 	Name      string
 	Autostart bool
 	// Exclusive is 0 for a service that is not; the number counts with central
@@ -62,20 +62,20 @@ type nodeName struct {
 	Name string
 }
 
-// policy is the part of a configuration on which decisions are made. It is
+// Policy is the part of a configuration on which decisions are made. It is
 // replicated: members whose configuration is another one get nothing to start.
-type policy struct {
+type Policy struct {
 	Version uint64
 	// Sum tells files of one version apart.
 	Sum      uint64
 	Central  bool
 	Nodes    []nodeName
 	Domains  []scheduler.Domain
-	Services []svcPolicy
+	Services []servicePolicy
 	Triggers []trigger
 }
 
-func (p *policy) domain(name string) *scheduler.Domain {
+func (p *Policy) Domain(name string) *scheduler.Domain {
 	for i := range p.Domains {
 		if strings.EqualFold(p.Domains[i].Name, name) {
 			return &p.Domains[i]
@@ -84,9 +84,9 @@ func (p *policy) domain(name string) *scheduler.Domain {
 	return nil
 }
 
-// newPolicy reads a configuration.
-func newPolicy(cfg *config.Config, set *resource.Set) *policy {
-	p := &policy{Version: uint64(max(cfg.Version, 0)), Central: cfg.RM.CentralProcessing}
+// NewPolicy reads a configuration.
+func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
+	p := &Policy{Version: uint64(max(cfg.Version, 0)), Central: cfg.RM.CentralProcessing}
 	if cfg.Doc != nil {
 		h := fnv.New64a()
 		h.Write(config.Dump(cfg.Doc))
@@ -108,7 +108,7 @@ func newPolicy(cfg *config.Config, set *resource.Set) *policy {
 	}
 	for _, n := range set.Tree {
 		get := func(name string) string { v, _ := n.Value(name); return v }
-		s := svcPolicy{
+		s := servicePolicy{
 			Name: n.ID(), Autostart: resource.Autostart(get("autostart")), Recovery: parseRecovery(get("recovery")),
 			Depend: get("depend"), DependSoft: strings.EqualFold(get("depend_mode"), "soft"),
 			MaxRestarts:   max(resource.Atoi(get("max_restarts")), 0),
@@ -126,7 +126,7 @@ func newPolicy(cfg *config.Config, set *resource.Set) *policy {
 	return p
 }
 
-func (w *writer) policy(p *policy) {
+func (w *writer) policy(p *Policy) {
 	w.U64(p.Version)
 	w.U64(p.Sum)
 	w.Bool(p.Central)
@@ -164,8 +164,8 @@ func (w *writer) policy(p *policy) {
 	w.triggers(p.Triggers)
 }
 
-func (r *reader) policy() *policy {
-	p := &policy{Version: r.U64(), Sum: r.U64(), Central: r.Bool()}
+func (r *Reader) policy() *Policy {
+	p := &Policy{Version: r.U64(), Sum: r.U64(), Central: r.Bool()}
 	for range r.Count(maxNodes, 6) {
 		p.Nodes = append(p.Nodes, nodeName{r.Node(), r.Text()})
 	}
@@ -178,7 +178,7 @@ func (r *reader) policy() *policy {
 	}
 	seen := map[string]bool{}
 	for range r.Count(maxServices, 26) {
-		s := svcPolicy{
+		s := servicePolicy{
 			Name: r.Text(), Autostart: r.Bool(), Exclusive: int(r.U32()), Migratory: r.Bool(),
 			Recovery: recovery(r.U8()),
 			Depend:   r.Text(), DependSoft: r.Bool(), MaxRestarts: int(r.U32()), RestartExpire: int(r.U32()),
@@ -194,13 +194,13 @@ func (r *reader) policy() *policy {
 	return p
 }
 
-func configMsg(s stamp, p *policy) []byte {
-	w := newWriter(cmdConfig, s)
+func ConfigMsg(s Stamp, p *Policy) []byte {
+	w := NewWriter(CmdConfig, s)
 	w.policy(p)
 	return w.Bytes()
 }
 
-func decodeConfig(r *reader) (*policy, error) {
+func decodeConfig(r *Reader) (*Policy, error) {
 	p := r.policy()
 	return p, r.End()
 }

@@ -1,4 +1,4 @@
-package executor
+package state
 
 import (
 	"testing"
@@ -21,13 +21,13 @@ func TestRequests(t *testing.T) {
 	in := func(state api.ServiceState) change { return func(w *world) { w.web.State, w.web.Owner = state, 0 } }
 	db := func(central bool, web, db int) change {
 		return func(w *world) {
-			w.st.policy.Central, w.pol().Exclusive = central, web
-			w.add("db", 2, svcPolicy{Exclusive: db})
+			w.st.Policy.Central, w.pol().Exclusive = central, web
+			w.add("db", 2, servicePolicy{Exclusive: db})
 		}
 	}
 	var (
 		stopped, guest        = in(api.ServiceStopped), (*world).guest
-		locked         change = func(w *world) { w.st.locked = true }
+		locked         change = func(w *world) { w.st.Locked = true }
 		better         change = func(w *world) { w.prefers(2, 1, 3) }
 		only2          change = func(w *world) { w.standby(1, 3) }
 		moving         change = func(w *world) { w.ask(Relocate, 2) }
@@ -47,7 +47,7 @@ func TestRequests(t *testing.T) {
 			"web stopping on 1, from 1, to 2 | node lnx2 can run it"},
 		{"but there is a lock", ask(moveBetter, 2, better, locked), runs},
 		{"but it is frozen", ask(moveBetter, 2, better, (*world).disarm), runs},
-		{"but it is busy", ask(moveBetter, 2, better, func(w *world) { w.web.Task = taskConvalesce }),
+		{"but it is busy", ask(moveBetter, 2, better, func(w *world) { w.web.Task = TaskConvalesce }),
 			runs + ", busy"},
 
 		{"enable during a relocation", ask(Enable, 0, moving), deadlock},
@@ -77,12 +77,12 @@ func TestRequests(t *testing.T) {
 			"web stopped; = Success"},
 		{"and a recovery", ask(UserStop, 0, in(api.ServiceRecovering)), "web stopped; = Success"},
 		{"only disable repeats a failed stop",
-			ask(UserStop, 0, in(api.ServiceDisabled), func(w *world) { w.web.FailedOn = 1 }),
+			ask(UserStop, 0, in(api.ServiceDisabled), func(w *world) { w.web.StopFailedOn = 1 }),
 			"web disabled, may run on 1; = Success"},
 
 		{"a restart without the dependency", ask(Restart, 0, func(w *world) {
 			w.needsDisabled()
-			w.pol().DependSoft, w.st.policy.Central = true, true
+			w.pol().DependSoft, w.st.Policy.Central = true, true
 		}), runs + "; db disabled; = Operation violates dependency rule"},
 		{"relocate a failed one", ask(Relocate, 2, in(api.ServiceFailed), locked), "web failed; = Failure"},
 		{"relocate during a lock", ask(Relocate, 2, locked), runs + again},
@@ -90,7 +90,7 @@ func TestRequests(t *testing.T) {
 		{"relocate to a node that leaves", ask(Relocate, 3, leaving3), "web stopping on 1, from 1"},
 
 		{"migrate to an unknown node", ask(Migrate, 7, guest), runs + "; = Invalid operation for resource"},
-		{"to one that has not joined", ask(Migrate, 2, guest, func(w *world) { w.st.node(2).Joined = false }),
+		{"to one that has not joined", ask(Migrate, 2, guest, func(w *world) { w.st.Node(2).Joined = false }),
 			runs + noNode},
 		{"migrate a stopped one", ask(Migrate, 2, guest, stopped), "web stopped; = Failure"},
 	})
@@ -117,7 +117,7 @@ func TestRequests_InBetween(t *testing.T) {
 			w.guest()
 			w.web.State = state
 			w.ask(tc.kind, 1)
-			if len(w.st.replies) != 1 || w.st.replies[0].result != tc.want {
+			if len(w.st.Replies) != 1 || w.st.Replies[0].Result != tc.want {
 				t.Errorf("%v while it is %v: %s", tc.kind, state, w)
 			}
 		}
@@ -129,7 +129,7 @@ func TestRequests_Idle(t *testing.T) {
 	idle := func(id cluster.NodeID, before func(w *world)) func(*world) {
 		return func(w *world) {
 			before(w)
-			w.from(3, requestMsg{1, Request{Kind: AssumeIdleRequest, Service: "alice", Target: id}}.encode)
+			w.from(3, RequestMsg{1, Request{Kind: AssumeIdleRequest, Service: "alice", Target: id}}.Encode)
 		}
 	}
 	const refused = "web started on 1; = Invalid operation for resource"
@@ -137,18 +137,7 @@ func TestRequests_Idle(t *testing.T) {
 		{"it is in doubt", idle(2, func(w *world) { w.goes(2, cluster.Failed) }),
 			"web started on 1; = Success | alice on lnx3 says"},
 		{"it is known", idle(2, func(w *world) { w.goes(2, cluster.Left) }), refused},
-		{"it is a member", idle(2, func(w *world) { w.st.node(2).Known = false }), refused},
+		{"it is a member", idle(2, func(w *world) { w.st.Node(2).ServicesKnown = false }), refused},
 		{"it does not exist", idle(7, func(*world) {}), refused},
 	})
-}
-
-// For a node outside the cluster there is fence_ack_manual.
-func TestRequests_IdleOutsideTheCluster(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, 3, web)
-	r.fail(3)
-	r.ask(1, AssumeIdleRequest, "", 3)
-	if len(r.replies) != 1 || r.replies[0].Result != api.ResultNoNode || r.proc(1).st.node(3).Known {
-		t.Errorf("the replies are %+v", r.replies)
-	}
 }

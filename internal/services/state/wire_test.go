@@ -1,4 +1,4 @@
-package executor
+package state
 
 import (
 	"bytes"
@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -20,45 +19,45 @@ import (
 
 // messages are one of each kind.
 func messages(t testing.TB) [][]byte {
-	conf := parse(t, oneNode)
-	p := newPolicy(conf.Config, conf.Set)
+	p := &Policy{Version: 1, Sum: 2, Nodes: []nodeName{{1, "lnxa"}},
+		Services: []servicePolicy{{Name: "service:web", Autostart: true}, {Name: "service:off"}}}
 	m := cluster.Member{Node: 1, Instance: 7}
 	return [][]byte{
-		viewMsg{ring: 4, quorate: true, members: []cluster.Member{m, {Node: 2, Instance: 9}},
-			gone: []cluster.Change{{Member: cluster.Member{Node: 3, Instance: 1}, Reason: cluster.Died}}}.encode(
+		ViewMsg{Ring: 4, Quorate: true, Members: []cluster.Member{m, {Node: 2, Instance: 9}},
+			Gone: []cluster.Change{{Member: cluster.Member{Node: 3, Instance: 1}, Reason: cluster.Died}}}.Encode(
 			at(1000)),
-		joinMsg{life: 1, config: 1, sum: p.Sum, running: []string{"service:web"}, failed: []string{"service:off"},
-			partial: []string{"service:web"},
-			choices: choices{chosen("lnxb", choiceStandby, true, 999)}}.encode(at(1001)),
-		configMsg(at(1002), p), haveMsg{1, p.Sum}.encode(at(1003)), safeMsg{2, 8, true}.encode(at(1004)),
-		assumeMsg(at(1005), 2),
-		doneMsg{"service:web", 3, true, 150, ""}.encode(cmdDone, at(1006)),
-		doneMsg{"service:web", 3, false, 0, "why"}.encode(cmdFail, at(1006)),
-		requestMsg{5, Request{Relocate, "service:web", 2, true, false, 0}}.encode(at(1007)),
-		newWriter(cmdLeaving, at(1008)).Bytes(), newWriter(cmdRetry, at(1009)).Bytes(), pingMsg(at(1010), 3),
-		heirMsg{{opAppoint, "service:web", 2}, {opClaim, "service:web", 0}}.encode(at(1011)),
-		Survey{m, 6, 2, []api.Finding{{Verdict: api.SeverityWarning, Text: "a", Fix: "b"}}}.encode(at(1012)),
-		beatMsg{5, []echo{{2, 6}}}.encode(at(1013)), farewellMsg{"service:gone"}.encode(at(1014)),
+		JoinMsg{Serial: 1, ConfigVersion: 1, ConfigSum: p.Sum, Running: []string{"service:web"}, Failed: []string{"service:off"},
+			Partial:  []string{"service:web"},
+			Settings: Settings{chosen("lnxb", settingStandby, true, 999)}}.Encode(at(1001)),
+		ConfigMsg(at(1002), p), ConfigLoadedMsg{1, p.Sum}.Encode(at(1003)), SafeMsg{2, 8, true}.Encode(at(1004)),
+		AssumeMsg(at(1005), 2),
+		ReportMsg{"service:web", 3, true, 150, ""}.Encode(CmdDone, at(1006)),
+		ReportMsg{"service:web", 3, false, 0, "why"}.Encode(CmdFail, at(1006)),
+		RequestMsg{5, Request{Relocate, "service:web", 2, true, false, 0}}.Encode(at(1007)),
+		NewWriter(CmdLeaving, at(1008)).Bytes(), NewWriter(CmdRetry, at(1009)).Bytes(), PingMsg(at(1010), 3),
+		HeirMsg{{OpAppoint, "service:web", 2}, {OpClaim, "service:web", 0}}.Encode(at(1011)),
+		SurveyMsg{m, 6, 2, []api.Finding{{Verdict: api.SeverityWarning, Text: "a", Fix: "b"}}}.Encode(at(1012)),
+		HeartbeatMsg{5, []Echo{{2, 6}}}.Encode(at(1013)), ReleaseMsg{"service:gone"}.Encode(at(1014)),
 	}
 }
 
 // rich is a state with something of everything.
-func rich(t testing.TB) *state {
-	s := newState()
+func rich(t testing.TB) *State {
+	s := New()
 	view := cluster.View{
 		Ring:    cluster.RingID{Node: 1, Seq: 4},
 		Members: []cluster.Member{{Node: 1, Instance: 7}, {Node: 2, Instance: 9}},
 	}
 	for _, b := range messages(t) {
-		if err := s.apply(cluster.Member{Node: 1, Instance: 7}, view, b); err != nil {
+		if err := s.Apply(cluster.Member{Node: 1, Instance: 7}, view, b); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, r := range s.records {
-		r.Cause, r.Reason, r.will = "a cause", "a reason", will{2, 1, true}
-		r.Tried, r.RestartTimes, r.Flags = []cluster.NodeID{1, 2}, []int64{5, 6}, api.FlagFrozen|api.FlagPartial
+	for _, r := range s.Records {
+		r.taskCause, r.FailureReason, r.Appointment = "a cause", "a reason", Appointment{2, 1, true}
+		r.Tried, r.restartTimes, r.Flags = []cluster.NodeID{1, 2}, []int64{5, 6}, api.FlagFrozen|api.FlagPartial
 		r.Queue = []queued{
-			{cluster.Member{Node: 2, Instance: 9}, requestMsg{4, Request{Enable, r.Name, 1, false, false, 0}}},
+			{cluster.Member{Node: 2, Instance: 9}, RequestMsg{4, Request{Enable, r.Name, 1, false, false, 0}}},
 		}
 	}
 	return s
@@ -68,19 +67,19 @@ func rich(t testing.TB) *state {
 func TestSnapshot_RoundTrip(t *testing.T) {
 	t.Parallel()
 	s := rich(t)
-	b := s.snapshot()
-	got, err := restore(b)
+	b := s.Snapshot()
+	got, err := Restore(b)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(s.records, got.records, cmpopts.IgnoreFields(record{}, "slot"),
+	if diff := cmp.Diff(s.Records, got.Records, cmpopts.IgnoreFields(Record{}, "slot"),
 		cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
 		t.Errorf("records (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(s.history, got.history); diff != "" || len(s.history) == 0 {
+	if diff := cmp.Diff(s.History, got.History); diff != "" || len(s.History) == 0 {
 		t.Errorf("history (-want +got):\n%s", diff)
 	}
-	if !bytes.Equal(got.snapshot(), b) {
+	if !bytes.Equal(got.Snapshot(), b) {
 		t.Error("the copy's snapshot differs")
 	}
 }
@@ -89,45 +88,22 @@ func TestSnapshot_RoundTrip(t *testing.T) {
 func TestOtherVersion(t *testing.T) {
 	t.Parallel()
 	s := rich(t)
-	before := s.snapshot()
+	before := s.Snapshot()
 	for _, v := range []byte{0, Version + 1, 255} {
 		for _, b := range messages(t) {
 			b[2] = v
-			if err := s.apply(cluster.Member{Node: 2, Instance: 9}, cluster.View{}, b); !errors.Is(err, ErrVersion) {
+			if err := s.Apply(cluster.Member{Node: 2, Instance: 9}, cluster.View{}, b); !errors.Is(err, ErrVersion) {
 				t.Errorf("version %d gave %v", v, err)
 			}
 		}
 		b := bytes.Clone(before)
 		b[2] = v
-		if _, err := restore(b); !errors.Is(err, ErrVersion) {
+		if _, err := Restore(b); !errors.Is(err, ErrVersion) {
 			t.Errorf("a snapshot of version %d gave %v", v, err)
 		}
 	}
-	if !bytes.Equal(s.snapshot(), before) {
+	if !bytes.Equal(s.Snapshot(), before) {
 		t.Error("the state changed")
-	}
-}
-
-// TestCore_RefusesOtherState: a process that joins a group with the state of
-// another version says so and ends, and touches nothing.
-func TestCore_RefusesOtherState(t *testing.T) {
-	t.Parallel()
-	old := rich(t).snapshot()
-	old[2] = Version + 1
-	self := cluster.Member{Node: 2, Instance: 9}
-	c := New(Options{Self: self})
-	machine{c}.Restore(old, false)
-	var exit, touched bool
-	for _, a := range append(c.Step(time.Unix(1, 0), parse(t, oneNode)), c.Step(time.Unix(2, 0), Tick{})...) {
-		switch a := a.(type) {
-		case Exit:
-			exit = a.Code != 0
-		case RunAgent, HardDown:
-			touched = true
-		}
-	}
-	if !exit || touched {
-		t.Errorf("exit %v, touched something %v", exit, touched)
 	}
 }
 
@@ -139,11 +115,11 @@ func TestMessages_Truncated(t *testing.T) {
 			if n == headerSize && len(b) == headerSize {
 				continue
 			}
-			if err := newState().apply(cluster.Member{Node: 1, Instance: 7}, cluster.View{}, b[:n]); err == nil {
+			if err := New().Apply(cluster.Member{Node: 1, Instance: 7}, cluster.View{}, b[:n]); err == nil {
 				t.Errorf("%d of %d bytes of command %d were taken", n, len(b), b[3])
 			}
 		}
-		if err := newState().apply(cluster.Member{}, cluster.View{}, append(bytes.Clone(b), 0)); err == nil {
+		if err := New().Apply(cluster.Member{}, cluster.View{}, append(bytes.Clone(b), 0)); err == nil {
 			t.Errorf("command %d was taken with a byte too many", b[3])
 		}
 	}
@@ -156,7 +132,7 @@ func FuzzApply(f *testing.F) {
 		f.Add(b, b)
 	}
 	// A list that claims to be longer than the message.
-	f.Add([]byte{'R', 'G', Version, byte(cmdJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0,
+	f.Add([]byte{'R', 'G', Version, byte(CmdJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0,
 		0, 0, 0, 0, 0, 0, 255, 255, 255, 255}, []byte{})
 	f.Fuzz(func(t *testing.T, a, b []byte) {
 		s := rich(t)
@@ -165,9 +141,9 @@ func FuzzApply(f *testing.F) {
 			Members: []cluster.Member{{Node: 1, Instance: 7}, {Node: 2, Instance: 9}},
 		}
 		for i, m := range [][]byte{a, b, a} {
-			_ = s.apply(cluster.Member{Node: cluster.NodeID(1 + i%2), Instance: uint32(7 + 2*(i%2))}, view, m)
+			_ = s.Apply(cluster.Member{Node: cluster.NodeID(1 + i%2), Instance: uint32(7 + 2*(i%2))}, view, m)
 		}
-		if _, err := restore(s.snapshot()); err != nil {
+		if _, err := Restore(s.Snapshot()); err != nil {
 			t.Fatalf("the state cannot be read back: %v", err)
 		}
 	})
@@ -175,15 +151,15 @@ func FuzzApply(f *testing.F) {
 
 // FuzzRestore: no snapshot makes the decoder panic; what it takes is stable.
 func FuzzRestore(f *testing.F) {
-	f.Add(rich(f).snapshot())
+	f.Add(rich(f).Snapshot())
 	f.Add([]byte{'R', 'S', Version})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s, err := restore(b)
+		s, err := Restore(b)
 		if err != nil {
 			return
 		}
-		again, err := restore(s.snapshot())
-		if err != nil || !bytes.Equal(again.snapshot(), s.snapshot()) {
+		again, err := Restore(s.Snapshot())
+		if err != nil || !bytes.Equal(again.Snapshot(), s.Snapshot()) {
 			t.Fatalf("it is not stable: %v", err)
 		}
 	})
@@ -231,10 +207,10 @@ func TestTexts(t *testing.T) {
 }
 
 // big is a cluster of 16 nodes with 1,000 services, all started.
-func big(t testing.TB) (*state, cluster.View) {
-	s := newState()
+func big(t testing.TB) (*State, cluster.View) {
+	s := New()
 	view := cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}}
-	p := &policy{Version: 1}
+	p := &Policy{Version: 1}
 	for id := cluster.NodeID(1); id <= 16; id++ {
 		p.Nodes = append(p.Nodes, nodeName{id, fmt.Sprintf("lnx%02d", id)})
 		view.Members = append(view.Members, cluster.Member{Node: id, Instance: uint32(id)})
@@ -248,26 +224,26 @@ func big(t testing.TB) (*state, cluster.View) {
 	}
 	for i := range 1000 {
 		p.Services = append(p.Services,
-			svcPolicy{
+			servicePolicy{
 				Name: fmt.Sprintf("service:application-%04d", i), Autostart: true,
 				Domain: fmt.Sprintf("domain-%d", i%20),
 			})
 	}
 	run := planner{st: s, now: 1000, view: view}
-	one := &node{ID: 1, Instance: 1}
-	run.send(one, configMsg(at(1000), p))
+	one := &Node{ID: 1, Instance: 1}
+	run.send(one, ConfigMsg(at(1000), p))
 	for _, m := range view.Members {
-		n := &node{ID: m.Node, Instance: m.Instance}
-		run.send(n, viewMsg{ring: 4, quorate: true, members: view.Members}.encode(at(1000)))
+		n := &Node{ID: m.Node, Instance: m.Instance}
+		run.send(n, ViewMsg{Ring: 4, Quorate: true, Members: view.Members}.Encode(at(1000)))
 	}
 	for _, m := range view.Members {
-		run.send(&node{ID: m.Node, Instance: m.Instance}, joinMsg{life: 1, config: 1}.encode(at(1000)))
+		run.send(&Node{ID: m.Node, Instance: m.Instance}, JoinMsg{Serial: 1, ConfigVersion: 1}.Encode(at(1000)))
 	}
 	run.finish()
 	if run.err != nil {
 		t.Fatal(run.err)
 	}
-	for _, r := range s.records {
+	for _, r := range s.Records {
 		if r.State != api.ServiceStarted {
 			t.Fatalf("%s is %v", r.Name, r.State)
 		}
@@ -282,16 +258,16 @@ func TestBig_Size(t *testing.T) {
 	s, view := big(t)
 	run := planner{st: s, now: 2000, view: view}
 	for _, id := range []cluster.NodeID{3, 4} {
-		run.lose(s.node(id))
+		run.lose(s.Node(id))
 		run.finish()
 	}
 	if run.err != nil {
 		t.Fatal(run.err)
 	}
-	if n := len(s.snapshot()); n > 1<<20 {
+	if n := len(s.Snapshot()); n > 1<<20 {
 		t.Errorf("the snapshot has %d bytes", n)
 	}
-	for _, r := range s.records {
+	for _, r := range s.Records {
 		if r.State != api.ServiceStarted || r.Owner == 3 || r.Owner == 4 {
 			t.Errorf("%s is %v on %d", r.Name, r.State, r.Owner)
 		}
@@ -302,16 +278,16 @@ func TestBig_Size(t *testing.T) {
 // its services out of 1,000 find new owners.
 func BenchmarkNodeLoss(b *testing.B) {
 	s, view := big(b)
-	snap := s.snapshot()
+	snap := s.Snapshot()
 	for b.Loop() {
 		b.StopTimer()
-		st, err := restore(snap)
+		st, err := Restore(snap)
 		if err != nil {
 			b.Fatal(err)
 		}
 		run := planner{st: st, now: 2000, view: view}
 		b.StartTimer()
-		run.lose(st.node(3))
+		run.lose(st.Node(3))
 	}
 }
 
@@ -320,7 +296,7 @@ func BenchmarkSnapshot(b *testing.B) {
 	s, _ := big(b)
 	n := 0
 	for b.Loop() {
-		n = len(s.snapshot())
+		n = len(s.Snapshot())
 	}
 	b.ReportMetric(float64(n)/(1<<20), "MiB")
 }
@@ -336,13 +312,13 @@ func TestWire_Golden(t *testing.T) {
 }
 
 func wireOf(version uint8) string {
-	at := func(n int64) stamp { return stamp{version, n} }
-	p := &policy{Version: 1, Sum: 1<<40 + 2, Central: true, Nodes: []nodeName{{3, "a"}, {4, ""}},
+	at := func(n int64) Stamp { return Stamp{version, n} }
+	p := &Policy{Version: 1, Sum: 1<<40 + 2, Central: true, Nodes: []nodeName{{3, "a"}, {4, ""}},
 		Domains: []scheduler.Domain{
 			{Name: "d", Ordered: true, Nodes: []scheduler.DomainNode{{ID: 5, Priority: 6}, {ID: 7, Priority: 8}}},
 			{Name: "e", Restricted: true, NoFailback: true},
 		},
-		Services: []svcPolicy{{Name: "service:s", Autostart: true, Exclusive: 9, Recovery: recoverDisable,
+		Services: []servicePolicy{{Name: "service:s", Autostart: true, Exclusive: 9, Recovery: recoverDisable,
 			Depend: "service:t", DependSoft: true,
 			MaxRestarts: 10, RestartExpire: 11, Priority: -12, Domain: "d"}, {Name: "vm:g", Migratory: true}},
 		Triggers: []trigger{{Name: "n", Class: classService, NodeID: -1, NodeState: 13, Service: "service:s",
@@ -350,59 +326,59 @@ func wireOf(version uint8) string {
 			Orders: []order{{Kind: Relocate, Service: "vm:g", On: 16, Best: true}, {Kind: Enable}}}},
 	}
 	one := cluster.Member{Node: 17, Instance: 18}
-	request := requestMsg{19, Request{Migrate, "vm:g", 20, true, false, 21}}
+	request := RequestMsg{19, Request{Migrate, "vm:g", 20, true, false, 21}}
 	var out strings.Builder
 	for _, b := range [][]byte{
-		viewMsg{ring: 21, quorate: true, members: []cluster.Member{one, {Node: 22}},
-			gone: []cluster.Change{{Member: one, Reason: cluster.Left}}}.encode(at(23)),
-		joinMsg{life: 24, leaving: true, config: 25, sum: 26, running: []string{"a", ""}, failed: []string{"b"},
-			partial: []string{"c"},
-			choices: choices{chosen("d", choiceFrozen, true, 91)}}.encode(at(27)),
-		configMsg(at(-28), p), haveMsg{29, 30}.encode(at(31)), safeMsg{32, 33, true}.encode(at(34)),
-		assumeMsg(at(35), 36),
-		doneMsg{strings.Repeat("x", maxName+1), 37, true, -38, "why"}.encode(cmdDone, at(39)),
-		doneMsg{"service:s", 40, false, 41, ""}.encode(cmdLooked, at(42)),
-		request.encode(at(43)), newWriter(cmdLeaving, at(44)).Bytes(), newWriter(cmdRetry, at(45)).Bytes(),
-		pingMsg(at(46), 47),
+		ViewMsg{Ring: 21, Quorate: true, Members: []cluster.Member{one, {Node: 22}},
+			Gone: []cluster.Change{{Member: one, Reason: cluster.Left}}}.Encode(at(23)),
+		JoinMsg{Serial: 24, Leaving: true, ConfigVersion: 25, ConfigSum: 26, Running: []string{"a", ""}, Failed: []string{"b"},
+			Partial:  []string{"c"},
+			Settings: Settings{chosen("d", SettingFrozen, true, 91)}}.Encode(at(27)),
+		ConfigMsg(at(-28), p), ConfigLoadedMsg{29, 30}.Encode(at(31)), SafeMsg{32, 33, true}.Encode(at(34)),
+		AssumeMsg(at(35), 36),
+		ReportMsg{strings.Repeat("x", maxName+1), 37, true, -38, "why"}.Encode(CmdDone, at(39)),
+		ReportMsg{"service:s", 40, false, 41, ""}.Encode(CmdProbed, at(42)),
+		request.Encode(at(43)), NewWriter(CmdLeaving, at(44)).Bytes(), NewWriter(CmdRetry, at(45)).Bytes(),
+		PingMsg(at(46), 47),
 	} {
 		fmt.Fprintf(&out, "message %d: %x\n", b[3], b)
 	}
-	if version >= heirVersion {
-		fmt.Fprintf(&out, "message %d: %x\n", cmdHeir, heirMsg{{opAppoint, "a", 84}, {opClaim, "b", 0}}.encode(at(85)))
+	if version >= HeirVersion {
+		fmt.Fprintf(&out, "message %d: %x\n", CmdHeir, HeirMsg{{OpAppoint, "a", 84}, {OpClaim, "b", 0}}.Encode(at(85)))
 	}
-	if version >= leaseVersion {
-		fmt.Fprintf(&out, "message %d: %x\n", cmdBeat, beatMsg{91, []echo{{92, 93}, {}}}.encode(at(94)))
-		fmt.Fprintf(&out, "message %d: %x\n", cmdFarewell, farewellMsg{"a", "b"}.encode(at(95)))
+	if version >= LeaseVersion {
+		fmt.Fprintf(&out, "message %d: %x\n", CmdHeartbeat, HeartbeatMsg{91, []Echo{{92, 93}, {}}}.Encode(at(94)))
+		fmt.Fprintf(&out, "message %d: %x\n", cmdRelease, ReleaseMsg{"a", "b"}.Encode(at(95)))
 	}
-	if version >= surveyVersion {
+	if version >= SurveyVersion {
 		found := []api.Finding{{Verdict: api.SeverityProblem, Text: "t", Fix: "f"}, {}}
-		fmt.Fprintf(&out, "message %d: %x\n", cmdSurvey, Survey{one, 88, 89, found}.encode(at(90)))
+		fmt.Fprintf(&out, "message %d: %x\n", cmdSurvey, SurveyMsg{one, 88, 89, found}.Encode(at(90)))
 	}
-	s := newState()
-	s.version = version
-	s.setPolicy(p)
-	s.choices, s.unrecorded = choices{chosen("e", choiceStandby, false, 92)}, true
-	s.locked, s.ring, s.serial, s.began, s.nextDec = true, 48, 49, 50, 51
-	s.nodes = []*node{{ID: 52, Name: "a", Instance: 53, Life: 54, Member: true, Quorate: true, Known: true,
-		GoneRing: 55, Gone: cluster.Died, Config: 56, Sum: 57},
+	s := New()
+	s.Version = version
+	s.SetPolicy(p)
+	s.Settings, s.Unrecorded = Settings{chosen("e", settingStandby, false, 92)}, true
+	s.Locked, s.Ring, s.lastStart, s.beganAt, s.LastDecision = true, 48, 49, 50, 51
+	s.Nodes = []*Node{{ID: 52, Name: "a", Instance: 53, JoinSerial: 54, Member: true, Quorate: true, ServicesKnown: true,
+		GoneRing: 55, GoneReason: cluster.Died, ConfigVersion: 56, ConfigSum: 57},
 		{ID: 58, Joined: true, Leaving: true, Safe: true, Leases: true}}
-	s.records = map[string]*record{
+	s.Records = map[string]*Record{
 		"service:s": {Service: Service{Name: "service:s", State: api.ServiceStarted, Owner: 59,
 			LastOwner: 60, Restarts: 61,
-			Transition: 62, Flags: api.FlagFrozen}, Instance: 63, Epoch: 64,
-			Task: taskLast - 1, Then: thenLast - 1, Target: 65, Origin: 66, Home: true,
-			Tried: []cluster.NodeID{67, 68}, Removed: true, Asker: one, Ask: 69, Kind: Relocate,
-			FailedOn: 70, Claims: true, RetryAt: 71, StartedAt: 72, RestartTimes: []int64{73, -74},
-			Look: []cluster.NodeID{75}, LookFor: 76,
-			Queue: []queued{{one, request}, {cluster.Member{Node: 77}, requestMsg{}}}},
+			Transition: 62, Flags: api.FlagFrozen}, OwnerInstance: 63, Epoch: 64,
+			Task: taskCount - 1, AfterStop: afterStopCount - 1, Target: 65, origin: 66, backAtOrigin: true,
+			Tried: []cluster.NodeID{67, 68}, Removed: true, requester: one, requestID: 69, requestKind: Relocate,
+			StopFailedOn: 70, displacing: true, RetryAt: 71, startSerial: 72, restartTimes: []int64{73, -74},
+			PendingProbes: []cluster.NodeID{75}, startAfterProbes: 76,
+			Queue: []queued{{one, request}, {cluster.Member{Node: 77}, RequestMsg{}}}},
 		"vm:g": {Service: Service{Name: "vm:g", State: api.ServiceStopped, Flags: api.FlagPartial},
-			WasFailed: true, Known: true,
-			Looked: true, will: will{86, 87, true}},
+			RetriesFailedStop: true, LocationKnown: true,
+			probed: true, Appointment: Appointment{86, 87, true}},
 	}
-	s.history = []Decision{{Serial: 78, At: 79, Service: "vm:g", Cause: "c", From: api.ServiceStopped,
+	s.History = []Decision{{Serial: 78, At: 79, Service: "vm:g", Cause: "c", From: api.ServiceStopped,
 		To:   api.ServiceStarting,
 		Node: 80, Why: "w",
 		Candidates: []scheduler.Candidate{{Node: 81, Score: 82, Running: 1 << 17, Verdict: 2}, {Node: 83}}}, {}}
-	fmt.Fprintf(&out, "snapshot: %x\n", s.snapshot())
+	fmt.Fprintf(&out, "snapshot: %x\n", s.Snapshot())
 	return out.String()
 }

@@ -1,17 +1,12 @@
-package executor
+package state
 
 import (
-	"slices"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
-
-// Group is the name of the group that all rgmanagers of a cluster are in.
-const Group = "haobox:rgmanager"
 
 // Service is the state record of a service.
 type Service struct {
@@ -118,94 +113,13 @@ type Request struct {
 	Until int64
 }
 
-// Status is what clustat and others show, as of the last step. Its JSON form is
-// api.Status.
-type Status struct {
-	Self cluster.NodeID
-	// Current says that the state is that of the cluster; if not, the services
-	// are the last that was known.
-	Current bool
-	Quorate bool
-	Locked  bool
-	// Eldest says that this node has been a working member for longer than all others. Only Report sets it.
-	Eldest bool
-	// DisarmedUntil is in Unix seconds, 0 for armed; Disarmed says who wanted
-	// it, and why.
-	DisarmedUntil int64
-	Disarmed      string
-	// Ring is the sequence of the ring of the last view.
-	Ring          uint64
-	ConfigVersion int
-	Nodes         []NodeStatus
-	Services      []ServiceStatus
-}
-
-// NodeStatus is a node as rgmanager sees it.
-type NodeStatus struct {
-	ID   cluster.NodeID
-	Name string
-	// RGManager: its rgmanager is a working member.
-	RGManager bool
-	// Waiting: it is gone and not known to be off; its services wait.
-	Waiting       bool
-	Leaving       bool
-	Standby       bool
-	ConfigVersion int
-	// Joining says that its rgmanager runs, but is not a working member. Strands says which
-	// service would stay down after its loss, "" for none. Only Report sets them.
-	Joining bool
-	Strands string
-}
-
-// ServiceStatus is a service in a Status.
-type ServiceStatus struct {
-	Name          string           `json:"name"`
-	State         api.ServiceState `json:"state"`
-	StateText     string           `json:"stateText"`
-	Owner         cluster.NodeID   `json:"owner"`
-	OwnerName     string           `json:"ownerName"`
-	LastOwner     cluster.NodeID   `json:"lastOwner"`
-	LastOwnerName string           `json:"lastOwnerName"`
-	Restarts      uint32           `json:"restarts"`
-	// Transition is in Unix seconds, 0 for never.
-	Transition int64            `json:"transition"`
-	Flags      api.ServiceFlags `json:"flags"`
-	FlagNames  []string         `json:"flagNames"`
-	// Reason is why it failed last, in the words of an agent, with the node in
-	// front. It is "" once the service is started again, or stopped by a person.
-	Reason string `json:"reason,omitempty"`
-	// Heir is the node that starts it as soon as its owner is proven off; "" for none.
-	Heir string `json:"heir,omitempty"`
-	// Wait is what it waits for. Only Report sets it.
-	Wait api.Wait `json:"wait,omitzero"`
-}
-
-// Kept is a service that a process of rgmanager may have left running on this node,
-// for the next process (Save, Options.Kept).
-type Kept struct {
-	Name string `json:"name"`
-	// Started: it was wholly started. Otherwise something of it may run.
-	Started bool `json:"started"`
-	// Owner epoch of the start.
-	Epoch uint64 `json:"epoch"`
-}
-
-// byName sorts services as clustat does.
-func byName(a, b ServiceStatus) int { return strings.Compare(a.Name, b.Name) }
-
-func unix(t time.Time) int64 { return t.Unix() }
-
-func remove[T comparable](s []T, x T) []T {
-	return slices.DeleteFunc(s, func(y T) bool { return x == y })
-}
-
 // maxReason bounds the reason of a failure in bytes, ours: a line of a terminal or
 // two.
 const maxReason = 200
 
-// Line makes one short line of what an agent printed: without control characters,
+// OneLine makes one short line of what an agent printed: without control characters,
 // and of valid text, for terminals, XML and logs.
-func Line(s string) string {
+func OneLine(s string) string {
 	s = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(s, "?"),
 		func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
 	if len(s) > maxReason {
@@ -213,3 +127,6 @@ func Line(s string) string {
 	}
 	return s
 }
+
+// ServiceChange is a change of a service. Old is the zero value for a new service, New for a removed one.
+type ServiceChange struct{ Old, New Service }

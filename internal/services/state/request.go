@@ -1,4 +1,4 @@
-package executor
+package state
 
 import (
 	"fmt"
@@ -9,21 +9,22 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/platform"
 )
 
 // request serves a request, or queues it if its service is busy.
-func (s *state) request(q queued) {
+func (s *State) request(q queued) {
 	if res, over := s.route(q); over {
 		var owner cluster.NodeID
-		if r := s.records[q.Service]; r != nil {
+		if r := s.Records[q.Service]; r != nil {
 			owner = r.Owner
 		}
-		s.replies = append(s.replies, reply{to: q.From, id: q.id, result: res, owner: owner})
+		s.Replies = append(s.Replies, reply{To: q.From, ID: q.ID, Result: res, Owner: owner})
 	}
 }
 
 // route passes a request to its handler. over reports whether the result is known.
-func (s *state) route(q queued) (res api.Result, over bool) {
+func (s *State) route(q queued) (res api.Result, over bool) {
 	switch q.Kind {
 	case Lock, Unlock:
 		s.setLocked(q.Kind == Lock)
@@ -36,7 +37,7 @@ func (s *state) route(q queued) (res api.Result, over bool) {
 		s.setDisarmed(q.Until, q.Service)
 		return api.ResultOK, true
 	case QueryLock:
-		if s.locked {
+		if s.Locked {
 			return api.ResultYes, true
 		}
 		return api.ResultNo, true
@@ -45,32 +46,32 @@ func (s *state) route(q queued) (res api.Result, over bool) {
 }
 
 // routeToService is route for a request about one service.
-func (s *state) routeToService(q queued) (res api.Result, over bool) {
-	r := s.records[q.Service]
+func (s *State) routeToService(q queued) (res api.Result, over bool) {
+	r := s.Records[q.Service]
 	switch {
 	case r == nil || r.Removed:
 		return api.ResultNoService, true
-	case s.behind:
+	case s.viewPending:
 		return api.ResultAgain, true
-	case s.ownerLost(r):
+	case s.OwnerLost(r):
 		return api.ResultFencePending, true
 	case q.Kind == moveBetter:
-		if r.Task == noTask && !s.frozen(r) && !s.locked {
-			s.cause = "node " + s.nodeName(q.Target) + " can run it"
+		if r.Task == NoTask && !s.Frozen(r) && !s.Locked {
+			s.cause = "node " + s.NodeName(q.Target) + " can run it"
 			s.considerBetter(r, q.Target, true)
 		}
 		return 0, false
-	case r.Task != noTask:
+	case r.Task != NoTask:
 		return r.enqueue(q)
 	}
 	return s.serve(r, q)
 }
 
 // enqueue makes a request wait for a busy service, or refuses it.
-func (r *record) enqueue(q queued) (res api.Result, over bool) {
+func (r *Record) enqueue(q queued) (res api.Result, over bool) {
 	start := q.Kind == Enable || q.Kind == StartRequest || q.Kind == Relocate
 	switch {
-	case r.Kind == Relocate && start:
+	case r.requestKind == Relocate && start:
 		return api.ResultDeadlock, true
 	case len(r.Queue) >= maxQueue:
 		return api.ResultAgain, true
@@ -80,41 +81,41 @@ func (r *record) enqueue(q queued) (res api.Result, over bool) {
 }
 
 // setLocked forbids or allows the start of services.
-func (s *state) setLocked(on bool) {
-	if s.locked == on {
+func (s *State) setLocked(on bool) {
+	if s.Locked == on {
 		return
 	}
-	s.locked = on
+	s.Locked = on
 	if on {
-		s.log(0, LevelNotice, nil, "Resource Groups Locked")
+		s.log(0, platform.LevelNotice, nil, "Resource Groups Locked")
 		return
 	}
-	s.log(0, LevelNotice, nil, "Resource Groups Unlocked")
+	s.log(0, platform.LevelNotice, nil, "Resource Groups Unlocked")
 	s.evaluate(0, true)
 }
 
 // assumeIdle takes an administrator's word that a node runs no services.
-func (s *state) assumeIdle(q queued) api.Result {
-	if n := s.node(q.Target); n == nil || n.Member || n.Known && !s.isHeir(n.ID) {
+func (s *State) assumeIdle(q queued) api.Result {
+	if n := s.Node(q.Target); n == nil || n.Member || n.ServicesKnown && !s.isHeir(n.ID) {
 		return api.ResultInvalid
 	}
 	who := q.Service
 	if who == "" {
 		who = "somebody"
 	}
-	s.log(0, LevelWarning, nil, "%s on %s says that %s runs no services",
-		who, s.nodeName(q.From.Node), s.nodeName(q.Target))
-	s.assume(q.Target, who+" says that "+s.nodeName(q.Target)+" runs no services")
+	s.log(0, platform.LevelWarning, nil, "%s on %s says that %s runs no services",
+		who, s.NodeName(q.From.Node), s.NodeName(q.Target))
+	s.markIdle(q.Target, who+" says that "+s.NodeName(q.Target)+" runs no services")
 	return api.ResultOK
 }
 
 // setStandby takes a node out of service, or back.
-func (s *state) setStandby(id cluster.NodeID, on bool) api.Result {
-	n := s.node(id)
+func (s *State) setStandby(id cluster.NodeID, on bool) api.Result {
+	n := s.Node(id)
 	if n == nil {
 		return api.ResultNoNode
 	}
-	s.choose(choiceStandby, n.Name, on)
+	s.recordSetting(settingStandby, n.Name, on)
 	if s.markStandby(n, on) {
 		s.evaluate(id, true)
 	}
@@ -122,59 +123,61 @@ func (s *state) setStandby(id cluster.NodeID, on bool) api.Result {
 }
 
 // markStandby reports whether it has changed anything.
-func (s *state) markStandby(n *node, on bool) bool {
+func (s *State) markStandby(n *Node, on bool) bool {
 	if n.Standby == on {
 		return false
 	}
 	n.Standby = on
 	if on {
-		s.logNode(0, n.ID, LevelNotice, "Node %s is on standby: its services move away", n.Name)
+		s.logNode(0, n.ID, platform.LevelNotice, "Node %s is on standby: its services move away", n.Name)
 		s.cause = "node " + n.Name + " is on standby"
 	} else {
-		s.logNode(0, n.ID, LevelNotice, "Node %s is no longer on standby", n.Name)
+		s.logNode(0, n.ID, platform.LevelNotice, "Node %s is no longer on standby", n.Name)
 		s.cause = "node " + n.Name + " is no longer on standby"
 	}
 	return true
 }
 
 // setDisarmed begins or ends the time in which nothing is done about failures.
-func (s *state) setDisarmed(until int64, by string) {
+func (s *State) setDisarmed(until int64, by string) {
 	armed := s.markDisarmed(until, by)
-	s.choose(choiceDisarmed, "", until != 0)
+	s.recordSetting(SettingDisarmed, "", until != 0)
 	if armed {
 		s.evaluate(0, true)
 	}
 }
 
 // markDisarmed reports whether it has ended that time.
-func (s *state) markDisarmed(until int64, by string) (armed bool) {
-	was := s.disarmed
-	s.disarmed, s.disarmedBy = until, by
+func (s *State) markDisarmed(until int64, by string) (armed bool) {
+	was := s.DisarmedUntil
+	s.DisarmedUntil, s.DisarmedBy = until, by
 	switch {
 	case until != 0:
-		s.log(0, LevelWarning, nil, "Disarmed until %s: rgmanager does nothing about failures (%s)",
+		s.log(0, platform.LevelWarning, nil, "Disarmed until %s: rgmanager does nothing about failures (%s)",
 			time.Unix(until, 0).UTC().Format(time.RFC3339), by)
 	case was != 0:
-		s.log(0, LevelNotice, nil, "Armed: rgmanager looks after the services again")
+		s.log(0, platform.LevelNotice, nil, "Armed: rgmanager looks after the services again")
 		s.cause, armed = "rgmanager is armed again", true
 	}
 	return armed
 }
 
-// wait makes the request wait for the outcome of what it began.
-func (r *record) wait(q queued) { r.Asker, r.Ask, r.Kind = q.From, q.id, q.Kind }
+// holdRequest makes the request wait for the outcome of what it began.
+func (r *Record) holdRequest(q queued) {
+	r.requester, r.requestID, r.requestKind = q.From, q.ID, q.Kind
+}
 
 // serve begins a request on a service that is not busy. over says that the
 // result is known already; the history has it if nothing was done.
-func (s *state) serve(r *record, q queued) (res api.Result, over bool) {
-	asked := s.nextDec + 1
-	s.decide(Decision{
+func (s *State) serve(r *Record, q queued) (res api.Result, over bool) {
+	asked := s.LastDecision + 1
+	s.addDecision(Decision{
 		Service: r.Name, From: r.State,
 		Why: "asked to " + strings.TrimPrefix(q.Kind.word(), "user ") + s.where(q.Request),
 	})
 	res, over = s.begin(r, q)
 	if over && res != api.ResultOK {
-		s.amend(asked, ": "+res.String())
+		s.amendDecision(asked, ": "+res.String())
 	}
 	return res, over
 }
@@ -189,18 +192,18 @@ func (q queued) cause() string {
 }
 
 // where says for which node something is asked, if for any.
-func (s *state) where(q Request) string {
+func (s *State) where(q Request) string {
 	switch {
 	case q.Target == 0:
 		return ""
 	case q.Kind == Relocate || q.Kind == Migrate:
-		return " to " + s.nodeName(q.Target)
+		return " to " + s.NodeName(q.Target)
 	}
-	return " on " + s.nodeName(q.Target)
+	return " on " + s.NodeName(q.Target)
 }
 
-func (s *state) begin(r *record, q queued) (res api.Result, over bool) {
-	frozen := s.frozen(r)
+func (s *State) begin(r *Record, q queued) (res api.Result, over bool) {
+	frozen := s.Frozen(r)
 	switch q.Kind {
 	case Freeze, Unfreeze:
 		return s.serveFreeze(r, q)
@@ -225,14 +228,14 @@ func (s *state) begin(r *record, q queued) (res api.Result, over bool) {
 	return api.ResultInvalid, true
 }
 
-func (s *state) serveFreeze(r *record, q queued) (api.Result, bool) {
+func (s *State) serveFreeze(r *Record, q queued) (api.Result, bool) {
 	switch r.State {
 	case api.ServiceStopped, api.ServiceStarted, api.ServiceDisabled:
 	default:
 		return api.ResultAgain, true
 	}
-	s.choose(choiceFrozen, r.Name, q.Kind == Freeze)
-	s.set(r, func() {
+	s.recordSetting(SettingFrozen, r.Name, q.Kind == Freeze)
+	s.update(r, func() {
 		if q.Kind == Freeze {
 			r.Flags |= api.FlagFrozen
 		} else {
@@ -245,21 +248,21 @@ func (s *state) serveFreeze(r *record, q queued) (api.Result, bool) {
 	return api.ResultOK, true
 }
 
-func (s *state) serveRestart(r *record, q queued) (api.Result, bool) {
+func (s *State) serveRestart(r *Record, q queued) (api.Result, bool) {
 	switch r.State {
 	case api.ServiceStarted:
 		// Differs from rgmanager, whose lock holds back the start alone: it
 		// stops the service, answers the same, and leaves it stopped
 		// (clusvcadm(8), docs/adr/0013).
-		if s.locked {
+		if s.Locked {
 			return api.ResultAgain, true
 		}
 		if res := s.restartable(r, q); res != api.ResultOK {
 			return res, true
 		}
-		r.endWalk()
-		r.wait(q)
-		s.stop(r, thenRestart, api.ServiceStopping)
+		r.resetAttempt()
+		r.holdRequest(q)
+		s.Stop(r, afterStopRestart, api.ServiceStopping)
 		return 0, false
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
 		q.Kind = Enable
@@ -268,7 +271,7 @@ func (s *state) serveRestart(r *record, q queued) (api.Result, bool) {
 	return api.ResultFail, true
 }
 
-func (s *state) serveConvalesce(r *record, q queued) (api.Result, bool) {
+func (s *State) serveConvalesce(r *Record, q queued) (api.Result, bool) {
 	switch {
 	case r.State == api.ServiceStarting, r.State == api.ServiceStopping, r.State == api.ServiceRecovering,
 		r.State == api.ServiceMigrating, r.State == api.ServiceRecoverable:
@@ -278,42 +281,42 @@ func (s *state) serveConvalesce(r *record, q queued) (api.Result, bool) {
 	case r.Flags&api.FlagPartial == 0:
 		return api.ResultAlreadyRunning, true
 	}
-	r.wait(q)
-	s.give(r, taskConvalesce)
+	r.holdRequest(q)
+	s.assignTask(r, TaskConvalesce)
 	return 0, false
 }
 
-func (s *state) serveEnable(r *record, q queued) (api.Result, bool) {
+func (s *State) serveEnable(r *Record, q queued) (api.Result, bool) {
 	switch {
-	case s.frozen(r):
+	case s.Frozen(r):
 		return api.ResultFrozen, true
 	case r.State == api.ServiceFailed:
-		s.log(q.From.Node, LevelErr, r, "#43: Service %s has failed; can not start.", r.Name)
+		s.log(q.From.Node, platform.LevelErr, r, "#43: Service %s has failed; can not start.", r.Name)
 		return api.ResultFail, true
 	case r.State == api.ServiceMigrating || r.State.Running() || r.State == api.ServiceStopping ||
 		r.State == api.ServiceChecking:
-		s.choose(choiceDisabled, r.Name, false) // a node that is away may have saved otherwise
+		s.recordSetting(SettingDisabled, r.Name, false) // a node that is away may have saved otherwise
 		return api.ResultAlreadyRunning, true
 	case r.State == api.ServiceDisabled && q.Kind == StartRequest:
 		return api.ResultFail, true
-	case s.locked:
+	case s.Locked:
 		return api.ResultAgain, true
-	case !r.Known && len(s.unknownNodes()) > 0:
+	case !r.LocationKnown && len(s.UnknownNodes()) > 0:
 		return api.ResultFencePending, true
-	case !s.canDepend(r):
+	case !s.CanDepend(r):
 		return api.ResultDepend, true
 	}
 	return s.enable(r, q)
 }
 
 // enable starts a service on the node that a request prefers, or else on the best one.
-func (s *state) enable(r *record, q queued) (api.Result, bool) {
-	r.endWalk()
+func (s *State) enable(r *Record, q queued) (api.Result, bool) {
+	r.resetAttempt()
 	target := q.Target
 	if target == 0 && !q.Best {
 		target = q.From.Node
 	}
-	best, all := s.candidates(r, nil)
+	best, all := s.Candidates(r, nil)
 	if target != 0 && target != best {
 		switch s.may(r, target) {
 		case scheduler.Fits:
@@ -326,10 +329,10 @@ func (s *state) enable(r *record, q queued) (api.Result, bool) {
 			}
 		}
 	}
-	if best == 0 && s.policy.Central && s.pol(r).Exclusive > 0 && s.displace(r) {
-		s.choose(choiceDisabled, r.Name, false)
-		s.set(r, func() { r.State = api.ServiceStopped })
-		r.wait(q)
+	if best == 0 && s.Policy.Central && s.PolicyOf(r).Exclusive > 0 && s.displace(r) {
+		s.recordSetting(SettingDisabled, r.Name, false)
+		s.update(r, func() { r.State = api.ServiceStopped })
+		r.holdRequest(q)
 		return 0, false
 	}
 	if best == 0 {
@@ -338,76 +341,76 @@ func (s *state) enable(r *record, q queued) (api.Result, bool) {
 		}
 		return api.ResultNotRunnable, true
 	}
-	s.choose(choiceDisabled, r.Name, false)
-	r.wait(q)
+	s.recordSetting(SettingDisabled, r.Name, false)
+	r.holdRequest(q)
 	s.start(r, best, "enable was asked for", all)
 	return 0, false
 }
 
-func (s *state) serveStop(r *record, q queued) (api.Result, bool) {
-	next := thenStopped
+func (s *State) serveStop(r *Record, q queued) (api.Result, bool) {
+	next := AfterStopStay
 	if q.Kind == Disable {
-		next = thenDisabled
-		s.choose(choiceDisabled, r.Name, true)
+		next = afterStopDisable
+		s.recordSetting(SettingDisabled, r.Name, true)
 	}
 	switch r.State {
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
 		r.RetryAt = 0
-		if next == thenStopped {
-			s.set(r, func() { r.State = api.ServiceStopped })
+		if next == AfterStopStay {
+			s.update(r, func() { r.State = api.ServiceStopped })
 			return api.ResultOK, true
 		}
-		s.set(r, func() { r.State = api.ServiceDisabled })
-		s.log(q.From.Node, LevelNotice, r, "Service %s is disabled", r.Name)
+		s.update(r, func() { r.State = api.ServiceDisabled })
+		s.log(q.From.Node, platform.LevelNotice, r, "Service %s is disabled", r.Name)
 		return api.ResultOK, true
 	case api.ServiceDisabled, api.ServiceUninitialized:
-		if next == thenDisabled {
-			s.log(q.From.Node, LevelNotice, r, "Disabling disabled service %s", r.Name)
+		if next == afterStopDisable {
+			s.log(q.From.Node, platform.LevelNotice, r, "Disabling disabled service %s", r.Name)
 		}
-		if next != thenDisabled || r.FailedOn == 0 || s.isSilent(r.FailedOn) {
+		if next != afterStopDisable || r.StopFailedOn == 0 || s.isSilent(r.StopFailedOn) {
 			return api.ResultOK, true
 		}
 		// Its stop failed, and is tried once more.
 	case api.ServiceFailed:
-		if next != thenDisabled {
+		if next != afterStopDisable {
 			return api.ResultFail, true
 		}
-		s.log(q.From.Node, LevelDebug, r, "Stopping failed service %s", r.Name)
+		s.log(q.From.Node, platform.LevelDebug, r, "Stopping failed service %s", r.Name)
 	}
 	if r.State == api.ServiceFailed || r.State == api.ServiceDisabled {
-		on := s.node(r.FailedOn)
-		r.endWalk()
-		r.WasFailed = true
-		r.wait(q)
-		if !on.alive() {
+		on := s.Node(r.StopFailedOn)
+		r.resetAttempt()
+		r.RetriesFailedStop = true
+		r.holdRequest(q)
+		if !on.Alive() {
 			// Nobody can be asked to stop it: the person takes it on himself.
-			s.set(r, func() { r.Owner = r.FailedOn })
+			s.update(r, func() { r.Owner = r.StopFailedOn })
 			s.stopDoneFailed(r)
 			return 0, false
 		}
-		s.set(r, func() { r.Owner = on.ID })
-		r.Instance = on.Instance
-		s.stop(r, thenDisabled, api.ServiceStopping)
+		s.update(r, func() { r.Owner = on.ID })
+		r.OwnerInstance = on.Instance
+		s.Stop(r, afterStopDisable, api.ServiceStopping)
 		return 0, false
 	}
-	r.endWalk()
-	r.wait(q)
-	s.stop(r, next, api.ServiceStopping)
+	r.resetAttempt()
+	r.holdRequest(q)
+	s.Stop(r, next, api.ServiceStopping)
 	return 0, false
 }
 
-func (s *state) stopDoneFailed(r *record) {
-	r.Then = thenDisabled
+func (s *State) stopDoneFailed(r *Record) {
+	r.AfterStop = afterStopDisable
 	s.stopDone(r, false)
 }
 
-func (s *state) serveRelocate(r *record, q queued) (api.Result, bool) {
+func (s *State) serveRelocate(r *Record, q queued) (api.Result, bool) {
 	switch {
 	case r.State == api.ServiceDisabled || r.State == api.ServiceUninitialized:
 		return api.ResultInvalid, true
 	case r.State == api.ServiceFailed:
 		return api.ResultFail, true
-	case s.locked:
+	case s.Locked:
 		return api.ResultAgain, true
 	case r.State != api.ServiceStarted:
 		q.Kind, q.Best = Enable, q.Target == 0
@@ -429,34 +432,34 @@ func (s *state) serveRelocate(r *record, q queued) (api.Result, bool) {
 	if res := s.restartable(r, q); res != api.ResultOK {
 		return res, true
 	}
-	r.endWalk()
-	r.wait(q)
-	r.Target, r.Origin = target, r.Owner
-	s.stop(r, thenRelocate, api.ServiceStopping)
+	r.resetAttempt()
+	r.holdRequest(q)
+	r.Target, r.origin = target, r.Owner
+	s.Stop(r, afterStopRelocate, api.ServiceStopping)
 	return 0, false
 }
 
 // restartable says why nobody could start a service again after a request stopped it; OK
 // if somebody can. Older members find that out when it is stopped.
-func (s *state) restartable(r *record, q queued) api.Result {
-	if s.version < 2 {
+func (s *State) restartable(r *Record, q queued) api.Result {
+	if s.Version < 2 {
 		return api.ResultOK
 	}
-	if !s.canDepend(r) {
+	if !s.CanDepend(r) {
 		return api.ResultDepend
 	}
-	if next, _ := s.successor(q.Request, nil); next == 0 {
+	if next, _ := s.NextOwner(q.Request, nil); next == 0 {
 		return api.ResultRestored
 	}
 	return api.ResultOK
 }
 
-func (s *state) serveMigrate(r *record, q queued) (api.Result, bool) {
-	n := s.node(q.Target)
+func (s *State) serveMigrate(r *Record, q queued) (api.Result, bool) {
+	n := s.Node(q.Target)
 	switch {
-	case !s.pol(r).Migratory || n == nil:
+	case !s.PolicyOf(r).Migratory || n == nil:
 		return api.ResultInvalid, true
-	case !s.usable(n):
+	case !s.Usable(n):
 		return api.ResultNoNode, true
 	case r.Owner == n.ID && r.State == api.ServiceStarted:
 		return api.ResultOK, true
@@ -471,6 +474,37 @@ func (s *state) serveMigrate(r *record, q queued) (api.Result, bool) {
 		return api.ResultDepend, true
 	}
 	s.migrate(r, n.ID)
-	r.wait(q)
+	r.holdRequest(q)
 	return 0, false
+}
+
+// NextOwner is the node that would start a service after a request stopped it, 0 for
+// none; stops is false for a request that stops nothing now. Nodes in not are left out.
+func (s *State) NextOwner(q Request, not []cluster.NodeID) (next cluster.NodeID, stops bool) {
+	r := s.Records[q.Service]
+	if r == nil || !s.movable(r) {
+		return 0, false
+	}
+	switch {
+	case q.Kind == moveBetter && s.better(r, q.Target):
+		return q.Target, true
+	case q.Kind == Restart && s.mayKeep(r, r.Owner):
+		return r.Owner, true
+	case q.Kind != Restart && q.Kind != Relocate, q.Kind == Relocate && q.Target == r.Owner:
+		return 0, false
+	}
+	// As it will be when it is stopped.
+	x := *r
+	x.State, x.Owner, x.Tried = api.ServiceStopped, 0, append(slices.Clone(not), r.Owner)
+	next, _ = s.Candidates(&x, nil)
+	if q.Kind == Relocate && q.Target != 0 && s.may(&x, q.Target) == scheduler.Fits {
+		next = q.Target
+	}
+	return next, true
+}
+
+// movable reports whether a service is running and a request may stop it now.
+func (s *State) movable(r *Record) bool {
+	return r.State == api.ServiceStarted && r.Task == NoTask && !r.Removed && !s.Frozen(r) && !s.viewPending && !s.Locked &&
+		!s.OwnerLost(r)
 }

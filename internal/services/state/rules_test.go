@@ -1,4 +1,4 @@
-package executor
+package state
 
 import (
 	"fmt"
@@ -15,7 +15,7 @@ import (
 type world struct {
 	*planner
 	t   *testing.T
-	web *record
+	web *Record
 }
 
 // rule says what becomes of a world. Behind " | ", want may have a text for the log or for "haobox why".
@@ -27,7 +27,7 @@ type rule struct {
 
 func newWorld(t *testing.T) *world {
 	run, r := trio(t)
-	run.st.history = nil
+	run.st.History = nil
 	return &world{run, t, r}
 }
 
@@ -49,106 +49,109 @@ func checkRules(t *testing.T, rules []rule) {
 // String has the services with all that is unusual about them, and what was answered or asked for.
 func (w *world) String() string {
 	var all []string
-	for _, r := range w.st.ordered() {
-		text := describe(r)
+	for _, r := range w.st.OrderedRecords() {
+		text := r.Summary()
 		note := func(is bool, what ...any) {
 			if is {
 				text += ", " + fmt.Sprint(what...)
 			}
 		}
 		note(r.Flags != 0, strings.Join(r.Flags.Names(), " "))
-		note(r.Task == taskLook, "asks ", r.Look)
-		shown := r.Task == taskLook ||
+		note(r.Task == TaskProbe, "asks ", r.PendingProbes)
+		shown := r.Task == TaskProbe ||
 			slices.Contains([]api.ServiceState{api.ServiceStarting, api.ServiceStopping, api.ServiceRecoverable,
 				api.ServiceMigrating}, r.State)
-		note(r.Task != noTask && !shown, "busy")
-		note(r.Task == noTask && r.Then != thenStopped, "has a plan")
-		note(r.Origin != 0, "from ", r.Origin)
+		note(r.Task != NoTask && !shown, "busy")
+		note(r.Task == NoTask && r.AfterStop != AfterStopStay, "has a plan")
+		note(r.origin != 0, "from ", r.origin)
 		note(r.Target != 0, "to ", r.Target)
 		note(len(r.Tried) > 0, "tried ", r.Tried)
-		note(r.Looked, "is nowhere else")
-		note(r.FailedOn != 0, "may run on ", r.FailedOn)
-		note(!r.Known, "not known")
+		note(r.probed, "is nowhere else")
+		note(r.StopFailedOn != 0, "may run on ", r.StopFailedOn)
+		note(!r.LocationKnown, "not known")
 		note(r.RetryAt != 0, "again in ", r.RetryAt-w.now)
-		note(len(r.RestartTimes) > 0, len(r.RestartTimes), " restarts")
-		note(r.Reason != "", r.Reason)
+		note(len(r.restartTimes) > 0, len(r.restartTimes), " restarts")
+		note(r.FailureReason != "", r.FailureReason)
 		all = append(all, text)
 	}
-	for _, a := range w.st.replies {
-		if a.to.Node != 0 {
-			all = append(all, "= "+a.result.String())
+	for _, a := range w.st.Replies {
+		if a.To.Node != 0 {
+			all = append(all, "= "+a.Result.String())
 		}
 	}
-	for _, m := range w.st.moves {
+	for _, m := range w.st.Moves {
 		all = append(all, "move "+m.Service)
 	}
 	return strings.Join(all, "; ")
 }
 
 func (w *world) said() (text string) {
-	for _, d := range w.st.history {
+	for _, d := range w.st.History {
 		text += d.Cause + ": " + d.Why + "\n"
 	}
-	for _, n := range w.st.notes {
-		text += n.text + "\n"
+	for _, n := range w.st.Logs {
+		text += n.Text + "\n"
 	}
 	return text
 }
 
 // from applies a command of the first process of a node.
-func (w *world) from(id cluster.NodeID, encode func(stamp) []byte) {
-	if err := w.st.apply(members(id)[0], w.view, encode(w.stamp())); err != nil {
+func (w *world) from(id cluster.NodeID, encode func(Stamp) []byte) {
+	if err := w.st.Apply(members(id)[0], w.view, encode(w.stamp())); err != nil {
 		w.t.Error(err)
 	}
 }
 
 func (w *world) ask(kind Kind, target cluster.NodeID) {
-	w.from(3, requestMsg{1, Request{Kind: kind, Service: w.web.Name, Target: target}}.encode)
+	w.from(3, RequestMsg{1, Request{Kind: kind, Service: w.web.Name, Target: target}}.Encode)
 }
 
 // says lets a node report about web.
-func (w *world) says(id cluster.NodeID, cmd command, m doneMsg) {
-	m.service, m.epoch = w.web.Name, w.web.Epoch
-	w.from(id, func(s stamp) []byte { return m.encode(cmd, s) })
+func (w *world) says(id cluster.NodeID, cmd Command, m ReportMsg) {
+	m.Service, m.Epoch = w.web.Name, w.web.Epoch
+	w.from(id, func(s Stamp) []byte { return m.Encode(cmd, s) })
 }
 
 // done ends the owner's tasks, each with success or without.
 func (w *world) done(results ...bool) {
 	for _, ok := range results {
-		w.says(w.web.Owner, cmdDone, doneMsg{ok: ok})
+		w.says(w.web.Owner, CmdDone, ReportMsg{OK: ok})
 	}
 }
 
-func (w *world) checkFails() { w.says(w.web.Owner, cmdFail, doneMsg{}) }
+func (w *world) checkFails() { w.says(w.web.Owner, CmdFail, ReportMsg{}) }
 
 // notOn lets nodes look for web in vain.
 func (w *world) notOn(ids ...cluster.NodeID) {
 	for _, id := range ids {
-		w.says(id, cmdLooked, doneMsg{})
+		w.says(id, CmdProbed, ReportMsg{})
 	}
 }
 
 // goes takes a node out of the group.
 func (w *world) goes(id cluster.NodeID, why cluster.Reason) {
-	see(w.planner, w.view.Ring.Seq+4, why, remove(slices.Clone(w.view.Members), members(id)[0])...)
+	others := slices.DeleteFunc(slices.Clone(w.view.Members), func(m cluster.Member) bool { return m.Node == id })
+	see(w.planner, w.view.Ring.Seq+4, why, others...)
 }
 
 // has makes the state look at all services, because a node has the configuration.
-func (w *world) has(id cluster.NodeID) { w.from(id, haveMsg{config: w.st.policy.Version}.encode) }
+func (w *world) has(id cluster.NodeID) {
+	w.from(id, ConfigLoadedMsg{Version: w.st.Policy.Version}.Encode)
+}
 
 // configure sends a configuration with the same nodes, and all members have it.
-func (w *world) configure(version uint64, services ...svcPolicy) {
-	p := *w.st.policy
+func (w *world) configure(version uint64, services ...servicePolicy) {
+	p := *w.st.Policy
 	p.Version, p.Services = version, services
-	w.from(3, func(s stamp) []byte { return configMsg(s, &p) })
-	for _, n := range w.st.nodes {
-		n.Config = w.st.policy.Version
+	w.from(3, func(s Stamp) []byte { return ConfigMsg(s, &p) })
+	for _, n := range w.st.Nodes {
+		n.ConfigVersion = w.st.Policy.Version
 	}
 }
 
 func (w *world) removed() { w.configure(2) }
 
-func (w *world) pol() *svcPolicy { return w.st.pol(w.web) }
+func (w *world) pol() *servicePolicy { return w.st.PolicyOf(w.web) }
 
 func (w *world) guest() { w.pol().Migratory = true }
 
@@ -156,21 +159,21 @@ func (w *world) guest() { w.pol().Migratory = true }
 func (w *world) stopped() { w.web.State, w.web.Owner = api.ServiceStopped, 0 }
 
 // add adds a service that runs on a node, or is stopped if that is 0.
-func (w *world) add(name string, owner cluster.NodeID, p svcPolicy) *record {
+func (w *world) add(name string, owner cluster.NodeID, p servicePolicy) *Record {
 	p.Name = "service:" + name
-	r := &record{Service: Service{Name: p.Name, State: api.ServiceStopped, Transition: 1}, Known: true}
+	r := &Record{Service: Service{Name: p.Name, State: api.ServiceStopped, Transition: 1}, LocationKnown: true}
 	if owner != 0 {
-		r.State, r.Owner, r.Instance = api.ServiceStarted, owner, uint32(owner)
+		r.State, r.Owner, r.OwnerInstance = api.ServiceStarted, owner, uint32(owner)
 	}
-	w.st.records[p.Name], w.st.policy.Services = r, append(w.st.policy.Services, p)
-	w.st.setPolicy(w.st.policy)
+	w.st.Records[p.Name], w.st.Policy.Services = r, append(w.st.Policy.Services, p)
+	w.st.SetPolicy(w.st.Policy)
 	return r
 }
 
 // needsDisabled makes web depend on a service that is disabled.
 func (w *world) needsDisabled() {
 	w.pol().Depend = "service:db"
-	w.add("db", 0, svcPolicy{}).State = api.ServiceDisabled
+	w.add("db", 0, servicePolicy{}).State = api.ServiceDisabled
 }
 
 // prefers gives web an ordered failover domain with failback.
@@ -179,24 +182,24 @@ func (w *world) prefers(ids ...cluster.NodeID) {
 	for i, id := range ids {
 		d.Nodes = append(d.Nodes, scheduler.DomainNode{ID: id, Priority: i + 1})
 	}
-	w.st.policy.Domains, w.pol().Domain = []scheduler.Domain{d}, "d"
+	w.st.Policy.Domains, w.pol().Domain = []scheduler.Domain{d}, "d"
 }
 
 func (w *world) standby(ids ...cluster.NodeID) {
 	for _, id := range ids {
-		w.st.node(id).Standby = true
+		w.st.Node(id).Standby = true
 	}
 }
 
-func (w *world) disarm() { w.st.disarmed = w.now + 60 }
+func (w *world) disarm() { w.st.DisarmedUntil = w.now + 60 }
 
 // event adds an event that disables a service.
 func (w *world) event(central bool, ev trigger, disable string) {
 	ev.ServiceOwner, ev.Orders = -1, []order{{Kind: Disable, Service: "service:" + disable}}
-	w.st.policy.Central, w.st.policy.Triggers = central, append(w.st.policy.Triggers, ev)
+	w.st.Policy.Central, w.st.Policy.Triggers = central, append(w.st.Policy.Triggers, ev)
 }
 
-func farewell(s stamp) []byte { return newWriter(cmdLeaving, s).Bytes() }
+func farewell(s Stamp) []byte { return NewWriter(CmdLeaving, s).Bytes() }
 
 func whenWeb(state api.ServiceState) trigger {
 	return trigger{Class: classService, Service: "service:web", ServiceState: int(state)}
@@ -205,13 +208,13 @@ func whenWeb(state api.ServiceState) trigger {
 func TestRules_Start(t *testing.T) {
 	checkRules(t, []rule{
 		{"a start ends the reason of the last failure", func(w *world) {
-			w.says(1, cmdFail, doneMsg{reason: "no disk"})
+			w.says(1, CmdFail, ReportMsg{Reason: "no disk"})
 			w.done(true, true)
 		}, "web started on 1"},
 		{"a failed start is stopped", func(w *world) {
 			w.ask(Restart, 0)
 			w.done(true)
-			w.web.Known = false
+			w.web.LocationKnown = false
 			w.done(false)
 		},
 			"web recoverable on 1, tried [1]"},
@@ -223,7 +226,7 @@ func TestRules_Start(t *testing.T) {
 			w.done(true)
 		}, "web started on 1; = Success"},
 		{"a restart goes on elsewhere if the owner leaves",
-			func(w *world) { w.ask(Restart, 0); w.st.node(1).Leaving = true; w.done(true) },
+			func(w *world) { w.ask(Restart, 0); w.st.Node(1).Leaving = true; w.done(true) },
 			"web starting on 3, tried [1]"},
 		{"a restart ends if the dependency has stopped", func(w *world) {
 			w.ask(Restart, 0)
@@ -233,11 +236,11 @@ func TestRules_Start(t *testing.T) {
 			"web stopped, again in 60; db disabled; = Operation violates dependency rule"},
 		{"a service that this side has stopped starts, although a node has failed", func(w *world) {
 			w.goes(2, cluster.Failed)
-			w.says(1, cmdChanged, doneMsg{ok: true})
+			w.says(1, CmdChanged, ReportMsg{OK: true})
 			w.done(true)
 		}, "web starting on 3 | its configuration changed"},
 		{"nothing starts before the state knows who has gone", func(w *world) {
-			w.says(1, cmdChanged, doneMsg{ok: true})
+			w.says(1, CmdChanged, ReportMsg{OK: true})
 			w.view.Members = members(1, 3)
 			w.done(true)
 		}, "web stopped"},
@@ -248,27 +251,27 @@ func TestRules_Start(t *testing.T) {
 func TestRules_StartsAreNumbered(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	first := w.web.StartedAt
+	first := w.web.startSerial
 	w.ask(Restart, 0)
 	w.done(true, true)
 	w.guest()
 	w.checkFails()
-	w.says(2, cmdLooked, doneMsg{ok: true})
-	if w.web.StartedAt != first+2 || first != 2 {
-		t.Errorf("the second start has the number %d, and the fourth %d", first, w.web.StartedAt)
+	w.says(2, CmdProbed, ReportMsg{OK: true})
+	if w.web.startSerial != first+2 || first != 2 {
+		t.Errorf("the second start has the number %d, and the fourth %d", first, w.web.startSerial)
 	}
 }
 
 func TestRules_Stop(t *testing.T) {
 	used := func(w *world) {
-		w.web.Flags, w.web.RestartTimes, w.web.Reason, w.web.Known = api.FlagPartial, []int64{1}, "old", false
+		w.web.Flags, w.web.restartTimes, w.web.FailureReason, w.web.LocationKnown = api.FlagPartial, []int64{1}, "old", false
 	}
 	checkRules(t, []rule{
 		{"a stop keeps the count of restarts", func(w *world) { used(w); w.ask(UserStop, 0); w.done(true) },
 			"web stopped, 1 restarts; = Success"},
 		{"disabling ends it", func(w *world) { used(w); w.ask(Disable, 0); w.done(true) }, "web disabled; = Success"},
 		{"a stop proves nothing about another node", func(w *world) {
-			w.web.FailedOn = 2
+			w.web.StopFailedOn = 2
 			w.ask(Disable, 0)
 			w.done(true)
 		},
@@ -277,7 +280,7 @@ func TestRules_Stop(t *testing.T) {
 			"web failed, may run on 1; = Aborted; service failed"},
 		{"the owner joins again, and cannot stop it", func(w *world) {
 			w.ask(UserStop, 0)
-			w.from(1, joinMsg{life: 2, config: 1, failed: []string{w.web.Name}}.encode)
+			w.from(1, JoinMsg{Serial: 2, ConfigVersion: 1, Failed: []string{w.web.Name}}.Encode)
 		}, "web failed, may run on 1; = Failure"},
 		{"the second stop fails too", func(w *world) {
 			w.checkFails()
@@ -288,7 +291,7 @@ func TestRules_Stop(t *testing.T) {
 		}, "web disabled, may run on 1; = Warning; see system logs | though its stop failed again"},
 		{"the owner leaves", func(w *world) { w.from(1, farewell); w.done(true) },
 			"web starting on 3 | node lnx1 leaves"},
-		{"and services are locked", func(w *world) { w.st.locked = true; w.from(1, farewell); w.done(true) },
+		{"and services are locked", func(w *world) { w.st.Locked = true; w.from(1, farewell); w.done(true) },
 			"web stopped"},
 		{"a request waits for the one before it", func(w *world) {
 			w.ask(Restart, 0)
@@ -321,7 +324,7 @@ func TestRules_Removed(t *testing.T) {
 		{"it causes no event", func(w *world) {
 			w.checkFails()
 			w.removed()
-			w.add("db", 2, svcPolicy{})
+			w.add("db", 2, servicePolicy{})
 			w.event(true, whenWeb(api.ServiceRecovering), "db")
 			w.done(true)
 		}, "db started on 2"},
@@ -336,7 +339,7 @@ func TestRules_Removed(t *testing.T) {
 		{"a guest is not started after the look",
 			func(w *world) { w.guest(); w.stopped(); w.ask(Enable, 1); w.removed(); w.notOn(2, 3) }, gone},
 		{"it is back before its stop has ended", back, "web starting on 3"},
-		{"older releases forget it then", func(w *world) { w.st.version = 2; back(w) }, ""},
+		{"older releases forget it then", func(w *world) { w.st.Version = 2; back(w) }, ""},
 	})
 }
 
@@ -347,7 +350,7 @@ func TestRules_Migration(t *testing.T) {
 		{"it fails without harm", func(w *world) {
 			w.guest()
 			w.ask(Migrate, 2)
-			w.says(1, cmdDone, doneMsg{code: 7})
+			w.says(1, CmdDone, ReportMsg{Code: 7})
 		},
 			"web started on 1; = Failure | the migration failed with 7"},
 	})
@@ -358,7 +361,7 @@ func TestRules_Recovery(t *testing.T) {
 		return func(w *world) {
 			w.pol().Recovery, w.pol().MaxRestarts, w.pol().RestartExpire = policy, most, 100
 			for _, d := range ago {
-				w.web.RestartTimes = append(w.web.RestartTimes, w.now-d)
+				w.web.restartTimes = append(w.web.restartTimes, w.now-d)
 			}
 			w.checkFails()
 			w.done(true)
@@ -374,7 +377,7 @@ func TestRules_Recovery(t *testing.T) {
 	}
 	startFails := func(version uint8, policy recovery) func(*world) {
 		return func(w *world) {
-			w.st.version, w.pol().Recovery = version, policy
+			w.st.Version, w.pol().Recovery = version, policy
 			w.ask(Restart, 0)
 			w.done(true, false, true)
 		}
@@ -405,7 +408,7 @@ func TestRules_Recovery(t *testing.T) {
 		{"only with central processing", event(false, true, "web"), "web starting on 1"},
 		{"it chooses the node for a guest", func(w *world) {
 			w.event(true, whenWeb(api.ServiceRecovering), "")
-			w.st.policy.Triggers[0].Orders = []order{{Kind: Enable, Service: w.web.Name, On: 2}}
+			w.st.Policy.Triggers[0].Orders = []order{{Kind: Enable, Service: w.web.Name, On: 2}}
 			w.checkFails()
 			w.guest()
 			w.done(true)
@@ -423,16 +426,16 @@ func TestRules_Relocation(t *testing.T) {
 		{"the start fails", while(func(*world) {}, false, true), "web starting on 3, from 1, to 2, tried [1 2]"},
 		{"the target goes on standby", while(func(w *world) { w.standby(2) }),
 			"web starting on 3, from 1, to 2, tried [1]"},
-		{"a lock", while(func(w *world) { w.st.locked = true }), later + "= Temporary failure; try again"},
+		{"a lock", while(func(w *world) { w.st.Locked = true }), later + "= Temporary failure; try again"},
 		{"rgmanager is disarmed", while((*world).disarm), later + "= Temporary failure; try again"},
-		{"no node is left", while(func(w *world) { w.standby(2, 3); w.st.node(1).Leaving = true }),
+		{"no node is left", while(func(w *world) { w.standby(2, 3); w.st.Node(1).Leaving = true }),
 			later + "= Failure"},
 		{"exclusive services take all nodes", func(w *world) {
 			w.guest()
 			w.stopped()
 			w.ask(Enable, 1)
 			for id := range cluster.NodeID(3) {
-				w.add(fmt.Sprint("x", id+1), id+1, svcPolicy{Exclusive: 1})
+				w.add(fmt.Sprint("x", id+1), id+1, servicePolicy{Exclusive: 1})
 			}
 			w.notOn(2, 3)
 		}, later + "x1 started on 1; x2 started on 2; x3 started on 3; = Service not runnable: cannot run exclusive"},
@@ -449,22 +452,22 @@ func TestRules_Look(t *testing.T) {
 	}
 	found := func(from cluster.Member, service string, age uint64) func(*world) {
 		return missed(func(w *world) {
-			m := doneMsg{service: service, epoch: w.web.Epoch - age, ok: true}
-			w.send(&node{ID: from.Node, Instance: from.Instance}, m.encode(cmdLooked, w.stamp()))
+			m := ReportMsg{Service: service, Epoch: w.web.Epoch - age, OK: true}
+			w.send(&Node{ID: from.Node, Instance: from.Instance}, m.Encode(CmdProbed, w.stamp()))
 		})
 	}
 	const again, waits = "web stopped, again in 60; = Temporary failure; try again", "web started on 1, asks [2 3]"
 	two := members(2)[0]
 	checkRules(t, []rule{
-		{"a lock", enable(func(w *world) { w.st.locked = true }), again},
+		{"a lock", enable(func(w *world) { w.st.Locked = true }), again},
 		{"rgmanager is disarmed", enable((*world).disarm), again},
-		{"a node is in doubt", enable(func(w *world) { w.st.doubt(w.st.ensureNode(4)) }),
+		{"a node is in doubt", enable(func(w *world) { w.st.MarkServicesUnknown(w.st.EnsureNode(4)) }),
 			"web stopped, not known, again in 60; = Fencing operation pending; try again later"},
 		{"the dependency stops", enable((*world).needsDisabled),
 			"web stopped, again in 60; db disabled; = Operation violates dependency rule"},
 		{"the target goes on standby, and has to look too", enable(func(w *world) { w.standby(1) }),
 			"web stopped, asks [1 2]"},
-		{"older releases do not ask it", enable(func(w *world) { w.standby(1); w.st.version = 2 }),
+		{"older releases do not ask it", enable(func(w *world) { w.standby(1); w.st.Version = 2 }),
 			"web starting on 3"},
 		{"a restart does not wait for a failed node", func(w *world) {
 			w.guest()
@@ -490,14 +493,14 @@ func TestRules_Look(t *testing.T) {
 		{"by a node that was not asked", found(members(1)[0], "service:web", 0), waits},
 		{"by another process", found(cluster.Member{Node: 2, Instance: 9}, "service:web", 0), waits},
 		{"by one that has failed",
-			missed(func(w *world) { w.goes(2, cluster.Failed); w.says(2, cmdLooked, doneMsg{ok: true}) }), waits},
+			missed(func(w *world) { w.goes(2, cluster.Failed); w.says(2, CmdProbed, ReportMsg{OK: true}) }), waits},
 		{"another guest is found", found(two, "vm:other", 0), waits},
 		{"it is found during a relocation, and what needs it starts", func(w *world) {
 			w.guest()
 			w.ask(Relocate, 2)
-			w.add("app", 0, svcPolicy{Depend: w.web.Name})
+			w.add("app", 0, servicePolicy{Depend: w.web.Name})
 			w.done(true)
-			w.says(3, cmdLooked, doneMsg{ok: true})
+			w.says(3, CmdProbed, ReportMsg{OK: true})
 		}, "web started on 3; app starting on 2; = Success"},
 	})
 }
@@ -507,13 +510,13 @@ func TestRules_LastOwnerOfAFoundGuest(t *testing.T) {
 	w := newWorld(t)
 	w.guest()
 	w.checkFails()
-	w.says(2, cmdLooked, doneMsg{ok: true})
+	w.says(2, CmdProbed, ReportMsg{OK: true})
 	if w.web.LastOwner != 1 {
 		t.Errorf("after a move by hand it is %d", w.web.LastOwner)
 	}
 	w.ask(Restart, 0)
 	w.done(true)
-	w.says(3, cmdLooked, doneMsg{ok: true})
+	w.says(3, CmdProbed, ReportMsg{OK: true})
 	if w.web.LastOwner != 2 {
 		t.Errorf("after a start by hand it is %d", w.web.LastOwner)
 	}
@@ -533,22 +536,22 @@ func TestRules_Moves(t *testing.T) {
 	}
 	checkRules(t, []rule{
 		{"from a node on standby", standby(func(*world) {}), stays + "; move service:web"},
-		{"not during a lock", standby(func(w *world) { w.st.locked = true }), stays},
+		{"not during a lock", standby(func(w *world) { w.st.Locked = true }), stays},
 		{"not if it is frozen", standby(func(w *world) { w.web.Flags = api.FlagFrozen }), stays + ", frozen"},
-		{"not if it is busy", standby(func(w *world) { w.web.Task = taskConvalesce }), stays + ", busy"},
+		{"not if it is busy", standby(func(w *world) { w.web.Task = TaskConvalesce }), stays + ", busy"},
 		{"not if its owner has failed", standby(func(w *world) { w.goes(1, cluster.Failed) }), stays},
 		{"not when a node goes", func(w *world) { w.standby(1); w.goes(2, cluster.Died) }, stays},
-		{"to a better node, which is asked first", better(func(w *world) { w.st.version = 2 }),
+		{"to a better node, which is asked first", better(func(w *world) { w.st.Version = 2 }),
 			stays + "; move service:web"},
-		{"older releases do not ask", better(func(w *world) { w.st.version = 1 }),
+		{"older releases do not ask", better(func(w *world) { w.st.Version = 1 }),
 			"web stopping on 1, from 1, to 2 | likes lnx2 better"},
 		{"not if its owner has failed, either", better(func(w *world) { w.goes(1, cluster.Failed) }), stays},
 		{"not to an exclusive service",
-			better(func(w *world) { w.add("db", 2, svcPolicy{Exclusive: 1}) }), stays + "; db started on 2"},
+			better(func(w *world) { w.add("db", 2, servicePolicy{Exclusive: 1}) }), stays + "; db started on 2"},
 		{"not to the second best node", second(func(*world) {}), stays},
 		{"unless the best one is on standby", second(func(w *world) { w.standby(3) }), stays + "; move service:web"},
 		{"or leaves", second(func(w *world) { w.from(3, farewell) }), stays + "; move service:web"},
-		{"or has not joined", second(func(w *world) { w.st.node(3).Joined = false }), stays + "; move service:web"},
+		{"or has not joined", second(func(w *world) { w.st.Node(3).Joined = false }), stays + "; move service:web"},
 		{"a guest migrates", better((*world).guest),
 			"web migrating on 1, to 2 | Migrating service:web to better node lnx2"},
 	})
@@ -560,14 +563,14 @@ func TestRules_StoppedServices(t *testing.T) {
 	}
 	// Node 2 is preferred for a new service, but does not have the configuration yet.
 	fresh := func(change func(w *world)) func(*world) {
-		return consider(func(w *world) { w.prefers(2, 1); w.web.Transition, w.st.node(2).Config = 0, 0; change(w) })
+		return consider(func(w *world) { w.prefers(2, 1); w.web.Transition, w.st.Node(2).ConfigVersion = 0, 0; change(w) })
 	}
 	// Only node 2 can run web, and it runs the exclusive service db. The lower number is the stronger one.
 	crowded := func(central bool, web, db int) func(*world) {
 		return consider(func(w *world) {
 			w.standby(1, 3)
-			w.st.policy.Central, w.pol().Exclusive = central, web
-			w.add("db", 2, svcPolicy{Exclusive: db})
+			w.st.Policy.Central, w.pol().Exclusive = central, web
+			w.add("db", 2, servicePolicy{Exclusive: db})
 		})
 	}
 	retry := func(in int64, change func(w *world)) func(*world) {
@@ -575,7 +578,7 @@ func TestRules_StoppedServices(t *testing.T) {
 			w.stopped()
 			w.web.RetryAt = w.now + in
 			change(w)
-			w.from(1, func(s stamp) []byte { return newWriter(cmdRetry, s).Bytes() })
+			w.from(1, func(s Stamp) []byte { return NewWriter(CmdRetry, s).Bytes() })
 		}
 	}
 	nothing := func(*world) {}
@@ -583,24 +586,24 @@ func TestRules_StoppedServices(t *testing.T) {
 	checkRules(t, []rule{
 		{"it starts", consider(nothing), "web starting on 3"},
 		{"not if it is disabled", consider(func(w *world) { w.web.State = api.ServiceDisabled }), "web disabled"},
-		{"not while it is looked for", consider(func(w *world) { w.web.Task = taskLook }), "web stopped, asks []"},
+		{"not while it is looked for", consider(func(w *world) { w.web.Task = TaskProbe }), "web stopped, asks []"},
 		{"not if it is frozen", consider(func(w *world) { w.web.Flags = api.FlagFrozen }), "web stopped, frozen"},
 		{"not if it is removed", consider(func(w *world) { w.web.Removed = true }), "web stopped"},
-		{"not during a lock", consider(func(w *world) { w.st.locked = true }), "web stopped"},
+		{"not during a lock", consider(func(w *world) { w.st.Locked = true }), "web stopped"},
 
 		{"a new one waits for its failover domain", fresh(nothing), "web stopped, again in 5"},
 		{"the wait does not grow", fresh(func(w *world) { w.web.RetryAt = w.now + 1 }), "web stopped, again in 1"},
 		{"it ends", fresh(func(w *world) { w.web.RetryAt = w.now }), "web starting on 1"},
 		{"an old one does not wait", fresh(func(w *world) { w.web.Transition = 1 }), "web starting on 1"},
-		{"nor do older releases", fresh(func(w *world) { w.st.version = 2 }), "web starting on 1"},
+		{"nor do older releases", fresh(func(w *world) { w.st.Version = 2 }), "web starting on 1"},
 
 		{"a stronger exclusive service makes room", crowded(true, 1, 2), "web stopped; db stopping on 2"},
 		{"only with central processing", crowded(false, 1, 2), noRoom},
 		{"a weaker one does not", crowded(true, 2, 1), noRoom},
 		{"nor one that is not exclusive", crowded(true, 0, 2), noRoom},
 		{"nor one that has room", consider(func(w *world) {
-			w.st.policy.Central, w.pol().Exclusive = true, 1
-			w.add("db", 2, svcPolicy{Exclusive: 2})
+			w.st.Policy.Central, w.pol().Exclusive = true, 1
+			w.add("db", 2, servicePolicy{Exclusive: 2})
 		}), "web starting on 3; db started on 2"},
 
 		{"it is tried again", retry(0, nothing), "web starting on 3 | retry: best node"},
@@ -608,10 +611,10 @@ func TestRules_StoppedServices(t *testing.T) {
 		{"not after a person has stopped it", retry(0, func(w *world) { w.web.RetryAt = 0 }), "web stopped"},
 		{"not if it is disabled by then", retry(0, func(w *world) { w.web.State = api.ServiceDisabled }),
 			"web disabled, again in 0"},
-		{"not during a look", retry(0, func(w *world) { w.web.Task = taskLook }), "web stopped, asks [], again in 0"},
+		{"not during a look", retry(0, func(w *world) { w.web.Task = TaskProbe }), "web stopped, asks [], again in 0"},
 		{"once, if no node is there", retry(0, func(w *world) { w.standby(1, 2, 3) }), "web stopped"},
 		{"and again, if there is no room",
-			retry(0, func(w *world) { w.standby(1, 3); w.add("db", 2, svcPolicy{Exclusive: 1}) }), noRoom},
+			retry(0, func(w *world) { w.standby(1, 3); w.add("db", 2, servicePolicy{Exclusive: 1}) }), noRoom},
 
 		{"a node has the configuration", func(w *world) { w.stopped(); w.has(2) },
 			"web starting on 3 | configuration 1 on lnx2"},
@@ -627,23 +630,23 @@ func TestRules_OwnerKeepsIt(t *testing.T) {
 	const stops, refused = "web stopping on 1", "= Failed; service running on original owner"
 	checkRules(t, []rule{
 		{"an exclusive service is not in its own way", restart(func(w *world) { w.pol().Exclusive = 1 }), stops},
-		{"another one is", restart(func(w *world) { w.add("db", 1, svcPolicy{Exclusive: 1}) }),
+		{"another one is", restart(func(w *world) { w.add("db", 1, servicePolicy{Exclusive: 1}) }),
 			"web started on 1; db started on 1; " + refused},
 		{"the owner is on standby", restart(func(w *world) { w.standby(1) }), stops},
-		{"and has another configuration", restart(func(w *world) { w.standby(1); w.st.node(1).Sum++ }),
+		{"and has another configuration", restart(func(w *world) { w.standby(1); w.st.Node(1).ConfigSum++ }),
 			"web started on 1; " + refused},
 	})
 }
 
 func TestRules_WhyANodeIsNotTaken(t *testing.T) {
 	t.Parallel()
-	for want, change := range map[scheduler.Verdict]func(n *node){
-		scheduler.NotMember:   func(n *node) { n.Joined = false },
-		scheduler.NotQuorate:  func(n *node) { n.Joined, n.Quorate = false, false },
-		scheduler.OtherConfig: func(n *node) { n.Config++ },
+	for want, change := range map[scheduler.Verdict]func(n *Node){
+		scheduler.NotMember:   func(n *Node) { n.Joined = false },
+		scheduler.NotQuorate:  func(n *Node) { n.Joined, n.Quorate = false, false },
+		scheduler.OtherConfig: func(n *Node) { n.ConfigVersion++ },
 	} {
 		w := newWorld(t)
-		change(w.st.node(2))
+		change(w.st.Node(2))
 		if w.st.may(w.web, 2) != want {
 			t.Errorf("%q, want %q", w.st.may(w.web, 2), want)
 		}
@@ -652,12 +655,12 @@ func TestRules_WhyANodeIsNotTaken(t *testing.T) {
 
 func TestRules_Dependencies(t *testing.T) {
 	missing := func(central, soft bool) func(*world) {
-		return func(w *world) { w.needsDisabled(); w.st.policy.Central, w.pol().DependSoft = central, soft; w.has(2) }
+		return func(w *world) { w.needsDisabled(); w.st.Policy.Central, w.pol().DependSoft = central, soft; w.has(2) }
 	}
 	checkRules(t, []rule{
 		{"a soft one may stop", missing(true, true), "web started on 1; db disabled"},
 		{"also without central processing", missing(false, true), "web started on 1; db disabled"},
-		{"but not with older releases", func(w *world) { w.st.version = 3; missing(false, true)(w) },
+		{"but not with older releases", func(w *world) { w.st.Version = 3; missing(false, true)(w) },
 			"web stopping on 1; db disabled"},
 		{"a hard one may not", missing(true, false), "web stopping on 1; db disabled"},
 		{"a frozen service runs on", func(w *world) { w.web.Flags = api.FlagFrozen; missing(false, false)(w) },
@@ -666,8 +669,8 @@ func TestRules_Dependencies(t *testing.T) {
 			"web started on 1"},
 		{"a start releases only what needs it", func(w *world) {
 			w.ask(Restart, 0)
-			w.add("app", 0, svcPolicy{Depend: w.web.Name})
-			w.add("other", 0, svcPolicy{})
+			w.add("app", 0, servicePolicy{Depend: w.web.Name})
+			w.add("other", 0, servicePolicy{})
 			w.done(true, true)
 		}, "web started on 1; app starting on 3; other stopped; = Success"},
 	})
@@ -683,7 +686,7 @@ func TestRules_Events(t *testing.T) {
 	}
 	comes, goes := func(w *world) { w.has(2) }, func(w *world) { w.goes(2, cluster.Left) }
 	db := func(central bool, state api.ServiceState, then func(w *world)) func(*world) {
-		return func(w *world) { w.add("db", 2, svcPolicy{}); w.event(central, whenWeb(state), "db"); then(w) }
+		return func(w *world) { w.add("db", 2, servicePolicy{}); w.event(central, whenWeb(state), "db"); then(w) }
 	}
 	checkRules(t, []rule{
 		{"a node comes, and the policy is left out", node2(true, 1, comes), "web stopped"},
@@ -693,11 +696,11 @@ func TestRules_Events(t *testing.T) {
 			"web recoverable on 1; db stopping on 2"},
 		{"only with central processing, too", db(false, api.ServiceRecoverable, (*world).checkFails),
 			"web recoverable on 1; db started on 2"},
-		{"a flag is no event", db(true, api.ServiceStarted, func(w *world) { w.says(1, cmdPartial, doneMsg{}) }),
+		{"a flag is no event", db(true, api.ServiceStarted, func(w *world) { w.says(1, CmdPartial, ReportMsg{}) }),
 			"web started on 1, partial; db started on 2"},
 		{"what the policy does is one", func(w *world) {
-			w.add("x", 0, svcPolicy{Exclusive: 2})
-			w.add("db", 2, svcPolicy{})
+			w.add("x", 0, servicePolicy{Exclusive: 2})
+			w.add("db", 2, servicePolicy{})
 			w.event(true, trigger{Class: classService, Service: "service:x", ServiceState: int(api.ServiceStarting)},
 				"db")
 			w.checkFails()
@@ -711,14 +714,14 @@ func TestRules_Isolated(t *testing.T) {
 	for name, change := range map[string]func(w *world){
 		"":                   func(*world) {},
 		"work is left":       func(w *world) { w.st.settled = false },
-		"central processing": func(w *world) { w.st.policy.Central = true },
+		"central processing": func(w *world) { w.st.Policy.Central = true },
 		"it is removed":      func(w *world) { w.web.Removed = true },
 		"a request waits":    func(w *world) { w.web.Queue = make([]queued, 1) },
 	} {
 		w := newWorld(t)
 		change(w)
-		w.says(1, cmdPartial, doneMsg{})
-		if (w.st.only != nil) != (name == "") {
+		w.says(1, CmdPartial, ReportMsg{})
+		if (w.st.Only != nil) != (name == "") {
 			t.Errorf("%q: only web is looked at: %v", name, name != "")
 		}
 	}
@@ -726,58 +729,58 @@ func TestRules_Isolated(t *testing.T) {
 
 func TestRules_IgnoredCommands(t *testing.T) {
 	const same = "web started on 1"
-	tooLong := func(encode func(stamp) []byte) func(*world) {
-		return func(w *world) { _ = w.st.apply(members(1)[0], w.view, append(encode(w.stamp()), 0)); w.has(2) }
+	tooLong := func(encode func(Stamp) []byte) func(*world) {
+		return func(w *world) { _ = w.st.Apply(members(1)[0], w.view, append(encode(w.stamp()), 0)); w.has(2) }
 	}
-	busy := func(cmd command) func(*world) {
-		return func(w *world) { w.web.Task = taskConvalesce; w.says(1, cmd, doneMsg{}) }
+	busy := func(cmd Command) func(*world) {
+		return func(w *world) { w.web.Task = TaskConvalesce; w.says(1, cmd, ReportMsg{}) }
 	}
 	// Node 2 has an old configuration, and is the only one that could run web.
-	have := func(change func(n *node)) func(*world) {
+	have := func(change func(n *Node)) func(*world) {
 		return func(w *world) {
-			n := w.st.node(2)
+			n := w.st.Node(2)
 			w.stopped()
 			w.standby(1, 3)
 			change(n)
-			n.Config = 0
+			n.ConfigVersion = 0
 			w.has(2)
-			n.Joined, n.Instance, w.st.behind = true, 2, false
+			n.Joined, n.Instance, w.st.viewPending = true, 2, false
 			w.st.consider(w.web)
 		}
 	}
 	checkRules(t, []rule{
 		{"a request that cannot be read",
-			tooLong(requestMsg{1, Request{Kind: Disable, Service: "service:web"}}.encode), same},
+			tooLong(RequestMsg{1, Request{Kind: Disable, Service: "service:web"}}.Encode), same},
 		{"a farewell that cannot be read", tooLong(farewell), same},
 		{"an older configuration", func(w *world) { w.configure(0) }, same},
 		{"another one of the same version", func(w *world) { w.configure(1) }, same},
-		{"a configuration is loaded", have(func(*node) {}), "web starting on 2"},
-		{"by a node that has not joined", have(func(n *node) { n.Joined = false }), "web stopped"},
-		{"by an earlier process", have(func(n *node) { n.Instance++ }), "web stopped"},
+		{"a configuration is loaded", have(func(*Node) {}), "web starting on 2"},
+		{"by a node that has not joined", have(func(n *Node) { n.Joined = false }), "web stopped"},
+		{"by an earlier process", have(func(n *Node) { n.Instance++ }), "web stopped"},
 		{"reports about an unknown service", func(w *world) {
-			w.st.silent = []cluster.NodeID{1}
-			w.from(1, func(s stamp) []byte { return doneMsg{service: "service:none"}.encode(cmdDone, s) })
-			w.from(1, func(s stamp) []byte { return checkMsg{service: "service:none"}.encode(cmdChecked, s) })
+			w.st.Silent = []cluster.NodeID{1}
+			w.from(1, func(s Stamp) []byte { return ReportMsg{Service: "service:none"}.Encode(CmdDone, s) })
+			w.from(1, func(s Stamp) []byte { return CheckMsg{Service: "service:none"}.Encode(CmdValidated, s) })
 		}, same},
 		{"a report of another node whose process has the same number", func(w *world) {
-			w.send(&node{ID: 2, Instance: 1},
-				doneMsg{service: w.web.Name, epoch: w.web.Epoch}.encode(cmdFail, w.stamp()))
+			w.send(&Node{ID: 2, Instance: 1},
+				ReportMsg{Service: w.web.Name, Epoch: w.web.Epoch}.Encode(CmdFail, w.stamp()))
 		}, same},
 		{"a failed check of a frozen service", func(w *world) { w.web.Flags = api.FlagFrozen; w.checkFails() },
 			same + ", frozen"},
-		{"of a busy one", busy(cmdFail), same + ", busy"},
-		{"a change of a busy one", busy(cmdChanged), same + ", busy"},
-		{"news of one that is not started", func(w *world) { w.ask(UserStop, 0); w.says(1, cmdPartial, doneMsg{}) },
+		{"of a busy one", busy(CmdFail), same + ", busy"},
+		{"a change of a busy one", busy(CmdChanged), same + ", busy"},
+		{"news of one that is not started", func(w *world) { w.ask(UserStop, 0); w.says(1, CmdPartial, ReportMsg{}) },
 			"web stopping on 1"},
 		{"only the end of a task proves an older release's stop", func(w *world) {
-			w.st.silent, w.web.State, w.web.Owner, w.web.FailedOn = []cluster.NodeID{1}, api.ServiceDisabled, 0, 1
-			w.from(1, func(s stamp) []byte {
-				return doneMsg{service: w.web.Name, epoch: w.web.Epoch + 1, ok: true}.encode(cmdPartial, s)
+			w.st.Silent, w.web.State, w.web.Owner, w.web.StopFailedOn = []cluster.NodeID{1}, api.ServiceDisabled, 0, 1
+			w.from(1, func(s Stamp) []byte {
+				return ReportMsg{Service: w.web.Name, Epoch: w.web.Epoch + 1, OK: true}.Encode(CmdPartial, s)
 			})
 		}, "web disabled, may run on 1"},
 		{"a repeated command finishes what was left", func(w *world) {
-			w.st.node(1).Leaving, w.st.settled = true, false
-			w.from(3, safeMsg{node: 2}.encode)
+			w.st.Node(1).Leaving, w.st.settled = true, false
+			w.from(3, SafeMsg{Node: 2}.Encode)
 		}, "web stopping on 1"},
 	})
 }
@@ -785,15 +788,15 @@ func TestRules_IgnoredCommands(t *testing.T) {
 func TestRules_Configuration(t *testing.T) {
 	checkRules(t, []rule{
 		{"the first one may have the version 0", func(w *world) {
-			p := *w.st.policy
-			p.Version, w.st = 0, newState()
-			w.from(1, func(s stamp) []byte { return configMsg(s, &p) })
+			p := *w.st.Policy
+			p.Version, w.st = 0, New()
+			w.from(1, func(s Stamp) []byte { return ConfigMsg(s, &p) })
 		}, "web stopped, not known"},
 		{"a new node may run a missed guest, whatever was said of it before", func(w *world) {
-			p := *w.st.policy
+			p := *w.st.Policy
 			p.Version, p.Nodes = 2, append(p.Nodes, nodeName{4, "lnx4"})
-			w.from(1, func(s stamp) []byte { return configMsg(s, &p) })
-			w.from(1, safeMsg{node: 4, ring: 3}.encode)
+			w.from(1, func(s Stamp) []byte { return ConfigMsg(s, &p) })
+			w.from(1, SafeMsg{Node: 4, Ring: 3}.Encode)
 			w.guest()
 			w.checkFails()
 		}, "web started on 1, asks [2 3 4]"},
@@ -804,4 +807,47 @@ func TestRules_Configuration(t *testing.T) {
 			w.checkFails()
 		}, "web started on 1, asks [3]"},
 	})
+}
+
+// Node 1 has an older release, and reports a stop on which only that one has decided.
+func TestOlder_OwnStop(t *testing.T) {
+	stopped := func(id cluster.NodeID, ahead uint64, ok bool, changes ...func(w *world)) func(*world) {
+		return func(w *world) {
+			w.st.Silent = []cluster.NodeID{1, 2}
+			for _, f := range changes {
+				f(w)
+			}
+			w.from(id, func(s Stamp) []byte {
+				return ReportMsg{Service: w.web.Name, Epoch: w.web.Epoch + ahead, OK: ok}.Encode(CmdDone, s)
+			})
+		}
+	}
+	disabled := func(w *world) { w.web.State, w.web.Owner, w.web.StopFailedOn = api.ServiceDisabled, 0, 1 }
+	missed := func(w *world) { w.guest(); w.checkFails() }
+	const stays, waits = "web disabled, may run on 1", "web started on 1, asks [2 3]"
+	checkRules(t, []rule{
+		{"of a disabled service", stopped(1, 1, true, disabled), "web disabled"},
+		{"it has failed again", stopped(1, 1, false, disabled), stays},
+		{"another node reports it", stopped(2, 1, true, disabled), stays},
+		{"it is an old report", stopped(1, 0, true, disabled), stays},
+		{"the node is not older", stopped(1, 1, true, disabled, func(w *world) { w.st.Silent = nil }), stays},
+		{"the service is failed", stopped(1, 1, true, disabled, func(w *world) { w.web.State = api.ServiceFailed }),
+			"web failed, may run on 1"},
+		{"it is being enabled", stopped(1, 1, true, disabled, func(w *world) { w.guest(); w.ask(Enable, 3) }),
+			"web disabled, asks [1 2], may run on 1"},
+		{"of a missed guest", stopped(1, 1, true, missed), "web starting on 1"},
+		{"by another node than its owner", stopped(2, 1, true, missed), waits},
+		{"of one that is to be started", stopped(1, 1, true, missed, func(w *world) { w.web.startAfterProbes = 2 }), waits},
+		{"of one that is well", stopped(1, 1, true), "web started on 1"},
+	})
+}
+
+// Only a node that is gone can hide a guest.
+func TestOlder_Hidden(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.st.Silent, w.st.Node(2).Safe, w.st.Node(2).GoneReason = []cluster.NodeID{3}, false, cluster.Failed
+	if w.st.Hidden() {
+		t.Error("a member hides it")
+	}
 }

@@ -1,0 +1,94 @@
+package executor
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+// What node 1, the lowest one, asks the others for.
+func TestHousekeeping(t *testing.T) {
+	t.Parallel()
+	type change = func(c *Core, r *state.Record)
+	var (
+		over  change = func(c *Core, _ *state.Record) { c.st.DisarmedUntil = c.now.Unix() }
+		retry change = func(c *Core, r *state.Record) { r.State, r.RetryAt = api.ServiceStopped, c.now.Unix() }
+		// Node 3 has been in the cluster without rgmanager for just as long as the option allows.
+		idle change = func(c *Core, _ *state.Record) {
+			c.opt.AssumeIdle, c.now = time.Minute, c.now.Add(time.Minute)
+			c.st.Node(3).Member, c.st.Node(3).ServicesKnown = false, false
+		}
+	)
+	for _, tc := range []struct {
+		name    string
+		changes []change
+		want    string
+	}{
+		{"the end of disarming", []change{over}, "arm"},
+		{"not after a pause", []change{over, func(c *Core, _ *state.Record) { c.doubt.active = true }}, ""},
+		{"not before it has joined", []change{over, func(c *Core, _ *state.Record) { c.join.phase = phaseJoining }}, ""},
+		{"a retry", []change{retry}, "retry"},
+		{"not of a disabled service", []change{retry, func(_ *Core, r *state.Record) { r.State = api.ServiceDisabled }}, ""},
+		{"not during a look", []change{retry, func(_ *Core, r *state.Record) { r.Task = state.TaskProbe }}, ""},
+		{"a node is taken to be idle", []change{idle}, "idle, hint"},
+		{"not if it came later",
+			[]change{idle, func(c *Core, _ *state.Record) { c.engine.since[3] = c.engine.since[3].Add(1) }}, "hint"},
+		{"not if node 1 did", []change{idle, func(c *Core, _ *state.Record) { c.join.readyAt = c.join.readyAt.Add(1) }},
+			"hint"},
+		{"not if it is outside the cluster",
+			[]change{idle, func(c *Core, _ *state.Record) { c.engine.setMembers(cluster.Membership{}, c.now) }}, ""},
+		{"not if its rgmanager is there", []change{idle, func(c *Core, _ *state.Record) { c.st.Node(3).Member = true }}, ""},
+	} {
+		_, p, _, w := owner(t, web)
+		p.chores.nextAt = time.Time{}
+		for _, f := range tc.changes {
+			f(p.Core, w)
+		}
+		p.housekeeping()
+		assumed := p.sent[fmt.Sprint(state.CmdAssumeIdle, 3)]
+		got := words(p.sent["arm"], "arm", p.sent["retry"], "retry", assumed, "idle", p.idleNames() != "", "hint")
+		if got != tc.want {
+			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
+		}
+	}
+}
+
+func TestHousekeeping_Due(t *testing.T) {
+	t.Parallel()
+	type change = func(c *Core, r *state.Record)
+	var (
+		retry   change = func(c *Core, r *state.Record) { r.State, r.RetryAt = api.ServiceStopped, c.now.Unix()+4 }
+		option  change = func(c *Core, _ *state.Record) { c.opt.AssumeIdle = time.Minute }
+		unknown change = func(c *Core, _ *state.Record) { c.st.Node(3).ServicesKnown = false }
+	)
+	for _, tc := range []struct {
+		name    string
+		changes []change
+		seconds int64
+	}{
+		{"a retry", []change{retry}, 5},
+		{"no retry", []change{retry, func(_ *Core, r *state.Record) { r.RetryAt = 0 }}, 0},
+		{"a disabled service", []change{retry, func(_ *Core, r *state.Record) { r.State = api.ServiceDisabled }}, 0},
+		{"a look", []change{retry, func(_ *Core, r *state.Record) { r.Task = state.TaskProbe }}, 0},
+		{"it has not joined", []change{retry, func(c *Core, _ *state.Record) { c.join.phase = phaseJoining }}, 0},
+		{"it is not the lowest node", []change{retry, func(c *Core, _ *state.Record) { c.self.Node = 2 }}, 0},
+		{"a node may become idle", []change{option, unknown}, 1},
+		{"not without the option", []change{unknown}, 0},
+		{"all are known", []change{option}, 0},
+		{"the end of disarming is late", []change{func(c *Core, _ *state.Record) { c.st.DisarmedUntil = 1 }}, 1},
+	} {
+		_, p, _, w := owner(t, web)
+		for _, f := range tc.changes {
+			f(p.Core, w)
+		}
+		var next earliest
+		p.choresDue(&next)
+		if next.found != (tc.seconds != 0) || next.found && next.at.Unix() != p.now.Unix()+tc.seconds {
+			t.Errorf("%s: %+v", tc.name, next)
+		}
+	}
+}

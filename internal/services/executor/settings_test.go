@@ -1,0 +1,94 @@
+package executor
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+// rebootAll ends all nodes and starts them one by one, each with what it has saved.
+func (r *rig) rebootAll(ids ...cluster.NodeID) {
+	r.procs, r.in, r.queue, r.did = nil, nil, nil, nil
+	clear(r.runs)
+	for _, id := range ids {
+		r.boot(id)
+	}
+}
+
+func TestChoices_OutliveTheCluster(t *testing.T) {
+	t.Parallel()
+	for _, order := range [][]cluster.NodeID{{1, 2, 3}, {3, 2, 1}, {2, 3, 1}} {
+		r := newRig(t, 3, web+`<service name="db" domain="d"/><service name="cold" domain="d"/>`)
+		r.ask(1, state.Disable, "web", 0)
+		r.ask(1, state.Freeze, "db", 0)
+		r.fail(3) // it misses the rest
+		r.fence(3)
+		r.now = r.now.Add(-TickEvery * 100) // and the clocks are set back
+		r.ask(1, state.Enable, "web", 0)
+		r.ask(1, state.Disable, "cold", 0)
+		r.ask(1, state.NodeStandby, "", 1)
+		r.rebootAll(order...)
+		r.wantState(3, "web started on 2", "db stopped", "cold disabled")
+		if slices.Contains(r.did, "1: start web") || !slices.Equal(r.choices[3], r.choices[1]) {
+			t.Errorf("%v: they did %q, and saved %v", order, r.did, r.choices)
+		}
+	}
+}
+
+// Node 3 misses the end of the first time, and starts first after each power failure.
+func TestChoices_Disarmed(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	disarm := func() {
+		r.tell(1, Client{ID: 1, Request: state.Request{Kind: state.Disarm, Service: "anna", Until: r.now.Unix() + 30}})
+		r.rebootAll(3, 2, 1)
+		r.wantState(3, "web stopped")
+		if st := r.proc(3).Status(); st.DisarmedUntil != r.now.Unix()+30 || st.Disarmed != "anna" {
+			t.Errorf("disarmed until %d by %q", st.DisarmedUntil, st.Disarmed)
+		}
+	}
+	disarm()
+	r.fail(3)
+	r.ask(1, state.Arm, "", 0)
+	r.rebootAll(3, 2, 1)
+	r.wantState(3, "web started on 1")
+	disarm()
+	r.wait(32 * time.Second)
+	r.wantState(3, "web started on 1")
+}
+
+// Node 3 alone knows of a decision, and comes back late.
+func TestChoices_ComeLate(t *testing.T) {
+	t.Parallel()
+	for enabled, want := range map[bool]string{false: "web disabled", true: "web started on 1"} {
+		r := emptyRig(t, 3, web)
+		r.choices[3] = state.Settings{{Name: "service:web", What: state.SettingDisabled, On: true, MadeAt: r.now.Unix() - 1}}
+		r.boot(1, 2)
+		r.fence(3)
+		r.wantState(1, "web started on 1")
+		if enabled {
+			r.ask(1, state.Enable, "web", 0)
+		}
+		r.boot(3)
+		r.wantState(1, want)
+	}
+}
+
+// A frozen service may be down for maintenance: the next process does not stop the rest of it.
+func TestChoices_FrozenIsAdopted(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, webWithScripts)
+	r.ask(1, state.Freeze, "web", 0)
+	r.fails["1: status b"] = true
+	kept := r.proc(1).kept
+	r.remove(cluster.Died, 1)
+	r.tellAll(r.nextRing(r.in, r.add(r.newProc(1, kept...), cluster.Joined))...)
+	r.want("1: status b")
+	clear(r.fails)
+	r.ask(1, state.Unfreeze, "web", 0)
+	r.want()
+	r.wantState(1, "web started on 1")
+}

@@ -1,0 +1,2 @@
+// Package state is what all nodes decide alike about services.
+package state

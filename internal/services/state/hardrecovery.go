@@ -1,0 +1,43 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/platform"
+)
+
+// With hardrecovery, a node that cannot stop a service has itself fenced. It asks with the
+// report of the stop, and the state agrees if another node can take over. From then on it is
+// a node that has failed: its services wait until it is off, or has joined again.
+
+const (
+	// fenceVersion is the first version of the protocol in which a node can ask for that.
+	fenceVersion = 4
+	// CodeFence is the doneMsg.code that asks. No agent returns it.
+	CodeFence = -2
+)
+
+// fenceOwner takes that offer if it helps, and reports whether it did. It takes one at a
+// time: the next node has counted on the vote of this one.
+func (s *State) fenceOwner(r *Record) bool {
+	if s.Version < fenceVersion || r.Task != TaskStop || r.RetriesFailedStop || s.Frozen(r) || s.Locked ||
+		slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Member && !n.Joined }) {
+		return false
+	}
+	stopped := Record{
+		Service: Service{Name: r.Name, State: api.ServiceStopped}, Tried: append(slices.Clone(r.Tried), r.Owner),
+	}
+	if next, _ := s.Candidates(&stopped, nil); next == 0 {
+		return false
+	}
+	n := s.Node(r.Owner)
+	n.Joined, s.Only, s.ToFence = false, nil, r
+	s.cause = "stop of " + r.Name + " failed" + s.agentReason
+	s.log(0, platform.LevelCrit, r, "Service %s failed to stop on %s; that node is fenced, as hardrecovery says",
+		r.Name, n.Name)
+	s.addDecision(
+		Decision{Service: r.Name, From: r.State, To: r.State, Why: "hardrecovery is set: " + n.Name + " is fenced"})
+	s.replyToRequester(r, api.ResultFail)
+	return true
+}

@@ -1,0 +1,266 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/platform"
+)
+
+// corosync orders no messages from the failure of a node until its next membership.
+// To use that time, the owner of a service names an heir beforehand. This file is the
+// replicated part, takeover.go is what nodes do, and docs/adr/0045 says why it is safe.
+
+// HeirVersion is the first version of the protocol that has heirs.
+const HeirVersion = 3
+
+// Appointment says who may start a service without asking when its owner is proven off.
+type Appointment struct {
+	// Heir is 0 for none. Until it is 0 again, the service may be running there.
+	Heir cluster.NodeID
+	// AppointedBy is the node that named it, or 0 if that node may have booted since.
+	AppointedBy cluster.NodeID
+	// Revoked asks the heir to resign.
+	Revoked bool
+}
+
+// HeirMayStart reports whether the heir may still use its right. If not, it resigns.
+func (r *Record) HeirMayStart() bool {
+	return r.Heir != 0 && !r.Revoked && r.AppointedBy == r.Owner && r.State == api.ServiceStarted
+}
+
+// WaitsForHeir reports whether the owner must put off its task until the heir has
+// resigned. The testator may restart the service: while it lives, the heir does
+// nothing. A relocation waits before its stop, so that the wait causes no outage.
+func (r *Record) WaitsForHeir() bool {
+	switch {
+	case r.Heir == 0 || r.Heir == r.Owner:
+		return false
+	case r.Task == TaskStart:
+		return r.Owner != r.AppointedBy
+	}
+	return r.Task == TaskStop && r.State == api.ServiceStopping && r.AfterStop == afterStopRelocate
+}
+
+// HeirOp is what an heirMsg says about a service.
+type HeirOp uint8
+
+const (
+	OpAppoint HeirOp = iota // the owner names an heir
+	OpRevoke                // the owner wants another heir, or none
+	OpResign                // the heir does not run the service and will not start it
+	OpClaim                 // the heir has begun to start the service
+	OpDismiss               // the testator says that the lease of the heir has run out
+	opCount
+)
+
+type HeirItem struct {
+	Op      HeirOp
+	Service string
+	Heir    cluster.NodeID // of opAppoint and opDismiss
+}
+
+// HeirMsg is the body of cmdHeir.
+type HeirMsg []HeirItem
+
+func (m HeirMsg) Encode(s Stamp) []byte {
+	w := NewWriter(CmdHeir, s)
+	w.Count(len(m))
+	for _, x := range m {
+		w.U8(uint8(x.Op))
+		w.Text(x.Service)
+		w.Node(x.Heir)
+	}
+	return w.Bytes()
+}
+
+func DecodeHeir(r *Reader) (m HeirMsg, err error) {
+	for range r.Count(maxServices, 7) {
+		x := HeirItem{HeirOp(r.U8()), r.Text(), r.Node()}
+		if x.Op >= opCount {
+			r.Fail("operation %d of an heir", x.Op)
+		}
+		m = append(m, x)
+	}
+	return m, r.End()
+}
+
+func (s *State) applyHeir(m HeirMsg) {
+	for _, x := range m {
+		switch r := s.Records[x.Service]; {
+		case r == nil || s.Version < HeirVersion:
+		case x.Op <= OpRevoke:
+			s.changeAppointment(r, x)
+		case x.Op == OpDismiss:
+			s.applyDismissal(r, x.Heir)
+		case r.Heir != s.from.Node:
+		case x.Op == OpResign:
+			r.Appointment = Appointment{}
+		default:
+			s.applyClaim(r)
+		}
+	}
+	s.releaseGoneHeirs()
+}
+
+// changeAppointment takes an owner's word. An appointment does not depend on whether the heir
+// is still there: a node that was just cut off may have received it.
+func (s *State) changeAppointment(r *Record, x HeirItem) {
+	switch {
+	case r.Owner != s.from.Node || r.OwnerInstance != s.from.Instance:
+	case x.Op == OpRevoke:
+		r.Revoked = r.Heir != 0
+	case r.Heir == 0 && s.Node(x.Heir) != nil:
+		r.Appointment = Appointment{Heir: x.Heir, AppointedBy: r.Owner}
+	}
+}
+
+// applyClaim makes the heir the owner. Whoever was told to start the service
+// meanwhile has not begun, because of waitsForHeir. If the service is no longer
+// wanted, the heir stops it and resigns.
+func (s *State) applyClaim(r *Record) {
+	n := s.sender()
+	unwanted := r.State == api.ServiceDisabled || r.State == api.ServiceFailed ||
+		r.Task == TaskStop && r.AfterStop <= afterStopDisable
+	if unwanted || !n.Alive() || s.crowded(r, n.ID) {
+		r.Revoked = true
+		return
+	}
+	s.cause = "its owner was proven off before the token timeout"
+	s.addDecision(
+		Decision{Service: r.Name, From: r.State, To: api.ServiceStarting, Node: n.ID, Why: n.Name + " was its heir"})
+	s.endTask(r)
+	s.update(r, func() {
+		if r.AppointedBy != 0 {
+			r.LastOwner = r.AppointedBy
+		}
+		r.State, r.Owner, r.Restarts = api.ServiceStarting, n.ID, 0
+		r.Flags &^= api.FlagPartial
+	})
+	r.Appointment, r.OwnerInstance, r.LocationKnown, r.RetryAt = Appointment{}, n.Instance, true, 0
+	s.assignTask(r, TaskStart)
+}
+
+// crowded reports whether the rules for exclusive services keep r from a node.
+func (s *State) crowded(r *Record, id cluster.NodeID) bool {
+	return s.Policy.AnyExclusive() && slices.ContainsFunc(s.OrderedRecords(), func(o *Record) bool {
+		return o != r && o.Owner == id && s.PolicyOf(r).Exclusive+s.PolicyOf(o).Exclusive > 0
+	})
+}
+
+func (p *Policy) AnyExclusive() bool {
+	for i := range p.Services {
+		if p.Services[i].Exclusive > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// releaseGoneHeirs ends the wills whose heir cannot resign and does not run the
+// service: it is off, or its rgmanager ended and the testator still speaks.
+func (s *State) releaseGoneHeirs() {
+	witness := s.sender()
+	for _, n := range s.Nodes {
+		if n.Member || !n.Safe && n.GoneReason == cluster.Failed {
+			continue
+		}
+		for _, r := range s.OrderedRecords() {
+			if r.Heir == n.ID && (n.Safe || witness.Alive() && witness.ID == r.AppointedBy) {
+				r.Appointment, s.Redundant = Appointment{}, false
+			}
+		}
+	}
+}
+
+// endAppointmentsOf ends all wills that name a node.
+func (s *State) endAppointmentsOf(id cluster.NodeID) {
+	for _, r := range s.OrderedRecords() {
+		if r.Heir == id {
+			r.Appointment = Appointment{}
+		}
+	}
+}
+
+// heirLeft ends the wills of an heir that left the group in order. Its claim would have
+// come before; one that was refused has revoked the will, and the service may still run.
+func (s *State) heirLeft(id cluster.NodeID) {
+	for _, r := range s.OrderedRecords() {
+		if r.Heir == id && !r.Revoked {
+			r.Appointment = Appointment{}
+		}
+	}
+}
+
+// isHeir reports whether any will names a node.
+func (s *State) isHeir(id cluster.NodeID) bool {
+	return slices.ContainsFunc(s.OrderedRecords(), func(r *Record) bool { return r.Heir == id })
+}
+
+// rejoined revokes a will that was made by or for a node that joins again. The node stays
+// the testator only if it has had power all along.
+func (w *Appointment) rejoined(id cluster.NodeID, stayedOn bool) {
+	w.Revoked = w.Revoked || w.Heir == id || w.AppointedBy == id
+	if w.AppointedBy == id && !stayedOn {
+		w.AppointedBy = 0
+	}
+}
+
+// MayHaveHeir reports whether the next node of a service can be chosen in advance. A
+// guest must be looked for on all nodes first, and event scripts may choose otherwise.
+func (s *State) MayHaveHeir(r *Record) bool {
+	return !r.Removed && !s.Frozen(r) && !s.Locked && !s.PolicyOf(r).Migratory &&
+		!(s.Policy.Central && len(s.Policy.Triggers) > 0)
+}
+
+// ChooseHeir returns the node that would get a service. s lacks its owner. The
+// present heir stays unless another node has a better score.
+func (s *State) ChooseHeir(r *Record, l *Load) cluster.NodeID {
+	best, all := s.Candidates(&Record{Service: Service{Name: r.Name, State: api.ServiceStopped}}, l)
+	if best == 0 {
+		return 0
+	}
+	if slices.ContainsFunc(all, func(c scheduler.Candidate) bool {
+		return c.Node == r.Heir && c.Verdict == scheduler.BusierNode
+	}) {
+		best = r.Heir
+	}
+	l.running[best]++
+	if s.PolicyOf(r).Exclusive > 0 {
+		l.exclusive[best]++
+	}
+	return best
+}
+
+const (
+	// HeirLease is how long an heir has its right after it sent a beat that the testator
+	// has repeated. Ours: less than the 22 s that corosync needs with cman's default token.
+	HeirLease = 15 * time.Second
+	// HeirLimit is how long a service waits for an heir that is silent, from the last beat
+	// that the testator has heard. Ours: heirLease, and 2 s for clocks that differ in speed.
+	HeirLimit = HeirLease + 2*time.Second
+)
+
+// Dismissible reports whether the right of a service's heir ends with its lease. That of an older release does not.
+func (s *State) Dismissible(r *Record) bool {
+	heir := s.Node(r.Heir)
+	return heir != nil && heir.Leases
+}
+
+// applyDismissal ends a will on the word of its testator.
+func (s *State) applyDismissal(r *Record, heir cluster.NodeID) {
+	if n := s.sender(); !n.Alive() || r.AppointedBy != n.ID || r.Heir != heir || !s.Dismissible(r) {
+		return
+	}
+	name := s.NodeName(heir)
+	s.cause = "its heir does not answer"
+	s.log(r.AppointedBy, platform.LevelNotice, r, "%s is no longer the heir of service %s: it has not answered for %v",
+		name, r.Name, HeirLimit)
+	s.addDecision(Decision{
+		Service: r.Name, From: r.State, To: r.State, Why: "no longer waits for " + name + ", whose lease has run out",
+	})
+	r.Appointment = Appointment{}
+}

@@ -1,0 +1,192 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+func TestWill_Rights(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name         string
+		owner        cluster.NodeID
+		state        api.ServiceState
+		task         Task
+		then         afterStop
+		will         Appointment
+		right, waits bool
+	}{
+		{"started by the testator", 1, api.ServiceStarted, NoTask, AfterStopStay, Appointment{2, 1, false}, true, false},
+		{"without an heir", 1, api.ServiceStarted, NoTask, AfterStopStay, Appointment{0, 1, false}, false, false},
+		{"revoked", 1, api.ServiceStarted, NoTask, AfterStopStay, Appointment{2, 1, true}, false, false},
+		{"adopted by another node", 3, api.ServiceStarted, NoTask, AfterStopStay, Appointment{2, 1, false}, false, false},
+		{"restarting in place", 1, api.ServiceStarting, TaskStart, afterStopRelocate, Appointment{2, 1, false}, false, false},
+		{"starting elsewhere", 3, api.ServiceStarting, TaskStart, AfterStopStay, Appointment{2, 1, false}, false, true},
+		{"starting on the heir", 2, api.ServiceStarting, TaskStart, AfterStopStay, Appointment{2, 1, false}, false, false},
+		{"stopping for a move", 1, api.ServiceStopping, TaskStop, afterStopRelocate, Appointment{2, 1, false}, false, true},
+		{"stopping for good", 1, api.ServiceStopping, TaskStop, AfterStopStay, Appointment{2, 1, false}, false, false},
+		{"stopping after a failure", 1, api.ServiceRecoverable, TaskStop, afterStopRelocate, Appointment{2, 1, false},
+			false, false},
+	} {
+		r := &Record{Service: Service{Owner: tc.owner, State: tc.state}, Appointment: tc.will, Task: tc.task, AfterStop: tc.then}
+		if r.HeirMayStart() != tc.right || r.WaitsForHeir() != tc.waits {
+			t.Errorf("%s: the heir may start it: %v; the owner waits: %v", tc.name, r.HeirMayStart(), r.WaitsForHeir())
+		}
+	}
+}
+
+func TestWill_Rejoined(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		before, after Appointment
+		node          cluster.NodeID
+		stayedOn      bool
+	}{
+		{Appointment{2, 1, false}, Appointment{2, 0, true}, 1, false},
+		{Appointment{2, 1, false}, Appointment{2, 1, true}, 1, true},
+		{Appointment{2, 1, false}, Appointment{2, 1, true}, 2, false},
+		{Appointment{2, 1, false}, Appointment{2, 1, false}, 3, false},
+		{Appointment{2, 1, true}, Appointment{2, 1, true}, 3, false},
+	} {
+		w := tc.before
+		w.rejoined(tc.node, tc.stayedOn)
+		if w != tc.after {
+			t.Errorf("node %d joins: %+v becomes %+v", tc.node, tc.before, w)
+		}
+	}
+}
+
+func TestHeir_IgnoredAppointments(t *testing.T) {
+	t.Parallel()
+	two, three := cluster.Member{Node: 2, Instance: 2}, cluster.Member{Node: 3, Instance: 3}
+	for name, do := range map[string]func(run *planner){
+		"of an unknown node": func(run *planner) { run.send(run.st.Node(1), heirMsgFor(OpAppoint, 9).Encode(at(1001))) },
+		"for an unknown service": func(run *planner) {
+			run.send(run.st.Node(1), HeirMsg{{OpAppoint, "service:gone", 2}}.Encode(at(1001)))
+		},
+		"beside an older release": func(run *planner) {
+			run.st.Version = HeirVersion - 1
+			run.send(run.st.Node(1), heirMsgFor(OpAppoint, 2).Encode(at(1001)))
+		},
+		"of a node that is off": func(run *planner) {
+			see(run, 8, cluster.Failed, cluster.Member{Node: 1, Instance: 1}, three)
+			run.send(run.st.Node(3), SafeMsg{Node: two.Node, Ring: 8}.Encode(at(1001)))
+			run.send(run.st.Node(1), heirMsgFor(OpAppoint, two.Node).Encode(at(1001)))
+		},
+	} {
+		run, r := trio(t)
+		do(run)
+		if run.err != nil || r.Heir != 0 {
+			t.Errorf("%s: %s, error %v", name, r.Summary(), run.err)
+		}
+	}
+	run, _ := trio(t)
+	run.send(run.st.Node(1), heirMsgFor(opCount, 2).Encode(at(1001)))
+	if run.err == nil {
+		t.Error("an unknown operation is accepted")
+	}
+}
+
+// A process that has been replaced is no witness, and an heir releases only its own wills.
+func TestHeir_WillOutlivesOthers(t *testing.T) {
+	t.Parallel()
+	one := cluster.Member{Node: 1, Instance: 1}
+	two := cluster.Member{Node: 2, Instance: 2}
+	three := cluster.Member{Node: 3, Instance: 3}
+	run, r := trio(t)
+	run.send(run.st.Node(1), heirMsgFor(OpAppoint, 2).Encode(at(1001)))
+	see(run, 4, cluster.Died, one, three)
+	run.send(&Node{ID: 1, Instance: 9}, HeirMsg{}.Encode(at(1002)))
+	if r.Heir != 2 {
+		t.Error("another process of the owner's node has ended the will")
+	}
+	run, r = trio(t)
+	run.send(run.st.Node(1), heirMsgFor(OpAppoint, 2).Encode(at(1001)))
+	see(run, 4, cluster.Left, two, three)
+	if r.Heir != 2 {
+		t.Error("the will has ended because another node left")
+	}
+}
+
+func TestHeir_Claims(t *testing.T) {
+	t.Parallel()
+	ask := func(kind Kind, target cluster.NodeID) func(*planner, *Record) {
+		return func(run *planner, r *Record) {
+			run.send(run.st.Node(3),
+				RequestMsg{7, Request{Kind: kind, Service: r.Name, Target: target}}.Encode(at(1001)))
+		}
+	}
+	for _, tc := range []struct {
+		name   string
+		before func(*planner, *Record)
+		want   string
+	}{
+		{"partly failed", func(_ *planner, r *Record) { r.Flags |= api.FlagPartial }, "web starting on 2"},
+		{"being moved", ask(Relocate, 3), "web starting on 2"},
+		{"after the owner has joined again", func(run *planner, r *Record) {
+			run.send(run.st.Node(1), JoinMsg{Serial: 2, ConfigVersion: 1}.Encode(at(1001)))
+		}, "web starting on 2"},
+		{"being stopped", ask(UserStop, 0), "web stopping on 1, heir 2 revoked"},
+		{"being disabled", ask(Disable, 0), "web stopping on 1, heir 2 revoked"},
+		{"failed", func(run *planner, r *Record) {
+			ask(UserStop, 0)(run, r)
+			run.send(run.st.Node(1), ReportMsg{Service: r.Name, Epoch: r.Epoch}.Encode(CmdDone, at(1001)))
+		}, "web failed, heir 2 revoked"},
+		{"the heir has lost quorum", func(run *planner, _ *Record) {
+			run.send(run.st.Node(2), ViewMsg{Ring: 4, Members: run.view.Members}.Encode(at(1001)))
+		}, "web started on 1, heir 2 revoked"},
+	} {
+		run, r := trio(t)
+		run.send(run.st.Node(1), heirMsgFor(OpAppoint, 2).Encode(at(1001)))
+		tc.before(run, r)
+		run.send(run.st.Node(2), heirMsgFor(OpClaim, 0).Encode(at(1002)))
+		if r.Summary() != tc.want {
+			t.Errorf("%s: %s, want %s", tc.name, r.Summary(), tc.want)
+		}
+		if r.Owner == 2 && (r.LastOwner != 1 || r.Flags != 0 || r.requester.Node != 0 || r.Target != 0) {
+			t.Errorf("%s: something is left of the last owner: %+v", tc.name, r)
+		}
+	}
+}
+
+func TestHeir_WhichServicesHaveOne(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name   string
+		change func(s *State, r *Record)
+		may    bool
+	}{
+		{"removed", func(_ *State, r *Record) { r.Removed = true }, false},
+		{"locked", func(s *State, _ *Record) { s.Locked = true }, false},
+		{"central processing", func(s *State, _ *Record) { s.Policy.Central = true }, true},
+		{"event scripts that are not in use", func(s *State, _ *Record) { s.Policy.Triggers = make([]trigger, 1) },
+			true},
+		{"event scripts", func(s *State, _ *Record) { s.Policy.Central, s.Policy.Triggers = true, make([]trigger, 1) },
+			false},
+	} {
+		run, r := trio(t)
+		tc.change(run.st, r)
+		if run.st.MayHaveHeir(r) != tc.may {
+			t.Errorf("%s: it may have an heir: %v", tc.name, !tc.may)
+		}
+	}
+}
+
+func TestProof_OnlyTheOwnerAppoints(t *testing.T) {
+	t.Parallel()
+	run, r := trio(t)
+	for _, other := range []Node{{ID: 2, Instance: 2}, {ID: 2, Instance: 1}, {ID: 1, Instance: 9}} {
+		run.send(&other, heirMsgFor(OpAppoint, 3).Encode(at(1001)))
+		if r.Heir != 0 {
+			t.Fatalf("process %d of node %d has appointed an heir", other.Instance, other.ID)
+		}
+	}
+	run.send(run.st.Node(1), heirMsgFor(OpAppoint, 3).Encode(at(1001)))
+	if r.Appointment != (Appointment{Heir: 3, AppointedBy: 1}) {
+		t.Errorf("after the owner's appointment the will is %+v", r.Appointment)
+	}
+}
+
+func heirMsgFor(op HeirOp, heir cluster.NodeID) HeirMsg { return HeirMsg{{op, "service:web", heir}} }

@@ -1,0 +1,76 @@
+package state
+
+import (
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/scheduler"
+)
+
+// Decision is one decision about a service, with its inputs. Decisions are
+// part of the replicated state; the last maxHistory are kept.
+type Decision struct {
+	Serial uint64 `json:"serial"`
+	// At is the time of the member that gave rise to it, Unix seconds.
+	At int64 `json:"at"`
+	// ReceivedAt is the same moment by the clock of this node: Unix milliseconds, or 0
+	// where that is not known, because this process was not there or the clocks
+	// differ by a second. It is not a part of the replicated state.
+	ReceivedAt int64  `json:"-"`
+	Service    string `json:"service"`
+	// Cause is the event.
+	Cause string `json:"cause"`
+	// From and To are states; To is 0 for a request that was only asked.
+	From api.ServiceState `json:"from"`
+	To   api.ServiceState `json:"to"`
+	// Node is the one chosen or meant, 0 for none.
+	Node cluster.NodeID `json:"node"`
+	Why  string         `json:"why"`
+	// Candidates are the nodes that were looked at, if any were.
+	Candidates []scheduler.Candidate `json:"candidates,omitempty"`
+}
+
+// Verdict says in words what became of a candidate. The node that was taken was
+// not always the best one: a person or the recovery policy may have named it.
+func (d *Decision) Verdict(c scheduler.Candidate) string {
+	best := c.Verdict == scheduler.Fits || c.Verdict == scheduler.LowerPriority || c.Verdict == scheduler.BusierNode
+	switch {
+	case c.Node == d.Node && best:
+		return scheduler.Fits.String()
+	case c.Verdict == scheduler.Fits && d.Node != 0:
+		return "would be the best"
+	}
+	return c.Verdict.String()
+}
+
+// addDecision keeps a decision. One that only says again why nothing can be done is
+// kept once.
+func (s *State) addDecision(d Decision) {
+	if d.From == d.To && d.Node == 0 {
+		for i := len(s.History) - 1; i >= 0 && i >= len(s.History)-64; i-- {
+			if h := &s.History[i]; h.Service == d.Service {
+				if h.From == d.From && h.To == d.To && h.Why == d.Why {
+					return
+				}
+				break
+			}
+		}
+	}
+	s.LastDecision++
+	d.Serial, d.At, d.Cause = s.LastDecision, s.now, s.cause
+	s.History = append(s.History, d)
+	if len(s.History) >= 2*MaxHistory { // seldom, it moves all of them
+		s.History = append(s.History[:0], s.RecentDecisions()...)
+	}
+}
+
+// amendDecision adds to the reason of a decision of this moment.
+func (s *State) amendDecision(serial uint64, text string) {
+	for i := len(s.History) - 1; i >= 0 && s.History[i].Serial >= serial; i-- {
+		if s.History[i].Serial == serial {
+			s.History[i].Why += text
+		}
+	}
+}
+
+// RecentDecisions is the history that counts.
+func (s *State) RecentDecisions() []Decision { return s.History[max(0, len(s.History)-MaxHistory):] }

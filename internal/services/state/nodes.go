@@ -1,0 +1,363 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/platform"
+)
+
+// applyView takes over the members of the group. Every member sends what it
+// sees; what does not fit the view in which it arrives is of an older one, and
+// from the second on they change only whether the sender has quorum.
+func (s *State) applyView(m ViewMsg, view cluster.View) {
+	if m.Ring != view.Ring.Seq || !slices.Equal(m.Members, view.Members) {
+		return
+	}
+	if s.beganAt == 0 {
+		s.beganAt = s.now
+	}
+	s.Redundant = s.knowsView(m)
+	s.Ring, s.viewPending = m.Ring, false
+	s.addMembers(m)
+	downs := s.removeMembers(m)
+	if n := s.sender(); n != nil && n.Quorate != m.Quorate {
+		n.Quorate = m.Quorate
+		if !m.Quorate {
+			// It stops what it runs and joins again when it may.
+			n.Joined = false
+			if !slices.ContainsFunc(s.Nodes, func(o *Node) bool { return o.Member && o.Quorate }) {
+				s.distrustAbsentNodes(s.Ring)
+			}
+		}
+	}
+	s.releaseGoneHeirs()
+	for _, n := range downs {
+		s.nodeDown(n)
+	}
+	s.dropLostProbes()
+}
+
+// knowsView reports whether the state already has the members of a view, and the quorum
+// of its sender.
+func (s *State) knowsView(m ViewMsg) bool {
+	if n := s.sender(); s.viewPending || s.Ring != m.Ring || n == nil || n.Quorate != m.Quorate {
+		return false
+	}
+	return !slices.ContainsFunc(m.Members, func(x cluster.Member) bool {
+		n := s.Node(x.Node)
+		return n == nil || !n.Member || n.Instance != x.Instance
+	})
+}
+
+// addMembers records the processes that are new in a view.
+func (s *State) addMembers(m ViewMsg) {
+	for _, x := range m.Members {
+		n := s.EnsureNode(x.Node)
+		if !n.Member || n.Instance != x.Instance {
+			if n.Member && !slices.ContainsFunc(m.Gone, func(g cluster.Change) bool {
+				return g.Node == n.ID && g.Instance == n.Instance && g.Reason != cluster.Failed
+			}) {
+				s.MarkServicesUnknown(n) // it went and came in one go
+			}
+			*n = Node{ID: n.ID, Name: n.Name, Instance: x.Instance, Member: true, ServicesKnown: n.ServicesKnown, Standby: n.Standby}
+		}
+	}
+}
+
+// removeMembers records and returns the members that are missing from a view.
+func (s *State) removeMembers(m ViewMsg) (downs []*Node) {
+	for _, n := range s.Nodes {
+		if n.Member && !slices.Contains(m.Members, cluster.Member{Node: n.ID, Instance: n.Instance}) {
+			reason := cluster.Failed
+			for _, g := range m.Gone {
+				if g.Node == n.ID && g.Instance == n.Instance {
+					reason = g.Reason
+				}
+			}
+			if n.Joined || n.Quorate {
+				s.logNode(0, n.ID, platform.LevelInfo, "State change: %s DOWN", n.Name)
+			}
+			if reason == cluster.Left && n.Joined {
+				s.heirLeft(n.ID)
+			}
+			n.Member, n.Joined, n.Quorate, n.Leaving, n.Safe = false, false, false, false, false
+			n.GoneRing, n.GoneReason = m.Ring, reason
+			if reason == cluster.Failed {
+				s.MarkServicesUnknown(n)
+			}
+			downs = append(downs, n)
+		}
+	}
+	return downs
+}
+
+// nodeDown makes the services of a member that has gone wait until it is off.
+func (s *State) nodeDown(n *Node) {
+	s.cause = fmt.Sprintf("node %s %s", n.Name, goneText(n.GoneReason))
+	for _, r := range s.OrderedRecords() {
+		if r.Owner == n.ID && r.requester.Node != 0 {
+			s.log(r.requester.Node, platform.LevelErr, r, "#XX: Cancelling relocation: Target node down")
+			s.replyToRequester(r, api.ResultFail)
+		}
+		if r.Owner == n.ID && s.OwnerLost(r) {
+			s.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Node: 0, Why: WhyOwnerGone(n.Name)})
+		}
+	}
+	s.evaluate(n.ID, false)
+}
+
+// MarkServicesUnknown: a node failed. Its part of the cluster may be quorate in its own eyes,
+// and start what is not started; what is owned here it will not.
+func (s *State) MarkServicesUnknown(n *Node) {
+	n.ServicesKnown = false
+	for _, r := range s.Records {
+		r.LocationKnown = r.LocationKnown && r.Owner != 0
+	}
+}
+
+// applyPing takes the ping of a member that was paused.
+func (s *State) applyPing(view cluster.View) {
+	if !s.hasWitness(view) {
+		s.distrustAbsentNodes(view.Ring.Seq)
+	}
+}
+
+// hasWitness: another member than the one that was paused has worked with this
+// state all the time. If not, others may have gone on with another one and be
+// gone with it.
+func (s *State) hasWitness(view cluster.View) bool {
+	return slices.ContainsFunc(s.Nodes, func(o *Node) bool {
+		return o.ID != s.from.Node && o.Alive() && view.Has(cluster.Member{Node: o.ID, Instance: o.Instance})
+	})
+}
+
+// distrustAbsentNodes: no node here is quorate now, or none was here for a while, so another
+// part of the cluster may be quorate, or have been, with nodes that were off when
+// they were last heard of. What is said of them counts again as of a ring.
+func (s *State) distrustAbsentNodes(ring uint64) {
+	for _, n := range s.Nodes {
+		if !n.Member {
+			n.ServicesKnown, n.Safe, n.GoneRing = false, false, max(n.GoneRing, ring)
+		}
+	}
+	for _, r := range s.Records {
+		r.LocationKnown = r.LocationKnown && r.Owner != 0
+	}
+}
+
+func goneText(r cluster.Reason) string {
+	switch r {
+	case cluster.Left:
+		return "left in order"
+	case cluster.Died:
+		return "lost its rgmanager"
+	}
+	return "failed"
+}
+
+// applyJoin makes a member ready. It says what it runs; all else that it owned
+// it does not run.
+func (s *State) applyJoin(m JoinMsg) {
+	n := s.sender()
+	if n == nil || !n.Quorate || n.Joined && m.Serial <= n.JoinSerial {
+		return
+	}
+	again := n.JoinSerial > 0 // this very process has joined before
+	n.Joined, n.ServicesKnown, n.Leaving, n.Safe = true, true, m.Leaving, true
+	n.ConfigVersion, n.ConfigSum, n.JoinSerial = m.ConfigVersion, m.ConfigSum, m.Serial
+	s.cause = "node " + n.Name + " joined"
+	for _, o := range s.Nodes {
+		if o.ID == n.ID {
+			s.log(o.ID, platform.LevelInfo, nil, "State change: Local UP")
+		} else if o.Alive() {
+			s.logNode(o.ID, n.ID, platform.LevelInfo, "State change: %s UP", n.Name)
+		}
+	}
+	s.mergeSettings(m.Settings)
+	for _, r := range s.OrderedRecords() {
+		r.rejoined(n.ID,
+			s.Version >= LeaseVersion && (again || r.AppointedBy == n.ID && slices.Contains(m.Running, r.Name)))
+		if r.Owner == n.ID || r.Owner == 0 && !r.LocationKnown && r.State != api.ServiceFailed {
+			s.reconcile(r, n, m)
+		}
+	}
+	s.evaluate(n.ID, true)
+}
+
+// reconcile takes what a joining node says about a service that it owns, or that may
+// be running anywhere.
+func (s *State) reconcile(r *Record, n *Node, m JoinMsg) {
+	runs, failed := slices.Contains(m.Running, r.Name), slices.Contains(m.Failed, r.Name)
+	switch {
+	case r.Owner == n.ID && failed:
+		s.markFailed(r, api.ResultFail)
+	case r.Owner == n.ID && runs && r.Task == TaskStop:
+		r.OwnerInstance = n.Instance
+		s.assignTask(r, TaskStop)
+	case runs:
+		was := r.State
+		s.endTask(r)
+		r.OwnerInstance, r.LocationKnown = n.Instance, true
+		s.update(r, func() {
+			r.State, r.Owner, r.Flags = api.ServiceStarted, n.ID,
+				withPartial(r.Flags, slices.Contains(m.Partial, r.Name))
+		})
+		s.addDecision(Decision{
+			Service: r.Name, From: was, To: api.ServiceStarted, Node: n.ID, Why: "was left running and is adopted",
+		})
+	case r.Owner == n.ID:
+		s.ownerStopped(r, "no longer runs on "+n.Name)
+	case failed:
+		r.LastOwner, r.LocationKnown = n.ID, true
+		s.markFailed(r, api.ResultFail)
+	}
+}
+
+func withPartial(f api.ServiceFlags, partial bool) api.ServiceFlags {
+	if partial {
+		return f | api.FlagPartial
+	}
+	return f &^ api.FlagPartial
+}
+
+// applySafe releases the services of a node that has gone and is off.
+func (s *State) applySafe(m SafeMsg) {
+	n := s.Node(m.Node)
+	if n == nil || n.Member || n.Safe || m.Ring < n.GoneRing || m.Left && !s.LeftIsEnough(n) {
+		s.Redundant = true
+		return
+	}
+	n.Safe, n.ServicesKnown = true, true
+	s.endAppointmentsOf(n.ID)
+	s.cause = "node " + n.Name + " is off"
+	if m.Left {
+		s.cause = "node " + n.Name + " left in order"
+	}
+	for _, r := range s.OrderedRecords() {
+		switch {
+		case r.Owner == n.ID:
+			s.ownerStopped(r, s.cause)
+		case m.Left || r.StopFailedOn != n.ID:
+		case r.State == api.ServiceFailed:
+			s.log(s.LowestMember(), platform.LevelNotice, r, "Service %s is stopped: %s, where it could not be stopped, is off",
+				r.Name, n.Name)
+			r.StopFailedOn = 0
+			s.update(r, func() { r.State = api.ServiceStopped })
+			s.addDecision(Decision{Service: r.Name, From: api.ServiceFailed, To: api.ServiceStopped, Why: s.cause})
+		case r.State == api.ServiceDisabled:
+			r.StopFailedOn = 0
+		}
+	}
+	s.dropLostProbes()
+	s.evaluate(n.ID, false)
+}
+
+// LeftIsEnough: having left the fence domain in order says that a node runs
+// nothing, but not if this state knows of services there: its rgmanager ended
+// without stopping them.
+func (s *State) LeftIsEnough(n *Node) bool {
+	for _, r := range s.Records {
+		if r.Owner == n.ID || r.Heir == n.ID {
+			return false
+		}
+	}
+	return true
+}
+
+// ownerStopped: the owner no longer runs it, but has not reported
+// a stop: the owner is off, or has joined again.
+func (s *State) ownerStopped(r *Record, why string) {
+	n := s.Node(r.Owner)
+	s.log(s.LowestMember(), platform.LevelDebug, r, "Marking %s on down member %d as stopped", r.Name, r.Owner)
+	was, follow, target := r.State, r.AfterStop, r.Target
+	removed, migrating := r.Removed, r.Task == TaskMigrate
+	stopping := r.Task == TaskStop
+	s.endTask(r)
+	s.update(r, func() { r.LastOwner, r.Owner, r.State = r.Owner, 0, api.ServiceStopped; r.Flags &^= api.FlagPartial })
+	// Others that failed with the owner may have taken it over from it before
+	// anybody here could know.
+	r.OwnerInstance, r.LocationKnown = 0, len(s.UnknownNodes()) == 0
+	s.addDecision(Decision{Service: r.Name, From: was, To: api.ServiceStopped, Why: why})
+	switch {
+	case removed:
+		s.DropRecord(r)
+	case stopping && follow == afterStopDisable:
+		s.update(r, func() { r.State = api.ServiceDisabled })
+	case migrating && target != n.ID:
+		// The guest may be there already; its agent finds out.
+		t := s.Node(target)
+		r.LocationKnown = true
+		if t.Alive() {
+			s.startOn(r, target, "the migration from "+n.Name+" may have been completed")
+			return
+		}
+		s.update(r, func() { r.State, r.Owner = api.ServiceStarted, target })
+		s.addDecision(Decision{
+			Service: r.Name, From: api.ServiceStopped, To: api.ServiceStarted, Node: target,
+			Why: "the migration from " + n.Name + " may have been completed",
+		})
+	}
+}
+
+// applyAssumeIdle: a member of the cluster whose rgmanager is not there runs nothing
+// from before.
+func (s *State) applyAssumeIdle(id cluster.NodeID) {
+	if n := s.Node(id); n != nil && !n.ServicesKnown && !n.Member {
+		s.markIdle(id, "rgmanager is not running on "+n.Name)
+	}
+}
+
+func (s *State) markIdle(id cluster.NodeID, cause string) {
+	s.Node(id).ServicesKnown = true
+	s.endAppointmentsOf(id)
+	s.cause = cause
+	s.evaluate(id, false)
+}
+
+func (s *State) applyLeaving() {
+	n := s.Node(s.from.Node)
+	if !n.Alive() || n.Instance != s.from.Instance || n.Leaving {
+		return
+	}
+	n.Leaving = true
+	s.cause = "node " + n.Name + " leaves"
+	for _, o := range s.Nodes {
+		if o.Alive() && o.ID != n.ID {
+			s.logNode(o.ID, n.ID, platform.LevelNotice, "Member %d shutting down", n.ID)
+		}
+	}
+}
+
+// applyRelease frees the services that a leaving node does not run.
+func (s *State) applyRelease(m ReleaseMsg) {
+	n := s.sender()
+	if n == nil {
+		return
+	}
+	n.Leaving, s.cause = true, "node "+n.Name+" leaves"
+	for _, name := range m {
+		r := s.Records[name]
+		if r != nil && r.Heir == n.ID {
+			r.Appointment = Appointment{}
+		}
+		if r != nil && r.Owner == n.ID {
+			s.ownerStopped(r, "no longer runs on "+n.Name)
+		}
+	}
+	s.evaluate(n.ID, false)
+}
+
+func WhyOwnerGone(name string) string { return "waits until " + name + " is known to be off" }
+
+// OtherMembers returns the working members but one.
+func (s *State) OtherMembers(but cluster.NodeID) (out []Node) {
+	for _, n := range s.Nodes {
+		if n.Alive() && n.ID != but {
+			out = append(out, *n)
+		}
+	}
+	return out
+}

@@ -1,0 +1,247 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+)
+
+// ErrPlan: an event that cannot be planned.
+var ErrPlan = errors.New("not an event that can be planned")
+
+// PlanUsage lists the events of Plan.
+const PlanUsage = "kill NODE, leave NODE, standby NODE, fail SERVICE, enable SERVICE [NODE], disable SERVICE, " +
+	"stop SERVICE, restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE"
+
+// planSteps bounds a plan; each service takes a few.
+const planSteps = 100000
+
+// nodeEvent plays "kill", "leave" or "standby" for the node named what.
+func (p *planner) nodeEvent(plan *forecast, asker *Node, word, what string) error {
+	n := p.st.nodeByName(what)
+	if !n.Alive() {
+		return fmt.Errorf("rgmanager is not running on a node %q: %w", what, ErrPlan)
+	}
+	switch word {
+	case "standby":
+		plan.Event = n.Name + " is put on standby"
+		p.send(asker, RequestMsg{1, Request{Kind: NodeStandby, Target: n.ID}}.Encode(p.stamp()))
+	case "leave":
+		plan.Event = n.Name + " shuts down in order"
+		p.send(n, NewWriter(CmdLeaving, p.stamp()).Bytes())
+	default:
+		plan.Event = n.Name + " fails"
+		plan.Assumed = "the other nodes stay quorate, " + n.Name + " is fenced, and every start and stop succeeds"
+		p.lose(n)
+	}
+	return nil
+}
+
+// failure plays a failed status check of the service named what.
+func (p *planner) failure(plan *forecast, what string) error {
+	st := p.st
+	r := st.Records[st.FullName(what)]
+	if r == nil || r.State != api.ServiceStarted || st.OwnerLost(r) {
+		return fmt.Errorf("no service %q is started: %w", what, ErrPlan)
+	}
+	plan.Event = "a status check of " + r.Name + " fails"
+	p.send(st.Node(r.Owner), ReportMsg{Service: r.Name, Epoch: r.Epoch}.Encode(CmdFail, p.stamp()))
+	return nil
+}
+
+// request plays a request; what is "SERVICE" or "SERVICE NODE".
+func (p *planner) request(plan *forecast, asker *Node, word, what string) error {
+	st := p.st
+	kind := orderKind(word)
+	if word == "migrate" {
+		kind = Migrate
+	}
+	if kind == 0 {
+		return fmt.Errorf("%w; there are: %s", ErrPlan, PlanUsage)
+	}
+	q := Request{Kind: kind, Service: st.FullName(what)}
+	plan.Event = "somebody asks to " + word + " " + q.Service
+	// Names of services may hold blanks, those of nodes do not.
+	if at := strings.LastIndexByte(what, ' '); at >= 0 && st.Records[q.Service] == nil {
+		n := st.nodeByName(what[at+1:])
+		if n == nil {
+			return fmt.Errorf("there is no node %q: %w", what[at+1:], ErrPlan)
+		}
+		q.Service, q.Target = st.FullName(strings.TrimSpace(what[:at])), n.ID
+		plan.Event = "somebody asks to " + word + " " + q.Service + st.where(q)
+	}
+	p.send(asker, RequestMsg{1, q}.Encode(p.stamp()))
+	return nil
+}
+
+func (s *State) FullName(name string) string {
+	return config.FullName(name, func(n string) bool { return s.Records[n] != nil })
+}
+
+// nodeByName finds a node by its name or number.
+func (s *State) nodeByName(name string) *Node {
+	for _, n := range s.Nodes {
+		if n.Name == name || fmt.Sprint(n.ID) == name {
+			return n
+		}
+	}
+	return nil
+}
+
+// planner applies commands to a copy of the state.
+type planner struct {
+	st      *State
+	now     int64
+	view    cluster.View
+	replies []reply
+	err     error
+}
+
+func (p *planner) send(n *Node, b []byte) {
+	if err := p.st.Apply(cluster.Member{Node: n.ID, Instance: n.Instance}, p.view, b); err != nil && p.err == nil {
+		p.err = err
+	}
+	p.replies = append(p.replies, p.st.Replies...)
+	p.st.Logs, p.st.Replies, p.st.Changes, p.st.ChangesSeen = nil, nil, nil, 0
+}
+
+func (p *planner) stamp() Stamp { return Stamp{p.st.Version, p.now} }
+
+// lose makes a node fail and be fenced.
+func (p *planner) lose(n *Node) {
+	gone := cluster.Member{Node: n.ID, Instance: n.Instance}
+	p.view.Ring.Seq += 4
+	p.view.Members = slices.DeleteFunc(slices.Clone(p.view.Members), func(m cluster.Member) bool { return m == gone })
+	by := p.st.Node(p.st.LowestMember())
+	for _, o := range p.st.Nodes {
+		if o.Alive() && o != n {
+			by = o
+			break
+		}
+	}
+	if by == n || by == nil {
+		p.err = fmt.Errorf("%s is the only node with a rgmanager: %w", n.Name, ErrPlan)
+		return
+	}
+	p.send(by,
+		ViewMsg{Ring: p.view.Ring.Seq, Quorate: true, Members: p.view.Members,
+			Gone: []cluster.Change{{Member: gone, Reason: cluster.Failed}}}.Encode(p.stamp()))
+	p.send(by, SafeMsg{Node: n.ID, Ring: p.view.Ring.Seq}.Encode(p.stamp()))
+}
+
+// finish lets every owner do what it is told, until nothing is left to do.
+func (p *planner) finish() {
+	for range planSteps {
+		if moves := p.st.Moves; len(moves) > 0 && p.err == nil {
+			p.st.Moves = nil
+			for _, q := range moves { // the nodes that are asked say yes
+				if r := p.st.Records[q.Service]; r != nil && !p.st.OwnerLost(r) && r.Owner != 0 {
+					p.send(p.st.Node(r.Owner), RequestMsg{Request: q}.Encode(p.stamp()))
+				}
+			}
+			continue
+		}
+		next, looker := p.nextTask()
+		if next == nil || p.err != nil {
+			return
+		}
+		if next.Task == TaskProbe {
+			p.send(looker, ReportMsg{Service: next.Name, Epoch: next.Epoch}.Encode(CmdProbed, p.stamp()))
+			continue
+		}
+		p.send(p.st.Node(next.Owner),
+			ReportMsg{Service: next.Name, Epoch: next.Epoch, OK: true}.Encode(CmdDone, p.stamp()))
+	}
+	p.err = fmt.Errorf("no end after %d steps: %w", planSteps, ErrPlan)
+}
+
+// nextTask returns a service whose task can be done, and for taskLook a node that looks.
+func (p *planner) nextTask() (next *Record, looker *Node) {
+	for _, r := range p.st.OrderedRecords() {
+		if r.Task == NoTask || p.st.OwnerLost(r) {
+			continue
+		}
+		if r.Task == TaskProbe {
+			i := slices.IndexFunc(r.PendingProbes, func(id cluster.NodeID) bool { return p.st.Node(id).Alive() })
+			if i < 0 {
+				continue // it waits for nodes that failed
+			}
+			looker = p.st.Node(r.PendingProbes[i])
+		}
+		return r, looker
+	}
+	return nil, nil
+}
+
+// forecast is what would follow from an event.
+type forecast struct {
+	// Event is the event in other words.
+	Event string
+	// Assumed says on what conditions the forecast holds.
+	Assumed string
+	// Result is the answer to a request, or "" for other events.
+	Result string
+	// Decisions are those that would be made, in order.
+	Decisions []Decision
+	// After is the state that would result.
+	After *State
+}
+
+// Forecast plays an event of PlanUsage on a copy of the state, with the code that would decide. The node self asks,
+// at the Unix time now. Every start and stop is taken to succeed, and fencing too. Errors wrap ErrPlan.
+func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*forecast, error) {
+	st, err := Restore(s.Snapshot())
+	if err != nil {
+		return nil, err
+	}
+	st.Silent = s.Silent
+	word, what, _ := strings.Cut(strings.TrimSpace(event), " ")
+	what = strings.TrimSpace(what)
+	if what == "" {
+		return nil, fmt.Errorf("%q: %w; there are: %s", event, ErrPlan, PlanUsage)
+	}
+	p := &forecast{After: st, Assumed: "every start and stop succeeds"}
+	from := st.LastDecision
+	asker := st.Node(self)
+	if !asker.Alive() {
+		asker = st.Node(st.LowestMember())
+	}
+	if asker == nil {
+		return nil, fmt.Errorf("%q: no rgmanager is a working member: %w", event, ErrPlan)
+	}
+	run := planner{st: st, now: now, view: cluster.View{Ring: cluster.RingID{Seq: st.Ring}}}
+	for _, n := range st.Nodes {
+		if n.Member {
+			run.view.Members = append(run.view.Members, cluster.Member{Node: n.ID, Instance: n.Instance})
+		}
+	}
+	switch word {
+	case "kill", "leave", "standby":
+		err = run.nodeEvent(p, asker, word, what)
+	case "fail":
+		err = run.failure(p, what)
+	default:
+		err = run.request(p, asker, word, what)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%q: %w", event, err)
+	}
+	run.finish()
+	if run.err != nil {
+		return nil, run.err
+	}
+	for _, r := range run.replies {
+		p.Result = r.Result.String()
+	}
+	for _, d := range st.RecentDecisions() {
+		if d.Serial > from {
+			p.Decisions = append(p.Decisions, d)
+		}
+	}
+	return p, nil
+}

@@ -1,0 +1,194 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/platform"
+)
+
+// Guests can be moved without rgmanager being asked. Before one is started,
+// and before one that failed a check is given up, all other members look
+// whether it runs there: it is adopted where it is (rgmanager 3.2 asks them one
+// by one). The state of the service stays what it was meanwhile, and its task
+// is taskLook.
+
+// nodesToProbe are the members that can be asked about a service.
+func (s *State) nodesToProbe(r *Record, but cluster.NodeID) (out []cluster.NodeID) {
+	if !s.PolicyOf(r).Migratory {
+		return nil
+	}
+	for _, n := range s.Nodes {
+		if n.Alive() && n.Quorate && n.ID != but {
+			out = append(out, n.ID)
+		}
+	}
+	return out
+}
+
+// BeginProbes begins to look for a guest; false if nobody can. target is where it is
+// to be started if nobody has it, 0 if it failed on its owner.
+func (s *State) BeginProbes(r *Record, target cluster.NodeID) bool {
+	but := target
+	if but == 0 {
+		but = r.Owner
+	}
+	who := s.nodesToProbe(r, but)
+	var doubt []cluster.NodeID
+	if target == 0 && s.PolicyOf(r).Migratory {
+		// What is missed here may be where nobody can look now: lookGone waits
+		// for these.
+		doubt = s.unfencedNodes()
+	}
+	if r.probed || len(who)+len(doubt) == 0 {
+		r.probed = false
+		return false
+	}
+	if len(doubt) > 0 {
+		s.log(r.Owner, platform.LevelNotice, r, "Service %s waits until %s is known to be off, where it may run",
+			r.Name, s.NodeNames(doubt))
+		s.addDecision(Decision{
+			Service: r.Name, From: r.State, To: r.State,
+			Why: "it may run on " + s.NodeNames(doubt) + ", and waits until that is known to be off",
+		})
+	}
+	r.PendingProbes, r.startAfterProbes = append(who, doubt...), target
+	slices.Sort(r.PendingProbes)
+	s.assignTask(r, TaskProbe)
+	return true
+}
+
+// applyProbed takes what a member found.
+func (s *State) applyProbed(m ReportMsg) {
+	r, n := s.Records[m.Service], s.Node(s.from.Node)
+	if r == nil || r.Task != TaskProbe || r.Epoch != m.Epoch || !slices.Contains(r.PendingProbes, s.from.Node) || !n.Alive() ||
+		n.Instance != s.from.Instance {
+		return
+	}
+	r.PendingProbes = slices.DeleteFunc(r.PendingProbes, func(id cluster.NodeID) bool { return id == n.ID })
+	if m.OK {
+		s.adoptFoundGuest(r, n)
+		return
+	}
+	s.continueAfterProbes(r)
+}
+
+// adoptFoundGuest: the guest runs on a node that is not its owner.
+func (s *State) adoptFoundGuest(r *Record, n *Node) {
+	was, owner := r.State, r.Owner
+	s.cause = r.Name + " was looked for"
+	s.endProbes(r)
+	s.log(n.ID, platform.LevelNotice, r, "Service %s is found running on member %d", r.Name, n.ID)
+	s.update(r, func() {
+		if owner != 0 {
+			r.LastOwner = owner
+		}
+		r.State, r.Owner, r.Restarts = api.ServiceStarted, n.ID, 0
+		r.Flags &^= api.FlagPartial
+	})
+	s.lastStart++
+	r.OwnerInstance, r.LocationKnown, r.RetryAt, r.StopFailedOn, r.startSerial = n.Instance, true, 0, 0, s.lastStart
+	s.addDecision(Decision{
+		Service: r.Name, From: was, To: api.ServiceStarted, Node: n.ID,
+		Why: "it runs there already, though rgmanager did not start it",
+	})
+	s.replyToRequester(r, api.ResultOK)
+	r.resetAttempt()
+	s.startDependents(r)
+}
+
+// continueAfterProbes goes on when all that were asked have looked in vain.
+func (s *State) continueAfterProbes(r *Record) {
+	if len(r.PendingProbes) > 0 {
+		return
+	}
+	target := r.startAfterProbes
+	s.cause = r.taskCause
+	s.endProbes(r)
+	r.probed = true
+	defer func() { r.probed = r.probed && r.State == api.ServiceRecoverable }()
+	switch n := s.Node(target); {
+	case target == 0 && s.OwnerLost(r):
+	case target == 0:
+		// What follows its stop need not look again.
+		s.Stop(r, afterStopRecover, api.ServiceRecoverable)
+	case r.Removed:
+		s.DropRecord(r)
+	case s.Locked, s.Frozen(r):
+		s.giveUpStart(r, api.ResultAgain, "services are locked", nil)
+	case !r.LocationKnown && len(s.UnknownNodes()) > 0:
+		s.giveUpStart(r, api.ResultFencePending, "it is not known whether it runs on "+s.NodeNames(s.UnknownNodes()), nil)
+	case !s.CanDepend(r):
+		s.giveUpStart(r, api.ResultDepend, s.MissingDependency(r), nil)
+	case s.Usable(n) && s.may(r, target) == scheduler.Fits:
+		s.startOn(r, target, "no other member runs it")
+	default:
+		if s.Version >= 3 {
+			r.probed = false // the target was not asked, and the guest may have migrated there
+		}
+		s.startOnNextNode(r)
+	}
+}
+
+func (s *State) endProbes(r *Record) { r.Task, r.PendingProbes, r.startAfterProbes = NoTask, nil, 0 }
+
+// dropLostProbes: nodes went while they looked. One that failed may run the guest
+// until it is known to be off or joins again; of one that left in order, or
+// whose rgmanager ended, the answer is no.
+func (s *State) dropLostProbes() {
+	for _, r := range s.OrderedRecords() {
+		if r.Task != TaskProbe {
+			continue
+		}
+		s.Redundant = false
+		before := len(r.PendingProbes)
+		r.PendingProbes = slices.DeleteFunc(r.PendingProbes, func(id cluster.NodeID) bool {
+			n := s.Node(id)
+			return n == nil || !n.Member && (n.Safe || n.GoneReason != cluster.Failed)
+		})
+		if len(r.PendingProbes) < before && !s.OwnerLost(r) {
+			s.continueAfterProbes(r)
+		}
+	}
+}
+
+// isSilent reports whether a node has a release from before there were versions.
+func (s *State) isSilent(id cluster.NodeID) bool { return slices.Contains(s.Silent, id) }
+
+// followSilent follows the node of an older release that says what came of a stop
+// which only its own release has decided on.
+func (s *State) followSilent(r *Record, m ReportMsg) {
+	if !s.isSilent(s.from.Node) || m.Epoch != r.Epoch+1 {
+		return
+	}
+	switch {
+	case r.State == api.ServiceDisabled && r.Task == NoTask && r.StopFailedOn == s.from.Node:
+		// It stopped a disabled service once more whose stop had failed.
+		r.Epoch = m.Epoch
+		if m.OK {
+			r.StopFailedOn, r.restartTimes, r.LocationKnown = 0, nil, true
+		}
+	case r.Task == TaskProbe && r.startAfterProbes == 0 && r.Owner == s.from.Node:
+		// It did not wait until a missed guest cannot run elsewhere.
+		r.PendingProbes = nil
+		s.continueAfterProbes(r)
+	}
+}
+
+// Hidden: a guest that is missed may run on a node that failed. Older releases do
+// not all wait for that one.
+func (s *State) Hidden() bool {
+	return len(s.Silent) > 0 && len(s.unfencedNodes()) > 0
+}
+
+// unfencedNodes are the nodes that failed and are not known to be off.
+func (s *State) unfencedNodes() (out []cluster.NodeID) {
+	for _, n := range s.Nodes {
+		if !n.Member && !n.Safe && n.GoneReason == cluster.Failed {
+			out = append(out, n.ID)
+		}
+	}
+	return out
+}

@@ -1,0 +1,225 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/platform"
+)
+
+// recoverStopped runs the events for a failed service, and then its recovery policy.
+func (s *State) recoverStopped(r *Record, owner cluster.NodeID) {
+	if s.Policy.Central && !r.Removed {
+		// The table of events comes first.
+		r.resetAttempt()
+		final := s.runTriggers(trigger{Class: classService, Service: r.Name, ServiceState: int(api.ServiceRecovering)})
+		if r.State != api.ServiceRecovering || r.Task != NoTask {
+			return
+		}
+		if final {
+			s.update(r, func() { r.State = api.ServiceStopped })
+			s.addDecision(
+				Decision{
+					Service: r.Name, From: api.ServiceRecovering, To: api.ServiceStopped,
+					Why: "an event leaves the default policy out",
+				})
+			return
+		}
+	}
+	s.recover(r, owner)
+}
+
+// recover is what the recovery policy does with a service that failed on a node
+// and was stopped there.
+func (s *State) recover(r *Record, owner cluster.NodeID) {
+	p := s.PolicyOf(r)
+	if r.Removed {
+		s.DropRecord(r)
+		return
+	}
+	r.resetAttempt()
+	policy, why := p.Recovery, "recovery policy "+p.Recovery.String()
+	if policy == recoverRestart || policy == recoverRestartDisable {
+		r.restartTimes = slices.DeleteFunc(r.restartTimes, func(t int64) bool {
+			return p.RestartExpire > 0 && s.now-t >= int64(p.RestartExpire)
+		})
+		switch {
+		case p.MaxRestarts == 0 || len(r.restartTimes) < p.MaxRestarts:
+		case policy == recoverRestartDisable:
+			s.log(owner, platform.LevelNotice, r, "Restart threshold for %s exceeded; disabling", r.Name)
+			policy = recoverDisable
+			why += fmt.Sprintf(", and max_restarts is %d", p.MaxRestarts)
+		default:
+			s.log(owner, platform.LevelNotice, r, "Restart threshold for %s exceeded; attempting to relocate", r.Name)
+			policy = recoverRelocate
+		}
+	}
+	switch {
+	case policy == recoverDisable:
+		s.disable(r, owner, why, api.ResultOK)
+	case !s.CanDepend(r):
+		s.log(owner, platform.LevelInfo, r, "Dependency for %s missing during recovery; marking as stopped", r.Name)
+		s.update(r, func() { r.State = api.ServiceStopped })
+		s.addDecision(Decision{Service: r.Name, From: api.ServiceRecovering, To: api.ServiceStopped, Why: s.MissingDependency(r)})
+		s.replyToRequester(r, api.ResultDepend)
+	case policy == recoverRelocate:
+		r.restartTimes = nil
+		r.Tried = []cluster.NodeID{owner}
+		if s.Policy.Central {
+			r.Tried, r.origin = nil, owner // the last owner comes last
+		}
+		s.startOnNextNode(r)
+	default:
+		if p.MaxRestarts > 0 {
+			r.restartTimes = append(r.restartTimes, s.now)
+		}
+		if !s.mayKeep(r, owner) {
+			r.Tried = []cluster.NodeID{owner}
+			s.startOnNextNode(r)
+			return
+		}
+		r.AfterStop = afterStopRelocate
+		s.startOn(r, owner, why)
+	}
+}
+
+// disable leaves a service that failed, and was stopped, to a person.
+func (s *State) disable(r *Record, owner cluster.NodeID, why string, res api.Result) {
+	r.restartTimes = nil
+	s.recordSetting(SettingDisabled, r.Name, true)
+	s.update(r, func() { r.State = api.ServiceDisabled })
+	s.log(owner, platform.LevelNotice, r, "Service %s is disabled", r.Name)
+	s.addDecision(Decision{Service: r.Name, From: api.ServiceRecovering, To: api.ServiceDisabled, Why: why})
+	s.replyToRequester(r, res)
+	r.resetAttempt()
+}
+
+// relocateStopped moves on to the next node after a service has stopped on owner.
+func (s *State) relocateStopped(r *Record, owner cluster.NodeID, recovering bool) {
+	if recovering && len(r.Tried) > 0 {
+		if s.disablesAfterStart(r) && !r.Removed && (r.origin == 0 || r.backAtOrigin) {
+			// Not tried elsewhere, but a relocation that was asked for may go
+			// back to where the service ran.
+			s.disable(r, owner, "its start failed, and the recovery policy is "+s.PolicyOf(r).Recovery.String(),
+				api.ResultFail)
+			return
+		}
+		s.log(owner, platform.LevelWarning, r, "#71: Relocating failed service %s", r.Name)
+	}
+	s.startOnNextNode(r)
+}
+
+// disablesAfterStart reports whether the recovery policy disables a service whose start has
+// failed. With restart-disable, a restart after a failed check moves on to another node.
+func (s *State) disablesAfterStart(r *Record) bool {
+	switch s.PolicyOf(r).Recovery {
+	case recoverDisable:
+		return s.Version >= 2
+	case recoverRestartDisable:
+		return s.Version >= 4 && (r.Restarts == 0 || r.backAtOrigin)
+	}
+	return false
+}
+
+// startOnNextNode starts a service on the next node that is left: the preferred one, then
+// the best. When none is left a relocation goes back to where it began.
+func (s *State) startOnNextNode(r *Record) {
+	r.AfterStop = afterStopRelocate
+	switch {
+	case r.Removed:
+		s.DropRecord(r)
+		return
+	case s.Locked, s.DisarmedUntil != 0:
+		s.giveUpStart(r, api.ResultAgain, "services are locked", nil)
+		return
+	case !s.CanDepend(r):
+		s.giveUpStart(r, api.ResultDepend, s.MissingDependency(r), nil)
+		return
+	}
+	if r.origin != 0 && !slices.Contains(r.Tried, r.origin) && !r.backAtOrigin {
+		// Not back to where it comes from, while there are others.
+		r.Tried = append(r.Tried, r.origin)
+	}
+	best, all := s.Candidates(r, nil)
+	if t := r.Target; t != 0 && !slices.Contains(r.Tried, t) && s.may(r, t) == scheduler.Fits {
+		best = t
+	}
+	if best != 0 {
+		s.start(r, best, "next node", all)
+		return
+	}
+	if o := r.origin; o != 0 && !r.backAtOrigin {
+		r.backAtOrigin = true
+		r.Tried = slices.DeleteFunc(r.Tried, func(id cluster.NodeID) bool { return id == o })
+		if s.mayKeep(r, o) {
+			s.log(o, platform.LevelWarning, r, "#70: Failed to relocate %s; restarting locally", r.Name)
+			s.startOn(r, o, "nobody else could start it")
+			return
+		}
+	}
+	res := api.ResultFail
+	if !slices.ContainsFunc(all, func(c scheduler.Candidate) bool { return !c.Occupied() }) {
+		res = api.ResultNotExclusive
+	}
+	s.giveUpStart(r, res, "no node could start it", all)
+}
+
+// giveUpStart ends a walk without success: it stays stopped, and is tried again
+// when something changes or after RetryAfter.
+func (s *State) giveUpStart(r *Record, res api.Result, why string, all []scheduler.Candidate) {
+	was := r.State
+	s.update(r, func() { r.State = api.ServiceStopped })
+	r.RetryAt = s.now + int64(RetryAfter.Seconds())
+	s.addDecision(Decision{Service: r.Name, From: was, To: api.ServiceStopped, Why: why, Candidates: all})
+	s.replyToRequester(r, res)
+	r.resetAttempt()
+}
+
+// stopFailed leaves a service that could not be stopped to an administrator.
+func (s *State) stopFailed(r *Record) {
+	owner := r.Owner
+	if r.RetriesFailedStop {
+		s.log(owner, platform.LevelAlert, r, "Marking %s as 'disabled', but some resources may still be allocated!", r.Name)
+		was := r.State
+		s.update(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, api.ServiceDisabled; r.Flags &^= api.FlagPartial })
+		s.addDecision(Decision{
+			Service: r.Name, From: was, To: api.ServiceDisabled, Why: "asked for, though its stop failed again",
+		})
+		s.replyToRequester(r, api.ResultWarning)
+		r.resetAttempt()
+		return
+	}
+	if len(r.Tried) > 0 {
+		s.log(owner, platform.LevelCrit, r, "#13: Service %s failed to stop cleanly", r.Name)
+	} else {
+		s.log(owner, platform.LevelCrit, r, "#12: RG %s failed to stop; intervention required", r.Name)
+	}
+	res := api.ResultFail
+	if r.AfterStop == afterStopRelocate {
+		res = api.ResultAbort
+	}
+	s.markFailed(r, res)
+}
+
+// markFailed: it could not be stopped, and nobody may start it.
+func (s *State) markFailed(r *Record, res api.Result) {
+	owner, was := r.Owner, r.State
+	if owner == 0 {
+		owner = r.LastOwner
+	}
+	r.Task = NoTask
+	s.update(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, api.ServiceFailed; r.Flags &^= api.FlagPartial })
+	r.StopFailedOn, r.LocationKnown, r.OwnerInstance = owner, true, 0
+	s.log(owner, platform.LevelNotice, r, "Service %s is failed", r.Name)
+	s.log(owner, platform.LevelAlert, r, "#2: Service %s returned failure code.  Last Owner: %s", r.Name, s.NodeName(owner))
+	s.log(owner, platform.LevelAlert, r, "#4: Administrator intervention required.")
+	s.addDecision(Decision{
+		Service: r.Name, From: was, To: api.ServiceFailed,
+		Why: "could not be stopped on " + s.NodeName(owner) + s.agentReason,
+	})
+	s.replyToRequester(r, res)
+	r.resetAttempt()
+}

@@ -1,0 +1,224 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/platform"
+)
+
+// What a person decided outlives the daemons. The state has a table of choices, each node
+// saves that table, and a node that joins brings its own along. For each subject the later
+// choice wins, so nodes may come back in any order. docs/adr/0058 has the reasons.
+
+const (
+	// ChoiceVersion is the first version of the protocol with choices.
+	ChoiceVersion = 4
+	// maxSettings bounds what is decoded: each service has two, and some have been removed.
+	maxSettings = 16 * maxServices
+	// forgetAfter is how long the choices about a removed service are kept, in seconds, for
+	// nodes that have missed its removal. Ours: 90 days.
+	forgetAfter = 90 * 24 * 3600
+)
+
+// What can be chosen.
+const (
+	SettingDisabled = "disabled"
+	SettingFrozen   = "frozen"
+	settingStandby  = "standby"
+	SettingDisarmed = "disarmed"
+)
+
+// Setting is the last decision about whether a service is disabled or frozen, a node is on standby,
+// or the cluster is disarmed. One that was taken back stays, so that it wins against older copies.
+type Setting struct {
+	// Name is that of the service, "type:name", or of the node. It is "" for the cluster.
+	Name string `json:"name"`
+	// What is "disabled", "frozen", "standby" or "disarmed".
+	What string `json:"what"`
+	On   bool   `json:"on"`
+	// MadeAt is the time in Unix seconds, but at least one more than that of the choice before.
+	// So clocks matter only between parts of a cluster that did not know of each other.
+	MadeAt int64 `json:"at"`
+	// Until is the end of "disarmed" in Unix seconds. By says who wants that, and why.
+	Until int64  `json:"until,omitempty"`
+	By    string `json:"by,omitempty"`
+}
+
+// Settings is a table that is sorted by subject.
+type Settings []Setting
+
+func (t Settings) find(what, name string) (int, bool) {
+	return slices.BinarySearchFunc(t, Setting{Name: name, What: what}, func(a, b Setting) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.What, b.What))
+	})
+}
+
+// Get returns the zero value if nobody has chosen.
+func (t Settings) Get(what, name string) (c Setting) {
+	if i, ok := t.find(what, name); ok {
+		c = t[i]
+	}
+	return c
+}
+
+// Merge takes over what is later. Of two choices in the same second, the one that holds
+// something back wins.
+func (t *Settings) Merge(others ...Setting) {
+	for _, c := range others {
+		i, ok := t.find(c.What, c.Name)
+		if !ok {
+			*t = slices.Insert(*t, i, c)
+		} else if old := &(*t)[i]; c.MadeAt > old.MadeAt || c.MadeAt == old.MadeAt && c.On {
+			*old = c
+		}
+	}
+}
+
+func (w *writer) settings(t Settings) {
+	w.Count(len(t))
+	for _, c := range t {
+		w.Text(c.Name)
+		w.Text(c.What)
+		w.Bool(c.On)
+		w.I64(c.MadeAt)
+		if c.What == SettingDisarmed {
+			w.I64(c.Until)
+			w.Text(c.By)
+		}
+	}
+}
+
+func (r *Reader) settings() (t Settings) {
+	for range r.Count(maxSettings, 13) {
+		c := Setting{Name: r.Text(), What: r.Text(), On: r.Bool(), MadeAt: r.I64()}
+		if c.What == SettingDisarmed {
+			c.Until, c.By = r.I64(), r.Text()
+		}
+		t.Merge(c)
+	}
+	return t
+}
+
+// recordSetting records a choice that is made now.
+func (s *State) recordSetting(what, name string, on bool) {
+	s.SettingsChanged = true
+	if s.Version < ChoiceVersion {
+		return
+	}
+	c := Setting{Name: name, What: what, On: on, MadeAt: max(s.now, s.Settings.Get(what, name).MadeAt+1)}
+	if what == SettingDisarmed {
+		c.Until, c.By = s.DisarmedUntil, s.DisarmedBy
+	}
+	s.Settings.Merge(c)
+}
+
+// recordChoices fills the table from a state that older releases have worked on. What
+// nodes have saved before that may have been taken back since.
+func (s *State) recordChoices() {
+	if !s.Unrecorded || s.Version < ChoiceVersion {
+		return
+	}
+	s.Unrecorded = false
+	used := false
+	for _, r := range s.OrderedRecords() {
+		if r.Transition == 0 && r.Flags == 0 {
+			continue // nothing has happened to it
+		}
+		used = true
+		disabled := r.State == api.ServiceDisabled && s.PolicyOf(r).Autostart ||
+			r.Task == TaskStop && r.AfterStop == afterStopDisable
+		s.recordSetting(SettingDisabled, r.Name, disabled)
+		s.recordSetting(SettingFrozen, r.Name, r.Flags&api.FlagFrozen != 0)
+	}
+	for _, n := range s.Nodes {
+		if used || n.Standby {
+			s.recordSetting(settingStandby, n.Name, n.Standby)
+		}
+	}
+	if used || s.DisarmedUntil != 0 {
+		s.recordSetting(SettingDisarmed, "", s.DisarmedUntil != 0)
+	}
+}
+
+// mergeSettings merges what a node has saved, and brings nodes and services in line with the
+// result. The caller evaluates the services afterwards.
+func (s *State) mergeSettings(saved Settings) {
+	if s.Version < ChoiceVersion {
+		return
+	}
+	before := slices.Clone(s.Settings)
+	s.Settings.Merge(saved...)
+	s.SettingsChanged = true
+	if len(s.Settings) == 0 {
+		return
+	}
+	// If its time is over, housekeeping arms the cluster.
+	if c := s.Settings.Get(SettingDisarmed, ""); c.MadeAt != 0 && c.Until != s.DisarmedUntil {
+		s.markDisarmed(c.Until, c.By)
+	}
+	for _, n := range s.Nodes {
+		if c := s.Settings.Get(settingStandby, n.Name); c.MadeAt != 0 {
+			s.markStandby(n, c.On)
+		}
+	}
+	for _, r := range s.OrderedRecords() {
+		if c := s.Settings.Get(SettingFrozen, r.Name); c.MadeAt != 0 && c.On != (r.Flags&api.FlagFrozen != 0) {
+			s.update(r, func() { r.Flags ^= api.FlagFrozen })
+			s.addDecision(Decision{Service: r.Name, From: r.State, Why: "a saved decision freezes or unfreezes it"})
+		}
+		if before.Get(SettingDisabled, r.Name).On && !s.disabled(r) && s.PolicyOf(r).Autostart {
+			s.undoDisable(r)
+		}
+		s.keepDisabled(r)
+	}
+}
+
+func (s *State) disabled(r *Record) bool { return s.Settings.Get(SettingDisabled, r.Name).On }
+
+// undoDisable releases a service that an outdated choice has disabled.
+func (s *State) undoDisable(r *Record) {
+	switch {
+	case r.StopFailedOn != 0: // it may still be running there
+	case r.State == api.ServiceDisabled:
+		s.update(r, func() { r.State = api.ServiceStopped })
+		s.addDecision(
+			Decision{Service: r.Name, From: api.ServiceDisabled, To: api.ServiceStopped, Why: "it was enabled later"})
+	case r.Task == TaskStop && r.AfterStop == afterStopDisable:
+		r.AfterStop = afterStopEvaluate
+	}
+}
+
+// keepDisabled disables a service that is meant to be, but is not. It reports whether it did.
+func (s *State) keepDisabled(r *Record) bool {
+	const why = "it was disabled, and has not been enabled since"
+	switch {
+	case r.Task != NoTask || !s.disabled(r):
+		return false
+	case r.State == api.ServiceStopped || r.State == api.ServiceRecovering:
+		s.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceDisabled, Why: why})
+		s.log(s.LowestMember(), platform.LevelNotice, r, "Service %s is disabled", r.Name)
+		s.update(r, func() { r.State = api.ServiceDisabled })
+		s.replyToRequester(r, api.ResultFail)
+		r.resetAttempt()
+	case r.State == api.ServiceStarted && !s.Frozen(r) && !s.OwnerLost(r):
+		s.addDecision(Decision{Service: r.Name, From: api.ServiceStarted, To: api.ServiceStopping, Why: why})
+		s.Stop(r, afterStopDisable, api.ServiceStopping)
+	default:
+		return false
+	}
+	return true
+}
+
+// forgetRemoved takes back the choices about services that have left the configuration.
+func (s *State) forgetRemoved() {
+	for _, c := range slices.Clone(s.Settings) {
+		if r := s.Records[c.Name]; c.On && r != nil && r.Removed {
+			s.recordSetting(c.What, c.Name, false)
+		}
+	}
+	s.Settings = slices.DeleteFunc(s.Settings, func(c Setting) bool {
+		return !c.On && c.What != settingStandby && s.Records[c.Name] == nil && c.MadeAt < s.now-forgetAfter
+	})
+}

@@ -1,0 +1,222 @@
+package state
+
+import (
+	"fmt"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/platform"
+)
+
+// start gives a service to a node, as a decision of its own.
+func (s *State) start(r *Record, id cluster.NodeID, why string, all []scheduler.Candidate) {
+	if s.keepDisabled(r) || s.BeginProbes(r, id) {
+		return
+	}
+	was := r.State
+	s.addDecision(Decision{Service: r.Name, From: was, To: api.ServiceStarting, Node: id, Why: why, Candidates: all})
+	text := "Starting stopped service %s"
+	switch was {
+	case api.ServiceRecovering:
+		text = "Recovering failed service %s"
+	case api.ServiceDisabled, api.ServiceUninitialized:
+		text = "Starting disabled service %s"
+	}
+	s.log(id, platform.LevelNotice, r, text, r.Name)
+	restarts := uint32(0)
+	if was == api.ServiceRecovering {
+		restarts = r.Restarts + 1
+	}
+	s.update(r, func() { r.State, r.Owner, r.Restarts = api.ServiceStarting, id, restarts })
+	r.OwnerInstance, r.RetryAt, r.StopFailedOn = s.Node(id).Instance, 0, 0
+	s.assignTask(r, TaskStart)
+}
+
+func (s *State) startOn(r *Record, id cluster.NodeID, why string) {
+	_, all := s.Candidates(r, nil)
+	s.start(r, id, why, all)
+}
+
+// Stop makes the owner stop a service; state is Stopping, or Error as a part of
+// a recovery.
+func (s *State) Stop(r *Record, next afterStop, state api.ServiceState) {
+	s.log(r.Owner, platform.LevelNotice, r, "Stopping service %s", r.Name)
+	s.update(r, func() { r.State = state })
+	r.AfterStop = next
+	s.assignTask(r, TaskStop)
+}
+
+func (s *State) migrate(r *Record, id cluster.NodeID) {
+	r.resetAttempt()
+	r.Target = id
+	s.log(r.Owner, platform.LevelNotice, r, "Migrating %s to %s", r.Name, s.NodeName(id))
+	s.update(r, func() { r.State = api.ServiceMigrating })
+	s.assignTask(r, TaskMigrate)
+}
+
+// taskDone takes the result of the owner's task.
+func (s *State) taskDone(r *Record, m ReportMsg) {
+	t := r.Task
+	s.cause, r.Task, r.taskCause = r.taskCause, NoTask, ""
+	switch t {
+	case TaskStart:
+		if m.OK && m.Reason != "" { // an heir says how long it took
+			s.addDecision(
+				Decision{Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner, Why: OneLine(m.Reason)})
+		}
+		s.startDone(r, m.OK)
+	case TaskStop:
+		s.stopDone(r, m.OK)
+	case TaskMigrate:
+		s.migrateDone(r, m.OK, int(m.Code))
+	case TaskConvalesce:
+		if m.OK {
+			s.update(r, func() { r.Flags &^= api.FlagPartial })
+			s.replyToRequester(r, api.ResultOK)
+		} else {
+			s.replyToRequester(r, api.ResultFail)
+		}
+	}
+}
+
+func (s *State) startDone(r *Record, ok bool) {
+	if ok {
+		home, asker := r.backAtOrigin, r.requestKind
+		r.LocationKnown, r.RetryAt = true, 0
+		s.lastStart++
+		r.startSerial = s.lastStart
+		s.update(r, func() { r.State = api.ServiceStarted })
+		s.log(r.Owner, platform.LevelNotice, r, "Service %s started", r.Name)
+		if r.origin != 0 && r.origin != r.Owner {
+			s.log(r.origin, platform.LevelNotice, r, "Service %s is now running on member %d", r.Name, r.Owner)
+		}
+		res := api.ResultOK
+		if home && asker != 0 {
+			res = api.ResultRestored
+		}
+		s.replyToRequester(r, res)
+		r.FailureReason = ""
+		r.resetAttempt()
+		s.startDependents(r)
+		if !home && s.onStandby(r) && !s.Frozen(r) { // since it began to start
+			s.moveAway(r)
+		}
+		return
+	}
+	s.log(r.Owner, platform.LevelWarning, r, "#68: Failed to start %s; return value: 1", r.Name)
+	s.cause = "start of " + r.Name + " on " + s.NodeName(r.Owner) + " failed" + s.agentReason
+	r.LocationKnown = true
+	r.Tried = append(r.Tried, r.Owner)
+	s.Stop(r, afterStopRelocate, api.ServiceRecoverable)
+}
+
+// stopDone is what follows a stop.
+func (s *State) stopDone(r *Record, ok bool) {
+	defer func() { r.probed = false }()
+	owner, recovering := r.Owner, r.State == api.ServiceRecoverable
+	if !ok {
+		s.stopFailed(r)
+		return
+	}
+	end := api.ServiceStopped
+	switch {
+	case r.AfterStop == afterStopDisable:
+		end = api.ServiceDisabled
+	case recovering:
+		end = api.ServiceRecovering
+	}
+	r.LocationKnown, r.OwnerInstance = true, 0
+	if r.RetriesFailedStop {
+		r.StopFailedOn = 0
+	}
+	s.update(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, end; r.Flags &^= api.FlagPartial })
+	s.log(owner, platform.LevelNotice, r, "Service %s is %s", r.Name, end)
+	if r.AfterStop == AfterStopRemove && !r.Removed && s.Version >= 3 { // it is back in the configuration
+		r.AfterStop = afterStopEvaluate
+	}
+	switch r.AfterStop {
+	case AfterStopStay, afterStopDisable:
+		if r.AfterStop == afterStopDisable {
+			r.restartTimes = nil
+		}
+		s.addDecision(Decision{Service: r.Name, From: api.ServiceStopping, To: end, Why: "stopped on " + s.NodeName(owner)})
+		s.replyToRequester(r, api.ResultOK)
+		r.FailureReason = ""
+		r.resetAttempt()
+	case afterStopEvaluate:
+		r.resetAttempt()
+		s.consider(r)
+	case AfterStopRemove:
+		s.DropRecord(r)
+	case afterStopRestart:
+		r.AfterStop = afterStopRelocate
+		if s.mayKeep(r, owner) && s.CanDepend(r) {
+			s.startOn(r, owner, "restart was asked for")
+		} else {
+			r.Tried = append(r.Tried, owner)
+			s.startOnNextNode(r)
+		}
+	case afterStopRelocate:
+		s.relocateStopped(r, owner, recovering)
+	case afterStopRecover:
+		s.recoverStopped(r, owner)
+	}
+}
+
+// migrateDone takes the agent's status: 150 still running here, 6 does not
+// know how, 7 not migrated for another reason without harm (rgmanager's vm).
+func (s *State) migrateDone(r *Record, ok bool, code int) {
+	owner, target := r.Owner, r.Target
+	if !ok {
+		s.log(owner, platform.LevelErr, r, "Migration of %s to %s failed; return code %d", r.Name, s.NodeName(target), code)
+		res := api.ResultFail
+		switch code {
+		case 7:
+		case 6:
+			res = api.ResultInvalid
+		case 150:
+			res = api.ResultRestored
+		default:
+			s.markFailed(r, api.ResultFail)
+			return
+		}
+		s.update(r, func() { r.State = api.ServiceStarted })
+		s.addDecision(Decision{
+			Service: r.Name, From: api.ServiceMigrating, To: api.ServiceStarted, Node: owner,
+			Why: fmt.Sprintf("the migration failed with %d and it still runs", code),
+		})
+		s.replyToRequester(r, res)
+		r.resetAttempt()
+		return
+	}
+	s.log(owner, platform.LevelNotice, r, "Migration of %s to %s completed", r.Name, s.NodeName(target))
+	n := s.Node(target)
+	s.update(r, func() { r.LastOwner, r.Owner, r.State = owner, target, api.ServiceStarted })
+	r.OwnerInstance = n.Instance
+	r.Epoch++
+	s.addDecision(Decision{
+		Service: r.Name, From: api.ServiceMigrating, To: api.ServiceStarted, Node: target,
+		Why: "migrated from " + s.NodeName(owner),
+	})
+	s.replyToRequester(r, api.ResultOK)
+	r.resetAttempt()
+}
+
+// endTask forgets what the owner had to do, and what should have followed.
+func (s *State) endTask(r *Record) {
+	s.endProbes(r)
+	s.replyToRequester(r, api.ResultAgain)
+	r.resetAttempt()
+}
+
+// DropRecord forgets a service that is no longer in any configuration.
+func (s *State) DropRecord(r *Record) {
+	s.replyToRequester(r, api.ResultNoService)
+	for _, q := range r.Queue {
+		s.Replies = append(s.Replies, reply{To: q.From, ID: q.ID, Result: api.ResultNoService})
+	}
+	delete(s.Records, r.Name)
+	s.order = nil
+	s.Changes = append(s.Changes, ServiceChange{Old: r.Service})
+}
