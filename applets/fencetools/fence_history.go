@@ -19,8 +19,8 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/history"
