@@ -27,7 +27,7 @@ var listeners = []struct{ file, what, fuzz, strangers string }{
 	{"applets/modclusterd/applet.go", "clumond.sock, from systemd", "FuzzClientSocket", "TestListeners_SocketUnits"},
 	{"applets/modclusterd/applet.go", "clumond.sock, opened by hand", "FuzzClientSocket", "FuzzClientSocket"},
 	{"packaging/haobox-modclusterd.socket", "clumond.sock", "FuzzClientSocket", "TestListeners_SocketUnits"},
-	{"applets/rgmanager/metrics.go", "the port for metrics", "FuzzMetricsPort", "TestMetricsPort_Strangers"},
+	{"internal/services/rgmanager/machine/metrics.go", "the port for metrics", "FuzzMetricsPort", "TestMetricsPort_Strangers"},
 	{"internal/daemon/daemon.go", "control sockets", "FuzzControlSocket", "FuzzControlSocket"},
 	{"internal/daemon/unconfined.go", "haobox agents", "FuzzUnconfinedSocket", "FuzzUnconfinedSocket"},
 	{"internal/cluster/rollout/peers.go", "the UDP port for cluster.conf", "FuzzPeersPort", "TestPeers_Strangers"},

@@ -1,13 +1,7 @@
 //go:build linux
 
-// Package rgmanager is the daemon rgmanager: it runs the services of
-// cluster.conf, each on one node, and moves them when something fails. The daemon
-// itself is internal/services/rgmanager; this is the machine around it: agents, the
-// engine, the results of fenced, the control socket, logs and metrics.
-//
-// Everything that touches the core runs in the daemon's loop. At the end,
-// after the loop: agents that still run are ended, the watcher is closed, the
-// group is left, the engine closed.
+// Package rgmanager is the command line of the daemon that runs the services of cluster.conf.
+// The daemon is in internal/services/rgmanager/machine.
 package rgmanager
 
 import (
@@ -17,8 +11,7 @@ import (
 	"path"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/services/rgmanager/machine"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
@@ -26,18 +19,14 @@ import (
 
 // Applet is the table's row.
 var Applet = applet.Applet{
-	Name: Name, Section: 8, Class: applet.Daemon,
+	Name: machine.Name, Section: 8, Class: applet.Daemon,
 	Summary: "run the services of the cluster",
 	Run:     Run,
 }
 
-// Name is the daemon's name, whatever it is called by (clurgmgrd).
-const Name = "rgmanager"
-
 // Exit statuses of the original.
 const (
 	exitUsage    = 1
-	exitDisabled = 2
 	exitArgument = 255
 )
 
@@ -54,12 +43,6 @@ const usage = `usage: rgmanager [options]
                    for this machine alone
     -h, --help     this text
 `
-
-// options are the command line's.
-type options struct {
-	foreground, debug, noWatchdog, skipInit, strict bool
-	metrics                                         string
-}
 
 func flags() []getopt.Option {
 	out := []getopt.Option{
@@ -78,48 +61,33 @@ func Run(ctx context.Context, env platform.Env, args []string) error {
 	if done || err != nil {
 		return err
 	}
-	return run(ctx, env, args, o, daemon.Config{})
+	return machine.Run(ctx, env, args, o)
 }
 
-// run is Run with the daemon's surroundings, which tests change.
-func run(ctx context.Context, env platform.Env, args []string, o options, cfg daemon.Config) error {
-	if conf, err := localnode.RunningConfig(env); err == nil && conf.RM.Disabled {
-		return exit.Errorf(exitDisabled, "rgmanager disabled in configuration; not starting")
-	}
-	cfg.Name, cfg.Args, cfg.Foreground, cfg.Debug = Name, args, o.foreground, o.debug
-	cfg.LineMax, cfg.OneProcessor = 4096, true
-	if o.strict && !o.noWatchdog && !o.debug && cfg.Signals == nil && env.Getenv(guardedVariable) == "" {
-		return guard(ctx, env, args, o)
-	}
-	return daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
-		return newMachine(d, o).start(ctx)
-	})
-}
-
-func parse(env platform.Env, args []string) (o options, done bool, err error) {
+func parse(env platform.Env, args []string) (o machine.Options, done bool, err error) {
 	settings, _, err := getopt.Parse(flags(), args[1:])
 	if err != nil {
 		fmt.Fprintf(env.Stderr, "%s: %v; -h prints the options\n", path.Base(args[0]), err)
 		return o, true, exit.With(exitUsage)
 	}
-	o.debug = env.Getenv("RGMANAGER_DEBUG") != ""
+	o.Debug = env.Getenv("RGMANAGER_DEBUG") != ""
 	for _, s := range settings {
 		switch s.Name {
 		case "help":
 			io.WriteString(env.Stdout, usage)
 			return o, true, nil
 		case "f":
-			o.foreground = true
+			o.Foreground = true
 		case "d":
-			o.debug = true
+			o.Debug = true
 		case "w":
-			o.noWatchdog = true
+			o.NoWatchdog = true
 		case "N":
-			o.skipInit = true
+			o.SkipInit = true
 		case "strict-exit":
-			o.strict = true
+			o.StrictExit = true
 		case "metrics":
-			o.metrics = s.Value
+			o.MetricsAddress = s.Value
 		case "C":
 			if s.Value != "0" && s.Value != "1" {
 				return o, true, exit.Errorf(exitArgument, "Unknown argument for -C: argument must be 1 or 0")

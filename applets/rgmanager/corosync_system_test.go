@@ -16,6 +16,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/services/rgmanager/machine"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 	"github.com/haobox/haobox/platform/host"
@@ -349,7 +350,7 @@ func TestCorosync(t *testing.T) {
 	sub("quorum is lost and a stop fails: the node reboots at once", func(t *testing.T) {
 		l.write(filepath.Join(l.shared, "fail.stop"), "", 0o644)
 		c.Nodes[0].Cut()
-		if err := n1.end(); err == nil || n1exit(err) != exitHardDown {
+		if err := n1.end(); err == nil || n1exit(err) != machine.ExitHardDown {
 			t.Errorf("rgmanager ended with %v", err)
 		}
 		text, err := os.ReadFile(filepath.Join(l.shared, "down"))

@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/services/rgmanager/machine"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/host"
@@ -33,7 +34,7 @@ const daemonVariable = "RGMANAGER_TEST_DAEMON"
 func TestMain(m *testing.M) {
 	// Started by rgmanager: one of our agents as a child.
 	if typ, ok := strings.CutSuffix(filepath.Base(os.Args[0]), ".sh"); ok {
-		native, _ := nativeAgents()
+		native, _ := machine.NativeAgents()
 		os.Exit(native[typ].Main(context.Background(), host.Env(), os.Args))
 	}
 	if os.Getenv(daemonVariable) == "1" {
@@ -134,7 +135,7 @@ func newLab(t testing.TB, nodes int, extra, rm string, services ...string) *lab 
 		m.env = []string{daemonVariable + "=1", "HAOBOX_ROOT=" + m.root, "HAOBOX_NODE=" + m.name,
 			"PATH=" + os.Getenv("PATH"),
 			"GORACE=" + os.Getenv("GORACE"), // where "make test-race" collects reports
-			HardDownVariable + "=" + filepath.Join(m.root, "down")}
+			machine.HardDownVariable + "=" + filepath.Join(m.root, "down")}
 		l.write(filepath.Join(m.root, "down"), fmt.Sprintf("#!/bin/sh\necho \"%s $1\" >>%s/down\n", m.name, l.shared),
 			0o755)
 		l.nodes = append(l.nodes, m)
@@ -269,7 +270,7 @@ func (m *labNode) end() error {
 func (m *labNode) client() *unixhttp.Client {
 	env := platformtest.NewEnv(m.l.t)
 	env.FS = host.NewFS(m.root)
-	c := daemon.Client(env.Env, Name)
+	c := daemon.Client(env.Env, machine.Name)
 	c.Limit = patience
 	return c
 }
@@ -369,7 +370,7 @@ func (m *labNode) file(name string) []string {
 	text, _ := os.ReadFile(name) // none: no lines
 	var out []string
 	for line := range strings.Lines(string(text)) {
-		if _, s, ok := strings.Cut(strings.TrimSuffix(line, "\n"), " "+Name+" "); ok {
+		if _, s, ok := strings.Cut(strings.TrimSuffix(line, "\n"), " "+machine.Name+" "); ok {
 			out = append(out, s)
 		}
 	}

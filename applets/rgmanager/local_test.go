@@ -19,6 +19,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/rgmanager/machine"
+	"github.com/haobox/haobox/internal/util/metricstest"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -59,7 +61,7 @@ func TestLife(t *testing.T) {
 		if err != nil || r.StatusCode != want {
 			t.Errorf("GET %s: %s, %v", target, r.Status, err)
 		}
-		if _, faults := parseMetrics(string(text)); want == 200 && len(faults) > 0 {
+		if _, faults := metricstest.Parse(string(text)); want == 200 && len(faults) > 0 {
 			t.Errorf("not the text format:\n%s", strings.Join(faults, "\n"))
 		}
 	}
@@ -449,7 +451,7 @@ func TestNonsense(t *testing.T) {
 	}
 	for line := range strings.Lines(string(text)) {
 		if i := strings.IndexFunc(strings.TrimSuffix(line, "\n"),
-			unicode.IsControl); i >= 0 || len(line) > 5000 || !strings.Contains(line, " "+Name+" ") {
+			unicode.IsControl); i >= 0 || len(line) > 5000 || !strings.Contains(line, " "+machine.Name+" ") {
 			t.Fatalf("in the log: %.300q", line)
 		}
 	}
@@ -482,7 +484,7 @@ func TestStrictExit(t *testing.T) {
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	if err := m.end(); n1exit(err) != exitHardDown {
+	if err := m.end(); n1exit(err) != machine.ExitHardDown {
 		t.Errorf("the watchdog ended with %v", err)
 	}
 	down, err := os.ReadFile(filepath.Join(l.shared, "down"))

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/rgmanager/machine"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/testskip"
 )
@@ -66,7 +67,7 @@ func updateOneByOne(t *testing.T, old string, first int) {
 	l := newLab(t, 2, `<cman two_node="1" expected_votes="1"/>`, two, "web", "db").local()
 	current := l.nodes[0].start
 	for _, m := range l.nodes {
-		m.start = func(args ...string) *exec.Cmd { return exec.Command(old, append([]string{Name}, args...)...) }
+		m.start = func(args ...string) *exec.Cmd { return exec.Command(old, append([]string{machine.Name}, args...)...) }
 		m.run()
 	}
 	for _, m := range l.nodes {

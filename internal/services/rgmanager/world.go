@@ -1,5 +1,5 @@
 // Package rgmanager is the daemon rgmanager, written once for two worlds: the
-// machine (applets/rgmanager) and virtual time (internal/sim, the scenarios of
+// machine (package machine) and virtual time (internal/sim, the scenarios of
 // internal/services/executor).
 //
 //	d := rgmanager.New(world, executor.Options{})

@@ -1,6 +1,6 @@
 //go:build linux
 
-package rgmanager
+package machine
 
 import (
 	"cmp"
@@ -294,7 +294,7 @@ func metricsAddress(s string) string {
 // listenMetrics answers the same on a TCP address, for everybody: it holds
 // names of services and nodes, and nothing can be changed there.
 func (m *machine) listenMetrics() error {
-	l, err := new(net.ListenConfig).Listen(m.ctx, "tcp", metricsAddress(m.o.metrics))
+	l, err := new(net.ListenConfig).Listen(m.ctx, "tcp", metricsAddress(m.o.MetricsAddress))
 	if err != nil {
 		return fmt.Errorf("open the address for metrics: %w", err)
 	}

@@ -1,6 +1,6 @@
 //go:build linux
 
-package rgmanager
+package machine
 
 import (
 	"context"
@@ -19,8 +19,8 @@ import (
 // checks of a moment look for it once.
 const agentsEvery = time.Second
 
-// nativeAgents makes our own agents, by resource type. done frees what they share.
-func nativeAgents() (byType map[string]*agents.Agent, done func()) {
+// NativeAgents makes our own agents, by resource type. done frees what they share.
+func NativeAgents() (byType map[string]*agents.Agent, done func()) {
 	m, done := runner.AgentMachine(true)
 	byType = map[string]*agents.Agent{}
 	for _, k := range agents.Kinds {

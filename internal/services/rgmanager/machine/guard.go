@@ -1,6 +1,6 @@
 //go:build linux
 
-package rgmanager
+package machine
 
 import (
 	"context"
@@ -25,14 +25,14 @@ const killallWait = 3 * time.Second
 
 // guard is --strict-exit's watchdog: it runs the daemon as its child, and when
 // that is ended by a signal, this machine is rebooted.
-func guard(ctx context.Context, env platform.Env, args []string, o options) error {
+func guard(ctx context.Context, env platform.Env, args []string, o Options) error {
 	ctx = context.WithoutCancel(ctx)
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGHUP, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(signals)
 	words := slices.Clone(args)
 	// Under systemd it stays in the foreground without that, and logs once.
-	if !o.foreground && env.Getenv("NOTIFY_SOCKET") == "" {
+	if !o.Foreground && env.Getenv("NOTIFY_SOCKET") == "" {
 		words = append(words, "-f")
 	}
 	p, err := env.Runner.Start(ctx, platform.Cmd{Path: "/proc/self/exe", Args: words,

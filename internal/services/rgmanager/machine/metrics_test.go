@@ -1,14 +1,11 @@
 //go:build linux
 
-package rgmanager
+package machine
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -21,8 +18,15 @@ import (
 	"github.com/haobox/haobox/internal/services/runner"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/util/goldentest"
+	"github.com/haobox/haobox/internal/util/metricstest"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
+
+// goldenPages are the files with the metrics of the other daemons.
+var goldenPages = map[string]string{
+	"fenced": "../../../fencing/fenced/machine/testdata/metrics.golden",
+	"qdiskd": "../../../quorumdisk/qdiskd/machine/testdata/metrics.golden",
+}
 
 // page are the metrics of a node that has seen everything that is counted.
 func page() (string, *metrics) {
@@ -84,94 +88,9 @@ func TestMetrics(t *testing.T) {
 	got, _ := page()
 	got = regexp.MustCompile(`build_info\{version="[^"]*"\}`).ReplaceAllString(got, `build_info{version="V"}`)
 	goldentest.Compare(t, "testdata/metrics.golden", got)
-	if _, faults := parseMetrics(got); len(faults) > 0 {
+	if _, faults := metricstest.Parse(got); len(faults) > 0 {
 		t.Errorf("not the text format:\n%s", strings.Join(faults, "\n"))
 	}
-}
-
-// family is a metric with the names of its labels.
-type family struct {
-	kind   string
-	labels map[string]bool
-}
-
-// parseMetrics reads the text format strictly.
-func parseMetrics(text string) (families map[string]*family, faults []string) {
-	families = map[string]*family{}
-	name := regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
-	sample := regexp.MustCompile(`^([a-z][a-z0-9_]*)(?:\{((?:[a-z][a-z0-9_]*="(?:[^"\\\n]|\\[\\n"])*",?)*)\})? (\S+)$`)
-	label := regexp.MustCompile(`([a-z][a-z0-9_]*)="((?:[^"\\\n]|\\[\\n"])*)"`)
-	bad := func(line, format string, args ...any) {
-		faults = append(faults, line+": "+fmt.Sprintf(format, args...))
-	}
-	seen, helped := map[string]bool{}, ""
-	var current *family
-	currentName := ""
-	last, lastSet := map[string]float64{}, map[string]string{}
-	if !strings.HasSuffix(text, "\n") {
-		bad("the end", "no line end")
-	}
-	for line := range strings.Lines(text) {
-		line = strings.TrimSuffix(line, "\n")
-		if rest, ok := strings.CutPrefix(line, "# HELP "); ok {
-			n, help, _ := strings.Cut(rest, " ")
-			helped = n
-			if !name.MatchString(n) || help == "" || families[n] != nil {
-				bad(line, "a name, a help, once")
-			}
-			continue
-		}
-		if rest, ok := strings.CutPrefix(line, "# TYPE "); ok {
-			n, kind, _ := strings.Cut(rest, " ")
-			if n != helped || !slices.Contains([]string{"gauge", "counter", "histogram"}, kind) ||
-				(kind == "counter") != strings.HasSuffix(n, "_total") {
-				bad(line, "after its help, of a kind that fits the name")
-			}
-			current, currentName = &family{kind, map[string]bool{}}, n
-			families[n] = current
-			continue
-		}
-		f := sample.FindStringSubmatch(line)
-		if f == nil || current == nil {
-			bad(line, "no sample")
-			continue
-		}
-		n, suffix := f[1], ""
-		if current.kind == "histogram" {
-			n = strings.TrimSuffix(strings.TrimSuffix(strings.TrimSuffix(f[1], "_bucket"), "_sum"), "_count")
-			suffix = strings.TrimPrefix(f[1], n)
-		}
-		if n != currentName {
-			bad(line, "a sample of %s after the type of %s", n, currentName)
-		}
-		if seen[f[1]+"{"+f[2]] {
-			bad(line, "twice")
-		}
-		seen[f[1]+"{"+f[2]] = true
-		v, err := strconv.ParseFloat(f[3], 64)
-		if err != nil {
-			bad(line, "%v", err)
-		}
-		series := n
-		for _, l := range label.FindAllStringSubmatch(f[2], -1) {
-			current.labels[l[1]] = true
-			if l[1] != "le" {
-				series += "," + l[0]
-			}
-		}
-		switch suffix {
-		case "_bucket":
-			if v < last[series] {
-				bad(line, "fewer than in the bucket before")
-			}
-			last[series], lastSet[series] = v, f[2]
-		case "_count":
-			if v != last[series] || !strings.Contains(lastSet[series], `le="+Inf"`) {
-				bad(line, "not the last bucket, or that has an end")
-			}
-		}
-	}
-	return families, faults
 }
 
 // TestMetrics_Used: alert rules and dashboard ask for nothing that rgmanager
@@ -182,7 +101,7 @@ func TestMetrics_Used(t *testing.T) {
 	var whole unixhttp.Metrics
 	whole.WriteString(text)
 	complete(&whole, &config.Config{Name: `a "b"`, Quorumd: &config.Quorumd{}}, func(name string) error {
-		golden, err := os.ReadFile("../" + name + "/testdata/metrics.golden")
+		golden, err := os.ReadFile(goldenPages[name])
 		whole.Write(golden)
 		return err
 	})
@@ -191,7 +110,7 @@ func TestMetrics_Used(t *testing.T) {
 			t.Errorf("a sample does not name the cluster: %s", line)
 		}
 	}
-	families, faults := parseMetrics(whole.String())
+	families, faults := metricstest.Parse(whole.String())
 	if len(faults) > 0 {
 		t.Errorf("with fenced and qdiskd, the page is not in the text format:\n%s", strings.Join(faults, "\n"))
 	}
@@ -201,7 +120,7 @@ func TestMetrics_Used(t *testing.T) {
 	legend := regexp.MustCompile(`\{\{\s*(?:\$labels\.)?([a-z_]+)\s*\}\}`)
 	all := map[string]bool{"job": true, "instance": true} // Prometheus adds them
 	for _, f := range families {
-		for l := range f.labels {
+		for l := range f.Labels {
 			all[l] = true
 		}
 	}
@@ -217,9 +136,9 @@ func TestMetrics_Used(t *testing.T) {
 		for _, m := range used.FindAllStringSubmatch(expr, -1) {
 			f, known := families[m[1]]
 			if h := families[regexp.MustCompile(`_(bucket|sum|count)$`).ReplaceAllString(m[1], "")]; !known &&
-				h != nil && h.kind == "histogram" {
+				h != nil && h.Kind == "histogram" {
 				f, known = h, true
-			} else if known && f.kind == "histogram" {
+			} else if known && f.Kind == "histogram" {
 				t.Errorf("%s: %s is a histogram: its series have _bucket, _sum or _count", where, m[1])
 			}
 			if !known {
@@ -227,7 +146,7 @@ func TestMetrics_Used(t *testing.T) {
 				continue
 			}
 			for _, l := range matcher.FindAllStringSubmatch(m[2], -1) {
-				if !f.labels[l[1]] {
+				if !f.Labels[l[1]] {
 					t.Errorf("%s: %s has no label %s", where, m[1], l[1])
 				}
 			}
@@ -243,7 +162,7 @@ func TestMetrics_Used(t *testing.T) {
 			}
 		}
 	}
-	alerts, err := os.ReadFile("../../conf/alerts.yml")
+	alerts, err := os.ReadFile("../../../../conf/alerts.yml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -287,7 +206,7 @@ type panel struct {
 // panels returns those of the dashboard. Each has one query.
 func panels(t *testing.T) []panel {
 	t.Helper()
-	text, err := os.ReadFile("../../conf/grafana.json")
+	text, err := os.ReadFile("../../../../conf/grafana.json")
 	if err != nil {
 		t.Fatal(err)
 	}

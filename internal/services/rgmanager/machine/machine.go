@@ -1,6 +1,6 @@
 //go:build linux
 
-package rgmanager
+package machine
 
 import (
 	"context"
@@ -46,7 +46,7 @@ const (
 type machine struct {
 	*rgmanager.Daemon
 	d   *daemon.Daemon
-	o   options
+	o   Options
 	ctx context.Context
 
 	engine  cluster.Engine
@@ -65,12 +65,12 @@ type machine struct {
 	nextChange chan struct{} // nil while nobody waits for one
 }
 
-func newMachine(d *daemon.Daemon, o options) *machine {
+func newMachine(d *daemon.Daemon, o Options) *machine {
 	m := &machine{
 		d: d, o: o, metrics: newMetrics(), health: newHealth(),
 		surveys: surveys{asked: map[uint64]chan executor.Survey{}},
 	}
-	m.Daemon = rgmanager.New(m, executor.Options{SkipInit: o.skipInit, Debug: true})
+	m.Daemon = rgmanager.New(m, executor.Options{SkipInit: o.SkipInit, Debug: true})
 	return m
 }
 
@@ -85,7 +85,7 @@ func (m *machine) start(ctx context.Context) error {
 			m.engine.Close()
 		}
 	})
-	native, closeAgents := nativeAgents()
+	native, closeAgents := NativeAgents()
 	m.runs.ctx, m.runs.end = context.WithCancel(context.WithoutCancel(ctx))
 	m.d.OnStop(m.endAgents)
 	m.runs.runner = runner.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: native,
@@ -97,7 +97,7 @@ func (m *machine) start(ctx context.Context) error {
 	m.d.OnStop(func() { m.watch.close(); closeAgents() })
 	m.rules = m.loadRules()
 	m.routes()
-	if m.o.metrics != "" {
+	if m.o.MetricsAddress != "" {
 		if err := m.listenMetrics(); err != nil {
 			return err
 		}
@@ -123,7 +123,7 @@ func (m *machine) start(ctx context.Context) error {
 func (m *machine) join(e cluster.Engine) error {
 	m.engine, m.alerts = e, m.d.Alerts(e, m.d.Env)
 	var kept []executor.SavedService
-	if !m.o.strict {
+	if !m.o.StrictExit {
 		kept = m.kept()
 	}
 	m.past.Share(e)
@@ -268,7 +268,7 @@ func (m *machine) terminate() {
 	switch {
 	case m.Core() == nil:
 		m.d.Stop(nil)
-	case m.o.strict:
+	case m.o.StrictExit:
 		m.Shutdown(false)
 	default:
 		m.d.Restarting(Unit, m.Shutdown)
@@ -368,14 +368,14 @@ func takeDown(env platform.Env, reason string, reboot func() error) error {
 			platform.Cmd{Path: how, Args: []string{how, reason}, Limit: hardDownLimit})
 	}
 	if err != nil {
-		return exit.Errorf(exitHardDown, "rgmanager: %s; take this node down: %w", reason, err)
+		return exit.Errorf(ExitHardDown, "rgmanager: %s; take this node down: %w", reason, err)
 	}
-	return exit.Errorf(exitHardDown, "rgmanager: %s", reason)
+	return exit.Errorf(ExitHardDown, "rgmanager: %s", reason)
 }
 
 const (
-	// exitHardDown is ours.
-	exitHardDown = 3
+	// ExitHardDown is ours.
+	ExitHardDown = 3
 	// fencingLimit is how long a node waits to be fenced once the others can miss it, ours.
 	fencingLimit = time.Minute
 	// hardDownLimit bounds the program that takes the node down, ours.

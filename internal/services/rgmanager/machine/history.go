@@ -1,6 +1,6 @@
 //go:build linux
 
-package rgmanager
+package machine
 
 import (
 	"context"
