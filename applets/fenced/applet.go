@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced/machine"
+	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
@@ -69,7 +70,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	if done, err := o.parse(env.Stdout, args[0], args[1:]); done || err != nil {
 		return err
 	}
-	o.Version = cmdline.SuiteVersion
+	o.Version, o.Drivers = cmdline.SuiteVersion, hypervisor.Drivers()
 	if o.AfterStop && !machine.StopUnfinished(ctx) {
 		return nil
 	}

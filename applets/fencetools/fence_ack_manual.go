@@ -9,19 +9,15 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 	"slices"
 	"strings"
-	"syscall"
-	"time"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -34,12 +30,7 @@ var AckManual = applet.Applet{
 	Run:     runAck,
 }
 
-const (
-	ackExitError = 1
-	// ackPause between two looks for the pipe: fence_ack_manual(8). The wait has no
-	// limit: fenced opens the pipe after a failed attempt, and a person sits here.
-	ackPause = time.Second
-)
+const ackExitError = 1
 
 const ackUsage = `Usage:
 
@@ -85,46 +76,10 @@ func runAck(ctx context.Context, env platform.Env, args []string) error {
 		fmt.Fprintln(env.Stdout, "Aborted.")
 		return exit.With(ackExitError)
 	}
-	return acknowledge(ctx, env, pipe, node)
-}
-
-// acknowledge waits until fenced opens its override pipe, and writes the node's name.
-func acknowledge(ctx context.Context, env platform.Env, pipe, node string) error {
-	for {
-		done, err := writeAck(env, pipe, node)
-		if err != nil {
-			return exit.Errorf(ackExitError, "fence_ack_manual: %w", err)
-		}
-		if done {
-			fmt.Fprintln(env.Stdout, "Done")
-			return nil
-		}
-		if env.Clock.Sleep(ctx, ackPause) != nil {
-			return exit.Errorf(ackExitError,
-				"fence_ack_manual: interrupted: fenced did not ask for %s, and was told nothing", node)
-		}
+	err := ondemand.Acknowledge(ctx, env, pipe, node)
+	if err != nil {
+		return exit.Errorf(ackExitError, "fence_ack_manual: %w", err)
 	}
-}
-
-// writeAck writes the node's name to the pipe, if fenced reads from it.
-func writeAck(env platform.Env, pipe, node string) (done bool, err error) {
-	info, err := env.FS.Lstat(pipe)
-	switch {
-	case os.IsNotExist(err):
-		return false, nil
-	case err != nil:
-		return false, err
-	case info.Mode().Type() != fs.ModeNamedPipe:
-		return false, fmt.Errorf("%s is not a pipe", pipe)
-	}
-	f, err := env.FS.OpenFile(pipe, os.O_WRONLY|syscall.O_NONBLOCK, 0)
-	switch {
-	case os.IsNotExist(err), errors.Is(err, syscall.ENXIO): // ENXIO: nobody reads
-		return false, nil // it is gone, or was left behind
-	case err != nil:
-		return false, err
-	}
-	defer f.Close()
-	_, err = io.WriteString(f, node+"\n")
-	return err == nil, err
+	fmt.Fprintln(env.Stdout, "Done")
+	return nil
 }

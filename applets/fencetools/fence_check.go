@@ -12,7 +12,6 @@ import (
 	"io"
 	"os"
 	"path"
-	"slices"
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
@@ -22,11 +21,10 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/fencing/method"
-	"github.com/haobox/haobox/internal/fencing/runner"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/proc"
@@ -48,13 +46,7 @@ const (
 	checkExitFailed   = 5
 )
 
-const (
-	logFile = "/var/log/cluster/fence_check.log"
-	// callLimit bounds each question to the cluster, in all commands of this package.
-	callLimit = 10 * time.Second
-	// checkLimit bounds a whole run of fence_check. Ours: less than the 10 minutes that luci waits for it.
-	checkLimit = 9 * time.Minute
-)
+const logFile = "/var/log/cluster/fence_check.log"
 
 const checkHelp = `Usage:
 
@@ -78,12 +70,11 @@ type checkCmd struct {
 	noLog, verbose, shown, forced bool
 	file                          string
 	out                           io.Writer
-	unkept                        bool // fenced has not taken a result
-	passwords                     runner.Passwords
+	insist                        bool
 }
 
 func runCheck(ctx context.Context, env platform.Env, args []string) error {
-	t := &checkCmd{env: env, out: env.Stdout, passwords: runner.Passwords{Fenced: daemon.Client(env, "fenced")}}
+	t := &checkCmd{env: env, out: env.Stdout}
 	settings, words, err := getopt.Parse(cmdline.Options("dvefrc:hV"), args[1:])
 	if err != nil || len(words) > 0 {
 		io.WriteString(env.Stderr, checkHelp)
@@ -106,7 +97,7 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 		case "f":
 			t.forced = true
 		case "r":
-			t.passwords.Insist = true
+			t.insist = true
 		case "c":
 			t.file = s.Value
 		}
@@ -121,7 +112,7 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 		t.out = io.MultiWriter(env.Stdout, f)
 	}
 	t.print("fence_check run at %s pid: %d", env.Clock.Now().Format(time.UnixDate), os.Getpid())
-	release, pid, err := daemon.Lock(env, "fence_check") // fenced looks at it
+	release, pid, err := daemon.Lock(env, ondemand.CheckLock)
 	switch {
 	case errors.Is(err, proc.ErrLocked):
 		t.print("Another process (%d) is holding the lock", pid)
@@ -130,7 +121,7 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 		return exit.Errorf(checkExitError, "fence_check: %w", err)
 	}
 	defer release()
-	ctx, cancel := context.WithTimeout(ctx, checkLimit)
+	ctx, cancel := context.WithTimeout(ctx, ondemand.CheckLimit)
 	defer cancel()
 	return t.checkNodes(ctx)
 }
@@ -141,31 +132,29 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 	if err != nil {
 		return exit.Errorf(checkExitError, "fence_check: %w", err)
 	}
-	tells := func(m config.Method) bool {
-		return len(m.Devices) == 0 ||
-			slices.ContainsFunc(m.Devices, func(d config.Device) bool { return method.HasStatus(conf, d) })
-	}
-	failed := false
+	checker := ondemand.NewChecker(t.env, conf,
+		ondemand.CheckOptions{Drivers: hypervisor.Drivers(), Insist: t.insist, Trial: t.file != ""})
+	failed, warned := false, false
 	for _, n := range conf.Nodes {
-		if err := t.check(ctx, conf); err != nil {
+		err := t.checkCluster(ctx, conf)
+		if err != nil {
 			return err
 		}
-		proof := method.ProofOfStatus(conf, &n, nil, false)
-		for m := range min(len(n.Methods), method.MaxMethods) {
-			if !tells(n.Methods[m]) && slices.ContainsFunc(n.Methods, tells) {
-				t.print("Testing %s method %d: skipped, fence_kdump has no status", n.Name, m+1)
-				continue
-			}
-			ok := t.test(ctx, conf, &n, m+1, &proof)
-			failed = failed || !ok
-			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return t.unable(checkExitError, fmt.Sprintf("the devices have not all answered within %v", checkLimit))
-			}
-			if ctx.Err() != nil {
-				return t.unable(checkExitError, "interrupted")
-			}
+		err = checker.CheckNode(ctx, &n, func(r ondemand.MethodResult) {
+			failed = failed || r.Failed
+			t.printResult(r)
+		})
+		switch {
+		case errors.Is(err, context.DeadlineExceeded):
+			return t.unable(checkExitError, fmt.Sprintf("the devices have not all answered within %v", ondemand.CheckLimit))
+		case err != nil:
+			return t.unable(checkExitError, "interrupted")
 		}
-		t.keep(ctx, proof)
+		if checker.RecordErr() != nil && !warned {
+			warned = true
+			fmt.Fprintf(t.env.Stderr, "fence_check: warning: haobox status and luci will not show this result: %v\n",
+				checker.RecordErr())
+		}
 		if len(n.Methods) == 0 && t.verbose {
 			t.print("Node %s has no method", n.Name)
 		}
@@ -192,8 +181,8 @@ func (t *checkCmd) unable(code int, reason string) error {
 	return exit.With(code)
 }
 
-// check looks whether the cluster is in order and this node is to do it.
-func (t *checkCmd) check(ctx context.Context, conf *config.Config) error {
+// checkCluster checks that the cluster is in order and this node is to do it.
+func (t *checkCmd) checkCluster(ctx context.Context, conf *config.Config) error {
 	if t.forced {
 		return nil
 	}
@@ -203,7 +192,7 @@ func (t *checkCmd) check(ctx context.Context, conf *config.Config) error {
 		}
 	}
 	tell("cman is running")
-	e, err := localnode.Observe(ctx, t.env, conf, corosync.Config{Limit: callLimit})
+	e, err := localnode.Observe(ctx, t.env, conf, corosync.Config{Limit: ondemand.CallLimit})
 	if err != nil {
 		return t.unable(checkExitNoCman, "cman is not running")
 	}
@@ -232,63 +221,26 @@ func (t *checkCmd) check(ctx context.Context, conf *config.Config) error {
 	return nil
 }
 
-// test asks method m of a node, from 1, and adds the answers to a proof.
-func (t *checkCmd) test(ctx context.Context, conf *config.Config, n *config.Node, m int, proof *api.Proof) bool {
-	run, actions, err := method.New(t.env.Clock.Now(), method.ModeStatus, conf, n.Name, method.Options{Method: m})
-	if err != nil {
-		return false
+// printResult prints the result of one method.
+func (t *checkCmd) printResult(r ondemand.MethodResult) {
+	result := "success"
+	switch {
+	case r.Skipped:
+		result = "skipped, fence_kdump has no status"
+	case r.Failed:
+		result = "FAILED"
 	}
-	ran := t.runs(ctx, n)
-	entries := runner.Runner{Env: t.env, Passwords: &t.passwords}.All(ctx, run, actions).Result.Entries
-	p := method.ProofOfStatus(conf, n, entries, ran && t.runs(ctx, n))
-	proof.Answers = append(proof.Answers, p.Answers...)
-	if p.Works() {
-		t.print("Testing %s method %d: success", n.Name, m)
-		return true
-	}
-	t.print("Testing %s method %d: FAILED", n.Name, m)
-	for i, e := range entries {
-		if p.Answers[i].Outcome == api.OutcomeWorks {
+	t.print("Testing %s method %d: %s", r.Node, r.Method, result)
+	for _, fault := range r.Faults {
+		t.print("status %s", fault.Line(r.Node))
+		if fault.Detail != "" {
+			t.print("agent says: %s", fault.Detail)
+		}
+		if !t.shown {
 			continue
 		}
-		t.print("status %s", e.Line(n.Name))
-		if e.Code == api.CodeStatusOff {
-			e.Detail = p.Answers[i].Detail
-		}
-		if e.Detail != "" {
-			t.print("agent says: %s", e.Detail)
-		}
-		for _, a := range run.Args() {
-			if t.shown && a.Method == e.Method && a.Device == e.Device {
-				t.print("agent args: %s", a.Text)
-			}
+		for _, args := range fault.Args {
+			t.print("agent args: %s", args)
 		}
 	}
-	return false
-}
-
-// runs reports whether fenced has a node as a member.
-func (t *checkCmd) runs(ctx context.Context, n *config.Node) bool {
-	var in api.FenceDomain
-	return fencedClient(t.env).Do(ctx, "GET", "/v1/domain", nil, &in) == nil &&
-		slices.ContainsFunc(in.Nodes, func(x api.DomainNode) bool { return x.Name == n.Name && x.Member })
-}
-
-// keep gives fenced the result for a node. A trial with -c proves nothing about the running cluster.
-func (t *checkCmd) keep(ctx context.Context, p api.Proof) {
-	if t.file != "" || t.unkept || len(p.Answers) == 0 {
-		return
-	}
-	p.Final = t.passwords.Insist
-	if err := fencedClient(t.env).
-		Do(ctx, "POST", "/v1/proofs", runner.ProofRequest{Proof: p, Wait: true}, nil); err != nil {
-		t.unkept = true
-		fmt.Fprintf(t.env.Stderr, "fence_check: warning: haobox status and luci will not show this result: %v\n", err)
-	}
-}
-
-func fencedClient(env platform.Env) *unixhttp.Client {
-	c := daemon.Client(env, "fenced")
-	c.Limit = callLimit
-	return c
 }

@@ -9,7 +9,6 @@ package fencetools
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,8 +17,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
@@ -67,7 +66,7 @@ func runDomain(ctx context.Context, env platform.Env, args []string) error {
 	}
 	r, err := parseDomain(env.Stdin, args[1:])
 	if err == nil && r.action != "on" { // "on" is unfencing, which only fenced does
-		err = waitDomain(ctx, env, r)
+		err = ondemand.AwaitOff(ctx, env, cluster.NodeID(r.node), r.limit)
 	}
 	if err != nil {
 		return exit.Errorf(domainExitFailed, "fence_domain: %w", err)
@@ -110,45 +109,4 @@ func parseDomain(in io.Reader, args []string) (domainRequest, error) {
 		return r, errors.New("no node: node=NODEID is missing")
 	}
 	return r, nil
-}
-
-// errSafe ends the stream.
-var errSafe = errors.New("off")
-
-// waitDomain follows the node's state. It is off when fenced says so, or when it has
-// been off since the wait began and is back already. A node that is a member at
-// the beginning has failed for others only: fenced will see it, too.
-func waitDomain(ctx context.Context, env platform.Env, r domainRequest) error {
-	ctx, cancel := context.WithTimeout(ctx, r.limit)
-	defer cancel()
-	first := true
-	var off uint64
-	err := daemon.Client(env, "fenced").Lines(ctx, "/v1/events", func(line []byte) error {
-		var n api.FenceNode
-		if err := json.Unmarshal(line, &n); err != nil {
-			return fmt.Errorf("read fenced's answer: %w", err)
-		}
-		if uint64(n.ID) != r.node || n.Ring == 0 {
-			return nil
-		}
-		if first {
-			first, off = false, n.Off
-		}
-		switch {
-		case n.State == api.NodeOff, n.Off > off:
-			return errSafe
-		case n.State == api.NodeLeft:
-			return errors.New("it left the fence domain before it failed: nobody fences it")
-		}
-		return nil
-	})
-	switch {
-	case errors.Is(err, errSafe):
-		return nil
-	case err == nil:
-		err = errors.New("fenced ended")
-	case ctx.Err() != nil:
-		err = fmt.Errorf("it is not known to be off after %v", r.limit)
-	}
-	return fmt.Errorf("wait for the fencing of node %d: %w", r.node, err)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -212,7 +213,7 @@ func (t *toolCmd) join() error {
 	var err error
 	if !t.until(t.connect, "retrying cman connection", func() bool {
 		conf, why := localnode.RunningConfig(t.env) // for the embedded engine
-		if e, err = localnode.Observe(t.ctx, t.env, conf, corosync.Config{Limit: callLimit}); err != nil {
+		if e, err = localnode.Observe(t.ctx, t.env, conf, corosync.Config{Limit: ondemand.CallLimit}); err != nil {
 			err = errors.Join(err, why)
 		}
 		return err == nil

@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/services/agents/qeth"
 )
 
@@ -126,8 +127,10 @@ type Facts struct {
 	VMCP  bool
 	IUCV  string
 
-	// Fencing is the output of fence_check.
-	Fencing string
+	// Fencing holds the answers of the fence methods that were checked.
+	Fencing []ondemand.MethodResult
+	// FencingStopped says why the check did not get to all methods, or is "".
+	FencingStopped string
 	// SSI has the z/VM fence devices that belong to an SSI cluster or have several addresses.
 	SSI []SSI
 	// Directory is how long z/VM's directory manager took to answer, 0 if it was

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"net/netip"
 	"regexp"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/services/agents/qeth"
 )
 
@@ -65,11 +67,12 @@ func healthy(t *testing.T) *Facts {
 			{Interface: "encf500", Bus: "0.0.f500", Address: netip.MustParseAddr("10.0.0.9"), Enabled: true},
 		},
 		Loaded: map[string]bool{"af_iucv": true}, Installed: map[string]bool{"xfs": true}, Guest: "GUEST1", VMCP: true,
-		Fencing: "Testing cnode1 method 1: success\nTesting cnode2 method 1: success\n", Directory: time.Second,
-		Agents:  map[string]string{},
-		Files:   map[string]bool{"/etc/init.d/app": true, "/usr/lib/ocf/resource.d/heartbeat/pgsql": true},
-		Volumes: []Volume{{Resource: "lvm:data", Guard: "its system ID"}},
-		Disks:   []Disk{{Path: "/dev/dasde1", Bus: "0.0.0200", Type: "dasd", AtBoot: true}}, Unlinked: []string{},
+		Fencing:   []ondemand.MethodResult{{Node: "cnode1", Method: 1}, {Node: "cnode2", Method: 1}},
+		Directory: time.Second,
+		Agents:    map[string]string{},
+		Files:     map[string]bool{"/etc/init.d/app": true, "/usr/lib/ocf/resource.d/heartbeat/pgsql": true},
+		Volumes:   []Volume{{Resource: "lvm:data", Guard: "its system ID"}},
+		Disks:     []Disk{{Path: "/dev/dasde1", Bus: "0.0.0200", Type: "dasd", AtBoot: true}}, Unlinked: []string{},
 		SSI:      []SSI{{Device: "ZVM", Summary: "all joined"}},
 		Reports:  []health.Report{{ID: 1, Node: "cnode1"}, {ID: 2, Node: "cnode2"}},
 		Watchdog: &Watchdog{Min: 15 * time.Second, Max: time.Hour},
@@ -102,10 +105,12 @@ func TestJudge_PlantedFaults(t *testing.T) {
 	plant := func(p func(f *Facts)) func(*testing.T, *Facts) { return func(_ *testing.T, f *Facts) { p(f) } }
 	refused := func(why string) func(*testing.T, *Facts) {
 		return plant(func(f *Facts) {
-			f.Fencing = "Testing cnode1 method 1: FAILED\nagent says: exit status 1: 2026-12-21 23:56:29,587 ERROR: " +
-				"status of GUEST1: " + why + " GUEST1\n" +
-				"Testing cnode2 method 1: FAILED\nagent says: exit status 1: 2026-12-21 23:56:30,587 ERROR: " +
-				"status of GUEST2: " + why + " GUEST2\n"
+			for i, guest := range []string{"GUEST1", "GUEST2"} {
+				var fault ondemand.DeviceFault
+				fault.Detail = fmt.Sprintf("exit status 1: 2026-12-21 23:56:2%d,587 ERROR: status of %s: %s %[2]s",
+					i, guest, why)
+				f.Fencing[i].Failed, f.Fencing[i].Faults = true, []ondemand.DeviceFault{fault}
+			}
 		})
 	}
 	for _, tc := range []struct {
@@ -210,11 +215,11 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"not in the AUTHLIST", refused("SMAPI returned 100/16 (NOT_AUTH_SERVER)"),
 			`^problem fencing .* -> add the user of the fence device to VSMWORK1 AUTHLIST`},
 		{"a method that cannot be checked", plant(func(f *Facts) {
-			f.Fencing = "Testing cnode1 method 1: skipped, fence_kdump has no status\n" +
-				"Unable to perform fence_check: interrupted\n"
+			f.Fencing = []ondemand.MethodResult{{Node: "cnode1", Method: 1, Skipped: true}}
+			f.FencingStopped = "interrupted"
 		}), `^unknown fencing 1 of 2 methods of fencing could not be tried: interrupted`},
 		{"a fence device that hangs", plant(func(f *Facts) {
-			f.Fencing = "Testing cnode1 method 1: success\nUnable to perform fence_check: no answer within 1m0s\n"
+			f.Fencing, f.FencingStopped = f.Fencing[:1], "no answer within 1m0s"
 		}), `^unknown fencing 1 of 2 methods of fencing could not be tried: no answer within 1m0s`},
 		{"an SSI member in maintenance", plant(func(f *Facts) { f.SSI[0].Away = true }),
 			`^warning ssi fence device ZVM works, but`},

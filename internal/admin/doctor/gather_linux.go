@@ -26,7 +26,9 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/fencing/runner"
+	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
@@ -456,8 +458,7 @@ func (e examiner) zvm(ctx context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.VMCP, f.IUCV = err == nil, fault }, nil
 }
 
-// fencing has fence_check ask all devices: as a process of its own, because fenced
-// ends it when it has to fence.
+// fencing asks all fence devices for their status. The check stops when fenced has to fence.
 func (e examiner) fencing(ctx context.Context, f *Facts) (answer, error) {
 	if f.Conf == nil || !slices.ContainsFunc(f.Conf.Nodes, func(n config.Node) bool { return len(n.Methods) > 0 }) {
 		return nil, nil
@@ -473,20 +474,16 @@ func (e examiner) fencing(ctx context.Context, f *Facts) (answer, error) {
 			errors.New("not asked, because fenced is fencing a node now and would have to wait; " +
 				"haobox status shows how far it is")
 	}
-	var out, fault bytes.Buffer
-	res, err := e.env.Runner.Run(ctx,
-		platform.Cmd{Path: "/proc/self/exe", Args: []string{"fence_check", "-d", "-f", "-c", f.File},
-			Stdout: &out, Stderr: &fault, Limit: fenceLimit, Grace: questionsGrace / 2})
-	text := out.String()
+	checker := ondemand.NewChecker(e.env, f.Conf, ondemand.CheckOptions{Drivers: hypervisor.Drivers(), Trial: true})
+	results, err := checker.CheckAll(ctx)
+	stopped := ""
 	switch {
-	case err != nil:
-		return nil, err
-	case res.TimedOut:
-		text += fmt.Sprintf("\nUnable to perform fence_check: no answer within %v\n", fenceLimit)
-	case fault.Len() > 0:
-		text += "\nUnable to perform fence_check: " + strings.TrimSpace(fault.String()) + "\n"
+	case errors.Is(err, context.DeadlineExceeded):
+		stopped = fmt.Sprintf("no answer within %v", fenceLimit)
+	case errors.Is(err, context.Canceled):
+		stopped = "interrupted"
 	}
-	return func(f *Facts) { f.Fencing = text }, nil
+	return func(f *Facts) { f.Fencing, f.FencingStopped = results, stopped }, nil
 }
 
 // smapi returns a client for the first z/VM fence device, with the guests of all

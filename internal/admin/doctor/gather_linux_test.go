@@ -38,7 +38,7 @@ func TestGather(t *testing.T) {
 				}},
 				{"half", 5 * time.Second, func(ctx context.Context, _ *Facts) (answer, error) {
 					<-ctx.Done()
-					return func(f *Facts) { f.Fencing = "half" }, nil
+					return func(f *Facts) { f.FencingStopped = "half" }, nil
 				}},
 				{"forbidden", time.Second, func(context.Context, *Facts) (answer, error) {
 					return nil, fs.ErrPermission
@@ -50,8 +50,8 @@ func TestGather(t *testing.T) {
 		want := map[string]string{
 			"hangs": "no answer within 10s", "forbidden": errRoot.Error(), "fails": "no such thing",
 		}
-		if diff := cmp.Diff(want, f.Silent); diff != "" || !f.VMCP || f.Fencing != "half" {
-			t.Errorf("facts %v, %q (-want +got)\n%s", f.VMCP, f.Fencing, diff)
+		if diff := cmp.Diff(want, f.Silent); diff != "" || !f.VMCP || f.FencingStopped != "half" {
+			t.Errorf("facts %v, %q (-want +got)\n%s", f.VMCP, f.FencingStopped, diff)
 		}
 		if !slices.Equal(told, []string{"hangs", "half"}) {
 			t.Errorf("told to wait for %q", told)

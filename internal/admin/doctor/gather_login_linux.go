@@ -2,21 +2,24 @@ package doctor
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 )
 
 // asker is question.ask.
 type asker = func(context.Context, *Facts) (answer, error)
 
-// firstLogin has fence_check try the SMAPI password before other questions send it: z/VM
+// firstLogin has the check of the fence devices try the SMAPI password before other questions send it: z/VM
 // may revoke the user after three wrong ones.
 type firstLogin struct {
 	done    chan struct{}
 	refused bool
 }
 
-// by is the question that runs fence_check.
+// by is the question that checks the fence devices.
 func (l *firstLogin) by(ask asker) asker {
 	return func(ctx context.Context, f *Facts) (answer, error) {
 		defer close(l.done)
@@ -24,7 +27,9 @@ func (l *firstLogin) by(ask asker) asker {
 		if set != nil {
 			var found Facts
 			set(&found)
-			l.refused = strings.Contains(found.Fencing, "BAD_USER_PW") || strings.Contains(found.Fencing, "PW_EXPIRED")
+			l.refused = slices.ContainsFunc(found.Fencing, func(m ondemand.MethodResult) bool {
+				return strings.Contains(m.Reason(), "BAD_USER_PW") || strings.Contains(m.Reason(), "PW_EXPIRED")
+			})
 		}
 		return set, err
 	}

@@ -1,10 +1,11 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -122,7 +123,7 @@ var remedies = []struct{ text, fix string }{
 	{"does not exist", "install the fence agent"},
 }
 
-// fenceDevices reads what fence_check says.
+// fenceDevices judges the answers of the fence methods.
 func fenceDevices(f *Facts, r *report) string {
 	if f.Conf == nil {
 		return ""
@@ -133,36 +134,25 @@ func fenceDevices(f *Facts, r *report) string {
 		key              string // the same for the same reason
 	}
 	var faults []*fault
-	var last *fault
-	// How fence agents begin their lines, after the exit status.
-	prefix := regexp.MustCompile(`^exit status \d+: (\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} [A-Z]+: )?`)
-	tested, skipped, refused := 0, 0, "fence_check ended early"
-	for line := range strings.Lines(f.Fencing) {
-		line = strings.TrimSpace(line)
-		if rest, is := strings.CutPrefix(line, "Testing "); is {
-			tested++
-			name, rest, _ := strings.Cut(rest, " method ")
-			method, result, _ := strings.Cut(rest, ": ")
-			last = nil
-			if strings.HasPrefix(result, "skipped") {
-				skipped++
-			} else if result != "success" {
-				last = &fault{nodes: []string{name}, method: method, why: "the agent gave no reason"}
-				faults = append(faults, last)
-			}
-		} else if why, is := strings.CutPrefix(line, "agent says: "); is && last != nil {
-			last.why = prefix.ReplaceAllString(why, "")
-			plugs := f.plugs(last.nodes[0])
-			for _, name := range plugs {
-				last.why = strings.TrimPrefix(last.why, "status of "+name+": ")
-			}
-			last.key = last.why
-			for _, name := range plugs {
-				last.key = strings.ReplaceAll(last.key, name, "*")
-			}
-		} else if why, is := strings.CutPrefix(line, "Unable to perform fence_check: "); is {
-			refused = why
+	tested, skipped, refused := len(f.Fencing), 0, cmp.Or(f.FencingStopped, "fence_check ended early")
+	for _, m := range f.Fencing {
+		if m.Skipped {
+			skipped++
 		}
+		if !m.Failed {
+			continue
+		}
+		x := &fault{nodes: []string{m.Node}, method: strconv.Itoa(m.Method), why: m.Reason()}
+		plugs := f.plugs(m.Node)
+		for _, name := range plugs {
+			x.why = strings.TrimPrefix(x.why, "status of "+name+": ")
+		}
+		x.key = x.why
+		for _, name := range plugs {
+			x.key = strings.ReplaceAll(x.key, name, "*")
+		}
+		x.why = cmp.Or(x.why, "the agent gave no reason")
+		faults = append(faults, x)
 	}
 	for i, x := range faults {
 		x.fix = "try it by hand: fence_check -f -e shows the agent's arguments"

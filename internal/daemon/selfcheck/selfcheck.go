@@ -15,7 +15,6 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
 func problem(kind health.Kind, object, text, remedy string) []health.Problem {
@@ -200,13 +199,17 @@ func Replaced(node string, daemons []string) []health.Problem {
 		`run "systemctl start haobox-restart" there, on one node at a time; the services keep running`)
 }
 
-// Device is what a node knows of a z/VM fence device.
+// Device is what a node knows of a hypervisor's fence device.
 type Device struct {
 	Name string
 	// Broken are the subscriptions to events that do not work, one for each such address.
 	Broken []Failure
-	// SSI has no members if the system stands alone, or has not said.
-	SSI smapi.SSI
+	// Summary describes the cluster of hypervisors behind the device.
+	Summary string
+	// Away is how many members of that cluster are not joined. It is 0 if the system stands alone, or has not said.
+	Away int
+	// Down is how many of those are known to be shut down, and so run no guest.
+	Down int
 }
 
 // Devices returns the problems of events and of SSI members; it may return several.
@@ -214,9 +217,9 @@ func Devices(node string, all []Device) (out []health.Problem) {
 	var texts []string
 	advice := ""
 	for _, d := range all {
-		out = append(out, SSI(d.Name, d.SSI)...)
+		out = append(out, d.memberAway()...)
 		// A member that is shut down has no guests, and so no events.
-		if len(d.Broken) > len(d.SSI.Members)-len(d.SSI.Hosts()) {
+		if len(d.Broken) > d.Down {
 			for _, f := range d.Broken {
 				texts, advice = append(texts, "fence device "+f.Name+": "+f.Error), cmp.Or(advice, f.Advice)
 			}
@@ -231,16 +234,16 @@ func Devices(node string, all []Device) (out []health.Problem) {
 	return append(out, problem(health.KindEventsOff, node, text, remedy)...)
 }
 
-// SSI returns the problem of a fence device whose SSI cluster lacks a member (docs/adr/0060).
-func SSI(device string, ssi smapi.SSI) []health.Problem {
+// memberAway returns the problem of a fence device whose SSI cluster lacks a member (docs/adr/0060).
+func (d Device) memberAway() []health.Problem {
 	switch {
-	case len(ssi.Away()) == 0:
+	case d.Away == 0:
 		return nil
-	case len(ssi.Hosts()) < len(ssi.Members):
-		return MemberDown(device, ssi.Summary())
+	case d.Down > 0:
+		return MemberDown(d.Name, d.Summary)
 	}
-	return problem(health.KindSSIMemberAway, device,
-		"fence device "+device+" may fail, because a member is neither joined nor down: "+ssi.Summary(),
+	return problem(health.KindSSIMemberAway, d.Name,
+		"fence device "+d.Name+" may fail, because a member is neither joined nor down: "+d.Summary,
 		`if the member has failed, reset its LPAR and then enter "SET SSI MEMBER name DOWN" on z/VM`)
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
 const conf = `<cluster name="c" config_version="4"><clusternodes><clusternode name="a" nodeid="1"/></clusternodes>
@@ -33,11 +32,8 @@ func TestChecks(t *testing.T) {
 	t.Parallel()
 	file := func(f File) []health.Problem { return f.Check("a", edited(t)) }
 	disk := func(s Qdiskd, q config.Quorumd) []health.Problem { return s.Check("a", &q, false) }
-	zvm := func(mode, second string, broken ...Failure) []health.Problem {
-		ssi := smapi.SSI{
-			Mode: mode, Members: []smapi.SSIMember{{System: "A", State: "Joined"}, {System: "B", State: second}},
-		}
-		return Devices("a", []Device{{Name: "z", SSI: ssi, Broken: broken}})
+	zvm := func(second string, away, down int, broken ...Failure) []health.Problem {
+		return Devices("a", []Device{{Name: "z", Summary: "B " + second, Away: away, Down: down, Broken: broken}})
 	}
 	second, refused := Qdiskd{Node: 2, Master: 1, State: "Running"}, Failure{"z", "refused", "correct it"}
 	plain, watched := config.Quorumd{}, config.Quorumd{Watchdog: "/dev/w"}
@@ -67,13 +63,13 @@ func TestChecks(t *testing.T) {
 		{"many differences", Corosync("a", strings.Fields("1 2 3 4 5 6")),
 			`bad corosync-differs a: .*: 1; 2; 3; 4; and 2 more -> .*`},
 		{"no key", NoKey(edited(t), "/k"), `good no-secret-key : .*`},
-		{"all members", zvm("Stable", "Joined"), ``},
-		{"events off", zvm("Stable", "Joined", refused), `bad events-off a: .*z: refused -> correct it; .*`},
-		{"a member in maintenance has no events", zvm("Stable", "Down", refused),
+		{"all members", zvm("Joined", 0, 0), ``},
+		{"events off", zvm("Joined", 0, 0, refused), `bad events-off a: .*z: refused -> correct it; .*`},
+		{"a member in maintenance has no events", zvm("Down", 1, 1, refused),
 			`busy ssi-member-away z: .*B Down.*`},
-		{"the other member has none either", zvm("Stable", "Down", refused, refused),
+		{"the other member has none either", zvm("Down", 1, 1, refused, refused),
 			`busy ssi-member-away .*\nbad events-off .*`},
-		{"a member has crashed", zvm("Safe", "Unknown"), `bad ssi-member-away z: .*B Unknown.* -> .*SET SSI.*`},
+		{"a member has crashed", zvm("Unknown", 1, 0), `bad ssi-member-away z: .*B Unknown.* -> .*SET SSI.*`},
 	} {
 		var lines []string
 		for _, x := range tc.got {

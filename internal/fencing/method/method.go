@@ -87,6 +87,9 @@ const (
 	ModeStatus              // the status of all devices of all methods, or of one
 )
 
+// String returns the word that fence_node prints for the mode.
+func (m Mode) String() string { return [...]string{"fence", "unfence", "status"}[m] }
+
 // Options of a run. The zero value is fine.
 type Options struct {
 	// Local is the node that this runs on; fencing it is refused.
@@ -282,8 +285,19 @@ func (d Done) Answer(a fencing.Fence) fencing.Result {
 // Victim is the node's name in the configuration, or what was asked for.
 func (r *Run) Victim() string { return r.victim }
 
-// Args are the arguments of the agents that were started so far.
-func (r *Run) Args() []Args { return r.args }
+// Mode returns what the run is for.
+func (r *Run) Mode() Mode { return r.mode }
+
+// ArgsOf returns the arguments of each agent that was started for the device of an entry. They are on one line and
+// have no secrets, as "fence_node -vv" shows them.
+func (r *Run) ArgsOf(e fencing.Entry) (texts []string) {
+	for _, a := range r.args {
+		if a.Method == e.Method && a.Device == e.Device {
+			texts = append(texts, a.Text)
+		}
+	}
+	return texts
+}
 
 // plan makes the list of what to run.
 func (r *Run) plan(n *config.Node) {

@@ -431,8 +431,10 @@ func TestRun_LimitsSecretsAndStrays(t *testing.T) {
 	if diff := cmp.Diff([]time.Duration{7 * time.Second, time.Hour, DefaultAgentLimit}, limits); diff != "" {
 		t.Errorf("limits (-want +got):\n%s", diff)
 	}
-	if got, want := run.Args()[0].Text, "snmp_community=*** nodename=CNODE1 agent=one passwd=*** "; got != want {
-		t.Errorf("arguments shown as %q, want %q", got, want)
+	const wantArgs = "snmp_community=*** nodename=CNODE1 agent=one passwd=*** "
+	gotArgs := run.ArgsOf(fencing.Entry{})[0]
+	if gotArgs != wantArgs {
+		t.Errorf("arguments shown as %q, want %q", gotArgs, wantArgs)
 	}
 	if got := run.Step(epoch, Ended{ID: 3}); got != nil {
 		t.Errorf("after the end: %v", got)

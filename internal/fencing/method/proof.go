@@ -49,15 +49,13 @@ func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) api.P
 func proofOf(conf *config.Config, n *config.Node, entries []fencing.Entry,
 	judge func(fencing.Entry, *api.DeviceAnswer)) api.Proof {
 	p := api.Proof{Node: cluster.NodeID(n.ID), Sum: fencing.SumOf(conf, n)}
-	// How fence agents begin their lines, after the exit status.
-	prefix := regexp.MustCompile(`^exit status \d+: (\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} [A-Z]+: )?`)
 	for _, e := range entries {
 		if e.Method >= len(n.Methods) {
 			continue
 		}
 		m := first(n.Methods, n.Methods[e.Method].Name)
 		a := api.DeviceAnswer{Method: m.Name, Outcome: api.OutcomeFailed}
-		a.Detail = cmp.Or(prefix.ReplaceAllString(e.Detail, ""), e.Code.String())
+		a.Detail = cmp.Or(AgentMessage(e.Detail), e.Code.String())
 		if e.Device < len(m.Devices) {
 			a.Device = m.Devices[e.Device].Name
 			if e.Code != api.CodeSuccess && !HasStatus(conf, m.Devices[e.Device]) {
@@ -68,4 +66,11 @@ func proofOf(conf *config.Config, n *config.Node, entries []fencing.Entry,
 		p.Answers = append(p.Answers, a)
 	}
 	return p
+}
+
+// AgentMessage returns the Detail of an entry without the exit status, and without the time stamp and the level with
+// which fence agents begin their lines.
+func AgentMessage(detail string) string {
+	prefix := regexp.MustCompile(`^exit status \d+: (\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} [A-Z]+: )?`)
+	return prefix.ReplaceAllString(detail, "")
 }

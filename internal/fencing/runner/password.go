@@ -1,22 +1,19 @@
 //go:build linux
 
-// This file keeps checks and subscriptions from having the SMAPI user revoked:
+// This file keeps checks and subscriptions from having a hypervisor's user revoked:
 // docs/adr/0059.
 
 package runner
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
-	"path"
 	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/driver"
 	"github.com/haobox/haobox/internal/fencing/method"
-	"github.com/haobox/haobox/internal/hypervisor/zvm"
-	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
@@ -31,39 +28,13 @@ const (
 	tellLimit = 2 * time.Second
 )
 
-// PasswordOf returns fencing.Login.Password for a client. It goes over the network, so it
-// has only 16 bits of a sum: too few to find the password by guessing.
-func PasswordOf(c *smapi.Client) string {
-	sum := sha256.Sum256([]byte(c.Password))
-	return fmt.Sprintf("%s/%x", c.User, sum[:2])
-}
-
-// VerdictOf says what the end of a request means for its password.
-func VerdictOf(err error) fencing.Verdict {
-	switch {
-	case err == nil:
-		return fencing.VerdictAccepted
-	case zvm.WrongPassword(err):
-		return fencing.VerdictRefused
-	}
-	return fencing.VerdictUnknown
-}
-
-// SMAPIClients returns the clients of a run of fence_zvmip. It returns none for other agents,
-// and for options that the agent will refuse.
-func SMAPIClients(ctx context.Context, env platform.Env, s method.Start) []*smapi.Client {
-	if path.Base(s.Agent) != zvm.IP {
-		return nil
-	}
-	clients, _, _ := (&zvm.Agent{Name: zvm.IP, Dial: zvm.Dial}).Clients(ctx, env, s.Stdin)
-	return clients
-}
-
-// Passwords tries the SMAPI passwords of a check with one login each, before its agents
+// Passwords tries the passwords of a check with one login each, before its agents
 // send them for every node to every address.
 type Passwords struct {
 	// Fenced is the fence daemon of this node, which need not run.
 	Fenced *unixhttp.Client
+	// Drivers know the accounts of our own agents.
+	Drivers driver.Set
 	// Insist sends a password however often it was refused.
 	Insist bool
 	// Routine is for a check that no person has ordered. It never sends a password without a turn.
@@ -75,20 +46,20 @@ type Passwords struct {
 
 // check returns why an agent must not run, or nil.
 func (p *Passwords) check(ctx context.Context, env platform.Env, s method.Start) error {
-	clients := SMAPIClients(ctx, env, s)
-	if len(clients) == 0 {
+	account := p.Drivers.Account(ctx, env, s.Agent, s.Stdin)
+	if account == nil {
 		return nil
 	}
 	if p.tried == nil {
 		p.refused, p.tried = map[string]error{}, map[string]bool{}
 	}
-	addresses, _, _ := (&zvm.Agent{Name: zvm.IP, Dial: zvm.Dial}).Names(env, s.Stdin)
-	password := PasswordOf(clients[0])
-	if where := password + " " + strings.Join(addresses, ","); p.refused[password] == nil && !p.tried[where] {
+	id := account.PasswordID
+	where := id + " " + strings.Join(account.Addresses, ",")
+	if p.refused[id] == nil && !p.tried[where] {
 		p.tried[where] = true
-		p.refused[password] = p.try(ctx, password, clients)
+		p.refused[id] = p.try(ctx, account)
 	}
-	return p.refused[password]
+	return p.refused[id]
 }
 
 // turn waits for the turn to send a password.
@@ -118,23 +89,16 @@ func (p *Passwords) tell(ctx context.Context, end fencing.LoginEnded) {
 	_ = fenced.Do(context.WithoutCancel(ctx), "POST", "/v1/login-ended", end, nil)
 }
 
-// try logs in at the first address that answers, and returns a refusal.
-func (p *Passwords) try(ctx context.Context, password string, clients []*smapi.Client) error {
-	turn, err := p.turn(ctx, password)
+// try logs in once in this node's turn. It returns an error if the password must not be sent again.
+func (p *Passwords) try(ctx context.Context, account *driver.Account) error {
+	turn, err := p.turn(ctx, account.PasswordID)
 	switch {
 	case err != nil:
 		return err
 	case !turn.OK:
-		return fmt.Errorf("%w; %s", zvm.ErrWithheld, zvm.PasswordAdvice)
+		return account.Withheld
 	}
-	end := fencing.LoginEnded{Login: fencing.Login{ID: turn.ID, Password: password}}
-	for i := 0; i < len(clients) && end.Verdict == fencing.VerdictUnknown; i++ {
-		err = clients[i].CheckAuthentication(ctx)
-		end.Verdict = VerdictOf(err)
-	}
-	p.tell(ctx, end)
-	if end.Verdict != fencing.VerdictRefused {
-		return nil
-	}
-	return fmt.Errorf("user %s: %w", clients[0].User, err)
+	verdict, refusal := account.Try(ctx)
+	p.tell(ctx, fencing.LoginEnded{Login: fencing.Login{ID: turn.ID, Password: account.PasswordID}, Verdict: verdict})
+	return refusal
 }

@@ -86,8 +86,8 @@ func (r Runner) actions(ctx context.Context, file, agent string) (names []string
 	return names, nil
 }
 
-// AccountOf returns fencing.Login.Password for an agent of others, with 16 bits of a sum as
-// PasswordOf has. It is "" if the agent gets no password.
+// AccountOf returns the password ID of [fencing.Login] for a third-party agent, or "" if the agent gets no password.
+// The ID goes over the network, so it has only 16 bits of a checksum.
 func AccountOf(s method.Start) string {
 	sum, has := sha256.New(), false
 	for line := range strings.Lines(string(s.Stdin)) {

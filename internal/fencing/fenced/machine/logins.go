@@ -8,8 +8,6 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/runner"
-	"github.com/haobox/haobox/internal/hypervisor/zvm"
-	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
 // awaitTurn waits until the core lets a login go or withholds its password, or until ctx ends.
@@ -45,30 +43,13 @@ func (m *machine) endTurn(end fencing.LoginEnded) {
 	})
 }
 
-// guard is zvm.Listener.Guard.
-func (m *machine) guard(ctx context.Context, c *smapi.Client, login func() error) error {
-	if c.Password == "" { // over IUCV
-		return login()
-	}
-	l := fencing.Login{Password: runner.PasswordOf(c)}
-	turn, err := m.awaitTurn(ctx, fencing.WantLogin{Login: l})
-	switch {
-	case err != nil:
-		return err
-	case !turn.OK:
-		return zvm.ErrWithheld
-	}
-	l.ID, err = turn.ID, login()
-	m.endTurn(fencing.LoginEnded{Login: l, Verdict: runner.VerdictOf(err)})
-	return err
-}
-
 // accepted tells all nodes that an agent has logged in, so that subscriptions and proofs go on.
 func (m *machine) accepted(agent method.Start) {
 	agent, _ = runner.Resolve(m.agents.FS, agent) // it has just worked
 	password := runner.AccountOf(agent)
-	if clients := runner.SMAPIClients(m.ctx, m.agents, agent); len(clients) > 0 {
-		password = runner.PasswordOf(clients[0])
+	account := m.o.Drivers.Account(m.ctx, m.agents, agent.Agent, agent.Stdin)
+	if account != nil {
+		password = account.PasswordID
 	}
 	if password != "" {
 		m.endTurn(fencing.LoginEnded{Login: fencing.Login{Password: password}, Verdict: fencing.VerdictAccepted})

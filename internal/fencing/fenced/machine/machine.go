@@ -26,10 +26,11 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/driver"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
@@ -73,10 +74,10 @@ type machine struct {
 	kept     chan struct{} // closed when all of keep was taken
 	saving   saving
 	proofs   saving // of proofFile
-	// unsubscribe ends the subscriptions to z/VM; nil before the first ones.
-	unsubscribe context.CancelFunc
-	zvmDevices  []*zvmDevice
-	zvm         atomic.Pointer[zvmState]
+	// hypervisors holds a watcher for each driver. Any goroutine may read it.
+	hypervisors atomic.Pointer[[]driver.Watcher]
+	// stopWatchers ends those watchers. It is nil before the first ones.
+	stopWatchers context.CancelFunc
 	// turns are the logins that wait, by their ID. Any goroutine may take one from lastLogin.
 	turns     map[int]chan<- fencing.MayLogin
 	lastLogin atomic.Int64
@@ -132,11 +133,11 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	m.recallProofs()
 	go m.keepDomain()
 	m.shareSecrets()
-	m.subscribe(d.Conf())
-	d.ReportOnNode(m.engine, func() []selfcheck.Device { return m.zvm.Load().devices() })
+	m.watchHypervisors(d.Conf())
+	d.ReportOnNode(m.engine, m.watchedDevices)
 	d.OnReload(func(c *config.Config) {
 		m.Reload()
-		m.subscribe(c)
+		m.watchHypervisors(c)
 	})
 	d.OnSignal(func(os.Signal) { m.Terminate() })
 	m.serve()
@@ -178,7 +179,7 @@ func (m *machine) Conf() *config.Config {
 func (m *machine) Log(level slog.Level, text string) { m.d.Line(level, text) }
 
 // Checker is the process that holds the lock of fence_check.
-func (m *machine) Checker() int { return daemon.LockHolder(m.d.Env, "fence_check") }
+func (m *machine) Checker() int { return daemon.LockHolder(m.d.Env, ondemand.CheckLock) }
 
 // Run runs an agent as a process.
 func (m *machine) Run(agent method.Start, ended func(method.Ended)) (kill func()) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/driver"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -17,6 +18,8 @@ import (
 type Options struct {
 	// Version is the release that the first line of the log names.
 	Version string
+	// Drivers are the kinds of hypervisor that the daemon watches.
+	Drivers driver.Set
 	// Join makes the daemon join the fence domain at once.
 	Join bool
 	// AfterStop makes the daemon leave the fence domain and end: see [StopUnfinished].

@@ -28,7 +28,7 @@ const (
 func (m *machine) Question(agent method.Start, ended func(method.Ended)) (kill func()) {
 	ctx, cancel := context.WithCancel(m.ctx)
 	agents := runner.Runner{
-		Env: m.agents, Passwords: &runner.Passwords{Fenced: daemon.Client(m.d.Env, Name), Routine: true},
+		Env: m.agents, Passwords: &runner.Passwords{Fenced: daemon.Client(m.d.Env, Name), Drivers: m.o.Drivers, Routine: true},
 	}
 	go func() {
 		defer cancel()

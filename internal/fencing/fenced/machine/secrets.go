@@ -193,7 +193,7 @@ func (m *machine) secretChanged(name, how string) {
 	m.d.Infof("the secret %s was set or removed %s", name, how)
 	m.d.Loop.Post(func() {
 		if conf := m.d.Conf(); slices.Contains(conf.NamedSecrets(), name) {
-			m.subscribe(conf)
+			m.watchHypervisors(conf)
 			m.Step(fencing.ProveAgain{})
 		}
 	})

@@ -1,0 +1,84 @@
+// Package driver is the contract between fencing and a kind of hypervisor. A fence agent is enough to switch a
+// node off. A [Driver] adds what only the hypervisor's own protocol can do: it reports the end of a guest before
+// corosync notices, and it tries a password with a single login.
+//
+// The drivers are in internal/hypervisor, which says how to add one. The applets hand them to fenced and to the
+// commands that check fence devices.
+package driver
+
+import (
+	"context"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/platform"
+)
+
+// Driver is one kind of hypervisor. Any goroutine may call its methods.
+type Driver interface {
+	// Account returns the account with which a run of a fence agent logs in. options are the agent's standard
+	// input. The result is nil for an agent of another kind, for one that sends no password, and for options that
+	// the agent will refuse.
+	Account(ctx context.Context, env platform.Env, agent string, options []byte) *Account
+	// Watch begins to watch the fence devices of this kind in conf, until ctx ends. It does not wait. If subscribe
+	// is false, the watcher receives no events and only follows the health of the devices.
+	Watch(ctx context.Context, host Host, conf *config.Config, subscribe bool) Watcher
+}
+
+// Account is a user and a password at a hypervisor.
+type Account struct {
+	// PasswordID is the value for [fencing.Login]. It does not reveal the password.
+	PasswordID string
+	// Addresses are the servers that the agent sends the password to.
+	Addresses []string
+	// Withheld is the error for a password that is not sent, because the hypervisor has refused it before.
+	Withheld error
+	// Try logs in once, at the first address that answers. The error describes a refusal, and is nil otherwise.
+	Try func(ctx context.Context) (fencing.Verdict, error)
+}
+
+// Watcher watches the fence devices of one kind in one configuration. It reports the end of a guest with
+// [Host.Vote]. Any goroutine may call its methods.
+type Watcher interface {
+	// CanProveOff reports whether the devices could still fence a node after it was switched off for the report
+	// of a voter. If they could not, it logs why, and the node must stay on until it is fenced (docs/adr/0060).
+	// It returns true for a node that the devices do not fence.
+	CanProveOff(ctx context.Context, node cluster.NodeID, voter string) bool
+	// Devices returns the devices of which the watcher knows something, sorted by name, for the node's report.
+	Devices() []selfcheck.Device
+}
+
+// Host is what fenced offers to a [Watcher]. Any goroutine may call its methods.
+type Host interface {
+	// Env is the environment of the fence agents. Its Runner starts programs outside of fenced's sandbox.
+	Env() platform.Env
+	// Infof writes a line to fenced's log.
+	Infof(format string, args ...any)
+	// Warnf writes a warning to fenced's log.
+	Warnf(format string, args ...any)
+	// Vote passes a report about a node on. A report proves nothing: fenced asks the fence agent.
+	Vote(v fencing.Vote)
+	// ProveAgain says that a device was lost or is back, so that its proofs may no longer be true.
+	ProveAgain()
+	// AwaitSecrets waits until this node has the other members' passwords, or until ctx ends.
+	AwaitSecrets(ctx context.Context)
+	// Login waits for the cluster's turn to send a password, and then calls login, which makes one request.
+	// It returns false without calling login if the password was refused before. The error is that of ctx.
+	Login(ctx context.Context, passwordID string, login func() fencing.Verdict) (allowed bool, err error)
+}
+
+// Set holds the drivers of all kinds of hypervisor.
+type Set []Driver
+
+// Account returns the account that one of the drivers finds for a run of a fence agent, or nil.
+func (s Set) Account(ctx context.Context, env platform.Env, agent string, options []byte) *Account {
+	for _, d := range s {
+		account := d.Account(ctx, env, agent, options)
+		if account != nil {
+			return account
+		}
+	}
+	return nil
+}

@@ -1,0 +1,65 @@
+//go:build linux
+
+package ondemand
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/platform"
+)
+
+// errNodeOff ends the stream of AwaitOff.
+var errNodeOff = errors.New("off")
+
+// AwaitOff waits until fenced says that a node is off, or that it was off since the wait began and is back already.
+// A node that is still a member has failed only in the eyes of the caller so far, so the wait goes on.
+// Any error means that the node is not known to be off.
+func AwaitOff(ctx context.Context, env platform.Env, node cluster.NodeID, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	first := true
+	var offBefore uint64
+	err := followNodes(ctx, env, func(n api.FenceNode) error {
+		if n.ID != node || n.Ring == 0 {
+			return nil
+		}
+		if first {
+			first, offBefore = false, n.Off
+		}
+		switch {
+		case n.State == api.NodeOff, n.Off > offBefore:
+			return errNodeOff
+		case n.State == api.NodeLeft:
+			return errors.New("it left the fence domain before it failed: nobody fences it")
+		}
+		return nil
+	})
+	switch {
+	case errors.Is(err, errNodeOff):
+		return nil
+	case err == nil:
+		err = errors.New("fenced ended")
+	case ctx.Err() != nil:
+		err = fmt.Errorf("it is not known to be off after %v", limit)
+	}
+	return fmt.Errorf("wait for the fencing of node %d: %w", node, err)
+}
+
+// followNodes calls visit with the state of each node and then with each change, until visit returns an error.
+func followNodes(ctx context.Context, env platform.Env, visit func(api.FenceNode) error) error {
+	return daemon.Client(env, "fenced").Lines(ctx, "/v1/events", func(line []byte) error {
+		var n api.FenceNode
+		err := json.Unmarshal(line, &n)
+		if err != nil {
+			return fmt.Errorf("read fenced's answer: %w", err)
+		}
+		return visit(n)
+	})
+}

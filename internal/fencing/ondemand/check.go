@@ -1,0 +1,156 @@
+//go:build linux
+
+package ondemand
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/fencing/driver"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/fencing/runner"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
+)
+
+// CheckLimit bounds a whole check. Ours: less than the 10 minutes that luci waits for it.
+const CheckLimit = 9 * time.Minute
+
+// CheckLock names the lock that the command fence_check holds. fenced gives its holder fence_check_delay to end
+// before it fences, and then sends it SIGTERM.
+const CheckLock = "fence_check"
+
+// ErrCheckRunning means that the command fence_check is asking the devices already.
+var ErrCheckRunning = errors.New("another process is checking the fence devices")
+
+// CheckOptions are the settings of a check.
+type CheckOptions struct {
+	// Drivers try each password once before the agents send it.
+	Drivers driver.Set
+	// Insist sends a password however often it was refused.
+	Insist bool
+	// Trial keeps the results from fenced. It is for a configuration that may not be the running one.
+	Trial bool
+}
+
+// Checker asks fence devices for the status of their nodes, and gives fenced the results as proofs.
+// It is for one goroutine.
+type Checker struct {
+	env       platform.Env
+	conf      *config.Config
+	opt       CheckOptions
+	passwords runner.Passwords
+	recordErr error // It is why fenced has not taken a proof.
+}
+
+// NewChecker returns a Checker for the nodes of conf.
+func NewChecker(env platform.Env, conf *config.Config, opt CheckOptions) *Checker {
+	passwords := runner.Passwords{Fenced: daemon.Client(env, "fenced"), Drivers: opt.Drivers, Insist: opt.Insist}
+	return &Checker{env: env, conf: conf, opt: opt, passwords: passwords}
+}
+
+// CheckAll checks all nodes from within a process that fenced must not end. So it does not take [CheckLock].
+// It stops by itself as soon as fenced has a victim, as fenced's own proofs do.
+//
+// The results are valid also with an error, which is [ErrCheckRunning], [context.DeadlineExceeded], or
+// [context.Canceled] if ctx or a victim has stopped the check.
+func (c *Checker) CheckAll(ctx context.Context) (results []MethodResult, err error) {
+	if daemon.LockHolder(c.env, CheckLock) != 0 {
+		return nil, ErrCheckRunning
+	}
+	ctx, cancel := context.WithTimeout(ctx, CheckLimit)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel()
+	watching.Go(func() {
+		// Without fenced, nobody fences from this node.
+		_ = followNodes(ctx, c.env, func(n api.FenceNode) error {
+			if n.State == api.NodeVictim {
+				cancel()
+			}
+			return nil
+		})
+	})
+	for i := range c.conf.Nodes {
+		err = c.CheckNode(ctx, &c.conf.Nodes[i], func(r MethodResult) { results = append(results, r) })
+		if err != nil {
+			break
+		}
+	}
+	return results, err
+}
+
+// CheckNode checks each method of a node, and calls report with its result. The error is that of ctx.
+func (c *Checker) CheckNode(ctx context.Context, n *config.Node, report func(MethodResult)) error {
+	hasStatus := func(m config.Method) bool {
+		return len(m.Devices) == 0 ||
+			slices.ContainsFunc(m.Devices, func(d config.Device) bool { return method.HasStatus(c.conf, d) })
+	}
+	proof := method.ProofOfStatus(c.conf, n, nil, false)
+	for i := range min(len(n.Methods), method.MaxMethods) {
+		if !hasStatus(n.Methods[i]) && slices.ContainsFunc(n.Methods, hasStatus) {
+			report(MethodResult{Node: n.Name, Method: i + 1, Skipped: true})
+			continue
+		}
+		result, answers := c.checkMethod(ctx, n, i+1)
+		report(result)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		proof.Answers = append(proof.Answers, answers...)
+	}
+	c.record(ctx, proof)
+	return nil
+}
+
+// RecordErr returns why fenced has not taken a proof, or nil. After such an error, fenced is not asked again.
+func (c *Checker) RecordErr() error { return c.recordErr }
+
+// checkMethod asks the devices of one method, which counts from 1.
+func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (MethodResult, []api.DeviceAnswer) {
+	// New refuses only to fence.
+	run, actions, _ := method.New(c.env.Clock.Now(), method.ModeStatus, c.conf, n.Name, method.Options{Method: number})
+	wasMember := c.isMember(ctx, n)
+	entries := runner.Runner{Env: c.env, Passwords: &c.passwords}.All(ctx, run, actions).Result.Entries
+	proof := method.ProofOfStatus(c.conf, n, entries, wasMember && c.isMember(ctx, n))
+	result := MethodResult{Node: n.Name, Method: number, Failed: !proof.Works()}
+	for i, e := range entries {
+		if proof.Answers[i].Outcome == api.OutcomeWorks {
+			continue
+		}
+		if e.Code == api.CodeStatusOff {
+			e.Detail = proof.Answers[i].Detail
+		}
+		result.Faults = append(result.Faults, DeviceFault{Entry: e, Args: run.ArgsOf(e)})
+	}
+	return result, proof.Answers
+}
+
+// isMember reports whether fenced has a node as a member, which shows that the node runs.
+func (c *Checker) isMember(ctx context.Context, n *config.Node) bool {
+	var in api.FenceDomain
+	err := fencedClient(c.env).Do(ctx, "GET", "/v1/domain", nil, &in)
+	return err == nil &&
+		slices.ContainsFunc(in.Nodes, func(x api.DomainNode) bool { return x.Name == n.Name && x.Member })
+}
+
+// record gives fenced the proof for a node.
+func (c *Checker) record(ctx context.Context, p api.Proof) {
+	if c.opt.Trial || c.recordErr != nil || len(p.Answers) == 0 {
+		return
+	}
+	p.Final = c.opt.Insist
+	c.recordErr = fencedClient(c.env).Do(ctx, "POST", "/v1/proofs", runner.ProofRequest{Proof: p, Wait: true}, nil)
+}
+
+func fencedClient(env platform.Env) *unixhttp.Client {
+	c := daemon.Client(env, "fenced")
+	c.Limit = CallLimit
+	return c
+}

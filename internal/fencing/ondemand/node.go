@@ -1,0 +1,158 @@
+//go:build linux
+
+package ondemand
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/fencing/driver"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/fencing/runner"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+// The engine is tried connectTries times, with connectPause in between: fence_node(8).
+const (
+	connectTries = 3
+	connectPause = time.Second
+)
+
+// ErrNoEngine means that the cluster engine of this node does not answer.
+var ErrNoEngine = errors.New("cannot connect to cman")
+
+// NodeRequest asks to fence a node, to unfence it, or for its status.
+type NodeRequest struct {
+	// Node is a name as [method.Find] takes it. "" stands for this node.
+	Node string
+	// Mode says what to do. The zero value fences.
+	Mode method.Mode
+	// Method is the only one to ask for the status, counted from 1. 0 means all.
+	Method int
+	// SkipFenced keeps the result of a fencing from fenced, which then fences the node again.
+	SkipFenced bool
+	// Drivers try each password once before the agents ask for the status.
+	Drivers driver.Set
+}
+
+// NodeResult is the result of a [NodeRequest].
+type NodeResult struct {
+	method.Done
+	// Node is the name in the request, or that of this node.
+	Node string
+	// Run has the mode, and the arguments that the agents got.
+	Run *method.Run
+	// TellErr is why fenced could not be told that the node is off, or nil.
+	TellErr error
+}
+
+// Summary returns the result in the words of fence_node: "fence CNODE1 success".
+func (r NodeResult) Summary() string {
+	text, status := "failed", r.Run.Mode() == method.ModeStatus
+	switch {
+	case r.Undefined:
+		text = "undefined"
+	case r.Result.OK && status && r.Off:
+		text = "success off"
+	case r.Result.OK && status:
+		text = "success on"
+	case r.Result.OK:
+		text = "success"
+	case status:
+		text = "failed -1"
+	}
+	return r.Run.Mode().String() + " " + r.Node + " " + text
+}
+
+// RunNode runs the fence agents of a node with the running configuration, and writes the result to the system log.
+// An error means that no agent has run. Otherwise Result.OK says whether the request has succeeded.
+func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult, error) {
+	conf, err := localnode.RunningConfig(env)
+	if err != nil {
+		return NodeResult{}, err
+	}
+	local, err := localName(ctx, env, conf)
+	if err != nil {
+		return NodeResult{}, err
+	}
+	if req.Node == "" {
+		// The name comes from corosync's node ID.
+		err = localnode.CheckIdentity(ctx, env, conf, corosync.Config{Limit: CallLimit})
+		if err != nil {
+			return NodeResult{}, err
+		}
+		req.Node = local
+	}
+	opt := method.Options{Local: local, Method: req.Method}
+	run, actions, err := method.New(env.Clock.Now(), req.Mode, conf, req.Node, opt)
+	if err != nil {
+		return NodeResult{}, err
+	}
+	agents := runner.Runner{Env: env}
+	if req.Mode == method.ModeStatus {
+		agents.Passwords = &runner.Passwords{Fenced: daemon.Client(env, "fenced"), Drivers: req.Drivers}
+	}
+	victim := conf.Node(run.Victim())
+	tellFenced := victim != nil && !req.SkipFenced && req.Mode == method.ModeFence
+	var ring uint64
+	if tellFenced {
+		ring = ringOf(ctx, env, cluster.NodeID(victim.ID))
+	}
+	r := NodeResult{Done: agents.All(ctx, run, actions), Node: req.Node, Run: run}
+	if r.Result.OK && ring != 0 {
+		in := struct {
+			Node cluster.NodeID `json:"node"`
+			Ring uint64         `json:"ring"`
+		}{cluster.NodeID(victim.ID), ring}
+		r.TellErr = daemon.Client(env, "fenced").Do(ctx, "POST", "/v1/external", in, nil)
+	}
+	if tellFenced && ctx.Err() == nil {
+		proof := runner.ProofRequest{Proof: method.ProofOfFencing(conf, victim, r.Result)}
+		_ = fencedClient(env).Do(ctx, "POST", "/v1/proofs", proof, nil) // Without fenced, nobody keeps proofs.
+	}
+	if !r.Undefined || req.Mode == method.ModeFence {
+		env.Log.With(platform.AppletKey, "fence_node").Error(r.Summary())
+	}
+	return r, nil
+}
+
+// localName asks the engine which node this is. The error is ErrNoEngine.
+func localName(ctx context.Context, env platform.Env, conf *config.Config) (string, error) {
+	e, err := localnode.Observe(ctx, env, conf, corosync.Config{Limit: CallLimit})
+	for try := 1; try < connectTries && errors.Is(err, cluster.ErrNotRunning); try++ {
+		if env.Clock.Sleep(ctx, connectPause) != nil {
+			break
+		}
+		e, err = localnode.Observe(ctx, env, conf, corosync.Config{Limit: CallLimit})
+	}
+	if err != nil {
+		return "", ErrNoEngine
+	}
+	defer e.Close()
+	n := conf.NodeByID(int(e.Local().ID))
+	if n == nil {
+		return e.Local().Name, nil
+	}
+	return n.Name, nil
+}
+
+// ringOf returns the ring in which fenced sees a node before it is fenced. It is 0 without fenced.
+func ringOf(ctx context.Context, env platform.Env, id cluster.NodeID) uint64 {
+	var nodes []api.FenceNode
+	if daemon.Client(env, "fenced").Do(ctx, "GET", "/v1/nodes", nil, &nodes) != nil {
+		return 0
+	}
+	for _, n := range nodes {
+		if n.ID == id {
+			return n.Ring
+		}
+	}
+	return 0
+}

@@ -1,0 +1,47 @@
+// Package ondemand does what a person or another program asks of fencing, outside of fenced: it checks the fence
+// devices, fences a node, confirms that a node is off, and waits until fenced knows that it is. The commands
+// fence_check, fence_node, fence_ack_manual and fence_domain print its results. doctor and ricci call it directly.
+package ondemand
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/method"
+)
+
+// CallLimit bounds each question to fenced or to the cluster engine. Ours.
+const CallLimit = 10 * time.Second
+
+// MethodResult is what the devices of one fence method have answered in a check.
+type MethodResult struct {
+	// Node is the name of the node.
+	Node string
+	// Method counts the node's methods from 1.
+	Method int
+	// Skipped says that the method was not asked, because it has no status and another method has one.
+	Skipped bool
+	// Failed says that the method would not fence the node.
+	Failed bool
+	// Faults are the devices that did not work.
+	Faults []DeviceFault
+}
+
+// Reason returns the last thing that a failed device has said, without exit status and time stamp. It may be "".
+func (r MethodResult) Reason() string {
+	for _, fault := range slices.Backward(r.Faults) {
+		if fault.Detail != "" {
+			return method.AgentMessage(strings.TrimSpace(fault.Detail))
+		}
+	}
+	return ""
+}
+
+// DeviceFault is a device that did not work in a check. Its Detail says why, or is "".
+type DeviceFault struct {
+	fencing.Entry
+	// Args are the arguments of the agent's runs, without secrets.
+	Args []string
+}

@@ -1,0 +1,26 @@
+// Package hypervisor lists the kinds of hypervisor that haobox speaks to. Each kind has a folder here, with the
+// code that switches a guest off and the code that hears of a guest's end. For z/VM, these are zvm/core.go and
+// zvm/watcher.go.
+//
+// # Adding a kind
+//
+// A new kind gets a folder beside zvm, and provides two things:
+//
+//   - A fence agent, built on package fencing/agent. It exits with 0 for "off" and "reboot" only if the hypervisor
+//     confirms that the guest is off. Like every command, it has a row in applets/table.go. Add its name to
+//     method.Builtin too, so that fenced runs it without a file and trusts its action "status". The agent then
+//     gets the options verify_plug and skip_wait_on, which it must accept.
+//   - A [driver.Driver], which reports the end of a guest and tries a password. Register it in [Drivers].
+//
+// A simulator of the hypervisor belongs in internal/sim.
+package hypervisor
+
+import (
+	"github.com/haobox/haobox/internal/fencing/driver"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
+)
+
+// Drivers returns the drivers of all kinds of hypervisor.
+func Drivers() driver.Set {
+	return driver.Set{zvm.Driver{}}
+}

@@ -1,0 +1,67 @@
+package zvm
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"path"
+
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/driver"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/platform"
+)
+
+// Driver is the [driver.Driver] of z/VM.
+type Driver struct{}
+
+// Account returns the SMAPI user of a run of fence_zvmip. fence_zvm sends no password.
+func (Driver) Account(ctx context.Context, env platform.Env, agent string, options []byte) *driver.Account {
+	if path.Base(agent) != IP {
+		return nil
+	}
+	a := &Agent{Name: IP, Dial: Dial}
+	clients, _, err := a.Clients(ctx, env, options)
+	if err != nil {
+		return nil
+	}
+	addresses, _, _ := a.Names(env, options) // Clients has checked them.
+	return &driver.Account{
+		PasswordID: passwordID(clients[0]),
+		Addresses:  addresses,
+		Withheld:   fmt.Errorf("%w; %s", ErrWithheld, PasswordAdvice),
+		Try:        func(ctx context.Context) (fencing.Verdict, error) { return tryPassword(ctx, clients) },
+	}
+}
+
+// tryPassword logs in at the first address that answers.
+func tryPassword(ctx context.Context, clients []*smapi.Client) (fencing.Verdict, error) {
+	for _, c := range clients {
+		err := c.CheckAuthentication(ctx)
+		switch verdictOf(err) {
+		case fencing.VerdictAccepted:
+			return fencing.VerdictAccepted, nil
+		case fencing.VerdictRefused:
+			return fencing.VerdictRefused, fmt.Errorf("user %s: %w", c.User, err)
+		}
+	}
+	return fencing.VerdictUnknown, nil
+}
+
+// passwordID names the user and the password of a client. The ID goes over the network, so it has only 16 bits of
+// a checksum: too few to find the password by guessing.
+func passwordID(c *smapi.Client) string {
+	sum := sha256.Sum256([]byte(c.Password))
+	return fmt.Sprintf("%s/%x", c.User, sum[:2])
+}
+
+// verdictOf says what the result of a request means for its password.
+func verdictOf(err error) fencing.Verdict {
+	switch {
+	case err == nil:
+		return fencing.VerdictAccepted
+	case WrongPassword(err):
+		return fencing.VerdictRefused
+	}
+	return fencing.VerdictUnknown
+}
