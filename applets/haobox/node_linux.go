@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -30,7 +31,7 @@ func (t tool) runAgents(ctx context.Context) error { return daemon.ServeUnconfin
 
 // facts asks the daemons of this node. With rivals, rgmanager asks all nodes, which takes longer.
 func (t tool) facts(ctx context.Context, rivals bool) (health.Facts, error) {
-	f, err := daemon.Facts(ctx, t.env, daemonLimit)
+	f, err := status.Facts(ctx, t.env, daemonLimit)
 	if err == nil && rivals && f.RGManager == nil {
 		f.Rivals, f.Surveyed = daemon.AskRivals(ctx, t.env, true), true
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
@@ -220,7 +221,7 @@ func (t *clustatCmd) problems(st *api.Status) string {
 	if !proc.IsTerminal(t.env.Stdout) || t.fast || t.view.Member != "" || t.view.Service != "" || !st.GroupMember {
 		return ""
 	}
-	f, _ := daemon.Facts(t.ctx, t.env, problemsLimit) // the page has what is missing
+	f, _ := status.Facts(t.ctx, t.env, problemsLimit) // the page has what is missing
 	if text := health.Judge(f).ProblemsText(health.View{Now: f.Now}); text != "" {
 		return "\n" + text
 	}

@@ -49,7 +49,7 @@ func (m machine) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
 // brief writes a briefing, or nothing if it cannot find out. It never reads.
 func (m machine) brief(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
-	view, err := daemon.StatusView(ctx, m.env, briefingLimit)
+	view, err := modclusterd.LocalView(ctx, m.env, briefingLimit)
 	if err != nil {
 		return
 	}

@@ -15,11 +15,13 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/confcheck"
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
@@ -136,7 +138,7 @@ func (m machine) Name(conf *config.Config) string {
 
 // Facts asks the daemons of this node.
 func (m machine) Facts(ctx context.Context) health.Facts {
-	f, err := daemon.Facts(ctx, m.env, statusLimit)
+	f, err := status.Facts(ctx, m.env, statusLimit)
 	f.Engine = cmp.Or(err, f.Engine)
 	return f
 }
@@ -180,7 +182,7 @@ func (m machine) status(ctx context.Context) (*xmldoc.Element, error) {
 }
 
 func (m machine) view(ctx context.Context) (*xmldoc.Element, error) {
-	c, err := daemon.StatusView(ctx, m.env, statusLimit)
+	c, err := modclusterd.LocalView(ctx, m.env, statusLimit)
 	if err != nil {
 		return nil, err
 	}

@@ -11,13 +11,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/corosync"
 )
 
 // NodeStatus has the status of rgmanager, or where that does not answer the part of it
@@ -25,43 +21,6 @@ import (
 type NodeStatus struct {
 	Status            *api.Status
 	RGManager, Engine error
-}
-
-// AskStatus asks; limit bounds each question. The error is a configuration that cannot be
-// read.
-func AskStatus(ctx context.Context, env platform.Env, limit time.Duration) (a NodeStatus, err error) {
-	rgmanager := Client(env, "rgmanager")
-	rgmanager.Limit = limit
-	var st api.Status
-	a.RGManager = rgmanager.Do(ctx, "GET", "/v1/status", nil, &st)
-	if a.RGManager == nil {
-		st.DisarmedUntil = st.DisarmedUntil.Local()
-		a.Status = &st
-		return a, nil
-	}
-	conf, err := localnode.RunningConfig(env)
-	if err != nil && !localnode.OnCorosync(env) {
-		return a, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	e, err := localnode.Observe(ctx, env, conf, corosync.Config{Limit: limit})
-	if err != nil {
-		a.Engine = cluster.NewUnavailable(err)
-		return a, nil
-	}
-	defer e.Close()
-	if _, m, err := localnode.Fit(ctx, env, conf, corosync.Config{Limit: limit}); err == nil && m.Connect() != nil {
-		a.Engine = m.Connect() // its members and quorum are not those of this cluster
-		return a, nil
-	}
-	s, err := e.Status(ctx)
-	if err != nil {
-		a.Engine = cluster.NewUnavailable(err)
-		return a, nil
-	}
-	a.Status = api.FromCluster(s, conf)
-	return a, nil
 }
 
 // StatusConf is this node's cluster.conf, nil if it has none that can be read.
@@ -75,34 +34,6 @@ func StatusConf(env platform.Env) *config.Config {
 		return nil
 	}
 	return config.Decode(doc)
-}
-
-// StatusView returns this node's view of the cluster.
-func StatusView(ctx context.Context, env platform.Env, limit time.Duration) (*modclusterd.Cluster, error) {
-	f := modclusterd.Facts{Conf: StatusConf(env), Now: env.Clock.Now()}
-	if f.Conf == nil {
-		return modclusterd.View(f), nil
-	}
-	f.Local, _ = localnode.LocalName(env, f.Conf)
-	if text, err := env.FS.ReadFile("/proc/uptime"); err == nil {
-		f.Uptime, _ = modclusterd.Uptime(text)
-	}
-	a, err := AskStatus(ctx, env, limit)
-	if err != nil {
-		return nil, err
-	}
-	f.Status = a.Status
-	return modclusterd.View(f), nil
-}
-
-// Facts asks the daemons of this node, and where rgmanager does not answer, the
-// cluster engine. limit bounds each question.
-func Facts(ctx context.Context, env platform.Env, limit time.Duration) (health.Facts, error) {
-	f, err := FactsWith(ctx, env, limit, func() (NodeStatus, error) { return AskStatus(ctx, env, limit) })
-	if f.RGManager == nil { // otherwise nobody keeps the file up to date
-		f.Memory = Problems(env)
-	}
-	return f, err
 }
 
 // askDisk returns what qdiskd says, or nil if there is no quorum device or no answer.

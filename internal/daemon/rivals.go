@@ -6,33 +6,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io/fs"
 	"net/http"
 	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/executor"
-	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/systemd"
 )
-
-// Rivals returns this machine for package rivals. It needs no daemon: KeptFile says what the cluster runs here.
-func Rivals(env platform.Env, name string) rivals.Node {
-	return rivals.Node{Name: name, Env: env, Units: systemd.Manager{},
-		Running: func() (kept []executor.SavedService, err error) {
-			text, err := env.FS.ReadFile(KeptFile)
-			if errors.Is(err, fs.ErrNotExist) {
-				return nil, nil
-			}
-			if err == nil {
-				err = json.Unmarshal(text, &kept)
-			}
-			return kept, err
-		}}
-}
 
 // rivalsFile has what rgmanager's last look has found on this node, for the node's report. It is missing if that was
 // nothing.

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -39,7 +40,7 @@ type visit struct {
 // watched is a node with the last status that Watch has delivered.
 type watched struct {
 	*client.Client
-	status atomic.Pointer[client.Status]
+	status atomic.Pointer[status.Status]
 }
 
 // TestDemoLuci uses all that package client offers on the real daemons of the demo.
@@ -233,8 +234,8 @@ func (v visit) create() {
 	v.check(two.Run(v.ctx, client.DeleteNode()))
 	v.until("CNODE2 has left cleanly", func() bool {
 		events, _ := one.Timeline(v.ctx)
-		return slices.ContainsFunc(events, func(e client.Event) bool {
-			return e.Kind == client.Left && e.Node == "CNODE2"
+		return slices.ContainsFunc(events, func(e status.Event) bool {
+			return e.Kind == status.Left && e.Node == "CNODE2"
 		})
 	})
 	if doc, err := two.Config(v.ctx); doc != nil || err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/services/rivals"
 )
 
 // resources examines this node itself, so that it works before the cluster runs. It asks rgmanager for the others.
@@ -14,7 +15,7 @@ func (e examiner) resources(ctx context.Context, f *Facts) (answer, error) {
 		return nil, nil
 	}
 	name, _ := localnode.LocalName(e.env, f.Conf) // names reports it
-	found := daemon.Rivals(e.env, cmp.Or(name, f.Host)).Look(ctx, f.Claims(name))
+	found := rivals.ThisNode(e.env, cmp.Or(name, f.Host)).Look(ctx, f.Claims(name))
 	found = append(found, daemon.AskRivals(ctx, e.env, false)...)
 	return func(f *Facts) { f.Rivals = found }, nil
 }

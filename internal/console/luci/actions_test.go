@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/console/nodetest"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 )
 
 // finished waits until luci has seen the end of all tasks. None may have failed.
@@ -83,7 +83,7 @@ func TestActions(t *testing.T) {
 	nodes[1].Jam("web")
 	b.click("web", "Restart", "Restart")
 	// The task can end while luci still has "stopping" from a node, and that offers a start as well.
-	c.settle("c", func(s *client.Status) bool { return len(s.Services) == 1 && s.Services[0].State == "failed" })
+	c.settle("c", func(s *status.Status) bool { return len(s.Services) == 1 && s.Services[0].State == "failed" })
 	b.awaits("Failed while restarting web", "Start on n1", "script:web")
 	b.click("Start on n1").sees("can destroy data")
 	if nodes[0].Runs("web") {

@@ -20,6 +20,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -117,7 +118,7 @@ func (c *console) hostile(nodes int, conf *atomic.Pointer[xmldoc.Document], resu
 				Fingerprint: server.Fingerprint(config.Certificates[0].Certificate[0])})
 	}
 	check(c.t, c.save("clusters", "c", rec))
-	c.settle("c", func(*client.Status) bool { return true })
+	c.settle("c", func(*status.Status) bool { return true })
 }
 
 // multiplying returns a file and results that are within luci's limits, and made to be repeated.

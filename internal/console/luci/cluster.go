@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/explain"
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -53,7 +54,7 @@ type peer struct {
 	Node
 	client *client.Client
 	stop   context.CancelFunc
-	status *client.Status
+	status *status.Status
 	err    error
 }
 
@@ -201,7 +202,7 @@ func (c *cluster) watchNodes() {
 
 func (c *cluster) watch(ctx context.Context, p *peer) {
 	for {
-		err := p.client.Watch(ctx, func(status *client.Status) { c.update(func() { p.status, p.err = status, nil }) })
+		err := p.client.Watch(ctx, func(status *status.Status) { c.update(func() { p.status, p.err = status, nil }) })
 		if p.err == nil || fmt.Sprint(err) != p.err.Error() {
 			c.update(func() { p.status, p.err = nil, err })
 		}
@@ -231,7 +232,7 @@ func (c *cluster) tend() {
 	}
 }
 
-func configKey(s *client.Status) string { return strconv.Itoa(s.ConfigVersion) + " " + s.ConfigSum }
+func configKey(s *status.Status) string { return strconv.Itoa(s.ConfigVersion) + " " + s.ConfigSum }
 
 const errNoNode = refusal("luci cannot contact any node of this cluster; check that ricci is running there")
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -212,11 +213,11 @@ func TestAddAndDeleteNodes(t *testing.T) {
 		awaits("!Creating node")
 	b.click("Overview").sees("no fencing for n2").click("Nodes")
 	n2.has(t, `name="n2" nodeid="2"`, `two_node="1"`)
-	c.settle("c", func(s *client.Status) bool { return s.Member && s.Votes == 2 })
+	c.settle("c", func(s *status.Status) bool { return s.Member && s.Votes == 2 })
 	b.fill("Select n2", "on").click("Delete").sees("must be stopped")
 	b.click("Nodes").fill("Select n1", "on", "Select n2", "on").click("Leave Cluster", "Leave Cluster").
 		awaits("!leaving")
-	c.settle("c", func(s *client.Status) bool { return !s.Member })
+	c.settle("c", func(s *status.Status) bool { return !s.Member })
 	b.fill("Select n2", "on").click("Delete", "Delete").
 		sees("Change the passwords", "fencedevice zvm: passwd", "!still has secrets")
 	n1.has(t, "!n2", "!two_node")

@@ -10,9 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/platform/rapidtest"
 )
 
@@ -29,7 +29,7 @@ func TestManual(t *testing.T) {
 		t.Fatalf("before the user trusted it, the node got: %s", ran)
 	}
 	b.click("Trust and Continue").awaits("Cluster Member", "!Creating node")
-	c.settle("c", func(s *client.Status) bool { return s.Member })
+	c.settle("c", func(s *status.Status) bool { return s.Member })
 
 	b.click("Fence Devices", "Add").fill("Fence Type", "IBM z/VM – SNA over TCP/IP").click("Continue")
 	b.fill("Name", "ZVMPOWER", "SNA Authorized User Name", "CMANAGER", "SNA Authorized User Password", "vm-hush").
@@ -49,7 +49,7 @@ func TestManual(t *testing.T) {
 	// The real agents would mount and start things on this machine. tools/browser lets them.
 	b.click("Nodes").fill("Select CNODE1", "on", "Select CNODE2", "on").click("Leave Cluster", "Leave Cluster").
 		awaits("!leaving")
-	c.settle("c", func(s *client.Status) bool { return !s.Member })
+	c.settle("c", func(s *status.Status) bool { return !s.Member })
 	for _, r := range [][]string{
 		{"Apache", "Name", "ZHA-WEB"},
 		{"GFS/GFS2", "Name", "ZHA-GFS", "Mount Point", "/var/www/html", "Device, FS Label, or UUID", "/dev/ha"},

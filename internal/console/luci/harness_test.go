@@ -24,10 +24,10 @@ import (
 
 	"golang.org/x/net/html"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -263,15 +263,15 @@ func (c *console) add(all []machine) []machine {
 	}
 	name, err := New(c.Options).Import(c.t.Context(), nodes, ricciPassword)
 	check(c.t, err)
-	c.settle(name, func(*client.Status) bool { return true })
+	c.settle(name, func(*status.Status) bool { return true })
 	return all
 }
 
 // settle waits until luci has the configuration, and each node's status is as wanted.
-func (c *console) settle(name string, want func(*client.Status) bool) {
+func (c *console) settle(name string, want func(*status.Status) bool) {
 	c.t.Helper()
 	nodetest.Eventually(c.t, func() string {
-		var all []*client.Status
+		var all []*status.Status
 		for _, k := range c.allClusters() {
 			for _, p := range k.snapshot().peers {
 				all = append(all, p.status)

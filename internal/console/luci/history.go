@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 )
 
@@ -22,7 +23,7 @@ type mark struct {
 type moment struct {
 	Time, After string
 	Marks       map[string][]mark // by lane
-	kind        client.Kind
+	kind        status.Kind
 	began       time.Time
 }
 
@@ -42,7 +43,7 @@ func (r *request) timelinePage() error {
 	for i, e := range events {
 		events[i].Text, events[i].Why = r.hide(e.Text), r.hide(e.Why)
 	}
-	events = slices.DeleteFunc(events, func(e client.Event) bool {
+	events = slices.DeleteFunc(events, func(e status.Event) bool {
 		return !matches(r.FormValue("q"), e.Node, e.Service, e.Text)
 	})
 	from, to := r.window(p, len(events))

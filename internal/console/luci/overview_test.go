@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
 )
 
@@ -33,7 +33,7 @@ func TestOverview_PromisesNoMoreThanItKnows(t *testing.T) {
 	} {
 		doc := must(config.Parse("", []byte(sample("c", "a", "b", "c"))))
 		s := &snapshot{conf: config.Decode(doc), speaker: &peer{},
-			status: &client.Status{Votes: 3, Quorum: 2, Page: health.Page{
+			status: &status.Status{Votes: 3, Quorum: 2, Page: health.Page{
 				Quorate: true, Complete: true, Services: []health.Service{{Name: "web", State: "started", Node: "c"}},
 				Nodes: []health.Node{{Name: "a", State: "online"}, {Name: "b", State: "online"},
 					{Name: "c", State: "online"}}}}}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -30,7 +31,7 @@ func blab(answer *xmldoc.Element) {
 	const said = "refused fence-hush and mysql-hush; curl -u a:other-hush"
 	results := map[string]any{
 		"doctor":        []map[string]string{{"verdict": "problem", "text": said, "fix": said}},
-		"timeline":      []client.Event{{Text: said, Why: said}},
+		"timeline":      []status.Event{{Text: said, Why: said}},
 		"fence_proofs":  []client.Proof{{Device: "zvm", Node: "n1", Detail: said}},
 		"fence_history": []map[string]string{{"detail": said}},
 		"status": json.RawMessage(

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -25,7 +26,7 @@ type snapshot struct {
 	// speaker is the node with the best view, nil if none answers. status is that view,
 	// or an empty one.
 	speaker  *peer
-	status   *client.Status
+	status   *status.Status
 	services map[string]health.Service
 	owed     map[string]int
 	tasks    []task
@@ -69,16 +70,16 @@ func (c *cluster) snapshot() *snapshot {
 		return c.view
 	}
 	s := &snapshot{
-		conf: c.conf, confKey: c.confKey, status: &client.Status{}, owed: maps.Clone(c.record.Owed),
+		conf: c.conf, confKey: c.confKey, status: &status.Status{}, owed: maps.Clone(c.record.Owed),
 		tasks: slices.Clone(c.record.Tasks),
 	}
 	s.count, _ = c.changes.peek()
 	s.refused = c.refused
-	var all []*client.Status
+	var all []*status.Status
 	for _, p := range c.peers {
 		s.peers, all = append(s.peers, p.slim()), append(all, p.status)
 	}
-	if best := client.Best(all); best != nil {
+	if best := status.Best(all); best != nil {
 		s.speaker, s.status = s.peers[slices.Index(all, best)], best
 	}
 	s.summarize(c.name)

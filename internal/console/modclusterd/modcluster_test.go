@@ -27,7 +27,7 @@ func view(t *testing.T, local string, uptime time.Duration, st *api.Status) *Clu
 	return View(Facts{Conf: config.Decode(doc), Status: st, Local: local, Uptime: uptime, Now: time.Unix(1000, 0)})
 }
 
-func status() *api.Status {
+func statusOf() *api.Status {
 	return &api.Status{Quorate: true,
 		Nodes: []api.Node{{ID: 1, Name: "CNODE1", Online: true}, {ID: 2, Name: "CNODE2", Online: true}},
 		Services: []api.Service{
@@ -40,7 +40,7 @@ func status() *api.Status {
 // both nodes say.
 func TestMerge_Manual(t *testing.T) {
 	t.Parallel()
-	one, two := view(t, "CNODE1", 14493*time.Second, status()), view(t, "CNODE2", 457*time.Second, status())
+	one, two := view(t, "CNODE1", 14493*time.Second, statusOf()), view(t, "CNODE2", 457*time.Second, statusOf())
 	got := string(xmldoc.New("", Merge(one, map[string]*Cluster{"CNODE2": two}).Element()).Bytes())
 	want := `<?xml version="1.0"?>
 <cluster name="ZCLUSTER" alias="ZCLUSTER" cluster_version="6" config_version="12" votes="2" minQuorum="1" quorate="true">
@@ -59,7 +59,7 @@ func TestMerge_Manual(t *testing.T) {
 // state from one that is a member, and a stranger's word does not count.
 func TestMerge_OutsideOfTheCluster(t *testing.T) {
 	t.Parallel()
-	st := status()
+	st := statusOf()
 	st.Nodes[1].Online = false
 	one, two := view(t, "CNODE1", time.Minute, st), view(t, "CNODE2", time.Hour, nil)
 	got := Merge(two, map[string]*Cluster{"CNODE1": one})
@@ -77,7 +77,7 @@ func TestMerge_OutsideOfTheCluster(t *testing.T) {
 
 func TestMessage(t *testing.T) {
 	t.Parallel()
-	want := view(t, "CNODE1", time.Minute, status())
+	want := view(t, "CNODE1", time.Minute, statusOf())
 	text := want.Message("CNODE1")
 	if bytes.IndexByte(text, '\n') != len(text)-1 ||
 		!bytes.HasPrefix(text, []byte(`<clumond type="clusterupdate" from="CNODE1">`)) {

@@ -6,17 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
-	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -125,64 +119,5 @@ func TestClient_AbandonedQuestions(t *testing.T) {
 	defer cancel()
 	if _, err := c.Doctor(ctx); !strings.Contains(fmt.Sprint(err), "earlier requests") {
 		t.Errorf("one more question: %v", err)
-	}
-}
-
-func TestTimeline_KeepsTheCause(t *testing.T) {
-	t.Parallel()
-	conf := config.Decode(NewConfig("z", []string{"a", "b"}))
-	moves := slices.Repeat([]api.Decision{{Time: time.Unix(2, 0), Service: "s"}}, 1000)
-	if all := Timeline([]Event{lost(time.Unix(1, 0), "b", conf)}, nil, moves,
-		conf); len(all) > MaxEvents || all[0].Kind != Lost {
-		t.Errorf("%d events, the first is %+v", len(all), all[0])
-	}
-}
-
-func TestBest(t *testing.T) {
-	t.Parallel()
-	status := func(node string, quorate bool, ring uint64) *Status {
-		return &Status{Node: node, Member: ring > 0, Ring: ring, Page: health.Page{Quorate: quorate}}
-	}
-	if got := Best([]*Status{nil, status("stopped", false, 0), status("frozen", true, 4), status("survivor", true, 8),
-		status("cut off", false, 12)}); got.Node != "survivor" {
-		t.Errorf("believed %q", got.Node)
-	}
-}
-
-func TestTimeline_Order(t *testing.T) {
-	t.Parallel()
-	conf := config.Decode(NewConfig("z", []string{"a", "b"}))
-	at := time.UnixMilli
-	op := func(start, end int64, ok bool) api.FenceOp {
-		return api.FenceOp{
-			Name: "b", Master: 1, How: api.HowAgent, Reason: api.ReasonNode, Start: at(start),
-			End: at(end), OK: ok,
-		}
-	}
-	for name, tc := range map[string]struct {
-		seen    []Event
-		ops     []api.FenceOp
-		started int64
-		want    string
-	}{
-		"post_fail_delay": {[]Event{lost(at(100), "b", conf)}, []api.FenceOp{op(5100, 6100, true)}, 6200,
-			"lost 100, fencing 5100, fenced 6100, started 6200"},
-		"ricci noticed late": {[]Event{lost(at(190), "b", conf)}, []api.FenceOp{op(100, 150, true)}, 170,
-			"lost 100, fencing 100, fenced 150, started 170"},
-		"seen by the victim": {nil, []api.FenceOp{op(100, 1500, true)}, 1000,
-			"lost 100, fencing 100, fenced 1500, started 1999"},
-		"a second attempt": {nil, []api.FenceOp{op(1, 2, false), op(9001, 9002, true)}, 9003,
-			"lost 1, fencing 1, fence-failed 2, fencing 9001, fenced 9002, started 9003"},
-		"two crashes": {nil, []api.FenceOp{op(1, 2, true), op(9001, 9002, true)}, 3,
-			"lost 1, fencing 1, fenced 2, started 3, lost 9001, fencing 9001, fenced 9002"},
-	} {
-		var got []string
-		for _, e := range Timeline(tc.seen, tc.ops,
-			[]api.Decision{{Time: at(tc.started), From: "starting", To: "started"}}, conf) {
-			got = append(got, fmt.Sprint(e.Kind, " ", e.Time.UnixMilli()))
-		}
-		if diff := cmp.Diff(tc.want, strings.Join(got, ", ")); diff != "" {
-			t.Errorf("%s (-want +got)\n%s", name, diff)
-		}
 	}
 }

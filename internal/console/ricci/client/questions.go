@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
@@ -49,9 +50,9 @@ func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
 }
 
 // Timeline returns the latest events, oldest first.
-func (c *Client) Timeline(ctx context.Context) (events []Event, err error) {
+func (c *Client) Timeline(ctx context.Context) (events []status.Event, err error) {
 	err = c.askJSON(ctx, &events, "timeline")
-	return newest(events), err
+	return status.Newest(events), err
 }
 
 // Why returns the decisions that brought a service where it is.
@@ -95,13 +96,16 @@ func (c *Client) Plan(ctx context.Context, event string) (*Plan, error) {
 	for _, d := range p.Decisions {
 		// The choice of a node says more than the start that follows it.
 		if why[d.Service] == "" || len(d.Candidates) > 0 {
-			why[d.Service] = reason(d)
+			why[d.Service] = status.Reason(d)
 		}
 	}
 	out := &Plan{Event: p.Event, Assumed: p.Assumed, Result: p.Result}
 	for _, g := range p.After {
 		out.Moves = append(out.Moves,
-			Move{Service: short(g.Name), From: from[g.Name], To: owner(g), State: g.State.String(), Why: why[g.Name]})
+			Move{
+				Service: status.Short(g.Name), From: from[g.Name], To: owner(g), State: g.State.String(),
+				Why: why[g.Name],
+			})
 	}
 	return out, nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -27,76 +28,11 @@ const (
 	pollPause = 2 * time.Second
 )
 
-// Status is the cluster as one node sees it.
-type Status struct {
-	// Page is what "haobox status" shows there. It lists no nodes unless Member.
-	health.Page
-	// Node is the node that answered, Release its haobox, and Booted when its
-	// machine started. Each is zero if unknown.
-	Node    string    `json:"node"`
-	Release string    `json:"release"`
-	Booted  time.Time `json:"booted"`
-	// Member reports whether its cluster engine answers. Ring grows with each change
-	// of the membership.
-	Member bool   `json:"member"`
-	Ring   uint64 `json:"ring"`
-	// Votes are present, of Expected; Quorum are needed.
-	Votes    int `json:"votes"`
-	Expected int `json:"expected"`
-	Quorum   int `json:"quorum"`
-	// ConfigVersion and ConfigSum identify its cluster.conf. RunningVersion is the
-	// one that its daemons use. Each is zero if there is none.
-	ConfigVersion  int    `json:"configVersion"`
-	ConfigSum      string `json:"configSum"`
-	RunningVersion int    `json:"runningVersion"`
-	// Standby lists the nodes that get no services.
-	Standby []string `json:"standby,omitempty"`
-	// Disk is nil unless a quorum disk is registered.
-	Disk *Disk `json:"disk,omitempty"`
-	// Events changes whenever the timeline may have news.
-	Events uint64 `json:"events"`
-	// Limited marks the status of an older node, which gives no reasons.
-	Limited bool `json:"-"`
-}
-
-// Disk is the quorum disk. Online means that it votes for the node that answered.
-type Disk struct {
-	Name   string `json:"name"`
-	Online bool   `json:"online"`
-}
-
-// Best picks the status to believe, or nil if all are nil. A node that froze still
-// looks healthy in its last status, so the newest ring wins among quorate ones.
-// Among equals, the node that booted first has seen the most.
-func Best(all []*Status) (best *Status) {
-	for _, s := range all {
-		if s != nil &&
-			(best == nil ||
-				cmp.Or(order(s.Quorate, best.Quorate), order(s.Member, best.Member), cmp.Compare(s.Ring, best.Ring),
-					order(s.Complete, best.Complete), cmp.Compare(s.ConfigVersion, best.ConfigVersion),
-					best.Booted.Compare(s.Booted)) > 0) {
-			best = s
-		}
-	}
-	return best
-}
-
-// order compares as cmp.Compare does, with true above false.
-func order(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return 1
-	}
-	return -1
-}
-
 // Status asks once.
-func (c *Client) Status(ctx context.Context) (s *Status, err error) {
+func (c *Client) Status(ctx context.Context) (s *status.Status, err error) {
 	ctx, done := context.WithCancel(ctx)
 	defer done()
-	err = c.Watch(ctx, func(first *Status) { s = first; done() })
+	err = c.Watch(ctx, func(first *status.Status) { s = first; done() })
 	if s != nil {
 		return s, nil
 	}
@@ -106,7 +42,7 @@ func (c *Client) Status(ctx context.Context) (s *Status, err error) {
 // Watch calls each with the present status and then with every change, until ctx
 // ends or the connection fails. It never returns nil. A node that says nothing for
 // 15 s has failed.
-func (c *Client) Watch(ctx context.Context, each func(*Status)) error {
+func (c *Client) Watch(ctx context.Context, each func(*status.Status)) error {
 	l, err := c.open(ctx, true)
 	if err != nil {
 		return c.fault(err)
@@ -151,12 +87,12 @@ func (w *watcher) call(ctx context.Context, r *ricci.Request) (ricci.Vars, error
 	return results(a.Batch)
 }
 
-func (w *watcher) news(ctx context.Context) (*Status, error) {
+func (w *watcher) news(ctx context.Context) (*status.Status, error) {
 	vars, err := w.call(ctx, ricci.Run(Module, "status", ricci.String("known", w.tag)))
 	if err != nil || vars.String(Result) == "" {
 		return nil, err
 	}
-	var s Status
+	var s status.Status
 	if err := w.client.budget("status").decode(vars, &s); err != nil {
 		return nil, err
 	}
@@ -164,7 +100,7 @@ func (w *watcher) news(ctx context.Context) (*Status, error) {
 	return &s, nil
 }
 
-func (w *watcher) poll(ctx context.Context) (*Status, error) {
+func (w *watcher) poll(ctx context.Context) (*status.Status, error) {
 	vars, err := w.call(ctx, ricci.Run("cluster", "status"))
 	if err != nil {
 		return nil, err
@@ -194,8 +130,8 @@ func (w *watcher) poll(ctx context.Context) (*Status, error) {
 }
 
 // limited makes a Status of the document that every ricci has.
-func limited(c *modclusterd.Cluster) *Status {
-	s := &Status{
+func limited(c *modclusterd.Cluster) *status.Status {
+	s := &status.Status{
 		Limited: true, Votes: c.Votes, Quorum: c.Quorum, ConfigVersion: c.Version, ConfigSum: strconv.Itoa(c.Version),
 	}
 	st := &api.Status{Cluster: c.Name, Quorate: c.Quorate}
@@ -220,5 +156,3 @@ func limited(c *modclusterd.Cluster) *Status {
 	s.Page = *health.Sketch(st)
 	return s
 }
-
-func short(service string) string { return strings.TrimPrefix(service, "service:") }

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -94,11 +95,11 @@ func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error)
 	if silent != nil {
 		// the error is silent
 		saved, _ := w.history("rgmanager", s.conf).Events(ctx, history.Query{Kind: history.Decided})
-		decisions = history.Decisions(saved[max(0, len(saved)-client.MaxEvents):], nil)
+		decisions = history.Decisions(saved[max(0, len(saved)-status.MaxEvents):], nil)
 	}
 	past, err := w.history("fenced", s.conf).Fencing(ctx)
 	err = cmp.Or(silent, err)
-	events := client.Timeline(client.WithPast(s.events, past, s.conf), history.Ops(past), decisions, s.conf)
+	events := status.Timeline(status.WithPast(s.events, past, s.conf), history.Ops(past), decisions, s.conf)
 	if err != nil && len(events) == 0 {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/modclusterd"
@@ -48,10 +49,10 @@ type monitor struct {
 
 // sample is the node at a moment. It is never changed.
 type sample struct {
-	status    *client.Status
+	status    *status.Status
 	json, tag string
 	conf      *config.Config // the one in use, or nil
-	events    []client.Event
+	events    []status.Event
 	began     time.Time
 	replaced  chan struct{}
 }
@@ -141,7 +142,7 @@ func (w *Worker) takeSample(ctx context.Context) {
 	old := m.current()
 	s := &sample{began: w.Env.Clock.Now(), replaced: make(chan struct{})}
 	s.status, s.conf = w.look(ctx)
-	s.events = client.Observe(slices.Clip(old.events), w.Env.Clock.Now(), old.status, s.status, s.conf)
+	s.events = status.Observe(slices.Clip(old.events), w.Env.Clock.Now(), old.status, s.status, s.conf)
 	text, _ := json.Marshal(s.status) // it has nothing that cannot be encoded
 	s.json, s.tag = string(text), checksum(text)
 	m.mu.Lock()
@@ -151,11 +152,11 @@ func (w *Worker) takeSample(ctx context.Context) {
 }
 
 // look asks the daemons. It also returns the configuration that they use.
-func (w *Worker) look(ctx context.Context) (*client.Status, *config.Config) {
+func (w *Worker) look(ctx context.Context) (*status.Status, *config.Config) {
 	m := &w.monitor
 	m.file.read(w.Env.FS, config.Path)
 	m.running.read(w.Env.FS, config.RunningPath)
-	s := &client.Status{Release: version.String(), Booted: m.booted, ConfigSum: m.file.sum, Events: m.news.Load()}
+	s := &status.Status{Release: version.String(), Booted: m.booted, ConfigSum: m.file.sum, Events: m.news.Load()}
 	conf := m.file.conf
 	facts := w.Node.Facts(ctx)
 	if conf != nil {
@@ -183,7 +184,7 @@ func (w *Worker) look(ctx context.Context) (*client.Status, *config.Config) {
 	s.Member, s.Ring, s.Node = true, facts.Status.Generation, facts.Status.NodeName(facts.Status.Local)
 	for _, n := range facts.Status.Nodes {
 		if n.QDisk {
-			s.Disk = &client.Disk{Name: n.Name, Online: n.Online}
+			s.Disk = &status.Disk{Name: n.Name, Online: n.Online}
 		} else if n.Standby {
 			s.Standby = append(s.Standby, n.Name)
 		}

@@ -118,7 +118,7 @@ func (m *machine) look() {
 	if m.Set() != nil {
 		claims = rivals.Claims(m.Set(), m.Name())
 	}
-	node := daemon.Rivals(m.d.Env, m.Name())
+	node := rivals.ThisNode(m.d.Env, m.Name())
 	go func() {
 		ctx, cancel := context.WithTimeout(m.ctx, lookLimit)
 		defer cancel()

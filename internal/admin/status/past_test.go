@@ -1,4 +1,4 @@
-package client
+package status
 
 import (
 	"fmt"
@@ -8,14 +8,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/history"
 )
 
 // TestWithPast: last night is on the timeline, and what this node has seen itself is there once.
 func TestWithPast(t *testing.T) {
 	t.Parallel()
-	conf := config.Decode(NewConfig("z", []string{"a", "b"}))
+	conf := twoNodes(t)
 	b := func(second int64, kind history.Kind) history.Event {
 		return history.Event{Time: time.Unix(second, 0), Kind: kind, Node: "b"}
 	}

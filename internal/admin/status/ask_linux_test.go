@@ -1,6 +1,4 @@
-//go:build linux
-
-package daemon
+package status
 
 import (
 	"maps"

@@ -1,4 +1,4 @@
-package client
+package status
 
 import (
 	"cmp"
@@ -49,9 +49,9 @@ type Event struct {
 	Why     string       `json:"why"`
 }
 
-// newest keeps MaxEvents. A fifth of them is reserved for nodes: the moves of many
+// Newest keeps MaxEvents. A fifth of them is reserved for nodes: the moves of many
 // services must not push out the crash that caused them.
-func newest(events []Event) (kept []Event) {
+func Newest(events []Event) (kept []Event) {
 	services := 0
 	for _, e := range slices.Backward(events) {
 		if e.Service != "" {
@@ -94,7 +94,7 @@ func Observe(events []Event, at time.Time, was, is *Status, conf *config.Config)
 		}
 		events = append(events, e)
 	}
-	return newest(events)
+	return Newest(events)
 }
 
 func membership(at time.Time, was, is *Status, conf *config.Config) (events []Event) {
@@ -186,7 +186,7 @@ func Timeline(observed []Event, ops []api.FenceOp, decisions []api.Decision, con
 	events = append(events,
 		slices.DeleteFunc(slices.Clone(observed), func(e Event) bool { return e.Service == "" })...)
 	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
-	return newest(explained(events))
+	return Newest(explained(events))
 }
 
 // decided turns decisions into events, in the lane of the node that has the
@@ -222,7 +222,7 @@ func decided(decisions []api.Decision, nodes []Event) (events []Event) {
 		if d.Node != "" && cmp.Or(target, d.Node) != d.Node {
 			e.Text += " to move to " + target
 		}
-		e.Why, e.Time = reason(d), plausibleTime(e, d.Cause, last, nodes)
+		e.Why, e.Time = Reason(d), plausibleTime(e, d.Cause, last, nodes)
 		events, last = append(events, e), e.Time
 	}
 	return events
@@ -331,7 +331,7 @@ func fenceEvents(op api.FenceOp, conf *config.Config) []Event {
 }
 
 func serviceEvent(d api.Decision) Event {
-	name := short(d.Service)
+	name := Short(d.Service)
 	e := Event{
 		Time: d.Time, Node: d.Node, Service: name, Kind: Kind(d.To), Level: health.Busy, Text: name + " " + d.To,
 	}
@@ -353,8 +353,8 @@ func serviceEvent(d api.Decision) Event {
 	return e
 }
 
-// reason is a decision in one line: its cause, the rule, and the first candidates.
-func reason(d api.Decision) string {
+// Reason is a decision in one line: its cause, the rule, and the first candidates.
+func Reason(d api.Decision) string {
 	const most = 4
 	text := strings.Join(slices.Compact([]string{d.Cause, d.Why}), ": ")
 	var verdicts []string

@@ -1,0 +1,61 @@
+package status
+
+import (
+	"context"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+// Ask asks; limit bounds each question. The error is a configuration that cannot be
+// read.
+func Ask(ctx context.Context, env platform.Env, limit time.Duration) (a daemon.NodeStatus, err error) {
+	rgmanager := daemon.Client(env, "rgmanager")
+	rgmanager.Limit = limit
+	var st api.Status
+	a.RGManager = rgmanager.Do(ctx, "GET", "/v1/status", nil, &st)
+	if a.RGManager == nil {
+		st.DisarmedUntil = st.DisarmedUntil.Local()
+		a.Status = &st
+		return a, nil
+	}
+	conf, err := localnode.RunningConfig(env)
+	if err != nil && !localnode.OnCorosync(env) {
+		return a, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	e, err := localnode.Observe(ctx, env, conf, corosync.Config{Limit: limit})
+	if err != nil {
+		a.Engine = cluster.NewUnavailable(err)
+		return a, nil
+	}
+	defer e.Close()
+	if _, m, err := localnode.Fit(ctx, env, conf, corosync.Config{Limit: limit}); err == nil && m.Connect() != nil {
+		a.Engine = m.Connect() // its members and quorum are not those of this cluster
+		return a, nil
+	}
+	s, err := e.Status(ctx)
+	if err != nil {
+		a.Engine = cluster.NewUnavailable(err)
+		return a, nil
+	}
+	a.Status = api.FromCluster(s, conf)
+	return a, nil
+}
+
+// Facts asks the daemons of this node, and where rgmanager does not answer, the
+// cluster engine. limit bounds each question.
+func Facts(ctx context.Context, env platform.Env, limit time.Duration) (health.Facts, error) {
+	f, err := daemon.FactsWith(ctx, env, limit, func() (daemon.NodeStatus, error) { return Ask(ctx, env, limit) })
+	if f.RGManager == nil { // otherwise nobody keeps the file up to date
+		f.Memory = daemon.Problems(env)
+	}
+	return f, err
+}

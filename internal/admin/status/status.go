@@ -1,0 +1,79 @@
+// Package status answers what state a cluster is in, and how it got there. It asks the daemons of this node, picks the
+// best of the statuses of several nodes, and makes the timeline that luci shows.
+package status
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/daemon/health"
+)
+
+// Status is the cluster as one node sees it.
+type Status struct {
+	// Page is what "haobox status" shows there. It lists no nodes unless Member.
+	health.Page
+	// Node is the node that answered, Release its haobox, and Booted when its
+	// machine started. Each is zero if unknown.
+	Node    string    `json:"node"`
+	Release string    `json:"release"`
+	Booted  time.Time `json:"booted"`
+	// Member reports whether its cluster engine answers. Ring grows with each change
+	// of the membership.
+	Member bool   `json:"member"`
+	Ring   uint64 `json:"ring"`
+	// Votes are present, of Expected; Quorum are needed.
+	Votes    int `json:"votes"`
+	Expected int `json:"expected"`
+	Quorum   int `json:"quorum"`
+	// ConfigVersion and ConfigSum identify its cluster.conf. RunningVersion is the
+	// one that its daemons use. Each is zero if there is none.
+	ConfigVersion  int    `json:"configVersion"`
+	ConfigSum      string `json:"configSum"`
+	RunningVersion int    `json:"runningVersion"`
+	// Standby lists the nodes that get no services.
+	Standby []string `json:"standby,omitempty"`
+	// Disk is nil unless a quorum disk is registered.
+	Disk *Disk `json:"disk,omitempty"`
+	// Events changes whenever the timeline may have news.
+	Events uint64 `json:"events"`
+	// Limited marks the status of an older node, which gives no reasons.
+	Limited bool `json:"-"`
+}
+
+// Disk is the quorum disk. Online means that it votes for the node that answered.
+type Disk struct {
+	Name   string `json:"name"`
+	Online bool   `json:"online"`
+}
+
+// Best picks the status to believe, or nil if all are nil. A node that froze still
+// looks healthy in its last status, so the newest ring wins among quorate ones.
+// Among equals, the node that booted first has seen the most.
+func Best(all []*Status) (best *Status) {
+	for _, s := range all {
+		if s != nil &&
+			(best == nil ||
+				cmp.Or(order(s.Quorate, best.Quorate), order(s.Member, best.Member), cmp.Compare(s.Ring, best.Ring),
+					order(s.Complete, best.Complete), cmp.Compare(s.ConfigVersion, best.ConfigVersion),
+					best.Booted.Compare(s.Booted)) > 0) {
+			best = s
+		}
+	}
+	return best
+}
+
+// order compares as cmp.Compare does, with true above false.
+func order(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+// Short returns the name of a service without "service:".
+func Short(service string) string { return strings.TrimPrefix(service, "service:") }

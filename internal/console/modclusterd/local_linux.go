@@ -1,0 +1,29 @@
+package modclusterd
+
+import (
+	"context"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/platform"
+)
+
+// LocalView returns this node's view of the cluster.
+func LocalView(ctx context.Context, env platform.Env, limit time.Duration) (*Cluster, error) {
+	f := Facts{Conf: daemon.StatusConf(env), Now: env.Clock.Now()}
+	if f.Conf == nil {
+		return View(f), nil
+	}
+	f.Local, _ = localnode.LocalName(env, f.Conf)
+	if text, err := env.FS.ReadFile("/proc/uptime"); err == nil {
+		f.Uptime, _ = Uptime(text)
+	}
+	a, err := status.Ask(ctx, env, limit)
+	if err != nil {
+		return nil, err
+	}
+	f.Status = a.Status
+	return View(f), nil
+}

@@ -1,0 +1,27 @@
+package rivals
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+// ThisNode returns this machine for package rivals. It needs no daemon: KeptFile says what the cluster runs here.
+func ThisNode(env platform.Env, name string) Node {
+	return Node{Name: name, Env: env, Units: systemd.Manager{},
+		Running: func() (kept []executor.SavedService, err error) {
+			text, err := env.FS.ReadFile(daemon.KeptFile)
+			if errors.Is(err, fs.ErrNotExist) {
+				return nil, nil
+			}
+			if err == nil {
+				err = json.Unmarshal(text, &kept)
+			}
+			return kept, err
+		}}
+}
