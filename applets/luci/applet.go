@@ -1,28 +1,26 @@
 //go:build linux
 
-// Package luci is luci(8), the web console. The pages are in internal/console/luci; here are the
-// options, the port, the certificates and the system's passwords.
+// Package luci is luci(8), the web console. The console is in internal/console/luci; here is the command line.
 package luci
 
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
-	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	sd "github.com/coreos/go-systemd/v22/daemon"
-
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/console/luci"
+	"github.com/haobox/haobox/internal/console/luci/machine"
+	"github.com/haobox/haobox/internal/console/luci/statedir"
+	"github.com/haobox/haobox/internal/console/luci/sysaccount"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -93,7 +91,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
 	}
-	o := options{"listen": ":8084", "state": stateDir, "idle": luci.DefaultIdle.String()}
+	o := options{"listen": ":8084", "state": statedir.Default, "idle": luci.DefaultIdle.String()}
 	for _, s := range settings {
 		if done, err := cmdline.Said(env.Stdout, args[0], help, s); done {
 			return err
@@ -120,9 +118,9 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	case !o.has("add-cluster") && len(words) > 0:
 		err = fmt.Errorf("unexpected argument %q; see luci --help", words[0])
 	case o.has("setup-pam"):
-		err = setupPAM(ctx, env)
+		err = sysaccount.SetupPAM(ctx, env)
 	case o.has("check-password"):
-		err = answerPasswordCheck(ctx, env)
+		err = sysaccount.AnswerQuestion(ctx, env)
 	default:
 		err = work(ctx, env, o, words)
 	}
@@ -141,23 +139,11 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 	if err != nil {
 		return fmt.Errorf("--trusted-proxy: %w", err)
 	}
-	dir, err := filepath.Abs(o["state"])
-	if err != nil {
-		return err
-	}
-	release, err := useState(env, dir)
+	server, release, err := machine.Open(luci.Options{Env: env, Dir: o["state"], Idle: idle, Proxies: proxies})
 	if err != nil {
 		return err
 	}
 	defer release()
-	identity, err := riccihost.Certificate(env.FS, dir+"/certs", "luci")
-	if err != nil {
-		return fmt.Errorf("read the certificate for ricci in %s/certs: %w", dir, err)
-	}
-	env.Log = env.Log.With(platform.AppletKey, "luci")
-	server := luci.New(luci.Options{Env: env, Dir: dir, Certificate: &identity, Proxies: proxies,
-		Dial: new(net.Dialer).DialContext, Idle: idle, SystemPassword: system{env}.password})
-	server.SystemAccount = system{env}.account
 	if server.OIDC, err = o.provider(env); err != nil {
 		return err
 	}
@@ -175,7 +161,7 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 	case o.has("add-cluster"):
 		return addCluster(ctx, env, server, o, words)
 	}
-	return serve(ctx, env, server, o["listen"], o["cert-names"])
+	return machine.Serve(ctx, server, o["listen"], o["cert-names"])
 }
 
 func unlock(env platform.Env, server *luci.Server, user string) error {
@@ -203,7 +189,13 @@ func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o op
 		nodes = append(nodes, n)
 	}
 	questions := new(riccihost.Questions)
-	if err := pin(ctx, env, server, o, questions, nodes); err != nil {
+	given := riccihost.Fingerprints{}
+	if o.has("fingerprint") {
+		if err := given.Add(o["fingerprint"]); err != nil {
+			return fmt.Errorf("add the cluster: %w", err)
+		}
+	}
+	if err := machine.Pin(ctx, server, given, questions, nodes); err != nil {
 		return fmt.Errorf("add the cluster: %w", err)
 	}
 	password, err := questions.Ask(ctx, env, "Password of the user ricci")
@@ -221,35 +213,27 @@ func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o op
 	return nil
 }
 
-func serve(ctx context.Context, env platform.Env, server *luci.Server, address, names string) error {
-	if env.Getenv("GOGC") == "" {
-		debug.SetGCPercent(40) // with the default, 1,000 clusters take 300 MiB
+// moveState is --backup and --restore.
+func moveState(env platform.Env, o options, given []getopt.Setting, words []string) error {
+	name, do, attempt := "backup", statedir.Backup, "back up %s to %s: %w"
+	if !o.has(name) {
+		name, do, attempt = "restore", statedir.Restore, "restore %s from %s: %w"
 	}
-	if env.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(240 << 20) // garbage must not take luci beyond 300 MiB (docs/adr/0074)
+	others := slices.ContainsFunc(given, func(s getopt.Setting) bool { return s.Name != name && s.Name != "state" })
+	if o[name] == "" || len(words) > 0 || others {
+		return fmt.Errorf("--%s takes one file, and no other option than --state", name)
 	}
-	l, err := net.Listen("tcp", address)
+	dir, err := filepath.Abs(o["state"])
+	file := o[name]
+	if err == nil && file != "-" {
+		file, err = filepath.Abs(file)
+	}
+	env.Log = env.Log.With(platform.AppletKey, "luci")
+	if err == nil {
+		err = do(env, dir, file)
+	}
 	if err != nil {
-		return fmt.Errorf("%w; choose another [HOST]:PORT with --listen", err)
+		return fmt.Errorf(attempt, dir, file, err)
 	}
-	defer l.Close()
-	host, _, _ := net.SplitHostPort(address)
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	file := server.Dir + "/certs/host.pem"
-	cert, err := newHostCertificate(env, file, host, names)
-	if err != nil {
-		return err
-	}
-	if err := cert.refresh(ctx, true); err != nil {
-		return fmt.Errorf("use the certificate %s: %w; %s", file, err, certificateAdvice)
-	}
-	pair := cert.pair
-	defer cert.keep(ctx)()
-	if host == "" {
-		host, _ = env.Hostname()
-	}
-	fmt.Fprintf(env.Stdout, "luci is at https://%s/\nIts certificate has the SHA-256 fingerprint %x\n",
-		net.JoinHostPort(host, port), sha256.Sum256(pair.Leaf.Raw))
-	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
-	return server.Serve(ctx, l, &tls.Config{GetCertificate: cert.get, MinVersion: tls.VersionTLS12})
+	return nil
 }

@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/haobox/haobox/internal/console/nodetest"
 )
 
 // python is as strict as it is by default from version 3.13 on.
@@ -24,10 +26,10 @@ func TestCertificate_RealClients(t *testing.T) {
 	r, dir := c.start(), c.dir
 	text := must(os.ReadFile(dir + "/certs/host.pem"))
 	pair := must(tls.X509KeyPair(text, text))
-	forged := issue("bank.example", false, pair.Leaf.NotAfter, &pair)
+	forged := nodetest.Issue("bank.example", false, pair.Leaf.NotAfter, &pair)
 	trusted, _, _ := strings.Cut(string(text), "-----BEGIN PRIVATE")
 	check(t, os.WriteFile(dir+"/luci.crt", []byte(trusted), 0o600))
-	check(t, os.WriteFile(dir+"/forged.crt", []byte(forged.cert), 0o600))
+	check(t, os.WriteFile(dir+"/forged.crt", []byte(forged.CertPEM), 0o600))
 	thief := httptest.NewUnstartedServer(http.NotFoundHandler())
 	thief.TLS = &tls.Config{Certificates: []tls.Certificate{forged.Certificate}}
 	thief.StartTLS()

@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -107,8 +108,8 @@ func TestReload(t *testing.T) {
 	c.must(password, "--set-password", "ann")
 	r, file := c.start(), c.dir+"/certs/host.pem"
 	r.login()
-	own := issue("own.example", false, r.sees("about", "Licence").NotAfter, nil)
-	check(t, os.WriteFile(file, []byte(own.cert+own.key), 0o600))
+	own := nodetest.Issue("own.example", false, r.sees("about", "Licence").NotAfter, nil)
+	check(t, os.WriteFile(file, []byte(own.CertPEM+own.KeyPEM), 0o600))
 	if !r.sees("about", "Licence").Equal(own.Leaf) {
 		t.Error("luci does not show the new certificate")
 	}
@@ -117,4 +118,18 @@ func TestReload(t *testing.T) {
 	platformtest.Eventually(t, "a renewal", func() error {
 		return r.sees("about", "Licence").VerifyHostname("console.example")
 	})
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
 }

@@ -1,9 +1,8 @@
 //go:build linux
 
 // Package ricci is ricci(8), the node agent that luci and ccs talk to. It has two
-// processes: the listener, and with --worker the one that runs as root. What both
-// do is in internal/console/ricci/server; here are the options, the network, the certificate
-// and what the worker needs of this machine.
+// processes: the listener, and with --worker the one that runs as root. Both are in
+// internal/console/ricci/server; here is the command line.
 package ricci
 
 import (
@@ -17,7 +16,9 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 	"github.com/haobox/haobox/internal/console/ricci/server"
+	"github.com/haobox/haobox/internal/console/ricci/server/machine"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
@@ -29,8 +30,6 @@ var Applet = applet.Applet{
 	Summary: "node agent: let luci and ccs configure, start and stop this node",
 	Run:     run,
 }
-
-const name = "ricci"
 
 const help = `Usage:
 
@@ -59,15 +58,14 @@ ricci --list-clients | --revoke FINGERPRINT
 
 // options are the command line.
 type options struct {
-	unlock                               *string
-	port                                 uint32 // 0 without -p
-	user, address                        string
-	announce, foreground, worker, listed bool
-	revoke                               string
+	machine.Options
+	unlock         *string
+	worker, listed bool
+	revoke         string
 }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	o := options{user: server.User}
+	o := options{Options: machine.Options{User: server.User}}
 	list := append(cmdline.Options("cdfFhp:u:sxV"), getopt.Option{Name: "worker"}, getopt.Option{Name: "list-clients"},
 		getopt.Option{Name: "revoke", Arity: getopt.Required}, getopt.Option{Name: "listen", Arity: getopt.Required})
 	list = append(list, getopt.Option{Name: "fingerprint"}, getopt.Option{Name: "for-member", Arity: getopt.Required})
@@ -85,25 +83,25 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		}
 		switch s.Name {
 		case "c":
-			o.announce = true
+			o.Announce = true
 		case "d", "f":
-			o.foreground = true
+			o.Foreground = true
 		case "p":
 			n, err := strconv.ParseUint(s.Value, 10, 16)
 			if err != nil || n == 0 {
 				return exit.Errorf(1, "%s: -p is %q: it must be a port, 1 to 65535", args[0], s.Value)
 			}
-			o.port = uint32(n)
+			o.Port = uint32(n)
 		case "listen":
-			o.address = s.Value
+			o.Address = s.Value
 		case "unlock":
 			o.unlock = &s.Value
 		case "u":
-			o.user = s.Value
+			o.User = s.Value
 		case "fingerprint":
 			return failed(args[0], fingerprint(env))
 		case "for-member":
-			return failed(args[0], forMember(ctx, env, s.Value))
+			return failed(args[0], machine.ForMember(ctx, env, s.Value))
 		case "worker":
 			o.worker = true
 		case "list-clients":
@@ -120,9 +118,9 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	case o.unlock != nil:
 		err = server.Unlock(env.FS, *o.unlock)
 	case o.worker:
-		return work(ctx, env, args, o)
+		return machine.RunWorker(ctx, env, args, o.Options)
 	default:
-		return listen(ctx, env, args, o)
+		return machine.RunListener(ctx, env, args, o.Options)
 	}
 	if err != nil {
 		return exit.Errorf(1, "%s: %w", args[0], err)
@@ -166,4 +164,21 @@ func revoke(env platform.Env, fingerprint string) error {
 		return fmt.Errorf("no trusted client has the fingerprint %s...: --list-clients shows them", fingerprint)
 	}
 	return (&server.Clients{FS: env.FS}).Take(nil, env.Clock.Now(), trust.End{ID: id})
+}
+
+// fingerprint is --fingerprint.
+func fingerprint(env platform.Env) error {
+	print, err := riccihost.OwnFingerprint(env.FS)
+	if err == nil {
+		_, err = fmt.Fprintln(env.Stdout, print)
+	}
+	return err
+}
+
+// failed gives an error the command's name and status; nil stays nil.
+func failed(called string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return exit.Errorf(1, "%s: %w", called, err)
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-package luci
+package statedir
 
 import (
 	"archive/tar"
@@ -14,7 +14,6 @@ import (
 	"maps"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -24,7 +23,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/internal/console/luci"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -217,9 +215,9 @@ func writeSecret(file string, text []byte) error {
 	return cmp.Or(f.CloseAtomicallyReplace(), syncFolders(path.Dir(file)))
 }
 
-// backup is --backup. Root writes the file with its own rights. It reads the folder with those of its
-// owner, who can put links there.
-func backup(env platform.Env, dir, file string) error {
+// Backup writes the state in dir to file, or to standard output for "-". Root writes the file with its own rights.
+// It reads the folder with those of its owner, who can put links there.
+func Backup(env platform.Env, dir, file string) error {
 	var owner syscall.Stat_t
 	if err := cmp.Or(syscall.Stat(env.FS.Path(dir), &owner), syscall.Access(env.FS.Path(dir), unix.W_OK)); err != nil {
 		return fmt.Errorf("%w; run as root, and name the folder that luci uses with --state", err)
@@ -254,29 +252,4 @@ func backup(env platform.Env, dir, file string) error {
 		defer release()
 		return luci.New(luci.Options{Env: env, Dir: dir}).Record("Back up the state to "+file, write)
 	})
-}
-
-// moveState is --backup and --restore.
-func moveState(env platform.Env, o options, given []getopt.Setting, words []string) error {
-	name, do, attempt := "backup", backup, "back up %s to %s: %w"
-	if !o.has(name) {
-		name, do, attempt = "restore", restore, "restore %s from %s: %w"
-	}
-	others := slices.ContainsFunc(given, func(s getopt.Setting) bool { return s.Name != name && s.Name != "state" })
-	if o[name] == "" || len(words) > 0 || others {
-		return fmt.Errorf("--%s takes one file, and no other option than --state", name)
-	}
-	dir, err := filepath.Abs(o["state"])
-	file := o[name]
-	if err == nil && file != "-" {
-		file, err = filepath.Abs(file)
-	}
-	env.Log = env.Log.With(platform.AppletKey, "luci")
-	if err == nil {
-		err = do(env, dir, file)
-	}
-	if err != nil {
-		return fmt.Errorf(attempt, dir, file, err)
-	}
-	return nil
 }

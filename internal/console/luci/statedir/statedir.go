@@ -1,6 +1,8 @@
 //go:build linux
 
-package luci
+// Package statedir looks after luci's state folder as a whole: its owner, its lock, backup and restore.
+// See docs/adr/0076.
+package statedir
 
 import (
 	"cmp"
@@ -16,7 +18,8 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-const stateDir = "/var/lib/luci"
+// Default is the state folder without --state.
+const Default = "/var/lib/luci"
 
 // enterState makes the state folder. Root then becomes the folder's owner: the service
 // must be able to read what root's commands write.
@@ -30,8 +33,8 @@ func enterState(fsys platform.FS, dir string) error {
 	return nil
 }
 
-// useState enters the state folder, and keeps a restore out of it until release is called.
-func useState(env platform.Env, dir string) (release func(), err error) {
+// Use enters the state folder, and keeps a restore out of it until release is called.
+func Use(env platform.Env, dir string) (release func(), err error) {
 	err = enterState(env.FS, dir)
 	if err == nil {
 		err = syscall.Access(env.FS.Path(dir), unix.W_OK)
@@ -50,7 +53,7 @@ func useState(env platform.Env, dir string) (release func(), err error) {
 }
 
 func becomeOwner(dir string) error {
-	if files, _ := os.ReadDir(dir); dir == stateDir && len(files) == 0 {
+	if files, _ := os.ReadDir(dir); dir == Default && len(files) == 0 {
 		if u, err := user.Lookup("luci"); err == nil {
 			uid, _ := strconv.Atoi(u.Uid)
 			gid, _ := strconv.Atoi(u.Gid)

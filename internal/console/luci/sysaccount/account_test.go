@@ -1,15 +1,11 @@
 //go:build linux
 
-package luci
+package sysaccount
 
 import (
 	"context"
-	"encoding/pem"
 	"fmt"
 	"io"
-	"net/http"
-	"net/http/httptest"
-	"slices"
 	"strings"
 	"testing"
 
@@ -45,7 +41,7 @@ func TestAccount(t *testing.T) {
 		"expired": "false [] known", "-s": "false [] known",
 		"odd": "false [] unknown", "killed": "false [] unknown", "slow": "false [] unknown",
 	} {
-		a, err := system{env.Env}.check(t.Context(), question{About: aboutRules, User: user})
+		a, err := System{env.Env}.check(t.Context(), question{About: aboutRules, User: user})
 		if got := fmt.Sprint(a.Open, a.Groups,
 			map[bool]string{true: " known", false: " unknown"}[err == nil]); got != want {
 			t.Errorf("%s: got %s (%v), want %s", user, got, err, want)
@@ -60,12 +56,12 @@ func TestSetupPAM(t *testing.T) {
 	if err := env.FS.MkdirAll(pamDir+"password-auth", 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := setupPAM(t.Context(), env.Env); !strings.Contains(fmt.Sprint(err), "install saslauthd") {
+	if err := SetupPAM(t.Context(), env.Env); !strings.Contains(fmt.Sprint(err), "install saslauthd") {
 		t.Errorf("without saslauthd: %v", err)
 	}
 	env.Runner.Programs["saslauthd"] = platformtest.Program{}
 	for range 2 {
-		if err := setupPAM(t.Context(), env.Env); err != nil {
+		if err := SetupPAM(t.Context(), env.Env); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -73,31 +69,7 @@ func TestSetupPAM(t *testing.T) {
 	if strings.Count(string(text), "password-auth") != 2 || strings.Count(env.Stdout.String(), "Kept") != 2 {
 		t.Errorf("it has said %q, and written:\n%s", env.Stdout, text)
 	}
-	if right, err := (system{env.Env}).checkPassword(t.Context(), "ann", "right"); right || err == nil {
+	if right, err := (System{env.Env}).checkPassword(t.Context(), "ann", "right"); right || err == nil {
 		t.Errorf("with a saslauthd that ends at once: %t, %v", right, err)
 	}
-}
-
-func TestProvider_Options(t *testing.T) {
-	t.Parallel()
-	env, server := platformtest.NewEnv(t), httptest.NewTLSServer(http.NotFoundHandler())
-	defer server.Close()
-	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	for name, text := range map[string][]byte{"/ca": ca, "/secret": []byte("hush\n")} {
-		if err := env.FS.WriteFile(name, text, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	p, err := options{"oidc-issuer": server.URL, "oidc-client-id": "luci",
-		"oidc-redirect-url": "https://luci.example/login/oidc/callback",
-		"oidc-ca":           "/ca", "oidc-secret-file": "/secret",
-		"oidc-scopes": "openid,groups offline_access"}.provider(env.Env)
-	if err != nil || p.Secret != "hush" || !slices.Equal(p.Scopes, []string{"groups", "offline_access"}) {
-		t.Fatalf("got %+v, %v", p, err)
-	}
-	res, err := (&http.Client{Transport: p.Transport}).Get(server.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	res.Body.Close()
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-package luci
+package sysaccount
 
 import (
 	"context"
@@ -17,10 +17,10 @@ import (
 const notFound = 2
 
 // run returns the output and the exit status of a program that has ended by itself.
-func (s system) run(ctx context.Context, input string, args ...string) (string, int, error) {
+func (s System) run(ctx context.Context, input string, args ...string) (string, int, error) {
 	var out strings.Builder
 	cmd := platform.Cmd{Path: args[0], Args: args, Stdin: strings.NewReader(input), Stdout: &out, Limit: passwordLimit}
-	res, err := s.env.Runner.Run(ctx, cmd)
+	res, err := s.Env.Runner.Run(ctx, cmd)
 	switch {
 	case err != nil:
 		return "", 0, fmt.Errorf("run %s: %w", args[0], err)
@@ -35,7 +35,7 @@ func (s system) run(ctx context.Context, input string, args ...string) (string, 
 // entry returns the fields of a user in a database of NSS, or nil. A static program would see only the files.
 // A directory may find "ANN" for ann, and getent takes "0" for root; only the real name counts, or a lock in luci
 // would not.
-func (s system) entry(ctx context.Context, database, user string) ([]string, error) {
+func (s System) entry(ctx context.Context, database, user string) ([]string, error) {
 	out, status, err := s.run(ctx, "", "getent", database, user)
 	fields := strings.Split(out, ":")
 	switch {
@@ -50,7 +50,7 @@ func (s system) entry(ctx context.Context, database, user string) ([]string, err
 }
 
 // lookUp describes an account. With rules, it also asks whether the account may log in now.
-func (s system) lookUp(ctx context.Context, user string, rules bool) (none luci.Account, err error) {
+func (s System) lookUp(ctx context.Context, user string, rules bool) (none luci.Account, err error) {
 	passwd, err := s.entry(ctx, "passwd", user)
 	if passwd == nil {
 		return none, err
@@ -85,7 +85,7 @@ func (s system) lookUp(ctx context.Context, user string, rules bool) (none luci.
 	return luci.Account{Open: true, Groups: slices.Compact(groups), Stamp: stamp}, nil
 }
 
-func (s system) mayLogIn(ctx context.Context, user string, local bool) (bool, error) {
+func (s System) mayLogIn(ctx context.Context, user string, local bool) (bool, error) {
 	switch pam := s.hasService(pamService); {
 	case pam && s.hasService(pamAccountService):
 		return s.pam(ctx, pamAccountService, user, "none")
@@ -96,7 +96,7 @@ func (s system) mayLogIn(ctx context.Context, user string, local bool) (bool, er
 }
 
 // chkpwd asks the program with which PAM reads /etc/shadow.
-func (s system) chkpwd(ctx context.Context, user, mode, password string) (bool, error) {
+func (s System) chkpwd(ctx context.Context, user, mode, password string) (bool, error) {
 	_, status, err := s.run(ctx, password+"\x00", "unix_chkpwd", user, mode)
 	return err == nil && status == 0, err
 }

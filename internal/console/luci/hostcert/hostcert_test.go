@@ -1,16 +1,10 @@
 //go:build linux
 
-package luci
+package hostcert
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
 	"net/netip"
 	"os"
@@ -18,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -35,32 +30,9 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// issued is a certificate with its key, both also in PEM form.
-type issued struct {
-	tls.Certificate
-	cert, key string
-}
-
-// issue makes a certificate for a name. Without a signer it signs itself.
-func issue(name string, authority bool, end time.Time, signer *tls.Certificate) issued {
-	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	c := &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name},
-		NotBefore: end.AddDate(-20, 0, 0), NotAfter: end,
-		BasicConstraintsValid: true, IsCA: authority}
-	if signer == nil {
-		signer = &tls.Certificate{Leaf: c, PrivateKey: key}
-	}
-	der := must(x509.CreateCertificate(rand.Reader, c, signer.Leaf, &key.PublicKey, signer.PrivateKey))
-	out := issued{cert: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})),
-		key: string(
-			pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}))}
-	out.Certificate = must(tls.X509KeyPair([]byte(out.cert), []byte(out.key)))
-	return out
-}
-
 // site is a machine whose names a test can change.
 type site struct {
-	*hostCertificate
+	*Certificate
 	env                 *platformtest.Env
 	name, full, address string
 }
@@ -69,17 +41,17 @@ func newSite(t *testing.T) *site {
 	t.Parallel()
 	s := &site{env: platformtest.NewEnv(t), name: "box", full: "box.example.com.", address: "192.0.2.1"}
 	s.env.Env.Hostname = func() (string, error) { return s.name, nil }
-	s.hostCertificate = must(
-		newHostCertificate(s.env.Env, "/host.pem", "console.example", "Alias.example, 198.51.100.1"))
+	s.Certificate = must(
+		New(s.env.Env, "/host.pem", "console.example", "Alias.example, 198.51.100.1"))
 	s.fullName = func(context.Context, string) (string, error) { return s.full, nil }
 	s.addresses = func() []netip.Addr {
 		return []netip.Addr{netip.MustParseAddr(s.address), netip.MustParseAddr("fe80::1")}
 	}
-	check(t, s.refresh(t.Context(), true))
+	check(t, s.Refresh(t.Context(), true))
 	return s
 }
 
-func (s *site) shown() *x509.Certificate { return must(s.get(nil)).Leaf }
+func (s *site) shown() *x509.Certificate { return must(s.Get(nil)).Leaf }
 
 func (s *site) write(t *testing.T, text string) {
 	check(t, os.WriteFile(s.env.Root+s.file, []byte(text), 0o600))
@@ -97,7 +69,7 @@ func TestCertificate_SignsNothing(t *testing.T) {
 	o.Roots.AddCert(leaf)
 	_, err := leaf.Verify(o)
 	check(t, err)
-	if _, err := issue("bank.example", false, leaf.NotAfter, s.pair).Leaf.Verify(o); err == nil {
+	if _, err := nodetest.Issue("bank.example", false, leaf.NotAfter, s.pair).Leaf.Verify(o); err == nil {
 		t.Error("a certificate that luci's key has signed is trusted")
 	}
 	o.KeyUsages = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageCodeSigning}
@@ -110,8 +82,8 @@ func TestCertificate_SignsNothing(t *testing.T) {
 func TestCertificate_Renewal(t *testing.T) {
 	s := newSite(t)
 	later := s.env.Clock.Now().AddDate(9, 0, 0)
-	old := issue("box", true, later, nil)
-	signed := issue("box", false, later, new(issue("authority", true, later, nil).Certificate))
+	old := nodetest.Issue("box", true, later, nil)
+	signed := nodetest.Issue("box", false, later, new(nodetest.Issue("authority", true, later, nil).Certificate))
 	for _, step := range []struct {
 		what           string
 		do             func()
@@ -128,16 +100,16 @@ func TestCertificate_Renewal(t *testing.T) {
 		{"a reload after that", func() {}, true, true},
 		{"a name less", func() { s.given = s.given[1:] }, true, true},
 		{"no file", func() { check(t, s.env.FS.Remove(s.file)) }, true, true},
-		{"an older luci's CA", func() { s.write(t, "# Made by luci, and renewed when it starts.\n"+old.cert+old.key) },
+		{"an older luci's CA", func() { s.write(t, "# Made by luci, and renewed when it starts.\n"+old.CertPEM+old.KeyPEM) },
 			false, true},
-		{"the administrator's", func() { s.write(t, old.cert+old.key) }, true, false},
-		{"the administrator's below luci's first line", func() { s.write(t, selfMade+"\n"+signed.cert+signed.key) },
+		{"the administrator's", func() { s.write(t, old.CertPEM+old.KeyPEM) }, true, false},
+		{"the administrator's below luci's first line", func() { s.write(t, selfMade+"\n"+signed.CertPEM+signed.KeyPEM) },
 			true, false},
 		{"its end", func() { s.env.Clock.Advance(10 * certificateLife) }, true, false},
 	} {
 		step.do()
 		before := s.shown()
-		check(t, s.refresh(t.Context(), step.asked))
+		check(t, s.Refresh(t.Context(), step.asked))
 		if renewed := !s.shown().Equal(before); renewed != step.renewed {
 			t.Errorf("%s: renewed is %t", step.what, renewed)
 		}
@@ -163,33 +135,33 @@ func TestCertificate_RenewedWhileLuciRuns(t *testing.T) {
 func TestCertificate_Replaced(t *testing.T) {
 	s := newSite(t)
 	first, now := s.shown(), s.env.Clock.Now()
-	authority := issue("authority", true, now.AddDate(1, 0, 0), nil)
-	own := issue("box", false, now.AddDate(0, 1, 0), &authority.Certificate)
-	expired := issue("box", false, now.Add(-time.Hour), nil)
+	authority := nodetest.Issue("authority", true, now.AddDate(1, 0, 0), nil)
+	own := nodetest.Issue("box", false, now.AddDate(0, 1, 0), &authority.Certificate)
+	expired := nodetest.Issue("box", false, now.Add(-time.Hour), nil)
 	for _, tc := range []struct{ text, why string }{
 		{"", "failed to find any PEM data"},
-		{own.cert + authority.cert, `ending in "PRIVATE KEY"`},
-		{own.key + own.cert + authority.cert[:200], "cut off"},
-		{own.cert + authority.key, "does not match"},
-		{own.key + own.cert + strings.ReplaceAll(own.key, "PRIVATE KEY", "CERTIFICATE"), "x509: "},
-		{expired.cert + expired.key, "it expired on"},
+		{own.CertPEM + authority.CertPEM, `ending in "PRIVATE KEY"`},
+		{own.KeyPEM + own.CertPEM + authority.CertPEM[:200], "cut off"},
+		{own.CertPEM + authority.KeyPEM, "does not match"},
+		{own.KeyPEM + own.CertPEM + strings.ReplaceAll(own.KeyPEM, "PRIVATE KEY", "CERTIFICATE"), "x509: "},
+		{expired.CertPEM + expired.KeyPEM, "it expired on"},
 	} {
 		s.write(t, tc.text)
 		s.shown() // The second look must not log again.
 		if !s.shown().Equal(first) || strings.Count(s.env.Stderr.String(), tc.why) != 1 {
 			t.Errorf("want the old certificate, and %q once in\n%s", tc.why, s.env.Stderr)
 		}
-		if s.refresh(t.Context(), true) == nil || string(must(s.env.FS.ReadFile(s.file))) != tc.text {
+		if s.Refresh(t.Context(), true) == nil || string(must(s.env.FS.ReadFile(s.file))) != tc.text {
 			t.Errorf("%s: a reload takes the file, or replaces it", tc.why)
 		}
 	}
 	check(t, s.env.FS.Remove(s.file))
 	check(t, s.env.FS.Symlink("live.pem", s.file))
-	if s.refresh(t.Context(), true) == nil {
+	if s.Refresh(t.Context(), true) == nil {
 		t.Error("a link that leads nowhere was replaced")
 	}
-	s.write(t, own.cert+authority.cert+own.key)
-	if got := must(s.get(nil)); !got.Leaf.Equal(own.Leaf) || len(got.Certificate) != 2 {
+	s.write(t, own.CertPEM+authority.CertPEM+own.KeyPEM)
+	if got := must(s.Get(nil)); !got.Leaf.Equal(own.Leaf) || len(got.Certificate) != 2 {
 		t.Errorf("luci shows %v in a chain of %d", got.Leaf.Subject, len(got.Certificate))
 	}
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-package luci
+package sysaccount
 
 import (
 	"context"
@@ -42,7 +42,7 @@ func TestPassword(t *testing.T) {
 	t.Parallel()
 	env := withPAM(t)
 	env.Env.FS = host.NewFS(platformtest.ShortDir(t))
-	s := system{env.Env}
+	s := System{env.Env}
 	a, err := s.ask(question{aboutPassword, "ann", "right"})
 	if a.Open || !strings.Contains(fmt.Sprint(err), "start haobox-luci-password.socket") {
 		t.Errorf("without the socket: %v, %v", a, err)
@@ -59,7 +59,7 @@ func TestPassword(t *testing.T) {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			unit := env.Env
 			unit.Stdin, unit.Stdout = conn, conn
-			_ = run(t.Context(), unit, []string{"luci", "--check-password"}) // The client sees the failure.
+			_ = AnswerQuestion(t.Context(), unit) // The client sees the failure.
 			conn.Close()
 		}
 	}()
@@ -82,7 +82,7 @@ func TestPassword(t *testing.T) {
 		for way, try := range map[string]func() (bool, error){
 			"on the socket": func() (bool, error) { return open(s.ask(q)) },
 			"as root":       func() (bool, error) { return open(s.check(t.Context(), q)) },
-			"as this user":  func() (bool, error) { return s.password(t.Context(), q.User, q.Password) },
+			"as this user":  func() (bool, error) { return s.Password(t.Context(), q.User, q.Password) },
 		} {
 			right, err := try()
 			got := fmt.Sprint(right)
@@ -94,7 +94,7 @@ func TestPassword(t *testing.T) {
 			}
 		}
 	}
-	err = run(t.Context(), env.WithStdin(`{"User":`), []string{"luci", "--check-password"})
+	err = AnswerQuestion(t.Context(), env.WithStdin(`{"User":`))
 	if err == nil || env.Stdout.String() != "" {
 		t.Errorf("half a question: %v, and the answer %q", err, env.Stdout)
 	}

@@ -1,6 +1,6 @@
 //go:build linux
 
-package modclusterd
+package machine
 
 import (
 	"context"

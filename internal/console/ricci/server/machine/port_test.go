@@ -1,6 +1,6 @@
 //go:build linux
 
-package ricci
+package machine
 
 import (
 	"io"
@@ -22,7 +22,7 @@ func TestUseSockets(t *testing.T) {
 		}
 		held = append(held, l)
 	}
-	l, err := useSockets(t.Context(), options{address: addresses[1]}, held)
+	l, err := useSockets(t.Context(), Options{Address: addresses[1]}, held)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 //go:build linux
 
-package luci
+package sysaccount
 
 import (
 	"context"
@@ -30,14 +30,14 @@ const (
 )
 
 // hasService reports whether PAM has a service. One that cannot be looked at may be there.
-func (s system) hasService(name string) bool {
-	_, err := s.env.FS.Lstat(pamDir + name)
+func (s System) hasService(name string) bool {
+	_, err := s.Env.FS.Lstat(pamDir + name)
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // pam runs the stacks auth and account of a service. A static program cannot load PAM's modules,
 // so it starts a saslauthd of its own, in a folder that only root can enter.
-func (s system) pam(ctx context.Context, service, user, password string) (bool, error) {
+func (s System) pam(ctx context.Context, service, user, password string) (bool, error) {
 	if len(user) > maxSASLField || len(password) > maxSASLField {
 		return false, nil
 	}
@@ -49,7 +49,7 @@ func (s system) pam(ctx context.Context, service, user, password string) (bool, 
 	ctx, stop := context.WithTimeout(ctx, passwordLimit)
 	defer stop()
 	// With -d it stays in the foreground.
-	p, err := s.env.Runner.Start(ctx,
+	p, err := s.Env.Runner.Start(ctx,
 		platform.Cmd{Path: "saslauthd", Args: []string{"saslauthd", "-a", "pam", "-m", dir, "-n", "1", "-d"}})
 	if err != nil {
 		return false, fmt.Errorf("%w; %s", err, installSASL)
@@ -59,7 +59,7 @@ func (s system) pam(ctx context.Context, service, user, password string) (bool, 
 	defer func() { stop(); <-ended }()
 	conn, err := net.Dial("unix", dir+"/mux")
 	for ; err != nil; conn, err = net.Dial("unix", dir+"/mux") {
-		if s.env.Clock.Sleep(ctx, saslPoll) != nil {
+		if s.Env.Clock.Sleep(ctx, saslPoll) != nil {
 			return false, fmt.Errorf("saslauthd has ended, or did not start within %v; see its log", passwordLimit)
 		}
 	}
@@ -89,10 +89,10 @@ func askSASL(conn io.ReadWriter, fields ...string) (bool, error) {
 	return err == nil && string(answer[2:]) == "OK", err
 }
 
-// setupPAM is --setup-pam. No package brings these files, because each distribution has other names for its common
-// stacks.
-func setupPAM(ctx context.Context, env platform.Env) error {
-	s := system{env}
+// SetupPAM writes luci's files in /etc/pam.d unless they exist. No package brings them, because each distribution
+// has other names for its common stacks.
+func SetupPAM(ctx context.Context, env platform.Env) error {
+	s := System{env}
 	if _, err := env.Runner.Run(ctx,
 		platform.Cmd{Path: "saslauthd", Args: []string{"saslauthd", "-v"}, Limit: passwordLimit}); err != nil {
 		return fmt.Errorf("%w; %s", err, installSASL)

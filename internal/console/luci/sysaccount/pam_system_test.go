@@ -1,6 +1,6 @@
 //go:build linux && system
 
-package luci
+package sysaccount
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 
 // machine has a network, accounts and rules of PAM of its own. It is the Runner of its system.
 type machine struct {
-	system
+	System
 	t      *testing.T
 	runner platform.Runner
 	pid    string
@@ -65,7 +65,7 @@ func newMachine(t *testing.T) *machine {
 		cp -a /etc "$0"; mount --bind "$0/etc" /etc; sed -i 's/pam_unix.so/& nodelay/' /etc/pam.d/common-auth
 		for d in /run /var/lib/sss /var/log; do mount -t tmpfs -o mode=755 tmpfs $d; done
 		ip link set lo up; echo ready; exec sleep 1h`, dir))
-	m.env = platform.Env{Runner: m, FS: host.NewFS(dir), Clock: platform.SystemClock{}, Stdout: os.Stdout}
+	m.Env = platform.Env{Runner: m, FS: host.NewFS(dir), Clock: platform.SystemClock{}, Stdout: os.Stdout}
 	return m
 }
 
@@ -78,7 +78,7 @@ func (m *machine) sh(script string) {
 
 func (m *machine) takes(user, password string, want bool) {
 	m.t.Helper()
-	if right, err := m.password(m.t.Context(), user, password); right != want || err != nil {
+	if right, err := m.Password(m.t.Context(), user, password); right != want || err != nil {
 		m.t.Fatalf("%s with %s: got %t, %v", user, password, right, err)
 	}
 }
@@ -87,7 +87,7 @@ func (m *machine) takes(user, password string, want bool) {
 func (m *machine) sees(user, what string, want func(luci.Account) bool) (a luci.Account) {
 	m.t.Helper()
 	platformtest.Eventually(m.t, user+" "+what, func() (err error) {
-		a, err = m.account(m.t.Context(), user, true)
+		a, err = m.Account(m.t.Context(), user, true)
 		if err == nil && !want(a) {
 			err = fmt.Errorf("got %+v", a)
 		}
@@ -121,7 +121,7 @@ func TestSystem_LocalAccounts(t *testing.T) {
 		m.sees("ann", "without a password", closed)
 		m.sh("userdel ann")
 		m.sees("ann", "removed", closed)
-		if err := setupPAM(t.Context(), m.env); err != nil {
+		if err := SetupPAM(t.Context(), m.Env); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -186,7 +186,7 @@ echo ready; wait`
 func TestSystem_Directory(t *testing.T) {
 	m := newMachine(t)
 	daemon(t, m, "unshare", "-pf", "--kill-child", "--mount-proc", "sh", "-ec", directory)
-	if err := setupPAM(t.Context(), m.env); err != nil {
+	if err := SetupPAM(t.Context(), m.Env); err != nil {
 		t.Fatal(err)
 	}
 	change := func(dn, how string) {

@@ -1,6 +1,6 @@
 //go:build linux
 
-package ricci
+package machine
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ import (
 )
 
 // openPort returns the sockets of haobox-ricci.socket, or opens one.
-func openPort(ctx context.Context, o options) (*transport.Listener, error) {
+func openPort(ctx context.Context, o Options) (*transport.Listener, error) {
 	held, err := activation.Listeners()
 	if err != nil {
 		return nil, fmt.Errorf("take the sockets of haobox-ricci.socket: %w", err)
@@ -37,19 +37,19 @@ func portOf(l net.Listener) uint32 {
 
 // useSockets serves the sockets that systemd holds. They stay open whatever -p and --listen say,
 // so that nobody else takes the port, but a client at another port or address is sent away.
-func useSockets(ctx context.Context, o options, held []net.Listener) (*transport.Listener, error) {
-	at := transport.Endpoint{Scheme: transport.TCP, Host: o.address, Port: cmp.Or(o.port, ricci.Port)}
+func useSockets(ctx context.Context, o Options, held []net.Listener) (*transport.Listener, error) {
+	at := transport.Endpoint{Scheme: transport.TCP, Host: o.Address, Port: cmp.Or(o.Port, ricci.Port)}
 	if len(held) == 0 {
 		return transport.Listen(ctx, at, nil)
 	}
 	var only []net.IP
-	if o.address != "" {
+	if o.Address != "" {
 		var err error
-		if only, err = net.DefaultResolver.LookupIP(ctx, "ip", o.address); err != nil {
+		if only, err = net.DefaultResolver.LookupIP(ctx, "ip", o.Address); err != nil {
 			return nil, fmt.Errorf("--listen: %w", err)
 		}
 	}
-	at.Port = cmp.Or(o.port, portOf(held[0]))
+	at.Port = cmp.Or(o.Port, portOf(held[0]))
 	if !slices.ContainsFunc(held, func(l net.Listener) bool { return portOf(l) == at.Port }) {
 		own, err := transport.Listen(ctx, at, nil)
 		if err != nil {
@@ -60,7 +60,7 @@ func useSockets(ctx context.Context, o options, held []net.Listener) (*transport
 	s := &sockets{Listener: held[0], all: held, next: make(chan accepted), closed: make(chan struct{})}
 	for _, l := range held {
 		go s.accept(l, func(local *net.TCPAddr) bool {
-			return (o.port == 0 || uint32(local.Port) == o.port) &&
+			return (o.Port == 0 || uint32(local.Port) == o.Port) &&
 				(only == nil ||
 					slices.ContainsFunc(only, func(ip net.IP) bool {
 						return ip.IsUnspecified() || ip.Equal(local.IP)

@@ -1,6 +1,6 @@
 //go:build linux
 
-package luci
+package sysaccount
 
 import (
 	"strings"
@@ -13,7 +13,7 @@ func FuzzPasswordSocket(f *testing.F) {
 	f.Add(`{"User":"a\u0000","Password":""}[`)
 	f.Fuzz(func(t *testing.T, data string) {
 		env := withPAM(t)
-		_ = run(t.Context(), env.WithStdin(data), []string{"luci", "--check-password"})
+		_ = AnswerQuestion(t.Context(), env.WithStdin(data))
 		if strings.Contains(env.Stdout.String(), "true") && !strings.Contains(data, "right") &&
 			!strings.Contains(data, `\u`) {
 			t.Errorf("the answer is %s", env.Stdout)

@@ -1,6 +1,6 @@
 //go:build linux
 
-package ricci
+package machine
 
 import (
 	"io"

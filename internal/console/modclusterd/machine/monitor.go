@@ -1,6 +1,6 @@
 //go:build linux
 
-package modclusterd
+package machine
 
 import (
 	"context"
@@ -34,8 +34,8 @@ const (
 
 // monitor is the daemon.
 type monitor struct {
-	env               platform.Env
-	foreground, debug bool
+	env platform.Env
+	Options
 	// Tests replace port and resolve.
 	port    uint16
 	resolve func(ctx context.Context, name string) []netip.Addr

@@ -1,6 +1,6 @@
 //go:build linux
 
-package ricci
+package machine
 
 import (
 	"context"
@@ -12,12 +12,11 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 	"github.com/haobox/haobox/internal/console/ricci/server"
-	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
-// forMember is --for-member: it checks or writes the cluster.conf on standard input.
-func forMember(ctx context.Context, env platform.Env, topic string) error {
+// ForMember is --for-member: it checks or writes the cluster.conf on standard input.
+func ForMember(ctx context.Context, env platform.Env, topic string) error {
 	text, err := io.ReadAll(io.LimitReader(env.Stdin, ricci.MaxMessage))
 	if err != nil {
 		return fmt.Errorf("read cluster.conf from standard input: %w", err)
@@ -38,21 +37,4 @@ func forMember(ctx context.Context, env platform.Env, topic string) error {
 		o.Error = err.Error()
 	}
 	return json.NewEncoder(env.Stdout).Encode(o)
-}
-
-// fingerprint is --fingerprint.
-func fingerprint(env platform.Env) error {
-	print, err := riccihost.OwnFingerprint(env.FS)
-	if err == nil {
-		_, err = fmt.Fprintln(env.Stdout, print)
-	}
-	return err
-}
-
-// failed gives an error the command's name and status; nil stays nil.
-func failed(called string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return exit.Errorf(1, "%s: %w", called, err)
 }

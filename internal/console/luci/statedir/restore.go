@@ -1,6 +1,6 @@
 //go:build linux
 
-package luci
+package statedir
 
 import (
 	"bytes"
@@ -72,8 +72,9 @@ func lockState(env platform.Env, dir string, how int) (release func(), err error
 	}, nil
 }
 
-// restore is --restore. Root opens the file, and does all else as the folder's owner.
-func restore(env platform.Env, dir, file string) error {
+// Restore replaces the state in dir by the backup in file, or on standard input for "-".
+// Root opens the file, and does all else as the folder's owner.
+func Restore(env platform.Env, dir, file string) error {
 	from := env.Stdin
 	if file != "-" {
 		f, err := env.FS.Open(file)

@@ -1,6 +1,8 @@
 //go:build linux
 
-package luci
+// Package hostcert keeps the certificate that luci shows to browsers: it makes one, renews it, and
+// follows a file that the administrator replaces. See docs/adr/0076.
+package hostcert
 
 import (
 	"bytes"
@@ -38,9 +40,9 @@ const (
 	selfMade = "# Made by luci"
 )
 
-// hostCertificate is what luci shows to browsers. Its file is read for each new connection, so a new one
+// Certificate is what luci shows to browsers. Its file is read for each new connection, so a new one
 // counts at once. It is safe for concurrent use.
-type hostCertificate struct {
+type Certificate struct {
 	env  platform.Env
 	file string
 	// given are the names from the command line.
@@ -64,9 +66,10 @@ func certifiable(name string) bool {
 	return len(name) <= 253 && regexp.MustCompile(`^[\w-]{1,63}(\.[\w-]{1,63})*$`).MatchString(name)
 }
 
-// newHostCertificate takes the host of --listen and the value of --cert-names.
-func newHostCertificate(env platform.Env, file, listen, names string) (*hostCertificate, error) {
-	h := &hostCertificate{env: env, file: file, fullName: net.DefaultResolver.LookupCNAME, addresses: host.Local}
+// New returns the certificate in file, without reading it. listen is the host of --listen, and names is the value
+// of --cert-names.
+func New(env platform.Env, file, listen, names string) (*Certificate, error) {
+	h := &Certificate{env: env, file: file, fullName: net.DefaultResolver.LookupCNAME, addresses: host.Local}
 	for name := range strings.FieldsSeq(strings.ReplaceAll(names, ",", " ")) {
 		h.given = append(h.given, name)
 		if !certifiable(name) {
@@ -80,16 +83,16 @@ func newHostCertificate(env platform.Env, file, listen, names string) (*hostCert
 	return h, nil
 }
 
-// get is tls.Config.GetCertificate. Call it only after a refresh that has worked.
-func (h *hostCertificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+// Get is tls.Config.GetCertificate. Call it only after a Refresh that has worked.
+func (h *Certificate) Get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.complain(h.load())
 	return h.pair, nil
 }
 
-// keep runs follow in the background, for SIGHUP, until stop is called.
-func (h *hostCertificate) keep(ctx context.Context) (stop func()) {
+// RenewInBackground refreshes the certificate at SIGHUP and once a day, until stop is called.
+func (h *Certificate) RenewInBackground(ctx context.Context) (stop func()) {
 	reload := host.Reloads(ctx)
 	ctx, stop = context.WithCancel(ctx)
 	go h.follow(ctx, reload)
@@ -97,7 +100,7 @@ func (h *hostCertificate) keep(ctx context.Context) (stop func()) {
 }
 
 // follow refreshes the certificate at each signal and once a day, until ctx ends.
-func (h *hostCertificate) follow(ctx context.Context, reload <-chan os.Signal) {
+func (h *Certificate) follow(ctx context.Context, reload <-chan os.Signal) {
 	for {
 		due, stop := h.env.Clock.After(renewInterval)
 		asked := false
@@ -111,13 +114,13 @@ func (h *hostCertificate) follow(ctx context.Context, reload <-chan os.Signal) {
 		if ctx.Err() != nil {
 			return
 		}
-		_ = h.refresh(ctx, asked) // It has complained.
+		_ = h.Refresh(ctx, asked) // It has complained.
 	}
 }
 
-// refresh reads the file, and writes it if it is missing, or is luci's own and out of date. A new address
+// Refresh reads the file, and writes it if it is missing, or is luci's own and out of date. A new address
 // counts only if somebody asked: those of services come and go, and each new certificate makes browsers warn.
-func (h *hostCertificate) refresh(ctx context.Context, asked bool) error {
+func (h *Certificate) Refresh(ctx context.Context, asked bool) error {
 	chosen, found := h.names(ctx)
 	all := slices.Concat(chosen, found)
 	for _, a := range h.addresses() {
@@ -147,7 +150,7 @@ func (h *hostCertificate) refresh(ctx context.Context, asked bool) error {
 
 // names returns the names that somebody has chosen, and those that luci has found. The name service may be
 // away, so a name that is not found is no reason for a new certificate.
-func (h *hostCertificate) names(ctx context.Context) (chosen, found []string) {
+func (h *Certificate) names(ctx context.Context) (chosen, found []string) {
 	found = []string{"localhost", "127.0.0.1", "::1"}
 	name, _ := h.env.Hostname()
 	if !certifiable(name) {
@@ -169,7 +172,7 @@ func (h *hostCertificate) names(ctx context.Context) (chosen, found []string) {
 
 // outdated reports whether the certificate is luci's own, and lacks a name or is not in the first two thirds of its
 // life.
-func (h *hostCertificate) outdated(head string, names []string) bool {
+func (h *Certificate) outdated(head string, names []string) bool {
 	leaf, now := h.pair.Leaf, h.env.Clock.Now()
 	if !bytes.HasPrefix(h.text, []byte(selfMade)) || !bytes.Equal(leaf.RawIssuer, leaf.RawSubject) {
 		return false
@@ -179,7 +182,7 @@ func (h *hostCertificate) outdated(head string, names []string) bool {
 		slices.ContainsFunc(names, func(name string) bool { return leaf.VerifyHostname(name) != nil })
 }
 
-func (h *hostCertificate) make(head string, names []string) error {
+func (h *Certificate) make(head string, names []string) error {
 	now := h.env.Clock.Now()
 	server := transport.ServerTLS{NotBefore: now.Add(-time.Hour), NotAfter: now.Add(certificateLife)}
 	for _, name := range names {
@@ -201,7 +204,7 @@ func (h *hostCertificate) make(head string, names []string) error {
 }
 
 // load puts the file into use, unless it is broken. The caller holds h.mu.
-func (h *hostCertificate) load() error {
+func (h *Certificate) load() error {
 	text, err := h.env.FS.ReadFile(h.file)
 	if err != nil || h.pair != nil && bytes.Equal(text, h.text) {
 		return err
@@ -244,20 +247,21 @@ func parsePair(text []byte) (pair tls.Certificate, err error) {
 }
 
 // complain says once that the old certificate stays in use. It ignores nil. The caller holds h.mu.
-func (h *hostCertificate) complain(err error) {
+func (h *Certificate) complain(err error) {
 	last := h.refused
 	h.refused = fmt.Sprint(err)
 	if err != nil && h.pair != nil && h.refused != last {
 		h.say(slog.LevelWarn, "cannot use the certificate %s: %v; luci keeps the old one; %s",
-			h.file, err, certificateAdvice)
+			h.file, err, Advice)
 	}
 }
 
-const certificateAdvice = "put certificate, chain and key into a file that luci can read, " +
+// Advice tells the administrator what to do about a file that cannot be used.
+const Advice = "put certificate, chain and key into a file that luci can read, " +
 	"or remove it to get a new one"
 
 // say logs a line, and also shows it to somebody who has started luci by hand.
-func (h *hostCertificate) say(level slog.Level, format string, args ...any) {
+func (h *Certificate) say(level slog.Level, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	h.env.Log.Log(context.Background(), level, text)
 	if h.env.Getenv("JOURNAL_STREAM") == "" {

@@ -1,6 +1,8 @@
 //go:build linux
 
-package luci
+// Package sysaccount checks the passwords and accounts of the system for luci: with PAM, NSS or /etc/shadow.
+// Only root can do that, so luci asks a process that systemd starts for it. See docs/adr/0075.
+package sysaccount
 
 import (
 	"context"
@@ -36,22 +38,24 @@ const (
 	aboutRules    = "account and rules"
 )
 
-// system knows the system's accounts.
-type system struct{ env platform.Env }
+// System answers questions about the accounts of this machine.
+type System struct{ Env platform.Env }
 
-func (s system) password(ctx context.Context, user, password string) (bool, error) {
+// Password reports whether the password is right and the account may log in. An error means that this is unknown.
+func (s System) Password(ctx context.Context, user, password string) (bool, error) {
 	a, err := s.answer(ctx, question{aboutPassword, user, password})
 	return a.Open, err
 }
 
-func (s system) account(ctx context.Context, user string, rules bool) (luci.Account, error) {
+// Account describes an account. With rules, it also asks PAM whether the account may log in now.
+func (s System) Account(ctx context.Context, user string, rules bool) (luci.Account, error) {
 	if rules {
 		return s.answer(ctx, question{About: aboutRules, User: user})
 	}
 	return s.answer(ctx, question{About: aboutAccount, User: user})
 }
 
-func (s system) answer(ctx context.Context, q question) (luci.Account, error) {
+func (s System) answer(ctx context.Context, q question) (luci.Account, error) {
 	if os.Geteuid() == 0 {
 		return s.check(ctx, q)
 	}
@@ -59,16 +63,16 @@ func (s system) answer(ctx context.Context, q question) (luci.Account, error) {
 }
 
 // ask has the process behind passwordSocket answer a question.
-func (s system) ask(q question) (a luci.Account, err error) {
+func (s System) ask(q question) (a luci.Account, err error) {
 	if !q.valid() {
 		return a, nil
 	}
-	conn, err := net.DialTimeout("unix", s.env.FS.Path(passwordSocket), passwordLimit)
+	conn, err := net.DialTimeout("unix", s.Env.FS.Path(passwordSocket), passwordLimit)
 	if err != nil {
 		return a, fmt.Errorf("%w; start haobox-luci-password.socket, or use luci --set-password", err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(s.env.Clock.Now().Add(passwordLimit))
+	_ = conn.SetDeadline(s.Env.Clock.Now().Add(passwordLimit))
 	err = json.NewEncoder(conn).Encode(q)
 	if err == nil {
 		err = json.NewDecoder(conn).Decode(&a)
@@ -85,7 +89,7 @@ func (q question) valid() bool {
 }
 
 // check answers a question. It needs root.
-func (s system) check(ctx context.Context, q question) (a luci.Account, err error) {
+func (s System) check(ctx context.Context, q question) (a luci.Account, err error) {
 	switch {
 	case !q.valid():
 	case q.About == aboutPassword:
@@ -98,7 +102,7 @@ func (s system) check(ctx context.Context, q question) (a luci.Account, err erro
 
 // checkPassword reports whether the password is right and the account may log in. Where PAM has the service luci,
 // only that decides: /etc/shadow in its place would skip the site's rules.
-func (s system) checkPassword(ctx context.Context, user, password string) (right bool, err error) {
+func (s System) checkPassword(ctx context.Context, user, password string) (right bool, err error) {
 	if !s.hasService(pamService) {
 		right, err = s.chkpwd(ctx, user, "nonull", password)
 		if !right {
@@ -117,13 +121,13 @@ func (s system) checkPassword(ctx context.Context, user, password string) (right
 	return right, err
 }
 
-// answerPasswordCheck is --check-password.
-func answerPasswordCheck(ctx context.Context, env platform.Env) error {
+// AnswerQuestion is "luci --check-password": it reads one question from standard input, and prints the answer.
+func AnswerQuestion(ctx context.Context, env platform.Env) error {
 	var q question
 	if err := json.NewDecoder(io.LimitReader(env.Stdin, maxQuestion)).Decode(&q); err != nil {
 		return fmt.Errorf("read the question: %w", err)
 	}
-	a, err := system{env}.check(ctx, q)
+	a, err := System{env}.check(ctx, q)
 	if err != nil {
 		return err
 	}

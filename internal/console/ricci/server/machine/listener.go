@@ -1,6 +1,6 @@
 //go:build linux
 
-package ricci
+package machine
 
 import (
 	"cmp"
@@ -41,10 +41,10 @@ func (l log) line(level slog.Level, text string) {
 	}
 }
 
-// listen is ricci without --worker.
-func listen(ctx context.Context, env platform.Env, args []string, o options) error {
+// RunListener is ricci without --worker. args is its command line, with which it goes to the background.
+func RunListener(ctx context.Context, env platform.Env, args []string, o Options) error {
 	detached, ready := proc.Detached()
-	if !o.foreground && !detached && env.Getenv("NOTIFY_SOCKET") == "" {
+	if !o.Foreground && !detached && env.Getenv("NOTIFY_SOCKET") == "" {
 		code, err := proc.Detach(args)
 		if err != nil {
 			return exit.Errorf(1, "%s: %w", name, err)
@@ -55,11 +55,11 @@ func listen(ctx context.Context, env platform.Env, args []string, o options) err
 	if err != nil {
 		return exit.Errorf(1, "%s: %w", name, err)
 	}
-	folded, end := server.Fold(log{env.Log.With(platform.AppletKey, name), env, o.foreground}, env.Clock)
+	folded, end := server.Fold(log{env.Log.With(platform.AppletKey, name), env, o.Foreground}, env.Clock)
 	defer end()
 	srv := &server.Listener{
 		Clock: env.Clock, Log: folded, TLS: config,
-		Clients: &server.Clients{FS: env.FS}, Announce: o.announce,
+		Clients: &server.Clients{FS: env.FS}, Announce: o.Announce,
 		Worker: (&transport.Dialer{
 			Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(workerSocket)}, Clock: env.Clock,
 		}).Dial,
@@ -67,7 +67,7 @@ func listen(ctx context.Context, env platform.Env, args []string, o options) err
 	if err := srv.Clients.Start(env.Clock.Now()); err != nil {
 		srv.Log.Warnf("clients of earlier releases stay trusted without an end: %v", err)
 	}
-	if o.foreground {
+	if o.Foreground {
 		fmt.Fprintf(env.Stderr, "listening at port %d\n", l.Endpoint.Port)
 	}
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
@@ -95,8 +95,8 @@ func listen(ctx context.Context, env platform.Env, args []string, o options) err
 const acceptPause = 100 * time.Millisecond
 
 // open opens the port, gives root's rights up, and reads this node's certificate.
-func open(ctx context.Context, env platform.Env, o options) (*transport.Listener, *tls.Config, error) {
-	uid, gid, err := account(o.user)
+func open(ctx context.Context, env platform.Env, o Options) (*transport.Listener, *tls.Config, error) {
+	uid, gid, err := account(o.User)
 	if err != nil {
 		return nil, nil, err
 	}

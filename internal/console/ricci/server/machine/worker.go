@@ -1,6 +1,6 @@
 //go:build linux
 
-package ricci
+package machine
 
 import (
 	"bytes"
@@ -39,11 +39,11 @@ const (
 	statusLimit = 5 * time.Second
 )
 
-// work is --worker.
-func work(ctx context.Context, env platform.Env, args []string, o options) error {
-	cfg := daemon.Config{Name: name, Args: args, Foreground: o.foreground, NoConfig: true, OneProcessor: true}
+// RunWorker is "ricci --worker". args is its command line, with which it goes to the background.
+func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) error {
+	cfg := daemon.Config{Name: name, Args: args, Foreground: o.Foreground, NoConfig: true, OneProcessor: true}
 	return daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
-		l, err := workerListener(ctx, env, o.user)
+		l, err := workerListener(ctx, env, o.User)
 		if err != nil {
 			return err
 		}

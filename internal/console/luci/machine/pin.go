@@ -1,6 +1,6 @@
 //go:build linux
 
-package luci
+package machine
 
 import (
 	"context"
@@ -11,21 +11,16 @@ import (
 	"github.com/haobox/haobox/internal/console/luci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/ricci/riccihost"
-	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// pin fills in each node's Fingerprint before the password is read: by --fingerprint, or by asking on a terminal.
+// Pin fills in each node's Fingerprint before the password is read: from given, or by asking on a terminal.
 // Scripts send nothing but the password, so they can only be warned (docs/adr/0069).
-func pin(
-	ctx context.Context, env platform.Env, server *luci.Server, o options, q *riccihost.Questions, nodes []luci.Node,
+func Pin(
+	ctx context.Context, server *luci.Server, given riccihost.Fingerprints, q *riccihost.Questions, nodes []luci.Node,
 ) error {
-	given := riccihost.Fingerprints{}
-	if o.has("fingerprint") {
-		if err := given.Add(o["fingerprint"]); err != nil {
-			return err
-		}
-	} else if !proc.IsTerminal(env.Stdin) {
+	env := server.Env
+	if len(given) == 0 && !proc.IsTerminal(env.Stdin) {
 		fmt.Fprintln(env.Stderr,
 			"luci: warning: the password goes to whoever answers at these addresses; give --fingerprint for each node")
 		return nil
