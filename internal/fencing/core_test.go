@@ -577,8 +577,6 @@ func TestCore_Check(t *testing.T) {
 	}
 }
 
-// TestCore_Versions: the messages of another version are refused, and a state
-// of another version ends the daemon.
 // TestCore_Feeds: nothing is asked for again and again that decides nothing.
 func TestCore_Feeds(t *testing.T) {
 	t.Parallel()
@@ -611,6 +609,8 @@ func TestCore_Feeds(t *testing.T) {
 	}
 }
 
+// TestCore_Versions: the messages of another version are refused, and a state
+// of another version ends the daemon.
 func TestCore_Versions(t *testing.T) {
 	t.Parallel()
 	s := newSolo(t, manual())
@@ -629,7 +629,7 @@ func TestCore_Versions(t *testing.T) {
 	}
 	sent[begin] = 9
 	s.engine(cluster.Message{From: cluster.Member{Node: 2, Instance: 2}, Payload: sent})
-	if len(s.log) != 1 || !strings.Contains(s.log[0], "speaks version 9, this one 1 to 3") {
+	if len(s.log) != 1 || !strings.Contains(s.log[0], "speaks version 9, this one 3 to 3") {
 		t.Errorf("%q", s.log)
 	}
 	var errs []error
@@ -643,42 +643,30 @@ func TestCore_Versions(t *testing.T) {
 		Group: fencing.Group, Ring: ring(12), Members: []cluster.Member{{Node: 1, Instance: 1}, two},
 		Joined: []cluster.Change{{Member: two, Reason: cluster.Joined}},
 	}
-	var hello, snapshot []byte
-	for _, a := range s.core.Step(s.now,
-		fencing.Cluster{
-			Event: cluster.View{
-				Group: fencing.Group, Ring: ring(8), Members: []cluster.Member{s.self},
-				Left: []cluster.Change{{Member: two, Reason: cluster.Left}},
-			},
-		}) {
-		_ = a
-	}
-	for _, a := range s.core.Step(s.now, fencing.Cluster{Event: view}) {
-		if m, is := a.(fencing.Send); is && m.Payload[0] == 'h' {
-			hello = m.Payload
-		}
-	}
-	var mine []byte
-	for _, a := range j.core.Step(j.now, fencing.Cluster{Event: view}) {
-		if m, is := a.(fencing.Send); is && m.Payload[0] == 'h' {
-			mine = m.Payload
-		}
-	}
-	for _, m := range []cluster.Message{{From: s.self, Payload: hello}, {From: two, Payload: mine}} {
-		for _, a := range s.core.Step(s.now, fencing.Cluster{Event: m}) {
-			if m, is := a.(fencing.Send); is && m.Payload[0] == 's' {
-				snapshot = slices.Clone(m.Payload)
+	s.engine(cluster.View{
+		Group: fencing.Group, Ring: ring(8), Members: []cluster.Member{s.self},
+		Left: []cluster.Change{{Member: two, Reason: cluster.Left}},
+	})
+	var snapshot []byte
+	for events := []cluster.Event{view}; len(events) > 0 && snapshot == nil; events = events[1:] {
+		for _, node := range []*solo{s, j} {
+			for _, a := range node.core.Step(s.now, fencing.Cluster{Event: events[0]}) {
+				m, is := a.(fencing.Send)
+				if is && m.Payload[0] == 's' {
+					snapshot = slices.Clone(m.Payload)
+				} else if is {
+					events = append(events, cluster.Message{From: node.self, Payload: m.Payload})
+				}
 			}
 		}
-		j.core.Step(j.now, fencing.Cluster{Event: m})
 	}
 	if snapshot == nil {
 		t.Fatal("no snapshot")
 	}
 	// Behind the history and the members of the replica.
 	at := 1 + 8 + 4 + 16*int(snapshot[12]) + 4 + 16*2
-	if snapshot[at] != 1 {
-		t.Fatalf("%x at %d is not a state of version 1", snapshot, at)
+	if snapshot[at] != 3 {
+		t.Fatalf("%x at %d is not a state of version 3", snapshot, at)
 	}
 	snapshot[at] = 9
 	for _, a := range j.core.Step(j.now, fencing.Cluster{Event: cluster.Message{From: s.self, Payload: snapshot}}) {

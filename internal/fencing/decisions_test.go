@@ -15,8 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
-// recordings are stories whose messages are kept. Those of version 1 were recorded
-// with the release that had no other.
+// recordings are stories whose messages are kept.
 var recordings = map[string]func(l *lab){
 	"a-node-fails": func(l *lab) {
 		l.boot(1, 2, 3)
@@ -82,8 +81,8 @@ func TestDecisions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(files) < 3*len(recordings) {
-		t.Errorf("%d recordings, want %d: write them with -update", len(files), 3*len(recordings))
+	if len(files) < len(recordings) {
+		t.Errorf("%d recordings, want %d: write them with -update", len(files), len(recordings))
 	}
 	for _, file := range files {
 		t.Run(strings.TrimPrefix(file, "testdata/decisions/"), func(t *testing.T) {

@@ -25,12 +25,6 @@ func (Decision) action() {}
 // acts without it.
 func (c *Core) shareDecision() {
 	switch agreed := c.st.decision; {
-	case c.st.version < 3:
-		// An older release saves nothing, so what is on the disk would go out of date.
-		if !c.decision.At.IsZero() {
-			c.decision = Decision{}
-			c.out = append(c.out, c.decision)
-		}
 	case agreed.At.After(c.decision.At):
 		c.decision = agreed
 		c.out = append(c.out, agreed)
@@ -44,20 +38,14 @@ func (c *Core) shareDecision() {
 	}
 }
 
-// SavesDecisions reports whether a Disarm leads to the action Decision. Beside an older release it does not.
-func (c *Core) SavesDecisions() bool { return c.st.version >= 3 }
-
 // disarmed reports whether an administrator has suspended fencing.
 func (c *Core) disarmed() bool { return c.now.Before(c.st.decision.Until) }
 
 // MayDisarm says why the event Disarm would come to nothing now; nil if it would
 // not.
 func (c *Core) MayDisarm() error {
-	switch {
-	case !c.ready() || c.mine() == nil:
+	if !c.ready() || c.mine() == nil {
 		return errors.New("this node is not in the fence domain: see fence_tool ls")
-	case c.st.version < 2:
-		return errors.New("another node has an older release of haobox, which would go on fencing: update it first")
 	}
 	return nil
 }

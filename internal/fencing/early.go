@@ -153,7 +153,7 @@ func (c *Core) actEarly() {
 	}
 	if e.returned == e.sent {
 		e.sent++
-		c.send(command{kind: kindRaceAck}) // of version 0: it changes nothing, in any release
+		c.send(command{kind: kindRaceAck}) // To confirm race version 0 changes nothing.
 	}
 	quorate := c.quorateWithoutSuspects()
 	for _, s := range e.suspects {

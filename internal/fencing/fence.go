@@ -237,7 +237,7 @@ func (c *Core) retryPause(attempt int) time.Duration {
 
 // tellShot tells all that a victim is being fenced from here on, or no longer.
 func (c *Core) tellShot(j *job, on bool) {
-	if !j.asked && c.st.version >= 2 {
+	if !j.asked {
 		j.asked = true
 		c.send(command{kind: kindShot, node: j.node, id: j.id, on: on})
 	}

@@ -16,8 +16,6 @@ func delays(fail, join time.Duration) func(*Config) {
 
 func byLowest(c *Config) { c.Race = RaceLowest }
 
-func version1(c *Config) { c.Newest = 1 }
-
 // fencing3 returns three nodes, of which node 1 has begun to fence node 3.
 func fencing3(t *testing.T, change ...func(*Config)) *rig {
 	t.Helper()
@@ -446,18 +444,6 @@ func TestFence_VictimNow(t *testing.T) {
 		}
 		w.jobs = w.jobs[:len(w.jobs)-1]
 	}
-}
-
-func TestFence_Version1(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, 5, version1, delays(time.Second, 0))
-	r.tell(2, Leave{Busy: true})
-	r.fail(3)
-	r.wantNodes(1, "member left victim member member")
-	r.still = true
-	r.after(time.Second, "1: fence 3")
-	r.tell(1, Disarm{Until: r.now.Add(time.Hour)})
-	r.wantQueue(0)
 }
 
 func TestJoin_LeaveWhileBusy(t *testing.T) {

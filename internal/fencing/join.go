@@ -42,7 +42,7 @@ func (c *Core) advanceJoin() {
 	c.sent.join = false
 	if c.join.leave && !c.sent.leave {
 		c.sent.leave = true
-		if c.join.busy && c.st.version != 1 {
+		if c.join.busy {
 			c.send(command{kind: kindLeaveBusy})
 		} else {
 			c.send(command{kind: kindLeave})

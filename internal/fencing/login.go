@@ -117,8 +117,6 @@ type logins struct {
 	until   time.Time
 	// ended are verdicts that the others have not been told.
 	ended []LoginEnded
-	// alone takes the place of the state's refusals while a node has an older release.
-	alone refusals
 }
 
 // applyLogin takes the commands about logins, which any member of the group may send.
@@ -133,15 +131,8 @@ func (s *state) applyLogin(from cluster.Member, c command) {
 	}
 }
 
-func (c *Core) refusals() refusals {
-	if c.st.version < 3 {
-		return c.logins.alone
-	}
-	return c.st.refusals
-}
-
 // AnyRefused reports whether a password is known to be refused.
-func (c *Core) AnyRefused() bool { return len(c.refusals()) > 0 }
+func (c *Core) AnyRefused() bool { return len(c.st.refusals) > 0 }
 
 func (c *Core) loginEnded(ev LoginEnded) {
 	l := &c.logins
@@ -149,7 +140,7 @@ func (c *Core) loginEnded(ev LoginEnded) {
 	if l.running == ev.ID {
 		l.running = 0
 	}
-	if ev.Verdict == VerdictRefused || ev.Verdict == VerdictAccepted && c.refusals().find(ev.Password).count > 0 {
+	if ev.Verdict == VerdictRefused || ev.Verdict == VerdictAccepted && c.st.refusals.find(ev.Password).count > 0 {
 		l.ended = append(l.ended, ev)
 	}
 }
@@ -157,15 +148,15 @@ func (c *Core) loginEnded(ev LoginEnded) {
 // advanceLogins passes verdicts on and gives turns. A daemon keeps the turn of the cluster
 // while it has logins, and does nothing while a message about them is on its way.
 func (c *Core) advanceLogins() {
-	l, alone := &c.logins, c.st.version < 3
+	l := &c.logins
 	if l.running != 0 && !c.now.Before(l.until) {
 		l.running = 0
 	}
 	if c.ready() {
-		c.tellVerdicts(alone)
+		c.tellVerdicts()
 	}
 	l.waiting = slices.DeleteFunc(l.waiting, func(w WantLogin) bool {
-		refused := c.sent.logins == 0 && !c.refusals().allow(w)
+		refused := c.sent.logins == 0 && !c.st.refusals.allow(w)
 		if refused {
 			c.out = append(c.out, MayLogin{ID: w.ID})
 		}
@@ -173,7 +164,7 @@ func (c *Core) advanceLogins() {
 	})
 	switch wanted := len(l.waiting) > 0; {
 	case !c.ready() || l.running != 0 || c.sent.logins > 0:
-	case wanted && (alone || c.st.turn == c.self):
+	case wanted && c.st.turn == c.self:
 		l.running, l.until, l.waiting = l.waiting[0].ID, c.now.Add(turnLimit), l.waiting[1:]
 		c.out = append(c.out, MayLogin{l.running, true})
 	case wanted && c.st.turn == cluster.Member{}, !wanted && c.st.turn == c.self:
@@ -185,13 +176,9 @@ func (c *Core) advanceLogins() {
 	}
 }
 
-func (c *Core) tellVerdicts(alone bool) {
+func (c *Core) tellVerdicts() {
 	for _, ev := range c.logins.ended {
 		cmd := command{kind: kindVerdict, password: ev.Password, change: ev.Config, on: ev.Verdict == VerdictAccepted}
-		if alone {
-			c.logins.alone.take(cmd)
-			continue
-		}
 		c.sent.logins++
 		c.send(cmd)
 	}

@@ -71,18 +71,6 @@ func TestLogin_Turn(t *testing.T) {
 	}
 }
 
-// TestLogin_OlderRelease: a node then counts by itself, and sends nothing that the others do not know.
-func TestLogin_OlderRelease(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, 2, func(c *Config) { c.Newest = 2 })
-	r.still = true
-	r.tell(1, WantLogin{Login: typo(1, 1)})
-	r.tell(1, WantLogin{Login: typo(2, 1)})
-	r.tell(1, LoginEnded{typo(1, 1), VerdictRefused})
-	r.want("1: login 1", "1: no login 2")
-	r.wantQueue(0)
-}
-
 // TestLogin_Bounded: a snapshot with many refused passwords can still be read.
 func TestLogin_Bounded(t *testing.T) {
 	t.Parallel()

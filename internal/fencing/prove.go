@@ -219,11 +219,8 @@ func (c *Core) configured(id cluster.NodeID) Node {
 
 // MayTellProof says why the event Proof would come to nothing now; nil if it would not.
 func (c *Core) MayTellProof() error {
-	switch {
-	case !c.ready():
+	if !c.ready() {
 		return errors.New("this node does not know the fence domain: see fence_tool ls")
-	case c.st.version < 3:
-		return errors.New("another node has an older release of haobox: update it")
 	}
 	return nil
 }
@@ -282,7 +279,7 @@ func (c *Core) shareProofs() {
 	if changed {
 		c.out = append(c.out, slices.Clone(c.proving.saved))
 	}
-	if c.sent.oldProofs || c.st.version < 3 {
+	if c.sent.oldProofs {
 		return
 	}
 	c.sent.oldProofs = true

@@ -1,7 +1,6 @@
 package fencing
 
 import (
-	"cmp"
 	"errors"
 	"hash/fnv"
 	"log/slog"
@@ -118,7 +117,7 @@ func (m *machine) Restore(b []byte, replaced bool) {
 }
 
 // Versions implements cluster.Versioned, as the next methods do.
-func (m *machine) Versions() (uint8, uint8) { return oldest, cmp.Or(m.cfg.Newest, version) }
+func (m *machine) Versions() (uint8, uint8) { return oldest, version }
 
 func (m *machine) Agreed(a cluster.Agreement) {
 	c := (*Core)(m)

@@ -1,7 +1,6 @@
 package fencing
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -93,22 +92,6 @@ func TestReplica_StaleStranger(t *testing.T) {
 	r.wantQueue(1)
 }
 
-func TestReplica_Agreed(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, 3)
-	r.tell(1, Disarm{Until: r.now.Add(time.Hour)})
-	c := r.core(1)
-	for _, v := range []uint8{2, 1} {
-		(*machine)(c).Agreed(cluster.Agreement{Version: v})
-		if c.disarmed() != (v == 2) {
-			t.Errorf("in version %d it is disarmed: %v", v, c.disarmed())
-		}
-	}
-	(*machine)(c).Agreed(cluster.Agreement{Version: version + 1, Outside: true})
-	r.tell(1, Tick{})
-	r.want("1: exit")
-}
-
 func TestReplica_DifferenceIsRepaired(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3)
@@ -117,19 +100,6 @@ func TestReplica_DifferenceIsRepaired(t *testing.T) {
 	if c := r.core(3); c.Differed() != 1 || c.find(2).fate != fateUnknown {
 		t.Errorf("%d differences; %+v", c.Differed(), c.find(2))
 	}
-}
-
-// A release from before there were versions cannot compare.
-func TestReplica_SilentMember(t *testing.T) {
-	t.Parallel()
-	r := emptyRig(t, 2)
-	r.stall(r.nextRing([]cluster.NodeID{1, 2}, r.add(r.newCore(1), cluster.Joined),
-		r.add(r.newCore(2), cluster.Joined))...)
-	r.queue = slices.Delete(r.queue, 2, 3) // the versions of node 2
-	r.resume()
-	r.still = true
-	r.wait(compareEvery)
-	r.wantQueue(0)
 }
 
 // Only the node's own echoes show that the token goes round.

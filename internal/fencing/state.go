@@ -328,9 +328,7 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 		}
 	case kindDisarm:
 		s.decision.Until, s.decision.By = c.until, c.by
-		if s.version >= 3 {
-			s.decision.At = later(c.time, s.decision.At.Add(1))
-		}
+		s.decision.At = later(c.time, s.decision.At.Add(1))
 	case kindRaceAck:
 		if c.change <= s.raceVersion {
 			self.known = max(self.known, c.change)

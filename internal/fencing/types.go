@@ -53,9 +53,6 @@ type Config struct {
 	Events bool
 	// Prove lets the daemon prove fencing by itself.
 	Prove bool
-	// Newest makes the core act as a release that knows no later version of the
-	// protocol, for simulations. 0 means that of this release.
-	Newest uint8
 }
 
 // Node is a node of the configuration.
@@ -157,7 +154,7 @@ type (
 	// services are in use is for the shell to find out before.
 	Leave struct {
 		// Busy says that services may still run on this node. The others then call
-		// it unknown instead of left, unless one of them is an older release.
+		// it unknown instead of left.
 		Busy bool
 	}
 	// Before tells a new daemon what Domain said last on this node, in this life of

@@ -25,8 +25,8 @@ var (
 const (
 	// version is the newest, and that of this release.
 	version = 3
-	// oldest is the oldest that this release works with.
-	oldest = 1
+	// oldest is the oldest that this release works with. Versions 1 and 2 were never released.
+	oldest = 3
 )
 
 // kind is the second byte of a command.
@@ -45,13 +45,13 @@ const (
 	kindRace                      // what decides races has changed
 	kindRaceAck                   // and is known
 	kindStale                     // this daemon was in another domain: its node is to be fenced
-	kindShot                      // a victim is being fenced, and stays one; or no longer is (version 2)
-	kindDisarm                    // nobody is to be fenced for a time (version 2)
-	kindLeaveBusy                 // leave the domain, but services may still run on this node (version 2)
-	kindRecall                    // what an earlier daemon has saved of kindDisarm (version 3)
-	kindTurn                      // this daemon wants the turn to log in, or no longer (version 3)
-	kindVerdict                   // a fence device has accepted a password, or refused it (version 3)
-	kindProof                     // what the devices of a node have answered (version 3)
+	kindShot                      // a victim is being fenced, and stays one; or no longer is
+	kindDisarm                    // nobody is to be fenced for a time
+	kindLeaveBusy                 // leave the domain, but services may still run on this node
+	kindRecall                    // what an earlier daemon has saved of kindDisarm
+	kindTurn                      // this daemon wants the turn to log in, or no longer
+	kindVerdict                   // a fence device has accepted a password, or refused it
+	kindProof                     // what the devices of a node have answered
 )
 
 // command is a message: version uint8 @0, kind uint8 @1, time int64 @2, then
@@ -298,9 +298,7 @@ func (s *state) encode() []byte {
 		e.U64(v.life)
 		e.Bool(v.settled)
 		e.U8(v.wins)
-		if e.Version >= 2 {
-			e.Bool(v.shot)
-		}
+		e.Bool(v.shot)
 	}
 	e.Count(len(s.records))
 	for _, r := range s.records {
@@ -315,24 +313,20 @@ func (s *state) encode() []byte {
 	for _, o := range s.history {
 		e.op(o)
 	}
-	if e.Version >= 2 {
-		e.time(s.decision.Until)
-		e.Text(s.decision.By)
+	e.time(s.decision.Until)
+	e.Text(s.decision.By)
+	e.time(s.decision.At)
+	e.Node(s.turn.Node)
+	e.U32(s.turn.Instance)
+	e.Count(len(s.refusals))
+	for _, r := range s.refusals {
+		e.Text(r.password)
+		e.U8(r.count)
+		e.U64(r.config)
 	}
-	if e.Version >= 3 {
-		e.time(s.decision.At)
-		e.Node(s.turn.Node)
-		e.U32(s.turn.Instance)
-		e.Count(len(s.refusals))
-		for _, r := range s.refusals {
-			e.Text(r.password)
-			e.U8(r.count)
-			e.U64(r.config)
-		}
-		e.Count(len(s.proofs))
-		for _, p := range s.proofs {
-			e.proof(p)
-		}
+	e.Count(len(s.proofs))
+	for _, p := range s.proofs {
+		e.proof(p)
 	}
 	return e.Bytes()
 }
@@ -351,7 +345,7 @@ func decodeState(b []byte) (*state, error) {
 		s.victims = append(s.victims,
 			victim{d.Node(), d.Text(), d.U32(), d.Bool(), api.FenceReason(d.U8()), d.U64(), d.U64(), d.U64(),
 				d.Bool(), d.U8(),
-				d.Version >= 2 && d.Bool()})
+				d.Bool()})
 	}
 	for range d.Count(maxNodes, 26) {
 		s.records = append(s.records,
@@ -360,18 +354,14 @@ func decodeState(b []byte) (*state, error) {
 	for range d.Count(maxOps, opSize) {
 		s.history = append(s.history, d.op())
 	}
-	if d.Version >= 2 {
-		s.decision.Until, s.decision.By = d.time(), d.Text()
+	s.decision.Until, s.decision.By = d.time(), d.Text()
+	s.decision.At = d.time()
+	s.turn = cluster.Member{Node: d.Node(), Instance: d.U32()}
+	for range d.Count(maxPasswords, 11) {
+		s.refusals = append(s.refusals, refusal{d.Text(), d.U8(), d.U64()})
 	}
-	if d.Version >= 3 {
-		s.decision.At = d.time()
-		s.turn = cluster.Member{Node: d.Node(), Instance: d.U32()}
-		for range d.Count(maxPasswords, 11) {
-			s.refusals = append(s.refusals, refusal{d.Text(), d.U8(), d.U64()})
-		}
-		for range d.Count(maxProofs, 35) {
-			s.proofs = append(s.proofs, d.proof())
-		}
+	for range d.Count(maxProofs, 35) {
+		s.proofs = append(s.proofs, d.proof())
 	}
 	if err := d.End(); err != nil {
 		return nil, fmt.Errorf("snapshot of %d bytes: %w", len(b), err)

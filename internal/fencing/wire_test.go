@@ -186,11 +186,11 @@ func TestState_EachVersion(t *testing.T) {
 	}
 }
 
-// TestCommand_Bytes: the first bytes of a message of version 1.
+// TestCommand_Bytes: the first bytes of a message.
 func TestCommand_Bytes(t *testing.T) {
 	t.Parallel()
-	c := command{version: 1, kind: kindOverride, time: time.Unix(0, 0x0102030405060708), node: 2, id: 3}
-	want := []byte{1, 9, 1, 2, 3, 4, 5, 6, 7, 8, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3}
+	c := command{version: 3, kind: kindOverride, time: time.Unix(0, 0x0102030405060708), node: 2, id: 3}
+	want := []byte{3, 9, 1, 2, 3, 4, 5, 6, 7, 8, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3}
 	if diff := cmp.Diff(want, c.encode()); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
@@ -222,7 +222,7 @@ func FuzzCommand(f *testing.F) {
 	for k := kindClean; k <= kindProof; k++ {
 		f.Add(command{kind: k, node: 2, nodes: []named{{2, "CNODE2"}}, op: api.FenceOp{Name: "CNODE2"}}.encode())
 	}
-	f.Add([]byte{1, byte(kindJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff})
+	f.Add([]byte{version, byte(kindJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := decodeCommand(b)
 		if err != nil {
@@ -416,14 +416,7 @@ func wireOf(version uint8) string {
 		Start: at(5), End: at(6), Attempts: 7, Reason: api.ReasonNode, Detail: strings.Repeat("x", maxText+1)}
 	proof := api.Proof{50, 51, 52, at(53), at(54), true, []api.DeviceAnswer{{"m", "d", api.OutcomeFailed, "why"}}}
 	var out strings.Builder
-	last := kindStale
-	if version >= 2 {
-		last = kindLeaveBusy
-	}
-	if version >= 3 {
-		last = kindProof
-	}
-	for k := kindClean; k <= last; k++ {
+	for k := kindClean; k <= kindProof; k++ {
 		c := command{version: version, kind: k, change: 1<<40 + 8, node: 9, id: 10, ring: 11,
 			how: api.HowMember, op: op,
 			nodes: []named{{12, "a"}, {13, ""}}, weight: 14, master: 15,

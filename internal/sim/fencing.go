@@ -281,8 +281,7 @@ func (h *host) startFenced() {
 		return
 	}
 	d := &fdaemon{h: h, engine: e, stopped: map[cluster.Member]bool{}, known: map[cluster.NodeID]known{}}
-	newest := min(h.w.release(), 2) // fenced has three versions
-	d.Daemon = fenced.New(d, func(c fencing.Config) fencing.Config { c.Newest = newest; return c })
+	d.Daemon = fenced.New(d, nil)
 	h.fenced = d
 	if d.Start(h.domain) != nil {
 		d.end()

@@ -143,9 +143,7 @@ func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
 		if in.Seconds > 0 {
 			ev.Until = m.Now().Add(time.Duration(in.Seconds) * time.Second)
 		}
-		if m.Core().SavesDecisions() {
-			saved = m.saving.next
-		}
+		saved = m.saving.next
 		m.Step(ev)
 	})
 	if err != nil {

@@ -1,0 +1,108 @@
+package fencing
+
+import (
+	"testing"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// nextVersion is a version of the protocol that only these tests know. Its state also counts the commands, and its
+// snapshot has that count in front, so this release can neither read it nor arrive at the same checksum.
+const nextVersion = version + 1
+
+// nextRelease is the state machine of a release that knows the versions from oldest to nextVersion.
+type nextRelease struct {
+	*machine
+	oldest   uint8
+	agreed   uint8
+	commands uint8 // It stays 0 unless nextVersion is agreed.
+}
+
+func (n *nextRelease) Versions() (uint8, uint8) { return n.oldest, nextVersion }
+
+func (n *nextRelease) Agreed(a cluster.Agreement) {
+	n.agreed = a.Version
+	if a.Version != nextVersion {
+		n.commands = 0
+	}
+	a.Version = min(a.Version, version)
+	n.machine.Agreed(a)
+}
+
+func (n *nextRelease) Apply(from cluster.Member, b []byte) {
+	if n.agreed == nextVersion {
+		n.commands++
+	}
+	n.machine.Apply(from, b)
+}
+
+func (n *nextRelease) Sum() uint64 { return n.machine.Sum() + uint64(n.commands) }
+
+func (n *nextRelease) Snapshot() []byte {
+	if n.agreed != nextVersion {
+		return n.machine.Snapshot()
+	}
+	return append([]byte{nextVersion, n.commands}, n.machine.Snapshot()...)
+}
+
+func (n *nextRelease) Restore(b []byte, replaced bool) {
+	if b[0] == nextVersion {
+		n.commands, b = b[1], b[2:]
+	}
+	n.machine.Restore(b, replaced)
+}
+
+// update restarts the daemon of a node as the next release, which knows the versions from oldest on.
+func (r *rig) update(id cluster.NodeID, oldest uint8) *nextRelease {
+	r.t.Helper()
+	r.quit(id, cluster.Left)
+	c := r.newCore(id)
+	next := &nextRelease{machine: (*machine)(c), oldest: oldest}
+	c.replica = cluster.NewReplica(next, c.self)
+	joined := r.add(c, cluster.Joined)
+	r.step(c, Join{})
+	r.setRing(r.in, joined)
+	return next
+}
+
+// TestVersions_RollingUpdate updates the nodes one by one, and then takes one of them back.
+func TestVersions_RollingUpdate(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3)
+	first := r.update(1, version)
+	wantAgreed := func(want uint8) {
+		t.Helper()
+		r.wait(2 * compareEvery)
+		if first.agreed != want || (first.commands > 0) != (want == nextVersion) {
+			t.Errorf("version %d has counted %d commands, want version %d", first.agreed, first.commands, want)
+		}
+		for _, c := range r.cores {
+			r.wantNodes(c.self.Node, "member member member")
+			if c.Differed() > 0 {
+				t.Errorf("in version %d, node %d has found different states", want, c.self.Node)
+			}
+		}
+	}
+	wantAgreed(version)
+	r.update(2, version)
+	wantAgreed(version)
+	r.update(3, version)
+	wantAgreed(nextVersion)
+	r.quit(3, cluster.Left)
+	r.boot(3)
+	wantAgreed(version)
+	r.fail(3)
+	r.want("1: fence 3")
+}
+
+// TestVersions_NoneInCommon starts this release among nodes that no longer know its version.
+func TestVersions_NoneInCommon(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	r.quit(2, cluster.Left)
+	r.update(1, nextVersion)
+	r.boot(2)
+	r.want("2: exit")
+	r.wantLog(1, "2: fenced ends: the others use version 4 of its protocol, this one knows 3 to 3")
+	r.wantNodes(1, "member left")
+}
