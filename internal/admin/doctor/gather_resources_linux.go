@@ -15,7 +15,7 @@ func (e examiner) resources(ctx context.Context, f *Facts) (answer, error) {
 		return nil, nil
 	}
 	name, _ := localnode.LocalName(e.env, f.Conf) // names reports it
-	found := rivals.ThisNode(e.env, cmp.Or(name, f.Host)).Look(ctx, f.Claims(name))
+	found := rivals.ThisNode(e.env, cmp.Or(name, f.Host)).Inspect(ctx, f.Claims(name))
 	found = append(found, daemon.AskRivals(ctx, e.env, false)...)
 	return func(f *Facts) { f.Rivals = found }, nil
 }

@@ -47,10 +47,10 @@ type Agent struct {
 	// there is nothing to do.
 	Reload Action
 	// More are further words: "migrate", "verify-all", callbacks.
-	More []Named
-	// Stopped is the status of rgmanager's "status" for a resource that is
+	More []NamedAction
+	// StoppedCode is the status of rgmanager's "status" for a resource that is
 	// not running; 0 means NotRunning. rgmanager's agents differ.
-	Stopped int
+	StoppedCode int
 	// InProcess reports whether an action ends soon whatever the machine
 	// does, so that a daemon may call it instead of running the program. nil
 	// means never.
@@ -64,8 +64,8 @@ func nothing(context.Context, *Call) error { return nil }
 
 func always(*Call) bool { return true }
 
-// Named pairs an action with its name.
-type Named struct {
+// NamedAction pairs an action with its name.
+type NamedAction struct {
 	Name string
 	Do   Action
 }
@@ -168,7 +168,7 @@ func (a *Agent) validateAll(ctx context.Context, c *Call) error {
 	if err == nil || platform.Unknown(err) {
 		return err
 	}
-	if point := c.unmounted(); point != "" {
+	if point := c.unmountedPoint(); point != "" {
 		return platform.Silent(fmt.Errorf("%w; %s is not mounted here, so this cannot be checked", err, point))
 	}
 	return err
@@ -201,20 +201,20 @@ func (a *Agent) Do(ctx context.Context, c *Call) int {
 		c.Errorf("unknown action %q", c.Action)
 		return Unimplemented
 	}
-	if err := c.missing(); err != nil && c.Action != "stop" {
+	if err := c.checkRequired(); err != nil && c.Action != "stop" {
 		c.Errorf("%v", err)
 		return Code(err)
 	}
-	err := c.insist(ctx, do)
+	err := c.runWithRetries(ctx, do)
 	if err != nil {
-		c.failure(err)
+		c.logFailure(err)
 	}
 	code := Code(err)
 	if code == Unknown && c.Dialect != InProcess && c.Env.Getenv(LogVariable) != "parent" {
 		return Generic // others than our rgmanager know no third answer
 	}
-	if code == NotRunning && a.Stopped != 0 && c.Dialect != OCF && c.checking() {
-		return a.Stopped
+	if code == NotRunning && a.StoppedCode != 0 && c.Dialect != OCF && c.isStatusCheck() {
+		return a.StoppedCode
 	}
 	return code
 }

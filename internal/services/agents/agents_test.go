@@ -25,7 +25,7 @@ func all() []*Agent {
 	return []*Agent{
 		Script(kill), Service(), Apache(kill, nil), MySQL(kill, nil), Postgres(kill, nil), BIND(kill, nil),
 		Samba(kill, nil),
-		NFSServer(Machine{Hold: proc.Hold}), NFSExport(Machine{Hold: proc.Hold}), NFSClient(nil), VM(true),
+		NFSServer(Machine{TryLock: proc.Hold}), NFSExport(Machine{TryLock: proc.Hold}), NFSClient(nil), VM(true),
 		FS(Machine{}), ClusterFS(Machine{}), NetFS(Machine{}), LVM(Machine{}), Systemd(&units{}, kill), OCFAgent(kill),
 		IP(func() (Net, error) { return &wire{}, nil }, kill),
 	}
@@ -139,7 +139,7 @@ func TestVM_ProcessOfAUser(t *testing.T) {
 		m.file("/proc/77/cmdline", "qemu\x00-name\x00guest=db,debug\x00")
 		m.file("/proc/77/status", "Name:\tq\nUid:\t"+user+"\t"+user+"\t"+user+"\t"+user+"\nGid:\t0\n")
 		g := &guest{c: &Call{Env: m.env.Env, Params: []Param{{"name", "db"}}}}
-		if got := g.process(); got != want {
+		if got := g.qemuPID(); got != want {
 			t.Errorf("user %s: process %d, want %d", user, got, want)
 		}
 	}
@@ -147,7 +147,7 @@ func TestVM_ProcessOfAUser(t *testing.T) {
 
 // probe is an agent whose status is what the test says.
 func probe(err error, stopped int) *Agent {
-	return &Agent{Type: "script", Stopped: stopped,
+	return &Agent{Type: "script", StoppedCode: stopped,
 		Start: func(context.Context, *Call) error { return nil }, Stop: func(context.Context, *Call) error {
 			return nil
 		},
@@ -221,7 +221,7 @@ func TestNewCall_ReadsTheEnvironment(t *testing.T) {
 	if c, err = Script(nil).NewCall(env.Env, OCF, "monitor"); err != nil {
 		t.Fatal(err)
 	}
-	if c.Name != "p_web" || c.Param("name") != "p_web" || c.Timeout != 20*time.Second || !c.Probe() {
+	if c.Name != "p_web" || c.Param("name") != "p_web" || c.Timeout != 20*time.Second || !c.IsProbe() {
 		t.Errorf("got %+v", c)
 	}
 }
@@ -232,10 +232,10 @@ func TestYes(t *testing.T) {
 		"1": true, "yes": true, "YES": true, "true": true, "on": true, "2": true,
 		"0": false, "no": false, "": false, "off": false, "maybe": false,
 	} {
-		if Yes(v) != want {
+		if IsYes(v) != want {
 			t.Errorf("Yes(%q) is %v", v, !want)
 		}
-		if no := !want && v != "" && v != "maybe"; No(v) != no {
+		if no := !want && v != "" && v != "maybe"; IsNo(v) != no {
 			t.Errorf("No(%q) is %v", v, !no)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Web asks a web server for a page.
-type Web interface {
+// WebClient asks a web server for a page.
+type WebClient interface {
 	Asker
 	// Get returns the status of the answer of the server at an address to
 	// "GET page". The limit of ctx bounds it.
@@ -19,8 +19,8 @@ type Web interface {
 }
 
 const (
-	// gracefulRest is for SIGTERM after a graceful stop was not enough. Our choice.
-	gracefulRest = 10 * time.Second
+	// apacheTermWait is for SIGTERM after a graceful stop was not enough. Our choice.
+	apacheTermWait = 10 * time.Second
 	// pageLimit is for one answer of the web server. Our choice: two addresses that
 	// hang still end within the 30 s that rgmanager gives a status at depth 10.
 	pageLimit = 5 * time.Second
@@ -31,7 +31,7 @@ const (
 // service's addresses and the pid file is the resource's own (the manual,
 // section 6.10, shows its log). For Pacemaker, without a service, the
 // addresses stay as configured.
-func Apache(kill Kill, web Web) *Agent {
+func Apache(kill Kill, web WebClient) *Agent {
 	a := apache{kill, web}
 	agent := serverAgent("apache", a.verify, a.start, a.stop, a.status)
 	agent.InProcess = nil // its status reads the configuration, which may hang
@@ -40,12 +40,12 @@ func Apache(kill Kill, web Web) *Agent {
 
 type apache struct {
 	kill Kill
-	web  Web
+	web  WebClient
 }
 
 func (a apache) server(c *Call) *server {
-	s := &server{kill: a.kill, pid: pidFile(c),
-		ask: question{Asker: a.web, text: httpQuestion, second: proxiedQuestion},
+	s := &server{kill: a.kill, pidFile: pidFile(c),
+		readiness: readinessCheck{Asker: a.web, request: httpRequest, fallback: proxiedRequest},
 		programs: []string{"httpd", "apache2", "httpd-prefork", "httpd-worker", "httpd-event", "httpd.worker",
 			"httpd.event"}}
 	if p := c.Param("httpd"); p != "" {
@@ -55,7 +55,7 @@ func (a apache) server(c *Call) *server {
 }
 
 // root is the server's folder.
-func (apache) root(c *Call) string { return c.located("server_root", "/etc/apache2") }
+func (apache) root(c *Call) string { return c.pathParam("server_root", "/etc/apache2") }
 
 // config is the server's own configuration file.
 func (a apache) config(c *Call) string {
@@ -73,7 +73,7 @@ func (a apache) config(c *Call) string {
 
 // command prepares a call of the server's program, with the folders that it needs.
 func (a apache) command(c *Call, config string, words ...string) (platform.Cmd, error) {
-	opts, err := options(c, "httpd_options")
+	opts, err := optionWords(c, "httpd_options")
 	if err != nil {
 		return platform.Cmd{}, err
 	}
@@ -91,7 +91,7 @@ func (a apache) command(c *Call, config string, words ...string) (platform.Cmd, 
 	}
 	args := append([]string{cmd.Path, "-D" + c.Name, "-d", root, "-f", config}, opts...)
 	cmd.Args = append(args, words...)
-	return cmd, a.folders(c, vars)
+	return cmd, a.makeRunFolders(c, vars)
 }
 
 func (a apache) program(c *Call) (string, error) {
@@ -110,33 +110,33 @@ func (a apache) program(c *Call) (string, error) {
 // verify checks what the server needs and asks it to check its configuration.
 func (a apache) verify(ctx context.Context, c *Call) error {
 	root, file := a.root(c), a.config(c)
-	if err := folder(c, root); err != nil {
-		return incomplete(c, "server_root %w", err)
+	if err := checkFolder(c, root); err != nil {
+		return verifyError(c, "server_root %w", err)
 	}
 	if _, err := readLimited(c, file, maxServerConf); err != nil {
-		return incomplete(c, "configuration: %v", err)
+		return verifyError(c, "configuration: %v", err)
 	}
 	c.Debugf("Checking Syntax Of The File %s", file)
 	cmd, err := a.command(c, file, "-t")
 	if err != nil {
 		return err
 	}
-	return checkSyntax(ctx, c, file, cmd, Output.All)
+	return checkSyntax(ctx, c, file, cmd, Output.OneLine)
 }
 
 func (a apache) start(ctx context.Context, c *Call) error {
 	s := a.server(c)
-	if done, err := s.begin(ctx, c, startLimit); done {
+	if done, err := s.beginStart(ctx, c, startLimit); done {
 		return err
 	}
-	ips, err := someAddresses(c)
+	ips, err := requireAddresses(c)
 	if err != nil {
 		return err
 	}
-	from, to := a.config(c), generated(c, "httpd.conf")
-	text, err := a.rewrite(c, from, ips, s.pid)
+	from, to := a.config(c), generatedFile(c, "httpd.conf")
+	text, err := a.rewrite(c, from, ips, s.pidFile)
 	if err == nil {
-		err = generate(c, to, from, text, inherited(c, from))
+		err = generate(c, to, from, text, inheritedMode(c, from))
 	}
 	if err != nil {
 		return err
@@ -145,16 +145,16 @@ func (a apache) start(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	err = s.launch(ctx, c, cmd, func(o Output) string { return o.Ended() + ": " + o.All() })
+	err = s.launch(ctx, c, cmd, func(o Output) string { return o.ExitText() + ": " + o.OneLine() })
 	if err == nil {
-		err = s.ready(ctx, c, startLimit, nil)
+		err = s.awaitReady(ctx, c, startLimit, nil)
 	}
-	return started(c, err)
+	return finishStart(c, err)
 }
 
-// folders makes the run-time folders that Debian's start script makes. Even a
+// makeRunFolders makes the run-time folders that Debian's start script makes. Even a
 // syntax check fails without them.
-func (a apache) folders(c *Call, vars []Param) error {
+func (a apache) makeRunFolders(c *Call, vars []Param) error {
 	for _, p := range vars {
 		k, v := p.Name, p.Value
 		if (k == "APACHE_RUN_DIR" || k == "APACHE_LOCK_DIR") && path.IsAbs(v) {
@@ -178,21 +178,21 @@ func (a apache) folders(c *Call, vars []Param) error {
 // for the stop.
 func (a apache) stop(ctx context.Context, c *Call) error {
 	s := a.server(c)
-	if err, ok := within(c, checkLimit+killWait, func() error { return verifyServer(ctx, c, a.verify) }); err != nil {
+	if err, ok := withLimit(c, checkLimit+killWait, func() error { return verifyServer(ctx, c, a.verify) }); err != nil {
 		c.Warnf("%v", err)
 	} else if !ok {
 		c.Warnf("Verifying Configuration Of %s > It Does Not Answer", c.Instance())
 	}
-	wait := patience(c, shutdownWait)
+	wait := stopWait(c, shutdownWait)
 	if c.Dialect == OCF {
 		wait = min(wait, c.Budget(startLimit)/2)
 	}
-	return s.end(ctx, c, step{sigWINCH, wait}, step{SIGTERM, gracefulRest})
+	return s.stop(ctx, c, stopStep{sigWINCH, wait}, stopStep{SIGTERM, apacheTermWait})
 }
 
 func (a apache) status(ctx context.Context, c *Call) error {
 	s := a.server(c)
-	if !c.Probe() {
+	if !c.IsProbe() {
 		// A server that runs goes on with a file that somebody broke: taking it
 		// down for that would make a warning an outage.
 		c.warn(verifyServer(ctx, c, a.verify))
@@ -201,15 +201,15 @@ func (a apache) status(ctx context.Context, c *Call) error {
 		return err
 	}
 	if c.Depth >= 10 {
-		return a.request(ctx, c)
+		return a.checkPages(ctx, c)
 	}
 	return nil
 }
 
-// request asks the server at its addresses for its status page, and where that
+// checkPages asks the server at its addresses for its status page, and where that
 // is closed for "/". An answer below 500 shows that it works.
-func (a apache) request(ctx context.Context, c *Call) error {
-	text, err := source(c, generated(c, "httpd.conf"))
+func (a apache) checkPages(ctx context.Context, c *Call) error {
+	text, err := readServerConf(c, generatedFile(c, "httpd.conf"))
 	if err != nil {
 		return err
 	}
@@ -217,7 +217,7 @@ func (a apache) request(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	sure, perhaps := listens(text, vars)
+	sure, perhaps := listenAddresses(text, vars)
 	ask := func(at netip.AddrPort) error {
 		var last error
 		for _, page := range []string{"/server-status?auto", "/"} {
@@ -254,5 +254,5 @@ func (a apache) request(ctx context.Context, c *Call) error {
 		}
 	}
 	return Fail(Generic, "Checking %s > Failed: no address to ask in %s answers (%v)",
-		c.Instance(), generated(c, "httpd.conf"), err)
+		c.Instance(), generatedFile(c, "httpd.conf"), err)
 }

@@ -35,7 +35,7 @@ func envvars(c *Call, root string) ([]Param, error) {
 		if !ok {
 			continue
 		}
-		words, err := Words(line)
+		words, err := SplitWords(line)
 		if err != nil || len(words) == 0 {
 			continue
 		}
@@ -110,11 +110,11 @@ func (a apache) rewrite(c *Call, file string, ips []netip.Addr, pid string) (str
 		return "", err
 	}
 	r := rewriter{c: c, root: a.root(c), vars: vars, ips: ips}
-	text, err := source(c, file)
+	text, err := readServerConf(c, file)
 	if err != nil {
 		return "", err
 	}
-	r.out.WriteString(madeFrom(c, file))
+	r.out.WriteString(generatedHeader(c, file))
 	fmt.Fprintf(&r.out, "PidFile \"%s\"\n", pid)
 	if err := r.file(file, text, 0); err != nil {
 		return "", err
@@ -122,22 +122,22 @@ func (a apache) rewrite(c *Call, file string, ips []netip.Addr, pid string) (str
 	return r.out.String(), nil
 }
 
-// directive splits a line into the directive's name in lower case and its
+// parseDirective splits a line into the directive's name in lower case and its
 // arguments.
-func directive(line string) (string, []string) {
+func parseDirective(line string) (string, []string) {
 	line = strings.TrimSpace(line)
 	if line == "" || line[0] == '#' {
 		return "", nil
 	}
-	words, err := Words(strings.ReplaceAll(line, `\`, `\\`))
+	words, err := SplitWords(strings.ReplaceAll(line, `\`, `\\`))
 	if err != nil || len(words) == 0 {
 		words = strings.Fields(line)
 	}
 	return strings.ToLower(words[0]), words[1:]
 }
 
-// logical yields the lines of a configuration with continued ones joined.
-func logical(text string) []string {
+// logicalLines yields the lines of a configuration with continued ones joined.
+func logicalLines(text string) []string {
 	var out []string
 	pending := ""
 	for line := range strings.Lines(text) {
@@ -156,8 +156,8 @@ func logical(text string) []string {
 }
 
 func (r *rewriter) file(name, text string, depth int) error {
-	for _, line := range logical(text) {
-		d, args := directive(line)
+	for _, line := range logicalLines(text) {
+		d, args := parseDirective(line)
 		switch {
 		case strings.HasPrefix(d, "</"):
 			if len(r.stack) > 0 {
@@ -237,10 +237,10 @@ func (r *rewriter) include(pattern string, depth int) (done bool, err error) {
 			return false, Fail(BadArguments, "the configuration of %s includes more than %d files",
 				r.c.Instance(), maxIncludes)
 		}
-		if texts[i], err = source(r.c, n); err != nil {
+		if texts[i], err = readServerConf(r.c, n); err != nil {
 			return false, nil //nolint:nilerr // as above
 		}
-		found = found || r.matters(texts[i])
+		found = found || r.needsRewrite(texts[i])
 	}
 	if !found {
 		return false, nil
@@ -254,11 +254,11 @@ func (r *rewriter) include(pattern string, depth int) (done bool, err error) {
 	return true, nil
 }
 
-// matters reports whether a text has a line that is rewritten, or may include
+// needsRewrite reports whether a text has a line that is rewritten, or may include
 // one that has.
-func (r *rewriter) matters(text string) bool {
-	for _, line := range logical(text) {
-		switch d, _ := directive(line); d {
+func (r *rewriter) needsRewrite(text string) bool {
+	for _, line := range logicalLines(text) {
+		switch d, _ := parseDirective(line); d {
 		case "listen", "port", "pidfile", "include", "includeoptional":
 			return true
 		}
@@ -301,13 +301,13 @@ func (r *rewriter) glob(pattern string) ([]string, error) {
 	return names, nil
 }
 
-// listens are the addresses of the Listen lines of a generated configuration:
+// listenAddresses are the addresses of the Listen lines of a generated configuration:
 // those outside of all sections, and those that depend on something. Lines
 // without an address are asked for at the loopback address.
-func listens(text string, vars []Param) (sure, perhaps []netip.AddrPort) {
+func listenAddresses(text string, vars []Param) (sure, perhaps []netip.AddrPort) {
 	level := 0
-	for _, line := range logical(text) {
-		d, args := directive(line)
+	for _, line := range logicalLines(text) {
+		d, args := parseDirective(line)
 		switch {
 		case strings.HasPrefix(d, "</"):
 			level--

@@ -64,12 +64,12 @@ type Call struct {
 	Params []Param
 	// Log gets the agent's messages; nil means those of the dialect.
 	Log func(level slog.Level, text string)
-	// Census is shared by the calls of a daemon. It may be nil.
-	Census *Census
+	// Scanner is shared by the calls of a daemon. It may be nil.
+	Scanner *ProcessScanner
 
 	rule *resource.Rule
-	// doubt is there while an action runs.
-	doubt *doubt
+	// uncertainty is there while an action runs.
+	uncertainty *uncertainty
 }
 
 // Instance is "type:name", the form of rgmanager's logs and file names.
@@ -104,10 +104,10 @@ func alphanumeric(s, extra string) bool {
 
 // Bool reads a switch: yes, true, on and numbers but 0 are true, in any case
 // (rgmanager's agents take "yes" and 1; the fs family later also on and true).
-func (c *Call) Bool(name string) bool { return Yes(c.Param(name)) }
+func (c *Call) Bool(name string) bool { return IsYes(c.Param(name)) }
 
-// Yes is the truth of a switch's value.
-func Yes(v string) bool {
+// IsYes is the truth of a switch's value.
+func IsYes(v string) bool {
 	v = strings.ToLower(strings.TrimSpace(v))
 	switch v {
 	case "yes", "y", "true", "on":
@@ -117,9 +117,9 @@ func Yes(v string) bool {
 	return err == nil && n != 0
 }
 
-// No is the truth of a switch that is on unless it is surely switched off: no,
+// IsNo is the truth of a switch that is on unless it is surely switched off: no,
 // false, off and 0, in any case.
-func No(v string) bool {
+func IsNo(v string) bool {
 	v = strings.ToLower(strings.TrimSpace(v))
 	switch v {
 	case "no", "n", "false", "off":
@@ -146,8 +146,8 @@ func (c *Call) Seconds(name string, def time.Duration) (time.Duration, error) {
 // maxSeconds is the longest time a parameter may ask for: a day. Our choice.
 const maxSeconds = 86400
 
-// missing says which required parameter has no value.
-func (c *Call) missing() error {
+// checkRequired says which required parameter has no value.
+func (c *Call) checkRequired() error {
 	if c.rule == nil {
 		return nil
 	}
@@ -160,16 +160,16 @@ func (c *Call) missing() error {
 	return nil
 }
 
-// self is this program, for the parts of an action that run in a process of their own.
-const self = "/proc/self/exe"
+// selfProgram is this program, for the parts of an action that run in a process of their own.
+const selfProgram = "/proc/self/exe"
 
-// checking reports whether the action is a status check.
-func (c *Call) checking() bool { return c.Action == "status" || c.Action == "monitor" }
+// isStatusCheck reports whether the action is a status check.
+func (c *Call) isStatusCheck() bool { return c.Action == "status" || c.Action == "monitor" }
 
-// Probe reports whether Pacemaker only asks whether the resource runs here
+// IsProbe reports whether Pacemaker only asks whether the resource runs here
 // (a monitor without an interval), as it does on every node before it starts
 // anything.
-func (c *Call) Probe() bool {
+func (c *Call) IsProbe() bool {
 	if c.Dialect != OCF || c.Action != "monitor" {
 		return false
 	}
@@ -215,27 +215,27 @@ func (o Output) Lines() []string {
 	return out
 }
 
-// All returns the whole text in one line.
-func (o Output) All() string { return strings.Join(o.Lines(), "; ") }
+// OneLine returns the whole text in one line.
+func (o Output) OneLine() string { return strings.Join(o.Lines(), "; ") }
 
-// Last is the last line of the text: usually the reason of a failure.
-func (o Output) Last() string {
+// LastLine is the last line of the text: usually the reason of a failure.
+func (o Output) LastLine() string {
 	if l := o.Lines(); len(l) > 0 {
 		return l[len(l)-1]
 	}
-	return o.Ended()
+	return o.ExitText()
 }
 
-// Why describes how the program ended, with its last line of output, if any.
-func (o Output) Why() string {
-	if last := o.Last(); last != o.Ended() {
-		return o.Ended() + ": " + last
+// Summary describes how the program ended, with its last line of output, if any.
+func (o Output) Summary() string {
+	if last := o.LastLine(); last != o.ExitText() {
+		return o.ExitText() + ": " + last
 	}
-	return o.Ended()
+	return o.ExitText()
 }
 
-// Ended says in words how the program ended.
-func (o Output) Ended() string {
+// ExitText says in words how the program ended.
+func (o Output) ExitText() string {
 	switch {
 	case o.TimedOut:
 		return fmt.Sprintf("did not end within %v", o.Elapsed.Round(time.Second))
@@ -274,16 +274,16 @@ func (c *Call) Run(ctx context.Context, cmd platform.Cmd) (Output, error) {
 	cmd.Limit = cmp.Or(cmd.Limit, ActionLimit)
 	both, out := platform.Head{Limit: outputSize}, platform.Head{Limit: outputSize}
 	cmd.Stdout, cmd.Stderr = io.MultiWriter(&out, &both), &both
-	res, err := c.guard(ctx, cmd)
+	res, err := c.runWithLimit(ctx, cmd)
 	o := Output{Result: res, Text: strings.TrimRight(both.String(), "\n"), Stdout: out.String()}
 	if !res.OK() {
-		c.questioned(cmd, res, reason(cmd.Args[0], o.Text))
+		c.recordShortage(cmd, res, externalCause(cmd.Args[0], o.Text))
 	}
-	return o, notRun(err)
+	return o, startError(err)
 }
 
-// notRun gives the error of a program that could not be run its code.
-func notRun(err error) error {
+// startError gives the error of a program that could not be run its code.
+func startError(err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -300,31 +300,31 @@ func (c *Call) Stream(ctx context.Context, file, word string, env []string, line
 	if err != nil {
 		return Output{}, err
 	}
-	short, why := "", lastWord{}
+	short, why := "", failureLine{}
 	note := func(l string) {
-		if Shortage(l) {
+		if IsShortage(l) {
 			short = l
 		}
-		why.note(l)
+		why.consider(l)
 	}
 	w := &LineWriter{Line: func(l string) { note(l); line(l) }, Dropped: note}
 	cmd := platform.Cmd{Path: path, Args: []string{file, word}, Env: env, Stdout: w, Stderr: w, Limit: LongLimit}
-	res, err := c.guard(ctx, cmd)
+	res, err := c.runWithLimit(ctx, cmd)
 	if n := w.Close(); n > 0 {
 		c.Warnf("%d more lines of output of %s were dropped", n, file)
 	}
-	c.questioned(cmd, res, short)
-	return Output{Result: res, Text: why.text}, notRun(err)
+	c.recordShortage(cmd, res, short)
+	return Output{Result: res, Text: why.text}, startError(err)
 }
 
-// contained reports whether rgmanager has put this agent, a program, into a
+// inOwnCgroup reports whether rgmanager has put this agent, a program, into a
 // control group as a whole, with all that it starts.
-func (c *Call) contained() bool {
+func (c *Call) inOwnCgroup() bool {
 	return c.Dialect != InProcess && c.Env.Getenv != nil && c.Env.Getenv(LogVariable) == "parent"
 }
 
-// groupName is the control group of the resource.
-func (c *Call) groupName() string { return platform.GroupName(c.Instance(), c.root()) }
+// cgroupName is the control group of the resource.
+func (c *Call) cgroupName() string { return platform.GroupName(c.Instance(), c.root()) }
 
 // root is HAOBOX_ROOT, which tells nodes apart that share a machine.
 func (c *Call) root() string {
@@ -338,17 +338,17 @@ func (c *Call) root() string {
 // an agent as long.
 const killWait = time.Second
 
-// guard runs a program and returns when it has ended, or when it was killed at
+// runWithLimit runs a program and returns when it has ended, or when it was killed at
 // the end of its limit, even if it does not go: in an uninterruptible wait (a
 // device or server that is gone) it cannot.
-func (c *Call) guard(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
+func (c *Call) runWithLimit(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
 	limit := cmd.Limit
-	cmd.Limit, cmd.Later = 0, Later(c.Env.FS, c.Type, c.Name)
+	cmd.Limit, cmd.Later = 0, LateOutput(c.Env.FS, c.Type, c.Name)
 	began := c.Env.Clock.Now()
 	expired, stop := c.Env.Clock.After(limit)
 	defer stop()
-	if !c.contained() && !c.checking() {
-		cmd.Group = c.groupName()
+	if !c.inOwnCgroup() && !c.isStatusCheck() {
+		cmd.Group = c.cgroupName()
 	}
 	p, err := c.Env.Runner.Start(context.WithoutCancel(ctx), cmd)
 	if err != nil {
@@ -424,8 +424,8 @@ func (c *Call) exists(file string) bool {
 	return err == nil
 }
 
-// folder is nil if dir is the absolute path of a folder.
-func folder(c *Call, dir string) error {
+// checkFolder is nil if dir is the absolute path of a folder.
+func checkFolder(c *Call, dir string) error {
 	info, err := c.Env.FS.Stat(dir)
 	switch {
 	case !path.IsAbs(dir):
@@ -443,13 +443,13 @@ func folder(c *Call, dir string) error {
 func (c *Call) Query(ctx context.Context, limit time.Duration, name string, args ...string) (string, error) {
 	o, err := c.Exec(ctx, limit, name, args...)
 	if err == nil && !o.OK() {
-		err = Fail(Generic, "%s %s: %s", name, strings.Join(args, " "), o.Why())
+		err = Fail(Generic, "%s %s: %s", name, strings.Join(args, " "), o.Summary())
 	}
 	return o.Stdout, err
 }
 
-// Must is Query without the output.
-func (c *Call) Must(ctx context.Context, limit time.Duration, name string, args ...string) error {
+// ExecChecked is Query without the output.
+func (c *Call) ExecChecked(ctx context.Context, limit time.Duration, name string, args ...string) error {
 	_, err := c.Query(ctx, limit, name, args...)
 	return err
 }

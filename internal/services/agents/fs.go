@@ -17,21 +17,21 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// held is Held within claimLimit.
-func (m Machine) held(c *Call, device string) (bool, error) {
-	if m.Held == nil || !strings.HasPrefix(device, "/") {
+// checkInUse is Held within claimLimit.
+func (m Machine) checkInUse(c *Call, device string) (bool, error) {
+	if m.DeviceInUse == nil || !strings.HasPrefix(device, "/") {
 		return false, nil
 	}
 	type answer struct {
 		held bool
 		err  error
 	}
-	a, ok := within(c, claimLimit, func() (a answer) { a.held, a.err = m.Held(c.Env.FS.Path(device)); return })
+	a, ok := withLimit(c, inUseLimit, func() (a answer) { a.held, a.err = m.DeviceInUse(c.Env.FS.Path(device)); return })
 	switch {
 	case !ok:
 		return false,
 			platform.Silent(
-				fmt.Errorf("%s: %s does not say within %v whether it is in use", c.Instance(), device, claimLimit))
+				fmt.Errorf("%s: %s does not say within %v whether it is in use", c.Instance(), device, inUseLimit))
 	case a.err != nil:
 		return false, fmt.Errorf("%s: find out whether %s is in use: %w", c.Instance(), device, a.err)
 	}
@@ -50,12 +50,12 @@ const (
 	// deviceWait is how long a start waits for its device, which udev, multipath or
 	// iSCSI may be setting up. Our choice.
 	deviceWait = 10 * time.Second
-	// heldPause is how long the kernel may take to let go of a device after its
+	// releasePause is how long the kernel may take to let go of a device after its
 	// last mount. Our choice.
-	heldPause = time.Second
-	// claimLimit bounds the question whether a device is in use. Our choice: one that is
+	releasePause = time.Second
+	// inUseLimit bounds the question whether a device is in use. Our choice: one that is
 	// gone may not answer.
-	claimLimit = 10 * time.Second
+	inUseLimit = 10 * time.Second
 	// accessLimit bounds the look into a mounted file system: twice the timeout
 	// of the deeper checks in the metadata, because that is a hint for
 	// rgmanager, and a busy device is not a dead one.
@@ -63,14 +63,14 @@ const (
 	// umountLimit bounds one umount. Our choice: a device with much unwritten data
 	// needs minutes.
 	umountLimit = 10 * time.Minute
-	// noLook makes umount(8) take the mount point as it stands: else it looks at
+	// noCanonicalize makes umount(8) take the mount point as it stands: else it looks at
 	// what is mounted there first, and hangs while that does not answer.
-	noLook = "-c"
+	noCanonicalize = "-c"
 )
 
 // Statuses of the action that looks into a file system, and the word for it.
 const (
-	accessWord     = "access"
+	accessAction   = "access"
 	noDirectory    = 10
 	readFailed     = 11
 	writeFailed    = 12
@@ -104,21 +104,21 @@ func NetFS(m Machine) *Agent { return mounter{m, "netfs", []string{"nfs", "nfs4"
 func (m mounter) agent() *Agent {
 	return &Agent{
 		Type:  m.kind,
-		Start: m.keepingNFSClients(m.start), Stop: m.stop, Status: m.status, Validate: m.validateAhead,
+		Start: m.withNFSClients(m.start), Stop: m.stop, Status: m.status, Validate: m.validateWithDisks,
 		Parallel: m.parallel,
-		More:     []Named{{accessWord, m.access}},
+		More:     []NamedAction{{accessAction, m.checkAccess}},
 		// A check reads the mount table; what may hang is done by a program
 		// that is killed or left behind.
-		InProcess: (*Call).checking,
+		InProcess: (*Call).isStatusCheck,
 	}
 }
 
-// validateAhead is validate, and before a service that works is stopped it looks at the disks, too.
-func (m mounter) validateAhead(ctx context.Context, c *Call) error {
+// validateWithDisks is validate, and before a service that works is stopped it looks at the disks, too.
+func (m mounter) validateWithDisks(ctx context.Context, c *Call) error {
 	if err := m.validate(c); err != nil || c.Action != "validate-all" && c.Action != "restart" {
 		return err
 	}
-	return m.unambiguous(ctx, c)
+	return m.checkUnambiguous(ctx, c)
 }
 
 func (m mounter) validate(c *Call) error {
@@ -150,8 +150,8 @@ func (m mounter) validate(c *Call) error {
 	return c.misconfigured("parameter device of %s is %q; it must be a path, LABEL= or UUID=", c.Instance(), d)
 }
 
-// same reports whether a mount is of the resource's file system.
-func (m mounter) same(c *Call, x *Mount, device, point string) bool {
+// isOurMount reports whether a mount is of the resource's file system.
+func (m mounter) isOurMount(c *Call, x *Mount, device, point string) bool {
 	switch {
 	case m.kind == "netfs":
 		return strings.TrimRight(x.Source, "/") == strings.TrimRight(device, "/")
@@ -161,31 +161,31 @@ func (m mounter) same(c *Call, x *Mount, device, point string) bool {
 	return c.sameDevice(x, device)
 }
 
-// mounted finds the device in the mount table: at the right place first.
-func (m mounter) mounted(c *Call, device string) (here *Mount, elsewhere string, inUse bool, err error) {
+// findMount finds the device in the mount table: at the right place first.
+func (m mounter) findMount(c *Call, device string) (here *Mount, elsewhere string, inUse bool, err error) {
 	mounts, err := Mounts(c)
 	if err != nil {
 		return nil, "", false, err
 	}
-	point := m.point(c, mounts)
-	if x := at(mounts, point); x != nil {
-		if m.same(c, x, device, point) {
+	point := m.mountPoint(c, mounts)
+	if x := mountAt(mounts, point); x != nil {
+		if m.isOurMount(c, x, device, point) {
 			return x, "", false, nil
 		}
 		inUse = true
 	}
 	for i := range mounts {
-		if m.same(c, &mounts[i], device, point) {
+		if m.isOurMount(c, &mounts[i], device, point) {
 			return nil, mounts[i].Point, inUse, nil
 		}
 	}
 	return nil, "", inUse, nil
 }
 
-// point is the mount point as the kernel has it. What is mounted there is not
+// mountPoint is the mount point as the kernel has it. What is mounted there is not
 // looked at: while its server or device is gone, that would hang.
-func (m mounter) point(c *Call, mounts []Mount) string {
-	return c.place(c.Param("mountpoint"), mounts)
+func (m mounter) mountPoint(c *Call, mounts []Mount) string {
+	return c.resolveMountPoint(c.Param("mountpoint"), mounts)
 }
 
 func (m mounter) start(ctx context.Context, c *Call) error {
@@ -211,33 +211,33 @@ func (m mounter) mount(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	place := m.point(c, mounts)
-	if x := at(mounts, place); x != nil && m.noted(c, mounts, x) != "" {
+	place := m.mountPoint(c, mounts)
+	if x := mountAt(mounts, place); x != nil && m.recordedDevice(c, mounts, x) != "" {
 		c.Debugf("%s already mounted on %s", x.Source, place)
-		return m.writable(c, x)
+		return m.checkWritable(c, x)
 	}
 	var found []disk
 	err = c.Await(ctx, deviceWait, func() (err error) {
-		found, err = m.lookUp(ctx, c, BadArguments)
+		found, err = m.findDisks(ctx, c, BadArguments)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	device, err := m.only(c, found)
+	device, err := m.chooseDisk(c, found)
 	if err != nil {
 		return err
 	}
 	point := path.Clean(c.Param("mountpoint"))
 	// Before the look at the folder, which a dead file system there would hold.
-	here, elsewhere, inUse, err := m.mounted(c, device)
+	here, elsewhere, inUse, err := m.findMount(c, device)
 	switch {
 	case err != nil:
 		return err
 	case here != nil:
 		c.Debugf("%s already mounted on %s", device, point)
-		m.note(c, device, place)
-		return m.writable(c, here)
+		m.recordMount(c, device, place)
+		return m.checkWritable(c, here)
 	case elsewhere == "/" && m.kind == "fs":
 		return Fail(BadArguments, "%s: device %s has the root file system of this node; "+
 			"a service needs one of its own", c.Instance(), device)
@@ -245,7 +245,7 @@ func (m mounter) mount(ctx context.Context, c *Call) error {
 		// The service needs its files in their place, and whatever becomes of
 		// this start: no other node may mount the device before it is free here.
 		c.Warnf("Device %s is mounted on %s; the stop of %s takes it off there, too", device, elsewhere, c.Instance())
-		m.note(c, device, place)
+		m.recordMount(c, device, place)
 	}
 	if inUse {
 		return Fail(BadArguments, "Cannot mount %s on %s, the device or mount point is already in use!", device, point)
@@ -254,14 +254,14 @@ func (m mounter) mount(ctx context.Context, c *Call) error {
 		return err
 	}
 	if elsewhere == "" && m.kind == "fs" { // others may be mounted by many
-		if err := m.evict(ctx, c, device, place); err != nil {
+		if err := m.ensureUnused(ctx, c, device, place); err != nil {
 			return err
 		}
 		if err := fsck(ctx, c, device, c.Param("fstype")); err != nil {
 			return err
 		}
 	}
-	m.note(c, device, place)
+	m.recordMount(c, device, place)
 	return m.runMount(ctx, c, device, point)
 }
 
@@ -313,10 +313,10 @@ func (m mounter) runMount(ctx context.Context, c *Call, device, point string) er
 		return err
 	}
 	if !o.OK() {
-		return Fail(Generic, "'mount %s' failed, error=%d: %s", strings.Join(args, " "), o.ExitCode, o.Last())
+		return Fail(Generic, "'mount %s' failed, error=%d: %s", strings.Join(args, " "), o.ExitCode, o.LastLine())
 	}
-	m.renote(c, device)
-	m.after(ctx, c, point, options)
+	m.correctRecord(c, device)
+	m.enableQuotas(ctx, c, point, options)
 	return nil
 }
 
@@ -366,9 +366,9 @@ func fsck(ctx context.Context, c *Call, device, fstype string) error {
 	return nil
 }
 
-// after does what belongs to a mount that has worked; nothing of it fails the
+// enableQuotas does what belongs to a mount that has worked; nothing of it fails the
 // start.
-func (m mounter) after(ctx context.Context, c *Call, point, options string) {
+func (m mounter) enableQuotas(ctx context.Context, c *Call, point, options string) {
 	user, group := hasOption(options, "quota") || hasOption(options, "usrquota"), hasOption(options, "grpquota")
 	if m.kind != "fs" || !user && !group {
 		return
@@ -386,19 +386,19 @@ func (m mounter) after(ctx context.Context, c *Call, point, options string) {
 		}
 	}
 	for _, words := range [][]string{{"quotacheck", "-ugm", point}, {"quotaon", point}} {
-		if err := c.Must(ctx, ActionLimit, words[0], words[1:]...); err != nil {
+		if err := c.ExecChecked(ctx, ActionLimit, words[0], words[1:]...); err != nil {
 			c.Warnf("quotas on %s: %v", point, err)
 			return
 		}
 	}
 }
 
-// viewer finds who uses the file system that is, or was, mounted at a place: by
+// newUserFinder finds who uses the file system that is, or was, mounted at a place: by
 // its mounts there, or by all.
-func (m mounter) viewer(c *Call, device, point string, all bool) viewer {
-	v := viewer{Machine: m.Machine}
-	v.ours = func(x *Mount, foreign bool) bool {
-		return m.same(c, x, device, point) && (all || x.Point == point || foreign && strings.HasSuffix(x.Point, point))
+func (m mounter) newUserFinder(c *Call, device, point string, all bool) userFinder {
+	v := userFinder{Machine: m.Machine}
+	v.matches = func(x *Mount, foreign bool) bool {
+		return m.isOurMount(c, x, device, point) && (all || x.Point == point || foreign && strings.HasSuffix(x.Point, point))
 	}
 	return v
 }
@@ -410,7 +410,7 @@ func (m mounter) stop(ctx context.Context, c *Call) error {
 		return nil
 	}
 	c.warn(detachClients(ctx, c))
-	notes, err := m.owned(ctx, c)
+	notes, err := m.mountsToStop(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -424,23 +424,23 @@ func (m mounter) stop(ctx context.Context, c *Call) error {
 }
 
 // release unmounts a device, and proves that the kernel has let go of it.
-func (m mounter) release(ctx context.Context, c *Call, n note) error {
+func (m mounter) release(ctx context.Context, c *Call, n mountRecord) error {
 	mounts, err := Mounts(c)
 	if err != nil {
 		return err
 	}
 	// Only fs has its device for itself. Other mounts of the others are somebody else's.
 	all := m.kind == "fs" && !m.mountedOn(c, mounts, n.device, "/")
-	if err := m.unmountAll(ctx, c, m.viewer(c, n.device, n.point, all), n.point); err != nil {
+	if err := m.unmountAll(ctx, c, m.newUserFinder(c, n.device, n.point, all), n.point); err != nil {
 		return err
 	}
-	if err := m.evict(ctx, c, n.device, n.point); platform.Unknown(err) {
+	if err := m.ensureUnused(ctx, c, n.device, n.point); platform.Unknown(err) {
 		return err
 	} else if err != nil {
 		c.Errorf("%v", err)
-		return m.giveUp(ctx, c)
+		return m.failStop(ctx, c)
 	}
-	if err := c.Env.FS.Remove(noteFile(n.device)); !isMissing(err) {
+	if err := c.Env.FS.Remove(mountRecordFile(n.device)); !isMissing(err) {
 		c.warn(err)
 	}
 	return nil
@@ -465,13 +465,13 @@ func (m mounter) skipsStop(c *Call) bool {
 
 // unmountAll unmounts every mount that v selects. With force_unmount it first removes all
 // that needs them.
-func (m mounter) unmountAll(ctx context.Context, c *Call, v viewer, point string) error {
+func (m mounter) unmountAll(ctx context.Context, c *Call, v userFinder, point string) error {
 	list, err := v.blockers(c)
 	if err != nil || len(list) == 0 {
 		return err
 	}
 	last := list[len(list)-1].mount
-	m.before(ctx, c, last, point)
+	m.prepareUnmount(ctx, c, last, point)
 	if m.kind == "fs" && c.Bool("force_unmount") {
 		// A file system that is frozen for a backup unmounts, but keeps its device.
 		if o, err := c.Exec(ctx, syncLimit, "fsfreeze", "--unfreeze", last.Point); err == nil && o.OK() {
@@ -480,7 +480,7 @@ func (m mounter) unmountAll(ctx context.Context, c *Call, v viewer, point string
 	}
 	said := map[string]bool{}
 	for try := 1; ; try++ {
-		stuck, o, err := m.sweep(ctx, c, v, said)
+		stuck, o, err := m.removeBlockers(ctx, c, v, said)
 		if err != nil || stuck == nil {
 			return err
 		}
@@ -488,31 +488,31 @@ func (m mounter) unmountAll(ctx context.Context, c *Call, v viewer, point string
 		if err != nil || len(list) == 0 {
 			return err
 		}
-		command := stuck.free[0] + " " + stuck.free[len(stuck.free)-1]
-		c.Warnf("%s: %s", command, o.Last())
+		command := stuck.command[0] + " " + stuck.command[len(stuck.command)-1]
+		c.Warnf("%s: %s", command, o.LastLine())
 		if try == umountTries {
-			nameBlockers(c, list)
-			v.with(list).report(c, point)
+			logBlockers(c, list)
+			v.withBlockers(list).logUsers(c, point)
 			c.Errorf("'%s' failed, error=%d", command, o.ExitCode)
-			return m.giveUp(ctx, c)
+			return m.failStop(ctx, c)
 		}
 		if c.Bool("force_unmount") {
-			m.force(ctx, c, v.with(list), list[len(list)-1].mount, try)
+			m.killUsers(ctx, c, v.withBlockers(list), list[len(list)-1].mount, try)
 			if x := stuck.mount; x != nil && strings.HasPrefix(x.Type, "nfs") {
-				c.warn(c.Must(ctx, umountLimit, "umount", "-f", noLook, x.Point))
+				c.warn(c.ExecChecked(ctx, umountLimit, "umount", "-f", noCanonicalize, x.Point))
 			}
 		}
-		m.awaitUnmount(ctx, c, v, stuck.what, said)
+		m.awaitUnmount(ctx, c, v, stuck.description, said)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
 }
 
-// sweep removes blockers until there is none, or one stays. It returns that one, with the
+// removeBlockers removes blockers until there is none, or one stays. It returns that one, with the
 // result of its command. said has the blockers that the log has named.
-func (m mounter) sweep(
-	ctx context.Context, c *Call, v viewer, said map[string]bool,
+func (m mounter) removeBlockers(
+	ctx context.Context, c *Call, v userFinder, said map[string]bool,
 ) (stuck *blocker, o Output, err error) {
 	type key struct {
 		what  string
@@ -528,7 +528,7 @@ func (m mounter) sweep(
 		var next *blocker
 		stuck = nil
 		for i := range list {
-			b, k := &list[i], key{what: list[i].what}
+			b, k := &list[i], key{what: list[i].description}
 			if b.mount != nil {
 				k.mount = b.mount.ID
 			}
@@ -543,45 +543,45 @@ func (m mounter) sweep(
 		if next == nil {
 			return stuck, o, nil
 		}
-		first := !said[next.what]
-		said[next.what] = true
+		first := !said[next.description]
+		said[next.description] = true
 		o, err = next.remove(ctx, c, first)
 		switch {
 		case err != nil || !o.OK() && next.mount != nil:
 			return next, o, err
 		case !o.OK() && first: // the unmount will show whether it matters
-			c.Warnf("%s: %s", next.free[0], o.Last())
+			c.Warnf("%s: %s", next.command[0], o.LastLine())
 		}
 	}
 }
 
 // awaitUnmount pauses after the blocker named stuck did not go. It returns early once all
 // are gone.
-func (m mounter) awaitUnmount(ctx context.Context, c *Call, v viewer, stuck string, said map[string]bool) {
+func (m mounter) awaitUnmount(ctx context.Context, c *Call, v userFinder, stuck string, said map[string]bool) {
 	c.Poll(ctx, 50*time.Millisecond, umountPause, func() bool {
 		list, err := v.blockers(c)
 		if err != nil || len(list) == 0 {
 			return true
 		}
-		if !c.Bool("force_unmount") || len(v.with(list).users(c)) > 0 {
+		if !c.Bool("force_unmount") || len(v.withBlockers(list).users(c)) > 0 {
 			return false
 		}
 		// An exiting process disappears from here a moment
 		// before it lets go of its files, and one that looks at the files
 		// of others holds them for that long.
-		b, _, err := m.sweep(ctx, c, v, said)
-		return err != nil || b == nil || b.what != stuck
+		b, _, err := m.removeBlockers(ctx, c, v, said)
+		return err != nil || b == nil || b.description != stuck
 	})
 }
 
-// evict makes sure that nobody on this node has the file system, though it is not
+// ensureUnused makes sure that nobody on this node has the file system, though it is not
 // mounted here: the mount may live on in the namespace of a container, or because
 // it was unmounted while in use. Such a holder could write while another node does.
-func (m mounter) evict(ctx context.Context, c *Call, device, point string) error {
+func (m mounter) ensureUnused(ctx context.Context, c *Call, device, point string) error {
 	if m.kind == "fs" && c.Param("fstype") == "tmpfs" {
 		return nil
 	}
-	switch here, elsewhere, _, err := m.mounted(c, device); {
+	switch here, elsewhere, _, err := m.findMount(c, device); {
 	case err != nil:
 		return err
 	case elsewhere == "/" || (elsewhere != "" || here != nil) && m.kind != "fs":
@@ -589,12 +589,12 @@ func (m mounter) evict(ctx context.Context, c *Call, device, point string) error
 	case elsewhere != "":
 		return Fail(Generic, "%s: %s is mounted on %s as well; unmount it there", c.Instance(), device, elsewhere)
 	}
-	v := m.viewer(c, device, point, m.kind != "netfs")
-	v.copies = true
-	if ours := v.ours; m.kind != "netfs" {
-		v.ours = func(x *Mount, foreign bool) bool {
+	v := m.newUserFinder(c, device, point, m.kind != "netfs")
+	v.includeCopies = true
+	if ours := v.matches; m.kind != "netfs" {
+		v.matches = func(x *Mount, foreign bool) bool {
 			return ours(x, foreign) ||
-				slices.ContainsFunc(x.layers(), func(dir string) bool { return under(point, dir) })
+				slices.ContainsFunc(x.layers(), func(dir string) bool { return isUnder(point, dir) })
 		}
 	}
 	var failure error
@@ -603,20 +603,20 @@ func (m mounter) evict(ctx context.Context, c *Call, device, point string) error
 			return len(v.users(c)) == 0
 		}
 		var busy bool
-		busy, failure = m.held(c, device)
+		busy, failure = m.checkInUse(c, device)
 		return !busy || failure != nil
 	}
 	// What was just unmounted may take a moment, those who are told to end longer.
-	wait := heldPause
+	wait := releasePause
 	for try := 1; !c.Poll(ctx, 50*time.Millisecond, wait, free); try++ {
-		v.device, v.node = c.deviceNumber(device), device
+		v.deviceNumber, v.deviceFile = c.deviceNumber(device), device
 		if !c.Bool("force_unmount") || try == umountTries {
-			return m.stillHeld(c, v, device, point)
+			return m.inUseError(c, v, device, point)
 		}
-		m.force(ctx, c, v, nil, try)
-		for _, b := range v.remains(c, point) {
+		m.killUsers(ctx, c, v, nil, try)
+		for _, b := range v.leftoverBlockers(c, point) {
 			if o, err := b.remove(ctx, c, true); err == nil && !o.OK() {
-				c.Debugf("%s", o.Last())
+				c.Debugf("%s", o.LastLine())
 			}
 		}
 		wait = umountPause
@@ -624,10 +624,10 @@ func (m mounter) evict(ctx context.Context, c *Call, device, point string) error
 	return failure
 }
 
-// stillHeld names all that keeps a device, and returns the error for it.
-func (m mounter) stillHeld(c *Call, v viewer, device, point string) error {
-	nameBlockers(c, v.remains(c, point))
-	if v.report(c, device) {
+// inUseError names all that keeps a device, and returns the error for it.
+func (m mounter) inUseError(c *Call, v userFinder, device, point string) error {
+	logBlockers(c, v.leftoverBlockers(c, point))
+	if v.logUsers(c, device) {
 		advice := "end that process, or set force_unmount"
 		if c.Bool("force_unmount") {
 			advice = "it cannot be killed, or the node needs it"
@@ -636,25 +636,25 @@ func (m mounter) stillHeld(c *Call, v viewer, device, point string) error {
 			c.Instance(), device, advice)
 	}
 	why := "look for a loop device, an overlay or an NFS export with files on it, or a frozen file system"
-	if above := c.builtOn(path.Base(device)); len(above) > 0 {
+	if above := c.devicesAbove(path.Base(device)); len(above) > 0 {
 		why = "remove what is built on it: " + strings.Join(above, ", ")
 	}
 	return Fail(Generic, "%s: %s is not mounted here and no process uses it, but the kernel still does; %s",
 		c.Instance(), device, why)
 }
 
-// before does what must be done while it is still mounted.
-func (m mounter) before(ctx context.Context, c *Call, here *Mount, point string) {
+// prepareUnmount does what must be done while it is still mounted.
+func (m mounter) prepareUnmount(ctx context.Context, c *Call, here *Mount, point string) {
 	m.releaseNFS(ctx, c, here)
 	switch m.kind {
 	case "fs":
 		if o := c.Param("options"); strings.Contains(o, "quota") {
-			if err := c.Must(ctx, QueryLimit, "quotaoff", point); err != nil {
+			if err := c.ExecChecked(ctx, QueryLimit, "quotaoff", point); err != nil {
 				c.Warnf("quotas on %s: %v", point, err)
 			}
 		}
 	case "clusterfs":
-		if err := c.Must(ctx, QueryLimit, "blockdev", "--flushbufs", here.Source); err != nil {
+		if err := c.ExecChecked(ctx, QueryLimit, "blockdev", "--flushbufs", here.Source); err != nil {
 			c.Debugf("%v", err)
 		}
 	case "netfs":
@@ -670,9 +670,9 @@ func (m mounter) before(ctx context.Context, c *Call, here *Mount, point string)
 	}
 }
 
-// force makes the users of a mount go: with SIGTERM first, with SIGKILL then.
+// killUsers makes the users of a mount go: with SIGTERM first, with SIGKILL then.
 // here is nil if it is mounted elsewhere only.
-func (m mounter) force(ctx context.Context, c *Call, v viewer, here *Mount, try int) {
+func (m mounter) killUsers(ctx context.Context, c *Call, v userFinder, here *Mount, try int) {
 	word, signal := "SIGTERM", SIGTERM
 	if try > 1 {
 		word, signal = "SIGKILL", SIGKILL
@@ -683,7 +683,7 @@ func (m mounter) force(ctx context.Context, c *Call, v viewer, here *Mount, try 
 	}
 	c.Warnf("Sending %s to processes on %s", word, point)
 	for _, u := range v.users(c) {
-		if u.PID == m.Parent || c.spared(u) {
+		if u.PID == m.Parent || c.isSpared(u) {
 			continue
 		}
 		c.Warnf("%s to process %d (%s): %s %s", word, u.PID, u.Command, u.What, u.Path)
@@ -696,8 +696,8 @@ func (m mounter) force(ctx context.Context, c *Call, v viewer, here *Mount, try 
 	}
 }
 
-// giveUp is the end of a stop that did not work.
-func (m mounter) giveUp(ctx context.Context, c *Call) error {
+// failStop is the end of a stop that did not work.
+func (m mounter) failStop(ctx context.Context, c *Call) error {
 	if c.Bool("self_fence") {
 		m.selfFence(ctx, c, "umount failed - REBOOTING")
 	}
@@ -718,11 +718,11 @@ func (m mounter) status(ctx context.Context, c *Call) error {
 	if err := m.validate(c); err != nil {
 		return err
 	}
-	here, device, err := m.running(ctx, c)
+	here, device, err := m.currentMount(ctx, c)
 	if err != nil {
 		return err
 	}
-	if err := m.writable(c, here); err != nil {
+	if err := m.checkWritable(c, here); err != nil {
 		return err
 	}
 	if c.Bool("quick_status") {
@@ -736,7 +736,7 @@ func (m mounter) status(ctx context.Context, c *Call) error {
 	if c.Dialect == OCF {
 		limit = c.Budget(accessLimit)
 	}
-	o, err := c.Run(ctx, platform.Cmd{Path: self, Args: []string{m.kind + ".sh", accessWord}, Limit: limit,
+	o, err := c.Run(ctx, platform.Cmd{Path: selfProgram, Args: []string{m.kind + ".sh", accessAction}, Limit: limit,
 		Env: []string{"OCF_RESKEY_mountpoint=" + here.Point, "OCF_RESKEY_name=" + c.Name,
 			"OCF_RESOURCE_INSTANCE=" + c.Instance(),
 			"OCF_CHECK_LEVEL=" + strconv.Itoa(depth), LogVariable + "=parent",
@@ -744,7 +744,7 @@ func (m mounter) status(ctx context.Context, c *Call) error {
 			"OCF_RESKEY_device=" + device, "OCF_RESKEY_host=" + c.Param("host"),
 			"OCF_RESKEY_export=" + c.Param("export")}})
 	point := c.Param("mountpoint")
-	why := strings.TrimPrefix(o.Last(), "<err> ")
+	why := strings.TrimPrefix(o.LastLine(), "<err> ")
 	switch {
 	case err != nil:
 		return err
@@ -767,12 +767,12 @@ func (m mounter) status(ctx context.Context, c *Call) error {
 		c.Errorf("%s: failed write test on [%s]: %s", c.Instance(), point, why)
 		return Fail(Generic, "%s: Mount point is not accessible!", c.Instance())
 	}
-	return Fail(Generic, "%s: look into %s: %s: %s", c.Instance(), point, o.Ended(), why)
+	return Fail(Generic, "%s: look into %s: %s: %s", c.Instance(), point, o.ExitText(), why)
 }
 
-// writable finds a mount that is read-only against the configuration: the kernel
+// checkWritable finds a mount that is read-only against the configuration: the kernel
 // does that after an error of the device.
-func (m mounter) writable(c *Call, here *Mount) error {
+func (m mounter) checkWritable(c *Call, here *Mount) error {
 	o := c.Param("options")
 	if !here.ReadOnly || hasOption(o, "ro") || hasOption(o, "spectator") {
 		return nil
@@ -781,9 +781,9 @@ func (m mounter) writable(c *Call, here *Mount) error {
 		"see the kernel's log for errors of %s", c.Instance(), here.Point, here.Source)
 }
 
-// access is the action of the program that status starts: it looks into the
+// checkAccess is the action of the program that status starts: it looks into the
 // file system, as deep as the check level says, and may hang.
-func (m mounter) access(_ context.Context, c *Call) error {
+func (m mounter) checkAccess(_ context.Context, c *Call) error {
 	point := c.Param("mountpoint")
 	info, err := c.Env.FS.Stat(point)
 	if err != nil {

@@ -88,9 +88,9 @@ func (f *fsCase) want(code int, action string, depth int, more ...string) {
 
 func here() Machine {
 	return Machine{
-		Kill: proc.Kill, Hold: proc.Hold, Reboot: func() error { return os.ErrPermission }, PID: os.Getpid(),
-		Parent: os.Getppid(),
-		Held:   blockdev.Held, FileOn: func(file string) string { return blockdev.FileOn(file).String() },
+		Kill: proc.Kill, TryLock: proc.Hold, Reboot: func() error { return os.ErrPermission }, PID: os.Getpid(),
+		Parent:      os.Getppid(),
+		DeviceInUse: blockdev.Held, DeviceOfFile: func(file string) string { return blockdev.FileOn(file).String() },
 	}
 }
 

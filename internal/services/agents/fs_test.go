@@ -345,11 +345,11 @@ func TestPlace(t *testing.T) {
 		"/": "/", "/x//y/": "/x/y", "/abs/z": "/x/y/z", "/rel": "/x/y", "/up": "/", "/loop": "/loop",
 		"/host/y": "/x/y", "/none/x": "/none/x",
 	} {
-		if got := c.place(name, nil); got != want {
+		if got := c.resolveMountPoint(name, nil); got != want {
 			t.Errorf("%s is %s, want %s", name, got, want)
 		}
 	}
-	if got := c.place("/abs/z", []Mount{{Point: "/abs"}}); got != "/abs/z" {
+	if got := c.resolveMountPoint("/abs/z", []Mount{{Point: "/abs"}}); got != "/abs/z" {
 		t.Errorf("with a mount on it /abs is %s", got)
 	}
 }

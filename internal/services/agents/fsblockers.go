@@ -14,20 +14,20 @@ import (
 
 // blocker is something that has to go before the kernel lets go of a file system.
 type blocker struct {
-	// what names it in the log, and free is the command that removes it.
-	what string
-	free []string
+	// description names it in the log, and free is the command that removes it.
+	description string
+	command     []string
 	// mount is the mount that the command is about, or nil. own says that it is the resource's, or covers
 	// that: a stop removes it even without force_unmount.
 	mount *Mount
 	own   bool
 	// users finds the processes that keep it, if they need not have a file below the
 	// mount point open.
-	users *viewer
+	users *userFinder
 }
 
-// survey collects blockers in the order in which they can be removed.
-type survey struct {
+// blockerScan collects blockers in the order in which they can be removed.
+type blockerScan struct {
 	Machine
 	table []Mount
 	// swaps lists the swap files and devices, and loops the file of each loop device.
@@ -39,9 +39,9 @@ type survey struct {
 	found   []blocker
 }
 
-func (m Machine) survey(c *Call) (*survey, error) {
+func (m Machine) newBlockerScan(c *Call) (*blockerScan, error) {
 	table, err := Mounts(c)
-	s := &survey{Machine: m, table: table, seen: map[*Mount]bool{}}
+	s := &blockerScan{Machine: m, table: table, seen: map[*Mount]bool{}}
 	for line := range strings.Lines(c.read("/proc/swaps")) {
 		if f := strings.Fields(line); len(f) > 0 && path.IsAbs(f[0]) {
 			s.swaps = append(s.swaps, platform.UnescapePath(f[0]))
@@ -51,7 +51,7 @@ func (m Machine) survey(c *Call) (*survey, error) {
 		dir, _, _ := strings.Cut(line, "\t")
 		s.exports = append(s.exports, platform.UnescapePath(dir))
 	}
-	for _, name := range c.names(sysBlock) {
+	for _, name := range c.listFolder(sysBlock) {
 		if !strings.HasPrefix(name, "loop") {
 			continue
 		}
@@ -63,35 +63,35 @@ func (m Machine) survey(c *Call) (*survey, error) {
 }
 
 // blockers lists the mounts that v selects, the latest first, each after all that needs it.
-func (v viewer) blockers(c *Call) ([]blocker, error) {
-	s, err := v.survey(c)
+func (v userFinder) blockers(c *Call) ([]blocker, error) {
+	s, err := v.newBlockerScan(c)
 	for i := range slices.Backward(s.table) {
-		if x := &s.table[i]; v.ours(x, false) {
-			s.mount(x, "the mount on "+x.Point, nil)
+		if x := &s.table[i]; v.matches(x, false) {
+			s.addMount(x, "the mount on "+x.Point, nil)
 		}
 	}
 	for i, b := range s.found {
-		s.found[i].own = b.free[0] == "umount" && slices.ContainsFunc(s.table, func(x Mount) bool {
-			return (x.ID == b.mount.ID || x.ID == b.mount.Parent) && x.Point == b.mount.Point && v.ours(&x, false)
+		s.found[i].own = b.command[0] == "umount" && slices.ContainsFunc(s.table, func(x Mount) bool {
+			return (x.ID == b.mount.ID || x.ID == b.mount.Parent) && x.Point == b.mount.Point && v.matches(&x, false)
 		})
 	}
 	return s.found, err
 }
 
-// mount adds a mount, after all that needs it.
-func (s *survey) mount(x *Mount, what string, users *viewer) {
+// addMount adds a mount, after all that needs it.
+func (s *blockerScan) addMount(x *Mount, what string, users *userFinder) {
 	if s.seen[x] {
 		return
 	}
 	s.seen[x] = true
 	if x.Point != "/" { // all of the node needs that
-		s.mountsBelow(x)
-		s.filesOn(x)
+		s.addMountsBelow(x)
+		s.addFilesOn(x)
 	}
-	s.found = append(s.found, blocker{what: what, free: []string{"umount", noLook, x.Point}, mount: x, users: users})
+	s.found = append(s.found, blocker{description: what, command: []string{"umount", noCanonicalize, x.Point}, mount: x, users: users})
 }
 
-func (s *survey) mountsBelow(x *Mount) {
+func (s *blockerScan) addMountsBelow(x *Mount) {
 	// An unmount below a shared mount happens below its peers, too. In a chroot with
 	// "mount --rbind /dev", it would take /dev/pts from the node.
 	shared := x.Peers != "" &&
@@ -104,71 +104,71 @@ func (s *survey) mountsBelow(x *Mount) {
 			continue
 		}
 		if shared && child.Point != x.Point {
-			free := []string{"mount", noLook, "--make-slave", x.Point}
-			s.found = append(s.found, blocker{what: "the shared mount on " + x.Point, free: free, mount: x})
+			free := []string{"mount", noCanonicalize, "--make-slave", x.Point}
+			s.found = append(s.found, blocker{description: "the shared mount on " + x.Point, command: free, mount: x})
 			shared = false
 		}
-		s.mount(child, fmt.Sprintf("the mount of %s on %s", child.Source, child.Point), nil)
+		s.addMount(child, fmt.Sprintf("the mount of %s on %s", child.Source, child.Point), nil)
 	}
 }
 
-// filesOn adds what the kernel has made of files on a mount.
-func (s *survey) filesOn(x *Mount) {
-	on := func(file string) bool { return containing(s.table, file) == x }
-	s.overlays(on)
-	s.swap(on)
+// addFilesOn adds what the kernel has made of files on a mount.
+func (s *blockerScan) addFilesOn(x *Mount) {
+	on := func(file string) bool { return mountContaining(s.table, file) == x }
+	s.addOverlays(on)
+	s.addSwaps(on)
 	for _, loop := range s.loops {
 		if on(loop[1]) {
-			s.loop(loop[0], loop[1])
+			s.addLoop(loop[0], loop[1])
 		}
 	}
 	// The export stays, for when the file system comes back. Only the kernel's cache of it goes.
 	if i := slices.IndexFunc(s.exports, on); i >= 0 {
-		s.found = append(s.found, blocker{what: "the NFS export of " + s.exports[i], free: []string{"exportfs", "-f"}})
+		s.found = append(s.found, blocker{description: "the NFS export of " + s.exports[i], command: []string{"exportfs", "-f"}})
 	}
 }
 
-// overlays adds the overlay file systems with a layer in a folder that on selects.
-func (s *survey) overlays(on func(folder string) bool) {
+// addOverlays adds the overlay file systems with a layer in a folder that on selects.
+func (s *blockerScan) addOverlays(on func(folder string) bool) {
 	for i := range slices.Backward(s.table) {
 		x := &s.table[i]
 		if slices.ContainsFunc(x.layers(), on) {
 			ours := func(o *Mount, _ bool) bool { return o.Device == x.Device }
-			s.mount(x, "the overlay on "+x.Point, &viewer{Machine: s.Machine, ours: ours})
+			s.addMount(x, "the overlay on "+x.Point, &userFinder{Machine: s.Machine, matches: ours})
 		}
 	}
 }
 
-func (s *survey) swap(on func(file string) bool) {
+func (s *blockerScan) addSwaps(on func(file string) bool) {
 	for _, file := range s.swaps {
 		if on(file) {
-			s.found = append(s.found, blocker{what: "the swap space " + file, free: []string{"swapoff", file}})
+			s.found = append(s.found, blocker{description: "the swap space " + file, command: []string{"swapoff", file}})
 		}
 	}
 }
 
-// loop adds a loop device, after what uses it or its partitions.
-func (s *survey) loop(device, file string) {
+// addLoop adds a loop device, after what uses it or its partitions.
+func (s *blockerScan) addLoop(device, file string) {
 	part := func(name string) bool { return name == device || strings.HasPrefix(name, device+"p") }
 	// Copies of a mount in other namespaces count only if they have outlived it.
-	users := &viewer{Machine: s.Machine, copies: true, node: device, ours: func(o *Mount, _ bool) bool {
+	users := &userFinder{Machine: s.Machine, includeCopies: true, deviceFile: device, matches: func(o *Mount, _ bool) bool {
 		return part(o.Source)
 	}}
 	for i := range slices.Backward(s.table) {
 		if x := &s.table[i]; part(x.Source) {
-			users.copies = false
-			s.mount(x, fmt.Sprintf("the mount of %s on %s", file, x.Point), nil)
+			users.includeCopies = false
+			s.addMount(x, fmt.Sprintf("the mount of %s on %s", file, x.Point), nil)
 		}
 	}
-	s.swap(part)
+	s.addSwaps(part)
 	free := []string{"losetup", "-d", device}
-	s.found = append(s.found, blocker{what: "the loop device " + device + " of " + file, free: free, users: users})
+	s.found = append(s.found, blocker{description: "the loop device " + device + " of " + file, command: free, users: users})
 }
 
-// containing returns the mount that a file is on, by its path alone, or nil.
-func containing(mounts []Mount, file string) *Mount {
+// mountContaining returns the mount that a file is on, by its path alone, or nil.
+func mountContaining(mounts []Mount, file string) *Mount {
 	for ; path.IsAbs(file); file = path.Dir(file) {
-		if x := at(mounts, file); x != nil || file == "/" {
+		if x := mountAt(mounts, file); x != nil || file == "/" {
 			return x
 		}
 	}
@@ -188,41 +188,41 @@ func (x *Mount) layers() (out []string) {
 	return slices.DeleteFunc(out, func(dir string) bool { return !path.IsAbs(dir) })
 }
 
-// under reports whether a file is the folder, or in it at any depth.
-func under(folder, file string) bool {
+// isUnder reports whether a file is the folder, or in it at any depth.
+func isUnder(folder, file string) bool {
 	return file == folder || strings.HasPrefix(file, strings.TrimSuffix(folder, "/")+"/")
 }
 
-// remains lists what may keep a device that is no longer mounted on a place: overlays,
+// leftoverBlockers lists what may keep a device that is no longer mounted on a place: overlays,
 // which do not block an unmount, and mount namespaces that no signal can end.
-func (v viewer) remains(c *Call, point string) []blocker {
-	s, _ := v.survey(c) // without a table there is nothing to list
-	s.overlays(func(dir string) bool { return under(point, dir) })
+func (v userFinder) leftoverBlockers(c *Call, point string) []blocker {
+	s, _ := v.newBlockerScan(c) // without a table there is nothing to list
+	s.addOverlays(func(dir string) bool { return isUnder(point, dir) })
 	unmount := func(namespace string, words ...string) []string {
-		return append([]string{"umount", "--internal-only", noLook, "--namespace", namespace}, words...)
+		return append([]string{"umount", "--internal-only", noCanonicalize, "--namespace", namespace}, words...)
 	}
 	for _, u := range v.users(c) {
-		if u.What == copyOnly && c.spared(u) {
+		if u.What == copyOnly && c.isSpared(u) {
 			s.found = append(s.found,
-				blocker{what: fmt.Sprintf("the copy of the mount that process %d (%s) has", u.PID, u.Command),
-					free: unmount(procFile(u.PID, "ns/mnt"), "--lazy", u.Path)})
+				blocker{description: fmt.Sprintf("the copy of the mount that process %d (%s) has", u.PID, u.Command),
+					command: unmount(procFile(u.PID, "ns/mnt"), "--lazy", u.Path)})
 		}
 	}
 	for _, x := range s.table {
 		if x.Type == "nsfs" && strings.HasPrefix(x.Root, "mnt:") {
-			s.found = append(s.found, blocker{what: "any copy of the mount in the namespace " + x.Point,
-				free: unmount(x.Point, "--all-targets", v.node)})
+			s.found = append(s.found, blocker{description: "any copy of the mount in the namespace " + x.Point,
+				command: unmount(x.Point, "--all-targets", v.deviceFile)})
 		}
 	}
 	return s.found
 }
 
-// with returns a viewer that also finds the processes that keep the blockers.
-func (v viewer) with(list []blocker) viewer {
-	v.more = nil
+// withBlockers returns a viewer that also finds the processes that keep the blockers.
+func (v userFinder) withBlockers(list []blocker) userFinder {
+	v.stacked = nil
 	for _, b := range list {
 		if b.users != nil {
-			v.more = append(v.more, *b.users)
+			v.stacked = append(v.stacked, *b.users)
 		}
 	}
 	return v
@@ -234,20 +234,20 @@ func (b blocker) remove(ctx context.Context, c *Call, log bool) (Output, error) 
 	case log && b.own:
 		c.Infof("unmounting %s", b.mount.Point)
 	case log:
-		c.Warnf("Freeing %s from %s: %s", c.Param("mountpoint"), b.what, strings.Join(b.free, " "))
+		c.Warnf("Freeing %s from %s: %s", c.Param("mountpoint"), b.description, strings.Join(b.command, " "))
 	}
-	o, err := c.Exec(ctx, umountLimit, b.free[0], b.free[1:]...)
+	o, err := c.Exec(ctx, umountLimit, b.command[0], b.command[1:]...)
 	if err != nil && !b.own && !platform.Unknown(err) {
 		return Output{Result: platform.Result{ExitCode: NotInstalled}, Text: err.Error()}, nil
 	}
 	return o, err
 }
 
-// nameBlockers logs the blockers that are not the resource's own mounts.
-func nameBlockers(c *Call, list []blocker) {
+// logBlockers logs the blockers that are not the resource's own mounts.
+func logBlockers(c *Call, list []blocker) {
 	for _, b := range list {
 		if !b.own {
-			c.Errorf("%s is kept busy by %s; to free it: %s", c.Param("mountpoint"), b.what, strings.Join(b.free, " "))
+			c.Errorf("%s is kept busy by %s; to free it: %s", c.Param("mountpoint"), b.description, strings.Join(b.command, " "))
 		}
 	}
 }

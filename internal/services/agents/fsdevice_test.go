@@ -177,7 +177,7 @@ func TestFS_Spared(t *testing.T) {
 		if err := os.Symlink("/usr/bin/"+tc.program, filepath.Join(env.Root, "proc/7/exe")); err != nil {
 			t.Fatal(err)
 		}
-		if got := (&Call{Env: env.Env}).spared(User{Process: Process{PID: 7}, What: tc.what}); got != tc.want {
+		if got := (&Call{Env: env.Env}).isSpared(User{Process: Process{PID: 7}, What: tc.what}); got != tc.want {
 			t.Errorf("%s: spared is %v, want %v", tc.name, got, tc.want)
 		}
 	}

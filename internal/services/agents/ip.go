@@ -45,9 +45,9 @@ const (
 	// announceLimit bounds all of them together. Our choice: it is far more than they need, because
 	// they include the late check for a duplicate address, which a pause of the machine must not cancel.
 	announceLimit = time.Minute
-	// heldLimit is how long after its removal here an address is still ours: who
+	// recentRemovalLimit is how long after its removal here an address is still ours: who
 	// took it in so short a time is found by what follows the start.
-	heldLimit = time.Second
+	recentRemovalLimit = time.Second
 	// addressWait is how long a start waits for the interface or for its own address,
 	// which networkd, NetworkManager or DHCP may be setting up again, and linkWait for
 	// its link: about what two switches need to agree after a cable was plugged in.
@@ -59,8 +59,8 @@ const (
 	lossPause = 300 * time.Millisecond
 	// pingLimit bounds the local echo request; rgmanager's agent: ping -w 2.
 	pingLimit = 2 * time.Second
-	// announceWord is the action that repeats announcements.
-	announceWord = "announce"
+	// announceAction is the action that repeats announcements.
+	announceAction = "announce"
 )
 
 // IP is a virtual address. open gives the network, per call; the agent does
@@ -70,7 +70,7 @@ func IP(open func() (Net, error), kill Kill) *Agent {
 	return &Agent{
 		Type:  "ip",
 		Start: a.start, Stop: a.stop, Status: a.status, Validate: a.validate, Parallel: a.parallel,
-		More: []Named{{announceWord, a.announce}, {"verify-all", a.validate}},
+		More: []NamedAction{{announceAction, a.announce}, {"verify-all", a.validate}},
 		// Every wait is a timer of its own; the few programs have limits.
 		InProcess: always,
 	}
@@ -95,7 +95,7 @@ type removal struct {
 func (ip *ipAgent) justRemoved(a netip.Addr, link int, now time.Time) bool {
 	v, _ := ip.removed.LoadAndDelete(a)
 	r, ok := v.(removal)
-	return ok && r.link == link && now.Sub(r.at) <= heldLimit
+	return ok && r.link == link && now.Sub(r.at) <= recentRemovalLimit
 }
 
 // address is the parameter "address" taken apart, with "prefer_interface".
@@ -154,7 +154,7 @@ func parseAddress(c *Call) (address, error) {
 }
 
 // monitorLink reports whether the interface must have a link.
-func monitorLink(c *Call) bool { return !No(c.Param("monitor_link")) }
+func monitorLink(c *Call) bool { return !IsNo(c.Param("monitor_link")) }
 
 func (ip *ipAgent) validate(_ context.Context, c *Call) error {
 	if _, err := parseAddress(c); err != nil {
@@ -179,7 +179,7 @@ func (ip *ipAgent) start(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	net, have, state, err := ip.where(c, a)
+	net, have, state, err := ip.locate(c, a)
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (ip *ipAgent) start(ctx context.Context, c *Call) error {
 				a.family(), a.Addr)
 		}
 		c.Debugf("%s already configured", a.Text())
-		a.note(c, state.Link(have.Link))
+		a.recordLink(c, state.Link(have.Link))
 		return nil
 	}
 	state, l, p, err := awaitInterface(ctx, c, net, a)
@@ -208,7 +208,7 @@ func (ip *ipAgent) start(ctx context.Context, c *Call) error {
 		}
 	}
 	allowTakeover(c, state, l, a)
-	a.note(c, l)
+	a.recordLink(c, l)
 	if err := net.Add(l.Index, p); err != nil {
 		return err
 	}
@@ -219,11 +219,11 @@ func (ip *ipAgent) start(ctx context.Context, c *Call) error {
 
 // afterAdd makes a new address known. Nothing in it fails the start.
 func (ip *ipAgent) afterAdd(ctx context.Context, c *Call, net Net, l *platform.Link, a address, p netip.Prefix) {
-	c.warn(ip.tell(ctx, c, net, l, a, p))
+	c.warn(ip.announceAddress(ctx, c, net, l, a, p))
 	if c.Bool("update_source") {
 		c.warn(net.PreferSource(l.Index, p))
 	}
-	ip.rdisc(ctx, c, a)
+	ip.wakeRdisc(ctx, c, a)
 }
 
 // awaitInterface waits for an interface that fits an address, and for its link.
@@ -236,7 +236,7 @@ func awaitInterface(
 			var err error
 			n, err = net.State()
 			if err == nil {
-				l, p, err = choose(n, a, monitor)
+				l, p, err = chooseLink(n, a, monitor)
 			}
 			return err
 		}
@@ -251,11 +251,11 @@ func awaitInterface(
 	return n, l, p, err
 }
 
-func checkDuplicate(c *Call) bool { return Yes(cmp.Or(c.Param("check_duplicate"), "yes")) }
+func checkDuplicate(c *Call) bool { return IsYes(cmp.Or(c.Param("check_duplicate"), "yes")) }
 
-// tell announces the address, now and, without waiting for it, again.
-func (ip *ipAgent) tell(ctx context.Context, c *Call, net Net, l *platform.Link, a address, p netip.Prefix) error {
-	c.Debugf("Sending gratuitous ARP: %v %s brd ff:ff:ff:ff:ff:ff", a.Addr, hex(l.HW))
+// announceAddress announces the address, now and, without waiting for it, again.
+func (ip *ipAgent) announceAddress(ctx context.Context, c *Call, net Net, l *platform.Link, a address, p netip.Prefix) error {
+	c.Debugf("Sending gratuitous ARP: %v %s brd ff:ff:ff:ff:ff:ff", a.Addr, formatMAC(l.HW))
 	if err := net.Announce(l, a.Addr); err != nil {
 		return err
 	}
@@ -266,13 +266,13 @@ func (ip *ipAgent) tell(ctx context.Context, c *Call, net Net, l *platform.Link,
 		go func() {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceLimit)
 			defer cancel()
-			_ = repeat(ctx, c, net, l, p)
+			_ = repeatAnnouncements(ctx, c, net, l, p)
 		}()
 		return nil
 	}
 	// A process of its own goes on after this one has ended.
 	_, err := c.Env.Runner.Start(context.WithoutCancel(ctx), platform.Cmd{
-		Path: self, Args: []string{"ip.sh", announceWord}, Limit: announceLimit,
+		Path: selfProgram, Args: []string{"ip.sh", announceAction}, Limit: announceLimit,
 		Env: []string{"OCF_RESKEY_address=" + c.Param("address"),
 			"OCF_RESKEY_check_duplicate=" + c.Param("check_duplicate"),
 			"OCF_RESKEY_prefer_interface=" + l.Name, "OCF_RESOURCE_INSTANCE=" + c.Instance()},
@@ -283,11 +283,11 @@ func (ip *ipAgent) tell(ctx context.Context, c *Call, net Net, l *platform.Link,
 	return nil
 }
 
-// repeat is what follows a start that has ended already: the announcements until
+// repeatAnnouncements is what follows a start that has ended already: the announcements until
 // the count is full, and between them the longer part of the duplicate address
 // check. An owner who turns up in it keeps the address; the next check here
 // finds that it is gone.
-func repeat(ctx context.Context, c *Call, net Net, l *platform.Link, p netip.Prefix) error {
+func repeatAnnouncements(ctx context.Context, c *Call, net Net, l *platform.Link, p netip.Prefix) error {
 	for range announceCount - 1 {
 		owner := ""
 		var err error
@@ -324,15 +324,15 @@ func (ip *ipAgent) announce(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	net, have, state, err := ip.where(c, a)
+	net, have, state, err := ip.locate(c, a)
 	if err != nil || have == nil {
 		return err
 	}
-	return repeat(ctx, c, net, state.Link(have.Link), have.Prefix)
+	return repeatAnnouncements(ctx, c, net, state.Link(have.Link), have.Prefix)
 }
 
-// where finds the resource's address on this machine. have is nil if it is not there.
-func (ip *ipAgent) where(c *Call, a address) (net Net, have *platform.LinkAddr, state *platform.Network, err error) {
+// locate finds the resource's address on this machine. have is nil if it is not there.
+func (ip *ipAgent) locate(c *Call, a address) (net Net, have *platform.LinkAddr, state *platform.Network, err error) {
 	if net, err = ip.open(); err != nil {
 		return nil, nil, nil, err
 	}
@@ -342,7 +342,7 @@ func (ip *ipAgent) where(c *Call, a address) (net Net, have *platform.LinkAddr, 
 	return net, a.find(c, state), state, nil
 }
 
-func hex(hw []byte) string { return strings.ReplaceAll(fmt.Sprintf("% x", hw), " ", ":") }
+func formatMAC(hw []byte) string { return strings.ReplaceAll(fmt.Sprintf("% x", hw), " ", ":") }
 
 func (ip *ipAgent) stop(ctx context.Context, c *Call) error {
 	a, err := parseAddress(c)
@@ -353,7 +353,7 @@ func (ip *ipAgent) stop(ctx context.Context, c *Call) error {
 	if err != nil {
 		c.Warnf("%v; a stop does not wait", err)
 	}
-	net, _, state, err := ip.where(c, a)
+	net, _, state, err := ip.locate(c, a)
 	if err != nil {
 		return err
 	}
@@ -364,7 +364,7 @@ func (ip *ipAgent) stop(ctx context.Context, c *Call) error {
 	for _, have := range state.Addrs {
 		switch l := state.Link(have.Link); {
 		case have.Prefix.Addr() != a.Addr || l == nil:
-		case a.ours(c, state, have) || a.strayed(state, have):
+		case a.owns(c, state, have) || a.isMisplaced(state, have):
 			if err := ip.remove(c, net, l, a, have); err != nil {
 				return err
 			}
@@ -373,7 +373,7 @@ func (ip *ipAgent) stop(ctx context.Context, c *Call) error {
 			c.Noticef("%v stays on %s: %s does not use that interface", have.Prefix, l.Name, c.Instance())
 		}
 	}
-	if err := c.Env.FS.Remove(a.noteFile()); !isMissing(err) {
+	if err := c.Env.FS.Remove(a.recordFile()); !isMissing(err) {
 		c.warn(err)
 	}
 	if !removed {
@@ -411,16 +411,16 @@ func (ip *ipAgent) status(ctx context.Context, c *Call) error {
 		return err
 	}
 	c.Debugf("Checking %s, Level %d", a.Text(), c.Depth)
-	net, have, state, err := ip.where(c, a)
+	net, have, state, err := ip.locate(c, a)
 	lost := have == nil || !state.Link(have.Link).Up || monitorLink(c) && !state.HasLink(have.Link)
-	if err == nil && !c.Probe() && lost && c.Sleep(ctx, lossPause) == nil {
-		net, have, state, err = ip.where(c, a)
+	if err == nil && !c.IsProbe() && lost && c.Sleep(ctx, lossPause) == nil {
+		net, have, state, err = ip.locate(c, a)
 	}
 	if err != nil {
 		return err
 	}
 	if have == nil {
-		if !c.Probe() {
+		if !c.IsProbe() {
 			c.Warnf("%s is not configured", a.Text())
 		}
 		return Quiet(NotRunning)
@@ -454,7 +454,7 @@ func (ip *ipAgent) checkPresent(
 	}
 	if c.Dialect == InProcess {
 		ip.virtual.Store(a.Addr, true)
-		if err := ip.yield(c, net, state, have); err != nil {
+		if err := ip.reorderAddresses(c, net, state, have); err != nil {
 			return err
 		}
 	}
@@ -471,10 +471,10 @@ func (ip *ipAgent) checkPresent(
 	return nil
 }
 
-// yield puts virtual addresses behind the interface's own one. The kernel sends
+// reorderAddresses puts virtual addresses behind the interface's own one. The kernel sends
 // from the first address of a network: when an interface loses its own address
 // and gets it back, that is a virtual one.
-func (ip *ipAgent) yield(c *Call, net Net, state *platform.Network, have *platform.LinkAddr) error {
+func (ip *ipAgent) reorderAddresses(c *Call, net Net, state *platform.Network, have *platform.LinkAddr) error {
 	if have.Secondary || have.Prefix.Addr().Is6() || c.Bool("update_source") {
 		return nil // an IPv6 address is never preferred, see Net.Add
 	}
@@ -505,8 +505,8 @@ func (ip *ipAgent) yield(c *Call, net Net, state *platform.Network, have *platfo
 	return errors.Join(faults...)
 }
 
-// rdisc wakes the router discovery daemon, or starts it, where there is one.
-func (ip *ipAgent) rdisc(ctx context.Context, c *Call, a address) {
+// wakeRdisc wakes the router discovery daemon, or starts it, where there is one.
+func (ip *ipAgent) wakeRdisc(ctx context.Context, c *Call, a address) {
 	if c.Bool("disable_rdisc") || a.Is6() {
 		return
 	}
@@ -520,6 +520,6 @@ func (ip *ipAgent) rdisc(ctx context.Context, c *Call, a address) {
 		return
 	}
 	if o, err := c.Exec(ctx, QueryLimit, "rdisc", "-fs"); err != nil || !o.OK() {
-		c.Debugf("rdisc -fs: %v %s", err, o.Ended())
+		c.Debugf("rdisc -fs: %v %s", err, o.ExitText())
 	}
 }

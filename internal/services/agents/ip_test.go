@@ -83,8 +83,8 @@ func TestIP_RestartInPlace(t *testing.T) {
 	}{
 		{"the first start", 1, func() { run(ip.Start) }},
 		{"a restart", 0, func() { run(ip.Stop); run(ip.Start) }},
-		{"as late as is allowed", 0, func() { run(ip.Stop); env.Clock.Advance(heldLimit); run(ip.Start) }},
-		{"later", 1, func() { run(ip.Stop); env.Clock.Advance(heldLimit + 1); run(ip.Start) }},
+		{"as late as is allowed", 0, func() { run(ip.Stop); env.Clock.Advance(recentRemovalLimit); run(ip.Start) }},
+		{"later", 1, func() { run(ip.Stop); env.Clock.Advance(recentRemovalLimit + 1); run(ip.Start) }},
 		{"somebody else removed it", 1, func() { w.state.Addrs = w.state.Addrs[:1]; run(ip.Stop); run(ip.Start) }},
 		{"to another interface", 1, func() {
 			run(ip.Stop)
@@ -156,7 +156,7 @@ func TestIP_SilentWhenGone(t *testing.T) {
 				s.state.Addrs = []platform.LinkAddr{{Link: tc.on, Prefix: p}}
 			}
 			env := platformtest.NewEnv(t)
-			if err := repeat(t.Context(), &Call{Env: env.Env}, s, link, p); err != nil {
+			if err := repeatAnnouncements(t.Context(), &Call{Env: env.Env}, s, link, p); err != nil {
 				t.Fatal(err)
 			}
 			if s.said != tc.want {

@@ -14,19 +14,19 @@ import (
 
 // This file decides which interface an address belongs on (docs/adr/0054).
 
-// home is an interface that an address belongs on, with the prefix length that it has there.
-type home struct {
+// candidateLink is an interface that an address belongs on, with the prefix length that it has there.
+type candidateLink struct {
 	link *platform.Link
 	bits int
 }
 
-// homes lists the interfaces with the narrowest network that has the address, in the
+// candidateLinks lists the interfaces with the narrowest network that has the address, in the
 // kernel's order, whether they work or not: its clients are not in a wider network.
-func (a address) homes(n *platform.Network) (out []home) {
+func (a address) candidateLinks(n *platform.Network) (out []candidateLink) {
 	best := 0
 	for _, have := range n.Addrs {
 		bits := have.Prefix.Bits()
-		if len(out) > 0 && out[len(out)-1].link.Index == have.Link && out[len(out)-1].bits == bits || !a.within(have) {
+		if len(out) > 0 && out[len(out)-1].link.Index == have.Link && out[len(out)-1].bits == bits || !a.inNetworkOf(have) {
 			continue
 		}
 		l := n.Link(have.Link)
@@ -41,29 +41,29 @@ func (a address) homes(n *platform.Network) (out []home) {
 			best, out = rank, nil
 		}
 		if rank == best {
-			out = append(out, home{l, bits})
+			out = append(out, candidateLink{l, bits})
 		}
 	}
 	// Differs from rgmanager: an interface that is named needs no address of
 	// the network if the prefix length is stated.
 	for i := range n.Links {
 		if len(out) == 0 && n.Links[i].Name == a.prefer && a.bits >= 0 {
-			out = append(out, home{&n.Links[i], a.bits})
+			out = append(out, candidateLink{&n.Links[i], a.bits})
 		}
 	}
 	return out
 }
 
-// within reports whether the address is in the network of another one.
-func (a address) within(other platform.LinkAddr) bool {
+// inNetworkOf reports whether the address is in the network of another one.
+func (a address) inNetworkOf(other platform.LinkAddr) bool {
 	return other.Prefix.Addr() != a.Addr && other.Prefix.Contains(a.Addr)
 }
 
-// choose finds the interface for an address: the first of its homes that works. The error
+// chooseLink finds the interface for an address: the first of its homes that works. The error
 // says what was wrong with each that came close.
-func choose(n *platform.Network, a address, monitor bool) (*platform.Link, netip.Prefix, error) {
+func chooseLink(n *platform.Network, a address, monitor bool) (*platform.Link, netip.Prefix, error) {
 	var near []string
-	for _, h := range a.homes(n) {
+	for _, h := range a.candidateLinks(n) {
 		switch {
 		case !h.link.Up:
 			near = append(near, h.link.Name+": it is down")
@@ -75,7 +75,7 @@ func choose(n *platform.Network, a address, monitor bool) (*platform.Link, netip
 	}
 	for _, have := range n.Addrs {
 		switch l := n.Link(have.Link); {
-		case l == nil || !a.within(have):
+		case l == nil || !a.inNetworkOf(have):
 		case a.prefer != "" && l.Name != a.prefer:
 			near = append(near, l.Name+": prefer_interface is "+a.prefer)
 		case a.bits >= 0 && a.bits != have.Prefix.Bits():
@@ -92,29 +92,29 @@ func choose(n *platform.Network, a address, monitor bool) (*platform.Link, netip
 		a.Text(), strings.Join(slices.Compact(near), "; "))
 }
 
-// noteFile names, until the next boot, the interface that a start has put the address on.
-func (a address) noteFile() string { return pidRoot + "/addresses/" + a.Addr.String() }
+// recordFile names, until the next boot, the interface that a start has put the address on.
+func (a address) recordFile() string { return pidRoot + "/addresses/" + a.Addr.String() }
 
-// note writes that file. It is a symbolic link, because that is complete at once and waits for no disk.
-func (a address) note(c *Call, l *platform.Link) {
-	_ = c.Env.FS.Remove(a.noteFile()) // if this fails, so does the link
-	c.warn(cmp.Or(c.Env.FS.MkdirAll(path.Dir(a.noteFile()), 0o755), c.Env.FS.Symlink(l.Name, a.noteFile())))
+// recordLink writes that file. It is a symbolic link, because that is complete at once and waits for no disk.
+func (a address) recordLink(c *Call, l *platform.Link) {
+	_ = c.Env.FS.Remove(a.recordFile()) // if this fails, so does the link
+	c.warn(cmp.Or(c.Env.FS.MkdirAll(path.Dir(a.recordFile()), 0o755), c.Env.FS.Symlink(l.Name, a.recordFile())))
 }
 
-// ours reports whether an entry is the resource's. The same address may be somebody
+// owns reports whether an entry is the resource's. The same address may be somebody
 // else's on another interface: on lo for a load balancer, or in another VRF.
-func (a address) ours(c *Call, n *platform.Network, have platform.LinkAddr) bool {
+func (a address) owns(c *Call, n *platform.Network, have platform.LinkAddr) bool {
 	if have.Prefix.Addr() != a.Addr {
 		return false
 	}
-	l, homes := n.Link(have.Link), a.homes(n)
+	l, homes := n.Link(have.Link), a.candidateLinks(n)
 	switch {
 	case l == nil: // it went away between two listings
 		return false
-	case slices.ContainsFunc(homes, func(h home) bool { return h.link == l }):
+	case slices.ContainsFunc(homes, func(h candidateLink) bool { return h.link == l }):
 		return true
 	}
-	if name, _ := c.Env.FS.Readlink(a.noteFile()); name == l.Name { // the networks have changed since the start
+	if name, _ := c.Env.FS.Readlink(a.recordFile()); name == l.Name { // the networks have changed since the start
 		return a.prefer == "" || a.prefer == l.Name // else another resource has it, in another VRF
 	}
 	// Its interface may have lost its own address. Then a start could have made this entry.
@@ -125,18 +125,18 @@ func (a address) ours(c *Call, n *platform.Network, have platform.LinkAddr) bool
 // find returns the resource's entry, or nil.
 func (a address) find(c *Call, n *platform.Network) *platform.LinkAddr {
 	for i := range n.Addrs {
-		if n.Addrs[i].Prefix.Addr() == a.Addr && a.ours(c, n, n.Addrs[i]) {
+		if n.Addrs[i].Prefix.Addr() == a.Addr && a.owns(c, n, n.Addrs[i]) {
 			return &n.Addrs[i]
 		}
 	}
 	return nil
 }
 
-// strayed reports whether an entry is one that an older release has made in a wider network.
-func (a address) strayed(n *platform.Network, have platform.LinkAddr) bool {
+// isMisplaced reports whether an entry is one that an older release has made in a wider network.
+func (a address) isMisplaced(n *platform.Network, have platform.LinkAddr) bool {
 	return a.prefer == "" && a.bits < 0 && !n.Link(have.Link).Loopback &&
 		slices.ContainsFunc(n.Addrs, func(x platform.LinkAddr) bool {
-			return x.Link == have.Link && a.within(x) && x.Prefix.Bits() == have.Prefix.Bits()
+			return x.Link == have.Link && a.inNetworkOf(x) && x.Prefix.Bits() == have.Prefix.Bits()
 		})
 }
 
@@ -165,7 +165,7 @@ func Cards(files platform.FS, n *platform.Network, text, prefer string) (out []q
 	if err != nil {
 		return nil, nil
 	}
-	for _, h := range a.homes(n) {
+	for _, h := range a.candidateLinks(n) {
 		card, err := qeth.Find(files, n, h.link, a.Addr)
 		if err != nil {
 			return nil, err

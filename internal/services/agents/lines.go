@@ -21,12 +21,12 @@ type LineWriter struct {
 	// Dropped gets the lines over the limit in the place of Line. It may be nil.
 	Dropped func(string)
 
-	mu      sync.Mutex
-	part    []byte
-	long    bool
-	lines   int
-	dropped int
-	closed  bool
+	mu        sync.Mutex
+	partial   []byte
+	truncated bool
+	lines     int
+	dropped   int
+	closed    bool
 }
 
 // Write takes the bytes in. It never fails.
@@ -40,10 +40,10 @@ func (w *LineWriter) Write(p []byte) (int, error) {
 		switch {
 		case b == '\n':
 			w.flush()
-		case len(w.part) < lineBytes:
-			w.part = append(w.part, b)
+		case len(w.partial) < lineBytes:
+			w.partial = append(w.partial, b)
 		default:
-			w.long = true
+			w.truncated = true
 		}
 	}
 	return len(p), nil
@@ -62,11 +62,11 @@ func (w *LineWriter) Close() (dropped int) {
 }
 
 func (w *LineWriter) flush() {
-	text := strings.TrimSpace(strings.Map(printable, string(w.part)))
-	if w.long {
+	text := strings.TrimSpace(strings.Map(printable, string(w.partial)))
+	if w.truncated {
 		text += " ..."
 	}
-	w.part, w.long = w.part[:0], false
+	w.partial, w.truncated = w.partial[:0], false
 	if text == "" {
 		return
 	}

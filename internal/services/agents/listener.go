@@ -10,14 +10,14 @@ import (
 	"strings"
 )
 
-// listening waits until the server listens at all addresses; port 0 is any.
-func (s *server) listening(ctx context.Context, c *Call, want []netip.AddrPort) error {
+// awaitListening waits until the server listens at all addresses; port 0 is any.
+func (s *server) awaitListening(ctx context.Context, c *Call, want []netip.AddrPort) error {
 	if len(want) == 0 {
 		return nil
 	}
-	pid, _ := s.look(c)
+	pid, _ := s.readPID(c)
 	var missing []netip.AddrPort
-	if c.Poll(ctx, pollInterval, lastWait, func() bool {
+	if c.Poll(ctx, pollInterval, signalWait, func() bool {
 		missing = nil
 		for _, at := range want {
 			if !hasListener(c, pid, at) {

@@ -41,23 +41,23 @@ func (c *Call) warn(err error) {
 	}
 }
 
-// absentf logs that something is not running. That is an error in a status check, but
+// logNotRunning logs that something is not running. That is an error in a status check, but
 // not in a start or a probe, which only want to know.
-func (c *Call) absentf(format string, args ...any) {
-	if c.checking() && !c.Probe() {
+func (c *Call) logNotRunning(format string, args ...any) {
+	if c.isStatusCheck() && !c.IsProbe() {
 		c.Errorf(format, args...)
 	} else {
 		c.Debugf(format, args...)
 	}
 }
 
-// failure logs the error of an action. In a probe, a resource that is not running is
+// logFailure logs the error of an action. In a probe, a resource that is not running is
 // not a fault.
-func (c *Call) failure(err error) {
+func (c *Call) logFailure(err error) {
 	var e *Error
 	switch ok := errors.As(err, &e); {
 	case ok && e.Err == nil: // Quiet
-	case ok && c.Probe() && (e.Code == NotRunning || e.Code == NotInstalled):
+	case ok && c.IsProbe() && (e.Code == NotRunning || e.Code == NotInstalled):
 		c.Debugf("%v", err)
 	default:
 		c.Errorf("%v", err)
@@ -68,7 +68,7 @@ func (c *Call) logf(level slog.Level, format string, args ...any) {
 	// An error that is logged and not returned may be a reason for doubt, too.
 	for _, a := range args {
 		if err, ok := a.(error); ok {
-			_ = c.doubt.note(err)
+			_ = c.uncertainty.record(err)
 		}
 	}
 	// One line each, whatever a program printed, and no password of its options.
@@ -82,12 +82,12 @@ func (c *Call) logf(level slog.Level, format string, args ...any) {
 		// As rgmanager's shell agents: to the log in the daemon's name, and
 		// on standard output with the level in front.
 		if c.Env.Getenv(LogVariable) != "parent" {
-			c.send("rgmanager", level, "["+c.Type+"] "+text)
+			c.sendToLog("rgmanager", level, "["+c.Type+"] "+text)
 		}
 		io.WriteString(c.Env.Stdout, "<"+platform.LevelName(level)+"> "+text+"\n")
 	case OCF:
 		// Pacemaker logs standard error; it wants no debug text there.
-		c.send(c.Type+"("+c.Name+")", level, text)
+		c.sendToLog(c.Type+"("+c.Name+")", level, text)
 		if level > slog.LevelDebug {
 			io.WriteString(c.Env.Stderr,
 				strings.ToUpper(platform.LevelName(level))+": "+c.Type+"("+c.Name+"): "+text+"\n")
@@ -96,11 +96,11 @@ func (c *Call) logf(level slog.Level, format string, args ...any) {
 			io.WriteString(c.Env.Stderr, ExitReason+text+"\n") // pcs status shows the last one
 		}
 	default:
-		c.send("rgmanager", level, "["+c.Type+"] "+text)
+		c.sendToLog("rgmanager", level, "["+c.Type+"] "+text)
 	}
 }
 
-func (c *Call) send(tag string, level slog.Level, text string) {
+func (c *Call) sendToLog(tag string, level slog.Level, text string) {
 	log := c.Env.Log
 	if log == nil || !log.Enabled(context.Background(), level) {
 		return

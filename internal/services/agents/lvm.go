@@ -60,12 +60,12 @@ func (v volume) active() bool { return v.attr[4] != '-' }
 // needed reports whether the volume must be active for a service. Pools and snapshots
 // follow the volumes that use them, and LVM itself skips some volumes.
 func (v volume) needed() bool {
-	return !v.snapshot && !strings.Contains("tdsS", v.attr[:1]) && !slices.Contains(list(v.layout), "pool") &&
+	return !v.snapshot && !strings.Contains("tdsS", v.attr[:1]) && !slices.Contains(splitList(v.layout), "pool") &&
 		v.attr[9] != 'k'
 }
 
-// single reports whether the group has nothing but the resource, with its pools and snapshots.
-func (g *volumeGroup) single() bool {
+// hasOnlyResource reports whether the group has nothing but the resource, with its pools and snapshots.
+func (g *volumeGroup) hasOnlyResource() bool {
 	return !g.shared && !g.clustered && !slices.ContainsFunc(g.others, volume.needed)
 }
 
@@ -100,8 +100,8 @@ func (l lvmAgent) name(c *Call) string {
 	return c.Param("vg_name")
 }
 
-// change is the program that changes the resource.
-func (l lvmAgent) change(c *Call) string {
+// changeProgram is the program that changes the resource.
+func (l lvmAgent) changeProgram(c *Call) string {
 	if c.Param("lv_name") != "" {
 		return "lvchange"
 	}
@@ -119,7 +119,7 @@ func (l lvmAgent) report(
 		return nil, err
 	}
 	if !o.OK() {
-		return nil, Fail(NotInstalled, "HA LVM:  Unable to find volume group %q: %s", vg, o.Last())
+		return nil, Fail(NotInstalled, "HA LVM:  Unable to find volume group %q: %s", vg, o.LastLine())
 	}
 	var rows [][]string
 	for line := range strings.Lines(o.Stdout) {
@@ -130,8 +130,8 @@ func (l lvmAgent) report(
 	return rows, nil
 }
 
-// look asks LVM about the group. A group or volume that is not there is NotInstalled.
-func (l lvmAgent) look(ctx context.Context, c *Call) (*volumeGroup, error) {
+// readGroup asks LVM about the group. A group or volume that is not there is NotInstalled.
+func (l lvmAgent) readGroup(ctx context.Context, c *Call) (*volumeGroup, error) {
 	rows, err := l.report(ctx, c, "vgs", []string{"vg_attr", "vg_tags", "lock_type", "systemid"})
 	if err != nil {
 		return nil, err
@@ -146,7 +146,7 @@ func (l lvmAgent) look(ctx context.Context, c *Call) (*volumeGroup, error) {
 		partial:  attr[3] == 'p',
 		systemID: rows[0][3],
 	}
-	for _, t := range list(tags) {
+	for _, t := range splitList(tags) {
 		if strings.HasPrefix(t, pairPrefix) {
 			g.pairs = append(g.pairs, t)
 		} else {
@@ -154,13 +154,13 @@ func (l lvmAgent) look(ctx context.Context, c *Call) (*volumeGroup, error) {
 		}
 	}
 	if c.Param("lv_name") != "" {
-		err = l.lookInside(ctx, c, g)
+		err = l.readVolumes(ctx, c, g)
 	}
 	return g, err
 }
 
-// lookInside adds the logical volumes to g, unless it has them.
-func (l lvmAgent) lookInside(ctx context.Context, c *Call, g *volumeGroup) error {
+// readVolumes adds the logical volumes to g, unless it has them.
+func (l lvmAgent) readVolumes(ctx context.Context, c *Call, g *volumeGroup) error {
 	if g.listed {
 		return nil
 	}
@@ -179,7 +179,7 @@ func (l lvmAgent) lookInside(ctx context.Context, c *Call, g *volumeGroup) error
 		case lv == "":
 			g.volumes = append(g.volumes, v)
 		case lv == v.name:
-			g.volumes, g.tags = append(g.volumes, v), list(f[2])
+			g.volumes, g.tags = append(g.volumes, v), splitList(f[2])
 		default:
 			g.others = append(g.others, v)
 		}
@@ -197,18 +197,18 @@ func lastLine(s string) string {
 	return s[strings.LastIndexByte(s, '\n')+1:]
 }
 
-func list(s string) []string {
+func splitList(s string) []string {
 	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' })
 }
 
-// wanted returns the names of the volumes that the service needs.
-func (l lvmAgent) wanted(c *Call, g *volumeGroup) []string {
+// neededVolumes returns the names of the volumes that the service needs.
+func (l lvmAgent) neededVolumes(c *Call, g *volumeGroup) []string {
 	return volumeNames(g.volumes, func(v volume) bool { return v.needed() || c.Param("lv_name") != "" })
 }
 
-func (l lvmAgent) allActive(c *Call, g *volumeGroup) error {
+func (l lvmAgent) checkAllActive(c *Call, g *volumeGroup) error {
 	active := volumeNames(g.volumes, volume.active)
-	for _, name := range l.wanted(c, g) {
+	for _, name := range l.neededVolumes(c, g) {
 		if !slices.Contains(active, name) {
 			return Fail(Generic, "HA LVM:  Logical volume %s/%s is not active", c.Param("vg_name"), name)
 		}
@@ -218,15 +218,15 @@ func (l lvmAgent) allActive(c *Call, g *volumeGroup) error {
 
 // Names of hidden volumes: lvm(8), "Valid names".
 var (
-	// spare matches those that a group can do without, if enough others are left.
-	spare = regexp.MustCompile(`_(rimage|rmeta|mimage|mlog|pmspare)`)
+	// redundantName matches those that a group can do without, if enough others are left.
+	redundantName = regexp.MustCompile(`_(rimage|rmeta|mimage|mlog|pmspare)`)
 	// legName has the name of a mirror or RAID volume, and the number of one of its legs.
 	legName = regexp.MustCompile(`^\[(.+)_(?:rimage|rmeta|mimage)_(\d+)\]$`)
 )
 
-// survives reports whether a volume with a missing disk still has all its data, lvmraid(7).
+// keepsData reports whether a volume with a missing disk still has all its data, lvmraid(7).
 // missing says for each of its legs whether that lacks a disk.
-func survives(segtype string, missing map[int]bool) bool {
+func keepsData(segtype string, missing map[int]bool) bool {
 	lost, pair := 0, false
 	for leg := range missing {
 		if missing[leg] {
@@ -249,14 +249,14 @@ func survives(segtype string, missing map[int]bool) bool {
 	return true // pools and caches: their hidden volumes tell
 }
 
-// whole fails if this node lacks a disk with data of which there is no other copy.
-func (l lvmAgent) whole(ctx context.Context, c *Call, g *volumeGroup) error {
+// checkDisks fails if this node lacks a disk with data of which there is no other copy.
+func (l lvmAgent) checkDisks(ctx context.Context, c *Call, g *volumeGroup) error {
 	if !g.partial {
 		return nil
 	}
 	rows, err := l.report(ctx, c, "lvs", []string{"lv_name", "segtype", "lv_health_status"}, "-a")
 	for _, f := range rows {
-		if f[2] != "partial" || spare.MatchString(f[0]) {
+		if f[2] != "partial" || redundantName.MatchString(f[0]) {
 			continue
 		}
 		name, missing := strings.Trim(f[0], "[]"), map[int]bool{}
@@ -266,7 +266,7 @@ func (l lvmAgent) whole(ctx context.Context, c *Call, g *volumeGroup) error {
 				missing[leg] = missing[leg] || hidden[2] == "partial"
 			}
 		}
-		if !survives(f[1], missing) {
+		if !keepsData(f[1], missing) {
 			return Fail(Generic, "HA LVM:  A disk of %s/%s is missing on this node", c.Param("vg_name"), name)
 		}
 	}
@@ -277,9 +277,9 @@ func (l lvmAgent) start(ctx context.Context, c *Call) error {
 	var g *volumeGroup
 	err := c.Await(ctx, deviceWait, func() (err error) {
 		// LVM writes down which disks it misses. A claim would keep them from other nodes, too.
-		g, err = l.look(ctx, c)
+		g, err = l.readGroup(ctx, c)
 		if err == nil && !g.shared && !g.clustered {
-			err = l.whole(ctx, c, g)
+			err = l.checkDisks(ctx, c, g)
 		}
 		return err
 	})
@@ -291,10 +291,10 @@ func (l lvmAgent) start(ctx context.Context, c *Call) error {
 	switch {
 	case g.shared:
 		// lvmlockd(8): start the lock space, then activate exclusively.
-		if err := c.Must(ctx, ActionLimit, "vgchange", "--lockstart", vg); err != nil {
+		if err := c.ExecChecked(ctx, ActionLimit, "vgchange", "--lockstart", vg); err != nil {
 			return err
 		}
-		return c.Must(ctx, ActionLimit, l.change(c), "-aey", what)
+		return c.ExecChecked(ctx, ActionLimit, l.changeProgram(c), "-aey", what)
 	case g.clustered:
 		if o, err := c.Exec(ctx, QueryLimit, "clvmd", "-V"); err != nil || !o.OK() {
 			return Fail(Generic,
@@ -302,73 +302,73 @@ func (l lvmAgent) start(ctx context.Context, c *Call) error {
 					"vgchange --lock-type dlm %s",
 				vg, vg)
 		}
-		return c.Must(ctx, ActionLimit, l.change(c), "-aey", what)
+		return c.ExecChecked(ctx, ActionLimit, l.changeProgram(c), "-aey", what)
 	}
 	if err := l.claim(ctx, c, g); err != nil {
 		return err
 	}
-	if err := l.noteClaim(c, g); err != nil {
+	if err := l.recordClaim(c, g); err != nil {
 		return err
 	}
-	if err := l.alter(ctx, c, g, nil, l.change(c), "-ay", what); err != nil {
+	if err := l.runOrRepair(ctx, c, g, nil, l.changeProgram(c), "-ay", what); err != nil {
 		return Fail(Generic, "HA LVM:  Failed to activate %s: %w", what, err)
 	}
-	if len(l.mapped(c)) > 0 {
+	if len(l.mappedVolumes(c)) > 0 {
 		return nil
 	}
 	// LVM reports success if lvm.conf lets it activate nothing.
-	g, err = l.look(ctx, c)
+	g, err = l.readGroup(ctx, c)
 	if err == nil {
-		err = l.lookInside(ctx, c, g)
+		err = l.readVolumes(ctx, c, g)
 	}
 	if err != nil {
 		return err
 	}
-	return l.allActive(c, g)
+	return l.checkAllActive(c, g)
 }
 
-// alter runs a program that may refuse a group with a missing disk. If it does, the mirrors
+// runOrRepair runs a program that may refuse a group with a missing disk. If it does, the mirrors
 // give up their legs on that disk, and it runs again. whole has made sure that no data is lost.
-func (l lvmAgent) alter(
+func (l lvmAgent) runOrRepair(
 	ctx context.Context, c *Call, g *volumeGroup, options []string, program string, args ...string,
 ) error {
 	args = slices.Concat(options, args)
-	err := c.Must(ctx, ActionLimit, program, args...)
+	err := c.ExecChecked(ctx, ActionLimit, program, args...)
 	if err == nil || !g.partial {
 		return err
 	}
 	c.Warnf("%v; removing the missing disks from the mirrors of %s", err, c.Param("vg_name"))
 	reduce := slices.Concat(options, []string{"--removemissing", "--mirrorsonly", "--force", c.Param("vg_name")})
-	c.warn(c.Must(ctx, ActionLimit, "vgreduce", reduce...))
-	return c.Must(ctx, ActionLimit, program, args...)
+	c.warn(c.ExecChecked(ctx, ActionLimit, "vgreduce", reduce...))
+	return c.ExecChecked(ctx, ActionLimit, program, args...)
 }
 
 func claimedFile(c *Call) string { return claimedDir + c.Param("vg_name") + ":" + c.Param("lv_name") }
 
-// noteClaim writes the resource's file in claimedDir, if it is to have one.
-func (l lvmAgent) noteClaim(c *Call, g *volumeGroup) error {
-	if c.Param("lv_name") == "" || !g.single() {
+// recordClaim writes the resource's file in claimedDir, if it is to have one.
+func (l lvmAgent) recordClaim(c *Call, g *volumeGroup) error {
+	if c.Param("lv_name") == "" || !g.hasOnlyResource() {
 		return nil
 	}
 	return c.write(claimedFile(c), "", 0o644)
 }
 
-// target is what a stop deactivates, and the program that does it.
-func (l lvmAgent) target(c *Call) (program, what string) {
+// stopTarget is what a stop deactivates, and the program that does it.
+func (l lvmAgent) stopTarget(c *Call) (program, what string) {
 	if c.exists(claimedFile(c)) {
 		return "vgchange", c.Param("vg_name")
 	}
-	return l.change(c), l.name(c)
+	return l.changeProgram(c), l.name(c)
 }
 
-// mapped lists the active volumes of the resource by the kernel's own names. In
+// mappedVolumes lists the active volumes of the resource by the kernel's own names. In
 // those a hyphen of a group or volume is doubled.
-func (l lvmAgent) mapped(c *Call) []string {
+func (l lvmAgent) mappedVolumes(c *Call) []string {
 	entries, err := c.Env.FS.ReadDir("/sys/class/block")
 	if err != nil {
 		return nil
 	}
-	_, what := l.target(c)
+	_, what := l.stopTarget(c)
 	group, volume, _ := strings.Cut(strings.ReplaceAll(what, "-", "--"), "/")
 	var out []string
 	for _, e := range entries {
@@ -389,39 +389,39 @@ func (l lvmAgent) mapped(c *Call) []string {
 // are gone or its configuration is broken. why is the reason for the log if some stay.
 func (l lvmAgent) unmap(ctx context.Context, c *Call, why string) error {
 	if c.Poll(ctx, lvmPause, lvmRetries*lvmPause, func() bool {
-		for _, name := range l.mapped(c) { // those that others use go in the next round
+		for _, name := range l.mappedVolumes(c) { // those that others use go in the next round
 			if o, err := c.Exec(ctx, ActionLimit, "dmsetup", "remove", name); err != nil || !o.OK() {
-				c.Debugf("dmsetup remove %s: %s (%v)", name, o.Last(), err)
+				c.Debugf("dmsetup remove %s: %s (%v)", name, o.LastLine(), err)
 			}
 		}
-		return len(l.mapped(c)) == 0
+		return len(l.mappedVolumes(c)) == 0
 	}) {
 		return nil
 	}
-	left := l.mapped(c)
+	left := l.mappedVolumes(c)
 	for _, name := range left {
-		l.inTheWay(c, "/dev/mapper/"+name)
+		l.logUsers(c, "/dev/mapper/"+name)
 	}
-	return l.giveUp(ctx, c, left, why)
+	return l.failStop(ctx, c, left, why)
 }
 
-// inTheWay says who uses a volume.
-func (l lvmAgent) inTheWay(c *Call, volume string) {
-	device := c.real(volume)
-	v := viewer{Machine: l.Machine, copies: true, device: c.deviceNumber(device), node: device,
-		ours: func(x *Mount, _ bool) bool { return c.sameDevice(x, device) }}
+// logUsers says who uses a volume.
+func (l lvmAgent) logUsers(c *Call, volume string) {
+	device := c.realPath(volume)
+	v := userFinder{Machine: l.Machine, includeCopies: true, deviceNumber: c.deviceNumber(device), deviceFile: device,
+		matches: func(x *Mount, _ bool) bool { return c.sameDevice(x, device) }}
 	if mounts, err := Mounts(c); err == nil {
 		for i := range mounts {
-			if v.ours(&mounts[i], false) {
+			if v.matches(&mounts[i], false) {
 				c.Errorf("%s is mounted on %s", volume, mounts[i].Point)
 			}
 		}
 	}
-	v.report(c, volume)
+	v.logUsers(c, volume)
 }
 
-// giveUp is the end of a stop that did not work.
-func (l lvmAgent) giveUp(ctx context.Context, c *Call, active []string, why string) error {
+// failStop is the end of a stop that did not work.
+func (l lvmAgent) failStop(ctx context.Context, c *Call, active []string, why string) error {
 	c.Errorf("HA LVM:  Unable to deactivate %s: %s are active: %s", l.name(c), strings.Join(active, ", "), why)
 	if c.Bool("self_fence") {
 		l.selfFence(ctx, c, "Unable to deactivate "+l.name(c)+" - REBOOTING")
@@ -431,13 +431,13 @@ func (l lvmAgent) giveUp(ctx context.Context, c *Call, active []string, why stri
 
 // deactivate lets LVM deactivate the resource, if anything of it is active.
 func (l lvmAgent) deactivate(ctx context.Context, c *Call, g *volumeGroup) (err error) {
-	seen := len(l.mapped(c)) > 0 // if so, the kernel will also tell when they are gone
+	seen := len(l.mappedVolumes(c)) > 0 // if so, the kernel will also tell when they are gone
 	if !seen {
-		if err := l.lookInside(ctx, c, g); err != nil || !slices.ContainsFunc(g.volumes, volume.active) {
+		if err := l.readVolumes(ctx, c, g); err != nil || !slices.ContainsFunc(g.volumes, volume.active) {
 			return err
 		}
 	}
-	program, what := l.target(c)
+	program, what := l.stopTarget(c)
 	off := "-an"
 	if g.clustered {
 		off = "-aln"
@@ -451,9 +451,9 @@ func (l lvmAgent) deactivate(ctx context.Context, c *Call, g *volumeGroup) (err 
 	if err != nil || seen && last.OK() {
 		return err
 	}
-	g, err = l.look(ctx, c)
+	g, err = l.readGroup(ctx, c)
 	if err == nil {
-		err = l.lookInside(ctx, c, g)
+		err = l.readVolumes(ctx, c, g)
 	}
 	if err != nil {
 		return err
@@ -463,9 +463,9 @@ func (l lvmAgent) deactivate(ctx context.Context, c *Call, g *volumeGroup) (err 
 		return nil
 	}
 	for _, name := range active {
-		l.inTheWay(c, "/dev/"+c.Param("vg_name")+"/"+name)
+		l.logUsers(c, "/dev/"+c.Param("vg_name")+"/"+name)
 	}
-	return l.giveUp(ctx, c, active, last.Last())
+	return l.failStop(ctx, c, active, last.LastLine())
 }
 
 func (l lvmAgent) stop(ctx context.Context, c *Call) error {
@@ -476,9 +476,9 @@ func (l lvmAgent) stop(ctx context.Context, c *Call) error {
 	if err != nil {
 		return neverStarted(c, err)
 	}
-	g, err := l.look(ctx, c)
+	g, err := l.readGroup(ctx, c)
 	if err == nil {
-		c.warn(l.noteClaim(c, g)) // a person or the boot may have activated it
+		c.warn(l.recordClaim(c, g)) // a person or the boot may have activated it
 		err = l.deactivate(ctx, c, g)
 	}
 	why := "LVM has left them"
@@ -495,10 +495,10 @@ func (l lvmAgent) stop(ctx context.Context, c *Call) error {
 	}
 	if err != nil {
 		c.Infof("%v; no volume of it is active", err)
-		c.leaveWord(ctx)
+		c.setStoppedAttribute(ctx)
 	} else if err := l.release(ctx, c, g); err != nil {
 		c.Warnf("%v; %s keeps the mark of this node", err, l.name(c))
-		c.leaveWord(ctx)
+		c.setStoppedAttribute(ctx)
 	}
 	return nil
 }
@@ -509,11 +509,11 @@ func (l lvmAgent) status(ctx context.Context, c *Call) error {
 		return err
 	}
 	c.Noticef("Getting status")
-	g, err := l.look(ctx, c)
+	g, err := l.readGroup(ctx, c)
 	if err == nil {
-		err = l.lookInside(ctx, c, g)
+		err = l.readVolumes(ctx, c, g)
 	}
-	active := len(l.mapped(c)) > 0
+	active := len(l.mappedVolumes(c)) > 0
 	switch {
 	case Code(err) == NotInstalled && active:
 		return Fail(Generic, "%w; the kernel still has its volumes", errors.Unwrap(err))
@@ -525,22 +525,22 @@ func (l lvmAgent) status(ctx context.Context, c *Call) error {
 		return nil
 	}
 	active = active || slices.ContainsFunc(g.volumes, volume.active) ||
-		g.single() && slices.ContainsFunc(g.others, volume.active)
-	if !active && len(l.wanted(c, g)) > 0 {
+		g.hasOnlyResource() && slices.ContainsFunc(g.others, volume.active)
+	if !active && len(l.neededVolumes(c, g)) > 0 {
 		return Fail(NotRunning, "HA LVM:  %s is not active", l.name(c))
 	}
 	if !g.shared {
-		if err := l.stillOurs(ctx, c, g, active); err != nil {
+		if err := l.checkOwnership(ctx, c, g, active); err != nil {
 			return err
 		}
-		if err := l.whole(ctx, c, g); err != nil {
+		if err := l.checkDisks(ctx, c, g); err != nil {
 			return Fail(Generic, "%w", err)
 		}
 	}
-	if err := l.allActive(c, g); err != nil {
+	if err := l.checkAllActive(c, g); err != nil {
 		return err
 	}
-	for _, name := range l.wanted(c, g) {
+	for _, name := range l.neededVolumes(c, g) {
 		if _, err := c.Env.FS.Stat("/dev/" + c.Param("vg_name") + "/" + name); err != nil {
 			return Fail(Generic, "HA LVM:  %s is active, but %w", name, err)
 		}

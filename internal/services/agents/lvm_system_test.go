@@ -43,7 +43,7 @@ func TestLVM_Device(t *testing.T) {
 	machine.Manager = func(platform.Env) *unixhttp.Client {
 		return &unixhttp.Client{Dial: func(context.Context) (net.Conn, error) { return nil, os.ErrNotExist }}
 	}
-	machine.Here = func(context.Context, platform.Env, string) bool { return false }
+	machine.IsLocalHost = func(context.Context, platform.Env, string) bool { return false }
 	env.Env.Runner = withEnv{env.Env.Runner, "LVM_SYSTEM_DIR=" + conf}
 	for _, step := range []struct {
 		action string
@@ -109,7 +109,7 @@ func TestLVM_Device(t *testing.T) {
 		}
 	}
 	for _, step := range []struct{ id, action, want string }{
-		{"one", "start", "one active"}, {"one", "stop", nobody}, {"two", "start", "two active"},
+		{"one", "start", "one active"}, {"one", "stop", stoppedSystemID}, {"two", "start", "two active"},
 	} {
 		configure(step.id)
 		status := do(t, env, LVM(machine), RGManager, step.action, 0, "vg_name=haoboxvg", "lv_name=lv")

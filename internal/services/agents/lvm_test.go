@@ -121,9 +121,9 @@ func (m *lvmMachine) change(args []string, line string) bool {
 			}
 			m.id = args[i+1]
 		case "--addtag":
-			*tags = strings.Join(slices.Compact(append(list(*tags), args[i+1])), ",")
+			*tags = strings.Join(slices.Compact(append(splitList(*tags), args[i+1])), ",")
 		case "--deltag":
-			*tags = strings.Join(slices.DeleteFunc(list(*tags), func(t string) bool { return t == args[i+1] }), ",")
+			*tags = strings.Join(slices.DeleteFunc(splitList(*tags), func(t string) bool { return t == args[i+1] }), ",")
 		}
 	}
 	return true
@@ -153,8 +153,8 @@ func (m *lvmMachine) install(t *testing.T, asks *cmdtest.Node) Machine {
 	}
 	dial := func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "unix", socket) }
 	return Machine{
-		Manager: func(platform.Env) *unixhttp.Client { return &unixhttp.Client{Dial: dial} },
-		Here:    func(_ context.Context, _ platform.Env, name string) bool { return name == "cnode2" },
+		Manager:     func(platform.Env) *unixhttp.Client { return &unixhttp.Client{Dial: dial} },
+		IsLocalHost: func(_ context.Context, _ platform.Env, name string) bool { return name == "cnode2" },
 	}
 }
 
@@ -245,7 +245,7 @@ func TestLVM_Ownership(t *testing.T) {
 			asks: members, do: "start",
 			want: Generic, after: "|cnode3|"},
 		{name: "ID: a stopped group is nobody's", m: lvmMachine{id: "two", local: "two", active: true}, do: "stop",
-			after: nobody + "||"},
+			after: stoppedSystemID + "||"},
 		{name: "ID: a move runs seven programs", m: lvmMachine{id: "two", local: "two", tags: pair, active: true},
 			do:    "stop start",
 			after: "two|" + pair + "| active", call: "^vgs vgchange vgchange vgs lvm vgchange vgchange$"},
@@ -261,18 +261,18 @@ func TestLVM_Ownership(t *testing.T) {
 			asks: members,
 			do:   "stop start", want: Generic, after: "two|haobox:two=cnode3|"},
 		{name: "ID: its tag names the last node only",
-			m: lvmMachine{id: nobody, local: "two", tags: "haobox:two=cnode3"}, do: "start",
+			m: lvmMachine{id: stoppedSystemID, local: "two", tags: "haobox:two=cnode3"}, do: "start",
 			after: "two|" + pair + "| active"},
 		{name: "ID: an unknown one is no dead node", m: lvmMachine{id: "one", local: "two"}, asks: members,
 			do:   "stop start",
 			want: Generic, after: "one||"},
-		{name: "ID: this node has none", m: lvmMachine{id: nobody}, do: "start", want: Generic, after: nobody + "||"},
-		{name: "ID: an old LVM would activate it at boot", m: lvmMachine{id: nobody, local: "two", old: true},
+		{name: "ID: this node has none", m: lvmMachine{id: stoppedSystemID}, do: "start", want: Generic, after: stoppedSystemID + "||"},
+		{name: "ID: an old LVM would activate it at boot", m: lvmMachine{id: stoppedSystemID, local: "two", old: true},
 			do:   "start",
-			want: Generic, after: nobody + "||"},
+			want: Generic, after: stoppedSystemID + "||"},
 		{name: "ID: unless lvm.conf forbids that", do: "start", after: "two|" + pair + "| active",
 			m: lvmMachine{
-				id: nobody, local: "two", old: true, lists: map[string]string{"auto_activation_volume_list": "[]"},
+				id: stoppedSystemID, local: "two", old: true, lists: map[string]string{"auto_activation_volume_list": "[]"},
 			}},
 		{name: "ID: lvm.conf lets nothing be activated",
 			m: lvmMachine{id: "two", local: "two", tags: pair, filtered: true}, do: "start",
@@ -307,7 +307,7 @@ func TestLVM_Ownership(t *testing.T) {
 			after: "||", call: "vgchange -an vg\nlvchange --deltag cnode2 vg/lv"},
 		{name: "lv_name: also if somebody else has activated them",
 			m:      lvmMachine{id: "two", local: "two", active: true, more: thin},
-			params: "lv_name=lv", do: "stop", after: nobody + "||", call: "vgchange -an vg\n"},
+			params: "lv_name=lv", do: "stop", after: stoppedSystemID + "||", call: "vgchange -an vg\n"},
 		{name: "lv_name: an active pool is not stopped",
 			m:      lvmMachine{lvTags: "cnode2", more: "  pool|twi-a-tz--||thin,pool\n"},
 			params: "lv_name=lv", do: "status", want: Generic, after: "||cnode2"},
@@ -332,7 +332,7 @@ func TestLVM_Ownership(t *testing.T) {
 		{name: "a mirror gives up a leg", m: lvmMachine{attr: partial, lists: listed, hidden: mirror}, do: "start",
 			after: "|cnode2| active",
 			call:  "vgreduce --removemissing --mirrorsonly --force vg"},
-		{name: "also for a new system ID", m: lvmMachine{attr: partial, id: nobody, local: "two", hidden: mirror},
+		{name: "also for a new system ID", m: lvmMachine{attr: partial, id: stoppedSystemID, local: "two", hidden: mirror},
 			do:    "start",
 			after: "two|" + pair + "| active",
 			call:  `vgreduce --config local/extra_system_ids=["haobox-stopped"] --removemissing`},
@@ -414,7 +414,7 @@ func TestLVM_MissingLegs(t *testing.T) {
 		{"raid10", ".xx.", OK}, {"raid10", "..xx", Generic}, {"raid0_meta", ".x", Generic},
 	} {
 		m := lvmMachine{
-			attr: "wz-pn-", id: nobody, local: "two",
+			attr: "wz-pn-", id: stoppedSystemID, local: "two",
 			hidden: "  lv|" + tc.segtype + "|partial\n  [other_rimage_9]|linear|\n",
 		}
 		image := map[bool]string{true: "mimage", false: "rimage"}[tc.segtype == "mirror"]
@@ -446,13 +446,13 @@ func TestLVM_StopOfASecondResource(t *testing.T) {
 func TestExamineLVM(t *testing.T) {
 	t.Parallel()
 	for want, m := range map[string]lvmMachine{
-		"its system ID <nil>":          {id: nobody, local: "two"},
+		"its system ID <nil>":          {id: stoppedSystemID, local: "two"},
 		"nothing yet: its first start": {local: "two"},
 		"a lock manager <nil>":         {lockType: "dlm"},
 		"change to a system ID) <nil>": {tags: "cnode3", lists: volumeList(`["@cnode2"]`)},
 		"Unable to find":               {lost: true},
 		"; set global/system_id_sourc": {},
-		"forbids it":                   {id: nobody, local: "two", lists: volumeList(`["root"]`)},
+		"forbids it":                   {id: stoppedSystemID, local: "two", lists: volumeList(`["root"]`)},
 		"while cnode3 uses it":         {lists: volumeList(`["@cnode2","@cnode3"]`)},
 		"vgchange --deltag host3 vg":   {tags: "host3", lists: volumeList(`["@cnode2"]`)},
 	} {

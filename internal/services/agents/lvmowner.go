@@ -13,11 +13,11 @@ import (
 
 // A group that no lock manager guards bears a mark, which says which node may activate it.
 // A start sets the mark, and a stop removes it. The mark of another node goes only with a proof
-// that the group is not active there (vouch.go). docs/adr/0051 has the reasons.
+// that the group is not active there (proof.go). docs/adr/0051 has the reasons.
 
 const (
-	// nobody is the system ID of a stopped group. Without any ID, every node could activate it.
-	nobody = "haobox-stopped"
+	// stoppedSystemID is the system ID of a stopped group. Without any ID, every node could activate it.
+	stoppedSystemID = "haobox-stopped"
 	// pairPrefix begins a tag "haobox:ID=NODE", which says which node has a system ID.
 	pairPrefix = "haobox:"
 	// useSystemID is the advice for a node whose LVM has no system ID.
@@ -39,16 +39,16 @@ func (l lvmAgent) lvmList(ctx context.Context, c *Call, setting string) (entries
 	return strings.FieldsFunc(value, func(r rune) bool { return strings.ContainsRune(`[]", `, r) }), set && o.OK(), err
 }
 
-// lists reports whether a list of lvm.conf names the resource, or may.
-func (l lvmAgent) lists(c *Call, entries []string) bool {
+// isListed reports whether a list of lvm.conf names the resource, or may.
+func (l lvmAgent) isListed(c *Call, entries []string) bool {
 	return slices.ContainsFunc(entries, func(e string) bool {
 		return e == "@*" || strings.HasPrefix(e+"/", c.Param("vg_name")+"/")
 	})
 }
 
-// setup checks that this node can keep other nodes from the group. It returns the system ID
+// checkSetup checks that this node can keep other nodes from the group. It returns the system ID
 // of this machine, or "" if the group uses tags.
-func (l lvmAgent) setup(ctx context.Context, c *Call, g *volumeGroup, node string) (id string, err error) {
+func (l lvmAgent) checkSetup(ctx context.Context, c *Call, g *volumeGroup, node string) (id string, err error) {
 	vg := c.Param("vg_name")
 	improper := func(format string, args ...any) (string, error) {
 		return "", Fail(Generic, "HA LVM:  Improper setup detected: "+format, args...)
@@ -64,11 +64,11 @@ func (l lvmAgent) setup(ctx context.Context, c *Call, g *volumeGroup, node strin
 			return "", err
 		case set && !slices.Contains(entries, "@"+node):
 			return improper(`"@%s" is missing from activation/volume_list in lvm.conf; add it`, node)
-		case l.lists(c, entries):
+		case l.isListed(c, entries):
 			return improper("%s is in activation/volume_list in lvm.conf, so every node activates it; remove it there",
 				vg)
 		case set:
-			l.oldInitrd(c)
+			l.warnOfOldInitrd(c)
 			return "", nil
 		}
 	}
@@ -79,8 +79,8 @@ func (l lvmAgent) setup(ctx context.Context, c *Call, g *volumeGroup, node strin
 	return id, err
 }
 
-// oldInitrd warns of an initial RAM disk with an older lvm.conf in it.
-func (l lvmAgent) oldInitrd(c *Call) {
+// warnOfOldInitrd warns of an initial RAM disk with an older lvm.conf in it.
+func (l lvmAgent) warnOfOldInitrd(c *Call) {
 	conf, err := c.Env.FS.Stat("/etc/lvm/lvm.conf")
 	entries, dirErr := c.Env.FS.ReadDir("/boot")
 	if err != nil || dirErr != nil {
@@ -103,7 +103,7 @@ func (l lvmAgent) holders(ctx context.Context, c *Call, g *volumeGroup, node, id
 	switch g.systemID {
 	case "":
 		return g.tags, nil
-	case nobody:
+	case stoppedSystemID:
 		return nil, nil
 	}
 	for _, t := range g.pairs {
@@ -125,11 +125,11 @@ func (l lvmAgent) holders(ctx context.Context, c *Call, g *volumeGroup, node, id
 
 // claim puts this node's mark on the group, if no other node can be using it.
 func (l lvmAgent) claim(ctx context.Context, c *Call, g *volumeGroup) error {
-	node, err := l.node(ctx, c)
+	node, err := l.localNodeName(ctx, c)
 	if err != nil {
 		return err
 	}
-	id, err := l.setup(ctx, c, g, node)
+	id, err := l.checkSetup(ctx, c, g, node)
 	if err != nil {
 		return err
 	}
@@ -143,19 +143,19 @@ func (l lvmAgent) claim(ctx context.Context, c *Call, g *volumeGroup) error {
 		if other == node {
 			continue
 		}
-		proof, err := l.vouch(ctx, c, other)
+		proof, err := l.proveInactive(ctx, c, other)
 		if err != nil {
 			return Fail(Generic, "HA LVM:  %s belongs to %s: %w", what, other, err)
 		}
 		c.Noticef("Taking %s from %s: %s", what, other, proof)
 		changes = append(changes, "--deltag", other)
 	}
-	c.takeWordBack(ctx)
+	c.clearStoppedAttribute(ctx)
 	if id == "" && !slices.Contains(holders, node) {
 		changes = append(changes, "--addtag", node)
 	}
 	if g.systemID == "" && len(changes) > 0 {
-		if err := c.Must(ctx, ActionLimit, l.change(c), append(changes, what)...); err != nil {
+		if err := c.ExecChecked(ctx, ActionLimit, l.changeProgram(c), append(changes, what)...); err != nil {
 			return err
 		}
 	}
@@ -183,38 +183,38 @@ func (l lvmAgent) claimByID(ctx context.Context, c *Call, g *volumeGroup, node, 
 		}
 	}
 	if !slices.Contains(g.pairs, pair) || len(changes) > 2 {
-		if err := l.enrol(ctx, c, g, access, append(changes, vg)); err != nil {
+		if err := l.tagGroup(ctx, c, g, access, append(changes, vg)); err != nil {
 			return err
 		}
 	}
 	if g.systemID == id {
 		return nil
 	}
-	return l.alter(ctx, c, g, access, "vgchange", "--yes", "--systemid", id, vg)
+	return l.runOrRepair(ctx, c, g, access, "vgchange", "--yes", "--systemid", id, vg)
 }
 
-// enrol runs vgchange with args, and also keeps LVM from activating the group by itself. A node
+// tagGroup runs vgchange with args, and also keeps LVM from activating the group by itself. A node
 // that was fenced would do that when it boots, as long as the group has its system ID.
-func (l lvmAgent) enrol(ctx context.Context, c *Call, g *volumeGroup, access, args []string) error {
-	err := c.Must(ctx, ActionLimit, "vgchange", slices.Concat(access, []string{"--setautoactivation", "n"}, args)...)
+func (l lvmAgent) tagGroup(ctx context.Context, c *Call, g *volumeGroup, access, args []string) error {
+	err := c.ExecChecked(ctx, ActionLimit, "vgchange", slices.Concat(access, []string{"--setautoactivation", "n"}, args)...)
 	switch {
 	case err == nil:
 		return nil
 	case strings.Contains(err.Error(), "already no"): // findings/lvm-drops-the-tag-if-autoactivation-is-off.sh
 	case g.partial && len(g.pairs) > 0: // LVM refuses the option now, and another node has used it
 	default: // LVM has the option since 2.03.12
-		if entries, set, _ := l.lvmList(ctx, c, "auto_activation_volume_list"); !set || l.lists(c, entries) {
+		if entries, set, _ := l.lvmList(ctx, c, "auto_activation_volume_list"); !set || l.isListed(c, entries) {
 			return Fail(Generic,
 				"HA LVM:  %w; list only this node's own groups in activation/auto_activation_volume_list in lvm.conf",
 				err)
 		}
 	}
-	return c.Must(ctx, ActionLimit, "vgchange", slices.Concat(access, args)...)
+	return c.ExecChecked(ctx, ActionLimit, "vgchange", slices.Concat(access, args)...)
 }
 
-// marks returns the name of this node and the holders of the group.
-func (l lvmAgent) marks(ctx context.Context, c *Call, g *volumeGroup) (node string, holders []string, err error) {
-	node, err = l.node(ctx, c)
+// nodeAndHolders returns the name of this node and the holders of the group.
+func (l lvmAgent) nodeAndHolders(ctx context.Context, c *Call, g *volumeGroup) (node string, holders []string, err error) {
+	node, err = l.localNodeName(ctx, c)
 	if err == nil {
 		holders, err = l.holders(ctx, c, g, node, "")
 	}
@@ -226,7 +226,7 @@ func (l lvmAgent) release(ctx context.Context, c *Call, g *volumeGroup) error {
 	if g.shared || g.clustered {
 		return nil
 	}
-	node, holders, err := l.marks(ctx, c, g)
+	node, holders, err := l.nodeAndHolders(ctx, c, g)
 	switch {
 	case err != nil || !slices.Contains(holders, node):
 		return err
@@ -235,16 +235,16 @@ func (l lvmAgent) release(ctx context.Context, c *Call, g *volumeGroup) error {
 	case g.systemID != "" && slices.ContainsFunc(g.others, volume.needed):
 		return nil // the group is more than this resource
 	case g.systemID != "":
-		c.Noticef("Setting the system ID of %s to %s", c.Param("vg_name"), nobody)
-		return c.Must(ctx, ActionLimit, "vgchange", "--yes", "--systemid", nobody, c.Param("vg_name"))
+		c.Noticef("Setting the system ID of %s to %s", c.Param("vg_name"), stoppedSystemID)
+		return c.ExecChecked(ctx, ActionLimit, "vgchange", "--yes", "--systemid", stoppedSystemID, c.Param("vg_name"))
 	}
 	c.Noticef("Removing ownership tag (%s) from %s", node, l.name(c))
-	return c.Must(ctx, ActionLimit, l.change(c), "--deltag", node, l.name(c))
+	return c.ExecChecked(ctx, ActionLimit, l.changeProgram(c), "--deltag", node, l.name(c))
 }
 
-// stillOurs fails unless the group bears this node's mark alone. It deactivates the volumes then.
-func (l lvmAgent) stillOurs(ctx context.Context, c *Call, g *volumeGroup, active bool) error {
-	node, holders, err := l.marks(ctx, c, g)
+// checkOwnership fails unless the group bears this node's mark alone. It deactivates the volumes then.
+func (l lvmAgent) checkOwnership(ctx context.Context, c *Call, g *volumeGroup, active bool) error {
+	node, holders, err := l.nodeAndHolders(ctx, c, g)
 	switch {
 	case err != nil || slices.Equal(holders, []string{node}):
 		return err
@@ -253,8 +253,8 @@ func (l lvmAgent) stillOurs(ctx context.Context, c *Call, g *volumeGroup, active
 	}
 	c.Errorf("HA LVM:  %s is active, but belongs to [%s] and not %s: deactivating it",
 		l.name(c), strings.Join(holders, " "), node)
-	program, what := l.target(c)
-	if err := c.Must(ctx, ActionLimit, program, "-an", what); err != nil {
+	program, what := l.stopTarget(c)
+	if err := c.ExecChecked(ctx, ActionLimit, program, "-an", what); err != nil {
 		c.Errorf("%v", err)
 	}
 	return Quiet(Generic)
@@ -275,27 +275,27 @@ func ExamineLVM(
 	if err := l.validate(ctx, c); err != nil {
 		return "", err
 	}
-	g, err := l.look(ctx, c)
+	g, err := l.readGroup(ctx, c)
 	switch {
 	case err != nil:
 		return "", err
 	case g.shared || g.clustered:
 		return "a lock manager", nil
 	}
-	if err := l.whole(ctx, c, g); err != nil {
+	if err := l.checkDisks(ctx, c, g); err != nil {
 		return "", err
 	}
-	node, err := l.node(ctx, c)
+	node, err := l.localNodeName(ctx, c)
 	if err != nil {
 		return "", err
 	}
-	id, err := l.setup(ctx, c, g, node)
+	id, err := l.checkSetup(ctx, c, g, node)
 	if err != nil {
 		return "", err
 	}
 	entries, set, err := l.lvmList(ctx, c, "volume_list")
 	if id != "" {
-		if set && !l.lists(c, entries) {
+		if set && !l.isListed(c, entries) {
 			err = errors.New("activation/volume_list in lvm.conf forbids it; " +
 				"a group with a system ID needs no such list")
 		}
@@ -315,7 +315,7 @@ func ExamineLVM(
 	for _, t := range g.tags {
 		if !slices.Contains(nodes, t) {
 			return "", fmt.Errorf("its tag %s names no node; if no machine uses it: %s --deltag %[1]s %[3]s",
-				t, l.change(c), l.name(c))
+				t, l.changeProgram(c), l.name(c))
 		}
 	}
 	return "tags (lvm.sh(8) shows how to change to a system ID)", err

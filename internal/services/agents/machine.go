@@ -15,27 +15,27 @@ type Machine struct {
 	Reboot func() error
 	// PID of this process, and of the one that started it: neither is killed.
 	PID, Parent int
-	// Root: this process is root's.
-	Root bool
-	// Held reports whether the kernel or a program has a block device for itself,
+	// IsRoot: this process is root's.
+	IsRoot bool
+	// DeviceInUse reports whether the kernel or a program has a block device for itself,
 	// open(2), O_EXCL: it has as long as anybody on this node has it mounted.
-	Held func(device string) (bool, error)
-	// FileOn is the device that a file is on, "major:minor". It may hang.
-	FileOn func(file string) string
-	// Hold locks a file that exists, against other processes and goroutines. It fails at
+	DeviceInUse func(device string) (bool, error)
+	// DeviceOfFile is the device that a file is on, "major:minor". It may hang.
+	DeviceOfFile func(file string) string
+	// TryLock locks a file that exists, against other processes and goroutines. It fails at
 	// once if one of them holds the lock.
-	Hold func(file string) (release func(), err error)
+	TryLock func(file string) (release func(), err error)
 	// Net opens the interfaces; an agent that needs none never does.
 	Net func() (Net, error)
-	// Probe talks to the servers that an agent started.
-	Probe Web
-	// Names finds the names of an address.
-	Names Reverse
-	Units Units
+	// Client talks to the servers that an agent started.
+	Client WebClient
+	// Resolver finds the names of an address.
+	Resolver Resolver
+	Units    Units
 	// Manager returns a client of this node's rgmanager.
 	Manager func(env platform.Env) *unixhttp.Client
-	// Here reports whether a host name has an address of this machine.
-	Here func(ctx context.Context, env platform.Env, name string) bool
+	// IsLocalHost reports whether a host name has an address of this machine.
+	IsLocalHost func(ctx context.Context, env platform.Env, name string) bool
 }
 
 // Kind describes a built-in resource agent.
@@ -50,22 +50,22 @@ type Kind struct {
 // Kinds are our resource agents, sorted by the names of their programs. They are
 // static data: nothing runs at the start of a process.
 var Kinds = []Kind{
-	{"apache", "an Apache HTTP server", func(m Machine) *Agent { return Apache(m.Kill, m.Probe) }},
+	{"apache", "an Apache HTTP server", func(m Machine) *Agent { return Apache(m.Kill, m.Client) }},
 	{"clusterfs", "a cluster file system", ClusterFS},
 	{"fs", "a file system", FS},
-	{"ip", "a virtual IP address", func(m Machine) *Agent { return nfsd{m}.following(IP(m.Net, m.Kill)) }},
+	{"ip", "a virtual IP address", func(m Machine) *Agent { return nfsd{m}.withNFSLocks(IP(m.Net, m.Kill)) }},
 	{"lvm", "an LVM volume group", LVM},
-	{"mysql", "a MySQL or MariaDB server", func(m Machine) *Agent { return MySQL(m.Kill, m.Probe) }},
-	{"named", "a BIND name server", func(m Machine) *Agent { return BIND(m.Kill, m.Probe) }},
+	{"mysql", "a MySQL or MariaDB server", func(m Machine) *Agent { return MySQL(m.Kill, m.Client) }},
+	{"named", "a BIND name server", func(m Machine) *Agent { return BIND(m.Kill, m.Client) }},
 	{"netfs", "a network file system", NetFS},
-	{"nfsclient", "a path exported to NFS clients", func(m Machine) *Agent { return NFSClient(m.Names) }},
+	{"nfsclient", "a path exported to NFS clients", func(m Machine) *Agent { return NFSClient(m.Resolver) }},
 	{"nfsexport", "the place of an exported path", NFSExport},
 	{"nfsserver", "the NFS server of the node", NFSServer},
 	{"ocf", "an OCF agent", func(m Machine) *Agent { return OCFAgent(m.Kill) }},
-	{"postgres-8", "a PostgreSQL server", func(m Machine) *Agent { return Postgres(m.Kill, m.Probe) }},
-	{"samba", "a Samba file server", func(m Machine) *Agent { return Samba(m.Kill, m.Probe) }},
+	{"postgres-8", "a PostgreSQL server", func(m Machine) *Agent { return Postgres(m.Kill, m.Client) }},
+	{"samba", "a Samba file server", func(m Machine) *Agent { return Samba(m.Kill, m.Client) }},
 	{"script", "run an init script", func(m Machine) *Agent { return Script(m.Kill) }},
 	{"service", "a group of resources", func(Machine) *Agent { return Service() }},
 	{"systemd", "a unit of systemd", func(m Machine) *Agent { return Systemd(m.Units, m.Kill) }},
-	{"vm", "a virtual machine of libvirt", func(m Machine) *Agent { return VM(m.Root) }},
+	{"vm", "a virtual machine of libvirt", func(m Machine) *Agent { return VM(m.IsRoot) }},
 }

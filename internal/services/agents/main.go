@@ -55,7 +55,7 @@ func (a *Agent) Main(ctx context.Context, env platform.Env, args []string) int {
 		return Unimplemented
 	}
 	// "haobox service stop web" must not succeed by stopping nothing. A manager always describes the resource.
-	own := slices.ContainsFunc(a.More, func(n Named) bool { return n.Name == c.Action })
+	own := slices.ContainsFunc(a.More, func(n NamedAction) bool { return n.Name == c.Action })
 	if len(c.Args) > 0 && !own && c.Name == "" && len(c.Params) == 0 {
 		fmt.Fprintf(env.Stderr, "%s: cannot %s %q: this is a resource agent, which reads OCF_RESKEY_ variables; "+
 			"control services with clusvcadm, and see them with clustat\n", name, c.Action, c.Args[0])
@@ -95,7 +95,7 @@ func (a *Agent) NewCall(env platform.Env, d Dialect, action string) (*Call, erro
 	if rule.OpenParams {
 		for _, kv := range env.Environ() {
 			k, v, _ := strings.Cut(kv, "=")
-			if k, ok := strings.CutPrefix(k, "OCF_RESKEY_"); ok && rule.Param(k) == nil && !meta(k) {
+			if k, ok := strings.CutPrefix(k, "OCF_RESKEY_"); ok && rule.Param(k) == nil && !isMetaParam(k) {
 				c.Params = append(c.Params, Param{k, v})
 			}
 		}
@@ -104,20 +104,20 @@ func (a *Agent) NewCall(env platform.Env, d Dialect, action string) (*Call, erro
 	if d == OCF {
 		c.Name = env.Getenv("OCF_RESOURCE_INSTANCE")
 	}
-	c.complete()
-	if c.Depth, err = number(env, "OCF_CHECK_LEVEL"); err != nil {
+	c.fillName()
+	if c.Depth, err = envNumber(env, "OCF_CHECK_LEVEL"); err != nil {
 		return nil, err
 	}
-	if c.Others, err = number(env, "OCF_RESKEY_RGMANAGER_meta_refcnt"); err != nil {
+	if c.Others, err = envNumber(env, "OCF_RESKEY_RGMANAGER_meta_refcnt"); err != nil {
 		return nil, err
 	}
-	seconds, err := number(env, "OCF_RESKEY_RGMANAGER_meta_timeout")
+	seconds, err := envNumber(env, "OCF_RESKEY_RGMANAGER_meta_timeout")
 	if err != nil {
 		return nil, err
 	}
 	c.Timeout = time.Duration(seconds) * time.Second
 	if d == OCF {
-		ms, err := number(env, "OCF_RESKEY_CRM_meta_timeout")
+		ms, err := envNumber(env, "OCF_RESKEY_CRM_meta_timeout")
 		if err != nil {
 			return nil, err
 		}
@@ -126,8 +126,8 @@ func (a *Agent) NewCall(env platform.Env, d Dialect, action string) (*Call, erro
 	return c, nil
 }
 
-// complete fills the name and the primary parameter from each other.
-func (c *Call) complete() {
+// fillName fills the name and the primary parameter from each other.
+func (c *Call) fillName() {
 	if len(c.rule.Params) == 0 || !c.rule.Params[0].Primary {
 		return
 	}
@@ -142,15 +142,15 @@ func (c *Call) complete() {
 	}
 }
 
-// meta reports whether a name after OCF_RESKEY_ is the manager's and not a
+// isMetaParam reports whether a name after OCF_RESKEY_ is the manager's and not a
 // parameter.
-func meta(name string) bool {
+func isMetaParam(name string) bool {
 	return strings.HasPrefix(name, "CRM_meta_") || strings.HasPrefix(name, "RGMANAGER_meta_") ||
 		name == "crm_feature_set"
 }
 
-// number reads a variable that is a number from 0 to 2147483647, or not set.
-func number(env platform.Env, name string) (int, error) {
+// envNumber reads a variable that is a number from 0 to 2147483647, or not set.
+func envNumber(env platform.Env, name string) (int, error) {
 	v := env.Getenv(name)
 	if v == "" {
 		return 0, nil
@@ -173,7 +173,7 @@ func (a *Agent) NewCallFor(env platform.Env, action string, depth int, name stri
 		Env: env, Dialect: InProcess, Type: a.Type, Name: name, Action: action, Depth: depth,
 		Params: params, rule: rule,
 	}
-	c.complete()
+	c.fillName()
 	return c, nil
 }
 

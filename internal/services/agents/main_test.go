@@ -15,7 +15,7 @@ import (
 
 // TestMain lets the test binary be what agents start of themselves.
 func TestMain(m *testing.M) {
-	me := Machine{Kill: proc.Kill, Hold: proc.Hold, PID: os.Getpid(), Parent: os.Getppid(), Reboot: func() error {
+	me := Machine{Kill: proc.Kill, TryLock: proc.Hold, PID: os.Getpid(), Parent: os.Getppid(), Reboot: func() error {
 		return os.ErrPermission
 	}}
 	for _, a := range []*Agent{FS(me), ClusterFS(me), NetFS(me), NFSServer(me)} {

@@ -50,8 +50,8 @@ func hasOption(list, option string) bool {
 	return slices.Contains(strings.Split(list, ","), option)
 }
 
-// at returns the mount that is seen at a place, the last one there, or nil.
-func at(mounts []Mount, point string) *Mount {
+// mountAt returns the mount that is seen at a place, the last one there, or nil.
+func mountAt(mounts []Mount, point string) *Mount {
 	for i := range slices.Backward(mounts) {
 		if mounts[i].Point == point {
 			return &mounts[i]
@@ -60,8 +60,8 @@ func at(mounts []Mount, point string) *Mount {
 	return nil
 }
 
-// real resolves symlinks as far as they lead, below the root folder.
-func (c *Call) real(name string) string {
+// realPath resolves symlinks as far as they lead, below the root folder.
+func (c *Call) realPath(name string) string {
 	p, err := filepath.EvalSymlinks(c.Env.FS.Path(name))
 	if err != nil {
 		return name
@@ -76,9 +76,9 @@ func (c *Call) real(name string) string {
 // many as the kernel follows, path_resolution(7).
 const maxSymlinks = 40
 
-// place resolves the symlinks of a mount point as real does, but never asks
+// resolveMountPoint resolves the symlinks of a mount point as real does, but never asks
 // for anything that is mounted: that is a folder, and may not answer.
-func (c *Call) place(name string, mounts []Mount) string {
+func (c *Call) resolveMountPoint(name string, mounts []Mount) string {
 	root := strings.TrimSuffix(c.Env.FS.Path("/"), "/")
 	done, links := "/", 0
 	for rest := path.Clean(name); rest != ""; {
@@ -88,7 +88,7 @@ func (c *Call) place(name string, mounts []Mount) string {
 			continue
 		}
 		next := path.Join(done, elem) // ".." is the folder above, because done has no links
-		if elem == ".." || at(mounts, next) != nil {
+		if elem == ".." || mountAt(mounts, next) != nil {
 			done = next
 			continue
 		}
@@ -118,7 +118,7 @@ func (c *Call) sameDevice(m *Mount, device string) bool {
 	if !strings.HasPrefix(m.Source, "/") {
 		return false
 	}
-	return m.Source == device || c.real(m.Source) == device || c.deviceNumber(device) == m.Device
+	return m.Source == device || c.realPath(m.Source) == device || c.deviceNumber(device) == m.Device
 }
 
 // deviceNumber is "major:minor" of a block device, or "".
@@ -138,33 +138,33 @@ type User struct {
 // copyOnly is User.What of a process that does no more than have a copy of the mount.
 const copyOnly = "a mount namespace of its own with"
 
-// viewer finds who keeps a file system on this node, in whatever mount
+// userFinder finds who keeps a file system on this node, in whatever mount
 // namespace: a program that was started while it was mounted may have a copy of
 // the mount of its own (unshare(1), containers).
-type viewer struct {
+type userFinder struct {
 	Machine
-	// ours reports whether a mount is of the file system. foreign says that it is
+	// matches reports whether a mount is of the file system. foreign says that it is
 	// one of another namespace.
-	ours func(x *Mount, foreign bool) bool
-	// copies makes those holders, too, that do no more than have such a mount.
-	copies bool
-	// device is its number, "major:minor", to find the users of a file system that is
+	matches func(x *Mount, foreign bool) bool
+	// includeCopies makes those holders, too, that do no more than have such a mount.
+	includeCopies bool
+	// deviceNumber is its number, "major:minor", to find the users of a file system that is
 	// no longer mounted (umount -l), or "". node is its file in /dev, to find those who
 	// have that open, or "".
-	device, node string
-	// more find the users of what is built on files of the file system.
-	more []viewer
+	deviceNumber, deviceFile string
+	// stacked find the users of what is built on files of the file system.
+	stacked []userFinder
 }
 
 // users lists the processes that keep the file system busy, as fuser -m does: by
 // their folders, program, sockets, open and mapped files. This process and process 1 are
 // left out: neither is to be killed.
-func (v viewer) users(c *Call) []User {
+func (v userFinder) users(c *Call) []User {
 	return slices.DeleteFunc(v.allUsers(c), func(u User) bool { return u.PID == 1 })
 }
 
 // allUsers is users with process 1, which has the sockets of systemd's units.
-func (v viewer) allUsers(c *Call) []User {
+func (v userFinder) allUsers(c *Call) []User {
 	sockets := c.boundSockets()
 	here, _ := c.Env.FS.Readlink("/proc/self/ns/mnt")
 	tables := map[string][]Mount{}
@@ -185,29 +185,29 @@ func (v viewer) allUsers(c *Call) []User {
 			}
 			all, _ := readMounts(c, file) // of one that has ended there is none
 			for i := range all {
-				if v.ours(&all[i], space != here) {
+				if v.matches(&all[i], space != here) {
 					mounts = append(mounts, all[i])
 				}
 			}
 			tables[space] = mounts
 		}
-		if what, where, ok := c.uses(p.PID, mounts, sockets); ok {
+		if what, where, ok := c.findUse(p.PID, mounts, sockets); ok {
 			out = append(out, User{p, what, where})
-		} else if v.copies && space != here && len(mounts) > 0 {
+		} else if v.includeCopies && space != here && len(mounts) > 0 {
 			out = append(out, User{p, copyOnly, mounts[0].Point})
-		} else if what, where, ok := v.detached(c, p.PID); ok {
+		} else if what, where, ok := v.findDetachedUse(c, p.PID); ok {
 			out = append(out, User{p, what, where})
 		}
 	}
-	for _, other := range v.more {
+	for _, other := range v.stacked {
 		out = append(out, other.allUsers(c)...)
 	}
 	slices.SortStableFunc(out, func(a, b User) int { return a.PID - b.PID })
 	return slices.CompactFunc(out, func(a, b User) bool { return a.PID == b.PID })
 }
 
-// report logs who is in the way, and reports whether anybody is.
-func (v viewer) report(c *Call, what string) bool {
+// logUsers logs who is in the way, and reports whether anybody is.
+func (v userFinder) logUsers(c *Call, what string) bool {
 	users := v.allUsers(c)
 	for _, u := range users {
 		c.Errorf("process %d (%s) still uses %s: %s %s", u.PID, u.Command, what, u.What, u.Path)
@@ -227,15 +227,15 @@ func (c *Call) boundSockets() map[string]string {
 	return out
 }
 
-// uses looks at one process. It reads names and tables only: a look at the
+// findUse looks at one process. It reads names and tables only: a look at the
 // files themselves could hang.
-func (c *Call) uses(pid int, mounts []Mount, sockets map[string]string) (what, where string, ok bool) {
+func (c *Call) findUse(pid int, mounts []Mount, sockets map[string]string) (what, where string, ok bool) {
 	if len(mounts) == 0 {
 		return "", "", false
 	}
 	dir := procFile(pid, "")
 	inside := func(p string) bool {
-		return slices.ContainsFunc(mounts, func(m Mount) bool { return under(m.Point, p) })
+		return slices.ContainsFunc(mounts, func(m Mount) bool { return isUnder(m.Point, p) })
 	}
 	for _, what := range [...]string{"cwd", "root", "exe"} {
 		if p, err := c.Env.FS.Readlink(dir + what); err == nil && inside(p) {
@@ -267,14 +267,14 @@ func (c *Call) uses(pid int, mounts []Mount, sockets map[string]string) (what, w
 	return "", "", false
 }
 
-// lookLimit bounds a look at a file that a process has open: it may be on the
+// statLimit bounds a look at a file that a process has open: it may be on the
 // file system of a server that is gone. Our choice.
-const lookLimit = 200 * time.Millisecond
+const statLimit = 200 * time.Millisecond
 
-// detached is uses for the device itself, and for what was unmounted although it was
+// findDetachedUse is uses for the device itself, and for what was unmounted although it was
 // busy.
-func (v viewer) detached(c *Call, pid int) (what, where string, ok bool) {
-	if v.device == "" && v.node == "" {
+func (v userFinder) findDetachedUse(c *Call, pid int) (what, where string, ok bool) {
+	if v.deviceNumber == "" && v.deviceFile == "" {
 		return "", "", false
 	}
 	names := []string{"cwd", "root", "exe"}
@@ -288,13 +288,13 @@ func (v viewer) detached(c *Call, pid int) (what, where string, ok bool) {
 		switch {
 		case err != nil || !strings.HasPrefix(p, "/"):
 			continue
-		case v.node != "" && strings.HasPrefix(p, "/dev/") && c.real(p) == v.node:
+		case v.deviceFile != "" && strings.HasPrefix(p, "/dev/") && c.realPath(p) == v.deviceFile:
 			return strings.Replace(name, "/", " ", 1), p, true
-		case v.device == "" || v.FileOn == nil:
+		case v.deviceNumber == "" || v.DeviceOfFile == nil:
 			continue
 		}
-		if device, ok := within(c, lookLimit,
-			func() string { return v.FileOn(c.Env.FS.Path(file)) }); ok && device == v.device {
+		if device, ok := withLimit(c, statLimit,
+			func() string { return v.DeviceOfFile(c.Env.FS.Path(file)) }); ok && device == v.deviceNumber {
 			return strings.Replace(name, "/", " ", 1), p, true
 		}
 	}

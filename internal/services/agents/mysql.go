@@ -27,18 +27,18 @@ type mysql struct {
 }
 
 // config is the server's own configuration file.
-func (mysql) config(c *Call) string { return c.located("config_file", "/etc/mysql/my.cnf") }
+func (mysql) config(c *Call) string { return c.pathParam("config_file", "/etc/mysql/my.cnf") }
 
 func (m mysql) server(c *Call) *server {
-	s := &server{kill: m.kill, pid: pidFile(c), programs: []string{"mysqld", "mariadbd"}}
-	s.ask = question{Asker: m.asker, local: true} // it speaks first
+	s := &server{kill: m.kill, pidFile: pidFile(c), programs: []string{"mysqld", "mariadbd"}}
+	s.readiness = readinessCheck{Asker: m.asker, preferUnix: true} // it speaks first
 	// A server that mysqld_safe was just starting has no pid file yet.
-	s.own = func(c *Call) []int { return s.group(c, m.guard(c, s)) }
+	s.extraProcesses = func(c *Call) []int { return s.processGroup(c, m.safePID(c, s)) }
 	return s
 }
 
-// guard is the file with the process of mysqld_safe.
-func (s *server) guard() string { return strings.TrimSuffix(s.pid, ".pid") + ".safe" }
+// safePIDFile is the file with the process of mysqld_safe.
+func (s *server) safePIDFile() string { return strings.TrimSuffix(s.pidFile, ".pid") + ".safe" }
 
 func (m mysql) verify(_ context.Context, c *Call) error {
 	if a := c.Param("listen_address"); a != "" {
@@ -50,7 +50,7 @@ func (m mysql) verify(_ context.Context, c *Call) error {
 	if _, err := m.settings(c); err != nil {
 		return err
 	}
-	return needsSource(c, m.config(c))
+	return requireServerConf(c, m.config(c))
 }
 
 // settings checks the parameters and finds the program.
@@ -58,10 +58,10 @@ func (m mysql) settings(c *Call) (set settings, err error) {
 	if set.startup, err = startupWait(c); err != nil {
 		return set, err
 	}
-	if _, err := waitFor(c, shutdownWait); err != nil {
+	if _, err := shutdownWaitOf(c, shutdownWait); err != nil {
 		return set, err
 	}
-	if set.options, err = options(c, "mysqld_options"); err != nil {
+	if set.options, err = optionWords(c, "mysqld_options"); err != nil {
 		return set, err
 	}
 	set.program = firstFile(c,
@@ -80,17 +80,17 @@ func (m mysql) start(ctx context.Context, c *Call) error {
 		return err
 	}
 	s := m.server(c)
-	if _, state := s.look(c); state != pidAlive {
-		m.endGuard(ctx, c, s, 0) // it would start the server as well
+	if _, state := s.readPID(c); state != pidAlive {
+		m.stopSafe(ctx, c, s, 0) // it would start the server as well
 	}
-	if done, err := s.begin(ctx, c, set.startup); done {
+	if done, err := s.beginStart(ctx, c, set.startup); done {
 		return err
 	}
-	ips, err := addresses(c)
+	ips, err := findAddresses(c)
 	if err != nil {
 		return err
 	}
-	args := []string{set.program, "--defaults-file=" + m.config(c), "--pid-file=" + c.Env.FS.Path(s.pid)}
+	args := []string{set.program, "--defaults-file=" + m.config(c), "--pid-file=" + c.Env.FS.Path(s.pidFile)}
 	// A list needs MySQL 8.0.13 or MariaDB 10.11. MariaDB does not start with an empty one.
 	if address := cmp.Or(c.Param("listen_address"), joinAddresses(ips, ",")); address != "" {
 		args = append(args, "--bind-address="+address)
@@ -99,18 +99,18 @@ func (m mysql) start(ctx context.Context, c *Call) error {
 	if !safe {
 		args = append(args, "--user=mysql")
 	}
-	if err := m.folder(ctx, c, set.options); err != nil {
+	if err := m.chownPIDFolder(ctx, c, set.options); err != nil {
 		return err
 	}
-	p, gone, log, err := background(ctx, c, platform.Cmd{
+	p, gone, log, err := startInBackground(ctx, c, platform.Cmd{
 		Path: set.program, Args: append(args, set.options...), Dir: c.Env.FS.Path("/"),
 		Env: environ(),
 	})
 	if err == nil && safe {
-		err = c.Env.FS.WriteFile(s.guard(), fmt.Appendf(nil, "%d\n", p.PID()), 0o644)
+		err = c.Env.FS.WriteFile(s.safePIDFile(), fmt.Appendf(nil, "%d\n", p.PID()), 0o644)
 	}
 	if err == nil {
-		err = s.ready(ctx, c, set.startup, gone)
+		err = s.awaitReady(ctx, c, set.startup, gone)
 		if err != nil && !gone() {
 			c.warn(p.Signal(os.Kill)) // MariaDB hangs when it is told to end while it starts, so the stop would fail
 		}
@@ -119,11 +119,11 @@ func (m mysql) start(ctx context.Context, c *Call) error {
 		err = fmt.Errorf("%w; last line of %s: %s; the server's own messages are in its error log or the system log",
 			err, log, lastLogged(c, log))
 	}
-	return started(c, err)
+	return finishStart(c, err)
 }
 
-// folder lets the server write its pid file: it does so as its own user.
-func (m mysql) folder(ctx context.Context, c *Call, words []string) error {
+// chownPIDFolder lets the server write its pid file: it does so as its own user.
+func (m mysql) chownPIDFolder(ctx context.Context, c *Call, words []string) error {
 	user := "mysql"
 	for i, w := range words {
 		if u, ok := strings.CutPrefix(w, "--user="); ok {
@@ -132,11 +132,11 @@ func (m mysql) folder(ctx context.Context, c *Call, words []string) error {
 			user = words[i+1]
 		}
 	}
-	return owned(ctx, c, pidRoot+"/mysql", user)
+	return chownFolder(ctx, c, pidRoot+"/mysql", user)
 }
 
-// owned gives a folder to a user, if there is such a user.
-func owned(ctx context.Context, c *Call, dir, user string) error {
+// chownFolder gives a folder to a user, if there is such a user.
+func chownFolder(ctx context.Context, c *Call, dir, user string) error {
 	if !isUser(c, user) {
 		return nil
 	}
@@ -145,7 +145,7 @@ func owned(ctx context.Context, c *Call, dir, user string) error {
 		return err
 	}
 	if !o.OK() {
-		return Fail(Generic, "give %s to user %s: %s", dir, user, o.Last())
+		return Fail(Generic, "give %s to user %s: %s", dir, user, o.LastLine())
 	}
 	return nil
 }
@@ -156,24 +156,24 @@ func isUser(c *Call, user string) bool {
 	return err == nil && user != "" && strings.Contains("\n"+string(text), "\n"+user+":")
 }
 
-// guard is the process of mysqld_safe in its file, alive or not, or 0.
-func (m mysql) guard(c *Call, s *server) int {
-	pid, _ := c.hint(s.guard())
+// safePID is the process of mysqld_safe in its file, alive or not, or 0.
+func (m mysql) safePID(c *Call, s *server) int {
+	pid, _ := c.readPIDFile(s.safePIDFile())
 	return pid
 }
 
-// guarding is the process of mysqld_safe if it runs, or 0.
-func (m mysql) guarding(c *Call, s *server) int {
-	pid := m.guard(c, s)
+// runningSafePID is the process of mysqld_safe if it runs, or 0.
+func (m mysql) runningSafePID(c *Call, s *server) int {
+	pid := m.safePID(c, s)
 	if !Alive(c, pid) {
 		return 0
 	}
-	if mine, sure := c.belongs(pid); sure && !mine {
+	if mine, sure := c.ownsProcess(pid); sure && !mine {
 		return 0
 	}
 	// Its number may be another program's by now.
 	line := c.read(procFile(pid, "cmdline"))
-	if !strings.Contains(line, "safe\x00") || !strings.Contains(line, path.Base(s.pid)) {
+	if !strings.Contains(line, "safe\x00") || !strings.Contains(line, path.Base(s.pidFile)) {
 		return 0
 	}
 	return pid
@@ -184,39 +184,39 @@ func (m mysql) guarding(c *Call, s *server) int {
 // is ended first (it takes no signal but SIGKILL).
 func (m mysql) stop(ctx context.Context, c *Call) error {
 	s := m.server(c)
-	wait := patience(c, shutdownWait)
-	if _, state := s.look(c); state != pidAlive && s.main(c) == 0 {
-		m.endGuard(ctx, c, s, 0)
+	wait := stopWait(c, shutdownWait)
+	if _, state := s.readPID(c); state != pidAlive && s.findMain(c) == 0 {
+		m.stopSafe(ctx, c, s, 0)
 	} else {
 		// mysqld_safe may have started it a moment ago; MariaDB hangs when it is
 		// told to end while it starts.
-		soon, cancel := context.WithTimeout(ctx, lastWait)
+		soon, cancel := context.WithTimeout(ctx, signalWait)
 		defer cancel()
-		c.Poll(soon, pollInterval, lastWait, func() bool {
-			_, err := s.runs(c)
-			return err != nil || s.answers(soon, c) == nil
+		c.Poll(soon, pollInterval, signalWait, func() bool {
+			_, err := s.runningPID(c)
+			return err != nil || s.checkAnswers(soon, c) == nil
 		})
 	}
-	if err := s.end(ctx, c, step{SIGTERM, wait}); err != nil {
+	if err := s.stop(ctx, c, stopStep{SIGTERM, wait}); err != nil {
 		return err
 	}
-	m.endGuard(ctx, c, s, lastWait)
-	if pid := m.guarding(c, s); pid != 0 {
+	m.stopSafe(ctx, c, s, signalWait)
+	if pid := m.runningSafePID(c, s); pid != 0 {
 		return Fail(Generic, "Stopping Service %s > Failed: mysqld_safe (process %d) does not end", c.Instance(), pid)
 	}
-	if err := c.Env.FS.Remove(s.guard()); err != nil && !isMissing(err) {
-		c.Warnf("Remove %s: %v", s.guard(), err)
+	if err := c.Env.FS.Remove(s.safePIDFile()); err != nil && !isMissing(err) {
+		c.Warnf("Remove %s: %v", s.safePIDFile(), err)
 	}
 	return nil
 }
 
-// endGuard waits for the end of mysqld_safe, and then ends it with all that it
+// stopSafe waits for the end of mysqld_safe, and then ends it with all that it
 // has started: a server on its way may not even have the server's name yet.
-func (m mysql) endGuard(ctx context.Context, c *Call, s *server, patience time.Duration) {
-	if c.Poll(ctx, pollInterval, patience, func() bool { return m.guarding(c, s) == 0 }) {
+func (m mysql) stopSafe(ctx context.Context, c *Call, s *server, patience time.Duration) {
+	if c.Poll(ctx, pollInterval, patience, func() bool { return m.runningSafePID(c, s) == 0 }) {
 		return
 	}
-	pid := m.guarding(c, s)
+	pid := m.runningSafePID(c, s)
 	if pid == 0 {
 		return
 	}
@@ -224,7 +224,7 @@ func (m mysql) endGuard(ctx context.Context, c *Call, s *server, patience time.D
 	if err := m.kill(-pid, SIGKILL); err != nil && Alive(c, pid) {
 		c.Warnf("Send SIGKILL to mysqld_safe (process group %d): %v", pid, err)
 	}
-	c.Poll(ctx, pollInterval, lastWait, func() bool { return len(members(c, pid)) == 0 })
+	c.Poll(ctx, pollInterval, signalWait, func() bool { return len(processGroupMembers(c, pid)) == 0 })
 }
 
 func (m mysql) status(_ context.Context, c *Call) error {

@@ -28,22 +28,22 @@ type named struct {
 }
 
 // namedSource is the server's own configuration file, and namedDir its working folder.
-func namedSource(c *Call) string { return c.located("config_file", "/etc/bind/named.conf") }
-func namedDir(c *Call) string    { return c.located("named_working_dir", "/var/cache/bind") }
+func namedSource(c *Call) string { return c.pathParam("config_file", "/etc/bind/named.conf") }
+func namedDir(c *Call) string    { return c.pathParam("named_working_dir", "/var/cache/bind") }
 
 // server has its pid file in a folder of its own: named writes it as its own
 // user, and makes a lock file beside it.
 func (n named) server(c *Call) *server {
-	return &server{kill: n.kill, pid: pidFile(c), programs: []string{"named", "named-sdb", "named_sdb"},
-		ask: question{Asker: n.asker, text: dnsQuestion}}
+	return &server{kill: n.kill, pidFile: pidFile(c), programs: []string{"named", "named-sdb", "named_sdb"},
+		readiness: readinessCheck{Asker: n.asker, request: dnsRequest}}
 }
 
 // settings checks the parameters and finds the program.
 func (n named) settings(c *Call) (set settings, err error) {
-	if set.options, err = options(c, "named_options"); err != nil {
+	if set.options, err = optionWords(c, "named_options"); err != nil {
 		return set, err
 	}
-	if _, err := waitFor(c, namedWait); err != nil {
+	if _, err := shutdownWaitOf(c, namedWait); err != nil {
 		return set, err
 	}
 	names := []string{"/usr/sbin/named"}
@@ -62,11 +62,11 @@ func (n named) verify(ctx context.Context, c *Call) error {
 		return err
 	}
 	dir := namedDir(c)
-	if err := folder(c, dir); err != nil {
-		return incomplete(c, "named_working_dir %w", err)
+	if err := checkFolder(c, dir); err != nil {
+		return verifyError(c, "named_working_dir %w", err)
 	}
 	file := namedSource(c)
-	if err := needsSource(c, file); err != nil {
+	if err := requireServerConf(c, file); err != nil {
 		return err
 	}
 	if _, err := c.Find("named-checkconf"); err != nil {
@@ -76,15 +76,15 @@ func (n named) verify(ctx context.Context, c *Call) error {
 	cmd := platform.Cmd{
 		Path: "named-checkconf", Args: []string{"named-checkconf", c.Env.FS.Path(file)}, Dir: c.Env.FS.Path(dir),
 	}
-	return checkSyntax(ctx, c, file, cmd, Output.All)
+	return checkSyntax(ctx, c, file, cmd, Output.OneLine)
 }
 
 func (n named) start(ctx context.Context, c *Call) error {
 	s := n.server(c)
-	if done, err := s.begin(ctx, c, startLimit); done {
+	if done, err := s.beginStart(ctx, c, startLimit); done {
 		return err
 	}
-	ips, err := someAddresses(c)
+	ips, err := requireAddresses(c)
 	if err != nil {
 		return err
 	}
@@ -93,11 +93,11 @@ func (n named) start(ctx context.Context, c *Call) error {
 		return err
 	}
 	words, user := n.user(c, set.options)
-	to := generated(c, "named.conf")
+	to := generatedFile(c, "named.conf")
 	if err := n.generate(ctx, c, to, ips, user); err != nil {
 		return err
 	}
-	if err := owned(ctx, c, pidRoot+"/named", user); err != nil {
+	if err := chownFolder(ctx, c, pidRoot+"/named", user); err != nil {
 		return err
 	}
 	cmd := platform.Cmd{
@@ -105,25 +105,25 @@ func (n named) start(ctx context.Context, c *Call) error {
 		Dir: c.Env.FS.Path(namedDir(c)),
 	}
 	err = s.launch(ctx, c, cmd, func(o Output) string {
-		return "named: " + o.Why() + "; its own messages are in the system log"
+		return "named: " + o.Summary() + "; its own messages are in the system log"
 	})
 	if err == nil {
 		want := make([]netip.AddrPort, len(ips))
 		for i, a := range ips {
 			want[i] = netip.AddrPortFrom(a, 0)
 		}
-		err = s.listening(ctx, c, want)
+		err = s.awaitListening(ctx, c, want)
 		if err == nil {
-			err = s.ready(ctx, c, startLimit, nil)
+			err = s.awaitReady(ctx, c, startLimit, nil)
 		}
 		if err != nil {
 			// It is of no use, and its pid file says that it runs.
-			if e := s.end(ctx, c, step{SIGTERM, namedWait}); e != nil {
+			if e := s.stop(ctx, c, stopStep{SIGTERM, namedWait}); e != nil {
 				c.Warnf("Stop named again: %v", e)
 			}
 		}
 	}
-	return started(c, err)
+	return finishStart(c, err)
 }
 
 // generate writes the configuration for root and the group of named's user alone: named
@@ -141,7 +141,7 @@ func (named) generate(ctx context.Context, c *Call, to string, ips []netip.Addr,
 	if err := generate(c, to, from, text, 0o640); err != nil {
 		return err
 	}
-	return c.Must(ctx, QueryLimit, "chgrp", "--", strings.TrimSpace(group), c.Env.FS.Path(to))
+	return c.ExecChecked(ctx, QueryLimit, "chgrp", "--", strings.TrimSpace(group), c.Env.FS.Path(to))
 }
 
 // user is the user that named runs as; the options get one if they have none.
@@ -158,7 +158,7 @@ func (n named) user(c *Call, words []string) ([]string, string) {
 }
 
 func (n named) stop(ctx context.Context, c *Call) error {
-	return n.server(c).end(ctx, c, step{SIGTERM, patience(c, namedWait)})
+	return n.server(c).stop(ctx, c, stopStep{SIGTERM, stopWait(c, namedWait)})
 }
 
 func (n named) status(_ context.Context, c *Call) error {

@@ -137,7 +137,7 @@ func namedConf(c *Call, file string, ips []netip.Addr, pid string) (string, erro
 		body += fmt.Sprintf("\noptions {\n\tdirectory \"%s\";\n%s};\n",
 			namedDir(c), namedOptions(ips, pid, nil)+namedSources(c, ips))
 	}
-	return madeFrom(c, file) + body, nil
+	return generatedHeader(c, file) + body, nil
 }
 
 // namedOptions are the resource's statements for the options. ports holds what each
@@ -219,7 +219,7 @@ func namedFile(c *Call, file string, ips []netip.Addr, pid string, depth int) (t
 
 // readNamed returns the tokens of a file and its top-level statements.
 func readNamed(c *Call, file string) ([]namedToken, []statement, error) {
-	source, err := source(c, file)
+	source, err := readServerConf(c, file)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -12,13 +12,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// exported checks the path that an NFS resource inherits from its file system.
-func exported(c *Call) error {
+// checkExportPath checks the path that an NFS resource inherits from its file system.
+func checkExportPath(c *Call) error {
 	dir := c.Param("path")
 	if dir == "" {
 		return Fail(BadArguments, "%s has no path; put it below a file system, or set path", c.Instance())
 	}
-	if err := folder(c, dir); err != nil {
+	if err := checkFolder(c, dir); err != nil {
 		return Fail(BadArguments, "%s: path %w", c.Instance(), err)
 	}
 	return nil
@@ -31,22 +31,22 @@ func NFSExport(m Machine) *Agent {
 	return &Agent{
 		Type: "nfsexport",
 		Start: func(ctx context.Context, c *Call) error {
-			n.hold(ctx, c) // until rgmanager ends, because other services may use the server
-			return n.alone(ctx, c, func() error { return n.start(ctx, c, nfsMissing(c, nfsDaemons...)...) })
+			n.holdUnits(ctx, c) // until rgmanager ends, because other services may use the server
+			return n.withLock(ctx, c, func() error { return n.start(ctx, c, nfsMissing(c, nfsDaemons...)...) })
 		},
 		// The clients below have been unexported, and other services may use the server.
 		Stop: nothing,
 		Status: func(_ context.Context, c *Call) error {
 			return nfsCheck(c, NotRunning, nfsDaemons...)
 		},
-		Recover:   func(ctx context.Context, c *Call) error { return n.repair(ctx, c, nfsDaemons...) },
-		Stopped:   Generic,
-		InProcess: (*Call).checking,
+		Recover:     func(ctx context.Context, c *Call) error { return n.repair(ctx, c, nfsDaemons...) },
+		StoppedCode: Generic,
+		InProcess:   (*Call).isStatusCheck,
 	}
 }
 
 // NFSClient exports a path to a host, network or netgroup.
-func NFSClient(find Reverse) *Agent {
+func NFSClient(find Resolver) *Agent {
 	n := nfsClient{find}
 	return &Agent{
 		Type: "nfsclient", Validate: n.verify, Start: n.start, Stop: n.stop,
@@ -54,13 +54,13 @@ func NFSClient(find Reverse) *Agent {
 	}
 }
 
-// Reverse finds the names of an address and the addresses of a name.
-type Reverse interface {
+// Resolver finds the names of an address and the addresses of a name.
+type Resolver interface {
 	LookupAddr(ctx context.Context, address string) (names []string, err error)
 	LookupHost(ctx context.Context, name string) (addresses []string, err error)
 }
 
-type nfsClient struct{ find Reverse }
+type nfsClient struct{ resolver Resolver }
 
 const (
 	// cacheAge is how long a cached export table is good: that of rgmanager's
@@ -109,8 +109,10 @@ func (n nfsClient) exportArgs(c *Call) string {
 	return opts
 }
 
-// what is the export as exportfs wants it.
-func (n nfsClient) what(c *Call) string { return bracketed(c.Param("target")) + ":" + c.Param("path") }
+// exportName is the export as exportfs wants it.
+func (n nfsClient) exportName(c *Call) string {
+	return bracketed(c.Param("target")) + ":" + c.Param("path")
+}
 
 // bracketed puts the brackets around an IPv6 address that exportfs wants.
 func bracketed(target string) string {
@@ -121,9 +123,9 @@ func bracketed(target string) string {
 	return target
 }
 
-// canonical is a client in the form in which clients are compared: without
+// canonicalClient is a client in the form in which clients are compared: without
 // brackets, with a prefix length instead of an IPv4 mask, in lower case.
-func canonical(client string) string {
+func canonicalClient(client string) string {
 	client = strings.ToLower(strings.TrimSuffix(strings.NewReplacer("[", "", "]", "").Replace(client), "."))
 	addr, mask, ok := strings.Cut(client, "/")
 	if !ok {
@@ -170,7 +172,7 @@ func (n nfsClient) verify(_ context.Context, c *Call) error {
 			}
 		}
 	}
-	return exported(c)
+	return checkExportPath(c)
 }
 
 func (n nfsClient) start(ctx context.Context, c *Call) error {
@@ -179,17 +181,17 @@ func (n nfsClient) start(ctx context.Context, c *Call) error {
 	if opts != "" {
 		args = append(args, "-o", opts)
 	}
-	c.Infof("Adding export: %s (%s)", n.what(c), opts)
-	n.forget(c)
+	c.Infof("Adding export: %s (%s)", n.exportName(c), opts)
+	n.dropCache(c)
 	// exportfs ends with 0 although it could not resolve the target, and with 1
 	// although it exported, where its table was missing.
 	var last string
 	for range 2 {
-		o, err := c.Exec(ctx, QueryLimit, "exportfs", append(args, n.what(c))...)
+		o, err := c.Exec(ctx, QueryLimit, "exportfs", append(args, n.exportName(c))...)
 		if err != nil {
 			return err
 		}
-		last = o.Last()
+		last = o.LastLine()
 		if !o.OK() {
 			continue
 		}
@@ -197,12 +199,12 @@ func (n nfsClient) start(ctx context.Context, c *Call) error {
 			return err
 		}
 	}
-	return Fail(Generic, "exportfs did not export %s: %s", n.what(c), last)
+	return Fail(Generic, "exportfs did not export %s: %s", n.exportName(c), last)
 }
 
 // stop removes the export if it is there, under the name that it has there.
 func (n nfsClient) stop(ctx context.Context, c *Call) error {
-	n.forget(c)
+	n.dropCache(c)
 	if c.Param("target") == "" || c.Param("path") == "" || strings.HasPrefix(c.Param("target"), "-") {
 		return nil // cannot have been exported
 	}
@@ -214,42 +216,42 @@ func (n nfsClient) stop(ctx context.Context, c *Call) error {
 		return err
 	}
 	if name == "" {
-		c.Debugf("%s is not exported", n.what(c))
+		c.Debugf("%s is not exported", n.exportName(c))
 		return nil
 	}
-	c.Infof("Removing export: %s", n.what(c))
-	if o, err := c.Exec(ctx, QueryLimit, "exportfs", "-u", n.what(c)); err != nil {
+	c.Infof("Removing export: %s", n.exportName(c))
+	if o, err := c.Exec(ctx, QueryLimit, "exportfs", "-u", n.exportName(c)); err != nil {
 		return err
 	} else if !o.OK() {
-		c.Debugf("exportfs -u %s: %s", n.what(c), o.Last())
+		c.Debugf("exportfs -u %s: %s", n.exportName(c), o.LastLine())
 	}
 	if left, err := n.lookup(ctx, c, false); err != nil || left == "" {
 		return err
 	}
 	// Its table has another name for the target.
-	if err := c.Must(ctx, QueryLimit, "exportfs", "-u", bracketed(name)+":"+c.Param("path")); err != nil {
+	if err := c.ExecChecked(ctx, QueryLimit, "exportfs", "-u", bracketed(name)+":"+c.Param("path")); err != nil {
 		return err
 	}
 	if left, err := n.lookup(ctx, c, false); err != nil || left == "" {
 		return err
 	}
-	return Fail(Generic, "%s is still exported after exportfs -u", n.what(c))
+	return Fail(Generic, "%s is still exported after exportfs -u", n.exportName(c))
 }
 
 func (n nfsClient) status(ctx context.Context, c *Call) error {
 	name, err := n.lookup(ctx, c, c.Bool("use_cache"))
-	if Code(err) == NotInstalled && c.Probe() {
+	if Code(err) == NotInstalled && c.IsProbe() {
 		return Quiet(NotRunning)
 	}
 	if err != nil || name != "" {
 		return err
 	}
-	c.absentf("nfsclient:%s is missing!", c.Name)
+	c.logNotRunning("nfsclient:%s is missing!", c.Name)
 	return Quiet(NotRunning)
 }
 
 func (n nfsClient) recover(ctx context.Context, c *Call) error {
-	if No(c.Param("allow_recover")) {
+	if IsNo(c.Param("allow_recover")) {
 		return Fail(Generic, "nfsclient:%s: recovery in place is not allowed (allow_recover)", c.Name)
 	}
 	if err := n.stop(ctx, c); err != nil {
@@ -267,7 +269,7 @@ type export struct{ path, client string }
 // lookup returns the target's name in the export table, or "". With cached it may use the
 // table that another client of the service has just read.
 func (n nfsClient) lookup(ctx context.Context, c *Call, cached bool) (string, error) {
-	file := n.cache(c)
+	file := n.cacheFile(c)
 	if cached && file != "" {
 		if info, err := c.Env.FS.Stat(file); err == nil {
 			age := c.Env.Clock.Now().Sub(info.ModTime())
@@ -288,8 +290,8 @@ func (n nfsClient) lookup(ctx context.Context, c *Call, cached bool) (string, er
 	return n.exportedAs(ctx, c, parseExports(table)), nil
 }
 
-// cache is the file of the service's cached table, or "" without a service.
-func (n nfsClient) cache(c *Call) string {
+// cacheFile is the file of the service's cached table, or "" without a service.
+func (n nfsClient) cacheFile(c *Call) string {
 	s := c.Param("service_name")
 	if s == "" || strings.ContainsAny(s, "/\x00") {
 		return ""
@@ -297,9 +299,9 @@ func (n nfsClient) cache(c *Call) string {
 	return cacheRoot + "/nfsclient-status-cache-" + s
 }
 
-// forget drops the cached table, which this action makes wrong.
-func (n nfsClient) forget(c *Call) {
-	if f := n.cache(c); f != "" && c.Bool("use_cache") {
+// dropCache drops the cached table, which this action makes wrong.
+func (n nfsClient) dropCache(c *Call) {
+	if f := n.cacheFile(c); f != "" && c.Bool("use_cache") {
 		if err := c.Env.FS.Remove(f); err != nil && !isMissing(err) {
 			c.Warnf("Remove the cached export table: %v", err)
 		}
@@ -354,14 +356,14 @@ func (n nfsClient) exportedAs(ctx context.Context, c *Call, list []export) strin
 	same := func(names []string) string {
 		for _, name := range names {
 			for _, cl := range clients {
-				if canonical(name) == canonical(cl) {
+				if canonicalClient(name) == canonicalClient(cl) {
 					return cl
 				}
 			}
 		}
 		return ""
 	}
-	if found := same([]string{target}); found != "" || len(clients) == 0 || n.find == nil {
+	if found := same([]string{target}); found != "" || len(clients) == 0 || n.resolver == nil {
 		return found
 	}
 	if strings.ContainsAny(target, "*?@/") {
@@ -370,16 +372,16 @@ func (n nfsClient) exportedAs(ctx context.Context, c *Call, list []export) strin
 	ctx, cancel := context.WithTimeout(ctx, lookupLimit)
 	defer cancel()
 	if a, err := netip.ParseAddr(strings.Trim(target, "[]")); err == nil {
-		names, _ := n.find.LookupAddr(ctx, a.String())
+		names, _ := n.resolver.LookupAddr(ctx, a.String())
 		return same(names)
 	}
-	addresses, _ := n.find.LookupHost(ctx, target)
+	addresses, _ := n.resolver.LookupHost(ctx, target)
 	if found := same(addresses); found != "" {
 		return found
 	}
 	var names []string
 	for _, a := range addresses[:min(len(addresses), 4)] {
-		more, _ := n.find.LookupAddr(ctx, a)
+		more, _ := n.resolver.LookupAddr(ctx, a)
 		names = append(names, more...)
 	}
 	return same(names)

@@ -139,17 +139,17 @@ func TestReal_NFSNotice(t *testing.T) {
 	private(t, "/proc/fs")
 	put(t, lockdGrace, "N\n")
 	put(t, graceFile, "4711")
-	put(t, untoldFolder+"/fs:data", webIP4)
+	put(t, pendingFolder+"/fs:data", webIP4)
 	put(t, "/tmp/room/heard", "")
 	put(t, "/tmp/room/callout", "#!/bin/sh\necho \"$@\" >>/tmp/room/heard\n")
 	sh(t, "chmod", "777", "/tmp/room/heard", "/tmp/room/callout")
 	c := call()
 	for _, words := range [][]string{{"rpcbind"}, {"rpc.statd", "--no-notify", "-H", "/tmp/room/callout"}} {
-		if err := c.Must(t.Context(), QueryLimit, words[0], words[1:]...); err != nil {
+		if err := c.ExecChecked(t.Context(), QueryLimit, words[0], words[1:]...); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := notify(t.Context(), c, QueryLimit, "test", []string{"192.0.2.99", "2001:db8::99"}); err != nil {
+	if err := notifyClients(t.Context(), c, QueryLimit, "test", []string{"192.0.2.99", "2001:db8::99"}); err != nil {
 		t.Fatal(err)
 	}
 	for _, server := range []string{"192.0.2.99", "2001:db8::99"} {

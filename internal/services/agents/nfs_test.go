@@ -82,7 +82,7 @@ func newNFSNode(t *testing.T) *nfsNode {
 			Links: []platform.Link{{Index: 2, Name: "eth0", Up: true}},
 			Addrs: []platform.LinkAddr{{Link: 2, Prefix: netip.MustParsePrefix("192.0.2.1/24")}},
 		}}}
-	n.machine = Machine{Hold: proc.Hold, Net: func() (Net, error) { return n.net, nil }}
+	n.machine = Machine{TryLock: proc.Hold, Net: func() (Net, error) { return n.net, nil }}
 	for file, text := range map[string]string{
 		nfsControl + "/threads": "8\n", nfsControl + "/unlock_ip": "", nfsControl + "/unlock_filesystem": "",
 		lockdGrace: "Y\n", varNFS + "/sm/.keep": "",
@@ -134,7 +134,7 @@ func (n *nfsNode) names(dir string) string {
 func (n *nfsNode) address(action, address, nfslock string, want ...string) {
 	n.t.Helper()
 	n.steps = nil
-	ip := nfsd{n.machine}.following(IP(n.machine.Net, nil))
+	ip := nfsd{n.machine}.withNFSLocks(IP(n.machine.Net, nil))
 	if code := do(n.t, n.Env, ip, InProcess, action, 0, "address="+address+"/24", "monitor_link=0",
 		"nfslock="+nfslock); code != OK {
 		n.t.Fatalf("%s %s: %d\n%s", action, address, code, n.Log)
@@ -154,13 +154,13 @@ func TestNFS_Addresses(t *testing.T) {
 	if got := n.read(nfsControl + "/unlock_ip"); got != "192.0.2.50\n" {
 		t.Errorf("unlock_ip: %q", got)
 	}
-	write(t, n.Env, untoldFolder+"/fs:data", "a")
+	write(t, n.Env, pendingFolder+"/fs:data", "a")
 	n.address("start", "192.0.2.60", "0") // of another service
 	restart := []string{"threads 0", "threads 8", "192.0.2.1 tells a", "192.0.2.60 tells a"}
 	n.address("start", "192.0.2.50", "1", append(restart, "192.0.2.50 tells a")...)
 	n.address("start", "192.0.2.50", "1")
 	n.address("start", "192.0.2.51", "1", "192.0.2.51 tells a")
-	if got := n.names(toldFolder); got != "fs:data node" {
+	if got := n.names(notifiedFolder); got != "fs:data node" {
 		t.Errorf("told: %s", got)
 	}
 	n.address("stop", "192.0.2.51", "1")
@@ -181,7 +181,7 @@ func TestNFS_LateAddress(t *testing.T) {
 	n := newNFSNode(t)
 	write(t, n.Env, graceFile, "1")
 	write(t, n.Env, lockdGrace, "Y\n")
-	write(t, n.Env, untoldFolder+"/nfsserver:nfs", "a")
+	write(t, n.Env, pendingFolder+"/nfsserver:nfs", "a")
 	n.address("start", "192.0.2.50", "0")
 	if log := fmt.Sprint(n.Log); !strings.Contains(log, "192.0.2.50 came after the grace period") {
 		t.Errorf("log:\n%s", log)
@@ -194,8 +194,8 @@ func TestNFS_GraceEnds(t *testing.T) {
 	for clients, want := range map[string]string{"": "Y\n", "a": "N\n"} {
 		n := newNFSNode(t)
 		write(t, n.Env, lockdGrace, "N\n")
-		write(t, n.Env, untoldFolder+"/nfsserver:nfs", clients)
-		if err := graceBegan(&Call{Env: n.Env.Env}, nil); err != nil || n.read(lockdGrace) != want {
+		write(t, n.Env, pendingFolder+"/nfsserver:nfs", clients)
+		if err := recordGracePeriod(&Call{Env: n.Env.Env}, nil); err != nil || n.read(lockdGrace) != want {
 			t.Errorf("clients %q: %v, and the end of the grace period is %q", clients, err, n.read(lockdGrace))
 		}
 	}
@@ -205,10 +205,10 @@ func TestNFS_GraceEnds(t *testing.T) {
 func TestNFS_WhoIsForgotten(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, list, folder, graceOver, former string }{
-		{"told, and the period is over", "fs:data", toldFolder, "Y", ""},
-		{"a move inside the period", "fs:data", toldFolder, "N", "gone"},
-		{"the address never came", "fs:data", untoldFolder, "Y", "gone"},
-		{"other nodes use the list", "clusterfs:data", toldFolder, "Y", "gone"},
+		{"told, and the period is over", "fs:data", notifiedFolder, "Y", ""},
+		{"a move inside the period", "fs:data", notifiedFolder, "N", "gone"},
+		{"the address never came", "fs:data", pendingFolder, "Y", "gone"},
+		{"other nodes use the list", "clusterfs:data", notifiedFolder, "Y", "gone"},
 	} {
 		n := newNFSNode(t)
 		dir := varNFS + "/" + attachedLists + "/" + tc.list + "/"

@@ -61,7 +61,7 @@ var nfsUnits = map[string]string{
 // user can give his processes any.
 func systemDaemons(c *Call, names ...string) []Process {
 	return slices.DeleteFunc(Processes(c), func(p Process) bool {
-		if !slices.Contains(names, p.Command) || !Alive(c, p.PID) || c.foreign(p.PID) {
+		if !slices.Contains(names, p.Command) || !Alive(c, p.PID) || c.inContainer(p.PID) {
 			return true
 		}
 		exe, err := c.Env.FS.Readlink(procFile(p.PID, "exe"))
@@ -93,7 +93,7 @@ func nfsRunning(c *Call, names ...string) []string {
 // nfsCheck fails with a code if one of the daemons does not run.
 func nfsCheck(c *Call, code int, names ...string) (err error) {
 	for _, name := range nfsMissing(c, names...) {
-		c.absentf("NFS daemon %s is not running.", name)
+		c.logNotRunning("NFS daemon %s is not running.", name)
 		err = Quiet(code)
 	}
 	return err
@@ -102,7 +102,7 @@ func nfsCheck(c *Call, code int, names ...string) (err error) {
 // nfsThreads is the number of the server's threads in this network namespace. The
 // kernel does not answer while a stop of the server waits for a dead disk.
 func nfsThreads(c *Call) int {
-	text, ok := within(c, QueryLimit, func() string { return c.read(nfsControl + "/threads") })
+	text, ok := withLimit(c, QueryLimit, func() string { return c.read(nfsControl + "/threads") })
 	if !ok {
 		c.warn(
 			platform.Silent(fmt.Errorf("the kernel does not say within %v whether the NFS server runs", QueryLimit)))
@@ -111,9 +111,9 @@ func nfsThreads(c *Call) int {
 	return n
 }
 
-// tellKernel writes one word to a file of the kernel.
-func tellKernel(c *Call, file, word string) error {
-	err, ok := within(c, QueryLimit, func() error {
+// writeKernelFile writes one word to a file of the kernel.
+func writeKernelFile(c *Call, file, word string) error {
+	err, ok := withLimit(c, QueryLimit, func() error {
 		f, err := c.Env.FS.OpenFile(file, os.O_WRONLY, 0)
 		if err != nil {
 			return err
@@ -129,9 +129,9 @@ func tellKernel(c *Call, file, word string) error {
 	return err
 }
 
-// alone runs f while no other agent of this node changes the server: several
+// withLock runs f while no other agent of this node changes the server: several
 // services may arrive at the same time.
-func (n nfsd) alone(ctx context.Context, c *Call, f func() error) error {
+func (n nfsd) withLock(ctx context.Context, c *Call, f func() error) error {
 	const file = nfsRun + "/lock"
 	if err := c.Env.FS.MkdirAll(nfsRun, 0o755); err != nil {
 		return err
@@ -144,7 +144,7 @@ func (n nfsd) alone(ctx context.Context, c *Call, f func() error) error {
 	var release func()
 	limit := c.Budget(nfsLimit)
 	if !c.Poll(ctx, pollInterval, limit, func() bool {
-		release, err = n.Hold(c.Env.FS.Path(file))
+		release, err = n.TryLock(c.Env.FS.Path(file))
 		return err == nil
 	}) {
 		return platform.Silent(
@@ -156,8 +156,8 @@ func (n nfsd) alone(ctx context.Context, c *Call, f func() error) error {
 
 func hasSystemd(c *Call) bool { return c.exists("/run/systemd/system") }
 
-// hold keeps a shutdown from stopping the server while the addresses of its services are up.
-func (n nfsd) hold(ctx context.Context, c *Call) {
+// holdUnits keeps a shutdown from stopping the server while the addresses of its services are up.
+func (n nfsd) holdUnits(ctx context.Context, c *Call) {
 	if hasSystemd(c) {
 		holdUnit(ctx, c, n.Units, nfsUnits[kernelServer],
 			[]string{nfsUnits[mountDaemon], nfsUnits[statDaemon], nfsUnits[clientDaemon]})
@@ -187,7 +187,7 @@ func (nfsd) startUnits(ctx context.Context, c *Call, names []string) error {
 		// no clients. So it must be over before a grace period of ours begins.
 		args = append(args, "rpc-statd-notify.service")
 	}
-	return c.Must(ctx, c.Budget(nfsLimit), "systemctl", args...)
+	return c.ExecChecked(ctx, c.Budget(nfsLimit), "systemctl", args...)
 }
 
 // start starts daemons, and waits for them.
@@ -239,7 +239,7 @@ func (nfsd) startByHand(ctx context.Context, c *Call, names []string) error {
 		steps = append(steps, []string{mountDaemon})
 	}
 	for _, words := range steps {
-		if err := c.Must(ctx, QueryLimit, words[0], words[1:]...); err != nil {
+		if err := c.ExecChecked(ctx, QueryLimit, words[0], words[1:]...); err != nil {
 			return err
 		}
 	}
@@ -273,7 +273,7 @@ func (n nfsd) stop(ctx context.Context, c *Call, names ...string) error {
 
 // repair starts daemons again that have died beside a running server.
 func (n nfsd) repair(ctx context.Context, c *Call, names ...string) error {
-	return n.alone(ctx, c, func() error {
+	return n.withLock(ctx, c, func() error {
 		if nfsThreads(c) == 0 {
 			// Clients must not reach a new server before its exports are back.
 			return Fail(Generic, "%s: the NFS server has stopped; the whole service must restart", c.Instance())
@@ -287,7 +287,7 @@ func (nfsd) endThreads(ctx context.Context, c *Call) error {
 	if nfsThreads(c) == 0 {
 		return nil
 	}
-	return c.Must(ctx, c.Budget(nfsLimit), "rpc.nfsd", "0")
+	return c.ExecChecked(ctx, c.Budget(nfsLimit), "rpc.nfsd", "0")
 }
 
 // setThreads starts the kernel's server, or changes the one that runs. A count of 0 means
@@ -302,7 +302,7 @@ func (nfsd) setThreads(ctx context.Context, c *Call, count int) error {
 		words = append([]string{"unshare", "--uts", "sh", "-c", `echo "$0" >/proc/sys/kernel/hostname && exec "$@"`,
 			scope}, words...)
 	}
-	return c.Must(ctx, c.Budget(nfsLimit), words[0], words[1:]...)
+	return c.ExecChecked(ctx, c.Budget(nfsLimit), words[0], words[1:]...)
 }
 
 // statdOptions make rpc.statd call "nfsserver.sh add-client" before lockd grants a
@@ -342,7 +342,7 @@ func (nfsd) prepareStatd(ctx context.Context, c *Call) (outdated []string, err e
 	if err := c.write(statdDropIn, text, 0o644); err != nil {
 		return nil, err
 	}
-	if err := c.Must(ctx, c.Budget(nfsLimit), "systemctl", "daemon-reload"); err != nil {
+	if err := c.ExecChecked(ctx, c.Budget(nfsLimit), "systemctl", "daemon-reload"); err != nil {
 		c.warn(c.Env.FS.Remove(statdDropIn)) // so that the next start tries again
 		return nil, err
 	}
@@ -376,7 +376,7 @@ func stateFolder(c *Call, top, dir string) (*os.Root, error) {
 // isBound reports whether something is mounted on a folder below varNFS.
 func isBound(c *Call, dir string) bool {
 	mounts, err := Mounts(c)
-	return err == nil && at(mounts, c.Env.FS.Path(path.Join(c.real(varNFS), dir))) != nil
+	return err == nil && mountAt(mounts, c.Env.FS.Path(path.Join(c.realPath(varNFS), dir))) != nil
 }
 
 // bindState mounts the folder from, below top, on a folder below varNFS. All of varNFS
@@ -394,12 +394,12 @@ func bindState(ctx context.Context, c *Call, top, from, dir string) error {
 	}
 	source, target := c.Env.FS.Path(path.Join(top, from)), c.Env.FS.Path(path.Join(varNFS, dir))
 	labelLike(ctx, c, path.Join(varNFS, dir), path.Join(top, from))
-	return c.Must(ctx, QueryLimit, "mount", "--bind", "--", source, target)
+	return c.ExecChecked(ctx, QueryLimit, "mount", "--bind", "--", source, target)
 }
 
 func unbindState(ctx context.Context, c *Call, dir string) error {
 	if !isBound(c, dir) {
 		return nil
 	}
-	return c.Must(ctx, QueryLimit, "umount", noLook, "--", c.Env.FS.Path(path.Join(c.real(varNFS), dir)))
+	return c.ExecChecked(ctx, QueryLimit, "umount", noCanonicalize, "--", c.Env.FS.Path(path.Join(c.realPath(varNFS), dir)))
 }

@@ -34,16 +34,16 @@ const (
 	// noticeFolders, below varNFS, has a folder for each run of sm-notify.
 	noticeFolders = "haobox/notices"
 
-	// untoldFolder has a file with the clients of each attached list. It moves to toldFolder
+	// pendingFolder has a file with the clients of each attached list. It moves to toldFolder
 	// when an address has told them. So nobody needs the disk of another service.
-	untoldFolder = nfsRun + "/untold"
-	toldFolder   = nfsRun + "/told"
+	pendingFolder  = nfsRun + "/untold"
+	notifiedFolder = nfsRun + "/told"
 	// ownClients had locks on this node when its server last restarted.
-	ownClients = toldFolder + "/node"
+	ownClients = notifiedFolder + "/node"
 	// graceFile has the state number of the last grace period that an agent began.
 	graceFile = nfsRun + "/grace"
-	// spentFile says that an address has left since then: its clients have seen that number.
-	spentFile = nfsRun + "/spent"
+	// stateUsedFile says that an address has left since then: its clients have seen that number.
+	stateUsedFile = nfsRun + "/spent"
 	// nameFile has the parameter krbhost of an nfsserver, from the end of its start.
 	nameFile = nfsRun + "/name"
 	// lockdGrace reads N during lockd's grace period, and ends it when Y is written.
@@ -67,8 +67,8 @@ func listName(c *Call) string { return url.PathEscape(c.Instance()) }
 
 func attachedList(c *Call) string { return attachedLists + "/" + listName(c) }
 
-// clientName reports whether a name from the network can be that of a client and of a file.
-func clientName(name string) bool {
+// isClientName reports whether a name from the network can be that of a client and of a file.
+func isClientName(name string) bool {
 	return name != "" && name[0] != '.' && len(name) <= 255 && alphanumeric(name, ".-_:%")
 }
 
@@ -76,7 +76,7 @@ func clientName(name string) bool {
 func clientsIn(list *os.Root, dir string) (names []string, err error) {
 	entries, err := fs.ReadDir(list.FS(), dir)
 	for _, e := range entries {
-		if e.Type().IsRegular() && clientName(e.Name()) {
+		if e.Type().IsRegular() && isClientName(e.Name()) {
 			names = append(names, e.Name())
 		}
 	}
@@ -102,7 +102,7 @@ func statdClients(c *Call) []string {
 	for i, name := range names {
 		// The file has the name from the name service; its sixth field has the address.
 		text, _ := root.ReadFile("sm/" + name)
-		if f := strings.Fields(string(text)); len(f) > 5 && clientName(f[5]) {
+		if f := strings.Fields(string(text)); len(f) > 5 && isClientName(f[5]) {
 			names[i] = f[5]
 		}
 	}
@@ -163,12 +163,12 @@ func attachClients(ctx context.Context, c *Call, top, dir string) error {
 		return fmt.Errorf("read the list of NFS clients in %s: %w", path.Join(top, dir), err)
 	}
 	forgetList(c)
-	if err := c.write(untoldFolder+"/"+listName(c), strings.Join(names, "\n"), 0o600); err != nil {
+	if err := c.write(pendingFolder+"/"+listName(c), strings.Join(names, "\n"), 0o600); err != nil {
 		return err
 	}
 	// rpc.statd runs as the owner of its own list, who may have another number on each node.
 	like := "--reference=" + c.Env.FS.Path(statdFolder(c)+"/sm")
-	if err := c.Must(ctx, QueryLimit, "chown", "-h", like, "--",
+	if err := c.ExecChecked(ctx, QueryLimit, "chown", "-h", like, "--",
 		c.Env.FS.Path(path.Join(top, dir, recentClients))); err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func attachClients(ctx context.Context, c *Call, top, dir string) error {
 }
 
 func forgetList(c *Call) {
-	for _, dir := range []string{untoldFolder, toldFolder} {
+	for _, dir := range []string{pendingFolder, notifiedFolder} {
 		_ = c.Env.FS.Remove(dir + "/" + listName(c)) // it is in one of them at most
 	}
 }
@@ -203,7 +203,7 @@ func saveClients(c *Call, list string) error {
 		return err
 	}
 	// Other nodes use the list of a cluster file system at the same time.
-	if strings.HasPrefix(list, "clusterfs:") || !c.exists(toldFolder+"/"+list) || inGrace(c) {
+	if strings.HasPrefix(list, "clusterfs:") || !c.exists(notifiedFolder+"/"+list) || inGrace(c) {
 		return nil
 	}
 	former, err := stateFolder(c, varNFS, dir+"/"+formerClients)
@@ -231,7 +231,7 @@ func detachClients(ctx context.Context, c *Call) error {
 func inGrace(c *Call) bool { return strings.HasPrefix(c.read(lockdGrace), "N") }
 
 // awaitedClients lists who may reclaim locks on this node.
-func awaitedClients(c *Call) []string { return listedClients(c, untoldFolder, toldFolder) }
+func awaitedClients(c *Call) []string { return listedClients(c, pendingFolder, notifiedFolder) }
 
 func listedClients(c *Call, folders ...string) (names []string) {
 	for _, dir := range folders {
@@ -251,19 +251,19 @@ func stateNumbers(c *Call) (last, now int64) {
 	return last, max(c.Env.Clock.Now().Unix()-stateEpoch, 0)*2 + 1
 }
 
-// graceBegan follows a start of the kernel's server. own had locks on the one before.
-func graceBegan(c *Call, own []string) error {
+// recordGracePeriod follows a start of the kernel's server. own had locks on the one before.
+func recordGracePeriod(c *Call, own []string) error {
 	last, now := stateNumbers(c)
 	number := strconv.FormatInt(max(now, last+2)|1, 10)
 	if err := errors.Join(c.write(ownClients, strings.Join(own, "\n"), 0o600),
 		c.write(graceFile, number, 0o600)); err != nil {
 		return err
 	}
-	_ = c.Env.FS.Remove(spentFile) // if it is there
+	_ = c.Env.FS.Remove(stateUsedFile) // if it is there
 	switch awaited := awaitedClients(c); {
 	case len(awaited) == 0 && inGrace(c):
 		// The kernel ends the period of version 4 by itself, when all clients have reclaimed.
-		c.warn(tellKernel(c, lockdGrace, "Y"))
+		c.warn(writeKernelFile(c, lockdGrace, "Y"))
 	case len(awaited) > 0 && !inGrace(c) && mountsVersion3(c):
 		c.Errorf("%d clients of NFS version 3 cannot reclaim their locks: this node has NFS mounts of its own, "+
 			"which keep lockd "+
@@ -300,7 +300,7 @@ func (n nfsd) restart(ctx context.Context, c *Call) error {
 		return err
 	}
 	watchReclaims(ctx, c)
-	if err := graceBegan(c, own); err != nil {
+	if err := recordGracePeriod(c, own); err != nil {
 		return err
 	}
 	state, err := net.State()
@@ -313,12 +313,12 @@ func (n nfsd) restart(ctx context.Context, c *Call) error {
 			servers = append(servers, a.String())
 		}
 	}
-	return notify(ctx, c, QueryLimit, "node", servers)
+	return notifyClients(ctx, c, QueryLimit, "node", servers)
 }
 
-// notify tells the awaited clients that these servers have restarted, during a grace period
+// notifyClients tells the awaited clients that these servers have restarted, during a grace period
 // only: a client forgets a lock that it fails to reclaim. name is that of the folder for sm-notify.
-func notify(
+func notifyClients(
 	ctx context.Context, c *Call, limit time.Duration, name string, servers []string, options ...string,
 ) error {
 	clients, dir := awaitedClients(c), varNFS+"/"+noticeFolders+"/"+name
@@ -347,10 +347,10 @@ func notify(
 	}
 	real := c.Env.FS.Path(dir)
 	if err == nil { // sm-notify runs as the owner of its folder
-		err = c.Must(ctx, QueryLimit, "chown", "-R", "--reference="+c.Env.FS.Path(statdFolder(c)+"/sm"), "--", real)
+		err = c.ExecChecked(ctx, QueryLimit, "chown", "-R", "--reference="+c.Env.FS.Path(statdFolder(c)+"/sm"), "--", real)
 	}
 	if err == nil {
-		err = c.Must(ctx, limit, "sm-notify", append([]string{"-n", "-m", noticeMinutes, "-P", real}, options...)...)
+		err = c.ExecChecked(ctx, limit, "sm-notify", append([]string{"-n", "-m", noticeMinutes, "-P", real}, options...)...)
 	}
 	if err != nil {
 		return fmt.Errorf("tell %d NFS clients of %s to reclaim their locks: %w", len(clients), servers[0], err)
@@ -358,20 +358,20 @@ func notify(
 	return nil
 }
 
-// following makes NFS locks follow the addresses of the agent ip.
-func (n nfsd) following(ip *Agent) *Agent {
+// withNFSLocks makes NFS locks follow the addresses of the agent ip.
+func (n nfsd) withNFSLocks(ip *Agent) *Agent {
 	start, stop := ip.Start, ip.Stop
 	ip.Start = func(ctx context.Context, c *Call) error {
-		if !c.Bool("nfslock") && !(c.exists(graceFile) && (inGrace(c) || len(listedClients(c, untoldFolder)) > 0)) {
+		if !c.Bool("nfslock") && !(c.exists(graceFile) && (inGrace(c) || len(listedClients(c, pendingFolder)) > 0)) {
 			return start(ctx, c)
 		}
-		return n.alone(ctx, c, func() error { return n.addAddress(ctx, c, start) })
+		return n.withLock(ctx, c, func() error { return n.addAddress(ctx, c, start) })
 	}
 	ip.Stop = func(ctx context.Context, c *Call) error {
 		err := stop(ctx, c)
 		// On a cluster file system, the locks of this node would be in the way of the next.
 		if a, bad := parseAddress(c); err == nil && bad == nil && c.Bool("nfslock") && nfsThreads(c) > 0 {
-			c.warn(errors.Join(tellKernel(c, nfsControl+"/unlock_ip", a.Addr.String()), c.write(spentFile, "", 0o600)))
+			c.warn(errors.Join(writeKernelFile(c, nfsControl+"/unlock_ip", a.Addr.String()), c.write(stateUsedFile, "", 0o600)))
 		}
 		return err
 	}
@@ -392,7 +392,7 @@ func (n nfsd) addAddress(ctx context.Context, c *Call, start Action) error {
 		return start(ctx, c) // its clients have their locks here
 	}
 	last, now := stateNumbers(c)
-	fresh := inGrace(c) && last > 0 && !c.exists(spentFile) &&
+	fresh := inGrace(c) && last > 0 && !c.exists(stateUsedFile) &&
 		max(now-last, last-now)/2 < int64(graceFresh/time.Second)
 	if c.Bool("nfslock") && !fresh && len(awaitedClients(c))+len(statdClients(c)) > 0 && nfsThreads(c) > 0 {
 		c.Infof("Restarting the NFS server, so that the clients of %v can reclaim their locks", a.Addr)
@@ -413,31 +413,31 @@ func (n nfsd) addAddress(ctx context.Context, c *Call, start Action) error {
 		return nil
 	}
 	c.Infof("Telling %d NFS clients to reclaim their locks from %s", len(clients), server)
-	if err := notify(ctx, c, QueryLimit, server, []string{server}); err != nil {
+	if err := notifyClients(ctx, c, QueryLimit, server, []string{server}); err != nil {
 		c.Errorf("%v", err) // the service is of more use without these locks than not at all
 		return nil
 	}
 	// Once more from the address itself and with its name, for firewalls and for clients that
 	// compare names. sm-notify refuses this if the address has no name.
-	if err := notify(ctx, c, namedNoticeLimit, server+"-named", []string{server}, "-v", server); err != nil {
+	if err := notifyClients(ctx, c, namedNoticeLimit, server+"-named", []string{server}, "-v", server); err != nil {
 		c.Debugf("%v", err)
 	}
-	untold, _ := c.Env.FS.ReadDir(untoldFolder) // it is missing without lists
+	untold, _ := c.Env.FS.ReadDir(pendingFolder) // it is missing without lists
 	for _, e := range untold {
-		c.warn(c.Env.FS.Rename(untoldFolder+"/"+e.Name(), toldFolder+"/"+e.Name()))
+		c.warn(c.Env.FS.Rename(pendingFolder+"/"+e.Name(), notifiedFolder+"/"+e.Name()))
 	}
 	return nil
 }
 
-// keepingNFSClients is the start of a file system that, with nfslock, attaches its list of
+// withNFSClients is the start of a file system that, with nfslock, attaches its list of
 // clients. The start does not depend on the list: the file system may be read-only or full.
-func (m mounter) keepingNFSClients(start Action) Action {
+func (m mounter) withNFSClients(start Action) Action {
 	return func(ctx context.Context, c *Call) error {
 		if err := start(ctx, c); err != nil || !c.Bool("nfslock") {
 			return err
 		}
 		n := nfsd{m.Machine}
-		err := n.alone(ctx, c, func() error {
+		err := n.withLock(ctx, c, func() error {
 			outdated, err := n.prepareStatd(ctx, c)
 			if err != nil {
 				return err
@@ -458,7 +458,7 @@ func (m mounter) releaseNFS(ctx context.Context, c *Call, here *Mount) {
 	if m.kind == "netfs" || here.Type == "btrfs" && !c.Bool("nfslock") || nfsThreads(c) == 0 {
 		return
 	}
-	c.warn(tellKernel(c, nfsControl+"/unlock_filesystem", here.Point))
+	c.warn(writeKernelFile(c, nfsControl+"/unlock_filesystem", here.Point))
 	// Before Linux 6.9 that frees only the locks of version 3.
 	if (c.Bool("nfslock") || c.Bool("force_unmount") || c.Bool("nfsrestart")) && openInVersion4(c, here) {
 		nfsd{m.Machine}.restartToFree(ctx, c, here)
@@ -480,5 +480,5 @@ func openInVersion4(c *Call, here *Mount) bool {
 
 func (n nfsd) restartToFree(ctx context.Context, c *Call, here *Mount) {
 	c.Warnf("Restarting the NFS server to free %s", here.Point)
-	c.warn(n.alone(ctx, c, func() error { return n.restart(ctx, c) }))
+	c.warn(n.withLock(ctx, c, func() error { return n.restart(ctx, c) }))
 }

@@ -15,8 +15,8 @@ import (
 // So such a client keeps its locks through one restart of the server, and loses them in the second.
 // A process of our own therefore watches each grace period, and records those who have reclaimed.
 const (
-	// recordWord is the action of that process.
-	recordWord = "record-clients"
+	// recordAction is the action of that process.
+	recordAction = "record-clients"
 	// version4Grace reads N during the grace period of version 4.
 	version4Grace = nfsControl + "/v4_end_grace"
 	// recordInterval is between two looks at the clients. Our choice.
@@ -43,12 +43,12 @@ func inVersion4Grace(c *Call) bool {
 
 // watchReclaims starts the process, which goes on after this one has ended.
 func watchReclaims(ctx context.Context, c *Call) {
-	if !inVersion4Grace(c) || !trackerHas(c, "/nfsd/cld") {
+	if !inVersion4Grace(c) || !trackerHasOpen(c, "/nfsd/cld") {
 		return
 	}
 	p, err := c.Env.Runner.Start(context.WithoutCancel(ctx), platform.Cmd{
-		Path: self, Args: []string{"nfsserver.sh", recordWord}, Limit: recordLimit,
-		Env: []string{instanceVariable + "nfsserver:" + recordWord},
+		Path: selfProgram, Args: []string{"nfsserver.sh", recordAction}, Limit: recordLimit,
+		Env: []string{instanceVariable + "nfsserver:" + recordAction},
 	})
 	if err != nil {
 		c.Errorf("Clients of NFS version 4.0 will lose their locks in the next move: %v", err)
@@ -75,8 +75,8 @@ func reclaimers(c *Call) (ids []string) {
 	return ids
 }
 
-// record is the action recordWord.
-func (n nfsd) record(ctx context.Context, c *Call) (err error) {
+// recordReclaims is the action recordWord.
+func (n nfsd) recordReclaims(ctx context.Context, c *Call) (err error) {
 	python := "python3"
 	if _, err := c.Find(python); err != nil && c.exists("/usr/libexec/platform-python") {
 		python = "/usr/libexec/platform-python" // RHEL 8
@@ -85,7 +85,7 @@ func (n nfsd) record(ctx context.Context, c *Call) (err error) {
 	for end, last := c.Env.Clock.Now().Add(recordLimit), false; !last; {
 		last = c.Sleep(ctx, recordInterval) != nil || !inVersion4Grace(c) || c.Env.Clock.Now().After(end)
 		// The lock keeps a stop from unmounting the database meanwhile.
-		err = n.alone(ctx, c, func() error {
+		err = n.withLock(ctx, c, func() error {
 			var ids []string
 			for _, id := range reclaimers(c) {
 				if !done[id] {
@@ -98,7 +98,7 @@ func (n nfsd) record(ctx context.Context, c *Call) (err error) {
 			database := c.Env.FS.Path(varNFS + "/" + clientDaemon + "/main.sqlite")
 			o, err := c.Exec(ctx, QueryLimit, python, append([]string{"-I", "-c", recordProgram, database}, ids...)...)
 			if err == nil && !o.OK() {
-				err = fmt.Errorf("%s: %s", python, o.Why())
+				err = fmt.Errorf("%s: %s", python, o.Summary())
 			}
 			for _, id := range ids {
 				done[id] = err == nil

@@ -16,7 +16,7 @@ func NFSServer(m Machine) *Agent {
 	n := nfsServer{nfsd{m}}
 	return &Agent{
 		Type: "nfsserver", Validate: n.verify, Start: n.start, Stop: n.stop, Status: n.status, Recover: n.recover,
-		More: []Named{{"add-client", n.client}, {"del-client", n.client}, {recordWord, n.server.record}},
+		More: []NamedAction{{"add-client", n.updateClient}, {"del-client", n.updateClient}, {recordAction, n.server.recordReclaims}},
 	}
 }
 
@@ -30,8 +30,8 @@ const trackerTries = 3
 // the two older ways that the kernel tries without it.
 var trackerFolders = []string{clientDaemon, "nfsdcltrack", "v4recovery"}
 
-// tracking returns the daemons and the folders that keep the clients of version 4 on this node.
-func tracking(c *Call) (daemons, folders []string) {
+// clientTracking returns the daemons and the folders that keep the clients of version 4 on this node.
+func clientTracking(c *Call) (daemons, folders []string) {
 	if _, err := c.Find(clientDaemon); err != nil {
 		return nil, trackerFolders[1:]
 	}
@@ -40,10 +40,10 @@ func tracking(c *Call) (daemons, folders []string) {
 
 func (n nfsServer) verify(_ context.Context, c *Call) error {
 	dir := c.Param("path")
-	if err := exported(c); err != nil {
+	if err := checkExportPath(c); err != nil {
 		return err
 	}
-	if p := c.Param("nfspath"); path.IsAbs(p) || !pathLocal(p) {
+	if p := c.Param("nfspath"); path.IsAbs(p) || !isLocalPath(p) {
 		return Fail(BadArguments, "nfsserver:%s: nfspath %q must be a relative path below %s", c.Name, p, dir)
 	}
 	if p := c.Param("statdport"); p != "" {
@@ -57,27 +57,27 @@ func (n nfsServer) verify(_ context.Context, c *Call) error {
 	return nil
 }
 
-// pathLocal reports whether a relative path stays below where it starts.
-func pathLocal(p string) bool {
+// isLocalPath reports whether a relative path stays below where it starts.
+func isLocalPath(p string) bool {
 	p = path.Clean(p)
 	return p != "." && p != ".." && !strings.HasPrefix(p, "../")
 }
 
-// ours reports whether this resource has taken the server. One that runs is not enough:
+// ownsServer reports whether this resource has taken the server. One that runs is not enough:
 // Debian starts it at each boot.
-func (nfsServer) ours(c *Call) bool { return isBound(c, attachedList(c)) }
+func (nfsServer) ownsServer(c *Call) bool { return isBound(c, attachedList(c)) }
 
 func (n nfsServer) start(ctx context.Context, c *Call) error {
-	n.server.hold(ctx, c)
+	n.server.holdUnits(ctx, c)
 	if n.status(ctx, c) == nil {
 		return nil
 	}
-	if !n.ours(c) && slices.ContainsFunc(trackerFolders, func(dir string) bool { return isBound(c, dir) }) {
+	if !n.ownsServer(c) && slices.ContainsFunc(trackerFolders, func(dir string) bool { return isBound(c, dir) }) {
 		return Fail(Generic, "%s: the state of another NFS server is mounted below %s; a node has only one server",
 			c.Instance(), varNFS)
 	}
 	c.Infof("Starting NFS Server %s", c.Name)
-	err := n.server.alone(ctx, c, func() error {
+	err := n.server.withLock(ctx, c, func() error {
 		if err := n.takeOver(ctx, c); err != nil {
 			return err
 		}
@@ -97,7 +97,7 @@ func (n nfsServer) takeOver(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	trackers, folders := tracking(c)
+	trackers, folders := clientTracking(c)
 	if err := n.server.endThreads(ctx, c); err != nil {
 		return err
 	}
@@ -144,13 +144,13 @@ func (nfsServer) scope(c *Call) (string, error) {
 
 // serve starts the daemons. The address comes later, so no client sees the server before it has its scope.
 func (n nfsServer) serve(ctx context.Context, c *Call) error {
-	trackers, _ := tracking(c)
+	trackers, _ := clientTracking(c)
 	if err := n.server.start(ctx, c, append([]string{statDaemon}, trackers...)...); err != nil {
 		return err
 	}
 	// nfsdcld goes to the background before it opens its database and waits for the kernel.
 	ready := func() bool {
-		return trackerHas(c, "anon_inode:inotify") && trackerHas(c, "/"+clientDaemon+"/main.sqlite")
+		return trackerHasOpen(c, "anon_inode:inotify") && trackerHasOpen(c, "/"+clientDaemon+"/main.sqlite")
 	}
 	if len(trackers) > 0 && !c.Poll(ctx, pollInterval, nfsWait, ready) {
 		return Fail(Generic,
@@ -161,7 +161,7 @@ func (n nfsServer) serve(ctx context.Context, c *Call) error {
 		if err := n.server.start(ctx, c, kernelServer, mountDaemon); err != nil {
 			return err
 		}
-		if len(trackers) == 0 || trackerHas(c, "/nfsd/cld") ||
+		if len(trackers) == 0 || trackerHasOpen(c, "/nfsd/cld") ||
 			!strings.Contains(c.read(nfsControl+"/versions"), "+4") {
 			break
 		}
@@ -178,14 +178,14 @@ func (n nfsServer) serve(ctx context.Context, c *Call) error {
 		return err
 	}
 	watchReclaims(ctx, c)
-	if err := graceBegan(c, nil); err != nil {
+	if err := recordGracePeriod(c, nil); err != nil {
 		return err
 	}
 	return c.write(nameFile, c.Param("krbhost"), 0o600)
 }
 
-// trackerHas reports whether nfsdcld has a file open whose name has this end.
-func trackerHas(c *Call, end string) bool {
+// trackerHasOpen reports whether nfsdcld has a file open whose name has this end.
+func trackerHasOpen(c *Call, end string) bool {
 	for _, p := range systemDaemons(c, clientDaemon) {
 		files, _ := c.Env.FS.ReadDir(procFile(p.PID, "fd")) // it may have ended
 		for _, f := range files {
@@ -200,12 +200,12 @@ func trackerHas(c *Call, end string) bool {
 
 // stop needs no parameter, and leaves a server alone that the resource has not taken.
 func (n nfsServer) stop(ctx context.Context, c *Call) error {
-	if !n.ours(c) {
+	if !n.ownsServer(c) {
 		c.Debugf("NFS Server %s is not running", c.Name)
 		return nil
 	}
 	c.Infof("Stopping NFS Server %s", c.Name)
-	if err := n.server.alone(ctx, c, func() error { return n.giveBack(ctx, c) }); err != nil {
+	if err := n.server.withLock(ctx, c, func() error { return n.releaseServer(ctx, c) }); err != nil {
 		c.Errorf("Failed to stop NFS Server %s", c.Name)
 		return err
 	}
@@ -213,11 +213,11 @@ func (n nfsServer) stop(ctx context.Context, c *Call) error {
 	return nil
 }
 
-func (n nfsServer) giveBack(ctx context.Context, c *Call) error {
+func (n nfsServer) releaseServer(ctx context.Context, c *Call) error {
 	for _, list := range attachedNames(c) {
 		c.warn(saveClients(c, list))
 	}
-	trackers, _ := tracking(c)
+	trackers, _ := clientTracking(c)
 	daemons := append([]string{kernelServer, mountDaemon}, trackers...)
 	if !mountsVersion3(c) {
 		daemons = append(daemons, statDaemon)
@@ -225,7 +225,7 @@ func (n nfsServer) giveBack(ctx context.Context, c *Call) error {
 		// The node's own mounts need rpc.statd. They also keep lockd running, with the locks of our clients.
 		for _, m := range mounts {
 			if strings.HasPrefix(m.Source, "/dev/") {
-				c.warn(tellKernel(c, nfsControl+"/unlock_filesystem", m.Point))
+				c.warn(writeKernelFile(c, nfsControl+"/unlock_filesystem", m.Point))
 			}
 		}
 	}
@@ -244,20 +244,20 @@ func (n nfsServer) giveBack(ctx context.Context, c *Call) error {
 }
 
 func (n nfsServer) status(_ context.Context, c *Call) error {
-	if !n.ours(c) {
-		c.absentf("NFS Server %s is not running.", c.Name)
+	if !n.ownsServer(c) {
+		c.logNotRunning("NFS Server %s is not running.", c.Name)
 		return Quiet(NotRunning)
 	}
-	if err := n.whole(c); err != nil {
+	if err := n.checkState(c); err != nil {
 		return err
 	}
-	trackers, _ := tracking(c)
+	trackers, _ := clientTracking(c)
 	return nfsCheck(c, Generic, slices.Concat(nfsDaemons, trackers)...)
 }
 
-// whole checks that a start has come to its end, and that the state is still in its place.
-func (nfsServer) whole(c *Call) error {
-	_, folders := tracking(c)
+// checkState checks that a start has come to its end, and that the state is still in its place.
+func (nfsServer) checkState(c *Call) error {
+	_, folders := clientTracking(c)
 	if !c.exists(nameFile) || slices.ContainsFunc(folders, func(dir string) bool { return !isBound(c, dir) }) {
 		return Fail(Generic, "%s: the NFS server does not run with the state of the service", c.Instance())
 	}
@@ -265,21 +265,21 @@ func (nfsServer) whole(c *Call) error {
 }
 
 func (n nfsServer) recover(ctx context.Context, c *Call) error {
-	if err := n.whole(c); err != nil {
+	if err := n.checkState(c); err != nil {
 		return err
 	}
-	trackers, _ := tracking(c)
+	trackers, _ := clientTracking(c)
 	return n.server.repair(ctx, c, slices.Concat(nfsDaemons, trackers)...)
 }
 
-// client adds a client to a list, or drops it. rpc.statd calls it without parameters, and
+// updateClient adds a client to a list, or drops it. rpc.statd calls it without parameters, and
 // means all attached lists. Its del-client is ignored: it also comes when the server stops.
-func (n nfsServer) client(ctx context.Context, c *Call) error {
+func (n nfsServer) updateClient(ctx context.Context, c *Call) error {
 	if len(c.Args) == 0 {
 		return Fail(BadArguments, "%s needs the name of a client", c.Action)
 	}
 	client, add := c.Args[0], c.Action == "add-client"
-	if !clientName(client) {
+	if !isClientName(client) {
 		return Fail(BadArguments, "%q is not a name of an NFS client", client)
 	}
 	if c.Param("path") == "" {

@@ -26,7 +26,7 @@ func OCFAgent(kill Kill) *Agent {
 	return &Agent{
 		Type:     "ocf",
 		Start:    func(ctx context.Context, c *Call) error { return runOCF(ctx, c, "start") },
-		Stop:     func(ctx context.Context, c *Call) error { return c.end(ctx, kill, validateOCF(ctx, c), runOCF) },
+		Stop:     func(ctx context.Context, c *Call) error { return c.stopProgram(ctx, kill, validateOCF(ctx, c), runOCF) },
 		Status:   func(ctx context.Context, c *Call) error { return runOCF(ctx, c, "monitor") },
 		Reload:   func(ctx context.Context, c *Call) error { return runOCF(ctx, c, "reload") },
 		Validate: validateOCF,
@@ -62,7 +62,7 @@ func validateOCF(ctx context.Context, c *Call) error {
 	case !info.Mode().IsRegular() || info.Mode().Perm()&0o111 == 0:
 		return Fail(NotInstalled, "%s: %s is not an executable file", c.Instance(), file)
 	}
-	if c.Action == "validate-all" && !No(c.Param("validate")) {
+	if c.Action == "validate-all" && !IsNo(c.Param("validate")) {
 		return runOCF(ctx, c, "validate-all")
 	}
 	return nil
@@ -83,7 +83,7 @@ func runOCF(ctx context.Context, c *Call, word string) error {
 		level = strconv.Itoa(c.Depth)
 	}
 	interval := 0
-	if word == "monitor" && !c.Probe() {
+	if word == "monitor" && !c.IsProbe() {
 		interval = 1 // anything but 0: this is not a probe
 	}
 	env := append(append(environ(), a.Environ()...),
@@ -110,7 +110,7 @@ func runOCF(ctx context.Context, c *Call, word string) error {
 
 // ocfLine logs a line of an OCF agent; "ERROR: text" has its level in it.
 func (c *Call) ocfLine(word, line string) {
-	if level, text, ok := leveled(line); ok {
+	if level, text, ok := parseOCFLogLine(line); ok {
 		if word == "monitor" && level < platform.LevelWarning {
 			level = platform.LevelDebug // it comes with every check
 		}
@@ -128,7 +128,7 @@ func (c *Call) ocfLine(word, line string) {
 func (c *Call) ocfResult(word, typ string, o Output) error {
 	switch {
 	case o.TimedOut || o.Signal != 0:
-		return Fail(Generic, "%s: %s of %s: %s%s", c.Instance(), word, typ, o.Ended(), o.because())
+		return Fail(Generic, "%s: %s of %s: %s%s", c.Instance(), word, typ, o.ExitText(), o.reasonSuffix())
 	case o.ExitCode == OK:
 		return nil
 	case word == "monitor" && o.ExitCode == ocfPromoted:
@@ -137,13 +137,13 @@ func (c *Call) ocfResult(word, typ string, o Output) error {
 		c.Warnf("%s: %s runs, but says that it is degraded (%d)", c.Instance(), typ, o.ExitCode)
 		return nil
 	case word == "monitor" && o.ExitCode == ocfFailedPromoted:
-		return Fail(Generic, "%s: %s has failed while promoted (%d)%s", c.Instance(), typ, o.ExitCode, o.because())
+		return Fail(Generic, "%s: %s has failed while promoted (%d)%s", c.Instance(), typ, o.ExitCode, o.reasonSuffix())
 	case word == "stop" && o.ExitCode == NotRunning:
 		return nil
 	case word == "reload" && o.ExitCode == Unimplemented:
 		return nil
 	case word == "monitor" && o.ExitCode == NotRunning:
-		return Fail(NotRunning, "%s: %s is not running%s", c.Instance(), typ, o.because())
+		return Fail(NotRunning, "%s: %s is not running%s", c.Instance(), typ, o.reasonSuffix())
 	}
-	return Fail(o.ExitCode, "%s: %s of %s returned %d%s", c.Instance(), word, typ, o.ExitCode, o.because())
+	return Fail(o.ExitCode, "%s: %s of %s returned %d%s", c.Instance(), word, typ, o.ExitCode, o.reasonSuffix())
 }

@@ -24,8 +24,8 @@ func openOutput(fs platform.FS, file string) (platform.File, error) {
 	return fs.OpenFile(file, appendFlags, 0o640)
 }
 
-// Later returns the platform.Cmd.Later for the programs of a resource.
-func Later(fs platform.FS, typ, name string) func() platform.File {
+// LateOutput returns the platform.Cmd.Later for the programs of a resource.
+func LateOutput(fs platform.FS, typ, name string) func() platform.File {
 	return func() platform.File {
 		f, err := openOutput(fs, outputFile(typ, name))
 		if err != nil {
@@ -35,35 +35,35 @@ func Later(fs platform.FS, typ, name string) func() platform.File {
 	}
 }
 
-// leveled splits a line of ocf_log: "ERROR: text", perhaps with a date in front.
-func leveled(line string) (level slog.Level, text string, ok bool) {
+// parseOCFLogLine splits a line of ocf_log: "ERROR: text", perhaps with a date in front.
+func parseOCFLogLine(line string) (level slog.Level, text string, ok bool) {
 	head, text, found := strings.Cut(line, ": ")
 	word := head[strings.LastIndexAny(head, " _")+1:]
 	level, known := platform.ParseLevel(word)
 	return level, text, found && known && len(word) > 1 && (word == head || word == strings.ToUpper(word))
 }
 
-// lastWord is the line that tells best why a program failed: its last exit reason,
+// failureLine is the line that tells best why a program failed: its last exit reason,
 // else its last error, else its last line.
-type lastWord struct {
+type failureLine struct {
 	text string
 	rank int
 }
 
-func (w *lastWord) note(line string) {
-	next := lastWord{line, 0}
+func (w *failureLine) consider(line string) {
+	next := failureLine{line, 0}
 	if text, ok := strings.CutPrefix(line, ExitReason); ok {
-		next = lastWord{strings.TrimSpace(text), 2}
-	} else if level, text, ok := leveled(line); ok && level >= platform.LevelErr {
-		next = lastWord{text, 1}
+		next = failureLine{strings.TrimSpace(text), 2}
+	} else if level, text, ok := parseOCFLogLine(line); ok && level >= platform.LevelErr {
+		next = failureLine{text, 1}
 	}
 	if next.text != "" && next.rank >= w.rank {
 		*w = next
 	}
 }
 
-// because is the end of a message about a failure: the text of Stream, if there is one.
-func (o Output) because() string {
+// reasonSuffix is the end of a message about a failure: the text of Stream, if there is one.
+func (o Output) reasonSuffix() string {
 	if o.Text == "" {
 		return ""
 	}

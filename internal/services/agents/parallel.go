@@ -28,7 +28,7 @@ func (m mounter) parallel(c *Call) bool {
 	}
 	mounts, err := Mounts(c)
 	// A symbolic link may lead into another file system of the service.
-	return err == nil && m.point(c, mounts) == path.Clean(c.Param("mountpoint"))
+	return err == nil && m.mountPoint(c, mounts) == path.Clean(c.Param("mountpoint"))
 }
 
 // parallel reports whether an address is independent of the others. With

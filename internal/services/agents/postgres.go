@@ -53,23 +53,23 @@ type postgres struct {
 }
 
 func (p postgres) server(c *Call) *server {
-	s := &server{kill: p.kill, pid: pidFile(c), programs: []string{"postgres", "postmaster"}}
-	s.ask = question{Asker: p.asker, text: postgresQuestion, local: true, early: postgresEarly, judge: postgresJudge}
+	s := &server{kill: p.kill, pidFile: pidFile(c), programs: []string{"postgres", "postmaster"}}
+	s.readiness = readinessCheck{Asker: p.asker, request: postgresRequest, preferUnix: true, checkProcess: checkPostgresState, checkReply: checkPostgresReply}
 	data := sync.OnceValue(func() string { return findPostgres(c).data })
-	s.own = func(c *Call) []int { return p.inData(c, s, data()) }
+	s.extraProcesses = func(c *Call) []int { return p.processesInData(c, s, data()) }
 	return s
 }
 
 // lockFile reads the lines of a lock file. Those that it does not have are "".
 func lockFile(c *Call, file string) (lines [lockState + 1]string) {
-	text, _ := c.untrusted(file, maxLockFile)
+	text, _ := c.readUntrusted(file, maxLockFile)
 	copy(lines[:], strings.Split(text, "\n"))
 	return lines
 }
 
-// postgresEarly spares the server's log a line for each question during a recovery.
+// checkPostgresState spares the server's log a line for each question during a recovery.
 // Before version 10, postmaster.pid has no state.
-func postgresEarly(c *Call, pid int) error {
+func checkPostgresState(c *Call, pid int) error {
 	switch state := strings.TrimSpace(lockFile(c, procFile(pid, "cwd/postmaster.pid"))[lockState]); state {
 	case "starting", "standby", "stopping":
 		return fmt.Errorf("its state in postmaster.pid is %q", state)
@@ -77,26 +77,26 @@ func postgresEarly(c *Call, pid int) error {
 	return nil
 }
 
-// postgresJudge looks for the error cannot_connect_now. Any other one is about the
+// checkPostgresReply looks for the error cannot_connect_now. Any other one is about the
 // user of the question (PostgreSQL documentation, "Error Codes").
-func postgresJudge(answer string) error {
+func checkPostgresReply(answer string) error {
 	if strings.HasPrefix(answer, "E") && strings.Contains(answer, "C57P03\x00") {
 		return errors.New("it takes no connections yet")
 	}
 	return nil
 }
 
-// inData lists the server's processes that work in the data folder. Each child
+// processesInData lists the server's processes that work in the data folder. Each child
 // of postmaster leads a process group of its own, and outlives a postmaster that
 // was killed until it looks for it: on a shared disk it would write beside the
 // server that was started elsewhere.
-func (p postgres) inData(c *Call, s *server, dir string) []int {
+func (p postgres) processesInData(c *Call, s *server, dir string) []int {
 	data, err := c.Env.FS.Stat(dir)
 	if dir == "" || err != nil {
 		return nil // nothing can be written to a folder that is not there
 	}
 	return c.pids(func(pid int) bool {
-		if !s.ours(c, pid) || !Alive(c, pid) {
+		if !s.runsProgram(c, pid) || !Alive(c, pid) {
 			return false
 		}
 		cwd, err := c.Env.FS.Stat(procFile(pid, "cwd"))
@@ -104,12 +104,12 @@ func (p postgres) inData(c *Call, s *server, dir string) []int {
 	})
 }
 
-// unlock removes the lock files of a server that has died, on this node or on another one.
+// removeStaleLocks removes the lock files of a server that has died, on this node or on another one.
 // PostgreSQL does not start if one is empty, or if its number is that of any process of
 // its user. No server of this node works in the folder: prepare has seen to that.
-func (p postgres) unlock(c *Call, data string) error {
-	if c.doubt != nil && c.doubt.reason() != nil {
-		return c.doubt.reason() // prepare may have missed a process
+func (p postgres) removeStaleLocks(c *Call, data string) error {
+	if c.uncertainty != nil && c.uncertainty.cause() != nil {
+		return c.uncertainty.cause() // prepare may have missed a process
 	}
 	files := []string{path.Join(data, "postmaster.pid")}
 	dead := lockFile(c, files[0])
@@ -141,16 +141,16 @@ func (p postgres) verify(_ context.Context, c *Call) error {
 
 // settings checks the parameters and finds the program.
 func (p postgres) settings(c *Call, at postgresLayout) (set settings, err error) {
-	if _, err = options(c, "postmaster_options"); err != nil {
+	if _, err = optionWords(c, "postmaster_options"); err != nil {
 		return set, err
 	}
 	if set.startup, err = startupWait(c); err != nil {
 		return set, err
 	}
-	if _, err := waitFor(c, shutdownWait); err != nil {
+	if _, err := shutdownWaitOf(c, shutdownWait); err != nil {
 		return set, err
 	}
-	if err := needsSource(c, at.config); err != nil {
+	if err := requireServerConf(c, at.config); err != nil {
 		return set, err
 	}
 	set.options = at.options
@@ -183,52 +183,52 @@ func (p postgres) start(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	if done, err := s.begin(ctx, c, set.startup); done {
+	if done, err := s.beginStart(ctx, c, set.startup); done {
 		return err
 	}
-	ips, err := someAddresses(c)
+	ips, err := requireAddresses(c)
 	if err != nil {
 		return err
 	}
-	to, user := generated(c, "postgresql.conf"), c.Param("postmaster_user")
-	if err := generate(c, to, at.config, postgresConf(c, at.config, ips, s.pid), 0o644); err != nil {
+	to, user := generatedFile(c, "postgresql.conf"), c.Param("postmaster_user")
+	if err := generate(c, to, at.config, postgresConf(c, at.config, ips, s.pidFile), 0o644); err != nil {
 		return err
 	}
-	if err := owned(ctx, c, path.Dir(s.pid), user); err != nil {
+	if err := chownFolder(ctx, c, path.Dir(s.pidFile), user); err != nil {
 		return err
 	}
 	if !c.exists(postgresSockets) && c.Env.FS.MkdirAll(postgresSockets, 0o755) == nil { // as pg_ctlcluster(1) does
-		c.warn(owned(ctx, c, postgresSockets, user))
+		c.warn(chownFolder(ctx, c, postgresSockets, user))
 	}
 	logs := path.Dir(outputFile(c.Type, c.Name))
 	c.warn(c.Env.FS.MkdirAll(logs, 0o755))
 	labelLike(ctx, c, at.config, to)
-	labelLike(ctx, c, postgresSockets, path.Dir(s.pid))
+	labelLike(ctx, c, postgresSockets, path.Dir(s.pidFile))
 	labelLike(ctx, c, "/var/log/postgresql", logs)
-	if err := p.unlock(c, at.data); err != nil {
+	if err := p.removeStaleLocks(c, at.data); err != nil {
 		return err
 	}
 	// runuser starts the program itself; su would put a shell in between.
 	args := append([]string{"runuser", "-u", user, "--", set.program, "-c", "config_file=" + c.Env.FS.Path(to)},
 		set.options...)
-	_, gone, log, err := background(ctx, c, platform.Cmd{
+	_, gone, log, err := startInBackground(ctx, c, platform.Cmd{
 		Path: "runuser", Args: args, Dir: c.Env.FS.Path("/"),
 		Env: append(environ(), "PGSYSCONFDIR=/etc/postgresql-common"),
 	})
 	if err == nil {
-		err = s.ready(ctx, c, set.startup, gone)
+		err = s.awaitReady(ctx, c, set.startup, gone)
 	}
 	if err != nil {
 		err = fmt.Errorf("%w; last line of %s: %s", err, log, lastLogged(c, log))
 	}
-	return started(c, err)
+	return finishStart(c, err)
 }
 
 // postgresConf is the generated configuration. A quote in a value is doubled.
 func postgresConf(c *Call, from string, ips []netip.Addr, pid string) string {
 	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 	var b strings.Builder
-	b.WriteString(madeFrom(c, from))
+	b.WriteString(generatedHeader(c, from))
 	fmt.Fprintf(&b, "include %s\n", quote(c.Env.FS.Path(from)))
 	if len(ips) > 0 {
 		fmt.Fprintf(&b, "listen_addresses = %s\n", quote(joinAddresses(ips, ",")))
@@ -238,7 +238,7 @@ func postgresConf(c *Call, from string, ips []netip.Addr, pid string) string {
 }
 
 func (p postgres) stop(ctx context.Context, c *Call) error {
-	return p.server(c).end(ctx, c, step{sigINT, patience(c, shutdownWait)}, step{SIGQUIT, postgresAbort})
+	return p.server(c).stop(ctx, c, stopStep{sigINT, stopWait(c, shutdownWait)}, stopStep{SIGQUIT, postgresAbort})
 }
 
 func (p postgres) status(_ context.Context, c *Call) error {

@@ -27,15 +27,15 @@ type postgresLayout struct {
 // findPostgres finds the files as the server does (PostgreSQL documentation, "File
 // Locations"). A parameter whose default does not fit this machine follows the other one.
 func findPostgres(c *Call) (at postgresLayout) {
-	at.options, _ = options(c, "postmaster_options") // a start checks them, and a stop goes on
+	at.options, _ = optionWords(c, "postmaster_options") // a start checks them, and a stop goes on
 	dir, _ := optionValue(at.options, "-D")
-	if c.isDefault("postmaster_options") && !c.hasPlace(dir) {
+	if c.isDefault("postmaster_options") && !c.mayExist(dir) {
 		at.options, dir = nil, ""
 	}
 	if dir != "" {
-		at.config = c.located("config_file", configOf(c, dir))
+		at.config = c.pathParam("config_file", configOf(c, dir))
 	} else {
-		at.config = c.located("config_file", onlyCluster(c)...)
+		at.config = c.pathParam("config_file", onlyCluster(c)...)
 		dir = path.Dir(at.config)
 		at.options = append([]string{"-D", c.Env.FS.Path(dir)}, at.options...)
 	}

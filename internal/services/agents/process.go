@@ -64,7 +64,7 @@ func Alive(c *Call, pid int) bool {
 		return false
 	}
 	dir := "/proc/" + strconv.Itoa(pid)
-	if !ended(c, dir) {
+	if !hasEnded(c, dir) {
 		return true
 	}
 	threads, err := c.Env.FS.ReadDir(dir + "/task")
@@ -72,15 +72,15 @@ func Alive(c *Call, pid int) bool {
 		return false
 	}
 	for _, t := range threads {
-		if !ended(c, dir+"/task/"+t.Name()) {
+		if !hasEnded(c, dir+"/task/"+t.Name()) {
 			return true
 		}
 	}
 	return false
 }
 
-// ended reports whether a process or thread is gone or a zombie.
-func ended(c *Call, dir string) bool {
+// hasEnded reports whether a process or thread is gone or a zombie.
+func hasEnded(c *Call, dir string) bool {
 	stat, err := c.Env.FS.ReadFile(dir + "/stat")
 	if err != nil {
 		return true
@@ -89,42 +89,42 @@ func ended(c *Call, dir string) bool {
 	return len(f) > 0 && (f[0] == "Z" || f[0] == "X")
 }
 
-// vital reports whether a process of root is a daemon that this node needs to be a
+// isVital reports whether a process of root is a daemon that this node needs to be a
 // member of the cluster: one of our own, corosync, Pacemaker or systemd, and not that
 // of a container. No stop ends it.
-func (c *Call) vital(pid int) bool {
+func (c *Call) isVital(pid int) bool {
 	exe, err := c.Env.FS.Readlink(procFile(pid, "exe"))
-	if err != nil || c.status(pid, "Uid") != "0 0 0 0" || strings.Contains(c.status(pid, "NSpid"), " ") {
+	if err != nil || c.procStatus(pid, "Uid") != "0 0 0 0" || strings.Contains(c.procStatus(pid, "NSpid"), " ") {
 		return false
 	}
-	own, err := c.Env.FS.Readlink(self)
+	own, err := c.Env.FS.Readlink(selfProgram)
 	name := path.Base(strings.TrimSuffix(exe, " (deleted)"))
 	return err == nil && exe == own || name == "corosync" || strings.HasPrefix(name, "pacemaker") ||
 		strings.HasPrefix(name, "systemd") ||
 		name == "udevadm" // systemd-udevd is a link to it (seen in systemd 257)
 }
 
-// spared reports whether force_unmount leaves a process alive: a vital one, or another unit of the
+// isSpared reports whether force_unmount leaves a process alive: a vital one, or another unit of the
 // node that has no more than a copy of the mount. systemd gives one to each unit with a sandbox.
-func (c *Call) spared(u User) bool {
+func (c *Call) isSpared(u User) bool {
 	group := c.read(procFile(u.PID, "cgroup"))
-	return c.vital(u.PID) || u.What == copyOnly && !strings.Contains(c.status(u.PID, "NSpid"), " ") &&
+	return c.isVital(u.PID) || u.What == copyOnly && !strings.Contains(c.procStatus(u.PID, "NSpid"), " ") &&
 		systemService.MatchString(group) && group != c.read("/proc/self/cgroup")
 }
 
 // systemService matches the control group of a unit. What rgmanager starts is in groups below its own.
 var systemService = regexp.MustCompile(`(?m):/system\.slice/([^/]+\.slice/)*[^/]+\.service$`)
 
-// personal reports whether a process runs as the user of a person, by the usual
+// runsAsPerson reports whether a process runs as the user of a person, by the usual
 // numbers (login.defs(5), UID_MIN and UID_MAX).
-func (c *Call) personal(pid int) bool {
-	user, _, _ := strings.Cut(c.status(pid, "Uid"), " ")
+func (c *Call) runsAsPerson(pid int) bool {
+	user, _, _ := strings.Cut(c.procStatus(pid, "Uid"), " ")
 	n, err := strconv.Atoi(user)
 	return err == nil && n >= 1000 && n <= 60000
 }
 
-// status is a line of /proc/PID/status with single blanks, or "".
-func (c *Call) status(pid int, key string) string {
+// procStatus is a line of /proc/PID/status with single blanks, or "".
+func (c *Call) procStatus(pid int, key string) string {
 	_, rest, _ := strings.Cut(c.read(procFile(pid, "status")), "\n"+key+":")
 	line, _, _ := strings.Cut(rest, "\n")
 	return strings.Join(strings.Fields(line), " ")

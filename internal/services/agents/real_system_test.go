@@ -585,7 +585,7 @@ func TestReal_ApacheDetails(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.want(OK, "start")
-	if text, _ := os.ReadFile(conf); edited(string(text)) {
+	if text, _ := os.ReadFile(conf); wasEdited(string(text)) {
 		t.Error("the new file is not marked as unedited")
 	}
 

@@ -29,26 +29,26 @@ type samba struct {
 func (s samba) daemons(c *Call) []*server {
 	dir := pidRoot + "/samba/" + c.Instance()
 	return []*server{
-		{kill: s.kill, pid: dir + "/smbd.pid", programs: []string{"smbd"}, second: true,
-			ask: question{Asker: s.asker, text: smbQuestion}},
-		{kill: s.kill, pid: dir + "/nmbd.pid", programs: []string{"nmbd"}, second: true},
+		{kill: s.kill, pidFile: dir + "/smbd.pid", programs: []string{"smbd"}, paired: true,
+			readiness: readinessCheck{Asker: s.asker, request: smbRequest}},
+		{kill: s.kill, pidFile: dir + "/nmbd.pid", programs: []string{"nmbd"}, paired: true},
 	}
 }
 
 func (s samba) verify(ctx context.Context, c *Call) error {
 	for _, p := range []string{"smbd_options", "nmbd_options"} {
-		if _, err := options(c, p); err != nil {
+		if _, err := optionWords(c, p); err != nil {
 			return err
 		}
 	}
-	if _, err := waitFor(c, shutdownWait); err != nil {
+	if _, err := shutdownWaitOf(c, shutdownWait); err != nil {
 		return err
 	}
 	if _, err := c.Find("smbd"); err != nil {
 		return err
 	}
 	file := c.Param("config_file")
-	if err := needsSource(c, file); err != nil {
+	if err := requireServerConf(c, file); err != nil {
 		return err
 	}
 	if _, err := c.Find("testparm"); err != nil {
@@ -56,12 +56,12 @@ func (s samba) verify(ctx context.Context, c *Call) error {
 	}
 	c.Debugf("Checking Syntax Of The File %s", file)
 	cmd := platform.Cmd{Path: "testparm", Args: []string{"testparm", "-s", c.Env.FS.Path(file)}}
-	return checkSyntax(ctx, c, file, cmd, Output.Last)
+	return checkSyntax(ctx, c, file, cmd, Output.LastLine)
 }
 
 func (s samba) start(ctx context.Context, c *Call) error {
 	daemons := s.daemons(c)
-	text, err := source(c, c.Param("config_file"))
+	text, err := readServerConf(c, c.Param("config_file"))
 	if err != nil {
 		return err
 	}
@@ -71,32 +71,32 @@ func (s samba) start(ctx context.Context, c *Call) error {
 	}
 	running := 0
 	for _, d := range want {
-		if _, state := d.look(c); state == pidAlive {
+		if _, state := d.readPID(c); state == pidAlive {
 			running++
 		}
 	}
 	if running == len(want) {
-		_, err := want[0].begin(ctx, c, startLimit)
+		_, err := want[0].beginStart(ctx, c, startLimit)
 		return err
 	}
 	c.Infof("Starting Service %s", c.Instance())
 	for _, d := range want {
 		if d.monitor(c) == nil {
 			c.Errorf("Checking Non-Existence of PID File %s [%s] > Failed - PID File Exists For %s",
-				d.pid, c.Instance(), c.Instance())
+				d.pidFile, c.Instance(), c.Instance())
 			return Quiet(Generic)
 		}
 		if err := d.prepare(ctx, c); err != nil {
 			return err
 		}
 	}
-	ips, err := someAddresses(c)
+	ips, err := requireAddresses(c)
 	if err != nil {
 		return err
 	}
-	from, to := c.Param("config_file"), generated(c, "smb.conf")
-	if err := generate(c, to, from, sambaConf(c, text, ips, c.Env.FS.Path(path.Dir(daemons[0].pid))),
-		inherited(c, from)); err != nil {
+	from, to := c.Param("config_file"), generatedFile(c, "smb.conf")
+	if err := generate(c, to, from, sambaConf(c, text, ips, c.Env.FS.Path(path.Dir(daemons[0].pidFile))),
+		inheritedMode(c, from)); err != nil {
 		return err
 	}
 	return s.launch(ctx, c, want, ips, to, text)
@@ -106,47 +106,47 @@ func (s samba) start(ctx context.Context, c *Call) error {
 // administrator's smb.conf.
 func (s samba) launch(ctx context.Context, c *Call, want []*server, ips []netip.Addr, conf, text string) error {
 	for i, d := range want {
-		words, err := options(c, d.programs[0]+"_options")
+		words, err := optionWords(c, d.programs[0]+"_options")
 		if err != nil {
 			return err
 		}
 		args := append([]string{d.programs[0], "-D", "-s", c.Env.FS.Path(conf)}, words...)
 		err = d.launch(ctx, c, platform.Cmd{Path: args[0], Args: args}, func(o Output) string {
-			return args[0] + ": " + o.Why()
+			return args[0] + ": " + o.Summary()
 		})
 		if err == nil && i == 0 {
-			err = s.listening(ctx, c, d, ips, text)
+			err = s.awaitListening(ctx, c, d, ips, text)
 		}
 		if err == nil {
 			continue
 		}
-		err = started(c, err)
+		err = finishStart(c, err)
 		// What has started would go on without its fellow.
 		for _, d := range want[:i+1] {
-			if err := d.end(ctx, c, step{SIGTERM, shutdownWait}); err != nil {
+			if err := d.stop(ctx, c, stopStep{SIGTERM, shutdownWait}); err != nil {
 				c.Warnf("Stop %s again: %v", d.programs[0], err)
 			}
 		}
 		return err
 	}
-	return started(c, nil)
+	return finishStart(c, nil)
 }
 
 // stop ends the daemons in the order of their start, each with its children.
 func (s samba) stop(ctx context.Context, c *Call) error {
 	daemons := s.daemons(c)
-	wait := patience(c, shutdownWait)
+	wait := stopWait(c, shutdownWait)
 	c.Infof("Stopping Service %s", c.Instance())
 	var first error
 	for i, d := range daemons {
-		if _, state := d.look(c); i > 0 && state == pidNone && len(d.left(c, 0)) == 0 {
+		if _, state := d.readPID(c); i > 0 && state == pidNone && len(d.leftovers(c, 0)) == 0 {
 			continue // no nmbd: said once is enough
 		}
-		if err := d.end(ctx, c, step{SIGTERM, wait}); err != nil && first == nil {
+		if err := d.stop(ctx, c, stopStep{SIGTERM, wait}); err != nil && first == nil {
 			first = err
 		}
 	}
-	if first == nil && !c.clear(ctx, s.kill, lastWait) {
+	if first == nil && !c.endLeftovers(ctx, s.kill, signalWait) {
 		first = Fail(Generic, "Stopping Service %s > Failed - Timeout Error", c.Instance())
 	}
 	if first == nil {
@@ -155,9 +155,9 @@ func (s samba) stop(ctx context.Context, c *Call) error {
 	return first
 }
 
-// listening waits until smbd has its ports on all addresses, and answers: it goes on
+// awaitListening waits until smbd has its ports on all addresses, and answers: it goes on
 // with a message in its log when another program has one.
-func (s samba) listening(ctx context.Context, c *Call, d *server, ips []netip.Addr, text string) error {
+func (s samba) awaitListening(ctx context.Context, c *Call, d *server, ips []netip.Addr, text string) error {
 	list := sambaGlobal(text, "smbports", "445 139") // the default of smb.conf(5)
 	ports := strings.FieldsFunc(list, func(r rune) bool { return r == ' ' || r == ',' || r == '\t' })
 	var want []netip.AddrPort
@@ -168,22 +168,22 @@ func (s samba) listening(ctx context.Context, c *Call, d *server, ips []netip.Ad
 			}
 		}
 	}
-	if err := d.listening(ctx, c, want); err != nil {
+	if err := d.awaitListening(ctx, c, want); err != nil {
 		return err
 	}
-	return d.ready(ctx, c, startLimit, nil)
+	return d.awaitReady(ctx, c, startLimit, nil)
 }
 
 func (s samba) status(_ context.Context, c *Call) error {
 	daemons := s.daemons(c)
 	if err := daemons[0].monitor(c); err != nil {
 		// With one of two alive it is not cleanly stopped.
-		if _, state := daemons[1].look(c); Code(err) == NotRunning && state == pidAlive {
+		if _, state := daemons[1].readPID(c); Code(err) == NotRunning && state == pidAlive {
 			return Quiet(Generic)
 		}
 		return err
 	}
-	if text, err := source(c, generated(c, "smb.conf")); err == nil && noNetBIOS(text) {
+	if text, err := readServerConf(c, generatedFile(c, "smb.conf")); err == nil && noNetBIOS(text) {
 		return nil
 	}
 	if err := daemons[1].monitor(c); err != nil {
@@ -217,7 +217,7 @@ func sambaSection(line string) (string, bool) {
 // set if the line is a parameter of the global section.
 func sambaLines(text string, each func(line, name, value string)) {
 	global := true // lines before the first section are global
-	for _, line := range logical(text) {
+	for _, line := range logicalLines(text) {
 		if s, ok := sambaSection(line); ok {
 			global = s == "global" || s == "globals"
 		}
@@ -240,14 +240,14 @@ func sambaGlobal(text, param, def string) string {
 	return last
 }
 
-func noNetBIOS(text string) bool { return Yes(sambaGlobal(text, "disablenetbios", "no")) }
+func noNetBIOS(text string) bool { return IsYes(sambaGlobal(text, "disablenetbios", "no")) }
 
 // sambaConf is the given configuration without its own interfaces and pid
 // folder, and with those of the resource in a global section at its end, where
 // no included file can override them.
 func sambaConf(c *Call, text string, ips []netip.Addr, dir string) string {
 	var b strings.Builder
-	b.WriteString(madeFrom(c, c.Param("config_file")))
+	b.WriteString(generatedHeader(c, c.Param("config_file")))
 	sambaLines(text, func(line, name, _ string) {
 		replaced := name == "piddirectory" || len(ips) > 0 && (name == "interfaces" || name == "bindinterfacesonly")
 		if !replaced {

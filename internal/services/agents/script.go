@@ -14,7 +14,7 @@ func Script(kill Kill) *Agent {
 		Type:  "script",
 		Start: func(ctx context.Context, c *Call) error { return runScript(ctx, c, "start") },
 		Stop: func(ctx context.Context, c *Call) error {
-			return c.end(ctx, kill, checkScript(c, c.Param("file")), runScript)
+			return c.stopProgram(ctx, kill, checkScript(c, c.Param("file")), runScript)
 		},
 		Status:   func(ctx context.Context, c *Call) error { return runScript(ctx, c, "status") },
 		Validate: func(_ context.Context, c *Call) error { return checkScript(c, c.Param("file")) },
@@ -48,9 +48,9 @@ func runScript(ctx context.Context, c *Call, word string) error {
 	case word == "status" && c.Dialect == OCF && o.ExitCode == lsbStopped && !o.TimedOut:
 		return Fail(NotRunning, "%s: %s is not running", c.Instance(), file)
 	case o.Signal != 0 || o.TimedOut:
-		return Fail(Generic, "%s: %s of %s failed (%s)%s", c.Instance(), word, file, o.Ended(), o.because())
+		return Fail(Generic, "%s: %s of %s failed (%s)%s", c.Instance(), word, file, o.ExitText(), o.reasonSuffix())
 	}
-	return Fail(Generic, "%s: %s of %s failed (returned %d)%s", c.Instance(), word, file, o.ExitCode, o.because())
+	return Fail(Generic, "%s: %s of %s failed (returned %d)%s", c.Instance(), word, file, o.ExitCode, o.reasonSuffix())
 }
 
 // checkScript tells why file cannot be run. The statuses are those of the

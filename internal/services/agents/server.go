@@ -32,8 +32,8 @@ const (
 	// checkLimit is for a server's check of its configuration. Our choice: below the
 	// 10 s that rgmanager gives a status.
 	checkLimit = 8 * time.Second
-	// lastWait is between a stronger signal and the verdict. Our choice.
-	lastWait = 5 * time.Second
+	// signalWait is between a stronger signal and the verdict. Our choice.
+	signalWait = 5 * time.Second
 	// pollInterval is between two looks at a process that starts or ends.
 	pollInterval = 100 * time.Millisecond
 )
@@ -44,16 +44,16 @@ type server struct {
 	kill Kill
 	// programs are the base names of its executables.
 	programs []string
-	// pid is the pid file's path.
-	pid string
-	// second is one of a pair of servers whose first one says what happens.
-	second bool
+	// pidFile is the pid file's path.
+	pidFile string
+	// paired is one of a pair of servers whose first one says what happens.
+	paired bool
 	// wrapped: the program is configured and may start one of another name.
 	wrapped bool
-	// own lists more processes that belong to it although no pid file says so.
-	own func(c *Call) []int
-	// ask tells whether it has started.
-	ask question
+	// extraProcesses lists more processes that belong to it although no pid file says so.
+	extraProcesses func(c *Call) []int
+	// readiness tells whether it has started.
+	readiness readinessCheck
 }
 
 // settings are the checked parameters that a server is started with.
@@ -67,7 +67,7 @@ type settings struct {
 // name has passed checkName; start runs after verify.
 func serverAgent(typ string, verify, start, stop, status Action) *Agent {
 	return &Agent{
-		Type: typ, Start: start, InProcess: (*Call).checking,
+		Type: typ, Start: start, InProcess: (*Call).isStatusCheck,
 		Validate: func(ctx context.Context, c *Call) error { return verifyServer(ctx, c, verify) },
 		Stop: func(ctx context.Context, c *Call) error {
 			if err := checkName(c); err != nil {
@@ -120,60 +120,60 @@ const (
 	pidAlive                 // of a process that runs
 )
 
-// look reads the pid file. It is a hint alone: the process must belong to the
+// readPID reads the pid file. It is a hint alone: the process must belong to the
 // resource.
-func (s *server) look(c *Call) (pid int, state pidState) {
-	pid, written := c.hint(s.pid)
+func (s *server) readPID(c *Call) (pid int, state pidState) {
+	pid, written := c.readPIDFile(s.pidFile)
 	switch {
 	case pid == 0 && written.IsZero():
 		return 0, pidNone
-	case pid == 0 || !Alive(c, pid) || !s.serves(c, pid):
+	case pid == 0 || !Alive(c, pid) || !s.isServer(c, pid):
 		return pid, pidStale
 	}
 	return pid, pidAlive
 }
 
-// serves reports whether a process is the server, whoever wrote its number down.
-func (s *server) serves(c *Call, pid int) bool {
-	program := s.ours(c, pid)
-	mine, sure := c.belongs(pid)
+// isServer reports whether a process is the server, whoever wrote its number down.
+func (s *server) isServer(c *Call, pid int) bool {
+	program := s.runsProgram(c, pid)
+	mine, sure := c.ownsProcess(pid)
 	return program && (mine || !sure) || s.wrapped && mine
 }
 
-// ours reports whether a process runs one of the server's programs.
-func (s *server) ours(c *Call, pid int) bool {
+// runsProgram reports whether a process runs one of the server's programs.
+func (s *server) runsProgram(c *Call, pid int) bool {
 	exe, err := c.Env.FS.Readlink(procFile(pid, "exe"))
 	return err == nil && slices.Contains(s.programs, path.Base(strings.TrimSuffix(exe, " (deleted)")))
 }
 
 func procFile(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
 
-// left lists processes of the server whose main process has ended: those of its
+// leftovers lists processes of the server whose main process has ended: those of its
 // programs that belong to the resource or are in its process group, and its own.
-func (s *server) left(c *Call, leader int) []int {
-	out := s.group(c, leader)
-	for _, pid := range c.members() {
-		if s.ours(c, pid) {
+func (s *server) leftovers(c *Call, leader int) []int {
+	out := s.processGroup(c, leader)
+	for _, pid := range c.resourceProcesses() {
+		if s.runsProgram(c, pid) {
 			out = append(out, pid)
 		}
 	}
-	if s.own != nil {
-		out = append(out, s.own(c)...)
+	if s.extraProcesses != nil {
+		out = append(out, s.extraProcesses(c)...)
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
 }
 
-// group lists the processes of a process group that run one of the server's
+// processGroup lists the processes of a process group that run one of the server's
 // programs, but for the leader. Those of another resource are none.
-func (s *server) group(c *Call, leader int) []int {
-	return slices.DeleteFunc(members(c, leader), func(pid int) bool { return pid == leader || !s.serves(c, pid) })
+func (s *server) processGroup(c *Call, leader int) []int {
+	return slices.DeleteFunc(processGroupMembers(c, leader), func(pid int) bool { return pid == leader || !s.isServer(c, pid) })
 }
 
-// main is the process that the others of the server come from, by the control
+// findMain is the process that the others of the server come from, by the control
 // group: for a server whose pid file does not tell. 0 is none.
-func (s *server) main(c *Call) int {
-	left := s.left(c, 0)
+func (s *server) findMain(c *Call) int {
+	left := s.leftovers(c, 0)
 	if len(left) == 1 {
 		return left[0]
 	}
@@ -189,8 +189,8 @@ func (s *server) main(c *Call) int {
 	return 0
 }
 
-// members lists the processes of a process group that are alive.
-func members(c *Call, group int) []int {
+// processGroupMembers lists the processes of a process group that are alive.
+func processGroupMembers(c *Call, group int) []int {
 	if group < 2 {
 		return nil
 	}
@@ -204,35 +204,35 @@ func members(c *Call, group int) []int {
 // looks at the run-time folder and at /proc alone, which cannot block.
 func (s *server) monitor(c *Call) error {
 	c.Debugf("Monitoring Service %s", c.Instance())
-	pid, state := s.look(c)
+	pid, state := s.readPID(c)
 	if state == pidAlive {
 		c.Debugf("Monitoring Service %s > Service Is Running", c.Instance())
 		return nil
 	}
 	if state == pidNone {
-		c.absentf("Checking Existence Of File %s [%s] > Failed", s.pid, c.Instance())
-		if left := s.left(c, 0); len(left) > 0 {
-			c.absentf("Monitoring Service %s > Service Has Lost Its PID File, But Process %d Runs",
+		c.logNotRunning("Checking Existence Of File %s [%s] > Failed", s.pidFile, c.Instance())
+		if left := s.leftovers(c, 0); len(left) > 0 {
+			c.logNotRunning("Monitoring Service %s > Service Has Lost Its PID File, But Process %d Runs",
 				c.Instance(), left[0])
 			return Quiet(Generic)
 		}
-		c.absentf("Monitoring Service %s > Service Is Not Running", c.Instance())
+		c.logNotRunning("Monitoring Service %s > Service Is Not Running", c.Instance())
 		return Quiet(NotRunning)
 	}
-	c.absentf("Monitoring Service %s > Service Is Not Running: process %d has ended and left %s",
-		c.Instance(), pid, s.pid)
+	c.logNotRunning("Monitoring Service %s > Service Is Not Running: process %d has ended and left %s",
+		c.Instance(), pid, s.pidFile)
 	return Quiet(c.Dialect.code(Generic, NotRunning))
 }
 
-// begin opens a start: done is true if that is all, because of an error or because the
+// beginStart opens a start: done is true if that is all, because of an error or because the
 // server runs already. Then it has to answer within the limit: its first start may have been cut off.
-func (s *server) begin(ctx context.Context, c *Call, limit time.Duration) (done bool, err error) {
+func (s *server) beginStart(ctx context.Context, c *Call, limit time.Duration) (done bool, err error) {
 	if s.monitor(c) != nil {
 		err = s.prepare(ctx, c)
 		return err != nil, err
 	}
-	if err := s.ready(ctx, c, limit, nil); err != nil {
-		return true, started(c, err)
+	if err := s.awaitReady(ctx, c, limit, nil); err != nil {
+		return true, finishStart(c, err)
 	}
 	return true, nil
 }
@@ -240,22 +240,22 @@ func (s *server) begin(ctx context.Context, c *Call, limit time.Duration) (done 
 // prepare makes the folder of the pid file, removes a stale one, and ends what is left
 // of an earlier start.
 func (s *server) prepare(ctx context.Context, c *Call) error {
-	if !s.second {
+	if !s.paired {
 		c.Infof("Starting Service %s", c.Instance())
 	}
-	if err := c.Env.FS.MkdirAll(path.Dir(s.pid), 0o755); err != nil {
-		return Fail(Generic, "make the folder of pid file %s: %w", s.pid, err)
+	if err := c.Env.FS.MkdirAll(path.Dir(s.pidFile), 0o755); err != nil {
+		return Fail(Generic, "make the folder of pid file %s: %w", s.pidFile, err)
 	}
-	pid, state := s.look(c)
-	if !s.sweep(ctx, c, pid) {
+	pid, state := s.readPID(c)
+	if !s.endLeftovers(ctx, c, pid) {
 		return Fail(Generic, "Starting Service %s > Failed: processes %v of an earlier start do not end",
-			c.Instance(), s.left(c, pid))
+			c.Instance(), s.leftovers(c, pid))
 	}
 	if state == pidStale {
-		c.Warnf("Removing stale pid file %s", s.pid)
+		c.Warnf("Removing stale pid file %s", s.pidFile)
 	}
-	if err := c.Env.FS.Remove(s.pid); err != nil && !isMissing(err) {
-		return Fail(Generic, "remove stale pid file %s: %w", s.pid, err)
+	if err := c.Env.FS.Remove(s.pidFile); err != nil && !isMissing(err) {
+		return Fail(Generic, "remove stale pid file %s: %w", s.pidFile, err)
 	}
 	return nil
 }
@@ -271,15 +271,15 @@ func (s *server) launch(ctx context.Context, c *Call, cmd platform.Cmd, why func
 	if !o.OK() {
 		return errors.New(why(o))
 	}
-	c.Poll(ctx, pollInterval, cmd.Limit, func() bool { _, err = s.runs(c); return err == nil })
+	c.Poll(ctx, pollInterval, cmd.Limit, func() bool { _, err = s.runningPID(c); return err == nil })
 	if err != nil {
 		return fmt.Errorf("%w after %v", err, cmd.Limit)
 	}
 	return nil
 }
 
-// started logs how a start has ended, and returns its result.
-func started(c *Call, err error) error {
+// finishStart logs how a start has ended, and returns its result.
+func finishStart(c *Call, err error) error {
 	if err != nil {
 		c.Errorf("Starting Service %s > Failed: %v", c.Instance(), err)
 		return Quiet(Code(err))
@@ -288,47 +288,47 @@ func started(c *Call, err error) error {
 	return nil
 }
 
-// step is a signal and the time a server may take to obey.
-type step struct {
+// stopStep is a signal and the time a server may take to obey.
+type stopStep struct {
 	signal int
 	wait   time.Duration
 }
 
-// end stops the server: the signals in turn, until the process has ended. What
+// stop stops the server: the signals in turn, until the process has ended. What
 // was started by a main process that is gone is ended as well.
-func (s *server) end(ctx context.Context, c *Call, steps ...step) error {
+func (s *server) stop(ctx context.Context, c *Call, steps ...stopStep) error {
 	inst := c.Instance()
-	if !s.second {
+	if !s.paired {
 		c.Infof("Stopping Service %s", inst)
 	}
-	pid, main := s.toStop(c)
+	pid, main := s.processToStop(c)
 	if err := s.escalate(ctx, c, main, steps); err != nil {
 		return err
 	}
-	if Alive(c, main) || !s.sweep(ctx, c, pid) || !s.second && !c.clear(ctx, s.kill, lastWait) {
+	if Alive(c, main) || !s.endLeftovers(ctx, c, pid) || !s.paired && !c.endLeftovers(ctx, s.kill, signalWait) {
 		c.Errorf("Stopping Service %s > Failed - Timeout Error", inst)
 		return Quiet(Generic)
 	}
-	if _, state := s.look(c); state == pidStale {
-		if err := c.Env.FS.Remove(s.pid); err != nil && !isMissing(err) {
-			c.Warnf("Remove pid file %s: %v", s.pid, err)
+	if _, state := s.readPID(c); state == pidStale {
+		if err := c.Env.FS.Remove(s.pidFile); err != nil && !isMissing(err) {
+			c.Warnf("Remove pid file %s: %v", s.pidFile, err)
 		}
 	}
-	if !s.second {
+	if !s.paired {
 		c.Infof("Stopping Service %s > Succeed", inst)
 	}
 	return nil
 }
 
-// toStop returns the number in the pid file, and the main process or 0.
-func (s *server) toStop(c *Call) (pid, main int) {
-	pid, state := s.look(c)
+// processToStop returns the number in the pid file, and the main process or 0.
+func (s *server) processToStop(c *Call) (pid, main int) {
+	pid, state := s.readPID(c)
 	if state == pidNone {
 		say := c.Errorf
 		if c.Dialect == OCF {
 			say = c.Infof // Pacemaker stops what does not run as a matter of course
 		}
-		say("Checking Existence Of File %s [%s] > Failed - File Doesn't Exist", s.pid, c.Instance())
+		say("Checking Existence Of File %s [%s] > Failed - File Doesn't Exist", s.pidFile, c.Instance())
 	}
 	main = pid
 	switch {
@@ -336,13 +336,13 @@ func (s *server) toStop(c *Call) (pid, main int) {
 	case state == pidStale && pid != 0 && !Alive(c, pid):
 		main = 0 // it has ended
 	default:
-		main = s.main(c)
+		main = s.findMain(c)
 	}
 	return pid, main
 }
 
 // escalate sends one signal after the other until the main process has ended.
-func (s *server) escalate(ctx context.Context, c *Call, main int, steps []step) error {
+func (s *server) escalate(ctx context.Context, c *Call, main int, steps []stopStep) error {
 	inst := c.Instance()
 	for _, st := range steps {
 		if !Alive(c, main) {
@@ -352,12 +352,12 @@ func (s *server) escalate(ctx context.Context, c *Call, main int, steps []step) 
 			c.Errorf("Stopping Service %s > Failed: send signal %d to process %d: %v", inst, st.signal, main, err)
 			return Quiet(Generic)
 		}
-		again := c.Env.Clock.Now().Add(lastWait)
+		again := c.Env.Clock.Now().Add(signalWait)
 		if c.Poll(ctx, pollInterval, st.wait, func() bool {
 			if now := c.Env.Clock.Now(); st.signal == SIGTERM && now.After(again) {
 				// A server that was just starting may have lost the first one.
 				_ = s.kill(main, st.signal)
-				again = now.Add(lastWait)
+				again = now.Add(signalWait)
 			}
 			return !Alive(c, main)
 		}) {
@@ -368,15 +368,15 @@ func (s *server) escalate(ctx context.Context, c *Call, main int, steps []step) 
 	return nil
 }
 
-// sweep ends what a dead main process left behind and reports whether all of
+// endLeftovers ends what a dead main process left behind and reports whether all of
 // it is gone.
-func (s *server) sweep(ctx context.Context, c *Call, leader int) bool {
-	return c.reap(ctx, s.kill, func() []int { return s.left(c, leader) })
+func (s *server) endLeftovers(ctx context.Context, c *Call, leader int) bool {
+	return c.terminate(ctx, s.kill, func() []int { return s.leftovers(c, leader) })
 }
 
-// patience is waitFor for a stop, which a wrong parameter does not prevent.
-func patience(c *Call, def time.Duration) time.Duration {
-	d, err := waitFor(c, def)
+// stopWait is waitFor for a stop, which a wrong parameter does not prevent.
+func stopWait(c *Call, def time.Duration) time.Duration {
+	d, err := shutdownWaitOf(c, def)
 	if err != nil {
 		c.Warnf("%v; a stop waits %v", err, def)
 		return def
@@ -390,9 +390,9 @@ func neverStarted(c *Call, err error) error {
 	return nil
 }
 
-// waitFor is shutdown_wait. 0 stands for the default: a stop that does not wait
+// shutdownWaitOf is shutdown_wait. 0 stands for the default: a stop that does not wait
 // could not know its result.
-func waitFor(c *Call, def time.Duration) (time.Duration, error) {
+func shutdownWaitOf(c *Call, def time.Duration) (time.Duration, error) {
 	d, err := c.Seconds("shutdown_wait", def)
 	if d == 0 {
 		d = def
@@ -400,10 +400,10 @@ func waitFor(c *Call, def time.Duration) (time.Duration, error) {
 	return d, err
 }
 
-// background starts a program that stays, in its own process group, with its
+// startInBackground starts a program that stays, in its own process group, with its
 // output appended to a file below /var/log/cluster. gone reports whether it has
 // ended; nothing stops it when the action ends.
-func background(
+func startInBackground(
 	ctx context.Context, c *Call, cmd platform.Cmd,
 ) (p platform.Process, gone func() bool, log string, err error) {
 	real, err := c.Find(cmd.Path)
@@ -420,8 +420,8 @@ func background(
 	defer f.Close()
 	cmd.Stdout, cmd.Stderr = f, f
 	cmd.Env = append(cmd.Env, instanceVariable+c.Instance())
-	if !c.contained() {
-		cmd.Group, cmd.Stays = c.groupName(), true
+	if !c.inOwnCgroup() {
+		cmd.Group, cmd.Stays = c.cgroupName(), true
 	}
 	p, err = c.Env.Runner.Start(context.WithoutCancel(ctx), cmd)
 	if err != nil {
@@ -443,9 +443,9 @@ func lastLogged(c *Call, name string) string {
 	return lines[len(lines)-1]
 }
 
-// Words splits options as a shell does, without anything that a shell would
+// SplitWords splits options as a shell does, without anything that a shell would
 // replace or run: blanks separate, quotes and backslashes hold together.
-func Words(text string) ([]string, error) {
+func SplitWords(text string) ([]string, error) {
 	var out []string
 	var b strings.Builder
 	open, quote, escaped := false, rune(0), false
@@ -485,13 +485,13 @@ func Words(text string) ([]string, error) {
 	return out, nil
 }
 
-// options are the words of a parameter.
-func options(c *Call, name string) ([]string, error) {
+// optionWords are the words of a parameter.
+func optionWords(c *Call, name string) ([]string, error) {
 	v := c.Param(name)
 	if strings.ContainsRune(v, 0) {
 		return nil, Fail(BadArguments, "parameter %s of %s holds a NUL character", name, c.Instance())
 	}
-	words, err := Words(v)
+	words, err := SplitWords(v)
 	if err != nil {
 		return nil, Fail(BadArguments, "parameter %s of %s: %w", name, c.Instance(), err)
 	}

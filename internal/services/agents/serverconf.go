@@ -93,9 +93,9 @@ func joinAddresses(ips []netip.Addr, sep string) string {
 	return strings.Join(text, sep)
 }
 
-// addresses looks for the addresses of the resource's service and says so. Without
+// findAddresses looks for the addresses of the resource's service and says so. Without
 // a service (Pacemaker) there are none and no error.
-func addresses(c *Call) ([]netip.Addr, error) {
+func findAddresses(c *Call) ([]netip.Addr, error) {
 	service := c.Param("service_name")
 	if service == "" {
 		return nil, nil
@@ -110,9 +110,9 @@ func addresses(c *Call) ([]netip.Addr, error) {
 	return found, nil
 }
 
-// someAddresses is addresses for agents that need one.
-func someAddresses(c *Call) ([]netip.Addr, error) {
-	found, err := addresses(c)
+// requireAddresses is addresses for agents that need one.
+func requireAddresses(c *Call) ([]netip.Addr, error) {
+	found, err := findAddresses(c)
 	if err != nil || c.Param("service_name") == "" {
 		return nil, err
 	}
@@ -124,9 +124,9 @@ func someAddresses(c *Call) ([]netip.Addr, error) {
 	return found, nil
 }
 
-// unmounted is the mount point of a file system in cluster.conf that is not mounted
+// unmountedPoint is the mount point of a file system in cluster.conf that is not mounted
 // here, and on which a parameter of the resource names a file, or "".
-func (c *Call) unmounted() string {
+func (c *Call) unmountedPoint() string {
 	doc, err := readCluster(c)
 	if err != nil {
 		return ""
@@ -137,7 +137,7 @@ func (c *Call) unmounted() string {
 	}
 	for _, e := range subtree(doc.Root) {
 		if point := strings.TrimSuffix(e.Get("mountpoint"),
-			"/"); path.IsAbs(point) && at(mounts, c.place(point, mounts)) == nil {
+			"/"); path.IsAbs(point) && mountAt(mounts, c.resolveMountPoint(point, mounts)) == nil {
 			for _, p := range c.Params {
 				if p.Name != "mountpoint" && (p.Value == point || strings.HasPrefix(p.Value, point+"/")) {
 					return point
@@ -165,8 +165,8 @@ func readLimited(c *Call, name string, limit int64) ([]byte, error) {
 	return c.Env.FS.ReadFile(name)
 }
 
-// source reads a server's own configuration.
-func source(c *Call, name string) (string, error) {
+// readServerConf reads a server's own configuration.
+func readServerConf(c *Call, name string) (string, error) {
 	text, err := readLimited(c, name, maxServerConf)
 	if err != nil {
 		return "", Fail(BadArguments, "read the configuration of %s: %w", c.Instance(), err)
@@ -174,17 +174,17 @@ func source(c *Call, name string) (string, error) {
 	return string(text), nil
 }
 
-// incomplete is how validate-all fails for something that is not there: a wrong
+// verifyError is how validate-all fails for something that is not there: a wrong
 // parameter to rgmanager, and to Pacemaker what is not installed on this node.
-func incomplete(c *Call, format string, args ...any) error {
+func verifyError(c *Call, format string, args ...any) error {
 	return Fail(c.Dialect.code(BadArguments, NotInstalled), "Verifying Configuration Of %s > Failed - %w",
 		c.Instance(), fmt.Errorf(format, args...))
 }
 
-// needsSource fails if a server's own configuration cannot be read.
-func needsSource(c *Call, name string) error {
-	if _, err := source(c, name); err != nil {
-		return incomplete(c, "%w", err)
+// requireServerConf fails if a server's own configuration cannot be read.
+func requireServerConf(c *Call, name string) error {
+	if _, err := readServerConf(c, name); err != nil {
+		return verifyError(c, "%w", err)
 	}
 	return nil
 }
@@ -199,8 +199,8 @@ func firstFile(c *Call, names []string) string {
 	return ""
 }
 
-// generated is where the configuration for a resource is written.
-func generated(c *Call, name string) string {
+// generatedFile is where the configuration for a resource is written.
+func generatedFile(c *Call, name string) string {
 	root := confRoot
 	if c.Type == "named" || c.Type == "postgres-8" {
 		// These read it as their own user, who cannot enter the folder of cluster.conf.
@@ -209,15 +209,15 @@ func generated(c *Call, name string) string {
 	return root + "/" + c.Type + "/" + c.Instance() + "/" + name
 }
 
-// madeFrom is the first line of a generated file.
-func madeFrom(c *Call, file string) string {
+// generatedHeader is the first line of a generated file.
+func generatedHeader(c *Call, file string) string {
 	return fmt.Sprintf("# Made from %s for %s. A file that is edited is left alone from then on.\n",
 		file, c.Instance())
 }
 
-// edited reports whether a generated file was changed by hand: its last line is
+// wasEdited reports whether a generated file was changed by hand: its last line is
 // not the sum of what stands before. A file that is missing or empty is not.
-func edited(text string) bool {
+func wasEdited(text string) bool {
 	if strings.TrimSpace(text) == "" {
 		return false
 	}
@@ -225,10 +225,10 @@ func edited(text string) bool {
 	if i < 0 || i > 0 && text[i-1] != '\n' {
 		return true
 	}
-	return strings.TrimSpace(text[i+len(sumMark):]) != sum(text[:i])
+	return strings.TrimSpace(text[i+len(sumMark):]) != checksum(text[:i])
 }
 
-func sum(text string) string {
+func checksum(text string) string {
 	return fmt.Sprintf("%x", sha1.Sum([]byte(text))) //nolint:gosec // see the import
 }
 
@@ -241,7 +241,7 @@ func generate(c *Call, file, from, text string, mode fs.FileMode) error {
 	if err != nil && !isMissing(err) {
 		return Fail(Generic, "read the generated configuration: %w", err)
 	}
-	if err == nil && edited(string(old)) {
+	if err == nil && wasEdited(string(old)) {
 		c.Warnf("Checking: SHA1 checksum > failed - File %s was edited and is left alone; "+
 			"remove it to have it generated again", file)
 		return nil
@@ -254,7 +254,7 @@ func generate(c *Call, file, from, text string, mode fs.FileMode) error {
 	if err := c.Env.FS.MkdirAll(path.Dir(file), 0o755); err != nil {
 		return Fail(Generic, "make the folder of %s: %w", file, err)
 	}
-	if err := c.Env.FS.WriteFile(file, []byte(text+sumMark+sum(text)+"\n"), mode); err != nil {
+	if err := c.Env.FS.WriteFile(file, []byte(text+sumMark+checksum(text)+"\n"), mode); err != nil {
 		return Fail(Generic, "write the generated configuration %s: %w", file, err)
 	}
 	c.Debugf("Generating New Config File %s From %s > Succeed", file, from)
@@ -265,13 +265,13 @@ func generate(c *Call, file, from, text string, mode fs.FileMode) error {
 // with a domain of its own may use nothing else. It does nothing without SELinux, or without that other one.
 func labelLike(ctx context.Context, c *Call, other, file string) {
 	if c.exists("/sys/fs/selinux/enforce") && c.exists(other) {
-		c.warn(c.Must(ctx, QueryLimit, "chcon", "-R", "--reference="+c.Env.FS.Path(other), "--", c.Env.FS.Path(file)))
+		c.warn(c.ExecChecked(ctx, QueryLimit, "chcon", "-R", "--reference="+c.Env.FS.Path(other), "--", c.Env.FS.Path(file)))
 	}
 }
 
-// inherited is the mode of a generated file: never more than its source gives,
+// inheritedMode is the mode of a generated file: never more than its source gives,
 // because the source may hold passwords.
-func inherited(c *Call, from string) fs.FileMode {
+func inheritedMode(c *Call, from string) fs.FileMode {
 	info, err := c.Env.FS.Stat(from)
 	if err != nil {
 		return 0o600
@@ -294,15 +294,15 @@ func checkSyntax(ctx context.Context, c *Call, file string, cmd platform.Cmd, wh
 	return nil
 }
 
-// located returns a parameter that names a file or folder. The defaults are Red Hat's: if
+// pathParam returns a parameter that names a file or folder. The defaults are Red Hat's: if
 // the parameter has its default and there is no such file, it stands for the first of the
 // others that exists.
-func (c *Call) located(param string, others ...string) string {
+func (c *Call) pathParam(param string, others ...string) string {
 	value := c.Param(param)
-	if !c.isDefault(param) || c.hasPlace(value) {
+	if !c.isDefault(param) || c.mayExist(value) {
 		return value
 	}
-	if i := slices.IndexFunc(others, c.hasPlace); i >= 0 {
+	if i := slices.IndexFunc(others, c.mayExist); i >= 0 {
 		return others[i]
 	}
 	return value
@@ -313,8 +313,8 @@ func (c *Call) isDefault(param string) bool {
 	return c.rule != nil && c.rule.Param(param) != nil && c.Param(param) == c.rule.Param(param).Default
 }
 
-// hasPlace reports whether a file exists, or may exist on a file system of cluster.conf.
-func (c *Call) hasPlace(file string) bool {
+// mayExist reports whether a file exists, or may exist on a file system of cluster.conf.
+func (c *Call) mayExist(file string) bool {
 	if c.exists(file) {
 		return true
 	}

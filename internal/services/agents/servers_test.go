@@ -171,7 +171,7 @@ func TestApache_ManualLog(t *testing.T) {
 		`# Made from /etc/httpd/conf/httpd.conf for apache:ZHA-WEB. A file that is edited is left alone from then on.
 PidFile "`+pid+`"
 Listen 172.17.16.3:80
-# rgmanager-sha1 `+sum(strings.Split(m.read(conf), sumMark)[0])+"\n", m.read(conf))
+# rgmanager-sha1 `+checksum(strings.Split(m.read(conf), sumMark)[0])+"\n", m.read(conf))
 	step("status", OK, `<debug> Monitoring Service apache:ZHA-WEB
 <debug> Monitoring Service apache:ZHA-WEB > Service Is Running
 `)
@@ -286,8 +286,8 @@ func TestServer_Processes(t *testing.T) {
 			t.Parallel()
 			m := newMachine(t)
 			tc.setup(m)
-			s := &server{pid: pid, programs: []string{"httpd"}}
-			if _, state := s.look(&Call{Env: m.env.Env, Type: "apache", Name: "a b"}); state != tc.state {
+			s := &server{pidFile: pid, programs: []string{"httpd"}}
+			if _, state := s.readPID(&Call{Env: m.env.Env, Type: "apache", Name: "a b"}); state != tc.state {
 				t.Errorf("state %d, want %d", state, tc.state)
 			}
 		})
@@ -329,7 +329,7 @@ func TestClear(t *testing.T) {
 		}
 		return nil
 	}
-	if !c.clear(t.Context(), kill, 0) {
+	if !c.endLeftovers(t.Context(), kill, 0) {
 		t.Errorf("something is left:\n%s", m.env.Stdout)
 	}
 	for pid, want := range map[int]bool{
@@ -388,8 +388,8 @@ func TestServer_Stop(t *testing.T) {
 			m.file(pid, "77\n")
 			m.process(77, "/usr/sbin/httpd", "S", 77)
 			c := &Call{Env: m.env.Env, Type: "x", Name: "y"}
-			s := &server{kill: m.kill(tc.obeys...), pid: pid, programs: []string{"httpd"}}
-			err := s.end(t.Context(), c, step{SIGTERM, 20 * time.Second}, step{SIGQUIT, lastWait})
+			s := &server{kill: m.kill(tc.obeys...), pidFile: pid, programs: []string{"httpd"}}
+			err := s.stop(t.Context(), c, stopStep{SIGTERM, 20 * time.Second}, stopStep{SIGQUIT, signalWait})
 			if Code(err) != tc.want || !strings.Contains(m.env.Stdout.String(), tc.says) {
 				t.Errorf("%v; want status %d and %q in\n%s", err, tc.want, tc.says, m.env.Stdout)
 			}
@@ -408,8 +408,8 @@ func TestServer_StopEndsLeftovers(t *testing.T) {
 	m.process(79, "/usr/bin/psql", "S", 77)   // something else in its group
 	m.process(80, "/usr/sbin/httpd", "S", 80) // another server
 	c := &Call{Env: m.env.Env, Type: "x", Name: "y"}
-	s := &server{kill: m.kill(SIGKILL), pid: "/run/x.pid", programs: []string{"httpd"}}
-	if err := s.end(t.Context(), c, step{SIGTERM, time.Second}); err != nil {
+	s := &server{kill: m.kill(SIGKILL), pidFile: "/run/x.pid", programs: []string{"httpd"}}
+	if err := s.stop(t.Context(), c, stopStep{SIGTERM, time.Second}); err != nil {
 		t.Fatal(err)
 	}
 	if Alive(c, 78) || !Alive(c, 79) || !Alive(c, 80) {
@@ -445,8 +445,8 @@ func TestPostgres_Leftovers(t *testing.T) {
 		}
 		c := &Call{Env: m.env.Env, Type: "postgres-8", Name: "p", Params: params}
 		s := postgres{kill: m.kill(SIGKILL)}.server(c)
-		s.pid = "/run/x.pid"
-		if err := s.end(t.Context(), c, step{SIGTERM, time.Second}); err != nil {
+		s.pidFile = "/run/x.pid"
+		if err := s.stop(t.Context(), c, stopStep{SIGTERM, time.Second}); err != nil {
 			t.Fatal(err)
 		}
 		if Alive(c, 78) || !Alive(c, 79) || !Alive(c, 80) {
@@ -469,7 +469,7 @@ func TestBackground_GroupOfTheNode(t *testing.T) {
 		return platform.Result{}, nil
 	}}}
 	c := &Call{Env: m.env.Env, Type: "mysql", Name: "db"}
-	if _, _, _, err := background(t.Context(), c,
+	if _, _, _, err := startInBackground(t.Context(), c,
 		platform.Cmd{Path: "/usr/sbin/mysqld", Args: []string{"mysqld"}}); err != nil {
 		t.Fatal(err)
 	}
@@ -530,15 +530,15 @@ func TestGenerate_EditedFileStays(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	c := &Call{Env: m.env.Env, Type: "apache", Name: "a"}
-	f := generated(c, "x.conf")
+	f := generatedFile(c, "x.conf")
 	for i, step := range []struct{ name, before, want string }{
-		{"first", "", "one\n" + sumMark + sum("one\n") + "\n"},
-		{"our own file", "one\n" + sumMark + sum("one\n") + "\n", "one\n" + sumMark + sum("one\n") + "\n"},
-		{"an edited one", "two\n" + sumMark + sum("one\n") + "\n", "two\n" + sumMark + sum("one\n") + "\n"},
-		{"one with a line after the sum", "one\n" + sumMark + sum("one\n") + "\nmore\n",
-			"one\n" + sumMark + sum("one\n") + "\nmore\n"},
+		{"first", "", "one\n" + sumMark + checksum("one\n") + "\n"},
+		{"our own file", "one\n" + sumMark + checksum("one\n") + "\n", "one\n" + sumMark + checksum("one\n") + "\n"},
+		{"an edited one", "two\n" + sumMark + checksum("one\n") + "\n", "two\n" + sumMark + checksum("one\n") + "\n"},
+		{"one with a line after the sum", "one\n" + sumMark + checksum("one\n") + "\nmore\n",
+			"one\n" + sumMark + checksum("one\n") + "\nmore\n"},
 		{"one without a sum", "three\n", "three\n"},
-		{"one that a crash left empty", "\n", "one\n" + sumMark + sum("one\n") + "\n"},
+		{"one that a crash left empty", "\n", "one\n" + sumMark + checksum("one\n") + "\n"},
 	} {
 		if step.before != "" {
 			m.file(f, step.before)
@@ -600,7 +600,7 @@ IncludeOptional none/*.conf
 # Listen 99
 </VirtualHost>
 `, got)
-	sure, perhaps := listens(got, nil)
+	sure, perhaps := listenAddresses(got, nil)
 	if fmt.Sprint(sure) != "[10.0.0.1:80 [2001:db8::1]:80 10.0.0.1:8080 [2001:db8::1]:8080]" || len(perhaps) != 4 {
 		t.Errorf("addresses to ask: %v, %v", sure, perhaps)
 	}
@@ -740,12 +740,12 @@ func TestWords(t *testing.T) {
 		"": nil, "  ": nil, "a b": {"a", "b"}, " a\t'b c' ": {"a", "b c"}, `"a \"b" c\ d`: {`a "b`, "c d"}, `''`: {""},
 		`'$(x)' "$y" ` + "`z`": {"$(x)", "$y", "`z`"}, `a"b"'c'`: {"abc"}, `"\n"`: {`\n`},
 	} {
-		if got, err := Words(in); err != nil || !slices.Equal(got, want) {
+		if got, err := SplitWords(in); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%q: %q, %v; want %q", in, got, err, want)
 		}
 	}
 	for _, in := range []string{`"`, `'a`, `a\`} {
-		if got, err := Words(in); err == nil {
+		if got, err := SplitWords(in); err == nil {
 			t.Errorf("%q: %q and no error", in, got)
 		}
 	}
@@ -755,7 +755,7 @@ func TestWords(t *testing.T) {
 		for _, w := range want {
 			text += " '" + strings.ReplaceAll(w, "'", `'\''`) + "'"
 		}
-		if got, err := Words(text); err != nil || !slices.Equal(got, want) && len(want) > 0 {
+		if got, err := SplitWords(text); err != nil || !slices.Equal(got, want) && len(want) > 0 {
 			t.Fatalf("%q: %q, %v", text, got, err)
 		}
 	})
@@ -778,7 +778,7 @@ func TestExports(t *testing.T) {
 		{"Host.Example.", "host.example"},
 		{"192.0.2.0/99", "invalid Prefix"}, {"*.x", "*.x"}, {"@g", "@g"},
 	} {
-		if got := canonical(tc[0]); got != tc[1] {
+		if got := canonicalClient(tc[0]); got != tc[1] {
 			t.Errorf("%q is compared as %q, want %q", tc[0], got, tc[1])
 		}
 	}
@@ -870,9 +870,9 @@ func TestApache_Request(t *testing.T) {
 			t.Parallel()
 			m := newMachine(t)
 			c := &Call{Env: m.env.Env, Type: "apache", Name: "a", Params: []Param{{"server_root", "/x"}}}
-			m.file(generated(c, "httpd.conf"),
+			m.file(generatedFile(c, "httpd.conf"),
 				"Listen "+a+"\nListen "+b+"\n<IfModule x>\nListen 10.0.0.1:443\n</IfModule>\n")
-			if err := (apache{web: tc.web}).request(t.Context(), c); (err == nil) != tc.ok {
+			if err := (apache{web: tc.web}).checkPages(t.Context(), c); (err == nil) != tc.ok {
 				t.Errorf("%v", err)
 			}
 		})
@@ -906,9 +906,9 @@ func FuzzServerText(f *testing.F) {
 	f.Add("\\040\\999 ${A}$B${")
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, e := range parseExports(text) {
-			_ = canonical(e.client)
+			_ = canonicalClient(e.client)
 		}
-		listens(text, []Param{{"A", "80"}})
+		listenAddresses(text, []Param{{"A", "80"}})
 		noNetBIOS(text)
 		sambaConf(&Call{}, text, nil, "/x")
 		if len(platform.UnescapePath(text)) > len(text) {
@@ -916,8 +916,8 @@ func FuzzServerText(f *testing.F) {
 		}
 		expand(text, []Param{{"A", "b"}})
 		procAddress(text)
-		_ = edited(text)
-		if words, err := Words(text); err == nil && len(strings.Join(words, "")) > len(text) {
+		_ = wasEdited(text)
+		if words, err := SplitWords(text); err == nil && len(strings.Join(words, "")) > len(text) {
 			t.Errorf("%q grows", text)
 		}
 	})

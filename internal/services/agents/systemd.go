@@ -56,8 +56,8 @@ func Systemd(u Units, kill Kill) *Agent {
 }
 
 type systemdAgent struct {
-	u    Units
-	kill Kill
+	units Units
+	kill  Kill
 }
 
 // unitSuffixes are the types of units that can be started, systemd.unit(5).
@@ -117,18 +117,18 @@ func (s systemdAgent) family(ctx context.Context, c *Call) (*Family, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !s.u.Running() {
+	if !s.units.Running() {
 		return nil, Fail(NotInstalled,
 			"%s: this machine does not run systemd (there is no /run/systemd/system); use a script resource instead",
 			c.Instance())
 	}
 	ctx, cancel := context.WithTimeout(ctx, stateLimit)
 	defer cancel()
-	return FamilyOf(ctx, s.u.Describe, unit)
+	return FamilyOf(ctx, s.units.Describe, unit)
 }
 
-// present is family for a unit that must exist.
-func (s systemdAgent) present(ctx context.Context, c *Call) (*Family, error) {
+// existingFamily is family for a unit that must exist.
+func (s systemdAgent) existingFamily(ctx context.Context, c *Call) (*Family, error) {
 	f, err := s.family(ctx, c)
 	switch {
 	case err != nil:
@@ -155,20 +155,20 @@ func (s systemdAgent) await(
 }
 
 func (s systemdAgent) start(ctx context.Context, c *Call) error {
-	f, err := s.present(ctx, c)
+	f, err := s.existingFamily(ctx, c)
 	if err != nil {
 		return err
 	}
-	holdUnit(ctx, c, s.u, f.Unit.Name, unitNames(f.Parts))
+	holdUnit(ctx, c, s.units, f.Unit.Name, unitNames(f.Parts))
 	unit := f.Unit.Name
-	if f.faulty() == nil {
+	if f.firstFaulty() == nil {
 		c.Debugf("%s is active already", unit)
 		return nil
 	}
 	c.Infof("Starting %s", unit)
 	limit, _ := unitLimit(c, "start_timeout")
 	end := c.Env.Clock.Now().Add(limit)
-	err = s.run(ctx, limit, s.u.Start, append(f.enabledTriggers(), unit))
+	err = s.runJobs(ctx, limit, s.units.Start, append(f.enabledTriggers(), unit))
 	if errors.Is(err, errUnitLate) {
 		return Fail(Generic, "%s: %s did not start within %v; raise start_timeout, or leave it out",
 			c.Instance(), unit, limit)
@@ -183,7 +183,7 @@ func (s systemdAgent) start(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	if u := f.faulty(); u != nil {
+	if u := f.firstFaulty(); u != nil {
 		return Fail(Generic, "%s: %s was started, but %s; see systemctl status %s",
 			c.Instance(), unit, unitState(u), u.Name)
 	}
@@ -207,8 +207,8 @@ func holdUnit(ctx context.Context, c *Call, u Units, unit string, parts []string
 // errUnitLate means that the jobs of run did not end within its limit.
 var errUnitLate = errors.New("the job did not end in time")
 
-// run does a job for one unit after the other.
-func (s systemdAgent) run(
+// runJobs does a job for one unit after the other.
+func (s systemdAgent) runJobs(
 	ctx context.Context, limit time.Duration, job func(context.Context, string) error, units []string,
 ) error {
 	limited, cancel := context.WithTimeout(ctx, limit)
@@ -238,7 +238,7 @@ func (s systemdAgent) stop(ctx context.Context, c *Call) error {
 		return err
 	}
 	unit := f.Unit.Name
-	if err := s.run(ctx, stateLimit, s.u.Release, []string{unit}); err != nil {
+	if err := s.runJobs(ctx, stateLimit, s.units.Release, []string{unit}); err != nil {
 		c.Warnf("%v", err) // the stop gets past a hold too, only later
 	}
 	if f.stopped() {
@@ -257,7 +257,7 @@ func (s systemdAgent) stop(ctx context.Context, c *Call) error {
 	}
 	wait := end.Sub(c.Env.Clock.Now())
 	if !set {
-		wait = afterStop
+		wait = exitWait
 		if slices.ContainsFunc(f.All(), func(u *platform.Unit) bool { return u.NoKill && len(u.Processes) > 0 }) {
 			wait = unitNoKillWait
 		}
@@ -267,18 +267,18 @@ func (s systemdAgent) stop(ctx context.Context, c *Call) error {
 
 // stopJobs has systemd stop what runs. The triggers come first, because they would start the unit again.
 func (s systemdAgent) stopJobs(ctx context.Context, c *Call, f *Family, limit time.Duration) error {
-	return s.run(ctx, limit, func(ctx context.Context, name string) error {
+	return s.runJobs(ctx, limit, func(ctx context.Context, name string) error {
 		// Most parts have stopped with their unit by now, and some refuse a stop of their own.
 		question, cancel := context.WithTimeout(ctx, stateLimit)
 		defer cancel()
-		u, err := s.u.Describe(question, name)
+		u, err := s.units.Describe(question, name)
 		if err != nil || u[0].Down() && !u[0].Job {
 			return err
 		}
 		if name != f.Unit.Name {
 			c.Infof("Waiting for the stop of %s, which belongs to %s", name, f.Unit.Name)
 		}
-		err = s.u.Stop(ctx, name)
+		err = s.units.Stop(ctx, name)
 		if err == nil || platform.Unknown(err) || ctx.Err() != nil || name == f.Unit.Name {
 			return err
 		}
@@ -293,7 +293,7 @@ func (s systemdAgent) stopJobs(ctx context.Context, c *Call, f *Family, limit ti
 // endLeftovers ends the processes that systemd has left, and proves the stop.
 func (s systemdAgent) endLeftovers(ctx context.Context, c *Call, f *Family, wait time.Duration) (err error) {
 	if wait > 0 {
-		c.Warnf("%s; sending SIGTERM, and waiting for up to %v", f.left(), wait.Round(time.Second))
+		c.Warnf("%s; sending SIGTERM, and waiting for up to %v", f.stillRunning(), wait.Round(time.Second))
 		s.signal(f, SIGTERM)
 		f, err = s.await(ctx, c, wait, (*Family).stopped)
 		if err != nil || f.stopped() {
@@ -303,7 +303,7 @@ func (s systemdAgent) endLeftovers(ctx context.Context, c *Call, f *Family, wait
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	c.Warnf("%s; sending SIGKILL", f.left())
+	c.Warnf("%s; sending SIGKILL", f.stillRunning())
 	s.signal(f, SIGKILL)
 	// stop_timeout may have ended before each unit had its job, and systemd may restart those.
 	if err := s.stopJobs(ctx, c, f, unitKillWait); err != nil {
@@ -316,7 +316,7 @@ func (s systemdAgent) endLeftovers(ctx context.Context, c *Call, f *Family, wait
 	if err != nil || f.stopped() {
 		return err
 	}
-	return Fail(Generic, "%s: %s did not stop: %s; see systemctl status %[2]s", c.Instance(), f.Unit.Name, f.left())
+	return Fail(Generic, "%s: %s did not stop: %s; see systemctl status %[2]s", c.Instance(), f.Unit.Name, f.stillRunning())
 }
 
 func (s systemdAgent) signal(f *Family, signal int) {
@@ -330,11 +330,11 @@ func (s systemdAgent) signal(f *Family, signal int) {
 }
 
 func (s systemdAgent) status(ctx context.Context, c *Call) error {
-	f, err := s.present(ctx, c)
+	f, err := s.existingFamily(ctx, c)
 	if err != nil {
 		return err
 	}
-	u := f.faulty()
+	u := f.firstFaulty()
 	if u == nil {
 		c.Debugf("%s", unitState(&f.Unit))
 		return nil
@@ -342,7 +342,7 @@ func (s systemdAgent) status(ctx context.Context, c *Call) error {
 	ctx, cancel := context.WithTimeout(ctx, stateLimit)
 	defer cancel()
 	// A unit that could not be held has not failed when a shutdown stops it.
-	if down, _ := s.u.ShuttingDown(ctx); down && c.Dialect != OCF {
+	if down, _ := s.units.ShuttingDown(ctx); down && c.Dialect != OCF {
 		return platform.Silent(fmt.Errorf("%s: %s, and this machine is shutting down", c.Instance(), unitState(u)))
 	}
 	if f.Unit.Down() && !slices.ContainsFunc(f.Members(), (*platform.Unit).Alive) {
@@ -353,10 +353,10 @@ func (s systemdAgent) status(ctx context.Context, c *Call) error {
 }
 
 func (s systemdAgent) reload(ctx context.Context, c *Call) error {
-	f, err := s.present(ctx, c)
+	f, err := s.existingFamily(ctx, c)
 	if err != nil {
 		return err
 	}
 	limit, _ := unitLimit(c, "start_timeout")
-	return s.run(ctx, limit, s.u.Reload, []string{f.Unit.Name})
+	return s.runJobs(ctx, limit, s.units.Reload, []string{f.Unit.Name})
 }

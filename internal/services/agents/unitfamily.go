@@ -48,7 +48,7 @@ func FamilyOf(ctx context.Context, describe Describe, name string) (*Family, err
 		u := f.Members()[i]
 		add(&f.Triggers, u.TriggeredBy, every)
 		add(&f.Parts, u.Parts, every)
-		if Umbrella(u) {
+		if IsUmbrella(u) {
 			// A service that nothing else wants runs only for the umbrella, even without PartOf=.
 			services := slices.DeleteFunc(slices.Clone(u.Wants), func(n string) bool {
 				return path.Ext(n) != ".service"
@@ -65,9 +65,9 @@ func FamilyOf(ctx context.Context, describe Describe, name string) (*Family, err
 	return f, nil
 }
 
-// Umbrella reports whether a unit only stands for others: it is a target, or a service
+// IsUmbrella reports whether a unit only stands for others: it is a target, or a service
 // that runs true(1), as Debian's postgresql.service does.
-func Umbrella(u *platform.Unit) bool {
+func IsUmbrella(u *platform.Unit) bool {
 	return path.Ext(u.Name) == ".target" ||
 		u.OneShot &&
 			!slices.ContainsFunc(u.Programs, func(program string) bool { return path.Base(program) != "true" })
@@ -94,7 +94,7 @@ func (f *Family) needed() []*platform.Unit {
 	out := []*platform.Unit{&f.Unit}
 	for i := 0; i < len(out); i++ {
 		for _, p := range f.Parts {
-			if Umbrella(out[i]) && slices.Contains(out[i].Wants, p.Name) && !slices.Contains(out, p) {
+			if IsUmbrella(out[i]) && slices.Contains(out[i].Wants, p.Name) && !slices.Contains(out, p) {
 				out = append(out, p)
 			}
 		}
@@ -102,8 +102,8 @@ func (f *Family) needed() []*platform.Unit {
 	return out
 }
 
-// faulty returns the first unit that must work and does not, or nil.
-func (f *Family) faulty() *platform.Unit {
+// firstFaulty returns the first unit that must work and does not, or nil.
+func (f *Family) firstFaulty() *platform.Unit {
 	for i, u := range f.needed() {
 		done := i > 0 && u.Active != "failed" && (u.OneShot || u.Skipped) // such a part need not stay active
 		if !u.Up() && !done {
@@ -125,10 +125,10 @@ func (f *Family) enabledTriggers() (names []string) {
 }
 
 // stopped reports whether nothing of the family runs or is about to start.
-func (f *Family) stopped() bool { return f.left() == "" }
+func (f *Family) stopped() bool { return f.stillRunning() == "" }
 
-// left says what keeps the family from being stopped, or returns "".
-func (f *Family) left() string {
+// stillRunning says what keeps the family from being stopped, or returns "".
+func (f *Family) stillRunning() string {
 	var all []string
 	for _, u := range f.All() {
 		if u.Alive() || u.Job {

@@ -34,7 +34,7 @@ func VM(root bool) *Agent {
 	return &Agent{
 		Type: "vm", Validate: v.validate, Start: v.start, Stop: v.stop, Status: v.status,
 		Recover: nothing,
-		More: []Named{
+		More: []NamedAction{
 			{Name: "migrate", Do: v.migrate},
 			{Name: "migrate_to", Do: v.migrate},
 			{Name: "migrate_from", Do: v.status},
@@ -59,26 +59,26 @@ func (g *guest) virsh(ctx context.Context, limit time.Duration, args ...string) 
 }
 
 func (v vm) validate(ctx context.Context, c *Call) error {
-	_, err := v.guest(ctx, c)
+	_, err := v.findGuest(ctx, c)
 	return err
 }
 
-// guest checks what every action needs. The statuses are those of validate-all;
+// findGuest checks what every action needs. The statuses are those of validate-all;
 // see act.
-func (v vm) guest(ctx context.Context, c *Call) (*guest, error) {
-	if err := v.parameters(c); err != nil {
+func (v vm) findGuest(ctx context.Context, c *Call) (*guest, error) {
+	if err := v.checkParameters(c); err != nil {
 		return nil, err
 	}
 	g, err := v.connect(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	return g, g.find()
+	return g, g.findXML()
 }
 
-// parameters checks those that a stop does not need.
-func (v vm) parameters(c *Call) error {
-	if u := c.Param("use_virsh"); u != "" && !Yes(u) {
+// checkParameters checks those that a stop does not need.
+func (v vm) checkParameters(c *Call) error {
+	if u := c.Param("use_virsh"); u != "" && !IsYes(u) {
 		return Fail(BadArguments, "%s: use_virsh is %q, but the xm command of Xen is gone and only virsh is supported",
 			c.Instance(), u)
 	}
@@ -92,7 +92,7 @@ func (v vm) parameters(c *Call) error {
 			return Fail(BadArguments, "%s: parameter %s is %q; it must be an absolute path", c.Instance(), p, f)
 		}
 	}
-	_, err := options(c, "migrate_options")
+	_, err := optionWords(c, "migrate_options")
 	return err
 }
 
@@ -113,7 +113,7 @@ func (v vm) connect(ctx context.Context, c *Call) (*guest, error) {
 	g := &guest{c: c, kind: c.Param("hypervisor"), uri: c.Param("hypervisor_uri"), xml: c.Param("xmlfile")}
 	switch g.kind {
 	case "auto", "":
-		if err := g.detect(ctx); err != nil {
+		if err := g.detectHypervisor(ctx); err != nil {
 			return nil, err
 		}
 	case "qemu", "xen", "test", "lxc":
@@ -129,9 +129,9 @@ func (v vm) connect(ctx context.Context, c *Call) (*guest, error) {
 	return g, nil
 }
 
-// detect asks virsh which hypervisor there is. If libvirt does not answer, it
+// detectHypervisor asks virsh which hypervisor there is. If libvirt does not answer, it
 // is taken for KVM: status then looks for the guest's process.
-func (g *guest) detect(ctx context.Context) error {
+func (g *guest) detectHypervisor(ctx context.Context) error {
 	args := []string{"-q"}
 	if g.uri != "auto" && g.uri != "" {
 		args = append(args, "-c", g.uri)
@@ -157,9 +157,9 @@ func (g *guest) detect(ctx context.Context) error {
 	return nil
 }
 
-// find looks for the guest's description in the folders of the parameter path:
+// findXML looks for the guest's description in the folders of the parameter path:
 // NAME or NAME.xml.
-func (g *guest) find() error {
+func (g *guest) findXML() error {
 	list := g.c.Param("path")
 	if g.xml != "" || list == "" {
 		return nil
@@ -184,9 +184,9 @@ func (g *guest) find() error {
 	return nil
 }
 
-// act is guest for the actions: any fault is status 2 to rgmanager.
-func (v vm) act(ctx context.Context, c *Call) (*guest, error) {
-	g, err := v.guest(ctx, c)
+// guestForAction is guest for the actions: any fault is status 2 to rgmanager.
+func (v vm) guestForAction(ctx context.Context, c *Call) (*guest, error) {
+	g, err := v.findGuest(ctx, c)
 	if err != nil && c.Dialect != OCF {
 		return nil, &Error{Code: BadArguments, Err: err}
 	}
@@ -229,14 +229,14 @@ func (g *guest) state(ctx context.Context) (vmState, string) {
 		return vmOff, "unknown to libvirt"
 	}
 	if g.kind == "qemu" {
-		if pid := g.process(); pid != 0 {
+		if pid := g.qemuPID(); pid != 0 {
 			return vmRunning, "running without libvirt"
 		}
 		if noLibvirt(o) {
 			return vmGone, "without a process, and libvirt does not answer"
 		}
 	}
-	return vmUnknown, o.Last()
+	return vmUnknown, o.LastLine()
 }
 
 // noLibvirt reports whether virsh failed because libvirt did not answer: it is
@@ -252,25 +252,25 @@ func noLibvirt(o Output) bool {
 	return o.TimedOut
 }
 
-// silence marks the failure of a command as no answer if there was none.
-func silence(o Output, err error) error {
+// unknownIfNoLibvirt marks the failure of a command as no answer if there was none.
+func unknownIfNoLibvirt(o Output, err error) error {
 	if noLibvirt(o) {
 		return platform.Silent(err)
 	}
 	return err
 }
 
-// process finds QEMU's process of the guest: its argument after -name is the
+// qemuPID finds QEMU's process of the guest: its argument after -name is the
 // guest, alone or as guest=NAME. It is 0 if there is none. People's processes do not
 // count: they can have any argument.
-func (g *guest) process() int {
+func (g *guest) qemuPID() int {
 	for _, p := range Processes(g.c) {
 		if !strings.HasPrefix(p.Command, "qemu") && !strings.HasPrefix(p.Command, "kvm") &&
 			!strings.HasPrefix(p.Command, "CPU ") {
 			continue
 		}
 		line := g.c.read(procFile(p.PID, "cmdline"))
-		if g.c.personal(p.PID) {
+		if g.c.runsAsPerson(p.PID) {
 			continue
 		}
 		words := strings.Split(line, "\x00")
@@ -288,7 +288,7 @@ func (g *guest) process() int {
 }
 
 func (v vm) status(ctx context.Context, c *Call) error {
-	g, err := v.act(ctx, c)
+	g, err := v.guestForAction(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -304,14 +304,14 @@ func (v vm) status(ctx context.Context, c *Call) error {
 		return platform.Silent(Fail(Generic, "Virtual machine %s: indeterminate status: %s", c.Name, text))
 	}
 	if c.Depth >= 10 {
-		return g.program(ctx)
+		return g.runStatusProgram(ctx)
 	}
 	return nil
 }
 
-// program runs the status program, if there is one.
-func (g *guest) program(ctx context.Context) error {
-	words, err := options(g.c, "status_program")
+// runStatusProgram runs the status program, if there is one.
+func (g *guest) runStatusProgram(ctx context.Context) error {
+	words, err := optionWords(g.c, "status_program")
 	if err != nil || len(words) == 0 || len(words) == 1 && words[0] == "0" {
 		return err
 	}
@@ -322,11 +322,11 @@ func (g *guest) program(ctx context.Context) error {
 	if o.OK() {
 		return nil
 	}
-	return Fail(max(o.ExitCode, Generic), "status program of %s: %s", g.c.Instance(), o.Why())
+	return Fail(max(o.ExitCode, Generic), "status program of %s: %s", g.c.Instance(), o.Summary())
 }
 
 func (v vm) start(ctx context.Context, c *Call) error {
-	g, err := v.act(ctx, c)
+	g, err := v.guestForAction(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -342,11 +342,11 @@ func (v vm) start(ctx context.Context, c *Call) error {
 	if err := g.boot(ctx); err != nil {
 		return err
 	}
-	if words, err := options(c, "status_program"); err != nil || len(words) == 0 || words[0] == "0" {
+	if words, err := optionWords(c, "status_program"); err != nil || len(words) == 0 || words[0] == "0" {
 		return nil
 	}
 	var last error
-	if !c.Poll(ctx, statusProgramPoll, c.Budget(vmWait), func() bool { last = g.program(ctx); return last == nil }) {
+	if !c.Poll(ctx, statusProgramPoll, c.Budget(vmWait), func() bool { last = g.runStatusProgram(ctx); return last == nil }) {
 		return Fail(Generic, "Virtual machine %s was started, but its status program does not succeed: %w",
 			c.Name, last)
 	}
@@ -364,7 +364,7 @@ func (g *guest) boot(ctx context.Context) error {
 			return err
 		}
 		if !o.OK() {
-			return silence(o, Fail(Generic, "restore virtual machine %s from %s: %s", c.Name, snap, o.Last()))
+			return unknownIfNoLibvirt(o, Fail(Generic, "restore virtual machine %s from %s: %s", c.Name, snap, o.LastLine()))
 		}
 		if err := c.Env.FS.Remove(snap); err != nil {
 			return Fail(Generic, "remove the snapshot of %s, which is used up: %w", c.Name, err)
@@ -381,7 +381,7 @@ func (g *guest) boot(ctx context.Context) error {
 		return err
 	}
 	if !o.OK() {
-		return silence(o, Fail(Generic, "start virtual machine %s: %s", c.Name, o.Why()))
+		return unknownIfNoLibvirt(o, Fail(Generic, "start virtual machine %s: %s", c.Name, o.Summary()))
 	}
 	return nil
 }
@@ -404,7 +404,7 @@ func (v vm) stop(ctx context.Context, c *Call) error {
 	switch {
 	case Code(err) == BadArguments:
 		return neverStarted(c, err)
-	case Code(err) == NotInstalled && (&guest{c: c}).process() == 0:
+	case Code(err) == NotInstalled && (&guest{c: c}).qemuPID() == 0:
 		c.Warnf("%v; virtual machine %s has no process here", err, c.Name)
 		return nil
 	case err != nil:
@@ -426,7 +426,7 @@ func (v vm) stop(ctx context.Context, c *Call) error {
 				return nil
 			}
 		}
-		c.Warnf("Save virtual machine %s: %s (%v); it is shut down instead", c.Name, o.Last(), err)
+		c.Warnf("Save virtual machine %s: %s (%v); it is shut down instead", c.Name, o.LastLine(), err)
 	}
 	return g.shutDown(ctx, s == vmPaused)
 }
@@ -450,7 +450,7 @@ func (g *guest) shutDown(ctx context.Context, paused bool) error {
 			return err
 		}
 		if !o.OK() {
-			c.Warnf("Shut down virtual machine %s: %s", c.Name, o.Last())
+			c.Warnf("Shut down virtual machine %s: %s", c.Name, o.LastLine())
 		}
 		if c.Poll(ctx, vmPoll, wait, off) {
 			return nil
@@ -468,13 +468,13 @@ func (g *guest) shutDown(ctx context.Context, paused bool) error {
 	if c.Poll(ctx, vmPoll, min(wait, vmWait), off) {
 		return nil
 	}
-	return silence(o, Fail(Generic, "Virtual machine %s could not be destroyed: %s", c.Name, o.Last()))
+	return unknownIfNoLibvirt(o, Fail(Generic, "Virtual machine %s could not be destroyed: %s", c.Name, o.LastLine()))
 }
 
 // migrate moves the guest to another node: the word after the action, or what
 // Pacemaker says.
 func (v vm) migrate(ctx context.Context, c *Call) error {
-	g, err := v.act(ctx, c)
+	g, err := v.guestForAction(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -505,7 +505,7 @@ func (v vm) migrate(ctx context.Context, c *Call) error {
 // migrateArgs returns the arguments of virsh for a migration to a node.
 func (g *guest) migrateArgs(target string) ([]string, error) {
 	c := g.c
-	host, err := g.mapped(target)
+	host, err := g.migrationHost(target)
 	if err != nil {
 		return nil, err
 	}
@@ -522,7 +522,7 @@ func (g *guest) migrateArgs(target string) ([]string, error) {
 	if c.Param("migrate") != "pause" {
 		args = append(args, "--live")
 	}
-	more, err := options(c, "migrate_options")
+	more, err := optionWords(c, "migrate_options")
 	if err != nil {
 		return nil, err
 	}
@@ -547,11 +547,11 @@ func (g *guest) migrateError(ctx context.Context, target string, o Output) error
 	} else if s, _ := g.state(ctx); c.Dialect != OCF && (s == vmRunning || s == vmPaused) {
 		code = migrateUncertain
 	}
-	return Fail(code, "migrate virtual machine %s to %s: %s", c.Name, target, o.Why())
+	return Fail(code, "migrate virtual machine %s to %s: %s", c.Name, target, o.Summary())
 }
 
-// mapped is the host to migrate to for a node: "node:host,node:host".
-func (g *guest) mapped(node string) (string, error) {
+// migrationHost is the host to migrate to for a node: "node:host,node:host".
+func (g *guest) migrationHost(node string) (string, error) {
 	host := node
 	for _, pair := range strings.Split(g.c.Param("migration_mapping"), ",") {
 		if n, h, ok := strings.Cut(strings.TrimSpace(pair), ":"); ok && n == node && h != "" {

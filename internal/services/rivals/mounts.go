@@ -17,8 +17,8 @@ const (
 	fstabFix = "remove its line from " + fstab + ", then run systemctl daemon-reload"
 )
 
-// mounts examines the file systems of the claims. It reads no disk, so it cannot hang on one.
-func (s *survey) mounts(claims []Claim) error {
+// checkMounts examines the file systems of the claims. It reads no disk, so it cannot hang on one.
+func (s *inspection) checkMounts(claims []Claim) error {
 	claims = slices.DeleteFunc(slices.Clone(claims), func(c Claim) bool { return c.Point == "" })
 	if len(claims) == 0 {
 		return nil
@@ -35,11 +35,11 @@ func (s *survey) mounts(claims []Claim) error {
 	for i, c := range claims {
 		byPoint[path.Clean(c.Point)] = &claims[i]
 		if c.Device != "" {
-			byDevice[s.device(c.Device)] = &claims[i]
+			byDevice[s.canonicalDevice(c.Device)] = &claims[i]
 		}
 	}
 	find := func(source, point string) *Claim {
-		if c := byDevice[s.device(source)]; c != nil {
+		if c := byDevice[s.canonicalDevice(source)]; c != nil {
 			return c
 		}
 		return byPoint[path.Clean(point)]
@@ -89,8 +89,8 @@ func mountedAtBoot(line string) (source, point string) {
 // maxLinks is how many symlinks lead from the name of a device to the device. Our choice: udev makes one.
 const maxLinks = 8
 
-// device returns one name for all names of a device, as far as udev's links tell.
-func (s *survey) device(name string) string {
+// canonicalDevice returns one name for all names of a device, as far as udev's links tell.
+func (s *inspection) canonicalDevice(name string) string {
 	switch tag, value, _ := strings.Cut(name, "="); tag {
 	case "LABEL", "UUID", "PARTLABEL", "PARTUUID":
 		name = "/dev/disk/by-" + strings.ToLower(tag) + "/" + strings.Trim(value, `"`)

@@ -101,7 +101,7 @@ func claim(n *resource.Node) Claim {
 	case "fs":
 		c.Point, c.Device = value("mountpoint"), value("device")
 	case "netfs":
-		if !agents.Yes(value("no_unmount")) {
+		if !agents.IsYes(value("no_unmount")) {
 			c.Point = value("mountpoint")
 		}
 	}
@@ -123,35 +123,35 @@ type Node struct {
 	Running func() ([]executor.SavedService, error)
 }
 
-// sighting is a finding that is void if the cluster itself runs one of some services here.
-type sighting struct {
+// conditionalFinding is a finding that is void if the cluster itself runs one of some services here.
+type conditionalFinding struct {
 	api.Finding
 	unless []string
 }
 
-// survey is one call of Look.
-type survey struct {
+// inspection is one call of Look.
+type inspection struct {
 	Node
-	all []sighting
+	all []conditionalFinding
 }
 
 // add notes a finding, and what to do about it on this node.
-func (s *survey) add(v api.Severity, unless []string, fix, format string, args ...any) {
+func (s *inspection) add(v api.Severity, unless []string, fix, format string, args ...any) {
 	if fix != "" {
 		fix = "on " + s.Name + ": " + fix
 	}
-	s.all = append(s.all, sighting{api.Finding{Verdict: v, Text: fmt.Sprintf(format, args...), Fix: fix}, unless})
+	s.all = append(s.all, conditionalFinding{api.Finding{Verdict: v, Text: fmt.Sprintf(format, args...), Fix: fix}, unless})
 }
 
-// Look examines the node. What it cannot find out is a finding too.
-func (n Node) Look(ctx context.Context, claims []Claim) (out []api.Finding) {
-	s := &survey{Node: n}
+// Inspect examines the node. What it cannot find out is a finding too.
+func (n Node) Inspect(ctx context.Context, claims []Claim) (out []api.Finding) {
+	s := &inspection{Node: n}
 	// A service may start or stop meanwhile, so what the cluster runs is read twice.
 	before, early := n.Running()
-	if err := s.units(ctx, claims); err != nil {
+	if err := s.checkUnits(ctx, claims); err != nil {
 		s.add(api.SeverityUnknown, nil, "", "cannot check the units of systemd on %s: %v", n.Name, err)
 	}
-	if err := s.mounts(claims); err != nil {
+	if err := s.checkMounts(claims); err != nil {
 		s.add(api.SeverityUnknown, nil, "", "cannot check the file systems on %s: %v", n.Name, err)
 	}
 	after, err := n.Running()

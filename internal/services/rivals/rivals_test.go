@@ -154,7 +154,7 @@ func TestLook(t *testing.T) {
 				return nil, nil
 			}}
 			var lines []string
-			for _, f := range node.Look(t.Context(),
+			for _, f := range node.Inspect(t.Context(),
 				Claims(config.Decode(doc).Set(resource.Builtin().Clone()), "n1")) {
 				lines = append(lines, string(f.Verdict)+" "+f.Text+" -> "+f.Fix)
 			}

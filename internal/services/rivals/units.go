@@ -17,8 +17,8 @@ var bootTargets = []string{
 	"sockets.target", "timers.target", "paths.target", "local-fs.target", "remote-fs.target", "haobox-cluster.target",
 }
 
-// units examines the units of the claims.
-func (s *survey) units(ctx context.Context, claims []Claim) error {
+// checkUnits examines the units of the claims.
+func (s *inspection) checkUnits(ctx context.Context, claims []Claim) error {
 	if !s.Units.Running() {
 		for _, c := range claims {
 			if c.Required {
@@ -31,7 +31,7 @@ func (s *survey) units(ctx context.Context, claims []Claim) error {
 	if _, err := s.Env.FS.Stat("/run/systemd/system"); err != nil {
 		return nil // the node has a root of its own, and the machine's units are not its own
 	}
-	describe := remembering(s.Units.Describe)
+	describe := cached(s.Units.Describe)
 	type claimed struct {
 		*Claim
 		*agents.Family
@@ -53,17 +53,17 @@ func (s *survey) units(ctx context.Context, claims []Claim) error {
 		}
 	}
 	for _, x := range all {
-		s.installed(x.Claim, &x.Unit)
-		s.running(x.Claim, x.Family, owners)
-		if err := s.enabled(ctx, describe, x.Claim, x.Family); err != nil {
+		s.checkInstalled(x.Claim, &x.Unit)
+		s.checkRunning(x.Claim, x.Family, owners)
+		if err := s.checkEnabled(ctx, describe, x.Claim, x.Family); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// remembering asks for each unit only once.
-func remembering(describe agents.Describe) agents.Describe {
+// cached asks for each unit only once.
+func cached(describe agents.Describe) agents.Describe {
 	known := map[string]platform.Unit{}
 	return func(ctx context.Context, names ...string) (out []platform.Unit, err error) {
 		missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return known[name].Name != "" })
@@ -83,36 +83,36 @@ func remembering(describe agents.Describe) agents.Describe {
 	}
 }
 
-// word is a unit's name for the shell.
-func word(unit string) string {
+// shellWord is a unit's name for the shell.
+func shellWord(unit string) string {
 	if strings.Contains(unit, `\`) {
 		return "'" + unit + "'"
 	}
 	return unit
 }
 
-// installed reports a unit that the cluster needs and cannot start.
-func (s *survey) installed(c *Claim, u *platform.Unit) {
+// checkInstalled reports a unit that the cluster needs and cannot start.
+func (s *inspection) checkInstalled(c *Claim, u *platform.Unit) {
 	if !c.Required || u.Load == "loaded" {
 		return
 	}
-	why, fix := "is "+u.Load, "systemctl status "+word(u.Name)
+	why, fix := "is "+u.Load, "systemctl status "+shellWord(u.Name)
 	switch u.Load {
 	case "not-found":
 		why, fix = "is missing", "install the unit, then run systemctl daemon-reload"
 	case "masked":
-		fix = "systemctl unmask " + word(u.Name)
+		fix = "systemctl unmask " + shellWord(u.Name)
 	}
 	s.add(api.SeverityProblem, nil, fix, "%s %s on %s: %s cannot start there", u.Name, why, s.Name, c.Resource)
 }
 
-// running reports second copies, and the triggers that wait to start one.
-func (s *survey) running(c *Claim, f *agents.Family, owners map[string][]string) {
+// checkRunning reports second copies, and the triggers that wait to start one.
+func (s *inspection) checkRunning(c *Claim, f *agents.Family, owners map[string][]string) {
 	for _, u := range f.Members() {
-		if u.Alive() && !agents.Umbrella(u) {
-			fix := "systemctl stop " + word(u.Name)
+		if u.Alive() && !agents.IsUmbrella(u) {
+			fix := "systemctl stop " + shellWord(u.Name)
 			if u.Down() {
-				fix = "systemctl kill " + word(u.Name)
+				fix = "systemctl kill " + shellWord(u.Name)
 			}
 			s.add(api.SeverityProblem, owners[u.Name], fix,
 				"%s is running on %s outside the cluster: it can be a second copy of %s",
@@ -121,17 +121,17 @@ func (s *survey) running(c *Claim, f *agents.Family, owners map[string][]string)
 	}
 	for _, u := range f.Triggers {
 		if !u.Down() {
-			s.add(api.SeverityWarning, owners[u.Name], "systemctl stop "+word(u.Name),
+			s.add(api.SeverityWarning, owners[u.Name], "systemctl stop "+shellWord(u.Name),
 				"%s is active on %s: it can trigger a second copy of %s",
 				u.Name, s.Name, c.Resource)
 		}
 	}
 }
 
-// enabled reports the units that make a boot start something of a family.
-func (s *survey) enabled(ctx context.Context, describe agents.Describe, c *Claim, f *agents.Family) error {
+// checkEnabled reports the units that make a boot start something of a family.
+func (s *inspection) checkEnabled(ctx context.Context, describe agents.Describe, c *Claim, f *agents.Family) error {
 	for _, u := range f.All() {
-		if u.Load != "loaded" || !c.Own && agents.Umbrella(u) { // without parts, an umbrella starts nothing
+		if u.Load != "loaded" || !c.Own && agents.IsUmbrella(u) { // without parts, an umbrella starts nothing
 			continue
 		}
 		causes, err := bootCauses(ctx, describe, u)
@@ -139,7 +139,7 @@ func (s *survey) enabled(ctx context.Context, describe agents.Describe, c *Claim
 			return err
 		}
 		for _, cause := range causes {
-			fix := "systemctl disable " + word(cause.Name)
+			fix := "systemctl disable " + shellWord(cause.Name)
 			if ext := path.Ext(cause.Name); cause.File == "generated" && (ext == ".mount" || ext == ".automount") {
 				fix = fstabFix
 			}

@@ -30,16 +30,16 @@ import (
 func AgentMachine(watch bool) (m agents.Machine, done func()) {
 	l := links{watch: watch}
 	return agents.Machine{
-		Kill: proc.Kill, Hold: proc.Hold, Reboot: host.Reboot, PID: os.Getpid(), Parent: os.Getppid(),
-		Root: os.Geteuid() == 0,
-		Held: blockdev.Held, FileOn: func(file string) string { return blockdev.FileOn(file).String() },
-		Net: l.open, Probe: probe.Client{}, Names: net.DefaultResolver, Units: units.Manager{},
-		Manager: func(env platform.Env) *unixhttp.Client { return daemon.Client(env, "rgmanager") }, Here: here,
+		Kill: proc.Kill, TryLock: proc.Hold, Reboot: host.Reboot, PID: os.Getpid(), Parent: os.Getppid(),
+		IsRoot:      os.Geteuid() == 0,
+		DeviceInUse: blockdev.Held, DeviceOfFile: func(file string) string { return blockdev.FileOn(file).String() },
+		Net: l.open, Client: probe.Client{}, Resolver: net.DefaultResolver, Units: units.Manager{},
+		Manager: func(env platform.Env) *unixhttp.Client { return daemon.Client(env, "rgmanager") }, IsLocalHost: isLocalHost,
 	}, l.close
 }
 
-// here reports whether a host name has an address of this machine.
-func here(ctx context.Context, env platform.Env, name string) bool {
+// isLocalHost reports whether a host name has an address of this machine.
+func isLocalHost(ctx context.Context, env platform.Env, name string) bool {
 	found, _ := host.Addresses(ctx, env.Runner, name) // a name without an answer is not ours
 	return slices.ContainsFunc(found, func(a netip.Addr) bool { return slices.Contains(host.Local(), a.Unmap()) })
 }

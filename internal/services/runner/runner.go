@@ -62,25 +62,25 @@ type Job struct {
 	// Timeout is that of the action table. Enforced makes it the limit.
 	Timeout  time.Duration
 	Enforced bool
-	// Silent: a failure is expected and not worth a notice (a status check of
+	// ExpectFailure: a failure is expected and not worth a notice (a status check of
 	// what was not started).
-	Silent bool
-	// Absent are folders of file systems that are not mounted yet. A failure that they
+	ExpectFailure bool
+	// Unmounted are folders of file systems that are not mounted yet. A failure that they
 	// may be the reason of is Unknown, and nobody else has to hear of it.
-	Absent []string
+	Unmounted []string
 
-	said *said
+	failure *failureReason
 }
 
-// said is the line of a run that tells best why it failed: the last one of those
+// failureReason is the line of a run that tells best why it failed: the last one of those
 // with the highest level, errors and above being one.
-type said struct {
+type failureReason struct {
 	mu    sync.Mutex
 	level slog.Level
 	text  string
 }
 
-func (s *said) note(level slog.Level, text string) {
+func (s *failureReason) record(level slog.Level, text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	level = min(level, platform.LevelErr)
@@ -92,13 +92,13 @@ func (s *said) note(level slog.Level, text string) {
 // reason is why the job failed, without secrets. They are hidden only here, because
 // that is slow and an agent may print megabytes.
 func (j Job) reason() string {
-	j.said.mu.Lock()
-	defer j.said.mu.Unlock()
-	return j.hide(j.said.text)
+	j.failure.mu.Lock()
+	defer j.failure.mu.Unlock()
+	return j.redact(j.failure.text)
 }
 
-// hide returns a text without the values of secret parameters, which agents print.
-func (j Job) hide(text string) string {
+// redact returns a text without the values of secret parameters, which agents print.
+func (j Job) redact(text string) string {
 	var r config.Redactor
 	for _, p := range j.Params {
 		r.LearnValue("", p.Name, p.Value)
@@ -114,7 +114,7 @@ func FromCall(c resource.Call, dir string) Job {
 		Type: n.Resource.Rule.Type, Name: n.Resource.Name(), Program: n.Resource.Rule.Agent,
 		Action: c.Action, Depth: c.Depth, Target: c.Target, Environ: n.Environ(dir, c.Action, c.Depth),
 		Others: n.Others(), Timeout: c.Timeout, Enforced: c.Enforced,
-		Silent: c.Action == "status" && n.State != resource.Started,
+		ExpectFailure: c.Action == "status" && n.State != resource.Started,
 	}
 	top := n
 	for top.Parent != nil {
@@ -135,14 +135,14 @@ func (j Job) Limit() time.Duration {
 		return j.Timeout
 	}
 	base := ActionLimit
-	if j.looks() {
+	if j.isReadOnly() {
 		base = CheckLimit
 	}
 	return max(base, hintFactor*j.Timeout)
 }
 
-// looks reports whether the job changes nothing.
-func (j Job) looks() bool {
+// isReadOnly reports whether the job changes nothing.
+func (j Job) isReadOnly() bool {
 	switch j.Action {
 	case "status", "monitor", "validate-all", "verify-all", "meta-data", resource.CheckParallel:
 		return true
@@ -164,9 +164,9 @@ type Result struct {
 	// Unknown: the machine was short of something, or somebody who knows did not
 	// answer. The run says nothing about the resource and is worth repeating.
 	Unknown bool
-	// BrokenOff: the caller's context ended it, so Exit says nothing of the
+	// Canceled: the caller's context ended it, so Exit says nothing of the
 	// resource.
-	BrokenOff bool
+	Canceled bool
 	// Reason is what the agent had to say last when it failed, or how it ended.
 	Reason string
 	// Signal ended it, or 0.
@@ -187,8 +187,8 @@ var exitTexts = [...]string{
 	agents.NotConfigured: "program not configured",
 }
 
-// returned is rgmanager's log line for an exit status.
-func (j Job) returned(exit int) string {
+// exitText is rgmanager's log line for an exit status.
+func (j Job) exitText(exit int) string {
 	text := "unspecified"
 	if exit >= 0 && exit < len(exitTexts) {
 		text = exitTexts[exit]
@@ -208,21 +208,21 @@ type Runner struct {
 	// Self is this program, to run our agents as children; "" means
 	// /proc/self/exe.
 	Self string
-	// Remember is how long it is remembered that the agent directory has no
+	// LookupTTL is how long it is remembered that the agent directory has no
 	// agent that comes before ours; 0 means that it is looked for in each run.
-	Remember time.Duration
+	LookupTTL time.Duration
 	// Log gets the messages about a job, with "[type] " in front of those of
 	// agents.
 	Log func(j Job, level slog.Level, text string)
 
-	ours   sync.Map // file name to the time.Time when it was last found missing, or ours
-	census agents.Census
+	lookedUpAt sync.Map // file name to the time.Time when it was last found missing, or ours
+	scanner    agents.ProcessScanner
 }
 
 func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
-	text := j.hide(fmt.Sprintf(format, args...))
-	j.said.note(level, text)
-	if len(j.Absent) > 0 {
+	text := j.redact(fmt.Sprintf(format, args...))
+	j.failure.record(level, text)
+	if len(j.Unmounted) > 0 {
 		level = slog.LevelDebug
 	}
 	r.Log(j, level, text)
@@ -234,30 +234,30 @@ func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
 // something may be half done.
 func (r *Runner) Run(ctx context.Context, j Job) Result {
 	start := r.Env.Clock.Now()
-	j.said = &said{}
+	j.failure = &failureReason{}
 	res := r.dispatch(ctx, j)
 	res.Elapsed = r.Env.Clock.Now().Sub(start)
 	if res.Exit != agents.OK {
-		res.Reason = cmp.Or(j.reason(), j.returned(res.Exit))
+		res.Reason = cmp.Or(j.reason(), j.exitText(res.Exit))
 		if res.TimedOut {
-			res.Reason = j.late()
+			res.Reason = j.timeoutText()
 		}
-		if len(j.Absent) > 0 && !agents.Local(r.Env, res.Reason, j.Absent) {
+		if len(j.Unmounted) > 0 && !agents.BlamesLocalFiles(r.Env, res.Reason, j.Unmounted) {
 			res.Unknown = true
 		}
 	}
 	switch {
-	case res.BrokenOff:
+	case res.Canceled:
 		level := slog.LevelWarn
-		if j.looks() {
+		if j.isReadOnly() {
 			level = slog.LevelDebug
 		}
 		r.log(j, level, "%s on %s:%s was broken off", j.Action, j.Type, j.Name)
 	case res.Unknown:
 		// Exit is Generic, or Unknown; neither is the resource's.
 		r.log(j, slog.LevelWarn, `%s on %s "%s" found nothing out`, j.Action, j.Type, j.Name)
-	case res.Exit != agents.OK && !j.Silent:
-		r.log(j, platform.LevelNotice, "%s", j.returned(res.Exit))
+	case res.Exit != agents.OK && !j.ExpectFailure:
+		r.log(j, platform.LevelNotice, "%s", j.exitText(res.Exit))
 	}
 	return res
 }
@@ -268,11 +268,11 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 	file := path.Join(r.Dir, j.Program)
 	ours := r.Native[j.Type]
 	switch {
-	case ours != nil && !r.precedes(file):
+	case ours != nil && !r.isOverridden(file):
 	case j.Action == resource.CheckParallel:
 		return Result{Exit: agents.Unimplemented} // only our agents know this action
 	case r.exists(file):
-		return r.child(ctx, j, platform.Cmd{Path: r.Env.FS.Path(file), Args: r.words(file, j), Env: j.Environ}, false)
+		return r.runChild(ctx, j, platform.Cmd{Path: r.Env.FS.Path(file), Args: r.arguments(file, j), Env: j.Environ}, false)
 	default:
 		r.log(j, slog.LevelError, "%s of %s:%s: there is no agent %s", j.Action, j.Type, j.Name, file)
 		return Result{Exit: agents.NotInstalled}
@@ -283,7 +283,7 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 		return Result{Exit: agents.Generic}
 	}
 	if j.Action == resource.CheckParallel || ours.InProcess != nil && ours.InProcess(c) {
-		return r.inside(ctx, ours, c, j)
+		return r.runInProcess(ctx, ours, c, j)
 	}
 	env := append(append([]string{}, j.Environ...), agents.LogVariable+"=parent")
 	for _, name := range nodeVariables {
@@ -291,8 +291,8 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 			env = append(env, name+"="+v) // it belongs to the same node
 		}
 	}
-	return r.child(ctx, j,
-		platform.Cmd{Path: cmp.Or(r.Self, "/proc/self/exe"), Args: r.words(ours.Program(), j), Env: env}, true)
+	return r.runChild(ctx, j,
+		platform.Cmd{Path: cmp.Or(r.Self, "/proc/self/exe"), Args: r.arguments(ours.Program(), j), Env: env}, true)
 }
 
 func (r *Runner) exists(file string) bool {
@@ -300,24 +300,24 @@ func (r *Runner) exists(file string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// precedes is foreign with Remember.
-func (r *Runner) precedes(file string) bool {
+// isOverridden is foreign with Remember.
+func (r *Runner) isOverridden(file string) bool {
 	now := r.Env.Clock.Now()
-	if at, known := r.ours.Load(file); known && now.Sub(at.(time.Time)) < r.Remember {
+	if at, known := r.lookedUpAt.Load(file); known && now.Sub(at.(time.Time)) < r.LookupTTL {
 		return false
 	}
-	if r.foreign(file) {
+	if r.isForeign(file) {
 		return true
 	}
-	r.ours.Store(file, now)
+	r.lookedUpAt.Store(file, now)
 	return false
 }
 
 // maxLinks is how many symlinks from an agent to its program are followed.
 const maxLinks = 8
 
-// foreign reports whether the file is there and is not this program.
-func (r *Runner) foreign(file string) bool {
+// isForeign reports whether the file is there and is not this program.
+func (r *Runner) isForeign(file string) bool {
 	info, err := r.Env.FS.Stat(file)
 	if err != nil {
 		return false
@@ -341,7 +341,7 @@ func (r *Runner) foreign(file string) bool {
 	return true
 }
 
-func (r *Runner) words(program string, j Job) []string {
+func (r *Runner) arguments(program string, j Job) []string {
 	w := []string{program, j.Action}
 	if j.Target != "" {
 		w = append(w, j.Target)
@@ -354,7 +354,7 @@ func (r *Runner) call(a *agents.Agent, j Job) (*agents.Call, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Others, c.Census = j.Others, &r.census
+	c.Others, c.Scanner = j.Others, &r.scanner
 	if !j.Enforced {
 		c.Timeout = j.Timeout
 	}
@@ -365,12 +365,12 @@ func (r *Runner) call(a *agents.Agent, j Job) (*agents.Call, error) {
 	return c, nil
 }
 
-// inside runs one of our agents in this process. One that does not heed its
+// runInProcess runs one of our agents in this process. One that does not heed its
 // context is left behind after the limit; one that panics is a failure, not
 // the end of the manager.
-func (r *Runner) inside(ctx context.Context, a *agents.Agent, c *agents.Call, j Job) Result {
+func (r *Runner) runInProcess(ctx context.Context, a *agents.Agent, c *agents.Call, j Job) Result {
 	limit := j.Limit()
-	if log, caller := c.Log, ctx; j.looks() {
+	if log, caller := c.Log, ctx; j.isReadOnly() {
 		c.Log = func(level slog.Level, text string) {
 			if caller.Err() != nil { // what it says now is about that
 				level = slog.LevelDebug
@@ -397,14 +397,14 @@ func (r *Runner) inside(ctx context.Context, a *agents.Agent, c *agents.Call, j 
 	out := Result{Exit: agents.Generic, InProcess: true}
 	select {
 	case out.Exit = <-done:
-		out.BrokenOff = out.Exit != agents.OK && ctx.Err() != nil // it was told first
+		out.Canceled = out.Exit != agents.OK && ctx.Err() != nil // it was told first
 		out.Unknown = out.Exit == agents.Unknown
 		return out
 	case <-expired:
-		r.log(j, slog.LevelError, "%s", j.late())
+		r.log(j, slog.LevelError, "%s", j.timeoutText())
 		out.TimedOut = true
 	case <-ctx.Done():
-		out.BrokenOff = true
+		out.Canceled = true
 	}
 	cancel()
 	grace, stop := r.Env.Clock.After(killWait)
@@ -418,22 +418,22 @@ func (r *Runner) inside(ctx context.Context, a *agents.Agent, c *agents.Call, j 
 	return out
 }
 
-// late says that the limit was over.
-func (j Job) late() string {
+// timeoutText says that the limit was over.
+func (j Job) timeoutText() string {
 	return fmt.Sprintf("%s on %s:%s timed out after %d seconds", j.Action, j.Type, j.Name, int(j.Limit()/time.Second))
 }
 
-// child runs a program. native says that it is ours and puts levels in front
+// runChild runs a program. native says that it is ours and puts levels in front
 // of its lines without logging them itself.
-func (r *Runner) child(ctx context.Context, j Job, cmd platform.Cmd, native bool) Result {
+func (r *Runner) runChild(ctx context.Context, j Job, cmd platform.Cmd, native bool) Result {
 	short := false
 	out := &agents.LineWriter{Line: func(line string) {
-		short = short || agents.Shortage(line)
-		r.line(j, line, native)
-	}, Dropped: func(line string) { j.note(line, native) }}
+		short = short || agents.IsShortage(line)
+		r.logLine(j, line, native)
+	}, Dropped: func(line string) { j.recordLine(line, native) }}
 	cmd.Stdout, cmd.Stderr, cmd.Contained = out, out, true
-	cmd.Later = agents.Later(r.Env.FS, j.Type, j.Name)
-	if !j.looks() {
+	cmd.Later = agents.LateOutput(r.Env.FS, j.Type, j.Name)
+	if !j.isReadOnly() {
 		// What it leaves running is watched, and found by this.
 		cmd.Group = platform.GroupName(j.Type+":"+j.Name, r.Env.Getenv("HAOBOX_ROOT"))
 	}
@@ -465,16 +465,16 @@ func (r *Runner) child(ctx context.Context, j Job, cmd platform.Cmd, native bool
 	select {
 	case e := <-done:
 		out.Close()
-		result = r.ended(j, e.res, e.err)
+		result = r.childResult(j, e.res, e.err)
 		result.Unknown = result.Exit != agents.OK &&
 			(short || native && result.Exit == agents.Unknown || platform.Unknown(e.err) ||
-				e.res.Signal == agents.SIGKILL && agents.MemoryKill(r.Env.FS))
+				e.res.Signal == agents.SIGKILL && agents.OOMKillOccurred(r.Env.FS))
 		return result
 	case <-expired:
-		r.log(j, slog.LevelError, "%s", j.late())
+		r.log(j, slog.LevelError, "%s", j.timeoutText())
 		result.TimedOut = true
 	case <-ctx.Done():
-		result.BrokenOff = true
+		result.Canceled = true
 	}
 	if err := p.Signal(os.Kill); err != nil {
 		r.log(j, slog.LevelDebug, "kill process group %d of %s on %s:%s: %v", p.PID(), j.Action, j.Type, j.Name, err)
@@ -491,7 +491,7 @@ func (r *Runner) child(ctx context.Context, j Job, cmd platform.Cmd, native bool
 	return result
 }
 
-func (r *Runner) ended(j Job, res platform.Result, err error) Result {
+func (r *Runner) childResult(j Job, res platform.Result, err error) Result {
 	switch {
 	case err != nil:
 		r.log(j, slog.LevelError, "%s of %s:%s: %v", j.Action, j.Type, j.Name, err)
@@ -505,25 +505,25 @@ func (r *Runner) ended(j Job, res platform.Result, err error) Result {
 	return Result{Exit: res.ExitCode}
 }
 
-// line puts a line of an agent's output into the log. Shell agents of
+// logLine puts a line of an agent's output into the log. Shell agents of
 // rgmanager print "<level> text" or "<digit> text" for what they have sent to
 // the log themselves: that is for debugging only.
-func (r *Runner) line(j Job, line string, native bool) {
-	level, text, tagged := j.note(line, native)
+func (r *Runner) logLine(j Job, line string, native bool) {
+	level, text, tagged := j.recordLine(line, native)
 	switch {
 	case tagged && !native:
 		level = slog.LevelDebug
 	case !tagged:
 		level = slog.LevelInfo
-		if j.Silent {
+		if j.ExpectFailure {
 			level = slog.LevelDebug
 		}
 	}
 	r.log(j, level, "%s", text)
 }
 
-// note keeps a line of output as a possible reason of a failure, and returns it as the log has it.
-func (j Job) note(line string, native bool) (level slog.Level, text string, tagged bool) {
+// recordLine keeps a line of output as a possible reason of a failure, and returns it as the log has it.
+func (j Job) recordLine(line string, native bool) (level slog.Level, text string, tagged bool) {
 	level, text, tagged = cutLevel(line)
 	if reason, ok := strings.CutPrefix(line, agents.ExitReason); ok {
 		level, text = platform.LevelErr, strings.TrimSpace(reason)
@@ -533,7 +533,7 @@ func (j Job) note(line string, native bool) (level slog.Level, text string, tagg
 		who += ":" + j.Name
 	}
 	text = "[" + who + "] " + text
-	j.said.note(level, text)
+	j.failure.record(level, text)
 	return level, text, tagged
 }
 

@@ -81,7 +81,7 @@ func bad(action string) Job {
 func TestRun_ShellAgents(t *testing.T) {
 	t.Parallel()
 	unmounted := bad("validate-all")
-	unmounted.Absent = []string{"/srv/x"}
+	unmounted.Unmounted = []string{"/srv/x"}
 	for _, tc := range []struct {
 		name, script string
 		job          Job
@@ -94,7 +94,7 @@ func TestRun_ShellAgents(t *testing.T) {
 		{"7 has no words", "exit 7", bad("status"), Result{Exit: 7},
 			`INFO+2 status on bad "x" returned 7 (unspecified)`},
 		{"a check of what was not started is silent", "exit 7",
-			func() Job { j := bad("status"); j.Silent = true; return j }(), Result{Exit: 7}, ""},
+			func() Job { j := bad("status"); j.ExpectFailure = true; return j }(), Result{Exit: 7}, ""},
 		{"a signal is a failure", "kill -9 $$", bad("stop"), Result{Exit: 1, Signal: 9},
 			"ERROR stop on bad:x was ended by signal 9\nINFO+2 stop on bad \"x\" returned 1 (generic error)"},
 		{"a shell without descriptors", "ulimit -n 4; x=$(echo $(echo 1)); exit 7", bad("status"),
@@ -441,7 +441,7 @@ func TestRun_Remember(t *testing.T) {
 	a := &agents.Agent{Type: "service", Start: ok, InProcess: func(*agents.Call) bool { return true }}
 	b.Native = map[string]*agents.Agent{a.Type: a}
 	clock := platformtest.NewClock()
-	b.Env.Clock, b.Remember = clock, time.Minute
+	b.Env.Clock, b.LookupTTL = clock, time.Minute
 	j := Job{
 		Type: "service", Name: "x", Program: "service.sh", Action: "start",
 		Params: []agents.Param{{Name: "name", Value: "x"}},
@@ -519,13 +519,13 @@ func TestRun_BrokenOff(t *testing.T) {
 		want         Result
 		log          string
 	}{
-		{"a check in a child", "status", false, Result{Exit: 1, BrokenOff: true, Signal: 9},
+		{"a check in a child", "status", false, Result{Exit: 1, Canceled: true, Signal: 9},
 			"DEBUG status on bad:x was broken off"},
-		{"a start in a child", "start", false, Result{Exit: 1, BrokenOff: true, Signal: 9},
+		{"a start in a child", "start", false, Result{Exit: 1, Canceled: true, Signal: 9},
 			"WARN start on bad:x was broken off"},
-		{"a check in this process", "status", true, Result{Exit: 1, BrokenOff: true, InProcess: true},
+		{"a check in this process", "status", true, Result{Exit: 1, Canceled: true, InProcess: true},
 			"DEBUG [script] context canceled\nDEBUG status on script:x was broken off"},
-		{"a start in this process", "start", true, Result{Exit: 1, BrokenOff: true, InProcess: true},
+		{"a start in this process", "start", true, Result{Exit: 1, Canceled: true, InProcess: true},
 			"ERROR [script] context canceled\nWARN start on script:x was broken off"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -41,7 +41,7 @@ type runs struct {
 // steps.
 func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 	j := runner.FromCall(a.Call, resource.AgentDir)
-	j.Silent, j.Absent = j.Silent || a.Silent, a.Absent
+	j.ExpectFailure, j.Unmounted = j.ExpectFailure || a.Silent, a.Absent
 	if a.Off != "" {
 		j.Environ = append(j.Environ, agents.OffVariable+"="+a.Off)
 	}

@@ -89,7 +89,7 @@ func (m *machine) start(ctx context.Context) error {
 	m.runs.ctx, m.runs.end = context.WithCancel(context.WithoutCancel(ctx))
 	m.d.OnStop(m.endAgents)
 	m.runs.runner = runner.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: native,
-		Remember: agentsEvery, Log: m.agentLine}
+		LookupTTL: agentsEvery, Log: m.agentLine}
 	var err error
 	if m.watch, err = newWatching(m); err != nil {
 		return err

@@ -116,7 +116,7 @@ func (m *metrics) agent(typ, action string, r runner.Result) {
 	}
 	h.add(r.Elapsed)
 	switch {
-	case r.BrokenOff, action == resource.CheckParallel:
+	case r.Canceled, action == resource.CheckParallel:
 	case r.Unknown:
 		m.unknown[key]++
 	case r.Exit != 0:

@@ -124,7 +124,7 @@ func (m *machine) look() {
 		defer cancel()
 		var found []api.Finding
 		if len(claims) > 0 {
-			found = node.Look(ctx, claims)
+			found = node.Inspect(ctx, claims)
 		}
 		if err := daemon.NoteRivals(m.d.Env.FS, found); err != nil {
 			m.d.Debugf("note what starts resources outside the cluster: %v", err)

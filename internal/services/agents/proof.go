@@ -24,20 +24,20 @@ const (
 	OffVariable = "OCF_RESKEY_RGMANAGER_meta_node_off"
 	// onNodeVariable holds the name of this node if Pacemaker's cluster runs the agent.
 	onNodeVariable = "OCF_RESKEY_CRM_meta_on_node"
-	// vouchLimit bounds one question to rgmanager. Our choice: another node may have to run
+	// proofLimit bounds one question to rgmanager. Our choice: another node may have to run
 	// two LVM programs for the answer.
-	vouchLimit = 2*QueryLimit + 10*time.Second
-	// vouchWait is how long a start repeats that question while the cluster is changing.
+	proofLimit = 2*QueryLimit + 10*time.Second
+	// proofWait is how long a start repeats that question while the cluster is changing.
 	// Our choice: an rgmanager joins within a few seconds.
-	vouchWait = 10 * time.Second
+	proofWait = 10 * time.Second
 )
 
-// byPacemaker reports whether Pacemaker's cluster runs the agent.
-func (c *Call) byPacemaker() bool { return c.Dialect == OCF && c.Env.Getenv(onNodeVariable) != "" }
+// underPacemaker reports whether Pacemaker's cluster runs the agent.
+func (c *Call) underPacemaker() bool { return c.Dialect == OCF && c.Env.Getenv(onNodeVariable) != "" }
 
-// node returns the name of this node in the cluster. That need not be its host name.
-func (m Machine) node(ctx context.Context, c *Call) (string, error) {
-	if c.byPacemaker() {
+// localNodeName returns the name of this node in the cluster. That need not be its host name.
+func (m Machine) localNodeName(ctx context.Context, c *Call) (string, error) {
+	if c.underPacemaker() {
 		return c.Env.Getenv(onNodeVariable), nil
 	}
 	var self api.Self
@@ -62,26 +62,26 @@ func (m Machine) node(ctx context.Context, c *Call) (string, error) {
 		return name, nil
 	}
 	for _, n := range conf.Nodes {
-		if m.Here(ctx, c.Env, n.Name) {
+		if m.IsLocalHost(ctx, c.Env, n.Name) {
 			return n.Name, nil
 		}
 	}
 	return host, nil
 }
 
-// vouch returns the proof that the resource is not active on another node. Without one, the
+// proveInactive returns the proof that the resource is not active on another node. Without one, the
 // error says why. A name that no node has is never a proof.
-func (m Machine) vouch(ctx context.Context, c *Call, node string) (proof string, err error) {
+func (m Machine) proveInactive(ctx context.Context, c *Call, node string) (proof string, err error) {
 	switch {
-	case c.byPacemaker():
-		return vouchByPacemaker(ctx, c, node)
+	case c.underPacemaker():
+		return proveInactiveByPacemaker(ctx, c, node)
 	case node == c.Env.Getenv(OffVariable):
 		return "it is off", nil
 	}
 	client := m.Manager(c.Env)
-	client.Limit = vouchLimit
+	client.Limit = proofLimit
 	var a api.Answer
-	_ = c.Await(ctx, vouchWait, func() error {
+	_ = c.Await(ctx, proofWait, func() error {
 		a = api.Answer{}
 		err = client.Do(ctx, "POST", "/v1/vouch", api.Vouch{Node: node, Resource: c.Instance()}, &a)
 		switch refusal := new(unixhttp.Error); {
@@ -107,8 +107,8 @@ func (m Machine) vouch(ctx context.Context, c *Call, node string) (proof string,
 var errNoNode = errors.New(
 	"no node of the cluster has that name; if no machine uses it, remove that mark as lvm.sh(8) shows")
 
-// vouchByPacemaker is vouch for Pacemaker, which starts a resource only when all lost nodes are fenced.
-func vouchByPacemaker(ctx context.Context, c *Call, node string) (proof string, err error) {
+// proveInactiveByPacemaker is vouch for Pacemaker, which starts a resource only when all lost nodes are fenced.
+func proveInactiveByPacemaker(ctx context.Context, c *Call, node string) (proof string, err error) {
 	known, err := c.Query(ctx, QueryLimit, "crm_node", "-l") // lines of "ID NAME STATE"
 	if err != nil {
 		return "", err
@@ -129,27 +129,27 @@ func vouchByPacemaker(ctx context.Context, c *Call, node string) (proof string, 
 		return "it is not in the cluster", nil
 	}
 	// fails without the attribute
-	out, _ = c.Query(ctx, QueryLimit, "attrd_updater", "-n", c.attribute(), "-Q", "-N", node)
+	out, _ = c.Query(ctx, QueryLimit, "attrd_updater", "-n", c.stoppedAttribute(), "-Q", "-N", node)
 	if !strings.Contains(out, `host="`+node+`" value="stopped"`) {
 		return "", errors.New("it is a member of the cluster")
 	}
 	return "it has stopped it, and could not remove its mark", nil
 }
 
-// attribute is the node attribute of Pacemaker that leaveWord sets.
-func (c *Call) attribute() string { return "haobox-" + c.Type + "-" + c.Name }
+// stoppedAttribute is the node attribute of Pacemaker that leaveWord sets.
+func (c *Call) stoppedAttribute() string { return "haobox-" + c.Type + "-" + c.Name }
 
-// leaveWord tells the other nodes of Pacemaker that the resource is stopped here, although it
+// setStoppedAttribute tells the other nodes of Pacemaker that the resource is stopped here, although it
 // may keep this node's mark. rgmanager needs no word, because it can ask.
-func (c *Call) leaveWord(ctx context.Context) {
-	if c.byPacemaker() {
-		c.warn(c.Must(ctx, QueryLimit, "attrd_updater", "-n", c.attribute(), "-p", "-U", "stopped"))
+func (c *Call) setStoppedAttribute(ctx context.Context) {
+	if c.underPacemaker() {
+		c.warn(c.ExecChecked(ctx, QueryLimit, "attrd_updater", "-n", c.stoppedAttribute(), "-p", "-U", "stopped"))
 	}
 }
 
-// takeWordBack undoes leaveWord.
-func (c *Call) takeWordBack(ctx context.Context) {
-	if c.byPacemaker() {
-		c.warn(c.Must(ctx, QueryLimit, "attrd_updater", "-n", c.attribute(), "-p", "-D"))
+// clearStoppedAttribute undoes leaveWord.
+func (c *Call) clearStoppedAttribute(ctx context.Context) {
+	if c.underPacemaker() {
+		c.warn(c.ExecChecked(ctx, QueryLimit, "attrd_updater", "-n", c.stoppedAttribute(), "-p", "-D"))
 	}
 }

@@ -38,7 +38,7 @@ func TestLocal(t *testing.T) {
 		"and/or":                                                                    false,
 		"/ is full":                                                                 false,
 	} {
-		if got := agents.Local(env, complaint, []string{"/data"}); got != want {
+		if got := agents.BlamesLocalFiles(env, complaint, []string{"/data"}); got != want {
 			t.Errorf("%q: %v, want %v", complaint, got, want)
 		}
 	}

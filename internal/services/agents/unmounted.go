@@ -6,14 +6,14 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Local reports whether a complaint is about files, none of which is in one of the
+// BlamesLocalFiles reports whether a complaint is about files, none of which is in one of the
 // folders or leads there. The folders hold what is not mounted at the moment: only what
 // is local is surely wrong.
-func Local(env platform.Env, complaint string, folders []string) bool {
+func BlamesLocalFiles(env platform.Env, complaint string, folders []string) bool {
 	c := &Call{Env: env}
 	absent := make([]Mount, len(folders))
 	for i, f := range folders {
-		absent[i].Point = c.place(f, nil)
+		absent[i].Point = c.resolveMountPoint(f, nil)
 	}
 	named := false
 	for _, word := range strings.FieldsFunc(complaint, func(r rune) bool {
@@ -23,7 +23,7 @@ func Local(env platform.Env, complaint string, folders []string) bool {
 			continue
 		}
 		named = true
-		file := c.place(strings.TrimRight(word, "."), absent) + "/"
+		file := c.resolveMountPoint(strings.TrimRight(word, "."), absent) + "/"
 		for _, a := range absent {
 			if point := strings.TrimSuffix(a.Point, "/") +
 				"/"; strings.HasPrefix(file, point) || strings.HasPrefix(point, file) {

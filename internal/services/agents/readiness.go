@@ -33,32 +33,32 @@ const (
 
 // The questions. None needs an account or reaches an application. A refusal is an answer, too.
 const (
-	// httpQuestion has no Host, so it is refused (RFC 9112, 3.2). A port that speaks TLS refuses
+	// httpRequest has no Host, so it is refused (RFC 9112, 3.2). A port that speaks TLS refuses
 	// it, too, but only for GET, HEAD, POST and PUT: with other methods, OpenSSL just hangs up.
-	httpQuestion = "HEAD / HTTP/1.1\r\n\r\n"
-	// proxiedQuestion is for a port behind a load balancer (HAProxy's "The PROXY protocol", 2.1).
-	proxiedQuestion = "PROXY TCP4 127.0.0.1 127.0.0.1 1 1\r\n" + httpQuestion
-	// dnsQuestion asks for the SOA of the root, without recursion (RFC 1035, 4.1 and 4.2.2).
-	dnsQuestion = "\x00\x11" + "hb\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00" + "\x00\x00\x06\x00\x01"
-	// smbQuestion offers all versions of the protocol (MS-SMB2, 3.2.4.2.2.1): length, header, dialects.
-	smbQuestion = "\x00\x00\x00\x45" + "\xffSMB\x72\x00\x00\x00\x00\x18\x01\xc8" +
+	httpRequest = "HEAD / HTTP/1.1\r\n\r\n"
+	// proxiedRequest is for a port behind a load balancer (HAProxy's "The PROXY protocol", 2.1).
+	proxiedRequest = "PROXY TCP4 127.0.0.1 127.0.0.1 1 1\r\n" + httpRequest
+	// dnsRequest asks for the SOA of the root, without recursion (RFC 1035, 4.1 and 4.2.2).
+	dnsRequest = "\x00\x11" + "hb\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00" + "\x00\x00\x06\x00\x01"
+	// smbRequest offers all versions of the protocol (MS-SMB2, 3.2.4.2.2.1): length, header, dialects.
+	smbRequest = "\x00\x00\x00\x45" + "\xffSMB\x72\x00\x00\x00\x00\x18\x01\xc8" +
 		"\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00" +
 		"\x00\x22\x00" + "\x02NT LM 0.12\x00\x02SMB 2.002\x00\x02SMB 2.???\x00"
-	// postgresQuestion is the StartupMessage of protocol 3.0, as pg_isready(1) sends it.
-	postgresQuestion = "\x00\x00\x00\x15" + "\x00\x03\x00\x00" + "user\x00haobox\x00\x00"
+	// postgresRequest is the StartupMessage of protocol 3.0, as pg_isready(1) sends it.
+	postgresRequest = "\x00\x00\x00\x15" + "\x00\x03\x00\x00" + "user\x00haobox\x00\x00"
 )
 
-// question says how a server is asked whether it answers.
-type question struct {
+// readinessCheck says how a server is asked whether it answers.
+type readinessCheck struct {
 	Asker
-	// text is the question. second is asked if that gets no answer; it may be "".
-	text, second string
-	// local prefers the server's unix sockets, which no firewall closes.
-	local bool
-	// early returns an error while it is too early to ask a process. It may be nil.
-	early func(c *Call, pid int) error
-	// judge returns an error for an answer that means "not yet". It may be nil.
-	judge func(answer string) error
+	// request is the question. second is asked if that gets no answer; it may be "".
+	request, fallback string
+	// preferUnix prefers the server's unix sockets, which no firewall closes.
+	preferUnix bool
+	// checkProcess returns an error while it is too early to ask a process. It may be nil.
+	checkProcess func(c *Call, pid int) error
+	// checkReply returns an error for an answer that means "not yet". It may be nil.
+	checkReply func(answer string) error
 }
 
 // startupWait is startup_wait. 0 stands for the default: a start that does not wait
@@ -68,36 +68,36 @@ func startupWait(c *Call) (time.Duration, error) {
 	return cmp.Or(d, databaseStartup), err
 }
 
-// runs returns the server's main process, or an error if there is none.
-func (s *server) runs(c *Call) (int, error) {
-	pid, state := s.look(c)
+// runningPID returns the server's main process, or an error if there is none.
+func (s *server) runningPID(c *Call) (int, error) {
+	pid, state := s.readPID(c)
 	if state != pidAlive {
-		return 0, fmt.Errorf("no running process in %s", s.pid)
+		return 0, fmt.Errorf("no running process in %s", s.pidFile)
 	}
 	return pid, nil
 }
 
-// answers returns nil if the server answers at one of the places where it listens.
-func (s *server) answers(ctx context.Context, c *Call) error {
-	pid, err := s.runs(c)
-	if err == nil && s.ask.early != nil {
-		err = s.ask.early(c, pid)
+// checkAnswers returns nil if the server answers at one of the places where it listens.
+func (s *server) checkAnswers(ctx context.Context, c *Call) error {
+	pid, err := s.runningPID(c)
+	if err == nil && s.readiness.checkProcess != nil {
+		err = s.readiness.checkProcess(c, pid)
 	}
 	if err != nil {
 		return err
 	}
-	for _, at := range endpoints(c, pid, s.ask.local) {
+	for _, at := range endpoints(c, pid, s.readiness.preferUnix) {
 		one, cancel := context.WithTimeout(ctx, answerLimit)
-		answer, failure := s.ask.Ask(one, at.network, at.address, s.ask.text)
-		if failure != nil && s.ask.second != "" {
-			answer, failure = s.ask.Ask(one, at.network, at.address, s.ask.second)
+		answer, failure := s.readiness.Ask(one, at.network, at.address, s.readiness.request)
+		if failure != nil && s.readiness.fallback != "" {
+			answer, failure = s.readiness.Ask(one, at.network, at.address, s.readiness.fallback)
 		}
 		cancel()
 		switch {
 		case failure != nil:
 			err = errors.Join(err, failure)
-		case s.ask.judge != nil:
-			return s.ask.judge(string(answer))
+		case s.readiness.checkReply != nil:
+			return s.readiness.checkReply(string(answer))
 		default:
 			return nil
 		}
@@ -108,21 +108,21 @@ func (s *server) answers(ctx context.Context, c *Call) error {
 	return fmt.Errorf("no answer: %w", err)
 }
 
-// ready waits until the server answers. gone reports that it never will; nil means
+// awaitReady waits until the server answers. gone reports that it never will; nil means
 // that its process is known already, and that its end tells.
-func (s *server) ready(ctx context.Context, c *Call, limit time.Duration, gone func() bool) error {
+func (s *server) awaitReady(ctx context.Context, c *Call, limit time.Duration, gone func() bool) error {
 	if gone == nil {
-		gone = func() bool { _, err := s.runs(c); return err != nil }
+		gone = func() bool { _, err := s.runningPID(c); return err != nil }
 	}
 	began, told := c.Env.Clock.Now(), false
 	waited := func() time.Duration { return c.Env.Clock.Now().Sub(began).Round(time.Second) }
 	var err error
 	over := func() bool {
-		err = s.answers(ctx, c)
+		err = s.checkAnswers(ctx, c)
 		if err != nil && gone() {
 			err = errEnded
 		}
-		if err != nil && !told && waited() >= lastWait {
+		if err != nil && !told && waited() >= signalWait {
 			c.Noticef("Waiting for %s to answer, for %v or as long as it is busy: %v", c.Instance(), limit, err)
 			told = true
 		}
@@ -138,8 +138,8 @@ func (s *server) ready(ctx context.Context, c *Call, limit time.Duration, gone f
 	if round() {
 		return err
 	}
-	for before := s.work(c); !round(); {
-		now := s.work(c)
+	for before := s.workDone(c); !round(); {
+		now := s.workDone(c)
 		if now-before <= int64(half/time.Second) || waited() >= most || ctx.Err() != nil { // 1% of a processor
 			return fmt.Errorf("the server does not answer after %v: %w", waited(), err)
 		}
@@ -150,15 +150,15 @@ func (s *server) ready(ctx context.Context, c *Call, limit time.Duration, gone f
 
 var errEnded = errors.New("the server ended before it answered")
 
-// work is the processor time that the server has used, in ticks, plus its input and
+// workDone is the processor time that the server has used, in ticks, plus its input and
 // output in workBytes (proc_pid_stat(5), proc_pid_io(5)).
-func (s *server) work(c *Call) (sum int64) {
-	main, _ := s.runs(c)
-	left := s.left(c, main)
+func (s *server) workDone(c *Call) (sum int64) {
+	main, _ := s.runningPID(c)
+	left := s.leftovers(c, main)
 	number := func(s string) int64 { n, _ := strconv.ParseInt(strings.TrimSpace(s), 10, 64); return n }
 	for _, pid := range c.pids(func(pid int) bool {
-		mine, _ := c.belongs(pid)
-		return pid == main || slices.Contains(left, pid) || mine && s.ours(c, pid)
+		mine, _ := c.ownsProcess(pid)
+		return pid == main || slices.Contains(left, pid) || mine && s.runsProgram(c, pid)
 	}) {
 		// utime, stime, and those of the children that have ended.
 		if f := platform.StatFields(c.read(procFile(pid, "stat"))); len(f) > 14 {

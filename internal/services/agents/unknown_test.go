@@ -78,7 +78,7 @@ func TestShortage(t *testing.T) {
 		"ls: error while loading shared libraries: libc.so.6: cannot open shared object file: Error 24",
 		"runtime: failed to create new OS thread (have 2 already; errno=11)", "RuntimeError: can't start new thread",
 	} {
-		if !Shortage(line) {
+		if !IsShortage(line) {
 			t.Errorf("%q counts as an answer of a resource", line)
 		}
 	}
@@ -86,7 +86,7 @@ func TestShortage(t *testing.T) {
 		"Resource temporarily unavailable", "accept: Too many open files",
 		"cannot open /srv/db: No such file or directory", "not running (forked)",
 	} {
-		if Shortage(line) {
+		if IsShortage(line) {
 			t.Errorf("%q counts as a shortage of the agent", line)
 		}
 	}
@@ -95,7 +95,7 @@ func TestShortage(t *testing.T) {
 // TestMemoryKill is alone with the number that it changes.
 func TestMemoryKill(t *testing.T) {
 	env := platformtest.NewEnv(t)
-	if MemoryKill(env.FS) {
+	if OOMKillOccurred(env.FS) {
 		t.Error("without a number there is no reason for doubt")
 	}
 	if err := env.FS.MkdirAll("/proc", 0o755); err != nil {
@@ -109,7 +109,7 @@ func TestMemoryKill(t *testing.T) {
 			0o644); err != nil {
 			t.Fatal(err)
 		}
-		if got := MemoryKill(env.FS); got != tc.want {
+		if got := OOMKillOccurred(env.FS); got != tc.want {
 			t.Errorf("%d: %t", i, got)
 		}
 	}

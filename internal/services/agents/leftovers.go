@@ -17,28 +17,28 @@ const (
 	instanceVariable = "OCF_RESOURCE_INSTANCE="
 	// rootVariable is there where several nodes share a machine.
 	rootVariable = "HAOBOX_ROOT"
-	// hintLimit bounds a look at a pid file: its owner can put a pipe there. Our choice.
-	hintLimit = time.Second
-	// afterStop is how long processes may outlive a stop that reported success, as
+	// pidFileLimit bounds a look at a pid file: its owner can put a pipe there. Our choice.
+	pidFileLimit = time.Second
+	// exitWait is how long processes may outlive a stop that reported success, as
 	// those of an init script that sends a signal and does not wait. Our choice.
-	afterStop = 10 * time.Second
-	// maxHint is the longest pid file, in bytes. Our choice.
-	maxHint = 64
+	exitWait = 10 * time.Second
+	// maxPIDFile is the longest pid file, in bytes. Our choice.
+	maxPIDFile = 64
 )
 
-// belongs reports whether a process is the resource's, and whether that is sure.
+// ownsProcess reports whether a process is the resource's, and whether that is sure.
 // It decides for all agents what a stop ends, because numbers in files and names
 // of processes are what any user writes. Sure is the control group, which a
 // process cannot leave (platform.Cmd.Group). Without one (control groups of
 // version 1, servers of an older release) the environment tells, which some
 // servers write over.
-func (c *Call) belongs(pid int) (mine, sure bool) {
-	group := c.group(procFile(pid, ""))
-	if name := groupInstance(group); name != "" {
-		return name == c.groupName(), true
+func (c *Call) ownsProcess(pid int) (mine, sure bool) {
+	group := c.cgroupOf(procFile(pid, ""))
+	if name := cgroupResource(group); name != "" {
+		return name == c.cgroupName(), true
 	}
 	// What this action has started is put there when the action ends.
-	if c.contained() && group != "" && group == c.group("/proc/self/") {
+	if c.inOwnCgroup() && group != "" && group == c.cgroupOf("/proc/self/") {
 		return true, true
 	}
 	root := ""
@@ -52,9 +52,9 @@ func (c *Call) belongs(pid int) (mine, sure bool) {
 	return mine && root == c.root(), sure
 }
 
-// foreign reports whether a process lives in a container: that is another machine,
+// inContainer reports whether a process lives in a container: that is another machine,
 // which may have resources of the same names (pid_namespaces(7)).
-func (c *Call) foreign(pid int) bool {
+func (c *Call) inContainer(pid int) bool {
 	theirs, err := c.Env.FS.Readlink(procFile(pid, "ns/pid"))
 	if err != nil {
 		return false
@@ -63,10 +63,10 @@ func (c *Call) foreign(pid int) bool {
 	return err == nil && theirs != ours
 }
 
-// groupInstance is the platform.GroupName of the resource that a control group was
+// cgroupResource is the platform.GroupName of the resource that a control group was
 // made for, or "". Users have groups of their own below that of their systemd, and
 // name them as they like.
-func groupInstance(group string) string {
+func cgroupResource(group string) string {
 	if strings.Contains(group, "/user@") {
 		return ""
 	}
@@ -79,31 +79,31 @@ func groupInstance(group string) string {
 	return ""
 }
 
-// group is the control group of a process (cgroups(7), version 2), or "".
-func (c *Call) group(dir string) string { return platform.Cgroup(c.read(dir + "cgroup")) }
+// cgroupOf is the control group of a process (cgroups(7), version 2), or "".
+func (c *Call) cgroupOf(dir string) string { return platform.Cgroup(c.read(dir + "cgroup")) }
 
-// members lists the processes in the control group of the resource.
-func (c *Call) members() []int {
-	all := c.Census.take(c)
-	mine := slices.Clone(all.named[c.groupName()])
+// resourceProcesses lists the processes in the control group of the resource.
+func (c *Call) resourceProcesses() []int {
+	all := c.Scanner.scan(c)
+	mine := slices.Clone(all.byCgroup[c.cgroupName()])
 	for _, pid := range all.ungrouped {
 		// The environment counts only on a machine without such groups: every user
 		// can start processes with any.
-		if is, _ := c.belongs(pid); is {
+		if is, _ := c.ownsProcess(pid); is {
 			mine = append(mine, pid)
 		}
 	}
-	return slices.DeleteFunc(mine, func(pid int) bool { return c.foreign(pid) || !Alive(c, pid) || c.vital(pid) })
+	return slices.DeleteFunc(mine, func(pid int) bool { return c.inContainer(pid) || !Alive(c, pid) || c.isVital(pid) })
 }
 
-// end stops what a program of somebody else has started. fault is why that program
+// stopProgram stops what a program of somebody else has started. fault is why that program
 // cannot run; it may be gone with its disk, and then its processes are ended
 // instead. They are, too, if it reports success and leaves them: another node may
 // start the resource at once. For that the environment is not a proof, only the control
 // group.
-func (c *Call) end(ctx context.Context, kill Kill, fault error, run func(context.Context, *Call, string) error) error {
-	defer c.Census.expect()()
-	patience := afterStop
+func (c *Call) stopProgram(ctx context.Context, kill Kill, fault error, run func(context.Context, *Call, string) error) error {
+	defer c.Scanner.announceStop()()
+	patience := exitWait
 	if fault == nil {
 		fault = run(ctx, c, "stop")
 		if fault != nil && Code(fault) != NotInstalled { // what it runs itself
@@ -114,33 +114,33 @@ func (c *Call) end(ctx context.Context, kill Kill, fault error, run func(context
 	case fault != nil:
 		c.Warnf("%v; ending what it has started instead", fault)
 		patience = 0
-	case c.group("/proc/self/") == "":
+	case c.cgroupOf("/proc/self/") == "":
 		return nil
 	}
-	if !c.clear(ctx, kill, patience) {
+	if !c.endLeftovers(ctx, kill, patience) {
 		return Fail(Generic, "%s: processes that %s has started do not end", c.Instance(), c.Param("name"))
 	}
 	return nil
 }
 
-// clear ends everything that the resource has started and that is left after some
+// endLeftovers ends everything that the resource has started and that is left after some
 // patience, and reports whether it is gone.
-func (c *Call) clear(ctx context.Context, kill Kill, patience time.Duration) bool {
-	left := c.members()
+func (c *Call) endLeftovers(ctx context.Context, kill Kill, patience time.Duration) bool {
+	left := c.resourceProcesses()
 	if len(left) == 0 {
 		return true
 	}
-	defer c.removeGroup(c.group(procFile(left[0], "")))
-	return c.Poll(ctx, pollInterval, patience, func() bool { return len(c.members()) == 0 }) ||
-		c.reap(ctx, kill, c.members)
+	defer c.removeCgroup(c.cgroupOf(procFile(left[0], "")))
+	return c.Poll(ctx, pollInterval, patience, func() bool { return len(c.resourceProcesses()) == 0 }) ||
+		c.terminate(ctx, kill, c.resourceProcesses)
 }
 
-// reap ends the processes of a list, with SIGTERM first, with SIGKILL then, also those
+// terminate ends the processes of a list, with SIGTERM first, with SIGKILL then, also those
 // that are started meanwhile, and reports whether the list is empty.
-func (c *Call) reap(ctx context.Context, kill Kill, list func() []int) bool {
+func (c *Call) terminate(ctx context.Context, kill Kill, list func() []int) bool {
 	left, told := list(), map[int]int{} // with what signal
 	for _, signal := range []int{SIGTERM, SIGKILL} {
-		if len(left) == 0 || c.Poll(ctx, pollInterval, lastWait, func() bool {
+		if len(left) == 0 || c.Poll(ctx, pollInterval, signalWait, func() bool {
 			left = slices.DeleteFunc(left, func(pid int) bool { return told[pid] == signal })
 			if len(left) > 0 {
 				c.Warnf("Sending signal %d to %d processes that %s left behind: %v",
@@ -161,9 +161,9 @@ func (c *Call) reap(ctx context.Context, kill Kill, list func() []int) bool {
 	return false
 }
 
-// removeGroup removes the folder of an empty control group. One of rgmanager is
+// removeCgroup removes the folder of an empty control group. One of rgmanager is
 // removed by itself.
-func (c *Call) removeGroup(group string) {
+func (c *Call) removeCgroup(group string) {
 	mounts, err := Mounts(c)
 	if err != nil || !strings.HasPrefix(path.Base(group), platform.GroupPrefix) {
 		return
@@ -176,10 +176,10 @@ func (c *Call) removeGroup(group string) {
 	}
 }
 
-// hint is the process in a file that a server's own user may write, or 0. What it
+// readPIDFile is the process in a file that a server's own user may write, or 0. What it
 // holds proves nothing, and nothing of it gets into a log.
-func (c *Call) hint(file string) (pid int, written time.Time) {
-	text, written := c.untrusted(file, maxHint)
+func (c *Call) readPIDFile(file string) (pid int, written time.Time) {
+	text, written := c.readUntrusted(file, maxPIDFile)
 	first, _, _ := strings.Cut(text, "\n")
 	n, err := strconv.ParseUint(strings.TrimSpace(first), 10, 31)
 	if err != nil || n < 2 {
@@ -188,14 +188,14 @@ func (c *Call) hint(file string) (pid int, written time.Time) {
 	return int(n), written
 }
 
-// untrusted reads a file of at most limit bytes that a server's own user may write. No
+// readUntrusted reads a file of at most limit bytes that a server's own user may write. No
 // link is followed out of its folder. written is zero for one that is missing or empty.
-func (c *Call) untrusted(file string, limit int64) (text string, written time.Time) {
+func (c *Call) readUntrusted(file string, limit int64) (text string, written time.Time) {
 	type answer struct {
 		text string
 		at   time.Time
 	}
-	a, _ := within(c, hintLimit, func() (a answer) {
+	a, _ := withLimit(c, pidFileLimit, func() (a answer) {
 		root, err := c.Env.FS.OpenRoot(path.Dir(file))
 		if err != nil {
 			return
@@ -210,7 +210,7 @@ func (c *Call) untrusted(file string, limit int64) (text string, written time.Ti
 			return
 		}
 		text, err := root.ReadFile(path.Base(file))
-		_ = c.doubt.note(err)
+		_ = c.uncertainty.record(err)
 		a.text = strings.TrimSpace(string(text))
 		if a.text == "" {
 			return answer{} // it is about to be written
@@ -220,9 +220,9 @@ func (c *Call) untrusted(file string, limit int64) (text string, written time.Ti
 	return a.text, a.at
 }
 
-// within returns what f finds, unless it takes longer than the limit: then f goes
+// withLimit returns what f finds, unless it takes longer than the limit: then f goes
 // on behind its back.
-func within[T any](c *Call, limit time.Duration, f func() T) (found T, ok bool) {
+func withLimit[T any](c *Call, limit time.Duration, f func() T) (found T, ok bool) {
 	done := make(chan T, 1)
 	go func() { done <- f() }()
 	late, stop := c.Env.Clock.After(limit)

@@ -20,40 +20,40 @@ func (f listedFS) ReadDir(name string) ([]fs.DirEntry, error) {
 }
 
 // censusCall is a call for script:web on a machine where that resource has the process 100.
-func censusCall(m machine, s *Census) *Call {
+func censusCall(m machine, s *ProcessScanner) *Call {
 	m.file(procFile(100, "cgroup"), "0::/x/"+platform.GroupPrefix+"script:web\n")
-	return &Call{Env: m.env.Env, Type: "script", Name: "web", Census: s, doubt: &doubt{}}
+	return &Call{Env: m.env.Env, Type: "script", Name: "web", Scanner: s, uncertainty: &uncertainty{}}
 }
 
 // A look that has begun may have missed what a stop has left since.
 func TestCensus_NoLookFromBefore(t *testing.T) {
 	t.Parallel()
-	m, s := newMachine(t), &Census{}
+	m, s := newMachine(t), &ProcessScanner{}
 	first, second := censusCall(m, s), censusCall(m, s)
 	first.Env.FS = listedFS{first.Env.FS, func() {
 		if s.next != nil {
 			t.Fatal("others can join a look that has begun")
 		}
 		m.file(procFile(101, "cgroup"), m.read(procFile(100, "cgroup")))
-		if got := s.take(second).named["script:web"]; !slices.Equal(got, []int{100, 101}) {
+		if got := s.scan(second).byCgroup["script:web"]; !slices.Equal(got, []int{100, 101}) {
 			t.Errorf("the second call finds %v", got)
 		}
 	}}
-	s.take(first)
+	s.scan(first)
 }
 
 func TestCensus_SharesNoDoubt(t *testing.T) {
 	t.Parallel()
 	for _, doubtful := range []bool{false, true} {
-		m, s, r := newMachine(t), &Census{}, &round{done: make(chan struct{})}
+		m, s, r := newMachine(t), &ProcessScanner{}, &scanRound{done: make(chan struct{})}
 		leader, follower, looked := censusCall(m, s), censusCall(m, s), false
 		if doubtful {
-			_ = leader.doubt.note(platform.Silent(fs.ErrClosed))
+			_ = leader.uncertainty.record(platform.Silent(fs.ErrClosed))
 		}
 		follower.Env.FS = listedFS{follower.Env.FS, func() { looked = true }}
-		s.lead(leader, r)
+		s.runRound(leader, r)
 		s.next = r // as if the follower had come in time
-		if got := s.take(follower).named["script:web"]; !slices.Equal(got, []int{100}) || looked != doubtful {
+		if got := s.scan(follower).byCgroup["script:web"]; !slices.Equal(got, []int{100}) || looked != doubtful {
 			t.Errorf("leader in doubt: %v; the follower finds %v, by a look of its own: %v", doubtful, got, looked)
 		}
 	}
@@ -61,14 +61,14 @@ func TestCensus_SharesNoDoubt(t *testing.T) {
 
 func TestCensus_WaitsOnlyForOtherStops(t *testing.T) {
 	t.Parallel()
-	m, s := newMachine(t), &Census{}
+	m, s := newMachine(t), &ProcessScanner{}
 	c := censusCall(m, s)
-	defer s.expect()()
-	done := s.expect()
-	s.take(c)
+	defer s.announceStop()()
+	done := s.announceStop()
+	s.scan(c)
 	done()
-	s.take(c)
-	if m.env.Clock.Slept != censusWait {
+	s.scan(c)
+	if m.env.Clock.Slept != scanWait {
 		t.Errorf("two stops and then one have waited for %v", m.env.Clock.Slept)
 	}
 }

@@ -88,7 +88,7 @@ func TestServer_Ready(t *testing.T) {
 				}
 				return tc.then
 			})}.server(c)
-			err := s.ready(t.Context(), c, 4*time.Second, nil)
+			err := s.awaitReady(t.Context(), c, 4*time.Second, nil)
 			if (err == nil) != (tc.want == "") || !strings.Contains(fmt.Sprint(err), tc.want) {
 				t.Errorf("%v, want %q", err, tc.want)
 			}
@@ -134,11 +134,11 @@ func (askOnly) Get(context.Context, netip.AddrPort, string) (int, error) { retur
 func TestQuestions_Lengths(t *testing.T) {
 	t.Parallel()
 	got := []int{
-		2 + int(binary.BigEndian.Uint16([]byte(dnsQuestion))),
-		4 + int(binary.BigEndian.Uint32([]byte(smbQuestion))),
-		int(binary.BigEndian.Uint32([]byte(postgresQuestion))),
+		2 + int(binary.BigEndian.Uint16([]byte(dnsRequest))),
+		4 + int(binary.BigEndian.Uint32([]byte(smbRequest))),
+		int(binary.BigEndian.Uint32([]byte(postgresRequest))),
 	}
-	if d := cmp.Diff([]int{len(dnsQuestion), len(smbQuestion), len(postgresQuestion)}, got); d != "" {
+	if d := cmp.Diff([]int{len(dnsRequest), len(smbRequest), len(postgresRequest)}, got); d != "" {
 		t.Errorf("(-is +says):\n%s", d)
 	}
 }
@@ -209,7 +209,7 @@ func TestPostgres_ValidateElsewhere(t *testing.T) {
 	m.file("/etc/passwd", "postgres:x:1:1::/:/bin/sh\n")
 	m.file("/etc/postgresql/15/main/postgresql.conf", "data_directory = '/srv/pg'\n")
 	code, out := m.run(Postgres(nil, nil), "validate-all", "service_name=s")
-	if code == OK || Local(m.env.Env, strings.ReplaceAll(out, m.env.Root, ""), []string{"/srv"}) {
+	if code == OK || BlamesLocalFiles(m.env.Env, strings.ReplaceAll(out, m.env.Root, ""), []string{"/srv"}) {
 		t.Errorf("status %d, and a reason that the missing disk does not explain:\n%s", code, out)
 	}
 }
@@ -230,8 +230,8 @@ func TestPostgres_Unlock(t *testing.T) {
 		m := newMachine(t)
 		m.file(pid, tc.pid)
 		m.file(socket, tc.socket)
-		c := &Call{Env: m.env.Env, doubt: &doubt{err: tc.doubt}}
-		if err := (postgres{}).unlock(c,
+		c := &Call{Env: m.env.Env, uncertainty: &uncertainty{err: tc.doubt}}
+		if err := (postgres{}).removeStaleLocks(c,
 			"/data"); !errors.Is(err, tc.doubt) || fmt.Sprint(c.exists(pid), c.exists(socket)) != tc.want {
 			t.Errorf("%s: %v; the files exist: %v %v, want %s", tc.name, err, c.exists(pid), c.exists(socket), tc.want)
 		}

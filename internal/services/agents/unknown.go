@@ -25,10 +25,10 @@ import (
 const Unknown = 75
 
 const (
-	// againPause is between two tries of an action for Pacemaker, and againLimit
+	// retryPause is between two tries of an action for Pacemaker, and againLimit
 	// how long it is tried without a timeout of the manager. Our choice.
-	againPause = time.Second
-	againLimit = 10 * time.Second
+	retryPause = time.Second
+	retryLimit = 10 * time.Second
 )
 
 // Patterns of what programs print.
@@ -45,8 +45,8 @@ var (
 	noSystemd = regexp.MustCompile(`(?i)connect to (the )?(system )?bus|timed out$|disconnected|` +
 		`connection (reset|terminated|refused)|endpoint is not connected`)
 
-	// unanswered has the pattern, by program, for a daemon that does not answer that program.
-	unanswered = map[string]*regexp.Regexp{
+	// noAnswerPatterns has the pattern, by program, for a daemon that does not answer that program.
+	noAnswerPatterns = map[string]*regexp.Regexp{
 		"systemctl": noSystemd,
 		"vgs":       noLock, "lvs": noLock, "vgchange": noLock, "lvchange": noLock,
 		"rpc.statd": noRPCBind, "rpcinfo": noRPCBind, "rpc.nfsd": noRPCBind, "rpc.mountd": noRPCBind,
@@ -54,31 +54,31 @@ var (
 	}
 )
 
-// reason finds in the output of a program why it could not do its work, if that
+// externalCause finds in the output of a program why it could not do its work, if that
 // has nothing to do with the resource.
-func reason(program, text string) string {
+func externalCause(program, text string) string {
 	if s := shortageText.FindString(text); s != "" {
 		return s
 	}
-	if r := unanswered[path.Base(program)]; r != nil {
+	if r := noAnswerPatterns[path.Base(program)]; r != nil {
 		return r.FindString(text)
 	}
 	return ""
 }
 
-// Shortage reports whether a line of a program's output says that the program
+// IsShortage reports whether a line of a program's output says that the program
 // could not work for lack of processes, threads, descriptors or memory.
-func Shortage(line string) bool {
+func IsShortage(line string) bool {
 	return shortageText.MatchString(line)
 }
 
-// killsSeen is how many processes the kernel had ended for lack of memory when
+// oomKillsSeen is how many processes the kernel had ended for lack of memory when
 // somebody last asked.
-var killsSeen atomic.Uint64
+var oomKillsSeen atomic.Uint64
 
-// MemoryKill reports whether the kernel has ended processes for lack of memory
+// OOMKillOccurred reports whether the kernel has ended processes for lack of memory
 // since the last call: then one that SIGKILL ended says nothing about a resource.
-func MemoryKill(fs platform.FS) bool {
+func OOMKillOccurred(fs platform.FS) bool {
 	text, err := fs.ReadFile("/proc/vmstat")
 	if err != nil {
 		return false
@@ -86,19 +86,19 @@ func MemoryKill(fs platform.FS) bool {
 	_, rest, _ := strings.Cut(string(text), "\noom_kill ")
 	line, _, _ := strings.Cut(rest, "\n")
 	n, err := strconv.ParseUint(line, 10, 64)
-	return err == nil && killsSeen.Swap(n) != n
+	return err == nil && oomKillsSeen.Swap(n) != n
 }
 
-// doubt remembers why an action may have come to a wrong result: many errors on
+// uncertainty remembers why an action may have come to a wrong result: many errors on
 // the way, such as a file of /proc that cannot be read, only mean "not there" to
 // the code that meets them. Safe for concurrent use.
-type doubt struct {
+type uncertainty struct {
 	mu  sync.Mutex
 	err error
 }
 
-// note keeps an error if it is a reason for doubt, and returns it. d may be nil.
-func (d *doubt) note(err error) error {
+// record keeps an error if it is a reason for doubt, and returns it. d may be nil.
+func (d *uncertainty) record(err error) error {
 	if d != nil && err != nil && platform.Unknown(err) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -109,114 +109,114 @@ func (d *doubt) note(err error) error {
 	return err
 }
 
-func (d *doubt) reason() error {
+func (d *uncertainty) cause() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.err
 }
 
-// questioned notes that a program failed for a reason that is none of the
+// recordShortage notes that a program failed for a reason that is none of the
 // resource. short is what it printed about a shortage, if anything.
-func (c *Call) questioned(cmd platform.Cmd, res platform.Result, short string) {
+func (c *Call) recordShortage(cmd platform.Cmd, res platform.Result, short string) {
 	switch {
-	case c.doubt == nil || res.OK():
+	case c.uncertainty == nil || res.OK():
 	case short != "":
-		_ = c.doubt.note(platform.Silent(errors.New(short)))
-	case res.Signal == SIGKILL && !res.TimedOut && MemoryKill(c.Env.FS):
-		_ = c.doubt.note(platform.Silent(fmt.Errorf("%s was killed for lack of memory", cmd.Args[0])))
+		_ = c.uncertainty.record(platform.Silent(errors.New(short)))
+	case res.Signal == SIGKILL && !res.TimedOut && OOMKillOccurred(c.Env.FS):
+		_ = c.uncertainty.record(platform.Silent(fmt.Errorf("%s was killed for lack of memory", cmd.Args[0])))
 	}
 }
 
-// watched runs an action and returns its error. It is platform.Unknown if the
+// runAction runs an action and returns its error. It is platform.Unknown if the
 // action failed, or if it stopped something, while there was a reason for doubt.
-func (c *Call) watched(ctx context.Context, do Action) error {
+func (c *Call) runAction(ctx context.Context, do Action) error {
 	x := *c // something of the action may go on behind its end
-	x.doubt = &doubt{}
-	x.Env.FS, x.Env.Runner = doubtFS{c.Env.FS, x.doubt}, doubtRunner{c.Env.Runner, x.doubt}
+	x.uncertainty = &uncertainty{}
+	x.Env.FS, x.Env.Runner = recordingFS{c.Env.FS, x.uncertainty}, recordingRunner{c.Env.Runner, x.uncertainty}
 	err := do(ctx, &x)
-	why := x.doubt.reason()
+	why := x.uncertainty.cause()
 	if why == nil || platform.Unknown(err) || err == nil && c.Action != "stop" {
 		return err
 	}
 	return fmt.Errorf("%s: the result of %s is not certain: %w", c.Instance(), c.Action, why)
 }
 
-// insist is watched for a manager that knows two answers only: it tries again
+// runWithRetries is watched for a manager that knows two answers only: it tries again
 // while there is time.
-func (c *Call) insist(ctx context.Context, do Action) error {
-	err := c.watched(ctx, do)
+func (c *Call) runWithRetries(ctx context.Context, do Action) error {
+	err := c.runAction(ctx, do)
 	if c.Dialect != OCF {
 		return err
 	}
-	for end := c.Env.Clock.Now().Add(c.Budget(againLimit)); platform.Unknown(err); err = c.watched(ctx, do) {
-		if !c.Env.Clock.Now().Add(againPause).Before(end) || c.Sleep(ctx, againPause) != nil {
+	for end := c.Env.Clock.Now().Add(c.Budget(retryLimit)); platform.Unknown(err); err = c.runAction(ctx, do) {
+		if !c.Env.Clock.Now().Add(retryPause).Before(end) || c.Sleep(ctx, retryPause) != nil {
 			break
 		}
 	}
 	return err
 }
 
-type doubtRunner struct {
+type recordingRunner struct {
 	platform.Runner
-	d *doubt
+	errs *uncertainty
 }
 
-func (r doubtRunner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
+func (r recordingRunner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
 	res, err := r.Runner.Run(ctx, cmd)
-	return res, r.d.note(err)
+	return res, r.errs.record(err)
 }
 
-func (r doubtRunner) Start(ctx context.Context, cmd platform.Cmd) (platform.Process, error) {
+func (r recordingRunner) Start(ctx context.Context, cmd platform.Cmd) (platform.Process, error) {
 	p, err := r.Runner.Start(ctx, cmd)
-	return p, r.d.note(err)
+	return p, r.errs.record(err)
 }
 
-// doubtFS is a file system whose errors are noted.
-type doubtFS struct {
+// recordingFS is a file system whose errors are noted.
+type recordingFS struct {
 	platform.FS
-	d *doubt
+	errs *uncertainty
 }
 
-func (f doubtFS) Open(name string) (platform.File, error) {
+func (f recordingFS) Open(name string) (platform.File, error) {
 	x, err := f.FS.Open(name)
-	return x, f.d.note(err)
+	return x, f.errs.record(err)
 }
 
-func (f doubtFS) OpenFile(name string, flag int, perm fs.FileMode) (platform.File, error) {
+func (f recordingFS) OpenFile(name string, flag int, perm fs.FileMode) (platform.File, error) {
 	x, err := f.FS.OpenFile(name, flag, perm)
-	return x, f.d.note(err)
+	return x, f.errs.record(err)
 }
 
-func (f doubtFS) OpenRoot(name string) (*os.Root, error) {
+func (f recordingFS) OpenRoot(name string) (*os.Root, error) {
 	r, err := f.FS.OpenRoot(name)
-	return r, f.d.note(err)
+	return r, f.errs.record(err)
 }
 
-func (f doubtFS) ReadFile(name string) ([]byte, error) {
+func (f recordingFS) ReadFile(name string) ([]byte, error) {
 	b, err := f.FS.ReadFile(name)
-	return b, f.d.note(err)
+	return b, f.errs.record(err)
 }
 
-func (f doubtFS) WriteFile(name string, data []byte, perm fs.FileMode) error {
-	return f.d.note(f.FS.WriteFile(name, data, perm))
+func (f recordingFS) WriteFile(name string, data []byte, perm fs.FileMode) error {
+	return f.errs.record(f.FS.WriteFile(name, data, perm))
 }
 
-func (f doubtFS) Stat(name string) (fs.FileInfo, error) {
+func (f recordingFS) Stat(name string) (fs.FileInfo, error) {
 	i, err := f.FS.Stat(name)
-	return i, f.d.note(err)
+	return i, f.errs.record(err)
 }
 
-func (f doubtFS) Lstat(name string) (fs.FileInfo, error) {
+func (f recordingFS) Lstat(name string) (fs.FileInfo, error) {
 	i, err := f.FS.Lstat(name)
-	return i, f.d.note(err)
+	return i, f.errs.record(err)
 }
 
-func (f doubtFS) ReadDir(name string) ([]fs.DirEntry, error) {
+func (f recordingFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	e, err := f.FS.ReadDir(name)
-	return e, f.d.note(err)
+	return e, f.errs.record(err)
 }
 
-func (f doubtFS) Readlink(name string) (string, error) {
+func (f recordingFS) Readlink(name string) (string, error) {
 	s, err := f.FS.Readlink(name)
-	return s, f.d.note(err)
+	return s, f.errs.record(err)
 }
