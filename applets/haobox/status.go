@@ -6,6 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/proc"
@@ -92,7 +93,7 @@ func (t tool) printStatus(c *cli.Context) error {
 	} else {
 		err = cmdline.Print(t.env.Stdout, p.Text(view))
 	}
-	if err == nil && p.Level == health.Bad {
+	if err == nil && p.Level == api.LevelBad {
 		err = exit.With(cmdline.ExitFailed)
 	}
 	return err
@@ -118,7 +119,7 @@ func (t tool) waitFor(c *cli.Context) error {
 				want)
 		case !t.env.Clock.Now().Before(end):
 			why := ""
-			if p.Level != health.Good && len(p.Problems) > 0 { // advice is not the reason
+			if p.Level != api.LevelGood && len(p.Problems) > 0 { // advice is not the reason
 				why = ": " + p.Problems[0].Text
 			}
 			return cmdline.Fail("haobox status: the cluster is not %s after %v%s", want, limit, why)

@@ -80,7 +80,7 @@ func (t tool) whyService(c *cli.Context, conf func() *config.Config, name string
 	}
 	decided := func(service string) []api.Decision {
 		// the error is silent
-		events, _ := past.Events(c.Context, history.Query{Kind: history.Decided, Service: service})
+		events, _ := past.Events(c.Context, api.EventQuery{Kind: api.EventDecided, Service: service})
 		return history.Decisions(events, nil)
 	}
 	out.Service.Name = config.FullName(name, func(service string) bool { return len(decided(service)) > 0 })

@@ -72,7 +72,7 @@ func (t tool) whyNode(c *cli.Context, conf *config.Config, name string, unknown 
 			story.State = n.State
 		}
 	}
-	moves, err := rgmanager.Events(c.Context, history.Query{Kind: history.Moved, Node: story.Node})
+	moves, err := rgmanager.Events(c.Context, api.EventQuery{Kind: api.EventMoved, Node: story.Node})
 	if err != nil && nodes != nil {
 		story.Notes = append(story.Notes, fmt.Sprintf("Moves of services may be missing: %v", err))
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
@@ -91,7 +92,7 @@ func writeClulog(ctx context.Context, env platform.Env, level slog.Level, text s
 		}
 		return sending{conn, &sent}, nil
 	}
-	err := c.Do(ctx, "POST", daemon.LogPath, daemon.LogLine{Severity: platform.Severity(level), Text: text}, nil)
+	err := c.Do(ctx, "POST", daemon.LogPath, api.LogLine{Severity: platform.Severity(level), Text: text}, nil)
 	if err != nil && !(sent && errors.Is(err, context.DeadlineExceeded)) {
 		l := daemon.NewLog(env, daemon.Config{Name: clulogRgmanager})
 		if conf, err := localnode.ReadConfig(env, config.File(env.Getenv), localnode.Running); err == nil {

@@ -87,3 +87,21 @@ type ProofStatus struct {
 func (s ProofStatus) Proven() bool {
 	return s.Methods && s.Proof != nil && s.Proof.Works() && !s.Changed && !s.Old && !s.Own
 }
+
+// ProofRequest is the body of POST /v1/proofs on fenced's control socket.
+type ProofRequest struct {
+	Proof Proof `json:"proof"`
+	// Wait delays the answer until all nodes have the proof.
+	Wait bool `json:"wait"`
+}
+
+// DeviceProof says whether a fence device answered for a node. Method and Device are
+// names in cluster.conf; Detail is the answer, or what went wrong.
+type DeviceProof struct {
+	Time   time.Time `json:"time"`
+	Node   string    `json:"node"`
+	Method string    `json:"method"`
+	Device string    `json:"device"`
+	OK     bool      `json:"ok"`
+	Detail string    `json:"detail"`
+}

@@ -11,6 +11,7 @@ import (
 	"path"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -83,7 +84,7 @@ func (h *History) Share(e cluster.Engine) {
 }
 
 // Record keeps events that all nodes see alike. It does not wait.
-func (h *History) Record(events ...history.Event) {
+func (h *History) Record(events ...api.Event) {
 	h.loop.Post(func() {
 		h.log.Add(events...)
 		h.plan(historyBatch)
@@ -91,15 +92,15 @@ func (h *History) Record(events ...history.Event) {
 }
 
 // Tell is Record for an event that other nodes may not have seen.
-func (h *History) Tell(e history.Event) {
+func (h *History) Tell(e api.Event) {
 	h.Record(e)
 	h.loop.Post(func() { h.send(history.Tell(e)) })
 }
 
 // Events returns the events that q selects, oldest first. It must not be called in the
 // daemon's loop.
-func (h *History) Events(ctx context.Context, q history.Query) ([]history.Event, error) {
-	events := make(chan []history.Event, 1)
+func (h *History) Events(ctx context.Context, q api.EventQuery) ([]api.Event, error) {
+	events := make(chan []api.Event, 1)
 	if err := h.loop.Do(ctx, func() { events <- h.log.Events(q) }); err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -45,9 +46,9 @@ func (b *badDisk) WriteFile(name string, data []byte, perm fs.FileMode) error {
 func TestHistory_BadDisk(t *testing.T) {
 	t.Parallel()
 	env := newEnv(t, 1, "")
-	joined := func(second int64) history.Event {
-		return history.Event{
-			Time: time.Unix(second, 0).UTC(), Kind: history.Joined, ID: fmt.Sprint(second), Node: "CNODE1",
+	joined := func(second int64) api.Event {
+		return api.Event{
+			Time: time.Unix(second, 0).UTC(), Kind: api.EventJoined, ID: fmt.Sprint(second), Node: "CNODE1",
 		}
 	}
 	var before history.Log
@@ -64,7 +65,7 @@ func TestHistory_BadDisk(t *testing.T) {
 		h.Record(joined(2))
 		return nil
 	})
-	if got, err := h.Events(t.Context(), history.Query{}); !slices.Equal(got, []history.Event{joined(2)}) {
+	if got, err := h.Events(t.Context(), api.EventQuery{}); !slices.Equal(got, []api.Event{joined(2)}) {
 		t.Errorf("while the disk hangs: %v, %v", got, err)
 	}
 	close(disk.works)
@@ -73,7 +74,7 @@ func TestHistory_BadDisk(t *testing.T) {
 		var saved history.Log
 		text, _ := history.ReadFile(disk, historyFile)
 		saved.Load(text)
-		if got := saved.Events(history.Query{}); !slices.Equal(got, []history.Event{joined(1), joined(2)}) {
+		if got := saved.Events(api.EventQuery{}); !slices.Equal(got, []api.Event{joined(1), joined(2)}) {
 			return fmt.Errorf("the file has %v", got)
 		}
 		return nil

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -23,7 +24,6 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -64,13 +64,13 @@ func stampOf(files platform.FS, name string) (s stamp) {
 type costly struct {
 	seen          any
 	changed, last time.Time
-	found         []health.Problem
+	found         []api.Problem
 }
 
 // problems returns what check has found. If that fails, its last answer stands until the next look.
-func (c *costly) problems(now time.Time, seen any, check func() ([]health.Problem, error)) []health.Problem {
+func (c *costly) problems(now time.Time, seen any, check func() ([]api.Problem, error)) []api.Problem {
 	pause := costlyEvery
-	if slices.ContainsFunc(c.found, func(x health.Problem) bool { return x.Level != health.Good }) {
+	if slices.ContainsFunc(c.found, func(x api.Problem) bool { return x.Level != api.LevelGood }) {
 		pause = costlyAgain
 	}
 	if seen != c.seen {
@@ -98,31 +98,31 @@ type inspector struct {
 	sum                string
 	secrets            []string
 	fileStamp          stamp
-	file               []health.Problem
+	file               []api.Problem
 	corosync, programs costly
 	rings              []int
-	dead               []health.DeadLink
+	dead               []api.DeadLink
 }
 
 // inspect returns the report on a node that runs with conf, without its times.
-func (in *inspector) inspect(ctx context.Context, conf *config.Config) health.Report {
+func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeReport {
 	files, now, node := in.env.FS, in.env.Clock.Now(), in.node.Name
 	changed := conf != in.conf
 	if changed {
 		in.conf, in.sum, in.secrets = conf, selfcheck.Sum(conf), conf.NamedSecrets()
 	}
-	old := in.programs.problems(now, stampOf(host.NewFS(""), program()), func() ([]health.Problem, error) {
+	old := in.programs.problems(now, stampOf(host.NewFS(""), program()), func() ([]api.Problem, error) {
 		ctx, cancel := context.WithTimeout(ctx, inspectLimit)
 		defer cancel()
 		return selfcheck.Replaced(node, askReplaced(ctx, in.env)), nil
 	})
-	r := health.Report{Node: node, Version: conf.Version, Sum: in.sum}
+	r := api.NodeReport{Node: node, Version: conf.Version, Sum: in.sum}
 	r.Problems = slices.Concat(in.watchFile(now, changed), old, in.checkDisk(ctx), in.checkAlerts(),
 		selfcheck.SecretsMissing(node, secrets.Missing(files, in.secrets)),
 		selfcheck.Devices(node, in.devices()), selfcheck.Rivals(node, notedRivals(files)))
 	if localnode.OnCorosync(in.env) {
 		seen := [...]any{conf, stampOf(files, corosyncconf.Path)}
-		found := in.corosync.problems(now, seen, func() ([]health.Problem, error) { return in.checkCorosync(ctx) })
+		found := in.corosync.problems(now, seen, func() ([]api.Problem, error) { return in.checkCorosync(ctx) })
 		r.Problems = append(r.Problems, found...)
 		in.checkLinks(ctx)
 		r.Links = slices.Clone(in.dead)
@@ -131,7 +131,7 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) health.Re
 }
 
 // watchFile returns the problems of cluster.conf. changed says that the running configuration is a new one.
-func (in *inspector) watchFile(now time.Time, changed bool) []health.Problem {
+func (in *inspector) watchFile(now time.Time, changed bool) []api.Problem {
 	if s := stampOf(in.env.FS, localnode.File(in.env)); changed || s != in.fileStamp {
 		in.fileStamp = s
 		in.file = in.checkFile()
@@ -142,7 +142,7 @@ func (in *inspector) watchFile(now time.Time, changed bool) []health.Problem {
 	return in.file
 }
 
-func (in *inspector) checkFile() []health.Problem {
+func (in *inspector) checkFile() []api.Problem {
 	f := selfcheck.File{Name: localnode.File(in.env), Conf: in.conf}
 	text, err := in.env.FS.ReadFile(f.Name)
 	f.Missing = errors.Is(err, fs.ErrNotExist)
@@ -158,7 +158,7 @@ func (in *inspector) checkFile() []health.Problem {
 	return f.Check(in.node.Name, in.conf)
 }
 
-func (in *inspector) checkDisk(ctx context.Context) []health.Problem {
+func (in *inspector) checkDisk(ctx context.Context) []api.Problem {
 	if in.conf.Quorumd == nil {
 		return nil
 	}
@@ -173,7 +173,7 @@ func (in *inspector) checkDisk(ctx context.Context) []health.Problem {
 	return s.Check(in.node.Name, in.conf.Quorumd, !localnode.OnCorosync(in.env))
 }
 
-func (in *inspector) checkAlerts() []health.Problem {
+func (in *inspector) checkAlerts() []api.Problem {
 	var missing []config.Alert
 	var failed []selfcheck.Failure
 	for _, a := range in.conf.Alerts() {
@@ -204,7 +204,7 @@ func noteAttempt(files platform.FS, to config.Alert, err error) {
 	}
 }
 
-func (in *inspector) checkCorosync(ctx context.Context) ([]health.Problem, error) {
+func (in *inspector) checkCorosync(ctx context.Context) ([]api.Problem, error) {
 	config := corosync.Config{Limit: inspectLimit}
 	m, err := localnode.Match(ctx, in.env, in.conf, config)
 	if err != nil {
@@ -233,7 +233,7 @@ func (in *inspector) checkCorosync(ctx context.Context) ([]health.Problem, error
 
 // checkLinks finds the dead links. If corosync does not answer, the last answer stands.
 func (in *inspector) checkLinks(ctx context.Context) {
-	var dead []health.DeadLink
+	var dead []api.DeadLink
 	for _, peer := range in.conf.Nodes {
 		if len(in.rings) < 2 || peer.ID == int(in.node.ID) {
 			continue
@@ -246,7 +246,7 @@ func (in *inspector) checkLinks(ctx context.Context) {
 			continue
 		}
 		for _, link := range down {
-			dead = append(dead, health.DeadLink{Link: link, Peer: peer.Name})
+			dead = append(dead, api.DeadLink{Link: link, Peer: peer.Name})
 		}
 	}
 	in.dead = dead

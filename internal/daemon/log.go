@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/syslog"
@@ -195,13 +196,7 @@ func dropped(n int) string {
 // of their own: clulog(8).
 const LogPath = "/v1/log"
 
-// LogLine is a line with its severity of syslog(3).
-type LogLine struct {
-	Severity int    `json:"severity"`
-	Text     string `json:"text"`
-}
-
-func (l *Log) serve(_ context.Context, in *LogLine) (any, error) {
+func (l *Log) serve(_ context.Context, in *api.LogLine) (any, error) {
 	level, _ := platform.ParseLevel(strconv.Itoa(in.Severity))
 	l.Line(level, in.Text)
 	return nil, nil

@@ -14,10 +14,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
@@ -84,7 +84,7 @@ func (r *reporter) look() {
 	r.mu.Unlock()
 	pause := lookEvery
 	if len(report.Links) > 0 ||
-		slices.ContainsFunc(report.Problems, func(x health.Problem) bool { return x.Level != health.Good }) {
+		slices.ContainsFunc(report.Problems, func(x api.Problem) bool { return x.Level != api.LevelGood }) {
 		pause = lookAgain
 		r.d.Loop.Post(r.d.Refresh) // the repair may be a new configuration
 	}
@@ -130,7 +130,7 @@ func (r *reporter) send() {
 
 // AskReports returns the reports that fenced of this node has. It returns nil if fenced is not
 // running, and an empty list if it does not answer or is too old to have any.
-func AskReports(ctx context.Context, env platform.Env, limit time.Duration) (all []health.Report) {
+func AskReports(ctx context.Context, env platform.Env, limit time.Duration) (all []api.NodeReport) {
 	fenced := Client(env, "fenced")
 	fenced.Limit = limit
 	err := fenced.Do(ctx, "GET", "/v1/reports", nil, &all)
@@ -138,7 +138,7 @@ func AskReports(ctx context.Context, env platform.Env, limit time.Duration) (all
 		return nil
 	}
 	if err != nil {
-		return []health.Report{}
+		return []api.NodeReport{}
 	}
 	return all
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/cmdtest"
@@ -67,9 +68,9 @@ func TestWatchFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	in := inspector{env: env.Env, conf: conf}
-	finds := func(after time.Duration, want health.Kind) {
+	finds := func(after time.Duration, want api.ProblemKind) {
 		t.Helper()
-		var got health.Kind
+		var got api.ProblemKind
 		for _, x := range in.watchFile(time.Now().Add(after), true) {
 			got += x.Kind
 		}
@@ -127,7 +128,7 @@ func TestCostly(t *testing.T) {
 	pass := func(d time.Duration, seen any) int {
 		runs = 0
 		for end := now.Add(d); now.Before(end); now = now.Add(lookEvery) {
-			c.problems(now, seen, func() ([]health.Problem, error) { runs++; return nil, nil })
+			c.problems(now, seen, func() ([]api.Problem, error) { runs++; return nil, nil })
 		}
 		return runs
 	}

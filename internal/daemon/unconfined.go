@@ -23,11 +23,11 @@ import (
 	"net/http"
 	"os"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -51,26 +51,6 @@ const (
 	maxOutput = 1 << 20
 )
 
-// request is a platform.Cmd. Later releases may add fields, which this one ignores: after
-// an update the daemon and the helper can be of two releases.
-type request struct {
-	Path      string        `json:"path"`
-	Args      []string      `json:"args"`
-	Env       []string      `json:"env"`
-	Stdin     []byte        `json:"stdin"`
-	Limit     time.Duration `json:"limit"`
-	Grace     time.Duration `json:"grace"`
-	Contained bool          `json:"contained"`
-}
-
-// answer is how the program ended. Errno is set if it was not started.
-type answer struct {
-	Result platform.Result `json:"result"`
-	Output []byte          `json:"output"`
-	Errno  syscall.Errno   `json:"errno"`
-	Error  string          `json:"error"`
-}
-
 // ServeUnconfined runs programs for the daemons of this node until ctx is done. It ends those
 // whose daemon goes away.
 func ServeUnconfined(ctx context.Context, env platform.Env) error {
@@ -86,7 +66,7 @@ func ServeUnconfined(ctx context.Context, env platform.Env) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/ready", func(w http.ResponseWriter, _ *http.Request) { unixhttp.Reply(w, nil) })
 	mux.HandleFunc("POST /v1/run", func(w http.ResponseWriter, r *http.Request) {
-		var q request
+		var q api.RunRequest
 		if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
 			unixhttp.Fail(w, http.StatusBadRequest, fmt.Errorf("read the request's JSON: %w", err))
 			return
@@ -101,7 +81,7 @@ func ServeUnconfined(ctx context.Context, env platform.Env) error {
 	return unixhttp.Serve(ctx, transport.OwnerOnly(l), mux)
 }
 
-func runUnconfined(ctx context.Context, runner platform.Runner, q request) (a answer) {
+func runUnconfined(ctx context.Context, runner platform.Runner, q api.RunRequest) (a api.RunResult) {
 	out := &platform.Tail{Limit: maxOutput}
 	var err error
 	a.Result, err = runner.Run(ctx,
@@ -151,7 +131,7 @@ func (r *runner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, er
 	if err := c.Do(ctx, "GET", "/v1/ready", nil, nil); err != nil {
 		return r.confined(ctx, cmd, err)
 	}
-	q := request{
+	q := api.RunRequest{
 		Path: cmd.Path, Args: cmd.Args, Env: cmd.Env, Limit: cmd.Limit, Grace: cmd.Grace, Contained: cmd.Contained,
 	}
 	if q.Env == nil {
@@ -168,7 +148,7 @@ func (r *runner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, er
 	if cmd.Limit > 0 {
 		c.Limit = cmd.Limit + cmd.Grace + answerMargin
 	}
-	var a answer
+	var a api.RunResult
 	err := c.Do(ctx, "POST", "/v1/run", q, &a)
 	var refused *unixhttp.Error
 	switch {

@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -115,7 +116,7 @@ func TestRunner_Releases(t *testing.T) {
 	env := platformtest.NewEnv(t)
 	env.Env.Runner = proc.Runner{}
 	serve(t, env)
-	var a answer
+	var a api.RunResult
 	err := Client(env.Env, name).Do(t.Context(), "POST", "/v1/run",
 		map[string]any{"path": "/bin/true", "args": []string{"true"}, "later": 1}, &a)
 	if err != nil || !a.Result.OK() || a.Error != "" {

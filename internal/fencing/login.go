@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -21,29 +22,6 @@ const (
 	turnLimit = 15 * time.Second
 )
 
-// Urge says how much a login is wanted.
-type Urge uint8
-
-// The urges.
-const (
-	// UrgeRoutine sends a password that was refused once only with a newer configuration.
-	UrgeRoutine Urge = iota
-	// UrgeCheck is a person's check. It sends a password until it was refused twice.
-	UrgeCheck
-	// UrgeInsist is a person who knows that the password is right by now.
-	UrgeInsist
-)
-
-// Verdict is what a fence device has said of a password.
-type Verdict uint8
-
-// The verdicts.
-const (
-	VerdictUnknown Verdict = iota
-	VerdictAccepted
-	VerdictRefused
-)
-
 // Login is a login at a fence device.
 type Login struct {
 	// ID names it on this node; 0 is one that had no turn.
@@ -58,12 +36,12 @@ type (
 	// WantLogin asks for a turn. MayLogin answers it.
 	WantLogin struct {
 		Login
-		Urge Urge `json:"urge"`
+		Urge api.LoginUrge `json:"urge"`
 	}
 	// LoginEnded ends a turn, or the wait for it.
 	LoginEnded struct {
 		Login
-		Verdict Verdict `json:"verdict"`
+		Verdict api.LoginVerdict `json:"verdict"`
 	}
 	// MayLogin gives a turn if OK. Otherwise the password was refused, and must not be sent.
 	MayLogin struct {
@@ -95,8 +73,8 @@ func (all refusals) find(password string) refusal {
 
 func (all refusals) allow(w WantLogin) bool {
 	r := all.find(w.Password)
-	return r.count == 0 || w.Urge == UrgeInsist ||
-		r.count < maxRefusals && (w.Urge == UrgeCheck || w.Config > r.config)
+	return r.count == 0 || w.Urge == api.UrgeInsist ||
+		r.count < maxRefusals && (w.Urge == api.UrgeCheck || w.Config > r.config)
 }
 
 // take takes a command of kindVerdict.
@@ -140,7 +118,7 @@ func (c *Core) loginEnded(ev LoginEnded) {
 	if l.running == ev.ID {
 		l.running = 0
 	}
-	if ev.Verdict == VerdictRefused || ev.Verdict == VerdictAccepted && c.st.refusals.find(ev.Password).count > 0 {
+	if ev.Verdict == api.VerdictRefused || ev.Verdict == api.VerdictAccepted && c.st.refusals.find(ev.Password).count > 0 {
 		l.ended = append(l.ended, ev)
 	}
 }
@@ -178,7 +156,7 @@ func (c *Core) advanceLogins() {
 
 func (c *Core) tellVerdicts() {
 	for _, ev := range c.logins.ended {
-		cmd := command{kind: kindVerdict, password: ev.Password, change: ev.Config, on: ev.Verdict == VerdictAccepted}
+		cmd := command{kind: kindVerdict, password: ev.Password, change: ev.Config, on: ev.Verdict == api.VerdictAccepted}
 		c.sent.logins++
 		c.send(cmd)
 	}

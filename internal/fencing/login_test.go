@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -13,14 +14,14 @@ func typo(id int, config uint64) Login { return Login{ID: id, Password: "typo", 
 func TestLogin_Refused(t *testing.T) {
 	t.Parallel()
 	for name, second := range map[string]WantLogin{
-		"a check": {typo(4, 2), UrgeCheck}, "a new configuration": {Login: typo(4, 3)},
+		"a check": {typo(4, 2), api.UrgeCheck}, "a new configuration": {Login: typo(4, 3)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, 2)
 			r.tellAll(WantLogin{Login: typo(1, 2)}, WantLogin{Login: typo(2, 2)})
 			r.want("1: login 1")
-			r.tell(1, LoginEnded{typo(1, 2), VerdictRefused})
+			r.tell(1, LoginEnded{typo(1, 2), api.VerdictRefused})
 			r.want("1: no login 2", "2: no login 1", "2: no login 2")
 
 			r.quit(2, cluster.Left)
@@ -28,17 +29,17 @@ func TestLogin_Refused(t *testing.T) {
 			r.tell(2, WantLogin{Login: typo(3, 2)})
 			r.want("2: no login 3")
 			r.tellAll(second)
-			r.tell(1, LoginEnded{second.Login, VerdictRefused})
+			r.tell(1, LoginEnded{second.Login, api.VerdictRefused})
 			r.want("1: login 4", "2: no login 4")
 
 			right := Login{ID: 5, Password: "right"}
 			r.tell(2, WantLogin{Login: right})
-			r.tell(2, LoginEnded{right, VerdictAccepted})
-			r.tell(2, WantLogin{typo(6, 9), UrgeCheck})
+			r.tell(2, LoginEnded{right, api.VerdictAccepted})
+			r.tell(2, WantLogin{typo(6, 9), api.UrgeCheck})
 			r.want("2: login 5", "2: no login 6")
 
-			r.tell(2, WantLogin{typo(7, 2), UrgeInsist})
-			r.tell(2, LoginEnded{typo(7, 2), VerdictAccepted})
+			r.tell(2, WantLogin{typo(7, 2), api.UrgeInsist})
+			r.tell(2, LoginEnded{typo(7, 2), api.VerdictAccepted})
 			r.tell(1, WantLogin{Login: typo(8, 2)})
 			r.want("2: login 7", "1: login 8")
 		})
@@ -49,7 +50,7 @@ func TestLogin_Refused(t *testing.T) {
 func TestLogin_Turn(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(r *rig){
-		"it is accepted":   func(r *rig) { r.tell(1, LoginEnded{typo(1, 1), VerdictAccepted}) },
+		"it is accepted":   func(r *rig) { r.tell(1, LoginEnded{typo(1, 1), api.VerdictAccepted}) },
 		"it has no answer": func(r *rig) { r.tell(1, LoginEnded{Login: typo(1, 1)}) },
 		"it never ends":    func(r *rig) { r.wait(turnLimit) },
 		"its daemon dies":  func(r *rig) { r.quit(1, cluster.Died) },

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 )
 
@@ -75,21 +76,11 @@ func NewHeuristics(all []Heuristic, interval time.Duration, tko int) *Heuristics
 // At returns a heuristic.
 func (h *Heuristics) At(i int) Heuristic { return h.all[i].Heuristic }
 
-// Dump returns the state of a heuristic.
-type HeuristicDump struct {
-	Program string `json:"program"`
-	Score   int    `json:"score"`
-	Up      bool   `json:"up"`
-	Misses  int    `json:"misses"`
-	TKO     int    `json:"tko"`
-	Running bool   `json:"running"`
-}
-
 // Dump is the state of all.
-func (h *Heuristics) Dump() []HeuristicDump {
-	out := []HeuristicDump{}
+func (h *Heuristics) Dump() []api.Heuristic {
+	out := []api.Heuristic{}
 	for _, x := range h.all {
-		out = append(out, HeuristicDump{x.shown, x.Score, x.up, x.misses, x.TKO, x.running})
+		out = append(out, api.Heuristic{x.shown, x.Score, x.up, x.misses, x.TKO, x.running})
 	}
 	return out
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -114,7 +115,7 @@ func (n *watched) runs(service, on string) func() bool {
 	}
 }
 
-func (n *watched) good() bool { return n.status.Load().Level == health.Good }
+func (n *watched) good() bool { return n.status.Load().Level == api.LevelGood }
 
 func (v visit) crash() {
 	n := v.node(11)
@@ -158,7 +159,7 @@ func (v visit) crash() {
 
 func (v visit) maintenance() {
 	n := v.node(21)
-	if s := n.status.Load(); s.Level != health.Busy || !slices.Equal(s.Standby, []string{"BILLING2"}) ||
+	if s := n.status.Load(); s.Level != api.LevelBusy || !slices.Equal(s.Standby, []string{"BILLING2"}) ||
 		s.Votes != 2 || s.Node != "BILLING1" {
 		v.Errorf("the status: %+v", s)
 	}
@@ -222,7 +223,7 @@ func (v visit) create() {
 	})
 	v.until("both nodes are members of the fence domain", func() bool {
 		s := one.status.Load()
-		other := slices.ContainsFunc(s.Problems, func(p health.Problem) bool {
+		other := slices.ContainsFunc(s.Problems, func(p api.Problem) bool {
 			return p.Kind != health.KindFencingMissing
 		})
 		return !other && len(s.Nodes) == 2 &&

@@ -3,6 +3,7 @@ package doctor
 import (
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 )
@@ -11,7 +12,7 @@ import (
 const here = "this node"
 
 // problems adds what the checks of "haobox status" have found.
-func (r *report) problems(v Verdict, all []health.Problem) {
+func (r *report) problems(v Verdict, all []api.Problem) {
 	for _, x := range all {
 		r.add(v, x.Text, x.Remedy)
 	}
@@ -23,10 +24,10 @@ func daemons(f *Facts, r *report) string {
 	r.problems(Warning, selfcheck.Replaced(here, f.Replaced))
 	self := ""
 	if i := slices.IndexFunc(f.Reports,
-		func(x health.Report) bool { return f.Status != nil && x.ID == f.Status.Local }); i >= 0 {
+		func(x api.NodeReport) bool { return f.Status != nil && x.ID == f.Status.Local }); i >= 0 {
 		self = f.Reports[i].Node
 	}
-	r.problems(Warning, slices.DeleteFunc(health.Reported(f.Reports), func(x health.Problem) bool {
+	r.problems(Warning, slices.DeleteFunc(health.Reported(f.Reports), func(x api.Problem) bool {
 		switch x.Kind {
 		case health.KindConfigNotInForce, health.KindAlertMissing, health.KindSecretMissing,
 			health.KindProgramReplaced:

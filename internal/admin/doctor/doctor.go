@@ -19,7 +19,6 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/services/agents/qeth"
 )
@@ -90,7 +89,7 @@ type Facts struct {
 
 	// Reports are what the nodes say about themselves, and Replaced the daemons of this
 	// machine whose program was replaced.
-	Reports  []health.Report
+	Reports  []api.NodeReport
 	Replaced []string
 
 	// Names are the addresses of the nodes' names, Reverse the names of those

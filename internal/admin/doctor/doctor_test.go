@@ -74,7 +74,7 @@ func healthy(t *testing.T) *Facts {
 		Volumes:   []Volume{{Resource: "lvm:data", Guard: "its system ID"}},
 		Disks:     []Disk{{Path: "/dev/dasde1", Bus: "0.0.0200", Type: "dasd", AtBoot: true}}, Unlinked: []string{},
 		SSI:      []SSI{{Device: "ZVM", Summary: "all joined"}},
-		Reports:  []health.Report{{ID: 1, Node: "cnode1"}, {ID: 2, Node: "cnode2"}},
+		Reports:  []api.NodeReport{{ID: 1, Node: "cnode1"}, {ID: 2, Node: "cnode2"}},
 		Watchdog: &Watchdog{Min: 15 * time.Second, Max: time.Hour},
 		SELinux:  "enforcing", Label: "system_u:object_r:bin_t:s0", Program: "/usr/sbin/haobox",
 	}
@@ -274,7 +274,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			`^warning daemons .* still runs as ricci -> .*haobox-restart`},
 		{"what another node reports", plant(func(f *Facts) {
 			for i, r := range f.Reports { // config checks the file of this node
-				f.Reports[i].Problems = []health.Problem{
+				f.Reports[i].Problems = []api.Problem{
 					{Kind: health.KindConfigNotInForce, Object: r.Node, Text: r.Node},
 				}
 			}

@@ -65,7 +65,7 @@ func members(f *Facts, r *report) string {
 	}
 	self, _ := f.local()
 	var silent, same, newer []string
-	configs := []health.Report{{Node: here, Version: mine.Version, Sum: string(sum)}}
+	configs := []api.NodeReport{{Node: here, Version: mine.Version, Sum: string(sum)}}
 	for _, n := range f.Conf.Nodes {
 		m, heard := f.Members[n.Name]
 		switch {
@@ -76,7 +76,7 @@ func members(f *Facts, r *report) string {
 			newer = append(newer, fmt.Sprintf("%s has version %d", n.Name, m.Version))
 		default:
 			same = append(same, n.Name)
-			configs = append(configs, health.Report{Node: n.Name, Version: m.Version, Sum: string(m.Sum)})
+			configs = append(configs, api.NodeReport{Node: n.Name, Version: m.Version, Sum: string(m.Sum)})
 		}
 	}
 	if len(newer) > 0 {

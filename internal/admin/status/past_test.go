@@ -15,13 +15,13 @@ import (
 func TestWithPast(t *testing.T) {
 	t.Parallel()
 	conf := twoNodes(t)
-	b := func(second int64, kind history.Kind) history.Event {
-		return history.Event{Time: time.Unix(second, 0), Kind: kind, Node: "b"}
+	b := func(second int64, kind api.EventKind) api.Event {
+		return api.Event{Time: time.Unix(second, 0), Kind: kind, Node: "b"}
 	}
 	op := api.FenceOp{Name: "b", Master: 1, OK: true, How: api.HowAgent, Reason: api.ReasonNode,
 		Start: time.Unix(6, 0), End: time.Unix(7, 0)}
-	past := []history.Event{b(1, history.Lost), history.OfOp(op, conf), b(50, history.Joined), b(500, history.Left),
-		b(902, history.Joined)}
+	past := []api.Event{b(1, api.EventLost), history.OfOp(op, conf), b(50, api.EventJoined), b(500, api.EventLeft),
+		b(902, api.EventJoined)}
 	observed := []Event{{Time: time.Unix(900, 0), Kind: Joined, Node: "b"}}
 	var got []string
 	for _, e := range Timeline(WithPast(observed, past, conf), history.Ops(past), nil, conf) {

@@ -10,7 +10,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/daemon/history"
 )
 
 // MaxEvents is the length of a timeline.
@@ -40,13 +39,13 @@ const (
 
 // Event is a mark on the timeline. Node and Service are "" if it concerns none.
 type Event struct {
-	Time    time.Time    `json:"time"`
-	Node    string       `json:"node,omitempty"`
-	Service string       `json:"service,omitempty"`
-	Kind    Kind         `json:"kind"`
-	Level   health.Level `json:"level"`
-	Text    string       `json:"text"`
-	Why     string       `json:"why"`
+	Time    time.Time `json:"time"`
+	Node    string    `json:"node,omitempty"`
+	Service string    `json:"service,omitempty"`
+	Kind    Kind      `json:"kind"`
+	Level   api.Level `json:"level"`
+	Text    string    `json:"text"`
+	Why     string    `json:"why"`
 }
 
 // Newest keeps MaxEvents. A fifth of them is reserved for nodes: the moves of many
@@ -115,7 +114,7 @@ func membership(at time.Time, was, is *Status, conf *config.Config) (events []Ev
 	switch {
 	case was.Quorate && !is.Quorate:
 		events = append(events,
-			Event{Time: at, Node: is.Node, Kind: Quorum, Level: health.Bad, Text: "Quorum lost", Why: votes})
+			Event{Time: at, Node: is.Node, Kind: Quorum, Level: api.LevelBad, Text: "Quorum lost", Why: votes})
 	case was.Member && !was.Quorate && is.Quorate:
 		events = append(events, Event{Time: at, Node: is.Node, Kind: Quorum, Text: "Quorum gained", Why: votes})
 	}
@@ -123,7 +122,7 @@ func membership(at time.Time, was, is *Status, conf *config.Config) (events []Ev
 }
 
 func gone(at time.Time, n health.Node, conf *config.Config) Event {
-	e := Event{Time: at, Node: n.Name, Kind: Left, Level: health.Busy, Text: n.Name + " left the cluster"}
+	e := Event{Time: at, Node: n.Name, Kind: Left, Level: api.LevelBusy, Text: n.Name + " left the cluster"}
 	switch api.FenceState(n.Fencing) {
 	case api.NodeLeft:
 		e.Why = "it shut down cleanly, so it is not fenced"
@@ -136,14 +135,14 @@ func gone(at time.Time, n health.Node, conf *config.Config) Event {
 }
 
 func lost(at time.Time, node string, conf *config.Config) Event {
-	return Event{Time: at, Node: node, Kind: Lost, Level: health.Bad,
+	return Event{Time: at, Node: node, Kind: Lost, Level: api.LevelBad,
 		Text: "Token lost: " + node + " stopped answering",
 		Why:  fmt.Sprintf("it crashed, hangs or is cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
 }
 
 // WithPast adds the comings and goings in fenced's history that this node did not observe,
 // because it was away or nobody was watching.
-func WithPast(observed []Event, past []history.Event, conf *config.Config) []Event {
+func WithPast(observed []Event, past []api.Event, conf *config.Config) []Event {
 	const near = time.Minute // ours: fenced joins and leaves some time apart from corosync
 	var events []Event
 	for _, p := range past {
@@ -152,10 +151,10 @@ func WithPast(observed []Event, past []history.Event, conf *config.Config) []Eve
 			Why: "it entered the fence domain",
 		}
 		switch p.Kind {
-		case history.Joined:
-		case history.Left:
+		case api.EventJoined:
+		case api.EventLeft:
 			e = gone(p.Time, health.Node{Name: p.Node, Fencing: string(api.NodeLeft)}, conf)
-		case history.Lost:
+		case api.EventLost:
 			e = lost(p.Time, p.Node, conf)
 		default:
 			continue
@@ -307,7 +306,7 @@ func fenceEvents(op api.FenceOp, conf *config.Config) []Event {
 	end := Event{Time: op.End, Node: op.Name, Kind: Fenced, Text: op.Name + " was fenced"}
 	switch {
 	case !op.OK:
-		end.Kind, end.Level, end.Text = FenceFailed, health.Bad, op.Name+" could not be fenced"
+		end.Kind, end.Level, end.Text = FenceFailed, api.LevelBad, op.Name+" could not be fenced"
 		end.Why = fmt.Sprintf("%s (attempts: %d)", cmp.Or(op.Detail, op.Code.String()), max(op.Attempts, 1))
 	case op.How == api.HowAgent:
 		end.Why = fmt.Sprintf("%s confirmed it after %.1f s, so its services can start elsewhere",
@@ -325,7 +324,7 @@ func fenceEvents(op api.FenceOp, conf *config.Config) []Event {
 		end.Why = cmp.Or(op.Detail, op.How.String())
 		return []Event{end}
 	}
-	return []Event{{Time: op.Start, Node: op.Name, Kind: Fencing, Level: health.Busy,
+	return []Event{{Time: op.Start, Node: op.Name, Kind: Fencing, Level: api.LevelBusy,
 		Text: master + " began to fence " + op.Name,
 		Why:  op.Reason.String() + "; its services must not start elsewhere until it is known to be off"}, end}
 }
@@ -333,7 +332,7 @@ func fenceEvents(op api.FenceOp, conf *config.Config) []Event {
 func serviceEvent(d api.Decision) Event {
 	name := Short(d.Service)
 	e := Event{
-		Time: d.Time, Node: d.Node, Service: name, Kind: Kind(d.To), Level: health.Busy, Text: name + " " + d.To,
+		Time: d.Time, Node: d.Node, Service: name, Kind: Kind(d.To), Level: api.LevelBusy, Text: name + " " + d.To,
 	}
 	switch d.To {
 	case d.From:
@@ -343,9 +342,9 @@ func serviceEvent(d api.Decision) Event {
 		}
 		return e
 	case api.ServiceStarted.String():
-		e.Level = health.Good
+		e.Level = api.LevelGood
 	case api.ServiceFailed.String(), api.ServiceRecoverable.String(), api.ServiceRecovering.String():
-		e.Level = health.Bad
+		e.Level = api.LevelBad
 	}
 	if d.Node != "" {
 		e.Text += " on " + d.Node

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -252,13 +253,13 @@ func (r *request) methodsCard(node *xmldoc.Element) *card {
 }
 
 // proofs returns what the fence devices have answered. All members know the same.
-func (r *request) proofs() []client.Proof {
+func (r *request) proofs() []api.DeviceProof {
 	proofs, _ := ask(r, r.state.speaker, (*client.Client).FenceProofs) // a node that does not answer proves nothing
 	return proofs
 }
 
 // proofCell is good only if the device has been proven for each of the nodes.
-func (r *request) proofCell(proofs []client.Proof, device string, nodes ...string) cell {
+func (r *request) proofCell(proofs []api.DeviceProof, device string, nodes ...string) cell {
 	c, open := cell{Level: idle, Text: "Not used"}, slices.Clone(nodes)
 	for _, p := range proofs {
 		if p.Device != device || !slices.Contains(nodes, p.Node) {

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -56,11 +56,11 @@ const (
 	idle    level = "idle"
 )
 
-func levelOf(l health.Level) level {
+func levelOf(l api.Level) level {
 	switch l {
-	case health.Good:
+	case api.LevelGood:
 		return good
-	case health.Busy:
+	case api.LevelBusy:
 		return busy
 	}
 	return bad

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -32,7 +33,7 @@ func blab(answer *xmldoc.Element) {
 	results := map[string]any{
 		"doctor":        []map[string]string{{"verdict": "problem", "text": said, "fix": said}},
 		"timeline":      []status.Event{{Text: said, Why: said}},
-		"fence_proofs":  []client.Proof{{Device: "zvm", Node: "n1", Detail: said}},
+		"fence_proofs":  []api.DeviceProof{{Device: "zvm", Node: "n1", Detail: said}},
 		"fence_history": []map[string]string{{"detail": said}},
 		"status": json.RawMessage(
 			`{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"configVersion":1,

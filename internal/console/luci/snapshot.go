@@ -149,7 +149,7 @@ func (s *snapshot) summarize(name string) {
 }
 
 // troubled counts the cluster's problems of some kinds.
-func (s *snapshot) troubled(kinds ...health.Kind) (n int) {
+func (s *snapshot) troubled(kinds ...api.ProblemKind) (n int) {
 	for _, p := range s.status.Problems {
 		if slices.Contains(kinds, p.Kind) {
 			n++

@@ -38,7 +38,7 @@ func TestKinds_AreExplained(t *testing.T) {
 		t.Errorf("kinds without a row (-), and rows without a kind (+):\n%s", diff)
 	}
 	for _, kind := range find("../../../docs/problems.md", "(?m)^\\| `([a-z0-9-]+)` \\| [a-z ]+ \\| event \\|") {
-		if !Kind(kind).hasEvent() {
+		if !hasEvent(api.ProblemKind(kind)) {
 			t.Errorf("%s is said to have an event of its own", kind)
 		}
 	}
@@ -53,9 +53,9 @@ func TestLosses(t *testing.T) {
 			f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true, Online: true, Votes: 1})
 		}
 	}
-	away := func(l Level) func(*Facts) {
+	away := func(l api.Level) func(*Facts) {
 		return func(f *Facts) {
-			f.Reports = []Report{{Problems: []Problem{{Level: l, Kind: KindSSIMemberAway, Object: "z"}}}}
+			f.Reports = []api.NodeReport{{Problems: []api.Problem{{Level: l, Kind: KindSSIMemberAway, Object: "z"}}}}
 		}
 	}
 	for _, tc := range []struct {
@@ -94,8 +94,8 @@ func TestLosses(t *testing.T) {
 		{"no proof", func(f *Facts) { f.Proofs[1].Proof = nil }, 1, "Cannot lose CNODE2: fencing is not proven."},
 		{"a changed device", func(f *Facts) { f.Proofs[0].Changed = true }, 1,
 			"Cannot lose CNODE1: fencing is not proven."},
-		{"an SSI member is shut down", away(Busy), 2, both},
-		{"an SSI member has crashed", away(Bad), 0, "fence device z may fail"},
+		{"an SSI member is shut down", away(api.LevelBusy), 2, both},
+		{"an SSI member has crashed", away(api.LevelBad), 0, "fence device z may fail"},
 		{"a service is tied", func(f *Facts) { f.Status.Nodes[0].Strands = "web is frozen" }, 1,
 			"Cannot lose CNODE1: web is frozen."},
 	} {
@@ -111,10 +111,10 @@ func TestLosses(t *testing.T) {
 // A quorum disk without votes is a fault, unless this node is just adding it.
 func TestDisk_BeingAdded(t *testing.T) {
 	t.Parallel()
-	for node, want := range map[string]Level{"CNODE1": Busy, "CNODE2": Bad} {
+	for node, want := range map[string]api.Level{"CNODE1": api.LevelBusy, "CNODE2": api.LevelBad} {
 		f := well()
 		f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true})
-		f.Reports = []Report{{Problems: []Problem{{Level: Busy, Kind: KindConfigActivating, Object: node}}}}
+		f.Reports = []api.NodeReport{{Problems: []api.Problem{{Level: api.LevelBusy, Kind: KindConfigActivating, Object: node}}}}
 		if p := Judge(f); p.Level != want {
 			t.Errorf("while %s activates a file:\n%s", node, p.Text(View{Now: now}))
 		}
@@ -127,35 +127,35 @@ func TestWaits(t *testing.T) {
 		why    api.Obstacle
 		on     string
 		change func(*Facts)
-		level  Level
-		kind   Kind
+		level  api.Level
+		kind   api.ProblemKind
 		remedy string
 	}{
 		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Nodes[1].State = api.NodeVictim },
-			Bad, KindWaitFencing, "fence_ack_manual CNODE2"},
-		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].Online = false }, Bad, KindWaitNode,
+			api.LevelBad, KindWaitFencing, "fence_ack_manual CNODE2"},
+		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].Online = false }, api.LevelBad, KindWaitNode,
 			`cluster.target" on CNODE2`},
-		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode,
+		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, api.LevelBad, KindWaitNode,
 			"fence_node CNODE2"},
-		{api.WaitForNode, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode,
+		{api.WaitForNode, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, api.LevelBad, KindWaitNode,
 			"haobox idle CNODE2"},
-		{api.WaitForLease, "CNODE2", nil, Busy, KindWaitHeir, ""},
-		{api.WaitForUnlock, "", nil, Bad, KindWaitPerson, "clusvcadm -u"},
-		{api.WaitForArming, "", nil, Bad, KindWaitPerson, "haobox arm"},
-		{api.WaitForThaw, "", nil, Bad, KindServiceDown, "clusvcadm -U web"},
-		{api.WaitForDependency, "service:db", nil, Busy, KindWaitDependency, "haobox why db"},
+		{api.WaitForLease, "CNODE2", nil, api.LevelBusy, KindWaitHeir, ""},
+		{api.WaitForUnlock, "", nil, api.LevelBad, KindWaitPerson, "clusvcadm -u"},
+		{api.WaitForArming, "", nil, api.LevelBad, KindWaitPerson, "haobox arm"},
+		{api.WaitForThaw, "", nil, api.LevelBad, KindServiceDown, "clusvcadm -U web"},
+		{api.WaitForDependency, "service:db", nil, api.LevelBusy, KindWaitDependency, "haobox why db"},
 		{api.WaitForDependency, "service:db", func(f *Facts) { f.Status.Services[1].State = api.ServiceDisabled },
-			Bad, KindWaitDependency, "clusvcadm -e db"},
-		{api.WaitForStandby, "CNODE2", nil, Bad, KindWaitPlace, "haobox standby --off CNODE2"},
-		{api.WaitForExclusive, "CNODE2", nil, Bad, KindWaitPlace, "make room on CNODE2"},
-		{api.WaitForDomain, "CNODE2", nil, Bad, KindWaitPlace, "failover domain"},
-		{api.WaitForConfig, "CNODE2", nil, Bad, KindWaitPlace, "cman_tool version -r"},
-		{api.WaitForRetry, "", nil, Bad, KindWaitRetry, "clusvcadm -e web"},
-		{api.WaitForCheck, "CNODE1", nil, Bad, KindUnchecked, "memory of CNODE1"},
-		{api.WaitForAgent, "CNODE1", nil, Busy, KindChanging, ""},
-		{api.WaitForAgent, "CNODE1", func(f *Facts) { f.Now = now.Add(slowAfter) }, Busy, KindServiceSlow,
+			api.LevelBad, KindWaitDependency, "clusvcadm -e db"},
+		{api.WaitForStandby, "CNODE2", nil, api.LevelBad, KindWaitPlace, "haobox standby --off CNODE2"},
+		{api.WaitForExclusive, "CNODE2", nil, api.LevelBad, KindWaitPlace, "make room on CNODE2"},
+		{api.WaitForDomain, "CNODE2", nil, api.LevelBad, KindWaitPlace, "failover domain"},
+		{api.WaitForConfig, "CNODE2", nil, api.LevelBad, KindWaitPlace, "cman_tool version -r"},
+		{api.WaitForRetry, "", nil, api.LevelBad, KindWaitRetry, "clusvcadm -e web"},
+		{api.WaitForCheck, "CNODE1", nil, api.LevelBad, KindUnchecked, "memory of CNODE1"},
+		{api.WaitForAgent, "CNODE1", nil, api.LevelBusy, KindChanging, ""},
+		{api.WaitForAgent, "CNODE1", func(f *Facts) { f.Now = now.Add(slowAfter) }, api.LevelBusy, KindServiceSlow,
 			"rgmanager.log on CNODE1"},
-		{api.WaitForResource, "service:db", func(f *Facts) { f.Now = now.Add(stuckAfter) }, Bad, KindServiceSlow,
+		{api.WaitForResource, "service:db", func(f *Facts) { f.Now = now.Add(stuckAfter) }, api.LevelBad, KindServiceSlow,
 			"clusvcadm -U db"},
 	} {
 		f := well()
@@ -165,7 +165,7 @@ func TestWaits(t *testing.T) {
 			tc.change(&f)
 		}
 		p := Judge(f)
-		i := slices.IndexFunc(p.Problems, func(x Problem) bool { return x.Text == "web waits" })
+		i := slices.IndexFunc(p.Problems, func(x api.Problem) bool { return x.Text == "web waits" })
 		row := p.Services[slices.IndexFunc(p.Services, func(g Service) bool { return g.Name == "web" })]
 		if i < 0 || p.Problems[i].Level != tc.level || p.Problems[i].Kind != tc.kind || row.Level != tc.level ||
 			!strings.Contains(row.Why(), tc.remedy) {

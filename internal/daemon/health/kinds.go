@@ -1,37 +1,39 @@
 package health
 
+import "github.com/haobox/haobox/internal/api"
+
 // The kinds of problems with nodes and services. docs/problems.md explains every kind.
 const (
-	KindEngineDown     Kind = "engine-down"
-	KindNoQuorum       Kind = "no-quorum"
-	KindDiskNotVoting  Kind = "disk-not-voting"
-	KindDisarmed       Kind = "disarmed"
-	KindLocked         Kind = "locked"
-	KindNodeOffline    Kind = "node-offline"
-	KindNodeEstranged  Kind = "node-estranged"
-	KindNodeStandby    Kind = "node-standby"
-	KindRGManagerDown  Kind = "rgmanager-down"
-	KindFencedDown     Kind = "fenced-down"
-	KindNodeUnfenced   Kind = "node-unfenced"
-	KindRival          Kind = "rival"
-	KindServiceFailed  Kind = "service-failed"
-	KindServiceDown    Kind = "service-down"
-	KindServiceFrozen  Kind = "service-frozen"
-	KindServicePartial Kind = "service-partial"
-	KindServiceSlow    Kind = "service-slow"
-	KindUnchecked      Kind = "service-unchecked"
-	KindChanging       Kind = "services-changing"
-	KindWaitFencing    Kind = "wait-fencing"
-	KindWaitNode       Kind = "wait-node"
-	KindWaitHeir       Kind = "wait-heir"
-	KindWaitPerson     Kind = "wait-maintenance"
-	KindWaitDependency Kind = "wait-dependency"
-	KindWaitPlace      Kind = "wait-place"
-	KindWaitRetry      Kind = "wait-retry"
+	KindEngineDown     api.ProblemKind = "engine-down"
+	KindNoQuorum       api.ProblemKind = "no-quorum"
+	KindDiskNotVoting  api.ProblemKind = "disk-not-voting"
+	KindDisarmed       api.ProblemKind = "disarmed"
+	KindLocked         api.ProblemKind = "locked"
+	KindNodeOffline    api.ProblemKind = "node-offline"
+	KindNodeEstranged  api.ProblemKind = "node-estranged"
+	KindNodeStandby    api.ProblemKind = "node-standby"
+	KindRGManagerDown  api.ProblemKind = "rgmanager-down"
+	KindFencedDown     api.ProblemKind = "fenced-down"
+	KindNodeUnfenced   api.ProblemKind = "node-unfenced"
+	KindRival          api.ProblemKind = "rival"
+	KindServiceFailed  api.ProblemKind = "service-failed"
+	KindServiceDown    api.ProblemKind = "service-down"
+	KindServiceFrozen  api.ProblemKind = "service-frozen"
+	KindServicePartial api.ProblemKind = "service-partial"
+	KindServiceSlow    api.ProblemKind = "service-slow"
+	KindUnchecked      api.ProblemKind = "service-unchecked"
+	KindChanging       api.ProblemKind = "services-changing"
+	KindWaitFencing    api.ProblemKind = "wait-fencing"
+	KindWaitNode       api.ProblemKind = "wait-node"
+	KindWaitHeir       api.ProblemKind = "wait-heir"
+	KindWaitPerson     api.ProblemKind = "wait-maintenance"
+	KindWaitDependency api.ProblemKind = "wait-dependency"
+	KindWaitPlace      api.ProblemKind = "wait-place"
+	KindWaitRetry      api.ProblemKind = "wait-retry"
 )
 
 // hasEvent reports whether another event of docs/monitoring.md already tells of such a problem.
-func (k Kind) hasEvent() bool {
+func hasEvent(k api.ProblemKind) bool {
 	switch k {
 	case KindNoQuorum, KindDisarmed, KindNodeOffline, KindNodeUnfenced, KindServiceFailed, KindServiceDown,
 		KindWaitFencing, KindWaitPerson:
@@ -41,4 +43,4 @@ func (k Kind) hasEvent() bool {
 }
 
 // private reports whether only the node that has such a problem can see it.
-func (k Kind) private() bool { return k == KindDiskNotVoting || k == KindUnchecked }
+func private(k api.ProblemKind) bool { return k == KindDiskNotVoting || k == KindUnchecked }

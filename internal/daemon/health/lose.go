@@ -53,7 +53,7 @@ func (p *Page) cannotLoseAny(f Facts) string {
 		return "services are locked"
 	}
 	for _, x := range p.Problems {
-		if x.Kind == KindSSIMemberAway && x.Level == Bad { // the last proof does not know of that yet
+		if x.Kind == KindSSIMemberAway && x.Level == api.LevelBad { // the last proof does not know of that yet
 			return "fence device " + x.Object + " may fail without a member of its SSI cluster"
 		}
 	}

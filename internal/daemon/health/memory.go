@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/alert"
 )
@@ -14,9 +15,9 @@ const Patience = 15 * time.Second
 
 // Remembered is a problem with its past.
 type Remembered struct {
-	Kind   Kind      `json:"kind"`
-	Object string    `json:"object,omitempty"`
-	Since  time.Time `json:"since,omitzero"` // zero once it is over
+	Kind   api.ProblemKind `json:"kind"`
+	Object string          `json:"object,omitempty"`
+	Since  time.Time       `json:"since,omitzero"` // zero once it is over
 	// Told is the text of the alert that it began, "" if none was due or its end was told too.
 	Told string `json:"told,omitempty"`
 	// Differs is since when Told no longer fits the problem; it is zero if it does.
@@ -24,7 +25,7 @@ type Remembered struct {
 }
 
 type identity struct {
-	kind   Kind
+	kind   api.ProblemKind
 	object string
 }
 
@@ -32,7 +33,7 @@ type identity struct {
 type Memory []Remembered
 
 // date gives the problems that do not know their beginning the time at which they were first seen.
-func (m Memory) date(all []Problem) {
+func (m Memory) date(all []api.Problem) {
 	since := make(map[identity]time.Time, len(m))
 	for _, r := range m {
 		since[identity{r.Kind, r.Object}] = r.Since
@@ -48,7 +49,7 @@ func (m Memory) date(all []Problem) {
 // and the alerts that this node sends. All nodes keep the same books and the eldest speaks,
 // so the next one can tell the end of a problem without repeating its beginning.
 func (m Memory) Step(f Facts, p *Page) (next Memory, events []alert.Event) {
-	present := map[identity]Problem{}
+	present := map[identity]api.Problem{}
 	known := map[identity]bool{}
 	next = slices.Clone(m)
 	for _, r := range m {
@@ -71,13 +72,13 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []alert.Event) {
 		} else if there && r.Since.IsZero() {
 			r.Since = f.Now
 		}
-		switch due := there && x.Level == Bad && !x.Kind.hasEvent(); {
+		switch due := there && x.Level == api.LevelBad && !hasEvent(x.Kind); {
 		case due == (r.Told != "") || !speaks || !due && !sees:
 			r.Differs = time.Time{}
 		case r.Differs.IsZero():
 			r.Differs = f.Now
 		case f.Now.Sub(r.Differs).Abs() >= Patience:
-			if e := r.tell(due, x); f.Status.Eldest || r.Kind.private() {
+			if e := r.tell(due, x); f.Status.Eldest || private(r.Kind) {
 				events = append(events, e)
 			}
 		}
@@ -88,7 +89,7 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []alert.Event) {
 }
 
 // tell returns the alert that x has begun, or that the remembered problem has ended.
-func (r *Remembered) tell(began bool, x Problem) alert.Event {
+func (r *Remembered) tell(began bool, x api.Problem) alert.Event {
 	e := alert.Event{
 		Kind: config.ProblemEnded, Problem: string(r.Kind), Object: r.Object, Text: "no longer true: " + r.Told,
 	}

@@ -38,45 +38,14 @@ type Facts struct {
 	Rivals   []api.Finding
 	Surveyed bool
 	// Reports is what the nodes say about themselves. It is nil if fenced could not be asked.
-	Reports []Report
-}
-
-// Level says how urgently something needs attention.
-type Level int
-
-// Levels of a page, of a problem and of a row.
-const (
-	// Good is as it should be.
-	Good Level = iota
-	// Busy passes by itself, or is as somebody wanted it.
-	Busy
-	// Bad wants a person.
-	Bad
-)
-
-// MarshalText gives "good", "busy" or "bad".
-func (l Level) MarshalText() ([]byte, error) {
-	return []byte([...]string{"good", "busy", "bad"}[l]), nil
-}
-
-// UnmarshalText is the reverse. A level that it does not know is Bad.
-func (l *Level) UnmarshalText(text []byte) error {
-	switch string(text) {
-	case "good":
-		*l = Good
-	case "busy":
-		*l = Busy
-	default:
-		*l = Bad
-	}
-	return nil
+	Reports []api.NodeReport
 }
 
 // Node is a row of the nodes.
 type Node struct {
-	Name  string `json:"name"`
-	Local bool   `json:"local,omitempty"`
-	Level Level  `json:"level"`
+	Name  string    `json:"name"`
+	Local bool      `json:"local,omitempty"`
+	Level api.Level `json:"level"`
 	// State is "online" or "offline"; Fencing is the fence domain's word on the
 	// node, "unknown" if fenced does not say. Services is null if rgmanager does
 	// not say.
@@ -92,7 +61,7 @@ type Node struct {
 // Service is a row of the services.
 type Service struct {
 	Name  string    `json:"name"`
-	Level Level     `json:"level"`
+	Level api.Level `json:"level"`
 	State string    `json:"state"`
 	Flags []string  `json:"flags,omitempty"`
 	Node  string    `json:"node,omitempty"`
@@ -106,13 +75,13 @@ type Service struct {
 
 // Page is the page. Its level is that of the worst that is on it.
 type Page struct {
-	Cluster string `json:"cluster"`
-	Level   Level  `json:"level"`
-	Quorate bool   `json:"quorate"`
+	Cluster string    `json:"cluster"`
+	Level   api.Level `json:"level"`
+	Quorate bool      `json:"quorate"`
 	// Complete: rgmanager said which nodes and services there are. One that has just
 	// begun does not know them yet.
-	Complete bool      `json:"complete"`
-	Problems []Problem `json:"problems"`
+	Complete bool          `json:"complete"`
+	Problems []api.Problem `json:"problems"`
 	// CanLose are the members whose sudden loss the cluster survives now, one at a time.
 	CanLose  []string  `json:"can_lose"`
 	Nodes    []Node    `json:"nodes"`
@@ -138,23 +107,23 @@ func Sketch(st *api.Status) *Page {
 
 // begin makes a page with the quorum and the nodes.
 func (f Facts) begin() *Page {
-	p := &Page{Problems: []Problem{}, CanLose: []string{}, Nodes: []Node{}, Services: []Service{}}
+	p := &Page{Problems: []api.Problem{}, CanLose: []string{}, Nodes: []Node{}, Services: []Service{}}
 	st := f.Status
 	if st == nil {
-		p.say(Bad, KindEngineDown, "", fmt.Sprint(f.Engine), `"haobox doctor" tells more`)
+		p.say(api.LevelBad, KindEngineDown, "", fmt.Sprint(f.Engine), `"haobox doctor" tells more`)
 		return p
 	}
 	p.Cluster, p.Quorate, p.Complete = st.Cluster, st.Quorate, f.RGManager == nil && st.ConfigVersion != 0
 	if !st.Quorate {
-		p.say(Bad, KindNoQuorum, "", "this part of the cluster has no quorum: it starts no service and fences no node",
+		p.say(api.LevelBad, KindNoQuorum, "", "this part of the cluster has no quorum: it starts no service and fences no node",
 			f.quorumRemedy())
 	}
 	if f.RGManager != nil {
-		p.say(Bad, KindRGManagerDown, f.localName(), "what the services do is unknown: "+f.RGManager.Error(),
+		p.say(api.LevelBad, KindRGManagerDown, f.localName(), "what the services do is unknown: "+f.RGManager.Error(),
 			"rgmanager.log tells more")
 	}
 	if st.Locked {
-		p.say(Busy, KindLocked, "", "services are locked, so none starts", `"clusvcadm -u" unlocks them`)
+		p.say(api.LevelBusy, KindLocked, "", "services are locked, so none starts", `"clusvcadm -u" unlocks them`)
 	}
 	p.nodes(f)
 	return p
@@ -167,15 +136,15 @@ func (p *Page) finish(f Facts) *Page {
 		p.losses(f)
 	}
 	f.Memory.date(p.Problems)
-	slices.SortStableFunc(p.Problems, func(a, b Problem) int { return cmp.Compare(b.Level, a.Level) })
+	slices.SortStableFunc(p.Problems, func(a, b api.Problem) int { return cmp.Compare(b.Level, a.Level) })
 	for _, x := range p.Problems {
 		p.Level = max(p.Level, x.Level)
 	}
 	return p
 }
 
-func (p *Page) say(level Level, kind Kind, object, text, remedy string) {
-	p.add(Problem{Level: level, Kind: kind, Object: object, Text: text, Remedy: remedy})
+func (p *Page) say(level api.Level, kind api.ProblemKind, object, text, remedy string) {
+	p.add(api.Problem{Level: level, Kind: kind, Object: object, Text: text, Remedy: remedy})
 }
 
 // Remedies that several problems have.
@@ -225,11 +194,11 @@ func (f Facts) fenceState(node string) api.FenceState {
 func (p *Page) fencing(f Facts) {
 	switch in, self := f.Domain, f.localName(); {
 	case f.Fenced != nil:
-		p.say(Bad, KindFencedDown, self, "no node is fenced from here: "+f.Fenced.Error(), "fenced.log tells more")
+		p.say(api.LevelBad, KindFencedDown, self, "no node is fenced from here: "+f.Fenced.Error(), "fenced.log tells more")
 	case in.Stale:
-		p.say(Bad, KindFencedDown, self, "this node was cut off from the cluster", "restart the node")
+		p.say(api.LevelBad, KindFencedDown, self, "this node was cut off from the cluster", "restart the node")
 	case !in.Joined && p.Quorate: // a join waits for quorum
-		p.say(Bad, KindFencedDown, self, "this node is not in the fence domain", `join it with "fence_tool join"`)
+		p.say(api.LevelBad, KindFencedDown, self, "this node is not in the fence domain", `join it with "fence_tool join"`)
 	}
 	disarmed := f.Fenced == nil && !f.Domain.DisarmedUntil.IsZero()
 	if disarmed {
@@ -244,22 +213,22 @@ func (p *Page) fencing(f Facts) {
 		}
 		switch last, tried := f.lastAttempt(n); {
 		case !p.Quorate:
-			p.say(Busy, KindNodeUnfenced, n.Name, n.Name+" is not known to be off, and fencing waits for quorum", "")
+			p.say(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is not known to be off, and fencing waits for quorum", "")
 		case disarmed:
-			p.say(Bad, KindNodeUnfenced, n.Name, n.Name+" is not fenced while the cluster is disarmed",
+			p.say(api.LevelBad, KindNodeUnfenced, n.Name, n.Name+" is not fenced while the cluster is disarmed",
 				`"haobox arm" ends that`)
 		case tried && !last.OK:
 			text := fmt.Sprintf("%s could not be fenced: %s (attempts: %d)",
 				n.Name, cmp.Or(last.Detail, last.Code.String()), max(last.Attempts, 1))
-			p.say(Bad, KindNodeUnfenced, n.Name, text, confirmOff(n.Name))
+			p.say(api.LevelBad, KindNodeUnfenced, n.Name, text, confirmOff(n.Name))
 		default:
-			p.say(Busy, KindNodeUnfenced, n.Name, n.Name+" is being fenced", "")
+			p.say(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is being fenced", "")
 		}
 	}
 }
 
 func (p *Page) disarmed(until time.Time, effect, by string) {
-	p.say(Bad, KindDisarmed, "", fmt.Sprintf("disarmed until %s: %s (%s)", clock(until), effect, by),
+	p.say(api.LevelBad, KindDisarmed, "", fmt.Sprintf("disarmed until %s: %s (%s)", clock(until), effect, by),
 		`"haobox arm" ends that`)
 }
 
@@ -275,9 +244,9 @@ func (f Facts) lastAttempt(n api.FenceNode) (last api.FenceOp, tried bool) {
 
 func (p *Page) rivals(all []api.Finding) {
 	for _, x := range all {
-		level := Bad
+		level := api.LevelBad
 		if x.Verdict == api.SeverityUnknown {
-			level = Busy // a node that really hangs is soon reported as offline
+			level = api.LevelBusy // a node that really hangs is soon reported as offline
 		}
 		p.say(level, KindRival, x.Node, x.Text, x.Fix)
 	}
@@ -297,7 +266,7 @@ func (p *Page) nodes(f Facts) {
 		if n.QDisk {
 			// A disk that is being added gets its votes in the last step.
 			if (!n.Online || f.Disk != nil && !f.Disk.works()) && (n.Votes > 0 || !f.activating()) {
-				p.say(Bad, KindDiskNotVoting, f.localName(),
+				p.say(api.LevelBad, KindDiskNotVoting, f.localName(),
 					"the quorum device "+n.Name+" does not vote on "+f.localName(),
 					`"haobox qdisk show `+n.Name+`" tells more`)
 			}
@@ -318,41 +287,41 @@ func (p *Page) nodes(f Facts) {
 }
 
 // node adds the problems of a node, and returns the level of its row.
-func (p *Page) node(f Facts, n api.Node) (worst Level) {
-	say := func(level Level, kind Kind, text, remedy string) {
+func (p *Page) node(f Facts, n api.Node) (worst api.Level) {
+	say := func(level api.Level, kind api.ProblemKind, text, remedy string) {
 		worst = max(worst, level)
 		p.say(level, kind, n.Name, text, remedy)
 	}
 	switch {
 	case !n.Online:
-		say(Bad, KindNodeOffline, n.Name+" is offline", "once it is up, "+startCluster(n.Name))
+		say(api.LevelBad, KindNodeOffline, n.Name+" is offline", "once it is up, "+startCluster(n.Name))
 		return worst
 	case slices.ContainsFunc(f.Nodes, func(v api.FenceNode) bool { return v.Name == n.Name && v.OffAt != 0 }):
-		say(Bad, KindNodeOffline, n.Name+" is off, and corosync has yet to notice",
+		say(api.LevelBad, KindNodeOffline, n.Name+" is off, and corosync has yet to notice",
 			"once it is up, "+startCluster(n.Name))
 		return worst
 	case n.Estranged:
-		say(Bad, KindNodeEstranged, n.Name+" is a member and not in cluster.conf",
+		say(api.LevelBad, KindNodeEstranged, n.Name+" is a member and not in cluster.conf",
 			"stop the cluster there, or add it to cluster.conf")
 		return worst
 	case !p.Quorate: // its daemons wait for quorum
-		return Bad
+		return api.LevelBad
 	case f.RGManager != nil || f.sketch || n.RGManager:
 	case n.Joining:
-		say(Bad, KindRGManagerDown, n.Name+" gets no services: its rgmanager has not joined yet", joinHint(n.Name))
+		say(api.LevelBad, KindRGManagerDown, n.Name+" gets no services: its rgmanager has not joined yet", joinHint(n.Name))
 	default:
-		say(Bad, KindRGManagerDown, n.Name+" gets no services: rgmanager is not running there",
+		say(api.LevelBad, KindRGManagerDown, n.Name+" gets no services: rgmanager is not running there",
 			startDaemon("rgmanager", n.Name))
 	}
 	// Only a member of the domain knows who else is one. A victim has a problem of its own.
 	state := f.fenceState(n.Name)
 	if f.fenceState(f.localName()) == api.NodeMember && state != api.NodeMember &&
 		state != api.NodeVictim {
-		say(Bad, KindFencedDown, n.Name+" is not in the fence domain",
+		say(api.LevelBad, KindFencedDown, n.Name+" is not in the fence domain",
 			startDaemon("fenced", n.Name)+`, or "fence_tool join" if it runs`)
 	}
 	if n.Standby {
-		say(Busy, KindNodeStandby, n.Name+" is on standby and gets no services",
+		say(api.LevelBusy, KindNodeStandby, n.Name+" is on standby and gets no services",
 			`"haobox standby --off `+n.Name+`" ends that`)
 	}
 	return worst

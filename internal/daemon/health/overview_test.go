@@ -55,57 +55,57 @@ func TestJudge(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		change func(f *Facts)
-		level  Level
+		level  api.Level
 	}{
-		{"all is well", func(*Facts) {}, Good},
-		{"a node is being fenced", victim, Bad},
+		{"all is well", func(*Facts) {}, api.LevelGood},
+		{"a node is being fenced", victim, api.LevelBad},
 		{"it cannot be fenced", func(f *Facts) {
 			victim(f)
 			f.History = []api.FenceOp{{Node: 2, OK: true, End: now.Add(-time.Hour)},
 				{Node: 2, Agent: "fence_zvmip", Attempts: 4, End: now, Detail: "SMAPI refused the password"}}
-		}, Bad},
+		}, api.LevelBad},
 		{"no quorum, and a release that still says started", func(f *Facts) {
 			f.Status.Nodes[1].Online, f.Nodes[1].State = false, api.NodeVictim
 			f.Status.Quorate, f.Status.Nodes[0].RGManager = false, false
-		}, Bad},
+		}, api.LevelBad},
 		{"a service failed", func(f *Facts) {
 			g := &f.Status.Services[1]
 			g.State, g.Owner, g.LastOwner, g.Reason = api.ServiceFailed, 0, 2, "CNODE2: [fs] /dev/dasdc1 is in use"
-		}, Bad},
+		}, api.LevelBad},
 		{"a service runs nowhere",
-			func(f *Facts) { f.Status.Services[0].State, f.Status.Services[0].Owner = api.ServiceStopped, 0 }, Bad},
+			func(f *Facts) { f.Status.Services[0].State, f.Status.Services[0].Owner = api.ServiceStopped, 0 }, api.LevelBad},
 		{"disabled and frozen", func(f *Facts) {
 			f.Status.Services[0].State, f.Status.Services[0].Owner = api.ServiceDisabled, 0
 			f.Status.Services[1].Flags = api.FlagFrozen
-		}, Busy},
-		{"without a resource", func(f *Facts) { f.Status.Services[0].Flags = api.FlagPartial }, Bad},
-		{"locked", func(f *Facts) { f.Status.Locked = true }, Busy},
-		{"on standby", func(f *Facts) { f.Status.Nodes[1].Standby = true }, Busy},
+		}, api.LevelBusy},
+		{"without a resource", func(f *Facts) { f.Status.Services[0].Flags = api.FlagPartial }, api.LevelBad},
+		{"locked", func(f *Facts) { f.Status.Locked = true }, api.LevelBusy},
+		{"on standby", func(f *Facts) { f.Status.Nodes[1].Standby = true }, api.LevelBusy},
 		{"disarmed", func(f *Facts) {
 			f.Status.DisarmedUntil, f.Status.Disarmed = now, "fred as root: new switch"
 			f.Domain.DisarmedUntil, f.Domain.Disarmed = now, "fred as root: new switch"
-		}, Bad},
+		}, api.LevelBad},
 		{"rgmanager does not answer", func(f *Facts) {
 			f.RGManager, f.Status.Services = errors.New("rgmanager is not running on this node"), nil
-		}, Bad},
-		{"rgmanager does not run elsewhere", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad},
+		}, api.LevelBad},
+		{"rgmanager does not run elsewhere", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, api.LevelBad},
 		{"fenced does not answer", func(f *Facts) { f.Fenced = errors.New("fenced is not running on this node") },
-			Bad},
-		{"not in the fence domain", func(f *Facts) { f.Domain.Joined = false }, Bad},
-		{"frozen too long", func(f *Facts) { f.Domain.Stale = true }, Bad},
+			api.LevelBad},
+		{"not in the fence domain", func(f *Facts) { f.Domain.Joined = false }, api.LevelBad},
+		{"frozen too long", func(f *Facts) { f.Domain.Stale = true }, api.LevelBad},
 		{"the quorum disk is lost", func(f *Facts) {
 			f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "/dev/dasdq1", QDisk: true})
-		}, Bad},
+		}, api.LevelBad},
 		{"a member that nobody configured", func(f *Facts) {
 			f.Status.Nodes = append(f.Status.Nodes,
 				api.Node{ID: 3, Name: "CNODE3", Online: true, RGManager: true, Estranged: true})
-		}, Bad},
+		}, api.LevelBad},
 		{"nothing answers", func(f *Facts) {
 			*f = Facts{
 				RGManager: errors.New("no"), Engine: errors.New("the cluster engine is not running on this node"),
 				Fenced: errors.New("fenced is not running on this node"),
 			}
-		}, Bad},
+		}, api.LevelBad},
 	} {
 		f := well()
 		tc.change(&f)
@@ -113,11 +113,11 @@ func TestJudge(t *testing.T) {
 		if p.Level != tc.level {
 			t.Errorf("%s: level %d, want %d", tc.name, p.Level, tc.level)
 		}
-		if (p.Level == Good) != (len(p.Problems) == 0) {
+		if (p.Level == api.LevelGood) != (len(p.Problems) == 0) {
 			t.Errorf("%s: level %d with %d problems", tc.name, p.Level, len(p.Problems))
 		}
 		for _, x := range p.Problems {
-			if x.Kind == "" || x.Level == Bad && x.Remedy == "" {
+			if x.Kind == "" || x.Level == api.LevelBad && x.Remedy == "" {
 				t.Errorf("%s: a problem has no kind or no remedy: %+v", tc.name, x)
 			}
 		}

@@ -12,11 +12,11 @@ import (
 
 // The kinds of problems with the proof of fencing (docs/adr/0065). Their object is a node.
 const (
-	KindFencingMissing  Kind = "fencing-missing"
-	KindFencingUnproven Kind = "fencing-unproven"
-	KindFencingBroken   Kind = "fencing-broken"
-	KindFencingChanged  Kind = "fencing-changed"
-	KindFencingOld      Kind = "fencing-proof-old"
+	KindFencingMissing  api.ProblemKind = "fencing-missing"
+	KindFencingUnproven api.ProblemKind = "fencing-unproven"
+	KindFencingBroken   api.ProblemKind = "fencing-broken"
+	KindFencingChanged  api.ProblemKind = "fencing-changed"
+	KindFencingOld      api.ProblemKind = "fencing-proof-old"
 )
 
 // proven reports whether the others could fence a node, as far as a proof shows it.
@@ -27,7 +27,7 @@ func (f Facts) proven(node string) bool {
 // proofs adds at most one problem for each node. Only a missing method and a failure concern a node that is away.
 func (p *Page) proofs(f Facts) {
 	for _, s := range f.Proofs {
-		x := Problem{Level: Bad, Object: s.Name}
+		x := api.Problem{Level: api.LevelBad, Object: s.Name}
 		switch {
 		case !s.Methods && len(f.Proofs) > 1: // nobody would fence the only node
 			x.Kind = KindFencingMissing
@@ -49,7 +49,7 @@ func (p *Page) proofs(f Facts) {
 	}
 }
 
-func broken(s api.ProofStatus) Problem {
+func broken(s api.ProofStatus) api.Problem {
 	a, what := s.Proof.Failure(), s.Name+" cannot be fenced"
 	if s.Proof.Works() {
 		what += " by method " + a.Method
@@ -62,13 +62,13 @@ func broken(s api.ProofStatus) Problem {
 		why = "z/VM refuses the password (BAD_USER_PW or PW_EXPIRED), so it is no longer sent"
 		remedy = `correct the password; if it is right by now, run "fence_check -f -r"`
 	}
-	return Problem{Level: Bad, Kind: KindFencingBroken, Object: s.Name, Since: s.Proof.Since, Remedy: remedy,
+	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: s.Name, Since: s.Proof.Since, Remedy: remedy,
 		Text: fmt.Sprintf("%s: device %s, asked by %s: %s", what, cmp.Or(a.Device, "none"), s.By, why)}
 }
 
 // unproven is Busy while a proof is under way, or if somebody chose an agent or a setting that gives none.
-func unproven(s api.ProofStatus) Problem {
-	x := Problem{Level: Busy, Kind: KindFencingUnproven, Object: s.Name, Text: "the fencing of " + s.Name}
+func unproven(s api.ProofStatus) api.Problem {
+	x := api.Problem{Level: api.LevelBusy, Kind: KindFencingUnproven, Object: s.Name, Text: "the fencing of " + s.Name}
 	why, byHand := cmp.Or(s.Waits, "a proof is under way"), s.Waits != ""
 	switch {
 	case s.Proof == nil, s.Own:

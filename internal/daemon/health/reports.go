@@ -6,65 +6,27 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/api"
 )
 
 // The kinds of problems that come from the nodes' reports (docs/adr/0064).
 const (
-	KindConfigNotInForce Kind = "config-not-in-force"
-	KindConfigActivating Kind = "config-activating"
-	KindConfigsDiffer    Kind = "configs-differ"
-	KindCorosyncDiffers  Kind = "corosync-differs"
-	KindQdiskdNotInForce Kind = "qdiskd-not-in-force"
-	KindAlertMissing     Kind = "alert-not-installed"
-	KindAlertUndelivered Kind = "alert-not-delivered"
-	KindSecretMissing    Kind = "secret-missing"
-	KindProgramReplaced  Kind = "program-replaced"
-	KindLinkDown         Kind = "link-down"
-	KindEventsOff        Kind = "events-off"
-	KindNoSecretKey      Kind = "no-secret-key"
-	KindSSIMemberAway    Kind = "ssi-member-away"
-	KindNoReport         Kind = "no-report"
+	KindConfigNotInForce api.ProblemKind = "config-not-in-force"
+	KindConfigActivating api.ProblemKind = "config-activating"
+	KindConfigsDiffer    api.ProblemKind = "configs-differ"
+	KindCorosyncDiffers  api.ProblemKind = "corosync-differs"
+	KindQdiskdNotInForce api.ProblemKind = "qdiskd-not-in-force"
+	KindAlertMissing     api.ProblemKind = "alert-not-installed"
+	KindAlertUndelivered api.ProblemKind = "alert-not-delivered"
+	KindSecretMissing    api.ProblemKind = "secret-missing"
+	KindProgramReplaced  api.ProblemKind = "program-replaced"
+	KindLinkDown         api.ProblemKind = "link-down"
+	KindEventsOff        api.ProblemKind = "events-off"
+	KindNoSecretKey      api.ProblemKind = "no-secret-key"
+	KindSSIMemberAway    api.ProblemKind = "ssi-member-away"
+	KindNoReport         api.ProblemKind = "no-report"
 )
-
-// Report is what a node says about itself. Nodes of different releases exchange it as JSON,
-// so a field keeps its name and its meaning.
-type Report struct {
-	ID   cluster.NodeID `json:"id"`
-	Node string         `json:"node"`
-	// Version and Sum identify the configuration that the node runs with. Sum is "" if it is unknown.
-	Version int    `json:"version"`
-	Sum     string `json:"sum"`
-	// Config says how long the node has had that configuration.
-	Config Age `json:"config"`
-	// Problems are those that the node can judge alone.
-	Problems []Problem  `json:"problems,omitempty"`
-	Links    []DeadLink `json:"links,omitempty"`
-}
-
-// Age says how long a node has seen something.
-type Age struct {
-	Since time.Time `json:"since,omitzero"`
-	// Lasting is true when it has outlasted the steps of an orderly start or change.
-	Lasting bool `json:"lasting,omitempty"`
-}
-
-// Level is that of a fault of this age.
-func (a Age) Level() Level {
-	if a.Lasting {
-		return Bad
-	}
-	return Busy
-}
-
-// DeadLink is a link of corosync on which a node has no contact with a peer that it reaches on another one.
-type DeadLink struct {
-	Link int    `json:"link"`
-	Peer string `json:"peer"`
-	Age
-}
 
 // reports adds what the nodes say about themselves, and names those that say nothing.
 func (p *Page) reports(f Facts) {
@@ -77,12 +39,12 @@ func (p *Page) reports(f Facts) {
 		}
 	}
 	for _, n := range f.Status.Nodes {
-		reported := slices.ContainsFunc(f.Reports, func(r Report) bool { return uint32(r.ID) == n.ID })
-		explained := slices.ContainsFunc(p.Problems, func(x Problem) bool {
+		reported := slices.ContainsFunc(f.Reports, func(r api.NodeReport) bool { return uint32(r.ID) == n.ID })
+		explained := slices.ContainsFunc(p.Problems, func(x api.Problem) bool {
 			return x.Kind == KindFencedDown && x.Object == n.Name
 		})
 		if n.Online && !n.QDisk && !reported && !explained {
-			p.add(Problem{Level: Busy, Kind: KindNoReport, Object: n.Name,
+			p.add(api.Problem{Level: api.LevelBusy, Kind: KindNoReport, Object: n.Name,
 				Text: n.Name +
 					" has not reported on itself: its fenced is starting, is not running, or is of an older release",
 				Remedy: fmt.Sprintf("if that lasts, update %s and run \"systemctl restart haobox-fenced\" there",
@@ -93,16 +55,16 @@ func (p *Page) reports(f Facts) {
 
 // activating reports whether this node is in the middle of a change of the configuration.
 func (f Facts) activating() bool {
-	own := func(x Problem) bool { return x.Kind == KindConfigActivating && x.Object == f.localName() }
-	return slices.ContainsFunc(f.Reports, func(r Report) bool { return slices.ContainsFunc(r.Problems, own) })
+	own := func(x api.Problem) bool { return x.Kind == KindConfigActivating && x.Object == f.localName() }
+	return slices.ContainsFunc(f.Reports, func(r api.NodeReport) bool { return slices.ContainsFunc(r.Problems, own) })
 }
 
 // Reported returns the problems that the nodes have found. One that several nodes share comes once.
-func Reported(all []Report) (out []Problem) {
+func Reported(all []api.NodeReport) (out []api.Problem) {
 	for _, r := range all {
 		for _, x := range r.Problems {
 			switch i := slices.IndexFunc(out,
-				func(o Problem) bool { return o.Kind == x.Kind && o.Object == x.Object }); {
+				func(o api.Problem) bool { return o.Kind == x.Kind && o.Object == x.Object }); {
 			case i < 0:
 				out = append(out, x)
 			case x.Level > out[i].Level || x.Level == out[i].Level && x.Since.Before(out[i].Since):
@@ -114,11 +76,11 @@ func Reported(all []Report) (out []Problem) {
 }
 
 // CompareConfigs returns a problem if some nodes have another configuration than the first one.
-func CompareConfigs(all []Report) []Problem {
+func CompareConfigs(all []api.NodeReport) []api.Problem {
 	if len(all) == 0 {
 		return nil
 	}
-	first, newest, age := all[0], 0, Age{Lasting: true}
+	first, newest, age := all[0], 0, api.Age{Lasting: true}
 	var versions, contents []string
 	for _, r := range all {
 		newest, age.Lasting = max(newest, r.Version), age.Lasting && r.Config.Lasting
@@ -130,11 +92,11 @@ func CompareConfigs(all []Report) []Problem {
 			contents = append(contents, r.Node)
 		}
 	}
-	x := Problem{Level: age.Level(), Kind: KindConfigsDiffer, Since: age.Since,
+	x := api.Problem{Level: age.Level(), Kind: KindConfigsDiffer, Since: age.Since,
 		Remedy: fmt.Sprintf("set config_version to %d in the right one, then run \"cman_tool version -r\" there",
 			newest+1)}
 	switch {
-	case slices.ContainsFunc(all, func(r Report) bool { return r.Version != newest }):
+	case slices.ContainsFunc(all, func(r api.NodeReport) bool { return r.Version != newest }):
 		x.Text = "not all nodes have the same cluster.conf: " + strings.Join(versions, ", ")
 	case len(contents) > 0:
 		x.Text = fmt.Sprintf("cluster.conf on %s differs from that on %s, although all have version %d",
@@ -142,12 +104,12 @@ func CompareConfigs(all []Report) []Problem {
 	default:
 		return nil
 	}
-	return []Problem{x}
+	return []api.Problem{x}
 }
 
 // deadLinks returns one problem for each link. It names the node that all broken pairs have in common.
-func deadLinks(all []Report) (out []Problem) {
-	pairs, ages := map[int][][2]string{}, map[int]Age{}
+func deadLinks(all []api.NodeReport) (out []api.Problem) {
+	pairs, ages := map[int][][2]string{}, map[int]api.Age{}
 	for _, r := range all {
 		for _, l := range r.Links {
 			if pair := [2]string{min(r.Node, l.Peer), max(r.Node, l.Peer)}; !slices.Contains(pairs[l.Link], pair) {
@@ -173,7 +135,7 @@ func deadLinks(all []Report) (out []Problem) {
 			}
 		}
 		out = append(out,
-			Problem{Level: ages[link].Level(), Kind: KindLinkDown, Object: fmt.Sprint("link ", link),
+			api.Problem{Level: ages[link].Level(), Kind: KindLinkDown, Object: fmt.Sprint("link ", link),
 				Since: ages[link].Since,
 				Text: fmt.Sprintf("link %d of corosync is down %s, so the cluster has one ring less there",
 					link, cmp.Or(common, "between "+strings.Join(texts, ", "))),

@@ -12,51 +12,51 @@ import (
 // TestReports: what three nodes say about themselves becomes one line for each fault.
 func TestReports(t *testing.T) {
 	t.Parallel()
-	dead := func(lasting bool, peers ...string) (all []DeadLink) {
+	dead := func(lasting bool, peers ...string) (all []api.DeadLink) {
 		for _, peer := range peers {
-			all = append(all, DeadLink{Link: 1, Peer: peer, Age: Age{Lasting: lasting}})
+			all = append(all, api.DeadLink{Link: 1, Peer: peer, Age: api.Age{Lasting: lasting}})
 		}
 		return all
 	}
 	for _, tc := range []struct {
 		name   string
-		change func(f *Facts, r []Report)
+		change func(f *Facts, r []api.NodeReport)
 		want   string
 	}{
-		{"all is well", func(*Facts, []Report) {}, ``},
-		{"an older release", func(f *Facts, r []Report) { f.Reports = r[:2] }, `1 no-report c: .*`},
-		{"an offline node", func(f *Facts, r []Report) { f.Reports, f.Status.Nodes[2].Online = r[:2], false }, ``},
-		{"no fenced", func(f *Facts, _ []Report) { f.Reports = nil }, ``},
-		{"another version", func(_ *Facts, r []Report) { r[1].Version = 5 },
+		{"all is well", func(*Facts, []api.NodeReport) {}, ``},
+		{"an older release", func(f *Facts, r []api.NodeReport) { f.Reports = r[:2] }, `1 no-report c: .*`},
+		{"an offline node", func(f *Facts, r []api.NodeReport) { f.Reports, f.Status.Nodes[2].Online = r[:2], false }, ``},
+		{"no fenced", func(f *Facts, _ []api.NodeReport) { f.Reports = nil }, ``},
+		{"another version", func(_ *Facts, r []api.NodeReport) { r[1].Version = 5 },
 			`2 configs-differ : .*a has version 4, b has version 5.*`},
-		{"a change under way", func(_ *Facts, r []Report) { r[1].Version, r[1].Config.Lasting = 5, false },
+		{"a change under way", func(_ *Facts, r []api.NodeReport) { r[1].Version, r[1].Config.Lasting = 5, false },
 			`1 configs-differ .*`},
-		{"another content", func(_ *Facts, r []Report) { r[2].Sum = "other" },
+		{"another content", func(_ *Facts, r []api.NodeReport) { r[2].Sum = "other" },
 			`2 configs-differ : cluster.conf on c differs from that on a.*`},
-		{"a problem of two", func(_ *Facts, r []Report) {
-			r[0].Problems = []Problem{{Level: Busy, Kind: "new"}}
-			r[1].Problems = []Problem{{Level: Bad, Kind: "new", Text: "worse"}}
+		{"a problem of two", func(_ *Facts, r []api.NodeReport) {
+			r[0].Problems = []api.Problem{{Level: api.LevelBusy, Kind: "new"}}
+			r[1].Problems = []api.Problem{{Level: api.LevelBad, Kind: "new", Text: "worse"}}
 		}, `2 new : worse`},
-		{"a rival", func(_ *Facts, r []Report) {
-			r[1].Problems = []Problem{{Level: Bad, Kind: KindRival, Object: "b"}}
+		{"a rival", func(_ *Facts, r []api.NodeReport) {
+			r[1].Problems = []api.Problem{{Level: api.LevelBad, Kind: KindRival, Object: "b"}}
 		}, `2 rival b: `},
-		{"a rival that a survey no longer finds", func(f *Facts, r []Report) {
-			f.Surveyed, r[1].Problems = true, []Problem{{Level: Bad, Kind: KindRival, Object: "b"}}
+		{"a rival that a survey no longer finds", func(f *Facts, r []api.NodeReport) {
+			f.Surveyed, r[1].Problems = true, []api.Problem{{Level: api.LevelBad, Kind: KindRival, Object: "b"}}
 		}, ``},
-		{"the link of one node", func(_ *Facts, r []Report) {
+		{"the link of one node", func(_ *Facts, r []api.NodeReport) {
 			r[0].Links, r[1].Links, r[2].Links = dead(true, "c"), dead(false, "c"), dead(false, "a", "b")
 		}, `2 link-down link 1: link 1 of corosync is down on c,.*`},
-		{"the link of a pair", func(_ *Facts, r []Report) {
+		{"the link of a pair", func(_ *Facts, r []api.NodeReport) {
 			r[0].Links, r[1].Links = dead(false, "b"), dead(false, "a")
 		},
 			`1 link-down .* down between a and b,.*`},
-		{"the whole network", func(_ *Facts, r []Report) {
+		{"the whole network", func(_ *Facts, r []api.NodeReport) {
 			r[0].Links, r[1].Links = dead(true, "b", "c"), dead(true, "c")
 		},
 			`2 link-down .* between a and b, a and c, b and c,.*`},
 	} {
 		f := Facts{
-			Status: &api.Status{}, Reports: []Report{{ID: 1, Node: "a"}, {ID: 2, Node: "b"}, {ID: 3, Node: "c"}},
+			Status: &api.Status{}, Reports: []api.NodeReport{{ID: 1, Node: "a"}, {ID: 2, Node: "b"}, {ID: 3, Node: "c"}},
 		}
 		for i := range f.Reports {
 			r := &f.Reports[i]
@@ -78,8 +78,8 @@ func TestReports(t *testing.T) {
 
 func TestReports_StoppedFencedIsOneProblem(t *testing.T) {
 	t.Parallel()
-	p := Page{Problems: []Problem{{Kind: KindFencedDown, Object: "a"}}}
-	p.reports(Facts{Status: &api.Status{Nodes: []api.Node{{ID: 1, Name: "a", Online: true}}}, Reports: []Report{}})
+	p := Page{Problems: []api.Problem{{Kind: KindFencedDown, Object: "a"}}}
+	p.reports(Facts{Status: &api.Status{Nodes: []api.Node{{ID: 1, Name: "a", Online: true}}}, Reports: []api.NodeReport{}})
 	if len(p.Problems) != 1 {
 		t.Errorf("got %v", p.Problems)
 	}

@@ -34,7 +34,7 @@ type serviceJudge struct {
 }
 
 type sharedWait struct {
-	Problem
+	api.Problem
 	services int
 }
 
@@ -63,9 +63,9 @@ func (p *Page) services(f Facts) {
 func (j *serviceJudge) row(g api.Service) Service {
 	st, name := j.f.Status, shortName(g.Name)
 	row := Service{Name: name, Flags: g.Flags.Names(), Since: g.Transition, Waits: g.Wait.Text, Reason: g.Reason}
-	report := func(level Level, kind Kind, since time.Time, text, remedy string) {
+	report := func(level api.Level, kind api.ProblemKind, since time.Time, text, remedy string) {
 		row.Level = max(row.Level, level)
-		j.add(Problem{Level: level, Kind: kind, Object: name, Since: since, Text: name + " " + text, Remedy: remedy})
+		j.add(api.Problem{Level: level, Kind: kind, Object: name, Since: since, Text: name + " " + text, Remedy: remedy})
 	}
 	if g.Owner != 0 {
 		row.Node = st.NodeName(g.Owner)
@@ -88,24 +88,24 @@ func (j *serviceJudge) row(g api.Service) Service {
 	case g.State == api.ServiceStarted:
 	case g.State == api.ServiceFailed:
 		text := strings.TrimSuffix("failed, and may be half stopped on "+st.NodeName(g.LastOwner), " on none")
-		report(Bad, KindServiceFailed, g.Transition, text,
+		report(api.LevelBad, KindServiceFailed, g.Transition, text,
 			fmt.Sprintf(`once all of it has stopped: "clusvcadm -d %s", then "clusvcadm -e %[1]s"`, name))
 	case g.State == api.ServiceStopped && j.f.sketch:
-		report(Busy, KindServiceDown, g.Transition, "is stopped", "")
+		report(api.LevelBusy, KindServiceDown, g.Transition, "is stopped", "")
 	case g.State == api.ServiceStopped:
-		report(Bad, KindServiceDown, g.Transition, "is stopped",
+		report(api.LevelBad, KindServiceDown, g.Transition, "is stopped",
 			fmt.Sprintf(`"haobox why %s" tells why, and "clusvcadm -e %[1]s" starts it`, name))
 	case g.State == api.ServiceRecovering || g.State == api.ServiceRecoverable || g.State == api.ServiceChecking:
-		report(Bad, KindServiceDown, row.Since, "is "+row.State, `"haobox why `+name+`" tells why`)
+		report(api.LevelBad, KindServiceDown, row.Since, "is "+row.State, `"haobox why `+name+`" tells why`)
 	default: // disabled, as somebody wanted it
-		row.Level = Busy
+		row.Level = api.LevelBusy
 	}
 	if g.Flags&api.FlagFrozen != 0 {
-		report(Busy, KindServiceFrozen, time.Time{}, "is frozen: nobody checks, starts or stops it",
+		report(api.LevelBusy, KindServiceFrozen, time.Time{}, "is frozen: nobody checks, starts or stops it",
 			`"clusvcadm -U `+name+`" ends that`)
 	}
 	if g.Flags&api.FlagPartial != 0 {
-		report(Bad, KindServicePartial, time.Time{}, "runs without some of its resources",
+		report(api.LevelBad, KindServicePartial, time.Time{}, "runs without some of its resources",
 			`"clusvcadm -c `+name+`" starts them again`)
 	}
 	return row
@@ -134,16 +134,18 @@ func (j *serviceJudge) waits(g api.Service, row *Service) {
 }
 
 // ofWait returns the problem without its text.
-func (j *serviceJudge) ofWait(g api.Service) Problem {
+func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 	name, on := shortName(g.Name), shortName(g.Wait.On)
-	bad := func(kind Kind, remedy string) Problem { return Problem{Level: Bad, Kind: kind, Remedy: remedy} }
+	bad := func(kind api.ProblemKind, remedy string) api.Problem {
+		return api.Problem{Level: api.LevelBad, Kind: kind, Remedy: remedy}
+	}
 	switch g.Wait.For {
 	case api.WaitForQuorum:
 		return bad(KindNoQuorum, "")
 	case api.WaitForOwner, api.WaitForNode:
 		return j.ofAbsent(g.Wait)
 	case api.WaitForLease:
-		return Problem{Level: Busy, Kind: KindWaitHeir, Object: on}
+		return api.Problem{Level: api.LevelBusy, Kind: KindWaitHeir, Object: on}
 	case api.WaitForArming:
 		return bad(KindWaitPerson, `"haobox arm" does that`)
 	case api.WaitForUnlock:
@@ -152,7 +154,7 @@ func (j *serviceJudge) ofWait(g api.Service) Problem {
 		return bad(KindServiceDown, `"clusvcadm -U `+name+`" does that`)
 	case api.WaitForDependency:
 		if !j.disabled[g.Wait.On] { // that one has a problem of its own, or is on its way
-			return Problem{Level: Busy, Kind: KindWaitDependency, Remedy: `"haobox why ` + on + `" tells why`}
+			return api.Problem{Level: api.LevelBusy, Kind: KindWaitDependency, Remedy: `"haobox why ` + on + `" tells why`}
 		}
 		return bad(KindWaitDependency, `"clusvcadm -e `+on+`" starts both`)
 	case api.WaitForStandby:
@@ -166,7 +168,7 @@ func (j *serviceJudge) ofWait(g api.Service) Problem {
 		return bad(KindWaitPlace, startCluster(on)+", or add a node to its failover domain")
 	case api.WaitForConfig:
 		if on == "" {
-			return Problem{Level: Busy, Kind: KindChanging}
+			return api.Problem{Level: api.LevelBusy, Kind: KindChanging}
 		}
 		return bad(KindWaitPlace, `"cman_tool version -r" gives `+on+" the configuration")
 	case api.WaitForRetry:
@@ -178,8 +180,8 @@ func (j *serviceJudge) ofWait(g api.Service) Problem {
 }
 
 // ofAbsent judges the wait for a node whose rgmanager is not a working member.
-func (j *serviceJudge) ofAbsent(w api.Wait) Problem {
-	x := Problem{Level: Bad, Kind: KindWaitNode, Object: w.On}
+func (j *serviceJudge) ofAbsent(w api.Wait) api.Problem {
+	x := api.Problem{Level: api.LevelBad, Kind: KindWaitNode, Object: w.On}
 	switch n := j.f.Status.Node(w.On); {
 	case j.f.fenceState(w.On) == api.NodeVictim:
 		x.Kind, x.Remedy = KindWaitFencing, confirmOff(w.On)
@@ -199,10 +201,10 @@ func (j *serviceJudge) ofAbsent(w api.Wait) Problem {
 }
 
 // ofWork judges a service whose agents are at work.
-func (j *serviceJudge) ofWork(g api.Service) Problem {
-	x := Problem{Level: Busy, Kind: KindChanging}
+func (j *serviceJudge) ofWork(g api.Service) api.Problem {
+	x := api.Problem{Level: api.LevelBusy, Kind: KindChanging}
 	if g.State == api.ServiceRecoverable {
-		x.Level, x.Kind, x.Since = Bad, KindServiceDown, g.Transition
+		x.Level, x.Kind, x.Since = api.LevelBad, KindServiceDown, g.Transition
 		x.Remedy = `"haobox why ` + shortName(g.Name) + `" tells what failed`
 	}
 	// In these states, the last transition was not the beginning of the work.
@@ -212,7 +214,7 @@ func (j *serviceJudge) ofWork(g api.Service) Problem {
 		x.Kind, x.Since = KindServiceSlow, g.Transition
 		x.Remedy = "rgmanager.log on " + g.Wait.On + " has the agent; if it hangs, end its process"
 		if took >= stuckAfter {
-			x.Level = Bad
+			x.Level = api.LevelBad
 		}
 	}
 	if giver := shortName(g.Wait.On); g.Wait.For == api.WaitForResource {

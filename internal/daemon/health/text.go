@@ -18,8 +18,8 @@ type View struct {
 }
 
 // paint colours a text by its level.
-func (v View) paint(l Level, text string) string {
-	if !v.Colour || l == Good {
+func (v View) paint(l api.Level, text string) string {
+	if !v.Colour || l == api.LevelGood {
 		return text
 	}
 	return [...]string{"", "\x1b[33m", "\x1b[1;31m"}[l] + text + "\x1b[0m"
@@ -27,7 +27,7 @@ func (v View) paint(l Level, text string) string {
 
 // table writes rows below a heading, columns as wide as they need. The last one
 // is not filled up.
-func (v View) table(b *strings.Builder, heading []string, rows [][]string, level func(row int) Level) {
+func (v View) table(b *strings.Builder, heading []string, rows [][]string, level func(row int) api.Level) {
 	width := make([]int, len(heading))
 	for _, row := range append([][]string{heading}, rows...) {
 		for i, cell := range row {
@@ -62,9 +62,6 @@ func (v View) ago(t time.Time) string {
 	}
 	return fmt.Sprintf("%d days", int(d.Hours()/24))
 }
-
-// Line is the problem with its remedy.
-func (x Problem) Line() string { return strings.TrimSuffix(x.Text+"; "+x.Remedy, "; ") }
 
 // ProblemsText prints the problems, one in a line.
 func (p *Page) ProblemsText(v View) string {
@@ -129,7 +126,7 @@ func (p *Page) Text(v View) string {
 			}
 			rows[i] = []string{name, n.State, n.Fencing, services}
 		}
-		v.table(&b, []string{"NODE", "STATE", "FENCE DOMAIN", "SERVICES"}, rows, func(i int) Level {
+		v.table(&b, []string{"NODE", "STATE", "FENCE DOMAIN", "SERVICES"}, rows, func(i int) api.Level {
 			return p.Nodes[i].Level
 		})
 		b.WriteString("\n" + strings.Join(append(p.Losses(), ""), "\n"))
@@ -144,7 +141,7 @@ func (p *Page) Text(v View) string {
 			rows[i] = []string{g.Name, strings.Join(append([]string{g.State}, g.Flags...), ", "), node,
 				v.ago(g.Since), g.Why()}
 		}
-		v.table(&b, []string{"SERVICE", "STATE", "NODE", "SINCE", "WHY"}, rows, func(i int) Level {
+		v.table(&b, []string{"SERVICE", "STATE", "NODE", "SINCE", "WHY"}, rows, func(i int) api.Level {
 			return p.Services[i].Level
 		})
 	}
@@ -161,7 +158,7 @@ var states = []api.ServiceState{api.ServiceStopped, api.ServiceStarting, api.Ser
 func (p *Page) Reached(want string) (reached, known bool) {
 	switch want {
 	case "good":
-		return p.Level == Good, true
+		return p.Level == api.LevelGood, true
 	case "quorate":
 		return p.Quorate, true
 	}

@@ -25,66 +25,16 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// Kind says what an event is. Kinds of later releases are kept, and not shown.
-type Kind string
-
-// The kinds of fenced. The first ones are those of fencing.Witnessed.
-const (
-	Joined      = Kind(fencing.SawJoin)
-	Left        = Kind(fencing.SawLeave)
-	Lost        = Kind(fencing.SawLoss)
-	DaemonEnded = Kind(fencing.SawDaemonEnd)
-	Reported    = Kind(fencing.SawReport)
-	Refuted     = Kind(fencing.SawRefutation)
-	SwitchedOff = Kind(fencing.SawSwitchOff)
-	// Fenced and FenceFailed have an Op.
-	Fenced      Kind = "fenced"
-	FenceFailed Kind = "fence-failed"
-)
-
-// The kinds of rgmanager.
-const (
-	// Decided has a Decision.
-	Decided Kind = "decided"
-	// Moved says that a service of a node that had failed or was leaving runs again.
-	Moved Kind = "moved"
-)
-
-// Event is something that has happened to a node or a service.
-type Event struct {
-	Time time.Time `json:"time"`
-	Kind Kind      `json:"kind"`
-	// ID is the same on all nodes that have seen the event, whatever their clocks say.
-	ID string `json:"id"`
-	// Node and Service are those that it happened to, or "".
-	Node    string `json:"node,omitempty"`
-	Service string `json:"service,omitempty"`
-	// By is the node that did it or saw it, or the voter that reported it.
-	By string `json:"by,omitempty"`
-	// To is the node where a service has moved.
-	To     string `json:"to,omitempty"`
-	Detail string `json:"detail,omitempty"`
-	// Instance is as in fencing.Witnessed.
-	Instance uint32 `json:"instance,omitempty"`
-	// Heard is about when a lost node was last heard; zero if that is not known.
-	Heard time.Time `json:"heard,omitzero"`
-	// Method and Device are the names that those of Op had then.
-	Method   string        `json:"method,omitempty"`
-	Device   string        `json:"device,omitempty"`
-	Op       *api.FenceOp  `json:"op,omitempty"`
-	Decision *api.Decision `json:"decision,omitempty"`
-}
-
 // compare orders events by time. The decisions of one second have serial numbers.
-func compare(a, b Event) int {
+func compare(a, b api.Event) int {
 	if c := a.Time.Compare(b.Time); c != 0 {
 		return c
 	}
-	return cmp.Or(cmp.Compare(a.serial(), b.serial()), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Node, b.Node),
+	return cmp.Or(cmp.Compare(serial(&a), serial(&b)), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Node, b.Node),
 		cmp.Compare(a.Service, b.Service), cmp.Compare(a.ID, b.ID))
 }
 
-func (e *Event) serial() uint64 {
+func serial(e *api.Event) uint64 {
 	if e.Decision == nil {
 		return 0
 	}
@@ -93,13 +43,13 @@ func (e *Event) serial() uint64 {
 
 // worth says which of two records of one event is kept: the one with more attempts, the
 // one with milliseconds, or that of the first witness.
-func (e *Event) worth() int64 {
+func worth(e *api.Event) int64 {
 	switch {
 	case e.Op != nil:
 		return int64(e.Op.Attempts)
 	case e.Decision != nil:
 		return int64(min(e.Decision.Time.Nanosecond(), 1))
-	case e.Kind == Moved:
+	case e.Kind == api.EventMoved:
 		return 0
 	}
 	return -e.Time.UnixNano()
@@ -115,24 +65,24 @@ func nodeName(conf *config.Config, id cluster.NodeID) string {
 
 // OfWitness returns the event for what fenced has seen now. silence is how long the cluster
 // engine takes to miss a node, or 0 if that is not known.
-func OfWitness(w fencing.Witnessed, now time.Time, silence time.Duration) Event {
-	e := Event{
-		Time: now.UTC(), Kind: Kind(w.What), ID: w.ID, Node: w.Name, By: w.By, Detail: w.Detail, Instance: w.Instance,
+func OfWitness(w fencing.Witnessed, now time.Time, silence time.Duration) api.Event {
+	e := api.Event{
+		Time: now.UTC(), Kind: api.EventKind(w.What), ID: w.ID, Node: w.Name, By: w.By, Detail: w.Detail, Instance: w.Instance,
 	}
-	if e.Kind == Lost && silence > 0 {
+	if e.Kind == api.EventLost && silence > 0 {
 		e.Heard = e.Time.Add(-silence)
 	}
 	return e
 }
 
 // OfOp returns the event for an operation of the fence domain.
-func OfOp(op api.FenceOp, conf *config.Config) Event {
-	e := Event{
-		Time: op.Start.UTC(), Kind: FenceFailed, ID: fmt.Sprint(op.Start.UnixNano(), "/", op.Master),
+func OfOp(op api.FenceOp, conf *config.Config) api.Event {
+	e := api.Event{
+		Time: op.Start.UTC(), Kind: api.EventFenceFailed, ID: fmt.Sprint(op.Start.UnixNano(), "/", op.Master),
 		Node: op.Name, Op: &op,
 	}
 	if op.OK {
-		e.Kind = Fenced
+		e.Kind = api.EventFenced
 	}
 	if op.Master != 0 {
 		e.By = nodeName(conf, op.Master)
@@ -150,13 +100,13 @@ func OfOp(op api.FenceOp, conf *config.Config) Event {
 }
 
 // OfDecision returns the event for a decision that was made at a time in Unix seconds.
-func OfDecision(d api.Decision, at int64) Event {
-	return Event{Time: time.Unix(at, 0).UTC(), Kind: Decided, ID: fmt.Sprint(at, "/", d.Serial, "/", d.To),
+func OfDecision(d api.Decision, at int64) api.Event {
+	return api.Event{Time: time.Unix(at, 0).UTC(), Kind: api.EventDecided, ID: fmt.Sprint(at, "/", d.Serial, "/", d.To),
 		Service: d.Service, Decision: &d}
 }
 
 // Ops returns the operations of the fence domain among events.
-func Ops(events []Event) []api.FenceOp {
+func Ops(events []api.Event) []api.FenceOp {
 	ops := []api.FenceOp{}
 	for _, e := range events {
 		if e.Op != nil {
@@ -168,7 +118,7 @@ func Ops(events []Event) []api.FenceOp {
 
 // Decisions returns the decisions of kept and of live, each once. live are those that
 // rgmanager still has; they stay in their order, whatever the clocks said.
-func Decisions(kept, live []Event) []api.Decision {
+func Decisions(kept, live []api.Event) []api.Decision {
 	known := make(map[string]bool, len(live))
 	for _, e := range live {
 		known[e.ID] = true
@@ -227,14 +177,14 @@ func (m *Moves) Done() bool { return len(m.done) > 0 }
 
 // Take returns the moves that have ended since the last call. decided are the events of the
 // decisions since then, which may say how a service was started.
-func (m *Moves) Take(now time.Time, decided []Event, conf *config.Config) (events []Event) {
+func (m *Moves) Take(now time.Time, decided []api.Event, conf *config.Config) (events []api.Event) {
 	for _, x := range m.done {
-		e := Event{Time: time.Unix(x.Transition, 0).UTC(), Kind: Moved, ID: fmt.Sprint(x.Transition, "/", x.Owner),
+		e := api.Event{Time: time.Unix(x.Transition, 0).UTC(), Kind: api.EventMoved, ID: fmt.Sprint(x.Transition, "/", x.Owner),
 			Node: nodeName(conf, x.from), Service: x.Name, To: nodeName(conf, x.Owner)}
 		if now.Sub(e.Time).Abs() < 2*time.Second { // Transition was cut to a second
 			e.Time = now.UTC()
 		}
-		started := func(d Event) bool { return d.Service == x.Name && d.Decision.To == api.ServiceStarted.String() }
+		started := func(d api.Event) bool { return d.Service == x.Name && d.Decision.To == api.ServiceStarted.String() }
 		if i := slices.IndexFunc(decided, started); i >= 0 {
 			e.Detail = decided[i].Decision.Why
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -36,7 +37,7 @@ type Exchange struct {
 }
 
 // Tell returns the message that gives events to all members at once.
-func Tell(events ...Event) []byte { return append([]byte{msgEvents}, encode(events...)...) }
+func Tell(events ...api.Event) []byte { return append([]byte{msgEvents}, encode(events...)...) }
 
 // Again returns the message that begins a round, for a member whose file was read late.
 func Again() []byte { return []byte{msgAgain} }
@@ -63,7 +64,7 @@ func (x *Exchange) message(from cluster.Member, kind byte, body []byte) [][]byte
 	case kind == msgAgain:
 		return x.begin()
 	case kind == msgEvents && from != x.Self:
-		decode(body, func(e Event, _ int) { x.Log.Add(e) })
+		decode(body, func(e api.Event, _ int) { x.Log.Add(e) })
 	case kind == msgHave && x.have != nil:
 		sums := map[uint64]bool{}
 		for ; len(body) >= 8; body = body[8:] {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/url"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -38,9 +39,9 @@ func ReadFile(files platform.FS, name string) ([]byte, error) {
 func sumOf(text []byte) []byte { return fmt.Appendf(nil, "%08x ", crc32.ChecksumIEEE(text)) }
 
 // encode returns the lines of events. It leaves out what decode would refuse.
-func encode(events ...Event) (lines []byte) {
+func encode(events ...api.Event) (lines []byte) {
 	for _, e := range events {
-		if text, err := json.Marshal(e); err == nil && sumSize+len(text) < maxLine && e.whole() {
+		if text, err := json.Marshal(e); err == nil && sumSize+len(text) < maxLine && whole(&e) {
 			lines = append(append(append(lines, sumOf(text)...), text...), '\n')
 		}
 	}
@@ -48,12 +49,12 @@ func encode(events ...Event) (lines []byte) {
 }
 
 // decode calls take with each good line's event and size, and counts the other lines.
-func decode(lines []byte, take func(e Event, size int)) (damaged int) {
+func decode(lines []byte, take func(e api.Event, size int)) (damaged int) {
 	for line := range bytes.Lines(lines) {
-		var e Event
+		var e api.Event
 		text, ended := bytes.CutSuffix(line[min(sumSize, len(line)):], []byte("\n"))
 		if !ended || len(line) > maxLine || !bytes.HasPrefix(line, sumOf(text)) || json.Unmarshal(text, &e) != nil ||
-			!e.whole() {
+			!whole(&e) {
 			damaged++
 			continue
 		}
@@ -63,11 +64,11 @@ func decode(lines []byte, take func(e Event, size int)) (damaged int) {
 }
 
 // whole reports whether an event has what readers of its kind rely on.
-func (e *Event) whole() bool {
+func whole(e *api.Event) bool {
 	switch e.Kind {
-	case Fenced, FenceFailed:
+	case api.EventFenced, api.EventFenceFailed:
 		return e.Op != nil
-	case Decided:
+	case api.EventDecided:
 		return e.Decision != nil
 	}
 	return e.Kind != ""

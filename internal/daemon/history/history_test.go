@@ -34,12 +34,12 @@ var conf = func() *config.Config {
 // at is a time in seconds after 03:00.
 func at(seconds int) time.Time { return time.Date(2026, 1, 1, 3, 0, seconds, 0, time.UTC) }
 
-func decided(service string, second int, why string) Event {
+func decided(service string, second int, why string) api.Event {
 	return OfDecision(api.Decision{Service: service, Serial: uint64(second), Time: at(second), Why: why},
 		at(second).Unix())
 }
 
-func saw(second int, what fencing.Sight, node, by, detail string) Event {
+func saw(second int, what fencing.Sight, node, by, detail string) api.Event {
 	w := fencing.Witnessed{
 		What: what, Name: node, By: by, ID: fmt.Sprint(second), Detail: detail, Instance: uint32(second / 10),
 	}
@@ -47,7 +47,7 @@ func saw(second int, what fencing.Sight, node, by, detail string) Event {
 }
 
 // op is an attempt of a to fence b, which takes a second. change may be nil.
-func op(second int, ok bool, change func(*api.FenceOp)) Event {
+func op(second int, ok bool, change func(*api.FenceOp)) api.Event {
 	o := api.FenceOp{Node: 2, Name: "b", Master: 1, OK: ok, How: api.HowAgent, Method: 1,
 		Agent: "fence_zvmip", Attempts: 1,
 		Start: at(second), End: at(second + 1), Reason: api.ReasonNode, Code: api.CodeAgent}
@@ -71,7 +71,7 @@ func TestLog_Bounds(t *testing.T) {
 	t.Parallel()
 	var l Log
 	var file []byte
-	rare := []Event{decided("service:db", 0, "once"), saw(1, fencing.SawLoss, "b", "a", ""), op(2, true, nil)}
+	rare := []api.Event{decided("service:db", 0, "once"), saw(1, fencing.SawLoss, "b", "a", ""), op(2, true, nil)}
 	l.Add(rare...)
 	long := strings.Repeat("x", 8000)
 	for i := 10; i < 10+perSubject+50; i++ {
@@ -89,10 +89,10 @@ func TestLog_Bounds(t *testing.T) {
 		t.Errorf("%d lines are damaged", damaged)
 	}
 	for _, l := range []*Log{&l, &again} {
-		if diff := cmp.Diff(rare, l.Events(Query{})[:len(rare)]); diff != "" {
+		if diff := cmp.Diff(rare, l.Events(api.EventQuery{})[:len(rare)]); diff != "" {
 			t.Errorf("the rare events (-want +got)\n%s", diff)
 		}
-		failed, flaps := l.Events(Query{Kind: FenceFailed}), l.Events(Query{Service: "service:flaps0"})
+		failed, flaps := l.Events(api.EventQuery{Kind: api.EventFenceFailed}), l.Events(api.EventQuery{Service: "service:flaps0"})
 		if newest := at(9 + perSubject + 50); len(failed) != perSubject || !failed[perSubject-1].Time.Equal(newest) ||
 			len(flaps) < 50 || !flaps[len(flaps)-1].Time.Equal(newest) {
 			t.Errorf("%d failures and %d decisions are left, or not the newest", len(failed), len(flaps))
@@ -108,11 +108,11 @@ func TestLog_OneRecordOfEachEvent(t *testing.T) {
 	exact := decided("web", 7, "")
 	exact.Decision.Time = at(7).Add(time.Millisecond)
 	more := op(8, false, func(o *api.FenceOp) { o.Attempts = 3 })
-	all := []Event{later, loss, otherLife, decided("web", 7, ""), exact, op(8, false, nil), more}
+	all := []api.Event{later, loss, otherLife, decided("web", 7, ""), exact, op(8, false, nil), more}
 	for range 2 {
 		var l Log
 		l.Add(all...)
-		if diff := cmp.Diff([]Event{loss, exact, more, otherLife}, l.Events(Query{})); diff != "" {
+		if diff := cmp.Diff([]api.Event{loss, exact, more, otherLife}, l.Events(api.EventQuery{})); diff != "" {
 			t.Errorf("(-want +got)\n%s", diff)
 		}
 		l.Unsaved()
@@ -127,7 +127,7 @@ func TestLog_OneRecordOfEachEvent(t *testing.T) {
 // TestLog_Damage: a file that is cut or garbled anywhere loses the lines there, and is whole after the next write.
 func TestLog_Damage(t *testing.T) {
 	t.Parallel()
-	events := []Event{saw(1, fencing.SawJoin, "b", "a", ""), saw(2, fencing.SawLeave, "b", "a", ""),
+	events := []api.Event{saw(1, fencing.SawJoin, "b", "a", ""), saw(2, fencing.SawLeave, "b", "a", ""),
 		saw(3, fencing.SawJoin, "b", "a", "")}
 	good, news := encode(events...), saw(4, fencing.SawLeave, "b", "a", "")
 	for i := range good {
@@ -137,7 +137,7 @@ func TestLog_Damage(t *testing.T) {
 		if good[i] == '\n' {
 			lost = 2
 		}
-		for file, left := range map[string][]Event{
+		for file, left := range map[string][]api.Event{
 			string(good[:i]): events[:line],
 			string(garbled):  slices.Concat(events[:line], events[min(line+lost, len(events)):]),
 		} {
@@ -145,7 +145,7 @@ func TestLog_Damage(t *testing.T) {
 			l.Load([]byte(file))
 			l.Add(news)
 			damaged := again.Load(save(&l, []byte(file)))
-			if got := again.Events(Query{}); damaged > 0 || !slices.Equal(got, append(slices.Clone(left), news)) {
+			if got := again.Events(api.EventQuery{}); damaged > 0 || !slices.Equal(got, append(slices.Clone(left), news)) {
 				t.Fatalf("byte %d of %q: %d lines are damaged, and left are %v", i, file, damaged, got)
 			}
 		}
@@ -162,14 +162,14 @@ func FuzzLoad(f *testing.F) {
 		var l Log
 		l.Load(
 			slices.Concat(encode(first), garbage, []byte("\n"), sumOf(garbage), garbage, []byte("\n"), encode(last)))
-		if len(l.Events(Query{Node: "first"})) == 0 || len(l.Events(Query{Node: "last"})) == 0 {
+		if len(l.Events(api.EventQuery{Node: "first"})) == 0 || len(l.Events(api.EventQuery{Node: "last"})) == 0 {
 			t.Error("a good line is lost")
 		}
 		x := Exchange{Log: &l}
 		x.Step(cluster.View{Members: []cluster.Member{{}, {Node: 1}}, Joined: make([]cluster.Change, 1)})
 		x.Step(cluster.Message{From: cluster.Member{Node: 1}, Payload: garbage})
-		Narrate("b", l.Events(Query{}))
-		Decisions(l.Events(Query{}), nil)
+		Narrate("b", l.Events(api.EventQuery{}))
+		Decisions(l.Events(api.EventQuery{}), nil)
 	})
 }
 
@@ -179,7 +179,7 @@ func TestExchange(t *testing.T) {
 	for name, silent := range map[string]int{"all answer": 0, "one never answers, and leaves": 1} {
 		var all []*Exchange
 		view := cluster.View{Joined: make([]cluster.Change, 1)}
-		for i, events := range [][]Event{{common}, {common, night}, {common, night, alone}, nil} {
+		for i, events := range [][]api.Event{{common}, {common, night}, {common, night, alone}, nil} {
 			x := &Exchange{Self: cluster.Member{Node: cluster.NodeID(i + 1)}, Log: &Log{}}
 			x.Log.Add(events...)
 			all, view.Members = append(all, x), append(view.Members, x.Self)
@@ -202,7 +202,7 @@ func TestExchange(t *testing.T) {
 		deliver(cluster.View{Members: view.Members[:len(all)]})
 		deliver(cluster.Message{Payload: Again()})
 		for _, x := range all {
-			if diff := cmp.Diff([]Event{common, night, alone}, x.Log.Events(Query{})); diff != "" {
+			if diff := cmp.Diff([]api.Event{common, night, alone}, x.Log.Events(api.EventQuery{})); diff != "" {
 				t.Errorf("%s: node %d (-want +got)\n%s", name, x.Self.Node, diff)
 			}
 		}
@@ -215,9 +215,9 @@ func TestExchange(t *testing.T) {
 func TestDecisions(t *testing.T) {
 	t.Parallel()
 	old, apart := decided("web", 1, "old"), decided("web", 6, "apart")
-	live := []Event{decided("web", 5, "first"), decided("web", 4, "second"), decided("web", 9, "third")}
+	live := []api.Event{decided("web", 5, "first"), decided("web", 4, "second"), decided("web", 9, "third")}
 	var got []string
-	for _, d := range Decisions([]Event{old, live[1], live[0], apart}, live) {
+	for _, d := range Decisions([]api.Event{old, live[1], live[0], apart}, live) {
 		got = append(got, d.Why)
 	}
 	if diff := cmp.Diff([]string{"old", "first", "second", "apart", "third"}, got); diff != "" {
@@ -246,28 +246,28 @@ func TestMoves(t *testing.T) {
 	walk("claimed", in(api.ServiceStarted, 3), in(api.ServiceStarting, 1), in(api.ServiceStarted, 1))
 	heir := decided("lost", 9, "as heir")
 	heir.Decision.To = api.ServiceStarted.String()
-	want := []Event{{Time: at(9), Kind: Moved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "b", Service: "lost", To: "a",
+	want := []api.Event{{Time: at(9), Kind: api.EventMoved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "b", Service: "lost", To: "a",
 		Detail: "as heir"},
-		{Time: at(9), Kind: Moved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "c", Service: "claimed", To: "a"}}
-	if diff := cmp.Diff(want, m.Take(at(100), []Event{heir}, conf)); diff != "" || m.Done() {
+		{Time: at(9), Kind: api.EventMoved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "c", Service: "claimed", To: "a"}}
+	if diff := cmp.Diff(want, m.Take(at(100), []api.Event{heir}, conf)); diff != "" || m.Done() {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }
 
 func TestNarrate(t *testing.T) {
 	t.Parallel()
-	b := func(second int, what fencing.Sight) Event { return saw(second, what, "b", "a", "") }
-	moved := func(second int, service, to string) Event {
-		return Event{Time: at(second), Kind: Moved, Node: "b", Service: "service:" + service, To: to}
+	b := func(second int, what fencing.Sight) api.Event { return saw(second, what, "b", "a", "") }
+	moved := func(second int, service, to string) api.Event {
+		return api.Event{Time: at(second), Kind: api.EventMoved, Node: "b", Service: "service:" + service, To: to}
 	}
 	how := func(h api.FenceHow) func(*api.FenceOp) {
 		return func(o *api.FenceOp) { o.How, o.Agent = h, "" }
 	}
 	for name, tc := range map[string]struct {
-		events []Event
+		events []api.Event
 		want   string
 	}{
-		"a hang": {[]Event{b(0, fencing.SawJoin), b(30, fencing.SawLoss),
+		"a hang": {[]api.Event{b(0, fencing.SawJoin), b(30, fencing.SawLoss),
 			op(31, false, func(o *api.FenceOp) { o.Attempts = 2 }),
 			op(35, false, func(o *api.FenceOp) { o.Detail = "no route" }), op(40, true, nil), moved(42, "web", "a"),
 			moved(43, "db", "c"),
@@ -280,7 +280,7 @@ func TestNarrate(t *testing.T) {
 00:42 web, nfs moved to a
 00:43 db moved to c
 01:22 back in the cluster after 1m4s`},
-		"a false report, and a logoff": {[]Event{saw(1, fencing.SawReport, "b", "z/VM", "panic"),
+		"a false report, and a logoff": {[]api.Event{saw(1, fencing.SawReport, "b", "z/VM", "panic"),
 			saw(2, fencing.SawRefutation, "b", "z/VM", ""),
 			saw(17, fencing.SawReport, "b", "z/VM", "logoff"), b(30, fencing.SawLoss),
 			op(31, true, how(api.HowOverride))}, `
@@ -291,7 +291,7 @@ func TestNarrate(t *testing.T) {
 00:30 token lost: a no longer heard it
 00:32 fenced by hand: an administrator on a confirmed that it is off (fence_ack_manual)`},
 		"a leave, a restart and a " +
-			"power loss": {[]Event{b(1, fencing.SawLeave), b(5, fencing.SawJoin), moved(6, "web", "b"),
+			"power loss": {[]api.Event{b(1, fencing.SawLeave), b(5, fencing.SawJoin), moved(6, "web", "b"),
 			b(7, fencing.SawDaemonEnd), b(8, fencing.SawJoin), b(50, fencing.SawJoin)}, `
 00:01 left in order, so it was not fenced
 00:05 back in the cluster after 4.0 s
@@ -299,10 +299,10 @@ func TestNarrate(t *testing.T) {
 00:07 its fenced ended without leaving, as in a restart or a crash
 00:08 its fenced is back after 1.0 s
 00:50 joined the cluster again; no node saw it go, as when all fail at once`},
-		"it wins a split": {[]Event{b(30, fencing.SawLoss),
+		"it wins a split": {[]api.Event{b(30, fencing.SawLoss),
 			op(31, true, func(o *api.FenceOp) { o.Node, o.Name, o.Master = 1, "a", 2 })}, `
 00:30 a lost contact with it, and was fenced itself`},
-		"it stays off at a start": {[]Event{
+		"it stays off at a start": {[]api.Event{
 			op(1, true, func(o *api.FenceOp) { o.Reason, o.Code = api.ReasonStartup, api.CodeStatusOff })}, `
 00:02 a found it off with method power, device zvm (fence_zvmip); it had not been seen since the cluster started`},
 	} {

@@ -6,6 +6,8 @@ import (
 	"hash/fnv"
 	"slices"
 	"time"
+
+	"github.com/haobox/haobox/internal/api"
 )
 
 // Bounds of a log, all ours.
@@ -35,19 +37,19 @@ type Log struct {
 
 // subject is a kind of events of one service, or else of one node.
 type subject struct {
-	kind Kind
+	kind api.EventKind
 	name string
 }
 
 type entry struct {
-	Event
+	api.Event
 	size int
 	// sum tells this record from other events, and from other records of the same one.
 	sum uint64
 }
 
 // Add keeps the events that the log lacks, or has in a form that says less.
-func (l *Log) Add(events ...Event) {
+func (l *Log) Add(events ...api.Event) {
 	for _, e := range events {
 		line := encode(e)
 		if line == nil || !l.insert(e, len(line)) {
@@ -64,7 +66,7 @@ func (l *Log) Add(events ...Event) {
 
 // Load takes the content of the log's file, and returns how many of its lines are damaged.
 func (l *Log) Load(text []byte) (damaged int) {
-	damaged = decode(text, func(e Event, size int) { l.insert(e, size) })
+	damaged = decode(text, func(e api.Event, size int) { l.insert(e, size) })
 	if damaged == 0 && !l.dirty && len(text) < MaxFile {
 		l.stored = len(text)
 	}
@@ -80,7 +82,7 @@ func (l *Log) Unsaved() (text []byte, whole bool) {
 	}
 	text, whole = l.unsaved, l.stored == 0
 	if whole {
-		text = encode(l.Events(Query{})...)
+		text = encode(l.Events(api.EventQuery{})...)
 	}
 	l.unsaved, l.stored, l.dirty = nil, l.stored+len(text), false
 	return text, whole
@@ -90,18 +92,18 @@ func (l *Log) Unsaved() (text []byte, whole bool) {
 func (l *Log) WriteFailed() { l.unsaved, l.stored, l.dirty = nil, 0, true }
 
 // insert reports whether the log has changed.
-func (l *Log) insert(e Event, size int) bool {
+func (l *Log) insert(e api.Event, size int) bool {
 	s := subject{e.Kind, cmp.Or(e.Service, e.Node)}
 	list := l.subjects[s]
 	if i := slices.IndexFunc(list,
 		func(o entry) bool { return o.ID == e.ID && o.Time.Sub(e.Time).Abs() < skew }); i >= 0 {
-		if e.worth() <= list[i].worth() {
+		if worth(&e) <= worth(&list[i].Event) {
 			return false
 		}
 		l.size -= list[i].size
 		list = slices.Delete(list, i, i+1)
 	}
-	at, _ := slices.BinarySearchFunc(list, e, func(o entry, e Event) int { return compare(o.Event, e) })
+	at, _ := slices.BinarySearchFunc(list, e, func(o entry, e api.Event) int { return compare(o.Event, e) })
 	if len(list) == perSubject {
 		if at == 0 {
 			return false
@@ -110,7 +112,7 @@ func (l *Log) insert(e Event, size int) bool {
 		list, at = slices.Delete(list, 0, 1), at-1
 	}
 	h := fnv.New64a()
-	fmt.Fprintln(h, s.kind, s.name, e.ID, e.worth())
+	fmt.Fprintln(h, s.kind, s.name, e.ID, worth(&e))
 	if l.subjects == nil {
 		l.subjects = map[subject][]entry{}
 	}
@@ -152,22 +154,16 @@ func (l *Log) trim() {
 	}
 }
 
-// Query selects events. An empty field selects all.
-type Query struct {
-	Kind          Kind
-	Node, Service string
-}
-
 // Events returns the events that q selects, oldest first.
-func (l *Log) Events(q Query) []Event {
+func (l *Log) Events(q api.EventQuery) []api.Event {
 	return l.where(func(e *entry) bool {
 		return cmp.Or(q.Kind, e.Kind) == e.Kind && cmp.Or(q.Node, e.Node) == e.Node &&
 			cmp.Or(q.Service, e.Service) == e.Service
 	})
 }
 
-func (l *Log) where(wanted func(*entry) bool) []Event {
-	events := []Event{}
+func (l *Log) where(wanted func(*entry) bool) []api.Event {
+	events := []api.Event{}
 	for _, list := range l.subjects {
 		for i := range list {
 			if wanted(&list[i]) {

@@ -18,8 +18,8 @@ import (
 const Path = "/v1/past"
 
 // ParseQuery returns the query of a request for Path.
-func ParseQuery(v url.Values) Query {
-	return Query{Kind: Kind(v.Get("kind")), Node: v.Get("node"), Service: v.Get("service")}
+func ParseQuery(v url.Values) api.EventQuery {
+	return api.EventQuery{Kind: api.EventKind(v.Get("kind")), Node: v.Get("node"), Service: v.Get("service")}
 }
 
 // Source is the history of one daemon of this node, whether that runs or not.
@@ -34,8 +34,8 @@ type Source struct {
 
 // Events returns the events that q selects, oldest first. An error says why the daemon did
 // not answer. The events are then those of its file, and nil if that cannot be read either.
-func (s Source) Events(ctx context.Context, q Query) ([]Event, error) {
-	var events []Event
+func (s Source) Events(ctx context.Context, q api.EventQuery) ([]api.Event, error) {
+	var events []api.Event
 	query := url.Values{"kind": {string(q.Kind)}, "node": {q.Node}, "service": {q.Service}}
 	err := s.Client.Do(ctx, "GET", Path+"?"+query.Encode(), nil, &events)
 	if err == nil || s.Conf == nil {
@@ -60,8 +60,8 @@ func (s Source) Events(ctx context.Context, q Query) ([]Event, error) {
 
 // Fencing is Events for all of fenced's history. A fenced of an older release gives the
 // operations that it has in memory.
-func (s Source) Fencing(ctx context.Context) ([]Event, error) {
-	events, err := s.Events(ctx, Query{})
+func (s Source) Fencing(ctx context.Context) ([]api.Event, error) {
+	events, err := s.Events(ctx, api.EventQuery{})
 	var refused *unixhttp.Error
 	var ops []api.FenceOp
 	if !errors.As(err, &refused) || refused.Status != http.StatusNotFound ||
@@ -72,7 +72,7 @@ func (s Source) Fencing(ctx context.Context) ([]Event, error) {
 	if conf == nil {
 		conf = &config.Config{}
 	}
-	events = []Event{}
+	events = []api.Event{}
 	for _, op := range ops {
 		events = append(events, OfOp(op, conf))
 	}

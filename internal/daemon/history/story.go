@@ -11,7 +11,7 @@ import (
 )
 
 // LastHeard is a kind that only a Line has.
-const LastHeard Kind = "last-heard"
+const LastHeard api.EventKind = "last-heard"
 
 // namedServices is how many services the text of a line names. Ours.
 const namedServices = 10
@@ -28,9 +28,9 @@ type Story struct {
 
 // Line is one step of a story. Its other fields are for scripts, and say what Text says.
 type Line struct {
-	Time time.Time `json:"time"`
-	Kind Kind      `json:"kind"`
-	Text string    `json:"text"`
+	Time time.Time     `json:"time"`
+	Kind api.EventKind `json:"kind"`
+	Text string        `json:"text"`
 	// By is as in Event, and How as in fence_history(8).
 	By     string `json:"by,omitempty"`
 	How    string `json:"how,omitempty"`
@@ -59,7 +59,7 @@ type teller struct {
 
 // Narrate returns the story of a node, oldest first. events are all of fenced, and the moves
 // from that node.
-func Narrate(node string, events []Event) []Line {
+func Narrate(node string, events []api.Event) []Line {
 	events = slices.SortedStableFunc(slices.Values(events), compare)
 	t := teller{lines: []Line{}}
 	for i, e := range events {
@@ -68,15 +68,15 @@ func Narrate(node string, events []Event) []Line {
 		}
 		l := Line{Time: e.Time, Kind: e.Kind, By: e.By, Detail: e.Detail}
 		switch e.Kind {
-		case Fenced:
+		case api.EventFenced:
 			t.fenced(e)
-		case FenceFailed:
+		case api.EventFenceFailed:
 			t.fenceFailed(e)
-		case Moved:
+		case api.EventMoved:
 			t.moved(e)
-		case Lost:
+		case api.EventLost:
 			t.lost(e, l, witnessFenced(events, i))
-		case Joined:
+		case api.EventJoined:
 			if !joinsAgain(e, events[i+1:]) {
 				t.back(l)
 			}
@@ -95,26 +95,26 @@ func (t *teller) say(l Line, format string, args ...any) {
 
 func (t *teller) other(l Line) {
 	switch l.Kind {
-	case Reported:
+	case api.EventReported:
 		if l.Time.Sub(t.reported) > skew {
 			t.reported = l.Time
 		}
 		t.say(l, "%s reported: %s", l.By, l.Detail)
-	case Refuted:
+	case api.EventRefuted:
 		t.reported = time.Time{}
 		t.say(l, "it still answered, so the report of %s was ignored", l.By)
-	case SwitchedOff:
+	case api.EventSwitchedOff:
 		t.say(l, "%s began to switch it off, without waiting for the token timeout", l.By)
-	case Left:
+	case api.EventLeft:
 		t.gone, t.onlyDaemon = l.Time, false
 		t.say(l, "left in order, so it was not fenced%s", remark(l.Detail))
-	case DaemonEnded:
+	case api.EventDaemonEnded:
 		t.gone, t.onlyDaemon = l.Time, true
 		t.say(l, "its fenced ended without leaving, as in a restart or a crash")
 	}
 }
 
-func (t *teller) lost(e Event, l Line, witnessFenced bool) {
+func (t *teller) lost(e api.Event, l Line, witnessFenced bool) {
 	if witnessFenced {
 		t.say(l, "%s lost contact with it, and was fenced itself", e.By)
 		return
@@ -133,17 +133,17 @@ func (t *teller) lost(e Event, l Line, witnessFenced bool) {
 
 // witnessFenced reports whether a loss was seen from the losing side of a split: its witness
 // was fenced in that life, and the node that it missed was not.
-func witnessFenced(events []Event, loss int) (fenced bool) {
+func witnessFenced(events []api.Event, loss int) (fenced bool) {
 	node, witness := events[loss].Node, events[loss].By
 	for i, e := range events {
 		switch {
-		case e.Kind != Fenced && e.Kind != Joined:
+		case e.Kind != api.EventFenced && e.Kind != api.EventJoined:
 		case e.Node == node && i > loss:
 			return false
-		case e.Node == witness && e.Kind == Joined && i > loss:
+		case e.Node == witness && e.Kind == api.EventJoined && i > loss:
 			return fenced
 		case e.Node == witness:
-			fenced = e.Kind == Fenced
+			fenced = e.Kind == api.EventFenced
 		}
 	}
 	return fenced
@@ -151,11 +151,11 @@ func witnessFenced(events []Event, loss int) (fenced bool) {
 
 // joinsAgain reports whether the same daemon joins once more without having gone. One that starts
 // before its node has found the others begins a domain of its own.
-func joinsAgain(join Event, later []Event) bool {
-	i := slices.IndexFunc(later, func(e Event) bool {
-		return e.Node == join.Node && slices.Contains([]Kind{Joined, Left, Lost, DaemonEnded}, e.Kind)
+func joinsAgain(join api.Event, later []api.Event) bool {
+	i := slices.IndexFunc(later, func(e api.Event) bool {
+		return e.Node == join.Node && slices.Contains([]api.EventKind{api.EventJoined, api.EventLeft, api.EventLost, api.EventDaemonEnded}, e.Kind)
 	})
-	return i >= 0 && later[i].Kind == Joined && later[i].Instance == join.Instance &&
+	return i >= 0 && later[i].Kind == api.EventJoined && later[i].Instance == join.Instance &&
 		later[i].Time.Sub(join.Time) < skew
 }
 
@@ -177,7 +177,7 @@ func (t *teller) back(l Line) {
 }
 
 // opLine is the line of an operation, and its device in words.
-func opLine(e Event) (l Line, device string) {
+func opLine(e api.Event) (l Line, device string) {
 	op := e.Op
 	l = Line{Time: op.End.UTC(), Kind: e.Kind, By: e.By, How: op.How.String(), Agent: op.Agent, Detail: op.Detail,
 		Seconds: op.End.Sub(op.Start).Seconds()}
@@ -189,11 +189,11 @@ func opLine(e Event) (l Line, device string) {
 }
 
 // fenceFailed makes one line of the failures in a row, with the last one's reason.
-func (t *teller) fenceFailed(e Event) {
+func (t *teller) fenceFailed(e api.Event) {
 	l, device := opLine(e)
 	l.Time, t.onlyDaemon = e.Time, false
 	t.failed += e.Op.Attempts
-	if last := len(t.lines) - 1; last >= 0 && t.lines[last].Kind == FenceFailed {
+	if last := len(t.lines) - 1; last >= 0 && t.lines[last].Kind == api.EventFenceFailed {
 		l.Time, t.lines = t.lines[last].Time, t.lines[:last]
 	}
 	took := e.Op.End.Sub(l.Time)
@@ -202,7 +202,7 @@ func (t *teller) fenceFailed(e Event) {
 		cmp.Or(e.Op.Detail, e.Op.Code.String()))
 }
 
-func (t *teller) fenced(e Event) {
+func (t *teller) fenced(e api.Event) {
 	op := e.Op
 	l, device := opLine(e)
 	l.Failed = t.failed
@@ -232,15 +232,15 @@ func (t *teller) fenced(e Event) {
 }
 
 // moved adds a service to the line of its new node, unless something else has happened since.
-func (t *teller) moved(e Event) {
+func (t *teller) moved(e api.Event) {
 	at := len(t.lines)
-	for i := at - 1; i >= 0 && t.lines[i].Kind == Moved; i-- {
+	for i := at - 1; i >= 0 && t.lines[i].Kind == api.EventMoved; i-- {
 		if t.lines[i].To == e.To {
 			at = i
 		}
 	}
 	if at == len(t.lines) {
-		t.lines = append(t.lines, Line{Time: e.Time, Kind: Moved, To: e.To, Detail: e.Detail})
+		t.lines = append(t.lines, Line{Time: e.Time, Kind: api.EventMoved, To: e.To, Detail: e.Detail})
 	}
 	l := &t.lines[at]
 	l.Services = append(l.Services, e.Service)
@@ -296,7 +296,7 @@ func (s *Story) Text(zone *time.Location) string {
 		b.WriteString("\nNothing about it is in the history.\n")
 	}
 	for i, l := range s.Lines {
-		if i == 0 || s.Lines[i-1].Kind == Joined {
+		if i == 0 || s.Lines[i-1].Kind == api.EventJoined {
 			b.WriteByte('\n')
 		}
 		fmt.Fprintf(&b, "%s  %s\n", l.Time.In(zone).Format(time.DateTime), l.Text)

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -24,12 +24,12 @@ const Grace = 10 * time.Second
 type Ages struct{ since map[string]time.Time }
 
 // Date fills in the times of a report, and lowers the level of its new problems.
-func (a *Ages) Date(now time.Time, r *health.Report) {
+func (a *Ages) Date(now time.Time, r *api.NodeReport) {
 	next := map[string]time.Time{}
-	age := func(what ...any) health.Age {
+	age := func(what ...any) api.Age {
 		key := fmt.Sprintln(what...)
 		next[key] = cmp.Or(a.since[key], now)
-		return health.Age{Since: next[key].UTC().Truncate(time.Second), Lasting: now.Sub(next[key]) >= Grace}
+		return api.Age{Since: next[key].UTC().Truncate(time.Second), Lasting: now.Sub(next[key]) >= Grace}
 	}
 	r.Config = age("config", r.Sum)
 	for i, x := range r.Problems {
@@ -76,23 +76,23 @@ const maxReport = 64 << 10
 
 // Board holds the newest report of each member of the group. The zero value is ready.
 type Board struct {
-	reports map[cluster.Member]health.Report
+	reports map[cluster.Member]api.NodeReport
 }
 
 // Step takes an event of the group. It returns true if a member has come that needs this node's report.
 func (b *Board) Step(ev cluster.Event) (send bool) {
 	switch ev := ev.(type) {
 	case cluster.View:
-		maps.DeleteFunc(b.reports, func(m cluster.Member, _ health.Report) bool { return !ev.Has(m) })
+		maps.DeleteFunc(b.reports, func(m cluster.Member, _ api.NodeReport) bool { return !ev.Has(m) })
 		return len(ev.Joined) > 0
 	case cluster.Message:
-		var r health.Report
+		var r api.NodeReport
 		delete(b.reports, ev.From) // the old one is no longer true, even if the new one cannot be read
 		if len(ev.Payload) > maxReport || json.Unmarshal(ev.Payload, &r) != nil {
 			return false
 		}
 		if b.reports == nil {
-			b.reports = map[cluster.Member]health.Report{}
+			b.reports = map[cluster.Member]api.NodeReport{}
 		}
 		r.ID = ev.From.Node
 		b.reports[ev.From] = r
@@ -103,8 +103,8 @@ func (b *Board) Step(ev cluster.Event) (send bool) {
 }
 
 // Reports returns the reports by node id. The result is never nil.
-func (b *Board) Reports() []health.Report {
-	out := []health.Report{}
+func (b *Board) Reports() []api.NodeReport {
+	out := []api.NodeReport{}
 	for _, m := range slices.SortedFunc(maps.Keys(b.reports), cluster.Member.Compare) {
 		out = append(out, b.reports[m])
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/haobox/haobox/internal/daemon/health"
 )
 
-func problem(kind health.Kind, object, text, remedy string) []health.Problem {
-	return []health.Problem{{Level: health.Bad, Kind: kind, Object: object, Text: text, Remedy: remedy}}
+func problem(kind api.ProblemKind, object, text, remedy string) []api.Problem {
+	return []api.Problem{{Level: api.LevelBad, Kind: kind, Object: object, Text: text, Remedy: remedy}}
 }
 
 // File is cluster.conf on the disk of a node.
@@ -30,7 +30,7 @@ type File struct {
 }
 
 // Check compares the file with the configuration that the node runs with.
-func (f File) Check(node string, running *config.Config) []health.Problem {
+func (f File) Check(node string, running *config.Config) []api.Problem {
 	const activate = `run "cman_tool version -r" there`
 	restore := fmt.Sprintf("run \"cp %s %s\" there", config.RunningPath, f.Name)
 	var state, remedy string
@@ -56,13 +56,13 @@ func (f File) Check(node string, running *config.Config) []health.Problem {
 
 // Activating takes the place of File.Check while the node is taken through the steps of a change.
 // A new quorum disk needs up to two token timeouts for those.
-func Activating(node string) []health.Problem {
-	return []health.Problem{{Level: health.Busy, Kind: health.KindConfigActivating, Object: node,
+func Activating(node string) []api.Problem {
+	return []api.Problem{{Level: api.LevelBusy, Kind: health.KindConfigActivating, Object: node,
 		Text: "a new cluster.conf is being activated on " + node}}
 }
 
 // Corosync takes the points in which the running corosync differs from the running cluster.conf.
-func Corosync(node string, differences []string) []health.Problem {
+func Corosync(node string, differences []string) []api.Problem {
 	if len(differences) == 0 {
 		return nil
 	}
@@ -83,12 +83,12 @@ func few(texts []string) string {
 
 // NoKey is the problem of a cluster without a secret key. Its level is Good: cman's clusters had
 // no key either, and a cluster survives all failures without one.
-func NoKey(conf *config.Config, file string) []health.Problem {
+func NoKey(conf *config.Config, file string) []api.Problem {
 	remedy := `make one for all nodes with "haobox key"`
 	if !conf.Totem.SecAuth {
 		remedy = "remove secauth from cluster.conf, then " + remedy
 	}
-	return []health.Problem{{Level: health.Good, Kind: health.KindNoSecretKey, Remedy: remedy,
+	return []api.Problem{{Level: api.LevelGood, Kind: health.KindNoSecretKey, Remedy: remedy,
 		Text: "there is no secret key " + file +
 			" in use: others on the network can read and forge what the nodes send"}}
 }
@@ -111,7 +111,7 @@ type Qdiskd struct {
 
 // Check compares the status with the quorumd of cluster.conf. On the embedded engine, qdiskd
 // ignores the watchdog on purpose.
-func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []health.Problem {
+func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []api.Problem {
 	const noVote = "the quorum disk does not vote on %s: qdiskd %s"
 	text, remedy := "", `run "systemctl restart haobox-qdiskd" there while all nodes are online`
 	// Where the master wins, it alone casts the votes.
@@ -140,7 +140,7 @@ func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []health.Pr
 func AlertFile(a config.Alert) string { return cmp.Or(a.Program, a.CA) }
 
 // AlertsMissing takes the alerts whose AlertFile the node does not have.
-func AlertsMissing(node string, alerts []config.Alert) []health.Problem {
+func AlertsMissing(node string, alerts []config.Alert) []api.Problem {
 	var texts []string
 	for _, a := range alerts {
 		texts = append(texts,
@@ -150,7 +150,7 @@ func AlertsMissing(node string, alerts []config.Alert) []health.Problem {
 }
 
 // SecretsMissing takes the secrets that cluster.conf names and the node lacks. The remedy is that of the first.
-func SecretsMissing(node string, names []string) []health.Problem {
+func SecretsMissing(node string, names []string) []api.Problem {
 	if len(names) == 0 {
 		return nil
 	}
@@ -164,7 +164,7 @@ func SecretsMissing(node string, names []string) []health.Problem {
 type Failure struct{ Name, Error, Advice string }
 
 // AlertsFailed takes the alerts that the node's last attempt did not reach.
-func AlertsFailed(node string, all []Failure) []health.Problem {
+func AlertsFailed(node string, all []Failure) []api.Problem {
 	var texts []string
 	for _, f := range all {
 		texts = append(texts, fmt.Sprintf("the last attempt of %s to send alert %s failed: %s", node, f.Name, f.Error))
@@ -173,7 +173,7 @@ func AlertsFailed(node string, all []Failure) []health.Problem {
 }
 
 // Rivals takes what starts resources outside the cluster. The remedy is that of the first.
-func Rivals(node string, all []api.Finding) []health.Problem {
+func Rivals(node string, all []api.Finding) []api.Problem {
 	texts, remedy := []string(nil), ""
 	for _, x := range all {
 		texts, remedy = append(texts, x.Text), cmp.Or(remedy, x.Fix)
@@ -181,7 +181,7 @@ func Rivals(node string, all []api.Finding) []health.Problem {
 	return each(health.KindRival, node, texts, remedy)
 }
 
-func each(kind health.Kind, node string, texts []string, remedy string) []health.Problem {
+func each(kind api.ProblemKind, node string, texts []string, remedy string) []api.Problem {
 	if len(texts) == 0 {
 		return nil
 	}
@@ -189,7 +189,7 @@ func each(kind health.Kind, node string, texts []string, remedy string) []health
 }
 
 // Replaced takes the daemons whose program was replaced after their start.
-func Replaced(node string, daemons []string) []health.Problem {
+func Replaced(node string, daemons []string) []api.Problem {
 	if len(daemons) == 0 {
 		return nil
 	}
@@ -213,7 +213,7 @@ type Device struct {
 }
 
 // Devices returns the problems of events and of SSI members; it may return several.
-func Devices(node string, all []Device) (out []health.Problem) {
+func Devices(node string, all []Device) (out []api.Problem) {
 	var texts []string
 	advice := ""
 	for _, d := range all {
@@ -235,7 +235,7 @@ func Devices(node string, all []Device) (out []health.Problem) {
 }
 
 // memberAway returns the problem of a fence device whose SSI cluster lacks a member (docs/adr/0060).
-func (d Device) memberAway() []health.Problem {
+func (d Device) memberAway() []api.Problem {
 	switch {
 	case d.Away == 0:
 		return nil
@@ -248,8 +248,8 @@ func (d Device) memberAway() []health.Problem {
 }
 
 // MemberDown is the problem of a fence device that does without a member that is shut down.
-func MemberDown(device, summary string) []health.Problem {
-	return []health.Problem{{Level: health.Busy, Kind: health.KindSSIMemberAway, Object: device,
+func MemberDown(device, summary string) []api.Problem {
+	return []api.Problem{{Level: api.LevelBusy, Kind: health.KindSSIMemberAway, Object: device,
 		Text:   "fence device " + device + " works, but a member is away: " + summary,
 		Remedy: "bring the member back when its maintenance is done"}}
 }

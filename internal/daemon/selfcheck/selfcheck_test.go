@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -30,16 +31,16 @@ func edited(t *testing.T, pairs ...string) *config.Config {
 
 func TestChecks(t *testing.T) {
 	t.Parallel()
-	file := func(f File) []health.Problem { return f.Check("a", edited(t)) }
-	disk := func(s Qdiskd, q config.Quorumd) []health.Problem { return s.Check("a", &q, false) }
-	zvm := func(second string, away, down int, broken ...Failure) []health.Problem {
+	file := func(f File) []api.Problem { return f.Check("a", edited(t)) }
+	disk := func(s Qdiskd, q config.Quorumd) []api.Problem { return s.Check("a", &q, false) }
+	zvm := func(second string, away, down int, broken ...Failure) []api.Problem {
 		return Devices("a", []Device{{Name: "z", Summary: "B " + second, Away: away, Down: down, Broken: broken}})
 	}
 	second, refused := Qdiskd{Node: 2, Master: 1, State: "Running"}, Failure{"z", "refused", "correct it"}
 	plain, watched := config.Quorumd{}, config.Quorumd{Watchdog: "/dev/w"}
 	for _, tc := range []struct {
 		name string
-		got  []health.Problem
+		got  []api.Problem
 		want string
 	}{
 		{"the running file", file(File{Conf: edited(t)}), ``},
@@ -89,13 +90,13 @@ func TestAges(t *testing.T) {
 	begin := time.Unix(1797900000, 0).UTC()
 	for _, step := range []struct {
 		at, since time.Duration
-		level     health.Level
-	}{{0, 0, health.Busy}, {Grace - time.Second, 0, health.Busy}, {Grace, 0, health.Bad},
-		{time.Minute, 0, health.Good},
-		{time.Hour, time.Hour, health.Busy}} {
-		var r health.Report
-		if step.level != health.Good {
-			r.Problems, r.Links = Replaced("a", []string{"luci"}), []health.DeadLink{{Link: 1, Peer: "b"}}
+		level     api.Level
+	}{{0, 0, api.LevelBusy}, {Grace - time.Second, 0, api.LevelBusy}, {Grace, 0, api.LevelBad},
+		{time.Minute, 0, api.LevelGood},
+		{time.Hour, time.Hour, api.LevelBusy}} {
+		var r api.NodeReport
+		if step.level != api.LevelGood {
+			r.Problems, r.Links = Replaced("a", []string{"luci"}), []api.DeadLink{{Link: 1, Peer: "b"}}
 		}
 		a.Date(begin.Add(step.at), &r)
 		for _, x := range r.Problems {

@@ -9,6 +9,7 @@ package driver
 import (
 	"context"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
@@ -36,7 +37,7 @@ type Account struct {
 	// Withheld is the error for a password that is not sent, because the hypervisor has refused it before.
 	Withheld error
 	// Try logs in once, at the first address that answers. The error describes a refusal, and is nil otherwise.
-	Try func(ctx context.Context) (fencing.Verdict, error)
+	Try func(ctx context.Context) (api.LoginVerdict, error)
 }
 
 // Watcher watches the fence devices of one kind in one configuration. It reports the end of a guest with
@@ -66,7 +67,7 @@ type Host interface {
 	AwaitSecrets(ctx context.Context)
 	// Login waits for the cluster's turn to send a password, and then calls login, which makes one request.
 	// It returns false without calling login if the password was refused before. The error is that of ctx.
-	Login(ctx context.Context, passwordID string, login func() fencing.Verdict) (allowed bool, err error)
+	Login(ctx context.Context, passwordID string, login func() api.LoginVerdict) (allowed bool, err error)
 }
 
 // Set holds the drivers of all kinds of hypervisor.

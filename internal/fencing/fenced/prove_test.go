@@ -126,7 +126,7 @@ func TestProve_When(t *testing.T) {
 	a.hasAsked(t, 3)
 	b.hasAsked(t, 2) // the change does not touch n1
 
-	a.Step(fencing.LoginEnded{Login: fencing.Login{Password: "p"}, Verdict: fencing.VerdictRefused})
+	a.Step(fencing.LoginEnded{Login: fencing.Login{Password: "p"}, Verdict: api.VerdictRefused})
 	b.knows(t, 2*time.Second, bothProven)
 	b.hasAsked(t, 3) // it may be this device's password
 

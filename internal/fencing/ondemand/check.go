@@ -146,7 +146,7 @@ func (c *Checker) record(ctx context.Context, p api.Proof) {
 		return
 	}
 	p.Final = c.opt.Insist
-	c.recordErr = fencedClient(c.env).Do(ctx, "POST", "/v1/proofs", runner.ProofRequest{Proof: p, Wait: true}, nil)
+	c.recordErr = fencedClient(c.env).Do(ctx, "POST", "/v1/proofs", api.ProofRequest{Proof: p, Wait: true}, nil)
 }
 
 func fencedClient(env platform.Env) *unixhttp.Client {

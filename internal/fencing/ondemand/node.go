@@ -114,7 +114,7 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 		r.TellErr = daemon.Client(env, "fenced").Do(ctx, "POST", "/v1/external", in, nil)
 	}
 	if tellFenced && ctx.Err() == nil {
-		proof := runner.ProofRequest{Proof: method.ProofOfFencing(conf, victim, r.Result)}
+		proof := api.ProofRequest{Proof: method.ProofOfFencing(conf, victim, r.Result)}
 		_ = fencedClient(env).Do(ctx, "POST", "/v1/proofs", proof, nil) // Without fenced, nobody keeps proofs.
 	}
 	if !r.Undefined || req.Mode == method.ModeFence {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/driver"
 	"github.com/haobox/haobox/internal/fencing/method"
@@ -64,13 +65,13 @@ func (p *Passwords) check(ctx context.Context, env platform.Env, s method.Start)
 
 // turn waits for the turn to send a password.
 func (p *Passwords) turn(ctx context.Context, password string) (turn fencing.MayLogin, err error) {
-	want := fencing.WantLogin{Login: fencing.Login{Password: password}, Urge: fencing.UrgeCheck}
+	want := fencing.WantLogin{Login: fencing.Login{Password: password}, Urge: api.UrgeCheck}
 	limit := turnWait
 	switch {
 	case p.Insist:
-		want.Urge = fencing.UrgeInsist
+		want.Urge = api.UrgeInsist
 	case p.Routine:
-		want.Urge, limit = fencing.UrgeRoutine, routineWait
+		want.Urge, limit = api.UrgeRoutine, routineWait
 	}
 	fenced := unixhttp.Client{Dial: p.Fenced.Dial, Limit: limit}
 	switch err := fenced.Do(ctx, "POST", "/v1/login", want, &turn); {

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
@@ -123,9 +124,9 @@ func (p *Passwords) foreign(ctx context.Context, s method.Start, run func() meth
 	switch {
 	case ev.Failure != method.ExitedItself:
 	case ev.Exit == 0, ev.Exit == 2 && bytes.Contains(s.Stdin, []byte("\naction=status\n")):
-		end.Verdict = fencing.VerdictAccepted
+		end.Verdict = api.VerdictAccepted
 	case !strings.Contains(strings.ToLower(ev.Detail), "timed out"):
-		end.Verdict = fencing.VerdictRefused
+		end.Verdict = api.VerdictRefused
 	}
 	p.tell(ctx, end)
 	return ev

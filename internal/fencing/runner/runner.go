@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing/method"
@@ -31,13 +30,6 @@ const (
 	// maxDetail bounds the line of an agent's output in the history.
 	maxDetail = 200
 )
-
-// ProofRequest is the body of POST /v1/proofs on fenced's control socket.
-type ProofRequest struct {
-	Proof api.Proof `json:"proof"`
-	// Wait delays the answer until all nodes have the proof.
-	Wait bool `json:"wait"`
-}
 
 // Runner runs agents.
 type Runner struct {

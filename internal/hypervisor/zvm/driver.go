@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"path"
 
-	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/driver"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform"
@@ -30,22 +30,22 @@ func (Driver) Account(ctx context.Context, env platform.Env, agent string, optio
 		PasswordID: passwordID(clients[0]),
 		Addresses:  addresses,
 		Withheld:   fmt.Errorf("%w; %s", ErrWithheld, PasswordAdvice),
-		Try:        func(ctx context.Context) (fencing.Verdict, error) { return tryPassword(ctx, clients) },
+		Try:        func(ctx context.Context) (api.LoginVerdict, error) { return tryPassword(ctx, clients) },
 	}
 }
 
 // tryPassword logs in at the first address that answers.
-func tryPassword(ctx context.Context, clients []*smapi.Client) (fencing.Verdict, error) {
+func tryPassword(ctx context.Context, clients []*smapi.Client) (api.LoginVerdict, error) {
 	for _, c := range clients {
 		err := c.CheckAuthentication(ctx)
 		switch verdictOf(err) {
-		case fencing.VerdictAccepted:
-			return fencing.VerdictAccepted, nil
-		case fencing.VerdictRefused:
-			return fencing.VerdictRefused, fmt.Errorf("user %s: %w", c.User, err)
+		case api.VerdictAccepted:
+			return api.VerdictAccepted, nil
+		case api.VerdictRefused:
+			return api.VerdictRefused, fmt.Errorf("user %s: %w", c.User, err)
 		}
 	}
-	return fencing.VerdictUnknown, nil
+	return api.VerdictUnknown, nil
 }
 
 // passwordID names the user and the password of a client. The ID goes over the network, so it has only 16 bits of
@@ -56,12 +56,12 @@ func passwordID(c *smapi.Client) string {
 }
 
 // verdictOf says what the result of a request means for its password.
-func verdictOf(err error) fencing.Verdict {
+func verdictOf(err error) api.LoginVerdict {
 	switch {
 	case err == nil:
-		return fencing.VerdictAccepted
+		return api.VerdictAccepted
 	case WrongPassword(err):
-		return fencing.VerdictRefused
+		return api.VerdictRefused
 	}
-	return fencing.VerdictUnknown
+	return api.VerdictUnknown
 }

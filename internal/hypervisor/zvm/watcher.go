@@ -165,7 +165,7 @@ func (w *watcher) guardLogin(ctx context.Context, c *smapi.Client, login func() 
 		return login()
 	}
 	var loginErr error
-	allowed, err := w.host.Login(ctx, passwordID(c), func() fencing.Verdict {
+	allowed, err := w.host.Login(ctx, passwordID(c), func() api.LoginVerdict {
 		loginErr = login()
 		return verdictOf(loginErr)
 	})

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -42,7 +42,7 @@ func TestClient_OlderNode(t *testing.T) {
 
 	s, err := c.Status(t.Context())
 	if err != nil || !s.Limited || s.ConfigVersion != 4 || s.Services[0].Node != "n1" ||
-		s.Level != health.Bad || s.Problems[0].Text != "n2 is offline" {
+		s.Level != api.LevelBad || s.Problems[0].Text != "n2 is offline" {
 		t.Errorf("status: %+v, %v", s, err)
 	}
 	if _, err := c.Timeline(t.Context()); !errors.Is(err, ErrUnsupported) {

@@ -116,26 +116,15 @@ func (c *Client) FenceHistory(ctx context.Context) (ops []api.FenceOp, err error
 	return ops, err
 }
 
-// Proof says whether a fence device answered for a node. Method and Device are
-// names in cluster.conf; Detail is the answer, or what went wrong.
-type Proof struct {
-	Time   time.Time `json:"time"`
-	Node   string    `json:"node"`
-	Method string    `json:"method"`
-	Device string    `json:"device"`
-	OK     bool      `json:"ok"`
-	Detail string    `json:"detail"`
-}
-
 // FenceProofs returns what the devices have answered last, with the configuration that runs now.
-func (c *Client) FenceProofs(ctx context.Context) (proofs []Proof, err error) {
+func (c *Client) FenceProofs(ctx context.Context) (proofs []api.DeviceProof, err error) {
 	err = c.askJSON(ctx, &proofs, "fence_proofs")
 	return proofs, err
 }
 
 // CheckFencing runs fence_check on the node. A device that fails is a Proof, not
 // an error.
-func (c *Client) CheckFencing(ctx context.Context) ([]Proof, error) {
+func (c *Client) CheckFencing(ctx context.Context) ([]api.DeviceProof, error) {
 	if err := c.Run(ctx, step("checking fence devices", Module, "fence_check")); err != nil {
 		return nil, err
 	}

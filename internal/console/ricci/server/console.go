@@ -94,7 +94,7 @@ func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error)
 	silent := w.Node.Daemon("rgmanager").Do(ctx, "GET", "/v1/history", nil, &decisions)
 	if silent != nil {
 		// the error is silent
-		saved, _ := w.history("rgmanager", s.conf).Events(ctx, history.Query{Kind: history.Decided})
+		saved, _ := w.history("rgmanager", s.conf).Events(ctx, api.EventQuery{Kind: api.EventDecided})
 		decisions = history.Decisions(saved[max(0, len(saved)-status.MaxEvents):], nil)
 	}
 	past, err := w.history("fenced", s.conf).Fencing(ctx)
@@ -155,7 +155,7 @@ func (w *Worker) fenceProofs(ctx context.Context, _ ricci.Vars) (ricci.Vars, err
 }
 
 // proofs asks fenced for the answers that count.
-func (w *Worker) proofs(ctx context.Context) (proofs []client.Proof, err error) {
+func (w *Worker) proofs(ctx context.Context) (proofs []api.DeviceProof, err error) {
 	var all []api.ProofStatus
 	err = w.Node.Daemon("fenced").Do(ctx, "GET", "/v1/proofs", nil, &all)
 	for _, s := range all {
@@ -165,7 +165,7 @@ func (w *Worker) proofs(ctx context.Context) (proofs []client.Proof, err error) 
 		for _, a := range s.Proof.Answers {
 			if a.Failed() || a.Outcome == api.OutcomeWorks && !s.Old && !s.Own {
 				proofs = append(proofs,
-					client.Proof{Time: s.Proof.Time, Node: s.Name, Method: a.Method, Device: a.Device,
+					api.DeviceProof{Time: s.Proof.Time, Node: s.Name, Method: a.Method, Device: a.Device,
 						OK: !a.Failed(), Detail: a.Detail})
 			}
 		}

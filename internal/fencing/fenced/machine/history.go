@@ -31,7 +31,7 @@ func (m *machine) witnessed(w fencing.Witnessed) {
 func (m *machine) recordOps() {
 	ops := m.Core().History()
 	known := make(map[api.FenceOp]bool, len(ops))
-	var news []history.Event
+	var news []api.Event
 	for _, op := range ops {
 		known[op] = true
 		if !m.past.ops[op] {

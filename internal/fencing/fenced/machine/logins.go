@@ -5,6 +5,7 @@ package machine
 import (
 	"context"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/runner"
@@ -52,7 +53,7 @@ func (m *machine) accepted(agent method.Start) {
 		password = account.PasswordID
 	}
 	if password != "" {
-		m.endTurn(fencing.LoginEnded{Login: fencing.Login{Password: password}, Verdict: fencing.VerdictAccepted})
+		m.endTurn(fencing.LoginEnded{Login: fencing.Login{Password: password}, Verdict: api.VerdictAccepted})
 	}
 }
 

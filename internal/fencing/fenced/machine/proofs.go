@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
@@ -55,7 +56,7 @@ func (m *machine) recallProofs() {
 
 // takeProof serves fence_check and fence_node. For a check it answers when all nodes have
 // the proof, or after saveLimit. After fence_node the ring stands still, so nobody waits.
-func (m *machine) takeProof(ctx context.Context, in *runner.ProofRequest) (any, error) {
+func (m *machine) takeProof(ctx context.Context, in *api.ProofRequest) (any, error) {
 	var refused error
 	if err := m.in(ctx,
 		func() { refused = m.Core().MayTellProof(); m.Step(fencing.Proved{Proof: in.Proof}) }); err != nil {

@@ -61,7 +61,7 @@ func (h watcherHost) ProveAgain() { h.m.d.Loop.Post(func() { h.m.Step(fencing.Pr
 
 func (h watcherHost) AwaitSecrets(ctx context.Context) { h.m.secrets.await(ctx) }
 
-func (h watcherHost) Login(ctx context.Context, passwordID string, login func() fencing.Verdict) (bool, error) {
+func (h watcherHost) Login(ctx context.Context, passwordID string, login func() api.LoginVerdict) (bool, error) {
 	l := fencing.Login{Password: passwordID}
 	turn, err := h.m.awaitTurn(ctx, fencing.WantLogin{Login: l})
 	if err != nil || !turn.OK {

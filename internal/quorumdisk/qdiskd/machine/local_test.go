@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/daemon"
@@ -40,7 +41,7 @@ func (l *localDaemon) votes() string {
 		st.DeviceVotes, ", ", err)
 }
 
-func (l *localDaemon) status() (a statusAnswer) {
+func (l *localDaemon) status() (a api.DiskStatus) {
 	_ = daemon.Client(l.env.Env, name).Do(context.Background(), "GET", "/v1/status", nil, &a)
 	return a
 }

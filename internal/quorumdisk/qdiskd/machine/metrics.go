@@ -7,12 +7,13 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // serveMetrics answers GET /v1/metrics.
 func (s *shell) serveMetrics(w http.ResponseWriter, r *http.Request) {
-	var a statusAnswer
+	var a api.DiskStatus
 	var interval, age time.Duration
 	if s.d.Loop.Do(r.Context(),
 		func() { a, interval, age = s.answer(), s.Setup().Interval, s.Now().Mono-s.published }) == nil {
@@ -23,7 +24,7 @@ func (s *shell) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func metrics(a statusAnswer, interval time.Duration) *unixhttp.Metrics {
+func metrics(a api.DiskStatus, interval time.Duration) *unixhttp.Metrics {
 	p := new(unixhttp.Metrics)
 	p.Family("haobox_qdisk_voting", "Whether the quorum disk gives this node its votes.").Sample(a.Vote)
 	p.Family("haobox_qdisk_master", "Whether this node is the master of the quorum disk.").Sample(a.Master == a.Node)

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
@@ -237,7 +238,7 @@ func TestControlSocket(t *testing.T) {
 	n := startNode(t, &engineStub{}, oneNode(), hardware{}).master()
 	c := daemon.Client(n.env.Env, name)
 	c.Limit = platformtest.Patience
-	var a statusAnswer
+	var a api.DiskStatus
 	if err := c.Do(t.Context(), "GET", "/v1/status", nil, &a); err != nil || a.Master != 1 || !a.Vote {
 		t.Errorf("the status is %+v, %v", a, err)
 	}

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/daemon"
@@ -216,7 +217,7 @@ func (m *member) stop() {
 	}
 }
 
-func (m *member) status() (a statusAnswer) {
+func (m *member) status() (a api.DiskStatus) {
 	_ = daemon.Client(m.env.Env, name).Do(context.Background(), "GET", "/v1/status", nil, &a)
 	return a
 }

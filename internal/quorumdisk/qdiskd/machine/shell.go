@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/quorumdisk"
@@ -404,39 +405,16 @@ func (s *shell) everySecond() {
 	s.d.Loop.After(time.Second, s.everySecond)
 }
 
-// statusAnswer is GET /v1/status.
-type statusAnswer struct {
-	Node       int                        `json:"node"`
-	Master     int                        `json:"master"`
-	State      string                     `json:"state"`
-	Vote       bool                       `json:"vote"`
-	NextInLine bool                       `json:"next_in_line"`
-	Votes      int                        `json:"votes"`
-	Score      int                        `json:"score"`
-	MaxScore   int                        `json:"max_score"`
-	Needed     int                        `json:"needed_score"`
-	Visible    []int                      `json:"visible"`
-	Quorate    []int                      `json:"quorate"`
-	Device     string                     `json:"device"`
-	Label      string                     `json:"label,omitempty"`
-	BadCycles  int                        `json:"bad_cycles"`
-	LastRead   float64                    `json:"last_read_seconds"`
-	LastWrite  float64                    `json:"last_write_seconds"`
-	Watchdog   float64                    `json:"watchdog_seconds"`
-	Heuristics []quorumdisk.HeuristicDump `json:"heuristics"`
-	Pending    []string                   `json:"pending,omitempty"`
-}
-
 func (s *shell) serveStatus(w http.ResponseWriter, r *http.Request) {
-	var a statusAnswer
+	var a api.DiskStatus
 	if s.d.Loop.Do(r.Context(), func() { a = s.answer() }) == nil {
 		unixhttp.Reply(w, a)
 	}
 }
 
-func (s *shell) answer() statusAnswer {
+func (s *shell) answer() api.DiskStatus {
 	p, setup := s.Report(), s.Setup()
-	return statusAnswer{Node: setup.Node, Master: p.Master, State: p.State.String(), Vote: s.Core().Voting(),
+	return api.DiskStatus{Node: setup.Node, Master: p.Master, State: p.State.String(), Vote: s.Core().Voting(),
 		Votes: setup.Votes, Score: p.Score, MaxScore: p.Max,
 		Needed: p.Needed, Visible: p.Visible.IDs(), Quorate: p.Quorate.IDs(), Device: setup.Device, Label: setup.Label,
 		BadCycles: p.Errors,

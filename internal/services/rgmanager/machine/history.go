@@ -36,8 +36,8 @@ func (m *machine) record() {
 }
 
 // events returns decisions in the form of the history.
-func (m *machine) events(all []state.Decision) []history.Event {
-	events := make([]history.Event, len(all))
+func (m *machine) events(all []state.Decision) []api.Event {
+	events := make([]api.Event, len(all))
 	for i, d := range m.decisions(all) {
 		events[i] = history.OfDecision(d, all[i].At)
 	}
@@ -46,15 +46,15 @@ func (m *machine) events(all []state.Decision) []history.Event {
 
 // withPast adds the decisions that only the history has to those of the core. service is ""
 // for all.
-func (m *machine) withPast(ctx context.Context, service string, live []history.Event) ([]api.Decision, error) {
-	kept, err := m.past.Events(ctx, history.Query{Kind: history.Decided, Service: service})
+func (m *machine) withPast(ctx context.Context, service string, live []api.Event) ([]api.Decision, error) {
+	kept, err := m.past.Events(ctx, api.EventQuery{Kind: api.EventDecided, Service: service})
 	return history.Decisions(kept, live), err
 }
 
 // history answers GET /v1/history: the latest decisions about all services, oldest
 // first.
 func (m *machine) history(r *http.Request) (any, error) {
-	var live []history.Event
+	var live []api.Event
 	if err := m.managing(r.Context(), func() error { live = m.events(m.Core().History()); return nil }); err != nil {
 		return nil, err
 	}

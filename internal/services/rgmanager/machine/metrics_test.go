@@ -71,10 +71,10 @@ func page() (string, *metrics) {
 			{Name: "vm:two", State: api.ServiceDisabled, Flags: api.FlagFrozen, OwnerName: "none",
 				Reason: `n2: [vm] no "disk"`},
 		}}, 2)
-	disarmed := health.Problem{Level: health.Bad, Kind: health.KindDisarmed, Since: at(0)}
-	frozen := health.Problem{Level: health.Busy, Kind: health.KindServiceFrozen, Object: "vm:two", Since: at(0)}
-	healthMetrics(p, &health.Page{Level: health.Bad,
-		Problems: []health.Problem{disarmed, disarmed, frozen},
+	disarmed := api.Problem{Level: api.LevelBad, Kind: health.KindDisarmed, Since: at(0)}
+	frozen := api.Problem{Level: api.LevelBusy, Kind: health.KindServiceFrozen, Object: "vm:two", Since: at(0)}
+	healthMetrics(p, &health.Page{Level: api.LevelBad,
+		Problems: []api.Problem{disarmed, disarmed, frozen},
 		Nodes: []health.Node{{Name: "n1", State: "online", CannotLose: "it is the only member"},
 			{Name: "n2", State: "offline"}}})
 	return p.String(), m

@@ -157,10 +157,10 @@ func stories() []story {
 		return story{name: name, begin: 2, end: 5, fault: only(1, func(n *scraped) { n.set("qdiskd", series, value) }),
 			firing: map[int]string{3: "", 4: "QuorumDiskTrouble cluster=b instance=b1", 5: ""}}
 	}
-	problem := func(level health.Level, kind health.Kind) func(*scraped) {
+	problem := func(level api.Level, kind api.ProblemKind) func(*scraped) {
 		return func(n *scraped) {
 			n.health.Level = level
-			n.health.Problems = []health.Problem{{Level: level, Kind: kind, Object: "web", Since: time.Unix(1, 0)}}
+			n.health.Problems = []api.Problem{{Level: level, Kind: kind, Object: "web", Since: time.Unix(1, 0)}}
 		}
 	}
 	const web, start = " cluster=b service=service:web", " cluster=b type=ip action=start"
@@ -171,12 +171,12 @@ func stories() []story {
 				"Members": "2", "Services started": "1", waiting: "none", "Fencing": "armed",
 				"Service lock": "unlocked",
 				states:         "started"}},
-		{name: "a problem needs a person", begin: 2, end: 5, fault: problem(health.Bad, health.KindServicePartial),
+		{name: "a problem needs a person", begin: 2, end: 5, fault: problem(api.LevelBad, health.KindServicePartial),
 			firing: map[int]string{3: "", 4: "NeedsAttention cluster=b kind=service-partial object=web", 5: ""}},
-		{name: "another rule has it", begin: 2, fault: problem(health.Bad, health.KindWaitPlace),
+		{name: "another rule has it", begin: 2, fault: problem(api.LevelBad, health.KindWaitPlace),
 			firing: map[int]string{5: ""},
 			shows:  map[string]string{"Health": "needs attention", "Problems": "", "Nodes that can be lost": "2"}},
-		{name: "somebody wants it", begin: 2, fault: problem(health.Busy, health.KindServiceFrozen),
+		{name: "somebody wants it", begin: 2, fault: problem(api.LevelBusy, health.KindServiceFrozen),
 			firing: map[int]string{5: ""}},
 		{name: "no node can be lost",
 			fault: only(1, func(n *scraped) {

@@ -15,7 +15,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/services/state"
@@ -301,7 +300,7 @@ func (m *machine) reply(ctx context.Context, req state.Request) (api.Answer, err
 // why is the history of a service.
 func (m *machine) why(r *http.Request) (any, error) {
 	var out api.Why
-	var live []history.Event
+	var live []api.Event
 	asked := r.URL.Query().Get("service")
 	err := m.managing(r.Context(), func() error {
 		name := m.Core().FullName(asked)

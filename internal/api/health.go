@@ -1,0 +1,97 @@
+package api
+
+import (
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Level says how urgently something needs attention.
+type Level int
+
+// MarshalText gives "good", "busy" or "bad".
+func (l Level) MarshalText() ([]byte, error) {
+	return []byte([...]string{"good", "busy", "bad"}[l]), nil
+}
+
+// UnmarshalText is the reverse. A level that it does not know is Bad.
+func (l *Level) UnmarshalText(text []byte) error {
+	switch string(text) {
+	case "good":
+		*l = LevelGood
+	case "busy":
+		*l = LevelBusy
+	default:
+		*l = LevelBad
+	}
+	return nil
+}
+
+// Levels of a page, of a problem and of a row.
+const (
+	// LevelGood is as it should be.
+	LevelGood Level = iota
+	// LevelBusy passes by itself, or is as somebody wanted it.
+	LevelBusy
+	// LevelBad wants a person.
+	LevelBad
+)
+
+// ProblemKind is the class of a problem, in small letters with hyphens: "node-offline". Programs
+// select by it, so a kind keeps its name.
+type ProblemKind string
+
+// Problem is something that is not as it should be. Kind and Object identify it.
+type Problem struct {
+	Level Level       `json:"level"`
+	Kind  ProblemKind `json:"kind,omitempty"`
+	// Object is the node, service or device that has the problem. It is empty for the whole cluster.
+	Object string `json:"object,omitempty"`
+	// Since is when the problem began. It is zero if nobody knows.
+	Since time.Time `json:"since,omitzero"`
+	// Text says what is wrong, in one line.
+	Text string `json:"text"`
+	// Remedy says what ends the problem, with the command in quotes. It is empty if the problem passes by itself.
+	Remedy string `json:"remedy,omitempty"`
+}
+
+// Line is the problem with its remedy.
+func (x Problem) Line() string { return strings.TrimSuffix(x.Text+"; "+x.Remedy, "; ") }
+
+// NodeReport is what a node says about itself. Nodes of different releases exchange it as JSON,
+// so a field keeps its name and its meaning.
+type NodeReport struct {
+	ID   cluster.NodeID `json:"id"`
+	Node string         `json:"node"`
+	// Version and Sum identify the configuration that the node runs with. Sum is "" if it is unknown.
+	Version int    `json:"version"`
+	Sum     string `json:"sum"`
+	// Config says how long the node has had that configuration.
+	Config Age `json:"config"`
+	// Problems are those that the node can judge alone.
+	Problems []Problem  `json:"problems,omitempty"`
+	Links    []DeadLink `json:"links,omitempty"`
+}
+
+// Age says how long a node has seen something.
+type Age struct {
+	Since time.Time `json:"since,omitzero"`
+	// Lasting is true when it has outlasted the steps of an orderly start or change.
+	Lasting bool `json:"lasting,omitempty"`
+}
+
+// Level is that of a fault of this age.
+func (a Age) Level() Level {
+	if a.Lasting {
+		return LevelBad
+	}
+	return LevelBusy
+}
+
+// DeadLink is a link of corosync on which a node has no contact with a peer that it reaches on another one.
+type DeadLink struct {
+	Link int    `json:"link"`
+	Peer string `json:"peer"`
+	Age
+}
