@@ -9,62 +9,62 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// change is this node's progress through the newest change of the domain.
-type change struct {
-	id      uint64
-	wait    api.DomainPhase
+// changeProgress is this node's progress through the newest change of the domain.
+type changeProgress struct {
+	seq     uint64
+	phase   api.DomainPhase
 	master  cluster.NodeID
 	blocked bool // fencing waits for quorum
 }
 
 // advanceChange takes this node through the states of the newest change.
 func (c *Core) advanceChange() {
-	if c.consistent() {
-		c.engine.ring = max(c.engine.ring, c.engine.members.Ring.Seq)
-		if c.engine.quorate() && len(c.st.victims) == 0 {
-			c.engine.gained = false // who fails from now on did not wait for quorum
+	if c.ringsAgree() {
+		c.engine.processedRing = max(c.engine.processedRing, c.engine.members.Ring.Seq)
+		if c.engine.quorate() && len(c.state.victims) == 0 {
+			c.engine.justGainedQuorum = false // who fails from now on did not wait for quorum
 		}
 	}
-	mine := c.mine()
+	mine := c.localMember()
 	if mine == nil {
-		c.change.wait, c.change.id, c.change.blocked = api.PhaseIdle, 0, false
+		c.change.phase, c.change.seq, c.change.blocked = api.PhaseIdle, 0, false
 		c.dropJobs()
 		return
 	}
-	if c.change.id != c.st.change {
-		c.change.id, c.change.wait, c.said.notQuorate, c.change.blocked = c.st.change, api.PhaseQuorum, false, false
+	if c.change.seq != c.state.changeSeq {
+		c.change.seq, c.change.phase, c.logged.notQuorate, c.change.blocked = c.state.changeSeq, api.PhaseQuorum, false, false
 	}
-	if c.change.wait == api.PhaseMessages && c.sent.start != c.change.id {
-		c.change.wait = api.PhaseQuorum // what was sent is lost
+	if c.change.phase == api.PhaseMessages && c.sent.start != c.change.seq {
+		c.change.phase = api.PhaseQuorum // what was sent is lost
 	}
-	if c.change.wait == api.PhaseQuorum && !c.awaitQuorum(mine) {
+	if c.change.phase == api.PhaseQuorum && !c.awaitQuorum(mine) {
 		return
 	}
-	if c.change.wait == api.PhaseMessages && !c.awaitMessages() {
+	if c.change.phase == api.PhaseMessages && !c.awaitMessages() {
 		return
 	}
 	if c.change.master != c.self.Node {
 		c.dropJobs()
-		if c.change.wait == api.PhaseFencing && len(c.st.victims) > 0 {
-			c.log(slog.LevelInfo, "fencing deferred to %s", c.name(c.change.master))
+		if c.change.phase == api.PhaseFencing && len(c.state.victims) > 0 {
+			c.log(slog.LevelInfo, "fencing deferred to %s", c.nodeName(c.change.master))
 		}
-		c.change.wait = api.PhaseIdle
+		c.change.phase = api.PhaseIdle
 		return
 	}
-	if c.change.wait == api.PhaseFencing {
-		c.fence()
+	if c.change.phase == api.PhaseFencing {
+		c.fenceVictims()
 	}
 }
 
 // awaitQuorum tells the others that this node is ready for the change, once it has
 // quorum. It reports whether the wait is over.
 func (c *Core) awaitQuorum(mine *member) bool {
-	if !c.consistent() {
+	if !c.ringsAgree() {
 		return false
 	}
 	if !c.engine.quorate() {
-		if !c.said.notQuorate && c.engine.quorum.Ring == c.engine.members.Ring {
-			c.said.notQuorate = true
+		if !c.logged.notQuorate && c.engine.quorum.Ring == c.engine.members.Ring {
+			c.logged.notQuorate = true
 			c.log(slog.LevelDebug, "check_quorum not quorate")
 		}
 		return false
@@ -74,45 +74,45 @@ func (c *Core) awaitQuorum(mine *member) bool {
 	c.log(slog.LevelDebug, "check_ringid done cluster %d cpg %d:%d",
 		c.engine.members.Ring.Seq, v.Ring.Node, v.Ring.Seq)
 	c.log(slog.LevelDebug, "check_quorum done")
-	if c.sent.start != c.change.id {
-		c.sent.start = c.change.id
+	if c.sent.start != c.change.seq {
+		c.sent.start = c.change.seq
 		failed := 0
-		for _, x := range c.st.victims {
-			failed += bit(x.id == c.change.id)
+		for _, x := range c.state.victims {
+			failed += bit(x.failureID == c.change.seq)
 		}
-		c.said.counts = fmt.Sprintf("started %d m %d j %d r %d f %d",
-			mine.started, len(c.st.domain), bit(c.st.joining), failed, failed)
+		c.logged.counts = fmt.Sprintf("started %d m %d j %d r %d f %d",
+			mine.startedSeq, len(c.state.members), bit(c.state.joinPending), failed, failed)
 		c.log(slog.LevelDebug, "send_start %d:%d flags %d %s",
-			c.self.Node, c.change.id, bit(!mine.complete)|bit(mine.complete)<<1, c.said.counts)
-		c.send(command{kind: kindStart, change: c.change.id})
+			c.self.Node, c.change.seq, bit(!mine.complete)|bit(mine.complete)<<1, c.logged.counts)
+		c.send(command{kind: kindStart, changeSeq: c.change.seq})
 	}
-	c.change.wait = api.PhaseMessages
+	c.change.phase = api.PhaseMessages
 	return true
 }
 
 // awaitMessages picks the master once all members are ready for the change. It reports
 // whether the wait is over.
 func (c *Core) awaitMessages() bool {
-	if slices.ContainsFunc(c.st.domain, func(m member) bool { return m.started != c.change.id }) {
+	if slices.ContainsFunc(c.state.members, func(m member) bool { return m.startedSeq != c.change.seq }) {
 		return false
 	}
-	c.log(slog.LevelDebug, "wait_messages cg %d got all %d", c.change.id, len(c.st.domain))
-	master, complete := c.st.master()
+	c.log(slog.LevelDebug, "wait_messages cg %d got all %d", c.change.seq, len(c.state.members))
+	master, complete := c.state.master()
 	word := "low"
 	if complete {
 		word = "complete"
 	}
 	c.log(slog.LevelDebug, "set_master from %d to %s node %d", c.change.master, word, master)
-	c.change.master, c.change.wait = master, api.PhaseFencing
+	c.change.master, c.change.phase = master, api.PhaseFencing
 	return true
 }
 
-// complete ends the change, once. Sent right behind the word about the last
+// sendComplete ends the change, once. Sent right behind the word about the last
 // victim it arrives behind it, and no victim comes without a new change.
-func (c *Core) complete() {
-	if c.sent.complete != c.change.id {
-		c.sent.complete = c.change.id
-		c.log(slog.LevelDebug, "send_complete %d:%d flags 2 %s", c.self.Node, c.change.id, c.said.counts)
-		c.send(command{kind: kindComplete, change: c.change.id})
+func (c *Core) sendComplete() {
+	if c.sent.complete != c.change.seq {
+		c.sent.complete = c.change.seq
+		c.log(slog.LevelDebug, "send_complete %d:%d flags 2 %s", c.self.Node, c.change.seq, c.logged.counts)
+		c.send(command{kind: kindComplete, changeSeq: c.change.seq})
 	}
 }

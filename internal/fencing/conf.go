@@ -22,13 +22,13 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 		// What a qdiskd says of the disk's votes lasts for a cycle or
 		// quorum_dev_poll; but a pause may come at the end of that, when the
 		// daemon has been dead or its disk silent for long.
-		out.Unheard = min(c.Quorumd.Interval, c.Totem.Token)
+		out.PauseLimit = min(c.Quorumd.Interval, c.Totem.Token)
 	}
 	out.Race, _ = ParseRace(fd.Race)
 	for _, n := range c.Nodes {
 		out.Nodes = append(out.Nodes,
-			Node{ID: cluster.NodeID(n.ID), Name: n.Name, Delay: n.FenceDelay, Methods: len(n.Methods) > 0,
-				Votes: n.Votes, Sum: SumOf(c, &n)})
+			Node{ID: cluster.NodeID(n.ID), Name: n.Name, Delay: n.FenceDelay, HasMethods: len(n.Methods) > 0,
+				Votes: n.Votes, Fingerprint: Fingerprint(c, &n)})
 		if n.ID == int(self) {
 			out.Unfence = len(n.Unfence) > 0
 		}
@@ -53,8 +53,8 @@ func (c Config) withDefaults() Config {
 	if c.OffTime <= 0 {
 		c.OffTime = defaultOffTime
 	}
-	if c.Unheard <= 0 || c.Unheard > c.Token {
-		c.Unheard = c.Token
+	if c.PauseLimit <= 0 || c.PauseLimit > c.Token {
+		c.PauseLimit = c.Token
 	}
 	c.Nodes = slices.Clone(c.Nodes)
 	slices.SortFunc(c.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })

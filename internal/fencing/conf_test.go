@@ -21,16 +21,16 @@ func TestConfigOf(t *testing.T) {
 	}
 	want := Config{
 		Nodes: []Node{{ID: 1, Name: "A", Votes: 1},
-			{ID: 2, Name: "B", Delay: 4 * time.Second, Methods: true, Votes: 1}},
+			{ID: 2, Name: "B", Delay: 4 * time.Second, HasMethods: true, Votes: 1}},
 		TwoNode: true, PostJoinDelay: 20 * time.Second, PostFailDelay: 2 * time.Second, CleanStart: true,
 		SkipUndefined: true,
 		OverrideTime:  5 * time.Second, RetryMax: 90 * time.Second, CheckDelay: 5 * time.Second, Race: RaceServices,
 		RaceDelay: 9 * time.Second,
-		Token:     3 * time.Second, OffTime: 5 * time.Second, Unheard: 3 * time.Second, Unfence: true,
+		Token:     3 * time.Second, OffTime: 5 * time.Second, PauseLimit: 3 * time.Second, Unfence: true,
 		Events: true, Prove: true,
 	}
 	conf := config.Decode(doc)
-	want.Nodes[0].Sum, want.Nodes[1].Sum = SumOf(conf, conf.Node("A")), SumOf(conf, conf.Node("B"))
+	want.Nodes[0].Fingerprint, want.Nodes[1].Fingerprint = Fingerprint(conf, conf.Node("A")), Fingerprint(conf, conf.Node("B"))
 	if diff := cmp.Diff(want, ConfigOf(conf, 2)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
@@ -52,7 +52,7 @@ func TestConfigOf_QuorumDisk(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := ConfigOf(config.Decode(doc), 1).Unheard; got != want {
+		if got := ConfigOf(config.Decode(doc), 1).PauseLimit; got != want {
 			t.Errorf("%s: %v, want %v", disk, got, want)
 		}
 	}
@@ -67,10 +67,10 @@ func TestConfig_Defaults(t *testing.T) {
 		{Config{},
 			Config{
 				OverrideTime: 3 * s, RetryMax: 30 * s, CheckDelay: 5 * s, Token: 10 * s, OffTime: 5 * s,
-				Unheard: 10 * s,
+				PauseLimit: 10 * s,
 			}},
-		{Config{OverrideTime: 9 * s, RetryMax: s, CheckDelay: s, Token: s, OffTime: s, Unheard: 2 * s},
-			Config{OverrideTime: 9 * s, RetryMax: 9 * s, CheckDelay: s, Token: s, OffTime: s, Unheard: s}},
+		{Config{OverrideTime: 9 * s, RetryMax: s, CheckDelay: s, Token: s, OffTime: s, PauseLimit: 2 * s},
+			Config{OverrideTime: 9 * s, RetryMax: 9 * s, CheckDelay: s, Token: s, OffTime: s, PauseLimit: s}},
 	} {
 		if diff := cmp.Diff(tc.want, tc.given.withDefaults()); diff != "" {
 			t.Errorf("(-want +got)\n%s", diff)

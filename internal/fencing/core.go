@@ -24,13 +24,13 @@ const (
 	processGrace = 5 * time.Second
 	// loggedRetries are the attempts logged in full.
 	loggedRetries = 4
-	// stillEvery is how often a victim that cannot be fenced is in the log: 600
+	// retryLogEvery is how often a victim that cannot be fenced is in the log: 600
 	// retries of the original's 3 s.
-	stillEvery = 30 * time.Minute
-	// lateOff is how long after an attempt that ran out of time the node may still be
+	retryLogEvery = 30 * time.Minute
+	// lateOffLimit is how long after an attempt that ran out of time the node may still be
 	// switched off. Our choice: a guest of z/VM was seen to need 40 s for a logoff, and
 	// the agent waits for 20.
-	lateOff = time.Minute
+	lateOffLimit = time.Minute
 	// externalLimit is how long the word of fence_node waits for its node to be
 	// called failed. Our choice: longer than any token, and short, because nothing
 	// but the ring tells lives of a node apart.
@@ -46,38 +46,38 @@ const (
 // starts nothing and waits for nothing. It is not safe for concurrent use. Each
 // part has a file that holds its steps.
 type Core struct {
-	cfg      Config
-	self     cluster.Member
-	replica  *cluster.Replica
-	st       *state
-	now      time.Time
-	next     time.Time // see Next
-	out      []Action  // of this step
-	sent     sent
-	revision uint64
-	over     bool // the daemon has ended
+	cfg        Config
+	self       cluster.Member
+	replica    *cluster.Replica
+	state      *state
+	now        time.Time
+	nextTickAt time.Time // see Next
+	actions    []Action  // of this step
+	sent       inFlight
+	revision   uint64
+	exited     bool // the daemon has ended
 
-	engine   engineView  // membership.go
-	sync     replication // replica.go
-	join     joining     // join.go
-	race     raceInput   // race.go
-	change   change      // change.go
-	work     work        // fence.go
-	early    early       // early.go
-	external []external  // manual.go
-	decision Decision    // disarm.go: the one on this node's disk
-	logins   logins      // login.go
-	proving  proving     // prove.go
-	said     logged      // log.go
+	engine         engineView      // membership.go
+	sync           replication     // replica.go
+	join           joinState       // join.go
+	race           raceInput       // race.go
+	change         changeProgress  // change.go
+	work           masterWork      // fence.go
+	early          earlyState      // early.go
+	externalFences []externalFence // manual.go
+	savedDecision  DisarmDecision  // disarm.go: the one on this node's disk
+	logins         loginState      // login.go
+	proving        proofState      // prove.go
+	logged         logState        // log.go
 }
 
 // New returns the core of the daemon that is the member self of Group.
 func New(cfg Config, self cluster.Member) *Core {
 	c := &Core{
-		cfg: cfg.withDefaults(), self: self, st: &state{}, engine: engineView{since: map[cluster.NodeID]uint64{}},
+		cfg: cfg.withDefaults(), self: self, state: &state{}, engine: engineView{joinedRing: map[cluster.NodeID]uint64{}},
 	}
-	c.proving.tries = map[cluster.NodeID]try{}
-	c.replica = cluster.NewReplica((*machine)(c), self)
+	c.proving.attempts = map[cluster.NodeID]proofAttempt{}
+	c.replica = cluster.NewReplica((*stateMachine)(c), self)
 	return c
 }
 
@@ -85,85 +85,85 @@ func New(cfg Config, self cluster.Member) *Core {
 // backwards.
 func (c *Core) Step(now time.Time, ev Event) []Action {
 	c.detectPause(now)
-	c.now, c.next = now, time.Time{}
-	before := c.shown()
-	if !c.over {
-		c.take(ev)
+	c.now, c.nextTickAt = now, time.Time{}
+	before := c.visibleStatus()
+	if !c.exited {
+		c.handleEvent(ev)
 		c.decide()
-		c.actEarly()
+		c.advanceEarly()
 		c.advanceLogins()
 	}
-	if c.shown() != before {
+	if c.visibleStatus() != before {
 		c.revision++
 	}
 	if len(c.work.jobs) > 0 {
-		c.wake(c.now.Add(c.cfg.Unheard / 4)) // to notice a pause
+		c.wakeAt(c.now.Add(c.cfg.PauseLimit / 4)) // to notice a pause
 	}
-	out := c.out
-	c.out = nil
+	out := c.actions
+	c.actions = nil
 	return out
 }
 
-// shown is what Info and Nodes show beside the state.
-type shown struct {
+// visibleStatus is what Info and Nodes show beside the state.
+type visibleStatus struct {
 	ready, blocked bool
 	wait           api.DomainPhase
 	master         cluster.NodeID
 	ring           uint64
 }
 
-func (c *Core) shown() shown {
-	return shown{c.ready(), c.change.blocked, c.change.wait, c.change.master, c.engine.ring}
+func (c *Core) visibleStatus() visibleStatus {
+	return visibleStatus{c.ready(), c.change.blocked, c.change.phase, c.change.master, c.engine.processedRing}
 }
 
 // Next is when Step is to be called with a Tick at the latest; zero for never.
-func (c *Core) Next() time.Time { return c.next }
+func (c *Core) Next() time.Time { return c.nextTickAt }
 
-func (c *Core) take(ev Event) {
+func (c *Core) handleEvent(ev Event) {
 	switch ev := ev.(type) {
 	case Cluster:
 		c.engineEvent(ev.Event)
 	case Join:
-		c.join.wanted, c.join.leave = true, false
+		c.join.joinWanted, c.join.leaveWanted = true, false
 	case Leave:
-		c.join.wanted, c.join.leave, c.join.busy = false, true, ev.Busy
-	case Before:
-		c.join.before = ev.Nodes
-	case Ended:
-		c.ended(ev)
-		c.endedEarly(ev)
-		c.switchedOn(ev)
+		c.join.joinWanted, c.join.leaveWanted, c.join.busy = false, true, ev.Busy
+	case PreviousDomain:
+		c.join.previousDomain = ev.Nodes
+	case FenceEnded:
+		c.attemptEnded(ev)
+		c.earlyRunEnded(ev)
+		c.switchOnEnded(ev)
 	case Vote:
 		c.vote(ev)
 	case Unfenced:
-		c.unfenced(ev.Result)
+		c.unfenceEnded(ev.Result)
 	case Ack:
-		c.ack(ev.Name)
-	case External:
-		c.external = append(c.external, external{ev.Node, ev.Ring, c.now.Add(externalLimit)})
+		c.acknowledge(ev.Name)
+	case ExternalFence:
+		c.externalFences = append(c.externalFences, externalFence{ev.Node, ev.Ring, c.now.Add(externalLimit)})
 	case Weight:
 		c.race.weight = ev.Weight
 	case QuorumDisk:
-		c.race.disk = ev.Master
+		c.race.diskMaster = ev.Master
 	case Disarm:
-		if c.MayDisarm() == nil {
-			c.send(command{kind: kindDisarm, until: ev.Until, by: ev.By})
+		if c.CheckDisarm() == nil {
+			c.send(command{kind: kindDisarm, disarmUntil: ev.Until, disarmedBy: ev.By})
 		}
-	case Decision:
-		c.decision = ev
+	case DisarmDecision:
+		c.savedDecision = ev
 	case WantLogin:
 		c.logins.waiting = append(c.logins.waiting, ev)
 	case LoginEnded:
 		c.loginEnded(ev)
-	case Proving:
+	case ProofStarted:
 		c.beginProof(ev.Node)
 	case ProveAgain:
-		clear(c.proving.tries)
+		clear(c.proving.attempts)
 	case Proved:
-		c.tellProof(ev.Proof)
+		c.sendProof(ev.Proof)
 	case Proofs:
-		c.proving.saved, c.sent.oldProofs = slices.Clone(ev), false
-	case Check:
+		c.proving.saved, c.sent.savedProofs = slices.Clone(ev), false
+	case CheckRunning:
 		c.work.checkPID = ev.PID
 	case Reconfigured:
 		c.revision++
@@ -171,13 +171,13 @@ func (c *Core) take(ev Event) {
 	}
 }
 
-// end stops everything.
-func (c *Core) end(err error) {
+// exit stops everything.
+func (c *Core) exit(err error) {
 	c.dropJobs()
 	c.setOverride(false)
-	c.over, c.sync.usable = true, false
+	c.exited, c.sync.usable = true, false
 	c.revision++
-	c.out = append(c.out, Exit{err})
+	c.actions = append(c.actions, Exit{err})
 }
 
 func (c *Core) decide() {
@@ -186,7 +186,7 @@ func (c *Core) decide() {
 		if c.sync.stale {
 			c.dropJobs()
 			c.setOverride(false)
-			if c.sync.usable && !c.over && !c.sent.stale && c.st.victim(c.self.Node) == nil {
+			if c.sync.usable && !c.exited && !c.sent.stale && c.state.victim(c.self.Node) == nil {
 				c.sent.stale = true
 				c.send(command{kind: kindStale})
 			}
@@ -195,38 +195,38 @@ func (c *Core) decide() {
 	}
 	c.shareDecision()
 	c.advanceJoin()
-	c.tellExternal()
+	c.sendExternalFences()
 	c.advanceChange()
 	c.shareProofs()
-	c.compare()
+	c.compareStates()
 	c.setOverride(
-		slices.ContainsFunc(c.work.jobs, func(j *job) bool { return j.attempt > 0 && !j.running && j.done == nil }))
+		slices.ContainsFunc(c.work.jobs, func(j *job) bool { return j.attempt > 0 && !j.running && j.success == nil }))
 }
 
 // ready says that this node knows the state of the domain and may act on it.
-func (c *Core) ready() bool { return c.sync.usable && !c.sync.stale && !c.over }
+func (c *Core) ready() bool { return c.sync.usable && !c.sync.stale && !c.exited }
 
-func (c *Core) mine() *member {
-	if m := c.st.member(c.self.Node); m != nil && m.instance == c.self.Instance {
+func (c *Core) localMember() *member {
+	if m := c.state.member(c.self.Node); m != nil && m.instance == c.self.Instance {
 		return m
 	}
 	return nil
 }
 
-// wake asks for a Tick.
-func (c *Core) wake(at time.Time) {
-	if c.next.IsZero() || at.Before(c.next) {
-		c.next = at
+// wakeAt asks for a Tick.
+func (c *Core) wakeAt(at time.Time) {
+	if c.nextTickAt.IsZero() || at.Before(c.nextTickAt) {
+		c.nextTickAt = at
 	}
 }
 
-func (c *Core) name(id cluster.NodeID) string {
+func (c *Core) nodeName(id cluster.NodeID) string {
 	for _, n := range c.cfg.Nodes {
 		if n.ID == id {
 			return n.Name
 		}
 	}
-	if v := c.st.victim(id); v != nil && v.name != "" {
+	if v := c.state.victim(id); v != nil && v.name != "" {
 		return v.name
 	}
 	return fmt.Sprintf("node%d", id)

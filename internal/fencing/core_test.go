@@ -83,7 +83,7 @@ func ring(seq uint64) cluster.RingID { return cluster.RingID{Node: 1, Seq: seq} 
 func manual() fencing.Config {
 	return fencing.Config{
 		TwoNode: true, PostJoinDelay: 6 * time.Second,
-		Nodes: []fencing.Node{{ID: 1, Name: "CNODE2", Methods: true}, {ID: 2, Name: "CNODE1", Methods: true}},
+		Nodes: []fencing.Node{{ID: 1, Name: "CNODE2", HasMethods: true}, {ID: 2, Name: "CNODE1", HasMethods: true}},
 	}
 }
 
@@ -163,7 +163,7 @@ func TestCore_LogOfAFailure(t *testing.T) {
 		t.Fatalf("%+v", s.acts)
 	}
 	s.now = s.now.Add(time.Second)
-	s.feed(fencing.Ended{Run: f[0].Run, Result: ok(s.now)})
+	s.feed(fencing.FenceEnded{Run: f[0].Run, Result: ok(s.now)})
 	// The number of the change differs from run to run of the original; what is
 	// behind it in send_start is for developers.
 	want := []string{
@@ -245,7 +245,7 @@ func TestCore_RingAndQuorum(t *testing.T) {
 func (s *solo) fail() {
 	f := s.fences()
 	at := s.now
-	s.feed(fencing.Ended{
+	s.feed(fencing.FenceEnded{
 		Run: f[len(f)-1].Run,
 		Result: fencing.Result{
 			Entries: []fencing.Entry{
@@ -311,7 +311,7 @@ func TestCore_Retries(t *testing.T) {
 	}
 	// A result that differs is logged in full again.
 	f := s.fences()
-	s.feed(fencing.Ended{
+	s.feed(fencing.FenceEnded{
 		Run: f[len(f)-1].Run, Result: fencing.Result{Entries: []fencing.Entry{{Code: api.CodeNoMethod}}},
 	})
 	if n := count("fence CNODE1 dev 0.0 agent none result: error no method"); n != 1 {
@@ -343,7 +343,7 @@ func TestCore_Paused(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			cfg := manual()
-			cfg.PostFailDelay, cfg.Unheard = 20*time.Second, tc.unheard
+			cfg.PostFailDelay, cfg.PauseLimit = 20*time.Second, tc.unheard
 			s := newSolo(t, cfg)
 			together(s, cfg)
 			s.now = s.now.Add(time.Minute)
@@ -436,7 +436,7 @@ func TestCore_OffIsOfTheLifeBefore(t *testing.T) {
 	s.now = s.now.Add(time.Minute)
 	mb, q, v := splitOff()
 	s.engine(mb, v, q)
-	s.feed(fencing.Ended{Run: s.fences()[0].Run, Result: ok(s.now)})
+	s.feed(fencing.FenceEnded{Run: s.fences()[0].Run, Result: ok(s.now)})
 	is := func(what string, state api.FenceState, ring uint64) {
 		t.Helper()
 		if n := s.core.Nodes()[1]; n.State != state || n.Ring != ring {
@@ -480,7 +480,7 @@ func TestCore_Lost(t *testing.T) {
 		t.Errorf("%+v", s.acts)
 	}
 	s.acts = nil
-	s.feed(fencing.Ended{Run: run, Result: ok(s.now)}, fencing.Tick{}, fencing.Join{})
+	s.feed(fencing.FenceEnded{Run: run, Result: ok(s.now)}, fencing.Tick{}, fencing.Join{})
 	if len(s.acts) > 0 || s.core.Nodes()[1].State != api.NodeUnknown {
 		t.Errorf("after the end: %+v, %+v", s.acts, s.core.Nodes())
 	}
@@ -564,7 +564,7 @@ func TestCore_Check(t *testing.T) {
 	s := newSolo(t, manual())
 	together(s, manual())
 	s.now = s.now.Add(time.Minute)
-	s.feed(fencing.Check{PID: 77})
+	s.feed(fencing.CheckRunning{PID: 77})
 	mb, q, v := splitOff()
 	s.engine(mb, v, q)
 	s.tick(4 * time.Second)
@@ -582,12 +582,12 @@ func TestCore_Feeds(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		race fencing.Race
-		want fencing.Feeds
+		want fencing.Inputs
 	}{
-		{fencing.RaceNone, fencing.Feeds{}},
-		{fencing.RaceLowest, fencing.Feeds{}},
-		{fencing.RaceServices, fencing.Feeds{Weight: true}},
-		{fencing.RaceQdisk, fencing.Feeds{QuorumDisk: true}},
+		{fencing.RaceNone, fencing.Inputs{}},
+		{fencing.RaceLowest, fencing.Inputs{}},
+		{fencing.RaceServices, fencing.Inputs{Weight: true}},
+		{fencing.RaceQdisk, fencing.Inputs{QuorumDisk: true}},
 	} {
 		t.Run(tc.race.String(), func(t *testing.T) {
 			t.Parallel()
@@ -596,13 +596,13 @@ func TestCore_Feeds(t *testing.T) {
 			cfg := manual()
 			cfg.Race = tc.race
 			s.feed(fencing.Reconfigured{Config: cfg})
-			if got := s.core.Feeds(); got != tc.want {
+			if got := s.core.Inputs(); got != tc.want {
 				t.Errorf("at rest: %+v, want %+v", got, tc.want)
 			}
 			mb, q, v := splitOff()
 			s.engine(mb, v, q)
 			tc.want.Check = true
-			if got := s.core.Feeds(); got != tc.want {
+			if got := s.core.Inputs(); got != tc.want {
 				t.Errorf("with a victim: %+v, want %+v", got, tc.want)
 			}
 		})
@@ -707,8 +707,8 @@ func TestCore_CompleteBehindTheLast(t *testing.T) {
 	t.Parallel()
 	s := newSolo(t,
 		fencing.Config{
-			Nodes: []fencing.Node{{ID: 1, Name: "CNODE1", Methods: true}, {ID: 2, Name: "CNODE2", Methods: true},
-				{ID: 3, Name: "CNODE3", Methods: true}},
+			Nodes: []fencing.Node{{ID: 1, Name: "CNODE1", HasMethods: true}, {ID: 2, Name: "CNODE2", HasMethods: true},
+				{ID: 3, Name: "CNODE3", HasMethods: true}},
 		})
 	s.feed(fencing.Join{})
 	s.engine(cluster.Membership{Ring: ring(4), Members: []cluster.NodeID{1}},
@@ -723,7 +723,7 @@ func TestCore_CompleteBehindTheLast(t *testing.T) {
 	}
 	for i, run := range f {
 		s.now = s.now.Add(time.Second)
-		s.feed(fencing.Ended{Run: run.Run, Result: ok(s.now)})
+		s.feed(fencing.FenceEnded{Run: run.Run, Result: ok(s.now)})
 		text := strings.Join(s.log, "\n")
 		if n := strings.Count(text, "send_complete"); n != i {
 			t.Errorf("%d changes ended after %d of 2 victims:\n%s", n, i+1, text)

@@ -7,15 +7,15 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// delay is what goes before the fencing of the victims of a change.
-type delay struct {
-	cycle   uint64
-	kind    string
-	length  time.Duration
-	start   time.Time
-	count   int
-	quorate int
-	check   time.Time // fence_check is waited for until then
+// fenceDelay is what goes before the fencing of the victims of a change.
+type fenceDelay struct {
+	changeSeq  uint64
+	setting    string
+	length     time.Duration
+	startedAt  time.Time
+	victims    int
+	quorate    int
+	checkUntil time.Time // fence_check is waited for until then
 }
 
 // awaitDelay releases the waiting jobs after post_fail_delay or post_join_delay.
@@ -28,25 +28,25 @@ func (c *Core) awaitDelay() {
 	if held == 0 {
 		return
 	}
-	if d.cycle != c.change.id {
+	if d.changeSeq != c.change.seq {
 		if !c.awaitCheck() {
 			return
 		}
 		c.beginDelay(held)
 	}
-	if held < d.count {
+	if held < d.victims {
 		// Some came back: the others may be on their way too.
-		d.count, d.start = held, c.now
+		d.victims, d.startedAt = held, c.now
 		if d.length != Forever && (c.cfg.PostJoinDelay == Forever || c.cfg.PostJoinDelay > d.length) {
-			d.kind, d.length = "post_join_delay (modified)", c.cfg.PostJoinDelay
+			d.setting, d.length = "post_join_delay (modified)", c.cfg.PostJoinDelay
 		}
 	}
 	if d.length == Forever {
 		return
 	}
-	end := d.start.Add(d.length)
+	end := d.startedAt.Add(d.length)
 	if c.now.Before(end) {
-		c.wake(end)
+		c.wakeAt(end)
 		return
 	}
 	if d.length > 0 {
@@ -55,9 +55,9 @@ func (c *Core) awaitDelay() {
 	for _, j := range c.work.jobs {
 		if !j.released {
 			j.released = true
-			j.base, j.grace = c.base(j, end)
+			j.releasedAt, j.graceUntil = c.releaseTimes(j, end)
 			c.log(slog.LevelDebug, "%s not a cluster member after %d sec %s",
-				c.name(j.node), seconds(d.length), d.kind)
+				c.nodeName(j.node), seconds(d.length), d.setting)
 		}
 	}
 }
@@ -69,16 +69,16 @@ func (c *Core) awaitCheck() bool {
 		return true
 	}
 	d := &c.work.delay
-	if d.check.IsZero() {
-		d.check = c.now.Add(c.cfg.CheckDelay)
+	if d.checkUntil.IsZero() {
+		d.checkUntil = c.now.Add(c.cfg.CheckDelay)
 		c.log(slog.LevelDebug, "delay fencing for fence_check_pid %d", c.work.checkPID)
 	}
-	if c.now.Before(d.check) {
-		c.wake(d.check)
+	if c.now.Before(d.checkUntil) {
+		c.wakeAt(d.checkUntil)
 		return false
 	}
 	c.log(slog.LevelDebug, "kill fence_check_pid %d delay %d", c.work.checkPID, seconds(c.cfg.CheckDelay))
-	c.out = append(c.out, StopCheck{c.work.checkPID})
+	c.actions = append(c.actions, StopCheck{c.work.checkPID})
 	c.work.checkPID = 0
 	return true
 }
@@ -86,26 +86,26 @@ func (c *Core) awaitCheck() bool {
 // beginDelay begins the delay for a number of victims.
 func (c *Core) beginDelay(held int) {
 	d := &c.work.delay
-	*d = delay{
-		cycle: c.change.id, kind: "post_fail_delay", length: c.cfg.PostFailDelay, start: c.now, count: held,
-		quorate: bit(c.engine.gained),
+	*d = fenceDelay{
+		changeSeq: c.change.seq, setting: "post_fail_delay", length: c.cfg.PostFailDelay, startedAt: c.now, victims: held,
+		quorate: bit(c.engine.justGainedQuorum),
 	}
-	if c.st.joining || c.engine.gained {
-		d.kind, d.length = "post_join_delay", c.cfg.PostJoinDelay
+	if c.state.joinPending || c.engine.justGainedQuorum {
+		d.setting, d.length = "post_join_delay", c.cfg.PostJoinDelay
 	}
-	c.log(slog.LevelDebug, "delay %s %d quorate_from_last_update %d", d.kind, seconds(d.length), d.quorate)
+	c.log(slog.LevelDebug, "delay %s %d quorate_from_last_update %d", d.setting, seconds(d.length), d.quorate)
 }
 
-// base is when a victim may be fenced, but for the race: after the delays, and
+// releaseTimes is when a victim may be fenced, but for the race: after the delays, and
 // grace the same for a node that is in the cluster without its old daemon. A side of a race that
 // is in doubt waits from the longer of the two delays of the configuration,
 // because the other side may have chosen that one.
-func (c *Core) base(j *job, end time.Time) (base, grace time.Time) {
-	v := c.st.victim(j.node)
-	if c.cfg.Race != RaceNone && !v.settled {
-		end = later(end, c.work.delay.start.Add(max(c.cfg.PostJoinDelay, c.cfg.PostFailDelay)))
+func (c *Core) releaseTimes(j *job, end time.Time) (base, grace time.Time) {
+	v := c.state.victim(j.node)
+	if c.cfg.Race != RaceNone && !v.raceSettled {
+		end = later(end, c.work.delay.startedAt.Add(max(c.cfg.PostJoinDelay, c.cfg.PostFailDelay)))
 	}
-	grace = later(end, j.seen.Add(processGrace))
+	grace = later(end, j.seenAt.Add(processGrace))
 	for _, n := range c.cfg.Nodes {
 		if n.ID == j.node {
 			end, grace = end.Add(n.Delay), grace.Add(n.Delay)
@@ -117,18 +117,18 @@ func (c *Core) base(j *job, end time.Time) (base, grace time.Time) {
 // awaitRelease waits for a victim's delays, for news after a pause, and for fencing to be
 // armed. base is the end of the delays.
 func (c *Core) awaitRelease(j *job) (base time.Time, over bool) {
-	base = j.base
+	base = j.releasedAt
 	// A node that rebooted within the token timeout leaves and joins in one membership.
-	v := c.st.victim(j.node)
-	if c.engine.has(j.node) && !v.shot && !c.replica.View().Has(cluster.Member{Node: j.node, Instance: v.instance}) {
-		base = j.grace
+	v := c.state.victim(j.node)
+	if c.engine.has(j.node) && !v.fenceIssued && !c.replica.View().Has(cluster.Member{Node: j.node, Instance: v.instance}) {
+		base = j.graceUntil
 	}
 	if first := later(base, c.work.pausedUntil); c.now.Before(first) {
-		c.wake(first)
+		c.wakeAt(first)
 		return base, false
 	}
 	if !j.running && c.disarmed() {
-		c.wake(c.st.decision.Until)
+		c.wakeAt(c.state.decision.Until)
 		return base, false
 	}
 	return base, true
@@ -136,11 +136,11 @@ func (c *Core) awaitRelease(j *job) (base time.Time, over bool) {
 
 // detectPause holds fencing back if this node was paused since the last step.
 func (c *Core) detectPause(now time.Time) {
-	if gap := now.Sub(c.now); len(c.work.jobs) > 0 && gap >= c.cfg.Unheard {
+	if gap := now.Sub(c.now); len(c.work.jobs) > 0 && gap >= c.cfg.PauseLimit {
 		// The engine may have news that this Step does not know of. It needs a
 		// token to hear that the others call this node failed, and has at hand
 		// what ended by itself, such as the votes of a quorum disk.
-		wait := c.cfg.Unheard
+		wait := c.cfg.PauseLimit
 		if gap >= c.cfg.Token {
 			wait = c.cfg.Token
 		}

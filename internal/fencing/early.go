@@ -22,12 +22,12 @@ const (
 	// stallTime is how long the ring must stand still before a report is believed.
 	// Ours: a message goes round in a few milliseconds.
 	stallTime = 150 * time.Millisecond
-	// echoes is how many messages in a row must come back to refute a report. The node
+	// echoesToRefute is how many messages in a row must come back to refute a report. The node
 	// that holds the token can deliver one without the others.
-	echoes = 2
-	// maxLooks is how often the devices are asked after a report, lookPause apart. Ours.
-	maxLooks  = 3
-	lookPause = 250 * time.Millisecond
+	echoesToRefute = 2
+	// maxStatusChecks is how often the devices are asked after a report, lookPause apart. Ours.
+	maxStatusChecks  = 3
+	statusCheckPause = 250 * time.Millisecond
 	// maxSwitchOns is how often a node is switched on again, switchOnPause apart. Ours:
 	// long enough for SMAPI to restart.
 	maxSwitchOns  = 10
@@ -50,26 +50,26 @@ type Vote struct {
 
 func (Vote) event() {}
 
-// early holds the reports about the members of one ring.
-type early struct {
+// earlyState holds the reports about the members of one ring.
+type earlyState struct {
 	watchedUntil time.Time // zero: no voter watches this node
 	ring         uint64
-	spare        int
+	spareVotes   int
 	suspects     []*suspect
 	// leftOff are the nodes that this node has tried to switch off in the ring.
 	leftOff []cluster.NodeID
 	// switchOns are those of an earlier ring that are still to be switched on.
 	switchOns []*switchOn
-	// sent and returned count the echoes. One is on its way at most.
-	sent, returned int
+	// echoesSent and returned count the echoes. One is on its way at most.
+	echoesSent, echoesReturned int
 }
 
 // switchOn is a node that was switched off early, and that the cluster needs for quorum.
 type switchOn struct {
-	node  cluster.NodeID
-	run   int // 0 between two tries
-	tries int
-	next  time.Time
+	node    cluster.NodeID
+	run     int // 0 between two tries
+	tries   int
+	retryAt time.Time
 }
 
 // suspect is a member that a voter has reported.
@@ -81,21 +81,21 @@ type suspect struct {
 	// stalled: no echo has refuted the report by stallAt.
 	stalled bool
 	stallAt time.Time
-	// shot and look are the runs under way, 0 for none. It is shot once at most.
-	shot, look int
-	wasShot    bool
+	// offRun and look are the runs under way, 0 for none. It is shot once at most.
+	offRun, statusRun int
+	offTried          bool
 	// offAt is when it was reported or switched off, zero before. From then on this
 	// node looks, until it has seen it off.
-	offAt, nextLook time.Time
-	looks           int
-	seenOff         bool
+	offAt, nextCheckAt time.Time
+	checks             int
+	seenOff            bool
 	// proven: it is off, and the others would keep quorum.
 	proven bool
-	// needed: the log has said that they would not.
-	needed bool
+	// quorumLogged: the log has said that they would not.
+	quorumLogged bool
 }
 
-func (e *early) suspect(id cluster.NodeID) *suspect {
+func (e *earlyState) suspect(id cluster.NodeID) *suspect {
 	for _, s := range e.suspects {
 		if s.node == id {
 			return s
@@ -106,8 +106,8 @@ func (e *early) suspect(id cluster.NodeID) *suspect {
 
 // mayActEarly: this node is a full member of a domain with quorum, in one ring.
 func (c *Core) mayActEarly() bool {
-	mine := c.mine()
-	return c.cfg.Events && c.ready() && mine != nil && mine.complete && c.consistent() &&
+	mine := c.localMember()
+	return c.cfg.Events && c.ready() && mine != nil && mine.complete && c.ringsAgree() &&
 		c.engine.quorate() && !c.disarmed()
 }
 
@@ -122,26 +122,26 @@ func (c *Core) vote(v Vote) {
 		return
 	}
 	c.witnessVote(v)
-	if v.Node == c.self.Node || c.st.member(v.Node) == nil || !c.mayActEarly() {
+	if v.Node == c.self.Node || c.state.member(v.Node) == nil || !c.mayActEarly() {
 		return
 	}
 	s := e.suspect(v.Node)
 	if s == nil {
-		c.log(slog.LevelInfo, "%s reports %s as %s", v.Voter, c.name(v.Node), v.Verb)
-		s = &suspect{node: v.Node, voter: v.Voter, refutedBy: e.sent + echoes, stallAt: c.now.Add(stallTime)}
+		c.log(slog.LevelInfo, "%s reports %s as %s", v.Voter, c.nodeName(v.Node), v.Verb)
+		s = &suspect{node: v.Node, voter: v.Voter, refutedBy: e.echoesSent + echoesToRefute, stallAt: c.now.Add(stallTime)}
 		e.suspects = append(e.suspects, s)
 	}
-	e.ring, e.spare = c.engine.members.Ring.Seq, v.Spare
+	e.ring, e.spareVotes = c.engine.members.Ring.Seq, v.Spare
 	if v.Verb == api.VoteOff && s.offAt.IsZero() {
 		s.offAt = c.now
 	}
 }
 
-// actEarly does what is due about the suspects.
-func (c *Core) actEarly() {
+// advanceEarly does what is due about the suspects.
+func (c *Core) advanceEarly() {
 	e := &c.early
 	if c.cfg.Events && c.now.Before(e.watchedUntil) {
-		c.wake(e.watchedUntil)
+		c.wakeAt(e.watchedUntil)
 	} else if !e.watchedUntil.IsZero() {
 		e.watchedUntil = time.Time{}
 		c.revision++
@@ -151,45 +151,45 @@ func (c *Core) actEarly() {
 	if len(e.suspects) == 0 {
 		return
 	}
-	if e.returned == e.sent {
-		e.sent++
+	if e.echoesReturned == e.echoesSent {
+		e.echoesSent++
 		c.send(command{kind: kindRaceAck}) // To confirm race version 0 changes nothing.
 	}
 	quorate := c.quorateWithoutSuspects()
 	for _, s := range e.suspects {
 		c.awaitStall(s)
-		c.lookEarly(s)
+		c.checkSuspect(s)
 		if s.stalled && quorate {
-			c.conclude(s)
-		} else if s.stalled && !s.needed {
-			s.needed = true
+			c.actOnReport(s)
+		} else if s.stalled && !s.quorumLogged {
+			s.quorumLogged = true
 			c.log(slog.LevelWarn, "the cluster would have no quorum without %s; waiting for the token timeout",
-				c.name(s.node))
+				c.nodeName(s.node))
 		}
 	}
 }
 
-// echoed notes that an echo of this node has come back.
-func (e *early) echoed() { e.returned = min(e.returned+1, e.sent) }
+// echoReturned notes that an echo of this node has come back.
+func (e *earlyState) echoReturned() { e.echoesReturned = min(e.echoesReturned+1, e.echoesSent) }
 
 // dropSuspects forgets the reports that are refuted, and all when their ring has ended.
 func (c *Core) dropSuspects() {
 	e := &c.early
 	over := len(e.suspects) > 0 && (e.ring != c.engine.members.Ring.Seq || !c.mayActEarly())
 	if over {
-		e.returned = e.sent // it may never come
+		e.echoesReturned = e.echoesSent // it may never come
 	}
 	e.suspects = slices.DeleteFunc(e.suspects, func(s *suspect) bool {
-		if !over && e.returned < s.refutedBy {
+		if !over && e.echoesReturned < s.refutedBy {
 			return false
 		}
 		if !over {
 			c.log(slog.LevelWarn, "ignoring the report of %s: %s still answers in the cluster",
-				s.voter, c.name(s.node))
+				s.voter, c.nodeName(s.node))
 			c.witnessEarly(SawRefutation, s.node, s.voter, "")
 		}
-		c.cancelEarly(&s.shot)
-		c.cancelEarly(&s.look)
+		c.cancelEarly(&s.offRun)
+		c.cancelEarly(&s.statusRun)
 		c.revision++
 		return true
 	})
@@ -199,7 +199,7 @@ func (c *Core) dropSuspects() {
 // then, so nobody would switch on the nodes that the cluster needs.
 func (c *Core) switchOnAgain() {
 	e, ring := &c.early, c.engine.members.Ring
-	if e.ring == ring.Seq || c.engine.quorum.Ring != ring || c.over {
+	if e.ring == ring.Seq || c.engine.quorum.Ring != ring || c.exited {
 		return
 	}
 	for _, id := range e.leftOff {
@@ -212,20 +212,20 @@ func (c *Core) switchOnAgain() {
 	for _, s := range e.switchOns {
 		switch {
 		case s.run != 0:
-		case c.now.Before(s.next):
-			c.wake(s.next)
+		case c.now.Before(s.retryAt):
+			c.wakeAt(s.retryAt)
 		default:
-			c.log(slog.LevelWarn, "switching %s on again: the cluster has lost quorum", c.name(s.node))
+			c.log(slog.LevelWarn, "switching %s on again: the cluster has lost quorum", c.nodeName(s.node))
 			c.work.lastRun++
 			s.run, s.tries = c.work.lastRun, s.tries+1
-			c.out = append(c.out,
-				Fence{Run: s.run, Node: s.node, Name: c.name(s.node), Attempt: s.tries, Early: true, On: true})
+			c.actions = append(c.actions,
+				Fence{Run: s.run, Node: s.node, Name: c.nodeName(s.node), Attempt: s.tries, Early: true, SwitchOn: true})
 		}
 	}
 }
 
-// switchedOn takes the end of a run of switchOnAgain.
-func (c *Core) switchedOn(ev Ended) {
+// switchOnEnded takes the end of a run of switchOnAgain.
+func (c *Core) switchOnEnded(ev FenceEnded) {
 	c.early.switchOns = slices.DeleteFunc(c.early.switchOns, func(s *switchOn) bool {
 		switch {
 		case s.run != ev.Run:
@@ -234,16 +234,16 @@ func (c *Core) switchedOn(ev Ended) {
 			return true
 		case s.tries == maxSwitchOns:
 			c.log(slog.LevelError, "cannot switch %s on (%s); switch it on by hand",
-				c.name(s.node), lastFault(ev.Result))
+				c.nodeName(s.node), lastFault(ev.Result))
 			return true
 		}
-		s.run, s.next = 0, c.now.Add(switchOnPause)
+		s.run, s.retryAt = 0, c.now.Add(switchOnPause)
 		return false
 	})
 }
 
 func (c *Core) quorateWithoutSuspects() bool {
-	spare := c.early.spare
+	spare := c.early.spareVotes
 	for _, n := range c.cfg.Nodes {
 		if c.early.suspect(n.ID) != nil {
 			spare -= n.Votes
@@ -262,66 +262,66 @@ func (c *Core) awaitStall(s *suspect) {
 	}
 	s.stalled = !c.now.Before(s.stallAt)
 	if !s.stalled {
-		c.wake(s.stallAt)
+		c.wakeAt(s.stallAt)
 	}
 }
 
-// lookEarly asks the fence devices about a node that is said to be off.
-func (c *Core) lookEarly(s *suspect) {
+// checkSuspect asks the fence devices about a node that is said to be off.
+func (c *Core) checkSuspect(s *suspect) {
 	switch {
-	case s.offAt.IsZero(), s.seenOff, s.look != 0, s.looks == maxLooks:
-	case c.now.Before(s.nextLook):
-		c.wake(s.nextLook)
+	case s.offAt.IsZero(), s.seenOff, s.statusRun != 0, s.checks == maxStatusChecks:
+	case c.now.Before(s.nextCheckAt):
+		c.wakeAt(s.nextCheckAt)
 	default:
-		s.looks++
-		s.look = c.runEarly(s, true)
+		s.checks++
+		s.statusRun = c.startEarlyRun(s, true)
 	}
 }
 
-// conclude acts on a report that the ring bears out. post_fail_delay asks that a
+// actOnReport acts on a report that the ring bears out. post_fail_delay asks that a
 // failed node is left alone for a while, for a dump.
-func (c *Core) conclude(s *suspect) {
+func (c *Core) actOnReport(s *suspect) {
 	switch {
 	case s.seenOff && !s.proven:
 		s.proven = true
 		c.revision++
-		c.cancelEarly(&s.shot) // somebody may switch it on from now on
-		c.log(slog.LevelInfo, "%s is off; its services need not wait for the token timeout", c.name(s.node))
-	case s.offAt.IsZero() && !s.wasShot && c.cfg.PostFailDelay == 0 && c.shootsEarly():
-		c.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", c.name(s.node))
-		c.witnessEarly(SawSwitchOff, s.node, c.name(c.self.Node), "")
-		s.wasShot, s.shot = true, c.runEarly(s, false)
+		c.cancelEarly(&s.offRun) // somebody may switch it on from now on
+		c.log(slog.LevelInfo, "%s is off; its services need not wait for the token timeout", c.nodeName(s.node))
+	case s.offAt.IsZero() && !s.offTried && c.cfg.PostFailDelay == 0 && c.isEarlyMaster():
+		c.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", c.nodeName(s.node))
+		c.witnessEarly(SawSwitchOff, s.node, c.nodeName(c.self.Node), "")
+		s.offTried, s.offRun = true, c.startEarlyRun(s, false)
 		c.early.leftOff = append(c.early.leftOff, s.node)
 	}
 }
 
-// shootsEarly reports whether this node would be the master without the suspects.
-func (c *Core) shootsEarly() bool {
-	i := slices.IndexFunc(c.st.domain, func(m member) bool { return m.complete && c.early.suspect(m.node) == nil })
-	return i >= 0 && c.st.domain[i].node == c.self.Node
+// isEarlyMaster reports whether this node would be the master without the suspects.
+func (c *Core) isEarlyMaster() bool {
+	i := slices.IndexFunc(c.state.members, func(m member) bool { return m.complete && c.early.suspect(m.node) == nil })
+	return i >= 0 && c.state.members[i].node == c.self.Node
 }
 
-func (c *Core) runEarly(s *suspect, look bool) (run int) {
+func (c *Core) startEarlyRun(s *suspect, look bool) (run int) {
 	c.work.lastRun++
-	c.out = append(c.out,
-		Fence{Run: c.work.lastRun, Node: s.node, Name: c.name(s.node), Attempt: 1, Look: look, Early: true})
+	c.actions = append(c.actions,
+		Fence{Run: c.work.lastRun, Node: s.node, Name: c.nodeName(s.node), Attempt: 1, StatusOnly: look, Early: true})
 	return c.work.lastRun
 }
 
 func (c *Core) cancelEarly(run *int) {
 	if *run != 0 {
-		c.out = append(c.out, Cancel{*run})
+		c.actions = append(c.actions, Cancel{*run})
 		*run = 0
 	}
 }
 
-// endedEarly takes the end of a run. Only a look proves that a node is off.
-func (c *Core) endedEarly(ev Ended) {
+// earlyRunEnded takes the end of a run. Only a look proves that a node is off.
+func (c *Core) earlyRunEnded(ev FenceEnded) {
 	for _, s := range c.early.suspects {
 		last := false
 		switch ev.Run {
-		case s.shot:
-			s.shot, last = 0, true
+		case s.offRun:
+			s.offRun, last = 0, true
 			if ev.Result.OK && s.offAt.IsZero() {
 				s.offAt = c.now
 			}
@@ -330,12 +330,12 @@ func (c *Core) endedEarly(ev Ended) {
 					return id == s.node
 				})
 			}
-		case s.look:
-			s.look, s.seenOff, s.nextLook, last = 0, ev.Result.OK, c.now.Add(lookPause), s.looks == maxLooks
+		case s.statusRun:
+			s.statusRun, s.seenOff, s.nextCheckAt, last = 0, ev.Result.OK, c.now.Add(statusCheckPause), s.checks == maxStatusChecks
 		}
 		if last && !ev.Result.OK {
 			c.log(slog.LevelWarn, "cannot prove that %s is off (%s); waiting for the token timeout",
-				c.name(s.node), lastFault(ev.Result))
+				c.nodeName(s.node), lastFault(ev.Result))
 		}
 	}
 }
@@ -349,8 +349,8 @@ func lastFault(r Result) string {
 	return strings.TrimSuffix(e.Code.String()+": "+e.Detail, ": ")
 }
 
-// showEarly adds what is known from voters to the view of a node.
-func (c *Core) showEarly(n *api.FenceNode) {
+// addEarlyStatus adds what is known from voters to the view of a node.
+func (c *Core) addEarlyStatus(n *api.FenceNode) {
 	n.Watched = n.ID == c.self.Node && !c.early.watchedUntil.IsZero()
 	if s := c.early.suspect(n.ID); s != nil && s.proven && n.Ring == c.early.ring {
 		n.OffAt = s.offAt.UnixMilli()

@@ -108,7 +108,7 @@ func TestEarly_ThreeLooks(t *testing.T) {
 	r.want("1: look 3")
 	for range 2 {
 		r.end("1: look 3", false)
-		r.after(lookPause, "1: look 3")
+		r.after(statusCheckPause, "1: look 3")
 	}
 	r.endWith("1: look 3", Result{})
 	r.wait(time.Minute)
@@ -163,7 +163,7 @@ func TestEarly_ShotIsCanceled(t *testing.T) {
 	r.want()
 
 	r = shotEarly(t)
-	r.core(1).st.decision.Until = r.now.Add(time.Hour)
+	r.core(1).state.decision.Until = r.now.Add(time.Hour)
 	r.tell(1, Tick{})
 	r.want("1: cancel off 3")
 }

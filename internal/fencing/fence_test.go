@@ -59,9 +59,9 @@ func TestChange_LostMessagesAreSentAgain(t *testing.T) {
 	r.still = true
 	r.after(time.Second, "1: fence 3")
 	r.wantQueue(1) // the others must hear at once that it is being fenced
-	r.core(1).st.decision.Until = r.now.Add(time.Hour)
+	r.core(1).state.decision.Until = r.now.Add(time.Hour)
 	r.drop()
-	if !r.core(2).st.victim(3).shot {
+	if !r.core(2).state.victim(3).fenceIssued {
 		t.Error("the others do not know that it is being fenced")
 	}
 	r.still = true
@@ -83,7 +83,7 @@ func TestChange_LostMessagesAreSentAgain(t *testing.T) {
 
 func TestChange_LostReports(t *testing.T) {
 	t.Parallel()
-	for _, ev := range []Event{Ack{Name: "n3"}, External{Node: 3, Ring: 12}} {
+	for _, ev := range []Event{Ack{Name: "n3"}, ExternalFence{Node: 3, Ring: 12}} {
 		r := fencing3(t)
 		r.still = true
 		r.tell(2, ev)
@@ -186,7 +186,7 @@ func TestDelay_OfOneNode(t *testing.T) {
 func TestDelay_FenceCheck(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 5)
-	r.tell(1, Check{PID: 42})
+	r.tell(1, CheckRunning{PID: 42})
 	r.fail(5)
 	r.after(defaultCheckDelay, "1: stopcheck", "1: fence 5")
 	r.fail(4)
@@ -216,7 +216,7 @@ func TestDelay_Disarmed(t *testing.T) {
 func TestDelay_AfterAPause(t *testing.T) {
 	t.Parallel()
 	for _, gap := range []time.Duration{2 * time.Second, 7 * time.Second} {
-		r := newRig(t, 3, delays(time.Second, 0), func(c *Config) { c.Unheard = 2 * time.Second })
+		r := newRig(t, 3, delays(time.Second, 0), func(c *Config) { c.PauseLimit = 2 * time.Second })
 		r.fail(3)
 		r.pause(gap)
 		r.tell(1, Tick{})
@@ -277,7 +277,7 @@ func TestRace_InputIsSentOnce(t *testing.T) {
 	r.wantQueue(1)
 	r.resume()
 	r.tell(2, Join{})
-	if r.core(1).st.member(2).weight != 6 {
+	if r.core(1).state.member(2).weight != 6 {
 		t.Error("a node that joins again has lost its weight")
 	}
 }
@@ -337,7 +337,7 @@ func TestFence_Override(t *testing.T) {
 	r = fencing3(t)
 	r.still = true
 	r.tell(2, Ack{Name: "n3"})
-	r.core(1).st.victim(3).id++
+	r.core(1).state.victim(3).failureID++
 	r.resume()
 	r.want("1: cancel fence 3", "1: fence 3")
 	r.wantLog(0, "1: fence n3 overridden")
@@ -417,8 +417,8 @@ func TestFence_LateOff(t *testing.T) {
 			tc.stop(r)
 			r.wait(time.Second)
 			r.tell(3, Tick{})
-			r.wait(lateOff - time.Second - 1)
-			if r.core(2).st.victim(3) == nil {
+			r.wait(lateOffLimit - time.Second - 1)
+			if r.core(2).state.victim(3) == nil {
 				t.Fatal("it is back too early")
 			}
 			r.wait(1)
@@ -434,8 +434,8 @@ func TestFence_LateOff(t *testing.T) {
 
 func TestFence_VictimNow(t *testing.T) {
 	t.Parallel()
-	w := work{
-		jobs: []*job{{node: 1}, {node: 2, attempt: 1, done: &api.FenceOp{}}, {node: 3, attempt: 1},
+	w := masterWork{
+		jobs: []*job{{node: 1}, {node: 2, attempt: 1, success: &api.FenceOp{}}, {node: 3, attempt: 1},
 			{node: 4, attempt: 1, running: true}},
 	}
 	for _, want := range []cluster.NodeID{4, 3, 0} {
@@ -478,8 +478,8 @@ func TestManual_OnlyInTheDomain(t *testing.T) {
 		"it has left": func(r *rig) { r.tell(2, Leave{}) },
 		"it is stale": func(r *rig) { r.core(2).sync.stale, r.core(2).sent.stale = true, true },
 		"its last daemon is still in": func(r *rig) {
-			r.core(2).st.member(2).instance++
-			r.core(2).join.wanted = false
+			r.core(2).state.member(2).instance++
+			r.core(2).join.joinWanted = false
 		},
 	} {
 		r := fencing3(t)
@@ -487,7 +487,7 @@ func TestManual_OnlyInTheDomain(t *testing.T) {
 		r.still = true
 		r.tell(2, Ack{Name: "n3"})
 		r.wantLog(1, "2: override of n3 ignored: this node is not in the fence domain")
-		if r.core(2).MayDisarm() == nil || r.core(2).Info().Complete || r.core(2).Domain() != nil {
+		if r.core(2).CheckDisarm() == nil || r.core(2).Info().Complete || r.core(2).Domain() != nil {
 			t.Errorf("%s, and counts as a member: %+v", name, r.core(2).Info())
 		}
 	}
@@ -496,7 +496,7 @@ func TestManual_OnlyInTheDomain(t *testing.T) {
 func TestManual_FenceNode(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3)
-	r.tell(2, External{Node: 3, Ring: r.ring.Seq})
+	r.tell(2, ExternalFence{Node: 3, Ring: r.ring.Seq})
 	r.fail(3)
 	r.want()
 	if h := r.core(1).History(); len(h) != 1 || h[0].How != api.HowExternal {
@@ -505,7 +505,7 @@ func TestManual_FenceNode(t *testing.T) {
 
 	r = fencing3(t)
 	r.tell(2, Leave{})
-	r.tell(2, External{Node: 3, Ring: r.ring.Seq})
+	r.tell(2, ExternalFence{Node: 3, Ring: r.ring.Seq})
 	r.tell(2, Join{})
 	r.wantNodes(1, "member member off")
 }
@@ -524,7 +524,7 @@ func TestStartup_Looks(t *testing.T) {
 		r.after(defaultOverrideTime<<i, "1: look 3")
 	}
 	r.wantLog(1, "it is not known to be off")
-	r.wait(stillEvery)
+	r.wait(retryLogEvery)
 	r.endWith("1: look 3", Result{Linked: true})
 	r.wantLog(2, "can be reached")
 	r.tellAll(r.nextRing([]cluster.NodeID{1, 2, 3})[:2]...)
@@ -533,10 +533,10 @@ func TestStartup_Looks(t *testing.T) {
 
 func TestStartup_Candidates(t *testing.T) {
 	t.Parallel()
-	for skip, want := range map[bool][]named{false: {{3, "n3"}, {4, "n4"}}, true: {{4, "n4"}}} {
-		c := emptyRig(t, 4, func(c *Config) { c.SkipUndefined, c.Nodes[2].Methods = skip, false }).newCore(1)
+	for skip, want := range map[bool][]namedNode{false: {{3, "n3"}, {4, "n4"}}, true: {{4, "n4"}}} {
+		c := emptyRig(t, 4, func(c *Config) { c.SkipUndefined, c.Nodes[2].HasMethods = skip, false }).newCore(1)
 		c.membersChanged(cluster.Membership{Members: []cluster.NodeID{1, 2}})
-		if got := c.candidates(); !slices.Equal(got, want) {
+		if got := c.startupVictims(); !slices.Equal(got, want) {
 			t.Errorf("skip_undefined %v: %v", skip, got)
 		}
 	}
@@ -548,7 +548,7 @@ func TestStatus_NodesOutsideTheConfiguration(t *testing.T) {
 	r.boot(1, 2, 3, 4, 5)
 	r.tell(5, Leave{})
 	r.fail(2)
-	r.core(1).st.records = r.core(1).st.records[4:5]
+	r.core(1).state.records = r.core(1).state.records[4:5]
 	r.tell(1, Reconfigured{Config{Nodes: r.cfg.Nodes[:1]}})
 	var names []string
 	for _, n := range r.core(1).Nodes() {
@@ -571,7 +571,7 @@ func TestStatus_OffAsOfWhichRing(t *testing.T) {
 		want      uint64
 	}{{4, 12, true, 7}, {4, 12, false, 7}, {4, 4, true, 4}, {8, 12, true, 7}, {8, 12, false, 12}, {12, 12, true, 12}} {
 		c := New(Config{}, cluster.Member{Node: 1})
-		c.sync.usable, c.st.records = true, []record{{node: 3, fate: fateOff, off: tc.off}}
+		c.sync.usable, c.state.records = true, []nodeRecord{{node: 3, departure: departureOff, offRing: tc.off}}
 		c.membersChanged(cluster.Membership{Ring: cluster.RingID{Seq: 8}, Members: []cluster.NodeID{1, 3}})
 		if !tc.here {
 			c.membersChanged(cluster.Membership{Ring: cluster.RingID{Seq: 12}, Members: []cluster.NodeID{1}})

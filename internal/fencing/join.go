@@ -8,39 +8,39 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// joining is this node's way into the fence domain, and out of it.
-type joining struct {
-	busy          bool // see Leave
-	wanted, leave bool
-	unfence       unfencing
-	// before is the domain as the previous daemon of this node knew it.
-	before []cluster.NodeID
-	// orphaned is when the domain that was fencing this node lost its last member.
-	orphaned time.Time
+// joinState is this node's way into the fence domain, and out of it.
+type joinState struct {
+	busy                    bool // see Leave
+	joinWanted, leaveWanted bool
+	unfence                 unfenceState
+	// previousDomain is the domain as the previous daemon of this node knew it.
+	previousDomain []cluster.NodeID
+	// orphanedAt is when the domain that was fencing this node lost its last member.
+	orphanedAt time.Time
 }
 
-type unfencing uint8
+type unfenceState uint8
 
 const (
-	unfenceNot unfencing = iota
-	unfenceRuns
+	unfencePending unfenceState = iota
+	unfenceRunning
 	unfenceDone
 )
 
 // advanceJoin introduces this daemon to the group, and joins or leaves the domain.
 func (c *Core) advanceJoin() {
-	mine := c.mine()
-	if c.condemned() {
-		c.sent.clean, c.sent.join = false, false // it says later that it is new
+	mine := c.localMember()
+	if c.isBeingFenced() {
+		c.sent.newDaemon, c.sent.join = false, false // it says later that it is new
 		return
 	}
 	if mine == nil {
-		c.sent.leave, c.join.leave = false, false
+		c.sent.leave, c.join.leaveWanted = false, false
 		c.askToJoin()
 		return
 	}
 	c.sent.join = false
-	if c.join.leave && !c.sent.leave {
+	if c.join.leaveWanted && !c.sent.leave {
 		c.sent.leave = true
 		if c.join.busy {
 			c.send(command{kind: kindLeaveBusy})
@@ -48,34 +48,34 @@ func (c *Core) advanceJoin() {
 			c.send(command{kind: kindLeave})
 		}
 	}
-	c.tellRaceInput(mine)
+	c.sendRaceInput(mine)
 }
 
 // askToJoin says that this daemon is new. If it is to join, it unfences the node first.
 func (c *Core) askToJoin() {
-	if !c.sent.clean {
-		c.sent.clean = true
-		c.send(command{kind: kindClean})
+	if !c.sent.newDaemon {
+		c.sent.newDaemon = true
+		c.send(command{kind: kindNewDaemon})
 	}
-	if !c.join.wanted || c.sent.join || len(c.engine.members.Members) == 0 {
+	if !c.join.joinWanted || c.sent.join || len(c.engine.members.Members) == 0 {
 		return
 	}
 	if c.cfg.Unfence && c.join.unfence != unfenceDone {
-		if c.join.unfence == unfenceNot {
-			c.join.unfence = unfenceRuns
-			c.out = append(c.out, Unfence{})
+		if c.join.unfence == unfencePending {
+			c.join.unfence = unfenceRunning
+			c.actions = append(c.actions, Unfence{})
 		}
 		return
 	}
 	c.sent.join = true
-	c.send(command{kind: kindJoin, nodes: c.candidates()})
+	c.send(command{kind: kindJoin, startupVictims: c.startupVictims()})
 }
 
-func (c *Core) unfenced(r Result) {
-	if c.join.unfence != unfenceRuns {
+func (c *Core) unfenceEnded(r Result) {
+	if c.join.unfence != unfenceRunning {
 		return
 	}
-	name := c.name(c.self.Node)
+	name := c.nodeName(c.self.Node)
 	for _, e := range r.Entries {
 		level := slog.LevelDebug
 		if e.Code != api.CodeSuccess {
@@ -84,7 +84,7 @@ func (c *Core) unfenced(r Result) {
 		c.log(level, "unfence %s", e.Line(name))
 	}
 	if !r.OK {
-		c.join.unfence, c.join.wanted = unfenceNot, false
+		c.join.unfence, c.join.joinWanted = unfencePending, false
 		c.log(slog.LevelError, "unfence %s failed: not joining the fence domain", name)
 		return
 	}
@@ -92,21 +92,21 @@ func (c *Core) unfenced(r Result) {
 	c.log(slog.LevelInfo, "unfence %s success", name)
 }
 
-// condemned reports whether this node is about to lose its power. If no node is left
+// isBeingFenced reports whether this node is about to lose its power. If no node is left
 // to fence it, that ends once the last attempt can no longer switch it off.
-func (c *Core) condemned() bool {
-	x := c.st.victim(c.self.Node)
-	if x == nil || !x.shot || len(c.st.domain) > 0 {
-		c.join.orphaned = time.Time{}
-		return x != nil && x.shot
+func (c *Core) isBeingFenced() bool {
+	x := c.state.victim(c.self.Node)
+	if x == nil || !x.fenceIssued || len(c.state.members) > 0 {
+		c.join.orphanedAt = time.Time{}
+		return x != nil && x.fenceIssued
 	}
-	if c.join.orphaned.IsZero() {
-		c.join.orphaned = c.now
+	if c.join.orphanedAt.IsZero() {
+		c.join.orphanedAt = c.now
 	}
-	end := c.join.orphaned.Add(lateOff)
+	end := c.join.orphanedAt.Add(lateOffLimit)
 	if !c.now.Before(end) {
 		return false
 	}
-	c.wake(end)
+	c.wakeAt(end)
 	return true
 }

@@ -56,43 +56,43 @@ func (MayLogin) action()  {}
 
 // refusal is a password that was refused count times in a row, last with a config_version.
 type refusal struct {
-	password string
-	count    uint8
-	config   uint64
+	passwordID    string
+	count         uint8
+	configVersion uint64
 }
 
 // refusals are the newest last.
 type refusals []refusal
 
 func (all refusals) find(password string) refusal {
-	if i := slices.IndexFunc(all, func(r refusal) bool { return r.password == password }); i >= 0 {
+	if i := slices.IndexFunc(all, func(r refusal) bool { return r.passwordID == password }); i >= 0 {
 		return all[i]
 	}
-	return refusal{password: password}
+	return refusal{passwordID: password}
 }
 
 func (all refusals) allow(w WantLogin) bool {
 	r := all.find(w.Password)
 	return r.count == 0 || w.Urge == api.UrgeInsist ||
-		r.count < maxRefusals && (w.Urge == api.UrgeCheck || w.Config > r.config)
+		r.count < maxRefusals && (w.Urge == api.UrgeCheck || w.Config > r.configVersion)
 }
 
-// take takes a command of kindVerdict.
-func (all *refusals) take(c command) {
-	r := all.find(c.password)
-	*all = slices.DeleteFunc(*all, func(o refusal) bool { return o.password == c.password })
+// applyVerdict takes a command of kindVerdict.
+func (all *refusals) applyVerdict(c command) {
+	r := all.find(c.passwordID)
+	*all = slices.DeleteFunc(*all, func(o refusal) bool { return o.passwordID == c.passwordID })
 	if !c.on {
-		*all = append(*all, refusal{c.password, min(r.count, maxRefusals-1) + 1, max(r.config, c.change)})
+		*all = append(*all, refusal{c.passwordID, min(r.count, maxRefusals-1) + 1, max(r.configVersion, c.changeSeq)})
 		*all = (*all)[max(0, len(*all)-maxPasswords):]
 	}
 }
 
-// logins are those of this node.
-type logins struct {
+// loginState are those of this node.
+type loginState struct {
 	waiting []WantLogin
 	// running has the turn, until then at the latest; 0 for none.
-	running int
-	until   time.Time
+	running      int
+	runningUntil time.Time
 	// ended are verdicts that the others have not been told.
 	ended []LoginEnded
 }
@@ -100,17 +100,17 @@ type logins struct {
 // applyLogin takes the commands about logins, which any member of the group may send.
 func (s *state) applyLogin(from cluster.Member, c command) {
 	switch {
-	case c.kind == kindVerdict:
-		s.refusals.take(c)
-	case c.on && s.turn == cluster.Member{}:
-		s.turn = from
-	case !c.on && s.turn == from:
-		s.turn = cluster.Member{}
+	case c.kind == kindLoginVerdict:
+		s.refusals.applyVerdict(c)
+	case c.on && s.loginTurn == cluster.Member{}:
+		s.loginTurn = from
+	case !c.on && s.loginTurn == from:
+		s.loginTurn = cluster.Member{}
 	}
 }
 
 // AnyRefused reports whether a password is known to be refused.
-func (c *Core) AnyRefused() bool { return len(c.st.refusals) > 0 }
+func (c *Core) AnyRefused() bool { return len(c.state.refusals) > 0 }
 
 func (c *Core) loginEnded(ev LoginEnded) {
 	l := &c.logins
@@ -118,7 +118,7 @@ func (c *Core) loginEnded(ev LoginEnded) {
 	if l.running == ev.ID {
 		l.running = 0
 	}
-	if ev.Verdict == api.VerdictRefused || ev.Verdict == api.VerdictAccepted && c.st.refusals.find(ev.Password).count > 0 {
+	if ev.Verdict == api.VerdictRefused || ev.Verdict == api.VerdictAccepted && c.state.refusals.find(ev.Password).count > 0 {
 		l.ended = append(l.ended, ev)
 	}
 }
@@ -127,36 +127,36 @@ func (c *Core) loginEnded(ev LoginEnded) {
 // while it has logins, and does nothing while a message about them is on its way.
 func (c *Core) advanceLogins() {
 	l := &c.logins
-	if l.running != 0 && !c.now.Before(l.until) {
+	if l.running != 0 && !c.now.Before(l.runningUntil) {
 		l.running = 0
 	}
 	if c.ready() {
-		c.tellVerdicts()
+		c.sendVerdicts()
 	}
 	l.waiting = slices.DeleteFunc(l.waiting, func(w WantLogin) bool {
-		refused := c.sent.logins == 0 && !c.st.refusals.allow(w)
+		refused := c.sent.logins == 0 && !c.state.refusals.allow(w)
 		if refused {
-			c.out = append(c.out, MayLogin{ID: w.ID})
+			c.actions = append(c.actions, MayLogin{ID: w.ID})
 		}
 		return refused
 	})
 	switch wanted := len(l.waiting) > 0; {
 	case !c.ready() || l.running != 0 || c.sent.logins > 0:
-	case wanted && c.st.turn == c.self:
-		l.running, l.until, l.waiting = l.waiting[0].ID, c.now.Add(turnLimit), l.waiting[1:]
-		c.out = append(c.out, MayLogin{l.running, true})
-	case wanted && c.st.turn == cluster.Member{}, !wanted && c.st.turn == c.self:
+	case wanted && c.state.loginTurn == c.self:
+		l.running, l.runningUntil, l.waiting = l.waiting[0].ID, c.now.Add(turnLimit), l.waiting[1:]
+		c.actions = append(c.actions, MayLogin{l.running, true})
+	case wanted && c.state.loginTurn == cluster.Member{}, !wanted && c.state.loginTurn == c.self:
 		c.sent.logins++
-		c.send(command{kind: kindTurn, on: wanted})
+		c.send(command{kind: kindLoginTurn, on: wanted})
 	}
 	if l.running != 0 {
-		c.wake(l.until)
+		c.wakeAt(l.runningUntil)
 	}
 }
 
-func (c *Core) tellVerdicts() {
+func (c *Core) sendVerdicts() {
 	for _, ev := range c.logins.ended {
-		cmd := command{kind: kindVerdict, password: ev.Password, change: ev.Config, on: ev.Verdict == api.VerdictAccepted}
+		cmd := command{kind: kindLoginVerdict, passwordID: ev.Password, changeSeq: ev.Config, on: ev.Verdict == api.VerdictAccepted}
 		c.sent.logins++
 		c.send(cmd)
 	}

@@ -77,9 +77,9 @@ func TestLogin_Bounded(t *testing.T) {
 	t.Parallel()
 	var s state
 	for i := range maxPasswords + 1 {
-		s.refusals.take(command{password: fmt.Sprint(i)})
+		s.refusals.applyVerdict(command{passwordID: fmt.Sprint(i)})
 	}
-	if got, err := decodeState(s.encode()); err != nil || got.refusals[0].password != "1" {
+	if got, err := decodeState(s.encode()); err != nil || got.refusals[0].passwordID != "1" {
 		t.Errorf("%+v, %v", got, err)
 	}
 }

@@ -9,12 +9,12 @@ import (
 
 // engineView is what the cluster engine has reported to this node.
 type engineView struct {
-	members  cluster.Membership
-	since    map[cluster.NodeID]uint64 // ring in which a node last became a member
-	quorum   cluster.Quorum
-	gained   bool   // the last change of the members brought quorum
-	needView uint64 // ring of the view that a Membership made known
-	ring     uint64 // last ring taken into account
+	members          cluster.Membership
+	joinedRing       map[cluster.NodeID]uint64 // ring in which a node last became a member
+	quorum           cluster.Quorum
+	justGainedQuorum bool   // the last change of the members brought quorum
+	awaitedViewRing  uint64 // ring of the view that a Membership made known
+	processedRing    uint64 // last ring taken into account
 }
 
 // quorate reports whether this node has quorum in the present ring.
@@ -29,16 +29,16 @@ func (c *Core) engineEvent(ev cluster.Event) {
 	switch ev := ev.(type) {
 	case cluster.Lost:
 		c.log(slog.LevelError, "cluster is down, exiting")
-		if c.mine() != nil {
+		if c.localMember() != nil {
 			c.log(slog.LevelError, "domain abandoned")
 		}
-		c.end(ev.Err)
+		c.exit(ev.Err)
 		return
 	case cluster.Membership:
 		c.membersChanged(ev)
 		return
 	case cluster.Quorum:
-		c.engine.gained = ev.Quorate && !c.engine.quorum.Quorate
+		c.engine.justGainedQuorum = ev.Quorate && !c.engine.quorum.Quorate
 		c.engine.quorum = ev
 	}
 	send, err := c.replica.Step(ev)
@@ -46,11 +46,11 @@ func (c *Core) engineEvent(ev cluster.Event) {
 		c.log(slog.LevelError, "message ignored: %v", err)
 	}
 	if v, is := ev.(cluster.View); is && !v.Has(c.self) {
-		c.end(nil) // the shell left the group
+		c.exit(nil) // the shell left the group
 		return
 	}
 	for _, b := range send {
-		c.out = append(c.out, Send{b})
+		c.actions = append(c.actions, Send{b})
 	}
 }
 
@@ -59,12 +59,12 @@ func (c *Core) membersChanged(ev cluster.Membership) {
 	for _, id := range ev.Left {
 		c.log(slog.LevelDebug, "cluster node %d removed seq %d", id, ev.Ring.Seq)
 		if v := c.replica.View(); v.Ring.Seq < ev.Ring.Seq && hasNode(v, id) {
-			c.engine.needView = ev.Ring.Seq
+			c.engine.awaitedViewRing = ev.Ring.Seq
 		}
 	}
 	for _, id := range ev.Members {
-		if c.engine.since[id] == 0 || slices.Contains(ev.Joined, id) {
-			c.engine.since[id] = ev.Ring.Seq
+		if c.engine.joinedRing[id] == 0 || slices.Contains(ev.Joined, id) {
+			c.engine.joinedRing[id] = ev.Ring.Seq
 		}
 	}
 	for _, id := range ev.Joined {
@@ -74,11 +74,11 @@ func (c *Core) membersChanged(ev cluster.Membership) {
 	c.revision++
 }
 
-// consistent says that the engine's members and the group's view are about the
+// ringsAgree says that the engine's members and the group's view are about the
 // same ring: the one may be told before the other.
-func (c *Core) consistent() bool {
+func (c *Core) ringsAgree() bool {
 	v := c.replica.View()
-	return v.Ring.Seq <= c.engine.members.Ring.Seq && v.Ring.Seq >= c.engine.needView &&
+	return v.Ring.Seq <= c.engine.members.Ring.Seq && v.Ring.Seq >= c.engine.awaitedViewRing &&
 		!slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return !c.engine.has(m.Node) })
 }
 

@@ -119,7 +119,7 @@ func TestProof_AskedAfterTheReport(t *testing.T) {
 	earlier := r.runs["1: look 3"]
 	r.still = true
 	r.report(api.VoteOff, 3, 1)
-	r.tell(1, Ended{Run: earlier, Result: Result{OK: true}})
+	r.tell(1, FenceEnded{Run: earlier, Result: Result{OK: true}})
 	r.wait(time.Second)
 	r.wantNodes(1, "member member member")
 	r.end("1: look 3", true)

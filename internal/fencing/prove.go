@@ -20,8 +20,8 @@ import (
 const (
 	// proveEvery is how often a proof that worked is repeated, and ProofLife how long it
 	// counts. Ours: daily, and one may be missed.
-	proveEvery = 24 * time.Hour
-	ProofLife  = 2 * proveEvery
+	proveEvery  = 24 * time.Hour
+	ProofMaxAge = 2 * proveEvery
 	// The pause after a proof that failed doubles from reproveFirst to reproveMax. Ours.
 	reproveFirst = 10 * time.Second
 	reproveMax   = 10 * time.Minute
@@ -30,8 +30,8 @@ const (
 	maxAnswers = 64
 )
 
-// Withheld is the Detail of a device that was not asked, because its last failure may have been a wrong password.
-const Withheld = "not asked again after a failure, because wrong passwords may lock the account"
+// WithheldDetail is the Detail of a device that was not asked, because its last failure may have been a wrong password.
+const WithheldDetail = "not asked again after a failure, because wrong passwords may lock the account"
 
 // Proofs outlive the daemons. As an action, the shell saves them on disk; as an event, they are what was saved.
 type Proofs []api.Proof
@@ -43,9 +43,9 @@ func (Proved) event()  {}
 func (Proofs) event()  {}
 func (Proofs) action() {}
 
-// SumOf is the fingerprint of all that cluster.conf says about fencing a node. A secret counts with
+// Fingerprint is the fingerprint of all that cluster.conf says about fencing a node. A secret counts with
 // the 16 bits of Login.Password. What a password script prints does not count.
-func SumOf(c *config.Config, n *config.Node) uint64 {
+func Fingerprint(c *config.Config, n *config.Node) uint64 {
 	text := fmt.Appendf(nil, "%q %q", c.Name, n.Name)
 	for _, m := range n.Methods {
 		text = fmt.Appendf(text, " method %q", m.Name)
@@ -113,7 +113,7 @@ func inheritFailures(p *api.Proof, old api.Proof) {
 	p.Answers = slices.Clone(p.Answers)
 	for i, a := range p.Answers {
 		for _, o := range old.Answers {
-			unasked := a.Outcome == api.OutcomeUnknown || a.Detail == Withheld
+			unasked := a.Outcome == api.OutcomeUnknown || a.Detail == WithheldDetail
 			if o.Method == a.Method && o.Device == a.Device &&
 				(o.Failed() && unasked || o.Outcome == api.OutcomeDenied && !p.Final) {
 				p.Answers[i] = o
@@ -125,38 +125,38 @@ func inheritFailures(p *api.Proof, old api.Proof) {
 	}
 }
 
-// proving is what this node does about proofs.
-type proving struct {
-	saved Proofs // on its disk
-	tries map[cluster.NodeID]try
+// proofState is what this node does about proofs.
+type proofState struct {
+	saved    Proofs // on its disk
+	attempts map[cluster.NodeID]proofAttempt
 }
 
-// try is the last time that this node asked about another.
-type try struct {
-	cause    cause
+// proofAttempt is the last time that this node asked about another.
+type proofAttempt struct {
+	inputs   proofInputs
 	at       time.Time
 	failures int // in a row; one without a result yet counts
 }
 
-// cause is all that calls for a new proof when it changes.
-type cause struct {
+// proofInputs is all that calls for a new proof when it changes.
+type proofInputs struct {
 	sum      uint64
 	instance uint32 // of the node's daemon
 	refusals int
 }
 
-func (c *Core) causeOf(n Node) cause {
-	x := cause{sum: n.Sum, refusals: len(c.st.refusals)}
-	if m := c.st.member(n.ID); m != nil {
+func (c *Core) proofInputsOf(n Node) proofInputs {
+	x := proofInputs{sum: n.Fingerprint, refusals: len(c.state.refusals)}
+	if m := c.state.member(n.ID); m != nil {
 		x.instance = m.instance
 	}
 	return x
 }
 
-// fencer returns the node that would be the master if a member failed, or 0. The only
+// proverOf returns the node that would be the master if a member failed, or 0. The only
 // node of a cluster has to stand in for it.
-func (c *Core) fencer(id cluster.NodeID) cluster.NodeID {
-	for _, m := range c.st.domain {
+func (c *Core) proverOf(id cluster.NodeID) cluster.NodeID {
+	for _, m := range c.state.members {
 		if m.complete && (m.node != id || len(c.cfg.Nodes) == 1) {
 			return m.node
 		}
@@ -166,20 +166,20 @@ func (c *Core) fencer(id cluster.NodeID) cluster.NodeID {
 
 // MayProve reports whether this node may ask devices now: nobody is to be fenced, or is suspected.
 func (c *Core) MayProve() bool {
-	return c.cfg.Prove && c.MayTellProof() == nil && c.mine() != nil && len(c.st.victims) == 0 &&
+	return c.cfg.Prove && c.CheckProof() == nil && c.localMember() != nil && len(c.state.victims) == 0 &&
 		len(c.early.suspects) == 0
 }
 
 // NextProof returns the node that this one is to prove next, and when. The node is 0 if there is none.
 func (c *Core) NextProof() (next cluster.NodeID, due time.Time) {
 	for _, n := range c.cfg.Nodes {
-		if !n.Methods || c.st.member(n.ID) == nil || c.fencer(n.ID) != c.self.Node {
+		if !n.HasMethods || c.state.member(n.ID) == nil || c.proverOf(n.ID) != c.self.Node {
 			continue
 		}
-		t := c.proving.tries[n.ID]
+		t := c.proving.attempts[n.ID]
 		at := t.at.Add(proveEvery)
 		switch {
-		case t.cause != c.causeOf(n) || t.at.After(c.now):
+		case t.inputs != c.proofInputsOf(n) || t.at.After(c.now):
 			return n.ID, time.Time{}
 		case t.failures > 0:
 			at = t.at.Add(min(reproveFirst<<min(t.failures-1, 16), reproveMax))
@@ -191,10 +191,10 @@ func (c *Core) NextProof() (next cluster.NodeID, due time.Time) {
 	return next, due
 }
 
-// Proving is the event that this node begins to ask about a node. A Proof may follow.
-type Proving struct{ Node cluster.NodeID }
+// ProofStarted is the event that this node begins to ask about a node. A Proof may follow.
+type ProofStarted struct{ Node cluster.NodeID }
 
-func (Proving) event() {}
+func (ProofStarted) event() {}
 
 // ProveAgain is the event that a fence device was lost or is back, so that its proofs may no longer be true.
 type ProveAgain struct{}
@@ -202,114 +202,114 @@ type ProveAgain struct{}
 func (ProveAgain) event() {}
 
 func (c *Core) beginProof(id cluster.NodeID) {
-	t := try{c.causeOf(c.configured(id)), c.now, 1}
-	if old := c.proving.tries[id]; old.cause == t.cause {
+	t := proofAttempt{c.proofInputsOf(c.configuredNode(id)), c.now, 1}
+	if old := c.proving.attempts[id]; old.inputs == t.inputs {
 		t.failures += old.failures
 	}
-	c.proving.tries[id] = t
+	c.proving.attempts[id] = t
 }
 
-// configured returns a node of the configuration, or the zero Node.
-func (c *Core) configured(id cluster.NodeID) Node {
+// configuredNode returns a node of the configuration, or the zero Node.
+func (c *Core) configuredNode(id cluster.NodeID) Node {
 	if i := slices.IndexFunc(c.cfg.Nodes, func(n Node) bool { return n.ID == id }); i >= 0 {
 		return c.cfg.Nodes[i]
 	}
 	return Node{}
 }
 
-// MayTellProof says why the event Proof would come to nothing now; nil if it would not.
-func (c *Core) MayTellProof() error {
+// CheckProof says why the event Proof would come to nothing now; nil if it would not.
+func (c *Core) CheckProof() error {
 	if !c.ready() {
 		return errors.New("this node does not know the fence domain: see fence_tool ls")
 	}
 	return nil
 }
 
-// TellingProof reports whether a Proof of this node is on its way to all nodes.
-func (c *Core) TellingProof() bool { return c.sent.proofs > 0 }
+// ProofInFlight reports whether a Proof of this node is on its way to all nodes.
+func (c *Core) ProofInFlight() bool { return c.sent.proofs > 0 }
 
-func (c *Core) tellProof(p api.Proof) {
-	if c.MayTellProof() != nil || len(p.Answers) == 0 {
+func (c *Core) sendProof(p api.Proof) {
+	if c.CheckProof() != nil || len(p.Answers) == 0 {
 		return
 	}
 	p.By, p.Time, p.Since, p.Answers = c.self.Node, c.now, c.now, p.Answers[:min(len(p.Answers), maxAnswers)]
-	old := c.st.proofs.find(p.Node)
-	if c.own(p) && p.Failure() == nil && old != nil && old.Sum == p.Sum && old.Failure() == nil {
+	old := c.state.proofs.find(p.Node)
+	if c.isSelfProof(p) && p.Failure() == nil && old != nil && old.Sum == p.Sum && old.Failure() == nil {
 		return // it must not take the place of a real one
 	}
 	c.sent.proofs++
 	c.send(command{kind: kindProof, proof: p})
 }
 
-// own reports whether a node has asked about itself, although another one would fence it.
-func (c *Core) own(p api.Proof) bool { return p.By == p.Node && len(c.cfg.Nodes) > 1 }
+// isSelfProof reports whether a node has asked about itself, although another one would fence it.
+func (c *Core) isSelfProof(p api.Proof) bool { return p.By == p.Node && len(c.cfg.Nodes) > 1 }
 
-// heardProof sees a new proof before the state takes it.
-func (c *Core) heardProof(from cluster.Member, p api.Proof) {
+// proofReceived sees a new proof before the state takes it.
+func (c *Core) proofReceived(from cluster.Member, p api.Proof) {
 	c.sent.proofs = max(c.sent.proofs-bit(from == c.self), 0)
 	if from != c.self || p.Final {
 		// The node that would fence has the last word, and fence_node may have hit another machine.
-		delete(c.proving.tries, p.Node)
+		delete(c.proving.attempts, p.Node)
 		return
 	}
-	n, failure, t := c.configured(p.Node), p.Failure(), c.proving.tries[p.Node]
+	n, failure, t := c.configuredNode(p.Node), p.Failure(), c.proving.attempts[p.Node]
 	t.at, t.failures = c.now, max(t.failures, 1)
-	if p.Sum == n.Sum && c.st.victim(p.Node) == nil {
-		t.cause = c.causeOf(n)
+	if p.Sum == n.Fingerprint && c.state.victim(p.Node) == nil {
+		t.inputs = c.proofInputsOf(n)
 		t.failures *= bit(failure != nil)
 	}
-	c.proving.tries[p.Node] = t
-	old := c.st.proofs.find(p.Node)
+	c.proving.attempts[p.Node] = t
+	old := c.state.proofs.find(p.Node)
 	switch {
 	case old != nil && old.Sum == p.Sum && (old.Failure() == nil) == (failure == nil):
 	case failure != nil:
 		c.log(slog.LevelWarn, "fence device %s does not work for %s: %s",
-			failure.Device, c.name(p.Node), failure.Detail)
+			failure.Device, c.nodeName(p.Node), failure.Detail)
 	case p.Works():
-		c.log(slog.LevelInfo, "the fence devices answer for %s", c.name(p.Node))
+		c.log(slog.LevelInfo, "the fence devices answer for %s", c.nodeName(p.Node))
 	}
 }
 
 // shareProofs saves the proofs that are newer than this node's, and offers those that are newer than the others'.
 func (c *Core) shareProofs() {
 	changed := false
-	for _, p := range c.st.proofs {
+	for _, p := range c.state.proofs {
 		changed = c.proving.saved.put(p) || changed
 	}
 	if changed {
-		c.out = append(c.out, slices.Clone(c.proving.saved))
+		c.actions = append(c.actions, slices.Clone(c.proving.saved))
 	}
-	if c.sent.oldProofs {
+	if c.sent.savedProofs {
 		return
 	}
-	c.sent.oldProofs = true
+	c.sent.savedProofs = true
 	for _, p := range c.proving.saved {
-		if c.st.proofs.lacks(p) && c.configured(p.Node).Methods && len(p.Answers) <= maxAnswers {
+		if c.state.proofs.lacks(p) && c.configuredNode(p.Node).HasMethods && len(p.Answers) <= maxAnswers {
 			c.send(command{kind: kindProof, on: true, proof: p})
 		}
 	}
 }
 
-// Standings returns those of all nodes of the configuration, at a time.
-func (c *Core) Standings(now time.Time) (all []api.ProofStatus) {
+// ProofStatuses returns those of all nodes of the configuration, at a time.
+func (c *Core) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 	for _, n := range c.cfg.Nodes {
-		s := api.ProofStatus{Name: n.Name, Methods: n.Methods, Member: c.st.member(n.ID) != nil}
-		switch err := c.MayTellProof(); {
+		s := api.ProofStatus{Name: n.Name, Methods: n.HasMethods, Member: c.state.member(n.ID) != nil}
+		switch err := c.CheckProof(); {
 		case err != nil:
 			s.Waits = err.Error()
 		case !c.cfg.Prove:
 			s.Waits = `cluster.conf has fence_proof="0"`
-		case len(c.st.victims) > 0:
+		case len(c.state.victims) > 0:
 			s.Waits = "a node is to be fenced first"
-		case c.fencer(n.ID) == 0:
+		case c.proverOf(n.ID) == 0:
 			s.Waits = "no other node is in the fence domain"
 		}
-		if p := c.st.proofs.find(n.ID); p != nil {
+		if p := c.state.proofs.find(n.ID); p != nil {
 			s.Proof = new(*p)
-			s.By = c.name(p.By)
-			s.Changed = p.Sum != n.Sum
-			s.Old = now.Sub(p.Time) > ProofLife
-			s.Own = c.own(*p)
+			s.By = c.nodeName(p.By)
+			s.Changed = p.Sum != n.Fingerprint
+			s.Old = now.Sub(p.Time) > ProofMaxAge
+			s.Own = c.isSelfProof(*p)
 		}
 		all = append(all, s)
 	}

@@ -9,15 +9,15 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// race decides the fence race between the members of the domain that failed and
+// decideRace decides the fence race between the members of the domain that failed and
 // those that stay, for every policy: bit p of wins says that those that stay
 // win by policy p. settled says that all members of the domain are known to
 // have known the same input; rank explains why that matters.
-func (s *state) race(failed []cluster.NodeID) (settled bool, wins uint8) {
+func (s *state) decideRace(failed []cluster.NodeID) (settled bool, wins uint8) {
 	var low, lowFailed cluster.NodeID
 	var weight, weightFailed uint64
 	settled = true
-	for _, m := range s.domain { // sorted: the first of each side is its lowest
+	for _, m := range s.members { // sorted: the first of each side is its lowest
 		if slices.Contains(failed, m.node) {
 			weightFailed += uint64(m.weight)
 			if lowFailed == 0 {
@@ -29,7 +29,7 @@ func (s *state) race(failed []cluster.NodeID) (settled bool, wins uint8) {
 				low = m.node
 			}
 		}
-		settled = settled && m.known == s.raceVersion
+		settled = settled && m.ackedRaceVersion == s.raceVersion
 	}
 	lowest := low != 0 && low < lowFailed
 	services, qdisk := lowest, lowest
@@ -49,10 +49,10 @@ func (s *state) race(failed []cluster.NodeID) (settled bool, wins uint8) {
 
 // diskMaster returns the master of the quorum disk, or 0 if the members disagree.
 func (s *state) diskMaster() (disk cluster.NodeID) {
-	for _, m := range s.domain {
+	for _, m := range s.members {
 		if disk == 0 {
-			disk = m.disk
-		} else if m.disk != 0 && m.disk != disk {
+			disk = m.diskMaster
+		} else if m.diskMaster != 0 && m.diskMaster != disk {
 			return 0
 		}
 	}
@@ -95,10 +95,10 @@ func (c *Config) rank(v *victim) int {
 		return 0
 	}
 	policy, first := c.Race, 0
-	if !v.settled {
+	if !v.raceSettled {
 		policy, first = RaceLowest, 2
 	}
-	if v.wins&(1<<policy) != 0 {
+	if v.raceWins&(1<<policy) != 0 {
 		return first
 	}
 	return first + 1
@@ -119,7 +119,7 @@ func (c *Config) mayStart(v *victim, base, now time.Time) (bool, time.Time) {
 	// Two settled sides have every other turn; with four, retries of a side
 	// whose other side is gone would wait for nobody most of the time.
 	round := 2 * turn
-	if !v.settled {
+	if !v.raceSettled {
 		round = raceTurns * turn
 	}
 	in := now.Sub(first) % round
@@ -131,21 +131,21 @@ func (c *Config) mayStart(v *victim, base, now time.Time) (bool, time.Time) {
 
 // raceInput is what this node contributes to deciding a fence race.
 type raceInput struct {
-	weight uint32         // of its services
-	disk   cluster.NodeID // the master of the quorum disk
+	weight     uint32         // of its services
+	diskMaster cluster.NodeID // the master of the quorum disk
 }
 
-// tellRaceInput sends this node's input to fence races, and confirms that of the others.
-func (c *Core) tellRaceInput(mine *member) {
-	if mine.weight == c.race.weight && mine.disk == c.race.disk {
+// sendRaceInput sends this node's input to fence races, and confirms that of the others.
+func (c *Core) sendRaceInput(mine *member) {
+	if mine.weight == c.race.weight && mine.diskMaster == c.race.diskMaster {
 		c.sent.race = false
-	} else if !c.sent.race || c.sent.weight != c.race.weight || c.sent.disk != c.race.disk {
-		c.sent.race, c.sent.weight, c.sent.disk = true, c.race.weight, c.race.disk
-		c.send(command{kind: kindRace, weight: c.race.weight, master: c.race.disk})
+	} else if !c.sent.race || c.sent.weight != c.race.weight || c.sent.diskMaster != c.race.diskMaster {
+		c.sent.race, c.sent.weight, c.sent.diskMaster = true, c.race.weight, c.race.diskMaster
+		c.send(command{kind: kindRaceInput, weight: c.race.weight, diskMaster: c.race.diskMaster})
 	}
-	if mine.known != c.st.raceVersion && !(c.sent.acked && c.sent.ack == c.st.raceVersion) {
-		c.sent.acked, c.sent.ack = true, c.st.raceVersion
-		c.send(command{kind: kindRaceAck, change: c.st.raceVersion})
+	if mine.ackedRaceVersion != c.state.raceVersion && !(c.sent.acked && c.sent.ackedVersion == c.state.raceVersion) {
+		c.sent.acked, c.sent.ackedVersion = true, c.state.raceVersion
+		c.send(command{kind: kindRaceAck, changeSeq: c.state.raceVersion})
 	}
 }
 
@@ -153,23 +153,23 @@ func (c *Core) tellRaceInput(mine *member) {
 // and for an earlier agent to end. It reports whether the wait is over.
 func (c *Core) awaitTurn(j *job, v *victim, base time.Time) bool {
 	ok, at := c.cfg.mayStart(v, base, c.now)
-	if j.next.After(at) {
-		ok, at = !c.now.Before(j.next), j.next
+	if j.retryAt.After(at) {
+		ok, at = !c.now.Before(j.retryAt), j.retryAt
 	}
 	if !ok {
-		if !j.told && j.attempt == 0 && c.cfg.rank(v) > 0 {
-			j.told = true
+		if !j.raceLogged && j.attempt == 0 && c.cfg.rank(v) > 0 {
+			j.raceLogged = true
 			c.log(slog.LevelInfo, "fence race with %s by %s: the other side goes first, waiting %s",
-				c.name(j.node), c.raceText(v), at.Sub(c.now))
+				c.nodeName(j.node), c.raceText(v), at.Sub(c.now))
 		}
-		c.wake(at)
+		c.wakeAt(at)
 		return false
 	}
-	return !slices.ContainsFunc(c.work.letGo, func(o *job) bool { return o.node == j.node })
+	return !slices.ContainsFunc(c.work.detached, func(o *job) bool { return o.node == j.node })
 }
 
 func (c *Core) raceText(v *victim) string {
-	if !v.settled {
+	if !v.raceSettled {
 		return "node id (" + c.cfg.Race.String() + " was just changing)"
 	}
 	return c.cfg.Race.String()

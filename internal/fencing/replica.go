@@ -15,46 +15,46 @@ import (
 type replication struct {
 	// usable says that the state is that of the domain.
 	usable bool
-	// stateful says that this daemon was in the domain for a whole change, so others
+	// reliedOn says that this daemon was in the domain for a whole change, so others
 	// may rely on what it did. stale says that it was then cut off from the domain.
-	stateful, stale bool
+	reliedOn, stale bool
 	transfers       uint64 // how often the state was received
-	differed        int    // how often it had to be repaired
+	repairs         int    // how often it had to be repaired
 	compareAt       time.Time
-	foreign         []cluster.Member // use another version; at most one per node
+	otherVersion    []cluster.Member // use another version; at most one per node
 }
 
-// sent is what was sent to the group and not yet seen to come back.
-type sent struct {
-	clean, join, leave, stale bool
-	recall                    bool
-	start, complete           uint64
-	race                      bool
-	weight                    uint32
-	disk                      cluster.NodeID
-	ack                       uint64
-	acked                     bool
-	logins                    int // commands of login.go
-	proofs                    int // new ones
-	oldProofs                 bool
+// inFlight is what was sent to the group and not yet seen to come back.
+type inFlight struct {
+	newDaemon, join, leave, stale bool
+	savedDisarm                   bool
+	start, complete               uint64
+	race                          bool
+	weight                        uint32
+	diskMaster                    cluster.NodeID
+	ackedVersion                  uint64
+	acked                         bool
+	logins                        int // commands of login.go
+	proofs                        int // new ones
+	savedProofs                   bool
 }
 
 func (c *Core) send(cmd command) {
-	cmd.time, cmd.version = c.now, c.st.version
-	c.out = append(c.out, Send{c.replica.Command(cmd.encode())})
+	cmd.sentAt, cmd.version = c.now, c.state.version
+	c.actions = append(c.actions, Send{c.replica.Command(cmd.encode())})
 }
 
-// machine is the core as the replica's state machine.
-type machine Core
+// stateMachine is the core as the replica's state machine.
+type stateMachine Core
 
-func (m *machine) Apply(from cluster.Member, b []byte) {
+func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 	c := (*Core)(m)
 	cmd, err := decodeCommand(b)
 	switch {
 	case errors.Is(err, ErrVersion):
-		if !slices.Contains(c.sync.foreign, from) { // said once
-			c.sync.foreign = append(
-				slices.DeleteFunc(c.sync.foreign, func(m cluster.Member) bool { return m.Node == from.Node }), from)
+		if !slices.Contains(c.sync.otherVersion, from) { // said once
+			c.sync.otherVersion = append(
+				slices.DeleteFunc(c.sync.otherVersion, func(m cluster.Member) bool { return m.Node == from.Node }), from)
 			c.log(slog.LevelError, "ignoring fenced on node %d: %v; install the same haobox version everywhere",
 				from.Node, err)
 		}
@@ -63,33 +63,33 @@ func (m *machine) Apply(from cluster.Member, b []byte) {
 		c.log(slog.LevelError, "message of node %d ignored: %v", from.Node, err)
 		return
 	}
-	if from == c.self && cmd.kind == kindRaceAck && cmd.change == 0 {
-		c.early.echoed()
+	if from == c.self && cmd.kind == kindRaceAck && cmd.changeSeq == 0 {
+		c.early.echoReturned()
 	}
-	if from == c.self && (cmd.kind == kindTurn || cmd.kind == kindVerdict) {
+	if from == c.self && (cmd.kind == kindLoginTurn || cmd.kind == kindLoginVerdict) {
 		c.sent.logins = max(c.sent.logins-1, 0)
 	}
 	if cmd.kind == kindProof && !cmd.on {
-		c.heardProof(from, cmd.proof)
+		c.proofReceived(from, cmd.proof)
 	}
 	c.revision++
-	wasVictim := c.st.victim(cmd.node) != nil
+	wasVictim := c.state.victim(cmd.node) != nil
 	c.logReceived(from, cmd, len(b))
-	noted := len(c.st.notes)
-	c.st.apply(from, c.replica.View(), cmd)
-	c.witnessCommand(c.st.notes[noted:], cmd.time)
-	if j := c.job(cmd.node); j != nil && cmd.kind == kindShot {
-		j.asked = false
+	noted := len(c.state.transitions)
+	c.state.apply(from, c.replica.View(), cmd)
+	c.witnessCommand(c.state.transitions[noted:], cmd.sentAt)
+	if j := c.job(cmd.node); j != nil && cmd.kind == kindFenceIssued {
+		j.sentIssued = false
 	}
-	c.logApplied(from, cmd, wasVictim && c.st.victim(cmd.node) == nil)
-	if mine := c.mine(); mine != nil && mine.complete {
-		c.sync.stateful = true
+	c.logApplied(from, cmd, wasVictim && c.state.victim(cmd.node) == nil)
+	if mine := c.localMember(); mine != nil && mine.complete {
+		c.sync.reliedOn = true
 	}
 }
 
-func (m *machine) Snapshot() []byte { return (*Core)(m).st.encode() }
+func (m *stateMachine) Snapshot() []byte { return (*Core)(m).state.encode() }
 
-func (m *machine) Restore(b []byte, replaced bool) {
+func (m *stateMachine) Restore(b []byte, replaced bool) {
 	c := (*Core)(m)
 	st, err := decodeState(b)
 	if err != nil {
@@ -98,56 +98,56 @@ func (m *machine) Restore(b []byte, replaced bool) {
 		} else {
 			c.log(slog.LevelError, "state of the fence domain not understood: %v", err)
 		}
-		c.end(err)
+		c.exit(err)
 		return
 	}
-	c.st, c.sent, c.change.id, c.change.wait = st, sent{}, 0, api.PhaseIdle
+	c.state, c.sent, c.change.seq, c.change.phase = st, inFlight{}, 0, api.PhaseIdle
 	c.revision++
 	c.sync.transfers++
-	clear(c.proving.tries)
+	clear(c.proving.attempts)
 	c.dropJobs()
-	if x := st.victim(c.self.Node); replaced && c.sync.stateful && x != nil && st.forgives(x, c.now) {
-		c.sync.stateful = false
+	if x := st.victim(c.self.Node); replaced && c.sync.reliedOn && x != nil && st.mayRejoin(x, c.now) {
+		c.sync.reliedOn = false
 		c.log(slog.LevelWarn,
 			"this node was cut off from the cluster while it was disarmed: it joins the fence domain again")
-	} else if replaced && c.sync.stateful {
+	} else if replaced && c.sync.reliedOn {
 		c.sync.stale = true
 		c.log(slog.LevelError, "this node was cut off from the cluster: it does nothing until it is restarted")
 	}
 }
 
 // Versions implements cluster.Versioned, as the next methods do.
-func (m *machine) Versions() (uint8, uint8) { return oldest, version }
+func (m *stateMachine) Versions() (uint8, uint8) { return oldest, version }
 
-func (m *machine) Agreed(a cluster.Agreement) {
+func (m *stateMachine) Agreed(a cluster.Agreement) {
 	c := (*Core)(m)
 	if !a.Outside {
-		older := a.Version < c.st.version
-		c.st.version = a.Version
+		older := a.Version < c.state.version
+		c.state.version = a.Version
 		if !older {
 			return
 		}
-		c.sent.recall, c.sent.logins = false, 0
-		c.sent.oldProofs, c.sent.proofs = false, 0
-		if st, err := decodeState(c.st.encode()); err == nil {
+		c.sent.savedDisarm, c.sent.logins = false, 0
+		c.sent.savedProofs, c.sent.proofs = false, 0
+		if st, err := decodeState(c.state.encode()); err == nil {
 			// What the version does not have is forgotten by all.
-			st.notes, c.st = c.st.notes, st
+			st.transitions, c.state = c.state.transitions, st
 		}
 		return
 	}
 	c.log(slog.LevelError, "fenced ends: the others use version %d of its protocol, this one knows %d to %d: "+
 		"install the same haobox", a.Version, oldest, version)
-	c.end(ErrVersion)
+	c.exit(ErrVersion)
 }
 
-func (m *machine) Sum() uint64 {
+func (m *stateMachine) Sum() uint64 {
 	h := fnv.New64a()
-	h.Write((*Core)(m).st.encode())
+	h.Write((*Core)(m).state.encode())
 	return h.Sum64()
 }
 
-func (m *machine) Differed(members []cluster.Member) {
-	m.sync.differed++
+func (m *stateMachine) Differed(members []cluster.Member) {
+	m.sync.repairs++
 	for _, x := range members {
 		(*Core)(m).
 			log(slog.LevelError, "the fence domain as node %d knows it differs from that of the others: "+
@@ -155,41 +155,41 @@ func (m *machine) Differed(members []cluster.Member) {
 	}
 }
 
-func (m *machine) Changed(v cluster.View, current bool) {
+func (m *stateMachine) Changed(v cluster.View, current bool) {
 	c := (*Core)(m)
 	c.sync.usable = current
 	c.revision++
-	noted := len(c.st.notes)
-	c.st.view(v)
-	c.witnessView(c.st.notes[noted:], v)
+	noted := len(c.state.transitions)
+	c.state.applyView(v)
+	c.witnessView(c.state.transitions[noted:], v)
 }
 
-func (m *machine) Dropped(b []byte) {
+func (m *stateMachine) Dropped(b []byte) {
 	c := (*Core)(m)
-	c.sent = sent{}
+	c.sent = inFlight{}
 	for _, j := range c.work.jobs {
-		j.sentDone, j.asked = false, false
+		j.sentDone, j.sentIssued = false, false
 	}
 	if cmd, err := decodeCommand(b); err == nil && (cmd.kind == kindOverride || cmd.kind == kindExternal) {
 		c.log(slog.LevelWarn, "the report about %s was lost during a membership change: repeat the command",
-			c.name(cmd.node))
+			c.nodeName(cmd.node))
 	}
 }
 
 // Fresh says that nothing would be lost with this state: see cluster.Replica.
-func (m *machine) Fresh() bool { return !m.sync.stateful }
+func (m *stateMachine) Fresh() bool { return !m.sync.reliedOn }
 
 // Committed says that this side of a two-node cluster has begun to fence a node of the view. That node may
 // lose its power at any moment. If its state counted, it would end this node first, and nobody would be left.
-func (m *machine) Committed(against cluster.View) bool {
+func (m *stateMachine) Committed(against cluster.View) bool {
 	return m.cfg.TwoNode && slices.ContainsFunc(against.Members, func(x cluster.Member) bool {
-		v := m.st.victim(x.Node)
-		return v != nil && v.shot && x.Node != m.self.Node
+		v := m.state.victim(x.Node)
+		return v != nil && v.fenceIssued && x.Node != m.self.Node
 	})
 }
 
-// compare makes the members compare their states now and then. The lowest one asks.
-func (c *Core) compare() {
+// compareStates makes the members compare their states now and then. The lowest one asks.
+func (c *Core) compareStates() {
 	v := c.replica.View()
 	if len(v.Members) < 2 || v.Members[0] != c.self {
 		return
@@ -197,8 +197,8 @@ func (c *Core) compare() {
 	if !c.now.Before(c.sync.compareAt) {
 		c.sync.compareAt = c.now.Add(compareEvery)
 		if b := c.replica.Compare(); b != nil {
-			c.out = append(c.out, Send{b})
+			c.actions = append(c.actions, Send{b})
 		}
 	}
-	c.wake(c.sync.compareAt)
+	c.wakeAt(c.sync.compareAt)
 }

@@ -12,10 +12,10 @@ func TestReplica_UnreadableMessages(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3)
 	for _, from := range []cluster.NodeID{2, 3, 2, 3} {
-		(*machine)(r.core(1)).
+		(*stateMachine)(r.core(1)).
 			Apply(r.core(from).self, append([]byte{version + 1}, command{kind: kindLeave}.encode()[1:]...))
 	}
-	(*machine)(r.core(1)).Apply(r.core(2).self, append(command{kind: kindLeave}.encode(), 0))
+	(*stateMachine)(r.core(1)).Apply(r.core(2).self, append(command{kind: kindLeave}.encode(), 0))
 	r.tell(1, Tick{})
 	r.wantLog(2, "install the same haobox version everywhere")
 	r.wantLog(1, "message of node 2 ignored")
@@ -29,8 +29,8 @@ func TestReplica_UnreadableState(t *testing.T) {
 			r := newRig(t, 3)
 			c := r.core(1)
 			c.sync.stale, r.still = stale, true
-			(*machine)(c).Restore([]byte{first, 0}, false)
-			(*machine)(c).Changed(c.replica.View(), true)
+			(*stateMachine)(c).Restore([]byte{first, 0}, false)
+			(*stateMachine)(c).Changed(c.replica.View(), true)
 			c.decide()
 			r.tell(1, Tick{})
 			r.want("1: exit")
@@ -58,10 +58,10 @@ func TestReplica_Restore(t *testing.T) {
 			other.decision.Until = r.now.Add(time.Hour)
 		}
 		revision, transfers := c.Revision(), c.Transfers()
-		c.sync.stateful, r.still = tc.stateful, true
-		(*machine)(c).Restore(other.encode(), tc.replaced)
+		c.sync.reliedOn, r.still = tc.stateful, true
+		(*stateMachine)(c).Restore(other.encode(), tc.replaced)
 		if c.Stale() != tc.stale || c.Revision() <= revision || c.Transfers() != transfers+1 || len(c.work.jobs) > 0 ||
-			(*machine)(c).Fresh() != (!tc.stateful || tc.forgiven > 0) {
+			(*stateMachine)(c).Fresh() != (!tc.stateful || tc.forgiven > 0) {
 			t.Errorf("%+v: %+v", tc, c.sync)
 		}
 		r.tell(1, Tick{})
@@ -79,14 +79,14 @@ func TestReplica_StaleStranger(t *testing.T) {
 	r.end("1: fence 3", false)
 	c := r.core(1)
 	r.still = true
-	(*machine)(c).Restore((&state{}).encode(), true)
-	(*machine)(c).Changed(c.replica.View(), false)
+	(*stateMachine)(c).Restore((&state{}).encode(), true)
+	(*stateMachine)(c).Changed(c.replica.View(), false)
 	r.tell(1, Tick{})
 	r.wantQueue(0)
 	if r.open[c] || c.Info().Current {
 		t.Errorf("the FIFO is open: %v; %+v", r.open[c], c.Info())
 	}
-	(*machine)(c).Changed(c.replica.View(), true)
+	(*stateMachine)(c).Changed(c.replica.View(), true)
 	r.tell(1, Tick{})
 	r.tell(1, Tick{})
 	r.wantQueue(1)
@@ -95,10 +95,10 @@ func TestReplica_StaleStranger(t *testing.T) {
 func TestReplica_DifferenceIsRepaired(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3)
-	r.core(3).st.record(2).fate = fateOff
+	r.core(3).state.record(2).departure = departureOff
 	r.wait(compareEvery)
-	if c := r.core(3); c.Differed() != 1 || c.find(2).fate != fateUnknown {
-		t.Errorf("%d differences; %+v", c.Differed(), c.find(2))
+	if c := r.core(3); c.Repairs() != 1 || c.findRecord(2).departure != departureUnknown {
+		t.Errorf("%d differences; %+v", c.Repairs(), c.findRecord(2))
 	}
 }
 

@@ -60,7 +60,7 @@ func emptyRig(t *testing.T, n int, change ...func(*Config)) *rig {
 	// With this token, the Ticks that look for a pause do not fall on whole seconds.
 	r.cfg = Config{Events: true, TwoNode: n == 2, Token: 7 * time.Second}
 	for id := cluster.NodeID(1); int(id) <= n; id++ {
-		r.cfg.Nodes = append(r.cfg.Nodes, Node{ID: id, Name: fmt.Sprint("n", id), Methods: true, Votes: 1})
+		r.cfg.Nodes = append(r.cfg.Nodes, Node{ID: id, Name: fmt.Sprint("n", id), HasMethods: true, Votes: 1})
 	}
 	for _, f := range change {
 		f(&r.cfg)
@@ -105,9 +105,9 @@ func (r *rig) act(c *Core, a Action) {
 	case Fence:
 		verb := "fence"
 		switch {
-		case a.Look:
+		case a.StatusOnly:
 			verb = "look"
-		case a.On:
+		case a.SwitchOn:
 			verb = "on"
 		case a.Early:
 			verb = "off"
@@ -127,7 +127,7 @@ func (r *rig) act(c *Core, a Action) {
 			}
 		}
 		line += "cancel " + what
-	case Decision:
+	case DisarmDecision:
 		return
 	case Witnessed:
 		r.seen = append(r.seen, a)
@@ -188,7 +188,7 @@ func (r *rig) flow() {
 func (r *rig) drop() {
 	const header = 35 // of a replica's command
 	for _, m := range r.queue {
-		(*machine)(r.core(m.From.Node)).Dropped(m.Payload[header:])
+		(*stateMachine)(r.core(m.From.Node)).Dropped(m.Payload[header:])
 	}
 	r.queue, r.still = nil, false
 	r.tellAll(Tick{})
@@ -258,7 +258,7 @@ func (r *rig) endWith(line string, result Result) {
 	if r.runs[line] == 0 {
 		r.t.Fatalf("%q has not happened: %q", line, r.did)
 	}
-	r.tell(cluster.NodeID(line[0]-'0'), Ended{Run: r.runs[line], Result: result})
+	r.tell(cluster.NodeID(line[0]-'0'), FenceEnded{Run: r.runs[line], Result: result})
 }
 
 // setRing makes a new ring. It has quorum with a majority, or in a cluster of two.

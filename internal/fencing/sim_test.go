@@ -79,7 +79,7 @@ func newLabToken(t *testing.T, n int, token time.Duration) *lab {
 	for i := 1; i <= n; i++ {
 		name := fmt.Sprintf("CNODE%d", i)
 		sc.Nodes = append(sc.Nodes, clustersim.NodeConfig{ID: cluster.NodeID(i), Name: name})
-		l.cfg.Nodes = append(l.cfg.Nodes, fencing.Node{ID: cluster.NodeID(i), Name: name, Methods: true, Votes: 1})
+		l.cfg.Nodes = append(l.cfg.Nodes, fencing.Node{ID: cluster.NodeID(i), Name: name, HasMethods: true, Votes: 1})
 		text += fmt.Sprintf("<clusternode name='%s' nodeid='%d'><fence><method name='1'>"+
 			"<device name='zvm' port='%d'/></method></fence></clusternode>", name, i, i)
 	}
@@ -271,7 +271,7 @@ func (n *node) Ask(q fenced.Question, answer func(uint32, error)) (cancel func()
 }
 
 func (n *node) Log(level slog.Level, text string) {
-	if c := n.Core(); c != nil && c.Differed() > 0 {
+	if c := n.Core(); c != nil && c.Repairs() > 0 {
 		n.lab.t.Errorf("node %d: %s", n.id, text)
 	}
 	if level >= n.lab.level {
@@ -350,7 +350,7 @@ func TestCore_Startup(t *testing.T) {
 		{"not with clean_start", func(c *fencing.Config) { c.CleanStart = true }, nil, "1:member 2:member 3:unknown"},
 		{"not without a method with skip_undefined", func(c *fencing.Config) {
 			c.SkipUndefined = true
-			c.Nodes[2].Methods = false
+			c.Nodes[2].HasMethods = false
 		}, nil, "1:member 2:member 3:unknown"},
 		{"never with a delay of -1", func(c *fencing.Config) { c.PostJoinDelay = fencing.Forever }, nil,
 			"1:unknown 2:unknown 3:victim"},
@@ -427,7 +427,7 @@ func TestCore_StartedAlone(t *testing.T) {
 		"start the cluster there. If it hangs, run fence_node CNODE2") != 1 {
 		t.Errorf("%s", log)
 	}
-	l.nodes[1].Step(fencing.External{Node: 2, Ring: l.nodes[1].Core().Nodes()[1].Ring})
+	l.nodes[1].Step(fencing.ExternalFence{Node: 2, Ring: l.nodes[1].Core().Nodes()[1].Ring})
 	l.run(time.Minute)
 	l.want(1, "1:member 2:off")
 }
@@ -759,7 +759,7 @@ func TestCore_External(t *testing.T) {
 		before := ringOf(l)
 		l.crash(2)
 		l.run(5 * time.Second)
-		l.nodes[3].Step(fencing.External{Node: 2, Ring: before})
+		l.nodes[3].Step(fencing.ExternalFence{Node: 2, Ring: before})
 		l.run(time.Second)
 		l.want(1, "1:member 2:off 3:member")
 	})
@@ -768,7 +768,7 @@ func TestCore_External(t *testing.T) {
 		l := start(t)
 		before := ringOf(l)
 		l.crash(2)
-		l.nodes[3].Step(fencing.External{Node: 2, Ring: before})
+		l.nodes[3].Step(fencing.ExternalFence{Node: 2, Ring: before})
 		l.run(10 * time.Second)
 		l.want(1, "1:member 2:off 3:member")
 		l.wantFenced()
@@ -781,11 +781,11 @@ func TestCore_External(t *testing.T) {
 		l.run(10 * time.Second)
 		l.boot(2)
 		l.run(20 * time.Second)
-		l.nodes[3].Step(fencing.External{Node: 2, Ring: before})
+		l.nodes[3].Step(fencing.ExternalFence{Node: 2, Ring: before})
 		l.attempt = func(by, victim cluster.NodeID) (off bool, took time.Duration) { return false, time.Second }
 		l.sim.Freeze(2)
 		l.run(10 * time.Second)
-		l.nodes[3].Step(fencing.External{Node: 2, Ring: before})
+		l.nodes[3].Step(fencing.ExternalFence{Node: 2, Ring: before})
 		l.run(5 * time.Second)
 		l.want(1, "1:member 2:victim 3:member")
 	})

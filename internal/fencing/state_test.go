@@ -14,12 +14,12 @@ import (
 // newState is a domain of the nodes 1 to 3, all complete, instance 10 times the
 // id, in ring 4.
 func newState() (*state, cluster.View) {
-	s := &state{change: 3}
+	s := &state{changeSeq: 3}
 	v := cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}}
 	for id := cluster.NodeID(1); id <= 3; id++ {
 		m := cluster.Member{Node: id, Instance: uint32(id) * 10}
 		v.Members = append(v.Members, m)
-		s.domain = append(s.domain, member{node: id, instance: m.Instance, complete: true, started: 3, ring: 4})
+		s.members = append(s.members, member{node: id, instance: m.Instance, complete: true, startedSeq: 3, joinRing: 4})
 	}
 	return s, v
 }
@@ -45,26 +45,26 @@ func come(v cluster.View, seq uint64, m cluster.Member) cluster.View {
 // that its node fails.
 func TestState_LaterLife(t *testing.T) {
 	t.Parallel()
-	for _, k := range []kind{kindDone, kindOverride} {
+	for _, k := range []kind{kindVictimDone, kindOverride} {
 		s, v := newState()
 		one, three, again := v.Members[0], v.Members[2], cluster.Member{Node: 3, Instance: 31}
 		v = gone(v, 8, three, cluster.Failed)
-		s.view(v)
+		s.applyView(v)
 		old := *s.victim(3)
 		v = come(v, 12, again)
-		s.view(v)
+		s.applyView(v)
 		s.apply(again, v, command{kind: kindJoin})
 		if s.victim(3) != nil || s.member(3) == nil {
 			t.Fatal("node 3 is not back")
 		}
 		v = gone(v, 16, again, cluster.Failed)
-		s.view(v)
-		s.apply(one, v, command{kind: k, node: 3, id: old.id, how: api.HowAgent})
+		s.applyView(v)
+		s.apply(one, v, command{kind: k, node: 3, failureID: old.failureID, how: api.HowAgent})
 		if s.victim(3) == nil {
 			t.Errorf("kind %d for the first life ends the second", k)
 		}
-		s.apply(one, v, command{kind: k, node: 3, id: s.victim(3).id, how: api.HowAgent})
-		if s.victim(3) != nil || s.record(3).off != 16 || s.record(3).fate != fateOff {
+		s.apply(one, v, command{kind: k, node: 3, failureID: s.victim(3).failureID, how: api.HowAgent})
+		if s.victim(3) != nil || s.record(3).offRing != 16 || s.record(3).departure != departureOff {
 			t.Errorf("kind %d: %+v", k, s.record(3))
 		}
 	}
@@ -81,31 +81,31 @@ func TestState_Trust(t *testing.T) {
 		t.Error("a member of no view joined the domain")
 	}
 	failed := gone(v, 8, three, cluster.Failed)
-	s.view(failed)
-	id := s.victim(3).id
+	s.applyView(failed)
+	id := s.victim(3).failureID
 	// It merges: the same instance, which was relied on.
 	back := come(failed, 12, three)
-	s.view(back)
-	for _, k := range []kind{kindClean, kindJoin, kindLeave} {
+	s.applyView(back)
+	for _, k := range []kind{kindNewDaemon, kindJoin, kindLeave} {
 		s.apply(three, back, command{kind: k})
 		if s.victim(3) == nil || s.member(3) != nil {
 			t.Fatalf("kind %d lets a stale node go", k)
 		}
 	}
-	s.apply(three, back, command{kind: kindDone, node: 3, id: id, how: api.HowAgent})
-	s.apply(three, back, command{kind: kindOverride, node: 3, id: id})
+	s.apply(three, back, command{kind: kindVictimDone, node: 3, failureID: id, how: api.HowAgent})
+	s.apply(three, back, command{kind: kindOverride, node: 3, failureID: id})
 	if s.victim(3) == nil {
 		t.Error("a stale node says that it is off")
 	}
-	s.apply(one, back, command{kind: kindComplete, change: s.change})
+	s.apply(one, back, command{kind: kindComplete, changeSeq: s.changeSeq})
 	if !s.member(1).complete || s.victim(3) == nil {
 		t.Error("a change is complete although there is a victim")
 	}
 	// Taking a view twice changes nothing.
-	n := s.change
-	s.view(failed)
-	if s.change != n || len(s.victims) != 1 {
-		t.Errorf("change %d, victims %+v", s.change, s.victims)
+	n := s.changeSeq
+	s.applyView(failed)
+	if s.changeSeq != n || len(s.victims) != 1 {
+		t.Errorf("change %d, victims %+v", s.changeSeq, s.victims)
 	}
 }
 
@@ -116,15 +116,15 @@ func TestState_Shot(t *testing.T) {
 	s, v := newState()
 	one, three, again := v.Members[0], v.Members[2], cluster.Member{Node: 3, Instance: 31}
 	v = gone(v, 8, three, cluster.Failed)
-	s.view(v)
-	s.apply(one, v, command{kind: kindShot, node: 3, id: s.victim(3).id, on: true})
+	s.applyView(v)
+	s.apply(one, v, command{kind: kindFenceIssued, node: 3, failureID: s.victim(3).failureID, on: true})
 	v = come(v, 12, again)
-	s.view(v)
+	s.applyView(v)
 	s.apply(again, v, command{kind: kindJoin})
 	if s.member(3) != nil {
 		t.Error("a node joined that is about to lose its power")
 	}
-	s.domain = nil // the others went on elsewhere, and do nothing any more
+	s.members = nil // the others went on elsewhere, and do nothing any more
 	s.apply(again, v, command{kind: kindJoin})
 	if s.member(3) == nil {
 		t.Error("nobody is left who could fence the node, and it may not join")
@@ -145,15 +145,15 @@ func TestState_Forgives(t *testing.T) {
 		three, now := v.Members[2], time.Unix(1000, 0)
 		s.decision.Until = now.Add(tc.disarmed)
 		v = gone(v, 8, three, cluster.Failed)
-		s.view(v)
-		s.victim(3).shot = tc.shot
+		s.applyView(v)
+		s.victim(3).fenceIssued = tc.shot
 		v = come(v, 12, three)
-		s.view(v)
-		s.apply(three, v, command{kind: kindClean, time: now.Add(time.Second)})
+		s.applyView(v)
+		s.apply(three, v, command{kind: kindNewDaemon, sentAt: now.Add(time.Second)})
 		if s.victim(3) == nil {
 			t.Errorf("%s: it is not a victim any more, and not yet a member", tc.name)
 		}
-		s.apply(three, v, command{kind: kindJoin, time: now.Add(time.Second)})
+		s.apply(three, v, command{kind: kindJoin, sentAt: now.Add(time.Second)})
 		if m := s.member(3); (m != nil) != tc.is || m != nil && !m.complete {
 			t.Errorf("%s: %+v", tc.name, m)
 		}
@@ -168,21 +168,21 @@ func TestState_NotBesideAVictim(t *testing.T) {
 	s, v := newState()
 	one, two, three, four := v.Members[0], v.Members[1], v.Members[2], cluster.Member{Node: 4, Instance: 40}
 	v = gone(v, 8, three, cluster.Failed)
-	s.view(v)
+	s.applyView(v)
 	v = come(v, 12, four)
-	s.view(v)
+	s.applyView(v)
 	s.apply(four, v, command{kind: kindJoin})
 	complete := func() bool {
 		for _, m := range []cluster.Member{one, two, four} {
-			s.apply(m, v, command{kind: kindStart, change: s.change})
+			s.apply(m, v, command{kind: kindStart, changeSeq: s.changeSeq})
 		}
-		s.apply(one, v, command{kind: kindComplete, change: s.change})
+		s.apply(one, v, command{kind: kindComplete, changeSeq: s.changeSeq})
 		return s.member(4).complete
 	}
 	if complete() {
 		t.Error("it is a whole member while there is a victim")
 	}
-	s.apply(one, v, command{kind: kindDone, node: 3, id: s.victim(3).id, how: api.HowAgent})
+	s.apply(one, v, command{kind: kindVictimDone, node: 3, failureID: s.victim(3).failureID, how: api.HowAgent})
 	if !complete() {
 		t.Error("it is none when the victim is off")
 	}
@@ -195,10 +195,10 @@ func TestState_ExternalOfAnotherTime(t *testing.T) {
 	one, two := cluster.Member{Node: 1, Instance: 10}, cluster.Member{Node: 2, Instance: 20}
 	v := cluster.View{Ring: cluster.RingID{Node: 1, Seq: 56}, Members: []cluster.Member{one}}
 	s := &state{}
-	s.apply(one, v, command{kind: kindJoin, nodes: []named{{3, "CNODE3"}}})
+	s.apply(one, v, command{kind: kindJoin, startupVictims: []namedNode{{3, "CNODE3"}}})
 	v = come(v, 60, two)
-	s.view(v)
-	s.apply(two, v, command{kind: kindExternal, node: 3, ring: 60})
+	s.applyView(v)
+	s.apply(two, v, command{kind: kindExternal, node: 3, externalRing: 60})
 	if s.victim(3) == nil {
 		t.Error("taken from a daemon that is not in the domain")
 	}
@@ -208,7 +208,7 @@ func TestState_ExternalOfAnotherTime(t *testing.T) {
 		ring uint64
 		want bool
 	}{{one, 48, false}, {two, 48, false}, {two, 56, false}, {one, 56, true}} {
-		s.apply(tc.from, v, command{kind: kindExternal, node: 3, ring: tc.ring})
+		s.apply(tc.from, v, command{kind: kindExternal, node: 3, externalRing: tc.ring})
 		if (s.victim(3) == nil) != tc.want {
 			t.Errorf("from node %d as of ring %d: victim %v", tc.from.Node, tc.ring, s.victim(3))
 		}
@@ -223,26 +223,26 @@ func TestState_Departures(t *testing.T) {
 		why    cluster.Reason
 		leave  bool // the domain, before
 		victim api.FenceReason
-		fate   fate
+		fate   departure
 	}{
-		{"a failed node", cluster.Failed, false, api.ReasonNode, fateUnknown},
-		{"a daemon that ended", cluster.Died, false, api.ReasonProcess, fateUnknown},
-		{"an orderly departure", cluster.Left, false, 0, fateLeft},
-		{"an orderly departure after leaving the domain", cluster.Left, true, 0, fateLeft},
-		{"a failure after leaving the domain", cluster.Failed, true, 0, fateUnknown},
+		{"a failed node", cluster.Failed, false, api.ReasonNode, departureUnknown},
+		{"a daemon that ended", cluster.Died, false, api.ReasonProcess, departureUnknown},
+		{"an orderly departure", cluster.Left, false, 0, departureLeft},
+		{"an orderly departure after leaving the domain", cluster.Left, true, 0, departureLeft},
+		{"a failure after leaving the domain", cluster.Failed, true, 0, departureUnknown},
 	} {
 		s, v := newState()
 		three := v.Members[2]
 		if tc.leave {
 			s.apply(three, v, command{kind: kindLeave})
 		}
-		s.view(gone(v, 8, three, tc.why))
+		s.applyView(gone(v, 8, three, tc.why))
 		got := api.FenceReason(0)
 		if x := s.victim(3); x != nil {
 			got = x.reason
 		}
-		if got != tc.victim || s.record(3).fate != tc.fate || s.member(3) != nil {
-			t.Errorf("%s: victim for %v, fate %v", tc.name, got, s.record(3).fate)
+		if got != tc.victim || s.record(3).departure != tc.fate || s.member(3) != nil {
+			t.Errorf("%s: victim for %v, fate %v", tc.name, got, s.record(3).departure)
 		}
 	}
 }
@@ -250,8 +250,8 @@ func TestState_Departures(t *testing.T) {
 // summary is the number of the change, the members (+ if complete), the victims with their
 // reasons, and the fates.
 func summary(s *state) string {
-	text := fmt.Sprint(s.change, ":")
-	for _, m := range s.domain {
+	text := fmt.Sprint(s.changeSeq, ":")
+	for _, m := range s.members {
 		text += fmt.Sprint(" ", m.node) + strings.Repeat("+", bit(m.complete))
 	}
 	for _, v := range s.victims {
@@ -260,8 +260,8 @@ func summary(s *state) string {
 				api.ReasonStartup: "startup"}[v.reason])
 	}
 	for _, r := range s.records {
-		if r.fate != fateUnknown {
-			text += fmt.Sprintf(" %d=%s", r.node, map[fate]string{fateOff: "off", fateLeft: "left"}[r.fate])
+		if r.departure != departureUnknown {
+			text += fmt.Sprintf(" %d=%s", r.node, map[departure]string{departureOff: "off", departureLeft: "left"}[r.departure])
 		}
 	}
 	return text
@@ -289,8 +289,8 @@ func TestState_Views(t *testing.T) {
 			"4: 1+ 2+ 3=node 5=off"},
 	} {
 		s, v := newState()
-		s.record(5).fate, v.Left = fateOff, tc.left
-		s.view(v)
+		s.record(5).departure, v.Left = departureOff, tc.left
+		s.applyView(v)
 		if summary(s) != tc.want {
 			t.Errorf("%s: %s, want %s", tc.name, summary(s), tc.want)
 		}
@@ -306,16 +306,18 @@ func TestState_Commands(t *testing.T) {
 	fails := func(instance uint32, complete bool) func(*state) {
 		return func(s *state) {
 			s.decision.Until = time.Unix(1, 0)
-			s.addVictim(victim{node: 4, instance: instance, complete: complete, reason: api.ReasonNode})
+			s.addVictim(victim{node: 4, instance: instance, wasComplete: complete, reason: api.ReasonNode})
 		}
 	}
-	young := func(s *state) { s.domain[0].complete, s.domain[1].started, s.domain[2].complete = false, 2, false }
+	young := func(s *state) {
+		s.members[0].complete, s.members[1].startedSeq, s.members[2].complete = false, 2, false
+	}
 	fresh := func(s *state) {
-		s.domain = []member{{node: 9}}
-		s.record(5).fate = fateOff
+		s.members = []member{{node: 9}}
+		s.record(5).departure = departureOff
 		s.addVictim(victim{node: 6, reason: api.ReasonNode})
 	}
-	others := []named{{1, ""}, {5, ""}, {6, ""}, {7, ""}, {9, ""}}
+	others := []namedNode{{1, ""}, {5, ""}, {6, ""}, {7, ""}, {9, ""}}
 	for _, tc := range []struct {
 		name   string
 		before func(*state)
@@ -331,17 +333,17 @@ func TestState_Commands(t *testing.T) {
 		{"a new daemon is not forgiven, but new", fails(39, true), four, command{kind: kindJoin}, "4: 1+ 2+ 3+ 4"},
 		{"so is one that nobody relied on", fails(40, false), four, command{kind: kindJoin}, "4: 1+ 2+ 3+ 4"},
 		{"the old one is forgiven", fails(40, true), four, command{kind: kindJoin}, "4: 1+ 2+ 3+ 4+"},
-		{"a node that speaks is not off", func(s *state) { s.record(4).fate = fateOff }, four,
-			command{kind: kindClean}, "3: 1+ 2+ 3+"},
+		{"a node that speaks is not off", func(s *state) { s.record(4).departure = departureOff }, four,
+			command{kind: kindNewDaemon}, "3: 1+ 2+ 3+"},
 		{"nor is one that has joined the ring", fails(0, false), one,
-			command{kind: kindDone, node: 4, how: api.HowMember},
+			command{kind: kindVictimDone, node: 4, how: api.HowMember},
 			"3: 1+ 2+ 3+"},
-		{"nobody has failed", nil, one, command{kind: kindDone, node: 3}, "3: 1+ 2+ 3+"},
-		{"nor was fenced", nil, one, command{kind: kindExternal, node: 3, ring: 4}, "3: 1+ 2+ 3+"},
-		{"an earlier change is complete", young, one, command{kind: kindComplete, change: 2}, "3: 1 2+ 3"},
-		{"this one is", young, one, command{kind: kindComplete, change: 3}, "3: 1+ 2+ 3+"},
-		{"a late joiner makes no victims", nil, four, command{kind: kindJoin, nodes: others}, "4: 1+ 2+ 3+ 4"},
-		{"an early one only of unknown nodes", fresh, four, command{kind: kindJoin, nodes: others},
+		{"nobody has failed", nil, one, command{kind: kindVictimDone, node: 3}, "3: 1+ 2+ 3+"},
+		{"nor was fenced", nil, one, command{kind: kindExternal, node: 3, externalRing: 4}, "3: 1+ 2+ 3+"},
+		{"an earlier change is complete", young, one, command{kind: kindComplete, changeSeq: 2}, "3: 1 2+ 3"},
+		{"this one is", young, one, command{kind: kindComplete, changeSeq: 3}, "3: 1+ 2+ 3+"},
+		{"a late joiner makes no victims", nil, four, command{kind: kindJoin, startupVictims: others}, "4: 1+ 2+ 3+ 4"},
+		{"an early one only of unknown nodes", fresh, four, command{kind: kindJoin, startupVictims: others},
 			"4: 4 9 6=node 7=startup 5=off"},
 	} {
 		s, v := newState()
@@ -358,8 +360,8 @@ func TestState_Commands(t *testing.T) {
 func TestState_NewNodeWasNoVictim(t *testing.T) {
 	t.Parallel()
 	s, _ := newState()
-	s.clean(cluster.Member{Node: 4}, time.Unix(1000, 0))
-	if *s.record(4) != (record{node: 4}) {
+	s.admitDaemon(cluster.Member{Node: 4}, time.Unix(1000, 0))
+	if *s.record(4) != (nodeRecord{node: 4}) {
 		t.Errorf("%+v", s.record(4))
 	}
 }
@@ -369,7 +371,7 @@ func TestState_RaceAtTheStart(t *testing.T) {
 	t.Parallel()
 	s, two := &state{}, cluster.Member{Node: 2}
 	s.apply(two, cluster.View{Members: []cluster.Member{two}},
-		command{kind: kindJoin, nodes: []named{{1, ""}, {3, ""}}})
+		command{kind: kindJoin, startupVictims: []namedNode{{1, ""}, {3, ""}}})
 	if c := (Config{Race: RaceServices}); c.rank(s.victim(1)) != 1 || c.rank(s.victim(3)) != 0 {
 		t.Errorf("%+v", s.victims)
 	}
@@ -378,11 +380,11 @@ func TestState_RaceAtTheStart(t *testing.T) {
 func TestState_RaceVersion(t *testing.T) {
 	t.Parallel()
 	s, v := newState()
-	for _, c := range []command{{kind: kindRace, weight: 5}, {kind: kindRace, weight: 5},
-		{kind: kindRaceAck, change: 2}, {kind: kindStart, change: 4}} {
+	for _, c := range []command{{kind: kindRaceInput, weight: 5}, {kind: kindRaceInput, weight: 5},
+		{kind: kindRaceAck, changeSeq: 2}, {kind: kindStart, changeSeq: 4}} {
 		s.apply(v.Members[0], v, c)
-		if s.raceVersion != 1 || s.domain[0].known != 0 || s.domain[0].started != 3 {
-			t.Errorf("after %+v: version %d, %+v", c, s.raceVersion, s.domain[0])
+		if s.raceVersion != 1 || s.members[0].ackedRaceVersion != 0 || s.members[0].startedSeq != 3 {
+			t.Errorf("after %+v: version %d, %+v", c, s.raceVersion, s.members[0])
 		}
 	}
 }
@@ -402,16 +404,16 @@ func TestState_Race(t *testing.T) {
 		{ids{2}, ids{2, 0, 3}, all},
 	} {
 		s, _ := newState()
-		for i := range s.domain {
-			s.domain[i].disk = tc.disks[i]
+		for i := range s.members {
+			s.members[i].diskMaster = tc.disks[i]
 		}
-		if settled, wins := s.race(tc.failed); !settled || wins != tc.wins {
+		if settled, wins := s.decideRace(tc.failed); !settled || wins != tc.wins {
 			t.Errorf("%+v: settled %v, wins %04b", tc, settled, wins)
 		}
 	}
 	s, _ := newState()
-	s.domain[0].known++
-	if settled, _ := s.race(ids{3}); settled {
+	s.members[0].ackedRaceVersion++
+	if settled, _ := s.decideRace(ids{3}); settled {
 		t.Error("it is settled although a member knows another input")
 	}
 }
@@ -420,17 +422,17 @@ func TestState_History(t *testing.T) {
 	t.Parallel()
 	end := time.Unix(1000, 0)
 	s := &state{}
-	s.remember(api.FenceOp{Attempts: 1})
-	s.remember(api.FenceOp{Attempts: 1, End: end})
+	s.addToHistory(api.FenceOp{Attempts: 1})
+	s.addToHistory(api.FenceOp{Attempts: 1, End: end})
 	if !slices.Equal(s.history, []api.FenceOp{{Attempts: 2, End: end}}) {
 		t.Errorf("two equal failures: %+v", s.history)
 	}
 	for _, other := range []api.FenceOp{{OK: true}, {Master: 1}, {Method: 1}, {Device: 1}, {Agent: "a"}, {Detail: "d"},
 		{Reason: 1}} {
 		s := &state{}
-		s.remember(api.FenceOp{})
-		s.remember(other)
-		s.remember(api.FenceOp{})
+		s.addToHistory(api.FenceOp{})
+		s.addToHistory(other)
+		s.addToHistory(api.FenceOp{})
 		if len(s.history) != 3 {
 			t.Errorf("%+v between two failures: %+v", other, s.history)
 		}

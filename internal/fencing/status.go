@@ -9,30 +9,30 @@ import (
 
 // Info returns what fence_tool ls shows.
 func (c *Core) Info() api.FenceDomain {
-	mine := c.mine()
+	mine := c.localMember()
 	in := api.FenceDomain{
-		Joined: mine != nil, Complete: mine != nil && mine.complete && c.ready(), Wait: c.change.wait,
-		Current: c.sync.usable && !c.over, Stale: c.sync.stale,
+		Joined: mine != nil, Complete: mine != nil && mine.complete && c.ready(), Wait: c.change.phase,
+		Current: c.sync.usable && !c.exited, Stale: c.sync.stale,
 	}
 	in.Master = c.change.master
 	if !in.Joined {
 		in.Master = 0
 	}
-	if c.change.blocked && c.change.wait == api.PhaseFencing {
+	if c.change.blocked && c.change.phase == api.PhaseFencing {
 		in.Wait = api.PhaseQuorum
 	}
 	if c.disarmed() {
-		in.DisarmedUntil, in.Disarmed = c.st.decision.Until, c.st.decision.By
+		in.DisarmedUntil, in.Disarmed = c.state.decision.Until, c.state.decision.By
 	}
-	in.Members = nodes(c.st.domain)
-	for _, v := range c.st.victims {
+	in.Members = memberIDs(c.state.members)
+	for _, v := range c.state.victims {
 		in.Victims = append(in.Victims, v.node)
 	}
 	in.VictimNow = c.work.victimNow()
-	for _, id := range c.known() {
-		n := api.DomainNode{ID: id, Name: c.name(id), Member: c.st.member(id) != nil, Victim: c.st.victim(id) != nil}
-		if r := c.find(id); r != nil {
-			n.LastMaster, n.LastHow, n.LastTime = r.master, r.how, r.time
+	for _, id := range c.knownNodes() {
+		n := api.DomainNode{ID: id, Name: c.nodeName(id), Member: c.state.member(id) != nil, Victim: c.state.victim(id) != nil}
+		if r := c.findRecord(id); r != nil {
+			n.LastMaster, n.LastHow, n.LastTime = r.fencedBy, r.how, r.endedAt
 		}
 		in.Nodes = append(in.Nodes, n)
 	}
@@ -42,11 +42,11 @@ func (c *Core) Info() api.FenceDomain {
 // Nodes returns every node as rgmanager sees it, sorted by id.
 func (c *Core) Nodes() []api.FenceNode {
 	out := make([]api.FenceNode, 0, len(c.cfg.Nodes))
-	ring := c.engine.ring
+	ring := c.engine.processedRing
 	if !c.ready() {
 		ring = 0
 	}
-	for _, id := range c.known() {
+	for _, id := range c.knownNodes() {
 		out = append(out, c.nodeView(id, ring))
 	}
 	return out
@@ -54,29 +54,29 @@ func (c *Core) Nodes() []api.FenceNode {
 
 // nodeView returns one node as of a ring.
 func (c *Core) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
-	n := api.FenceNode{ID: id, Name: c.name(id), State: api.NodeUnknown, Ring: ring}
-	r := c.find(id)
+	n := api.FenceNode{ID: id, Name: c.nodeName(id), State: api.NodeUnknown, Ring: ring}
+	r := c.findRecord(id)
 	if r != nil {
-		n.Off = r.off
+		n.Off = r.offRing
 	}
 	switch {
 	case !c.ready():
-	case c.st.member(id) != nil:
-		m := c.st.member(id)
+	case c.state.member(id) != nil:
+		m := c.state.member(id)
 		n.Instance = m.instance
 		if m.complete {
 			n.State = api.NodeMember
 		}
-	case c.st.victim(id) != nil:
-		n.State, n.Instance = api.NodeVictim, c.st.victim(id).instance
-	case r != nil && r.fate == fateOff:
+	case c.state.victim(id) != nil:
+		n.State, n.Instance = api.NodeVictim, c.state.victim(id).instance
+	case r != nil && r.departure == departureOff:
 		n.State = api.NodeOff
-	case r != nil && r.fate == fateLeft:
+	case r != nil && r.departure == departureLeft:
 		n.State = api.NodeLeft
 	}
-	c.showEarly(&n)
-	since, here := c.engine.since[id], c.engine.has(id)
-	if n.State == api.NodeOff && ring >= since && (since > r.off || here && since == r.off) {
+	c.addEarlyStatus(&n)
+	since, here := c.engine.joinedRing[id], c.engine.has(id)
+	if n.State == api.NodeOff && ring >= since && (since > r.offRing || here && since == r.offRing) {
 		// It came back, and its daemon did not: what is known is of the life
 		// before, also when it is gone again.
 		n.Ring = since - 1
@@ -84,24 +84,24 @@ func (c *Core) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
 	return n
 }
 
-// Feeds says what the core has to be told again and again: what decides races by
+// Inputs says what the core has to be told again and again: what decides races by
 // the policy of the configuration, which has to be known before there is one, and
 // while somebody is to be fenced whether a fence_check runs. Beyond that a
 // fence_check has to be told of, by Check, before what may make a victim.
-func (c *Core) Feeds() Feeds {
-	return Feeds{Weight: c.cfg.Race == RaceServices, QuorumDisk: c.cfg.Race == RaceQdisk, Check: len(c.st.victims) > 0}
+func (c *Core) Inputs() Inputs {
+	return Inputs{Weight: c.cfg.Race == RaceServices, QuorumDisk: c.cfg.Race == RaceQdisk, Check: len(c.state.victims) > 0}
 }
 
 // Domain returns the nodes that are in the domain or failed in it, sorted. The next
 // daemon of this node has to know them, should no other one be left to tell. While
 // this one does not know the domain it returns nil.
 func (c *Core) Domain() []cluster.NodeID {
-	if !c.ready() || c.mine() == nil {
+	if !c.ready() || c.localMember() == nil {
 		return nil
 	}
-	ids := nodes(c.st.domain)
-	for i := range c.st.victims {
-		if v := &c.st.victims[i]; !c.neverSeen(v) {
+	ids := memberIDs(c.state.members)
+	for i := range c.state.victims {
+		if v := &c.state.victims[i]; !c.neverSeen(v) {
 			ids = append(ids, v.node)
 		}
 	}
@@ -116,8 +116,8 @@ func (c *Core) Stale() bool { return c.sync.stale }
 // said before is void then.
 func (c *Core) Transfers() uint64 { return c.sync.transfers }
 
-// Differed is how often the states of members were found to differ, and made equal.
-func (c *Core) Differed() int { return c.sync.differed }
+// Repairs is how often the states of members were found to differ, and made equal.
+func (c *Core) Repairs() int { return c.sync.repairs }
 
 // Revision grows whenever Nodes, Info or History may say something else.
 func (c *Core) Revision() uint64 { return c.revision }
@@ -125,38 +125,38 @@ func (c *Core) Revision() uint64 { return c.revision }
 // History returns the last HistorySize operations of the domain, oldest first.
 // The slice is the caller's.
 func (c *Core) History() []api.FenceOp {
-	ops := slices.Clone(c.st.history)
+	ops := slices.Clone(c.state.history)
 	for i := range ops {
 		if ops[i].Name == "" { // fenced by hand: the state has no names of configured nodes
-			ops[i].Name = c.name(ops[i].Node)
+			ops[i].Name = c.nodeName(ops[i].Node)
 		}
 	}
 	return ops
 }
 
-// known are the ids of all nodes of the configuration and of the state, sorted.
-func (c *Core) known() []cluster.NodeID {
-	ids := make([]cluster.NodeID, 0, len(c.cfg.Nodes)+len(c.st.domain)+len(c.st.victims)+len(c.st.records))
+// knownNodes are the ids of all nodes of the configuration and of the state, sorted.
+func (c *Core) knownNodes() []cluster.NodeID {
+	ids := make([]cluster.NodeID, 0, len(c.cfg.Nodes)+len(c.state.members)+len(c.state.victims)+len(c.state.records))
 	for _, n := range c.cfg.Nodes {
 		ids = append(ids, n.ID)
 	}
-	for _, m := range c.st.domain {
+	for _, m := range c.state.members {
 		ids = append(ids, m.node)
 	}
-	for _, v := range c.st.victims {
+	for _, v := range c.state.victims {
 		ids = append(ids, v.node)
 	}
-	for _, r := range c.st.records {
+	for _, r := range c.state.records {
 		ids = append(ids, r.node)
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
 
-func (c *Core) find(id cluster.NodeID) *record {
-	for i := range c.st.records {
-		if c.st.records[i].node == id {
-			return &c.st.records[i]
+func (c *Core) findRecord(id cluster.NodeID) *nodeRecord {
+	for i := range c.state.records {
+		if c.state.records[i].node == id {
+			return &c.state.records[i]
 		}
 	}
 	return nil

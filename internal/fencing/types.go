@@ -42,10 +42,10 @@ type Config struct {
 	// the other; 0 means 10 s, cman's default. OffTime is the time from the
 	// decision to fence to the moment the victim is off; 0 means 5 s.
 	Token, OffTime time.Duration
-	// Unheard is the shortest pause of this node after which quorum may be lost
+	// PauseLimit is the shortest pause of this node after which quorum may be lost
 	// although nothing that the node did or heard says so; 0 means Token, which
 	// is right where only the others can take it away.
-	Unheard time.Duration
+	PauseLimit time.Duration
 	// Unfence says that this node has unfence devices, to be run before it
 	// joins.
 	Unfence bool
@@ -61,10 +61,10 @@ type Node struct {
 	Name string
 	// Delay is added before this node is fenced: it favours the node.
 	Delay time.Duration
-	// Methods says that there is a method to fence it.
-	Methods bool
-	// Sum is its SumOf.
-	Sum uint64
+	// HasMethods says that there is a method to fence it.
+	HasMethods bool
+	// Fingerprint is its SumOf.
+	Fingerprint uint64
 	// Votes are what it counts toward quorum.
 	Votes int
 }
@@ -136,8 +136,8 @@ type Result struct {
 // HistorySize is how many operations are remembered.
 const HistorySize = 1000
 
-// Feeds are the events of this name that the core needs now: see Core.Feeds.
-type Feeds struct{ Weight, QuorumDisk, Check bool }
+// Inputs are the events of this name that the core needs now: see Core.Feeds.
+type Inputs struct{ Weight, QuorumDisk, Check bool }
 
 // Event is what happens to the core.
 type Event interface{ event() }
@@ -157,11 +157,11 @@ type (
 		// it unknown instead of left.
 		Busy bool
 	}
-	// Before tells a new daemon what Domain said last on this node, in this life of
+	// PreviousDomain tells a new daemon what Domain said last on this node, in this life of
 	// the engine. It comes before Join.
-	Before struct{ Nodes []cluster.NodeID }
-	// Ended answers Fence.
-	Ended struct {
+	PreviousDomain struct{ Nodes []cluster.NodeID }
+	// FenceEnded answers Fence.
+	FenceEnded struct {
 		Run    int
 		Result Result
 	}
@@ -170,10 +170,10 @@ type (
 	// Ack says that a person vouches for a victim being off
 	// (fence_ack_manual). The name is compared without case.
 	Ack struct{ Name string }
-	// External says that a node was fenced by somebody else (fence_node). Ring
+	// ExternalFence says that a node was fenced by somebody else (fence_node). Ring
 	// is the Ring of the node's NodeView from before that began, on this node: it
 	// tells which life of the node ended.
-	External struct {
+	ExternalFence struct {
 		Node cluster.NodeID
 		Ring uint64
 	}
@@ -188,26 +188,26 @@ type (
 		Until time.Time
 		By    string
 	}
-	// Check says that a fence_check is running as a process; 0 that none is.
-	Check struct{ PID int }
+	// CheckRunning says that a fence_check is running as a process; 0 that none is.
+	CheckRunning struct{ PID int }
 	// Reconfigured is a new configuration.
 	Reconfigured struct{ Config Config }
 )
 
-func (Tick) event()         {}
-func (Cluster) event()      {}
-func (Join) event()         {}
-func (Before) event()       {}
-func (Leave) event()        {}
-func (Ended) event()        {}
-func (Unfenced) event()     {}
-func (Ack) event()          {}
-func (External) event()     {}
-func (Weight) event()       {}
-func (QuorumDisk) event()   {}
-func (Disarm) event()       {}
-func (Check) event()        {}
-func (Reconfigured) event() {}
+func (Tick) event()           {}
+func (Cluster) event()        {}
+func (Join) event()           {}
+func (PreviousDomain) event() {}
+func (Leave) event()          {}
+func (FenceEnded) event()     {}
+func (Unfenced) event()       {}
+func (Ack) event()            {}
+func (ExternalFence) event()  {}
+func (Weight) event()         {}
+func (QuorumDisk) event()     {}
+func (Disarm) event()         {}
+func (CheckRunning) event()   {}
+func (Reconfigured) event()   {}
 
 // Action is what the shell does.
 type Action interface{ action() }
@@ -223,12 +223,12 @@ type (
 		Name string
 		// Attempt counts from 1.
 		Attempt int
-		// Look only finds out whether the node is off, and changes nothing.
-		Look bool
+		// StatusOnly only finds out whether the node is off, and changes nothing.
+		StatusOnly bool
 		// Early says that the node is still a member. It is not switched on again.
 		Early bool
-		// On, with Early, switches the node on that an early attempt left off.
-		On bool
+		// SwitchOn, with Early, switches the node on that an early attempt left off.
+		SwitchOn bool
 	}
 	// Cancel ends an attempt: its agents are killed and its result does not
 	// count.

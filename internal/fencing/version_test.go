@@ -12,7 +12,7 @@ const nextVersion = version + 1
 
 // nextRelease is the state machine of a release that knows the versions from oldest to nextVersion.
 type nextRelease struct {
-	*machine
+	*stateMachine
 	oldest   uint8
 	agreed   uint8
 	commands uint8 // It stays 0 unless nextVersion is agreed.
@@ -26,30 +26,30 @@ func (n *nextRelease) Agreed(a cluster.Agreement) {
 		n.commands = 0
 	}
 	a.Version = min(a.Version, version)
-	n.machine.Agreed(a)
+	n.stateMachine.Agreed(a)
 }
 
 func (n *nextRelease) Apply(from cluster.Member, b []byte) {
 	if n.agreed == nextVersion {
 		n.commands++
 	}
-	n.machine.Apply(from, b)
+	n.stateMachine.Apply(from, b)
 }
 
-func (n *nextRelease) Sum() uint64 { return n.machine.Sum() + uint64(n.commands) }
+func (n *nextRelease) Sum() uint64 { return n.stateMachine.Sum() + uint64(n.commands) }
 
 func (n *nextRelease) Snapshot() []byte {
 	if n.agreed != nextVersion {
-		return n.machine.Snapshot()
+		return n.stateMachine.Snapshot()
 	}
-	return append([]byte{nextVersion, n.commands}, n.machine.Snapshot()...)
+	return append([]byte{nextVersion, n.commands}, n.stateMachine.Snapshot()...)
 }
 
 func (n *nextRelease) Restore(b []byte, replaced bool) {
 	if b[0] == nextVersion {
 		n.commands, b = b[1], b[2:]
 	}
-	n.machine.Restore(b, replaced)
+	n.stateMachine.Restore(b, replaced)
 }
 
 // update restarts the daemon of a node as the next release, which knows the versions from oldest on.
@@ -57,7 +57,7 @@ func (r *rig) update(id cluster.NodeID, oldest uint8) *nextRelease {
 	r.t.Helper()
 	r.quit(id, cluster.Left)
 	c := r.newCore(id)
-	next := &nextRelease{machine: (*machine)(c), oldest: oldest}
+	next := &nextRelease{stateMachine: (*stateMachine)(c), oldest: oldest}
 	c.replica = cluster.NewReplica(next, c.self)
 	joined := r.add(c, cluster.Joined)
 	r.step(c, Join{})
@@ -78,7 +78,7 @@ func TestVersions_RollingUpdate(t *testing.T) {
 		}
 		for _, c := range r.cores {
 			r.wantNodes(c.self.Node, "member member member")
-			if c.Differed() > 0 {
+			if c.Repairs() > 0 {
 				t.Errorf("in version %d, node %d has found different states", want, c.self.Node)
 			}
 		}

@@ -33,25 +33,25 @@ const (
 type kind uint8
 
 const (
-	kindClean     kind = iota + 1 // this daemon is new: its node is not a victim
-	kindJoin                      // join the domain; with who is to be fenced if it is new
-	kindLeave                     // leave the domain
-	kindStart                     // ready for a change
-	kindDone                      // a victim is one no more
-	kindFailed                    // an attempt failed
-	kindComplete                  // a change is done
-	kindExternal                  // fence_node fenced a node
-	kindOverride                  // a person vouches for a victim
-	kindRace                      // what decides races has changed
-	kindRaceAck                   // and is known
-	kindStale                     // this daemon was in another domain: its node is to be fenced
-	kindShot                      // a victim is being fenced, and stays one; or no longer is
-	kindDisarm                    // nobody is to be fenced for a time
-	kindLeaveBusy                 // leave the domain, but services may still run on this node
-	kindRecall                    // what an earlier daemon has saved of kindDisarm
-	kindTurn                      // this daemon wants the turn to log in, or no longer
-	kindVerdict                   // a fence device has accepted a password, or refused it
-	kindProof                     // what the devices of a node have answered
+	kindNewDaemon     kind = iota + 1 // this daemon is new: its node is not a victim
+	kindJoin                          // join the domain; with who is to be fenced if it is new
+	kindLeave                         // leave the domain
+	kindStart                         // ready for a change
+	kindVictimDone                    // a victim is one no more
+	kindAttemptFailed                 // an attempt failed
+	kindComplete                      // a change is done
+	kindExternal                      // fence_node fenced a node
+	kindOverride                      // a person vouches for a victim
+	kindRaceInput                     // what decides races has changed
+	kindRaceAck                       // and is known
+	kindStale                         // this daemon was in another domain: its node is to be fenced
+	kindFenceIssued                   // a victim is being fenced, and stays one; or no longer is
+	kindDisarm                        // nobody is to be fenced for a time
+	kindLeaveBusy                     // leave the domain, but services may still run on this node
+	kindSavedDisarm                   // what an earlier daemon has saved of kindDisarm
+	kindLoginTurn                     // this daemon wants the turn to log in, or no longer
+	kindLoginVerdict                  // a fence device has accepted a password, or refused it
+	kindProof                         // what the devices of a node have answered
 )
 
 // command is a message: version uint8 @0, kind uint8 @1, time int64 @2, then
@@ -61,33 +61,33 @@ type command struct {
 	// version is that of the message; 0 stands for the newest.
 	version uint8
 	kind    kind
-	// change of kindStart and kindComplete; version of kindRace and kindRaceAck;
+	// changeSeq of kindStart and kindComplete; version of kindRace and kindRaceAck;
 	// config_version of kindVerdict.
-	change uint64
+	changeSeq uint64
 	// node and id name a victim; ring is that of kindExternal.
-	node cluster.NodeID
-	id   uint64
-	ring uint64
-	how  api.FenceHow
-	op   api.FenceOp
-	// nodes are the candidates of kindJoin.
-	nodes []named
+	node         cluster.NodeID
+	failureID    uint64
+	externalRing uint64
+	how          api.FenceHow
+	op           api.FenceOp
+	// startupVictims are the candidates of kindJoin.
+	startupVictims []namedNode
 	// on is that of kindShot and kindTurn. With kindVerdict it says that password was accepted.
-	on       bool
-	password string
+	on         bool
+	passwordID string
 	// proof is that of kindProof. With on, an earlier daemon has saved it.
 	proof api.Proof
-	// until and by are those of Disarm; with at they are the Decision of kindRecall.
-	until, at time.Time
-	by        string
+	// disarmUntil and by are those of Disarm; with at they are the Decision of kindRecall.
+	disarmUntil, decidedAt time.Time
+	disarmedBy             string
 	// weight and master are what kindRace tells.
-	weight uint32
-	master cluster.NodeID
-	// time is the sender's wall clock.
-	time time.Time
+	weight     uint32
+	diskMaster cluster.NodeID
+	// sentAt is the sender's wall clock.
+	sentAt time.Time
 }
 
-type named struct {
+type namedNode struct {
 	id   cluster.NodeID
 	name string
 }
@@ -168,52 +168,52 @@ func (d *decoder) op() api.FenceOp {
 func (c command) encode() []byte {
 	e := newEncoder(c.version, 32)
 	e.U8(uint8(c.kind))
-	e.time(c.time)
+	e.time(c.sentAt)
 	switch c.kind {
 	case kindJoin:
-		e.Count(len(c.nodes))
-		for _, n := range c.nodes {
+		e.Count(len(c.startupVictims))
+		for _, n := range c.startupVictims {
 			e.Node(n.id)
 			e.Text(n.name)
 		}
 	case kindStart, kindComplete, kindRaceAck:
-		e.U64(c.change)
-	case kindDone:
+		e.U64(c.changeSeq)
+	case kindVictimDone:
 		e.Node(c.node)
-		e.U64(c.id)
+		e.U64(c.failureID)
 		e.U8(uint8(c.how))
 		e.op(c.op)
-	case kindFailed:
+	case kindAttemptFailed:
 		e.op(c.op)
 	case kindExternal:
 		e.Node(c.node)
-		e.U64(c.ring)
+		e.U64(c.externalRing)
 	case kindOverride:
 		e.Node(c.node)
-		e.U64(c.id)
-	case kindShot:
+		e.U64(c.failureID)
+	case kindFenceIssued:
 		e.Node(c.node)
-		e.U64(c.id)
+		e.U64(c.failureID)
 		e.Bool(c.on)
 	case kindDisarm:
-		e.time(c.until)
-		e.Text(c.by)
-	case kindRecall:
-		e.time(c.until)
-		e.Text(c.by)
-		e.time(c.at)
-	case kindTurn:
+		e.time(c.disarmUntil)
+		e.Text(c.disarmedBy)
+	case kindSavedDisarm:
+		e.time(c.disarmUntil)
+		e.Text(c.disarmedBy)
+		e.time(c.decidedAt)
+	case kindLoginTurn:
 		e.Bool(c.on)
-	case kindVerdict:
-		e.Text(c.password)
-		e.U64(c.change)
+	case kindLoginVerdict:
+		e.Text(c.passwordID)
+		e.U64(c.changeSeq)
 		e.Bool(c.on)
 	case kindProof:
 		e.Bool(c.on)
 		e.proof(c.proof)
-	case kindRace:
+	case kindRaceInput:
 		e.U32(c.weight)
-		e.Node(c.master)
+		e.Node(c.diskMaster)
 	}
 	return e.Bytes()
 }
@@ -224,7 +224,7 @@ func decodeCommand(b []byte) (command, error) {
 	if d.Err() == nil && (d.Version < oldest || d.Version > version) {
 		return c, fmt.Errorf("%w: it speaks version %d, this one %d to %d", ErrVersion, d.Version, oldest, version)
 	}
-	c.time = d.time()
+	c.sentAt = d.time()
 	d.body(&c)
 	if err := d.End(); err != nil {
 		return command{}, fmt.Errorf("%d bytes of kind %d: %w", len(b), c.kind, err)
@@ -235,35 +235,35 @@ func decodeCommand(b []byte) (command, error) {
 // body reads the fields that a command's kind has.
 func (d *decoder) body(c *command) {
 	switch c.kind {
-	case kindClean, kindLeave, kindLeaveBusy, kindStale:
+	case kindNewDaemon, kindLeave, kindLeaveBusy, kindStale:
 	case kindJoin:
 		for range d.Count(maxNodes, 6) {
-			c.nodes = append(c.nodes, named{d.Node(), d.Text()})
+			c.startupVictims = append(c.startupVictims, namedNode{d.Node(), d.Text()})
 		}
 	case kindStart, kindComplete, kindRaceAck:
-		c.change = d.U64()
-	case kindDone:
-		c.node, c.id, c.how, c.op = d.Node(), d.U64(), api.FenceHow(d.U8()), d.op()
-	case kindFailed:
+		c.changeSeq = d.U64()
+	case kindVictimDone:
+		c.node, c.failureID, c.how, c.op = d.Node(), d.U64(), api.FenceHow(d.U8()), d.op()
+	case kindAttemptFailed:
 		c.op = d.op()
 	case kindExternal:
-		c.node, c.ring = d.Node(), d.U64()
+		c.node, c.externalRing = d.Node(), d.U64()
 	case kindOverride:
-		c.node, c.id = d.Node(), d.U64()
-	case kindShot:
-		c.node, c.id, c.on = d.Node(), d.U64(), d.Bool()
+		c.node, c.failureID = d.Node(), d.U64()
+	case kindFenceIssued:
+		c.node, c.failureID, c.on = d.Node(), d.U64(), d.Bool()
 	case kindDisarm:
-		c.until, c.by = d.time(), d.Text()
-	case kindRecall:
-		c.until, c.by, c.at = d.time(), d.Text(), d.time()
-	case kindTurn:
+		c.disarmUntil, c.disarmedBy = d.time(), d.Text()
+	case kindSavedDisarm:
+		c.disarmUntil, c.disarmedBy, c.decidedAt = d.time(), d.Text(), d.time()
+	case kindLoginTurn:
 		c.on = d.Bool()
-	case kindVerdict:
-		c.password, c.change, c.on = d.Text(), d.U64(), d.Bool()
+	case kindLoginVerdict:
+		c.passwordID, c.changeSeq, c.on = d.Text(), d.U64(), d.Bool()
 	case kindProof:
 		c.on, c.proof = d.Bool(), d.proof()
-	case kindRace:
-		c.weight, c.master = d.U32(), d.Node()
+	case kindRaceInput:
+		c.weight, c.diskMaster = d.U32(), d.Node()
 	default:
 		d.Fail("there is no such kind")
 	}
@@ -272,42 +272,42 @@ func (d *decoder) body(c *command) {
 // The snapshot: version uint8, then the fields of state in the order below.
 func (s *state) encode() []byte {
 	e := newEncoder(s.version, 512+3*opSize*len(s.history)) // texts are short
-	e.U64(s.change)
-	e.Bool(s.joining)
+	e.U64(s.changeSeq)
+	e.Bool(s.joinPending)
 	e.U64(s.raceVersion)
-	e.Count(len(s.domain))
-	for _, m := range s.domain {
+	e.Count(len(s.members))
+	for _, m := range s.members {
 		e.Node(m.node)
 		e.U32(m.instance)
 		e.Bool(m.complete)
-		e.U64(m.started)
-		e.U64(m.ring)
+		e.U64(m.startedSeq)
+		e.U64(m.joinRing)
 		e.U32(m.weight)
-		e.Node(m.disk)
-		e.U64(m.known)
+		e.Node(m.diskMaster)
+		e.U64(m.ackedRaceVersion)
 	}
 	e.Count(len(s.victims))
 	for _, v := range s.victims {
 		e.Node(v.node)
 		e.Text(v.name)
 		e.U32(v.instance)
-		e.Bool(v.complete)
+		e.Bool(v.wasComplete)
 		e.U8(uint8(v.reason))
-		e.U64(v.id)
-		e.U64(v.ring)
-		e.U64(v.life)
-		e.Bool(v.settled)
-		e.U8(v.wins)
-		e.Bool(v.shot)
+		e.U64(v.failureID)
+		e.U64(v.failRing)
+		e.U64(v.aliveRing)
+		e.Bool(v.raceSettled)
+		e.U8(v.raceWins)
+		e.Bool(v.fenceIssued)
 	}
 	e.Count(len(s.records))
 	for _, r := range s.records {
 		e.Node(r.node)
-		e.U8(uint8(r.fate))
-		e.U64(r.off)
-		e.Node(r.master)
+		e.U8(uint8(r.departure))
+		e.U64(r.offRing)
+		e.Node(r.fencedBy)
 		e.U8(uint8(r.how))
-		e.time(r.time)
+		e.time(r.endedAt)
 	}
 	e.Count(len(s.history))
 	for _, o := range s.history {
@@ -316,13 +316,13 @@ func (s *state) encode() []byte {
 	e.time(s.decision.Until)
 	e.Text(s.decision.By)
 	e.time(s.decision.At)
-	e.Node(s.turn.Node)
-	e.U32(s.turn.Instance)
+	e.Node(s.loginTurn.Node)
+	e.U32(s.loginTurn.Instance)
 	e.Count(len(s.refusals))
 	for _, r := range s.refusals {
-		e.Text(r.password)
+		e.Text(r.passwordID)
 		e.U8(r.count)
-		e.U64(r.config)
+		e.U64(r.configVersion)
 	}
 	e.Count(len(s.proofs))
 	for _, p := range s.proofs {
@@ -337,9 +337,9 @@ func decodeState(b []byte) (*state, error) {
 		return nil, fmt.Errorf("%w: it is of version %d, this one speaks %d to %d",
 			ErrVersion, d.Version, oldest, version)
 	}
-	s := &state{version: d.Version, change: d.U64(), joining: d.Bool(), raceVersion: d.U64()}
+	s := &state{version: d.Version, changeSeq: d.U64(), joinPending: d.Bool(), raceVersion: d.U64()}
 	for range d.Count(maxNodes, 37) {
-		s.domain = append(s.domain, member{d.Node(), d.U32(), d.Bool(), d.U64(), d.U64(), d.U32(), d.Node(), d.U64()})
+		s.members = append(s.members, member{d.Node(), d.U32(), d.Bool(), d.U64(), d.U64(), d.U32(), d.Node(), d.U64()})
 	}
 	for range d.Count(maxNodes, 38) {
 		s.victims = append(s.victims,
@@ -349,14 +349,14 @@ func decodeState(b []byte) (*state, error) {
 	}
 	for range d.Count(maxNodes, 26) {
 		s.records = append(s.records,
-			record{d.Node(), fate(d.U8()), d.U64(), d.Node(), api.FenceHow(d.U8()), d.time()})
+			nodeRecord{d.Node(), departure(d.U8()), d.U64(), d.Node(), api.FenceHow(d.U8()), d.time()})
 	}
 	for range d.Count(maxOps, opSize) {
 		s.history = append(s.history, d.op())
 	}
 	s.decision.Until, s.decision.By = d.time(), d.Text()
 	s.decision.At = d.time()
-	s.turn = cluster.Member{Node: d.Node(), Instance: d.U32()}
+	s.loginTurn = cluster.Member{Node: d.Node(), Instance: d.U32()}
 	for range d.Count(maxPasswords, 11) {
 		s.refusals = append(s.refusals, refusal{d.Text(), d.U8(), d.U64()})
 	}

@@ -64,39 +64,39 @@ func drawProof(t *rapid.T) api.Proof {
 func TestCommand_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
-		c := command{version: version, kind: kind(rapid.IntRange(int(kindClean), int(kindProof)).Draw(t, "kind")),
-			time: drawTime(t, "time")}
+		c := command{version: version, kind: kind(rapid.IntRange(int(kindNewDaemon), int(kindProof)).Draw(t, "kind")),
+			sentAt: drawTime(t, "time")}
 		switch c.kind {
 		case kindJoin:
 			for range rapid.IntRange(0, 5).Draw(t, "nodes") {
-				c.nodes = append(c.nodes, named{drawID(t, "id"), drawText(t, "name")})
+				c.startupVictims = append(c.startupVictims, namedNode{drawID(t, "id"), drawText(t, "name")})
 			}
 		case kindStart, kindComplete, kindRaceAck:
-			c.change = rapid.Uint64().Draw(t, "change")
-		case kindDone:
-			c.node, c.id, c.how, c.op = drawID(t, "victim"), rapid.Uint64().Draw(t, "id"), api.HowAgent, drawOp(t)
-		case kindFailed:
+			c.changeSeq = rapid.Uint64().Draw(t, "change")
+		case kindVictimDone:
+			c.node, c.failureID, c.how, c.op = drawID(t, "victim"), rapid.Uint64().Draw(t, "id"), api.HowAgent, drawOp(t)
+		case kindAttemptFailed:
 			c.op = drawOp(t)
 		case kindExternal:
-			c.node, c.ring = drawID(t, "victim"), rapid.Uint64().Draw(t, "ring")
+			c.node, c.externalRing = drawID(t, "victim"), rapid.Uint64().Draw(t, "ring")
 		case kindOverride:
-			c.node, c.id = drawID(t, "victim"), rapid.Uint64().Draw(t, "id")
-		case kindShot:
-			c.node, c.id, c.on = drawID(t, "victim"), rapid.Uint64().Draw(t, "id"), rapid.Bool().Draw(t, "on")
+			c.node, c.failureID = drawID(t, "victim"), rapid.Uint64().Draw(t, "id")
+		case kindFenceIssued:
+			c.node, c.failureID, c.on = drawID(t, "victim"), rapid.Uint64().Draw(t, "id"), rapid.Bool().Draw(t, "on")
 		case kindDisarm:
-			c.until, c.by = drawTime(t, "until"), drawText(t, "by")
-		case kindRecall:
-			c.until, c.by, c.at = drawTime(t, "until"), drawText(t, "by"), drawTime(t, "at")
-		case kindTurn:
+			c.disarmUntil, c.disarmedBy = drawTime(t, "until"), drawText(t, "by")
+		case kindSavedDisarm:
+			c.disarmUntil, c.disarmedBy, c.decidedAt = drawTime(t, "until"), drawText(t, "by"), drawTime(t, "at")
+		case kindLoginTurn:
 			c.on = rapid.Bool().Draw(t, "on")
-		case kindVerdict:
-			c.password = drawText(t, "password")
-			c.change = rapid.Uint64().Draw(t, "config")
+		case kindLoginVerdict:
+			c.passwordID = drawText(t, "password")
+			c.changeSeq = rapid.Uint64().Draw(t, "config")
 			c.on = rapid.Bool().Draw(t, "on")
 		case kindProof:
 			c.on, c.proof = rapid.Bool().Draw(t, "on"), drawProof(t)
-		case kindRace:
-			c.weight, c.master = rapid.Uint32().Draw(t, "weight"), drawID(t, "master")
+		case kindRaceInput:
+			c.weight, c.diskMaster = rapid.Uint32().Draw(t, "weight"), drawID(t, "master")
 		}
 		b := c.encode()
 		got, err := decodeCommand(b)
@@ -117,12 +117,12 @@ func TestCommand_RoundTrip(t *testing.T) {
 
 func drawState(t *rapid.T) *state {
 	s := &state{
-		version: version, change: rapid.Uint64().Draw(t, "change"), joining: rapid.Bool().Draw(t, "joining"),
+		version: version, changeSeq: rapid.Uint64().Draw(t, "change"), joinPending: rapid.Bool().Draw(t, "joining"),
 		raceVersion: rapid.Uint64().Draw(t, "race"),
 	}
 	few := rapid.IntRange(0, 3)
 	for range few.Draw(t, "domain") {
-		s.domain = append(s.domain,
+		s.members = append(s.members,
 			member{drawID(t, "id"), rapid.Uint32().Draw(t, "instance"), rapid.Bool().Draw(t, "complete"),
 				rapid.Uint64().Draw(t, "started"),
 				rapid.Uint64().Draw(t, "ring"), rapid.Uint32().Draw(t, "weight"), drawID(t, "disk"),
@@ -139,13 +139,13 @@ func drawState(t *rapid.T) *state {
 	}
 	for range few.Draw(t, "records") {
 		s.records = append(s.records,
-			record{drawID(t, "id"), fateOff, rapid.Uint64().Draw(t, "off"), drawID(t, "master"), api.HowMember,
+			nodeRecord{drawID(t, "id"), departureOff, rapid.Uint64().Draw(t, "off"), drawID(t, "master"), api.HowMember,
 				drawTime(t, "time")})
 	}
 	for range few.Draw(t, "history") {
 		s.history = append(s.history, drawOp(t))
 	}
-	s.turn = cluster.Member{Node: drawID(t, "turn"), Instance: rapid.Uint32().Draw(t, "instance")}
+	s.loginTurn = cluster.Member{Node: drawID(t, "turn"), Instance: rapid.Uint32().Draw(t, "instance")}
 	for range few.Draw(t, "refusals") {
 		s.refusals = append(s.refusals,
 			refusal{drawText(t, "password"), rapid.Uint8().Draw(t, "count"), rapid.Uint64().Draw(t, "config")})
@@ -153,7 +153,7 @@ func drawState(t *rapid.T) *state {
 	for range few.Draw(t, "proofs") {
 		s.proofs = append(s.proofs, drawProof(t))
 	}
-	s.decision = Decision{drawTime(t, "disarmed"), drawText(t, "by"), drawTime(t, "at")}
+	s.decision = DisarmDecision{drawTime(t, "disarmed"), drawText(t, "by"), drawTime(t, "at")}
 	return s
 }
 
@@ -189,7 +189,7 @@ func TestState_EachVersion(t *testing.T) {
 // TestCommand_Bytes: the first bytes of a message.
 func TestCommand_Bytes(t *testing.T) {
 	t.Parallel()
-	c := command{version: 3, kind: kindOverride, time: time.Unix(0, 0x0102030405060708), node: 2, id: 3}
+	c := command{version: 3, kind: kindOverride, sentAt: time.Unix(0, 0x0102030405060708), node: 2, failureID: 3}
 	want := []byte{3, 9, 1, 2, 3, 4, 5, 6, 7, 8, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3}
 	if diff := cmp.Diff(want, c.encode()); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
@@ -219,8 +219,8 @@ func TestWire_Refusals(t *testing.T) {
 
 // FuzzCommand: no message makes the decoder panic or a state machine fall over.
 func FuzzCommand(f *testing.F) {
-	for k := kindClean; k <= kindProof; k++ {
-		f.Add(command{kind: k, node: 2, nodes: []named{{2, "CNODE2"}}, op: api.FenceOp{Name: "CNODE2"}}.encode())
+	for k := kindNewDaemon; k <= kindProof; k++ {
+		f.Add(command{kind: k, node: 2, startupVictims: []namedNode{{2, "CNODE2"}}, op: api.FenceOp{Name: "CNODE2"}}.encode())
 	}
 	f.Add([]byte{version, byte(kindJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -232,7 +232,7 @@ func FuzzCommand(f *testing.F) {
 		v := cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}, Members: []cluster.Member{one}}
 		s := &state{}
 		s.apply(one, v, c)
-		s.apply(one, v, command{kind: kindJoin, nodes: []named{{2, "CNODE2"}, {1, "CNODE1"}}})
+		s.apply(one, v, command{kind: kindJoin, startupVictims: []namedNode{{2, "CNODE2"}, {1, "CNODE1"}}})
 		s.apply(one, v, c)
 		if _, err := decodeState(s.encode()); err != nil {
 			t.Fatalf("after %+v: %v", c, err)
@@ -242,7 +242,7 @@ func FuzzCommand(f *testing.F) {
 
 func FuzzState(f *testing.F) {
 	f.Add((&state{}).encode())
-	f.Add((&state{domain: []member{{node: 1}}, victims: []victim{{node: 2}}, records: []record{{node: 3}},
+	f.Add((&state{members: []member{{node: 1}}, victims: []victim{{node: 2}}, records: []nodeRecord{{node: 3}},
 		history: []api.FenceOp{{Node: 4}}}).encode())
 	f.Add(append((&state{}).encode()[:18], 0xff, 0xff, 0xff, 0xff))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -261,7 +261,7 @@ func TestHistory_Limit(t *testing.T) {
 	t.Parallel()
 	s := &state{}
 	for i := range HistorySize + 10 {
-		s.remember(api.FenceOp{Node: cluster.NodeID(i), OK: true})
+		s.addToHistory(api.FenceOp{Node: cluster.NodeID(i), OK: true})
 	}
 	if len(s.history) != HistorySize || s.history[0].Node != 10 {
 		t.Errorf("%d operations from node %d on", len(s.history), s.history[0].Node)
@@ -270,7 +270,7 @@ func TestHistory_Limit(t *testing.T) {
 	for _, o := range []api.FenceOp{{Node: 1, Attempts: 1}, {Node: 2, Attempts: 1}, {Node: 1, Attempts: 1},
 		{Node: 1, Code: api.CodeAgent, Attempts: 1}, {Node: 1, OK: true, Attempts: 1},
 		{Node: 1, Code: api.CodeAgent, Attempts: 1}} {
-		s.remember(o)
+		s.addToHistory(o)
 	}
 	var got []int
 	for _, o := range s.history {
@@ -296,19 +296,19 @@ func TestRank(t *testing.T) {
 		// side has not seen the other has not confirmed.
 		var log []func(s *state)
 		join := func(id cluster.NodeID) func(s *state) {
-			return func(s *state) { s.domain = append(s.domain, member{node: id, instance: uint32(id)}) }
+			return func(s *state) { s.members = append(s.members, member{node: id, instance: uint32(id)}) }
 		}
 		log = append(log, join(1), join(2))
 		version := uint64(0)
 		ack := func(id cluster.NodeID, v uint64) func(s *state) {
-			return func(s *state) { s.member(id).known = v }
+			return func(s *state) { s.member(id).ackedRaceVersion = v }
 		}
 		sizes := []int{}
 		for i := range 2 {
 			version++
 			log = append(log, func(s *state) {
 				s.raceVersion++
-				s.domain[i].weight, s.domain[i].disk = weights[i], disks[i]
+				s.members[i].weight, s.members[i].diskMaster = weights[i], disks[i]
 			})
 			sizes = append(sizes, len(log))
 			first := cluster.NodeID(rapid.IntRange(1, 2).Draw(t, "first"))
@@ -325,7 +325,7 @@ func TestRank(t *testing.T) {
 					do(probe)
 				}
 				other := probe.member(cluster.NodeID(2 - side))
-				if other.known > 0 && seen[1-side] < sizes[other.known-1] {
+				if other.ackedRaceVersion > 0 && seen[1-side] < sizes[other.ackedRaceVersion-1] {
 					seen[side] = pos
 					break
 				}
@@ -337,8 +337,8 @@ func TestRank(t *testing.T) {
 			for _, do := range log[:seen[side]] {
 				do(s)
 			}
-			settled, wins := s.race([]cluster.NodeID{cluster.NodeID(2 - side)})
-			rank[side] = cfg.rank(&victim{reason: api.ReasonNode, settled: settled, wins: wins})
+			settled, wins := s.decideRace([]cluster.NodeID{cluster.NodeID(2 - side)})
+			rank[side] = cfg.rank(&victim{reason: api.ReasonNode, raceSettled: settled, raceWins: wins})
 		}
 		if rank[0] == rank[1] {
 			t.Fatalf("both sides have rank %d; seen %v of %d", rank[0], seen, len(log))
@@ -374,19 +374,19 @@ func TestTurn(t *testing.T) {
 		want bool
 		next time.Duration
 	}{
-		{"the winner at once", victim{reason: api.ReasonNode, settled: true, wins: 1 << RaceLowest}, 0, true, 0},
+		{"the winner at once", victim{reason: api.ReasonNode, raceSettled: true, raceWins: 1 << RaceLowest}, 0, true, 0},
 		{"the winner in the first half of its turn",
-			victim{reason: api.ReasonNode, settled: true, wins: 1 << RaceLowest},
+			victim{reason: api.ReasonNode, raceSettled: true, raceWins: 1 << RaceLowest},
 			3 * time.Second, true, 3 * time.Second},
-		{"but not in the second", victim{reason: api.ReasonNode, settled: true, wins: 1 << RaceLowest},
+		{"but not in the second", victim{reason: api.ReasonNode, raceSettled: true, raceWins: 1 << RaceLowest},
 			4 * time.Second,
 			false, 12 * time.Second},
-		{"nor in the other's turn", victim{reason: api.ReasonNode, settled: true, wins: 1 << RaceLowest},
+		{"nor in the other's turn", victim{reason: api.ReasonNode, raceSettled: true, raceWins: 1 << RaceLowest},
 			7 * time.Second,
 			false, 12 * time.Second},
-		{"the loser waits", victim{reason: api.ReasonNode, settled: true}, 0, false, 6 * time.Second},
-		{"for its turn", victim{reason: api.ReasonNode, settled: true}, 6 * time.Second, true, 6 * time.Second},
-		{"in doubt the lower waits two turns", victim{reason: api.ReasonNode, wins: 1 << RaceLowest}, 0, false,
+		{"the loser waits", victim{reason: api.ReasonNode, raceSettled: true}, 0, false, 6 * time.Second},
+		{"for its turn", victim{reason: api.ReasonNode, raceSettled: true}, 6 * time.Second, true, 6 * time.Second},
+		{"in doubt the lower waits two turns", victim{reason: api.ReasonNode, raceWins: 1 << RaceLowest}, 0, false,
 			12 * time.Second},
 		{"and the higher three", victim{reason: api.ReasonNode}, 0, false, 18 * time.Second},
 		{"there is no race with a dead daemon", victim{reason: api.ReasonProcess}, 0, true, 0},
@@ -416,26 +416,26 @@ func wireOf(version uint8) string {
 		Start: at(5), End: at(6), Attempts: 7, Reason: api.ReasonNode, Detail: strings.Repeat("x", maxText+1)}
 	proof := api.Proof{50, 51, 52, at(53), at(54), true, []api.DeviceAnswer{{"m", "d", api.OutcomeFailed, "why"}}}
 	var out strings.Builder
-	for k := kindClean; k <= kindProof; k++ {
-		c := command{version: version, kind: k, change: 1<<40 + 8, node: 9, id: 10, ring: 11,
+	for k := kindNewDaemon; k <= kindProof; k++ {
+		c := command{version: version, kind: k, changeSeq: 1<<40 + 8, node: 9, failureID: 10, externalRing: 11,
 			how: api.HowMember, op: op,
-			nodes: []named{{12, "a"}, {13, ""}}, weight: 14, master: 15,
-			on: true, until: at(36), at: at(39), password: "U/1", proof: proof, by: "root: why", time: at(16)}
+			startupVictims: []namedNode{{12, "a"}, {13, ""}}, weight: 14, diskMaster: 15,
+			on: true, disarmUntil: at(36), decidedAt: at(39), passwordID: "U/1", proof: proof, disarmedBy: "root: why", sentAt: at(16)}
 		fmt.Fprintf(&out, "command %d: %x\n", k, c.encode())
 	}
-	s := &state{version: version, change: 17, joining: true, raceVersion: 18,
-		domain: []member{
-			{node: 19, instance: 20, complete: true, started: 21, ring: 22, weight: 23, disk: 24, known: 25},
+	s := &state{version: version, changeSeq: 17, joinPending: true, raceVersion: 18,
+		members: []member{
+			{node: 19, instance: 20, complete: true, startedSeq: 21, joinRing: 22, weight: 23, diskMaster: 24, ackedRaceVersion: 25},
 			{node: 26},
 		},
 		victims: []victim{
-			{node: 27, name: "b", instance: 28, complete: true, reason: api.ReasonProcess, id: 29, ring: 30, life: 31,
-				settled: true, wins: 5, shot: true},
+			{node: 27, name: "b", instance: 28, wasComplete: true, reason: api.ReasonProcess, failureID: 29, failRing: 30, aliveRing: 31,
+				raceSettled: true, raceWins: 5, fenceIssued: true},
 		},
-		records: []record{{node: 32, fate: fateOff, off: 33, master: 34, how: api.HowAgent, time: at(35)}},
+		records: []nodeRecord{{node: 32, departure: departureOff, offRing: 33, fencedBy: 34, how: api.HowAgent, endedAt: at(35)}},
 		proofs:  Proofs{proof},
-		history: []api.FenceOp{op, {}}, decision: Decision{at(37), "root: why", at(38)},
-		turn: cluster.Member{Node: 40, Instance: 41}, refusals: refusals{{"U/1", 2, 42}},
+		history: []api.FenceOp{op, {}}, decision: DisarmDecision{at(37), "root: why", at(38)},
+		loginTurn: cluster.Member{Node: 40, Instance: 41}, refusals: refusals{{"U/1", 2, 42}},
 	}
 	fmt.Fprintf(&out, "snapshot: %x\n", s.encode())
 	return out.String()

@@ -37,9 +37,9 @@ type Witnessed struct {
 func (Witnessed) action() {}
 
 // witnessCommand tells of the joins and leaves among the notes of a command that was sent at a time.
-func (c *Core) witnessCommand(notes []note, at time.Time) {
+func (c *Core) witnessCommand(notes []transition, at time.Time) {
 	for _, n := range notes {
-		if n.kind == noteJoined || n.kind == noteLeft {
+		if n.kind == memberJoined || n.kind == memberLeft {
 			c.witness(n, fmt.Sprint(at.UnixNano()))
 		}
 	}
@@ -47,38 +47,38 @@ func (c *Core) witnessCommand(notes []note, at time.Time) {
 
 // witnessView tells of the notes of a view. A node that was paused finds all others gone
 // for a moment; they were not lost.
-func (c *Core) witnessView(notes []note, v cluster.View) {
+func (c *Core) witnessView(notes []transition, v cluster.View) {
 	if c.sync.stale || v.Transitional && len(v.Members) == 1 {
 		return
 	}
 	for _, n := range notes {
-		c.witness(n, fmt.Sprint(v.Ring, "/", c.st.change))
+		c.witness(n, fmt.Sprint(v.Ring, "/", c.state.changeSeq))
 	}
 }
 
-func (c *Core) witness(n note, id string) {
-	w := Witnessed{Name: c.name(n.node), By: c.name(c.self.Node), ID: id}
+func (c *Core) witness(n transition, id string) {
+	w := Witnessed{Name: c.nodeName(n.node), By: c.nodeName(c.self.Node), ID: id}
 	switch n.kind {
-	case noteJoined:
-		w.What, w.Instance = SawJoin, c.st.member(n.node).instance
-	case noteDown:
+	case memberJoined:
+		w.What, w.Instance = SawJoin, c.state.member(n.node).instance
+	case nodeFailed:
 		w.What = SawLoss
-	case noteProcess:
+	case daemonFailed:
 		w.What = SawDaemonEnd
-	case noteLeft:
+	case memberLeft:
 		w.What = SawLeave
-		if r := c.find(n.node); r != nil && r.fate != fateLeft {
+		if r := c.findRecord(n.node); r != nil && r.departure != departureLeft {
 			w.Detail = "services may have been left running there"
 		}
 	default:
 		return
 	}
-	c.out = append(c.out, w)
+	c.actions = append(c.actions, w)
 }
 
 // witnessVote tells of a report about a member of the domain, even if nothing is done about it.
 func (c *Core) witnessVote(v Vote) {
-	if c.st.member(v.Node) != nil {
+	if c.state.member(v.Node) != nil {
 		c.witnessEarly(SawReport, v.Node, v.Voter, cmp.Or(v.Event, string(v.Verb)))
 	}
 }
@@ -86,5 +86,5 @@ func (c *Core) witnessVote(v Vote) {
 // witnessEarly tells of what happens before the ring ends.
 func (c *Core) witnessEarly(what Sight, node cluster.NodeID, by, detail string) {
 	id := fmt.Sprint(c.engine.members.Ring, "/", by, "/", detail)
-	c.out = append(c.out, Witnessed{What: what, Name: c.name(node), By: by, ID: id, Detail: detail})
+	c.actions = append(c.actions, Witnessed{What: what, Name: c.nodeName(node), By: by, ID: id, Detail: detail})
 }

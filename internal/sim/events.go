@@ -245,7 +245,7 @@ func (p *proc) catchUp() {
 // event must not switch off a member of a ring that works.
 func (d *fdaemon) beginEarly(a fencing.Fence) {
 	w := d.h.w
-	if a.Look || a.On {
+	if a.StatusOnly || a.SwitchOn {
 		return
 	}
 	w.count("early attempts")

@@ -39,7 +39,7 @@ type fences struct {
 	relied, left map[cluster.Member]bool
 	attempts     []*attempt
 	// decisions are what fenced has on the disk of each host.
-	decisions map[cluster.NodeID]fencing.Decision
+	decisions map[cluster.NodeID]fencing.DisarmDecision
 	// began is when the last attempt to fence began, lastBad when z/VM or a device
 	// last began to fail.
 	began, lastBad time.Duration
@@ -166,7 +166,7 @@ func newFences(w *world) *fences {
 		w: w, lives: map[cluster.Member]int{}, newest: map[cluster.NodeID]uint32{},
 		member: map[cluster.NodeID]time.Duration{}, relied: map[cluster.Member]bool{}, left: map[cluster.Member]bool{},
 	}
-	f.decisions = map[cluster.NodeID]fencing.Decision{}
+	f.decisions = map[cluster.NodeID]fencing.DisarmDecision{}
 	layout, _ := layoutZVM(w.cfg.Conf, w.story != nil) // Assumptions tells of an error
 	if len(layout.guests) == 0 {
 		return f
@@ -413,7 +413,7 @@ func (d *fdaemon) Save(domain []cluster.NodeID) { d.h.domain = domain }
 
 // Log is a line of the report.
 func (d *fdaemon) Log(level slog.Level, text string) {
-	if c := d.Core(); c != nil && c.Differed() > 0 {
+	if c := d.Core(); c != nil && c.Repairs() > 0 {
 		d.h.w.violation("one state", "%s: %s", d.h.name, text)
 	}
 	if level >= platform.LevelInfo || d.h.w.story != nil {
@@ -449,7 +449,7 @@ func (d *fdaemon) Do(a fencing.Action) {
 		if !a.Early {
 			d.ended(a)
 		}
-	case fencing.Decision:
+	case fencing.DisarmDecision:
 		d.h.w.fences.decisions[d.h.id] = a
 	case fencing.Override:
 		d.override = a.Open
@@ -467,7 +467,7 @@ func (d *fdaemon) begin(a fencing.Fence) {
 	if k := d.known[a.Node]; k.Instance != 0 && d.stopped[cluster.Member{Node: a.Node, Instance: k.Instance}] {
 		w.violation("fencing who left", "%s fences %s, whose fenced was stopped in order", h.name, at.victim.name)
 	}
-	if a.Look {
+	if a.StatusOnly {
 		w.count("looks")
 		return
 	}
@@ -490,9 +490,9 @@ func (d *fdaemon) ended(a fenced.Attempted) {
 	switch {
 	case a.Canceled:
 		d.gaveUp(at)
-	case a.Look && a.Result.OK && !at.victim.power:
+	case a.StatusOnly && a.Result.OK && !at.victim.power:
 		w.idle(at.victim)
-	case a.Result.OK && !a.Look:
+	case a.Result.OK && !a.StatusOnly:
 		w.count("fenced")
 	}
 }
@@ -567,7 +567,7 @@ func (d *fdaemon) judge(at *attempt) {
 // victim came back.
 func (d *fdaemon) gaveUp(at *attempt) {
 	w, in := d.h.w, d.Core().Info()
-	if at.Look || w.sim.Now()-at.begun < disksim.RuleGrace || !in.Joined || in.Stale {
+	if at.StatusOnly || w.sim.Now()-at.begun < disksim.RuleGrace || !in.Joined || in.Stale {
 		return
 	}
 	for _, n := range in.Nodes {

@@ -620,7 +620,7 @@ func (s *story) fenceNode(h *host) {
 		w.note("fence_node %s: off %v, as of ring %d", victim.name, done.Result.OK, ring)
 		if d := h.fenced; done.Result.OK && ring != 0 && d != nil {
 			// a person may take a while
-			d.After(w.upTo(5*time.Second), func() { d.Step(fencing.External{Node: victim.id, Ring: ring}) })
+			d.After(w.upTo(5*time.Second), func() { d.Step(fencing.ExternalFence{Node: victim.id, Ring: ring}) })
 		}
 	})
 }

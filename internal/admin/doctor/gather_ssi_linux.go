@@ -39,7 +39,7 @@ func (e examiner) ssi(ctx context.Context, f *Facts) (answer, error) {
 				}
 				asked = append(asked, key)
 				// The check "fencing" says what is wrong with a device that has an error.
-				if c, err := agent.Census(ctx, e.env, options,
+				if c, err := agent.Survey(ctx, e.env, options,
 					connectLimit); err == nil && (c.Addresses > 1 || len(c.SSI.Members) > 0) {
 					all = append(all, ssiFact(d.Name, c))
 				}
@@ -49,7 +49,7 @@ func (e examiner) ssi(ctx context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.SSI = all }, ctx.Err()
 }
 
-func ssiFact(device string, c zvm.Census) SSI {
+func ssiFact(device string, c zvm.Survey) SSI {
 	s := SSI{
 		Device: device, Away: len(c.SSI.Away()) > 0, Unnamed: len(c.SSI.Members) > c.Addresses, Forbidden: c.Forbidden,
 	}

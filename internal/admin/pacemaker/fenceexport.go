@@ -320,7 +320,7 @@ func (x *exporter) hide(device string, params []config.Arg) []config.Arg {
 			continue
 		}
 		name, named := secrets.Named(a.Value)
-		if fd := x.conf.FenceDevice(device); named && fd != nil && method.Ours(fd.Agent) {
+		if fd := x.conf.FenceDevice(device); named && fd != nil && method.Builtin(fd.Agent) {
 			continue // the agent reads it
 		}
 		if named {

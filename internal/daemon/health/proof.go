@@ -88,7 +88,7 @@ func unproven(s api.ProofStatus) api.Problem {
 			`use an agent that has a status, or try it with "fence_node %s", which switches the node off`, s.Name)
 		return x
 	default:
-		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(fencing.ProofLife)
+		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(fencing.ProofMaxAge)
 		x.Text += " was last proven at " + clock(s.Proof.Time.Local())
 		why, byHand = cmp.Or(s.Waits, "no automatic proof has worked since"), true
 	}

@@ -22,19 +22,19 @@ type Daemon struct {
 	self   cluster.Node
 	group  cluster.Group
 	core   *fencing.Core
-	over   bool
+	closed bool
 
-	queue    []fencing.Event // what happens while the core's actions are carried out
-	busy     bool
-	wake     time.Time // when the next Tick comes
-	revision uint64
-	domain   []cluster.NodeID // as it was saved, at first by the daemon before
-	leaving  bool             // the core was told to leave, and has not yet
-	attempts []*attempt
-	checker  int
-	feeds    feeds
-	ending   ending
-	proving  proving
+	queue       []fencing.Event // what happens while the core's actions are carried out
+	stepping    bool
+	tickAt      time.Time // when the next Tick comes
+	revision    uint64
+	savedDomain []cluster.NodeID // as it was saved, at first by the daemon before
+	leaving     bool             // the core was told to leave, and has not yet
+	attempts    []*attempt
+	checkPID    int
+	polling     pollState
+	shutdown    shutdownState
+	proving     proofState
 }
 
 // attempt is an attempt to fence a node.
@@ -62,15 +62,15 @@ func (d *Daemon) Start(before []cluster.NodeID) error {
 	d.self.Name = n.Name
 	d.log(slog.LevelDebug, "our_nodeid %d our_name %s", d.self.ID, d.self.Name)
 	var err error
-	if d.group, err = e.Join(fencing.Group, d.event); err != nil {
+	if d.group, err = e.Join(fencing.Group, d.engineEvent); err != nil {
 		return fmt.Errorf("join the group of fence daemons: %w", err)
 	}
 	d.core = fencing.New(d.config(), d.group.Self())
-	if _, err = e.Watch(d.event); err != nil {
+	if _, err = e.Watch(d.engineEvent); err != nil {
 		return fmt.Errorf("watch the cluster: %w", err)
 	}
-	d.domain = before
-	d.Step(fencing.Before{Nodes: before})
+	d.savedDomain = before
+	d.Step(fencing.PreviousDomain{Nodes: before})
 	return nil
 }
 
@@ -91,14 +91,14 @@ func (d *Daemon) config() fencing.Config {
 	return c
 }
 
-// event takes an event of the engine.
-func (d *Daemon) event(ev cluster.Event) {
+// engineEvent takes an event of the engine.
+func (d *Daemon) engineEvent(ev cluster.Event) {
 	if v, is := ev.(cluster.View); is && !v.Transitional {
 		d.logView(v)
 	}
 	switch ev.(type) {
 	case cluster.View, cluster.Message: // it may make a victim
-		d.check()
+		d.pollCheck()
 	}
 	d.Step(fencing.Cluster{Event: ev})
 }
@@ -120,11 +120,11 @@ func (d *Daemon) logView(v cluster.View) {
 	d.log(slog.LevelDebug, "fenced:daemon ring %d:%d %d memb%s", v.Ring.Node, v.Ring.Seq, len(v.Members), members)
 }
 
-// check tells the core whether a fence_check runs.
-func (d *Daemon) check() {
-	if pid := d.world.Checker(); pid != d.checker {
-		d.checker = pid
-		d.Step(fencing.Check{PID: pid})
+// pollCheck tells the core whether a fence_check runs.
+func (d *Daemon) pollCheck() {
+	if pid := d.world.Checker(); pid != d.checkPID {
+		d.checkPID = pid
+		d.Step(fencing.CheckRunning{PID: pid})
 	}
 }
 
@@ -177,60 +177,60 @@ func (d *Daemon) voteWithDisk(v fencing.Vote) {
 // Step hands an event to the core and carries out what it wants. An event that
 // comes of that waits until all is carried out.
 func (d *Daemon) Step(ev fencing.Event) {
-	if d.over {
+	if d.closed {
 		return
 	}
 	if _, is := ev.(fencing.Leave); is {
 		d.leaving = true
 	}
 	d.queue = append(d.queue, ev)
-	if d.busy || d.core == nil {
+	if d.stepping || d.core == nil {
 		return
 	}
-	d.busy = true
-	for i := 0; i < len(d.queue) && !d.over; i++ {
+	d.stepping = true
+	for i := 0; i < len(d.queue) && !d.closed; i++ {
 		for _, a := range d.core.Step(d.world.Now(), d.queue[i]) {
-			d.act(a)
+			d.carryOut(a)
 		}
 	}
 	clear(d.queue)
-	d.queue, d.busy = d.queue[:0], false
+	d.queue, d.stepping = d.queue[:0], false
 	if r := d.core.Revision(); r != d.revision {
 		d.revision = r
-		if ids := d.core.Domain(); ids != nil && !d.over && !slices.Equal(ids, d.domain) {
-			d.domain = ids
+		if ids := d.core.Domain(); ids != nil && !d.closed && !slices.Equal(ids, d.savedDomain) {
+			d.savedDomain = ids
 			d.world.Save(ids)
 		}
 		d.world.Changed() // also reports that a stopping daemon no longer knows the state
 	}
-	if d.over {
+	if d.closed {
 		return
 	}
-	d.tick()
-	d.feed()
-	d.left()
-	d.prove()
+	d.scheduleTick()
+	d.updatePolling()
+	d.noticeLeft()
+	d.advanceProof()
 }
 
-// tick has the core called when it wants to be.
-func (d *Daemon) tick() {
+// scheduleTick has the core called when it wants to be.
+func (d *Daemon) scheduleTick() {
 	at := d.core.Next()
-	if at.Equal(d.wake) {
+	if at.Equal(d.tickAt) {
 		return
 	}
-	d.wake = at
+	d.tickAt = at
 	if at.IsZero() {
 		return
 	}
 	d.world.After(max(at.Sub(d.world.Now()), 0), func() {
-		if at.Equal(d.wake) {
-			d.wake = time.Time{}
+		if at.Equal(d.tickAt) {
+			d.tickAt = time.Time{}
 			d.Step(fencing.Tick{})
 		}
 	})
 }
 
-func (d *Daemon) act(a fencing.Action) {
+func (d *Daemon) carryOut(a fencing.Action) {
 	switch a := a.(type) {
 	case fencing.Send:
 		if err := d.group.Send(a.Payload); err != nil {
@@ -244,12 +244,12 @@ func (d *Daemon) act(a fencing.Action) {
 	d.world.Do(a)
 	switch a := a.(type) {
 	case fencing.Fence:
-		d.fence(a)
+		d.beginAttempt(a)
 	case fencing.Cancel:
 		if i := slices.IndexFunc(d.attempts, func(at *attempt) bool { return at.Run == a.Run }); i >= 0 {
 			at := d.attempts[i]
 			at.kill()
-			d.attempted(at, fencing.Result{}, true)
+			d.endAttempt(at, fencing.Result{}, true)
 		}
 	case fencing.Unfence:
 		d.unfence()
@@ -258,23 +258,23 @@ func (d *Daemon) act(a fencing.Action) {
 	}
 }
 
-// fence begins an attempt. The configuration is looked at again for each.
-func (d *Daemon) fence(a fencing.Fence) {
+// beginAttempt begins an attempt. The configuration is looked at again for each.
+func (d *Daemon) beginAttempt(a fencing.Fence) {
 	conf := d.world.Conf()
 	run, actions, err := method.Attempt(d.world.Now(), conf, a, method.Options{Local: d.self.Name})
 	if err != nil {
 		d.log(slog.LevelError, "%v", err)
-		d.Step(fencing.Ended{Run: a.Run})
+		d.Step(fencing.FenceEnded{Run: a.Run})
 		return
 	}
 	at := &attempt{Fence: a, conf: conf}
 	d.attempts = append(d.attempts, at)
 	program := func(agent method.Start, ended func(method.Ended)) func() {
 		if r, off := run.Off(); off {
-			d.attempted(at, r, false) // services need not wait until the node is on again
+			d.endAttempt(at, r, false) // services need not wait until the node is on again
 		}
-		if !a.Look {
-			d.proving.calm = d.world.Now().Add(calmTime)
+		if !a.StatusOnly {
+			d.proving.heldUntil = d.world.Now().Add(proofHoldOff)
 		}
 		return d.world.Run(agent, ended)
 	}
@@ -291,19 +291,19 @@ func (d *Daemon) fence(a fencing.Fence) {
 				d.log(level, "fence %s dev %d.%d: %s", a.Name, e.Method, e.Device, e.Detail)
 			}
 		}
-		if !a.Look || a.Early || r.OK {
-			d.attempted(at, r, false)
+		if !a.StatusOnly || a.Early || r.OK {
+			d.endAttempt(at, r, false)
 			return
 		}
 		d.world.Ask(Linked{a.Node}, func(n uint32, err error) {
 			r.Linked = err == nil && n > 0
-			d.attempted(at, r, false)
+			d.endAttempt(at, r, false)
 		})
 	})
 }
 
-// attempted ends an attempt.
-func (d *Daemon) attempted(at *attempt, r fencing.Result, canceled bool) {
+// endAttempt ends an attempt.
+func (d *Daemon) endAttempt(at *attempt, r fencing.Result, canceled bool) {
 	i := slices.Index(d.attempts, at)
 	if i < 0 {
 		return // it was canceled
@@ -311,7 +311,7 @@ func (d *Daemon) attempted(at *attempt, r fencing.Result, canceled bool) {
 	d.attempts = slices.Delete(d.attempts, i, i+1)
 	d.world.Do(Attempted{at.Fence, r, canceled})
 	if !canceled {
-		d.Step(fencing.Ended{Run: at.Run, Result: r})
+		d.Step(fencing.FenceEnded{Run: at.Run, Result: r})
 		d.proveByFencing(at.conf, at.Fence, r)
 	}
 }
@@ -331,18 +331,18 @@ func (d *Daemon) unfence() {
 
 // end ends the daemon, with its agents.
 func (d *Daemon) end(silently bool) {
-	if !d.over {
-		if d.ending.begun && !d.ending.restart {
-			d.forget()
+	if !d.closed {
+		if d.shutdown.begun && !d.shutdown.restart {
+			d.forgetSelf()
 		}
 		d.Close()
-		d.world.End(silently || d.ending.busy)
+		d.world.End(silently || d.shutdown.busy)
 	}
 }
 
 // Close ends all agents. The daemon does nothing from then on.
 func (d *Daemon) Close() {
-	d.over = true
+	d.closed = true
 	d.stopProof()
 	for _, at := range d.attempts {
 		at.kill()

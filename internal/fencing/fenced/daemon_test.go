@@ -46,7 +46,7 @@ func TestFence(t *testing.T) {
 		{name: "so does the end of the daemon", setup: hangs, then: func(n *node) { n.Close(); n.Close() },
 			did: "reboot killed", state: "victim"},
 		{name: "the end of another attempt does not", setup: hangs, then: func(n *node) {
-			n.act(fencing.Cancel{Run: 99})
+			n.carryOut(fencing.Cancel{Run: 99})
 		},
 			did: "reboot", state: "victim"},
 		{name: "a fence_check that goes on is stopped", setup: setup{other: oneDevice}, checker: 7,
@@ -91,7 +91,7 @@ func TestFence(t *testing.T) {
 // TestLook: only if a node that was never seen is not off does the daemon ask whether its network can be reached.
 func TestLook(t *testing.T) {
 	t.Parallel()
-	look := fencing.Fence{Look: true}
+	look := fencing.Fence{StatusOnly: true}
 	for _, tc := range []struct {
 		fence  fencing.Fence
 		exit   string
@@ -102,13 +102,13 @@ func TestLook(t *testing.T) {
 		{look, "0", answer{}, "status FAILED, asked"},
 		{look, "0", answer{n: 1, err: ErrNoAnswer}, "status FAILED, asked"},
 		{look, "2", answer{n: 1}, "status OK"},
-		{fencing.Fence{Look: true, Early: true}, "0", answer{n: 1}, "status FAILED"},
+		{fencing.Fence{StatusOnly: true, Early: true}, "0", answer{n: 1}, "status FAILED"},
 		{fencing.Fence{}, "1", answer{n: 1}, "reboot FAILED"},
 	} {
 		n, _ := pair(t, setup{other: oneDevice, exits: exits{"status": tc.exit, "reboot": tc.exit}})
 		n.answers = map[Question][]answer{Linked{2}: {tc.linked}}
 		tc.fence.Node, tc.fence.Name = 2, "n2"
-		n.act(tc.fence)
+		n.carryOut(tc.fence)
 		n.sim.Run(time.Second)
 		if got := strings.Join(n.did, " ") + strings.Repeat(", asked", len(n.story)); got != tc.want {
 			t.Errorf("%+v, exit status %s: %q, want %q", tc.fence, tc.exit, got, tc.want)

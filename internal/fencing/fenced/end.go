@@ -14,35 +14,35 @@ const (
 	// leaveLimit is how long the others may take to hear that this node leaves.
 	// Our choice: a change of the membership takes 22 s with cman's default token.
 	leaveLimit = 30 * time.Second
-	// activeLimit is how long a stop waits for lock spaces and cluster file systems
+	// inUseLimit is how long a stop waits for lock spaces and cluster file systems
 	// to go, which a person may have to do. Our choice.
-	activeLimit = 5 * time.Minute
-	// activeEvery is how often these are looked for. Our choice.
-	activeEvery = time.Second
+	inUseLimit = 5 * time.Minute
+	// inUseEvery is how often these are looked for. Our choice.
+	inUseEvery = time.Second
 	// joinLimit is how long a join that was just sent may take to come back. Our choice:
 	// it takes milliseconds.
 	joinLimit = time.Second
-	// goneEvery is how often it is looked whether this node has joined, or rgmanager has ended. Our choice.
-	goneEvery = 100 * time.Millisecond
+	// shutdownPollEvery is how often it is looked whether this node has joined, or rgmanager has ended. Our choice.
+	shutdownPollEvery = 100 * time.Millisecond
 )
 
-// ending is how far the daemon's end in order has come.
-type ending struct {
+// shutdownState is how far the daemon's end in order has come.
+type shutdownState struct {
 	begun, restart, leaving bool
 	// busy: services may still run here, so the others must not hear a good-bye.
 	busy bool
-	// heard is when rgmanager last answered, and since when this node could leave
+	// answeredAt is when rgmanager last answered, and since when this node could leave
 	// but for something that relies on fencing.
-	heard, since time.Time
-	status       string
+	answeredAt, inUseSince time.Time
+	status                 string
 }
 
 // Ending says what a daemon that was told to end waits for, "" for nothing.
-func (d *Daemon) Ending() string { return d.ending.status }
+func (d *Daemon) Ending() string { return d.shutdown.status }
 
-func (d *Daemon) waitFor(text string) {
-	if d.ending.status != text {
-		d.ending.status = text
+func (d *Daemon) setShutdownStatus(text string) {
+	if d.shutdown.status != text {
+		d.shutdown.status = text
 		d.world.Changed()
 	}
 }
@@ -54,16 +54,16 @@ func (d *Daemon) waitFor(text string) {
 // includes a node whose last daemon went without a word, although this one has not
 // joined yet.
 func (d *Daemon) Terminate() {
-	if d.ending.begun || d.over {
+	if d.shutdown.begun || d.closed {
 		return
 	}
-	d.ending.begun = true
-	if in := d.core.Info(); in.Joined || !in.Stale && slices.Contains(d.domain, d.self.ID) {
+	d.shutdown.begun = true
+	if in := d.core.Info(); in.Joined || !in.Stale && slices.Contains(d.savedDomain, d.self.ID) {
 		d.endMember()
 		return
 	}
 	d.askBusy(func() {
-		if !d.ending.busy {
+		if !d.shutdown.busy {
 			d.end(false)
 			return
 		}
@@ -82,13 +82,13 @@ func (d *Daemon) endMember() {
 	d.world.Ask(Restarting{}, func(n uint32, err error) {
 		if err == nil && n > 0 {
 			d.log(slog.LevelInfo, "restarting; this node stays in the fence domain")
-			d.ending.restart = true
+			d.shutdown.restart = true
 			d.end(true)
 			return
 		}
 		if !d.core.Info().Joined {
 			d.log(slog.LevelInfo, "stopped during a restart; this node joins the fence domain to leave it in order")
-			d.waitFor("waiting until this node is back in the fence domain, to leave it in order")
+			d.setShutdownStatus("waiting until this node is back in the fence domain, to leave it in order")
 			d.Step(fencing.Join{})
 		}
 		d.awaitJoin(d.world.Now().Add(leaveLimit))
@@ -98,70 +98,70 @@ func (d *Daemon) endMember() {
 // awaitJoin goes on once this node is in the fence domain: only a member can leave it.
 func (d *Daemon) awaitJoin(limit time.Time) {
 	switch now := d.world.Now(); {
-	case d.over:
+	case d.closed:
 		return
 	case d.core.Info().Joined:
 	case now.Before(limit):
-		d.world.After(goneEvery, func() { d.awaitJoin(limit) })
+		d.world.After(shutdownPollEvery, func() { d.awaitJoin(limit) })
 		return
 	default:
 		d.log(slog.LevelError, "this node is not back in the fence domain after %v: the others may fence it",
 			leaveLimit)
 	}
-	d.waitFor("")
-	d.ending.heard = d.world.Now()
+	d.setShutdownStatus("")
+	d.shutdown.answeredAt = d.world.Now()
 	d.handOver()
 }
 
 // handOver ends rgmanager, however long its services take to stop.
 func (d *Daemon) handOver() {
-	if d.over {
+	if d.closed {
 		return
 	}
 	d.world.Ask(HandOver{}, func(_ uint32, err error) {
 		now := d.world.Now()
 		switch {
 		case errors.Is(err, ErrNotRunning):
-			d.release()
+			d.leaveWhenUnused()
 			return
 		case !errors.Is(err, ErrNoAnswer):
-			d.ending.heard = now
-		case now.Sub(d.ending.heard) >= leaveLimit:
+			d.shutdown.answeredAt = now
+		case now.Sub(d.shutdown.answeredAt) >= leaveLimit:
 			d.log(slog.LevelError, "rgmanager has not answered for %v: "+
 				"its services keep running here, and no other node starts them", leaveLimit)
-			d.release()
+			d.leaveWhenUnused()
 			return
 		}
-		if d.ending.status == "" {
+		if d.shutdown.status == "" {
 			d.log(slog.LevelInfo, "before this node leaves the fence domain, rgmanager hands its services over")
-			d.waitFor("waiting until rgmanager has handed the services of this node over")
+			d.setShutdownStatus("waiting until rgmanager has handed the services of this node over")
 		}
-		d.world.After(goneEvery, d.handOver)
+		d.world.After(shutdownPollEvery, d.handOver)
 	})
 }
 
-// release leaves the domain once nothing here relies on fencing.
-func (d *Daemon) release() {
-	if d.over {
+// leaveWhenUnused leaves the domain once nothing here relies on fencing.
+func (d *Daemon) leaveWhenUnused() {
+	if d.closed {
 		return
 	}
 	d.world.Ask(InUse{}, func(_ uint32, err error) {
 		now := d.world.Now()
-		if d.ending.since.IsZero() {
-			d.ending.since = now
+		if d.shutdown.inUseSince.IsZero() {
+			d.shutdown.inUseSince = now
 		}
 		if err == nil {
 			d.askBusy(d.leave)
 			return
 		}
-		d.waitFor(fmt.Sprintf("cannot leave the fence domain: %v; unmount it, or end what uses it", err))
-		if now.Sub(d.ending.since) >= activeLimit {
+		d.setShutdownStatus(fmt.Sprintf("cannot leave the fence domain: %v; unmount it, or end what uses it", err))
+		if now.Sub(d.shutdown.inUseSince) >= inUseLimit {
 			d.log(slog.LevelError, "%v, which relies on fencing, is still there after %v: "+
-				"ending without leaving, so that the others fence this node", err, activeLimit)
+				"ending without leaving, so that the others fence this node", err, inUseLimit)
 			d.end(true)
 			return
 		}
-		d.world.After(activeEvery, d.release)
+		d.world.After(inUseEvery, d.leaveWhenUnused)
 	})
 }
 
@@ -169,44 +169,44 @@ func (d *Daemon) release() {
 // on another node would not know of them, and takes "left in order" to mean that none runs.
 func (d *Daemon) askBusy(then func()) {
 	d.world.Ask(Busy{}, func(n uint32, err error) {
-		d.ending.busy = n > 0 || err != nil
+		d.shutdown.busy = n > 0 || err != nil
 		then()
 	})
 }
 
 func (d *Daemon) leave() {
-	d.ending.leaving = true
-	if d.ending.busy {
+	d.shutdown.leaving = true
+	if d.shutdown.busy {
 		d.log(slog.LevelWarn, "services may still be running here, so other nodes will not start them: "+
 			"start rgmanager here again, or fence this node")
 	}
 	d.world.After(leaveLimit, func() {
-		if !d.over {
+		if !d.closed {
 			d.log(slog.LevelError,
 				"the fence domain did not hear in %v that this node leaves: the others may fence it", leaveLimit)
 			d.end(false)
 		}
 	})
-	d.Step(fencing.Leave{Busy: d.ending.busy})
+	d.Step(fencing.Leave{Busy: d.shutdown.busy})
 }
 
-// left notices that this node has left the domain, and ends a daemon that waits for that.
-func (d *Daemon) left() {
-	if !d.leaving || d.over || d.core.Info().Joined {
+// noticeLeft notices that this node has left the domain, and ends a daemon that waits for that.
+func (d *Daemon) noticeLeft() {
+	if !d.leaving || d.closed || d.core.Info().Joined {
 		return
 	}
 	d.leaving = false
-	d.forget()
-	if d.ending.leaving {
+	d.forgetSelf()
+	if d.shutdown.leaving {
 		d.end(false)
 	}
 }
 
-// forget leaves only the other nodes in what was saved. The next daemon of this node
+// forgetSelf leaves only the other nodes in what was saved. The next daemon of this node
 // then has no stop to finish, and does not know the lock spaces that it finds.
-func (d *Daemon) forget() {
-	if i := slices.Index(d.domain, d.self.ID); i >= 0 {
-		d.domain = slices.Delete(slices.Clone(d.domain), i, i+1)
-		d.world.Save(d.domain)
+func (d *Daemon) forgetSelf() {
+	if i := slices.Index(d.savedDomain, d.self.ID); i >= 0 {
+		d.savedDomain = slices.Delete(slices.Clone(d.savedDomain), i, i+1)
+		d.world.Save(d.savedDomain)
 	}
 }

@@ -18,49 +18,49 @@ const (
 	weightWait = 10 * time.Second
 )
 
-// feeds is what the daemon asks on its node, again and again, because it decides
+// pollState is what the daemon asks on its node, again and again, because it decides
 // fence races. While the core needs none of it nobody is asked.
-type feeds struct {
-	needs  fencing.Feeds // that the core was last seen to have
-	asking bool          // rounds go on
-	// giveUp takes back the question to rgmanager that waits for news.
-	giveUp func()
+type pollState struct {
+	needs  fencing.Inputs // that the core was last seen to have
+	active bool           // rounds go on
+	// cancelWeight takes back the question to rgmanager that waits for news.
+	cancelWeight func()
 	// weight and master are what the core was told.
-	weight uint32
-	master cluster.NodeID
+	weight     uint32
+	diskMaster cluster.NodeID
 }
 
-// feed looks whether the core needs something else than before.
-func (d *Daemon) feed() {
-	f := &d.feeds
-	needs := d.core.Feeds()
+// updatePolling looks whether the core needs something else than before.
+func (d *Daemon) updatePolling() {
+	f := &d.polling
+	needs := d.core.Inputs()
 	if needs == f.needs {
 		return
 	}
 	f.needs = needs
 	switch {
-	case !f.asking:
-		d.round()
-	case f.giveUp != nil: // something else is to be asked from now on
-		f.giveUp()
-		f.giveUp = nil
+	case !f.active:
+		d.poll()
+	case f.cancelWeight != nil: // something else is to be asked from now on
+		f.cancelWeight()
+		f.cancelWeight = nil
 		d.askDisk()
 	}
 }
 
-// round asks for all that the core needs. Who does not answer has nothing to say,
+// poll asks for all that the core needs. Who does not answer has nothing to say,
 // and nor has one who decides nothing.
-func (d *Daemon) round() {
-	if d.over {
+func (d *Daemon) poll() {
+	if d.closed {
 		return
 	}
-	f := &d.feeds
-	f.asking = true
+	f := &d.polling
+	f.active = true
 	if f.needs.Check {
-		d.check()
+		d.pollCheck()
 	}
 	if !f.needs.Weight {
-		d.tellWeight(0)
+		d.setWeight(0)
 		d.askDisk()
 		return
 	}
@@ -70,25 +70,25 @@ func (d *Daemon) round() {
 	}
 	answered := false
 	cancel := d.world.Ask(q, func(n uint32, err error) {
-		answered, f.giveUp = true, nil
+		answered, f.cancelWeight = true, nil
 		if err != nil {
 			n = 0
 		}
-		d.tellWeight(n)
+		d.setWeight(n)
 		d.askDisk()
 	})
 	if !answered && q.Wait > 0 {
-		f.giveUp = cancel
+		f.cancelWeight = cancel
 	}
 }
 
 func (d *Daemon) askDisk() {
-	f := &d.feeds
+	f := &d.polling
 	if !f.needs.QuorumDisk {
-		d.tellMaster(0)
-		f.asking = f.needs != (fencing.Feeds{})
-		if f.asking {
-			d.world.After(pollEvery, d.round)
+		d.setDiskMaster(0)
+		f.active = f.needs != (fencing.Inputs{})
+		if f.active {
+			d.world.After(pollEvery, d.poll)
 		}
 		return
 	}
@@ -96,21 +96,21 @@ func (d *Daemon) askDisk() {
 		if err != nil {
 			n = 0
 		}
-		d.tellMaster(cluster.NodeID(n))
-		d.world.After(pollEvery, d.round)
+		d.setDiskMaster(cluster.NodeID(n))
+		d.world.After(pollEvery, d.poll)
 	})
 }
 
-func (d *Daemon) tellWeight(n uint32) {
-	if n != d.feeds.weight {
-		d.feeds.weight = n
+func (d *Daemon) setWeight(n uint32) {
+	if n != d.polling.weight {
+		d.polling.weight = n
 		d.Step(fencing.Weight{Weight: n})
 	}
 }
 
-func (d *Daemon) tellMaster(id cluster.NodeID) {
-	if id != d.feeds.master {
-		d.feeds.master = id
+func (d *Daemon) setDiskMaster(id cluster.NodeID) {
+	if id != d.polling.diskMaster {
+		d.polling.diskMaster = id
 		d.Step(fencing.QuorumDisk{Master: id})
 	}
 }

@@ -13,9 +13,9 @@ const (
 	// proofLimit bounds an agent without an agent_limit that is asked for a proof. Ours:
 	// the agents of fence-agents give up after 5 s for a login and 20 s for an answer.
 	proofLimit = time.Minute
-	// calmTime is how long no proof begins after an agent began to fence. Ours: it may
+	// proofHoldOff is how long no proof begins after an agent began to fence. Ours: it may
 	// still switch the node on, and many devices take one login at a time.
-	calmTime = 10 * time.Second
+	proofHoldOff = 10 * time.Second
 )
 
 // Prover is a World in which the daemon proves fencing (docs/adr/0065).
@@ -25,17 +25,17 @@ type Prover interface {
 	Question(agent method.Start, ended func(method.Ended)) (kill func())
 }
 
-// proving is the one proof that runs, or the wait for it.
-type proving struct {
-	kill func() // nil if none runs
-	calm time.Time
-	wake time.Time // of the earliest timer, zero for none
+// proofState is the one proof that runs, or the wait for it.
+type proofState struct {
+	kill      func() // nil if none runs
+	heldUntil time.Time
+	timerAt   time.Time // of the earliest timer, zero for none
 }
 
-// prove begins the next proof if it is due, and ends one that could be in the way of fencing.
-func (d *Daemon) prove() {
+// advanceProof begins the next proof if it is due, and ends one that could be in the way of fencing.
+func (d *Daemon) advanceProof() {
 	world, can := d.world.(Prover)
-	if !can || d.over {
+	if !can || d.closed {
 		return
 	}
 	if !d.core.MayProve() || len(d.attempts) > 0 {
@@ -43,18 +43,18 @@ func (d *Daemon) prove() {
 		return
 	}
 	id, due := d.core.NextProof()
-	if due.Before(d.proving.calm) {
-		due = d.proving.calm
+	if due.Before(d.proving.heldUntil) {
+		due = d.proving.heldUntil
 	}
 	switch now := d.world.Now(); {
 	case id == 0 || d.proving.kill != nil:
 	case !now.Before(due):
 		d.beginProof(world, id)
-	case d.proving.wake.IsZero() || due.Before(d.proving.wake):
-		d.proving.wake = due
+	case d.proving.timerAt.IsZero() || due.Before(d.proving.timerAt):
+		d.proving.timerAt = due
 		d.world.After(due.Sub(now), func() {
-			if due.Equal(d.proving.wake) {
-				d.proving.wake = time.Time{}
+			if due.Equal(d.proving.timerAt) {
+				d.proving.timerAt = time.Time{}
 				d.Step(fencing.Tick{})
 			}
 		})
@@ -65,7 +65,7 @@ func (d *Daemon) beginProof(world Prover, id cluster.NodeID) {
 	stopped, kill := false, func() {}
 	d.proving.kill = func() { stopped = true; kill() }
 	conf := d.world.Conf()
-	d.Step(fencing.Proving{Node: id})
+	d.Step(fencing.ProofStarted{Node: id})
 	n := conf.NodeByID(int(id))
 	if stopped || n == nil {
 		d.stopProof()
@@ -90,7 +90,7 @@ func (d *Daemon) stopProof() {
 // proveByFencing lets the result of a real attempt count.
 func (d *Daemon) proveByFencing(conf *config.Config, a fencing.Fence, r fencing.Result) {
 	_, can := d.world.(Prover)
-	if n := conf.NodeByID(int(a.Node)); can && n != nil && !a.Look && !a.Early {
+	if n := conf.NodeByID(int(a.Node)); can && n != nil && !a.StatusOnly && !a.Early {
 		d.Step(fencing.Proved{Proof: method.ProofOfFencing(conf, n, r)})
 	}
 }

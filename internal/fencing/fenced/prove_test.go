@@ -72,7 +72,7 @@ func (p *prover) knows(t *testing.T, after time.Duration, want string) {
 	t.Helper()
 	p.sim.Run(after)
 	var words []string
-	for _, s := range p.Core().Standings(p.Now()) {
+	for _, s := range p.Core().ProofStatuses(p.Now()) {
 		word := "none"
 		switch {
 		case s.Proven():
@@ -142,10 +142,10 @@ func TestProve_Failures(t *testing.T) {
 			t.Parallel()
 			a, b := provers(t, func(p *prover) { p.status = status })
 			b.knows(t, 0, "failed by n2, failed by n1")
-			since := b.Core().Standings(b.Now())[1].Proof.Since
+			since := b.Core().ProofStatuses(b.Now())[1].Proof.Since
 			b.knows(t, time.Hour, "failed by n2, failed by n1")
 			a.hasAsked(t, 12) // after 10, 20, 40, 80, 160 and 320 s, then every 10 minutes
-			if got := b.Core().Standings(b.Now())[1].Proof.Since; !got.Equal(since) {
+			if got := b.Core().ProofStatuses(b.Now())[1].Proof.Since; !got.Equal(since) {
 				t.Errorf("it fails since %v, and then since %v", since, got)
 			}
 			a.status = method.Ended{}
@@ -179,7 +179,7 @@ func TestProve_ByHand(t *testing.T) {
 	if len(a.disk) != 2 {
 		t.Errorf("the node that had none saves %v", a.disk)
 	}
-	for _, s := range a.Core().Standings(a.Now().Add(fencing.ProofLife + time.Hour)) {
+	for _, s := range a.Core().ProofStatuses(a.Now().Add(fencing.ProofMaxAge + time.Hour)) {
 		if s.Proven() || !s.Old {
 			t.Errorf("after two days: %+v", s)
 		}

@@ -38,8 +38,8 @@ func methods(t *testing.T, texts ...string) *config.Config {
 func TestAttempt(t *testing.T) {
 	t.Parallel()
 	var (
-		fence, early, on = fencing.Fence{}, fencing.Fence{Early: true}, fencing.Fence{Early: true, On: true}
-		look, earlyLook  = fencing.Fence{Look: true}, fencing.Fence{Early: true, Look: true}
+		fence, early, on = fencing.Fence{}, fencing.Fence{Early: true}, fencing.Fence{Early: true, SwitchOn: true}
+		look, earlyLook  = fencing.Fence{StatusOnly: true}, fencing.Fence{Early: true, StatusOnly: true}
 		works, off       = Ended{}, Ended{Exit: 2}
 	)
 	type texts = []string
@@ -116,7 +116,7 @@ func TestLook(t *testing.T) {
 		{map[string]int{"a": on, "b": unknown, "c": off}, false},
 		{map[string]int{"a": off, "b": off, "c": on}, false},
 	} {
-		look := fencing.Fence{Name: "CNODE1", Look: true}
+		look := fencing.Fence{Name: "CNODE1", StatusOnly: true}
 		run, actions, _ := Attempt(epoch, methods(t, "a + b", "c"), look, Options{})
 		for s, is := actions[0].(Start); is; s, is = actions[0].(Start) {
 			actions = run.Step(epoch, Ended{ID: s.ID, Exit: tc.exits[s.Agent]})

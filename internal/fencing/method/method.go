@@ -103,8 +103,8 @@ type Options struct {
 	// the node off, and uses no method that cuts it off without stopping it. It does
 	// not switch it off by a method behind such a one: nobody would switch it on again.
 	Early bool
-	// On only runs what Early left out: it switches the node on again.
-	On bool
+	// SwitchOn only runs what Early left out: it switches the node on again.
+	SwitchOn bool
 	// SkipWaitOn asks our z/VM agents not to wait for the logon after a reboot.
 	SkipWaitOn bool
 }
@@ -173,32 +173,32 @@ type Ended struct {
 	Detail string
 }
 
-// Args is an attempt's text for one device as -vv shows it: with newlines as
+// deviceArgs is an attempt's text for one device as -vv shows it: with newlines as
 // blanks, and without the values of secrets.
-type Args struct {
+type deviceArgs struct {
 	Method, Device int
 	Text           string
 }
 
-// op is a run of an agent.
-type op struct {
+// step is a run of an agent.
+type step struct {
 	method, device int // as in log lines
 	dev            config.Device
 	// action overrides that of the configuration; "" leaves it alone.
 	action string
-	// check says what an exit status means.
-	check check
+	// expect says what an exit status means.
+	expect expectation
 	// code is why it cannot be run.
 	code api.FenceCode
 }
 
-type check uint8
+type expectation uint8
 
 const (
-	mustSucceed  check = iota
-	mustBeOff          // the status after mustSucceed of the same device
-	maySucceed         // "on" after all are off
-	reportStatus       // ModeStatus
+	mustSucceed  expectation = iota
+	mustBeOff                // the status after mustSucceed of the same device
+	maySucceed               // "on" after all are off
+	reportStatus             // ModeStatus
 )
 
 // Run is one attempt. It is a core: it has no clock and starts nothing. Not safe
@@ -208,25 +208,25 @@ type Run struct {
 	opt    Options
 	mode   Mode
 	victim string
-	// groups are the methods; next is the index of the op under way.
-	groups [][]op
-	group  int
-	next   int
-	id     int
-	begun  time.Time
-	failed bool // one unfence device, or the method under way
-	// seen says of ModeStatus that all devices of a method have answered, allOff
+	// methods are the methods; next is the index of the op under way.
+	methods       [][]step
+	current       int
+	next          int
+	id            int
+	stepStartedAt time.Time
+	failed        bool // one unfence device, or the method under way
+	// methodAnswered says of ModeStatus that all devices of a method have answered, allOff
 	// that no device was on.
-	seen, allOff bool
-	done         Done
-	over         bool
-	args         []Args
+	methodAnswered, allOff bool
+	done                   Done
+	finished               bool
+	args                   []deviceArgs
 }
 
-// Find returns the node of a configuration that a name means: exactly, up to
+// FindNode returns the node of a configuration that a name means: exactly, up to
 // its first dot, or by the short name of the node's second ring, whatever its
 // case (fenced(8)). It is nil if there is none.
-func Find(conf *config.Config, name string) *config.Node {
+func FindNode(conf *config.Config, name string) *config.Node {
 	short, _, _ := strings.Cut(name, ".")
 	for _, want := range []string{name, short} {
 		if n := conf.Node(want); n != nil {
@@ -250,7 +250,7 @@ func New(now time.Time, mode Mode, conf *config.Config, victim string, opt Optio
 		opt.AgentLimit = DefaultAgentLimit
 	}
 	r := &Run{conf: conf, opt: opt, mode: mode, victim: victim, allOff: true}
-	n := Find(conf, victim)
+	n := FindNode(conf, victim)
 	if n != nil {
 		r.victim = n.Name
 	}
@@ -268,8 +268,8 @@ func Fence(now time.Time, conf *config.Config, victim string, opt Options) (*Run
 
 // Attempt is New for what a fence daemon asks for. Done.Answer is its result.
 func Attempt(now time.Time, conf *config.Config, a fencing.Fence, opt Options) (*Run, []Action, error) {
-	opt.Early, opt.On, opt.SkipWaitOn = a.Early, a.On, true
-	if a.Look {
+	opt.Early, opt.SwitchOn, opt.SkipWaitOn = a.Early, a.SwitchOn, true
+	if a.StatusOnly {
 		return New(now, ModeStatus, conf, a.Name, opt)
 	}
 	return Fence(now, conf, a.Name, opt)
@@ -278,7 +278,7 @@ func Attempt(now time.Time, conf *config.Config, a fencing.Fence, opt Options) (
 // Answer is the result for the fence daemon: OK means that the node is off.
 func (d Done) Answer(a fencing.Fence) fencing.Result {
 	r := d.Result
-	r.OK = r.OK && (!a.Look || d.Off)
+	r.OK = r.OK && (!a.StatusOnly || d.Off)
 	return r
 }
 
@@ -301,60 +301,60 @@ func (r *Run) ArgsOf(e fencing.Entry) (texts []string) {
 
 // plan makes the list of what to run.
 func (r *Run) plan(n *config.Node) {
-	fault := func(m int, code api.FenceCode) []op { return []op{{method: m, code: code}} }
+	fault := func(m int, code api.FenceCode) []step { return []step{{method: m, code: code}} }
 	switch {
 	case r.mode == ModeUnfence && n != nil:
 		all := n.Unfence[:min(len(n.Unfence), MaxDevices)]
 		for i, d := range all {
-			r.groups = append(r.groups, []op{{device: i, dev: d, code: r.fault(d)}})
+			r.methods = append(r.methods, []step{{device: i, dev: d, code: r.configFault(d)}})
 		}
 		if len(all) == 0 {
 			r.done.Undefined = true
-			r.groups = append(r.groups, fault(0, api.CodeNoDevice))
+			r.methods = append(r.methods, fault(0, api.CodeNoDevice))
 		}
 		return
 	case n == nil, len(n.Methods) == 0:
 		r.done.Undefined = true
-		r.groups = append(r.groups, fault(0, api.CodeNoMethod))
+		r.methods = append(r.methods, fault(0, api.CodeNoMethod))
 		return
 	}
 	methods := n.Methods[:min(len(n.Methods), MaxMethods)]
 	if r.opt.Method > len(methods) {
-		r.groups = append(r.groups, fault(r.opt.Method-1, api.CodeMethodNumber))
+		r.methods = append(r.methods, fault(r.opt.Method-1, api.CodeMethodNumber))
 		return
 	}
 	for m := range methods {
 		if r.opt.Method > 0 && m != r.opt.Method-1 {
 			continue
 		}
-		devices := first(methods, methods[m].Name).Devices
+		devices := methodNamed(methods, methods[m].Name).Devices
 		devices = devices[:min(len(devices), MaxDevices)]
 		switch {
 		case r.opt.Early && slices.ContainsFunc(devices, r.cutsOff):
-			if r.mode == ModeFence && !r.opt.On {
+			if r.mode == ModeFence && !r.opt.SwitchOn {
 				return
 			}
 		case len(devices) == 0:
-			r.groups = append(r.groups, fault(m, api.CodeNoDevice))
+			r.methods = append(r.methods, fault(m, api.CodeNoDevice))
 		case r.mode == ModeStatus:
-			r.groups = append(r.groups, r.questions(m, devices))
+			r.methods = append(r.methods, r.statusSteps(m, devices))
 		default:
-			if g := r.sequence(m, devices); len(g) > 0 { // with On, a method may have nothing to do
-				r.groups = append(r.groups, g)
+			if g := r.powerSteps(m, devices); len(g) > 0 { // with On, a method may have nothing to do
+				r.methods = append(r.methods, g)
 			}
 		}
 	}
 }
 
-// questions are the runs that ask the devices of one method for the status.
-func (r *Run) questions(m int, devices []config.Device) (g []op) {
+// statusSteps are the runs that ask the devices of one method for the status.
+func (r *Run) statusSteps(m int, devices []config.Device) (g []step) {
 	for i, d := range devices {
 		if HasStatus(r.conf, d) {
-			g = append(g, op{method: m, device: i, dev: d, action: "status", check: reportStatus, code: r.fault(d)})
+			g = append(g, step{method: m, device: i, dev: d, action: "status", expect: reportStatus, code: r.configFault(d)})
 		}
 	}
 	if g == nil {
-		return []op{{method: m, dev: devices[0], code: api.CodeStatusError}}
+		return []step{{method: m, dev: devices[0], code: api.CodeStatusError}}
 	}
 	return g
 }
@@ -366,8 +366,8 @@ func HasStatus(conf *config.Config, d config.Device) bool {
 	return fd == nil || path.Base(fd.Agent) != "fence_kdump"
 }
 
-// first is the first method of a name: methods are looked up by it. [quirk]
-func first(methods []config.Method, name string) config.Method {
+// methodNamed is the first method of a name: methods are looked up by it. [quirk]
+func methodNamed(methods []config.Method, name string) config.Method {
 	for _, m := range methods {
 		if m.Name == name {
 			return m
@@ -376,9 +376,9 @@ func first(methods []config.Method, name string) config.Method {
 	return config.Method{}
 }
 
-// sequence is the runs of one method: all that switch off, then all that switch
+// powerSteps is the runs of one method: all that switch off, then all that switch
 // on.
-func (r *Run) sequence(m int, devices []config.Device) []op {
+func (r *Run) powerSteps(m int, devices []config.Device) []step {
 	several := 0
 	for _, d := range devices {
 		if !TurnsOn(r.action(d)) {
@@ -386,13 +386,13 @@ func (r *Run) sequence(m int, devices []config.Device) []op {
 		}
 	}
 	if several == 0 { // success would say nothing
-		return []op{{method: m, code: api.CodeNoDevice}}
+		return []step{{method: m, code: api.CodeNoDevice}}
 	}
-	var off, on []op
+	var off, on []step
 	for i, d := range devices {
-		o := op{method: m, device: i, dev: d, code: r.fault(d)}
+		o := step{method: m, device: i, dev: d, code: r.configFault(d)}
 		if TurnsOn(r.action(d)) {
-			o.check = maySucceed
+			o.expect = maySucceed
 			on = append(on, o)
 			continue
 		}
@@ -403,19 +403,19 @@ func (r *Run) sequence(m int, devices []config.Device) []op {
 		switch {
 		case r.reboots(d) && (several > 1 || verify || r.opt.Early):
 			o.action = "off"
-			on = append(on, op{method: m, device: i, dev: d, action: "on", check: maySucceed, code: o.code})
+			on = append(on, step{method: m, device: i, dev: d, action: "on", expect: maySucceed, code: o.code})
 		case verify && r.action(d) == "":
 			o.action = "off"
 		}
 		off = append(off, o)
 		if verify {
-			off = append(off, op{method: m, device: i, dev: d, action: "status", check: mustBeOff, code: o.code})
+			off = append(off, step{method: m, device: i, dev: d, action: "status", expect: mustBeOff, code: o.code})
 		}
 	}
 	switch {
-	case r.opt.On:
+	case r.opt.SwitchOn:
 		for i := range on {
-			on[i].check = mustSucceed
+			on[i].expect = mustSucceed
 		}
 		return on
 	case r.opt.Early:
@@ -429,13 +429,13 @@ func (r *Run) sequence(m int, devices []config.Device) []op {
 func (r *Run) cutsOff(d config.Device) bool {
 	fd := r.conf.FenceDevice(d.Name)
 	return fd != nil && CutsOffForGood(fd.Agent) &&
-		(r.mode != ModeFence || r.opt.On || path.Base(fd.Agent) != "fence_kdump")
+		(r.mode != ModeFence || r.opt.SwitchOn || path.Base(fd.Agent) != "fence_kdump")
 }
 
 // Off returns the result as soon as it is certain: the node is off, and the run
 // only has to switch it on again.
 func (r *Run) Off() (result fencing.Result, certain bool) {
-	if r.over || r.groups[r.group][r.next].check != maySucceed {
+	if r.finished || r.methods[r.current][r.next].expect != maySucceed {
 		return fencing.Result{}, false
 	}
 	return fencing.Result{OK: true, Entries: slices.Clone(r.done.Result.Entries)}, true
@@ -481,8 +481,8 @@ func CutsOffForGood(agent string) bool {
 	return false
 }
 
-// Ours reports whether a fence agent is an applet of this binary, by its name.
-func Ours(agent string) bool {
+// Builtin reports whether a fence agent is an applet of this binary, by its name.
+func Builtin(agent string) bool {
 	switch path.Base(agent) {
 	case "fence_zvm", "fence_zvmip":
 		return true
@@ -523,30 +523,30 @@ func (r *Run) attr(d config.Device, name string) string {
 	return ""
 }
 
-// fault is why a device cannot be used, or 0.
-func (r *Run) fault(d config.Device) api.FenceCode {
+// configFault is why a device cannot be used, or 0.
+func (r *Run) configFault(d config.Device) api.FenceCode {
 	fd := r.conf.FenceDevice(d.Name)
 	switch {
 	case fd == nil, fd.Agent == "":
 		return api.CodeConfigAgent
-	case len(text(d, *fd, r.victim, "")) > config.MaxFenceArgs,
-		broken(r.victim), slices.ContainsFunc(d.Args, brokenArg), slices.ContainsFunc(fd.Args, brokenArg):
+	case len(agentInput(d, *fd, r.victim, "")) > config.MaxFenceArgs,
+		hasLineBreak(r.victim), slices.ContainsFunc(d.Args, argHasLineBreak), slices.ContainsFunc(fd.Args, argHasLineBreak):
 		return api.CodeConfigArgs
 	}
 	return 0
 }
 
-// broken says that an agent would take a part of s for another argument.
-func broken(s string) bool { return strings.ContainsAny(s, "\r\n") }
+// hasLineBreak says that an agent would take a part of s for another argument.
+func hasLineBreak(s string) bool { return strings.ContainsAny(s, "\r\n") }
 
-func brokenArg(a config.Arg) bool { return broken(a.Value) }
+func argHasLineBreak(a config.Arg) bool { return hasLineBreak(a.Value) }
 
-// text is what the agent reads: config.FenceArgs without what is ours. An
+// agentInput is what the agent reads: config.FenceArgs without what is ours. An
 // action given here takes the place of the configured ones, in the device's and
 // in the fence device's attributes: agents take the last, and a status that
 // reboots the node would be a nasty surprise.
-func text(d config.Device, fd config.FenceDevice, victim, action string) []byte {
-	d.Args, fd.Args = passed(d.Args, action), passed(fd.Args, action)
+func agentInput(d config.Device, fd config.FenceDevice, victim, action string) []byte {
+	d.Args, fd.Args = passedArgs(d.Args, action), passedArgs(fd.Args, action)
 	out := config.FenceArgs(d, fd, victim)
 	if action == "" {
 		return out
@@ -557,7 +557,7 @@ func text(d config.Device, fd config.FenceDevice, victim, action string) []byte 
 	return append(append(bytes.Clone(out[:end]), "action="+action+"\n"...), out[end:]...)
 }
 
-func passed(args []config.Arg, action string) (out []config.Arg) {
+func passedArgs(args []config.Arg, action string) (out []config.Arg) {
 	for _, a := range args {
 		switch {
 		case a.Name == "verify", a.Name == "agent_limit":
@@ -571,13 +571,13 @@ func passed(args []config.Arg, action string) (out []config.Arg) {
 
 // Step takes the end of the agent under way. An Ended of another ID is ignored.
 func (r *Run) Step(now time.Time, ev Ended) []Action {
-	if r.over || ev.ID != r.id {
+	if r.finished || ev.ID != r.id {
 		return nil
 	}
-	o := r.groups[r.group][r.next]
+	o := r.methods[r.current][r.next]
 	good := ev.Failure == ExitedItself && ev.Exit == 0
 	code := api.CodeSuccess
-	switch o.check {
+	switch o.expect {
 	case mustSucceed, maySucceed:
 		if !good {
 			code = api.CodeAgent
@@ -598,10 +598,10 @@ func (r *Run) Step(now time.Time, ev Ended) []Action {
 		}
 	}
 	detail := ev.Detail
-	if detail == "" && !good && o.check != mustBeOff && o.check != reportStatus {
+	if detail == "" && !good && o.expect != mustBeOff && o.expect != reportStatus {
 		detail = describe(ev)
 	}
-	return r.judge(now, o, code, detail)
+	return r.recordResult(now, o, code, detail)
 }
 
 func describe(ev Ended) string {
@@ -618,109 +618,109 @@ func describe(ev Ended) string {
 	return "exit status " + strconv.Itoa(ev.Exit)
 }
 
-// judge takes the code of an op and goes on.
-func (r *Run) judge(now time.Time, o op, code api.FenceCode, detail string) []Action {
-	e := fencing.Entry{Method: o.method, Device: o.device, Code: code, Start: r.begun, End: now, Detail: detail}
+// recordResult takes the code of an op and goes on.
+func (r *Run) recordResult(now time.Time, o step, code api.FenceCode, detail string) []Action {
+	e := fencing.Entry{Method: o.method, Device: o.device, Code: code, Start: r.stepStartedAt, End: now, Detail: detail}
 	if fd := r.conf.FenceDevice(o.dev.Name); fd != nil {
 		e.Agent = fd.Agent
 	}
-	g := r.groups[r.group]
-	verified := r.next+1 < len(g) && g[r.next+1].check == mustBeOff && g[r.next+1].device == o.device
-	switch o.check {
+	g := r.methods[r.current]
+	verified := r.next+1 < len(g) && g[r.next+1].expect == mustBeOff && g[r.next+1].device == o.device
+	switch o.expect {
 	case mustSucceed:
 		if code != api.CodeSuccess {
-			r.note(e)
-			return r.fail(now)
+			r.addEntry(e)
+			return r.failMethod(now)
 		}
 		if verified {
 			r.next++ // the status decides what the entry says
 			return r.proceed(now)
 		}
-		r.note(e)
+		r.addEntry(e)
 	case mustBeOff:
 		if code != api.CodeStatusOff {
 			if e.Detail == "" {
 				e.Detail = "the agent reported success, its status says otherwise"
 			}
-			r.note(e)
-			return r.fail(now)
+			r.addEntry(e)
+			return r.failMethod(now)
 		}
 		e.Code = api.CodeSuccess
-		r.note(e)
+		r.addEntry(e)
 	case maySucceed:
 		if code != api.CodeSuccess {
 			e.Detail = strings.TrimSuffix("the node is off, but was not switched on: "+e.Detail, ": ")
-			r.note(e)
+			r.addEntry(e)
 		}
 	case reportStatus:
-		r.note(e)
+		r.addEntry(e)
 		switch code {
 		case api.CodeStatusOn:
 			r.allOff = false
 		case api.CodeStatusOff:
 		default:
-			return r.fail(now)
+			return r.failMethod(now)
 		}
 	}
 	r.next++
 	return r.proceed(now)
 }
 
-// fail ends a method. The proof that a member is off needs every device (docs/adr/0045).
-func (r *Run) fail(now time.Time) []Action {
+// failMethod ends a method. The proof that a member is off needs every device (docs/adr/0045).
+func (r *Run) failMethod(now time.Time) []Action {
 	if r.mode == ModeStatus && r.opt.Early {
 		return r.finish(false)
 	}
 	r.failed = true
-	r.group, r.next = r.group+1, 0
+	r.current, r.next = r.current+1, 0
 	return r.proceed(now)
 }
 
 // proceed starts what comes next.
 func (r *Run) proceed(now time.Time) []Action {
-	for r.group < len(r.groups) {
-		g := r.groups[r.group]
+	for r.current < len(r.methods) {
+		g := r.methods[r.current]
 		if r.next == len(g) { // all of it succeeded
 			if r.mode == ModeFence {
 				return r.finish(true)
 			}
-			r.seen = true
-			r.group, r.next = r.group+1, 0
+			r.methodAnswered = true
+			r.current, r.next = r.current+1, 0
 			continue
 		}
 		o := g[r.next]
-		if o.check != mustBeOff {
-			r.begun = now
+		if o.expect != mustBeOff {
+			r.stepStartedAt = now
 		}
 		if o.code != 0 {
-			return r.unusable(now, o)
+			return r.skipUnusable(now, o)
 		}
 		fd := *r.conf.FenceDevice(o.dev.Name)
 		r.id++
 		s := Start{
-			ID: r.id, Victim: r.victim, Agent: fd.Agent, Stdin: text(o.dev, fd, r.victim, o.action),
+			ID: r.id, Victim: r.victim, Agent: fd.Agent, Stdin: agentInput(o.dev, fd, r.victim, o.action),
 			Limit: r.limit(o.dev),
 		}
-		if Ours(fd.Agent) {
-			s.Stdin = append(r.defaults(o), s.Stdin...)
+		if Builtin(fd.Agent) {
+			s.Stdin = append(r.builtinDefaults(o), s.Stdin...)
 		}
-		s.Hide = hide(o.dev.Args, fd.Args)
-		r.args = append(r.args, Args{Method: o.method, Device: o.device, Text: shown(o.dev, fd, r.victim, o.action)})
+		s.Hide = secretValues(o.dev.Args, fd.Args)
+		r.args = append(r.args, deviceArgs{Method: o.method, Device: o.device, Text: redactedInput(o.dev, fd, r.victim, o.action)})
 		return []Action{s}
 	}
 	switch r.mode {
 	case ModeUnfence:
 		return r.finish(!r.failed)
 	case ModeStatus:
-		return r.finish(r.seen)
+		return r.finish(r.methodAnswered)
 	}
 	return r.finish(false)
 }
 
-// defaults are arguments for our z/VM agents. What is configured comes later and wins.
-func (r *Run) defaults(o op) Secret {
+// builtinDefaults are arguments for our z/VM agents. What is configured comes later and wins.
+func (r *Run) builtinDefaults(o step) Secret {
 	switch {
-	case o.check == reportStatus:
+	case o.expect == reportStatus:
 		// "Off" decides here: a guest that may run elsewhere or have another name is not off.
 		return Secret("verify_plug=1\n")
 	case r.opt.SkipWaitOn && o.action == "" && r.reboots(o.dev):
@@ -729,14 +729,14 @@ func (r *Run) defaults(o op) Secret {
 	return nil
 }
 
-// unusable is an op that cannot be run.
-func (r *Run) unusable(now time.Time, o op) []Action {
+// skipUnusable is an op that cannot be run.
+func (r *Run) skipUnusable(now time.Time, o step) []Action {
 	e := fencing.Entry{Method: o.method, Device: o.device, Code: o.code, Start: now, End: now}
 	if fd := r.conf.FenceDevice(o.dev.Name); fd != nil && o.dev.Name != "" {
 		e.Agent = fd.Agent
 	}
-	r.note(e)
-	return r.fail(now)
+	r.addEntry(e)
+	return r.failMethod(now)
 }
 
 func (r *Run) limit(d config.Device) time.Duration {
@@ -746,8 +746,8 @@ func (r *Run) limit(d config.Device) time.Duration {
 	return r.opt.AgentLimit
 }
 
-// note keeps an entry.
-func (r *Run) note(e fencing.Entry) {
+// addEntry keeps an entry.
+func (r *Run) addEntry(e fencing.Entry) {
 	if len(r.done.Result.Entries) == MaxEntries {
 		r.done.Overflow++
 		return
@@ -756,7 +756,7 @@ func (r *Run) note(e fencing.Entry) {
 }
 
 func (r *Run) finish(ok bool) []Action {
-	r.over = true
+	r.finished = true
 	r.done.Result.OK = ok && !r.done.Undefined
 	r.done.Off = r.mode == ModeStatus && r.done.Result.OK && r.allOff
 	return []Action{r.done}
@@ -766,9 +766,9 @@ func (r *Run) finish(ok bool) []Action {
 // what agents say. Our choice: a "1" or "on" is everywhere.
 const minHidden = 4
 
-// hide lists the secrets among arguments, the longest first: one may be the
+// secretValues lists the secrets among arguments, the longest first: one may be the
 // beginning of another.
-func hide(lists ...[]config.Arg) (out []string) {
+func secretValues(lists ...[]config.Arg) (out []string) {
 	for _, l := range lists {
 		for _, a := range l {
 			if a.Value != "" && (config.Password("fencedevice", a.Name) || a.Secret() && len(a.Value) >= minHidden) {
@@ -780,8 +780,8 @@ func hide(lists ...[]config.Arg) (out []string) {
 	return out
 }
 
-// shown is text with newlines as blanks and without secrets.
-func shown(d config.Device, fd config.FenceDevice, victim, action string) string {
+// redactedInput is text with newlines as blanks and without secrets.
+func redactedInput(d config.Device, fd config.FenceDevice, victim, action string) string {
 	redact := func(args []config.Arg) (out []config.Arg) {
 		for _, a := range args {
 			_, v, _ := strings.Cut(a.String(), "=")
@@ -790,5 +790,5 @@ func shown(d config.Device, fd config.FenceDevice, victim, action string) string
 		return out
 	}
 	d.Args, fd.Args = redact(d.Args), redact(fd.Args)
-	return strings.ReplaceAll(string(text(d, fd, victim, action)), "\n", " ")
+	return strings.ReplaceAll(string(agentInput(d, fd, victim, action)), "\n", " ")
 }

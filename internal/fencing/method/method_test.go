@@ -106,7 +106,7 @@ func TestRun(t *testing.T) {
 			devices: two + `<fencedevice name="d3" agent="fence_scsi"/>`, opt: Options{Early: true},
 			node: `<fence><method name="a"><device name="d3"/></method><method name="b"><device name="d1"/>` +
 				`</method></fence>`},
-		{name: "switching on again tries every method", devices: two, opt: Options{Early: true, On: true},
+		{name: "switching on again tries every method", devices: two, opt: Options{Early: true, SwitchOn: true},
 			exits: []int{1},
 			node: `<fence><method name="a"><device name="d1"/></method><method name="b"><device name="d2"/>` +
 				`</method></fence>`,
@@ -115,7 +115,7 @@ func TestRun(t *testing.T) {
 			lines: []string{"CNODE1 dev 0.0 agent one result: error from agent (exit status 1)",
 				"CNODE1 dev 1.0 agent two result: success"}},
 		{name: "switching on again passes over a method that leaves the node off", devices: two,
-			opt: Options{Early: true, On: true},
+			opt: Options{Early: true, SwitchOn: true},
 			node: `<fence><method name="a"><device name="d1" action="off"/></method><method name="b">` +
 				`<device name="d2"/></method></fence>`,
 			asked: []string{"two nodename=CNODE1 action=on agent=two"}, ok: true,
@@ -390,7 +390,7 @@ func TestFind(t *testing.T) {
 		{"CNODE2.example.com", "CNODE2.example.com"}, {"CNODE2", ""}, {"", ""},
 	} {
 		got := ""
-		if n := Find(c, tc.name); n != nil {
+		if n := FindNode(c, tc.name); n != nil {
 			got = n.Name
 		}
 		if got != tc.want {
@@ -611,7 +611,7 @@ func TestProof_EveryDeviceSaysOff(t *testing.T) {
 	const on, unknown, off = 0, 1, 2
 	for _, exits := range [][3]int{{off, off, off}, {on, off, off}, {off, on, off}, {off, off, on},
 		{unknown, off, off}, {off, off, unknown}} {
-		look := fencing.Fence{Name: "CNODE1", Look: true, Early: true}
+		look := fencing.Fence{Name: "CNODE1", StatusOnly: true, Early: true}
 		run, actions, err := Attempt(epoch, c, look, Options{})
 		if err != nil {
 			t.Fatal(err)

@@ -12,8 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/fencing/agent"
 )
 
-// wrongMachine is the fault of a device that says "off" of a node that runs.
-const wrongMachine = "the device says that the node is off, but it runs: " +
+// wrongMachineDetail is the fault of a device that says "off" of a node that runs.
+const wrongMachineDetail = "the device says that the node is off, but it runs: " +
 	"its port names another machine, or the node is not unfenced"
 
 // ProofOfStatus is what the entries of ModeStatus prove, with one answer for each.
@@ -22,7 +22,7 @@ func ProofOfStatus(conf *config.Config, n *config.Node, entries []fencing.Entry,
 	return proofOf(conf, n, entries, func(e fencing.Entry, a *api.DeviceAnswer) {
 		switch {
 		case e.Code == api.CodeStatusOff && runs:
-			a.Detail = wrongMachine
+			a.Detail = wrongMachineDetail
 		case e.Code == api.CodeStatusOn, e.Code == api.CodeStatusOff:
 			a.Outcome, a.Detail = api.OutcomeWorks, e.Code.String()
 		case e.Code == api.CodeNotAsked:
@@ -48,12 +48,12 @@ func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) api.P
 // proofOf makes a failure of each entry, and lets judge change it.
 func proofOf(conf *config.Config, n *config.Node, entries []fencing.Entry,
 	judge func(fencing.Entry, *api.DeviceAnswer)) api.Proof {
-	p := api.Proof{Node: cluster.NodeID(n.ID), Sum: fencing.SumOf(conf, n)}
+	p := api.Proof{Node: cluster.NodeID(n.ID), Sum: fencing.Fingerprint(conf, n)}
 	for _, e := range entries {
 		if e.Method >= len(n.Methods) {
 			continue
 		}
-		m := first(n.Methods, n.Methods[e.Method].Name)
+		m := methodNamed(n.Methods, n.Methods[e.Method].Name)
 		a := api.DeviceAnswer{Method: m.Name, Outcome: api.OutcomeFailed}
 		a.Detail = cmp.Or(AgentMessage(e.Detail), e.Code.String())
 		if e.Device < len(m.Devices) {

@@ -117,7 +117,7 @@ func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (
 	// New refuses only to fence.
 	run, actions, _ := method.New(c.env.Clock.Now(), method.ModeStatus, c.conf, n.Name, method.Options{Method: number})
 	wasMember := c.isMember(ctx, n)
-	entries := runner.Runner{Env: c.env, Passwords: &c.passwords}.All(ctx, run, actions).Result.Entries
+	entries := runner.Runner{Env: c.env, Passwords: &c.passwords}.RunAll(ctx, run, actions).Result.Entries
 	proof := method.ProofOfStatus(c.conf, n, entries, wasMember && c.isMember(ctx, n))
 	result := MethodResult{Node: n.Name, Method: number, Failed: !proof.Works()}
 	for i, e := range entries {

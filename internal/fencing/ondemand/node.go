@@ -105,7 +105,7 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 	if tellFenced {
 		ring = ringOf(ctx, env, cluster.NodeID(victim.ID))
 	}
-	r := NodeResult{Done: agents.All(ctx, run, actions), Node: req.Node, Run: run}
+	r := NodeResult{Done: agents.RunAll(ctx, run, actions), Node: req.Node, Run: run}
 	if r.Result.OK && ring != 0 {
 		in := struct {
 			Node cluster.NodeID `json:"node"`

@@ -49,7 +49,7 @@ func search(env platform.Env, agent string, realPath func(string) string) (strin
 			why = err
 		}
 	}
-	if method.Ours(agent) && errors.Is(why, os.ErrNotExist) {
+	if method.Builtin(agent) && errors.Is(why, os.ErrNotExist) {
 		return "/proc/self/exe", nil
 	}
 	return "", why

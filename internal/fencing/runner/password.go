@@ -25,8 +25,8 @@ const (
 	turnWait = 10 * time.Second
 	// routineWait is how long fenced's own proof waits for a turn before it fails. Ours: many turns of 15 s.
 	routineWait = 5 * time.Minute
-	// tellLimit bounds the word to fenced about a login. Ours: less than fence_check_delay.
-	tellLimit = 2 * time.Second
+	// reportLimit bounds the word to fenced about a login. Ours: less than fence_check_delay.
+	reportLimit = 2 * time.Second
 )
 
 // Passwords tries the passwords of a check with one login each, before its agents
@@ -63,8 +63,8 @@ func (p *Passwords) check(ctx context.Context, env platform.Env, s method.Start)
 	return p.refused[id]
 }
 
-// turn waits for the turn to send a password.
-func (p *Passwords) turn(ctx context.Context, password string) (turn fencing.MayLogin, err error) {
+// awaitTurn waits for the turn to send a password.
+func (p *Passwords) awaitTurn(ctx context.Context, password string) (turn fencing.MayLogin, err error) {
 	want := fencing.WantLogin{Login: fencing.Login{Password: password}, Urge: api.UrgeCheck}
 	limit := turnWait
 	switch {
@@ -83,16 +83,16 @@ func (p *Passwords) turn(ctx context.Context, password string) (turn fencing.May
 	return turn, nil
 }
 
-// tell ends a turn, also for a check that is being stopped.
-func (p *Passwords) tell(ctx context.Context, end fencing.LoginEnded) {
-	fenced := unixhttp.Client{Dial: p.Fenced.Dial, Limit: tellLimit}
+// endTurn ends a turn, also for a check that is being stopped.
+func (p *Passwords) endTurn(ctx context.Context, end fencing.LoginEnded) {
+	fenced := unixhttp.Client{Dial: p.Fenced.Dial, Limit: reportLimit}
 	// without fenced there is nobody to tell
 	_ = fenced.Do(context.WithoutCancel(ctx), "POST", "/v1/login-ended", end, nil)
 }
 
 // try logs in once in this node's turn. It returns an error if the password must not be sent again.
 func (p *Passwords) try(ctx context.Context, account *driver.Account) error {
-	turn, err := p.turn(ctx, account.PasswordID)
+	turn, err := p.awaitTurn(ctx, account.PasswordID)
 	switch {
 	case err != nil:
 		return err
@@ -100,6 +100,6 @@ func (p *Passwords) try(ctx context.Context, account *driver.Account) error {
 		return account.Withheld
 	}
 	verdict, refusal := account.Try(ctx)
-	p.tell(ctx, fencing.LoginEnded{Login: fencing.Login{ID: turn.ID, Password: account.PasswordID}, Verdict: verdict})
+	p.endTurn(ctx, fencing.LoginEnded{Login: fencing.Login{ID: turn.ID, Password: account.PasswordID}, Verdict: verdict})
 	return refusal
 }

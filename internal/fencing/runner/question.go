@@ -32,14 +32,14 @@ const (
 	maxMetadata = 1 << 20
 )
 
-// Question is Run for the action status, but only if the agent is known to understand it: one that
+// AskStatus is Run for the action status, but only if the agent is known to understand it: one that
 // ignores the action would switch a healthy node off. With monitor alone, it can fail but not prove.
-func (r Runner) Question(ctx context.Context, s method.Start) method.Ended {
+func (r Runner) AskStatus(ctx context.Context, s method.Start) method.Ended {
 	file, err := Find(r.Env, s.Agent)
-	if err != nil || method.Ours(s.Agent) {
+	if err != nil || method.Builtin(s.Agent) {
 		return r.Run(ctx, s)
 	}
-	declared, err := r.actions(ctx, file, s.Agent)
+	declared, err := r.declaredActions(ctx, file, s.Agent)
 	why := " does not declare the action status in its metadata, so it is not run"
 	switch {
 	case err != nil:
@@ -57,9 +57,9 @@ func (r Runner) Question(ctx context.Context, s method.Start) method.Ended {
 	return method.Ended{ID: s.ID, Exit: -1, Failure: method.NotAsked, Detail: path.Base(s.Agent) + why}
 }
 
-// actions returns those in an agent's metadata. A script may do its one job however it is called, so
+// declaredActions returns those in an agent's metadata. A script may do its one job however it is called, so
 // the agent runs only if its file holds metadata, or uses the library of fence-agents, which prints them.
-func (r Runner) actions(ctx context.Context, file, agent string) (names []string, err error) {
+func (r Runner) declaredActions(ctx context.Context, file, agent string) (names []string, err error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, nil // the sandbox may hide what haobox-agents.service can run
@@ -71,7 +71,7 @@ func (r Runner) actions(ctx context.Context, file, agent string) (names []string
 	}
 	out := platform.Head{Limit: maxMetadata}
 	res, err := r.Env.Runner.Run(ctx, platform.Cmd{Path: file, Args: []string{agent, "-o", "metadata"},
-		Stdin: strings.NewReader("action=metadata\n"), Stdout: &out, Limit: metadataLimit, Grace: grace,
+		Stdin: strings.NewReader("action=metadata\n"), Stdout: &out, Limit: metadataLimit, Grace: killGrace,
 		Contained: true})
 	switch {
 	case err != nil:
@@ -87,9 +87,9 @@ func (r Runner) actions(ctx context.Context, file, agent string) (names []string
 	return names, nil
 }
 
-// AccountOf returns the password ID of [fencing.Login] for a third-party agent, or "" if the agent gets no password.
+// PasswordID returns the password ID of [fencing.Login] for a third-party agent, or "" if the agent gets no password.
 // The ID goes over the network, so it has only 16 bits of a checksum.
-func AccountOf(s method.Start) string {
+func PasswordID(s method.Start) string {
 	sum, has := sha256.New(), false
 	for line := range strings.Lines(string(s.Stdin)) {
 		name, _, _ := strings.Cut(line, "=")
@@ -99,25 +99,25 @@ func AccountOf(s method.Start) string {
 			io.WriteString(sum, line)
 		}
 	}
-	if !has || method.Ours(s.Agent) {
+	if !has || method.Builtin(s.Agent) {
 		return ""
 	}
 	return fmt.Sprintf("%s/%x", path.Base(s.Agent), sum.Sum(nil)[:2])
 }
 
-// foreign runs an agent of others that gets a password. Such agents have one text for a device that
+// runThirdParty runs an agent of others that gets a password. Such agents have one text for a device that
 // is away and for one that refuses the login, so each failure but a time-out counts as a refusal.
 // That holds back only the routine: a person's check always runs.
-func (p *Passwords) foreign(ctx context.Context, s method.Start, run func() method.Ended) method.Ended {
-	end := fencing.LoginEnded{Login: fencing.Login{Password: AccountOf(s)}}
+func (p *Passwords) runThirdParty(ctx context.Context, s method.Start, run func() method.Ended) method.Ended {
+	end := fencing.LoginEnded{Login: fencing.Login{Password: PasswordID(s)}}
 	if p.Routine {
-		turn, err := p.turn(ctx, end.Password)
+		turn, err := p.awaitTurn(ctx, end.Password)
 		if err != nil {
 			return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: err.Error()}
 		}
 		end.ID = turn.ID
 		if !turn.OK {
-			return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: fencing.Withheld}
+			return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: fencing.WithheldDetail}
 		}
 	}
 	ev := run()
@@ -128,6 +128,6 @@ func (p *Passwords) foreign(ctx context.Context, s method.Start, run func() meth
 	case !strings.Contains(strings.ToLower(ev.Detail), "timed out"):
 		end.Verdict = api.VerdictRefused
 	}
-	p.tell(ctx, end)
+	p.endTurn(ctx, end)
 	return ev
 }

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// grace is the time from SIGTERM to SIGKILL of an agent beyond its limit:
+	// killGrace is the time from SIGTERM to SIGKILL of an agent beyond its limit:
 	// ours, enough to log out of a device.
-	grace = 2 * time.Second
+	killGrace = 2 * time.Second
 	// maxLines and maxLine bound what is shown of an agent's output; the rest is
 	// read and thrown away, so that no agent ever waits for a reader.
 	maxLines = 100
@@ -41,8 +41,8 @@ type Runner struct {
 	Passwords *Passwords
 }
 
-// Resolve puts the values of named secrets into the input of an agent, so that any agent can have them.
-func Resolve(files platform.FS, s method.Start) (method.Start, error) {
+// ResolveSecrets puts the values of named secrets into the input of an agent, so that any agent can have them.
+func ResolveSecrets(files platform.FS, s method.Start) (method.Start, error) {
 	var in []byte
 	hide := slices.Clone(s.Hide)
 	for line := range strings.Lines(string(s.Stdin)) {
@@ -64,13 +64,13 @@ func Resolve(files platform.FS, s method.Start) (method.Start, error) {
 // arguments, and its output is read to the end whatever it prints. The end of
 // ctx ends it.
 func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
-	s, err := Resolve(r.Env.FS, s)
+	s, err := ResolveSecrets(r.Env.FS, s)
 	if err != nil {
 		return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: err.Error()}
 	}
-	if p := r.Passwords; p != nil && AccountOf(s) != "" {
+	if p := r.Passwords; p != nil && PasswordID(s) != "" {
 		r.Passwords = nil
-		return p.foreign(ctx, s, func() method.Ended { return r.Run(ctx, s) })
+		return p.runThirdParty(ctx, s, func() method.Ended { return r.Run(ctx, s) })
 	}
 	ev := method.Ended{ID: s.ID, Exit: -1}
 	file, err := Find(r.Env, s.Agent)
@@ -87,7 +87,7 @@ func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 	out := &output{hide: s.Hide, name: path.Base(s.Agent), debugf: r.Debugf}
 	res, err := r.Env.Runner.Run(ctx,
 		platform.Cmd{Path: file, Args: []string{s.Agent}, Stdin: bytes.NewReader(s.Stdin),
-			Stdout: out, Stderr: out, Limit: s.Limit, Grace: grace, Contained: true})
+			Stdout: out, Stderr: out, Limit: s.Limit, Grace: killGrace, Contained: true})
 	out.end()
 	switch {
 	case errors.Is(err, syscall.EAGAIN), errors.Is(err, syscall.ENOMEM), errors.Is(err, syscall.EMFILE),
@@ -106,9 +106,9 @@ func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 		ev.Exit = res.ExitCode
 		switch {
 		case ev.Exit == 0:
-			ev.Detail = cut(out.remark, maxDetail)
+			ev.Detail = truncate(out.remark, maxDetail)
 		case out.last != "":
-			ev.Detail = fmt.Sprintf("exit status %d: %s", res.ExitCode, cut(out.last, maxDetail))
+			ev.Detail = fmt.Sprintf("exit status %d: %s", res.ExitCode, truncate(out.last, maxDetail))
 		}
 	}
 	if res.Confined && ev.Detail != "" && ev.Exit != 0 {
@@ -117,8 +117,8 @@ func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 	return ev
 }
 
-// All runs a run of method to its end.
-func (r Runner) All(ctx context.Context, run *method.Run, actions []method.Action) method.Done {
+// RunAll runs a run of method to its end.
+func (r Runner) RunAll(ctx context.Context, run *method.Run, actions []method.Action) method.Done {
 	for {
 		for _, a := range actions {
 			switch a := a.(type) {
@@ -134,14 +134,14 @@ func (r Runner) All(ctx context.Context, run *method.Run, actions []method.Actio
 
 // output takes what an agent prints. It is written to by one goroutine.
 type output struct {
-	hide    []string
-	name    string
-	debugf  func(string, ...any)
-	line    []byte
-	long    bool // the rest of the line is dropped
-	lines   int
-	dropped int
-	last    string // the last line that is not empty
+	hide      []string
+	name      string
+	debugf    func(string, ...any)
+	line      []byte
+	truncated bool // the rest of the line is dropped
+	lines     int
+	dropped   int
+	last      string // the last line that is not empty
 	// remark is the last thing that an agent warned of or wanted to be known, in
 	// a line of the Fence Agent API's log: "DATE TIME LEVEL: TEXT".
 	remark string
@@ -152,7 +152,7 @@ func (o *output) Write(p []byte) (int, error) {
 		part, after, ended := bytes.Cut(rest, []byte("\n"))
 		if room := maxLine - len(o.line); len(part) > room {
 			o.dropped += len(part) - room
-			part, o.long = part[:room], true
+			part, o.truncated = part[:room], true
 		}
 		o.line = append(o.line, part...)
 		rest = after
@@ -172,10 +172,10 @@ func (o *output) flush() {
 		longest = max(longest, len(h))
 	}
 	text = redactor.Text(text)
-	if o.long { // a secret may have been cut in two
+	if o.truncated { // a secret may have been cut in two
 		text = text[:max(0, len(text)-longest)]
 	}
-	o.line, o.long = o.line[:0], false
+	o.line, o.truncated = o.line[:0], false
 	text = strings.TrimSpace(text)
 	if text == "" {
 		return
@@ -202,7 +202,7 @@ func (o *output) end() {
 	}
 }
 
-func cut(s string, most int) string {
+func truncate(s string, most int) string {
 	if len(s) > most {
 		return s[:most]
 	}

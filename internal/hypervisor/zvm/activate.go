@@ -16,40 +16,40 @@ const elsewhereAfter = 2 * time.Second
 // advanceOn drives the guest to "on": on the member where it was last seen,
 // else on the first that answers. One member that says on is enough.
 func (c *Core) advanceOn(now time.Time, acts *Actions) {
-	seen := slices.ContainsFunc(c.members, func(m member) bool { return m.view == on })
-	d := &c.doubts
-	switch elsewhere := !d.active.IsZero() && now.Sub(d.active) >= elsewhereAfter; {
-	case c.plan.Action == agent.Reboot && !d.active.IsZero() && (d.assumed != "" || elsewhere && !seen):
+	seen := slices.ContainsFunc(c.members, func(m member) bool { return m.power == guestOn })
+	d := &c.verification
+	switch elsewhere := !d.alreadyActiveAt.IsZero() && now.Sub(d.alreadyActiveAt) >= elsewhereAfter; {
+	case c.plan.Action == agent.Reboot && !d.alreadyActiveAt.IsZero() && (d.assumption != "" || elsewhere && !seen):
 		c.fail(&agent.FaultError{Fault: agent.WaitingOff, Detail: fmt.Sprintf(
 			"guest %s is not active here, but Image_Activate says that it is active already: it runs on another "+
 				"member of the SSI cluster; name the addresses of all members in ip, separated by commas",
 			c.plan.Guest)})
 		return
 	case seen, elsewhere && c.plan.Action == agent.On:
-		c.finish(Outcome{On: true, Already: c.plan.Action == agent.On && !c.started})
+		c.finish(Outcome{On: true, Already: c.plan.Action == agent.On && !c.activated})
 		return
 	}
 	if !now.Before(c.deadline) {
 		c.retryOn(now, acts)
 		return
 	}
-	target := c.activateOn(now)
+	target := c.activationTarget(now)
 	waiting := false
 	for i := range c.members {
 		m := &c.members[i]
-		if m.excused || m.busy.ID == 0 && c.lost(now, i) {
+		if m.excused || m.pending.ID == 0 && c.givenUp(now, i) {
 			continue
 		}
 		waiting = true
 		switch {
-		case m.busy.ID != 0 || m.next.After(now):
-		case i == target && m.view == off && (m.changed.IsZero() || now.Sub(m.changed) >= resendAfter):
+		case m.pending.ID != 0 || m.nextCallAt.After(now):
+		case i == target && m.power == guestOff && (m.changedAt.IsZero() || now.Sub(m.changedAt) >= resendAfter):
 			c.call(now, i, acts, smapi.ImageActivate, "")
-		case target < 0 || i == target || m.view != off:
+		case target < 0 || i == target || m.power != guestOff:
 			c.call(now, i, acts, smapi.ImageStatusQuery, "")
 		}
 	}
-	if !waiting || target >= 0 && c.lost(now, target) && c.members[target].busy.ID == 0 {
+	if !waiting || target >= 0 && c.givenUp(now, target) && c.members[target].pending.ID == 0 {
 		c.retryOn(now, acts)
 	}
 }
@@ -59,36 +59,36 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 // off everywhere; the second takes back an "off" that was only assumed.
 func (c *Core) answerActivate(now time.Time, i int, res result) {
 	if res.ret == 0 {
-		c.started, c.doubts.assumed = true, ""
-		if c.plan.SkipWaitOn && c.plan.Action == agent.Reboot && c.doubts.active.IsZero() {
+		c.activated, c.verification.assumption = true, ""
+		if c.plan.SkipWaitOn && c.plan.Action == agent.Reboot && c.verification.alreadyActiveAt.IsZero() {
 			c.finish(Outcome{})
 		}
 		return
 	}
-	if !c.started && c.doubts.active.IsZero() && (c.unheard || !c.members[c.home].forced) {
-		c.doubts.active = now
+	if !c.activated && c.verification.alreadyActiveAt.IsZero() && (c.excusedMayRun || !c.members[c.home].forced) {
+		c.verification.alreadyActiveAt = now
 	}
 	for j := range c.members {
 		if j != i {
-			c.members[j].view = unknown // one of them has it
+			c.members[j].power = guestUnknown // one of them has it
 		}
 	}
 }
 
-// activateOn returns the member to activate on, or -1 while it is not known:
+// activationTarget returns the member to activate on, or -1 while it is not known:
 // every member is asked once before a guest is started anywhere.
-func (c *Core) activateOn(now time.Time) int {
+func (c *Core) activationTarget(now time.Time) int {
 	best := -1
 	for i := range c.members {
 		m := &c.members[i]
 		switch {
 		case m.excused:
-		case m.view == off && (best < 0 || i == c.home):
+		case m.power == guestOff && (best < 0 || i == c.home):
 			best = i
-		case m.view == unknown && m.fault == nil && m.changed.IsZero(), m.view == goingOff:
+		case m.power == guestUnknown && m.fault == nil && m.changedAt.IsZero(), m.power == guestGoingOff:
 			return -1
 		}
-		if !m.changed.IsZero() {
+		if !m.changedAt.IsZero() {
 			return i
 		}
 	}
@@ -99,18 +99,18 @@ func (c *Core) activateOn(now time.Time) int {
 // same: the guest was off, and that is what fencing is for.
 func (c *Core) retryOn(now time.Time, acts *Actions) {
 	fault := c.onFault(now)
-	c.attempts--
-	hopeless := !slices.ContainsFunc(c.members, func(m member) bool { return !m.hopeless })
-	if c.attempts > 0 && !hopeless {
+	c.onAttemptsLeft--
+	hopeless := !slices.ContainsFunc(c.members, func(m member) bool { return !m.permanentFault })
+	if c.onAttemptsLeft > 0 && !hopeless {
 		c.startOn(now)
 		for i := range c.members {
-			c.members[i].view = unknown
+			c.members[i].power = guestUnknown
 		}
 		c.advanceOn(now, acts)
 		return
 	}
-	if c.doubts.assumed != "" {
-		fault.Detail = c.doubts.assumed + "; " + fault.Detail
+	if c.verification.assumption != "" {
+		fault.Detail = c.verification.assumption + "; " + fault.Detail
 	} else if c.plan.Action == agent.Reboot {
 		c.warnf("%v: %s", agent.WaitingOn, fault.Detail)
 		c.finish(Outcome{})
@@ -122,7 +122,7 @@ func (c *Core) retryOn(now time.Time, acts *Actions) {
 // onFault says why the guest is not on.
 func (c *Core) onFault(now time.Time) *agent.FaultError {
 	for i := range c.members {
-		if f := c.members[i].fault; f != nil && (c.members[i].hopeless || len(c.members) == 1) {
+		if f := c.members[i].fault; f != nil && (c.members[i].permanentFault || len(c.members) == 1) {
 			return f
 		}
 	}

@@ -122,16 +122,16 @@ func (a *Agent) run(ctx context.Context, env platform.Env, log *logger, options 
 		return usage(log, err)
 	}
 	d := agent.Description{
-		Name: a.Name, Short: short(a.Name), Long: longText(a.Name), URL: "https://github.com/haobox/haobox",
+		Name: a.Name, Short: shortText(a.Name), Long: longText(a.Name), URL: "https://github.com/haobox/haobox",
 		Options: options,
 	}
 	switch {
 	case v.Bool("help") || action == agent.Help:
-		return print(env, d.Usage())
+		return printText(env, d.Usage())
 	case v.Bool("version") || action == agent.Version:
-		return print(env, a.Version+"\n")
+		return printText(env, a.Version+"\n")
 	case action == agent.Metadata || action == agent.Manpage:
-		return print(env, d.XML(action == agent.Manpage))
+		return printText(env, d.XML(action == agent.Manpage))
 	}
 	if err := defaults(env, options, v); err != nil {
 		return usage(log, err)
@@ -142,7 +142,7 @@ func (a *Agent) run(ctx context.Context, env platform.Env, log *logger, options 
 	}
 	defer closeLog()
 	for _, n := range v.Notes {
-		log.note(n)
+		log.debugLine(n)
 	}
 	r := request{agent: a, action: action, values: v, warn: log.warnOnce}
 	if err := r.check(ctx, env); err != nil {
@@ -154,9 +154,9 @@ func (a *Agent) run(ctx context.Context, env platform.Env, log *logger, options 
 	return r.execute(ctx, env, log)
 }
 
-// print writes text for the caller; one that does not read it is its own
+// printText writes text for the caller; one that does not read it is its own
 // fault.
-func print(env platform.Env, text string) int {
+func printText(env platform.Env, text string) int {
 	if _, err := io.WriteString(env.Stdout, text); err != nil {
 		return agent.ExitFailed
 	}
@@ -417,18 +417,18 @@ func (r *request) execute(ctx context.Context, env platform.Env, log *logger) in
 	d, plan := r.device(env, log), r.plan(login, shell, power)
 	switch r.action {
 	case agent.Monitor:
-		d.limitConnect(plan.LookLimit)
+		d.limitConnect(plan.FirstAnswerLimit)
 		return r.conclude(log, d.monitor(ctx))
 	case agent.List, agent.ListStatus:
-		d.limitConnect(plan.LookLimit)
+		d.limitConnect(plan.FirstAnswerLimit)
 		guests, err := d.list(ctx, r.action == agent.ListStatus)
 		if err != nil {
 			return r.conclude(log, err)
 		}
-		return print(env, r.listing(guests))
+		return printText(env, r.listing(guests))
 	}
 	if delay := v.Duration("delay"); delay > 0 && (r.action == agent.Off || r.action == agent.Reboot) {
-		log.note("waiting for the delay of " + delay.String())
+		log.debugLine("waiting for the delay of " + delay.String())
 		if err := env.Clock.Sleep(ctx, delay); err != nil {
 			return r.conclude(log,
 				&agent.FaultError{Fault: agent.GenericError, Detail: "interrupted during the delay; nothing was done"})
@@ -446,8 +446,8 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 		// A refused connection is tried again for as long as an exchange may
 		// take, also when the caller has taken over the limits: it has other
 		// devices to try.
-		LookLimit: v.Duration("login_timeout") + v.Duration("shell_timeout"),
-		CallLimit: login + shell, PowerTimeout: power,
+		FirstAnswerLimit: v.Duration("login_timeout") + v.Duration("shell_timeout"),
+		CallLimit:        login + shell, PowerTimeout: power,
 		PowerWait: v.Duration("power_wait"), PollInterval: v.Duration("stonith_status_sleep"),
 		OnAttempts: v.Int("retry_on"), SkipWaitOn: v.Bool("skip_wait_on"),
 		Unreachable: UnreachableOf(v.Text("ssi_unreachable")),
@@ -516,7 +516,7 @@ func (r *request) report(env platform.Env, log *logger, o Outcome, took time.Dur
 		}
 	}
 	if r.action != agent.Status {
-		log.done(text, "guest", strings.Join(r.plugs, ","), "elapsed", took.Round(time.Millisecond).String())
+		log.success(text, "guest", strings.Join(r.plugs, ","), "elapsed", took.Round(time.Millisecond).String())
 	}
 	_, _ = io.WriteString(env.Stdout, text+"\n")
 	return status

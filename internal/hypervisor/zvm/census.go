@@ -56,8 +56,8 @@ func notDown(ssi smapi.SSI) string {
 	return "; " + ssi.Summary() + ", so a guest can be running on a member that does not answer"
 }
 
-// Census is what the addresses of a fence device say about the z/VM systems behind them.
-type Census struct {
+// Survey is what the addresses of a fence device say about the z/VM systems behind them.
+type Survey struct {
 	// SSI has no members if the system stands alone, or if SSI_Query has failed.
 	SSI smapi.SSI
 	// Forbidden says that the SMAPI user may not call SSI_Query.
@@ -70,19 +70,19 @@ type Census struct {
 	silent []*agent.FaultError
 }
 
-// Census asks each address of a device, with a limit for each connection to be made. stdin is
+// Survey asks each address of a device, with a limit for each connection to be made. stdin is
 // as for Clients. An error means that the options are bad, or that a server has refused.
-func (a *Agent) Census(ctx context.Context, env platform.Env, stdin []byte, connect time.Duration) (Census, error) {
+func (a *Agent) Survey(ctx context.Context, env platform.Env, stdin []byte, connect time.Duration) (Survey, error) {
 	r, err := a.request(env, stdin)
 	if err == nil {
 		err = r.check(ctx, env)
 	}
 	if err != nil {
-		return Census{}, err
+		return Survey{}, err
 	}
 	d := r.device(env, &logger{clock: env.Clock}) // it stays silent at level 0
 	d.limitConnect(connect)
-	return d.census(ctx, d.login)
+	return d.survey(ctx, d.login)
 }
 
 // limitConnect keeps a member that is down, and so never refuses a connection, from using up the caller's time.
@@ -94,11 +94,11 @@ func (d *device) limitConnect(limit time.Duration) {
 	}
 }
 
-// census has ask talk to one address after the other, and ends at the first refusal.
-func (d *device) census(
+// survey has ask talk to one address after the other, and ends at the first refusal.
+func (d *device) survey(
 	ctx context.Context, ask func(ctx context.Context, member int) (Answer, error),
-) (Census, error) {
-	c := Census{Addresses: len(d.clients)}
+) (Survey, error) {
+	c := Survey{Addresses: len(d.clients)}
 	first := -1
 	for i := range d.clients {
 		a, err := ask(ctx, i)
@@ -133,7 +133,7 @@ func (d *device) census(
 
 // report returns the fault of a silent member that is not excused, and warns of the others.
 // With unnamed, it also warns of members without an address.
-func (d *device) report(c Census, unnamed bool) error {
+func (d *device) report(c Survey, unnamed bool) error {
 	if c.Gap != nil && !errors.Is(c.Gap, ErrMembers) {
 		return c.Gap
 	}
@@ -151,13 +151,13 @@ func (d *device) report(c Census, unnamed bool) error {
 // Provable returns why the listener's device could not prove now that a guest is off, or nil.
 // Ask it before a guest is switched off for an event: the fencing that follows needs that proof.
 func (l *Listener) Provable(ctx context.Context) error {
-	if l.alone.Load() {
+	if l.standalone.Load() {
 		return nil
 	}
-	if l.refused.Load() { // Guard cannot be asked: it needs the ring, which stands still now
+	if l.passwordRefused.Load() { // Guard cannot be asked: it needs the ring, which stands still now
 		return ErrWithheld
 	}
-	c, err := l.Agent.Census(ctx, l.Env, l.Options, silentAfter)
+	c, err := l.Agent.Survey(ctx, l.Env, l.Options, silentAfter)
 	if err != nil {
 		return err
 	}

@@ -25,8 +25,8 @@ const (
 	// cyclePause is the longest pause while a Recycle is to be proven: the
 	// guest may be off for a moment only.
 	cyclePause = 200 * time.Millisecond
-	// lastLook is the shortest time that a member gets for its first answer.
-	lastLook = time.Second
+	// minFirstAnswer is the shortest time that a member gets for its first answer.
+	minFirstAnswer = time.Second
 	// silentAfter is when SSI_Query is asked about a member whose first call is still under
 	// way. A system that is down does not refuse a connection, so that call lasts to its limit.
 	silentAfter = time.Second
@@ -67,9 +67,9 @@ type Plan struct {
 	// MissingAsOff takes a guest that does not exist for off.
 	MissingAsOff bool
 	Unreachable  Unreachable
-	// LookLimit is how long the first answer of a member may take, with
+	// FirstAnswerLimit is how long the first answer of a member may take, with
 	// repeated calls; a call whose own limit is longer may take more.
-	LookLimit time.Duration
+	FirstAnswerLimit time.Duration
 	// CallLimit bounds one call.
 	CallLimit time.Duration
 	// PowerTimeout bounds the time from the first answer until the guest is
@@ -133,55 +133,55 @@ type Outcome struct {
 	Already bool
 }
 
-// view is what a member says of the guest.
-type view int
+// powerState is what a member says of the guest.
+type powerState int
 
 const (
-	unknown view = iota
-	on
-	goingOff // logoff or force pending: still on
-	off
+	guestUnknown powerState = iota
+	guestOn
+	guestGoingOff // logoff or force pending: still on
+	guestOff
 )
 
 // member is the state of one z/VM system.
 type member struct {
-	view view
-	// asked is when the call was sent that gave the view.
-	asked time.Time
-	// busy is the call in flight, sent its time.
-	busy Call
-	sent time.Time
-	// next is when it may be called again; pause grows from call to call.
-	next  time.Time
-	pause time.Duration
+	power powerState
+	// askedAt is when the call was sent that gave the view.
+	askedAt time.Time
+	// pending is the call in flight, sent its time.
+	pending Call
+	sentAt  time.Time
+	// nextCallAt is when it may be called again; pause grows from call to call.
+	nextCallAt time.Time
+	pause      time.Duration
 	// fault is why the last call gave no view; hopeless says that repeating
 	// will not help.
-	fault    *agent.FaultError
-	hopeless bool
-	// heard says that it has answered at least once.
-	heard bool
+	fault          *agent.FaultError
+	permanentFault bool
+	// answered says that it has answered at least once.
+	answered bool
 	// missing says that it does not know the guest (200/4).
 	missing bool
-	// changed is when it last accepted a Deactivate, Recycle or Activate.
-	changed time.Time
+	// changedAt is when it last accepted a Deactivate, Recycle or Activate.
+	changedAt time.Time
 	// forced says that it accepted a Deactivate or Recycle, or that a logoff
 	// was pending there: the guest went off, it did not move away.
 	forced bool
 	// seenOn says that the guest was seen on here.
 	seenOn bool
-	// stamp is the activation time before a Recycle; stamped says that it was
+	// activationTime is the activation time before a Recycle; stamped says that it was
 	// asked for, compared that it was asked for again since the last status.
 	// recycled says that a Recycle was accepted, cycled that it is proven: the
 	// guest was off in between and may be on again. noCycle says that it is to
 	// be forced off and on instead.
-	stamp    string
-	stamped  bool
-	compared bool
-	recycled bool
-	cycled   bool
-	noCycle  bool
-	// console says that the console output was asked for.
-	console bool
+	activationTime     string
+	activationAsked    bool
+	activationCompared bool
+	recycleAccepted    bool
+	recycleProven      bool
+	skipRecycle        bool
+	// consoleAsked says that the console output was asked for.
+	consoleAsked bool
 	// excused is an unreachable member that need not answer.
 	excused bool
 }
@@ -206,42 +206,42 @@ type Core struct {
 	plan    Plan
 	members []member
 	stage   stage
-	ids     int
+	lastID  int
 	// deadline ends the stage.
 	deadline time.Time
-	begun    time.Time
+	begunAt  time.Time
 	// seenOn says that the guest was seen on; lastOn is when last.
-	seenOn bool
-	lastOn time.Time
-	// allOff is since when all members say off; zero if one does not.
-	allOff time.Time
+	seenOn   bool
+	lastOnAt time.Time
+	// allOffAt is since when all members say off; zero if one does not.
+	allOffAt time.Time
 	// home is the member to activate on; started says that the guest may be on
 	// because of that.
-	home     int
-	started  bool
-	attempts int
+	home           int
+	activated      bool
+	onAttemptsLeft int
 	// onSince is when the first attempt began.
 	onSince time.Time
 	// query is the call in flight that is about no member, ID 0 for none.
 	query Call
-	// ssiEarly and ssiAsked say that SSI_Query was asked about silent members:
+	// ssiAskedEarly and ssiAsked say that SSI_Query was asked about silent members:
 	// when the others had said "off", and when the silent ones were given up.
-	ssiEarly bool
-	ssiAsked bool
+	ssiAskedEarly bool
+	ssiAsked      bool
 	// ssi is the answer that did not excuse them. unheard says that one was excused
 	// although it may be running.
-	ssi      smapi.SSI
-	unheard  bool
-	doubts   doubts
-	warnings []string
-	notices  []string
-	done     *Outcome
+	ssi           smapi.SSI
+	excusedMayRun bool
+	verification  verification
+	warnings      []string
+	notices       []string
+	done          *Outcome
 }
 
 // NewCore returns the core for a plan. Its first Step starts the work.
 func NewCore(p Plan) *Core {
 	p.PollInterval = max(p.PollInterval, firstPause)
-	c := &Core{plan: p, members: make([]member, len(p.Members)), attempts: max(p.OnAttempts, 1)}
+	c := &Core{plan: p, members: make([]member, len(p.Members)), onAttemptsLeft: max(p.OnAttempts, 1)}
 	if p.Action == agent.On {
 		c.stage = stageOn
 	}
@@ -254,14 +254,14 @@ func (c *Core) Step(now time.Time, a *Answer) Actions {
 	if c.done != nil {
 		return Actions{}
 	}
-	if c.begun.IsZero() {
-		c.begun = now
+	if c.begunAt.IsZero() {
+		c.begunAt = now
 		if c.stage == stageOn {
 			c.onSince = now
 		}
-		c.deadline = now.Add(c.plan.LookLimit + c.plan.CallLimit)
+		c.deadline = now.Add(c.plan.FirstAnswerLimit + c.plan.CallLimit)
 		if c.plan.Action != agent.Status {
-			c.deadline = now.Add(c.plan.LookLimit + c.plan.PowerTimeout)
+			c.deadline = now.Add(c.plan.FirstAnswerLimit + c.plan.PowerTimeout)
 		}
 	}
 	if a != nil {
@@ -288,18 +288,18 @@ func (c *Core) warnf(format string, args ...any) {
 }
 
 func (c *Core) anyOn() bool {
-	return slices.ContainsFunc(c.members, func(m member) bool { return m.view == on || m.view == goingOff })
+	return slices.ContainsFunc(c.members, func(m member) bool { return m.power == guestOn || m.power == guestGoingOff })
 }
 
-// where starts a message about member i: with nothing if there is only one.
-func where(members []string, i int) string {
+// memberPrefix starts a message about member i: with nothing if there is only one.
+func memberPrefix(members []string, i int) string {
 	if len(members) == 1 {
 		return ""
 	}
 	return "member " + members[i] + ": "
 }
 
-func (c *Core) name(i int) string { return where(c.plan.Members, i) }
+func (c *Core) prefix(i int) string { return memberPrefix(c.plan.Members, i) }
 
 // answer takes in the answer to a call.
 func (c *Core) answer(now time.Time, a *Answer) {
@@ -307,16 +307,16 @@ func (c *Core) answer(now time.Time, a *Answer) {
 		q := c.query
 		c.query = Call{}
 		if c.stage == stageVerify {
-			c.answerDoubt(now, q, a)
+			c.answerVerification(now, q, a)
 		} else {
 			c.answerSSI(now, a)
 		}
 		return
 	}
 	for i := range c.members {
-		if m := &c.members[i]; m.busy.ID == a.ID && a.ID != 0 {
-			call := m.busy
-			m.busy = Call{}
+		if m := &c.members[i]; m.pending.ID == a.ID && a.ID != 0 {
+			call := m.pending
+			m.pending = Call{}
 			c.answerMember(now, i, call, a)
 			return
 		}
@@ -327,7 +327,7 @@ func (c *Core) answer(now time.Time, a *Answer) {
 func (c *Core) answerMember(now time.Time, i int, call Call, a *Answer) {
 	m := &c.members[i]
 	if call.Function == smapi.ImageConsoleGet {
-		m.next = now // whatever became of it
+		m.nextCallAt = now // whatever became of it
 		if a.Err == nil && a.Return == 0 {
 			c.notices = append(c.notices,
 				"the console output of guest "+c.plan.Guest+" is in the reader of the SMAPI user")
@@ -335,35 +335,35 @@ func (c *Core) answerMember(now time.Time, i int, call Call, a *Answer) {
 		return
 	}
 	longest := c.plan.PollInterval
-	if m.recycled {
+	if m.recycleAccepted {
 		longest = min(longest, cyclePause)
 	}
-	m.next, m.pause = now.Add(m.pause), min(m.pause+m.pause/pauseGrowth, longest)
+	m.nextCallAt, m.pause = now.Add(m.pause), min(m.pause+m.pause/pauseGrowth, longest)
 	if a.Err != nil {
 		m.fault = transportFault(c.plan.Members[i], a.Err)
-		m.hopeless = permanent(a.Err)
-		if !m.hopeless && call.Function != smapi.ImageStatusQuery {
+		m.permanentFault = permanent(a.Err)
+		if !m.permanentFault && call.Function != smapi.ImageStatusQuery {
 			// What was asked for may have been done anyway: look first.
-			m.view = unknown
-			c.started = c.started || call.Function == smapi.ImageActivate && !errors.Is(a.Err, smapi.ErrConnect)
+			m.power = guestUnknown
+			c.activated = c.activated || call.Function == smapi.ImageActivate && !errors.Is(a.Err, smapi.ErrConnect)
 		}
 		return
 	}
-	if !m.heard && c.plan.Action != agent.Status &&
-		!slices.ContainsFunc(c.members, func(m member) bool { return m.heard }) {
+	if !m.answered && c.plan.Action != agent.Status &&
+		!slices.ContainsFunc(c.members, func(m member) bool { return m.answered }) {
 		// The time for the change begins with the first word from z/VM.
 		c.deadline = earlier(c.deadline, now.Add(c.plan.PowerTimeout))
 	}
-	if !m.heard {
-		c.allOff = time.Time{} // it takes part from now on
+	if !m.answered {
+		c.allOffAt = time.Time{} // it takes part from now on
 	}
-	m.heard = true
+	m.answered = true
 	res := result{call.Function, a.Return, a.Reason}
 	switch call.Function {
 	case smapi.ImageStatusQuery:
 		c.answerStatus(now, i, res, a.Names)
 	case smapi.ImageQueryActivateTime:
-		c.answerStamp(now, i, res, a.Names)
+		c.answerActivationTime(now, i, res, a.Names)
 	default:
 		c.answerChange(now, i, call.Function, res)
 	}
@@ -380,38 +380,38 @@ func earlier(a, b time.Time) time.Time {
 // answerStatus takes in the answer to Image_Status_Query.
 func (c *Core) answerStatus(now time.Time, i int, res result, names []string) {
 	m := &c.members[i]
-	m.fault, m.missing, m.compared = nil, false, false
+	m.fault, m.missing, m.activationCompared = nil, false, false
 	switch {
 	case res.is(0, 12) && contains(names, c.plan.Guest):
-		m.view = unknown // it contradicts itself: ask again
-		m.fault = res.fault(c.name(i))
+		m.power = guestUnknown // it contradicts itself: ask again
+		m.fault = res.fault(c.prefix(i))
 		return
 	case res.is(0, 12), res.is(200, 12):
-		m.view, m.asked = off, m.sent
+		m.power, m.askedAt = guestOff, m.sentAt
 		return
 	case res.is(200, 4):
-		m.view, m.asked, m.missing = off, m.sent, true
+		m.power, m.askedAt, m.missing = guestOff, m.sentAt, true
 		return
 	case res.is(0, 0):
-		m.view = on
-		if m.changed.IsZero() {
-			m.next = now // what is next is not a poll
+		m.power = guestOn
+		if m.changedAt.IsZero() {
+			m.nextCallAt = now // what is next is not a poll
 		}
 	case res.is(200, 16):
-		m.view, m.forced = goingOff, true
+		m.power, m.forced = guestGoingOff, true
 	default:
-		m.view = unknown
-		c.refused(i, res)
+		m.power = guestUnknown
+		c.takeRefusal(i, res)
 		return
 	}
-	if m.excused && !c.started {
+	if m.excused && !c.activated {
 		c.fail(&agent.FaultError{Fault: agent.StatusUnknown,
-			Detail: c.name(i) + "answers late that guest " + c.plan.Guest + " is logged on there; try again"})
+			Detail: c.prefix(i) + "answers late that guest " + c.plan.Guest + " is logged on there; try again"})
 	}
-	m.seenOn, m.asked = true, m.sent
-	c.seenOn, c.home, c.allOff = true, i, time.Time{}
-	if m.sent.After(c.lastOn) {
-		c.lastOn = m.sent
+	m.seenOn, m.askedAt = true, m.sentAt
+	c.seenOn, c.home, c.allOffAt = true, i, time.Time{}
+	if m.sentAt.After(c.lastOnAt) {
+		c.lastOnAt = m.sentAt
 	}
 }
 
@@ -420,18 +420,18 @@ func contains(names []string, guest string) bool {
 	return slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(strings.TrimSpace(n), guest) })
 }
 
-// refused takes in a return code that gives no view.
-func (c *Core) refused(i int, res result) {
+// takeRefusal takes in a return code that gives no view.
+func (c *Core) takeRefusal(i int, res result) {
 	m := &c.members[i]
-	m.fault = res.fault(c.name(i))
-	m.hopeless = res.permanent()
+	m.fault = res.fault(c.prefix(i))
+	m.permanentFault = res.permanent()
 }
 
 // answerChange takes in the answer to Deactivate, Recycle or Activate. None
 // of them is a proof: what counts is the next status.
 func (c *Core) answerChange(now time.Time, i int, function string, res result) {
 	m := &c.members[i]
-	m.fault, m.view = nil, unknown
+	m.fault, m.power = nil, guestUnknown
 	accepted := res.ret == 0 || res.is(200, 16)
 	if function == smapi.ImageActivate {
 		accepted = res.ret == 0 || res.is(200, 8)
@@ -443,38 +443,38 @@ func (c *Core) answerChange(now time.Time, i int, function string, res result) {
 		} else {
 			m.forced = true
 		}
-		m.changed, m.pause, m.next = now, firstPause, now.Add(c.plan.PowerWait)
-		m.recycled = m.recycled || function == smapi.ImageRecycle
+		m.changedAt, m.pause, m.nextCallAt = now, firstPause, now.Add(c.plan.PowerWait)
+		m.recycleAccepted = m.recycleAccepted || function == smapi.ImageRecycle
 	case res.is(200, 12), res.is(200, 4) && function != smapi.ImageActivate:
 		// Not active, says the system that was asked to log it off.
 	case res.is(200, 4) && c.plan.Action == agent.Reboot && !c.seenOn && !c.plan.MissingAsOff:
 		c.failMissing()
 	case function == smapi.ImageRecycle && res.permanent():
-		m.noCycle = true
-		c.warnf("%s; forcing the guest off and on instead", res.fault(c.name(i)).Detail)
+		m.skipRecycle = true
+		c.warnf("%s; forcing the guest off and on instead", res.fault(c.prefix(i)).Detail)
 	default:
-		c.refused(i, res)
-		m.hopeless = m.hopeless || res.is(200, 4)
+		c.takeRefusal(i, res)
+		m.permanentFault = m.permanentFault || res.is(200, 4)
 	}
 }
 
-// answerStamp takes in an activation time: the one before a Recycle, or the
+// answerActivationTime takes in an activation time: the one before a Recycle, or the
 // one after, which proves it if it differs.
-func (c *Core) answerStamp(now time.Time, i int, res result, names []string) {
+func (c *Core) answerActivationTime(now time.Time, i int, res result, names []string) {
 	m := &c.members[i]
 	stamp := ""
 	if res.ret == 0 {
 		stamp = strings.Join(names, " ")
 	}
 	switch {
-	case !m.recycled:
-		m.stamp, m.stamped, m.next = stamp, true, now // the Recycle is next
-	case stamp != "" && m.stamp != "" && stamp != m.stamp:
-		m.view, m.asked, m.cycled = off, now, true
+	case !m.recycleAccepted:
+		m.activationTime, m.activationAsked, m.nextCallAt = stamp, true, now // the Recycle is next
+	case stamp != "" && m.activationTime != "" && stamp != m.activationTime:
+		m.power, m.askedAt, m.recycleProven = guestOff, now, true
 	case res.ret == 0:
-		m.compared, m.next = true, now // the same activation as before
+		m.activationCompared, m.nextCallAt = true, now // the same activation as before
 	default:
-		m.view = unknown
+		m.power = guestUnknown
 	}
 }
 
@@ -498,20 +498,20 @@ func (c *Core) advance(now time.Time) Actions {
 	if c.done != nil {
 		return Actions{Calls: acts.Calls}
 	}
-	acts.Wake = c.wake(now)
+	acts.Wake = c.nextWake(now)
 	return acts
 }
 
-// wake is the earliest time at which something is due without an answer.
-func (c *Core) wake(now time.Time) time.Time {
+// nextWake is the earliest time at which something is due without an answer.
+func (c *Core) nextWake(now time.Time) time.Time {
 	at := c.deadline
 	for i := range c.members {
 		m := &c.members[i]
-		if m.busy.ID == 0 && !m.hopeless && !c.settled(i) && m.next.After(now) && m.next.Before(at) {
-			at = m.next
+		if m.pending.ID == 0 && !m.permanentFault && !c.settled(i) && m.nextCallAt.After(now) && m.nextCallAt.Before(at) {
+			at = m.nextCallAt
 		}
-		for _, look := range []time.Time{c.begun.Add(c.plan.LookLimit), m.sent.Add(silentAfter)} {
-			if !m.heard && look.After(now) && look.Before(at) {
+		for _, look := range []time.Time{c.begunAt.Add(c.plan.FirstAnswerLimit), m.sentAt.Add(silentAfter)} {
+			if !m.answered && look.After(now) && look.Before(at) {
 				at = look
 			}
 		}
@@ -525,33 +525,33 @@ func (c *Core) call(now time.Time, i int, acts *Actions, function, param string)
 	if m.pause == 0 {
 		m.pause = min(firstPause, c.plan.PollInterval)
 	}
-	m.busy, m.sent = c.newCall(now, i, function, c.plan.Guest, param), now
-	if !m.heard && c.plan.CallLimit <= c.plan.LookLimit {
+	m.pending, m.sentAt = c.newCall(now, i, function, c.plan.Guest, param), now
+	if !m.answered && c.plan.CallLimit <= c.plan.FirstAnswerLimit {
 		// The last call ends with the limit for the first answer, or soon after.
 		// Where the caller has the limits, one call may take longer than that.
-		m.busy.Limit = min(m.busy.Limit, max(c.begun.Add(c.plan.LookLimit).Sub(now), lastLook))
+		m.pending.Limit = min(m.pending.Limit, max(c.begunAt.Add(c.plan.FirstAnswerLimit).Sub(now), minFirstAnswer))
 	}
-	acts.Calls = append(acts.Calls, m.busy)
+	acts.Calls = append(acts.Calls, m.pending)
 }
 
 func (c *Core) newCall(now time.Time, i int, function, target, param string) Call {
-	c.ids++
+	c.lastID++
 	limit := c.plan.CallLimit
 	if function == smapi.ImageConsoleGet {
 		limit = min(limit, consoleLimit)
 	}
 	return Call{
-		ID: c.ids, Member: i, Function: function, Target: target, Param: param,
+		ID: c.lastID, Member: i, Function: function, Target: target, Param: param,
 		Limit: max(min(limit, c.deadline.Sub(now)), time.Millisecond),
 	}
 }
 
-// saidOff reports whether a member's last word is "off", and was asked for
+// reportsOff reports whether a member's last word is "off", and was asked for
 // after the last sign of life. A guest may move between the members of an SSI
 // cluster, so an older "off" proves nothing.
-func (c *Core) saidOff(i int) bool {
+func (c *Core) reportsOff(i int) bool {
 	m := &c.members[i]
-	return m.view == off && (!c.seenOn || m.asked.After(c.lastOn))
+	return m.power == guestOff && (!c.seenOn || m.askedAt.After(c.lastOnAt))
 }
 
 // settled reports whether nothing more is to be found out about a member. Of
@@ -560,35 +560,35 @@ func (c *Core) saidOff(i int) bool {
 func (c *Core) settled(i int) bool {
 	m := &c.members[i]
 	switch {
-	case m.excused, m.cycled:
+	case m.excused, m.recycleProven:
 		return true
 	case c.stage == stageOn:
 		return false
 	}
-	return c.saidOff(i) && (len(c.members) == 1 || !c.allOff.IsZero() && !m.asked.Before(c.allOff))
+	return c.reportsOff(i) && (len(c.members) == 1 || !c.allOffAt.IsZero() && !m.askedAt.Before(c.allOffAt))
 }
 
 // secondRound begins when all members have said "off" for the first time.
 func (c *Core) secondRound(now time.Time) {
-	if len(c.members) == 1 || !c.allOff.IsZero() {
+	if len(c.members) == 1 || !c.allOffAt.IsZero() {
 		return
 	}
 	for i := range c.members {
-		if m := &c.members[i]; !c.saidOff(i) && !m.excused && !m.cycled && !c.lost(now, i) {
+		if m := &c.members[i]; !c.reportsOff(i) && !m.excused && !m.recycleProven && !c.givenUp(now, i) {
 			return
 		}
 	}
-	c.allOff = now
+	c.allOffAt = now
 	for i := range c.members {
-		c.members[i].next = now
+		c.members[i].nextCallAt = now
 	}
 }
 
-// lost reports whether a member has stopped answering for good: a refusal that
+// givenUp reports whether a member has stopped answering for good: a refusal that
 // stays, or silence for LookLimit since the start.
-func (c *Core) lost(now time.Time, i int) bool {
+func (c *Core) givenUp(now time.Time, i int) bool {
 	m := &c.members[i]
-	return m.hopeless || !m.heard && (m.fault != nil || c.forcedOff()) && !now.Before(c.begun.Add(c.plan.LookLimit))
+	return m.permanentFault || !m.answered && (m.fault != nil || c.forcedOff()) && !now.Before(c.begunAt.Add(c.plan.FirstAnswerLimit))
 }
 
 // forcedOff reports whether the guest is gone from the member that forced it off. Silent members
@@ -597,7 +597,7 @@ func (c *Core) lost(now time.Time, i int) bool {
 func (c *Core) forcedOff() bool {
 	h := &c.members[c.home]
 	return c.plan.Unreachable == UnreachableDown &&
-		(h.cycled || h.forced && c.saidOff(c.home) && c.plan.ForceTime == smapi.Immediate)
+		(h.recycleProven || h.forced && c.reportsOff(c.home) && c.plan.ForceTime == smapi.Immediate)
 }
 
 // advanceOff drives every member to "off", or only looks for status.
@@ -611,17 +611,17 @@ func (c *Core) advanceOff(now time.Time, acts *Actions) {
 		m := &c.members[i]
 		switch {
 		case c.settled(i):
-		case c.lost(now, i), !now.Before(c.deadline):
+		case c.givenUp(now, i), !now.Before(c.deadline):
 			lost++
 		default:
 			open++
-			if m.busy.ID == 0 && !m.next.After(now) && !c.early(i) {
-				c.drive(now, i, acts)
+			if m.pending.ID == 0 && !m.nextCallAt.After(now) && !c.waitsForOthers(i) {
+				c.callNext(now, i, acts)
 			}
 		}
 	}
-	if c.plan.Unreachable == UnreachableDown && !c.ssiEarly && c.onlySilent(now) {
-		c.ssiEarly = true
+	if c.plan.Unreachable == UnreachableDown && !c.ssiAskedEarly && c.onlySilent(now) {
+		c.ssiAskedEarly = true
 		c.askSSI(now, acts)
 	}
 	switch {
@@ -637,35 +637,35 @@ func (c *Core) advanceOff(now time.Time, acts *Actions) {
 	}
 }
 
-// early reports whether it is too early to ask a member again that said off
+// waitsForOthers reports whether it is too early to ask a member again that said off
 // before the guest was seen on elsewhere: first the others have to be off.
-func (c *Core) early(i int) bool {
-	return c.members[i].view == off && c.anyOn()
+func (c *Core) waitsForOthers(i int) bool {
+	return c.members[i].power == guestOff && c.anyOn()
 }
 
-// drive sends the next call to a member that is not known to be off.
-func (c *Core) drive(now time.Time, i int, acts *Actions) {
+// callNext sends the next call to a member that is not known to be off.
+func (c *Core) callNext(now time.Time, i int, acts *Actions) {
 	m := &c.members[i]
-	since := now.Sub(m.changed)
-	if m.recycled && !m.noCycle && since >= c.plan.PowerTimeout/2 {
+	since := now.Sub(m.changedAt)
+	if m.recycleAccepted && !m.skipRecycle && since >= c.plan.PowerTimeout/2 {
 		// Accepted, but not proven in half of the time.
-		m.noCycle, m.changed = true, time.Time{}
-		c.warnf("%sImage_Recycle of guest %s cannot be proven; forcing it off and on instead", c.name(i), c.plan.Guest)
+		m.skipRecycle, m.changedAt = true, time.Time{}
+		c.warnf("%sImage_Recycle of guest %s cannot be proven; forcing it off and on instead", c.prefix(i), c.plan.Guest)
 	}
 	function, param := smapi.ImageStatusQuery, ""
-	switch cycle := c.plan.Cycle && c.plan.Action == agent.Reboot && !m.noCycle; {
-	case c.plan.Action == agent.Status || m.view != on:
-	case cycle && !m.stamped, cycle && m.recycled && m.stamp != "" && !m.compared:
+	switch cycle := c.plan.Cycle && c.plan.Action == agent.Reboot && !m.skipRecycle; {
+	case c.plan.Action == agent.Status || m.power != guestOn:
+	case cycle && !m.activationAsked, cycle && m.recycleAccepted && m.activationTime != "" && !m.activationCompared:
 		function = smapi.ImageQueryActivateTime
-	case cycle && !m.recycled:
+	case cycle && !m.recycleAccepted:
 		function = smapi.ImageRecycle
 	case cycle:
-	case m.changed.IsZero(), since >= resendAfter && c.plan.ForceTime == smapi.Immediate:
+	case m.changedAt.IsZero(), since >= resendAfter && c.plan.ForceTime == smapi.Immediate:
 		function, param = smapi.ImageDeactivate, c.plan.ForceTime
 	}
-	if c.plan.Console && !m.console && m.view == on &&
+	if c.plan.Console && !m.consoleAsked && m.power == guestOn &&
 		(function == smapi.ImageDeactivate || function == smapi.ImageRecycle) {
-		m.console, function, param = true, smapi.ImageConsoleGet, ""
+		m.consoleAsked, function, param = true, smapi.ImageConsoleGet, ""
 	}
 	c.call(now, i, acts, function, param)
 }
@@ -679,9 +679,9 @@ func (c *Core) excuse(now time.Time, acts *Actions) bool {
 	switch c.plan.Unreachable {
 	case UnreachableIgnored:
 		for i := range c.members {
-			if m := &c.members[i]; !m.cycled && !c.saidOff(i) && !m.excused {
+			if m := &c.members[i]; !m.recycleProven && !c.reportsOff(i) && !m.excused {
 				c.warnf("%sdoes not answer and is ignored, as ssi_unreachable=ignore says; "+
-					"a guest %s running there is not noticed", c.name(i), c.plan.Guest)
+					"a guest %s running there is not noticed", c.prefix(i), c.plan.Guest)
 				m.excused = true
 			}
 		}
@@ -707,11 +707,11 @@ func (c *Core) onlySilent(now time.Time) bool {
 		m := &c.members[i]
 		switch {
 		case m.excused:
-		case m.cycled, c.saidOff(i):
+		case m.recycleProven, c.reportsOff(i):
 			off++
 		case !m.silent():
 			return false
-		case m.fault != nil || m.busy.ID == 0 || now.Sub(m.sent) >= silentAfter:
+		case m.fault != nil || m.pending.ID == 0 || now.Sub(m.sentAt) >= silentAfter:
 			silent++
 		default:
 			return false // the first call has just begun
@@ -722,7 +722,7 @@ func (c *Core) onlySilent(now time.Time) bool {
 
 // askSSI asks a member that answers which ones are down.
 func (c *Core) askSSI(now time.Time, acts *Actions) {
-	first := slices.IndexFunc(c.members, func(m member) bool { return m.view == off || m.cycled })
+	first := slices.IndexFunc(c.members, func(m member) bool { return m.power == guestOff || m.recycleProven })
 	c.query = c.newCall(now, first, smapi.SSIQuery, "ALL", "")
 	acts.Calls = append(acts.Calls, c.query)
 }
@@ -730,7 +730,7 @@ func (c *Core) askSSI(now time.Time, acts *Actions) {
 // silent reports whether a member gives no answer, and the guest was never
 // seen on there. One that refuses is not silent.
 func (m *member) silent() bool {
-	return !m.seenOn && !m.hopeless && (!m.heard || m.fault != nil)
+	return !m.seenOn && !m.permanentFault && (!m.answered || m.fault != nil)
 }
 
 // answerSSI excuses the silent members if z/VM says that they are down. When they have had
@@ -738,7 +738,7 @@ func (m *member) silent() bool {
 func (c *Core) answerSSI(now time.Time, a *Answer) {
 	var silent []int
 	for i := range c.members {
-		if c.members[i].silent() && !c.saidOff(i) {
+		if c.members[i].silent() && !c.reportsOff(i) {
 			silent = append(silent, i)
 		}
 	}
@@ -749,18 +749,18 @@ func (c *Core) answerSSI(now time.Time, a *Answer) {
 	case restIsDown(a.SSI, len(c.members)-len(silent), len(silent)):
 	case !c.ssiAsked:
 		return // they may still answer
-	case c.forcedOff() && !(result{smapi.SSIQuery, a.Return, a.Reason}).alone():
-		why, c.unheard = "guest "+c.plan.Guest+" was forced off on "+c.plan.Members[c.home], true
+	case c.forcedOff() && !(result{smapi.SSIQuery, a.Return, a.Reason}).standalone():
+		why, c.excusedMayRun = "guest "+c.plan.Guest+" was forced off on "+c.plan.Members[c.home], true
 	default:
 		c.ssi = a.SSI
 		return
 	}
 	for _, i := range silent {
-		c.warnf("%sdoes not answer; %s", c.name(i), why)
+		c.warnf("%sdoes not answer; %s", c.prefix(i), why)
 		c.members[i].excused = true
 	}
 	// The others are asked again: the guest may have moved to them before its member went down.
-	c.allOff, c.deadline = time.Time{}, now.Add(c.plan.CallLimit)
+	c.allOffAt, c.deadline = time.Time{}, now.Add(c.plan.CallLimit)
 }
 
 // offFault says why off is not proven: the guest is on, or the worst member
@@ -769,7 +769,7 @@ func (c *Core) offFault() *agent.FaultError {
 	var fault *agent.FaultError
 	for i := range c.members {
 		m := &c.members[i]
-		if m.hopeless && m.fault != nil {
+		if m.permanentFault && m.fault != nil {
 			return m.fault
 		}
 		if c.settled(i) {
@@ -781,10 +781,10 @@ func (c *Core) offFault() *agent.FaultError {
 		case fault == nil && c.seenOn:
 			fault = &agent.FaultError{Fault: agent.WaitingOff,
 				Detail: fmt.Sprintf("%sguest %s is still logged on after %v",
-					c.name(c.home), c.plan.Guest, c.plan.PowerTimeout)}
+					c.prefix(c.home), c.plan.Guest, c.plan.PowerTimeout)}
 		case fault == nil:
 			fault = &agent.FaultError{Fault: agent.TimedOut,
-				Detail: fmt.Sprintf("%sno answer on guest %s", c.name(i), c.plan.Guest)}
+				Detail: fmt.Sprintf("%sno answer on guest %s", c.prefix(i), c.plan.Guest)}
 		}
 	}
 	if fault == nil {
@@ -807,9 +807,9 @@ func (c *Core) startOn(now time.Time) {
 	}
 	for i := range c.members {
 		m := &c.members[i]
-		m.fault, m.hopeless, m.changed, m.pause, m.next = nil, false, time.Time{}, firstPause, now
-		if m.cycled {
-			m.view, m.cycled = unknown, false // it logs on by itself: look first
+		m.fault, m.permanentFault, m.changedAt, m.pause, m.nextCallAt = nil, false, time.Time{}, firstPause, now
+		if m.recycleProven {
+			m.power, m.recycleProven = guestUnknown, false // it logs on by itself: look first
 		}
 	}
 }

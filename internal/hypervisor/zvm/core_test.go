@@ -364,7 +364,7 @@ func TestCore(t *testing.T) {
 		{
 			name: "a silent server is unknown, not off, and asked no longer than the limit says", action: "off",
 			world: func() *world { w := newWorld(powerOff); w.members[0].dead = true; return w }(),
-			plan:  func(p *Plan) { p.LookLimit, p.CallLimit = 10*time.Second, 7*time.Second },
+			plan:  func(p *Plan) { p.FirstAnswerLimit, p.CallLimit = 10*time.Second, 7*time.Second },
 			want:  "Connection timed out", calls: "Status_Query", within: 11 * time.Second,
 		},
 		{
@@ -388,7 +388,7 @@ func TestCore(t *testing.T) {
 				w.faults = []fault{{function: smapi.ImageStatusQuery}, {kind: "lie"}}
 				return w
 			}(),
-			plan: func(p *Plan) { p.PowerTimeout, p.LookLimit = 2*time.Second, time.Second },
+			plan: func(p *Plan) { p.PowerTimeout, p.FirstAnswerLimit = 2*time.Second, time.Second },
 			want: "ok", calls: "Status_Query Activate Status_Query Activate Status_Query",
 		},
 		{
@@ -642,7 +642,7 @@ func TestCore_NeverLies(t *testing.T) {
 			t.Fatalf("off of a guest that does not exist: %s", w.functions())
 		}
 		// Two stages of at most look + power + one call, three attempts.
-		if limit := 4*(p.LookLimit+p.PowerTimeout+p.CallLimit) + 3*p.CallLimit; took > limit {
+		if limit := 4*(p.FirstAnswerLimit+p.PowerTimeout+p.CallLimit) + 3*p.CallLimit; took > limit {
 			t.Fatalf("took %v, more than %v: %s", took, limit, w.functions())
 		}
 	})

@@ -50,7 +50,7 @@ func endpoint(agent, addr string, v *agent.Values) (Endpoint, error) {
 		return e, err
 	}
 	scheme := "tls"
-	if plain(v) {
+	if plainTCP(v) {
 		scheme = "tcp"
 	}
 	switch {
@@ -63,9 +63,9 @@ func endpoint(agent, addr string, v *agent.Values) (Endpoint, error) {
 	return e, nil
 }
 
-// plain reports whether TLS is off. TLS is the default, as in the Python
+// plainTCP reports whether TLS is off. TLS is the default, as in the Python
 // agent; ssl=0 or disable_ssl=1 turn it off, and nothing else ever does.
-func plain(v *agent.Values) bool {
+func plainTCP(v *agent.Values) bool {
 	if v.Bool("disable_ssl") {
 		return true
 	}

@@ -17,9 +17,9 @@ type result struct {
 
 func (r result) is(ret, reason int) bool { return r.ret == ret && r.reason == reason }
 
-// alone reports whether an answer to SSI_Query says that the system is not in an SSI cluster.
+// standalone reports whether an answer to SSI_Query says that the system is not in an SSI cluster.
 // A z/VM that does not know the function has no such clusters.
-func (r result) alone() bool { return r.is(4, 3008) || r.is(900, 12) }
+func (r result) standalone() bool { return r.is(4, 3008) || r.is(900, 12) }
 
 // permanent reports whether the same request will be refused again, so that
 // asking on until the deadline is a waste of the caller's time.
@@ -49,13 +49,13 @@ func (r result) fault(where string) *agent.FaultError {
 		Detail: fmt.Sprintf("%sSMAPI %s returned %d/%d (%s: %s)", where, r.function, r.ret, r.reason, name, meaning)}
 }
 
-// hopeless is implemented by errors of a transport that stay: no such address
+// permanentError is implemented by errors of a transport that stay: no such address
 // family in this kernel, a certificate that is not trusted.
-type hopeless interface{ Permanent() bool }
+type permanentError interface{ Permanent() bool }
 
 // permanent reports whether an error of the transport stays.
 func permanent(err error) bool {
-	var h hopeless
+	var h permanentError
 	return errors.As(err, &h) && h.Permanent() || errors.Is(err, smapi.ErrRequest)
 }
 

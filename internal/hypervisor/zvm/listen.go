@@ -68,18 +68,18 @@ type Listener struct {
 	// Guard calls login, which makes one request with the client, when it is safe to send
 	// the password. It returns the error of login, or ErrWithheld.
 	Guard func(ctx context.Context, c *smapi.Client, login func() error) error
-	// Alive is called whenever the subscription has shown that it works.
-	Alive func()
-	// Event is called for each logoff and each failure condition of any guest.
-	Event func(smapi.GuestEvent)
-	// Broken is called whenever a subscription has ended. err is ErrMembers, ErrWithheld,
+	// OnAlive is called whenever the subscription has shown that it works.
+	OnAlive func()
+	// OnEvent is called for each logoff and each failure condition of any guest.
+	OnEvent func(smapi.GuestEvent)
+	// OnBroken is called whenever a subscription has ended. err is ErrMembers, ErrWithheld,
 	// ErrNoHeartbeat, a fault of the options, or an error of package smapi.
-	Broken func(err error, advice string)
+	OnBroken func(err error, advice string)
 
-	pause       time.Duration // before the next subscription
-	unreachable bool          // the last one got no connection
-	alone       atomic.Bool   // the device has one address, and its system is not in an SSI cluster
-	refused     atomic.Bool   // z/VM does not take the password
+	pause           time.Duration // before the next subscription
+	unreachable     bool          // the last one got no connection
+	standalone      atomic.Bool   // the device has one address, and its system is not in an SSI cluster
+	passwordRefused atomic.Bool   // z/VM does not take the password
 }
 
 // Listen keeps a subscription until ctx ends.
@@ -90,33 +90,33 @@ func (l *Listener) Listen(ctx context.Context) {
 			return
 		}
 		l.unreachable = errors.Is(err, smapi.ErrConnect)
-		l.refused.Store(WrongPassword(err))
+		l.passwordRefused.Store(WrongPassword(err))
 		l.pause = min(max(2*l.pause, resubscribeFirst), resubscribeMax)
 		switch {
 		case WrongPassword(err):
-			l.Broken(err, PasswordAdvice)
+			l.OnBroken(err, PasswordAdvice)
 			l.pause = passwordPause
 		case Forbidden(err):
-			l.Broken(err, `add the AUTHLIST lines of "haobox zvm-setup"`)
+			l.OnBroken(err, `add the AUTHLIST lines of "haobox zvm-setup"`)
 			l.pause = refusedPause
 		case errors.Is(err, ErrMembers):
-			l.Broken(err, "name them all in ipaddr, separated by commas")
+			l.OnBroken(err, "name them all in ipaddr, separated by commas")
 			l.pause = refusedPause
 		default:
-			l.Broken(err, RetryAdvice)
+			l.OnBroken(err, RetryAdvice)
 		}
 		_ = l.Env.Clock.Sleep(ctx, l.pause) // subscribe notices the end
 	}
 }
 
-func refused(err error, why smapi.Class) bool {
+func isRefusal(err error, why smapi.Class) bool {
 	r, is := errors.AsType[*smapi.ResultError](err)
 	return is && smapi.Classify(r.Function, r.Return, r.Reason) == why
 }
 
 // WrongPassword reports whether an error says that z/VM refuses the password.
 func WrongPassword(err error) bool {
-	return refused(err, smapi.Credentials) || errors.Is(err, ErrWithheld)
+	return isRefusal(err, smapi.Credentials) || errors.Is(err, ErrWithheld)
 }
 
 // reach connects without a request. A server that is away must not keep other logins
@@ -157,7 +157,7 @@ func (l *Listener) subscribe(ctx context.Context) error {
 	if err := l.Guard(ctx, client, func() error { return l.checkMembers(ctx, client, addresses) }); err != nil {
 		return err
 	}
-	l.refused.Store(false)
+	l.passwordRefused.Store(false)
 	ctx, cancel := context.WithCancelCause(ctx)
 	heard := make(chan struct{}, 1)
 	var heartbeat sync.WaitGroup
@@ -167,7 +167,7 @@ func (l *Listener) subscribe(ctx context.Context) error {
 		events, _ := smapi.DecodeGuestEvents(e)
 		for _, g := range events {
 			if g.Class <= 1 && (g.Kind == smapi.GuestLogoff || g.Kind == smapi.GuestFailure) {
-				l.Event(g)
+				l.OnEvent(g)
 			}
 		}
 		select {
@@ -188,7 +188,7 @@ func (l *Listener) checkMembers(ctx context.Context, client *smapi.Client, addre
 	if err != nil {
 		return err
 	}
-	l.alone.Store(alone && addresses == 1)
+	l.standalone.Store(alone && addresses == 1)
 	if len(ssi.Hosts()) > addresses {
 		return fmt.Errorf("%w (%s)", ErrMembers, smapi.SystemNames(ssi.Members))
 	}
@@ -206,7 +206,7 @@ func (l *Listener) heartbeat(ctx context.Context, heard <-chan struct{}) error {
 			return ctx.Err()
 		case <-heard:
 			stop()
-			l.Alive()
+			l.OnAlive()
 			wait, tries, l.pause = HeartbeatEvery, 0, 0
 		case <-silent:
 			if tries == heartbeatTries {

@@ -63,9 +63,9 @@ func (b *bench) listen(t *testing.T, options string) *heard {
 	h := &heard{}
 	for i, address := range addresses {
 		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(options), Server: i, Guard: h.guard}
-		l.Alive = func() { h.mu.Lock(); h.beats++; h.mu.Unlock() }
-		l.Event = func(e smapi.GuestEvent) { h.add(fmt.Sprint(address, " ", e.Guest, " ", e)) }
-		l.Broken = func(err error, advice string) { h.add(fmt.Sprint(err, "; ", advice)) }
+		l.OnAlive = func() { h.mu.Lock(); h.beats++; h.mu.Unlock() }
+		l.OnEvent = func(e smapi.GuestEvent) { h.add(fmt.Sprint(address, " ", e.Guest, " ", e)) }
+		l.OnBroken = func(err error, advice string) { h.add(fmt.Sprint(err, "; ", advice)) }
 		h.last = &l
 		go l.Listen(t.Context())
 	}
@@ -204,7 +204,7 @@ func TestListen_AddressIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, h := newBench(t, zvmtest.Config("CNODE1")), &heard{}
 		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin), Server: 1}
-		l.Broken = func(err error, _ string) { h.add(err.Error()) }
+		l.OnBroken = func(err error, _ string) { h.add(err.Error()) }
 		go l.Listen(t.Context())
 		h.expect(t, 0, "no longer has address 2")
 	})
@@ -217,7 +217,7 @@ func TestListen_Order(t *testing.T) {
 		b, h := newBench(t, zvmtest.Config("CNODE1")), &heard{}
 		ctx, cancel := context.WithCancel(t.Context())
 		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin), Guard: h.guard}
-		l.Alive = func() { cancel(); time.Sleep(time.Second); h.add("alive") }
+		l.OnAlive = func() { cancel(); time.Sleep(time.Second); h.add("alive") }
 		l.Listen(ctx)
 		h.add("over")
 		h.expect(t, time.Minute, "alive", "over")

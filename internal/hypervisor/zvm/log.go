@@ -67,13 +67,13 @@ func (l *logger) warnOnce(text string) {
 	}
 }
 
-// done records a success.
-func (l *logger) done(text string, attrs ...any) {
+// success records a success.
+func (l *logger) success(text string, attrs ...any) {
 	l.syslog.Info(text, attrs...)
 	l.line(l.level > 0, "INFO", text)
 }
 
-func (l *logger) note(text string) { l.line(l.level > 0, "DEBUG", text) }
+func (l *logger) debugLine(text string) { l.line(l.level > 0, "DEBUG", text) }
 
 // exchange records one request and what became of it.
 func (l *logger) exchange(member string, req smapi.Request, a Answer, took time.Duration) {
@@ -82,11 +82,11 @@ func (l *logger) exchange(member string, req smapi.Request, a Answer, took time.
 	}
 	what := fmt.Sprintf("%s: %s %s", member, req.Function, req.Target)
 	if a.Err != nil {
-		l.note(fmt.Sprintf("%s: %v (%v)", what, a.Err, took.Round(time.Millisecond)))
+		l.debugLine(fmt.Sprintf("%s: %v (%v)", what, a.Err, took.Round(time.Millisecond)))
 		return
 	}
 	name, meaning := smapi.Describe(req.Function, a.Return, a.Reason)
-	l.note(fmt.Sprintf("%s: %d/%d %s: %s (%v)", what, a.Return, a.Reason, name, meaning, took.Round(time.Millisecond)))
+	l.debugLine(fmt.Sprintf("%s: %d/%d %s: %s (%v)", what, a.Return, a.Reason, name, meaning, took.Round(time.Millisecond)))
 }
 
 // trace records the bytes of a message; the client has masked the password.

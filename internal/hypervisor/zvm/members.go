@@ -31,7 +31,7 @@ func (l *Listener) Members(ctx context.Context) (ssi smapi.SSI, err error) {
 }
 
 // Forbidden reports whether an error says that the SMAPI user lacks an authority.
-func Forbidden(err error) bool { return refused(err, smapi.Privilege) }
+func Forbidden(err error) bool { return isRefusal(err, smapi.Privilege) }
 
 // querySSI asks a system for its SSI cluster. alone says that it is not in one.
 func querySSI(ctx context.Context, client *smapi.Client) (ssi smapi.SSI, alone bool, err error) {
@@ -39,7 +39,7 @@ func querySSI(ctx context.Context, client *smapi.Client) (ssi smapi.SSI, alone b
 	switch r := (result{smapi.SSIQuery, resp.Return, resp.Reason}); {
 	case err != nil:
 		return ssi, false, err
-	case r.alone():
+	case r.standalone():
 		return ssi, true, nil
 	case r.ret != 0:
 		return ssi, false, &smapi.ResultError{Function: r.function, Return: r.ret, Reason: r.reason}

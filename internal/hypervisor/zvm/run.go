@@ -118,7 +118,7 @@ func (d *device) do(ctx context.Context, id, member int, req smapi.Request) Answ
 
 // monitor asks every member whether the credentials are good.
 func (d *device) monitor(ctx context.Context) error {
-	c, err := d.census(ctx, d.login)
+	c, err := d.survey(ctx, d.login)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (d *device) login(ctx context.Context, i int) (Answer, error) {
 	case a.Err != nil:
 		return a, transportFault(d.names[i], a.Err)
 	case a.Return != 0:
-		return a, result{smapi.CheckAuthentication, a.Return, a.Reason}.fault(where(d.names, i))
+		return a, result{smapi.CheckAuthentication, a.Return, a.Reason}.fault(memberPrefix(d.names, i))
 	}
 	return a, nil
 }
@@ -154,12 +154,12 @@ const (
 // excused: a list with holes looks like guests that do not exist.
 func (d *device) list(ctx context.Context, states bool) (map[string]string, error) {
 	active := map[string]bool{}
-	c, err := d.census(ctx, func(ctx context.Context, i int) (a Answer, err error) {
+	c, err := d.survey(ctx, func(ctx context.Context, i int) (a Answer, err error) {
 		for _, req := range []smapi.Request{
 			{Function: smapi.ImageStatusQuery, Target: "*"},
 			{Function: smapi.ImageNameQueryDM, Target: d.self},
 		} {
-			if a, err = d.patient(ctx, i, req); err != nil {
+			if a, err = d.callWhileBusy(ctx, i, req); err != nil {
 				break
 			}
 			for _, n := range a.Names {
@@ -186,8 +186,8 @@ func (d *device) list(ctx context.Context, states bool) (map[string]string, erro
 	return guests, d.report(c, states)
 }
 
-// patient makes a list call, again while the answer is that the work goes on.
-func (d *device) patient(ctx context.Context, i int, req smapi.Request) (Answer, error) {
+// callWhileBusy makes a list call, again while the answer is that the work goes on.
+func (d *device) callWhileBusy(ctx context.Context, i int, req smapi.Request) (Answer, error) {
 	for try := 1; ; try++ {
 		a := d.do(ctx, 0, i, req)
 		r := result{req.Function, a.Return, a.Reason}
@@ -201,7 +201,7 @@ func (d *device) patient(ctx context.Context, i int, req smapi.Request) (Answer,
 				return a, &agent.FaultError{Fault: agent.GenericError, Detail: interrupted}
 			}
 		default:
-			return a, r.fault(where(d.names, i))
+			return a, r.fault(memberPrefix(d.names, i))
 		}
 	}
 }

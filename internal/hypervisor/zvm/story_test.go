@@ -245,7 +245,7 @@ func TestStories_SilentMembers(t *testing.T) {
 		{"down: its late word counts", "off", "off; SSI: - -@5s | on; Status: -@3s", down("Joined Down"),
 			"1s SSI_Query@1, 1s member ZVM2:" + isDown + "1s SSI_Query@1, 3s *member ZVM2: answers late*"},
 		{"down: the others are asked after SSI_Query", "status", "off; Status: - - on; SSI: drop -@1s | closed",
-			func(w *world, p *Plan) { down("Joined Down")(w, p); p.LookLimit = time.Millisecond },
+			func(w *world, p *Plan) { down("Joined Down")(w, p); p.FirstAnswerLimit = time.Millisecond },
 			"0s SSI_Query@1, 0s SSI_Query@1, 1s member ZVM2:" + isDown + "1s on"},
 
 		{"forced: a silent member does not matter", "reboot", "on | closed", nil, forced + "10s Activate@1, 10s ok"},

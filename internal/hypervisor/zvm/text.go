@@ -1,7 +1,7 @@
 package zvm
 
-// short is the agent in a few words.
-func short(agent string) string {
+// shortText is the agent in a few words.
+func shortText(agent string) string {
 	if agent == IUCV {
 		return "Fence agent for z/VM guests through SMAPI over IUCV"
 	}

@@ -9,25 +9,25 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
-// doubts are the two reasons why a guest can run although every member that
+// verification are the two reasons why a guest can run although every member that
 // was asked calls it off: it runs on a member that was not asked, or its name
 // is misspelt and the right one runs on. z/VM answers "not active" in both
 // cases. There is none about a guest that was seen on and forced off.
-type doubts struct {
-	// places and existence are the next questions; nil when there is none.
-	places, existence []question
+type verification struct {
+	// systemQuestions and existence are the next questions; nil when there is none.
+	systemQuestions, existenceQuestions []question
 	// tries is how often the first question was asked without an answer.
 	tries int
 	// systems are the members of the addresses' SSI clusters that can run a guest.
 	// alone is how many addresses belong to a system without a cluster.
-	systems []smapi.SSIMember
-	alone   int
-	// assumed says what is only assumed; "" if nothing is. Image_Activate can
+	systems    []smapi.SSIMember
+	standalone int
+	// assumption says what is only assumed; "" if nothing is. Image_Activate can
 	// prove it or take it back.
-	assumed string
-	// active is when Image_Activate first said that the guest is active
+	assumption string
+	// alreadyActiveAt is when Image_Activate first said that the guest is active
 	// already, with no earlier one of ours that can have caused it.
-	active time.Time
+	alreadyActiveAt time.Time
 }
 
 // question is a call that can remove a doubt.
@@ -36,30 +36,30 @@ type question struct {
 	member           int
 }
 
-// doubtTries is how often a question about the places is asked that gets no
+// verifyTries is how often a question about the places is asked that gets no
 // answer, and doubtPause the pause in between.
 const (
-	doubtTries = 3
-	doubtPause = 500 * time.Millisecond
+	verifyTries = 3
+	verifyPause = 500 * time.Millisecond
 )
 
 // startVerify lists what has to be asked about a guest that every member
 // calls off.
 func (c *Core) startVerify(now time.Time) {
 	c.stage, c.deadline = stageVerify, now.Add(c.plan.CallLimit)
-	d := &c.doubts
-	*d = doubts{}
+	d := &c.verification
+	*d = verification{}
 	first := -1
 	for i := range c.members {
 		if m := &c.members[i]; !m.excused {
-			d.places = append(d.places, question{smapi.SSIQuery, "ALL", i})
+			d.systemQuestions = append(d.systemQuestions, question{smapi.SSIQuery, "ALL", i})
 			if first < 0 {
 				first = i
 			}
 		}
 	}
-	if h := &c.members[c.home]; c.seenOn && (h.forced || h.cycled) {
-		d.places = nil
+	if h := &c.members[c.home]; c.seenOn && (h.forced || h.recycleProven) {
+		d.systemQuestions = nil
 	}
 	if c.seenOn || c.plan.MissingAsOff {
 		return
@@ -74,10 +74,10 @@ func (c *Core) startVerify(now time.Time) {
 	if c.plan.Action != agent.Status {
 		// It does nothing to a guest that is off. One that was logged on this
 		// moment goes off and on, and the next attempt finds it.
-		d.existence = append(d.existence, question{smapi.ImageRecycle, c.plan.Guest, first})
+		d.existenceQuestions = append(d.existenceQuestions, question{smapi.ImageRecycle, c.plan.Guest, first})
 	}
 	// The list comes before the entry, which holds the guest's password.
-	d.existence = append(d.existence, question{smapi.ImageNameQueryDM, "", first},
+	d.existenceQuestions = append(d.existenceQuestions, question{smapi.ImageNameQueryDM, "", first},
 		question{smapi.ImageQueryDM, c.plan.Guest, first})
 }
 
@@ -90,21 +90,21 @@ func (c *Core) failMissing() {
 
 // advanceVerify asks the next question, or goes on when there is none.
 func (c *Core) advanceVerify(now time.Time, acts *Actions) {
-	d := &c.doubts
+	d := &c.verification
 	if c.query.ID != 0 {
 		if now.Before(c.deadline) {
 			return
 		}
 		q := c.query
 		c.query = Call{}
-		c.answerDoubt(now, q, &Answer{ID: q.ID, Err: smapi.ErrTimeout})
+		c.answerVerification(now, q, &Answer{ID: q.ID, Err: smapi.ErrTimeout})
 		if c.done != nil || c.stage != stageVerify {
 			return
 		}
 	}
-	next := d.places
+	next := d.systemQuestions
 	if len(next) == 0 {
-		next = d.existence
+		next = d.existenceQuestions
 	}
 	switch {
 	case len(next) == 0:
@@ -130,18 +130,18 @@ func (c *Core) verified(now time.Time) {
 	}
 }
 
-// answerDoubt takes in the answer to a question.
-func (c *Core) answerDoubt(now time.Time, q Call, a *Answer) {
+// answerVerification takes in the answer to a question.
+func (c *Core) answerVerification(now time.Time, q Call, a *Answer) {
 	res := result{q.Function, a.Return, a.Reason}
 	if a.Err != nil {
 		res.ret = -1
 	}
 	if q.Function == smapi.SSIQuery {
-		c.answerPlaces(now, q, a, res)
+		c.answerSystems(now, q, a, res)
 		return
 	}
-	d := &c.doubts
-	d.existence = d.existence[1:]
+	d := &c.verification
+	d.existenceQuestions = d.existenceQuestions[1:]
 	listed := contains(a.Names, c.plan.Guest)
 	switch q.Function {
 	case smapi.ImageRecycle:
@@ -150,7 +150,7 @@ func (c *Core) answerDoubt(now time.Time, q Call, a *Answer) {
 			// If it was logged on this moment, it may be on its way back.
 			c.fail(transportFault(c.plan.Members[q.Member], a.Err))
 		case res.is(200, 12):
-			d.existence = nil
+			d.existenceQuestions = nil
 		case res.is(200, 4):
 			c.failMissing()
 		case res.ret == 0, res.is(200, 16), res.is(200, 8):
@@ -160,7 +160,7 @@ func (c *Core) answerDoubt(now time.Time, q Call, a *Answer) {
 	case smapi.ImageNameQueryDM:
 		switch {
 		case res.is(0, 0) && listed:
-			d.existence = nil
+			d.existenceQuestions = nil
 		case res.is(0, 0) && len(a.Names) > 0:
 			c.failMissing()
 		}
@@ -170,20 +170,20 @@ func (c *Core) answerDoubt(now time.Time, q Call, a *Answer) {
 		case res.is(400, 4), res.is(200, 4):
 			c.failMissing()
 		default:
-			c.unproven()
+			c.existenceUnproven()
 		}
 	}
 }
 
-// unproven decides what to make of a guest that is off, if it exists.
-func (c *Core) unproven() {
+// existenceUnproven decides what to make of a guest that is off, if it exists.
+func (c *Core) existenceUnproven() {
 	const hint = "check the name, and let the SMAPI user call Image_Recycle or Image_Name_Query_DM (VSMWORK1 AUTHLIST)"
 	text := fmt.Sprintf("guest %s is not active, and z/VM does not say whether it exists", c.plan.Guest)
 	switch {
 	case c.plan.Action == agent.Status && c.plan.Verify != VerifyAlways:
 		c.warnf("%s; a misspelt name looks the same", text)
 	case c.plan.Action == agent.Reboot:
-		c.doubts.assumed = text + ": " + hint
+		c.verification.assumption = text + ": " + hint
 	default:
 		c.fail(&agent.FaultError{
 			Fault: agent.StatusUnknown, Detail: text + ": " + hint + "; missing_as_off=1 accepts it as off",
@@ -191,9 +191,9 @@ func (c *Core) unproven() {
 	}
 }
 
-// answerPlaces takes in the answer of one member to SSI_Query.
-func (c *Core) answerPlaces(now time.Time, q Call, a *Answer, res result) {
-	d := &c.doubts
+// answerSystems takes in the answer of one member to SSI_Query.
+func (c *Core) answerSystems(now time.Time, q Call, a *Answer, res result) {
+	d := &c.verification
 	down := 0 // addresses that were excused by SSI_Query, which has to say so again
 	for _, m := range c.members {
 		if m.excused && c.plan.Unreachable == UnreachableDown {
@@ -201,8 +201,8 @@ func (c *Core) answerPlaces(now time.Time, q Call, a *Answer, res result) {
 		}
 	}
 	switch {
-	case res.alone():
-		d.alone++
+	case res.standalone():
+		d.standalone++
 	case res.ret == 0 && len(a.SSI.Members) > 0:
 		for _, m := range c.plan.Unreachable.hosts(a.SSI) {
 			if !slices.ContainsFunc(d.systems, func(have smapi.SSIMember) bool { return have.System == m.System }) {
@@ -214,7 +214,7 @@ func (c *Core) answerPlaces(now time.Time, q Call, a *Answer, res result) {
 			"cluster: a guest that runs on a member not named in ip looks as if it were off"
 		switch {
 		case c.plan.Action == agent.Reboot:
-			d.assumed = text
+			d.assumption = text
 		case c.plan.Verify == VerifyAlways:
 			c.fail(&agent.FaultError{
 				Fault: agent.PrivilegesMissing, Detail: text + "; verify_plug=1 needs it (VSMWORK1 AUTHLIST)",
@@ -223,15 +223,15 @@ func (c *Core) answerPlaces(now time.Time, q Call, a *Answer, res result) {
 		default:
 			c.warnf("%s", text)
 		}
-		d.places = nil
+		d.systemQuestions = nil
 		return
 	default:
 		d.tries++
-		if d.tries < doubtTries {
-			c.deadline = now.Add(doubtPause)
+		if d.tries < verifyTries {
+			c.deadline = now.Add(verifyPause)
 			return
 		}
-		fault := res.fault(c.name(q.Member))
+		fault := res.fault(c.prefix(q.Member))
 		if a.Err != nil {
 			fault = transportFault(c.plan.Members[q.Member], a.Err)
 		}
@@ -241,11 +241,11 @@ func (c *Core) answerPlaces(now time.Time, q Call, a *Answer, res result) {
 		return
 	}
 	d.tries = 0
-	d.places = d.places[1:]
-	if d.alone == 0 && len(d.systems) == len(c.members) {
-		d.places = nil // all members are of one cluster
+	d.systemQuestions = d.systemQuestions[1:]
+	if d.standalone == 0 && len(d.systems) == len(c.members) {
+		d.systemQuestions = nil // all members are of one cluster
 	}
-	if d.alone+len(d.systems) <= len(c.members)-down {
+	if d.standalone+len(d.systems) <= len(c.members)-down {
 		return
 	}
 	advice := "name the addresses of all members in ip, separated by commas"

@@ -13,7 +13,7 @@ import (
 // turn; nil is silence. The result has the questions, the waits and the outcome.
 func verify(c *Core, answers []*Answer) string {
 	now := time.Unix(1000, 0)
-	c.begun = now
+	c.begunAt = now
 	c.startVerify(now)
 	var trace []string
 	for acts := c.Step(now, nil); acts.Done == nil; {
@@ -89,7 +89,7 @@ func TestVerify(t *testing.T) {
 			strings.ReplaceAll(thrice, "@1", "@2") + perhaps},
 		{"another system has answered in a member's place", 3, excused, answers{ssi(0, "A", "B"), alone},
 			"SSI_Query@2 SSI_Query@3" + elsewhere},
-		{"a guest that was seen to cycle", 1, func(c *Core) { c.seenOn, c.members[0].cycled = true, true },
+		{"a guest that was seen to cycle", 1, func(c *Core) { c.seenOn, c.members[0].recycleProven = true, true },
 			nil, ": off"},
 		{"a cluster without members, or with an error", 1, nil, answers{ssi(0), ssi(8, "A"), ssi(0)},
 			thrice + perhaps + "SMAPI SSI_Query"},
@@ -110,7 +110,7 @@ func TestVerify(t *testing.T) {
 	} {
 		c := NewCore(newWorld(make([]power, tc.members)...).plan("off"))
 		for i := range c.members {
-			c.members[i].view, c.members[i].heard = off, true
+			c.members[i].power, c.members[i].answered = guestOff, true
 		}
 		if tc.change != nil {
 			tc.change(c)
@@ -126,8 +126,8 @@ func TestVerify(t *testing.T) {
 func TestVerify_Assumed(t *testing.T) {
 	t.Parallel()
 	c := NewCore(newWorld(powerOff).plan("reboot"))
-	c.unproven()
-	if c.doubts.assumed == "" || c.done != nil {
-		t.Errorf("%+v, %+v", c.doubts, c.done)
+	c.existenceUnproven()
+	if c.verification.assumption == "" || c.done != nil {
+		t.Errorf("%+v, %+v", c.verification, c.done)
 	}
 }

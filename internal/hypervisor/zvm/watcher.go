@@ -114,7 +114,7 @@ func (w *watcher) listen(ctx context.Context, dev *watchedDevice, server int) {
 	}
 	works, lastAdvice := false, ""
 	l := w.newListener(dev, server)
-	l.Alive = func() {
+	l.OnAlive = func() {
 		if !works {
 			w.host.Infof("receiving z/VM events from fence device %s", label)
 			w.setBroken(id, nil, "")
@@ -128,7 +128,7 @@ func (w *watcher) listen(ctx context.Context, dev *watchedDevice, server int) {
 			vote(api.VoteWatch, node, "")
 		}
 	}
-	l.Broken = func(err error, advice string) {
+	l.OnBroken = func(err error, advice string) {
 		if advice != lastAdvice {
 			w.warnNoEvents(label, err, advice)
 			dev.wakePoll()
@@ -139,7 +139,7 @@ func (w *watcher) listen(ctx context.Context, dev *watchedDevice, server int) {
 		w.setBroken(id, err, advice)
 		works, lastAdvice = false, advice
 	}
-	l.Event = func(e smapi.GuestEvent) {
+	l.OnEvent = func(e smapi.GuestEvent) {
 		node, isNode := dev.nodes[e.Guest]
 		if !isNode {
 			return

@@ -100,7 +100,7 @@ func newWorld(members ...power) *world {
 func (w *world) plan(action string) Plan {
 	p := Plan{
 		Action: action, Guest: "CNODE1", ForceTime: "IMMED",
-		LookLimit: 10 * time.Second, CallLimit: 10 * time.Second, PowerTimeout: 20 * time.Second,
+		FirstAnswerLimit: 10 * time.Second, CallLimit: 10 * time.Second, PowerTimeout: 20 * time.Second,
 		PollInterval: time.Second, OnAttempts: 1,
 	}
 	if action == agent.On {

@@ -37,9 +37,9 @@ func (h *Hypervisor) StartAgent(m Machine, in Input, done func(zvm.Outcome)) (ki
 		core: zvm.NewCore(zvm.Plan{
 			// What fence_zvmip has for defaults.
 			Action: in.Action, Guest: in.Port, Members: in.Members, SkipWaitOn: in.SkipWaitOn,
-			ForceTime:    smapi.Immediate,
-			MissingAsOff: true,
-			LookLimit:    10 * time.Second, CallLimit: 10 * time.Second, PowerTimeout: 20 * time.Second,
+			ForceTime:        smapi.Immediate,
+			MissingAsOff:     true,
+			FirstAnswerLimit: 10 * time.Second, CallLimit: 10 * time.Second, PowerTimeout: 20 * time.Second,
 			PollInterval: time.Second, OnAttempts: 1,
 			Unreachable: in.Unreachable,
 		})}

@@ -409,7 +409,7 @@ func (c *Core) forceDelay(g *guest, ft smapi.ForceTime) (time.Duration, int) {
 		d = ft.Interval
 	case smapi.ForceAt:
 		y, mo, day := c.now.Date()
-		at := time.Date(y, mo, day, 0, 0, 0, 0, c.now.Location()).Add(ft.Of)
+		at := time.Date(y, mo, day, 0, 0, 0, 0, c.now.Location()).Add(ft.TimeOfDay)
 		if !at.After(c.now) {
 			at = at.Add(24 * time.Hour)
 		}

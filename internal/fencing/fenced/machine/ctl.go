@@ -75,7 +75,7 @@ func (m *machine) publish() {
 func (m *machine) serve() {
 	m.d.HandleFunc("GET /v1/nodes", m.reply(func() any { return m.Core().Nodes() }))
 	m.d.HandleFunc("GET /v1/domain", m.reply(func() any { return m.Core().Info() }))
-	m.d.HandleFunc("GET /v1/proofs", m.reply(func() any { return m.Core().Standings(m.Now()) }))
+	m.d.HandleFunc("GET /v1/proofs", m.reply(func() any { return m.Core().ProofStatuses(m.Now()) }))
 	m.d.HandleFunc("POST /v1/proofs", unixhttp.Take(m.takeProof))
 	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)
 	m.d.HandleFunc("GET /v1/events", m.events)
@@ -125,7 +125,7 @@ type externalRequest = struct {
 }
 
 func (m *machine) external(ctx context.Context, in *externalRequest) (any, error) {
-	return nil, m.in(ctx, func() { m.Step(fencing.External{Node: in.Node, Ring: in.Ring}) })
+	return nil, m.in(ctx, func() { m.Step(fencing.ExternalFence{Node: in.Node, Ring: in.Ring}) })
 }
 
 func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
@@ -135,7 +135,7 @@ func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
 	var refused error
 	var saved *write
 	err := m.in(ctx, func() {
-		refused = m.Core().MayDisarm()
+		refused = m.Core().CheckDisarm()
 		if refused != nil {
 			return
 		}

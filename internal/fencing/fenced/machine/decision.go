@@ -24,7 +24,7 @@ const (
 // savedDecision is the content of decisionFile. It counts in its own cluster only.
 type savedDecision struct {
 	Cluster string `json:"cluster"`
-	fencing.Decision
+	fencing.DisarmDecision
 }
 
 // saving orders the writes of a file, which happen outside of the loop. last is the
@@ -51,12 +51,12 @@ func (m *machine) recall() {
 	case err != nil:
 		m.d.Warnf("read %s: %v; fencing is armed unless another node knows better", decisionFile, err)
 	case saved.Cluster == m.d.Conf().Name:
-		m.Step(saved.Decision)
+		m.Step(saved.DisarmDecision)
 	}
 }
 
 // remember saves a decision.
-func (m *machine) remember(x fencing.Decision) {
+func (m *machine) remember(x fencing.DisarmDecision) {
 	m.write(&m.saving, decisionFile, savedDecision{m.d.Conf().Name, x}, "whether fencing is disarmed")
 }
 

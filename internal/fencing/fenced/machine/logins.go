@@ -46,8 +46,8 @@ func (m *machine) endTurn(end fencing.LoginEnded) {
 
 // accepted tells all nodes that an agent has logged in, so that subscriptions and proofs go on.
 func (m *machine) accepted(agent method.Start) {
-	agent, _ = runner.Resolve(m.agents.FS, agent) // it has just worked
-	password := runner.AccountOf(agent)
+	agent, _ = runner.ResolveSecrets(m.agents.FS, agent) // it has just worked
+	password := runner.PasswordID(agent)
 	account := m.o.Drivers.Account(m.ctx, m.agents, agent.Agent, agent.Stdin)
 	if account != nil {
 		password = account.PasswordID

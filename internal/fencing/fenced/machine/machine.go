@@ -333,7 +333,7 @@ func (m *machine) Do(a fencing.Action) {
 		m.kill(a)
 	case fencing.Override:
 		m.override(a.Open)
-	case fencing.Decision:
+	case fencing.DisarmDecision:
 		m.remember(a)
 	case fencing.Proofs:
 		m.write(&m.proofs, proofFile, a, "how far fencing is proven")
@@ -347,7 +347,7 @@ func (m *machine) Do(a fencing.Action) {
 		}
 	case fenced.Attempted:
 		m.attempts.add(a)
-		if !a.Look && !a.Early {
+		if !a.StatusOnly && !a.Early {
 			m.signalBus(a)
 		}
 	}

@@ -19,7 +19,7 @@ type attempts map[cluster.NodeID]struct {
 }
 
 func (all attempts) add(a fenced.Attempted) {
-	if a.Look || a.On || a.Canceled {
+	if a.StatusOnly || a.SwitchOn || a.Canceled {
 		return
 	}
 	n := all[a.Node]

@@ -22,7 +22,7 @@ func TestMetrics(t *testing.T) {
 	for _, a := range []fenced.Attempted{
 		{Fence: fencing.Fence{Node: 2}, Result: fencing.Result{Entries: ran}},
 		{Fence: fencing.Fence{Node: 2}, Result: fencing.Result{Entries: ran, OK: true}},
-		{Fence: fencing.Fence{Node: 3, Look: true}},
+		{Fence: fencing.Fence{Node: 3, StatusOnly: true}},
 		{Fence: fencing.Fence{Node: 3}, Canceled: true},
 	} {
 		tried.add(a)

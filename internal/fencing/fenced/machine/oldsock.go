@@ -161,7 +161,7 @@ func (m *machine) oldCommand(r oldRequest, conn io.Reader) {
 		_ = m.d.Loop.Do(m.ctx, func() {
 			for _, v := range m.Core().Nodes() {
 				if v.Name == name {
-					m.Step(fencing.External{Node: v.ID, Ring: v.Ring})
+					m.Step(fencing.ExternalFence{Node: v.ID, Ring: v.Ring})
 				}
 			}
 		})

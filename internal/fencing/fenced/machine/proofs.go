@@ -34,7 +34,7 @@ func (m *machine) Question(agent method.Start, ended func(method.Ended)) (kill f
 	go func() {
 		defer cancel()
 		m.secrets.await(ctx)
-		e := agents.Question(ctx, agent)
+		e := agents.AskStatus(ctx, agent)
 		m.d.Loop.Post(func() { ended(e) })
 	}()
 	return cancel
@@ -59,12 +59,12 @@ func (m *machine) recallProofs() {
 func (m *machine) takeProof(ctx context.Context, in *api.ProofRequest) (any, error) {
 	var refused error
 	if err := m.in(ctx,
-		func() { refused = m.Core().MayTellProof(); m.Step(fencing.Proved{Proof: in.Proof}) }); err != nil {
+		func() { refused = m.Core().CheckProof(); m.Step(fencing.Proved{Proof: in.Proof}) }); err != nil {
 		return nil, err
 	}
 	for telling, left := in.Wait, saveLimit; telling && left > 0; left -= toldEvery {
 		if err := errors.Join(m.d.Env.Clock.Sleep(ctx, toldEvery),
-			m.in(ctx, func() { telling = m.Core().TellingProof() })); err != nil {
+			m.in(ctx, func() { telling = m.Core().ProofInFlight() })); err != nil {
 			return nil, err
 		}
 	}

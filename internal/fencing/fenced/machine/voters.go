@@ -100,7 +100,7 @@ func (m *machine) vote(ctx context.Context, in *api.VoteRequest) (any, error) {
 
 // nodeOf finds a node by its name or by what its fence device calls it; 0 if there is none.
 func nodeOf(conf *config.Config, name string) cluster.NodeID {
-	if n := method.Find(conf, name); n != nil {
+	if n := method.FindNode(conf, name); n != nil {
 		return cluster.NodeID(n.ID)
 	}
 	names := func(a config.Arg) bool {

@@ -96,13 +96,13 @@ func trimName(s string) string { return upper(strings.TrimRight(s, " ")) }
 // ActiveImages lists the active images, in the server's order. With an
 // ErrProtocol the names before the fault are returned.
 func (c *Client) ActiveImages(ctx context.Context) ([]string, error) {
-	return decoded(ctx, c, ImageStatusQuery, "*", nil, decodeNames)
+	return callAndDecode(ctx, c, ImageStatusQuery, "*", nil, decodeNames)
 }
 
 // DirectoryNames lists all images of the user directory, in the server's
 // order. With an ErrProtocol the names before the fault are returned.
 func (c *Client) DirectoryNames(ctx context.Context) ([]string, error) {
-	return decoded(ctx, c, ImageNameQueryDM, c.self(), nil, decodeNames)
+	return callAndDecode(ctx, c, ImageNameQueryDM, c.self(), nil, decodeNames)
 }
 
 // decodeNames decodes a name array and normalises the names.
@@ -172,25 +172,25 @@ func (c *Client) FunctionalLevel(ctx context.Context) (int, error) {
 
 // DirectoryEntry returns the statements of an image's directory entry.
 func (c *Client) DirectoryEntry(ctx context.Context, target string) ([]string, error) {
-	return decoded(ctx, c, ImageQueryDM, target, nil, DecodeRecordArray)
+	return callAndDecode(ctx, c, ImageQueryDM, target, nil, DecodeRecordArray)
 }
 
 // ActiveConfiguration asks for memory, processors and devices of an active
 // image.
 func (c *Client) ActiveConfiguration(ctx context.Context, target string) (ImageConfiguration, error) {
-	return decoded(ctx, c, ImageActiveConfigurationQuery, target, nil, DecodeImageConfiguration)
+	return callAndDecode(ctx, c, ImageActiveConfigurationQuery, target, nil, DecodeImageConfiguration)
 }
 
 // SSI asks for the state of the SSI cluster. A system that is in none answers
 // with return code 4, reason code 3008.
 func (c *Client) SSI(ctx context.Context) (SSI, error) {
-	return decoded(ctx, c, SSIQuery, "ALL", nil, DecodeSSI)
+	return callAndDecode(ctx, c, SSIQuery, "ALL", nil, DecodeSSI)
 }
 
 // DiskLinks asks who uses a minidisk: the disk with the address device of an
 // active image. The answer covers all members of an SSI cluster.
 func (c *Client) DiskLinks(ctx context.Context, target, device string) ([]DiskLink, error) {
-	return decoded(ctx, c, ImageMDISKLinkQuery, target, []byte("vdev="+upper(device)+"\x00"), DecodeDiskLinks)
+	return callAndDecode(ctx, c, ImageMDISKLinkQuery, target, []byte("vdev="+upper(device)+"\x00"), DecodeDiskLinks)
 }
 
 // Relocations asks which guests are on their way to another member of the SSI
@@ -200,7 +200,7 @@ func (c *Client) Relocations(ctx context.Context, target string) ([]Relocation, 
 	if target != "" {
 		which = "USER " + upper(target)
 	}
-	list, err := decoded(ctx, c, VMRelocateStatus, c.self(), []byte("status_target="+which+"\x00"), DecodeRelocations)
+	list, err := callAndDecode(ctx, c, VMRelocateStatus, c.self(), []byte("status_target="+which+"\x00"), DecodeRelocations)
 	if errors.Is(err, &ResultError{Return: 4, Reason: 3001}) {
 		return nil, nil // there is none
 	}
@@ -216,15 +216,15 @@ func (c *Client) ConsoleGet(ctx context.Context, target string) error {
 
 // DirectoryManagerLevel names the directory manager and its level.
 func (c *Client) DirectoryManagerLevel(ctx context.Context) (string, error) {
-	return decoded(ctx, c, QueryDirectoryManagerLevelDM, c.self(), nil, func(b []byte) (string, error) {
+	return callAndDecode(ctx, c, QueryDirectoryManagerLevelDM, c.self(), nil, func(b []byte) (string, error) {
 		s, _, err := CutString(b)
 		return s, err
 	})
 }
 
-// decoded does one request and decodes the output of a successful answer. The
+// callAndDecode does one request and decodes the output of a successful answer. The
 // values before a fault are returned with the ErrProtocol.
-func decoded[T any](
+func callAndDecode[T any](
 	ctx context.Context, c *Client, function, target string, params []byte, decode func([]byte) (T, error),
 ) (T, error) {
 	resp, err := c.call(ctx, function, target, params)

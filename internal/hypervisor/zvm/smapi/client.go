@@ -155,7 +155,7 @@ func (c *Client) start(ctx context.Context, req Request) (*exchange, error) {
 	if x.limit <= 0 {
 		x.limit = DefaultExchangeLimit
 	}
-	if fault := req.sendable(); fault != nil {
+	if fault := req.checkSendable(); fault != nil {
 		return nil, x.fail(ErrRequest, fmt.Errorf("%s; nothing was sent", describeSyntax(fault.Reason)))
 	}
 	if err := x.connect(); err != nil {
@@ -174,7 +174,7 @@ func (x *exchange) connect() error {
 	if c.ConnectLimit > 0 {
 		limit = c.ConnectLimit
 	}
-	ctx, cancel := bound(x.caller, c.Clock, limit)
+	ctx, cancel := withLimit(x.caller, c.Clock, limit)
 	conn, err := c.Dialer.Dial(ctx)
 	if err != nil {
 		defer cancel()
@@ -185,7 +185,7 @@ func (x *exchange) connect() error {
 	}
 	if c.ConnectLimit > 0 {
 		cancel()
-		ctx, cancel = bound(x.caller, c.Clock, x.limit)
+		ctx, cancel = withLimit(x.caller, c.Clock, x.limit)
 	}
 	x.conn, x.ctx, x.cancel = conn, ctx, cancel
 	x.guard(ctx)
@@ -197,8 +197,8 @@ func (x *exchange) guard(ctx context.Context) {
 	x.unguard = context.AfterFunc(ctx, func() { x.conn.SetDeadline(time.Unix(1, 0)) })
 }
 
-// unlimited takes the limit off; only the caller's context ends it now.
-func (x *exchange) unlimited() {
+// removeLimit takes the limit off; only the caller's context ends it now.
+func (x *exchange) removeLimit() {
 	x.unguard()
 	x.cancel()
 	x.ctx, x.cancel = context.WithCancel(x.caller)
@@ -299,10 +299,10 @@ func expiry(ctx context.Context, limit time.Duration) error {
 	return cause
 }
 
-// bound limits ctx to d by the clock. Its cause is then ErrTimeout. The
+// withLimit limits ctx to d by the clock. Its cause is then ErrTimeout. The
 // context has a deadline also for a clock of a test, so that a dialer can
 // divide the time among several addresses.
-func bound(ctx context.Context, clock platform.Clock, d time.Duration) (context.Context, context.CancelFunc) {
+func withLimit(ctx context.Context, clock platform.Clock, d time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeoutCause(ctx, d, ErrTimeout)
 	if clock == nil || clock == (platform.SystemClock{}) {
 		return ctx, cancel

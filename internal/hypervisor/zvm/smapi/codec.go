@@ -212,19 +212,19 @@ func readResponse(r io.Reader, id uint32, maxOutput int) (Response, error) {
 	binary.BigEndian.PutUint32(seen[:], id)
 	n, err := io.ReadFull(r, seen[4:])
 	if err != nil {
-		return resp, foreign(seen[:4+n], unexpected(err))
+		return resp, explainForeign(seen[:4+n], unexpected(err))
 	}
 	length := binary.BigEndian.Uint32(seen[4:])
 	switch {
 	case length < minResponse:
-		return resp, foreign(seen[:], fmt.Errorf("%w: output length %d is below %d", ErrProtocol, length, minResponse))
+		return resp, explainForeign(seen[:], fmt.Errorf("%w: output length %d is below %d", ErrProtocol, length, minResponse))
 	case uint64(length) > uint64(maxOutput):
-		return resp, foreign(seen[:],
+		return resp, explainForeign(seen[:],
 			fmt.Errorf("%w: output length %d is above the limit of %d", ErrProtocol, length, maxOutput))
 	}
 	body, err := readN(r, int(length))
 	if err != nil {
-		return resp, foreign(seen[:], unexpected(err))
+		return resp, explainForeign(seen[:], unexpected(err))
 	}
 	resp.ResponseID = binary.BigEndian.Uint32(body)
 	resp.Return = int(int32(binary.BigEndian.Uint32(body[4:])))
@@ -252,9 +252,9 @@ func unexpected(err error) error {
 	return err
 }
 
-// foreign adds to err what the first bytes of a failed reply tell about the
+// explainForeign adds to err what the first bytes of a failed reply tell about the
 // server: at most 8 bytes are in head.
-func foreign(head []byte, err error) error {
+func explainForeign(head []byte, err error) error {
 	switch {
 	case looksLikeAlert(head):
 		return fmt.Errorf("%w: %w", ErrTLSServer, err)

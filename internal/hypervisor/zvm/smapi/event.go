@@ -236,7 +236,7 @@ func (c *Client) Subscribe(ctx context.Context, key string, f func(Event) error)
 		return err
 	}
 	defer x.close()
-	x.unlimited()
+	x.removeLimit()
 	for first := true; ; first = false {
 		var body []byte
 		err := x.read(func(r io.Reader) (err error) {

@@ -30,8 +30,8 @@ type ForceTime struct {
 	Kind ForceKind
 	// Interval is the time of ForceWithin: 1 to 65535 s.
 	Interval time.Duration
-	// Of is the time since midnight of ForceAt.
-	Of time.Duration
+	// TimeOfDay is the time since midnight of ForceAt.
+	TimeOfDay time.Duration
 }
 
 // ParseForceTime reads a force_time. The case does not matter. The error wraps
@@ -58,7 +58,7 @@ func ParseForceTime(s string) (ForceTime, error) {
 	case len(f) == 2 && f[0] == "BY":
 		for _, layout := range [...]string{"15:04", "15:04:05"} {
 			if t, err := time.Parse(layout, f[1]); err == nil && len(f[1]) == len(layout) {
-				return ForceTime{Kind: ForceAt, Of: t.Sub(t.Truncate(24 * time.Hour))}, nil
+				return ForceTime{Kind: ForceAt, TimeOfDay: t.Sub(t.Truncate(24 * time.Hour))}, nil
 			}
 		}
 		return bad("BY takes a time as hh:mm or hh:mm:ss")

@@ -278,9 +278,9 @@ func (r Request) syntax(field int, k SyntaxKind) *ResultError {
 	return &ResultError{Function: r.Function, Return: 24, Reason: SyntaxReason(field, k)}
 }
 
-// sendable returns the fault of a request that no server can take: lengths,
+// checkSendable returns the fault of a request that no server can take: lengths,
 // blanks and control characters. What names are valid is for z/VM to decide.
-func (r Request) sendable() *ResultError {
+func (r Request) checkSendable() *ResultError {
 	limit := MaxNameLength
 	f, known := LookupFunction(r.Function)
 	if f.Target == ListTarget || f.Target == StatusTarget {
