@@ -17,18 +17,17 @@ import (
 func (c *Core) Report() Status {
 	s, st := c.st, c.Status()
 	st.Eldest = c.eldest()
-	l := s.Loads()
 	for i := range st.Services {
 		g := &st.Services[i]
 		r := s.Records[g.Name]
-		g.Wait, g.State = c.wait(r, &l), c.shown(r)
+		g.Wait, g.State = c.wait(r), c.shown(r)
 		g.StateText = g.State.String()
 		if g.State == api.ServiceStopped && g.Owner != 0 {
 			g.LastOwner, g.LastOwnerName, g.Owner, g.OwnerName = g.Owner, g.OwnerName, 0, ""
 		}
 	}
 	for i, n := range s.Nodes {
-		st.Nodes[i].Joining, st.Nodes[i].Strands = n.Member && !n.Joined, s.Strands(n, l)
+		st.Nodes[i].Joining, st.Nodes[i].Strands = n.Member && !n.Joined, s.Strands(n)
 	}
 	return st
 }
@@ -61,7 +60,7 @@ func (c *Core) shown(r *state.Record) api.ServiceState {
 }
 
 // wait returns what a service waits for.
-func (c *Core) wait(r *state.Record, l *state.Load) api.Wait {
+func (c *Core) wait(r *state.Record) api.Wait {
 	s := c.st
 	switch {
 	case r.Owner == 0 && (r.State == api.ServiceDisabled || r.State == api.ServiceFailed):
@@ -73,7 +72,7 @@ func (c *Core) wait(r *state.Record, l *state.Load) api.Wait {
 	case r.WaitsForHeir():
 		return c.waitForHeir(r)
 	case r.Task == state.NoTask && r.Owner == 0:
-		return c.waitToStart(r, l)
+		return c.waitToStart(r)
 	}
 	for _, id := range r.PendingProbes {
 		if !s.Node(id).Alive() {
@@ -118,8 +117,8 @@ func (c *Core) waitForHeir(r *state.Record) api.Wait {
 	return w
 }
 
-// waitToStart asks what considerWith asks, in the same order.
-func (c *Core) waitToStart(r *state.Record, l *state.Load) api.Wait {
+// waitToStart asks what State.startObstacle asks, in the same order.
+func (c *Core) waitToStart(r *state.Record) api.Wait {
 	s := c.st
 	switch unknown := s.UnknownNodes(); {
 	case s.DisarmedUntil != 0:
@@ -133,9 +132,10 @@ func (c *Core) waitToStart(r *state.Record, l *state.Load) api.Wait {
 	case !s.CanDepend(r):
 		return api.Wait{api.WaitForDependency, s.PolicyOf(r).Depend, s.MissingDependency(r)}
 	}
-	switch best, all := s.Candidates(r, l); {
-	case best == 0:
-		return s.WaitForPlace(r, all)
+	placement := s.Place(r, 0)
+	switch {
+	case placement.Node == 0:
+		return s.WaitForPlace(r, placement.Candidates)
 	case r.RetryAt == 0: // a person has stopped it
 		return api.Wait{}
 	case r.Transition == 0:

@@ -2,7 +2,6 @@ package executor
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -94,19 +93,23 @@ func (c *Core) succeed() {
 
 // reviewHeirs returns what has to change in the wills of this node's services.
 func (c *Core) reviewHeirs() (m state.HeirMsg) {
-	without := *c.st
-	without.Nodes = slices.DeleteFunc(slices.Clone(c.st.Nodes), func(n *state.Node) bool { return n.ID == c.self.Node })
-	loads := without.Loads()
+	var owned, inheritable []*state.Record
 	for _, r := range c.st.OrderedRecords() {
 		if !c.owns(r) || r.State != api.ServiceStarted {
 			continue
 		}
-		var want cluster.NodeID
+		owned = append(owned, r)
 		if c.succession.watched && c.st.MayHaveHeir(r) {
-			want = without.ChooseHeir(r, &loads)
+			inheritable = append(inheritable, r)
+		}
+	}
+	heirs := c.st.PlanHeirs(c.self.Node, inheritable)
+	for _, r := range owned {
+		want := heirs[r.Name]
+		if want == r.Heir {
+			continue
 		}
 		switch {
-		case want == r.Heir:
 		case r.Heir == 0:
 			m = append(m, state.HeirItem{state.OpAppoint, r.Name, want})
 		case r.HeirMayStart():
@@ -148,17 +151,7 @@ func (c *Core) mayInherit(l *local, r *state.Record) bool {
 	if l.mayRun || l.job != nil || c.shutdown.asked || c.conf.next != nil {
 		return false
 	}
-	s := c.st
-	return s.MayHaveHeir(r) && s.Usable(c.me()) && s.Rank(r, []cluster.NodeID{c.self.Node}).Score(c.self.Node) > 0 &&
-		!c.crowdedHere(r) && c.dependencyRuns(r)
-}
-
-// crowdedHere is state.crowded with the takeovers that the state does not know yet.
-func (c *Core) crowdedHere(r *state.Record) bool {
-	s := c.st
-	return s.Policy.AnyExclusive() && slices.ContainsFunc(s.OrderedRecords(), func(o *state.Record) bool {
-		return (o.Owner == c.self.Node || c.takingOver(o.Name)) && s.PolicyOf(r).Exclusive+s.PolicyOf(o).Exclusive > 0
-	})
+	return c.st.MayHaveHeir(r) && c.st.MayTakeOver(r, c.me(), c.takingOver) && c.dependencyRuns(r)
 }
 
 func (c *Core) takingOver(service string) bool {

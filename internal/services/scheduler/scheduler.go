@@ -1,8 +1,26 @@
-// Package scheduler chooses the node that runs a service next: by its failover domain,
-// the rules for exclusive services, and the number of services on each node.
+// Package scheduler chooses the node that runs a service. It is the only code that does.
 //
-// All nodes must choose alike, also during an update. See "Change a protocol or a
-// decision" in CONTRIBUTING.md before you change a rule.
+// Plan is a pure function, as in Nomad's scheduler: the nodes, the services to place and
+// what runs already go in; a placement for each service comes out, with a verdict on every
+// node. The package keeps no state, and starts nothing.
+//
+// Each rule has a file of its own. They apply in this order:
+//
+//	depend.go         a service waits for the service that it needs
+//	membership.go     a node must be a working member with quorum
+//	standby.go        a node on standby gets no services
+//	configuration.go  a node must have the current cluster.conf
+//	tried.go          a node where the service has just failed is left out
+//	domain.go         the failover domain refuses nodes, and scores the others
+//	exclusive.go      an exclusive service runs alone
+//	score.go          the best score wins
+//	load.go           then the node with the fewest services, then the highest number
+//	heir.go           an heir stays unless another node has a better score
+//	preferred.go      a node that somebody asked for wins if it may run the service
+//
+// To add a rule, write its file and list it in nodeRules or serviceRules (docs/adr/0078).
+// All nodes must choose alike, also during an update, so first read "Change a protocol or
+// a decision" in CONTRIBUTING.md.
 package scheduler
 
 import (
@@ -11,168 +29,133 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// Verdict says why a node was or was not taken for a service.
-type Verdict uint8
+// Node is what the rules need to know of a node.
+type Node struct {
+	ID cluster.NodeID
+	// Member says that the node's rgmanager is in the group.
+	Member bool
+	// Joined says that it has told the others what it runs, and takes work.
+	Joined bool
+	// Quorate says that it has reported quorum.
+	Quorate bool
+	// Leaving says that it is shutting down.
+	Leaving bool
+	// Standby says that an administrator wants it to run no services.
+	Standby bool
+	// UpToDate says that it is known to use the configuration that the services come from.
+	UpToDate bool
+}
 
-// The verdicts.
-const (
-	Fits Verdict = iota
-	NotMember
-	NotQuorate
-	NodeLeaving
-	OtherConfig
-	NotInDomain
-	ExclusiveThere
-	NotEmpty
-	TriedBefore
-	LowerPriority
-	BusierNode
-	OnStandby
+// Service is what the rules need to know of a service that is to be placed.
+type Service struct {
+	// Name is "type:name".
+	Name string
+	// Domain is the failover domain, or nil for none.
+	Domain *Domain
+	// Exclusive is 0 for a service that shares its node. Otherwise, the lower the number,
+	// the stronger its claim to a node.
+	Exclusive int
+	// Dependency is the state of the service that this one needs.
+	Dependency Dependency
+	// Owner is the node in whose Load the service is counted, or 0 if it is not running.
+	Owner cluster.NodeID
+	// Tried are the nodes that must not get the service this time.
+	Tried []cluster.NodeID
+	// Heir is the node that was chosen in advance to take the service over, or 0.
+	Heir cluster.NodeID
+	// Preferred is the node that a request names, or 0.
+	Preferred cluster.NodeID
+}
+
+// A nodeRule returns Fits, or why a node may run no service at all.
+type nodeRule func(Node) Verdict
+
+// A serviceRule continues the placement of a service. It may refuse, score or rank the
+// candidates that still fit. Candidate i is node i of the planner.
+type serviceRule func(*planner, *Service, *Placement)
+
+// The first rule that refuses a node gives the reason. A rule that ranks sees only the
+// nodes that the rules before it found equal.
+var (
+	nodeRules    = []nodeRule{checkMembership, checkStandby, checkConfiguration}
+	serviceRules = []serviceRule{
+		refuseTried, scoreByDomain, keepExclusiveAlone, // which nodes may run it
+		rankByScore, rankByLoad, // which of them is the best
+		keepHeir, takePreferred, // which one is taken instead of the best
+	}
 )
 
-// String returns the verdict as a phrase.
-func (v Verdict) String() string {
-	texts := [...]string{"chosen", "rgmanager is not running there", "no quorum there", "is shutting down",
-		"has another configuration", "not in the restricted failover domain", "runs an exclusive service",
-		"runs services, and this one is exclusive", "was tried already", "is less preferred by the failover domain",
-		"equally preferred, but runs more or has the lower number", "is on standby"}
-	if int(v) < len(texts) {
-		return texts[v]
+// Plan places the services one after the other, and returns their placements in the same
+// order. Each service sees the load of those before it. nodes must be sorted by ID.
+// Plan changes none of its arguments.
+func Plan(nodes []Node, services []Service, running Running) []Placement {
+	p := newPlanner(nodes, running)
+	placements := make([]Placement, len(services))
+	for i := range services {
+		p.place(&services[i], &placements[i])
 	}
-	return "?"
+	return placements
 }
 
-// Candidate is a node that was looked at for a service.
-type Candidate struct {
-	Node cluster.NodeID `json:"node"`
-	// Score: 0 illegal, 1 good, 2 better, 3 best (rgmanager's failover domain
-	// scores); 2 more for an empty node and an exclusive service.
-	Score   int     `json:"score"`
-	Running int     `json:"running"`
-	Verdict Verdict `json:"verdict"`
+// Place is Plan for a single service.
+func Place(nodes []Node, service Service, running Running) Placement {
+	return Plan(nodes, []Service{service}, running)[0]
 }
 
-// Choose returns the best candidate that Fits, or 0. The best score wins, then the node
-// that runs less, then the later one. The others that fit get the reason why they lost.
-func Choose(all []Candidate) cluster.NodeID {
-	at := -1
-	for i, c := range all {
-		if c.Verdict == Fits && (at < 0 || !all[at].beats(c)) {
-			at = i
+// Verdict returns Fits if the node can be asked to start services, or why it cannot.
+func (n Node) Verdict() Verdict {
+	for _, rule := range nodeRules {
+		verdict := rule(n)
+		if verdict != Fits {
+			return verdict
 		}
 	}
-	if at < 0 {
-		return 0
-	}
-	for i := range all {
-		if all[i].Verdict != Fits || i == at {
-			continue
-		}
-		all[i].Verdict = LowerPriority
-		if all[i].Score == all[at].Score {
-			all[i].Verdict = BusierNode
-		}
-	}
-	return all[at].Node
+	return Fits
 }
 
-// WithExclusive applies the rules for exclusive services to the score of a node.
-// running and runningExclusive count the other services on that node.
-func WithExclusive(score int, exclusive bool, running, runningExclusive int) (int, Verdict) {
-	switch {
-	case score == 0:
-		return 0, NotInDomain
-	case runningExclusive > 0:
-		return 0, ExclusiveThere
-	case !exclusive:
-		return score, Fits
-	case running > 0:
-		return 0, NotEmpty
-	}
-	return score + 2, Fits
+// planner holds what the services of one Plan share. Its slices have an element for each node.
+type planner struct {
+	nodes []Node
+	// candidates have the verdicts of nodeRules, which are the same for every service.
+	candidates []Candidate
+	// loads include the services that were placed so far.
+	loads []Load
+	// domainScores remembers the scores of the nodes, since many services share a domain.
+	domainScores map[domainKey][]int
 }
 
-func (c Candidate) beats(o Candidate) bool {
-	return c.Score > o.Score || c.Score == o.Score && c.Running < o.Running
+func newPlanner(nodes []Node, running Running) *planner {
+	p := &planner{
+		nodes: nodes, candidates: make([]Candidate, len(nodes)), loads: make([]Load, len(nodes)),
+		domainScores: map[domainKey][]int{},
+	}
+	for i, n := range nodes {
+		p.candidates[i] = Candidate{Node: n.ID, Verdict: n.Verdict()}
+		p.loads[i] = running[n.ID]
+	}
+	return p
 }
 
-// Occupied reports whether only the rules for exclusive services rule the node out.
-func (c Candidate) Occupied() bool { return c.Verdict == ExclusiveThere || c.Verdict == NotEmpty }
-
-// Domain is a failover domain of cluster.conf.
-type Domain struct {
-	Name                            string
-	Ordered, Restricted, NoFailback bool
-	Nodes                           []DomainNode
+// place applies all rules to a service, and counts it on the node that gets it.
+func (p *planner) place(s *Service, out *Placement) {
+	out.Service = s.Name
+	if !s.Dependency.AllowsStart() {
+		out.DependencyMissing = true
+		return
+	}
+	out.Candidates = slices.Clone(p.candidates)
+	p.addLoad(s.Owner, s.load().negated()) // a service is not in its own way
+	for _, rule := range serviceRules {
+		rule(p, s, out)
+	}
+	if out.Node == 0 {
+		p.addLoad(s.Owner, s.load())
+		return
+	}
+	p.addLoad(out.Node, s.load())
 }
 
-// DomainNode is a member of a Domain. The lowest Priority is the most preferred.
-type DomainNode struct {
-	ID       cluster.NodeID
-	Priority int
-}
-
-func (d *Domain) priority(id cluster.NodeID) (int, bool) {
-	for _, n := range d.Nodes {
-		if n.ID == id {
-			return n.Priority, true
-		}
-	}
-	return 0, false
-}
-
-// Ranking scores nodes for one service by the rules of its failover domain.
-type Ranking struct {
-	domain *Domain
-	online []cluster.NodeID
-	// best is the best priority among the domain's online nodes, if anyOnline.
-	best      int
-	anyOnline bool
-	// keeper is the owner if nofailback lets it keep the service, otherwise 0.
-	keeper cluster.NodeID
-}
-
-// Rank ranks the online nodes for a service. d is nil if the service has no domain, and
-// owner is 0 if it is not running.
-func Rank(d *Domain, online []cluster.NodeID, owner cluster.NodeID) Ranking {
-	k := Ranking{domain: d, online: online, best: 100}
-	if d == nil {
-		return k
-	}
-	for _, n := range online {
-		if prio, in := d.priority(n); in {
-			k.best, k.anyOnline = min(k.best, prio), true
-		}
-	}
-	if d.NoFailback && slices.Contains(online, owner) {
-		k.keeper = owner
-	}
-	return k
-}
-
-// Score returns 0 for a node that must not run the service, and 1 to 3 otherwise.
-func (k Ranking) Score(id cluster.NodeID) int {
-	if !slices.Contains(k.online, id) {
-		return 0
-	}
-	d := k.domain
-	if d == nil {
-		return 3
-	}
-	own, in := d.priority(id)
-	switch {
-	case !in && d.Restricted:
-		return 0
-	case !k.anyOnline:
-		return 3
-	case !in:
-		return 1
-	case own > k.best:
-		if d.Ordered && k.keeper != id {
-			return 2
-		}
-	case k.keeper != 0 && k.keeper != id:
-		return 2
-	}
-	return 3
+// indexOf returns the position of a node, or -1.
+func indexOf(nodes []Node, id cluster.NodeID) int {
+	return slices.IndexFunc(nodes, func(n Node) bool { return n.ID == id })
 }

@@ -1,95 +1,114 @@
 package scheduler
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"pgregory.net/rapid"
+
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/platform/rapidtest"
 )
 
-// The domain has the nodes 1, 2 and 3. Node 1 is preferred, and the other two are equal.
-func TestScore(t *testing.T) {
-	t.Parallel()
-	type nodes = []cluster.NodeID
-	all := nodes{1, 2, 3, 4}
-	for _, tc := range []struct {
-		name   string
-		domain *Domain
-		online nodes
-		owner  cluster.NodeID
-		want   [4]int
-	}{
-		{"no domain", nil, nodes{1, 2, 4}, 1, [4]int{3, 3, 0, 3}},
-		{"unordered", &Domain{}, all, 0, [4]int{3, 3, 3, 1}},
-		{"restricted", &Domain{Restricted: true}, all, 0, [4]int{3, 3, 3, 0}},
-		{"no member is online", &Domain{}, nodes{4}, 0, [4]int{0, 0, 0, 3}},
-		{"no member of a restricted one", &Domain{Restricted: true}, nodes{4}, 0, [4]int{}},
-		{"ordered", &Domain{Ordered: true}, all, 2, [4]int{3, 2, 2, 1}},
-		{"the preferred node is away", &Domain{Ordered: true}, nodes{2, 3, 4}, 0, [4]int{0, 3, 3, 1}},
-		{"no failback", &Domain{Ordered: true, NoFailback: true}, all, 2, [4]int{2, 3, 2, 1}},
-		{"no failback from the preferred node", &Domain{Ordered: true, NoFailback: true}, all, 1, [4]int{3, 2, 2, 1}},
-		{"no failback, and the owner is away", &Domain{Ordered: true, NoFailback: true}, nodes{1, 3}, 2,
-			[4]int{3, 0, 2, 0}},
-	} {
-		if tc.domain != nil {
-			tc.domain.Nodes = []DomainNode{{1, 1}, {2, 2}, {3, 2}}
+type ids = []cluster.NodeID
+
+// healthy returns the nodes 1 to n, which can all start services.
+func healthy(n int) (nodes []Node) {
+	for i := range n {
+		nodes = append(nodes,
+			Node{ID: cluster.NodeID(i + 1), Member: true, Joined: true, Quorate: true, UpToDate: true})
+	}
+	return nodes
+}
+
+// changed returns three healthy nodes, of which some are changed.
+func changed(change func(*Node), which ...cluster.NodeID) []Node {
+	nodes := healthy(3)
+	for _, id := range which {
+		change(&nodes[id-1])
+	}
+	return nodes
+}
+
+func gone(n *Node)      { *n = Node{ID: n.ID} }
+func onStandby(n *Node) { n.Standby = true }
+func outdated(n *Node)  { n.UpToDate = false }
+
+// ordered returns a failover domain that prefers its nodes in the given order.
+func ordered(nodes ...cluster.NodeID) *Domain {
+	d := &Domain{Ordered: true}
+	for i, id := range nodes {
+		d.Nodes = append(d.Nodes, DomainNode{id, i + 1})
+	}
+	return d
+}
+
+func restricted(nodes ...cluster.NodeID) *Domain {
+	d := ordered(nodes...)
+	d.Restricted = true
+	return d
+}
+
+// placeCase is a row in the table of a rule. Without nodes, there are three healthy ones.
+type placeCase struct {
+	name     string
+	nodes    []Node
+	service  Service
+	running  Running
+	want     cluster.NodeID
+	verdicts []Verdict
+}
+
+func checkPlacements(t *testing.T, cases []placeCase) {
+	t.Helper()
+	for _, tc := range cases {
+		if tc.nodes == nil {
+			tc.nodes = healthy(3)
 		}
-		var got [4]int
-		for i, id := range all {
-			got[i] = Rank(tc.domain, tc.online, tc.owner).Score(id)
+		got := Place(tc.nodes, tc.service, tc.running)
+		var verdicts []Verdict
+		for _, c := range got.Candidates {
+			verdicts = append(verdicts, c.Verdict)
 		}
-		if got != tc.want {
-			t.Errorf("%s: the scores are %v, want %v", tc.name, got, tc.want)
+		if got.Node != tc.want || !slices.Equal(verdicts, tc.verdicts) {
+			t.Errorf("%s: node %d with %q, want node %d with %q", tc.name, got.Node, verdicts, tc.want, tc.verdicts)
 		}
 	}
 }
 
-// An exclusive service runs alone on its node.
-func TestWithExclusive(t *testing.T) {
+func TestPlan_EachServiceSeesThoseBeforeIt(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct {
-		score                     int
-		exclusive                 bool
-		running, runningExclusive int
-		want                      Candidate
-		occupied                  bool
-	}{
-		{0, true, 0, 0, Candidate{Verdict: NotInDomain}, false},
-		{3, false, 1, 0, Candidate{Score: 3}, false},
-		{3, false, 1, 1, Candidate{Verdict: ExclusiveThere}, true},
-		{3, true, 1, 0, Candidate{Verdict: NotEmpty}, true},
-		{3, true, 0, 0, Candidate{Score: 5}, false},
-	} {
-		var got Candidate
-		got.Score, got.Verdict = WithExclusive(tc.score, tc.exclusive, tc.running, tc.runningExclusive)
-		if got != tc.want || got.Occupied() != tc.occupied {
-			t.Errorf("%+v: got %+v, occupied %v", tc, got, got.Occupied())
-		}
+	services := []Service{
+		{Name: "alone", Exclusive: 1},
+		{Name: "waits", Dependency: DependencyDown},
+		{Name: "a"},
+		{Name: "b"},
+		{Name: "c"},
+		{Name: "late", Exclusive: 1},
+		{Name: "stays", Owner: 1, Domain: restricted()},
+		{Name: "moves", Owner: 1, Tried: ids{1}},
+		{Name: "d"},
+	}
+	var got []string
+	for _, p := range Plan(healthy(3), services, Running{1: {Services: 2}}) {
+		got = append(got, fmt.Sprint(p.Service, " ", p.Node))
+	}
+	want := []string{"alone 3", "waits 0", "a 2", "b 2", "c 2", "late 0", "stays 0", "moves 2", "d 1"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-// The best score wins, then the node that runs fewer services, then the higher number (docs/adr/0013).
-func TestChoose(t *testing.T) {
+func TestPlacement_Refusal(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct {
-		name string
-		all  []Candidate
-		best cluster.NodeID
-		want []Verdict
-	}{
-		{"no node fits", []Candidate{{1, 0, 0, OnStandby}}, 0, []Verdict{OnStandby}},
-		{"one does", []Candidate{{1, 1, 0, Fits}, {2, 3, 0, OnStandby}}, 1, []Verdict{Fits, OnStandby}},
-		{"the score", []Candidate{{1, 2, 0, Fits}, {2, 3, 9, Fits}, {3, 2, 0, Fits}}, 2,
-			[]Verdict{LowerPriority, Fits, LowerPriority}},
-		{"the load", []Candidate{{1, 3, 2, Fits}, {2, 3, 1, Fits}, {3, 3, 2, Fits}}, 2,
-			[]Verdict{BusierNode, Fits, BusierNode}},
-		{"the first one", []Candidate{{1, 3, 0, Fits}, {2, 2, 0, Fits}}, 1, []Verdict{Fits, LowerPriority}},
-		{"the number", []Candidate{{1, 3, 1, Fits}, {2, 3, 1, Fits}}, 2, []Verdict{BusierNode, Fits}},
-	} {
-		best := Choose(tc.all)
-		if best != tc.best ||
-			!slices.EqualFunc(tc.all, tc.want, func(c Candidate, v Verdict) bool { return c.Verdict == v }) {
-			t.Errorf("%s: node %d is chosen, want %d; %+v", tc.name, best, tc.best, tc.all)
+	p := Place(healthy(4), Service{Domain: restricted(1, 2), Tried: ids{4}}, nil)
+	for id, want := range map[cluster.NodeID]Verdict{1: Fits, 2: Fits, 3: NotInDomain, 4: TriedBefore, 5: NotMember} {
+		got := p.Refusal(id)
+		if got != want {
+			t.Errorf("node %d: %q, want %q", id, got, want)
 		}
 	}
 }
@@ -97,7 +116,118 @@ func TestChoose(t *testing.T) {
 // A later release may send a verdict that this one does not know.
 func TestVerdict_String(t *testing.T) {
 	t.Parallel()
-	if last, next := OnStandby.String(), (OnStandby + 1).String(); last != "is on standby" || next != "?" {
+	last, next := OnStandby.String(), (OnStandby + 1).String()
+	if last != "is on standby" || next != "?" {
 		t.Errorf("%q, %q", last, next)
+	}
+}
+
+func drawNodes(t *rapid.T) []Node {
+	nodes := healthy(rapid.IntRange(1, 5).Draw(t, "nodes"))
+	for i := range nodes {
+		n := &nodes[i]
+		flags := []*bool{&n.Member, &n.Joined, &n.Quorate, &n.Leaving, &n.Standby, &n.UpToDate}
+		fault := rapid.IntRange(-2*len(flags), len(flags)-1).Draw(t, "fault")
+		if fault >= 0 {
+			*flags[fault] = !*flags[fault]
+		}
+	}
+	return nodes
+}
+
+func drawServices(t *rapid.T) (services []Service) {
+	id := rapid.Map(rapid.IntRange(0, 6), func(i int) cluster.NodeID { return cluster.NodeID(i) })
+	some := rapid.SliceOfNDistinct(id, 0, 3, rapid.ID)
+	domains := []*Domain{nil, ordered(some.Draw(t, "ordered")...), restricted(some.Draw(t, "restricted")...)}
+	for i := range rapid.IntRange(1, 12).Draw(t, "services") {
+		services = append(services, Service{
+			Name: fmt.Sprint(i), Domain: rapid.SampledFrom(domains).Draw(t, "domain"),
+			Exclusive:  rapid.SampledFrom([]int{0, 0, 0, 1, 2}).Draw(t, "exclusive"),
+			Dependency: rapid.SampledFrom([]Dependency{0, 0, 0, DependencyUnknown, DependencyDown}).Draw(t, "depend"),
+			Tried:      some.Draw(t, "tried"), Heir: id.Draw(t, "heir"), Preferred: id.Draw(t, "preferred"),
+		})
+	}
+	return services
+}
+
+// mayRun says from first principles whether a node may get a service beside some others.
+func mayRun(n Node, s Service, others []Service) bool {
+	inDomain := s.Domain == nil || !s.Domain.Restricted ||
+		slices.ContainsFunc(s.Domain.Nodes, func(x DomainNode) bool { return x.ID == n.ID })
+	clash := slices.ContainsFunc(others, func(o Service) bool { return o.Exclusive+s.Exclusive > 0 })
+	return n.Member && n.Joined && n.Quorate && !n.Leaving && !n.Standby && n.UpToDate &&
+		inDomain && !clash && !slices.Contains(s.Tried, n.ID) && s.Dependency == DependencyMet
+}
+
+// A plan breaks no rule, places every service that can run, and explains each node.
+// It is the same as placing the services one by one, and it leaves its input alone.
+func TestPlan_Properties(t *testing.T) {
+	t.Parallel()
+	rapidtest.Check(t, func(t *rapid.T) {
+		nodes, services := drawNodes(t), drawServices(t)
+		running, on := Running{1: {Services: 1}}, map[cluster.NodeID][]Service{1: {{}}}
+		before := maps.Clone(running)
+		plan := Plan(nodes, services, running)
+		if !maps.Equal(running, before) {
+			t.Fatalf("Plan has changed the loads to %v", running)
+		}
+		for i, s := range services {
+			got := plan[i]
+			diff := cmp.Diff(Place(nodes, s, running), got)
+			if diff != "" {
+				t.Fatalf("service %d alone (-) and in the plan (+):\n%s", i, diff)
+			}
+			var allowed ids
+			for _, n := range nodes {
+				may := mayRun(n, s, on[n.ID])
+				if may != (got.Refusal(n.ID) == Fits) {
+					t.Fatalf("service %d on node %d: %q", i, n.ID, got.Refusal(n.ID))
+				}
+				if may {
+					allowed = append(allowed, n.ID)
+				}
+			}
+			if len(allowed) == 0 && got.Node == 0 {
+				continue
+			}
+			if !slices.Contains(allowed, got.Node) {
+				t.Fatalf("service %d goes to node %d, but may run on %v", i, got.Node, allowed)
+			}
+			checkBest(t, s, got)
+			s.Owner = got.Node
+			running.Add(s)
+			on[s.Owner] = append(on[s.Owner], s)
+		}
+	})
+}
+
+// checkBest fails if another node is better than the chosen one, without a reason to prefer that one.
+func checkBest(t *rapid.T, s Service, p Placement) {
+	chosen := p.candidate(p.Node)
+	for _, c := range p.Candidates {
+		lighter := c.Score == chosen.Score && c.Running < chosen.Running && p.Node != s.Heir
+		if p.Node != s.Preferred && (c.Score > chosen.Score || lighter) {
+			t.Fatalf("service %s: %+v is better than %+v", s.Name, c, chosen)
+		}
+	}
+}
+
+// BenchmarkPlan places the 313 services of a lost node. 32 nodes in one failover domain had 10,000.
+func BenchmarkPlan(b *testing.B) {
+	nodes, domain, running := healthy(32), &Domain{}, Running{}
+	for _, n := range nodes {
+		domain.Nodes = append(domain.Nodes, DomainNode{ID: n.ID})
+	}
+	gone(&nodes[0])
+	var lost []Service
+	for i := range 10000 {
+		if i%len(nodes) == 0 {
+			lost = append(lost, Service{Domain: domain})
+		} else {
+			running.Add(Service{Owner: nodes[i%len(nodes)].ID})
+		}
+	}
+	for b.Loop() {
+		Plan(nodes, lost, running)
 	}
 }

@@ -122,7 +122,7 @@ func (s *State) applyConfig(p *Policy) {
 		if r == nil {
 			r = &Record{Service: Service{Name: name, State: api.ServiceStopped}}
 			s.Records[name] = r
-			s.order = nil
+			s.order, s.loads = nil, nil
 			s.Changes = append(s.Changes, ServiceChange{New: r.Service})
 		}
 		r.Removed = false

@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -267,15 +268,17 @@ func (s *State) serviceEvent(c Service) bool {
 	return len(s.Changes) > before
 }
 
-// displace makes room for an exclusive service of central processing: the first
-// weaker exclusive one that runs on a node it may use is stopped. The service
-// is considered again when that is done.
+// displace makes room for an exclusive service that has no node, if central processing is on.
+// It stops the first service that the scheduler allows, and reports whether there was one.
+// The service is considered again when that stop is done.
 func (s *State) displace(r *Record) bool {
-	online := s.usableNodes()
+	if !s.Policy.Central || s.PolicyOf(r).Exclusive == 0 {
+		return false
+	}
+	nodes, service := s.schedulerNodes(), s.schedulerService(r)
 	for _, o := range s.OrderedRecords() {
-		x := s.PolicyOf(o).Exclusive
-		if o.State != api.ServiceStarted || o.Task != NoTask || s.Frozen(o) || x <= s.PolicyOf(r).Exclusive ||
-			s.Rank(r, online).Score(o.Owner) == 0 {
+		if o.State != api.ServiceStarted || o.Task != NoTask || s.Frozen(o) ||
+			!scheduler.MayDisplace(nodes, service, s.schedulerService(o)) {
 			continue
 		}
 		s.log(o.Owner, platform.LevelInfo, o, "STOPPING service %s because %s is a higher priority.", o.Name, r.Name)

@@ -12,20 +12,30 @@ import (
 
 // evaluate looks at all services after a node came (up), went, or became safe.
 func (s *State) evaluate(id cluster.NodeID, up bool) {
-	if s.Locked || len(s.usableNodes()) == 0 {
+	if s.Locked || !slices.ContainsFunc(s.Nodes, s.Usable) {
 		return
 	}
 	if s.Policy.Central && s.runTriggers(trigger{Class: classNode, NodeID: int(id), NodeState: number(up)}) {
 		return
 	}
-	l := s.Loads()
-	for _, r := range s.OrderedRecords() {
+	records := s.OrderedRecords()
+	plan := s.planStarts(records)
+	for i, r := range records {
 		if r.Task != NoTask || s.Frozen(r) {
 			continue
 		}
 		switch {
 		case r.State == api.ServiceStopped:
-			s.considerWith(r, &l)
+			obstacle := s.startObstacle(r)
+			_, planned := plan[r]
+			if planned != (obstacle == noObstacle) { // this loop has stopped or moved its dependency
+				plan = s.planStarts(records[i:])
+			}
+			if obstacle == noObstacle {
+				s.startAsPlaced(r, plan[r])
+			} else {
+				s.deferStart(r, obstacle)
+			}
 		case up && s.onStandby(r):
 			s.moveAway(r)
 		case up:
@@ -43,33 +53,62 @@ func number(b bool) int {
 
 // consider starts a stopped service if it may and can.
 func (s *State) consider(r *Record) {
-	l := s.Loads()
-	s.considerWith(r, &l)
+	obstacle := s.startObstacle(r)
+	if obstacle == noObstacle {
+		s.startAsPlaced(r, s.Place(r, 0))
+	} else {
+		s.deferStart(r, obstacle)
+	}
 }
 
-func (s *State) considerWith(r *Record, l *Load) {
-	p := s.PolicyOf(r)
-	if r.State != api.ServiceStopped || r.Task != NoTask || s.Frozen(r) || r.Removed || s.Locked {
-		return
+// startObstacle is what keeps a service from starting, whichever node would run it.
+type startObstacle uint8
+
+const (
+	noObstacle        startObstacle = iota
+	notStartable                    // it is not stopped, or is busy, frozen, removed or locked
+	autostartOff                    // it is new, and waits to be enabled
+	locationUnknown                 // it may be running on a node that is missing
+	dependencyMissing               // the service that it needs is not started
+	configPending                   // it is new, and its failover domain lacks the configuration
+)
+
+// startObstacle returns the first obstacle of a service. It changes nothing.
+func (s *State) startObstacle(r *Record) startObstacle {
+	switch {
+	case r.State != api.ServiceStopped || r.Task != NoTask || s.Frozen(r) || r.Removed || s.Locked:
+		return notStartable
+	case r.Transition == 0 && !s.PolicyOf(r).Autostart && !r.LocationKnown:
+		return autostartOff
+	case !r.LocationKnown && slices.ContainsFunc(s.Nodes, func(n *Node) bool { return !n.ServicesKnown }):
+		return locationUnknown
+	case !s.CanDepend(r):
+		return dependencyMissing
+	case s.awaitsConfig(r):
+		return configPending
 	}
-	if r.Transition == 0 && !p.Autostart && !r.LocationKnown {
+	return noObstacle
+}
+
+// deferStart records why a service does not start now.
+func (s *State) deferStart(r *Record, obstacle startObstacle) {
+	decide := func(to api.ServiceState, why string) {
+		s.addDecision(Decision{Service: r.Name, From: api.ServiceStopped, To: to, Why: why})
+	}
+	switch obstacle {
+	case autostartOff:
 		s.update(r, func() { r.State = api.ServiceDisabled })
-		s.addDecision(Decision{Service: r.Name, From: api.ServiceStopped, To: api.ServiceDisabled, Why: "autostart is off"})
-		return
-	}
-	if blocked := s.UnknownNodes(); !r.LocationKnown && len(blocked) > 0 {
-		s.addDecision(Decision{Service: r.Name, From: api.ServiceStopped, To: api.ServiceStopped,
-			Why: "it is not known whether it runs on " + s.NodeNames(blocked) +
-				", which is not there and not known to be off"})
-		return
-	}
-	if !s.CanDepend(r) {
+		decide(api.ServiceDisabled, "autostart is off")
+	case locationUnknown:
+		decide(api.ServiceStopped, "it is not known whether it runs on "+s.NodeNames(s.UnknownNodes())+
+			", which is not there and not known to be off")
+	case dependencyMissing:
 		s.log(s.LowestMember(), platform.LevelDebug, r, "Skipping RG %s: Dependency missing", r.Name)
-		s.addDecision(Decision{Service: r.Name, From: api.ServiceStopped, To: api.ServiceStopped, Why: s.MissingDependency(r)})
-		return
-	}
-	if !s.awaitConfig(r) {
-		s.startOnBest(r, l)
+		decide(api.ServiceStopped, s.MissingDependency(r))
+	case configPending:
+		if r.RetryAt == 0 {
+			r.RetryAt = s.now + configWait
+		}
 	}
 }
 
@@ -77,71 +116,43 @@ func (s *State) considerWith(r *Record, l *Load) {
 // the configuration, in seconds. Ours: they do within one.
 const configWait = 5
 
-// awaitConfig reports whether a new service waits for that. Otherwise it would start on
+// awaitsConfig reports whether a new service waits for that. Otherwise it would start on
 // the first node that has the configuration, and with nofailback stay there.
-func (s *State) awaitConfig(r *Record) bool {
+func (s *State) awaitsConfig(r *Record) bool {
 	if s.Version < 3 || r.Transition != 0 || r.RetryAt != 0 && r.RetryAt <= s.now {
 		return false
 	}
 	d := s.Policy.Domain(s.PolicyOf(r).Domain)
-	if d == nil || !slices.ContainsFunc(d.Nodes, func(x scheduler.DomainNode) bool {
+	return d != nil && slices.ContainsFunc(d.Nodes, func(x scheduler.DomainNode) bool {
 		n := s.Node(x.ID)
 		return n.Alive() && n.ConfigVersion < s.Policy.Version
-	}) {
-		return false
-	}
-	if r.RetryAt == 0 {
-		r.RetryAt = s.now + configWait
-	}
-	return true
+	})
 }
 
-// startOnBest starts a stopped service on the best node, and adds it to the load.
-func (s *State) startOnBest(r *Record, l *Load) {
-	p := s.PolicyOf(r)
-	best, all := s.Candidates(r, l)
-	if best == 0 && s.Policy.Central && p.Exclusive > 0 && s.displace(r) {
+// startAsPlaced starts a stopped service on the node that the scheduler chose, or records
+// that there is none.
+func (s *State) startAsPlaced(r *Record, placement scheduler.Placement) {
+	if placement.Node != 0 {
+		why := "best node of its failover domain"
+		if s.PolicyOf(r).Domain == "" {
+			why = "best node, it has no failover domain"
+		}
+		s.start(r, placement.Node, why, placement.Candidates)
 		return
 	}
-	if best == 0 {
-		if slices.ContainsFunc(all, scheduler.Candidate.Occupied) {
-			r.RetryAt = s.now + int64(RetryAfter.Seconds())
-		}
-		s.addDecision(Decision{
-			Service: r.Name, From: api.ServiceStopped, To: api.ServiceStopped, Why: "no node may run it",
-			Candidates: all,
-		})
-		if !r.displacing {
-			s.replyToRequester(r, api.ResultNotExclusive)
-		}
+	if s.displace(r) {
 		return
 	}
-	why := "best node of its failover domain"
-	if p.Domain == "" {
-		why = "best node, it has no failover domain"
+	if slices.ContainsFunc(placement.Candidates, scheduler.Candidate.Occupied) {
+		r.RetryAt = s.now + int64(RetryAfter.Seconds())
 	}
-	s.start(r, best, why, all)
-	l.running[best]++
-	if p.Exclusive > 0 {
-		l.exclusive[best]++
+	s.addDecision(Decision{
+		Service: r.Name, From: api.ServiceStopped, To: api.ServiceStopped, Why: "no node may run it",
+		Candidates: placement.Candidates,
+	})
+	if !r.displacing {
+		s.replyToRequester(r, api.ResultNotExclusive)
 	}
-}
-
-// dependOK reports whether what a service needs is there.
-func (s *State) dependOK(r *Record) bool {
-	dep := s.PolicyOf(r).Depend
-	if dep == "" {
-		return true
-	}
-	d := s.Records[dep]
-	return d == nil || d.State == api.ServiceStarted
-}
-
-// CanDepend is dependOK for a start: what ran on a node that is gone counts no
-// more.
-func (s *State) CanDepend(r *Record) bool {
-	d := s.Records[s.PolicyOf(r).Depend]
-	return s.dependOK(r) && (d == nil || !s.OwnerLost(d))
 }
 
 // onStandby: a service works on a node that is to run none.
@@ -152,7 +163,7 @@ func (s *State) onStandby(r *Record) bool {
 // moveAway moves a service from a node on standby as soon as another one can run it.
 // What has to be stopped for that moves when a node has said so: its owner asks.
 func (s *State) moveAway(r *Record) {
-	best, _ := s.Candidates(r, nil)
+	best := s.Place(r, 0).Node
 	switch {
 	case best == 0:
 		s.addDecision(Decision{
@@ -173,7 +184,7 @@ func (s *State) moveAway(r *Record) {
 // considerBetter moves a service to a node that came and is liked better. What has to be
 // stopped for that moves when the node has said that it can run it: its owner asks.
 func (s *State) considerBetter(r *Record, id cluster.NodeID, asked bool) {
-	if !s.better(r, id) {
+	if !s.shouldFailBack(r, id) {
 		return
 	}
 	word := "Relocating"
@@ -186,10 +197,9 @@ func (s *State) considerBetter(r *Record, id cluster.NodeID, asked bool) {
 		word = "Migrating"
 	}
 	s.log(r.Owner, platform.LevelNotice, r, "%s %s to better node %s", word, r.Name, s.NodeName(id))
-	_, all := s.Candidates(r, nil)
 	s.addDecision(Decision{
 		Service: r.Name, From: r.State, To: api.ServiceStopping, Node: id,
-		Why: "its failover domain likes " + s.NodeName(id) + " better", Candidates: all,
+		Why: "its failover domain likes " + s.NodeName(id) + " better", Candidates: s.Place(r, 0).Candidates,
 	})
 	if migrate {
 		s.migrate(r, id)
@@ -287,7 +297,7 @@ func (s *State) stopIfUnwanted(r *Record) bool {
 		s.cause = "node " + owner.Name + " leaves"
 		s.Stop(r, afterStopEvaluate, api.ServiceStopping)
 		return true
-	case !s.Frozen(r) && !s.dependOK(r) && !(p.DependSoft && (s.Policy.Central || s.Version >= 4)):
+	case !s.Frozen(r) && s.dependency(r).ForcesStop(p.DependSoft && (s.Policy.Central || s.Version >= 4)):
 		s.log(r.Owner, platform.LevelWarning, r, "Stopping service %s: Dependency missing", r.Name)
 		s.cause = s.MissingDependency(r)
 		s.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopping, Why: s.cause})

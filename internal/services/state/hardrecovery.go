@@ -25,10 +25,7 @@ func (s *State) fenceOwner(r *Record) bool {
 		slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Member && !n.Joined }) {
 		return false
 	}
-	stopped := Record{
-		Service: Service{Name: r.Name, State: api.ServiceStopped}, Tried: append(slices.Clone(r.Tried), r.Owner),
-	}
-	if next, _ := s.Candidates(&stopped, nil); next == 0 {
+	if s.placeAfterStop(r, r.Tried, 0) == 0 {
 		return false
 	}
 	n := s.Node(r.Owner)

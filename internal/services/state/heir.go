@@ -125,7 +125,7 @@ func (s *State) applyClaim(r *Record) {
 	n := s.sender()
 	unwanted := r.State == api.ServiceDisabled || r.State == api.ServiceFailed ||
 		r.Task == TaskStop && r.AfterStop <= afterStopDisable
-	if unwanted || !n.Alive() || s.crowded(r, n.ID) {
+	if unwanted || !n.Alive() || !scheduler.HasRoom(s.schedulerService(r), s.running(), n.ID) {
 		r.Revoked = true
 		return
 	}
@@ -142,22 +142,6 @@ func (s *State) applyClaim(r *Record) {
 	})
 	r.Appointment, r.OwnerInstance, r.LocationKnown, r.RetryAt = Appointment{}, n.Instance, true, 0
 	s.assignTask(r, TaskStart)
-}
-
-// crowded reports whether the rules for exclusive services keep r from a node.
-func (s *State) crowded(r *Record, id cluster.NodeID) bool {
-	return s.Policy.AnyExclusive() && slices.ContainsFunc(s.OrderedRecords(), func(o *Record) bool {
-		return o != r && o.Owner == id && s.PolicyOf(r).Exclusive+s.PolicyOf(o).Exclusive > 0
-	})
-}
-
-func (p *Policy) AnyExclusive() bool {
-	for i := range p.Services {
-		if p.Services[i].Exclusive > 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // releaseGoneHeirs ends the wills whose heir cannot resign and does not run the
@@ -214,25 +198,6 @@ func (w *Appointment) rejoined(id cluster.NodeID, stayedOn bool) {
 func (s *State) MayHaveHeir(r *Record) bool {
 	return !r.Removed && !s.Frozen(r) && !s.Locked && !s.PolicyOf(r).Migratory &&
 		!(s.Policy.Central && len(s.Policy.Triggers) > 0)
-}
-
-// ChooseHeir returns the node that would get a service. s lacks its owner. The
-// present heir stays unless another node has a better score.
-func (s *State) ChooseHeir(r *Record, l *Load) cluster.NodeID {
-	best, all := s.Candidates(&Record{Service: Service{Name: r.Name, State: api.ServiceStopped}}, l)
-	if best == 0 {
-		return 0
-	}
-	if slices.ContainsFunc(all, func(c scheduler.Candidate) bool {
-		return c.Node == r.Heir && c.Verdict == scheduler.BusierNode
-	}) {
-		best = r.Heir
-	}
-	l.running[best]++
-	if s.PolicyOf(r).Exclusive > 0 {
-		l.exclusive[best]++
-	}
-	return best
 }
 
 const (

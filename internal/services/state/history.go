@@ -32,9 +32,8 @@ type Decision struct {
 // Verdict says in words what became of a candidate. The node that was taken was
 // not always the best one: a person or the recovery policy may have named it.
 func (d *Decision) Verdict(c scheduler.Candidate) string {
-	best := c.Verdict == scheduler.Fits || c.Verdict == scheduler.LowerPriority || c.Verdict == scheduler.BusierNode
 	switch {
-	case c.Node == d.Node && best:
+	case c.Node == d.Node && c.Eligible():
 		return scheduler.Fits.String()
 	case c.Verdict == scheduler.Fits && d.Node != 0:
 		return "would be the best"

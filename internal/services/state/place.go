@@ -1,7 +1,6 @@
 package state
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -10,149 +9,210 @@ import (
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
-// This file feeds the replicated state to package scheduler, which has the rules.
+// This file puts the state's questions to package scheduler, which has all the rules.
 
-// Rank returns the ranking of the online nodes for a service.
-func (s *State) Rank(r *Record, online []cluster.NodeID) scheduler.Ranking {
-	var d *scheduler.Domain
-	if name := s.PolicyOf(r).Domain; name != "" {
-		d = s.Policy.Domain(name)
+// schedulerNode describes a node to the scheduler.
+func (s *State) schedulerNode(n *Node) scheduler.Node {
+	return scheduler.Node{
+		ID: n.ID, Member: n.Member, Joined: n.Joined, Quorate: n.Quorate, Leaving: n.Leaving, Standby: n.Standby,
+		UpToDate: !s.viewPending && n.ConfigVersion == s.Policy.Version && n.ConfigSum == s.Policy.Sum,
 	}
-	if r.State.Running() {
-		return scheduler.Rank(d, online, r.Owner)
-	}
-	return scheduler.Rank(d, online, 0)
 }
 
-// Load counts what runs on each node: services that are started or starting,
-// and those of them that are exclusive.
-type Load struct{ running, exclusive map[cluster.NodeID]int }
+// schedulerNodes describes all nodes to the scheduler.
+func (s *State) schedulerNodes() []scheduler.Node {
+	nodes := make([]scheduler.Node, len(s.Nodes))
+	for i, n := range s.Nodes {
+		nodes[i] = s.schedulerNode(n)
+	}
+	return nodes
+}
 
-// Loads counts the services of each node.
-func (s *State) Loads() Load {
-	l := Load{map[cluster.NodeID]int{}, map[cluster.NodeID]int{}}
-	for _, r := range s.OrderedRecords() {
-		if r.Owner != 0 && r.State != api.ServiceFailed {
-			l.running[r.Owner]++
-			if s.PolicyOf(r).Exclusive > 0 {
-				l.exclusive[r.Owner]++
-			}
+// schedulerNodesWithout describes the nodes as they would be after the loss of one.
+func (s *State) schedulerNodesWithout(lost cluster.NodeID) []scheduler.Node {
+	return slices.DeleteFunc(s.schedulerNodes(), func(n scheduler.Node) bool { return n.ID == lost })
+}
+
+// configured describes a service by its configuration alone, as one that runs nowhere.
+// It leaves the dependency out: that says when a service may start, not where.
+func (s *State) configured(r *Record) scheduler.Service {
+	p := s.PolicyOf(r)
+	service := scheduler.Service{Name: r.Name, Exclusive: p.Exclusive}
+	if p.Domain != "" {
+		service.Domain = s.Policy.Domain(p.Domain)
+	}
+	return service
+}
+
+// schedulerService describes a service as it is now.
+func (s *State) schedulerService(r *Record) scheduler.Service {
+	service := s.configured(r)
+	service.Owner, service.Tried = r.Owner, r.Tried
+	return service
+}
+
+// running returns the load of each node. The caller must not change it. The services are
+// counted once, and update keeps the numbers current, so no question looks at all services.
+func (s *State) running() scheduler.Running {
+	if s.loads == nil {
+		s.loads = scheduler.Running{}
+		for _, r := range s.OrderedRecords() {
+			s.moveLoad(r, 0)
 		}
 	}
-	return l
+	return s.loads
 }
 
-func (s *State) usableNodes() (out []cluster.NodeID) {
-	for _, n := range s.Nodes {
-		if s.Usable(n) {
-			out = append(out, n.ID)
+// moveLoad counts a service on its owner instead of on the former one. Either may be 0.
+func (s *State) moveLoad(r *Record, former cluster.NodeID) {
+	if s.loads == nil || r.Owner == former {
+		return
+	}
+	exclusive := s.PolicyOf(r).Exclusive
+	if former != 0 {
+		s.loads.Remove(scheduler.Service{Owner: former, Exclusive: exclusive})
+	}
+	if r.Owner != 0 {
+		s.loads.Add(scheduler.Service{Owner: r.Owner, Exclusive: exclusive})
+	}
+}
+
+// Usable reports whether a node may be given something to start. n may be nil.
+func (s *State) Usable(n *Node) bool {
+	return n != nil && s.schedulerNode(n).Verdict() == scheduler.Fits
+}
+
+// Place returns where a service would start now. preferred is the node that a request names, or 0.
+func (s *State) Place(r *Record, preferred cluster.NodeID) scheduler.Placement {
+	service := s.schedulerService(r)
+	service.Preferred = preferred
+	return scheduler.Place(s.schedulerNodes(), service, s.running())
+}
+
+// placeAfterStop returns the node that would start a service after its owner has stopped
+// it, or 0. That is neither the owner nor one of tried.
+func (s *State) placeAfterStop(r *Record, tried []cluster.NodeID, preferred cluster.NodeID) cluster.NodeID {
+	service := s.configured(r)
+	service.Tried, service.Preferred = append(slices.Clone(tried), r.Owner), preferred
+	return scheduler.Place(s.schedulerNodes(), service, s.running()).Node
+}
+
+// planStarts places those of the services that are ready to start, in their order.
+func (s *State) planStarts(records []*Record) map[*Record]scheduler.Placement {
+	var ready []*Record
+	var services []scheduler.Service
+	for _, r := range records {
+		if s.startObstacle(r) == noObstacle {
+			ready, services = append(ready, r), append(services, s.schedulerService(r))
 		}
 	}
-	return out
-}
-
-// Candidates looks at all nodes for a service, in the order of their ids, and
-// returns the one to take, 0 for none. l may be nil.
-func (s *State) Candidates(r *Record, l *Load) (best cluster.NodeID, all []scheduler.Candidate) {
-	if l == nil {
-		x := s.Loads()
-		l = &x
+	plan := make(map[*Record]scheduler.Placement, len(ready))
+	for i, placement := range scheduler.Plan(s.schedulerNodes(), services, s.running()) {
+		plan[ready[i]] = placement
 	}
-	rank := s.Rank(r, s.usableNodes())
-	exclusive := s.PolicyOf(r).Exclusive > 0
-	all = make([]scheduler.Candidate, 0, len(s.Nodes))
-	for _, n := range s.Nodes {
-		running, excl := l.running[n.ID], l.exclusive[n.ID]
-		if r.Owner == n.ID && r.State != api.ServiceFailed {
-			running--
-			if exclusive {
-				excl--
-			}
-		}
-		c := scheduler.Candidate{Node: n.ID, Running: running, Verdict: s.availability(r, n)}
-		if c.Verdict == scheduler.Fits {
-			c.Score, c.Verdict = scheduler.WithExclusive(rank.Score(n.ID), exclusive, running, excl)
-		}
-		all = append(all, c)
+	return plan
+}
+
+// PlanHeirs returns, by name, the node that would get each of the services if their owner
+// failed. It is 0 for a service that no other node may run.
+func (s *State) PlanHeirs(owner cluster.NodeID, records []*Record) map[string]cluster.NodeID {
+	services := make([]scheduler.Service, len(records))
+	for i, r := range records {
+		services[i] = s.configured(r)
+		services[i].Heir = r.Heir
 	}
-	return scheduler.Choose(all), all
-}
-
-// availability returns Fits if a node can be asked to start a service, or why not.
-func (s *State) availability(r *Record, n *Node) scheduler.Verdict {
-	switch {
-	case !n.Member || !n.Joined && n.Quorate:
-		return scheduler.NotMember
-	case !n.Quorate:
-		return scheduler.NotQuorate
-	case n.Leaving:
-		return scheduler.NodeLeaving
-	case n.Standby:
-		return scheduler.OnStandby
-	case !s.Usable(n):
-		return scheduler.OtherConfig
-	case slices.Contains(r.Tried, n.ID):
-		return scheduler.TriedBefore
+	heirs := make(map[string]cluster.NodeID, len(records))
+	for _, placement := range scheduler.Plan(s.schedulerNodesWithout(owner), services, s.running()) {
+		heirs[placement.Service] = placement.Node
 	}
-	return scheduler.Fits
+	return heirs
 }
 
-// may reports whether a node may be given a service, and if not why.
-func (s *State) may(r *Record, id cluster.NodeID) scheduler.Verdict {
-	_, all := s.Candidates(r, nil)
-	for _, c := range all {
-		if c.Node == id {
-			if c.Score > 0 {
-				return scheduler.Fits
-			}
-			return c.Verdict
-		}
-	}
-	return scheduler.NotMember
+// refusal returns why a node must not be given a service, or scheduler.Fits.
+func (s *State) refusal(r *Record, id cluster.NodeID) scheduler.Verdict {
+	placement := s.Place(r, 0)
+	return placement.Refusal(id)
 }
 
-// mayKeep reports whether a node may start a service again that it had: also one on
-// standby, if there is no other.
-func (s *State) mayKeep(r *Record, id cluster.NodeID) bool {
-	best, all := s.Candidates(r, nil)
-	return slices.ContainsFunc(all, func(c scheduler.Candidate) bool {
-		return c.Node == id && (c.Score > 0 || c.Verdict == scheduler.OnStandby && best == 0 && s.able(s.Node(id)))
-	})
+// mayRestartOn reports whether a service may start again on the node where it ran last.
+func (s *State) mayRestartOn(r *Record, id cluster.NodeID) bool {
+	return scheduler.MayRestartOn(s.schedulerNodes(), s.schedulerService(r), s.running(), id)
 }
 
-// better reports whether the failover domain of a service that works likes a node
-// better than the owner.
-func (s *State) better(r *Record, id cluster.NodeID) bool {
-	if r.State != api.ServiceStarted || r.Owner == id || s.OwnerLost(r) || !s.Usable(s.Node(id)) {
+// shouldFailBack reports whether a service that works should move to a node that its
+// failover domain prefers.
+func (s *State) shouldFailBack(r *Record, id cluster.NodeID) bool {
+	return r.State == api.ServiceStarted && !s.OwnerLost(r) && s.Usable(s.Node(id)) &&
+		scheduler.ShouldFailBack(s.schedulerNodes(), s.schedulerService(r), s.running(), id)
+}
+
+// MayTakeOver reports whether an heir may start a service now. takingOver tells which other
+// services it has begun to take over: the state does not know of those yet. heir may be nil.
+func (s *State) MayTakeOver(r *Record, heir *Node, takingOver func(service string) bool) bool {
+	if heir == nil {
 		return false
 	}
-	// A node that has not got a new configuration yet is there anyway.
-	var online []cluster.NodeID
-	for _, n := range s.Nodes {
-		if n.Alive() && n.Quorate && !n.Leaving && !n.Standby {
-			online = append(online, n.ID)
+	running := scheduler.Running{heir.ID: s.running()[heir.ID]}
+	if s.Policy.anyExclusive() { // otherwise the load refuses nobody, and this look at all services is saved
+		for _, o := range s.OrderedRecords() {
+			if takingOver(o.Name) {
+				running.Add(scheduler.Service{Owner: heir.ID, Exclusive: s.PolicyOf(o).Exclusive})
+			}
 		}
 	}
-	rank := s.Rank(r, online)
-	return rank.Score(id) > rank.Score(r.Owner) && s.may(r, id) == scheduler.Fits
+	return scheduler.Place([]scheduler.Node{s.schedulerNode(heir)}, s.configured(r), running).Node != 0
 }
 
-// WaitForPlace names the node that is the easiest to make fit, among those that the failover domain allows.
+func (p *Policy) anyExclusive() bool {
+	for i := range p.Services {
+		if p.Services[i].Exclusive > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// dependency returns the state of the service that r depends on.
+func (s *State) dependency(r *Record) scheduler.Dependency {
+	name := s.PolicyOf(r).Depend
+	if name == "" {
+		return scheduler.DependencyMet
+	}
+	d := s.Records[name]
+	switch {
+	case d == nil:
+		return scheduler.DependencyMet
+	case d.State != api.ServiceStarted:
+		return scheduler.DependencyDown
+	case s.OwnerLost(d):
+		return scheduler.DependencyUnknown
+	}
+	return scheduler.DependencyMet
+}
+
+// CanDepend reports whether the dependency of a service lets it start.
+func (s *State) CanDepend(r *Record) bool { return s.dependency(r).AllowsStart() }
+
+// WaitForPlace says why no node may run a service. Of the nodes that the failover domain
+// allows, it names the one that is the easiest to make fit.
 func (s *State) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 	w, verdicts := api.Wait{For: api.WaitForDomain}, []string{}
-	for _, x := range all {
-		if s.Rank(r, []cluster.NodeID{x.Node}).Score(x.Node) == 0 {
+	domain := s.configured(r).Domain
+	for _, c := range all {
+		if !domain.Allows(c.Node) {
 			continue
 		}
-		name := s.NodeName(x.Node)
-		verdicts = append(verdicts, name+": "+x.Verdict.String())
+		name := s.NodeName(c.Node)
+		verdicts = append(verdicts, name+": "+c.Verdict.String())
+		if w.For == api.WaitForStandby {
+			continue // nothing is easier to end
+		}
 		switch {
-		case w.For == api.WaitForStandby:
-		case x.Verdict == scheduler.OnStandby:
+		case c.Verdict == scheduler.OnStandby:
 			w.For, w.On = api.WaitForStandby, name
-		case x.Verdict == scheduler.OtherConfig:
+		case c.Verdict == scheduler.OtherConfig:
 			w.For, w.On = api.WaitForConfig, name
-		case x.Occupied():
+		case c.Occupied():
 			w.For, w.On = api.WaitForExclusive, name
 		case w.On == "":
 			w.On = name
@@ -166,34 +226,52 @@ func (s *State) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 }
 
 // Strands says which service would stay down if a node failed now and was fenced, or returns "".
-// It places the services as evaluate would.
-func (s *State) Strands(lost *Node, now Load) string {
+func (s *State) Strands(lost *Node) string {
 	for _, n := range s.Nodes {
 		if n != lost && n.Alive() && n.Leaving {
 			return n.Name + " is shutting down" // and its votes may go with it
 		}
 	}
-	if now.running[lost.ID] == 0 {
+	if s.running()[lost.ID].Services == 0 {
 		return ""
 	}
-	if unknown := s.UnknownNodes(); len(unknown) > 0 {
+	unknown := s.UnknownNodes()
+	if len(unknown) > 0 {
 		return "its services would wait for " + s.NodeNames(unknown)
 	}
-	without := *s
-	without.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(n *Node) bool { return n == lost })
-	l := Load{maps.Clone(now.running), maps.Clone(now.exclusive)}
-	for _, r := range s.OrderedRecords() {
+	records, placements := s.planLoss(lost.ID)
+	for i, r := range records {
+		if r.Owner != lost.ID {
+			continue
+		}
 		switch {
-		case r.Owner == 0 && r.State == api.ServiceStopped && !s.Frozen(r):
-			without.ChooseHeir(r, &l) // it would start too, and may take the place of an exclusive one
-		case r.Owner != lost.ID || r.Removed:
 		case s.Frozen(r):
 			return r.Name + " is frozen"
-		case !s.CanDepend(r):
+		case placements[i].DependencyMissing:
 			return r.Name + " " + s.MissingDependency(r)
-		case without.ChooseHeir(r, &l) == 0:
+		case placements[i].Node == 0:
 			return "no other node may run " + r.Name
 		}
 	}
 	return ""
+}
+
+// planLoss places the services of a node as if it were lost. The stopped services are among
+// them: they would start too, and may take the place of an exclusive one.
+func (s *State) planLoss(lost cluster.NodeID) (records []*Record, placements []scheduler.Placement) {
+	var services []scheduler.Service
+	for _, r := range s.OrderedRecords() {
+		owned := r.Owner == lost && !r.Removed
+		stopped := r.Owner == 0 && r.State == api.ServiceStopped && !s.Frozen(r)
+		if !owned && !stopped {
+			continue
+		}
+		service := s.configured(r)
+		service.Heir = r.Heir
+		if owned {
+			service.Dependency = s.dependency(r)
+		}
+		records, services = append(records, r), append(services, service)
+	}
+	return records, scheduler.Plan(s.schedulerNodesWithout(lost), services, s.running())
 }

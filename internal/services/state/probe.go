@@ -109,7 +109,7 @@ func (s *State) continueAfterProbes(r *Record) {
 	s.endProbes(r)
 	r.probed = true
 	defer func() { r.probed = r.probed && r.State == api.ServiceRecoverable }()
-	switch n := s.Node(target); {
+	switch {
 	case target == 0 && s.OwnerLost(r):
 	case target == 0:
 		// What follows its stop need not look again.
@@ -122,7 +122,7 @@ func (s *State) continueAfterProbes(r *Record) {
 		s.giveUpStart(r, api.ResultFencePending, "it is not known whether it runs on "+s.NodeNames(s.UnknownNodes()), nil)
 	case !s.CanDepend(r):
 		s.giveUpStart(r, api.ResultDepend, s.MissingDependency(r), nil)
-	case s.Usable(n) && s.may(r, target) == scheduler.Fits:
+	case s.refusal(r, target) == scheduler.Fits:
 		s.startOn(r, target, "no other member runs it")
 	default:
 		if s.Version >= 3 {

@@ -76,7 +76,7 @@ func (s *State) recover(r *Record, owner cluster.NodeID) {
 		if p.MaxRestarts > 0 {
 			r.restartTimes = append(r.restartTimes, s.now)
 		}
-		if !s.mayKeep(r, owner) {
+		if !s.mayRestartOn(r, owner) {
 			r.Tried = []cluster.NodeID{owner}
 			s.startOnNextNode(r)
 			return
@@ -143,28 +143,25 @@ func (s *State) startOnNextNode(r *Record) {
 		// Not back to where it comes from, while there are others.
 		r.Tried = append(r.Tried, r.origin)
 	}
-	best, all := s.Candidates(r, nil)
-	if t := r.Target; t != 0 && !slices.Contains(r.Tried, t) && s.may(r, t) == scheduler.Fits {
-		best = t
-	}
-	if best != 0 {
-		s.start(r, best, "next node", all)
+	placement := s.Place(r, r.Target)
+	if placement.Node != 0 {
+		s.start(r, placement.Node, "next node", placement.Candidates)
 		return
 	}
 	if o := r.origin; o != 0 && !r.backAtOrigin {
 		r.backAtOrigin = true
 		r.Tried = slices.DeleteFunc(r.Tried, func(id cluster.NodeID) bool { return id == o })
-		if s.mayKeep(r, o) {
+		if s.mayRestartOn(r, o) {
 			s.log(o, platform.LevelWarning, r, "#70: Failed to relocate %s; restarting locally", r.Name)
 			s.startOn(r, o, "nobody else could start it")
 			return
 		}
 	}
 	res := api.ResultFail
-	if !slices.ContainsFunc(all, func(c scheduler.Candidate) bool { return !c.Occupied() }) {
+	if !slices.ContainsFunc(placement.Candidates, func(c scheduler.Candidate) bool { return !c.Occupied() }) {
 		res = api.ResultNotExclusive
 	}
-	s.giveUpStart(r, res, "no node could start it", all)
+	s.giveUpStart(r, res, "no node could start it", placement.Candidates)
 }
 
 // giveUpStart ends a walk without success: it stays stopped, and is tried again

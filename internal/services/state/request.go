@@ -316,11 +316,9 @@ func (s *State) enable(r *Record, q queued) (api.Result, bool) {
 	if target == 0 && !q.Best {
 		target = q.From.Node
 	}
-	best, all := s.Candidates(r, nil)
-	if target != 0 && target != best {
-		switch s.may(r, target) {
-		case scheduler.Fits:
-			best = target
+	placement := s.Place(r, target)
+	if target != 0 {
+		switch placement.Refusal(target) {
 		case scheduler.NotInDomain:
 			return api.ResultFail, true
 		case scheduler.NotMember, scheduler.NotQuorate, scheduler.NodeLeaving:
@@ -329,22 +327,27 @@ func (s *State) enable(r *Record, q queued) (api.Result, bool) {
 			}
 		}
 	}
-	if best == 0 && s.Policy.Central && s.PolicyOf(r).Exclusive > 0 && s.displace(r) {
+	if placement.Node == 0 {
+		return s.enableWithoutNode(r, q, placement)
+	}
+	s.recordSetting(SettingDisabled, r.Name, false)
+	r.holdRequest(q)
+	s.start(r, placement.Node, "enable was asked for", placement.Candidates)
+	return 0, false
+}
+
+// enableWithoutNode makes room for a service that no node may run, or refuses the request.
+func (s *State) enableWithoutNode(r *Record, q queued, placement scheduler.Placement) (api.Result, bool) {
+	if s.displace(r) {
 		s.recordSetting(SettingDisabled, r.Name, false)
 		s.update(r, func() { r.State = api.ServiceStopped })
 		r.holdRequest(q)
 		return 0, false
 	}
-	if best == 0 {
-		if slices.ContainsFunc(all, scheduler.Candidate.Occupied) {
-			return api.ResultNotExclusive, true
-		}
-		return api.ResultNotRunnable, true
+	if slices.ContainsFunc(placement.Candidates, scheduler.Candidate.Occupied) {
+		return api.ResultNotExclusive, true
 	}
-	s.recordSetting(SettingDisabled, r.Name, false)
-	r.holdRequest(q)
-	s.start(r, best, "enable was asked for", all)
-	return 0, false
+	return api.ResultNotRunnable, true
 }
 
 func (s *State) serveStop(r *Record, q queued) (api.Result, bool) {
@@ -421,11 +424,11 @@ func (s *State) serveRelocate(r *Record, q queued) (api.Result, bool) {
 	}
 	target := q.Target
 	if target != 0 {
-		switch s.may(r, target) {
-		case scheduler.ExclusiveThere, scheduler.NotEmpty:
+		refusal := s.refusal(r, target)
+		if refusal == scheduler.ExclusiveThere || refusal == scheduler.NotEmpty {
 			return api.ResultDepend, true
-		case scheduler.Fits:
-		default:
+		}
+		if refusal != scheduler.Fits {
 			target = 0
 		}
 	}
@@ -470,7 +473,7 @@ func (s *State) serveMigrate(r *Record, q queued) (api.Result, bool) {
 			return api.ResultAgain, true
 		}
 		return api.ResultFail, true
-	case s.may(r, n.ID) != scheduler.Fits:
+	case s.refusal(r, n.ID) != scheduler.Fits:
 		return api.ResultDepend, true
 	}
 	s.migrate(r, n.ID)
@@ -486,21 +489,17 @@ func (s *State) NextOwner(q Request, not []cluster.NodeID) (next cluster.NodeID,
 		return 0, false
 	}
 	switch {
-	case q.Kind == moveBetter && s.better(r, q.Target):
+	case q.Kind == moveBetter && s.shouldFailBack(r, q.Target):
 		return q.Target, true
-	case q.Kind == Restart && s.mayKeep(r, r.Owner):
+	case q.Kind == Restart && s.mayRestartOn(r, r.Owner):
 		return r.Owner, true
 	case q.Kind != Restart && q.Kind != Relocate, q.Kind == Relocate && q.Target == r.Owner:
 		return 0, false
 	}
-	// As it will be when it is stopped.
-	x := *r
-	x.State, x.Owner, x.Tried = api.ServiceStopped, 0, append(slices.Clone(not), r.Owner)
-	next, _ = s.Candidates(&x, nil)
-	if q.Kind == Relocate && q.Target != 0 && s.may(&x, q.Target) == scheduler.Fits {
-		next = q.Target
+	if q.Kind == Restart {
+		return s.placeAfterStop(r, not, 0), true
 	}
-	return next, true
+	return s.placeAfterStop(r, not, q.Target), true
 }
 
 // movable reports whether a service is running and a request may stop it now.

@@ -97,9 +97,23 @@ func (w *world) said() (text string) {
 
 // from applies a command of the first process of a node.
 func (w *world) from(id cluster.NodeID, encode func(Stamp) []byte) {
-	if err := w.st.Apply(members(id)[0], w.view, encode(w.stamp())); err != nil {
+	w.recount() // the test may have changed records by hand
+	err := w.st.Apply(members(id)[0], w.view, encode(w.stamp()))
+	if err != nil {
 		w.t.Error(err)
 	}
+	kept, counted := w.st.running(), w.recount()
+	for _, n := range w.st.Nodes {
+		if kept[n.ID] != counted[n.ID] {
+			w.t.Errorf("node %d has the load %+v, but the state has kept %+v", n.ID, counted[n.ID], kept[n.ID])
+		}
+	}
+}
+
+// recount makes the state count the services of each node again.
+func (w *world) recount() scheduler.Running {
+	w.st.loads = nil
+	return w.st.running()
 }
 
 func (w *world) ask(kind Kind, target cluster.NodeID) {
@@ -638,6 +652,17 @@ func TestRules_OwnerKeepsIt(t *testing.T) {
 	})
 }
 
+// The plan has a place for db. But web begins to migrate first, so db waits and must not count.
+func TestRules_PlanIsMadeAgain(t *testing.T) {
+	checkRules(t, []rule{{"a dependency moves away", func(w *world) {
+		w.guest()
+		w.add("db", 0, servicePolicy{Depend: w.web.Name})
+		w.add("mail", 0, servicePolicy{})
+		w.st.Node(1).Standby = true
+		w.has(2)
+	}, "web migrating on 1, to 3; db stopped; mail starting on 3"}})
+}
+
 func TestRules_WhyANodeIsNotTaken(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[scheduler.Verdict]func(n *Node){
@@ -647,8 +672,8 @@ func TestRules_WhyANodeIsNotTaken(t *testing.T) {
 	} {
 		w := newWorld(t)
 		change(w.st.Node(2))
-		if w.st.may(w.web, 2) != want {
-			t.Errorf("%q, want %q", w.st.may(w.web, 2), want)
+		if w.st.refusal(w.web, 2) != want {
+			t.Errorf("%q, want %q", w.st.refusal(w.web, 2), want)
 		}
 	}
 }

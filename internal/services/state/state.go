@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
 // Task is what the owner of a service has to do with it.
@@ -169,6 +170,8 @@ type State struct {
 	agentReason string    // of an agent, in the present command: ": text", or ""
 	index       map[string]int
 	order       []*Record // cache of ordered
+	// loads is the cache of running, or nil. It is dropped whenever order is.
+	loads scheduler.Running
 	// dependedOn holds the names of the services that others depend on.
 	dependedOn map[string]bool
 	// settled says that settle has nothing left to do. only is the one service that the
@@ -254,16 +257,6 @@ func (s *State) NodeName(id cluster.NodeID) string {
 	return fmt.Sprintf("node%d", id)
 }
 
-// Usable reports whether a node may be given something to start.
-func (s *State) Usable(n *Node) bool { return s.able(n) && !n.Standby }
-
-// able is usable for a service that has nowhere else to go than to a node on
-// standby.
-func (s *State) able(n *Node) bool {
-	return !s.viewPending && n != nil && n.Member && n.Joined && n.Quorate && !n.Leaving && n.ConfigVersion == s.Policy.Version &&
-		n.ConfigSum == s.Policy.Sum
-}
-
 // Frozen: nothing is done about a service, whatever happens to it.
 func (s *State) Frozen(r *Record) bool { return r.Flags&api.FlagFrozen != 0 || s.DisarmedUntil != 0 }
 
@@ -319,6 +312,7 @@ func (s *State) LowestMember() cluster.NodeID {
 func (s *State) update(r *Record, change func()) {
 	old := r.Service
 	change()
+	s.moveLoad(r, old.Owner)
 	if old != r.Service {
 		if old.State != r.State {
 			r.Transition = s.now
@@ -391,7 +385,7 @@ func (s *State) PolicyOf(r *Record) *servicePolicy {
 }
 
 func (s *State) SetPolicy(p *Policy) {
-	s.Policy, s.order = p, nil
+	s.Policy, s.order, s.loads = p, nil, nil
 	s.dependedOn = map[string]bool{}
 	s.index = make(map[string]int, len(p.Services))
 	for i := range p.Services {

@@ -34,8 +34,7 @@ func (s *State) start(r *Record, id cluster.NodeID, why string, all []scheduler.
 }
 
 func (s *State) startOn(r *Record, id cluster.NodeID, why string) {
-	_, all := s.Candidates(r, nil)
-	s.start(r, id, why, all)
+	s.start(r, id, why, s.Place(r, 0).Candidates)
 }
 
 // Stop makes the owner stop a service; state is Stopping, or Error as a part of
@@ -151,7 +150,7 @@ func (s *State) stopDone(r *Record, ok bool) {
 		s.DropRecord(r)
 	case afterStopRestart:
 		r.AfterStop = afterStopRelocate
-		if s.mayKeep(r, owner) && s.CanDepend(r) {
+		if s.mayRestartOn(r, owner) && s.CanDepend(r) {
 			s.startOn(r, owner, "restart was asked for")
 		} else {
 			r.Tried = append(r.Tried, owner)
@@ -217,6 +216,6 @@ func (s *State) DropRecord(r *Record) {
 		s.Replies = append(s.Replies, reply{To: q.From, ID: q.ID, Result: api.ResultNoService})
 	}
 	delete(s.Records, r.Name)
-	s.order = nil
+	s.order, s.loads = nil, nil
 	s.Changes = append(s.Changes, ServiceChange{Old: r.Service})
 }

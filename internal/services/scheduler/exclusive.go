@@ -1,0 +1,52 @@
+package scheduler
+
+import "github.com/haobox/haobox/internal/cluster"
+
+// exclusiveBonus is added to the score of an empty node for an exclusive service, as in rgmanager.
+const exclusiveBonus = 2
+
+// checkExclusive is the rule: an exclusive service runs alone. others are the other services on a node.
+func checkExclusive(s *Service, others Load) Verdict {
+	switch {
+	case others.Exclusive > 0:
+		return ExclusiveThere
+	case s.Exclusive > 0 && others.Services > 0:
+		return NotEmpty
+	}
+	return Fits
+}
+
+// keepExclusiveAlone refuses the nodes where the service would break that rule.
+func keepExclusiveAlone(p *planner, s *Service, out *Placement) {
+	for i, c := range out.remaining() {
+		verdict := checkExclusive(s, p.loads[i])
+		if verdict != Fits {
+			c.refuse(verdict)
+		} else if s.Exclusive > 0 {
+			c.Score += exclusiveBonus
+		}
+	}
+}
+
+// Occupied reports whether only an exclusive service, this one or another, rules the node out.
+func (c Candidate) Occupied() bool { return c.Verdict == ExclusiveThere || c.Verdict == NotEmpty }
+
+// HasRoom reports whether a service keeps to that rule on a node. It asks no other
+// rule: it is for an heir that has begun to start the service already.
+func HasRoom(service Service, running Running, id cluster.NodeID) bool {
+	others := running[id]
+	if service.Owner == id {
+		others = others.plus(service.load().negated())
+	}
+	return checkExclusive(&service, others) == Fits
+}
+
+// MayDisplace reports whether an exclusive service may have a weaker exclusive one stopped,
+// to get the node of that one. Only central processing does this.
+func MayDisplace(nodes []Node, service, victim Service) bool {
+	if service.Exclusive == 0 || victim.Exclusive <= service.Exclusive {
+		return false
+	}
+	i := indexOf(nodes, victim.Owner)
+	return i >= 0 && nodes[i].Verdict() == Fits && service.Domain.Allows(victim.Owner)
+}

@@ -1,0 +1,53 @@
+package scheduler
+
+import "github.com/haobox/haobox/internal/cluster"
+
+// Load counts the services that a node owns.
+type Load struct {
+	// Services counts all of them.
+	Services int
+	// Exclusive counts those that are exclusive.
+	Exclusive int
+}
+
+// Running holds the load of each node. A node without an entry runs nothing.
+type Running map[cluster.NodeID]Load
+
+// Add counts a service on its owner.
+func (r Running) Add(s Service) { r[s.Owner] = r[s.Owner].plus(s.load()) }
+
+// Remove undoes Add.
+func (r Running) Remove(s Service) { r[s.Owner] = r[s.Owner].plus(s.load().negated()) }
+
+// load is what the service adds to its node.
+func (s *Service) load() Load { return Load{Services: 1, Exclusive: min(s.Exclusive, 1)} }
+
+func (l Load) plus(o Load) Load { return Load{l.Services + o.Services, l.Exclusive + o.Exclusive} }
+
+func (l Load) negated() Load { return Load{-l.Services, -l.Exclusive} }
+
+// addLoad changes the load of a node, if the plan has that node.
+func (p *planner) addLoad(id cluster.NodeID, l Load) {
+	i := indexOf(p.nodes, id)
+	if i >= 0 {
+		p.loads[i] = p.loads[i].plus(l)
+	}
+}
+
+// rankByLoad leaves one node: the one with the fewest services, and of several such nodes
+// the one with the highest number (docs/adr/0013). It is the last rule that ranks.
+func rankByLoad(p *planner, _ *Service, out *Placement) {
+	for i := range out.Candidates {
+		out.Candidates[i].Running = p.loads[i].Services
+	}
+	var best *Candidate
+	for _, c := range out.remaining() {
+		c.Verdict = BusierNode
+		if best == nil || c.Running <= best.Running {
+			best = c
+		}
+	}
+	if best != nil {
+		best.Verdict, out.Node = Fits, best.Node
+	}
+}

@@ -1,0 +1,114 @@
+package scheduler
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Placement says where a service is to run, and why.
+type Placement struct {
+	// Service is the name of the service.
+	Service string
+	// Node is the chosen node, or 0 if there is none.
+	Node cluster.NodeID
+	// Candidates has a verdict on each node, in the order of the nodes. The best one has Fits.
+	// Node is another one if it is the heir, or if somebody asked for it.
+	Candidates []Candidate
+	// DependencyMissing says that the service must wait for another one. No node was looked at then.
+	DependencyMissing bool
+}
+
+// Candidate is a node that was looked at for a service.
+type Candidate struct {
+	Node cluster.NodeID `json:"node"`
+	// Score is 0 for a refused node. Otherwise it is the score of the failover domain, from
+	// 1 to 3, and 2 more for an exclusive service. The numbers are those of rgmanager.
+	Score int `json:"score"`
+	// Running counts the other services on the node.
+	Running int     `json:"running"`
+	Verdict Verdict `json:"verdict"`
+}
+
+// Verdict says why a node was or was not taken for a service.
+type Verdict uint8
+
+// The verdicts. Their numbers are in the replicated history, so a new one goes to the end.
+const (
+	Fits Verdict = iota
+	NotMember
+	NotQuorate
+	NodeLeaving
+	OtherConfig
+	NotInDomain
+	ExclusiveThere
+	NotEmpty
+	TriedBefore
+	LowerPriority
+	BusierNode
+	OnStandby
+)
+
+var verdictTexts = [...]string{
+	Fits:           "chosen",
+	NotMember:      "rgmanager is not running there",
+	NotQuorate:     "no quorum there",
+	NodeLeaving:    "is shutting down",
+	OtherConfig:    "has another configuration",
+	NotInDomain:    "not in the restricted failover domain",
+	ExclusiveThere: "runs an exclusive service",
+	NotEmpty:       "runs services, and this one is exclusive",
+	TriedBefore:    "was tried already",
+	LowerPriority:  "is less preferred by the failover domain",
+	BusierNode:     "equally preferred, but runs more or has the lower number",
+	OnStandby:      "is on standby",
+}
+
+// String returns the verdict as a phrase about a node, or "?" for one of a later release.
+func (v Verdict) String() string {
+	if int(v) < len(verdictTexts) {
+		return verdictTexts[v]
+	}
+	return "?"
+}
+
+// Eligible reports whether the node may run the service, even if another one is better.
+func (c Candidate) Eligible() bool {
+	return c.Verdict == Fits || c.Verdict == LowerPriority || c.Verdict == BusierNode
+}
+
+// refuse rules the node out.
+func (c *Candidate) refuse(why Verdict) { c.Score, c.Verdict = 0, why }
+
+// Refusal returns why a node must not run the service, or Fits if it may.
+func (p *Placement) Refusal(id cluster.NodeID) Verdict {
+	c := p.candidate(id)
+	if c.Eligible() {
+		return Fits
+	}
+	return c.Verdict
+}
+
+// candidate returns the verdict on a node. A node that the plan did not know is not a member.
+func (p *Placement) candidate(id cluster.NodeID) Candidate {
+	i := slices.IndexFunc(p.Candidates, func(c Candidate) bool { return c.Node == id })
+	if i < 0 {
+		return Candidate{Node: id, Verdict: NotMember}
+	}
+	return p.Candidates[i]
+}
+
+// remaining yields the candidates that no rule has refused or outranked yet, with their positions.
+func (p *Placement) remaining() iter.Seq2[int, *Candidate] {
+	return func(yield func(int, *Candidate) bool) {
+		for i := range p.Candidates {
+			if p.Candidates[i].Verdict != Fits {
+				continue
+			}
+			if !yield(i, &p.Candidates[i]) {
+				return
+			}
+		}
+	}
+}

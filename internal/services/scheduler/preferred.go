@@ -1,0 +1,8 @@
+package scheduler
+
+// takePreferred takes the node that a request names, unless a rule has refused it.
+func takePreferred(_ *planner, s *Service, out *Placement) {
+	if s.Preferred != 0 && out.candidate(s.Preferred).Eligible() {
+		out.Node = s.Preferred
+	}
+}

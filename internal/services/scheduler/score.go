@@ -1,0 +1,14 @@
+package scheduler
+
+// rankByScore leaves the nodes with the best score.
+func rankByScore(_ *planner, _ *Service, out *Placement) {
+	best := 0
+	for _, c := range out.remaining() {
+		best = max(best, c.Score)
+	}
+	for _, c := range out.remaining() {
+		if c.Score < best {
+			c.Verdict = LowerPriority
+		}
+	}
+}

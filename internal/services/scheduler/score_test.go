@@ -1,0 +1,13 @@
+package scheduler
+
+import "testing"
+
+func TestScore(t *testing.T) {
+	t.Parallel()
+	checkPlacements(t, []placeCase{
+		{name: "it counts before the number", service: Service{Domain: ordered(1, 2)},
+			want: 1, verdicts: []Verdict{Fits, LowerPriority, LowerPriority}},
+		{name: "and before the load", service: Service{Domain: ordered(2)}, running: Running{2: {Services: 9}},
+			want: 2, verdicts: []Verdict{LowerPriority, Fits, LowerPriority}},
+	})
+}
