@@ -249,3 +249,17 @@ func (r VoteRequest) Check() error {
 	}
 	return nil
 }
+
+// ExternalFence is the body of POST /v1/external. It says that fence_node has fenced a node.
+type ExternalFence struct {
+	Node cluster.NodeID `json:"node"`
+	// Ring is the node's FenceNode.Ring from before the fencing began. A node that has joined
+	// again since then is not taken for off.
+	Ring uint64 `json:"ring"`
+}
+
+// Ack is the body of POST /v1/ack: a person's word that a victim is off.
+type Ack struct {
+	// Name is compared without regard to case.
+	Name string `json:"name"`
+}

@@ -22,3 +22,28 @@ const (
 	VerdictAccepted
 	VerdictRefused
 )
+
+// LoginRequest is the body of POST /v1/login. It asks for the turn to send a password to a fence
+// device: logins take turns in the whole cluster, so that a wrong password cannot lock the account.
+type LoginRequest struct {
+	// Password is a fingerprint of a user and a password. It does not reveal the password.
+	Password string    `json:"password"`
+	Urge     LoginUrge `json:"urge"`
+}
+
+// LoginTurn is the answer to a LoginRequest.
+type LoginTurn struct {
+	// ID identifies the turn on this node.
+	ID int `json:"id"`
+	// OK grants the turn. Without it, the password was refused before and must not be sent.
+	OK bool `json:"ok"`
+}
+
+// LoginResult is the body of POST /v1/login-ended.
+type LoginResult struct {
+	// ID is that of the LoginTurn, or 0 for a login that had no turn.
+	ID int `json:"id"`
+	// Password is as in LoginRequest.
+	Password string       `json:"password"`
+	Verdict  LoginVerdict `json:"verdict"`
+}

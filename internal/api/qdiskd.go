@@ -32,3 +32,9 @@ type DiskStatus struct {
 	Heuristics []Heuristic `json:"heuristics"`
 	Pending    []string    `json:"pending,omitempty"`
 }
+
+// DiskDebug is the answer to POST /v1/debug.
+type DiskDebug struct {
+	// Debug says that qdiskd writes debug lines now.
+	Debug bool `json:"debug"`
+}

@@ -8,9 +8,7 @@ package api
 
 import (
 	"fmt"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/haobox/haobox/internal/config"
 )
@@ -167,9 +165,9 @@ type Self struct {
 	Name string `json:"name"`
 }
 
-// Vouch is the body of POST /v1/vouch. It asks whether a resource, such as "lvm:data", is
+// InactiveQuery is the body of POST /v1/vouch. It asks whether a resource, such as "lvm:data", is
 // proven not to be active on a node. The Answer has the code 0 if so, and always a reason.
-type Vouch struct {
+type InactiveQuery struct {
 	Node     string `json:"node"`
 	Resource string `json:"resource"`
 }
@@ -180,31 +178,6 @@ type Standby struct {
 	Node uint32 `json:"node"`
 	On   bool   `json:"on"`
 }
-
-// Disarm is the body of POST /v1/disarm, of rgmanager and of fenced: nothing is done
-// about failures for so long, and 0 ends that. By says who wants it, and why.
-type Disarm struct {
-	Seconds int    `json:"seconds"`
-	By      string `json:"by"`
-}
-
-// MaxDisarm is the longest time of a Disarm, ours: what is forgotten for a week
-// should end by itself.
-const MaxDisarm = 7 * 24 * time.Hour
-
-// Check says what is wrong with the values; nil if nothing is.
-func (d Disarm) Check() error {
-	if d.Seconds < 0 || d.Seconds > int(MaxDisarm/time.Second) {
-		return fmt.Errorf("disarm for %d s: the longest time is %v", d.Seconds, MaxDisarm)
-	}
-	if len(d.By) > maxBy || strings.ContainsFunc(d.By, unicode.IsControl) {
-		return fmt.Errorf("user name and reason must be at most %d printable characters", maxBy)
-	}
-	return nil
-}
-
-// maxBy bounds Disarm.By, in bytes: what messages between fence daemons can hold.
-const maxBy = 250
 
 // Weight is the answer to GET /v1/weight: what this node's services are worth
 // in a fence race.
@@ -306,4 +279,10 @@ func (s *Status) Closest(name string) []string {
 		}
 	}
 	return out
+}
+
+// Shutdown is the body of POST /v1/shutdown.
+type Shutdown struct {
+	// Keep leaves the services running for the next rgmanager. Otherwise they move to other nodes.
+	Keep bool `json:"keep"`
 }

@@ -83,7 +83,7 @@ func (m Machine) proveInactive(ctx context.Context, c *Call, node string) (proof
 	var a api.Answer
 	_ = c.Await(ctx, proofWait, func() error {
 		a = api.Answer{}
-		err = client.Do(ctx, "POST", "/v1/vouch", api.Vouch{Node: node, Resource: c.Instance()}, &a)
+		err = client.Do(ctx, "POST", "/v1/vouch", api.InactiveQuery{Node: node, Resource: c.Instance()}, &a)
 		switch refusal := new(unixhttp.Error); {
 		case errors.As(err, &refusal), errors.Is(err, context.DeadlineExceeded):
 			return err // rgmanager is starting, or the other node has gone meanwhile

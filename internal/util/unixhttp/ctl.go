@@ -218,7 +218,8 @@ func refusal(method, path string, status int, text []byte) *Error {
 }
 
 // Do sends in as JSON, if it is not nil, and decodes the answer into out, if
-// that is not nil. An answer of the daemon that is an error is an *Error.
+// that is not nil. A *[]byte gets the answer as it is. An answer of the daemon that
+// is an error is an *Error.
 func (c *Client) Do(ctx context.Context, method, path string, in, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, c.limit())
 	defer cancel()
@@ -271,6 +272,10 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 	}
 	if page, is := out.(*Metrics); is {
 		page.Write(text)
+		return nil
+	}
+	if raw, is := out.(*[]byte); is {
+		*raw = text
 		return nil
 	}
 	if out == nil {

@@ -250,7 +250,7 @@ func (m *machine) self(r *http.Request) (any, error) {
 }
 
 // vouch tells an agent whether it may take a resource from another node.
-func (m *machine) vouch(ctx context.Context, in *api.Vouch) (any, error) {
+func (m *machine) vouch(ctx context.Context, in *api.InactiveQuery) (any, error) {
 	req := state.Request{Kind: state.Vouch, Service: in.Resource}
 	if n := m.d.Conf().Node(in.Node); n != nil {
 		req.Target = cluster.NodeID(n.ID)

@@ -1,0 +1,97 @@
+package api
+
+import (
+	"context"
+
+	"github.com/haobox/haobox/internal/config/secrets"
+)
+
+// FenceDomain returns the state of the fence domain as this node knows it.
+func (c Client) FenceDomain(ctx context.Context) (FenceDomain, error) {
+	return get[FenceDomain](ctx, c, Fenced, "/v1/domain")
+}
+
+// FenceNodes returns what the fence domain knows of each node.
+func (c Client) FenceNodes(ctx context.Context) ([]FenceNode, error) {
+	return get[[]FenceNode](ctx, c, Fenced, "/v1/nodes")
+}
+
+// WatchFenceNodes calls each with all nodes, and then with every node that changes. It returns when
+// each returns an error, fenced ends the stream, or ctx is done.
+func (c Client) WatchFenceNodes(ctx context.Context, each func(FenceNode) error) error {
+	return watch(ctx, c, Fenced, "/v1/events", each)
+}
+
+// FenceHistory returns the operations that the fence domain remembers, oldest first.
+func (c Client) FenceHistory(ctx context.Context) ([]FenceOp, error) {
+	return get[[]FenceOp](ctx, c, Fenced, "/v1/history")
+}
+
+// WatchFenceHistory calls each with all of FenceHistory, and then with every new operation. It
+// returns as WatchFenceNodes does.
+func (c Client) WatchFenceHistory(ctx context.Context, each func(FenceOp) error) error {
+	return watch(ctx, c, Fenced, "/v1/history?follow=1", each)
+}
+
+// JoinFenceDomain makes fenced join the fence domain. It does not wait for that.
+func (c Client) JoinFenceDomain(ctx context.Context) error {
+	return send(ctx, c, Fenced, "/v1/join", nil)
+}
+
+// LeaveFenceDomain makes fenced leave the fence domain. The error has the status 409 while
+// services run on this node.
+func (c Client) LeaveFenceDomain(ctx context.Context) error {
+	return send(ctx, c, Fenced, "/v1/leave", nil)
+}
+
+// Vote passes on what a voter says about a node.
+func (c Client) Vote(ctx context.Context, r VoteRequest) error {
+	return send(ctx, c, Fenced, "/v1/vote", r)
+}
+
+// ReportFenced tells the fence domain that another program has fenced a node.
+func (c Client) ReportFenced(ctx context.Context, f ExternalFence) error {
+	return send(ctx, c, Fenced, "/v1/external", f)
+}
+
+// AckFenced gives a person's word that a victim is off. The error has the status 404 if the node is no victim.
+func (c Client) AckFenced(ctx context.Context, node string) error {
+	return send(ctx, c, Fenced, "/v1/ack", Ack{Name: node})
+}
+
+// DisarmFencing is fenced's half of Disarm. Only Unsaved is set in the Answer.
+func (c Client) DisarmFencing(ctx context.Context, d Disarm) (Answer, error) {
+	return post[Answer](ctx, c, Fenced, "/v1/disarm", d)
+}
+
+// Proofs returns for each node whether it is proven that it can be fenced.
+func (c Client) Proofs(ctx context.Context) ([]ProofStatus, error) {
+	return get[[]ProofStatus](ctx, c, Fenced, "/v1/proofs")
+}
+
+// SubmitProof gives all nodes a proof that a command of this node has made.
+func (c Client) SubmitProof(ctx context.Context, r ProofRequest) error {
+	return send(ctx, c, Fenced, "/v1/proofs", r)
+}
+
+// BeginLogin waits for the turn to send a password to a fence device. A turn that was granted
+// must be ended with EndLogin.
+func (c Client) BeginLogin(ctx context.Context, r LoginRequest) (LoginTurn, error) {
+	return post[LoginTurn](ctx, c, Fenced, "/v1/login", r)
+}
+
+// EndLogin ends a turn, and tells all nodes what the device has said of the password.
+func (c Client) EndLogin(ctx context.Context, r LoginResult) error {
+	return send(ctx, c, Fenced, "/v1/login-ended", r)
+}
+
+// NodeReports returns what the members say about themselves.
+func (c Client) NodeReports(ctx context.Context) ([]NodeReport, error) {
+	return get[[]NodeReport](ctx, c, Fenced, "/v1/reports")
+}
+
+// ChangeSecret sets or removes a named secret on all members, and returns who has which secrets
+// then. The zero change only asks.
+func (c Client) ChangeSecret(ctx context.Context, change secrets.Change) (secrets.Survey, error) {
+	return post[secrets.Survey](ctx, c, Fenced, "/v1/secrets", change)
+}

@@ -1,0 +1,83 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// Disarm is the body of POST /v1/disarm, of both rgmanager and fenced. While the cluster is
+// disarmed, nothing is done about failures.
+type Disarm struct {
+	// Seconds is how long the cluster stays disarmed. 0 arms it.
+	Seconds int `json:"seconds"`
+	// By says who wants it, and why.
+	By string `json:"by"`
+}
+
+const (
+	// MaxDisarm is the longest time of a Disarm. Our choice: what is forgotten for a week should
+	// end by itself.
+	MaxDisarm = 7 * 24 * time.Hour
+	// maxBy bounds Disarm.By to what the messages between fence daemons can hold, in bytes.
+	maxBy = 250
+)
+
+// Check returns what is wrong with the values, or nil.
+func (d Disarm) Check() error {
+	if d.Seconds < 0 || d.Seconds > int(MaxDisarm/time.Second) {
+		return fmt.Errorf("disarm for %d s: the longest time is %v", d.Seconds, MaxDisarm)
+	}
+	if len(d.By) > maxBy || strings.ContainsFunc(d.By, unicode.IsControl) {
+		return fmt.Errorf("user name and reason must be at most %d printable characters", maxBy)
+	}
+	return nil
+}
+
+// Disarm disarms or arms both rgmanager and fenced. Fencing is disarmed last and armed first, so
+// that no service waits for a node that nobody fences. If fenced cannot be disarmed, rgmanager is
+// armed again.
+//
+// unsaved has the Answer.Unsaved of each daemon that has taken the decision but could not save it.
+// err joins one error for each step that has failed.
+func (c Client) Disarm(ctx context.Context, d Disarm) (unsaved []string, err error) {
+	note := func(a Answer) {
+		if a.Unsaved != "" {
+			unsaved = append(unsaved, a.Unsaved)
+		}
+	}
+	tellRGManager := func(d Disarm) error {
+		a, err := c.DisarmServices(ctx, d)
+		if err != nil {
+			return fmt.Errorf("tell rgmanager: %w", err)
+		}
+		if a.Code != ResultOK {
+			return fmt.Errorf("rgmanager: %s", a.Text)
+		}
+		note(a)
+		return nil
+	}
+	tellFenced := func() error {
+		a, err := c.DisarmFencing(ctx, d)
+		if err != nil {
+			return fmt.Errorf("tell fenced: %w", err)
+		}
+		note(a)
+		return nil
+	}
+	if d.Seconds == 0 {
+		ofFenced := tellFenced()
+		err = errors.Join(ofFenced, tellRGManager(d))
+		return unsaved, err
+	}
+	if err := tellRGManager(d); err != nil {
+		return nil, errors.Join(err)
+	}
+	if err := tellFenced(); err != nil {
+		return nil, errors.Join(err, tellRGManager(Disarm{}))
+	}
+	return unsaved, nil
+}
