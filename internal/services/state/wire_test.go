@@ -72,7 +72,7 @@ func TestSnapshot_RoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(s.Records, got.Records, cmpopts.IgnoreFields(Record{}, "slot"),
+	if diff := cmp.Diff(s.Records, got.Records, cmpopts.IgnoreFields(Record{}, "policyIndex"),
 		cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
 		t.Errorf("records (-want +got):\n%s", diff)
 	}
