@@ -21,7 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -53,7 +53,7 @@ var general = [...]struct {
 	{getopt.Option{Name: "backup", Short: "b"}, "", "keep the old one in ~/.ccs/backup"},
 	{getopt.Option{Name: "password", Short: "p", Arity: getopt.Required}, " PASSWORD",
 		"that of the user ricci, which others can read here then"},
-	{riccihost.FingerprintOption, " [HOST=]SHA256", "accept this certificate of a node, and ask about none"},
+	{client.FingerprintOption, " [HOST=]SHA256", "accept this certificate of a node, and ask about none"},
 	{getopt.Option{Name: "usealt"}, "", "try a node's alternate name if it does not answer"},
 	{getopt.Option{Name: "debug", Short: "d"}, "", "print what is sent to ricci, and its answers"},
 	{getopt.Option{Name: "noenable"}, "", "with --start and --startall: not at each boot"},
@@ -87,10 +87,10 @@ type tool struct {
 	ctx    context.Context
 	env    platform.Env
 	set    map[string]string
-	client *riccihost.Client // made when it is needed
+	client *client.Dialer // made when it is needed
 	// source is the session that the configuration was read with; nil for a file.
-	source       *riccihost.Session
-	fingerprints riccihost.Fingerprints
+	source       *client.Session
+	fingerprints client.Fingerprints
 }
 
 func (t *tool) has(option string) bool { _, ok := t.set[option]; return ok }
@@ -98,7 +98,7 @@ func (t *tool) has(option string) bool { _, ok := t.set[option]; return ok }
 func fail(format string, args ...any) error { return exit.Errorf(exitFailed, format, args...) }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	t := &tool{ctx: ctx, env: env, set: map[string]string{}, fingerprints: riccihost.Fingerprints{}}
+	t := &tool{ctx: ctx, env: env, set: map[string]string{}, fingerprints: client.Fingerprints{}}
 	command, words, err := t.parse(args[1:])
 	switch {
 	case err != nil:
@@ -134,7 +134,7 @@ func (t *tool) parse(args []string) (command *edit.Command, words []string, err 
 	for _, s := range settings {
 		c := edit.Find(s.Name)
 		switch {
-		case s.Name == riccihost.FingerprintOption.Name:
+		case s.Name == client.FingerprintOption.Name:
 			if err := t.fingerprints.Add(s.Value); err != nil {
 				return nil, nil, err
 			}

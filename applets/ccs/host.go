@@ -9,7 +9,6 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -24,10 +23,10 @@ func (t *tool) host() string {
 
 // ricci makes the client of this call. conf says which cluster is meant, and how else its nodes
 // can be reached. With nil it is the host of -h, whichever cluster that belongs to.
-func (t *tool) ricci(conf *xmldoc.Document) *riccihost.Client {
+func (t *tool) ricci(conf *xmldoc.Document) *client.Dialer {
 	c := t.client
 	if c == nil {
-		c = &riccihost.Client{
+		c = &client.Dialer{
 			Env: t.env, Password: t.set["password"], Debug: t.has("debug"), Fingerprints: t.fingerprints,
 		}
 		t.client = c
@@ -51,7 +50,7 @@ func (t *tool) ricci(conf *xmldoc.Document) *riccihost.Client {
 	return c
 }
 
-func (t *tool) session() (*riccihost.Session, error) {
+func (t *tool) session() (*client.Session, error) {
 	s, err := t.ricci(nil).Open(t.ctx, t.host())
 	if err != nil {
 		return nil, fail("ccs: %v", err)
@@ -152,7 +151,7 @@ func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 // sync sends a configuration to hosts, and with --activate has the running cluster use it.
 func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
 	conf := config.Decode(doc)
-	errs := t.ricci(doc).Each(t.ctx, hosts, func(s *riccihost.Session) error {
+	errs := t.ricci(doc).Each(t.ctx, hosts, func(s *client.Session) error {
 		return s.SetConfig(doc, ricci.Bool(ricci.KeepNewer, true))
 	})
 	failed := t.report(errs) + len(conf.Nodes) - len(hosts)
@@ -170,7 +169,7 @@ func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
 			continue
 		}
 		everywhere := false
-		err := t.ricci(doc).Each(t.ctx, []string{host}, func(s *riccihost.Session) error {
+		err := t.ricci(doc).Each(t.ctx, []string{host}, func(s *client.Session) error {
 			vars, err := s.Call("set_cluster_version", ricci.Int("version", conf.Version))
 			everywhere, _ = vars.Bool(client.Everywhere)
 			return err
@@ -194,7 +193,7 @@ func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
 // check compares the configuration of all nodes with doc.
 func (t *tool) check(doc *xmldoc.Document) error {
 	want := string(config.Dump(doc))
-	errs := t.ricci(doc).Each(t.ctx, nodes(doc), func(s *riccihost.Session) error {
+	errs := t.ricci(doc).Each(t.ctx, nodes(doc), func(s *client.Session) error {
 		other, err := s.Config()
 		switch {
 		case err != nil:
@@ -235,7 +234,7 @@ func (t *tool) startStop(what string, conf *xmldoc.Document) error {
 		function = "stop_node"
 		vars = []ricci.Var{ricci.Bool("cluster_shutdown", all), ricci.Bool("disable_services", !t.has("nodisable"))}
 	}
-	errs := t.ricci(conf).Each(t.ctx, hosts, func(s *riccihost.Session) error {
+	errs := t.ricci(conf).Each(t.ctx, hosts, func(s *client.Session) error {
 		_, err := s.Call(function, vars...)
 		return err
 	})

@@ -13,7 +13,8 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ccssync"
+	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
@@ -45,11 +46,11 @@ neither ricci nor a password. The cluster uses it after "cman_tool version -r".
 `
 
 func runSync(ctx context.Context, env platform.Env, args []string) error {
-	settings, hosts, err := getopt.Parse(append(cmdline.Options("f:iwc:p:vhV"), riccihost.FingerprintOption), args[1:])
+	settings, hosts, err := getopt.Parse(append(cmdline.Options("f:iwc:p:vhV"), client.FingerprintOption), args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
 	}
-	o, increment := riccihost.Sync{Hosts: hosts, Fingerprints: riccihost.Fingerprints{}}, false
+	o, increment := ccssync.Sync{Hosts: hosts, Fingerprints: client.Fingerprints{}}, false
 	for _, s := range settings {
 		if done, err := cmdline.Said(env.Stdout, args[0], syncHelp, s); done {
 			return err

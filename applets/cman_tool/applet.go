@@ -21,7 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -68,7 +68,7 @@ type tool struct {
 	format        []string // -F
 	set           map[string]string
 	numbers       map[string]int
-	fingerprints  riccihost.Fingerprints
+	fingerprints  client.Fingerprints
 
 	found sync.Map // of names: addresses
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster/cman"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/version"
 )
@@ -25,12 +25,12 @@ var commands = []string{"join", "prepare", "leave", "kill", "expected", "votes",
 
 // parse reads the command line. done means that all is said.
 func (t *tool) parse(args []string) (done bool, err error) {
-	settings, words, err := getopt.Parse(append(cmdline.Options(options), riccihost.FingerprintOption), args)
+	settings, words, err := getopt.Parse(append(cmdline.Options(options), client.FingerprintOption), args)
 	if err != nil {
 		return true, cmdline.GetoptFault(t.name, err)
 	}
 	help := false
-	t.fingerprints = riccihost.Fingerprints{}
+	t.fingerprints = client.Fingerprints{}
 	for _, s := range settings {
 		switch s.Name {
 		case "V":

@@ -18,7 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ccssync"
 )
 
 // version shows the running version of the configuration, or with -r loads a
@@ -108,7 +108,7 @@ func (t *tool) refuse(why error) error {
 
 // send is ccs_sync, in this process because it may have to ask questions. Only the members must get the file.
 func (t *tool) send(cfg *config.Config, s cluster.Status) error {
-	members, others := riccihost.Sync{Fingerprints: t.fingerprints}, riccihost.Sync{Fingerprints: t.fingerprints}
+	members, others := ccssync.Sync{Fingerprints: t.fingerprints}, ccssync.Sync{Fingerprints: t.fingerprints}
 	for _, n := range cfg.Nodes {
 		switch x, _ := s.Node(cluster.NodeID(n.ID)); {
 		case x.State != cluster.NodeMember:

@@ -4,13 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/netip"
 	"path"
 	"strings"
@@ -24,20 +22,19 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/console/ricci/identity"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
-	"github.com/haobox/haobox/platform/transport"
 )
 
 const (
 	// inviteFor is how long an invitation is valid.
 	inviteFor = time.Hour
-	// joinLimit bounds the conversation with the node that invited.
-	joinLimit = 30 * time.Second
 	// startLimit bounds systemctl: corosync needs seconds.
 	startLimit = 5 * time.Minute
 )
@@ -87,7 +84,7 @@ func (t tool) invite() *cli.Command {
 
 // guest says who may use an invitation. from is the option, which replaces the node's own addresses.
 func (t tool) guest(ctx context.Context, node *config.Node, from string) (server.Guest, error) {
-	g := server.Guest{Node: node.Name, By: cmp.Or(t.env.Getenv("SUDO_USER"), riccihost.Account())}
+	g := server.Guest{Node: node.Name, By: cmp.Or(t.env.Getenv("SUDO_USER"), identity.Account())}
 	names := namesOf(node)
 	if from == "any" {
 		return g, nil
@@ -148,7 +145,7 @@ func (t tool) join() *cli.Command {
 				return cmdline.UsageError(c,
 					errors.New("join takes the name of one host, and reads the token from standard input"), true)
 			}
-			token, err := new(riccihost.Questions).Ask(c.Context, t.env, "token")
+			token, err := new(prompt.Prompter).Secret(c.Context, t.env, "token")
 			if err != nil {
 				return cmdline.Fail("haobox join: read the token that \"haobox invite\" printed: %v", err)
 			}
@@ -156,12 +153,11 @@ func (t tool) join() *cli.Command {
 			if err != nil {
 				return exit.Errorf(cmdline.ExitUsage, "haobox join: %v", err)
 			}
-			e := transport.Endpoint{Scheme: transport.TCP, Host: c.Args().First(), Port: uint32(c.Uint("port"))}
-			vars, err := t.fetch(c.Context, e, i, netip.Addr{})
+			vars, err := client.Redeem(c.Context, c.Args().First(), int(c.Uint("port")), i, netip.Addr{})
 			// the route to HOST may begin at another address than the node's
 			for _, own := range vars.Strings("from") {
 				if a, bad := netip.ParseAddr(own); bad == nil && err != nil {
-					if again, fault := t.fetch(c.Context, e, i, a); fault == nil {
+					if again, fault := client.Redeem(c.Context, c.Args().First(), int(c.Uint("port")), i, a); fault == nil {
 						vars, err = again, nil
 					}
 				}
@@ -190,59 +186,6 @@ func (t tool) join() *cli.Command {
 			return cmdline.Print(t.env.Stdout, "this node joins the cluster; \"haobox status\" shows it\n")
 		},
 	}
-}
-
-// fetch shows the invitation to the host that gave it, from a given address unless that is zero.
-// After a refusal, the variable "from" has the addresses from which the host expects it.
-func (t tool) fetch(
-	ctx context.Context, e transport.Endpoint, i ricci.Invitation, from netip.Addr,
-) (ricci.Vars, error) {
-	ctx, cancel := context.WithTimeout(ctx, joinLimit)
-	defer cancel()
-	var d net.Dialer
-	if from.IsValid() {
-		d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
-	}
-	raw, err := d.DialContext(ctx, "tcp", net.JoinHostPort(e.Host, fmt.Sprint(e.Port)))
-	if err != nil {
-		return nil, fmt.Errorf("connect to ricci: %w", err)
-	}
-	defer raw.Close()
-	defer context.AfterFunc(ctx, func() { raw.Close() })()
-	own, _, err := transport.ServerTLS{}.Config(e) // ricci wants a certificate, whichever
-	if err != nil {
-		return nil, err
-	}
-	stranger := fmt.Errorf("%s is not the host that gave this token, or has a new certificate: invite again", e.Host)
-	conn := tls.Client(raw, &tls.Config{Certificates: own.Certificates, MinVersion: tls.VersionTLS12,
-		InsecureSkipVerify: true, // the token says which certificate it is
-		VerifyConnection: func(s tls.ConnectionState) error {
-			if !i.From(s.PeerCertificates[0].Raw) {
-				return stranger
-			}
-			return nil
-		}})
-	if err := conn.HandshakeContext(ctx); err != nil {
-		return nil, err
-	}
-	c := ricci.NewConn(conn)
-	if _, err := c.Hello(); err != nil {
-		return nil, err
-	}
-	a, err := c.Do(&ricci.Request{Function: ricci.Join, Password: i.Secret})
-	if errors.Is(err, ricci.AuthenticationFailed) {
-		return nil,
-			fmt.Errorf(
-				"%s does not take this token: it was used, or is too old or revoked, or cluster.conf has changed; "+
-					"invite again", e.Host)
-	} else if err != nil {
-		return nil, fmt.Errorf("ricci on %s: %w", e.Host, err)
-	}
-	r, err := a.Batch.Response()
-	if err != nil {
-		return cmp.Or(r, new(ricci.Response)).Vars, fmt.Errorf("ricci on %s: %w", e.Host, err)
-	}
-	return r.Vars, nil
 }
 
 // settle writes the files of a node.

@@ -18,7 +18,6 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/platform"
 )
@@ -131,8 +130,8 @@ func (t tool) wipeNode(ctx context.Context, cluster, node string, r *trust.Repor
 	const most = 3 // its own, and those of root's ccs
 	var theirs trust.Report
 	var own string
-	err := (&riccihost.Client{Env: t.env, Cluster: cluster}).Each(ctx, []string{node},
-		func(s *riccihost.Session) error {
+	err := (&client.Dialer{Env: t.env, Cluster: cluster}).Each(ctx, []string{node},
+		func(s *client.Session) error {
 			own = s.ID()
 			vars, err := s.CallLast(client.Module, "wipe",
 				ricci.String("nodename", node), ricci.String("cluster", cluster), ricci.String("keep", own))

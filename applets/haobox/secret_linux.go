@@ -9,8 +9,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/prompt"
 )
 
 // secret is "haobox secret".
@@ -47,7 +47,7 @@ func (t tool) changeSecret(c *cli.Context) (err error) {
 	}
 	if !change.Remove {
 		done = "set"
-		if change.Value, err = new(riccihost.Questions).Ask(c.Context, t.env, "value of "+change.Name); err != nil {
+		if change.Value, err = new(prompt.Prompter).Secret(c.Context, t.env, "value of "+change.Name); err != nil {
 			return cmdline.Fail("haobox secret set: read the value: %v", err)
 		}
 	}

@@ -22,10 +22,11 @@ import (
 	"github.com/haobox/haobox/internal/console/luci/statedir"
 	"github.com/haobox/haobox/internal/console/luci/sysaccount"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -82,7 +83,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	settings, words, err := getopt.Parse(append(append(cmdline.Options("hV"), loginOptions...), []getopt.Option{
 		{Name: "listen", Arity: getopt.Required}, {Name: "state", Arity: getopt.Required},
 		{Name: "idle", Arity: getopt.Required},
-		riccihost.FingerprintOption,
+		client.FingerprintOption,
 		{Name: "trusted-proxy", Arity: getopt.Required}, {Name: "unlock", Arity: getopt.Required},
 		{Name: "cert-names", Arity: getopt.Required}, {Name: "backup", Arity: getopt.Required},
 		{Name: "restore", Arity: getopt.Required},
@@ -151,7 +152,7 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 	case o.has("grant") || o.has("revoke"):
 		return server.Grant(o["grant"]+o["revoke"], words, o.has("grant"))
 	case o.has("set-password"):
-		password, err := new(riccihost.Questions).Ask(ctx, env, "New password of "+o["set-password"])
+		password, err := new(prompt.Prompter).Secret(ctx, env, "New password of "+o["set-password"])
 		if err != nil {
 			return fmt.Errorf("read the password: %w", err)
 		}
@@ -188,8 +189,8 @@ func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o op
 		n.Name = cmp.Or(name, n.Host)
 		nodes = append(nodes, n)
 	}
-	questions := new(riccihost.Questions)
-	given := riccihost.Fingerprints{}
+	questions := new(prompt.Prompter)
+	given := client.Fingerprints{}
 	if o.has("fingerprint") {
 		if err := given.Add(o["fingerprint"]); err != nil {
 			return fmt.Errorf("add the cluster: %w", err)
@@ -198,7 +199,7 @@ func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o op
 	if err := machine.Pin(ctx, server, given, questions, nodes); err != nil {
 		return fmt.Errorf("add the cluster: %w", err)
 	}
-	password, err := questions.Ask(ctx, env, "Password of the user ricci")
+	password, err := questions.Secret(ctx, env, "Password of the user ricci")
 	if err != nil {
 		return fmt.Errorf("read the password: %w", err)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster/trust"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ricci/identity"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/console/ricci/server/machine"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -168,7 +168,7 @@ func revoke(env platform.Env, fingerprint string) error {
 
 // fingerprint is --fingerprint.
 func fingerprint(env platform.Env) error {
-	print, err := riccihost.OwnFingerprint(env.FS)
+	print, err := identity.NodeFingerprint(env.FS)
 	if err == nil {
 		_, err = fmt.Fprintln(env.Stdout, print)
 	}

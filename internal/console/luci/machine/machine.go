@@ -19,7 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/console/luci/hostcert"
 	"github.com/haobox/haobox/internal/console/luci/statedir"
 	"github.com/haobox/haobox/internal/console/luci/sysaccount"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ricci/identity"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -33,13 +33,13 @@ func Open(o luci.Options) (server *luci.Server, release func(), err error) {
 	if release, err = statedir.Use(o.Env, o.Dir); err != nil {
 		return nil, nil, err
 	}
-	identity, err := riccihost.Certificate(o.Env.FS, o.Dir+"/certs", "luci")
+	own, err := identity.Load(o.Env.FS, o.Dir+"/certs", "luci")
 	if err != nil {
 		release()
 		return nil, nil, fmt.Errorf("read the certificate for ricci in %s/certs: %w", o.Dir, err)
 	}
 	o.Env.Log = o.Env.Log.With(platform.AppletKey, "luci")
-	o.Certificate, o.Dial = &identity, new(net.Dialer).DialContext
+	o.Certificate, o.Dial = &own, new(net.Dialer).DialContext
 	system := sysaccount.System{Env: o.Env}
 	o.SystemPassword, o.SystemAccount = system.Password, system.Account
 	return luci.New(o), release, nil

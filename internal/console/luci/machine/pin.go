@@ -10,14 +10,14 @@ import (
 
 	"github.com/haobox/haobox/internal/console/luci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/platform/proc"
 )
 
 // Pin fills in each node's Fingerprint before the password is read: from given, or by asking on a terminal.
 // Scripts send nothing but the password, so they can only be warned (docs/adr/0069).
 func Pin(
-	ctx context.Context, server *luci.Server, given riccihost.Fingerprints, q *riccihost.Questions, nodes []luci.Node,
+	ctx context.Context, server *luci.Server, given client.Fingerprints, q *prompt.Prompter, nodes []luci.Node,
 ) error {
 	env := server.Env
 	if len(given) == 0 && !proc.IsTerminal(env.Stdin) {
@@ -30,7 +30,7 @@ func Pin(
 			Dial: server.Dial, Clock: env.Clock}
 		_, print, err := c.Greet(ctx)
 		if err == nil {
-			err = q.Confirm(ctx, env, given, n.Name, print)
+			err = given.Confirm(ctx, env, q, n.Name, print)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", n.Name, err)

@@ -16,15 +16,13 @@ const (
 	Everywhere = "everywhere"
 )
 
-// CheckRequest asks what the cluster that runs on a node makes of a cluster.conf. It changes nothing.
-func CheckRequest(doc *xmldoc.Document) *ricci.Request {
+// checkRequest asks what the cluster that runs on a node makes of a cluster.conf. It changes nothing.
+func checkRequest(doc *xmldoc.Document) *ricci.Request {
 	return ricci.Run(Module, CheckConf, ricci.XML("cluster.conf", doc.Root))
 }
 
-// PlanOf reads the answer to CheckRequest. The plan is empty if no cluster runs on the node, or
+// plan reads the answer to checkRequest. The plan is empty if no cluster runs on the node, or
 // if its release cannot tell.
-func PlanOf(b *ricci.Batch) (confchange.Plan, error) { return budgets[CheckConf].plan(b) }
-
 func (most budget) plan(b *ricci.Batch) (p confchange.Plan, err error) {
 	vars, err := results(b)
 	if errors.Is(err, ErrUnsupported) {
@@ -36,9 +34,9 @@ func (most budget) plan(b *ricci.Batch) (p confchange.Plan, err error) {
 	return p, err
 }
 
-// Check sends CheckRequest.
+// Check returns what the cluster that runs on the node makes of a cluster.conf. It changes nothing.
 func (c *Client) Check(ctx context.Context, doc *xmldoc.Document) (confchange.Plan, error) {
-	a, err := c.do(ctx, askLimit, CheckRequest(doc))
+	a, err := c.do(ctx, askLimit, checkRequest(doc))
 	if err != nil {
 		return confchange.Plan{}, err
 	}

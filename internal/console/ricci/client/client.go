@@ -1,5 +1,11 @@
-// Package client is what a console needs from a node: a typed client of ricci, the
-// answers of ricci's module "haobox", and the rules that make those answers.
+// Package client is the one client of ricci. All its connections are made in connection.go. It has three ways to
+// find out who answers, before anything secret is sent:
+//
+//   - A Client is for a console. It has pinned the certificate of one node, and has a typed method for each question.
+//   - A Dialer is for a command that a person runs. It goes by the cluster's key, by ~/.ccs/known_hosts, or asks.
+//   - Redeem is for a machine that has an invitation, which names the certificate.
+//
+// A console uses it like this:
 //
 //	c := &client.Client{Address: "cnode1:11111", Certificate: &own, Fingerprint: pinned, Dial: dial, Clock: clock}
 //	err := c.Watch(ctx, func(s *client.Status) { show(s) })
@@ -12,16 +18,16 @@ package client
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/platform"
 )
@@ -35,8 +41,6 @@ const (
 
 // Limits of a client, all ours. An earlier deadline of the context wins.
 const (
-	// greetLimit bounds the way to ricci's greeting.
-	greetLimit = 10 * time.Second
 	// askLimit bounds a question, and runLimit a request that changes something.
 	// ricci's own limits are a minute and, for services, half an hour.
 	askLimit = 70 * time.Second
@@ -74,9 +78,8 @@ type Client struct {
 	Fingerprint string
 	// Cluster is named in each request, and a node of another one refuses. If it is "", requests name the node's own.
 	Cluster string
-	// Dial opens a connection, as net.Dialer.DialContext does.
-	Dial  func(ctx context.Context, network, address string) (net.Conn, error)
-	Clock platform.Clock
+	Dial    DialFunc
+	Clock   platform.Clock
 	// Allowance, if set, is shared with the clients of the cluster's other nodes.
 	Allowance *Allowance
 
@@ -84,28 +87,7 @@ type Client struct {
 	questions, calls chan struct{}
 }
 
-// link is an open connection that has been greeted.
-type link struct {
-	raw         *meter
-	conn        *ricci.Conn
-	hello       ricci.Hello
-	fingerprint string
-	cluster     string // for its requests
-}
-
-// within runs f, which may read size bytes, and breaks the connection if that takes too long.
-func (l *link) within(ctx context.Context, limit time.Duration, size int, f func() error) error {
-	limited, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	defer context.AfterFunc(limited, func() { l.raw.Close() })()
-	err := l.raw.during(limited, size, f)
-	if err != nil && limited.Err() != nil {
-		return gaveUp(limited)
-	}
-	return err
-}
-
-// gaveUp says why a context has ended.
+// gaveUp says why a wait was given up: the caller has cancelled ctx, or a limit is over.
 func gaveUp(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err()
@@ -113,62 +95,56 @@ func gaveUp(ctx context.Context) error {
 	return errors.New("no answer in time")
 }
 
-func (l *link) do(ctx context.Context, limit time.Duration, r *ricci.Request) (a *ricci.Answer, err error) {
-	named := *r
-	named.Cluster = l.cluster
-	err = l.within(ctx, limit, maxAnswer, func() error {
-		a, err = l.conn.Do(signed(ctx, named))
-		return err
-	})
-	if a != nil && a.Batch != nil {
-		cutReasons(a.Batch)
+// explain puts the error of a connection into words for a user of the console.
+func explain(ctx context.Context, err error) error {
+	var op *net.OpError
+	switch {
+	case errors.As(err, new(dialError)):
+		if errors.As(err, &op) {
+			return op.Err // The caller names the address.
+		}
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return gaveUp(ctx)
+	case errors.Is(err, ricci.AuthenticationRequired):
+		return ErrNotTrusted
+	case errors.Is(err, ricci.OtherCluster):
+		return ErrOtherCluster
 	}
-	if errors.Is(err, ricci.AuthenticationRequired) {
-		err = ErrNotTrusted
-	} else if errors.Is(err, ricci.OtherCluster) {
-		err = ErrOtherCluster
-	}
-	return a, err
+	return err
 }
 
 // open connects. Without pinned, it accepts any certificate.
-func (c *Client) open(ctx context.Context, pinned bool) (*link, error) {
+func (c *Client) open(ctx context.Context, pinned bool) (*connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, greetLimit)
 	defer cancel()
-	raw, err := c.Dial(ctx, "tcp", c.Address)
-	if op := new(net.OpError); errors.As(err, &op) {
-		return nil, op.Err // the caller names the address
-	} else if err != nil {
-		return nil, err
-	}
-	l := &link{raw: &meter{Conn: raw}}
-	if c.Allowance != nil {
-		l.raw.turns = c.Allowance.large
-	}
-	l.conn = ricci.NewConn(
-		tls.Client(l.raw, &tls.Config{Certificates: []tls.Certificate{*c.Certificate}, MinVersion: tls.VersionTLS12,
-			InsecureSkipVerify: true, // nodes sign their own certificates: the fingerprint decides
-			VerifyConnection: func(s tls.ConnectionState) error {
-				sum := sha256.Sum256(s.PeerCertificates[0].Raw)
-				l.fingerprint = hex.EncodeToString(sum[:])
-				if pinned && l.fingerprint != c.Fingerprint {
-					return ErrCertificate
-				}
-				return nil
-			}}))
-	err = l.within(ctx, greetLimit, maxGreeting, func() error {
-		a, err := l.conn.Hello()
-		if err != nil {
-			return err
+	verify := func(certificate []byte) error {
+		if pinned && trust.ID(certificate) != c.Fingerprint {
+			return ErrCertificate
 		}
-		l.hello, l.cluster = a.Hello, cmp.Or(c.Cluster, a.Cluster)
-		return c.sameCluster(a.Cluster)
-	})
+		return nil
+	}
+	to := endpoint{dial: c.Dial, address: c.Address, own: c.Certificate, verify: verify, allowance: c.Allowance}
+	conn, err := to.connect(ctx)
 	if err != nil {
-		raw.Close()
+		return nil, explain(ctx, err)
+	}
+	if err := c.sameCluster(conn.hello.Cluster); err != nil {
+		conn.close()
 		return nil, err
 	}
-	return l, nil
+	return conn, nil
+}
+
+// exchange sends a request in the name of the client's cluster, and of the user in ctx.
+func (c *Client) exchange(
+	ctx context.Context, conn *connection, limit time.Duration, r ricci.Request,
+) (*ricci.Answer, error) {
+	r.Cluster, r.User = cmp.Or(c.Cluster, conn.hello.Cluster), userOf(ctx)
+	a, err := conn.do(ctx, limit, maxAnswer, &r)
+	if a != nil && a.Batch != nil {
+		cutReasons(a.Batch)
+	}
+	return a, explain(ctx, err)
 }
 
 func (c *Client) sameCluster(name string) error {
@@ -197,12 +173,12 @@ func (c *Client) fault(err error) error {
 // Greet returns the node's greeting and the fingerprint of its certificate. It
 // sends no request.
 func (c *Client) Greet(ctx context.Context) (hello ricci.Hello, fingerprint string, err error) {
-	l, err := c.open(ctx, c.Fingerprint != "")
+	conn, err := c.open(ctx, c.Fingerprint != "")
 	if err != nil {
 		return hello, "", c.fault(err)
 	}
-	l.raw.Close()
-	return l.hello, l.fingerprint, nil
+	conn.close()
+	return conn.hello, conn.fingerprint, nil
 }
 
 // Authenticate makes the node trust the client's certificate. The node checks the
@@ -262,12 +238,12 @@ func (c *Client) queue(
 }
 
 func (c *Client) send(ctx context.Context, limit time.Duration, r *ricci.Request) (*ricci.Answer, error) {
-	l, err := c.open(ctx, true)
+	conn, err := c.open(ctx, true)
 	if err != nil {
 		return nil, c.fault(err)
 	}
-	defer l.raw.Close()
-	a, err := l.do(ctx, limit, r)
+	defer conn.close()
+	a, err := c.exchange(ctx, conn, limit, *r)
 	return a, c.fault(err)
 }
 

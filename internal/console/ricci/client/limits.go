@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strings"
 	"sync/atomic"
 
@@ -94,7 +95,7 @@ func (b budget) decode(vars ricci.Vars, out any) error {
 		return tooLarge(b.one)
 	}
 	if err := json.Unmarshal(text, out); err != nil {
-		return fmt.Errorf("read the answer: %w", brief(err))
+		return fmt.Errorf("read the answer: %w", shortenError(err))
 	}
 	return nil
 }
@@ -169,8 +170,8 @@ func cut(text string) string {
 	return strings.ToValidUTF8(text[:maxText], "") + "…"
 }
 
-// brief replaces an error that quotes too much of what a node has sent.
-func brief(err error) error {
+// shortenError replaces an error that quotes too much of what a node has sent.
+func shortenError(err error) error {
 	if err != nil && len(err.Error()) > maxText {
 		return errors.New(cut(err.Error()))
 	}
@@ -205,16 +206,15 @@ type meter struct {
 	hasTurn     bool
 }
 
-// during runs f, which reads one answer of at most limit bytes.
-func (m *meter) during(ctx context.Context, limit int, f func() error) error {
+// begin counts one answer of at most limit bytes, until end is called.
+func (m *meter) begin(ctx context.Context, limit int) (end func()) {
 	m.ctx, m.read, m.limit = ctx, 0, limit
-	defer func() {
+	return func() {
 		if m.hasTurn {
 			m.hasTurn = false
 			<-m.turns
 		}
-	}()
-	return brief(f())
+	}
 }
 
 func (m *meter) Read(p []byte) (int, error) {
@@ -226,7 +226,7 @@ func (m *meter) Read(p []byte) (int, error) {
 		case m.turns <- struct{}{}:
 			m.hasTurn = true
 		case <-m.ctx.Done():
-			return 0, m.ctx.Err()
+			return 0, os.ErrDeadlineExceeded
 		}
 	}
 	n, err := m.Conn.Read(p)

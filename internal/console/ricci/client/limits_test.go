@@ -107,7 +107,10 @@ func TestMeter_Turns(t *testing.T) {
 			ours, theirs := net.Pipe()
 			context.AfterFunc(ctx, func() { ours.Close() })
 			m := &meter{Conn: ours, turns: a.large}
-			go m.during(ctx, maxAnswer, func() error { _, err := io.Copy(io.Discard, m); return err })
+			go func() {
+				defer m.begin(ctx, maxAnswer)()
+				_, _ = io.Copy(io.Discard, m)
+			}()
 			go func() {
 				if _, err := theirs.Write(make([]byte, size)); err == nil {
 					sent.Add(1)

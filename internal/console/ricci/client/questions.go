@@ -30,7 +30,7 @@ func (c *Client) Current(ctx context.Context) (bool, error) {
 // Config returns the node's cluster.conf, or nil if it has none.
 func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
 	vars, err := c.call(ctx, askLimit, ricci.Run("cluster", "get_cluster.conf")) // an edit waits for this
-	if f := new(ricci.FunctionError); errors.As(err, &f) && f.Text == ricci.NoConfig {
+	if hasNoConfig(err) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
@@ -46,7 +46,18 @@ func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
 	if err := c.plausible(e.Get("name"), nodes); err != nil {
 		return nil, c.fault(err)
 	}
-	return config.Parse("cluster.conf", xmldoc.New("", e.Clone()).Bytes()) // for line numbers
+	return parseConfig("cluster.conf", e)
+}
+
+// hasNoConfig reports whether err is the answer of a node without a cluster.conf.
+func hasNoConfig(err error) bool {
+	var failed *ricci.FunctionError
+	return errors.As(err, &failed) && failed.Text == ricci.NoConfig
+}
+
+// parseConfig reads the cluster.conf of an answer as a file with this name, so that its elements have line numbers.
+func parseConfig(name string, root *xmldoc.Element) (*xmldoc.Document, error) {
+	return config.Parse(name, xmldoc.New("", root.Clone()).Bytes())
 }
 
 // Timeline returns the latest events, oldest first.

@@ -2,8 +2,9 @@ package client
 
 import (
 	"context"
-
-	"github.com/haobox/haobox/internal/console/ricci"
+	"os"
+	"os/user"
+	"strconv"
 )
 
 type userKey struct{}
@@ -13,8 +14,20 @@ func WithUser(ctx context.Context, name string) context.Context {
 	return context.WithValue(ctx, userKey{}, name)
 }
 
-// signed returns a copy of the request with the user of the context.
-func signed(ctx context.Context, r ricci.Request) *ricci.Request {
-	r.User, _ = ctx.Value(userKey{}).(string)
-	return &r
+// userOf returns the name that WithUser has put into ctx, or "".
+func userOf(ctx context.Context) string {
+	name, _ := ctx.Value(userKey{}).(string)
+	return name
+}
+
+// localUser names the person who runs this command, for the node's log.
+func (d *Dialer) localUser() string {
+	name := "uid " + strconv.Itoa(os.Getuid())
+	if u, err := user.Current(); err == nil {
+		name = u.Username
+	}
+	if by := d.Env.Getenv("SUDO_USER"); by != "" {
+		return by + " as " + name
+	}
+	return name
 }

@@ -5,16 +5,17 @@ package machine
 import (
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/trust"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ccssync"
+	"github.com/haobox/haobox/internal/console/ricci/client"
 )
 
 // topics are the requests that other members can make with channel.Tell. A handler
 // runs outside the daemon's loop, and inside its sandbox.
 func (m *machine) topics() map[string]channel.Handler {
 	all := map[string]channel.Handler{}
-	all[riccihost.CheckTopic] = riccihost.ConfHandler(m.agents, riccihost.CheckTopic, m.d.Infof)
-	all[riccihost.SetTopic] = riccihost.ConfHandler(m.agents, riccihost.SetTopic, m.d.Infof)
-	all[riccihost.FingerprintTopic] = riccihost.FingerprintHandler(m.d.Env)
+	all[ccssync.CheckTopic] = ccssync.ConfHandler(m.agents, ccssync.CheckTopic, m.d.Infof)
+	all[ccssync.SetTopic] = ccssync.ConfHandler(m.agents, ccssync.SetTopic, m.d.Infof)
+	all[client.FingerprintTopic] = client.FingerprintHandler(m.d.Env)
 	all[secretsTopic] = m.takeSecrets
 	all[trust.Topic] = m.exchangeTrust
 	return all

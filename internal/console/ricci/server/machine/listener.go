@@ -16,7 +16,7 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ricci/identity"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
@@ -110,7 +110,7 @@ func open(ctx context.Context, env platform.Env, o Options) (*transport.Listener
 	}
 	var pair tls.Certificate
 	if err == nil {
-		if pair, err = riccihost.Certificate(env.FS, server.CertDir, name); err != nil {
+		if pair, err = identity.Load(env.FS, server.CertDir, name); err != nil {
 			err = fmt.Errorf("the certificate of this node in %s: %w", server.CertDir, err)
 		}
 	}

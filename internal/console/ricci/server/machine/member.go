@@ -9,8 +9,8 @@ import (
 	"io"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/ccssync"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/platform"
 )
@@ -22,16 +22,16 @@ func ForMember(ctx context.Context, env platform.Env, topic string) error {
 		return fmt.Errorf("read cluster.conf from standard input: %w", err)
 	}
 	m := machine{env}
-	var o riccihost.Outcome
+	var o ccssync.Outcome
 	doc, err := config.Parse("cluster.conf", text)
 	switch {
 	case err != nil:
-	case topic == riccihost.CheckTopic:
+	case topic == ccssync.CheckTopic:
 		o.Plan, err = m.Change(ctx, doc)
-	case topic == riccihost.SetTopic:
+	case topic == ccssync.SetTopic:
 		err = (&server.Worker{Env: env, Hold: m.hold, Check: m.check, Node: m}).Take(ctx, doc)
 	default:
-		return fmt.Errorf("--for-member is %q: it must be %s or %s", topic, riccihost.CheckTopic, riccihost.SetTopic)
+		return fmt.Errorf("--for-member is %q: it must be %s or %s", topic, ccssync.CheckTopic, ccssync.SetTopic)
 	}
 	if err != nil {
 		o.Error = err.Error()

@@ -1,6 +1,8 @@
 //go:build linux
 
-package riccihost
+// Package ccssync copies a cluster.conf to nodes without activating it, as ccs_sync(8) does. Running members get it
+// through their channel, and all other machines through ricci. See docs/adr/0069.
+package ccssync
 
 import (
 	"context"
@@ -12,6 +14,8 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/console/ricci/identity"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -23,8 +27,8 @@ type Sync struct {
 	Certs string
 	Port  int
 	Hosts []string // none means all nodes of the file but this one
-	// Fingerprints are those of Client.
-	Fingerprints Fingerprints
+	// Fingerprints are those of client.Dialer.
+	Fingerprints client.Fingerprints
 	// Strict refuses a file with warnings, not only one with faults.
 	Strict, Verbose bool
 	// All sends nothing unless all hosts answer.
@@ -62,14 +66,14 @@ func (o Sync) Run(ctx context.Context, env platform.Env) error {
 			}
 		}
 	}
-	if _, err := env.FS.Stat(path.Join(NodeCerts, certFile)); o.Certs == "" && err == nil {
-		o.Certs = NodeCerts
+	if _, err := env.FS.Stat(path.Join(identity.NodeDir, identity.CertFile)); o.Certs == "" && err == nil {
+		o.Certs = identity.NodeDir
 	}
-	c := &Client{Env: env, Dir: o.Certs, Port: o.Port, Fingerprints: o.Fingerprints, Cluster: doc.Root.Get("name")}
-	plans, errs := c.deliver(ctx, o.Hosts, CheckTopic, text, func(s *Session) (confchange.Plan, error) {
+	d := &client.Dialer{Env: env, Dir: o.Certs, Port: o.Port, Fingerprints: o.Fingerprints, Cluster: doc.Root.Get("name")}
+	plans, errs := deliver(ctx, d, o.Hosts, CheckTopic, text, func(s *client.Session) (confchange.Plan, error) {
 		return s.Check(doc)
 	})
-	v := verdict(o.Hosts, plans, errs)
+	v := client.NewVerdict(o.Hosts, plans, errs)
 	silent := errors.Join(v.Silent...)
 	switch {
 	case v.Refusal != nil:
@@ -78,7 +82,7 @@ func (o Sync) Run(ctx context.Context, env platform.Env) error {
 		return silent
 	}
 	reached := v.Reached(o.Hosts)
-	_, errs = c.deliver(ctx, reached, SetTopic, text, func(s *Session) (confchange.Plan, error) {
+	_, errs = deliver(ctx, d, reached, SetTopic, text, func(s *client.Session) (confchange.Plan, error) {
 		return confchange.Plan{}, s.SetConfig(doc, ricci.Bool(ricci.KeepNewer, true))
 	})
 	for i, host := range reached {

@@ -1,4 +1,4 @@
-package riccihost
+package client
 
 import (
 	"context"
@@ -6,19 +6,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Check returns what the cluster that runs on the node makes of a file. It changes nothing.
 func (s *Session) Check(doc *xmldoc.Document) (p confchange.Plan, err error) {
-	_ = s.conn.SetDeadline(time.Now().Add(callLimit))
-	a, err := s.do(client.CheckRequest(doc))
+	a, err := s.do(callLimit, checkRequest(doc))
 	if err == nil {
-		p, err = client.PlanOf(a.Batch)
+		p, err = budgets[CheckConf].plan(a.Batch)
 	}
 	if err != nil {
 		return p, fmt.Errorf("ask ricci on %s to check the file: %w", s.Host, err)
@@ -39,19 +36,22 @@ type Verdict struct {
 }
 
 // Check asks all hosts at the same time.
-func (c *Client) Check(ctx context.Context, hosts []string, doc *xmldoc.Document) Verdict {
-	plans, silent := inParallel(hosts, func(host string) (confchange.Plan, error) {
-		return c.plan(ctx, host, func(s *Session) (confchange.Plan, error) { return s.Check(doc) })
+func (d *Dialer) Check(ctx context.Context, hosts []string, doc *xmldoc.Document) Verdict {
+	plans := make([]confchange.Plan, len(hosts))
+	silent := d.each(ctx, hosts, func(i int, s *Session) (err error) {
+		plans[i], err = s.Check(doc)
+		return err
 	})
-	return verdict(hosts, plans, silent)
+	return NewVerdict(hosts, plans, silent)
 }
 
-func verdict(hosts []string, plans []confchange.Plan, silent []error) Verdict {
+// NewVerdict sums up the answers of hosts. plans and silent are in the order of hosts.
+func NewVerdict(hosts []string, plans []confchange.Plan, silent []error) Verdict {
 	v := Verdict{Silent: silent}
-	var refusals, said []string
+	var refusals, reasons []string
 	for i, p := range plans {
-		if err := p.Err(); err != nil && !slices.Contains(said, err.Error()) {
-			said, refusals = append(said, err.Error()), append(refusals, fmt.Sprintf("%v (says %s)", err, hosts[i]))
+		if err := p.Err(); err != nil && !slices.Contains(reasons, err.Error()) {
+			reasons, refusals = append(reasons, err.Error()), append(refusals, fmt.Sprintf("%v (says %s)", err, hosts[i]))
 		}
 		if len(p.Differences) > 0 {
 			v.Inactive = append(v.Inactive, hosts[i])

@@ -1,4 +1,4 @@
-package riccihost
+package client
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/transport"
@@ -21,18 +22,18 @@ type asked chan struct{}
 
 func (a asked) Write(p []byte) (int, error) { close(a); return len(p), nil }
 
-// TestClient_Asks: other nodes can be reached while a person types a password.
-func TestClient_Asks(t *testing.T) {
+// TestDialer_Asks: other nodes can be reached while a person types a password.
+func TestDialer_Asks(t *testing.T) {
 	t.Parallel()
 	env := platformtest.NewEnv(t)
 	env.Vars["HOME"] = "/root"
 	stdin, person := io.Pipe()
 	question := make(asked)
 	env.Env.Stdin, env.Env.Stderr = stdin, question
-	c := &Client{Env: env.Env}
+	c := &Dialer{Env: env.Env}
 	password := make(chan string)
 	go func() {
-		text, _ := c.ask(t.Context(), "n1")
+		text, _ := c.password(t.Context(), "n1")
 		password <- text
 	}()
 	select {
@@ -51,9 +52,9 @@ func TestClient_Asks(t *testing.T) {
 	}
 }
 
-// TestClient_Known: each address keeps the certificate of its first contact, as in ccs(8).
+// TestDialer_Known: each address keeps the certificate of its first contact, as in ccs(8).
 // If that cannot be checked, the node is refused.
-func TestClient_Known(t *testing.T) {
+func TestDialer_Known(t *testing.T) {
 	t.Parallel()
 	env := platformtest.NewEnv(t)
 	for _, tc := range []struct {
@@ -70,20 +71,20 @@ func TestClient_Known(t *testing.T) {
 		{"/root/.ccs/known_hosts", "n1:11111", "B", false}, // no folder can be made there
 	} {
 		env.Vars["HOME"] = tc.home
-		err := (&Client{Env: env.Env}).known(tc.address, tc.certificate, true)
+		err := (&Dialer{Env: env.Env}).known(tc.address, tc.certificate, true)
 		if (err == nil) != tc.accepted {
 			t.Errorf("%+v: %v", tc, err)
 		}
 	}
 }
 
-// TestClient_KnownAfterEdit: people edit known_hosts by hand. That must not make a known node a new one.
-func TestClient_KnownAfterEdit(t *testing.T) {
+// TestDialer_KnownAfterEdit: people edit known_hosts by hand. That must not make a known node a new one.
+func TestDialer_KnownAfterEdit(t *testing.T) {
 	t.Parallel()
 	env := platformtest.NewEnv(t)
 	env.Vars["HOME"] = "/root"
 	const file = "/root/.ccs/known_hosts"
-	c, cert := &Client{Env: env.Env}, "A"
+	c, cert := &Dialer{Env: env.Env}, "A"
 	if err := errors.Join(env.FS.MkdirAll("/root/.ccs", 0o700),
 		env.FS.WriteFile(file, []byte("\nn1:11111 0123"), 0o600),
 		c.known("n2:11111", cert, true)); err != nil {
@@ -100,8 +101,8 @@ func TestClient_KnownAfterEdit(t *testing.T) {
 	}
 }
 
-// TestClient_Limits: a node that falls silent has the time of that step. Then the client gives up and hangs up.
-func TestClient_Limits(t *testing.T) {
+// TestDialer_Limits: a node that falls silent has the time of that step. Then the client gives up and hangs up.
+func TestDialer_Limits(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name     string
@@ -122,8 +123,8 @@ func TestClient_Limits(t *testing.T) {
 			config.SessionTicketsDisabled = true // a pipe has no buffer for them
 			synctest.Test(t, func(t *testing.T) {
 				near, far := net.Pipe()
-				c := &Client{Env: env.Env, Password: "secret"}
-				c.Fingerprints = Fingerprints{"": {fingerprint(config.Certificates[0].Certificate[0])}}
+				c := &Dialer{Env: env.Env, Password: "secret"}
+				c.Fingerprints = Fingerprints{"": {trust.ID(config.Certificates[0].Certificate[0])}}
 				c.dial = func(context.Context, string, string) (net.Conn, error) { return near, nil }
 				start, ended := time.Now(), make(chan error, 1)
 				request := func(s *Session) error { _, err := s.Config(); return err }

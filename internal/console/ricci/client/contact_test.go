@@ -1,6 +1,6 @@
 //go:build linux
 
-package riccihost
+package client
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/console/nodetest"
@@ -19,7 +20,7 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
-func must(t *testing.T, err error) {
+func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -30,9 +31,9 @@ func must(t *testing.T, err error) {
 func desk(t *testing.T, files ...string) *platformtest.Env {
 	env := platformtest.NewEnv(t)
 	env.Vars["HOME"] = "/root"
-	must(t, errors.Join(env.FS.MkdirAll("/root/.ccs", 0o700), env.FS.MkdirAll("/etc/corosync", 0o755)))
+	check(t, errors.Join(env.FS.MkdirAll("/root/.ccs", 0o700), env.FS.MkdirAll("/etc/corosync", 0o755)))
 	for i := 0; i < len(files); i += 2 {
-		must(t, env.FS.WriteFile(files[i], []byte(files[i+1]), 0o600))
+		check(t, env.FS.WriteFile(files[i], []byte(files[i+1]), 0o600))
 	}
 	return env
 }
@@ -53,9 +54,9 @@ var testKey = strings.Repeat("k", 256)
 func TestFirstContact_Stranger(t *testing.T) {
 	t.Parallel()
 	config, _, err := transport.ServerTLS{}.Config(transport.Endpoint{})
-	must(t, err)
+	check(t, err)
 	config.SessionTicketsDisabled = true // a pipe has no buffer for them
-	print, other := fingerprint(config.Certificates[0].Certificate[0]), strings.Repeat("0", 64)
+	print, other := trust.ID(config.Certificates[0].Certificate[0]), strings.Repeat("0", 64)
 	for _, tc := range []struct {
 		name, typed string
 		given       Fingerprints
@@ -77,7 +78,7 @@ func TestFirstContact_Stranger(t *testing.T) {
 	} {
 		for _, claim := range []bool{false, true} {
 			var heard platformtest.Buffer
-			c := &Client{Env: desk(t, tc.files...).WithStdin(tc.typed), Password: "hush", Fingerprints: tc.given}
+			c := &Dialer{Env: desk(t, tc.files...).WithStdin(tc.typed), Password: "hush", Fingerprints: tc.given}
 			c.dial = func(context.Context, string, string) (net.Conn, error) {
 				near, far := net.Pipe()
 				go func() { // ends with the connection
@@ -111,39 +112,39 @@ func TestKey(t *testing.T) {
 	name := nodetest.Address()
 	node, env := nodetest.New(t).Add(name, confOf("c", "1", name)), desk(t, corosyncconf.KeyPath, testKey)
 	node.Write(corosyncconf.KeyPath, testKey)
-	s, err := (&Client{Env: env.Env}).Open(t.Context(), name)
-	must(t, err)
+	s, err := (&Dialer{Env: env.Env}).Open(t.Context(), name)
+	check(t, err)
 	defer s.Close()
 	_, err = s.Config()
-	must(t, err)
-	if list := node.Run("ricci", "--list-clients"); strings.Contains(list, fingerprint(s.pair.Certificate[0])) {
+	check(t, err)
+	if list := node.Run("ricci", "--list-clients"); strings.Contains(list, trust.ID(s.certificate.Certificate[0])) {
 		t.Errorf("the node trusts the certificate now: %s", list)
 	}
 
 	// A man in the middle has two connections, and the proof of one is worth nothing on the other.
-	binding, err := ricci.Binding(s.conn.(*tls.Conn).ConnectionState())
-	must(t, err)
-	middle, err := (&Client{Env: desk(t).Env}).connect(t.Context(), name, name)
-	must(t, err)
+	binding, err := ricci.Binding(s.conn.tls.ConnectionState())
+	check(t, err)
+	middle, err := (&Dialer{Env: desk(t).Env}).connect(t.Context(), name, name)
+	check(t, err)
 	defer middle.Close()
-	a, err := middle.do(
+	a, err := middle.do(callLimit,
 		&ricci.Request{Function: ricci.Prove, Proof: ricci.ClientProof([]byte(testKey), binding), Binding: binding})
 	if !errors.Is(err, ricci.AuthenticationFailed) || a.Proof != "" || a.Authenticated {
 		t.Errorf("a proof that was passed on: %+v, %v", a, err)
 	}
 	// Who only forwards bytes cannot pass this node off as another.
-	_, err = (&Client{Env: env.Env}).open(t.Context(), "n2", name)
+	_, err = (&Dialer{Env: env.Env}).open(t.Context(), "n2", name)
 	wantError(t, err, "was not accepted")
 
 	node.Write(config.Path, confOf("c", "2", "another-name"))
-	_, err = (&Client{Env: env.Env}).open(t.Context(), "n2", name)
+	_, err = (&Dialer{Env: env.Env}).open(t.Context(), "n2", name)
 	wantError(t, err, "was not accepted")
 
 	node.Write(corosyncconf.KeyPath, strings.Repeat("x", 256))
 	if _, err := s.Config(); !errors.Is(err, ricci.AuthenticationRequired) {
 		t.Errorf("after a change of the key: %v", err)
 	}
-	_, err = (&Client{Env: env.Env}).Open(t.Context(), name)
+	_, err = (&Dialer{Env: env.Env}).Open(t.Context(), name)
 	wantError(t, err, "was not accepted")
 }
 
@@ -154,12 +155,12 @@ func TestOtherCluster(t *testing.T) {
 	network, t1, p1 := nodetest.New(t), nodetest.Address(), nodetest.Address()
 	before := confOf("prod", "40", p1)
 	test, prod := network.Add(t1, confOf("test", "1", t1, p1)), network.Add(p1, before)
-	c := &Client{Env: desk(t).WithStdin("yes\nyes\n"), Password: nodetest.Password}
+	c := &Dialer{Env: desk(t).WithStdin("yes\nyes\n"), Password: nodetest.Password}
 	s, err := c.Open(t.Context(), p1)
-	must(t, err)
+	check(t, err)
 	defer s.Close()
 	doc, err := config.Parse("", []byte(confOf("test", "41", t1, p1)))
-	must(t, err)
+	check(t, err)
 	s.cluster = "test" // a client that does not look at the greeting
 	for _, function := range []string{"get_cluster.conf", "stop_node", "start_node", "set_cluster_version"} {
 		if _, err := s.Call(function); !errors.Is(err, ricci.OtherCluster) {
@@ -187,7 +188,7 @@ func TestOtherCluster(t *testing.T) {
 	if now := prod.Read(config.Path); now != before {
 		t.Errorf("prod has\n%s", now)
 	}
-	must(t, s.SetConfig(doc, ricci.Bool(ricci.ChangeCluster, true)))
+	check(t, s.SetConfig(doc, ricci.Bool(ricci.ChangeCluster, true)))
 }
 
 // TestMembers: running members need no ricci for a file, and say which certificate is theirs.

@@ -43,12 +43,12 @@ func (c *Client) Status(ctx context.Context) (s *status.Status, err error) {
 // ends or the connection fails. It never returns nil. A node that says nothing for
 // 15 s has failed.
 func (c *Client) Watch(ctx context.Context, each func(*status.Status)) error {
-	l, err := c.open(ctx, true)
+	conn, err := c.open(ctx, true)
 	if err != nil {
 		return c.fault(err)
 	}
-	defer l.raw.Close()
-	w := watcher{link: l, client: c}
+	defer conn.close()
+	w := watcher{conn: conn, client: c}
 	next, pause := w.news, watchPause
 	for first := true; ; first = false {
 		s, err := next(ctx)
@@ -73,14 +73,14 @@ func (c *Client) Watch(ctx context.Context, each func(*status.Status)) error {
 
 // watcher has two ways to get the next status. Both return nil if nothing changed.
 type watcher struct {
-	*link
+	conn   *connection
 	client *Client
 	tag    string
 	last   *modclusterd.Cluster
 }
 
 func (w *watcher) call(ctx context.Context, r *ricci.Request) (ricci.Vars, error) {
-	a, err := w.do(ctx, watchLimit, r)
+	a, err := w.client.exchange(ctx, w.conn, watchLimit, *r)
 	if err != nil {
 		return nil, err
 	}

@@ -1,13 +1,11 @@
 //go:build linux
 
-package riccihost
+package client
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"io/fs"
 	"net"
 	"os"
 	"strings"
@@ -28,12 +26,12 @@ func wantError(t *testing.T, err error, text string) {
 	}
 }
 
-// TestClient_Open: a node gets the password once, and only if it shows the certificate of its first contact.
-func TestClient_Open(t *testing.T) {
+// TestDialer_Open: a node gets the password once, and only if it shows the certificate of its first contact.
+func TestDialer_Open(t *testing.T) {
 	t.Parallel()
 	network, env := nodetest.New(t), platformtest.NewEnv(t)
 	node, impostor, dead := network.Add("n1", `<cluster name="c"/>`), network.Add("n2", ""), nodetest.Address()
-	open := func(c *Client, typed, host string, alternates ...string) error {
+	open := func(c *Dialer, typed, host string, alternates ...string) error {
 		c.Env = env.WithStdin(typed)
 		if alternates != nil {
 			c.Alternate = func(string) []string { return alternates }
@@ -46,31 +44,31 @@ func TestClient_Open(t *testing.T) {
 		})[0]
 	}
 	env.Vars["HOME"] = ""
-	wantError(t, open(&Client{}, "", dead), "HOME is not set")
+	wantError(t, open(&Dialer{}, "", dead), "HOME is not set")
 	env.Vars["HOME"] = "/root"
-	for _, err := range (&Client{Env: env.Env, Dir: "/nowhere"}).Each(t.Context(), []string{dead, dead}, nil) {
+	for _, err := range (&Dialer{Env: env.Env, Dir: "/nowhere"}).Each(t.Context(), []string{dead, dead}, nil) {
 		wantError(t, err, "the certificate of this client")
 	}
-	wantError(t, open(&Client{Port: 1}, "", node.Host), "Unable to connect")
-	wantError(t, open(&Client{}, "yes\n", node.Host), "no password was given")
-	err := errors.Join(open(&Client{}, nodetest.Password+"\n", node.Host, impostor.Host),
-		open(&Client{}, "yes\n", dead, dead, node.Host))
+	wantError(t, open(&Dialer{Port: 1}, "", node.Host), "Unable to connect")
+	wantError(t, open(&Dialer{}, "yes\n", node.Host), "no password was given")
+	err := errors.Join(open(&Dialer{}, nodetest.Password+"\n", node.Host, impostor.Host),
+		open(&Dialer{}, "yes\n", dead, dead, node.Host))
 	if err != nil || strings.Count(env.Stderr.String(), node.Host+" password: ") != 2 {
 		t.Fatalf("%v after %q", err, env.Stderr)
 	}
 
 	alternate := func(string) []string { t.Error("a node that answers is tried at another address"); return nil }
-	if err := open(&Client{Alternate: alternate}, "", node.Host); err != nil {
+	if err := open(&Dialer{Alternate: alternate}, "", node.Host); err != nil {
 		t.Fatal(err)
 	}
 
 	// Another machine answers at the node's other address, or even at its own.
 	node.StopListener()
-	wantError(t, open(&Client{Password: nodetest.Password}, "", node.Host, impostor.Host), "Unable to connect")
+	wantError(t, open(&Dialer{Password: nodetest.Password}, "", node.Host, impostor.Host), "Unable to connect")
 	impostor.StopListener()
 	impostor.Host = node.Host
 	impostor.StartListener()
-	wantError(t, open(&Client{Password: nodetest.Password}, "", node.Host), "its certificate has changed")
+	wantError(t, open(&Dialer{Password: nodetest.Password}, "", node.Host), "its certificate has changed")
 	if asked := impostor.Asked(); strings.Contains(asked, "authenticated") {
 		t.Errorf("the other machine got the password: %s", asked)
 	}
@@ -89,7 +87,7 @@ func TestSession(t *testing.T) {
 			}
 		})
 	})
-	c := &Client{Env: env.WithStdin("yes\n"), Password: nodetest.Password, Debug: true}
+	c := &Dialer{Env: env.WithStdin("yes\n"), Password: nodetest.Password, Debug: true}
 	ctx := t.Context()
 	s, err := c.Open(ctx, node.Host)
 	if err != nil {
@@ -136,8 +134,8 @@ func TestSession(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = s.conn.SetDeadline(time.Now().Add(dialLimit))
-	if _, err := io.Copy(io.Discard, s.conn); errors.Is(err, os.ErrDeadlineExceeded) { // bytes may still come first
+	_ = s.conn.raw.SetDeadline(time.Now().Add(greetLimit))
+	if _, err := io.Copy(io.Discard, s.conn.raw.Conn); errors.Is(err, os.ErrDeadlineExceeded) { // bytes may still come first
 		t.Errorf("after the end of the context: %v", err)
 	}
 
@@ -145,36 +143,5 @@ func TestSession(t *testing.T) {
 	errs := c.Each(ctx, []string{node.Host}, func(own *Session) error { s = own; return os.ErrInvalid })
 	if _, err := s.Config(); errs[0] != os.ErrInvalid || !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Each returns %v, and then: %v", errs, err)
-	}
-}
-
-// TestCertificate: it is made once, only its owner reads the key, and a damaged one is not replaced.
-func TestCertificate(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct{ folder, want string }{
-		{"", ""},
-		{certFile, "is a directory"},
-		{keyFile, keyFile},
-	} {
-		env := platformtest.NewEnv(t)
-		if err := env.FS.MkdirAll("/d/"+tc.folder, 0o700); err != nil {
-			t.Fatal(err)
-		}
-		first, err := Certificate(env.FS, "/d", "ccs")
-		if tc.want != "" {
-			wantError(t, err, tc.want)
-			continue
-		}
-		second, err2 := Certificate(env.FS, "/d", "ccs")
-		key, err3 := env.FS.Stat("/d/" + keyFile)
-		if err := errors.Join(err, err2, err3, env.FS.Remove("/d/"+keyFile)); err != nil {
-			t.Fatal(err)
-		}
-		if fmt.Sprint(first.Certificate) != fmt.Sprint(second.Certificate) || key.Mode() != 0o600 {
-			t.Errorf("the certificate has changed, or its key has the mode %v", key.Mode())
-		}
-		if _, err := Certificate(env.FS, "/d", "ccs"); !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("without its key: %v", err)
-		}
 	}
 }

@@ -1,13 +1,11 @@
 // This file finds out who answers, before anything secret is sent; see docs/adr/0069.
 
-package riccihost
+package client
 
 import (
 	"context"
 	"crypto/sha256"
-	"crypto/tls"
 	"encoding/hex"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -19,38 +17,14 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/identity"
 	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/platform"
 )
 
-// NodeCerts is where ricci has the certificate of this node.
-const NodeCerts = "/var/lib/ricci/certs"
-
-// errUnknown: nothing says whether the certificate is the node's.
+// errUnknown means that nothing says whether the certificate is the node's.
 var errUnknown = errors.New("its certificate is not known")
-
-func fingerprint(der []byte) string {
-	sum := sha256.Sum256(der)
-	return hex.EncodeToString(sum[:])
-}
-
-// OwnFingerprint returns the SHA-256 of the certificate of this node's ricci, in hexadecimal.
-func OwnFingerprint(fsys platform.FS) (string, error) {
-	file := path.Join(NodeCerts, certFile)
-	text, err := fsys.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return "",
-			fmt.Errorf("%w; ricci makes its certificate at the first start: "+
-				"run \"systemctl enable --now haobox-ricci\"", err)
-	} else if err != nil {
-		return "", fmt.Errorf("read the certificate of this node: %w", err)
-	}
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return "", fmt.Errorf("%s is not a certificate", file)
-	}
-	return fingerprint(block.Bytes), nil
-}
 
 // FingerprintOption is --fingerprint.
 var FingerprintOption = getopt.Option{Name: "fingerprint", Arity: getopt.Required}
@@ -90,21 +64,21 @@ func notGiven(print string) error {
 
 // Confirm decides on a certificate at the first contact. If any were given, it must be one of them. Otherwise a person
 // is asked.
-func (q *Questions) Confirm(ctx context.Context, env platform.Env, given Fingerprints, host, print string) error {
-	if given.has(host, print) {
+func (f Fingerprints) Confirm(ctx context.Context, env platform.Env, p *prompt.Prompter, host, print string) error {
+	if f.has(host, print) {
 		return nil
-	} else if len(given) > 0 {
+	} else if len(f) > 0 {
 		return notGiven(print)
 	}
 	const question = `Nothing proves that the machine that answers is %s. Its certificate has the fingerprint
 %s
 Compare that with "ricci --fingerprint" on %[1]s. Is it the same (yes/no/[fingerprint])? `
-	answer, err := q.line(ctx, env, false, fmt.Sprintf(question, host, print))
+	answer, err := p.Line(ctx, env, fmt.Sprintf(question, host, print))
 	answer = plain(strings.TrimSpace(answer))
 	if answer == "yes" || answer == print {
 		return nil
 	}
-	if err != nil && !errors.Is(err, errNoAnswer) {
+	if err != nil && !errors.Is(err, prompt.ErrNoAnswer) {
 		return err
 	}
 	return errors.New("its certificate was not accepted, so nothing was sent: answer yes, or give --fingerprint")
@@ -112,20 +86,20 @@ Compare that with "ricci --fingerprint" on %[1]s. Is it the same (yes/no/[finger
 
 // recognize returns nil if the session is with its host, and errUnknown if somebody has to say.
 func (s *Session) recognize() error {
-	if s.Fingerprints[s.Host] != nil && !s.Fingerprints.has(s.Host, s.print) {
-		return notGiven(s.print)
+	if s.Fingerprints[s.Host] != nil && !s.Fingerprints.has(s.Host, s.conn.fingerprint) {
+		return notGiven(s.conn.fingerprint)
 	}
 	byKey, err := s.prove()
 	if err != nil {
 		return err
 	}
-	s.ours = byKey || s.onThisMachine()
-	if s.ours {
+	s.inOwnCluster = byKey || s.onThisMachine()
+	if s.inOwnCluster {
 		return nil
 	}
-	err = s.known(s.node, s.print, false)
-	if errors.Is(err, errUnknown) && s.Fingerprints.has(s.Host, s.print) {
-		return s.known(s.node, s.print, true)
+	err = s.known(s.address, s.conn.fingerprint, false)
+	if errors.Is(err, errUnknown) && s.Fingerprints.has(s.Host, s.conn.fingerprint) {
+		return s.known(s.address, s.conn.fingerprint, true)
 	}
 	return err
 }
@@ -133,10 +107,10 @@ func (s *Session) recognize() error {
 // onThisMachine reports whether the session is with this machine's own ricci, and nobody has led it there from
 // elsewhere.
 func (s *Session) onThisMachine() bool {
-	near, _ := s.conn.LocalAddr().(*net.TCPAddr)
-	far, _ := s.conn.RemoteAddr().(*net.TCPAddr)
-	own, _ := OwnFingerprint(s.Env.FS) // only root can read it
-	return own == s.print && far != nil && near != nil && (far.IP.IsLoopback() || far.IP.Equal(near.IP))
+	near, _ := s.conn.raw.LocalAddr().(*net.TCPAddr)
+	far, _ := s.conn.raw.RemoteAddr().(*net.TCPAddr)
+	own, _ := identity.NodeFingerprint(s.Env.FS) // only root can read it
+	return own == s.conn.fingerprint && far != nil && near != nil && (far.IP.IsLoopback() || far.IP.Equal(near.IP))
 }
 
 // prove shows the cluster's key, if this user can read it. It reports whether the host has shown it as well.
@@ -145,11 +119,11 @@ func (s *Session) prove() (bool, error) {
 	if key == nil {
 		return false, nil
 	}
-	binding, err := ricci.Binding(s.conn.(*tls.Conn).ConnectionState())
+	binding, err := ricci.Binding(s.conn.tls.ConnectionState())
 	if err != nil {
 		return false, nil // the old TLS of the original, which knows no such proof
 	}
-	a, err := s.do(&ricci.Request{Function: ricci.Prove, Proof: ricci.ClientProof(key, binding)})
+	a, err := s.do(greetLimit, &ricci.Request{Function: ricci.Prove, Proof: ricci.ClientProof(key, binding)})
 	switch {
 	case a == nil:
 		return false, err
@@ -162,33 +136,34 @@ func (s *Session) prove() (bool, error) {
 }
 
 // clusterKey returns the secret key of this machine's cluster, or nil.
-func (c *Client) clusterKey() []byte {
-	c.keyRead.Do(func() {
+func (d *Dialer) clusterKey() []byte {
+	d.readKey.Do(func() {
 		var conf *config.Config
-		if text, err := config.Read(c.Env.FS, config.File(c.Env.Getenv)); err == nil {
+		if text, err := config.Read(d.Env.FS, config.File(d.Env.Getenv)); err == nil {
 			if doc, err := config.Parse("", text); err == nil {
 				conf = config.Decode(doc)
 			}
 		}
-		c.key = localnode.SecretKey(c.Env, conf)
+		d.key = localnode.SecretKey(d.Env, conf)
 	})
-	return c.key
+	return d.key
 }
 
-// meet is the first contact. A running member says itself which certificate it has; otherwise a person decides.
-func (s *Session) meet(ctx context.Context) error {
-	if err := s.known(s.node, s.print, false); !errors.Is(err, errUnknown) { // it may be in a list twice
+// firstContact decides on a certificate that is not known. A running member says itself which certificate it has;
+// otherwise a person decides.
+func (s *Session) firstContact(ctx context.Context) error {
+	if err := s.known(s.address, s.conn.fingerprint, false); !errors.Is(err, errUnknown) { // it may be in a list twice
 		return err
 	}
-	if print, said := memberFingerprint(ctx, s.Env, s.Host); !said {
-		if err := s.questions.Confirm(ctx, s.Env, s.Fingerprints, s.Host, s.print); err != nil {
+	if print, answered := memberFingerprint(ctx, s.Env, s.Host); !answered {
+		if err := s.Fingerprints.Confirm(ctx, s.Env, &s.prompter, s.Host, s.conn.fingerprint); err != nil {
 			return err
 		}
-	} else if print != s.print {
+	} else if print != s.conn.fingerprint {
 		return errors.New("what listens at its port is not its ricci: " +
 			"the node says that it has no such certificate; nothing was sent")
 	}
-	return s.known(s.node, s.print, true)
+	return s.known(s.address, s.conn.fingerprint, true)
 }
 
 // checked ends a line of known_hosts. Earlier releases wrote lines without asking anybody: those can only refuse a
@@ -197,15 +172,15 @@ const checked = "checked"
 
 // known compares a node's fingerprint with that of the first contact.
 // If there was none, it keeps it with accept, or returns errUnknown.
-func (c *Client) known(address, print string, accept bool) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	dir, err := c.home()
+func (d *Dialer) known(address, print string, accept bool) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	dir, err := d.home()
 	if err != nil {
 		return err
 	}
 	file := path.Join(dir, "known_hosts")
-	text, err := c.Env.FS.ReadFile(file)
+	text, err := d.Env.FS.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -224,25 +199,25 @@ func (c *Client) known(address, print string, accept bool) error {
 	if !accept {
 		return errUnknown
 	}
-	return c.Env.FS.WriteFile(file, fmt.Appendln([]byte(others.String()), address, print, checked), 0o600)
+	return d.Env.FS.WriteFile(file, fmt.Appendln([]byte(others.String()), address, print, checked), 0o600)
 }
 
 // Follow says that the cluster.conf for the next sessions was read from source, and lists nodes. Root of source may
 // have written anything there, also another cluster's name. So each request names source, and nodes that do not list
 // it refuse.
-func (c *Client) Follow(ctx context.Context, source *Session, nodes []string) {
-	if source.ours || c.source == source {
+func (d *Dialer) Follow(ctx context.Context, source *Session, nodes []string) {
+	if source.inOwnCluster || d.source == source {
 		return
 	}
-	c.source, c.origin = source, source.Host
+	d.source, d.origin = source, source.Host
 	if slices.Contains(nodes, source.Host) {
 		return
 	}
 	for _, name := range nodes { // it was called by an address, or by another of its names
-		if s, err := c.connect(ctx, name, name); err == nil {
+		if s, err := d.connect(ctx, name, name); err == nil {
 			s.Close()
-			if s.print == source.print {
-				c.origin = name
+			if s.conn.fingerprint == source.conn.fingerprint {
+				d.origin = name
 				return
 			}
 		}

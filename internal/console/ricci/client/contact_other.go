@@ -1,6 +1,6 @@
 //go:build !linux
 
-package riccihost
+package client
 
 import (
 	"context"

@@ -1,0 +1,328 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"path"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/identity"
+	"github.com/haobox/haobox/internal/util/prompt"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// Limits of a Session.
+const (
+	// authLimit bounds the check of a password. Our choice: the check takes longer after wrong ones.
+	authLimit = 2 * time.Minute
+	// callLimit bounds a request: the original luci waits as long for the longest one.
+	callLimit = 10 * time.Minute
+	// maxSessionAnswer, in bytes, has room for the largest message and what TLS adds to it.
+	maxSessionAnswer = 2 * ricci.MaxMessage
+)
+
+// Dialer opens sessions for one command that a person runs, such as ccs. It is safe for concurrent use.
+//
+// Nothing secret goes to a node before it has proved who it is: by the cluster's key, or by
+// a certificate that somebody has checked. The key also lets the client in. Without it, a
+// node that does not know the client's certificate wants the password of its user ricci, once.
+type Dialer struct {
+	Env platform.Env
+	// Dir has cacert.pem and privkey.pem, the client's certificate; "" is ~/.ccs,
+	// where they are made if they are missing.
+	Dir string
+	// Port is that of ricci on all nodes; 0 is ricci.Port.
+	Port int
+	// Password is that of all nodes; "" asks for each.
+	Password string
+	// Alternate returns further names of a host, which are tried if it does not answer. It may be nil.
+	Alternate func(host string) []string
+	// Debug prints what is sent and received, without passwords.
+	Debug bool
+	// Fingerprints are accepted at a first contact. If there are any, nobody is asked about others.
+	Fingerprints Fingerprints
+	// Cluster is the one that the next sessions are meant for. "" is whichever the host belongs to.
+	Cluster string
+
+	// dial is nil except in tests, whose clock cannot wait for a real network.
+	dial DialFunc
+
+	// mu guards certificate and the files in ~/.ccs.
+	mu          sync.Mutex
+	certificate *tls.Certificate
+	// prompter has a lock of its own: other nodes go on while a person types.
+	prompter prompt.Prompter
+	// prompting keeps the questions about one node together, for answers that come from a pipe.
+	prompting sync.Mutex
+
+	readKey sync.Once
+	key     []byte
+	// source is the session from which cluster.conf was read. Follow sets it.
+	source *Session
+	// origin is the name of that node in the file.
+	origin string
+}
+
+// Session is a connection to a node that has proved who it is, and that trusts this client.
+type Session struct {
+	*Dialer
+	Host string
+	// Hello is what the node has said about itself last.
+	Hello ricci.Hello
+
+	// ctx is that of Open. Its end closes the connection, until stopWatching is called.
+	ctx          context.Context
+	stopWatching func() bool
+	conn         *connection
+	// address is the node's name in known_hosts.
+	address string
+	// cluster is named in each request.
+	cluster string
+	// inOwnCluster says that the host is this machine, or has the key of its cluster.
+	inOwnCluster bool
+}
+
+// Open connects to a node.
+func (d *Dialer) Open(ctx context.Context, host string) (*Session, error) {
+	s, err := d.open(ctx, host, host)
+	if err != nil && d.Alternate != nil {
+		for _, other := range d.Alternate(host) {
+			if s, err2 := d.open(ctx, host, other); err2 == nil {
+				return s, nil
+			}
+		}
+	}
+	return s, err
+}
+
+func (d *Dialer) open(ctx context.Context, host, address string) (*Session, error) {
+	s, err := d.connect(ctx, host, address)
+	if err != nil {
+		return nil, err
+	}
+	err = s.recognize()
+	if errors.Is(err, errUnknown) || err == nil && !s.Hello.Authenticated && d.Password == "" {
+		d.prompting.Lock()
+		defer d.prompting.Unlock()
+	}
+	if errors.Is(err, errUnknown) {
+		s.Close() // ricci does not wait while somebody looks the fingerprint up
+		err = s.firstContact(ctx)
+		if err == nil {
+			if s, err = d.connect(ctx, host, address); err != nil {
+				return nil, err
+			}
+			err = s.recognize()
+		}
+	}
+	if err == nil && !s.Hello.Authenticated {
+		err = s.authenticate(ctx)
+	}
+	if err != nil {
+		s.Close()
+		return nil, fmt.Errorf("authenticate to ricci on %s: %w", host, err)
+	}
+	// The node would refuse as well, but only after it has seen the file. And the original would not.
+	s.cluster = cmp.Or(s.cluster, s.Hello.Cluster)
+	if s.Hello.Cluster != "" && s.Hello.Cluster != s.cluster {
+		s.Close()
+		return nil, fmt.Errorf("%s belongs to cluster %.40q, not to %.40q, and is left alone",
+			host, s.Hello.Cluster, s.cluster)
+	}
+	return s, nil
+}
+
+func (s *Session) authenticate(ctx context.Context) error {
+	password, err := s.password(ctx, s.Host)
+	if err != nil {
+		return err
+	}
+	a, err := s.do(authLimit, &ricci.Request{Function: ricci.Authenticate, Password: password})
+	if err == nil {
+		s.Hello = a.Hello
+	}
+	return err
+}
+
+// connect reads the greeting of whoever answers. It proves nothing, whatever it says.
+func (d *Dialer) connect(ctx context.Context, host, address string) (*Session, error) {
+	port := strconv.Itoa(cmp.Or(d.Port, ricci.Port))
+	own, err := d.loadCertificate()
+	if err != nil {
+		return nil, fmt.Errorf("the certificate of this client: %w", err)
+	}
+	// Any certificate will do: recognize takes the place of that check.
+	conn, err := endpoint{dial: d.dial, address: net.JoinHostPort(address, port), own: own}.connect(ctx)
+	if errors.As(err, new(dialError)) {
+		//nolint:staticcheck // the words of the original
+		return nil, fmt.Errorf("Unable to connect to %s, make sure the ricci server is started: %w", host, err)
+	} else if err != nil {
+		return nil, fmt.Errorf("authenticate to ricci on %s: %w", host, err)
+	}
+	return &Session{
+		Dialer: d, Host: host, Hello: conn.hello, conn: conn, cluster: d.Cluster,
+		ctx: ctx, stopWatching: context.AfterFunc(ctx, conn.close),
+		// A node has one certificate for all its addresses, so another address is not a first contact.
+		address: net.JoinHostPort(host, port),
+	}, nil
+}
+
+// Close ends the connection.
+func (s *Session) Close() {
+	s.stopWatching()
+	s.conn.close()
+}
+
+func (s *Session) do(limit time.Duration, r *ricci.Request) (*ricci.Answer, error) {
+	if r.Function == ricci.ProcessBatch {
+		r.Cluster = s.cluster
+		if s.source != nil && s.source.conn.fingerprint != s.conn.fingerprint {
+			r.Origin = s.origin
+		}
+	}
+	s.debug(">", r.Element())
+	r.User = s.localUser()
+	a, err := s.conn.do(s.ctx, limit, maxSessionAnswer, r)
+	if a != nil {
+		s.debug("<", a.Element())
+	}
+	return a, err
+}
+
+func (s *Session) debug(direction string, e *xmldoc.Element) {
+	if s.Debug {
+		doc, r := xmldoc.New("", e), config.NewRedactor()
+		r.LearnConfig(doc, &config.Elsewhere{})
+		fmt.Fprintf(s.Env.Stderr, "%s %s %s", s.Host, direction, r.Text(config.WithoutSecrets(doc)))
+	}
+}
+
+// Call calls a function of ricci's module cluster.
+func (s *Session) Call(function string, vars ...ricci.Var) (ricci.Vars, error) {
+	return s.call("cluster", function, vars...)
+}
+
+// ID returns the ID under which the node trusts this client.
+func (s *Session) ID() string { return trust.ID(s.certificate.Certificate[0]) }
+
+// CallLast calls a function of any module, and if that works, gives up the node's trust.
+func (s *Session) CallLast(module, function string, vars ...ricci.Var) (ricci.Vars, error) {
+	out, err := s.call(module, function, vars...)
+	if err == nil {
+		_, err = s.do(callLimit, &ricci.Request{Function: ricci.Unauthenticate})
+	}
+	return out, err
+}
+
+func (s *Session) call(module, function string, vars ...ricci.Var) (ricci.Vars, error) {
+	a, err := s.do(callLimit, ricci.Run(module, function, vars...))
+	if err != nil {
+		return nil, fmt.Errorf("ask ricci on %s for %s: %w", s.Host, function, err)
+	}
+	r, err := a.Batch.Response()
+	if err != nil {
+		return nil, fmt.Errorf("ricci on %s: %w", s.Host, err)
+	}
+	return r.Vars, nil
+}
+
+// Config returns the cluster.conf of the node, nil if it has none.
+func (s *Session) Config() (*xmldoc.Document, error) {
+	vars, err := s.Call("get_cluster.conf")
+	if hasNoConfig(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	e := vars.XML("cluster.conf")
+	if e == nil {
+		return nil, fmt.Errorf("ricci on %s sends no cluster.conf", s.Host)
+	}
+	return parseConfig(s.Host+":"+config.Path, e)
+}
+
+// SetConfig writes the cluster.conf of the node.
+func (s *Session) SetConfig(doc *xmldoc.Document, more ...ricci.Var) error {
+	_, err := s.Call("set_cluster.conf",
+		append([]ricci.Var{ricci.XML("cluster.conf", doc.Root), ricci.Bool("propagate", false)}, more...)...)
+	return err
+}
+
+// Each calls f with a session to each host, all at the same time. The errors are in the order of
+// the hosts, nil for those where it worked.
+func (d *Dialer) Each(ctx context.Context, hosts []string, f func(s *Session) error) []error {
+	return d.each(ctx, hosts, func(_ int, s *Session) error { return f(s) })
+}
+
+func (d *Dialer) each(ctx context.Context, hosts []string, f func(i int, s *Session) error) []error {
+	errs := make([]error, len(hosts))
+	var all sync.WaitGroup
+	for i, host := range hosts {
+		all.Go(func() { errs[i] = d.With(ctx, host, func(s *Session) error { return f(i, s) }) })
+	}
+	all.Wait()
+	return errs
+}
+
+// With calls f with a session to one host, and closes that afterwards.
+func (d *Dialer) With(ctx context.Context, host string, f func(s *Session) error) error {
+	s, err := d.Open(ctx, host)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	return f(s)
+}
+
+// home is ~/.ccs.
+func (d *Dialer) home() (string, error) {
+	home := d.Env.Getenv("HOME")
+	if home == "" {
+		return "", errors.New("HOME is not set, so ~/.ccs cannot be found")
+	}
+	dir := path.Join(home, ".ccs")
+	return dir, d.Env.FS.MkdirAll(dir, 0o700)
+}
+
+// loadCertificate returns the client's certificate, which it makes at the first use.
+func (d *Dialer) loadCertificate() (*tls.Certificate, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.certificate != nil {
+		return d.certificate, nil
+	}
+	dir := d.Dir
+	if dir == "" {
+		var err error
+		if dir, err = d.home(); err != nil {
+			return nil, err
+		}
+	}
+	pair, err := identity.Load(d.Env.FS, dir, "ccs")
+	if err == nil {
+		d.certificate = &pair
+	}
+	return d.certificate, err
+}
+
+// password returns the password of a node's user ricci.
+func (d *Dialer) password(ctx context.Context, host string) (string, error) {
+	if d.Password != "" {
+		return d.Password, nil
+	}
+	password, err := d.prompter.Secret(ctx, d.Env, host+" password")
+	if errors.Is(err, prompt.ErrNoAnswer) {
+		return "", errors.New("no password was given")
+	}
+	return password, err
+}

@@ -1,0 +1,105 @@
+// Package identity keeps the certificates by which ricci and its clients know each other. Each has made its own,
+// so only a fingerprint says whose it is.
+package identity
+
+import (
+	"crypto"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path"
+	"strconv"
+
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+// Account returns the name of the user who runs this program.
+func Account() string {
+	id := strconv.Itoa(os.Geteuid())
+	if u, err := user.LookupId(id); err == nil {
+		return u.Username
+	}
+	return id
+}
+
+// newCertificate makes a certificate that names a program, its user and this machine, and returns it as PEM too.
+func newCertificate(program string) (pair tls.Certificate, text []byte, err error) {
+	config, _, err := transport.ServerTLS{}.Config(transport.Endpoint{})
+	if err != nil {
+		return pair, nil, err
+	}
+	pair = tls.Certificate{PrivateKey: config.Certificates[0].PrivateKey}
+	cert, err := x509.ParseCertificate(config.Certificates[0].Certificate[0])
+	if err != nil {
+		return pair, nil, err
+	}
+	host, _ := os.Hostname() // the address tells the machine, too
+	cert.RawSubject = nil
+	cert.Subject.CommonName = Account() + "@" + host
+	cert.Subject.OrganizationalUnit = []string{program}
+	der, err := x509.CreateCertificate(rand.Reader, cert, cert, pair.PrivateKey.(crypto.Signer).Public(),
+		pair.PrivateKey)
+	pair.Certificate = [][]byte{der}
+	return pair, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), err
+}
+
+// CertFile and keyFile are the names of the original.
+const CertFile, keyFile = "cacert.pem", "privkey.pem"
+
+// Load reads cacert.pem and privkey.pem of a folder, and makes them if they
+// are missing, in the name of a program.
+func Load(fsys platform.FS, dir, program string) (pair tls.Certificate, err error) {
+	certFile, keyFile := path.Join(dir, CertFile), path.Join(dir, keyFile)
+	cert, err := fsys.ReadFile(certFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		pair, text, err := newCertificate(program)
+		if err != nil {
+			return pair, err
+		}
+		key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+		if err == nil {
+			err = fsys.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600)
+		}
+		if err == nil {
+			err = fsys.WriteFile(certFile, text, 0o644)
+		}
+		return pair, err
+	}
+	if err != nil {
+		return pair, err
+	}
+	key, err := fsys.ReadFile(keyFile)
+	if err != nil {
+		return pair, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
+
+// NodeDir is where ricci has the certificate of this node.
+const NodeDir = "/var/lib/ricci/certs"
+
+// NodeFingerprint returns the SHA-256 of the certificate of this node's ricci, in hexadecimal.
+func NodeFingerprint(fsys platform.FS) (string, error) {
+	file := path.Join(NodeDir, CertFile)
+	text, err := fsys.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "",
+			fmt.Errorf("%w; ricci makes its certificate at the first start: "+
+				"run \"systemctl enable --now haobox-ricci\"", err)
+	} else if err != nil {
+		return "", fmt.Errorf("read the certificate of this node: %w", err)
+	}
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return "", fmt.Errorf("%s is not a certificate", file)
+	}
+	return trust.ID(block.Bytes), nil
+}

@@ -1,0 +1,69 @@
+// Package prompt asks the person who runs a command, or reads the answers of a script from standard input.
+package prompt
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc"
+)
+
+// ErrNoAnswer means that the input has ended, or that the line was empty.
+var ErrNoAnswer = errors.New("nothing was typed")
+
+// Prompter asks one question at a time. Its zero value is ready, and it is safe for concurrent use.
+type Prompter struct {
+	mu sync.Mutex
+	in *bufio.Reader
+}
+
+// Secret prints what is wanted and returns the next line. A terminal does not show what is typed.
+func (p *Prompter) Secret(ctx context.Context, env platform.Env, what string) (string, error) {
+	return p.line(ctx, env, true, what+": ")
+}
+
+// Line prints a question and returns the next line.
+func (p *Prompter) Line(ctx context.Context, env platform.Env, question string) (string, error) {
+	return p.line(ctx, env, false, question)
+}
+
+func (p *Prompter) line(ctx context.Context, env platform.Env, secret bool, question string) (string, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	fmt.Fprint(env.Stderr, question)
+	if f, ok := env.Stdin.(*os.File); ok && secret {
+		if restore, ok := proc.HideInput(f); ok {
+			defer func() { restore(); fmt.Fprintln(env.Stderr) }()
+		}
+	} else if !secret && !proc.IsTerminal(env.Stdin) {
+		defer fmt.Fprintln(env.Stderr) // nobody presses Enter
+	}
+	if p.in == nil {
+		p.in = bufio.NewReader(io.LimitReader(env.Stdin, 64<<10))
+	}
+	type answer struct {
+		text string
+		err  error
+	}
+	got := make(chan answer, 1)
+	go func() { // ends with the process: nothing ends a read from a terminal
+		text, err := p.in.ReadString('\n')
+		got <- answer{text, err}
+	}()
+	select {
+	case <-ctx.Done():
+		return "", ctx.Err()
+	case a := <-got:
+		if text := strings.TrimRight(a.text, "\r\n"); text != "" {
+			return text, nil
+		}
+		return "", ErrNoAnswer
+	}
+}
