@@ -15,6 +15,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/haobox/haobox/internal/admin/confcheck"
 	"github.com/haobox/haobox/internal/api"
@@ -173,20 +174,15 @@ func (t *tool) take(old, next *config.Config) error {
 	}
 	// This node needs the disk's votes before corosync raises the quorum.
 	return await(t.ctx, t.env.Clock, func() string {
-		var d diskStatus
-		if runs, _ := daemon.Ask(t.ctx, t.env, "qdiskd", "GET", "/v1/status", &d); runs && !d.Vote {
+		d, err := t.daemons().DiskStatus(t.ctx)
+		if !api.IsNotRunning(err) && !d.Vote {
 			return "qdiskd does not vote"
 		}
 		return ""
 	})
 }
 
-// diskStatus is a part of qdiskd's status.
-type diskStatus struct {
-	Master  int   `json:"master"`
-	Vote    bool  `json:"vote"`
-	Visible []int `json:"visible"`
-}
+func (t *tool) daemons() api.Client { return api.NewClient(t.env.FS).WithLimit(8 * time.Second) }
 
 // diskStep starts qdiskd, waits until it works with those of the other members, or does both after a stop.
 func (t *tool) diskStep(step confchange.Step, cfg *config.Config, s cluster.Status) (err error) {
@@ -207,8 +203,8 @@ func (t *tool) diskStep(step confchange.Step, cfg *config.Config, s cluster.Stat
 
 // diskMissing says why the disk cannot give its votes yet, or returns "".
 func (t *tool) diskMissing(cfg *config.Config, s cluster.Status) string {
-	var d diskStatus
-	if runs, err := daemon.Ask(t.ctx, t.env, "qdiskd", "GET", "/v1/status", &d); err != nil || !runs {
+	d, err := t.daemons().DiskStatus(t.ctx)
+	if err != nil {
 		return "qdiskd does not answer"
 	}
 	for _, n := range s.Nodes {
@@ -225,10 +221,12 @@ func (t *tool) diskMissing(cfg *config.Config, s cluster.Status) string {
 
 // unsettled says what does not use the file yet, or returns "".
 func (t *tool) unsettled(cfg *config.Config) string {
-	for _, name := range []string{"fenced", "qdiskd", "rgmanager"} {
-		version := 0
-		switch runs, err := daemon.Ask(t.ctx, t.env, name, "POST", daemon.RefreshPath, &version); {
-		case !runs:
+	for _, name := range []api.Daemon{api.Fenced, api.Qdiskd, api.RGManager} {
+		version, err := t.daemons().Refresh(t.ctx, name)
+		if api.IsNotRunning(err) {
+			continue
+		}
+		switch {
 		case err != nil:
 			return fmt.Sprintf("%s does not answer: %v", name, err)
 		case version < cfg.Version:
@@ -237,9 +235,10 @@ func (t *tool) unsettled(cfg *config.Config) string {
 			return "qdiskd has not ended"
 		}
 	}
-	var c api.Changeover
-	switch runs, err := daemon.Ask(t.ctx, t.env, "rgmanager", "GET", "/v1/changeover", &c); {
-	case !runs:
+	c, err := t.daemons().Changeover(t.ctx)
+	switch {
+	case api.IsNotRunning(err):
+		return ""
 	case err != nil:
 		return fmt.Sprintf("rgmanager does not answer: %v", err)
 	case c.Version != 0 && c.Version < cfg.Version:

@@ -17,7 +17,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/enginetest"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/corosync"
@@ -79,8 +78,9 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	domain := func(want int) {
 		t.Helper()
 		platformtest.Eventually(t, fmt.Sprintf("the fence domain has %d members", want), func() error {
-			c := daemon.Client(env.Env, "fenced")
-			if err := c.Do(t.Context(), "GET", "/v1/domain", nil, &in); err != nil {
+			var err error
+			in, err = api.NewClient(env.FS).FenceDomain(t.Context())
+			if err != nil {
 				return err
 			}
 			if !in.Joined || len(in.Members) != want || in.Wait != api.PhaseIdle {

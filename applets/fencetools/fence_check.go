@@ -146,7 +146,8 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 		})
 		switch {
 		case errors.Is(err, context.DeadlineExceeded):
-			return t.unable(checkExitError, fmt.Sprintf("the devices have not all answered within %v", ondemand.CheckLimit))
+			return t.unable(checkExitError,
+				fmt.Sprintf("the devices have not all answered within %v", ondemand.CheckLimit))
 		case err != nil:
 			return t.unable(checkExitError, "interrupted")
 		}
@@ -206,8 +207,8 @@ func (t *checkCmd) checkCluster(ctx context.Context, conf *config.Config) error 
 		return t.unable(checkExitNotReady, "node is not quorate")
 	}
 	tell("node is in fence domain")
-	var in api.FenceDomain
-	if err := daemon.Client(t.env, "fenced").Do(ctx, "GET", "/v1/domain", nil, &in); err != nil || !in.Joined {
+	in, err := api.NewClient(t.env.FS).FenceDomain(ctx)
+	if err != nil || !in.Joined {
 		return t.unable(checkExitNotReady, "node is not part of the fence domain")
 	}
 	tell("node is fence master")

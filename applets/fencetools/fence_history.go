@@ -22,7 +22,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
@@ -105,7 +104,7 @@ func objectOf(op api.FenceOp, conf *config.Config) object {
 }
 
 func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
-	client := daemon.Client(env, "fenced")
+	client := api.NewClient(env.FS)
 	table := tabwriter.NewWriter(env.Stdout, 0, 8, 2, ' ', 0) // JSON has no tabs and passes through
 	show := func(ops ...api.FenceOp) error {
 		for _, op := range ops {
@@ -117,7 +116,7 @@ func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 		}
 		return table.Flush()
 	}
-	events, err := history.Source{Daemon: "fenced", Client: client, Files: env.FS, Conf: conf}.Fencing(c.Context)
+	events, err := history.Source{Daemon: api.Fenced, Client: client, Files: env.FS, Conf: conf}.Fencing(c.Context)
 	switch {
 	case err != nil && (events == nil || c.Bool("follow")):
 		return exit.Errorf(historyExitFailed, "fence_history: ask fenced: %w", err)
@@ -136,11 +135,7 @@ func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 	if err := show(past...); err != nil || !c.Bool("follow") {
 		return err
 	}
-	err = client.Lines(c.Context, "/v1/history?follow=1", func(b []byte) error {
-		var op api.FenceOp
-		if err := json.Unmarshal(b, &op); err != nil {
-			return fmt.Errorf("read fenced's answer: %w", err)
-		}
+	err = client.WatchFenceHistory(c.Context, func(op api.FenceOp) error {
 		if slices.ContainsFunc(past, func(o api.FenceOp) bool { return o.Node == op.Node && o.End.Equal(op.End) }) {
 			return nil
 		}

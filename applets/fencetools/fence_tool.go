@@ -21,7 +21,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
@@ -159,12 +158,9 @@ func (t *toolCmd) until(seconds int, waiting string, look func() bool) bool {
 	}
 }
 
-func (t *toolCmd) fenced() *unixhttp.Client { return daemon.Client(t.env, "fenced") }
+func (t *toolCmd) client() api.Client { return api.NewClient(t.env.FS) }
 
-func (t *toolCmd) domain() (in api.FenceDomain, err error) {
-	err = t.fenced().Do(t.ctx, "GET", "/v1/domain", nil, &in)
-	return in, err
-}
+func (t *toolCmd) domain() (api.FenceDomain, error) { return t.client().FenceDomain(t.ctx) }
 
 // ls prints the domain. Where there is none, standard output stays empty.
 func (t *toolCmd) ls() error {
@@ -197,10 +193,10 @@ func (t *toolCmd) ls() error {
 }
 
 func (t *toolCmd) dump() error {
-	err := t.fenced().Lines(t.ctx, "/v1/dump", func(line []byte) error {
-		_, err := t.env.Stdout.Write(append(line, '\n'))
-		return err
-	})
+	text, err := t.client().Dump(t.ctx, api.Fenced)
+	if err == nil {
+		_, err = t.env.Stdout.Write(text)
+	}
 	if err != nil {
 		return t.cannot("dump: can't communicate with fenced", err)
 	}
@@ -242,7 +238,8 @@ func (t *toolCmd) join() error {
 	}) {
 		t.say("continuing without all members")
 	}
-	switch err := t.fenced().Do(t.ctx, "POST", "/v1/join", nil, nil); {
+	err = t.client().JoinFenceDomain(t.ctx)
+	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return t.die("fenced not running, no lockfile")
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -272,7 +269,7 @@ func (t *toolCmd) leave() error {
 	if t.active() {
 		return t.die("cannot leave due to active systems")
 	}
-	err := t.fenced().Do(t.ctx, "POST", "/v1/leave", nil, nil)
+	err := t.client().LeaveFenceDomain(t.ctx)
 	var refused *unixhttp.Error
 	switch {
 	case errors.As(err, &refused):

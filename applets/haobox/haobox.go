@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/applets/haobox/report"
 	"github.com/haobox/haobox/applets/haobox/simulate"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"
@@ -116,14 +117,10 @@ func (t tool) readConf(who, file string) (*xmldoc.Document, error) {
 	return config.Parse(file, text)
 }
 
-// callRgmanager sends a request to this node's rgmanager. doing describes it in an error.
-func (t tool) callRgmanager(c *cli.Context, doing, method, path string, in, out any) error {
-	client, err := rgmanagerClient(t.env)
-	if err != nil {
-		return cmdline.Fail("haobox %s: %v", c.Command.Name, err)
-	}
-	if err := client.Do(c.Context, method, path, in, out); err != nil {
-		return cmdline.Fail("haobox %s: %s: %v", c.Command.Name, doing, err)
-	}
-	return nil
+// daemons returns a client of this node's daemons.
+func (t tool) daemons() api.Client { return api.NewClient(t.env.FS) }
+
+// callFailed returns the error of a command whose call to a daemon has failed. doing describes the call.
+func callFailed(c *cli.Context, doing string, err error) error {
+	return cmdline.Fail("haobox %s: %s: %v", c.Command.Name, doing, err)
 }

@@ -50,10 +50,9 @@ func (t tool) vouchIdle(c *cli.Context) error {
 			return err
 		}
 	}
-	var a api.Answer
-	if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/idle", api.Idle{Node: n.ID, By: t.who()},
-		&a); err != nil {
-		return err
+	a, err := t.daemons().AssumeIdle(c.Context, api.Idle{Node: n.ID, By: t.who()})
+	if err != nil {
+		return callFailed(c, "tell rgmanager", err)
 	}
 	switch a.Code {
 	case api.ResultOK:

@@ -37,9 +37,12 @@ func (t tool) standby() *cli.Command {
 	}
 }
 
-func (t tool) rgmanagerStatus(c *cli.Context) (st api.Status, err error) {
-	err = t.callRgmanager(c, "ask rgmanager", "GET", "/v1/status", nil, &st)
-	return st, err
+func (t tool) rgmanagerStatus(c *cli.Context) (*api.Status, error) {
+	st, err := t.daemons().Status(c.Context)
+	if err != nil {
+		return nil, callFailed(c, "ask rgmanager", err)
+	}
+	return st, nil
 }
 
 // namedNode asks rgmanager for the node that is the command's only argument.
@@ -68,18 +71,17 @@ func (t tool) putOnStandby(c *cli.Context) error {
 	// Those that the plan leaves there are not waited for.
 	var plan api.Plan
 	if on && n.RGManager {
-		if err := t.callRgmanager(c, "ask rgmanager what would move", "POST", "/v1/plan",
-			api.PlanRequest{Event: "standby " + n.Name}, &plan); err != nil {
-			return err
+		plan, err = t.daemons().Plan(c.Context, "standby "+n.Name)
+		if err != nil {
+			return callFailed(c, "ask rgmanager what would move", err)
 		}
 	}
-	var a api.Answer
-	if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/standby", api.Standby{Node: n.ID, On: on},
-		&a); err != nil {
-		return err
+	a, err := t.daemons().Standby(c.Context, api.Standby{Node: n.ID, On: on})
+	if err != nil {
+		return callFailed(c, "tell rgmanager", err)
 	}
 	if a.Code != api.ResultOK {
-		return cmdline.Fail("haobox standby: %s: %s%s", n.Name, a.Text, olderRelease(a))
+		return cmdline.Fail("haobox standby: %s: %s", n.Name, a.Refusal())
 	}
 	if !on {
 		err = cmdline.Print(t.env.Stdout, fmt.Sprintf("%s may run services again.\n", n.Name))
@@ -130,14 +132,6 @@ func (t tool) awaitStandby(c *cli.Context, n *api.Node, plan api.Plan) error {
 			n.Name, strings.Join(stay, ", "), stay[0])
 	}
 	return cmdline.Print(t.env.Stdout, fmt.Sprintf("%s is on standby and runs no services.\n", n.Name))
-}
-
-// olderRelease explains the answer to what older members do not know.
-func olderRelease(a api.Answer) string {
-	if a.Code == api.ResultInvalid {
-		return " (another node has an older release of haobox: update it first)"
-	}
-	return ""
 }
 
 // movedEvery is how often the services are looked at.
@@ -213,38 +207,17 @@ func (t tool) arm() *cli.Command {
 	}
 }
 
-// setDisarmed tells fenced and rgmanager. Fencing is armed before services are
-// recovered and disarmed after that, so that no service waits for a node that nobody
-// fences. It prints done if both have taken it, even if they could not save it.
+// setDisarmed tells fenced and rgmanager. It prints done if both have taken it, even if they
+// could not save it.
 func (t tool) setDisarmed(c *cli.Context, in api.Disarm, done string) error {
-	var a, ofFenced api.Answer
-	rgmanager := func(in api.Disarm) error {
-		if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/disarm", in, &a); err != nil {
-			return err
-		}
-		if a.Code != api.ResultOK {
-			return cmdline.Fail("haobox %s: rgmanager: %s%s", c.Command.Name, a.Text, olderRelease(a))
-		}
-		return nil
+	prefix := "haobox " + c.Command.Name + ": "
+	unsaved, err := t.daemons().Disarm(c.Context, in)
+	if err != nil {
+		return cmdline.Fail("%s%s", prefix, strings.ReplaceAll(err.Error(), "\n", "\n"+prefix))
 	}
-	fenced := func() error {
-		client, err := fencedClient(t.env)
-		if err == nil {
-			err = client.Do(c.Context, "POST", "/v1/disarm", in, &ofFenced)
-		}
-		if err != nil {
-			return cmdline.Fail("haobox %s: tell fenced: %v", c.Command.Name, err)
-		}
-		return nil
+	errs := []error{cmdline.Print(t.env.Stdout, done)}
+	for _, text := range unsaved {
+		errs = append(errs, errors.New(prefix+text))
 	}
-	if in.Seconds == 0 {
-		if err := cmdline.FailAll([]error{fenced(), rgmanager(in)}); err != nil {
-			return err
-		}
-	} else if err := rgmanager(in); err != nil {
-		return err
-	} else if err := fenced(); err != nil {
-		return cmdline.FailAll([]error{err, rgmanager(api.Disarm{})})
-	}
-	return cmdline.FailAll([]error{cmdline.Print(t.env.Stdout, done), unsaved(c, a), unsaved(c, ofFenced)})
+	return cmdline.FailAll(errs)
 }

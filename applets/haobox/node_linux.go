@@ -9,20 +9,9 @@ import (
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/quorumdisk"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
 )
-
-// rgmanagerClient talks to rgmanager of this node.
-func rgmanagerClient(env platform.Env) (*unixhttp.Client, error) {
-	return daemon.Client(env, "rgmanager"), nil
-}
-
-// fencedClient talks to fenced of this node.
-func fencedClient(env platform.Env) (*unixhttp.Client, error) {
-	return daemon.Client(env, "fenced"), nil
-}
 
 // nodeConf is this node's cluster.conf, or nil.
 func nodeConf(env platform.Env) *config.Config { return daemon.StatusConf(env) }

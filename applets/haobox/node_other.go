@@ -12,7 +12,6 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/quorumdisk"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -26,14 +25,6 @@ func linuxOnly(name string) *cli.Command {
 	return &cli.Command{Name: name, Hidden: true, Action: func(*cli.Context) error {
 		return cmdline.Fail("haobox %s runs on Linux only", name)
 	}}
-}
-
-func rgmanagerClient(platform.Env) (*unixhttp.Client, error) {
-	return nil, errors.New("rgmanager runs on Linux only")
-}
-
-func fencedClient(platform.Env) (*unixhttp.Client, error) {
-	return nil, errors.New("fenced runs on Linux only")
 }
 
 func nodeConf(platform.Env) *config.Config { return nil }

@@ -15,10 +15,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/pacemaker"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -117,8 +115,8 @@ func (t tool) writeDLMConf(_ context.Context, conf *config.Config) error {
 // has heard from may still be writing. Only a stop of the unit limits the wait.
 func (t tool) waitForDomain(ctx context.Context, _ *config.Config) error {
 	for said := false; ; said = true {
-		var in api.FenceDomain
-		if err := daemon.Client(t.env, "fenced").Do(ctx, "GET", "/v1/domain", nil, &in); err != nil {
+		in, err := t.daemons().FenceDomain(ctx)
+		if err != nil {
 			return err
 		}
 		if in.Complete && len(in.Victims) == 0 {

@@ -40,27 +40,23 @@ func (t tool) castVote(c *cli.Context) error {
 	if c.NArg() > 2 || c.Bool("virsh") == c.Args().Present() {
 		return exit.Errorf(cmdline.ExitUsage, "haobox vote: use one of: watch, failed NODE, off NODE, --virsh")
 	}
-	client, err := fencedClient(t.env)
-	if err != nil {
-		return cmdline.Fail("haobox vote: %v", err)
-	}
 	if c.Bool("virsh") {
-		return t.followVirsh(c.Context, client)
+		return t.followVirsh(c.Context)
 	}
 	if err := q.Check(); err != nil {
 		return exit.Errorf(cmdline.ExitUsage, "haobox vote: %v", err)
 	}
-	if err := client.Do(c.Context, "POST", "/v1/vote", q, nil); err != nil {
+	if err := t.daemons().Vote(c.Context, q); err != nil {
 		return cmdline.Fail("haobox vote: tell fenced: %v", err)
 	}
 	return nil
 }
 
 // followVirsh votes for as long as virsh reports. It outlives a restart of fenced.
-func (t tool) followVirsh(ctx context.Context, client *unixhttp.Client) error {
+func (t tool) followVirsh(ctx context.Context) error {
 	tell := func(q api.VoteRequest) {
 		q.Voter = "libvirt"
-		err := client.Do(ctx, "POST", "/v1/vote", q, nil)
+		err := t.daemons().Vote(ctx, q)
 		if e, is := errors.AsType[*unixhttp.Error](err); is && e.Status == http.StatusNotFound && q.Name != "" {
 			return // the host has other guests, too
 		}

@@ -7,7 +7,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 )
 
@@ -53,9 +52,8 @@ func fenceDomain(t *testing.T) *cmdtest.Node {
 func TestVote(t *testing.T) {
 	n := fenceDomain(t)
 	watched := func(t *testing.T) bool {
-		var nodes []api.FenceNode
-		if err := daemon.Client(envOf(t, n).Env, "fenced").
-			Do(t.Context(), "GET", "/v1/nodes", nil, &nodes); err != nil {
+		nodes, err := api.NewClient(envOf(t, n).FS).FenceNodes(t.Context())
+		if err != nil {
 			t.Fatal(err)
 		}
 		return nodes[0].Watched

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -65,19 +64,11 @@ func configuredService(conf *config.Config, name string) bool {
 
 // whyService asks rgmanager. If that does not know the service now, the history may.
 func (t tool) whyService(c *cli.Context, conf func() *config.Config, name string) error {
-	client, err := rgmanagerClient(t.env)
-	if err != nil {
-		return cmdline.Fail("haobox why: %v", err)
-	}
-	var out api.Why
-	silent := client.Do(c.Context, "GET", "/v1/why?service="+url.QueryEscape(name), nil, &out)
+	out, silent := t.daemons().Why(c.Context, name)
 	if silent == nil {
 		return t.printWhy(c, &out)
 	}
-	_, past, err := t.histories(conf())
-	if err != nil {
-		return err
-	}
+	past := t.history(api.RGManager, conf())
 	decided := func(service string) []api.Decision {
 		// the error is silent
 		events, _ := past.Events(c.Context, api.EventQuery{Kind: api.EventDecided, Service: service})
@@ -123,10 +114,9 @@ func (t tool) plan() *cli.Command {
 			if c.NArg() == 0 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox plan: an event is needed, like 'kill CNODE1'")
 			}
-			var out api.Plan
-			in := api.PlanRequest{Event: strings.Join(c.Args().Slice(), " ")}
-			if err := t.callRgmanager(c, "ask rgmanager", "POST", "/v1/plan", in, &out); err != nil {
-				return err
+			out, err := t.daemons().Plan(c.Context, strings.Join(c.Args().Slice(), " "))
+			if err != nil {
+				return callFailed(c, "ask rgmanager", err)
 			}
 			if c.Bool("json") {
 				return cmdline.PrintJSON(t.env.Stdout, out)

@@ -12,19 +12,9 @@ import (
 	"github.com/haobox/haobox/internal/daemon/history"
 )
 
-// histories returns those of fenced and of rgmanager. conf may be nil.
-func (t tool) histories(conf *config.Config) (fenced, rgmanager history.Source, err error) {
-	fenced = history.Source{Daemon: "fenced", Files: t.env.FS, Conf: conf}
-	rgmanager = history.Source{Daemon: "rgmanager", Files: t.env.FS, Conf: conf}
-	fenced.Client, err = fencedClient(t.env)
-	if err == nil {
-		rgmanager.Client, err = rgmanagerClient(t.env)
-	}
-	if err != nil {
-		return fenced, rgmanager, cmdline.Fail("haobox why: %v", err)
-	}
-	fenced.Client.Limit, rgmanager.Client.Limit = daemonLimit, daemonLimit
-	return fenced, rgmanager, nil
+// history returns the history of fenced or rgmanager. conf may be nil.
+func (t tool) history(d api.Daemon, conf *config.Config) history.Source {
+	return history.Source{Daemon: d, Client: t.daemons().WithLimit(daemonLimit), Files: t.env.FS, Conf: conf}
 }
 
 // configuredNode returns the name that a node has in conf, or "". Case and domain may be
@@ -47,10 +37,7 @@ func configuredNode(conf *config.Config, name string) string {
 // whyNode tells the story of a node. One that has left the configuration has to be in the
 // history; otherwise the result is unknown.
 func (t tool) whyNode(c *cli.Context, conf *config.Config, name string, unknown error) error {
-	fenced, rgmanager, err := t.histories(conf)
-	if err != nil {
-		return err
-	}
+	fenced, rgmanager := t.history(api.Fenced, conf), t.history(api.RGManager, conf)
 	story := history.Story{Node: configuredNode(conf, name), State: api.NodeUnknown}
 	configured := story.Node != ""
 	if !configured {
@@ -59,7 +46,7 @@ func (t tool) whyNode(c *cli.Context, conf *config.Config, name string, unknown 
 	events, err := fenced.Fencing(c.Context)
 	var nodes []api.FenceNode
 	if err == nil {
-		err = fenced.Client.Do(c.Context, "GET", "/v1/nodes", nil, &nodes)
+		nodes, err = fenced.Client.FenceNodes(c.Context)
 	}
 	switch {
 	case err != nil && events == nil && (configured || conf == nil):

@@ -171,8 +171,7 @@ func TestCorosync(t *testing.T) {
 		l.eventually("fenced takes the word", func() error {
 			env := platformtest.NewEnv(l.t)
 			env.FS = host.NewFS(n2.root)
-			return daemon.Client(env.Env, "fenced").
-				Do(t.Context(), "POST", "/v1/ack", map[string]string{"name": n1.name}, nil)
+			return api.NewClient(env.FS).AckFenced(t.Context(), n1.name)
 		})
 	}
 	home := func() {

@@ -20,10 +20,8 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/rgmanager/machine"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -267,25 +265,25 @@ func (m *labNode) end() error {
 	return nil
 }
 
-func (m *labNode) client() *unixhttp.Client {
+func (m *labNode) client() api.Client {
 	env := platformtest.NewEnv(m.l.t)
 	env.FS = host.NewFS(m.root)
-	c := daemon.Client(env.Env, machine.Name)
-	c.Limit = patience
-	return c
+	return api.NewClient(env.FS).WithLimit(patience)
 }
 
 func (m *labNode) status() (st api.Status, err error) {
-	err = m.client().Do(m.l.t.Context(), "GET", "/v1/status", nil, &st)
-	return st, err
+	answer, err := m.client().Status(m.l.t.Context())
+	if err != nil {
+		return st, err
+	}
+	return *answer, nil
 }
 
 // ask makes a request and returns its code.
 func (m *labNode) ask(action, service string, target uint32) api.Answer {
 	m.l.t.Helper()
-	var a api.Answer
-	if err := m.client().Do(m.l.t.Context(), "POST", "/v1/request",
-		api.Request{Service: service, Action: action, Target: target}, &a); err != nil {
+	a, err := m.client().Request(m.l.t.Context(), api.Request{Service: service, Action: action, Target: target})
+	if err != nil {
 		m.l.t.Fatalf("%s: %s %s: %v", m.name, action, service, err)
 	}
 	return a
@@ -391,7 +389,7 @@ func (m *labNode) logged(line string) {
 // page is an answer as it is.
 func (m *labNode) page(path string) string {
 	m.l.t.Helper()
-	c := m.client()
+	c := m.client().Raw(api.RGManager)
 	conn, err := c.Dial(m.l.t.Context())
 	if err != nil {
 		m.l.t.Fatal(err)

@@ -120,7 +120,7 @@ func TestLife(t *testing.T) {
 	m.in("web", api.ServiceStarted, 1)
 
 	// fenced asks what the services here are worth, and when that changes.
-	client := m.client()
+	client := m.client().Raw(api.RGManager)
 	weight := func(query string) (out api.Weight, err error) {
 		err = client.Do(t.Context(), "GET", "/v1/weight"+query, nil, &out)
 		return out, err
@@ -191,15 +191,12 @@ func TestLife(t *testing.T) {
 		t.Errorf("metrics:\n%s", page)
 	}
 
-	var plan api.Plan
-	if err := m.client().
-		Do(t.Context(), "POST", "/v1/plan", api.PlanRequest{Event: "disable web"}, &plan); err != nil ||
-		len(plan.After) != 1 || plan.After[0].State != api.ServiceDisabled {
+	plan, err := m.client().Plan(t.Context(), "disable web")
+	if err != nil || len(plan.After) != 1 || plan.After[0].State != api.ServiceDisabled {
 		t.Errorf("plan: %+v, %v", plan, err)
 	}
-	var why api.Why
-	if err := m.client().
-		Do(t.Context(), "GET", "/v1/why?service=web", nil, &why); err != nil || why.Service.Owner != 1 {
+	why, err := m.client().Why(t.Context(), "web")
+	if err != nil || why.Service.Owner != 1 {
 		t.Errorf("why: %+v, %v", why, err)
 	}
 

@@ -97,7 +97,7 @@ func TestManual(t *testing.T) {
 		return c.Nodes[n].In(func() error {
 			return f(func(path string, out any) error {
 				m := &labNode{l: &lab{t: t}, root: "/"}
-				return m.client().Do(t.Context(), "GET", path, nil, out)
+				return m.client().Raw(api.RGManager).Do(t.Context(), "GET", path, nil, out)
 			})
 		})
 	}

@@ -81,18 +81,17 @@ func clulogUsage(w io.Writer, name string) error {
 // that hangs, and a process that writes there cannot even be killed. Without
 // rgmanager the line goes where the daemon's own lines would go.
 func writeClulog(ctx context.Context, env platform.Env, level slog.Level, text string) {
-	c := daemon.Client(env, clulogRgmanager)
-	c.Limit = handLimit
+	c := api.NewClient(env.FS).WithLimit(handLimit)
 	sent := false
 	dial := c.Dial
-	c.Dial = func(ctx context.Context) (net.Conn, error) {
-		conn, err := dial(ctx)
+	c.Dial = func(ctx context.Context, d api.Daemon) (net.Conn, error) {
+		conn, err := dial(ctx, d)
 		if err != nil {
 			return nil, err
 		}
 		return sending{conn, &sent}, nil
 	}
-	err := c.Do(ctx, "POST", daemon.LogPath, api.LogLine{Severity: platform.Severity(level), Text: text}, nil)
+	err := c.Log(ctx, api.RGManager, api.LogLine{Severity: platform.Severity(level), Text: text})
 	if err != nil && !(sent && errors.Is(err, context.DeadlineExceeded)) {
 		l := daemon.NewLog(env, daemon.Config{Name: clulogRgmanager})
 		if conf, err := localnode.ReadConfig(env, config.File(env.Getenv), localnode.Running); err == nil {

@@ -23,7 +23,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
@@ -230,10 +229,7 @@ func (t *clustatCmd) problems(st *api.Status) string {
 
 // status asks rgmanager, and without one the engine.
 func (t *clustatCmd) status() (*api.Status, error) {
-	c := daemon.Client(t.env, "rgmanager")
-	c.Limit = t.limit
-	var st api.Status
-	err := c.Do(t.ctx, "GET", "/v1/status", nil, &st)
+	st, err := api.NewClient(t.env.FS).WithLimit(t.limit).Status(t.ctx)
 	if err == nil {
 		// The original knew the flags from the answer about services: without
 		// one, and with -m, which does not ask for them, there are none.
@@ -245,7 +241,7 @@ func (t *clustatCmd) status() (*api.Status, error) {
 		if t.fast {
 			st.LiveOnly()
 		}
-		return &st, nil
+		return st, nil
 	}
 	fault := ""
 	var refused *unixhttp.Error

@@ -17,7 +17,6 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -139,10 +138,8 @@ func (t *clusvcadmCmd) usage(code int) error {
 }
 
 // client calls rgmanager.
-func (t *clusvcadmCmd) client(limit time.Duration) *unixhttp.Client {
-	c := daemon.Client(t.env, "rgmanager")
-	c.Limit = limit
-	return c
+func (t *clusvcadmCmd) client(limit time.Duration) api.Client {
+	return api.NewClient(t.env.FS).WithLimit(limit)
 }
 
 // locking is -l, -u and -S.
@@ -155,13 +152,13 @@ func (t *clusvcadmCmd) locking() error {
 	case "u":
 		in.Lock, fault = &lock, "Unlock operation failed"
 	}
-	var out api.Lock
-	if err := t.client(statusLimit).Do(t.ctx, "POST", "/v1/lock", in, &out); err != nil {
+	locked, err := t.client(statusLimit).Lock(t.ctx, in)
+	if err != nil {
 		fmt.Fprintln(t.out, fault)
 		return t.why(err)
 	}
 	text := "Resource groups unlocked"
-	if out.Locked {
+	if locked {
 		text = "Resource groups locked"
 	}
 	fmt.Fprintln(t.out, text)
@@ -182,29 +179,29 @@ func (t *clusvcadmCmd) request() error {
 		fmt.Fprintln(t.out, "Migration requires a target cluster member")
 		return exit.With(clusvcadmExitError)
 	}
-	var st api.Status
-	if err := t.client(statusLimit).Do(t.ctx, "GET", "/v1/status", nil, &st); err != nil {
-		t.service = st.FullName(t.service)
+	st, err := t.client(statusLimit).Status(t.ctx)
+	if err != nil {
+		t.service = new(api.Status).FullName(t.service)
 		t.announce()
 		fmt.Fprintln(t.out, "Could not connect to resource group manager")
 		return t.why(err)
 	}
 	t.service = st.FullName(t.service)
-	target, err := t.target(&st)
+	target, err := t.target(st)
 	if err != nil {
 		return err
 	}
 	t.announce()
-	var a api.Answer
 	in := api.Request{Service: t.service, Action: t.do.action, Target: target, ByDomain: t.byDomain, Force: t.force}
-	if err := t.client(requestLimit).Do(t.ctx, "POST", "/v1/request", in, &a); err != nil {
+	a, err := t.client(requestLimit).Request(t.ctx, in)
+	if err != nil {
 		var refused *unixhttp.Error
 		if !errors.As(err, &refused) {
 			fmt.Fprintln(t.env.Stderr, "Error receiving reply!")
 		}
 		return t.why(err)
 	}
-	err = t.report(&st, a, target)
+	err = t.report(st, a, target)
 	if a.Unsaved != "" {
 		fmt.Fprintln(t.env.Stderr, "clusvcadm:", a.Unsaved)
 		return cmp.Or(err, exit.With(clusvcadmExitError))

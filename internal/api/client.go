@@ -119,8 +119,9 @@ func (c Client) Events(ctx context.Context, d Daemon, q EventQuery) ([]Event, er
 	return get[[]Event](ctx, c, d, "/v1/past?"+query.Encode())
 }
 
-// socket returns the client of one control socket.
-func (c Client) socket(d Daemon) *unixhttp.Client {
+// Raw returns an untyped client of one control socket. Only this package and tests, which also send
+// what no method would, should need it.
+func (c Client) Raw(d Daemon) *unixhttp.Client {
 	return &unixhttp.Client{
 		Dial:  func(ctx context.Context) (net.Conn, error) { return c.Dial(ctx, d) },
 		Limit: c.Limit,
@@ -130,7 +131,7 @@ func (c Client) socket(d Daemon) *unixhttp.Client {
 // call makes one request. After an error it returns the zero value, never a part of an answer.
 func call[T any](ctx context.Context, c Client, d Daemon, method, path string, in any) (T, error) {
 	var out, zero T
-	if err := c.socket(d).Do(ctx, method, path, in, &out); err != nil {
+	if err := c.Raw(d).Do(ctx, method, path, in, &out); err != nil {
 		return zero, err
 	}
 	return out, nil
@@ -146,13 +147,13 @@ func post[T any](ctx context.Context, c Client, d Daemon, path string, in any) (
 
 // send is post for a route whose answer has no content.
 func send(ctx context.Context, c Client, d Daemon, path string, in any) error {
-	return c.socket(d).Do(ctx, "POST", path, in, nil)
+	return c.Raw(d).Do(ctx, "POST", path, in, nil)
 }
 
 // watch calls each with every object of a stream, until the daemon ends the stream, each returns
 // an error, or ctx is done.
 func watch[T any](ctx context.Context, c Client, d Daemon, path string, each func(T) error) error {
-	return c.socket(d).Lines(ctx, path, func(line []byte) error {
+	return c.Raw(d).Lines(ctx, path, func(line []byte) error {
 		var v T
 		if err := json.Unmarshal(line, &v); err != nil {
 			return fmt.Errorf("read what %s says: %w", d, err)

@@ -42,7 +42,7 @@ func (d Disarm) Check() error {
 // armed again.
 //
 // unsaved has the Answer.Unsaved of each daemon that has taken the decision but could not save it.
-// err joins one error for each step that has failed.
+// err has one line for each step that has failed.
 func (c Client) Disarm(ctx context.Context, d Disarm) (unsaved []string, err error) {
 	note := func(a Answer) {
 		if a.Unsaved != "" {
@@ -55,7 +55,7 @@ func (c Client) Disarm(ctx context.Context, d Disarm) (unsaved []string, err err
 			return fmt.Errorf("tell rgmanager: %w", err)
 		}
 		if a.Code != ResultOK {
-			return fmt.Errorf("rgmanager: %s", a.Text)
+			return fmt.Errorf("rgmanager: %s", a.Refusal())
 		}
 		note(a)
 		return nil
@@ -74,7 +74,7 @@ func (c Client) Disarm(ctx context.Context, d Disarm) (unsaved []string, err err
 		return unsaved, err
 	}
 	if err := tellRGManager(d); err != nil {
-		return nil, errors.Join(err)
+		return nil, err
 	}
 	if err := tellFenced(); err != nil {
 		return nil, errors.Join(err, tellRGManager(Disarm{}))

@@ -129,6 +129,14 @@ type Answer struct {
 	Unsaved string `json:"unsaved,omitempty"`
 }
 
+// Refusal returns Text for a request about the cluster or a node, which every member has to know.
+func (a Answer) Refusal() string {
+	if a.Code == ResultInvalid {
+		return a.Text + " (another node has an older release of haobox: update it first)"
+	}
+	return a.Text
+}
+
 // SaveLimit is how long an answer waits for a decision to reach the disk. Ours: a busy disk
 // needs a few seconds, and clients wait for 30.
 const SaveLimit = 10 * time.Second

@@ -9,10 +9,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/http"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -31,8 +29,6 @@ import (
 const (
 	// NextPath holds the file that this node has checked, while an activation is under way.
 	NextPath = RunDir + "/cluster.conf.next"
-	// RefreshPath makes a daemon look for a new running configuration. The answer is its version.
-	RefreshPath = "/v1/refresh"
 
 	// liveLimit bounds each question about the live cluster. Our choice: luci waits 10 s for all.
 	liveLimit = 8 * time.Second
@@ -59,7 +55,8 @@ func Live(ctx context.Context, env platform.Env, old, next *config.Config) (live
 	}
 	_, noDLM := env.FS.Stat(dlmPath)
 	live = confchange.Cluster{Quorate: s.Quorate, Needed: s.Needed, Disk: s.DeviceVotes > 0, Corosync: m.Differences,
-		KeyChanges: keyChanges(env, old, next), DLM: noDLM == nil, Alone: !localnode.OnCorosync(env), Systemd: systemd.Running()}
+		KeyChanges: keyChanges(env, old, next), DLM: noDLM == nil, Alone: !localnode.OnCorosync(env),
+		Systemd: systemd.Running()}
 	named := next.NamedSecrets()
 	live.Missing, live.NoKey = secrets.Missing(env.FS, named), named != nil && localnode.SecretKey(env, next) == nil
 	for _, n := range s.Nodes {
@@ -90,24 +87,26 @@ func keyChanges(env platform.Env, old, next *config.Config) bool {
 // hasLostMembers reports whether this node has worked in the fence domain, and nodes have failed since.
 // A node that waits for its first quorum has victims too, or its fenced does not answer.
 func hasLostMembers(ctx context.Context, env platform.Env) bool {
-	var domain api.FenceDomain
-	_, err := Ask(ctx, env, "fenced", "GET", "/v1/domain", &domain)
+	domain, err := api.NewClient(env.FS).WithLimit(liveLimit).FenceDomain(ctx)
 	return err == nil && domain.Complete && len(domain.Victims) > 0
 }
 
 // unfenced returns the victims of fenced, and the absent nodes that still own a service.
 func unfenced(ctx context.Context, env platform.Env, members []int) (ids []int, err error) {
-	var domain api.FenceDomain
-	var status api.Status
-	_, noDomain := Ask(ctx, env, "fenced", "GET", "/v1/domain", &domain)
-	_, noStatus := Ask(ctx, env, "rgmanager", "GET", "/v1/status", &status)
+	client := api.NewClient(env.FS).WithLimit(liveLimit)
+	domain, noDomain := client.FenceDomain(ctx)
+	status, noStatus := client.Status(ctx)
+	// A daemon that is not running knows of no failed node.
+	if err := errors.Join(slices.DeleteFunc([]error{noDomain, noStatus}, api.IsNotRunning)...); err != nil {
+		return nil, fmt.Errorf("find out whether all nodes that have failed are fenced: %w", err)
+	}
 	for _, id := range domain.Victims {
 		ids = append(ids, int(id))
 	}
-	if err := errors.Join(noDomain, noStatus); err != nil {
-		return nil, fmt.Errorf("find out whether all nodes that have failed are fenced: %w", err)
+	if status != nil {
+		ids = append(ids, absentOwners(status.Services, members)...)
 	}
-	return append(ids, absentOwners(status.Services, members)...), nil
+	return ids, nil
 }
 
 // absentOwners does not ask for the state: a service whose owner is gone is shown as recovering (docs/adr/0063).
@@ -118,17 +117,6 @@ func absentOwners(services []api.Service, members []int) (ids []int) {
 		}
 	}
 	return ids
-}
-
-// Ask calls a daemon of this node. It is not an error if that does not run.
-func Ask(ctx context.Context, env platform.Env, name, method, path string, out any) (runs bool, err error) {
-	c := Client(env, name)
-	c.Limit = liveLimit
-	err = c.Do(ctx, method, path, nil, out)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
-		return false, nil
-	}
-	return true, err
 }
 
 // checkReload returns why this daemon must not take next by itself, or nil.
@@ -159,7 +147,8 @@ func (d *Daemon) serveRefresh(r *http.Request) (any, error) {
 
 // TakeNext gives this daemon the file of an activation that is under way, before the others get it.
 func (d *Daemon) TakeNext() {
-	if next, err := localnode.ReadConfig(d.Env, NextPath, localnode.Running); err == nil && next.Version > d.Conf().Version {
+	if next, err := localnode.ReadConfig(d.Env, NextPath,
+		localnode.Running); err == nil && next.Version > d.Conf().Version {
 		_ = d.take(next, false) // writes nothing, so it cannot fail
 	}
 }

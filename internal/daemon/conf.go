@@ -8,9 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"path"
-	"syscall"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -19,14 +17,10 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/proc"
 )
-
-// SocketPath is the control socket of a daemon.
-func SocketPath(name string) string { return RunDir + "/" + name + ".sock" }
 
 // lockPath keeps a second process of a command away. Other users cannot open it.
 func lockPath(name string) string { return RunDir + "/" + name + ".lock" }
@@ -50,37 +44,6 @@ func LockHolder(env platform.Env, name string) int {
 	pid, _ := proc.LockHolder(env.FS.Path(lockPath(name)))
 	return pid
 }
-
-// Client talks to a daemon of this node. When it is not running, the error of
-// a call says how to start it, and is fs.ErrNotExist or syscall.ECONNREFUSED.
-func Client(env platform.Env, name string) *unixhttp.Client {
-	return &unixhttp.Client{Dial: func(ctx context.Context) (net.Conn, error) {
-		socket := env.FS.Path(SocketPath(name))
-		c, err := new(net.Dialer).DialContext(ctx, "unix", socket)
-		for _, why := range []error{fs.ErrNotExist, syscall.ECONNREFUSED} {
-			if errors.Is(err, why) {
-				return nil, notRunning{name, socket, why}
-			}
-		}
-		if errors.Is(err, fs.ErrPermission) {
-			return nil, fmt.Errorf("only root may ask %s: %w", name, err)
-		}
-		return c, err
-	}}
-}
-
-// notRunning is the error of a call to a daemon that is not there.
-type notRunning struct {
-	name, socket string
-	why          error
-}
-
-func (e notRunning) Error() string {
-	return fmt.Sprintf("%s is not running on this node: nothing is listening on %s (start it: "+
-		"systemctl start haobox-%s)", e.name, e.socket, e.name)
-}
-
-func (e notRunning) Unwrap() error { return e.why }
 
 // fileID tells versions of a file apart.
 type fileID struct {
@@ -117,7 +80,8 @@ func (d *Daemon) firstConfig() error {
 			d.Log.Warnf("going on with the running configuration, version %d: %v", running.Version, err)
 		} else if file.Version > running.Version {
 			d.Log.Warnf("going on with the running configuration, version %d: "+
-				"run \"cman_tool version -r\" to activate %s, version %d", running.Version, localnode.File(d.Env), file.Version)
+				"run \"cman_tool version -r\" to activate %s, version %d",
+				running.Version, localnode.File(d.Env), file.Version)
 		} else if file.Version < running.Version || !bytes.Equal(file.Doc.Bytes(), running.Doc.Bytes()) {
 			d.Log.Warnf("going on with the running configuration: %s %s",
 				localnode.File(d.Env), confchange.Raise(file.Version, running.Version))

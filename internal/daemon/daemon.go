@@ -45,6 +45,7 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -56,7 +57,7 @@ import (
 )
 
 // RunDir holds the control sockets and the running configuration.
-const RunDir = "/run/haobox"
+const RunDir = api.SocketDir
 
 // Config describes a daemon.
 type Config struct {
@@ -185,7 +186,7 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 		return err
 	}
 	l, err := transport.Listen(ctx,
-		transport.Endpoint{Scheme: transport.Unix, Host: d.Env.FS.Path(SocketPath(d.cfg.Name))}, nil)
+		transport.Endpoint{Scheme: transport.Unix, Host: d.Env.FS.Path(api.Daemon(d.cfg.Name).Socket())}, nil)
 	if err != nil {
 		return fmt.Errorf("open the control socket: %w", err)
 	}
@@ -200,11 +201,11 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Write(d.Log.Dump())
 	})
-	d.HandleFunc("POST "+LogPath, unixhttp.Take(d.Log.serve))
+	d.HandleFunc("POST /v1/log", unixhttp.Take(d.Log.serve))
 	d.HandleFunc("POST /v1/reload", unixhttp.Answer(func(*http.Request) (any, error) {
 		return nil, unixhttp.Refuse(http.StatusConflict, d.Reload())
 	}))
-	d.HandleFunc("POST "+RefreshPath, unixhttp.Answer(d.serveRefresh))
+	d.HandleFunc("POST /v1/refresh", unixhttp.Answer(d.serveRefresh))
 	serve, endServe := context.WithCancel(context.WithoutCancel(ctx))
 	served := make(chan error, 1)
 	go func() { served <- unixhttp.Serve(serve, transport.OwnerOnly(l), d.mux) }()

@@ -20,6 +20,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -130,7 +131,7 @@ func TestRun_LifeOfADaemon(t *testing.T) {
 		d.Ready("ready")
 		return nil
 	})
-	c := Client(env.Env, "fenced")
+	c := api.NewClient(env.FS).Raw(api.Fenced)
 	version := func() (n int) {
 		t.Helper()
 		if err := c.Do(t.Context(), "GET", "/v1/x", nil, &n); err != nil {
@@ -141,7 +142,7 @@ func TestRun_LifeOfADaemon(t *testing.T) {
 	if version() != 1 {
 		t.Error("the running configuration is not version 1")
 	}
-	if info, err := env.FS.Stat(SocketPath("fenced")); err != nil || info.Mode().Perm() != 0o600 {
+	if info, err := env.FS.Stat(api.Fenced.Socket()); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("control socket: %v, %v", info, err)
 	}
 	// A bad file changes nothing, a good one is taken and kept for others.
@@ -476,7 +477,7 @@ func TestClient_Lines(t *testing.T) {
 		return nil
 	})
 	var got []string
-	err := Client(env.Env, "fenced").Lines(t.Context(), "/v1/events", func(line []byte) error {
+	err := api.NewClient(env.FS).Raw(api.Fenced).Lines(t.Context(), "/v1/events", func(line []byte) error {
 		got = append(got, string(line))
 		if len(got) == 3 {
 			return io.EOF

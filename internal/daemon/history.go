@@ -46,14 +46,16 @@ type History struct {
 	failing  bool          // the log has said so
 }
 
-// OpenHistory begins to read the daemon's history, and answers history.Path. Call it before
+// OpenHistory begins to read the daemon's history, and answers queries for its events. Call it before
 // OnStop, so that nothing else at the end waits for the last write.
 func (d *Daemon) OpenHistory() *History {
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &History{d: d, file: history.File(d.cfg.Name, d.Conf().Name), loop: StartLoop(ctx, d.Env.Clock)}
 	h.loop.Post(h.load)
-	d.HandleFunc("GET "+history.Path, unixhttp.Answer(func(r *http.Request) (any, error) {
-		return h.Events(r.Context(), history.ParseQuery(r.URL.Query()))
+	d.HandleFunc("GET /v1/past", unixhttp.Answer(func(r *http.Request) (any, error) {
+		q := r.URL.Query()
+		return h.Events(r.Context(),
+			api.EventQuery{Kind: api.EventKind(q.Get("kind")), Node: q.Get("node"), Service: q.Get("service")})
 	}))
 	d.OnStop(func() { h.flush(); cancel() })
 	return h

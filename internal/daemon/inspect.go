@@ -150,7 +150,8 @@ func (in *inspector) checkFile() []api.Problem {
 		in.fileStamp = stamp{} // the next look tries again
 	}
 	if !bytes.Equal(text, in.conf.Doc.Bytes()) {
-		f.Conf, _ = localnode.ReadConfig(in.env, f.Name, localnode.Valid) // the reason stays here: it may quote a secret
+		// the reason stays here: it may quote a secret
+		f.Conf, _ = localnode.ReadConfig(in.env, f.Name, localnode.Valid)
 		if f.Conf != nil && confchange.Same(f.Conf.Doc, in.conf.Doc) {
 			return nil // the tools take other comments and layout with the same version
 		}
@@ -162,10 +163,9 @@ func (in *inspector) checkDisk(ctx context.Context) []api.Problem {
 	if in.conf.Quorumd == nil {
 		return nil
 	}
-	var s selfcheck.Qdiskd
-	qdiskd := Client(in.env, "qdiskd")
-	qdiskd.Limit = inspectLimit
-	if err := qdiskd.Do(ctx, "GET", "/v1/status", nil, &s); errors.As(err, new(notRunning)) {
+	status, err := api.NewClient(in.env.FS).WithLimit(inspectLimit).DiskStatus(ctx)
+	s := selfcheck.Qdiskd{DiskStatus: status}
+	if api.IsNotRunning(err) {
 		s.Silent = "is not running"
 	} else if err != nil {
 		s.Silent = "is starting, or does not answer"

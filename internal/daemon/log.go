@@ -192,10 +192,7 @@ func dropped(n int) string {
 	return fmt.Sprintf("%d log lines were dropped: they could not be written", n)
 }
 
-// LogPath takes a LogLine on the control socket, from programs that have no log
-// of their own: clulog(8).
-const LogPath = "/v1/log"
-
+// serve takes a line from a program that has no log of its own: clulog(8).
 func (l *Log) serve(_ context.Context, in *api.LogLine) (any, error) {
 	level, _ := platform.ParseLevel(strconv.Itoa(in.Severity))
 	l.Line(level, in.Text)

@@ -37,14 +37,15 @@ func StatusConf(env platform.Env) *config.Config {
 }
 
 // askDisk returns what qdiskd says, or nil if there is no quorum device or no answer.
-func askDisk(ctx context.Context, env platform.Env, limit time.Duration, st *api.Status) *health.Disk {
-	qdiskd, disk := Client(env, "qdiskd"), new(health.Disk)
-	qdiskd.Limit = limit
-	if st == nil || !slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.QDisk }) ||
-		qdiskd.Do(ctx, "GET", "/v1/status", nil, disk) != nil {
+func askDisk(ctx context.Context, env platform.Env, limit time.Duration, st *api.Status) *api.DiskStatus {
+	if st == nil || !slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.QDisk }) {
 		return nil
 	}
-	return disk
+	disk, err := api.NewClient(env.FS).WithLimit(limit).DiskStatus(ctx)
+	if err != nil {
+		return nil
+	}
+	return &disk
 }
 
 // FactsWith is Facts for rgmanager, which has its own status and memory.
@@ -56,18 +57,17 @@ func FactsWith(
 	a, err := ask()
 	f.Status, f.RGManager, f.Engine = a.Status, a.RGManager, a.Engine
 	f.Now, f.Disk = env.Clock.Now(), askDisk(ctx, env, limit, a.Status)
-	fenced := Client(env, "fenced")
-	fenced.Limit = limit
-	f.Fenced = fenced.Do(ctx, "GET", "/v1/domain", nil, &f.Domain)
+	client := api.NewClient(env.FS).WithLimit(limit)
+	f.Domain, f.Fenced = client.FenceDomain(ctx)
 	f.Domain.DisarmedUntil = f.Domain.DisarmedUntil.Local()
 	if f.Fenced == nil {
-		f.Fenced = fenced.Do(ctx, "GET", "/v1/nodes", nil, &f.Nodes)
+		f.Nodes, f.Fenced = client.FenceNodes(ctx)
 	}
 	if f.Fenced == nil {
-		f.Fenced = fenced.Do(ctx, "GET", "/v1/history", nil, &f.History)
+		f.History, f.Fenced = client.FenceHistory(ctx)
 	}
 	if f.Fenced == nil {
-		_ = fenced.Do(ctx, "GET", "/v1/proofs", nil, &f.Proofs) // an older fenced has none, and nothing is proven then
+		f.Proofs, _ = client.Proofs(ctx) // without an answer, nothing is proven
 		f.Reports = AskReports(ctx, env, limit)
 	}
 	return f, err

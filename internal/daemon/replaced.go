@@ -4,8 +4,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
-	"net/http"
 	"os"
 	"path"
 	"slices"
@@ -13,7 +11,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -75,7 +73,7 @@ func daemonName(args []string) string {
 		command = args[1]
 	}
 	switch command {
-	case name:
+	case string(api.Agents):
 		return "haobox agents"
 	case "ricci":
 		if slices.Contains(args, "--worker") {
@@ -93,14 +91,9 @@ func askReplaced(ctx context.Context, env platform.Env) []string {
 	if env.Getenv(variable) == "" {
 		return Replaced(env)
 	}
-	var daemons []string
-	err := Client(env, name).Do(ctx, "GET", "/v1/replaced", nil, &daemons)
-	if err == nil {
-		return daemons
+	daemons, err := api.NewClient(env.FS).ReplacedDaemons(ctx)
+	if err != nil {
+		return Replaced(env)
 	}
-	// it is of an older release
-	if refusal, is := errors.AsType[*unixhttp.Error](err); is && refusal.Status == http.StatusNotFound {
-		daemons = []string{"haobox agents"}
-	}
-	return append(daemons, Replaced(env)...)
+	return daemons
 }

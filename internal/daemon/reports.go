@@ -8,7 +8,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"slices"
 	"sync"
@@ -129,12 +128,10 @@ func (r *reporter) send() {
 }
 
 // AskReports returns the reports that fenced of this node has. It returns nil if fenced is not
-// running, and an empty list if it does not answer or is too old to have any.
-func AskReports(ctx context.Context, env platform.Env, limit time.Duration) (all []api.NodeReport) {
-	fenced := Client(env, "fenced")
-	fenced.Limit = limit
-	err := fenced.Do(ctx, "GET", "/v1/reports", nil, &all)
-	if errors.As(err, new(notRunning)) {
+// running, and an empty list if it does not answer.
+func AskReports(ctx context.Context, env platform.Env, limit time.Duration) []api.NodeReport {
+	all, err := api.NewClient(env.FS).WithLimit(limit).NodeReports(ctx)
+	if api.IsNotRunning(err) {
 		return nil
 	}
 	if err != nil {

@@ -5,13 +5,10 @@ package daemon
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"net/http"
 	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -45,14 +42,10 @@ func notedRivals(files platform.FS) (found []api.Finding) {
 const rivalsLimit = 6 * time.Second
 
 // AskRivals returns what the rgmanagers of the other nodes find, and with local also that of
-// this node. It returns nothing if rgmanager is not running, or is too old to know the question.
+// this node. It returns nothing if rgmanager is not running.
 func AskRivals(ctx context.Context, env platform.Env, local bool) (out []api.Finding) {
-	rgmanager := Client(env, "rgmanager")
-	rgmanager.Limit = rivalsLimit
-	var all []api.Rivals
-	err := rgmanager.Do(ctx, "GET", "/v1/rivals", nil, &all)
-	refusal, _ := errors.AsType[*unixhttp.Error](err)
-	if errors.As(err, new(notRunning)) || refusal != nil && refusal.Status == http.StatusNotFound {
+	all, err := api.NewClient(env.FS).WithLimit(rivalsLimit).Rivals(ctx)
+	if api.IsNotRunning(err) {
 		return nil
 	}
 	if err != nil {

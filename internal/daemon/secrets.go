@@ -4,9 +4,9 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
@@ -30,9 +30,8 @@ func UsedSecrets(env platform.Env) (names []string) {
 // ChangeSecret has fenced make a change on all members; the zero change only asks. Without
 // fenced it acts on this node, and alone is true.
 func ChangeSecret(ctx context.Context, env platform.Env, c secrets.Change) (s secrets.Survey, alone bool, err error) {
-	fenced := Client(env, "fenced")
-	fenced.Limit = secretLimit
-	if err := fenced.Do(ctx, "POST", "/v1/secrets", c, &s); !errors.As(err, new(notRunning)) {
+	s, err = api.NewClient(env.FS).WithLimit(secretLimit).ChangeSecret(ctx, c)
+	if !api.IsNotRunning(err) {
 		return s, false, err
 	}
 	s.Used = UsedSecrets(env)

@@ -35,8 +35,6 @@ import (
 )
 
 const (
-	// name is that of the control socket, and of the unit without "haobox-".
-	name = "agents"
 	// variable is set by the units that have a sandbox.
 	variable = "HAOBOX_CONFINED"
 	// helloLimit bounds the question whether somebody is there. Our choice: a fence agent
@@ -58,7 +56,7 @@ func ServeUnconfined(ctx context.Context, env platform.Env) error {
 	if err := env.FS.MkdirAll(RunDir, 0o755); err != nil {
 		return fmt.Errorf("make the folder %s: %w", RunDir, err)
 	}
-	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(SocketPath(name))},
+	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(api.Agents.Socket())},
 		nil)
 	if err != nil {
 		return fmt.Errorf("open the control socket: %w", err)
@@ -126,9 +124,8 @@ func (r *runner) confined(ctx context.Context, cmd platform.Cmd, why error) (pla
 
 // Run runs cmd. Result.Confined says that it had to be in the sandbox.
 func (r *runner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
-	c := Client(r.env, name)
-	c.Limit = helloLimit
-	if err := c.Do(ctx, "GET", "/v1/ready", nil, nil); err != nil {
+	c := api.NewClient(r.env.FS).WithLimit(helloLimit)
+	if err := c.PingAgents(ctx); err != nil {
 		return r.confined(ctx, cmd, err)
 	}
 	q := api.RunRequest{
@@ -148,8 +145,7 @@ func (r *runner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, er
 	if cmd.Limit > 0 {
 		c.Limit = cmd.Limit + cmd.Grace + answerMargin
 	}
-	var a api.RunResult
-	err := c.Do(ctx, "POST", "/v1/run", q, &a)
+	a, err := c.RunProgram(ctx, q)
 	var refused *unixhttp.Error
 	switch {
 	case ctx.Err() != nil:

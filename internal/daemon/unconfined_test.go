@@ -47,7 +47,7 @@ func serve(t *testing.T, env *platformtest.Env) {
 		}
 	})
 	for { // the test's own limit ends this
-		if c, err := net.Dial("unix", env.FS.Path(SocketPath(name))); err == nil {
+		if c, err := net.Dial("unix", env.FS.Path(api.Agents.Socket())); err == nil {
 			c.Close()
 			break
 		}
@@ -57,7 +57,7 @@ func serve(t *testing.T, env *platformtest.Env) {
 
 // FuzzUnconfinedSocket sends anything to "haobox agents". Its runner has no programs.
 func FuzzUnconfinedSocket(f *testing.F) {
-	fuzzSocket(f, name, serve, "/v1/ready",
+	fuzzSocket(f, api.Agents, serve, "/v1/ready",
 		"POST /v1/run HTTP/1.0\r\nContent-Length: 25\r\n\r\n"+`{"path":"x","args":["x"]}`)
 }
 
@@ -117,7 +117,7 @@ func TestRunner_Releases(t *testing.T) {
 	env.Env.Runner = proc.Runner{}
 	serve(t, env)
 	var a api.RunResult
-	err := Client(env.Env, name).Do(t.Context(), "POST", "/v1/run",
+	err := api.NewClient(env.FS).Raw(api.Agents).Do(t.Context(), "POST", "/v1/run",
 		map[string]any{"path": "/bin/true", "args": []string{"true"}, "later": 1}, &a)
 	if err != nil || !a.Result.OK() || a.Error != "" {
 		t.Errorf("a request with a field of a later release: %+v, %v", a, err)
@@ -125,7 +125,7 @@ func TestRunner_Releases(t *testing.T) {
 
 	// On its way, the request gets a form that this release cannot read.
 	old := platformtest.NewEnv(t)
-	cmdtest.Tap(t, old.FS.Path(SocketPath(name)), env.FS.Path(SocketPath(name)), func(r *http.Request) {
+	cmdtest.Tap(t, old.FS.Path(api.Agents.Socket()), env.FS.Path(api.Agents.Socket()), func(r *http.Request) {
 		if r.Method == http.MethodPost {
 			r.Body, r.ContentLength = io.NopCloser(strings.NewReader(`{"path": {"later": 1}}`)), -1
 		}

@@ -25,23 +25,23 @@ const (
 // Login is a login at a fence device.
 type Login struct {
 	// ID names it on this node; 0 is one that had no turn.
-	ID int `json:"id"`
+	ID int
 	// Password stands for a user and a password, and does not reveal the password.
-	Password string `json:"password"`
+	Password string
 	// Config is the config_version of this node.
-	Config uint64 `json:"-"`
+	Config uint64
 }
 
 type (
 	// WantLogin asks for a turn. MayLogin answers it.
 	WantLogin struct {
 		Login
-		Urge api.LoginUrge `json:"urge"`
+		Urge api.LoginUrge
 	}
 	// LoginEnded ends a turn, or the wait for it.
 	LoginEnded struct {
 		Login
-		Verdict api.LoginVerdict `json:"verdict"`
+		Verdict api.LoginVerdict
 	}
 	// MayLogin gives a turn if OK. Otherwise the password was refused, and must not be sent.
 	MayLogin struct {
@@ -118,7 +118,8 @@ func (c *Core) loginEnded(ev LoginEnded) {
 	if l.running == ev.ID {
 		l.running = 0
 	}
-	if ev.Verdict == api.VerdictRefused || ev.Verdict == api.VerdictAccepted && c.state.refusals.find(ev.Password).count > 0 {
+	if ev.Verdict == api.VerdictRefused ||
+		ev.Verdict == api.VerdictAccepted && c.state.refusals.find(ev.Password).count > 0 {
 		l.ended = append(l.ended, ev)
 	}
 }
@@ -156,7 +157,10 @@ func (c *Core) advanceLogins() {
 
 func (c *Core) sendVerdicts() {
 	for _, ev := range c.logins.ended {
-		cmd := command{kind: kindLoginVerdict, passwordID: ev.Password, changeSeq: ev.Config, on: ev.Verdict == api.VerdictAccepted}
+		cmd := command{
+			kind: kindLoginVerdict, passwordID: ev.Password, changeSeq: ev.Config,
+			on: ev.Verdict == api.VerdictAccepted,
+		}
 		c.sent.logins++
 		c.send(cmd)
 	}

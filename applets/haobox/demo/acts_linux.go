@@ -95,7 +95,8 @@ func (x *scene) startNodes(ctx, living context.Context, all *sync.WaitGroup) err
 		}
 		s.tell(m.name, "boots: %s", x.daemons())
 		if err := x.eventually(ctx, "fenced of "+m.name+" answers", func() bool {
-			return m.fenced.Do(ctx, "GET", "/v1/domain", nil, nil) == nil
+			_, err := m.daemons.FenceDomain(ctx)
+			return err == nil
 		}); err != nil {
 			return err
 		}
@@ -158,8 +159,8 @@ func (x *scene) freeze(ctx context.Context) error {
 		row.detected.Sub(row.start).Seconds())
 	var op api.FenceOp
 	if err := x.eventually(ctx, "z/VM says that CNODE1 is off", func() bool {
-		var ops []api.FenceOp
-		if n2.fenced.Do(ctx, "GET", "/v1/history", nil, &ops) != nil {
+		ops, err := n2.daemons.FenceHistory(ctx)
+		if err != nil {
 			return false
 		}
 		i := slices.IndexFunc(ops, func(o api.FenceOp) bool { return o.Name == n1.name && o.OK })
@@ -215,10 +216,10 @@ func (x *scene) failBack(ctx context.Context) error {
 		return err
 	}
 	for _, m := range x.nodes {
-		if err := m.fenced.Do(ctx, "POST", "/v1/reload", nil, nil); err != nil {
+		if err := m.daemons.Reload(ctx, api.Fenced); err != nil {
 			return fmt.Errorf("reload fenced of %s: %w", m.name, err)
 		}
-		if err := m.rgmanager.Do(ctx, "POST", "/v1/reload", nil, nil); err != nil {
+		if err := m.daemons.Reload(ctx, api.RGManager); err != nil {
 			return fmt.Errorf("reload rgmanager of %s: %w", m.name, err)
 		}
 	}

@@ -174,9 +174,11 @@ func (x *scene) reboots(ctx, living context.Context) {
 			on := slices.ContainsFunc(lines, func(l smapid.LogLine) bool {
 				return l.Time.After(off) && strings.Contains(l.Line, "LOGON") && strings.Contains(l.Line, m.name)
 			})
-			var in api.FenceDomain
-			return err == nil && on && other.fenced.Do(ctx, "GET", "/v1/domain", nil, &in) == nil &&
-				len(in.Victims) == 0
+			if err != nil || !on {
+				return false
+			}
+			in, err := other.daemons.FenceDomain(ctx)
+			return err == nil && len(in.Victims) == 0
 		})
 		if ctx.Err() != nil {
 			return
@@ -459,9 +461,11 @@ func (x *scene) epilogue(ctx context.Context) error {
 
 // status is what rgmanager of a node says of the service.
 func (x *scene) status(ctx context.Context, m *member) (st api.Status, service api.Service, ok bool) {
-	if m.rgmanager.Do(ctx, "GET", "/v1/status", nil, &st) != nil {
+	answer, err := m.daemons.Status(ctx)
+	if err != nil {
 		return st, service, false
 	}
+	st = *answer
 	i := slices.IndexFunc(st.Services, func(s api.Service) bool { return s.Name == demoService })
 	if i < 0 {
 		return st, service, false
@@ -524,9 +528,8 @@ func (x *scene) runsOn(ctx context.Context, m *member, since time.Time) (lost in
 // domain waits until both nodes are in the fence domain.
 func (x *scene) domain(ctx context.Context, m *member) error {
 	return x.eventually(ctx, fmt.Sprintf("%s sees %d members of the fence domain", m.name, len(x.nodes)), func() bool {
-		var in api.FenceDomain
-		return m.fenced.Do(ctx, "GET", "/v1/domain", nil, &in) == nil && in.Joined &&
-			len(in.Members) == len(x.nodes) && in.Wait == api.PhaseIdle
+		in, err := m.daemons.FenceDomain(ctx)
+		return err == nil && in.Joined && len(in.Members) == len(x.nodes) && in.Wait == api.PhaseIdle
 	})
 }
 

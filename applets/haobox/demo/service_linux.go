@@ -22,9 +22,9 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/sandbox"
@@ -311,7 +311,7 @@ type member struct {
 	engine                   string // "" is that of the scene
 	proc                     platform.Process
 	ended                    chan struct{}
-	rgmanager, fenced        unixhttp.Client
+	daemons                  api.Client
 }
 
 // members: the first is the hub of the embedded engine, and never frozen.
@@ -326,8 +326,9 @@ func (x *scene) member(name string, host int) *member {
 	m := &member{
 		name: name, dir: x.dir + "/n" + short, port: "v" + short, address: fmt.Sprintf("172.17.16.%d/24", host),
 	}
-	m.rgmanager.Dial = dialUnix(m.dir + "/r/haobox/rgmanager.sock")
-	m.fenced.Dial = dialUnix(m.dir + "/r/haobox/fenced.sock")
+	m.daemons.Dial = func(ctx context.Context, d api.Daemon) (net.Conn, error) {
+		return dialUnix(m.dir + "/r" + strings.TrimPrefix(d.Socket(), "/run"))(ctx)
+	}
 	return m
 }
 

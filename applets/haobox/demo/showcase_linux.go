@@ -104,8 +104,8 @@ func (s *showcase) conf(x *scene) string {
 
 // settled reports whether each service runs on the node that it prefers.
 func (s *showcase) settled(ctx context.Context) bool {
-	var st api.Status
-	if s.nodes[0].rgmanager.Do(ctx, "GET", "/v1/status", nil, &st) != nil {
+	st, err := s.nodes[0].daemons.Status(ctx)
+	if err != nil {
 		return false
 	}
 	for i, name := range s.services {

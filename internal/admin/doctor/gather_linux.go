@@ -25,7 +25,6 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/hypervisor"
@@ -466,10 +465,8 @@ func (e examiner) fencing(ctx context.Context, f *Facts) (answer, error) {
 	if os.Geteuid() != 0 {
 		return nil, errRoot
 	}
-	fenced := daemon.Client(e.env, "fenced")
-	fenced.Limit = corosyncLimit
-	var domain api.FenceDomain
-	if fenced.Do(ctx, "GET", "/v1/domain", nil, &domain) == nil && len(domain.Victims) > 0 {
+	domain, err := api.NewClient(e.env.FS).WithLimit(corosyncLimit).FenceDomain(ctx)
+	if err == nil && len(domain.Victims) > 0 {
 		return nil,
 			errors.New("not asked, because fenced is fencing a node now and would have to wait; " +
 				"haobox status shows how far it is")

@@ -3,10 +3,14 @@
 package report
 
 import (
+	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
 	"time"
+
+	"github.com/haobox/haobox/internal/api"
 )
 
 // Source is something to gather: one of Path, Command and Ask is set.
@@ -18,10 +22,22 @@ type Source struct {
 	// Command is a program with its arguments. Ours is an applet of this binary.
 	Command []string
 	Ours    bool
-	// Daemon is one of ours, which is asked for Ask.
-	Daemon, Ask string
+	// Ask gets the text from one of our daemons.
+	Ask func(context.Context, api.Client) ([]byte, error)
 	// Limit is how long it may take, 0 for the usual.
 	Limit time.Duration
+}
+
+// jsonSource returns the source that has a daemon's answer as one line of JSON.
+func jsonSource[T any](name string, get func(api.Client, context.Context) (T, error)) Source {
+	return Source{Name: name, Ask: func(ctx context.Context, c api.Client) ([]byte, error) {
+		answer, err := get(c, ctx)
+		if err != nil {
+			return nil, err
+		}
+		text, err := json.Marshal(answer)
+		return append(text, '\n'), err
+	}}
 }
 
 // doctorLimit is longer than that of the slowest question of "haobox doctor", its
@@ -33,7 +49,11 @@ const doctorLimit = 80 * time.Second
 func Sources(subjects []string) []Source {
 	ours := func(name string, command ...string) Source { return Source{Name: name, Command: command, Ours: true} }
 	program := func(name string, command ...string) Source { return Source{Name: name, Command: command} }
-	ask := func(name, daemon, path string) Source { return Source{Name: name, Daemon: daemon, Ask: path} }
+	page := func(name string, d api.Daemon, get func(api.Client, context.Context, api.Daemon) ([]byte, error)) Source {
+		return Source{Name: name, Ask: func(ctx context.Context, c api.Client) ([]byte, error) {
+			return get(c, ctx, d)
+		}}
+	}
 	file := func(name, path string) Source { return Source{Name: name, Path: path} }
 	doctor := ours("status/doctor.txt", "haobox", "doctor")
 	doctor.Limit = doctorLimit
@@ -45,10 +65,12 @@ func Sources(subjects []string) []Source {
 		ours("status/nodes.txt", "cman_tool", "nodes", "-a"),
 		ours("status/fence-domain.txt", "fence_tool", "ls", "-n"), ours("status/quorum-disks.txt", "mkqdisk", "-L"),
 		ours("history/fencing.json", "fence_history", "--json"),
-		ask("status/rgmanager.json", "rgmanager", "/v1/status"), ask("status/metrics.txt", "rgmanager", "/v1/metrics"),
-		ask("status/qdiskd.json", "qdiskd", "/v1/status"),
-		ask("log/rgmanager.debug", "rgmanager", "/v1/dump"), ask("log/fenced.debug", "fenced", "/v1/dump"),
-		ask("log/qdiskd.debug", "qdiskd", "/v1/dump"),
+		jsonSource("status/rgmanager.json", api.Client.Status),
+		page("status/metrics.txt", api.RGManager, api.Client.Metrics),
+		jsonSource("status/qdiskd.json", api.Client.DiskStatus),
+		page("log/rgmanager.debug", api.RGManager, api.Client.Dump),
+		page("log/fenced.debug", api.Fenced, api.Client.Dump),
+		page("log/qdiskd.debug", api.Qdiskd, api.Client.Dump),
 		program("log/journal.txt", "journalctl", "--no-pager", "-o", "short-precise", "-n", "50000", "-u", "haobox-*",
 			"-u", "corosync", "-u", "pacemaker", "-u", "dlm"),
 		program("log/kernel.txt", "dmesg", "-T"),

@@ -47,7 +47,7 @@ func TestSources(t *testing.T) {
 	seen := map[string]bool{}
 	for _, s := range Sources([]string{"service:web", "service:../../x"}) {
 		if seen[s.Name] || strings.Contains(s.Name, "..") && strings.Count(s.Name, "/") != 1 ||
-			(s.Path != "") == (s.Command != nil) && s.Ask == "" {
+			(s.Path != "") == (s.Command != nil) && s.Ask == nil {
 			t.Errorf("%+v", s)
 		}
 		seen[s.Name] = true

@@ -17,9 +17,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -335,12 +335,10 @@ func (c collector) gatherSource(ctx context.Context, s Source) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	switch {
-	case s.Ask != "":
+	case s.Ask != nil:
 		out := platform.Tail{Limit: maxGathered}
-		err := daemon.Client(c.env, s.Daemon).Lines(ctx, s.Ask, func(line []byte) error {
-			out.Write(append(line, '\n'))
-			return nil
-		})
+		text, err := s.Ask(ctx, api.NewClient(c.env.FS))
+		out.Write(text)
 		return lastLines(&out), err
 	case s.Path != "":
 		done := make(chan gathered, 1) // a file system that hangs holds up its reader alone

@@ -16,13 +16,9 @@ import (
 // Ask asks; limit bounds each question. The error is a configuration that cannot be
 // read.
 func Ask(ctx context.Context, env platform.Env, limit time.Duration) (a daemon.NodeStatus, err error) {
-	rgmanager := daemon.Client(env, "rgmanager")
-	rgmanager.Limit = limit
-	var st api.Status
-	a.RGManager = rgmanager.Do(ctx, "GET", "/v1/status", nil, &st)
+	a.Status, a.RGManager = api.NewClient(env.FS).WithLimit(limit).Status(ctx)
 	if a.RGManager == nil {
-		st.DisarmedUntil = st.DisarmedUntil.Local()
-		a.Status = &st
+		a.Status.DisarmedUntil = a.Status.DisarmedUntil.Local()
 		return a, nil
 	}
 	conf, err := localnode.RunningConfig(env)

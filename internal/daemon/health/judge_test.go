@@ -47,7 +47,7 @@ func TestKinds_AreExplained(t *testing.T) {
 func TestLosses(t *testing.T) {
 	t.Parallel()
 	const both, noDisk = "Can lose CNODE1 or CNODE2.", "the others need the quorum disk"
-	disk := func(d *Disk) func(*Facts) {
+	disk := func(d *api.DiskStatus) func(*Facts) {
 		return func(f *Facts) {
 			f.Status.Quorum, f.Disk = 2, d
 			f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true, Online: true, Votes: 1})
@@ -68,11 +68,11 @@ func TestLosses(t *testing.T) {
 		{"without two_node", func(f *Facts) { f.Status.Quorum = 2 }, 0, "only 1 of the 2 votes"},
 		{"one has more votes", func(f *Facts) { f.Status.Quorum, f.Status.Nodes[0].Votes = 2, 2 },
 			1, "Can lose CNODE2. Cannot lose CNODE1:"},
-		{"a disk that votes", disk(&Disk{Vote: true, Visible: []uint32{1, 2}}), 2, both},
-		{"a disk that would vote", disk(&Disk{NextInLine: true, Visible: []uint32{2}}), 2, both},
-		{"a disk that the other lacks", disk(&Disk{Vote: true, Visible: []uint32{1}}), 1,
+		{"a disk that votes", disk(&api.DiskStatus{Vote: true, Visible: []int{1, 2}}), 2, both},
+		{"a disk that would vote", disk(&api.DiskStatus{NextInLine: true, Visible: []int{2}}), 2, both},
+		{"a disk that the other lacks", disk(&api.DiskStatus{Vote: true, Visible: []int{1}}), 1,
 			"Cannot lose CNODE1: " + noDisk},
-		{"a disk that does not vote", disk(&Disk{Visible: []uint32{1, 2}}), 0, noDisk},
+		{"a disk that does not vote", disk(&api.DiskStatus{Visible: []int{1, 2}}), 0, noDisk},
 		{"a silent qdiskd", disk(nil), 0, noDisk},
 		{"alone", func(f *Facts) { f.Status.Nodes[1].Online = false }, 0,
 			"Cannot lose CNODE1: it is the only member."},
@@ -114,7 +114,9 @@ func TestDisk_BeingAdded(t *testing.T) {
 	for node, want := range map[string]api.Level{"CNODE1": api.LevelBusy, "CNODE2": api.LevelBad} {
 		f := well()
 		f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true})
-		f.Reports = []api.NodeReport{{Problems: []api.Problem{{Level: api.LevelBusy, Kind: KindConfigActivating, Object: node}}}}
+		f.Reports = []api.NodeReport{
+			{Problems: []api.Problem{{Level: api.LevelBusy, Kind: KindConfigActivating, Object: node}}},
+		}
 		if p := Judge(f); p.Level != want {
 			t.Errorf("while %s activates a file:\n%s", node, p.Text(View{Now: now}))
 		}
@@ -135,7 +137,8 @@ func TestWaits(t *testing.T) {
 			api.LevelBad, KindWaitFencing, "fence_ack_manual CNODE2"},
 		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].Online = false }, api.LevelBad, KindWaitNode,
 			`cluster.target" on CNODE2`},
-		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, api.LevelBad, KindWaitNode,
+		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false },
+			api.LevelBad, KindWaitNode,
 			"fence_node CNODE2"},
 		{api.WaitForNode, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, api.LevelBad, KindWaitNode,
 			"haobox idle CNODE2"},
@@ -155,7 +158,8 @@ func TestWaits(t *testing.T) {
 		{api.WaitForAgent, "CNODE1", nil, api.LevelBusy, KindChanging, ""},
 		{api.WaitForAgent, "CNODE1", func(f *Facts) { f.Now = now.Add(slowAfter) }, api.LevelBusy, KindServiceSlow,
 			"rgmanager.log on CNODE1"},
-		{api.WaitForResource, "service:db", func(f *Facts) { f.Now = now.Add(stuckAfter) }, api.LevelBad, KindServiceSlow,
+		{api.WaitForResource, "service:db", func(f *Facts) { f.Now = now.Add(stuckAfter) }, api.LevelBad,
+			KindServiceSlow,
 			"clusvcadm -U db"},
 	} {
 		f := well()

@@ -8,17 +8,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// Disk is the part of qdiskd's answer to GET /v1/status that the judge needs.
-type Disk struct {
-	// Vote says that the disk votes on this node. NextInLine says that it would without the master.
-	Vote       bool `json:"vote"`
-	NextInLine bool `json:"next_in_line"`
-	// Visible are the ids of the nodes whose heartbeats are on the disk.
-	Visible []uint32 `json:"visible"`
-}
-
-// works reports whether this node can count on the disk. d may be nil.
-func (d *Disk) works() bool { return d != nil && (d.Vote || d.NextInLine) }
+// diskWorks reports whether this node can count on the quorum disk. d may be nil.
+func diskWorks(d *api.DiskStatus) bool { return d != nil && (d.Vote || d.NextInLine) }
 
 // losses says of each member whether the cluster would survive its sudden loss: with quorum,
 // and with all its services running again without a person.
@@ -79,7 +70,7 @@ func (p *Page) cannotLoseAny(f Facts) string {
 
 // cannotLose returns a reason that concerns one member, or "".
 func (f Facts) cannotLose(lost *api.Node) string {
-	votes, disk, others, reach := 0, 0, 0, f.Disk.works()
+	votes, disk, others, reach := 0, 0, 0, diskWorks(f.Disk)
 	for _, n := range f.Status.Nodes {
 		switch {
 		case !n.Online || n.Name == lost.Name:
@@ -87,7 +78,7 @@ func (f Facts) cannotLose(lost *api.Node) string {
 			disk = n.Votes
 		default:
 			votes, others = votes+n.Votes, others+1
-			reach = reach && (n.Local || slices.Contains(f.Disk.Visible, n.ID))
+			reach = reach && (n.Local || slices.Contains(f.Disk.Visible, int(n.ID)))
 		}
 	}
 	switch needed := f.Status.Quorum; {

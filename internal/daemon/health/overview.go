@@ -19,7 +19,7 @@ type Facts struct {
 	Now    time.Time
 	Memory Memory
 	// Disk is qdiskd's answer, nil without one.
-	Disk *Disk
+	Disk *api.DiskStatus
 	// sketch says that there is nothing but Status: see Sketch.
 	sketch bool
 	// Status is rgmanager's answer, or without one the engine's; nil if neither
@@ -115,7 +115,8 @@ func (f Facts) begin() *Page {
 	}
 	p.Cluster, p.Quorate, p.Complete = st.Cluster, st.Quorate, f.RGManager == nil && st.ConfigVersion != 0
 	if !st.Quorate {
-		p.say(api.LevelBad, KindNoQuorum, "", "this part of the cluster has no quorum: it starts no service and fences no node",
+		p.say(api.LevelBad, KindNoQuorum, "",
+			"this part of the cluster has no quorum: it starts no service and fences no node",
 			f.quorumRemedy())
 	}
 	if f.RGManager != nil {
@@ -194,11 +195,13 @@ func (f Facts) fenceState(node string) api.FenceState {
 func (p *Page) fencing(f Facts) {
 	switch in, self := f.Domain, f.localName(); {
 	case f.Fenced != nil:
-		p.say(api.LevelBad, KindFencedDown, self, "no node is fenced from here: "+f.Fenced.Error(), "fenced.log tells more")
+		p.say(api.LevelBad, KindFencedDown, self, "no node is fenced from here: "+f.Fenced.Error(),
+			"fenced.log tells more")
 	case in.Stale:
 		p.say(api.LevelBad, KindFencedDown, self, "this node was cut off from the cluster", "restart the node")
 	case !in.Joined && p.Quorate: // a join waits for quorum
-		p.say(api.LevelBad, KindFencedDown, self, "this node is not in the fence domain", `join it with "fence_tool join"`)
+		p.say(api.LevelBad, KindFencedDown, self, "this node is not in the fence domain",
+			`join it with "fence_tool join"`)
 	}
 	disarmed := f.Fenced == nil && !f.Domain.DisarmedUntil.IsZero()
 	if disarmed {
@@ -213,7 +216,8 @@ func (p *Page) fencing(f Facts) {
 		}
 		switch last, tried := f.lastAttempt(n); {
 		case !p.Quorate:
-			p.say(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is not known to be off, and fencing waits for quorum", "")
+			p.say(api.LevelBusy, KindNodeUnfenced, n.Name,
+				n.Name+" is not known to be off, and fencing waits for quorum", "")
 		case disarmed:
 			p.say(api.LevelBad, KindNodeUnfenced, n.Name, n.Name+" is not fenced while the cluster is disarmed",
 				`"haobox arm" ends that`)
@@ -265,7 +269,7 @@ func (p *Page) nodes(f Facts) {
 	for _, n := range st.Nodes {
 		if n.QDisk {
 			// A disk that is being added gets its votes in the last step.
-			if (!n.Online || f.Disk != nil && !f.Disk.works()) && (n.Votes > 0 || !f.activating()) {
+			if (!n.Online || f.Disk != nil && !diskWorks(f.Disk)) && (n.Votes > 0 || !f.activating()) {
 				p.say(api.LevelBad, KindDiskNotVoting, f.localName(),
 					"the quorum device "+n.Name+" does not vote on "+f.localName(),
 					`"haobox qdisk show `+n.Name+`" tells more`)
@@ -308,7 +312,8 @@ func (p *Page) node(f Facts, n api.Node) (worst api.Level) {
 		return api.LevelBad
 	case f.RGManager != nil || f.sketch || n.RGManager:
 	case n.Joining:
-		say(api.LevelBad, KindRGManagerDown, n.Name+" gets no services: its rgmanager has not joined yet", joinHint(n.Name))
+		say(api.LevelBad, KindRGManagerDown, n.Name+" gets no services: its rgmanager has not joined yet",
+			joinHint(n.Name))
 	default:
 		say(api.LevelBad, KindRGManagerDown, n.Name+" gets no services: rgmanager is not running there",
 			startDaemon("rgmanager", n.Name))

@@ -93,20 +93,11 @@ func NoKey(conf *config.Config, file string) []api.Problem {
 			" in use: others on the network can read and forge what the nodes send"}}
 }
 
-// Qdiskd is the part of qdiskd's status that says whether the quorum disk works on a node.
+// Qdiskd is what qdiskd has answered on a node.
 type Qdiskd struct {
+	api.DiskStatus
 	// Silent says why there is no status: "is not running", for instance.
-	Silent string `json:"-"`
-	Node   int    `json:"node"`
-	Master int    `json:"master"`
-	State  string `json:"state"`
-	Vote   bool   `json:"vote"`
-	Score  int    `json:"score"`
-	Needed int    `json:"needed_score"`
-	// Watchdog is the timeout in seconds, or 0 if no watchdog is armed.
-	Watchdog float64 `json:"watchdog_seconds"`
-	// Pending are the attributes of quorumd that wait for a restart of qdiskd.
-	Pending []string `json:"pending"`
+	Silent string
 }
 
 // Check compares the status with the quorumd of cluster.conf. On the embedded engine, qdiskd

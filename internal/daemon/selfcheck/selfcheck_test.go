@@ -36,7 +36,8 @@ func TestChecks(t *testing.T) {
 	zvm := func(second string, away, down int, broken ...Failure) []api.Problem {
 		return Devices("a", []Device{{Name: "z", Summary: "B " + second, Away: away, Down: down, Broken: broken}})
 	}
-	second, refused := Qdiskd{Node: 2, Master: 1, State: "Running"}, Failure{"z", "refused", "correct it"}
+	second := Qdiskd{DiskStatus: api.DiskStatus{Node: 2, Master: 1, State: "Running"}}
+	refused := Failure{"z", "refused", "correct it"}
 	plain, watched := config.Quorumd{}, config.Quorumd{Watchdog: "/dev/w"}
 	for _, tc := range []struct {
 		name string
@@ -51,16 +52,21 @@ func TestChecks(t *testing.T) {
 		{"an older file", file(File{Conf: edited(t, `"4"`, `"3"`)}), `.* is older, version 3 -> run "cp .*`},
 		{"an edited file", file(File{Conf: edited(t, "ONE", "TWO")}),
 			`.* still has version 4.* -> set config_version to 5.*`},
-		{"a disk that votes", disk(Qdiskd{Vote: true}, plain), ``},
+		{"a disk that votes", disk(Qdiskd{DiskStatus: api.DiskStatus{Vote: true}}, plain), ``},
 		{"no qdiskd", disk(Qdiskd{Silent: "is not running"}, plain),
 			`bad qdiskd-not-in-force a: .*qdiskd is not running -> .*start.*`},
 		{"no vote", disk(second, plain), `.*does not vote on a: qdiskd is in state Running.*`},
 		{"only the master votes", disk(second, config.Quorumd{MasterWins: true}), ``},
-		{"no master", disk(Qdiskd{Node: 2, State: "Running"}, config.Quorumd{MasterWins: true}), `.*does not vote.*`},
-		{"a watchdog", disk(Qdiskd{Vote: true, Watchdog: 15}, watched), ``},
-		{"an idle watchdog", disk(Qdiskd{Vote: true}, watched), `.*has not armed the watchdog /dev/w -> .*restart.*`},
-		{"a watchdog on the embedded engine", Qdiskd{Vote: true}.Check("a", &watched, true), ``},
-		{"old times", disk(Qdiskd{Vote: true, Pending: []string{"tko"}}, plain), `.*the old tko of.*`},
+		{"no master",
+			disk(Qdiskd{DiskStatus: api.DiskStatus{Node: 2, State: "Running"}}, config.Quorumd{MasterWins: true}),
+			`.*does not vote.*`},
+		{"a watchdog", disk(Qdiskd{DiskStatus: api.DiskStatus{Vote: true, Watchdog: 15}}, watched), ``},
+		{"an idle watchdog", disk(Qdiskd{DiskStatus: api.DiskStatus{Vote: true}}, watched),
+			`.*has not armed the watchdog /dev/w -> .*restart.*`},
+		{"a watchdog on the embedded engine",
+			Qdiskd{DiskStatus: api.DiskStatus{Vote: true}}.Check("a", &watched, true), ``},
+		{"old times", disk(Qdiskd{DiskStatus: api.DiskStatus{Vote: true, Pending: []string{"tko"}}}, plain),
+			`.*the old tko of.*`},
 		{"many differences", Corosync("a", strings.Fields("1 2 3 4 5 6")),
 			`bad corosync-differs a: .*: 1; 2; 3; 4; and 2 more -> .*`},
 		{"no key", NoKey(edited(t), "/k"), `good no-secret-key : .*`},

@@ -4,14 +4,12 @@ package ondemand
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -54,12 +52,5 @@ func AwaitOff(ctx context.Context, env platform.Env, node cluster.NodeID, limit 
 
 // followNodes calls visit with the state of each node and then with each change, until visit returns an error.
 func followNodes(ctx context.Context, env platform.Env, visit func(api.FenceNode) error) error {
-	return daemon.Client(env, "fenced").Lines(ctx, "/v1/events", func(line []byte) error {
-		var n api.FenceNode
-		err := json.Unmarshal(line, &n)
-		if err != nil {
-			return fmt.Errorf("read fenced's answer: %w", err)
-		}
-		return visit(n)
-	})
+	return api.NewClient(env.FS).WatchFenceNodes(ctx, visit)
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/haobox/haobox/internal/fencing/driver"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/runner"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -51,7 +50,7 @@ type Checker struct {
 
 // NewChecker returns a Checker for the nodes of conf.
 func NewChecker(env platform.Env, conf *config.Config, opt CheckOptions) *Checker {
-	passwords := runner.Passwords{Fenced: daemon.Client(env, "fenced"), Drivers: opt.Drivers, Insist: opt.Insist}
+	passwords := runner.Passwords{Fenced: api.NewClient(env.FS), Drivers: opt.Drivers, Insist: opt.Insist}
 	return &Checker{env: env, conf: conf, opt: opt, passwords: passwords}
 }
 
@@ -134,8 +133,7 @@ func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (
 
 // isMember reports whether fenced has a node as a member, which shows that the node runs.
 func (c *Checker) isMember(ctx context.Context, n *config.Node) bool {
-	var in api.FenceDomain
-	err := fencedClient(c.env).Do(ctx, "GET", "/v1/domain", nil, &in)
+	in, err := fencedClient(c.env).FenceDomain(ctx)
 	return err == nil &&
 		slices.ContainsFunc(in.Nodes, func(x api.DomainNode) bool { return x.Name == n.Name && x.Member })
 }
@@ -146,11 +144,7 @@ func (c *Checker) record(ctx context.Context, p api.Proof) {
 		return
 	}
 	p.Final = c.opt.Insist
-	c.recordErr = fencedClient(c.env).Do(ctx, "POST", "/v1/proofs", api.ProofRequest{Proof: p, Wait: true}, nil)
+	c.recordErr = fencedClient(c.env).SubmitProof(ctx, api.ProofRequest{Proof: p, Wait: true})
 }
 
-func fencedClient(env platform.Env) *unixhttp.Client {
-	c := daemon.Client(env, "fenced")
-	c.Limit = CallLimit
-	return c
-}
+func fencedClient(env platform.Env) api.Client { return api.NewClient(env.FS).WithLimit(CallLimit) }

@@ -11,7 +11,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing/driver"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/runner"
@@ -97,7 +96,7 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 	}
 	agents := runner.Runner{Env: env}
 	if req.Mode == method.ModeStatus {
-		agents.Passwords = &runner.Passwords{Fenced: daemon.Client(env, "fenced"), Drivers: req.Drivers}
+		agents.Passwords = &runner.Passwords{Fenced: api.NewClient(env.FS), Drivers: req.Drivers}
 	}
 	victim := conf.Node(run.Victim())
 	tellFenced := victim != nil && !req.SkipFenced && req.Mode == method.ModeFence
@@ -107,15 +106,12 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 	}
 	r := NodeResult{Done: agents.RunAll(ctx, run, actions), Node: req.Node, Run: run}
 	if r.Result.OK && ring != 0 {
-		in := struct {
-			Node cluster.NodeID `json:"node"`
-			Ring uint64         `json:"ring"`
-		}{cluster.NodeID(victim.ID), ring}
-		r.TellErr = daemon.Client(env, "fenced").Do(ctx, "POST", "/v1/external", in, nil)
+		r.TellErr = api.NewClient(env.FS).
+			ReportFenced(ctx, api.ExternalFence{Node: cluster.NodeID(victim.ID), Ring: ring})
 	}
 	if tellFenced && ctx.Err() == nil {
 		proof := api.ProofRequest{Proof: method.ProofOfFencing(conf, victim, r.Result)}
-		_ = fencedClient(env).Do(ctx, "POST", "/v1/proofs", proof, nil) // Without fenced, nobody keeps proofs.
+		_ = fencedClient(env).SubmitProof(ctx, proof) // Without fenced, nobody keeps proofs.
 	}
 	if !r.Undefined || req.Mode == method.ModeFence {
 		env.Log.With(platform.AppletKey, "fence_node").Error(r.Summary())
@@ -145,8 +141,8 @@ func localName(ctx context.Context, env platform.Env, conf *config.Config) (stri
 
 // ringOf returns the ring in which fenced sees a node before it is fenced. It is 0 without fenced.
 func ringOf(ctx context.Context, env platform.Env, id cluster.NodeID) uint64 {
-	var nodes []api.FenceNode
-	if daemon.Client(env, "fenced").Do(ctx, "GET", "/v1/nodes", nil, &nodes) != nil {
+	nodes, err := api.NewClient(env.FS).FenceNodes(ctx)
+	if err != nil {
 		return 0
 	}
 	for _, n := range nodes {

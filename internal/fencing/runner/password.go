@@ -12,10 +12,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/driver"
 	"github.com/haobox/haobox/internal/fencing/method"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -32,8 +30,8 @@ const (
 // Passwords tries the passwords of a check with one login each, before its agents
 // send them for every node to every address.
 type Passwords struct {
-	// Fenced is the fence daemon of this node, which need not run.
-	Fenced *unixhttp.Client
+	// Fenced reaches the fence daemon of this node, which need not run.
+	Fenced api.Client
 	// Drivers know the accounts of our own agents.
 	Drivers driver.Set
 	// Insist sends a password however often it was refused.
@@ -64,8 +62,8 @@ func (p *Passwords) check(ctx context.Context, env platform.Env, s method.Start)
 }
 
 // awaitTurn waits for the turn to send a password.
-func (p *Passwords) awaitTurn(ctx context.Context, password string) (turn fencing.MayLogin, err error) {
-	want := fencing.WantLogin{Login: fencing.Login{Password: password}, Urge: api.UrgeCheck}
+func (p *Passwords) awaitTurn(ctx context.Context, password string) (api.LoginTurn, error) {
+	want := api.LoginRequest{Password: password, Urge: api.UrgeCheck}
 	limit := turnWait
 	switch {
 	case p.Insist:
@@ -73,8 +71,8 @@ func (p *Passwords) awaitTurn(ctx context.Context, password string) (turn fencin
 	case p.Routine:
 		want.Urge, limit = api.UrgeRoutine, routineWait
 	}
-	fenced := unixhttp.Client{Dial: p.Fenced.Dial, Limit: limit}
-	switch err := fenced.Do(ctx, "POST", "/v1/login", want, &turn); {
+	turn, err := p.Fenced.WithLimit(limit).BeginLogin(ctx, want)
+	switch {
 	case err != nil && p.Routine:
 		return turn, fmt.Errorf("wait for the turn to log in: %w", err)
 	case err != nil:
@@ -84,10 +82,9 @@ func (p *Passwords) awaitTurn(ctx context.Context, password string) (turn fencin
 }
 
 // endTurn ends a turn, also for a check that is being stopped.
-func (p *Passwords) endTurn(ctx context.Context, end fencing.LoginEnded) {
-	fenced := unixhttp.Client{Dial: p.Fenced.Dial, Limit: reportLimit}
-	// without fenced there is nobody to tell
-	_ = fenced.Do(context.WithoutCancel(ctx), "POST", "/v1/login-ended", end, nil)
+func (p *Passwords) endTurn(ctx context.Context, end api.LoginResult) {
+	// Without fenced there is nobody to tell.
+	_ = p.Fenced.WithLimit(reportLimit).EndLogin(context.WithoutCancel(ctx), end)
 }
 
 // try logs in once in this node's turn. It returns an error if the password must not be sent again.
@@ -100,6 +97,6 @@ func (p *Passwords) try(ctx context.Context, account *driver.Account) error {
 		return account.Withheld
 	}
 	verdict, refusal := account.Try(ctx)
-	p.endTurn(ctx, fencing.LoginEnded{Login: fencing.Login{ID: turn.ID, Password: account.PasswordID}, Verdict: verdict})
+	p.endTurn(ctx, api.LoginResult{ID: turn.ID, Password: account.PasswordID, Verdict: verdict})
 	return refusal
 }

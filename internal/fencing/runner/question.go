@@ -109,7 +109,7 @@ func PasswordID(s method.Start) string {
 // is away and for one that refuses the login, so each failure but a time-out counts as a refusal.
 // That holds back only the routine: a person's check always runs.
 func (p *Passwords) runThirdParty(ctx context.Context, s method.Start, run func() method.Ended) method.Ended {
-	end := fencing.LoginEnded{Login: fencing.Login{Password: PasswordID(s)}}
+	end := api.LoginResult{Password: PasswordID(s)}
 	if p.Routine {
 		turn, err := p.awaitTurn(ctx, end.Password)
 		if err != nil {

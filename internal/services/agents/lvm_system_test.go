@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/testskip"
 )
@@ -40,8 +40,8 @@ func TestLVM_Device(t *testing.T) {
 	t.Cleanup(func() { _ = exec.Command("vgremove", "-ff", "-y", "haoboxvg").Run() })
 	runTool(t, "lvcreate", "-an", "-Zn", "-L", "8M", "-n", "lv", "haoboxvg")
 	machine := here()
-	machine.Manager = func(platform.Env) *unixhttp.Client {
-		return &unixhttp.Client{Dial: func(context.Context) (net.Conn, error) { return nil, os.ErrNotExist }}
+	machine.Manager = func(platform.Env) api.Client {
+		return api.Client{Dial: func(context.Context, api.Daemon) (net.Conn, error) { return nil, os.ErrNotExist }}
 	}
 	machine.IsLocalHost = func(context.Context, platform.Env, string) bool { return false }
 	env.Env.Runner = withEnv{env.Env.Runner, "LVM_SYSTEM_DIR=" + conf}

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/cmdtest"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -123,7 +123,8 @@ func (m *lvmMachine) change(args []string, line string) bool {
 		case "--addtag":
 			*tags = strings.Join(slices.Compact(append(splitList(*tags), args[i+1])), ",")
 		case "--deltag":
-			*tags = strings.Join(slices.DeleteFunc(splitList(*tags), func(t string) bool { return t == args[i+1] }), ",")
+			*tags = strings.Join(slices.DeleteFunc(splitList(*tags), func(t string) bool { return t == args[i+1] }),
+				",")
 		}
 	}
 	return true
@@ -151,9 +152,11 @@ func (m *lvmMachine) install(t *testing.T, asks *cmdtest.Node) Machine {
 	if asks != nil {
 		socket = asks.Socket("rgmanager")
 	}
-	dial := func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "unix", socket) }
+	dial := func(ctx context.Context, _ api.Daemon) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", socket)
+	}
 	return Machine{
-		Manager:     func(platform.Env) *unixhttp.Client { return &unixhttp.Client{Dial: dial} },
+		Manager:     func(platform.Env) api.Client { return api.Client{Dial: dial} },
 		IsLocalHost: func(_ context.Context, _ platform.Env, name string) bool { return name == "cnode2" },
 	}
 }
@@ -266,13 +269,15 @@ func TestLVM_Ownership(t *testing.T) {
 		{name: "ID: an unknown one is no dead node", m: lvmMachine{id: "one", local: "two"}, asks: members,
 			do:   "stop start",
 			want: Generic, after: "one||"},
-		{name: "ID: this node has none", m: lvmMachine{id: stoppedSystemID}, do: "start", want: Generic, after: stoppedSystemID + "||"},
+		{name: "ID: this node has none", m: lvmMachine{id: stoppedSystemID}, do: "start", want: Generic,
+			after: stoppedSystemID + "||"},
 		{name: "ID: an old LVM would activate it at boot", m: lvmMachine{id: stoppedSystemID, local: "two", old: true},
 			do:   "start",
 			want: Generic, after: stoppedSystemID + "||"},
 		{name: "ID: unless lvm.conf forbids that", do: "start", after: "two|" + pair + "| active",
 			m: lvmMachine{
-				id: stoppedSystemID, local: "two", old: true, lists: map[string]string{"auto_activation_volume_list": "[]"},
+				id: stoppedSystemID, local: "two", old: true,
+				lists: map[string]string{"auto_activation_volume_list": "[]"},
 			}},
 		{name: "ID: lvm.conf lets nothing be activated",
 			m: lvmMachine{id: "two", local: "two", tags: pair, filtered: true}, do: "start",
@@ -332,7 +337,8 @@ func TestLVM_Ownership(t *testing.T) {
 		{name: "a mirror gives up a leg", m: lvmMachine{attr: partial, lists: listed, hidden: mirror}, do: "start",
 			after: "|cnode2| active",
 			call:  "vgreduce --removemissing --mirrorsonly --force vg"},
-		{name: "also for a new system ID", m: lvmMachine{attr: partial, id: stoppedSystemID, local: "two", hidden: mirror},
+		{name: "also for a new system ID",
+			m:     lvmMachine{attr: partial, id: stoppedSystemID, local: "two", hidden: mirror},
 			do:    "start",
 			after: "two|" + pair + "| active",
 			call:  `vgreduce --config local/extra_system_ids=["haobox-stopped"] --removemissing`},

@@ -3,7 +3,7 @@ package agents
 import (
 	"context"
 
-	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -33,7 +33,7 @@ type Machine struct {
 	Resolver Resolver
 	Units    Units
 	// Manager returns a client of this node's rgmanager.
-	Manager func(env platform.Env) *unixhttp.Client
+	Manager func(env platform.Env) api.Client
 	// IsLocalHost reports whether a host name has an address of this machine.
 	IsLocalHost func(ctx context.Context, env platform.Env, name string) bool
 }

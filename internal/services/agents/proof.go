@@ -40,10 +40,10 @@ func (m Machine) localNodeName(ctx context.Context, c *Call) (string, error) {
 	if c.underPacemaker() {
 		return c.Env.Getenv(onNodeVariable), nil
 	}
-	var self api.Self
-	switch err := m.Manager(c.Env).Do(ctx, "GET", "/v1/self", nil, &self); {
+	name, err := m.Manager(c.Env).NodeName(ctx)
+	switch {
 	case err == nil:
-		return self.Name, nil
+		return name, nil
 	case errors.Is(err, context.DeadlineExceeded), platform.Unknown(err):
 		return "", platform.Silent(fmt.Errorf("ask rgmanager for the name of this node: %w", err))
 	}
@@ -78,12 +78,10 @@ func (m Machine) proveInactive(ctx context.Context, c *Call, node string) (proof
 	case node == c.Env.Getenv(OffVariable):
 		return "it is off", nil
 	}
-	client := m.Manager(c.Env)
-	client.Limit = proofLimit
+	client := m.Manager(c.Env).WithLimit(proofLimit)
 	var a api.Answer
 	_ = c.Await(ctx, proofWait, func() error {
-		a = api.Answer{}
-		err = client.Do(ctx, "POST", "/v1/vouch", api.InactiveQuery{Node: node, Resource: c.Instance()}, &a)
+		a, err = client.ConfirmInactive(ctx, api.InactiveQuery{Node: node, Resource: c.Instance()})
 		switch refusal := new(unixhttp.Error); {
 		case errors.As(err, &refusal), errors.Is(err, context.DeadlineExceeded):
 			return err // rgmanager is starting, or the other node has gone meanwhile

@@ -12,9 +12,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/agents"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
 	"github.com/haobox/haobox/platform/host"
@@ -34,7 +33,8 @@ func AgentMachine(watch bool) (m agents.Machine, done func()) {
 		IsRoot:      os.Geteuid() == 0,
 		DeviceInUse: blockdev.Held, DeviceOfFile: func(file string) string { return blockdev.FileOn(file).String() },
 		Net: l.open, Client: probe.Client{}, Resolver: net.DefaultResolver, Units: units.Manager{},
-		Manager: func(env platform.Env) *unixhttp.Client { return daemon.Client(env, "rgmanager") }, IsLocalHost: isLocalHost,
+		Manager:     func(env platform.Env) api.Client { return api.NewClient(env.FS) },
+		IsLocalHost: isLocalHost,
 	}, l.close
 }
 

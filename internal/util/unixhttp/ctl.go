@@ -270,10 +270,6 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 	if resp.StatusCode >= 400 {
 		return refusal(method, path, resp.StatusCode, text)
 	}
-	if page, is := out.(*Metrics); is {
-		page.Write(text)
-		return nil
-	}
 	if raw, is := out.(*[]byte); is {
 		*raw = text
 		return nil

@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// Metrics is a page in the text format 0.0.4 of Prometheus (docs/adr/0016). As the
-// argument out of Client.Do, it gets the page of another daemon appended.
+// Metrics is a page in the text format 0.0.4 of Prometheus (docs/adr/0016).
 type Metrics struct {
 	bytes.Buffer
 	family string

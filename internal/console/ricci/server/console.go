@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"net/url"
 	"path"
 	"slices"
 	"time"
@@ -25,7 +24,6 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/history"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -37,8 +35,8 @@ type Node interface {
 	Facts(ctx context.Context) health.Facts
 	// Change returns what the cluster that runs on this node makes of a cluster.conf.
 	Change(ctx context.Context, doc *xmldoc.Document) (confchange.Plan, error)
-	// Daemon returns a client of "rgmanager" or "fenced".
-	Daemon(name string) *unixhttp.Client
+	// Daemons returns a client of this node's daemons.
+	Daemons() api.Client
 	// Output runs an applet of this program. It returns the standard output even if
 	// the applet fails.
 	Output(ctx context.Context, args ...string) (string, error)
@@ -74,12 +72,11 @@ func asJSON(v any) (ricci.Vars, error) {
 }
 
 // relay returns a daemon's answer as it is.
-func (w *Worker) relay(ctx context.Context, daemon, method, path string, in any) (ricci.Vars, error) {
-	var out json.RawMessage
-	if err := w.Node.Daemon(daemon).Do(ctx, method, path, in, &out); err != nil {
+func relay[T any](answer T, err error) (ricci.Vars, error) {
+	if err != nil {
 		return nil, err
 	}
-	return asJSON(out)
+	return asJSON(answer)
 }
 
 // timeline returns what is known. It fails only if that is nothing because a
@@ -89,15 +86,14 @@ func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error)
 	if s.conf == nil {
 		return nil, errors.New(ricci.NoConfig)
 	}
-	var decisions []api.Decision
 	// In this order: no start is shown without the fencing before it.
-	silent := w.Node.Daemon("rgmanager").Do(ctx, "GET", "/v1/history", nil, &decisions)
+	decisions, silent := w.Node.Daemons().Decisions(ctx)
 	if silent != nil {
 		// the error is silent
-		saved, _ := w.history("rgmanager", s.conf).Events(ctx, api.EventQuery{Kind: api.EventDecided})
+		saved, _ := w.history(api.RGManager, s.conf).Events(ctx, api.EventQuery{Kind: api.EventDecided})
 		decisions = history.Decisions(saved[max(0, len(saved)-status.MaxEvents):], nil)
 	}
-	past, err := w.history("fenced", s.conf).Fencing(ctx)
+	past, err := w.history(api.Fenced, s.conf).Fencing(ctx)
 	err = cmp.Or(silent, err)
 	events := status.Timeline(status.WithPast(s.events, past, s.conf), history.Ops(past), decisions, s.conf)
 	if err != nil && len(events) == 0 {
@@ -107,11 +103,11 @@ func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error)
 }
 
 func (w *Worker) why(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	return w.relay(ctx, "rgmanager", "GET", "/v1/why?service="+url.QueryEscape(in.String("servicename")), nil)
+	return relay(w.Node.Daemons().Why(ctx, in.String("servicename")))
 }
 
 func (w *Worker) plan(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	return w.relay(ctx, "rgmanager", "POST", "/v1/plan", api.PlanRequest{Event: in.String("event")})
+	return relay(w.Node.Daemons().Plan(ctx, in.String("event")))
 }
 
 func (w *Worker) checkConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
@@ -127,15 +123,15 @@ func (w *Worker) checkConf(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 }
 
 func (w *Worker) fenceHistory(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
-	past, err := w.history("fenced", w.monitor.current().conf).Fencing(ctx)
+	past, err := w.history(api.Fenced, w.monitor.current().conf).Fencing(ctx)
 	if past == nil {
 		return nil, err
 	}
 	return asJSON(history.Ops(past))
 }
 
-func (w *Worker) history(daemon string, conf *config.Config) history.Source {
-	return history.Source{Daemon: daemon, Client: w.Node.Daemon(daemon), Files: w.Env.FS, Conf: conf}
+func (w *Worker) history(daemon api.Daemon, conf *config.Config) history.Source {
+	return history.Source{Daemon: daemon, Client: w.Node.Daemons(), Files: w.Env.FS, Conf: conf}
 }
 
 func (w *Worker) doctor(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
@@ -156,8 +152,7 @@ func (w *Worker) fenceProofs(ctx context.Context, _ ricci.Vars) (ricci.Vars, err
 
 // proofs asks fenced for the answers that count.
 func (w *Worker) proofs(ctx context.Context) (proofs []api.DeviceProof, err error) {
-	var all []api.ProofStatus
-	err = w.Node.Daemon("fenced").Do(ctx, "GET", "/v1/proofs", nil, &all)
+	all, err := w.Node.Daemons().Proofs(ctx)
 	for _, s := range all {
 		if s.Proof == nil || s.Changed {
 			continue
@@ -176,8 +171,8 @@ func (w *Worker) proofs(ctx context.Context) (proofs []api.DeviceProof, err erro
 // fenceCheck runs fence_check, also if this node is not the fence master. It
 // succeeds if there are new proofs, good or bad.
 func (w *Worker) fenceCheck(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
-	var domain api.FenceDomain
-	if w.Node.Daemon("fenced").Do(ctx, "GET", "/v1/domain", nil, &domain) == nil && len(domain.Victims) > 0 {
+	domain, err := w.Node.Daemons().FenceDomain(ctx)
+	if err == nil && len(domain.Victims) > 0 {
 		return nil,
 			errors.New("a node is being fenced, and a check could delay that; " +
 				"the fence history shows what the devices answer")

@@ -273,8 +273,8 @@ func (w *Worker) setVersion(ctx context.Context, in ricci.Vars) (ricci.Vars, err
 // activate has the cluster use doc, which is this node's cluster.conf. It succeeds if that is so already.
 func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document) error {
 	if w.Embedded {
-		reload := func(daemon string) error { return w.Node.Daemon(daemon).Do(ctx, "POST", "/v1/reload", nil, nil) }
-		return cmp.Or(reload("fenced"), reload("rgmanager"))
+		daemons := w.Node.Daemons()
+		return cmp.Or(daemons.Reload(ctx, api.Fenced), daemons.Reload(ctx, api.RGManager))
 	}
 	err := w.Own(ctx, "cman_tool", "version", "-r", "-S")
 	if err != nil && strings.HasSuffix(err.Error(), confchange.NotNewer) && w.runs(doc) {

@@ -90,9 +90,14 @@ func (w *Worker) startMonitor(ctx context.Context) {
 		}
 	}
 	w.resample()
-	go w.follow(ctx, "rgmanager", "/v1/changes")
-	go w.follow(ctx, "fenced", "/v1/events")
-	go w.follow(ctx, "fenced", "/v1/history?follow=1")
+	daemons := w.Node.Daemons()
+	go w.follow(ctx, func(news func()) error { return daemons.WatchStatus(ctx, news) })
+	go w.follow(ctx, func(news func()) error {
+		return daemons.WatchFenceNodes(ctx, func(api.FenceNode) error { news(); return nil })
+	})
+	go w.follow(ctx, func(news func()) error {
+		return daemons.WatchFenceHistory(ctx, func(api.FenceOp) error { news(); return nil })
+	})
 	go func() {
 		for {
 			select {
@@ -115,14 +120,13 @@ func (w *Worker) resample() {
 }
 
 // follow takes each line of a daemon's stream, and its end, as news.
-func (w *Worker) follow(ctx context.Context, daemon, path string) {
+func (w *Worker) follow(ctx context.Context, watch func(news func()) error) {
 	for ctx.Err() == nil {
 		heard := false
-		_ = w.Node.Daemon(daemon).Lines(ctx, path, func([]byte) error { // the sample reports what is wrong
+		_ = watch(func() { // the sample reports what is wrong
 			heard = true
 			w.monitor.news.Add(1)
 			w.resample()
-			return nil
 		})
 		if heard {
 			w.resample()

@@ -15,8 +15,8 @@ func (w *Worker) setSecret(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 	if err := secrets.CheckName(c.Name); err != nil {
 		return nil, err
 	}
-	var s secrets.Survey
-	if err := w.Node.Daemon("fenced").Do(ctx, "POST", "/v1/secrets", c, &s); err != nil {
+	s, err := w.Node.Daemons().ChangeSecret(ctx, c)
+	if err != nil {
 		return nil, err
 	}
 	if faults := s.Faults(); faults != nil {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
@@ -119,12 +118,7 @@ func (m *machine) leave(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-type externalRequest = struct {
-	Node cluster.NodeID `json:"node"`
-	Ring uint64         `json:"ring"`
-}
-
-func (m *machine) external(ctx context.Context, in *externalRequest) (any, error) {
+func (m *machine) external(ctx context.Context, in *api.ExternalFence) (any, error) {
 	return nil, m.in(ctx, func() { m.Step(fencing.ExternalFence{Node: in.Node, Ring: in.Ring}) })
 }
 
@@ -153,11 +147,7 @@ func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
 	return api.Answer{Unsaved: unsaved}, unixhttp.Refuse(http.StatusConflict, refused)
 }
 
-type ackRequest = struct {
-	Name string `json:"name"`
-}
-
-func (m *machine) ack(ctx context.Context, in *ackRequest) (any, error) {
+func (m *machine) ack(ctx context.Context, in *api.Ack) (any, error) {
 	known := false
 	if err := m.in(ctx, func() { known = m.Ack(in.Name) }); err != nil || known {
 		return nil, err

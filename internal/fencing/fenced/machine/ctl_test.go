@@ -9,6 +9,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/host"
@@ -23,7 +24,7 @@ func TestServe_Ending(t *testing.T) {
 	env.FS = host.NewFS(platformtest.ShortDir(t))
 	ask := func() {
 		for _, path := range []string{"/v1/join", "/v1/ack", "/v1/external", "/v1/disarm"} {
-			err := daemon.Client(env, Name).Do(t.Context(), "POST", path, struct{}{}, nil)
+			err := api.NewClient(env.FS).Raw(api.Fenced).Do(t.Context(), "POST", path, struct{}{}, nil)
 			if e, is := errors.AsType[*unixhttp.Error](err); !is || e.Status != http.StatusServiceUnavailable {
 				t.Errorf("%s: got %v, want the status 503", path, err)
 			}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
@@ -64,10 +65,10 @@ func TestPoll_AsksWhatDecides(t *testing.T) {
 	other.Await("service:a (none) disabled", "clustat")
 	var weights, masters, held, released, known atomic.Int32
 	var hold atomic.Bool
-	cmdtest.Tap(t, env.FS.Path(daemon.SocketPath("qdiskd")), other.Socket("qdiskd"), func(*http.Request) {
+	cmdtest.Tap(t, env.FS.Path(api.Qdiskd.Socket()), other.Socket("qdiskd"), func(*http.Request) {
 		masters.Add(1)
 	})
-	cmdtest.Tap(t, env.FS.Path(daemon.SocketPath("rgmanager")), other.Socket("rgmanager"), func(r *http.Request) {
+	cmdtest.Tap(t, env.FS.Path(api.RGManager.Socket()), other.Socket("rgmanager"), func(r *http.Request) {
 		weights.Add(1)
 		var not int32
 		if _, err := fmt.Sscanf(r.URL.RequestURI(), "/v1/weight?not=%d&wait=10", &not); err != nil {
@@ -95,7 +96,7 @@ func TestPoll_AsksWhatDecides(t *testing.T) {
 			t.Errorf("fenced ends with %v\n%s", err, env.Log)
 		}
 	})
-	fenced := daemon.Client(env.Env, Name)
+	fenced := api.NewClient(env.FS)
 	wait := func(what string, done func() bool) {
 		t.Helper()
 		for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
@@ -106,15 +107,13 @@ func TestPoll_AsksWhatDecides(t *testing.T) {
 		}
 	}
 	wait("a member of the domain", func() bool {
-		var in struct {
-			Complete bool `json:"complete"`
-		}
-		return fenced.Do(ctx, "GET", "/v1/domain", nil, &in) == nil && in.Complete
+		in, err := fenced.FenceDomain(ctx)
+		return err == nil && in.Complete
 	})
 	reload := func(race string) {
 		t.Helper()
 		conf(race)
-		if err := fenced.Do(ctx, "POST", "/v1/reload", nil, nil); err != nil {
+		if err := fenced.Reload(ctx, api.Fenced); err != nil {
 			t.Fatal(err)
 		}
 	}

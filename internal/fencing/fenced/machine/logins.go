@@ -58,11 +58,12 @@ func (m *machine) accepted(agent method.Start) {
 }
 
 // wantLogin and loginEnded serve the checks of this node.
-func (m *machine) wantLogin(ctx context.Context, in *fencing.WantLogin) (any, error) {
-	return m.awaitTurn(ctx, *in)
+func (m *machine) wantLogin(ctx context.Context, in *api.LoginRequest) (any, error) {
+	turn, err := m.awaitTurn(ctx, fencing.WantLogin{Login: fencing.Login{Password: in.Password}, Urge: in.Urge})
+	return api.LoginTurn(turn), err
 }
 
-func (m *machine) loginEnded(_ context.Context, in *fencing.LoginEnded) (any, error) {
-	m.endTurn(*in)
+func (m *machine) loginEnded(_ context.Context, in *api.LoginResult) (any, error) {
+	m.endTurn(fencing.LoginEnded{Login: fencing.Login{ID: in.ID, Password: in.Password}, Verdict: in.Verdict})
 	return nil, nil
 }

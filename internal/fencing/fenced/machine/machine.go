@@ -11,13 +11,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path"
 	"slices"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -219,27 +217,19 @@ func (m *machine) Ask(q fenced.Question, answer func(uint32, error)) (cancel fun
 
 // find finds out what Ask is asked.
 func (m *machine) find(ctx context.Context, q fenced.Question) (uint32, error) {
-	var out struct {
-		Weight, Master uint32
-	}
-	var err error
+	client := api.NewClient(m.d.Env.FS).WithLimit(fenced.AskLimit)
 	switch q := q.(type) {
 	case fenced.Weight:
-		path := "/v1/weight"
-		if q.Wait > 0 {
-			path = fmt.Sprintf("%s?not=%d&wait=%d", path, q.Known, q.Wait/time.Second)
-		}
-		err = m.request(ctx, "rgmanager", q.Wait, "GET", path, nil, &out)
+		weight, err := client.WithLimit(fenced.AskLimit+q.Wait).Weight(ctx, int(q.Known), q.Wait)
+		return uint32(weight), askError(err)
 	case fenced.DiskMaster:
-		err = m.request(ctx, "qdiskd", 0, "GET", "/v1/status", nil, &out)
+		disk, err := client.DiskStatus(ctx)
+		return uint32(disk.Master), askError(err)
 	case fenced.DiskNext:
-		var disk struct {
-			Next bool `json:"next_in_line"`
-		}
-		err = m.request(ctx, "qdiskd", 0, "GET", "/v1/status", nil, &disk)
-		return bit(disk.Next), err
+		disk, err := client.DiskStatus(ctx)
+		return bit(disk.NextInLine), askError(err)
 	case fenced.HandOver:
-		err = m.request(ctx, "rgmanager", 0, "POST", "/v1/shutdown", map[string]bool{"keep": false}, nil)
+		return 0, askError(client.Shutdown(ctx, api.Shutdown{}))
 	case fenced.SpareVotes:
 		ctx, cancel := context.WithTimeout(ctx, fenced.AskLimit)
 		defer cancel()
@@ -248,7 +238,7 @@ func (m *machine) find(ctx context.Context, q fenced.Question) (uint32, error) {
 	case fenced.Busy:
 		return bit(daemon.AnyKept(m.d.Env.FS)), nil
 	case fenced.InUse:
-		err = m.o.uncontrolled(m.d.Env.FS)
+		return 0, m.o.uncontrolled(m.d.Env.FS)
 	case fenced.Linked:
 		if !localnode.OnCorosync(m.d.Env) {
 			return 0, nil
@@ -256,19 +246,16 @@ func (m *machine) find(ctx context.Context, q fenced.Question) (uint32, error) {
 		ids, err := engine.Linked(ctx, corosync.Config{Limit: fenced.AskLimit})
 		return bit(slices.Contains(ids, q.Node)), err
 	}
-	return max(out.Weight, out.Master), err
+	return 0, nil
 }
 
-// request asks a daemon that may take wait for its answer.
-func (m *machine) request(ctx context.Context, name string, wait time.Duration, verb, path string, in, out any) error {
-	c := daemon.Client(m.d.Env, name)
-	c.Limit = fenced.AskLimit + wait
-	err := c.Do(ctx, verb, path, in, out)
+// askError translates the error of a call to another daemon into those of package fenced.
+func askError(err error) error {
 	var refused *unixhttp.Error
 	switch {
 	case err == nil, errors.As(err, &refused):
 		return err
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
+	case api.IsNotRunning(err):
 		return fenced.ErrNotRunning
 	}
 	return fmt.Errorf("%w: %w", fenced.ErrNoAnswer, err)

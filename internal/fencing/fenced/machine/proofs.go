@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/runner"
@@ -29,7 +28,8 @@ const (
 func (m *machine) Question(agent method.Start, ended func(method.Ended)) (kill func()) {
 	ctx, cancel := context.WithCancel(m.ctx)
 	agents := runner.Runner{
-		Env: m.agents, Passwords: &runner.Passwords{Fenced: daemon.Client(m.d.Env, Name), Drivers: m.o.Drivers, Routine: true},
+		Env:       m.agents,
+		Passwords: &runner.Passwords{Fenced: api.NewClient(m.d.Env.FS), Drivers: m.o.Drivers, Routine: true},
 	}
 	go func() {
 		defer cancel()

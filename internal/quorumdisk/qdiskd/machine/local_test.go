@@ -42,7 +42,7 @@ func (l *localDaemon) votes() string {
 }
 
 func (l *localDaemon) status() (a api.DiskStatus) {
-	_ = daemon.Client(l.env.Env, name).Do(context.Background(), "GET", "/v1/status", nil, &a)
+	a, _ = api.NewClient(l.env.FS).DiskStatus(context.Background())
 	return a
 }
 

@@ -169,7 +169,8 @@ func TestWatchdog(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			e, w := &engineStub{}, &dog{}
-			n := startNode(t, e, oneNode(), hardware{watchdog: w, reboot: func() error { return errNoReboot }}).master()
+			n := startNode(t, e, oneNode(), hardware{watchdog: w, reboot: func() error { return errNoReboot }}).
+				master()
 			tc.happens(n, e)
 			n.end()
 			status, log := n.exitStatus(), logged(n.shell)
@@ -236,23 +237,20 @@ func TestEngineWithoutDevice(t *testing.T) {
 func TestControlSocket(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, &engineStub{}, oneNode(), hardware{}).master()
-	c := daemon.Client(n.env.Env, name)
-	c.Limit = platformtest.Patience
-	var a api.DiskStatus
-	if err := c.Do(t.Context(), "GET", "/v1/status", nil, &a); err != nil || a.Master != 1 || !a.Vote {
+	c := api.NewClient(n.env.FS).WithLimit(platformtest.Patience)
+	a, err := c.DiskStatus(t.Context())
+	if err != nil || a.Master != 1 || !a.Vote {
 		t.Errorf("the status is %+v, %v", a, err)
 	}
-	page := ""
-	err := c.Lines(t.Context(), "/v1/metrics", func(line []byte) error { page += string(line) + "\n"; return nil })
-	if err != nil || !strings.Contains(page, "haobox_qdisk_read_age_seconds 0\n") {
+	page, err := c.Metrics(t.Context(), api.Qdiskd)
+	if err != nil || !strings.Contains(string(page), "haobox_qdisk_read_age_seconds 0\n") {
 		t.Errorf("%v; the metrics are:\n%s", err, page)
 	}
 	for _, want := range []bool{true, false} {
-		var got map[string]bool
-		err := c.Do(t.Context(), "POST", "/v1/debug", nil, &got)
+		got, err := c.ToggleDiskDebug(t.Context())
 		line := fmt.Sprint("debug ", want)
 		n.do(func() { n.Log(quorumdisk.Debug, line) })
-		if err != nil || len(got) != 1 || got["debug"] != want || strings.Contains(logged(n.shell), line) != want {
+		if err != nil || got != want || strings.Contains(logged(n.shell), line) != want {
 			t.Errorf("debug is %v, want %v: %v; the log is %q", got, want, err, logged(n.shell))
 		}
 	}

@@ -218,7 +218,7 @@ func (m *member) stop() {
 }
 
 func (m *member) status() (a api.DiskStatus) {
-	_ = daemon.Client(m.env.Env, name).Do(context.Background(), "GET", "/v1/status", nil, &a)
+	a, _ = api.NewClient(m.env.FS).DiskStatus(context.Background())
 	return a
 }
 

@@ -92,7 +92,7 @@ func newShell(
 	d.HandleFunc("POST /v1/debug", func(w http.ResponseWriter, r *http.Request) {
 		on := false
 		if d.Loop.Do(r.Context(), func() { s.debug = !s.debug; on = s.debug }) == nil {
-			unixhttp.Reply(w, map[string]bool{"debug": on})
+			unixhttp.Reply(w, api.DiskDebug{Debug: on})
 		}
 	})
 	s.harden()

@@ -3,12 +3,9 @@
 package machine
 
 import (
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon"
 )
 
 // fenceRetry is the pause before fenced is asked again. Our choice: a failed node's
@@ -17,14 +14,10 @@ const fenceRetry = 500 * time.Millisecond
 
 // listen hands on what fenced says of nodes, until the daemon ends.
 func (m *machine) listen() {
-	client := daemon.Client(m.d.Env, "fenced")
+	client := api.NewClient(m.d.Env.FS)
 	silent := false
 	for m.ctx.Err() == nil {
-		err := client.Lines(m.ctx, "/v1/events", func(line []byte) error {
-			var n api.FenceNode
-			if err := json.Unmarshal(line, &n); err != nil {
-				return fmt.Errorf("read what fenced says: %w", err)
-			}
+		err := client.WatchFenceNodes(m.ctx, func(n api.FenceNode) error {
 			silent = false
 			m.d.Loop.Post(func() {
 				if off := n.State == api.NodeOff; off || n.State == api.NodeLeft {

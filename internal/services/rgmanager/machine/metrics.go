@@ -17,7 +17,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/runner"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -251,9 +250,9 @@ func (m *machine) metricsPage(ctx context.Context) (*unixhttp.Metrics, error) {
 	}
 	healthMetrics(page, m.health.latest(ctx))
 	complete(page, m.d.Conf(), func(name string) error {
-		c := daemon.Client(m.d.Env, name)
-		c.Limit = daemonLimit
-		return c.Do(ctx, "GET", "/v1/metrics", nil, page)
+		text, err := api.NewClient(m.d.Env.FS).WithLimit(daemonLimit).Metrics(ctx, api.Daemon(name))
+		page.Write(text)
+		return err
 	})
 	return page, nil
 }

@@ -29,13 +29,13 @@ func metricsPort(t *testing.T) (address string, scrape func()) {
 		return page, nil
 	})
 	return l.Addr().String(), func() {
-		var page unixhttp.Metrics
+		var page []byte
 		c := unixhttp.Client{Dial: func(context.Context) (net.Conn, error) {
 			return net.Dial("tcp", l.Addr().String())
 		}}
 		if err := c.Do(t.Context(), http.MethodGet, "/v1/metrics", nil,
-			&page); err != nil || !strings.Contains(page.String(), "up 1") {
-			t.Errorf("Prometheus gets %q, %v", page.String(), err)
+			&page); err != nil || !strings.Contains(string(page), "up 1") {
+			t.Errorf("Prometheus gets %q, %v", page, err)
 		}
 	}
 }

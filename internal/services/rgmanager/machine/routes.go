@@ -46,11 +46,7 @@ func (m *machine) routes() {
 	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)
 }
 
-type shutdownRequest = struct {
-	Keep bool `json:"keep"`
-}
-
-func (m *machine) shutdown(ctx context.Context, in *shutdownRequest) (any, error) {
+func (m *machine) shutdown(ctx context.Context, in *api.Shutdown) (any, error) {
 	err := m.in(ctx, func() error { m.Shutdown(in.Keep); return nil })
 	return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 }

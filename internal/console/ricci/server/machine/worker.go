@@ -26,7 +26,6 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
@@ -143,12 +142,8 @@ func (m machine) Facts(ctx context.Context) health.Facts {
 	return f
 }
 
-// Daemon returns a client of a daemon of this node.
-func (m machine) Daemon(name string) *unixhttp.Client {
-	c := daemon.Client(m.env, name)
-	c.Limit = statusLimit
-	return c
-}
+// Daemons returns a client of this node's daemons.
+func (m machine) Daemons() api.Client { return api.NewClient(m.env.FS).WithLimit(statusLimit) }
 
 // compatOS is what the original luci has to read to know the cluster suite of this
 // node: it looks for the code name of RHEL 6.
