@@ -14,7 +14,7 @@ import (
 	"sync"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/admin/confcheck"
+	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
@@ -298,7 +298,7 @@ func (t *tool) open(c *edit.Command) (*place, error) {
 	}
 	p.read = func() (*xmldoc.Document, error) { return t.readFile(file, replaces) }
 	p.write = func(_, now *xmldoc.Document) error {
-		if err := confcheck.BeforeWrite(t.ctx, t.env, file, now); err != nil {
+		if err := assemble.Rollout(t.env).CheckEdit(t.ctx, file, now); err != nil {
 			return fail("ccs: %v", err)
 		}
 		if err := config.Write(t.env.FS, file, now.Bytes()); err != nil {

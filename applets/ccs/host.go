@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -111,12 +112,7 @@ func (t *tool) send(_, now *xmldoc.Document) error {
 	return nil
 }
 
-func nodes(doc *xmldoc.Document) (out []string) {
-	for _, n := range config.Decode(doc).Nodes {
-		out = append(out, n.Name)
-	}
-	return out
-}
+func nodes(doc *xmldoc.Document) []string { return rollout.NodeNames(config.Decode(doc)) }
 
 // report prints why something failed on hosts, and returns the number of those.
 func (t *tool) report(errs []error) (failed int) {
@@ -132,28 +128,26 @@ func (t *tool) report(errs []error) (failed int) {
 // approve asks all nodes about a configuration before any of them gets it. It returns those that answer.
 func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 	all := nodes(doc)
-	v := t.ricci(doc).Check(t.ctx, all, doc)
-	silent := t.report(v.Silent)
+	v := rollout.CheckOn(t.ctx, t.ricci(doc), all, doc)
+	silent := t.report(v.Errors)
 	switch {
-	case v.Refusal != nil:
-		return nil, fail("ccs: nothing was changed, because %v", v.Refusal)
+	case v.Refusal() != nil:
+		return nil, fail("ccs: nothing was changed, because %v", v.Refusal())
 	case silent > 0 && t.has("activate") && !t.has("ignore"):
 		return nil,
 			fail("ccs: nothing was changed, because %d of %d nodes could not be asked: "+
 				"mend that, or -i goes on without them", silent, len(all))
 	}
-	for _, line := range v.Notes {
+	for _, line := range v.Notes() {
 		t.say("%s", line)
 	}
-	return v.Reached(all), nil
+	return v.Reached(), nil
 }
 
 // sync sends a configuration to hosts, and with --activate has the running cluster use it.
 func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
 	conf := config.Decode(doc)
-	errs := t.ricci(doc).Each(t.ctx, hosts, func(s *client.Session) error {
-		return s.SetConfig(doc, ricci.Bool(ricci.KeepNewer, true))
-	})
+	stored, errs := rollout.StoreOn(t.ctx, t.ricci(doc), hosts, doc)
 	failed := t.report(errs) + len(conf.Nodes) - len(hosts)
 	if !t.has("activate") {
 		return exit.With(min(failed, exitFailed))
@@ -162,28 +156,11 @@ func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
 		return fail("ccs: version %d was not activated, because %d of %d nodes do not have it: -i activates it anyway",
 			conf.Version, failed, len(conf.Nodes))
 	}
-	var stopped []error
-	for i, host := range hosts {
-		if errs[i] != nil {
-			stopped = append(stopped, nil)
-			continue
-		}
-		everywhere := false
-		err := t.ricci(doc).Each(t.ctx, []string{host}, func(s *client.Session) error {
-			vars, err := s.Call("set_cluster_version", ricci.Int("version", conf.Version))
-			everywhere, _ = vars.Bool(client.Everywhere)
-			return err
-		})[0]
-		if err != nil && !strings.Contains(err.Error(), "is not running on this node") {
-			return fail("ccs: %v", err)
-		}
-		if err != nil {
-			stopped = append(stopped, err)
-		} else if everywhere {
-			break
-		}
+	stopped, err := rollout.ActivateOn(t.ctx, t.ricci(doc), stored, conf.Version)
+	if err != nil {
+		return fail("ccs: %v", err)
 	}
-	if len(stopped) == len(hosts) {
+	if len(stopped) == len(stored) {
 		t.report(stopped)
 		return fail("ccs: no node activated the new version")
 	}
@@ -209,12 +186,12 @@ func (t *tool) check(doc *xmldoc.Document) error {
 	if t.report(errs) > 0 {
 		return exit.With(exitFailed)
 	}
-	v := t.ricci(doc).Check(t.ctx, nodes(doc), doc)
-	if v.Refusal != nil {
-		return fail("ccs: all nodes have the same file, but %v", v.Refusal)
+	v := rollout.CheckOn(t.ctx, t.ricci(doc), nodes(doc), doc)
+	if v.Refusal() != nil {
+		return fail("ccs: all nodes have the same file, but %v", v.Refusal())
 	}
-	if v.Inactive != nil {
-		t.say("the file is not in force on %s: --sync --activate does that", strings.Join(v.Inactive, ", "))
+	if v.Inactive() != nil {
+		t.say("the file is not in force on %s: --sync --activate does that", strings.Join(v.Inactive(), ", "))
 	}
 	return t.print("All nodes in sync.\n")
 }

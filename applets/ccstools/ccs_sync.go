@@ -7,13 +7,14 @@ package ccstools
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strconv"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ccssync"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
@@ -50,7 +51,10 @@ func runSync(ctx context.Context, env platform.Env, args []string) error {
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
 	}
-	o, increment := ccssync.Sync{Hosts: hosts, Fingerprints: client.Fingerprints{}}, false
+	o, fingerprints := rollout.SendOptions{Hosts: hosts}, client.Fingerprints{}
+	var increment, verbose bool
+	var certs string
+	var port int
 	for _, s := range settings {
 		if done, err := cmdline.Said(env.Stdout, args[0], syncHelp, s); done {
 			return err
@@ -63,47 +67,35 @@ func runSync(ctx context.Context, env platform.Env, args []string) error {
 		case "w":
 			o.Strict = true
 		case "c":
-			o.Certs = s.Value
+			certs = s.Value
 		case "p":
 			n, err := strconv.ParseUint(s.Value, 10, 16)
 			if err != nil || n == 0 {
 				return exit.Errorf(1, "%s: -p is %q: it must be a port, 1 to 65535", args[0], s.Value)
 			}
-			o.Port = int(n)
+			port = int(n)
 		case "fingerprint":
-			if err := o.Fingerprints.Add(s.Value); err != nil {
+			if err := fingerprints.Add(s.Value); err != nil {
 				return exit.Errorf(1, "%s: %w", args[0], err)
 			}
 		case "v":
-			o.Verbose = true
+			verbose = true
 		}
 	}
 	if increment {
-		if err := bump(ctx, env, cmp.Or(o.File, config.File(env.Getenv))); err != nil {
+		if err := rollout.RaiseVersion(ctx, env, cmp.Or(o.File, config.File(env.Getenv))); err != nil {
 			return exit.Errorf(1, "%s: %w", args[0], err)
 		}
 	}
-	if err := o.Run(ctx, env); err != nil {
+	o.Transport = client.NodeTransport(env, certs, port, fingerprints)
+	sent, err := assemble.Rollout(env).Send(ctx, o)
+	if verbose {
+		for _, host := range sent.Hosts {
+			fmt.Fprintf(env.Stdout, "Sent version %s to %s\n", sent.Version, host)
+		}
+	}
+	if err != nil {
 		return exit.Errorf(1, "%s: %w", args[0], err)
 	}
 	return nil
-}
-
-// bump adds one to the version of a file.
-func bump(ctx context.Context, env platform.Env, file string) error {
-	release, err := rollout.Lock(ctx, env, file)
-	if err != nil {
-		return err
-	}
-	defer release()
-	text, err := config.Read(env.FS, file)
-	if err != nil {
-		return err
-	}
-	doc, err := config.Parse(file, text)
-	if err != nil {
-		return err
-	}
-	config.Bump(doc)
-	return config.Write(env.FS, file, doc.Bytes())
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/confcheck"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
@@ -185,7 +185,7 @@ func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
 		_, err := t.env.Stdout.Write(doc.Bytes())
 		return err
 	}
-	if err := confcheck.BeforeWrite(c.Context, t.env, out, doc); err != nil {
+	if err := assemble.Rollout(t.env).CheckEdit(c.Context, out, doc); err != nil {
 		return exit.Errorf(toolExitFailed, "ccs_tool: %v", err)
 	}
 	target := config.Target(t.env.FS, out)

@@ -10,15 +10,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"sync"
-	"time"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/cman"
-	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -41,17 +37,6 @@ const (
 )
 
 const (
-	// callLimit bounds each question to corosync. cman_tool had no limit; a
-	// stopped corosync would hold its callers forever.
-	callLimit = 30 * time.Second
-	// pollEvery is the pause of wait and leave -w (cman_tool(8): each second).
-	pollEvery = time.Second
-	// hintAfter is when a wait for quorum says what it waits for. Our choice: two nodes
-	// that start together need 9 s with the default token.
-	hintAfter = 15 * time.Second
-	// strangerAfter is how long a node may have a link before it is a member. Our choice:
-	// corosync was seen to need one second.
-	strangerAfter = 10 * time.Second
 	// maxList is how many nodes and fields are taken.
 	maxList = 10
 )
@@ -69,8 +54,6 @@ type tool struct {
 	set           map[string]string
 	numbers       map[string]int
 	fingerprints  client.Fingerprints
-
-	found sync.Map // of names: addresses
 }
 
 // Run runs the command line args.
@@ -94,11 +77,11 @@ func Run(ctx context.Context, env platform.Env, args []string) error {
 	case "status", "nodes":
 		return t.show()
 	case "wait":
-		return t.wait(0)
+		return t.wait()
 	case "version":
 		return t.version()
 	case "step":
-		return t.serveStep()
+		return t.step()
 	case "services":
 		return t.services()
 	case "debug":
@@ -124,42 +107,10 @@ func (t *tool) die(format string, args ...any) error {
 	return exit.Errorf(exitError, "%s: %s", t.name, fmt.Sprintf(format, args...))
 }
 
-// connect opens the engine. On the embedded one it only looks on, so that nothing
-// becomes a member by being asked about.
-func (t *tool) connect(ctx context.Context) (cluster.Engine, error) {
-	if localnode.OnCorosync(t.env) {
-		return engine.OpenCorosync(ctx, corosync.Config{Limit: callLimit})
-	}
-	conf, err := localnode.RunningConfig(t.env)
-	if err != nil {
-		return nil, err
-	}
-	return localnode.Observe(ctx, t.env, conf, corosync.Config{})
-}
-
 // open connects to the cluster.
 func (t *tool) open() (cluster.Engine, error) {
-	e, err := t.connect(t.ctx)
-	if err != nil {
-		return nil, t.cannotOpen(err)
-	}
-	return e, nil
-}
-
-// cannotOpen begins with what the original said for the two usual reasons.
-func (t *tool) cannotOpen(err error) error {
-	switch {
-	case errors.Is(err, cluster.ErrDenied), errors.Is(err, corosync.ErrNotAllowed), errors.Is(err, os.ErrPermission):
-		return t.die("Cannot open connection to cman, permission denied.")
-	case errors.Is(err, cluster.ErrNotRunning), errors.Is(err, corosync.ErrNotRunning):
-		const question = "Cannot open connection to cman, is it running ?"
-		if !localnode.OnCorosync(t.env) {
-			return t.die(question)
-		}
-		return t.die("%s\n%s: corosync is not running on this node; start it with \"%s join\"",
-			question, t.name, t.name)
-	}
-	return t.die("Cannot open connection to cman: %v", err)
+	e, err := localnode.Connect(t.ctx, t.env)
+	return e, t.fail(err)
 }
 
 // text is an error as the old tool put it: by the errno of its daemon.
@@ -177,13 +128,10 @@ func text(err error) string {
 	return err.Error()
 }
 
-// status asks for everything.
+// status asks for the state of the cluster.
 func (t *tool) status() (cluster.Status, error) {
-	s, err := engine.Ask(t.ctx, callLimit, t.connect)
-	if err != nil {
-		return s, t.cannotOpen(err)
-	}
-	return s, nil
+	s, err := localnode.Status(t.ctx, t.env)
+	return s, t.fail(err)
 }
 
 // show is status and nodes.
@@ -197,7 +145,7 @@ func (t *tool) show() error {
 		out = cman.NodesText(s,
 			cman.NodesOptions{Addresses: t.has("a"), Names: t.names, Format: t.format, Zone: cmdline.Zone(t.env)})
 	} else {
-		cfg, _ := t.load(config.RunningPath, "running configuration") // status also works without it
+		cfg, _ := localnode.ReadConfig(t.env, config.RunningPath, localnode.Running) // status works without it.
 		out = cman.StatusText(s, cfg)
 	}
 	if _, err := io.WriteString(t.env.Stdout, out); err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
@@ -76,7 +77,8 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	}
 	return daemon.Run(ctx, env,
 		daemon.Config{
-			Name: machine.Name, Args: args, Foreground: o.foreground, Debug: o.debug, DumpMax: dumpMax, OneProcessor: true,
+			Name: machine.Name, Args: args, Foreground: o.foreground, Debug: o.debug, DumpMax: dumpMax,
+			OneProcessor: true, Rollout: assemble.Rollout(env),
 		},
 		func(ctx context.Context, d *daemon.Daemon) error { return machine.Start(ctx, d, o.Options) })
 }
@@ -124,7 +126,8 @@ func (o *options) parse(out io.Writer, called string, args []string) (done bool,
 				o.Dirs = append(o.Dirs, s.Value)
 			}
 		case "j", "f", "R":
-			to := map[string]**time.Duration{"j": &o.PostJoinDelay, "f": &o.PostFailDelay, "R": &o.OverrideTime}[s.Name]
+			to := map[string]**time.Duration{"j": &o.PostJoinDelay, "f": &o.PostFailDelay,
+				"R": &o.OverrideTime}[s.Name]
 			if *to, err = seconds(s.Name, s.Value); err != nil {
 				return true, exit.Errorf(1, "%s: %w", called, err)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
@@ -16,7 +17,9 @@ import (
 // nodeConf is this node's cluster.conf, or nil.
 func nodeConf(env platform.Env) *config.Config { return daemon.StatusConf(env) }
 
-func (t tool) runAgents(ctx context.Context) error { return daemon.ServeUnconfined(ctx, t.env) }
+func (t tool) runAgents(ctx context.Context) error {
+	return daemon.ServeUnconfined(ctx, t.env, assemble.Rollout)
+}
 
 // facts asks the daemons of this node. With rivals, rgmanager asks all nodes, which takes longer.
 func (t tool) facts(ctx context.Context, rivals bool) (health.Facts, error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/internal/quorumdisk/qdiskd/machine"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
@@ -58,7 +59,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			}
 			o := machine.Options{
 				Foreground: c.Bool("foreground"), Debug: c.Bool("debug"), NoReboot: c.Bool("no-reboot"),
-				Watchdog: c.String("watchdog"),
+				Watchdog: c.String("watchdog"), Rollout: assemble.Rollout(env),
 			}
 			return machine.Serve(ctx, env, args, o)
 		},

@@ -11,6 +11,7 @@ import (
 	"path"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/internal/services/rgmanager/machine"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
@@ -61,6 +62,7 @@ func Run(ctx context.Context, env platform.Env, args []string) error {
 	if done || err != nil {
 		return err
 	}
+	o.Rollout = assemble.Rollout(env)
 	return machine.Run(ctx, env, args, o)
 }
 

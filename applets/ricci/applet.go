@@ -8,13 +8,18 @@ package ricci
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/cluster/channel"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/console/ricci/identity"
 	"github.com/haobox/haobox/internal/console/ricci/server"
@@ -49,7 +54,7 @@ ricci --list-clients | --revoke FINGERPRINT
   --unlock FINGERPRINT  let this new client try the password while strangers guess it
   --worker  be the part that runs as root
   --fingerprint  print the SHA-256 of this node's certificate, which clients ask about
-  --for-member TOPIC  check or write the cluster.conf of a member; fenced runs this
+  --for-member TOPIC  check or write the cluster.conf of a member, as fenced does
   --list-clients  print the certificates of the clients that are trusted
   --revoke FINGERPRINT  on this node, no longer trust the one that begins so
   -h        this text
@@ -101,7 +106,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		case "fingerprint":
 			return failed(args[0], fingerprint(env))
 		case "for-member":
-			return failed(args[0], machine.ForMember(ctx, env, s.Value))
+			return failed(args[0], forMember(ctx, env, s.Value))
 		case "worker":
 			o.worker = true
 		case "list-clients":
@@ -118,6 +123,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	case o.unlock != nil:
 		err = server.Unlock(env.FS, *o.unlock)
 	case o.worker:
+		o.Rollout = assemble.Rollout(env)
 		return machine.RunWorker(ctx, env, args, o.Options)
 	default:
 		return machine.RunListener(ctx, env, args, o.Options)
@@ -181,4 +187,16 @@ func failed(called string, err error) error {
 		return nil
 	}
 	return exit.Errorf(1, "%s: %w", called, err)
+}
+
+// forMember is --for-member: it checks or writes the cluster.conf on standard input, and prints the result as JSON.
+func forMember(ctx context.Context, env platform.Env, topic string) error {
+	if topic != rollout.CheckTopic && topic != rollout.StoreTopic {
+		return fmt.Errorf("--for-member is %q: it must be %s or %s", topic, rollout.CheckTopic, rollout.StoreTopic)
+	}
+	text, err := io.ReadAll(io.LimitReader(env.Stdin, channel.MaxPayload))
+	if err != nil {
+		return fmt.Errorf("read cluster.conf from standard input: %w", err)
+	}
+	return json.NewEncoder(env.Stdout).Encode(assemble.Rollout(env).Receive(ctx, topic, text))
 }

@@ -4,6 +4,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -25,4 +26,20 @@ type RunResult struct {
 	Output []byte          `json:"output"`
 	Errno  syscall.Errno   `json:"errno"`
 	Error  string          `json:"error"`
+}
+
+// StepRequest asks "haobox agents" to do this node's part in one step of an activation.
+type StepRequest struct {
+	// Env is the environment of the daemon that asks, as KEY=value.
+	Env   []string         `json:"env"`
+	Order confchange.Order `json:"order"`
+}
+
+// FileRequest asks "haobox agents" to check or to store the cluster.conf that a member has sent.
+type FileRequest struct {
+	// Env is the environment of the daemon that asks, as KEY=value.
+	Env []string `json:"env"`
+	// Topic is rollout.CheckTopic or rollout.StoreTopic.
+	Topic string `json:"topic"`
+	File  []byte `json:"file"`
 }

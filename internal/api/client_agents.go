@@ -1,6 +1,10 @@
 package api
 
-import "context"
+import (
+	"context"
+
+	"github.com/haobox/haobox/internal/config/confchange"
+)
 
 // PingAgents returns nil if "haobox agents" answers.
 func (c Client) PingAgents(ctx context.Context) error {
@@ -17,4 +21,14 @@ func (c Client) RunProgram(ctx context.Context, r RunRequest) (RunResult, error)
 // ReplacedDaemons returns the daemons of this node whose program was replaced since their start.
 func (c Client) ReplacedDaemons(ctx context.Context) ([]string, error) {
 	return get[[]string](ctx, c, Agents, "/v1/replaced")
+}
+
+// RolloutStep has "haobox agents" do a step of an activation. Limit must allow for that of the order.
+func (c Client) RolloutStep(ctx context.Context, r StepRequest) (confchange.Answer, error) {
+	return post[confchange.Answer](ctx, c, Agents, "/v1/rollout/step", r)
+}
+
+// RolloutFile has "haobox agents" check or store a cluster.conf.
+func (c Client) RolloutFile(ctx context.Context, r FileRequest) (confchange.Receipt, error) {
+	return post[confchange.Receipt](ctx, c, Agents, "/v1/rollout/file", r)
 }

@@ -1,122 +1,201 @@
 //go:build linux
 
-// This file looks at the live cluster for package confchange; see docs/adr/0062.
+// This file is a daemon's part in the activation of a new configuration; see docs/adr/0062 and docs/adr/0081.
 
 package daemon
 
 import (
-	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
+	"runtime/debug"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
-	"github.com/haobox/haobox/platform/systemd"
 )
 
-const (
-	// NextPath holds the file that this node has checked, while an activation is under way.
-	NextPath = RunDir + "/cluster.conf.next"
+// RolloutClient asks the daemons of this node what package rollout needs to know.
+type RolloutClient struct{ client api.Client }
 
-	// liveLimit bounds each question about the live cluster. Our choice: luci waits 10 s for all.
-	liveLimit = 8 * time.Second
-	// dlmPath exists while dlm_controld runs.
-	dlmPath = "/run/dlm_controld/dlm_controld.pid"
-)
+// NewRolloutClient returns the rollout.Daemons of this node.
+func NewRolloutClient(env platform.Env) RolloutClient {
+	return RolloutClient{api.NewClient(env.FS).WithLimit(rollout.AskLimit)}
+}
 
-// Live returns what confchange.Compare needs to know about the cluster. It has no members if
-// none runs on this node.
-func Live(ctx context.Context, env platform.Env, old, next *config.Config) (live confchange.Cluster, err error) {
-	cfg := corosync.Config{Limit: liveLimit}
-	s, err := engine.Ask(ctx, liveLimit, func(ctx context.Context) (cluster.Engine, error) {
-		return localnode.Observe(ctx, env, old, cfg)
-	})
-	if errors.Is(err, cluster.ErrNotRunning) {
-		return live, nil
-	}
+// Refresh makes a daemon look for a new running configuration, and returns the version that it uses then.
+func (c RolloutClient) Refresh(ctx context.Context, daemon string) (version int, err error) {
+	version, err = c.client.Refresh(ctx, api.Daemon(daemon))
+	return version, rolloutError(err)
+}
+
+// Changeover returns the version that rgmanager uses, and the services that have not changed over to it.
+func (c RolloutClient) Changeover(ctx context.Context) (version int, pending []string, err error) {
+	changeover, err := c.client.Changeover(ctx)
+	return changeover.Version, changeover.Services, rolloutError(err)
+}
+
+// ServiceOwners returns the nodes that own a service.
+func (c RolloutClient) ServiceOwners(ctx context.Context) ([]cluster.NodeID, error) {
+	status, err := c.client.Status(ctx)
 	if err != nil {
-		return live, fmt.Errorf("ask for the members of the cluster: %w", err)
+		return nil, rolloutError(err)
 	}
-	m, err := localnode.Match(ctx, env, next, cfg)
-	if err != nil {
-		return live, err
-	}
-	_, noDLM := env.FS.Stat(dlmPath)
-	live = confchange.Cluster{Quorate: s.Quorate, Needed: s.Needed, Disk: s.DeviceVotes > 0, Corosync: m.Differences,
-		KeyChanges: keyChanges(env, old, next), DLM: noDLM == nil, Alone: !localnode.OnCorosync(env),
-		Systemd: systemd.Running()}
-	named := next.NamedSecrets()
-	live.Missing, live.NoKey = secrets.Missing(env.FS, named), named != nil && localnode.SecretKey(env, next) == nil
-	for _, n := range s.Nodes {
-		if n.State == cluster.NodeMember {
-			live.Members = append(live.Members, int(n.ID))
-		}
-	}
-	if slices.ContainsFunc(old.Nodes, func(n config.Node) bool { return next.Node(n.Name) == nil }) {
-		live.Unfenced, err = unfenced(ctx, env, live.Members)
-	}
-	live.CutOff = !s.Quorate && hasLostMembers(ctx, env)
-	return live, err
+	return owners(status.Services), nil
 }
 
-// keyChanges reports whether corosync would encrypt in another way with next.
-func keyChanges(env platform.Env, old, next *config.Config) bool {
-	key := func(conf *config.Config) []byte {
-		name, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
-		text, _ := env.FS.ReadFile(name) // without one, the cluster's name is the key
-		return text
-	}
-	if localnode.Crypto(env).Plain() {
-		return next.Totem.SecAuth && key(next) != nil
-	}
-	return !next.Totem.SecAuth || !bytes.Equal(key(old), key(next))
-}
-
-// hasLostMembers reports whether this node has worked in the fence domain, and nodes have failed since.
-// A node that waits for its first quorum has victims too, or its fenced does not answer.
-func hasLostMembers(ctx context.Context, env platform.Env) bool {
-	domain, err := api.NewClient(env.FS).WithLimit(liveLimit).FenceDomain(ctx)
-	return err == nil && domain.Complete && len(domain.Victims) > 0
-}
-
-// unfenced returns the victims of fenced, and the absent nodes that still own a service.
-func unfenced(ctx context.Context, env platform.Env, members []int) (ids []int, err error) {
-	client := api.NewClient(env.FS).WithLimit(liveLimit)
-	domain, noDomain := client.FenceDomain(ctx)
-	status, noStatus := client.Status(ctx)
-	// A daemon that is not running knows of no failed node.
-	if err := errors.Join(slices.DeleteFunc([]error{noDomain, noStatus}, api.IsNotRunning)...); err != nil {
-		return nil, fmt.Errorf("find out whether all nodes that have failed are fenced: %w", err)
-	}
-	for _, id := range domain.Victims {
-		ids = append(ids, int(id))
-	}
-	if status != nil {
-		ids = append(ids, absentOwners(status.Services, members)...)
-	}
-	return ids, nil
-}
-
-// absentOwners does not ask for the state: a service whose owner is gone is shown as recovering (docs/adr/0063).
-func absentOwners(services []api.Service, members []int) (ids []int) {
+// owners does not look at the state: a service whose owner is gone is shown as recovering (docs/adr/0063).
+func owners(services []api.Service) (ids []cluster.NodeID) {
 	for _, s := range services {
-		if s.Owner != 0 && !slices.Contains(members, int(s.Owner)) {
-			ids = append(ids, int(s.Owner))
+		if s.Owner != 0 {
+			ids = append(ids, cluster.NodeID(s.Owner))
 		}
 	}
 	return ids
+}
+
+// Victims returns the nodes that fenced has to fence, and whether this node has ever worked in the domain.
+func (c RolloutClient) Victims(ctx context.Context) (victims []cluster.NodeID, joined bool, err error) {
+	domain, err := c.client.FenceDomain(ctx)
+	return domain.Victims, domain.Complete, rolloutError(err)
+}
+
+// Disk returns what qdiskd sees.
+func (c RolloutClient) Disk(ctx context.Context) (rollout.DiskStatus, error) {
+	disk, err := c.client.DiskStatus(ctx)
+	return rollout.DiskStatus{Master: disk.Master, Voting: disk.Vote, Visible: disk.Visible}, rolloutError(err)
+}
+
+func rolloutError(err error) error {
+	if api.IsNotRunning(err) {
+		return rollout.ErrDaemonNotRunning
+	}
+	return err
+}
+
+// serveOrders lets the member that leads an activation take this node through its steps. If that fails,
+// the leader names this node, and nothing else is lost.
+func (d *Daemon) serveOrders(e cluster.Engine) {
+	ctx, cancel := context.WithCancel(context.Background())
+	stop, err := rollout.ServeOrders(e, func(order confchange.Order) confchange.Answer {
+		answer, err := withFullRights(ctx, d, order.Limit+rollout.AnswerMargin,
+			func(ctx context.Context) confchange.Answer { return d.cfg.Rollout.Step(ctx, order) },
+			func(ctx context.Context, c api.Client) (confchange.Answer, error) {
+				return c.RolloutStep(ctx, api.StepRequest{Env: d.Env.Environ(), Order: order})
+			})
+		if err != nil {
+			answer.Error = "the step has failed there: " + err.Error()
+		}
+		return answer
+	})
+	if err != nil {
+		cancel()
+		d.Log.Warnf("cannot receive new configurations from other members: %v", err)
+		return
+	}
+	d.OnStop(func() { cancel(); stop() })
+}
+
+// FileHandler answers rollout.CheckTopic or rollout.StoreTopic on the members' channel.
+func (d *Daemon) FileHandler(topic string) channel.Handler {
+	return func(ctx context.Context, from string, file []byte) ([]byte, error) {
+		if topic == rollout.StoreTopic {
+			d.Log.Infof("node %s sends a cluster.conf", from)
+		}
+		receipt, err := withFullRights(ctx, d, channel.Limit,
+			func(ctx context.Context) confchange.Receipt { return d.cfg.Rollout.Receive(ctx, topic, file) },
+			func(ctx context.Context, c api.Client) (confchange.Receipt, error) {
+				return c.RolloutFile(ctx, api.FileRequest{Env: d.Env.Environ(), Topic: topic, File: file})
+			})
+		if err != nil {
+			return nil, fmt.Errorf("the check of the file has failed there: %w", err)
+		}
+		return json.Marshal(receipt)
+	}
+}
+
+// withFullRights does work that looks at disks and runs resource agents, which a sandbox forbids. A daemon that
+// has one asks "haobox agents" with remote. Without a sandbox, or if nobody answers there, it calls local.
+// It returns within limit, also if the work hangs in a system call.
+func withFullRights[T any](
+	ctx context.Context, d *Daemon, limit time.Duration,
+	local func(context.Context) T, remote func(context.Context, api.Client) (T, error),
+) (result T, err error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if d.Env.Getenv(variable) != "" {
+		client := api.NewClient(d.Env.FS)
+		err = client.WithLimit(helloLimit).PingAgents(ctx)
+		if err == nil {
+			result, err = remote(ctx, client.WithLimit(limit))
+			refusal, refused := errors.AsType[*unixhttp.Error](err)
+			if !refused || refusal.Status >= http.StatusInternalServerError { // The work may have begun.
+				return result, err
+			}
+		}
+		if ctx.Err() != nil {
+			return result, err
+		}
+		d.Log.Warnf("programs run with the few rights of this daemon: %v", err)
+	}
+	done := make(chan T, 1)
+	go func() { done <- local(ctx) }()
+	select {
+	case result = <-done:
+		return result, nil
+	case <-ctx.Done():
+		return result, ctx.Err()
+	}
+}
+
+// handleRollout adds the other end of withFullRights to the routes of "haobox agents".
+func handleRollout(mux *http.ServeMux, env platform.Env, newNode func(platform.Env) *rollout.Node) {
+	mux.HandleFunc("POST /v1/rollout/step", takeLarge(func(ctx context.Context, q api.StepRequest) any {
+		return newNode(withEnviron(env, q.Env)).Step(ctx, q.Order)
+	}))
+	mux.HandleFunc("POST /v1/rollout/file", takeLarge(func(ctx context.Context, q api.FileRequest) any {
+		return newNode(withEnviron(env, q.Env)).Receive(ctx, q.Topic, q.File)
+	}))
+}
+
+// takeLarge answers a request that may be as large as a cluster.conf, and gives the memory back afterwards.
+func takeLarge[T any](answer func(context.Context, T) any) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var request T
+		err := json.NewDecoder(r.Body).Decode(&request)
+		if err != nil {
+			unixhttp.Fail(w, http.StatusBadRequest, fmt.Errorf("read the request's JSON: %w", err))
+			return
+		}
+		unixhttp.Reply(w, answer(r.Context(), request))
+		debug.FreeOSMemory()
+	}
+}
+
+// withEnviron returns env with the variables of the daemon that asks: they say where its cluster.conf is.
+func withEnviron(env platform.Env, environ []string) platform.Env {
+	env.Environ = func() []string { return environ }
+	env.Getenv = func(key string) string {
+		for _, variable := range environ {
+			value, found := strings.CutPrefix(variable, key+"=")
+			if found {
+				return value
+			}
+		}
+		return ""
+	}
+	return env
 }
 
 // checkReload returns why this daemon must not take next by itself, or nil.
@@ -124,18 +203,18 @@ func (d *Daemon) checkReload(old, next *config.Config) error {
 	if old == nil {
 		return localnode.CheckIdentity(context.Background(), d.Env, next, corosync.Config{})
 	}
-	live, err := Live(context.Background(), d.Env, old, next)
+	plan, err := d.cfg.Rollout.PlanAlone(context.Background(), old, next)
 	if err != nil {
 		return err
 	}
-	live.Alone = true
-	if err := confchange.Compare(old, next, live).Err(); err != nil {
+	err = plan.Err()
+	if err != nil {
 		return fmt.Errorf("%s is refused: %w", localnode.File(d.Env), err)
 	}
 	return nil
 }
 
-// serveRefresh answers when the loop has heard of the configuration.
+// serveRefresh answers with the version of the configuration, when the loop has got that.
 func (d *Daemon) serveRefresh(r *http.Request) (any, error) {
 	d.Refresh()
 	conf := d.Conf()
@@ -147,8 +226,8 @@ func (d *Daemon) serveRefresh(r *http.Request) (any, error) {
 
 // TakeNext gives this daemon the file of an activation that is under way, before the others get it.
 func (d *Daemon) TakeNext() {
-	if next, err := localnode.ReadConfig(d.Env, NextPath,
-		localnode.Running); err == nil && next.Version > d.Conf().Version {
-		_ = d.take(next, false) // writes nothing, so it cannot fail
+	next, err := localnode.ReadConfig(d.Env, rollout.NextPath, localnode.Running)
+	if err == nil && next.Version > d.Conf().Version {
+		_ = d.take(next, false) // It writes nothing, so it cannot fail.
 	}
 }

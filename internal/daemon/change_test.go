@@ -7,14 +7,16 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 )
 
 // A node that may still run a service must not leave cluster.conf, also if fenced has no victim.
-func TestAbsentOwners(t *testing.T) {
+func TestOwners(t *testing.T) {
 	t.Parallel()
 	services := []api.Service{{State: api.ServiceStarted, Owner: 1}, {State: api.ServiceRecovering, Owner: 2},
 		{State: api.ServiceStopped, LastOwner: 3}}
-	if got := absentOwners(services, []int{1}); !slices.Equal(got, []int{2}) {
-		t.Errorf("got %v, want node 2", got)
+	got := owners(services)
+	if !slices.Equal(got, []cluster.NodeID{1, 2}) {
+		t.Errorf("got %v, want nodes 1 and 2", got)
 	}
 }

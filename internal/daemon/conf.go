@@ -14,7 +14,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/platform"
@@ -195,25 +194,11 @@ func (d *Daemon) OpenEngine(ctx context.Context, limit time.Duration) (cluster.E
 		})
 	})
 	if err == nil && localnode.OnCorosync(d.Env) {
-		d.hearOfConfigurations(e)
-		d.answerStarters(e)
+		d.serveOrders(e)
+		d.serveStartingNodes(e)
 		if d.cfg.Name == "fenced" {
-			d.hearOfKeys(e)
+			d.serveKeys(e)
 		}
 	}
 	return e, err
-}
-
-// hearOfConfigurations lets "cman_tool version -r" of another member take this
-// node through its steps. They need the quorum disk and systemd, so they run outside the sandbox.
-// Without it the command names this node, and nothing else is lost.
-func (d *Daemon) hearOfConfigurations(e cluster.Engine) {
-	ctx, cancel := context.WithCancel(context.Background())
-	stop, err := rollout.Listen(e, rollout.Command(ctx, Unconfined(d)))
-	if err != nil {
-		cancel()
-		d.Log.Warnf("cannot receive new configurations from other members: %v", err)
-		return
-	}
-	d.OnStop(func() { cancel(); stop() })
 }

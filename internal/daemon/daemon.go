@@ -46,6 +46,7 @@ import (
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -84,6 +85,9 @@ type Config struct {
 	// wake-up wakes a second thread that finds nothing to do. System calls and
 	// children run beside each other anyway; see also Busy. Not with Signals.
 	OneProcessor bool
+	// Rollout is the node's part in a change of the configuration. Tests may leave it out, unless they reload a
+	// file that has a quorum disk.
+	Rollout *rollout.Node
 	// EndLimit replaces the constant, for tests.
 	EndLimit time.Duration
 	// Signals replaces the signals of the process, for tests.
@@ -147,6 +151,7 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 		proc.Reserve()
 	}
 	cfg.EndLimit = cmp.Or(cfg.EndLimit, EndLimit)
+	cfg.Rollout = cmp.Or(cfg.Rollout, &rollout.Node{Env: env, Daemons: NewRolloutClient(env)})
 	d := &Daemon{Env: env, cfg: cfg, Loop: newLoop(env.Clock), mux: http.NewServeMux(), ready: ready}
 	d.notes.Write = func(state string) { _, _ = sd.SdNotify(false, state) }
 	d.notes.Lost = func(int) string { return "" }

@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -37,7 +38,7 @@ const (
 	// found something. Our choice: at rest they cost less than the daemon's other timers.
 	costlyEvery = time.Minute
 	costlyAgain = 10 * time.Second
-	// activationLimit is how long NextPath shows an activation: a command that is killed leaves
+	// activationLimit is how long rollout.NextPath shows an activation: a command that is killed leaves
 	// that file behind. Our choice: twice what a step may take.
 	activationLimit = 5 * time.Minute
 )
@@ -136,7 +137,8 @@ func (in *inspector) watchFile(now time.Time, changed bool) []api.Problem {
 		in.fileStamp = s
 		in.file = in.checkFile()
 	}
-	if len(in.file) > 0 && now.Sub(time.Unix(0, stampOf(in.env.FS, NextPath).modified)).Abs() < activationLimit {
+	if len(in.file) > 0 &&
+		now.Sub(time.Unix(0, stampOf(in.env.FS, rollout.NextPath).modified)).Abs() < activationLimit {
 		return selfcheck.Activating(in.node.Name)
 	}
 	return in.file

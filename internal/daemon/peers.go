@@ -1,5 +1,7 @@
 //go:build linux
 
+// This file serves other nodes outside an activation: those that start, and one that changes the key.
+
 package daemon
 
 import (
@@ -15,80 +17,106 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
-// answerStarters tells nodes that start which configuration this one runs with.
-// One daemon of a node does it: the port is free for the first. A node that
-// waits for quorum with an older file takes the newer one of a node that starts.
-func (d *Daemon) answerStarters(e cluster.Engine) {
+const (
+	// prepareLimit bounds taking the file of a node that starts. Our choice: the other nodes get 10 s to answer.
+	prepareLimit = 30 * time.Second
+	// keyChangeTime is how long after the beginning of a change of the key that change is over. Our choice.
+	keyChangeTime = time.Minute
+	// rejoinMargin is how much longer than two memberships a node may need to come back with a new key.
+	rejoinMargin = 10 * time.Second
+)
+
+// serveStartingNodes tells nodes that start which configuration this one runs with. One daemon of a node does
+// that: the port is free for the first. A node that waits for quorum with an older file takes the newer one of a
+// node that starts.
+func (d *Daemon) serveStartingNodes(e cluster.Engine) {
 	conf := d.Conf()
 	if conf == nil {
 		return
 	}
-	state := new(atomic.Int64)
-	state.Store(int64(rollout.Waiting))
-	stop, err := e.Watch(func(ev cluster.Event) {
-		if q, is := ev.(cluster.Quorum); is && q.Quorate {
-			state.Store(int64(rollout.Quorate))
-		} else if is {
-			state.Store(int64(rollout.Waiting))
+	quorate := new(atomic.Bool)
+	stopWatching, err := e.Watch(func(ev cluster.Event) {
+		quorum, isQuorum := ev.(cluster.Quorum)
+		if isQuorum {
+			quorate.Store(quorum.Quorate)
 		}
 	})
 	if err != nil {
-		return // the engine is gone, which others notice
+		return // The engine is gone, which the daemon notices elsewhere.
+	}
+	newer := make(chan struct{}, 1)
+	state := d.peerState(e.Local().Name, quorate)
+	peers, err := rollout.OpenPeers(rollout.PeerPort(conf), state, func(question rollout.Packet) {
+		own := state().Own
+		if own.State != rollout.Waiting || question.Version <= own.Version {
+			return
+		}
+		select {
+		case newer <- struct{}{}:
+		default: // One look is pending already.
+		}
+	})
+	if err != nil {
+		stopWatching()
+		return // Another daemon has the port.
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	newer := make(chan struct{}, 1)
-	known := d.known(e.Local().Name, state)
-	p, err := rollout.OpenPeers(rollout.PeerPort(conf), known, func(q rollout.Packet) {
-		if own := known().Own; own.State == rollout.Waiting && q.Version > own.Version {
-			select {
-			case newer <- struct{}{}:
-			default:
-			}
-		}
-	})
-	if err != nil {
-		cancel()
-		stop()
-		return // another daemon has the port
-	}
 	go func() {
 		for {
 			select {
 			case <-ctx.Done():
 				return
 			case <-newer:
-				if err := rollout.Prepare(ctx, d.Env); err != nil {
-					d.Log.Warnf("a node that starts has a newer cluster.conf, which this one could not take: %v", err)
-				}
+				d.takeNewerFile(ctx)
 			}
 		}
 	}()
-	d.OnStop(func() { cancel(); p.Close(); stop() })
+	d.OnStop(func() { cancel(); peers.Close(); stopWatching() })
 }
 
-// hearOfKeys lets "haobox key" of a member change the key of this node. While
-// corosync changes it, a busy node can be unable to talk to the others until it
-// has lost the token: it is given the time to come back before it is fenced.
-func (d *Daemon) hearOfKeys(e cluster.Engine) {
-	const settled = time.Minute // after that, the change is over
+// takeNewerFile has this node take the newest cluster.conf of the others, as at a boot.
+func (d *Daemon) takeNewerFile(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, prepareLimit)
+	defer cancel()
+	err := d.cfg.Rollout.PrepareBoot(ctx, rollout.Options{})
+	if err != nil {
+		d.Log.Warnf("a node that starts has a newer cluster.conf, which this one could not take: %v", err)
+	}
+}
+
+// peerState returns a function that says what this node runs with. It makes keys only when a file has changed,
+// because they cost time on purpose.
+func (d *Daemon) peerState(name string, quorate *atomic.Bool) func() rollout.PeerState {
+	var lastConf *config.Config
+	var lastKey fileID
+	var state rollout.PeerState
+	return func() rollout.PeerState {
+		d.Refresh()
+		conf := d.Conf()
+		var key fileID
+		file, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+		info, err := d.Env.FS.Stat(file)
+		if err == nil {
+			key = fileID{info.Size(), info.ModTime()}
+		}
+		if conf != lastConf || key != lastKey {
+			lastConf, lastKey = conf, key
+			state = rollout.NewPeerState(d.Env, name, conf)
+		}
+		state.Own.State = rollout.Waiting
+		if quorate.Load() {
+			state.Own.State = rollout.Quorate
+		}
+		return state
+	}
+}
+
+// serveKeys lets "haobox key" of a member change the key of this node.
+func (d *Daemon) serveKeys(e cluster.Engine) {
 	ctx, cancel := context.WithCancel(context.Background())
 	secret := func() []byte { return localnode.Secret(d.Env, d.Conf()) }
-	stop, err := channel.ListenForKeys(e, secret, rollout.StageKey(d.Env), rollout.UseKey(ctx, d.Env), func() {
-		conf := d.Conf()
-		patient := *conf
-		if least := 2*(conf.Totem.Token+conf.Totem.Consensus) +
-			10*time.Second; conf.FenceDaemon.PostFailDelay >= 0 && conf.FenceDaemon.PostFailDelay < least {
-			patient.FenceDaemon.PostFailDelay = least
-		}
-		_ = d.take(&patient, false) // writes nothing, so it cannot fail
-		d.Log.Infof("corosync changes its key: a node that fails now is fenced after %v",
-			patient.FenceDaemon.PostFailDelay)
-		go func() {
-			if d.Env.Clock.Sleep(ctx, settled) == nil && d.Conf() == &patient {
-				_ = d.take(conf, false)
-			}
-		}()
-	})
+	use := func() error { return d.cfg.Rollout.UseKey(ctx) }
+	stop, err := channel.ListenForKeys(e, secret, d.cfg.Rollout.StageKey, use, func() { d.delayFencing(ctx) })
 	if err != nil {
 		cancel()
 		d.Log.Warnf("\"haobox key\" of other members cannot reach this node: %v", err)
@@ -97,27 +125,22 @@ func (d *Daemon) hearOfKeys(e cluster.Engine) {
 	d.OnStop(func() { cancel(); stop() })
 }
 
-// known returns a function that says what this node runs with. It makes keys
-// only when a file changed: they cost time on purpose.
-func (d *Daemon) known(name string, state *atomic.Int64) func() rollout.PeerState {
-	var conf *config.Config
-	var key fileID
-	var k rollout.PeerState
-	return func() rollout.PeerState {
-		d.Refresh()
-		var id fileID
-		now := d.Conf()
-		file, _ := corosyncconf.KeyFile(now, corosyncconf.Options{})
-		if info, err := d.Env.FS.Stat(file); err == nil {
-			id = fileID{info.Size(), info.ModTime()}
-		}
-		if now != conf || id != key {
-			conf, key = now, id
-			k = rollout.PeerState{
-				Keys: rollout.KeysOf(d.Env, now), File: now.Doc.Bytes(), Own: rollout.OwnPacket(d.Env, name, now),
-			}
-		}
-		k.Own.State = rollout.JoinState(state.Load())
-		return k
+// delayFencing raises post_fail_delay for keyChangeTime. While corosync changes its key, a busy node can be unable
+// to talk to the others until it has lost the token. It gets the time to come back before it is fenced.
+func (d *Daemon) delayFencing(ctx context.Context) {
+	conf := d.Conf()
+	delayed := *conf
+	least := 2*(conf.Totem.Token+conf.Totem.Consensus) + rejoinMargin
+	if conf.FenceDaemon.PostFailDelay >= 0 {
+		delayed.FenceDaemon.PostFailDelay = max(conf.FenceDaemon.PostFailDelay, least)
 	}
+	_ = d.take(&delayed, false) // It writes nothing, so it cannot fail.
+	d.Log.Infof("corosync changes its key: a node that fails now is fenced after %v",
+		delayed.FenceDaemon.PostFailDelay)
+	go func() {
+		err := d.Env.Clock.Sleep(ctx, keyChangeTime)
+		if err == nil && d.Conf() == &delayed {
+			_ = d.take(conf, false)
+		}
+	}()
 }

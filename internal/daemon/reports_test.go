@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/host"
@@ -82,7 +83,7 @@ func TestWatchFile(t *testing.T) {
 	finds(0, "")
 	write(t, env, 2, "")
 	finds(0, health.KindConfigNotInForce)
-	if err := store(env.FS, NextPath, []byte("staged"), true); err != nil {
+	if err := store(env.FS, rollout.NextPath, []byte("staged"), true); err != nil {
 		t.Fatal(err)
 	}
 	finds(0, health.KindConfigActivating)

@@ -5,7 +5,7 @@
 // program may need anything. "haobox agents" starts them instead, in a unit without
 // a sandbox:
 //
-//	ServeUnconfined(ctx, env)           // haobox agents
+//	ServeUnconfined(ctx, env, newNode)  // haobox agents
 //	Unconfined(d).Runner.Run(ctx, cmd)  // fenced, qdiskd
 //
 // When nobody answers there, the daemon starts the program itself: a fence agent in
@@ -28,6 +28,7 @@ import (
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -50,8 +51,8 @@ const (
 )
 
 // ServeUnconfined runs programs for the daemons of this node until ctx is done. It ends those
-// whose daemon goes away.
-func ServeUnconfined(ctx context.Context, env platform.Env) error {
+// whose daemon goes away. It also does their part in a rollout, with the node that newNode returns.
+func ServeUnconfined(ctx context.Context, env platform.Env, newNode func(platform.Env) *rollout.Node) error {
 	proc.Reserve()
 	if err := env.FS.MkdirAll(RunDir, 0o755); err != nil {
 		return fmt.Errorf("make the folder %s: %w", RunDir, err)
@@ -71,6 +72,7 @@ func ServeUnconfined(ctx context.Context, env platform.Env) error {
 		}
 		unixhttp.Reply(w, runUnconfined(r.Context(), env.Runner, q))
 	})
+	handleRollout(mux, env, newNode)
 	program()
 	mux.HandleFunc("GET /v1/replaced", func(w http.ResponseWriter, _ *http.Request) {
 		unixhttp.Reply(w, Replaced(env))

@@ -253,7 +253,7 @@ func (e examiner) members(ctx context.Context, f *Facts) (answer, error) {
 		return nil, errRoot
 	}
 	keys := rollout.KeysOf(e.env, f.Conf)
-	self := rollout.OwnPacket(e.env, f.Host, f.Conf)
+	self := rollout.NewPeerState(e.env, f.Host, f.Conf).Own
 	self.Version = 0
 	p, err := rollout.OpenPeers(0, func() rollout.PeerState { return rollout.PeerState{Keys: keys, Own: self} }, nil)
 	if err != nil {

@@ -49,12 +49,13 @@ func KeysOf(env platform.Env, cfg *config.Config) Keys {
 	return NewKeys([]byte(corosyncconf.PublicKey(cfg.Name)), false, cfg)
 }
 
-// OwnPacket describes this node before its corosync is running.
-func OwnPacket(env platform.Env, name string, cfg *config.Config) Packet {
-	return Packet{
-		Node: name, Version: cfg.Version, Crypto: localnode.Crypto(env),
+// NewPeerState describes the node of that name before its corosync is running.
+func NewPeerState(env platform.Env, name string, conf *config.Config) PeerState {
+	own := Packet{
+		Node: name, Version: conf.Version, Crypto: localnode.Crypto(env),
 		BigEndian: binary.NativeEndian.Uint16([]byte{0, 1}) == 1,
 	}
+	return PeerState{Keys: KeysOf(env, conf), Own: own, File: conf.Doc.Bytes()}
 }
 
 // PeerState holds the information that a node shares with its peers.

@@ -1,31 +1,152 @@
 //go:build linux
 
+// This file changes corosync's key on all members; see docs/adr/0020.
+
 package rollout
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
 
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/channel"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
 )
 
 const (
-	LocalKey  = "key"
-	stagedKey = corosyncconf.KeyPath + ".new"
+	// keySize is what corosync-keygen(8) makes, in bytes.
+	keySize = 256
+	// stagedKeyPath is where a key waits until all members have it.
+	stagedKeyPath = corosyncconf.KeyPath + ".new"
 )
 
-// StageKey keeps a key beside the one in use.
-func StageKey(env platform.Env) func([]byte) error {
-	return func(key []byte) error { return env.FS.WriteFile(stagedKey, key, 0o400) }
+// KeyChange is the result of NewKey.
+type KeyChange struct {
+	// Switched is how many nodes use the new key. It is 0 if no cluster runs, and only the file was written.
+	Switched int
+	// Absent are the nodes that need a copy of the key before they start.
+	Absent []string
 }
 
-// UseKey installs the key and writes a matching corosync.conf. corosync keeps the
-// old key until all nodes reload.
-func UseKey(ctx context.Context, env platform.Env) func() error {
-	return func() error {
-		if err := env.FS.Rename(stagedKey, corosyncconf.KeyPath); err != nil {
-			return err
-		}
-		return cmanTool(ctx, env, append(env.Environ(), LocalVariable+"="+LocalKey), "version", "-r", "-S")
+// NewKey makes a key for corosync. A running cluster switches to it without a pause. Unless force is true,
+// NewKey refuses while a node is down, and keeps the key of a cluster that is not running.
+func (n *Node) NewKey(ctx context.Context, force bool) (KeyChange, error) {
+	key := make([]byte, keySize)
+	rand.Read(key) // It never fails.
+	e, err := engine.OpenCorosync(ctx, corosync.Config{})
+	if errors.Is(err, cluster.ErrNotRunning) {
+		return KeyChange{}, n.writeFirstKey(key, force)
 	}
+	if err != nil {
+		return KeyChange{}, err
+	}
+	defer e.Close()
+	conf, unreadable := localnode.RunningConfig(n.Env) // The first key may come before cluster.conf.
+	conf, match, err := localnode.Fit(ctx, n.Env, conf, corosync.Config{})
+	if match.Sample {
+		return KeyChange{}, n.writeFirstKey(key, force)
+	}
+	err = cmp.Or(err, unreadable, match.Connect())
+	if err != nil {
+		return KeyChange{}, err
+	}
+	file, named := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	if named || !conf.Totem.SecAuth {
+		return KeyChange{}, fmt.Errorf("cluster.conf says keyfile=%q, secauth=%v: "+
+			`remove both, activate that with "cman_tool version -r", and try again`, file, conf.Totem.SecAuth)
+	}
+	status, err := e.Status(ctx)
+	if err != nil {
+		return KeyChange{}, err
+	}
+	var others []cluster.Node
+	var absent []string
+	for _, node := range status.Nodes {
+		if node.ID == status.Local {
+			continue
+		}
+		if node.State == cluster.NodeMember {
+			others = append(others, node.Node)
+		} else if conf.Node(node.Name) != nil { // corosync remembers nodes that were removed.
+			absent = append(absent, node.Name)
+		}
+	}
+	if len(absent) > 0 && !force {
+		return KeyChange{}, fmt.Errorf("%s cannot get the key now: start it first, "+
+			"or use --force and copy %s there before it starts", strings.Join(absent, ", "), corosyncconf.KeyPath)
+	}
+	err = n.switchKey(ctx, e, localnode.Secret(n.Env, conf), key, others)
+	if err != nil {
+		return KeyChange{}, err
+	}
+	return KeyChange{Switched: len(others) + 1, Absent: absent}, nil
+}
+
+// switchKey gives the key to this node and the others, and makes corosync load it.
+func (n *Node) switchKey(ctx context.Context, e cluster.Engine, secret, key []byte, others []cluster.Node) error {
+	err := n.StageKey(key)
+	if err != nil {
+		return err
+	}
+	if len(others) > 0 {
+		err = channel.HandKey(ctx, e, secret, key, others)
+		if err != nil {
+			return fmt.Errorf("the cluster keeps its key: %w", err)
+		}
+	}
+	err = n.UseKey(ctx)
+	if err != nil {
+		return err
+	}
+	c, err := corosync.DialCfg(ctx, corosync.Config{})
+	if err == nil {
+		defer c.Close()
+		err = c.Reload(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf(`all nodes have the key, but corosync did not load it; run "corosync-cfgtool -R": %w`, err)
+	}
+	return nil
+}
+
+// writeFirstKey writes the key of a cluster that does not run yet.
+func (n *Node) writeFirstKey(key []byte, force bool) error {
+	_, err := n.Env.FS.Stat(corosyncconf.KeyPath)
+	if !errors.Is(err, fs.ErrNotExist) && !force {
+		return fmt.Errorf("there is a key %s, and the cluster is not running; --force replaces it",
+			corosyncconf.KeyPath)
+	}
+	return n.write(corosyncconf.KeyPath, key, 0o400)
+}
+
+// StageKey keeps a key beside the one in use.
+func (n *Node) StageKey(key []byte) error { return n.Env.FS.WriteFile(stagedKeyPath, key, 0o400) }
+
+// UseKey installs the staged key and writes a matching corosync.conf, within channel.Limit. corosync keeps the
+// old key until all nodes reload.
+func (n *Node) UseKey(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, channel.Limit)
+	defer cancel()
+	err := n.Env.FS.Rename(stagedKeyPath, corosyncconf.KeyPath)
+	if err != nil {
+		return err
+	}
+	status, err := localnode.Status(ctx, n.Env)
+	if err != nil {
+		return err
+	}
+	running, err := n.loadRunning()
+	if err != nil {
+		return err
+	}
+	local, _ := status.Node(status.Local)
+	return n.begin(Options{}).rewriteCorosync(ctx, running, local.Name)
 }

@@ -116,6 +116,8 @@ type Cluster struct {
 	Needed int
 	// Disk is true while qdiskd is alive on this node.
 	Disk bool
+	// DiskFault is why qdiskd would not start with the new file. It is nil if it would, or if the file has no disk.
+	DiskFault error
 	// Corosync are the differences between corosync and the new file.
 	Corosync []corosyncconf.Difference
 	// KeyChanges is true if the new file makes this node encrypt with another key, or with none.

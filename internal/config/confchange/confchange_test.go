@@ -1,6 +1,7 @@
 package confchange
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -119,8 +120,8 @@ func TestCompare(t *testing.T) {
 			Steps, "[start qdiskd wait for the quorum disk write corosync.conf reload corosync hand"},
 		{"by one daemon", pair, two, plain, two, func(c *Cluster) { c.Alone = true }, Refused, "by itself"},
 		{"without systemd", pair, two, plain, two, func(c *Cluster) { c.Systemd = false }, Refused, "no systemd"},
-		{"with too short a token", pair, two, plain + `<totem token="3000"/>`, two, nil, Refused,
-			"qdiskd would not start"},
+		{"with too short a token", pair, two, plain + `<totem token="3000"/>`, two,
+			func(c *Cluster) { c.DiskFault = errors.New("too short") }, Refused, "qdiskd would not start: too short"},
 		{"without expected_votes", "", three, `<quorumd label="q"/>`, three, nil, Refused, "<cman> to 5"},
 		{"a disk is removed", plain, two, pair, two, nil, Steps, "qdiskd ends"},
 		{"while it holds the quorum", disk(5, ">"), three, "", three, members(1), Refused, "1 of 3 votes"},

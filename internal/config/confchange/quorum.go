@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/quorumdisk"
 )
 
 const regainQuorum = `start the other nodes, or make sure that they are off and run "cman_tool expected -e 1"`
@@ -13,11 +12,9 @@ const regainQuorum = `start the other nodes, or make sure that they are off and 
 // disk compares the quorum disks, with the values that follow from the token and the nodes.
 func (c *comparison) disk() {
 	was, now := c.old.Quorumd, c.next.Quorumd
-	if now != nil {
-		if _, _, err := quorumdisk.Prepare(c.next, 1); err != nil {
-			c.Refuse("qdiskd would not start", err.Error())
-			return
-		}
+	if now != nil && c.live.DiskFault != nil {
+		c.Refuse("qdiskd would not start", c.live.DiskFault.Error())
+		return
 	}
 	switch {
 	case was == nil && now == nil:

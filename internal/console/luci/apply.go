@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/haobox/haobox/internal/admin/explain"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -22,8 +22,6 @@ import (
 const (
 	// maxPending bounds the changes of one user: every page replays them.
 	maxPending = 100
-	// sendLimit bounds writing cluster.conf on a node.
-	sendLimit = time.Minute
 )
 
 // pending returns the user's changes that wait for Apply.
@@ -250,19 +248,17 @@ func (r *request) effects(base, doc *xmldoc.Document) (out []notice) {
 
 // classes asks all nodes that answer what the running cluster makes of doc. A refusal is a bad notice.
 func (r *request) classes(doc *xmldoc.Document) (out []notice) {
-	peers := slices.DeleteFunc(slices.Clone(r.state.peers), func(p *peer) bool { return p.reachable() != nil })
-	plans := make([]confchange.Plan, len(peers))
-	errs := inParallel(len(peers), func(i int) (err error) {
-		plans[i], err = ask(r, peers[i], func(c *client.Client, ctx context.Context) (confchange.Plan, error) {
-			return c.Check(ctx, doc)
-		})
-		return err
-	})
-	for i, plan := range plans {
-		if errs[i] != nil {
-			out = append(out,
-				notice{unknown,
-					fmt.Sprintf("Node %s could not check the change. %s", peers[i].Name, sentence(errs[i]))})
+	var hosts []string
+	for _, p := range r.state.peers {
+		if p.reachable() == nil {
+			hosts = append(hosts, p.Name)
+		}
+	}
+	verdict := rollout.CheckOn(r.Context(), ricciTransport{r.state}, hosts, doc)
+	for i, plan := range verdict.Plans {
+		if verdict.Errors[i] != nil {
+			text := fmt.Sprintf("Node %s could not check the change. %s", hosts[i], sentence(verdict.Errors[i]))
+			out = append(out, notice{unknown, text})
 		}
 		for _, d := range plan.Differences {
 			n := notice{good, sentence(fmt.Errorf("%s: %v", capital(string(d.Class)), d))}
@@ -357,7 +353,7 @@ func (r *request) publish(source *peer, base, doc *xmldoc.Document, title string
 // spread sends doc to nodes and activates it.
 func (r *request) spread(doc *xmldoc.Document, names []string) {
 	state, n := r.c.snapshot(), versionOf(doc)
-	errs := inParallel(len(names), func(i int) error { return send(r.Context(), state.peer(names[i]), doc) })
+	_, errs := rollout.StoreOn(r.Context(), ricciTransport{state}, names, doc)
 	owed := map[string]int{}
 	for i, err := range errs {
 		if err != nil {
@@ -375,31 +371,17 @@ func (r *request) spread(doc *xmldoc.Document, names []string) {
 	r.tell(good, "Version %d is applied.", n)
 }
 
-const errNotConnected = refusal("the node is not connected to luci; open it and choose Connect")
-
-func send(ctx context.Context, p *peer, doc *xmldoc.Document) error {
-	if p == nil {
-		return errNotConnected
-	}
-	if err := p.reachable(); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, sendLimit)
-	defer cancel()
-	return p.client.Run(ctx, client.SetConfig(doc, 0))
-}
-
 // activate asks each member that has the version to use it, until one does it for all.
 func (c *cluster) activate(ctx context.Context, version int) error {
 	state := c.snapshot()
+	var hosts []string
 	for _, p := range state.peers {
 		if p.status != nil && state.member(p.Name) && state.owed[p.Name] == 0 {
-			if everywhere, err := p.client.ActivateOn(ctx, version); err != nil || everywhere {
-				return err
-			}
+			hosts = append(hosts, p.Name)
 		}
 	}
-	return nil
+	_, err := rollout.ActivateOn(ctx, ricciTransport{state}, hosts, version)
+	return err
 }
 
 // catchUp delivers the version that a node has missed. It never spreads one that
@@ -413,8 +395,11 @@ func (c *cluster) catchUp() {
 		}
 		v, doc, err := c.version(n)
 		ctx := client.WithUser(c.life, v.User)
-		if err == nil && p.status.ConfigVersion <= n && send(ctx, p, doc) != nil {
-			continue
+		if err == nil && p.status.ConfigVersion <= n {
+			unsent := ricciTransport{state}.Store(ctx, name, doc)
+			if unsent != nil {
+				continue
+			}
 		}
 		c.s.warn("note that a node has caught up", c.store(func(r *record) { delete(r.Owed, name) }))
 		if err == nil && n >= state.conf.Version { // conf is older if only this node has answered so far

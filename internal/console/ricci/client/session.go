@@ -261,14 +261,10 @@ func (s *Session) SetConfig(doc *xmldoc.Document, more ...ricci.Var) error {
 // Each calls f with a session to each host, all at the same time. The errors are in the order of
 // the hosts, nil for those where it worked.
 func (d *Dialer) Each(ctx context.Context, hosts []string, f func(s *Session) error) []error {
-	return d.each(ctx, hosts, func(_ int, s *Session) error { return f(s) })
-}
-
-func (d *Dialer) each(ctx context.Context, hosts []string, f func(i int, s *Session) error) []error {
 	errs := make([]error, len(hosts))
 	var all sync.WaitGroup
 	for i, host := range hosts {
-		all.Go(func() { errs[i] = d.With(ctx, host, func(s *Session) error { return f(i, s) }) })
+		all.Go(func() { errs[i] = d.With(ctx, host, f) })
 	}
 	all.Wait()
 	return errs

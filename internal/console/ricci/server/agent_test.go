@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -37,7 +38,8 @@ func newWorker(t *testing.T, env *platformtest.Env) *Worker {
 		},
 		Hello: func() ricci.Hello { return ricci.Hello{Hostname: "n1"} },
 		Hold:  func(context.Context) (func(), error) { return func() {}, nil },
-		Check: func(context.Context, string, []byte) error { return nil },
+		Rollout: &rollout.Node{Env: env.Env,
+			OnStored: func(conf *config.Config, previous time.Time) { FollowInvitations(env.FS, conf, previous) }},
 	}
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -24,7 +23,6 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/history"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Node is what the module client.Module needs of the machine.
@@ -33,8 +31,6 @@ type Node interface {
 	Name(conf *config.Config) string
 	// Facts asks the daemons for what "haobox status" shows.
 	Facts(ctx context.Context) health.Facts
-	// Change returns what the cluster that runs on this node makes of a cluster.conf.
-	Change(ctx context.Context, doc *xmldoc.Document) (confchange.Plan, error)
 	// Daemons returns a client of this node's daemons.
 	Daemons() api.Client
 	// Output runs an applet of this program. It returns the standard output even if
@@ -115,7 +111,7 @@ func (w *Worker) checkConf(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 	if err != nil {
 		return nil, err
 	}
-	plan, err := w.Node.Change(ctx, doc)
+	plan, err := w.Rollout.Plan(ctx, doc)
 	if err != nil {
 		return nil, err
 	}

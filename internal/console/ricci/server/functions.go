@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -205,54 +206,19 @@ func (w *Worker) setConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 
 // replace writes cluster.conf, unless another one than expected is there.
 func (w *Worker) replace(ctx context.Context, doc *xmldoc.Document, in ricci.Vars) error {
+	var o rollout.StoreOptions
+	o.KeepNewer, _ = in.Bool(ricci.KeepNewer)
+	o.ChangeCluster, _ = in.Bool(ricci.ChangeCluster)
+	version, given := in.Int(ricci.Replaces)
+	if given {
+		o.Replaces = &version
+	}
 	release, err := w.Hold(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
-	if conf, err := w.conf(); err == nil {
-		if n, has := in.Int(ricci.Replaces); has && conf.Version != n {
-			return fmt.Errorf("somebody else has changed cluster.conf: it has version %d, and no longer %d; "+
-				"do it again", conf.Version, n)
-		}
-		now := config.Decode(doc)
-		if keep, _ := in.Bool(ricci.KeepNewer); keep && conf.Name == now.Name && conf.Version > now.Version {
-			return fmt.Errorf("this node has a newer cluster.conf, with version %d, and keeps it: "+
-				"\"ccs --setconf\" replaces it by version %d", conf.Version, now.Version)
-		}
-	}
-	text := doc.Bytes()
-	if err := w.Check(ctx, "cluster.conf", text); err != nil {
-		return fmt.Errorf("invalid cluster.conf: %w", err)
-	}
-	if err := w.sameCluster(ctx, doc, in); err != nil {
-		return err
-	}
-	if w.Node != nil {
-		plan, err := w.Node.Change(ctx, doc)
-		if err = cmp.Or(err, plan.Err()); err != nil {
-			return fmt.Errorf("the running cluster cannot take this cluster.conf: %w", err)
-		}
-	}
-	file := config.Target(w.Env.FS, config.Path)
-	if err := w.Env.FS.MkdirAll("/etc/cluster", 0o750); err != nil {
-		return err
-	}
-	if old, err := w.Env.FS.ReadFile(file); err == nil && !bytes.Equal(old, text) {
-		info, err := w.Env.FS.Stat(file)
-		if err == nil {
-			err = w.Env.FS.WriteFile(file+".old", old, info.Mode().Perm())
-		}
-		if err != nil {
-			return fmt.Errorf("keep the old cluster.conf: %w", err)
-		}
-	}
-	before := confWritten(w.Env.FS)
-	if err := config.Write(w.Env.FS, config.Path, text); err != nil {
-		return fmt.Errorf("write cluster.conf: %w", err)
-	}
-	w.followConf(config.Decode(doc), before)
-	return nil
+	return w.Rollout.Store(ctx, doc, o)
 }
 
 func (w *Worker) setVersion(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
@@ -276,11 +242,11 @@ func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document) error {
 		daemons := w.Node.Daemons()
 		return cmp.Or(daemons.Reload(ctx, api.Fenced), daemons.Reload(ctx, api.RGManager))
 	}
-	err := w.Own(ctx, "cman_tool", "version", "-r", "-S")
-	if err != nil && strings.HasSuffix(err.Error(), confchange.NotNewer) && w.runs(doc) {
+	err := w.Rollout.Activate(ctx, rollout.ActivateOptions{})
+	if err == nil || errors.Is(err, rollout.ErrAlreadyInForce) && w.runs(doc) {
 		return nil
 	}
-	return err
+	return fmt.Errorf("cman_tool: %w", err) // Clients know these errors by the command that prints them.
 }
 
 // runs reports whether doc is the running configuration of this node.

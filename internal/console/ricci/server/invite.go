@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
@@ -86,19 +87,22 @@ func readInvitations(files platform.FS) (map[string]invitation, error) {
 	return all, err
 }
 
-// followConf takes the invitations along to a new cluster.conf, or removes them. before is
+// invitationsMu keeps an invitation that is used during FollowInvitations from coming back.
+var invitationsMu sync.Mutex
+
+// FollowInvitations takes the invitations along to a new cluster.conf, or removes them. before is
 // the time of the old file. If that fails, they end with the next version.
-func (w *Worker) followConf(conf *config.Config, before time.Time) {
-	w.mu.Lock() // an invitation that is used meanwhile must not come back
-	defer w.mu.Unlock()
-	all, _ := readInvitations(w.Env.FS)
+func FollowInvitations(files platform.FS, conf *config.Config, before time.Time) {
+	invitationsMu.Lock()
+	defer invitationsMu.Unlock()
+	all, _ := readInvitations(files)
 	for id, i := range all {
 		if !i.fits(conf, before) {
-			_ = w.Env.FS.Remove(inviteDir + "/" + id)
+			_ = files.Remove(inviteDir + "/" + id)
 			continue
 		}
-		i.Version, i.Written = conf.Version, confWritten(w.Env.FS)
-		_ = save(w.Env.FS, inviteDir+"/"+id, i, 0o600)
+		i.Version, i.Written = conf.Version, confWritten(files)
+		_ = save(files, inviteDir+"/"+id, i, 0o600)
 	}
 }
 
@@ -127,8 +131,8 @@ func Invite(env platform.Env, conf *config.Config, guest Guest, valid time.Durat
 
 // join answers the secret of an invitation with what a node needs to join, once.
 func (w *Worker) join(_ context.Context, secret, from string) *ricci.Answer {
-	w.mu.Lock() // of two that come at a time, one gets it
-	defer w.mu.Unlock()
+	invitationsMu.Lock() // of two that come at a time, one gets it
+	defer invitationsMu.Unlock()
 	name := inviteFile(secret)
 	text, err := w.Env.FS.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -5,11 +5,8 @@ package server
 
 import (
 	"context"
-	"fmt"
 
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // prove has the worker check a client's proof of the key. A connection has one attempt.
@@ -61,24 +58,6 @@ func (w *Worker) prove(r *ricci.Request) *ricci.Answer {
 	return a
 }
 
-// belongsTo returns the configuration of this node's cluster, or nil if it has none. The running
-// copy outlives a cluster, so it counts only in place of a broken file, or while fenced runs.
-func (w *Worker) belongsTo(ctx context.Context) *config.Config {
-	conf, broken := w.conf()
-	if broken == nil {
-		return conf
-	}
-	text, err := w.Env.FS.ReadFile(config.RunningPath)
-	if err != nil || broken.Error() == ricci.NoConfig && (w.Node == nil || w.Node.Facts(ctx).Fenced != nil) {
-		return nil
-	}
-	doc, err := config.Parse(config.RunningPath, text)
-	if err != nil {
-		return nil
-	}
-	return config.Decode(doc)
-}
-
 // admit refuses a request that is meant for another cluster. greeted is the cluster in this node's greeting.
 func (w *Worker) admit(ctx context.Context, greeted string, r *ricci.Request) ricci.Code {
 	switch {
@@ -87,7 +66,7 @@ func (w *Worker) admit(ctx context.Context, greeted string, r *ricci.Request) ri
 	case r.Origin == "" && (r.Cluster == "" || r.Cluster == greeted):
 		return ricci.OK
 	}
-	switch own := w.belongsTo(ctx); {
+	switch own := w.Rollout.OwnCluster(ctx); {
 	case own == nil:
 	case r.Cluster != "" && r.Cluster != own.Name:
 		w.Log.Warnf("refusing a request for cluster %.40q: this node belongs to %q", r.Cluster, own.Name)
@@ -98,22 +77,4 @@ func (w *Worker) admit(ctx context.Context, greeted string, r *ricci.Request) ri
 		return ricci.OtherOrigin
 	}
 	return ricci.OK
-}
-
-// sameCluster refuses the file of another cluster, also from a client that names none.
-func (w *Worker) sameCluster(ctx context.Context, doc *xmldoc.Document, in ricci.Vars) error {
-	if meant, _ := in.Bool(ricci.ChangeCluster); meant {
-		return nil
-	}
-	if own, name := w.belongsTo(ctx), doc.Root.Get("name"); own != nil && own.Name != "" && own.Name != name {
-		return fmt.Errorf("this node belongs to cluster %q, and keeps its cluster.conf: "+
-			"\"ccs -i --setconf\" gives it that of %.40q",
-			own.Name, name)
-	}
-	return nil
-}
-
-// Take writes a cluster.conf that a member has sent, with the checks of set_cluster.conf. It needs no Load.
-func (w *Worker) Take(ctx context.Context, doc *xmldoc.Document) error {
-	return w.replace(ctx, doc, ricci.Vars{ricci.Bool(ricci.KeepNewer, true)})
 }

@@ -23,6 +23,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -66,8 +67,8 @@ type Worker struct {
 	Status, View func(ctx context.Context) (*xmldoc.Element, error)
 	// Hold keeps others from changing cluster.conf until release.
 	Hold func(ctx context.Context) (release func(), err error)
-	// Check says what makes a cluster.conf unusable, or nil.
-	Check func(ctx context.Context, name string, text []byte) error
+	// Rollout checks, stores and activates a cluster.conf.
+	Rollout *rollout.Node
 	// Key returns the cluster's key if it is secret, or nil. conf is nil without a readable cluster.conf.
 	Key func(conf *config.Config) []byte
 	// Node is for the functions of client.Module. Without it the worker has none.

@@ -4,8 +4,8 @@ package machine
 
 import (
 	"github.com/haobox/haobox/internal/cluster/channel"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
-	"github.com/haobox/haobox/internal/console/ccssync"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 )
 
@@ -13,8 +13,8 @@ import (
 // runs outside the daemon's loop, and inside its sandbox.
 func (m *machine) topics() map[string]channel.Handler {
 	all := map[string]channel.Handler{}
-	all[ccssync.CheckTopic] = ccssync.ConfHandler(m.agents, ccssync.CheckTopic, m.d.Infof)
-	all[ccssync.SetTopic] = ccssync.ConfHandler(m.agents, ccssync.SetTopic, m.d.Infof)
+	all[rollout.CheckTopic] = m.d.FileHandler(rollout.CheckTopic)
+	all[rollout.StoreTopic] = m.d.FileHandler(rollout.StoreTopic)
 	all[client.FingerprintTopic] = client.FingerprintHandler(m.d.Env)
 	all[secretsTopic] = m.takeSecrets
 	all[trust.Topic] = m.exchangeTrust

@@ -20,6 +20,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
@@ -47,6 +48,8 @@ type Options struct {
 	NoReboot bool
 	// Watchdog is the device to use instead of that of cluster.conf, or "".
 	Watchdog string
+	// Rollout is the node's part in a change of the configuration.
+	Rollout *rollout.Node
 }
 
 // Serve runs the daemon until it ends. args is the whole command line. An error carries the exit status.
@@ -58,7 +61,9 @@ func Serve(ctx context.Context, env platform.Env, args []string, o Options) erro
 	toggle := make(chan os.Signal, 1)
 	signal.Notify(toggle, syscall.SIGUSR1)
 	defer signal.Stop(toggle)
-	cfg := daemon.Config{Name: name, LogName: "QDISKD", Args: args, Foreground: o.Foreground, Debug: o.Debug}
+	cfg := daemon.Config{
+		Name: name, LogName: "QDISKD", Args: args, Foreground: o.Foreground, Debug: o.Debug, Rollout: o.Rollout,
+	}
 	err := daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
 		if d.Conf().Quorumd == nil {
 			d.TakeNext() // a disk that is being added

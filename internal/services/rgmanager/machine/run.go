@@ -12,6 +12,7 @@ import (
 	"context"
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
@@ -37,6 +38,8 @@ type Options struct {
 	StrictExit bool
 	// MetricsAddress is a TCP address that serves the metrics too, or "".
 	MetricsAddress string
+	// Rollout is the node's part in a change of the configuration.
+	Rollout *rollout.Node
 }
 
 // Run runs the daemon until it ends. args is the command line, with which the daemon is started
@@ -51,6 +54,7 @@ func Run(ctx context.Context, env platform.Env, args []string, o Options) error 
 	}
 	cfg := daemon.Config{
 		Name: Name, Args: args, Foreground: o.Foreground, Debug: o.Debug, LineMax: 4096, OneProcessor: true,
+		Rollout: o.Rollout,
 	}
 	return daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
 		return newMachine(d, o).start(ctx)

@@ -4,6 +4,8 @@
 // root's rights in the listener, and connects the worker to the daemons of this node.
 package machine
 
+import "github.com/haobox/haobox/internal/cluster/rollout"
+
 // name is that of the daemon in logs, messages and certificates.
 const name = "ricci"
 
@@ -19,4 +21,6 @@ type Options struct {
 	Announce bool
 	// Foreground keeps the process in the foreground, and copies its log to standard error.
 	Foreground bool
+	// Rollout is the node's part in a change of the configuration.
+	Rollout *rollout.Node
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/nodetest"
@@ -74,7 +75,9 @@ func FuzzWorkerSockets(f *testing.F) {
 		m := machine{env.Env}
 		w := &server.Worker{Env: env.Env, Log: log{Logger: env.Env.Log}, Dir: server.QueueDir, Own: m.own,
 			Hello: m.hello, Status: m.status,
-			View: m.view, Hold: m.hold, Check: m.check, Node: m, Embedded: true}
+			View: m.view, Hold: m.hold,
+			Rollout: &rollout.Node{Env: env.Env, Daemons: daemon.NewRolloutClient(env.Env)},
+			Node:    m, Embedded: true}
 		if err := errors.Join(env.FS.MkdirAll(daemon.RunDir, 0o755), w.Load(ctx)); err != nil {
 			t.Fatal(err)
 		}

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -14,13 +13,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/confcheck"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/server"
@@ -40,7 +37,10 @@ const (
 
 // RunWorker is "ricci --worker". args is its command line, with which it goes to the background.
 func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) error {
-	cfg := daemon.Config{Name: name, Args: args, Foreground: o.Foreground, NoConfig: true, OneProcessor: true}
+	cfg := daemon.Config{
+		Name: name, Args: args, Foreground: o.Foreground, NoConfig: true, OneProcessor: true,
+		Rollout: o.Rollout,
+	}
 	return daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
 		l, err := workerListener(ctx, env, o.User)
 		if err != nil {
@@ -48,7 +48,7 @@ func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) 
 		}
 		m := machine{env}
 		w := &server.Worker{Env: env, Log: d, Dir: server.QueueDir, Own: m.own, Hello: m.hello, Status: m.status,
-			View: m.view, Hold: m.hold, Check: m.check,
+			View: m.view, Hold: m.hold, Rollout: o.Rollout,
 			Node: m, Embedded: !localnode.OnCorosync(env)}
 		w.Key = func(conf *config.Config) []byte { return localnode.SecretKey(env, conf) }
 		ctx, stop := context.WithCancel(ctx)
@@ -201,30 +201,6 @@ func (m machine) modclusterd(ctx context.Context) (*xmldoc.Element, error) {
 	return ricci.NewConn(conn).Receive(ricci.MaxMessage)
 }
 
-// Change returns what the running cluster makes of a file.
-func (m machine) Change(ctx context.Context, doc *xmldoc.Document) (confchange.Plan, error) {
-	return confcheck.Plan(ctx, m.env, doc)
-}
-
 func (m machine) hold(ctx context.Context) (func(), error) {
 	return rollout.Lock(ctx, m.env, config.Path)
-}
-
-// check says what would keep a node with this cluster.conf out of the cluster.
-func (m machine) check(ctx context.Context, name string, text []byte) error {
-	doc, err := config.Parse(name, text)
-	if err != nil {
-		return err
-	}
-	switch conf := config.Decode(doc); {
-	case conf.Name == "":
-		return errors.New("the cluster has no name")
-	case conf.Version < 1:
-		return errors.New("config_version is not a number above 0")
-	}
-	report := config.Validate(doc, config.Options{Rules: localnode.Rules(ctx, m.env, doc, nil)})
-	if stops := report.Stops(); stops != nil {
-		return errors.New(stops.String())
-	}
-	return nil
 }

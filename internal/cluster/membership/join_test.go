@@ -1,6 +1,6 @@
 //go:build linux
 
-package cmantool
+package membership
 
 import (
 	"testing"

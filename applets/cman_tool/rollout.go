@@ -1,0 +1,141 @@
+//go:build linux
+
+// This file turns the commands that change this node into calls of packages rollout and membership.
+
+package cmantool
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/applets/internal/assemble"
+	"github.com/haobox/haobox/internal/cluster/cman"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/membership"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/exit"
+)
+
+// join makes corosync's configuration and starts corosync.
+func (t *tool) join() error {
+	if t.has("X") || t.env.Getenv("CMAN_NOCONFIG") != "" {
+		return t.die("-X cannot work: corosync 3 needs a list of nodes; write %s", config.File(t.env.Getenv))
+	}
+	var wait *membership.WaitOptions
+	if t.has("w") || t.has("q") {
+		wait = new(t.waitOptions())
+	}
+	return t.fail(membership.Join(t.ctx, assemble.Rollout(t.env), t.rolloutOptions(), wait))
+}
+
+// prepare makes corosync's configuration at a boot.
+func (t *tool) prepare() error {
+	return t.fail(assemble.Rollout(t.env).PrepareBoot(t.ctx, t.rolloutOptions()))
+}
+
+// wait waits for membership, and with -q for quorum.
+func (t *tool) wait() error { return t.fail(membership.Wait(t.ctx, t.env, t.waitOptions())) }
+
+// leave stops corosync in order.
+func (t *tool) leave() error {
+	return t.fail(membership.Leave(t.ctx, t.env, membership.LeaveOptions{
+		Remove: t.remove, Force: t.force, Retry: t.has("w"), Timeout: t.timeout(),
+		OnVotesLost: func(votes, expected int, err error) {
+			t.say(fmt.Sprintf("this node stays, but without its %d votes of %d expected: %s",
+				votes, expected, text(err)))
+		},
+	}))
+}
+
+// version shows the version of the running configuration, or with -r activates a new one.
+func (t *tool) version() error {
+	s, err := t.status()
+	if err != nil {
+		return err
+	}
+	if !t.has("r") {
+		fmt.Fprintf(t.env.Stdout, "%s config %d\n", cman.ProtocolVersion, s.ConfigVersion)
+		return nil
+	}
+	if t.set["r"] != "" {
+		fmt.Fprintln(t.env.Stderr, "Warning: specifying a version for the -r flag is deprecated and no longer used")
+	}
+	o := rollout.ActivateOptions{Options: t.rolloutOptions()}
+	if !t.has("S") {
+		o.SendWith = client.NodeTransport(t.env, "", 0, t.fingerprints)
+	}
+	return t.fail(assemble.Rollout(t.env).Activate(t.ctx, o))
+}
+
+// step is "version step": it carries out one order of an activation, which it reads as JSON.
+func (t *tool) step() error {
+	var order confchange.Order
+	err := json.NewDecoder(t.env.Stdin).Decode(&order)
+	if err != nil {
+		return t.die("read the order: %v", err)
+	}
+	return json.NewEncoder(t.env.Stdout).Encode(assemble.Rollout(t.env).Step(t.ctx, order))
+}
+
+func (t *tool) timeout() time.Duration { return time.Duration(t.numbers["t"]) * time.Second }
+
+func (t *tool) waitOptions() membership.WaitOptions {
+	return membership.WaitOptions{Quorum: t.has("q"), Timeout: t.timeout(), Hint: t.say}
+}
+
+func (t *tool) rolloutOptions() rollout.Options {
+	return rollout.Options{
+		Validation: t.validation(),
+		Overrides: rollout.Overrides{
+			NodeName: t.set["n"], ClusterName: t.set["c"], KeyFile: t.set["k"], Multicast: t.set["m"],
+			Votes: t.set["v"], Expected: t.set["e"], Port: t.set["p"], NodeID: t.set["N"], TwoNode: t.has("2"),
+		},
+		Progress: func(n rollout.Notice) {
+			if n.Kind == rollout.Finding {
+				fmt.Fprintln(t.env.Stderr, n.Text)
+			} else {
+				t.say(n.Text)
+			}
+		},
+	}
+}
+
+// validation reads -D, of whose value only the first letter counts: fail, warn or none.
+func (t *tool) validation() rollout.Validation {
+	mode := t.set["D"]
+	switch {
+	case !t.has("D") || strings.HasPrefix(mode, "f"):
+		return rollout.RefuseFaults
+	case mode == "" || strings.HasPrefix(mode, "n"):
+		return rollout.IgnoreFaults
+	}
+	return rollout.ReportFaults
+}
+
+// say prints a line with the command's name on standard error.
+func (t *tool) say(line string) { fmt.Fprintf(t.env.Stderr, "%s: %s\n", t.name, line) }
+
+// fail gives an error the words and the exit status of cman_tool. It returns nil for nil.
+func (t *tool) fail(err error) error {
+	if err == nil || err == t.ctx.Err() {
+		return err
+	}
+	switch err := err.(type) {
+	case *localnode.ConnectError:
+		if err.Stopped {
+			return t.die("%s\n%s: %v", localnode.NotRunningText, t.name, err)
+		}
+	case *membership.LeaveError:
+		return t.die("Error leaving cluster: %s", text(err.Err))
+	}
+	if errors.Is(err, localnode.ErrTimedOut) {
+		return exit.Errorf(exitTimeout, "%s: %v", t.name, err)
+	}
+	return t.die("%v", err)
+}

@@ -1,0 +1,11 @@
+//go:build !linux
+
+package assemble
+
+import (
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/platform"
+)
+
+// Rollout returns a node without daemons: a cluster runs only on Linux.
+func Rollout(env platform.Env) *rollout.Node { return &rollout.Node{Env: env} }

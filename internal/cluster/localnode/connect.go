@@ -1,0 +1,111 @@
+//go:build linux
+
+// This file connects commands to the engine of this node.
+
+package localnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+// CallLimit bounds each question of a command to corosync. cman_tool had no limit; a stopped corosync would
+// hold its callers forever.
+const CallLimit = 30 * time.Second
+
+// ConnectError means that the engine of this node cannot be asked. Its text has the words of cman, which scripts read.
+type ConnectError struct {
+	Err error
+	// Stopped is true if the engine is corosync, and that is not running.
+	Stopped bool
+}
+
+// NotRunningText is what cman_tool says first when the engine is not running.
+const NotRunningText = "Cannot open connection to cman, is it running ?"
+
+// CannotConnect returns the *ConnectError for an error of the engine or of package corosync.
+func CannotConnect(env platform.Env, err error) error {
+	return &ConnectError{Err: err, Stopped: OnCorosync(env) && !isDenied(err) && isNotRunning(err)}
+}
+
+func (e *ConnectError) Error() string {
+	switch {
+	case e.Stopped:
+		return `corosync is not running on this node; start it with "cman_tool join"`
+	case isDenied(e.Err):
+		return "Cannot open connection to cman, permission denied."
+	case isNotRunning(e.Err):
+		return NotRunningText
+	}
+	return fmt.Sprintf("Cannot open connection to cman: %v", e.Err)
+}
+
+func (e *ConnectError) Unwrap() error { return e.Err }
+
+func isDenied(err error) bool {
+	return errors.Is(err, cluster.ErrDenied) || errors.Is(err, corosync.ErrNotAllowed) ||
+		errors.Is(err, fs.ErrPermission)
+}
+
+func isNotRunning(err error) bool {
+	return errors.Is(err, cluster.ErrNotRunning) || errors.Is(err, corosync.ErrNotRunning)
+}
+
+// Connect opens the engine for a command. It only observes the embedded engine, so that no node becomes a member
+// by being asked about. The error is a *ConnectError.
+func Connect(ctx context.Context, env platform.Env) (cluster.Engine, error) {
+	e, err := connect(ctx, env)
+	if err != nil {
+		return nil, CannotConnect(env, err)
+	}
+	return e, nil
+}
+
+// Status asks the engine for the state of the cluster, within CallLimit. The error is a *ConnectError.
+func Status(ctx context.Context, env platform.Env) (cluster.Status, error) {
+	s, err := engine.Ask(ctx, CallLimit, func(ctx context.Context) (cluster.Engine, error) {
+		return connect(ctx, env)
+	})
+	if err != nil {
+		return s, CannotConnect(env, err)
+	}
+	return s, nil
+}
+
+func connect(ctx context.Context, env platform.Env) (cluster.Engine, error) {
+	if OnCorosync(env) {
+		return engine.OpenCorosync(ctx, corosync.Config{Limit: CallLimit})
+	}
+	conf, err := RunningConfig(env)
+	if err != nil {
+		return nil, err
+	}
+	return Observe(ctx, env, conf, corosync.Config{})
+}
+
+// MemberName returns this node's name in conf, or "". Unlike LocalName, it also finds that where the host has
+// another name, by asking the engine.
+func MemberName(ctx context.Context, env platform.Env, conf *config.Config) string {
+	name, err := LocalName(env, conf)
+	if err == nil {
+		return name
+	}
+	e, err := Observe(ctx, env, conf, corosync.Config{})
+	if err != nil {
+		return ""
+	}
+	defer e.Close()
+	if conf.Node(e.Local().Name) == nil { // It is the corosync of somebody else.
+		return ""
+	}
+	return e.Local().Name
+}

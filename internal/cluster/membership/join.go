@@ -1,0 +1,156 @@
+//go:build linux
+
+package membership
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+const (
+	// pollEvery is the pause of Wait and Leave between two attempts (cman_tool(8): each second).
+	pollEvery = time.Second
+	// hintAfter is when a wait for quorum says what it waits for. Our choice: two nodes
+	// that start together need 9 s with the default token.
+	hintAfter = 15 * time.Second
+	// strangerAfter is how long a node may have a link before it is a member. Our choice:
+	// corosync was seen to need one second.
+	strangerAfter = 10 * time.Second
+)
+
+// Join fetches the cluster's configuration, makes corosync.conf and starts corosync. Unless wait is nil, it then
+// does what Wait does. The error is rollout.ErrAlreadyActive if the node has joined before.
+func Join(ctx context.Context, node *rollout.Node, o rollout.Options, wait *WaitOptions) error {
+	err := node.PrepareJoin(ctx, o)
+	if err != nil {
+		return err
+	}
+	err = localnode.StartCorosync(ctx, node.Env)
+	if err != nil || wait == nil {
+		return err
+	}
+	return await(ctx, node.Env, *wait, localnode.StartLimit)
+}
+
+// WaitOptions are the options of Wait.
+type WaitOptions struct {
+	// Quorum waits until the cluster is quorate, and not only until this node is a member.
+	Quorum bool
+	// Timeout bounds the wait, unless it is 0.
+	Timeout time.Duration
+	// Hint is called once with what a long wait for quorum is missing. It may be nil.
+	Hint func(text string)
+}
+
+// Wait waits until this node is a member. The error is localnode.ErrTimedOut after the timeout, a
+// *localnode.ConnectError if the engine is neither running nor being started, or that of ctx.
+func Wait(ctx context.Context, env platform.Env, o WaitOptions) error { return await(ctx, env, o, 0) }
+
+// await is Wait for an engine that may be missing for the time of grace.
+func await(parent context.Context, env platform.Env, o WaitOptions, grace time.Duration) error {
+	ctx, cancel := withTimeout(parent, o.Timeout)
+	defer cancel()
+	hint := hinter{env: env, print: o.Hint}
+	startedAt := env.Clock.Now()
+	for {
+		e, err := localnode.Connect(ctx, env)
+		if err == nil {
+			status, err := e.Status(ctx)
+			e.Close()
+			if err == nil && (status.Quorate || !o.Quorum) {
+				return nil
+			}
+			if err == nil && env.Clock.Now().Sub(startedAt) >= hintAfter {
+				hint.explain(ctx, status)
+			}
+		} else if env.Clock.Now().Sub(startedAt) >= grace && ctx.Err() == nil && !localnode.CorosyncStarting(ctx) {
+			return err
+		}
+		if env.Clock.Sleep(ctx, pollEvery) != nil {
+			return cmp.Or(parent.Err(), localnode.ErrTimedOut)
+		}
+	}
+}
+
+// withTimeout applies a timeout, unless that is 0.
+func withTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	if timeout > 0 {
+		return context.WithTimeout(ctx, timeout)
+	}
+	return ctx, func() {}
+}
+
+// hinter says once why there is no quorum yet.
+type hinter struct {
+	env platform.Env
+	// print is nil once the hint was given.
+	print func(string)
+	// linkedAt is since when a node has had a link without being a member.
+	linkedAt time.Time
+}
+
+// explain gives the hint, unless a node may be about to join.
+func (h *hinter) explain(ctx context.Context, s cluster.Status) {
+	if h.print == nil {
+		return
+	}
+	var linked []cluster.NodeID
+	if localnode.OnCorosync(h.env) {
+		linked, _ = engine.Linked(ctx, corosync.Config{Limit: localnode.CallLimit}) // Unknown counts as none.
+	}
+	names, now := strangers(s, linked), h.env.Clock.Now()
+	if h.linkedAt.IsZero() {
+		h.linkedAt = now
+	}
+	if len(names) == 0 || now.Sub(h.linkedAt) >= strangerAfter {
+		h.print(waitsFor(s, names))
+		h.print = nil
+	}
+}
+
+// strangers returns the nodes that corosync has a link to, and that are not members.
+func strangers(s cluster.Status, linked []cluster.NodeID) (names []string) {
+	for _, n := range s.Nodes {
+		if n.State != cluster.NodeMember && slices.Contains(linked, n.ID) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// waitsFor says what a cluster without quorum waits for.
+func waitsFor(s cluster.Status, strange []string) string {
+	var missing []string
+	for _, n := range s.Nodes {
+		if n.State != cluster.NodeMember {
+			missing = append(missing, n.Name)
+		}
+	}
+	text := fmt.Sprintf("waiting for quorum, %d of %d votes", s.Total, s.Needed)
+	if s.Total >= s.Needed {
+		text = "waiting for quorum: all nodes must be there at the first start"
+	}
+	if len(missing) > 0 {
+		text += "; missing: " + strings.Join(missing, ", ")
+	}
+	switch {
+	case len(strange) > 0:
+		text += fmt.Sprintf(". %s can be reached, but corosync there does not join this one: "+
+			"is its byte order, version or configuration another one?", strings.Join(strange, ", "))
+	case s.TwoNode && len(missing) == 1:
+		text += fmt.Sprintf(`. To start without %s, make sure that it is off and run "cman_tool expected -e 1"`,
+			missing[0])
+	}
+	return text
+}

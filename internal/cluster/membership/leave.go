@@ -1,0 +1,109 @@
+//go:build linux
+
+package membership
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+// LeaveOptions are the options of Leave.
+type LeaveOptions struct {
+	// Remove lowers the quorum of the other members by the votes of this node.
+	Remove bool
+	// Force leaves even if a client of corosync refuses.
+	Force bool
+	// Retry keeps trying while a client refuses.
+	Retry bool
+	// Timeout bounds the attempts and the wait for corosync's exit, unless it is 0.
+	Timeout time.Duration
+	// OnVotesLost is called if the node stays after Remove, and has not got its votes back. It may be nil.
+	OnVotesLost func(votes, expected int, err error)
+}
+
+// LeaveError means that this node stays in the cluster. Err is the error of corosync.
+type LeaveError struct{ Err error }
+
+func (e *LeaveError) Error() string { return "leave the cluster: " + e.Err.Error() }
+
+func (e *LeaveError) Unwrap() error { return e.Err }
+
+// Leave stops corosync in order, and waits until it has exited. Clients that have services running may refuse.
+// The error is a *LeaveError, a *localnode.ConnectError or localnode.ErrTimedOut.
+func Leave(ctx context.Context, env platform.Env, o LeaveOptions) error {
+	e, err := localnode.Connect(ctx, env)
+	if err != nil {
+		return err
+	}
+	defer e.Close()
+	restoreVotes := func() {}
+	if o.Remove {
+		restoreVotes, err = giveUpVotes(ctx, e, o)
+		if err != nil {
+			return &LeaveError{err}
+		}
+	}
+	how := corosync.ShutdownRequest
+	if o.Force {
+		how = corosync.ShutdownRegardless
+	}
+	ctx, cancel := withTimeout(ctx, o.Timeout)
+	defer cancel()
+	pid := 0
+	for {
+		asked, err := localnode.RequestShutdown(ctx, how)
+		pid = cmp.Or(asked, pid)
+		if err == nil || errors.Is(err, corosync.ErrLost) || errors.Is(err, corosync.ErrNotRunning) {
+			return localnode.AwaitExit(ctx, env, pid)
+		}
+		refused := errors.Is(err, corosync.ErrBusy) || errors.Is(err, corosync.ErrExist)
+		if ctx.Err() == nil && (!o.Retry || !refused) {
+			restoreVotes()
+			return &LeaveError{err}
+		}
+		if env.Clock.Sleep(ctx, pollEvery) != nil {
+			restoreVotes()
+			return localnode.ErrTimedOut
+		}
+	}
+}
+
+// giveUpVotes makes the others' quorum what it is without this node. restore undoes that, for a node that stays.
+func giveUpVotes(ctx context.Context, e cluster.Engine, o LeaveOptions) (restore func(), err error) {
+	s, err := e.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(s.Members()) < 2 {
+		return func() {}, nil
+	}
+	own, _ := s.Node(s.Local)
+	admin := e.(cluster.Admin)
+	restore = func() {
+		ctx := context.WithoutCancel(ctx) // The votes must also come back after an interrupt.
+		err := admin.SetVotes(ctx, s.Local, own.Votes)
+		if err == nil {
+			err = admin.SetExpected(ctx, s.Expected)
+		}
+		if err != nil && o.OnVotesLost != nil {
+			o.OnVotesLost(own.Votes, s.Expected, err)
+		}
+	}
+	err = admin.SetVotes(ctx, s.Local, 0)
+	if err != nil {
+		return nil, err
+	}
+	err = admin.SetExpected(ctx, max(s.Total-own.Votes, 1))
+	if err != nil {
+		restore()
+		return nil, err
+	}
+	return restore, nil
+}

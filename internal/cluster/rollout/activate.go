@@ -1,0 +1,343 @@
+//go:build linux
+
+// This file takes all members through the steps of a new configuration; see docs/adr/0062.
+
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+const (
+	// stepLimit bounds a step on a member, beyond two token timeouts for the quorum disk to elect
+	// a master. Our choice: most services stop and start within it.
+	stepLimit = 2 * time.Minute
+	// loadLimit bounds the wait for corosync on all members after a reload, which takes milliseconds.
+	loadLimit = 30 * time.Second
+)
+
+// leading lets a process lead one activation at a time: corosync admits a process to a group only once.
+var leading sync.Mutex
+
+// Activate brings this node's cluster.conf into force on all members, or on none. It returns nil when
+// corosync, the daemons and the services of all members use the file.
+//
+// The error is an *IncompleteError if only some of them do. After any other error the cluster runs as before:
+// see ErrAlreadyInForce, ErrInvalid, ErrNotSent, *RefusedError and *localnode.ConnectError.
+func (n *Node) Activate(ctx context.Context, o ActivateOptions) error {
+	leading.Lock()
+	defer leading.Unlock()
+	a := &activation{operation: n.begin(o.Options)}
+	err := a.makePlan(ctx)
+	if err != nil {
+		return err
+	}
+	if len(a.plan.Differences) == 0 && len(a.behind(ctx, a.before)) == 0 {
+		a.plan.Steps = []confchange.Step{confchange.Settle} // An earlier activation may have given up waiting.
+		return cmp.Or(a.lead(ctx), ErrAlreadyInForce)
+	}
+	local, _ := a.before.Node(a.before.Local)
+	err = a.checkJoined(ctx, local.Name)
+	if err != nil {
+		return a.refuse(err)
+	}
+	_, err = a.translate(ctx, a.conf, local.Name, localnode.Crypto(n.Env))
+	if err != nil {
+		return err
+	}
+	a.announce()
+	if o.SendWith != nil {
+		err = a.send(ctx, o.SendWith)
+		if err != nil {
+			return err
+		}
+	}
+	return a.lead(ctx)
+}
+
+// activation is one call of Activate.
+type activation struct {
+	*operation
+	// conf is the new configuration, and plan what this node makes of it.
+	conf *config.Config
+	plan confchange.Plan
+	// before is the cluster at the beginning.
+	before cluster.Status
+
+	// order has what all orders of this activation share.
+	order   confchange.Order
+	members *members
+	// nodes are the members that take orders, this one included.
+	nodes []cluster.NodeID
+}
+
+func (a *activation) refuse(reason error) error { return &RefusedError{File: a.file(), Reason: reason} }
+
+// makePlan reads cluster.conf and checks it against the running cluster.
+func (a *activation) makePlan(ctx context.Context) (err error) {
+	a.before, err = localnode.Status(ctx, a.Env)
+	if err != nil {
+		return err
+	}
+	a.conf, err = a.loadOwn()
+	if err != nil {
+		return err
+	}
+	version, running := a.conf.Version, int(a.before.ConfigVersion)
+	if version <= 0 {
+		return errNoVersion
+	}
+	if version < running {
+		return a.refuse(fmt.Errorf("%s: the file %s", confchange.NotNewer, confchange.Raise(version, running)))
+	}
+	a.plan, err = a.check(ctx, a.conf, notReloading(ErrInvalid))
+	if err != nil {
+		return err
+	}
+	err = a.plan.Err()
+	if err != nil {
+		return a.refuse(err)
+	}
+	return nil
+}
+
+// checkJoined fails if a cluster runs that this node has not joined: it would take the file alone.
+func (a *activation) checkJoined(ctx context.Context, local string) error {
+	running, err := a.loadRunning()
+	if a.before.Quorate || err != nil {
+		return nil
+	}
+	for _, peer := range a.quoratePeers(ctx, running, local) {
+		// With a quorum disk, a member can have quorum while this node has none.
+		node, _ := a.before.Node(cluster.NodeID(running.Node(peer.Node).ID))
+		if node.State != cluster.NodeMember {
+			return fmt.Errorf("the cluster has quorum without this node: "+
+				"activate the file on %s, or wait until this node has joined", peer.Node)
+		}
+	}
+	return nil
+}
+
+// announce says what the new configuration interrupts, before any node has it.
+func (a *activation) announce() {
+	lines := a.plan.Notes()
+	running, err := a.loadRunning()
+	if err == nil && a.Interruptions != nil {
+		lines = append(lines, a.Interruptions(running, a.conf)...)
+	}
+	for _, line := range lines {
+		a.notify(Info, line)
+	}
+}
+
+// send gives the file to the other nodes. Only the members must get it.
+func (a *activation) send(ctx context.Context, transport NewTransport) error {
+	var members, absent []string
+	for _, n := range a.conf.Nodes {
+		node, _ := a.before.Node(cluster.NodeID(n.ID))
+		switch {
+		case node.State != cluster.NodeMember:
+			absent = append(absent, n.Name)
+		case node.ID != a.before.Local:
+			members = append(members, n.Name)
+		}
+	}
+	if members != nil {
+		_, err := a.Send(ctx, SendOptions{Hosts: members, RequireAll: true, Transport: transport})
+		if err != nil {
+			a.notify(Finding, err.Error())
+			return ErrNotSent
+		}
+	}
+	if absent != nil {
+		_, err := a.Send(ctx, SendOptions{Hosts: absent, Transport: transport})
+		if err != nil {
+			a.notify(Finding, err.Error())
+		}
+	}
+	return nil
+}
+
+// lead has all members check the file, and then do the steps.
+func (a *activation) lead(ctx context.Context) error {
+	e, err := localnode.Connect(ctx, a.Env)
+	if err != nil {
+		return err
+	}
+	defer e.Close()
+	a.members, err = callMembers(ctx, e)
+	if err != nil {
+		return notReloading(err)
+	}
+	defer a.members.close()
+	var silent []string
+	for _, n := range a.before.Nodes {
+		if n.ID == a.before.Local || a.members.listens(n.ID) {
+			a.nodes = append(a.nodes, n.ID)
+		} else if n.State == cluster.NodeMember {
+			silent = append(silent, n.Name)
+		}
+	}
+	needsSteps := func(d confchange.Difference) bool { return d.Class == confchange.Steps }
+	if silent != nil && slices.ContainsFunc(a.plan.Differences, needsSteps) {
+		return a.refuse(fmt.Errorf("the change needs steps on all members, and no daemon answers on %s: "+
+			"start haobox-fenced there", strings.Join(silent, ", ")))
+	}
+	a.order = confchange.Order{
+		Version: a.conf.Version, Limit: stepLimit + 2*a.conf.Totem.Token, Unchecked: a.Validation != RefuseFaults,
+	}
+	// Up to Write nothing is in force, so a failure can be undone.
+	reversible := slices.Index(a.plan.Steps, confchange.Write) + 1
+	if reversible > 0 {
+		err = a.makeReady(ctx, a.plan.Steps[:reversible])
+		if err != nil {
+			a.undoAll(ctx)
+			return a.refuse(err)
+		}
+	}
+	err = a.commit(ctx, a.plan.Steps[reversible:])
+	if err != nil {
+		return &IncompleteError{Version: a.conf.Version, Reason: err}
+	}
+	return nil
+}
+
+// makeReady has the other members check the file, and does the steps that can be undone.
+func (a *activation) makeReady(ctx context.Context, steps []confchange.Step) error {
+	a.order.Sum = a.sum(a.conf)
+	err := cmp.Or(a.saveNext(a.conf), a.do(ctx, confchange.Check, a.withoutLocal(a.nodes)...))
+	for _, step := range steps {
+		if err == nil {
+			err = a.do(ctx, step, a.nodes...)
+		}
+	}
+	return err
+}
+
+func (a *activation) undoAll(ctx context.Context) {
+	err := a.do(ctx, confchange.Undo, a.nodes...)
+	if err != nil {
+		a.notify(Info, err.Error())
+	}
+}
+
+// commit does the remaining steps. It goes on after a failure, so that as many members as possible agree.
+func (a *activation) commit(ctx context.Context, steps []confchange.Step) (err error) {
+	for _, step := range steps {
+		switch step {
+		case confchange.Reload:
+			err = cmp.Or(err, a.reloadCorosync(ctx))
+		case confchange.RestartDisk:
+			err = cmp.Or(err, a.restartDisk(ctx))
+		default:
+			err = cmp.Or(err, a.do(ctx, step, a.nodes...))
+		}
+	}
+	after, unknown := localnode.Status(ctx, a.Env)
+	behind := a.behind(ctx, after)
+	if err == nil && len(behind) > 0 {
+		err = fmt.Errorf(`no daemon could be told on %s: run "cman_tool version -r -S" there`,
+			strings.Join(behind, ", "))
+	}
+	return cmp.Or(err, unknown)
+}
+
+func (a *activation) withoutLocal(nodes []cluster.NodeID) []cluster.NodeID {
+	return slices.DeleteFunc(slices.Clone(nodes), func(id cluster.NodeID) bool { return id == a.before.Local })
+}
+
+// do has nodes do a step at the same time. The error names those where it has failed.
+func (a *activation) do(ctx context.Context, step confchange.Step, nodes ...cluster.NodeID) error {
+	order := a.order
+	order.Step = step
+	var own confchange.Answer
+	var working sync.WaitGroup
+	if slices.Contains(nodes, a.before.Local) {
+		working.Go(func() { own = a.step(ctx, order, a.Overrides) })
+	}
+	answers := a.members.ask(ctx, order, a.withoutLocal(nodes))
+	working.Wait()
+	answers[a.before.Local] = own
+	var faults []string
+	for _, n := range a.before.Nodes {
+		if answers[n.ID].Error != "" {
+			faults = append(faults, fmt.Sprintf("node %s (%s): %s", n.Name, step, answers[n.ID].Error))
+		}
+	}
+	if faults == nil {
+		return nil
+	}
+	return errors.New(strings.Join(faults, "; "))
+}
+
+// restartDisk restarts qdiskd on one member after the other. It stops at the first failure, because the same
+// would happen to the next member.
+func (a *activation) restartDisk(ctx context.Context) error {
+	for _, id := range a.nodes {
+		err := a.do(ctx, confchange.RestartDisk, id)
+		if err != nil {
+			return fmt.Errorf("%w; correct that, then restart haobox-qdiskd on one member after the other", err)
+		}
+	}
+	return nil
+}
+
+// reloadCorosync reloads corosync on all members, and waits for those that have written its file.
+func (a *activation) reloadCorosync(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, loadLimit)
+	defer cancel()
+	c, err := localnode.DialCorosync(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	err = c.Reload(ctx)
+	if err != nil {
+		return fmt.Errorf("reload corosync: %w; see its log", err)
+	}
+	written := a.before
+	written.Nodes = slices.DeleteFunc(slices.Clone(written.Nodes), func(n cluster.NodeStatus) bool {
+		return !slices.Contains(a.nodes, n.ID)
+	})
+	return await(ctx, a.Env.Clock, func() string {
+		behind := a.behind(ctx, written)
+		if len(behind) > 0 {
+			return "corosync has not loaded it on " + strings.Join(behind, ", ") + "; see its log there"
+		}
+		return ""
+	})
+}
+
+// behind returns the members of s whose corosync is not known to have the new version.
+func (a *activation) behind(ctx context.Context, s cluster.Status) (names []string) {
+	cmap, err := corosync.DialCMap(ctx, corosync.Config{Limit: localnode.CallLimit})
+	if err == nil {
+		defer cmap.Close()
+	}
+	for _, n := range s.Nodes {
+		key, version := fmt.Sprintf("runtime.members.%d.config_version", n.ID), uint64(0)
+		if n.ID == s.Local {
+			key = "totem.config_version"
+		}
+		if err == nil {
+			version, _ = cmap.Uint(ctx, key) // Unknown counts as behind.
+		}
+		if n.State == cluster.NodeMember && version < uint64(a.conf.Version) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}

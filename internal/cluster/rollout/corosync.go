@@ -1,0 +1,141 @@
+//go:build linux
+
+// This file makes corosync.conf from a cluster.conf.
+
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+)
+
+// The limits of the overrides, from cman_tool(8) and cman(5).
+const (
+	maxVotes       = 255
+	maxExpected    = 1 << 16
+	maxPort        = 65535
+	maxNodeID      = 4096
+	maxNodeName    = 65
+	maxClusterName = 15
+)
+
+// writeCorosync writes corosync.conf for the node named local.
+func (op *operation) writeCorosync(
+	ctx context.Context, conf *config.Config, local string, crypto corosyncconf.Crypto,
+) error {
+	text, err := op.translate(ctx, conf, local, crypto)
+	if err != nil {
+		return err
+	}
+	return op.installCorosync(text)
+}
+
+// rewriteCorosync is writeCorosync for a running node, which keeps its ciphers.
+func (op *operation) rewriteCorosync(ctx context.Context, conf *config.Config, local string) error {
+	return op.writeCorosync(ctx, conf, local, localnode.Crypto(op.Env))
+}
+
+// translate returns the text of corosync.conf, and reports what corosync cannot do as cluster.conf says.
+func (op *operation) translate(
+	ctx context.Context, conf *config.Config, local string, crypto corosyncconf.Crypto,
+) ([]byte, error) {
+	o := corosyncconf.Options{Local: local, Crypto: crypto}
+	err := op.applyOverrides(conf, &o)
+	if err != nil {
+		return nil, err
+	}
+	err = localnode.ForCorosync(ctx, op.Env, conf, &o)
+	if err != nil {
+		return nil, err
+	}
+	o.Addresses, err = op.resolveAll(ctx, conf)
+	if err != nil {
+		return nil, err
+	}
+	text, notes := corosyncconf.Translate(conf, o)
+	for _, note := range notes {
+		op.notify(Finding, note.String())
+	}
+	if slices.ContainsFunc(notes, func(n corosyncconf.Note) bool { return n.Fatal }) {
+		return nil, errCorosyncRefuses
+	}
+	return text, nil
+}
+
+// applyOverrides adds the overrides to o. It refuses those with which no daemon would work.
+func (op *operation) applyOverrides(conf *config.Config, o *corosyncconf.Options) (err error) {
+	given, getenv := op.Overrides, op.Env.Getenv
+	o.KeyFile = cmp.Or(given.KeyFile, getenv("CMAN_KEYFILE"))
+	o.TwoNode = given.TwoNode || getenv("CMAN_2NODE") != ""
+	id := 0
+	for _, n := range []struct {
+		to                      *int
+		given, option, variable string
+		most                    int
+	}{
+		{&o.Votes, given.Votes, "v", "CMAN_VOTES", maxVotes},
+		{&o.Expected, given.Expected, "e", "CMAN_EXPECTEDVOTES", maxExpected},
+		{&o.Port, given.Port, "p", "CMAN_IP_PORT", maxPort},
+		{&id, given.NodeID, "N", "CMAN_NODEID", maxNodeID},
+	} {
+		text, source := n.given, "argument to "+n.option
+		if text == "" {
+			text, source = cmp.Or(getenv(n.variable), "0"), n.variable
+		}
+		value, err := strconv.ParseUint(text, 10, 31)
+		if err != nil {
+			return fmt.Errorf("%s (%s) is not an integer", source, text)
+		}
+		*n.to = int(value)
+		if *n.to > n.most {
+			return fmt.Errorf("argument to %s (%d) must be between 1 and %d", n.option, *n.to, n.most)
+		}
+	}
+	name, node := cmp.Or(given.ClusterName, getenv("CMAN_CLUSTER_NAME")), conf.Node(o.Local)
+	switch {
+	case len(name) > maxClusterName:
+		return fmt.Errorf("Invalid cluster name. It must be %d characters or fewer", maxClusterName)
+	case name != "" && name != conf.Name:
+		return fmt.Errorf("the cluster is called %s in %s, and no daemon would work in %s: change the name there",
+			conf.Name, op.file(), name)
+	case id != 0 && node != nil && id != node.ID:
+		return fmt.Errorf("node %s has the id %d in %s, and no daemon would work with %d: change the id there",
+			o.Local, node.ID, op.file(), id)
+	case o.TwoNode && o.Expected != 1:
+		return fmt.Errorf("expected_votes value (%d) invalid in two node mode", o.Expected)
+	}
+	if cmp.Or(given.Multicast, getenv("CMAN_MCAST_ADDR")) != "" {
+		op.infof("warning: no multicast address is used: knet sends to each node")
+	}
+	return nil
+}
+
+// installCorosync writes corosync.conf. The first file that haobox has not made is kept beside it.
+func (n *Node) installCorosync(text []byte) error {
+	const backup = corosyncconf.Path + ".before-haobox"
+	old, err := n.Env.FS.ReadFile(corosyncconf.Path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("read %s: %w", corosyncconf.Path, err)
+	}
+	_, noBackup := n.Env.FS.Stat(backup)
+	if err == nil && !corosyncconf.Ours(old) && errors.Is(noBackup, fs.ErrNotExist) {
+		err = n.Env.FS.WriteFile(backup, old, 0o644)
+		if err != nil {
+			return fmt.Errorf("keep %s: %w", corosyncconf.Path, err)
+		}
+	}
+	err = n.write(corosyncconf.Path, text, 0o644)
+	if err != nil {
+		return fmt.Errorf("write %s: %w", corosyncconf.Path, err)
+	}
+	return nil
+}

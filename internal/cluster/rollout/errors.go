@@ -1,0 +1,54 @@
+package rollout
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+)
+
+// Scripts and the clients of ricci read these errors, so they keep the words and capitals of cman.
+var (
+	// ErrAlreadyInForce means that all members use the file, and that there was nothing to activate.
+	ErrAlreadyInForce = errors.New("Not reloading, " + confchange.NotNewer)
+	// ErrInvalid means that the file has faults. Options.Progress has got them.
+	ErrInvalid = errors.New("configuration is not valid")
+	// ErrNotSent means that a member did not get the file. Options.Progress has got the reason.
+	ErrNotSent = errors.New("ccs_sync failed.\nIf you have distributed the config file yourself, " +
+		"try re-running with -S")
+	// ErrAlreadyActive means that corosync is running already.
+	ErrAlreadyActive = errors.New("Node is already active")
+
+	errNoVersion       = errors.New("Unable to retrive the new config version")
+	errCorosyncRefuses = errors.New("Not joining, corosync cannot run with this configuration")
+)
+
+// notReloading is the error of an activation that has not begun.
+func notReloading(reason error) error { return fmt.Errorf("Not reloading, %w", reason) }
+
+// RefusedError means that the cluster does not take a file, and runs as before.
+type RefusedError struct {
+	File   string
+	Reason error
+}
+
+func (e *RefusedError) Error() string {
+	return fmt.Sprintf("Not reloading, %v. Correct %s on each node that has it, or copy %s over it: "+
+		"a cluster that starts again would use it", e.Reason, e.File, config.RunningPath)
+}
+
+func (e *RefusedError) Unwrap() error { return e.Reason }
+
+// IncompleteError means that an activation has failed after the last step that can be undone.
+type IncompleteError struct {
+	Version int
+	Reason  error
+}
+
+func (e *IncompleteError) Error() string {
+	return fmt.Sprintf("Error loading configuration in corosync/cman: version %d is not in force everywhere: %v",
+		e.Version, e.Reason)
+}
+
+func (e *IncompleteError) Unwrap() error { return e.Reason }

@@ -1,0 +1,64 @@
+//go:build linux
+
+// This file reads and writes the copies of the configuration that a node keeps.
+
+package rollout
+
+import (
+	"fmt"
+	"io/fs"
+	"path"
+
+	"github.com/haobox/haobox/internal/config"
+)
+
+const (
+	// NextPath holds the file that this node has checked, while an activation is under way.
+	NextPath = "/run/haobox/cluster.conf.next"
+	// lastPath holds the configuration that this node used last. The node boots with it if cluster.conf is broken.
+	lastPath = "/var/lib/haobox/cluster.conf"
+)
+
+// load reads a cluster.conf without validating it. what names the file in the error.
+func (n *Node) load(file, what string) (*config.Config, error) {
+	text, err := n.Env.FS.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("read the %s: %w", what, err)
+	}
+	doc, err := config.Parse(file, text)
+	if err != nil {
+		return nil, err
+	}
+	return config.Decode(doc), nil
+}
+
+func (n *Node) loadOwn() (*config.Config, error) { return n.load(n.file(), "configuration") }
+
+func (n *Node) loadLast() (*config.Config, error) { return n.load(lastPath, "last configuration") }
+
+func (n *Node) loadRunning() (*config.Config, error) {
+	return n.load(config.RunningPath, "running configuration")
+}
+
+// saveNext keeps a file that has passed its check for the later steps: somebody may go on editing cluster.conf.
+func (n *Node) saveNext(conf *config.Config) error { return n.write(NextPath, conf.Doc.Bytes(), 0o600) }
+
+// saveRunning makes conf the running configuration of the daemons, and keeps it for the next boot.
+func (n *Node) saveRunning(conf *config.Config) error {
+	for _, name := range []string{config.RunningPath, lastPath} {
+		err := n.write(name, conf.Doc.Bytes(), 0o600)
+		if err != nil {
+			return fmt.Errorf("keep the running configuration: %w", err)
+		}
+	}
+	return nil
+}
+
+// write writes a file, and makes its folder if that is missing.
+func (n *Node) write(name string, text []byte, mode fs.FileMode) error {
+	err := n.Env.FS.MkdirAll(path.Dir(name), 0o755)
+	if err != nil {
+		return err
+	}
+	return n.Env.FS.WriteFile(name, text, mode)
+}

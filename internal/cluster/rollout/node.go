@@ -1,0 +1,113 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
+)
+
+// Node is this machine's part in a rollout. Its fields are what that needs from higher subjects, and package
+// applets/internal/assemble fills them in. Its methods keep no state, and are safe for concurrent use.
+//
+// The methods have the rights of the calling process. Plan, Store and Step look at disks, run agents and start
+// units, which a daemon in a sandbox must leave to "haobox agents".
+type Node struct {
+	Env     platform.Env
+	Daemons Daemons
+	// QuorumDisk may be nil. A running cluster then takes no file that has a quorum disk.
+	QuorumDisk QuorumDisk
+	// Interruptions describes, a line each, the services that a change restarts or stops. It may be nil.
+	Interruptions func(old, next *config.Config) []string
+	// OnStored is called when Store has written conf. previous is the time of the replaced file. It may be nil.
+	OnStored func(conf *config.Config, previous time.Time)
+}
+
+// ErrDaemonNotRunning is the error of each method of Daemons if the daemon that it asks is not running.
+var ErrDaemonNotRunning = errors.New("the daemon is not running")
+
+// Daemons asks the daemons of this node. Each call has a limit of its own.
+type Daemons interface {
+	// Refresh makes a daemon look for a new running configuration, and returns the version that it uses then.
+	Refresh(ctx context.Context, daemon string) (version int, err error)
+	// Changeover returns the version that rgmanager uses, or 0, and the services that have not changed over to it.
+	Changeover(ctx context.Context) (version int, pending []string, err error)
+	// ServiceOwners returns the nodes that own a service according to rgmanager, whatever the service's state is.
+	ServiceOwners(ctx context.Context) ([]cluster.NodeID, error)
+	// Victims returns the nodes that fenced has to fence, and whether this node has ever worked in the domain.
+	Victims(ctx context.Context) (victims []cluster.NodeID, joined bool, err error)
+	// Disk returns what qdiskd sees.
+	Disk(ctx context.Context) (DiskStatus, error)
+}
+
+// DiskStatus is what qdiskd sees on the quorum disk.
+type DiskStatus struct {
+	// Master is the id of the disk's master, or 0 if it has none.
+	Master int
+	// Voting is true while the disk gives this node its votes.
+	Voting bool
+	// Visible are the ids of the nodes that write to the disk.
+	Visible []int
+}
+
+// QuorumDisk checks the <quorumd> of a configuration.
+type QuorumDisk interface {
+	// CheckSettings returns why qdiskd would not start with conf, or nil.
+	CheckSettings(conf *config.Config) error
+	// Find returns nil if this machine has the disk, and otherwise a sentence about what is missing.
+	Find(q *config.Quorumd) error
+}
+
+// Options change how a node reads its configuration. The zero value is that of the daemons.
+type Options struct {
+	Validation Validation
+	Overrides  Overrides
+	// Progress gets what a person should know, in the order in which it happens. It may be nil.
+	Progress func(Notice)
+}
+
+// ActivateOptions are the options of Activate.
+type ActivateOptions struct {
+	Options
+	// SendWith has the file sent to the other nodes first. Without it, they must have the file already.
+	SendWith NewTransport
+}
+
+// Validation says what happens to a cluster.conf that has faults (cman_tool -D).
+type Validation int
+
+const (
+	// RefuseFaults reports the faults and stops.
+	RefuseFaults Validation = iota
+	// ReportFaults reports the faults and goes on.
+	ReportFaults
+	// IgnoreFaults does not look for faults.
+	IgnoreFaults
+)
+
+// Overrides are the options of "cman_tool join" that replace values of cluster.conf, as they were typed.
+// Where a field is empty, its variable CMAN_... of cman_tool(8) counts.
+type Overrides struct {
+	NodeName, ClusterName, KeyFile, Multicast string
+	Votes, Expected, Port, NodeID             string
+	TwoNode                                   bool
+}
+
+// Notice is a message for the person who waits for an operation.
+type Notice struct {
+	Kind NoticeKind
+	Text string
+}
+
+// NoticeKind says what a Notice is about.
+type NoticeKind int
+
+const (
+	// Info tells what the operation does, or what will follow from it.
+	Info NoticeKind = iota
+	// Finding is a fault that names its own place: a line of a file, or a node.
+	Finding
+)

@@ -1,0 +1,19 @@
+//go:build !linux
+
+package rollout
+
+import (
+	"context"
+	"errors"
+
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Plan returns an empty plan: a cluster runs only on Linux.
+func (*Node) Plan(context.Context, *xmldoc.Document) (confchange.Plan, error) {
+	return confchange.Plan{}, nil
+}
+
+// Activate fails: a cluster runs only on Linux.
+func (*Node) Activate(context.Context, ActivateOptions) error { return errors.ErrUnsupported }

@@ -1,0 +1,308 @@
+//go:build linux
+
+// This file gives a node the cluster's configuration before its corosync joins; see docs/adr/0020.
+
+package rollout
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+// joinPatience and bootPatience bound the wait for the other nodes when no quorate member answers. Machines
+// that get power at the same moment differ by some seconds.
+const (
+	joinPatience = 2 * time.Second
+	bootPatience = 10 * time.Second
+)
+
+// preparation is one call of PrepareBoot or PrepareJoin.
+type preparation struct {
+	*operation
+	// unattended is true for PrepareBoot: nobody is there to mend a file, so the node goes on with its last one.
+	unattended bool
+	patience   time.Duration
+	// reloading is true if corosync is running, and will load the new corosync.conf.
+	reloading bool
+}
+
+// PrepareBoot fetches the cluster's configuration from the other nodes, and makes corosync.conf of it. It runs
+// before systemd starts corosync, and again if a node that waits for quorum hears of a newer file: corosync then
+// reloads. It changes nothing in a cluster that has quorum.
+func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
+	p := &preparation{operation: n.begin(o), unattended: true, patience: bootPatience}
+	if localnode.Prepared(n.Env) {
+		return nil
+	}
+	old, err := n.Env.FS.ReadFile(corosyncconf.Path)
+	if err == nil && corosyncconf.Foreign(old) {
+		p.infof(`%s was not made from cluster.conf and is left alone; "cman_tool join" replaces it`, corosyncconf.Path)
+		return nil
+	}
+	c, err := localnode.DialCorosync(ctx)
+	if errors.Is(err, corosync.ErrNotRunning) {
+		return p.configure(ctx)
+	}
+	if err != nil {
+		return localnode.CannotConnect(n.Env, err)
+	}
+	defer c.Close()
+	if n.runsSample(ctx) {
+		return p.replaceSample(ctx)
+	}
+	status, err := localnode.Status(ctx, n.Env)
+	if err != nil || status.Quorate {
+		return err
+	}
+	p.reloading = true
+	err = p.configure(ctx)
+	if err != nil {
+		return err
+	}
+	err = c.Reload(ctx)
+	if err != nil {
+		return fmt.Errorf("Error loading configuration in corosync/cman: %w", err)
+	}
+	return nil
+}
+
+// PrepareJoin is PrepareBoot for a person who waits, and starts corosync afterwards. It refuses a broken
+// cluster.conf. The error is ErrAlreadyActive if corosync runs any cluster but the sample of its package.
+func (n *Node) PrepareJoin(ctx context.Context, o Options) error {
+	p := &preparation{operation: n.begin(o), patience: joinPatience}
+	c, err := localnode.DialCorosync(ctx)
+	if errors.Is(err, corosync.ErrNotRunning) {
+		return p.configure(ctx)
+	}
+	if err != nil {
+		return localnode.CannotConnect(n.Env, err)
+	}
+	c.Close()
+	if !n.runsSample(ctx) {
+		return ErrAlreadyActive
+	}
+	return p.replaceSample(ctx)
+}
+
+// runsSample reports whether corosync runs the sample cluster of its package.
+func (n *Node) runsSample(ctx context.Context) bool {
+	conf, _ := localnode.RunningConfig(n.Env) // configure says what is wrong with the file.
+	m, err := localnode.Match(ctx, n.Env, conf, corosync.Config{Limit: localnode.CallLimit})
+	return err == nil && m.Sample
+}
+
+// replaceSample writes corosync.conf and then ends the sample cluster. At a boot, systemd starts corosync again,
+// together with the units that need it.
+func (p *preparation) replaceSample(ctx context.Context) error {
+	err := p.configure(ctx)
+	if err != nil {
+		return err
+	}
+	p.infof("corosync runs the sample cluster of its package; replacing it")
+	err = localnode.EndCorosync(ctx, p.Env, p.unattended)
+	if err != nil {
+		return fmt.Errorf("end the sample cluster: %v; stop corosync and try again", err)
+	}
+	return nil
+}
+
+// configure finds the cluster's configuration, and makes corosync.conf and the running configuration of it.
+func (p *preparation) configure(ctx context.Context) error {
+	conf, fromFile, err := p.initialConfig(ctx)
+	if err != nil {
+		return err
+	}
+	local, err := p.localName(ctx, conf)
+	if err != nil {
+		return err
+	}
+	conf, crypto, err := p.agree(ctx, conf, local, fromFile)
+	if err != nil {
+		return err
+	}
+	if conf.Node(local) == nil {
+		if !p.reloading {
+			p.forgetCluster()
+		}
+		return fmt.Errorf("node %s is no longer in the cluster's configuration, which has version %d",
+			local, conf.Version)
+	}
+	if p.reloading {
+		err = localnode.CheckIdentity(ctx, p.Env, conf, corosync.Config{Limit: localnode.CallLimit})
+		if err != nil {
+			return notReloading(err)
+		}
+	}
+	err = p.writeCorosync(ctx, conf, local, crypto)
+	if err != nil {
+		return err
+	}
+	logging := conf.Logging("corosync")
+	if logging.ToLogfile {
+		err = p.Env.FS.MkdirAll(path.Dir(logging.Logfile), 0o755)
+		if err != nil {
+			return fmt.Errorf("make the folder of corosync's log: %w", err)
+		}
+	}
+	return p.saveRunning(conf)
+}
+
+// forgetCluster removes the copies with which a node that was removed would start its old cluster:
+// systemd may start corosync although the preparation fails. Two such nodes could fence a real one.
+func (p *preparation) forgetCluster() {
+	files := []string{config.RunningPath, lastPath}
+	old, err := p.Env.FS.ReadFile(corosyncconf.Path)
+	if err == nil && corosyncconf.Ours(old) {
+		files = append(files, corosyncconf.Path)
+	}
+	for _, file := range files {
+		err := p.Env.FS.Remove(file)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			p.infof("%v; remove that file by hand", err)
+		}
+	}
+}
+
+// initialConfig returns the configuration with which this node asks the others. fromFile is true if that is
+// cluster.conf, and false if it is the one that the node used last.
+func (p *preparation) initialConfig(ctx context.Context) (conf *config.Config, fromFile bool, err error) {
+	conf, err = p.loadOwn()
+	if err == nil && !p.validate(ctx, conf, config.Options{}, (*config.Report).Joinable) {
+		err = fmt.Errorf("Not joining, %w", ErrInvalid)
+	}
+	last, noLast := p.loadLast()
+	switch {
+	case err != nil && (!p.unattended || noLast != nil):
+		return nil, false, err
+	case err != nil:
+		p.infof("%v; going on with version %d, which this node used last", err, last.Version)
+		return last, false, nil
+	case noLast == nil && p.neverActivated(ctx, conf, last):
+		p.infof("%s, version %d, was never activated; joining the cluster with the configuration that it runs",
+			p.file(), conf.Version)
+		return last, false, nil
+	}
+	return conf, true, nil
+}
+
+// neverActivated reports whether file was edited since this node used last, and the cluster runs without that
+// edit. With another port, key or name, the file would not find the cluster.
+func (p *preparation) neverActivated(ctx context.Context, file, last *config.Config) bool {
+	if file.Version < last.Version || confchange.Same(file.Doc, last.Doc) {
+		return false
+	}
+	local, err := p.localName(ctx, last)
+	if err != nil {
+		return false
+	}
+	return slices.ContainsFunc(p.quoratePeers(ctx, last, local), func(peer Packet) bool {
+		return peer.Version < file.Version || peer.Version == last.Version
+	})
+}
+
+// quoratePeers returns the answers of the other nodes of conf that have quorum, sorted by name. It needs no corosync.
+func (op *operation) quoratePeers(ctx context.Context, conf *config.Config, local string) (quorate []Packet) {
+	state := PeerState{Keys: KeysOf(op.Env, conf), Own: Packet{Node: local}}
+	peers, err := OpenPeers(0, func() PeerState { return state }, nil)
+	if err != nil {
+		return nil // That is as if no node answered.
+	}
+	defer peers.Close()
+	answers := peers.Survey(ctx, op.Env.Clock, joinPatience, op.peerAddresses(ctx, conf, local))
+	for _, name := range slices.Sorted(maps.Keys(answers)) {
+		if answers[name].State == Quorate {
+			quorate = append(quorate, answers[name])
+		}
+	}
+	return quorate
+}
+
+// agree asks the other nodes which configuration and which ciphers the cluster uses. Both win over this node's.
+func (p *preparation) agree(
+	ctx context.Context, conf *config.Config, local string, fromFile bool,
+) (*config.Config, corosyncconf.Crypto, error) {
+	crypto := localnode.Crypto(p.Env)
+	nodes := p.peerAddresses(ctx, conf, local)
+	if len(nodes) == 0 {
+		return conf, crypto, nil
+	}
+	var state atomic.Pointer[PeerState]
+	state.Store(new(NewPeerState(p.Env, local, conf)))
+	current := func() PeerState { return *state.Load() }
+	peers, err := OpenPeers(PeerPort(conf), current, nil)
+	if err != nil { // A daemon answers on that port already.
+		peers, err = OpenPeers(0, current, nil)
+	}
+	if err != nil {
+		return nil, crypto, err
+	}
+	defer peers.Close()
+	onFile := func(file []byte, from Packet) error {
+		next, err := p.adopt(conf, file, from, fromFile)
+		if err == nil {
+			conf = next
+			state.Store(new(NewPeerState(p.Env, local, conf)))
+		}
+		return err
+	}
+	err = peers.Agree(ctx, p.Env.Clock, p.patience, nodes, onFile, func(member Packet) { crypto = member.Crypto })
+	return conf, crypto, err
+}
+
+// adopt takes the file of another node in place of conf. A newer one replaces cluster.conf, unless that is not
+// in use: somebody may be editing it.
+func (p *preparation) adopt(conf *config.Config, file []byte, from Packet, fromFile bool) (*config.Config, error) {
+	doc, err := config.Parse("cluster.conf of "+from.Node, file)
+	if err != nil {
+		return nil, err
+	}
+	next := config.Decode(doc)
+	switch {
+	case next.Name != conf.Name || next.Version != from.Version:
+		return nil, fmt.Errorf("it belongs to cluster %s, version %d", next.Name, next.Version)
+	case !fromFile:
+		p.infof("using cluster.conf of node %s, version %d; %s stays as it is", from.Node, next.Version, p.file())
+	case next.Version < conf.Version:
+		p.infof("the cluster uses version %d of cluster.conf, and so does this node; "+
+			`to activate version %d of %s, run "cman_tool version -r"`, next.Version, conf.Version, p.file())
+	default:
+		err = p.replaceOwn(file)
+		if err != nil {
+			return nil, err
+		}
+		p.infof("%s had version %d; took version %d from node %s", p.file(), conf.Version, next.Version, from.Node)
+	}
+	return next, nil
+}
+
+// replaceOwn writes cluster.conf and keeps the old one, as ccs_tool does.
+func (n *Node) replaceOwn(text []byte) error {
+	old, err := n.Env.FS.ReadFile(n.file())
+	if err != nil || bytes.Equal(old, text) {
+		return err
+	}
+	mode := fs.FileMode(0o640)
+	info, err := n.Env.FS.Stat(n.file())
+	if err == nil {
+		mode = info.Mode().Perm()
+	}
+	err = n.Env.FS.WriteFile(n.file()+".old", old, mode)
+	if err != nil {
+		return err
+	}
+	return n.Env.FS.WriteFile(n.file(), text, mode)
+}

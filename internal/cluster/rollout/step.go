@@ -1,0 +1,250 @@
+//go:build linux
+
+// This file is a member's part in an activation.
+
+package rollout
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+const (
+	diskUnit = "haobox-qdiskd.service"
+	// pollEvery is the pause between two looks at what a step waits for.
+	pollEvery = 100 * time.Millisecond
+)
+
+// Step carries out the order of the member that leads an activation. It may take as long as order.Limit.
+func (n *Node) Step(ctx context.Context, order confchange.Order) confchange.Answer {
+	return n.step(ctx, order, Overrides{})
+}
+
+func (n *Node) step(ctx context.Context, order confchange.Order, overrides Overrides) confchange.Answer {
+	ctx, cancel := context.WithTimeout(ctx, order.Limit)
+	defer cancel()
+	op := n.begin(Options{Overrides: overrides})
+	if order.Unchecked {
+		op.Validation = IgnoreFaults
+	}
+	do := op.advance
+	if order.Step == confchange.Check {
+		do = op.checkOwn
+	}
+	err := do(ctx, order)
+	if err != nil {
+		return confchange.Answer{Error: err.Error()}
+	}
+	return confchange.Answer{}
+}
+
+// sum identifies a file, and tells nothing about its passwords.
+func (n *Node) sum(conf *config.Config) []byte { return KeysOf(n.Env, conf).Sum(config.Dump(conf.Doc)) }
+
+// checkOwn checks that this node has the file of the order, and can take it.
+func (op *operation) checkOwn(ctx context.Context, order confchange.Order) error {
+	const remedy = `copy the file there, or leave out -S`
+	conf, err := op.loadOwn()
+	if err != nil {
+		return fmt.Errorf("%w; %s", err, remedy)
+	}
+	if conf.Version != order.Version {
+		return fmt.Errorf("its %s has version %d, not %d; %s", op.file(), conf.Version, order.Version, remedy)
+	}
+	plan, err := op.check(ctx, conf, fmt.Errorf("its %w: run ccs_config_validate there", ErrInvalid))
+	// A check that has run out of time may have missed something, and the leader no longer waits for it.
+	err = cmp.Or(err, plan.Err(), ctx.Err())
+	if err != nil {
+		return err
+	}
+	if !bytes.Equal(op.sum(conf), order.Sum) {
+		return fmt.Errorf("its %s has version %d too, but other content; %s", op.file(), conf.Version, remedy)
+	}
+	return op.saveNext(conf)
+}
+
+// check returns what the running cluster makes of a file. invalid is the error for a file with faults.
+func (op *operation) check(ctx context.Context, conf *config.Config, invalid error) (confchange.Plan, error) {
+	if !op.validate(ctx, conf, config.Options{OCF: localnode.OCF(ctx, op.Env)}, (*config.Report).Valid) {
+		return confchange.Plan{}, invalid
+	}
+	plan, err := op.Plan(ctx, conf.Doc)
+	if err == nil && plan.Steps == nil {
+		// corosync was not started from a cluster.conf, so there is nothing but its nodes to compare with.
+		plan = confchange.Compare(conf, conf, confchange.Cluster{})
+		err = localnode.CheckIdentity(ctx, op.Env, conf, corosync.Config{Limit: localnode.CallLimit})
+	}
+	if err != nil {
+		return plan, notReloading(err)
+	}
+	return plan, nil
+}
+
+// advance does a step after the check.
+func (op *operation) advance(ctx context.Context, order confchange.Order) error {
+	status, err := localnode.Status(ctx, op.Env)
+	if err != nil {
+		return err
+	}
+	local, _ := status.Node(status.Local)
+	running, _ := op.loadRunning() // It is nil if no daemon has run yet.
+	conf, err := op.load(NextPath, "checked configuration")
+	if err != nil || conf.Version != order.Version || order.Step == confchange.Settle {
+		conf = running
+	}
+	if order.Step == confchange.Undo {
+		return op.undo(ctx, local.Name, running, conf)
+	}
+	if conf == nil || conf.Version < order.Version {
+		return fmt.Errorf(`it has not taken version %d: run "cman_tool version -r -S" there`, order.Version)
+	}
+	switch order.Step {
+	case confchange.Write:
+		return op.rewriteCorosync(ctx, conf, local.Name)
+	case confchange.Take:
+		return op.handToDaemons(ctx, running, conf)
+	case confchange.StartDisk, confchange.AwaitDisk, confchange.RestartDisk:
+		return op.diskStep(ctx, order.Step, conf, status)
+	case confchange.Settle:
+		return await(ctx, op.Env.Clock, func() string { return op.unsettled(ctx, conf) })
+	}
+	return fmt.Errorf("this release of haobox does not know the step %q: update it", order.Step)
+}
+
+// undo goes back to the running configuration. Both files may be nil.
+func (op *operation) undo(ctx context.Context, local string, running, next *config.Config) error {
+	err := op.Env.FS.Remove(NextPath)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if running == nil || next == running {
+		return nil
+	}
+	var stopErr error
+	if running.Quorumd == nil && next.Quorumd != nil && systemd.Running() {
+		stopErr = systemd.Manager{}.Stop(ctx, diskUnit)
+	}
+	text, _ := op.Env.FS.ReadFile(corosyncconf.Path)
+	if !corosyncconf.Ours(text) {
+		return stopErr
+	}
+	return cmp.Or(op.rewriteCorosync(ctx, running, local), stopErr)
+}
+
+// handToDaemons makes next the running configuration. old may be nil.
+func (n *Node) handToDaemons(ctx context.Context, old, next *config.Config) error {
+	err := n.saveRunning(next)
+	if err != nil {
+		return err
+	}
+	_ = n.Env.FS.Remove(NextPath) // It is gone if two people activate the same file.
+	if old == nil || !confchange.MasterWinsEnds(old.Quorumd, next.Quorumd) {
+		return nil
+	}
+	// This node needs the disk's votes before corosync raises the quorum.
+	return await(ctx, n.Env.Clock, func() string {
+		disk, err := n.Daemons.Disk(ctx)
+		if !errors.Is(err, ErrDaemonNotRunning) && !disk.Voting {
+			return "qdiskd does not vote"
+		}
+		return ""
+	})
+}
+
+// diskStep starts qdiskd, waits until it works with those of the other members, or does both after a stop.
+func (n *Node) diskStep(ctx context.Context, step confchange.Step, conf *config.Config, s cluster.Status) (err error) {
+	if step == confchange.RestartDisk {
+		err = systemd.Manager{}.Stop(ctx, diskUnit)
+	}
+	if err == nil && step != confchange.AwaitDisk {
+		err = systemd.Manager{}.Start(ctx, diskUnit)
+	}
+	if err == nil && step != confchange.StartDisk {
+		err = await(ctx, n.Env.Clock, func() string { return n.diskMissing(ctx, conf, s) })
+	}
+	if err != nil {
+		return fmt.Errorf(`%w; see "journalctl -u haobox-qdiskd"`, err)
+	}
+	return nil
+}
+
+// diskMissing says why the disk cannot give its votes yet, or returns "".
+func (n *Node) diskMissing(ctx context.Context, conf *config.Config, s cluster.Status) string {
+	disk, err := n.Daemons.Disk(ctx)
+	if err != nil {
+		return "qdiskd does not answer"
+	}
+	for _, node := range s.Nodes {
+		if node.State == cluster.NodeMember && !slices.Contains(disk.Visible, int(node.ID)) {
+			return "node " + node.Name +
+				" is not seen on the quorum disk; all nodes need the same disk, and heuristics that pass"
+		}
+	}
+	if disk.Master == 0 || !disk.Voting && (disk.Master == int(s.Local) || !conf.Quorumd.MasterWins) {
+		return "the quorum disk has no master"
+	}
+	return ""
+}
+
+// unsettled says what does not use the file yet, or returns "".
+func (n *Node) unsettled(ctx context.Context, conf *config.Config) string {
+	for _, name := range []string{"fenced", "qdiskd", "rgmanager"} {
+		version, err := n.Daemons.Refresh(ctx, name)
+		if errors.Is(err, ErrDaemonNotRunning) {
+			continue
+		}
+		switch {
+		case err != nil:
+			return fmt.Sprintf("%s does not answer: %v", name, err)
+		case version < conf.Version:
+			return fmt.Sprintf("%s uses version %d", name, version)
+		case name == "qdiskd" && conf.Quorumd == nil:
+			return "qdiskd has not ended"
+		}
+	}
+	version, pending, err := n.Daemons.Changeover(ctx)
+	switch {
+	case errors.Is(err, ErrDaemonNotRunning):
+		return ""
+	case err != nil:
+		return fmt.Sprintf("rgmanager does not answer: %v", err)
+	case version != 0 && version < conf.Version:
+		return fmt.Sprintf("rgmanager uses version %d", version)
+	case len(pending) > 0:
+		return strings.Join(pending, ", ") + ` has not changed over; "haobox why" says what it does`
+	}
+	return ""
+}
+
+// await waits until missing returns "", or ctx ends.
+func await(ctx context.Context, clock platform.Clock, missing func() string) error {
+	last := "no answer"
+	for {
+		what := missing()
+		if what == "" {
+			return nil
+		}
+		if ctx.Err() == nil {
+			last = what
+		}
+		if clock.Sleep(ctx, pollEvery) != nil {
+			return errors.New("timed out: " + last)
+		}
+	}
+}

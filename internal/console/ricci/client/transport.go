@@ -1,0 +1,74 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/identity"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// Check returns what the cluster that runs on the node makes of a file. It changes nothing.
+func (s *Session) Check(doc *xmldoc.Document) (p confchange.Plan, err error) {
+	a, err := s.do(callLimit, checkRequest(doc))
+	if err == nil {
+		p, err = budgets[CheckConf].plan(a.Batch)
+	}
+	if err != nil {
+		return p, fmt.Errorf("ask ricci on %s to check the file: %w", s.Host, err)
+	}
+	return p, nil
+}
+
+// NodeTransport returns how a node reaches the others through their ricci. certs is the folder of the certificate
+// to show: "" is that of this node, or if it has none, that of the user. Port 0 is ricci's own.
+func NodeTransport(env platform.Env, certs string, port int, fingerprints Fingerprints) rollout.NewTransport {
+	return func(cluster string) rollout.Transport {
+		d := &Dialer{Env: env, Dir: certs, Port: port, Fingerprints: fingerprints, Cluster: cluster}
+		_, err := env.FS.Stat(path.Join(identity.NodeDir, identity.CertFile))
+		if certs == "" && err == nil {
+			d.Dir = identity.NodeDir
+		}
+		return d
+	}
+}
+
+// Plan returns what the cluster that runs on a host makes of a file. It is a part of rollout.Transport.
+func (d *Dialer) Plan(ctx context.Context, host string, doc *xmldoc.Document) (plan confchange.Plan, err error) {
+	err = d.With(ctx, host, func(s *Session) (err error) {
+		plan, err = s.Check(doc)
+		return err
+	})
+	return plan, err
+}
+
+// Store gives a file to a host, unless that has a newer one. It is a part of rollout.Transport.
+func (d *Dialer) Store(ctx context.Context, host string, doc *xmldoc.Document) error {
+	return d.With(ctx, host, func(s *Session) error { return s.SetConfig(doc, ricci.Bool(ricci.KeepNewer, true)) })
+}
+
+// Activate has a host activate the version that it has stored. It makes Dialer a rollout.Activator.
+func (d *Dialer) Activate(ctx context.Context, host string, version int) (everywhere bool, err error) {
+	err = d.With(ctx, host, func(s *Session) error {
+		vars, err := s.Call("set_cluster_version", ricci.Int("version", version))
+		everywhere, _ = vars.Bool(Everywhere)
+		return err
+	})
+	// The protocol of ricci has no code for this error.
+	if err != nil && strings.Contains(err.Error(), "is not running on this node") {
+		err = stoppedError{err}
+	}
+	return everywhere, err
+}
+
+// stoppedError is the error of a host on which the cluster is not running.
+type stoppedError struct{ error }
+
+func (stoppedError) Is(target error) bool { return target == cluster.ErrNotRunning }
