@@ -116,7 +116,8 @@ func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 		}
 		return table.Flush()
 	}
-	events, err := history.Source{Daemon: api.Fenced, Client: client, Files: env.FS, Conf: conf}.Fencing(c.Context)
+	events, err := history.Source{Daemon: api.Fenced, Client: client, Files: env.FS, Conf: conf}.Events(c.Context,
+		api.EventQuery{})
 	switch {
 	case err != nil && (events == nil || c.Bool("follow")):
 		return exit.Errorf(historyExitFailed, "fence_history: ask fenced: %w", err)

@@ -39,8 +39,8 @@ func (t tool) testAlert() *cli.Command {
 				return cmdline.Fail("haobox test-alert: %s has no alert '%s'", file, name)
 			}
 			host, _ := t.env.Hostname()
-			e := daemon.StampEvent(t.env, conf,
-				alert.Event{Kind: "test", Node: host, Text: "this is a test from " + host})
+			e := daemon.StampAlert(t.env, conf,
+				alert.Notification{Kind: "test", Node: host, Text: "this is a test from " + host})
 			var failed error
 			for _, to := range all {
 				if err := daemon.SendAlert(c.Context, t.env, to, e); err != nil {

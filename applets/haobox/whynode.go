@@ -43,7 +43,7 @@ func (t tool) whyNode(c *cli.Context, conf *config.Config, name string, unknown 
 	if !configured {
 		story.Node, story.Notes = name, []string{"It is not in cluster.conf."}
 	}
-	events, err := fenced.Fencing(c.Context)
+	events, err := fenced.Events(c.Context, api.EventQuery{})
 	var nodes []api.FenceNode
 	if err == nil {
 		nodes, err = fenced.Client.FenceNodes(c.Context)

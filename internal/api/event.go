@@ -1,59 +1,173 @@
 package api
 
-import "time"
+import (
+	"fmt"
+	"path"
+	"time"
 
-// EventKind says what an event is. Kinds of later releases are kept, and not shown.
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+)
+
+// EventKind says what an event is. The words are in the files of the history, so a kind keeps its word. Kinds of
+// later releases are kept, and not shown.
 type EventKind string
 
-// The kinds of fenced. The first ones are those of fencing.Witnessed.
+// These kinds are about a node. fenced publishes them, and the history keeps them.
 const (
-	EventJoined      EventKind = "joined"
-	EventLeft        EventKind = "left"
-	EventLost        EventKind = "lost"
+	// EventJoined says that the node entered the fence domain.
+	EventJoined EventKind = "joined"
+	// EventLeft says that the node left the fence domain in order.
+	EventLeft EventKind = "left"
+	// EventLost says that a member of the fence domain stopped answering.
+	EventLost EventKind = "lost"
+	// EventDaemonEnded says that the node's fenced ended without leaving.
 	EventDaemonEnded EventKind = "daemon-ended"
-	EventReported    EventKind = "reported"
-	EventRefuted     EventKind = "refuted"
+	// EventReported says that a voter reported the node as failed or off.
+	EventReported EventKind = "reported"
+	// EventRefuted says that the node still answered after such a report.
+	EventRefuted EventKind = "refuted"
+	// EventSwitchedOff says that fencing began before the token timeout.
 	EventSwitchedOff EventKind = "switched-off"
-	// EventFenced and FenceFailed have an Op.
-	EventFenced      EventKind = "fenced"
+	// EventFenced says that the node is known to be off, or needs no fencing. It has an Op.
+	EventFenced EventKind = "fenced"
+	// EventFenceFailed says that attempts to fence the node failed. It has an Op.
 	EventFenceFailed EventKind = "fence-failed"
 )
 
-// The kinds of rgmanager.
+// These kinds are about a service. rgmanager publishes them, and the history keeps them.
 const (
-	// EventDecided has a Decision.
+	// EventDecided says what the cluster decided about the service. It has a Decision.
 	EventDecided EventKind = "decided"
 	// EventMoved says that a service of a node that had failed or was leaving runs again.
 	EventMoved EventKind = "moved"
 )
 
-// Event is something that has happened to a node or a service.
+// These kinds are for alerts and metrics. The history does not keep them.
+const (
+	// EventAdmitted says that this node became a full member of the fence domain, and so may run services.
+	EventAdmitted EventKind = "admitted"
+	// EventUnreachable says that a node stopped answering, and the fence domain recorded no EventLost for it.
+	EventUnreachable EventKind = "unreachable"
+	// EventQuorumLost says that this node lost quorum. Detail lists the nodes of its part of the cluster.
+	EventQuorumLost EventKind = "quorum-lost"
+	// EventQuorumRegained says that this node has quorum again.
+	EventQuorumRegained EventKind = "quorum-regained"
+	// EventDisarmed says that maintenance of the cluster began or was prolonged. It has DisarmedUntil and By.
+	EventDisarmed EventKind = "disarmed"
+	// EventArmed says that the maintenance ended.
+	EventArmed EventKind = "armed"
+	// EventFenceAttempted says that this node ran the fence agents of a node. It has an Attempt.
+	EventFenceAttempted EventKind = "fence-attempted"
+	// EventServiceChanged says that a service has another state. It has a Transition.
+	EventServiceChanged EventKind = "service-changed"
+	// EventProblemBegan says that a problem has needed a person for some time. It has a Problem.
+	EventProblemBegan EventKind = "problem-began"
+	// EventProblemEnded says that such a problem is over. It has a Problem.
+	EventProblemEnded EventKind = "problem-ended"
+)
+
+// Event is something that has happened to a node, a service or the cluster. The daemon that finds it publishes it
+// once. The history, the timeline, alerts and metrics are all made of these events (docs/adr/0083).
 type Event struct {
+	// Time is when it happened, by the clock of the node that found it. It is in UTC if the history keeps the event.
 	Time time.Time `json:"time"`
+	// Kind is never empty, and says which of the other fields are set.
 	Kind EventKind `json:"kind"`
-	// ID is the same on all nodes that have seen the event, whatever their clocks say.
+	// ID is the same on all nodes that have seen the event, whatever their clocks say. It is empty for the kinds
+	// that the history does not keep.
 	ID string `json:"id"`
-	// Node and Service are those that it happened to, or "".
-	Node    string `json:"node,omitempty"`
+	// Node is the name of the node that it happened to, or "".
+	Node string `json:"node,omitempty"`
+	// Service is the full name of the service that it happened to, or "".
 	Service string `json:"service,omitempty"`
-	// By is the node that did it or saw it, or the voter that reported it.
+	// By is the node that did it or saw it, the voter that reported it, or the person who asked for it.
 	By string `json:"by,omitempty"`
-	// To is the node where a service has moved.
-	To     string `json:"to,omitempty"`
+	// To is the node where the service runs after EventMoved.
+	To string `json:"to,omitempty"`
+	// Detail says more, for people. It may be empty.
 	Detail string `json:"detail,omitempty"`
-	// Instance is as in fencing.Witnessed.
+	// Instance identifies the fenced process of EventJoined. It is 0 for other kinds.
 	Instance uint32 `json:"instance,omitempty"`
-	// Heard is about when a lost node was last heard; zero if that is not known.
-	Heard time.Time `json:"heard,omitzero"`
-	// Method and Device are the names that those of Op had then.
-	Method   string    `json:"method,omitempty"`
-	Device   string    `json:"device,omitempty"`
-	Op       *FenceOp  `json:"op,omitempty"`
+	// LastHeardAt is about when the node of EventLost was last heard. It is zero if that is not known.
+	LastHeardAt time.Time `json:"heard,omitzero"`
+	// Method is the name that the method of Op had then, or "" if cluster.conf no longer fitted Op.
+	Method string `json:"method,omitempty"`
+	// Device is the name that the device of Op had then. It is empty if Method is.
+	Device string `json:"device,omitempty"`
+	// Op is set for EventFenced and EventFenceFailed.
+	Op *FenceOp `json:"op,omitempty"`
+	// Decision is set for EventDecided.
 	Decision *Decision `json:"decision,omitempty"`
+
+	// The other fields never leave the process that found the event.
+
+	// Reporter is true on the one node that speaks for its part of the cluster. Only that node sends an alert.
+	Reporter bool `json:"-"`
+	// DisarmedUntil is when the maintenance of EventDisarmed ends.
+	DisarmedUntil time.Time `json:"-"`
+	// Transition is set for EventServiceChanged.
+	Transition Transition `json:"-"`
+	// Attempt is set for EventFenceAttempted.
+	Attempt *FenceAttempt `json:"-"`
+	// Problem is set for EventProblemBegan and EventProblemEnded.
+	Problem *Problem `json:"-"`
+}
+
+// Transition is the change of a service between two different states. From is 0 if the service is new to this node,
+// and To is 0 if it was removed.
+type Transition struct{ From, To ServiceState }
+
+// FenceAttempt is one attempt of this node to fence another one. Unlike a FenceOp, it is not replicated.
+type FenceAttempt struct {
+	// Node is the victim.
+	Node cluster.NodeID
+	// OK is true if the agents confirmed that the victim is off.
+	OK bool
+	// AgentTime is how long all agents of the attempt took.
+	AgentTime time.Duration
 }
 
 // EventQuery selects events. An empty field selects all.
 type EventQuery struct {
 	Kind          EventKind
 	Node, Service string
+}
+
+// NodeName returns the name of a node in events. A node that has left the configuration is called "node ID".
+func NodeName(conf *config.Config, id cluster.NodeID) string {
+	if n := conf.NodeByID(int(id)); n != nil {
+		return n.Name
+	}
+	return fmt.Sprint("node ", id)
+}
+
+// Event returns the event for the operation, with the names that conf has for its master, method and device.
+func (op FenceOp) Event(conf *config.Config) Event {
+	e := Event{
+		Time: op.Start.UTC(), Kind: EventFenceFailed, ID: fmt.Sprint(op.Start.UnixNano(), "/", op.Master),
+		Node: op.Name, Op: &op,
+	}
+	if op.OK {
+		e.Kind = EventFenced
+	}
+	if op.Master != 0 {
+		e.By = NodeName(conf, op.Master)
+	}
+	n := conf.NodeByID(int(op.Node))
+	if n == nil || op.Method < 0 || op.Method >= len(n.Methods) || op.Device < 0 ||
+		op.Device >= len(n.Methods[op.Method].Devices) {
+		return e
+	}
+	m := n.Methods[op.Method]
+	if d := conf.FenceDevice(m.Devices[op.Device].Name); d != nil && path.Base(d.Agent) == path.Base(op.Agent) {
+		e.Method, e.Device = m.Name, d.Name
+	}
+	return e
+}
+
+// Event returns the event for the decision. at is its replicated time, in Unix seconds.
+func (d Decision) Event(at int64) Event {
+	return Event{Time: time.Unix(at, 0).UTC(), Kind: EventDecided, ID: fmt.Sprint(at, "/", d.Serial, "/", d.To),
+		Service: d.Service, Decision: &d}
 }

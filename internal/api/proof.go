@@ -77,7 +77,7 @@ type ProofStatus struct {
 	Proof *Proof `json:"proof,omitempty"`
 	By    string `json:"by,omitempty"`
 	// Changed says that cluster.conf has changed since then, Old that it is older than
-	// ProofLife, and Own that the node has only asked about itself.
+	// ProofMaxAge, and Own that the node has only asked about itself.
 	Changed bool `json:"changed,omitempty"`
 	Old     bool `json:"old,omitempty"`
 	Own     bool `json:"own,omitempty"`
@@ -105,3 +105,6 @@ type DeviceProof struct {
 	OK     bool      `json:"ok"`
 	Detail string    `json:"detail"`
 }
+
+// ProofMaxAge is how long a proof that worked counts. Our choice: proofs are repeated daily, and one may be missed.
+const ProofMaxAge = 48 * time.Hour

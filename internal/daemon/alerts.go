@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
@@ -50,46 +51,47 @@ type Alerts struct {
 	stopTimer func()
 }
 
-// Alerts starts the alerts of a daemon. Programs run in env. Call it after the engine's
+// StartAlerts subscribes the alerts to d.Events. Programs run in env. Call it after the engine's
 // Close was given to OnStop, so that the alerts end first.
-func (d *Daemon) Alerts(e cluster.Engine, env platform.Env) *Alerts {
+func (d *Daemon) StartAlerts(e cluster.Engine, env platform.Env) *Alerts {
 	a := &Alerts{d: d, env: env, engine: e, stopTimer: func() {}}
 	a.ctx, a.end = context.WithCancel(context.Background())
 	a.loop = StartLoop(a.ctx, env.Clock)
 	a.loop.Post(a.join)
+	d.Events.Subscribe(a.loop, alert.Due, a.notify)
 	d.OnReload(func(*config.Config) { a.loop.Post(a.join) })
 	d.OnStop(a.close)
 	return a
 }
 
-// Wanted reports whether any alert is configured.
-func (a *Alerts) Wanted() bool { return len(a.d.Conf().Alerts()) > 0 }
+// Configured reports whether cluster.conf has an alert.
+func (a *Alerts) Configured() bool { return len(a.d.Conf().Alerts()) > 0 }
 
-// Report sends events to the alerts that want them. It does not wait.
-func (a *Alerts) Report(events []alert.Event) {
+// notify queues a notification of each event for the alerts that want it. It runs in the loop of the alerts.
+func (a *Alerts) notify(events []api.Event) {
+	conf := a.d.Conf()
 	for _, e := range events {
-		conf := a.d.Conf()
-		e = StampEvent(a.env, conf, e)
+		n := StampAlert(a.env, conf, alert.Describe(e))
 		for _, to := range conf.Alerts() {
-			if to.Wants(e.Kind) {
-				a.loop.Post(func() {
-					if err := a.add(e, to); err != nil {
-						a.d.Errorf("alert %s: dropping %q: %v", to.Name, e.Text, err)
-					}
-				})
+			if !to.Wants(n.Kind) {
+				continue
+			}
+			err := a.add(n, to)
+			if err != nil {
+				a.d.Errorf("alert %s: dropping %q: %v", to.Name, n.Text, err)
 			}
 		}
 	}
 }
 
-// StampEvent gives an event its id, its time and the name of the cluster.
-func StampEvent(env platform.Env, conf *config.Config, e alert.Event) alert.Event {
+// StampAlert gives a notification its id, its time and the name of the cluster.
+func StampAlert(env platform.Env, conf *config.Config, e alert.Notification) alert.Notification {
 	e.ID, e.Time, e.Cluster = rand.Text(), env.Clock.Now().UTC().Truncate(time.Millisecond), conf.Name
 	e.Text = conf.Name + ": " + conf.Redactor().Text(e.Text)
 	return e
 }
 
-func (a *Alerts) add(e alert.Event, to config.Alert) error {
+func (a *Alerts) add(e alert.Notification, to config.Alert) error {
 	a.join()
 	if a.group == nil {
 		return cluster.ErrNotJoined
@@ -102,7 +104,7 @@ func (a *Alerts) add(e alert.Event, to config.Alert) error {
 }
 
 func (a *Alerts) join() {
-	if a.group != nil || !a.Wanted() {
+	if a.group != nil || !a.Configured() {
 		return
 	}
 	g, err := a.engine.Join("haobox:alerts:"+a.d.cfg.Name, func(ev cluster.Event) {
@@ -186,7 +188,7 @@ func (a *Alerts) close() {
 
 // SendAlert makes one attempt to deliver an event, within the alert's timeout. Its errors
 // name the host of a webhook, but not the rest of the URL. The result goes into the node's report.
-func SendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.Event) error {
+func SendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.Notification) error {
 	err := sendAlert(ctx, env, to, e)
 	if ctx.Err() == nil {
 		noteAttempt(env.FS, to, err)
@@ -194,7 +196,7 @@ func SendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.E
 	return err
 }
 
-func sendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.Event) error {
+func sendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.Notification) error {
 	body, err := json.Marshal(e)
 	if err != nil {
 		return err

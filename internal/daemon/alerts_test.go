@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/config"
@@ -54,7 +55,7 @@ func TestSendAlert_Webhook(t *testing.T) {
 		"did not answer within 300ms": {URL: login + "/hang", CA: ca, Timeout: 300 * time.Millisecond},
 		"not valid":                   {URL: "http://[SECRET", Timeout: time.Minute},
 	} {
-		got := fmt.Sprint(SendAlert(t.Context(), platformtest.NewEnv(t).Env, to, alert.Event{}))
+		got := fmt.Sprint(SendAlert(t.Context(), platformtest.NewEnv(t).Env, to, alert.Notification{}))
 		if !strings.Contains(got, want) || strings.Contains(got, "SECRET") {
 			t.Errorf("got %q, want %q and no secret", got, want)
 		}
@@ -65,12 +66,12 @@ func TestSendAlert_Webhook(t *testing.T) {
 // neither the other one nor the end of the daemon.
 func TestAlerts(t *testing.T) {
 	t.Parallel()
-	got := make(chan alert.Event, 10)
+	got := make(chan alert.Notification, 10)
 	var calls atomic.Int32
 	mux := http.NewServeMux()
 	mux.HandleFunc("/hang", hang)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		var e alert.Event
+		var e alert.Notification
 		if json.NewDecoder(r.Body).Decode(&e) != nil || calls.Add(1) == 1 {
 			w.WriteHeader(http.StatusBadGateway)
 		}
@@ -89,13 +90,16 @@ func TestAlerts(t *testing.T) {
 		fmt.Sprintf(`<alert name="a" url="%s/hang" timeout="3600"/><alert name="b" url="%[1]s" events="node-*"/>`,
 			s.URL))
 	signals, ended := launch(t, env, Config{EndLimit: time.Hour}, func(_ context.Context, d *Daemon) error {
-		d.Alerts(e, d.Env).
-			Report([]alert.Event{{Kind: config.NodeLost, Text: "lost"}, {Kind: config.FenceFailed},
-				{Kind: config.NodeJoined}})
+		d.StartAlerts(e, d.Env)
+		d.Events.Publish(api.Event{Kind: api.EventLost, Node: "b", By: "a", Reporter: true},
+			api.Event{Kind: api.EventFenceFailed, Op: &api.FenceOp{}, Reporter: true},
+			api.Event{Kind: api.EventLeft}, // another node reports it
+			api.Event{Kind: api.EventAdmitted, Reporter: true})
 		return nil
 	})
 	first, again, last := <-got, <-got, <-got
-	if first != again || first.Text != "ZCLUSTER: lost" || last.Kind != config.NodeJoined || last.ID == first.ID {
+	if first != again || first.Text != "ZCLUSTER: a lost contact with b" || last.Kind != config.NodeJoined ||
+		last.ID == first.ID {
 		t.Errorf("the webhook got\n%v\n%v\n%v", first, again, last)
 	}
 	signals <- syscall.SIGTERM

@@ -100,6 +100,8 @@ type Daemon struct {
 	Env platform.Env
 	*Log
 	Loop *Loop
+	// Events carries what the daemon finds to its history, its alerts and its metrics.
+	Events Stream
 
 	cfg     Config
 	mux     *http.ServeMux

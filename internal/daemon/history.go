@@ -46,12 +46,13 @@ type History struct {
 	failing  bool          // the log has said so
 }
 
-// OpenHistory begins to read the daemon's history, and answers queries for its events. Call it before
-// OnStop, so that nothing else at the end waits for the last write.
+// OpenHistory begins to read the daemon's history, subscribes it to d.Events, and answers queries for its events.
+// Call it before OnStop, so that nothing else at the end waits for the last write.
 func (d *Daemon) OpenHistory() *History {
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &History{d: d, file: history.File(d.cfg.Name, d.Conf().Name), loop: StartLoop(ctx, d.Env.Clock)}
 	h.loop.Post(h.load)
+	d.Events.Subscribe(h.loop, func(e api.Event) bool { return history.Keeps(e.Kind) }, h.record)
 	d.HandleFunc("GET /v1/past", unixhttp.Answer(func(r *http.Request) (any, error) {
 		q := r.URL.Query()
 		return h.Events(r.Context(),
@@ -85,18 +86,15 @@ func (h *History) Share(e cluster.Engine) {
 	joined <- g
 }
 
-// Record keeps events that all nodes see alike. It does not wait.
-func (h *History) Record(events ...api.Event) {
-	h.loop.Post(func() {
-		h.log.Add(events...)
-		h.plan(historyBatch)
-	})
-}
-
-// Tell is Record for an event that other nodes may not have seen.
-func (h *History) Tell(e api.Event) {
-	h.Record(e)
-	h.loop.Post(func() { h.send(history.Tell(e)) })
+// record keeps events, and sends the other nodes those that they may have missed. It runs in the history's loop.
+func (h *History) record(events []api.Event) {
+	h.log.Add(events...)
+	h.plan(historyBatch)
+	for _, e := range events {
+		if history.NeedsSharing(e.Kind) {
+			h.send(history.Tell(e))
+		}
+	}
 }
 
 // Events returns the events that q selects, oldest first. It must not be called in the

@@ -62,7 +62,7 @@ func TestHistory_BadDisk(t *testing.T) {
 	var h *History
 	signals, ended := launch(t, env, Config{}, func(_ context.Context, d *Daemon) error {
 		h = d.OpenHistory()
-		h.Record(joined(2))
+		d.Events.Publish(joined(2))
 		return nil
 	})
 	if got, err := h.Events(t.Context(), api.EventQuery{}); !slices.Equal(got, []api.Event{joined(2)}) {

@@ -55,7 +55,8 @@ func TestSendAlert_Signed(t *testing.T) {
 	send := func(want string) {
 		t.Helper()
 		got := fmt.Sprint(
-			SendAlert(t.Context(), env, config.Decode(doc).Alerts()[0], alert.Event{ID: "one", Text: "n1 is fenced"}))
+			SendAlert(t.Context(), env, config.Decode(doc).Alerts()[0],
+				alert.Notification{ID: "one", Text: "n1 is fenced"}))
 		if !strings.Contains(got, want) || strings.Contains(got, "hush") {
 			t.Fatalf("got %q, want %q", got, want)
 		}

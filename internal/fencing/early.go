@@ -128,7 +128,9 @@ func (c *Core) vote(v Vote) {
 	s := e.suspect(v.Node)
 	if s == nil {
 		c.log(slog.LevelInfo, "%s reports %s as %s", v.Voter, c.nodeName(v.Node), v.Verb)
-		s = &suspect{node: v.Node, voter: v.Voter, refutedBy: e.echoesSent + echoesToRefute, stallAt: c.now.Add(stallTime)}
+		s = &suspect{
+			node: v.Node, voter: v.Voter, refutedBy: e.echoesSent + echoesToRefute, stallAt: c.now.Add(stallTime),
+		}
 		e.suspects = append(e.suspects, s)
 	}
 	e.ring, e.spareVotes = c.engine.members.Ring.Seq, v.Spare
@@ -186,7 +188,7 @@ func (c *Core) dropSuspects() {
 		if !over {
 			c.log(slog.LevelWarn, "ignoring the report of %s: %s still answers in the cluster",
 				s.voter, c.nodeName(s.node))
-			c.witnessEarly(SawRefutation, s.node, s.voter, "")
+			c.witnessEarly(api.EventRefuted, s.node, s.voter, "")
 		}
 		c.cancelEarly(&s.offRun)
 		c.cancelEarly(&s.statusRun)
@@ -219,7 +221,9 @@ func (c *Core) switchOnAgain() {
 			c.work.lastRun++
 			s.run, s.tries = c.work.lastRun, s.tries+1
 			c.actions = append(c.actions,
-				Fence{Run: s.run, Node: s.node, Name: c.nodeName(s.node), Attempt: s.tries, Early: true, SwitchOn: true})
+				Fence{
+					Run: s.run, Node: s.node, Name: c.nodeName(s.node), Attempt: s.tries, Early: true, SwitchOn: true,
+				})
 		}
 	}
 }
@@ -289,7 +293,7 @@ func (c *Core) actOnReport(s *suspect) {
 		c.log(slog.LevelInfo, "%s is off; its services need not wait for the token timeout", c.nodeName(s.node))
 	case s.offAt.IsZero() && !s.offTried && c.cfg.PostFailDelay == 0 && c.isEarlyMaster():
 		c.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", c.nodeName(s.node))
-		c.witnessEarly(SawSwitchOff, s.node, c.nodeName(c.self.Node), "")
+		c.witnessEarly(api.EventSwitchedOff, s.node, c.nodeName(c.self.Node), "")
 		s.offTried, s.offRun = true, c.startEarlyRun(s, false)
 		c.early.leftOff = append(c.early.leftOff, s.node)
 	}
@@ -331,7 +335,8 @@ func (c *Core) earlyRunEnded(ev FenceEnded) {
 				})
 			}
 		case s.statusRun:
-			s.statusRun, s.seenOff, s.nextCheckAt, last = 0, ev.Result.OK, c.now.Add(statusCheckPause), s.checks == maxStatusChecks
+			s.statusRun, s.seenOff, s.nextCheckAt, last = 0, ev.Result.OK, c.now.Add(statusCheckPause),
+				s.checks == maxStatusChecks
 		}
 		if last && !ev.Result.OK {
 			c.log(slog.LevelWarn, "cannot prove that %s is off (%s); waiting for the token timeout",

@@ -18,10 +18,8 @@ import (
 // member's devices for its status, and all nodes keep the result. See docs/adr/0065.
 
 const (
-	// proveEvery is how often a proof that worked is repeated, and ProofLife how long it
-	// counts. Ours: daily, and one may be missed.
-	proveEvery  = 24 * time.Hour
-	ProofMaxAge = 2 * proveEvery
+	// proveEvery is how often a proof that worked is repeated. Ours: daily, and one may be missed.
+	proveEvery = api.ProofMaxAge / 2
 	// The pause after a proof that failed doubles from reproveFirst to reproveMax. Ours.
 	reproveFirst = 10 * time.Second
 	reproveMax   = 10 * time.Minute
@@ -30,7 +28,8 @@ const (
 	maxAnswers = 64
 )
 
-// WithheldDetail is the Detail of a device that was not asked, because its last failure may have been a wrong password.
+// WithheldDetail is the Detail of a device that was not asked, because its last failure may have been a wrong
+// password.
 const WithheldDetail = "not asked again after a failure, because wrong passwords may lock the account"
 
 // Proofs outlive the daemons. As an action, the shell saves them on disk; as an event, they are what was saved.
@@ -308,7 +307,7 @@ func (c *Core) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 			s.Proof = new(*p)
 			s.By = c.nodeName(p.By)
 			s.Changed = p.Sum != n.Fingerprint
-			s.Old = now.Sub(p.Time) > ProofMaxAge
+			s.Old = now.Sub(p.Time) > api.ProofMaxAge
 			s.Own = c.isSelfProof(*p)
 		}
 		all = append(all, s)

@@ -5,26 +5,13 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-)
-
-// Sight is what this node has seen happen to a node.
-type Sight string
-
-// The sights. Their words are in the files of package history.
-const (
-	SawJoin       Sight = "joined"
-	SawLeave      Sight = "left"
-	SawLoss       Sight = "lost"
-	SawDaemonEnd  Sight = "daemon-ended"
-	SawReport     Sight = "reported"
-	SawRefutation Sight = "refuted"
-	SawSwitchOff  Sight = "switched-off"
 )
 
 // Witnessed is an action for the history that people read. Nothing is decided by it.
 type Witnessed struct {
-	What Sight
+	What api.EventKind
 	// Name is that of the node, and By that of this node or of the voter.
 	Name, By string
 	// ID is the same on all nodes that see it.
@@ -60,13 +47,13 @@ func (c *Core) witness(n transition, id string) {
 	w := Witnessed{Name: c.nodeName(n.node), By: c.nodeName(c.self.Node), ID: id}
 	switch n.kind {
 	case memberJoined:
-		w.What, w.Instance = SawJoin, c.state.member(n.node).instance
+		w.What, w.Instance = api.EventJoined, c.state.member(n.node).instance
 	case nodeFailed:
-		w.What = SawLoss
+		w.What = api.EventLost
 	case daemonFailed:
-		w.What = SawDaemonEnd
+		w.What = api.EventDaemonEnded
 	case memberLeft:
-		w.What = SawLeave
+		w.What = api.EventLeft
 		if r := c.findRecord(n.node); r != nil && r.departure != departureLeft {
 			w.Detail = "services may have been left running there"
 		}
@@ -79,12 +66,12 @@ func (c *Core) witness(n transition, id string) {
 // witnessVote tells of a report about a member of the domain, even if nothing is done about it.
 func (c *Core) witnessVote(v Vote) {
 	if c.state.member(v.Node) != nil {
-		c.witnessEarly(SawReport, v.Node, v.Voter, cmp.Or(v.Event, string(v.Verb)))
+		c.witnessEarly(api.EventReported, v.Node, v.Voter, cmp.Or(v.Event, string(v.Verb)))
 	}
 }
 
 // witnessEarly tells of what happens before the ring ends.
-func (c *Core) witnessEarly(what Sight, node cluster.NodeID, by, detail string) {
+func (c *Core) witnessEarly(what api.EventKind, node cluster.NodeID, by, detail string) {
 	id := fmt.Sprint(c.engine.members.Ring, "/", by, "/", detail)
 	c.actions = append(c.actions, Witnessed{What: what, Name: c.nodeName(node), By: by, ID: id, Detail: detail})
 }

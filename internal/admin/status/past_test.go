@@ -20,7 +20,7 @@ func TestWithPast(t *testing.T) {
 	}
 	op := api.FenceOp{Name: "b", Master: 1, OK: true, How: api.HowAgent, Reason: api.ReasonNode,
 		Start: time.Unix(6, 0), End: time.Unix(7, 0)}
-	past := []api.Event{b(1, api.EventLost), history.OfOp(op, conf), b(50, api.EventJoined), b(500, api.EventLeft),
+	past := []api.Event{b(1, api.EventLost), op.Event(conf), b(50, api.EventJoined), b(500, api.EventLeft),
 		b(902, api.EventJoined)}
 	observed := []Event{{Time: time.Unix(900, 0), Kind: Joined, Node: "b"}}
 	var got []string

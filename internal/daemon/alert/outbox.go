@@ -1,9 +1,9 @@
-// Package alert decides which events of a cluster go to scripts and webhooks, and which
-// node sends them (docs/adr/0041).
+// Package alert turns the events of a cluster into notifications for scripts and webhooks, and decides which node
+// delivers them (docs/adr/0041).
 //
-// One node reports each event: see Members, Domain and OfService. It sends the event to a
-// group, and every member keeps it in its Outbox. One member delivers it. If that member
-// fails, or cannot reach the receiver, the next one takes over.
+// Only the node that is the Reporter of an event makes a Notification of it. It sends that to a group, and every
+// member keeps it in its Outbox. One member delivers it. If that member fails, or cannot reach the receiver, the next
+// one takes over.
 package alert
 
 import (
@@ -29,35 +29,11 @@ const (
 	maxPause = time.Minute
 )
 
-// Event is what a receiver gets, as JSON.
-type Event struct {
-	// ID is the same in every attempt to deliver this event.
-	ID      string           `json:"id"`
-	Time    time.Time        `json:"time"`
-	Cluster string           `json:"cluster"`
-	Kind    config.EventKind `json:"event"`
-	Node    string           `json:"node,omitempty"`
-	Service string           `json:"service,omitempty"`
-	// Problem and Object are the kind and the object of a problem that began or ended.
-	Problem string `json:"problem,omitempty"`
-	Object  string `json:"object,omitempty"`
-	// Text is a sentence for people. Chat servers show the field of this name.
-	Text string `json:"text"`
-}
-
-// Environ returns the event as variables for a program.
-func (e Event) Environ() []string {
-	const p = "HAOBOX_ALERT_"
-	return []string{p + "ID=" + e.ID, p + "TIME=" + e.Time.Format(time.RFC3339Nano), p + "CLUSTER=" + e.Cluster,
-		p + "EVENT=" + string(e.Kind), p + "NODE=" + e.Node, p + "SERVICE=" + e.Service, p + "TEXT=" + e.Text,
-		p + "PROBLEM=" + e.Problem, p + "OBJECT=" + e.Object}
-}
-
 // Delivery is an event on its way to one receiver.
 type Delivery struct {
 	// To is the name of an alert in cluster.conf.
-	To    string `json:"to"`
-	Event Event  `json:"event"`
+	To    string       `json:"to"`
+	Event Notification `json:"event"`
 	// Failures counts the attempts that failed. It is given up when they reach Attempts.
 	Failures int `json:"failures"`
 	Attempts int `json:"attempts"`
@@ -113,7 +89,7 @@ type Outbox struct {
 
 // Add returns the message that puts an event into all outboxes. It fails if too many
 // events are waiting for that receiver.
-func (o *Outbox) Add(e Event, to config.Alert) ([]byte, error) {
+func (o *Outbox) Add(e Notification, to config.Alert) ([]byte, error) {
 	waiting := 0
 	for _, x := range o.entries {
 		if x.To == to.Name {

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/alert"
 )
 
 // TestKinds_AreExplained compares the constants of this package with the table in docs/problems.md.
@@ -234,7 +235,10 @@ func TestMemory(t *testing.T) {
 			p = Judge(f)
 			next, events := m.Step(f, p)
 			for _, e := range events {
-				got = append(got, fmt.Sprint(i, " ", e.Kind, " ", e.Problem, " ", e.Object))
+				if alert.Due(e) {
+					n := alert.Describe(e)
+					got = append(got, fmt.Sprint(i, " ", n.Kind, " ", n.Problem, " ", n.Object))
+				}
 			}
 			m = next
 		}

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon/alert"
 )
 
 // Patience is how long a problem must need a person before an alert says so, and how long
@@ -46,9 +44,9 @@ func (m Memory) date(all []api.Problem) {
 }
 
 // Step takes the page that Judge made of f, and dates its problems. It returns the new memory,
-// and the alerts that this node sends. All nodes keep the same books and the eldest speaks,
+// and the problems that began or ended. All nodes keep the same books and the eldest speaks,
 // so the next one can tell the end of a problem without repeating its beginning.
-func (m Memory) Step(f Facts, p *Page) (next Memory, events []alert.Event) {
+func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 	present := map[identity]api.Problem{}
 	known := map[identity]bool{}
 	next = slices.Clone(m)
@@ -78,9 +76,9 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []alert.Event) {
 		case r.Differs.IsZero():
 			r.Differs = f.Now
 		case f.Now.Sub(r.Differs).Abs() >= Patience:
-			if e := r.tell(due, x); f.Status.Eldest || private(r.Kind) {
-				events = append(events, e)
-			}
+			e := r.flip(due, x)
+			e.Time, e.Reporter = f.Now, f.Status.Eldest || private(r.Kind)
+			events = append(events, e)
 		}
 	}
 	next = slices.DeleteFunc(next, func(r Remembered) bool { return r.Since.IsZero() && r.Told == "" })
@@ -88,14 +86,14 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []alert.Event) {
 	return next, events
 }
 
-// tell returns the alert that x has begun, or that the remembered problem has ended.
-func (r *Remembered) tell(began bool, x api.Problem) alert.Event {
-	e := alert.Event{
-		Kind: config.ProblemEnded, Problem: string(r.Kind), Object: r.Object, Text: "no longer true: " + r.Told,
-	}
-	r.Told, r.Differs = "", time.Time{}
+// flip notes that x has begun, or that the remembered problem has ended, and returns the event for that.
+func (r *Remembered) flip(began bool, x api.Problem) api.Event {
+	r.Differs = time.Time{}
 	if began {
-		r.Told, e.Kind, e.Text = x.Text, config.ProblemBegan, x.Line()
+		r.Told = x.Text
+		return api.Event{Kind: api.EventProblemBegan, Problem: &x}
 	}
-	return e
+	ended := api.Problem{Kind: r.Kind, Object: r.Object, Text: r.Told}
+	r.Told = ""
+	return api.Event{Kind: api.EventProblemEnded, Problem: &ended}
 }

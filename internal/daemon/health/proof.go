@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/fencing"
 )
 
 // The kinds of problems with the proof of fencing (docs/adr/0065). Their object is a node.
@@ -62,8 +61,9 @@ func broken(s api.ProofStatus) api.Problem {
 		why = "z/VM refuses the password (BAD_USER_PW or PW_EXPIRED), so it is no longer sent"
 		remedy = `correct the password; if it is right by now, run "fence_check -f -r"`
 	}
-	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: s.Name, Since: s.Proof.Since, Remedy: remedy,
-		Text: fmt.Sprintf("%s: device %s, asked by %s: %s", what, cmp.Or(a.Device, "none"), s.By, why)}
+	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: s.Name, Since: s.Proof.Since,
+		Remedy: remedy,
+		Text:   fmt.Sprintf("%s: device %s, asked by %s: %s", what, cmp.Or(a.Device, "none"), s.By, why)}
 }
 
 // unproven is Busy while a proof is under way, or if somebody chose an agent or a setting that gives none.
@@ -88,7 +88,7 @@ func unproven(s api.ProofStatus) api.Problem {
 			`use an agent that has a status, or try it with "fence_node %s", which switches the node off`, s.Name)
 		return x
 	default:
-		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(fencing.ProofMaxAge)
+		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(api.ProofMaxAge)
 		x.Text += " was last proven at " + clock(s.Proof.Time.Local())
 		why, byHand = cmp.Or(s.Waits, "no automatic proof has worked since"), true
 	}

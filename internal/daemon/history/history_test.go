@@ -13,15 +13,14 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/services/executor"
-	"github.com/haobox/haobox/internal/services/state"
 )
 
 const sample = `<cluster name="z" config_version="1"><clusternodes><clusternode name="a" nodeid="1"/>
 <clusternode name="b" nodeid="2"><fence><method name="dump"><device name="k"/></method>
-<method name="power"><device name="zvm" port="B"/></method></fence></clusternode><clusternode name="c" nodeid="3"/></clusternodes>
-<fencedevices><fencedevice name="k" agent="fence_kdump"/><fencedevice name="zvm" agent="fence_zvmip"/></fencedevices></cluster>`
+<method name="power"><device name="zvm" port="B"/></method></fence></clusternode>
+<clusternode name="c" nodeid="3"/></clusternodes>
+<fencedevices><fencedevice name="k" agent="fence_kdump"/>
+<fencedevice name="zvm" agent="fence_zvmip"/></fencedevices></cluster>`
 
 var conf = func() *config.Config {
 	doc, err := config.Parse("cluster.conf", []byte(sample))
@@ -35,15 +34,18 @@ var conf = func() *config.Config {
 func at(seconds int) time.Time { return time.Date(2026, 1, 1, 3, 0, seconds, 0, time.UTC) }
 
 func decided(service string, second int, why string) api.Event {
-	return OfDecision(api.Decision{Service: service, Serial: uint64(second), Time: at(second), Why: why},
-		at(second).Unix())
+	return api.Decision{Service: service, Serial: uint64(second), Time: at(second), Why: why}.Event(at(second).Unix())
 }
 
-func saw(second int, what fencing.Sight, node, by, detail string) api.Event {
-	w := fencing.Witnessed{
-		What: what, Name: node, By: by, ID: fmt.Sprint(second), Detail: detail, Instance: uint32(second / 10),
+func saw(second int, what api.EventKind, node, by, detail string) api.Event {
+	e := api.Event{
+		Time: at(second), Kind: what, Node: node, By: by, ID: fmt.Sprint(second), Detail: detail,
+		Instance: uint32(second / 10),
 	}
-	return OfWitness(w, at(second), 12*time.Second)
+	if what == api.EventLost {
+		e.LastHeardAt = at(second - 12)
+	}
+	return e
 }
 
 // op is an attempt of a to fence b, which takes a second. change may be nil.
@@ -54,7 +56,7 @@ func op(second int, ok bool, change func(*api.FenceOp)) api.Event {
 	if change != nil {
 		change(&o)
 	}
-	return OfOp(o, conf)
+	return o.Event(conf)
 }
 
 // save does to a file what the daemon does.
@@ -71,7 +73,7 @@ func TestLog_Bounds(t *testing.T) {
 	t.Parallel()
 	var l Log
 	var file []byte
-	rare := []api.Event{decided("service:db", 0, "once"), saw(1, fencing.SawLoss, "b", "a", ""), op(2, true, nil)}
+	rare := []api.Event{decided("service:db", 0, "once"), saw(1, api.EventLost, "b", "a", ""), op(2, true, nil)}
 	l.Add(rare...)
 	long := strings.Repeat("x", 8000)
 	for i := 10; i < 10+perSubject+50; i++ {
@@ -92,7 +94,8 @@ func TestLog_Bounds(t *testing.T) {
 		if diff := cmp.Diff(rare, l.Events(api.EventQuery{})[:len(rare)]); diff != "" {
 			t.Errorf("the rare events (-want +got)\n%s", diff)
 		}
-		failed, flaps := l.Events(api.EventQuery{Kind: api.EventFenceFailed}), l.Events(api.EventQuery{Service: "service:flaps0"})
+		failed := l.Events(api.EventQuery{Kind: api.EventFenceFailed})
+		flaps := l.Events(api.EventQuery{Service: "service:flaps0"})
 		if newest := at(9 + perSubject + 50); len(failed) != perSubject || !failed[perSubject-1].Time.Equal(newest) ||
 			len(flaps) < 50 || !flaps[len(flaps)-1].Time.Equal(newest) {
 			t.Errorf("%d failures and %d decisions are left, or not the newest", len(failed), len(flaps))
@@ -102,7 +105,7 @@ func TestLog_Bounds(t *testing.T) {
 
 func TestLog_OneRecordOfEachEvent(t *testing.T) {
 	t.Parallel()
-	loss := saw(5, fencing.SawLoss, "b", "a", "")
+	loss := saw(5, api.EventLost, "b", "a", "")
 	later, otherLife := loss, loss
 	later.By, later.Time, otherLife.Time = "c", at(6), at(500)
 	exact := decided("web", 7, "")
@@ -127,9 +130,9 @@ func TestLog_OneRecordOfEachEvent(t *testing.T) {
 // TestLog_Damage: a file that is cut or garbled anywhere loses the lines there, and is whole after the next write.
 func TestLog_Damage(t *testing.T) {
 	t.Parallel()
-	events := []api.Event{saw(1, fencing.SawJoin, "b", "a", ""), saw(2, fencing.SawLeave, "b", "a", ""),
-		saw(3, fencing.SawJoin, "b", "a", "")}
-	good, news := encode(events...), saw(4, fencing.SawLeave, "b", "a", "")
+	events := []api.Event{saw(1, api.EventJoined, "b", "a", ""), saw(2, api.EventLeft, "b", "a", ""),
+		saw(3, api.EventJoined, "b", "a", "")}
+	good, news := encode(events...), saw(4, api.EventLeft, "b", "a", "")
 	for i := range good {
 		line, garbled := bytes.Count(good[:i], []byte("\n")), slices.Clone(good)
 		garbled[i] ^= 4
@@ -145,7 +148,8 @@ func TestLog_Damage(t *testing.T) {
 			l.Load([]byte(file))
 			l.Add(news)
 			damaged := again.Load(save(&l, []byte(file)))
-			if got := again.Events(api.EventQuery{}); damaged > 0 || !slices.Equal(got, append(slices.Clone(left), news)) {
+			if got := again.Events(api.EventQuery{}); damaged > 0 ||
+				!slices.Equal(got, append(slices.Clone(left), news)) {
 				t.Fatalf("byte %d of %q: %d lines are damaged, and left are %v", i, file, damaged, got)
 			}
 		}
@@ -154,11 +158,11 @@ func TestLog_Damage(t *testing.T) {
 
 // FuzzLoad: garbage between two lines costs neither, and whatever is read can be told.
 func FuzzLoad(f *testing.F) {
-	f.Add(encode(op(1, true, nil), decided("web", 2, "x"), saw(3, fencing.SawLoss, "b", "a", "")))
+	f.Add(encode(op(1, true, nil), decided("web", 2, "x"), saw(3, api.EventLost, "b", "a", "")))
 	f.Add([]byte("\x00\x00\x00"))
 	f.Add([]byte(`{"kind":"fenced","node":"b"}`))
 	f.Fuzz(func(t *testing.T, garbage []byte) {
-		first, last := saw(1, fencing.SawJoin, "first", "a", ""), saw(2, fencing.SawJoin, "last", "a", "")
+		first, last := saw(1, api.EventJoined, "first", "a", ""), saw(2, api.EventJoined, "last", "a", "")
 		var l Log
 		l.Load(
 			slices.Concat(encode(first), garbage, []byte("\n"), sumOf(garbage), garbage, []byte("\n"), encode(last)))
@@ -175,7 +179,7 @@ func FuzzLoad(f *testing.F) {
 
 func TestExchange(t *testing.T) {
 	t.Parallel()
-	common, night, alone := decided("web", 1, ""), op(2, true, nil), saw(3, fencing.SawLoss, "c", "b", "")
+	common, night, alone := decided("web", 1, ""), op(2, true, nil), saw(3, api.EventLost, "c", "b", "")
 	for name, silent := range map[string]int{"all answer": 0, "one never answers, and leaves": 1} {
 		var all []*Exchange
 		view := cluster.View{Joined: make([]cluster.Change, 1)}
@@ -225,38 +229,9 @@ func TestDecisions(t *testing.T) {
 	}
 }
 
-// TestMoves: only what leaves a node that is away is a move, however many nodes try to start it.
-func TestMoves(t *testing.T) {
-	t.Parallel()
-	var m Moves
-	walk := func(name string, steps ...state.Service) {
-		for i := 1; i < len(steps); i++ {
-			steps[i].Name, steps[i].Transition = name, at(9).Unix()
-			m.Step(executor.Changed{Old: steps[i-1], New: steps[i]}, func(id cluster.NodeID) bool { return id == 2 })
-		}
-	}
-	in := func(s api.ServiceState, owner cluster.NodeID) state.Service {
-		return state.Service{State: s, Owner: owner}
-	}
-	walk("lost", in(api.ServiceStarted, 2), in(api.ServiceStopped, 0), in(api.ServiceStarting, 3),
-		in(api.ServiceStarting, 1),
-		in(api.ServiceStarted, 1))
-	walk("lost", in(api.ServiceStarted, 1), in(api.ServiceStopping, 1), in(api.ServiceStarted, 3))
-	walk("disabled", in(api.ServiceStarted, 2), in(api.ServiceDisabled, 0), in(api.ServiceStarted, 1))
-	walk("claimed", in(api.ServiceStarted, 3), in(api.ServiceStarting, 1), in(api.ServiceStarted, 1))
-	heir := decided("lost", 9, "as heir")
-	heir.Decision.To = api.ServiceStarted.String()
-	want := []api.Event{{Time: at(9), Kind: api.EventMoved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "b", Service: "lost", To: "a",
-		Detail: "as heir"},
-		{Time: at(9), Kind: api.EventMoved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "c", Service: "claimed", To: "a"}}
-	if diff := cmp.Diff(want, m.Take(at(100), []api.Event{heir}, conf)); diff != "" || m.Done() {
-		t.Errorf("(-want +got)\n%s", diff)
-	}
-}
-
 func TestNarrate(t *testing.T) {
 	t.Parallel()
-	b := func(second int, what fencing.Sight) api.Event { return saw(second, what, "b", "a", "") }
+	b := func(second int, what api.EventKind) api.Event { return saw(second, what, "b", "a", "") }
 	moved := func(second int, service, to string) api.Event {
 		return api.Event{Time: at(second), Kind: api.EventMoved, Node: "b", Service: "service:" + service, To: to}
 	}
@@ -267,22 +242,23 @@ func TestNarrate(t *testing.T) {
 		events []api.Event
 		want   string
 	}{
-		"a hang": {[]api.Event{b(0, fencing.SawJoin), b(30, fencing.SawLoss),
+		"a hang": {[]api.Event{b(0, api.EventJoined), b(30, api.EventLost),
 			op(31, false, func(o *api.FenceOp) { o.Attempts = 2 }),
 			op(35, false, func(o *api.FenceOp) { o.Detail = "no route" }), op(40, true, nil), moved(42, "web", "a"),
 			moved(43, "db", "c"),
-			moved(44, "nfs", "a"), b(80, fencing.SawJoin), b(82, fencing.SawJoin)}, `
+			moved(44, "nfs", "a"), b(80, api.EventJoined), b(82, api.EventJoined)}, `
 00:00 joined the cluster
 00:18 last heard at about this time
 00:30 token lost: a no longer heard it
 00:31 a could not fence it with method power, device zvm (fence_zvmip), 3 attempts in 5.0 s: no route
-00:41 fenced by a in 1.0 s with method power, device zvm (fence_zvmip); the methods before that one failed; 3 attempts had failed
+00:41 fenced by a in 1.0 s with method power, device zvm (fence_zvmip); ` +
+			`the methods before that one failed; 3 attempts had failed
 00:42 web, nfs moved to a
 00:43 db moved to c
 01:22 back in the cluster after 1m4s`},
-		"a false report, and a logoff": {[]api.Event{saw(1, fencing.SawReport, "b", "z/VM", "panic"),
-			saw(2, fencing.SawRefutation, "b", "z/VM", ""),
-			saw(17, fencing.SawReport, "b", "z/VM", "logoff"), b(30, fencing.SawLoss),
+		"a false report, and a logoff": {[]api.Event{saw(1, api.EventReported, "b", "z/VM", "panic"),
+			saw(2, api.EventRefuted, "b", "z/VM", ""),
+			saw(17, api.EventReported, "b", "z/VM", "logoff"), b(30, api.EventLost),
 			op(31, true, how(api.HowOverride))}, `
 00:01 z/VM reported: panic
 00:02 it still answered, so the report of z/VM was ignored
@@ -291,15 +267,15 @@ func TestNarrate(t *testing.T) {
 00:30 token lost: a no longer heard it
 00:32 fenced by hand: an administrator on a confirmed that it is off (fence_ack_manual)`},
 		"a leave, a restart and a " +
-			"power loss": {[]api.Event{b(1, fencing.SawLeave), b(5, fencing.SawJoin), moved(6, "web", "b"),
-			b(7, fencing.SawDaemonEnd), b(8, fencing.SawJoin), b(50, fencing.SawJoin)}, `
+			"power loss": {[]api.Event{b(1, api.EventLeft), b(5, api.EventJoined), moved(6, "web", "b"),
+			b(7, api.EventDaemonEnded), b(8, api.EventJoined), b(50, api.EventJoined)}, `
 00:01 left in order, so it was not fenced
 00:05 back in the cluster after 4.0 s
 00:06 web started again on b
 00:07 its fenced ended without leaving, as in a restart or a crash
 00:08 its fenced is back after 1.0 s
 00:50 joined the cluster again; no node saw it go, as when all fail at once`},
-		"it wins a split": {[]api.Event{b(30, fencing.SawLoss),
+		"it wins a split": {[]api.Event{b(30, api.EventLost),
 			op(31, true, func(o *api.FenceOp) { o.Node, o.Name, o.Master = 1, "a", 2 })}, `
 00:30 a lost contact with it, and was fenced itself`},
 		"it stays off at a start": {[]api.Event{

@@ -43,8 +43,3 @@ func (s Source) Events(ctx context.Context, q api.EventQuery) ([]api.Event, erro
 	l.Load(lines)
 	return l.Events(q), err
 }
-
-// Fencing is Events for all of fenced's history.
-func (s Source) Fencing(ctx context.Context) ([]api.Event, error) {
-	return s.Events(ctx, api.EventQuery{})
-}

@@ -120,7 +120,7 @@ func (t *teller) lost(e api.Event, l Line, witnessFenced bool) {
 		return
 	}
 	t.gone, t.onlyDaemon = e.Time, false
-	if heard := e.Heard; !heard.IsZero() {
+	if heard := e.LastHeardAt; !heard.IsZero() {
 		// A voter reports what has happened already, so its line comes after this one.
 		if before := t.reported.Add(-time.Millisecond); before.Before(heard) && heard.Sub(before) < skew {
 			heard = before
@@ -153,7 +153,9 @@ func witnessFenced(events []api.Event, loss int) (fenced bool) {
 // before its node has found the others begins a domain of its own.
 func joinsAgain(join api.Event, later []api.Event) bool {
 	i := slices.IndexFunc(later, func(e api.Event) bool {
-		return e.Node == join.Node && slices.Contains([]api.EventKind{api.EventJoined, api.EventLeft, api.EventLost, api.EventDaemonEnded}, e.Kind)
+		return e.Node == join.Node &&
+			slices.Contains([]api.EventKind{api.EventJoined, api.EventLeft, api.EventLost, api.EventDaemonEnded},
+				e.Kind)
 	})
 	return i >= 0 && later[i].Kind == api.EventJoined && later[i].Instance == join.Instance &&
 		later[i].Time.Sub(join.Time) < skew

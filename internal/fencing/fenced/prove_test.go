@@ -179,7 +179,7 @@ func TestProve_ByHand(t *testing.T) {
 	if len(a.disk) != 2 {
 		t.Errorf("the node that had none saves %v", a.disk)
 	}
-	for _, s := range a.Core().ProofStatuses(a.Now().Add(fencing.ProofMaxAge + time.Hour)) {
+	for _, s := range a.Core().ProofStatuses(a.Now().Add(api.ProofMaxAge + time.Hour)) {
 		if s.Proven() || !s.Old {
 			t.Errorf("after two days: %+v", s)
 		}

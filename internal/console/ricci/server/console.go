@@ -89,7 +89,7 @@ func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error)
 		saved, _ := w.history(api.RGManager, s.conf).Events(ctx, api.EventQuery{Kind: api.EventDecided})
 		decisions = history.Decisions(saved[max(0, len(saved)-status.MaxEvents):], nil)
 	}
-	past, err := w.history(api.Fenced, s.conf).Fencing(ctx)
+	past, err := w.history(api.Fenced, s.conf).Events(ctx, api.EventQuery{})
 	err = cmp.Or(silent, err)
 	events := status.Timeline(status.WithPast(s.events, past, s.conf), history.Ops(past), decisions, s.conf)
 	if err != nil && len(events) == 0 {
@@ -119,7 +119,7 @@ func (w *Worker) checkConf(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 }
 
 func (w *Worker) fenceHistory(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
-	past, err := w.history(api.Fenced, w.monitor.current().conf).Fencing(ctx)
+	past, err := w.history(api.Fenced, w.monitor.current().conf).Events(ctx, api.EventQuery{})
 	if past == nil {
 		return nil, err
 	}

@@ -61,8 +61,7 @@ type machine struct {
 	ctx      context.Context
 	o        Options
 	engine   cluster.Engine
-	alerts   alerts
-	past     past
+	finder   *eventFinder
 	attempts attempts
 	pipe     *proc.FIFO
 	watchers map[*watcher]bool
@@ -89,7 +88,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 		keep: make(chan []cluster.NodeID, 1), kept: make(chan struct{}),
 	}
 	d.Infof("fenced %s started", o.Version)
-	m.past.History = d.OpenHistory()
+	history := d.OpenHistory()
 	m.secrets = newSharing()
 	found := o.uncontrolled(d.Env.FS)
 	var err error
@@ -118,8 +117,9 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 		d.Errorf("%v", found)
 		return found
 	}
-	m.startAlerts(slices.Contains(before, m.engine.Local().ID))
-	m.past.Share(m.engine)
+	m.startEvents(slices.Contains(before, m.engine.Local().ID))
+	m.refresh()
+	history.Share(m.engine)
 	m.hearMembers()
 	m.Daemon = fenced.New(m, o.over)
 	if err := m.Start(before); err != nil {
@@ -160,9 +160,8 @@ func (m *machine) After(d time.Duration, do func()) { m.d.Loop.After(d, do) }
 func (m *machine) Engine() cluster.Engine {
 	return cluster.Via{Engine: m.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		m.d.Loop.Post(func() {
-			m.alerts.Report(m.alerts.members.Step(ev))
 			m.secrets.see(ev)
-			deliver(ev)
+			m.finder.engineEvent(ev, deliver)
 		})
 	}}
 }
@@ -325,7 +324,7 @@ func (m *machine) Do(a fencing.Action) {
 	case fencing.Proofs:
 		m.write(&m.proofs, proofFile, a, "how far fencing is proven")
 	case fencing.Witnessed:
-		m.witnessed(a)
+		m.finder.witnessed(a)
 	case fencing.MayLogin:
 		m.giveTurn(a)
 	case fencing.StopCheck:
@@ -333,19 +332,18 @@ func (m *machine) Do(a fencing.Action) {
 			_ = proc.Kill(a.PID, 15)
 		}
 	case fenced.Attempted:
-		m.attempts.add(a)
+		m.finder.attempted(a)
 		if !a.StatusOnly && !a.Early {
 			m.signalBus(a)
 		}
 	}
 }
 
-// Changed tells systemd, the alerts, the history and the readers of streams.
+// Changed tells systemd, the event stream and the readers of streams.
 func (m *machine) Changed() {
-	m.recordOps()
 	m.publish()
 	in := m.Core().Info()
-	m.alerts.Report(m.alerts.domain.Step(in, m.Core().History()))
+	m.finder.domainChanged(in, m.Core().History())
 	switch {
 	case m.Ending() != "":
 		m.d.Status(m.Ending())

@@ -8,7 +8,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -18,20 +17,18 @@ type attempts map[cluster.NodeID]struct {
 	spent             time.Duration
 }
 
-func (all attempts) add(a fenced.Attempted) {
-	if a.StatusOnly || a.SwitchOn || a.Canceled {
-		return
+// count takes events of the kind EventFenceAttempted.
+func (all attempts) count(events []api.Event) {
+	for _, e := range events {
+		n := all[e.Attempt.Node]
+		if e.Attempt.OK {
+			n.succeeded++
+		} else {
+			n.failed++
+		}
+		n.spent += e.Attempt.AgentTime
+		all[e.Attempt.Node] = n
 	}
-	n := all[a.Node]
-	if a.Result.OK {
-		n.succeeded++
-	} else {
-		n.failed++
-	}
-	for _, e := range a.Result.Entries {
-		n.spent += max(e.End.Sub(e.Start), 0)
-	}
-	all[a.Node] = n
 }
 
 // serveMetrics answers GET /v1/metrics.

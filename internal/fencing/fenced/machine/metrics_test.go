@@ -19,13 +19,14 @@ func TestMetrics(t *testing.T) {
 	at := time.Unix(1270000000, 0)
 	ran := []fencing.Entry{{Start: at, End: at.Add(1500 * time.Millisecond)}}
 	tried := attempts{}
+	finder := eventFinder{now: time.Now, publish: func(events ...api.Event) { tried.count(events) }}
 	for _, a := range []fenced.Attempted{
 		{Fence: fencing.Fence{Node: 2}, Result: fencing.Result{Entries: ran}},
 		{Fence: fencing.Fence{Node: 2}, Result: fencing.Result{Entries: ran, OK: true}},
 		{Fence: fencing.Fence{Node: 3, StatusOnly: true}},
 		{Fence: fencing.Fence{Node: 3}, Canceled: true},
 	} {
-		tried.add(a)
+		finder.attempted(a)
 	}
 	in := api.FenceDomain{Complete: true, Members: []cluster.NodeID{1}, Nodes: []api.DomainNode{
 		{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", LastHow: api.HowAgent, LastTime: at},

@@ -80,7 +80,7 @@ func (m *machine) watchHealth() {
 	}
 }
 
-// judge makes a page, sends its alerts and saves what must be remembered.
+// judge makes a page, publishes the problems that began or ended, and saves what must be remembered.
 func (m *machine) judge(memory health.Memory) (next health.Memory, services int) {
 	select {
 	case <-m.health.changed: // this page will have it
@@ -94,7 +94,7 @@ func (m *machine) judge(memory health.Memory) (next health.Memory, services int)
 	next, events := memory.Step(f, p)
 	services, p.Services = len(p.Services), nil // the metrics do not need them
 	m.health.page.Store(p)
-	m.alerts.Report(events)
+	m.d.Events.Publish(events...)
 	if !slices.Equal(next, memory) {
 		text, _ := json.Marshal(next) // strings and times of day
 		if err := m.d.Env.FS.WriteFile(daemon.ProblemsFile, text, 0o600); err != nil {

@@ -7,42 +7,13 @@ import (
 	"net/http"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/history"
-	"github.com/haobox/haobox/internal/services/executor"
-	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // shownDecisions keeps the history of a cluster of 32 nodes within the size of an
 // answer. Our choice.
 const shownDecisions = 500
-
-// past is the history for people. The core never gets any of it back.
-type past struct {
-	*daemon.History
-	mark  executor.Mark
-	moves history.Moves
-}
-
-// record hands the decisions and moves of a step to the history, which writes them later.
-func (m *machine) record() {
-	var news []state.Decision
-	news, m.past.mark = m.Core().Since(m.past.mark)
-	if len(news) > 0 || m.past.moves.Done() {
-		events := m.events(news)
-		m.past.Record(append(events, m.past.moves.Take(m.Now(), events, m.Conf())...)...)
-	}
-}
-
-// events returns decisions in the form of the history.
-func (m *machine) events(all []state.Decision) []api.Event {
-	events := make([]api.Event, len(all))
-	for i, d := range m.decisions(all) {
-		events[i] = history.OfDecision(d, all[i].At)
-	}
-	return events
-}
 
 // withPast adds the decisions that only the history has to those of the core. service is ""
 // for all.
@@ -55,7 +26,8 @@ func (m *machine) withPast(ctx context.Context, service string, live []api.Event
 // first.
 func (m *machine) history(r *http.Request) (any, error) {
 	var live []api.Event
-	if err := m.managing(r.Context(), func() error { live = m.events(m.Core().History()); return nil }); err != nil {
+	if err := m.managing(r.Context(),
+		func() error { live = m.decisionEvents(m.Core().History()); return nil }); err != nil {
 		return nil, err
 	}
 	all, err := m.withPast(r.Context(), "", live)

@@ -14,12 +14,12 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/services/runner"
@@ -55,12 +55,16 @@ type machine struct {
 	watch   *watching
 	surveys surveys
 	memory  memory
-	past    past
+	past    *daemon.History
+	moves   moveTracker
 	metrics *metrics
 	alerts  *daemon.Alerts
 	health  *healthWatch
 	ready   bool
 	unsaved []executor.SavedService // what could not be written for the next process
+
+	// published marks the last decision that was published.
+	published executor.Mark
 
 	nextChange chan struct{} // nil while nobody waits for one
 }
@@ -77,7 +81,8 @@ func newMachine(d *daemon.Daemon, o Options) *machine {
 // start runs in the loop.
 func (m *machine) start(ctx context.Context) error {
 	m.ctx = ctx
-	m.past.History = m.d.OpenHistory()
+	m.past = m.d.OpenHistory()
+	m.d.Events.Subscribe(m.d.Loop, daemon.OfKind(api.EventServiceChanged), m.metrics.countTransitions)
 	// Newest first: watcher, agents, group and engine end in this order.
 	m.d.OnStop(func() {
 		m.Leave()
@@ -121,7 +126,7 @@ func (m *machine) start(ctx context.Context) error {
 
 // join has the daemon join the cluster.
 func (m *machine) join(e cluster.Engine) error {
-	m.engine, m.alerts = e, m.d.Alerts(e, m.d.Env)
+	m.engine, m.alerts = e, m.d.StartAlerts(e, m.d.Env)
 	var kept []executor.SavedService
 	if !m.o.StrictExit {
 		kept = m.kept()
@@ -211,12 +216,9 @@ func (m *machine) Do(a executor.Action) {
 		}
 	case executor.Changed:
 		m.health.poke()
-		m.metrics.changed(m.Now(), a)
 		m.watch.changed(a)
-		m.past.moves.Step(a, m.Core().Away)
-		if m.ready && m.alerts.Wanted() { // until it is ready, it only learns what the others know
-			m.alerts.Report(alert.OfService(a, m.Core().Status))
-		}
+		m.moves.step(a, m.Core().Away)
+		m.publishTransition(a)
 	case executor.Save:
 		m.save(a.Services)
 	case executor.SaveSettings:
@@ -247,9 +249,9 @@ func (m *machine) evict(reason string) {
 	<-ctx.Done()
 }
 
-// Stepped keeps the history, and tells systemd when the daemon works.
+// Stepped publishes the decisions, and tells systemd when the daemon works.
 func (m *machine) Stepped() {
-	m.record()
+	m.publishDecisions()
 	if !m.ready && m.Core().Ready() {
 		m.ready = true
 		m.d.Ready("member of the cluster, services are managed")
@@ -258,7 +260,7 @@ func (m *machine) Stepped() {
 
 // End ends the process.
 func (m *machine) End(code int) {
-	m.record() // no Stepped follows the last step
+	m.publishDecisions() // no Stepped follows the last step
 	m.d.Stop(exit.With(code))
 }
 

@@ -123,31 +123,34 @@ func (m *metrics) agent(typ, action string, r runner.Result) {
 	}
 }
 
-// changed counts a transition and what it says of times.
-func (m *metrics) changed(now time.Time, a executor.Changed) {
-	name := a.New.Name
-	if name == "" {
-		delete(m.since, a.Old.Name)
+// countTransitions takes events of the kind EventServiceChanged.
+func (m *metrics) countTransitions(events []api.Event) {
+	for _, e := range events {
+		m.countTransition(e.Time, e.Service, e.Transition)
+	}
+}
+
+// countTransition counts a transition, and the length of the phase that it ends.
+func (m *metrics) countTransition(now time.Time, service string, t api.Transition) {
+	if t.To == 0 {
+		delete(m.since, service)
 		return
 	}
-	if a.Old.State == a.New.State {
-		return
-	}
-	m.transitions[[2]string{name, a.New.State.String()}]++
-	m.transitions[[2]string{name, api.ServiceRecovering.String()}] += 0 // or increase() would miss the first recovery
-	at, known := m.since[name]
-	m.since[name] = now
+	m.transitions[[2]string{service, t.To.String()}]++
+	m.transitions[[2]string{service, api.ServiceRecovering.String()}] += 0 // or increase() would miss the first one
+	since, known := m.since[service]
+	m.since[service] = now
 	switch {
-	case a.New.State == api.ServiceRecoverable:
-		if seen, ok := m.seenAt[name]; ok && now.Sub(seen) < seenFor {
+	case t.To == api.ServiceRecoverable:
+		seen, ok := m.seenAt[service]
+		if ok && now.Sub(seen) < seenFor {
 			m.phase("detect", now.Sub(seen))
 		}
-		delete(m.seenAt, name)
-	case !known:
-	case a.Old.State == api.ServiceStarting && a.New.State == api.ServiceStarted:
-		m.phase("start", now.Sub(at))
-	case a.Old.State == api.ServiceStopping || a.Old.State == api.ServiceRecoverable:
-		m.phase("stop", now.Sub(at))
+		delete(m.seenAt, service)
+	case known && t.From == api.ServiceStarting && t.To == api.ServiceStarted:
+		m.phase("start", now.Sub(since))
+	case known && (t.From == api.ServiceStopping || t.From == api.ServiceRecoverable):
+		m.phase("stop", now.Sub(since))
 	}
 }
 

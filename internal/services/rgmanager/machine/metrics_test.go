@@ -53,7 +53,7 @@ func page() (string, *metrics) {
 			m.seen(at(s.ms-2), "service:web")
 		}
 		now := record(s.state, 1)
-		m.changed(at(s.ms), executor.Changed{Old: old, New: now})
+		m.countTransitions([]api.Event{transitionEvent(at(s.ms), executor.Changed{Old: old, New: now})})
 		old = now
 	}
 	m.agent("apache", "start", runner.Result{Elapsed: 80 * time.Millisecond})

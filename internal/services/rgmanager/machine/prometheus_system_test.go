@@ -22,7 +22,6 @@ import (
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/runner"
-	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -52,9 +51,7 @@ func (n *scraped) set(daemon, series string, value int) {
 func (n *scraped) web() *executor.ServiceStatus { return &n.status.Services[0] }
 
 func (n *scraped) change(from, to api.ServiceState) {
-	name := n.web().Name
-	n.counts.changed(time.Time{},
-		executor.Changed{Old: state.Service{Name: name, State: from}, New: state.Service{Name: name, State: to}})
+	n.counts.countTransition(time.Time{}, n.web().Name, api.Transition{From: from, To: to})
 }
 
 // scrape returns the series of one minute with their values.

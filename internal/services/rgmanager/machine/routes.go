@@ -302,7 +302,7 @@ func (m *machine) why(r *http.Request) (any, error) {
 		name := m.Core().FullName(asked)
 		for _, g := range m.Core().Report().Services {
 			if g.Name == name {
-				out.Service, live = service(g), m.events(m.Core().Why(name))
+				out.Service, live = service(g), m.decisionEvents(m.Core().Why(name))
 				return nil
 			}
 		}
