@@ -11,10 +11,13 @@ import (
 
 // changeProgress is this node's progress through the newest change of the domain.
 type changeProgress struct {
-	seq     uint64
-	phase   api.DomainPhase
-	master  cluster.NodeID
-	blocked bool // fencing waits for quorum
+	// seq is the state.changeSeq that the other fields are about. It is 0 while this node is not a member.
+	seq   uint64
+	phase api.DomainPhase
+	// master is the node that fences. It is chosen when all members have quorum for a change.
+	master cluster.NodeID
+	// blocked says that this node is the master, and waits for quorum before it fences.
+	blocked bool
 }
 
 // advanceChange takes this node through the states of the newest change.
@@ -22,7 +25,7 @@ func (c *Core) advanceChange() {
 	if c.ringsAgree() {
 		c.engine.processedRing = max(c.engine.processedRing, c.engine.members.Ring.Seq)
 		if c.engine.quorate() && len(c.state.victims) == 0 {
-			c.engine.justGainedQuorum = false // who fails from now on did not wait for quorum
+			c.engine.justGainedQuorum = false // A node that fails from now on gets post_fail_delay.
 		}
 	}
 	mine := c.localMember()
@@ -32,10 +35,13 @@ func (c *Core) advanceChange() {
 		return
 	}
 	if c.change.seq != c.state.changeSeq {
-		c.change.seq, c.change.phase, c.logged.notQuorate, c.change.blocked = c.state.changeSeq, api.PhaseQuorum, false, false
+		c.change.seq = c.state.changeSeq
+		c.change.phase = api.PhaseQuorum
+		c.logged.notQuorate = false
+		c.change.blocked = false
 	}
 	if c.change.phase == api.PhaseMessages && c.sent.start != c.change.seq {
-		c.change.phase = api.PhaseQuorum // what was sent is lost
+		c.change.phase = api.PhaseQuorum // The kindStart was dropped.
 	}
 	if c.change.phase == api.PhaseQuorum && !c.awaitQuorum(mine) {
 		return
@@ -107,8 +113,8 @@ func (c *Core) awaitMessages() bool {
 	return true
 }
 
-// sendComplete ends the change, once. Sent right behind the word about the last
-// victim it arrives behind it, and no victim comes without a new change.
+// sendComplete ends the change, once. The command arrives right after the kindVictimDone of the last victim, and no
+// new victim comes without a new change.
 func (c *Core) sendComplete() {
 	if c.sent.complete != c.change.seq {
 		c.sent.complete = c.change.seq

@@ -3,10 +3,102 @@ package fencing
 import (
 	"cmp"
 	"slices"
+	"strconv"
+	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 )
+
+// Forever as a delay means that it never ends by time (-1 in cluster.conf).
+const Forever time.Duration = -1
+
+// Config is what the core has to know of cluster.conf. See ConfigOf.
+type Config struct {
+	// Nodes are all nodes of the configuration, sorted by ID.
+	Nodes []Node
+	// TwoNode says that one vote is enough in a cluster of two nodes, so that
+	// both sides of a split are quorate.
+	TwoNode bool
+	// PostJoinDelay is the delay before fencing after a node has joined, or Forever.
+	PostJoinDelay time.Duration
+	// PostFailDelay is the delay before fencing after a node has failed, or Forever.
+	PostFailDelay time.Duration
+	// CleanStart turns startup fencing off.
+	CleanStart bool
+	// SkipUndefined turns startup fencing off for nodes without a method.
+	SkipUndefined bool
+	// OverrideTime is the pause after the first failed attempt, in which a person may answer. 0 means 3 s.
+	OverrideTime time.Duration
+	// RetryMax bounds the pause, which doubles with each further attempt. 0 means 30 s.
+	RetryMax time.Duration
+	// CheckDelay is how long fencing waits for a running fence_check. 0 means 5 s.
+	CheckDelay time.Duration
+	// Race decides who fences first if the cluster splits into two quorate halves: see the package comment.
+	Race Race
+	// RaceDelay is how much later the other half may fence. 0 means Token plus OffTime.
+	RaceDelay time.Duration
+	// Token bounds how much later than the other one half notices a split. 0 means 10 s, cman's default.
+	Token time.Duration
+	// OffTime is the time from the decision to fence until the victim is off. 0 means 5 s.
+	OffTime time.Duration
+	// PauseLimit is the shortest pause of this node after which quorum may be lost
+	// although nothing that the node did or heard says so; 0 means Token, which
+	// is right where only the others can take it away.
+	PauseLimit time.Duration
+	// Unfence says that this node has unfence devices, to be run before it
+	// joins.
+	Unfence bool
+	// Events lets voters speed up a failover.
+	Events bool
+	// Prove lets the daemon prove fencing by itself.
+	Prove bool
+}
+
+// Node is a node of the configuration.
+type Node struct {
+	ID   cluster.NodeID
+	Name string
+	// Delay is added before this node is fenced: it favours the node.
+	Delay time.Duration
+	// HasMethods says that there is a method to fence it.
+	HasMethods bool
+	// Fingerprint is the result of [Fingerprint] for the node.
+	Fingerprint uint64
+	// Votes are what it counts toward quorum.
+	Votes int
+}
+
+// Race is a policy for fence races.
+type Race uint8
+
+// The policies, by the words of fence_daemon/@fence_race.
+const (
+	RaceNone     Race = iota // Both halves fence at once.
+	RaceServices             // The half that runs the heavier services fences first.
+	RaceLowest               // The half with the lowest node ID fences first.
+	RaceQdisk                // The half with the master of the quorum disk fences first.
+)
+
+var raceWords = [...]string{"none", "services", "lowest", "qdisk"}
+
+// String returns the word of cluster.conf.
+func (r Race) String() string {
+	if int(r) < len(raceWords) {
+		return raceWords[r]
+	}
+	return "race " + strconv.Itoa(int(r))
+}
+
+// ParseRace returns the policy of a word.
+func ParseRace(word string) (Race, bool) {
+	for i, w := range raceWords {
+		if w == word {
+			return Race(i), true
+		}
+	}
+	return RaceNone, false
+}
 
 // ConfigOf returns the configuration of the fence daemon of the node self. What
 // the command line says is the caller's to put over it.

@@ -14,8 +14,11 @@ func TestConfigOf(t *testing.T) {
 	t.Parallel()
 	doc, err := config.Parse("cluster.conf",
 		[]byte(`<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/><totem token="3000"/>
-<fence_daemon post_join_delay="20" post_fail_delay="2" override_time="5" retry_max="90" fence_race_delay="9" skip_undefined="1" clean_start="1"/>
-<clusternodes><clusternode name="B" nodeid="2"><fence delay="4"><method name="m"/></fence><unfence><device name="d"/></unfence></clusternode><clusternode name="A" nodeid="1"/></clusternodes></cluster>`))
+<fence_daemon post_join_delay="20" post_fail_delay="2" override_time="5" retry_max="90"
+ fence_race_delay="9" skip_undefined="1" clean_start="1"/>
+<clusternodes><clusternode name="B" nodeid="2"><fence delay="4"><method name="m"/></fence>
+<unfence><device name="d"/></unfence></clusternode>
+<clusternode name="A" nodeid="1"/></clusternodes></cluster>`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +33,8 @@ func TestConfigOf(t *testing.T) {
 		Events: true, Prove: true,
 	}
 	conf := config.Decode(doc)
-	want.Nodes[0].Fingerprint, want.Nodes[1].Fingerprint = Fingerprint(conf, conf.Node("A")), Fingerprint(conf, conf.Node("B"))
+	want.Nodes[0].Fingerprint = Fingerprint(conf, conf.Node("A"))
+	want.Nodes[1].Fingerprint = Fingerprint(conf, conf.Node("B"))
 	if diff := cmp.Diff(want, ConfigOf(conf, 2)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}

@@ -9,6 +9,10 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
+// Group is the group that all fence daemons of a cluster are in. Being in it is
+// not being in the fence domain: that is what Join asks for.
+const Group = "haobox:fenced"
+
 // Limits and defaults.
 const (
 	// defaultOverrideTime is override_time of fenced(8).
@@ -31,9 +35,9 @@ const (
 	// switched off. Our choice: a guest of z/VM was seen to need 40 s for a logoff, and
 	// the agent waits for 20.
 	lateOffLimit = time.Minute
-	// externalLimit is how long the word of fence_node waits for its node to be
-	// called failed. Our choice: longer than any token, and short, because nothing
-	// but the ring tells lives of a node apart.
+	// externalLimit is how long the report of fence_node waits for its node to
+	// become a victim. Our choice: longer than any token, and short, because nothing
+	// but the ring tells the incarnations of a node apart.
 	externalLimit = time.Minute
 	// compareEvery is how often the members compare their states. Our choice: a
 	// difference is a fault of the program, and a daemon at rest should sleep.
@@ -73,9 +77,8 @@ type Core struct {
 
 // New returns the core of the daemon that is the member self of Group.
 func New(cfg Config, self cluster.Member) *Core {
-	c := &Core{
-		cfg: cfg.withDefaults(), self: self, state: &state{}, engine: engineView{joinedRing: map[cluster.NodeID]uint64{}},
-	}
+	c := &Core{cfg: cfg.withDefaults(), self: self, state: &state{}}
+	c.engine.joinedRing = map[cluster.NodeID]uint64{}
 	c.proving.attempts = map[cluster.NodeID]proofAttempt{}
 	c.replica = cluster.NewReplica((*stateMachine)(c), self)
 	return c
@@ -116,7 +119,7 @@ func (c *Core) visibleStatus() visibleStatus {
 	return visibleStatus{c.ready(), c.change.blocked, c.change.phase, c.change.master, c.engine.processedRing}
 }
 
-// Next is when Step is to be called with a Tick at the latest; zero for never.
+// Next returns when Step must be called with a Tick at the latest. It is zero if no Tick is needed.
 func (c *Core) Next() time.Time { return c.nextTickAt }
 
 func (c *Core) handleEvent(ev Event) {
@@ -171,7 +174,7 @@ func (c *Core) handleEvent(ev Event) {
 	}
 }
 
-// exit stops everything.
+// exit cancels all work and ends the daemon.
 func (c *Core) exit(err error) {
 	c.dropJobs()
 	c.setOverride(false)
@@ -180,6 +183,7 @@ func (c *Core) exit(err error) {
 	c.actions = append(c.actions, Exit{err})
 }
 
+// decide does what is due after an event.
 func (c *Core) decide() {
 	c.logNotes()
 	if !c.ready() {
@@ -199,13 +203,14 @@ func (c *Core) decide() {
 	c.advanceChange()
 	c.shareProofs()
 	c.compareStates()
-	c.setOverride(
-		slices.ContainsFunc(c.work.jobs, func(j *job) bool { return j.attempt > 0 && !j.running && j.success == nil }))
+	awaitsRetry := func(j *job) bool { return j.attempt > 0 && !j.running && j.success == nil }
+	c.setOverride(slices.ContainsFunc(c.work.jobs, awaitsRetry))
 }
 
-// ready says that this node knows the state of the domain and may act on it.
+// ready reports whether this node knows the state of the domain and may act on it.
 func (c *Core) ready() bool { return c.sync.usable && !c.sync.stale && !c.exited }
 
+// localMember returns this daemon's record in the domain, or nil if it is not a member.
 func (c *Core) localMember() *member {
 	if m := c.state.member(c.self.Node); m != nil && m.instance == c.self.Instance {
 		return m

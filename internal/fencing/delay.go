@@ -7,15 +7,19 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// fenceDelay is what goes before the fencing of the victims of a change.
+// fenceDelay is the post_fail_delay or post_join_delay before the victims of a change are fenced.
 type fenceDelay struct {
-	changeSeq  uint64
-	setting    string
-	length     time.Duration
-	startedAt  time.Time
-	victims    int
-	quorate    int
-	checkUntil time.Time // fence_check is waited for until then
+	// changeSeq is the change for which the delay has begun.
+	changeSeq uint64
+	// setting names the delay in the log.
+	setting string
+	// length may be Forever.
+	length    time.Duration
+	startedAt time.Time
+	// victims is how many victims were waiting at startedAt. The delay begins again when one of them comes back.
+	victims int
+	// checkUntil is how long a running fence_check may hold the delay up. It is zero if none was seen.
+	checkUntil time.Time
 }
 
 // awaitDelay releases the waiting jobs after post_fail_delay or post_join_delay.
@@ -87,19 +91,18 @@ func (c *Core) awaitCheck() bool {
 func (c *Core) beginDelay(held int) {
 	d := &c.work.delay
 	*d = fenceDelay{
-		changeSeq: c.change.seq, setting: "post_fail_delay", length: c.cfg.PostFailDelay, startedAt: c.now, victims: held,
-		quorate: bit(c.engine.justGainedQuorum),
+		changeSeq: c.change.seq, setting: "post_fail_delay", length: c.cfg.PostFailDelay, startedAt: c.now,
+		victims: held,
 	}
 	if c.state.joinPending || c.engine.justGainedQuorum {
 		d.setting, d.length = "post_join_delay", c.cfg.PostJoinDelay
 	}
-	c.log(slog.LevelDebug, "delay %s %d quorate_from_last_update %d", d.setting, seconds(d.length), d.quorate)
+	c.log(slog.LevelDebug, "delay %s %d quorate_from_last_update %d",
+		d.setting, seconds(d.length), bit(c.engine.justGainedQuorum))
 }
 
-// releaseTimes is when a victim may be fenced, but for the race: after the delays, and
-// grace the same for a node that is in the cluster without its old daemon. A side of a race that
-// is in doubt waits from the longer of the two delays of the configuration,
-// because the other side may have chosen that one.
+// releaseTimes returns job.releasedAt and job.graceUntil for a delay that ends at end. An unsettled side of a race
+// waits for the longer of the two configured delays, because the other side may have chosen that one.
 func (c *Core) releaseTimes(j *job, end time.Time) (base, grace time.Time) {
 	v := c.state.victim(j.node)
 	if c.cfg.Race != RaceNone && !v.raceSettled {
@@ -120,7 +123,8 @@ func (c *Core) awaitRelease(j *job) (base time.Time, over bool) {
 	base = j.releasedAt
 	// A node that rebooted within the token timeout leaves and joins in one membership.
 	v := c.state.victim(j.node)
-	if c.engine.has(j.node) && !v.fenceIssued && !c.replica.View().Has(cluster.Member{Node: j.node, Instance: v.instance}) {
+	if c.engine.has(j.node) && !v.fenceIssued &&
+		!c.replica.View().Has(cluster.Member{Node: j.node, Instance: v.instance}) {
 		base = j.graceUntil
 	}
 	if first := later(base, c.work.pausedUntil); c.now.Before(first) {

@@ -10,10 +10,12 @@ import (
 // action, the shell saves it on disk; as an event before Join, it is what was saved.
 // Of those that the nodes bring along, the newest one counts.
 type DisarmDecision struct {
-	// Until is when fencing begins again, zero for armed. By says who wants that, and why.
+	// Until is when fencing begins again. It is zero if the decision was to arm.
 	Until time.Time `json:"until,omitzero"`
-	By    string    `json:"by"`
-	// At is when it was decided, and later than the decision before whatever the clocks say.
+	// By says who has decided, and why.
+	By string `json:"by"`
+	// At is when it was decided. It is later than At of the decision before, whatever the clocks say, and zero only
+	// if nothing was ever decided.
 	At time.Time `json:"at"`
 }
 
@@ -34,15 +36,17 @@ func (c *Core) shareDecision() {
 			c.log(slog.LevelWarn, "still disarmed until %s: nobody is fenced (%s)",
 				c.savedDecision.Until.Format(time.RFC3339), c.savedDecision.By)
 		}
-		c.send(command{kind: kindSavedDisarm, disarmUntil: c.savedDecision.Until, disarmedBy: c.savedDecision.By, decidedAt: c.savedDecision.At})
+		c.send(command{
+			kind: kindSavedDisarm, disarmUntil: c.savedDecision.Until, disarmedBy: c.savedDecision.By,
+			decidedAt: c.savedDecision.At,
+		})
 	}
 }
 
 // disarmed reports whether an administrator has suspended fencing.
 func (c *Core) disarmed() bool { return c.now.Before(c.state.decision.Until) }
 
-// CheckDisarm says why the event Disarm would come to nothing now; nil if it would
-// not.
+// CheckDisarm returns why the event Disarm would be ignored now, or nil.
 func (c *Core) CheckDisarm() error {
 	if !c.ready() || c.localMember() == nil {
 		return errors.New("this node is not in the fence domain: see fence_tool ls")

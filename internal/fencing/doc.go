@@ -9,8 +9,8 @@
 //	core := fencing.New(cfg, group.Self())
 //	for _, a := range core.Step(now, fencing.Cluster{Event: ev}) { … }
 //
-// The core knows no methods and devices. It says Fence, an attempt by whatever
-// cluster.conf has for the node, and is told Ended with a Result that is OK only
+// The core knows no methods and devices. It returns the action Fence, for an attempt with whatever
+// cluster.conf has for the node, and gets the event FenceEnded with a Result that is OK only
 // if the node is known to be off.
 //
 // The behaviour is that of fenced(8) of the cluster suite: the newest change of
@@ -22,6 +22,7 @@
 //
 // # Where things are
 //
+//	events.go      what the core is told; actions.go has what it asks for
 //	state.go       what all nodes know alike, and how commands change it
 //	replica.go     sends commands and receives the state
 //	membership.go  follows members and quorum; ends when corosync is lost
@@ -36,14 +37,25 @@
 //	disarm.go      no fencing during maintenance, also after a restart
 //	login.go       sends a wrong password to a fence device twice at most
 //	witness.go     what happens to nodes, for "haobox why"
-//	method/        runs the agents of a node's fence methods
+//	early.go       acts on a hypervisor's report before corosync notices a failure
+//
+// The folders below hold the rest of fencing:
+//
+//	fenced/          the daemon around the core; fenced/machine runs it on a real machine
+//	method/          which agents run for a node, and what their exit statuses mean
+//	runner/          finds fence agents and runs them as processes
+//	agent/           the Fence Agent API, for our own agents
+//	driver/          what a kind of hypervisor adds to its agent
+//	ondemand/        the work of fence_check, fence_node and fence_ack_manual
+//
+// The code that switches a guest off is in internal/hypervisor.
 //
 // # Staleness
 //
 // A node that was frozen or cut off comes back with its daemon. The domain
 // declared it failed, so it is a victim in the state it then receives; it does
 // nothing from there on, and is fenced. Only a daemon that was restarted, and
-// therefore sends "clean", makes its node no victim. A daemon must not start on
+// therefore sends kindNewDaemon, ends its node's time as a victim. A daemon must not start on
 // a node where something still runs that relies on fencing; to find that out is
 // the work of the shell.
 //

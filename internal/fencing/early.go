@@ -25,7 +25,7 @@ const (
 	// echoesToRefute is how many messages in a row must come back to refute a report. The node
 	// that holds the token can deliver one without the others.
 	echoesToRefute = 2
-	// maxStatusChecks is how often the devices are asked after a report, lookPause apart. Ours.
+	// maxStatusChecks is how often the devices are asked after a report, statusCheckPause apart. Ours.
 	maxStatusChecks  = 3
 	statusCheckPause = 250 * time.Millisecond
 	// maxSwitchOns is how often a node is switched on again, switchOnPause apart. Ours:
@@ -52,16 +52,21 @@ func (Vote) event() {}
 
 // earlyState holds the reports about the members of one ring.
 type earlyState struct {
-	watchedUntil time.Time // zero: no voter watches this node
-	ring         uint64
-	spareVotes   int
-	suspects     []*suspect
+	// watchedUntil is how long a voter has promised to report this node's failure. It is zero if none has.
+	watchedUntil time.Time
+	// ring is the ring that the suspects belong to.
+	ring uint64
+	// spareVotes is how many votes the cluster could lose at the last report, and keep quorum.
+	spareVotes int
+	suspects   []*suspect
 	// leftOff are the nodes that this node has tried to switch off in the ring.
 	leftOff []cluster.NodeID
-	// switchOns are those of an earlier ring that are still to be switched on.
+	// switchOns are the nodes of an earlier ring that must still be switched on.
 	switchOns []*switchOn
-	// echoesSent and returned count the echoes. One is on its way at most.
-	echoesSent, echoesReturned int
+	// echoesSent counts the messages that this node has sent to see whether the ring still turns.
+	echoesSent int
+	// echoesReturned counts those that have come back. It is echoesSent, or one less.
+	echoesReturned int
 }
 
 // switchOn is a node that was switched off early, and that the cluster needs for quorum.
@@ -78,20 +83,27 @@ type suspect struct {
 	voter string
 	// refutedBy is the echo whose return shows that the node passes the token on.
 	refutedBy int
-	// stalled: no echo has refuted the report by stallAt.
-	stalled bool
+	// stallAt is when the ring counts as stalled, unless an echo has refuted the report.
 	stallAt time.Time
-	// offRun and look are the runs under way, 0 for none. It is shot once at most.
-	offRun, statusRun int
-	offTried          bool
-	// offAt is when it was reported or switched off, zero before. From then on this
-	// node looks, until it has seen it off.
-	offAt, nextCheckAt time.Time
-	checks             int
-	seenOff            bool
-	// proven: it is off, and the others would keep quorum.
+	// stalled says that stallAt has passed.
+	stalled bool
+	// offRun is the Run that is switching the node off, or 0.
+	offRun int
+	// offTried says that such a run has begun. There is at most one.
+	offTried bool
+	// offAt is when the node was reported off or switched off, and zero before. The status checks begin then.
+	offAt time.Time
+	// statusRun is the Run that is asking for the node's status, or 0.
+	statusRun int
+	// checks counts the status checks, up to maxStatusChecks.
+	checks int
+	// nextCheckAt is the earliest time for the next one.
+	nextCheckAt time.Time
+	// seenOff says that a status check has found the node off.
+	seenOff bool
+	// proven says that the node is off, the ring has stalled, and the others would keep quorum.
 	proven bool
-	// quorumLogged: the log has said that they would not.
+	// quorumLogged says that the log has warned that they would not.
 	quorumLogged bool
 }
 
@@ -104,7 +116,7 @@ func (e *earlyState) suspect(id cluster.NodeID) *suspect {
 	return nil
 }
 
-// mayActEarly: this node is a full member of a domain with quorum, in one ring.
+// mayActEarly reports whether this node is a complete member of an armed domain with quorum, and may use reports.
 func (c *Core) mayActEarly() bool {
 	mine := c.localMember()
 	return c.cfg.Events && c.ready() && mine != nil && mine.complete && c.ringsAgree() &&
@@ -212,8 +224,10 @@ func (c *Core) switchOnAgain() {
 		return c.engine.quorate() || c.engine.has(s.node)
 	})
 	for _, s := range e.switchOns {
+		if s.run != 0 {
+			continue
+		}
 		switch {
-		case s.run != 0:
 		case c.now.Before(s.retryAt):
 			c.wakeAt(s.retryAt)
 		default:
@@ -272,17 +286,18 @@ func (c *Core) awaitStall(s *suspect) {
 
 // checkSuspect asks the fence devices about a node that is said to be off.
 func (c *Core) checkSuspect(s *suspect) {
-	switch {
-	case s.offAt.IsZero(), s.seenOff, s.statusRun != 0, s.checks == maxStatusChecks:
-	case c.now.Before(s.nextCheckAt):
-		c.wakeAt(s.nextCheckAt)
-	default:
-		s.checks++
-		s.statusRun = c.startEarlyRun(s, true)
+	if s.offAt.IsZero() || s.seenOff || s.statusRun != 0 || s.checks == maxStatusChecks {
+		return
 	}
+	if c.now.Before(s.nextCheckAt) {
+		c.wakeAt(s.nextCheckAt)
+		return
+	}
+	s.checks++
+	s.statusRun = c.startEarlyRun(s, true)
 }
 
-// actOnReport acts on a report that the ring bears out. post_fail_delay asks that a
+// actOnReport acts on a report that the stalled ring confirms. post_fail_delay asks that a
 // failed node is left alone for a while, for a dump.
 func (c *Core) actOnReport(s *suspect) {
 	switch {
@@ -305,10 +320,13 @@ func (c *Core) isEarlyMaster() bool {
 	return i >= 0 && c.state.members[i].node == c.self.Node
 }
 
-func (c *Core) startEarlyRun(s *suspect, look bool) (run int) {
+func (c *Core) startEarlyRun(s *suspect, statusOnly bool) (run int) {
 	c.work.lastRun++
 	c.actions = append(c.actions,
-		Fence{Run: c.work.lastRun, Node: s.node, Name: c.nodeName(s.node), Attempt: 1, StatusOnly: look, Early: true})
+		Fence{
+			Run: c.work.lastRun, Node: s.node, Name: c.nodeName(s.node), Attempt: 1,
+			StatusOnly: statusOnly, Early: true,
+		})
 	return c.work.lastRun
 }
 
@@ -319,7 +337,7 @@ func (c *Core) cancelEarly(run *int) {
 	}
 }
 
-// earlyRunEnded takes the end of a run. Only a look proves that a node is off.
+// earlyRunEnded takes the end of a run. Only a status check proves that a node is off.
 func (c *Core) earlyRunEnded(ev FenceEnded) {
 	for _, s := range c.early.suspects {
 		last := false

@@ -12,45 +12,68 @@ import (
 
 // masterWork is the fencing that this node does as the master.
 type masterWork struct {
+	// jobs has one job for each victim, sorted by node ID.
 	jobs []*job
-	// detached are jobs whose node came back just as the agent began. The agent goes on,
-	// because it has to switch the node on again.
-	detached     []*job
-	lastRun      int
-	delay        fenceDelay
-	checkPID     int // of a running fence_check, or 0
-	killed       []killedEngine
-	overrideOpen bool // the FIFO of fence_ack_manual is open
-	// pausedUntil is set when this node was paused while there were victims.
+	// detached are jobs whose node came back just as the agent began. The agent goes on, because it has to switch
+	// the node on again.
+	detached []*job
+	// lastRun is the Run of the newest Fence action.
+	lastRun int
+	delay   fenceDelay
+	// checkPID is the process of a running fence_check, or 0.
+	checkPID int
+	// killed are the engines that this node has told to end, at most one for a node.
+	killed []killedEngine
+	// overrideOpen says that the FIFO of fence_ack_manual is open.
+	overrideOpen bool
+	// pausedUntil holds fencing back after this node was paused while there were victims.
 	pausedUntil time.Time
 }
 
 // job is the fencing of a victim by this node.
 type job struct {
-	failureID uint64
 	node      cluster.NodeID
-	seenAt    time.Time // when this node knew of the victim
-	// released says that the delay is over, base when the victim may be fenced
-	// but for the race, and grace when that may be at the earliest while the node
-	// is in the cluster.
-	released               bool
-	releasedAt, graceUntil time.Time
-	attempt                int
-	running                bool
-	run                    int
-	startedAt              time.Time
-	retryAt                time.Time
-	// success is the operation that made it off, if it did.
-	success    *api.FenceOp
-	sentDone   bool
-	lastResult string // of the last attempt, for the limits of logging
-	logAgainAt time.Time
-	raceLogged bool // the wait for the race is in the log
-	statusOnly bool // the node was never seen: it is looked at, and not fenced
-	wasLinked  bool // corosync had a link to it at the last look
-	sentIssued bool // kindShot was sent, and did not come back yet
-	// mayHitUntil is until when the last attempt may still switch the node off.
+	failureID uint64
+	// statusOnly says that the node was never seen. The job then only asks whether it is off.
+	statusOnly bool
+	// seenAt is when this node learned of the victim.
+	seenAt time.Time
+
+	// released says that post_fail_delay or post_join_delay is over. The next two fields are zero until then.
+	released bool
+	// releasedAt is when the victim may be fenced, apart from a fence race.
+	releasedAt time.Time
+	// graceUntil takes the place of releasedAt while the node is in the cluster without its old daemon.
+	graceUntil time.Time
+
+	// attempt counts the attempts that have begun.
+	attempt int
+	// running says that the newest attempt has no result yet.
+	running bool
+	// run is the Run of the newest attempt.
+	run int
+	// startedAt is when the newest attempt began.
+	startedAt time.Time
+	// retryAt is the earliest time for the next attempt.
+	retryAt time.Time
+	// mayHitUntil is how long the last attempt may still switch the node off, although it has failed.
 	mayHitUntil time.Time
+	// success is the operation that ends the victim, or nil.
+	success *api.FenceOp
+
+	// sentDone says that success was sent to the group.
+	sentDone bool
+	// sentIssued says that kindFenceIssued was sent, and has not come back yet.
+	sentIssued bool
+
+	// lastResult is the text of the last attempt's result. The log repeats it only now and then.
+	lastResult string
+	// logAgainAt is when the log next says that the victim is still there.
+	logAgainAt time.Time
+	// raceLogged says that the log has mentioned the wait for a fence race.
+	raceLogged bool
+	// wasLinked says that corosync had a link to the node at the last status check.
+	wasLinked bool
 }
 
 // killedEngine is a node whose engine was told to end, in a ring.
@@ -59,20 +82,27 @@ type killedEngine struct {
 	ring uint64
 }
 
-// fenceVictims is the work of the master.
-func (c *Core) fenceVictims() {
+// dropFinishedJobs removes the jobs whose victim has ended, and cancels their agents.
+func (c *Core) dropFinishedJobs() {
 	c.work.jobs = slices.DeleteFunc(c.work.jobs, func(j *job) bool {
 		v := c.state.victim(j.node)
 		gone := v == nil || v.failureID != j.failureID
-		switch r := c.findRecord(j.node); {
-		case !gone || !j.running:
-		case !j.statusOnly && r != nil && r.how == api.HowMember:
+		if !gone || !j.running {
+			return gone
+		}
+		r := c.findRecord(j.node)
+		if !j.statusOnly && r != nil && r.how == api.HowMember {
 			c.work.detached = append(c.work.detached, j)
-		default:
+		} else {
 			c.actions = append(c.actions, Cancel{j.run})
 		}
-		return gone
+		return true
 	})
+}
+
+// fenceVictims does the work of the master: it keeps a job for each victim, and completes the change after the last.
+func (c *Core) fenceVictims() {
+	c.dropFinishedJobs()
 	if len(c.state.victims) == 0 {
 		c.change.blocked, c.change.phase = false, api.PhaseIdle
 		c.sendComplete()
@@ -82,7 +112,7 @@ func (c *Core) fenceVictims() {
 		v := &c.state.victims[i]
 		if c.job(v.node) == nil {
 			j := &job{failureID: v.failureID, node: v.node, seenAt: c.now, statusOnly: c.neverSeen(v)}
-			if v.fenceIssued { // by the master before
+			if v.fenceIssued { // The previous master has started an agent.
 				j.mayHitUntil = c.now.Add(lateOffLimit)
 			}
 			c.work.jobs = append(c.work.jobs, j)
@@ -109,7 +139,9 @@ func (c *Core) advanceJob(j *job) {
 		if !j.sentDone {
 			j.sentDone = true
 			c.log(slog.LevelDebug, "send_victim_done cg %d flags 2 victim nodeid %d", c.change.seq, j.node)
-			c.send(command{kind: kindVictimDone, node: j.node, failureID: j.failureID, how: j.success.How, op: *j.success})
+			c.send(command{
+				kind: kindVictimDone, node: j.node, failureID: j.failureID, how: j.success.How, op: *j.success,
+			})
 		}
 		return
 	}
@@ -132,12 +164,12 @@ func (c *Core) advanceJob(j *job) {
 		return
 	}
 	if v.fenceIssued && c.hasRestarted(v) {
-		// It came back as new. Either it is switched off in a moment, or the
-		// attempts failed and it is left alone.
+		// The node is back with a new daemon. Either it is switched off in a moment, or the
+		// attempts have failed and it is left alone.
 		if c.now.Before(j.mayHitUntil) {
 			c.wakeAt(j.mayHitUntil)
 		} else {
-			j.retryAt = c.now.Add(c.cfg.OverrideTime) // it joins meanwhile
+			j.retryAt = c.now.Add(c.cfg.OverrideTime) // The node joins meanwhile.
 			c.sendFenceIssued(j, false)
 		}
 		return
@@ -216,7 +248,7 @@ func (c *Core) attemptEnded(ev FenceEnded) {
 	}
 	j.mayHitUntil = c.now
 	if c.now.Sub(j.startedAt) >= c.cfg.OffTime {
-		j.mayHitUntil = c.now.Add(lateOffLimit) // a refusal comes at once
+		j.mayHitUntil = c.now.Add(lateOffLimit) // A refusal would have come at once.
 	}
 	pause := c.retryPause(j.attempt)
 	j.retryAt = c.now.Add(pause)
@@ -226,7 +258,7 @@ func (c *Core) attemptEnded(ev FenceEnded) {
 	}
 }
 
-// retryPause is the time between a failed attempt and the next one.
+// retryPause returns the time between a failed attempt and the next one.
 func (c *Core) retryPause(attempt int) time.Duration {
 	p := c.cfg.OverrideTime
 	for ; attempt > 1 && p < c.cfg.RetryMax; attempt-- {
@@ -235,15 +267,15 @@ func (c *Core) retryPause(attempt int) time.Duration {
 	return min(p, c.cfg.RetryMax)
 }
 
-// sendFenceIssued tells all that a victim is being fenced from here on, or no longer.
-func (c *Core) sendFenceIssued(j *job, on bool) {
+// sendFenceIssued tells the group that an agent may be switching a victim off, or no longer can.
+func (c *Core) sendFenceIssued(j *job, issued bool) {
 	if !j.sentIssued {
 		j.sentIssued = true
-		c.send(command{kind: kindFenceIssued, node: j.node, failureID: j.failureID, on: on})
+		c.send(command{kind: kindFenceIssued, node: j.node, failureID: j.failureID, issued: issued})
 	}
 }
 
-// hasRestarted says that the node of a victim is in the group with a new daemon.
+// hasRestarted reports whether the node of a victim is in the group with a new daemon.
 func (c *Core) hasRestarted(v *victim) bool {
 	return slices.ContainsFunc(c.replica.View().Members, func(m cluster.Member) bool {
 		return m.Node == v.node && m.Instance != v.instance

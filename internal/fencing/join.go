@@ -10,12 +10,16 @@ import (
 
 // joinState is this node's way into the fence domain, and out of it.
 type joinState struct {
-	busy                    bool // see Leave
-	joinWanted, leaveWanted bool
-	unfence                 unfenceState
+	// joinWanted says that Join was asked for, and neither Leave nor a failed unfencing has taken it back.
+	joinWanted bool
+	// leaveWanted says that Leave was asked for, and this node is still a member.
+	leaveWanted bool
+	// busy is Leave.Busy.
+	busy    bool
+	unfence unfenceState
 	// previousDomain is the domain as the previous daemon of this node knew it.
 	previousDomain []cluster.NodeID
-	// orphanedAt is when the domain that was fencing this node lost its last member.
+	// orphanedAt is when the domain that was fencing this node lost its last member. It is zero otherwise.
 	orphanedAt time.Time
 }
 
@@ -31,7 +35,7 @@ const (
 func (c *Core) advanceJoin() {
 	mine := c.localMember()
 	if c.isBeingFenced() {
-		c.sent.newDaemon, c.sent.join = false, false // it says later that it is new
+		c.sent.newDaemon, c.sent.join = false, false // It introduces itself again later.
 		return
 	}
 	if mine == nil {

@@ -13,11 +13,14 @@ import (
 
 // logState is what the log already says, so that no line is repeated.
 type logState struct {
-	domain      []cluster.NodeID
-	ring        cluster.RingID
-	ringPending bool // the domain changed, and its ring is not in the log yet
-	notQuorate  bool
-	counts      string // of the newest change
+	domain []cluster.NodeID
+	ring   cluster.RingID
+	// ringPending says that the domain has changed, and its ring is not in the log yet.
+	ringPending bool
+	// notQuorate says that the log has mentioned the lack of quorum in this change.
+	notQuorate bool
+	// counts is the end of the lines send_start and send_complete of the newest change.
+	counts string
 }
 
 func (c *Core) log(level slog.Level, format string, args ...any) {
@@ -127,7 +130,8 @@ func (c *Core) logApplied(from cluster.Member, cmd command, released bool) {
 	case cmd.kind == kindOverride && released:
 		c.log(slog.LevelWarn, "fence %s overridden by administrator intervention", c.nodeName(cmd.node))
 	case cmd.kind == kindDisarm && c.disarmed():
-		c.log(slog.LevelWarn, "disarmed until %s: nobody is fenced (%s)", cmd.disarmUntil.Format(time.RFC3339), cmd.disarmedBy)
+		c.log(slog.LevelWarn, "disarmed until %s: nobody is fenced (%s)",
+			cmd.disarmUntil.Format(time.RFC3339), cmd.disarmedBy)
 	case cmd.kind == kindDisarm:
 		c.log(slog.LevelInfo, "armed: failed nodes are fenced")
 	}

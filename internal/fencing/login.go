@@ -54,14 +54,18 @@ func (WantLogin) event()  {}
 func (LoginEnded) event() {}
 func (MayLogin) action()  {}
 
-// refusal is a password that was refused count times in a row, last with a config_version.
+// refusal is the replicated record of a password whose last login was refused. An accepted login removes it.
 type refusal struct {
-	passwordID    string
-	count         uint8
+	// passwordID is Login.Password. It is unique among the refusals.
+	passwordID string
+	// count is the number of refusals in a row. It is at least 1 and at most maxRefusals.
+	count uint8
+	// configVersion is the highest config_version with which the password was refused. A routine login sends the
+	// password again only with a higher one.
 	configVersion uint64
 }
 
-// refusals are the newest last.
+// refusals is a list with the most recently refused password last.
 type refusals []refusal
 
 func (all refusals) find(password string) refusal {
@@ -77,23 +81,26 @@ func (all refusals) allow(w WantLogin) bool {
 		r.count < maxRefusals && (w.Urge == api.UrgeCheck || w.Config > r.configVersion)
 }
 
-// applyVerdict takes a command of kindVerdict.
+// applyVerdict takes a command of kindLoginVerdict.
 func (all *refusals) applyVerdict(c command) {
 	r := all.find(c.passwordID)
 	*all = slices.DeleteFunc(*all, func(o refusal) bool { return o.passwordID == c.passwordID })
-	if !c.on {
-		*all = append(*all, refusal{c.passwordID, min(r.count, maxRefusals-1) + 1, max(r.configVersion, c.changeSeq)})
+	if !c.accepted {
+		r.count, r.configVersion = min(r.count, maxRefusals-1)+1, max(r.configVersion, c.configVersion)
+		*all = append(*all, r)
 		*all = (*all)[max(0, len(*all)-maxPasswords):]
 	}
 }
 
-// loginState are those of this node.
+// loginState holds the logins of this node.
 type loginState struct {
+	// waiting are the logins that wait for the turn, oldest first.
 	waiting []WantLogin
-	// running has the turn, until then at the latest; 0 for none.
-	running      int
+	// running is the ID of the login that has the turn, or 0.
+	running int
+	// runningUntil is when that login loses the turn.
 	runningUntil time.Time
-	// ended are verdicts that the others have not been told.
+	// ended are the verdicts that this node has not sent to the group yet.
 	ended []LoginEnded
 }
 
@@ -102,9 +109,9 @@ func (s *state) applyLogin(from cluster.Member, c command) {
 	switch {
 	case c.kind == kindLoginVerdict:
 		s.refusals.applyVerdict(c)
-	case c.on && s.loginTurn == cluster.Member{}:
+	case c.wantsTurn && s.loginTurn == cluster.Member{}:
 		s.loginTurn = from
-	case !c.on && s.loginTurn == from:
+	case !c.wantsTurn && s.loginTurn == from:
 		s.loginTurn = cluster.Member{}
 	}
 }
@@ -141,25 +148,33 @@ func (c *Core) advanceLogins() {
 		}
 		return refused
 	})
-	switch wanted := len(l.waiting) > 0; {
-	case !c.ready() || l.running != 0 || c.sent.logins > 0:
-	case wanted && c.state.loginTurn == c.self:
-		l.running, l.runningUntil, l.waiting = l.waiting[0].ID, c.now.Add(turnLimit), l.waiting[1:]
-		c.actions = append(c.actions, MayLogin{l.running, true})
-	case wanted && c.state.loginTurn == cluster.Member{}, !wanted && c.state.loginTurn == c.self:
-		c.sent.logins++
-		c.send(command{kind: kindLoginTurn, on: wanted})
+	if c.ready() && l.running == 0 && c.sent.logins == 0 {
+		c.passTurn()
 	}
 	if l.running != 0 {
 		c.wakeAt(l.runningUntil)
 	}
 }
 
+// passTurn gives the turn to the next login of this node, asks the group for it, or gives it back.
+func (c *Core) passTurn() {
+	l := &c.logins
+	wanted, held := len(l.waiting) > 0, c.state.loginTurn == c.self
+	switch {
+	case wanted && held:
+		l.running, l.runningUntil, l.waiting = l.waiting[0].ID, c.now.Add(turnLimit), l.waiting[1:]
+		c.actions = append(c.actions, MayLogin{l.running, true})
+	case wanted && c.state.loginTurn == cluster.Member{}, held:
+		c.sent.logins++
+		c.send(command{kind: kindLoginTurn, wantsTurn: wanted})
+	}
+}
+
 func (c *Core) sendVerdicts() {
 	for _, ev := range c.logins.ended {
 		cmd := command{
-			kind: kindLoginVerdict, passwordID: ev.Password, changeSeq: ev.Config,
-			on: ev.Verdict == api.VerdictAccepted,
+			kind: kindLoginVerdict, passwordID: ev.Password, configVersion: ev.Config,
+			accepted: ev.Verdict == api.VerdictAccepted,
 		}
 		c.sent.logins++
 		c.send(cmd)

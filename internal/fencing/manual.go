@@ -9,16 +9,16 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// externalFence is the word of fence_node on this node, until its node is a victim.
+// externalFence is the report of a fence_node on this node. It is kept until its node is a victim, or until it
+// expires.
 type externalFence struct {
 	node  cluster.NodeID
 	ring  uint64
 	until time.Time
 }
 
-// sendExternalFences passes the word of fence_node on, once its node is a victim. That
-// is before this node says that it is ready for the change, so that nobody has
-// begun to fence.
+// sendExternalFences passes the reports of fence_node on, once their nodes are victims. This node sends them before
+// its kindStart, so the master has not begun to fence.
 func (c *Core) sendExternalFences() {
 	member := c.localMember() != nil
 	c.externalFences = slices.DeleteFunc(c.externalFences, func(x externalFence) bool {

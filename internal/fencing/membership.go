@@ -9,12 +9,16 @@ import (
 
 // engineView is what the cluster engine has reported to this node.
 type engineView struct {
-	members          cluster.Membership
-	joinedRing       map[cluster.NodeID]uint64 // ring in which a node last became a member
-	quorum           cluster.Quorum
-	justGainedQuorum bool   // the last change of the members brought quorum
-	awaitedViewRing  uint64 // ring of the view that a Membership made known
-	processedRing    uint64 // last ring taken into account
+	members cluster.Membership
+	quorum  cluster.Quorum
+	// joinedRing holds, for each node, the ring in which it last became a member of the cluster.
+	joinedRing map[cluster.NodeID]uint64
+	// justGainedQuorum says that the last change of the members has brought quorum.
+	justGainedQuorum bool
+	// awaitedViewRing is a ring in which a member of the group has failed. Nothing is decided before its view.
+	awaitedViewRing uint64
+	// processedRing is the newest ring whose consequences are in the state.
+	processedRing uint64
 }
 
 // quorate reports whether this node has quorum in the present ring.
@@ -74,8 +78,8 @@ func (c *Core) membersChanged(ev cluster.Membership) {
 	c.revision++
 }
 
-// ringsAgree says that the engine's members and the group's view are about the
-// same ring: the one may be told before the other.
+// ringsAgree reports whether the engine's members and the group's view are about the same ring. The engine may
+// deliver either one first.
 func (c *Core) ringsAgree() bool {
 	v := c.replica.View()
 	return v.Ring.Seq <= c.engine.members.Ring.Seq && v.Ring.Seq >= c.engine.awaitedViewRing &&

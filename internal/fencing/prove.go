@@ -89,15 +89,18 @@ func (all Proofs) lacks(p api.Proof) bool {
 	return old == nil || p.Time.After(old.Time)
 }
 
-// applyProof takes a new proof, or with cmd.on one that an earlier daemon has saved.
+// applyProof takes a new proof, or one that an earlier daemon has saved.
 func (s *state) applyProof(cmd command) {
+	if cmd.fromDisk {
+		s.proofs.put(cmd.proof)
+		return
+	}
 	p, old := cmd.proof, s.proofs.find(cmd.proof.Node)
 	switch {
-	case cmd.on:
 	case s.victim(p.Node) != nil && !p.Final:
-		return // it failed meanwhile, so "off" was no wrong answer
+		return // The node has failed meanwhile, so "off" was not a wrong answer.
 	case old != nil && old.Sum == p.Sum && !p.Works() && p.Failure() == nil:
-		return // it says nothing
+		return // The proof says nothing.
 	case old != nil:
 		p.Time = later(p.Time, old.Time.Add(1))
 		if old.Sum == p.Sum {
@@ -124,20 +127,21 @@ func inheritFailures(p *api.Proof, old api.Proof) {
 	}
 }
 
-// proofState is what this node does about proofs.
+// proofState is this node's part in proving that fencing works.
 type proofState struct {
-	saved    Proofs // on its disk
-	attempts map[cluster.NodeID]proofAttempt
+	saved    Proofs                          // These are on this node's disk.
+	attempts map[cluster.NodeID]proofAttempt // The key is the node that was asked about.
 }
 
 // proofAttempt is the last time that this node asked about another.
 type proofAttempt struct {
-	inputs   proofInputs
-	at       time.Time
-	failures int // in a row; one without a result yet counts
+	inputs proofInputs
+	at     time.Time
+	// failures counts the attempts in a row that have failed. One that has no result yet counts too.
+	failures int
 }
 
-// proofInputs is all that calls for a new proof when it changes.
+// proofInputs holds everything that calls for a new proof when it changes.
 type proofInputs struct {
 	sum      uint64
 	instance uint32 // of the node's daemon
@@ -152,8 +156,8 @@ func (c *Core) proofInputsOf(n Node) proofInputs {
 	return x
 }
 
-// proverOf returns the node that would be the master if a member failed, or 0. The only
-// node of a cluster has to stand in for it.
+// proverOf returns the node that would be the master if a member failed, or 0. In a cluster of one node, that node
+// proves itself.
 func (c *Core) proverOf(id cluster.NodeID) cluster.NodeID {
 	for _, m := range c.state.members {
 		if m.complete && (m.node != id || len(c.cfg.Nodes) == 1) {
@@ -216,7 +220,7 @@ func (c *Core) configuredNode(id cluster.NodeID) Node {
 	return Node{}
 }
 
-// CheckProof says why the event Proof would come to nothing now; nil if it would not.
+// CheckProof returns why the event Proved would be ignored now, or nil.
 func (c *Core) CheckProof() error {
 	if !c.ready() {
 		return errors.New("this node does not know the fence domain: see fence_tool ls")
@@ -234,7 +238,7 @@ func (c *Core) sendProof(p api.Proof) {
 	p.By, p.Time, p.Since, p.Answers = c.self.Node, c.now, c.now, p.Answers[:min(len(p.Answers), maxAnswers)]
 	old := c.state.proofs.find(p.Node)
 	if c.isSelfProof(p) && p.Failure() == nil && old != nil && old.Sum == p.Sum && old.Failure() == nil {
-		return // it must not take the place of a real one
+		return // It must not replace another node's proof.
 	}
 	c.sent.proofs++
 	c.send(command{kind: kindProof, proof: p})
@@ -259,8 +263,10 @@ func (c *Core) proofReceived(from cluster.Member, p api.Proof) {
 	}
 	c.proving.attempts[p.Node] = t
 	old := c.state.proofs.find(p.Node)
+	if old != nil && old.Sum == p.Sum && (old.Failure() == nil) == (failure == nil) {
+		return // The log says so already.
+	}
 	switch {
-	case old != nil && old.Sum == p.Sum && (old.Failure() == nil) == (failure == nil):
 	case failure != nil:
 		c.log(slog.LevelWarn, "fence device %s does not work for %s: %s",
 			failure.Device, c.nodeName(p.Node), failure.Detail)
@@ -284,12 +290,12 @@ func (c *Core) shareProofs() {
 	c.sent.savedProofs = true
 	for _, p := range c.proving.saved {
 		if c.state.proofs.lacks(p) && c.configuredNode(p.Node).HasMethods && len(p.Answers) <= maxAnswers {
-			c.send(command{kind: kindProof, on: true, proof: p})
+			c.send(command{kind: kindProof, fromDisk: true, proof: p})
 		}
 	}
 }
 
-// ProofStatuses returns those of all nodes of the configuration, at a time.
+// ProofStatuses says for each node of the configuration how far its fencing is proven.
 func (c *Core) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 	for _, n := range c.cfg.Nodes {
 		s := api.ProofStatus{Name: n.Name, Methods: n.HasMethods, Member: c.state.member(n.ID) != nil}
@@ -313,28 +319,4 @@ func (c *Core) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 		all = append(all, s)
 	}
 	return all
-}
-
-func (e *encoder) proof(p api.Proof) {
-	e.Node(p.Node)
-	e.Node(p.By)
-	e.U64(p.Sum)
-	e.time(p.Time)
-	e.time(p.Since)
-	e.Bool(p.Final)
-	e.Count(len(p.Answers))
-	for _, a := range p.Answers {
-		e.Text(a.Method)
-		e.Text(a.Device)
-		e.U8(uint8(a.Outcome))
-		e.Text(a.Detail)
-	}
-}
-
-func (d *decoder) proof() api.Proof {
-	p := api.Proof{Node: d.Node(), By: d.Node(), Sum: d.U64(), Time: d.time(), Since: d.time(), Final: d.Bool()}
-	for range d.Count(maxAnswers, 7) {
-		p.Answers = append(p.Answers, api.DeviceAnswer{d.Text(), d.Text(), api.Outcome(d.U8()), d.Text()})
-	}
-	return p
 }

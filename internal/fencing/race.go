@@ -9,6 +9,9 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
+// winsEveryRace is the victim.raceWins of survivors that win under every policy.
+const winsEveryRace = 1<<RaceServices | 1<<RaceLowest | 1<<RaceQdisk
+
 // decideRace decides the fence race between the members of the domain that failed and
 // those that stay, for every policy: bit p of wins says that those that stay
 // win by policy p. settled says that all members of the domain are known to
@@ -67,7 +70,7 @@ const (
 	raceTurns = 4
 )
 
-// Turn is how long the turn of one side of a race lasts. c has its defaults.
+// Turn returns how long the turn of one side of a race lasts. The configuration must have its defaults.
 func (c *Config) Turn() time.Duration {
 	d := c.RaceDelay
 	if d <= 0 {
@@ -145,7 +148,7 @@ func (c *Core) sendRaceInput(mine *member) {
 	}
 	if mine.ackedRaceVersion != c.state.raceVersion && !(c.sent.acked && c.sent.ackedVersion == c.state.raceVersion) {
 		c.sent.acked, c.sent.ackedVersion = true, c.state.raceVersion
-		c.send(command{kind: kindRaceAck, changeSeq: c.state.raceVersion})
+		c.send(command{kind: kindRaceAck, raceVersion: c.state.raceVersion})
 	}
 }
 

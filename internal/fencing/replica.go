@@ -13,30 +13,44 @@ import (
 
 // replication tracks how this node's copy of the state relates to the others.
 type replication struct {
-	// usable says that the state is that of the domain.
+	// usable says that this node's state is that of the domain.
 	usable bool
-	// reliedOn says that this daemon was in the domain for a whole change, so others
-	// may rely on what it did. stale says that it was then cut off from the domain.
-	reliedOn, stale bool
-	transfers       uint64 // how often the state was received
-	repairs         int    // how often it had to be repaired
-	compareAt       time.Time
-	otherVersion    []cluster.Member // use another version; at most one per node
+	// reliedOn says that this daemon has been a complete member, so that services may rely on what it did.
+	reliedOn bool
+	// stale says that such a daemon was cut off from the domain. It is never cleared: the daemon must be restarted.
+	stale bool
+	// transfers counts how often this node has received the state.
+	transfers uint64
+	// repairs counts how often the members' states have differed.
+	repairs int
+	// compareAt is when this node next has the members compare their states.
+	compareAt time.Time
+	// otherVersion are the daemons whose protocol version the log has complained of, at most one for a node.
+	otherVersion []cluster.Member
 }
 
-// inFlight is what was sent to the group and not yet seen to come back.
+// inFlight records what this daemon has sent to the group, so that it sends nothing twice. It is reset when
+// commands were dropped or the state was replaced.
 type inFlight struct {
-	newDaemon, join, leave, stale bool
-	savedDisarm                   bool
-	start, complete               uint64
-	race                          bool
-	weight                        uint32
-	diskMaster                    cluster.NodeID
-	ackedVersion                  uint64
-	acked                         bool
-	logins                        int // commands of login.go
-	proofs                        int // new ones
-	savedProofs                   bool
+	newDaemon   bool // kindNewDaemon was sent.
+	join        bool // kindJoin was sent.
+	leave       bool // kindLeave or kindLeaveBusy was sent.
+	stale       bool // kindStale was sent.
+	savedDisarm bool // kindSavedDisarm was sent.
+	savedProofs bool // The proofs on this node's disk were offered.
+
+	start    uint64 // kindStart was last sent for this change.
+	complete uint64 // kindComplete was last sent for this change.
+
+	race       bool // kindRaceInput was sent, with the next two values.
+	weight     uint32
+	diskMaster cluster.NodeID
+
+	acked        bool // kindRaceAck was sent, for ackedVersion.
+	ackedVersion uint64
+
+	logins int // So many kindLoginTurn and kindLoginVerdict have not come back yet.
+	proofs int // So many new proofs have not come back yet.
 }
 
 func (c *Core) send(cmd command) {
@@ -47,14 +61,15 @@ func (c *Core) send(cmd command) {
 // stateMachine is the core as the replica's state machine.
 type stateMachine Core
 
+// Apply changes the state by a command of a member.
 func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 	c := (*Core)(m)
 	cmd, err := decodeCommand(b)
 	switch {
 	case errors.Is(err, ErrVersion):
-		if !slices.Contains(c.sync.otherVersion, from) { // said once
-			c.sync.otherVersion = append(
-				slices.DeleteFunc(c.sync.otherVersion, func(m cluster.Member) bool { return m.Node == from.Node }), from)
+		if !slices.Contains(c.sync.otherVersion, from) { // The log says it once.
+			sameNode := func(m cluster.Member) bool { return m.Node == from.Node }
+			c.sync.otherVersion = append(slices.DeleteFunc(c.sync.otherVersion, sameNode), from)
 			c.log(slog.LevelError, "ignoring fenced on node %d: %v; install the same haobox version everywhere",
 				from.Node, err)
 		}
@@ -63,13 +78,13 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 		c.log(slog.LevelError, "message of node %d ignored: %v", from.Node, err)
 		return
 	}
-	if from == c.self && cmd.kind == kindRaceAck && cmd.changeSeq == 0 {
+	if from == c.self && cmd.kind == kindRaceAck && cmd.raceVersion == 0 {
 		c.early.echoReturned()
 	}
 	if from == c.self && (cmd.kind == kindLoginTurn || cmd.kind == kindLoginVerdict) {
 		c.sent.logins = max(c.sent.logins-1, 0)
 	}
-	if cmd.kind == kindProof && !cmd.on {
+	if cmd.kind == kindProof && !cmd.fromDisk {
 		c.proofReceived(from, cmd.proof)
 	}
 	c.revision++
@@ -89,6 +104,7 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 
 func (m *stateMachine) Snapshot() []byte { return (*Core)(m).state.encode() }
 
+// Restore replaces the state with another member's. A daemon that others have relied on becomes stale by that.
 func (m *stateMachine) Restore(b []byte, replaced bool) {
 	c := (*Core)(m)
 	st, err := decodeState(b)
@@ -119,25 +135,27 @@ func (m *stateMachine) Restore(b []byte, replaced bool) {
 // Versions implements cluster.Versioned, as the next methods do.
 func (m *stateMachine) Versions() (uint8, uint8) { return oldest, version }
 
+// Agreed changes over to the version that all members know, or ends the daemon if this release does not know it.
 func (m *stateMachine) Agreed(a cluster.Agreement) {
 	c := (*Core)(m)
-	if !a.Outside {
-		older := a.Version < c.state.version
-		c.state.version = a.Version
-		if !older {
-			return
-		}
-		c.sent.savedDisarm, c.sent.logins = false, 0
-		c.sent.savedProofs, c.sent.proofs = false, 0
-		if st, err := decodeState(c.state.encode()); err == nil {
-			// What the version does not have is forgotten by all.
-			st.transitions, c.state = c.state.transitions, st
-		}
+	if a.Outside {
+		c.log(slog.LevelError, "fenced ends: the others use version %d of its protocol, this one knows %d to %d: "+
+			"install the same haobox", a.Version, oldest, version)
+		c.exit(ErrVersion)
 		return
 	}
-	c.log(slog.LevelError, "fenced ends: the others use version %d of its protocol, this one knows %d to %d: "+
-		"install the same haobox", a.Version, oldest, version)
-	c.exit(ErrVersion)
+	older := a.Version < c.state.version
+	c.state.version = a.Version
+	if !older {
+		return
+	}
+	// All members forget what the older version cannot encode.
+	c.sent.savedDisarm, c.sent.logins = false, 0
+	c.sent.savedProofs, c.sent.proofs = false, 0
+	st, err := decodeState(c.state.encode())
+	if err == nil {
+		st.transitions, c.state = c.state.transitions, st
+	}
 }
 
 func (m *stateMachine) Sum() uint64 {
@@ -149,12 +167,12 @@ func (m *stateMachine) Sum() uint64 {
 func (m *stateMachine) Differed(members []cluster.Member) {
 	m.sync.repairs++
 	for _, x := range members {
-		(*Core)(m).
-			log(slog.LevelError, "the fence domain as node %d knows it differs from that of the others: "+
-				"it takes theirs over; please report this", x.Node)
+		(*Core)(m).log(slog.LevelError, "the fence domain as node %d knows it differs from that of the others: "+
+			"it takes theirs over; please report this", x.Node)
 	}
 }
 
+// Changed applies a view of the group.
 func (m *stateMachine) Changed(v cluster.View, current bool) {
 	c := (*Core)(m)
 	c.sync.usable = current
@@ -164,6 +182,7 @@ func (m *stateMachine) Changed(v cluster.View, current bool) {
 	c.witnessView(c.state.transitions[noted:], v)
 }
 
+// Dropped makes this daemon send again what nobody has applied.
 func (m *stateMachine) Dropped(b []byte) {
 	c := (*Core)(m)
 	c.sent = inFlight{}

@@ -161,8 +161,10 @@ func (n *node) End(silently bool) {
 
 // do does something if the daemon is alive; while it is frozen that waits.
 func (n *node) do(do func()) {
+	if !n.alive() {
+		return
+	}
 	switch {
-	case !n.alive():
 	case n.lab.sim.Frozen(n.id):
 		n.After(time.Millisecond, do)
 	default:
@@ -218,8 +220,10 @@ func (n *node) Run(a method.Start, ended func(method.Ended)) (kill func()) {
 	}
 	off, took := l.attempt(n.id, victim)
 	n.After(took, func() {
+		if killed {
+			return
+		}
 		switch {
-		case killed:
 		case !off:
 			n.tell(". %s of %s fails", a.Agent, a.Victim)
 			ended(method.Ended{Exit: 1})

@@ -7,7 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// startupVictims are the nodes to be fenced if the domain begins with this node.
+// startupVictims returns the nodes that become victims if the domain begins with this node.
 func (c *Core) startupVictims() (out []namedNode) {
 	if c.cfg.CleanStart {
 		return nil
@@ -20,7 +20,7 @@ func (c *Core) startupVictims() (out []namedNode) {
 	return out
 }
 
-// neverSeen says that a victim was never seen, neither by this daemon nor by the one
+// neverSeen reports whether a victim was never seen, neither by this daemon nor by the one
 // before it.
 func (c *Core) neverSeen(v *victim) bool {
 	return v.reason == api.ReasonStartup && !slices.Contains(c.join.previousDomain, v.node)
@@ -29,10 +29,12 @@ func (c *Core) neverSeen(v *victim) bool {
 // checkUnseen finds out whether a node is off that was never seen since the domain began.
 // It may be starting, or nobody has started the cluster there yet, so it is not
 // fenced: it is waited for, until it comes, is found to be off, or a person fences
-// it or vouches for it.
+// it or confirms that it is off.
 func (c *Core) checkUnseen(j *job) {
+	if j.running {
+		return
+	}
 	switch {
-	case j.running:
 	case c.engine.has(j.node):
 		j.success = &api.FenceOp{
 			Node: j.node, Name: c.nodeName(j.node), Master: c.self.Node, How: api.HowMember, OK: true, Start: c.now,
@@ -46,15 +48,16 @@ func (c *Core) checkUnseen(j *job) {
 		j.attempt++
 		j.running, j.run, j.startedAt = true, c.work.lastRun, c.now
 		c.revision++
-		c.actions = append(c.actions, Fence{Run: j.run, Node: j.node, Name: c.nodeName(j.node), Attempt: j.attempt, StatusOnly: true})
+		c.actions = append(c.actions,
+			Fence{Run: j.run, Node: j.node, Name: c.nodeName(j.node), Attempt: j.attempt, StatusOnly: true})
 	}
 }
 
-// unseenChecked takes the result of a look.
+// unseenChecked takes the result of a status check.
 func (c *Core) unseenChecked(j *job, r Result) {
 	name, text, linked := c.nodeName(j.node), "", j.wasLinked
 	j.wasLinked = r.Linked
-	var last Entry // that decides: methods that cannot tell may follow it
+	var last Entry // This entry decides. Methods that cannot tell may follow it.
 	for _, e := range r.Entries {
 		if last.Code != api.CodeStatusOn && (!r.OK || e.Code == api.CodeStatusOff) {
 			last = e
@@ -68,7 +71,7 @@ func (c *Core) unseenChecked(j *job, r Result) {
 			End:   c.now, Attempts: 1, Reason: api.ReasonStartup,
 			Method: last.Method, Device: last.Device, Agent: last.Agent, Code: last.Code}
 		return
-	case r.Linked && linked: // twice: it may have been about to join
+	case r.Linked && linked: // Once is not enough: it may have been about to join.
 		text = "corosync there can be reached, but does not join: " +
 			"is its byte order, version or configuration another one?"
 	case last.Code == api.CodeStatusOn:

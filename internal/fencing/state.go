@@ -9,69 +9,99 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// state is what all fence daemons of the group have alike. It changes by the
-// group's views and by commands, in the agreed order, and by nothing else.
-type state struct {
-	// version is the one that the members agreed on; 0 stands for the newest.
-	version uint8
-	// changeSeq is the number of the newest change of the domain.
-	changeSeq uint64
-	// joinPending says that a node joined since a change was complete.
-	joinPending bool
-	// raceVersion counts the changes of what decides races: weights, the quorum
-	// disk, and which delay goes before fencing.
-	raceVersion uint64
-	members     []member // sorted by node, as all lists here
-	victims     []victim
-	records     []nodeRecord
-	history     []api.FenceOp // oldest first
-	decision    DisarmDecision
-	// loginTurn is the daemon that may log in at a fence device: see login.go.
-	loginTurn cluster.Member
-	refusals  refusals
-	proofs    Proofs
+// HistorySize is how many operations are remembered.
+const HistorySize = 1000
 
-	// transitions are what happened, for the log and for the core; not part of the
-	// state.
+// state is the replicated state of the fence domain. All fence daemons of the group hold the same one. Only the
+// group's views and commands change it, in the agreed order.
+type state struct {
+	// version is the protocol version that the daemons have agreed on. It is 0 before the first agreement, and the
+	// encoder then uses the newest.
+	version uint8
+	// changeSeq numbers the changes of the domain. Each join, leave and failure raises it. It is 0 until the first
+	// join, and never falls.
+	changeSeq uint64
+	// joinPending is set by a join, and cleared when the master completes the newest change. While it is set,
+	// post_join_delay applies in place of post_fail_delay.
+	joinPending bool
+	// raceVersion numbers the input to fence races. It rises with each join, with each change of a member's weight
+	// or diskMaster, and when joinPending is cleared. It is at least 1 once the domain has had a member.
+	raceVersion uint64
+	// members are the nodes in the fence domain, sorted by node ID. No node is both a member and a victim.
+	members []member
+	// victims are the nodes that must be fenced, sorted by node ID, with at most one entry for a node.
+	// No change is completed while there is one.
+	victims []victim
+	// records say how nodes have left the domain, sorted by node ID. A record is never removed.
+	records []nodeRecord
+	// history holds the last HistorySize operations, oldest first. Nothing is decided by it.
+	history []api.FenceOp
+	// decision is the newest "haobox disarm" or "haobox arm". It is zero if there was none. Its At only rises.
+	decision DisarmDecision
+	// loginTurn is the one daemon that may try a password at a fence device. It is zero if the turn is free.
+	// It is cleared when that daemon gives the turn back or leaves the group.
+	loginTurn cluster.Member
+	// refusals are the passwords whose last login was refused. There are at most maxPasswords.
+	refusals refusals
+	// proofs hold the newest proof of each node, for at most maxProofs nodes. The time of a node's proof only rises.
+	proofs Proofs
+
+	// transitions are what has happened to the state since the core last logged it. They are not replicated.
 	transitions []transition
 }
 
-// member is a node in the domain.
+// member is the replicated record of a node in the fence domain.
 type member struct {
-	node     cluster.NodeID
+	// node is never 0.
+	node cluster.NodeID
+	// instance names the daemon that has joined. The commands of the node's other daemons do not count as a member's.
 	instance uint32
-	// complete: it has been through a whole change before.
+	// complete says that the member has been through a whole change, so that services on it may rely on fencing.
+	// The master's kindComplete sets it, and nothing clears it. A victim that may rejoin keeps it.
 	complete bool
-	// startedSeq is the newest change it is ready for.
+	// startedSeq is the newest change that the member has quorum for. Its kindStart raises it. It is 0 before the
+	// first one, and never exceeds state.changeSeq.
 	startedSeq uint64
-	// joinRing is the one in which it joined: its life began before.
+	// joinRing is the ring in which the member joined. The node was booted before that ring. It never changes.
 	joinRing uint64
-	// weight of its services, and disk, the master of the quorum disk as it
-	// sees it, are the input to fence races; known is the newest version of all
-	// nodes' input that it is known to have.
-	weight           uint32
-	diskMaster       cluster.NodeID
+	// weight is the weight of the member's services, as of its last kindRaceInput. It is 0 before the first one.
+	weight uint32
+	// diskMaster is the master of the quorum disk that the member sees, as of its last kindRaceInput, or 0.
+	diskMaster cluster.NodeID
+	// ackedRaceVersion is the newest race input that the member has confirmed with kindRaceAck. It is 0 before the
+	// first confirmation, and never exceeds state.raceVersion.
 	ackedRaceVersion uint64
 }
 
-// victim is a node to be fenced.
+// victim is the replicated record of a node that must be fenced. Only fenceIssued changes after it is made.
 type victim struct {
-	node        cluster.NodeID
-	name        string // "" if the configuration names it
-	instance    uint32
+	// node is never 0.
+	node cluster.NodeID
+	// name is set for a startup victim, which the other nodes' configurations may lack. Otherwise it is "".
+	name string
+	// instance names the daemon that has failed. It is 0 for a startup victim.
+	instance uint32
+	// wasComplete says that services may have relied on that daemon. That very daemon is then not trusted again,
+	// unless the cluster is disarmed. It is false for a startup victim.
 	wasComplete bool
-	reason      api.FenceReason
-	// failureID names this fate of the node: a number of a change.
+	// reason says why the node is a victim. It is never 0.
+	reason api.FenceReason
+	// failureID is the state.changeSeq that made the victim. A node that comes back and fails again gets a higher
+	// one. A command about the victim counts only if it carries this number.
 	failureID uint64
-	// failRing is the one in which it failed; life is one in which it lived, or may
-	// have: that of ring for a node that was never seen.
-	failRing, aliveRing uint64
-	// raceSettled and wins are the outcome of the fence race against it: see
-	// race.go.
+	// failRing is the ring of the view that made the victim.
+	failRing uint64
+	// aliveRing is a ring in which the failed incarnation of the node was running: its joinRing, or failRing if it
+	// was not a member. A fence_node that began before this ring has hit an earlier incarnation.
+	aliveRing uint64
+	// raceSettled says that all members had confirmed the newest race input when the node failed. It is true for
+	// a victim that was not a member.
 	raceSettled bool
-	raceWins    uint8
-	// fenceIssued: it is being fenced. What was asked of a hypervisor cannot be taken back,
-	// so the node stays a victim although it comes back.
+	// raceWins has bit p set if the survivors win the fence race under the policy p: see decideRace.
+	raceWins uint8
+	// fenceIssued says that an agent may be switching the node off. That cannot be taken back, so the node stays a
+	// victim even if it returns. The master sets it when it starts the agent, and clears it only if the node is back
+	// and no attempt can take effect any longer.
 	fenceIssued bool
 }
 
@@ -79,40 +109,46 @@ type victim struct {
 type departure uint8
 
 const (
-	departureUnknown departure = iota
-	departureOff
-	departureLeft
+	departureUnknown departure = iota // Nothing is known. Unknown is not off.
+	departureOff                      // The node was fenced, and no daemon of it has spoken since.
+	departureLeft                     // The node left in order, and runs no service.
 )
 
-// nodeRecord is what is remembered of a node.
+// nodeRecord is the replicated record of how a node has left the domain.
 type nodeRecord struct {
-	node      cluster.NodeID
+	// node is never 0.
+	node cluster.NodeID
+	// departure counts only while the node is neither member nor victim. A new daemon of the node resets it to
+	// departureUnknown.
 	departure departure
-	// offRing is the ring in which it was last known to be off.
-	offRing  uint64
+	// offRing is the ring in which the node was last known to be off, or 0 if it never was. It survives the node's
+	// return, so that a reader who has missed departureOff still learns of the fencing.
+	offRing uint64
+	// fencedBy is the node that ended the last victim. It is 0 if there was none, or if fence_node has ended it.
 	fencedBy cluster.NodeID
-	how      api.FenceHow
-	endedAt  time.Time
+	// how says what ended the last victim. It is api.HowNone if the node was never a victim.
+	how api.FenceHow
+	// endedAt is when the last victim ended, by the clock of the command's sender. It is zero with api.HowNone.
+	endedAt time.Time
 }
 
-// transition is something that happened to the state.
+// transition is something that has happened to a node of the state.
 type transition struct {
 	kind transitionKind
 	node cluster.NodeID
-	how  api.FenceHow
-	by   cluster.NodeID
+	how  api.FenceHow // It is set only for victimEnded.
 }
 
 type transitionKind uint8
 
 const (
-	memberJoined transitionKind = iota // to the domain
-	memberLeft
-	nodeFailed   // its node failed
-	daemonFailed // its daemon failed
-	victimAdded
-	victimEnded
-	outsiderFailed // failed while not in the domain
+	memberJoined   transitionKind = iota // The node has joined the domain.
+	memberLeft                           // It has left the domain in order.
+	nodeFailed                           // It has failed as a whole.
+	daemonFailed                         // Only its fence daemon has failed.
+	victimAdded                          // It has become a victim.
+	victimEnded                          // It is no longer a victim.
+	outsiderFailed                       // It has failed while it was not in the domain.
 )
 
 func (s *state) addTransition(k transitionKind, node cluster.NodeID) {
@@ -137,7 +173,7 @@ func (s *state) victim(id cluster.NodeID) *victim {
 	return nil
 }
 
-// record returns a node's record, made if it is not there.
+// record returns a node's record, and creates it if there is none.
 func (s *state) record(id cluster.NodeID) *nodeRecord {
 	i, ok := slices.BinarySearchFunc(s.records, id, func(r nodeRecord, id cluster.NodeID) int {
 		return cmp.Compare(r.node, id)
@@ -163,7 +199,7 @@ func (s *state) addVictim(v victim) {
 	s.addTransition(victimAdded, v.node)
 }
 
-// endVictim takes a victim away: its node is off, or a clean member again.
+// endVictim removes a victim, because its node is off or is back with a daemon that can be trusted.
 func (s *state) endVictim(id cluster.NodeID, how api.FenceHow, by cluster.NodeID, at time.Time, ring uint64) {
 	s.victims = slices.DeleteFunc(s.victims, func(v victim) bool { return v.node == id })
 	r := s.record(id)
@@ -172,17 +208,16 @@ func (s *state) endVictim(id cluster.NodeID, how api.FenceHow, by cluster.NodeID
 	if how != api.HowMember {
 		r.departure, r.offRing = departureOff, ring
 	}
-	s.transitions = append(s.transitions, transition{kind: victimEnded, node: id, how: how, by: by})
+	s.transitions = append(s.transitions, transition{kind: victimEnded, node: id, how: how})
 }
 
-// established says that a member of the domain has been through a whole change:
-// there is nobody to be fenced at the start.
+// established reports whether a member has been through a whole change. There is no startup fencing then.
 func (s *state) established() bool {
 	return slices.ContainsFunc(s.members, func(m member) bool { return m.complete })
 }
 
-// master is the node that fences: the lowest that is complete, else the lowest;
-// 0 if the domain is empty.
+// master returns the node that fences: the lowest complete member, or else the lowest member.
+// It returns 0 if the domain is empty.
 func (s *state) master() (id cluster.NodeID, complete bool) {
 	for _, m := range s.members {
 		if m.complete {
@@ -195,7 +230,7 @@ func (s *state) master() (id cluster.NodeID, complete bool) {
 	return 0, false
 }
 
-// applyView takes the departures of a view. Taking it twice changes nothing.
+// applyView handles the daemons that have left the group in a view. Applying a view twice changes nothing.
 func (s *state) applyView(v cluster.View) {
 	var failed []cluster.NodeID
 	gone := false
@@ -214,14 +249,13 @@ func (s *state) applyView(v cluster.View) {
 		case inDomain:
 			failed = append(failed, c.Node)
 		case m != nil || s.victim(c.Node) != nil:
-			// An old life of a node that is known of.
+			continue // It is an earlier daemon of a member or a victim.
 		case c.Reason == cluster.Left:
 			if r := s.record(c.Node); r.departure == departureUnknown {
 				r.departure = departureLeft
 			}
 		default:
-			// Not in the domain: nobody will fence it, and nobody knows what
-			// it did.
+			// The node was not in the domain. Nobody will fence it, and nobody knows what it did.
 			s.record(c.Node).departure = departureUnknown
 			s.addTransition(outsiderFailed, c.Node)
 		}
@@ -240,8 +274,7 @@ func (s *state) addFailedMembers(failed []cluster.NodeID, v cluster.View) {
 		m := *s.member(id)
 		vi := victim{
 			node: id, instance: m.instance, wasComplete: m.complete, reason: api.ReasonNode, failureID: s.changeSeq,
-			failRing:  v.Ring.Seq,
-			aliveRing: m.joinRing, raceSettled: settled, raceWins: wins,
+			failRing: v.Ring.Seq, aliveRing: m.joinRing, raceSettled: settled, raceWins: wins,
 		}
 		if slices.ContainsFunc(v.Left, func(c cluster.Change) bool {
 			return c.Node == id && c.Instance == m.instance && c.Reason == cluster.Died
@@ -277,24 +310,16 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 	case self != nil && self.instance == from.Instance:
 		s.applyMember(self, from, v, c)
 	case c.kind == kindJoin:
-		x := s.victim(from.Node)
-		again := x != nil && x.instance == from.Instance && x.wasComplete && s.mayRejoin(x, c.sentAt)
-		if again {
-			s.endVictim(from.Node, api.HowMember, from.Node, c.sentAt, 0)
-		}
-		if s.admitDaemon(from, c.sentAt) {
-			s.applyJoin(from, v, c)
-			// What was relied on before its failure runs on.
-			s.member(from.Node).complete = again
-		}
+		s.applyJoin(from, v, c)
 	case c.kind == kindStale && s.victim(from.Node) == nil:
-		// It ran in a domain that this one has not heard of.
+		// The daemon ran in a domain that this one has not heard of.
 		s.changeSeq++
 		s.addTransition(nodeFailed, from.Node)
-		s.addVictim(
-			victim{node: from.Node, instance: from.Instance, wasComplete: true, reason: api.ReasonNode, failureID: s.changeSeq,
-				failRing:  v.Ring.Seq,
-				aliveRing: v.Ring.Seq, raceSettled: true, raceWins: 1<<RaceServices | 1<<RaceLowest | 1<<RaceQdisk})
+		s.addVictim(victim{
+			node: from.Node, instance: from.Instance, wasComplete: true, reason: api.ReasonNode,
+			failureID: s.changeSeq, failRing: v.Ring.Seq, aliveRing: v.Ring.Seq,
+			raceSettled: true, raceWins: winsEveryRace,
+		})
 	}
 }
 
@@ -330,8 +355,8 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 		s.decision.Until, s.decision.By = c.disarmUntil, c.disarmedBy
 		s.decision.At = later(c.sentAt, s.decision.At.Add(1))
 	case kindRaceAck:
-		if c.changeSeq <= s.raceVersion {
-			self.ackedRaceVersion = max(self.ackedRaceVersion, c.changeSeq)
+		if c.raceVersion <= s.raceVersion {
+			self.ackedRaceVersion = max(self.ackedRaceVersion, c.raceVersion)
 		}
 	}
 }
@@ -362,24 +387,24 @@ func (s *state) applyVictim(from cluster.Member, v cluster.View, c command) {
 		s.addToHistory(c.op)
 		s.endVictim(c.node, c.how, from.Node, c.sentAt, max(v.Ring.Seq, x.failRing))
 	case kindFenceIssued:
-		x.fenceIssued = c.on
+		x.fenceIssued = c.issued
 	case kindOverride:
 		s.addToHistory(api.FenceOp{
-			Node: c.node, Name: x.name, Master: from.Node, How: api.HowOverride, OK: true, Start: c.sentAt, End: c.sentAt,
-			Attempts: 1, Reason: x.reason,
+			Node: c.node, Name: x.name, Master: from.Node, How: api.HowOverride, OK: true,
+			Start: c.sentAt, End: c.sentAt, Attempts: 1, Reason: x.reason,
 		})
 		s.endVictim(c.node, api.HowOverride, from.Node, c.sentAt, max(v.Ring.Seq, x.failRing))
 	}
 }
 
-// mayRejoin: a victim may come back as if it had been restarted. While nobody was
-// fenced nobody has taken over from it either.
+// mayRejoin reports whether a victim may come back without a restart. That is so while the cluster is disarmed and
+// no agent has started: nobody has taken over from the node then.
 func (s *state) mayRejoin(x *victim, now time.Time) bool {
 	return !x.fenceIssued && now.Before(s.decision.Until)
 }
 
-// admitDaemon lets a node go that is back with a new fence daemon. It reports whether
-// the daemon is to be trusted: one that was in the domain when it failed is not.
+// admitDaemon ends the victim of a node that is back with a new fence daemon. It reports whether the daemon can be
+// trusted. One that was in the domain when its node failed cannot.
 func (s *state) admitDaemon(from cluster.Member, at time.Time) bool {
 	x := s.victim(from.Node)
 	if x != nil && (x.fenceIssued && len(s.members) > 0 || x.instance == from.Instance && x.wasComplete) {
@@ -390,15 +415,27 @@ func (s *state) admitDaemon(from cluster.Member, at time.Time) bool {
 		s.endVictim(from.Node, api.HowMember, by, at, 0)
 	}
 	s.record(from.Node).departure = departureUnknown
-	if s.member(from.Node) != nil {
-		// A second daemon of one node cannot be; the first one failed, and its
-		// view is on its way.
-		return false
-	}
-	return true
+	// If the node is still a member, its first daemon has failed, and the view that says so is on its way.
+	return s.member(from.Node) == nil
 }
 
+// applyJoin lets a daemon into the domain if it can be trusted.
 func (s *state) applyJoin(from cluster.Member, v cluster.View, c command) {
+	x := s.victim(from.Node)
+	rejoins := x != nil && x.instance == from.Instance && x.wasComplete && s.mayRejoin(x, c.sentAt)
+	if rejoins {
+		s.endVictim(from.Node, api.HowMember, from.Node, c.sentAt, 0)
+	}
+	trusted := s.admitDaemon(from, c.sentAt)
+	if !trusted {
+		return
+	}
+	s.addMember(from, v, c)
+	s.member(from.Node).complete = rejoins // What relied on the daemon before its failure still runs.
+}
+
+// addMember adds a daemon to the domain. If the domain is new, the nodes that are missing become victims.
+func (s *state) addMember(from cluster.Member, v cluster.View, c command) {
 	fresh := !s.established()
 	i, _ := slices.BinarySearchFunc(s.members, from.Node, func(m member, id cluster.NodeID) int {
 		return cmp.Compare(m.node, id)
@@ -418,19 +455,18 @@ func (s *state) applyJoin(from cluster.Member, v cluster.View, c command) {
 		}
 		wins := uint8(0)
 		if from.Node < n.id {
-			wins = 1<<RaceServices | 1<<RaceLowest | 1<<RaceQdisk
+			wins = winsEveryRace
 		}
 		s.addVictim(victim{
-			node: n.id, name: n.name, reason: api.ReasonStartup, failureID: s.changeSeq, failRing: v.Ring.Seq, aliveRing: v.Ring.Seq,
-			raceSettled: true, raceWins: wins,
+			node: n.id, name: n.name, reason: api.ReasonStartup, failureID: s.changeSeq,
+			failRing: v.Ring.Seq, aliveRing: v.Ring.Seq, raceSettled: true, raceWins: wins,
 		})
 	}
 }
 
-// applyExternal takes the news that a victim was fenced by fence_node. It counts for
-// the life of the node that was known before that began, and for no other. The
-// member that says so must have been in this domain by then: rings of another
-// one are numbers of another sequence.
+// applyExternal takes the news that fence_node has fenced a victim. The news counts only for the incarnation that
+// was running when fence_node began. The sender must have been in this domain by then, because the rings of another
+// domain are numbers of another sequence.
 func (s *state) applyExternal(by *member, v cluster.View, c command) {
 	if x := s.victim(c.node); x != nil && x.aliveRing <= c.externalRing && by.joinRing <= c.externalRing {
 		s.addToHistory(api.FenceOp{
@@ -444,21 +480,11 @@ func (s *state) applyExternal(by *member, v cluster.View, c command) {
 // addToHistory adds an operation to the history. Failures in a row that differ in
 // nothing but their times are one entry.
 func (s *state) addToHistory(o api.FenceOp) {
-	if n := len(s.history); !o.OK {
-		for i := n - 1; i >= 0; i-- {
-			last := &s.history[i]
-			if last.Node != o.Node {
-				continue
-			}
-			if !last.OK && last.Master == o.Master && last.Method == o.Method && last.Device == o.Device &&
-				last.Agent == o.Agent &&
-				last.Code == o.Code && last.Detail == o.Detail && last.Reason == o.Reason {
-				last.Attempts += o.Attempts
-				last.End = o.End
-				return
-			}
-			break
-		}
+	last := s.lastOp(o.Node)
+	if last != nil && sameFailure(*last, o) {
+		last.Attempts += o.Attempts
+		last.End = o.End
+		return
 	}
 	s.history = append(s.history, o)
 	if n := len(s.history) - HistorySize; n > 0 {
@@ -466,7 +492,23 @@ func (s *state) addToHistory(o api.FenceOp) {
 	}
 }
 
-// memberIDs are the ids of members.
+// lastOp returns the newest operation on a node in the history, or nil.
+func (s *state) lastOp(id cluster.NodeID) *api.FenceOp {
+	for i := range slices.Backward(s.history) {
+		if s.history[i].Node == id {
+			return &s.history[i]
+		}
+	}
+	return nil
+}
+
+// sameFailure reports whether two operations on a node have both failed, and in the same way.
+func sameFailure(a, b api.FenceOp) bool {
+	return !a.OK && !b.OK && a.Master == b.Master && a.Method == b.Method && a.Device == b.Device &&
+		a.Agent == b.Agent && a.Code == b.Code && a.Detail == b.Detail && a.Reason == b.Reason
+}
+
+// memberIDs returns the node IDs of members.
 func memberIDs(list []member) []cluster.NodeID {
 	var out []cluster.NodeID
 	for _, m := range list {

@@ -19,7 +19,8 @@ func newState() (*state, cluster.View) {
 	for id := cluster.NodeID(1); id <= 3; id++ {
 		m := cluster.Member{Node: id, Instance: uint32(id) * 10}
 		v.Members = append(v.Members, m)
-		s.members = append(s.members, member{node: id, instance: m.Instance, complete: true, startedSeq: 3, joinRing: 4})
+		s.members = append(s.members,
+			member{node: id, instance: m.Instance, complete: true, startedSeq: 3, joinRing: 4})
 	}
 	return s, v
 }
@@ -117,7 +118,7 @@ func TestState_Shot(t *testing.T) {
 	one, three, again := v.Members[0], v.Members[2], cluster.Member{Node: 3, Instance: 31}
 	v = gone(v, 8, three, cluster.Failed)
 	s.applyView(v)
-	s.apply(one, v, command{kind: kindFenceIssued, node: 3, failureID: s.victim(3).failureID, on: true})
+	s.apply(one, v, command{kind: kindFenceIssued, node: 3, failureID: s.victim(3).failureID, issued: true})
 	v = come(v, 12, again)
 	s.applyView(v)
 	s.apply(again, v, command{kind: kindJoin})
@@ -261,7 +262,8 @@ func summary(s *state) string {
 	}
 	for _, r := range s.records {
 		if r.departure != departureUnknown {
-			text += fmt.Sprintf(" %d=%s", r.node, map[departure]string{departureOff: "off", departureLeft: "left"}[r.departure])
+			text += fmt.Sprintf(" %d=%s",
+				r.node, map[departure]string{departureOff: "off", departureLeft: "left"}[r.departure])
 		}
 	}
 	return text
@@ -342,7 +344,8 @@ func TestState_Commands(t *testing.T) {
 		{"nor was fenced", nil, one, command{kind: kindExternal, node: 3, externalRing: 4}, "3: 1+ 2+ 3+"},
 		{"an earlier change is complete", young, one, command{kind: kindComplete, changeSeq: 2}, "3: 1 2+ 3"},
 		{"this one is", young, one, command{kind: kindComplete, changeSeq: 3}, "3: 1+ 2+ 3+"},
-		{"a late joiner makes no victims", nil, four, command{kind: kindJoin, startupVictims: others}, "4: 1+ 2+ 3+ 4"},
+		{"a late joiner makes no victims", nil, four, command{kind: kindJoin, startupVictims: others},
+			"4: 1+ 2+ 3+ 4"},
 		{"an early one only of unknown nodes", fresh, four, command{kind: kindJoin, startupVictims: others},
 			"4: 4 9 6=node 7=startup 5=off"},
 	} {
@@ -381,7 +384,7 @@ func TestState_RaceVersion(t *testing.T) {
 	t.Parallel()
 	s, v := newState()
 	for _, c := range []command{{kind: kindRaceInput, weight: 5}, {kind: kindRaceInput, weight: 5},
-		{kind: kindRaceAck, changeSeq: 2}, {kind: kindStart, changeSeq: 4}} {
+		{kind: kindRaceAck, raceVersion: 2}, {kind: kindStart, changeSeq: 4}} {
 		s.apply(v.Members[0], v, c)
 		if s.raceVersion != 1 || s.members[0].ackedRaceVersion != 0 || s.members[0].startedSeq != 3 {
 			t.Errorf("after %+v: version %d, %+v", c, s.raceVersion, s.members[0])

@@ -30,7 +30,9 @@ func (c *Core) Info() api.FenceDomain {
 	}
 	in.VictimNow = c.work.victimNow()
 	for _, id := range c.knownNodes() {
-		n := api.DomainNode{ID: id, Name: c.nodeName(id), Member: c.state.member(id) != nil, Victim: c.state.victim(id) != nil}
+		n := api.DomainNode{
+			ID: id, Name: c.nodeName(id), Member: c.state.member(id) != nil, Victim: c.state.victim(id) != nil,
+		}
 		if r := c.findRecord(id); r != nil {
 			n.LastMaster, n.LastHow, n.LastTime = r.fencedBy, r.how, r.endedAt
 		}
@@ -59,37 +61,44 @@ func (c *Core) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
 	if r != nil {
 		n.Off = r.offRing
 	}
-	switch {
-	case !c.ready():
-	case c.state.member(id) != nil:
-		m := c.state.member(id)
-		n.Instance = m.instance
-		if m.complete {
-			n.State = api.NodeMember
-		}
-	case c.state.victim(id) != nil:
-		n.State, n.Instance = api.NodeVictim, c.state.victim(id).instance
-	case r != nil && r.departure == departureOff:
-		n.State = api.NodeOff
-	case r != nil && r.departure == departureLeft:
-		n.State = api.NodeLeft
+	if c.ready() {
+		n.State, n.Instance = c.nodeState(id)
 	}
 	c.addEarlyStatus(&n)
 	since, here := c.engine.joinedRing[id], c.engine.has(id)
 	if n.State == api.NodeOff && ring >= since && (since > r.offRing || here && since == r.offRing) {
-		// It came back, and its daemon did not: what is known is of the life
-		// before, also when it is gone again.
+		// It came back, and its daemon did not: what is known is about its earlier
+		// incarnation, even if it is gone again.
 		n.Ring = since - 1
 	}
 	return n
 }
 
-// Inputs says what the core has to be told again and again: what decides races by
-// the policy of the configuration, which has to be known before there is one, and
-// while somebody is to be fenced whether a fence_check runs. Beyond that a
-// fence_check has to be told of, by Check, before what may make a victim.
+// nodeState returns the state of a node, and the instance of its daemon if it is a member or a victim.
+func (c *Core) nodeState(id cluster.NodeID) (api.FenceState, uint32) {
+	m, v, r := c.state.member(id), c.state.victim(id), c.findRecord(id)
+	switch {
+	case m != nil && m.complete:
+		return api.NodeMember, m.instance
+	case m != nil:
+		return api.NodeUnknown, m.instance
+	case v != nil:
+		return api.NodeVictim, v.instance
+	case r != nil && r.departure == departureOff:
+		return api.NodeOff, 0
+	case r != nil && r.departure == departureLeft:
+		return api.NodeLeft, 0
+	}
+	return api.NodeUnknown, 0
+}
+
+// Inputs says what the daemon has to poll for the core. The input to the configured race policy must be known before
+// a race. Whether a fence_check runs matters while there are victims; the daemon also sends CheckRunning before each
+// event that may make one.
 func (c *Core) Inputs() Inputs {
-	return Inputs{Weight: c.cfg.Race == RaceServices, QuorumDisk: c.cfg.Race == RaceQdisk, Check: len(c.state.victims) > 0}
+	return Inputs{
+		Weight: c.cfg.Race == RaceServices, QuorumDisk: c.cfg.Race == RaceQdisk, Check: len(c.state.victims) > 0,
+	}
 }
 
 // Domain returns the nodes that are in the domain or failed in it, sorted. The next
@@ -116,7 +125,7 @@ func (c *Core) Stale() bool { return c.sync.stale }
 // said before is void then.
 func (c *Core) Transfers() uint64 { return c.sync.transfers }
 
-// Repairs is how often the states of members were found to differ, and made equal.
+// Repairs returns how often the members' states were found to differ, and were made equal.
 func (c *Core) Repairs() int { return c.sync.repairs }
 
 // Revision grows whenever Nodes, Info or History may say something else.
@@ -134,7 +143,7 @@ func (c *Core) History() []api.FenceOp {
 	return ops
 }
 
-// knownNodes are the ids of all nodes of the configuration and of the state, sorted.
+// knownNodes returns the IDs of all nodes of the configuration and of the state, sorted.
 func (c *Core) knownNodes() []cluster.NodeID {
 	ids := make([]cluster.NodeID, 0, len(c.cfg.Nodes)+len(c.state.members)+len(c.state.victims)+len(c.state.records))
 	for _, n := range c.cfg.Nodes {

@@ -104,5 +104,5 @@ func TestVersions_NoneInCommon(t *testing.T) {
 	r.boot(2)
 	r.want("2: exit")
 	r.wantLog(1, "2: fenced ends: the others use version 4 of its protocol, this one knows 3 to 3")
-	r.wantNodes(1, "member left")
+	r.wantNodes(1, "member unknown")
 }

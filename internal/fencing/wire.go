@@ -12,10 +12,9 @@ import (
 
 // Errors of messages.
 var (
-	// ErrBadMessage: a message that no fence daemon sends.
+	// ErrBadMessage means that no fence daemon would send the message.
 	ErrBadMessage = errors.New("not a message of a fence daemon")
-	// ErrVersion: a message or a state of another version of haobox, which this one
-	// does not understand.
+	// ErrVersion means that a message or a state has a protocol version that this release does not know.
 	ErrVersion = errors.New("another version of fenced")
 )
 
@@ -33,58 +32,82 @@ const (
 type kind uint8
 
 const (
-	kindNewDaemon     kind = iota + 1 // this daemon is new: its node is not a victim
-	kindJoin                          // join the domain; with who is to be fenced if it is new
-	kindLeave                         // leave the domain
-	kindStart                         // ready for a change
-	kindVictimDone                    // a victim is one no more
-	kindAttemptFailed                 // an attempt failed
-	kindComplete                      // a change is done
-	kindExternal                      // fence_node fenced a node
-	kindOverride                      // a person vouches for a victim
-	kindRaceInput                     // what decides races has changed
-	kindRaceAck                       // and is known
-	kindStale                         // this daemon was in another domain: its node is to be fenced
-	kindFenceIssued                   // a victim is being fenced, and stays one; or no longer is
-	kindDisarm                        // nobody is to be fenced for a time
-	kindLeaveBusy                     // leave the domain, but services may still run on this node
-	kindSavedDisarm                   // what an earlier daemon has saved of kindDisarm
-	kindLoginTurn                     // this daemon wants the turn to log in, or no longer
-	kindLoginVerdict                  // a fence device has accepted a password, or refused it
-	kindProof                         // what the devices of a node have answered
+	kindNewDaemon     kind = iota + 1 // The sender has just started, so its node need not be fenced.
+	kindJoin                          // The sender joins the domain.
+	kindLeave                         // The sender leaves the domain.
+	kindStart                         // The sender has quorum for a change.
+	kindVictimDone                    // The master has finished with a victim.
+	kindAttemptFailed                 // An attempt of the master has failed.
+	kindComplete                      // The master has finished a change.
+	kindExternal                      // fence_node has fenced a victim.
+	kindOverride                      // A person has confirmed that a victim is off.
+	kindRaceInput                     // The sender's input to fence races has changed.
+	kindRaceAck                       // The sender confirms a version of the input to fence races.
+	kindStale                         // The sender ran in another domain, so its node must be fenced.
+	kindFenceIssued                   // An agent may be switching a victim off, or no longer can.
+	kindDisarm                        // A person disarms or arms the cluster.
+	kindLeaveBusy                     // The sender leaves the domain, but services may still run on its node.
+	kindSavedDisarm                   // The sender offers the kindDisarm that an earlier daemon has saved.
+	kindLoginTurn                     // The sender wants the turn to log in, or gives it back.
+	kindLoginVerdict                  // A fence device has accepted or refused a password.
+	kindProof                         // The devices of a node have answered a check.
 )
 
 // command is a message: version uint8 @0, kind uint8 @1, time int64 @2, then
 // the fields of the kind. Numbers, texts and lists are as in package wire; times are
 // int64 nanoseconds since 1970, 0 for none.
 type command struct {
-	// version is that of the message; 0 stands for the newest.
+	// version is the protocol version of the message. The encoder takes 0 for the newest.
 	version uint8
 	kind    kind
-	// changeSeq of kindStart and kindComplete; version of kindRace and kindRaceAck;
-	// config_version of kindVerdict.
-	changeSeq uint64
-	// node and id name a victim; ring is that of kindExternal.
-	node         cluster.NodeID
-	failureID    uint64
-	externalRing uint64
-	how          api.FenceHow
-	op           api.FenceOp
-	// startupVictims are the candidates of kindJoin.
-	startupVictims []namedNode
-	// on is that of kindShot and kindTurn. With kindVerdict it says that password was accepted.
-	on         bool
-	passwordID string
-	// proof is that of kindProof. With on, an earlier daemon has saved it.
-	proof api.Proof
-	// disarmUntil and by are those of Disarm; with at they are the Decision of kindRecall.
-	disarmUntil, decidedAt time.Time
-	disarmedBy             string
-	// weight and master are what kindRace tells.
-	weight     uint32
-	diskMaster cluster.NodeID
 	// sentAt is the sender's wall clock.
 	sentAt time.Time
+
+	// startupVictims are the nodes that kindJoin makes victims if the domain is new.
+	startupVictims []namedNode
+	// changeSeq is the change that kindStart or kindComplete is about.
+	changeSeq uint64
+
+	// node is the victim of kindVictimDone, kindOverride, kindFenceIssued and kindExternal.
+	node cluster.NodeID
+	// failureID is the victim.failureID that the first three of these refer to.
+	failureID uint64
+	// externalRing is the ring in which the fence_node of kindExternal began.
+	externalRing uint64
+	// how says what has ended the victim of kindVictimDone.
+	how api.FenceHow
+	// op is the history entry of kindVictimDone and kindAttemptFailed.
+	op api.FenceOp
+	// issued is the value that kindFenceIssued gives to victim.fenceIssued.
+	issued bool
+
+	// weight is the weight of the sender's services, in kindRaceInput.
+	weight uint32
+	// diskMaster is the master of the quorum disk that the sender sees, in kindRaceInput.
+	diskMaster cluster.NodeID
+	// raceVersion is what kindRaceAck confirms. With 0 the command changes nothing, and serves as an echo.
+	raceVersion uint64
+
+	// disarmUntil is DisarmDecision.Until, in kindDisarm and kindSavedDisarm.
+	disarmUntil time.Time
+	// disarmedBy is DisarmDecision.By, in the same two kinds.
+	disarmedBy string
+	// decidedAt is DisarmDecision.At, in kindSavedDisarm.
+	decidedAt time.Time
+
+	// wantsTurn says that kindLoginTurn asks for the turn. Otherwise it gives the turn back.
+	wantsTurn bool
+	// passwordID names the password of kindLoginVerdict.
+	passwordID string
+	// configVersion is the config_version with which that password was sent.
+	configVersion uint64
+	// accepted says that the device has accepted that password.
+	accepted bool
+
+	// proof is the content of kindProof.
+	proof api.Proof
+	// fromDisk says that this proof is not new: an earlier daemon has saved it.
+	fromDisk bool
 }
 
 type namedNode struct {
@@ -157,11 +180,9 @@ const opSize = 4 + 2 + 4 + 3 + 2 + 2 + 16 + 4 + 1 + 2
 
 func (d *decoder) op() api.FenceOp {
 	return api.FenceOp{
-		Node: d.Node(), Name: d.Text(), Master: d.Node(), How: api.FenceHow(d.U8()), Method: int(d.U8()),
-		Device: int(d.U8()),
-		Agent:  d.Text(),
-		Code:   api.FenceCode(d.U8()), OK: d.Bool(), Start: d.time(), End: d.time(), Attempts: int(d.U32()),
-		Reason: api.FenceReason(d.U8()), Detail: d.Text(),
+		Node: d.Node(), Name: d.Text(), Master: d.Node(), How: api.FenceHow(d.U8()),
+		Method: int(d.U8()), Device: int(d.U8()), Agent: d.Text(), Code: api.FenceCode(d.U8()), OK: d.Bool(),
+		Start: d.time(), End: d.time(), Attempts: int(d.U32()), Reason: api.FenceReason(d.U8()), Detail: d.Text(),
 	}
 }
 
@@ -176,8 +197,10 @@ func (c command) encode() []byte {
 			e.Node(n.id)
 			e.Text(n.name)
 		}
-	case kindStart, kindComplete, kindRaceAck:
+	case kindStart, kindComplete:
 		e.U64(c.changeSeq)
+	case kindRaceAck:
+		e.U64(c.raceVersion)
 	case kindVictimDone:
 		e.Node(c.node)
 		e.U64(c.failureID)
@@ -194,7 +217,7 @@ func (c command) encode() []byte {
 	case kindFenceIssued:
 		e.Node(c.node)
 		e.U64(c.failureID)
-		e.Bool(c.on)
+		e.Bool(c.issued)
 	case kindDisarm:
 		e.time(c.disarmUntil)
 		e.Text(c.disarmedBy)
@@ -203,13 +226,13 @@ func (c command) encode() []byte {
 		e.Text(c.disarmedBy)
 		e.time(c.decidedAt)
 	case kindLoginTurn:
-		e.Bool(c.on)
+		e.Bool(c.wantsTurn)
 	case kindLoginVerdict:
 		e.Text(c.passwordID)
-		e.U64(c.changeSeq)
-		e.Bool(c.on)
+		e.U64(c.configVersion)
+		e.Bool(c.accepted)
 	case kindProof:
-		e.Bool(c.on)
+		e.Bool(c.fromDisk)
 		e.proof(c.proof)
 	case kindRaceInput:
 		e.U32(c.weight)
@@ -232,16 +255,20 @@ func decodeCommand(b []byte) (command, error) {
 	return c, nil
 }
 
-// body reads the fields that a command's kind has.
+// body reads the fields that a command's kind has. Some kinds have none.
 func (d *decoder) body(c *command) {
+	if c.kind < kindNewDaemon || c.kind > kindProof {
+		d.Fail("there is no such kind")
+	}
 	switch c.kind {
-	case kindNewDaemon, kindLeave, kindLeaveBusy, kindStale:
 	case kindJoin:
 		for range d.Count(maxNodes, 6) {
 			c.startupVictims = append(c.startupVictims, namedNode{d.Node(), d.Text()})
 		}
-	case kindStart, kindComplete, kindRaceAck:
+	case kindStart, kindComplete:
 		c.changeSeq = d.U64()
+	case kindRaceAck:
+		c.raceVersion = d.U64()
 	case kindVictimDone:
 		c.node, c.failureID, c.how, c.op = d.Node(), d.U64(), api.FenceHow(d.U8()), d.op()
 	case kindAttemptFailed:
@@ -251,25 +278,23 @@ func (d *decoder) body(c *command) {
 	case kindOverride:
 		c.node, c.failureID = d.Node(), d.U64()
 	case kindFenceIssued:
-		c.node, c.failureID, c.on = d.Node(), d.U64(), d.Bool()
+		c.node, c.failureID, c.issued = d.Node(), d.U64(), d.Bool()
 	case kindDisarm:
 		c.disarmUntil, c.disarmedBy = d.time(), d.Text()
 	case kindSavedDisarm:
 		c.disarmUntil, c.disarmedBy, c.decidedAt = d.time(), d.Text(), d.time()
 	case kindLoginTurn:
-		c.on = d.Bool()
+		c.wantsTurn = d.Bool()
 	case kindLoginVerdict:
-		c.passwordID, c.changeSeq, c.on = d.Text(), d.U64(), d.Bool()
+		c.passwordID, c.configVersion, c.accepted = d.Text(), d.U64(), d.Bool()
 	case kindProof:
-		c.on, c.proof = d.Bool(), d.proof()
+		c.fromDisk, c.proof = d.Bool(), d.proof()
 	case kindRaceInput:
 		c.weight, c.diskMaster = d.U32(), d.Node()
-	default:
-		d.Fail("there is no such kind")
 	}
 }
 
-// The snapshot: version uint8, then the fields of state in the order below.
+// encode returns the snapshot: the version as a uint8, and then the fields of state in the order below.
 func (s *state) encode() []byte {
 	e := newEncoder(s.version, 512+3*opSize*len(s.history)) // texts are short
 	e.U64(s.changeSeq)
@@ -339,23 +364,28 @@ func decodeState(b []byte) (*state, error) {
 	}
 	s := &state{version: d.Version, changeSeq: d.U64(), joinPending: d.Bool(), raceVersion: d.U64()}
 	for range d.Count(maxNodes, 37) {
-		s.members = append(s.members, member{d.Node(), d.U32(), d.Bool(), d.U64(), d.U64(), d.U32(), d.Node(), d.U64()})
+		s.members = append(s.members, member{
+			node: d.Node(), instance: d.U32(), complete: d.Bool(), startedSeq: d.U64(), joinRing: d.U64(),
+			weight: d.U32(), diskMaster: d.Node(), ackedRaceVersion: d.U64(),
+		})
 	}
 	for range d.Count(maxNodes, 38) {
-		s.victims = append(s.victims,
-			victim{d.Node(), d.Text(), d.U32(), d.Bool(), api.FenceReason(d.U8()), d.U64(), d.U64(), d.U64(),
-				d.Bool(), d.U8(),
-				d.Bool()})
+		s.victims = append(s.victims, victim{
+			node: d.Node(), name: d.Text(), instance: d.U32(), wasComplete: d.Bool(), reason: api.FenceReason(d.U8()),
+			failureID: d.U64(), failRing: d.U64(), aliveRing: d.U64(),
+			raceSettled: d.Bool(), raceWins: d.U8(), fenceIssued: d.Bool(),
+		})
 	}
 	for range d.Count(maxNodes, 26) {
-		s.records = append(s.records,
-			nodeRecord{d.Node(), departure(d.U8()), d.U64(), d.Node(), api.FenceHow(d.U8()), d.time()})
+		s.records = append(s.records, nodeRecord{
+			node: d.Node(), departure: departure(d.U8()), offRing: d.U64(), fencedBy: d.Node(),
+			how: api.FenceHow(d.U8()), endedAt: d.time(),
+		})
 	}
 	for range d.Count(maxOps, opSize) {
 		s.history = append(s.history, d.op())
 	}
-	s.decision.Until, s.decision.By = d.time(), d.Text()
-	s.decision.At = d.time()
+	s.decision = DisarmDecision{Until: d.time(), By: d.Text(), At: d.time()}
 	s.loginTurn = cluster.Member{Node: d.Node(), Instance: d.U32()}
 	for range d.Count(maxPasswords, 11) {
 		s.refusals = append(s.refusals, refusal{d.Text(), d.U8(), d.U64()})
@@ -367,4 +397,28 @@ func decodeState(b []byte) (*state, error) {
 		return nil, fmt.Errorf("snapshot of %d bytes: %w", len(b), err)
 	}
 	return s, nil
+}
+
+func (e *encoder) proof(p api.Proof) {
+	e.Node(p.Node)
+	e.Node(p.By)
+	e.U64(p.Sum)
+	e.time(p.Time)
+	e.time(p.Since)
+	e.Bool(p.Final)
+	e.Count(len(p.Answers))
+	for _, a := range p.Answers {
+		e.Text(a.Method)
+		e.Text(a.Device)
+		e.U8(uint8(a.Outcome))
+		e.Text(a.Detail)
+	}
+}
+
+func (d *decoder) proof() api.Proof {
+	p := api.Proof{Node: d.Node(), By: d.Node(), Sum: d.U64(), Time: d.time(), Since: d.time(), Final: d.Bool()}
+	for range d.Count(maxAnswers, 7) {
+		p.Answers = append(p.Answers, api.DeviceAnswer{d.Text(), d.Text(), api.Outcome(d.U8()), d.Text()})
+	}
+	return p
 }

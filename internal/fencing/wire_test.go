@@ -71,10 +71,15 @@ func TestCommand_RoundTrip(t *testing.T) {
 			for range rapid.IntRange(0, 5).Draw(t, "nodes") {
 				c.startupVictims = append(c.startupVictims, namedNode{drawID(t, "id"), drawText(t, "name")})
 			}
-		case kindStart, kindComplete, kindRaceAck:
+		case kindRaceAck:
+			c.raceVersion = rapid.Uint64().Draw(t, "version")
+		case kindStart, kindComplete:
 			c.changeSeq = rapid.Uint64().Draw(t, "change")
 		case kindVictimDone:
-			c.node, c.failureID, c.how, c.op = drawID(t, "victim"), rapid.Uint64().Draw(t, "id"), api.HowAgent, drawOp(t)
+			c.node = drawID(t, "victim")
+			c.failureID = rapid.Uint64().Draw(t, "id")
+			c.how = api.HowAgent
+			c.op = drawOp(t)
 		case kindAttemptFailed:
 			c.op = drawOp(t)
 		case kindExternal:
@@ -82,19 +87,21 @@ func TestCommand_RoundTrip(t *testing.T) {
 		case kindOverride:
 			c.node, c.failureID = drawID(t, "victim"), rapid.Uint64().Draw(t, "id")
 		case kindFenceIssued:
-			c.node, c.failureID, c.on = drawID(t, "victim"), rapid.Uint64().Draw(t, "id"), rapid.Bool().Draw(t, "on")
+			c.node = drawID(t, "victim")
+			c.failureID = rapid.Uint64().Draw(t, "id")
+			c.issued = rapid.Bool().Draw(t, "on")
 		case kindDisarm:
 			c.disarmUntil, c.disarmedBy = drawTime(t, "until"), drawText(t, "by")
 		case kindSavedDisarm:
 			c.disarmUntil, c.disarmedBy, c.decidedAt = drawTime(t, "until"), drawText(t, "by"), drawTime(t, "at")
 		case kindLoginTurn:
-			c.on = rapid.Bool().Draw(t, "on")
+			c.wantsTurn = rapid.Bool().Draw(t, "on")
 		case kindLoginVerdict:
 			c.passwordID = drawText(t, "password")
-			c.changeSeq = rapid.Uint64().Draw(t, "config")
-			c.on = rapid.Bool().Draw(t, "on")
+			c.configVersion = rapid.Uint64().Draw(t, "config")
+			c.accepted = rapid.Bool().Draw(t, "on")
 		case kindProof:
-			c.on, c.proof = rapid.Bool().Draw(t, "on"), drawProof(t)
+			c.fromDisk, c.proof = rapid.Bool().Draw(t, "on"), drawProof(t)
 		case kindRaceInput:
 			c.weight, c.diskMaster = rapid.Uint32().Draw(t, "weight"), drawID(t, "master")
 		}
@@ -139,7 +146,8 @@ func drawState(t *rapid.T) *state {
 	}
 	for range few.Draw(t, "records") {
 		s.records = append(s.records,
-			nodeRecord{drawID(t, "id"), departureOff, rapid.Uint64().Draw(t, "off"), drawID(t, "master"), api.HowMember,
+			nodeRecord{drawID(t, "id"), departureOff, rapid.Uint64().Draw(t, "off"), drawID(t, "master"),
+				api.HowMember,
 				drawTime(t, "time")})
 	}
 	for range few.Draw(t, "history") {
@@ -220,7 +228,8 @@ func TestWire_Refusals(t *testing.T) {
 // FuzzCommand: no message makes the decoder panic or a state machine fall over.
 func FuzzCommand(f *testing.F) {
 	for k := kindNewDaemon; k <= kindProof; k++ {
-		f.Add(command{kind: k, node: 2, startupVictims: []namedNode{{2, "CNODE2"}}, op: api.FenceOp{Name: "CNODE2"}}.encode())
+		f.Add(command{kind: k, node: 2, startupVictims: []namedNode{{2, "CNODE2"}},
+			op: api.FenceOp{Name: "CNODE2"}}.encode())
 	}
 	f.Add([]byte{version, byte(kindJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -374,7 +383,8 @@ func TestTurn(t *testing.T) {
 		want bool
 		next time.Duration
 	}{
-		{"the winner at once", victim{reason: api.ReasonNode, raceSettled: true, raceWins: 1 << RaceLowest}, 0, true, 0},
+		{"the winner at once", victim{reason: api.ReasonNode, raceSettled: true, raceWins: 1 << RaceLowest}, 0, true,
+			0},
 		{"the winner in the first half of its turn",
 			victim{reason: api.ReasonNode, raceSettled: true, raceWins: 1 << RaceLowest},
 			3 * time.Second, true, 3 * time.Second},
@@ -420,19 +430,25 @@ func wireOf(version uint8) string {
 		c := command{version: version, kind: k, changeSeq: 1<<40 + 8, node: 9, failureID: 10, externalRing: 11,
 			how: api.HowMember, op: op,
 			startupVictims: []namedNode{{12, "a"}, {13, ""}}, weight: 14, diskMaster: 15,
-			on: true, disarmUntil: at(36), decidedAt: at(39), passwordID: "U/1", proof: proof, disarmedBy: "root: why", sentAt: at(16)}
+			raceVersion: 1<<40 + 8, configVersion: 1<<40 + 8, issued: true, wantsTurn: true, accepted: true,
+			fromDisk: true, disarmUntil: at(36), decidedAt: at(39), passwordID: "U/1", proof: proof,
+			disarmedBy: "root: why", sentAt: at(16)}
 		fmt.Fprintf(&out, "command %d: %x\n", k, c.encode())
 	}
 	s := &state{version: version, changeSeq: 17, joinPending: true, raceVersion: 18,
 		members: []member{
-			{node: 19, instance: 20, complete: true, startedSeq: 21, joinRing: 22, weight: 23, diskMaster: 24, ackedRaceVersion: 25},
+			{node: 19, instance: 20, complete: true, startedSeq: 21, joinRing: 22, weight: 23, diskMaster: 24,
+				ackedRaceVersion: 25},
 			{node: 26},
 		},
 		victims: []victim{
-			{node: 27, name: "b", instance: 28, wasComplete: true, reason: api.ReasonProcess, failureID: 29, failRing: 30, aliveRing: 31,
+			{node: 27, name: "b", instance: 28, wasComplete: true, reason: api.ReasonProcess, failureID: 29,
+				failRing: 30, aliveRing: 31,
 				raceSettled: true, raceWins: 5, fenceIssued: true},
 		},
-		records: []nodeRecord{{node: 32, departure: departureOff, offRing: 33, fencedBy: 34, how: api.HowAgent, endedAt: at(35)}},
+		records: []nodeRecord{
+			{node: 32, departure: departureOff, offRing: 33, fencedBy: 34, how: api.HowAgent, endedAt: at(35)},
+		},
 		proofs:  Proofs{proof},
 		history: []api.FenceOp{op, {}}, decision: DisarmDecision{at(37), "root: why", at(38)},
 		loginTurn: cluster.Member{Node: 40, Instance: 41}, refusals: refusals{{"U/1", 2, 42}},

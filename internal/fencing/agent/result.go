@@ -21,19 +21,19 @@ type Fault int
 const (
 	// GenericError is the fault without a better name.
 	GenericError Fault = iota
-	// LoginDenied: no connection, or user id or password refused.
+	// LoginDenied means that there is no connection, or that the login was refused.
 	LoginDenied
-	// ConnectionLost: the device went away in the middle.
+	// ConnectionLost means that the device went away in the middle.
 	ConnectionLost
-	// TimedOut: no answer in time.
+	// TimedOut means that no answer came in time.
 	TimedOut
-	// WaitingOn: the guest was not seen on in time.
+	// WaitingOn means that the guest was not seen on in time.
 	WaitingOn
-	// WaitingOff: the guest was not seen off in time.
+	// WaitingOff means that the guest was not seen off in time.
 	WaitingOff
-	// StatusUnknown: the device did not say on or off.
+	// StatusUnknown means that the device did not say on or off.
 	StatusUnknown
-	// PrivilegesMissing: the user may not do this.
+	// PrivilegesMissing means that the user may not do this.
 	PrivilegesMissing
 )
 

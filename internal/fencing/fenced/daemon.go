@@ -22,19 +22,27 @@ type Daemon struct {
 	self   cluster.Node
 	group  cluster.Group
 	core   *fencing.Core
+	// closed says that the daemon has ended, and does nothing more.
 	closed bool
 
-	queue       []fencing.Event // what happens while the core's actions are carried out
-	stepping    bool
-	tickAt      time.Time // when the next Tick comes
-	revision    uint64
-	savedDomain []cluster.NodeID // as it was saved, at first by the daemon before
-	leaving     bool             // the core was told to leave, and has not yet
-	attempts    []*attempt
-	checkPID    int
-	polling     pollState
-	shutdown    shutdownState
-	proving     proofState
+	// stepping says that Step is carrying out the core's actions.
+	stepping bool
+	// queue holds the events that happen meanwhile.
+	queue []fencing.Event
+	// tickAt is when the next Tick comes, or zero.
+	tickAt time.Time
+	// revision is the revision of the core that the world was last told of.
+	revision uint64
+	// savedDomain is the domain as it was last saved, at first by the previous daemon.
+	savedDomain []cluster.NodeID
+	// leaving says that the core was told to leave the domain, and has not left yet.
+	leaving bool
+	// checkPID is the process of fence_check that the core was last told of.
+	checkPID int
+	attempts []*attempt
+	polling  pollState
+	shutdown shutdownState
+	proving  proofState
 }
 
 // attempt is an attempt to fence a node.
@@ -51,7 +59,7 @@ func New(w World, adjust func(fencing.Config) fencing.Config) *Daemon {
 }
 
 // Start joins the group of fence daemons, but not yet the fence domain. before is
-// what the last daemon of this node saved, in this life of the engine.
+// what the last daemon of this node saved, since the engine started.
 func (d *Daemon) Start(before []cluster.NodeID) error {
 	e := d.world.Engine()
 	d.self = e.Local()
@@ -74,10 +82,10 @@ func (d *Daemon) Start(before []cluster.NodeID) error {
 	return nil
 }
 
-// Core is the core, to be read.
+// Core returns the core. The caller may only read it.
 func (d *Daemon) Core() *fencing.Core { return d.core }
 
-// Self is this daemon in the group of fence daemons.
+// Self returns this daemon in the group of fence daemons.
 func (d *Daemon) Self() cluster.Member { return d.group.Self() }
 
 // Reload takes the newest configuration.
@@ -128,7 +136,7 @@ func (d *Daemon) pollCheck() {
 	}
 }
 
-// Ack takes the name of a node that a person vouches for. Anything but the name
+// Ack takes the name of a node that a person has confirmed to be off. Anything but the name
 // of a victim is ignored, and Ack returns false.
 func (d *Daemon) Ack(name string) bool {
 	in := d.core.Info()

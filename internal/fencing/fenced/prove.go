@@ -27,9 +27,12 @@ type Prover interface {
 
 // proofState is the one proof that runs, or the wait for it.
 type proofState struct {
-	kill      func() // nil if none runs
+	// kill ends the proof that runs. It is nil if none does.
+	kill func()
+	// heldUntil is the earliest time for a proof, because an agent has begun to fence.
 	heldUntil time.Time
-	timerAt   time.Time // of the earliest timer, zero for none
+	// timerAt is when the earliest timer for a proof fires. It is zero if there is none.
+	timerAt time.Time
 }
 
 // advanceProof begins the next proof if it is due, and ends one that could be in the way of fencing.
@@ -46,8 +49,10 @@ func (d *Daemon) advanceProof() {
 	if due.Before(d.proving.heldUntil) {
 		due = d.proving.heldUntil
 	}
+	if id == 0 || d.proving.kill != nil {
+		return
+	}
 	switch now := d.world.Now(); {
-	case id == 0 || d.proving.kill != nil:
 	case !now.Before(due):
 		d.beginProof(world, id)
 	case d.proving.timerAt.IsZero() || due.Before(d.proving.timerAt):

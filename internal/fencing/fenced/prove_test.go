@@ -73,11 +73,12 @@ func (p *prover) knows(t *testing.T, after time.Duration, want string) {
 	p.sim.Run(after)
 	var words []string
 	for _, s := range p.Core().ProofStatuses(p.Now()) {
-		word := "none"
+		var word string
 		switch {
 		case s.Proven():
 			word = "proven"
 		case s.Proof == nil:
+			word = "none"
 		case s.Changed, s.Old, s.Own:
 			word = map[bool]string{s.Changed: "changed", s.Old: "old", s.Own: "own"}[true]
 		case s.Proof.Failure() != nil:

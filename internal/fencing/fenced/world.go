@@ -1,6 +1,6 @@
 // Package fenced is the fence daemon, written once for two worlds: the machine
-// (fenced/machine) and virtual time (internal/sim). What
-// simulations find is therefore true of the daemon that ships.
+// (fenced/machine) and virtual time (internal/sim). What simulations
+// find is therefore true of the daemon that ships.
 //
 //	d := fenced.New(world, nil)
 //	if err := d.Start(before); err != nil { … }
@@ -45,12 +45,12 @@ type World interface {
 	Save(domain []cluster.NodeID)
 	Log(level slog.Level, text string)
 	// Do hears of every action of the core, except Send and Log, before the daemon
-	// carries it out, and then of Attempted. Kill, Override, StopCheck, Decision, Proofs,
+	// carries it out, and then of Attempted. Kill, Override, StopCheck, DisarmDecision, Proofs,
 	// MayLogin and Witnessed are for the world alone to carry out.
 	Do(a fencing.Action)
 	// Changed says that the daemon's Core or Status may say something new.
 	Changed()
-	// End ends the process. If it goes silently, the engine gets no good-bye: the
+	// End ends the process. With silently, the engine reports a failure and not a leave: the
 	// others wait for the next daemon of this node, and then fence it.
 	End(silently bool)
 }
@@ -59,7 +59,7 @@ type World interface {
 type Attempted struct {
 	fencing.Fence
 	Result fencing.Result
-	// Canceled: the core no longer wanted it.
+	// Canceled says that the core no longer wanted the attempt.
 	Canceled bool
 }
 

@@ -74,7 +74,7 @@ const DefaultAgentLimit = 5 * time.Minute
 // maxAgentLimit is the most that agent_limit may say.
 const maxAgentLimit = time.Hour
 
-// ErrSelf: a node must not fence itself: nobody would be left to see the end.
+// ErrSelf means that a node was asked to fence itself. Nobody would be left to see the result.
 var ErrSelf = errors.New("a node does not fence itself")
 
 // Mode says what to run.
@@ -90,7 +90,7 @@ const (
 // String returns the word that fence_node prints for the mode.
 func (m Mode) String() string { return [...]string{"fence", "unfence", "status"}[m] }
 
-// Options of a run. The zero value is fine.
+// Options are the settings of a run. The zero value is valid.
 type Options struct {
 	// Local is the node that this runs on; fencing it is refused.
 	Local string
@@ -105,7 +105,7 @@ type Options struct {
 	Early bool
 	// SwitchOn only runs what Early left out: it switches the node on again.
 	SwitchOn bool
-	// SkipWaitOn asks our z/VM agents not to wait for the logon after a reboot.
+	// SkipWaitOn asks our own agents not to wait for the logon after a reboot.
 	SkipWaitOn bool
 }
 
@@ -196,9 +196,9 @@ type expectation uint8
 
 const (
 	mustSucceed  expectation = iota
-	mustBeOff                // the status after mustSucceed of the same device
-	maySucceed               // "on" after all are off
-	reportStatus             // ModeStatus
+	mustBeOff                // The step verifies the one before it, at the same device.
+	maySucceed               // The step switches on after all are off, and may fail.
+	reportStatus             // The step only asks, in ModeStatus.
 )
 
 // Run is one attempt. It is a core: it has no clock and starts nothing. Not safe
@@ -208,19 +208,26 @@ type Run struct {
 	opt    Options
 	mode   Mode
 	victim string
-	// methods are the methods; next is the index of the op under way.
-	methods       [][]step
-	current       int
-	next          int
+	// methods holds the steps of each method, in order. For unfencing, each device is a method of its own.
+	methods [][]step
+	// current is the index of the method under way.
+	current int
+	// next is the index of the step under way in that method.
+	next int
+	// id is the ID of the newest Start.
 	id            int
 	stepStartedAt time.Time
-	failed        bool // one unfence device, or the method under way
-	// methodAnswered says of ModeStatus that all devices of a method have answered, allOff
-	// that no device was on.
-	methodAnswered, allOff bool
-	done                   Done
-	finished               bool
-	args                   []deviceArgs
+	// failed says that some method has failed.
+	failed bool
+	// methodAnswered says that all devices of some method have told the status.
+	methodAnswered bool
+	// allOff says that no device has said "on".
+	allOff bool
+	// done collects the result.
+	done Done
+	// finished says that done was returned.
+	finished bool
+	args     []deviceArgs
 }
 
 // FindNode returns the node of a configuration that a name means: exactly, up to
@@ -339,18 +346,19 @@ func (r *Run) plan(n *config.Node) {
 		case r.mode == ModeStatus:
 			r.methods = append(r.methods, r.statusSteps(m, devices))
 		default:
-			if g := r.powerSteps(m, devices); len(g) > 0 { // with On, a method may have nothing to do
+			if g := r.powerSteps(m, devices); len(g) > 0 { // with SwitchOn, a method may have nothing to do
 				r.methods = append(r.methods, g)
 			}
 		}
 	}
 }
 
-// statusSteps are the runs that ask the devices of one method for the status.
+// statusSteps returns the steps that ask the devices of one method for the status.
 func (r *Run) statusSteps(m int, devices []config.Device) (g []step) {
 	for i, d := range devices {
 		if HasStatus(r.conf, d) {
-			g = append(g, step{method: m, device: i, dev: d, action: "status", expect: reportStatus, code: r.configFault(d)})
+			g = append(g,
+				step{method: m, device: i, dev: d, action: "status", expect: reportStatus, code: r.configFault(d)})
 		}
 	}
 	if g == nil {
@@ -366,7 +374,7 @@ func HasStatus(conf *config.Config, d config.Device) bool {
 	return fd == nil || path.Base(fd.Agent) != "fence_kdump"
 }
 
-// methodNamed is the first method of a name: methods are looked up by it. [quirk]
+// methodNamed returns the first method of a name. fenced(8) looks methods up in this way.
 func methodNamed(methods []config.Method, name string) config.Method {
 	for _, m := range methods {
 		if m.Name == name {
@@ -376,16 +384,15 @@ func methodNamed(methods []config.Method, name string) config.Method {
 	return config.Method{}
 }
 
-// powerSteps is the runs of one method: all that switch off, then all that switch
-// on.
+// powerSteps returns the steps of one method: all that switch off, and then all that switch on.
 func (r *Run) powerSteps(m int, devices []config.Device) []step {
-	several := 0
+	offDevices := 0
 	for _, d := range devices {
 		if !TurnsOn(r.action(d)) {
-			several++
+			offDevices++
 		}
 	}
-	if several == 0 { // success would say nothing
+	if offDevices == 0 { // success would say nothing
 		return []step{{method: m, code: api.CodeNoDevice}}
 	}
 	var off, on []step
@@ -401,7 +408,7 @@ func (r *Run) powerSteps(m int, devices []config.Device) []step {
 		}
 		verify := r.attr(d, "verify") == "1"
 		switch {
-		case r.reboots(d) && (several > 1 || verify || r.opt.Early):
+		case r.reboots(d) && (offDevices > 1 || verify || r.opt.Early):
 			o.action = "off"
 			on = append(on, step{method: m, device: i, dev: d, action: "on", expect: maySucceed, code: o.code})
 		case verify && r.action(d) == "":
@@ -523,20 +530,21 @@ func (r *Run) attr(d config.Device, name string) string {
 	return ""
 }
 
-// configFault is why a device cannot be used, or 0.
+// configFault returns why a device cannot be used, or 0.
 func (r *Run) configFault(d config.Device) api.FenceCode {
 	fd := r.conf.FenceDevice(d.Name)
 	switch {
 	case fd == nil, fd.Agent == "":
 		return api.CodeConfigAgent
 	case len(agentInput(d, *fd, r.victim, "")) > config.MaxFenceArgs,
-		hasLineBreak(r.victim), slices.ContainsFunc(d.Args, argHasLineBreak), slices.ContainsFunc(fd.Args, argHasLineBreak):
+		hasLineBreak(r.victim), slices.ContainsFunc(d.Args, argHasLineBreak),
+		slices.ContainsFunc(fd.Args, argHasLineBreak):
 		return api.CodeConfigArgs
 	}
 	return 0
 }
 
-// hasLineBreak says that an agent would take a part of s for another argument.
+// hasLineBreak reports whether an agent would take a part of s for another argument.
 func hasLineBreak(s string) bool { return strings.ContainsAny(s, "\r\n") }
 
 func argHasLineBreak(a config.Arg) bool { return hasLineBreak(a.Value) }
@@ -557,12 +565,12 @@ func agentInput(d config.Device, fd config.FenceDevice, victim, action string) [
 	return append(append(bytes.Clone(out[:end]), "action="+action+"\n"...), out[end:]...)
 }
 
+// passedArgs returns the arguments that an agent gets. A non-empty action replaces the configured one.
 func passedArgs(args []config.Arg, action string) (out []config.Arg) {
 	for _, a := range args {
-		switch {
-		case a.Name == "verify", a.Name == "agent_limit":
-		case action != "" && (a.Name == "action" || a.Name == "option"):
-		default:
+		ours := a.Name == "verify" || a.Name == "agent_limit"
+		replaced := action != "" && (a.Name == "action" || a.Name == "option")
+		if !ours && !replaced {
 			out = append(out, a)
 		}
 	}
@@ -618,9 +626,11 @@ func describe(ev Ended) string {
 	return "exit status " + strconv.Itoa(ev.Exit)
 }
 
-// recordResult takes the code of an op and goes on.
+// recordResult takes the code of a step and goes on.
 func (r *Run) recordResult(now time.Time, o step, code api.FenceCode, detail string) []Action {
-	e := fencing.Entry{Method: o.method, Device: o.device, Code: code, Start: r.stepStartedAt, End: now, Detail: detail}
+	e := fencing.Entry{
+		Method: o.method, Device: o.device, Code: code, Start: r.stepStartedAt, End: now, Detail: detail,
+	}
 	if fd := r.conf.FenceDevice(o.dev.Name); fd != nil {
 		e.Agent = fd.Agent
 	}
@@ -654,13 +664,10 @@ func (r *Run) recordResult(now time.Time, o step, code api.FenceCode, detail str
 		}
 	case reportStatus:
 		r.addEntry(e)
-		switch code {
-		case api.CodeStatusOn:
-			r.allOff = false
-		case api.CodeStatusOff:
-		default:
+		if code != api.CodeStatusOn && code != api.CodeStatusOff {
 			return r.failMethod(now)
 		}
+		r.allOff = r.allOff && code == api.CodeStatusOff
 	}
 	r.next++
 	return r.proceed(now)
@@ -705,7 +712,8 @@ func (r *Run) proceed(now time.Time) []Action {
 			s.Stdin = append(r.builtinDefaults(o), s.Stdin...)
 		}
 		s.Hide = secretValues(o.dev.Args, fd.Args)
-		r.args = append(r.args, deviceArgs{Method: o.method, Device: o.device, Text: redactedInput(o.dev, fd, r.victim, o.action)})
+		r.args = append(r.args,
+			deviceArgs{Method: o.method, Device: o.device, Text: redactedInput(o.dev, fd, r.victim, o.action)})
 		return []Action{s}
 	}
 	switch r.mode {
@@ -717,7 +725,7 @@ func (r *Run) proceed(now time.Time) []Action {
 	return r.finish(false)
 }
 
-// builtinDefaults are arguments for our z/VM agents. What is configured comes later and wins.
+// builtinDefaults are arguments for our own agents. What is configured comes later and wins.
 func (r *Run) builtinDefaults(o step) Secret {
 	switch {
 	case o.expect == reportStatus:
@@ -729,7 +737,7 @@ func (r *Run) builtinDefaults(o step) Secret {
 	return nil
 }
 
-// skipUnusable is an op that cannot be run.
+// skipUnusable records a step that cannot be run, and fails its method.
 func (r *Run) skipUnusable(now time.Time, o step) []Action {
 	e := fencing.Entry{Method: o.method, Device: o.device, Code: o.code, Start: now, End: now}
 	if fd := r.conf.FenceDevice(o.dev.Name); fd != nil && o.dev.Name != "" {
@@ -780,7 +788,7 @@ func secretValues(lists ...[]config.Arg) (out []string) {
 	return out
 }
 
-// redactedInput is text with newlines as blanks and without secrets.
+// redactedInput is agentInput with newlines as blanks and without secrets.
 func redactedInput(d config.Device, fd config.FenceDevice, victim, action string) string {
 	redact := func(args []config.Arg) (out []config.Arg) {
 		for _, a := range args {

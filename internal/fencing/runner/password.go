@@ -23,7 +23,7 @@ const (
 	turnWait = 10 * time.Second
 	// routineWait is how long fenced's own proof waits for a turn before it fails. Ours: many turns of 15 s.
 	routineWait = 5 * time.Minute
-	// reportLimit bounds the word to fenced about a login. Ours: less than fence_check_delay.
+	// reportLimit bounds the report to fenced about a login. Ours: less than fence_check_delay.
 	reportLimit = 2 * time.Second
 )
 

@@ -117,7 +117,7 @@ func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 	return ev
 }
 
-// RunAll runs a run of method to its end.
+// RunAll runs the agents of a run, one after the other, until it is done.
 func (r Runner) RunAll(ctx context.Context, run *method.Run, actions []method.Action) method.Done {
 	for {
 		for _, a := range actions {

@@ -41,8 +41,10 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 			continue
 		}
 		waiting = true
+		if m.pending.ID != 0 || m.nextCallAt.After(now) {
+			continue
+		}
 		switch {
-		case m.pending.ID != 0 || m.nextCallAt.After(now):
 		case i == target && m.power == guestOff && (m.changedAt.IsZero() || now.Sub(m.changedAt) >= resendAfter):
 			c.call(now, i, acts, smapi.ImageActivate, "")
 		case target < 0 || i == target || m.power != guestOff:
@@ -81,11 +83,11 @@ func (c *Core) activationTarget(now time.Time) int {
 	best := -1
 	for i := range c.members {
 		m := &c.members[i]
+		undecided := m.power == guestUnknown && m.fault == nil && m.changedAt.IsZero() || m.power == guestGoingOff
 		switch {
-		case m.excused:
-		case m.power == guestOff && (best < 0 || i == c.home):
+		case !m.excused && m.power == guestOff && (best < 0 || i == c.home):
 			best = i
-		case m.power == guestUnknown && m.fault == nil && m.changedAt.IsZero(), m.power == guestGoingOff:
+		case !m.excused && undecided:
 			return -1
 		}
 		if !m.changedAt.IsZero() {
@@ -100,8 +102,8 @@ func (c *Core) activationTarget(now time.Time) int {
 func (c *Core) retryOn(now time.Time, acts *Actions) {
 	fault := c.onFault(now)
 	c.onAttemptsLeft--
-	hopeless := !slices.ContainsFunc(c.members, func(m member) bool { return !m.permanentFault })
-	if c.onAttemptsLeft > 0 && !hopeless {
+	allRefuse := !slices.ContainsFunc(c.members, func(m member) bool { return !m.permanentFault })
+	if c.onAttemptsLeft > 0 && !allRefuse {
 		c.startOn(now)
 		for i := range c.members {
 			c.members[i].power = guestUnknown

@@ -1,6 +1,15 @@
-// Package zvm is the two z/VM fence agents: their options, how they decide
-// (Core), and how they talk to SMAPI. fence_zvm and fence_zvmip differ only
-// in the transport and in what they need of it.
+// Package zvm switches z/VM guests off and on, and hears of their end. It has the two fence agents fence_zvm and
+// fence_zvmip, which differ only in the transport, and the [Driver] that fenced uses.
+//
+//	agent.go     reads the options and prints the result
+//	core.go      switches a guest off, and decides when that is proven
+//	verify.go    rules out a misspelt name, and an SSI member that was not asked
+//	activate.go  switches a guest on
+//	device.go    makes the SMAPI calls that the core asks for
+//	watcher.go   turns z/VM's events into reports for fenced; listen.go keeps the subscription
+//	driver.go    tries a password with one login
+//	smapi/       the protocol
+//	setup/       the files that prepare z/VM for a cluster
 //
 // Sources: the manual chapters 5.3 to 5.6 and 8; IBM's "Systems Management
 // Application Programming" for the functions and codes.

@@ -39,9 +39,9 @@ const (
 type Verify int
 
 const (
-	// VerifyAuto: off and reboot need a proof; status only warns without one.
+	// VerifyAuto needs a proof for off and reboot. Status only warns without one.
 	VerifyAuto Verify = iota
-	// VerifyAlways: status needs a proof as well, and so does that no other
+	// VerifyAlways needs a proof for status too, and also a proof that no other
 	// member of an SSI cluster can run the guest.
 	VerifyAlways
 	// VerifyNever does not ask. An answer that the guest does not exist counts
@@ -64,7 +64,7 @@ type Plan struct {
 	// ForceTime is the force_time of Image_Deactivate; "IMMED" forces.
 	ForceTime string
 	Verify    Verify
-	// MissingAsOff takes a guest that does not exist for off.
+	// MissingAsOff treats a guest that does not exist as off.
 	MissingAsOff bool
 	Unreachable  Unreachable
 	// FirstAnswerLimit is how long the first answer of a member may take, with
@@ -139,50 +139,54 @@ type powerState int
 const (
 	guestUnknown powerState = iota
 	guestOn
-	guestGoingOff // logoff or force pending: still on
+	guestGoingOff // A logoff or a force is pending, so the guest is still on.
 	guestOff
 )
 
-// member is the state of one z/VM system.
+// member is what the core knows of one z/VM system.
 type member struct {
+	// power is the member's last answer about the guest.
 	power powerState
-	// askedAt is when the call was sent that gave the view.
+	// askedAt is when the call was sent that gave this answer.
 	askedAt time.Time
-	// pending is the call in flight, sent its time.
+	// pending is the call in flight. Its ID is 0 if there is none.
 	pending Call
-	sentAt  time.Time
-	// nextCallAt is when it may be called again; pause grows from call to call.
+	// sentAt is when the newest call was sent.
+	sentAt time.Time
+	// nextCallAt is when the member may be called again.
 	nextCallAt time.Time
-	pause      time.Duration
-	// fault is why the last call gave no view; hopeless says that repeating
-	// will not help.
-	fault          *agent.FaultError
+	// pause is the time between two polls. It grows from call to call.
+	pause time.Duration
+	// fault is why the last call gave no answer about the guest, or nil.
+	fault *agent.FaultError
+	// permanentFault says that repeating the call will not help.
 	permanentFault bool
-	// answered says that it has answered at least once.
+	// answered says that the member has answered at least once.
 	answered bool
 	// missing says that it does not know the guest (200/4).
 	missing bool
-	// changedAt is when it last accepted a Deactivate, Recycle or Activate.
+	// changedAt is when it last accepted a Deactivate, Recycle or Activate, or zero.
 	changedAt time.Time
 	// forced says that it accepted a Deactivate or Recycle, or that a logoff
 	// was pending there: the guest went off, it did not move away.
 	forced bool
 	// seenOn says that the guest was seen on here.
 	seenOn bool
-	// activationTime is the activation time before a Recycle; stamped says that it was
-	// asked for, compared that it was asked for again since the last status.
-	// recycled says that a Recycle was accepted, cycled that it is proven: the
-	// guest was off in between and may be on again. noCycle says that it is to
-	// be forced off and on instead.
-	activationTime     string
-	activationAsked    bool
+	// activationAsked says that the guest's activation time was asked for before a Recycle.
+	activationAsked bool
+	// activationTime is the answer, or "" if there was none.
+	activationTime string
+	// activationCompared says that the time was asked for again since the last status, and was still the same.
 	activationCompared bool
-	recycleAccepted    bool
-	recycleProven      bool
-	skipRecycle        bool
+	// recycleAccepted says that the member has accepted a Recycle.
+	recycleAccepted bool
+	// recycleProven says that the guest was off after that. It may be on again.
+	recycleProven bool
+	// skipRecycle says that the guest is to be forced off and on instead.
+	skipRecycle bool
 	// consoleAsked says that the console output was asked for.
 	consoleAsked bool
-	// excused is an unreachable member that need not answer.
+	// excused says that the member is unreachable and need not answer.
 	excused bool
 }
 
@@ -206,36 +210,41 @@ type Core struct {
 	plan    Plan
 	members []member
 	stage   stage
-	lastID  int
+	// lastID is the ID of the newest call.
+	lastID int
+	// begunAt is the time of the first Step.
+	begunAt time.Time
 	// deadline ends the stage.
 	deadline time.Time
-	begunAt  time.Time
-	// seenOn says that the guest was seen on; lastOn is when last.
-	seenOn   bool
+	// seenOn says that the guest was seen on.
+	seenOn bool
+	// lastOnAt is when the newest call was sent that found it on.
 	lastOnAt time.Time
-	// allOffAt is since when all members say off; zero if one does not.
+	// allOffAt is since when all members say off. It is zero if one does not.
 	allOffAt time.Time
-	// home is the member to activate on; started says that the guest may be on
-	// because of that.
-	home           int
-	activated      bool
+	// home is the member on which the guest was last seen, and on which it is activated.
+	home int
+	// activated says that the guest may be on because of this core's Image_Activate.
+	activated bool
+	// onAttemptsLeft counts the attempts to switch the guest on, with the one under way.
 	onAttemptsLeft int
-	// onSince is when the first attempt began.
+	// onSince is when the first of those attempts began.
 	onSince time.Time
-	// query is the call in flight that is about no member, ID 0 for none.
+	// query is the call in flight that is not about one member's guest. Its ID is 0 if there is none.
 	query Call
-	// ssiAskedEarly and ssiAsked say that SSI_Query was asked about silent members:
-	// when the others had said "off", and when the silent ones were given up.
+	// ssiAskedEarly says that SSI_Query was asked about silent members when the others had said "off".
 	ssiAskedEarly bool
-	ssiAsked      bool
-	// ssi is the answer that did not excuse them. unheard says that one was excused
-	// although it may be running.
-	ssi           smapi.SSI
+	// ssiAsked says that it was asked when the silent members were given up.
+	ssiAsked bool
+	// ssi is the answer that did not excuse them.
+	ssi smapi.SSI
+	// excusedMayRun says that a member was excused although it may be running.
 	excusedMayRun bool
 	verification  verification
 	warnings      []string
 	notices       []string
-	done          *Outcome
+	// done is the result, or nil while the operation goes on.
+	done *Outcome
 }
 
 // NewCore returns the core for a plan. Its first Step starts the work.
@@ -288,7 +297,9 @@ func (c *Core) warnf(format string, args ...any) {
 }
 
 func (c *Core) anyOn() bool {
-	return slices.ContainsFunc(c.members, func(m member) bool { return m.power == guestOn || m.power == guestGoingOff })
+	return slices.ContainsFunc(c.members, func(m member) bool {
+		return m.power == guestOn || m.power == guestGoingOff
+	})
 }
 
 // memberPrefix starts a message about member i: with nothing if there is only one.
@@ -420,7 +431,7 @@ func contains(names []string, guest string) bool {
 	return slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(strings.TrimSpace(n), guest) })
 }
 
-// takeRefusal takes in a return code that gives no view.
+// takeRefusal takes in a return code that says nothing about the guest.
 func (c *Core) takeRefusal(i int, res result) {
 	m := &c.members[i]
 	m.fault = res.fault(c.prefix(i))
@@ -446,7 +457,7 @@ func (c *Core) answerChange(now time.Time, i int, function string, res result) {
 		m.changedAt, m.pause, m.nextCallAt = now, firstPause, now.Add(c.plan.PowerWait)
 		m.recycleAccepted = m.recycleAccepted || function == smapi.ImageRecycle
 	case res.is(200, 12), res.is(200, 4) && function != smapi.ImageActivate:
-		// Not active, says the system that was asked to log it off.
+		return // The guest is not active on the system that was asked to log it off.
 	case res.is(200, 4) && c.plan.Action == agent.Reboot && !c.seenOn && !c.plan.MissingAsOff:
 		c.failMissing()
 	case function == smapi.ImageRecycle && res.permanent():
@@ -507,7 +518,8 @@ func (c *Core) nextWake(now time.Time) time.Time {
 	at := c.deadline
 	for i := range c.members {
 		m := &c.members[i]
-		if m.pending.ID == 0 && !m.permanentFault && !c.settled(i) && m.nextCallAt.After(now) && m.nextCallAt.Before(at) {
+		if m.pending.ID == 0 && !m.permanentFault && !c.settled(i) && m.nextCallAt.After(now) &&
+			m.nextCallAt.Before(at) {
 			at = m.nextCallAt
 		}
 		for _, look := range []time.Time{c.begunAt.Add(c.plan.FirstAnswerLimit), m.sentAt.Add(silentAfter)} {
@@ -585,10 +597,11 @@ func (c *Core) secondRound(now time.Time) {
 }
 
 // givenUp reports whether a member has stopped answering for good: a refusal that
-// stays, or silence for LookLimit since the start.
+// stays, or silence for FirstAnswerLimit since the start.
 func (c *Core) givenUp(now time.Time, i int) bool {
 	m := &c.members[i]
-	return m.permanentFault || !m.answered && (m.fault != nil || c.forcedOff()) && !now.Before(c.begunAt.Add(c.plan.FirstAnswerLimit))
+	return m.permanentFault || !m.answered && (m.fault != nil || c.forcedOff()) &&
+		!now.Before(c.begunAt.Add(c.plan.FirstAnswerLimit))
 }
 
 // forcedOff reports whether the guest is gone from the member that forced it off. Silent members
@@ -609,8 +622,10 @@ func (c *Core) advanceOff(now time.Time, acts *Actions) {
 	open, lost := 0, 0
 	for i := range c.members {
 		m := &c.members[i]
+		if c.settled(i) {
+			continue
+		}
 		switch {
-		case c.settled(i):
 		case c.givenUp(now, i), !now.Before(c.deadline):
 			lost++
 		default:
@@ -624,15 +639,20 @@ func (c *Core) advanceOff(now time.Time, acts *Actions) {
 		c.ssiAskedEarly = true
 		c.askSSI(now, acts)
 	}
-	switch {
-	case c.plan.Action == agent.Status && c.anyOn():
+	if c.plan.Action == agent.Status && c.anyOn() {
 		c.finish(Outcome{On: true})
-	case open > 0:
-	case lost == 0:
-		c.query = Call{} // SSI_Query about a member that has answered since; its answer is no longer wanted
+		return
+	}
+	if open > 0 {
+		return
+	}
+	if lost == 0 {
+		c.query = Call{} // An SSI_Query about a member that has answered since is no longer wanted.
 		c.startVerify(now)
-	case c.excuse(now, acts):
-	default:
+		return
+	}
+	goesOn := c.excuse(now, acts)
+	if !goesOn {
 		c.fail(c.offFault())
 	}
 }
@@ -650,24 +670,32 @@ func (c *Core) callNext(now time.Time, i int, acts *Actions) {
 	if m.recycleAccepted && !m.skipRecycle && since >= c.plan.PowerTimeout/2 {
 		// Accepted, but not proven in half of the time.
 		m.skipRecycle, m.changedAt = true, time.Time{}
-		c.warnf("%sImage_Recycle of guest %s cannot be proven; forcing it off and on instead", c.prefix(i), c.plan.Guest)
+		c.warnf("%sImage_Recycle of guest %s cannot be proven; forcing it off and on instead",
+			c.prefix(i), c.plan.Guest)
 	}
-	function, param := smapi.ImageStatusQuery, ""
-	switch cycle := c.plan.Cycle && c.plan.Action == agent.Reboot && !m.skipRecycle; {
-	case c.plan.Action == agent.Status || m.power != guestOn:
-	case cycle && !m.activationAsked, cycle && m.recycleAccepted && m.activationTime != "" && !m.activationCompared:
-		function = smapi.ImageQueryActivateTime
-	case cycle && !m.recycleAccepted:
-		function = smapi.ImageRecycle
-	case cycle:
-	case m.changedAt.IsZero(), since >= resendAfter && c.plan.ForceTime == smapi.Immediate:
-		function, param = smapi.ImageDeactivate, c.plan.ForceTime
-	}
+	function, param := c.nextFunction(m, since)
 	if c.plan.Console && !m.consoleAsked && m.power == guestOn &&
 		(function == smapi.ImageDeactivate || function == smapi.ImageRecycle) {
 		m.consoleAsked, function, param = true, smapi.ImageConsoleGet, ""
 	}
 	c.call(now, i, acts, function, param)
+}
+
+// nextFunction chooses the next call to a member. since is the time since the member last accepted a change.
+func (c *Core) nextFunction(m *member, since time.Duration) (function, param string) {
+	if c.plan.Action == agent.Status || m.power != guestOn {
+		return smapi.ImageStatusQuery, ""
+	}
+	cycle := c.plan.Cycle && c.plan.Action == agent.Reboot && !m.skipRecycle
+	switch {
+	case cycle && !m.activationAsked, cycle && m.recycleAccepted && m.activationTime != "" && !m.activationCompared:
+		return smapi.ImageQueryActivateTime, ""
+	case cycle && !m.recycleAccepted:
+		return smapi.ImageRecycle, ""
+	case !cycle && (m.changedAt.IsZero() || since >= resendAfter && c.plan.ForceTime == smapi.Immediate):
+		return smapi.ImageDeactivate, c.plan.ForceTime
+	}
+	return smapi.ImageStatusQuery, ""
 }
 
 // excuse decides on members that do not answer while the others say off. It
@@ -705,8 +733,10 @@ func (c *Core) onlySilent(now time.Time) bool {
 	silent, off := 0, 0
 	for i := range c.members {
 		m := &c.members[i]
+		if m.excused {
+			continue
+		}
 		switch {
-		case m.excused:
 		case m.recycleProven, c.reportsOff(i):
 			off++
 		case !m.silent():
@@ -742,11 +772,12 @@ func (c *Core) answerSSI(now time.Time, a *Answer) {
 			silent = append(silent, i)
 		}
 	}
-	why := "SSI_Query says that it is down"
+	var why string
 	switch {
 	case len(silent) == 0:
 		return
 	case restIsDown(a.SSI, len(c.members)-len(silent), len(silent)):
+		why = "SSI_Query says that it is down"
 	case !c.ssiAsked:
 		return // they may still answer
 	case c.forcedOff() && !(result{smapi.SSIQuery, a.Return, a.Reason}).standalone():

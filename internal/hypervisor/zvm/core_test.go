@@ -629,16 +629,16 @@ func TestCore_NeverLies(t *testing.T) {
 		o, took := w.run(t, p)
 		lies = lies || escapes && strings.Contains(strings.Join(w.log, "\n"), "was forced off on")
 		off := !w.active() && !w.elsewhere || lies
+		succeeded := o.Err == nil
 		switch {
-		case o.Err != nil:
-		case p.Action == agent.Off && !off:
+		case succeeded && p.Action == agent.Off && !off:
 			t.Fatalf("off of a guest that is on: %s", w.functions())
-		case p.Action == agent.Reboot && (!w.wasOff || w.elsewhere) && !lies:
+		case succeeded && p.Action == agent.Reboot && (!w.wasOff || w.elsewhere) && !lies:
 			t.Fatalf("reboot of a guest that was never off: %s", w.functions())
-		case p.Action == agent.Status && !o.On && !off:
+		case succeeded && p.Action == agent.Status && !o.On && !off:
 			t.Fatalf("status off of a guest that is on: %s", w.functions())
-		case (p.Action == agent.Off || p.Action == agent.Status && !o.On) && !w.known && p.Verify == VerifyAlways &&
-			!p.MissingAsOff && !lies:
+		case succeeded && (p.Action == agent.Off || p.Action == agent.Status && !o.On) && !w.known &&
+			p.Verify == VerifyAlways && !p.MissingAsOff && !lies:
 			t.Fatalf("off of a guest that does not exist: %s", w.functions())
 		}
 		// Two stages of at most look + power + one call, three attempts.

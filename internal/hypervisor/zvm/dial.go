@@ -1,5 +1,3 @@
-// This file gives the z/VM fence agents their transports.
-
 package zvm
 
 import (
@@ -7,7 +5,7 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// Dial is for zvm.Agent.
+// Dial is the [Agent.Dial] of a real machine. It speaks TCP, TLS, IUCV, vsock and unix sockets.
 func Dial(e Endpoint) (smapi.Dialer, error) {
 	d, err := transport.NewDialer(e.Text, transport.Defaults{Port: smapi.Port, Program: smapi.Program},
 		transport.ClientTLS{CAFile: e.CAFile, Insecure: e.Insecure, Warn: e.Warn})

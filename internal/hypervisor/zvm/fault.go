@@ -62,16 +62,22 @@ func permanent(err error) bool {
 // transportFault is what a caller of the agent is told about an exchange
 // with the server at address that gave no answer.
 func transportFault(address string, err error) *agent.FaultError {
-	f, hint := agent.LoginDenied, ""
+	hint := ""
 	if errors.Is(err, smapi.ErrTimeout) {
 		hint = "; login_timeout and shell_timeout set the limits"
 	}
+	return &agent.FaultError{Fault: faultOf(err), Detail: address + ": " + err.Error() + hint}
+}
+
+// faultOf returns the Fence Agent API's fault for an error of the transport.
+func faultOf(err error) agent.Fault {
 	switch {
-	case errors.Is(err, smapi.ErrConnect):
+	case errors.Is(err, smapi.ErrConnect): // A connection that times out counts here.
+		return agent.LoginDenied
 	case errors.Is(err, smapi.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
-		f = agent.TimedOut
+		return agent.TimedOut
 	case errors.Is(err, smapi.ErrLost), errors.Is(err, smapi.ErrProtocol):
-		f = agent.ConnectionLost
+		return agent.ConnectionLost
 	}
-	return &agent.FaultError{Fault: f, Detail: address + ": " + err.Error() + hint}
+	return agent.LoginDenied
 }

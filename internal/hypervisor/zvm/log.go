@@ -86,7 +86,8 @@ func (l *logger) exchange(member string, req smapi.Request, a Answer, took time.
 		return
 	}
 	name, meaning := smapi.Describe(req.Function, a.Return, a.Reason)
-	l.debugLine(fmt.Sprintf("%s: %d/%d %s: %s (%v)", what, a.Return, a.Reason, name, meaning, took.Round(time.Millisecond)))
+	l.debugLine(
+		fmt.Sprintf("%s: %d/%d %s: %s (%v)", what, a.Return, a.Reason, name, meaning, took.Round(time.Millisecond)))
 }
 
 // trace records the bytes of a message; the client has masked the password.

@@ -9,35 +9,35 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
-// verification are the two reasons why a guest can run although every member that
-// was asked calls it off: it runs on a member that was not asked, or its name
-// is misspelt and the right one runs on. z/VM answers "not active" in both
-// cases. There is none about a guest that was seen on and forced off.
+// verification rules out the two reasons why a guest can be running although every member that was asked calls it
+// off. It may run on a member that was not asked, or its name may be misspelt. z/VM answers "not active" in both
+// cases. A guest that was seen on and forced off needs no verification.
 type verification struct {
-	// systemQuestions and existence are the next questions; nil when there is none.
-	systemQuestions, existenceQuestions []question
+	// systemQuestions are the calls that are left to find out which systems can run the guest.
+	systemQuestions []question
+	// existenceQuestions are the calls that are left to find out whether the guest exists.
+	existenceQuestions []question
 	// tries is how often the first question was asked without an answer.
 	tries int
 	// systems are the members of the addresses' SSI clusters that can run a guest.
-	// alone is how many addresses belong to a system without a cluster.
-	systems    []smapi.SSIMember
+	systems []smapi.SSIMember
+	// standalone is how many addresses belong to a system without a cluster.
 	standalone int
-	// assumption says what is only assumed; "" if nothing is. Image_Activate can
-	// prove it or take it back.
+	// assumption says what is only assumed, or is "". Image_Activate can prove it or take it back.
 	assumption string
-	// alreadyActiveAt is when Image_Activate first said that the guest is active
-	// already, with no earlier one of ours that can have caused it.
+	// alreadyActiveAt is when Image_Activate first said that the guest is active already, with no earlier call of
+	// this core that can have caused it. It is zero otherwise.
 	alreadyActiveAt time.Time
 }
 
-// question is a call that can remove a doubt.
+// question is a call of the verification.
 type question struct {
 	function, target string
 	member           int
 }
 
-// verifyTries is how often a question about the places is asked that gets no
-// answer, and doubtPause the pause in between.
+// verifyTries is how often a question about the systems is asked that gets no
+// answer, and verifyPause is the pause in between.
 const (
 	verifyTries = 3
 	verifyPause = 500 * time.Millisecond
@@ -110,7 +110,7 @@ func (c *Core) advanceVerify(now time.Time, acts *Actions) {
 	case len(next) == 0:
 		c.verified(now)
 	case d.tries > 0 && now.Before(c.deadline):
-		// a pause before the same question
+		return // The same question is asked again after a pause.
 	default:
 		c.deadline = now.Add(c.plan.CallLimit)
 		c.query = c.newCall(now, next[0].member, next[0].function, next[0].target, "")
@@ -166,10 +166,9 @@ func (c *Core) answerVerification(now time.Time, q Call, a *Answer) {
 		}
 	case smapi.ImageQueryDM:
 		switch {
-		case res.ret == 0:
 		case res.is(400, 4), res.is(200, 4):
 			c.failMissing()
-		default:
+		case res.ret != 0:
 			c.existenceUnproven()
 		}
 	}

@@ -22,11 +22,14 @@ func TestNamedSecrets(t *testing.T) {
 	w := nodetest.New(t)
 	zvm, agent := w.StartZVM("me:zvm-hush", "G1", "G2"), t.TempDir()+"/fence_cloud"
 	conf := fmt.Sprintf(
-		`<cluster name="c" config_version="1"><logging to_syslog="no" debug="on"/><cman two_node="1" expected_votes="1"/>
+		`<cluster name="c" config_version="1"><logging to_syslog="no" debug="on"/>
+<cman two_node="1" expected_votes="1"/>
 <fence_daemon clean_start="1" fence_proof="0"/><clusternodes>
 <clusternode name="n1" nodeid="1"><fence><method name="m"><device name="zvm" port="G1"/></method></fence></clusternode>
-<clusternode name="n2" nodeid="2"><fence><method name="m"><device name="cloud" port="G2"/></method></fence></clusternode></clusternodes>
-<fencedevices><fencedevice name="zvm" agent="fence_zvmip" ipaddr="127.0.0.1" ipport=%q disable_ssl="1" login="me" passwd="secret:zvm"/>
+<clusternode name="n2" nodeid="2"><fence><method name="m"><device name="cloud" port="G2"/></method></fence></clusternode>
+</clusternodes>
+<fencedevices><fencedevice name="zvm" agent="fence_zvmip" ipaddr="127.0.0.1" ipport=%q
+ disable_ssl="1" login="me" passwd="secret:zvm"/>
 <fencedevice name="cloud" agent=%q pin="secret:pin"/></fencedevices></cluster>`, zvm.Port, agent)
 	// It says "on" for the right pin, and tells the wrong one to everybody.
 	const script = "#!/bin/sh\npin=$(sed -n s/^pin=//p)\n" +

@@ -109,7 +109,9 @@ func nodeOf(conf *config.Config, name string) cluster.NodeID {
 	}
 	for _, n := range conf.Nodes {
 		for _, m := range n.Methods {
-			if slices.ContainsFunc(m.Devices, func(d config.Device) bool { return slices.ContainsFunc(d.Args, names) }) {
+			if slices.ContainsFunc(m.Devices, func(d config.Device) bool {
+				return slices.ContainsFunc(d.Args, names)
+			}) {
 				return cluster.NodeID(n.ID)
 			}
 		}

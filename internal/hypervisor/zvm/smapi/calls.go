@@ -15,13 +15,13 @@ type Power int
 const (
 	// PowerUnknown is not off.
 	PowerUnknown Power = iota
-	// PowerOn: the image is active.
+	// PowerOn means that the image is active.
 	PowerOn
-	// PowerOff: the server says that the image is not active. It says so too
+	// PowerOff means that the server says that the image is not active. It says so too
 	// of a name that is not in its directory, and of an image that is active
 	// on another member of its SSI cluster.
 	PowerOff
-	// PowerGoingOff: the image is active and its logoff is pending.
+	// PowerGoingOff means that the image is active and its logoff is pending.
 	PowerGoingOff
 )
 
@@ -200,7 +200,8 @@ func (c *Client) Relocations(ctx context.Context, target string) ([]Relocation, 
 	if target != "" {
 		which = "USER " + upper(target)
 	}
-	list, err := callAndDecode(ctx, c, VMRelocateStatus, c.self(), []byte("status_target="+which+"\x00"), DecodeRelocations)
+	list, err := callAndDecode(ctx, c, VMRelocateStatus, c.self(), []byte("status_target="+which+"\x00"),
+		DecodeRelocations)
 	if errors.Is(err, &ResultError{Return: 4, Reason: 3001}) {
 		return nil, nil // there is none
 	}

@@ -23,13 +23,13 @@ var (
 	// ErrLost means that the request was sent, at least in part, and no complete answer
 	// came. It may have been executed or not.
 	ErrLost = errors.New("no complete answer")
-	// ErrProtocol: what came is not an answer of SMAPI. The request may have
+	// ErrProtocol means that what came is not an answer of SMAPI. The request may have
 	// been executed or not.
 	ErrProtocol = errors.New("the answer is not SMAPI's")
 	// ErrTLSServer means that the server expects TLS and the connection has none. It
 	// comes with ErrLost or ErrProtocol.
 	ErrTLSServer = errors.New("the server expects TLS; use it, for a fence agent with ssl=1")
-	// ErrTimeout: a limit of the client passed. It comes with ErrConnect or
+	// ErrTimeout means that a limit of the client passed. It comes with ErrConnect or
 	// ErrLost.
 	ErrTimeout = errors.New("time limit passed")
 )

@@ -15,16 +15,16 @@ import (
 var (
 	// ErrLengthRange means that the length of a request is too small or too large.
 	ErrLengthRange = errors.New("length out of range")
-	// ErrLengthMismatch: the lengths inside a request do not add up to its
+	// ErrLengthMismatch means that the lengths inside a request do not add up to its
 	// total.
 	ErrLengthMismatch = errors.New("total length and parameters disagree")
-	// ErrTLSHello: a client starts TLS on a connection without TLS. It comes
+	// ErrTLSHello means that a client starts TLS on a connection without TLS. It comes
 	// with ErrLengthRange.
 	ErrTLSHello = errors.New("the client speaks TLS")
-	// ErrHTTP: the other side speaks HTTP. It comes with ErrLengthRange or
+	// ErrHTTP means that the other side speaks HTTP. It comes with ErrLengthRange or
 	// ErrProtocol.
 	ErrHTTP = errors.New("the other side speaks HTTP")
-	// ErrMalformed: a length inside a message goes beyond its container, or
+	// ErrMalformed means that a length inside a message goes beyond its container, or
 	// bytes are left that make no field.
 	ErrMalformed = errors.New("malformed data")
 )
@@ -217,7 +217,8 @@ func readResponse(r io.Reader, id uint32, maxOutput int) (Response, error) {
 	length := binary.BigEndian.Uint32(seen[4:])
 	switch {
 	case length < minResponse:
-		return resp, explainForeign(seen[:], fmt.Errorf("%w: output length %d is below %d", ErrProtocol, length, minResponse))
+		return resp,
+			explainForeign(seen[:], fmt.Errorf("%w: output length %d is below %d", ErrProtocol, length, minResponse))
 	case uint64(length) > uint64(maxOutput):
 		return resp, explainForeign(seen[:],
 			fmt.Errorf("%w: output length %d is above the limit of %d", ErrProtocol, length, maxOutput))

@@ -186,13 +186,12 @@ func DecodeGuestEvents(e Event) ([]GuestEvent, error) {
 			Class: int(binary.BigEndian.Uint16(head)), Kind: GuestEventKind(binary.BigEndian.Uint16(head[2:])),
 		}
 		l, known := g.layout()
-		switch {
-		case known:
-		case len(d.b) >= 8 && len(d.b) <= 8+2: // two bytes are the most that most kinds have
+		if !known {
+			if len(d.b) < 8 || len(d.b) > 8+2 { // Most kinds have at most two bytes after the name.
+				return list, fmt.Errorf("%w: event of class %d, kind %d has no known length",
+					ErrMalformed, g.Class, g.Kind)
+			}
 			l.size = len(d.b)
-		default:
-			return list, fmt.Errorf("%w: event of class %d, kind %d has no known length",
-				ErrMalformed, g.Class, g.Kind)
 		}
 		data := d.take(uint32(l.size))
 		if d.err != nil {

@@ -34,7 +34,7 @@ const (
 type TargetKind int
 
 const (
-	// NoTarget: the request ends after the password.
+	// NoTarget means that the request ends after the password.
 	NoTarget TargetKind = iota
 	// NameTarget is one user id of 1 to 8 characters.
 	NameTarget

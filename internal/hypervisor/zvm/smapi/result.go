@@ -28,21 +28,21 @@ func (e *ResultError) Is(target error) bool {
 type Class int
 
 const (
-	// OK: return code 0.
+	// OK is return code 0.
 	OK Class = iota
-	// Warning: return code 4 and 36; done, or nothing to do.
+	// Warning is return code 4 or 36: it is done, or there was nothing to do.
 	Warning
-	// State: the image is not in a state for the function, or not there.
+	// State means that the image is not in a state for the function, or not there.
 	State
-	// Permanent: the same request will be refused again.
+	// Permanent means that the same request will be refused again.
 	Permanent
-	// Transient: the same request may succeed a little later.
+	// Transient means that the same request may succeed a little later.
 	Transient
-	// Credentials: the user id or password is not accepted.
+	// Credentials means that the user id or password is not accepted.
 	Credentials
-	// Privilege: the user is not authorised for the function and target.
+	// Privilege means that the user is not authorised for the function and target.
 	Privilege
-	// Started: the work goes on; ask Query_Asynchronous_Operation_DM.
+	// Started means that the work goes on; ask Query_Asynchronous_Operation_DM.
 	Started
 )
 
@@ -294,9 +294,11 @@ func (r Request) checkSendable() *ResultError {
 	case len(r.Password) > MaxPasswordLength:
 		return r.syntax(FieldPassword, SyntaxTooLong)
 	case !known:
+		return nil // Its target may have any shape.
 	case f.Target == NoTarget && len(r.Params) > 0:
 		return r.syntax(FieldTarget-1, SyntaxExtra)
 	case f.Target == NoTarget:
+		return nil
 	case r.Target == "":
 		return r.syntax(FieldTarget, SyntaxTooShort)
 	case len(r.Target) > limit:
@@ -344,6 +346,7 @@ func (r Request) Check() *ResultError {
 	case len(r.Target) > limit:
 		return r.syntax(FieldTarget, SyntaxTooLong)
 	case f.Target == StatusTarget && r.Target == "*":
+		return nil
 	case strings.HasPrefix(r.Target, ":") && limit == MaxListLength:
 		return r.syntax(FieldTarget, 1)
 	case !inClass(r.Target, class):

@@ -18,19 +18,22 @@ const (
 	weightWait = 10 * time.Second
 )
 
-// pollState is what the daemon asks on its node, again and again, because it decides
-// fence races. While the core needs none of it nobody is asked.
+// pollState is the polling of rgmanager and qdiskd for the input to fence races. While the core needs no input,
+// nobody is asked.
 type pollState struct {
-	needs  fencing.Inputs // that the core was last seen to have
-	active bool           // rounds go on
-	// cancelWeight takes back the question to rgmanager that waits for news.
+	// needs is what the core needed when it was last asked.
+	needs fencing.Inputs
+	// active says that a round of questions is under way, or is scheduled.
+	active bool
+	// cancelWeight takes back the question that waits at rgmanager for a new weight. It is nil if none waits.
 	cancelWeight func()
-	// weight and master are what the core was told.
-	weight     uint32
+	// weight is the weight that the core was last told.
+	weight uint32
+	// diskMaster is the master of the quorum disk that the core was last told.
 	diskMaster cluster.NodeID
 }
 
-// updatePolling looks whether the core needs something else than before.
+// updatePolling adapts the polling if the core needs other input than before.
 func (d *Daemon) updatePolling() {
 	f := &d.polling
 	needs := d.core.Inputs()
@@ -48,8 +51,7 @@ func (d *Daemon) updatePolling() {
 	}
 }
 
-// poll asks for all that the core needs. Who does not answer has nothing to say,
-// and nor has one who decides nothing.
+// poll asks once for all that the core needs. The value is 0 for a daemon that does not answer or is not needed.
 func (d *Daemon) poll() {
 	if d.closed {
 		return

@@ -103,9 +103,10 @@ func (d *device) survey(
 	for i := range d.clients {
 		a, err := ask(ctx, i)
 		switch {
-		case err == nil && first < 0:
-			first = i
 		case err == nil:
+			if first < 0 {
+				first = i
+			}
 		case a.Err == nil, permanent(a.Err), len(d.clients) == 1,
 			d.unreachable == UnreachableIgnored && !errors.Is(a.Err, smapi.ErrConnect):
 			return c, err

@@ -57,7 +57,7 @@ func (r Runner) AskStatus(ctx context.Context, s method.Start) method.Ended {
 	return method.Ended{ID: s.ID, Exit: -1, Failure: method.NotAsked, Detail: path.Base(s.Agent) + why}
 }
 
-// declaredActions returns those in an agent's metadata. A script may do its one job however it is called, so
+// declaredActions returns the actions in an agent's metadata. A script may do its one job however it is called, so
 // the agent runs only if its file holds metadata, or uses the library of fence-agents, which prints them.
 func (r Runner) declaredActions(ctx context.Context, file, agent string) (names []string, err error) {
 	f, err := os.Open(file)
@@ -105,7 +105,7 @@ func PasswordID(s method.Start) string {
 	return fmt.Sprintf("%s/%x", path.Base(s.Agent), sum.Sum(nil)[:2])
 }
 
-// runThirdParty runs an agent of others that gets a password. Such agents have one text for a device that
+// runThirdParty runs a third-party agent that gets a password. Such agents have one text for a device that
 // is away and for one that refuses the login, so each failure but a time-out counts as a refusal.
 // That holds back only the routine: a person's check always runs.
 func (p *Passwords) runThirdParty(ctx context.Context, s method.Start, run func() method.Ended) method.Ended {
@@ -121,13 +121,20 @@ func (p *Passwords) runThirdParty(ctx context.Context, s method.Start, run func(
 		}
 	}
 	ev := run()
-	switch {
-	case ev.Failure != method.ExitedItself:
-	case ev.Exit == 0, ev.Exit == 2 && bytes.Contains(s.Stdin, []byte("\naction=status\n")):
-		end.Verdict = api.VerdictAccepted
-	case !strings.Contains(strings.ToLower(ev.Detail), "timed out"):
-		end.Verdict = api.VerdictRefused
-	}
+	end.Verdict = verdictOf(s, ev)
 	p.endTurn(ctx, end)
 	return ev
+}
+
+// verdictOf says what the end of a third-party agent means for its password.
+func verdictOf(s method.Start, ev method.Ended) api.LoginVerdict {
+	switch {
+	case ev.Failure != method.ExitedItself:
+		return api.VerdictUnknown
+	case ev.Exit == 0, ev.Exit == 2 && bytes.Contains(s.Stdin, []byte("\naction=status\n")):
+		return api.VerdictAccepted
+	case strings.Contains(strings.ToLower(ev.Detail), "timed out"):
+		return api.VerdictUnknown
+	}
+	return api.VerdictRefused
 }

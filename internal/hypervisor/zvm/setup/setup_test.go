@@ -45,8 +45,10 @@ func TestFiles(t *testing.T) {
 }
 
 const twoNodes = `<cluster name="z" config_version="1"><clusternodes>
-<clusternode name="a.example.com" nodeid="1"><fence><method name="m"><device name="f" port="lnx1"/></method></fence></clusternode>
-<clusternode name="b.example.com" nodeid="2"><fence><method name="m"><device name="f" port="LNX2"/></method></fence></clusternode>
+<clusternode name="a.example.com" nodeid="1">
+<fence><method name="m"><device name="f" port="lnx1"/></method></fence></clusternode>
+<clusternode name="b.example.com" nodeid="2">
+<fence><method name="m"><device name="f" port="LNX2"/></method></fence></clusternode>
 </clusternodes><quorumd label="Q"/><fencedevices><fencedevice name="f" AGENT/></fencedevices></cluster>`
 
 // TestFiles_InZVM: a simulated z/VM reads the directory entries and the AUTHLIST. Who

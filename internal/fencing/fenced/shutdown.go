@@ -22,19 +22,27 @@ const (
 	// joinLimit is how long a join that was just sent may take to come back. Our choice:
 	// it takes milliseconds.
 	joinLimit = time.Second
-	// shutdownPollEvery is how often it is looked whether this node has joined, or rgmanager has ended. Our choice.
+	// shutdownPollEvery is how often the daemon checks whether this node has joined, or rgmanager has ended. Our
+	// choice.
 	shutdownPollEvery = 100 * time.Millisecond
 )
 
-// shutdownState is how far the daemon's end in order has come.
+// shutdownState is how far the daemon's orderly shutdown has come.
 type shutdownState struct {
-	begun, restart, leaving bool
-	// busy: services may still run here, so the others must not hear a good-bye.
+	// begun says that Terminate was called.
+	begun bool
+	// restart says that the daemon ends only to be started again, and so stays in the domain.
+	restart bool
+	// leaving says that the daemon ends as soon as it has left the domain.
+	leaving bool
+	// busy says that services may still run here, so the engine must not report an orderly leave.
 	busy bool
-	// answeredAt is when rgmanager last answered, and since when this node could leave
-	// but for something that relies on fencing.
-	answeredAt, inUseSince time.Time
-	status                 string
+	// answeredAt is when rgmanager last answered.
+	answeredAt time.Time
+	// inUseSince is when only lock spaces and cluster file systems began to hold the shutdown up.
+	inUseSince time.Time
+	// status says what the shutdown waits for, or is "".
+	status string
 }
 
 // Ending says what a daemon that was told to end waits for, "" for nothing.
@@ -47,11 +55,11 @@ func (d *Daemon) setShutdownStatus(text string) {
 	}
 }
 
-// Terminate is SIGTERM. A daemon that is only restarted goes without a word: the
+// Terminate handles SIGTERM. A daemon that is only restarted ends without leaving: the
 // others wait some seconds for the next one, and would fence the node if it failed
 // now. Otherwise this node leaves the domain in order, and before that its
 // services go to other nodes: nobody would fence it if it failed with them. That
-// includes a node whose last daemon went without a word, although this one has not
+// includes a node whose last daemon ended without leaving, although this one has not
 // joined yet.
 func (d *Daemon) Terminate() {
 	if d.shutdown.begun || d.closed {
@@ -67,7 +75,7 @@ func (d *Daemon) Terminate() {
 			d.end(false)
 			return
 		}
-		d.world.After(joinLimit, func() { // a member that goes without a word is fenced
+		d.world.After(joinLimit, func() { // A member that ends without leaving is fenced.
 			if d.core.Info().Joined {
 				d.endMember()
 			} else {
@@ -97,14 +105,14 @@ func (d *Daemon) endMember() {
 
 // awaitJoin goes on once this node is in the fence domain: only a member can leave it.
 func (d *Daemon) awaitJoin(limit time.Time) {
-	switch now := d.world.Now(); {
-	case d.closed:
+	if d.closed {
 		return
-	case d.core.Info().Joined:
-	case now.Before(limit):
-		d.world.After(shutdownPollEvery, func() { d.awaitJoin(limit) })
-		return
-	default:
+	}
+	if !d.core.Info().Joined {
+		if d.world.Now().Before(limit) {
+			d.world.After(shutdownPollEvery, func() { d.awaitJoin(limit) })
+			return
+		}
 		d.log(slog.LevelError, "this node is not back in the fence domain after %v: the others may fence it",
 			leaveLimit)
 	}
@@ -167,10 +175,10 @@ func (d *Daemon) leaveWhenUnused() {
 
 // askBusy finds out whether rgmanager has left services running. An rgmanager that starts
 // on another node would not know of them, and takes "left in order" to mean that none runs.
-func (d *Daemon) askBusy(then func()) {
+func (d *Daemon) askBusy(next func()) {
 	d.world.Ask(Busy{}, func(n uint32, err error) {
 		d.shutdown.busy = n > 0 || err != nil
-		then()
+		next()
 	})
 }
 
