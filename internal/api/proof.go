@@ -37,7 +37,7 @@ type Proof struct {
 	// By has asked about Node.
 	Node cluster.NodeID `json:"node"`
 	By   cluster.NodeID `json:"by"`
-	// Sum is SumOf the node in the configuration that was used.
+	// Sum is the fencing.Fingerprint of the node in the configuration that was used.
 	Sum uint64 `json:"sum"`
 	// Time is when it ended. Since is when the proofs began to fail, or to work.
 	Time  time.Time `json:"time"`
