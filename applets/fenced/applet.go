@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/console/clustertrust"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced/machine"
@@ -72,6 +73,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		return err
 	}
 	o.Version, o.Drivers = cmdline.SuiteVersion, hypervisor.Drivers()
+	o.ChannelUsers = []machine.ChannelUser{clustertrust.Member{}}
 	if o.AfterStop && !machine.StopUnfinished(ctx) {
 		return nil
 	}

@@ -31,7 +31,7 @@ func (t tool) export() *cli.Command {
 				return exit.Errorf(cmdline.ExitUsage,
 					"haobox export: unexpected argument '%s'; see 'haobox export --help'", c.Args().Get(1))
 			}
-			conf, err := t.clusterConf(cmp.Or(c.Args().First(), config.File(t.env.Getenv)))
+			conf, err := config.Load(t.env.FS, cmp.Or(c.Args().First(), config.File(t.env.Getenv)))
 			if err != nil {
 				return cmdline.Fail("haobox export: %v", err)
 			}

@@ -320,3 +320,11 @@ func (n *navigator) MoveTo(other xpath.NodeNavigator) bool {
 	*n = *o
 	return true
 }
+
+// Names returns the name of the node, and that of its second interface if it has one.
+func (n *Node) Names() []string {
+	if n.AltName != nil {
+		return []string{n.Name, n.AltName.Name}
+	}
+	return []string{n.Name}
+}

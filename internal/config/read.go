@@ -55,3 +55,16 @@ func Write(fsys platform.FS, name string, text []byte) error {
 	}
 	return fsys.WriteFile(target, text, mode)
 }
+
+// Load reads and decodes a cluster.conf, without validating it. The error of a missing file is fs.ErrNotExist.
+func Load(fsys platform.FS, name string) (*Config, error) {
+	text, err := Read(fsys, name)
+	if err != nil {
+		return nil, err
+	}
+	doc, err := Parse(name, text)
+	if err != nil {
+		return nil, err
+	}
+	return Decode(doc), nil
+}

@@ -36,6 +36,23 @@ type KeyChange struct {
 	Absent []string
 }
 
+// Report says in whole lines what was done, and what is left to do.
+func (c KeyChange) Report() string {
+	var text string
+	switch c.Switched {
+	case 0:
+		text = "made " + corosyncconf.KeyPath + "; copy it to all nodes, mode 0400, before you start them\n"
+	case 1:
+		text = "this node uses a new key now\n"
+	default:
+		text = fmt.Sprintf("%d nodes use a new key now\n", c.Switched)
+	}
+	for _, node := range c.Absent {
+		text += fmt.Sprintf("copy %s to %s before it starts, mode 0400\n", corosyncconf.KeyPath, node)
+	}
+	return text
+}
+
 // NewKey makes a key for corosync. A running cluster switches to it without a pause. Unless force is true,
 // NewKey refuses while a node is down, and keeps the key of a cluster that is not running.
 func (n *Node) NewKey(ctx context.Context, force bool) (KeyChange, error) {

@@ -143,3 +143,17 @@ func Hint(old, now *xmldoc.Document) string {
 	return `a removed node keeps the cluster's secrets; when the change is active, run "haobox trust revoke` +
 		command + `" on a member`
 }
+
+// Revocation is a request to end trusts on all nodes.
+type Revocation struct {
+	// IDs name the trusts. Without Nodes, the beginning of an ID is enough.
+	IDs []string
+	// After is how long they still last. It is 0 with Nodes.
+	After time.Duration
+	// Nodes have left cluster.conf. All trust in them ends, and the cluster gets a new key.
+	Nodes []string
+	// Keep is the ID of a client on one of Nodes that stays trusted, or "".
+	Keep string
+	// Wipe has ricci on each of Nodes delete its copies of the cluster's secrets.
+	Wipe bool
+}

@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
 )
 
 // inviteDir has a file for each invitation, named by the hash of its secret: who
@@ -195,4 +196,15 @@ func joinAnswer(r ricci.Response) *ricci.Answer {
 	return &ricci.Answer{
 		Batch: &ricci.Batch{ID: 1, Modules: []ricci.Module{{Name: "cluster", Responses: []ricci.Response{r}}}},
 	}
+}
+
+// Addresses returns the addresses of those names that have some, in the form in which ricci notes a client's.
+func Addresses(ctx context.Context, runner platform.Runner, names ...string) (all []string) {
+	for _, name := range names {
+		found, _ := host.Addresses(ctx, runner, name) // A name without an answer has no address.
+		for _, a := range found {
+			all = append(all, a.Unmap().WithZone("").String())
+		}
+	}
+	return all
 }

@@ -3,31 +3,39 @@
 package machine
 
 import (
+	"maps"
+
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/rollout"
-	"github.com/haobox/haobox/internal/cluster/trust"
-	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/daemon"
 )
 
-// topics are the requests that other members can make with channel.Tell. A handler
-// runs outside the daemon's loop, and inside its sandbox.
-func (m *machine) topics() map[string]channel.Handler {
-	all := map[string]channel.Handler{}
-	all[rollout.CheckTopic] = m.d.FileHandler(rollout.CheckTopic)
-	all[rollout.StoreTopic] = m.d.FileHandler(rollout.StoreTopic)
-	all[client.FingerprintTopic] = client.FingerprintHandler(m.d.Env)
-	all[secretsTopic] = m.takeSecrets
-	all[trust.Topic] = m.exchangeTrust
-	return all
+// ChannelUser is a higher subject that uses the members' channel, which fenced serves for the whole node.
+type ChannelUser interface {
+	// Topics returns its handlers. Like fenced's own, they run outside the daemon's loop, and inside its sandbox.
+	Topics(d *daemon.Daemon) map[string]channel.Handler
+	// Serving is called once the channel is served with the engine e.
+	Serving(d *daemon.Daemon, e cluster.Engine)
 }
 
 // hearMembers serves the members' channel until the daemon ends.
 func (m *machine) hearMembers() {
-	stop, err := channel.Serve(m.d.Env, m.engine, m.Conf, m.topics())
+	topics := map[string]channel.Handler{
+		rollout.CheckTopic: m.d.FileHandler(rollout.CheckTopic),
+		rollout.StoreTopic: m.d.FileHandler(rollout.StoreTopic),
+		secretsTopic:       m.takeSecrets,
+	}
+	for _, user := range m.o.ChannelUsers {
+		maps.Copy(topics, user.Topics(m.d))
+	}
+	stop, err := channel.Serve(m.d.Env, m.engine, m.Conf, topics)
 	if err != nil {
 		m.d.Warnf("other members cannot send files and requests to this node: %v", err)
 		return
 	}
 	m.d.OnStop(stop)
-	m.passOnRevocations()
+	for _, user := range m.o.ChannelUsers {
+		user.Serving(m.d, m.engine)
+	}
 }

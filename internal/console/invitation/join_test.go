@@ -1,4 +1,4 @@
-package haobox
+package invitation
 
 import (
 	"errors"
@@ -13,8 +13,8 @@ import (
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
-// TestSettle: only the machine that was invited gets the files of a node.
-func TestSettle(t *testing.T) {
+// TestWriteFiles: only the machine that was invited gets the files of a node.
+func TestWriteFiles(t *testing.T) {
 	t.Parallel()
 	doc, err := xmldoc.Parse("",
 		[]byte(`<cluster name="z" config_version="1"><clusternodes><clusternode name="cnode2" nodeid="2"/>`+
@@ -23,19 +23,19 @@ func TestSettle(t *testing.T) {
 		t.Fatal(err)
 	}
 	env := platformtest.NewEnv(t) // of cnode2
-	settle := func(node string) error {
-		return tool{env: env.Env}.settle(t.Context(),
+	join := func(node string) error {
+		return writeFiles(t.Context(), env.Env,
 			ricci.Vars{ricci.String("node", node), ricci.XML("cluster.conf", doc.Root),
 				ricci.String("secrets", `{"zvm":{"value":"hush","time":1}}`)})
 	}
-	if err := settle("cnode3"); err == nil ||
+	if err := join("cnode3"); err == nil ||
 		!strings.Contains(err.Error(), "node cnode3 was invited, and this machine, cnode2, is not that node") {
 		t.Errorf("the wrong machine: %v", err)
 	}
 	if _, err := env.FS.Stat(config.Path); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("cluster.conf on the wrong machine: %v", err)
 	}
-	if err := settle("cnode2"); err != nil {
+	if err := join("cnode2"); err != nil {
 		t.Error(err)
 	}
 	if value, err := secrets.Read(env.FS, "zvm"); value != "hush" {

@@ -1,0 +1,135 @@
+//go:build linux
+
+// Package clustertrust lists and ends trust on all nodes of a cluster, and cuts removed nodes off. It is the work
+// of "haobox trust" and of luci's page Trust. Each node's ricci keeps its own records, and running members
+// exchange them through their channel. See docs/adr/0070.
+package clustertrust
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/platform"
+)
+
+// Cluster is the cluster of this node. Its methods keep no state, and are safe for concurrent use.
+type Cluster struct {
+	Env platform.Env
+	// Rollout gives all members a new key for corosync.
+	Rollout *rollout.Node
+}
+
+// UsageError is a request that makes no sense. Its text names the options of "haobox trust".
+type UsageError string
+
+func (e UsageError) Error() string { return string(e) }
+
+// List returns what the nodes trust, and which of them did not answer.
+func (c Cluster) List(ctx context.Context) (trust.Report, error) {
+	s, err := c.survey(ctx)
+	if err != nil {
+		return trust.Report{}, err
+	}
+	return trust.Report{Records: trust.Records{Trusts: s.Trusts}, Missed: s.Missed}, nil
+}
+
+// Sync exchanges revocations with the other members.
+func (c Cluster) Sync(ctx context.Context) (trust.Report, error) {
+	return exchangeEnds(ctx, c.Env, c.runningConfig)
+}
+
+// Revoke ends trusts on all members. The report says what is left for a person to do. An error means that the
+// trust has not ended.
+func (c Cluster) Revoke(ctx context.Context, what trust.Revocation) (r trust.Report, err error) {
+	switch {
+	case len(what.Nodes) == 0 && len(what.IDs) == 0:
+		return r, UsageError(`give an ID of "haobox trust list", or --node`)
+	case slices.Contains(what.Nodes, ""):
+		return r, UsageError("--node needs the name of a node")
+	case what.After < 0, what.After > 0 && len(what.Nodes) > 0:
+		return r, UsageError("--after takes a time that is not negative, and does not go with --node")
+	case len(what.Nodes) > 0:
+		return c.revokeNodes(ctx, what)
+	}
+	s, err := c.survey(ctx)
+	if err != nil {
+		return r, err
+	}
+	var ends []trust.End
+	var newKey bool
+	for _, start := range what.IDs {
+		id, err := s.find(start)
+		switch {
+		case err != nil:
+			return r, err
+		case !slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind == trust.Key }):
+			ends = append(ends, trust.End{ID: id})
+		case what.After > 0:
+			return r, UsageError("the key has no end: revoke it without --after to change it now")
+		default:
+			newKey = true
+		}
+	}
+	if len(ends) > 0 {
+		if r, err = c.end(ctx, s, ends, what.After); err != nil {
+			return r, err
+		}
+	}
+	if newKey {
+		c.changeKey(ctx, &r)
+	}
+	return r, nil
+}
+
+// end carries out ends on this node and on the other members, at once or after a time.
+func (c Cluster) end(
+	ctx context.Context, s *survey, ends []trust.End, after time.Duration,
+) (r trust.Report, err error) {
+	now := c.Env.Clock.Now()
+	for _, e := range ends {
+		e.At = trust.After(now, s.Trusts, s.Ends)
+		if after > 0 {
+			e.Until = now.Add(after)
+		}
+		if s.conf != nil {
+			e.Cluster = s.conf.Name
+		}
+		r.Ends = append(r.Ends, e)
+	}
+	for _, x := range s.Trusts {
+		if i := slices.IndexFunc(r.Ends, func(e trust.End) bool { return e.Concerns(x) }); i >= 0 {
+			x.Until, x.Renews = r.Ends[i].Until, false
+			r.Trusts = append(r.Trusts, x)
+		}
+	}
+	if err := s.clients.Take(s.conf, now, r.Ends...); err != nil {
+		return r, err
+	}
+	s, err = c.survey(ctx) // It passes the ends on.
+	if err == nil {
+		r.Missed = s.Missed
+	}
+	return r, err
+}
+
+func (c Cluster) survey(ctx context.Context) (*survey, error) {
+	return takeSurvey(ctx, c.Env, c.runningConfig)
+}
+
+// runningConfig returns the configuration of the cluster that runs on this node.
+func (c Cluster) runningConfig() (*config.Config, error) {
+	if !c.isRunning("fenced") {
+		return nil, errors.New("the cluster is not running on this node")
+	}
+	return localnode.RunningConfig(c.Env)
+}
+
+// isRunning reports whether a process holds the lock of a daemon. That daemon must not ask: it would lose its lock.
+func (c Cluster) isRunning(name string) bool { return daemon.LockHolder(c.Env, name) != 0 }

@@ -1,0 +1,210 @@
+//go:build linux
+
+package clustertrust
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/console/ricci/server"
+	"github.com/haobox/haobox/platform"
+)
+
+// revokeNodes wipes removed nodes, changes the key and revokes them on all members. It goes
+// on after a step that fails, and may be repeated. An error means that the trust has not ended.
+func (c Cluster) revokeNodes(ctx context.Context, what trust.Revocation) (r trust.Report, err error) {
+	s, err := c.survey(ctx)
+	if err != nil {
+		return r, err
+	}
+	if s.conf == nil {
+		return r, errors.New("this machine has no cluster.conf: run this on a node that stays in the cluster")
+	}
+	if what.Keep != "" && !trust.IsID(what.Keep) {
+		if what.Keep, err = s.find(what.Keep); err != nil {
+			return r, err
+		}
+	}
+	if i := slices.IndexFunc(what.IDs, func(id string) bool { return !trust.IsID(id) }); i >= 0 {
+		return r, UsageError(fmt.Sprintf("%q is not a whole ID: revoke it without --node", what.IDs[i]))
+	}
+	var ends []trust.End
+	for _, node := range what.Nodes {
+		addresses := server.Addresses(ctx, c.Env.Runner, node)
+		if err := c.checkRemoved(ctx, s.conf, node, addresses); err != nil {
+			return r, err
+		}
+		ends = append(ends, trust.OfNode(node, addresses, what.Keep))
+	}
+	var steps trust.Report
+	if what.Wipe { // first: the old key may be how that machine knows this one
+		for _, node := range what.Nodes {
+			what.IDs = append(what.IDs, c.wipeNode(ctx, s.conf.Name, node, &steps)...)
+		}
+	}
+	for _, id := range what.IDs {
+		// A removed machine names its own certificates, so it must not get to name an authority.
+		if id != what.Keep &&
+			!slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind != trust.Client }) {
+			ends = append(ends, trust.End{ID: id})
+		}
+	}
+	c.changeKey(ctx, &steps)
+	if s, err = c.survey(ctx); err != nil { // a cluster that had no secret has a channel now
+		return r, err
+	}
+	if r, err = c.end(ctx, s, ends, 0); err != nil {
+		return r, err
+	}
+	r.Done, r.Left = steps.Done, steps.Left
+	noteRemainingClients(&r, s.Trusts, what.Keep)
+	r.Change = c.exposedPasswords(s.conf)
+	return r, nil
+}
+
+// noteRemainingClients adds those clients to the report that may run on a removed node, and are still trusted.
+func noteRemainingClients(r *trust.Report, all []trust.Trust, keep string) {
+	for _, x := range all {
+		ended := slices.ContainsFunc(r.Trusts, func(other trust.Trust) bool { return other.ID == x.ID })
+		if ended || x.Kind != trust.Client {
+			continue
+		}
+		wouldEnd := func(e trust.End) bool {
+			e.Keep = ""
+			return e.Concerns(x)
+		}
+		if x.ID == keep && slices.ContainsFunc(r.Ends, wouldEnd) {
+			r.Left = append(r.Left, fmt.Sprintf("%q runs on a removed node and is still trusted; "+
+				`move it, then run "haobox trust revoke %s"`, x.Who(), trust.Short(x.ID)))
+		} else if x.Machine == "" && len(x.From) == 0 {
+			r.Done = append(r.Done, fmt.Sprintf(
+				"kept client %s, whose machine is unknown: revoke it unless you know it", trust.Short(x.ID)))
+		}
+	}
+}
+
+// exposedPasswords names the passwords that every node of the cluster has known.
+func (c Cluster) exposedPasswords(conf *config.Config) []string {
+	all := trust.Passwords(conf.Doc)
+	named, _ := c.Env.FS.ReadDir(secrets.Dir) // Most clusters have none.
+	for _, f := range named {
+		if !strings.HasPrefix(f.Name(), ".") {
+			all = append(all, "secret "+f.Name())
+		}
+	}
+	return append(all, "user ricci on the nodes, if that password was typed or used there")
+}
+
+// checkRemoved refuses a machine that is still a node, also under another of its names.
+func (c Cluster) checkRemoved(ctx context.Context, file *config.Config, node string, addresses []string) error {
+	nodes := file.Nodes
+	if running, err := c.runningConfig(); err == nil {
+		nodes = slices.Concat(nodes, running.Nodes)
+	}
+	hasOneOfTheAddresses := func(name string) bool {
+		isRemoved := func(a string) bool { return slices.Contains(addresses, a) }
+		return len(addresses) > 0 && slices.ContainsFunc(server.Addresses(ctx, c.Env.Runner, name), isRemoved)
+	}
+	for _, n := range nodes {
+		for _, name := range n.Names() {
+			if trust.SameMachine(name, node) || hasOneOfTheAddresses(name) {
+				return fmt.Errorf(
+					"%s is still a node of cluster %s: stop it, and run \"ccs --rmnode %s --sync --activate\" first",
+					node, file.Name, n.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// wipeNode has ricci on a removed node delete its copies, and returns the IDs of that machine's certificates.
+func (c Cluster) wipeNode(ctx context.Context, cluster, node string, r *trust.Report) (ids []string) {
+	const maxCertificates = 3 // its own, and those of root's ccs
+	var theirs trust.Report
+	var own string
+	dialer := &client.Dialer{Env: c.Env, Cluster: cluster}
+	err := dialer.With(ctx, node, func(s *client.Session) error {
+		own = s.ID()
+		vars, err := s.CallLast(client.Module, "wipe",
+			ricci.String("nodename", node), ricci.String("cluster", cluster), ricci.String("keep", own))
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal([]byte(vars.String(client.Result)), &theirs)
+	})
+	if err != nil {
+		r.Left = append(r.Left,
+			fmt.Sprintf("node %s was not wiped; do not start the cluster there, but run \"haobox trust wipe %s\": %v",
+				node, cluster, err))
+		return nil
+	}
+	for _, line := range theirs.Left {
+		r.Left = append(r.Left, fmt.Sprintf("on %s: %q", node, line))
+	}
+	if len(theirs.Left) == 0 {
+		r.Done = append(r.Done, "node "+node+" no longer has a copy of the cluster's secrets")
+	}
+	for _, x := range theirs.Trusts[:min(len(theirs.Trusts), maxCertificates)] {
+		if trust.IsID(x.ID) && x.ID != own {
+			ids = append(ids, x.ID)
+		}
+	}
+	return ids
+}
+
+// changeKey gives the cluster a new key if that is safe. Otherwise it notes in the report why not.
+func (c Cluster) changeKey(ctx context.Context, r *trust.Report) {
+	var change rollout.KeyChange
+	conf, err := c.runningConfig()
+	if err == nil && localnode.OnCorosync(c.Env) {
+		change, err = c.Rollout.NewKey(ctx, false)
+	} else if err == nil {
+		file, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+		if _, err := c.Env.FS.Stat(file); err != nil {
+			return // The embedded engine needs no key.
+		}
+		err = errors.New("only corosync can change it while it runs")
+	}
+	if err != nil {
+		r.Left = append(r.Left, fmt.Sprintf("the cluster keeps its key (%v), and who has it is root on all nodes; "+
+			`mend that, then run "haobox key"`, err))
+		return
+	}
+	r.Done = append(r.Done, strings.TrimSpace(change.Report()))
+}
+
+// stopLimit bounds systemctl when it stops a cluster whose daemons have ended already. Our choice.
+const stopLimit = 5 * time.Minute
+
+// WipeThisMachine deletes what this machine has of a cluster from which it was removed. The error is
+// server.ErrRunning while the cluster runs here.
+func (c Cluster) WipeThisMachine(ctx context.Context, cluster string) (trust.Report, error) {
+	if c.isRunning("fenced") || c.isRunning("rgmanager") {
+		return trust.Report{}, server.ErrRunning
+	}
+	done := "this machine has no cluster.conf of " + cluster
+	r, err := server.Wipe(c.Env, cluster, "", func() error {
+		done = "removed this machine's copies of the configuration, the key and the secrets, and its clients"
+		// Without cluster.conf nothing starts at boot, so a failure does no harm.
+		_, _ = c.Env.Runner.Run(ctx, platform.Cmd{
+			Path: "systemctl", Args: []string{"systemctl", "disable", "--now", "haobox-cluster.target"},
+			Limit: stopLimit,
+		})
+		return nil
+	})
+	r.Trusts, r.Done = nil, []string{done}
+	return r, err
+}
