@@ -64,8 +64,8 @@ func (a apache) config(c *Call) string {
 		return f
 	}
 	root := a.root(c)
-	if debian := path.Join(root,
-		"apache2.conf"); c.isDefault("config_file") && !c.exists(path.Join(root, f)) && c.exists(debian) {
+	debian := path.Join(root, "apache2.conf")
+	if c.isDefault("config_file") && !c.exists(path.Join(root, f)) && c.exists(debian) {
 		return debian
 	}
 	return path.Join(root, f)
@@ -178,7 +178,8 @@ func (a apache) makeRunFolders(c *Call, vars []Param) error {
 // for the stop.
 func (a apache) stop(ctx context.Context, c *Call) error {
 	s := a.server(c)
-	if err, ok := withLimit(c, checkLimit+killWait, func() error { return verifyServer(ctx, c, a.verify) }); err != nil {
+	err, ok := withLimit(c, checkLimit+killWait, func() error { return verifyServer(ctx, c, a.verify) })
+	if err != nil {
 		c.Warnf("%v", err)
 	} else if !ok {
 		c.Warnf("Verifying Configuration Of %s > It Does Not Answer", c.Instance())
@@ -217,7 +218,7 @@ func (a apache) checkPages(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	sure, perhaps := listenAddresses(text, vars)
+	fixed, conditional := listenAddresses(text, vars)
 	ask := func(at netip.AddrPort) error {
 		var last error
 		for _, page := range []string{"/server-status?auto", "/"} {
@@ -237,16 +238,16 @@ func (a apache) checkPages(ctx context.Context, c *Call) error {
 		}
 		return last
 	}
-	for _, at := range sure {
+	for _, at := range fixed {
 		if err := ask(at); err != nil {
 			return Fail(Generic, "Checking %s at %s > Failed: %w", c.Instance(), at, err)
 		}
 		c.Debugf("Checking %s at %s > Succeed", c.Instance(), at)
 	}
-	if len(sure) > 0 {
+	if len(fixed) > 0 {
 		return nil
 	}
-	for _, at := range perhaps {
+	for _, at := range conditional {
 		err = ask(at)
 		if err == nil {
 			c.Debugf("Checking %s at %s > Succeed", c.Instance(), at)

@@ -304,7 +304,7 @@ func (r *rewriter) glob(pattern string) ([]string, error) {
 // listenAddresses are the addresses of the Listen lines of a generated configuration:
 // those outside of all sections, and those that depend on something. Lines
 // without an address are asked for at the loopback address.
-func listenAddresses(text string, vars []Param) (sure, perhaps []netip.AddrPort) {
+func listenAddresses(text string, vars []Param) (fixed, conditional []netip.AddrPort) {
 	level := 0
 	for _, line := range logicalLines(text) {
 		d, args := parseDirective(line)
@@ -324,11 +324,11 @@ func listenAddresses(text string, vars []Param) (sure, perhaps []netip.AddrPort)
 				at = netip.AddrPortFrom(netip.IPv4Unspecified(), port)
 			}
 			if level == 0 {
-				sure = append(sure, dialable(at))
+				fixed = append(fixed, dialable(at))
 			} else {
-				perhaps = append(perhaps, dialable(at))
+				conditional = append(conditional, dialable(at))
 			}
 		}
 	}
-	return sure, perhaps
+	return fixed, conditional
 }

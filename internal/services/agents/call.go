@@ -48,10 +48,12 @@ type Call struct {
 	// Env is the machine. Env.Getenv is not for parameters.
 	Env     platform.Env
 	Dialect Dialect
-	// Type and Name of the resource. Name is the value of the primary
-	// parameter, or Pacemaker's name of the resource.
-	Type, Name string
-	Action     string
+	// Type is the resource type.
+	Type string
+	// Name is the value of the primary parameter, or Pacemaker's name of the resource.
+	Name string
+	// Action is the word that the manager called the agent with, such as "start".
+	Action string
 	// Args are the words after the action ("migrate NODE").
 	Args []string
 	// Depth is the check level: 0, 10 or 20.
@@ -68,7 +70,7 @@ type Call struct {
 	Scanner *ProcessScanner
 
 	rule *resource.Rule
-	// uncertainty is there while an action runs.
+	// uncertainty is nil unless an action runs.
 	uncertainty *uncertainty
 }
 
@@ -106,7 +108,7 @@ func alphanumeric(s, extra string) bool {
 // (rgmanager's agents take "yes" and 1; the fs family later also on and true).
 func (c *Call) Bool(name string) bool { return IsYes(c.Param(name)) }
 
-// IsYes is the truth of a switch's value.
+// IsYes reports whether a value switches something on: yes, true, on, or a number other than 0.
 func IsYes(v string) bool {
 	v = strings.ToLower(strings.TrimSpace(v))
 	switch v {
@@ -117,8 +119,8 @@ func IsYes(v string) bool {
 	return err == nil && n != 0
 }
 
-// IsNo is the truth of a switch that is on unless it is surely switched off: no,
-// false, off and 0, in any case.
+// IsNo reports whether a value switches something off: no, false, off or 0, in any case.
+// It is for switches that are on by default.
 func IsNo(v string) bool {
 	v = strings.ToLower(strings.TrimSpace(v))
 	switch v {
@@ -146,7 +148,7 @@ func (c *Call) Seconds(name string, def time.Duration) (time.Duration, error) {
 // maxSeconds is the longest time a parameter may ask for: a day. Our choice.
 const maxSeconds = 86400
 
-// checkRequired says which required parameter has no value.
+// checkRequired returns an error for the first required parameter without a value.
 func (c *Call) checkRequired() error {
 	if c.rule == nil {
 		return nil
@@ -198,9 +200,10 @@ const Path = "/bin:/sbin:/usr/bin:/usr/sbin"
 // Output holds a program's result and output.
 type Output struct {
 	platform.Result
-	// Text is standard output and standard error as they came, without the
-	// last line end; Stdout is standard output alone.
-	Text, Stdout string
+	// Text is standard output and standard error as they came, without the last line end.
+	Text string
+	// Stdout is standard output alone.
+	Stdout string
 }
 
 // Lines are the lines of the text that are not blank.
@@ -282,7 +285,7 @@ func (c *Call) Run(ctx context.Context, cmd platform.Cmd) (Output, error) {
 	return o, startError(err)
 }
 
-// startError gives the error of a program that could not be run its code.
+// startError adds an exit status to the error of a program that could not be run.
 func startError(err error) error {
 	switch {
 	case err == nil:
@@ -402,7 +405,7 @@ func (c *Call) Find(name string) (string, error) {
 }
 
 // read returns the text of a file, or "" if it cannot be read. If that is because of a
-// shortage, doubtFS has noted it.
+// shortage, recordingFS has recorded it.
 func (c *Call) read(file string) string {
 	text, err := c.Env.FS.ReadFile(file)
 	if err != nil {
@@ -424,7 +427,7 @@ func (c *Call) exists(file string) bool {
 	return err == nil
 }
 
-// checkFolder is nil if dir is the absolute path of a folder.
+// checkFolder returns nil if dir is the absolute path of a folder.
 func checkFolder(c *Call, dir string) error {
 	info, err := c.Env.FS.Stat(dir)
 	switch {
@@ -448,7 +451,7 @@ func (c *Call) Query(ctx context.Context, limit time.Duration, name string, args
 	return o.Stdout, err
 }
 
-// ExecChecked is Query without the output.
+// ExecChecked runs a program that must succeed, as Query does, and drops its output.
 func (c *Call) ExecChecked(ctx context.Context, limit time.Duration, name string, args ...string) error {
 	_, err := c.Query(ctx, limit, name, args...)
 	return err
@@ -471,7 +474,10 @@ func (c *Call) Poll(ctx context.Context, interval, limit time.Duration, done fun
 			return true
 		}
 		left := end.Sub(c.Env.Clock.Now())
-		if left <= 0 || c.Sleep(ctx, min(pause, left)) != nil {
+		if left <= 0 {
+			return done()
+		}
+		if c.Sleep(ctx, min(pause, left)) != nil {
 			return done()
 		}
 	}

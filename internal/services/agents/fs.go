@@ -17,25 +17,27 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// checkInUse is Held within claimLimit.
+// checkInUse calls DeviceInUse, and waits for inUseLimit at most.
 func (m Machine) checkInUse(c *Call, device string) (bool, error) {
 	if m.DeviceInUse == nil || !strings.HasPrefix(device, "/") {
 		return false, nil
 	}
 	type answer struct {
-		held bool
-		err  error
+		inUse bool
+		err   error
 	}
-	a, ok := withLimit(c, inUseLimit, func() (a answer) { a.held, a.err = m.DeviceInUse(c.Env.FS.Path(device)); return })
+	a, ok := withLimit(c, inUseLimit, func() answer {
+		inUse, err := m.DeviceInUse(c.Env.FS.Path(device))
+		return answer{inUse, err}
+	})
 	switch {
 	case !ok:
-		return false,
-			platform.Silent(
-				fmt.Errorf("%s: %s does not say within %v whether it is in use", c.Instance(), device, inUseLimit))
+		err := fmt.Errorf("%s: %s does not say within %v whether it is in use", c.Instance(), device, inUseLimit)
+		return false, platform.Silent(err)
 	case a.err != nil:
 		return false, fmt.Errorf("%s: find out whether %s is in use: %w", c.Instance(), device, a.err)
 	}
-	return a.held, nil
+	return a.inUse, nil
 }
 
 // Numbers of rgmanager's fs agents.
@@ -85,7 +87,7 @@ type mounter struct {
 	Machine
 	// kind is the resource type: fs, clusterfs or netfs.
 	kind string
-	// types that it mounts; empty is also right.
+	// types are the values of fstype that it accepts, beside an empty one.
 	types []string
 }
 
@@ -113,7 +115,7 @@ func (m mounter) agent() *Agent {
 	}
 }
 
-// validateWithDisks is validate, and before a service that works is stopped it looks at the disks, too.
+// validateWithDisks calls validate. Before a service that works is stopped, it checks the disks too.
 func (m mounter) validateWithDisks(ctx context.Context, c *Call) error {
 	if err := m.validate(c); err != nil || c.Action != "validate-all" && c.Action != "restart" {
 		return err
@@ -337,14 +339,9 @@ func cutPassword(options string) (rest, password string) {
 
 // fsck checks a file system whose kind has no journal, or if it is asked for.
 func fsck(ctx context.Context, c *Call, device, fstype string) error {
-	switch fstype {
-	case "ext2", "minix", "vfat", "msdos", "":
-	case "tmpfs":
+	journaled := !slices.Contains([]string{"ext2", "minix", "vfat", "msdos", ""}, fstype)
+	if fstype == "tmpfs" || journaled && !c.Bool("force_fsck") {
 		return nil
-	default:
-		if !c.Bool("force_fsck") {
-			return nil
-		}
 	}
 	o, err := c.Exec(ctx, ActionLimit, "fsck", "-p", device)
 	var e *Error
@@ -366,8 +363,7 @@ func fsck(ctx context.Context, c *Call, device, fstype string) error {
 	return nil
 }
 
-// enableQuotas does what belongs to a mount that has worked; nothing of it fails the
-// start.
+// enableQuotas switches on the quotas that the mount options ask for. It never fails the start.
 func (m mounter) enableQuotas(ctx context.Context, c *Call, point, options string) {
 	user, group := hasOption(options, "quota") || hasOption(options, "usrquota"), hasOption(options, "grpquota")
 	if m.kind != "fs" || !user && !group {
@@ -393,12 +389,13 @@ func (m mounter) enableQuotas(ctx context.Context, c *Call, point, options strin
 	}
 }
 
-// newUserFinder finds who uses the file system that is, or was, mounted at a place: by
-// its mounts there, or by all.
+// newUserFinder returns a finder for the file system that is, or was, mounted at a place.
+// It goes by the mounts at that place, or with all by every mount of the device.
 func (m mounter) newUserFinder(c *Call, device, point string, all bool) userFinder {
 	v := userFinder{Machine: m.Machine}
 	v.matches = func(x *Mount, foreign bool) bool {
-		return m.isOurMount(c, x, device, point) && (all || x.Point == point || foreign && strings.HasSuffix(x.Point, point))
+		atPoint := x.Point == point || foreign && strings.HasSuffix(x.Point, point)
+		return m.isOurMount(c, x, device, point) && (all || atPoint)
 	}
 	return v
 }
@@ -410,11 +407,11 @@ func (m mounter) stop(ctx context.Context, c *Call) error {
 		return nil
 	}
 	c.warn(detachClients(ctx, c))
-	notes, err := m.mountsToStop(ctx, c)
+	records, err := m.mountsToStop(ctx, c)
 	if err != nil {
 		return err
 	}
-	for _, n := range notes {
+	for _, n := range records {
 		if err := m.release(ctx, c, n); err != nil {
 			return err
 		}
@@ -434,9 +431,11 @@ func (m mounter) release(ctx context.Context, c *Call, n mountRecord) error {
 	if err := m.unmountAll(ctx, c, m.newUserFinder(c, n.device, n.point, all), n.point); err != nil {
 		return err
 	}
-	if err := m.ensureUnused(ctx, c, n.device, n.point); platform.Unknown(err) {
+	err = m.ensureUnused(ctx, c, n.device, n.point)
+	if platform.Unknown(err) {
 		return err
-	} else if err != nil {
+	}
+	if err != nil {
 		c.Errorf("%v", err)
 		return m.failStop(ctx, c)
 	}
@@ -478,9 +477,9 @@ func (m mounter) unmountAll(ctx context.Context, c *Call, v userFinder, point st
 			c.Warnf("%s was frozen, and is thawed now", last.Point)
 		}
 	}
-	said := map[string]bool{}
+	logged := map[string]bool{}
 	for try := 1; ; try++ {
-		stuck, o, err := m.removeBlockers(ctx, c, v, said)
+		stuck, o, err := m.removeBlockers(ctx, c, v, logged)
 		if err != nil || stuck == nil {
 			return err
 		}
@@ -502,7 +501,7 @@ func (m mounter) unmountAll(ctx context.Context, c *Call, v userFinder, point st
 				c.warn(c.ExecChecked(ctx, umountLimit, "umount", "-f", noCanonicalize, x.Point))
 			}
 		}
-		m.awaitUnmount(ctx, c, v, stuck.description, said)
+		m.awaitUnmount(ctx, c, v, stuck.description, logged)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -510,9 +509,9 @@ func (m mounter) unmountAll(ctx context.Context, c *Call, v userFinder, point st
 }
 
 // removeBlockers removes blockers until there is none, or one stays. It returns that one, with the
-// result of its command. said has the blockers that the log has named.
+// result of its command. logged has the blockers that the log has named.
 func (m mounter) removeBlockers(
-	ctx context.Context, c *Call, v userFinder, said map[string]bool,
+	ctx context.Context, c *Call, v userFinder, logged map[string]bool,
 ) (stuck *blocker, o Output, err error) {
 	type key struct {
 		what  string
@@ -543,8 +542,8 @@ func (m mounter) removeBlockers(
 		if next == nil {
 			return stuck, o, nil
 		}
-		first := !said[next.description]
-		said[next.description] = true
+		first := !logged[next.description]
+		logged[next.description] = true
 		o, err = next.remove(ctx, c, first)
 		switch {
 		case err != nil || !o.OK() && next.mount != nil:
@@ -557,7 +556,7 @@ func (m mounter) removeBlockers(
 
 // awaitUnmount pauses after the blocker named stuck did not go. It returns early once all
 // are gone.
-func (m mounter) awaitUnmount(ctx context.Context, c *Call, v userFinder, stuck string, said map[string]bool) {
+func (m mounter) awaitUnmount(ctx context.Context, c *Call, v userFinder, stuck string, logged map[string]bool) {
 	c.Poll(ctx, 50*time.Millisecond, umountPause, func() bool {
 		list, err := v.blockers(c)
 		if err != nil || len(list) == 0 {
@@ -569,7 +568,7 @@ func (m mounter) awaitUnmount(ctx context.Context, c *Call, v userFinder, stuck 
 		// An exiting process disappears from here a moment
 		// before it lets go of its files, and one that looks at the files
 		// of others holds them for that long.
-		b, _, err := m.removeBlockers(ctx, c, v, said)
+		b, _, err := m.removeBlockers(ctx, c, v, logged)
 		return err != nil || b == nil || b.description != stuck
 	})
 }
@@ -581,7 +580,8 @@ func (m mounter) ensureUnused(ctx context.Context, c *Call, device, point string
 	if m.kind == "fs" && c.Param("fstype") == "tmpfs" {
 		return nil
 	}
-	switch here, elsewhere, _, err := m.findMount(c, device); {
+	here, elsewhere, _, err := m.findMount(c, device)
+	switch {
 	case err != nil:
 		return err
 	case elsewhere == "/" || (elsewhere != "" || here != nil) && m.kind != "fs":
@@ -591,7 +591,8 @@ func (m mounter) ensureUnused(ctx context.Context, c *Call, device, point string
 	}
 	v := m.newUserFinder(c, device, point, m.kind != "netfs")
 	v.includeCopies = true
-	if ours := v.matches; m.kind != "netfs" {
+	if m.kind != "netfs" {
+		ours := v.matches
 		v.matches = func(x *Mount, foreign bool) bool {
 			return ours(x, foreign) ||
 				slices.ContainsFunc(x.layers(), func(dir string) bool { return isUnder(point, dir) })
@@ -643,7 +644,7 @@ func (m mounter) inUseError(c *Call, v userFinder, device, point string) error {
 		c.Instance(), device, why)
 }
 
-// prepareUnmount does what must be done while it is still mounted.
+// prepareUnmount does what needs the file system to be mounted still.
 func (m mounter) prepareUnmount(ctx context.Context, c *Call, here *Mount, point string) {
 	m.releaseNFS(ctx, c, here)
 	switch m.kind {
@@ -670,7 +671,7 @@ func (m mounter) prepareUnmount(ctx context.Context, c *Call, here *Mount, point
 	}
 }
 
-// killUsers makes the users of a mount go: with SIGTERM first, with SIGKILL then.
+// killUsers signals the users of a mount: with SIGTERM in the first try, then with SIGKILL.
 // here is nil if it is mounted elsewhere only.
 func (m mounter) killUsers(ctx context.Context, c *Call, v userFinder, here *Mount, try int) {
 	word, signal := "SIGTERM", SIGTERM
@@ -696,7 +697,7 @@ func (m mounter) killUsers(ctx context.Context, c *Call, v userFinder, here *Mou
 	}
 }
 
-// failStop is the end of a stop that did not work.
+// failStop returns the error of a stop that did not work. With self_fence it reboots the node first.
 func (m mounter) failStop(ctx context.Context, c *Call) error {
 	if c.Bool("self_fence") {
 		m.selfFence(ctx, c, "umount failed - REBOOTING")
@@ -770,7 +771,7 @@ func (m mounter) status(ctx context.Context, c *Call) error {
 	return Fail(Generic, "%s: look into %s: %s: %s", c.Instance(), point, o.ExitText(), why)
 }
 
-// checkWritable finds a mount that is read-only against the configuration: the kernel
+// checkWritable fails for a mount that is read-only against the configuration: the kernel
 // does that after an error of the device.
 func (m mounter) checkWritable(c *Call, here *Mount) error {
 	o := c.Param("options")

@@ -14,13 +14,14 @@ import (
 
 // blocker is something that has to go before the kernel lets go of a file system.
 type blocker struct {
-	// description names it in the log, and free is the command that removes it.
+	// description names it in the log.
 	description string
-	command     []string
-	// mount is the mount that the command is about, or nil. own says that it is the resource's, or covers
-	// that: a stop removes it even without force_unmount.
+	// command removes it.
+	command []string
+	// mount is the mount that the command is about, or nil.
 	mount *Mount
-	own   bool
+	// own says that the mount is the resource's, or covers that. A stop removes it even without force_unmount.
+	own bool
 	// users finds the processes that keep it, if they need not have a file below the
 	// mount point open.
 	users *userFinder
@@ -30,8 +31,9 @@ type blocker struct {
 type blockerScan struct {
 	Machine
 	table []Mount
-	// swaps lists the swap files and devices, and loops the file of each loop device.
+	// swaps lists the swap files and devices.
 	swaps []string
+	// loops lists each loop device with its file.
 	loops [][2]string
 	// exports lists the folders that the NFS server exports.
 	exports []string
@@ -88,7 +90,8 @@ func (s *blockerScan) addMount(x *Mount, what string, users *userFinder) {
 		s.addMountsBelow(x)
 		s.addFilesOn(x)
 	}
-	s.found = append(s.found, blocker{description: what, command: []string{"umount", noCanonicalize, x.Point}, mount: x, users: users})
+	command := []string{"umount", noCanonicalize, x.Point}
+	s.found = append(s.found, blocker{description: what, command: command, mount: x, users: users})
 }
 
 func (s *blockerScan) addMountsBelow(x *Mount) {
@@ -104,8 +107,9 @@ func (s *blockerScan) addMountsBelow(x *Mount) {
 			continue
 		}
 		if shared && child.Point != x.Point {
-			free := []string{"mount", noCanonicalize, "--make-slave", x.Point}
-			s.found = append(s.found, blocker{description: "the shared mount on " + x.Point, command: free, mount: x})
+			command := []string{"mount", noCanonicalize, "--make-slave", x.Point}
+			s.found = append(s.found,
+				blocker{description: "the shared mount on " + x.Point, command: command, mount: x})
 			shared = false
 		}
 		s.addMount(child, fmt.Sprintf("the mount of %s on %s", child.Source, child.Point), nil)
@@ -124,7 +128,8 @@ func (s *blockerScan) addFilesOn(x *Mount) {
 	}
 	// The export stays, for when the file system comes back. Only the kernel's cache of it goes.
 	if i := slices.IndexFunc(s.exports, on); i >= 0 {
-		s.found = append(s.found, blocker{description: "the NFS export of " + s.exports[i], command: []string{"exportfs", "-f"}})
+		s.found = append(s.found,
+			blocker{description: "the NFS export of " + s.exports[i], command: []string{"exportfs", "-f"}})
 	}
 }
 
@@ -142,7 +147,8 @@ func (s *blockerScan) addOverlays(on func(folder string) bool) {
 func (s *blockerScan) addSwaps(on func(file string) bool) {
 	for _, file := range s.swaps {
 		if on(file) {
-			s.found = append(s.found, blocker{description: "the swap space " + file, command: []string{"swapoff", file}})
+			s.found = append(s.found,
+				blocker{description: "the swap space " + file, command: []string{"swapoff", file}})
 		}
 	}
 }
@@ -151,9 +157,10 @@ func (s *blockerScan) addSwaps(on func(file string) bool) {
 func (s *blockerScan) addLoop(device, file string) {
 	part := func(name string) bool { return name == device || strings.HasPrefix(name, device+"p") }
 	// Copies of a mount in other namespaces count only if they have outlived it.
-	users := &userFinder{Machine: s.Machine, includeCopies: true, deviceFile: device, matches: func(o *Mount, _ bool) bool {
-		return part(o.Source)
-	}}
+	users := &userFinder{
+		Machine: s.Machine, includeCopies: true, deviceFile: device,
+		matches: func(o *Mount, _ bool) bool { return part(o.Source) },
+	}
 	for i := range slices.Backward(s.table) {
 		if x := &s.table[i]; part(x.Source) {
 			users.includeCopies = false
@@ -161,8 +168,9 @@ func (s *blockerScan) addLoop(device, file string) {
 		}
 	}
 	s.addSwaps(part)
-	free := []string{"losetup", "-d", device}
-	s.found = append(s.found, blocker{description: "the loop device " + device + " of " + file, command: free, users: users})
+	command := []string{"losetup", "-d", device}
+	s.found = append(s.found,
+		blocker{description: "the loop device " + device + " of " + file, command: command, users: users})
 }
 
 // mountContaining returns the mount that a file is on, by its path alone, or nil.
@@ -217,7 +225,7 @@ func (v userFinder) leftoverBlockers(c *Call, point string) []blocker {
 	return s.found
 }
 
-// withBlockers returns a viewer that also finds the processes that keep the blockers.
+// withBlockers returns a finder that also finds the processes that keep the blockers.
 func (v userFinder) withBlockers(list []blocker) userFinder {
 	v.stacked = nil
 	for _, b := range list {
@@ -247,7 +255,8 @@ func (b blocker) remove(ctx context.Context, c *Call, log bool) (Output, error) 
 func logBlockers(c *Call, list []blocker) {
 	for _, b := range list {
 		if !b.own {
-			c.Errorf("%s is kept busy by %s; to free it: %s", c.Param("mountpoint"), b.description, strings.Join(b.command, " "))
+			c.Errorf("%s is kept busy by %s; to free it: %s",
+				c.Param("mountpoint"), b.description, strings.Join(b.command, " "))
 		}
 	}
 }

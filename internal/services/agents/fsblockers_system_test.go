@@ -115,7 +115,9 @@ func TestFS_Blockers(t *testing.T) {
 		// A namespace can be kept only by one that the kernel counts as older, which holds on one processor.
 		{name: "a namespace without a process", named: "in the namespace ",
 			block: `mount -t tmpfs t $1; mount --make-private $1; touch $1/ns; cd /
-				for cpu in $(seq 0 $(($(nproc --all) - 1))); do taskset -c $cpu unshare --mount=$1/ns true && break; done`},
+				for cpu in $(seq 0 $(($(nproc --all) - 1))); do
+					taskset -c $cpu unshare --mount=$1/ns true && break
+				done`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			device, outside := loopDevice(t, 16*mib, "mkfs.ext4", "-q"), t.TempDir()

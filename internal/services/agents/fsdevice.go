@@ -33,10 +33,10 @@ var tagKeys = []string{"LABEL", "UUID", "PARTLABEL", "PARTUUID"}
 
 // disk is something that can be mounted.
 type disk struct {
-	// name is for people, and path for programs: /dev/mapper/vg-lv and /dev/dm-3.
-	name, path string
-	// uuid is that of the file system, and part tells the disks of one btrfs apart.
-	uuid, subUUID string
+	name    string // for people, such as /dev/mapper/vg-lv
+	path    string // for programs, such as /dev/dm-3
+	uuid    string // of the file system
+	subUUID string // tells the disks of one btrfs apart
 }
 
 // source is what the configuration says to mount.
@@ -95,13 +95,19 @@ func (m mounter) findDisks(ctx context.Context, c *Call, missing int) ([]disk, e
 	// blkid does not know the names of all partitions of multipath disks.
 	byUdev := err != nil || strings.HasPrefix(key, "PART")
 	for _, d := range c.udevDevices(link) {
-		switch {
-		case slices.ContainsFunc(found, func(o disk) bool { return o.path == d }):
-		case byUdev:
+		if slices.ContainsFunc(found, func(o disk) bool { return o.path == d }) {
+			continue
+		}
+		if byUdev {
 			found = append(found, disk{name: d, path: d})
-		// blkid passes over a disk that has lost its paths. Then the one that it has found may be the copy.
-		case len(found) > 0 &&
-			c.ExecChecked(ctx, QueryLimit, "dd", "if="+d, "of=/dev/null", "bs=4096", "count=1", "iflag=direct") != nil:
+			continue
+		}
+		if len(found) == 0 {
+			continue
+		}
+		// blkid skips a disk that has lost its paths. Then the one that it has found may be the copy.
+		err := c.ExecChecked(ctx, QueryLimit, "dd", "if="+d, "of=/dev/null", "bs=4096", "count=1", "iflag=direct")
+		if err != nil {
 			found = append(found, disk{name: d + " (unreadable)", path: d})
 		}
 	}
@@ -136,13 +142,13 @@ func (c *Call) scanDisks(ctx context.Context, tag string) ([]disk, error) {
 	}
 	var found []disk
 	for line := range strings.Lines(o.Stdout) {
-		switch key, value, _ := strings.Cut(strings.TrimSpace(line), "="); {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		switch {
 		case key == "DEVNAME":
 			found = append(found, disk{name: value, path: c.realPath(value)})
-		case len(found) == 0:
-		case key == "UUID":
+		case key == "UUID" && len(found) > 0:
 			found[len(found)-1].uuid = value
-		case key == "UUID_SUB":
+		case key == "UUID_SUB" && len(found) > 0:
 			found[len(found)-1].subUUID = value
 		}
 	}
@@ -266,13 +272,14 @@ func (m mounter) checkUnambiguous(ctx context.Context, c *Call) error {
 // seen yet that the kernel let go of it. A device that no agent has mounted has nothing
 // to do with the cluster, and a stop ignores its users.
 type mountRecord struct {
-	// device was mounted on point. source is its name in the configuration.
-	device, point, source string
+	device string // the path of what was mounted
+	point  string // where it was mounted
+	source string // its name in the configuration
 }
 
 func mountRecordFile(device string) string { return mountRecordFolder + url.PathEscape(device) }
 
-// recordMount writes the note for a device.
+// recordMount writes the record for a device.
 func (m mounter) recordMount(c *Call, device, point string) mountRecord {
 	n := mountRecord{device, point, m.source(c)}
 	text := strings.Join([]string{c.Instance(), n.point, n.source, c.diskIdentity(device), ""}, "\n")
@@ -286,7 +293,7 @@ func (m mounter) recordMount(c *Call, device, point string) mountRecord {
 // while there is no such device.
 func (c *Call) diskIdentity(device string) string {
 	dir := sysBlock + c.wholeDisk(c.kernelName(device))
-	// diskseq: Linux 5.15
+	// diskseq exists since Linux 5.15.
 	return strings.TrimSpace(cmp.Or(c.read(dir+"/diskseq"), c.read(dir+"/dm/uuid"), c.read(dir+"/device/wwid")))
 }
 
@@ -313,7 +320,9 @@ func (m mounter) mountRecords(c *Call, mounts []Mount) (out []mountRecord) {
 
 // mountedOn reports whether a device is mounted on a place, perhaps under something else.
 func (m mounter) mountedOn(c *Call, mounts []Mount, device, point string) bool {
-	return slices.ContainsFunc(mounts, func(x Mount) bool { return x.Point == point && m.isOurMount(c, &x, device, point) })
+	return slices.ContainsFunc(mounts, func(x Mount) bool {
+		return x.Point == point && m.isOurMount(c, &x, device, point)
+	})
 }
 
 // recordedDevice returns the device of a mount if a start with this configuration has made it, or "".
@@ -328,7 +337,9 @@ func (m mounter) recordedDevice(c *Call, mounts []Mount, x *Mount) string {
 
 // identifyDevice returns the device with the configured name that a person, or an older
 // release, has mounted on a place, or "".
-func (m mounter) identifyDevice(ctx context.Context, c *Call, mounts []Mount, point string, missing int) (string, error) {
+func (m mounter) identifyDevice(
+	ctx context.Context, c *Call, mounts []Mount, point string, missing int,
+) (string, error) {
 	// udev's link spares each check the look at all disks.
 	if _, _, link := splitTag(m.source(c)); link != "" && m.mountedOn(c, mounts, c.realPath(link), point) {
 		return c.realPath(link), nil
@@ -378,28 +389,32 @@ func (m mounter) mountsToStop(ctx context.Context, c *Call) ([]mountRecord, erro
 	if err != nil {
 		return nil, err
 	}
-	point, notes := m.mountPoint(c, mounts), m.mountRecords(c, mounts)
+	point, records := m.mountPoint(c, mounts), m.mountRecords(c, mounts)
 	x := mountAt(mounts, point)
-	if x == nil || slices.ContainsFunc(notes, func(n mountRecord) bool { return m.mountedOn(c, mounts, n.device, point) }) {
-		return notes, nil
+	if x == nil ||
+		slices.ContainsFunc(records, func(n mountRecord) bool { return m.mountedOn(c, mounts, n.device, point) }) {
+		return records, nil
 	}
 	device, err := m.identifyDevice(ctx, c, mounts, point, NotInstalled)
 	if platform.Unknown(err) {
 		return nil, err
 	}
-	// The name may be gone with its disk. Notes of older releases have only the resource.
-	if source := c.realPath(x.Source); device == "" && m.onDisk(c) && path.IsAbs(source) &&
-		(err != nil && c.checkBlockDevice(source, NotInstalled) != nil || c.read(mountRecordFile(source)) == c.Instance()+"\n") {
-		device = source
+	// The name may be gone with its disk. Records of older releases have only the resource.
+	source := c.realPath(x.Source)
+	if device == "" && m.onDisk(c) && path.IsAbs(source) {
+		diskGone := err != nil && c.checkBlockDevice(source, NotInstalled) != nil
+		if diskGone || c.read(mountRecordFile(source)) == c.Instance()+"\n" {
+			device = source
+		}
 	}
 	if device == "" {
 		c.Warnf("%s is mounted on %s, but not by %s; leaving it there", x.Source, point, c.Instance())
-		return notes, nil
+		return records, nil
 	}
-	return append(notes, m.recordMount(c, device, point)), nil
+	return append(records, m.recordMount(c, device, point)), nil
 }
 
-// correctRecord corrects the note after a mount for which the kernel has another name: another
+// correctRecord corrects the record after a mount for which the kernel has another name: another
 // disk of a btrfs, or the path that an NFS server has led to.
 func (m mounter) correctRecord(c *Call, device string) {
 	mounts, _ := Mounts(c) // if this fails, the configured name still counts

@@ -141,12 +141,12 @@ func parseAddress(c *Call) (address, error) {
 			c.misconfigured("parameter address of %s is %q; it must be an IPv4 or IPv6 address of one host, "+
 				"with or without /bits", c.Instance(), text)
 	}
-	switch family := c.Param("family"); {
-	case family == "" || family == "inet" && a.Is4() || family == "inet6" && a.Is6():
-	case family == "inet" || family == "inet6":
+	family := c.Param("family")
+	switch {
+	case family == "inet" && !a.Is4(), family == "inet6" && !a.Is6():
 		return address{}, c.misconfigured("parameter family of %s is %s, but %v is %s",
 			c.Instance(), family, a.Addr, a.family())
-	default:
+	case family != "" && family != "inet" && family != "inet6":
 		return address{}, c.misconfigured("parameter family of %s is %q; it must be inet or inet6",
 			c.Instance(), family)
 	}
@@ -254,7 +254,9 @@ func awaitInterface(
 func checkDuplicate(c *Call) bool { return IsYes(cmp.Or(c.Param("check_duplicate"), "yes")) }
 
 // announceAddress announces the address, now and, without waiting for it, again.
-func (ip *ipAgent) announceAddress(ctx context.Context, c *Call, net Net, l *platform.Link, a address, p netip.Prefix) error {
+func (ip *ipAgent) announceAddress(
+	ctx context.Context, c *Call, net Net, l *platform.Link, a address, p netip.Prefix,
+) error {
 	c.Debugf("Sending gratuitous ARP: %v %s brd ff:ff:ff:ff:ff:ff", a.Addr, formatMAC(l.HW))
 	if err := net.Announce(l, a.Addr); err != nil {
 		return err
@@ -318,7 +320,7 @@ func repeatAnnouncements(ctx context.Context, c *Call, net Net, l *platform.Link
 	return nil
 }
 
-// announce is the action of the process that tell starts.
+// announce is the action of the process that announceAddress starts.
 func (ip *ipAgent) announce(ctx context.Context, c *Call) error {
 	a, err := parseAddress(c)
 	if err != nil {
@@ -362,16 +364,18 @@ func (ip *ipAgent) stop(ctx context.Context, c *Call) error {
 	// prefix lengths.
 	removed := false
 	for _, have := range state.Addrs {
-		switch l := state.Link(have.Link); {
-		case have.Prefix.Addr() != a.Addr || l == nil:
-		case a.owns(c, state, have) || a.isMisplaced(state, have):
-			if err := ip.remove(c, net, l, a, have); err != nil {
-				return err
-			}
-			removed = true
-		default:
-			c.Noticef("%v stays on %s: %s does not use that interface", have.Prefix, l.Name, c.Instance())
+		l := state.Link(have.Link)
+		if have.Prefix.Addr() != a.Addr || l == nil {
+			continue
 		}
+		if !a.owns(c, state, have) && !a.isMisplaced(state, have) {
+			c.Noticef("%v stays on %s: %s does not use that interface", have.Prefix, l.Name, c.Instance())
+			continue
+		}
+		if err := ip.remove(c, net, l, a, have); err != nil {
+			return err
+		}
+		removed = true
 	}
 	if err := c.Env.FS.Remove(a.recordFile()); !isMissing(err) {
 		c.warn(err)
@@ -390,15 +394,16 @@ func (ip *ipAgent) stop(ctx context.Context, c *Call) error {
 // remove removes one entry, and proves that it is gone.
 func (ip *ipAgent) remove(c *Call, net Net, l *platform.Link, a address, have platform.LinkAddr) error {
 	c.Infof("Removing %s address %v from %s", a.family(), have.Prefix, l.Name)
-	fault := net.Remove(have.Link, have.Prefix)
+	removeErr := net.Remove(have.Link, have.Prefix)
 	after, err := net.State()
 	switch {
 	case err != nil:
-		return errors.Join(fault, err)
+		return errors.Join(removeErr, err)
 	case after.Has(have.Link, have.Prefix):
-		return Fail(Generic, "Failed to remove %v: %w", a.Addr, cmp.Or(fault, errors.New("the kernel still has it")))
-	case fault != nil:
-		c.Warnf("%v", fault)
+		return Fail(Generic, "Failed to remove %v: %w",
+			a.Addr, cmp.Or(removeErr, errors.New("the kernel still has it")))
+	case removeErr != nil:
+		c.Warnf("%v", removeErr)
 	case !have.Failed:
 		ip.removed.Store(a.Addr, removal{have.Link, c.Env.Clock.Now()})
 	}
@@ -413,8 +418,11 @@ func (ip *ipAgent) status(ctx context.Context, c *Call) error {
 	c.Debugf("Checking %s, Level %d", a.Text(), c.Depth)
 	net, have, state, err := ip.locate(c, a)
 	lost := have == nil || !state.Link(have.Link).Up || monitorLink(c) && !state.HasLink(have.Link)
-	if err == nil && !c.IsProbe() && lost && c.Sleep(ctx, lossPause) == nil {
-		net, have, state, err = ip.locate(c, a)
+	if err == nil && !c.IsProbe() && lost {
+		interrupted := c.Sleep(ctx, lossPause)
+		if interrupted == nil {
+			net, have, state, err = ip.locate(c, a)
+		}
 	}
 	if err != nil {
 		return err

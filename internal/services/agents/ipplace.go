@@ -26,7 +26,8 @@ func (a address) candidateLinks(n *platform.Network) (out []candidateLink) {
 	best := 0
 	for _, have := range n.Addrs {
 		bits := have.Prefix.Bits()
-		if len(out) > 0 && out[len(out)-1].link.Index == have.Link && out[len(out)-1].bits == bits || !a.inNetworkOf(have) {
+		repeated := len(out) > 0 && out[len(out)-1].link.Index == have.Link && out[len(out)-1].bits == bits
+		if repeated || !a.inNetworkOf(have) {
 			continue
 		}
 		l := n.Link(have.Link)
@@ -59,7 +60,7 @@ func (a address) inNetworkOf(other platform.LinkAddr) bool {
 	return other.Prefix.Addr() != a.Addr && other.Prefix.Contains(a.Addr)
 }
 
-// chooseLink finds the interface for an address: the first of its homes that works. The error
+// chooseLink finds the interface for an address: the first of its candidates that works. The error
 // says what was wrong with each that came close.
 func chooseLink(n *platform.Network, a address, monitor bool) (*platform.Link, netip.Prefix, error) {
 	var near []string
@@ -74,8 +75,11 @@ func chooseLink(n *platform.Network, a address, monitor bool) (*platform.Link, n
 		}
 	}
 	for _, have := range n.Addrs {
-		switch l := n.Link(have.Link); {
-		case l == nil || !a.inNetworkOf(have):
+		l := n.Link(have.Link)
+		if l == nil || !a.inNetworkOf(have) {
+			continue
+		}
+		switch {
 		case a.prefer != "" && l.Name != a.prefer:
 			near = append(near, l.Name+": prefer_interface is "+a.prefer)
 		case a.bits >= 0 && a.bits != have.Prefix.Bits():
@@ -95,7 +99,7 @@ func chooseLink(n *platform.Network, a address, monitor bool) (*platform.Link, n
 // recordFile names, until the next boot, the interface that a start has put the address on.
 func (a address) recordFile() string { return pidRoot + "/addresses/" + a.Addr.String() }
 
-// recordLink writes that file. It is a symbolic link, because that is complete at once and waits for no disk.
+// recordLink writes recordFile. It is a symbolic link, because that is complete at once and waits for no disk.
 func (a address) recordLink(c *Call, l *platform.Link) {
 	_ = c.Env.FS.Remove(a.recordFile()) // if this fails, so does the link
 	c.warn(cmp.Or(c.Env.FS.MkdirAll(path.Dir(a.recordFile()), 0o755), c.Env.FS.Symlink(l.Name, a.recordFile())))
@@ -107,18 +111,18 @@ func (a address) owns(c *Call, n *platform.Network, have platform.LinkAddr) bool
 	if have.Prefix.Addr() != a.Addr {
 		return false
 	}
-	l, homes := n.Link(have.Link), a.candidateLinks(n)
+	l, candidates := n.Link(have.Link), a.candidateLinks(n)
 	switch {
 	case l == nil: // it went away between two listings
 		return false
-	case slices.ContainsFunc(homes, func(h candidateLink) bool { return h.link == l }):
+	case slices.ContainsFunc(candidates, func(h candidateLink) bool { return h.link == l }):
 		return true
 	}
 	if name, _ := c.Env.FS.Readlink(a.recordFile()); name == l.Name { // the networks have changed since the start
 		return a.prefer == "" || a.prefer == l.Name // else another resource has it, in another VRF
 	}
 	// Its interface may have lost its own address. Then a start could have made this entry.
-	return len(homes) == 0 && !l.Loopback && (a.prefer == "" || a.prefer == l.Name) &&
+	return len(candidates) == 0 && !l.Loopback && (a.prefer == "" || a.prefer == l.Name) &&
 		(!have.Prefix.IsSingleIP() || have.Prefix.Bits() == a.bits)
 }
 

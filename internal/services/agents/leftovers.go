@@ -93,68 +93,78 @@ func (c *Call) resourceProcesses() []int {
 			mine = append(mine, pid)
 		}
 	}
-	return slices.DeleteFunc(mine, func(pid int) bool { return c.inContainer(pid) || !Alive(c, pid) || c.isVital(pid) })
+	return slices.DeleteFunc(mine, func(pid int) bool {
+		return c.inContainer(pid) || !Alive(c, pid) || c.isVital(pid)
+	})
 }
 
-// stopProgram stops what a program of somebody else has started. fault is why that program
-// cannot run; it may be gone with its disk, and then its processes are ended
-// instead. They are, too, if it reports success and leaves them: another node may
-// start the resource at once. For that the environment is not a proof, only the control
-// group.
-func (c *Call) stopProgram(ctx context.Context, kill Kill, fault error, run func(context.Context, *Call, string) error) error {
+// stopProgram stops what a script or OCF agent has started. If it cannot run, cannotRun says
+// why: it may be gone with its disk. Its processes are then ended instead. They are also
+// ended if it reports success and leaves them, because another node may start the resource at
+// once. For that, only the control group is a proof, not the environment.
+func (c *Call) stopProgram(
+	ctx context.Context, kill Kill, cannotRun error, run func(context.Context, *Call, string) error,
+) error {
 	defer c.Scanner.announceStop()()
-	patience := exitWait
-	if fault == nil {
-		fault = run(ctx, c, "stop")
-		if fault != nil && Code(fault) != NotInstalled { // what it runs itself
-			return fault
+	wait := exitWait
+	if cannotRun == nil {
+		err := run(ctx, c, "stop")
+		if err != nil && Code(err) != NotInstalled {
+			return err
 		}
+		cannotRun = err // a program that it needs is missing
 	}
 	switch {
-	case fault != nil:
-		c.Warnf("%v; ending what it has started instead", fault)
-		patience = 0
+	case cannotRun != nil:
+		c.Warnf("%v; ending what it has started instead", cannotRun)
+		wait = 0
 	case c.cgroupOf("/proc/self/") == "":
 		return nil
 	}
-	if !c.endLeftovers(ctx, kill, patience) {
+	if !c.endLeftovers(ctx, kill, wait) {
 		return Fail(Generic, "%s: processes that %s has started do not end", c.Instance(), c.Param("name"))
 	}
 	return nil
 }
 
-// endLeftovers ends everything that the resource has started and that is left after some
-// patience, and reports whether it is gone.
-func (c *Call) endLeftovers(ctx context.Context, kill Kill, patience time.Duration) bool {
+// endLeftovers waits for the processes of the resource to exit, and then ends those that
+// are left. It reports whether all are gone.
+func (c *Call) endLeftovers(ctx context.Context, kill Kill, wait time.Duration) bool {
 	left := c.resourceProcesses()
 	if len(left) == 0 {
 		return true
 	}
 	defer c.removeCgroup(c.cgroupOf(procFile(left[0], "")))
-	return c.Poll(ctx, pollInterval, patience, func() bool { return len(c.resourceProcesses()) == 0 }) ||
-		c.terminate(ctx, kill, c.resourceProcesses)
+	if c.Poll(ctx, pollInterval, wait, func() bool { return len(c.resourceProcesses()) == 0 }) {
+		return true
+	}
+	return c.terminate(ctx, kill, c.resourceProcesses)
 }
 
-// terminate ends the processes of a list, with SIGTERM first, with SIGKILL then, also those
-// that are started meanwhile, and reports whether the list is empty.
+// terminate ends the processes of a list, first with SIGTERM and then with SIGKILL. That
+// includes those that start meanwhile. It reports whether the list is empty.
 func (c *Call) terminate(ctx context.Context, kill Kill, list func() []int) bool {
-	left, told := list(), map[int]int{} // with what signal
+	left, lastSignal := list(), map[int]int{}
 	for _, signal := range []int{SIGTERM, SIGKILL} {
-		if len(left) == 0 || c.Poll(ctx, pollInterval, signalWait, func() bool {
-			left = slices.DeleteFunc(left, func(pid int) bool { return told[pid] == signal })
+		if len(left) == 0 {
+			return true
+		}
+		gone := c.Poll(ctx, pollInterval, signalWait, func() bool {
+			left = slices.DeleteFunc(left, func(pid int) bool { return lastSignal[pid] == signal })
 			if len(left) > 0 {
 				c.Warnf("Sending signal %d to %d processes that %s left behind: %v",
 					signal, len(left), c.Instance(), left)
 			}
 			for _, pid := range left {
-				told[pid] = signal
+				lastSignal[pid] = signal
 				if err := kill(pid, signal); err != nil && Alive(c, pid) {
 					c.Warnf("Send signal %d to process %d: %v", signal, pid, err)
 				}
 			}
 			left = list()
 			return len(left) == 0
-		}) {
+		})
+		if gone {
 			return true
 		}
 	}
@@ -176,7 +186,7 @@ func (c *Call) removeCgroup(group string) {
 	}
 }
 
-// readPIDFile is the process in a file that a server's own user may write, or 0. What it
+// readPIDFile returns the process in a file that a server's own user may write, or 0. What it
 // holds proves nothing, and nothing of it gets into a log.
 func (c *Call) readPIDFile(file string) (pid int, written time.Time) {
 	text, written := c.readUntrusted(file, maxPIDFile)
@@ -220,8 +230,8 @@ func (c *Call) readUntrusted(file string, limit int64) (text string, written tim
 	return a.text, a.at
 }
 
-// withLimit returns what f finds, unless it takes longer than the limit: then f goes
-// on behind its back.
+// withLimit returns the result of f. If f takes longer than the limit, ok is false, and f
+// goes on in the background.
 func withLimit[T any](c *Call, limit time.Duration, f func() T) (found T, ok bool) {
 	done := make(chan T, 1)
 	go func() { done <- f() }()

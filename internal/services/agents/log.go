@@ -55,9 +55,11 @@ func (c *Call) logNotRunning(format string, args ...any) {
 // not a fault.
 func (c *Call) logFailure(err error) {
 	var e *Error
-	switch ok := errors.As(err, &e); {
-	case ok && e.Err == nil: // Quiet
-	case ok && c.IsProbe() && (e.Code == NotRunning || e.Code == NotInstalled):
+	hasCode := errors.As(err, &e)
+	switch {
+	case hasCode && e.Err == nil:
+		return // Quiet says that it was logged already
+	case hasCode && c.IsProbe() && (e.Code == NotRunning || e.Code == NotInstalled):
 		c.Debugf("%v", err)
 	default:
 		c.Errorf("%v", err)
@@ -65,7 +67,7 @@ func (c *Call) logFailure(err error) {
 }
 
 func (c *Call) logf(level slog.Level, format string, args ...any) {
-	// An error that is logged and not returned may be a reason for doubt, too.
+	// An error that is logged and not returned may make the result uncertain, too.
 	for _, a := range args {
 		if err, ok := a.(error); ok {
 			_ = c.uncertainty.record(err)

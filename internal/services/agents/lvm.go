@@ -36,15 +36,23 @@ const (
 
 // volumeGroup is what vgs, and perhaps lvs, say of a resource.
 type volumeGroup struct {
-	// partial says that this node does not see all disks of the group.
-	clustered, shared, partial bool
-	systemID                   string
-	// tags are those of the group, or of the logical volume if one is given. pairs are the
-	// tags of the group that begin with pairPrefix.
-	tags, pairs []string
-	// volumes are those of the resource, and others the rest of the group.
-	volumes, others []volume
-	listed          bool // volumes and others are known
+	// clustered says that clvmd guards the group.
+	clustered bool
+	// shared says that lvmlockd guards it.
+	shared bool
+	// partial says that this node does not see all its disks.
+	partial  bool
+	systemID string
+	// tags are those of the group, or of the logical volume if one is given.
+	tags []string
+	// pairs are the tags of the group that begin with pairPrefix.
+	pairs []string
+	// volumes are those of the resource.
+	volumes []volume
+	// others are the rest of the group.
+	others []volume
+	// listed says that volumes and others are known.
+	listed bool
 }
 
 // volume is a logical volume. lvs(8), "Notes", explains attr.
@@ -328,7 +336,7 @@ func (l lvmAgent) start(ctx context.Context, c *Call) error {
 }
 
 // runOrRepair runs a program that may refuse a group with a missing disk. If it does, the mirrors
-// give up their legs on that disk, and it runs again. whole has made sure that no data is lost.
+// give up their legs on that disk, and it runs again. checkDisks has made sure that no data is lost.
 func (l lvmAgent) runOrRepair(
 	ctx context.Context, c *Call, g *volumeGroup, options []string, program string, args ...string,
 ) error {
@@ -377,8 +385,8 @@ func (l lvmAgent) mappedVolumes(c *Call) []string {
 			continue
 		}
 		n := strings.TrimSpace(c.read(dir + "name"))
-		if rest, ok := strings.CutPrefix(n,
-			group+"-"); ok && !strings.HasPrefix(rest, "-") && (volume == "" || rest == volume) {
+		rest, ok := strings.CutPrefix(n, group+"-")
+		if ok && !strings.HasPrefix(rest, "-") && (volume == "" || rest == volume) {
 			out = append(out, n)
 		}
 	}
@@ -388,14 +396,15 @@ func (l lvmAgent) mappedVolumes(c *Call) []string {
 // unmap removes the volumes that the kernel still has. LVM does not see them if their disks
 // are gone or its configuration is broken. why is the reason for the log if some stay.
 func (l lvmAgent) unmap(ctx context.Context, c *Call, why string) error {
-	if c.Poll(ctx, lvmPause, lvmRetries*lvmPause, func() bool {
+	gone := c.Poll(ctx, lvmPause, lvmRetries*lvmPause, func() bool {
 		for _, name := range l.mappedVolumes(c) { // those that others use go in the next round
 			if o, err := c.Exec(ctx, ActionLimit, "dmsetup", "remove", name); err != nil || !o.OK() {
 				c.Debugf("dmsetup remove %s: %s (%v)", name, o.LastLine(), err)
 			}
 		}
 		return len(l.mappedVolumes(c)) == 0
-	}) {
+	})
+	if gone {
 		return nil
 	}
 	left := l.mappedVolumes(c)
@@ -405,7 +414,7 @@ func (l lvmAgent) unmap(ctx context.Context, c *Call, why string) error {
 	return l.failStop(ctx, c, left, why)
 }
 
-// logUsers says who uses a volume.
+// logUsers logs who uses a volume.
 func (l lvmAgent) logUsers(c *Call, volume string) {
 	device := c.realPath(volume)
 	v := userFinder{Machine: l.Machine, includeCopies: true, deviceNumber: c.deviceNumber(device), deviceFile: device,
@@ -420,7 +429,7 @@ func (l lvmAgent) logUsers(c *Call, volume string) {
 	v.logUsers(c, volume)
 }
 
-// failStop is the end of a stop that did not work.
+// failStop returns the error of a stop that did not work. With self_fence it reboots the node first.
 func (l lvmAgent) failStop(ctx context.Context, c *Call, active []string, why string) error {
 	c.Errorf("HA LVM:  Unable to deactivate %s: %s are active: %s", l.name(c), strings.Join(active, ", "), why)
 	if c.Bool("self_fence") {
@@ -433,7 +442,8 @@ func (l lvmAgent) failStop(ctx context.Context, c *Call, active []string, why st
 func (l lvmAgent) deactivate(ctx context.Context, c *Call, g *volumeGroup) (err error) {
 	seen := len(l.mappedVolumes(c)) > 0 // if so, the kernel will also tell when they are gone
 	if !seen {
-		if err := l.readVolumes(ctx, c, g); err != nil || !slices.ContainsFunc(g.volumes, volume.active) {
+		err := l.readVolumes(ctx, c, g)
+		if err != nil || !slices.ContainsFunc(g.volumes, volume.active) {
 			return err
 		}
 	}

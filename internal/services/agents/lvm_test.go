@@ -482,7 +482,10 @@ lvs) echo "lv|-wi-$state-----||linear" ;;
 lvmconfig) echo "volume_list=[\"@n${root##*/}\"]" ;;
 esac
 while [ $# != 0 ]; do
-	case $1 in --addtag) echo "$2" >"$tags" ;; --deltag) : >"$tags" ;; -ay) : >"$root/active" ;; -an) rm "$root/active" ;; esac
+	case $1 in
+	--addtag) echo "$2" >"$tags" ;; --deltag) : >"$tags" ;;
+	-ay) : >"$root/active" ;; -an) rm "$root/active" ;;
+	esac
 	shift
 done`
 

@@ -196,14 +196,17 @@ func (l lvmAgent) claimByID(ctx context.Context, c *Call, g *volumeGroup, node, 
 // tagGroup runs vgchange with args, and also keeps LVM from activating the group by itself. A node
 // that was fenced would do that when it boots, as long as the group has its system ID.
 func (l lvmAgent) tagGroup(ctx context.Context, c *Call, g *volumeGroup, access, args []string) error {
-	err := c.ExecChecked(ctx, ActionLimit, "vgchange", slices.Concat(access, []string{"--setautoactivation", "n"}, args)...)
-	switch {
-	case err == nil:
+	noAutoActivation := []string{"--setautoactivation", "n"}
+	err := c.ExecChecked(ctx, ActionLimit, "vgchange", slices.Concat(access, noAutoActivation, args)...)
+	if err == nil {
 		return nil
-	case strings.Contains(err.Error(), "already no"): // findings/lvm-drops-the-tag-if-autoactivation-is-off.sh
-	case g.partial && len(g.pairs) > 0: // LVM refuses the option now, and another node has used it
-	default: // LVM has the option since 2.03.12
-		if entries, set, _ := l.lvmList(ctx, c, "auto_activation_volume_list"); !set || l.isListed(c, entries) {
+	}
+	// See findings/lvm-drops-the-tag-if-autoactivation-is-off.sh. For a partial group LVM refuses
+	// the option, but a pair tells that another node has used it.
+	alreadyOff := strings.Contains(err.Error(), "already no") || g.partial && len(g.pairs) > 0
+	if !alreadyOff { // LVM has the option since 2.03.12
+		entries, set, _ := l.lvmList(ctx, c, "auto_activation_volume_list")
+		if !set || l.isListed(c, entries) {
 			return Fail(Generic,
 				"HA LVM:  %w; list only this node's own groups in activation/auto_activation_volume_list in lvm.conf",
 				err)
@@ -213,7 +216,9 @@ func (l lvmAgent) tagGroup(ctx context.Context, c *Call, g *volumeGroup, access,
 }
 
 // nodeAndHolders returns the name of this node and the holders of the group.
-func (l lvmAgent) nodeAndHolders(ctx context.Context, c *Call, g *volumeGroup) (node string, holders []string, err error) {
+func (l lvmAgent) nodeAndHolders(
+	ctx context.Context, c *Call, g *volumeGroup,
+) (node string, holders []string, err error) {
 	node, err = l.localNodeName(ctx, c)
 	if err == nil {
 		holders, err = l.holders(ctx, c, g, node, "")

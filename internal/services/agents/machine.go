@@ -9,13 +9,16 @@ import (
 
 // Machine holds the system access that agents need besides files and programs.
 type Machine struct {
+	// Kill sends signals.
 	Kill Kill
 	// Reboot reboots at once, without an orderly shutdown. It returns only if
 	// it cannot.
 	Reboot func() error
-	// PID of this process, and of the one that started it: neither is killed.
-	PID, Parent int
-	// IsRoot: this process is root's.
+	// PID is this process, which an agent never kills.
+	PID int
+	// Parent is the process that started it. It is never killed either.
+	Parent int
+	// IsRoot says that this process runs as root.
 	IsRoot bool
 	// DeviceInUse reports whether the kernel or a program has a block device for itself,
 	// open(2), O_EXCL: it has as long as anybody on this node has it mounted.
@@ -31,7 +34,8 @@ type Machine struct {
 	Client WebClient
 	// Resolver finds the names of an address.
 	Resolver Resolver
-	Units    Units
+	// Units talks to systemd.
+	Units Units
 	// Manager returns a client of this node's rgmanager.
 	Manager func(env platform.Env) api.Client
 	// IsLocalHost reports whether a host name has an address of this machine.

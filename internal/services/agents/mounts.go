@@ -76,7 +76,7 @@ func (c *Call) realPath(name string) string {
 // many as the kernel follows, path_resolution(7).
 const maxSymlinks = 40
 
-// resolveMountPoint resolves the symlinks of a mount point as real does, but never asks
+// resolveMountPoint resolves the symlinks of a mount point as realPath does, but never asks
 // for anything that is mounted: that is a folder, and may not answer.
 func (c *Call) resolveMountPoint(name string, mounts []Mount) string {
 	root := strings.TrimSuffix(c.Env.FS.Path("/"), "/")
@@ -146,12 +146,13 @@ type userFinder struct {
 	// matches reports whether a mount is of the file system. foreign says that it is
 	// one of another namespace.
 	matches func(x *Mount, foreign bool) bool
-	// includeCopies makes those holders, too, that do no more than have such a mount.
+	// includeCopies also counts the processes that only have such a mount in their namespace.
 	includeCopies bool
-	// deviceNumber is its number, "major:minor", to find the users of a file system that is
-	// no longer mounted (umount -l), or "". node is its file in /dev, to find those who
-	// have that open, or "".
-	deviceNumber, deviceFile string
+	// deviceNumber is "major:minor", or "". It finds the users of a file system that is no
+	// longer mounted (umount -l).
+	deviceNumber string
+	// deviceFile is the file in /dev, or "". It finds those who have that file open.
+	deviceFile string
 	// stacked find the users of what is built on files of the file system.
 	stacked []userFinder
 }
@@ -227,7 +228,7 @@ func (c *Call) boundSockets() map[string]string {
 	return out
 }
 
-// findUse looks at one process. It reads names and tables only: a look at the
+// findUse returns how one process uses the mounts. It reads names and tables only: a look at the
 // files themselves could hang.
 func (c *Call) findUse(pid int, mounts []Mount, sockets map[string]string) (what, where string, ok bool) {
 	if len(mounts) == 0 {
@@ -271,7 +272,7 @@ func (c *Call) findUse(pid int, mounts []Mount, sockets map[string]string) (what
 // file system of a server that is gone. Our choice.
 const statLimit = 200 * time.Millisecond
 
-// findDetachedUse is uses for the device itself, and for what was unmounted although it was
+// findDetachedUse is findUse for the device itself, and for what was unmounted although it was
 // busy.
 func (v userFinder) findDetachedUse(c *Call, pid int) (what, where string, ok bool) {
 	if v.deviceNumber == "" && v.deviceFile == "" {
@@ -293,8 +294,8 @@ func (v userFinder) findDetachedUse(c *Call, pid int) (what, where string, ok bo
 		case v.deviceNumber == "" || v.DeviceOfFile == nil:
 			continue
 		}
-		if device, ok := withLimit(c, statLimit,
-			func() string { return v.DeviceOfFile(c.Env.FS.Path(file)) }); ok && device == v.deviceNumber {
+		device, ok := withLimit(c, statLimit, func() string { return v.DeviceOfFile(c.Env.FS.Path(file)) })
+		if ok && device == v.deviceNumber {
 			return strings.Replace(name, "/", " ", 1), p, true
 		}
 	}

@@ -212,8 +212,8 @@ func (m mysql) stop(ctx context.Context, c *Call) error {
 
 // stopSafe waits for the end of mysqld_safe, and then ends it with all that it
 // has started: a server on its way may not even have the server's name yet.
-func (m mysql) stopSafe(ctx context.Context, c *Call, s *server, patience time.Duration) {
-	if c.Poll(ctx, pollInterval, patience, func() bool { return m.runningSafePID(c, s) == 0 }) {
+func (m mysql) stopSafe(ctx context.Context, c *Call, s *server, wait time.Duration) {
+	if c.Poll(ctx, pollInterval, wait, func() bool { return m.runningSafePID(c, s) == 0 }) {
 		return
 	}
 	pid := m.runningSafePID(c, s)

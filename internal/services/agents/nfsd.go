@@ -104,8 +104,8 @@ func nfsCheck(c *Call, code int, names ...string) (err error) {
 func nfsThreads(c *Call) int {
 	text, ok := withLimit(c, QueryLimit, func() string { return c.read(nfsControl + "/threads") })
 	if !ok {
-		c.warn(
-			platform.Silent(fmt.Errorf("the kernel does not say within %v whether the NFS server runs", QueryLimit)))
+		err := fmt.Errorf("the kernel does not say within %v whether the NFS server runs", QueryLimit)
+		c.warn(platform.Silent(err))
 	}
 	n, _ := strconv.Atoi(strings.TrimSpace(text)) // there is no such file without the server's module
 	return n
@@ -143,10 +143,11 @@ func (n nfsd) withLock(ctx context.Context, c *Call, f func() error) error {
 	c.warn(made.Close())
 	var release func()
 	limit := c.Budget(nfsLimit)
-	if !c.Poll(ctx, pollInterval, limit, func() bool {
+	locked := c.Poll(ctx, pollInterval, limit, func() bool {
 		release, err = n.TryLock(c.Env.FS.Path(file))
 		return err == nil
-	}) {
+	})
+	if !locked {
 		return platform.Silent(
 			fmt.Errorf("waited %v for another agent that changes the NFS server: %s: %w", limit, file, err))
 	}
@@ -259,8 +260,8 @@ func (n nfsd) stop(ctx context.Context, c *Call, names ...string) error {
 			return err
 		}
 	}
-	for _, p := range systemDaemons(c,
-		slices.DeleteFunc(slices.Clone(names), func(s string) bool { return s == kernelServer })...) {
+	programs := slices.DeleteFunc(slices.Clone(names), func(s string) bool { return s == kernelServer })
+	for _, p := range systemDaemons(c, programs...) {
 		if err := n.Kill(p.PID, SIGTERM); err != nil && Alive(c, p.PID) {
 			return Fail(Generic, "end %s (process %d): %w", p.Command, p.PID, err)
 		}
@@ -401,5 +402,6 @@ func unbindState(ctx context.Context, c *Call, dir string) error {
 	if !isBound(c, dir) {
 		return nil
 	}
-	return c.ExecChecked(ctx, QueryLimit, "umount", noCanonicalize, "--", c.Env.FS.Path(path.Join(c.realPath(varNFS), dir)))
+	return c.ExecChecked(ctx, QueryLimit, "umount", noCanonicalize, "--",
+		c.Env.FS.Path(path.Join(c.realPath(varNFS), dir)))
 }

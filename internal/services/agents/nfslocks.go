@@ -16,7 +16,7 @@ import (
 )
 
 // A client of NFS version 3 does not notice that its server has lost its locks. It must be
-// told, while the new server is in its grace period and has the exports and the address:
+// notified, while the new server is in its grace period and has the exports and the address:
 //
 //  1. nfsserver, or a file system with nfslock, attaches its list of clients. rpc.statd
 //     adds each new client to all attached lists, so they survive a power loss.
@@ -34,8 +34,8 @@ const (
 	// noticeFolders, below varNFS, has a folder for each run of sm-notify.
 	noticeFolders = "haobox/notices"
 
-	// pendingFolder has a file with the clients of each attached list. It moves to toldFolder
-	// when an address has told them. So nobody needs the disk of another service.
+	// pendingFolder has a file with the clients of each attached list. It moves to notifiedFolder
+	// when an address has notified them. So nobody needs the disk of another service.
 	pendingFolder  = nfsRun + "/untold"
 	notifiedFolder = nfsRun + "/told"
 	// ownClients had locks on this node when its server last restarted.
@@ -135,7 +135,7 @@ func addClients(c *Call, top, dir string, names ...string) error {
 	return errors.Join(self.Sync(), self.Close())
 }
 
-// attachClients attaches the list dir, below top, and notes who must be told.
+// attachClients attaches the list dir, below top, and records who must be notified.
 func attachClients(ctx context.Context, c *Call, top, dir string) error {
 	former, err := stateFolder(c, top, dir+"/"+formerClients)
 	if err != nil {
@@ -168,8 +168,8 @@ func attachClients(ctx context.Context, c *Call, top, dir string) error {
 	}
 	// rpc.statd runs as the owner of its own list, who may have another number on each node.
 	like := "--reference=" + c.Env.FS.Path(statdFolder(c)+"/sm")
-	if err := c.ExecChecked(ctx, QueryLimit, "chown", "-h", like, "--",
-		c.Env.FS.Path(path.Join(top, dir, recentClients))); err != nil {
+	recentFolder := c.Env.FS.Path(path.Join(top, dir, recentClients))
+	if err := c.ExecChecked(ctx, QueryLimit, "chown", "-h", like, "--", recentFolder); err != nil {
 		return err
 	}
 	return bindState(ctx, c, top, dir, attachedList(c))
@@ -193,7 +193,7 @@ func attachedNames(c *Call) (names []string) {
 }
 
 // saveClients brings an attached list up to date while the server still runs. It drops the
-// clients that were told and did not come back in a whole grace period.
+// clients that were notified and did not come back in a whole grace period.
 func saveClients(c *Call, list string) error {
 	if nfsThreads(c) == 0 {
 		return nil
@@ -251,12 +251,12 @@ func stateNumbers(c *Call) (last, now int64) {
 	return last, max(c.Env.Clock.Now().Unix()-stateEpoch, 0)*2 + 1
 }
 
-// recordGracePeriod follows a start of the kernel's server. own had locks on the one before.
+// recordGracePeriod runs after a start of the kernel's server. own had locks on the one before.
 func recordGracePeriod(c *Call, own []string) error {
 	last, now := stateNumbers(c)
 	number := strconv.FormatInt(max(now, last+2)|1, 10)
-	if err := errors.Join(c.write(ownClients, strings.Join(own, "\n"), 0o600),
-		c.write(graceFile, number, 0o600)); err != nil {
+	err := errors.Join(c.write(ownClients, strings.Join(own, "\n"), 0o600), c.write(graceFile, number, 0o600))
+	if err != nil {
 		return err
 	}
 	_ = c.Env.FS.Remove(stateUsedFile) // if it is there
@@ -266,8 +266,7 @@ func recordGracePeriod(c *Call, own []string) error {
 		c.warn(writeKernelFile(c, lockdGrace, "Y"))
 	case len(awaited) > 0 && !inGrace(c) && mountsVersion3(c):
 		c.Errorf("%d clients of NFS version 3 cannot reclaim their locks: this node has NFS mounts of its own, "+
-			"which keep lockd "+
-			"from a new grace period; mount them with nolock or version 4", len(awaited))
+			"which keep lockd from a new grace period; mount them with nolock or version 4", len(awaited))
 	}
 	return nil
 }
@@ -347,10 +346,12 @@ func notifyClients(
 	}
 	real := c.Env.FS.Path(dir)
 	if err == nil { // sm-notify runs as the owner of its folder
-		err = c.ExecChecked(ctx, QueryLimit, "chown", "-R", "--reference="+c.Env.FS.Path(statdFolder(c)+"/sm"), "--", real)
+		err = c.ExecChecked(ctx, QueryLimit, "chown", "-R", "--reference="+c.Env.FS.Path(statdFolder(c)+"/sm"), "--",
+			real)
 	}
 	if err == nil {
-		err = c.ExecChecked(ctx, limit, "sm-notify", append([]string{"-n", "-m", noticeMinutes, "-P", real}, options...)...)
+		err = c.ExecChecked(ctx, limit, "sm-notify",
+			append([]string{"-n", "-m", noticeMinutes, "-P", real}, options...)...)
 	}
 	if err != nil {
 		return fmt.Errorf("tell %d NFS clients of %s to reclaim their locks: %w", len(clients), servers[0], err)
@@ -371,7 +372,8 @@ func (n nfsd) withNFSLocks(ip *Agent) *Agent {
 		err := stop(ctx, c)
 		// On a cluster file system, the locks of this node would be in the way of the next.
 		if a, bad := parseAddress(c); err == nil && bad == nil && c.Bool("nfslock") && nfsThreads(c) > 0 {
-			c.warn(errors.Join(writeKernelFile(c, nfsControl+"/unlock_ip", a.Addr.String()), c.write(stateUsedFile, "", 0o600)))
+			unlockErr := writeKernelFile(c, nfsControl+"/unlock_ip", a.Addr.String())
+			c.warn(errors.Join(unlockErr, c.write(stateUsedFile, "", 0o600)))
 		}
 		return err
 	}
@@ -422,8 +424,8 @@ func (n nfsd) addAddress(ctx context.Context, c *Call, start Action) error {
 	if err := notifyClients(ctx, c, namedNoticeLimit, server+"-named", []string{server}, "-v", server); err != nil {
 		c.Debugf("%v", err)
 	}
-	untold, _ := c.Env.FS.ReadDir(pendingFolder) // it is missing without lists
-	for _, e := range untold {
+	pending, _ := c.Env.FS.ReadDir(pendingFolder) // it is missing without lists
+	for _, e := range pending {
 		c.warn(c.Env.FS.Rename(pendingFolder+"/"+e.Name(), notifiedFolder+"/"+e.Name()))
 	}
 	return nil

@@ -75,7 +75,7 @@ func reclaimers(c *Call) (ids []string) {
 	return ids
 }
 
-// recordReclaims is the action recordWord.
+// recordReclaims is the action recordAction.
 func (n nfsd) recordReclaims(ctx context.Context, c *Call) (err error) {
 	python := "python3"
 	if _, err := c.Find(python); err != nil && c.exists("/usr/libexec/platform-python") {
@@ -83,7 +83,8 @@ func (n nfsd) recordReclaims(ctx context.Context, c *Call) (err error) {
 	}
 	done := map[string]bool{}
 	for end, last := c.Env.Clock.Now().Add(recordLimit), false; !last; {
-		last = c.Sleep(ctx, recordInterval) != nil || !inVersion4Grace(c) || c.Env.Clock.Now().After(end)
+		interrupted := c.Sleep(ctx, recordInterval)
+		last = interrupted != nil || !inVersion4Grace(c) || c.Env.Clock.Now().After(end)
 		// The lock keeps a stop from unmounting the database meanwhile.
 		err = n.withLock(ctx, c, func() error {
 			var ids []string

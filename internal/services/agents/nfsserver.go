@@ -16,7 +16,9 @@ func NFSServer(m Machine) *Agent {
 	n := nfsServer{nfsd{m}}
 	return &Agent{
 		Type: "nfsserver", Validate: n.verify, Start: n.start, Stop: n.stop, Status: n.status, Recover: n.recover,
-		More: []NamedAction{{"add-client", n.updateClient}, {"del-client", n.updateClient}, {recordAction, n.server.recordReclaims}},
+		More: []NamedAction{
+			{"add-client", n.updateClient}, {"del-client", n.updateClient}, {recordAction, n.server.recordReclaims},
+		},
 	}
 }
 
@@ -152,10 +154,13 @@ func (n nfsServer) serve(ctx context.Context, c *Call) error {
 	ready := func() bool {
 		return trackerHasOpen(c, "anon_inode:inotify") && trackerHasOpen(c, "/"+clientDaemon+"/main.sqlite")
 	}
-	if len(trackers) > 0 && !c.Poll(ctx, pollInterval, nfsWait, ready) {
-		return Fail(Generic,
-			"%s: nfsdcld did not open %s/%s within %v; see the system log, and storagedir in nfs.conf",
-			c.Instance(), varNFS, clientDaemon, nfsWait)
+	if len(trackers) > 0 {
+		opened := c.Poll(ctx, pollInterval, nfsWait, ready)
+		if !opened {
+			return Fail(Generic,
+				"%s: nfsdcld did not open %s/%s within %v; see the system log, and storagedir in nfs.conf",
+				c.Instance(), varNFS, clientDaemon, nfsWait)
+		}
 	}
 	for try := 1; ; try++ {
 		if err := n.server.start(ctx, c, kernelServer, mountDaemon); err != nil {
@@ -189,8 +194,8 @@ func trackerHasOpen(c *Call, end string) bool {
 	for _, p := range systemDaemons(c, clientDaemon) {
 		files, _ := c.Env.FS.ReadDir(procFile(p.PID, "fd")) // it may have ended
 		for _, f := range files {
-			if name, err := c.Env.FS.Readlink(procFile(p.PID, "fd/"+f.Name())); err == nil &&
-				strings.HasSuffix(name, end) {
+			name, err := c.Env.FS.Readlink(procFile(p.PID, "fd/"+f.Name()))
+			if err == nil && strings.HasSuffix(name, end) {
 				return true
 			}
 		}

@@ -24,9 +24,11 @@ const (
 // OCFAgent runs any OCF agent inside a service of rgmanager.
 func OCFAgent(kill Kill) *Agent {
 	return &Agent{
-		Type:     "ocf",
-		Start:    func(ctx context.Context, c *Call) error { return runOCF(ctx, c, "start") },
-		Stop:     func(ctx context.Context, c *Call) error { return c.stopProgram(ctx, kill, validateOCF(ctx, c), runOCF) },
+		Type:  "ocf",
+		Start: func(ctx context.Context, c *Call) error { return runOCF(ctx, c, "start") },
+		Stop: func(ctx context.Context, c *Call) error {
+			return c.stopProgram(ctx, kill, validateOCF(ctx, c), runOCF)
+		},
 		Status:   func(ctx context.Context, c *Call) error { return runOCF(ctx, c, "monitor") },
 		Reload:   func(ctx context.Context, c *Call) error { return runOCF(ctx, c, "reload") },
 		Validate: validateOCF,
@@ -137,7 +139,8 @@ func (c *Call) ocfResult(word, typ string, o Output) error {
 		c.Warnf("%s: %s runs, but says that it is degraded (%d)", c.Instance(), typ, o.ExitCode)
 		return nil
 	case word == "monitor" && o.ExitCode == ocfFailedPromoted:
-		return Fail(Generic, "%s: %s has failed while promoted (%d)%s", c.Instance(), typ, o.ExitCode, o.reasonSuffix())
+		return Fail(Generic, "%s: %s has failed while promoted (%d)%s",
+			c.Instance(), typ, o.ExitCode, o.reasonSuffix())
 	case word == "stop" && o.ExitCode == NotRunning:
 		return nil
 	case word == "reload" && o.ExitCode == Unimplemented:

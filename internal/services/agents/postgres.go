@@ -54,7 +54,10 @@ type postgres struct {
 
 func (p postgres) server(c *Call) *server {
 	s := &server{kill: p.kill, pidFile: pidFile(c), programs: []string{"postgres", "postmaster"}}
-	s.readiness = readinessCheck{Asker: p.asker, request: postgresRequest, preferUnix: true, checkProcess: checkPostgresState, checkReply: checkPostgresReply}
+	s.readiness = readinessCheck{
+		Asker: p.asker, request: postgresRequest, preferUnix: true,
+		checkProcess: checkPostgresState, checkReply: checkPostgresReply,
+	}
 	data := sync.OnceValue(func() string { return findPostgres(c).data })
 	s.extraProcesses = func(c *Call) []int { return p.processesInData(c, s, data()) }
 	return s
@@ -120,7 +123,8 @@ func (p postgres) removeStaleLocks(c *Call, data string) error {
 		}
 	}
 	for _, file := range files {
-		switch err := c.Env.FS.Remove(file); {
+		err := c.Env.FS.Remove(file)
+		switch {
 		case err == nil:
 			c.Noticef("Removed %s, which a server has left that no longer runs", file)
 		case !isMissing(err):
@@ -197,8 +201,11 @@ func (p postgres) start(ctx context.Context, c *Call) error {
 	if err := chownFolder(ctx, c, path.Dir(s.pidFile), user); err != nil {
 		return err
 	}
-	if !c.exists(postgresSockets) && c.Env.FS.MkdirAll(postgresSockets, 0o755) == nil { // as pg_ctlcluster(1) does
-		c.warn(chownFolder(ctx, c, postgresSockets, user))
+	if !c.exists(postgresSockets) { // pg_ctlcluster(1) makes it too
+		err := c.Env.FS.MkdirAll(postgresSockets, 0o755)
+		if err == nil {
+			c.warn(chownFolder(ctx, c, postgresSockets, user))
+		}
 	}
 	logs := path.Dir(outputFile(c.Type, c.Name))
 	c.warn(c.Env.FS.MkdirAll(logs, 0o755))

@@ -43,8 +43,8 @@ func findPostgres(c *Call) (at postgresLayout) {
 	at.data = cmp.Or(dataDirectory(c, at.config, postgresNesting, &files), dir)
 	for _, word := range at.options {
 		// "-c data_directory=DIR" has several spellings (postgres(1)).
-		if name, value, _ := strings.Cut(word,
-			"="); strings.HasSuffix(strings.ReplaceAll(name, "-", "_"), "data_directory") {
+		name, value, _ := strings.Cut(word, "=")
+		if strings.HasSuffix(strings.ReplaceAll(name, "-", "_"), "data_directory") {
 			at.data = value
 		}
 	}

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// scanWait is how long a census waits for each other stop that is under way, so that
+// scanWait is how long a scan waits for each other stop that is under way, so that
 // those can join it. Our choice: nothing for a single stop, and 32 ms for rgmanager's 64.
 const scanWait = 500 * time.Microsecond
 
-// ProcessScanner lets the calls of one machine share their looks at all its processes. Each stop
-// ends with such a look, which costs more than a short script. A call only gets a look
+// ProcessScanner lets the calls of one machine share their scans of all its processes. Each stop
+// ends with such a scan, which costs more than a short script. A call only gets a scan
 // that began after it had asked, so it proves as much as its own. Safe for concurrent use.
 type ProcessScanner struct {
 	stops atomic.Int64 // that are under way
@@ -21,10 +21,10 @@ type ProcessScanner struct {
 	next *scanRound // has not begun; nil if nobody has asked
 }
 
-// scanRound is one shared look.
+// scanRound is one shared scan.
 type scanRound struct {
 	done chan struct{}
-	// found is nil after done if the look is in doubt.
+	// found is nil after done if the result is uncertain.
 	found *processTable
 }
 
@@ -62,12 +62,12 @@ func (s *ProcessScanner) scan(c *Call) *processTable {
 	}
 	<-r.done
 	if r.found == nil {
-		return c.scanProcesses() // each call must come to its own doubt
+		return c.scanProcesses() // each call must record its own uncertainty
 	}
 	return r.found
 }
 
-// runRound takes the look of a round.
+// runRound does the scan of a round.
 func (s *ProcessScanner) runRound(c *Call, r *scanRound) *processTable {
 	defer close(r.done)
 	// A stop that is broken off still serves the others.

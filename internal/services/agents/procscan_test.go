@@ -26,7 +26,7 @@ func censusCall(m machine, s *ProcessScanner) *Call {
 }
 
 // A look that has begun may have missed what a stop has left since.
-func TestCensus_NoLookFromBefore(t *testing.T) {
+func TestScanner_NoScanFromBefore(t *testing.T) {
 	t.Parallel()
 	m, s := newMachine(t), &ProcessScanner{}
 	first, second := censusCall(m, s), censusCall(m, s)
@@ -42,7 +42,7 @@ func TestCensus_NoLookFromBefore(t *testing.T) {
 	s.scan(first)
 }
 
-func TestCensus_SharesNoDoubt(t *testing.T) {
+func TestScanner_SharesNoUncertainty(t *testing.T) {
 	t.Parallel()
 	for _, doubtful := range []bool{false, true} {
 		m, s, r := newMachine(t), &ProcessScanner{}, &scanRound{done: make(chan struct{})}
@@ -59,7 +59,7 @@ func TestCensus_SharesNoDoubt(t *testing.T) {
 	}
 }
 
-func TestCensus_WaitsOnlyForOtherStops(t *testing.T) {
+func TestScanner_WaitsOnlyForOtherStops(t *testing.T) {
 	t.Parallel()
 	m, s := newMachine(t), &ProcessScanner{}
 	c := censusCall(m, s)

@@ -105,7 +105,8 @@ func (m Machine) proveInactive(ctx context.Context, c *Call, node string) (proof
 var errNoNode = errors.New(
 	"no node of the cluster has that name; if no machine uses it, remove that mark as lvm.sh(8) shows")
 
-// proveInactiveByPacemaker is vouch for Pacemaker, which starts a resource only when all lost nodes are fenced.
+// proveInactiveByPacemaker is proveInactive for Pacemaker, which starts a resource only when all lost nodes are
+// fenced.
 func proveInactiveByPacemaker(ctx context.Context, c *Call, node string) (proof string, err error) {
 	known, err := c.Query(ctx, QueryLimit, "crm_node", "-l") // lines of "ID NAME STATE"
 	if err != nil {
@@ -134,7 +135,7 @@ func proveInactiveByPacemaker(ctx context.Context, c *Call, node string) (proof 
 	return "it has stopped it, and could not remove its mark", nil
 }
 
-// stoppedAttribute is the node attribute of Pacemaker that leaveWord sets.
+// stoppedAttribute is the node attribute of Pacemaker that setStoppedAttribute sets.
 func (c *Call) stoppedAttribute() string { return "haobox-" + c.Type + "-" + c.Name }
 
 // setStoppedAttribute tells the other nodes of Pacemaker that the resource is stopped here, although it
@@ -145,7 +146,7 @@ func (c *Call) setStoppedAttribute(ctx context.Context) {
 	}
 }
 
-// clearStoppedAttribute undoes leaveWord.
+// clearStoppedAttribute undoes setStoppedAttribute.
 func (c *Call) clearStoppedAttribute(ctx context.Context) {
 	if c.underPacemaker() {
 		c.warn(c.ExecChecked(ctx, QueryLimit, "attrd_updater", "-n", c.stoppedAttribute(), "-p", "-D"))

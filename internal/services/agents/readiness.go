@@ -31,7 +31,7 @@ const (
 	workBytes = 64 << 10
 )
 
-// The questions. None needs an account or reaches an application. A refusal is an answer, too.
+// The requests that test a server. None needs an account or reaches an application. A refusal is an answer, too.
 const (
 	// httpRequest has no Host, so it is refused (RFC 9112, 3.2). A port that speaks TLS refuses
 	// it, too, but only for GET, HEAD, POST and PUT: with other methods, OpenSSL just hangs up.
@@ -51,8 +51,10 @@ const (
 // readinessCheck says how a server is asked whether it answers.
 type readinessCheck struct {
 	Asker
-	// request is the question. second is asked if that gets no answer; it may be "".
-	request, fallback string
+	// request is sent to the server.
+	request string
+	// fallback is sent if that gets no answer. It may be "".
+	fallback string
 	// preferUnix prefers the server's unix sockets, which no firewall closes.
 	preferUnix bool
 	// checkProcess returns an error while it is too early to ask a process. It may be nil.
@@ -114,7 +116,7 @@ func (s *server) awaitReady(ctx context.Context, c *Call, limit time.Duration, g
 	if gone == nil {
 		gone = func() bool { _, err := s.runningPID(c); return err != nil }
 	}
-	began, told := c.Env.Clock.Now(), false
+	began, logged := c.Env.Clock.Now(), false
 	waited := func() time.Duration { return c.Env.Clock.Now().Sub(began).Round(time.Second) }
 	var err error
 	over := func() bool {
@@ -122,9 +124,9 @@ func (s *server) awaitReady(ctx context.Context, c *Call, limit time.Duration, g
 		if err != nil && gone() {
 			err = errEnded
 		}
-		if err != nil && !told && waited() >= signalWait {
+		if err != nil && !logged && waited() >= signalWait {
 			c.Noticef("Waiting for %s to answer, for %v or as long as it is busy: %v", c.Instance(), limit, err)
-			told = true
+			logged = true
 		}
 		return err == nil || errors.Is(err, errEnded)
 	}

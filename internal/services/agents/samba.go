@@ -23,8 +23,8 @@ type samba struct {
 	asker Asker
 }
 
-// daemons are the servers in the order of their start. Both are "second": the
-// agent says once what happens to the pair. The names of their pid
+// daemons are the servers in the order of their start. Both are paired: the
+// agent logs once what happens to the pair. The names of their pid
 // files are those that they choose for a configuration named smb.conf.
 func (s samba) daemons(c *Call) []*server {
 	dir := pidRoot + "/samba/" + c.Instance()
@@ -95,8 +95,8 @@ func (s samba) start(ctx context.Context, c *Call) error {
 		return err
 	}
 	from, to := c.Param("config_file"), generatedFile(c, "smb.conf")
-	if err := generate(c, to, from, sambaConf(c, text, ips, c.Env.FS.Path(path.Dir(daemons[0].pidFile))),
-		inheritedMode(c, from)); err != nil {
+	conf := sambaConf(c, text, ips, c.Env.FS.Path(path.Dir(daemons[0].pidFile)))
+	if err := generate(c, to, from, conf, inheritedMode(c, from)); err != nil {
 		return err
 	}
 	return s.launch(ctx, c, want, ips, to, text)
@@ -121,7 +121,7 @@ func (s samba) launch(ctx context.Context, c *Call, want []*server, ips []netip.
 			continue
 		}
 		err = finishStart(c, err)
-		// What has started would go on without its fellow.
+		// What has started would go on without the other daemon.
 		for _, d := range want[:i+1] {
 			if err := d.stop(ctx, c, stopStep{SIGTERM, shutdownWait}); err != nil {
 				c.Warnf("Stop %s again: %v", d.programs[0], err)
@@ -140,19 +140,20 @@ func (s samba) stop(ctx context.Context, c *Call) error {
 	var first error
 	for i, d := range daemons {
 		if _, state := d.readPID(c); i > 0 && state == pidNone && len(d.leftovers(c, 0)) == 0 {
-			continue // no nmbd: said once is enough
+			continue // there is no nmbd, and the stop of smbd has logged enough
 		}
 		if err := d.stop(ctx, c, stopStep{SIGTERM, wait}); err != nil && first == nil {
 			first = err
 		}
 	}
-	if first == nil && !c.endLeftovers(ctx, s.kill, signalWait) {
-		first = Fail(Generic, "Stopping Service %s > Failed - Timeout Error", c.Instance())
+	if first != nil {
+		return first
 	}
-	if first == nil {
-		c.Infof("Stopping Service %s > Succeed", c.Instance())
+	if !c.endLeftovers(ctx, s.kill, signalWait) {
+		return Fail(Generic, "Stopping Service %s > Failed - Timeout Error", c.Instance())
 	}
-	return first
+	c.Infof("Stopping Service %s > Succeed", c.Instance())
+	return nil
 }
 
 // awaitListening waits until smbd has its ports on all addresses, and answers: it goes on

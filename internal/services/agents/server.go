@@ -44,11 +44,11 @@ type server struct {
 	kill Kill
 	// programs are the base names of its executables.
 	programs []string
-	// pidFile is the pid file's path.
+	// pidFile is the path of its pid file.
 	pidFile string
-	// paired is one of a pair of servers whose first one says what happens.
+	// paired says that it is one of two daemons. Their agent logs the start and stop for both.
 	paired bool
-	// wrapped: the program is configured and may start one of another name.
+	// wrapped says that the program is configured and may start one of another name.
 	wrapped bool
 	// extraProcesses lists more processes that belong to it although no pid file says so.
 	extraProcesses func(c *Call) []int
@@ -167,7 +167,9 @@ func (s *server) leftovers(c *Call, leader int) []int {
 // processGroup lists the processes of a process group that run one of the server's
 // programs, but for the leader. Those of another resource are none.
 func (s *server) processGroup(c *Call, leader int) []int {
-	return slices.DeleteFunc(processGroupMembers(c, leader), func(pid int) bool { return pid == leader || !s.isServer(c, pid) })
+	return slices.DeleteFunc(processGroupMembers(c, leader), func(pid int) bool {
+		return pid == leader || !s.isServer(c, pid)
+	})
 }
 
 // findMain is the process that the others of the server come from, by the control
@@ -305,7 +307,14 @@ func (s *server) stop(ctx context.Context, c *Call, steps ...stopStep) error {
 	if err := s.escalate(ctx, c, main, steps); err != nil {
 		return err
 	}
-	if Alive(c, main) || !s.endLeftovers(ctx, c, pid) || !s.paired && !c.endLeftovers(ctx, s.kill, signalWait) {
+	gone := !Alive(c, main)
+	if gone {
+		gone = s.endLeftovers(ctx, c, pid)
+	}
+	if gone && !s.paired {
+		gone = c.endLeftovers(ctx, s.kill, signalWait)
+	}
+	if !gone {
 		c.Errorf("Stopping Service %s > Failed - Timeout Error", inst)
 		return Quiet(Generic)
 	}
@@ -330,15 +339,13 @@ func (s *server) processToStop(c *Call) (pid, main int) {
 		}
 		say("Checking Existence Of File %s [%s] > Failed - File Doesn't Exist", s.pidFile, c.Instance())
 	}
-	main = pid
 	switch {
 	case state == pidAlive:
+		return pid, pid
 	case state == pidStale && pid != 0 && !Alive(c, pid):
-		main = 0 // it has ended
-	default:
-		main = s.findMain(c)
+		return pid, 0 // it has ended
 	}
-	return pid, main
+	return pid, s.findMain(c)
 }
 
 // escalate sends one signal after the other until the main process has ended.
@@ -353,14 +360,15 @@ func (s *server) escalate(ctx context.Context, c *Call, main int, steps []stopSt
 			return Quiet(Generic)
 		}
 		again := c.Env.Clock.Now().Add(signalWait)
-		if c.Poll(ctx, pollInterval, st.wait, func() bool {
+		ended := c.Poll(ctx, pollInterval, st.wait, func() bool {
 			if now := c.Env.Clock.Now(); st.signal == SIGTERM && now.After(again) {
 				// A server that was just starting may have lost the first one.
 				_ = s.kill(main, st.signal)
 				again = now.Add(signalWait)
 			}
 			return !Alive(c, main)
-		}) {
+		})
+		if ended {
 			break
 		}
 		c.Warnf("Stopping Service %s: process %d goes on %v after signal %d", inst, main, st.wait, st.signal)
@@ -374,7 +382,7 @@ func (s *server) endLeftovers(ctx context.Context, c *Call, leader int) bool {
 	return c.terminate(ctx, s.kill, func() []int { return s.leftovers(c, leader) })
 }
 
-// stopWait is waitFor for a stop, which a wrong parameter does not prevent.
+// stopWait is shutdownWaitOf for a stop, which a wrong parameter does not prevent.
 func stopWait(c *Call, def time.Duration) time.Duration {
 	d, err := shutdownWaitOf(c, def)
 	if err != nil {
@@ -384,13 +392,13 @@ func stopWait(c *Call, def time.Duration) time.Duration {
 	return d
 }
 
-// neverStarted is the end of a stop of what no start would have accepted.
+// neverStarted logs an error that would have prevented any start, and lets the stop succeed.
 func neverStarted(c *Call, err error) error {
 	c.Warnf("%v; so it was never started", err)
 	return nil
 }
 
-// shutdownWaitOf is shutdown_wait. 0 stands for the default: a stop that does not wait
+// shutdownWaitOf returns the parameter shutdown_wait. 0 stands for the default: a stop that does not wait
 // could not know its result.
 func shutdownWaitOf(c *Call, def time.Duration) (time.Duration, error) {
 	d, err := c.Seconds("shutdown_wait", def)

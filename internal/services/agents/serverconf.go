@@ -110,7 +110,7 @@ func findAddresses(c *Call) ([]netip.Addr, error) {
 	return found, nil
 }
 
-// requireAddresses is addresses for agents that need one.
+// requireAddresses is findAddresses for agents that need one.
 func requireAddresses(c *Call) ([]netip.Addr, error) {
 	found, err := findAddresses(c)
 	if err != nil || c.Param("service_name") == "" {
@@ -136,8 +136,8 @@ func (c *Call) unmountedPoint() string {
 		return ""
 	}
 	for _, e := range subtree(doc.Root) {
-		if point := strings.TrimSuffix(e.Get("mountpoint"),
-			"/"); path.IsAbs(point) && mountAt(mounts, c.resolveMountPoint(point, mounts)) == nil {
+		point := strings.TrimSuffix(e.Get("mountpoint"), "/")
+		if path.IsAbs(point) && mountAt(mounts, c.resolveMountPoint(point, mounts)) == nil {
 			for _, p := range c.Params {
 				if p.Name != "mountpoint" && (p.Value == point || strings.HasPrefix(p.Value, point+"/")) {
 					return point
@@ -149,7 +149,7 @@ func (c *Call) unmountedPoint() string {
 }
 
 // readLimited reads a file that is not longer than limit bytes.
-// It uses ReadFile, not platform.ReadAtMost: doubtFS does not see the errors of
+// It uses ReadFile, not platform.ReadAtMost: recordingFS does not see the errors of
 // an open file.
 func readLimited(c *Call, name string, limit int64) ([]byte, error) {
 	info, err := c.Env.FS.Stat(name)
@@ -234,7 +234,7 @@ func checksum(text string) string {
 
 // generate writes the configuration for a resource, made from another one,
 // unless somebody has edited it. The file is replaced at once. mode is that of
-// the source, if it may hold passwords (see inherited).
+// the source, if it may hold passwords (see inheritedMode).
 func generate(c *Call, file, from, text string, mode fs.FileMode) error {
 	c.Debugf("Checking: SHA1 checksum of config file %s", file)
 	old, err := readLimited(c, file, maxServerConf)
@@ -265,7 +265,8 @@ func generate(c *Call, file, from, text string, mode fs.FileMode) error {
 // with a domain of its own may use nothing else. It does nothing without SELinux, or without that other one.
 func labelLike(ctx context.Context, c *Call, other, file string) {
 	if c.exists("/sys/fs/selinux/enforce") && c.exists(other) {
-		c.warn(c.ExecChecked(ctx, QueryLimit, "chcon", "-R", "--reference="+c.Env.FS.Path(other), "--", c.Env.FS.Path(file)))
+		c.warn(c.ExecChecked(ctx, QueryLimit, "chcon", "-R", "--reference="+c.Env.FS.Path(other), "--",
+			c.Env.FS.Path(file)))
 	}
 }
 

@@ -500,7 +500,8 @@ func TestServiceAddresses(t *testing.T) {
 		t.Error("no cluster.conf, no error")
 	}
 	m.file(config.Path, `<cluster><rm><resources><ip address="10.0.0.1/24"/><service name="no"/></resources>
-<service name="web"><fs name="f"><ip ref="10.0.0.1/24"><ip address="2001:db8::1"/></ip></fs><ip address="10.0.0.2"/></service>
+<service name="web"><fs name="f"><ip ref="10.0.0.1/24"><ip address="2001:db8::1"/></ip></fs>
+<ip address="10.0.0.2"/></service>
 <service name="bad"><ip address="10.0.0.1
 Include /etc/shadow"/></service></rm></cluster>`)
 	got, err := serviceAddresses(c, "web")
@@ -734,7 +735,7 @@ func TestPostgres_Conf(t *testing.T) {
 	}
 }
 
-func TestWords(t *testing.T) {
+func TestSplitWords(t *testing.T) {
 	t.Parallel()
 	for in, want := range map[string][]string{
 		"": nil, "  ": nil, "a b": {"a", "b"}, " a\t'b c' ": {"a", "b c"}, `"a \"b" c\ d`: {`a "b`, "c d"}, `''`: {""},

@@ -34,7 +34,7 @@ const (
 	// stateLimit bounds a question to systemd; the timeout of the check in
 	// the metadata.
 	stateLimit = 10 * time.Second
-	// unitNoKillWait replaces afterStop for the processes that a unit with SendSIGKILL=no
+	// unitNoKillWait replaces exitWait for the processes that a unit with SendSIGKILL=no
 	// has left: systemd's own DefaultTimeoutStopSec, systemd-system.conf(5).
 	unitNoKillWait = 90 * time.Second
 	// unitKillWait is how long killed processes get to disappear, and the unit to run its
@@ -134,6 +134,7 @@ func (s systemdAgent) existingFamily(ctx context.Context, c *Call) (*Family, err
 	case err != nil:
 		return nil, err
 	case f.Unit.Up():
+		return f, nil
 	case f.Unit.Load == "not-found":
 		return nil, Fail(NotInstalled, "%s: systemd knows no unit %s", c.Instance(), f.Unit.Name)
 	case f.Unit.Load != "loaded" && c.Action == "start":
@@ -204,7 +205,7 @@ func holdUnit(ctx context.Context, c *Call, u Units, unit string, parts []string
 	}
 }
 
-// errUnitLate means that the jobs of run did not end within its limit.
+// errUnitLate means that the jobs of runJobs did not end within its limit.
 var errUnitLate = errors.New("the job did not end in time")
 
 // runJobs does a job for one unit after the other.
@@ -316,7 +317,8 @@ func (s systemdAgent) endLeftovers(ctx context.Context, c *Call, f *Family, wait
 	if err != nil || f.stopped() {
 		return err
 	}
-	return Fail(Generic, "%s: %s did not stop: %s; see systemctl status %[2]s", c.Instance(), f.Unit.Name, f.stillRunning())
+	return Fail(Generic, "%s: %s did not stop: %s; see systemctl status %[2]s",
+		c.Instance(), f.Unit.Name, f.stillRunning())
 }
 
 func (s systemdAgent) signal(f *Family, signal int) {

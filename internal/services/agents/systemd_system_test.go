@@ -19,8 +19,10 @@ func TestReal_Systemd(t *testing.T) {
 		// It ends only when /run/go exists.
 		"/lingers":   "trap 'until [ -e /run/go ]; do sleep 0.05; done; kill $!; wait; exit' TERM\nsleep $1 &\nwait\n",
 		"/etc/fstab": "LABEL=shop /srv/shop ext4 nofail 0 0\n",
-		"/etc/cluster/cluster.conf": `<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/></clusternodes>
-<rm><service name="s"><fs name="f" device="LABEL=shop" mountpoint="/srv/shop"/><postgres-8 name="pg"/><apache name="www"/>
+		"/etc/cluster/cluster.conf": `<cluster name="c" config_version="1">
+<clusternodes><clusternode name="n1" nodeid="1"/></clusternodes>
+<rm><service name="s"><fs name="f" device="LABEL=shop" mountpoint="/srv/shop"/>
+<postgres-8 name="pg"/><apache name="www"/>
 <systemd name="a" unit="app"/><systemd name="m" unit="missing"/></service></rm></cluster>`,
 	}
 	for name, text := range map[string]string{
@@ -68,8 +70,9 @@ is() { [ "$(systemctl is-active $1)" = $2 ]; }
 		{"a socket stops and starts with its unit", `systemctl enable --now app.socket; agent start app; agent stop app
 			is app.socket inactive; agent start app; is app.socket active`},
 		{"doctor names the rivals", `systemctl enable postgresql apache2; HAOBOX_NODE=n1 haobox doctor | tee /run/said
-			for text in 'app.socket is enabled' 'app.socket is active' 'app.service is running' 'missing.service is missing' \
-				'postgresql.service is enabled' 'apache2.service is enabled' 'line 1 of /etc/fstab'; do grep -q "$text on n1" /run/said; done
+			for text in 'app.socket is enabled' 'app.socket is active' 'app.service is running' \
+				'missing.service is missing' 'postgresql.service is enabled' 'apache2.service is enabled' \
+				'line 1 of /etc/fstab'; do grep -q "$text on n1" /run/said; done
 			systemctl disable postgresql apache2 app.socket; agent stop app
 			if HAOBOX_NODE=n1 haobox doctor | grep -E 'is (enabled|active|running) on n1'; then false; fi`},
 		{"no cycle for a unit that comes after the manager",

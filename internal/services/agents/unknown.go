@@ -25,9 +25,9 @@ import (
 const Unknown = 75
 
 const (
-	// retryPause is between two tries of an action for Pacemaker, and againLimit
-	// how long it is tried without a timeout of the manager. Our choice.
+	// retryPause is between two tries of an action for Pacemaker. Our choice.
 	retryPause = time.Second
+	// retryLimit is how long the action is tried if the manager gives no timeout. Our choice.
 	retryLimit = 10 * time.Second
 )
 
@@ -86,7 +86,10 @@ func OOMKillOccurred(fs platform.FS) bool {
 	_, rest, _ := strings.Cut(string(text), "\noom_kill ")
 	line, _, _ := strings.Cut(rest, "\n")
 	n, err := strconv.ParseUint(line, 10, 64)
-	return err == nil && oomKillsSeen.Swap(n) != n
+	if err != nil {
+		return false
+	}
+	return oomKillsSeen.Swap(n) != n
 }
 
 // uncertainty remembers why an action may have come to a wrong result: many errors on
@@ -97,38 +100,45 @@ type uncertainty struct {
 	err error
 }
 
-// record keeps an error if it is a reason for doubt, and returns it. d may be nil.
-func (d *uncertainty) record(err error) error {
-	if d != nil && err != nil && platform.Unknown(err) {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		if d.err == nil {
-			d.err = err
+// record keeps an error if it makes the result uncertain, and returns it. u may be nil.
+func (u *uncertainty) record(err error) error {
+	if u != nil && err != nil && platform.Unknown(err) {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		if u.err == nil {
+			u.err = err
 		}
 	}
 	return err
 }
 
-func (d *uncertainty) cause() error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.err
+// cause returns the first error that was recorded, or nil.
+func (u *uncertainty) cause() error {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.err
 }
 
-// recordShortage notes that a program failed for a reason that is none of the
+// recordShortage records that a program failed for a reason outside the
 // resource. short is what it printed about a shortage, if anything.
 func (c *Call) recordShortage(cmd platform.Cmd, res platform.Result, short string) {
-	switch {
-	case c.uncertainty == nil || res.OK():
-	case short != "":
+	if c.uncertainty == nil || res.OK() {
+		return
+	}
+	if short != "" {
 		_ = c.uncertainty.record(platform.Silent(errors.New(short)))
-	case res.Signal == SIGKILL && !res.TimedOut && OOMKillOccurred(c.Env.FS):
+		return
+	}
+	if res.Signal != SIGKILL || res.TimedOut {
+		return
+	}
+	if OOMKillOccurred(c.Env.FS) {
 		_ = c.uncertainty.record(platform.Silent(fmt.Errorf("%s was killed for lack of memory", cmd.Args[0])))
 	}
 }
 
 // runAction runs an action and returns its error. It is platform.Unknown if the
-// action failed, or if it stopped something, while there was a reason for doubt.
+// action failed, or if it stopped something, while such an error was recorded.
 func (c *Call) runAction(ctx context.Context, do Action) error {
 	x := *c // something of the action may go on behind its end
 	x.uncertainty = &uncertainty{}
@@ -141,21 +151,24 @@ func (c *Call) runAction(ctx context.Context, do Action) error {
 	return fmt.Errorf("%s: the result of %s is not certain: %w", c.Instance(), c.Action, why)
 }
 
-// runWithRetries is watched for a manager that knows two answers only: it tries again
+// runWithRetries is runAction for a manager that knows two answers only: it tries again
 // while there is time.
 func (c *Call) runWithRetries(ctx context.Context, do Action) error {
 	err := c.runAction(ctx, do)
 	if c.Dialect != OCF {
 		return err
 	}
-	for end := c.Env.Clock.Now().Add(c.Budget(retryLimit)); platform.Unknown(err); err = c.runAction(ctx, do) {
-		if !c.Env.Clock.Now().Add(retryPause).Before(end) || c.Sleep(ctx, retryPause) != nil {
+	end := c.Env.Clock.Now().Add(c.Budget(retryLimit))
+	for platform.Unknown(err) && c.Env.Clock.Now().Add(retryPause).Before(end) {
+		if c.Sleep(ctx, retryPause) != nil {
 			break
 		}
+		err = c.runAction(ctx, do)
 	}
 	return err
 }
 
+// recordingRunner is a runner of programs whose errors are recorded.
 type recordingRunner struct {
 	platform.Runner
 	errs *uncertainty
@@ -171,7 +184,7 @@ func (r recordingRunner) Start(ctx context.Context, cmd platform.Cmd) (platform.
 	return p, r.errs.record(err)
 }
 
-// recordingFS is a file system whose errors are noted.
+// recordingFS is a file system whose errors are recorded.
 type recordingFS struct {
 	platform.FS
 	errs *uncertainty

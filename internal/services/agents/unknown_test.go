@@ -25,9 +25,9 @@ func (f emptyTable) ReadDir(name string) ([]fs.DirEntry, error) {
 	return f.FS.ReadDir(name)
 }
 
-// TestDo_Doubt: what an agent concludes from a file that it could not read is not
+// TestDo_Uncertain: what an agent concludes from a file that it could not read is not
 // the truth about a resource.
-func TestDo_Doubt(t *testing.T) {
+func TestDo_Uncertain(t *testing.T) {
 	t.Parallel()
 	lost := errors.New("nothing is there")
 	look := func(_ context.Context, c *Call) error {
@@ -68,7 +68,7 @@ func TestDo_Doubt(t *testing.T) {
 	}
 }
 
-func TestShortage(t *testing.T) {
+func TestIsShortage(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{
 		"/etc/init.d/x: 12: Cannot fork", "/bin/sh: fork: retry: Resource temporarily unavailable",
@@ -92,8 +92,8 @@ func TestShortage(t *testing.T) {
 	}
 }
 
-// TestMemoryKill is alone with the number that it changes.
-func TestMemoryKill(t *testing.T) {
+// TestOOMKillOccurred is alone with the number that it changes.
+func TestOOMKillOccurred(t *testing.T) {
 	env := platformtest.NewEnv(t)
 	if OOMKillOccurred(env.FS) {
 		t.Error("without a number there is no reason for doubt")

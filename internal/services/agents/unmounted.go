@@ -25,8 +25,8 @@ func BlamesLocalFiles(env platform.Env, complaint string, folders []string) bool
 		named = true
 		file := c.resolveMountPoint(strings.TrimRight(word, "."), absent) + "/"
 		for _, a := range absent {
-			if point := strings.TrimSuffix(a.Point, "/") +
-				"/"; strings.HasPrefix(file, point) || strings.HasPrefix(point, file) {
+			point := strings.TrimSuffix(a.Point, "/") + "/"
+			if strings.HasPrefix(file, point) || strings.HasPrefix(point, file) {
 				return false
 			}
 		}

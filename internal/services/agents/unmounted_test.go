@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
-func TestLocal(t *testing.T) {
+func TestBlamesLocalFiles(t *testing.T) {
 	t.Parallel()
 	root := platformtest.ShortDir(t)
 	for _, dir := range []string{"etc", "srv/data"} {

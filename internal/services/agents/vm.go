@@ -3,6 +3,7 @@ package agents
 import (
 	"context"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -48,7 +49,9 @@ type vm struct{ root bool }
 type guest struct {
 	c *Call
 	// kind is the hypervisor: "qemu", "xen", "lxc", "test".
-	kind, uri string
+	kind string
+	// uri is where virsh connects to.
+	uri string
 	// xml is the file that describes it, or "" if libvirt knows it.
 	xml string
 }
@@ -64,7 +67,7 @@ func (v vm) validate(ctx context.Context, c *Call) error {
 }
 
 // findGuest checks what every action needs. The statuses are those of validate-all;
-// see act.
+// see guestForAction.
 func (v vm) findGuest(ctx context.Context, c *Call) (*guest, error) {
 	if err := v.checkParameters(c); err != nil {
 		return nil, err
@@ -82,9 +85,8 @@ func (v vm) checkParameters(c *Call) error {
 		return Fail(BadArguments, "%s: use_virsh is %q, but the xm command of Xen is gone and only virsh is supported",
 			c.Instance(), u)
 	}
-	switch m := c.Param("migrate"); m {
-	case "live", "pause", "":
-	default:
+	m := c.Param("migrate")
+	if m != "live" && m != "pause" && m != "" {
 		return Fail(BadArguments, "%s: parameter migrate is %q; it must be live or pause", c.Instance(), m)
 	}
 	for _, p := range []string{"snapshot", "xmlfile"} {
@@ -111,13 +113,11 @@ func (v vm) connect(ctx context.Context, c *Call) (*guest, error) {
 		return nil, err
 	}
 	g := &guest{c: c, kind: c.Param("hypervisor"), uri: c.Param("hypervisor_uri"), xml: c.Param("xmlfile")}
-	switch g.kind {
-	case "auto", "":
+	if g.kind == "auto" || g.kind == "" {
 		if err := g.detectHypervisor(ctx); err != nil {
 			return nil, err
 		}
-	case "qemu", "xen", "test", "lxc":
-	default:
+	} else if !slices.Contains([]string{"qemu", "xen", "test", "lxc"}, g.kind) {
 		return nil, Fail(BadArguments, "%s: hypervisor is %q; it must be auto, qemu or xen", c.Instance(), g.kind)
 	}
 	if g.uri == "auto" || g.uri == "" {
@@ -184,7 +184,7 @@ func (g *guest) findXML() error {
 	return nil
 }
 
-// guestForAction is guest for the actions: any fault is status 2 to rgmanager.
+// guestForAction is findGuest for the actions: any fault is status 2 to rgmanager.
 func (v vm) guestForAction(ctx context.Context, c *Call) (*guest, error) {
 	g, err := v.findGuest(ctx, c)
 	if err != nil && c.Dialect != OCF {
@@ -346,7 +346,11 @@ func (v vm) start(ctx context.Context, c *Call) error {
 		return nil
 	}
 	var last error
-	if !c.Poll(ctx, statusProgramPoll, c.Budget(vmWait), func() bool { last = g.runStatusProgram(ctx); return last == nil }) {
+	c.Poll(ctx, statusProgramPoll, c.Budget(vmWait), func() bool {
+		last = g.runStatusProgram(ctx)
+		return last == nil
+	})
+	if last != nil {
 		return Fail(Generic, "Virtual machine %s was started, but its status program does not succeed: %w",
 			c.Name, last)
 	}
@@ -364,7 +368,8 @@ func (g *guest) boot(ctx context.Context) error {
 			return err
 		}
 		if !o.OK() {
-			return unknownIfNoLibvirt(o, Fail(Generic, "restore virtual machine %s from %s: %s", c.Name, snap, o.LastLine()))
+			return unknownIfNoLibvirt(o,
+				Fail(Generic, "restore virtual machine %s from %s: %s", c.Name, snap, o.LastLine()))
 		}
 		if err := c.Env.FS.Remove(snap); err != nil {
 			return Fail(Generic, "remove the snapshot of %s, which is used up: %w", c.Name, err)
@@ -482,9 +487,8 @@ func (v vm) migrate(ctx context.Context, c *Call) error {
 	if len(c.Args) > 0 {
 		target = c.Args[0]
 	}
-	if bad := func(r rune) bool {
-		return r <= ' ' || strings.ContainsRune("/\\?#%@\"'", r)
-	}; target == "" || target[0] == '-' || strings.ContainsFunc(target, bad) {
+	bad := func(r rune) bool { return r <= ' ' || strings.ContainsRune("/\\?#%@\"'", r) }
+	if target == "" || target[0] == '-' || strings.ContainsFunc(target, bad) {
 		return Fail(BadArguments, "%s: migrate needs the name of a node, not %q", c.Instance(), target)
 	}
 	args, err := g.migrateArgs(target)
@@ -510,12 +514,11 @@ func (g *guest) migrateArgs(target string) ([]string, error) {
 		return nil, err
 	}
 	uri := c.Param("migration_uri")
-	switch {
-	case uri != "" && uri != "auto":
-	case g.kind == "xen":
-		uri = "xenmigr://%s/"
-	default:
+	if uri == "" || uri == "auto" {
 		uri = g.kind + "+ssh://%s/system"
+		if g.kind == "xen" {
+			uri = "xenmigr://%s/"
+		}
 	}
 	uri = strings.ReplaceAll(uri, "%s", host)
 	args := []string{"migrate"}

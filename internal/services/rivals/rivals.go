@@ -4,7 +4,7 @@
 // and units that are missing. It changes nothing.
 //
 //	claims := rivals.Claims(set, "n1")
-//	findings := rivals.Node{Name: "n1", Env: env, Units: units, Running: running}.Look(ctx, claims)
+//	findings := rivals.Node{Name: "n1", Env: env, Units: units, Running: running}.Inspect(ctx, claims)
 package rivals
 
 import (
@@ -24,17 +24,22 @@ import (
 
 // Claim is something that only the cluster may start.
 type Claim struct {
-	// Resource is "type:name". Services are the full names of those that have it.
+	// Resource is "type:name".
 	Resource string
+	// Services are the full names of the services that have the resource.
 	Services []string
 
-	// Units are those that run the resource's server. With Own, the cluster starts them
-	// itself. With Required, they must be installed.
-	Units         []string
-	Own, Required bool
+	// Units are those that run the resource's server.
+	Units []string
+	// Own says that the cluster starts these units itself.
+	Own bool
+	// Required says that they must be installed.
+	Required bool
 
-	// Point is a mount point. Device is what only one node may mount there, or "".
-	Point, Device string
+	// Point is a mount point, or "".
+	Point string
+	// Device is what only one node may mount there, or "".
+	Device string
 }
 
 // serverUnits are the units with which Debian, RHEL and SLES start the servers of our agents.
@@ -58,7 +63,7 @@ func postgresUnit(config string) string {
 	return ""
 }
 
-// Claims lists those of all services that may run on a node.
+// Claims lists the claims of all services whose failover domain allows a node.
 func Claims(set *resource.Set, node string) (out []Claim) {
 	index := map[string]int{}
 	for _, top := range set.Tree {
@@ -90,8 +95,8 @@ func claim(n *resource.Node) Claim {
 		c.Units, c.Own, c.Required = []string{agents.UnitName(value("unit"))}, true, true
 	case "script":
 		// systemd makes a unit of each init script, and most scripts hand their work to it.
-		if dir, name := path.Split(value("file")); name != "" &&
-			(dir == "/etc/init.d/" || dir == "/etc/rc.d/init.d/") {
+		dir, name := path.Split(value("file"))
+		if name != "" && (dir == "/etc/init.d/" || dir == "/etc/rc.d/init.d/") {
 			c.Units, c.Own = []string{strings.TrimSuffix(name, ".sh") + ".service"}, true
 		}
 	case "postgres-8":
@@ -129,7 +134,7 @@ type conditionalFinding struct {
 	unless []string
 }
 
-// inspection is one call of Look.
+// inspection is one call of Inspect.
 type inspection struct {
 	Node
 	all []conditionalFinding
@@ -140,7 +145,8 @@ func (s *inspection) add(v api.Severity, unless []string, fix, format string, ar
 	if fix != "" {
 		fix = "on " + s.Name + ": " + fix
 	}
-	s.all = append(s.all, conditionalFinding{api.Finding{Verdict: v, Text: fmt.Sprintf(format, args...), Fix: fix}, unless})
+	finding := api.Finding{Verdict: v, Text: fmt.Sprintf(format, args...), Fix: fix}
+	s.all = append(s.all, conditionalFinding{finding, unless})
 }
 
 // Inspect examines the node. What it cannot find out is a finding too.

@@ -139,8 +139,10 @@ func TestLook(t *testing.T) {
 				t.Fatal(err)
 			}
 			doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><clusternodes>
-				<clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/></clusternodes><rm><failoverdomains>
-				<failoverdomain name="only2" restricted="1"><failoverdomainnode name="n2"/></failoverdomain></failoverdomains>
+				<clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/></clusternodes>
+				<rm><failoverdomains>
+				<failoverdomain name="only2" restricted="1"><failoverdomainnode name="n2"/></failoverdomain>
+				</failoverdomains>
 				<service name="s" domain="`+tc.domain+`">`+tc.resource+`</service></rm></cluster>`))
 			if err != nil {
 				t.Fatal(err)

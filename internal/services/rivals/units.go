@@ -62,7 +62,7 @@ func (s *inspection) checkUnits(ctx context.Context, claims []Claim) error {
 	return nil
 }
 
-// cached asks for each unit only once.
+// cached returns a Describe that asks systemd about each unit only once.
 func cached(describe agents.Describe) agents.Describe {
 	known := map[string]platform.Unit{}
 	return func(ctx context.Context, names ...string) (out []platform.Unit, err error) {

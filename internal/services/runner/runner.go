@@ -7,7 +7,8 @@
 //	r := runner.Runner{Env: env, Dir: resource.AgentDir, Native: registry, Log: log}
 //	shell.Run = func(c resource.Call) int { return r.Run(ctx, runner.FromCall(c, r.Dir)).Exit }
 //
-// It does not decide what is run when; that is package resource.
+// It does not decide what is run when; that is package resource. AgentMachine gives the agents
+// their access to the operating system.
 package runner
 
 import (
@@ -44,14 +45,19 @@ const (
 
 // Job is one run of an agent.
 type Job struct {
-	// Type and Name of the resource; Program is the agent's file name in the
-	// agent directory, "ip.sh".
-	Type, Name, Program string
+	// Type is the resource type.
+	Type string
+	// Name is the name of the resource.
+	Name string
+	// Program is the agent's file name in the agent directory, such as "ip.sh".
+	Program string
 	// Service is the full name of the service that the resource belongs to.
 	Service string
-	// Action, the check level, and the node to migrate to.
+	// Action is the word that the agent is called with.
 	Action string
-	Depth  int
+	// Depth is the check level: 0, 10 or 20.
+	Depth int
+	// Target is the node to migrate to, or "".
 	Target string
 	// Params are the attributes that have a value, in the order of slots.
 	Params []agents.Param
@@ -59,11 +65,11 @@ type Job struct {
 	Environ []string
 	// Others is the number of other started instances on this node.
 	Others int
-	// Timeout is that of the action table. Enforced makes it the limit.
-	Timeout  time.Duration
+	// Timeout is that of the action table.
+	Timeout time.Duration
+	// Enforced makes Timeout the limit.
 	Enforced bool
-	// ExpectFailure: a failure is expected and not worth a notice (a status check of
-	// what was not started).
+	// ExpectFailure says that a failure is not worth a notice, as in a status check of what was not started.
 	ExpectFailure bool
 	// Unmounted are folders of file systems that are not mounted yet. A failure that they
 	// may be the reason of is Unknown, and nobody else has to hear of it.
@@ -159,19 +165,20 @@ type Result struct {
 	// Exit is the agent's status, 0 for success. It is Generic for an agent
 	// that was ended, ended by a signal or could not be run.
 	Exit int
-	// TimedOut: the limit was over. Stuck: it did not even go when killed.
-	TimedOut, Stuck bool
-	// Unknown: the machine was short of something, or somebody who knows did not
-	// answer. The run says nothing about the resource and is worth repeating.
+	// TimedOut says that the limit was over.
+	TimedOut bool
+	// Stuck says that the agent did not end even when it was killed.
+	Stuck bool
+	// Unknown says that the machine was short of something, or that a daemon did not answer.
+	// The run says nothing about the resource, and is worth repeating.
 	Unknown bool
-	// Canceled: the caller's context ended it, so Exit says nothing of the
-	// resource.
+	// Canceled says that the caller's context ended the run, so Exit says nothing about the resource.
 	Canceled bool
 	// Reason is what the agent had to say last when it failed, or how it ended.
 	Reason string
-	// Signal ended it, or 0.
+	// Signal is the number of the signal that ended the agent, or 0.
 	Signal int
-	// InProcess: no program was started.
+	// InProcess says that no program was started.
 	InProcess bool
 	Elapsed   time.Duration
 }
@@ -208,14 +215,14 @@ type Runner struct {
 	// Self is this program, to run our agents as children; "" means
 	// /proc/self/exe.
 	Self string
-	// LookupTTL is how long it is remembered that the agent directory has no
-	// agent that comes before ours; 0 means that it is looked for in each run.
+	// LookupTTL is how long the runner trusts that the agent directory has no agent that
+	// overrides ours. With 0 it looks in each run.
 	LookupTTL time.Duration
 	// Log gets the messages about a job, with "[type] " in front of those of
 	// agents.
 	Log func(j Job, level slog.Level, text string)
 
-	lookedUpAt sync.Map // file name to the time.Time when it was last found missing, or ours
+	lookedUpAt sync.Map // by file name: the time.Time when the file was last found missing, or to be ours
 	scanner    agents.ProcessScanner
 }
 
@@ -262,20 +269,13 @@ func (r *Runner) Run(ctx context.Context, j Job) Result {
 	return res
 }
 
-// dispatch chooses the way. An agent that an administrator put into the agent
+// dispatch chooses how the agent is run. An agent that an administrator put into the agent
 // directory has precedence over ours of the same name.
 func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 	file := path.Join(r.Dir, j.Program)
 	ours := r.Native[j.Type]
-	switch {
-	case ours != nil && !r.isOverridden(file):
-	case j.Action == resource.CheckParallel:
-		return Result{Exit: agents.Unimplemented} // only our agents know this action
-	case r.exists(file):
-		return r.runChild(ctx, j, platform.Cmd{Path: r.Env.FS.Path(file), Args: r.arguments(file, j), Env: j.Environ}, false)
-	default:
-		r.log(j, slog.LevelError, "%s of %s:%s: there is no agent %s", j.Action, j.Type, j.Name, file)
-		return Result{Exit: agents.NotInstalled}
+	if ours == nil || r.isOverridden(file) {
+		return r.runForeign(ctx, j, file)
 	}
 	c, err := r.call(ours, j)
 	if err != nil {
@@ -295,12 +295,25 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 		platform.Cmd{Path: cmp.Or(r.Self, "/proc/self/exe"), Args: r.arguments(ours.Program(), j), Env: env}, true)
 }
 
+// runForeign runs an agent of the agent directory that is not ours.
+func (r *Runner) runForeign(ctx context.Context, j Job, file string) Result {
+	if j.Action == resource.CheckParallel {
+		return Result{Exit: agents.Unimplemented} // only our agents know this action
+	}
+	if !r.exists(file) {
+		r.log(j, slog.LevelError, "%s of %s:%s: there is no agent %s", j.Action, j.Type, j.Name, file)
+		return Result{Exit: agents.NotInstalled}
+	}
+	cmd := platform.Cmd{Path: r.Env.FS.Path(file), Args: r.arguments(file, j), Env: j.Environ}
+	return r.runChild(ctx, j, cmd, false)
+}
+
 func (r *Runner) exists(file string) bool {
 	info, err := r.Env.FS.Stat(file)
 	return err == nil && info.Mode().IsRegular()
 }
 
-// isOverridden is foreign with Remember.
+// isOverridden calls isForeign, and trusts a negative answer for LookupTTL.
 func (r *Runner) isOverridden(file string) bool {
 	now := r.Env.Clock.Now()
 	if at, known := r.lookedUpAt.Load(file); known && now.Sub(at.(time.Time)) < r.LookupTTL {
@@ -370,9 +383,10 @@ func (r *Runner) call(a *agents.Agent, j Job) (*agents.Call, error) {
 // the end of the manager.
 func (r *Runner) runInProcess(ctx context.Context, a *agents.Agent, c *agents.Call, j Job) Result {
 	limit := j.Limit()
-	if log, caller := c.Log, ctx; j.isReadOnly() {
+	if j.isReadOnly() {
+		log, caller := c.Log, ctx
 		c.Log = func(level slog.Level, text string) {
-			if caller.Err() != nil { // what it says now is about that
+			if caller.Err() != nil { // what it logs now is only about the cancellation
 				level = slog.LevelDebug
 			}
 			log(level, text)
@@ -397,7 +411,7 @@ func (r *Runner) runInProcess(ctx context.Context, a *agents.Agent, c *agents.Ca
 	out := Result{Exit: agents.Generic, InProcess: true}
 	select {
 	case out.Exit = <-done:
-		out.Canceled = out.Exit != agents.OK && ctx.Err() != nil // it was told first
+		out.Canceled = out.Exit != agents.OK && ctx.Err() != nil // it noticed the cancellation first
 		out.Unknown = out.Exit == agents.Unknown
 		return out
 	case <-expired:
@@ -418,7 +432,7 @@ func (r *Runner) runInProcess(ctx context.Context, a *agents.Agent, c *agents.Ca
 	return out
 }
 
-// timeoutText says that the limit was over.
+// timeoutText is the log line for a job whose limit is over.
 func (j Job) timeoutText() string {
 	return fmt.Sprintf("%s on %s:%s timed out after %d seconds", j.Action, j.Type, j.Name, int(j.Limit()/time.Second))
 }
@@ -466,9 +480,13 @@ func (r *Runner) runChild(ctx context.Context, j Job, cmd platform.Cmd, native b
 	case e := <-done:
 		out.Close()
 		result = r.childResult(j, e.res, e.err)
-		result.Unknown = result.Exit != agents.OK &&
-			(short || native && result.Exit == agents.Unknown || platform.Unknown(e.err) ||
-				e.res.Signal == agents.SIGKILL && agents.OOMKillOccurred(r.Env.FS))
+		if result.Exit == agents.OK {
+			return result
+		}
+		result.Unknown = short || native && result.Exit == agents.Unknown || platform.Unknown(e.err)
+		if !result.Unknown && e.res.Signal == agents.SIGKILL {
+			result.Unknown = agents.OOMKillOccurred(r.Env.FS)
+		}
 		return result
 	case <-expired:
 		r.log(j, slog.LevelError, "%s", j.timeoutText())
