@@ -122,16 +122,16 @@ func GroupName(resource, root string) string {
 // Result is how a program ended.
 type Result struct {
 	// ExitCode is 0 to 255, or -1 if a signal ended it.
-	ExitCode int
+	ExitCode int `json:"exit_code"`
 	// Signal is the number of the signal that ended it, or 0.
-	Signal int
+	Signal int `json:"signal"`
 	// TimedOut says that Cmd.Limit or the context ended it.
-	TimedOut bool
+	TimedOut bool `json:"timed_out"`
 	// Elapsed is the time from start to exit.
-	Elapsed time.Duration
+	Elapsed time.Duration `json:"elapsed"`
 	// Confined says that the program had only the rights that systemd leaves to this
 	// daemon, and should have had more. A failure may come from that.
-	Confined bool
+	Confined bool `json:"confined"`
 }
 
 // OK reports whether the program ended by itself with exit status 0.

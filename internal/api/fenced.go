@@ -148,7 +148,7 @@ type FenceNode struct {
 	Off uint64 `json:"off"`
 	// OffAt says of a member of Ring that it is proven off and that the others keep
 	// quorum. It is the time of the logoff in Unix milliseconds, and 0 otherwise.
-	OffAt int64 `json:"offAt,omitempty"`
+	OffAt int64 `json:"off_at,omitempty"`
 	// Watched says of this node that a voter would report its failure.
 	Watched bool `json:"watched,omitempty"`
 	// Instance is that of its daemon in Group as a member or victim; 0 if none

@@ -26,14 +26,14 @@ type Status struct {
 	// Eldest says that this node sends the alerts about problems. It stays within rgmanager.
 	Eldest bool `json:"-"`
 	// GroupMember: rgmanager runs on this node.
-	GroupMember bool `json:"groupMember"`
+	GroupMember bool `json:"group_member"`
 	// Locked: no service is started (clusvcadm -l).
 	Locked bool `json:"locked,omitempty"`
 	// DisarmedUntil is until when rgmanager does nothing about failures, zero if it
 	// does; Disarmed says who wants that, and why.
-	DisarmedUntil time.Time `json:"disarmedUntil,omitzero"`
+	DisarmedUntil time.Time `json:"disarmed_until,omitzero"`
 	Disarmed      string    `json:"disarmed,omitempty"`
-	ConfigVersion int       `json:"configVersion,omitempty"`
+	ConfigVersion int       `json:"config_version,omitempty"`
 	Nodes         []Node    `json:"nodes"`
 	Services      []Service `json:"services,omitempty"`
 	// Error says why there are no services.
@@ -68,15 +68,15 @@ type Node struct {
 type Service struct {
 	Name       string       `json:"name"` // "service:web"
 	State      ServiceState `json:"state"`
-	StateName  string       `json:"stateName"`
+	StateName  string       `json:"state_name"`
 	Flags      ServiceFlags `json:"flags"`
 	Owner      uint32       `json:"owner"`
-	LastOwner  uint32       `json:"lastOwner"`
+	LastOwner  uint32       `json:"last_owner"`
 	Restarts   uint32       `json:"restarts"`
 	Transition time.Time    `json:"transition"`
 	// OwnerName and LastOwnerName are for readers of the JSON.
-	OwnerName     string `json:"ownerName,omitempty"`
-	LastOwnerName string `json:"lastOwnerName,omitempty"`
+	OwnerName     string `json:"owner_name,omitempty"`
+	LastOwnerName string `json:"last_owner_name,omitempty"`
 	// Reason is why it failed last: "CNODE2: [fs] no such device".
 	Reason string `json:"reason,omitempty"`
 	// Heir is the node that starts it as soon as its owner is proven off; "" for none.
@@ -110,7 +110,7 @@ type Request struct {
 	// Target is the preferred node, 0 for none.
 	Target uint32 `json:"target,omitempty"`
 	// ByDomain: the failover domain decides where to (clusvcadm -e -F).
-	ByDomain bool `json:"byDomain,omitempty"`
+	ByDomain bool `json:"by_domain,omitempty"`
 	// Force skips validate-all before a restart or a relocation (clusvcadm --force).
 	Force bool `json:"force,omitempty"`
 }

@@ -67,10 +67,10 @@ func (r RingID) String() string { return fmt.Sprintf("%d.%x", r.Node, r.Seq) }
 
 // Member is a process in a group.
 type Member struct {
-	Node NodeID
+	Node NodeID `json:"node"`
 	// Instance tells apart several lives of the group on a node; no value
 	// comes twice while its node is up.
-	Instance uint32
+	Instance uint32 `json:"instance"`
 }
 
 // Compare orders members by node and instance.

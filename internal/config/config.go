@@ -110,7 +110,10 @@ type FenceDevice struct {
 }
 
 // Arg is an argument of a fence agent.
-type Arg struct{ Name, Value string }
+type Arg struct {
+	Name  string `json:"name"`
+	Value string `json:"value"`
+}
 
 // Secret reports whether the value must not be shown or logged.
 func (a Arg) Secret() bool { return Secret("fencedevice", a.Name) }

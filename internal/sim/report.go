@@ -37,8 +37,8 @@ type SummaryLine struct {
 	Availability float64 `json:"availability"`
 	Outages      int     `json:"outages"`
 	// Longest outage in seconds, and the seed that had it.
-	Longest     float64 `json:"longestSeconds"`
-	LongestSeed uint64  `json:"longestSeed"`
+	Longest     float64 `json:"longest_seconds"`
+	LongestSeed uint64  `json:"longest_seed"`
 	Moves       int     `json:"moves"`
 
 	up, total time.Duration

@@ -61,12 +61,15 @@ func served(c conf, owners, parts map[string]string) error {
 // A status is what rgmanager says on its socket.
 type status struct {
 	Quorate       bool
-	ConfigVersion int
+	ConfigVersion int `json:"config_version"`
 	Nodes         []struct {
 		Name   string
 		Online bool
 	}
-	Services []struct{ Name, StateName, Heir string }
+	Services []struct {
+		Name, Heir string
+		StateName  string `json:"state_name"`
+	}
 }
 
 func (s status) misses(node string) bool {

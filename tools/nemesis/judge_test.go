@@ -96,7 +96,7 @@ func TestJudge_Served(t *testing.T) {
 
 func TestJudge_Settled(t *testing.T) {
 	t.Parallel()
-	const text = `{"configVersion":2,"services":[{"name":"service:s1","stateName":"started","heir":"n2"}]}`
+	const text = `{"config_version":2,"services":[{"name":"service:s1","state_name":"started","heir":"n2"}]}`
 	for _, c := range [][3]string{{"", "", ""}, {":2", ":1", "configuration 1"}, {"started", "failed", "failed"},
 		{"n2", "", "no heir"}} {
 		var s status

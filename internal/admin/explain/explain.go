@@ -25,16 +25,16 @@ import (
 // Page is the explanation of one file.
 type Page struct {
 	Cluster   string `json:"cluster"`
-	Version   int    `json:"configVersion"`
-	ClusterID int    `json:"clusterId"`
+	Version   int    `json:"config_version"`
+	ClusterID int    `json:"cluster_id"`
 	Multicast string `json:"multicast"`
 
 	Nodes    []Node    `json:"nodes"`
 	Quorum   Quorum    `json:"quorum"`
-	Disk     *Disk     `json:"quorumDisk,omitempty"`
-	Devices  []Device  `json:"fenceDevices"`
-	Failure  Detection `json:"nodeFailure"`
-	Domains  []Domain  `json:"failoverDomains"`
+	Disk     *Disk     `json:"quorum_disk,omitempty"`
+	Devices  []Device  `json:"fence_devices"`
+	Failure  Detection `json:"node_failure"`
+	Domains  []Domain  `json:"failover_domains"`
 	Services []Service `json:"services"`
 	// Findings are what is wrong or dangerous, one line each.
 	Findings []string `json:"findings"`
@@ -48,7 +48,7 @@ type Node struct {
 	ID      int      `json:"nodeid"`
 	Votes   int      `json:"votes"`
 	AltName string   `json:"altname,omitempty"`
-	Methods []Method `json:"fenceMethods"`
+	Methods []Method `json:"fence_methods"`
 	Unfence []Use    `json:"unfence"`
 }
 
@@ -76,18 +76,18 @@ type Device struct {
 
 // Quorum is the arithmetic of votes.
 type Quorum struct {
-	Expected    int    `json:"expectedVotes"`
-	ExpectedWhy string `json:"expectedVotesSource"`
-	NodeVotes   int    `json:"nodeVotes"`
-	DiskVotes   int    `json:"diskVotes"`
+	Expected    int    `json:"expected_votes"`
+	ExpectedWhy string `json:"expected_votes_source"`
+	NodeVotes   int    `json:"node_votes"`
+	DiskVotes   int    `json:"disk_votes"`
 	Quorum      int    `json:"quorum"`
-	TwoNode     bool   `json:"twoNode"`
+	TwoNode     bool   `json:"two_node"`
 	Cases       []Case `json:"cases"`
 }
 
 // Case describes the effect of a given number of failed nodes.
 type Case struct {
-	Down    int  `json:"nodesDown"`
+	Down    int  `json:"nodes_down"`
 	Disk    bool `json:"disk"` // the quorum disk, if there is one, counts
 	Votes   int  `json:"votes"`
 	Quorate bool `json:"quorate"`
@@ -97,14 +97,14 @@ type Case struct {
 type Disk struct {
 	Where      string   `json:"where"`
 	Votes      int      `json:"votes"`
-	VotesAuto  bool     `json:"votesAutomatic"`
+	VotesAuto  bool     `json:"votes_automatic"`
 	Interval   string   `json:"interval"`
 	TKO        int      `json:"tko"`
-	Evicts     string   `json:"evictsAfter"`
-	Recovery   string   `json:"newMasterAfter"`
-	MasterWins bool     `json:"masterWins"`
-	MinScore   int      `json:"minScore"`
-	MaxScore   int      `json:"maxScore"`
+	Evicts     string   `json:"evicts_after"`
+	Recovery   string   `json:"new_master_after"`
+	MasterWins bool     `json:"master_wins"`
+	MinScore   int      `json:"min_score"`
+	MaxScore   int      `json:"max_score"`
 	Heuristics []string `json:"heuristics"`
 }
 
@@ -112,10 +112,10 @@ type Disk struct {
 type Detection struct {
 	Token        string `json:"token"`
 	Consensus    string `json:"consensus"`
-	FailDelay    string `json:"postFailDelay"`
-	JoinDelay    string `json:"postJoinDelay"`
-	Override     string `json:"overridePath"`
-	OverrideTime string `json:"overrideTime"`
+	FailDelay    string `json:"post_fail_delay"`
+	JoinDelay    string `json:"post_join_delay"`
+	Override     string `json:"override_path"`
+	OverrideTime string `json:"override_time"`
 }
 
 // Domain is a failover domain.
@@ -123,7 +123,7 @@ type Domain struct {
 	Name       string   `json:"name"`
 	Ordered    bool     `json:"ordered"`
 	Restricted bool     `json:"restricted"`
-	NoFailback bool     `json:"noFailback"`
+	NoFailback bool     `json:"no_failback"`
 	Nodes      []string `json:"nodes"` // best first, "name:priority" if ordered
 }
 
@@ -131,7 +131,7 @@ type Domain struct {
 type Service struct {
 	ID        string   `json:"id"`
 	Domain    string   `json:"domain,omitempty"`
-	RunsOn    []string `json:"runsOn"` // best first
+	RunsOn    []string `json:"runs_on"` // best first
 	Elsewhere bool     `json:"elsewhere"`
 	Autostart bool     `json:"autostart"`
 	Exclusive bool     `json:"exclusive"`
@@ -140,7 +140,7 @@ type Service struct {
 	Tree      Resource `json:"tree"`
 	Addresses []string `json:"addresses"`
 	// StopOrder is the order of the agents' stop actions.
-	StopOrder []string  `json:"stopOrder"`
+	StopOrder []string  `json:"stop_order"`
 	Failures  []Outcome `json:"failures"`
 }
 

@@ -29,9 +29,9 @@ type Status struct {
 	Quorum   int `json:"quorum"`
 	// ConfigVersion and ConfigSum identify its cluster.conf. RunningVersion is the
 	// one that its daemons use. Each is zero if there is none.
-	ConfigVersion  int    `json:"configVersion"`
-	ConfigSum      string `json:"configSum"`
-	RunningVersion int    `json:"runningVersion"`
+	ConfigVersion  int    `json:"config_version"`
+	ConfigSum      string `json:"config_sum"`
+	RunningVersion int    `json:"running_version"`
 	// Standby lists the nodes that get no services.
 	Standby []string `json:"standby,omitempty"`
 	// Disk is nil unless a quorum disk is registered.

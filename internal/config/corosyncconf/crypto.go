@@ -17,7 +17,10 @@ import (
 
 // Crypto holds the settings that protect traffic between nodes. All nodes of a
 // cluster must use the same values, so a node keeps what its cluster has.
-type Crypto struct{ Cipher, Hash string }
+type Crypto struct {
+	Cipher string `json:"cipher"`
+	Hash   string `json:"hash"`
+}
 
 // none is plain text. corosync's next releases refuse it.
 const none = "none"

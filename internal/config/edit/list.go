@@ -164,19 +164,22 @@ func (p *printer) misc(root *xmldoc.Element) {
 
 // Agent is a resource type or a fence agent with its parameters.
 type Agent struct {
-	Name, Short string
-	Params      []Param
+	Name   string  `json:"name"`
+	Short  string  `json:"short"`
+	Params []Param `json:"params"`
 }
 
 // Param is a parameter of an Agent.
 type Param struct {
-	Name, Short string
-	Required    bool
+	Name     string `json:"name"`
+	Short    string `json:"short"`
+	Required bool   `json:"required"`
 	// Type is "string", "boolean", "select" and so on; a select has Options.
-	Type, Default string
-	Options       []string
+	Type    string   `json:"type"`
+	Default string   `json:"default"`
+	Options []string `json:"options"`
 	// Deprecated marks an old name, such as "ipaddr" for "ip". Both work.
-	Deprecated bool
+	Deprecated bool `json:"deprecated"`
 }
 
 // Resources are the resource types with their parameters.

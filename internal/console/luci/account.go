@@ -18,11 +18,11 @@ import (
 // Account is what the system or the provider of OpenID Connect says about a person.
 type Account struct {
 	// Open is false if the account is missing, or may not log in.
-	Open bool
+	Open bool `json:"open"`
 	// Groups are the names of its groups, sorted.
-	Groups []string
+	Groups []string `json:"groups"`
 	// Stamp changes with the password, and when somebody else gets the name. It is not a secret.
-	Stamp string
+	Stamp string `json:"stamp"`
 }
 
 // The ways to log in, as the page Logins names them.

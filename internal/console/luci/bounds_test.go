@@ -87,7 +87,7 @@ func (c *console) hostile(nodes int, conf *atomic.Pointer[xmldoc.Document], resu
 			if call.Vars.String("known") == version {
 				return nil
 			}
-			text := `{"cluster":"c","member":true,"quorate":true,"configVersion":` + version + results["status"] + "}"
+			text := `{"cluster":"c","member":true,"quorate":true,"config_version":` + version + results["status"] + "}"
 			return ricci.Vars{ricci.String("tag", version), ricci.String(client.Result, text)}
 		}
 		return ricci.Vars{ricci.String(client.Result, results[call.Function])}

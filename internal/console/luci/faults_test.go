@@ -150,7 +150,7 @@ func lie(answer *xmldoc.Element) {
 		case "status":
 			const why = `"<blink>mount -o password=log-hush"`
 			v.SetAttr("value",
-				`{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"configVersion":1,
+				`{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"config_version":1,
 				"problems":[{"level":"bad","text":`+why+`}],"release":"<blink>",
 				"nodes":[{"name":"n1","state":"online"},{"name":"\"'><blink>/?#","state":"online","fencing":"<blink>"}],
 				"services":[{"name":"\"'><blink>/?#","state":"failed","level":"bad","reason":`+why+`}]}`)

@@ -123,8 +123,11 @@ func (s *Server) provider() (*provider, error) {
 
 // flow is a login that has begun. The browser carries it in a sealed cookie, so luci keeps nothing for strangers.
 type flow struct {
-	State, Nonce, Verifier, Next string
-	Began                        time.Time
+	State    string    `json:"state"`
+	Nonce    string    `json:"nonce"`
+	Verifier string    `json:"verifier"`
+	Next     string    `json:"next"`
+	Began    time.Time `json:"began"`
 }
 
 // setFlow sets a cookie that is not strict, because the browser comes back from another site.

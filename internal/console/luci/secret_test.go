@@ -36,7 +36,7 @@ func blab(answer *xmldoc.Element) {
 		"fence_proofs":  []api.DeviceProof{{Device: "zvm", Node: "n1", Detail: said}},
 		"fence_history": []map[string]string{{"detail": said}},
 		"status": json.RawMessage(
-			`{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"configVersion":1,
+			`{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"config_version":1,
 			"problems":[{"level":"bad","text":"` + said + `"}],"nodes":[{"name":"n1","state":"online"}],
 			"services":[{"name":"web","state":"failed","level":"bad","reason":"` + said + `"}]}`),
 	}

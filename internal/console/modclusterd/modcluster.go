@@ -35,33 +35,39 @@ const generation = "6"
 // Cluster is the cluster as one node sees it, or the merged view of all nodes.
 type Cluster struct {
 	// Name is "" where there is no cluster.conf.
-	Name, Alias string
-	Version     int
+	Name    string `json:"name"`
+	Alias   string `json:"alias"`
+	Version int    `json:"version"`
 	// Votes are those present, Quorum those that are needed.
-	Votes, Quorum int
-	Quorate       bool
-	Nodes         []Node
-	Services      []Service
+	Votes    int       `json:"votes"`
+	Quorum   int       `json:"quorum"`
+	Quorate  bool      `json:"quorate"`
+	Nodes    []Node    `json:"nodes"`
+	Services []Service `json:"services"`
 }
 
 // Node is a node of the configuration.
 type Node struct {
-	Name      string
-	ID, Votes int
+	Name  string `json:"name"`
+	ID    int    `json:"id"`
+	Votes int    `json:"votes"`
 	// Online: the machine is up. Member: it belongs to the cluster. Uptime is 0 where
 	// nobody knows it.
-	Online, Member bool
-	Uptime         time.Duration
+	Online bool          `json:"online"`
+	Member bool          `json:"member"`
+	Uptime time.Duration `json:"uptime"`
 }
 
 // Service is a service or virtual machine of the configuration.
 type Service struct {
-	Name                       string
-	VM                         bool
-	Running, Failed, Autostart bool
+	Name      string `json:"name"`
+	VM        bool   `json:"vm"`
+	Running   bool   `json:"running"`
+	Failed    bool   `json:"failed"`
+	Autostart bool   `json:"autostart"`
 	// Node has it, "" for none.
-	Node  string
-	Since time.Duration
+	Node  string        `json:"node"`
+	Since time.Duration `json:"since"`
 }
 
 // Facts holds a node's local information.

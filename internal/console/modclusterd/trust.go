@@ -23,10 +23,10 @@ const (
 // corosync's key, and no daemon answers it.
 type Briefing struct {
 	// View is what the node sees, and Local its name there.
-	View  Cluster
-	Local string
+	View  Cluster `json:"view"`
+	Local string  `json:"local"`
 	// Seed comes from the function Seed. It is nil if the cluster has no secret key.
-	Seed []byte
+	Seed []byte `json:"seed"`
 }
 
 // Seed derives modclusterd's secret from corosync's key (RFC 5869). It is good for nothing else.

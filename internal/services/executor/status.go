@@ -152,16 +152,16 @@ type NodeStatus struct {
 type ServiceStatus struct {
 	Name          string           `json:"name"`
 	State         api.ServiceState `json:"state"`
-	StateText     string           `json:"stateText"`
+	StateText     string           `json:"state_text"`
 	Owner         cluster.NodeID   `json:"owner"`
-	OwnerName     string           `json:"ownerName"`
-	LastOwner     cluster.NodeID   `json:"lastOwner"`
-	LastOwnerName string           `json:"lastOwnerName"`
+	OwnerName     string           `json:"owner_name"`
+	LastOwner     cluster.NodeID   `json:"last_owner"`
+	LastOwnerName string           `json:"last_owner_name"`
 	Restarts      uint32           `json:"restarts"`
 	// Transition is in Unix seconds, 0 for never.
 	Transition int64            `json:"transition"`
 	Flags      api.ServiceFlags `json:"flags"`
-	FlagNames  []string         `json:"flagNames"`
+	FlagNames  []string         `json:"flag_names"`
 	// Reason is why it failed last, in the words of an agent, with the node in
 	// front. It is "" once the service is started again, or stopped by a person.
 	Reason string `json:"reason,omitempty"`

@@ -131,7 +131,10 @@ type Object struct {
 }
 
 // Attr is one attribute.
-type Attr struct{ Key, Value string }
+type Attr struct {
+	Key   string `json:"key"`
+	Value string `json:"value"`
+}
 
 // RG is where a resource group is.
 type RG struct {
@@ -140,7 +143,10 @@ type RG struct {
 }
 
 // Placement is a group's state on a node.
-type Placement struct{ Node, State string }
+type Placement struct {
+	Node  string `json:"node"`
+	State string `json:"state"`
+}
 
 // Peer is the RSCT peer domain.
 type Peer struct {
@@ -149,7 +155,11 @@ type Peer struct {
 }
 
 // Disk is one row of lspv.
-type Disk struct{ Name, PVID, VG string }
+type Disk struct {
+	Name string `json:"name"`
+	PVID string `json:"pvid"`
+	VG   string `json:"vg"`
+}
 
 // Options describe a new World.
 type Options struct {

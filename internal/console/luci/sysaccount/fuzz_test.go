@@ -9,8 +9,8 @@ import (
 
 // FuzzPasswordSocket sends anything to the process that systemd starts for a connection.
 func FuzzPasswordSocket(f *testing.F) {
-	f.Add(`{"User":"ann","Password":"wrong"}`)
-	f.Add(`{"User":"a\u0000","Password":""}[`)
+	f.Add(`{"user":"ann","password":"wrong"}`)
+	f.Add(`{"user":"a\u0000","password":""}[`)
 	f.Fuzz(func(t *testing.T, data string) {
 		env := withPAM(t)
 		_ = AnswerQuestion(t.Context(), env.WithStdin(data))

@@ -29,7 +29,11 @@ const (
 )
 
 // question is sent on passwordSocket as JSON. The answer is a luci.Account. About a password it has only Open.
-type question struct{ About, User, Password string }
+type question struct {
+	About    string `json:"about"`
+	User     string `json:"user"`
+	Password string `json:"password"`
+}
 
 // What a question is about.
 const (
