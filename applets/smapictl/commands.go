@@ -107,11 +107,7 @@ func (t *tool) level(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	system := fmt.Sprintf("z/VM %d.%d", level/100, level/10%10)
-	if level == 0 {
-		system = "z/VM 5.3"
-	}
-	return t.done(result{Function: smapi.QueryAPIFunctionalLevel, Reason: level, System: system})
+	return t.done(result{Function: smapi.QueryAPIFunctionalLevel, Reason: level, System: smapi.LevelName(level)})
 }
 
 func (t *tool) activate(c *cli.Context) error {
@@ -208,17 +204,11 @@ func (t *tool) list(c *cli.Context) error {
 	if c.Bool("active") {
 		return t.active(c)
 	}
-	names, err := t.client.DirectoryNames(c.Context)
+	names, active, err := t.client.Images(c.Context)
 	if err != nil {
 		return err
 	}
-	active, err := t.client.ActiveImages(c.Context)
-	if err != nil {
-		return err
-	}
-	names = slices.Concat(names, active)
-	slices.Sort(names)
-	t.states(c, slices.Compact(names), active)
+	t.states(c, names, active)
 	return nil
 }
 

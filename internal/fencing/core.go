@@ -185,7 +185,7 @@ func (c *Core) exit(err error) {
 
 // decide does what is due after an event.
 func (c *Core) decide() {
-	c.logNotes()
+	c.logTransitions()
 	if !c.ready() {
 		if c.sync.stale {
 			c.dropJobs()

@@ -42,7 +42,7 @@ func (s *solo) feed(events ...fencing.Event) {
 			case fencing.Send:
 				events = append(events,
 					fencing.Cluster{Event: cluster.Message{Group: fencing.Group, From: s.self, Payload: a.Payload}})
-			case fencing.Witnessed:
+			case fencing.NodeEvent:
 			default:
 				s.acts = append(s.acts, a)
 			}

@@ -36,7 +36,7 @@
 //	prove.go       the proof that fencing would work, before it is needed
 //	disarm.go      no fencing during maintenance, also after a restart
 //	login.go       sends a wrong password to a fence device twice at most
-//	witness.go     what happens to nodes, for "haobox why"
+//	nodeevent.go   what happens to nodes, for "haobox why"
 //	early.go       acts on a hypervisor's report before corosync notices a failure
 //
 // The folders below hold the rest of fencing:

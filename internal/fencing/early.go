@@ -133,7 +133,7 @@ func (c *Core) vote(v Vote) {
 		}
 		return
 	}
-	c.witnessVote(v)
+	c.reportVote(v)
 	if v.Node == c.self.Node || c.state.member(v.Node) == nil || !c.mayActEarly() {
 		return
 	}
@@ -200,7 +200,7 @@ func (c *Core) dropSuspects() {
 		if !over {
 			c.log(slog.LevelWarn, "ignoring the report of %s: %s still answers in the cluster",
 				s.voter, c.nodeName(s.node))
-			c.witnessEarly(api.EventRefuted, s.node, s.voter, "")
+			c.reportEarly(api.EventRefuted, s.node, s.voter, "")
 		}
 		c.cancelEarly(&s.offRun)
 		c.cancelEarly(&s.statusRun)
@@ -308,7 +308,7 @@ func (c *Core) actOnReport(s *suspect) {
 		c.log(slog.LevelInfo, "%s is off; its services need not wait for the token timeout", c.nodeName(s.node))
 	case s.offAt.IsZero() && !s.offTried && c.cfg.PostFailDelay == 0 && c.isEarlyMaster():
 		c.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", c.nodeName(s.node))
-		c.witnessEarly(api.EventSwitchedOff, s.node, c.nodeName(c.self.Node), "")
+		c.reportEarly(api.EventSwitchedOff, s.node, c.nodeName(c.self.Node), "")
 		s.offTried, s.offRun = true, c.startEarlyRun(s, false)
 		c.early.leftOff = append(c.early.leftOff, s.node)
 	}

@@ -27,8 +27,8 @@ func (c *Core) log(level slog.Level, format string, args ...any) {
 	c.actions = append(c.actions, Log{level, fmt.Sprintf(format, args...)})
 }
 
-// logNotes logs what happened to the state.
-func (c *Core) logNotes() {
+// logTransitions logs what happened to the state.
+func (c *Core) logTransitions() {
 	c.logDomain()
 	// Who came and went, then the sum of it, then what follows from it.
 	joined, removed, failed := 0, 0, 0

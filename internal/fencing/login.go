@@ -26,10 +26,10 @@ const (
 type Login struct {
 	// ID names it on this node; 0 is one that had no turn.
 	ID int
-	// Password stands for a user and a password, and does not reveal the password.
-	Password string
-	// Config is the config_version of this node.
-	Config uint64
+	// PasswordID stands for a user and a password, and does not reveal the password.
+	PasswordID string
+	// ConfigVersion is the config_version of this node.
+	ConfigVersion uint64
 }
 
 type (
@@ -56,7 +56,7 @@ func (MayLogin) action()  {}
 
 // refusal is the replicated record of a password whose last login was refused. An accepted login removes it.
 type refusal struct {
-	// passwordID is Login.Password. It is unique among the refusals.
+	// passwordID is Login.PasswordID. It is unique among the refusals.
 	passwordID string
 	// count is the number of refusals in a row. It is at least 1 and at most maxRefusals.
 	count uint8
@@ -76,9 +76,9 @@ func (all refusals) find(password string) refusal {
 }
 
 func (all refusals) allow(w WantLogin) bool {
-	r := all.find(w.Password)
+	r := all.find(w.PasswordID)
 	return r.count == 0 || w.Urge == api.UrgeInsist ||
-		r.count < maxRefusals && (w.Urge == api.UrgeCheck || w.Config > r.configVersion)
+		r.count < maxRefusals && (w.Urge == api.UrgeCheck || w.ConfigVersion > r.configVersion)
 }
 
 // applyVerdict takes a command of kindLoginVerdict.
@@ -126,7 +126,7 @@ func (c *Core) loginEnded(ev LoginEnded) {
 		l.running = 0
 	}
 	if ev.Verdict == api.VerdictRefused ||
-		ev.Verdict == api.VerdictAccepted && c.state.refusals.find(ev.Password).count > 0 {
+		ev.Verdict == api.VerdictAccepted && c.state.refusals.find(ev.PasswordID).count > 0 {
 		l.ended = append(l.ended, ev)
 	}
 }
@@ -173,7 +173,7 @@ func (c *Core) passTurn() {
 func (c *Core) sendVerdicts() {
 	for _, ev := range c.logins.ended {
 		cmd := command{
-			kind: kindLoginVerdict, passwordID: ev.Password, configVersion: ev.Config,
+			kind: kindLoginVerdict, passwordID: ev.PasswordID, configVersion: ev.ConfigVersion,
 			accepted: ev.Verdict == api.VerdictAccepted,
 		}
 		c.sent.logins++

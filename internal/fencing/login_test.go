@@ -8,7 +8,9 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-func typo(id int, config uint64) Login { return Login{ID: id, Password: "typo", Config: config} }
+func typo(id int, config uint64) Login {
+	return Login{ID: id, PasswordID: "typo", ConfigVersion: config}
+}
 
 // TestLogin_Refused: one login of all tries a password. Who may try it again, and how often?
 func TestLogin_Refused(t *testing.T) {
@@ -32,7 +34,7 @@ func TestLogin_Refused(t *testing.T) {
 			r.tell(1, LoginEnded{second.Login, api.VerdictRefused})
 			r.want("1: login 4", "2: no login 4")
 
-			right := Login{ID: 5, Password: "right"}
+			right := Login{ID: 5, PasswordID: "right"}
 			r.tell(2, WantLogin{Login: right})
 			r.tell(2, LoginEnded{right, api.VerdictAccepted})
 			r.tell(2, WantLogin{typo(6, 9), api.UrgeCheck})

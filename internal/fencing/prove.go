@@ -43,7 +43,7 @@ func (Proofs) event()  {}
 func (Proofs) action() {}
 
 // Fingerprint is the fingerprint of all that cluster.conf says about fencing a node. A secret counts with
-// the 16 bits of Login.Password. What a password script prints does not count.
+// the 16 bits of Login.PasswordID. What a password script prints does not count.
 func Fingerprint(c *config.Config, n *config.Node) uint64 {
 	text := fmt.Appendf(nil, "%q %q", c.Name, n.Name)
 	for _, m := range n.Methods {

@@ -92,7 +92,7 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 	c.logReceived(from, cmd, len(b))
 	noted := len(c.state.transitions)
 	c.state.apply(from, c.replica.View(), cmd)
-	c.witnessCommand(c.state.transitions[noted:], cmd.sentAt)
+	c.reportCommand(c.state.transitions[noted:], cmd.sentAt)
 	if j := c.job(cmd.node); j != nil && cmd.kind == kindFenceIssued {
 		j.sentIssued = false
 	}
@@ -179,7 +179,7 @@ func (m *stateMachine) Changed(v cluster.View, current bool) {
 	c.revision++
 	noted := len(c.state.transitions)
 	c.state.applyView(v)
-	c.witnessView(c.state.transitions[noted:], v)
+	c.reportView(c.state.transitions[noted:], v)
 }
 
 // Dropped makes this daemon send again what nobody has applied.

@@ -34,7 +34,7 @@ type rig struct {
 	runs  map[string]int // the last run of each such line
 	log   []string       // as in "1: fencing node n3"
 	debug []string
-	seen  []Witnessed
+	seen  []NodeEvent
 	open  map[*Core]bool // the FIFO of fence_ack_manual
 	// nojoin says that new daemons do not join the domain.
 	nojoin bool
@@ -129,7 +129,7 @@ func (r *rig) act(c *Core, a Action) {
 		line += "cancel " + what
 	case DisarmDecision:
 		return
-	case Witnessed:
+	case NodeEvent:
 		r.seen = append(r.seen, a)
 		return
 	case MayLogin:

@@ -348,8 +348,8 @@ func (d *fdaemon) Run(a method.Start, ended func(method.Ended)) (kill func()) {
 	return d.h.program(a, ended)
 }
 
-// Question runs an agent for a proof. It must only ask, and not beside this daemon's fencing.
-func (d *fdaemon) Question(a method.Start, ended func(method.Ended)) (kill func()) {
+// AskStatus runs an agent for a proof. It must only ask, and not beside this daemon's fencing.
+func (d *fdaemon) AskStatus(a method.Start, ended func(method.Ended)) (kill func()) {
 	w := d.h.w
 	w.count("proofs")
 	if input(a.Agent, string(a.Stdin)).Action != agent.Status || len(d.Core().Info().Victims) > 0 {

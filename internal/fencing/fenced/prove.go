@@ -20,9 +20,9 @@ const (
 
 // Prover is a World in which the daemon proves fencing (docs/adr/0065).
 type Prover interface {
-	// Question is Run for an agent that nobody waits for. It does no harm to the
+	// AskStatus is Run for an agent that nobody waits for. It does no harm to the
 	// node, nor to the account at the device: it would rather not run the agent.
-	Question(agent method.Start, ended func(method.Ended)) (kill func())
+	AskStatus(agent method.Start, ended func(method.Ended)) (kill func())
 }
 
 // proofState is the one proof that runs, or the wait for it.
@@ -79,7 +79,7 @@ func (d *Daemon) beginProof(world Prover, id cluster.NodeID) {
 	// Only fencing can be refused.
 	run, actions, _ := method.New(d.world.Now(), method.ModeStatus, conf, n.Name,
 		method.Options{AgentLimit: proofLimit})
-	kill = run.Go(d.world.Now, actions, world.Question, func(done method.Done) {
+	kill = run.Go(d.world.Now, actions, world.AskStatus, func(done method.Done) {
 		d.proving.kill = nil
 		d.Step(fencing.Proved{Proof: method.ProofOfStatus(conf, n, done.Result.Entries, true)})
 	})

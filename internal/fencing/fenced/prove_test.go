@@ -24,7 +24,7 @@ type prover struct {
 	disk           fencing.Proofs
 }
 
-func (p *prover) Question(_ method.Start, ended func(method.Ended)) (kill func()) {
+func (p *prover) AskStatus(_ method.Start, ended func(method.Ended)) (kill func()) {
 	p.asked++
 	if !p.hangs {
 		p.After(time.Second, func() { ended(p.status) })
@@ -127,7 +127,7 @@ func TestProve_When(t *testing.T) {
 	a.hasAsked(t, 3)
 	b.hasAsked(t, 2) // the change does not touch n1
 
-	a.Step(fencing.LoginEnded{Login: fencing.Login{Password: "p"}, Verdict: api.VerdictRefused})
+	a.Step(fencing.LoginEnded{Login: fencing.Login{PasswordID: "p"}, Verdict: api.VerdictRefused})
 	b.knows(t, 2*time.Second, bothProven)
 	b.hasAsked(t, 3) // it may be this device's password
 

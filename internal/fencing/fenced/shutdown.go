@@ -45,8 +45,8 @@ type shutdownState struct {
 	status string
 }
 
-// Ending says what a daemon that was told to end waits for, "" for nothing.
-func (d *Daemon) Ending() string { return d.shutdown.status }
+// ShutdownStatus says what a daemon that was told to end waits for, "" for nothing.
+func (d *Daemon) ShutdownStatus() string { return d.shutdown.status }
 
 func (d *Daemon) setShutdownStatus(text string) {
 	if d.shutdown.status != text {

@@ -119,8 +119,8 @@ func (n *node) states() string {
 
 func (n *node) Changed() {
 	n.shown = n.states()
-	if n.status != n.Ending() && n.Ending() != "" {
-		n.status = n.Ending()
+	if n.status != n.ShutdownStatus() && n.ShutdownStatus() != "" {
+		n.status = n.ShutdownStatus()
 		n.tell("(" + strings.Join(strings.Fields(n.status)[:3], " ") + ")")
 	}
 }

@@ -39,8 +39,8 @@ type Passwords struct {
 	// Routine is for a check that no person has ordered. It never sends a password without a turn.
 	Routine bool
 
-	refused map[string]error // by password
-	tried   map[string]bool  // by password and addresses
+	refusals map[string]error // by password
+	tried    map[string]bool  // by password and addresses
 }
 
 // check returns why an agent must not run, or nil.
@@ -50,15 +50,15 @@ func (p *Passwords) check(ctx context.Context, env platform.Env, s method.Start)
 		return nil
 	}
 	if p.tried == nil {
-		p.refused, p.tried = map[string]error{}, map[string]bool{}
+		p.refusals, p.tried = map[string]error{}, map[string]bool{}
 	}
 	id := account.PasswordID
 	where := id + " " + strings.Join(account.Addresses, ",")
-	if p.refused[id] == nil && !p.tried[where] {
+	if p.refusals[id] == nil && !p.tried[where] {
 		p.tried[where] = true
-		p.refused[id] = p.try(ctx, account)
+		p.refusals[id] = p.try(ctx, account)
 	}
-	return p.refused[id]
+	return p.refusals[id]
 }
 
 // awaitTurn waits for the turn to send a password.

@@ -132,16 +132,22 @@ func (r Runner) RunAll(ctx context.Context, run *method.Run, actions []method.Ac
 	}
 }
 
-// output takes what an agent prints. It is written to by one goroutine.
+// output takes what an agent prints. Only one goroutine writes to it.
 type output struct {
-	hide      []string
-	name      string
-	debugf    func(string, ...any)
-	line      []byte
-	truncated bool // the rest of the line is dropped
-	lines     int
-	dropped   int
-	last      string // the last line that is not empty
+	// hide are the secrets that must not be shown.
+	hide   []string
+	name   string
+	debugf func(string, ...any)
+	// line is the line that has not ended yet.
+	line []byte
+	// truncated says that the rest of that line is dropped.
+	truncated bool
+	// lines counts the lines that are not empty.
+	lines int
+	// dropped counts the bytes that are not shown.
+	dropped int
+	// last is the last line that is not empty.
+	last string
 	// remark is the last thing that an agent warned of or wanted to be known, in
 	// a line of the Fence Agent API's log: "DATE TIME LEVEL: TEXT".
 	remark string
@@ -182,8 +188,8 @@ func (o *output) flush() {
 	}
 	o.last = text
 	for _, level := range []string{" WARNING: ", " INFO: "} {
-		if at := strings.Index(text,
-			level); at >= 0 && at < len("2006-01-02 15:04:05,000 ") && !strings.Contains(text, "Success: ") {
+		at := strings.Index(text, level)
+		if at >= 0 && at < len("2006-01-02 15:04:05,000 ") && !strings.Contains(text, "Success: ") {
 			o.remark = text[at+len(level):]
 		}
 	}

@@ -27,27 +27,31 @@ type savedDecision struct {
 	fencing.DisarmDecision
 }
 
-// saving orders the writes of a file, which happen outside of the loop. last is the
-// newest that has begun, or nil, and next the one after it.
-type saving struct{ last, next *write }
+// writeQueue orders the writes of a file, which happen outside of the loop.
+type writeQueue struct {
+	last *fileWrite // It is the newest write that has begun, or nil.
+	next *fileWrite // It is the write after that one. A request can wait for it before it has begun.
+}
 
-// write is one write of such a file. err is its result once done is closed.
-type write struct {
+// fileWrite is one write of such a file. err is its result once done is closed.
+type fileWrite struct {
 	done chan struct{}
 	err  error
 }
 
-func newWrite() *write { return &write{done: make(chan struct{})} }
+func newWrite() *fileWrite { return &fileWrite{done: make(chan struct{})} }
 
-// recall tells the core what an earlier daemon has saved.
-func (m *machine) recall() {
+// loadDecision tells the core what an earlier daemon has saved.
+func (m *machine) loadDecision() {
 	var saved savedDecision
 	text, err := m.d.Env.FS.ReadFile(decisionFile)
 	if err == nil {
 		err = json.Unmarshal(text, &saved)
 	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		m.d.Warnf("read %s: %v; fencing is armed unless another node knows better", decisionFile, err)
 	case saved.Cluster == m.d.Conf().Name:
@@ -55,15 +59,15 @@ func (m *machine) recall() {
 	}
 }
 
-// remember saves a decision.
-func (m *machine) remember(x fencing.DisarmDecision) {
-	m.write(&m.saving, decisionFile, savedDecision{m.d.Conf().Name, x}, "whether fencing is disarmed")
+// saveDecision saves a decision.
+func (m *machine) saveDecision(x fencing.DisarmDecision) {
+	m.saveJSON(&m.decisionWrites, decisionFile, savedDecision{m.d.Conf().Name, x}, "whether fencing is disarmed")
 }
 
-// write saves a value in a file, after the writes that have begun. what says what it tells.
-func (m *machine) write(order *saving, file string, saved any, what string) {
+// saveJSON saves a value in a file, after the writes that have begun. what names its content in a warning.
+func (m *machine) saveJSON(order *writeQueue, file string, saved any, what string) {
 	w := *order
-	*order = saving{last: w.next, next: newWrite()}
+	*order = writeQueue{last: w.next, next: newWrite()}
 	go func() {
 		defer close(w.next.done)
 		if w.last != nil {
@@ -82,7 +86,7 @@ func (m *machine) write(order *saving, file string, saved any, what string) {
 }
 
 // awaitSaved waits for a write, but not in the loop, and returns its result. w may be nil.
-func (m *machine) awaitSaved(w *write, limit time.Duration) error {
+func (m *machine) awaitSaved(w *fileWrite, limit time.Duration) error {
 	if w == nil {
 		return nil
 	}

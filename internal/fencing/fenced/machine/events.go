@@ -117,9 +117,9 @@ func (f *eventFinder) quorumChanged(quorate bool) {
 }
 
 // witnessed publishes what the core has seen happen to a node.
-func (f *eventFinder) witnessed(w fencing.Witnessed) {
+func (f *eventFinder) witnessed(w fencing.NodeEvent) {
 	e := api.Event{
-		Time: f.now().UTC(), Kind: w.What, ID: w.ID, Node: w.Name, By: w.By, Detail: w.Detail, Instance: w.Instance,
+		Time: f.now().UTC(), Kind: w.Kind, ID: w.ID, Node: w.Name, By: w.By, Detail: w.Detail, Instance: w.Instance,
 	}
 	switch {
 	case e.Kind == api.EventLost:
@@ -232,7 +232,7 @@ func (m *machine) startEvents(restarted bool) {
 		self: m.engine.Local().ID, conf: m.d.Conf, now: m.Now, publish: m.d.Events.Publish,
 		onCorosync: localnode.OnCorosync(m.d.Env), admitted: restarted,
 	}
-	m.d.StartAlerts(m.engine, m.agents)
+	m.d.StartAlerts(m.engine, m.agentEnv)
 	m.d.Events.Subscribe(m.d.Loop, daemon.OfKind(api.EventFenceAttempted), m.attempts.count)
 }
 

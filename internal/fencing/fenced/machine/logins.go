@@ -16,7 +16,7 @@ func (m *machine) awaitTurn(ctx context.Context, want fencing.WantLogin) (fencin
 	want.ID = int(m.lastLogin.Add(1))
 	answer := make(chan fencing.MayLogin, 1)
 	m.d.Loop.Post(func() {
-		m.turns[want.ID], want.Config = answer, uint64(m.d.Conf().Version)
+		m.turns[want.ID], want.ConfigVersion = answer, uint64(m.d.Conf().Version)
 		m.Step(want)
 	})
 	select {
@@ -39,31 +39,31 @@ func (m *machine) giveTurn(turn fencing.MayLogin) {
 func (m *machine) endTurn(end fencing.LoginEnded) {
 	m.d.Loop.Post(func() {
 		delete(m.turns, end.ID)
-		end.Config = uint64(m.d.Conf().Version)
+		end.ConfigVersion = uint64(m.d.Conf().Version)
 		m.Step(end)
 	})
 }
 
-// accepted tells all nodes that an agent has logged in, so that subscriptions and proofs go on.
-func (m *machine) accepted(agent method.Start) {
-	agent, _ = runner.ResolveSecrets(m.agents.FS, agent) // it has just worked
+// reportAccepted tells all nodes that an agent has logged in, so that subscriptions and proofs go on.
+func (m *machine) reportAccepted(agent method.Start) {
+	agent, _ = runner.ResolveSecrets(m.agentEnv.FS, agent) // it has just worked
 	password := runner.PasswordID(agent)
-	account := m.o.Drivers.Account(m.ctx, m.agents, agent.Agent, agent.Stdin)
+	account := m.opts.Drivers.Account(m.ctx, m.agentEnv, agent.Agent, agent.Stdin)
 	if account != nil {
 		password = account.PasswordID
 	}
 	if password != "" {
-		m.endTurn(fencing.LoginEnded{Login: fencing.Login{Password: password}, Verdict: api.VerdictAccepted})
+		m.endTurn(fencing.LoginEnded{Login: fencing.Login{PasswordID: password}, Verdict: api.VerdictAccepted})
 	}
 }
 
 // wantLogin and loginEnded serve the checks of this node.
 func (m *machine) wantLogin(ctx context.Context, in *api.LoginRequest) (any, error) {
-	turn, err := m.awaitTurn(ctx, fencing.WantLogin{Login: fencing.Login{Password: in.Password}, Urge: in.Urge})
+	turn, err := m.awaitTurn(ctx, fencing.WantLogin{Login: fencing.Login{PasswordID: in.Password}, Urge: in.Urge})
 	return api.LoginTurn(turn), err
 }
 
 func (m *machine) loginEnded(_ context.Context, in *api.LoginResult) (any, error) {
-	m.endTurn(fencing.LoginEnded{Login: fencing.Login{ID: in.ID, Password: in.Password}, Verdict: in.Verdict})
+	m.endTurn(fencing.LoginEnded{Login: fencing.Login{ID: in.ID, PasswordID: in.Password}, Verdict: in.Verdict})
 	return nil, nil
 }

@@ -52,7 +52,7 @@ const (
 	e2big  = 7
 )
 
-// errOldRequest: not a request of the old tools.
+// errOldRequest means that the bytes are not a request of the old tools.
 var errOldRequest = errors.New("not a request of fence_tool")
 
 // oldRequest is a header.
@@ -148,7 +148,7 @@ func (m *machine) oldCommand(r oldRequest, conn io.Reader) {
 	case oldJoin:
 		_ = m.d.Loop.Do(m.ctx, func() { m.Step(fencing.Join{}) })
 	case oldLeave:
-		if !m.busy(m.ctx) {
+		if !m.runsServices(m.ctx) {
 			_ = m.d.Loop.Do(m.ctx, func() { m.Step(fencing.Leave{}) })
 		}
 	case oldExternal:

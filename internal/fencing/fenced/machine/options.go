@@ -42,8 +42,8 @@ type Options struct {
 	NoDefaultDirs bool
 }
 
-// over puts the command line over the configuration.
-func (o *Options) over(c fencing.Config) fencing.Config {
+// apply returns the configuration with the options in place of its values.
+func (o *Options) apply(c fencing.Config) fencing.Config {
 	c.CleanStart = c.CleanStart || o.CleanStart
 	c.SkipUndefined = o.SkipUndefined // skip_undefined of the file is not read
 	for _, x := range []struct {
@@ -64,10 +64,10 @@ func (o *Options) overridePath(c *config.Config) string {
 	return c.FenceDaemon.OverridePath
 }
 
-// uncontrolled looks for what still relies on fencing: a lock space or a file
+// findUncontrolled looks for what still relies on fencing: a lock space or a file
 // system of a cluster that this daemon knows nothing of. A node with such must
 // be fenced and must not look clean.
-func (o *Options) uncontrolled(fs platform.FS) error {
+func (o *Options) findUncontrolled(fs platform.FS) error {
 	dirs := o.Dirs
 	if !o.NoDefaultDirs {
 		dirs = []string{"/sys/kernel/dlm", "/sys/fs/gfs2", "/sys/fs/gfs"}
@@ -75,7 +75,7 @@ func (o *Options) uncontrolled(fs platform.FS) error {
 	for _, dir := range dirs {
 		list, err := fs.ReadDir(dir)
 		if err != nil {
-			continue // not there: nothing of the kind
+			continue // Without the folder there is nothing of that kind.
 		}
 		for _, e := range list {
 			if strings.HasPrefix(dir, "/sys/fs/gfs") && nolock(fs, path.Join(dir, e.Name())) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -20,28 +21,30 @@ import (
 const (
 	// proofFile keeps the last proof of each node.
 	proofFile = "/var/lib/haobox/fence_proofs.json"
-	// toldEvery is how often a check's request looks whether its proof has reached all nodes. Ours.
-	toldEvery = 10 * time.Millisecond
+	// proofPollEvery is how often a check's request looks whether its proof has reached all nodes. Ours.
+	proofPollEvery = 10 * time.Millisecond
 )
 
-// Question makes the machine a fenced.Prover.
-func (m *machine) Question(agent method.Start, ended func(method.Ended)) (kill func()) {
+var _ fenced.Prover = (*machine)(nil)
+
+// AskStatus runs an agent for a proof. It makes the machine a [fenced.Prover].
+func (m *machine) AskStatus(agent method.Start, ended func(method.Ended)) (kill func()) {
 	ctx, cancel := context.WithCancel(m.ctx)
 	agents := runner.Runner{
-		Env:       m.agents,
-		Passwords: &runner.Passwords{Fenced: api.NewClient(m.d.Env.FS), Drivers: m.o.Drivers, Routine: true},
+		Env:       m.agentEnv,
+		Passwords: &runner.Passwords{Fenced: api.NewClient(m.d.Env.FS), Drivers: m.opts.Drivers, Routine: true},
 	}
 	go func() {
 		defer cancel()
-		m.secrets.await(ctx)
+		m.secrets.awaitFirst(ctx)
 		e := agents.AskStatus(ctx, agent)
 		m.d.Loop.Post(func() { ended(e) })
 	}()
 	return cancel
 }
 
-// recallProofs tells the core what an earlier daemon has saved.
-func (m *machine) recallProofs() {
+// loadProofs tells the core what an earlier daemon has saved.
+func (m *machine) loadProofs() {
 	var saved fencing.Proofs
 	text, err := m.d.Env.FS.ReadFile(proofFile)
 	if err == nil {
@@ -58,14 +61,18 @@ func (m *machine) recallProofs() {
 // the proof, or after saveLimit. After fence_node the ring stands still, so nobody waits.
 func (m *machine) takeProof(ctx context.Context, in *api.ProofRequest) (any, error) {
 	var refused error
-	if err := m.in(ctx,
-		func() { refused = m.Core().CheckProof(); m.Step(fencing.Proved{Proof: in.Proof}) }); err != nil {
+	err := m.inLoop(ctx, func() {
+		refused = m.Core().CheckProof()
+		m.Step(fencing.Proved{Proof: in.Proof})
+	})
+	if err != nil {
 		return nil, err
 	}
-	for telling, left := in.Wait, saveLimit; telling && left > 0; left -= toldEvery {
-		if err := errors.Join(m.d.Env.Clock.Sleep(ctx, toldEvery),
-			m.in(ctx, func() { telling = m.Core().ProofInFlight() })); err != nil {
-			return nil, err
+	for inFlight, left := in.Wait, saveLimit; inFlight && left > 0; left -= proofPollEvery {
+		sleepErr := m.d.Env.Clock.Sleep(ctx, proofPollEvery)
+		loopErr := m.inLoop(ctx, func() { inFlight = m.Core().ProofInFlight() })
+		if sleepErr != nil || loopErr != nil {
+			return nil, errors.Join(sleepErr, loopErr)
 		}
 	}
 	return nil, unixhttp.Refuse(http.StatusConflict, refused)

@@ -29,58 +29,64 @@ import (
 
 const (
 	secretsTopic = "secrets"
-	// freshLimit is how long agents wait after a start for the members' secrets. Ours: an exchange takes milliseconds.
-	freshLimit = 5 * time.Second
+	// firstSyncLimit is how long agents wait after a start for the members' secrets. Ours: an exchange takes
+	// milliseconds.
+	firstSyncLimit = 5 * time.Second
 	// The pause after an exchange that has failed doubles from shareFirst. It is given up beyond shareMax. Ours.
 	shareFirst = time.Second
 	shareMax   = 2 * time.Minute
 )
 
-// sharing is the state of the exchange of secrets. Any goroutine may use it.
-type sharing struct {
-	// files is held while the folder is changed, and telling during an exchange.
-	files, telling sync.Mutex
-	due            chan struct{}
-	// fresh is closed when the first exchange is over.
-	fresh chan struct{}
+// secretSync is the state of the exchange of secrets. Any goroutine may use it.
+type secretSync struct {
+	// files is held while the folder is changed.
+	files sync.Mutex
+	// exchanging is held during an exchange.
+	exchanging sync.Mutex
+	// due holds the request for the next exchange.
+	due chan struct{}
+	// firstDone is closed when the first exchange is over.
+	firstDone chan struct{}
 }
 
-func newSharing() *sharing { return &sharing{due: make(chan struct{}, 1), fresh: make(chan struct{})} }
+func newSecretSync() *secretSync {
+	return &secretSync{due: make(chan struct{}, 1), firstDone: make(chan struct{})}
+}
 
-// soon orders an exchange, and does not wait.
-func (s *sharing) soon() {
+// request orders an exchange, and does not wait.
+func (s *secretSync) request() {
 	select {
 	case s.due <- struct{}{}:
 	default:
 	}
 }
 
-// see orders an exchange when a fenced has come, from a start or from the other side of a split.
-func (s *sharing) see(ev cluster.Event) {
+// observe orders an exchange when a fenced has come, from a start or from the other side of a split.
+func (s *secretSync) observe(ev cluster.Event) {
 	if v, is := ev.(cluster.View); is && len(v.Joined) > 0 {
-		s.soon()
+		s.request()
 	}
 }
 
-// await keeps a node that was down from sending an old password, or from failing for lack of a new one.
-func (s *sharing) await(ctx context.Context) {
+// awaitFirst keeps a node that was down from sending an old password, or from failing for lack of a new one.
+func (s *secretSync) awaitFirst(ctx context.Context) {
 	select {
-	case <-s.fresh:
+	case <-s.firstDone:
 	case <-ctx.Done():
 	}
 }
 
 // shareSecrets starts the exchanges. Without secrets there are none, and at rest there is no timer.
 func (m *machine) shareSecrets() {
-	fresh := sync.OnceFunc(func() { close(m.secrets.fresh) })
+	fresh := sync.OnceFunc(func() { close(m.secrets.firstDone) })
 	if len(m.d.Conf().NamedSecrets()) == 0 {
 		fresh()
 	} else {
-		m.After(freshLimit, fresh)
+		m.After(firstSyncLimit, fresh)
 	}
 	m.d.HandleFunc("POST /v1/secrets", unixhttp.Take(m.changeSecret))
-	m.d.OnReload(func(*config.Config) { m.secrets.soon() })
-	m.secrets.soon()
+	m.d.OnReload(func(*config.Config) { m.secrets.request() })
+	m.secrets.request()
 	go func() {
 		for m.awaitDue(nil) {
 			for pause := shareFirst; ; pause *= 2 {
@@ -117,17 +123,17 @@ func (m *machine) shareOnce() error {
 	if err != nil || len(own) == 0 && len(m.d.Conf().NamedSecrets()) == 0 {
 		return err
 	}
-	s, err := m.exchange(m.ctx)
+	s, err := m.exchangeSecrets(m.ctx)
 	if faults := s.Faults(); err == nil && faults != nil {
 		err = errors.New(strings.Join(faults, "; "))
 	}
 	return err
 }
 
-// exchange gives the members what this node has, and takes what they have.
-func (m *machine) exchange(ctx context.Context) (s secrets.Survey, err error) {
-	m.secrets.telling.Lock()
-	defer m.secrets.telling.Unlock()
+// exchangeSecrets gives the members what this node has, and takes what they have.
+func (m *machine) exchangeSecrets(ctx context.Context) (s secrets.Survey, err error) {
+	m.secrets.exchanging.Lock()
+	defer m.secrets.exchanging.Unlock()
 	conf := m.Conf()
 	e, err := localnode.OpenEngine(ctx, m.d.Env, conf, corosync.Config{}) // the daemon's own is in the group already
 	if err != nil {
@@ -199,7 +205,7 @@ func (m *machine) secretChanged(name, how string) {
 	})
 }
 
-// takeSecrets is the other side of exchange.
+// takeSecrets is the other side of exchangeSecrets.
 func (m *machine) takeSecrets(_ context.Context, _ string, payload []byte) ([]byte, error) {
 	var theirs secrets.All
 	if json.Unmarshal(payload, &theirs) != nil {
@@ -214,7 +220,7 @@ func (m *machine) takeSecrets(_ context.Context, _ string, payload []byte) ([]by
 
 // changeSecret serves "haobox secret" and ricci. Without a change, it only says who has what.
 func (m *machine) changeSecret(ctx context.Context, c *secrets.Change) (any, error) {
-	s, err := m.exchange(ctx) // first, so that the change is newer than all that the members have
+	s, err := m.exchangeSecrets(ctx) // first, so that the change is newer than all that the members have
 	if err != nil {
 		return nil, unixhttp.Refuse(http.StatusConflict, err)
 	}
@@ -228,9 +234,9 @@ func (m *machine) changeSecret(ctx context.Context, c *secrets.Change) (any, err
 		return nil, unixhttp.Refuse(http.StatusConflict, err)
 	}
 	m.secretChanged(c.Name, "on this node")
-	s, err = m.exchange(ctx)
+	s, err = m.exchangeSecrets(ctx)
 	if err != nil || s.Faults() != nil {
-		m.secrets.soon()
+		m.secrets.request()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("only this node has the change so far: %w", err)

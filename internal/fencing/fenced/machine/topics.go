@@ -26,7 +26,7 @@ func (m *machine) hearMembers() {
 		rollout.StoreTopic: m.d.FileHandler(rollout.StoreTopic),
 		secretsTopic:       m.takeSecrets,
 	}
-	for _, user := range m.o.ChannelUsers {
+	for _, user := range m.opts.ChannelUsers {
 		maps.Copy(topics, user.Topics(m.d))
 	}
 	stop, err := channel.Serve(m.d.Env, m.engine, m.Conf, topics)
@@ -35,7 +35,7 @@ func (m *machine) hearMembers() {
 		return
 	}
 	m.d.OnStop(stop)
-	for _, user := range m.o.ChannelUsers {
+	for _, user := range m.opts.ChannelUsers {
 		user.Serving(m.d, m.engine)
 	}
 }

@@ -13,10 +13,10 @@ import (
 // again. Our choice.
 const vetoPause = time.Second
 
-// veto answers when corosync asks whether it may stop: not while this node is in
+// vetoShutdowns answers when corosync asks whether it may stop: not while this node is in
 // the fence domain, whose others would fence it. An order that does not ask
 // (corosync-cfgtool -H --force, SIGTERM) is obeyed.
-func (m *machine) veto() {
+func (m *machine) vetoShutdowns() {
 	if !localnode.OnCorosync(m.d.Env) {
 		return
 	}

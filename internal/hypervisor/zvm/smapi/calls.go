@@ -105,6 +105,21 @@ func (c *Client) DirectoryNames(ctx context.Context) ([]string, error) {
 	return callAndDecode(ctx, c, ImageNameQueryDM, c.self(), nil, decodeNames)
 }
 
+// Images returns the sorted names of all images that are in the user directory or active, and the active ones.
+func (c *Client) Images(ctx context.Context) (all, active []string, err error) {
+	all, err = c.DirectoryNames(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	active, err = c.ActiveImages(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	all = append(all, active...)
+	slices.Sort(all)
+	return slices.Compact(all), active, nil
+}
+
 // decodeNames decodes a name array and normalises the names.
 func decodeNames(data []byte) ([]string, error) {
 	names, err := DecodeNameArray(data)
@@ -168,6 +183,14 @@ func (c *Client) FunctionalLevel(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	return resp.Reason, nil
+}
+
+// LevelName returns the release of z/VM that a functional level stands for: "z/VM 6.1" for 610.
+func LevelName(level int) string {
+	if level == 0 {
+		return "z/VM 5.3"
+	}
+	return fmt.Sprintf("z/VM %d.%d", level/100, level/10%10)
 }
 
 // DirectoryEntry returns the statements of an image's directory entry.

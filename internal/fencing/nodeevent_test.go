@@ -41,10 +41,10 @@ func TestWitnessed(t *testing.T) {
 		tc.do(r)
 		var got []string
 		for i, w := range r.seen {
-			if slices.ContainsFunc(r.seen[:i], func(o Witnessed) bool { return o.What == w.What && o.ID == w.ID }) {
+			if slices.ContainsFunc(r.seen[:i], func(o NodeEvent) bool { return o.Kind == w.Kind && o.ID == w.ID }) {
 				continue
 			}
-			line := fmt.Sprint(w.What, " ", w.Name)
+			line := fmt.Sprint(w.Kind, " ", w.Name)
 			if w.Detail != "" {
 				line += " " + w.Detail
 			}

@@ -1,0 +1,66 @@
+//go:build linux
+
+package machine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+)
+
+// vote serves an external voter, such as "haobox vote".
+func (m *machine) vote(ctx context.Context, in *api.VoteRequest) (any, error) {
+	if err := in.Check(); err != nil {
+		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
+	}
+	conf := m.d.Conf()
+	if !conf.FenceDaemon.Events {
+		return nil, unixhttp.Refuse(http.StatusConflict,
+			errors.New(`cluster.conf has fence_events="0": remove it to use voters`))
+	}
+	v := fencing.Vote{Verb: in.Verb, Node: m.engine.Local().ID, Voter: in.Voter}
+	if in.Name != "" {
+		v.Node = nodeOf(conf, in.Name)
+		if v.Node == 0 {
+			return nil, unixhttp.Refuse(http.StatusNotFound,
+				fmt.Errorf("%.64q is neither a node nor the port of a node's fence device", in.Name))
+		}
+	}
+	for _, w := range *m.hypervisors.Load() {
+		if v.Verb == api.VoteFailed && !w.CanProveOff(ctx, v.Node, v.Voter) {
+			return nil, nil
+		}
+	}
+	return nil, m.inLoop(ctx, func() { m.Vote(v) })
+}
+
+// nodeOf finds a node by its name or by what its fence device calls it. It returns 0 if there is none.
+func nodeOf(conf *config.Config, name string) cluster.NodeID {
+	if n := method.FindNode(conf, name); n != nil {
+		return cluster.NodeID(n.ID)
+	}
+	names := func(a config.Arg) bool {
+		return slices.Contains([]string{"port", "plug", "domain", "target"}, a.Name) &&
+			strings.EqualFold(a.Value, name)
+	}
+	for _, n := range conf.Nodes {
+		for _, m := range n.Methods {
+			if slices.ContainsFunc(m.Devices, func(d config.Device) bool {
+				return slices.ContainsFunc(d.Args, names)
+			}) {
+				return cluster.NodeID(n.ID)
+			}
+		}
+	}
+	return 0
+}
