@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/rgmanager/machine"
 	"github.com/haobox/haobox/internal/util/cmdtest"
@@ -392,7 +393,7 @@ func TestCorosync(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				if g := st.Service("service:web"); g.State != api.ServiceStarted || g.Owner == uint32(i+1) {
+				if g := st.Service("service:web"); g.State != api.ServiceStarted || g.Owner == cluster.NodeID(i+1) {
 					return errShort{g.StateName}
 				}
 				return nil

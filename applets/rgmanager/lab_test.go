@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/services/rgmanager/machine"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -280,7 +281,7 @@ func (m *labNode) status() (st api.Status, err error) {
 }
 
 // ask makes a request and returns its code.
-func (m *labNode) ask(action, service string, target uint32) api.Answer {
+func (m *labNode) ask(action, service string, target cluster.NodeID) api.Answer {
 	m.l.t.Helper()
 	a, err := m.client().Request(m.l.t.Context(), api.Request{Service: service, Action: action, Target: target})
 	if err != nil {
@@ -296,7 +297,7 @@ func (l *lab) eventually(what string, f func() error) {
 }
 
 // in waits until a node sees a service in a state, on a node or on none.
-func (m *labNode) in(service string, state api.ServiceState, owner uint32) {
+func (m *labNode) in(service string, state api.ServiceState, owner cluster.NodeID) {
 	m.l.t.Helper()
 	m.l.eventually(fmt.Sprintf("%s sees %s %s on %d", m.name, service, state.String(), owner), func() error {
 		st, err := m.status()

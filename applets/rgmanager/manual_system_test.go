@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/rgmanager/machine"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
@@ -129,7 +130,7 @@ func TestManual(t *testing.T) {
 			}
 		}
 	})
-	started := func(owner uint32) {
+	started := func(owner cluster.NodeID) {
 		t.Helper()
 		c.Eventually(fmt.Sprintf("the service runs on node %d", owner), func() error {
 			return clients(int(owner)-1, func(get func(string, any) error) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/rgmanager/machine"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/testskip"
@@ -67,7 +68,9 @@ func updateOneByOne(t *testing.T, old string, first int) {
 	l := newLab(t, 2, `<cman two_node="1" expected_votes="1"/>`, two, "web", "db").local()
 	current := l.nodes[0].start
 	for _, m := range l.nodes {
-		m.start = func(args ...string) *exec.Cmd { return exec.Command(old, append([]string{machine.Name}, args...)...) }
+		m.start = func(args ...string) *exec.Cmd {
+			return exec.Command(old, append([]string{machine.Name}, args...)...)
+		}
 		m.run()
 	}
 	for _, m := range l.nodes {
@@ -75,10 +78,10 @@ func updateOneByOne(t *testing.T, old string, first int) {
 	}
 	for _, i := range []int{first, 1 - first} {
 		m, o := l.nodes[i], l.nodes[1-i]
-		if a := m.ask("relocate", "service:web", uint32(2-i)); a.Code != 0 {
+		if a := m.ask("relocate", "service:web", cluster.NodeID(2-i)); a.Code != 0 {
 			t.Errorf("relocate away from %s: %+v", m.name, a)
 		}
-		if a := m.ask("relocate", "service:db", uint32(2-i)); a.Code != 0 {
+		if a := m.ask("relocate", "service:db", cluster.NodeID(2-i)); a.Code != 0 {
 			t.Errorf("relocate away from %s: %+v", m.name, a)
 		}
 		m.kill(15)
@@ -106,7 +109,7 @@ func updateOneByOne(t *testing.T, old string, first int) {
 // moves the service to o.
 func (l *lab) troubles(m, o *labNode) {
 	l.t.Helper()
-	id := func(m *labNode) uint32 { return uint32(m.name[1] - '0') }
+	id := func(m *labNode) cluster.NodeID { return cluster.NodeID(m.name[1] - '0') }
 	m.ask("relocate", "service:web", id(m))
 	m.in("web", api.ServiceStarted, id(m))
 	l.write(filepath.Join(l.shared, "fail.stop"), "", 0o600)

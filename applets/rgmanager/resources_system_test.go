@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )
 
@@ -252,7 +253,7 @@ func TestResources(t *testing.T) {
 		}
 	})
 
-	all := func(m *labNode, owner uint32) {
+	all := func(m *labNode, owner cluster.NodeID) {
 		t.Helper()
 		l.eventually("all services run", func() error {
 			st, err := m.status()
@@ -291,7 +292,7 @@ func TestResources(t *testing.T) {
 				t.Errorf("%s: %v", m.name, err)
 			}
 			c.Nodes[i].Stop()
-			all(l.nodes[1-i], uint32(2-i))
+			all(l.nodes[1-i], cluster.NodeID(2-i))
 			c.Nodes[i].Start()
 			m.run()
 			for _, x := range l.nodes {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )
@@ -128,7 +129,7 @@ func (l *bigLab) awaitServices(m *labNode, members int) {
 	pause := 20*time.Millisecond + time.Duration(l.services)*20*time.Microsecond // a long status is expensive
 	for end := time.Now().Add(scaleLimit); ; time.Sleep(pause) {
 		st, err := m.status()
-		working, started := map[uint32]bool{}, 0
+		working, started := map[cluster.NodeID]bool{}, 0
 		for _, n := range st.Nodes {
 			if n.RGManager {
 				working[n.ID] = true

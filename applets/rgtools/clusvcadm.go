@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -210,7 +211,7 @@ func (t *clusvcadmCmd) request() error {
 }
 
 // report prints rgmanager's answer and turns it into an exit status.
-func (t *clusvcadmCmd) report(st *api.Status, a api.Answer, target uint32) error {
+func (t *clusvcadmCmd) report(st *api.Status, a api.Answer, target cluster.NodeID) error {
 	fmt.Fprintln(t.out, a.Code)
 	if a.Code == api.ResultAgain && st.Locked {
 		a.Reason = "clusvcadm: services are locked; clusvcadm -u unlocks them"
@@ -235,7 +236,7 @@ func (t *clusvcadmCmd) report(st *api.Status, a api.Answer, target uint32) error
 }
 
 // target finds the node of -m: by name, else by the longest common beginning.
-func (t *clusvcadmCmd) target(st *api.Status) (uint32, error) {
+func (t *clusvcadmCmd) target(st *api.Status) (cluster.NodeID, error) {
 	if t.member == "" {
 		return 0, nil
 	}

@@ -12,7 +12,7 @@ import (
 // configuration all nodes count as configured.
 func FromCluster(s cluster.Status, cfg *config.Config) *Status {
 	out := &Status{
-		Cluster: s.Cluster, Generation: s.Ring.Seq, Quorate: s.Quorate, Quorum: s.Needed, Local: uint32(s.Local),
+		Cluster: s.Cluster, Generation: s.Ring.Seq, Quorate: s.Quorate, Quorum: s.Needed, Local: s.Local,
 	}
 	if out.Cluster == "" && cfg != nil {
 		out.Cluster = cfg.Name
@@ -20,7 +20,7 @@ func FromCluster(s cluster.Status, cfg *config.Config) *Status {
 	out.ID = config.RunningID(out.Cluster, cfg)
 	for _, n := range s.Nodes {
 		x := Node{
-			ID: uint32(n.ID), Name: n.Name, Online: n.State == cluster.NodeMember, Local: n.ID == s.Local,
+			ID: n.ID, Name: n.Name, Online: n.State == cluster.NodeMember, Local: n.ID == s.Local,
 			Votes: n.Votes,
 		}
 		if cfg != nil {
@@ -34,8 +34,10 @@ func FromCluster(s cluster.Status, cfg *config.Config) *Status {
 	}
 	if cfg != nil {
 		for _, c := range cfg.Nodes {
-			if !slices.ContainsFunc(out.Nodes, func(n Node) bool { return n.ID == uint32(c.ID) || n.Name == c.Name }) {
-				out.Nodes = append(out.Nodes, Node{ID: uint32(c.ID), Name: c.Name})
+			if !slices.ContainsFunc(out.Nodes, func(n Node) bool {
+				return n.ID == cluster.NodeID(c.ID) || n.Name == c.Name
+			}) {
+				out.Nodes = append(out.Nodes, Node{ID: cluster.NodeID(c.ID), Name: c.Name})
 			}
 		}
 	}

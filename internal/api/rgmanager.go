@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 )
 
@@ -17,10 +18,10 @@ import (
 type Status struct {
 	Cluster string `json:"cluster"`
 	// ID is cman's cluster id, Generation the sequence of the ring.
-	ID         int    `json:"id"`
-	Generation uint64 `json:"generation"`
-	Quorate    bool   `json:"quorate"`
-	Local      uint32 `json:"local"`
+	ID         int            `json:"id"`
+	Generation uint64         `json:"generation"`
+	Quorate    bool           `json:"quorate"`
+	Local      cluster.NodeID `json:"local"`
 	// Quorum is how many votes are needed, 0 if unknown.
 	Quorum int `json:"quorum,omitempty"`
 	// Eldest says that this node sends the alerts about problems. It stays within rgmanager.
@@ -42,10 +43,10 @@ type Status struct {
 
 // Node is a member of the cluster or a node of its configuration.
 type Node struct {
-	ID     uint32 `json:"id"`
-	Name   string `json:"name"`
-	Online bool   `json:"online"`
-	Local  bool   `json:"local,omitempty"`
+	ID     cluster.NodeID `json:"id"`
+	Name   string         `json:"name"`
+	Online bool           `json:"online"`
+	Local  bool           `json:"local,omitempty"`
 	// Estranged: it is online and not in the configuration.
 	Estranged bool `json:"estranged,omitempty"`
 	RGManager bool `json:"rgmanager,omitempty"`
@@ -66,14 +67,14 @@ type Node struct {
 
 // Service is a resource group.
 type Service struct {
-	Name       string       `json:"name"` // "service:web"
-	State      ServiceState `json:"state"`
-	StateName  string       `json:"state_name"`
-	Flags      ServiceFlags `json:"flags"`
-	Owner      uint32       `json:"owner"`
-	LastOwner  uint32       `json:"last_owner"`
-	Restarts   uint32       `json:"restarts"`
-	Transition time.Time    `json:"transition"`
+	Name       string         `json:"name"` // "service:web"
+	State      ServiceState   `json:"state"`
+	StateName  string         `json:"state_name"`
+	Flags      ServiceFlags   `json:"flags"`
+	Owner      cluster.NodeID `json:"owner"`
+	LastOwner  cluster.NodeID `json:"last_owner"`
+	Restarts   uint32         `json:"restarts"`
+	Transition time.Time      `json:"transition"`
 	// OwnerName and LastOwnerName are for readers of the JSON.
 	OwnerName     string `json:"owner_name,omitempty"`
 	LastOwnerName string `json:"last_owner_name,omitempty"`
@@ -108,7 +109,7 @@ type Request struct {
 	// "migrate", "freeze", "unfreeze" or "convalesce".
 	Action string `json:"action"`
 	// Target is the preferred node, 0 for none.
-	Target uint32 `json:"target,omitempty"`
+	Target cluster.NodeID `json:"target,omitempty"`
 	// ByDomain: the failover domain decides where to (clusvcadm -e -F).
 	ByDomain bool `json:"by_domain,omitempty"`
 	// Force skips validate-all before a restart or a relocation (clusvcadm --force).
@@ -120,7 +121,7 @@ type Answer struct {
 	// Code is rgmanager's result code, 0 or negative.
 	Code Result `json:"code"`
 	// Owner is the node that the service runs on now.
-	Owner uint32 `json:"owner,omitempty"`
+	Owner cluster.NodeID `json:"owner,omitempty"`
 	// Text is the code in words.
 	Text string `json:"text"`
 	// Reason is why it failed, as in Service.
@@ -163,8 +164,8 @@ type Lock struct {
 // Idle is the body of POST /v1/idle: a person's word that a member of the
 // cluster without rgmanager runs no services. By says who that is, for the logs.
 type Idle struct {
-	Node uint32 `json:"node"`
-	By   string `json:"by"`
+	Node cluster.NodeID `json:"node"`
+	By   string         `json:"by"`
 }
 
 // Self is the answer to GET /v1/self.
@@ -183,8 +184,8 @@ type InactiveQuery struct {
 // Standby is the body of POST /v1/standby: a node is to run no services, or may
 // again.
 type Standby struct {
-	Node uint32 `json:"node"`
-	On   bool   `json:"on"`
+	Node cluster.NodeID `json:"node"`
+	On   bool           `json:"on"`
 }
 
 // Weight is the answer to GET /v1/weight: what this node's services are worth
@@ -236,7 +237,7 @@ func (s *Status) FullName(name string) string {
 
 // NodeName is the name of a node: "none" for 0, "unknown" for one that is not
 // in the list.
-func (s *Status) NodeName(id uint32) string {
+func (s *Status) NodeName(id cluster.NodeID) string {
 	if id == 0 {
 		return "none"
 	}

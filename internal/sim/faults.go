@@ -515,7 +515,7 @@ func (w *world) byHand(s *service) {
 			p.Step(executor.Check{Service: s.name})
 			// Checks of what is well are left out, but this may have been broken off.
 			if h.parts[s.name+"/"+s.parts[0]] == down &&
-				slices.ContainsFunc(p.Core().Status().Services, func(x executor.ServiceStatus) bool {
+				slices.ContainsFunc(p.Core().Status().Services, func(x api.Service) bool {
 					return x.Name == s.name && x.State == api.ServiceStarted && x.Owner == h.id
 				}) {
 				w.sim.After(missedAgain, check)
@@ -627,6 +627,6 @@ func (w *world) repair() {
 
 // leftStopped reports whether a person or an event script may have stopped a service. Any
 // other must start without help.
-func (w *world) leftStopped(s *service, x executor.ServiceStatus) bool {
+func (w *world) leftStopped(s *service, x api.Service) bool {
 	return x.State == api.ServiceStopped && (s.userStop || w.cfg.Conf.RM.CentralProcessing)
 }

@@ -220,7 +220,7 @@ func (w *world) runAgain(st *executor.Status, limit time.Duration) {
 			w.violation("runs again", "%s is called started on %s, but does not run there", x.Name, x.OwnerName)
 		case s.depend != "" && w.notRunning(st, s.depend), !w.room(st, s):
 		default:
-			w.violation("runs again", "%s is %s %v after the faults ended", x.Name, x.StateText, limit)
+			w.violation("runs again", "%s is %s %v after the faults ended", x.Name, x.StateName, limit)
 		}
 	}
 }
@@ -230,7 +230,7 @@ func (w *world) runAgain(st *executor.Status, limit time.Duration) {
 // which has a larger number.
 func (w *world) room(st *executor.Status, s *service) bool {
 	return slices.ContainsFunc(w.hosts, func(h *host) bool {
-		return s.allows(h.id) && !slices.ContainsFunc(st.Services, func(x executor.ServiceStatus) bool {
+		return s.allows(h.id) && !slices.ContainsFunc(st.Services, func(x api.Service) bool {
 			o := w.service(x.Name)
 			if o == nil || o == s || x.State != api.ServiceStarted || x.Owner != h.id {
 				return false

@@ -462,7 +462,7 @@ func TestRunsAgain(t *testing.T) {
 		st := &executor.Status{}
 		for i, name := range tc.runs {
 			st.Services = append(st.Services,
-				executor.ServiceStatus{Name: name, State: api.ServiceStarted, Owner: cluster.NodeID(i + 1)})
+				api.Service{Name: name, State: api.ServiceStarted, Owner: cluster.NodeID(i + 1)})
 		}
 		if got := w.room(st, w.service(tc.name)); got != tc.want {
 			t.Errorf("room for %s, central %v, beside %q: %v", tc.name, tc.central, tc.runs, got)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -100,7 +99,7 @@ func (h *host) well() bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(h.proc.Core().Status().Services, func(s executor.ServiceStatus) bool {
+	return !slices.ContainsFunc(h.proc.Core().Status().Services, func(s api.Service) bool {
 		return s.State != api.ServiceStarted && s.State != api.ServiceFailed && s.State != api.ServiceDisabled
 	})
 }

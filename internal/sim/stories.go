@@ -341,7 +341,7 @@ func (s *story) services() string {
 			switch {
 			case x.State == api.ServiceFailed:
 			case x.State != api.ServiceStarted:
-				return x.Name + " is " + x.StateText
+				return x.Name + " is " + x.StateName
 			case s.w.service(x.Name).node != x.Owner:
 				return x.Name + " does not run on " + x.OwnerName
 			}

@@ -109,7 +109,7 @@ func (v visit) node(host int) *watched {
 
 func (n *watched) runs(service, on string) func() bool {
 	return func() bool {
-		return slices.ContainsFunc(n.status.Load().Services, func(s health.Service) bool {
+		return slices.ContainsFunc(n.status.Load().Services, func(s health.ServiceRow) bool {
 			return s.Name == service && s.State == "started" && s.Node == on
 		})
 	}

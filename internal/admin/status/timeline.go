@@ -77,7 +77,7 @@ func Observe(events []Event, at time.Time, was, is *Status, conf *config.Config)
 	} else if is.Member {
 		events = append(events, membership(at, was, is, conf)...)
 	}
-	before := make(map[string]health.Service, len(was.Services))
+	before := make(map[string]health.ServiceRow, len(was.Services))
 	for _, s := range was.Services {
 		before[s.Name] = s
 	}

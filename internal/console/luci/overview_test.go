@@ -25,7 +25,7 @@ func TestOverview_PromisesNoMoreThanItKnows(t *testing.T) {
 			[]string{"Cannot lose a: X.", "Fencing 1 of 3", "cannot lose a: X."}},
 		{"the owner has failed", func(s *snapshot) {
 			s.status.Votes, s.status.Nodes[2] = 2, health.Node{Name: "c", State: "offline", Fencing: "victim"}
-			s.status.Services[0] = health.Service{
+			s.status.Services[0] = health.ServiceRow{
 				Name: "web", State: "recovering", Node: "c", Waits: "waits", Remedy: "do X",
 			}
 		}, []string{"!Can lose", "c is not fenced yet", "Last seen on c", "waits; do X", "Services running 0 of 1",
@@ -34,7 +34,8 @@ func TestOverview_PromisesNoMoreThanItKnows(t *testing.T) {
 		doc := must(config.Parse("", []byte(sample("c", "a", "b", "c"))))
 		s := &snapshot{conf: config.Decode(doc), speaker: &peer{},
 			status: &status.Status{Votes: 3, Quorum: 2, Page: health.Page{
-				Quorate: true, Complete: true, Services: []health.Service{{Name: "web", State: "started", Node: "c"}},
+				Quorate: true, Complete: true,
+				Services: []health.ServiceRow{{Name: "web", State: "started", Node: "c"}},
 				Nodes: []health.Node{{Name: "a", State: "online"}, {Name: "b", State: "online"},
 					{Name: "c", State: "online"}}}}}
 		tt.change(s)

@@ -27,7 +27,7 @@ type snapshot struct {
 	// or an empty one.
 	speaker  *peer
 	status   *status.Status
-	services map[string]health.Service
+	services map[string]health.ServiceRow
 	owed     map[string]int
 	tasks    []task
 	// drift: the nodes do not all have, and use, the same cluster.conf.
@@ -115,7 +115,7 @@ func (s *snapshot) summarize(name string) {
 		}
 		s.problem(l, "%s%s", p.Line(), since)
 	}
-	s.services = make(map[string]health.Service, len(s.status.Services))
+	s.services = make(map[string]health.ServiceRow, len(s.status.Services))
 	for _, v := range s.status.Services {
 		s.services[v.Name] = v
 		if v.State == "started" && s.member(v.Node) {

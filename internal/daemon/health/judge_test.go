@@ -171,7 +171,7 @@ func TestWaits(t *testing.T) {
 		}
 		p := Judge(f)
 		i := slices.IndexFunc(p.Problems, func(x api.Problem) bool { return x.Text == "web waits" })
-		row := p.Services[slices.IndexFunc(p.Services, func(g Service) bool { return g.Name == "web" })]
+		row := p.Services[slices.IndexFunc(p.Services, func(g ServiceRow) bool { return g.Name == "web" })]
 		if i < 0 || p.Problems[i].Level != tc.level || p.Problems[i].Kind != tc.kind || row.Level != tc.level ||
 			!strings.Contains(row.Why(), tc.remedy) {
 			t.Errorf("%s: want %s with %q, got\n%s", tc.why, tc.kind, tc.remedy, p.Text(View{Now: now}))

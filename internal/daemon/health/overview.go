@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 )
 
 // Facts are what the daemons of this node answered.
@@ -58,8 +59,8 @@ type Node struct {
 	CannotLose string `json:"cannot_lose,omitempty"`
 }
 
-// Service is a row of the services.
-type Service struct {
+// ServiceRow is how a page shows an api.Service: judged, and in words.
+type ServiceRow struct {
 	Name  string    `json:"name"`
 	Level api.Level `json:"level"`
 	State string    `json:"state"`
@@ -83,9 +84,9 @@ type Page struct {
 	Complete bool          `json:"complete"`
 	Problems []api.Problem `json:"problems"`
 	// CanLose are the members whose sudden loss the cluster survives now, one at a time.
-	CanLose  []string  `json:"can_lose"`
-	Nodes    []Node    `json:"nodes"`
-	Services []Service `json:"services"`
+	CanLose  []string     `json:"can_lose"`
+	Nodes    []Node       `json:"nodes"`
+	Services []ServiceRow `json:"services"`
 }
 
 // Judge makes the page.
@@ -107,7 +108,7 @@ func Sketch(st *api.Status) *Page {
 
 // begin makes a page with the quorum and the nodes.
 func (f Facts) begin() *Page {
-	p := &Page{Problems: []api.Problem{}, CanLose: []string{}, Nodes: []Node{}, Services: []Service{}}
+	p := &Page{Problems: []api.Problem{}, CanLose: []string{}, Nodes: []Node{}, Services: []ServiceRow{}}
 	st := f.Status
 	if st == nil {
 		p.say(api.LevelBad, KindEngineDown, "", fmt.Sprint(f.Engine), `"haobox doctor" tells more`)
@@ -260,7 +261,7 @@ func (p *Page) rivals(all []api.Finding) {
 func clock(t time.Time) string { return t.Format("15:04:05 MST on 2 January") }
 
 func (p *Page) nodes(f Facts) {
-	st, running := f.Status, map[uint32]int{}
+	st, running := f.Status, map[cluster.NodeID]int{}
 	for _, g := range st.Services {
 		if g.State.Running() || g.State == api.ServiceStopping {
 			running[g.Owner]++

@@ -39,7 +39,7 @@ func (p *Page) reports(f Facts) {
 		}
 	}
 	for _, n := range f.Status.Nodes {
-		reported := slices.ContainsFunc(f.Reports, func(r api.NodeReport) bool { return uint32(r.ID) == n.ID })
+		reported := slices.ContainsFunc(f.Reports, func(r api.NodeReport) bool { return r.ID == n.ID })
 		explained := slices.ContainsFunc(p.Problems, func(x api.Problem) bool {
 			return x.Kind == KindFencedDown && x.Object == n.Name
 		})

@@ -25,7 +25,8 @@ func TestReports(t *testing.T) {
 	}{
 		{"all is well", func(*Facts, []api.NodeReport) {}, ``},
 		{"an older release", func(f *Facts, r []api.NodeReport) { f.Reports = r[:2] }, `1 no-report c: .*`},
-		{"an offline node", func(f *Facts, r []api.NodeReport) { f.Reports, f.Status.Nodes[2].Online = r[:2], false }, ``},
+		{"an offline node", func(f *Facts, r []api.NodeReport) { f.Reports, f.Status.Nodes[2].Online = r[:2], false },
+			``},
 		{"no fenced", func(f *Facts, _ []api.NodeReport) { f.Reports = nil }, ``},
 		{"another version", func(_ *Facts, r []api.NodeReport) { r[1].Version = 5 },
 			`2 configs-differ : .*a has version 4, b has version 5.*`},
@@ -56,12 +57,13 @@ func TestReports(t *testing.T) {
 			`2 link-down .* between a and b, a and c, b and c,.*`},
 	} {
 		f := Facts{
-			Status: &api.Status{}, Reports: []api.NodeReport{{ID: 1, Node: "a"}, {ID: 2, Node: "b"}, {ID: 3, Node: "c"}},
+			Status:  &api.Status{},
+			Reports: []api.NodeReport{{ID: 1, Node: "a"}, {ID: 2, Node: "b"}, {ID: 3, Node: "c"}},
 		}
 		for i := range f.Reports {
 			r := &f.Reports[i]
 			r.Version, r.Sum, r.Config.Lasting = 4, "same", true
-			f.Status.Nodes = append(f.Status.Nodes, api.Node{ID: uint32(r.ID), Name: r.Node, Online: true})
+			f.Status.Nodes = append(f.Status.Nodes, api.Node{ID: r.ID, Name: r.Node, Online: true})
 		}
 		tc.change(&f, f.Reports)
 		var p Page
@@ -79,7 +81,8 @@ func TestReports(t *testing.T) {
 func TestReports_StoppedFencedIsOneProblem(t *testing.T) {
 	t.Parallel()
 	p := Page{Problems: []api.Problem{{Kind: KindFencedDown, Object: "a"}}}
-	p.reports(Facts{Status: &api.Status{Nodes: []api.Node{{ID: 1, Name: "a", Online: true}}}, Reports: []api.NodeReport{}})
+	p.reports(
+		Facts{Status: &api.Status{Nodes: []api.Node{{ID: 1, Name: "a", Online: true}}}, Reports: []api.NodeReport{}})
 	if len(p.Problems) != 1 {
 		t.Errorf("got %v", p.Problems)
 	}

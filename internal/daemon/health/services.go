@@ -20,7 +20,7 @@ const (
 func shortName(service string) string { return strings.TrimPrefix(service, "service:") }
 
 // Why joins what a service waits for, why it failed last, and the remedy.
-func (g Service) Why() string {
+func (g ServiceRow) Why() string {
 	return strings.Join(
 		slices.DeleteFunc([]string{g.Waits, g.Reason, g.Remedy}, func(s string) bool { return s == "" }), "; ")
 }
@@ -55,17 +55,18 @@ func (p *Page) services(f Facts) {
 		}
 		p.add(w.Problem)
 	}
-	slices.SortFunc(p.Services, func(a, b Service) int {
+	slices.SortFunc(p.Services, func(a, b ServiceRow) int {
 		return cmp.Or(cmp.Compare(b.Level, a.Level), cmp.Compare(a.Name, b.Name))
 	})
 }
 
-func (j *serviceJudge) row(g api.Service) Service {
+func (j *serviceJudge) row(g api.Service) ServiceRow {
 	st, name := j.f.Status, shortName(g.Name)
-	row := Service{Name: name, Flags: g.Flags.Names(), Since: g.Transition, Waits: g.Wait.Text, Reason: g.Reason}
+	row := ServiceRow{Name: name, Flags: g.Flags.Names(), Since: g.Transition, Waits: g.Wait.Text, Reason: g.Reason}
 	report := func(level api.Level, kind api.ProblemKind, since time.Time, text, remedy string) {
 		row.Level = max(row.Level, level)
-		j.add(api.Problem{Level: level, Kind: kind, Object: name, Since: since, Text: name + " " + text, Remedy: remedy})
+		j.add(
+			api.Problem{Level: level, Kind: kind, Object: name, Since: since, Text: name + " " + text, Remedy: remedy})
 	}
 	if g.Owner != 0 {
 		row.Node = st.NodeName(g.Owner)
@@ -112,7 +113,7 @@ func (j *serviceJudge) row(g api.Service) Service {
 }
 
 // waits adds the problem of a service that waits.
-func (j *serviceJudge) waits(g api.Service, row *Service) {
+func (j *serviceJudge) waits(g api.Service, row *ServiceRow) {
 	x := j.ofWait(g)
 	row.Level, row.Remedy = x.Level, x.Remedy
 	x.Text = row.Name + ": " + g.Wait.Text
@@ -154,7 +155,9 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 		return bad(KindServiceDown, `"clusvcadm -U `+name+`" does that`)
 	case api.WaitForDependency:
 		if !j.disabled[g.Wait.On] { // that one has a problem of its own, or is on its way
-			return api.Problem{Level: api.LevelBusy, Kind: KindWaitDependency, Remedy: `"haobox why ` + on + `" tells why`}
+			return api.Problem{
+				Level: api.LevelBusy, Kind: KindWaitDependency, Remedy: `"haobox why ` + on + `" tells why`,
+			}
 		}
 		return bad(KindWaitDependency, `"clusvcadm -e `+on+`" starts both`)
 	case api.WaitForStandby:

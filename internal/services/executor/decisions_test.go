@@ -62,7 +62,7 @@ func (r *recording) state() {
 func known(c *executor.Core) string {
 	var b strings.Builder
 	for _, s := range c.Status().Services {
-		fmt.Fprintf(&b, "= %s %s %d %d %d %d\n", s.Name, s.StateText, s.Owner, s.LastOwner, s.Restarts, s.Flags)
+		fmt.Fprintf(&b, "= %s %s %d %d %d %d\n", s.Name, s.StateName, s.Owner, s.LastOwner, s.Restarts, s.Flags)
 	}
 	return b.String()
 }

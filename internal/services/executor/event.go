@@ -170,7 +170,7 @@ type Reply struct {
 	Result api.Result
 	// Owner is where the service is now, 0 for nowhere.
 	Owner cluster.NodeID
-	// Reason is why it failed, as in ServiceStatus.
+	// Reason is why it failed, as in api.Service.
 	Reason string
 }
 

@@ -4,23 +4,24 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
 // Plan is what would happen.
 type Plan struct {
 	// Event is the event in other words.
-	Event string `json:"event"`
+	Event string
 	// Decisions are those that would be made, in order.
-	Decisions []state.Decision `json:"decisions"`
+	Decisions []state.Decision
 	// Services are those whose state or owner would be another one, as they
 	// are and as they would be.
-	Before []ServiceStatus `json:"before"`
-	After  []ServiceStatus `json:"after"`
+	Before []api.Service
+	After  []api.Service
 	// Assumed is on what conditions.
-	Assumed string `json:"assumed"`
+	Assumed string
 	// Result is the answer to a request.
-	Result string `json:"result,omitempty"`
+	Result string
 }
 
 // Plan works out what would happen after an event, without doing it.

@@ -21,7 +21,7 @@ func (c *Core) Report() Status {
 		g := &st.Services[i]
 		r := s.Records[g.Name]
 		g.Wait, g.State = c.wait(r), c.shown(r)
-		g.StateText = g.State.String()
+		g.StateName = g.State.String()
 		if g.State == api.ServiceStopped && g.Owner != 0 {
 			g.LastOwner, g.LastOwnerName, g.Owner, g.OwnerName = g.Owner, g.OwnerName, 0, ""
 		}
@@ -162,7 +162,8 @@ func (c *Core) waitForAgent(r *state.Record) api.Wait {
 	}
 	switch {
 	case len(r.PendingProbes) > 0:
-		return api.Wait{api.WaitForAgent, c.st.NodeName(r.PendingProbes[0]), "is being looked for on " + c.st.NodeNames(r.PendingProbes)}
+		return api.Wait{api.WaitForAgent, c.st.NodeName(r.PendingProbes[0]),
+			"is being looked for on " + c.st.NodeNames(r.PendingProbes)}
 	case r.Task != state.NoTask:
 		return api.Wait{api.WaitForAgent, c.st.NodeName(r.Owner), "waits for its agents on " + c.st.NodeName(r.Owner)}
 	case l != nil && l.started && l.unchecked != "":

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/state"
 )
@@ -45,7 +46,8 @@ func TestReport_Waits(t *testing.T) {
 			r.fail(2, 3)
 		}, 1, "started n1 [quorum ]"},
 		{"another node loses quorum", web, func(r *rig) { r.fail(1, 3) }, 2, "recovering n1 [quorum ]"},
-		{"it is locked", web, func(r *rig) { r.ask(1, state.Lock, "", 0); r.fail(1); r.fence(1) }, 2, "stopped  [lock ]"},
+		{"it is locked", web, func(r *rig) { r.ask(1, state.Lock, "", 0); r.fail(1); r.fence(1) }, 2,
+			"stopped  [lock ]"},
 		{"it is frozen", web, func(r *rig) { r.ask(1, state.Freeze, "web", 0); r.fail(1); r.fence(1) }, 2,
 			"stopped  [frozen ]"},
 		{"its domain is empty", only1, func(r *rig) { r.fail(1); r.fence(1) }, 2,
@@ -62,7 +64,8 @@ func TestReport_Waits(t *testing.T) {
 		{"it needs another", `<service name="db" autostart="0"/><service name="web" depend="service:db"/>`,
 			func(*rig) {}, 2,
 			"stopped  [dependency service:db] needs service:db"},
-		{"its start fails", only1, func(r *rig) { r.fails["1: start web"] = true; r.ask(1, state.Restart, "web", 0) }, 2,
+		{"its start fails", only1, func(r *rig) { r.fails["1: start web"] = true; r.ask(1, state.Restart, "web", 0) },
+			2,
 			"stopped  [retry ]"},
 		{"its agent is slow", web, slowStart, 1, "starting n1 [agent n1] waits for the start of service:web on n1"},
 		{"seen from another node", web, slowStart, 2, "starting n1 [agent n1] waits for its agents on n1"},
@@ -83,7 +86,7 @@ func TestReport_Waits(t *testing.T) {
 
 func shownWeb(r *rig, on cluster.NodeID) string {
 	all := r.proc(on).Report().Services
-	g := all[slices.IndexFunc(all, func(g ServiceStatus) bool { return g.Name == "service:web" })]
+	g := all[slices.IndexFunc(all, func(g api.Service) bool { return g.Name == "service:web" })]
 	return fmt.Sprintf("%v %s [%s %s] %s", g.State, g.OwnerName, g.Wait.For, g.Wait.On, g.Wait.Text)
 }
 

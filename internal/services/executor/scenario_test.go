@@ -278,7 +278,7 @@ func (p *play) do(w []string) {
 		fmt.Fprintf(&p.out, "    %s (if %s) %s\n", plan.Event, plan.Assumed, plan.Result)
 		for i, b := range plan.Before {
 			fmt.Fprintf(&p.out, "    %s: %s on %s -> %s on %s\n",
-				b.Name, b.StateText, p.name(b.Owner), plan.After[i].StateText, p.name(plan.After[i].Owner))
+				b.Name, b.StateName, p.name(b.Owner), plan.After[i].StateName, p.name(plan.After[i].Owner))
 		}
 		return
 	default:
@@ -336,7 +336,7 @@ func (p *play) show() {
 		if s.Heir != "" {
 			flags += ", heir " + s.Heir
 		}
-		fmt.Fprintf(&p.out, "    %-16s %-6s %s%s\n", s.Name, owner, s.StateText, flags)
+		fmt.Fprintf(&p.out, "    %-16s %-6s %s%s\n", s.Name, owner, s.StateName, flags)
 	}
 	if st.Locked {
 		fmt.Fprintln(&p.out, "    locked")

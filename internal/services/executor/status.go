@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -36,12 +37,15 @@ func (c *Core) Status() Status {
 		return s.NodeName(id)
 	}
 	for _, r := range s.OrderedRecords() {
-		st.Services = append(st.Services,
-			ServiceStatus{Name: r.Name, State: r.State, StateText: r.State.String(), Owner: r.Owner,
-				OwnerName: name(r.Owner),
-				LastOwner: r.LastOwner, LastOwnerName: name(r.LastOwner), Restarts: r.Restarts,
-				Transition: r.Transition,
-				Flags:      r.Flags, FlagNames: r.Flags.Names(), Reason: r.FailureReason, Heir: name(r.Heir)})
+		g := api.Service{
+			Name: r.Name, State: r.State, StateName: r.State.String(), Flags: r.Flags,
+			Owner: r.Owner, OwnerName: name(r.Owner), LastOwner: r.LastOwner, LastOwnerName: name(r.LastOwner),
+			Restarts: r.Restarts, Reason: r.FailureReason, Heir: name(r.Heir),
+		}
+		if r.Transition != 0 {
+			g.Transition = time.Unix(r.Transition, 0).UTC()
+		}
+		st.Services = append(st.Services, g)
 	}
 	slices.SortFunc(st.Services, byName)
 	return st
@@ -80,14 +84,16 @@ func (c *Core) Dump() string {
 	for _, n := range c.st.Nodes {
 		fmt.Fprintf(&b,
 			"node %d.%d %s life %d member %v joined %v quorate %v leaving %v known %v safe %v gone %d %v config %d\n",
-			n.ID, n.Instance, n.Name, n.JoinSerial, n.Member, n.Joined, n.Quorate, n.Leaving, n.ServicesKnown, n.Safe, n.GoneRing,
+			n.ID, n.Instance, n.Name, n.JoinSerial, n.Member, n.Joined, n.Quorate, n.Leaving, n.ServicesKnown,
+			n.Safe, n.GoneRing,
 			n.GoneReason, n.ConfigVersion)
 	}
 	for _, r := range c.st.OrderedRecords() {
 		fmt.Fprintf(&b,
 			"service %s %v owner %d.%d last %d epoch %d task %d then %d known %v queue %d tried %v failed on "+
 				"%d retry %d\n",
-			r.Name, r.State, r.Owner, r.OwnerInstance, r.LastOwner, r.Epoch, r.Task, r.AfterStop, r.LocationKnown, len(r.Queue), r.Tried,
+			r.Name, r.State, r.Owner, r.OwnerInstance, r.LastOwner, r.Epoch, r.Task, r.AfterStop, r.LocationKnown,
+			len(r.Queue), r.Tried,
 			r.StopFailedOn, r.RetryAt)
 	}
 	for _, l := range c.sortedLocals() {
@@ -128,7 +134,7 @@ type Status struct {
 	Ring          uint64
 	ConfigVersion int
 	Nodes         []NodeStatus
-	Services      []ServiceStatus
+	Services      []api.Service
 }
 
 // NodeStatus is a node as rgmanager sees it.
@@ -148,31 +154,8 @@ type NodeStatus struct {
 	Strands string
 }
 
-// ServiceStatus is a service in a Status.
-type ServiceStatus struct {
-	Name          string           `json:"name"`
-	State         api.ServiceState `json:"state"`
-	StateText     string           `json:"state_text"`
-	Owner         cluster.NodeID   `json:"owner"`
-	OwnerName     string           `json:"owner_name"`
-	LastOwner     cluster.NodeID   `json:"last_owner"`
-	LastOwnerName string           `json:"last_owner_name"`
-	Restarts      uint32           `json:"restarts"`
-	// Transition is in Unix seconds, 0 for never.
-	Transition int64            `json:"transition"`
-	Flags      api.ServiceFlags `json:"flags"`
-	FlagNames  []string         `json:"flag_names"`
-	// Reason is why it failed last, in the words of an agent, with the node in
-	// front. It is "" once the service is started again, or stopped by a person.
-	Reason string `json:"reason,omitempty"`
-	// Heir is the node that starts it as soon as its owner is proven off; "" for none.
-	Heir string `json:"heir,omitempty"`
-	// Wait is what it waits for. Only Report sets it.
-	Wait api.Wait `json:"wait,omitzero"`
-}
-
 // byName sorts services as clustat does.
-func byName(a, b ServiceStatus) int { return strings.Compare(a.Name, b.Name) }
+func byName(a, b api.Service) int { return strings.Compare(a.Name, b.Name) }
 
 // Away reports whether a node's rgmanager has gone or is leaving.
 func (c *Core) Away(id cluster.NodeID) bool {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -136,7 +137,7 @@ func limited(c *modclusterd.Cluster) *status.Status {
 	}
 	st := &api.Status{Cluster: c.Name, Quorate: c.Quorate}
 	for i, n := range c.Nodes {
-		st.Nodes = append(st.Nodes, api.Node{ID: uint32(i + 1), Name: n.Name, Online: n.Member})
+		st.Nodes = append(st.Nodes, api.Node{ID: cluster.NodeID(i + 1), Name: n.Name, Online: n.Member})
 		s.Member, s.Expected = s.Member || n.Member, s.Expected+n.Votes
 	}
 	s.Expected = max(s.Expected, s.Votes) // a quorum disk is not listed

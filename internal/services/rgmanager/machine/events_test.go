@@ -41,7 +41,7 @@ func TestTransitionAlerts(t *testing.T) {
 		for id := cluster.NodeID(1); id <= 3; id++ {
 			e := transitionEvent(time.Time{}, change)
 			addOwner(&e, change, executor.Status{
-				Self: id, Services: []executor.ServiceStatus{{Name: "web", Reason: "why"}},
+				Self: id, Services: []api.Service{{Name: "web", Reason: "why"}},
 				Nodes: []executor.NodeStatus{
 					{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", RGManager: true}, {ID: 3, Name: "n3", RGManager: true},
 				},

@@ -66,7 +66,7 @@ func page() (string, *metrics) {
 	m.safe(at(12500), 3, true) // it left in order: nobody was fenced
 	p := m.page(executor.Status{Self: 1, ConfigVersion: 7,
 		Nodes: []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", Waiting: true}},
-		Services: []executor.ServiceStatus{
+		Services: []api.Service{
 			{Name: "service:web", State: api.ServiceStarted, Owner: 1, OwnerName: "n1"},
 			{Name: "vm:two", State: api.ServiceDisabled, Flags: api.FlagFrozen, OwnerName: "none",
 				Reason: `n2: [vm] no "disk"`},

@@ -48,7 +48,7 @@ func (n *scraped) set(daemon, series string, value int) {
 	n.daemons[daemon] = line.ReplaceAllString(n.daemons[daemon], fmt.Sprint(series, " ", value))
 }
 
-func (n *scraped) web() *executor.ServiceStatus { return &n.status.Services[0] }
+func (n *scraped) web() *api.Service { return &n.status.Services[0] }
 
 func (n *scraped) change(from, to api.ServiceState) {
 	n.counts.countTransition(time.Time{}, n.web().Name, api.Transition{From: from, To: to})
@@ -58,7 +58,7 @@ func (n *scraped) change(from, to api.ServiceState) {
 func (n *scraped) scrape(name string, version int, fault func(*scraped)) map[string]string {
 	n.status = executor.Status{Self: n.id, ConfigVersion: version,
 		Nodes: []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
-		Services: []executor.ServiceStatus{
+		Services: []api.Service{
 			{Name: "service:web", State: api.ServiceStarted, Owner: 1, OwnerName: "n1"},
 		}}
 	n.health = health.Page{Nodes: []health.Node{{Name: "n1", State: "online"}, {Name: "n2", State: "online"}}}

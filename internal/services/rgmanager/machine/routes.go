@@ -129,7 +129,7 @@ func (m *machine) report(ctx context.Context) (*api.Status, error) {
 	}
 	for _, n := range st.Nodes {
 		for i := range out.Nodes {
-			if out.Nodes[i].ID == uint32(n.ID) && !out.Nodes[i].QDisk {
+			if out.Nodes[i].ID == n.ID && !out.Nodes[i].QDisk {
 				out.Nodes[i].RGManager, out.Nodes[i].Standby = n.RGManager, n.Standby
 				out.Nodes[i].Joining, out.Nodes[i].Strands = n.Joining, n.Strands
 				out.Nodes[i].Worker = n.RGManager && conf.RM.CentralProcessing
@@ -144,22 +144,8 @@ func (m *machine) report(ctx context.Context) (*api.Status, error) {
 			}
 		}
 	}
-	out.Services = slices.Grow(out.Services, len(st.Services))
-	for _, g := range st.Services {
-		out.Services = append(out.Services, service(g))
-	}
+	out.Services = st.Services
 	return out, nil
-}
-
-func service(g executor.ServiceStatus) api.Service {
-	x := api.Service{Name: g.Name, State: g.State, StateName: g.State.String(), Flags: g.Flags,
-		Owner: uint32(g.Owner), LastOwner: uint32(g.LastOwner), OwnerName: g.OwnerName, LastOwnerName: g.LastOwnerName,
-		Restarts: g.Restarts, Reason: g.Reason, Heir: g.Heir}
-	x.Wait = g.Wait
-	if g.Transition != 0 {
-		x.Transition = time.Unix(g.Transition, 0).UTC()
-	}
-	return x
 }
 
 // maxName bounds the name in a request: resource.RGNameMax with room.
@@ -178,9 +164,9 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("a service's name has 1 to %d bytes", maxName))
 	}
 	a, err := m.ask(ctx,
-		state.Request{Kind: kind, Service: in.Service, Target: cluster.NodeID(in.Target), Best: in.ByDomain,
+		state.Request{Kind: kind, Service: in.Service, Target: in.Target, Best: in.ByDomain,
 			Force: in.Force})
-	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: uint32(a.Owner), Reason: a.Reason}
+	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: a.Owner, Reason: a.Reason}
 	if err == nil &&
 		slices.Contains([]state.Kind{state.Enable, state.Disable, state.Freeze, state.Unfreeze}, kind) {
 		var name string
@@ -233,7 +219,7 @@ func (m *machine) idle(ctx context.Context, in *api.Idle) (any, error) {
 			fmt.Errorf("the user name must be at most %d printable characters", maxName))
 	}
 	return m.reply(ctx,
-		state.Request{Kind: state.AssumeIdleRequest, Service: in.By, Target: cluster.NodeID(in.Node)})
+		state.Request{Kind: state.AssumeIdleRequest, Service: in.By, Target: in.Node})
 }
 
 // self tells an agent the name of its node.
@@ -257,7 +243,7 @@ func (m *machine) vouch(ctx context.Context, in *api.InactiveQuery) (any, error)
 
 // standby takes a node out of service, or back.
 func (m *machine) standby(ctx context.Context, in *api.Standby) (any, error) {
-	req := state.Request{Kind: state.NodeActive, Target: cluster.NodeID(in.Node)}
+	req := state.Request{Kind: state.NodeActive, Target: in.Node}
 	if in.On {
 		req.Kind = state.NodeStandby
 	}
@@ -302,7 +288,7 @@ func (m *machine) why(r *http.Request) (any, error) {
 		name := m.Core().FullName(asked)
 		for _, g := range m.Core().Report().Services {
 			if g.Name == name {
-				out.Service, live = service(g), m.decisionEvents(m.Core().Why(name))
+				out.Service, live = g, m.decisionEvents(m.Core().Why(name))
 				return nil
 			}
 		}
@@ -346,12 +332,7 @@ func (m *machine) plan(ctx context.Context, in *api.PlanRequest) (any, error) {
 			return err
 		}
 		out = api.Plan{Event: p.Event, Assumed: p.Assumed, Result: p.Result, Decisions: m.decisions(p.Decisions)}
-		for _, g := range p.Before {
-			out.Before = append(out.Before, service(g))
-		}
-		for _, g := range p.After {
-			out.After = append(out.After, service(g))
-		}
+		out.Before, out.After = p.Before, p.After
 		return nil
 	})
 	return &out, unixhttp.Refuse(http.StatusBadRequest, err)
