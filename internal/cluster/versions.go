@@ -28,20 +28,9 @@ type Versioned interface {
 type Agreement struct {
 	// Version is the newest that all members know.
 	Version uint8
-	// Silent are the members that do not say what they know. Their version is 1;
-	// releases from before there were others do so.
-	Silent []Member
 	// Outside says that this member does not know Version: there is none that all
 	// members know. It gets no state, and decides nothing.
 	Outside bool
-}
-
-// SilentNodes are the nodes of Silent.
-func (a Agreement) SilentNodes() (out []NodeID) {
-	for _, m := range a.Silent {
-		out = append(out, m.Node)
-	}
-	return out
 }
 
 // versions is the part of a Replica that is about versions and checksums.
@@ -61,7 +50,7 @@ type versions struct {
 type span struct{ oldest, newest, used uint8 }
 
 // Notes are messages for replicas that know them. They look like commands of a
-// history that nobody has, so that older replicas drop them without a word:
+// history that nobody has, which replicas without versions therefore drop:
 // frameCommand @0, the era noteSeq and noteSum @1, uint8 kind @17, the body @18.
 const (
 	noteSeq  = 1<<64 - 1
@@ -171,17 +160,13 @@ func (r *Replica) choose() bool {
 			a.Version, best = v, n
 		}
 	}
-	for _, m := range r.view.Members {
-		if _, says := r.known[m]; !says {
-			a.Silent = append(a.Silent, m)
-		}
-	}
 	r.agreed = a
 	r.agreed.Outside = !r.speaks(r.self)
 	r.vm.Agreed(r.agreed)
-	return len(a.Silent) == 0 && slices.ContainsFunc(outside, r.speaks)
+	return slices.ContainsFunc(outside, r.speaks)
 }
 
+// span returns what a member has announced. A machine that is not Versioned announces nothing, and has version 1.
 func (r *Replica) span(m Member) span {
 	if s, says := r.known[m]; says {
 		return s
@@ -197,7 +182,7 @@ func (r *Replica) speaks(m Member) bool {
 
 // comparable: all members have the same state, or should have, and can say so.
 func (r *Replica) comparable() bool {
-	return r.current && r.vm != nil && len(r.agreed.Silent) == 0 &&
+	return r.current && r.vm != nil &&
 		!slices.ContainsFunc(r.view.Members, func(m Member) bool { return !r.speaks(m) })
 }
 

@@ -53,10 +53,10 @@ func playChange(w *world) {
 	busy := w.anyService()
 	h, outages, frozen := w.host(busy.node), busy.stats.Outages, w.chance(30)
 	if frozen {
-		w.ask(h, state.Request{Kind: state.Freeze, Service: busy.name})
+		w.ask(h, state.Freeze{Service: busy.name})
 	} else {
 		h.short[busy.name+"/"+busy.checked[0]] = w.sim.Now() + executor.RepeatStop // its stop is tried again and again
-		w.ask(h, state.Request{Kind: state.Restart, Service: busy.name, Force: true})
+		w.ask(h, state.Restart{Service: busy.name, Force: true})
 	}
 	for range w.cfg.Updates {
 		pass(w.between(time.Second, 10*time.Second))

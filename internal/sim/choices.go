@@ -23,7 +23,7 @@ const (
 
 // subject is what a request decides: a service is disabled or frozen, or a node is on standby.
 type subject struct {
-	kind    state.Kind
+	kind    state.SettingKind
 	service string
 	node    *host
 }
@@ -40,14 +40,20 @@ type choice struct {
 // choice returns what a request is about, or nil, and whether it is for that or against it.
 func (w *world) choice(r state.Request) (c *choice, pro bool) {
 	var s subject
-	switch r.Kind {
-	case state.Disable, state.Enable, state.Relocate, state.Restart:
-		// the last two enable a stopped service
-		s = subject{kind: state.Disable, service: r.Service}
-	case state.Freeze, state.Unfreeze:
-		s = subject{kind: state.Freeze, service: r.Service}
-	case state.NodeStandby, state.NodeActive:
-		s = subject{kind: state.NodeStandby, node: w.host(r.Target)}
+	switch r := r.(type) {
+	case state.Disable:
+		s, pro = subject{kind: state.SettingDisabled, service: r.Service}, true
+	case state.Enable, state.Relocate, state.Restart: // the last two enable a stopped service
+		name, _ := r.(state.ServiceRequest).Subject()
+		s = subject{kind: state.SettingDisabled, service: name}
+	case state.Freeze:
+		s, pro = subject{kind: state.SettingFrozen, service: r.Service}, true
+	case state.Unfreeze:
+		s = subject{kind: state.SettingFrozen, service: r.Service}
+	case state.Standby:
+		s, pro = subject{kind: state.SettingStandby, node: w.host(r.Node)}, true
+	case state.EndStandby:
+		s = subject{kind: state.SettingStandby, node: w.host(r.Node)}
 	default:
 		return nil, false
 	}
@@ -55,14 +61,14 @@ func (w *world) choice(r state.Request) (c *choice, pro bool) {
 	if i < 0 {
 		i, w.choices = len(w.choices), append(w.choices, &choice{subject: s})
 	}
-	return w.choices[i], r.Kind == s.kind
+	return w.choices[i], pro
 }
 
 // overhear notes a request, and returns what takes its answer.
 func (w *world) overhear(p *proc, r state.Request) func(executor.Reply) {
 	c, pro := w.choice(r)
-	if c == nil || w.cfg.Releases || w.cfg.Conf.Doc.Root.Child("rm").Child("events") != nil {
-		return func(executor.Reply) {} // older releases forget, and events decide, too
+	if c == nil || w.cfg.Conf.Doc.Root.Child("rm").Child("events") != nil {
+		return func(executor.Reply) {} // events decide, too
 	}
 	if !pro {
 		c.confirmed, c.contrary, c.contraryAt = nil, append(c.contrary, p), w.sim.Now()
@@ -83,7 +89,7 @@ func (w *world) overhear(p *proc, r state.Request) func(executor.Reply) {
 // checkDisabled holds a start against the decisions.
 func (w *world) checkDisabled(h *host, s *service) {
 	for _, c := range w.choices {
-		if c.confirmed == h && c.subject == (subject{kind: state.Disable, service: s.name}) {
+		if c.confirmed == h && c.subject == (subject{kind: state.SettingDisabled, service: s.name}) {
 			w.violation("decided", "%s starts %s, which a person has disabled there", h.name, s.name)
 		}
 	}
@@ -115,7 +121,7 @@ func (c *choice) forgotten(st executor.Status) string {
 	for _, x := range st.Services {
 		switch frozen := x.Flags&api.FlagFrozen != 0; {
 		case x.Name != c.service || frozen:
-		case c.kind == state.Freeze:
+		case c.kind == state.SettingFrozen:
 			return x.Name + " is frozen"
 		case (x.State == api.ServiceStarted || x.State == api.ServiceStopped) && st.DisarmedUntil == 0:
 			return x.Name + " is disabled"
@@ -127,11 +133,15 @@ func (c *choice) forgotten(st executor.Status) string {
 // blackout lets a person decide something, and then takes the power from all nodes.
 // They come back in any order, and some have missed the decision.
 func (w *world) blackout(h *host, s *service) {
-	kinds := []state.Kind{state.Disable, state.Disable, state.Enable, state.Freeze, state.Unfreeze,
-		state.NodeStandby, state.NodeActive}
-	if r := (state.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name,
-		Target: w.anyHost().id}); !w.failed(s) {
-		w.ask(h, r)
+	pick := w.rng.IntN(7)
+	node := w.anyHost().id
+	requests := [7]state.Request{
+		state.Disable{Service: s.name}, state.Disable{Service: s.name}, state.Enable{Service: s.name, Node: node},
+		state.Freeze{Service: s.name}, state.Unfreeze{Service: s.name},
+		state.Standby{Node: node}, state.EndStandby{Node: node},
+	}
+	if !w.failed(s) {
+		w.ask(h, requests[pick])
 	}
 	if w.chance(30) {
 		w.sim.After(w.lasts(w.upTo(5*time.Second)), func() {

@@ -187,20 +187,21 @@ func (h *host) moveUnheard(span time.Duration) {
 		if s.Owner != h.id {
 			continue
 		}
-		r := state.Request{Kind: state.Relocate, Service: s.Name}
+		r := state.Relocate{Service: s.Name}
 		for _, o := range w.hosts {
 			if o.name == s.Heir && o.proc != nil {
 				o.proc.lag(span)
 			} else if o != h {
-				r.Target = o.id
+				r.Node = o.id
 			}
 		}
 		if w.chance(30) {
 			w.service(s.Name).userStop = true
-			w.ask(h, state.Request{Kind: state.UserStop, Service: s.Name})
-			r.Kind = state.Enable
+			w.ask(h, state.Stop{Service: s.Name})
+			w.ask(h, state.Enable{Service: s.Name, Node: r.Node})
+		} else {
+			w.ask(h, r)
 		}
-		w.ask(h, r)
 	}
 	w.quiet = w.sim.Now() + w.lasts(span)
 }

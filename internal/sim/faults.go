@@ -306,14 +306,17 @@ func (h *host) mute() {
 
 func (h *host) muted() bool { return h.w.sim.Now() < h.mutedUntil }
 
-// release is the newest version of rgmanager's protocol that a starting daemon knows,
-// 0 for that of this release.
+// release returns the newest version of rgmanager's protocol that a starting daemon knows, or 0 for that of this
+// release. Most know the next one, so that the cluster often changes over, and back.
 func (w *world) release() uint8 {
-	if !w.cfg.Releases || w.chance(70) {
+	if !w.cfg.Releases {
 		return 0
 	}
+	if w.chance(70) {
+		return state.TestVersion
+	}
 	w.count("older releases")
-	return uint8(state.Oldest + w.rng.IntN(state.Version-state.Oldest))
+	return 0
 }
 
 // shortage leaves a node without descriptors, processes or memory for a while, or
@@ -445,36 +448,47 @@ func (w *world) person(h *host, s *service) {
 		w.maintain(h)
 		return
 	}
-	kinds := []state.Kind{state.Relocate, state.Restart, state.Disable, state.Enable, state.UserStop,
-		state.Freeze, state.Unfreeze, state.Lock, state.Unlock, state.Migrate, state.Convalesce}
-	r := state.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name}
-	if w.chance(50) {
-		r.Target = w.anyHost().id
+	actions := []string{
+		"relocate", "restart", "disable", "enable", "stop", "freeze", "unfreeze", "lock", "unlock", "migrate", "convalesce",
 	}
-	if r.Kind == state.Disable && w.failed(s) {
+	action := actions[w.rng.IntN(len(actions))]
+	var o state.Options
+	if w.chance(50) {
+		o.Node = w.anyHost().id
+	}
+	if action == "disable" && w.failed(s) {
 		return // the person would have to look after what may still run
 	}
-	s.userStop = s.userStop || r.Kind == state.UserStop
-	if r.Kind == state.Lock || r.Kind == state.Unlock {
-		r.Service, r.Target = "", 0
+	s.userStop = s.userStop || action == "stop"
+	switch action {
+	case "lock":
+		w.ask(h, state.Lock{})
+	case "unlock":
+		w.ask(h, state.Unlock{})
+	default:
+		w.ask(h, state.NewServiceRequest(action, s.name, o))
 	}
-	w.ask(h, r)
 }
 
 // maintain: somebody puts a node on standby, or disarms the cluster.
 func (w *world) maintain(h *host) {
-	kinds := []state.Kind{state.NodeStandby, state.NodeStandby, state.NodeActive,
-		state.Disarm, state.Arm}
-	r := state.Request{Kind: kinds[w.rng.IntN(len(kinds))], Target: w.anyHost().id}
-	if r.Kind == state.Disarm {
-		r.Until = w.now().Add(w.lasts(time.Duration(1+w.rng.IntN(300)) * time.Second)).Unix()
+	pick := w.rng.IntN(5)
+	node := w.anyHost().id
+	var ev fencing.Disarm
+	switch pick {
+	case 0, 1:
+		w.ask(h, state.Standby{Node: node})
+		return
+	case 2:
+		w.ask(h, state.EndStandby{Node: node})
+		return
+	case 3:
+		ev.Until = time.Unix(w.now().Add(w.lasts(time.Duration(1+w.rng.IntN(300))*time.Second)).Unix(), 0)
+		w.ask(h, state.Disarm{Until: ev.Until.Unix()})
+	default:
+		w.ask(h, state.Arm{})
 	}
-	w.ask(h, r)
-	if d := h.fenced; d.runs() && (r.Kind == state.Disarm || r.Kind == state.Arm) {
-		ev := fencing.Disarm{}
-		if r.Until != 0 {
-			ev.Until = time.Unix(r.Until, 0)
-		}
+	if d := h.fenced; d.runs() {
 		d.Step(ev)
 	}
 }
@@ -547,7 +561,11 @@ func (w *world) failed(s *service) bool {
 
 func (w *world) ask(h *host, r state.Request) {
 	if p := h.proc; p != nil && !w.sim.Frozen(h.id) {
-		w.line(h.id, true, platform.LevelInfo, "somebody on %s asks to %s %s", h.name, r.Kind, r.Service)
+		service := ""
+		if about, ok := r.(state.ServiceRequest); ok {
+			service, _ = about.Subject()
+		}
+		w.line(h.id, true, platform.LevelInfo, "somebody on %s asks to %s %s", h.name, r, service)
 		p.Ask(r, w.overhear(p, r))
 	}
 }
@@ -597,26 +615,26 @@ func (w *world) repair() {
 				}
 				st := h.proc.Core().Status()
 				if st.DisarmedUntil != 0 && i == 2 { // the last round repairs what shows then
-					w.ask(h, state.Request{Kind: state.Arm})
+					w.ask(h, state.Arm{})
 				}
 				if st.Locked {
-					w.ask(h, state.Request{Kind: state.Unlock})
+					w.ask(h, state.Unlock{})
 				}
 				for _, n := range st.Nodes {
 					if n.Standby {
-						w.ask(h, state.Request{Kind: state.NodeActive, Target: n.ID})
+						w.ask(h, state.EndStandby{Node: n.ID})
 					}
 				}
 				for _, x := range st.Services {
 					if x.Flags&api.FlagFrozen != 0 {
-						w.ask(h, state.Request{Kind: state.Unfreeze, Service: x.Name})
+						w.ask(h, state.Unfreeze{Service: x.Name})
 					}
 					if x.Flags&api.FlagPartial != 0 {
-						w.ask(h, state.Request{Kind: state.Convalesce, Service: x.Name})
+						w.ask(h, state.Convalesce{Service: x.Name})
 					}
 					if s := w.service(x.Name); s != nil && s.autostart &&
 						(x.State == api.ServiceDisabled || i > 0 && w.leftStopped(s, x)) {
-						w.ask(h, state.Request{Kind: state.Enable, Service: x.Name, Best: true})
+						w.ask(h, state.Enable{Service: x.Name, ByDomain: true})
 					}
 				}
 				break

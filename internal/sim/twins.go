@@ -175,7 +175,7 @@ func (p *plot) stopFails(service int) {
 			}
 			h.stopBad[s.name] = wholeRun
 			for range 2 {
-				w.ask(h, state.Request{Kind: state.Disable, Service: s.name})
+				w.ask(h, state.Disable{Service: s.name})
 				w.run(w.elapsed() + 10*time.Second)
 			}
 			clear(h.stopBad)
@@ -183,7 +183,7 @@ func (p *plot) stopFails(service int) {
 				h.set(s.name+"/"+part, down)
 			}
 			s.settle(h)
-			w.ask(h, state.Request{Kind: state.Enable, Service: s.name, Target: w.hosts[to].id})
+			w.ask(h, state.Enable{Service: s.name, Node: w.hosts[to].id})
 		})
 	if p.IntN(3) == 0 {
 		p.powerFails(service)
@@ -216,7 +216,7 @@ func (p *plot) anything(service int) {
 		to := p.IntN(p.nodes)
 		onOwner(fmt.Sprint("is asked to move it to the node at ", to), func(h *host, w *world) {
 			w.ask(h,
-				state.Request{Kind: state.Relocate, Service: w.services[service].name, Target: w.hosts[to].id})
+				state.Relocate{Service: w.services[service].name, Node: w.hosts[to].id})
 		})
 		p.acts[len(p.acts)-1].moves = true
 	}

@@ -21,6 +21,8 @@ type Stranger struct {
 	// early are events from before there was a replica.
 	early []cluster.Event
 	over  bool
+	// compared says that the replica has just asked for a checksum.
+	compared bool
 }
 
 // NewStranger joins a group. snapshot is what it gives to those who take its state
@@ -71,6 +73,9 @@ func (s *Stranger) step(ev cluster.Event) {
 		return
 	}
 	send, err := s.replica.Step(ev)
+	if s.compared { // it gives no answer, so that no state is replaced for differing from its own
+		s.compared, send = false, nil
+	}
 	for _, b := range send {
 		if err == nil {
 			err = s.group.Send(b)
@@ -120,3 +125,13 @@ func (m stateOf) Snapshot() []byte           { return m.s.snapshot }
 func (stateOf) Restore([]byte, bool)         {}
 func (stateOf) Changed(cluster.View, bool)   {}
 func (stateOf) Dropped([]byte)               {}
+
+// Versions claims all versions, so that the others take the stranger in and get to see its bytes.
+func (stateOf) Versions() (oldest, newest uint8) { return 1, 255 }
+func (stateOf) Agreed(cluster.Agreement)         {}
+func (stateOf) Differed([]cluster.Member)        {}
+
+func (m stateOf) Sum() uint64 {
+	m.s.compared = true
+	return 0
+}

@@ -81,11 +81,11 @@ func (c *Core) tellConfig() {
 		return
 	}
 	if p.Version > c.st.Policy.Version || len(c.st.Policy.Nodes) == 0 {
-		c.command("config", state.ConfigMsg(c.stamp(), p))
+		c.broadcast(state.ConfigMsg{Policy: p})
 	}
 	if me := c.me(); c.join.phase == phaseReady && me != nil && c.conf.next == nil &&
 		(me.ConfigVersion != p.Version || me.ConfigSum != p.Sum) {
-		c.command("have", state.ConfigLoadedMsg{Version: p.Version, Sum: p.Sum}.Encode(c.stamp()))
+		c.broadcast(state.ConfigLoadedMsg{Version: p.Version, Sum: p.Sum})
 	}
 }
 
@@ -166,9 +166,9 @@ func (c *Core) catchUp(l *local) {
 // change begins to take a started and idle service to the tree n.
 func (c *Core) change(l *local, n *resource.Node) {
 	switch {
-	case l.report != 0: // the state has yet to hear something else
+	case l.message.Kind != state.NoReport: // the state has yet to hear something else
 	case !n.Continues(l.node):
-		c.report(l, state.CmdChanged, l.epoch, true, 0) // all of it has to be stopped
+		c.report(l, state.ReportChanged, l.epoch, true, 0) // all of it has to be stopped
 		c.agenda.touched = append(c.agenda.touched, l)
 	default:
 		resource.DeltaNode(l.node, n)

@@ -86,7 +86,7 @@ func TestConfig_Saved(t *testing.T) {
 	r.slow["1: status a"] = true
 	r.tell(1, Check{Service: "service:web"})
 	r.wantKept(1, "service:db", "service:web")
-	r.ask(1, state.UserStop, "db", 0)
+	r.ask(1, "stop", "db", 0)
 	r.wantKept(1, "service:web")
 }
 
@@ -98,7 +98,7 @@ func TestConfig_ServiceByService(t *testing.T) {
 	}
 	r := newRig(t, 1, webWithScripts+db("x"))
 	r.slow["1: start x"] = true
-	r.ask(1, state.Restart, "db", 0)
+	r.ask(1, "restart", "db", 0)
 	r.did = nil
 	r.configure(2, webWithC+db("y")+`<service name="new"/>`, 1)
 	r.want("1: stop new", "1: stop b", "1: start c", "1: start new")
@@ -119,7 +119,7 @@ func TestConfig_Changeover(t *testing.T) {
 		}
 	}
 	r.slow["1: start b"] = true
-	r.ask(1, state.Restart, "web", 0)
+	r.ask(1, "restart", "web", 0)
 	r.configure(2, webWithScripts, 1)
 	want(2, "")
 	r.slow["1: start c"] = true
@@ -129,7 +129,7 @@ func TestConfig_Changeover(t *testing.T) {
 	want(3, "service:web")
 	r.end("1: start c")
 	want(3, "")
-	r.ask(1, state.Freeze, "web", 0)
+	r.ask(1, "freeze", "web", 0)
 	r.configure(4, webWithScripts, 1)
 	want(4, "")
 }
@@ -145,15 +145,15 @@ func TestConfig_Frozen(t *testing.T) {
 			[]string{"1: stop b", "1: stop a", "1: stop web", "1: start web"}},
 	} {
 		r := newRig(t, 1, webWithScripts)
-		r.ask(1, state.Freeze, "web", 0)
+		r.ask(1, "freeze", "web", 0)
 		r.configure(2, tc.conf, 1)
 		r.wait(2 * time.Second)
 		r.say(1, func(s state.Stamp) []byte { // sent just before the freeze
-			return state.ReportMsg{Service: "service:web", Epoch: r.proc(1).local("service:web").epoch}.Encode(state.CmdChanged, s)
+			return state.ReportMsg{Kind: state.ReportChanged, Service: "service:web", Epoch: r.proc(1).local("service:web").epoch}.Encode(s)
 		})
 		r.want()
 		r.wantLog(1, "service:web is frozen: it gets the new configuration when it is unfrozen")
-		r.ask(1, state.Unfreeze, "web", 0)
+		r.ask(1, "unfreeze", "web", 0)
 		r.want(tc.want...)
 	}
 }
@@ -233,7 +233,7 @@ func TestConfig_RemovedAndAddedAgain(t *testing.T) {
 	r.configure(3, web, 1, 2, 3)
 	r.wait(2 * time.Second)
 	r.wantState(2, "web started on 1")
-	r.ask(1, state.Relocate, "web", 2) // and so is the start there
+	r.ask(1, "relocate", "web", 2) // and so is the start there
 	r.wait(2 * time.Second)
 	r.wantState(2, "web started on 2")
 }
@@ -246,7 +246,7 @@ func TestConfig_Guests(t *testing.T) {
 	r.want("1: start guest") // without a stop before it
 
 	// While rgmanager is disarmed, the state does not ask for the stop of a removed guest.
-	r.tell(1, Client{ID: 1, Request: state.Request{Kind: state.Disarm, Until: r.now.Unix() + 60}})
+	r.tell(1, Client{ID: 1, Request: state.Disarm{Until: r.now.Unix() + 60}})
 	r.configure(3, "", 1)
 	r.wantKept(1)
 	r.want()

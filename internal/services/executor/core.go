@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -31,7 +32,7 @@ type Core struct {
 	safe  map[cluster.NodeID]NodeSafe
 	heard heard
 	// inspections holds the questions of other members, by the ID of the agent run that answers each.
-	inspections map[uint64]state.ReceivedCheck
+	inspections map[uint64]inspection
 
 	locals map[string]*local
 	sorted []*local       // cache of sortedLocals
@@ -62,12 +63,14 @@ func New(opt Options) *Core {
 	if opt.Pause <= 0 {
 		opt.Pause = DefaultPause
 	}
+	opt.Newest = cmp.Or(opt.Newest, state.Version)
 	c := &Core{
-		opt: opt, self: opt.Self, st: state.New(), heard: heard{first: 1}, saved: slices.Clone(opt.Saved),
+		opt: opt, self: opt.Self, st: state.New(opt.Newest), heard: heard{first: 1}, saved: slices.Clone(opt.Saved),
 		sent: map[string]bool{}, asked: map[uint64]bool{}, safe: map[cluster.NodeID]NodeSafe{},
 		locals:      map[string]*local{},
-		inspections: map[uint64]state.ReceivedCheck{},
+		inspections: map[uint64]inspection{},
 		engine:      engineView{since: map[cluster.NodeID]time.Time{}},
+		sync:        replication{ignored: map[cluster.Member]bool{}},
 		jobs:        jobTable{running: map[uint64]*run{}},
 		succession:  succession{resigning: map[string]bool{}, off: map[cluster.NodeID]MemberOff{}},
 		leases:      newLeases(),
@@ -134,11 +137,9 @@ func (c *Core) take(ev Event) {
 	case Check:
 		c.check(ev)
 	case Client:
-		if ev.Request.Kind == state.Vouch {
-			c.vouch(ev)
-		} else {
-			c.client(ev)
-		}
+		c.client(ev)
+	case ConfirmInactive:
+		c.vouch(ev)
 	case Survey:
 		c.survey(ev)
 	case Shutdown:
@@ -247,7 +248,7 @@ func (c *Core) react() {
 	}
 	if c.current() && !c.engine.lost && !c.shutdown.left {
 		if c.doubt.needsPing() {
-			c.command("ping", state.PingMsg(c.stamp(), c.doubt.pauses))
+			c.broadcast(state.PingMsg{Serial: c.doubt.pauses})
 		}
 		c.tellView()
 		c.tellSafe()

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -79,7 +78,7 @@ func TestCore_Close(t *testing.T) {
 	t.Parallel()
 	r, p, l, _ := owner(t, webWithScripts)
 	r.slow["1: stop b"] = true
-	r.ask(1, state.UserStop, "web", 0)
+	r.ask(1, "stop", "web", 0)
 	p.Close()
 	if _, more := l.job.o.Next(); more {
 		t.Error("the job is still open")

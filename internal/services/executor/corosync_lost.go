@@ -129,7 +129,7 @@ func (c *Core) claimMigrated() {
 // stopUnclean begins or continues the emergency stop of a service. It returns false
 // if the stop has failed.
 func (c *Core) stopUnclean(l *local) bool {
-	l.report, l.failed = 0, false
+	l.message.Kind, l.failed = state.NoReport, false
 	if l.job != nil && l.job.op != resource.Stop {
 		c.abandon(l.job)
 	}

@@ -17,8 +17,8 @@ import (
 )
 
 // released is the newest version that a release has: what is decided by it must
-// not change any more. Raise it with each release.
-const released = 1
+// not change any more. Raise it with each release; 0 means that there has been none.
+const released = 0
 
 // recorded are the scenarios that are recorded: together they have every kind of
 // message and most decisions.
@@ -68,7 +68,7 @@ func known(c *executor.Core) string {
 }
 
 // TestDecisions: what releases said to each other leads to the decisions that they
-// made. There is a folder of recordings for each build whose decisions differ.
+// made. There is a folder of recordings for each version.
 func TestDecisions(t *testing.T) {
 	t.Parallel()
 	newest := fmt.Sprintf("testdata/decisions/%d", state.Version)
@@ -120,7 +120,7 @@ func replay(t *testing.T, text string) {
 			}
 			if got := known(core); got != want {
 				t.Fatalf("line %d: decisions changed, and the version did not: "+
-					"see CONTRIBUTING.md, \"Change what daemons tell each other\"\nwas\n%sis\n%s", i+1, want, got)
+					"see CONTRIBUTING.md, \"Change a protocol or a decision\"\nwas\n%sis\n%s", i+1, want, got)
 			}
 			continue
 		}

@@ -90,7 +90,7 @@ func TestEmergency_EndsAStart(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.slow["1: start web"], r.slow["1: kill"] = true, true
-	r.ask(1, state.Restart, "web", 0)
+	r.ask(1, "restart", "web", 0)
 	r.loseQuorum(1)
 	r.wait(time.Second)
 	r.want("1: stop web", "1: start web", "1: kill start web")
@@ -113,7 +113,7 @@ func TestEmergency_AfterAPause(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, `<service name="web" domain="d"><script name="a" file="/a"/></service>`)
 	r.slow["1: stop a"] = true
-	r.ask(1, state.UserStop, "web", 0)
+	r.ask(1, "stop", "web", 0)
 	r.pause(time.Minute)
 	r.still = true
 	r.end("1: stop a")
@@ -164,7 +164,7 @@ func TestEmergency_Disarmed(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, 3, web)
-			r.tell(1, Client{ID: 1, Request: state.Request{Kind: state.Disarm, Until: r.now.Add(5 * time.Minute).Unix()}})
+			r.tell(1, Client{ID: 1, Request: state.Disarm{Until: r.now.Add(5 * time.Minute).Unix()}})
 			r.slow["1: stop web"] = true
 			r.loseQuorum(1)
 			r.wait(time.Second)

@@ -40,8 +40,8 @@ type Options struct {
 	AssumeIdle time.Duration
 	// Debug logs what rgmanager logs at its debug level, too.
 	Debug bool
-	// Newest makes the core act as a release that knows no later version of the
-	// protocol, for simulations. 0 means Version.
+	// Newest is the newest version of the protocol that the core offers. 0 means state.Version; tests of rolling
+	// updates set state.TestVersion.
 	Newest uint8
 }
 
@@ -109,6 +109,15 @@ type Client struct {
 	Request state.Request
 }
 
+// ConfirmInactive asks whether a resource is proven not to be active on another node. It gets one Reply, in which
+// api.ResultOK means yes. Its ID comes from the same series as those of Client.
+type ConfirmInactive struct {
+	ID uint64
+	// Resource is "type:name", such as "lvm:data".
+	Resource string
+	Node     cluster.NodeID
+}
+
 // Shutdown ends the daemon: it stops its services, which others then start.
 // With Keep it leaves them running for the next process on this node.
 type Shutdown struct{ Keep bool }
@@ -116,17 +125,18 @@ type Shutdown struct{ Keep bool }
 // Tick is time that passed.
 type Tick struct{}
 
-func (Engine) rgmEvent()      {}
-func (Config) rgmEvent()      {}
-func (NodeSafe) rgmEvent()    {}
-func (MemberOff) rgmEvent()   {}
-func (Watched) rgmEvent()     {}
-func (AgentEnded) rgmEvent()  {}
-func (AgentsEnded) rgmEvent() {}
-func (Check) rgmEvent()       {}
-func (Client) rgmEvent()      {}
-func (Shutdown) rgmEvent()    {}
-func (Tick) rgmEvent()        {}
+func (Engine) rgmEvent()          {}
+func (Config) rgmEvent()          {}
+func (NodeSafe) rgmEvent()        {}
+func (MemberOff) rgmEvent()       {}
+func (Watched) rgmEvent()         {}
+func (AgentEnded) rgmEvent()      {}
+func (AgentsEnded) rgmEvent()     {}
+func (Check) rgmEvent()           {}
+func (Client) rgmEvent()          {}
+func (ConfirmInactive) rgmEvent() {}
+func (Shutdown) rgmEvent()        {}
+func (Tick) rgmEvent()            {}
 
 // Action is something that a Core wants to be done.
 type Action interface{ rgmAction() }

@@ -42,7 +42,7 @@ func TestFarewell_BeforeTheFirstJoin(t *testing.T) {
 func TestFarewell_NotForWhatRuns(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
-	r.ask(3, state.Freeze, "web", 0)
+	r.ask(3, "freeze", "web", 0)
 	r.tell(1, Shutdown{})
 	r.want("1: leave")
 	r.say(3, state.ReleaseMsg{"service:web", "service:gone"}.Encode)
@@ -54,8 +54,8 @@ func cleanedByHand(t *testing.T) *rig {
 	t.Helper()
 	r := newRig(t, 3, web)
 	r.fails["1: stop web"] = true
-	r.ask(3, state.Disable, "web", 0)
-	r.ask(3, state.Disable, "web", 0)
+	r.ask(3, "disable", "web", 0)
+	r.ask(3, "disable", "web", 0)
 	r.want("1: stop web", "1: stop web")
 	r.cutPower(1) // for the rig, that is the same as a person who cleans up
 	return r
@@ -65,7 +65,7 @@ func TestFailedStop_IsTriedAgain(t *testing.T) {
 	t.Parallel()
 	r := cleanedByHand(t)
 	clear(r.fails)
-	r.ask(3, state.Enable, "web", 3)
+	r.ask(3, "enable", "web", 3)
 	r.want("1: stop web", "3: start web")
 	r.watch()
 	r.logOff(3)
@@ -75,11 +75,11 @@ func TestFailedStop_IsTriedAgain(t *testing.T) {
 func TestFailedStop_HeirResignsAnyway(t *testing.T) {
 	t.Parallel()
 	r := cleanedByHand(t)
-	r.ask(3, state.Enable, "web", 3)
+	r.ask(3, "enable", "web", 3)
 	r.watch()
 	r.wait(time.Second)
 	r.wantState(3, "web started on 3, heir 1")
-	r.ask(3, state.Relocate, "web", 2)
+	r.ask(3, "relocate", "web", 2)
 	r.want("1: stop web", "3: start web", "3: stop web", "2: start web")
 	r.wantLog(1, "1: Service service:web still cannot be stopped here: it is broken")
 }

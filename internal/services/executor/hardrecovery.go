@@ -23,14 +23,6 @@ func (c *Core) wantsFencing(l *local) bool {
 	return votes >= conf.Quorum(votes)
 }
 
-// takeDoom notes if the last command has agreed to fence this node.
-func (c *Core) takeDoom() {
-	if r := c.st.ToFence; c.owns(r) {
-		c.doom = "service " + r.Name + " could not be stopped, and has hardrecovery"
-	}
-	c.st.ToFence = nil
-}
-
 // goDown leaves the cluster as a node that has failed, so that fenced fences it.
 func (c *Core) goDown() {
 	c.log(platform.LevelEmerg, "", "%s; this node goes down", c.doom)

@@ -24,7 +24,7 @@ func fenceable(t *testing.T, services string) *rig {
 
 func TestHardRecovery(t *testing.T) {
 	t.Parallel()
-	for kind, want := range map[state.Kind]string{state.Relocate: "web started on 2", state.Disable: "web disabled"} {
+	for kind, want := range map[string]string{"relocate": "web started on 2", "disable": "web disabled"} {
 		r := fenceable(t, hardWeb)
 		r.ask(3, kind, "web", 0)
 		r.fail(1)
@@ -43,23 +43,23 @@ func TestHardRecovery_Not(t *testing.T) {
 		{"without the attribute", web, func(*rig) {}},
 		{"on the last node of its domain", strings.Replace(hardWeb, `"d"`, `"only1"`, 1), func(*rig) {}},
 		{"while the others are on standby", hardWeb, func(r *rig) {
-			r.ask(3, state.NodeStandby, "", 2)
-			r.ask(3, state.NodeStandby, "", 3)
+			r.request(3, state.Standby{Node: 2})
+			r.request(3, state.Standby{Node: 3})
 		}},
 		{"if the others would lose quorum", hardWeb, func(r *rig) { r.fail(3); r.fence(3) }},
 		{"while disarmed", hardWeb, func(r *rig) {
-			r.tell(3, Client{ID: 99, Request: state.Request{Kind: state.Disarm, Until: 9999}})
+			r.tell(3, Client{ID: 99, Request: state.Disarm{Until: 9999}})
 		}},
-		{"while locked", hardWeb, func(r *rig) { r.ask(3, state.Lock, "", 0) }},
+		{"while locked", hardWeb, func(r *rig) { r.request(3, state.Lock{}) }},
 		{"without a fence method", hardWeb, func(r *rig) { r.proc(1).conf.current.Config.NodeByID(1).Methods = nil }},
 	} {
 		r := fenceable(t, tc.services)
 		r.slow["1: stop web"] = true
-		r.ask(2, state.UserStop, "web", 0)
+		r.ask(2, "stop", "web", 0)
 		tc.meanwhile(r)
 		r.end("1: stop web")
 		r.wantState(2, "web failed")
-		r.ask(2, state.Disable, "web", 0)
+		r.ask(2, "disable", "web", 0)
 		if slices.Contains(r.did, "1: reboot") {
 			t.Errorf("node 1 is fenced %s", tc.name)
 		}
@@ -70,10 +70,10 @@ func TestHardRecovery_Not(t *testing.T) {
 func TestHardRecovery_OneAtATime(t *testing.T) {
 	t.Parallel()
 	r := fenceable(t, hardWeb+strings.Replace(hardWeb, "web", "db", 1))
-	r.ask(3, state.Relocate, "db", 2)
+	r.ask(3, "relocate", "db", 2)
 	r.fails["2: stop db"], r.slow["2: stop db"], r.slow["1: stop web"] = true, true, true
-	r.ask(3, state.UserStop, "web", 0)
-	r.ask(3, state.UserStop, "db", 0)
+	r.ask(3, "stop", "web", 0)
+	r.ask(3, "stop", "db", 0)
 	r.did, r.still = nil, true
 	r.end("1: stop web")
 	r.end("2: stop db")

@@ -28,7 +28,7 @@ func TestHeir_Exclusive(t *testing.T) {
 				<service name="web" domain="d" exclusive="`+tc.web+`"/>`)
 			r.watch()
 			r.proc(2).deaf = late
-			r.ask(3, state.Enable, "db", tc.dbOn)
+			r.ask(3, "enable", "db", tc.dbOn)
 			r.logOff(1)
 			if r.runs["2: web"] != (tc.inherits || late) {
 				t.Errorf("%s, late %v: the cores did %q", tc.name, late, r.did)
@@ -62,8 +62,8 @@ func TestHeir_ClaimsItsOwn(t *testing.T) {
 	r := newRig(t, 3, `<service name="web" domain="d" exclusive="1"/>`)
 	r.watch()
 	r.proc(2).deaf = true
-	r.ask(3, state.UserStop, "web", 0)
-	r.ask(3, state.Enable, "web", 2)
+	r.ask(3, "stop", "web", 0)
+	r.ask(3, "enable", "web", 2)
 	r.logOff(1)
 	r.hear(2)
 	if len(r.queue) != 1 {
@@ -73,7 +73,7 @@ func TestHeir_ClaimsItsOwn(t *testing.T) {
 	r.fail(1)
 	r.wantState(3, "web started on 2")
 	r.want("1: stop web", "2: start web")
-	if last := r.proc(3).st.History; last[len(last)-2].Why != "n2 was its heir" {
+	if last := r.proc(3).st.RecentDecisions(); last[len(last)-2].Why != "n2 was its heir" {
 		t.Errorf("the claim was not accepted: %+v", last)
 	}
 }
@@ -82,11 +82,11 @@ func TestHeir_Choice(t *testing.T) {
 	t.Parallel()
 	on1 := func(name string) string { return `<service name="` + name + `" autostart="0"/>` }
 	r := newRig(t, 3, on1("a")+on1("b")+on1("c")+`<service name="pinned" domain="only1"/>`)
-	r.ask(1, state.Enable, "a", 1)
-	r.ask(1, state.Enable, "b", 1)
+	r.ask(1, "enable", "a", 1)
+	r.ask(1, "enable", "b", 1)
 	r.watch()
 	r.wantState(1, "a started on 1, heir 3", "b started on 1, heir 2", "c disabled", "pinned started on 1")
-	r.ask(1, state.Enable, "c", 3)
+	r.ask(1, "enable", "c", 3)
 	r.wait(time.Second) // a busier node stays the heir
 	r.wantState(1, "a started on 1, heir 3", "b started on 1, heir 2", "c started on 3, heir 2", "pinned started on 1")
 
@@ -121,27 +121,14 @@ func TestHeir_Reviews(t *testing.T) {
 	r.wantState(1, "web started on 1, heir 2")
 }
 
-func TestHeir_SaysNothing(t *testing.T) {
+func TestHeir_NotAppointedAfterLeaving(t *testing.T) {
 	t.Parallel()
-	for name, prepare := range map[string]func() *rig{
-		"beside an older release": func() *rig {
-			r := emptyRig(t, 3, web)
-			r.opt.Newest = state.HeirVersion - 1
-			r.boot(1, 2, 3)
-			return r
-		},
-		"after it has left": func() *rig {
-			r := newRig(t, 3, web)
-			r.tell(1, Shutdown{Keep: true})
-			return r
-		},
-	} {
-		r := prepare()
-		r.still = true
-		r.tell(1, Watched(true))
-		if len(r.queue) > 0 {
-			t.Errorf("the owner names an heir %s", name)
-		}
+	r := newRig(t, 3, web)
+	r.tell(1, Shutdown{Keep: true})
+	r.still = true
+	r.tell(1, Watched(true))
+	if len(r.queue) > 0 {
+		t.Error("the owner names an heir after it has left")
 	}
 }
 
@@ -221,11 +208,11 @@ func TestHeir_RingWorksAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, `<service name="db" domain="d"/>`+web)
 	r.watch()
-	r.ask(3, state.Freeze, "db", 0)
+	r.ask(3, "freeze", "db", 0)
 	r.fails["2: start web"] = true
 	r.logOff(1)
 	r.resume()
-	r.ask(3, state.Unfreeze, "db", 0)
+	r.ask(3, "unfreeze", "db", 0)
 	r.wait(time.Second)
 	r.want("2: start web", "2: stop web")
 	clear(r.fails)
@@ -237,7 +224,7 @@ func TestHeir_RefusedWhileItStarts(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
 	r.slow["2: start web"], r.proc(2).deaf = true, true
-	r.ask(3, state.Disable, "web", 0)
+	r.ask(3, "disable", "web", 0)
 	r.logOff(1)
 	r.hear(2)
 	r.fail(1)
@@ -297,7 +284,7 @@ func TestHeir_VouchedForWithoutAWitness(t *testing.T) {
 	r.fail(1)
 	r.quit(2, cluster.Died)
 	r.wantState(3, "web started on 1, heir 2")
-	r.ask(3, state.AssumeIdleRequest, "", 2)
+	r.request(3, state.AssumeIdle{Node: 2})
 	r.wantState(3, "web started on 1")
 }
 

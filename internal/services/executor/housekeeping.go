@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -30,12 +29,12 @@ func (c *Core) housekeeping() {
 	c.chores.nextAt = c.now.Add(time.Second)
 	c.compare()
 	if t := c.st.DisarmedUntil; t != 0 && t <= c.now.Unix() {
-		c.command("arm", state.RequestMsg{Request: state.Request{Kind: state.Arm}}.Encode(c.stamp()))
+		c.broadcast(state.RequestMsg{Request: state.Arm{}})
 	}
 	c.awaitUnknownNodes()
 	for _, r := range c.st.OrderedRecords() {
 		if r.RetryAt != 0 && r.RetryAt <= c.now.Unix() && r.State == api.ServiceStopped && r.Task == state.NoTask {
-			c.command("retry", state.NewWriter(state.CmdRetry, c.stamp()).Bytes())
+			c.broadcast(state.RetryMsg{})
 			break
 		}
 	}
@@ -61,7 +60,7 @@ func (c *Core) awaitUnknownNodes() {
 		since, there := c.engine.since[id]
 		if !n.Member && there && c.opt.AssumeIdle > 0 && c.now.Sub(since) >= c.opt.AssumeIdle &&
 			c.now.Sub(c.join.readyAt) >= c.opt.AssumeIdle {
-			c.command(fmt.Sprint(state.CmdAssumeIdle, id), state.AssumeMsg(c.stamp(), id))
+			c.broadcast(state.AssumeIdleMsg{Node: id})
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -49,7 +48,7 @@ func TestHousekeeping(t *testing.T) {
 			f(p.Core, w)
 		}
 		p.housekeeping()
-		assumed := p.sent[fmt.Sprint(state.CmdAssumeIdle, 3)]
+		assumed := p.sent["idle 3"]
 		got := words(p.sent["arm"], "arm", p.sent["retry"], "retry", assumed, "idle", p.idleNames() != "", "hint")
 		if got != tc.want {
 			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)

@@ -351,7 +351,7 @@ func (c *Core) taskDone(j *job, ok bool) {
 			c.log(platform.LevelWarning, l.name, "Failed to repair %s", l.name)
 		}
 	}
-	c.report(l, state.CmdDone, j.epoch, ok, j.exit)
+	c.report(l, state.ReportDone, j.epoch, ok, j.exit)
 	if !ok {
 		l.message.Reason = j.reason
 	}
@@ -385,7 +385,7 @@ func (c *Core) repairDone(j *job, res resource.Result) {
 		if l.partial != 0 {
 			c.log(platform.LevelNotice, l.name, "Note: Some non-critical resources were stopped during recovery.")
 			c.log(platform.LevelNotice, l.name, "Run 'clusvcadm -c %s' to restore them to operation.", l.name)
-			c.report(l, state.CmdPartial, l.epoch, true, 0)
+			c.report(l, state.ReportPartial, l.epoch, true, 0)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func TestJobs_SavedBeforeAStart(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.slow["1: start web"] = true
-	r.ask(1, state.Restart, "web", 0)
+	r.ask(1, "restart", "web", 0)
 	r.wantKept(1, "service:web?")
 	r.end("1: start web")
 	r.wantKept(1, "service:web")
@@ -62,7 +62,7 @@ func TestJobs_Migration(t *testing.T) {
 	for _, fails := range []bool{false, true} {
 		r := withGuest(t)
 		r.fails["1: migrate guest"], r.fails["2: status guest"] = fails, false
-		r.tell(1, Client{ID: 1, Request: state.Request{Kind: state.Migrate, Service: "vm:guest", Target: 2}})
+		r.tell(1, Client{ID: 1, Request: state.Migrate{Service: "vm:guest", Node: 2}})
 		if p := r.proc(1); (len(p.kept) > 0) != fails ||
 			(p.local("vm:guest").node.State == resource.Started) != fails {
 			t.Errorf("it fails: %v; node 1 takes %+v to be running", fails, p.kept)
@@ -131,7 +131,7 @@ func TestJobs_StatusChildMax(t *testing.T) {
 		r.slow[agent], r.slow["1: status a"] = true, true
 		r.tell(1, Check{Service: "service:db"})
 		if len(r.running) == 0 {
-			r.ask(1, state.UserStop, "db", 0)
+			r.ask(1, "stop", "db", 0)
 		}
 		r.tell(1, Check{Service: "service:web"})
 		r.want(want...)
@@ -179,7 +179,7 @@ func TestJobs_NoAnswerMeansOneByOne(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, webWithDisks)
 	r.unknown["1: check-parallel x"], r.slow["1: stop y"] = true, true
-	r.ask(1, state.UserStop, "web", 0)
+	r.ask(1, "stop", "web", 0)
 	r.want("1: stop y")
 }
 
@@ -208,7 +208,7 @@ func TestJobs_AbandonedJobRepeatsNothing(t *testing.T) {
 	t.Parallel()
 	r, p, l, _ := owner(t, webWithDisks)
 	r.unknown["1: start x"], r.slow["1: start y"], r.slow["1: kill"] = true, true, true
-	r.ask(1, state.Restart, "web", 0)
+	r.ask(1, "restart", "web", 0)
 	r.did = nil
 	p.abandon(l.job)
 	r.wait(2 * time.Second)
@@ -219,7 +219,7 @@ func TestJobs_HeldOnce(t *testing.T) {
 	t.Parallel()
 	r, p, _, _ := owner(t, webWithDisks)
 	r.unknown["1: stop x"], r.unknown["1: stop y"] = true, true
-	r.ask(1, state.UserStop, "web", 0)
+	r.ask(1, "stop", "web", 0)
 	r.wait(time.Second)
 	if len(p.jobs.held) != 1 {
 		t.Errorf("%d jobs wait", len(p.jobs.held))
@@ -289,7 +289,7 @@ func TestUnknown_NewLimit(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, webWithScripts)
 	r.unknown["1: stop b"], r.unknown["1: stop web"] = true, true
-	r.ask(1, state.UserStop, "web", 0)
+	r.ask(1, "stop", "web", 0)
 	r.wait(RepeatStop + time.Minute)
 	r.wantState(1, "web stopping on 1")
 	r.wantLog(1, "Cannot stop service:web now")
@@ -305,20 +305,20 @@ func TestLook_Begins(t *testing.T) {
 	}{
 		{"as usual", func(*Core, *local, *state.Record) {}, "looks"},
 		{"it has looked", func(_ *Core, l *local, r *state.Record) { l.lookEpoch = r.Epoch }, ""},
-		{"an earlier report is on its way", func(_ *Core, l *local, _ *state.Record) { l.report = state.CmdDone }, ""},
+		{"an earlier report is on its way", func(_ *Core, l *local, _ *state.Record) { l.message.Kind = state.ReportDone }, ""},
 		{"it has just been removed", func(c *Core, _ *local, _ *state.Record) { clear(c.conf.tree) }, "looks"},
 		{"it is not in the configuration", func(c *Core, l *local, _ *state.Record) { l.node = nil; clear(c.conf.tree) },
 			"not here"},
 	} {
 		p := withGuest(t).proc(2)
 		l, w := p.local("vm:guest"), p.st.Records["vm:guest"]
-		p.st.BeginProbes(w, 0)
+		w.Task, w.Epoch = state.TaskProbe, w.Epoch+1
 		tc.change(p.Core, l, w)
 		got := ""
 		p.lookOn(l, w)
 		if l.job != nil {
 			got = "looks"
-		} else if l.report == state.CmdProbed && !l.message.OK && slices.Contains(p.agenda.touched, l) {
+		} else if l.message.Kind == state.ReportProbed && !l.message.OK && slices.Contains(p.agenda.touched, l) {
 			got = "not here"
 		}
 		if got != tc.want {
@@ -343,10 +343,10 @@ func TestLook_LimitEndsOnlyTheLook(t *testing.T) {
 	t.Parallel()
 	r := withGuest(t)
 	r.slow["2: start guest"] = true
-	r.tell(1, Client{ID: 1, Request: state.Request{Kind: state.Restart, Service: "vm:guest"}})
-	r.tell(1, Client{ID: 2, Request: state.Request{Kind: state.Disable, Service: "vm:guest"}})
+	r.tell(1, Client{ID: 1, Request: state.Restart{Service: "vm:guest"}})
+	r.tell(1, Client{ID: 2, Request: state.Disable{Service: "vm:guest"}})
 	r.fails["1: status guest"] = true
-	r.tell(2, Client{ID: 3, Request: state.Request{Kind: state.Enable, Service: "vm:guest"}})
+	r.tell(2, Client{ID: 3, Request: state.Enable{Service: "vm:guest"}})
 	r.did = nil
 	r.wait(LookLimit)
 	r.want()

@@ -110,9 +110,9 @@ func (c *Core) initAndJoin() {
 	c.join.phase = phaseJoining
 	for _, l := range c.locals {
 		// What the state wants from now on is counted again.
-		l.report, l.failed, l.epoch, l.lookEpoch, l.left = 0, false, 0, 0, false
+		l.message.Kind, l.failed, l.epoch, l.lookEpoch, l.left = state.NoReport, false, 0, 0, false
 	}
-	c.command("join", m.Encode(c.stamp()))
+	c.broadcast(m)
 }
 
 // declare adds a service to the join message if it may be running here.

@@ -53,7 +53,7 @@ func TestJoin_Again(t *testing.T) {
 		r := emptyRig(t, 3, web)
 		r.boot(1, 2, 3)
 		r.did, r.slow["1: "+op+" web"] = nil, true
-		r.ask(1, state.Restart, "web", 0)
+		r.ask(1, "restart", "web", 0)
 		p := r.proc(1)
 		r.still, p.join.phase, p.succession.resigning["service:web"] = true, phaseWait, true
 		r.tell(1, Tick{})
@@ -74,7 +74,7 @@ func TestJoin_Settle(t *testing.T) {
 		first   change = func(c *Core, l *local, _ *state.Record) { c.join.initialized = false }
 		idle    change = func(_ *Core, l *local, _ *state.Record) { l.mayRun, l.started = false, false }
 		others  change = func(_ *Core, _ *local, r *state.Record) { r.Owner = 2 }
-		unknown change = func(c *Core, _ *local, r *state.Record) { c.st.DropRecord(r) }
+		unknown change = func(c *Core, _ *local, r *state.Record) { delete(c.st.Records, r.Name) }
 		noTree  change = func(_ *Core, l *local, _ *state.Record) { l.node = nil }
 		looked  change = func(c *Core, l *local, _ *state.Record) { l.looked = c.join.life }
 		sick    change = func(_ *Core, l *local, _ *state.Record) { l.sick = true }
@@ -185,7 +185,7 @@ func TestJoin_Declare(t *testing.T) {
 			"0 running, 0 partial, 1 failed, reboot true"},
 		{"nobody knows where it runs", func(_ *Core, l *local, r *state.Record) { stuck(l, r); r.LocationKnown = false },
 			"0 running, 0 partial, 1 failed, reboot false"},
-		{"the state does not have it", func(c *Core, l *local, r *state.Record) { stuck(l, r); c.st.DropRecord(r) },
+		{"the state does not have it", func(c *Core, l *local, r *state.Record) { stuck(l, r); delete(c.st.Records, r.Name) },
 			"0 running, 0 partial, 1 failed, reboot false"},
 	} {
 		_, p, l, w := owner(t, webWithScripts)

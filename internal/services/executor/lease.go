@@ -53,11 +53,7 @@ type heardBeat struct {
 // its last one has not come back.
 func (c *Core) beat() {
 	e := &c.leases
-	if c.st.Version < state.LeaseVersion {
-		e.beating = false
-		return
-	}
-	if c.now.Before(e.nextAt) || c.sent["beat"] || !e.beating && !c.agenda.all {
+	if c.now.Before(e.nextAt) || c.sent["heartbeat"] || !e.beating && !c.agenda.all {
 		return
 	}
 	e.beating = slices.ContainsFunc(c.st.OrderedRecords(), func(r *state.Record) bool {
@@ -72,14 +68,14 @@ func (c *Core) beat() {
 	for _, id := range slices.Sorted(maps.Keys(e.heard)) {
 		m.Echoes = append(m.Echoes, state.Echo{Node: id, Mark: e.heard[id].mark})
 	}
-	c.command("beat", m.Encode(c.stamp()))
+	c.broadcast(m)
 }
 
 // heardBeat takes a beat. A newcomer is answered at once, so that a new heir has its lease.
 func (c *Core) heardBeat(from cluster.Member, m state.HeartbeatMsg) {
 	e := &c.leases
 	if from == c.self {
-		delete(c.sent, "beat")
+		delete(c.sent, "heartbeat")
 		return
 	}
 	if last := e.heard[from.Node]; last.instance != from.Instance || c.now.Sub(last.at) > 2*beatEvery {
@@ -98,7 +94,7 @@ func (c *Core) heardBeat(from cluster.Member, m state.HeartbeatMsg) {
 func (c *Core) noteProof(p MemberOff) {
 	c.leases.provenAt[p.Node] = c.now
 	named := func(r *state.Record) bool { return r.Heir == c.self.Node && r.Owner == p.Node }
-	if p.Ring != 0 && c.st.Version >= state.LeaseVersion && !c.leased(p.Node) && slices.ContainsFunc(c.st.OrderedRecords(), named) {
+	if p.Ring != 0 && !c.leased(p.Node) && slices.ContainsFunc(c.st.OrderedRecords(), named) {
 		c.log(platform.LevelWarning, "",
 			"%s is off, but has not answered this heir for %v; its services wait for the token timeout",
 			c.st.NodeName(p.Node), state.HeirLease)
@@ -114,7 +110,7 @@ func (c *Core) leased(owner cluster.NodeID) bool {
 // mayDismiss reports whether this node is the testator of a service that its heir holds up,
 // and the heir's lease has run out. Other wills stay: they cost nothing.
 func (c *Core) mayDismiss(r *state.Record) bool {
-	if r.AppointedBy != c.self.Node || !c.st.Dismissible(r) || r.Owner == c.self.Node && !r.WaitsForHeir() {
+	if r.AppointedBy != c.self.Node || r.Owner == c.self.Node && !r.WaitsForHeir() {
 		return false
 	}
 	last := c.leases.began

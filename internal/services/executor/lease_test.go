@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -57,27 +56,6 @@ func TestProof_LateAnswerGivesNoLease(t *testing.T) {
 	r.want()
 }
 
-// An heir of an older release needs no lease. The others use the newest version once it is lost.
-func TestProof_OlderHeirIsNotDismissed(t *testing.T) {
-	t.Parallel()
-	r := emptyRig(t, 3, web)
-	r.opt.Newest = state.LeaseVersion - 1
-	r.boot(2)
-	r.opt.Newest = 0
-	r.boot(1, 3)
-	r.watch()
-	r.wantState(3, "web started on 1, heir 2")
-	r.fail(2)
-	r.ask(3, state.UserStop, "web", 0)
-	r.ask(3, state.Enable, "web", 3)
-	r.wait(2 * state.HeirLimit)
-	if v := r.proc(1).st.Version; v != state.Version || slices.Contains(r.did, "3: start web") {
-		t.Errorf("version %d; they did %q", v, r.did)
-	}
-	r.fence(2)
-	r.wantState(3, "web started on 3")
-}
-
 func TestProof_OnlyTheTestatorDismisses(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
@@ -102,7 +80,7 @@ func TestProof_OwnerThatBootedDismissesNobody(t *testing.T) {
 func TestLease_HeirThatIsNotFenced(t *testing.T) {
 	t.Parallel()
 	for name, move := range map[string]func(r *rig){
-		"a relocation": func(r *rig) { r.ask(3, state.Relocate, "web", 3) },
+		"a relocation": func(r *rig) { r.ask(3, "relocate", "web", 3) },
 		"a shutdown":   func(r *rig) { r.tell(1, Shutdown{}) },
 		"a relocation after a restart of rgmanager": func(r *rig) {
 			kept := r.proc(1).kept
@@ -110,7 +88,7 @@ func TestLease_HeirThatIsNotFenced(t *testing.T) {
 			r.tellAll(r.view(r.add(r.newProc(1, kept...), cluster.Joined)))
 			r.step(r.proc(1), Engine{cluster.Membership{Ring: r.ring, Members: r.in}})
 			r.tell(1, Engine{cluster.Quorum{Ring: r.ring, Quorate: true}})
-			r.ask(3, state.Relocate, "web", 3)
+			r.ask(3, "relocate", "web", 3)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -134,6 +112,6 @@ func TestLease_NoNeedlessDismissal(t *testing.T) {
 	r := withHeir(t, 3)
 	r.fail(2)
 	r.wait(2 * state.HeirLimit)
-	r.ask(3, state.Restart, "web", 0)
+	r.ask(3, "restart", "web", 0)
 	r.wantState(3, "web started on 1, heir 2 revoked")
 }

@@ -35,11 +35,8 @@ type local struct {
 	takeover   *takeover
 	heirEpoch  uint64
 	heirHintAt time.Time
-	// report is the command about what came of a task or a check, until it
-	// came through.
-	report    state.Command
-	message   state.ReportMsg
-	reportOut bool
+	message    state.ReportMsg
+	reportOut  bool
 	// failed: a check failed, and the state does not show it yet. failedAt is when.
 	failed   bool
 	failedAt time.Time
@@ -86,17 +83,17 @@ func (c *Core) sortedLocals() []*local {
 
 // forgetTasks makes this node take every task for a new one, even if it has done one with the same epoch.
 func (l *local) forgetTasks() {
-	l.report, l.failed, l.epoch, l.lookEpoch, l.handover = 0, false, 0, 0, handover{}
+	l.message.Kind, l.failed, l.epoch, l.lookEpoch, l.handover = state.NoReport, false, 0, 0, handover{}
 }
 
 // reported notes that a report has come back or was dropped. It is sent again if
 // the state still waits for it.
-func (l *local) reported(cmd state.Command, epoch uint64) {
+func (l *local) reported(kind state.ReportKind, epoch uint64) {
 	want := l.epoch
-	if cmd == state.CmdProbed {
+	if kind == state.ReportProbed {
 		want = l.lookEpoch
 	}
-	if l.report == cmd && epoch == want {
+	if l.message.Kind == kind && epoch == want {
 		l.reportOut = false
 	}
 }
@@ -131,13 +128,13 @@ func (c *Core) insertSave() {
 // failure tells the cluster that a check failed.
 func (c *Core) failure(l *local, reason string) {
 	l.failed, l.failedAt = true, c.now
-	c.report(l, state.CmdFail, l.epoch, false, 0)
+	c.report(l, state.ReportCheckFailed, l.epoch, false, 0)
 	l.message.Reason = reason
 }
 
-func (c *Core) report(l *local, cmd state.Command, epoch uint64, ok bool, code int) {
-	l.report, l.reportOut = cmd, false
-	l.message = state.ReportMsg{Service: l.name, Epoch: epoch, OK: ok, Code: int32(code)}
+func (c *Core) report(l *local, kind state.ReportKind, epoch uint64, ok bool, code int) {
+	l.reportOut = false
+	l.message = state.ReportMsg{Kind: kind, Service: l.name, Epoch: epoch, OK: ok, Code: int32(code)}
 }
 
 // nextDue adds the times at which the service needs attention.
@@ -163,14 +160,8 @@ func (c *Core) anyMayRun() bool {
 	return slices.ContainsFunc(c.sortedLocals(), func(l *local) bool { return l.mayRun })
 }
 
-// remember saves the choices if they have changed. Once this node has joined, the state
-// has all that it knows. With older releases that is nothing, which is better than what
-// goes out of date.
+// remember saves the settings if they have changed. Once this node has joined, the state has all that it knows.
 func (c *Core) remember() {
-	if !c.st.SettingsChanged {
-		return
-	}
-	c.st.SettingsChanged = false
 	all := slices.Clone(c.st.Settings)
 	if c.join.phase != phaseReady {
 		all.Merge(c.choices...)

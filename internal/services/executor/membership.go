@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -88,7 +87,7 @@ func (c *Core) tellView() {
 		same = false
 	}
 	for _, n := range c.st.Nodes {
-		same = same && n.Member == c.engine.view.Has(cluster.Member{Node: n.ID, Instance: n.Instance})
+		same = same && n.Member == c.engine.view.Has(n.Process())
 	}
 	for _, m := range c.engine.view.Members {
 		if n := c.st.Node(m.Node); n == nil || n.Instance != m.Instance {
@@ -104,7 +103,7 @@ func (c *Core) tellView() {
 			m.Gone = append(m.Gone, g)
 		}
 	}
-	c.command("view", m.Encode(c.stamp()))
+	c.broadcast(m)
 }
 
 // obsolete reports whether a node that was off has come back since. A report from a
@@ -121,6 +120,6 @@ func (c *Core) tellSafe() {
 			c.st.Ring != c.engine.view.Ring.Seq || s.Left && !c.st.LeftIsEnough(n) {
 			continue
 		}
-		c.command(fmt.Sprint(state.CmdSafe, n.ID), state.SafeMsg{Node: n.ID, Ring: s.Ring, Left: s.Left}.Encode(c.stamp()))
+		c.broadcast(state.SafeMsg{Node: n.ID, Ring: s.Ring, Left: s.Left})
 	}
 }

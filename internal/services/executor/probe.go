@@ -50,7 +50,7 @@ func (c *Core) waitsForLookers(l *local, r *state.Record) bool {
 
 // lookOn runs the check that this node was asked for.
 func (c *Core) lookOn(l *local, r *state.Record) {
-	if l.lookEpoch == r.Epoch || l.report != 0 {
+	if l.lookEpoch == r.Epoch || l.message.Kind != state.NoReport {
 		return
 	}
 	l.lookEpoch, l.lookSince = r.Epoch, c.now
@@ -63,7 +63,7 @@ func (c *Core) lookOn(l *local, r *state.Record) {
 }
 
 func (c *Core) reportLook(l *local, epoch uint64, found bool) {
-	c.report(l, state.CmdProbed, epoch, found, 0)
+	c.report(l, state.ReportProbed, epoch, found, 0)
 	c.agenda.touched = append(c.agenda.touched, l)
 }
 

@@ -37,8 +37,8 @@ func TestProof_Revoke(t *testing.T) {
 	}{
 		{"by the owner", func(r *rig) { r.tell(1, Watched(false)); r.wait(time.Second) },
 			"web started on 1, heir 2 revoked", "web started on 1"},
-		{"by a stop", func(r *rig) { r.ask(3, state.UserStop, "web", 0) }, "web stopped, heir 2", "web stopped"},
-		{"by a move", func(r *rig) { r.ask(3, state.Relocate, "web", 3) }, "web stopping on 1, heir 2", "web started on 3"},
+		{"by a stop", func(r *rig) { r.ask(3, "stop", "web", 0) }, "web stopped, heir 2", "web stopped"},
+		{"by a move", func(r *rig) { r.ask(3, "relocate", "web", 3) }, "web stopping on 1, heir 2", "web started on 3"},
 		{"not by others", func(r *rig) { r.say(3, aboutWeb(state.OpRevoke, 0)) }, "web started on 1, heir 2",
 			"web started on 1, heir 2"},
 	} {
@@ -70,7 +70,7 @@ func TestProof_ResignationCountsWhenSent(t *testing.T) {
 	r := withHeir(t, 3)
 	r.tell(1, Watched(false))
 	r.proc(2).deaf = true
-	r.ask(3, state.Restart, "web", 0)
+	r.ask(3, "restart", "web", 0)
 	r.want("1: stop web", "1: start web")
 	// The heir resigns when it hears of the stop. Then it hears that the service is started
 	// again, with the same will.
@@ -150,7 +150,7 @@ func TestProof_OwnerThatBootsIsAnotherNode(t *testing.T) {
 		state.ViewMsg{Ring: 4, Quorate: true, Members: view.Members}.Encode(r.proc(3).stamp()),
 		state.JoinMsg{Serial: 1, ConfigVersion: 1, ConfigSum: st.Policy.Sum}.Encode(r.proc(3).stamp()),
 	} {
-		if err := st.Apply(again, view, b); err != nil {
+		if _, err := st.Apply(again, view, b); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -166,8 +166,8 @@ func toldToStart(t *testing.T) *rig {
 	r := withHeir(t, 3)
 	r.tellAll(Watched(false))
 	r.proc(2).deaf = true
-	r.ask(3, state.UserStop, "web", 0)
-	r.ask(3, state.Enable, "web", 3)
+	r.ask(3, "stop", "web", 0)
+	r.ask(3, "enable", "web", 3)
 	r.want("1: stop web")
 	return r
 }
@@ -188,7 +188,7 @@ func refusedClaim(t *testing.T) *rig {
 	t.Helper()
 	r := withHeir(t, 3)
 	r.proc(2).deaf = true
-	r.ask(3, state.Disable, "web", 0)
+	r.ask(3, "disable", "web", 0)
 	r.logOff(1)
 	r.want("1: stop web", "2: start web")
 	r.hear(2)
@@ -201,7 +201,7 @@ func TestProof_HeirResignsAfterItsStop(t *testing.T) {
 	r.slow["2: stop web"] = true
 	r.fail(1)
 	r.fence(1)
-	r.ask(3, state.Enable, "web", 3)
+	r.ask(3, "enable", "web", 3)
 	r.wait(time.Second)
 	r.want("2: stop web")
 	r.wantState(3, "web starting on 3, heir 2 revoked")
@@ -224,7 +224,7 @@ func TestProof_HeirIsFenced(t *testing.T) {
 		"fenced": func(r *rig) { r.fence(2) },
 		"vouched for": func(r *rig) {
 			r.tellAll(r.nextRing([]cluster.NodeID{1, 2, 3})...)
-			r.ask(3, state.AssumeIdleRequest, "", 2)
+			r.request(3, state.AssumeIdle{Node: 2})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

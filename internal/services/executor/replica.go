@@ -15,12 +15,13 @@ import (
 
 // replication tracks how this node's copy of the state relates to the others.
 type replication struct {
-	informed  bool              // the state knows where a service runs
-	quorum    cluster.Quorum    // as the replica was last told
-	agreed    cluster.Agreement // the version of the group
-	refused   error             // why this process cannot work with the group
-	differed  int               // how often the state had to be repaired
-	compareAt time.Time
+	informed  bool                    // the state knows where a service runs
+	quorum    cluster.Quorum          // as the replica was last told
+	agreed    cluster.Agreement       // the version of the group
+	refused   error                   // why this process cannot work with the group
+	differed  int                     // how often the state had to be repaired
+	compareAt time.Time               // when to compare the states next
+	ignored   map[cluster.Member]bool // the processes whose version was logged as unknown
 }
 
 // current reports whether the state is that of the cluster, as far as this node knows.
@@ -53,37 +54,51 @@ type machine struct{ c *Core }
 
 func (m machine) Apply(from cluster.Member, b []byte) {
 	c := m.c
-	if err := c.st.Apply(from, c.engine.view, b); err != nil {
-		if errors.Is(err, state.ErrVersion) {
-			if who := fmt.Sprint("version ", from); !c.sent[who] {
-				c.sent[who] = true
-				c.logNode(from.Node, platform.LevelErr, "",
-					fmt.Sprintf("rgmanager of %s is ignored: %v; install the same haobox on all nodes",
-						c.st.NodeName(from.Node), err))
-			}
-		} else {
-			c.log(platform.LevelErr, "", "%v", err)
-		}
+	msg, err := c.st.Apply(from, c.engine.view, b)
+	if err != nil {
+		c.logBadMessage(from, err)
+		return
 	}
-	if c.st.Beat != nil {
-		c.heardBeat(from, *c.st.Beat)
-		if c.st.Redundant {
+	effects := c.st.TakeEffects()
+	if beat, ok := msg.(state.HeartbeatMsg); ok {
+		c.heardBeat(from, beat)
+		if effects.Redundant {
 			return // a cluster at rest must not look at every service
 		}
 	}
-	c.noteHandover(from, b)
-	c.takeDoom()
-	c.collect()
+	c.noteHandover(from, msg, effects.Changes)
+	c.takeEffects(effects)
+	switch msg := msg.(type) {
+	case state.SurveyMsg:
+		c.surveyed(Survey(msg))
+	case state.ValidateMsg, state.ValidatedMsg, state.InspectMsg, state.InspectedMsg:
+		c.validation.inbox = append(c.validation.inbox, received{from, msg})
+	}
 	c.succession.stale = c.succession.stale || c.succession.watched
-	switch r := c.st.Only; {
+	r := effects.Only
+	switch {
 	case from == c.self && c.atRest(r):
 		c.agenda.touched = append(c.agenda.touched, c.local(r.Name))
-	case from == c.self || !c.st.Redundant && (r == nil || c.involved(r)):
+	case from == c.self || !effects.Redundant && (r == nil || c.involved(r)):
 		c.agenda.all = true
 	}
 	if from == c.self {
-		c.applied(b)
+		c.returned(msg)
 	}
+}
+
+// logBadMessage logs a message that could not be decoded. Another version is logged once for each sender.
+func (c *Core) logBadMessage(from cluster.Member, err error) {
+	if !errors.Is(err, state.ErrVersion) {
+		c.log(platform.LevelErr, "", "%v", err)
+		return
+	}
+	if c.sync.ignored[from] {
+		return
+	}
+	c.sync.ignored[from] = true
+	c.logNode(from.Node, platform.LevelErr, "", fmt.Sprintf(
+		"rgmanager of %s is ignored: %v; install the same haobox on all nodes", c.st.NodeName(from.Node), err))
 }
 
 func (m machine) Snapshot() []byte { return m.c.st.Snapshot() }
@@ -91,7 +106,7 @@ func (m machine) Snapshot() []byte { return m.c.st.Snapshot() }
 func (m machine) Restore(b []byte, replaced bool) {
 	c := m.c
 	c.agenda.all = true
-	st, err := state.Restore(b)
+	st, err := state.Restore(b, c.opt.Newest)
 	if err != nil {
 		c.sync.refused = fmt.Errorf("the state of the group: %w", err)
 		what := ""
@@ -104,7 +119,7 @@ func (m machine) Restore(b []byte, replaced bool) {
 	c.sync.informed = false
 	old := c.st
 	c.st, c.heard = st, heard{first: st.LastDecision + 1}
-	c.agree()
+	c.st = c.st.WithVersion(c.sync.agreed.Version)
 	for _, r := range st.OrderedRecords() {
 		was := state.Service{}
 		if o := old.Records[r.Name]; o != nil {
@@ -139,94 +154,110 @@ func (m machine) Changed(v cluster.View, current bool) {
 }
 
 func (m machine) Dropped(b []byte) {
-	m.c.agenda.all = true
-	if cmd, _, r, err := state.Open(b); err == nil && cmd == state.CmdRequest {
-		if q, err := state.DecodeRequest(r); err == nil && m.c.asked[q.ID] {
-			delete(m.c.asked, q.ID)
-			m.c.do(Reply{ID: q.ID, Result: api.ResultAgain})
-		}
+	c := m.c
+	c.agenda.all = true
+	msg, _, err := c.st.Decode(b)
+	if err != nil {
+		return
 	}
-	m.c.applied(b)
+	if q, ok := msg.(state.RequestMsg); ok && c.asked[q.ID] {
+		delete(c.asked, q.ID)
+		c.do(Reply{ID: q.ID, Result: api.ResultAgain})
+	}
+	c.returned(msg)
 }
 
-// command sends a command; what is known to be on its way is not sent twice.
-func (c *Core) command(key string, b []byte) {
-	if key != "" {
+// broadcast sends a message to all members, unless one with the same subject is still on its way.
+func (c *Core) broadcast(m state.Message) {
+	if key := subject(m); key != "" {
 		if c.sent[key] {
 			return
 		}
 		c.sent[key] = true
 	}
-	c.do(Send{Payload: c.rep.Command(b)})
+	c.do(Send{Payload: c.rep.Command(m.Encode(c.stamp()))})
 }
 
-// applied notes that a command of this node has come back, or never will.
-func (c *Core) applied(b []byte) {
-	cmd, _, r, err := state.Open(b)
-	if err != nil {
-		return
+// subject returns the key in Core.sent of a message that is sent one at a time, and "" for all others.
+func subject(m state.Message) string {
+	switch m := m.(type) {
+	case state.ViewMsg:
+		return "view"
+	case state.JoinMsg:
+		return "join"
+	case state.ConfigMsg:
+		return "config"
+	case state.ConfigLoadedMsg:
+		return "config loaded"
+	case state.SafeMsg:
+		return fmt.Sprint("safe ", m.Node)
+	case state.AssumeIdleMsg:
+		return fmt.Sprint("idle ", m.Node)
+	case state.LeavingMsg:
+		return "leaving"
+	case state.RetryMsg:
+		return "retry"
+	case state.PingMsg:
+		return "ping"
+	case state.HeartbeatMsg:
+		return "heartbeat"
+	case state.RequestMsg:
+		if m.ID == 0 && m.Request == (state.Arm{}) {
+			return "arm"
+		}
+	case state.HeirMsg:
+		if len(m) > 0 && (m[0].Op == state.OpAppoint || m[0].Op == state.OpRevoke) {
+			return "appointments"
+		}
 	}
-	switch cmd {
-	case state.CmdView, state.CmdConfig, state.CmdConfigLoaded, state.CmdLeaving, state.CmdRetry, state.CmdHeartbeat:
-		delete(c.sent, subject(cmd))
-	case state.CmdJoin:
-		delete(c.sent, "join")
+	return ""
+}
+
+// returned notes that a message of this node has come back, or never will.
+func (c *Core) returned(m state.Message) {
+	delete(c.sent, subject(m))
+	switch m := m.(type) {
+	case state.JoinMsg:
 		if me := c.me(); c.join.phase == phaseJoining && (me == nil || !me.Joined) {
 			// A report that quorum was lost for a moment came first. Join again.
 			c.join.phase = phaseWait
 		}
-	case state.CmdRequest:
-		if q, err := state.DecodeRequest(r); err == nil && q.Kind == state.Arm {
-			delete(c.sent, "arm")
-		}
-	case state.CmdSafe, state.CmdAssumeIdle:
-		delete(c.sent, fmt.Sprint(cmd, r.Node()))
-	case state.CmdHeir:
-		c.heirMsgReturned(r)
-	case state.CmdPing:
-		n := r.U64()
-		delete(c.sent, "ping")
-		c.doubt.answered = max(c.doubt.answered, n)
-	case state.CmdDone, state.CmdFail, state.CmdPartial, state.CmdChanged, state.CmdProbed:
-		if m, err := state.DecodeReport(r); err == nil && c.locals[m.Service] != nil {
-			c.locals[m.Service].reported(cmd, m.Epoch)
+	case state.HeirMsg:
+		c.heirMsgReturned(m)
+	case state.PingMsg:
+		c.doubt.answered = max(c.doubt.answered, m.Serial)
+	case state.ReportMsg:
+		if l := c.locals[m.Service]; l != nil {
+			l.reported(m.Kind, m.Epoch)
 		}
 	}
 }
 
-// subject is the key in Core.sent of a command that is sent one at a time.
-func subject(cmd state.Command) string {
-	return [state.CmdCount]string{state.CmdView: "view", state.CmdConfig: "config", state.CmdConfigLoaded: "have", state.CmdLeaving: "leaving",
-		state.CmdRetry: "retry", state.CmdHeartbeat: "beat"}[cmd]
-}
-
-// collect turns what a command left to do into actions.
-func (c *Core) collect() {
-	s := c.st
-	c.remember() // before any reply
-	for _, n := range s.Logs {
+// takeEffects turns what a message has left to do into actions.
+func (c *Core) takeEffects(e state.Effects) {
+	if c.owns(e.ToFence) {
+		c.doom = "service " + e.ToFence.Name + " could not be stopped, and has hardrecovery"
+	}
+	if e.SettingsChanged {
+		c.remember() // before any reply
+	}
+	for _, n := range e.Logs {
 		if n.Node == 0 || n.Node == c.self.Node {
 			c.logNode(n.About, n.Level, n.Service, n.Text)
 		}
 	}
-	for _, r := range s.Replies {
+	for _, r := range e.Replies {
 		if r.To == c.self && c.asked[r.ID] {
 			delete(c.asked, r.ID)
 			c.do(Reply{ID: r.ID, Result: r.Result, Owner: r.Owner, Reason: r.Reason})
 		}
 	}
-	for _, x := range s.Changes {
+	for _, x := range e.Changes {
 		if l := c.locals[x.Old.Name]; l != nil && x.New.Name == "" {
 			l.forgetTasks() // if the service is added again, its epochs begin at 0
 		}
 		c.do(Changed(x))
 	}
-	for _, m := range s.Surveys {
-		c.surveyed(Survey(m))
-	}
-	s.Surveys = nil
-	c.heard.upTo(s.LastDecision, c.now)
-	c.validation.checks, c.validation.moves = append(c.validation.checks, s.Checks...),
-		append(c.validation.moves, s.Moves...)
-	s.Logs, s.Replies, s.Changes, s.Checks, s.Moves, s.ChangesSeen = nil, nil, nil, nil, nil, 0
+	c.heard.upTo(c.st.LastDecision, c.now)
+	c.validation.moves = append(c.validation.moves, e.Moves...)
 }

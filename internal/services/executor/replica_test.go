@@ -20,7 +20,7 @@ func TestReplica_QuorumCounts(t *testing.T) {
 	}{
 		{"all nodes are known", func(_ *Core, r *state.Record) { r.LocationKnown = false }, true},
 		{"a service is", func(c *Core, _ *state.Record) { c.st.Node(3).ServicesKnown = false }, true},
-		{"neither", func(c *Core, r *state.Record) { c.st.MarkServicesUnknown(c.st.Node(3)); r.LocationKnown = false }, false},
+		{"neither", func(c *Core, r *state.Record) { c.st.Node(3).ServicesKnown = false; r.LocationKnown = false }, false},
 		{"it knew them once",
 			func(c *Core, r *state.Record) {
 				c.st.Node(3).ServicesKnown, r.LocationKnown, c.sync.informed = false, false, true
@@ -47,12 +47,12 @@ func TestReplica_BadCommands(t *testing.T) {
 	r := newRig(t, 2, web)
 	for range 2 {
 		r.say(2, func(s state.Stamp) []byte {
-			return state.NewWriter(state.CmdLeaving, state.Stamp{Version: state.Version + 1}).Bytes()
+			return state.LeavingMsg{}.Encode(state.Stamp{Version: state.Version + 1})
 		})
-		r.say(2, func(s state.Stamp) []byte { return append(state.NewWriter(state.CmdLeaving, s).Bytes(), 0) })
+		r.say(2, func(s state.Stamp) []byte { return append(state.LeavingMsg{}.Encode(s), 0) })
 	}
 	r.wantLog(1, "1: rgmanager of n2 is ignored")
-	r.wantLog(2, "1: message 12 of node 2")
+	r.wantLog(2, "1: message 9 of node 2")
 }
 
 func TestReplica_BadState(t *testing.T) {
@@ -74,13 +74,13 @@ func TestReplica_Restore(t *testing.T) {
 		from, to phase
 	}{{true, phaseJoining, phaseWait}, {false, phaseReady, phaseWait}, {false, phaseInit, phaseInit}} {
 		_, p, _, _ := owner(t, web)
-		p.join.phase, p.asked[7], p.sent["join"], p.sync.agreed.Version = tc.from, true, true, 2
+		p.join.phase, p.asked[7], p.sent["join"], p.sync.agreed.Version = tc.from, true, true, state.TestVersion
 		machine{p.Core}.Restore(p.st.Snapshot(), tc.replaced)
 		answered := slices.Contains(p.out, Action(Reply{ID: 7, Result: api.ResultAgain}))
 		if p.join.phase != tc.to || answered != (tc.to == phaseWait) || p.asked[7] == answered {
 			t.Errorf("%+v: phase %d, answered %v, asked %v", tc, p.join.phase, answered, p.asked)
 		}
-		if len(p.sent) > 0 || p.st.Version != 2 {
+		if len(p.sent) > 0 || p.st.Version != state.TestVersion {
 			t.Errorf("%+v: sent %v, version %d", tc, p.sent, p.st.Version)
 		}
 	}
@@ -95,7 +95,7 @@ func TestReplica_Changes(t *testing.T) {
 		t.Errorf("the first change is %+v", first)
 	}
 	old, snapshot := p.st.Records["service:web"].Service, p.st.Snapshot()
-	r.ask(1, state.Freeze, "web", 0)
+	r.ask(1, "freeze", "web", 0)
 	frozen := p.st.Records["service:web"].Service
 	p.changed, r.still = nil, true
 	machine{p.Core}.Restore(snapshot, true)
@@ -118,10 +118,10 @@ func TestReplica_Heard(t *testing.T) {
 	r := emptyRig(t, 2, web)
 	r.boot(1)
 	r.boot(2)
-	r.ask(1, state.Freeze, "web", 0)
+	r.ask(1, "freeze", "web", 0)
 	machine{r.proc(2).Core}.Restore(r.proc(1).st.Snapshot(), false)
 	r.proc(2).join.phase = phaseReady
-	r.ask(1, state.Unfreeze, "web", 0)
+	r.ask(1, "unfreeze", "web", 0)
 	if all := r.proc(2).History(); all[len(all)-2].ReceivedAt != 0 || all[len(all)-1].ReceivedAt != r.now.UnixMilli() {
 		t.Errorf("%+v", all)
 	}
@@ -141,7 +141,7 @@ func TestReplica_DroppedReportIsSentAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.slow["1: stop web"] = true
-	r.ask(1, state.UserStop, "web", 0)
+	r.ask(1, "stop", "web", 0)
 	r.still = true
 	r.end("1: stop web")
 	r.drop(1)
@@ -152,12 +152,12 @@ func TestReplica_DroppedReportIsSentAgain(t *testing.T) {
 func TestReplica_WhichReportHasReturned(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		sent, back state.Command
+		sent, back state.ReportKind
 		epoch      uint64
 		want       bool
-	}{{state.CmdDone, state.CmdDone, 1, true}, {state.CmdProbed, state.CmdProbed, 2, true}, {state.CmdDone, state.CmdDone, 2, false},
-		{state.CmdDone, state.CmdFail, 1, false}} {
-		l := &local{epoch: 1, lookEpoch: 2, report: tc.sent, reportOut: true}
+	}{{state.ReportDone, state.ReportDone, 1, true}, {state.ReportProbed, state.ReportProbed, 2, true}, {state.ReportDone, state.ReportDone, 2, false},
+		{state.ReportDone, state.ReportCheckFailed, 1, false}} {
+		l := &local{epoch: 1, lookEpoch: 2, message: state.ReportMsg{Kind: tc.sent}, reportOut: true}
 		l.reported(tc.back, tc.epoch)
 		if l.reportOut == tc.want {
 			t.Errorf("%+v: it is on its way: %v", tc, l.reportOut)
@@ -170,16 +170,14 @@ func TestReplica_OneReply(t *testing.T) {
 	t.Parallel()
 	r, p, _, _ := owner(t, web)
 	request := func(id uint64) func(state.Stamp) []byte {
-		return state.RequestMsg{id, state.Request{Kind: state.QueryLock}}.Encode
+		return state.RequestMsg{ID: id, Request: state.QueryLock{}}.Encode
 	}
-	r.tell(1, Client{ID: 1, Request: state.Request{Kind: state.QueryLock}})
+	r.tell(1, Client{ID: 1, Request: state.QueryLock{}})
 	r.say(1, request(1))
 	r.still = true
-	r.tell(1, Client{ID: 2, Request: state.Request{Kind: state.QueryLock}})
+	r.tell(1, Client{ID: 2, Request: state.QueryLock{}})
 	r.say(1, request(2))
-	other := request(2)(p.stamp())
-	other[3] = byte(state.CmdPing)
-	(machine{p.Core}).Dropped(other)
+	machine{p.Core}.Dropped(state.PingMsg{Serial: 2}.Encode(p.stamp()))
 	if !p.asked[2] {
 		t.Error("another command counts as the request")
 	}
@@ -205,7 +203,7 @@ func TestReplica_DisarmedTwice(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 2, web)
 	for id := range uint64(2) {
-		r.tell(2, Client{ID: id + 1, Request: state.Request{Kind: state.Disarm, Until: r.now.Unix() + 1}})
+		r.tell(2, Client{ID: id + 1, Request: state.Disarm{Until: r.now.Unix() + 1}})
 		r.wait(3 * time.Second)
 	}
 	r.wantLog(2, "1: Armed: ")
@@ -217,7 +215,7 @@ func TestReplica_ReviewIsNotForgotten(t *testing.T) {
 	r := withHeir(t, 3)
 	r.proc(1).succession.reviewAt = r.now.Add(time.Second)
 	r.tell(1, Watched(false))
-	r.ask(2, state.QueryLock, "", 0)
+	r.request(2, state.QueryLock{})
 	r.wait(time.Second)
 	r.wantState(1, "web started on 1")
 }
@@ -226,7 +224,7 @@ func TestReplica_ReviewIsNotForgotten(t *testing.T) {
 // another version says so and ends, and touches nothing.
 func TestCore_RefusesOtherState(t *testing.T) {
 	t.Parallel()
-	old := state.New().Snapshot()
+	old := state.New(state.Version).Snapshot()
 	old[2] = state.Version + 1
 	self := cluster.Member{Node: 2, Instance: 9}
 	c := New(Options{Self: self})

@@ -108,7 +108,7 @@ func (c *Core) waitForNode(why api.Obstacle, id cluster.NodeID) api.Wait {
 func (c *Core) waitForHeir(r *state.Record) api.Wait {
 	s := c.st
 	heir := s.NodeName(r.Heir)
-	if s.Node(r.Heir).Alive() || s.Node(r.AppointedBy).Alive() && s.Dismissible(r) {
+	if s.Node(r.Heir).Alive() || s.Node(r.AppointedBy).Alive() {
 		return api.Wait{api.WaitForLease, heir,
 			"waits until its heir " + heir + " has answered, or its lease has run out"}
 	}

@@ -18,7 +18,7 @@ func TestReport_Waits(t *testing.T) {
 	const early = "recovering n1 [owner n1] waits until the cluster has noticed that n1 is off; its heir n2 "
 	slowStart := func(r *rig) {
 		r.slow["1: start web"] = true
-		r.ask(1, state.Restart, "web", 0)
+		r.ask(1, "restart", "web", 0)
 	}
 	for _, tc := range []struct {
 		name, services string
@@ -27,7 +27,7 @@ func TestReport_Waits(t *testing.T) {
 		want           string
 	}{
 		{"it runs", web, func(*rig) {}, 2, "started n1 [ ]"},
-		{"a person stops it", web, func(r *rig) { r.ask(1, state.UserStop, "web", 0) }, 2, "stopped  [ ]"},
+		{"a person stops it", web, func(r *rig) { r.ask(1, "stop", "web", 0) }, 2, "stopped  [ ]"},
 		{"its node fails", web, func(r *rig) { r.fail(1) }, 2,
 			"recovering n1 [owner n1] waits until n1 is known to be off"},
 		{"and is fenced", web, func(r *rig) { r.fail(1); r.fence(1) }, 3, "started n2 [ ]"},
@@ -42,19 +42,18 @@ func TestReport_Waits(t *testing.T) {
 		{"and is slow to stop it", web, func(r *rig) { r.slow["1: stop web"] = true; r.fail(2, 3) }, 1,
 			"stopping n1 [quorum ]"},
 		{"or is disarmed", web, func(r *rig) {
-			r.tell(1, Client{ID: 99, Request: state.Request{Kind: state.Disarm, Until: r.now.Unix() + 60}})
+			r.tell(1, Client{ID: 99, Request: state.Disarm{Until: r.now.Unix() + 60}})
 			r.fail(2, 3)
 		}, 1, "started n1 [quorum ]"},
 		{"another node loses quorum", web, func(r *rig) { r.fail(1, 3) }, 2, "recovering n1 [quorum ]"},
-		{"it is locked", web, func(r *rig) { r.ask(1, state.Lock, "", 0); r.fail(1); r.fence(1) }, 2,
-			"stopped  [lock ]"},
-		{"it is frozen", web, func(r *rig) { r.ask(1, state.Freeze, "web", 0); r.fail(1); r.fence(1) }, 2,
+		{"it is locked", web, func(r *rig) { r.request(1, state.Lock{}); r.fail(1); r.fence(1) }, 2, "stopped  [lock ]"},
+		{"it is frozen", web, func(r *rig) { r.ask(1, "freeze", "web", 0); r.fail(1); r.fence(1) }, 2,
 			"stopped  [frozen ]"},
 		{"its domain is empty", only1, func(r *rig) { r.fail(1); r.fence(1) }, 2,
 			"stopped  [domain n1] no node may run it (n1: rgmanager is not running there; the others: " +
 				"not in the restricted"},
 		{"its domain is on standby", only1, func(r *rig) {
-			r.ask(1, state.NodeStandby, "", 1)
+			r.request(1, state.Standby{Node: 1})
 			r.fail(1)
 			r.fence(1)
 			r.boot(1)
@@ -64,8 +63,7 @@ func TestReport_Waits(t *testing.T) {
 		{"it needs another", `<service name="db" autostart="0"/><service name="web" depend="service:db"/>`,
 			func(*rig) {}, 2,
 			"stopped  [dependency service:db] needs service:db"},
-		{"its start fails", only1, func(r *rig) { r.fails["1: start web"] = true; r.ask(1, state.Restart, "web", 0) },
-			2,
+		{"its start fails", only1, func(r *rig) { r.fails["1: start web"] = true; r.ask(1, "restart", "web", 0) }, 2,
 			"stopped  [retry ]"},
 		{"its agent is slow", web, slowStart, 1, "starting n1 [agent n1] waits for the start of service:web on n1"},
 		{"seen from another node", web, slowStart, 2, "starting n1 [agent n1] waits for its agents on n1"},
@@ -73,7 +71,7 @@ func TestReport_Waits(t *testing.T) {
 			r.slow["1: stop c"] = true
 			r.configure(2, strings.Replace(webWithC, "/c", "/d", 1), 1, 2, 3)
 		}, 1, "started n1 [agent n1] changes over to the new configuration, and waits for the stop of script:c"},
-		{"its heir is silent", web, func(r *rig) { r.watch(); r.fail(2); r.ask(1, state.Relocate, "web", 3) }, 3,
+		{"its heir is silent", web, func(r *rig) { r.watch(); r.fail(2); r.ask(1, "relocate", "web", 3) }, 3,
 			"stopping n1 [lease n2]"},
 	} {
 		r := newRig(t, 3, tc.services)
@@ -111,18 +109,18 @@ func TestReport_Strands(t *testing.T) {
 		{"it can move", web, func(*rig) {}, ""},
 		{"a restricted domain", `<service name="web" domain="only1"/>`, func(*rig) {},
 			"no other node may run service:web"},
-		{"standby", web, func(r *rig) { r.ask(1, state.NodeStandby, "", 2); r.ask(1, state.NodeStandby, "", 3) },
+		{"standby", web, func(r *rig) { r.request(1, state.Standby{Node: 2}); r.request(1, state.Standby{Node: 3}) },
 			"no other node may run service:web"},
-		{"frozen", web, func(r *rig) { r.ask(1, state.Freeze, "web", 0) }, "service:web is frozen"},
+		{"frozen", web, func(r *rig) { r.ask(1, "freeze", "web", 0) }, "service:web is frozen"},
 		{"an empty node", exclusive, func(*rig) {}, ""},
 		{"no empty node", exclusive + `<service name="c" domain="only3"/>`, func(*rig) {},
 			"no other node may run service:web"},
 		{"a stopped service takes the empty node", `<service name="c" domain="only3"/>` + exclusive,
-			func(r *rig) { r.ask(1, state.UserStop, "c", 0) }, "no other node may run service:web"},
+			func(r *rig) { r.ask(1, "stop", "c", 0) }, "no other node may run service:web"},
 		{"a soft dependency is gone",
 			`<service name="db" domain="only2"/>` +
 				`<service name="web" domain="d" depend="service:db" depend_mode="soft"/>`,
-			func(r *rig) { r.ask(1, state.Disable, "db", 0) }, "service:web needs service:db, which is not started"},
+			func(r *rig) { r.ask(1, "disable", "db", 0) }, "service:web needs service:db, which is not started"},
 	} {
 		r := newRig(t, 3, tc.services)
 		tc.happens(r)

@@ -273,14 +273,17 @@ func (r *rig) wait(d time.Duration) {
 // pause lets time pass in which no core runs.
 func (r *rig) pause(d time.Duration) { r.now = r.now.Add(d) }
 
-// ask makes a request on a node.
-func (r *rig) ask(id cluster.NodeID, kind state.Kind, service string, target cluster.NodeID) {
+// ask requests an action for a service on a node.
+func (r *rig) ask(id cluster.NodeID, action, service string, target cluster.NodeID) {
 	r.t.Helper()
-	if service != "" {
-		service = "service:" + service
-	}
+	r.request(id, state.NewServiceRequest(action, "service:"+service, state.Options{Node: target}))
+}
+
+// request makes a request on a node.
+func (r *rig) request(id cluster.NodeID, q state.Request) {
+	r.t.Helper()
 	r.lives++
-	r.tell(id, Client{ID: uint64(r.lives), Request: state.Request{Kind: kind, Service: service, Target: target}})
+	r.tell(id, Client{ID: uint64(r.lives), Request: q})
 }
 
 // say sends a command in the name of a node, whatever its core thinks.

@@ -344,35 +344,40 @@ func (p *play) show() {
 }
 
 func (p *play) ask(w []string) {
-	words := map[string]state.Kind{"enable": state.Enable, "disable": state.Disable,
-		"stop": state.UserStop, "restart": state.Restart, "relocate": state.Relocate,
-		"migrate": state.Migrate, "freeze": state.Freeze, "unfreeze": state.Unfreeze, "lock": state.Lock,
-		"unlock": state.Unlock, "query": state.QueryLock,
-		"convalesce": state.Convalesce, "start": state.StartRequest, "idle": state.AssumeIdleRequest,
-		"standby": state.NodeStandby, "active": state.NodeActive, "disarm": state.Disarm, "arm": state.Arm}
-	r := state.Request{Kind: words[w[1]]}
-	if r.Kind == 0 {
-		p.t.Fatalf("unknown request %q", w[1])
-	}
+	a := p.procs[w[0]]
+	var subject string
+	var o state.Options
+	var until int64
 	for i := 2; i < len(w); i++ {
 		switch w[i] {
 		case "on":
 			i++
-			r.Target = p.id(w[i])
+			o.Node = p.id(w[i])
 		case "best":
-			r.Best = true
+			o.ByDomain = true
 		case "for":
 			i++
 			d, err := time.ParseDuration(w[i])
 			if err != nil {
 				p.t.Fatal(err)
 			}
-			r.Until = p.now().Add(d).Unix()
+			until = p.now().Add(d).Unix()
 		default:
-			r.Service = w[i]
+			subject = w[i]
 		}
 	}
-	a := p.procs[w[0]]
+	r := map[string]state.Request{
+		"lock": state.Lock{}, "unlock": state.Unlock{}, "query": state.QueryLock{},
+		"idle":    state.AssumeIdle{Node: o.Node, RequestedBy: subject},
+		"standby": state.Standby{Node: o.Node}, "active": state.EndStandby{Node: o.Node},
+		"disarm": state.Disarm{RequestedBy: subject, Until: until}, "arm": state.Arm{},
+	}[w[1]]
+	if r == nil {
+		r = state.NewServiceRequest(w[1], a.Core().FullName(subject), o)
+	}
+	if r == nil {
+		p.t.Fatalf("unknown request %q", w[1])
+	}
 	a.Ask(r, a.answered)
 }
 

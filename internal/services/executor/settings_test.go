@@ -22,14 +22,14 @@ func TestChoices_OutliveTheCluster(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][]cluster.NodeID{{1, 2, 3}, {3, 2, 1}, {2, 3, 1}} {
 		r := newRig(t, 3, web+`<service name="db" domain="d"/><service name="cold" domain="d"/>`)
-		r.ask(1, state.Disable, "web", 0)
-		r.ask(1, state.Freeze, "db", 0)
+		r.ask(1, "disable", "web", 0)
+		r.ask(1, "freeze", "db", 0)
 		r.fail(3) // it misses the rest
 		r.fence(3)
 		r.now = r.now.Add(-TickEvery * 100) // and the clocks are set back
-		r.ask(1, state.Enable, "web", 0)
-		r.ask(1, state.Disable, "cold", 0)
-		r.ask(1, state.NodeStandby, "", 1)
+		r.ask(1, "enable", "web", 0)
+		r.ask(1, "disable", "cold", 0)
+		r.request(1, state.Standby{Node: 1})
 		r.rebootAll(order...)
 		r.wantState(3, "web started on 2", "db stopped", "cold disabled")
 		if slices.Contains(r.did, "1: start web") || !slices.Equal(r.choices[3], r.choices[1]) {
@@ -43,7 +43,7 @@ func TestChoices_Disarmed(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	disarm := func() {
-		r.tell(1, Client{ID: 1, Request: state.Request{Kind: state.Disarm, Service: "anna", Until: r.now.Unix() + 30}})
+		r.tell(1, Client{ID: 1, Request: state.Disarm{RequestedBy: "anna", Until: r.now.Unix() + 30}})
 		r.rebootAll(3, 2, 1)
 		r.wantState(3, "web stopped")
 		if st := r.proc(3).Status(); st.DisarmedUntil != r.now.Unix()+30 || st.Disarmed != "anna" {
@@ -52,7 +52,7 @@ func TestChoices_Disarmed(t *testing.T) {
 	}
 	disarm()
 	r.fail(3)
-	r.ask(1, state.Arm, "", 0)
+	r.request(1, state.Arm{})
 	r.rebootAll(3, 2, 1)
 	r.wantState(3, "web started on 1")
 	disarm()
@@ -70,7 +70,7 @@ func TestChoices_ComeLate(t *testing.T) {
 		r.fence(3)
 		r.wantState(1, "web started on 1")
 		if enabled {
-			r.ask(1, state.Enable, "web", 0)
+			r.ask(1, "enable", "web", 0)
 		}
 		r.boot(3)
 		r.wantState(1, want)
@@ -81,14 +81,14 @@ func TestChoices_ComeLate(t *testing.T) {
 func TestChoices_FrozenIsAdopted(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, webWithScripts)
-	r.ask(1, state.Freeze, "web", 0)
+	r.ask(1, "freeze", "web", 0)
 	r.fails["1: status b"] = true
 	kept := r.proc(1).kept
 	r.remove(cluster.Died, 1)
 	r.tellAll(r.nextRing(r.in, r.add(r.newProc(1, kept...), cluster.Joined))...)
 	r.want("1: status b")
 	clear(r.fails)
-	r.ask(1, state.Unfreeze, "web", 0)
+	r.ask(1, "unfreeze", "web", 0)
 	r.want()
 	r.wantState(1, "web started on 1")
 }

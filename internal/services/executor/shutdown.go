@@ -71,14 +71,14 @@ func (c *Core) releaseServices() bool {
 func (c *Core) handOver(me *state.Node) bool {
 	if !c.shutdown.announced || !me.Leaving {
 		c.shutdown.announced = true
-		c.command("leaving", state.NewWriter(state.CmdLeaving, c.stamp()).Bytes())
+		c.broadcast(state.LeavingMsg{})
 		return false
 	}
 	for _, r := range c.st.OrderedRecords() {
 		if r.Owner == c.self.Node && !(c.st.Frozen(r) && r.Task == state.NoTask) {
 			return false
 		}
-		if r.AppointedBy == c.self.Node && r.Owner != c.self.Node && c.st.Dismissible(r) {
+		if r.AppointedBy == c.self.Node && r.Owner != c.self.Node {
 			return false // only this node can dismiss the heir
 		}
 	}
@@ -104,7 +104,7 @@ func (c *Core) finish(code int) {
 
 // Answerable reports whether other nodes must assume that a service runs on this one.
 func (c *Core) Answerable() bool {
-	return c.st.Version >= state.FarewellVersion && c.current() && !c.st.LeftIsEnough(&state.Node{ID: c.self.Node})
+	return c.current() && !c.st.LeftIsEnough(&state.Node{ID: c.self.Node})
 }
 
 // sayFarewell sends the last message of this process, and reports whether it may leave.
@@ -131,7 +131,7 @@ func (c *Core) sayFarewell() bool {
 		}
 	}
 	if !busy && len(m) > 0 {
-		c.command("", m.Encode(c.stamp()))
+		c.broadcast(m)
 	}
 	return !busy
 }

@@ -98,7 +98,7 @@ func (c *Core) Dump() string {
 	}
 	for _, l := range c.sortedLocals() {
 		fmt.Fprintf(&b, "local %s mayRun %v started %v stuck %v epoch %d report %d failed %v",
-			l.name, l.mayRun, l.started, l.stuck, l.epoch, l.report, l.failed)
+			l.name, l.mayRun, l.started, l.stuck, l.epoch, l.message.Kind, l.failed)
 		if j := l.job; j != nil {
 			fmt.Fprintf(&b, " job op %d why %d task %d agents %d running %v kill %v",
 				j.op, j.why, j.task, len(j.runs), j.running(), j.kill)

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/services/state"
 )
 
 func TestWeight(t *testing.T) {
@@ -26,7 +25,7 @@ func TestWeight_WhileItStops(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 2, web)
 	r.slow["1: stop web"] = true
-	r.ask(1, state.Disable, "web", 0)
+	r.ask(1, "disable", "web", 0)
 	r.wantState(1, "web stopping on 1")
 	if got := r.proc(1).Weight(); got != 0 {
 		t.Errorf("the weight is %d, want 0", got)
@@ -61,7 +60,7 @@ func TestStatus_NodesThatServicesWaitFor(t *testing.T) {
 	r.quit(4, cluster.Left)
 	want("after an idle node has left")
 	r.boot(1)
-	r.ask(2, state.Relocate, "web", 1)
+	r.ask(2, "relocate", "web", 1)
 	r.tell(1, Shutdown{Keep: true})
 	r.quit(1, cluster.Left)
 	want("after a node has left its service running", "n1")
@@ -94,7 +93,7 @@ func TestDump(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 2, web+`<service name="db" autostart="0"/>`)
 	r.slow["1: stop web"] = true
-	r.ask(1, state.Disable, "web", 0)
+	r.ask(1, "disable", "web", 0)
 	dump := r.proc(1).Dump()
 	for _, want := range []string{"config 1 of 1\n", "\nnode 2.", "\nservice service:web stopping owner 1.",
 		"\nlocal service:web mayRun true", "running true kill false\n"} {

@@ -20,7 +20,7 @@ func (Survey) rgmAction() {}
 
 // maySurvey reports whether the other members can be asked.
 func (c *Core) maySurvey() bool {
-	return c.st.Version >= state.SurveyVersion && c.current() && !c.engine.lost && !c.shutdown.left
+	return c.current() && !c.engine.lost && !c.shutdown.left
 }
 
 // Surveyed returns the nodes that a question would reach now. This one is always among them.
@@ -41,7 +41,7 @@ func (c *Core) survey(m Survey) {
 		c.do(m)
 	}
 	if c.maySurvey() && (m.From == 0 || m.Asker != c.self) {
-		c.command("", state.SurveyMsg(m).Encode(c.stamp()))
+		c.broadcast(state.SurveyMsg(m))
 	}
 }
 

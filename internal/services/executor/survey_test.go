@@ -9,7 +9,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/services/state"
 )
 
 // TestSurvey: a question reaches each node once, an answer only the node that asked, and the state stays as it is.
@@ -35,17 +34,5 @@ func TestSurvey(t *testing.T) {
 	}
 	if !bytes.Equal(before, r.proc(3).st.Snapshot()) {
 		t.Error("the state changed")
-	}
-}
-
-// TestSurvey_OlderRelease: it is not asked, and nobody waits for it.
-func TestSurvey_OlderRelease(t *testing.T) {
-	t.Parallel()
-	r := emptyRig(t, 2, web)
-	r.opt.Newest = state.SurveyVersion - 1
-	r.boot(1, 2)
-	r.tell(1, Survey{Asker: r.proc(1).self, ID: 7})
-	if one, two := r.proc(1), r.proc(2); len(one.surveys) != 1 || len(two.surveys) != 0 || len(one.Surveyed()) != 1 {
-		t.Errorf("node 1 got %v and waits for %v, node 2 got %v", one.surveys, one.Surveyed(), two.surveys)
 	}
 }

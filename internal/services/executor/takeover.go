@@ -58,13 +58,13 @@ func (t *takeover) String() string {
 // succeed does what this node has to do as an owner and as an heir.
 func (c *Core) succeed() {
 	h := &c.succession
-	if c.st.Version < state.HeirVersion || c.shutdown.left {
+	if c.shutdown.left {
 		return
 	}
-	if h.stale && !c.now.Before(h.reviewAt) && !c.sent["wills"] {
+	if h.stale && !c.now.Before(h.reviewAt) && !c.sent["appointments"] {
 		h.stale, h.reviewAt = false, c.now.Add(appointEvery)
 		if m := c.reviewHeirs(); len(m) > 0 {
-			c.command("wills", m.Encode(c.stamp()))
+			c.broadcast(m)
 		}
 	}
 	c.beat()
@@ -87,7 +87,7 @@ func (c *Core) succeed() {
 		}
 	}
 	if len(m) > 0 {
-		c.command("", m.Encode(c.stamp()))
+		c.broadcast(m)
 	}
 }
 
@@ -172,12 +172,10 @@ func (c *Core) dependencyRuns(r *state.Record) bool {
 }
 
 // heirMsgReturned notes that a cmdHeir of this node has come back, or never will.
-func (c *Core) heirMsgReturned(r *state.Reader) {
-	m, _ := state.DecodeHeir(r) // our own
+func (c *Core) heirMsgReturned(m state.HeirMsg) {
 	for _, x := range m {
 		switch x.Op {
 		case state.OpAppoint, state.OpRevoke:
-			delete(c.sent, "wills")
 			c.succession.stale = true
 		case state.OpResign, state.OpDismiss:
 			delete(c.succession.resigning, x.Service)
@@ -219,11 +217,11 @@ func (c *Core) finishTakeover(l *local, r *state.Record) {
 		return
 	case l.started:
 		l.epoch = r.Epoch
-		c.report(l, state.CmdDone, r.Epoch, true, 0)
+		c.report(l, state.ReportDone, r.Epoch, true, 0)
 		l.message.Reason = t.String()
 	case l.stuck:
 		l.epoch = r.Epoch
-		c.report(l, state.CmdDone, r.Epoch, false, 0)
+		c.report(l, state.ReportDone, r.Epoch, false, 0)
 	case l.mayRun:
 		c.begin(l, resource.Stop, forDisowned, state.NoTask, "")
 		return
@@ -252,7 +250,7 @@ func (c *Core) awaitHeir(l *local, r *state.Record) {
 		c.agenda.dueBy(l.heirHintAt)
 	default:
 		l.heirHintAt = time.Time{}
-		if heir := c.st.NodeName(r.Heir); c.st.Node(r.AppointedBy).Alive() && c.st.Dismissible(r) {
+		if heir := c.st.NodeName(r.Heir); c.st.Node(r.AppointedBy).Alive() {
 			c.log(platform.LevelWarning, l.name,
 				"Service %s waits for its heir %s, until that node answers or has been silent for %v",
 				l.name, heir, state.HeirLimit)

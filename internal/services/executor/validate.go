@@ -27,19 +27,39 @@ const ValidateLimit = 20 * time.Second
 // agent API 1.0, "Exit status codes".
 const unimplemented = 3
 
-// question is a request that waits for the node that would start the service. One
-// without a client has the ID 0.
+// question is a request that waits for the node that would start the service.
 type question struct {
-	Client
-	node    cluster.Member // that is asked
-	until   time.Time
-	refused []cluster.NodeID
-	reason  string // of the first that refused
+	id      uint64 // of the client, or 0 if the state wants the move
+	request state.ServiceRequest
+	service string           // as in request
+	target  cluster.NodeID   // as in request
+	node    cluster.Member   // the member that is asked
+	until   time.Time        // when the wait ends
+	refused []cluster.NodeID // the nodes that have said no
+	reason  string           // why the first of them did
+}
+
+func newQuestion(id uint64, request state.ServiceRequest) *question {
+	q := &question{id: id, request: request}
+	q.service, q.target = request.Subject()
+	return q
+}
+
+// forced reports whether the person wants no validation.
+func (q *question) forced() bool {
+	switch r := q.request.(type) {
+	case state.Restart:
+		return r.Force
+	case state.Relocate:
+		return r.Force
+	}
+	return false
 }
 
 // trial is a service that this node validates for the one that asked.
 type trial struct {
-	state.ReceivedCheck
+	state.ValidateMsg
+	from  cluster.Member
 	calls []RunAgent // left to be run
 	run   uint64     // the one under way
 	until time.Time
@@ -48,16 +68,16 @@ type trial struct {
 // forward sends a client's request on its way, after the node that would start the
 // service was asked.
 func (c *Core) forward(q *question) {
-	next, stops := c.st.NextOwner(q.Request, q.refused)
+	next, stops := c.st.NextOwner(q.request, q.refused)
 	switch n := c.st.Node(next); {
-	case stops && next != 0 && q.Request.Force:
-		c.log(platform.LevelNotice, q.Request.Service,
-			"Service %s is stopped without a check of the next node, as was asked for", q.Request.Service)
+	case stops && next != 0 && q.forced():
+		c.log(platform.LevelNotice, q.service,
+			"Service %s is stopped without a check of the next node, as was asked for", q.service)
 		c.send(q)
-	case stops && next != 0 && c.st.Version >= 2:
-		q.node, q.until = cluster.Member{Node: n.ID, Instance: n.Instance}, c.now.Add(ValidateLimit)
+	case stops && next != 0:
+		q.node, q.until = n.Process(), c.now.Add(ValidateLimit)
 		c.validation.questions = append(c.validation.questions, q)
-		c.command("", state.CheckMsg{ID: q.ID, To: q.node, Service: q.Request.Service}.Encode(state.CmdValidate, c.stamp()))
+		c.broadcast(state.ValidateMsg{ID: q.id, To: q.node, Service: q.service})
 	case stops && len(q.refused) > 0:
 		c.refuse(q)
 	default:
@@ -67,40 +87,41 @@ func (c *Core) forward(q *question) {
 
 // send makes a client's request known to all.
 func (c *Core) send(q *question) {
-	if res := c.unable(q.Request); res != api.ResultOK {
+	if res := c.unable(); res != api.ResultOK {
 		c.reply(q, Reply{Result: res})
-		if q.ID == 0 {
-			c.validation.moves = append(c.validation.moves, q.Request) // later
+		if q.id == 0 {
+			c.validation.moves = append(c.validation.moves, q.request) // later
 		}
 		return
 	}
 	if len(q.refused) > 0 {
-		q.Request.Target = q.node.Node // all others would take one that refused
+		// Only a relocation goes on after a refusal. The state would choose a node that has refused.
+		q.request = state.Relocate{Service: q.service, Node: q.node.Node}
 	}
-	c.command("", state.RequestMsg{q.ID, q.Request}.Encode(c.stamp()))
+	c.broadcast(state.RequestMsg{ID: q.id, Request: q.request})
 }
 
 func (c *Core) refuse(q *question) {
-	c.log(platform.LevelWarning, q.Request.Service, "Service %s is not stopped: %s", q.Request.Service, q.reason)
+	c.log(platform.LevelWarning, q.service, "Service %s is not stopped: %s", q.service, q.reason)
 	c.reply(q, Reply{Result: api.ResultRestored, Reason: q.reason + "; clusvcadm --force skips this check"})
 }
 
 // reply answers a client whose request comes to nothing.
 func (c *Core) reply(q *question, a Reply) {
-	if q.ID == 0 {
+	if q.id == 0 {
 		return
 	}
-	delete(c.asked, q.ID)
-	if r := c.st.Records[q.Request.Service]; r != nil {
+	delete(c.asked, q.id)
+	if r := c.st.Records[q.service]; r != nil {
 		a.Owner = r.Owner
 	}
-	a.ID = q.ID
+	a.ID = q.id
 	c.do(a)
 }
 
 // try begins to validate a service for another node.
-func (c *Core) try(m state.ReceivedCheck) {
-	t := &trial{ReceivedCheck: m, until: c.now.Add(ValidateLimit)}
+func (c *Core) try(from cluster.Member, m state.ValidateMsg) {
+	t := &trial{ValidateMsg: m, from: from, until: c.now.Add(ValidateLimit)}
 	if n := c.conf.tree[m.Service]; n != nil {
 		l := c.locals[m.Service]
 		t.calls = validations(n, l != nil && l.started)
@@ -110,9 +131,9 @@ func (c *Core) try(m state.ReceivedCheck) {
 }
 
 // told takes the answer to a question.
-func (c *Core) told(m state.ReceivedCheck) {
+func (c *Core) told(from cluster.Member, m state.ValidatedMsg) {
 	i := slices.IndexFunc(c.validation.questions, func(q *question) bool {
-		return q.ID == m.ID && q.node == m.From && q.Request.Service == m.Service
+		return q.id == m.ID && q.node == from && q.service == m.Service
 	})
 	if i < 0 {
 		return // too late
@@ -124,10 +145,11 @@ func (c *Core) told(m state.ReceivedCheck) {
 		return
 	}
 	if q.reason == "" {
-		q.reason = c.st.NodeName(m.From.Node) + ": " + state.OneLine(m.Reason)
+		q.reason = c.st.NodeName(from.Node) + ": " + state.OneLine(m.Reason)
 	}
-	q.refused = append(q.refused, m.From.Node)
-	if q.Request.Kind != state.Relocate || q.Request.Target == m.From.Node {
+	q.refused = append(q.refused, from.Node)
+	_, relocation := q.request.(state.Relocate)
+	if !relocation || q.target == from.Node {
 		c.refuse(q)
 		return
 	}
@@ -148,8 +170,7 @@ func (c *Core) proceed(t *trial) {
 
 func (c *Core) answer(t *trial, ok bool, reason string) {
 	c.validation.trials = remove(c.validation.trials, t)
-	c.command("",
-		state.CheckMsg{ID: t.ID, To: t.From, Service: t.Service, OK: ok, Reason: reason}.Encode(state.CmdValidated, c.stamp()))
+	c.broadcast(state.ValidatedMsg{ID: t.ID, To: t.from, Service: t.Service, OK: ok, Reason: reason})
 }
 
 // validated takes the end of a validate-all.
@@ -167,38 +188,51 @@ func (c *Core) validated(ev AgentEnded) {
 
 // consult takes the questions and answers of this step, and ends what takes too long.
 func (c *Core) consult() {
-	checks := c.validation.checks
-	c.validation.checks = nil
-	for _, m := range checks {
-		switch {
-		case m.To != c.self:
-		case m.Cmd == state.CmdValidate:
-			c.try(m)
-		case m.Cmd == state.CmdInspect:
-			c.inspect(m)
-		case m.Cmd == state.CmdInspected:
-			c.vouched(m)
-		default:
-			c.told(m)
-		}
+	inbox := c.validation.inbox
+	c.validation.inbox = nil
+	for _, x := range inbox {
+		c.takeReceived(x.from, x.message)
 	}
-	var moves []state.Request
-	if len(c.validation.moves) > 0 && c.unable(state.Request{}) == api.ResultOK {
+	var moves []state.ServiceRequest
+	if len(c.validation.moves) > 0 && c.unable() == api.ResultOK {
 		moves, c.validation.moves = c.validation.moves, nil
 	}
 	for _, m := range moves {
-		again := slices.ContainsFunc(c.validation.questions, func(q *question) bool { return q.Request == m })
-		if c.owns(c.st.Records[m.Service]) && !again {
-			c.forward(&question{Client: Client{Request: m}})
+		q := newQuestion(0, m)
+		again := slices.ContainsFunc(c.validation.questions, func(o *question) bool { return o.request == m })
+		if c.owns(c.st.Records[q.service]) && !again {
+			c.forward(q)
 		}
 	}
 	c.expireValidations()
 }
 
+// takeReceived handles a question or an answer if it is for this process.
+func (c *Core) takeReceived(from cluster.Member, m state.Message) {
+	switch m := m.(type) {
+	case state.ValidateMsg:
+		if m.To == c.self {
+			c.try(from, m)
+		}
+	case state.ValidatedMsg:
+		if m.To == c.self {
+			c.told(from, m)
+		}
+	case state.InspectMsg:
+		if m.To == c.self {
+			c.inspect(inspection{from, m})
+		}
+	case state.InspectedMsg:
+		if m.To == c.self {
+			c.vouched(m)
+		}
+	}
+}
+
 // expireValidations ends the questions and trials that are late or no longer needed.
 func (c *Core) expireValidations() {
 	for _, q := range slices.Clone(c.validation.questions) {
-		over, gone, late := q.ID != 0 && !c.asked[q.ID], !c.engine.view.Has(q.node), !c.now.Before(q.until)
+		over, gone, late := q.id != 0 && !c.asked[q.id], !c.engine.view.Has(q.node), !c.now.Before(q.until)
 		if !over && !gone && !late {
 			continue
 		}
@@ -206,17 +240,17 @@ func (c *Core) expireValidations() {
 		name := c.st.NodeName(q.node.Node)
 		switch {
 		case over: // it has its answer
-		case gone && q.Request.Target == q.node.Node:
+		case gone && q.target == q.node.Node:
 			c.reply(q, Reply{Result: api.ResultAgain})
 		case gone:
 			c.forward(q)
-		case q.ID == 0:
-			c.log(platform.LevelWarning, q.Request.Service,
+		case q.id == 0:
+			c.log(platform.LevelWarning, q.service,
 				"Service %s is not stopped: %s did not say within %v whether it can run it",
-				q.Request.Service, name, ValidateLimit)
+				q.service, name, ValidateLimit)
 		default:
-			c.log(platform.LevelWarning, q.Request.Service, "%s did not say within %v whether it can run %s; "+
-				"continuing without its answer", name, ValidateLimit, q.Request.Service)
+			c.log(platform.LevelWarning, q.service, "%s did not say within %v whether it can run %s; "+
+				"continuing without its answer", name, ValidateLimit, q.service)
 			c.send(q)
 		}
 	}
@@ -263,32 +297,44 @@ func validations(n *resource.Node, runs bool) (out []RunAgent) {
 
 // validation holds the checks that come before a working service is stopped.
 type validation struct {
-	questions []*question           // asked by this node
-	trials    []*trial              // run by this node
-	checks    []state.ReceivedCheck // received in this step
-	moves     []state.Request       // that the state wants the owners to make
+	questions []*question            // asked by this node
+	trials    []*trial               // run by this node
+	inbox     []received             // the questions and answers of this step
+	moves     []state.ServiceRequest // what the state wants the owners to request
 }
 
+// received is a message with its sender.
+type received struct {
+	from    cluster.Member
+	message state.Message
+}
+
+// client takes the request of a client.
 func (c *Core) client(ev Client) {
-	if res := c.unable(ev.Request); res != api.ResultOK {
+	res := c.unable()
+	idle, isIdle := ev.Request.(state.AssumeIdle)
+	if res == api.ResultOK && isIdle && !slices.Contains(c.engine.members, idle.Node) {
+		res = api.ResultNoNode // fence_ack_manual is for those
+	}
+	if res != api.ResultOK {
 		c.do(Reply{ID: ev.ID, Result: res})
 		return
 	}
 	c.asked[ev.ID] = true
-	c.forward(&question{Client: ev})
+	if request, ok := ev.Request.(state.ServiceRequest); ok {
+		c.forward(newQuestion(ev.ID, request))
+	} else {
+		c.broadcast(state.RequestMsg{ID: ev.ID, Request: ev.Request})
+	}
 }
 
 // unable says why this node cannot take a request now; OK if it can.
-func (c *Core) unable(r state.Request) api.Result {
+func (c *Core) unable() api.Result {
 	switch {
 	case c.engine.lost || !c.engine.quorum.Quorate:
 		return api.ResultNoQuorum
 	case !c.current() || c.join.phase != phaseReady || c.shutdown.asked:
 		return api.ResultAgain
-	case r.Kind == state.AssumeIdleRequest && !slices.Contains(c.engine.members, r.Target):
-		return api.ResultNoNode // fence_ack_manual is for those
-	case r.Kind >= state.NodeStandby && c.st.Version < 2:
-		return api.ResultInvalid // older releases do not know it
 	}
 	return api.ResultOK
 }

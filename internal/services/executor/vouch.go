@@ -14,39 +14,42 @@ import (
 // The state cannot tell: it knows nothing of what administrators start by hand. So a member
 // is asked, and its own agent answers. docs/adr/0051 has the reasons.
 
-// vouchVersion is the first version of the protocol in which members can be asked.
-const vouchVersion = 3
-
 // handover is a stop on another node that has led straight to a start on this one.
 type handover struct {
 	from  cluster.NodeID
 	epoch uint64 // of the start
 }
 
-// noteHandover remembers who has stopped a service, if the command b gave it to this node.
-func (c *Core) noteHandover(from cluster.Member, b []byte) {
-	for _, x := range c.st.Changes {
-		if x.New.Owner != c.self.Node || x.New.State != api.ServiceStarting || x.New.LastOwner != from.Node {
-			continue
-		}
-		if cmd, _, r, err := state.Open(b); err == nil && cmd == state.CmdDone {
-			if m, err := state.DecodeReport(r); err == nil && m.OK && m.Service == x.New.Name {
-				c.local(m.Service).handover = handover{from.Node, c.st.Records[m.Service].Epoch}
-			}
+// noteHandover remembers who has stopped a service, if the report of that stop has given it to this node.
+func (c *Core) noteHandover(from cluster.Member, m state.Message, changes []state.ServiceChange) {
+	report, ok := m.(state.ReportMsg)
+	if !ok || report.Kind != state.ReportDone || !report.OK {
+		return
+	}
+	for _, x := range changes {
+		s := x.New
+		if s.Name == report.Service && s.Owner == c.self.Node && s.State == api.ServiceStarting && s.LastOwner == from.Node {
+			c.local(s.Name).handover = handover{from.Node, c.st.Records[s.Name].Epoch}
 		}
 	}
 }
 
+// inspection is another member's question whether a resource is inactive here.
+type inspection struct {
+	from cluster.Member
+	state.InspectMsg
+}
+
 // vouch answers a Vouch request, or passes it on to the node that it is about.
-func (c *Core) vouch(ev Client) {
+func (c *Core) vouch(ev ConfirmInactive) {
 	say := func(res api.Result, reason string) { c.do(Reply{ID: ev.ID, Result: res, Reason: reason}) }
 	if !c.mayAct() || c.join.phase != phaseReady || c.me() == nil {
 		say(api.ResultAgain, "this node is not a working member of a cluster with quorum")
 		return
 	}
-	n, l := c.st.Node(ev.Request.Target), c.starting(ev.Request.Service)
-	there := slices.Contains(c.engine.members, ev.Request.Target)
-	canAnswer := n.Alive() && c.st.Version >= vouchVersion && n.ConfigSum == c.me().ConfigSum
+	n, l := c.st.Node(ev.Node), c.starting(ev.Resource)
+	there := slices.Contains(c.engine.members, ev.Node)
+	canAnswer := n.Alive() && n.ConfigSum == c.me().ConfigSum
 	switch {
 	case n == nil:
 		say(api.ResultNoNode, "no node of the cluster has that name")
@@ -65,11 +68,11 @@ func (c *Core) vouch(ev Client) {
 			"it is a member of the cluster, and its rgmanager is missing, is older or has another cluster.conf")
 	default:
 		c.asked[ev.ID] = true
-		m := state.CheckMsg{
-			ID: ev.ID, To: cluster.Member{Node: n.ID, Instance: n.Instance}, Service: l.name,
-			Reason: ev.Request.Service,
+		m := state.InspectMsg{
+			ID: ev.ID, To: n.Process(), Service: l.name,
+			Resource: ev.Resource,
 		}
-		c.command("", m.Encode(state.CmdInspect, c.stamp()))
+		c.broadcast(m)
 	}
 }
 
@@ -98,11 +101,11 @@ func (c *Core) starting(resource string) *local {
 }
 
 // inspect runs the check of the resource that another member asks about.
-func (c *Core) inspect(m state.ReceivedCheck) {
+func (c *Core) inspect(m inspection) {
 	var res *resource.Node
 	if n := c.conf.tree[m.Service]; n != nil && !c.local(m.Service).mayRun {
 		n.All(func(x *resource.Node) {
-			if x.ID() == m.Reason {
+			if x.ID() == m.Resource {
 				res = x
 			}
 		})
@@ -127,27 +130,26 @@ func (c *Core) inspected(ev AgentEnded) {
 	switch {
 	case !ok:
 	case ev.Exit == 0:
-		c.testify(m, false, m.Reason+" is active there, though rgmanager did not start it; stop it there")
+		c.testify(m, false, m.Resource+" is active there, though rgmanager did not start it; stop it there")
 	case ev.Exit == notRunning && !ev.Unknown:
-		c.testify(m, true, "it has checked that "+m.Reason+" is not active there")
+		c.testify(m, true, "it has checked that "+m.Resource+" is not active there")
 	default:
 		c.testify(m, false, "its check says: "+state.OneLine(ev.Reason))
 	}
 }
 
-func (c *Core) testify(m state.ReceivedCheck, stopped bool, reason string) {
-	c.command("",
-		state.CheckMsg{ID: m.ID, To: m.From, Service: m.Service, OK: stopped, Reason: reason}.Encode(state.CmdInspected, c.stamp()))
+func (c *Core) testify(m inspection, stopped bool, reason string) {
+	c.broadcast(state.InspectedMsg{ID: m.ID, To: m.from, Inactive: stopped, Reason: reason})
 }
 
 // vouched hands a member's answer to the agent that waits for it.
-func (c *Core) vouched(m state.ReceivedCheck) {
+func (c *Core) vouched(m state.InspectedMsg) {
 	if !c.asked[m.ID] {
 		return
 	}
 	delete(c.asked, m.ID)
 	res := api.ResultFail
-	if m.OK {
+	if m.Inactive {
 		res = api.ResultOK
 	}
 	c.do(Reply{ID: m.ID, Result: res, Reason: state.OneLine(m.Reason)})

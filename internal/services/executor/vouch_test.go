@@ -6,20 +6,19 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/services/state"
 )
 
 // In each case the service has run on node 1, and an agent on node 2 finds the mark of node 1.
 func TestVouch(t *testing.T) {
 	t.Parallel()
 	// starting makes node 2 begin to start the resource, at a request of that kind.
-	starting := func(r *rig, kind state.Kind) {
+	starting := func(r *rig, kind string) {
 		r.slow["2: start vg"] = true
 		r.ask(2, kind, "db", 2)
 	}
 	enabled := func(r *rig) {
-		r.ask(2, state.Disable, "db", 0)
-		starting(r, state.Enable)
+		r.ask(2, "disable", "db", 0)
+		starting(r, "enable")
 	}
 	// leave takes node 1 out of the cluster in order.
 	leave := func(r *rig) {
@@ -38,7 +37,7 @@ func TestVouch(t *testing.T) {
 		want         api.Result
 	}{
 		{name: "a member finds it stopped", status: notRunning, before: enabled, want: api.ResultOK},
-		{name: "also after a move", status: notRunning, before: func(r *rig) { starting(r, state.Relocate) },
+		{name: "also after a move", status: notRunning, before: func(r *rig) { starting(r, "relocate") },
 			want: api.ResultOK},
 		{name: "somebody has started it there by hand", status: 0, before: enabled, want: api.ResultFail},
 		{name: "the check fails there", status: 1, before: enabled, want: api.ResultFail},
@@ -46,13 +45,13 @@ func TestVouch(t *testing.T) {
 			want: api.ResultFail},
 		{name: "by hand, while the service runs there", status: -1, before: func(*rig) {}, want: api.ResultFail},
 		{name: "by hand, while the service is disabled", status: -1,
-			before: func(r *rig) { r.ask(2, state.Disable, "db", 0) }, want: api.ResultFail},
+			before: func(r *rig) { r.ask(2, "disable", "db", 0) }, want: api.ResultFail},
 		{name: "its stop has failed", status: -1, want: api.ResultFail, before: func(r *rig) {
 			r.fails["1: stop vg"] = true
-			r.ask(2, state.Disable, "db", 0)
-			r.ask(2, state.Disable, "db", 0)
+			r.ask(2, "disable", "db", 0)
+			r.ask(2, "disable", "db", 0)
 			clear(r.runs) // the administrator takes the risk
-			starting(r, state.Enable)
+			starting(r, "enable")
 		}},
 		{name: "a member without rgmanager", status: -1, want: api.ResultAgain, before: func(r *rig) {
 			enabled(r)
@@ -71,18 +70,18 @@ func TestVouch(t *testing.T) {
 		}},
 		{name: "a node that left before the service was enabled", status: -1, want: api.ResultFail,
 			before: func(r *rig) {
-				r.ask(2, state.Disable, "db", 0)
+				r.ask(2, "disable", "db", 0)
 				leave(r)
-				starting(r, state.Enable)
+				starting(r, "enable")
 			}},
 		{name: "a node that left and was fenced", status: -1, want: api.ResultOK, before: func(r *rig) {
-			r.ask(2, state.Disable, "db", 0)
+			r.ask(2, "disable", "db", 0)
 			leave(r)
 			r.fence(1)
 		}},
 		{name: "a failed node without a fence method", status: -1, withoutFence: true, want: api.ResultOK,
 			before: func(r *rig) {
-				r.ask(2, state.Disable, "db", 0)
+				r.ask(2, "disable", "db", 0)
 				r.fail(1)
 			}},
 		{name: "but not while it has a service", status: -1, withoutFence: true, before: func(r *rig) { r.fail(1) },
@@ -99,7 +98,7 @@ func TestVouch(t *testing.T) {
 			r.wantState(2, "db started on 1")
 			tc.before(r)
 			r.replies, r.slow["1: status vg"] = nil, true
-			r.tell(2, Client{ID: 1000, Request: state.Request{Kind: state.Vouch, Service: "lvm:vg", Target: 1}})
+			r.tell(2, ConfirmInactive{ID: 1000, Resource: "lvm:vg", Node: 1})
 			id := r.running["1: status vg"]
 			if (id != 0) != (tc.status >= 0) {
 				t.Fatalf("node 1 checks: %v; the replies are %+v", id != 0, r.replies)
@@ -118,7 +117,7 @@ func TestVouch(t *testing.T) {
 func TestVouch_UnknownNode(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
-	r.tell(2, Client{ID: 1000, Request: state.Request{Kind: state.Vouch, Service: "lvm:vg"}})
+	r.tell(2, ConfirmInactive{ID: 1000, Resource: "lvm:vg"})
 	if len(r.replies) != 1 || r.replies[0].Result != api.ResultNoNode {
 		t.Errorf("the replies are %+v", r.replies)
 	}

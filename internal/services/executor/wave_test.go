@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // wave returns a node whose starts of web and db are both running.
@@ -46,7 +48,7 @@ func TestWave_ReportConcernsOneService(t *testing.T) {
 	web, db := p.local("service:web"), p.local("service:db")
 	web.due, db.due = time.Time{}, time.Time{} // a look finds it out again
 	r.resume()
-	if !web.due.IsZero() || db.due.IsZero() || db.report != 0 {
-		t.Errorf("the next check of web is at %v, that of db at %v; its report is %d", web.due, db.due, db.report)
+	if !web.due.IsZero() || db.due.IsZero() || db.message.Kind != state.NoReport {
+		t.Errorf("the next check of web is at %v, that of db at %v; its report is %d", web.due, db.due, db.message.Kind)
 	}
 }

@@ -23,7 +23,7 @@ type agenda struct {
 // note puts every service on the agenda, unless an event is about a single one.
 func (a *agenda) note(ev Event) {
 	switch ev := ev.(type) {
-	case AgentEnded, Check, Tick, NodeSafe, Client:
+	case AgentEnded, Check, Tick, NodeSafe, Client, ConfirmInactive:
 	case Engine:
 		_, message := ev.Event.(cluster.Message)
 		a.all = a.all || !message // for a message, the methods of machine decide
@@ -44,7 +44,7 @@ func (c *Core) atRest(r *state.Record) bool {
 }
 
 // active reports whether the service may be running here or has a report pending. l may be nil.
-func (l *local) active() bool { return l != nil && (l.mayRun || l.report != 0) }
+func (l *local) active() bool { return l != nil && (l.mayRun || l.message.Kind != state.NoReport) }
 
 // dueBy makes sure that every service is looked at no later than t.
 func (a *agenda) dueBy(t time.Time) {
@@ -123,7 +123,7 @@ func (c *Core) workList() []string {
 func (c *Core) workOn(l *local) {
 	r := c.st.Records[l.name]
 	c.catchUp(l)
-	if l.report != 0 {
+	if l.message.Kind != state.NoReport {
 		c.sendReport(l, r)
 	}
 	switch {
@@ -157,13 +157,12 @@ func (c *Core) owns(r *state.Record) bool {
 func (c *Core) sendReport(l *local, r *state.Record) {
 	switch {
 	case !c.wanted(l, r):
-		l.report, l.failed = 0, false
-	case l.report == state.CmdFail && (c.waitsForLookers(l, r) || c.st.PolicyOf(r).Migratory && c.st.Hidden()):
-	case c.failsAgain(l, r):
-		c.failAnew()
+		l.message.Kind, l.failed = state.NoReport, false
+	case l.message.Kind == state.ReportCheckFailed && c.waitsForLookers(l, r):
+		return
 	case !l.reportOut:
 		l.reportOut = true
-		c.command("", l.message.Encode(l.report, c.stamp()))
+		c.broadcast(l.message)
 	}
 }
 
@@ -172,22 +171,22 @@ func (c *Core) wanted(l *local, r *state.Record) bool {
 	if r == nil || r.Epoch != l.message.Epoch {
 		return false
 	}
-	if l.report == state.CmdProbed {
+	if l.message.Kind == state.ReportProbed {
 		return slices.Contains(r.PendingProbes, c.self.Node)
 	}
 	if !c.owns(r) {
 		return false
 	}
-	if l.report == state.CmdDone {
+	if l.message.Kind == state.ReportDone {
 		return r.Task != state.NoTask
 	}
 	if r.Task != state.NoTask || r.State != api.ServiceStarted {
 		return false
 	}
-	switch l.report {
-	case state.CmdFail, state.CmdChanged:
+	switch l.message.Kind {
+	case state.ReportCheckFailed, state.ReportChanged:
 		return !c.st.Frozen(r)
-	case state.CmdPartial:
+	case state.ReportPartial:
 		return r.Flags&api.FlagPartial == 0
 	}
 	return true

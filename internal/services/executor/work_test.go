@@ -28,21 +28,21 @@ func TestWork_WantedReports(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		change func(r *state.Record)
-		want   []state.Command
+		want   []state.ReportKind
 	}{
-		{"started", func(*state.Record) {}, []state.Command{state.CmdFail, state.CmdPartial, state.CmdChanged}},
-		{"frozen", func(r *state.Record) { r.Flags = api.FlagFrozen }, []state.Command{state.CmdPartial}},
-		{"partly failed", func(r *state.Record) { r.Flags = api.FlagPartial }, []state.Command{state.CmdFail, state.CmdChanged}},
-		{"busy", func(r *state.Record) { r.Task = state.TaskConvalesce }, []state.Command{state.CmdDone}},
+		{"started", func(*state.Record) {}, []state.ReportKind{state.ReportCheckFailed, state.ReportPartial, state.ReportChanged}},
+		{"frozen", func(r *state.Record) { r.Flags = api.FlagFrozen }, []state.ReportKind{state.ReportPartial}},
+		{"partly failed", func(r *state.Record) { r.Flags = api.FlagPartial }, []state.ReportKind{state.ReportCheckFailed, state.ReportChanged}},
+		{"busy", func(r *state.Record) { r.Task = state.TaskConvalesce }, []state.ReportKind{state.ReportDone}},
 		{"not started", func(r *state.Record) { r.State = api.ServiceRecoverable }, nil},
 		{"told something since", func(r *state.Record) { r.Epoch++ }, nil},
 		{"another node's", func(r *state.Record) { r.Owner = 2 }, nil},
 		{"an earlier process's", func(r *state.Record) { r.OwnerInstance++ }, nil},
-		{"looked for here", func(r *state.Record) { r.Owner, r.PendingProbes = 2, []cluster.NodeID{1} }, []state.Command{state.CmdProbed}},
+		{"looked for here", func(r *state.Record) { r.Owner, r.PendingProbes = 2, []cluster.NodeID{1} }, []state.ReportKind{state.ReportProbed}},
 	} {
 		r := *started
 		tc.change(&r)
-		for _, cmd := range []state.Command{state.CmdDone, state.CmdFail, state.CmdPartial, state.CmdChanged, state.CmdProbed} {
+		for _, cmd := range []state.ReportKind{state.ReportDone, state.ReportCheckFailed, state.ReportPartial, state.ReportChanged, state.ReportProbed} {
 			p.report(l, cmd, started.Epoch, true, 0)
 			if p.wanted(l, &r) != slices.Contains(tc.want, cmd) || p.wanted(l, nil) {
 				t.Errorf("%s: report %d is wanted: %v", tc.name, cmd, p.wanted(l, &r))
@@ -81,7 +81,7 @@ func TestWork_StopEndsACheck(t *testing.T) {
 	r := newRig(t, 3, webWithScripts)
 	r.slow["1: status a"] = true
 	r.tell(1, Check{Service: "service:web"})
-	r.ask(3, state.UserStop, "web", 0)
+	r.ask(3, "stop", "web", 0)
 	r.want("1: status a", "1: kill status a", "1: stop b", "1: stop a", "1: stop web")
 }
 
@@ -97,7 +97,7 @@ func TestWork_Disowned(t *testing.T) {
 		{"another node has it", func(_ *proc, _ *local, r *state.Record) { r.Owner, r.OwnerInstance = 2, 2 },
 			[]string{stop, reboot}},
 		{"an earlier process has it", func(_ *proc, _ *local, r *state.Record) { r.OwnerInstance++ }, []string{stop}},
-		{"it is not known", func(p *proc, _ *local, r *state.Record) { p.st.DropRecord(r) }, []string{stop}},
+		{"it is not known", func(p *proc, _ *local, r *state.Record) { delete(p.st.Records, r.Name) }, []string{stop}},
 		{"it is disabled", func(_ *proc, _ *local, r *state.Record) { r.Owner, r.State = 0, api.ServiceDisabled },
 			[]string{stop}},
 		{"after a failure here", func(_ *proc, _ *local, r *state.Record) {
@@ -133,7 +133,7 @@ func TestWork_NoNewJob(t *testing.T) {
 		"the services are left running": func(c *Core) { c.shutdown.keep = true },
 	} {
 		_, p, l, w := owner(t, web)
-		p.st.Stop(w, state.AfterStopStay, api.ServiceStopping)
+		w.State, w.Task, w.AfterStop, w.Epoch = api.ServiceStopping, state.TaskStop, state.AfterStopStay, w.Epoch+1
 		change(p.Core)
 		p.workOn(l)
 		if (l.job != nil) != (name == "") {
@@ -161,7 +161,7 @@ func TestWork_Checks(t *testing.T) {
 	}
 
 	r = newRig(t, 3, webWithScripts)
-	r.ask(1, state.Freeze, "web", 0)
+	r.ask(1, "freeze", "web", 0)
 	r.slow["1: status a"] = true
 	r.wait(time.Minute)
 	r.want()
@@ -208,7 +208,7 @@ func TestWork_Agenda(t *testing.T) {
 		"":                func(*local, *state.Record) {},
 		"it is the heir":  func(_ *local, r *state.Record) { r.Heir = 2 },
 		"it may run here": func(l *local, _ *state.Record) { l.mayRun = true },
-		"a report waits":  func(l *local, _ *state.Record) { l.report = state.CmdProbed },
+		"a report waits":  func(l *local, _ *state.Record) { l.message.Kind = state.ReportProbed },
 	} {
 		p := newRig(t, 3, web).proc(2)
 		r := p.st.Records["service:web"]
@@ -266,44 +266,18 @@ func TestWork_GuestArrives(t *testing.T) {
 	}
 }
 
-// Node 3 has failed, and node 2 is a release from before there were versions.
-func TestWork_ReportsBesideAnOlderRelease(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct {
-		guest bool
-		cmd   state.Command
-		sent  bool
-	}{{true, state.CmdFail, false}, {true, state.CmdChanged, true}, {false, state.CmdFail, true}} {
-		r, p, l, w := owner(t, web)
-		r.fail(3)
-		p.st.Silent, p.st.Policy.Services[0].Migratory = []cluster.NodeID{2}, tc.guest
-		p.report(l, tc.cmd, w.Epoch, false, 0)
-		p.sendReport(l, w)
-		if l.reportOut != tc.sent {
-			t.Errorf("%+v: the report is sent: %v", tc, l.reportOut)
-		}
-	}
-	_, p, l, w := owner(t, web)
-	p.st.Silent, w.Task, w.RetriesFailedStop = []cluster.NodeID{2}, state.TaskStop, true
-	p.report(l, state.CmdDone, w.Epoch, false, 0)
-	p.sendReport(l, w)
-	if l.reportOut || !p.sent["join"] {
-		t.Error("a second stop that failed is not reported by a join")
-	}
-}
-
 func TestWork_WhichTreeIsUsed(t *testing.T) {
 	t.Parallel()
 	r, p, l, w := owner(t, web)
 	l.node = nil
 	r.tell(1, Check{Service: l.name})
-	r.ask(1, state.Restart, "web", 0)
+	r.ask(1, "restart", "web", 0)
 	r.want("1: start web")
 	clear(p.conf.tree)
-	r.ask(1, state.Restart, "web", 0)
+	r.ask(1, "restart", "web", 0)
 	r.want("1: stop web", "1: start web")
 	l.node = nil
-	p.st.Stop(w, state.AfterStopRemove, api.ServiceStopping)
+	w.State, w.Task, w.AfterStop, w.Epoch = api.ServiceStopping, state.TaskStop, state.AfterStopRemove, w.Epoch+1
 	p.beginTask(l, w)
 	if l.mayRun {
 		t.Error("a service without a tree is not stopped")

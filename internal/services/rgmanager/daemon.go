@@ -312,14 +312,26 @@ func (d *Daemon) Managing() error {
 	return nil
 }
 
-// Ask hands on a request. There is one answer, unless it is canceled.
+// Ask hands on a request, which names a service in full (Core.FullName). There is one answer, unless it is canceled.
 func (d *Daemon) Ask(r state.Request, answer func(executor.Reply)) (cancel func()) {
-	d.requests++
-	id := d.requests
-	d.asked[id] = answer
-	r.Service = d.core.FullName(r.Service)
+	id, cancel := d.expectReply(answer)
 	d.Step(executor.Client{ID: id, Request: r})
-	return func() { delete(d.asked, id) }
+	return cancel
+}
+
+// ConfirmInactive is Ask for the question whether a resource is proven not to be active on a node.
+func (d *Daemon) ConfirmInactive(resource string, node cluster.NodeID, answer func(executor.Reply)) (cancel func()) {
+	id, cancel := d.expectReply(answer)
+	d.Step(executor.ConfirmInactive{ID: id, Resource: resource, Node: node})
+	return cancel
+}
+
+// expectReply returns a new ID whose reply goes to answer.
+func (d *Daemon) expectReply(answer func(executor.Reply)) (id uint64, cancel func()) {
+	d.requests++
+	id = d.requests
+	d.asked[id] = answer
+	return id, func() { delete(d.asked, id) }
 }
 
 // Weigh answers what the services on this node are worth, as soon as that is not

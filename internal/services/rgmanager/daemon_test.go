@@ -264,7 +264,7 @@ func TestDaemon_OrderOfActions(t *testing.T) {
 func TestDaemon_OneEventAtATime(t *testing.T) {
 	t.Parallel()
 	m := working(t)
-	m.Ask(state.Request{Kind: state.QueryLock}, func(executor.Reply) {
+	m.Ask(state.QueryLock{}, func(executor.Reply) {
 		m.Shutdown(true)
 		m.wantLog(0, "Shutting down")
 	})
@@ -355,9 +355,9 @@ func TestDaemon_Ask(t *testing.T) {
 	m := working(t)
 	var got []api.Result
 	answer := func(a executor.Reply) { got = append(got, a.Result) }
-	m.Ask(state.Request{Kind: state.QueryLock}, answer)()
-	m.Ask(state.Request{Kind: state.Freeze, Service: "web"}, answer)
-	m.Ask(state.Request{Kind: state.QueryLock}, answer)
+	m.Ask(state.QueryLock{}, answer)()
+	m.Ask(state.Freeze{Service: "service:web"}, answer)
+	m.Ask(state.QueryLock{}, answer)
 	m.sim.Run(time.Second)
 	if !slices.Equal(got, []api.Result{api.ResultOK, api.ResultNo}) || len(m.asked) > 0 {
 		t.Errorf("the answers are %v", got)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -8,96 +9,67 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// Apply changes the state by a command. A message that cannot be read returns an
-// error and changes nothing.
-func (s *State) Apply(from cluster.Member, view cluster.View, b []byte) error {
-	s.Only, s.Beat, s.Redundant = nil, nil, false
-	cmd, at, r, err := Open(b)
+// Apply changes the state by a message of the member from, which has arrived in view. It returns the message; what is
+// left to do is in TakeEffects. Bytes that cannot be decoded change nothing, and give an error as in Decode.
+func (s *State) Apply(from cluster.Member, view cluster.View, b []byte) (Message, error) {
+	s.out.Only, s.out.Redundant = nil, false
+	m, stamp, err := s.Decode(b)
+	if errors.Is(err, ErrMessage) && len(b) > 3 {
+		return nil, fmt.Errorf("message %d of node %d: %w", b[3], from.Node, err)
+	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	s.now, s.from, s.agentReason = at, from, ""
-	s.viewPending = slices.ContainsFunc(s.Nodes, func(n *Node) bool {
-		return n.Member && !view.Has(cluster.Member{Node: n.ID, Instance: n.Instance})
-	})
-	s.recordChoices()
-	if n := s.sender(); n != nil && s.Version >= LeaseVersion {
-		n.Leases = true
-	}
-	if err := s.dispatch(cmd, r, view); err != nil {
-		return fmt.Errorf("message %d of node %d: %w", cmd, from.Node, err)
-	}
-	s.Redundant = s.Redundant && s.settled
-	if !s.Redundant {
+	s.now, s.from, s.agentReason = stamp.At, from, ""
+	s.viewPending = slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Member && !view.Has(n.Process()) })
+	s.dispatch(m, view)
+	s.out.Redundant = s.out.Redundant && s.settled
+	if !s.out.Redundant {
 		s.settle()
 	}
-	return nil
+	return m, nil
 }
 
-// dispatch decodes the body of a command and applies it.
-func (s *State) dispatch(cmd Command, r *Reader, view cluster.View) error {
-	switch cmd {
-	case CmdView:
-		return handle(r, decodeView, func(m ViewMsg) { s.applyView(m, view) })
-	case CmdJoin:
-		return handle(r, DecodeJoin, s.applyJoin)
-	case CmdConfig:
-		return handle(r, decodeConfig, s.applyConfig)
-	case CmdConfigLoaded:
-		return handle(r, decodeConfigLoaded, s.applyConfigLoaded)
-	case CmdSafe:
-		return handle(r, decodeSafe, s.applySafe)
-	case CmdAssumeIdle:
-		return handle(r, decodeAssume, s.applyAssumeIdle)
-	case CmdDone, CmdFail, CmdPartial, CmdChanged:
-		return handle(r, DecodeReport, func(m ReportMsg) { s.applyReport(cmd, m) })
-	case CmdProbed:
-		return handle(r, DecodeReport, s.applyProbed)
-	case CmdValidate, CmdValidated, CmdInspect, CmdInspected:
-		return handle(r, decodeCheck, func(m CheckMsg) { s.applyCheck(cmd, m) })
-	case CmdRequest:
-		return handle(r, DecodeRequest, s.applyRequest)
-	case CmdHeir:
-		return handle(r, DecodeHeir, s.applyHeir)
-	case CmdHeartbeat:
-		return handle(r, decodeHeartbeat, func(m HeartbeatMsg) { s.Beat, s.Redundant = &m, true })
-	case cmdRelease:
-		return handle(r, decodeRelease, s.applyRelease)
-	case cmdSurvey:
-		return handle(r, decodeSurvey, func(m SurveyMsg) { s.Surveys = append(s.Surveys, m) })
-	case CmdLeaving:
-		return handleEmpty(r, s.applyLeaving)
-	case CmdRetry:
-		return handleEmpty(r, s.applyRetry)
-	case CmdPing:
-		r.U64() // only the sender needs the number
-		return handleEmpty(r, func() { s.applyPing(view) })
+// dispatch passes a message to the function for its type.
+func (s *State) dispatch(m Message, view cluster.View) {
+	switch m := m.(type) {
+	case ViewMsg:
+		s.applyView(m, view)
+	case JoinMsg:
+		s.applyJoin(m)
+	case ConfigMsg:
+		s.applyConfig(m.Policy)
+	case ConfigLoadedMsg:
+		s.applyConfigLoaded(m)
+	case SafeMsg:
+		s.applySafe(m)
+	case AssumeIdleMsg:
+		s.applyAssumeIdle(m.Node)
+	case ReportMsg:
+		if m.Kind == ReportProbed {
+			s.applyProbed(m)
+		} else {
+			s.applyReport(m)
+		}
+	case RequestMsg:
+		from := requester{s.from, m.ID}
+		s.cause = from.cause(m.Request)
+		s.request(from, m.Request)
+	case LeavingMsg:
+		s.applyLeaving()
+	case ReleaseMsg:
+		s.applyRelease(m)
+	case RetryMsg:
+		s.applyRetry()
+	case PingMsg:
+		s.applyPing(view)
+	case HeirMsg:
+		s.applyHeir(m)
+	case HeartbeatMsg:
+		s.out.Redundant = true
+	case ValidatedMsg:
+		s.applyValidated(m)
 	}
-	return nil
-}
-
-// handle applies a message if it can be decoded.
-func handle[M any](r *Reader, decode func(*Reader) (M, error), apply func(M)) error {
-	m, err := decode(r)
-	if err == nil {
-		apply(m)
-	}
-	return err
-}
-
-// handleEmpty is handle for a command that has nothing left to decode.
-func handleEmpty(r *Reader, apply func()) error {
-	err := r.End()
-	if err == nil {
-		apply()
-	}
-	return err
-}
-
-func (s *State) applyRequest(m RequestMsg) {
-	q := queued{s.from, m}
-	s.cause = q.cause()
-	s.request(q)
 }
 
 // applyConfig takes over a newer configuration.
@@ -123,7 +95,7 @@ func (s *State) applyConfig(p *Policy) {
 			r = &Record{Service: Service{Name: name, State: api.ServiceStopped}}
 			s.Records[name] = r
 			s.order, s.loads = nil, nil
-			s.Changes = append(s.Changes, ServiceChange{New: r.Service})
+			s.out.Changes = append(s.out.Changes, ServiceChange{New: r.Service})
 		}
 		r.Removed = false
 	}
@@ -149,11 +121,9 @@ func (s *State) applyConfigLoaded(m ConfigLoadedMsg) {
 	}
 }
 
-// applyCheck: a question and its answer change nothing, but all remember why a service
-// was not moved.
-func (s *State) applyCheck(cmd Command, m CheckMsg) {
-	s.Checks = append(s.Checks, ReceivedCheck{s.from, cmd, m})
-	if r := s.Records[m.Service]; r != nil && cmd == CmdValidated && !m.OK {
+// applyValidated records in the history why a node has refused a service.
+func (s *State) applyValidated(m ValidatedMsg) {
+	if r := s.Records[m.Service]; r != nil && !m.OK {
 		s.cause = "it was asked before the service is stopped"
 		s.addDecision(Decision{
 			Service: r.Name, From: r.State, Why: s.NodeName(s.from.Node) + " cannot run it: " + OneLine(m.Reason),
@@ -174,46 +144,43 @@ func (s *State) applyRetry() {
 }
 
 // applyReport takes what the owner of a service has to say of it.
-func (s *State) applyReport(cmd Command, m ReportMsg) {
+func (s *State) applyReport(m ReportMsg) {
 	r := s.Records[m.Service]
-	if cmd == CmdDone && r != nil {
-		s.followSilent(r, m)
-	}
 	if r == nil || r.Owner != s.from.Node || r.OwnerInstance != s.from.Instance || r.Epoch != m.Epoch {
 		return // of what is over
 	}
 	if s.isolated(r) {
-		s.Only = r
+		s.out.Only = r
 	}
 	if text := OneLine(m.Reason); !m.OK && text != "" {
 		r.FailureReason, s.agentReason = s.NodeName(r.Owner)+": "+text, ": "+text
 	}
-	if cmd == CmdDone && m.Code == CodeFence && s.fenceOwner(r) {
-		return
-	}
-	if cmd == CmdDone {
+	switch {
+	case m.Kind == ReportDone && m.Code == CodeFence && s.fencingHelps(r):
+		s.fenceOwner(r)
+	case m.Kind == ReportDone:
 		s.taskDone(r, m)
-	} else if r.State == api.ServiceStarted {
-		s.applyObservation(r, cmd)
+	case r.State == api.ServiceStarted:
+		s.applyObservation(r, m.Kind)
 	}
 }
 
 // applyObservation takes what the owner has noticed about a started service.
-func (s *State) applyObservation(r *Record, cmd Command) {
-	switch cmd {
-	case CmdFail:
+func (s *State) applyObservation(r *Record, kind ReportKind) {
+	switch kind {
+	case ReportCheckFailed:
 		if r.Task == NoTask && !s.Frozen(r) {
 			s.cause = "status check of " + r.Name + " failed" + s.agentReason
 			if !s.BeginProbes(r, 0) {
-				s.Stop(r, afterStopRecover, api.ServiceRecoverable)
+				s.stop(r, AfterStopRecover, api.ServiceRecoverable)
 			}
 		}
-	case CmdPartial:
+	case ReportPartial:
 		s.update(r, func() { r.Flags |= api.FlagPartial })
-	case CmdChanged:
-		if r.Task == NoTask && (!s.Frozen(r) || s.Version < 4) {
+	case ReportChanged:
+		if r.Task == NoTask && !s.Frozen(r) {
 			s.cause = "its configuration changed"
-			s.Stop(r, afterStopEvaluate, api.ServiceStopping)
+			s.stop(r, AfterStopEvaluate, api.ServiceStopping)
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/platform"
@@ -24,15 +23,8 @@ type trigger struct {
 	NodeID, NodeState          int
 	Service                    string
 	ServiceState, ServiceOwner int
-	Orders                     []order
+	Orders                     []ServiceRequest
 	Final                      bool
-}
-
-type order struct {
-	Kind    Kind
-	Service string
-	On      cluster.NodeID
-	Best    bool
 }
 
 // newTriggers reads the events of a configuration in the order of their
@@ -93,57 +85,28 @@ func parseTrigger(e *resource.Event, p *Policy) (trigger, error) {
 }
 
 // parseOrder reads a line of an event. The line must not be blank.
-func parseOrder(line string, p *Policy) (order, error) {
+func parseOrder(line string, p *Policy) (ServiceRequest, error) {
 	w := strings.Fields(line)
-	o := order{Kind: orderKind(w[0])}
-	if o.Kind == 0 || len(w) < 2 {
-		return o, fmt.Errorf("%q is not an order", strings.TrimSpace(line))
+	notAnOrder := fmt.Errorf("%q is not an order", strings.TrimSpace(line))
+	if len(w) < 2 || w[0] == "migrate" || NewServiceRequest(w[0], "", Options{}) == nil {
+		return nil, notAnOrder
 	}
-	o.Service = w[1]
-	if !strings.Contains(o.Service, ":") {
-		o.Service = "service:" + o.Service
+	service, rest := w[1], w[2:]
+	if !strings.Contains(service, ":") {
+		service = "service:" + service
 	}
-	switch rest := w[2:]; {
-	case len(rest) == 0:
-	case len(rest) == 1 && rest[0] == "best":
-		o.Best = true
-	case len(rest) == 2 && rest[0] == "on":
-		for _, n := range p.Nodes {
-			if n.Name == rest[1] {
-				o.On = n.ID
-			}
+	if len(rest) == 0 || len(rest) == 1 && rest[0] == "best" {
+		return NewServiceRequest(w[0], service, Options{ByDomain: true}), nil
+	}
+	if len(rest) != 2 || rest[0] != "on" {
+		return nil, notAnOrder
+	}
+	for _, n := range p.Nodes {
+		if n.Name == rest[1] {
+			return NewServiceRequest(w[0], service, Options{Node: n.ID}), nil
 		}
-		if o.On == 0 {
-			return o, fmt.Errorf("no node %q", rest[1])
-		}
-	default:
-		return o, fmt.Errorf("%q is not an order", strings.TrimSpace(line))
 	}
-	return o, nil
-}
-
-func orderKind(word string) Kind {
-	switch word {
-	case "enable":
-		return Enable
-	case "start":
-		return StartRequest
-	case "disable":
-		return Disable
-	case "stop":
-		return UserStop
-	case "restart":
-		return Restart
-	case "relocate":
-		return Relocate
-	case "freeze":
-		return Freeze
-	case "unfreeze":
-		return Unfreeze
-	case "convalesce":
-		return Convalesce
-	}
-	return 0
+	return nil, fmt.Errorf("no node %q", rest[1])
 }
 
 func (w *writer) triggers(all []trigger) {
@@ -159,20 +122,17 @@ func (w *writer) triggers(all []trigger) {
 		w.Bool(t.Final)
 		w.Count(len(t.Orders))
 		for _, o := range t.Orders {
-			w.U16(uint16(o.Kind))
-			w.Text(o.Service)
-			w.Node(o.On)
-			w.Bool(o.Best)
+			o.write(w)
 		}
 	}
 }
 
-func (r *Reader) triggers() (out []trigger) {
+func (r *reader) triggers() (out []trigger) {
 	for range r.Count(maxServices, 26) {
 		t := trigger{Name: r.Text(), Class: r.U8(), NodeID: int(int32(r.U32())), NodeState: int(int32(r.U32())),
 			Service: r.Text(), ServiceState: int(int32(r.U32())), ServiceOwner: int(int32(r.U32())), Final: r.Bool()}
-		for range r.Count(maxServices, 9) {
-			t.Orders = append(t.Orders, order{Kind(r.U16()), r.Text(), r.Node(), r.Bool()})
+		for range r.Count(maxServices, 3) {
+			t.Orders = append(t.Orders, readRequest[ServiceRequest](r))
 		}
 		out = append(out, t)
 	}
@@ -199,12 +159,7 @@ func (s *State) runTriggers(ev trigger) bool {
 		}
 		for _, o := range t.Orders {
 			s.cause = "event " + t.Name
-			s.request(queued{
-				From: cluster.Member{},
-				RequestMsg: RequestMsg{
-					Request: Request{Kind: o.Kind, Service: o.Service, Target: o.On, Best: o.Best || o.On == 0},
-				},
-			})
+			s.request(requester{}, o)
 		}
 		if t.Final {
 			return true
@@ -234,11 +189,11 @@ func (s *State) serviceEvent(c Service) bool {
 	if c.State == api.ServiceRecovering {
 		return false // its events came when it was stopped
 	}
-	before := len(s.Changes)
+	before := len(s.out.Changes)
 	final := s.runTriggers(
 		trigger{Class: classService, Service: c.Name, ServiceState: int(c.State), ServiceOwner: int(c.Owner)})
 	if final {
-		return len(s.Changes) > before
+		return len(s.out.Changes) > before
 	}
 	// A stop of a service with a number of exclusiveness of 2 or more does not
 	// last: only disabling it does. The stronger come first.
@@ -265,7 +220,7 @@ func (s *State) serviceEvent(c Service) bool {
 			r.RetryAt = s.now + int64(RetryAfter.Seconds())
 		}
 	}
-	return len(s.Changes) > before
+	return len(s.out.Changes) > before
 }
 
 // displace makes room for an exclusive service that has no node, if central processing is on.
@@ -288,7 +243,7 @@ func (s *State) displace(r *Record) bool {
 		})
 		r.displacing = true
 		o.resetAttempt()
-		s.Stop(o, AfterStopStay, api.ServiceStopping)
+		s.stop(o, AfterStopStay, api.ServiceStopping)
 		return true
 	}
 	return false

@@ -39,7 +39,7 @@ func (s *State) evaluate(id cluster.NodeID, up bool) {
 		case up && s.onStandby(r):
 			s.moveAway(r)
 		case up:
-			s.considerBetter(r, id, s.Version < 2)
+			s.considerBetter(r, id, false)
 		}
 	}
 }
@@ -119,7 +119,7 @@ const configWait = 5
 // awaitsConfig reports whether a new service waits for that. Otherwise it would start on
 // the first node that has the configuration, and with nofailback stay there.
 func (s *State) awaitsConfig(r *Record) bool {
-	if s.Version < 3 || r.Transition != 0 || r.RetryAt != 0 && r.RetryAt <= s.now {
+	if r.Transition != 0 || r.RetryAt != 0 && r.RetryAt <= s.now {
 		return false
 	}
 	d := s.Policy.Domain(s.PolicyOf(r).Domain)
@@ -177,7 +177,7 @@ func (s *State) moveAway(r *Record) {
 		})
 		s.migrate(r, best)
 	default:
-		s.Moves = append(s.Moves, Request{Kind: Relocate, Service: r.Name})
+		s.out.Moves = append(s.out.Moves, Relocate{Service: r.Name})
 	}
 }
 
@@ -190,7 +190,7 @@ func (s *State) considerBetter(r *Record, id cluster.NodeID, asked bool) {
 	word := "Relocating"
 	migrate := s.PolicyOf(r).Migratory
 	if !migrate && !asked {
-		s.Moves = append(s.Moves, Request{Kind: moveBetter, Service: r.Name, Target: id})
+		s.out.Moves = append(s.out.Moves, Failback{Service: r.Name, Node: id})
 		return
 	}
 	if migrate {
@@ -207,7 +207,7 @@ func (s *State) considerBetter(r *Record, id cluster.NodeID, asked bool) {
 	}
 	r.resetAttempt()
 	r.Target, r.origin = id, r.Owner
-	s.Stop(r, afterStopRelocate, api.ServiceStopping)
+	s.stop(r, AfterStopRelocate, api.ServiceStopping)
 }
 
 // startDependents considers what depends on a service that came up.
@@ -236,7 +236,7 @@ func (s *State) settle() {
 		again := false
 		var triggered []ServiceChange
 		if s.Policy.Central {
-			triggered, s.ChangesSeen = s.Changes[min(s.ChangesSeen, len(s.Changes)):], len(s.Changes)
+			triggered, s.changesSeen = s.out.Changes[min(s.changesSeen, len(s.out.Changes)):], len(s.out.Changes)
 		}
 		for _, c := range triggered {
 			if c.Old.State != c.New.State && s.serviceEvent(c.New) {
@@ -244,8 +244,8 @@ func (s *State) settle() {
 			}
 		}
 		affected := s.OrderedRecords()
-		if s.Only != nil {
-			affected = []*Record{s.Only}
+		if s.out.Only != nil {
+			affected = []*Record{s.out.Only}
 		}
 		for _, r := range affected {
 			if s.settleService(r) {
@@ -274,9 +274,10 @@ func (s *State) settleService(r *Record) bool {
 	if len(r.Queue) > 0 {
 		q := r.Queue[0]
 		r.Queue = r.Queue[1:]
-		s.cause = q.cause()
-		if res, over := s.serve(r, q); over {
-			s.Replies = append(s.Replies, reply{To: q.From, ID: q.ID, Result: res, Owner: r.Owner})
+		s.cause = q.from.cause(q.request)
+		res, done := s.serve(r, q)
+		if done {
+			s.reply(q.from, Reply{Result: res, Owner: r.Owner})
 		}
 		return true
 	}
@@ -291,17 +292,17 @@ func (s *State) stopIfUnwanted(r *Record) bool {
 	case r.Removed && s.DisarmedUntil == 0:
 		s.cause = "it was removed from the configuration"
 		r.Flags &^= api.FlagFrozen
-		s.Stop(r, AfterStopRemove, api.ServiceStopping)
+		s.stop(r, AfterStopRemove, api.ServiceStopping)
 		return true
 	case owner.Leaving && !s.Frozen(r):
 		s.cause = "node " + owner.Name + " leaves"
-		s.Stop(r, afterStopEvaluate, api.ServiceStopping)
+		s.stop(r, AfterStopEvaluate, api.ServiceStopping)
 		return true
-	case !s.Frozen(r) && s.dependency(r).ForcesStop(p.DependSoft && (s.Policy.Central || s.Version >= 4)):
+	case !s.Frozen(r) && s.dependency(r).ForcesStop(p.DependSoft):
 		s.log(r.Owner, platform.LevelWarning, r, "Stopping service %s: Dependency missing", r.Name)
 		s.cause = s.MissingDependency(r)
 		s.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopping, Why: s.cause})
-		s.Stop(r, afterStopEvaluate, api.ServiceStopping)
+		s.stop(r, AfterStopEvaluate, api.ServiceStopping)
 		return true
 	}
 	return false

@@ -11,30 +11,24 @@ import (
 // report of the stop, and the state agrees if another node can take over. From then on it is
 // a node that has failed: its services wait until it is off, or has joined again.
 
-const (
-	// fenceVersion is the first version of the protocol in which a node can ask for that.
-	fenceVersion = 4
-	// CodeFence is the doneMsg.code that asks. No agent returns it.
-	CodeFence = -2
-)
-
-// fenceOwner takes that offer if it helps, and reports whether it did. It takes one at a
-// time: the next node has counted on the vote of this one.
-func (s *State) fenceOwner(r *Record) bool {
-	if s.Version < fenceVersion || r.Task != TaskStop || r.RetriesFailedStop || s.Frozen(r) || s.Locked ||
+// fencingHelps reports whether the offer of an owner should be accepted. Only one is at a time, because the next node
+// has counted on the vote of this one.
+func (s *State) fencingHelps(r *Record) bool {
+	if r.Task != TaskStop || r.RetriesFailedStop || s.Frozen(r) || s.Locked ||
 		slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Member && !n.Joined }) {
 		return false
 	}
-	if s.placeAfterStop(r, r.Tried, 0) == 0 {
-		return false
-	}
+	return s.placeAfterStop(r, r.Tried, 0) != 0
+}
+
+// fenceOwner accepts the offer.
+func (s *State) fenceOwner(r *Record) {
 	n := s.Node(r.Owner)
-	n.Joined, s.Only, s.ToFence = false, nil, r
+	n.Joined, s.out.Only, s.out.ToFence = false, nil, r
 	s.cause = "stop of " + r.Name + " failed" + s.agentReason
 	s.log(0, platform.LevelCrit, r, "Service %s failed to stop on %s; that node is fenced, as hardrecovery says",
 		r.Name, n.Name)
 	s.addDecision(
 		Decision{Service: r.Name, From: r.State, To: r.State, Why: "hardrecovery is set: " + n.Name + " is fenced"})
 	s.replyToRequester(r, api.ResultFail)
-	return true
 }

@@ -14,9 +14,6 @@ import (
 // To use that time, the owner of a service names an heir beforehand. This file is the
 // replicated part, takeover.go is what nodes do, and docs/adr/0045 says why it is safe.
 
-// HeirVersion is the first version of the protocol that has heirs.
-const HeirVersion = 3
-
 // Appointment says who may start a service without asking when its owner is proven off.
 type Appointment struct {
 	// Heir is 0 for none. Until it is 0 again, the service may be running there.
@@ -42,56 +39,13 @@ func (r *Record) WaitsForHeir() bool {
 	case r.Task == TaskStart:
 		return r.Owner != r.AppointedBy
 	}
-	return r.Task == TaskStop && r.State == api.ServiceStopping && r.AfterStop == afterStopRelocate
-}
-
-// HeirOp is what an heirMsg says about a service.
-type HeirOp uint8
-
-const (
-	OpAppoint HeirOp = iota // the owner names an heir
-	OpRevoke                // the owner wants another heir, or none
-	OpResign                // the heir does not run the service and will not start it
-	OpClaim                 // the heir has begun to start the service
-	OpDismiss               // the testator says that the lease of the heir has run out
-	opCount
-)
-
-type HeirItem struct {
-	Op      HeirOp
-	Service string
-	Heir    cluster.NodeID // of opAppoint and opDismiss
-}
-
-// HeirMsg is the body of cmdHeir.
-type HeirMsg []HeirItem
-
-func (m HeirMsg) Encode(s Stamp) []byte {
-	w := NewWriter(CmdHeir, s)
-	w.Count(len(m))
-	for _, x := range m {
-		w.U8(uint8(x.Op))
-		w.Text(x.Service)
-		w.Node(x.Heir)
-	}
-	return w.Bytes()
-}
-
-func DecodeHeir(r *Reader) (m HeirMsg, err error) {
-	for range r.Count(maxServices, 7) {
-		x := HeirItem{HeirOp(r.U8()), r.Text(), r.Node()}
-		if x.Op >= opCount {
-			r.Fail("operation %d of an heir", x.Op)
-		}
-		m = append(m, x)
-	}
-	return m, r.End()
+	return r.Task == TaskStop && r.State == api.ServiceStopping && r.AfterStop == AfterStopRelocate
 }
 
 func (s *State) applyHeir(m HeirMsg) {
 	for _, x := range m {
 		switch r := s.Records[x.Service]; {
-		case r == nil || s.Version < HeirVersion:
+		case r == nil:
 		case x.Op <= OpRevoke:
 			s.changeAppointment(r, x)
 		case x.Op == OpDismiss:
@@ -124,7 +78,7 @@ func (s *State) changeAppointment(r *Record, x HeirItem) {
 func (s *State) applyClaim(r *Record) {
 	n := s.sender()
 	unwanted := r.State == api.ServiceDisabled || r.State == api.ServiceFailed ||
-		r.Task == TaskStop && r.AfterStop <= afterStopDisable
+		r.Task == TaskStop && r.AfterStop <= AfterStopDisable
 	if unwanted || !n.Alive() || !scheduler.HasRoom(s.schedulerService(r), s.running(), n.ID) {
 		r.Revoked = true
 		return
@@ -154,7 +108,7 @@ func (s *State) releaseGoneHeirs() {
 		}
 		for _, r := range s.OrderedRecords() {
 			if r.Heir == n.ID && (n.Safe || witness.Alive() && witness.ID == r.AppointedBy) {
-				r.Appointment, s.Redundant = Appointment{}, false
+				r.Appointment, s.out.Redundant = Appointment{}, false
 			}
 		}
 	}
@@ -209,15 +163,9 @@ const (
 	HeirLimit = HeirLease + 2*time.Second
 )
 
-// Dismissible reports whether the right of a service's heir ends with its lease. That of an older release does not.
-func (s *State) Dismissible(r *Record) bool {
-	heir := s.Node(r.Heir)
-	return heir != nil && heir.Leases
-}
-
 // applyDismissal ends a will on the word of its testator.
 func (s *State) applyDismissal(r *Record, heir cluster.NodeID) {
-	if n := s.sender(); !n.Alive() || r.AppointedBy != n.ID || r.Heir != heir || !s.Dismissible(r) {
+	if n := s.sender(); !n.Alive() || r.AppointedBy != n.ID || r.Heir != heir {
 		return
 	}
 	name := s.NodeName(heir)

@@ -14,7 +14,7 @@ func TestWill_Rights(t *testing.T) {
 		owner        cluster.NodeID
 		state        api.ServiceState
 		task         Task
-		then         afterStop
+		then         AfterStop
 		will         Appointment
 		right, waits bool
 	}{
@@ -22,12 +22,12 @@ func TestWill_Rights(t *testing.T) {
 		{"without an heir", 1, api.ServiceStarted, NoTask, AfterStopStay, Appointment{0, 1, false}, false, false},
 		{"revoked", 1, api.ServiceStarted, NoTask, AfterStopStay, Appointment{2, 1, true}, false, false},
 		{"adopted by another node", 3, api.ServiceStarted, NoTask, AfterStopStay, Appointment{2, 1, false}, false, false},
-		{"restarting in place", 1, api.ServiceStarting, TaskStart, afterStopRelocate, Appointment{2, 1, false}, false, false},
+		{"restarting in place", 1, api.ServiceStarting, TaskStart, AfterStopRelocate, Appointment{2, 1, false}, false, false},
 		{"starting elsewhere", 3, api.ServiceStarting, TaskStart, AfterStopStay, Appointment{2, 1, false}, false, true},
 		{"starting on the heir", 2, api.ServiceStarting, TaskStart, AfterStopStay, Appointment{2, 1, false}, false, false},
-		{"stopping for a move", 1, api.ServiceStopping, TaskStop, afterStopRelocate, Appointment{2, 1, false}, false, true},
+		{"stopping for a move", 1, api.ServiceStopping, TaskStop, AfterStopRelocate, Appointment{2, 1, false}, false, true},
 		{"stopping for good", 1, api.ServiceStopping, TaskStop, AfterStopStay, Appointment{2, 1, false}, false, false},
-		{"stopping after a failure", 1, api.ServiceRecoverable, TaskStop, afterStopRelocate, Appointment{2, 1, false},
+		{"stopping after a failure", 1, api.ServiceRecoverable, TaskStop, AfterStopRelocate, Appointment{2, 1, false},
 			false, false},
 	} {
 		r := &Record{Service: Service{Owner: tc.owner, State: tc.state}, Appointment: tc.will, Task: tc.task, AfterStop: tc.then}
@@ -65,10 +65,6 @@ func TestHeir_IgnoredAppointments(t *testing.T) {
 		"of an unknown node": func(run *planner) { run.send(run.st.Node(1), heirMsgFor(OpAppoint, 9).Encode(at(1001))) },
 		"for an unknown service": func(run *planner) {
 			run.send(run.st.Node(1), HeirMsg{{OpAppoint, "service:gone", 2}}.Encode(at(1001)))
-		},
-		"beside an older release": func(run *planner) {
-			run.st.Version = HeirVersion - 1
-			run.send(run.st.Node(1), heirMsgFor(OpAppoint, 2).Encode(at(1001)))
 		},
 		"of a node that is off": func(run *planner) {
 			see(run, 8, cluster.Failed, cluster.Member{Node: 1, Instance: 1}, three)
@@ -112,10 +108,10 @@ func TestHeir_WillOutlivesOthers(t *testing.T) {
 
 func TestHeir_Claims(t *testing.T) {
 	t.Parallel()
-	ask := func(kind Kind, target cluster.NodeID) func(*planner, *Record) {
+	ask := func(kind string, target cluster.NodeID) func(*planner, *Record) {
 		return func(run *planner, r *Record) {
 			run.send(run.st.Node(3),
-				RequestMsg{7, Request{Kind: kind, Service: r.Name, Target: target}}.Encode(at(1001)))
+				RequestMsg{7, NewServiceRequest(kind, r.Name, Options{Node: target})}.Encode(at(1001)))
 		}
 	}
 	for _, tc := range []struct {
@@ -124,15 +120,15 @@ func TestHeir_Claims(t *testing.T) {
 		want   string
 	}{
 		{"partly failed", func(_ *planner, r *Record) { r.Flags |= api.FlagPartial }, "web starting on 2"},
-		{"being moved", ask(Relocate, 3), "web starting on 2"},
+		{"being moved", ask("relocate", 3), "web starting on 2"},
 		{"after the owner has joined again", func(run *planner, r *Record) {
 			run.send(run.st.Node(1), JoinMsg{Serial: 2, ConfigVersion: 1}.Encode(at(1001)))
 		}, "web starting on 2"},
-		{"being stopped", ask(UserStop, 0), "web stopping on 1, heir 2 revoked"},
-		{"being disabled", ask(Disable, 0), "web stopping on 1, heir 2 revoked"},
+		{"being stopped", ask("stop", 0), "web stopping on 1, heir 2 revoked"},
+		{"being disabled", ask("disable", 0), "web stopping on 1, heir 2 revoked"},
 		{"failed", func(run *planner, r *Record) {
-			ask(UserStop, 0)(run, r)
-			run.send(run.st.Node(1), ReportMsg{Service: r.Name, Epoch: r.Epoch}.Encode(CmdDone, at(1001)))
+			ask("stop", 0)(run, r)
+			run.send(run.st.Node(1), ReportMsg{Kind: ReportDone, Service: r.Name, Epoch: r.Epoch}.Encode(at(1001)))
 		}, "web failed, heir 2 revoked"},
 		{"the heir has lost quorum", func(run *planner, _ *Record) {
 			run.send(run.st.Node(2), ViewMsg{Ring: 4, Members: run.view.Members}.Encode(at(1001)))
@@ -145,7 +141,7 @@ func TestHeir_Claims(t *testing.T) {
 		if r.Summary() != tc.want {
 			t.Errorf("%s: %s, want %s", tc.name, r.Summary(), tc.want)
 		}
-		if r.Owner == 2 && (r.LastOwner != 1 || r.Flags != 0 || r.requester.Node != 0 || r.Target != 0) {
+		if r.Owner == 2 && (r.LastOwner != 1 || r.Flags != 0 || r.serving.from.Node != 0 || r.Target != 0) {
 			t.Errorf("%s: something is left of the last owner: %+v", tc.name, r)
 		}
 	}

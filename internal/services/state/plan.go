@@ -30,10 +30,10 @@ func (p *planner) nodeEvent(plan *forecast, asker *Node, word, what string) erro
 	switch word {
 	case "standby":
 		plan.Event = n.Name + " is put on standby"
-		p.send(asker, RequestMsg{1, Request{Kind: NodeStandby, Target: n.ID}}.Encode(p.stamp()))
+		p.send(asker, RequestMsg{1, Standby{n.ID}}.Encode(p.stamp()))
 	case "leave":
 		plan.Event = n.Name + " shuts down in order"
-		p.send(n, NewWriter(CmdLeaving, p.stamp()).Bytes())
+		p.send(n, LeavingMsg{}.Encode(p.stamp()))
 	default:
 		plan.Event = n.Name + " fails"
 		plan.Assumed = "the other nodes stay quorate, " + n.Name + " is fenced, and every start and stop succeeds"
@@ -50,31 +50,28 @@ func (p *planner) failure(plan *forecast, what string) error {
 		return fmt.Errorf("no service %q is started: %w", what, ErrPlan)
 	}
 	plan.Event = "a status check of " + r.Name + " fails"
-	p.send(st.Node(r.Owner), ReportMsg{Service: r.Name, Epoch: r.Epoch}.Encode(CmdFail, p.stamp()))
+	p.send(st.Node(r.Owner), ReportMsg{Kind: ReportCheckFailed, Service: r.Name, Epoch: r.Epoch}.Encode(p.stamp()))
 	return nil
 }
 
 // request plays a request; what is "SERVICE" or "SERVICE NODE".
 func (p *planner) request(plan *forecast, asker *Node, word, what string) error {
 	st := p.st
-	kind := orderKind(word)
-	if word == "migrate" {
-		kind = Migrate
-	}
-	if kind == 0 {
+	q := NewServiceRequest(word, st.FullName(what), Options{})
+	if q == nil {
 		return fmt.Errorf("%w; there are: %s", ErrPlan, PlanUsage)
 	}
-	q := Request{Kind: kind, Service: st.FullName(what)}
-	plan.Event = "somebody asks to " + word + " " + q.Service
+	service, _ := q.Subject()
 	// Names of services may hold blanks, those of nodes do not.
-	if at := strings.LastIndexByte(what, ' '); at >= 0 && st.Records[q.Service] == nil {
+	if at := strings.LastIndexByte(what, ' '); at >= 0 && st.Records[service] == nil {
 		n := st.nodeByName(what[at+1:])
 		if n == nil {
 			return fmt.Errorf("there is no node %q: %w", what[at+1:], ErrPlan)
 		}
-		q.Service, q.Target = st.FullName(strings.TrimSpace(what[:at])), n.ID
-		plan.Event = "somebody asks to " + word + " " + q.Service + st.where(q)
+		service = st.FullName(strings.TrimSpace(what[:at]))
+		q = NewServiceRequest(word, service, Options{Node: n.ID})
 	}
+	plan.Event = "somebody asks to " + word + " " + service + st.destination(q)
 	p.send(asker, RequestMsg{1, q}.Encode(p.stamp()))
 	return nil
 }
@@ -98,23 +95,23 @@ type planner struct {
 	st      *State
 	now     int64
 	view    cluster.View
-	replies []reply
+	replies []Reply
 	err     error
 }
 
 func (p *planner) send(n *Node, b []byte) {
-	if err := p.st.Apply(cluster.Member{Node: n.ID, Instance: n.Instance}, p.view, b); err != nil && p.err == nil {
+	if _, err := p.st.Apply(n.Process(), p.view, b); err != nil && p.err == nil {
 		p.err = err
 	}
-	p.replies = append(p.replies, p.st.Replies...)
-	p.st.Logs, p.st.Replies, p.st.Changes, p.st.ChangesSeen = nil, nil, nil, 0
+	p.replies = append(p.replies, p.st.out.Replies...)
+	p.st.out, p.st.changesSeen = Effects{Moves: p.st.out.Moves}, 0
 }
 
 func (p *planner) stamp() Stamp { return Stamp{p.st.Version, p.now} }
 
 // lose makes a node fail and be fenced.
 func (p *planner) lose(n *Node) {
-	gone := cluster.Member{Node: n.ID, Instance: n.Instance}
+	gone := n.Process()
 	p.view.Ring.Seq += 4
 	p.view.Members = slices.DeleteFunc(slices.Clone(p.view.Members), func(m cluster.Member) bool { return m == gone })
 	by := p.st.Node(p.st.LowestMember())
@@ -137,10 +134,11 @@ func (p *planner) lose(n *Node) {
 // finish lets every owner do what it is told, until nothing is left to do.
 func (p *planner) finish() {
 	for range planSteps {
-		if moves := p.st.Moves; len(moves) > 0 && p.err == nil {
-			p.st.Moves = nil
+		if moves := p.st.out.Moves; len(moves) > 0 && p.err == nil {
+			p.st.out.Moves = nil
 			for _, q := range moves { // the nodes that are asked say yes
-				if r := p.st.Records[q.Service]; r != nil && !p.st.OwnerLost(r) && r.Owner != 0 {
+				name, _ := q.Subject()
+				if r := p.st.Records[name]; r != nil && !p.st.OwnerLost(r) && r.Owner != 0 {
 					p.send(p.st.Node(r.Owner), RequestMsg{Request: q}.Encode(p.stamp()))
 				}
 			}
@@ -151,11 +149,11 @@ func (p *planner) finish() {
 			return
 		}
 		if next.Task == TaskProbe {
-			p.send(looker, ReportMsg{Service: next.Name, Epoch: next.Epoch}.Encode(CmdProbed, p.stamp()))
+			p.send(looker, ReportMsg{Kind: ReportProbed, Service: next.Name, Epoch: next.Epoch}.Encode(p.stamp()))
 			continue
 		}
 		p.send(p.st.Node(next.Owner),
-			ReportMsg{Service: next.Name, Epoch: next.Epoch, OK: true}.Encode(CmdDone, p.stamp()))
+			ReportMsg{Kind: ReportDone, Service: next.Name, Epoch: next.Epoch, OK: true}.Encode(p.stamp()))
 	}
 	p.err = fmt.Errorf("no end after %d steps: %w", planSteps, ErrPlan)
 }
@@ -195,11 +193,10 @@ type forecast struct {
 // Forecast plays an event of PlanUsage on a copy of the state, with the code that would decide. The node self asks,
 // at the Unix time now. Every start and stop is taken to succeed, and fencing too. Errors wrap ErrPlan.
 func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*forecast, error) {
-	st, err := Restore(s.Snapshot())
+	st, err := Restore(s.Snapshot(), s.newest)
 	if err != nil {
 		return nil, err
 	}
-	st.Silent = s.Silent
 	word, what, _ := strings.Cut(strings.TrimSpace(event), " ")
 	what = strings.TrimSpace(what)
 	if what == "" {
@@ -217,7 +214,7 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*forecas
 	run := planner{st: st, now: now, view: cluster.View{Ring: cluster.RingID{Seq: st.Ring}}}
 	for _, n := range st.Nodes {
 		if n.Member {
-			run.view.Members = append(run.view.Members, cluster.Member{Node: n.ID, Instance: n.Instance})
+			run.view.Members = append(run.view.Members, n.Process())
 		}
 	}
 	switch word {

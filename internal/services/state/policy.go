@@ -164,7 +164,7 @@ func (w *writer) policy(p *Policy) {
 	w.triggers(p.Triggers)
 }
 
-func (r *Reader) policy() *Policy {
+func (r *reader) policy() *Policy {
 	p := &Policy{Version: r.U64(), Sum: r.U64(), Central: r.Bool()}
 	for range r.Count(maxNodes, 6) {
 		p.Nodes = append(p.Nodes, nodeName{r.Node(), r.Text()})
@@ -192,15 +192,4 @@ func (r *Reader) policy() *Policy {
 	}
 	p.Triggers = r.triggers()
 	return p
-}
-
-func ConfigMsg(s Stamp, p *Policy) []byte {
-	w := NewWriter(CmdConfig, s)
-	w.policy(p)
-	return w.Bytes()
-}
-
-func decodeConfig(r *Reader) (*Policy, error) {
-	p := r.policy()
-	return p, r.End()
 }

@@ -113,7 +113,7 @@ func (s *State) continueAfterProbes(r *Record) {
 	case target == 0 && s.OwnerLost(r):
 	case target == 0:
 		// What follows its stop need not look again.
-		s.Stop(r, afterStopRecover, api.ServiceRecoverable)
+		s.stop(r, AfterStopRecover, api.ServiceRecoverable)
 	case r.Removed:
 		s.DropRecord(r)
 	case s.Locked, s.Frozen(r):
@@ -125,9 +125,7 @@ func (s *State) continueAfterProbes(r *Record) {
 	case s.refusal(r, target) == scheduler.Fits:
 		s.startOn(r, target, "no other member runs it")
 	default:
-		if s.Version >= 3 {
-			r.probed = false // the target was not asked, and the guest may have migrated there
-		}
+		r.probed = false // the target was not asked, and the guest may have migrated there
 		s.startOnNextNode(r)
 	}
 }
@@ -142,7 +140,7 @@ func (s *State) dropLostProbes() {
 		if r.Task != TaskProbe {
 			continue
 		}
-		s.Redundant = false
+		s.out.Redundant = false
 		before := len(r.PendingProbes)
 		r.PendingProbes = slices.DeleteFunc(r.PendingProbes, func(id cluster.NodeID) bool {
 			n := s.Node(id)
@@ -152,35 +150,6 @@ func (s *State) dropLostProbes() {
 			s.continueAfterProbes(r)
 		}
 	}
-}
-
-// isSilent reports whether a node has a release from before there were versions.
-func (s *State) isSilent(id cluster.NodeID) bool { return slices.Contains(s.Silent, id) }
-
-// followSilent follows the node of an older release that says what came of a stop
-// which only its own release has decided on.
-func (s *State) followSilent(r *Record, m ReportMsg) {
-	if !s.isSilent(s.from.Node) || m.Epoch != r.Epoch+1 {
-		return
-	}
-	switch {
-	case r.State == api.ServiceDisabled && r.Task == NoTask && r.StopFailedOn == s.from.Node:
-		// It stopped a disabled service once more whose stop had failed.
-		r.Epoch = m.Epoch
-		if m.OK {
-			r.StopFailedOn, r.restartTimes, r.LocationKnown = 0, nil, true
-		}
-	case r.Task == TaskProbe && r.startAfterProbes == 0 && r.Owner == s.from.Node:
-		// It did not wait until a missed guest cannot run elsewhere.
-		r.PendingProbes = nil
-		s.continueAfterProbes(r)
-	}
-}
-
-// Hidden: a guest that is missed may run on a node that failed. Older releases do
-// not all wait for that one.
-func (s *State) Hidden() bool {
-	return len(s.Silent) > 0 && len(s.unfencedNodes()) > 0
 }
 
 // unfencedNodes are the nodes that failed and are not known to be off.

@@ -81,7 +81,7 @@ func (s *State) recover(r *Record, owner cluster.NodeID) {
 			s.startOnNextNode(r)
 			return
 		}
-		r.AfterStop = afterStopRelocate
+		r.AfterStop = AfterStopRelocate
 		s.startOn(r, owner, why)
 	}
 }
@@ -115,19 +115,14 @@ func (s *State) relocateStopped(r *Record, owner cluster.NodeID, recovering bool
 // disablesAfterStart reports whether the recovery policy disables a service whose start has
 // failed. With restart-disable, a restart after a failed check moves on to another node.
 func (s *State) disablesAfterStart(r *Record) bool {
-	switch s.PolicyOf(r).Recovery {
-	case recoverDisable:
-		return s.Version >= 2
-	case recoverRestartDisable:
-		return s.Version >= 4 && (r.Restarts == 0 || r.backAtOrigin)
-	}
-	return false
+	policy := s.PolicyOf(r).Recovery
+	return policy == recoverDisable || policy == recoverRestartDisable && (r.Restarts == 0 || r.backAtOrigin)
 }
 
 // startOnNextNode starts a service on the next node that is left: the preferred one, then
 // the best. When none is left a relocation goes back to where it began.
 func (s *State) startOnNextNode(r *Record) {
-	r.AfterStop = afterStopRelocate
+	r.AfterStop = AfterStopRelocate
 	switch {
 	case r.Removed:
 		s.DropRecord(r)
@@ -169,7 +164,7 @@ func (s *State) startOnNextNode(r *Record) {
 func (s *State) giveUpStart(r *Record, res api.Result, why string, all []scheduler.Candidate) {
 	was := r.State
 	s.update(r, func() { r.State = api.ServiceStopped })
-	r.RetryAt = s.now + int64(RetryAfter.Seconds())
+	r.RetryAt = s.now + s.retryDelay(r)
 	s.addDecision(Decision{Service: r.Name, From: was, To: api.ServiceStopped, Why: why, Candidates: all})
 	s.replyToRequester(r, res)
 	r.resetAttempt()
@@ -195,7 +190,7 @@ func (s *State) stopFailed(r *Record) {
 		s.log(owner, platform.LevelCrit, r, "#12: RG %s failed to stop; intervention required", r.Name)
 	}
 	res := api.ResultFail
-	if r.AfterStop == afterStopRelocate {
+	if r.AfterStop == AfterStopRelocate {
 		res = api.ResultAbort
 	}
 	s.markFailed(r, res)

@@ -74,13 +74,14 @@ func (w *world) String() string {
 		note(r.FailureReason != "", r.FailureReason)
 		all = append(all, text)
 	}
-	for _, a := range w.st.Replies {
+	for _, a := range w.st.out.Replies {
 		if a.To.Node != 0 {
 			all = append(all, "= "+a.Result.String())
 		}
 	}
-	for _, m := range w.st.Moves {
-		all = append(all, "move "+m.Service)
+	for _, m := range w.st.out.Moves {
+		name, _ := m.Subject()
+		all = append(all, "move "+name)
 	}
 	return strings.Join(all, "; ")
 }
@@ -89,7 +90,7 @@ func (w *world) said() (text string) {
 	for _, d := range w.st.History {
 		text += d.Cause + ": " + d.Why + "\n"
 	}
-	for _, n := range w.st.Logs {
+	for _, n := range w.st.out.Logs {
 		text += n.Text + "\n"
 	}
 	return text
@@ -98,7 +99,7 @@ func (w *world) said() (text string) {
 // from applies a command of the first process of a node.
 func (w *world) from(id cluster.NodeID, encode func(Stamp) []byte) {
 	w.recount() // the test may have changed records by hand
-	err := w.st.Apply(members(id)[0], w.view, encode(w.stamp()))
+	_, err := w.st.Apply(members(id)[0], w.view, encode(w.stamp()))
 	if err != nil {
 		w.t.Error(err)
 	}
@@ -116,29 +117,32 @@ func (w *world) recount() scheduler.Running {
 	return w.st.running()
 }
 
-func (w *world) ask(kind Kind, target cluster.NodeID) {
-	w.from(3, RequestMsg{1, Request{Kind: kind, Service: w.web.Name, Target: target}}.Encode)
+// ask lets node 3 request an action for web.
+func (w *world) ask(action string, target cluster.NodeID) {
+	w.request(NewServiceRequest(action, w.web.Name, Options{Node: target}))
 }
 
+func (w *world) request(q Request) { w.from(3, RequestMsg{1, q}.Encode) }
+
 // says lets a node report about web.
-func (w *world) says(id cluster.NodeID, cmd Command, m ReportMsg) {
-	m.Service, m.Epoch = w.web.Name, w.web.Epoch
-	w.from(id, func(s Stamp) []byte { return m.Encode(cmd, s) })
+func (w *world) says(id cluster.NodeID, cmd ReportKind, m ReportMsg) {
+	m.Kind, m.Service, m.Epoch = cmd, w.web.Name, w.web.Epoch
+	w.from(id, m.Encode)
 }
 
 // done ends the owner's tasks, each with success or without.
 func (w *world) done(results ...bool) {
 	for _, ok := range results {
-		w.says(w.web.Owner, CmdDone, ReportMsg{OK: ok})
+		w.says(w.web.Owner, ReportDone, ReportMsg{OK: ok})
 	}
 }
 
-func (w *world) checkFails() { w.says(w.web.Owner, CmdFail, ReportMsg{}) }
+func (w *world) checkFails() { w.says(w.web.Owner, ReportCheckFailed, ReportMsg{}) }
 
 // notOn lets nodes look for web in vain.
 func (w *world) notOn(ids ...cluster.NodeID) {
 	for _, id := range ids {
-		w.says(id, CmdProbed, ReportMsg{})
+		w.says(id, ReportProbed, ReportMsg{})
 	}
 }
 
@@ -157,7 +161,7 @@ func (w *world) has(id cluster.NodeID) {
 func (w *world) configure(version uint64, services ...servicePolicy) {
 	p := *w.st.Policy
 	p.Version, p.Services = version, services
-	w.from(3, func(s Stamp) []byte { return ConfigMsg(s, &p) })
+	w.from(3, ConfigMsg{Policy: &p}.Encode)
 	for _, n := range w.st.Nodes {
 		n.ConfigVersion = w.st.Policy.Version
 	}
@@ -209,11 +213,9 @@ func (w *world) disarm() { w.st.DisarmedUntil = w.now + 60 }
 
 // event adds an event that disables a service.
 func (w *world) event(central bool, ev trigger, disable string) {
-	ev.ServiceOwner, ev.Orders = -1, []order{{Kind: Disable, Service: "service:" + disable}}
+	ev.ServiceOwner, ev.Orders = -1, []ServiceRequest{Disable{"service:" + disable}}
 	w.st.Policy.Central, w.st.Policy.Triggers = central, append(w.st.Policy.Triggers, ev)
 }
-
-func farewell(s Stamp) []byte { return NewWriter(CmdLeaving, s).Bytes() }
 
 func whenWeb(state api.ServiceState) trigger {
 	return trigger{Class: classService, Service: "service:web", ServiceState: int(state)}
@@ -222,39 +224,39 @@ func whenWeb(state api.ServiceState) trigger {
 func TestRules_Start(t *testing.T) {
 	checkRules(t, []rule{
 		{"a start ends the reason of the last failure", func(w *world) {
-			w.says(1, CmdFail, ReportMsg{Reason: "no disk"})
+			w.says(1, ReportCheckFailed, ReportMsg{Reason: "no disk"})
 			w.done(true, true)
 		}, "web started on 1"},
 		{"a failed start is stopped", func(w *world) {
-			w.ask(Restart, 0)
+			w.ask("restart", 0)
 			w.done(true)
 			w.web.LocationKnown = false
 			w.done(false)
 		},
 			"web recoverable on 1, tried [1]"},
 		{"nothing moves while rgmanager is disarmed", func(w *world) {
-			w.ask(Restart, 0)
+			w.ask("restart", 0)
 			w.done(true)
 			w.standby(1)
 			w.disarm()
 			w.done(true)
 		}, "web started on 1; = Success"},
 		{"a restart goes on elsewhere if the owner leaves",
-			func(w *world) { w.ask(Restart, 0); w.st.Node(1).Leaving = true; w.done(true) },
+			func(w *world) { w.ask("restart", 0); w.st.Node(1).Leaving = true; w.done(true) },
 			"web starting on 3, tried [1]"},
 		{"a restart ends if the dependency has stopped", func(w *world) {
-			w.ask(Restart, 0)
+			w.ask("restart", 0)
 			w.needsDisabled()
 			w.done(true)
 		},
 			"web stopped, again in 60; db disabled; = Operation violates dependency rule"},
 		{"a service that this side has stopped starts, although a node has failed", func(w *world) {
 			w.goes(2, cluster.Failed)
-			w.says(1, CmdChanged, ReportMsg{OK: true})
+			w.says(1, ReportChanged, ReportMsg{OK: true})
 			w.done(true)
 		}, "web starting on 3 | its configuration changed"},
 		{"nothing starts before the state knows who has gone", func(w *world) {
-			w.says(1, CmdChanged, ReportMsg{OK: true})
+			w.says(1, ReportChanged, ReportMsg{OK: true})
 			w.view.Members = members(1, 3)
 			w.done(true)
 		}, "web stopped"},
@@ -266,11 +268,11 @@ func TestRules_StartsAreNumbered(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	first := w.web.startSerial
-	w.ask(Restart, 0)
+	w.ask("restart", 0)
 	w.done(true, true)
 	w.guest()
 	w.checkFails()
-	w.says(2, CmdProbed, ReportMsg{OK: true})
+	w.says(2, ReportProbed, ReportMsg{OK: true})
 	if w.web.startSerial != first+2 || first != 2 {
 		t.Errorf("the second start has the number %d, and the fourth %d", first, w.web.startSerial)
 	}
@@ -281,35 +283,35 @@ func TestRules_Stop(t *testing.T) {
 		w.web.Flags, w.web.restartTimes, w.web.FailureReason, w.web.LocationKnown = api.FlagPartial, []int64{1}, "old", false
 	}
 	checkRules(t, []rule{
-		{"a stop keeps the count of restarts", func(w *world) { used(w); w.ask(UserStop, 0); w.done(true) },
+		{"a stop keeps the count of restarts", func(w *world) { used(w); w.ask("stop", 0); w.done(true) },
 			"web stopped, 1 restarts; = Success"},
-		{"disabling ends it", func(w *world) { used(w); w.ask(Disable, 0); w.done(true) }, "web disabled; = Success"},
+		{"disabling ends it", func(w *world) { used(w); w.ask("disable", 0); w.done(true) }, "web disabled; = Success"},
 		{"a stop proves nothing about another node", func(w *world) {
 			w.web.StopFailedOn = 2
-			w.ask(Disable, 0)
+			w.ask("disable", 0)
 			w.done(true)
 		},
 			"web disabled, may run on 2; = Success"},
-		{"a failed stop", func(w *world) { w.web.Flags = api.FlagPartial; w.ask(Relocate, 2); w.done(false) },
+		{"a failed stop", func(w *world) { w.web.Flags = api.FlagPartial; w.ask("relocate", 2); w.done(false) },
 			"web failed, may run on 1; = Aborted; service failed"},
 		{"the owner joins again, and cannot stop it", func(w *world) {
-			w.ask(UserStop, 0)
+			w.ask("stop", 0)
 			w.from(1, JoinMsg{Serial: 2, ConfigVersion: 1, Failed: []string{w.web.Name}}.Encode)
 		}, "web failed, may run on 1; = Failure"},
 		{"the second stop fails too", func(w *world) {
 			w.checkFails()
 			w.done(false)
 			w.web.Flags = api.FlagPartial
-			w.ask(Disable, 0)
+			w.ask("disable", 0)
 			w.done(false)
 		}, "web disabled, may run on 1; = Warning; see system logs | though its stop failed again"},
-		{"the owner leaves", func(w *world) { w.from(1, farewell); w.done(true) },
+		{"the owner leaves", func(w *world) { w.from(1, LeavingMsg{}.Encode); w.done(true) },
 			"web starting on 3 | node lnx1 leaves"},
-		{"and services are locked", func(w *world) { w.st.Locked = true; w.from(1, farewell); w.done(true) },
+		{"and services are locked", func(w *world) { w.st.Locked = true; w.from(1, LeavingMsg{}.Encode); w.done(true) },
 			"web stopped"},
 		{"a request waits for the one before it", func(w *world) {
-			w.ask(Restart, 0)
-			w.ask(Disable, 0)
+			w.ask("restart", 0)
+			w.ask("disable", 0)
 			w.done(true, true)
 		},
 			"web stopping on 1; = Success | request disable from node 3: asked to disable"},
@@ -328,8 +330,8 @@ func TestRules_Removed(t *testing.T) {
 			"web failed, may run on 1 | removed from the configuration"},
 		{"a stopped one is forgotten", func(w *world) { w.stopped(); w.removed() }, ""},
 		{"all who wait get an answer", func(w *world) {
-			w.ask(Relocate, 2)
-			w.ask(Disable, 0)
+			w.ask("relocate", 2)
+			w.ask("disable", 0)
 			w.removed()
 			w.done(true)
 		},
@@ -345,26 +347,25 @@ func TestRules_Removed(t *testing.T) {
 		{"it is not disabled", func(w *world) {
 			w.stopped()
 			w.pol().Recovery = recoverDisable
-			w.ask(Enable, 1)
+			w.ask("enable", 1)
 			w.done(false)
 			w.web.Removed = true
 			w.done(true)
 		}, gone},
 		{"a guest is not started after the look",
-			func(w *world) { w.guest(); w.stopped(); w.ask(Enable, 1); w.removed(); w.notOn(2, 3) }, gone},
+			func(w *world) { w.guest(); w.stopped(); w.ask("enable", 1); w.removed(); w.notOn(2, 3) }, gone},
 		{"it is back before its stop has ended", back, "web starting on 3"},
-		{"older releases forget it then", func(w *world) { w.st.Version = 2; back(w) }, ""},
 	})
 }
 
 func TestRules_Migration(t *testing.T) {
 	checkRules(t, []rule{
-		{"it begins", func(w *world) { w.guest(); w.ask(Migrate, 2) }, "web migrating on 1, to 2"},
-		{"it ends", func(w *world) { w.guest(); w.ask(Migrate, 2); w.done(true) }, "web started on 2; = Success"},
+		{"it begins", func(w *world) { w.guest(); w.ask("migrate", 2) }, "web migrating on 1, to 2"},
+		{"it ends", func(w *world) { w.guest(); w.ask("migrate", 2); w.done(true) }, "web started on 2; = Success"},
 		{"it fails without harm", func(w *world) {
 			w.guest()
-			w.ask(Migrate, 2)
-			w.says(1, CmdDone, ReportMsg{Code: 7})
+			w.ask("migrate", 2)
+			w.says(1, ReportDone, ReportMsg{Code: 7})
 		},
 			"web started on 1; = Failure | the migration failed with 7"},
 	})
@@ -389,10 +390,10 @@ func TestRules_Recovery(t *testing.T) {
 			recovers(recoverRestart, 0)(w)
 		}
 	}
-	startFails := func(version uint8, policy recovery) func(*world) {
+	startFails := func(policy recovery) func(*world) {
 		return func(w *world) {
-			w.st.Version, w.pol().Recovery = version, policy
-			w.ask(Restart, 0)
+			w.pol().Recovery = policy
+			w.ask("restart", 0)
 			w.done(true, false, true)
 		}
 	}
@@ -406,11 +407,8 @@ func TestRules_Recovery(t *testing.T) {
 			"web starting on 3, tried [1]"},
 		{"the dependency has stopped", func(w *world) { w.checkFails(); w.needsDisabled(); w.done(true) },
 			"web stopped; db disabled | needs service:db"},
-		{"a failed start with disable", startFails(2, recoverDisable), "web disabled; = Failure"},
-		{"older releases try another node", startFails(1, recoverDisable), "web starting on 3, tried [1]"},
-		{"a failed start with restart-disable", startFails(4, recoverRestartDisable), "web disabled; = Failure"},
-		{"older releases try another node then, too", startFails(3, recoverRestartDisable),
-			"web starting on 3, tried [1]"},
+		{"a failed start with disable", startFails(recoverDisable), "web disabled; = Failure"},
+		{"a failed start with restart-disable", startFails(recoverRestartDisable), "web disabled; = Failure"},
 		{"and so does a restart after a failed check", func(w *world) {
 			recovers(recoverRestartDisable, 0)(w)
 			w.done(false, true)
@@ -422,7 +420,7 @@ func TestRules_Recovery(t *testing.T) {
 		{"only with central processing", event(false, true, "web"), "web starting on 1"},
 		{"it chooses the node for a guest", func(w *world) {
 			w.event(true, whenWeb(api.ServiceRecovering), "")
-			w.st.Policy.Triggers[0].Orders = []order{{Kind: Enable, Service: w.web.Name, On: 2}}
+			w.st.Policy.Triggers[0].Orders = []ServiceRequest{Enable{Service: w.web.Name, Node: 2}}
 			w.checkFails()
 			w.guest()
 			w.done(true)
@@ -433,7 +431,7 @@ func TestRules_Recovery(t *testing.T) {
 // Web is relocated to node 2, and something happens while it stops.
 func TestRules_Relocation(t *testing.T) {
 	while := func(change func(w *world), results ...bool) func(*world) {
-		return func(w *world) { w.ask(Relocate, 2); change(w); w.done(true); w.done(results...) }
+		return func(w *world) { w.ask("relocate", 2); change(w); w.done(true); w.done(results...) }
 	}
 	const later = "web stopped, again in 60; "
 	checkRules(t, []rule{
@@ -447,7 +445,7 @@ func TestRules_Relocation(t *testing.T) {
 		{"exclusive services take all nodes", func(w *world) {
 			w.guest()
 			w.stopped()
-			w.ask(Enable, 1)
+			w.ask("enable", 1)
 			for id := range cluster.NodeID(3) {
 				w.add(fmt.Sprint("x", id+1), id+1, servicePolicy{Exclusive: 1})
 			}
@@ -459,15 +457,15 @@ func TestRules_Relocation(t *testing.T) {
 // A guest is started, or given up, only when all other members have looked for it.
 func TestRules_Look(t *testing.T) {
 	enable := func(meanwhile func(w *world)) func(*world) {
-		return func(w *world) { w.guest(); w.stopped(); w.ask(Enable, 1); meanwhile(w); w.notOn(2, 3) }
+		return func(w *world) { w.guest(); w.stopped(); w.ask("enable", 1); meanwhile(w); w.notOn(2, 3) }
 	}
 	missed := func(then func(w *world)) func(*world) {
 		return func(w *world) { w.guest(); w.checkFails(); then(w) }
 	}
 	found := func(from cluster.Member, service string, age uint64) func(*world) {
 		return missed(func(w *world) {
-			m := ReportMsg{Service: service, Epoch: w.web.Epoch - age, OK: true}
-			w.send(&Node{ID: from.Node, Instance: from.Instance}, m.Encode(CmdProbed, w.stamp()))
+			m := ReportMsg{Kind: ReportProbed, Service: service, Epoch: w.web.Epoch - age, OK: true}
+			w.send(&Node{ID: from.Node, Instance: from.Instance}, m.Encode(w.stamp()))
 		})
 	}
 	const again, waits = "web stopped, again in 60; = Temporary failure; try again", "web started on 1, asks [2 3]"
@@ -481,12 +479,10 @@ func TestRules_Look(t *testing.T) {
 			"web stopped, again in 60; db disabled; = Operation violates dependency rule"},
 		{"the target goes on standby, and has to look too", enable(func(w *world) { w.standby(1) }),
 			"web stopped, asks [1 2]"},
-		{"older releases do not ask it", enable(func(w *world) { w.standby(1); w.st.Version = 2 }),
-			"web starting on 3"},
 		{"a restart does not wait for a failed node", func(w *world) {
 			w.guest()
 			w.goes(2, cluster.Failed)
-			w.ask(Restart, 0)
+			w.ask("restart", 0)
 			w.done(true)
 			w.notOn(3)
 		}, "web starting on 1"},
@@ -499,7 +495,7 @@ func TestRules_Look(t *testing.T) {
 			w.pol().Recovery = recoverDisable
 			w.notOn(2, 3)
 			w.done(true)
-			w.ask(Enable, 1)
+			w.ask("enable", 1)
 		}), "web disabled, asks [2 3]"},
 		{"it is found", func(w *world) { w.web.Flags = api.FlagPartial; found(two, "service:web", 0)(w) },
 			"web started on 2"},
@@ -507,14 +503,14 @@ func TestRules_Look(t *testing.T) {
 		{"by a node that was not asked", found(members(1)[0], "service:web", 0), waits},
 		{"by another process", found(cluster.Member{Node: 2, Instance: 9}, "service:web", 0), waits},
 		{"by one that has failed",
-			missed(func(w *world) { w.goes(2, cluster.Failed); w.says(2, CmdProbed, ReportMsg{OK: true}) }), waits},
+			missed(func(w *world) { w.goes(2, cluster.Failed); w.says(2, ReportProbed, ReportMsg{OK: true}) }), waits},
 		{"another guest is found", found(two, "vm:other", 0), waits},
 		{"it is found during a relocation, and what needs it starts", func(w *world) {
 			w.guest()
-			w.ask(Relocate, 2)
+			w.ask("relocate", 2)
 			w.add("app", 0, servicePolicy{Depend: w.web.Name})
 			w.done(true)
-			w.says(3, CmdProbed, ReportMsg{OK: true})
+			w.says(3, ReportProbed, ReportMsg{OK: true})
 		}, "web started on 3; app starting on 2; = Success"},
 	})
 }
@@ -524,13 +520,13 @@ func TestRules_LastOwnerOfAFoundGuest(t *testing.T) {
 	w := newWorld(t)
 	w.guest()
 	w.checkFails()
-	w.says(2, CmdProbed, ReportMsg{OK: true})
+	w.says(2, ReportProbed, ReportMsg{OK: true})
 	if w.web.LastOwner != 1 {
 		t.Errorf("after a move by hand it is %d", w.web.LastOwner)
 	}
-	w.ask(Restart, 0)
+	w.ask("restart", 0)
 	w.done(true)
-	w.says(3, CmdProbed, ReportMsg{OK: true})
+	w.says(3, ReportProbed, ReportMsg{OK: true})
 	if w.web.LastOwner != 2 {
 		t.Errorf("after a start by hand it is %d", w.web.LastOwner)
 	}
@@ -555,16 +551,14 @@ func TestRules_Moves(t *testing.T) {
 		{"not if it is busy", standby(func(w *world) { w.web.Task = TaskConvalesce }), stays + ", busy"},
 		{"not if its owner has failed", standby(func(w *world) { w.goes(1, cluster.Failed) }), stays},
 		{"not when a node goes", func(w *world) { w.standby(1); w.goes(2, cluster.Died) }, stays},
-		{"to a better node, which is asked first", better(func(w *world) { w.st.Version = 2 }),
+		{"to a better node, which is asked first", better(func(*world) {}),
 			stays + "; move service:web"},
-		{"older releases do not ask", better(func(w *world) { w.st.Version = 1 }),
-			"web stopping on 1, from 1, to 2 | likes lnx2 better"},
 		{"not if its owner has failed, either", better(func(w *world) { w.goes(1, cluster.Failed) }), stays},
 		{"not to an exclusive service",
 			better(func(w *world) { w.add("db", 2, servicePolicy{Exclusive: 1}) }), stays + "; db started on 2"},
 		{"not to the second best node", second(func(*world) {}), stays},
 		{"unless the best one is on standby", second(func(w *world) { w.standby(3) }), stays + "; move service:web"},
-		{"or leaves", second(func(w *world) { w.from(3, farewell) }), stays + "; move service:web"},
+		{"or leaves", second(func(w *world) { w.from(3, LeavingMsg{}.Encode) }), stays + "; move service:web"},
 		{"or has not joined", second(func(w *world) { w.st.Node(3).Joined = false }), stays + "; move service:web"},
 		{"a guest migrates", better((*world).guest),
 			"web migrating on 1, to 2 | Migrating service:web to better node lnx2"},
@@ -592,7 +586,7 @@ func TestRules_StoppedServices(t *testing.T) {
 			w.stopped()
 			w.web.RetryAt = w.now + in
 			change(w)
-			w.from(1, func(s Stamp) []byte { return NewWriter(CmdRetry, s).Bytes() })
+			w.from(1, RetryMsg{}.Encode)
 		}
 	}
 	nothing := func(*world) {}
@@ -609,7 +603,6 @@ func TestRules_StoppedServices(t *testing.T) {
 		{"the wait does not grow", fresh(func(w *world) { w.web.RetryAt = w.now + 1 }), "web stopped, again in 1"},
 		{"it ends", fresh(func(w *world) { w.web.RetryAt = w.now }), "web starting on 1"},
 		{"an old one does not wait", fresh(func(w *world) { w.web.Transition = 1 }), "web starting on 1"},
-		{"nor do older releases", fresh(func(w *world) { w.st.Version = 2 }), "web starting on 1"},
 
 		{"a stronger exclusive service makes room", crowded(true, 1, 2), "web stopped; db stopping on 2"},
 		{"only with central processing", crowded(false, 1, 2), noRoom},
@@ -639,7 +632,7 @@ func TestRules_StoppedServices(t *testing.T) {
 // No other node can run web.
 func TestRules_OwnerKeepsIt(t *testing.T) {
 	restart := func(change func(w *world)) func(*world) {
-		return func(w *world) { w.standby(2, 3); change(w); w.ask(Restart, 0) }
+		return func(w *world) { w.standby(2, 3); change(w); w.ask("restart", 0) }
 	}
 	const stops, refused = "web stopping on 1", "= Failed; service running on original owner"
 	checkRules(t, []rule{
@@ -685,15 +678,13 @@ func TestRules_Dependencies(t *testing.T) {
 	checkRules(t, []rule{
 		{"a soft one may stop", missing(true, true), "web started on 1; db disabled"},
 		{"also without central processing", missing(false, true), "web started on 1; db disabled"},
-		{"but not with older releases", func(w *world) { w.st.Version = 3; missing(false, true)(w) },
-			"web stopping on 1; db disabled"},
 		{"a hard one may not", missing(true, false), "web stopping on 1; db disabled"},
 		{"a frozen service runs on", func(w *world) { w.web.Flags = api.FlagFrozen; missing(false, false)(w) },
 			"web started on 1, frozen; db disabled"},
 		{"one that does not exist is ignored", func(w *world) { w.pol().Depend = "service:none"; w.has(2) },
 			"web started on 1"},
 		{"a start releases only what needs it", func(w *world) {
-			w.ask(Restart, 0)
+			w.ask("restart", 0)
 			w.add("app", 0, servicePolicy{Depend: w.web.Name})
 			w.add("other", 0, servicePolicy{})
 			w.done(true, true)
@@ -721,7 +712,7 @@ func TestRules_Events(t *testing.T) {
 			"web recoverable on 1; db stopping on 2"},
 		{"only with central processing, too", db(false, api.ServiceRecoverable, (*world).checkFails),
 			"web recoverable on 1; db started on 2"},
-		{"a flag is no event", db(true, api.ServiceStarted, func(w *world) { w.says(1, CmdPartial, ReportMsg{}) }),
+		{"a flag is no event", db(true, api.ServiceStarted, func(w *world) { w.says(1, ReportPartial, ReportMsg{}) }),
 			"web started on 1, partial; db started on 2"},
 		{"what the policy does is one", func(w *world) {
 			w.add("x", 0, servicePolicy{Exclusive: 2})
@@ -741,12 +732,12 @@ func TestRules_Isolated(t *testing.T) {
 		"work is left":       func(w *world) { w.st.settled = false },
 		"central processing": func(w *world) { w.st.Policy.Central = true },
 		"it is removed":      func(w *world) { w.web.Removed = true },
-		"a request waits":    func(w *world) { w.web.Queue = make([]queued, 1) },
+		"a request waits":    func(w *world) { w.web.Queue = make([]pendingRequest, 1) },
 	} {
 		w := newWorld(t)
 		change(w)
-		w.says(1, CmdPartial, ReportMsg{})
-		if (w.st.Only != nil) != (name == "") {
+		w.says(1, ReportPartial, ReportMsg{})
+		if (w.st.out.Only != nil) != (name == "") {
 			t.Errorf("%q: only web is looked at: %v", name, name != "")
 		}
 	}
@@ -755,9 +746,9 @@ func TestRules_Isolated(t *testing.T) {
 func TestRules_IgnoredCommands(t *testing.T) {
 	const same = "web started on 1"
 	tooLong := func(encode func(Stamp) []byte) func(*world) {
-		return func(w *world) { _ = w.st.Apply(members(1)[0], w.view, append(encode(w.stamp()), 0)); w.has(2) }
+		return func(w *world) { _, _ = w.st.Apply(members(1)[0], w.view, append(encode(w.stamp()), 0)); w.has(2) }
 	}
-	busy := func(cmd Command) func(*world) {
+	busy := func(cmd ReportKind) func(*world) {
 		return func(w *world) { w.web.Task = TaskConvalesce; w.says(1, cmd, ReportMsg{}) }
 	}
 	// Node 2 has an old configuration, and is the only one that could run web.
@@ -775,34 +766,27 @@ func TestRules_IgnoredCommands(t *testing.T) {
 	}
 	checkRules(t, []rule{
 		{"a request that cannot be read",
-			tooLong(RequestMsg{1, Request{Kind: Disable, Service: "service:web"}}.Encode), same},
-		{"a farewell that cannot be read", tooLong(farewell), same},
+			tooLong(RequestMsg{1, Disable{Service: "service:web"}}.Encode), same},
+		{"a farewell that cannot be read", tooLong(LeavingMsg{}.Encode), same},
 		{"an older configuration", func(w *world) { w.configure(0) }, same},
 		{"another one of the same version", func(w *world) { w.configure(1) }, same},
 		{"a configuration is loaded", have(func(*Node) {}), "web starting on 2"},
 		{"by a node that has not joined", have(func(n *Node) { n.Joined = false }), "web stopped"},
 		{"by an earlier process", have(func(n *Node) { n.Instance++ }), "web stopped"},
 		{"reports about an unknown service", func(w *world) {
-			w.st.Silent = []cluster.NodeID{1}
-			w.from(1, func(s Stamp) []byte { return ReportMsg{Service: "service:none"}.Encode(CmdDone, s) })
-			w.from(1, func(s Stamp) []byte { return CheckMsg{Service: "service:none"}.Encode(CmdValidated, s) })
+			w.from(1, ReportMsg{Kind: ReportDone, Service: "service:none"}.Encode)
+			w.from(1, ValidatedMsg{Service: "service:none"}.Encode)
 		}, same},
 		{"a report of another node whose process has the same number", func(w *world) {
 			w.send(&Node{ID: 2, Instance: 1},
-				ReportMsg{Service: w.web.Name, Epoch: w.web.Epoch}.Encode(CmdFail, w.stamp()))
+				ReportMsg{Kind: ReportCheckFailed, Service: w.web.Name, Epoch: w.web.Epoch}.Encode(w.stamp()))
 		}, same},
 		{"a failed check of a frozen service", func(w *world) { w.web.Flags = api.FlagFrozen; w.checkFails() },
 			same + ", frozen"},
-		{"of a busy one", busy(CmdFail), same + ", busy"},
-		{"a change of a busy one", busy(CmdChanged), same + ", busy"},
-		{"news of one that is not started", func(w *world) { w.ask(UserStop, 0); w.says(1, CmdPartial, ReportMsg{}) },
+		{"of a busy one", busy(ReportCheckFailed), same + ", busy"},
+		{"a change of a busy one", busy(ReportChanged), same + ", busy"},
+		{"news of one that is not started", func(w *world) { w.ask("stop", 0); w.says(1, ReportPartial, ReportMsg{}) },
 			"web stopping on 1"},
-		{"only the end of a task proves an older release's stop", func(w *world) {
-			w.st.Silent, w.web.State, w.web.Owner, w.web.StopFailedOn = []cluster.NodeID{1}, api.ServiceDisabled, 0, 1
-			w.from(1, func(s Stamp) []byte {
-				return ReportMsg{Service: w.web.Name, Epoch: w.web.Epoch + 1, OK: true}.Encode(CmdPartial, s)
-			})
-		}, "web disabled, may run on 1"},
 		{"a repeated command finishes what was left", func(w *world) {
 			w.st.Node(1).Leaving, w.st.settled = true, false
 			w.from(3, SafeMsg{Node: 2}.Encode)
@@ -814,13 +798,13 @@ func TestRules_Configuration(t *testing.T) {
 	checkRules(t, []rule{
 		{"the first one may have the version 0", func(w *world) {
 			p := *w.st.Policy
-			p.Version, w.st = 0, New()
-			w.from(1, func(s Stamp) []byte { return ConfigMsg(s, &p) })
+			p.Version, w.st = 0, New(Version)
+			w.from(1, ConfigMsg{Policy: &p}.Encode)
 		}, "web stopped, not known"},
 		{"a new node may run a missed guest, whatever was said of it before", func(w *world) {
 			p := *w.st.Policy
 			p.Version, p.Nodes = 2, append(p.Nodes, nodeName{4, "lnx4"})
-			w.from(1, func(s Stamp) []byte { return ConfigMsg(s, &p) })
+			w.from(1, ConfigMsg{Policy: &p}.Encode)
 			w.from(1, SafeMsg{Node: 4, Ring: 3}.Encode)
 			w.guest()
 			w.checkFails()
@@ -832,47 +816,4 @@ func TestRules_Configuration(t *testing.T) {
 			w.checkFails()
 		}, "web started on 1, asks [3]"},
 	})
-}
-
-// Node 1 has an older release, and reports a stop on which only that one has decided.
-func TestOlder_OwnStop(t *testing.T) {
-	stopped := func(id cluster.NodeID, ahead uint64, ok bool, changes ...func(w *world)) func(*world) {
-		return func(w *world) {
-			w.st.Silent = []cluster.NodeID{1, 2}
-			for _, f := range changes {
-				f(w)
-			}
-			w.from(id, func(s Stamp) []byte {
-				return ReportMsg{Service: w.web.Name, Epoch: w.web.Epoch + ahead, OK: ok}.Encode(CmdDone, s)
-			})
-		}
-	}
-	disabled := func(w *world) { w.web.State, w.web.Owner, w.web.StopFailedOn = api.ServiceDisabled, 0, 1 }
-	missed := func(w *world) { w.guest(); w.checkFails() }
-	const stays, waits = "web disabled, may run on 1", "web started on 1, asks [2 3]"
-	checkRules(t, []rule{
-		{"of a disabled service", stopped(1, 1, true, disabled), "web disabled"},
-		{"it has failed again", stopped(1, 1, false, disabled), stays},
-		{"another node reports it", stopped(2, 1, true, disabled), stays},
-		{"it is an old report", stopped(1, 0, true, disabled), stays},
-		{"the node is not older", stopped(1, 1, true, disabled, func(w *world) { w.st.Silent = nil }), stays},
-		{"the service is failed", stopped(1, 1, true, disabled, func(w *world) { w.web.State = api.ServiceFailed }),
-			"web failed, may run on 1"},
-		{"it is being enabled", stopped(1, 1, true, disabled, func(w *world) { w.guest(); w.ask(Enable, 3) }),
-			"web disabled, asks [1 2], may run on 1"},
-		{"of a missed guest", stopped(1, 1, true, missed), "web starting on 1"},
-		{"by another node than its owner", stopped(2, 1, true, missed), waits},
-		{"of one that is to be started", stopped(1, 1, true, missed, func(w *world) { w.web.startAfterProbes = 2 }), waits},
-		{"of one that is well", stopped(1, 1, true), "web started on 1"},
-	})
-}
-
-// Only a node that is gone can hide a guest.
-func TestOlder_Hidden(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.st.Silent, w.st.Node(2).Safe, w.st.Node(2).GoneReason = []cluster.NodeID{3}, false, cluster.Failed
-	if w.st.Hidden() {
-		t.Error("a member hides it")
-	}
 }

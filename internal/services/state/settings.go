@@ -13,8 +13,6 @@ import (
 // choice wins, so nodes may come back in any order. docs/adr/0058 has the reasons.
 
 const (
-	// ChoiceVersion is the first version of the protocol with choices.
-	ChoiceVersion = 4
 	// maxSettings bounds what is decoded: each service has two, and some have been removed.
 	maxSettings = 16 * maxServices
 	// forgetAfter is how long the choices about a removed service are kept, in seconds, for
@@ -22,12 +20,15 @@ const (
 	forgetAfter = 90 * 24 * 3600
 )
 
-// What can be chosen.
+// SettingKind says what a Setting is about.
+type SettingKind string
+
+// The kinds of settings.
 const (
-	SettingDisabled = "disabled"
-	SettingFrozen   = "frozen"
-	settingStandby  = "standby"
-	SettingDisarmed = "disarmed"
+	SettingDisabled SettingKind = "disabled"
+	SettingFrozen   SettingKind = "frozen"
+	SettingStandby  SettingKind = "standby"
+	SettingDisarmed SettingKind = "disarmed"
 )
 
 // Setting is the last decision about whether a service is disabled or frozen, a node is on standby,
@@ -36,8 +37,8 @@ type Setting struct {
 	// Name is that of the service, "type:name", or of the node. It is "" for the cluster.
 	Name string `json:"name"`
 	// What is "disabled", "frozen", "standby" or "disarmed".
-	What string `json:"what"`
-	On   bool   `json:"on"`
+	What SettingKind `json:"what"`
+	On   bool        `json:"on"`
 	// MadeAt is the time in Unix seconds, but at least one more than that of the choice before.
 	// So clocks matter only between parts of a cluster that did not know of each other.
 	MadeAt int64 `json:"at"`
@@ -49,14 +50,14 @@ type Setting struct {
 // Settings is a table that is sorted by subject.
 type Settings []Setting
 
-func (t Settings) find(what, name string) (int, bool) {
+func (t Settings) find(what SettingKind, name string) (int, bool) {
 	return slices.BinarySearchFunc(t, Setting{Name: name, What: what}, func(a, b Setting) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.What, b.What))
 	})
 }
 
 // Get returns the zero value if nobody has chosen.
-func (t Settings) Get(what, name string) (c Setting) {
+func (t Settings) Get(what SettingKind, name string) (c Setting) {
 	if i, ok := t.find(what, name); ok {
 		c = t[i]
 	}
@@ -80,7 +81,7 @@ func (w *writer) settings(t Settings) {
 	w.Count(len(t))
 	for _, c := range t {
 		w.Text(c.Name)
-		w.Text(c.What)
+		w.Text(string(c.What))
 		w.Bool(c.On)
 		w.I64(c.MadeAt)
 		if c.What == SettingDisarmed {
@@ -90,9 +91,9 @@ func (w *writer) settings(t Settings) {
 	}
 }
 
-func (r *Reader) settings() (t Settings) {
+func (r *reader) settings() (t Settings) {
 	for range r.Count(maxSettings, 13) {
-		c := Setting{Name: r.Text(), What: r.Text(), On: r.Bool(), MadeAt: r.I64()}
+		c := Setting{Name: r.Text(), What: SettingKind(r.Text()), On: r.Bool(), MadeAt: r.I64()}
 		if c.What == SettingDisarmed {
 			c.Until, c.By = r.I64(), r.Text()
 		}
@@ -102,11 +103,8 @@ func (r *Reader) settings() (t Settings) {
 }
 
 // recordSetting records a choice that is made now.
-func (s *State) recordSetting(what, name string, on bool) {
-	s.SettingsChanged = true
-	if s.Version < ChoiceVersion {
-		return
-	}
+func (s *State) recordSetting(what SettingKind, name string, on bool) {
+	s.out.SettingsChanged = true
 	c := Setting{Name: name, What: what, On: on, MadeAt: max(s.now, s.Settings.Get(what, name).MadeAt+1)}
 	if what == SettingDisarmed {
 		c.Until, c.By = s.DisarmedUntil, s.DisarmedBy
@@ -114,43 +112,12 @@ func (s *State) recordSetting(what, name string, on bool) {
 	s.Settings.Merge(c)
 }
 
-// recordChoices fills the table from a state that older releases have worked on. What
-// nodes have saved before that may have been taken back since.
-func (s *State) recordChoices() {
-	if !s.Unrecorded || s.Version < ChoiceVersion {
-		return
-	}
-	s.Unrecorded = false
-	used := false
-	for _, r := range s.OrderedRecords() {
-		if r.Transition == 0 && r.Flags == 0 {
-			continue // nothing has happened to it
-		}
-		used = true
-		disabled := r.State == api.ServiceDisabled && s.PolicyOf(r).Autostart ||
-			r.Task == TaskStop && r.AfterStop == afterStopDisable
-		s.recordSetting(SettingDisabled, r.Name, disabled)
-		s.recordSetting(SettingFrozen, r.Name, r.Flags&api.FlagFrozen != 0)
-	}
-	for _, n := range s.Nodes {
-		if used || n.Standby {
-			s.recordSetting(settingStandby, n.Name, n.Standby)
-		}
-	}
-	if used || s.DisarmedUntil != 0 {
-		s.recordSetting(SettingDisarmed, "", s.DisarmedUntil != 0)
-	}
-}
-
 // mergeSettings merges what a node has saved, and brings nodes and services in line with the
 // result. The caller evaluates the services afterwards.
 func (s *State) mergeSettings(saved Settings) {
-	if s.Version < ChoiceVersion {
-		return
-	}
 	before := slices.Clone(s.Settings)
 	s.Settings.Merge(saved...)
-	s.SettingsChanged = true
+	s.out.SettingsChanged = true
 	if len(s.Settings) == 0 {
 		return
 	}
@@ -159,7 +126,7 @@ func (s *State) mergeSettings(saved Settings) {
 		s.markDisarmed(c.Until, c.By)
 	}
 	for _, n := range s.Nodes {
-		if c := s.Settings.Get(settingStandby, n.Name); c.MadeAt != 0 {
+		if c := s.Settings.Get(SettingStandby, n.Name); c.MadeAt != 0 {
 			s.markStandby(n, c.On)
 		}
 	}
@@ -185,8 +152,8 @@ func (s *State) undoDisable(r *Record) {
 		s.update(r, func() { r.State = api.ServiceStopped })
 		s.addDecision(
 			Decision{Service: r.Name, From: api.ServiceDisabled, To: api.ServiceStopped, Why: "it was enabled later"})
-	case r.Task == TaskStop && r.AfterStop == afterStopDisable:
-		r.AfterStop = afterStopEvaluate
+	case r.Task == TaskStop && r.AfterStop == AfterStopDisable:
+		r.AfterStop = AfterStopEvaluate
 	}
 }
 
@@ -204,7 +171,7 @@ func (s *State) keepDisabled(r *Record) bool {
 		r.resetAttempt()
 	case r.State == api.ServiceStarted && !s.Frozen(r) && !s.OwnerLost(r):
 		s.addDecision(Decision{Service: r.Name, From: api.ServiceStarted, To: api.ServiceStopping, Why: why})
-		s.Stop(r, afterStopDisable, api.ServiceStopping)
+		s.stop(r, AfterStopDisable, api.ServiceStopping)
 	default:
 		return false
 	}
@@ -219,6 +186,6 @@ func (s *State) forgetRemoved() {
 		}
 	}
 	s.Settings = slices.DeleteFunc(s.Settings, func(c Setting) bool {
-		return !c.On && c.What != settingStandby && s.Records[c.Name] == nil && c.MadeAt < s.now-forgetAfter
+		return !c.On && c.What != SettingStandby && s.Records[c.Name] == nil && c.MadeAt < s.now-forgetAfter
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func chosen(name, what string, on bool, at int64) Setting {
+func chosen(name string, what SettingKind, on bool, at int64) Setting {
 	return Setting{Name: name, What: what, On: on, MadeAt: at}
 }
 
@@ -16,7 +16,7 @@ func TestChoices_Merge(t *testing.T) {
 	a := Settings{chosen("a", SettingDisabled, true, 5), chosen("a", SettingFrozen, false, 5),
 		chosen("b", SettingDisabled, false, 7)}
 	b := Settings{chosen("a", SettingDisabled, false, 6), chosen("a", SettingFrozen, true, 5),
-		chosen("n", settingStandby, true, 1)}
+		chosen("n", SettingStandby, true, 1)}
 	want := Settings{b[0], b[1], a[2], b[2]}
 	for _, order := range [][]Setting{slices.Concat(a, b), slices.Concat(b, a)} {
 		var got Settings
@@ -40,25 +40,20 @@ func TestChoices_Rules(t *testing.T) {
 			brings(w, disabled(false, 2))
 			w.done(true)
 		}, "web starting on 3"},
-		{"a relocation ends", func(w *world) { w.ask(Relocate, 3); brings(w, disabled(true, 1)); w.done(true) },
+		{"a relocation ends", func(w *world) { w.ask("relocate", 3); brings(w, disabled(true, 1)); w.done(true) },
 			"web disabled; = Failure"},
 		{"a frozen one runs on", func(w *world) {
 			brings(w, disabled(true, 1), chosen("service:web", SettingFrozen, true, 1))
 		},
 			"web started on 1, frozen"},
 		{"its stop fails, and the node is fenced", func(w *world) {
-			w.ask(Disable, 0)
+			w.ask("disable", 0)
 			w.done(false)
 			w.lose(w.st.Node(1))
 		},
 			"web disabled, not known"},
-		{"it was enabled under an older release", func(w *world) {
-			w.st.Unrecorded = true
-			brings(w, disabled(true, 1))
-		},
-			"web started on 1"},
 		{"it was removed, and is back", func(w *world) {
-			w.ask(Disable, 0)
+			w.ask("disable", 0)
 			w.done(true)
 			w.configure(2)
 			w.configure(3, servicePolicy{Name: "service:web", Autostart: true})

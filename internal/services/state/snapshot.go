@@ -1,7 +1,6 @@
 package state
 
 import (
-	"fmt"
 	"hash/fnv"
 	"slices"
 
@@ -11,12 +10,12 @@ import (
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
-// Snapshot writes the state. Equal states give equal bytes.
+// Snapshot returns the replicated part of the state: 'R' @0, 'S' @1, uint8 version @2, then the fields. Equal states
+// give equal bytes.
 func (s *State) Snapshot() []byte { return s.write(true) }
 
-// write writes the state, with or without what is there for people only: releases
-// may word it differently.
-func (s *State) write(words bool) []byte {
+// write returns the snapshot, with or without the texts for people. Releases may word those differently.
+func (s *State) write(withTexts bool) []byte {
 	w := &writer{wire.NewWriter([]byte{'R', 'S', s.Version}, maxName)}
 	w.Version = s.Version
 	w.policy(s.Policy)
@@ -24,7 +23,7 @@ func (s *State) write(words bool) []byte {
 	w.U64(s.Ring)
 	w.U64(s.lastStart)
 	w.I64(s.beganAt)
-	if words {
+	if withTexts {
 		w.U64(s.LastDecision)
 	}
 	w.Count(len(s.Nodes))
@@ -33,14 +32,7 @@ func (s *State) write(words bool) []byte {
 		w.Text(n.Name)
 		w.U32(n.Instance)
 		w.U32(n.JoinSerial)
-		var bits uint8
-		for i, b := range []bool{n.Member, n.Joined, n.Quorate, n.Leaving, n.ServicesKnown, n.Safe,
-			n.Standby && w.Version >= 2, n.Leases && w.Version >= LeaseVersion} {
-			if b {
-				bits |= 1 << i
-			}
-		}
-		w.U8(bits)
+		w.bits(n.Member, n.Joined, n.Quorate, n.Leaving, n.ServicesKnown, n.Safe, n.Standby)
 		w.U64(n.GoneRing)
 		w.U8(uint8(n.GoneReason))
 		w.U64(n.ConfigVersion)
@@ -48,21 +40,14 @@ func (s *State) write(words bool) []byte {
 	}
 	w.Count(len(s.Records))
 	for _, r := range s.OrderedRecords() {
-		w.record(r, words)
+		w.record(r, withTexts)
 	}
-	if w.Version >= 2 {
-		w.I64(s.DisarmedUntil)
-	}
-	if w.Version >= ChoiceVersion {
-		w.settings(s.Settings)
-		w.Bool(s.Unrecorded)
-	}
-	if !words {
+	w.I64(s.DisarmedUntil)
+	w.settings(s.Settings)
+	if !withTexts {
 		return w.Bytes()
 	}
-	if w.Version >= 2 {
-		w.Text(s.DisarmedBy)
-	}
+	w.Text(s.DisarmedBy)
 	h := s.RecentDecisions()
 	w.Count(len(h))
 	for i := range h {
@@ -71,14 +56,7 @@ func (s *State) write(words bool) []byte {
 	return w.Bytes()
 }
 
-func (w *writer) member(m cluster.Member) {
-	w.Node(m.Node)
-	w.U32(m.Instance)
-}
-
-func (r *Reader) member() cluster.Member { return cluster.Member{Node: r.Node(), Instance: r.U32()} }
-
-func (w *writer) record(r *Record, words bool) {
+func (w *writer) record(r *Record, withTexts bool) {
 	w.Text(r.Name)
 	w.U8(uint8(r.State))
 	w.Node(r.Owner)
@@ -90,22 +68,15 @@ func (w *writer) record(r *Record, words bool) {
 	w.U64(r.Epoch)
 	w.U8(uint8(r.Task))
 	w.U8(uint8(r.AfterStop))
-	if words {
+	if withTexts {
 		w.Text(r.taskCause)
 	}
 	w.Node(r.Target)
 	w.Node(r.origin)
-	var bits uint8
-	for i, b := range []bool{r.backAtOrigin, r.RetriesFailedStop, r.Removed, r.LocationKnown, r.displacing, r.probed} {
-		if b {
-			bits |= 1 << i
-		}
-	}
-	w.U8(bits)
+	w.bits(r.backAtOrigin, r.RetriesFailedStop, r.Removed, r.LocationKnown, r.displacing, r.probed)
 	w.nodes(r.Tried)
-	w.member(r.requester)
-	w.U64(r.requestID)
-	w.U16(uint16(r.requestKind))
+	w.requester(r.serving.from)
+	w.optionalRequest(r.serving.request)
 	w.Node(r.StopFailedOn)
 	w.I64(r.RetryAt)
 	w.U64(r.startSerial)
@@ -117,44 +88,49 @@ func (w *writer) record(r *Record, words bool) {
 	w.Node(r.startAfterProbes)
 	w.Count(len(r.Queue))
 	for _, q := range r.Queue {
-		w.member(q.From)
-		w.request(q.RequestMsg)
+		w.requester(q.from)
+		q.request.write(w)
 	}
-	if words && w.Version >= 2 {
+	if withTexts {
 		w.Text(r.FailureReason)
 	}
-	if w.Version >= HeirVersion {
-		w.Node(r.Heir)
-		w.Node(r.AppointedBy)
-		w.Bool(r.Revoked)
+	w.Node(r.Heir)
+	w.Node(r.AppointedBy)
+	w.Bool(r.Revoked)
+	if w.Version >= TestVersion {
+		w.U32(r.failedAttempts)
 	}
 }
 
-func (r *Reader) record() *Record {
-	x := &Record{Service: Service{Name: r.Text(), State: api.ServiceState(r.U8()), Owner: r.Node(),
-		LastOwner:  r.Node(),
-		Restarts:   r.U32(),
-		Transition: r.I64(), Flags: api.ServiceFlags(r.U32())}, OwnerInstance: r.U32(), Epoch: r.U64(), Task: Task(r.U8()),
-		AfterStop: afterStop(r.U8()),
-		taskCause: r.Text(), Target: r.Node(), origin: r.Node()}
-	bits := r.U8()
-	for i, b := range []*bool{&x.backAtOrigin, &x.RetriesFailedStop, &x.Removed, &x.LocationKnown, &x.displacing, &x.probed} {
-		*b = bits&(1<<i) != 0
-	}
-	x.Tried, x.requester, x.requestID, x.requestKind = r.nodes(), r.member(), r.U64(), Kind(r.U16())
+func (w *writer) requester(from requester) {
+	w.member(from.Member)
+	w.U64(from.id)
+}
+
+func (r *reader) requester() requester { return requester{r.member(), r.U64()} }
+
+func (r *reader) record() *Record {
+	x := &Record{Service: Service{
+		Name: r.Text(), State: api.ServiceState(r.U8()), Owner: r.Node(), LastOwner: r.Node(), Restarts: r.U32(),
+		Transition: r.I64(), Flags: api.ServiceFlags(r.U32()),
+	}}
+	x.OwnerInstance, x.Epoch, x.Task, x.AfterStop = r.U32(), r.U64(), Task(r.U8()), AfterStop(r.U8())
+	x.taskCause, x.Target, x.origin = r.Text(), r.Node(), r.Node()
+	r.bits(&x.backAtOrigin, &x.RetriesFailedStop, &x.Removed, &x.LocationKnown, &x.displacing, &x.probed)
+	x.Tried, x.serving.from = r.nodes(), r.requester()
+	x.serving.request, _ = r.optionalRequest().(ServiceRequest) // nil if there is none
 	x.StopFailedOn, x.RetryAt, x.startSerial = r.Node(), r.I64(), r.U64()
 	for range r.Count(maxServices, 8) {
 		x.restartTimes = append(x.restartTimes, r.I64())
 	}
 	x.PendingProbes, x.startAfterProbes = r.nodes(), r.Node()
-	for range r.Count(maxQueue, 25) {
-		x.Queue = append(x.Queue, queued{r.member(), r.request()})
+	for range r.Count(maxQueue, 19) {
+		x.Queue = append(x.Queue, pendingRequest{r.requester(), readRequest[ServiceRequest](r)})
 	}
-	if r.Version >= 2 {
-		x.FailureReason = r.Text()
-	}
-	if r.Version >= HeirVersion {
-		x.Appointment = Appointment{r.Node(), r.Node(), r.Bool()}
+	x.FailureReason = r.Text()
+	x.Appointment = Appointment{r.Node(), r.Node(), r.Bool()}
+	if r.Version >= TestVersion {
+		x.failedAttempts = r.U32()
 	}
 	if x.Name == "" || x.State < api.ServiceStopped || x.State > api.ServiceMigrating || x.Task >= taskCount ||
 		x.AfterStop >= afterStopCount {
@@ -181,7 +157,7 @@ func (w *writer) decision(d *Decision) {
 	}
 }
 
-func (r *Reader) decision() Decision {
+func (r *reader) decision() Decision {
 	d := Decision{
 		Serial: r.U64(), At: r.I64(), Service: r.Text(), Cause: r.Text(), From: api.ServiceState(r.U8()),
 		To:   api.ServiceState(r.U8()),
@@ -196,26 +172,19 @@ func (r *Reader) decision() Decision {
 	return d
 }
 
-// Restore reads a state. What is invalid gives an error and no state.
-func Restore(b []byte) (*State, error) {
-	if len(b) < 3 || b[0] != 'R' || b[1] != 'S' {
-		return nil, fmt.Errorf("a state of %d bytes: %w", len(b), ErrMessage)
+// Restore reads a snapshot. newest is as in New. Errors wrap ErrVersion or ErrMessage.
+func Restore(b []byte, newest uint8) (*State, error) {
+	r, err := newReader(b, "RS", newest)
+	if err != nil {
+		return nil, err
 	}
-	if b[2] < Oldest || b[2] > Version {
-		return nil, fmt.Errorf("%w: it is of version %d, this one speaks %d to %d", ErrVersion, b[2], Oldest, Version)
-	}
-	r := newReader(b[2], b[3:])
-	s := New()
-	s.Version = b[2]
+	s := New(newest)
+	s.Version = r.Version
 	s.SetPolicy(r.policy())
 	s.Locked, s.Ring, s.lastStart, s.beganAt, s.LastDecision = r.Bool(), r.U64(), r.U64(), r.I64(), r.U64()
 	for range r.Count(maxNodes, 39) {
 		n := &Node{ID: r.Node(), Name: r.Text(), Instance: r.U32(), JoinSerial: r.U32()}
-		bits := r.U8()
-		for i, b := range []*bool{&n.Member, &n.Joined, &n.Quorate, &n.Leaving, &n.ServicesKnown, &n.Safe,
-			&n.Standby, &n.Leases} {
-			*b = bits&(1<<i) != 0
-		}
+		r.bits(&n.Member, &n.Joined, &n.Quorate, &n.Leaving, &n.ServicesKnown, &n.Safe, &n.Standby)
 		n.GoneRing, n.GoneReason, n.ConfigVersion, n.ConfigSum = r.U64(), cluster.Reason(r.U8()), r.U64(), r.U64()
 		if n.ID == 0 || s.Node(n.ID) != nil {
 			r.Fail("node %d", n.ID)
@@ -230,23 +199,19 @@ func Restore(b []byte) (*State, error) {
 		}
 		s.Records[x.Name] = x
 	}
-	if r.Version >= 2 {
-		s.DisarmedUntil = r.I64()
-	}
-	s.Unrecorded = true
-	if r.Version >= ChoiceVersion {
-		s.Settings, s.Unrecorded, s.SettingsChanged = r.settings(), r.Bool(), true
-	}
-	if r.Version >= 2 {
-		s.DisarmedBy = r.Text()
-	}
+	s.DisarmedUntil = r.I64()
+	s.Settings = r.settings()
+	s.DisarmedBy = r.Text()
 	for range r.Count(MaxHistory, 36) {
 		s.History = append(s.History, r.decision())
 	}
-	return s, r.End()
+	if err := r.End(); err != nil {
+		return nil, err
+	}
+	return s, nil
 }
 
-// Checksum is a checksum of what decides, without words.
+// Checksum returns a sum of all that decisions depend on. It is the same on all members.
 func (s *State) Checksum() uint64 {
 	h := fnv.New64a()
 	h.Write(s.write(false))

@@ -30,10 +30,10 @@ func TestState_Set(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.now++
-	w.ask(Freeze, 0)
-	w.ask(Freeze, 0)
-	if len(w.st.Changes) != 1 || w.web.Transition == w.now {
-		t.Errorf("two freezes are these changes: %+v", w.st.Changes)
+	w.ask("freeze", 0)
+	w.ask("freeze", 0)
+	if len(w.st.out.Changes) != 1 || w.web.Transition == w.now {
+		t.Errorf("two freezes are these changes: %+v", w.st.out.Changes)
 	}
 }
 
@@ -53,9 +53,9 @@ func TestState_Order(t *testing.T) {
 func TestState_LogNamesItsSubject(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.ask(NodeStandby, 2)
-	w.ask(UserStop, 0)
-	if n := w.st.Logs; n[0].About != 2 || n[len(n)-1].Service != w.web.Name {
+	w.request(Standby{2})
+	w.ask("stop", 0)
+	if n := w.st.out.Logs; n[0].About != 2 || n[len(n)-1].Service != w.web.Name {
 		t.Errorf("%+v", n)
 	}
 }
@@ -91,19 +91,19 @@ func TestSnapshot_Invalid(t *testing.T) {
 	} {
 		w := newWorld(t)
 		change(w.st, w.web)
-		if _, err := Restore(w.st.Snapshot()); errors.Is(err, ErrMessage) != (name != "") {
+		if _, err := Restore(w.st.Snapshot(), Version); errors.Is(err, ErrMessage) != (name != "") {
 			t.Errorf("%q: the error is %v", name, err)
 		}
 	}
 	good := newWorld(t).st.Snapshot()
 	for _, b := range []string{"RS", "XS" + string(good[2:]), "RX" + string(good[2:])} {
-		if _, err := Restore([]byte(b)); !errors.Is(err, ErrMessage) {
+		if _, err := Restore([]byte(b), Version); !errors.Is(err, ErrMessage) {
 			t.Errorf("%.3q: the error is %v", b, err)
 		}
 	}
 	w := newWorld(t)
 	slices.Reverse(w.st.Nodes)
-	if st, err := Restore(w.st.Snapshot()); err != nil || describeNodes(st) != "1mjqks 2mjqks 3mjqks" {
+	if st, err := Restore(w.st.Snapshot(), Version); err != nil || describeNodes(st) != "1mjqks 2mjqks 3mjqks" {
 		t.Errorf("the nodes are not sorted; %v", err)
 	}
 }

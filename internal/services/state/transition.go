@@ -37,9 +37,9 @@ func (s *State) startOn(r *Record, id cluster.NodeID, why string) {
 	s.start(r, id, why, s.Place(r, 0).Candidates)
 }
 
-// Stop makes the owner stop a service; state is Stopping, or Error as a part of
+// stop makes the owner stop a service; state is Stopping, or Error as a part of
 // a recovery.
-func (s *State) Stop(r *Record, next afterStop, state api.ServiceState) {
+func (s *State) stop(r *Record, next AfterStop, state api.ServiceState) {
 	s.log(r.Owner, platform.LevelNotice, r, "Stopping service %s", r.Name)
 	s.update(r, func() { r.State = state })
 	r.AfterStop = next
@@ -81,7 +81,7 @@ func (s *State) taskDone(r *Record, m ReportMsg) {
 
 func (s *State) startDone(r *Record, ok bool) {
 	if ok {
-		home, asker := r.backAtOrigin, r.requestKind
+		home := r.backAtOrigin
 		r.LocationKnown, r.RetryAt = true, 0
 		s.lastStart++
 		r.startSerial = s.lastStart
@@ -91,7 +91,7 @@ func (s *State) startDone(r *Record, ok bool) {
 			s.log(r.origin, platform.LevelNotice, r, "Service %s is now running on member %d", r.Name, r.Owner)
 		}
 		res := api.ResultOK
-		if home && asker != 0 {
+		if home && r.serving.request != nil {
 			res = api.ResultRestored
 		}
 		s.replyToRequester(r, res)
@@ -107,7 +107,7 @@ func (s *State) startDone(r *Record, ok bool) {
 	s.cause = "start of " + r.Name + " on " + s.NodeName(r.Owner) + " failed" + s.agentReason
 	r.LocationKnown = true
 	r.Tried = append(r.Tried, r.Owner)
-	s.Stop(r, afterStopRelocate, api.ServiceRecoverable)
+	s.stop(r, AfterStopRelocate, api.ServiceRecoverable)
 }
 
 // stopDone is what follows a stop.
@@ -120,7 +120,7 @@ func (s *State) stopDone(r *Record, ok bool) {
 	}
 	end := api.ServiceStopped
 	switch {
-	case r.AfterStop == afterStopDisable:
+	case r.AfterStop == AfterStopDisable:
 		end = api.ServiceDisabled
 	case recovering:
 		end = api.ServiceRecovering
@@ -131,34 +131,34 @@ func (s *State) stopDone(r *Record, ok bool) {
 	}
 	s.update(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, end; r.Flags &^= api.FlagPartial })
 	s.log(owner, platform.LevelNotice, r, "Service %s is %s", r.Name, end)
-	if r.AfterStop == AfterStopRemove && !r.Removed && s.Version >= 3 { // it is back in the configuration
-		r.AfterStop = afterStopEvaluate
+	if r.AfterStop == AfterStopRemove && !r.Removed { // it is back in the configuration
+		r.AfterStop = AfterStopEvaluate
 	}
 	switch r.AfterStop {
-	case AfterStopStay, afterStopDisable:
-		if r.AfterStop == afterStopDisable {
+	case AfterStopStay, AfterStopDisable:
+		if r.AfterStop == AfterStopDisable {
 			r.restartTimes = nil
 		}
 		s.addDecision(Decision{Service: r.Name, From: api.ServiceStopping, To: end, Why: "stopped on " + s.NodeName(owner)})
 		s.replyToRequester(r, api.ResultOK)
 		r.FailureReason = ""
 		r.resetAttempt()
-	case afterStopEvaluate:
+	case AfterStopEvaluate:
 		r.resetAttempt()
 		s.consider(r)
 	case AfterStopRemove:
 		s.DropRecord(r)
-	case afterStopRestart:
-		r.AfterStop = afterStopRelocate
+	case AfterStopRestart:
+		r.AfterStop = AfterStopRelocate
 		if s.mayRestartOn(r, owner) && s.CanDepend(r) {
 			s.startOn(r, owner, "restart was asked for")
 		} else {
 			r.Tried = append(r.Tried, owner)
 			s.startOnNextNode(r)
 		}
-	case afterStopRelocate:
+	case AfterStopRelocate:
 		s.relocateStopped(r, owner, recovering)
-	case afterStopRecover:
+	case AfterStopRecover:
 		s.recoverStopped(r, owner)
 	}
 }
@@ -213,9 +213,9 @@ func (s *State) endTask(r *Record) {
 func (s *State) DropRecord(r *Record) {
 	s.replyToRequester(r, api.ResultNoService)
 	for _, q := range r.Queue {
-		s.Replies = append(s.Replies, reply{To: q.From, ID: q.ID, Result: api.ResultNoService})
+		s.reply(q.from, Reply{Result: api.ResultNoService})
 	}
 	delete(s.Records, r.Name)
 	s.order, s.loads = nil, nil
-	s.Changes = append(s.Changes, ServiceChange{Old: r.Service})
+	s.out.Changes = append(s.out.Changes, ServiceChange{Old: r.Service})
 }

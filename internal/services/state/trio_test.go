@@ -10,12 +10,12 @@ import (
 // trio is a state of three nodes with one service that runs on node 1.
 func trio(t *testing.T) (*planner, *Record) {
 	p := &Policy{Version: 1, Services: []servicePolicy{{Name: "service:web", Autostart: true}}}
-	run := &planner{st: New(), now: 1000, view: cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}}}
+	run := &planner{st: New(Version), now: 1000, view: cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}}}
 	for id := cluster.NodeID(1); id <= 3; id++ {
 		p.Nodes = append(p.Nodes, nodeName{id, "lnx" + string(rune('0'+id))})
 		run.view.Members = append(run.view.Members, cluster.Member{Node: id, Instance: uint32(id)})
 	}
-	run.send(&Node{ID: 1, Instance: 1}, ConfigMsg(at(1000), p))
+	run.send(&Node{ID: 1, Instance: 1}, ConfigMsg{Policy: p}.Encode(at(1000)))
 	for id := cluster.NodeID(1); id <= 3; id++ {
 		run.send(&Node{ID: id, Instance: uint32(id)},
 			ViewMsg{Ring: 4, Quorate: true, Members: run.view.Members}.Encode(at(1000)))
@@ -25,7 +25,7 @@ func trio(t *testing.T) (*planner, *Record) {
 	}
 	run.finish()
 	run.send(run.st.Node(3),
-		RequestMsg{1, Request{Kind: Relocate, Service: "service:web", Target: 1}}.Encode(at(1000)))
+		RequestMsg{1, Relocate{Service: "service:web", Node: 1}}.Encode(at(1000)))
 	run.finish()
 	r := run.st.Records["service:web"]
 	if run.err != nil || r.State != api.ServiceStarted || r.Owner != 1 {
@@ -100,25 +100,25 @@ func TestState_WordsOfThePast(t *testing.T) {
 		name string
 		from Node
 		age  uint64 // epochs
-		cmd  Command
+		cmd  ReportKind
 		ok   bool
 		want api.ServiceState
 	}{
-		{"the owner", Node{ID: 1, Instance: 1}, 0, CmdDone, true, api.ServiceStopped},
-		{"of an earlier task", Node{ID: 1, Instance: 1}, 1, CmdDone, true, api.ServiceStopping},
-		{"of an earlier task, which failed", Node{ID: 1, Instance: 1}, 1, CmdDone, false, api.ServiceStopping},
-		{"the process before", Node{ID: 1, Instance: 9}, 0, CmdDone, true, api.ServiceStopping},
-		{"another node", Node{ID: 2, Instance: 2}, 0, CmdDone, true, api.ServiceStopping},
-		{"a check that failed meanwhile", Node{ID: 1, Instance: 1}, 0, CmdFail, false, api.ServiceStopping},
+		{"the owner", Node{ID: 1, Instance: 1}, 0, ReportDone, true, api.ServiceStopped},
+		{"of an earlier task", Node{ID: 1, Instance: 1}, 1, ReportDone, true, api.ServiceStopping},
+		{"of an earlier task, which failed", Node{ID: 1, Instance: 1}, 1, ReportDone, false, api.ServiceStopping},
+		{"the process before", Node{ID: 1, Instance: 9}, 0, ReportDone, true, api.ServiceStopping},
+		{"another node", Node{ID: 2, Instance: 2}, 0, ReportDone, true, api.ServiceStopping},
+		{"a check that failed meanwhile", Node{ID: 1, Instance: 1}, 0, ReportCheckFailed, false, api.ServiceStopping},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			run, r := trio(t)
-			run.send(run.st.Node(3), RequestMsg{2, Request{Kind: UserStop, Service: "service:web"}}.Encode(at(1001)))
+			run.send(run.st.Node(3), RequestMsg{2, Stop{Service: "service:web"}}.Encode(at(1001)))
 			if r.State != api.ServiceStopping {
 				t.Fatalf("it is %v", r.State)
 			}
-			run.send(&tc.from, ReportMsg{Service: r.Name, Epoch: r.Epoch - tc.age, OK: tc.ok}.Encode(tc.cmd, at(1002)))
+			run.send(&tc.from, ReportMsg{Kind: tc.cmd, Service: r.Name, Epoch: r.Epoch - tc.age, OK: tc.ok}.Encode(at(1002)))
 			if r.State != tc.want {
 				t.Errorf("it is %v, want %v", r.State, tc.want)
 			}
@@ -146,7 +146,7 @@ func TestState_PausedAlone(t *testing.T) {
 			see(run, 12, cluster.Failed, two, three)
 			run.send(run.st.Node(3), SafeMsg{Node: 1, Ring: 12}.Encode(at(1002)))
 			run.view.Ring.Seq, run.view.Members = 20, tc.members
-			run.send(&Node{ID: 3, Instance: 3}, PingMsg(at(1003), 1))
+			run.send(&Node{ID: 3, Instance: 3}, PingMsg{Serial: 1}.Encode(at(1003)))
 			if got := run.st.Node(1).ServicesKnown; got != tc.known {
 				t.Fatalf("what the node that was off runs is known: %v", got)
 			}
@@ -168,8 +168,8 @@ func TestState_FailedStopOutlivesLeaving(t *testing.T) {
 	t.Parallel()
 	for _, left := range []bool{true, false} {
 		run, r := trio(t)
-		run.send(run.st.Node(3), RequestMsg{2, Request{Kind: UserStop, Service: r.Name}}.Encode(at(1001)))
-		run.send(run.st.Node(1), ReportMsg{Service: r.Name, Epoch: r.Epoch}.Encode(CmdDone, at(1002)))
+		run.send(run.st.Node(3), RequestMsg{2, Stop{Service: r.Name}}.Encode(at(1001)))
+		run.send(run.st.Node(1), ReportMsg{Kind: ReportDone, Service: r.Name, Epoch: r.Epoch}.Encode(at(1002)))
 		if r.State != api.ServiceFailed || r.StopFailedOn != 1 {
 			t.Fatalf("after a stop that failed it is %v, on %d", r.State, r.StopFailedOn)
 		}

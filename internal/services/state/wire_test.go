@@ -28,36 +28,38 @@ func messages(t testing.TB) [][]byte {
 			at(1000)),
 		JoinMsg{Serial: 1, ConfigVersion: 1, ConfigSum: p.Sum, Running: []string{"service:web"}, Failed: []string{"service:off"},
 			Partial:  []string{"service:web"},
-			Settings: Settings{chosen("lnxb", settingStandby, true, 999)}}.Encode(at(1001)),
-		ConfigMsg(at(1002), p), ConfigLoadedMsg{1, p.Sum}.Encode(at(1003)), SafeMsg{2, 8, true}.Encode(at(1004)),
-		AssumeMsg(at(1005), 2),
-		ReportMsg{"service:web", 3, true, 150, ""}.Encode(CmdDone, at(1006)),
-		ReportMsg{"service:web", 3, false, 0, "why"}.Encode(CmdFail, at(1006)),
-		RequestMsg{5, Request{Relocate, "service:web", 2, true, false, 0}}.Encode(at(1007)),
-		NewWriter(CmdLeaving, at(1008)).Bytes(), NewWriter(CmdRetry, at(1009)).Bytes(), PingMsg(at(1010), 3),
+			Settings: Settings{chosen("lnxb", SettingStandby, true, 999)}}.Encode(at(1001)),
+		ConfigMsg{Policy: p}.Encode(at(1002)), ConfigLoadedMsg{1, p.Sum}.Encode(at(1003)), SafeMsg{2, 8, true}.Encode(at(1004)),
+		AssumeIdleMsg{Node: 2}.Encode(at(1005)),
+		ReportMsg{ReportDone, "service:web", 3, true, 150, ""}.Encode(at(1006)),
+		ReportMsg{ReportCheckFailed, "service:web", 3, false, 0, "why"}.Encode(at(1006)),
+		RequestMsg{5, Relocate{Service: "service:web", Node: 2}}.Encode(at(1007)),
+		LeavingMsg{}.Encode(at(1008)), RetryMsg{}.Encode(at(1009)), PingMsg{Serial: 3}.Encode(at(1010)),
 		HeirMsg{{OpAppoint, "service:web", 2}, {OpClaim, "service:web", 0}}.Encode(at(1011)),
 		SurveyMsg{m, 6, 2, []api.Finding{{Verdict: api.SeverityWarning, Text: "a", Fix: "b"}}}.Encode(at(1012)),
 		HeartbeatMsg{5, []Echo{{2, 6}}}.Encode(at(1013)), ReleaseMsg{"service:gone"}.Encode(at(1014)),
+		ValidateMsg{1, m, "a"}.Encode(at(1015)), ValidatedMsg{2, m, "a", true, "b"}.Encode(at(1016)),
+		InspectMsg{3, m, "a", "b"}.Encode(at(1017)), InspectedMsg{4, m, true, "b"}.Encode(at(1018)),
 	}
 }
 
 // rich is a state with something of everything.
 func rich(t testing.TB) *State {
-	s := New()
+	s := New(Version)
 	view := cluster.View{
 		Ring:    cluster.RingID{Node: 1, Seq: 4},
 		Members: []cluster.Member{{Node: 1, Instance: 7}, {Node: 2, Instance: 9}},
 	}
 	for _, b := range messages(t) {
-		if err := s.Apply(cluster.Member{Node: 1, Instance: 7}, view, b); err != nil {
+		if _, err := s.Apply(cluster.Member{Node: 1, Instance: 7}, view, b); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, r := range s.Records {
 		r.taskCause, r.FailureReason, r.Appointment = "a cause", "a reason", Appointment{2, 1, true}
 		r.Tried, r.restartTimes, r.Flags = []cluster.NodeID{1, 2}, []int64{5, 6}, api.FlagFrozen|api.FlagPartial
-		r.Queue = []queued{
-			{cluster.Member{Node: 2, Instance: 9}, RequestMsg{4, Request{Enable, r.Name, 1, false, false, 0}}},
+		r.Queue = []pendingRequest{
+			{requester{cluster.Member{Node: 2, Instance: 9}, 4}, Enable{Service: r.Name, Node: 1}},
 		}
 	}
 	return s
@@ -68,7 +70,7 @@ func TestSnapshot_RoundTrip(t *testing.T) {
 	t.Parallel()
 	s := rich(t)
 	b := s.Snapshot()
-	got, err := Restore(b)
+	got, err := Restore(b, Version)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,16 +91,16 @@ func TestOtherVersion(t *testing.T) {
 	t.Parallel()
 	s := rich(t)
 	before := s.Snapshot()
-	for _, v := range []byte{0, Version + 1, 255} {
+	for _, v := range []byte{0, Oldest - 1, TestVersion, 255} {
 		for _, b := range messages(t) {
 			b[2] = v
-			if err := s.Apply(cluster.Member{Node: 2, Instance: 9}, cluster.View{}, b); !errors.Is(err, ErrVersion) {
+			if _, err := s.Apply(cluster.Member{Node: 2, Instance: 9}, cluster.View{}, b); !errors.Is(err, ErrVersion) {
 				t.Errorf("version %d gave %v", v, err)
 			}
 		}
 		b := bytes.Clone(before)
 		b[2] = v
-		if _, err := Restore(b); !errors.Is(err, ErrVersion) {
+		if _, err := Restore(b, Version); !errors.Is(err, ErrVersion) {
 			t.Errorf("a snapshot of version %d gave %v", v, err)
 		}
 	}
@@ -112,14 +114,11 @@ func TestMessages_Truncated(t *testing.T) {
 	t.Parallel()
 	for _, b := range messages(t) {
 		for n := range b {
-			if n == headerSize && len(b) == headerSize {
-				continue
-			}
-			if err := New().Apply(cluster.Member{Node: 1, Instance: 7}, cluster.View{}, b[:n]); err == nil {
+			if _, err := New(Version).Apply(cluster.Member{Node: 1, Instance: 7}, cluster.View{}, b[:n]); err == nil {
 				t.Errorf("%d of %d bytes of command %d were taken", n, len(b), b[3])
 			}
 		}
-		if err := New().Apply(cluster.Member{}, cluster.View{}, append(bytes.Clone(b), 0)); err == nil {
+		if _, err := New(Version).Apply(cluster.Member{}, cluster.View{}, append(bytes.Clone(b), 0)); err == nil {
 			t.Errorf("command %d was taken with a byte too many", b[3])
 		}
 	}
@@ -132,7 +131,7 @@ func FuzzApply(f *testing.F) {
 		f.Add(b, b)
 	}
 	// A list that claims to be longer than the message.
-	f.Add([]byte{'R', 'G', Version, byte(CmdJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0,
+	f.Add([]byte{'R', 'G', Version, byte(cmdJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0,
 		0, 0, 0, 0, 0, 0, 255, 255, 255, 255}, []byte{})
 	f.Fuzz(func(t *testing.T, a, b []byte) {
 		s := rich(t)
@@ -141,9 +140,9 @@ func FuzzApply(f *testing.F) {
 			Members: []cluster.Member{{Node: 1, Instance: 7}, {Node: 2, Instance: 9}},
 		}
 		for i, m := range [][]byte{a, b, a} {
-			_ = s.Apply(cluster.Member{Node: cluster.NodeID(1 + i%2), Instance: uint32(7 + 2*(i%2))}, view, m)
+			_, _ = s.Apply(cluster.Member{Node: cluster.NodeID(1 + i%2), Instance: uint32(7 + 2*(i%2))}, view, m)
 		}
-		if _, err := Restore(s.Snapshot()); err != nil {
+		if _, err := Restore(s.Snapshot(), Version); err != nil {
 			t.Fatalf("the state cannot be read back: %v", err)
 		}
 	})
@@ -154,11 +153,11 @@ func FuzzRestore(f *testing.F) {
 	f.Add(rich(f).Snapshot())
 	f.Add([]byte{'R', 'S', Version})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s, err := Restore(b)
+		s, err := Restore(b, Version)
 		if err != nil {
 			return
 		}
-		again, err := Restore(s.Snapshot())
+		again, err := Restore(s.Snapshot(), Version)
 		if err != nil || !bytes.Equal(again.Snapshot(), s.Snapshot()) {
 			t.Fatalf("it is not stable: %v", err)
 		}
@@ -200,15 +199,14 @@ func TestTexts(t *testing.T) {
 		"migrating Unknown " {
 		t.Errorf("states %q", states)
 	}
-	if got := fmt.Sprint(Enable, Relocate, UserStop, Freeze, Convalesce, Kind(999),
-		Kind(77)); got != "enable relocate user stop Unknown convalesce none Unknown" {
+	if got := fmt.Sprint(Enable{}, Relocate{}, Stop{}, Convalesce{}); got != "enable relocate user stop convalesce" {
 		t.Errorf("requests %q", got)
 	}
 }
 
 // big is a cluster of 16 nodes with 1,000 services, all started.
 func big(t testing.TB) (*State, cluster.View) {
-	s := New()
+	s := New(Version)
 	view := cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}}
 	p := &Policy{Version: 1}
 	for id := cluster.NodeID(1); id <= 16; id++ {
@@ -231,7 +229,7 @@ func big(t testing.TB) (*State, cluster.View) {
 	}
 	run := planner{st: s, now: 1000, view: view}
 	one := &Node{ID: 1, Instance: 1}
-	run.send(one, ConfigMsg(at(1000), p))
+	run.send(one, ConfigMsg{Policy: p}.Encode(at(1000)))
 	for _, m := range view.Members {
 		n := &Node{ID: m.Node, Instance: m.Instance}
 		run.send(n, ViewMsg{Ring: 4, Quorate: true, Members: view.Members}.Encode(at(1000)))
@@ -281,7 +279,7 @@ func BenchmarkNodeLoss(b *testing.B) {
 	snap := s.Snapshot()
 	for b.Loop() {
 		b.StopTimer()
-		st, err := Restore(snap)
+		st, err := Restore(snap, Version)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -323,10 +321,11 @@ func wireOf(version uint8) string {
 			MaxRestarts: 10, RestartExpire: 11, Priority: -12, Domain: "d"}, {Name: "vm:g", Migratory: true}},
 		Triggers: []trigger{{Name: "n", Class: classService, NodeID: -1, NodeState: 13, Service: "service:s",
 			ServiceState: 14, ServiceOwner: -15, Final: true,
-			Orders: []order{{Kind: Relocate, Service: "vm:g", On: 16, Best: true}, {Kind: Enable}}}},
+			Orders: []ServiceRequest{Relocate{Service: "vm:g", Node: 16}, Enable{ByDomain: true}}}},
 	}
 	one := cluster.Member{Node: 17, Instance: 18}
-	request := RequestMsg{19, Request{Migrate, "vm:g", 20, true, false, 21}}
+	request := RequestMsg{19, Migrate{"vm:g", 20}}
+	pending := pendingRequest{requester{one, 69}, Relocate{Service: "vm:g", Node: 21}}
 	var out strings.Builder
 	for _, b := range [][]byte{
 		ViewMsg{Ring: 21, Quorate: true, Members: []cluster.Member{one, {Node: 22}},
@@ -334,43 +333,42 @@ func wireOf(version uint8) string {
 		JoinMsg{Serial: 24, Leaving: true, ConfigVersion: 25, ConfigSum: 26, Running: []string{"a", ""}, Failed: []string{"b"},
 			Partial:  []string{"c"},
 			Settings: Settings{chosen("d", SettingFrozen, true, 91)}}.Encode(at(27)),
-		ConfigMsg(at(-28), p), ConfigLoadedMsg{29, 30}.Encode(at(31)), SafeMsg{32, 33, true}.Encode(at(34)),
-		AssumeMsg(at(35), 36),
-		ReportMsg{strings.Repeat("x", maxName+1), 37, true, -38, "why"}.Encode(CmdDone, at(39)),
-		ReportMsg{"service:s", 40, false, 41, ""}.Encode(CmdProbed, at(42)),
-		request.Encode(at(43)), NewWriter(CmdLeaving, at(44)).Bytes(), NewWriter(CmdRetry, at(45)).Bytes(),
-		PingMsg(at(46), 47),
+		ConfigMsg{Policy: p}.Encode(at(-28)), ConfigLoadedMsg{29, 30}.Encode(at(31)), SafeMsg{32, 33, true}.Encode(at(34)),
+		AssumeIdleMsg{Node: 36}.Encode(at(35)),
+		ReportMsg{ReportDone, strings.Repeat("x", maxName+1), 37, true, -38, "why"}.Encode(at(39)),
+		ReportMsg{ReportProbed, "service:s", 40, false, 41, ""}.Encode(at(42)),
+		request.Encode(at(43)), LeavingMsg{}.Encode(at(44)), RetryMsg{}.Encode(at(45)),
+		PingMsg{Serial: 47}.Encode(at(46)),
+		ValidateMsg{96, one, "a"}.Encode(at(97)), ValidatedMsg{98, one, "a", true, "b"}.Encode(at(99)),
+		InspectMsg{100, one, "a", "b"}.Encode(at(101)), InspectedMsg{102, one, true, "b"}.Encode(at(103)),
 	} {
 		fmt.Fprintf(&out, "message %d: %x\n", b[3], b)
 	}
-	if version >= HeirVersion {
-		fmt.Fprintf(&out, "message %d: %x\n", CmdHeir, HeirMsg{{OpAppoint, "a", 84}, {OpClaim, "b", 0}}.Encode(at(85)))
+	fmt.Fprintf(&out, "message %d: %x\n", cmdHeir, HeirMsg{{OpAppoint, "a", 84}, {OpClaim, "b", 0}}.Encode(at(85)))
+	fmt.Fprintf(&out, "message %d: %x\n", cmdHeartbeat, HeartbeatMsg{91, []Echo{{92, 93}, {}}}.Encode(at(94)))
+	fmt.Fprintf(&out, "message %d: %x\n", cmdRelease, ReleaseMsg{"a", "b"}.Encode(at(95)))
+	found := []api.Finding{{Verdict: api.SeverityProblem, Text: "t", Fix: "f"}, {}}
+	fmt.Fprintf(&out, "message %d: %x\n", cmdSurvey, SurveyMsg{one, 88, 89, found}.Encode(at(90)))
+	for _, q := range requests() {
+		fmt.Fprintf(&out, "request %s: %x\n", q, RequestMsg{104, q}.Encode(at(105)))
 	}
-	if version >= LeaseVersion {
-		fmt.Fprintf(&out, "message %d: %x\n", CmdHeartbeat, HeartbeatMsg{91, []Echo{{92, 93}, {}}}.Encode(at(94)))
-		fmt.Fprintf(&out, "message %d: %x\n", cmdRelease, ReleaseMsg{"a", "b"}.Encode(at(95)))
-	}
-	if version >= SurveyVersion {
-		found := []api.Finding{{Verdict: api.SeverityProblem, Text: "t", Fix: "f"}, {}}
-		fmt.Fprintf(&out, "message %d: %x\n", cmdSurvey, SurveyMsg{one, 88, 89, found}.Encode(at(90)))
-	}
-	s := New()
+	s := New(Version)
 	s.Version = version
 	s.SetPolicy(p)
-	s.Settings, s.Unrecorded = Settings{chosen("e", settingStandby, false, 92)}, true
+	s.Settings = Settings{chosen("e", SettingStandby, false, 92)}
 	s.Locked, s.Ring, s.lastStart, s.beganAt, s.LastDecision = true, 48, 49, 50, 51
 	s.Nodes = []*Node{{ID: 52, Name: "a", Instance: 53, JoinSerial: 54, Member: true, Quorate: true, ServicesKnown: true,
 		GoneRing: 55, GoneReason: cluster.Died, ConfigVersion: 56, ConfigSum: 57},
-		{ID: 58, Joined: true, Leaving: true, Safe: true, Leases: true}}
+		{ID: 58, Joined: true, Leaving: true, Safe: true}}
 	s.Records = map[string]*Record{
 		"service:s": {Service: Service{Name: "service:s", State: api.ServiceStarted, Owner: 59,
 			LastOwner: 60, Restarts: 61,
 			Transition: 62, Flags: api.FlagFrozen}, OwnerInstance: 63, Epoch: 64,
 			Task: taskCount - 1, AfterStop: afterStopCount - 1, Target: 65, origin: 66, backAtOrigin: true,
-			Tried: []cluster.NodeID{67, 68}, Removed: true, requester: one, requestID: 69, requestKind: Relocate,
+			Tried: []cluster.NodeID{67, 68}, Removed: true, serving: pending,
 			StopFailedOn: 70, displacing: true, RetryAt: 71, startSerial: 72, restartTimes: []int64{73, -74},
 			PendingProbes: []cluster.NodeID{75}, startAfterProbes: 76,
-			Queue: []queued{{one, request}, {cluster.Member{Node: 77}, RequestMsg{}}}},
+			Queue: []pendingRequest{pending, {request: Disable{}}}},
 		"vm:g": {Service: Service{Name: "vm:g", State: api.ServiceStopped, Flags: api.FlagPartial},
 			RetriesFailedStop: true, LocationKnown: true,
 			probed: true, Appointment: Appointment{86, 87, true}},
@@ -381,4 +379,24 @@ func wireOf(version uint8) string {
 		Candidates: []scheduler.Candidate{{Node: 81, Score: 82, Running: 1 << 17, Verdict: 2}, {Node: 83}}}, {}}
 	fmt.Fprintf(&out, "snapshot: %x\n", s.Snapshot())
 	return out.String()
+}
+
+// requests returns a request of each type.
+func requests() []Request {
+	return []Request{
+		Enable{"a", 1, true}, Start{"b", 2, true}, Disable{"c"}, Stop{"d"}, Restart{"e", 3, true, false},
+		Relocate{"f", 4, false}, Migrate{"g", 5}, Failback{"h", 6}, Freeze{"i"}, Unfreeze{"j"}, Convalesce{"k"},
+		Lock{}, Unlock{}, QueryLock{}, AssumeIdle{7, "anna"}, Standby{8}, EndStandby{9}, Disarm{"bert", 10}, Arm{},
+	}
+}
+
+func TestRequests_RoundTrip(t *testing.T) {
+	t.Parallel()
+	for _, q := range requests() {
+		want := RequestMsg{1, q}
+		got, _, err := New(Version).Decode(want.Encode(at(1000)))
+		if err != nil || got != want {
+			t.Errorf("%#v arrives as %#v, error %v", want, got, err)
+		}
+	}
 }

@@ -124,11 +124,11 @@ func randomFaults(t *testing.T, seed uint64) (voids, drops int) {
 	}
 	s := clustersim.New(cfg)
 	procs := map[cluster.NodeID]*proc{}
-	// In some clusters releases differ: they know versions up to 3, or say nothing.
+	// In some clusters releases differ: they know versions up to 3.
 	mixed := rng.IntN(2) == 0
 	start := func(t *testing.T, s *clustersim.Sim, id cluster.NodeID) *proc {
-		newest := uint8(rng.IntN(4))
-		if !mixed || newest == 0 {
+		newest := uint8(max(1, rng.IntN(4)))
+		if !mixed {
 			return start(t, s, id)
 		}
 		m := &speaker{newest: newest, oldest: 1}

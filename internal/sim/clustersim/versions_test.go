@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
-	"slices"
 	"testing"
 	"time"
 
@@ -60,58 +59,53 @@ func TestReplica_Versions(t *testing.T) {
 		}
 		s.Run(time.Second)
 	}
-	check := func(
-		what string, m *speaker, version uint8, silent []cluster.NodeID, outside, current bool, all ...string,
-	) {
+	check := func(what string, m *speaker, version uint8, outside, current bool, all ...string) {
 		t.Helper()
-		if m.agreed.Version != version || m.agreed.Outside != outside ||
-			!slices.Equal(m.agreed.SilentNodes(), silent) || m.current != current {
-			t.Errorf("%s: %+v, current %v, want version %d, silent %v, outside %v, current %v",
-				what, m.agreed, m.current, version, silent, outside, current)
+		if m.agreed.Version != version || m.agreed.Outside != outside || m.current != current {
+			t.Errorf("%s: %+v, current %v, want version %d, outside %v, current %v",
+				what, m.agreed, m.current, version, outside, current)
 		}
 		if diff := cmp.Diff(all, m.all); diff != "" {
 			t.Errorf("%s (-want +got)\n%s", what, diff)
 		}
 	}
 
-	old := start(t, s, 1) // of before there were versions
-	s.Run(time.Second)
+	old, _ := begin(1, 1, 1)
 	say(old, "a")
 	two, m2 := begin(2, 1, 3)
-	check("beside an old one", m2, 1, []cluster.NodeID{1}, false, true, "1:a")
+	check("beside an old one", m2, 1, false, true, "1:a")
 	say(two, "b")
 	if diff := cmp.Diff([]string{"1:a", "2:b"}, old.l.all); diff != "" {
 		t.Errorf("the old one (-want +got)\n%s", diff)
 	}
 	old.e.Close()
 	s.Run(time.Second)
-	check("the old one is gone", m2, 3, nil, false, true, "1:a", "2:b")
+	check("the old one is gone", m2, 3, false, true, "1:a", "2:b")
 	say(two, "c")
 	one, m1 := begin(1, 2, 4)
-	check("versions up to 4", m1, 3, nil, false, true, "1:a", "2:b", "2:c")
+	check("versions up to 4", m1, 3, false, true, "1:a", "2:b", "2:c")
 	three, m3 := begin(3, 5, 6)
-	check("none in common", m3, 3, nil, true, false)
+	check("none in common", m3, 3, true, false)
 	say(two, "d")
-	check("it gets nothing", m3, 3, nil, true, false)
-	check("the others go on", m1, 3, nil, false, true, "1:a", "2:b", "2:c", "2:d")
+	check("it gets nothing", m3, 3, true, false)
+	check("the others go on", m1, 3, false, true, "1:a", "2:b", "2:c", "2:d")
 	two.e.Close()
 	one.e.Close()
 	s.Run(time.Second)
 	one, m1 = begin(1, 4, 6)
-	check("one in common again", m3, 6, nil, false, true)
-	check("one in common again", m1, 6, nil, false, true)
+	check("one in common again", m3, 6, false, true)
+	check("one in common again", m1, 6, false, true)
 	// Those who work together go on; the others wait until they are gone.
 	_, m4 := begin(4, 1, 3)
-	check("an older one comes to newer ones", m4, 6, nil, true, false)
-	check("which go on", m1, 6, nil, false, true)
+	check("an older one comes to newer ones", m4, 6, true, false)
+	check("which go on", m1, 6, false, true)
 	one.e.Close()
 	three.e.Close()
 	s.Run(time.Second)
-	check("it is alone", m4, 3, nil, false, true)
+	check("it is alone", m4, 3, false, true)
 	// Back to an old release: it brings the version down.
-	start(t, s, 2)
-	s.Run(time.Second)
-	check("an old one comes", m4, 1, []cluster.NodeID{2}, false, true)
+	begin(2, 1, 1)
+	check("an old one comes", m4, 1, false, true)
 }
 
 // TestReplica_Compare: a state that differs is found and replaced by the one that
@@ -217,20 +211,6 @@ func TestReplica_OutsiderAfterAMerge(t *testing.T) {
 	}
 }
 
-// A release from before the versions begins no agreement when a member leaves. So nobody
-// else does: it would never end.
-func TestReplica_NoAgreementWithoutTheSilent(t *testing.T) {
-	t.Parallel()
-	g := newGroup(t, append(speakers(1, 2, 2, 2, 2, 2), &list{}), 1, 2, 3)
-	g.view(1, 2, 3, 4)
-	g.settle()
-	g.leave(2)
-	g.leave(3)
-	if len(g.senders()) > 0 {
-		t.Errorf("%v send", g.senders())
-	}
-}
-
 // A note that is cut short is refused or dropped.
 func TestReplica_ShortNotes(t *testing.T) {
 	t.Parallel()
@@ -255,7 +235,6 @@ func TestReplica_NothingToCompare(t *testing.T) {
 	for name, g := range map[string]*group{
 		"alone":              newGroup(t, speakers(1, 2), 1),
 		"without checksums":  newGroup(t, lists(2), 1, 2),
-		"beside an old one":  newGroup(t, append(speakers(1, 2), &list{}), 1, 2),
 		"beside an outsider": newGroup(t, speakers(2, 2, 1, 1), 1, 2),
 		"during a merge":     merging,
 	} {
@@ -271,10 +250,9 @@ func TestReplica_QuestionAtABadMoment(t *testing.T) {
 	for name, before := range map[string]func(g *group){
 		"an agreement":       func(g *group) { g.view(1, 2, 3); g.flush(3) },
 		"a transfer":         func(g *group) { g.view(1, 2, 3); g.flush(1, 2, 3) },
-		"an old member":      func(g *group) { g.view(1, 2, 4); g.settle() },
 		"another's question": func(g *group) { g.ask(1); g.flush(1) },
 	} {
-		g := newGroup(t, append(speakers(1, 2, 1, 2, 1, 2), &list{}), 1, 2)
+		g := newGroup(t, speakers(1, 2, 1, 2, 1, 2), 1, 2)
 		question := cluster.Message{From: g.all[2].self, Payload: g.all[2].r.Compare()}
 		before(g)
 		if send, err := g.all[1].r.Step(question); len(send) > 0 || err != nil {

@@ -152,28 +152,21 @@ func (m *machine) report(ctx context.Context) (*api.Status, error) {
 const maxName = 256
 
 func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
-	kind, known := map[string]state.Kind{
-		"enable": state.Enable, "disable": state.Disable, "stop": state.UserStop,
-		"restart": state.Restart, "relocate": state.Relocate, "migrate": state.Migrate,
-		"freeze": state.Freeze, "unfreeze": state.Unfreeze, "convalesce": state.Convalesce,
-	}[in.Action]
-	if !known {
+	if in.Action == "start" || state.NewServiceRequest(in.Action, "", state.Options{}) == nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("no such action: %q", in.Action))
 	}
 	if in.Service == "" || len(in.Service) > maxName {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("a service's name has 1 to %d bytes", maxName))
 	}
-	a, err := m.ask(ctx,
-		state.Request{Kind: kind, Service: in.Service, Target: in.Target, Best: in.ByDomain,
-			Force: in.Force})
+	var name string
+	a, err := m.await(ctx, func(answer func(executor.Reply)) func() {
+		name = m.Core().FullName(in.Service)
+		o := state.Options{Node: in.Target, ByDomain: in.ByDomain, Force: in.Force}
+		return m.Ask(state.NewServiceRequest(in.Action, name, o), answer)
+	})
 	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: a.Owner, Reason: a.Reason}
-	if err == nil &&
-		slices.Contains([]state.Kind{state.Enable, state.Disable, state.Freeze, state.Unfreeze}, kind) {
-		var name string
-		err = m.in(ctx, func() error { name = m.Core().FullName(in.Service); return nil })
-		if err == nil {
-			out.Unsaved = m.awaitSaved(ctx, name)
-		}
+	if err == nil && slices.Contains([]string{"enable", "disable", "freeze", "unfreeze"}, in.Action) {
+		out.Unsaved = m.awaitSaved(ctx, name)
 	}
 	return out, err
 }
@@ -181,10 +174,15 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 // ask gives the core a request and waits for its answer, as long as the client
 // does.
 func (m *machine) ask(ctx context.Context, req state.Request) (executor.Reply, error) {
+	return m.await(ctx, func(answer func(executor.Reply)) func() { return m.Ask(req, answer) })
+}
+
+// await calls send in the daemon's loop, and waits for the answer. send returns the function that cancels.
+func (m *machine) await(ctx context.Context, send func(answer func(executor.Reply)) func()) (executor.Reply, error) {
 	c := make(chan executor.Reply, 1)
 	var cancel func()
 	if err := m.managing(ctx,
-		func() error { cancel = m.Ask(req, func(a executor.Reply) { c <- a }); return nil }); err != nil {
+		func() error { cancel = send(func(a executor.Reply) { c <- a }); return nil }); err != nil {
 		return executor.Reply{}, err
 	}
 	select {
@@ -197,18 +195,18 @@ func (m *machine) ask(ctx context.Context, req state.Request) (executor.Reply, e
 }
 
 func (m *machine) lock(ctx context.Context, in *api.Lock) (any, error) {
-	req := state.Request{Kind: state.QueryLock}
+	var req state.Request = state.QueryLock{}
 	if in.Lock != nil {
-		req.Kind = state.Unlock
+		req = state.Unlock{}
 		if *in.Lock {
-			req.Kind = state.Lock
+			req = state.Lock{}
 		}
 	}
 	a, err := m.ask(ctx, req)
 	if err == nil && a.Result < 0 {
 		err = errors.New(a.Result.String())
 	}
-	return api.Lock{Locked: req.Kind == state.Lock || req.Kind == state.QueryLock && a.Result == api.ResultYes},
+	return api.Lock{Locked: in.Lock != nil && *in.Lock || a.Result == api.ResultYes},
 		err
 }
 
@@ -219,7 +217,7 @@ func (m *machine) idle(ctx context.Context, in *api.Idle) (any, error) {
 			fmt.Errorf("the user name must be at most %d printable characters", maxName))
 	}
 	return m.reply(ctx,
-		state.Request{Kind: state.AssumeIdleRequest, Service: in.By, Target: in.Node})
+		state.AssumeIdle{RequestedBy: in.By, Node: in.Node})
 }
 
 // self tells an agent the name of its node.
@@ -233,21 +231,23 @@ func (m *machine) self(r *http.Request) (any, error) {
 
 // vouch tells an agent whether it may take a resource from another node.
 func (m *machine) vouch(ctx context.Context, in *api.InactiveQuery) (any, error) {
-	req := state.Request{Kind: state.Vouch, Service: in.Resource}
+	var node cluster.NodeID
 	if n := m.d.Conf().Node(in.Node); n != nil {
-		req.Target = cluster.NodeID(n.ID)
+		node = cluster.NodeID(n.ID)
 	}
-	a, err := m.ask(ctx, req)
+	a, err := m.await(ctx, func(answer func(executor.Reply)) func() {
+		return m.ConfirmInactive(in.Resource, node, answer)
+	})
 	return api.Answer{Code: a.Result, Text: a.Result.String(), Reason: a.Reason}, err
 }
 
 // standby takes a node out of service, or back.
 func (m *machine) standby(ctx context.Context, in *api.Standby) (any, error) {
-	req := state.Request{Kind: state.NodeActive, Target: in.Node}
+	var req state.Request = state.EndStandby{Node: in.Node}
 	if in.On {
-		req.Kind = state.NodeStandby
+		req = state.Standby{Node: in.Node}
 	}
-	return m.choose(ctx, req, m.nodeName(req.Target))
+	return m.choose(ctx, req, m.nodeName(in.Node))
 }
 
 // disarm begins or ends the time in which nothing is done about failures.
@@ -255,11 +255,9 @@ func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
 	if err := in.Check(); err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
-	req := state.Request{Kind: state.Arm}
+	var req state.Request = state.Arm{}
 	if in.Seconds > 0 {
-		req = state.Request{
-			Kind: state.Disarm, Service: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds),
-		}
+		req = state.Disarm{RequestedBy: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds)}
 	}
 	return m.choose(ctx, req, "")
 }

@@ -48,9 +48,9 @@ func TestNodes_Changes(t *testing.T) {
 	says := func(from cluster.Member, encode func(Stamp) []byte) func(*planner) {
 		return func(run *planner) { send(run, from, encode) }
 	}
-	leaving := func(s Stamp) []byte { return NewWriter(CmdLeaving, s).Bytes() }
+	leaving := LeavingMsg{}.Encode
 	assume := func(id cluster.NodeID) func(*planner) {
-		return says(three, func(s Stamp) []byte { return AssumeMsg(s, id) })
+		return says(three, AssumeIdleMsg{Node: id}.Encode)
 	}
 	died := func(m cluster.Member) cluster.Change { return cluster.Change{Member: m, Reason: cluster.Died} }
 	noQuorum := func(from cluster.Member) func(*planner) {
@@ -148,7 +148,7 @@ func TestNodes_Join(t *testing.T) {
 		{"while it was stopping", func(r *Record) { r.State, r.Task = api.ServiceStopping, TaskStop }, runs,
 			"web stopping on 1, task 2, told again"},
 		{"it has stopped it", func(r *Record) {
-			r.State, r.Task, r.AfterStop = api.ServiceStopping, TaskStop, afterStopDisable
+			r.State, r.Task, r.AfterStop = api.ServiceStopping, TaskStop, AfterStopDisable
 		},
 			JoinMsg{}, "web disabled"},
 		{"it cannot stop its own", func(*Record) {}, failed, "web failed, on 1"},
@@ -192,7 +192,7 @@ func TestNodes_Off(t *testing.T) {
 		want   string
 	}{
 		{"it was being disabled", func(r *Record) {
-			r.Task, r.AfterStop, r.Flags = TaskStop, afterStopDisable, api.FlagPartial
+			r.Task, r.AfterStop, r.Flags = TaskStop, AfterStopDisable, api.FlagPartial
 		},
 			"web disabled"},
 		{"it was being stopped", func(r *Record) { r.Task = TaskStop }, "web starting on 3"},
@@ -258,7 +258,7 @@ func TestNodes_WhatEndsWithAMember(t *testing.T) {
 	}
 
 	run, r = trio(t)
-	run.send(run.st.Node(3), RequestMsg{7, Request{Kind: UserStop, Service: r.Name}}.Encode(at(1001)))
+	run.send(run.st.Node(3), RequestMsg{7, Stop{Service: r.Name}}.Encode(at(1001)))
 	see(run, 8, cluster.Failed, members(2, 3)...)
 	if last := run.replies[len(run.replies)-1]; last.ID != 7 || last.Result != api.ResultFail {
 		t.Errorf("the last reply is %+v", last)
@@ -275,7 +275,7 @@ func TestNodes_NotJoined(t *testing.T) {
 		t.Error("there is a witness")
 	}
 	see(run, 4, cluster.Left, members(1, 3)...)
-	run.send(run.st.Node(3), AssumeMsg(at(1002), 2))
+	run.send(run.st.Node(3), AssumeIdleMsg{Node: 2}.Encode(at(1002)))
 	if r.Heir != 2 {
 		t.Error("the will has ended")
 	}

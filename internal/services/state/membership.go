@@ -19,7 +19,7 @@ func (s *State) applyView(m ViewMsg, view cluster.View) {
 	if s.beganAt == 0 {
 		s.beganAt = s.now
 	}
-	s.Redundant = s.knowsView(m)
+	s.out.Redundant = s.knowsView(m)
 	s.Ring, s.viewPending = m.Ring, false
 	s.addMembers(m)
 	downs := s.removeMembers(m)
@@ -70,7 +70,7 @@ func (s *State) addMembers(m ViewMsg) {
 // removeMembers records and returns the members that are missing from a view.
 func (s *State) removeMembers(m ViewMsg) (downs []*Node) {
 	for _, n := range s.Nodes {
-		if n.Member && !slices.Contains(m.Members, cluster.Member{Node: n.ID, Instance: n.Instance}) {
+		if n.Member && !slices.Contains(m.Members, n.Process()) {
 			reason := cluster.Failed
 			for _, g := range m.Gone {
 				if g.Node == n.ID && g.Instance == n.Instance {
@@ -98,8 +98,8 @@ func (s *State) removeMembers(m ViewMsg) (downs []*Node) {
 func (s *State) nodeDown(n *Node) {
 	s.cause = fmt.Sprintf("node %s %s", n.Name, goneText(n.GoneReason))
 	for _, r := range s.OrderedRecords() {
-		if r.Owner == n.ID && r.requester.Node != 0 {
-			s.log(r.requester.Node, platform.LevelErr, r, "#XX: Cancelling relocation: Target node down")
+		if r.Owner == n.ID && r.serving.from.Node != 0 {
+			s.log(r.serving.from.Node, platform.LevelErr, r, "#XX: Cancelling relocation: Target node down")
 			s.replyToRequester(r, api.ResultFail)
 		}
 		if r.Owner == n.ID && s.OwnerLost(r) {
@@ -130,7 +130,7 @@ func (s *State) applyPing(view cluster.View) {
 // gone with it.
 func (s *State) hasWitness(view cluster.View) bool {
 	return slices.ContainsFunc(s.Nodes, func(o *Node) bool {
-		return o.ID != s.from.Node && o.Alive() && view.Has(cluster.Member{Node: o.ID, Instance: o.Instance})
+		return o.ID != s.from.Node && o.Alive() && view.Has(o.Process())
 	})
 }
 
@@ -179,7 +179,7 @@ func (s *State) applyJoin(m JoinMsg) {
 	s.mergeSettings(m.Settings)
 	for _, r := range s.OrderedRecords() {
 		r.rejoined(n.ID,
-			s.Version >= LeaseVersion && (again || r.AppointedBy == n.ID && slices.Contains(m.Running, r.Name)))
+			again || r.AppointedBy == n.ID && slices.Contains(m.Running, r.Name))
 		if r.Owner == n.ID || r.Owner == 0 && !r.LocationKnown && r.State != api.ServiceFailed {
 			s.reconcile(r, n, m)
 		}
@@ -203,7 +203,7 @@ func (s *State) reconcile(r *Record, n *Node, m JoinMsg) {
 		r.OwnerInstance, r.LocationKnown = n.Instance, true
 		s.update(r, func() {
 			r.State, r.Owner, r.Flags = api.ServiceStarted, n.ID,
-				withPartial(r.Flags, slices.Contains(m.Partial, r.Name))
+				withFlag(r.Flags, api.FlagPartial, slices.Contains(m.Partial, r.Name))
 		})
 		s.addDecision(Decision{
 			Service: r.Name, From: was, To: api.ServiceStarted, Node: n.ID, Why: "was left running and is adopted",
@@ -216,18 +216,19 @@ func (s *State) reconcile(r *Record, n *Node, m JoinMsg) {
 	}
 }
 
-func withPartial(f api.ServiceFlags, partial bool) api.ServiceFlags {
-	if partial {
-		return f | api.FlagPartial
+// withFlag returns flags with one of them set or cleared.
+func withFlag(flags, flag api.ServiceFlags, set bool) api.ServiceFlags {
+	if set {
+		return flags | flag
 	}
-	return f &^ api.FlagPartial
+	return flags &^ flag
 }
 
 // applySafe releases the services of a node that has gone and is off.
 func (s *State) applySafe(m SafeMsg) {
 	n := s.Node(m.Node)
 	if n == nil || n.Member || n.Safe || m.Ring < n.GoneRing || m.Left && !s.LeftIsEnough(n) {
-		s.Redundant = true
+		s.out.Redundant = true
 		return
 	}
 	n.Safe, n.ServicesKnown = true, true
@@ -284,7 +285,7 @@ func (s *State) ownerStopped(r *Record, why string) {
 	switch {
 	case removed:
 		s.DropRecord(r)
-	case stopping && follow == afterStopDisable:
+	case stopping && follow == AfterStopDisable:
 		s.update(r, func() { r.State = api.ServiceDisabled })
 	case migrating && target != n.ID:
 		// The guest may be there already; its agent finds out.

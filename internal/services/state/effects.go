@@ -1,0 +1,124 @@
+package state
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"unicode"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Effects are what the applied messages leave for the nodes to do. Each node picks what concerns it.
+type Effects struct {
+	Logs    []LogLine
+	Replies []Reply
+	Changes []ServiceChange
+	// Moves are the requests that owners should send once the next node has validated the service.
+	Moves []ServiceRequest
+	// ToFence is the service whose owner must have itself fenced for hardrecovery, or nil.
+	ToFence *Record
+	// SettingsChanged says that State.Settings may have to be saved again.
+	SettingsChanged bool
+	// Only is the one service that the last message can have affected. It is nil if that may be any service.
+	Only *Record
+	// Redundant says that the last message has changed nothing. That is common: every member reports each view
+	// and each node that is off.
+	Redundant bool
+}
+
+// LogLine is a line for the log of one node or of all.
+type LogLine struct {
+	// Node is the node that logs it, or 0 for all.
+	Node cluster.NodeID
+	// About is the node that it is about, or 0 for the one that logs it.
+	About cluster.NodeID
+	Level slog.Level
+	Text  string
+	// Service is the service that it is about, or "".
+	Service string
+}
+
+// Reply is the answer to a RequestMsg.
+type Reply struct {
+	// To is the process that sent the request.
+	To cluster.Member
+	// ID is that of the RequestMsg.
+	ID     uint64
+	Result api.Result
+	// Owner is the owner of the service now, or 0.
+	Owner cluster.NodeID
+	// Reason is Record.FailureReason if the request has failed on the way, and otherwise "".
+	Reason string
+}
+
+// ServiceChange is a change of a service. Old is the zero value for a new service, and New for a removed one.
+type ServiceChange struct{ Old, New Service }
+
+// TakeEffects returns what has been collected since the last call.
+func (s *State) TakeEffects() Effects {
+	out := s.out
+	s.out, s.changesSeen = Effects{}, 0
+	return out
+}
+
+// reply answers a request.
+func (s *State) reply(to requester, a Reply) {
+	a.To, a.ID = to.Member, to.id
+	s.out.Replies = append(s.out.Replies, a)
+}
+
+// replyToRequester answers the request that a service is serving, if there is one.
+func (s *State) replyToRequester(r *Record, res api.Result) {
+	if r.serving.from.Node != 0 {
+		a := Reply{Result: res, Owner: r.Owner}
+		if res != api.ResultOK {
+			a.Reason = r.FailureReason
+		}
+		s.reply(r.serving.from, a)
+	}
+	r.serving = pendingRequest{}
+}
+
+func (s *State) log(at cluster.NodeID, level slog.Level, r *Record, format string, args ...any) {
+	n := LogLine{Node: at, Level: level, Text: fmt.Sprintf(format, args...)}
+	if r != nil {
+		n.Service = r.Name
+	}
+	s.out.Logs = append(s.out.Logs, n)
+}
+
+// logNode is log about another node.
+func (s *State) logNode(at, about cluster.NodeID, level slog.Level, format string, args ...any) {
+	s.log(at, level, nil, format, args...)
+	s.out.Logs[len(s.out.Logs)-1].About = about
+}
+
+// update changes the public part of a record.
+func (s *State) update(r *Record, change func()) {
+	old := r.Service
+	change()
+	s.moveLoad(r, old.Owner)
+	if old != r.Service {
+		if old.State != r.State {
+			r.Transition = s.now
+		}
+		s.out.Changes = append(s.out.Changes, ServiceChange{Old: old, New: r.Service})
+	}
+}
+
+// maxReason bounds the reason of a failure in bytes, ours: a line of a terminal or
+// two.
+const maxReason = 200
+
+// OneLine makes one short line of what an agent printed: without control characters,
+// and of valid text, for terminals, XML and logs.
+func OneLine(s string) string {
+	s = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(s, "?"),
+		func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
+	if len(s) > maxReason {
+		s = strings.ToValidUTF8(s[:maxReason-3], "") + "..."
+	}
+	return s
+}

@@ -1,0 +1,202 @@
+package state
+
+import (
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Message is what a member sends to all. Every member applies every message, in the same order.
+type Message interface {
+	// Encode returns the bytes for State.Apply.
+	Encode(Stamp) []byte
+}
+
+// ViewMsg says what its sender sees of the group. Every member sends one for each view.
+type ViewMsg struct {
+	// Ring is the sequence number of the view's ring.
+	Ring uint64
+	// Quorate says that the sender has quorum in that ring.
+	Quorate bool
+	Members []cluster.Member
+	// Gone says why former members have left.
+	Gone []cluster.Change
+}
+
+// JoinMsg says that its sender is ready for tasks. It runs no service but those that the message names.
+type JoinMsg struct {
+	// Serial counts the attempts of the sender's process to join, from 1.
+	Serial uint32
+	// Leaving says that the sender joins only to hand its services over.
+	Leaving bool
+	// ConfigVersion is the version of the sender's cluster.conf.
+	ConfigVersion uint64
+	// ConfigSum is Policy.Sum of that file.
+	ConfigSum uint64
+	// Running are the services that are started there.
+	Running []string
+	// Failed are the services that it could not stop.
+	Failed []string
+	// Partial are those of Running that lack some non-critical resources.
+	Partial []string
+	// Settings are those that it has saved.
+	Settings Settings
+}
+
+// ConfigMsg offers the policy of a newer cluster.conf.
+type ConfigMsg struct{ Policy *Policy }
+
+// ConfigLoadedMsg says that its sender now uses the cluster.conf with this Policy.Version and Policy.Sum.
+type ConfigLoadedMsg struct{ Version, Sum uint64 }
+
+// SafeMsg passes on fenced's word that the services of a node may start elsewhere.
+type SafeMsg struct {
+	Node cluster.NodeID
+	// Ring is the last ring that fenced has taken into account.
+	Ring uint64
+	// Left says that the node is not off, but has left the fence domain in order.
+	Left bool
+}
+
+// AssumeIdleMsg says that a node has been without rgmanager for so long that it is taken to run no service.
+type AssumeIdleMsg struct{ Node cluster.NodeID }
+
+// ReportKind says what a ReportMsg reports.
+type ReportKind uint8
+
+// The kinds of reports. All but ReportProbed come from the owner.
+const (
+	NoReport          ReportKind = iota // never sent
+	ReportDone                          // the task has ended
+	ReportCheckFailed                   // a status check has failed
+	ReportPartial                       // non-critical resources were left stopped
+	ReportChanged                       // the service needs a restart for its new configuration
+	ReportProbed                        // the sender has checked whether it runs the virtual machine
+	reportCount
+)
+
+// CodeFence in the report of a failed stop offers that the sender be fenced. No agent returns that status.
+const CodeFence = -2
+
+// ReportMsg tells the cluster what agents have done with a service, or found out about it.
+type ReportMsg struct {
+	Kind    ReportKind
+	Service string
+	// Epoch is Record.Epoch as of the task or the check.
+	Epoch uint64
+	// OK says that the task has succeeded, or that the probe has found the virtual machine.
+	OK bool
+	// Code is the exit status of a migration, or CodeFence.
+	Code int32
+	// Reason is the last error line of the agent that failed. With OK, an heir says here how long its takeover took.
+	Reason string
+}
+
+// RequestMsg carries a request.
+type RequestMsg struct {
+	// ID comes back in the Reply. It is 0 if no client waits for one.
+	ID uint64
+	// Request must not be nil.
+	Request Request
+}
+
+// LeavingMsg says that its sender shuts down, and wants its services moved away.
+type LeavingMsg struct{}
+
+// ReleaseMsg is the last message of a process that leaves. It names services that do not run there. A node without
+// quorum cannot hand its services over, and one that leaves in order is not fenced, so nothing else would free them.
+type ReleaseMsg []string
+
+// RetryMsg says that Record.RetryAt of some service has come.
+type RetryMsg struct{}
+
+// PingMsg proves to a node that was paused that it is still a member, by coming back.
+type PingMsg struct {
+	// Serial counts the pauses of the sender.
+	Serial uint64
+}
+
+// HeirOp is a change of an Appointment.
+type HeirOp uint8
+
+// The changes of an appointment.
+const (
+	OpAppoint HeirOp = iota // the owner names an heir
+	OpRevoke                // the owner wants another heir, or none
+	OpResign                // the heir does not run the service, and will not start it
+	OpClaim                 // the heir has begun to start the service
+	OpDismiss               // the node that has appointed the heir says that its lease has run out
+	opCount
+)
+
+// HeirMsg changes the appointments of some services.
+type HeirMsg []HeirItem
+
+// HeirItem is the change for one service.
+type HeirItem struct {
+	Op      HeirOp
+	Service string
+	// Heir is set for OpAppoint and OpDismiss.
+	Heir cluster.NodeID
+}
+
+// The messages below change no service and no node. They use the group to reach other members.
+
+// HeartbeatMsg renews the leases of heirs.
+type HeartbeatMsg struct {
+	// Mark identifies the heartbeat. It has a meaning only for the sender.
+	Mark   int64
+	Echoes []Echo
+}
+
+// Echo repeats the mark of the last heartbeat from a node.
+type Echo struct {
+	Node cluster.NodeID
+	Mark int64
+}
+
+// ValidateMsg asks the member To whether it could run a service.
+type ValidateMsg struct {
+	// ID is that of the request that waits for the answer.
+	ID      uint64
+	To      cluster.Member
+	Service string
+}
+
+// ValidatedMsg answers a ValidateMsg of the member To.
+type ValidatedMsg struct {
+	ID      uint64
+	To      cluster.Member
+	Service string
+	OK      bool
+	// Reason is the error line of the agent that has refused.
+	Reason string
+}
+
+// InspectMsg asks the member To whether a resource of a service is inactive there.
+type InspectMsg struct {
+	// ID is that of the question that waits for the answer.
+	ID      uint64
+	To      cluster.Member
+	Service string
+	// Resource is "type:name".
+	Resource string
+}
+
+// InspectedMsg answers an InspectMsg of the member To.
+type InspectedMsg struct {
+	ID       uint64
+	To       cluster.Member
+	Inactive bool
+	// Reason explains the answer in either case.
+	Reason string
+}
+
+// SurveyMsg asks all members what they find on their machines, or is the answer of one. It changes no state.
+type SurveyMsg struct {
+	// Asker and ID identify the question.
+	Asker cluster.Member
+	ID    uint64
+	// From is the node that answers. It is 0 in a question.
+	From     cluster.NodeID
+	Findings []api.Finding
+}

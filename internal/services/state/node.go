@@ -1,0 +1,49 @@
+package state
+
+import "github.com/haobox/haobox/internal/cluster"
+
+// Node is what the cluster knows about the rgmanager of one node. Only Apply changes it. A node is never removed.
+type Node struct {
+	// ID is the node's ID in corosync. It is never 0, and never changes.
+	ID cluster.NodeID
+	// Name is the node's name in the last policy that had it, and "node7" or the like if none had.
+	Name string
+	// Instance identifies the last process that was in the group, and is 0 before the first one. When it changes,
+	// all fields below are reset, except for Standby and ServicesKnown.
+	Instance uint32
+	// Member says that this process is in the last view of the group. Only a ViewMsg changes it.
+	Member bool
+	// Quorate says that the process has reported quorum in its last ViewMsg. It implies Member.
+	Quorate bool
+	// Joined says that the process has declared what it runs (JoinMsg), and acts on its tasks. It implies Quorate.
+	// The loss of quorum clears it, and so does the decision to fence the node for hardrecovery.
+	Joined bool
+	// JoinSerial is JoinMsg.Serial of the last join of this process. It is 0 before the first one.
+	JoinSerial uint32
+	// Leaving says that the process is shutting down, and gets no more services. It implies Member.
+	Leaving bool
+	// Standby says that a person wants the node to run no services. It follows State.Settings.
+	Standby bool
+	// ServicesKnown says that the node runs nothing but what the records say. A join, the proof that the node is off,
+	// or a person's word sets it. A failure clears it, because the node may go on in another part of the cluster.
+	ServicesKnown bool
+	// Safe says of a node that is not a member that it is off, or has left in order without services, as of GoneRing.
+	// It is also set from a join until the process leaves the group, but means nothing then.
+	Safe bool
+	// GoneRing is the oldest ring from which a SafeMsg about the node counts: as a rule, the one in which it went.
+	// It is 0 for a member.
+	GoneRing uint64
+	// GoneReason is why the last process left the group. A node that was never seen counts as cluster.Failed. It means
+	// nothing for a member.
+	GoneReason cluster.Reason
+	// ConfigVersion is the version of cluster.conf that the process has loaded. It is 0 before its first join.
+	ConfigVersion uint64
+	// ConfigSum is Policy.Sum of that file. The node gets services only while both agree with State.Policy.
+	ConfigSum uint64
+}
+
+// Alive reports whether a node is there to act on what it owns.
+func (n *Node) Alive() bool { return n != nil && n.Member && n.Joined }
+
+// Process returns the last process of the node as a member of the group.
+func (n *Node) Process() cluster.Member { return cluster.Member{Node: n.ID, Instance: n.Instance} }

@@ -1,0 +1,179 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Service is the part of a Record that users see. Every change of it goes through State.update, and is published
+// as a ServiceChange.
+type Service struct {
+	// Name is "type:name". It never changes, and is the key in State.Records.
+	Name string
+	// State is what clustat shows. It is between api.ServiceStopped and api.ServiceMigrating.
+	State api.ServiceState
+	// Owner is the one node that may run the service, or 0. A start, an adoption, a migration or the claim of an
+	// heir sets it. It returns to 0 only when the stop has ended, or the node is off or has joined without the service.
+	Owner cluster.NodeID
+	// LastOwner is the owner before the present one. It is 0 if the service has had none.
+	LastOwner cluster.NodeID
+	// Restarts counts the starts in a row that followed a failure. Any other start resets it to 0.
+	Restarts uint32
+	// Transition is when State last changed, in Unix seconds. It is 0 while it has never changed.
+	Transition int64
+	// Flags has api.FlagFrozen as a person has set it, and api.FlagPartial while the owner runs the service without
+	// some non-critical resources.
+	Flags api.ServiceFlags
+}
+
+// Task is what a service needs to have done next.
+type Task uint8
+
+// The tasks. All but TaskProbe are for the owner.
+const (
+	NoTask Task = iota
+	TaskStart
+	TaskStop
+	TaskMigrate
+	TaskConvalesce
+	TaskProbe // the nodes in Record.PendingProbes check whether they run the service
+	taskCount
+)
+
+// AfterStop says what happens to a service when its stop has succeeded.
+type AfterStop uint8
+
+// What may follow a stop.
+const (
+	AfterStopStay     AfterStop = iota // it stays stopped
+	AfterStopDisable                   // it is disabled
+	AfterStopEvaluate                  // it starts on the best node, if there is one
+	AfterStopRecover                   // its recovery policy decides
+	AfterStopRelocate                  // it starts on the next node that has not been tried
+	AfterStopRestart                   // it starts on the same node
+	AfterStopRemove                    // its record is dropped, because it has left the configuration
+	afterStopCount
+)
+
+// Record is all that the cluster knows about a service. Only Apply changes it.
+//
+// Some fields describe an attempt: the search for a node that can start the service, from the first stop or start
+// until a start succeeds or no node is left. resetAttempt clears them.
+type Record struct {
+	Service
+	Appointment
+
+	// OwnerInstance is the process of rgmanager that Owner had when it got the service. If the node has another
+	// process now, the owner counts as lost until that one has joined. It means nothing while Owner is 0.
+	OwnerInstance uint32
+	// LocationKnown says that the service runs nowhere but where this record says. It is false for a new record,
+	// and becomes false for one without an owner when a node fails. While it is false and State.UnknownNodes is not
+	// empty, the service is not started.
+	LocationKnown bool
+	// StopFailedOn is the node on which a stop has failed, so that the service may still be running there. It stays
+	// if the service is then disabled. It returns to 0 when a stop succeeds there, the node is off, or the service is
+	// started or found.
+	StopFailedOn cluster.NodeID
+	// Removed says that the service is not in the policy. Such a record stays only while the service may be running.
+	Removed bool
+	// FailureReason is why the service failed last, in the words of an agent: "CNODE2: [fs] no such device". It is ""
+	// once the service has started again or a person has stopped it. Nothing is decided on it.
+	FailureReason string
+
+	// Task is the one piece of work that is under way, or NoTask. Requests wait in Queue until it has ended.
+	Task Task
+	// Epoch grows with each task and each migration, and never falls. A report counts only if it has this epoch.
+	Epoch uint64
+	// taskCause is the cause of the decision that set Task. The decisions that follow from the result inherit it.
+	// Nothing is decided on it.
+	taskCause string
+	// AfterStop is set with TaskStop, and read when that has succeeded. It is AfterStopStay outside of an attempt.
+	AfterStop AfterStop
+	// RetriesFailedStop says that the present stop repeats one that failed, because a person disables the service.
+	// The service is disabled even if it fails again.
+	RetriesFailedStop bool
+
+	// Target is the node that a migration goes to, or that the attempt prefers. It is 0 if there is none.
+	Target cluster.NodeID
+	// origin is the node that the attempt falls back to when all others have failed: the one that a relocation has
+	// left. It is 0 if there is none.
+	origin cluster.NodeID
+	// backAtOrigin says that the attempt has fallen back. It does so only once.
+	backAtOrigin bool
+	// Tried are the nodes that the attempt does not use again. It is empty outside of an attempt.
+	Tried []cluster.NodeID
+	// RetryAt is when a stopped service that could not start is considered again, in Unix seconds. It is 0 if the
+	// service waits for an event instead. A start clears it.
+	RetryAt int64
+	// displacing says that a weaker exclusive service was told to stop for this one, which has not started since.
+	// Only central processing sets it.
+	displacing bool
+	// startSerial is State.lastStart as of the last start that succeeded. It is 0 before the first one.
+	startSerial uint64
+	// restartTimes are the restarts that count against max_restarts, in Unix seconds, oldest first. It stays empty
+	// without that limit, and is cleared when the service is disabled or its recovery policy relocates it.
+	restartTimes []int64
+
+	// PendingProbes are the nodes that have yet to say whether they run the virtual machine, sorted. It is empty
+	// unless Task is TaskProbe.
+	PendingProbes []cluster.NodeID
+	// startAfterProbes is the node that starts the virtual machine if no probe finds it. It is 0 if the probes follow
+	// a failed check, and unless Task is TaskProbe.
+	startAfterProbes cluster.NodeID
+	// probed says that all probes have just failed to find the virtual machine, so that the next start needs none.
+	// It outlasts a message only during the stop that follows a failed check.
+	probed bool
+
+	// serving is the request that gets its reply when the work under way has ended. It is zero if there is none.
+	serving pendingRequest
+	// Queue holds the requests that came during a task, oldest first, and at most maxQueue.
+	Queue []pendingRequest
+
+	// failedAttempts exists only in TestVersion; see retryDelay. In every other version it is 0.
+	failedAttempts uint32
+
+	// policyIndex is where PolicyOf last found the service in the policy. It is a hint, and is not replicated.
+	policyIndex int
+}
+
+// requester says where the reply to a request goes. It is zero for the orders of event scripts.
+type requester struct {
+	cluster.Member
+	// id is RequestMsg.ID.
+	id uint64
+}
+
+// pendingRequest is a request about a service that has no reply yet.
+type pendingRequest struct {
+	from    requester
+	request ServiceRequest
+}
+
+// AssignedTo reports whether a node owns the service or has to look for it.
+func (r *Record) AssignedTo(id cluster.NodeID) bool {
+	return r.Owner == id || slices.Contains(r.PendingProbes, id)
+}
+
+// resetAttempt forgets a walk that came to its end.
+func (r *Record) resetAttempt() {
+	r.Target, r.origin, r.backAtOrigin, r.Tried, r.RetriesFailedStop, r.AfterStop = 0, 0, false, nil, false, AfterStopStay
+}
+
+// Summary returns a text such as "web started on 1, heir 2 revoked".
+func (r *Record) Summary() string {
+	text := fmt.Sprint(r.Name[strings.Index(r.Name, ":")+1:], " ", r.State)
+	if r.Owner != 0 {
+		text += fmt.Sprint(" on ", r.Owner)
+	}
+	if r.Heir != 0 {
+		text += fmt.Sprint(", heir ", r.Heir)
+	}
+	if r.Revoked {
+		text += " revoked"
+	}
+	return text
+}

@@ -1,0 +1,146 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Node 3 gets a request about web.
+func TestRequests(t *testing.T) {
+	type change = func(w *world)
+	send := func(q Request, changes ...change) change {
+		return func(w *world) {
+			for _, f := range changes {
+				f(w)
+			}
+			w.request(q)
+		}
+	}
+	ask := func(action string, target cluster.NodeID, changes ...change) change {
+		return send(NewServiceRequest(action, "service:web", Options{Node: target}), changes...)
+	}
+	in := func(state api.ServiceState) change { return func(w *world) { w.web.State, w.web.Owner = state, 0 } }
+	db := func(central bool, web, db int) change {
+		return func(w *world) {
+			w.st.Policy.Central, w.pol().Exclusive = central, web
+			w.add("db", 2, servicePolicy{Exclusive: db})
+		}
+	}
+	var (
+		stopped, guest        = in(api.ServiceStopped), (*world).guest
+		locked         change = func(w *world) { w.st.Locked = true }
+		better         change = func(w *world) { w.prefers(2, 1, 3) }
+		only2          change = func(w *world) { w.standby(1, 3) }
+		moving         change = func(w *world) { w.ask("relocate", 2) }
+		leaving3       change = func(w *world) { w.from(3, LeavingMsg{}.Encode) }
+	)
+	const (
+		runs, again = "web started on 1", "; = Temporary failure; try again"
+		noNode      = "; = Target node dead / nonexistent"
+		deadlock    = "web stopping on 1, from 1, to 2; = Operation would cause a deadlock"
+		noRoom      = "web stopped; db started on 2; = Service not runnable: cannot run exclusive"
+	)
+	checkRules(t, []rule{
+		{"it is removed", ask("disable", 0, (*world).removed), "web stopping on 1; = Service does not exist"},
+		{"a member has just gone", ask("disable", 0, func(w *world) { w.view.Members = members(1, 3) }), runs + again},
+
+		{"a better node can run it", send(Failback{"service:web", 2}, better),
+			"web stopping on 1, from 1, to 2 | node lnx2 can run it"},
+		{"but there is a lock", send(Failback{"service:web", 2}, better, locked), runs},
+		{"but it is frozen", send(Failback{"service:web", 2}, better, (*world).disarm), runs},
+		{"but it is busy", send(Failback{"service:web", 2}, better, func(w *world) { w.web.Task = TaskConvalesce }),
+			runs + ", busy"},
+
+		{"enable during a relocation", ask("enable", 0, moving), deadlock},
+		{"start during a relocation", ask("start", 0, moving), deadlock},
+		{"too many wait",
+			ask("disable", 0, func(w *world) { w.ask("stop", 0); w.web.Queue = make([]pendingRequest, maxQueue) }),
+			"web stopping on 1" + again},
+
+		{"a second unlock starts nothing", send(Unlock{}, stopped), "web stopped; = Success"},
+		{"nor does the end of a standby that never began", send(EndStandby{2}, stopped), "web stopped; = Success"},
+		{"standby", send(Standby{2}, stopped), "web starting on 3; = Success | node lnx2 is on standby: best node"},
+		{"of an unknown node", send(Standby{7}), runs + noNode},
+		{"arm", send(Arm{}, stopped, (*world).disarm),
+			"web starting on 3; = Success | rgmanager is armed again: best node"},
+
+		{"start", ask("start", 2, stopped), "web starting on 2"},
+		{"enable on a node that leaves", ask("enable", 3, stopped, leaving3), "web stopped" + noNode},
+		{"that node only got the request", ask("enable", 0, stopped, leaving3), "web starting on 2"},
+		{"no node may run it", ask("enable", 0, stopped, func(w *world) { w.standby(1, 2, 3) }),
+			"web stopped; = Service not runnable"},
+		{"an exclusive one has room", ask("enable", 0, stopped, db(true, 1, 2)), "web starting on 3; db started on 2"},
+		{"it is weaker", ask("enable", 0, stopped, only2, db(true, 2, 1)), noRoom},
+		{"there is no central processing", ask("enable", 0, stopped, only2, db(false, 1, 2)), noRoom},
+		{"it is not exclusive", ask("enable", 0, stopped, only2, db(true, 0, 2)), noRoom},
+
+		{"a stop ends the retries", ask("stop", 0, stopped, func(w *world) { w.web.RetryAt = 1 }),
+			"web stopped; = Success"},
+		{"and a recovery", ask("stop", 0, in(api.ServiceRecovering)), "web stopped; = Success"},
+		{"only disable repeats a failed stop",
+			ask("stop", 0, in(api.ServiceDisabled), func(w *world) { w.web.StopFailedOn = 1 }),
+			"web disabled, may run on 1; = Success"},
+
+		{"a restart without the dependency", ask("restart", 0, func(w *world) {
+			w.needsDisabled()
+			w.pol().DependSoft, w.st.Policy.Central = true, true
+		}), runs + "; db disabled; = Operation violates dependency rule"},
+		{"relocate a failed one", ask("relocate", 2, in(api.ServiceFailed), locked), "web failed; = Failure"},
+		{"relocate during a lock", ask("relocate", 2, locked), runs + again},
+		{"relocate a stopped one", ask("relocate", 0, stopped, better), "web starting on 2"},
+		{"relocate to a node that leaves", ask("relocate", 3, leaving3), "web stopping on 1, from 1"},
+
+		{"migrate to an unknown node", ask("migrate", 7, guest), runs + "; = Invalid operation for resource"},
+		{"to one that has not joined", ask("migrate", 2, guest, func(w *world) { w.st.Node(2).Joined = false }),
+			runs + noNode},
+		{"migrate a stopped one", ask("migrate", 2, guest, stopped), "web stopped; = Failure"},
+	})
+}
+
+// A request is served only when its service has no task. It still checks the state.
+func TestRequests_InBetween(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		kind   string
+		states []api.ServiceState
+		want   api.Result
+	}{
+		{"convalesce",
+			[]api.ServiceState{api.ServiceStarting, api.ServiceStopping, api.ServiceRecovering, api.ServiceMigrating,
+				api.ServiceRecoverable}, api.ResultAgain},
+		{"enable", []api.ServiceState{api.ServiceChecking, api.ServiceStopping, api.ServiceMigrating},
+			api.ResultAlreadyRunning},
+		{"relocate", []api.ServiceState{api.ServiceUninitialized}, api.ResultInvalid},
+		{"migrate", []api.ServiceState{api.ServiceStarting}, api.ResultAgain},
+	} {
+		for _, state := range tc.states {
+			w := newWorld(t)
+			w.guest()
+			w.web.State = state
+			w.ask(tc.kind, 1)
+			if len(w.st.out.Replies) != 1 || w.st.out.Replies[0].Result != tc.want {
+				t.Errorf("%v while it is %v: %s", tc.kind, state, w)
+			}
+		}
+	}
+}
+
+// A person can vouch only for a node without rgmanager of which nothing is known.
+func TestRequests_Idle(t *testing.T) {
+	idle := func(id cluster.NodeID, before func(w *world)) func(*world) {
+		return func(w *world) {
+			before(w)
+			w.from(3, RequestMsg{1, AssumeIdle{RequestedBy: "alice", Node: id}}.Encode)
+		}
+	}
+	const refused = "web started on 1; = Invalid operation for resource"
+	checkRules(t, []rule{
+		{"it is in doubt", idle(2, func(w *world) { w.goes(2, cluster.Failed) }),
+			"web started on 1; = Success | alice on lnx3 says"},
+		{"it is known", idle(2, func(w *world) { w.goes(2, cluster.Left) }), refused},
+		{"it is a member", idle(2, func(w *world) { w.st.Node(2).ServicesKnown = false }), refused},
+		{"it does not exist", idle(7, func(*world) {}), refused},
+	})
+}

@@ -1,0 +1,47 @@
+package state
+
+import "errors"
+
+// Nodes are updated one by one, so several releases decide together. They use the newest version of the protocol that
+// all of them know (cluster.Versioned). A version is the bytes of messages and snapshots, and all that Apply decides.
+// CONTRIBUTING.md says how to make a new one.
+const (
+	// Version is the newest version that this release knows.
+	Version = 5
+	// Oldest is the oldest one. The numbers below it belonged to builds that were never released.
+	Oldest = 5
+	// TestVersion stands in for the next release in tests of rolling updates. No daemon offers or accepts it. It has
+	// one more field, Record.failedAttempts, and decides differently in retryDelay.
+	TestVersion = Version + 1
+)
+
+// ErrVersion means that a message or a snapshot has a version that this process does not know.
+var ErrVersion = errors.New("another version of rgmanager")
+
+// WithVersion returns the state for the version that the members have agreed on. s must no longer be used. If that
+// version is older, what it lacks is forgotten, just as by a member that gets a snapshot.
+func (s *State) WithVersion(version uint8) *State {
+	older := version < s.Version
+	s.Version = version
+	if !older {
+		return s
+	}
+	restored, err := Restore(s.Snapshot(), s.newest)
+	if err != nil {
+		return s // cannot happen: FuzzApply shows that every snapshot can be read
+	}
+	return restored
+}
+
+// retryDelay returns how many seconds a service waits after an attempt in which no node could start it.
+func (s *State) retryDelay(r *Record) int64 {
+	delay := int64(RetryAfter.Seconds())
+	if s.Version < TestVersion {
+		return delay
+	}
+	r.failedAttempts++
+	if r.failedAttempts == 1 {
+		return delay / 2
+	}
+	return delay
+}
