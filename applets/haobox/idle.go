@@ -10,10 +10,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/admin/maintenance"
 )
 
-// idle is "haobox idle NODE": a person vouches that a member of the cluster
+// idle is "haobox idle NODE": a person confirms that a member of the cluster
 // without rgmanager runs no services.
 func (t tool) idle() *cli.Command {
 	return &cli.Command{
@@ -26,42 +26,32 @@ func (t tool) idle() *cli.Command {
 			"Check first.\n" +
 			"Without -y the name of the node has to be typed again. For a node that is off there is fence_ack_manual.",
 		Flags:  []cli.Flag{&cli.BoolFlag{Name: "y", Usage: "do not ask for confirmation"}},
-		Action: t.vouchIdle,
+		Action: t.assumeIdle,
 	}
 }
 
 // maxAnswer bounds what is read of an answer, ours: a node's name with room.
 const maxAnswer = 1024
 
-func (t tool) vouchIdle(c *cli.Context) error {
+func (t tool) assumeIdle(c *cli.Context) error {
 	n, err := t.namedNode(c)
-	switch {
-	case err != nil:
-		return err
-	case n.RGManager:
-		return cmdline.Fail("haobox idle: rgmanager runs on %s and knows what it runs; to move its services away: "+
-			"stop rgmanager there, or use clusvcadm -r", n.Name)
-	case !n.Online:
-		return cmdline.Fail("haobox idle: %s is not a member of the cluster; if it is off, tell fenced: "+
-			"fence_ack_manual %s", n.Name, n.Name)
-	}
-	if !c.Bool("y") {
-		if err := t.confirm(n.Name); err != nil {
-			return err
-		}
-	}
-	a, err := t.daemons().AssumeIdle(c.Context, api.Idle{Node: n.ID, By: t.who()})
 	if err != nil {
-		return callFailed(c, "tell rgmanager", err)
+		return err
 	}
-	switch a.Code {
-	case api.ResultOK:
-		return cmdline.Print(t.env.Stdout,
-			fmt.Sprintf("%s runs no services, as you confirmed. Services that waited for it are started.\n", n.Name))
-	case api.ResultInvalid:
+	awaited, err := maintenance.AssumeIdle(c.Context, t.env, n, t.who(), func() error {
+		if c.Bool("y") {
+			return nil
+		}
+		return t.confirm(n.Name)
+	})
+	if err != nil {
+		return cmdline.Fail("haobox idle: %v", err)
+	}
+	if !awaited {
 		return cmdline.Print(t.env.Stdout, fmt.Sprintf("Nothing waits for %s.\n", n.Name))
 	}
-	return cmdline.Fail("haobox idle: %s: %s", n.Name, a.Code)
+	return cmdline.Print(t.env.Stdout,
+		fmt.Sprintf("%s runs no services, as you confirmed. Services that waited for it are started.\n", n.Name))
 }
 
 // confirm has the person type the node's name.
@@ -73,10 +63,10 @@ func (t tool) confirm(name string) error {
 	}
 	line, err := bufio.NewReader(io.LimitReader(t.env.Stdin, maxAnswer)).ReadString('\n')
 	if err != nil && err != io.EOF {
-		return cmdline.Fail("haobox idle: read the answer: %v", err)
+		return fmt.Errorf("read the answer: %w", err)
 	}
 	if strings.TrimSpace(line) != name {
-		return cmdline.Fail("haobox idle: that is not '%s'; nothing was sent to rgmanager", name)
+		return fmt.Errorf("that is not '%s'; nothing was sent to rgmanager", name)
 	}
 	return nil
 }

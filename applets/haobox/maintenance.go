@@ -3,20 +3,16 @@ package haobox
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/exit"
 )
-
-// defaultMove is how long "standby" waits for the services to move. Our choice: a large
-// database stops and starts in that time.
-const defaultMove = 2 * time.Minute
 
 // standby is "haobox standby NODE": a node is to run no services.
 func (t tool) standby() *cli.Command {
@@ -30,19 +26,12 @@ func (t tool) standby() *cli.Command {
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "off", Usage: "the node may run services again"},
 			&cli.DurationFlag{
-				Name: "wait", Value: defaultMove, Usage: "how long to wait until the services have moved",
+				Name: "wait", Value: maintenance.DefaultMoveLimit,
+				Usage: "how long to wait until the services have moved",
 			},
 		},
 		Action: t.putOnStandby,
 	}
-}
-
-func (t tool) rgmanagerStatus(c *cli.Context) (*api.Status, error) {
-	st, err := t.daemons().Status(c.Context)
-	if err != nil {
-		return nil, callFailed(c, "ask rgmanager", err)
-	}
-	return st, nil
 }
 
 // namedNode asks rgmanager for the node that is the command's only argument.
@@ -50,14 +39,9 @@ func (t tool) namedNode(c *cli.Context) (*api.Node, error) {
 	if c.NArg() != 1 {
 		return nil, exit.Errorf(cmdline.ExitUsage, "haobox %s: the name of one node is needed", c.Command.Name)
 	}
-	st, err := t.rgmanagerStatus(c)
+	n, err := maintenance.FindNode(c.Context, t.env, c.Args().First())
 	if err != nil {
-		return nil, err
-	}
-	n := st.Node(c.Args().First())
-	if n == nil || n.QDisk {
-		return nil, cmdline.Fail("haobox %s: '%s' is not a node of the cluster; clustat lists them",
-			c.Command.Name, c.Args().First())
+		return nil, cmdline.Fail("haobox %s: %v", c.Command.Name, err)
 	}
 	return n, nil
 }
@@ -67,88 +51,23 @@ func (t tool) putOnStandby(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	on := !c.Bool("off")
-	// Those that the plan leaves there are not waited for.
-	var plan api.Plan
-	if on && n.RGManager {
-		plan, err = t.daemons().Plan(c.Context, "standby "+n.Name)
-		if err != nil {
-			return callFailed(c, "ask rgmanager what would move", err)
-		}
-	}
-	a, err := t.daemons().Standby(c.Context, api.Standby{Node: n.ID, On: on})
-	if err != nil {
-		return callFailed(c, "tell rgmanager", err)
-	}
-	if a.Code != api.ResultOK {
-		return cmdline.Fail("haobox standby: %s: %s", n.Name, a.Refusal())
-	}
-	if !on {
-		err = cmdline.Print(t.env.Stdout, fmt.Sprintf("%s may run services again.\n", n.Name))
+	var unsaved, done string
+	if c.Bool("off") {
+		done = " may run services again.\n"
+		unsaved, err = maintenance.EndStandby(c.Context, t.env, n)
 	} else {
-		err = t.awaitStandby(c, n, plan)
+		done = " is on standby and runs no services.\n"
+		unsaved, err = maintenance.BeginStandby(c.Context, t.env, n, c.Duration("wait"))
 	}
-	return cmdline.FailAll([]error{err, unsaved(c, a)})
-}
-
-// unsaved returns the error for a decision that is in force, but not on disk; nil if it is.
-func unsaved(c *cli.Context, a api.Answer) error {
-	if a.Unsaved == "" {
-		return nil
-	}
-	return cmdline.Fail("haobox %s: %s", c.Command.Name, a.Unsaved)
-}
-
-// awaitStandby waits for the planned moves and reports the services that remain on n.
-func (t tool) awaitStandby(c *cli.Context, n *api.Node, plan api.Plan) error {
-	runs := func(g api.Service) bool { return g.State == api.ServiceStarted && g.Owner != n.ID }
-	moving := func(g api.Service) bool {
-		return slices.ContainsFunc(plan.After, func(x api.Service) bool { return x.Name == g.Name }) && !runs(g) &&
-			g.State != api.ServiceFailed && g.State != api.ServiceDisabled
-	}
-	if err := t.waitUntilMoved(c, moving); err != nil {
-		return err
-	}
-	st, err := t.rgmanagerStatus(c)
 	if err != nil {
-		return err
+		err = fmt.Errorf("haobox standby: %w", err)
+	} else {
+		err = cmdline.Print(t.env.Stdout, n.Name+done)
 	}
-	var stay, late []string
-	for _, g := range st.Services {
-		switch name := strings.TrimPrefix(g.Name, "service:"); {
-		case moving(g):
-			late = append(late, name)
-		case g.Owner == n.ID:
-			stay = append(stay, name)
-		}
+	if unsaved != "" {
+		err = errors.Join(err, errors.New("haobox standby: "+unsaved))
 	}
-	switch {
-	case len(late) > 0:
-		return cmdline.Fail("haobox standby: %s is on standby, but %s did not move in %v; "+
-			"\"haobox why %s\" tells more", n.Name, strings.Join(late, ", "), c.Duration("wait"), late[0])
-	case len(stay) > 0:
-		return cmdline.Fail("haobox standby: %s is on standby, but no other node can run %s: "+
-			"it stays there until one can; \"haobox why %s\" tells more",
-			n.Name, strings.Join(stay, ", "), stay[0])
-	}
-	return cmdline.Print(t.env.Stdout, fmt.Sprintf("%s is on standby and runs no services.\n", n.Name))
-}
-
-// movedEvery is how often the services are looked at.
-const movedEvery = 500 * time.Millisecond
-
-// waitUntilMoved waits until no service is moving, or --wait runs out.
-func (t tool) waitUntilMoved(c *cli.Context, moving func(api.Service) bool) error {
-	end := t.env.Clock.Now().Add(c.Duration("wait"))
-	for {
-		if st, err := t.rgmanagerStatus(c); err != nil || !slices.ContainsFunc(st.Services, moving) ||
-			!t.env.Clock.Now().Before(end) {
-			return err
-		}
-		if err := t.env.Clock.Sleep(c.Context, movedEvery); err != nil {
-			return cmdline.Fail("haobox standby: interrupted while the services move: %v", err)
-		}
-	}
+	return cmdline.FailAll([]error{err})
 }
 
 // defaultDisarm is how long "disarm" lasts if nobody says. Our choice.

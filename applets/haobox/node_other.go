@@ -9,10 +9,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/quorumdisk"
-	"github.com/haobox/haobox/platform"
 )
 
 func (tool) secret() *cli.Command    { return linuxOnly("secret") }
@@ -27,17 +23,7 @@ func linuxOnly(name string) *cli.Command {
 	}}
 }
 
-func nodeConf(platform.Env) *config.Config { return nil }
-
 func (t tool) runAgents(context.Context) error { return errors.New("fenced runs on Linux only") }
-
-func (t tool) facts(context.Context, bool) (health.Facts, error) {
-	return health.Facts{}, errors.New("the cluster's daemons run on Linux only")
-}
-
-func openQuorumDisk(string) (quorumdisk.Disk, func(), error) {
-	return nil, nil, errors.New("quorum disks are read on Linux only")
-}
 
 func (t tool) runKey(context.Context, bool) error {
 	return cmdline.Fail("haobox key: corosync runs on Linux only")

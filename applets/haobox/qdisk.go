@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -44,37 +45,22 @@ func (t tool) qdisk() *cli.Command {
 	}
 }
 
-// diskDump is a whole disk.
-type diskDump struct {
-	Device string                  `json:"device"`
-	Sector int                     `json:"sector_size"`
-	Header quorumdisk.HeaderDump   `json:"header"`
-	Nodes  []quorumdisk.StatusDump `json:"nodes"`
-}
-
 func (t tool) qdiskShow(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return exit.Errorf(cmdline.ExitUsage, "haobox qdisk show: one device at a time, not %d", c.NArg())
 	}
 	path := c.Args().First()
-	d, done, err := openQuorumDisk(t.env.FS.Path(path))
+	d, done, err := device.OpenReadOnly(t.env.FS.Path(path))
 	if err != nil {
 		return cmdline.Fail("haobox qdisk show: %v", err)
 	}
 	defer done()
 	for {
-		h, err := quorumdisk.Probe(d)
+		dump, err := quorumdisk.DumpDisk(d, path, c.Bool("all"))
 		if err != nil {
 			return cmdline.Fail("haobox qdisk show: read the header of %s: %v", path, err)
 		}
-		dump := diskDump{Device: path, Sector: d.SectorSize(), Header: h.Dump(), Nodes: []quorumdisk.StatusDump{}}
-		all := quorumdisk.ReadAll(d, nil)
-		for id := 1; id <= quorumdisk.MaxNodes; id++ {
-			if b := all.Node(id); c.Bool("all") || b.Err != nil || b.Status.State != quorumdisk.StateNone {
-				dump.Nodes = append(dump.Nodes, b.Dump(id))
-			}
-		}
-		text, err := dump.render(c)
+		text, err := renderDump(c, dump)
 		if err != nil {
 			return cmdline.Fail("haobox qdisk show: %v", err)
 		}
@@ -90,8 +76,8 @@ func (t tool) qdiskShow(c *cli.Context) error {
 	}
 }
 
-// render formats the dump as --json and --watch ask.
-func (d diskDump) render(c *cli.Context) (string, error) {
+// renderDump formats the dump as --json and --watch ask.
+func renderDump(c *cli.Context, d quorumdisk.DiskDump) (string, error) {
 	switch {
 	case c.Bool("json") && c.Bool("watch"):
 		line, err := json.Marshal(d)
@@ -100,13 +86,13 @@ func (d diskDump) render(c *cli.Context) (string, error) {
 		page, err := json.MarshalIndent(d, "", "  ")
 		return string(page) + "\n", err
 	case c.Bool("watch"):
-		return "\x1b[H\x1b[2J" + d.text(), nil // ECMA-48: home, clear
+		return "\x1b[H\x1b[2J" + dumpText(d), nil // ECMA-48: home, clear
 	}
-	return d.text(), nil
+	return dumpText(d), nil
 }
 
-// text is the dump for people.
-func (d diskDump) text() string {
+// dumpText is the dump for people.
+func dumpText(d quorumdisk.DiskDump) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: label '%s', version %d, made on %s at %s",
 		d.Device, d.Header.Label, d.Header.Version, d.Header.Host, d.Header.Created.Format(time.DateTime))

@@ -1,21 +1,22 @@
 package haobox
 
 import (
+	"errors"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// Times of "haobox status", all ours. daemonLimit bounds each question to a daemon.
+// Times of "haobox status", all ours.
 const (
 	statusPause = time.Second
-	daemonLimit = 5 * time.Second
 	waitLimit   = 5 * time.Minute
 )
 
@@ -62,12 +63,12 @@ func (t tool) printStatus(c *cli.Context) error {
 	columns, _ := proc.ScreenSize(t.env.Stdout)
 	view := health.View{Colour: columns > 0 && t.env.Getenv("NO_COLOR") == ""}
 	page := func() (*health.Page, error) {
-		f, err := t.facts(c.Context, true)
+		p, err := status.Page(c.Context, t.env, true)
 		if err != nil {
 			return nil, cmdline.Fail("haobox status: %v", err)
 		}
 		view.Now = t.env.Clock.Now()
-		return health.Judge(f), nil
+		return p, nil
 	}
 	if c.Bool("watch") {
 		var fault error
@@ -101,31 +102,12 @@ func (t tool) printStatus(c *cli.Context) error {
 
 // waitFor is --wait-for.
 func (t tool) waitFor(c *cli.Context) error {
-	want, limit := c.String("wait-for"), c.Duration("timeout")
-	end := t.env.Clock.Now().Add(limit)
-	for {
-		f, err := t.facts(c.Context, want == "good")
-		if err != nil {
-			return cmdline.Fail("haobox status: %v", err)
-		}
-		p := health.Judge(f)
-		reached, known := p.Reached(want)
-		switch {
-		case reached:
-			return nil
-		case !known && p.Complete:
-			return exit.Errorf(cmdline.ExitUsage,
-				"haobox status: '%s' is not a state of this cluster, its nodes or its services; --help lists them",
-				want)
-		case !t.env.Clock.Now().Before(end):
-			why := ""
-			if p.Level != api.LevelGood && len(p.Problems) > 0 { // advice is not the reason
-				why = ": " + p.Problems[0].Text
-			}
-			return cmdline.Fail("haobox status: the cluster is not %s after %v%s", want, limit, why)
-		}
-		if err := t.env.Clock.Sleep(c.Context, statusPause); err != nil {
-			return cmdline.Fail("haobox status: interrupted before the cluster was %s", want)
-		}
+	err := status.WaitFor(c.Context, t.env, c.String("wait-for"), c.Duration("timeout"))
+	if errors.Is(err, status.ErrUnknownState) {
+		return exit.Errorf(cmdline.ExitUsage, "haobox status: %v; --help lists them", err)
 	}
+	if err != nil {
+		return cmdline.Fail("haobox status: %v", err)
+	}
+	return nil
 }

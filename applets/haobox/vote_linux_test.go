@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/hypervisor/libvirt"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 )
 
@@ -23,7 +24,7 @@ event 'lifecycle' for domain 'n2': Crashed Panicked
 // virshVotes returns the votes in an output of virsh.
 func virshVotes(text string) (votes []string) {
 	for line := range strings.Lines(text) {
-		if q, ok := virshVote(strings.TrimSpace(line)); ok {
+		if q, ok := libvirt.ParseEvent(strings.TrimSpace(line)); ok {
 			votes = append(votes, string(q.Verb)+" "+q.Name)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/platform"
 )
@@ -21,19 +20,6 @@ import (
 type NodeStatus struct {
 	Status            *api.Status
 	RGManager, Engine error
-}
-
-// StatusConf is this node's cluster.conf, nil if it has none that can be read.
-func StatusConf(env platform.Env) *config.Config {
-	text, err := config.Read(env.FS, config.File(env.Getenv))
-	if err != nil {
-		return nil
-	}
-	doc, err := config.Parse(config.Path, text)
-	if err != nil {
-		return nil
-	}
-	return config.Decode(doc)
 }
 
 // askDisk returns what qdiskd says, or nil if there is no quorum device or no answer.

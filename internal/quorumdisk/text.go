@@ -34,7 +34,33 @@ func (s Status) token() uint64 {
 	return out
 }
 
-// HeaderDump is the header for people's programs.
+// DiskDump is a whole disk in the form of "haobox qdisk show --json".
+type DiskDump struct {
+	Device string       `json:"device"`
+	Sector int          `json:"sector_size"`
+	Header HeaderDump   `json:"header"`
+	Nodes  []StatusDump `json:"nodes"`
+}
+
+// DumpDisk reads a disk that is called device. Unless all is set, it leaves out the nodes in state None. The error is
+// that of the header; a status block has its own.
+func DumpDisk(d Disk, device string, all bool) (DiskDump, error) {
+	h, err := Probe(d)
+	if err != nil {
+		return DiskDump{}, err
+	}
+	dump := DiskDump{Device: device, Sector: d.SectorSize(), Header: h.Dump(), Nodes: []StatusDump{}}
+	blocks := ReadAll(d, nil)
+	for id := 1; id <= MaxNodes; id++ {
+		b := blocks.Node(id)
+		if all || b.Err != nil || b.Status.State != StateNone {
+			dump.Nodes = append(dump.Nodes, b.Dump(id))
+		}
+	}
+	return dump, nil
+}
+
+// HeaderDump is the header in a DiskDump.
 type HeaderDump struct {
 	Label      string    `json:"label"`
 	Host       string    `json:"host"`
@@ -52,7 +78,7 @@ func (h Header) Dump() HeaderDump {
 	return d
 }
 
-// StatusDump is a status block for people's programs.
+// StatusDump is a status block in a DiskDump.
 type StatusDump struct {
 	Node        int       `json:"node"`
 	Error       string    `json:"error,omitempty"`

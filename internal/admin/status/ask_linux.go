@@ -55,3 +55,19 @@ func Facts(ctx context.Context, env platform.Env, limit time.Duration) (health.F
 	}
 	return f, err
 }
+
+// pageLimit bounds each question that Page asks a daemon. Our choice.
+const pageLimit = 5 * time.Second
+
+// Page asks the daemons of this node and judges their answers. With rivals, rgmanager also asks all nodes what starts
+// resources outside the cluster, which takes longer.
+func Page(ctx context.Context, env platform.Env, rivals bool) (*health.Page, error) {
+	f, err := Facts(ctx, env, pageLimit)
+	if err != nil {
+		return nil, err
+	}
+	if rivals && f.RGManager == nil {
+		f.Rivals, f.Surveyed = daemon.AskRivals(ctx, env, true), true
+	}
+	return health.Judge(f), nil
+}

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/platform"
 )
 
 // Status is the cluster as one node sees it.
@@ -77,3 +79,16 @@ func order(a, b bool) int {
 
 // Short returns the name of a service without "service:".
 func Short(service string) string { return strings.TrimPrefix(service, "service:") }
+
+// Conf returns this node's cluster.conf, or nil if it has none that can be read. It does not validate the file.
+func Conf(env platform.Env) *config.Config {
+	text, err := config.Read(env.FS, config.File(env.Getenv))
+	if err != nil {
+		return nil
+	}
+	doc, err := config.Parse(config.Path, text)
+	if err != nil {
+		return nil
+	}
+	return config.Decode(doc)
+}

@@ -6,13 +6,12 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform"
 )
 
 // LocalView returns this node's view of the cluster.
 func LocalView(ctx context.Context, env platform.Env, limit time.Duration) (*Cluster, error) {
-	f := Facts{Conf: daemon.StatusConf(env), Now: env.Clock.Now()}
+	f := Facts{Conf: status.Conf(env), Now: env.Clock.Now()}
 	if f.Conf == nil {
 		return View(f), nil
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/daemon"
@@ -54,7 +55,7 @@ func (m machine) brief(ctx context.Context, conn net.Conn) {
 		return
 	}
 	b := modclusterd.Briefing{View: *view}
-	if conf := daemon.StatusConf(m.env); conf != nil {
+	if conf := status.Conf(m.env); conf != nil {
 		b.Local = m.Name(conf)
 		if key := localnode.SecretKey(m.env, conf); key != nil {
 			b.Seed, _ = modclusterd.Seed(key, conf.Name) // modclusterd says so if there is none

@@ -159,7 +159,7 @@ func (m machine) hello() ricci.Hello {
 			}
 		}
 	}
-	if c := daemon.StatusConf(m.env); c != nil {
+	if c := status.Conf(m.env); c != nil {
 		h.Cluster, h.Alias = c.Name, c.Doc.Root.Get("alias")
 		if h.Alias == "" {
 			h.Alias = c.Name

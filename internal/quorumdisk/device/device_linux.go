@@ -1,6 +1,3 @@
-//go:build linux
-
-// Package device finds quorum disks among the block devices of a machine.
 package device
 
 import (
@@ -100,6 +97,16 @@ func ProbeDisk(path string) (FoundDisk, error) {
 	case <-time.After(ProbeLimit):
 		return FoundDisk{}, fmt.Errorf("look at %s: %w (%v)", path, blockdev.ErrTimeout, ProbeLimit)
 	}
+}
+
+// OpenReadOnly opens a device, or an image in a file, for reading. Each read has ProbeLimit. release does not wait.
+func OpenReadOnly(path string) (disk quorumdisk.Disk, release func(), err error) {
+	d, err := blockdev.Open(path, blockdev.Options{File: 512})
+	if err != nil {
+		return nil, nil, err
+	}
+	// Closing would wait for a call that hangs.
+	return blockdev.Limit(d, ProbeLimit), func() { go d.Close() }, nil
 }
 
 // NotQuorumDisk reports whether an error of Probe says that the device was read

@@ -1,0 +1,252 @@
+// Package install adds haobox to a system and removes it: the binary, the symlinks of its applets, and the systemd
+// units with their related files.
+package install
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"github.com/haobox/haobox/packaging"
+	"github.com/haobox/haobox/platform"
+)
+
+// SavedSuffix is added to the name of a file that made room for one of our links. Uninstall puts that file back.
+const SavedSuffix = ".before-haobox"
+
+// Target is where and how haobox is installed.
+type Target struct {
+	// FS is the root of the system.
+	FS platform.FS
+	// Prefix is the absolute folder that has sbin, bin and share.
+	Prefix string
+	// Complete includes the system files. A link whose place is taken is then left out instead of being an error.
+	Complete bool
+	// Force moves files out of the way that are not haobox's.
+	Force bool
+	// DryRun says what would be done, and changes nothing.
+	DryRun bool
+	// Out gets a line for each step.
+	Out io.Writer
+}
+
+func (t *Target) binary() string { return path.Join(t.Prefix, "sbin", "haobox") }
+
+// Install makes links to the binary, and writes the system files if t is Complete. Relative links are below the
+// prefix. It goes on after an error, and returns all errors joined.
+func (t *Target) Install(links []string) error {
+	err := t.eachLink(links, t.link)
+	if !t.Complete {
+		return err
+	}
+	return errors.Join(err, t.files(t.write), t.configurationFolder())
+}
+
+// Uninstall removes those links that point to the binary. If t is Complete, it also removes the binary and all system
+// files but configuration. Errors are as for Install.
+func (t *Target) Uninstall(links []string) error {
+	err := t.eachLink(links, t.unlink)
+	if !t.Complete {
+		return err
+	}
+	return errors.Join(err, t.files(t.removeFile), t.do("remove "+t.binary(), t.removeBinary))
+}
+
+func (t *Target) eachLink(links []string, f func(name string) error) error {
+	var errs []error
+	for _, link := range links {
+		if t.path(link) != t.binary() {
+			errs = append(errs, f(t.path(link)))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (t *Target) removeFile(name string, _ []byte) error {
+	_, err := t.FS.Lstat(name)
+	if errors.Is(err, fs.ErrNotExist) || isConfiguration(name) {
+		return nil
+	}
+	return t.do("remove "+name, func() error { return t.FS.Remove(name) })
+}
+
+func (t *Target) removeBinary() error {
+	err := t.FS.Remove(t.binary())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// files calls f with the place and the text of each file that belongs to the
+// system: units and their like. Units have the paths of the prefix.
+func (t *Target) files(f func(name string, text []byte) error) error {
+	if runtime.GOOS != "linux" {
+		return nil
+	}
+	var errs []error
+	for _, file := range packaging.Files() {
+		text := bytes.ReplaceAll(file.Text, []byte("/usr/sbin/"), []byte(path.Join(t.Prefix, "sbin")+"/"))
+		errs = append(errs, f(t.path(file.Path), text))
+	}
+	return errors.Join(errs...)
+}
+
+// isConfiguration reports whether a file belongs to the administrator once it
+// is there: it is neither overwritten nor removed.
+func isConfiguration(name string) bool { return strings.HasPrefix(name, "/etc/") }
+
+func (t *Target) write(name string, text []byte) error {
+	if old, err := t.FS.ReadFile(name); err == nil && (isConfiguration(name) || bytes.Equal(old, text)) {
+		return nil
+	}
+	return t.do("write "+name, func() error {
+		if err := t.FS.MkdirAll(path.Dir(name), 0o755); err != nil {
+			return err
+		}
+		return t.FS.WriteFile(name, text, 0o644)
+	})
+}
+
+// configurationFolder makes the folder of cluster.conf, which has passwords.
+func (t *Target) configurationFolder() error {
+	const name = "/etc/cluster"
+	if _, err := t.FS.Stat(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return t.do("make "+name, func() error { return t.FS.MkdirAll(name, 0o750) })
+}
+
+// path is a link's place: relative ones are below the prefix.
+func (t *Target) path(link string) string {
+	if path.IsAbs(link) {
+		return path.Clean(link)
+	}
+	return path.Join(t.Prefix, link)
+}
+
+// do says what is done, and does it unless this is a dry run.
+func (t *Target) do(what string, f func() error) error {
+	if _, err := fmt.Fprintln(t.Out, what); err != nil {
+		return fmt.Errorf("write the output: %w", err)
+	}
+	if t.DryRun {
+		return nil
+	}
+	if err := f(); err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	return nil
+}
+
+// CopyBinary copies the running binary to its place, unless it is there.
+func (t *Target) CopyBinary() error {
+	self, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("find the running binary: %w", err)
+	}
+	here, err := os.Stat(self)
+	if err != nil {
+		return err
+	}
+	if there, err := t.FS.Stat(t.binary()); err == nil && os.SameFile(here, there) {
+		return nil
+	}
+	return t.do("copy "+self+" to "+t.binary(), func() error {
+		data, err := os.ReadFile(self)
+		if err != nil {
+			return err
+		}
+		if err := t.FS.MkdirAll(path.Dir(t.binary()), 0o755); err != nil {
+			return err
+		}
+		return t.FS.WriteFile(t.binary(), data, 0o755)
+	})
+}
+
+// linkText is what a link at name holds: a relative path to the binary, so that
+// the tree can be moved and looked at below another root.
+func (t *Target) linkText(name string) string {
+	rel, err := filepath.Rel(path.Dir(name), t.binary())
+	if err != nil {
+		return t.binary()
+	}
+	return rel
+}
+
+// link makes one symlink, and deals with what is in its place.
+func (t *Target) link(name string) error {
+	info, err := t.FS.Lstat(name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return t.symlink(name)
+	case err != nil:
+		return err
+	case info.Mode()&fs.ModeSymlink != 0 && t.linksToUs(name):
+		return nil
+	case info.IsDir():
+		return fmt.Errorf("link %s: a folder is in the way; remove it first", name)
+	case !t.Force && t.Complete:
+		_, err := fmt.Fprintf(t.Out, "keep %s, which is not haobox's: 'haobox install --force %s' replaces it\n",
+			name, path.Base(name))
+		return err
+	case !t.Force:
+		return fmt.Errorf("link %s: there is a file that is not haobox's; --force keeps it as %s",
+			name, name+SavedSuffix)
+	}
+	err = t.do("move "+name+" to "+name+SavedSuffix, func() error {
+		if _, err := t.FS.Lstat(name + SavedSuffix); err == nil {
+			return errors.New("an older saved file is in the way")
+		}
+		return t.FS.Rename(name, name+SavedSuffix)
+	})
+	if err != nil {
+		return err
+	}
+	return t.symlink(name)
+}
+
+func (t *Target) symlink(name string) error {
+	return t.do("link "+name+" -> "+t.linkText(name), func() error {
+		if err := t.FS.MkdirAll(path.Dir(name), 0o755); err != nil {
+			return err
+		}
+		return t.FS.Symlink(t.linkText(name), name)
+	})
+}
+
+// linksToUs reports whether name is a symlink to the installed binary, relative or absolute.
+func (t *Target) linksToUs(name string) bool {
+	target, err := t.FS.Readlink(name)
+	if !path.IsAbs(target) {
+		target = path.Join(path.Dir(name), target)
+	}
+	return err == nil && path.Clean(target) == t.binary()
+}
+
+// unlink removes one symlink if it is ours and puts back what it replaced.
+func (t *Target) unlink(name string) error {
+	info, err := t.FS.Lstat(name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case info.Mode()&fs.ModeSymlink == 0 || !t.linksToUs(name):
+		return nil
+	}
+	if err := t.do("remove "+name, func() error { return t.FS.Remove(name) }); err != nil {
+		return err
+	}
+	if _, err := t.FS.Lstat(name + SavedSuffix); err != nil {
+		return nil
+	}
+	return t.do("move "+name+SavedSuffix+" to "+name, func() error { return t.FS.Rename(name+SavedSuffix, name) })
+}

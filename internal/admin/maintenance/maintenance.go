@@ -1,0 +1,157 @@
+// Package maintenance takes single nodes out of service: it puts a node on standby, and passes on a person's word
+// that a node runs no services. Maintenance of the whole cluster is api.Client.Disarm.
+package maintenance
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// DefaultMoveLimit is how long the services of a node may take to move if nobody says. Our choice: a large
+	// database stops and starts in that time.
+	DefaultMoveLimit = 2 * time.Minute
+	// movePause is the time between two looks at services that are moving. Our choice.
+	movePause = 500 * time.Millisecond
+)
+
+// FindNode asks rgmanager for the node of a name. A quorum disk is not a node.
+func FindNode(ctx context.Context, env platform.Env, name string) (*api.Node, error) {
+	st, err := askStatus(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	n := st.Node(name)
+	if n == nil || n.QDisk {
+		return nil, fmt.Errorf("'%s' is not a node of the cluster; clustat lists them", name)
+	}
+	return n, nil
+}
+
+func askStatus(ctx context.Context, env platform.Env) (*api.Status, error) {
+	st, err := api.NewClient(env.FS).Status(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("ask rgmanager: %w", err)
+	}
+	return st, nil
+}
+
+// BeginStandby puts a node on standby, and waits up to limit until its services run elsewhere. It fails if a service
+// is left on the node, which is then on standby all the same. If rgmanager could not save the decision, unsaved says
+// so, with or without an error.
+func BeginStandby(
+	ctx context.Context, env platform.Env, n *api.Node, limit time.Duration,
+) (unsaved string, err error) {
+	var plan api.Plan
+	if n.RGManager {
+		plan, err = api.NewClient(env.FS).Plan(ctx, "standby "+n.Name)
+		if err != nil {
+			return "", fmt.Errorf("ask rgmanager what would move: %w", err)
+		}
+	}
+	unsaved, err = setStandby(ctx, env, n, true)
+	if err != nil {
+		return "", err
+	}
+	return unsaved, awaitMoves(ctx, env, n, plan, limit)
+}
+
+// EndStandby lets a node run services again. unsaved is as for BeginStandby.
+func EndStandby(ctx context.Context, env platform.Env, n *api.Node) (unsaved string, err error) {
+	return setStandby(ctx, env, n, false)
+}
+
+func setStandby(ctx context.Context, env platform.Env, n *api.Node, on bool) (unsaved string, err error) {
+	a, err := api.NewClient(env.FS).Standby(ctx, api.Standby{Node: n.ID, On: on})
+	if err != nil {
+		return "", fmt.Errorf("tell rgmanager: %w", err)
+	}
+	if a.Code != api.ResultOK {
+		return "", fmt.Errorf("%s: %s", n.Name, a.Refusal())
+	}
+	return a.Unsaved, nil
+}
+
+// awaitMoves waits for the moves of a plan, and names the services that remain on n. It does not wait for those that
+// the plan leaves there.
+func awaitMoves(ctx context.Context, env platform.Env, n *api.Node, plan api.Plan, limit time.Duration) error {
+	moving := func(s api.Service) bool {
+		planned := slices.ContainsFunc(plan.After, func(p api.Service) bool { return p.Name == s.Name })
+		arrived := s.State == api.ServiceStarted && s.Owner != n.ID
+		return planned && !arrived && s.State != api.ServiceFailed && s.State != api.ServiceDisabled
+	}
+	st, err := waitWhileAny(ctx, env, moving, limit)
+	if err != nil {
+		return err
+	}
+	var staying, late []string
+	for _, s := range st.Services {
+		name := strings.TrimPrefix(s.Name, "service:")
+		switch {
+		case moving(s):
+			late = append(late, name)
+		case s.Owner == n.ID:
+			staying = append(staying, name)
+		}
+	}
+	switch {
+	case len(late) > 0:
+		return fmt.Errorf(`%s is on standby, but %s did not move in %v; "haobox why %s" tells more`,
+			n.Name, strings.Join(late, ", "), limit, late[0])
+	case len(staying) > 0:
+		return fmt.Errorf("%s is on standby, but no other node can run %s: it stays there until one can; "+
+			`"haobox why %s" tells more`, n.Name, strings.Join(staying, ", "), staying[0])
+	}
+	return nil
+}
+
+// waitWhileAny returns the first status in which no service is moving, or the one at the end of limit.
+func waitWhileAny(
+	ctx context.Context, env platform.Env, moving func(api.Service) bool, limit time.Duration,
+) (*api.Status, error) {
+	deadline := env.Clock.Now().Add(limit)
+	for {
+		st, err := askStatus(ctx, env)
+		if err != nil || !slices.ContainsFunc(st.Services, moving) || !env.Clock.Now().Before(deadline) {
+			return st, err
+		}
+		err = env.Clock.Sleep(ctx, movePause)
+		if err != nil {
+			return nil, fmt.Errorf("interrupted while the services move: %w", err)
+		}
+	}
+}
+
+// AssumeIdle tells rgmanager that a member without rgmanager runs no services, on the word of the person by. It calls
+// confirm first, and sends nothing if that fails. awaited reports whether any service was waiting for the node.
+func AssumeIdle(
+	ctx context.Context, env platform.Env, n *api.Node, by string, confirm func() error,
+) (awaited bool, err error) {
+	switch {
+	case n.RGManager:
+		return false, fmt.Errorf("rgmanager runs on %s and knows what it runs; to move its services away: "+
+			"stop rgmanager there, or use clusvcadm -r", n.Name)
+	case !n.Online:
+		return false,
+			fmt.Errorf("%s is not a member of the cluster; if it is off, tell fenced: fence_ack_manual %[1]s",
+				n.Name)
+	}
+	err = confirm()
+	if err != nil {
+		return false, err
+	}
+	a, err := api.NewClient(env.FS).AssumeIdle(ctx, api.Idle{Node: n.ID, By: by})
+	if err != nil {
+		return false, fmt.Errorf("tell rgmanager: %w", err)
+	}
+	if a.Code != api.ResultOK && a.Code != api.ResultInvalid {
+		return false, fmt.Errorf("%s: %s", n.Name, a.Code)
+	}
+	return a.Code == api.ResultOK, nil
+}

@@ -1,0 +1,16 @@
+//go:build !linux
+
+package status
+
+import (
+	"context"
+	"errors"
+
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/platform"
+)
+
+// Page fails: the daemons of a cluster run on Linux only.
+func Page(context.Context, platform.Env, bool) (*health.Page, error) {
+	return nil, errors.New("the cluster's daemons run on Linux only")
+}

@@ -1,0 +1,45 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/platform"
+)
+
+// waitPause is the time between two looks of WaitFor. Our choice.
+const waitPause = time.Second
+
+// ErrUnknownState means that WaitFor was asked for a state that the cluster, its nodes and its services do not have.
+var ErrUnknownState = errors.New("not a state of this cluster, its nodes or its services")
+
+// WaitFor waits up to limit until the cluster has reached a state, as health.Page.Reached names it.
+func WaitFor(ctx context.Context, env platform.Env, want string, limit time.Duration) error {
+	deadline := env.Clock.Now().Add(limit)
+	for {
+		p, err := Page(ctx, env, want == "good")
+		if err != nil {
+			return err
+		}
+		reached, known := p.Reached(want)
+		switch {
+		case reached:
+			return nil
+		case !known && p.Complete:
+			return fmt.Errorf("'%s' is %w", want, ErrUnknownState)
+		case !env.Clock.Now().Before(deadline):
+			why := ""
+			if p.Level != api.LevelGood && len(p.Problems) > 0 { // advice is not the reason
+				why = ": " + p.Problems[0].Text
+			}
+			return fmt.Errorf("the cluster is not %s after %v%s", want, limit, why)
+		}
+		err = env.Clock.Sleep(ctx, waitPause)
+		if err != nil {
+			return fmt.Errorf("interrupted before the cluster was %s", want)
+		}
+	}
+}

@@ -1,0 +1,81 @@
+// Package libvirt tells fenced what libvirt knows of KVM guests, so that a failover need not wait for the token
+// timeout. fenced checks each report before it acts.
+package libvirt
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
+)
+
+// Follow reads the output of "virsh event" from env.Stdin, and reports each guest that fails or stops to this node's
+// fenced. It calls undelivered for a report that fenced did not take, and goes on: it outlives a restart of fenced.
+// It returns nil when ctx ends, and an error when the input ends.
+func Follow(ctx context.Context, env platform.Env, undelivered func(error)) error {
+	report := func(q api.VoteRequest) {
+		q.Voter = "libvirt"
+		err := api.NewClient(env.FS).Vote(ctx, q)
+		if e, is := errors.AsType[*unixhttp.Error](err); is && e.Status == http.StatusNotFound && q.Name != "" {
+			return // the host has other guests, too
+		}
+		if err != nil {
+			undelivered(err)
+		}
+	}
+	votes := make(chan api.VoteRequest)
+	go readVotes(ctx, env.Stdin, votes)
+	for {
+		report(api.VoteRequest{Verb: api.VoteWatch})
+		renew, stop := env.Clock.After(fencing.WatchLease / 3)
+		select {
+		case <-renew:
+		case <-ctx.Done():
+			stop()
+			return nil
+		case q, more := <-votes:
+			stop()
+			if !more {
+				return errors.New("virsh has ended, so failures are no longer reported; start both again")
+			}
+			report(q)
+		}
+	}
+}
+
+// ParseEvent reads a line of "virsh event". A guest that migrates or is saved also counts
+// as stopped for libvirt, but lives on. One that runs a crash kernel may finish its dump.
+func ParseEvent(line string) (q api.VoteRequest, ok bool) {
+	_, rest, _ := strings.Cut(line, "event 'lifecycle' for domain ")
+	name, what, _ := strings.Cut(rest, ": ")
+	switch what {
+	case "Crashed Panicked":
+		q.Verb = api.VoteFailed
+	case "Stopped Shutdown", "Stopped Destroyed", "Stopped Crashed", "Stopped Failed":
+		q.Verb = api.VoteOff
+	}
+	q.Name = strings.Trim(name, "'")
+	return q, q.Verb != ""
+}
+
+func readVotes(ctx context.Context, events io.Reader, votes chan<- api.VoteRequest) {
+	defer close(votes)
+	for lines := bufio.NewScanner(events); lines.Scan(); {
+		q, ok := ParseEvent(lines.Text())
+		if !ok {
+			continue
+		}
+		select {
+		case votes <- q:
+		case <-ctx.Done():
+			return
+		}
+	}
+}

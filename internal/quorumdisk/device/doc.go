@@ -1,0 +1,2 @@
+// Package device finds quorum disks among the block devices of a machine, and opens them.
+package device
