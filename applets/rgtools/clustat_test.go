@@ -112,7 +112,7 @@ func TestOutputs(t *testing.T) {
 <fence><method name="m"><device name="d" port="CNODE1"/></method></fence></clusternode></clusternodes>
 <fencedevices><fencedevice name="d" agent="fence_other"/></fencedevices></cluster>`)
 	busy.Start("rgmanager", "-f")
-	busy.Await(rgmanager.ErrFencing.Error(), "clustat")
+	busy.Await(rgmanager.ErrNotInFenceDomain.Error(), "clustat")
 	for _, n := range []*cmdtest.Node{hangs, busy, nothing} {
 		delete(n.Vars, localnode.EngineVariable) // clustat looks for corosync
 	}

@@ -566,7 +566,7 @@ func (w *world) ask(h *host, r state.Request) {
 			service, _ = about.Subject()
 		}
 		w.line(h.id, true, platform.LevelInfo, "somebody on %s asks to %s %s", h.name, r, service)
-		p.Ask(r, w.overhear(p, r))
+		p.Submit(r, w.overhear(p, r))
 	}
 }
 

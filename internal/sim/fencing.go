@@ -705,10 +705,10 @@ func (d *fdaemon) tell() {
 		if d.h.proc == nil {
 			return // it ended by what it heard
 		}
-		if !d.h.proc.Heard(n) && (n.State == api.NodeOff || n.State == api.NodeLeft) {
+		if !d.h.proc.KnowsFenceNode(n) && (n.State == api.NodeOff || n.State == api.NodeLeft) {
 			d.h.w.line(d.h.id, true, platform.LevelInfo, "rgmanager hears that %s is %s as of ring %d",
 				n.Name, n.State, n.Ring)
 		}
-		d.h.proc.Fenced(n)
+		d.h.proc.UpdateFenceNode(n)
 	}
 }

@@ -45,13 +45,13 @@ func (h *host) startProc(life int) {
 			return !paused
 		}})
 		h.proc, h.paused = p, false
-		p.Recall(h.choices)
+		p.RestoreSettings(h.choices)
 		if p.Start(h.kept) != nil {
 			p.end()
 			return
 		}
 		if h.w.fences == nil {
-			p.Fenced(api.FenceNode{ID: h.id, State: api.NodeMember})
+			p.UpdateFenceNode(api.FenceNode{ID: h.id, State: api.NodeMember})
 		}
 		h.After(time.Millisecond, h.fenced.tell)
 		for _, o := range h.w.hosts {

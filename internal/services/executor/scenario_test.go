@@ -378,7 +378,7 @@ func (p *play) ask(w []string) {
 	if r == nil {
 		p.t.Fatalf("unknown request %q", w[1])
 	}
-	a.Ask(r, a.answered)
+	a.Submit(r, a.answered)
 }
 
 func (p *play) now() time.Time { return time.Unix(1_000_000, 0).UTC().Add(p.sim.Now()) }
@@ -395,7 +395,7 @@ func (p *play) start(name string) {
 		p.t.Fatal(err)
 	}
 	if !p.bare {
-		a.Fenced(api.FenceNode{ID: p.id(name), State: api.NodeMember})
+		a.UpdateFenceNode(api.FenceNode{ID: p.id(name), State: api.NodeMember})
 	}
 }
 

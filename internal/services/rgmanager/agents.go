@@ -16,17 +16,17 @@ const (
 	maxChecks  = 32
 )
 
-// gatherLimit is how long the result of an action waits for others while further actions
+// batchLimit is how long the result of an action waits for others while further actions
 // wait for their turn. Each step that ends a start writes the list of all services. Our
 // choice: some 20 short scripts end in this time.
-const gatherLimit = 50 * time.Millisecond
+const batchLimit = 50 * time.Millisecond
 
-// agents are those that run or wait for their turn.
-type agents struct {
+// agentQueue are those that run or wait for their turn.
+type agentQueue struct {
 	all             map[uint64]*agent
 	waiting         []*agent
 	actions, checks int
-	ended           executor.AgentsEnded // that the core does not know of yet
+	unreported      executor.AgentsEnded // that the core does not know of yet
 }
 
 type agent struct {
@@ -36,83 +36,83 @@ type agent struct {
 	killed bool
 }
 
-// check: it changes nothing.
-func (a *agent) check() bool {
+// isCheck: it changes nothing.
+func (a *agent) isCheck() bool {
 	return a.Call.Action == "status" || a.Call.Action == "monitor" || a.Call.Action == "validate-all"
 }
 
-// free agents may run in doubt: they start nothing.
-func free(a executor.RunAgent) bool {
+// startsNothing agents may run in doubt: they start nothing.
+func startsNothing(a executor.RunAgent) bool {
 	// CheckParallel is part of a stop, and must not queue behind checks that hang.
-	return (&agent{RunAgent: a}).check() || a.Call.Action == "stop" || a.Call.Action == resource.CheckParallel
+	return (&agent{RunAgent: a}).isCheck() || a.Call.Action == "stop" || a.Call.Action == resource.CheckParallel
 }
 
 // add takes an agent, which waits until the end of the step at least: what the
 // step kills must not begin in the middle of it.
-func (p *agents) add(a executor.RunAgent, run Agent) {
+func (p *agentQueue) add(a executor.RunAgent, run Agent) {
 	x := &agent{RunAgent: a, run: run}
 	p.all[a.ID] = x
 	p.waiting = append(p.waiting, x)
 }
 
-// room is what counts the agents of its kind that run, and their limit.
-func (p *agents) room(a *agent) (n *int, limit int) {
-	if a.check() {
+// counter is what counts the agents of its kind that run, and their limit.
+func (p *agentQueue) counter(a *agent) (n *int, limit int) {
+	if a.isCheck() {
 		return &p.checks, maxChecks
 	}
 	return &p.actions, maxActions
 }
 
-// begin begins the agents that may run now.
-func (d *Daemon) begin() {
+// startAgents begins the agents that may run now.
+func (d *Daemon) startAgents() {
 	p := &d.agents
 	if len(p.waiting) == 0 {
 		return
 	}
 	may, kept := d.core.MayAct(), p.waiting[:0]
 	for _, a := range p.waiting {
-		n, limit := p.room(a)
+		n, limit := p.counter(a)
 		switch {
 		case a.killed:
-		case !may && !free(a.RunAgent), *n >= limit:
+		case !may && !startsNothing(a.RunAgent), *n >= limit:
 			kept = append(kept, a)
 		default:
 			*n++
-			a.kill = a.run(func(how executor.AgentEnded) { d.ended(a, how) })
+			a.kill = a.run(func(how executor.AgentEnded) { d.agentEnded(a, how) })
 		}
 	}
 	clear(p.waiting[len(kept):])
 	p.waiting = kept
 }
 
-// ended takes the result of an agent. If the next action takes its place at once, the core
+// agentEnded takes the result of an agent. If the next action takes its place at once, the core
 // gets it together with others. To the core, the agent has only run a little longer.
-func (d *Daemon) ended(a *agent, how executor.AgentEnded) {
+func (d *Daemon) agentEnded(a *agent, how executor.AgentEnded) {
 	p := &d.agents
-	n, limit := p.room(a)
+	n, limit := p.counter(a)
 	*n--
 	delete(p.all, a.ID)
 	how.ID = a.ID
-	if !a.check() && !d.over && !d.paused() {
-		d.begin()
+	if !a.isCheck() && !d.closed && !d.wasPaused() {
+		d.startAgents()
 	}
 	if *n < limit {
-		d.tellEnded()
+		d.reportEnded()
 		d.Step(how)
-	} else if p.ended = append(p.ended, how); len(p.ended) == 1 {
-		d.world.After(gatherLimit, d.tellEnded)
+	} else if p.unreported = append(p.unreported, how); len(p.unreported) == 1 {
+		d.world.After(batchLimit, d.reportEnded)
 	}
 }
 
-func (d *Daemon) tellEnded() {
-	if ended := d.agents.ended; len(ended) > 0 {
-		d.agents.ended = nil
+func (d *Daemon) reportEnded() {
+	if ended := d.agents.unreported; len(ended) > 0 {
+		d.agents.unreported = nil
 		d.Step(ended)
 	}
 }
 
-// kill ends an agent; its end is reported as ever.
-func (d *Daemon) kill(id uint64) {
+// killAgent ends an agent; its end is reported as ever.
+func (d *Daemon) killAgent(id uint64) {
 	a := d.agents.all[id]
 	if a == nil {
 		return
@@ -126,25 +126,25 @@ func (d *Daemon) kill(id uint64) {
 	d.Step(executor.AgentEnded{ID: id, Exit: 1})
 }
 
-// Paused says that an agent must no longer start, because this process was
+// MustDefer says that an agent must no longer start, because this process was
 // paused after the core asked for it: this node may have been cut off from the
 // cluster since. Any goroutine may ask, at the last moment.
-func (d *Daemon) Paused(a executor.RunAgent) bool {
-	return !free(a) && d.paused()
+func (d *Daemon) MustDefer(a executor.RunAgent) bool {
+	return !startsNothing(a) && d.wasPaused()
 }
 
-// paused reports whether the core will notice a pause in its next step.
-func (d *Daemon) paused() bool {
-	return d.world.Now().Sub(d.base.Add(time.Duration(d.stepped.Load()))) > d.opt.Pause
+// wasPaused reports whether the core will notice a pause in its next step.
+func (d *Daemon) wasPaused() bool {
+	return d.world.Now().Sub(d.startedAt.Add(time.Duration(d.lastStep.Load()))) > d.opt.Pause
 }
 
-// Again puts an agent back that was not begun for a pause: it begins when the core
+// Requeue puts an agent back that was not begun for a pause: it begins when the core
 // has proved that this node still belongs to the cluster, or is killed. A start
 // that failed instead would leave the service stopped for a while, for nothing but
 // a busy machine.
-func (d *Daemon) Again(id uint64) {
+func (d *Daemon) Requeue(id uint64) {
 	a := d.agents.all[id]
-	n, _ := d.agents.room(a)
+	n, _ := d.agents.counter(a)
 	*n--
 	if a.killed {
 		delete(d.agents.all, id)

@@ -28,7 +28,7 @@ func TestAgents_WaitForLeave(t *testing.T) {
 				return func() {}
 			})
 	}
-	d.begin()
+	d.startAgents()
 	if began != "stop " || len(d.agents.waiting) != 3 {
 		t.Errorf("began: %s; %d wait", began, len(d.agents.waiting))
 	}
@@ -36,7 +36,7 @@ func TestAgents_WaitForLeave(t *testing.T) {
 
 // run asks for an agent as the core does.
 func (m *machine) run(id uint64, action string) executor.RunAgent {
-	a := executor.RunAgent{ID: id, Call: resource.Call{Node: m.Set().Tree[0], Action: action}}
+	a := executor.RunAgent{ID: id, Call: resource.Call{Node: m.Resources().Tree[0], Action: action}}
 	m.slow = true
 	m.perform(a)
 	return a
@@ -49,7 +49,7 @@ func TestAgents_Limits(t *testing.T) {
 	for id := range uint64(maxActions + 1) {
 		m.run(1000+id, []string{"status", "monitor", "validate-all"}[id%3])
 	}
-	m.begin()
+	m.startAgents()
 	if len(m.did) != maxChecks {
 		t.Errorf("%d checks run", len(m.did))
 	}
@@ -57,7 +57,7 @@ func TestAgents_Limits(t *testing.T) {
 	for id := range uint64(maxActions + 2) {
 		m.run(2000+id, "start")
 	}
-	m.begin()
+	m.startAgents()
 	if len(m.did) != maxActions {
 		t.Errorf("%d starts run", len(m.did))
 	}
@@ -78,8 +78,8 @@ func TestAgents_Gather(t *testing.T) {
 				return nil
 			})
 	}
-	m.begin()
-	m.busy = true // what the core would be told waits
+	m.startAgents()
+	m.stepping = true // what the core would be told waits
 	want := func(when string, events ...executor.Event) {
 		t.Helper()
 		got := slices.DeleteFunc(m.queue, func(ev executor.Event) bool { return ev == executor.Tick{} })
@@ -91,7 +91,7 @@ func TestAgents_Gather(t *testing.T) {
 	ends[0](executor.AgentEnded{})
 	ends[1](executor.AgentEnded{Exit: 1})
 	want("at first")
-	m.sim.Run(gatherLimit + time.Millisecond)
+	m.sim.Run(batchLimit + time.Millisecond)
 	want("after the limit", executor.AgentsEnded{{ID: 1000}, {ID: 1001, Exit: 1}})
 	ends[2](executor.AgentEnded{})
 	ends[3](executor.AgentEnded{})
@@ -112,16 +112,16 @@ func TestAgents_Kill(t *testing.T) {
 	t.Parallel()
 	m := working(t)
 	m.run(1000, "start")
-	m.begin()
+	m.startAgents()
 	m.run(1001, "migrate")
-	m.busy = true // what the core would be told waits
+	m.stepping = true // what the core would be told waits
 	m.perform(executor.KillAgent{ID: 1000})
-	m.kill(1001)
-	m.kill(1001)
-	m.begin()
+	m.killAgent(1001)
+	m.killAgent(1001)
+	m.startAgents()
 	m.want("start", "kill")
 	m.ends["start"](executor.AgentEnded{Exit: 2})
-	m.kill(1000)
+	m.killAgent(1000)
 	m.want()
 	if want := []executor.Event{executor.AgentEnded{ID: 1001, Exit: 1},
 		executor.AgentEnded{ID: 1000, Exit: 2}}; !slices.Equal(m.queue, want) {
@@ -137,18 +137,18 @@ func TestAgents_Paused(t *testing.T) {
 	m.Step(executor.Tick{})
 	m.want("start")
 	m.late = m.opt.Pause
-	if m.Paused(start) {
+	if m.MustDefer(start) {
 		t.Error("the limit itself is a pause")
 	}
 	m.late++
 	for action, want := range map[string]bool{
 		"start": true, "stop": false, "status": false, resource.CheckParallel: false,
 	} {
-		if m.Paused(executor.RunAgent{Call: resource.Call{Action: action}}) != want {
+		if m.MustDefer(executor.RunAgent{Call: resource.Call{Action: action}}) != want {
 			t.Errorf("%s waits: %v", action, !want)
 		}
 	}
-	m.Again(start.ID)
+	m.Requeue(start.ID)
 	m.want()
 	if m.Core().MayAct() {
 		t.Error("the core does not know of the pause")
@@ -163,17 +163,17 @@ func TestAgents_KilledInAPause(t *testing.T) {
 	for _, killedFirst := range []bool{true, false} {
 		m := working(t)
 		m.run(1000, "start")
-		m.begin()
-		m.busy = true
+		m.startAgents()
+		m.stepping = true
 		if killedFirst {
-			m.kill(1000)
+			m.killAgent(1000)
 		}
-		m.Again(1000)
+		m.Requeue(1000)
 		m.did = nil
 		if !killedFirst {
-			m.kill(1000)
+			m.killAgent(1000)
 		}
-		m.begin()
+		m.startAgents()
 		m.want()
 		if !slices.Contains(m.queue, executor.Event(executor.AgentEnded{ID: 1000, Exit: 1})) ||
 			m.agents.actions+len(m.agents.all) != 0 {

@@ -22,32 +22,32 @@ const leaveLimit = 10 * time.Second
 
 // Daemon is rgmanager on a node. It is for one goroutine, but for Paused.
 type Daemon struct {
-	world World
-	opt   executor.Options
-	self  cluster.Node
-	group cluster.Group
-	core  *executor.Core
-	over  bool
+	world  World
+	opt    executor.Options
+	self   cluster.Node
+	group  cluster.Group
+	core   *executor.Core
+	closed bool
 
-	queue   []executor.Event // what happens while the core's actions are carried out
-	busy    bool
-	base    time.Time
-	stepped atomic.Int64 // when the core was last stepped, since base
-	set     *resource.Set
-	told    config.RM // what the log has of it
+	queue     []executor.Event // what happens while the core's actions are carried out
+	stepping  bool
+	startedAt time.Time
+	lastStep  atomic.Int64 // when the core was last stepped, since base
+	resources *resource.Set
+	loggedRM  config.RM // what the log has of it
 	// managing: services may be managed, since this node is in the fence domain.
-	managing bool
-	orphans  bool // the process before this one left services running
-	heard    map[cluster.NodeID]api.FenceNode
+	managing   bool
+	hasOrphans bool // the process before this one left services running
+	fenceNodes map[cluster.NodeID]api.FenceNode
 
-	agents   agents
-	asked    map[uint64]func(executor.Reply)
-	requests uint64
-	weighers []*weigher
+	agents        agentQueue
+	pending       map[uint64]func(executor.Reply)
+	lastRequest   uint64
+	weightWaiters []*weightWaiter
 }
 
-// weigher waits for another weight of the services here than the one it knows.
-type weigher struct {
+// weightWaiter waits for another weight of the services here than the one it knows.
+type weightWaiter struct {
 	known  int
 	answer func(int, error)
 }
@@ -55,35 +55,35 @@ type weigher struct {
 // New makes a daemon for Start, which completes the options.
 func New(w World, opt executor.Options) *Daemon {
 	return &Daemon{
-		world: w, opt: opt, heard: map[cluster.NodeID]api.FenceNode{}, asked: map[uint64]func(executor.Reply){},
-		agents: agents{all: map[uint64]*agent{}},
+		world: w, opt: opt, fenceNodes: map[cluster.NodeID]api.FenceNode{}, pending: map[uint64]func(executor.Reply){},
+		agents: agentQueue{all: map[uint64]*agent{}},
 	}
 }
 
-// Recall takes the last Remember on this node, before Start.
-func (d *Daemon) Recall(choices []state.Setting) { d.opt.Settings = choices }
+// RestoreSettings takes the last Remember on this node, before Start.
+func (d *Daemon) RestoreSettings(choices []state.Setting) { d.opt.Settings = choices }
 
 // Start joins the group. kept is the last Save of the process before this one, nil
 // after a boot.
 func (d *Daemon) Start(kept []executor.SavedService) error {
 	e, conf := d.world.Engine(), d.world.Conf()
-	d.self, d.base = e.Local(), d.world.Now()
+	d.self, d.startedAt = e.Local(), d.world.Now()
 	n := conf.NodeByID(int(d.self.ID))
 	if n != nil {
 		d.self.Name = n.Name
 	}
 	var err error
-	if d.group, err = e.Join(executor.Group, d.event); err != nil {
+	if d.group, err = e.Join(executor.Group, d.onEngineEvent); err != nil {
 		return fmt.Errorf("join the group of resource group managers: %w", err)
 	}
-	d.orphans = len(kept) > 0
+	d.hasOrphans = len(kept) > 0
 	d.opt.Self, d.opt.Name, d.opt.Saved, d.opt.Pause = d.group.Self(), d.self.Name, kept, executor.PauseFor(conf)
 	d.core = executor.New(d.opt)
-	if _, err = e.Watch(d.event); err != nil {
+	if _, err = e.Watch(d.onEngineEvent); err != nil {
 		return fmt.Errorf("watch the cluster: %w", err)
 	}
 	if n == nil || len(n.Methods) == 0 {
-		d.manage()
+		d.startManaging()
 	} else {
 		d.log(platform.LevelInfo, "", "Waiting for fence domain join operation to complete")
 	}
@@ -102,33 +102,33 @@ func (d *Daemon) Self() cluster.Member { return d.opt.Self }
 // Name is that of this node.
 func (d *Daemon) Name() string { return d.self.Name }
 
-// Set are the services as the core was last told; nil for none yet.
-func (d *Daemon) Set() *resource.Set { return d.set }
+// Resources are the services as the core was last told; nil for none yet.
+func (d *Daemon) Resources() *resource.Set { return d.resources }
 
-// event takes an event of the engine.
-func (d *Daemon) event(ev cluster.Event) {
-	if _, lost := ev.(cluster.Lost); lost && d.orphans {
-		d.manage() // to stop them: see Shutdown
+// onEngineEvent takes an event of the engine.
+func (d *Daemon) onEngineEvent(ev cluster.Event) {
+	if _, lost := ev.(cluster.Lost); lost && d.hasOrphans {
+		d.startManaging() // to stop them: see Shutdown
 	}
 	d.Step(executor.Engine{Event: ev})
 }
 
 // tick keeps the core's time.
 func (d *Daemon) tick() {
-	if !d.over {
+	if !d.closed {
 		d.Step(executor.Tick{})
 		d.world.After(executor.TickFor(d.opt.Pause), d.tick)
 	}
 }
 
-// Fenced takes what fenced of this node says of a node. A failed node's services
+// UpdateFenceNode takes what fenced of this node says of a node. A failed node's services
 // move when it says that the node is off, never after a time.
-func (d *Daemon) Fenced(n api.FenceNode) {
-	if d.core == nil || d.Heard(n) {
+func (d *Daemon) UpdateFenceNode(n api.FenceNode) {
+	if d.core == nil || d.KnowsFenceNode(n) {
 		return
 	}
-	old := d.heard[n.ID]
-	d.heard[n.ID] = n
+	old := d.fenceNodes[n.ID]
+	d.fenceNodes[n.ID] = n
 	if n.Watched != old.Watched {
 		d.Step(executor.Watched(n.Watched))
 	}
@@ -143,16 +143,16 @@ func (d *Daemon) Fenced(n api.FenceNode) {
 	case api.NodeMember:
 		if n.ID == d.self.ID && !d.managing {
 			d.log(platform.LevelInfo, "", "Fence domain joined")
-			d.manage()
+			d.startManaging()
 		}
 	}
 }
 
-// Heard says that Fenced was told just that before.
-func (d *Daemon) Heard(n api.FenceNode) bool { return d.heard[n.ID] == n }
+// KnowsFenceNode says that Fenced was told just that before.
+func (d *Daemon) KnowsFenceNode(n api.FenceNode) bool { return d.fenceNodes[n.ID] == n }
 
-// manage lets the core know the services.
-func (d *Daemon) manage() {
+// startManaging lets the core know the services.
+func (d *Daemon) startManaging() {
 	if !d.managing {
 		d.managing = true
 		d.Reload()
@@ -171,13 +171,13 @@ func (d *Daemon) Reload() {
 		d.Step(executor.Shutdown{})
 		return
 	}
-	if rm := c.RM; rm.StatusPollSet && rm.StatusPollInterval != d.told.StatusPollInterval {
+	if rm := c.RM; rm.StatusPollSet && rm.StatusPollInterval != d.loggedRM.StatusPollInterval {
 		d.log(platform.LevelNotice, "", "Status Polling Interval set to %d", rm.StatusPollInterval/time.Second)
 	}
-	if rm := c.RM; rm.StatusChildMax > 0 && rm.StatusChildMax != d.told.StatusChildMax {
+	if rm := c.RM; rm.StatusChildMax > 0 && rm.StatusChildMax != d.loggedRM.StatusChildMax {
 		d.log(platform.LevelNotice, "", "Status Child Max set to %d", rm.StatusChildMax)
 	}
-	d.told = c.RM
+	d.loggedRM = c.RM
 	set, left := d.world.Services(c)
 	for _, l := range left {
 		d.log(platform.LevelErr, l.ID, "%s is left out, repair the configuration: %v", l.ID, l.Why)
@@ -187,7 +187,7 @@ func (d *Daemon) Reload() {
 			d.log(platform.LevelErr, "", "%s", m.Text)
 		}
 	}
-	d.set = set
+	d.resources = set
 	d.Step(executor.Config{Config: c, Set: set})
 }
 
@@ -195,8 +195,8 @@ func (d *Daemon) Reload() {
 // for the next process on this node. What the process before this one may have left
 // running it can stop only when it knows the configuration, which it gets late.
 func (d *Daemon) Shutdown(keep bool) {
-	if !keep && (d.orphans || d.core != nil && d.core.Answerable()) {
-		d.manage()
+	if !keep && (d.hasOrphans || d.core != nil && d.core.Answerable()) {
+		d.startManaging()
 	}
 	d.Step(executor.Shutdown{Keep: keep})
 }
@@ -204,27 +204,27 @@ func (d *Daemon) Shutdown(keep bool) {
 // Step hands an event to the core and carries out what it wants. An event that
 // comes of that waits until all is carried out.
 func (d *Daemon) Step(ev executor.Event) {
-	if d.over {
+	if d.closed {
 		return
 	}
 	d.queue = append(d.queue, ev)
-	if d.busy || d.core == nil {
+	if d.stepping || d.core == nil {
 		return
 	}
-	d.busy = true
-	for i := 0; i < len(d.queue) && !d.over; i++ {
+	d.stepping = true
+	for i := 0; i < len(d.queue) && !d.closed; i++ {
 		now := d.world.Now()
-		d.stepped.Store(int64(now.Sub(d.base)))
+		d.lastStep.Store(int64(now.Sub(d.startedAt)))
 		d.execute(d.core.Step(now, d.queue[i]))
 	}
 	// Only the engine changes the state, and weighing looks at every service.
 	news := slices.ContainsFunc(d.queue, func(ev executor.Event) bool { _, is := ev.(executor.Engine); return is })
 	clear(d.queue)
-	d.queue, d.busy = d.queue[:0], false
-	if !d.over {
-		d.begin()
+	d.queue, d.stepping = d.queue[:0], false
+	if !d.closed {
+		d.startAgents()
 		if news {
-			d.weigh()
+			d.notifyWeightWaiters()
 		}
 		d.world.Stepped()
 	}
@@ -233,7 +233,7 @@ func (d *Daemon) Step(ev executor.Event) {
 // execute carries out actions in their order.
 func (d *Daemon) execute(actions []executor.Action) {
 	for _, a := range actions {
-		if d.over {
+		if d.closed {
 			return
 		}
 		d.perform(a)
@@ -250,10 +250,10 @@ func (d *Daemon) perform(a executor.Action) {
 	case executor.RunAgent:
 		d.agents.add(a, d.world.Agent(a))
 	case executor.KillAgent:
-		d.kill(a.ID)
+		d.killAgent(a.ID)
 	case executor.Reply:
-		if answer := d.asked[a.ID]; answer != nil {
-			delete(d.asked, a.ID)
+		if answer := d.pending[a.ID]; answer != nil {
+			delete(d.pending, a.ID)
 			answer(a)
 		}
 	case executor.Leave:
@@ -273,7 +273,7 @@ func (d *Daemon) perform(a executor.Action) {
 }
 
 func (d *Daemon) end(code int) {
-	if !d.over {
+	if !d.closed {
 		d.Close()
 		d.world.End(code)
 	}
@@ -282,16 +282,16 @@ func (d *Daemon) end(code int) {
 // Close frees what the daemon holds; it does nothing from then on. The world ends
 // the agents that still run.
 func (d *Daemon) Close() {
-	d.over = true
+	d.closed = true
 	if d.core != nil {
 		d.core.Close()
 	}
-	for _, w := range d.weighers {
+	for _, w := range d.weightWaiters {
 		if w.answer != nil {
 			w.answer(0, ErrEnded)
 		}
 	}
-	d.weighers = nil
+	d.weightWaiters = nil
 }
 
 // Leave leaves the group in order.
@@ -301,19 +301,19 @@ func (d *Daemon) Leave() {
 	}
 }
 
-// Managing says why nothing is known of services yet; nil if that is not so.
-func (d *Daemon) Managing() error {
+// CheckManaging says why nothing is known of services yet; nil if that is not so.
+func (d *Daemon) CheckManaging() error {
 	switch {
 	case d.core == nil:
 		return ErrStarting
 	case !d.managing:
-		return ErrFencing
+		return ErrNotInFenceDomain
 	}
 	return nil
 }
 
-// Ask hands on a request, which names a service in full (Core.FullName). There is one answer, unless it is canceled.
-func (d *Daemon) Ask(r state.Request, answer func(executor.Reply)) (cancel func()) {
+// Submit hands on a request, which names a service in full (Core.FullName). There is one answer, unless it is canceled.
+func (d *Daemon) Submit(r state.Request, answer func(executor.Reply)) (cancel func()) {
 	id, cancel := d.expectReply(answer)
 	d.Step(executor.Client{ID: id, Request: r})
 	return cancel
@@ -328,32 +328,32 @@ func (d *Daemon) ConfirmInactive(resource string, node cluster.NodeID, answer fu
 
 // expectReply returns a new ID whose reply goes to answer.
 func (d *Daemon) expectReply(answer func(executor.Reply)) (id uint64, cancel func()) {
-	d.requests++
-	id = d.requests
-	d.asked[id] = answer
-	return id, func() { delete(d.asked, id) }
+	d.lastRequest++
+	id = d.lastRequest
+	d.pending[id] = answer
+	return id, func() { delete(d.pending, id) }
 }
 
-// Weigh answers what the services on this node are worth, as soon as that is not
+// AwaitWeight answers what the services on this node are worth, as soon as that is not
 // what is known.
-func (d *Daemon) Weigh(known int, answer func(int, error)) (cancel func()) {
-	w := &weigher{known, answer}
-	d.weighers = append(d.weighers, w)
-	d.weigh()
+func (d *Daemon) AwaitWeight(known int, answer func(int, error)) (cancel func()) {
+	w := &weightWaiter{known, answer}
+	d.weightWaiters = append(d.weightWaiters, w)
+	d.notifyWeightWaiters()
 	return func() { w.answer = nil }
 }
 
-func (d *Daemon) weigh() {
-	if len(d.weighers) == 0 || d.core == nil {
+func (d *Daemon) notifyWeightWaiters() {
+	if len(d.weightWaiters) == 0 || d.core == nil {
 		return
 	}
-	weight, all := d.core.Weight(), d.weighers
-	d.weighers = nil
+	weight, all := d.core.Weight(), d.weightWaiters
+	d.weightWaiters = nil
 	for _, w := range all {
 		switch {
 		case w.answer == nil:
 		case w.known == weight:
-			d.weighers = append(d.weighers, w)
+			d.weightWaiters = append(d.weightWaiters, w)
 		default:
 			w.answer(weight, nil)
 		}

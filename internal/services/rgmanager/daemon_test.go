@@ -136,25 +136,25 @@ func TestDaemon_WaitsForTheFenceDomain(t *testing.T) {
 	t.Parallel()
 	m := newMachines(t, 1, method, web)[0]
 	member := api.FenceNode{ID: 1, State: api.NodeMember}
-	m.Fenced(member)
-	if m.Managing() != ErrStarting {
-		t.Errorf("before the start: %v", m.Managing())
+	m.UpdateFenceNode(member)
+	if m.CheckManaging() != ErrStarting {
+		t.Errorf("before the start: %v", m.CheckManaging())
 	}
 	m.start()
 	m.Reload()
-	m.Fenced(api.FenceNode{ID: 2, State: api.NodeMember})
+	m.UpdateFenceNode(api.FenceNode{ID: 2, State: api.NodeMember})
 	m.want()
-	if m.Managing() != ErrFencing || m.Set() != nil || m.Heard(member) {
-		t.Errorf("outside the domain: %v", m.Managing())
+	if m.CheckManaging() != ErrNotInFenceDomain || m.Resources() != nil || m.KnowsFenceNode(member) {
+		t.Errorf("outside the domain: %v", m.CheckManaging())
 	}
-	m.Fenced(member)
+	m.UpdateFenceNode(member)
 	m.sim.Run(time.Second)
 	m.want("stop", "save 1", "start", "save 1")
-	if m.Managing() != nil || m.Set() == nil || !m.Heard(member) || m.Name() != "n1" {
-		t.Errorf("node %q in the domain: %v", m.Name(), m.Managing())
+	if m.CheckManaging() != nil || m.Resources() == nil || !m.KnowsFenceNode(member) || m.Name() != "n1" {
+		t.Errorf("node %q in the domain: %v", m.Name(), m.CheckManaging())
 	}
 	member.Ring++
-	m.Fenced(member)
+	m.UpdateFenceNode(member)
 	m.wantLog(1, "Fence domain joined")
 }
 
@@ -180,7 +180,7 @@ func TestDaemon_Orphans(t *testing.T) {
 		tc.end(m)
 		m.sim.Run(time.Second)
 		ended := slices.ContainsFunc(m.did, func(line string) bool { return strings.HasPrefix(line, "exit") })
-		if !ended || slices.Contains(m.did, "stop") != tc.loads || (m.Set() != nil) != tc.loads {
+		if !ended || slices.Contains(m.did, "stop") != tc.loads || (m.Resources() != nil) != tc.loads {
 			t.Errorf("%s: the daemon did %q", tc.name, m.did)
 		}
 	}
@@ -199,7 +199,7 @@ func TestDaemon_WordsOfFenced(t *testing.T) {
 		m.sim.Crash(3)
 		m.sim.Run(3 * time.Second)
 		ring, _ := m.sim.Ring(1)
-		m.Fenced(api.FenceNode{ID: 3, State: state, Ring: ring.Seq})
+		m.UpdateFenceNode(api.FenceNode{ID: 3, State: state, Ring: ring.Seq})
 		m.sim.Run(time.Second)
 		if s := m.Core().Status().Services[0]; (s.Owner != 3) != (state == api.NodeOff) {
 			t.Errorf("after %q it is %v on node %d", state, s.State, s.Owner)
@@ -211,10 +211,10 @@ func TestDaemon_WordsOfFenced(t *testing.T) {
 func TestDaemon_Proof(t *testing.T) {
 	t.Parallel()
 	m := working(t)
-	m.busy = true // what the core would be told waits
+	m.stepping = true // what the core would be told waits
 	off := api.FenceNode{ID: 3, Ring: 4, OffAt: 1}
 	for _, n := range []api.FenceNode{{ID: 3, Ring: 4}, off, off, {ID: 3, Ring: 4}, {ID: 1, Watched: true}} {
-		m.Fenced(n)
+		m.UpdateFenceNode(n)
 	}
 	want := []executor.Event{executor.MemberOff{Node: 3, Ring: 4, At: time.UnixMilli(1)}, executor.MemberOff{Node: 3},
 		executor.Watched(true)}
@@ -264,7 +264,7 @@ func TestDaemon_OrderOfActions(t *testing.T) {
 func TestDaemon_OneEventAtATime(t *testing.T) {
 	t.Parallel()
 	m := working(t)
-	m.Ask(state.QueryLock{}, func(executor.Reply) {
+	m.Submit(state.QueryLock{}, func(executor.Reply) {
 		m.Shutdown(true)
 		m.wantLog(0, "Shutting down")
 	})
@@ -306,8 +306,8 @@ func TestDaemon_Start(t *testing.T) {
 	m := newMachines(t, 1, method, web)[0]
 	m.engine = newMachines(t, 2, method, web)[1].engine
 	m.start()
-	if m.Name() != "engine2" || m.Managing() != nil {
-		t.Errorf("a node that is not configured is called %q: %v", m.Name(), m.Managing())
+	if m.Name() != "engine2" || m.CheckManaging() != nil {
+		t.Errorf("a node that is not configured is called %q: %v", m.Name(), m.CheckManaging())
 	}
 	m = newMachines(t, 1, "", web)[0]
 	m.engine = noWatch{m.engine}
@@ -355,11 +355,11 @@ func TestDaemon_Ask(t *testing.T) {
 	m := working(t)
 	var got []api.Result
 	answer := func(a executor.Reply) { got = append(got, a.Result) }
-	m.Ask(state.QueryLock{}, answer)()
-	m.Ask(state.Freeze{Service: "service:web"}, answer)
-	m.Ask(state.QueryLock{}, answer)
+	m.Submit(state.QueryLock{}, answer)()
+	m.Submit(state.Freeze{Service: "service:web"}, answer)
+	m.Submit(state.QueryLock{}, answer)
 	m.sim.Run(time.Second)
-	if !slices.Equal(got, []api.Result{api.ResultOK, api.ResultNo}) || len(m.asked) > 0 {
+	if !slices.Equal(got, []api.Result{api.ResultOK, api.ResultNo}) || len(m.pending) > 0 {
 		t.Errorf("the answers are %v", got)
 	}
 }
@@ -370,15 +370,15 @@ func TestDaemon_Weigh(t *testing.T) {
 	m := newMachines(t, 1, "", web)[0]
 	var got []string
 	answer := func(weight int, err error) { got = append(got, fmt.Sprint(weight, err)) }
-	m.Weigh(0, answer)
-	m.Weigh(0, answer)()
+	m.AwaitWeight(0, answer)
+	m.AwaitWeight(0, answer)()
 	m.start()
 	if len(got) != 1 {
 		t.Errorf("after the start of web the answers are %q", got)
 	}
-	m.Weigh(0, answer)
-	m.Weigh(1, answer)
-	m.Weigh(1, answer)()
+	m.AwaitWeight(0, answer)
+	m.AwaitWeight(1, answer)
+	m.AwaitWeight(1, answer)()
 	m.Close()
 	m.Close()
 	if want := []string{"1 <nil>", "1 <nil>", "0 " + ErrEnded.Error()}; !slices.Equal(got, want) {

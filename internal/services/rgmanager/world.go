@@ -52,8 +52,8 @@ type Agent func(ended func(executor.AgentEnded)) (kill func())
 var (
 	// ErrStarting means that the daemon has not joined the cluster.
 	ErrStarting = errors.New("rgmanager has not joined the cluster yet")
-	// ErrFencing: nothing is known of services before the node is in the fence domain.
-	ErrFencing = errors.New("rgmanager is waiting for this node to join the fence domain: see fence_tool ls")
+	// ErrNotInFenceDomain: nothing is known of services before the node is in the fence domain.
+	ErrNotInFenceDomain = errors.New("rgmanager is waiting for this node to join the fence domain: see fence_tool ls")
 	// ErrEnded means that the daemon ended before it could answer.
 	ErrEnded = errors.New("rgmanager has ended")
 )

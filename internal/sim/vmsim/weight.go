@@ -18,7 +18,7 @@ func Weigh(
 		known = -1
 	}
 	canceled := false
-	end := g.Weigh(known, func(n int, err error) {
+	end := g.AwaitWeight(known, func(n int, err error) {
 		after(time.Millisecond, func() {
 			switch {
 			case canceled:

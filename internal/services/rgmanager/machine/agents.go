@@ -14,10 +14,10 @@ import (
 	"github.com/haobox/haobox/internal/services/runner"
 )
 
-// agentsEvery is how long after it was put into the agent directory an agent of
+// agentLookupTTL is how long after it was put into the agent directory an agent of
 // an administrator may wait until it is used in the place of ours. Our choice: the
 // checks of a moment look for it once.
-const agentsEvery = time.Second
+const agentLookupTTL = time.Second
 
 // NativeAgents makes our own agents, by resource type. done frees what they share.
 func NativeAgents() (byType map[string]*agents.Agent, done func()) {
@@ -29,12 +29,12 @@ func NativeAgents() (byType map[string]*agents.Agent, done func()) {
 	return byType, done
 }
 
-// runs are the resource agents that run.
-type runs struct {
-	runner runner.Runner
-	ctx    context.Context
-	end    context.CancelFunc
-	all    sync.WaitGroup
+// agentRuns are the resource agents that run.
+type agentRuns struct {
+	runner  runner.Runner
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
 }
 
 // Agent makes the job now: the tree is the core's, and must not be read while it
@@ -51,19 +51,19 @@ func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 		if j.Action != "status" { // checks come in bursts, also at rest
 			done = m.d.Busy()
 		}
-		m.runs.all.Go(func() {
+		m.runs.running.Go(func() {
 			defer cancel()
-			if m.Paused(a) {
-				m.d.Loop.Post(func() { done(); m.Again(a.ID) })
+			if m.MustDefer(a) {
+				m.d.Loop.Post(func() { done(); m.Requeue(a.ID) })
 				return
 			}
 			res := m.runs.runner.Run(ctx, j)
 			m.d.Loop.Post(func() {
 				done()
-				m.metrics.agent(j.Type, j.Action, res)
+				m.metrics.observeAgent(j.Type, j.Action, res)
 				ended(executor.AgentEnded{Exit: res.Exit, Unknown: res.Unknown, Reason: res.Reason})
 				if j.Action == "start" && res.Exit == 0 {
-					m.watch.began(a.Service)
+					m.watch.onResourceStart(a.Service)
 				}
 			})
 		})
@@ -74,9 +74,9 @@ func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 // endAgents ends what still runs and waits for it, but not for what does not even
 // go when killed.
 func (m *machine) endAgents() {
-	m.runs.end()
+	m.runs.cancel()
 	done := make(chan struct{})
-	go func() { m.runs.all.Wait(); close(done) }()
+	go func() { m.runs.running.Wait(); close(done) }()
 	c, stop := m.d.Env.Clock.After(closeLimit)
 	defer stop()
 	select {

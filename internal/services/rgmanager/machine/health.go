@@ -26,17 +26,17 @@ const (
 
 // healthWatch runs the judge of package health beside the loop (docs/adr/0063).
 type healthWatch struct {
-	changed chan struct{}      // has an element if something has happened since the last page
-	wanted  chan chan struct{} // takes a channel to close after the next page, while the judge rests
-	page    atomic.Pointer[health.Page]
+	changed  chan struct{}      // has an element if something has happened since the last page
+	requests chan chan struct{} // takes a channel to close after the next page, while the judge rests
+	page     atomic.Pointer[health.Page]
 }
 
-func newHealth() *healthWatch {
-	return &healthWatch{changed: make(chan struct{}, 1), wanted: make(chan chan struct{})}
+func newHealthWatch() *healthWatch {
+	return &healthWatch{changed: make(chan struct{}, 1), requests: make(chan chan struct{})}
 }
 
-// poke asks for a new page, and does not wait.
-func (h *healthWatch) poke() {
+// invalidate asks for a new page, and does not wait.
+func (h *healthWatch) invalidate() {
 	select {
 	case h.changed <- struct{}{}:
 	default:
@@ -49,7 +49,7 @@ func (h *healthWatch) latest(ctx context.Context) *health.Page {
 	defer cancel()
 	done := make(chan struct{})
 	select {
-	case h.wanted <- done:
+	case h.requests <- done:
 		select {
 		case <-done:
 		case <-ctx.Done():
@@ -64,7 +64,7 @@ func (m *machine) watchHealth() {
 	h, clock, memory := m.health, m.d.Env.Clock, daemon.Problems(m.d.Env)
 	for done := make(chan struct{}); m.ctx.Err() == nil; {
 		var services int
-		memory, services = m.judge(memory)
+		memory, services = m.judgeHealth(memory)
 		close(done)
 		done = make(chan struct{})
 		times := time.Duration(1 + services/servicesPerPause)
@@ -72,7 +72,7 @@ func (m *machine) watchHealth() {
 		select {
 		case <-h.changed:
 			_ = clock.Sleep(m.ctx, times*settlePause)
-		case done = <-h.wanted:
+		case done = <-h.requests:
 		case <-beat:
 		case <-m.ctx.Done():
 		}
@@ -80,13 +80,13 @@ func (m *machine) watchHealth() {
 	}
 }
 
-// judge makes a page, publishes the problems that began or ended, and saves what must be remembered.
-func (m *machine) judge(memory health.Memory) (next health.Memory, services int) {
+// judgeHealth makes a page, publishes the problems that began or ended, and saves what must be remembered.
+func (m *machine) judgeHealth(memory health.Memory) (next health.Memory, services int) {
 	select {
 	case <-m.health.changed: // this page will have it
 	default:
 	}
-	f, _ := daemon.FactsWith(m.ctx, m.d.Env, engineAnswer, m.ownStatus)
+	f, _ := daemon.FactsWith(m.ctx, m.d.Env, engineStatusLimit, m.ownStatus)
 	if m.ctx.Err() != nil {
 		return memory, 0
 	}
@@ -106,11 +106,11 @@ func (m *machine) judge(memory health.Memory) (next health.Memory, services int)
 
 // ownStatus is daemon.AskStatus without the socket. Thousands of services would cost more to encode than to judge.
 func (m *machine) ownStatus() (a daemon.NodeStatus, _ error) {
-	a.Status, a.RGManager = m.report(m.ctx)
+	a.Status, a.RGManager = m.clusterStatus(m.ctx)
 	if a.RGManager == nil {
 		return a, nil
 	}
-	ctx, cancel := context.WithTimeout(m.ctx, engineAnswer)
+	ctx, cancel := context.WithTimeout(m.ctx, engineStatusLimit)
 	defer cancel()
 	members, err := m.engine.Status(ctx)
 	a.Engine = err

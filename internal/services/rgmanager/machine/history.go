@@ -15,10 +15,10 @@ import (
 // answer. Our choice.
 const shownDecisions = 500
 
-// withPast adds the decisions that only the history has to those of the core. service is ""
+// withSavedDecisions adds the decisions that only the history has to those of the core. service is ""
 // for all.
-func (m *machine) withPast(ctx context.Context, service string, live []api.Event) ([]api.Decision, error) {
-	kept, err := m.past.Events(ctx, api.EventQuery{Kind: api.EventDecided, Service: service})
+func (m *machine) withSavedDecisions(ctx context.Context, service string, live []api.Event) ([]api.Decision, error) {
+	kept, err := m.eventLog.Events(ctx, api.EventQuery{Kind: api.EventDecided, Service: service})
 	return history.Decisions(kept, live), err
 }
 
@@ -26,11 +26,11 @@ func (m *machine) withPast(ctx context.Context, service string, live []api.Event
 // first.
 func (m *machine) history(r *http.Request) (any, error) {
 	var live []api.Event
-	if err := m.managing(r.Context(),
+	if err := m.whenManaging(r.Context(),
 		func() error { live = m.decisionEvents(m.Core().History()); return nil }); err != nil {
 		return nil, err
 	}
-	all, err := m.withPast(r.Context(), "", live)
+	all, err := m.withSavedDecisions(r.Context(), "", live)
 	return all[max(0, len(all)-shownDecisions):], err
 }
 

@@ -35,8 +35,8 @@ const (
 	// refreshEvery is how often it is looked for a configuration that another
 	// daemon took over. Our choice: ticks come more often with a short token.
 	refreshEvery = time.Second
-	// maxKept bounds it, ours: 16,000 services of 63 bytes.
-	maxKept = 4 << 20
+	// maxSavedBytes bounds it, ours: 16,000 services of 63 bytes.
+	maxSavedBytes = 4 << 20
 	// Unit is the unit of systemd.
 	Unit = "haobox-rgmanager.service"
 )
@@ -49,19 +49,19 @@ type machine struct {
 	o   Options
 	ctx context.Context
 
-	engine  cluster.Engine
-	rules   resource.Rules
-	runs    runs
-	watch   *watching
-	surveys surveys
-	memory  memory
-	past    *daemon.History
-	moves   moveTracker
-	metrics *metrics
-	alerts  *daemon.Alerts
-	health  *healthWatch
-	ready   bool
-	unsaved []executor.SavedService // what could not be written for the next process
+	engine   cluster.Engine
+	rules    resource.Rules
+	runs     agentRuns
+	watch    *resourceWatch
+	surveys  surveys
+	settings settingsWriter
+	eventLog *daemon.History
+	moves    moveTracker
+	metrics  *metrics
+	alerts   *daemon.Alerts
+	health   *healthWatch
+	ready    bool
+	unsaved  []executor.SavedService // what could not be written for the next process
 
 	// published marks the last decision that was published.
 	published executor.Mark
@@ -71,7 +71,7 @@ type machine struct {
 
 func newMachine(d *daemon.Daemon, o Options) *machine {
 	m := &machine{
-		d: d, o: o, metrics: newMetrics(), health: newHealth(),
+		d: d, o: o, metrics: newMetrics(), health: newHealthWatch(),
 		surveys: surveys{asked: map[uint64]chan executor.Survey{}},
 	}
 	m.Daemon = rgmanager.New(m, executor.Options{SkipInit: o.SkipInit, Debug: true})
@@ -81,7 +81,7 @@ func newMachine(d *daemon.Daemon, o Options) *machine {
 // start runs in the loop.
 func (m *machine) start(ctx context.Context) error {
 	m.ctx = ctx
-	m.past = m.d.OpenHistory()
+	m.eventLog = m.d.OpenHistory()
 	m.d.Events.Subscribe(m.d.Loop, daemon.OfKind(api.EventServiceChanged), m.metrics.countTransitions)
 	// Newest first: watcher, agents, group and engine end in this order.
 	m.d.OnStop(func() {
@@ -91,17 +91,17 @@ func (m *machine) start(ctx context.Context) error {
 		}
 	})
 	native, closeAgents := NativeAgents()
-	m.runs.ctx, m.runs.end = context.WithCancel(context.WithoutCancel(ctx))
+	m.runs.ctx, m.runs.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	m.d.OnStop(m.endAgents)
 	m.runs.runner = runner.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: native,
-		LookupTTL: agentsEvery, Log: m.agentLine}
+		LookupTTL: agentLookupTTL, Log: m.logAgent}
 	var err error
-	if m.watch, err = newWatching(m); err != nil {
+	if m.watch, err = newResourceWatch(m); err != nil {
 		return err
 	}
 	m.d.OnStop(func() { m.watch.close(); closeAgents() })
 	m.rules = m.loadRules()
-	m.routes()
+	m.registerRoutes()
 	if m.o.MetricsAddress != "" {
 		if err := m.listenMetrics(); err != nil {
 			return err
@@ -129,16 +129,16 @@ func (m *machine) join(e cluster.Engine) error {
 	m.engine, m.alerts = e, m.d.StartAlerts(e, m.d.Env)
 	var kept []executor.SavedService
 	if !m.o.StrictExit {
-		kept = m.kept()
+		kept = m.loadServices()
 	}
-	m.past.Share(e)
-	m.Recall(m.recall())
+	m.eventLog.Share(e)
+	m.RestoreSettings(m.loadSettings())
 	if err := m.Start(kept); err != nil {
 		return err
 	}
-	m.d.OnReload(func(*config.Config) { m.Reload(); m.lookAgain() })
-	m.lookAgain()
-	go m.listen()
+	m.d.OnReload(func(*config.Config) { m.Reload(); m.scheduleInspection() })
+	m.scheduleInspection()
+	go m.followFenced()
 	go m.watchHealth()
 	m.refresh()
 	return nil
@@ -149,9 +149,9 @@ func (m *machine) join(e cluster.Engine) error {
 func (m *machine) refresh() {
 	m.d.Refresh()
 	if m.unsaved != nil {
-		m.save(m.unsaved)
+		m.saveServices(m.unsaved)
 	}
-	m.writeChoices()
+	m.writeSettings()
 	m.After(refreshEvery, m.refresh)
 }
 
@@ -181,7 +181,7 @@ func (m *machine) After(d time.Duration, do func()) { m.d.Loop.After(d, do) }
 func (m *machine) Engine() cluster.Engine {
 	return cluster.Via{Engine: m.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		m.d.Loop.Post(func() {
-			m.metrics.engine(m.Now(), ev)
+			m.metrics.observeEngine(m.Now(), ev)
 			deliver(ev)
 			m.announceChange()
 		})
@@ -212,19 +212,19 @@ func (m *machine) Do(a executor.Action) {
 	case executor.Log:
 		m.log(a)
 		if a.Level >= platform.LevelInfo { // such as a join, a lock or the loss of quorum
-			m.health.poke()
+			m.health.invalidate()
 		}
 	case executor.Changed:
-		m.health.poke()
-		m.watch.changed(a)
+		m.health.invalidate()
+		m.watch.onServiceChange(a)
 		m.moves.step(a, m.Core().Away)
 		m.publishTransition(a)
 	case executor.Save:
-		m.save(a.Services)
+		m.saveServices(a.Services)
 	case executor.SaveSettings:
-		m.remember(a.Settings)
+		m.saveSettings(a.Settings)
 	case executor.Survey:
-		m.surveyed(a)
+		m.onSurvey(a)
 	case executor.HardDown:
 		if a.Fence {
 			m.evict(a.Reason)
@@ -298,28 +298,28 @@ func (m *machine) nodeName(id cluster.NodeID) string {
 	return strconv.Itoa(int(id))
 }
 
-// agentLine writes a line about the run of an agent. Any goroutine.
-func (m *machine) agentLine(j runner.Job, level slog.Level, text string) {
-	m.line(level, j.Service, j.Type+":"+j.Name, text)
+// logAgent writes a line about the run of an agent. Any goroutine.
+func (m *machine) logAgent(j runner.Job, level slog.Level, text string) {
+	m.logResource(level, j.Service, j.Type+":"+j.Name, text)
 }
 
-// line writes a line about a resource on this node.
-func (m *machine) line(level slog.Level, service, resource, text string) {
+// logResource writes a line about a resource on this node.
+func (m *machine) logResource(level slog.Level, service, resource, text string) {
 	m.d.Line(level, text, slog.String("node", m.Name()), slog.String("service", service),
 		slog.String("resource", resource))
 }
 
-// kept reads what the process before this one had in its hands.
-func (m *machine) kept() []executor.SavedService {
+// loadServices reads what the process before this one had in its hands.
+func (m *machine) loadServices() []executor.SavedService {
 	f, err := m.d.Env.FS.Open(daemon.KeptFile)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
 	info, err := f.Stat()
-	if err != nil || info.Size() > maxKept {
+	if err != nil || info.Size() > maxSavedBytes {
 		m.d.Errorf("read %s: it has more than %d bytes; every service is stopped and started",
-			daemon.KeptFile, maxKept)
+			daemon.KeptFile, maxSavedBytes)
 		return nil
 	}
 	var kept []executor.SavedService
@@ -330,7 +330,7 @@ func (m *machine) kept() []executor.SavedService {
 	return kept
 }
 
-func (m *machine) save(kept []executor.SavedService) {
+func (m *machine) saveServices(kept []executor.SavedService) {
 	if kept == nil {
 		kept = []executor.SavedService{}
 	}

@@ -45,8 +45,8 @@ func (h *histogram) add(d time.Duration) {
 	}
 }
 
-// seenFor is how long after an event a failure is put down to it: our choice.
-const seenFor = 30 * time.Second
+// detectWindow is how long after an event a failure is put down to it: our choice.
+const detectWindow = 30 * time.Second
 
 // metrics counts. It belongs to the loop.
 type metrics struct {
@@ -55,9 +55,9 @@ type metrics struct {
 	unknown     map[[2]string]uint64 // type, action
 	agents      map[[2]string]*histogram
 	phases      map[string]*histogram // start, stop, detect, fence
-	since       map[string]time.Time  // service: in its state
-	seenAt      map[string]time.Time
-	gone        map[cluster.NodeID]time.Time
+	enteredAt   map[string]time.Time  // service: in its state
+	eventAt     map[string]time.Time
+	lostAt      map[cluster.NodeID]time.Time
 	members     int
 	quorate     bool
 	ring        uint64
@@ -66,11 +66,11 @@ type metrics struct {
 func newMetrics() *metrics {
 	return &metrics{transitions: map[[2]string]uint64{}, failures: map[[2]string]uint64{},
 		unknown: map[[2]string]uint64{}, agents: map[[2]string]*histogram{},
-		phases: map[string]*histogram{}, since: map[string]time.Time{}, seenAt: map[string]time.Time{},
-		gone: map[cluster.NodeID]time.Time{}}
+		phases: map[string]*histogram{}, enteredAt: map[string]time.Time{}, eventAt: map[string]time.Time{},
+		lostAt: map[cluster.NodeID]time.Time{}}
 }
 
-func (m *metrics) phase(name string, d time.Duration) {
+func (m *metrics) observePhase(name string, d time.Duration) {
 	h := m.phases[name]
 	if h == nil {
 		h = &histogram{}
@@ -79,34 +79,34 @@ func (m *metrics) phase(name string, d time.Duration) {
 	h.add(d)
 }
 
-// engine counts members.
-func (m *metrics) engine(now time.Time, ev cluster.Event) {
+// observeEngine counts members.
+func (m *metrics) observeEngine(now time.Time, ev cluster.Event) {
 	switch ev := ev.(type) {
 	case cluster.Membership:
 		m.members, m.ring = len(ev.Members), ev.Ring.Seq
 		for _, id := range ev.Left {
-			m.gone[id] = now
+			m.lostAt[id] = now
 		}
 		for _, id := range ev.Joined {
-			delete(m.gone, id)
+			delete(m.lostAt, id)
 		}
 	case cluster.Quorum:
 		m.quorate = ev.Quorate
 	}
 }
 
-// safe: fenced knows a node to be off, or to have left in order.
-func (m *metrics) safe(now time.Time, id cluster.NodeID, left bool) {
-	if at, ok := m.gone[id]; ok && !left {
-		m.phase("fence", now.Sub(at))
+// observeNodeDown: fenced knows a node to be off, or to have left in order.
+func (m *metrics) observeNodeDown(now time.Time, id cluster.NodeID, left bool) {
+	if at, ok := m.lostAt[id]; ok && !left {
+		m.observePhase("fence", now.Sub(at))
 	}
-	delete(m.gone, id)
+	delete(m.lostAt, id)
 }
 
-// seen: a watcher saw something of a service.
-func (m *metrics) seen(now time.Time, service string) { m.seenAt[service] = now }
+// observeEvent: a watcher saw something of a service.
+func (m *metrics) observeEvent(now time.Time, service string) { m.eventAt[service] = now }
 
-func (m *metrics) agent(typ, action string, r runner.Result) {
+func (m *metrics) observeAgent(typ, action string, r runner.Result) {
 	key := [2]string{typ, action}
 	h := m.agents[key]
 	if h == nil {
@@ -133,24 +133,24 @@ func (m *metrics) countTransitions(events []api.Event) {
 // countTransition counts a transition, and the length of the phase that it ends.
 func (m *metrics) countTransition(now time.Time, service string, t api.Transition) {
 	if t.To == 0 {
-		delete(m.since, service)
+		delete(m.enteredAt, service)
 		return
 	}
 	m.transitions[[2]string{service, t.To.String()}]++
 	m.transitions[[2]string{service, api.ServiceRecovering.String()}] += 0 // or increase() would miss the first one
-	since, known := m.since[service]
-	m.since[service] = now
+	since, known := m.enteredAt[service]
+	m.enteredAt[service] = now
 	switch {
 	case t.To == api.ServiceRecoverable:
-		seen, ok := m.seenAt[service]
-		if ok && now.Sub(seen) < seenFor {
-			m.phase("detect", now.Sub(seen))
+		seen, ok := m.eventAt[service]
+		if ok && now.Sub(seen) < detectWindow {
+			m.observePhase("detect", now.Sub(seen))
 		}
-		delete(m.seenAt, service)
+		delete(m.eventAt, service)
 	case known && t.From == api.ServiceStarting && t.To == api.ServiceStarted:
-		m.phase("start", now.Sub(since))
+		m.observePhase("start", now.Sub(since))
 	case known && (t.From == api.ServiceStopping || t.From == api.ServiceRecoverable):
-		m.phase("stop", now.Sub(since))
+		m.observePhase("stop", now.Sub(since))
 	}
 }
 
@@ -196,20 +196,20 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 		p.Sample(g.Restarts, "service", g.Name)
 	}
 	p.Family("haobox_service_transitions_total", "Transitions of a service into a state, as this node saw them.")
-	for _, k := range keys(m.transitions) {
+	for _, k := range sortedKeys(m.transitions) {
 		p.Sample(m.transitions[k], "service", k[0], "state", k[1])
 	}
 	p.Family("haobox_agent_failures_total", "Runs of resource agents on this node that failed.")
-	for _, k := range keys(m.failures) {
+	for _, k := range sortedKeys(m.failures) {
 		p.Sample(m.failures[k], "type", k[0], "action", k[1])
 	}
 	p.Family("haobox_agent_unknown_total", "Runs of resource agents on this node that found or did nothing, "+
 		"for lack of processes, descriptors, memory or an answer.")
-	for _, k := range keys(m.unknown) {
+	for _, k := range sortedKeys(m.unknown) {
 		p.Sample(m.unknown[k], "type", k[0], "action", k[1])
 	}
 	p.Histogram("haobox_agent_seconds", "How long resource agents on this node took.")
-	for _, k := range keys(m.agents) {
+	for _, k := range sortedKeys(m.agents) {
 		m.agents[k].write(p, "type", k[0], "action", k[1])
 	}
 	p.Histogram("haobox_phase_seconds", "detect: from an event to the failure of a service; fence: "+
@@ -221,7 +221,7 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 	return p
 }
 
-func keys[V any](m map[[2]string]V) [][2]string {
+func sortedKeys[V any](m map[[2]string]V) [][2]string {
 	out := make([][2]string, 0, len(m))
 	for k := range m {
 		out = append(out, k)
@@ -247,12 +247,12 @@ func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
 
 func (m *machine) metricsPage(ctx context.Context) (*unixhttp.Metrics, error) {
 	var page *unixhttp.Metrics
-	err := m.in(ctx, func() error { page = m.metrics.page(m.Core().Report(), m.Core().Differed()); return nil })
+	err := m.inLoop(ctx, func() error { page = m.metrics.page(m.Core().Report(), m.Core().Differed()); return nil })
 	if err != nil {
 		return nil, err
 	}
 	healthMetrics(page, m.health.latest(ctx))
-	complete(page, m.d.Conf(), func(name string) error {
+	addOtherDaemons(page, m.d.Conf(), func(name string) error {
 		text, err := api.NewClient(m.d.Env.FS).WithLimit(daemonLimit).Metrics(ctx, api.Daemon(name))
 		page.Write(text)
 		return err
@@ -260,9 +260,9 @@ func (m *machine) metricsPage(ctx context.Context) (*unixhttp.Metrics, error) {
 	return page, nil
 }
 
-// complete has fetch add the pages of the other daemons of this node, and names the cluster in every
+// addOtherDaemons has fetch add the pages of the other daemons of this node, and names the cluster in every
 // sample. Those daemons have no TCP address of their own, where strangers could delay fencing or a heartbeat.
-func complete(page *unixhttp.Metrics, conf *config.Config, fetch func(name string) error) {
+func addOtherDaemons(page *unixhttp.Metrics, conf *config.Config, fetch func(name string) error) {
 	names := []string{"fenced"}
 	if conf.Quorumd != nil {
 		names = append(names, "qdiskd")

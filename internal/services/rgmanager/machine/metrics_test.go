@@ -32,11 +32,11 @@ var goldenPages = map[string]string{
 func page() (string, *metrics) {
 	m := newMetrics()
 	at := func(ms int) time.Time { return time.Unix(1270000000, 0).Add(time.Duration(ms) * time.Millisecond) }
-	m.engine(at(0),
+	m.observeEngine(at(0),
 		cluster.Membership{
 			Ring: cluster.RingID{Seq: 8}, Members: []cluster.NodeID{1, 2, 3}, Joined: []cluster.NodeID{1, 2, 3},
 		})
-	m.engine(at(0), cluster.Quorum{Quorate: true})
+	m.observeEngine(at(0), cluster.Quorum{Quorate: true})
 	record := func(s api.ServiceState, owner cluster.NodeID) state.Service {
 		return state.Service{Name: "service:web", State: s, Owner: owner}
 	}
@@ -50,20 +50,20 @@ func page() (string, *metrics) {
 	old := state.Service{}
 	for _, s := range life {
 		if s.state == api.ServiceRecoverable {
-			m.seen(at(s.ms-2), "service:web")
+			m.observeEvent(at(s.ms-2), "service:web")
 		}
 		now := record(s.state, 1)
 		m.countTransitions([]api.Event{transitionEvent(at(s.ms), executor.Changed{Old: old, New: now})})
 		old = now
 	}
-	m.agent("apache", "start", runner.Result{Elapsed: 80 * time.Millisecond})
-	m.agent("apache", "status", runner.Result{Elapsed: 2 * time.Millisecond})
-	m.agent("apache", "status", runner.Result{Elapsed: 3 * time.Millisecond, Exit: 7})
-	m.agent("we\"ird\\", "stop", runner.Result{Elapsed: 20 * time.Minute, Exit: 1, TimedOut: true})
-	m.engine(at(10000),
+	m.observeAgent("apache", "start", runner.Result{Elapsed: 80 * time.Millisecond})
+	m.observeAgent("apache", "status", runner.Result{Elapsed: 2 * time.Millisecond})
+	m.observeAgent("apache", "status", runner.Result{Elapsed: 3 * time.Millisecond, Exit: 7})
+	m.observeAgent("we\"ird\\", "stop", runner.Result{Elapsed: 20 * time.Minute, Exit: 1, TimedOut: true})
+	m.observeEngine(at(10000),
 		cluster.Membership{Ring: cluster.RingID{Seq: 12}, Members: []cluster.NodeID{1}, Left: []cluster.NodeID{2, 3}})
-	m.safe(at(12500), 2, false)
-	m.safe(at(12500), 3, true) // it left in order: nobody was fenced
+	m.observeNodeDown(at(12500), 2, false)
+	m.observeNodeDown(at(12500), 3, true) // it left in order: nobody was fenced
 	p := m.page(executor.Status{Self: 1, ConfigVersion: 7,
 		Nodes: []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", Waiting: true}},
 		Services: []api.Service{
@@ -100,7 +100,7 @@ func TestMetrics_Used(t *testing.T) {
 	text, _ := page()
 	var whole unixhttp.Metrics
 	whole.WriteString(text)
-	complete(&whole, &config.Config{Name: `a "b"`, Quorumd: &config.Quorumd{}}, func(name string) error {
+	addOtherDaemons(&whole, &config.Config{Name: `a "b"`, Quorumd: &config.Quorumd{}}, func(name string) error {
 		golden, err := os.ReadFile(goldenPages[name])
 		whole.Write(golden)
 		return err

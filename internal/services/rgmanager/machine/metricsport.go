@@ -31,12 +31,12 @@ var metricsPlaces = gate.Places{Silent: 256, Talking: 128, Heavy: 16}
 
 // sharedPage makes one page for all clients that wait.
 type sharedPage struct {
-	draw func(context.Context) (*unixhttp.Metrics, error)
+	render func(context.Context) (*unixhttp.Metrics, error)
 	// turn guards the rest.
-	turn         chan struct{}
-	began, ended time.Time
-	page         *unixhttp.Metrics
-	err          error
+	turn             chan struct{}
+	beganAt, endedAt time.Time
+	page             *unixhttp.Metrics
+	err              error
 }
 
 // get returns a page that was begun after the call. life is that of the server.
@@ -48,13 +48,13 @@ func (s *sharedPage) get(life, ctx context.Context) (*unixhttp.Metrics, error) {
 		return nil, ctx.Err()
 	}
 	defer func() { <-s.turn }()
-	if s.began.Before(asked) {
-		time.Sleep(time.Until(s.ended.Add(metricsPause)))
+	if s.beganAt.Before(asked) {
+		time.Sleep(time.Until(s.endedAt.Add(metricsPause)))
 		ctx, cancel := context.WithTimeout(life, metricsLimit)
 		defer cancel()
-		s.began = time.Now()
-		s.page, s.err = s.draw(ctx)
-		s.ended = time.Now()
+		s.beganAt = time.Now()
+		s.page, s.err = s.render(ctx)
+		s.endedAt = time.Now()
 	}
 	return s.page, s.err
 }
@@ -64,7 +64,7 @@ func serveMetricsPort(
 	ctx context.Context, l net.Listener, page func(context.Context) (*unixhttp.Metrics, error),
 ) error {
 	type connKey struct{}
-	room, shared := &gate.Room{Places: metricsPlaces}, &sharedPage{draw: page, turn: make(chan struct{}, 1)}
+	room, shared := &gate.Room{Places: metricsPlaces}, &sharedPage{render: page, turn: make(chan struct{}, 1)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/metrics", func(w http.ResponseWriter, r *http.Request) {
 		conn := r.Context().Value(connKey{}).(*gate.Conn)

@@ -55,7 +55,7 @@ func TestSharedPage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var drawn atomic.Int64
-		s := &sharedPage{turn: make(chan struct{}, 1), draw: func(context.Context) (*unixhttp.Metrics, error) {
+		s := &sharedPage{turn: make(chan struct{}, 1), render: func(context.Context) (*unixhttp.Metrics, error) {
 			drawn.Add(1)
 			return nil, nil
 		}}

@@ -69,8 +69,8 @@ func (n *scraped) scrape(name string, version int, fault func(*scraped)) map[str
 	n.silent, n.unlisted = false, false
 	n.set("qdiskd", "haobox_qdisk_bad_cycles", 0)
 	n.set("qdiskd", `haobox_qdisk_heuristic_up{heuristic="2"}`, 1)
-	n.counts.engine(time.Time{}, cluster.Membership{Members: []cluster.NodeID{1, 2}})
-	n.counts.engine(time.Time{}, cluster.Quorum{Quorate: true})
+	n.counts.observeEngine(time.Time{}, cluster.Membership{Members: []cluster.NodeID{1, 2}})
+	n.counts.observeEngine(time.Time{}, cluster.Quorum{Quorate: true})
 	if n.minute == 0 {
 		n.change(api.ServiceStarting, api.ServiceStarted)
 	}
@@ -85,7 +85,7 @@ func (n *scraped) scrape(name string, version int, fault func(*scraped)) map[str
 	}
 	page := n.counts.page(n.status, 0)
 	healthMetrics(page, &n.health)
-	complete(page, &config.Config{Name: name, Quorumd: &config.Quorumd{}}, func(daemon string) error {
+	addOtherDaemons(page, &config.Config{Name: name, Quorumd: &config.Quorumd{}}, func(daemon string) error {
 		page.WriteString(n.daemons[daemon])
 		if n.daemons[daemon] == "" {
 			return errors.New("no answer")
@@ -135,18 +135,18 @@ func only(id cluster.NodeID, fault func(*scraped)) func(*scraped) {
 func stories() []story {
 	silent := func(n *scraped) { n.silent = true }
 	state := func(s api.ServiceState) func(*scraped) { return func(n *scraped) { n.web().State = s } }
-	inquorate := func(n *scraped) { n.counts.engine(time.Time{}, cluster.Quorum{}) }
+	inquorate := func(n *scraped) { n.counts.observeEngine(time.Time{}, cluster.Quorum{}) }
 	recovered := func(n *scraped) { n.change(api.ServiceRecoverable, api.ServiceRecovering) }
 	fenced := func(took time.Duration) func(*scraped) {
 		return func(n *scraped) {
-			n.counts.engine(time.Time{}, cluster.Membership{Members: []cluster.NodeID{1}, Left: []cluster.NodeID{2}})
-			n.counts.safe(time.Time{}.Add(took), 2, false)
+			n.counts.observeEngine(time.Time{}, cluster.Membership{Members: []cluster.NodeID{1}, Left: []cluster.NodeID{2}})
+			n.counts.observeNodeDown(time.Time{}.Add(took), 2, false)
 		}
 	}
 	ran := func(action string, times int, r runner.Result) func(*scraped) {
 		return only(1, func(n *scraped) {
 			for range times {
-				n.counts.agent("ip", action, r)
+				n.counts.observeAgent("ip", action, r)
 			}
 		})
 	}

@@ -21,19 +21,19 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
-// engineAnswer bounds a question to the engine for a status. Our choice: clustat
+// engineStatusLimit bounds a question to the engine for a status. Our choice: clustat
 // waits 10 s.
-const engineAnswer = 5 * time.Second
+const engineStatusLimit = 5 * time.Second
 
-// routes are the requests of the control socket.
-func (m *machine) routes() {
+// registerRoutes are the requests of the control socket.
+func (m *machine) registerRoutes() {
 	m.d.HandleFunc("GET /v1/status", atMost(func() int { return m.d.Conf().RM.StatusMax }, unixhttp.Answer(m.status)))
 	m.d.HandleFunc("POST /v1/request", unixhttp.Take(m.request))
 	m.d.HandleFunc("POST /v1/lock", unixhttp.Take(m.lock))
 	m.d.HandleFunc("POST /v1/idle", unixhttp.Take(m.idle))
 	m.d.HandleFunc("GET /v1/changeover", unixhttp.Answer(m.changeover))
 	m.d.HandleFunc("GET /v1/self", unixhttp.Answer(m.self))
-	m.d.HandleFunc("POST /v1/vouch", unixhttp.Take(m.vouch))
+	m.d.HandleFunc("POST /v1/vouch", unixhttp.Take(m.confirmInactive))
 	m.d.HandleFunc("POST /v1/standby", unixhttp.Take(m.standby))
 	m.d.HandleFunc("POST /v1/disarm", unixhttp.Take(m.disarm))
 	m.d.HandleFunc("POST /v1/plan", unixhttp.Take(m.plan))
@@ -47,7 +47,7 @@ func (m *machine) routes() {
 }
 
 func (m *machine) shutdown(ctx context.Context, in *api.Shutdown) (any, error) {
-	err := m.in(ctx, func() error { m.Shutdown(in.Keep); return nil })
+	err := m.inLoop(ctx, func() error { m.Shutdown(in.Keep); return nil })
 	return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 }
 
@@ -66,8 +66,8 @@ func atMost(limit func() int, h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// in runs f in the loop, once there is a core.
-func (m *machine) in(ctx context.Context, f func() error) error {
+// inLoop runs f in the loop, once there is a core.
+func (m *machine) inLoop(ctx context.Context, f func() error) error {
 	var err error
 	if e := m.d.Loop.Do(ctx, func() {
 		if m.Core() == nil {
@@ -81,11 +81,11 @@ func (m *machine) in(ctx context.Context, f func() error) error {
 	return err
 }
 
-// managing is in for everything about services: none is known before the fence
+// whenManaging is in for everything about services: none is known before the fence
 // domain is joined.
-func (m *machine) managing(ctx context.Context, f func() error) error {
-	return m.in(ctx, func() error {
-		if err := m.Managing(); err != nil {
+func (m *machine) whenManaging(ctx context.Context, f func() error) error {
+	return m.inLoop(ctx, func() error {
+		if err := m.CheckManaging(); err != nil {
 			return err
 		}
 		return f()
@@ -107,15 +107,15 @@ func (m *machine) changeover(r *http.Request) (any, error) {
 }
 
 // status is everything that clustat shows.
-func (m *machine) status(r *http.Request) (any, error) { return m.report(r.Context()) }
+func (m *machine) status(r *http.Request) (any, error) { return m.clusterStatus(r.Context()) }
 
-func (m *machine) report(ctx context.Context) (*api.Status, error) {
+func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
 	var st executor.Status
 	var e cluster.Engine
-	if err := m.managing(ctx, func() error { st, e = m.Core().Report(), m.engine; return nil }); err != nil {
+	if err := m.whenManaging(ctx, func() error { st, e = m.Core().Report(), m.engine; return nil }); err != nil {
 		return nil, err
 	}
-	limit, cancel := context.WithTimeout(ctx, engineAnswer)
+	limit, cancel := context.WithTimeout(ctx, engineStatusLimit)
 	defer cancel()
 	es, err := e.Status(limit)
 	if err != nil {
@@ -162,7 +162,7 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 	a, err := m.await(ctx, func(answer func(executor.Reply)) func() {
 		name = m.Core().FullName(in.Service)
 		o := state.Options{Node: in.Target, ByDomain: in.ByDomain, Force: in.Force}
-		return m.Ask(state.NewServiceRequest(in.Action, name, o), answer)
+		return m.Submit(state.NewServiceRequest(in.Action, name, o), answer)
 	})
 	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: a.Owner, Reason: a.Reason}
 	if err == nil && slices.Contains([]string{"enable", "disable", "freeze", "unfreeze"}, in.Action) {
@@ -171,17 +171,17 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 	return out, err
 }
 
-// ask gives the core a request and waits for its answer, as long as the client
+// submit gives the core a request and waits for its answer, as long as the client
 // does.
-func (m *machine) ask(ctx context.Context, req state.Request) (executor.Reply, error) {
-	return m.await(ctx, func(answer func(executor.Reply)) func() { return m.Ask(req, answer) })
+func (m *machine) submit(ctx context.Context, req state.Request) (executor.Reply, error) {
+	return m.await(ctx, func(answer func(executor.Reply)) func() { return m.Submit(req, answer) })
 }
 
 // await calls send in the daemon's loop, and waits for the answer. send returns the function that cancels.
 func (m *machine) await(ctx context.Context, send func(answer func(executor.Reply)) func()) (executor.Reply, error) {
 	c := make(chan executor.Reply, 1)
 	var cancel func()
-	if err := m.managing(ctx,
+	if err := m.whenManaging(ctx,
 		func() error { cancel = send(func(a executor.Reply) { c <- a }); return nil }); err != nil {
 		return executor.Reply{}, err
 	}
@@ -202,7 +202,7 @@ func (m *machine) lock(ctx context.Context, in *api.Lock) (any, error) {
 			req = state.Lock{}
 		}
 	}
-	a, err := m.ask(ctx, req)
+	a, err := m.submit(ctx, req)
 	if err == nil && a.Result < 0 {
 		err = errors.New(a.Result.String())
 	}
@@ -216,21 +216,21 @@ func (m *machine) idle(ctx context.Context, in *api.Idle) (any, error) {
 		return nil, unixhttp.Refuse(http.StatusBadRequest,
 			fmt.Errorf("the user name must be at most %d printable characters", maxName))
 	}
-	return m.reply(ctx,
+	return m.submitForAnswer(ctx,
 		state.AssumeIdle{RequestedBy: in.By, Node: in.Node})
 }
 
 // self tells an agent the name of its node.
 func (m *machine) self(r *http.Request) (any, error) {
 	name := make(chan string, 1)
-	if err := m.in(r.Context(), func() error { name <- m.Name(); return nil }); err != nil {
+	if err := m.inLoop(r.Context(), func() error { name <- m.Name(); return nil }); err != nil {
 		return nil, err
 	}
 	return api.Self{Name: <-name}, nil
 }
 
-// vouch tells an agent whether it may take a resource from another node.
-func (m *machine) vouch(ctx context.Context, in *api.InactiveQuery) (any, error) {
+// confirmInactive tells an agent whether it may take a resource from another node.
+func (m *machine) confirmInactive(ctx context.Context, in *api.InactiveQuery) (any, error) {
 	var node cluster.NodeID
 	if n := m.d.Conf().Node(in.Node); n != nil {
 		node = cluster.NodeID(n.ID)
@@ -247,7 +247,7 @@ func (m *machine) standby(ctx context.Context, in *api.Standby) (any, error) {
 	if in.On {
 		req = state.Standby{Node: in.Node}
 	}
-	return m.choose(ctx, req, m.nodeName(in.Node))
+	return m.submitAndSave(ctx, req, m.nodeName(in.Node))
 }
 
 // disarm begins or ends the time in which nothing is done about failures.
@@ -259,21 +259,21 @@ func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
 	if in.Seconds > 0 {
 		req = state.Disarm{RequestedBy: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds)}
 	}
-	return m.choose(ctx, req, "")
+	return m.submitAndSave(ctx, req, "")
 }
 
-// choose is reply for a decision about a subject that has to be saved.
-func (m *machine) choose(ctx context.Context, req state.Request, subject string) (any, error) {
-	a, err := m.reply(ctx, req)
+// submitAndSave is reply for a decision about a subject that has to be saved.
+func (m *machine) submitAndSave(ctx context.Context, req state.Request, subject string) (any, error) {
+	a, err := m.submitForAnswer(ctx, req)
 	if err == nil {
 		a.Unsaved = m.awaitSaved(ctx, subject)
 	}
 	return a, err
 }
 
-// reply answers with what a request came to.
-func (m *machine) reply(ctx context.Context, req state.Request) (api.Answer, error) {
-	a, err := m.ask(ctx, req)
+// submitForAnswer answers with what a request came to.
+func (m *machine) submitForAnswer(ctx context.Context, req state.Request) (api.Answer, error) {
+	a, err := m.submit(ctx, req)
 	return api.Answer{Code: a.Result, Text: a.Result.String()}, err
 }
 
@@ -282,7 +282,7 @@ func (m *machine) why(r *http.Request) (any, error) {
 	var out api.Why
 	var live []api.Event
 	asked := r.URL.Query().Get("service")
-	err := m.managing(r.Context(), func() error {
+	err := m.whenManaging(r.Context(), func() error {
 		name := m.Core().FullName(asked)
 		for _, g := range m.Core().Report().Services {
 			if g.Name == name {
@@ -293,7 +293,7 @@ func (m *machine) why(r *http.Request) (any, error) {
 		return unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("there is no service %s", name))
 	})
 	if err == nil {
-		out.Decisions, err = m.withPast(r.Context(), out.Service.Name, live)
+		out.Decisions, err = m.withSavedDecisions(r.Context(), out.Service.Name, live)
 	}
 	return &out, err
 }
@@ -324,7 +324,7 @@ func (m *machine) decisions(all []state.Decision) (out []api.Decision) {
 // plan is what would happen after an event.
 func (m *machine) plan(ctx context.Context, in *api.PlanRequest) (any, error) {
 	var out api.Plan
-	err := m.managing(ctx, func() error {
+	err := m.whenManaging(ctx, func() error {
 		p, err := m.Core().Plan(in.Event, m.d.Env.Clock.Now())
 		if err != nil {
 			return err

@@ -50,7 +50,7 @@ func Run(ctx context.Context, env platform.Env, args []string, o Options) error 
 		return exit.Errorf(exitDisabled, "rgmanager disabled in configuration; not starting")
 	}
 	if o.StrictExit && !o.NoWatchdog && !o.Debug && env.Getenv(guardedVariable) == "" {
-		return guard(ctx, env, args, o)
+		return runWatchdog(ctx, env, args, o)
 	}
 	cfg := daemon.Config{
 		Name: Name, Args: args, Foreground: o.Foreground, Debug: o.Debug, LineMax: 4096, OneProcessor: true,

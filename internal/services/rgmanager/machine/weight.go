@@ -35,8 +35,8 @@ func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
 		err error
 	}
 	c, cancel := make(chan answer, 1), func() {}
-	err = m.in(r.Context(), func() error {
-		cancel = m.Weigh(not, func(n int, err error) { c <- answer{n, err} })
+	err = m.inLoop(r.Context(), func() error {
+		cancel = m.AwaitWeight(not, func(n int, err error) { c <- answer{n, err} })
 		return nil
 	})
 	if errors.Is(err, rgmanager.ErrStarting) {

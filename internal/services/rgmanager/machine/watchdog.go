@@ -23,9 +23,9 @@ const guardedVariable = "HAOBOX_RGMANAGER_GUARDED"
 // that an administrator's killall reaches it, too (rgmanager 3.0.12).
 const killallWait = 3 * time.Second
 
-// guard is --strict-exit's watchdog: it runs the daemon as its child, and when
+// runWatchdog is --strict-exit's watchdog: it runs the daemon as its child, and when
 // that is ended by a signal, this machine is rebooted.
-func guard(ctx context.Context, env platform.Env, args []string, o Options) error {
+func runWatchdog(ctx context.Context, env platform.Env, args []string, o Options) error {
 	ctx = context.WithoutCancel(ctx)
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGHUP, syscall.SIGTERM, syscall.SIGINT)

@@ -19,23 +19,23 @@ import (
 const (
 	// answersLimit is how long the answers of the nodes are waited for. Our choice: a person waits for them.
 	answersLimit = 4 * time.Second
-	// lookLimit bounds the look at this machine. Our choice: that of an agent's question to systemd.
-	lookLimit = 10 * time.Second
-	// lookEvery is the pause after a look, and lookSoon that after one that has found something.
+	// inspectLimit bounds the look at this machine. Our choice: that of an agent's question to systemd.
+	inspectLimit = 10 * time.Second
+	// inspectEvery is the pause after a look, and lookSoon that after one that has found something.
 	// Our choice: a look asks systemd about every unit, and a passing finding must not cause an alert.
-	lookEvery = time.Minute
-	lookSoon  = 10 * time.Second
+	inspectEvery        = time.Minute
+	inspectAfterFinding = 10 * time.Second
 )
 
 // surveys are the questions for rivals (package rivals) that are under way. They belong to the loop.
 type surveys struct {
-	last  uint64                          // the ID of this node's last question
-	asked map[uint64]chan executor.Survey // this node's questions
+	lastID uint64                          // the ID of this node's last question
+	asked  map[uint64]chan executor.Survey // this node's questions
 	// waiting are the questions that the next look answers. One look runs at a time.
 	waiting []executor.Survey
 	// due asks for a look without a question, and stopTimer cancels the next such look. It may be nil.
-	due, looking bool
-	stopTimer    func()
+	due, inspecting bool
+	stopTimer       func()
 }
 
 // rivals asks all nodes, and returns what each one has found.
@@ -44,13 +44,13 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 	var nodes []cluster.NodeID
 	var answers chan executor.Survey
 	var id uint64
-	err := m.managing(r.Context(), func() error {
-		if m.Set() == nil || len(rivals.Claims(m.Set(), "")) == 0 {
+	err := m.whenManaging(r.Context(), func() error {
+		if m.Resources() == nil || len(rivals.Claims(m.Resources(), "")) == 0 {
 			return nil
 		}
 		nodes = m.Core().Surveyed()
-		m.surveys.last++
-		id, answers = m.surveys.last, make(chan executor.Survey, len(m.d.Conf().Nodes)+len(nodes))
+		m.surveys.lastID++
+		id, answers = m.surveys.lastID, make(chan executor.Survey, len(m.d.Conf().Nodes)+len(nodes))
 		m.surveys.asked[id] = answers
 		m.Step(executor.Survey{Asker: m.Self(), ID: id})
 		return nil
@@ -85,11 +85,11 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// surveyed takes a question to this node, or an answer to one of its own.
-func (m *machine) surveyed(s executor.Survey) {
+// onSurvey takes a question to this node, or an answer to one of its own.
+func (m *machine) onSurvey(s executor.Survey) {
 	if s.From == 0 {
 		m.surveys.waiting = append(m.surveys.waiting, s)
-		m.look()
+		m.inspect()
 		return
 	}
 	select {
@@ -98,29 +98,29 @@ func (m *machine) surveyed(s executor.Survey) {
 	}
 }
 
-// lookAgain examines this machine without a question, so that luci, the metrics and the alerts know of rivals.
-func (m *machine) lookAgain() {
+// scheduleInspection examines this machine without a question, so that luci, the metrics and the alerts know of rivals.
+func (m *machine) scheduleInspection() {
 	m.surveys.due = true
-	m.look()
+	m.inspect()
 }
 
-// look examines this machine for the questions that wait, and for the node's report.
-func (m *machine) look() {
-	if m.surveys.looking || len(m.surveys.waiting) == 0 && !m.surveys.due {
+// inspect examines this machine for the questions that wait, and for the node's report.
+func (m *machine) inspect() {
+	if m.surveys.inspecting || len(m.surveys.waiting) == 0 && !m.surveys.due {
 		return
 	}
 	questions := m.surveys.waiting
-	m.surveys.waiting, m.surveys.due, m.surveys.looking = nil, false, true
+	m.surveys.waiting, m.surveys.due, m.surveys.inspecting = nil, false, true
 	if m.surveys.stopTimer != nil {
 		m.surveys.stopTimer()
 	}
 	var claims []rivals.Claim
-	if m.Set() != nil {
-		claims = rivals.Claims(m.Set(), m.Name())
+	if m.Resources() != nil {
+		claims = rivals.Claims(m.Resources(), m.Name())
 	}
 	node := rivals.ThisNode(m.d.Env, m.Name())
 	go func() {
-		ctx, cancel := context.WithTimeout(m.ctx, lookLimit)
+		ctx, cancel := context.WithTimeout(m.ctx, inspectLimit)
 		defer cancel()
 		var found []api.Finding
 		if len(claims) > 0 {
@@ -134,12 +134,12 @@ func (m *machine) look() {
 				q.From, q.Findings = m.Self().Node, found
 				m.Step(q)
 			}
-			pause := lookEvery
+			pause := inspectEvery
 			if len(found) > 0 {
-				pause = lookSoon
+				pause = inspectAfterFinding
 			}
-			m.surveys.looking, m.surveys.stopTimer = false, m.d.Loop.After(pause, m.lookAgain)
-			m.look()
+			m.surveys.inspecting, m.surveys.stopTimer = false, m.d.Loop.After(pause, m.scheduleInspection)
+			m.inspect()
 		})
 	}()
 }

@@ -16,29 +16,29 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// rememberLimit is how long the daemon waits for the disk; then the write goes on by
+// settingsWriteLimit is how long the daemon waits for the disk; then the write goes on by
 // itself. Our choice: a disk that hangs must not hold up a failover.
-const rememberLimit = time.Second
+const settingsWriteLimit = time.Second
 
-// savedChoices is the content of api.ChoicesFile.
-type savedChoices struct {
+// settingsFile is the content of api.ChoicesFile.
+type settingsFile struct {
 	// Cluster keeps a node from taking them along to another cluster.
-	Cluster string          `json:"cluster"`
-	Choices []state.Setting `json:"choices"`
+	Cluster  string          `json:"cluster"`
+	Settings []state.Setting `json:"choices"`
 }
 
-// memory is the state of writing api.ChoicesFile.
-type memory struct {
-	wanted  *savedChoices // nil if the file has the newest
-	writing *savedChoices // nil unless a write is under way
+// settingsWriter is the state of writing api.ChoicesFile.
+type settingsWriter struct {
+	pending *settingsFile // nil if the file has the newest
+	writing *settingsFile // nil unless a write is under way
 	written chan error
-	failed  error           // of the last write; the log has said so
+	lastErr error           // of the last write; the log has said so
 	saved   []state.Setting // what the file has
 }
 
-// recall reads the choices that were saved on this node.
-func (m *machine) recall() []state.Setting {
-	var saved savedChoices
+// loadSettings reads the choices that were saved on this node.
+func (m *machine) loadSettings() []state.Setting {
+	var saved settingsFile
 	text, err := m.d.Env.FS.ReadFile(api.ChoicesFile)
 	if err == nil {
 		err = json.Unmarshal(text, &saved)
@@ -50,38 +50,38 @@ func (m *machine) recall() []state.Setting {
 	if err != nil || saved.Cluster != m.Conf().Name {
 		return nil
 	}
-	m.memory.saved = saved.Choices
-	return saved.Choices
+	m.settings.saved = saved.Settings
+	return saved.Settings
 }
 
-// remember saves the choices.
-func (m *machine) remember(all []state.Setting) {
-	m.memory.wanted = &savedChoices{m.Conf().Name, all}
-	m.writeChoices()
+// saveSettings saves the choices.
+func (m *machine) saveSettings(all []state.Setting) {
+	m.settings.pending = &settingsFile{m.Conf().Name, all}
+	m.writeSettings()
 }
 
-// writeChoices writes what the file lacks, unless an earlier write still hangs.
-func (m *machine) writeChoices() {
-	x, files := &m.memory, m.d.Env.FS
+// writeSettings writes what the file lacks, unless an earlier write still hangs.
+func (m *machine) writeSettings() {
+	x, files := &m.settings, m.d.Env.FS
 	m.collectWrite()
-	if x.wanted == nil || x.writing != nil {
+	if x.pending == nil || x.writing != nil {
 		return
 	}
-	saved, written := x.wanted, make(chan error, 1)
+	saved, written := x.pending, make(chan error, 1)
 	x.writing, x.written = saved, written
 	go func() {
 		text, _ := json.MarshalIndent(saved, "", "\t")       // texts and numbers cannot fail
 		_ = files.MkdirAll(path.Dir(api.ChoicesFile), 0o755) // the write reports it
 		written <- files.WriteFile(api.ChoicesFile, append(text, '\n'), 0o644)
 	}()
-	if x.failed != nil {
+	if x.lastErr != nil {
 		return // the next refresh looks at the result
 	}
-	late, stop := m.d.Env.Clock.After(rememberLimit)
+	late, stop := m.d.Env.Clock.After(settingsWriteLimit)
 	defer stop()
 	select {
 	case err := <-written:
-		m.choicesWritten(err)
+		m.settingsWritten(err)
 	case <-late:
 	}
 }
@@ -89,29 +89,29 @@ func (m *machine) writeChoices() {
 // collectWrite takes the result of a write that nobody has waited for.
 func (m *machine) collectWrite() {
 	select {
-	case err := <-m.memory.written:
-		m.choicesWritten(err)
+	case err := <-m.settings.written:
+		m.settingsWritten(err)
 	default:
 	}
 }
 
-func (m *machine) choicesWritten(err error) {
-	x := &m.memory
-	if err == nil && x.wanted == x.writing {
-		x.wanted = nil
+func (m *machine) settingsWritten(err error) {
+	x := &m.settings
+	if err == nil && x.pending == x.writing {
+		x.pending = nil
 	}
 	if err == nil {
-		x.saved = x.writing.Choices
+		x.saved = x.writing.Settings
 	}
-	if err != nil && x.failed == nil {
+	if err != nil && x.lastErr == nil {
 		m.d.Errorf("save what is disabled, frozen or on standby: %v; trying again", err)
 	}
-	x.writing, x.failed = nil, err
+	x.writing, x.lastErr = nil, err
 }
 
-// lacks reports whether the file would bring back other choices about a service, a node or,
+// isUnsaved reports whether the file would bring back other choices about a service, a node or,
 // for "", the cluster.
-func (x *memory) lacks(name string) bool {
+func (x *settingsWriter) isUnsaved(name string) bool {
 	inForce := func(all []state.Setting) (on []state.Setting) {
 		for _, c := range all {
 			c.MadeAt = 0
@@ -121,23 +121,23 @@ func (x *memory) lacks(name string) bool {
 		}
 		return on
 	}
-	return x.wanted != nil && !slices.Equal(inForce(x.wanted.Choices), inForce(x.saved))
+	return x.pending != nil && !slices.Equal(inForce(x.pending.Settings), inForce(x.saved))
 }
 
 // awaitSaved waits, outside of the loop, until the choices about a subject are on disk. It returns
 // what api.Answer says if they are not.
 func (m *machine) awaitSaved(ctx context.Context, name string) string {
 	const lookEvery = 100 * time.Millisecond // ours
-	x := &m.memory
+	x := &m.settings
 	for waited := time.Duration(0); waited < api.SaveLimit; waited += lookEvery {
 		var lacks, failed bool
-		err := m.in(ctx, func() error {
+		err := m.inLoop(ctx, func() error {
 			m.collectWrite()
-			if waited == 0 && x.failed != nil {
-				m.writeChoices() // the disk may have been repaired
+			if waited == 0 && x.lastErr != nil {
+				m.writeSettings() // the disk may have been repaired
 			}
-			lacks, failed = x.lacks(name), x.failed != nil && x.writing == nil
-			return x.failed
+			lacks, failed = x.isUnsaved(name), x.lastErr != nil && x.writing == nil
+			return x.lastErr
 		})
 		switch {
 		case ctx.Err() != nil, errors.Is(err, context.Canceled):

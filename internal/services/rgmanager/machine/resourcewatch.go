@@ -20,18 +20,18 @@ import (
 	"github.com/haobox/haobox/platform/watch"
 )
 
-// calm is the least time between two checks that events ask for, for one
+// minCheckInterval is the least time between two checks that events ask for, for one
 // resource. Our choice: a link that flaps must not keep a core busy.
-const calm = 100 * time.Millisecond
+const minCheckInterval = 100 * time.Millisecond
 
-// again is when a resource is checked once more after an event. Our choice: a process
+// recheckDelays is when a resource is checked once more after an event. Our choice: a process
 // that has ended exists for scripts until init has taken notice of it, and an
 // interface that is set up again gets its own address back after DHCP has answered.
-var again = []time.Duration{500 * time.Millisecond, 5 * time.Second}
+var recheckDelays = []time.Duration{500 * time.Millisecond, 5 * time.Second}
 
-// scans are how long after a start the processes of services are looked for:
+// scanDelays are how long after a start the processes of services are looked for:
 // servers go into the background in their own time.
-var scans = []time.Duration{0, time.Second, 5 * time.Second}
+var scanDelays = []time.Duration{0, time.Second, 5 * time.Second}
 
 // After a scan, the next one waits scanRest times as long as it took, and at most
 // maxScanRest. Our choice: in a wave of starts, scans must leave the processor to those.
@@ -40,27 +40,27 @@ const (
 	maxScanRest = time.Second
 )
 
-// watching turns what happens on the machine into checks. It belongs to the
+// resourceWatch turns what happens on the machine into checks. It belongs to the
 // loop.
-type watching struct {
-	m *machine
-	w *watch.Watcher
+type resourceWatch struct {
+	m       *machine
+	watcher *watch.Watcher
 	// services are those that run here: their nodes by key.
-	services map[string]map[string]*resource.Node
-	byKey    map[string]string // key to service
-	checked  map[string]time.Time
-	delayed  map[string]bool
-	planned  map[time.Duration]bool
+	services     map[string]map[string]*resource.Node
+	serviceOf    map[string]string // key to service
+	checkedAt    map[string]time.Time
+	delayed      map[string]bool
+	plannedScans map[time.Duration]bool
 	// processes are those that are watched, by key.
 	processes map[string][]watch.Target
 	// scanning says that a scan or the rest after it is under way, and rescan that another is wanted.
 	scanning, rescan bool
-	// tops are the services of indexed, by ID.
-	tops    map[string]*resource.Node
+	// roots are the services of indexed, by ID.
+	roots   map[string]*resource.Node
 	indexed *resource.Set
 }
 
-func newWatching(m *machine) (*watching, error) {
+func newResourceWatch(m *machine) (*resourceWatch, error) {
 	cfg := watch.Config{}
 	if systemd.Running() {
 		cfg.Units = systemd.Watch
@@ -69,8 +69,8 @@ func newWatching(m *machine) (*watching, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &watching{m: m, w: w, services: map[string]map[string]*resource.Node{}, byKey: map[string]string{},
-		checked: map[string]time.Time{}, delayed: map[string]bool{}, planned: map[time.Duration]bool{},
+	x := &resourceWatch{m: m, watcher: w, services: map[string]map[string]*resource.Node{}, serviceOf: map[string]string{},
+		checkedAt: map[string]time.Time{}, delayed: map[string]bool{}, plannedScans: map[time.Duration]bool{},
 		processes: map[string][]watch.Target{}}
 	go func() {
 		for {
@@ -78,7 +78,7 @@ func newWatching(m *machine) (*watching, error) {
 			case <-w.Changed():
 				m.d.Loop.Post(func() {
 					for _, key := range w.Take() {
-						x.fired(key)
+						x.onEvent(key)
 					}
 				})
 			case <-m.ctx.Done():
@@ -89,54 +89,54 @@ func newWatching(m *machine) (*watching, error) {
 	return x, nil
 }
 
-func (x *watching) close() { x.w.Close() }
+func (x *resourceWatch) close() { x.watcher.Close() }
 
-// changed follows the services of this node.
-func (x *watching) changed(a executor.Changed) {
+// onServiceChange follows the services of this node.
+func (x *resourceWatch) onServiceChange(a executor.Changed) {
 	name := cmp.Or(a.New.Name, a.Old.Name)
 	switch {
 	case a.New.State != api.ServiceStarted || a.New.Owner != x.m.Self().Node:
-		x.forget(name)
+		x.forgetService(name)
 	case len(x.services[name]) == 0:
-		x.follow(name)
+		x.watchService(name)
 	}
 }
 
-// began follows what was started in a service that goes on: a resource that a new
+// onResourceStart follows what was started in a service that goes on: a resource that a new
 // configuration has, or that was repaired.
-func (x *watching) began(service string) {
+func (x *resourceWatch) onResourceStart(service string) {
 	if len(x.services[service]) > 0 {
-		x.follow(service)
+		x.watchService(service)
 	}
 }
 
-func (x *watching) forget(service string) {
+func (x *resourceWatch) forgetService(service string) {
 	for key := range x.services[service] {
 		x.forgetKey(key)
 	}
 	delete(x.services, service)
 }
 
-func (x *watching) forgetKey(key string) {
-	_ = x.w.Set(key, nil)
-	delete(x.byKey, key)
-	delete(x.checked, key)
+func (x *resourceWatch) forgetKey(key string) {
+	_ = x.watcher.Set(key, nil)
+	delete(x.serviceOf, key)
+	delete(x.checkedAt, key)
 	delete(x.processes, key)
 }
 
-// follow watches the resources of a service, as the configuration has it now.
-func (x *watching) follow(service string) {
-	if x.m.Set() == nil {
+// watchService watches the resources of a service, as the configuration has it now.
+func (x *resourceWatch) watchService(service string) {
+	if x.m.Resources() == nil {
 		return
 	}
-	if x.indexed != x.m.Set() {
-		x.indexed, x.tops = x.m.Set(), map[string]*resource.Node{}
+	if x.indexed != x.m.Resources() {
+		x.indexed, x.roots = x.m.Resources(), map[string]*resource.Node{}
 		for _, top := range x.indexed.Tree {
-			x.tops[top.ID()] = top
+			x.roots[top.ID()] = top
 		}
 	}
 	nodes := map[string]*resource.Node{}
-	if top := x.tops[service]; top != nil {
+	if top := x.roots[service]; top != nil {
 		top.All(func(n *resource.Node) { nodes[service+"\n"+n.ID()] = n })
 	}
 	old := x.services[service]
@@ -147,43 +147,43 @@ func (x *watching) follow(service string) {
 	}
 	x.services[service] = nodes
 	for key, n := range nodes {
-		x.byKey[key] = service
-		t, ok := target(n)
+		x.serviceOf[key] = service
+		t, ok := targetOf(n)
 		if !ok {
 			continue
 		}
 		if n := old[key]; n != nil {
-			if was, _ := target(n); was == t {
+			if was, _ := targetOf(n); was == t {
 				continue // it is watched
 			}
 		}
-		x.set(key, []watch.Target{t})
+		x.setTargets(key, []watch.Target{t})
 		if t.Kind == watch.Address {
 			// ip's late probe of the network may have given up the address before it was watched.
 			x.m.d.Loop.Post(func() { x.check(key) })
 		}
 	}
-	for _, after := range scans {
+	for _, after := range scanDelays {
 		x.scanAfter(after)
 	}
 }
 
 // check asks for a check of a resource, if it is still watched.
-func (x *watching) check(key string) {
-	if service, resource, _ := strings.Cut(key, "\n"); x.byKey[key] == service {
+func (x *resourceWatch) check(key string) {
+	if service, resource, _ := strings.Cut(key, "\n"); x.serviceOf[key] == service {
 		x.m.Step(executor.Check{Service: service, Resource: resource})
 	}
 }
 
-func (x *watching) set(key string, t []watch.Target) {
-	if err := x.w.Set(key, t); err != nil {
+func (x *resourceWatch) setTargets(key string, t []watch.Target) {
+	if err := x.watcher.Set(key, t); err != nil {
 		_, resource, _ := strings.Cut(key, "\n")
-		x.m.line(slog.LevelDebug, x.byKey[key], resource, err.Error())
+		x.m.logResource(slog.LevelDebug, x.serviceOf[key], resource, err.Error())
 	}
 }
 
-// target is what there is to watch for a resource besides its processes.
-func target(n *resource.Node) (watch.Target, bool) {
+// targetOf is what there is to watch for a resource besides its processes.
+func targetOf(n *resource.Node) (watch.Target, bool) {
 	value := func(name string) string { v, _ := n.Value(name); return v }
 	switch n.Resource.Rule.Type {
 	case "ip":
@@ -205,18 +205,18 @@ func target(n *resource.Node) (watch.Target, bool) {
 }
 
 // scanAfter looks for processes after a time, once for all that ask meanwhile.
-func (x *watching) scanAfter(d time.Duration) {
-	if x.planned[d] {
+func (x *resourceWatch) scanAfter(d time.Duration) {
+	if x.plannedScans[d] {
 		return
 	}
-	x.planned[d] = true
+	x.plannedScans[d] = true
 	x.m.d.Loop.After(d, func() {
-		delete(x.planned, d)
+		delete(x.plannedScans, d)
 		x.scan()
 	})
 }
 
-func (x *watching) scan() {
+func (x *resourceWatch) scan() {
 	x.rescan = x.scanning
 	if x.scanning || len(x.services) == 0 {
 		return
@@ -236,16 +236,16 @@ func (x *watching) scan() {
 				x.m.d.Debugf("look for the processes of services: %v", err)
 				return
 			}
-			x.found(all)
+			x.watchProcesses(all)
 		})
 	}()
 }
 
-// found watches the processes of each resource that has no other target.
-func (x *watching) found(all map[string][]int) {
+// watchProcesses watches the processes of each resource that has no other target.
+func (x *resourceWatch) watchProcesses(all map[string][]int) {
 	for _, nodes := range x.services {
 		for key, n := range nodes {
-			if _, other := target(n); other {
+			if _, other := targetOf(n); other {
 				continue
 			}
 			var t []watch.Target
@@ -254,42 +254,42 @@ func (x *watching) found(all map[string][]int) {
 			}
 			if len(t) > 0 && !slices.Equal(t, x.processes[key]) {
 				x.processes[key] = t
-				x.set(key, t)
-				x.m.line(slog.LevelDebug, x.byKey[key], n.ID(),
+				x.setTargets(key, t)
+				x.m.logResource(slog.LevelDebug, x.serviceOf[key], n.ID(),
 					fmt.Sprintf("watching the processes of %s: %v", n.ID(), all[n.ID()]))
 			}
 		}
 	}
 }
 
-// fired asks for a check at once.
-func (x *watching) fired(key string) {
-	service, ok := x.byKey[key]
+// onEvent asks for a check at once.
+func (x *resourceWatch) onEvent(key string) {
+	service, ok := x.serviceOf[key]
 	if !ok {
 		return
 	}
 	now := x.m.d.Env.Clock.Now()
-	if wait := x.checked[key].Add(calm).Sub(now); wait > 0 {
+	if wait := x.checkedAt[key].Add(minCheckInterval).Sub(now); wait > 0 {
 		if !x.delayed[key] {
 			x.delayed[key] = true
 			x.m.d.Loop.After(wait, func() {
 				delete(x.delayed, key)
-				x.fired(key)
+				x.onEvent(key)
 			})
 		}
 		return
 	}
-	x.checked[key] = now
+	x.checkedAt[key] = now
 	delete(x.processes, key)
 	_, resource, _ := strings.Cut(key, "\n")
-	x.m.metrics.seen(now, service)
-	x.m.line(slog.LevelDebug, service, resource,
+	x.m.metrics.observeEvent(now, service)
+	x.m.logResource(slog.LevelDebug, service, resource,
 		fmt.Sprintf("something happened to %s of %s; checking it", resource, service))
 	x.m.Step(executor.Check{Service: service, Resource: resource})
-	for _, after := range again {
+	for _, after := range recheckDelays {
 		x.m.d.Loop.After(after, func() { x.check(key) })
 	}
-	for _, after := range scans {
+	for _, after := range scanDelays {
 		x.scanAfter(after)
 	}
 }

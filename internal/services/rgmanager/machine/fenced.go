@@ -12,8 +12,8 @@ import (
 // services wait for it.
 const fenceRetry = 500 * time.Millisecond
 
-// listen hands on what fenced says of nodes, until the daemon ends.
-func (m *machine) listen() {
+// followFenced hands on what fenced says of nodes, until the daemon ends.
+func (m *machine) followFenced() {
 	client := api.NewClient(m.d.Env.FS)
 	silent := false
 	for m.ctx.Err() == nil {
@@ -21,10 +21,10 @@ func (m *machine) listen() {
 			silent = false
 			m.d.Loop.Post(func() {
 				if off := n.State == api.NodeOff; off || n.State == api.NodeLeft {
-					m.metrics.safe(m.Now(), n.ID, !off)
+					m.metrics.observeNodeDown(m.Now(), n.ID, !off)
 				}
-				m.Fenced(n)
-				m.health.poke()
+				m.UpdateFenceNode(n)
+				m.health.invalidate()
 			})
 			return nil
 		})
