@@ -119,14 +119,14 @@ func (t *validateCmd) action(c *cli.Context) error {
 func exclusive(c *cli.Context, names ...string) error {
 	given := ""
 	for _, n := range names {
-		switch {
-		case !c.IsSet(n):
-		case given != "":
+		if !c.IsSet(n) {
+			continue
+		}
+		if given != "" {
 			return exit.Errorf(validateExitError, "Error: invalid options. -%s can not be set together with -%s",
 				given, n)
-		default:
-			given = n
 		}
+		given = n
 	}
 	return nil
 }

@@ -1,13 +1,8 @@
 package ccstools
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"net"
-	"net/netip"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -30,7 +25,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 	}
 	report := config.Validate(doc, config.Options{
 		Rules: rules, HasAgent: func(agent string) bool { return runner.Installed(t.env, agent) },
-		HasResource: t.hasResource, OCF: localnode.OCF(c.Context, t.env), Resolve: t.resolver(c.Context, doc),
+		HasResource: t.hasResource, OCF: localnode.OCF(c.Context, t.env), Resolve: localnode.Resolver(c.Context, t.env, doc),
 	})
 	for _, i := range report.Issues {
 		if i.Class != config.Warning || !c.Bool("quiet") {
@@ -53,28 +48,6 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 // hasResource looks for the agent of a resource type as rgmanager does.
 func (t *validateCmd) hasResource(agent string) bool {
 	return rollout.HasResource(t.env, resource.AgentDir, agent)
-}
-
-// resolveLimit bounds the look-ups of all names together, ours.
-const resolveLimit = 3 * time.Second
-
-// resolver finds the addresses of nodes if this machine is one of them; others
-// need not know the names. A name server that does not answer proves nothing.
-func (t *validateCmd) resolver(ctx context.Context, doc *xmldoc.Document) func(string) ([]netip.Addr, error) {
-	host, err := t.env.Hostname()
-	if err != nil || config.Decode(doc).LocalNode(host) == "" {
-		return nil
-	}
-	end := t.env.Clock.Now().Add(resolveLimit)
-	return func(name string) ([]netip.Addr, error) {
-		ctx, cancel := context.WithTimeout(ctx, end.Sub(t.env.Clock.Now()))
-		defer cancel()
-		list, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
-		if unknown := (*net.DNSError)(nil); err != nil && !(errors.As(err, &unknown) && unknown.IsNotFound) {
-			return nil, nil
-		}
-		return list, err
-	}
 }
 
 // readable warns of a file with passwords that everybody may read.

@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -112,9 +113,7 @@ func load(env platform.Env, file, prefix string) (*xmldoc.Document, error) {
 	return config.Parse(file, text)
 }
 
-// edit reads the file, changes it, increments its version and writes it. A
-// change that brings a fault is refused; faults that were there stay. Only a file
-// that was invalid may get a contradiction, for a later edit to repair.
+// edit reads the file, changes it, increments its version and writes it.
 func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) error {
 	release, err := rollout.Lock(c.Context, t.env, t.file(c))
 	if err != nil {
@@ -129,53 +128,25 @@ func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) 
 	if err := change(doc); err != nil {
 		return err
 	}
-	note := fitTwoNode(old, doc)
-	config.Bump(doc)
-	// Read again, so that what is found has its place in the new file.
-	again, err := config.Parse(doc.Name, doc.Bytes())
+	result, err := edit.Finish(old, doc)
 	if err != nil {
-		return exit.Errorf(toolExitFailed, "ccs_tool: the changed file cannot be read: %v", err)
-	}
-	fault, open, _ := config.Brought(old, again)
-	if open != nil && config.Validate(old, config.Options{}).Valid() {
-		fault = open
-	}
-	if fault != nil {
-		return exit.Errorf(toolExitFailed, "ccs_tool: nothing was changed, because the file would be invalid: %v",
-			fault)
+		return exit.Errorf(toolExitFailed, "ccs_tool: %v", err)
 	}
 	if err := t.output(c, doc); err != nil {
 		return err
 	}
-	if note != "" {
-		fmt.Fprintln(t.env.Stderr, "ccs_tool: warning: "+note)
+	if result.VotesNote != "" {
+		fmt.Fprintln(t.env.Stderr, "ccs_tool: warning: "+result.VotesNote)
 	}
 	if hint := trust.Hint(old, doc); hint != "" {
 		fmt.Fprintln(t.env.Stderr, "ccs_tool: "+hint)
 	}
-	if open != nil {
+	if result.Unresolved != nil {
 		fmt.Fprintf(t.env.Stderr,
 			"ccs_tool: warning: the file was changed, but it needs another edit before the cluster can use it: %v\n",
-			open)
+			result.Unresolved)
 	}
 	return nil
-}
-
-// fitTwoNode removes two_node when an edit leaves another number of nodes, because no command
-// of ccs_tool can. It returns what the user must know about the votes, or "".
-func fitTwoNode(old, doc *xmldoc.Document) string {
-	conf := config.Decode(doc)
-	switch nodes := len(conf.Nodes); {
-	case nodes == len(config.Decode(old).Nodes):
-	case conf.Cman.TwoNode && nodes != 2:
-		doc.Root.Child("cman").RemoveAttr("two_node")
-		doc.Root.Child("cman").RemoveAttr("expected_votes")
-		return "two_node and expected_votes were removed, because the cluster no longer has two nodes"
-	case !conf.Cman.TwoNode && nodes == 2 && conf.NodeVotes() == 2 && conf.Quorumd == nil:
-		return `with two nodes, one alone has no quorum; ` +
-			`if no third one follows, run "ccs --setcman two_node=1 expected_votes=1"`
-	}
-	return ""
 }
 
 // output writes a document to the file of -o, keeping what was there.
@@ -188,19 +159,9 @@ func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
 	if err := assemble.Rollout(t.env).CheckEdit(c.Context, out, doc); err != nil {
 		return exit.Errorf(toolExitFailed, "ccs_tool: %v", err)
 	}
-	target := config.Target(t.env.FS, out)
-	info, err := t.env.FS.Stat(target)
-	if err == nil && !info.Mode().IsRegular() {
-		return exit.Errorf(toolExitFailed,
-			"ccs_tool: write the configuration: %s is not a file; use -o - for standard output", out)
-	}
-	if old, err := t.env.FS.ReadFile(target); err == nil {
-		if err := t.env.FS.WriteFile(out+".old", old, info.Mode().Perm()); err != nil {
-			return exit.Errorf(toolExitFailed, "ccs_tool: keep the previous file: %v", err)
-		}
-	}
-	if err := config.Write(t.env.FS, out, doc.Bytes()); err != nil {
-		return exit.Errorf(toolExitFailed, "ccs_tool: write the configuration: %v", err)
+	err := edit.Save(t.env.FS, out, doc)
+	if err != nil {
+		return exit.Errorf(toolExitFailed, "ccs_tool: %v", err)
 	}
 	return nil
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/cman"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -142,11 +141,11 @@ func (t *tool) show() error {
 	}
 	var out string
 	if t.command == "nodes" {
-		out = cman.NodesText(s,
-			cman.NodesOptions{Addresses: t.has("a"), Names: t.names, Format: t.format, Zone: cmdline.Zone(t.env)})
+		out = nodesText(s,
+			nodesOptions{Addresses: t.has("a"), Names: t.names, Format: t.format, Zone: cmdline.Zone(t.env)})
 	} else {
 		cfg, _ := localnode.ReadConfig(t.env, config.RunningPath, localnode.Running) // status works without it.
-		out = cman.StatusText(s, cfg)
+		out = statusText(s, cfg)
 	}
 	if _, err := io.WriteString(t.env.Stdout, out); err != nil {
 		return t.die("write the output: %v", err)

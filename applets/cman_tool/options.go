@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/cluster/cman"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/version"
@@ -34,7 +33,7 @@ func (t *tool) parse(args []string) (done bool, err error) {
 	for _, s := range settings {
 		switch s.Name {
 		case "V":
-			fmt.Fprintf(t.env.Stdout, "cman_tool %s (haobox %s)\n", cman.ProtocolVersion, version.String())
+			fmt.Fprintf(t.env.Stdout, "cman_tool %s (haobox %s)\n", protocolVersion, version.String())
 			return true, nil
 		case "help":
 			help = true

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/assemble"
-	"github.com/haobox/haobox/internal/cluster/cman"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/membership"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -60,7 +59,7 @@ func (t *tool) version() error {
 		return err
 	}
 	if !t.has("r") {
-		fmt.Fprintf(t.env.Stdout, "%s config %d\n", cman.ProtocolVersion, s.ConfigVersion)
+		fmt.Fprintf(t.env.Stdout, "%s config %d\n", protocolVersion, s.ConfigVersion)
 		return nil
 	}
 	if t.set["r"] != "" {

@@ -13,18 +13,18 @@ type Absence int
 const (
 	// Fault is anything else; the error says more.
 	Fault Absence = iota
-	// NotRunning: this node is not a member, because its engine does not run.
+	// NotRunning means that this node is not a member, because its engine does not run.
 	NotRunning
-	// Denied: the engine runs and does not talk to this user.
+	// Denied means that the engine runs and does not talk to this user.
 	Denied
-	// Silent: the engine runs and does not answer within the limit. It may be
+	// Silent means that the engine runs and does not answer within the limit. It may be
 	// stopped, and the others may have gone on without this node.
 	Silent
-	// Gone: the engine ended while it was asked. This node is not a member.
+	// Gone means that the engine ended while it was asked. This node is not a member.
 	Gone
 )
 
-// AbsenceOf sorts an error of opening an engine or of asking it.
+// AbsenceOf classifies an error of opening an engine or of asking it.
 func AbsenceOf(err error) Absence {
 	switch {
 	case errors.Is(err, ErrNotRunning):
@@ -46,7 +46,7 @@ type Unavailable struct {
 	Err error
 }
 
-// NewUnavailable sorts err.
+// NewUnavailable classifies err with AbsenceOf.
 func NewUnavailable(err error) *Unavailable { return &Unavailable{AbsenceOf(err), err} }
 
 func (u *Unavailable) Unwrap() error { return u.Err }

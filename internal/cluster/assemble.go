@@ -1,10 +1,8 @@
 package cluster
 
-import (
-	"slices"
-)
+import "slices"
 
-// Change of a group as corosync's closed process groups report it: without a
+// GroupChange is a change of a group as corosync's closed process groups report it: without a
 // ring, and in several steps where a ring changes.
 type GroupChange struct {
 	Members      []Member
@@ -25,7 +23,7 @@ type Assembler struct {
 	held []Event
 }
 
-// Change takes a change of the group.
+// Change takes a change of the group, and returns the events that can be delivered now.
 func (a *Assembler) Change(c GroupChange) []Event {
 	v := View{
 		Group: a.Group, Ring: a.ring, Members: slices.Clone(c.Members), Joined: slices.Clone(c.Joined),
@@ -44,7 +42,7 @@ func (a *Assembler) Change(c GroupChange) []Event {
 	return []Event{v}
 }
 
-// Message takes a message.
+// Message takes a message, and returns it unless it must wait behind a view.
 func (a *Assembler) Message(from Member, payload []byte) []Event {
 	m := Message{Group: a.Group, From: from, Payload: payload}
 	if len(a.held) > 0 {
@@ -54,7 +52,7 @@ func (a *Assembler) Message(from Member, payload []byte) []Event {
 	return []Event{m}
 }
 
-// Ring takes the id of a new ring, and gives what waited for it.
+// Ring takes the id of a new ring, and returns the events that have waited for it.
 func (a *Assembler) Ring(id RingID) []Event {
 	a.ring = id
 	out := a.held

@@ -1,11 +1,8 @@
-// Package cluster says what fenced, rgmanager and qdiskd stand on: an Engine
-// that knows the members of the cluster, whether this part of it is quorate,
-// and that carries messages to groups in an order all members agree on.
+// Package cluster defines the Engine that fenced, rgmanager and qdiskd use. An engine knows the members of the
+// cluster and whether they have quorum, and carries messages to groups in an order that all members agree on.
 //
-// Engines are made elsewhere: from a corosync daemon (package coroengine with
-// platform/corosync below), on one machine (platform/localbus), and in virtual
-// time (package clustersim). Package enginetest has the tests that all of
-// them pass.
+// Package engine makes one from corosync, or an embedded one for a single machine. Package sim/clustersim makes one
+// in virtual time. Package enginetest has the tests that all of them pass.
 //
 // Replica, built on a group, keeps a state machine the same on all members,
 // with state transfer to those that join or come back.
@@ -37,11 +34,11 @@ var (
 	// ErrRefused means that the engine does not do it with these values (expected votes
 	// below the present votes, a device that the configuration does not have).
 	ErrRefused = errors.New("refused by the cluster engine")
-	// ErrWrongRing: the ring changed; act on the new one.
+	// ErrWrongRing means that the ring has changed. The caller must act on the new one.
 	ErrWrongRing = errors.New("not the ring of the moment")
-	// ErrTooBig: a message beyond MaxMessage.
+	// ErrTooBig means that a message is longer than MaxMessage.
 	ErrTooBig = errors.New("message too big")
-	// ErrBusy: too much is waiting to be sent.
+	// ErrBusy means that more than MaxWaiting would be waiting to be sent.
 	ErrBusy = errors.New("too many messages wait to be sent")
 )
 
@@ -68,8 +65,7 @@ func (r RingID) String() string { return fmt.Sprintf("%d.%x", r.Node, r.Seq) }
 // Member is a process in a group.
 type Member struct {
 	Node NodeID `json:"node"`
-	// Instance tells apart several lives of the group on a node; no value
-	// comes twice while its node is up.
+	// Instance tells the joins of a node apart. No value occurs twice while the node is up.
 	Instance uint32 `json:"instance"`
 }
 
@@ -89,17 +85,17 @@ type Reason int
 
 // Reasons. Joined and Merged are for members that come, the others for those that go.
 const (
-	// Joined: the process entered the group.
+	// Joined means that the process entered the group.
 	Joined Reason = iota + 1
-	// Merged: the node came back together with its process, which was never
+	// Merged means that the node came back together with its process, which was never
 	// told to stop: after a partition or a pause. Its state may be stale.
 	Merged
-	// Left: the process left the group in order.
+	// Left means that the process left the group in order.
 	Left
-	// Died: the process ended without leaving; its node is alive, or stopped
+	// Died means that the process ended without leaving; its node is alive, or stopped
 	// in order.
 	Died
-	// Failed: the node is gone without a word. It may still be running.
+	// Failed means that the node is gone without a word. It may still be running.
 	Failed
 )
 
@@ -269,11 +265,15 @@ type Status struct {
 	Ring          RingID
 	Quorate       bool
 	TwoNode       bool
-	// Votes: expected of the whole cluster, the total of the members with the
-	// device's while it votes here, and how many make quorum.
-	Expected, Total, Needed int
-	DeviceVotes             int // those of a device that is alive on this node
-	DeviceName              string
+	// Expected are the expected votes of the whole cluster.
+	Expected int
+	// Total are the votes of the members, with those of the quorum device while it votes on this node.
+	Total int
+	// Needed is how many votes make quorum.
+	Needed int
+	// DeviceVotes are those of a quorum device that is alive on this node, and otherwise 0.
+	DeviceVotes int
+	DeviceName  string
 	// Nodes are all of the configuration or ever seen, sorted by id, without
 	// the device.
 	Nodes []NodeStatus
@@ -289,7 +289,7 @@ type NodeStatus struct {
 	// Addresses are those of its links.
 	Addresses []string
 	// Incarnation is the sequence of the ring in which it joined, 0 if it is not
-	// a member or that was before our time.
+	// a member or nobody has recorded that.
 	Incarnation uint64
 	// JoinedAt is when it was seen to join: by this node on corosync, by the
 	// hub on the embedded engine. Zero if unknown.

@@ -63,32 +63,35 @@ type Replica struct {
 	m    Machine
 	self Member
 
+	// view is the last view of the group.
 	view View
-	// current says that the state is that of the members with the same
-	// history.
+	// current is true while the state is that of the cluster. It implies that rank is rankCurrent.
 	current bool
-	// rank says what the state is worth.
+	// rank is what the state is worth in an agreement.
 	rank rank
-	// chain is the history: an entry for each time members came or failed,
-	// newest last. first is the number of its first entry, counted from the
-	// beginning of the history.
+	// chain is the history: an era for each time that members came or failed, newest last. It has at most maxEras
+	// entries, and none before the first agreement. Snapshots carry it, so it is equal on all current members.
 	chain []era
+	// first is the number of chain[0], counted from the beginning of the history. It grows when chain is cut.
 	first uint64
-	// since is the number of the first era from which commands of a member
-	// count.
+	// since has, for each member of the view that has taken part in an agreement, the number of the first era from
+	// which its commands count. Snapshots carry it.
 	since map[Member]uint64
-	// quorate are the sequences of rings that were quorate, newest last.
+	// quorate are the sequence numbers of the last rings in which this node had quorum, ascending. It is local.
 	quorate []uint64
 
-	// round is the agreement under way; nil if there is none.
+	// round has the hellos of the agreement that is under way. It is nil if there is none.
 	round map[Member]hello
-	// transfer says that a snapshot of donor is under way, to this member
-	// (waiting) or to others.
-	transfer, waiting bool
-	donor             Member
-	// held are commands after the point of the snapshot.
+	// transfer is true from the end of an agreement or a comparison until the snapshot of donor is delivered.
+	transfer bool
+	// waiting is true while this member needs that snapshot.
+	waiting bool
+	// donor is the member that sends the snapshot. It has a meaning only during a transfer.
+	donor Member
+	// held are the commands that were delivered while waiting. They are applied after the snapshot.
 	held []Message
-	out  [][]byte
+	// out are the messages that the running Step returns.
+	out [][]byte
 	// versions is what the members agree on beside the state: see versions.go.
 	versions
 }
@@ -113,10 +116,14 @@ const (
 
 // hello is what a member says of its state.
 type hello struct {
-	tag     uint64
-	rank    rank
+	// tag identifies the view that the hello belongs to.
+	tag  uint64
+	rank rank
+	// quorate is the sequence number of the last ring before that view in which the member had quorum, or 0.
+	// Its highest bit is set if the machine is Committed.
 	quorate uint64
-	last    era
+	// last is the newest era of the member's history, and zero if it has none.
+	last era
 }
 
 // Kinds of frames, the first byte of each message.
@@ -144,7 +151,7 @@ func NewReplica(m Machine, self Member) *Replica {
 // Current reports whether the state is that of the cluster.
 func (r *Replica) Current() bool { return r.current }
 
-// View is the last view.
+// View returns the last view.
 func (r *Replica) View() View { return r.view }
 
 // Command returns the message that carries a command to all replicas.
@@ -212,7 +219,7 @@ func fnv(h, x uint64) uint64 {
 
 const fnvStart = 14695981039346656037
 
-// now is the number of the newest era.
+// now returns the number of the newest era.
 func (r *Replica) now() uint64 { return r.first + uint64(len(r.chain)) - 1 }
 
 func (r *Replica) viewChange(v View) {
@@ -264,7 +271,7 @@ func (r *Replica) hello() hello {
 		}
 	}
 	if c, is := r.m.(Committed); is && c.Committed(r.view) {
-		h.quorate |= 1 << 63 // to every release, this looks like a very late ring
+		h.quorate |= 1 << 63 // That counts as a very late ring.
 	}
 	return h
 }
@@ -410,7 +417,7 @@ func (r *Replica) bestHistory() (best candidate) {
 	return best
 }
 
-// snapshot is the state and what belongs to it: the history and since when
+// snapshot returns the state and what belongs to it: the history and since when
 // each member is in it.
 func (r *Replica) snapshot() []byte {
 	b := []byte{frameSnapshot}
@@ -450,8 +457,8 @@ func (r *Replica) restore(b []byte) error {
 	since := make(map[Member]uint64, n)
 	for i := range int(n) {
 		e := b[16*i:]
-		since[Member{NodeID(binary.BigEndian.Uint32(e)), binary.BigEndian.Uint32(e[4:])}] = binary.BigEndian.Uint64(
-			e[8:])
+		m := Member{NodeID(binary.BigEndian.Uint32(e)), binary.BigEndian.Uint32(e[4:])}
+		since[m] = binary.BigEndian.Uint64(e[8:])
 	}
 	r.first, r.chain, r.since = first, chain, since
 	replaced := r.rank == void

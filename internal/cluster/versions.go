@@ -180,7 +180,7 @@ func (r *Replica) speaks(m Member) bool {
 	return r.vm == nil || s.oldest <= r.agreed.Version && r.agreed.Version <= s.newest
 }
 
-// comparable: all members have the same state, or should have, and can say so.
+// comparable reports whether all members should have the same state, and can send its checksum.
 func (r *Replica) comparable() bool {
 	return r.current && r.vm != nil &&
 		!slices.ContainsFunc(r.view.Members, func(m Member) bool { return !r.speaks(m) })

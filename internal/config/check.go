@@ -48,7 +48,7 @@ func (v *validator) contradictions() {
 
 // controls finds control characters in values, which XML allows as &#10; and the
 // like. A fence agent reads lines, so that one in a node's name or in an argument
-// would be the begin of another argument.
+// would be the beginning of another argument.
 func (v *validator) controls(e *xmldoc.Element) {
 	for _, a := range e.Attrs {
 		if !strings.ContainsFunc(a.Value, unicode.IsControl) {
@@ -119,7 +119,7 @@ func (v *validator) nodes(c *Config) {
 	}
 }
 
-// links is how many links of corosync a node has: its name and its altnames.
+// links returns how many links of corosync a node has: its name and its altnames.
 func links(n Node) int { return 1 + len(n.Elem.ChildrenNamed("altname")) }
 
 func (v *validator) votes(c *Config) {
@@ -132,13 +132,14 @@ func (v *validator) votes(c *Config) {
 			"when one fails the other loses quorum and everything stops")
 	}
 	all := c.NodeVotes() + c.DeviceVotes()
-	switch want := c.Cman.ExpectedVotes; {
-	case c.Cman.TwoNode || want == 0:
-	case want > all:
+	want := c.Cman.ExpectedVotes
+	counted := want != 0 && !c.Cman.TwoNode
+	switch {
+	case counted && want > all:
 		v.warn(cman, "expected_votes",
 			"expected_votes is %d, but all nodes and the quorum disk have %d votes together: "+
 				"it is never reached, and quorum is %d", want, all, c.Quorum(all))
-	case want < all:
+	case counted && want < all:
 		v.warn(cman, "expected_votes",
 			"expected_votes is %d, but all nodes and the quorum disk have %d votes together: "+
 				"parts of the cluster could each have quorum for themselves", want, all)
@@ -221,8 +222,8 @@ func (v *validator) quorumDiskTimes(c *Config) {
 			"interval x (tko + master_wait + upgrade_wait) is %d ms, the token %d ms; set the token to at least %d ms",
 			r.Milliseconds(), c.Totem.Token.Milliseconds(), (r + q.Interval).Milliseconds())
 	}
-	if cman, cycle := c.Doc.Root.Child("cman"),
-		q.Interval*time.Duration(q.TKO); cman.Has("quorum_dev_poll") && c.Cman.QuorumDevPoll < cycle {
+	cman, cycle := c.Doc.Root.Child("cman"), q.Interval*time.Duration(q.TKO)
+	if cman.Has("quorum_dev_poll") && c.Cman.QuorumDevPoll < cycle {
 		v.warn(cman, "quorum_dev_poll", "%d ms are too short: qdiskd refuses less than interval x tko, which is %d ms",
 			c.Cman.QuorumDevPoll.Milliseconds(), cycle.Milliseconds())
 	}
@@ -241,10 +242,13 @@ func (v *validator) watchdog(c *Config) {
 		v.warn(q.Elem, "watchdog_timeout",
 			"a new membership takes up to %v: without the disk, all nodes may be reset meanwhile", ring)
 	}
+	if q.Watchdog == "" {
+		if q.Elem.Has("watchdog_timeout") {
+			v.warn(q.Elem, "watchdog_timeout", `there is no watchdog for this timeout: add watchdog="/dev/watchdog"`)
+		}
+		return
+	}
 	switch {
-	case q.Watchdog == "" && q.Elem.Has("watchdog_timeout"):
-		v.warn(q.Elem, "watchdog_timeout", `there is no watchdog for this timeout: add watchdog="/dev/watchdog"`)
-	case q.Watchdog == "":
 	case !strings.HasPrefix(q.Watchdog, "/dev/"):
 		v.err(q.Elem, "watchdog", "%q is not the path of a device, such as /dev/watchdog", q.Watchdog)
 	case q.MaxErrorCycles > 0:
@@ -442,9 +446,8 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 		if d, ok := n.Value("domain"); ok && d != "" {
 			v.liveable(c, set, n, d)
 		}
-		switch r, _ := n.Value("recovery"); strings.ToLower(r) {
-		case "", "restart", "relocate", "disable", "restart-disable":
-		default:
+		r, _ := n.Value("recovery")
+		if !slices.Contains([]string{"", "restart", "relocate", "disable", "restart-disable"}, strings.ToLower(r)) {
 			v.add(Warning, n.Elem, "recovery", "unknown recovery policy: it counts as restart",
 				"restart, relocate, disable, restart-disable", r)
 		}
@@ -509,19 +512,20 @@ func (v *validator) dependencies(set *resource.Set) {
 		}
 		target[n] = t
 	}
-	state := map[*resource.Node]int{} // 1 on the way, 2 done
+	const visiting, done = 1, 2
+	state := map[*resource.Node]int{}
 	for _, n := range set.Tree {
 		var way []*resource.Node
-		for x := n; x != nil && state[x] != 2; x = target[x] {
-			if state[x] == 1 {
+		for x := n; x != nil && state[x] != done; x = target[x] {
+			if state[x] == visiting {
 				v.cycle(way[slices.Index(way, x):])
 				break
 			}
-			state[x] = 1
+			state[x] = visiting
 			way = append(way, x)
 		}
 		for _, x := range way {
-			state[x] = 2
+			state[x] = done
 		}
 	}
 }

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// Path is where the file is.
+	// Path is the place of cluster.conf.
 	Path = "/etc/cluster/cluster.conf"
-	// PathVariable overrides it, as cman(8) documents.
+	// PathVariable is the environment variable that overrides Path, as cman(8) documents.
 	PathVariable = "COROSYNC_CLUSTER_CONFIG_FILE"
 	// RunningPath is where daemons keep a copy of the file that they run
 	// with. It is what "the running configuration" means to the tools.
@@ -25,11 +25,11 @@ const (
 	MaxDiskNode = 16
 )
 
-// File is the configuration file of a machine with this environment: the one
+// File returns the configuration file of a machine with this environment: the one
 // that PathVariable names, or Path.
 func File(getenv func(string) string) string { return cmp.Or(getenv(PathVariable), Path) }
 
-// RunningFile is the file with the configuration that a node runs with: the
+// RunningFile returns the file with the configuration that a node runs with: the
 // copy that daemons keep, or, where exists says that there is none, File.
 func RunningFile(getenv func(string) string, exists func(file string) bool) string {
 	if exists(RunningPath) {
@@ -53,7 +53,7 @@ type Config struct {
 	DLM          DLM
 	RM           RM
 
-	// Doc is where it all comes from.
+	// Doc is the document that was decoded.
 	Doc *xmldoc.Document
 
 	// Indexes into Nodes and FenceDevices, made by Decode.
@@ -72,7 +72,7 @@ type Node struct {
 	AltName *AltName
 	// FenceDelay is the wait before this node is fenced.
 	FenceDelay time.Duration
-	// Methods of fencing, in order of trial.
+	// Methods are the ways to fence the node, in the order in which they are tried.
 	Methods []Method
 	// Unfence are the devices that let the node in again; all are run.
 	Unfence []Device
@@ -207,7 +207,7 @@ func (q *Quorumd) MasterRecovery() time.Duration {
 // Our choice.
 func (q *Quorumd) SyncTimeout() time.Duration { return max(3*q.Interval, minSync) }
 
-// minSync is the least of it: below it a loaded node would lose its disk's vote at
+// minSync is the shortest SyncTimeout. Below it, a loaded node would lose its disk's vote at
 // every change.
 const minSync = 3 * time.Second
 
@@ -236,10 +236,9 @@ type FenceDaemon struct {
 	OverridePath                 string
 	CleanStart, SkipUndefined    bool
 	CheckDelay                   time.Duration
-	// Race is fence_race: who shoots first when the cluster splits into two
-	// quorate halves. RaceDelay is how much later the other may, 0 for what
-	// follows from the token.
-	Race      string
+	// Race is fence_race. It says which side fences first when the cluster splits into two quorate halves.
+	Race string
+	// RaceDelay is how much later the other side may fence. With 0, that follows from the token.
 	RaceDelay time.Duration
 	// RetryMax bounds the pause between attempts, 0 for fenced's default.
 	RetryMax time.Duration
@@ -293,7 +292,7 @@ func index[T any, K comparable](list []T, key func(*T) K) map[K]*T {
 	return first
 }
 
-// NodeVotes is the sum of the votes of all nodes.
+// NodeVotes returns the sum of the votes of all nodes.
 func (c *Config) NodeVotes() int {
 	sum := 0
 	for _, n := range c.Nodes {
@@ -302,7 +301,7 @@ func (c *Config) NodeVotes() int {
 	return sum
 }
 
-// DeviceVotes is the votes of the quorum disk, 0 without one.
+// DeviceVotes returns the votes of the quorum disk, 0 without one.
 func (c *Config) DeviceVotes() int {
 	if c.Quorumd == nil {
 		return 0
@@ -310,7 +309,7 @@ func (c *Config) DeviceVotes() int {
 	return c.Quorumd.Votes
 }
 
-// ExpectedVotes is the configured number, else the sum of the nodes' votes.
+// ExpectedVotes returns the configured number, else the sum of the nodes' votes.
 func (c *Config) ExpectedVotes() int {
 	if c.Cman.ExpectedVotes > 0 {
 		return c.Cman.ExpectedVotes
@@ -318,7 +317,7 @@ func (c *Config) ExpectedVotes() int {
 	return c.NodeVotes()
 }
 
-// Quorum is the number of votes that is needed when total votes are present:
+// Quorum returns the number of votes that is needed when total votes are present:
 // more than half of the expected and of the present ones; 1 with two_node and
 // no more than two members (cman(5)).
 func (c *Config) Quorum(total int) int {
@@ -328,7 +327,7 @@ func (c *Config) Quorum(total int) int {
 	return max((c.ExpectedVotes()+2)/2, (total+2)/2)
 }
 
-// ClusterID is the id that cman computes from a cluster's name: 32 bit
+// ClusterID returns the id that cman computes from a cluster's name: 32 bit
 // arithmetic, of which the low 16 bits remain.
 func ClusterID(name string) int {
 	var h uint32
@@ -338,7 +337,7 @@ func ClusterID(name string) int {
 	return int(h & 0xFFFF)
 }
 
-// RunningID is the id of the running cluster of that name. c may be nil, or describe
+// RunningID returns the id of the running cluster of that name. c may be nil, or describe
 // another cluster; then the name alone decides.
 func RunningID(name string, c *Config) int {
 	if c != nil && c.Name == name {
@@ -347,7 +346,7 @@ func RunningID(name string, c *Config) int {
 	return ClusterID(name)
 }
 
-// HashClusterID is the stronger id of hash_cluster_id: FNV-1a of 32 bits,
+// HashClusterID returns the stronger id of hash_cluster_id: FNV-1a of 32 bits,
 // folded to 16.
 func HashClusterID(name string) int {
 	h := uint32(2166136261)
@@ -357,7 +356,7 @@ func HashClusterID(name string) int {
 	return int(h>>16 ^ h&0xFFFF)
 }
 
-// MulticastAddress is the address that cman computes for a cluster id. The
+// MulticastAddress returns the address that cman computes for a cluster id. The
 // last byte is modulo 255, not 256. [quirk]
 func MulticastAddress(id int) string {
 	return fmt.Sprintf("239.192.%d.%d", id>>8&0xFF, id%255)

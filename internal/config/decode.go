@@ -134,7 +134,7 @@ func Decode(doc *xmldoc.Document) *Config {
 	return c
 }
 
-// defaultRace is on where both halves of a split are quorate.
+// defaultRace returns the default of fence_race, which matters only if both halves of a split are quorate.
 func defaultRace(c *Config) string {
 	if c.Cman.TwoNode && len(c.Nodes) == 2 {
 		return "services"
@@ -165,7 +165,7 @@ func decodeDevices(outer *xmldoc.Element) []Device {
 	return out
 }
 
-// args are all attributes but the name.
+// args returns all attributes but the name.
 func args(e *xmldoc.Element) []Arg {
 	var out []Arg
 	for _, a := range e.Attrs {

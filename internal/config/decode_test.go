@@ -143,8 +143,10 @@ func TestDecode_Values(t *testing.T) {
 func TestFenceArgs_OrderAndDuplicates(t *testing.T) {
 	t.Parallel()
 	c := decode(t,
-		`<clusternodes><clusternode name="CNODE1" nodeid="1"><fence><method name="m"><device name="zvmip1" port="LINUX1" action="reboot" delay="5"/></method></fence></clusternode></clusternodes>
-	<fencedevices><fencedevice agent="fence_zvmip" ipaddr="1.2.3.4" login="L" name="zvmip1" passwd="p w"/></fencedevices>`)
+		`<clusternodes><clusternode name="CNODE1" nodeid="1"><fence><method name="m">
+		<device name="zvmip1" port="LINUX1" action="reboot" delay="5"/></method></fence></clusternode></clusternodes>
+	<fencedevices><fencedevice agent="fence_zvmip" ipaddr="1.2.3.4" login="L" name="zvmip1" passwd="p w"/>
+	</fencedevices>`)
 	want := "port=LINUX1\naction=reboot\ndelay=5\nnodename=CNODE1\nagent=fence_zvmip\nipaddr=1.2.3.4\nlogin=L\n" +
 		"passwd=p w\n"
 	if got := string(FenceArgs(c.Nodes[0].Methods[0].Devices[0], c.FenceDevices[0], "CNODE1")); got != want {

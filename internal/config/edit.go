@@ -90,7 +90,7 @@ type Kind struct {
 	path []string
 }
 
-// Kinds are the things with a delete command.
+// Kinds returns the kinds that have a delete command.
 func Kinds() []Kind {
 	return []Kind{
 		{"node", "node", "clusternode", "name", []string{"clusternodes"}},
@@ -236,11 +236,11 @@ func SetMulticast(doc *xmldoc.Document, addr string) bool {
 	return doc.Root.Child("cman").Child("multicast").Get("addr") != ""
 }
 
-// Brought returns the first fault that an edit brought: old and changed are the
-// document before and after it. Contradictions count in what the edit changed of
-// the services alone: a cluster of two becomes one of three step by step. The
-// first of the others is open: a later edit has to repair it. The warnings are those
-// that the old document did not have.
+// Brought returns the issues that an edit has added. old and changed are the document before and after it.
+//
+// fault is the first issue for which the edit must be refused. A contradiction is that only within what the edit
+// has changed of the services, because a cluster of two becomes one of three step by step. open is the first of
+// the other contradictions, which a later edit has to repair.
 func Brought(old, changed *xmldoc.Document) (fault, open *Issue, warnings []Issue) {
 	had := map[string]bool{}
 	for _, i := range check(old, Options{}).issues {
@@ -265,13 +265,13 @@ func Brought(old, changed *xmldoc.Document) (fault, open *Issue, warnings []Issu
 	return nil, open, warnings
 }
 
-// lineless is the text without numbers of lines, which an edit above it changes.
+// lineless returns the text without numbers of lines, which an edit above it changes.
 func (i *Issue) lineless() string {
 	text, rest, _ := strings.Cut(i.Text, " line ")
 	return text + strings.TrimLeft(rest, "0123456789")
 }
 
-// tag is the name of an element with its attributes.
+// tag returns the name of an element with its attributes.
 func tag(e *xmldoc.Element) string {
 	var b strings.Builder
 	b.WriteString(e.Name)

@@ -50,15 +50,15 @@ type elemDef struct {
 	name     string
 	attrs    []attrDef
 	children []childDef
-	// open: any further attribute is allowed.
+	// open is true if any further attribute is allowed.
 	open bool
-	// text: character data is allowed.
+	// text is true if character data is allowed.
 	text bool
-	// rule: the element is a resource of this type. With use, it is inside a
-	// service, where it is either a reference or a definition; without, in
-	// <resources>, where it is a definition.
+	// rule is the type of an element that is a resource, and nil otherwise.
 	rule *resource.Rule
-	use  bool
+	// use is true for a resource inside a service, which is a reference or a definition. It is false for one in
+	// <resources>, which is always a definition.
+	use bool
 }
 
 func (d *elemDef) attr(name string) *attrDef {
@@ -85,7 +85,7 @@ const (
 	maxWatchdog = 3600
 )
 
-// grammar is the definitions by key.
+// grammar holds the definitions of all elements by key.
 type grammar struct {
 	defs  map[string]*elemDef
 	order []string // keys in the order of definition
@@ -340,13 +340,13 @@ func (g *grammar) addResources() {
 	}
 }
 
-// occurrence are the attributes of a place in the tree (rgmanager(8)).
+// occurrence returns the attributes of a place in the tree (rgmanager(8)).
 func occurrence() []attrDef {
 	return text("__independent_subtree", "__enforce_timeouts", "__max_failures", "__failure_expire_time",
 		"__max_restarts", "__restart_expire_time")
 }
 
-// topLevel are the types that stand directly below <rm>.
+// topLevel returns the types that stand directly below <rm>.
 func (g *grammar) topLevel() []string {
 	var out []string
 	for _, t := range []string{"service", "vm"} {
@@ -424,10 +424,9 @@ func (a *attrDef) bounds() (low, high int) {
 // isNCName reports whether v is a name without a colon, as XML IDs are.
 func isNCName(v string) bool {
 	for i, r := range v {
-		switch {
-		case r == '_' || unicode.IsLetter(r):
-		case i > 0 && (r == '-' || r == '.' || unicode.IsDigit(r)):
-		default:
+		mayBegin := r == '_' || unicode.IsLetter(r)
+		mayFollow := r == '-' || r == '.' || unicode.IsDigit(r)
+		if !mayBegin && (i == 0 || !mayFollow) {
 			return false
 		}
 	}

@@ -19,16 +19,16 @@ func yes(v string) bool {
 	return slices.Contains([]string{"1", "yes", "on", "true", "enabled"}, strings.ToLower(v))
 }
 
-// hurt is a set-up that is valid and known to hurt people.
+// hurt is a set-up that is valid, but known to cause outages or to destroy data.
 type hurt struct {
 	name string
 	// source says where it is described.
 	source string
-	// find calls say for each place that has it.
-	find func(h *hurtView, say sayFunc)
+	// find calls warn for each place that has it.
+	find func(p *hurtView, warn sayFunc)
 }
 
-// hurtView is what the rules look at.
+// hurtView is the configuration in which pitfalls are looked for.
 type hurtView struct {
 	*Config
 	set *resource.Set
@@ -48,7 +48,7 @@ const (
 	rhBehavior = rhAdmin + ", HA Resource Behavior"
 )
 
-// hurts are all of them. The tests have an example for each.
+// hurts lists all pitfalls. The tests have an example for each.
 var hurts = []hurt{
 	{"kdump-late", "fence_kdump(8)", (*hurtView).kdumpLate},
 	{"kdump-alone", "fence_kdump(8)", (*hurtView).kdumpAlone},
@@ -89,6 +89,7 @@ var hurts = []hurt{
 	{"no-agent", "rgmanager(8)", (*hurtView).noAgent},
 }
 
+// sayFunc reports a pitfall at an element, or at its attribute attr.
 type sayFunc = func(e *xmldoc.Element, attr, format string, args ...any)
 
 // servers are the types that listen on the addresses of their service.
@@ -127,11 +128,11 @@ func Instead(typ string) string {
 	return ""
 }
 
-// knownToHurt looks for all of hurts.
+// knownToHurt warns of each pitfall that the configuration has.
 func (v *validator) knownToHurt(c *Config, set *resource.Set) {
-	h := &hurtView{Config: c, set: set, opt: v.opt}
+	p := &hurtView{Config: c, set: set, opt: v.opt}
 	for _, x := range hurts {
-		x.find(h, func(e *xmldoc.Element, attr, format string, args ...any) {
+		x.find(p, func(e *xmldoc.Element, attr, format string, args ...any) {
 			if e == nil {
 				e = c.Doc.Root
 			}
@@ -141,17 +142,17 @@ func (v *validator) knownToHurt(c *Config, set *resource.Set) {
 	}
 }
 
-// agent is the name of a device's fence agent.
-func (h *hurtView) agent(d Device) string {
-	if fd := h.FenceDevice(d.Name); fd != nil {
+// agent returns the name of a device's fence agent.
+func (p *hurtView) agent(d Device) string {
+	if fd := p.FenceDevice(d.Name); fd != nil {
 		return path.Base(fd.Agent)
 	}
 	return ""
 }
 
 // arg returns the value that a device's agent sees for the first of names that has one.
-func (h *hurtView) arg(d Device, names ...string) (value string) {
-	if fd := h.FenceDevice(d.Name); fd != nil {
+func (p *hurtView) arg(d Device, names ...string) (value string) {
+	if fd := p.FenceDevice(d.Name); fd != nil {
 		for _, name := range names {
 			value = cmp.Or(value, last(slices.Concat(d.Args, fd.Args), name))
 		}
@@ -169,17 +170,17 @@ func last(args []Arg, name string) (value string) {
 	return value
 }
 
-// onlyAgents calls say for each node that has no other fence agents.
-func (h *hurtView) onlyAgents(say sayFunc, text string, agents ...string) {
-	for _, n := range h.Nodes {
+// onlyAgents calls warn for each node that has no other fence agents.
+func (p *hurtView) onlyAgents(warn sayFunc, text string, agents ...string) {
+	for _, n := range p.Nodes {
 		only := len(n.Methods) > 0
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
-				only = only && slices.Contains(agents, h.agent(d))
+				only = only && slices.Contains(agents, p.agent(d))
 			}
 		}
 		if only && len(n.Methods[0].Devices) > 0 {
-			say(n.Methods[0].Elem, "", "%s", text)
+			warn(n.Methods[0].Elem, "", "%s", text)
 		}
 	}
 }
@@ -194,7 +195,7 @@ func resourcesOf(set *resource.Set, types ...string) (out []*resource.Resource) 
 	return out
 }
 
-// volumeGroup is the group of a logical volume by the name of its device.
+// volumeGroup returns the group of a logical volume by the name of its device.
 func volumeGroup(device string) (string, bool) {
 	if m, ok := strings.CutPrefix(device, "/dev/mapper/"); ok {
 		// A hyphen in a name is written twice there.
@@ -205,7 +206,7 @@ func volumeGroup(device string) (string, bool) {
 	return parts[0], strings.HasPrefix(device, "/dev/") && len(parts) == 2 && parts[0] != "disk" && parts[0] != "loop"
 }
 
-// startOrder is n and all below it as rgmanager starts them: the types that the
+// startOrder returns n and all below it as rgmanager starts them: the types that the
 // parent's rule orders, then the others as they stand in the file.
 func startOrder(n *resource.Node) []*resource.Node {
 	out := []*resource.Node{n}
@@ -226,8 +227,8 @@ func startOrder(n *resource.Node) []*resource.Node {
 }
 
 // fenceUses yields each device of each node's fence methods.
-func (h *hurtView) fenceUses(yield func(Node, Device) bool) {
-	for _, n := range h.Nodes {
+func (p *hurtView) fenceUses(yield func(Node, Device) bool) {
+	for _, n := range p.Nodes {
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
 				if !yield(n, d) {
@@ -238,15 +239,15 @@ func (h *hurtView) fenceUses(yield func(Node, Device) bool) {
 	}
 }
 
-func (h *hurtView) kdumpLate(say sayFunc) {
-	for _, n := range h.Nodes {
+func (p *hurtView) kdumpLate(warn sayFunc) {
+	for _, n := range p.Nodes {
 		power := false
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
-				if h.agent(d) != "fence_kdump" {
+				if p.agent(d) != "fence_kdump" {
 					power = true
 				} else if power {
-					say(d.Elem, "", "fence_kdump comes after a device that switches the node off: "+
+					warn(d.Elem, "", "fence_kdump comes after a device that switches the node off: "+
 						"the crash dump is lost; put it into a method of its own, the first one")
 				}
 			}
@@ -254,32 +255,32 @@ func (h *hurtView) kdumpLate(say sayFunc) {
 	}
 }
 
-func (h *hurtView) kdumpAlone(say sayFunc) {
-	h.onlyAgents(say, "fence_kdump succeeds only for a node that writes a crash dump: "+
+func (p *hurtView) kdumpAlone(warn sayFunc) {
+	p.onlyAgents(warn, "fence_kdump succeeds only for a node that writes a crash dump: "+
 		"one that hangs is never fenced; add a method with a power device", "fence_kdump")
 }
 
-func (h *hurtView) noUnfence(say sayFunc) {
-	for n, d := range h.fenceUses {
-		a := h.agent(d)
+func (p *hurtView) noUnfence(warn sayFunc) {
+	for n, d := range p.fenceUses {
+		a := p.agent(d)
 		if (a == "fence_scsi" || a == "fence_mpath") &&
-			!slices.ContainsFunc(n.Unfence, func(u Device) bool { return h.agent(u) == a }) {
-			say(d.Elem, "",
+			!slices.ContainsFunc(n.Unfence, func(u Device) bool { return p.agent(u) == a }) {
+			warn(d.Elem, "",
 				"%s without unfencing: node %s has no key on the disks, so it cannot be fenced, or never gets back "+
 					"after it was; add <unfence><device name=%q action=\"on\"/></unfence>", a, n.Name, d.Name)
 		}
 	}
 }
 
-func (h *hurtView) fabricWithQdisk(say sayFunc) {
-	if h.Quorumd != nil {
-		h.onlyAgents(say, "reservations of disks as the only fencing beside a quorum disk: "+
+func (p *hurtView) fabricWithQdisk(warn sayFunc) {
+	if p.Quorumd != nil {
+		p.onlyAgents(warn, "reservations of disks as the only fencing beside a quorum disk: "+
 			"the node is cut off, but keeps running; add a method with a power device", "fence_scsi", "fence_mpath")
 	}
 }
 
-func (h *hurtView) sharedPower(say sayFunc) {
-	h.onlyAgents(say, "the only fence device has its power from the node itself: "+
+func (p *hurtView) sharedPower(warn sayFunc) {
+	p.onlyAgents(warn, "the only fence device has its power from the node itself: "+
 		"without power the node cannot be fenced, and its services stay down; add a second method",
 		"fence_ipmilan", "fence_ilo", "fence_ilo2", "fence_ilo3", "fence_ilo4", "fence_ilo5", "fence_ilo_ssh",
 		"fence_ilo_mp", "fence_ilo3_ssh", "fence_ilo4_ssh",
@@ -287,172 +288,170 @@ func (h *hurtView) sharedPower(say sayFunc) {
 		"fence_redfish")
 }
 
-func (h *hurtView) ipmiCycle(say sayFunc) {
-	for _, d := range h.fenceUses {
-		if h.arg(d, "method") == "cycle" {
-			say(d.Elem, "", "method=\"cycle\" reports success before the node is off: "+
+func (p *hurtView) ipmiCycle(warn sayFunc) {
+	for _, d := range p.fenceUses {
+		if p.arg(d, "method") == "cycle" {
+			warn(d.Elem, "", "method=\"cycle\" reports success before the node is off: "+
 				"another node may write to its disks at the same time; use method=\"onoff\"")
 		}
 	}
 }
 
-func (h *hurtView) fenceManual(say sayFunc) {
-	for _, d := range h.FenceDevices {
+func (p *hurtView) fenceManual(warn sayFunc) {
+	for _, d := range p.FenceDevices {
 		if a := path.Base(d.Agent); a == "fence_manual" || a == "fence_ack_manual" {
-			say(d.Elem, "agent", "%s waits for an administrator: failover is not automatic", a)
+			warn(d.Elem, "agent", "%s waits for an administrator: failover is not automatic", a)
 		}
 	}
 }
 
-func (h *hurtView) fenceNothing(say sayFunc) {
-	for _, d := range h.FenceDevices {
+func (p *hurtView) fenceNothing(warn sayFunc) {
+	for _, d := range p.FenceDevices {
 		if a := path.Base(d.Agent); a == "true" || a == "fence_dummy" || a == "fence_null" {
-			say(d.Elem, "agent", "%s switches nothing off: two nodes will write to the same disk", a)
+			warn(d.Elem, "agent", "%s switches nothing off: two nodes will write to the same disk", a)
 		}
 	}
 }
 
-func (h *hurtView) wrongAction(say sayFunc) {
-	for _, n := range h.Nodes {
+func (p *hurtView) wrongAction(warn sayFunc) {
+	for _, n := range p.Nodes {
 		for _, m := range n.Methods {
 			off := len(m.Devices) == 0
 			for _, d := range m.Devices {
-				switch a := h.arg(d, "action", "option"); a {
-				case "on", "enable":
+				a := p.arg(d, "action", "option")
+				off = off || a != "on" && a != "enable"
+				switch a {
 				case "status", "monitor", "list", "list-status", "metadata", "manpage", "validate-all", "diag":
-					say(d.Elem, "action", "action=%q does not switch the node off: the method fails", a)
-					off = true
-				default:
-					off = true
+					warn(d.Elem, "action", "action=%q does not switch the node off: the method fails", a)
 				}
 			}
 			if !off {
-				say(m.Elem, "", "the method only switches on: it fails")
+				warn(m.Elem, "", "the method only switches on: it fails")
 			}
 		}
 	}
 }
 
-func (h *hurtView) zvmGuest(say sayFunc) {
-	for n, d := range h.fenceUses {
-		if a := h.agent(d); a != "fence_zvmip" && a != "fence_zvm" {
+func (p *hurtView) zvmGuest(warn sayFunc) {
+	for n, d := range p.fenceUses {
+		if a := p.agent(d); a != "fence_zvmip" && a != "fence_zvm" {
 			continue
 		}
-		guest := h.arg(d, "port", "plug", "target")
+		guest := p.arg(d, "port", "plug", "target")
 		switch {
 		case guest == "":
-			say(d.Elem, "", "no port: the agent does not know which guest %s is, and fencing fails; "+
+			warn(d.Elem, "", "no port: the agent does not know which guest %s is, and fencing fails; "+
 				"add port with its z/VM user id", n.Name)
 		case slices.ContainsFunc(strings.Split(guest, ","), func(g string) bool {
 			return len(g) > 8 || strings.Contains(g, " ")
 		}):
-			say(d.Elem, "port", "no z/VM guest can have the name %q: fencing fails; "+
+			warn(d.Elem, "port", "no z/VM guest can have the name %q: fencing fails; "+
 				"a user id has at most 8 characters and no blank", clip(guest))
 		}
 	}
 }
 
-func (h *hurtView) fenceSelf(say sayFunc) {
+func (p *hurtView) fenceSelf(warn sayFunc) {
 	type plug struct{ device, port string }
 	seen := map[plug]string{}
-	for n, d := range h.fenceUses {
-		p := plug{d.Name, last(d.Args, "port") + last(d.Args, "plug")}
-		if o := seen[p]; p.port != "" && o != "" && o != n.Name {
-			say(d.Elem, "port", "plug %s of %s belongs to node %s, too: one of the two is switched off for the other",
-				clip(p.port), clip(p.device), o)
+	for n, d := range p.fenceUses {
+		target := plug{d.Name, last(d.Args, "port") + last(d.Args, "plug")}
+		if o := seen[target]; target.port != "" && o != "" && o != n.Name {
+			warn(d.Elem, "port", "plug %s of %s belongs to node %s, too: one of the two is switched off for the other",
+				clip(target.port), clip(target.device), o)
 		}
-		seen[p] = n.Name
+		seen[target] = n.Name
 	}
 }
 
-func (h *hurtView) raceOfTwo(say sayFunc) {
-	if h.Cman.TwoNode && len(h.Nodes) == 2 && h.FenceDaemon.Race == "none" &&
-		h.Nodes[0].FenceDelay == h.Nodes[1].FenceDelay {
-		say(h.Doc.Root.Child("fence_daemon"), "fence_race",
+func (p *hurtView) raceOfTwo(warn sayFunc) {
+	if p.Cman.TwoNode && len(p.Nodes) == 2 && p.FenceDaemon.Race == "none" &&
+		p.Nodes[0].FenceDelay == p.Nodes[1].FenceDelay {
+		warn(p.Doc.Root.Child("fence_daemon"), "fence_race",
 			"two nodes that lose each other fence each other at the same time: "+
 				"leave fence_race out, or give one of them a delay")
 	}
 }
 
-func (h *hurtView) failDelay(say sayFunc) {
-	if d := h.FenceDaemon.PostFailDelay; d >= time.Minute {
-		say(h.Doc.Root.Child("fence_daemon"), "post_fail_delay",
+func (p *hurtView) failDelay(warn sayFunc) {
+	if d := p.FenceDaemon.PostFailDelay; d >= time.Minute {
+		warn(p.Doc.Root.Child("fence_daemon"), "post_fail_delay",
 			"every takeover waits %v longer: post_fail_delay is meant for a few seconds", d)
 	}
 }
 
-func (h *hurtView) heuristicPing(say sayFunc) {
-	if h.Quorumd == nil {
+func (p *hurtView) heuristicPing(warn sayFunc) {
+	if p.Quorumd == nil {
 		return
 	}
-	for _, x := range h.Quorumd.Heuristics {
+	for _, x := range p.Quorumd.Heuristics {
 		if pingCommand.MatchString(x.Program) && !pingLimit.MatchString(x.Program) {
-			say(x.Elem, "program", "ping without -w or -W waits 10 seconds for an address that does not answer; "+
+			warn(x.Elem, "program", "ping without -w or -W waits 10 seconds for an address that does not answer; "+
 				"-t is the time to live of the packet and no timeout")
 		}
 	}
 }
 
-func (h *hurtView) heuristicMissing(say sayFunc) {
-	if q := h.Quorumd; q != nil && len(h.Nodes) > 2 && len(q.Heuristics) == 0 && q.Votes > 0 {
-		say(q.Elem, "",
+func (p *hurtView) heuristicMissing(warn sayFunc) {
+	if q := p.Quorumd; q != nil && len(p.Nodes) > 2 && len(q.Heuristics) == 0 && q.Votes > 0 {
+		warn(q.Elem, "",
 			"a quorum disk without a heuristic in a cluster of %d nodes: "+
 				"after a split the part with the disk's master goes on, whether clients reach it or not; "+
-				"the qdiskd of late RHEL 6 refuses to start", len(h.Nodes))
+				"the qdiskd of late RHEL 6 refuses to start", len(p.Nodes))
 	}
 }
 
-func (h *hurtView) heuristicSlow(say sayFunc) {
-	if h.Quorumd == nil {
+func (p *hurtView) heuristicSlow(warn sayFunc) {
+	if p.Quorumd == nil {
 		return
 	}
-	for _, x := range h.Quorumd.Heuristics {
-		if patience := x.Interval * time.Duration(x.TKO); patience >= h.Totem.Token {
-			say(x.Elem, "", "this heuristic fails after %v at the earliest, the token is lost after %v: "+
-				"it decides nothing", patience, h.Totem.Token)
+	for _, x := range p.Quorumd.Heuristics {
+		if patience := x.Interval * time.Duration(x.TKO); patience >= p.Totem.Token {
+			warn(x.Elem, "", "this heuristic fails after %v at the earliest, the token is lost after %v: "+
+				"it decides nothing", patience, p.Totem.Token)
 		}
 	}
 }
 
-func (h *hurtView) qdiskVotes(say sayFunc) {
-	if q := h.Quorumd; q != nil && len(h.Nodes) > 1 && q.Votes >= len(h.Nodes) {
-		say(q.Elem, "votes", "the quorum disk has %d votes, as many as all nodes: "+
+func (p *hurtView) qdiskVotes(warn sayFunc) {
+	if q := p.Quorumd; q != nil && len(p.Nodes) > 1 && q.Votes >= len(p.Nodes) {
+		warn(q.Elem, "votes", "the quorum disk has %d votes, as many as all nodes: "+
 			"without the disk all of them together have no quorum", q.Votes)
 	}
 }
 
-func (h *hurtView) unstableDevice(say sayFunc) {
+func (p *hurtView) unstableDevice(warn sayFunc) {
 	const text = "%s can be another disk after the next boot: use a name below /dev/disk, a label, or a logical volume"
-	if q := h.Quorumd; q != nil && q.Label == "" && unstableName.MatchString(q.Device) {
-		say(q.Elem, "device", text, q.Device)
+	if q := p.Quorumd; q != nil && q.Label == "" && unstableName.MatchString(q.Device) {
+		warn(q.Elem, "device", text, q.Device)
 	}
-	for _, r := range resourcesOf(h.set, "fs", "clusterfs") {
+	for _, r := range resourcesOf(p.set, "fs", "clusterfs") {
 		if d := r.Value("device"); unstableName.MatchString(d) {
-			say(r.Elem, "device", text, d)
+			warn(r.Elem, "device", text, d)
 		}
 	}
 }
 
-func (h *hurtView) consensusShort(say sayFunc) {
-	if t := h.Totem; h.Doc.Root.Child("totem").Has("consensus") && t.Consensus*5 < t.Token*6 {
-		say(h.Doc.Root.Child("totem"), "consensus", "a consensus of %v is less than 1.2 times the token of %v",
+func (p *hurtView) consensusShort(warn sayFunc) {
+	if t := p.Totem; p.Doc.Root.Child("totem").Has("consensus") && t.Consensus*5 < t.Token*6 {
+		warn(p.Doc.Root.Child("totem"), "consensus", "a consensus of %v is less than 1.2 times the token of %v",
 			t.Consensus, t.Token)
 	}
 }
 
-func (h *hurtView) tokenShort(say sayFunc) {
-	if t := h.Totem.Token; h.Totem.TokenSet && t < time.Second {
-		say(h.Doc.Root.Child("totem"), "token", "a token of %v: a node that pauses for a moment is fenced", t)
+func (p *hurtView) tokenShort(warn sayFunc) {
+	if t := p.Totem.Token; p.Totem.TokenSet && t < time.Second {
+		warn(p.Doc.Root.Child("totem"), "token", "a token of %v: a node that pauses for a moment is fenced", t)
 	}
 }
 
-func (h *hurtView) serverBeforeAddress(say sayFunc) {
-	for _, top := range h.set.Tree {
+func (p *hurtView) serverBeforeAddress(warn sayFunc) {
+	for _, top := range p.set.Tree {
 		var server *resource.Node
 		for _, n := range startOrder(top) {
 			switch t := n.Resource.Rule.Type; {
 			case t == "ip" && server != nil:
-				say(server.Elem, "", "%s starts before the address %s of its service: it cannot listen there; "+
+				warn(server.Elem, "", "%s starts before the address %s of its service: it cannot listen there; "+
 					"put it below the address", server.Resource.Rule.Type, clip(n.Resource.Value("address")))
 				server = nil
 			case server == nil && slices.Contains(servers, t):
@@ -462,64 +461,64 @@ func (h *hurtView) serverBeforeAddress(say sayFunc) {
 	}
 }
 
-func (h *hurtView) noForceUnmount(say sayFunc) {
-	for _, r := range resourcesOf(h.set, "fs") {
+func (p *hurtView) noForceUnmount(warn sayFunc) {
+	for _, r := range resourcesOf(p.set, "fs") {
 		if !yes(r.Value("force_unmount")) && !yes(r.Value("self_fence")) {
-			say(r.Elem, "", "without force_unmount one open file keeps the service from moving: "+
+			warn(r.Elem, "", "without force_unmount one open file keeps the service from moving: "+
 				"the stop fails, and an administrator has to fix it")
 		}
 	}
 }
 
-func (h *hurtView) volumeUnmanaged(say sayFunc) {
-	if h.Doc.Root.Child("clvmd") != nil {
+func (p *hurtView) volumeUnmanaged(warn sayFunc) {
+	if p.Doc.Root.Child("clvmd") != nil {
 		return
 	}
 	groups := map[string]bool{}
-	for _, r := range resourcesOf(h.set, "lvm") {
+	for _, r := range resourcesOf(p.set, "lvm") {
 		groups[r.Value("vg_name")] = true
 	}
-	for _, r := range resourcesOf(h.set, "fs") {
+	for _, r := range resourcesOf(p.set, "fs") {
 		if vg, ok := volumeGroup(r.Value("device")); ok && !groups[vg] {
-			say(r.Elem, "device",
+			warn(r.Elem, "device",
 				"no lvm resource looks after the volume group %s: two nodes can use it at the same time", clip(vg))
 		}
 	}
 }
 
-func (h *hurtView) clusterFileSystemAsFs(say sayFunc) {
-	for _, r := range resourcesOf(h.set, "fs") {
+func (p *hurtView) clusterFileSystemAsFs(warn sayFunc) {
+	for _, r := range resourcesOf(p.set, "fs") {
 		if t := r.Value("fstype"); t == "gfs" || t == "gfs2" || t == "ocfs2" {
-			say(r.Elem, "fstype", "%s is mounted on several nodes: use clusterfs", t)
+			warn(r.Elem, "fstype", "%s is mounted on several nodes: use clusterfs", t)
 		}
 	}
-	for _, r := range resourcesOf(h.set, "clusterfs") {
+	for _, r := range resourcesOf(p.set, "clusterfs") {
 		if t := r.Value("fstype"); strings.HasPrefix(t, "ext") || t == "xfs" || t == "btrfs" {
-			say(r.Elem, "fstype", "%s breaks when two nodes mount it: use fs", t)
+			warn(r.Elem, "fstype", "%s breaks when two nodes mount it: use fs", t)
 		}
 	}
 }
 
-func (h *hurtView) mountpointTwice(say sayFunc) {
+func (p *hurtView) mountpointTwice(warn sayFunc) {
 	at := func(r *resource.Resource) string { return strings.TrimSuffix(r.Value("mountpoint"), "/") }
-	twice(resourcesOf(h.set, "fs"), at, func(r, first *resource.Resource) {
-		say(r.Elem, "mountpoint", "%s is the mount point of line %d, too: one hides the files of the other",
+	twice(resourcesOf(p.set, "fs"), at, func(r, first *resource.Resource) {
+		warn(r.Elem, "mountpoint", "%s is the mount point of line %d, too: one hides the files of the other",
 			clip(at(r)), first.Elem.Pos().Line)
 	})
 }
 
-func (h *hurtView) mountpointInside(say sayFunc) {
-	for _, top := range h.set.Tree {
+func (p *hurtView) mountpointInside(warn sayFunc) {
+	for _, top := range p.set.Tree {
 		var before []*resource.Node
 		for _, n := range startOrder(top) {
-			p := n.Resource.Value("mountpoint")
-			if p == "" {
+			point := n.Resource.Value("mountpoint")
+			if point == "" {
 				continue
 			}
 			for _, o := range before {
-				if strings.HasPrefix(o.Resource.Value("mountpoint"), strings.TrimSuffix(p, "/")+"/") {
-					say(n.Elem, "mountpoint", "%s is mounted after %s, which it then hides: "+
-						"put the inner file system below the outer one", clip(p), clip(o.Resource.Value("mountpoint")))
+				if strings.HasPrefix(o.Resource.Value("mountpoint"), strings.TrimSuffix(point, "/")+"/") {
+					warn(n.Elem, "mountpoint", "%s is mounted after %s, which it then hides: "+
+						"put the inner file system below the outer one", clip(point), clip(o.Resource.Value("mountpoint")))
 				}
 			}
 			before = append(before, n)
@@ -527,34 +526,35 @@ func (h *hurtView) mountpointInside(say sayFunc) {
 	}
 }
 
-func (h *hurtView) scriptOnServiceDisk(say sayFunc) {
-	for _, top := range h.set.Tree {
+func (p *hurtView) scriptOnServiceDisk(warn sayFunc) {
+	for _, top := range p.set.Tree {
 		var points []string
 		top.All(func(n *resource.Node) {
-			if p := strings.TrimSuffix(n.Resource.Value("mountpoint"), "/"); p != "" {
-				points = append(points, p+"/")
+			point := strings.TrimSuffix(n.Resource.Value("mountpoint"), "/")
+			if point != "" {
+				points = append(points, point+"/")
 			}
 		})
 		top.All(func(n *resource.Node) {
 			f := n.Resource.Value("file")
 			if n.Resource.Rule.Type == "script" &&
-				slices.ContainsFunc(points, func(p string) bool { return strings.HasPrefix(f, p) }) {
-				say(n.Elem, "file", "%s lies on a file system of the service itself: "+
+				slices.ContainsFunc(points, func(point string) bool { return strings.HasPrefix(f, point) }) {
+				warn(n.Elem, "file", "%s lies on a file system of the service itself: "+
 					"it is missing on every node that does not run the service, and when the disk fails", clip(f))
 			}
 		})
 	}
 }
 
-func (h *hurtView) nfsserverTwice(say sayFunc) {
-	twice(resourcesOf(h.set, "nfsserver"), func(r *resource.Resource) string { return r.Rule.Type },
+func (p *hurtView) nfsserverTwice(warn sayFunc) {
+	twice(resourcesOf(p.set, "nfsserver"), func(r *resource.Resource) string { return r.Rule.Type },
 		func(r, first *resource.Resource) {
-			say(r.Elem, "", "a second nfsserver beside that of line %d: "+
+			warn(r.Elem, "", "a second nfsserver beside that of line %d: "+
 				"a machine has one NFS server, so the stop of one service ends the other's", first.Elem.Pos().Line)
 		})
 }
 
-func (h *hurtView) nfsserverAndExport(say sayFunc) {
+func (p *hurtView) nfsserverAndExport(warn sayFunc) {
 	first := func(top *resource.Node, typ string) *resource.Node {
 		order := startOrder(top)
 		if i := slices.IndexFunc(order, func(n *resource.Node) bool { return n.Resource.Rule.Type == typ }); i >= 0 {
@@ -562,25 +562,25 @@ func (h *hurtView) nfsserverAndExport(say sayFunc) {
 		}
 		return nil
 	}
-	if !slices.ContainsFunc(h.set.Tree, func(top *resource.Node) bool { return first(top, "nfsserver") != nil }) {
+	if !slices.ContainsFunc(p.set.Tree, func(top *resource.Node) bool { return first(top, "nfsserver") != nil }) {
 		return
 	}
-	for _, top := range h.set.Tree {
+	for _, top := range p.set.Tree {
 		if export := first(top, "nfsexport"); export != nil && first(top, "nfsserver") == nil {
-			say(export.Elem, "",
+			warn(export.Elem, "",
 				"another service has an nfsserver, whose stop ends this export too; keep them on different nodes")
 		}
 	}
 }
 
-func (h *hurtView) addressBeforeExport(say sayFunc) {
-	for _, top := range h.set.Tree {
+func (p *hurtView) addressBeforeExport(warn sayFunc) {
+	for _, top := range p.set.Tree {
 		var address *resource.Node
 		for _, n := range startOrder(top) {
 			if t := n.Resource.Rule.Type; t == "ip" {
 				address = n
 			} else if t == "nfsclient" && address != nil {
-				say(address.Elem, "",
+				warn(address.Elem, "",
 					"this address starts before the NFS export of line %d: in a move, clients get errors and lose "+
 						"their locks; put it after the exports", n.Elem.Pos().Line)
 				break
@@ -589,49 +589,49 @@ func (h *hurtView) addressBeforeExport(say sayFunc) {
 	}
 }
 
-func (h *hurtView) nodeAddressAsService(say sayFunc) {
-	for _, r := range resourcesOf(h.set, "ip") {
+func (p *hurtView) nodeAddressAsService(warn sayFunc) {
+	for _, r := range resourcesOf(p.set, "ip") {
 		a, ok := parseAddr(r.Value("address"))
-		for _, n := range h.Nodes {
+		for _, n := range p.Nodes {
 			if own, err := netip.ParseAddr(n.Name); ok && err == nil && own.Unmap() == a {
-				say(r.Elem, "address", "%v is the address of node %s itself: a stop of the service cuts the node off",
+				warn(r.Elem, "address", "%v is the address of node %s itself: a stop of the service cuts the node off",
 					a, n.Name)
 			}
 		}
 	}
 }
 
-func (h *hurtView) noWayOut(say sayFunc) {
-	if len(h.Nodes) < 2 {
+func (p *hurtView) noWayOut(warn sayFunc) {
+	if len(p.Nodes) < 2 {
 		return
 	}
-	for _, top := range h.set.Tree {
+	for _, top := range p.set.Tree {
 		name, _ := top.Value("domain")
-		if d := h.set.Domain(name); name != "" && d != nil && d.Restricted && len(d.Nodes) == 1 {
-			say(top.Elem, "domain", "the restricted failover domain %s has one node: nothing takes the service over",
+		if d := p.set.Domain(name); name != "" && d != nil && d.Restricted && len(d.Nodes) == 1 {
+			warn(top.Elem, "domain", "the restricted failover domain %s has one node: nothing takes the service over",
 				d.Name)
 		}
 	}
 }
 
-func (h *hurtView) exclusiveCrowd(say sayFunc) {
+func (p *hurtView) exclusiveCrowd(warn sayFunc) {
 	var alone []*resource.Node
-	for _, top := range h.set.Tree {
+	for _, top := range p.set.Tree {
 		if v, _ := top.Value("exclusive"); resource.Exclusive(v) > 0 {
 			alone = append(alone, top)
 		}
 	}
-	if len(alone) > 0 && len(alone) >= len(h.Nodes) && len(h.Nodes) > 1 {
-		say(alone[0].Elem, "exclusive", "%d exclusive services for %d nodes: "+
-			"after a failure one of them has nowhere to run", len(alone), len(h.Nodes))
+	if len(alone) > 0 && len(alone) >= len(p.Nodes) && len(p.Nodes) > 1 {
+		warn(alone[0].Elem, "exclusive", "%d exclusive services for %d nodes: "+
+			"after a failure one of them has nowhere to run", len(alone), len(p.Nodes))
 	}
 }
 
-func (h *hurtView) nonCriticalShared(say sayFunc) {
-	for _, top := range h.set.Tree {
+func (p *hurtView) nonCriticalShared(warn sayFunc) {
+	for _, top := range p.set.Tree {
 		top.All(func(n *resource.Node) {
 			if n.MadeCritical {
-				say(n.Elem, "__independent_subtree",
+				warn(n.Elem, "__independent_subtree",
 					"%s is used more than once, so it stays critical here and its failure takes down %s: "+
 						"define a resource of its own for each use", n.ID(), top.ID())
 			}
@@ -639,24 +639,24 @@ func (h *hurtView) nonCriticalShared(say sayFunc) {
 	}
 }
 
-func (h *hurtView) managerOff(say sayFunc) {
-	if h.RM.Disabled && len(h.set.Tree) > 0 {
-		say(h.Doc.Root.Child("rm"), "disabled", "rgmanager is switched off: no service runs")
+func (p *hurtView) managerOff(warn sayFunc) {
+	if p.RM.Disabled && len(p.set.Tree) > 0 {
+		warn(p.Doc.Root.Child("rm"), "disabled", "rgmanager is switched off: no service runs")
 	}
 }
 
-func (h *hurtView) nameUnknown(say sayFunc) {
-	if h.opt.Resolve == nil {
+func (p *hurtView) nameUnknown(warn sayFunc) {
+	if p.opt.Resolve == nil {
 		return
 	}
-	for _, n := range h.Nodes {
-		list, err := h.opt.Resolve(n.Name)
+	for _, n := range p.Nodes {
+		list, err := p.opt.Resolve(n.Name)
 		switch {
 		case err != nil:
-			say(n.Elem, "name", "%s cannot be resolved on this machine: put it into /etc/hosts of every node",
+			warn(n.Elem, "name", "%s cannot be resolved on this machine: put it into /etc/hosts of every node",
 				clip(n.Name))
-		case slices.ContainsFunc(list, netip.Addr.IsLoopback) && len(h.Nodes) > 1:
-			say(n.Elem, "name", "%s resolves to a loopback address on this machine, which other nodes cannot reach: "+
+		case slices.ContainsFunc(list, netip.Addr.IsLoopback) && len(p.Nodes) > 1:
+			warn(n.Elem, "name", "%s resolves to a loopback address on this machine, which other nodes cannot reach: "+
 				"correct /etc/hosts", clip(n.Name))
 		}
 	}
@@ -665,25 +665,25 @@ func (h *hurtView) nameUnknown(say sayFunc) {
 // MissingAgents returns a sentence for each resource whose agent is missing, as Validate warns of it.
 // has is Options.HasResource.
 func MissingAgents(set *resource.Set, has func(agent string) bool) (out []string) {
-	h := &hurtView{set: set, opt: Options{HasResource: has}}
-	h.noAgent(func(_ *xmldoc.Element, _, format string, args ...any) {
+	p := &hurtView{set: set, opt: Options{HasResource: has}}
+	p.noAgent(func(_ *xmldoc.Element, _, format string, args ...any) {
 		out = append(out, fmt.Sprintf(format, args...))
 	})
 	return out
 }
 
-func (h *hurtView) noAgent(say sayFunc) {
-	if h.opt.HasResource == nil {
+func (p *hurtView) noAgent(warn sayFunc) {
+	if p.opt.HasResource == nil {
 		return
 	}
-	for _, r := range h.set.Resources {
-		if use := Instead(r.Rule.Type); use != "" && !h.opt.HasResource(r.Rule.Agent) {
-			say(r.Elem, "", "there is no agent for %s on this machine (%s): its service cannot start; %s",
+	for _, r := range p.set.Resources {
+		if use := Instead(r.Rule.Type); use != "" && !p.opt.HasResource(r.Rule.Agent) {
+			warn(r.Elem, "", "there is no agent for %s on this machine (%s): its service cannot start; %s",
 				r.Rule.Type, r.Rule.Agent, use)
 		}
 		if a, ok := resource.ParseOCFAgent(r.Value("agent")); ok && r.Rule.Type == "ocf" &&
-			!h.opt.HasResource(a.File()) {
-			say(r.Elem, "agent",
+			!p.opt.HasResource(a.File()) {
+			warn(r.Elem, "agent",
 				"there is no agent %s on this machine: its service cannot start; correct the name, or install it",
 				a.File())
 		}

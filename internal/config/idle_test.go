@@ -29,12 +29,14 @@ const everything = `<cluster name="c" config_version="1">
 <logging><logging_daemon name="corosync" to_syslog="no"/>
 <alert name="a" url="https://example.org/"><header name="h" value="v"/></alert></logging>
 <clusternodes>
-<clusternode name="a" nodeid="1"><altname name="a2"/><fence><method name="m"><device name="d"/></method></fence></clusternode>
+<clusternode name="a" nodeid="1"><altname name="a2"/><fence><method name="m"><device name="d"/></method></fence>
+</clusternode>
 <clusternode name="b" nodeid="2"><altname name="b2"/></clusternode>
 </clusternodes>
 <fencedevices><fencedevice name="d" agent="fence_x"/></fencedevices>
 <rm>
-<failoverdomains><failoverdomain name="d" ordered="1"><failoverdomainnode name="a"/><failoverdomainnode name="b"/></failoverdomain>
+<failoverdomains><failoverdomain name="d" ordered="1"><failoverdomainnode name="a"/><failoverdomainnode name="b"/>
+</failoverdomain>
 </failoverdomains>
 <events><event name="n" class="node" node="a">final</event><event name="s" class="service">final</event></events>
 <resources><fs name="f"/><clusterfs name="c"/><netfs name="n"/><nfsclient name="x"/></resources>

@@ -37,8 +37,11 @@ func (c *Config) NamedSecrets() (names []string) {
 func (v *validator) namedSecrets(c *Config) {
 	c.Doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
-			switch _, named := secrets.Named(a.Value); {
-			case !strings.HasPrefix(a.Value, secrets.Prefix):
+			if !strings.HasPrefix(a.Value, secrets.Prefix) {
+				continue
+			}
+			_, named := secrets.Named(a.Value)
+			switch {
 			case !takesNamed(e.Name, a.Name):
 				v.warn(e, a.Name, "this value is used as it stands: "+
 					"only passwords and keys of fence devices and alerts can name a secret")

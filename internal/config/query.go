@@ -87,7 +87,7 @@ func Find(doc *xmldoc.Document, path string) (*xmldoc.Element, error) {
 	return list[0], nil
 }
 
-// lite are the elements that a path means, at least one, and the attribute at its
+// lite returns the elements that a path means, at least one, and the attribute at its
 // end.
 func lite(doc *xmldoc.Document, path string) (list []*xmldoc.Element, attr string, err error) {
 	rest, ok := strings.CutPrefix(path, "/")

@@ -25,7 +25,7 @@ type Redactor struct {
 // known is a secret with its lower-case form.
 type known struct {
 	lower string
-	// word: it is short, and counts only where it stands alone.
+	// word is true if the secret is short, and counts only where it stands alone.
 	word bool
 }
 
@@ -128,8 +128,10 @@ func (p pattern) each(line, lower string, found func(from, to int)) {
 			from, to = from+quotes, max(from+quotes, from+len(strings.TrimRight(line[from:to], `\"'`)))
 		}
 		at = to
+		if p.named && isReference(line[from:to]) {
+			continue
+		}
 		switch {
-		case p.named && isReference(line[from:to]):
 		case p.named && innocent(lower[:begin], lower[begin:from], line[from:to]):
 			at = from // there may be a secret within it
 		case from < to:
@@ -159,13 +161,13 @@ func isReference(value string) bool {
 // NewRedactor returns a Redactor that knows no secret yet.
 func NewRedactor() *Redactor { return &Redactor{} }
 
-// WithoutPasswords is Redactor.Text for who has no configuration at hand.
+// WithoutPasswords is Redactor.Text for a caller that has no configuration at hand.
 func WithoutPasswords(text string) string { return NewRedactor().Text(text) }
 
-// Shown is Redactor.Value for who has no configuration at hand.
+// Shown is Redactor.Value for a caller that has no configuration at hand.
 func Shown(element, attr, value string) string { return NewRedactor().Value(element, attr, value) }
 
-// Redactor returns one that knows the secrets of this configuration. Teach it no others.
+// Redactor returns a Redactor that knows the secrets of this configuration. It is shared: teach it no others.
 func (c *Config) Redactor() *Redactor {
 	if c == nil || c.redactor == nil {
 		return NewRedactor()
@@ -288,8 +290,8 @@ func (r *Redactor) learn(secret string, sure bool) {
 	for _, form := range []string{secret, xmldoc.Escape(secret), string(quoted[1 : len(quoted)-1]),
 		url.QueryEscape(secret), url.PathEscape(secret)} {
 		k := known{lowerASCII(form), len(secret) <= shortSecret}
-		if i, has := slices.BinarySearchFunc(r.known, k,
-			func(a, b known) int { return strings.Compare(a.lower, b.lower) }); !has {
+		i, has := slices.BinarySearchFunc(r.known, k, func(a, b known) int { return strings.Compare(a.lower, b.lower) })
+		if !has {
 			r.known = slices.Insert(r.known, i, k)
 		}
 	}
@@ -352,7 +354,7 @@ func isTime(value string) bool {
 	return len(strings.TrimLeft(value, "0123456789")) <= len("ms") && value != strings.TrimLeft(value, "0123456789")
 }
 
-// each calls found with each place of the secret, in any case of its letters: z/VM writes them large.
+// each calls found with each place of the secret, in any case of its letters: z/VM uses capitals.
 func (k known) each(lower string, found func(from, to int)) {
 	for to := 0; ; {
 		i := strings.Index(lower[to:], k.lower)

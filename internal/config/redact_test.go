@@ -13,9 +13,12 @@ func TestRedactor(t *testing.T) {
 	t.Parallel()
 	doc, err := Parse("cluster.conf", []byte(`<!-- root: HUSH0 --><cluster name="z"><!-- the old one was HUSH1 -->
 <totem token="21000"/>
-<fencedevices><fencedevice name="f" agent="fence_x" ipaddr="10.0.0.1" login="HA" passwd="HUSH2&amp;&quot;x" pin="HUSH3x" mode="yes" extra="on" password_file="/etc/pw"/>
+<fencedevices>
+<fencedevice name="f" agent="fence_x" ipaddr="10.0.0.1" login="HA" passwd="HUSH2&amp;&quot;x" pin="HUSH3x" mode="yes"
+extra="on" password_file="/etc/pw"/>
 <fencedevice name="g" agent="fence_x" passwd="abc" passwd_script="cat /etc/x"/></fencedevices>
-<rm><service name="s"><netfs name="n" options="username=u,password=HUSH4,credentials=/etc/cifs,uid=0"/></service></rm></cluster>`))
+<rm><service name="s"><netfs name="n" options="username=u,password=HUSH4,credentials=/etc/cifs,uid=0"/></service></rm>
+</cluster>`))
 	if err != nil {
 		t.Fatal(err)
 	}

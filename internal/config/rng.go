@@ -95,8 +95,10 @@ func (w *rngWriter) shared() {
 func (w *rngWriter) attributes(d *elemDef, which func(*attrDef) bool, loose bool) {
 	for i := range d.attrs {
 		a := &d.attrs[i]
+		if !which(a) || d.rule != nil && strings.HasPrefix(a.name, "__") {
+			continue
+		}
 		switch {
-		case !which(a), d.rule != nil && strings.HasPrefix(a.name, "__"):
 		case a.required && !loose:
 			w.attribute(a)
 		default:

@@ -17,7 +17,7 @@ var apart = []string{"rm", "logging", "dlm", "gfs_controld", "group", "clvmd", "
 // only that service; see Config.Services.
 func (r *Report) Stops() *Issue { return r.stops }
 
-// stops finds it.
+// stops finds the issue that Report.FirstFatal returns.
 func (v *validator) stops() *Issue {
 	for _, i := range v.issues {
 		if i.Class != Warning && !slices.Contains(apart, i.below().Name) {

@@ -42,17 +42,16 @@ type Issue struct {
 	// it. Allowed is what may stand there, "" if there is nothing to say.
 	Found, Allowed string
 	HasFound       bool
-	// Rule names the set-up that is known to hurt, "" for every other finding.
+	// Rule names the pitfall that the finding is about, "" for every other finding.
 	Rule string
 
 	elem *xmldoc.Element
 	attr string
-	// ignored: the service runs anyway, without what is said here.
+	// ignored is true if the service runs anyway, without the part that the finding is about.
 	ignored bool
 }
 
-// place writes the text and where the issue is. It is done last, for those that
-// are kept.
+// place fills in Path and Pos. That costs time, so it is done only for the issues that are shown.
 func (i *Issue) place(paths xmldoc.Paths) {
 	i.Path, i.Pos = paths.Of(i.elem), i.elem.Pos()
 	if i.attr != "" {
@@ -191,8 +190,8 @@ func (v *validator) add(class Class, e *xmldoc.Element, attr, text, allowed stri
 	v.issues = append(v.issues, i)
 }
 
-// oneLine is a text with names of the file in it, which may be of any length and
-// hold line breaks, as it can be printed after "file:line:column: ".
+// oneLine makes a text fit for printing after "file:line:column: ". Names from the file may be of any length, and
+// may hold line breaks.
 func oneLine(text string) string {
 	const longest = 600 // two names of 255 bytes and a sentence
 	if len(text) <= longest && !strings.ContainsFunc(text, unicode.IsControl) {
@@ -218,7 +217,7 @@ func shorten(s string, longest int) string {
 	return s
 }
 
-// ignored says that the last issue takes out nothing.
+// ignored marks the last issue as one that keeps no service from running.
 func (v *validator) ignored() { v.issues[len(v.issues)-1].ignored = true }
 
 func (v *validator) err(e *xmldoc.Element, attr, format string, args ...any) {
@@ -240,8 +239,7 @@ func (v *validator) element(e *xmldoc.Element, d *elemDef) {
 				v.add(Schema, e, a.Name, fmt.Sprintf("Element %s failed to validate attribute %s", e.Name, a.Name),
 					def.allowed(), a.Value)
 			}
-		case d.open || isRef && a.Name == "ref":
-		default:
+		case !d.open && !(isRef && a.Name == "ref"):
 			v.add(Schema, e, a.Name,
 				fmt.Sprintf("Invalid attribute %s for element %s%s", a.Name, e.Name, remark(e.Name, a.Name)),
 				attrNames(d), a.Value)

@@ -9,8 +9,10 @@ import (
 func TestSplitGuests(t *testing.T) {
 	t.Parallel()
 	const devices = `<fencedevices>
-		<fencedevice name="a" agent="fence_zvmip" ipaddr="10.0.0.1"/><fencedevice name="b" agent="/usr/sbin/fence_zvmip" ip="10.0.0.2"/>
-		<fencedevice name="both" agent="fence_zvmip" ipaddr="10.0.0.1,10.0.0.2"/><fencedevice name="pdu" agent="fence_apc" ipaddr="10.0.0.3"/>
+		<fencedevice name="a" agent="fence_zvmip" ipaddr="10.0.0.1"/>
+		<fencedevice name="b" agent="/usr/sbin/fence_zvmip" ip="10.0.0.2"/>
+		<fencedevice name="both" agent="fence_zvmip" ipaddr="10.0.0.1,10.0.0.2"/>
+		<fencedevice name="pdu" agent="fence_apc" ipaddr="10.0.0.3"/>
 	</fencedevices>`
 	for _, tc := range []struct {
 		name, methods string

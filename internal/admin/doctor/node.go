@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/cman"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -149,7 +149,7 @@ func (f *Facts) local() (string, bool) {
 	for _, n := range f.Conf.Nodes {
 		all = append(all, n.Name)
 	}
-	return cman.FindLocal(all, cman.Names{Host: f.Host, Local: f.Local,
+	return localnode.FindLocal(all, localnode.Names{Host: f.Host, Local: f.Local,
 		Reverse: func(a netip.Addr) []string { return f.Reverse[a] },
 		Lookup:  func(name string) []netip.Addr { return f.Names[name] }})
 }
@@ -179,7 +179,7 @@ func names(f *Facts, r *report) string {
 				fmt.Sprintf("%s resolves to a loopback address here, %v: the other nodes cannot be reached over it",
 					name, all[slices.IndexFunc(all, netip.Addr.IsLoopback)]), hosts)
 		case name == self &&
-			!cman.Resolves(name, cman.Names{Local: f.Local, Lookup: func(string) []netip.Addr { return all }}):
+			!localnode.Resolves(name, localnode.Names{Local: f.Local, Lookup: func(string) []netip.Addr { return all }}):
 			r.add(Problem,
 				fmt.Sprintf("%s is this node, but its address, %v, is not one of this machine", name, all[0]), hosts)
 		}

@@ -44,7 +44,7 @@ const (
 	maxOpen = 32
 )
 
-// Why a node has no reply.
+// The reasons why a node has no reply.
 var (
 	ErrNotMember = cluster.ErrNotMember
 	ErrNoAnswer  = errors.New("no answer: fenced must run there, of this release of haobox")

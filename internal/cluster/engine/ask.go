@@ -38,7 +38,7 @@ func Ask(
 		a.err = err
 		got <- a
 		if e != nil {
-			e.Close() // its good-byes need not be waited for
+			e.Close() // Nobody needs to wait for this.
 		}
 	}()
 	var a answer

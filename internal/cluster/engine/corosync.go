@@ -17,8 +17,7 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
-// leaveLimit bounds the good-byes of Close: the connection's end says it as
-// well.
+// leaveLimit bounds how long Close waits for groups to be left. The end of the connection leaves them too.
 const leaveLimit = 2 * time.Second
 
 // corosyncEngine is an engine on the corosync daemon of this node.
@@ -36,9 +35,10 @@ type corosyncEngine struct {
 	// sharedName is another node's path of the quorum disk; see RegisterDevice.
 	sharedName atomic.Pointer[string]
 	idle       sync.WaitGroup
-	// ctx ends with Close. seen are memberships for the books.
-	ctx  context.Context
-	end  context.CancelFunc
+	// ctx ends with Close.
+	ctx context.Context
+	end context.CancelFunc
+	// seen are the memberships that recordJoins has not written down yet.
 	seen chan cluster.Membership
 
 	groupMu sync.Mutex
@@ -51,7 +51,7 @@ type corosyncEngine struct {
 const maxSeen = 64
 
 // instances makes the process ids that name memberships: corosync takes any
-// number, and two lives of one process in a group must differ.
+// number, and two joins of one process to a group must differ.
 var instances atomic.Uint32
 
 // OpenCorosync connects to the corosync daemon of this node. Without one it
@@ -229,7 +229,7 @@ func (e *corosyncEngine) Join(name string, deliver func(cluster.Event)) (cluster
 		return nil, fmt.Errorf("join group %s: %w", name, translate(err))
 	}
 	// 22 bits are the most a process id has (PID_MAX_LIMIT of the kernel).
-	// A daemon often has the same one after a reboot; the ring tells those lives apart.
+	// A daemon often has the same one after a reboot; the ring tells those processes apart.
 	members, _, _ := e.watches.state() // if the engine is gone, the join fails
 	pid := (instances.Add(1)+uint32(members.Ring.Seq))<<22 | uint32(os.Getpid())
 	g := &cpgGroup{name: name, self: cluster.Member{Node: e.local.ID, Instance: pid}, conn: conn, deliver: deliver,

@@ -40,7 +40,7 @@ func (e *corosyncEngine) remember(ctx context.Context, m cluster.Membership) {
 	}
 }
 
-// unlisted is a node that corosync's nodelist says nothing about, named as cman did.
+// unlisted returns a node that corosync's nodelist does not have, with the name that cman gave it.
 func unlisted(id cluster.NodeID) cluster.NodeStatus {
 	return cluster.NodeStatus{
 		Node: cluster.Node{ID: id, Name: fmt.Sprintf("Node%d", id)}, State: cluster.NodeDead, Votes: 1,
@@ -184,20 +184,20 @@ func addVotes(ctx context.Context, v *corosync.VoteQuorum, ns *cluster.NodeStatu
 // if corosync does not use it.
 func (e *corosyncEngine) addTotals(ctx context.Context, st *cluster.Status) (*corosync.VoteQuorum, error) {
 	v, err := e.votes.get(ctx)
-	switch {
-	case errors.Is(err, corosync.ErrNoService): // another quorum provider, or none
-	case err != nil:
+	if errors.Is(err, corosync.ErrNoService) { // corosync has another quorum provider, or none.
+		return nil, nil
+	}
+	if err != nil {
 		return nil, err
-	default:
-		info, err := v.Info(ctx, 0)
-		if err != nil {
-			return nil, err
-		}
-		st.Expected, st.Total, st.Needed = int(info.HighestExpected), int(info.Total), int(info.Quorum)
-		st.TwoNode = info.Flags&corosync.FlagTwoNode != 0
-		if info.Flags&corosync.FlagDeviceAlive != 0 {
-			st.DeviceName, st.DeviceVotes = info.DeviceName, int(info.DeviceVotes)
-		}
+	}
+	info, err := v.Info(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	st.Expected, st.Total, st.Needed = int(info.HighestExpected), int(info.Total), int(info.Quorum)
+	st.TwoNode = info.Flags&corosync.FlagTwoNode != 0
+	if info.Flags&corosync.FlagDeviceAlive != 0 {
+		st.DeviceName, st.DeviceVotes = info.DeviceName, int(info.DeviceVotes)
 	}
 	return v, nil
 }

@@ -1,9 +1,7 @@
 //go:build linux
 
-// Package engine makes a cluster.Engine out of what the machine has: the
-// corosync daemon, or the embedded engine. It is the assembly that several
-// applets share, and the only place where the leaves of platform meet
-// internal/cluster.
+// Package engine makes a cluster.Engine from the corosync daemon of this node, or from the embedded engine. It also
+// reads and writes the values that haobox keeps in corosync.
 //
 // There is no reconnecting. When corosync goes, all groups and watches get
 // Lost: for a daemon of the cluster that is the loss of membership, and it has
@@ -50,7 +48,7 @@ type watches struct {
 	over       error
 }
 
-// watch is one of them. Its lock is held while deliver runs.
+// watch is one function that Watch was given. Its lock is held while deliver runs.
 type watch struct {
 	mu      sync.Mutex
 	stopped bool
@@ -112,7 +110,7 @@ func (s *watches) tell(ev cluster.Event) {
 	}
 }
 
-// end ends all watches; with lost they are told.
+// end ends all watches. If lost is true, each gets cluster.Lost first.
 func (s *watches) end(err error, lost bool) {
 	s.mu.Lock()
 	if s.over != nil {
@@ -133,12 +131,12 @@ func (s *watches) end(err error, lost bool) {
 	}
 }
 
-// state is the last membership and quorum.
+// state returns the last membership and quorum.
 func (s *watches) state() (cluster.Membership, cluster.Quorum, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.membership, s.quorum, s.over
 }
 
-// lostf is cluster.ErrLost with a reason.
+// lostf returns cluster.ErrLost with a reason.
 func lostf(err error) error { return fmt.Errorf("%w (%v)", cluster.ErrLost, err) }

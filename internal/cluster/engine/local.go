@@ -29,9 +29,9 @@ type LocalConfig struct {
 	// Nodes are all of the configuration, with their votes; 0 votes means 1.
 	Nodes   []LocalNode
 	TwoNode bool
-	// Observe only looks on: the node becomes no member by it.
+	// Observe connects without making the node a member.
 	Observe bool
-	// Token is after what time a stopped process counts as gone; 0 means 10 s.
+	// Token is the time after which a stopped process counts as gone; 0 means 10 s.
 	Token time.Duration
 	// DeviceVotes are those of a quorum device; 0 means that none may be
 	// registered. DeviceTimeout is how long it lives after a poll, 0 for 10 s, the
@@ -249,8 +249,7 @@ type counted struct {
 	total, needed, expected int
 	quorate                 bool
 	device                  localbus.Device // of this node; no name for none
-	// waits: the ring has nothing to say of quorum before the device was polled
-	// in it, or is dead.
+	// waits is true while quorum is undecided: the device is alive, and has not been polled in this ring.
 	waits bool
 }
 
@@ -316,7 +315,7 @@ func (e *localEngine) Join(name string, deliver func(cluster.Event)) (cluster.Gr
 func (g *busGroup) Self() cluster.Member { return g.self }
 
 // current reports whether the group is not left; the bus knows groups by name,
-// and the next life has the same one.
+// and the next join has the same one.
 func (g *busGroup) current() bool {
 	g.e.mu.Lock()
 	defer g.e.mu.Unlock()
@@ -348,7 +347,7 @@ func (e *localEngine) Kill(ctx context.Context, node cluster.NodeID, _ string) e
 // SetExpected is refused: the embedded engine counts by its configuration.
 func (e *localEngine) SetExpected(context.Context, int) error { return cluster.ErrRefused }
 
-// SetVotes is refused as well.
+// SetVotes is refused: the embedded engine counts by its configuration.
 func (e *localEngine) SetVotes(context.Context, cluster.NodeID, int) error { return cluster.ErrRefused }
 
 func (e *localEngine) Status(context.Context) (cluster.Status, error) {

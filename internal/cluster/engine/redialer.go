@@ -35,7 +35,7 @@ func newRedialer[C service](cfg corosync.Config, dial func(context.Context, coro
 	return &redialer[C]{cfg: cfg, dial: dial, turn: make(chan struct{}, 1)}
 }
 
-// get returns a connection that lives, as far as one can know. Nobody waits
+// get returns a connection that is open, as far as is known. Nobody waits
 // longer than ctx for another one who dials.
 func (r *redialer[C]) get(ctx context.Context) (C, error) {
 	var none C
@@ -92,7 +92,7 @@ func (r *redialer[C]) living() (c C, ok bool, err error) {
 	return r.conn, r.have && r.conn.Err() == nil, nil
 }
 
-// close does not wait for one who dials; he closes what he gets.
+// close does not wait for a call that is dialling. That call closes what it gets.
 func (r *redialer[C]) close() {
 	r.mu.Lock()
 	c, have := r.conn, r.have && !r.closed

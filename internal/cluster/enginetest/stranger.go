@@ -57,13 +57,14 @@ func NewStranger(t testing.TB, e cluster.Engine, group string, snapshot []byte) 
 func (s *Stranger) event(ev cluster.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case s.over:
-	case s.replica == nil:
-		s.early = append(s.early, ev)
-	default:
-		s.step(ev)
+	if s.over {
+		return
 	}
+	if s.replica == nil {
+		s.early = append(s.early, ev)
+		return
+	}
+	s.step(ev)
 }
 
 // step needs the lock.

@@ -14,28 +14,28 @@ import (
 // ErrConfig means that there is no valid configuration.
 var ErrConfig = errors.New("no valid configuration")
 
-// File is the configuration file of this machine.
+// File returns the configuration file of this machine.
 func File(env platform.Env) string { return config.File(env.Getenv) }
 
-// Tolerance is which faults of a configuration file are let through.
+// Tolerance says which faults of a configuration file are let through.
 type Tolerance uint8
 
 const (
-	// Valid: none.
+	// Valid lets no fault through.
 	Valid Tolerance = iota
-	// Startable: those of single services. A node that boots must not stay away
+	// Startable lets the faults of single services through. A node that boots must not stay away
 	// from its cluster for them.
 	Startable
-	// Running: all. What runs already was let through by somebody, and daemons
+	// Running lets all faults through. What runs already was let through by somebody, and daemons
 	// ignore what they do not know.
 	Running
 )
 
 // ReadConfig reads a configuration file.
-func ReadConfig(env platform.Env, file string, trust Tolerance) (*config.Config, error) {
+func ReadConfig(env platform.Env, file string, tolerance Tolerance) (*config.Config, error) {
 	b, err := env.FS.ReadFile(file)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && trust != Running:
+	case errors.Is(err, fs.ErrNotExist) && tolerance != Running:
 		return nil, fmt.Errorf("%w: %w; create one with ccs_tool create; see cluster.conf(5)", ErrConfig, err)
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
@@ -44,13 +44,13 @@ func ReadConfig(env platform.Env, file string, trust Tolerance) (*config.Config,
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	if trust == Running {
+	if tolerance == Running {
 		return config.Decode(doc), nil
 	}
 	report := config.Validate(doc, config.Options{Rules: Rules(context.Background(), env, doc, nil)})
 	fault := report.Stops()
 	if i := slices.IndexFunc(report.Issues,
-		func(i config.Issue) bool { return i.Class != config.Warning }); fault == nil && trust == Valid && i >= 0 {
+		func(i config.Issue) bool { return i.Class != config.Warning }); fault == nil && tolerance == Valid && i >= 0 {
 		fault = &report.Issues[i]
 	}
 	if fault != nil {
@@ -59,7 +59,7 @@ func ReadConfig(env platform.Env, file string, trust Tolerance) (*config.Config,
 	return config.Decode(doc), nil
 }
 
-// RunningConfig is the configuration that this node runs with, for tools: the
+// RunningConfig returns the configuration that this node runs with, for tools: the
 // one that daemons keep, or, where none runs, that of the file.
 func RunningConfig(env platform.Env) (*config.Config, error) {
 	c, err := ReadConfig(env, config.RunningPath, Running)
@@ -69,7 +69,7 @@ func RunningConfig(env platform.Env) (*config.Config, error) {
 	return c, err
 }
 
-// LocalName is the name in cluster.conf of this node, without asking an engine.
+// LocalName returns the name in cluster.conf of this node, without asking an engine.
 func LocalName(env platform.Env, conf *config.Config) (string, error) {
 	name := env.Getenv(NodeVariable)
 	if name == "" {

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/cluster/cman"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/host"
@@ -32,16 +32,16 @@ func (op *operation) localName(ctx context.Context, conf *config.Config) (string
 	if len(wanted) > maxNodeName {
 		return "", fmt.Errorf("node name %s is longer than %d characters", wanted, maxNodeName)
 	}
-	machine := cman.Names{
+	machine := localnode.Names{
 		Wanted: wanted, Host: hostname, Local: host.Local(),
 		Reverse: func(a netip.Addr) []string { return host.Names(ctx, a) },
 		Lookup:  func(name string) []netip.Addr { return op.resolve(ctx, name).addresses },
 	}
-	name, found := cman.FindLocal(NodeNames(conf), machine)
+	name, found := localnode.FindLocal(NodeNames(conf), machine)
 	if !found {
 		return "", errors.New("Cannot find node name in cluster.conf")
 	}
-	if !cman.Resolves(name, machine) {
+	if !localnode.Resolves(name, machine) {
 		return "", fmt.Errorf("node name %s does not resolve to an address of this machine; "+
 			"correct /etc/hosts or the interfaces", name)
 	}

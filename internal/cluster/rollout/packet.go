@@ -1,3 +1,6 @@
+// This file has the packets with which a node that starts finds out which cluster.conf the cluster uses, and the
+// choice among the answers. All packets have one size, and are encrypted with a key made from corosync's.
+
 package rollout
 
 import (
@@ -33,12 +36,11 @@ const (
 type JoinState int
 
 const (
-	// Starting: its corosync is not running yet.
+	// Starting means that the node's corosync is not running yet.
 	Starting JoinState = iota
-	// Waiting: its corosync runs, without quorum.
+	// Waiting means that the node's corosync runs without quorum.
 	Waiting
-	// Quorate: it is a member of the cluster, and its configuration is the
-	// cluster's.
+	// Quorate means that the node is a member, so that its configuration is the cluster's.
 	Quorate
 )
 
@@ -55,8 +57,7 @@ type Packet struct {
 	BigEndian bool      `json:"be,omitempty"`
 	// Crypto is how its corosync protects what it sends.
 	Crypto corosyncconf.Crypto `json:"c"`
-	// Sum tells files of one version apart, see Keys.Sum. Older releases do not
-	// send it.
+	// Sum tells files of one version apart; see Keys.Sum. Only answers without a part of the file have it.
 	Sum []byte `json:"h,omitempty"`
 
 	// Proof asks for the file from Offset on; see Keys.
@@ -89,9 +90,9 @@ type Keys struct {
 	// key is not secret, there is one for each password in the file instead: who
 	// asks must know one of them, and learns no other password otherwise.
 	Files []Key
-	// closed says that the file's passwords have become named secrets, and that no key has taken
+	// noTransfer says that the file's passwords have become named secrets, and that no key has taken
 	// their place. Anybody could make Files then, so the file is neither given nor taken.
-	closed bool
+	noTransfer bool
 }
 
 // NewKeys makes the keys of a node. secret says that corosync's key is one.
@@ -104,7 +105,7 @@ func NewKeys(corosync []byte, secret bool, conf *config.Config) Keys {
 	}
 	if len(k.Files) == 0 {
 		k.Files = []Key{k.Packet}
-		k.closed = !secret && len(conf.NamedSecrets()) > 0
+		k.noTransfer = !secret && len(conf.NamedSecrets()) > 0
 	}
 	return k
 }
@@ -167,7 +168,7 @@ func (k Keys) Reply(q, own Packet, file []byte) Packet {
 	if q.Proof == nil {
 		own.Sum = k.Sum(file)
 	}
-	if q.Proof == nil || k.closed || q.Offset > len(file) || len(file) > MaxFile {
+	if q.Proof == nil || k.noTransfer || q.Offset > len(file) || len(file) > MaxFile {
 		return own
 	}
 	for _, f := range k.Files {
@@ -183,7 +184,7 @@ func (k Keys) Reply(q, own Packet, file []byte) Packet {
 // Part decrypts what an answer has of the file.
 func (k Keys) Part(m Packet, i int) (part []byte, ok bool) {
 	part, err := k.Files[i].aead().Open(nil, nil, m.Data, nil)
-	return part, err == nil && !k.closed && m.Offset+len(part) <= m.Size
+	return part, err == nil && !k.noTransfer && m.Offset+len(part) <= m.Size
 }
 
 // Choose returns the answer whose configuration this node should adopt, if any. A

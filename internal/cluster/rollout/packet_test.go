@@ -154,7 +154,8 @@ func TestSum(t *testing.T) {
 	t.Parallel()
 	const one, two = `<fencedevice name="a" agent="x" passwd="one"/>`, `<fencedevice name="a" agent="x" passwd="two"/>`
 	for _, secret := range []bool{true, false} {
-		a, b := NewKeys([]byte("key"), secret, withDevices(t, one)), NewKeys([]byte("key"), secret, withDevices(t, two))
+		a := NewKeys([]byte("key"), secret, withDevices(t, one))
+		b := NewKeys([]byte("key"), secret, withDevices(t, two))
 		answer := func(k Keys, file string) []byte {
 			m, ok := a.Open(k.Seal(k.Reply(Packet{ID: 1}, Packet{Node: "b", Version: 2}, []byte(file))))
 			if !ok {

@@ -1,5 +1,7 @@
 //go:build linux
 
+// This file asks and answers nodes whose corosync is not running yet, over UDP; see docs/adr/0020.
+
 package rollout
 
 import (
@@ -58,44 +60,46 @@ func NewPeerState(env platform.Env, name string, conf *config.Config) PeerState 
 	return PeerState{Keys: KeysOf(env, conf), Own: own, File: conf.Doc.Bytes()}
 }
 
-// PeerState holds the information that a node shares with its peers.
+// PeerState is what a node shares with its peers.
 type PeerState struct {
 	Keys Keys
-	Own  Packet
+	// Own describes the node. It is the beginning of each of its packets.
+	Own Packet
+	// File is the text of the configuration that Own describes.
 	File []byte
 }
 
 // Peers talks with the other nodes about configurations.
 type Peers struct {
-	conn    *net.UDPConn
-	known   func() PeerState
-	heard   func(Packet)
-	answers chan Packet
-	idle    sync.WaitGroup
+	conn       *net.UDPConn
+	state      func() PeerState
+	onQuestion func(Packet)
+	answers    chan Packet
+	receiver   sync.WaitGroup
 }
 
-// OpenPeers answers questions on port until Close. known is called for each
-// packet of a node; heard, which may be nil, gets the questions.
-func OpenPeers(port int, known func() PeerState, heard func(Packet)) (*Peers, error) {
+// OpenPeers answers questions on port until Close. state is called for each
+// packet of a node; onQuestion, which may be nil, gets the questions.
+func OpenPeers(port int, state func() PeerState, onQuestion func(Packet)) (*Peers, error) {
 	conn, err := net.ListenUDP("udp", &net.UDPAddr{Port: port})
 	if err != nil {
 		return nil, fmt.Errorf("answer questions for the configuration: %w", err)
 	}
-	p := &Peers{conn: conn, known: known, heard: heard, answers: make(chan Packet, 64)}
-	p.idle.Go(p.receive)
+	p := &Peers{conn: conn, state: state, onQuestion: onQuestion, answers: make(chan Packet, 64)}
+	p.receiver.Go(p.receive)
 	return p, nil
 }
 
-// Close ends everything.
+// Close closes the port, and waits until no callback runs.
 func (p *Peers) Close() {
 	p.conn.Close()
-	p.idle.Wait()
+	p.receiver.Wait()
 }
 
 func (p *Peers) receive() {
 	b := make([]byte, PacketSize+1)
 	var k PeerState
-	var looked time.Time
+	var refreshedAt time.Time
 	for {
 		n, from, err := p.conn.ReadFromUDPAddrPort(b)
 		if errors.Is(err, net.ErrClosed) {
@@ -104,25 +108,26 @@ func (p *Peers) receive() {
 		if err != nil {
 			continue // an ICMP error of an earlier packet
 		}
-		if time.Since(looked) < strangerPause {
+		if time.Since(refreshedAt) < strangerPause {
 			if _, ok := k.Keys.Open(b[:n]); !ok {
 				continue
 			}
 		}
-		k, looked = p.known(), time.Now()
+		k, refreshedAt = p.state(), time.Now()
 		m, ok := k.Keys.Open(b[:n])
-		switch {
-		case !ok:
-		case m.Answer:
+		if !ok {
+			continue
+		}
+		if m.Answer {
 			select {
 			case p.answers <- m:
-			default: // it will be asked again
+			default: // The node will be asked again.
 			}
-		default:
-			_, _ = p.conn.WriteToUDPAddrPort(k.Keys.Seal(k.Keys.Reply(m, k.Own, k.File)), from)
-			if p.heard != nil {
-				p.heard(m)
-			}
+			continue
+		}
+		_, _ = p.conn.WriteToUDPAddrPort(k.Keys.Seal(k.Keys.Reply(m, k.Own, k.File)), from)
+		if p.onQuestion != nil {
+			p.onQuestion(m)
 		}
 	}
 }
@@ -133,9 +138,9 @@ func (p *Peers) send(k PeerState, q Packet, to netip.AddrPort) {
 }
 
 // round passes answers to done until it returns true or it is time to ask again.
-// The error is that of ctx, or errGone when over delivers.
+// The error is that of ctx, or errTimeUp when over delivers.
 func (p *Peers) round(
-	ctx context.Context, clock platform.Clock, over <-chan time.Time, done func(Packet) bool,
+	ctx context.Context, clock platform.Clock, deadline <-chan time.Time, done func(Packet) bool,
 ) error {
 	again, stop := clock.After(askEvery)
 	defer stop()
@@ -143,8 +148,8 @@ func (p *Peers) round(
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-over:
-			return errGone
+		case <-deadline:
+			return errTimeUp
 		case <-again:
 			return nil
 		case m := <-p.answers:
@@ -155,60 +160,59 @@ func (p *Peers) round(
 	}
 }
 
-// Agree asks nodes, addresses by name, until all have the same version, a
-// quorate member says what the cluster uses, or patience is over. take is called
-// with each better configuration and its node, and changes what known returns;
-// member with what nodes say whose corosync runs.
-// Nodes of another byte order are an error: corosync would not join them.
+// Agree asks nodes, given as addresses by name, until all have the same version, a quorate member says what the
+// cluster uses, or patience is over. It calls onFile with each better configuration, which must change what state
+// returns. It calls onMember with the answers of nodes whose corosync is running.
+// A node of another byte order is an error: corosync would not join it.
 func (p *Peers) Agree(
 	ctx context.Context, clock platform.Clock, patience time.Duration, nodes map[string]netip.AddrPort,
-	take func(file []byte, from Packet) error, member func(Packet),
+	onFile func(file []byte, from Packet) error, onMember func(Packet),
 ) error {
 	answers := map[string]Packet{}
-	over, stop := clock.After(patience)
+	deadline, stop := clock.After(patience)
 	defer stop()
 	id := rand.Uint64()
 	for {
-		k := p.known()
+		k := p.state()
 		q := k.Own
 		q.ID = id
 		for _, to := range nodes {
 			p.send(k, q, to)
 		}
 		var best Packet
-		var other, final bool
-		var foreign error
-		err := p.round(ctx, clock, over, func(m Packet) bool {
+		var differs, final bool
+		var byteOrderErr error
+		err := p.round(ctx, clock, deadline, func(m Packet) bool {
 			if _, listed := nodes[m.Node]; !listed || m.ID != id {
 				return false
 			}
 			if m.BigEndian != k.Own.BigEndian && (m.State != Starting || m.Node < k.Own.Node) {
-				foreign = fmt.Errorf("node %s has another byte order than this one, "+
+				byteOrderErr = fmt.Errorf("node %s has another byte order than this one, "+
 					"and corosync cannot have both in one cluster; see docs/mixed.md for what works", m.Node)
 				return true
 			}
 			answers[m.Node] = m
 			if m.State != Starting {
-				member(m)
+				onMember(m)
 			}
-			best, other, final = Choose(k.Own, len(nodes), answers)
-			return other || final
+			best, differs, final = Choose(k.Own, len(nodes), answers)
+			return differs || final
 		})
-		err = cmp.Or(err, foreign)
+		err = cmp.Or(err, byteOrderErr)
 		switch {
-		case errors.Is(err, errGone), final && !other:
+		case errors.Is(err, errTimeUp), final && !differs:
 			return nil
 		case err != nil:
 			return err
-		case !other:
+		case !differs:
 			continue
 		}
 		file, err := p.fetch(ctx, clock, k, nodes[best.Node])
 		if err == nil {
-			err = take(file, best)
+			err = onFile(file, best)
 		}
 		switch {
-		case errors.Is(err, errGone) && best.State != Quorate:
+		case errors.Is(err, errTimeUp) && best.State != Quorate:
 			delete(answers, best.Node) // it starts as well, and is back soon
 		case err != nil:
 			return fmt.Errorf("node %s has version %d of cluster.conf, this node %d: %w",
@@ -220,15 +224,15 @@ func (p *Peers) Agree(
 }
 
 // Survey asks the nodes which configuration they use, until all have answered or
-// patience has passed. It changes nothing: known must report version 0, which no
+// patience has passed. It changes nothing: state must report version 0, which no
 // node adopts.
 func (p *Peers) Survey(
 	ctx context.Context, clock platform.Clock, patience time.Duration, nodes map[string]netip.AddrPort,
 ) map[string]Packet {
 	answers := map[string]Packet{}
-	over, stop := clock.After(patience)
+	deadline, stop := clock.After(patience)
 	defer stop()
-	k := p.known()
+	k := p.state()
 	k.Own.ID = rand.Uint64()
 	for len(answers) < len(nodes) {
 		for name, to := range nodes {
@@ -236,7 +240,7 @@ func (p *Peers) Survey(
 				p.send(k, k.Own, to)
 			}
 		}
-		err := p.round(ctx, clock, over, func(m Packet) bool {
+		err := p.round(ctx, clock, deadline, func(m Packet) bool {
 			if _, listed := nodes[m.Node]; listed && m.ID == k.Own.ID {
 				answers[m.Node] = m
 			}
@@ -249,16 +253,16 @@ func (p *Peers) Survey(
 	return answers
 }
 
-// Why a file could not be had.
+// The reasons why fetch gets no file.
 var (
-	errGone       = fmt.Errorf("it did not arrive within %v: copy it by hand", fetchLimit)
+	errTimeUp     = fmt.Errorf("it did not arrive within %v: copy it by hand", fetchLimit)
 	errUnreadable = errors.New("that node does not hand it over, because the two have neither a secret key nor the " +
 		"password of a fence device in common: copy it by hand")
 )
 
 // fetch gets the file of a node, part by part.
 func (p *Peers) fetch(ctx context.Context, clock platform.Clock, k PeerState, from netip.AddrPort) ([]byte, error) {
-	over, stop := clock.After(fetchLimit)
+	deadline, stop := clock.After(fetchLimit)
 	defer stop()
 	var file []byte
 	for i := 0; i < len(k.Keys.Files); {
@@ -268,7 +272,7 @@ func (p *Peers) fetch(ctx context.Context, clock platform.Clock, k PeerState, fr
 		p.send(k, q, from)
 		var m Packet
 		answered := false
-		err := p.round(ctx, clock, over, func(a Packet) bool {
+		err := p.round(ctx, clock, deadline, func(a Packet) bool {
 			m, answered = a, a.ID == q.ID
 			return answered
 		})

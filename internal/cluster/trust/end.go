@@ -10,12 +10,12 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// End is a revocation. Nodes keep it and pass it on, so one that was down learns of it.
+// End ends a trust. Nodes keep it and pass it on, so one that was down learns of it.
 // Of two with the same ID, the later one counts.
 type End struct {
 	// ID is that of a Trust, or one that OfNode has made.
 	ID string `json:"id"`
-	// Cluster is "" for an end that stays on its node.
+	// Cluster is "" for a revocation that stays on its node.
 	Cluster string `json:"cluster,omitempty"`
 	// At is when it was decided. Who gives the password after that is trusted again.
 	At time.Time `json:"at"`
@@ -27,12 +27,12 @@ type End struct {
 	Keep      string   `json:"keep,omitempty"`
 }
 
-// OfNode returns the end of all trust in a node that has these addresses. The caller sets At.
+// OfNode returns the revocation of all trust in a node that has these addresses. The caller sets At.
 func OfNode(node string, addresses []string, keep string) End {
 	return End{ID: ID([]byte("node " + node)), Node: node, Addresses: addresses, Keep: keep}
 }
 
-// Concerns reports whether the end is about t.
+// Concerns reports whether the revocation is about t.
 func (e End) Concerns(t Trust) bool {
 	switch {
 	case t.Kind == Key, t.Kind != Authority && t.Kind != Signed && t.Since.After(e.At):
@@ -48,7 +48,7 @@ func (e End) Concerns(t Trust) bool {
 		slices.ContainsFunc(t.From, func(a string) bool { return slices.Contains(e.Addresses, a) })
 }
 
-// Limit returns t with the term that the end leaves it, and whether it still counts.
+// Limit returns t with the term that the revocation leaves it, and whether it still counts.
 func (e End) Limit(t Trust, now time.Time) (_ Trust, counts bool) {
 	if e.Concerns(t) {
 		if e.Until.IsZero() {
@@ -62,14 +62,14 @@ func (e End) Limit(t Trust, now time.Time) (_ Trust, counts bool) {
 }
 
 // After returns now, or a later time if that is needed to follow all these trusts and
-// ends. So a decision counts although the clocks of nodes differ.
-func After(now time.Time, trusts []Trust, ends []End) time.Time {
+// revocations. So a decision counts although the clocks of nodes differ.
+func After(now time.Time, trusts []Trust, revocations []End) time.Time {
 	for _, t := range trusts {
 		if t.Kind != Key && t.Kind != Authority && t.Since.After(now) {
 			now = t.Since
 		}
 	}
-	for _, e := range ends {
+	for _, e := range revocations {
 		if !e.At.Before(now) {
 			now = e.At.Add(time.Nanosecond)
 		}
@@ -104,7 +104,7 @@ type Missed struct {
 
 // Report is the result of a list, a revocation or a wipe.
 type Report struct {
-	// Records has the trusts that were listed or ended, and the ends that were made.
+	// Records has the trusts that were listed or ended, and the revocations that were made.
 	Records
 	Missed []Missed `json:"missed,omitempty"`
 	// Done says what else was done, and Left what a person still has to do.

@@ -1,5 +1,5 @@
 // Package trust describes who has power over a cluster, and how that ends. It touches
-// no file: package agent keeps the records of a node. See docs/adr/0070.
+// no file: ricci's server keeps the records of a node. See docs/adr/0070.
 package trust
 
 import (

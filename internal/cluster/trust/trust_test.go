@@ -74,7 +74,8 @@ func TestPasswords(t *testing.T) {
 	t.Parallel()
 	doc, err := xmldoc.Parse("",
 		[]byte(`<cluster name="c"><totem token="9"/><fencedevices><fencedevice name="vm" login="me" passwd="hush"/>
-<fencedevice name="pdu" passwd_script="/x"/></fencedevices><rm><netfs name="share" options="ro,password=hush"/></rm></cluster>`))
+<fencedevice name="pdu" passwd_script="/x"/></fencedevices><rm><netfs name="share" options="ro,password=hush"/></rm>
+</cluster>`))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
 // Package wire writes and reads the bytes of what our daemons send each other:
-// numbers are big-endian, a truth is one byte, a text is uint16 length and bytes,
+// numbers are big-endian, a boolean is one byte, a text is uint16 length and bytes,
 // a list uint32 length and elements. What the fields are, and a version in front
 // of them, is the business of the package that has the message.
 //
@@ -32,7 +32,7 @@ type Writer struct {
 // bytes, at most 65535.
 func NewWriter(b []byte, maxText int) Writer { return Writer{b: b, maxText: maxText} }
 
-// Bytes is what was written.
+// Bytes returns what was written.
 func (w *Writer) Bytes() []byte { return w.b }
 
 // U8 writes 1 byte.
@@ -99,10 +99,10 @@ func (r *Reader) Fail(format string, args ...any) {
 	}
 }
 
-// Err is the first fault so far, or nil.
+// Err returns the first fault so far, or nil.
 func (r *Reader) Err() error { return r.err }
 
-// End is the first fault; bytes that are left over are one.
+// End returns the first fault. Bytes that are left over are a fault.
 func (r *Reader) End() error {
 	if len(r.b) > 0 {
 		r.Fail("%d bytes too many", len(r.b))
@@ -122,7 +122,7 @@ func (r *Reader) take(n int) []byte {
 	return out
 }
 
-// U8 reads what Writer.U8 wrote, and so on.
+// U8 reads 1 byte.
 func (r *Reader) U8() uint8 {
 	if b := r.take(1); b != nil {
 		return b[0]

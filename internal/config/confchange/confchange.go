@@ -107,9 +107,11 @@ func (p *Plan) Refuse(what, remedy string) {
 
 // Cluster is the live cluster, as one node sees it.
 type Cluster struct {
-	// Members are node ids. Unfenced are those of nodes that are gone, but not known to be off.
-	Members, Unfenced []int
-	Quorate           bool
+	// Members are the ids of the members.
+	Members []int
+	// Unfenced are the ids of nodes that are gone, but not known to be off.
+	Unfenced []int
+	Quorate  bool
 	// CutOff is true if this node has lost quorum because others have failed.
 	CutOff bool
 	// Needed is how many votes make quorum now.
@@ -124,10 +126,10 @@ type Cluster struct {
 	KeyChanges bool
 	// DLM is true while dlm_controld runs on this node.
 	DLM bool
-	// Missing are the secrets that the new file names and this node lacks. NoKey is true if it names any,
-	// and this node has no secret key.
+	// Missing are the secrets that the new file names and this node lacks.
 	Missing []string
-	NoKey   bool
+	// NoKey is true if the new file names secrets, and this node has no secret key.
+	NoKey bool
 	// Alone is true if one node takes the file by itself, without steps and without corosync.
 	Alone bool
 	// Systemd is true if units can be started on this node.
@@ -167,8 +169,10 @@ func Compare(old, next *config.Config, live Cluster) Plan {
 			c.Refuse(d.Text, "a member keeps its name and its id; stop the cluster on that node first")
 		}
 	}
+	if c.Err() != nil || Same(old.Doc, next.Doc) {
+		return c.Plan
+	}
 	switch {
-	case c.Err() != nil, Same(old.Doc, next.Doc):
 	case next.Version <= old.Version:
 		c.Refuse(NotNewer, "the file "+Raise(next.Version, old.Version))
 	case live.CutOff:
@@ -285,12 +289,13 @@ func (c *comparison) network() {
 	}
 	oldKey, _ := corosyncconf.KeyFile(c.old, corosyncconf.Options{})
 	newKey, _ := corosyncconf.KeyFile(c.next, corosyncconf.Options{})
-	switch {
-	case oldKey == newKey && c.old.Totem.SecAuth == c.next.Totem.SecAuth:
-	case c.live.KeyChanges:
+	if oldKey == newKey && c.old.Totem.SecAuth == c.next.Totem.SecAuth {
+		return
+	}
+	if c.live.KeyChanges {
 		c.Refuse("keyfile or secauth changes how the nodes encrypt",
 			`"haobox key" changes the key of a running cluster; or `+stopAll)
-	default:
+	} else {
 		c.add(Live, "keyfile or secauth changes, and the key in use stays", "")
 	}
 }

@@ -16,8 +16,10 @@ func (c *comparison) disk() {
 		c.Refuse("qdiskd would not start", c.live.DiskFault.Error())
 		return
 	}
+	if was == nil && now == nil {
+		return
+	}
 	switch {
-	case was == nil && now == nil:
 	case was == nil:
 		// The daemons come last: with two_node, fenced must keep its rule for a fence race.
 		c.Steps = []Step{StartDisk, AwaitDisk, Write, Reload, Take, Settle}
@@ -138,18 +140,21 @@ func (c *comparison) votes() {
 	needed := next.Quorum(after)
 	what := fmt.Sprintf("the members would have %d of %d votes, and quorum would be %d",
 		after, totalVotes(next), needed)
-	switch {
-	case surplus(next) > surplus(old):
+	if surplus(next) > surplus(old) {
 		c.Refuse(fmt.Sprintf("two parts of the cluster could both have quorum, with %d of %d votes",
 			next.Quorum(0), totalVotes(next)),
 			fmt.Sprintf("set expected_votes of <cman> to %d", totalVotes(next)))
-	case !changed && (c.live.Alone || !c.live.Quorate):
+		return
+	}
+	// Without new votes, only a reload of a quorate cluster matters: it ends what "cman_tool expected" has set.
+	if !changed && (c.live.Alone || !c.live.Quorate || after >= needed) {
+		return
+	}
+	switch {
 	case !c.live.Quorate && after >= needed:
 		c.Refuse("the new votes would give quorum to nodes that have none, while others may have it", regainQuorum)
 	case c.live.Quorate && after < needed:
-		// Also without new votes: a reload ends what "cman_tool expected" has set.
 		c.Refuse(what, "start the missing nodes first, add one node at a time, or correct expected_votes and two_node")
-	case !changed:
 	case c.live.Quorate && !next.Cman.TwoNode && least < max(needed, c.live.Needed):
 		c.Refuse("the members could lose quorum for a moment while the votes change",
 			"start the missing nodes, or take smaller steps")

@@ -52,7 +52,7 @@ type Options struct {
 	Crypto Crypto
 	// MustEncrypt says that corosync refuses plain text.
 	MustEncrypt bool
-	// Overrides of cman_tool join; zero values change nothing.
+	// Expected, Port and TwoNode are the overrides of "cman_tool join". Their zero values change nothing.
 	Expected int
 	Port     int
 	TwoNode  bool
@@ -67,7 +67,7 @@ type Options struct {
 type Note struct {
 	Pos  xmldoc.Pos
 	Text string
-	// Fatal: corosync would not start, or not do what is asked.
+	// Fatal is true if corosync would not start, or would not do what is asked.
 	Fatal bool
 }
 
@@ -79,7 +79,7 @@ func (n Note) String() string {
 	return fmt.Sprintf("%v: %s: %s", n.Pos, kind, n.Text)
 }
 
-// translator is one call.
+// translator is one call of Translate.
 type translator struct {
 	c     *config.Config
 	o     Options
@@ -198,11 +198,10 @@ func (t *translator) totem() {
 		t.checkLinks()
 		if t.links() > 1 {
 			mode := "passive"
-			switch m := t.c.Totem.RRPMode; m {
-			case "active":
+			m := t.c.Totem.RRPMode
+			if m == "active" {
 				mode = m
-			case "", "none", "passive":
-			default:
+			} else if m != "" && m != "none" && m != "passive" {
 				t.note(totem.AttrPos("rrp_mode"), "rrp_mode %s becomes passive", m)
 			}
 			t.key("link_mode", mode)
@@ -236,7 +235,7 @@ func (t *translator) link(link int) {
 	})
 }
 
-// LinkTimeout is after what time knet gives a silent link up and sends on another:
+// LinkTimeout returns the time after which knet gives a silent link up and uses another. That is
 // a fifth of the token, asked for at twice that rate. Its own value is half the
 // token, in which the token is lost together with the link when it has to be
 // sent again a few times: with corosync 3.1.7 and a token of 5 s a cut link was
@@ -258,10 +257,10 @@ func (t *translator) number(e *xmldoc.Element, attr string) {
 	t.note(e.AttrPos(attr), "%s %q is not a number and is ignored", attr, v)
 }
 
-// altnames are the further names of a node.
+// altnames returns the further names of a node.
 func altnames(n config.Node) []*xmldoc.Element { return n.Elem.ChildrenNamed("altname") }
 
-// links is how many links all nodes have.
+// links returns how many links all nodes have.
 func (t *translator) links() int {
 	if len(t.c.Nodes) == 0 {
 		return 1

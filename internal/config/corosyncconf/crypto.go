@@ -64,7 +64,7 @@ func PublicKey(cluster string) string {
 	return hex.EncodeToString(a[:]) + hex.EncodeToString(b[:])
 }
 
-// KeyFile is the key that the translation uses, and whether the file names it.
+// KeyFile returns the key that the translation uses, and whether the file names it.
 func KeyFile(c *config.Config, o Options) (name string, named bool) {
 	name = cmp.Or(o.KeyFile, c.Doc.Root.Child("totem").Get("keyfile"), c.Cman.KeyFile)
 	return cmp.Or(name, KeyPath), name != ""
@@ -89,7 +89,7 @@ func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
 	file, named := KeyFile(t.c, t.o)
 	use := cmp.Or(t.o.Crypto, defaultCrypto())
 	off := !t.c.Totem.SecAuth
-	// The others do so, and this corosync cannot.
+	// The other nodes send plain text, and this corosync cannot.
 	alone := use.Plain() && !off && t.o.MustEncrypt
 	switch {
 	case off && !t.o.MustEncrypt:
@@ -115,18 +115,19 @@ func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
 	}
 	t.key("crypto_cipher", use.Cipher)
 	t.key("crypto_hash", use.Hash)
-	switch {
-	case use.Plain():
-	case t.o.HaveKey:
+	if use.Plain() {
+		return
+	}
+	if t.o.HaveKey {
 		if file != KeyPath {
 			t.key("keyfile", file)
 		}
-	default:
-		if !off && !alone {
-			t.note(t.c.Doc.Root.Pos(),
-				"there is no key %s: what the nodes send is encrypted with a key made from the cluster's name, "+
-					"which is not secret; \"haobox key\" makes one for all nodes", file)
-		}
-		t.key("key", PublicKey(cluster))
+		return
 	}
+	if !off && !alone {
+		t.note(t.c.Doc.Root.Pos(),
+			"there is no key %s: what the nodes send is encrypted with a key made from the cluster's name, "+
+				"which is not secret; \"haobox key\" makes one for all nodes", file)
+	}
+	t.key("key", PublicKey(cluster))
 }

@@ -229,16 +229,18 @@ func (c *comparison) node(n Node) {
 // links compares the addresses of a node. corosync may have more links than cluster.conf, or fewer.
 func (c *comparison) links(n Node, own *config.Node) {
 	for _, l := range n.Links {
-		if o := c.find(own,
-			func(o *config.Node) bool { return c.reaches([]string{l}, o) }); o != nil && o.ID != own.ID {
+		o := c.find(own, func(o *config.Node) bool { return c.reaches([]string{l}, o) })
+		if o != nil && o.ID != own.ID {
 			c.differ(false, "node %s has the address %s in corosync, which belongs to node %s", own.Name, l, o.Name)
 			return
 		}
 	}
+	if c.reaches(n.Links, own) {
+		return
+	}
 	unknown := func(name string) bool { return len(c.addresses(name)) == 0 }
 	links := strings.Join(n.Links, "/")
 	switch {
-	case c.reaches(n.Links, own):
 	case !slices.ContainsFunc(slices.Concat(n.Links, linksOf(own)), unknown):
 		c.differ(false, "node %s has the address %s in corosync, but its name stands for %v",
 			own.Name, links, c.addresses(own.Name)[0])

@@ -57,16 +57,18 @@ func (r Running) Differences(c *config.Config) (out []string) {
 		want["quorum."+key] = cmp.Or(want["quorum."+key], "0")
 	}
 	for _, key := range slices.Sorted(maps.Keys(want)) {
-		switch have := r[key]; {
+		if strings.HasPrefix(key, "totem.crypto_") || strings.HasPrefix(key, "totem.key") ||
+			key == "totem.cluster_name" {
+			continue
+		}
+		have := r[key]
+		isDefault := key == "quorum.expected_votes" && want[key] == strconv.Itoa(c.NodeVotes()+c.DeviceVotes())
+		switch {
 		case key == "totem.token" || key == "totem.consensus": // corosync computes these
 			differ(key, cmp.Or(r["runtime.config."+key], have), want[key])
-		case strings.HasPrefix(key, "totem.crypto_") || strings.HasPrefix(key, "totem.key") ||
-			key == "totem.cluster_name":
 		case have != "":
 			differ(key, have, want[key])
-		case key == "quorum.expected_votes" && want[key] == strconv.Itoa(c.NodeVotes()+c.DeviceVotes()):
-		// corosync's default
-		case strings.HasPrefix(key, "quorum.") && want[key] != "0":
+		case strings.HasPrefix(key, "quorum.") && want[key] != "0" && !isDefault:
 			differ(key, "unset", want[key])
 		}
 	}
@@ -106,9 +108,11 @@ func walk(conf []byte, begin func(section string), set func(section, key, value 
 	var open []string
 	for line := range strings.Lines(string(conf)) {
 		line = strings.TrimSpace(line)
+		if strings.HasPrefix(line, "#") {
+			continue
+		}
 		key, value, _ := strings.Cut(line, ":")
 		switch section, opens := strings.CutSuffix(line, "{"); {
-		case strings.HasPrefix(line, "#"):
 		case opens:
 			open = append(open, strings.TrimSpace(section))
 			begin(strings.Join(open, "."))

@@ -33,7 +33,7 @@ type Command struct {
 	path string
 	// flags are words that become attributes with the value 1, or 0 if they are missing.
 	flags string
-	// said is printed when it was done; $1 is word 1.
+	// said is printed after a success; $1 is word 1.
 	said string
 	// more is what the path cannot say. It runs last.
 	more func(*editor) error
@@ -102,7 +102,7 @@ func isAttribute(word string) bool {
 	return ok && !strings.ContainsAny(name, "/[")
 }
 
-// arity is how many plain words follow a command: Args says so.
+// arity returns how many plain words follow a command: Args says so.
 func (c *Command) arity() (least, most int) {
 	option := false // inside of [--nodeid ID]
 	for f := range strings.FieldsSeq(c.Args) {
@@ -130,7 +130,7 @@ type editor struct {
 
 // Edit does what the command says to a document, and increments its version. What it
 // prints is returned. The error is a config.EditError.
-func (c *Command) Edit(doc *xmldoc.Document, args []string) (said string, err error) {
+func (c *Command) Edit(doc *xmldoc.Document, args []string) (message string, err error) {
 	words, attrs, err := c.Words(args)
 	if err != nil {
 		return "", err
@@ -149,14 +149,14 @@ func (c *Command) Edit(doc *xmldoc.Document, args []string) (said string, err er
 	if c.Name != "setversion" {
 		config.Bump(doc)
 	}
-	said = c.said
+	message = c.said
 	for i, w := range words {
-		said = strings.ReplaceAll(said, "$"+strconv.Itoa(i+1), w)
+		message = strings.ReplaceAll(message, "$"+strconv.Itoa(i+1), w)
 	}
-	return said, nil
+	return message, nil
 }
 
-// word is a number of a path, such as "2" or "3?", as a word of the command line.
+// word returns the word of the command line that a number of a path means, such as "2" or "3?".
 func (x *editor) word(number string) string {
 	n, _ := strconv.Atoi(strings.TrimSuffix(number, "?"))
 	if n > len(x.words) {
@@ -193,7 +193,7 @@ func (x *editor) step(text string) (s step) {
 	return s
 }
 
-// found are the children of e that a step means.
+// found returns the children of e that a step means.
 func (s step) found(e *xmldoc.Element) (out []*xmldoc.Element) {
 	for _, c := range e.ChildrenNamed(s.elem) {
 		if s.key == "" || c.Get(s.key) == s.value {
@@ -203,7 +203,7 @@ func (s step) found(e *xmldoc.Element) (out []*xmldoc.Element) {
 	return out
 }
 
-// String is the step in a message.
+// String describes the step for a message.
 func (s step) String() string {
 	what := map[string]string{"clusternode": "node", "failoverdomainnode": "node", "fencedevice": "fence device",
 		"failoverdomain": "failover domain",

@@ -85,7 +85,7 @@ func (p *printer) line(depth int, name string, attrs []string) {
 	p.WriteByte('\n')
 }
 
-// first are the attributes of e: those that are named first, with the value that
+// first returns the attributes of e: those that are named first, with the value that
 // follows them if they are missing, unless that is "". The name is already at the
 // start of the line.
 func (p *printer) first(e *xmldoc.Element, names ...string) (out []string) {
@@ -182,7 +182,7 @@ type Param struct {
 	Deprecated bool `json:"deprecated"`
 }
 
-// Resources are the resource types with their parameters.
+// Resources returns the resource types with their parameters.
 func Resources(rules resource.Rules) (out []Agent) {
 	for _, r := range rules {
 		a := Agent{Name: r.Type, Short: r.Short}

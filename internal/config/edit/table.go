@@ -14,7 +14,7 @@ import (
 
 const attributes = "[name=value ...]"
 
-// Commands are all of them, as the help text lists them.
+// Commands returns all commands, in the order of the help text.
 func Commands() []Command {
 	const (
 		node    = "clusternodes clusternode:name:"
@@ -188,7 +188,7 @@ func unused(x *editor) error {
 	return nil
 }
 
-// below are the children of an element that may be missing.
+// below returns the children of an element that may be missing.
 func below(e *xmldoc.Element) []*xmldoc.Element {
 	if e == nil {
 		return nil
@@ -281,11 +281,10 @@ func resourceAction(x *editor) error {
 	if rm := x.doc.Root.Child("rm"); rm != nil {
 		look(rm)
 	}
-	switch len(found) {
-	case 0:
+	if len(found) == 0 {
 		return refuse("resource %s does not exist in %s", x.words[0], x.doc.Name)
-	case 1:
-	default:
+	}
+	if len(found) > 1 {
 		return refuse("%d resources are called %s in %s: put the type in front, as in %s:%s, or use --exp and --exprm",
 			len(found), x.words[0], x.doc.Name, found[0].Name, x.words[0])
 	}

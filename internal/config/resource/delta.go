@@ -2,30 +2,38 @@ package resource
 
 import "slices"
 
-// compare compares an old and a new resource: -1 for another type, 0 for no
-// difference, 1 for one that needs a restart, 2 for one that needs only a
-// reconfig. Action tables and attributes with "__" are not compared.
-func compare(old, now *Resource) int {
+// difference says how a new resource differs from an old one.
+type difference uint8
+
+const (
+	unchanged difference = iota
+	needsRestart
+	needsReconfig
+	otherType
+)
+
+// compare compares an old and a new resource. It ignores action tables and attributes that begin with "__".
+func compare(old, now *Resource) difference {
 	if old.Rule.Type != now.Rule.Type {
-		return -1
+		return otherType
 	}
-	res := 0
+	res := unchanged
 	for i := range old.Attrs {
 		l := &old.Attrs[i]
 		r := now.Attr(l.Name)
 		if r == nil || l.Inherited != r.Inherited || l.Primary != r.Primary || l.Unique != r.Unique ||
 			l.Required != r.Required || l.Reconfig != r.Reconfig {
-			return 1
+			return needsRestart
 		}
 		if l.Value != r.Value {
 			if !l.Reconfig {
-				return 1
+				return needsRestart
 			}
-			res = 2
+			res = needsReconfig
 		}
 	}
 	if len(old.Attrs) != len(now.Attrs) {
-		return 1
+		return needsRestart
 	}
 	return res
 }
@@ -44,9 +52,9 @@ func Delta(old, now *Set) {
 		}
 		matched[r] = true
 		switch compare(l, r) {
-		case 0:
+		case unchanged:
 			r.users = l.users
-		case 2:
+		case needsReconfig:
 			r.NeedStart, r.Reconfig = true, true
 			r.users = l.users
 		default:
@@ -67,7 +75,7 @@ func Delta(old, now *Set) {
 // old. Unlike Delta it marks nothing, so operations on old may be under way.
 func Inherit(old, now *Set) {
 	for _, l := range old.Resources {
-		if r := now.counterpart(l); r != nil && compare(l, r) != 1 {
+		if r := now.counterpart(l); r != nil && compare(l, r) != needsRestart {
 			r.users = l.users
 		}
 	}
@@ -121,9 +129,9 @@ func deltaNodes(old, now []*Node) {
 				continue
 			}
 			switch compare(l.Resource, r.Resource) {
-			case 2:
+			case needsReconfig:
 				r.NeedStart, r.Reconfig = true, true
-			case 0:
+			case unchanged:
 				r.State = l.State
 			default:
 				continue

@@ -175,8 +175,11 @@ func (s *Set) event(e *xmldoc.Element, ids map[string]int) (Event, bool) {
 		s.say(KindStderr, "event %s: no file and no script", ev.Name)
 		return ev, false
 	}
-	switch class := e.Get("class"); class {
-	case "":
+	class := e.Get("class")
+	if class == "" {
+		return ev, true
+	}
+	switch class {
 	case "node":
 		ev.readNodeFilter(e, ids)
 	case "service", "resource", "rg":
@@ -206,8 +209,11 @@ func (ev *Event) readNodeFilter(e *xmldoc.Element, ids map[string]int) {
 			ev.NodeID = id
 		}
 	}
-	switch v := e.Get("node_state"); strings.ToLower(v) {
-	case "":
+	v := e.Get("node_state")
+	if v == "" {
+		return
+	}
+	switch strings.ToLower(v) {
 	case "up":
 		ev.NodeState = 1
 	case "down":
@@ -229,8 +235,7 @@ func owner(v string, ids map[string]int) int {
 	return -1
 }
 
-// states are the names of resource group states by number, from 110 up
-// (rgmanager's state record).
+// firstState is the number that rgmanager's state record has for the first of stateNames.
 const firstState = 110
 
 var stateNames = []string{
@@ -255,7 +260,7 @@ func stateName(n int) string {
 	return "Unknown"
 }
 
-// describe is the event's middle line in rg_test.
+// describe returns the event's middle line in rg_test.
 func (e *Event) describe() string {
 	switch e.Class {
 	case NodeEvent:

@@ -68,11 +68,12 @@ func deltaListeners(old, now []*Node) {
 // marked already or left stopped.
 func (n *Node) eachListener(marked func(*Node) bool, mark func(*Node)) {
 	for _, x := range n.Children {
-		switch {
-		case marked(x) || x.State == Disabled:
-		case x.listens():
+		if marked(x) || x.State == Disabled {
+			continue
+		}
+		if x.listens() {
 			mark(x)
-		default:
+		} else {
 			x.eachListener(marked, mark)
 		}
 	}

@@ -39,9 +39,9 @@ type Result uint8
 const (
 	// Failure concerns the whole resource group.
 	Failure Result = 1 << iota
-	// Recoverable: an independent subtree failed; CondStop and CondStart repair it.
+	// Recoverable means that an independent subtree failed; CondStop and CondStart repair it.
 	Recoverable
-	// Partial: a non-critical subtree is left stopped.
+	// Partial means that a non-critical subtree is left stopped.
 	Partial
 )
 
@@ -53,7 +53,7 @@ const ExitNotInstalled = 5
 // counts, and the check is repeated soon. No agent can return it.
 const ExitUnknown = -1
 
-// unknownPause is until a check that found nothing out is repeated; it doubles
+// unknownPause is the time until a check that found nothing out is repeated; it doubles
 // each time up to unknownPauseMax, but never exceeds the check's own interval.
 // Our choice.
 const (
@@ -150,7 +150,9 @@ func BeginNode(op Op, n *Node, sh Shell) *Operation {
 			for i, c := range calls {
 				steps[i] = Step{Call: c, Exit: 1}
 			}
-			closed = closed || !yield(steps)
+			if !closed {
+				closed = !yield(steps)
+			}
 			return steps
 		}
 		w.sh.Run = func(c Call) int { return w.runAll([]Call{c})[0].Exit }
@@ -412,7 +414,7 @@ func (w *walk) status(n *Node) Result {
 	return res
 }
 
-// failed is what a failure of the node itself (own) or below it means.
+// failed marks what a failure of the node itself (own) or below it calls for, and returns its result.
 func (w *walk) failed(n *Node, own bool) Result {
 	if !n.Independent {
 		return Failure
@@ -471,8 +473,11 @@ func (w *walk) check(n *Node) int {
 			exit = 0
 		}
 	}
-	if exit != 0 && n.hasAction("recover") && w.run(n, "recover", 0) == 0 {
-		exit = 0
+	if exit != 0 && n.hasAction("recover") {
+		recovered := w.run(n, "recover", 0) == 0
+		if recovered {
+			exit = 0
+		}
 	}
 	n.last = exit
 	return exit
@@ -503,7 +508,11 @@ func (w *walk) inquire(n *Node) Result {
 // migrate moves a top level resource; others are left alone.
 func (w *walk) migrate(tree []*Node) Result {
 	for _, n := range tree {
-		if n.Resource == w.target && w.run(n, "migrate", 0) != 0 {
+		if n.Resource != w.target {
+			continue
+		}
+		exit := w.run(n, "migrate", 0)
+		if exit != 0 {
 			return Failure
 		}
 	}
@@ -513,7 +522,7 @@ func (w *walk) migrate(tree []*Node) Result {
 // Due returns how long to wait until a status check is due anywhere below n,
 // and false if none ever is. Daemons sleep no longer than this.
 func (n *Node) Due(now time.Time) (time.Duration, bool) {
-	best, any := time.Duration(0), false
+	best, found := time.Duration(0), false
 	n.All(func(x *Node) {
 		for i, a := range x.Actions {
 			if a.Name != "status" || a.Interval <= 0 {
@@ -523,12 +532,12 @@ func (n *Node) Due(now time.Time) (time.Duration, bool) {
 			if !x.checked[i].IsZero() {
 				d = max(x.checked[i].Add(time.Duration(a.Interval)*time.Second).Sub(now), 0)
 			}
-			if !any || d < best {
-				best, any = d, true
+			if !found || d < best {
+				best, found = d, true
 			}
 		}
 	})
-	return best, any
+	return best, found
 }
 
 // Below reports whether n has children.

@@ -34,7 +34,10 @@ func (w *walk) sameType(nodes []*Node, op Op) Result {
 	for len(nodes) > 0 && (op == Stop || res&Failure == 0) {
 		batch := nextBatch(nodes, action)
 		nodes = nodes[len(batch):]
-		ran := len(batch) > 1 && w.runBatch(batch, action)
+		ran := false
+		if len(batch) > 1 {
+			ran = w.runBatch(batch, action)
+		}
 		// Every agent that has run must be accounted for, even after a failure.
 		res |= w.each(batch, op, false, op == Start && !ran)
 		w.exits = nil

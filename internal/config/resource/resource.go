@@ -4,12 +4,12 @@ import "github.com/haobox/haobox/internal/util/xmldoc"
 
 // Attr is an attribute of a resource.
 type Attr struct {
-	// Name as the rule spells it.
+	// Name is spelled as in the rule.
 	Name string
 	// Value is the configured or default value; for an inherited one it is
 	// the specification of where it comes from.
 	Value string
-	// Inherited: the value is found in the tree, see Node.Value.
+	// Inherited is true if the value is found in the tree, see Node.Value.
 	Inherited bool
 	// Primary, Unique, Required and Reconfig are the parameter's.
 	Primary, Unique, Required, Reconfig bool
@@ -19,11 +19,11 @@ type Attr struct {
 // referenced.
 type Resource struct {
 	Rule *Rule
-	// Attrs in the order of slots.
+	// Attrs are in the order of slots.
 	Attrs []Attr
 	// Actions is the rule's table with the changes of <action> elements.
 	Actions []Action
-	// Inline: defined where it is used, so nothing else can refer to it.
+	// Inline is true if the resource is defined where it is used, so nothing else can refer to it.
 	Inline bool
 	// Refs is the number of occurrences in the tree.
 	Refs int
@@ -56,7 +56,7 @@ func (r *Resource) Value(name string) string {
 	return ""
 }
 
-// Name is the value in slot 0: the primary attribute, or the first of a rule
+// Name returns the value in slot 0: the primary attribute, or the first of a rule
 // without one.
 func (r *Resource) Name() string {
 	if len(r.Attrs) == 0 {
@@ -65,7 +65,7 @@ func (r *Resource) Name() string {
 	return r.Attrs[0].Value
 }
 
-// ID is "type:name".
+// ID returns "type:name".
 func (r *Resource) ID() string { return r.Rule.Type + ":" + r.Name() }
 
 // newResource reads an element as a resource of the rule. It returns nil for

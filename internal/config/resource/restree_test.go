@@ -205,7 +205,8 @@ func TestAtoi(t *testing.T) {
 const web = `<resources>
   <fs name="f" device="/dev/vg/lv" mountpoint="/srv"/><script name="s" file="/etc/init.d/s"/>
  </resources>
- <service name="web"><script ref="s"/><apache name="a"/><ip address="10.0.0.1"/><fs ref="f"/><lvm name="l" vg_name="vg"/></service>`
+ <service name="web"><script ref="s"/><apache name="a"/><ip address="10.0.0.1"/><fs ref="f"/>
+<lvm name="l" vg_name="vg"/></service>`
 
 func TestLevels(t *testing.T) {
 	t.Parallel()
@@ -270,7 +271,8 @@ func TestOperate_EveryOccurrence(t *testing.T) {
 	t.Parallel()
 	s := load(t,
 		`<resources><script name="s" file="/s"/><clusterfs name="g" device="/dev/g" mountpoint="/g"/></resources>
-	 <service name="a"><clusterfs ref="g"><script ref="s"/></clusterfs></service><service name="b"><script ref="s"/></service>`)
+	 <service name="a"><clusterfs ref="g"><script ref="s"/></clusterfs></service><service name="b"><script ref="s"/>
+	</service>`)
 	same(t, "start", script(s, Start, s.Find("script", "s"), time.Time{}, nil),
 		lines("start script:s", "start script:s", "= 0"))
 	if n := *s.Find("script", "s").users; n != 2 {
@@ -352,15 +354,18 @@ func TestLoad_Messages(t *testing.T) {
 func TestTree_Text(t *testing.T) {
 	t.Parallel()
 	s := load(t, `<failoverdomains>
-  <failoverdomain name="d" ordered="1" restricted="1" nofailback="1"><failoverdomainnode name="CNODE2" priority="2"/><failoverdomainnode name="GONE" priority="101"/></failoverdomain>
+  <failoverdomain name="d" ordered="1" restricted="1" nofailback="1"><failoverdomainnode name="CNODE2" priority="2"/>
+<failoverdomainnode name="GONE" priority="101"/></failoverdomain>
   <failoverdomain name="e" ordered="yes"><failoverdomainnode name="CNODE1" priority="1"/></failoverdomain>
  </failoverdomains>
  <events><event name="n" class="node" node="CNODE2" node_state="down" priority="3" file="/x.sl"/>
   <event name="s" class="service" service="service:w" service_state="recovering" priority="3">notice("x");</event>
-  <event name="c" class="config" file="/x"/><event name="bad" priority="0" file="/x"/><event name="any" file="/y"/></events>
+  <event name="c" class="config" file="/x"/><event name="bad" priority="0" file="/x"/><event name="any" file="/y"/>
+</events>
  <resources><clusterfs name="g" device="/dev/g" mountpoint="/g"/><ip address="10.1.1.1/24" nfslock="0"/></resources>
  <service name="w" domain="d" nfslock="1">
-  <clusterfs ref="g" __independent_subtree="2"><nfsexport name="x"><nfsclient name="c" target="*"/></nfsexport></clusterfs>
+  <clusterfs ref="g" __independent_subtree="2"><nfsexport name="x"><nfsclient name="c" target="*"/></nfsexport>
+</clusterfs>
   <ip ref="10.1.1.1/24" __enforce_timeouts="yes"/>
   <fs name="f" device="/dev/f" mountpoint="/f" __independent_subtree="yes"/>
  </service>
@@ -376,7 +381,8 @@ func TestTree_Text(t *testing.T) {
 func TestInheritance_OnlyThroughParentsThatHaveIt(t *testing.T) {
 	t.Parallel()
 	s := load(t,
-		`<service name="w" nfslock="7"><fs name="f" device="d" mountpoint="/m"><nfsexport name="x"><nfsclient name="c" target="t"/></nfsexport></fs>
+		`<service name="w" nfslock="7"><fs name="f" device="d" mountpoint="/m"><nfsexport name="x">
+		<nfsclient name="c" target="t"/></nfsexport></fs>
 	<nfsexport name="y"/></service>`)
 	fs := s.Tree[0].Children[0]
 	client := fs.Children[0].Children[0]
@@ -641,7 +647,8 @@ func TestNode_AdoptAndRecheck(t *testing.T) {
 func TestDomain_NodeWithoutNumber(t *testing.T) {
 	t.Parallel()
 	doc, err := xmldoc.Parse("f", []byte(`<cluster name="zc"><clusternodes><clusternode name="A"/></clusternodes>
-<rm><failoverdomains><failoverdomain name="d"><failoverdomainnode name="A"/></failoverdomain></failoverdomains></rm></cluster>`))
+<rm><failoverdomains><failoverdomain name="d"><failoverdomainnode name="A"/></failoverdomain></failoverdomains></rm>
+</cluster>`))
 	if err != nil {
 		t.Fatal(err)
 	}

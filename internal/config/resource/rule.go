@@ -29,11 +29,11 @@ type Param struct {
 	Name string
 	// Primary marks the identity of a resource; a rule has at most one.
 	Primary bool
-	// Unique: no two resources of the type share a value.
+	// Unique is true if no two resources of the type share a value.
 	Unique bool
-	// Required: a resource without it is invalid.
+	// Required is true if a resource without it is invalid.
 	Required bool
-	// Reconfig: a change of the value needs no restart.
+	// Reconfig is true if a change of the value needs no restart.
 	Reconfig bool
 	// Inherit is where the value comes from if it is not set: "attr" or
 	// "type%attr"; "" for a parameter that is not inherited.
@@ -54,7 +54,7 @@ type Action struct {
 	Depth int
 	// Timeout is a hint unless __enforce_timeouts is set; 0 means none.
 	Timeout int
-	// Interval between status checks; 0 means it is never run by itself.
+	// Interval is the time between status checks; 0 means it is never run by itself.
 	Interval int
 }
 
@@ -63,7 +63,7 @@ type Child struct {
 	Type string
 	// Start and Stop are the levels, 1 to MaxLevel; 0 means none.
 	Start, Stop int
-	// Forbid: elements of this type below the resource are ignored.
+	// Forbid is true if elements of this type below the resource are ignored.
 	Forbid bool
 }
 
@@ -73,10 +73,10 @@ type Rule struct {
 	Type string
 	// Agent is the base name of the agent's program ("ip.sh").
 	Agent string
-	// Params in the order of slots: the primary one is the first.
+	// Params are in the order of slots: the primary one is the first.
 	Params  []Param
 	Actions []Action
-	// Children in the order of declaration.
+	// Children are in the order of declaration.
 	Children []Child
 	// MaxInstances is how often a resource may be referenced; 0 for no limit.
 	MaxInstances int
@@ -84,7 +84,7 @@ type Rule struct {
 	// level element stops the resource. They are honoured only for childless
 	// ones with a migrate action.
 	InitOnAdd, DestroyOnDelete bool
-	// OpenParams: the agent also takes attributes that it does not declare,
+	// OpenParams is true if the agent also takes attributes that it does not declare,
 	// in the order of the document. Ours, for agents that wrap others:
 	// <special tag="rgmanager"><attributes any="1"/>.
 	OpenParams bool

@@ -23,7 +23,7 @@ type Message struct {
 	Kind Kind
 	// Text has no level in front of it: a daemon logs it like this.
 	Text string
-	// NoNewline: rg_test prints no line end after it.
+	// NoNewline is true if rg_test prints no line end after it.
 	NoNewline bool
 }
 
@@ -120,7 +120,7 @@ func (n *Node) HardRecovery() bool {
 	return v != "" && Autostart(v) // the same words mean yes
 }
 
-// Exclusive reads that attribute of a service: 0 is not exclusive, and of those that
+// Exclusive reads the attribute exclusive of a service: 0 is not exclusive, and of those that
 // are, the lower number goes first.
 func Exclusive(v string) int {
 	if strings.EqualFold(v, "yes") {

@@ -18,7 +18,7 @@ const (
 	Stopped State = iota
 	Started
 	Failed
-	// Disabled: a non-critical subtree that was stopped after a failure and
+	// Disabled is a non-critical subtree that was stopped after a failure and
 	// stays stopped.
 	Disabled
 )
@@ -39,13 +39,14 @@ type Node struct {
 	// Elem is the occurrence: the inline definition, or what has the ref.
 	Elem *xmldoc.Element
 
-	// Independent: a failure below is recovered in place. NonCritical, which
-	// includes it: the service goes on without this subtree.
-	Independent, NonCritical bool
+	// Independent is true if a failure of this subtree is recovered in place.
+	Independent bool
+	// NonCritical is true if the service goes on without this subtree. It implies Independent.
+	NonCritical bool
 	// MadeCritical is true if the occurrence asks to be non-critical in vain, because the resource is used elsewhere
 	// too.
 	MadeCritical bool
-	// EnforceTimeouts: the agent is ended when its action's timeout is over.
+	// EnforceTimeouts is true if the agent is ended when its action's timeout is over.
 	EnforceTimeouts bool
 	// MaxFailures status failures within FailureWindow are tolerated; without
 	// both there is no counter.
@@ -56,26 +57,27 @@ type Node struct {
 	MaxRestarts   int
 	RestartWindow time.Duration
 
-	// NeedStart, NeedStop and Reconfig say what a reload or a failed check
-	// left to do. Quiesce: stop it and leave it stopped.
-	NeedStart, NeedStop, Reconfig, Quiesce bool
+	// NeedStart, NeedStop and Reconfig say what a reload or a failed check has left to do.
+	NeedStart, NeedStop, Reconfig bool
+	// Quiesce is true if the next stop is to leave the subtree Disabled.
+	Quiesce bool
 	// Readdressed says that NeedStart is set only because the addresses of the service changed.
 	Readdressed bool
 	// State is the condition on this machine.
 	State State
 
 	xpath    string
-	use      *use // shared with the same occurrence before a reload
-	inOrder  bool // CondStart keeps the order of Start: a server needs an address that starts
-	replaced bool // a node of a newer tree shares use
-	failures []time.Time
-	restarts []time.Time
+	use      *use        // shared with the same occurrence before a reload
+	inOrder  bool        // CondStart keeps the order of Start: a server needs an address that starts
+	replaced bool        // a node of a newer tree shares use
+	failures []time.Time // the failed checks that were tolerated within FailureWindow
+	restarts []time.Time // the restarts in place within RestartWindow
 	checked  []time.Time // per entry of Actions: when it was last run
 	last     int         // the last check's exit status; 0 after a start
 	unknown  int         // checks in a row that found nothing out
 }
 
-// ID is "type:name" of its resource.
+// ID returns "type:name" of its resource.
 func (n *Node) ID() string { return n.Resource.ID() }
 
 // Value resolves an attribute in the tree. It reports false for an attribute
@@ -87,7 +89,7 @@ func (n *Node) Value(name string) (string, bool) {
 	return "", false
 }
 
-// Resolve returns the value of an attribute of n's resource.
+// resolve returns the value of an attribute of n's resource.
 func (n *Node) resolve(a *Attr) (string, bool) {
 	for a.Inherited {
 		typ, name, typed := strings.Cut(a.Value, "%")
@@ -112,7 +114,7 @@ func (n *Node) resolve(a *Attr) (string, bool) {
 // Resolved is an attribute as it is in the tree.
 type Resolved struct {
 	Name, Value string
-	// Null: an inherited attribute that no ancestor gives.
+	// Null is true for an inherited attribute that no ancestor gives.
 	Null bool
 }
 
@@ -164,7 +166,7 @@ func (n *Node) All(f func(*Node)) {
 // Set is a loaded configuration: what is below <rm>.
 type Set struct {
 	Rules Rules
-	// Resources: shared ones by rule and document, then inline ones as the
+	// Resources has the shared ones by rule and document, then the inline ones as the
 	// tree was built.
 	Resources []*Resource
 	// Tree holds the top level resource groups.
@@ -175,7 +177,7 @@ type Set struct {
 	Events   []Event
 	// Messages is what loading had to say, in order.
 	Messages []Message
-	// Faults is the same for people: with a place in the file.
+	// Faults are the elements that loading has left out, with their places in the file.
 	Faults []Fault
 
 	index index
@@ -186,19 +188,19 @@ type FaultKind uint8
 
 // The kinds of faults.
 const (
-	// FaultMissing: a required or primary attribute has no value.
+	// FaultMissing means that a required or primary attribute has no value.
 	FaultMissing FaultKind = iota
-	// FaultCollision: a value that must be unique is used twice.
+	// FaultCollision means that a value that must be unique is used twice.
 	FaultCollision
-	// FaultDangling: a reference to nothing.
+	// FaultDangling is a reference to nothing.
 	FaultDangling
-	// FaultInlineRef: a reference to a resource that is defined inline.
+	// FaultInlineRef is a reference to a resource that is defined inline.
 	FaultInlineRef
-	// FaultMaxRefs: referenced more often than the type allows.
+	// FaultMaxRefs is a resource that is referenced more often than the type allows.
 	FaultMaxRefs
-	// FaultLost: an element that is not read because of a fault before it.
+	// FaultLost is an element that is not read because of a fault before it.
 	FaultLost
-	// FaultForbidden: a child type that the parent's rule forbids.
+	// FaultForbidden is a child type that the parent's rule forbids.
 	FaultForbidden
 )
 
@@ -257,10 +259,9 @@ func (s *Set) applyDefaults(rules Rules, defaults *xmldoc.Element) {
 				old, had = p.Inherit, true
 			}
 			switch {
-			case had && old == v:
-			case had:
+			case had && old != v:
 				s.say(KindNote, "changing default for %s attr %s from %s to %s", r.Type, p.Name, old, v)
-			default:
+			case !had:
 				s.say(KindNote, "setting default for %s attr %s to %s", r.Type, p.Name, v)
 			}
 			p.Inherit, p.Default, p.HasDefault = "", v, true

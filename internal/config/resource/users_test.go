@@ -46,7 +46,8 @@ func TestOthers(t *testing.T) {
 func TestOthers_EqualOccurrences(t *testing.T) {
 	t.Parallel()
 	const twin = `<script ref="p"><clusterfs ref="g"/></script>`
-	const conf = `<resources><script name="p" file="/p"/><clusterfs name="g" device="/dev/g" mountpoint="/g"/></resources>
+	const conf = `<resources><script name="p" file="/p"/><clusterfs name="g" device="/dev/g" mountpoint="/g"/>
+	</resources>
 		<service name="a">` + twin + twin + `</service>`
 	old, now := load(t, conf), load(t, conf)
 	batches(Start, old.Tree[0], "")

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster/cman"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
@@ -110,7 +110,7 @@ func checkLocalNode(ctx context.Context, env platform.Env, conf *config.Config, 
 	for _, n := range conf.Nodes {
 		all = append(all, n.Name)
 	}
-	local, _ := cman.FindLocal(all, cman.Names{Host: hostname, Local: host.Local(),
+	local, _ := localnode.FindLocal(all, localnode.Names{Host: hostname, Local: host.Local(),
 		Reverse: func(a netip.Addr) []string { return host.Names(ctx, a) },
 		Lookup: func(name string) []netip.Addr {
 			found, _ := host.Addresses(ctx, env.Runner, name) // no answer is not an address

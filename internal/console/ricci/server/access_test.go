@@ -161,7 +161,7 @@ var invitations = []secret{
 
 func changeTo(version string) *ricci.Request {
 	return ricci.Run("cluster", "set_cluster.conf",
-		ricci.XML("cluster.conf", xmldoc.NewElement("cluster", "name", "c", "config_version", version)))
+		ricci.XML("cluster.conf", emptyCluster(version)))
 }
 
 func message(attrs ...string) *xmldoc.Element { return xmldoc.NewElement("ricci", attrs...) }

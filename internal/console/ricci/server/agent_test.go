@@ -29,6 +29,13 @@ type testLog struct{ t *testing.T }
 func (l testLog) Infof(format string, args ...any) { l.t.Logf(format, args...) }
 func (l testLog) Warnf(format string, args ...any) { l.t.Logf(format, args...) }
 
+// emptyCluster returns the smallest cluster.conf that a worker stores.
+func emptyCluster(version string) *xmldoc.Element {
+	root := xmldoc.NewElement("cluster", "name", "c", "config_version", version)
+	root.Append(xmldoc.NewElement("clusternodes"))
+	return root
+}
+
 // newWorker returns a worker on a machine without a cluster. It must run no command of haobox.
 func newWorker(t *testing.T, env *platformtest.Env) *Worker {
 	return &Worker{Env: env.Env, Log: testLog{t}, Dir: QueueDir,
@@ -86,7 +93,7 @@ func TestWorker_SetConf(t *testing.T) {
 	w := newWorker(t, env)
 	set := func() error {
 		_, err := w.setConf(t.Context(),
-			ricci.Vars{ricci.XML("cluster.conf", xmldoc.NewElement("cluster", "name", "c", "config_version", "2"))})
+			ricci.Vars{ricci.XML("cluster.conf", emptyCluster("2"))})
 		return err
 	}
 	free := w.Hold

@@ -1,11 +1,12 @@
-// Package cman has what cman_tool(8) prints and how it names things: layouts to
-// the byte, the local node's name, the words of a command line.
-package cman
+//go:build linux
+
+// This file has the output of "cman_tool status" and "nodes", which scripts read byte for byte.
+
+package cmantool
 
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -14,16 +15,16 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-// ProtocolVersion is what cman 3 printed as its version; scripts compare it.
-const ProtocolVersion = "6.2.0"
+// protocolVersion is what cman 3 printed as its version; scripts compare it.
+const protocolVersion = "6.2.0"
 
 // noTime stands where a join time is not known: the width of one.
 const noTime = "                   "
 
-// StatusText is "cman_tool status". What cman knew and corosync 3 does not
+// statusText returns the output of "cman_tool status". What cman knew and corosync 3 does not
 // have (active subsystems, bound ports, multicast addresses) keeps its line.
 // cfg may be nil.
-func StatusText(s cluster.Status, cfg *config.Config) string {
+func statusText(s cluster.Status, cfg *config.Config) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	local, _ := s.Node(s.Local)
@@ -31,7 +32,7 @@ func StatusText(s cluster.Status, cfg *config.Config) string {
 	if slices.Contains(s.Members(), s.Local) {
 		member, state = "Yes", "Cluster-Member"
 	}
-	line("Version: %s", ProtocolVersion)
+	line("Version: %s", protocolVersion)
 	line("Config Version: %d", s.ConfigVersion)
 	line("Cluster Name: %s", s.Cluster)
 	line("Cluster Id: %d", config.RunningID(s.Cluster, cfg))
@@ -67,8 +68,8 @@ func StatusText(s cluster.Status, cfg *config.Config) string {
 // spaced puts a blank after each word.
 func spaced(words []string) string { return strings.Join(append(slices.Clip(words), ""), " ") }
 
-// NodesOptions holds the options of "cman_tool nodes".
-type NodesOptions struct {
+// nodesOptions holds the options of "cman_tool nodes".
+type nodesOptions struct {
 	Addresses bool
 	// Names are the nodes to show; none means all.
 	Names []string
@@ -78,8 +79,8 @@ type NodesOptions struct {
 	Zone *time.Location
 }
 
-// NodesText is "cman_tool nodes". The quorum device is node 0.
-func NodesText(s cluster.Status, o NodesOptions) string {
+// nodesText returns the output of "cman_tool nodes". The quorum device is node 0.
+func nodesText(s cluster.Status, o nodesOptions) string {
 	var b strings.Builder
 	if len(o.Format) == 0 {
 		b.WriteString("Node  Sts   Inc   Joined               Name\n")
@@ -118,7 +119,7 @@ func NodesText(s cluster.Status, o NodesOptions) string {
 	return b.String()
 }
 
-// stateOf is a state as a letter and as a word.
+// stateOf returns a state as a letter and as a word.
 func stateOf(s cluster.NodeState) (letter rune, word string) {
 	switch s {
 	case cluster.NodeJoining:
@@ -133,7 +134,7 @@ func stateOf(s cluster.NodeState) (letter rune, word string) {
 	return '?', "Unknown"
 }
 
-// field is one field of -F.
+// field returns one field of -F.
 func field(n cluster.NodeStatus, name string) (string, bool) {
 	letter, word := stateOf(n.State)
 	switch name {
@@ -154,75 +155,3 @@ func field(n cluster.NodeStatus, name string) (string, bool) {
 	}
 	return "", false
 }
-
-// Names holds the names and addresses that identify the local node in the
-// configuration.
-type Names struct {
-	// Wanted is the name of -n or CMAN_NODENAME; "" means none.
-	Wanted string
-	// Host is the kernel's name of this machine.
-	Host string
-	// Local are the addresses of this machine.
-	Local []netip.Addr
-	// Reverse resolves an address to names, Lookup a name to addresses; both
-	// may fail.
-	Reverse func(netip.Addr) []string
-	Lookup  func(string) []netip.Addr
-}
-
-// FindLocal returns the name of this node in the configuration, by the order of
-// cman(5): exactly; without domain; by the short part of a configured name; by
-// the names of the local addresses; by the addresses as text; by what the
-// configured names resolve to.
-func FindLocal(configured []string, n Names) (string, bool) {
-	short := func(s string) string { s, _, _ = strings.Cut(s, "."); return s }
-	// exact returns the first of names that is configured.
-	exact := func(names ...string) (string, bool) {
-		for _, s := range names {
-			if s != "" && slices.Contains(configured, s) {
-				return s, true
-			}
-		}
-		return "", false
-	}
-	name := cmp.Or(n.Wanted, n.Host)
-	if s, found := exact(name, short(name)); found {
-		return s, true
-	}
-	for _, c := range configured {
-		if name != "" && short(c) == short(name) && !isAddress(c) {
-			return c, true
-		}
-	}
-	if n.Wanted != "" {
-		return "", false
-	}
-	for _, a := range n.Local {
-		for _, r := range n.Reverse(a) {
-			if s, found := exact(strings.TrimSuffix(r, "."), short(r)); found {
-				return s, true
-			}
-		}
-	}
-	for _, a := range n.Local {
-		if s, found := exact(a.String()); found {
-			return s, true
-		}
-	}
-	for _, c := range configured {
-		if Resolves(c, n) {
-			return c, true
-		}
-	}
-	return "", false
-}
-
-// Resolves reports whether a configured name resolves to a local address.
-func Resolves(name string, n Names) bool {
-	if a, err := netip.ParseAddr(name); err == nil {
-		return slices.Contains(n.Local, a.Unmap())
-	}
-	return slices.ContainsFunc(n.Lookup(name), func(a netip.Addr) bool { return slices.Contains(n.Local, a.Unmap()) })
-}
-
-func isAddress(s string) bool { _, err := netip.ParseAddr(s); return err == nil }

@@ -1,0 +1,79 @@
+// This file ends an edit of ccs_tool(8).
+
+package edit
+
+import (
+	"fmt"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// Result is what a person should know about an edit that was accepted.
+type Result struct {
+	// VotesNote says what the new number of nodes means for quorum. It is "" if there is nothing to say.
+	VotesNote string
+	// Unresolved is a contradiction that a later edit has to repair, or nil.
+	Unresolved *config.Issue
+}
+
+// Finish increments the version of doc, which is old after an edit. It refuses an edit that brings a fault; faults
+// that were there stay. Only a file that was invalid may get a contradiction, for a later edit to repair.
+func Finish(old, doc *xmldoc.Document) (Result, error) {
+	note := fitTwoNode(old, doc)
+	config.Bump(doc)
+	// The document is read again, so that each issue has its place in the new file.
+	again, err := config.Parse(doc.Name, doc.Bytes())
+	if err != nil {
+		return Result{}, fmt.Errorf("the changed file cannot be read: %w", err)
+	}
+	fault, open, _ := config.Brought(old, again)
+	if open != nil && config.Validate(old, config.Options{}).Valid() {
+		fault = open
+	}
+	if fault != nil {
+		return Result{}, fmt.Errorf("nothing was changed, because the file would be invalid: %v", fault)
+	}
+	return Result{VotesNote: note, Unresolved: open}, nil
+}
+
+// fitTwoNode removes two_node when an edit leaves another number of nodes, because no command
+// of ccs_tool can. It returns what the user must know about the votes, or "".
+func fitTwoNode(old, doc *xmldoc.Document) string {
+	conf := config.Decode(doc)
+	nodes := len(conf.Nodes)
+	switch {
+	case nodes == len(config.Decode(old).Nodes):
+		return ""
+	case conf.Cman.TwoNode && nodes != 2:
+		doc.Root.Child("cman").RemoveAttr("two_node")
+		doc.Root.Child("cman").RemoveAttr("expected_votes")
+		return "two_node and expected_votes were removed, because the cluster no longer has two nodes"
+	case !conf.Cman.TwoNode && nodes == 2 && conf.NodeVotes() == 2 && conf.Quorumd == nil:
+		return `with two nodes, one alone has no quorum; ` +
+			`if no third one follows, run "ccs --setcman two_node=1 expected_votes=1"`
+	}
+	return ""
+}
+
+// Save writes a document to a file, and keeps what was there in FILE.old.
+func Save(files platform.FS, file string, doc *xmldoc.Document) error {
+	target := config.Target(files, file)
+	info, err := files.Stat(target)
+	if err == nil && !info.Mode().IsRegular() {
+		return fmt.Errorf("write the configuration: %s is not a file; use -o - for standard output", file)
+	}
+	old, unreadable := files.ReadFile(target)
+	if err == nil && unreadable == nil {
+		err = files.WriteFile(file+".old", old, info.Mode().Perm())
+		if err != nil {
+			return fmt.Errorf("keep the previous file: %w", err)
+		}
+	}
+	err = config.Write(files, file, doc.Bytes())
+	if err != nil {
+		return fmt.Errorf("write the configuration: %w", err)
+	}
+	return nil
+}
