@@ -118,17 +118,9 @@ func TestApplets_Complete(t *testing.T) {
 	}
 }
 
-// alone is for a test that runs an applet in this process: urfave/cli writes
-// package variables at every run. It fails a test that is parallel.
-func alone(t *testing.T) {
-	t.Helper()
-	t.Setenv("HAOBOX_TEST_ALONE", "1") // panics in a parallel test
-}
-
 // helpOf returns what "NAME [COMMAND] --help" prints on standard output.
 func helpOf(t *testing.T, a *applet.Applet, command ...string) string {
 	t.Helper()
-	alone(t)
 	env := platformtest.NewEnv(t)
 	args := append(append([]string{a.Name}, command...), "--help")
 	if err := a.Run(t.Context(), env.Env, args); err != nil {

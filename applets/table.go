@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/ccs"
 	"github.com/haobox/haobox/applets/ccstools"
+	"github.com/haobox/haobox/applets/fencetools"
 	"github.com/haobox/haobox/applets/haobox"
 	"github.com/haobox/haobox/applets/ksystools"
 	"github.com/haobox/haobox/applets/phasim"
@@ -15,8 +16,6 @@ import (
 	"github.com/haobox/haobox/applets/smapid"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/ksys"
-	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -65,8 +64,7 @@ func zvmAgent(name, summary, kind string) *applet.Applet {
 	return &applet.Applet{
 		Name: name, Section: 8, Class: applet.Agent, Summary: summary,
 		Run: func(ctx context.Context, env platform.Env, args []string) error {
-			agent := zvm.Agent{Name: kind, Version: version.String(), Dial: zvm.Dial}
-			return exit.With(agent.Run(ctx, env, args))
+			return fencetools.RunZVM(ctx, env, kind, args)
 		},
 	}
 }
@@ -75,9 +73,7 @@ func zvmAgent(name, summary, kind string) *applet.Applet {
 // none.
 func ksysProgram(name string) (summary string, program ksystools.Program) {
 	script := func(summary string, run func(*ksys.Script, context.Context) int) (string, ksystools.Program) {
-		return summary, func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
-			return exit.With(ksys.Main(ctx, env, m, args, name, summary, run))
-		}
+		return summary, ksystools.Script(name, summary, run)
 	}
 	switch name {
 	case "startupmonksys":
@@ -89,10 +85,7 @@ func ksysProgram(name string) (summary string, program ksystools.Program) {
 	case "stopksys":
 		return script("stop the KSYS daemon on a node that loses the resource group", (*ksys.Script).Stop)
 	case "ksys":
-		return "resource agent for the KSYS daemon under rgmanager",
-			func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
-				return exit.With(ksys.Agent(ctx, env, m, args))
-			}
+		return "resource agent for the KSYS daemon under rgmanager", ksystools.RunAgent
 	case "ksysstatus":
 		return ksystools.StatusSummary, ksystools.RunStatus
 	case "phaksyssetup":

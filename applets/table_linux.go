@@ -17,8 +17,6 @@ import (
 	"github.com/haobox/haobox/applets/rgtools"
 	"github.com/haobox/haobox/applets/ricci"
 	"github.com/haobox/haobox/internal/services/agents"
-	"github.com/haobox/haobox/internal/services/runner"
-	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -58,9 +56,7 @@ func resourceAgents() []applet.Entry {
 			Applet: &applet.Applet{
 				Name: name, Section: 8, Class: applet.Agent, Summary: "resource agent: " + k.Summary,
 				Run: func(ctx context.Context, env platform.Env, args []string) error {
-					m, done := runner.AgentMachine(false)
-					defer done()
-					return exit.With(k.New(m).Main(ctx, env, args))
+					return rgtools.RunAgent(ctx, env, k, args)
 				},
 			},
 			Aliases: []string{k.Type},

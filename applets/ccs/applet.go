@@ -13,8 +13,11 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/assemble"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
@@ -23,7 +26,6 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -38,56 +40,23 @@ var Applet = applet.Applet{
 // exitFailed is the only status of ccs(8) besides 0.
 const exitFailed = 1
 
-// general are the options that say where and how. What follows the name is its help.
-var general = [...]struct {
-	getopt.Option
-	value, help string
-}{
-	{getopt.Option{Name: "help"}, "", "print this text"},
-	{getopt.Option{Name: "file", Short: "f", Arity: getopt.Required}, " FILE", "work on this cluster.conf"},
-	{getopt.Option{Name: "host", Short: "h", Arity: getopt.Required}, " HOST",
-		"work on that of a node, through its ricci (localhost)"},
-	{getopt.Option{Name: "sync"}, "", "send it to all its nodes afterwards"},
-	{getopt.Option{Name: "activate"}, "", "with --sync: let the running cluster use it"},
-	{getopt.Option{Name: "ignore", Short: "i"}, "", "write the configuration even if it has errors"},
-	{getopt.Option{Name: "backup", Short: "b"}, "", "keep the old one in ~/.ccs/backup"},
-	{getopt.Option{Name: "password", Short: "p", Arity: getopt.Required}, " PASSWORD",
-		"that of the user ricci, which others can read here then"},
-	{client.FingerprintOption, " [HOST=]SHA256", "accept this certificate of a node, and ask about none"},
-	{getopt.Option{Name: "usealt"}, "", "try a node's alternate name if it does not answer"},
-	{getopt.Option{Name: "debug", Short: "d"}, "", "print what is sent to ricci, and its answers"},
-	{getopt.Option{Name: "noenable"}, "", "with --start and --startall: not at each boot"},
-	{getopt.Option{Name: "nodisable"}, "", "with --stop and --stopall: again at the next boot"},
-	{getopt.Option{Name: "nodeid", Arity: getopt.Required}, " ID", "with --addnode; otherwise the lowest free one"},
-	{getopt.Option{Name: "votes", Arity: getopt.Required}, " VOTES", "with --addnode; otherwise 1"},
-	{getopt.Option{Name: "nounfence"}, "", "with --addfenceinst: add no unfencing for fence_scsi and fence_mpath"},
-}
+// help lists the general options, and then the commands. %d is the number of general options.
+const help = `Usage: ccs [-f FILE | -h HOST] --COMMAND [arguments] [name=value ...]
 
-func help(w io.Writer) error {
-	var b strings.Builder
-	b.WriteString("Usage: ccs [-f FILE | -h HOST] --COMMAND [arguments] [name=value ...]\n\nWhere and how:\n")
-	line := func(head, text string) { fmt.Fprintf(&b, "  %-44s  %s\n", head, text) }
-	for _, o := range general {
-		head := "--" + o.Name + o.value
-		if o.Short != "" {
-			head = "-" + o.Short + ", " + head
-		}
-		line(head, o.help)
-	}
-	b.WriteString("\nCommands, one at a time:\n")
-	for _, c := range edit.Commands() {
-		line(strings.TrimSpace("--"+c.Name+" "+c.Args), c.Help)
-	}
-	_, err := io.WriteString(w, b.String())
-	return err
-}
+Where and how:
+{{options (slice .Flags 0 %[1]d) 2 46}}
+Commands, one at a time:
+{{options (slice .Flags %[1]d) 2 46}}`
 
 // tool is one call.
 type tool struct {
-	ctx    context.Context
-	env    platform.Env
-	set    map[string]string
-	client *client.Dialer // made when it is needed
+	ctx context.Context
+	env platform.Env
+	set map[string]string // the general options, by their long names
+	// command is the one command of the line, or nil. attached holds its value, as in --rmnode=NAME.
+	command  *edit.Command
+	attached []string
+	client   *client.Dialer // made when it is needed
 	// source is the session that the configuration was read with; nil for a file.
 	source       *client.Session
 	fingerprints client.Fingerprints
@@ -99,16 +68,36 @@ func fail(format string, args ...any) error { return exit.Errorf(exitFailed, for
 
 func run(ctx context.Context, env platform.Env, args []string) error {
 	t := &tool{ctx: ctx, env: env, set: map[string]string{}, fingerprints: client.Fingerprints{}}
-	command, words, err := t.parse(args[1:])
+	general := t.generalFlags()
+	return cmdline.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: fmt.Sprintf(help, len(general)),
+		Flags:                 append(general, t.commandFlags()...),
+		OnUsageError:          func(_ *cli.Context, err error, _ bool) error { return misuse(err) },
+		Action:                func(c *cli.Context) error { return t.run(append(t.attached, c.Args().Slice()...)) },
+	}, args)
+}
+
+func misuse(err error) error { return fail("ccs: %v; 'ccs --help' prints all options", err) }
+
+// run checks the command line as a whole, and runs its command with these words.
+func (t *tool) run(words []string) error {
+	command := t.command
+	err := t.checkOptions(command)
 	switch {
 	case err != nil:
-		return fail("ccs: %v; 'ccs --help' prints all options", err)
-	case t.has("help"):
-		return help(env.Stdout)
+		return misuse(err)
 	case command == nil && !t.has("sync"):
 		return fail("ccs: no command given: 'ccs --help' prints all options")
 	case command == nil && len(words) > 0:
 		return fail("ccs: --sync needs no '%s'", words[0])
+	}
+	for _, attribute := range []string{"nodeid", "votes"} {
+		if t.has(attribute) {
+			words = append(words, attribute+"="+t.set[attribute])
+		}
+	}
+	if command != nil {
+		command.NoUnfence, command.Ignore = t.has("nounfence"), t.has("ignore")
 	}
 	err = t.do(command, words)
 	var refused config.EditError
@@ -118,49 +107,52 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	return err
 }
 
-// parse reads the command line: general options, one command, and its words.
-func (t *tool) parse(args []string) (command *edit.Command, words []string, err error) {
-	var options []getopt.Option
-	for _, o := range general {
-		options = append(options, o.Option)
+// generalFlags returns the options that say where and how.
+func (t *tool) generalFlags() []cli.Flag {
+	option := func(short, long, arg, usage string) cli.Flag {
+		f := &cmdline.FuncFlag{Name: long, Arg: arg, Usage: usage}
+		f.Set = cmdline.NeverFails(func(value string) { t.set[long] = value })
+		if short != "" {
+			f.Name, f.Aliases = short, []string{long}
+		}
+		return f
 	}
+	return []cli.Flag{
+		cmdline.HelpFlag("--help", "print this text"),
+		option("f", "file", "FILE", "work on this cluster.conf"),
+		option("h", "host", "HOST", "work on that of a node, through its ricci (localhost)"),
+		option("", "sync", "", "send it to all its nodes afterwards"),
+		option("", "activate", "", "with --sync: let the running cluster use it"),
+		option("i", "ignore", "", "write the configuration even if it has errors"),
+		option("b", "backup", "", "keep the old one in ~/.ccs/backup"),
+		option("p", "password", "PASSWORD", "that of the user ricci, which others can read here then"),
+		cmdline.FingerprintFlag("accept this certificate of a node, and ask about none", t.fingerprints.Add),
+		option("", "usealt", "", "try a node's alternate name if it does not answer"),
+		option("d", "debug", "", "print what is sent to ricci, and its answers"),
+		option("", "noenable", "", "with --start and --startall: not at each boot"),
+		option("", "nodisable", "", "with --stop and --stopall: again at the next boot"),
+		option("", "nodeid", "ID", "with --addnode; otherwise the lowest free one"),
+		option("", "votes", "VOTES", "with --addnode; otherwise 1"),
+		option("", "nounfence", "", "with --addfenceinst: add no unfencing for fence_scsi and fence_mpath"),
+	}
+}
+
+// commandFlags returns a flag for each command. The words of a command are the operands of the line.
+func (t *tool) commandFlags() (flags []cli.Flag) {
 	for _, c := range edit.Commands() {
-		options = append(options, getopt.Option{Name: c.Name, Arity: getopt.Optional})
-	}
-	settings, words, err := getopt.Parse(options, args)
-	if err != nil {
-		return nil, nil, err
-	}
-	for _, s := range settings {
-		c := edit.Find(s.Name)
-		switch {
-		case s.Name == client.FingerprintOption.Name:
-			if err := t.fingerprints.Add(s.Value); err != nil {
-				return nil, nil, err
+		choose := func(attached string) error {
+			if t.command != nil {
+				return fmt.Errorf("one command at a time: --%s or --%s", t.command.Name, c.Name)
 			}
-		case c == nil:
-			t.set[s.Name] = s.Value
-		case command != nil:
-			return nil, nil, fmt.Errorf("one command at a time: --%s or --%s", command.Name, c.Name)
-		default:
-			command = c
-			if s.HasValue {
-				words = append([]string{s.Value}, words...)
+			t.command = edit.Find(c.Name)
+			if attached != "" {
+				t.attached = []string{attached}
 			}
+			return nil
 		}
+		flags = append(flags, &cmdline.FuncFlag{Name: c.Name, Arg: c.Args, Optional: true, Usage: c.Help, Set: choose})
 	}
-	if err := t.checkOptions(command); err != nil {
-		return nil, nil, err
-	}
-	for _, a := range []string{"nodeid", "votes"} {
-		if t.has(a) {
-			words = append(words, a+"="+t.set[a])
-		}
-	}
-	if command != nil {
-		command.NoUnfence, command.Ignore = t.has("nounfence"), t.has("ignore")
-	}
-	return command, words, nil
+	return flags
 }
 
 // checkOptions refuses options that do not go with the command, which may be nil.

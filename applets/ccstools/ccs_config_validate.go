@@ -66,14 +66,9 @@ func runValidate(ctx context.Context, env platform.Env, args []string) error {
 	})
 }
 
-// runApp runs ccs_config_validate or ccs_config_dump: it reads the options as getopt
-// does and answers -V. prefix begins the message about a bad option.
+// runApp runs ccs_config_validate or ccs_config_dump, and answers -V.
+// prefix begins the message about a bad option.
 func runApp(ctx context.Context, env platform.Env, args []string, prefix string, app *cli.App) error {
-	badOption := func(err error) error { return exit.Errorf(validateExitError, "%s %v", prefix, err) }
-	canonical, err := cmdline.Canonical(app.Flags, args[1:])
-	if err != nil {
-		return badOption(err)
-	}
 	action := app.Action
 	app.Action = func(c *cli.Context) error {
 		if c.Bool("version") {
@@ -83,8 +78,10 @@ func runApp(ctx context.Context, env platform.Env, args []string, prefix string,
 		return action(c)
 	}
 	app.UsageText = app.Name + " [options]"
-	app.OnUsageError = func(_ *cli.Context, err error, _ bool) error { return badOption(err) }
-	return cmdline.Run(ctx, env, app, append([]string{app.Name}, canonical...))
+	app.OnUsageError = func(_ *cli.Context, err error, _ bool) error {
+		return exit.Errorf(validateExitError, "%s %v", prefix, err)
+	}
+	return cmdline.Run(ctx, env, app, args)
 }
 
 type validateCmd struct{ env platform.Env }

@@ -8,7 +8,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strconv"
+
+	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/assemble"
@@ -17,7 +18,6 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -35,67 +35,60 @@ ccs_sync [options] [host ...]
 Send a cluster.conf to hosts, or to all nodes that it names. Running members need
 neither ricci nor a password. The cluster uses it after "cman_tool version -r".
 
-  -f FILE   the file (/etc/cluster/cluster.conf)
-  -i        add one to its config_version before
-  -w        send nothing if the file has warnings
-  -c DIR    the folder of cacert.pem and privkey.pem (/var/lib/ricci/certs)
-  -p PORT   ricci's port (11111)
-  --fingerprint [HOST=]SHA256  accept this certificate of a ricci, and ask about none
-  -v        say which nodes have it
-  -h        this text
-  -V        version
-`
+{{options .Flags 2 10}}`
+
+// syncCmd is one call.
+type syncCmd struct {
+	rollout.SendOptions
+	env                platform.Env
+	certs              string
+	port               int // 0 without -p
+	fingerprints       client.Fingerprints
+	increment, verbose bool
+}
 
 func runSync(ctx context.Context, env platform.Env, args []string) error {
-	settings, hosts, err := getopt.Parse(append(cmdline.Options("f:iwc:p:vhV"), client.FingerprintOption), args[1:])
-	if err != nil {
-		return cmdline.GetoptFault(args[0], err)
-	}
-	o, fingerprints := rollout.SendOptions{Hosts: hosts}, client.Fingerprints{}
-	var increment, verbose bool
-	var certs string
-	var port int
-	for _, s := range settings {
-		if done, err := cmdline.Said(env.Stdout, args[0], syncHelp, s); done {
-			return err
-		}
-		switch s.Name {
-		case "f":
-			o.File = s.Value
-		case "i":
-			increment = true
-		case "w":
-			o.Strict = true
-		case "c":
-			certs = s.Value
-		case "p":
-			n, err := strconv.ParseUint(s.Value, 10, 16)
-			if err != nil || n == 0 {
-				return exit.Errorf(1, "%s: -p is %q: it must be a port, 1 to 65535", args[0], s.Value)
-			}
-			port = int(n)
-		case "fingerprint":
-			if err := fingerprints.Add(s.Value); err != nil {
+	t := syncCmd{env: env, fingerprints: client.Fingerprints{}}
+	return cmdline.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: syncHelp,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "f", Usage: "`FILE` the file (/etc/cluster/cluster.conf)", Destination: &t.File},
+			&cli.BoolFlag{Name: "i", Usage: "add one to its config_version before", Destination: &t.increment},
+			&cli.BoolFlag{Name: "w", Usage: "send nothing if the file has warnings", Destination: &t.Strict},
+			&cli.StringFlag{
+				Name: "c", Usage: "`DIR` the folder of cacert.pem and privkey.pem (/var/lib/ricci/certs)",
+				Destination: &t.certs,
+			},
+			cmdline.PortFlag("ricci's port (11111)", func(port uint16) { t.port = int(port) }),
+			cmdline.FingerprintFlag("accept this certificate of a ricci, and ask about none", t.fingerprints.Add),
+			&cli.BoolFlag{Name: "v", Usage: "say which nodes have it", Destination: &t.verbose},
+			cmdline.HelpFlag("-h", "this text"),
+			cmdline.SuiteVersionFlag(args[0]),
+		},
+		Action: func(c *cli.Context) error {
+			t.Hosts = c.Args().Slice()
+			err := t.send(ctx)
+			if err != nil {
 				return exit.Errorf(1, "%s: %w", args[0], err)
 			}
-		case "v":
-			verbose = true
+			return nil
+		},
+	}, args)
+}
+
+func (t *syncCmd) send(ctx context.Context) error {
+	if t.increment {
+		err := rollout.RaiseVersion(ctx, t.env, cmp.Or(t.File, config.File(t.env.Getenv)))
+		if err != nil {
+			return err
 		}
 	}
-	if increment {
-		if err := rollout.RaiseVersion(ctx, env, cmp.Or(o.File, config.File(env.Getenv))); err != nil {
-			return exit.Errorf(1, "%s: %w", args[0], err)
-		}
-	}
-	o.Transport = client.NodeTransport(env, certs, port, fingerprints)
-	sent, err := assemble.Rollout(env).Send(ctx, o)
-	if verbose {
+	t.Transport = client.NodeTransport(t.env, t.certs, t.port, t.fingerprints)
+	sent, err := assemble.Rollout(t.env).Send(ctx, t.SendOptions)
+	if t.verbose {
 		for _, host := range sent.Hosts {
-			fmt.Fprintf(env.Stdout, "Sent version %s to %s\n", sent.Version, host)
+			fmt.Fprintf(t.env.Stdout, "Sent version %s to %s\n", sent.Version, host)
 		}
 	}
-	if err != nil {
-		return exit.Errorf(1, "%s: %w", args[0], err)
-	}
-	return nil
+	return err
 }

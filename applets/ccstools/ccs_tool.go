@@ -6,8 +6,8 @@ package ccstools
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -49,7 +50,6 @@ func runTool(ctx context.Context, env platform.Env, args []string) error {
 		Name: toolName, Usage: toolSummary,
 		UsageText: toolName + " [-h | -V | -verbose] COMMAND [options] [arguments]",
 		Flags: []cli.Flag{
-			// With a command of this name the library adds no such option.
 			&cli.BoolFlag{Name: "help", Aliases: []string{"h"}, Usage: "print the commands"},
 			&cli.BoolFlag{Name: "V", Usage: "print the version"},
 			&cli.BoolFlag{Name: "verbose", Usage: "say what is done"},
@@ -57,36 +57,28 @@ func runTool(ctx context.Context, env platform.Env, args []string) error {
 		Commands: t.commands(), Action: t.root,
 		OnUsageError: usageError,
 	}
-	words := args[1:]
-	global := 0
-	for global < len(words) &&
-		slices.Contains([]string{"-h", "--help", "-help", "-V", "-verbose", "--verbose"}, words[global]) {
-		global++
-	}
-	line := append([]string{toolName}, words[:global]...)
-	if global < len(words) {
-		command := words[global]
-		c := app.Command(command)
-		if c == nil {
-			return exit.Errorf(toolExitFailed, "Unknown command, %s.\nTry 'ccs_tool help' for help.", command)
-		}
-		rest, err := cmdline.Canonical(c.Flags, words[global+1:])
-		if err != nil {
-			return exit.Errorf(toolExitFailed, "ccs_tool %s: %v", command, err)
-		}
-		line = append(append(line, command), rest...)
-	}
-	return cmdline.Run(ctx, env, app, line)
+	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 }
 
-func usageError(c *cli.Context, err error, _ bool) error {
-	return exit.Errorf(toolExitFailed, "%s: %v", c.App.Name, err)
+func usageError(c *cli.Context, err error, isSubcommand bool) error {
+	var fault *getopt.SyntaxError
+	if errors.As(err, &fault) && !isSubcommand {
+		return unknownCommand(fault.Spelling)
+	}
+	return exit.Errorf(toolExitFailed, "%s: %v", c.Command.HelpName, err)
+}
+
+func unknownCommand(word string) error {
+	return exit.Errorf(toolExitFailed, "Unknown command, %s.\nTry 'ccs_tool help' for help.", word)
 }
 
 type toolCmd struct{ env platform.Env }
 
 // root is ccs_tool without a command.
 func (t *toolCmd) root(c *cli.Context) error {
+	if c.Args().Present() {
+		return unknownCommand(c.Args().First())
+	}
 	if c.Bool("V") {
 		fmt.Fprintf(t.env.Stdout, "ccs_tool version %s\n", version.String())
 		return nil

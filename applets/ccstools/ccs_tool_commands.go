@@ -77,9 +77,6 @@ func (t *toolCmd) commands() []*cli.Command {
 				Flags: editFlags(),
 			})
 	}
-	for _, c := range list {
-		c.OnUsageError = usageError
-	}
 	return list
 }
 

@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster"
@@ -58,8 +60,19 @@ type tool struct {
 // Run runs the command line args.
 func Run(ctx context.Context, env platform.Env, args []string) error {
 	t := &tool{ctx: ctx, env: env, name: args[0], set: map[string]string{}, numbers: map[string]int{}}
-	done, err := t.parse(args[1:])
-	if done || err != nil {
+	t.fingerprints = client.Fingerprints{}
+	flags := t.flags()
+	return cmdline.Dialect{Shared: flags}.Run(ctx, env,
+		&cli.App{CustomAppHelpTemplate: help, Flags: flags, Commands: commands(t.run), Action: t.run}, args)
+}
+
+// run checks the command line as a whole, and runs its command.
+func (t *tool) run(c *cli.Context) error {
+	err := t.readOperands(c)
+	if err == nil {
+		err = t.checkOptions()
+	}
+	if err != nil {
 		return err
 	}
 	if t.onCorosync() && !localnode.OnCorosync(t.env) {

@@ -2,11 +2,33 @@
 
 package cmantool
 
-import "strings"
+import (
+	"strings"
 
-// help is the text for each command.
-var help = []struct{ command, text string }{
-	{"join", `  join             make corosync's configuration from cluster.conf and start it
+	"github.com/urfave/cli/v2"
+)
+
+// The help has a paragraph for each command, and that of a command only its own.
+const (
+	helpHead      = "Usage:\n\ncman_tool COMMAND [options]\n\n"
+	helpParagraph = "  {{printf `%-17s` .Name}}{{.Usage}}\n{{.Description}}\n"
+	helpFoot      = "Options of all commands:\n    -h, -?           this help; also --help\n" +
+		"    -V               the version\n"
+	help        = helpHead + "{{range .Commands}}" + helpParagraph + "{{end}}" + helpFoot
+	commandHelp = helpHead + helpParagraph + helpFoot
+)
+
+// commands returns the commands of cman_tool(8); prepare is ours, for the boot. All of them
+// accept all options, and each describes those that mean something to it.
+func commands(action cli.ActionFunc) []*cli.Command {
+	command := func(name, usage, options string) *cli.Command {
+		return &cli.Command{
+			Name: name, Usage: usage, Description: strings.TrimPrefix(options, "\n"), Action: action,
+			CustomHelpTemplate: commandHelp, HideHelpCommand: true,
+		}
+	}
+	return []*cli.Command{
+		command("join", "make corosync's configuration from cluster.conf and start it", `
     -n NAME          the name of this node in cluster.conf
     -c NAME          the name of the cluster
     -N ID            the id of this node
@@ -27,60 +49,44 @@ var help = []struct{ command, text string }{
     -P               accepted
     -z               accepted
     -X               refused: corosync 3 needs a list of nodes
-`},
-	{"prepare", `  prepare          make corosync's configuration as join does, at a boot
-`},
-	{"leave", `  leave            stop corosync in order
+`),
+		command("prepare", "make corosync's configuration as join does, at a boot", ""),
+		command("leave", "stop corosync in order", `
     remove           lower the quorum of the others
     force            go even if a client refuses
     -w               keep trying while a client refuses
     -t SECONDS       limit of the waiting
-`},
-	{"kill", `  kill             make corosync of other nodes end at once
+`),
+		command("kill", "make corosync of other nodes end at once", `
     -n NAME          the node; may be repeated
-`},
-	{"expected", `  expected         change the expected votes of the cluster
+`),
+		command("expected", "change the expected votes of the cluster", `
     -e VOTES         the new number
-`},
-	{"votes", `  votes            change the votes of a node
+`),
+		command("votes", "change the votes of a node", `
     -v VOTES         the new number
     -n NAME          the node; without it this one
-`},
-	{"version", `  version          show the version of the running configuration
+`),
+		command("version", "show the version of the running configuration", `
     -r               attached value ignored: load the new cluster.conf
     -S               do not run ccs_sync before
     --fingerprint [HOST=]SHA256  for ccs_sync: accept this certificate of a ricci
     -D MODE          attached: fail, warn or none on a bad cluster.conf
-`},
-	{"wait", `  wait             wait until the node is a member
+`),
+		command("wait", "wait until the node is a member", `
     -q               wait until the cluster is quorate
     -t SECONDS       limit of the waiting
-`},
-	{"status", `  status           show the cluster and this node
-`},
-	{"nodes", `  nodes            show all nodes
+`),
+		command("status", "show the cluster and this node", ""),
+		command("nodes", "show all nodes", `
     -a               with their addresses
     -n NAME          only this node; may be repeated
     -F FIELDS        fields instead of the table: id,name,type,addr,votes,exp,state
-`},
-	{"services", `  services         run "group_tool ls"
-`},
-	{"debug", `  debug            switch corosync's debug messages
+`),
+		command("services", `run "group_tool ls"`, ""),
+		command("debug", "switch corosync's debug messages", `
     -d MASK          attached: 0 for off
     -f               accepted
-`},
-}
-
-// helpText is the help of one command, or of all.
-func helpText(command string) string {
-	var b strings.Builder
-	b.WriteString("Usage:\n\ncman_tool COMMAND [options]\n\n")
-	for _, h := range help {
-		if command == "" || command == h.command {
-			b.WriteString(h.text + "\n")
-		}
+`),
 	}
-	b.WriteString("Options of all commands:\n    -h, -?           this help; also --help\n" +
-		"    -V               the version\n")
-	return b.String()
 }

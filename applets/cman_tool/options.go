@@ -4,77 +4,65 @@ package cmantool
 
 import (
 	"fmt"
-	"io"
-	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/console/ricci/client"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/version"
 )
 
-// options is the getopt string of the original.
-const options = "m:n:v:e:2p:c:i:N:t:o:k:F:C:VAPwfqazh?XD::Sd::r::"
-
-// commands of cman_tool(8). prepare is ours, for the boot.
-var commands = []string{"join", "prepare", "leave", "kill", "expected", "votes", "version", "wait", "status", "nodes",
-	"services", "debug"}
-
-// parse reads the command line. done means that all is said.
-func (t *tool) parse(args []string) (done bool, err error) {
-	settings, words, err := getopt.Parse(append(cmdline.Options(options), client.FingerprintOption), args)
-	if err != nil {
-		return true, cmdline.GetoptFault(t.name, err)
+// flags returns the options of the original. Each stores its last value in t.set.
+func (t *tool) flags() []cli.Flag {
+	flags := []cli.Flag{
+		cmdline.HelpFlag("-h, -?", ""),
+		cmdline.VersionFlag("", fmt.Sprintf("cman_tool %s (haobox %s)", protocolVersion, version.String()), "V"),
+		cmdline.FingerprintFlag("", t.fingerprints.Add),
 	}
-	help := false
-	t.fingerprints = client.Fingerprints{}
-	for _, s := range settings {
-		switch s.Name {
-		case "V":
-			fmt.Fprintf(t.env.Stdout, "cman_tool %s (haobox %s)\n", protocolVersion, version.String())
-			return true, nil
-		case "help":
-			help = true
-		case "fingerprint":
-			if err := t.fingerprints.Add(s.Value); err != nil {
-				return true, t.die("%v", err)
-			}
-		case "n":
-			t.names = append(t.names, s.Value)
-		case "F":
-			t.format = append(t.format, strings.Split(s.Value, ",")...)
-		case "v", "e", "p", "N", "t", "i":
-			n, err := strconv.ParseInt(s.Value, 10, 32) // an int of the original
-			if err != nil {
-				return true, t.die("argument to %s (%s) is not an integer", s.Name, s.Value)
-			}
-			if n < 0 {
-				return true, t.die("argument to %s cannot be negative", s.Name)
-			}
-			t.numbers[s.Name] = int(n)
+	add := func(like cmdline.FuncFlag, names ...string) {
+		for _, name := range names {
+			f := like
+			f.Name, f.Set = name, func(value string) error { return t.setOption(name, value) }
+			flags = append(flags, &f)
 		}
-		t.set[s.Name] = s.Value
 	}
-	if err := t.parseWords(words); err != nil {
-		return true, err
-	}
-	if help {
-		io.WriteString(t.env.Stdout, helpText(t.command))
-		return true, nil
-	}
-	return false, t.checkOptions()
+	add(cmdline.FuncFlag{}, "2", "A", "P", "S", "X", "a", "f", "q", "w", "z")
+	add(cmdline.FuncFlag{Arg: "VALUE"}, "C", "F", "N", "c", "e", "i", "k", "m", "n", "o", "p", "t", "v")
+	add(cmdline.FuncFlag{Optional: true}, "D", "d", "r")
+	return flags
 }
 
-// parseWords reads the operation and its modifiers.
-func (t *tool) parseWords(words []string) error {
-	for _, w := range words {
+// setOption stores an option, and checks those that are numbers.
+func (t *tool) setOption(name, value string) error {
+	switch name {
+	case "n":
+		t.names = append(t.names, value)
+	case "F":
+		t.format = append(t.format, strings.Split(value, ",")...)
+	case "v", "e", "p", "N", "t", "i":
+		n, err := strconv.ParseInt(value, 10, 32) // an int of the original
+		if err != nil {
+			return t.die("argument to %s (%s) is not an integer", name, value)
+		}
+		if n < 0 {
+			return t.die("argument to %s cannot be negative", name)
+		}
+		t.numbers[name] = int(n)
+	}
+	t.set[name] = value
+	return nil
+}
+
+// readOperands reads the words that modify the command.
+func (t *tool) readOperands(c *cli.Context) error {
+	if c.App.Command(c.Command.Name) != nil {
+		t.command = c.Command.Name
+	}
+	for _, w := range c.Args().Slice() {
 		switch {
-		case slices.Contains(commands, w) && t.command != "":
+		case c.App.Command(w) != nil:
 			return t.die("can't specify two operations")
-		case slices.Contains(commands, w):
-			t.command = w
 		case w == "remove" && t.command == "leave":
 			t.remove = true
 		case w == "step" && t.command == "version":

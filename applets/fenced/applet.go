@@ -6,9 +6,10 @@ package fenced
 import (
 	"context"
 	"fmt"
-	"io"
 	"strconv"
 	"time"
+
+	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/assemble"
@@ -18,8 +19,6 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced/machine"
 	"github.com/haobox/haobox/internal/hypervisor"
-	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -41,23 +40,7 @@ const help = `Usage:
 
 fenced [options]
 
-  -D        stay in the foreground, log everything to standard error
-  -L        write debug lines to the log file
-  -g NUMBER compatibility with cluster2; only 0 works
-  -r PATH   a folder that must be empty at the start; may be repeated,
-            and "-r -" drops the default ones
-  -c        nobody waits at the start for nodes that are missing
-  -s        nobody waits at the start for missing nodes without a method
-  -q        no D-Bus signals
-  -j SECS   delay before fencing after a node joined (6); -1 forever
-  -f SECS   delay before fencing after a node failed (0); -1 forever
-  -R SECS   wait for a manual override after a failed attempt (3)
-  -O PATH   the pipe for it (/var/run/cluster/fenced_override)
-  --join    join the fence domain at once, as "fence_tool join" does
-  --after-stop  for systemd: leave the fence domain if no daemon has
-  -h        this text
-  -V        version
-
+{{options .Flags 2 10}}
 What is given here is not read from cluster.conf.
 `
 
@@ -68,10 +51,17 @@ type options struct {
 }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	o := options{debug: env.Getenv("FENCED_DEBUG") != ""}
-	if done, err := o.parse(env.Stdout, args[0], args[1:]); done || err != nil {
-		return err
-	}
+	var o options
+	return cmdline.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: help,
+		Flags:                 append(o.flags(), cmdline.HelpFlag("-h", "this text"), cmdline.SuiteVersionFlag(args[0])),
+		Action:                cmdline.RefuseOperands(func(*cli.Context) error { return serve(ctx, env, args, o) }),
+	}, args)
+}
+
+func serve(ctx context.Context, env platform.Env, args []string, o options) error {
+	o.debug = o.debug || env.Getenv("FENCED_DEBUG") != ""
+	o.foreground = o.foreground || o.AfterStop
 	o.Version, o.Drivers = cmdline.SuiteVersion, hypervisor.Drivers()
 	o.ChannelUsers = []machine.ChannelUser{clustertrust.Member{}}
 	if o.AfterStop && !machine.StopUnfinished(ctx) {
@@ -85,72 +75,70 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		func(ctx context.Context, d *daemon.Daemon) error { return machine.Start(ctx, d, o.Options) })
 }
 
-// parse reads the command line; done means that all is said.
-func (o *options) parse(out io.Writer, called string, args []string) (done bool, err error) {
-	list := append(cmdline.Options("Lg:cj:f:DR:O:hVsr:q"), getopt.Option{Name: "join"},
-		getopt.Option{Name: "after-stop"})
-	settings, words, err := getopt.Parse(list, args)
-	if err != nil {
-		return true, cmdline.GetoptFault(called, err)
+func (o *options) flags() []cli.Flag {
+	return []cli.Flag{
+		&cli.BoolFlag{
+			Name: "D", Usage: "stay in the foreground, log everything to standard error", Destination: &o.foreground,
+		},
+		&cli.BoolFlag{Name: "L", Usage: "write debug lines to the log file", Destination: &o.debug},
+		&cmdline.FuncFlag{
+			Name: "g", Arg: "NUMBER", Usage: "compatibility with cluster2; only 0 works", Set: checkCompatibility,
+		},
+		&cmdline.FuncFlag{
+			Name: "r", Arg: "PATH", Set: cmdline.NeverFails(o.addDir),
+			Usage: "a folder that must be empty at the start; may be repeated,\nand \"-r -\" drops the default ones",
+		},
+		&cli.BoolFlag{
+			Name: "c", Usage: "nobody waits at the start for nodes that are missing", Destination: &o.CleanStart,
+		},
+		&cli.BoolFlag{
+			Name: "s", Usage: "nobody waits at the start for missing nodes without a method",
+			Destination: &o.SkipUndefined,
+		},
+		&cli.BoolFlag{Name: "q", Usage: "no D-Bus signals", Destination: &o.NoDBus},
+		delayFlag("j", "delay before fencing after a node joined (6); -1 forever", -1, &o.PostJoinDelay),
+		delayFlag("f", "delay before fencing after a node failed (0); -1 forever", -1, &o.PostFailDelay),
+		delayFlag("R", "wait for a manual override after a failed attempt (3)", minOverride, &o.OverrideTime),
+		&cli.StringFlag{
+			Name: "O", Usage: "`PATH` the pipe for it (/var/run/cluster/fenced_override)", Destination: &o.OverridePath,
+		},
+		&cli.BoolFlag{
+			Name: "join", Usage: `join the fence domain at once, as "fence_tool join" does`, Destination: &o.Join,
+		},
+		&cli.BoolFlag{
+			Name: "after-stop", Usage: "for systemd: leave the fence domain if no daemon has", Destination: &o.AfterStop,
+		},
 	}
-	if len(words) > 0 {
-		return true, exit.Errorf(1, "%s: unknown option %s", called, words[0])
-	}
-	for _, s := range settings {
-		if done, err := cmdline.Said(out, called, help, s); done {
-			return true, err
-		}
-		switch s.Name {
-		case "D":
-			o.foreground = true
-		case "L":
-			o.debug = true
-		case "c":
-			o.CleanStart = true
-		case "s":
-			o.SkipUndefined = true
-		case "q":
-			o.NoDBus = true
-		case "join":
-			o.Join = true
-		case "after-stop":
-			o.AfterStop, o.foreground = true, true
-		case "O":
-			o.OverridePath = s.Value
-		case "g":
-			if s.Value != "0" {
-				return true, exit.Errorf(1, "%s: -g %s: there is no cluster2 to be compatible with; only 0 works",
-					called, s.Value)
-			}
-		case "r":
-			o.NoDefaultDirs = true
-			if s.Value != "-" {
-				o.Dirs = append(o.Dirs, s.Value)
-			}
-		case "j", "f", "R":
-			to := map[string]**time.Duration{"j": &o.PostJoinDelay, "f": &o.PostFailDelay,
-				"R": &o.OverrideTime}[s.Name]
-			if *to, err = seconds(s.Name, s.Value); err != nil {
-				return true, exit.Errorf(1, "%s: %w", called, err)
-			}
-		}
-	}
-	return false, nil
 }
 
-// seconds reads a delay: -1 is forever.
-func seconds(option, value string) (*time.Duration, error) {
-	n, err := strconv.ParseInt(value, 10, 32) // an int of the original
-	least := int64(-1)
-	if option == "R" {
-		least = minOverride
+// checkCompatibility is -g.
+func checkCompatibility(value string) error {
+	if value != "0" {
+		return fmt.Errorf("-g %s: there is no cluster2 to be compatible with; only 0 works", value)
 	}
-	if err != nil || n < least {
-		return nil, fmt.Errorf("-%s is %q: it must be a number of seconds, at least %d", option, value, least)
+	return nil
+}
+
+// addDir is -r.
+func (o *options) addDir(dir string) {
+	o.NoDefaultDirs = true
+	if dir != "-" {
+		o.Dirs = append(o.Dirs, dir)
 	}
-	d := time.Duration(n) * time.Second
-	if n < 0 {
-		d = fencing.Forever
-	}
-	return &d, nil
+}
+
+// delayFlag is an option with a number of seconds, at least least. -1 means forever.
+func delayFlag(name, usage string, least int64, delay **time.Duration) cli.Flag {
+	return &cmdline.FuncFlag{Name: name, Arg: "SECS", Usage: usage, Set: func(value string) error {
+		n, err := strconv.ParseInt(value, 10, 32) // an int of the original
+		switch {
+		case err != nil || n < least:
+			return fmt.Errorf("-%s is %q: it must be a number of seconds, at least %d", name, value, least)
+		case n < 0:
+			*delay = new(fencing.Forever)
+		default:
+			*delay = new(time.Duration(n) * time.Second)
+		}
+		return nil
+	}}
 }

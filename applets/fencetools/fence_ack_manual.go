@@ -14,7 +14,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
@@ -40,24 +43,30 @@ fence_ack_manual -n NODE
 Say that NODE is off. Do it only after having switched it off by hand: fenced
 takes your word for it, and its services are started elsewhere.
 
-  -n   accepted: how it was called before
-  -h   this text
-`
+{{options .Flags 2 5}}`
 
 func runAck(ctx context.Context, env platform.Env, args []string) error {
-	words := args[1:]
-	if len(words) == 1 && words[0] == "--help" {
-		_, err := io.WriteString(env.Stdout, ackUsage)
-		return err
+	misuse := func(c *cli.Context) error { return cmp.Or(cmdline.ShowHelp(c), exit.With(ackExitError)) }
+	help := cmdline.HelpFlag("-h", "this text")
+	if !slices.Equal(args[1:], []string{"--help"}) {
+		help.Instead = misuse // the original's -h fails
 	}
-	if len(words) > 0 && words[0] == "-n" {
-		words = words[1:]
-	}
-	if len(words) != 1 || words[0] == "" || strings.HasPrefix(words[0], "-") {
-		io.WriteString(env.Stdout, ackUsage)
-		return exit.With(ackExitError)
-	}
-	node := words[0]
+	return cmdline.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: ackUsage,
+		Flags:                 []cli.Flag{&cli.BoolFlag{Name: "n", Usage: "accepted: how it was called before"}, help},
+		OnUsageError:          func(c *cli.Context, _ error, _ bool) error { return misuse(c) },
+		Action: func(c *cli.Context) error {
+			node := c.Args().First()
+			if c.NArg() != 1 || node == "" || strings.HasPrefix(node, "-") {
+				return misuse(c)
+			}
+			return confirmAndAcknowledge(ctx, env, node)
+		},
+	}, args)
+}
+
+// confirmAndAcknowledge asks the administrator, and then tells fenced that the node is off.
+func confirmAndAcknowledge(ctx context.Context, env platform.Env, node string) error {
 	pipe := config.DefaultOverridePath
 	if conf, err := localnode.RunningConfig(env); err == nil {
 		pipe = cmp.Or(conf.FenceDaemon.OverridePath, pipe)

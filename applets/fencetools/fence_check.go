@@ -14,6 +14,8 @@ import (
 	"path"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
@@ -24,7 +26,6 @@ import (
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/proc"
@@ -54,15 +55,7 @@ fence_check [-d] [-v] [-e] [-f] [-r] [-c FILE]
 
 Ask the fence devices of all nodes for their status, from the fence master.
 
-  -d   no log file
-  -v   tell of every check
-  -e   show the agents' arguments where something failed
-  -f   do not ask whether the cluster and the fence domain are in order
-  -r   send a password again although z/VM has refused it twice
-  -c FILE  use this cluster.conf, not the one that the cluster runs with
-  -h   this text
-  -V   version
-`
+{{options .Flags 2 5}}`
 
 // checkCmd is one call.
 type checkCmd struct {
@@ -75,33 +68,42 @@ type checkCmd struct {
 
 func runCheck(ctx context.Context, env platform.Env, args []string) error {
 	t := &checkCmd{env: env, out: env.Stdout}
-	settings, words, err := getopt.Parse(cmdline.Options("dvefrc:hV"), args[1:])
-	if err != nil || len(words) > 0 {
-		io.WriteString(env.Stderr, checkHelp)
+	misuse := func(c *cli.Context) error {
+		io.WriteString(env.Stderr, cmdline.Help(c))
 		return exit.With(checkExitError)
 	}
-	for _, s := range settings {
-		switch s.Name {
-		case "help":
-			_, err := io.WriteString(env.Stdout, checkHelp)
-			return err
-		case "V":
-			_, err := fmt.Fprintf(env.Stdout, "fence_check version %s", cmdline.Version("")[1:])
-			return err
-		case "d":
-			t.noLog = true
-		case "v":
-			t.verbose = true
-		case "e":
-			t.shown = true
-		case "f":
-			t.forced = true
-		case "r":
-			t.insist = true
-		case "c":
-			t.file = s.Value
-		}
-	}
+	return cmdline.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: checkHelp,
+		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: "d", Usage: "no log file", Destination: &t.noLog},
+			&cli.BoolFlag{Name: "v", Usage: "tell of every check", Destination: &t.verbose},
+			&cli.BoolFlag{Name: "e", Usage: "show the agents' arguments where something failed", Destination: &t.shown},
+			&cli.BoolFlag{
+				Name: "f", Usage: "do not ask whether the cluster and the fence domain are in order",
+				Destination: &t.forced,
+			},
+			&cli.BoolFlag{
+				Name: "r", Usage: "send a password again although z/VM has refused it twice", Destination: &t.insist,
+			},
+			&cli.StringFlag{
+				Name: "c", Usage: "`FILE` use this cluster.conf, not the one that the cluster runs with",
+				Destination: &t.file,
+			},
+			cmdline.HelpFlag("-h", "this text"),
+			cmdline.SuiteVersionFlag("fence_check version"),
+		},
+		OnUsageError: func(c *cli.Context, _ error, _ bool) error { return misuse(c) },
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return misuse(c)
+			}
+			return t.run(ctx, env)
+		},
+	}, args)
+}
+
+// run opens the log, takes the lock and checks all nodes.
+func (t *checkCmd) run(ctx context.Context, env platform.Env) error {
 	if !t.noLog {
 		_ = env.FS.MkdirAll(path.Dir(logFile), 0o755)
 		f, err := env.FS.OpenFile(logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)

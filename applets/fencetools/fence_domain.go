@@ -16,7 +16,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -49,8 +52,7 @@ Wait until the fence daemons of the cluster know that a node is off. The input
 is that of a fence agent, lines of name=value: node=NODEID, and timeout=SECONDS
 (3600) after which it fails. Nothing is switched off or on by it.
 
-  -h   this text
-`
+{{options .Flags 2 5}}`
 
 // domainRequest is what is asked.
 type domainRequest struct {
@@ -60,11 +62,15 @@ type domainRequest struct {
 }
 
 func runDomain(ctx context.Context, env platform.Env, args []string) error {
-	if len(args) > 1 && (args[1] == "-h" || args[1] == "--help") {
-		_, err := io.WriteString(env.Stdout, domainHelp)
-		return err
-	}
-	r, err := parseDomain(env.Stdin, args[1:])
+	return cmdline.Dialect{FaultsAreOperands: true}.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: domainHelp,
+		Flags:                 []cli.Flag{cmdline.HelpFlag("-h", "this text")},
+		Action:                func(c *cli.Context) error { return awaitFencing(ctx, env, c.Args().Slice()) },
+	}, args)
+}
+
+func awaitFencing(ctx context.Context, env platform.Env, operands []string) error {
+	r, err := parseDomain(env.Stdin, operands)
 	if err == nil && r.action != "on" { // "on" is unfencing, which only fenced does
 		err = ondemand.AwaitOff(ctx, env, cluster.NodeID(r.node), r.limit)
 	}

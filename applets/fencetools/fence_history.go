@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -61,10 +62,10 @@ func runHistory(ctx context.Context, env platform.Env, args []string) error {
 			return showHistory(c, env, conf)
 		},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			return exit.Errorf(historyExitUsage, "fence_history: %v; see 'fence_history --help'", err)
+			return exit.Errorf(historyExitUsage, "fence_history: %s; see 'fence_history --help'", cmdline.GoWording(err))
 		},
 	}
-	return cmdline.Run(ctx, env, app, args)
+	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 }
 
 // object is an operation as JSON for scripts: words in the place of numbers.

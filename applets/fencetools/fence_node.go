@@ -11,13 +11,14 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -41,14 +42,7 @@ fence_node [options] [node]
 Fence a node, with the methods of cluster.conf in order. Everything but this
 text is printed on standard error.
 
-  -U        unfence the node; without a name, this one
-  -S        ask for the status, by all devices of all methods
-  -m NUMBER ask only method NUMBER, from 1; with -S
-  -v        say how each device did; -vv also with its arguments
-  -e 0|1    tell fenced that the node was fenced (1)
-  -h        this text
-  -V        version
-`
+{{options .Flags 2 10}}`
 
 // nodeCmd is one call.
 type nodeCmd struct {
@@ -63,9 +57,20 @@ type nodeCmd struct {
 
 func runNode(ctx context.Context, env platform.Env, args []string) error {
 	t := &nodeCmd{env: env, name: args[0], tell: true}
-	if done, err := t.parse(args[1:]); done || err != nil {
-		return err
-	}
+	return cmdline.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: nodeHelp,
+		Flags:                 t.flags(),
+		Action: func(c *cli.Context) error {
+			err := t.parseNode(c.Args().Slice())
+			if err != nil {
+				return err
+			}
+			return t.run(ctx, env)
+		},
+	}, args)
+}
+
+func (t *nodeCmd) run(ctx context.Context, env platform.Env) error {
 	r, err := ondemand.RunNode(ctx, env, ondemand.NodeRequest{
 		Node: t.node, Mode: t.mode, Method: t.method, SkipFenced: !t.tell, Drivers: hypervisor.Drivers(),
 	})
@@ -86,34 +91,34 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 	return nil
 }
 
-func (t *nodeCmd) parse(args []string) (done bool, err error) {
-	settings, words, err := getopt.Parse(cmdline.Options("UvSm:e:hV"), args)
-	if err != nil {
-		return true, cmdline.GetoptFault(t.name, err)
+// flags returns the options. Of -U and -S, the last one wins.
+func (t *nodeCmd) flags() []cli.Flag {
+	return []cli.Flag{
+		&cmdline.FuncFlag{
+			Name: "U", Usage: "unfence the node; without a name, this one",
+			Set: cmdline.NeverFails(func(string) { t.mode = method.ModeUnfence }),
+		},
+		&cmdline.FuncFlag{
+			Name: "S", Usage: "ask for the status, by all devices of all methods",
+			Set: cmdline.NeverFails(func(string) { t.mode = method.ModeStatus }),
+		},
+		&cmdline.FuncFlag{Name: "m", Arg: "NUMBER", Usage: "ask only method NUMBER, from 1; with -S", Set: t.setMethod},
+		&cli.BoolFlag{Name: "v", Usage: "say how each device did; -vv also with its arguments", Count: &t.verbose},
+		&cmdline.FuncFlag{
+			Name: "e", Arg: "0|1", Usage: "tell fenced that the node was fenced (1)",
+			Set: cmdline.NeverFails(func(value string) { t.tell = value != "0" }),
+		},
+		cmdline.HelpFlag("-h", "this text"),
+		cmdline.SuiteVersionFlag(t.name),
 	}
-	for _, s := range settings {
-		if done, err := cmdline.Said(t.env.Stdout, t.name, nodeHelp, s); done {
-			return true, err
-		}
-		switch s.Name {
-		case "U":
-			t.mode = method.ModeUnfence
-		case "S":
-			t.mode = method.ModeStatus
-		case "v":
-			t.verbose++
-		case "e":
-			t.tell = s.Value != "0"
-		case "m":
-			n, err := strconv.Atoi(s.Value)
-			if err != nil || n < 1 {
-				return true, exit.Errorf(nodeExitFailed, "%s: -m is %q: it must be the number of a method, from 1",
-					t.name, s.Value)
-			}
-			t.method = n
-		}
+}
+
+func (t *nodeCmd) setMethod(value string) (err error) {
+	t.method, err = strconv.Atoi(value)
+	if err != nil || t.method < 1 {
+		return fmt.Errorf("-m is %q: it must be the number of a method, from 1", value)
 	}
-	return false, t.parseNode(words)
+	return nil
 }
 
 // parseNode reads the node's name and checks it against the options.

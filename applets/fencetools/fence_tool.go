@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
@@ -23,7 +25,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -49,27 +50,16 @@ const toolHelp = `Usage:
 fence_tool <ls|join|leave|dump> [options]
 
 Commands:
-  ls               show the state of the fence domain
-  join             join the fence domain
-  leave            leave the fence domain
-  dump             show what fenced logged, debug lines too
-
+{{range .VisibleCommands}}  {{printf "%-17s" .Name}}{{.Usage}}
+{{end}}
 Options:
-  -n        show all nodes; for ls
-  -t SECS   try so long to reach the cluster (0), -1 forever; for join
-  -q SECS   wait so long for quorum (0); for join
-  -m SECS   wait so long for all nodes of cluster.conf (0); for join
-  -w SECS   wait so long for the result (0); for join and leave
-  -h        this text
-  -V        version
-`
+{{options .Flags 2 10}}`
 
 // toolCmd is one call.
 type toolCmd struct {
 	ctx  context.Context
 	env  platform.Env
 	name string
-	op   string
 	all  bool
 	// The waits in seconds; -1 is forever.
 	connect, quorum, members, result int
@@ -77,50 +67,54 @@ type toolCmd struct {
 
 func runTool(ctx context.Context, env platform.Env, args []string) error {
 	t := &toolCmd{ctx: ctx, env: env, name: args[0]}
-	if done, err := t.parse(args[1:]); done || err != nil {
-		return err
+	flags := []cli.Flag{
+		&cli.BoolFlag{Name: "n", Usage: "show all nodes; for ls", Destination: &t.all},
+		secondsFlag("t", "try so long to reach the cluster (0), -1 forever; for join", &t.connect),
+		secondsFlag("q", "wait so long for quorum (0); for join", &t.quorum),
+		secondsFlag("m", "wait so long for all nodes of cluster.conf (0); for join", &t.members),
+		secondsFlag("w", "wait so long for the result (0); for join and leave", &t.result),
+		cmdline.HelpFlag("-h", "this text"),
+		cmdline.SuiteVersionFlag(t.name),
 	}
-	switch t.op {
-	case "ls":
-		return t.ls()
-	case "join":
-		return t.join()
-	case "leave":
-		return t.leave()
-	}
-	return t.dump()
-}
-
-func (t *toolCmd) parse(args []string) (done bool, err error) {
-	settings, words, err := getopt.Parse(cmdline.Options("nt:q:m:w:hV"), args)
-	if err != nil {
-		return true, cmdline.GetoptFault(t.name, err)
-	}
-	for _, s := range settings {
-		if done, err := cmdline.Said(t.env.Stdout, t.name, toolHelp, s); done {
-			return true, err
-		}
-		switch s.Name {
-		case "n":
-			t.all = true
-		default:
-			to := map[string]*int{"t": &t.connect, "q": &t.quorum, "m": &t.members, "w": &t.result}[s.Name]
-			*to, err = strconv.Atoi(s.Value)
-			if err != nil || *to < -1 {
-				return true, t.die("-%s is '%s': it must be a number of seconds", s.Name, s.Value)
+	operations := map[string]func() error{}
+	// As in the original, the last of several operations wins.
+	run := func(c *cli.Context) error {
+		operation := operations[c.Command.Name]
+		for _, word := range c.Args().Slice() {
+			operation = operations[word]
+			if operation == nil {
+				return t.die("unknown option %s", word)
 			}
 		}
-	}
-	for _, w := range words {
-		if !slices.Contains([]string{"ls", "join", "leave", "dump"}, w) {
-			return true, t.die("unknown option %s", w)
+		if operation == nil {
+			return t.die("no operation specified")
 		}
-		t.op = w
+		return operation()
 	}
-	if t.op == "" {
-		return true, t.die("no operation specified")
+	command := func(name, usage string, operation func() error) *cli.Command {
+		operations[name] = operation
+		return &cli.Command{Name: name, Usage: usage, Action: run, HideHelpCommand: true}
 	}
-	return false, nil
+	return cmdline.Dialect{Shared: flags}.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: toolHelp, Flags: flags, Action: run,
+		Commands: []*cli.Command{
+			command("ls", "show the state of the fence domain", t.ls),
+			command("join", "join the fence domain", t.join),
+			command("leave", "leave the fence domain", t.leave),
+			command("dump", "show what fenced logged, debug lines too", t.dump),
+		},
+	}, args)
+}
+
+// secondsFlag is an option with a wait in seconds; -1 means forever.
+func secondsFlag(name, usage string, seconds *int) cli.Flag {
+	return &cmdline.FuncFlag{Name: name, Arg: "SECS", Usage: usage, Set: func(value string) (err error) {
+		*seconds, err = strconv.Atoi(value)
+		if err != nil || *seconds < -1 {
+			return fmt.Errorf("-%s is '%s': it must be a number of seconds", name, value)
+		}
+		return nil
+	}}
 }
 
 // die is an error of fence_tool: its name and a text.

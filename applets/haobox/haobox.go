@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -60,24 +61,9 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 			simulate.Command(env), t.standby(), t.status(), t.storage(), t.testAlert(), t.trust(),
 			install.Uninstall(env, all), t.vote(), t.why(), t.zvmSetup(),
 		},
-		Action:               t.root,
-		Reader:               env.Stdin,
-		Writer:               env.Stdout,
-		ErrWriter:            env.Stderr,
-		ExitErrHandler:       func(*cli.Context, error) {},
-		OnUsageError:         cmdline.UsageError,
-		HideVersion:          true,
-		HideHelpCommand:      true,
-		EnableBashCompletion: true,
+		Action: t.root, OnUsageError: cmdline.UsageError,
 	}
-	for _, c := range app.Commands {
-		c.OnUsageError = cmdline.UsageError
-	}
-	args, err := cmdline.OptionsFirst(app.Commands, args)
-	if err != nil {
-		return err
-	}
-	return app.RunContext(ctx, args)
+	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 }
 
 // root is "haobox" without a command.
@@ -91,7 +77,7 @@ func (t tool) root(c *cli.Context) error {
 		return exit.Errorf(cmdline.ExitUsage, "haobox: no command and no applet is called '%s'; "+
 			"'haobox --list' prints the applets, 'haobox --help' the commands", c.Args().First())
 	}
-	return cli.ShowAppHelp(c)
+	return cmdline.ShowHelp(c)
 }
 
 // listing is the output of --list and --list-full.

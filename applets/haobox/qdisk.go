@@ -31,15 +31,14 @@ func (t tool) qdisk() *cli.Command {
 				&cli.BoolFlag{Name: "watch", Usage: "again every second, until interrupted"},
 				&cli.BoolFlag{Name: "all", Usage: "also the blocks of nodes in state None"},
 			},
-			Action:       t.qdiskShow,
-			OnUsageError: cmdline.UsageError,
+			Action: t.qdiskShow,
 		}},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return exit.Errorf(cmdline.ExitUsage,
 					"haobox qdisk: there is no '%s', only show; see 'haobox qdisk --help'", c.Args().First())
 			}
-			return cli.ShowSubcommandHelp(c)
+			return cmdline.ShowHelp(c)
 		},
 		HideHelpCommand: true,
 	}

@@ -17,7 +17,7 @@ import (
 func (t tool) secret() *cli.Command {
 	sub := func(name, args, usage string, action cli.ActionFunc) *cli.Command {
 		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Action: action,
-			OnUsageError: cmdline.UsageError, HideHelpCommand: true}
+			HideHelpCommand: true}
 	}
 	return &cli.Command{
 		Name:            "secret",

@@ -16,7 +16,7 @@ import (
 // storage is "haobox storage": the steps of the units for shared storage (docs/adr/0042).
 func (t tool) storage() *cli.Command {
 	step := func(name, usage string, do func(context.Context, platform.Env, *config.Config) error) *cli.Command {
-		return &cli.Command{Name: name, Usage: usage, OnUsageError: cmdline.UsageError,
+		return &cli.Command{Name: name, Usage: usage,
 			Action: func(c *cli.Context) error {
 				if c.NArg() > 0 {
 					return exit.Errorf(cmdline.ExitUsage, "haobox storage %s: unexpected argument '%s'",

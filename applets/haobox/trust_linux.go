@@ -42,7 +42,7 @@ func (t tool) trust() *cli.Command {
 		Action:    t.trustAction(1, 1, t.wipeHere),
 	}}
 	for _, c := range all {
-		c.OnUsageError, c.HideHelpCommand = cmdline.UsageError, true
+		c.HideHelpCommand = true
 	}
 	return &cli.Command{Name: "trust",
 		Usage:       "list and end the trust in clients, authorities, invitations and removed nodes",
@@ -52,7 +52,7 @@ func (t tool) trust() *cli.Command {
 				return exit.Errorf(cmdline.ExitUsage, "haobox trust: there is no '%s'; see 'haobox trust --help'",
 					c.Args().First())
 			}
-			return cli.ShowSubcommandHelp(c)
+			return cmdline.ShowHelp(c)
 		}}
 }
 

@@ -9,8 +9,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/ksys"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -34,12 +36,10 @@ func RunStatus(ctx context.Context, env platform.Env, m ksys.Machine, args []str
 		},
 		Action: func(c *cli.Context) error { return showStatus(c, env, m) },
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			return exit.Errorf(ksys.ExitUsage, "%s: %v; see %s --help", statusName, err, statusName)
+			return exit.Errorf(ksys.ExitUsage, "%s: %s; see %[1]s --help", statusName, cmdline.GoWording(err))
 		},
-		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
-		HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
 	}
-	return app.RunContext(ctx, args)
+	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 }
 
 func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {

@@ -15,9 +15,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/ksys"
 	"github.com/haobox/haobox/internal/ksys/setup"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -46,7 +48,7 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 		}
 	}
 	usage := func(_ *cli.Context, err error, _ bool) error {
-		return exit.Errorf(setup.ExitUsage, "%s: %v; see %s --help", setupName, err, setupName)
+		return exit.Errorf(setup.ExitUsage, "%s: %s; see %[1]s --help", setupName, cmdline.GoWording(err))
 	}
 	flags := []cli.Flag{
 		&cli.StringFlag{Name: "type", Usage: "`ha` or standard, dr or linked"},
@@ -92,9 +94,7 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 		&cli.BoolFlag{Name: "json", Usage: "progress and plan as JSON"},
 	}
 	sub := func(word, what string) *cli.Command {
-		return &cli.Command{
-			Name: word, Usage: what, Flags: flags, Action: do(word), OnUsageError: usage, HideHelpCommand: true,
-		}
+		return &cli.Command{Name: word, Usage: what, Flags: flags, Action: do(word), HideHelpCommand: true}
 	}
 	app := &cli.App{
 		Name: setupName, Usage: SetupSummary, UsageText: setupName + " [options] [plan | remove | fix-type | verify]",
@@ -105,10 +105,8 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 			sub("fix-type", "set the management scope and the cluster type HA"),
 			sub("verify", "run PowerHA's verification"),
 		},
-		Reader: env.Stdin, Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
-		HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
 	}
-	return app.RunContext(ctx, args)
+	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 }
 
 // given returns the context that holds a flag: one before the word counts like one after it.

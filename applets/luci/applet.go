@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/console/luci"
@@ -25,7 +27,6 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/gate"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/platform"
 )
@@ -46,33 +47,7 @@ luci [options] --grant|--revoke USER|group:NAME|oidc-group:NAME PERMISSION ...
 luci [options] --add-cluster [NODE=]HOST[:PORT] ...
 luci [--state DIR] --backup FILE | --restore FILE
 
-  --listen ADDRESS     serve HTTPS at this [HOST]:PORT (:8084)
-  --cert-names NAMES   more names for luci's own certificate, with commas
-  --state DIR          keep users, clusters and certificates here (/var/lib/luci)
-  --idle TIME          end a login that is not used for this long (15m)
-  --trusted-proxy CIDR,...  believe the X-Forwarded headers of these reverse proxies
-  --unlock USER        print a link for a new browser while strangers guess the password
-  --set-password USER  add a user, or change the password; asks for it
-  --admin              with --set-password: make the user an administrator
-  --grant WHO          give permissions: admin, a role, or CLUSTER.PERMISSION
-  --revoke WHO         take permissions away
-  --setup-pam          let PAM check system accounts, also those of LDAP and SSSD
-  --oidc-issuer URL    offer a login with this provider of OpenID Connect
-  --oidc-client-id ID  luci's name at the provider
-  --oidc-secret-file FILE  the file with luci's secret at the provider
-  --oidc-redirect-url URL  https://HOST[:PORT]/login/oidc/callback
-  --oidc-ca FILE       trust only these authorities for the provider
-  --oidc-scopes LIST   ask for these scopes beside openid (profile)
-  --oidc-name-claim NAME    the claim with a user's name (preferred_username)
-  --oidc-groups-claim NAME  the claim with a user's groups (groups)
-  --add-cluster        add the cluster of these nodes; asks for ricci's password
-  --fingerprint [NODE=]SHA256  with --add-cluster: accept only these certificates
-  --backup FILE        write all that luci keeps to this file; - is standard output
-  --restore FILE       replace it by this backup; - is standard input
-  --check-password     check a system password for luci; systemd runs this
-  -h, --help           this text
-  -V                   version
-`
+{{options .Flags 2 21}}`
 
 // options are the command line, by name.
 type options map[string]string
@@ -80,31 +55,57 @@ type options map[string]string
 func (o options) has(name string) bool { _, ok := o[name]; return ok }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	settings, words, err := getopt.Parse(append(append(cmdline.Options("hV"), loginOptions...), []getopt.Option{
-		{Name: "listen", Arity: getopt.Required}, {Name: "state", Arity: getopt.Required},
-		{Name: "idle", Arity: getopt.Required},
-		client.FingerprintOption,
-		{Name: "trusted-proxy", Arity: getopt.Required}, {Name: "unlock", Arity: getopt.Required},
-		{Name: "cert-names", Arity: getopt.Required}, {Name: "backup", Arity: getopt.Required},
-		{Name: "restore", Arity: getopt.Required},
-		{Name: "set-password", Arity: getopt.Required}, {Name: "admin"}, {Name: "add-cluster"},
-		{Name: "check-password"}}...), args[1:])
-	if err != nil {
-		return cmdline.GetoptFault(args[0], err)
-	}
 	o := options{"listen": ":8084", "state": statedir.Default, "idle": luci.DefaultIdle.String()}
-	for _, s := range settings {
-		if done, err := cmdline.Said(env.Stdout, args[0], help, s); done {
-			return err
-		}
-		if s.Name == "fingerprint" && o.has(s.Name) {
-			s.Value = o[s.Name] + "," + s.Value
-		}
-		o[s.Name] = s.Value
+	return cmdline.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: help,
+		Flags:                 append(o.flags(), cmdline.HelpFlag("-h, --help", "this text"), cmdline.SuiteVersionFlag(args[0])),
+		Action:                func(c *cli.Context) error { return dispatch(ctx, env, o, c.LocalFlagNames(), c.Args().Slice()) },
+	}, args)
+}
+
+// flags returns flags that store their values in o. Only --fingerprint adds up when it is repeated.
+func (o options) flags() []cli.Flag {
+	option := func(name, arg, usage string) cli.Flag {
+		return &cmdline.FuncFlag{Name: name, Arg: arg, Usage: usage, Set: cmdline.NeverFails(func(value string) {
+			if name == "fingerprint" && o.has(name) {
+				value = o[name] + "," + value
+			}
+			o[name] = value
+		})}
 	}
+	return []cli.Flag{
+		option("listen", "ADDRESS", "serve HTTPS at this [HOST]:PORT (:8084)"),
+		option("cert-names", "NAMES", "more names for luci's own certificate, with commas"),
+		option("state", "DIR", "keep users, clusters and certificates here (/var/lib/luci)"),
+		option("idle", "TIME", "end a login that is not used for this long (15m)"),
+		option("trusted-proxy", "CIDR,...", "believe the X-Forwarded headers of these reverse proxies"),
+		option("unlock", "USER", "print a link for a new browser while strangers guess the password"),
+		option("set-password", "USER", "add a user, or change the password; asks for it"),
+		option("admin", "", "with --set-password: make the user an administrator"),
+		option("grant", "WHO", "give permissions: admin, a role, or CLUSTER.PERMISSION"),
+		option("revoke", "WHO", "take permissions away"),
+		option("setup-pam", "", "let PAM check system accounts, also those of LDAP and SSSD"),
+		option("oidc-issuer", "URL", "offer a login with this provider of OpenID Connect"),
+		option("oidc-client-id", "ID", "luci's name at the provider"),
+		option("oidc-secret-file", "FILE", "the file with luci's secret at the provider"),
+		option("oidc-redirect-url", "URL", "https://HOST[:PORT]/login/oidc/callback"),
+		option("oidc-ca", "FILE", "trust only these authorities for the provider"),
+		option("oidc-scopes", "LIST", "ask for these scopes beside openid (profile)"),
+		option("oidc-name-claim", "NAME", "  the claim with a user's name (preferred_username)"),
+		option("oidc-groups-claim", "NAME", "the claim with a user's groups (groups)"),
+		option("add-cluster", "", "add the cluster of these nodes; asks for ricci's password"),
+		option("fingerprint", "[NODE=]SHA256", "with --add-cluster: accept only these certificates"),
+		option("backup", "FILE", "write all that luci keeps to this file; - is standard output"),
+		option("restore", "FILE", "replace it by this backup; - is standard input"),
+		option("check-password", "", "check a system password for luci; systemd runs this"),
+	}
+}
+
+// dispatch does what the command line asks for. given are the names of its options, words its operands.
+func dispatch(ctx context.Context, env platform.Env, o options, given, words []string) (err error) {
 	switch {
 	case o.has("backup") || o.has("restore"):
-		err = moveState(env, o, settings, words)
+		err = moveState(env, o, given, words)
 	case o.has("admin") && !o.has("set-password"):
 		err = errors.New("--admin goes with --set-password")
 	case o.has("fingerprint") && !o.has("add-cluster"):
@@ -215,12 +216,12 @@ func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o op
 }
 
 // moveState is --backup and --restore.
-func moveState(env platform.Env, o options, given []getopt.Setting, words []string) error {
+func moveState(env platform.Env, o options, given, words []string) error {
 	name, do, attempt := "backup", statedir.Backup, "back up %s to %s: %w"
 	if !o.has(name) {
 		name, do, attempt = "restore", statedir.Restore, "restore %s from %s: %w"
 	}
-	others := slices.ContainsFunc(given, func(s getopt.Setting) bool { return s.Name != name && s.Name != "state" })
+	others := slices.ContainsFunc(given, func(option string) bool { return option != name && option != "state" })
 	if o[name] == "" || len(words) > 0 || others {
 		return fmt.Errorf("--%s takes one file, and no other option than --state", name)
 	}

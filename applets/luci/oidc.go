@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"path/filepath"
@@ -15,24 +16,13 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/console/luci"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
-// loginOptions are the options about who may log in.
-var loginOptions = []getopt.Option{
-	{Name: "setup-pam"}, {Name: "grant", Arity: getopt.Required}, {Name: "revoke", Arity: getopt.Required},
-	{Name: "oidc-issuer", Arity: getopt.Required}, {Name: "oidc-client-id", Arity: getopt.Required},
-	{Name: "oidc-secret-file", Arity: getopt.Required}, {Name: "oidc-ca", Arity: getopt.Required},
-	{Name: "oidc-redirect-url", Arity: getopt.Required}, {Name: "oidc-scopes", Arity: getopt.Required},
-	{Name: "oidc-name-claim", Arity: getopt.Required}, {Name: "oidc-groups-claim", Arity: getopt.Required},
-}
-
 // provider reads the options of OpenID Connect. It returns nil if there are none, and does not contact the provider.
 func (o options) provider(env platform.Env) (*luci.OIDC, error) {
-	if !slices.ContainsFunc(loginOptions, func(x getopt.Option) bool {
-		return strings.HasPrefix(x.Name, "oidc-") && o.has(x.Name)
-	}) {
+	isOIDC := func(name string) bool { return strings.HasPrefix(name, "oidc-") }
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(o)), isOIDC) {
 		return nil, nil
 	}
 	if o["oidc-issuer"] == "" || o["oidc-client-id"] == "" || o["oidc-redirect-url"] == "" {

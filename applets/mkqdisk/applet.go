@@ -17,7 +17,6 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
 )
@@ -37,46 +36,25 @@ const (
 	exitFailed = 255
 )
 
-const options = `
-   -c DEVICE    make a quorum disk of DEVICE; needs -l
-   -l LABEL     its label, at most 118 characters
-   -L           list all quorum disks
-   -f LABEL     list those with that label
-   -d           say more; five of them show the blocks of the nodes
-   -y, --yes    do not ask before DEVICE is overwritten
-   --force      overwrite a device that is mounted, in use, or of LVM or RAID, or a file
-   -h           print the usage
-   --help       print this
-`
-
 // command is one run.
 type command struct {
 	env platform.Env
 	request
 }
 
-// run does not use urfave/cli: getopt's complaints and what they leave
-// undecided are part of the contract.
 func run(ctx context.Context, env platform.Env, args []string) error {
-	c := command{env: env, request: parse(args[0], args[1:])}
-	io.WriteString(env.Stderr, c.complaints())
-	if _, err := fmt.Fprintf(env.Stdout, "mkqdisk v%s\n\n", strings.TrimPrefix(version.String(), "v")); err != nil {
-		return exit.Errorf(exitFailed, "%s: write the output: %v", name, err)
-	}
+	return parse(ctx, env, args, func(r request) error { return command{env, r}.run(ctx) })
+}
+
+func (c command) run(ctx context.Context) error {
 	switch {
-	case c.help:
-		fmt.Fprintln(env.Stdout, usage+" [-d]")
-		if c.long {
-			io.WriteString(env.Stdout, options)
-		}
-		return nil
 	case c.list || c.find:
 		return c.show()
 	case !c.hasDevice && !c.hasLabel:
-		fmt.Fprintln(env.Stdout, usage)
+		fmt.Fprintln(c.env.Stdout, usage)
 		return exit.With(exitUsage)
 	case !c.hasDevice || !c.hasLabel:
-		fmt.Fprintln(env.Stdout, "Both a device and a label are required")
+		fmt.Fprintln(c.env.Stdout, "Both a device and a label are required")
 		return exit.With(exitUsage)
 	}
 	return c.create(ctx)

@@ -9,11 +9,11 @@ package modclusterd
 import (
 	"context"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/console/modclusterd/machine"
-	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -28,29 +28,20 @@ const help = `Usage:
 
 modclusterd [options]
 
-  -f        stay in the foreground, log to standard error
-  -d        log each connection that fails
-  -c VER    ignored: the generation of the cluster suite
-  -v LEVEL  ignored: how much is logged
-  -h        this text
-  -V        version
-`
+{{options .Flags 2 10}}`
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	settings, words, err := getopt.Parse(cmdline.Options("c:dfhv:V"), args[1:])
-	if err != nil {
-		return cmdline.GetoptFault(args[0], err)
-	}
-	if len(words) > 0 {
-		return exit.Errorf(1, "%s: unknown option %s", args[0], words[0])
-	}
 	var o machine.Options
-	for _, s := range settings {
-		if done, err := cmdline.Said(env.Stdout, args[0], help, s); done {
-			return err
-		}
-		o.Foreground = o.Foreground || s.Name == "f"
-		o.Debug = o.Debug || s.Name == "d"
-	}
-	return machine.Run(ctx, env, args, o)
+	return cmdline.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: help,
+		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: "f", Usage: "stay in the foreground, log to standard error", Destination: &o.Foreground},
+			&cli.BoolFlag{Name: "d", Usage: "log each connection that fails", Destination: &o.Debug},
+			&cli.StringFlag{Name: "c", Usage: "`VER` ignored: the generation of the cluster suite"},
+			&cli.StringFlag{Name: "v", Usage: "`LEVEL` ignored: how much is logged"},
+			cmdline.HelpFlag("-h", "this text"),
+			cmdline.SuiteVersionFlag(args[0]),
+		},
+		Action: cmdline.RefuseOperands(func(*cli.Context) error { return machine.Run(ctx, env, args, o) }),
+	}, args)
 }

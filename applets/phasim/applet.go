@@ -20,9 +20,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/ksys"
 	"github.com/haobox/haobox/internal/sim/phasim"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -51,13 +53,10 @@ func Run(
 		return exit.With(phasim.Command(ctx, env, t.machine.OpenStore, args))
 	}
 	usage := func(_ *cli.Context, err error, _ bool) error {
-		return exit.Errorf(exitUsage, "%s: %v; see %s --help", name, err, name)
+		return exit.Errorf(exitUsage, "%s: %s; see %[1]s --help", name, cmdline.GoWording(err))
 	}
 	sub := func(word, args, what string, do func(c *cli.Context) error, flags ...cli.Flag) *cli.Command {
-		return &cli.Command{
-			Name: word, ArgsUsage: args, Usage: what, Action: do, Flags: flags, OnUsageError: usage,
-			HideHelpCommand: true,
-		}
+		return &cli.Command{Name: word, ArgsUsage: args, Usage: what, Action: do, Flags: flags, HideHelpCommand: true}
 	}
 	app := &cli.App{
 		Name: name, Usage: Summary, UsageText: name + " [--dir DIR] COMMAND",
@@ -88,13 +87,12 @@ func Run(
 			sub("assert", "EXPRESSION",
 				"fail unless it is true: leader=NODE, group=NODE, vmr:NODE=STATE, up:NODE=yes|no", t.assert),
 		},
-		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
-		OnUsageError: usage, HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
+		OnUsageError: usage,
 		Action: func(c *cli.Context) error {
 			return exit.Errorf(exitUsage, "%s: command %q: unknown; see %s --help", name, c.Args().First(), name)
 		},
 	}
-	return app.RunContext(ctx, args)
+	return cmdline.Dialect{Syntax: getopt.Go, Shared: app.Flags, Wrapper: "exec"}.Run(ctx, env, app, args)
 }
 
 // tool is one run of the command.

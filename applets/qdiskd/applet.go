@@ -11,9 +11,9 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/assemble"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/quorumdisk/qdiskd/machine"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -30,12 +30,6 @@ const (
 )
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	canonical, err := getopt.Canonical([]getopt.Option{{Name: "foreground", Short: "f"}, {Name: "debug", Short: "d"},
-		{Name: "quiet", Short: "Q"}, {Name: "help", Short: "h"},
-		{Name: "watchdog", Short: "w", Arity: getopt.Required}, {Name: "no-reboot"}}, args[1:])
-	if err != nil {
-		return exit.Errorf(machine.ExitFailed, "%s: %w", name, err)
-	}
 	app := &cli.App{
 		Name: name, Usage: summary, UsageText: name + " [options]",
 		Flags: []cli.Flag{
@@ -63,11 +57,9 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			}
 			return machine.Serve(ctx, env, args, o)
 		},
-		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
 			return exit.Errorf(machine.ExitFailed, "%s: %w", name, err)
 		},
-		HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
 	}
-	return app.RunContext(ctx, append([]string{name}, canonical...))
+	return cmdline.Run(ctx, env, app, args)
 }

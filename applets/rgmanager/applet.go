@@ -6,15 +6,14 @@ package rgmanager
 
 import (
 	"context"
-	"fmt"
-	"io"
-	"path"
+
+	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/assemble"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/services/rgmanager/machine"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -31,70 +30,55 @@ const (
 	exitArgument = 255
 )
 
-const usage = `usage: rgmanager [options]
-    -f             stay in the foreground, and log to standard error, too
-    -d             debug: log everything, no watchdog
-    -w             no watchdog
-    -N             do not stop all services once at the start
-    -q             accepted: there are no D-Bus signals
-    -C 0|1         attached argument; accepted: there is one way of locking
-    --strict-exit  as the original: a stop or restart of the daemon stops its
-                   services, and when it is killed this machine is rebooted
-    --metrics ADDR answer GET /v1/metrics on this TCP address, too; ":9611" is
-                   for this machine alone
-    -h, --help     this text
-`
-
-func flags() []getopt.Option {
-	out := []getopt.Option{
-		{Name: "C", Short: "C", Arity: getopt.Optional}, {Name: "strict-exit"},
-		{Name: "metrics", Arity: getopt.Required}, {Name: "help", Short: "h"},
-	}
-	for _, c := range "fdwNq" {
-		out = append(out, getopt.Option{Name: string(c), Short: string(c)})
-	}
-	return out
-}
+const help = "usage: rgmanager [options]\n{{options .Flags 4 15}}"
 
 // Run runs the command line args.
 func Run(ctx context.Context, env platform.Env, args []string) error {
-	o, done, err := parse(env, args)
-	if done || err != nil {
-		return err
-	}
-	o.Rollout = assemble.Rollout(env)
-	return machine.Run(ctx, env, args, o)
+	var o machine.Options
+	return cmdline.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: help,
+		Flags:                 flags(&o),
+		OnUsageError: func(c *cli.Context, err error, _ bool) error {
+			return exit.Errorf(exitUsage, "%s: %v; -h prints the options", c.App.Name, err)
+		},
+		Action: func(*cli.Context) error {
+			o.Debug = o.Debug || env.Getenv("RGMANAGER_DEBUG") != ""
+			o.Rollout = assemble.Rollout(env)
+			return machine.Run(ctx, env, args, o)
+		},
+	}, args)
 }
 
-func parse(env platform.Env, args []string) (o machine.Options, done bool, err error) {
-	settings, _, err := getopt.Parse(flags(), args[1:])
-	if err != nil {
-		fmt.Fprintf(env.Stderr, "%s: %v; -h prints the options\n", path.Base(args[0]), err)
-		return o, true, exit.With(exitUsage)
+func flags(o *machine.Options) []cli.Flag {
+	return []cli.Flag{
+		&cli.BoolFlag{
+			Name: "f", Usage: "stay in the foreground, and log to standard error, too", Destination: &o.Foreground,
+		},
+		&cli.BoolFlag{Name: "d", Usage: "debug: log everything, no watchdog", Destination: &o.Debug},
+		&cli.BoolFlag{Name: "w", Usage: "no watchdog", Destination: &o.NoWatchdog},
+		&cli.BoolFlag{Name: "N", Usage: "do not stop all services once at the start", Destination: &o.SkipInit},
+		&cli.BoolFlag{Name: "q", Usage: "accepted: there are no D-Bus signals"},
+		&cmdline.FuncFlag{
+			Name: "C", Arg: "0|1", Optional: true, Set: checkLocking,
+			Usage: "attached argument; accepted: there is one way of locking",
+		},
+		&cli.BoolFlag{
+			Name: "strict-exit", Destination: &o.StrictExit,
+			Usage: "as the original: a stop or restart of the daemon stops its\n" +
+				"services, and when it is killed this machine is rebooted",
+		},
+		&cli.StringFlag{
+			Name: "metrics", Destination: &o.MetricsAddress,
+			Usage: "`ADDR` answer GET /v1/metrics on this TCP address, too; \":9611\" is\nfor this machine alone",
+		},
+		cmdline.HelpFlag("-h, --help", "this text"),
 	}
-	o.Debug = env.Getenv("RGMANAGER_DEBUG") != ""
-	for _, s := range settings {
-		switch s.Name {
-		case "help":
-			io.WriteString(env.Stdout, usage)
-			return o, true, nil
-		case "f":
-			o.Foreground = true
-		case "d":
-			o.Debug = true
-		case "w":
-			o.NoWatchdog = true
-		case "N":
-			o.SkipInit = true
-		case "strict-exit":
-			o.StrictExit = true
-		case "metrics":
-			o.MetricsAddress = s.Value
-		case "C":
-			if s.Value != "0" && s.Value != "1" {
-				return o, true, exit.Errorf(exitArgument, "Unknown argument for -C: argument must be 1 or 0")
-			}
-		}
+}
+
+// checkLocking is -C.
+func checkLocking(value string) error {
+	if value != "0" && value != "1" {
+		return exit.Errorf(exitArgument, "Unknown argument for -C: argument must be 1 or 0")
 	}
-	return o, false, nil
+	return nil
 }

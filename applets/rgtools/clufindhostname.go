@@ -52,45 +52,45 @@ func RunFindHostname(ctx context.Context, env platform.Env, args []string) error
 }
 
 func runFindHostname(ctx context.Context, env platform.Env, args []string, r resolver) error {
-	if len(args) == 2 && (args[1] == "--help" || args[1] == "-h") {
-		return findHostnameHelp(ctx, env, args)
-	}
-	// Exactly these two words, as ever: the option, then what to look for.
-	if len(args) != 3 || args[1] != "-i" && args[1] != "-n" {
-		fmt.Fprintf(env.Stderr, "Usage: %s [-i ip_addr] [-n ip_name]\n", args[0])
-		return exit.With(findHostnameExitUsage)
-	}
-	ctx, cancel := context.WithTimeout(ctx, lookupLimit)
-	defer cancel()
-	var name string
-	if args[1] == "-i" {
-		a, err := netip.ParseAddr(args[2])
-		if err != nil {
-			return exit.With(findHostnameExitNotFound)
-		}
-		names, err := r.LookupAddr(ctx, a.String())
-		if err != nil || len(names) == 0 {
-			return exit.With(findHostnameExitNotFound)
-		}
-		name = names[0]
-	} else {
-		var err error
-		name, err = r.LookupCNAME(ctx, args[2])
-		if err != nil || name == "" {
-			return exit.With(findHostnameExitNotFound)
-		}
-	}
-	fmt.Fprintln(env.Stdout, strings.TrimSuffix(name, "."))
-	return nil
-}
-
-func findHostnameHelp(ctx context.Context, env platform.Env, args []string) error {
-	app := &cli.App{
-		Name: args[0], Usage: findHostnameSummary, UsageText: args[0] + " -i ADDRESS\n" + args[0] + " -n NAME",
+	misuse := exit.Errorf(findHostnameExitUsage, "Usage: %s [-i ip_addr] [-n ip_name]", args[0])
+	return cmdline.Run(ctx, env, &cli.App{
+		Usage: findHostnameSummary, UsageText: args[0] + " -i ADDRESS\n" + args[0] + " -n NAME",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "i", Usage: "the address, of IPv4 or IPv6"},
 			&cli.StringFlag{Name: "n", Usage: "the name"},
 		},
+		OnUsageError: func(*cli.Context, error, bool) error { return misuse },
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() || c.IsSet("i") == c.IsSet("n") {
+				return misuse
+			}
+			ctx, cancel := context.WithTimeout(ctx, lookupLimit)
+			defer cancel()
+			var name string
+			var err error
+			if c.IsSet("i") {
+				name, err = nameOfAddress(ctx, r, c.String("i"))
+			} else {
+				name, err = r.LookupCNAME(ctx, c.String("n"))
+			}
+			if err != nil || name == "" {
+				return exit.With(findHostnameExitNotFound)
+			}
+			fmt.Fprintln(env.Stdout, strings.TrimSuffix(name, "."))
+			return nil
+		},
+	}, args)
+}
+
+// nameOfAddress returns the first name of an address, or "".
+func nameOfAddress(ctx context.Context, r resolver, address string) (string, error) {
+	a, err := netip.ParseAddr(address)
+	if err != nil {
+		return "", err
 	}
-	return cmdline.Run(ctx, env, app, []string{args[0], "--help"})
+	names, err := r.LookupAddr(ctx, a.String())
+	if len(names) == 0 {
+		return "", err
+	}
+	return names[0], err
 }

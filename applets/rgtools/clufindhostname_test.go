@@ -32,8 +32,8 @@ func (names) LookupCNAME(_ context.Context, n string) (string, error) {
 	return "", errors.New("no such host")
 }
 
-// TestFindHostname is not parallel: urfave/cli writes package variables at every run.
 func TestFindHostname(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		args, out, err string
 		exit           int

@@ -15,13 +15,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -39,42 +40,42 @@ const clulogRgmanager = "rgmanager"
 // too, and is logged when the daemon goes on. Our choice.
 const handLimit = 50 * time.Millisecond
 
+const clulogHelp = `{{.Name}} [-m logname] -s severity "message text"
+
+{{options .Flags 3 13}}`
+
 // RunClulog runs the command line args. The exit status is 0 whatever happens: a log
 // line must not decide over an agent.
 func RunClulog(ctx context.Context, env platform.Env, args []string) error {
-	level, name := platform.LevelInfo, ""
-	options := append(cmdline.Options("m:h"), getopt.Option{Name: "s", Short: "sl", Arity: getopt.Required})
-	settings, words, err := getopt.Parse(options, args[1:])
-	if err != nil {
-		return clulogUsage(env.Stderr, args[0])
+	level := platform.LevelInfo
+	usage := func(c *cli.Context) error {
+		io.WriteString(env.Stderr, cmdline.Help(c))
+		return nil
 	}
-	for _, s := range settings {
-		switch s.Name {
-		case "help":
-			return clulogUsage(env.Stdout, args[0])
-		case "m":
-			name = s.Value
-		case "s":
-			level, _ = platform.ParseLevel(s.Value)
-		}
-	}
-	if len(words) == 0 {
-		return clulogUsage(env.Stderr, args[0])
-	}
-	text := words[0]
-	if name != "" && name != clulogRgmanager {
-		text = "[" + name + "] " + text
-	}
-	writeClulog(ctx, env, level, strings.Join(strings.Fields(text), " "))
-	return nil
-}
-
-func clulogUsage(w io.Writer, name string) error {
-	fmt.Fprintf(w, "%s [-m logname] -s severity \"message text\"\n\n", name)
-	fmt.Fprint(w, "   -m name      what logs: \"[name] \" goes in front of the text\n"+
-		"   -s, -l number  severity, 0 (emerg) to 7 (debug); 6 without it\n"+
-		"   -h, --help   this text\n")
-	return nil
+	return cmdline.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: clulogHelp,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "m", Usage: "`name` what logs: \"[name] \" goes in front of the text"},
+			&cmdline.FuncFlag{
+				Name: "s", Aliases: []string{"l"}, Arg: "number",
+				Usage: "severity, 0 (emerg) to 7 (debug); 6 without it",
+				Set:   cmdline.NeverFails(func(value string) { level, _ = platform.ParseLevel(value) }),
+			},
+			cmdline.HelpFlag("-h, --help", "this text"),
+		},
+		OnUsageError: func(c *cli.Context, _ error, _ bool) error { return usage(c) },
+		Action: func(c *cli.Context) error {
+			if !c.Args().Present() {
+				return usage(c)
+			}
+			name, text := c.String("m"), c.Args().First()
+			if name != "" && name != clulogRgmanager {
+				text = "[" + name + "] " + text
+			}
+			writeClulog(ctx, env, level, strings.Join(strings.Fields(text), " "))
+			return nil
+		},
+	}, args)
 }
 
 // writeClulog prints the line and hands it to rgmanager: the log file may be on a disk

@@ -11,9 +11,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"strconv"
 	"time"
+
+	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
@@ -25,7 +28,6 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -52,19 +54,7 @@ const (
 	problemsLimit = 2 * time.Second
 )
 
-const clustatUsage = `usage: clustat <options>
-    -i SECONDS   refresh every SECONDS seconds; not together with -x
-    -I           print the id of the local node
-    -l           long form of the services
-    -m MEMBER    show only this member; exit status 0 if it is online
-    -s SERVICE   show only this service; exit status 0 if it is started, starting or stopping
-    -Q           no output; exit status 0 if there is quorum
-    -v           print the version
-    -x           print XML
-    -f           fast: only what this node knows, without the configuration
-    -h, -?       print this text
-    --json       print JSON
-`
+const clustatHelp = "usage: clustat <options>\n{{options .Flags 4 13}}"
 
 // clustatCmd is one call.
 type clustatCmd struct {
@@ -83,10 +73,22 @@ func RunClustat(ctx context.Context, env platform.Env, args []string) error {
 
 func runClustat(ctx context.Context, env platform.Env, args []string, limit time.Duration) error {
 	t := &clustatCmd{ctx: ctx, env: env, limit: limit}
-	done, err := t.parse(args)
-	if done || err != nil {
-		return err
+	return cmdline.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: clustatHelp,
+		Flags:                 t.flags(),
+		OnUsageError: func(c *cli.Context, err error, _ bool) error {
+			fmt.Fprintf(env.Stderr, "%s: %v\n", c.App.Name, err)
+			return cmdline.ShowHelp(c) // the original exits with 0
+		},
+		Action: func(*cli.Context) error { return t.run() },
+	}, args)
+}
+
+func (t *clustatCmd) run() error {
+	if t.view.Member != "" {
+		t.view.Service = "" // services are not asked for then
 	}
+	t.view.Zone = cmdline.Zone(t.env)
 	if t.every > 0 {
 		return t.again()
 	}
@@ -94,56 +96,52 @@ func runClustat(ctx context.Context, env platform.Env, args []string, limit time
 	if err != nil {
 		return err
 	}
-	return t.once(st, env.Stdout)
+	return t.once(st, t.env.Stdout)
 }
 
-func (t *clustatCmd) parse(args []string) (done bool, err error) {
-	settings, _, err := getopt.Parse(append(cmdline.Options("i:m:s:IlQvxfh?"), getopt.Option{Name: "json"}), args[1:])
+func (t *clustatCmd) flags() []cli.Flag {
+	return []cli.Flag{
+		&cmdline.FuncFlag{
+			Name: "i", Arg: "SECONDS", Usage: "refresh every SECONDS seconds; not together with -x", Set: t.setInterval,
+		},
+		&cli.BoolFlag{Name: "I", Usage: "print the id of the local node", Destination: &t.own},
+		&cli.BoolFlag{Name: "l", Usage: "long form of the services", Destination: &t.view.Long},
+		&cli.StringFlag{
+			Name: "m", Usage: "`MEMBER` show only this member; exit status 0 if it is online",
+			Destination: &t.view.Member,
+		},
+		&cli.StringFlag{
+			Name: "s", Usage: "`SERVICE` show only this service; exit status 0 if it is started, starting or stopping",
+			Destination: &t.view.Service,
+		},
+		&cli.BoolFlag{Name: "Q", Usage: "no output; exit status 0 if there is quorum", Destination: &t.quorum},
+		cmdline.VersionFlag("print the version", "clustat version "+version.String(), "v"),
+		&cmdline.FuncFlag{Name: "x", Usage: "print XML", Set: t.setXML},
+		&cli.BoolFlag{
+			Name: "f", Usage: "fast: only what this node knows, without the configuration", Destination: &t.fast,
+		},
+		cmdline.HelpFlag("-h, -?", "print this text"),
+		&cli.BoolFlag{Name: "json", Usage: "print JSON", Destination: &t.json},
+	}
+}
+
+// setInterval is -i. A value that is not a number means one second.
+func (t *clustatCmd) setInterval(value string) error {
+	seconds, err := strconv.Atoi(value)
 	if err != nil {
-		fmt.Fprintf(t.env.Stderr, "%s: %v\n", args[0], err)
-		io.WriteString(t.env.Stdout, clustatUsage)
-		return true, nil // 0, as ever
+		seconds = 1
 	}
-	for _, s := range settings {
-		switch s.Name {
-		case "help":
-			io.WriteString(t.env.Stdout, clustatUsage)
-			return true, nil
-		case "v":
-			fmt.Fprintf(t.env.Stdout, "clustat version %s\n", version.String())
-			return true, nil
-		case "i":
-			n, err := strconv.Atoi(s.Value)
-			if err != nil {
-				n = 1
-			}
-			t.every = time.Duration(min(max(n, 1), 1<<31-1)) * time.Second
-		case "x":
-			if t.every > 0 {
-				return true, exit.Errorf(clustatExitError, "Error: Options '-i' and '-x' are mutually exclusive")
-			}
-			t.xml = true
-		case "json":
-			t.json = true
-		case "m":
-			t.view.Member = s.Value
-		case "s":
-			t.view.Service = s.Value
-		case "l":
-			t.view.Long = true
-		case "Q":
-			t.quorum = true
-		case "I":
-			t.own = true
-		case "f":
-			t.fast = true
-		}
+	t.every = time.Duration(min(max(seconds, 1), math.MaxInt32)) * time.Second
+	return nil
+}
+
+// setXML is -x. As in the original, it is refused only after -i.
+func (t *clustatCmd) setXML(string) error {
+	if t.every > 0 {
+		return exit.Errorf(clustatExitError, "Error: Options '-i' and '-x' are mutually exclusive")
 	}
-	if t.view.Member != "" {
-		t.view.Service = "" // services are not asked for then
-	}
-	t.view.Zone = cmdline.Zone(t.env)
-	return false, nil
+	t.xml = true
+	return nil
 }
 
 // once prints the status; the exit status is part of the contract.

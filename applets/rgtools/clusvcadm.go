@@ -12,14 +12,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
+
+	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
@@ -63,79 +65,76 @@ type clusvcadmCmd struct {
 	member   string
 	byDomain bool
 	force    bool
-	lock     string // "l", "u" or "S"
 }
 
 // RunClusvcadm runs the command line args.
 func RunClusvcadm(ctx context.Context, env platform.Env, args []string) error {
 	t := &clusvcadmCmd{ctx: ctx, env: env, out: env.Stdout}
-	done, err := t.parse(args)
-	switch {
-	case done || err != nil:
-		return err
-	case t.lock != "":
-		return t.locking()
+	help := cmdline.HelpFlag("-h, -?", "")
+	if !slices.Equal(args[1:], []string{"--help"}) {
+		help.Instead = clusvcadmMisuse // the original's -h fails
 	}
-	return t.request()
-}
-
-// parse reads the command line; done means that all is said. The last action
-// wins, -l, -S, -u and -v act where they stand.
-func (t *clusvcadmCmd) parse(args []string) (done bool, err error) {
-	options := append(cmdline.Options("e:d:s:R:Z:U:c:r:M:lSuFqvh?"),
-		getopt.Option{Name: "n", Short: "mn", Arity: getopt.Required}, getopt.Option{Name: "force"})
-	settings, _, err := getopt.Parse(options, args[1:])
-	if err != nil {
-		fmt.Fprintf(t.env.Stderr, "%s: %v\n", args[0], err)
-		return true, t.usage(clusvcadmExitError)
-	}
-	if len(args) == 2 && args[1] == "--help" {
-		return true, t.usage(0)
-	}
-	for _, s := range settings {
-		switch s.Name {
-		case "help":
-			return true, t.usage(clusvcadmExitError)
-		case "v":
-			fmt.Fprintln(t.out, version.String())
-			return true, nil
-		case "l", "u", "S":
-			t.lock = s.Name
-			return false, nil
-		case "q":
-			t.out = io.Discard
-		case "F":
-			t.byDomain = true
-		case "force":
-			t.force = true
-		case "n":
-			t.member = s.Value
-		default:
-			for _, v := range verbs {
-				if v.option == s.Name {
-					t.do, t.service = v, s.Value
-				}
+	return cmdline.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: clusvcadmUsage,
+		Flags:                 append(t.flags(), help),
+		OnUsageError: func(c *cli.Context, err error, _ bool) error {
+			fmt.Fprintf(env.Stderr, "%s: %v\n", c.App.Name, err)
+			return clusvcadmMisuse(c)
+		},
+		Action: func(c *cli.Context) error {
+			switch {
+			case t.service != "":
+				return t.request()
+			case t.do.option != "":
+				fmt.Fprintf(env.Stderr, "%s: the name of the group is empty\n", c.App.Name)
+			case len(args) > 1:
+				fmt.Fprintf(env.Stderr, "%s: there is nothing to do: no option names a request\n", c.App.Name)
 			}
-		}
-		if t.byDomain && t.member != "" {
-			return true, exit.Errorf(clusvcadmExitError, "Cannot use '-F' with '-n' or '-m'")
-		}
-	}
-	if t.service == "" {
-		switch {
-		case t.do.option != "":
-			fmt.Fprintf(t.env.Stderr, "%s: the name of the group is empty\n", args[0])
-		case len(args) > 1:
-			fmt.Fprintf(t.env.Stderr, "%s: there is nothing to do: no option names a request\n", args[0])
-		}
-		return true, t.usage(clusvcadmExitError)
-	}
-	return false, nil
+			return clusvcadmMisuse(c)
+		},
+	}, args)
 }
 
-func (t *clusvcadmCmd) usage(code int) error {
-	io.WriteString(t.env.Stdout, clusvcadmUsage)
-	return exit.With(code)
+// flags returns the options. The last request wins; -l, -S, -u and -v act where they stand.
+func (t *clusvcadmCmd) flags() []cli.Flag {
+	locking := func(name string, lock *bool, failure string) cli.Flag {
+		return &cmdline.FuncFlag{Name: name, Instead: func(*cli.Context) error { return t.locking(lock, failure) }}
+	}
+	printVersion := func(*cli.Context) error {
+		fmt.Fprintln(t.out, version.String())
+		return nil
+	}
+	flags := []cli.Flag{
+		locking("l", new(true), "Lock operation failed"),
+		locking("u", new(false), "Unlock operation failed"),
+		locking("S", nil, "Query operation failed"),
+		&cmdline.FuncFlag{Name: "v", Instead: printVersion},
+		&cmdline.FuncFlag{Name: "q", Set: cmdline.NeverFails(func(string) { t.out = io.Discard })},
+		&cmdline.FuncFlag{Name: "F", Set: func(string) error { return t.setTarget(t.member, true) }},
+		&cmdline.FuncFlag{Name: "m", Aliases: []string{"n"}, Arg: "node", Set: func(member string) error {
+			return t.setTarget(member, t.byDomain)
+		}},
+		&cli.BoolFlag{Name: "force", Destination: &t.force},
+	}
+	for _, v := range verbs {
+		set := cmdline.NeverFails(func(service string) { t.do, t.service = v, service })
+		flags = append(flags, &cmdline.FuncFlag{Name: v.option, Arg: "group", Set: set})
+	}
+	return flags
+}
+
+// setTarget takes -m and -F, which exclude each other.
+func (t *clusvcadmCmd) setTarget(member string, byDomain bool) error {
+	if byDomain && member != "" {
+		return exit.Errorf(clusvcadmExitError, "Cannot use '-F' with '-n' or '-m'")
+	}
+	t.member, t.byDomain = member, byDomain
+	return nil
+}
+
+// clusvcadmMisuse prints the usage and fails.
+func clusvcadmMisuse(c *cli.Context) error {
+	return cmp.Or(cmdline.ShowHelp(c), exit.With(clusvcadmExitError))
 }
 
 // client calls rgmanager.
@@ -143,17 +142,9 @@ func (t *clusvcadmCmd) client(limit time.Duration) api.Client {
 	return api.NewClient(t.env.FS).WithLimit(limit)
 }
 
-// locking is -l, -u and -S.
-func (t *clusvcadmCmd) locking() error {
-	in, fault := api.Lock{}, "Query operation failed"
-	lock := t.lock == "l"
-	switch t.lock {
-	case "l":
-		in.Lock, fault = &lock, "Lock operation failed"
-	case "u":
-		in.Lock, fault = &lock, "Unlock operation failed"
-	}
-	locked, err := t.client(statusLimit).Lock(t.ctx, in)
+// locking locks or unlocks the services, or with a nil lock only asks. fault is the line for a failure.
+func (t *clusvcadmCmd) locking(lock *bool, fault string) error {
+	locked, err := t.client(statusLimit).Lock(t.ctx, api.Lock{Lock: lock})
 	if err != nil {
 		fmt.Fprintln(t.out, fault)
 		return t.why(err)

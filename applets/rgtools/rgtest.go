@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -67,7 +68,7 @@ func RunRGTest(ctx context.Context, env platform.Env, args []string) error {
 			return (&rgTestCmd{ctx: ctx, env: env, b: &bytes.Buffer{}}).run(c.Args().Slice())
 		},
 	}
-	return cmdline.Run(ctx, env, app, args)
+	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 }
 
 func badUsage(env platform.Env) error {

@@ -11,9 +11,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/assemble"
@@ -25,7 +26,6 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/console/ricci/server/machine"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -44,94 +44,63 @@ ricci --fingerprint
 ricci --unlock FINGERPRINT
 ricci --list-clients | --revoke FINGERPRINT
 
-  -p PORT   listen at this port (11111)
-  --listen ADDRESS  listen at this address only
-  -u USER   run as this user or user id (ricci), if started by root
-  -c        tell the name of the node and the cluster to everybody
-  -f        stay in the foreground, log to standard error
-  -d        the same
-  -F, -s, -x  ignored: options of the original
-  --unlock FINGERPRINT  let this new client try the password while strangers guess it
-  --worker  be the part that runs as root
-  --fingerprint  print the SHA-256 of this node's certificate, which clients ask about
-  --for-member TOPIC  check or write the cluster.conf of a member, as fenced does
-  --list-clients  print the certificates of the clients that are trusted
-  --revoke FINGERPRINT  on this node, no longer trust the one that begins so
-  -h        this text
-  -V        version
-`
-
-// options are the command line.
-type options struct {
-	machine.Options
-	unlock         *string
-	worker, listed bool
-	revoke         string
-}
+{{options .Flags 2 10}}`
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	o := options{Options: machine.Options{User: server.User}}
-	list := append(cmdline.Options("cdfFhp:u:sxV"), getopt.Option{Name: "worker"}, getopt.Option{Name: "list-clients"},
-		getopt.Option{Name: "revoke", Arity: getopt.Required}, getopt.Option{Name: "listen", Arity: getopt.Required})
-	list = append(list, getopt.Option{Name: "fingerprint"}, getopt.Option{Name: "for-member", Arity: getopt.Required})
-	list = append(list, getopt.Option{Name: "unlock", Arity: getopt.Required})
-	settings, words, err := getopt.Parse(list, args[1:])
-	if err != nil {
-		return cmdline.GetoptFault(args[0], err)
-	}
-	if len(words) > 0 {
-		return exit.Errorf(1, "%s: unknown option %s", args[0], words[0])
-	}
-	for _, s := range settings {
-		if done, err := cmdline.Said(env.Stdout, args[0], help, s); done {
-			return err
-		}
-		switch s.Name {
-		case "c":
-			o.Announce = true
-		case "d", "f":
-			o.Foreground = true
-		case "p":
-			n, err := strconv.ParseUint(s.Value, 10, 16)
-			if err != nil || n == 0 {
-				return exit.Errorf(1, "%s: -p is %q: it must be a port, 1 to 65535", args[0], s.Value)
-			}
-			o.Port = uint32(n)
-		case "listen":
-			o.Address = s.Value
-		case "unlock":
-			o.unlock = &s.Value
-		case "u":
-			o.User = s.Value
-		case "fingerprint":
+	var o machine.Options
+	action := func(c *cli.Context) error {
+		o.Foreground = c.Bool("f") || c.Bool("d")
+		switch {
+		case c.Bool("fingerprint"):
 			return failed(args[0], fingerprint(env))
-		case "for-member":
-			return failed(args[0], forMember(ctx, env, s.Value))
-		case "worker":
-			o.worker = true
-		case "list-clients":
-			o.listed = true
-		case "revoke":
-			o.revoke = s.Value
+		case c.IsSet("for-member"):
+			return failed(args[0], forMember(ctx, env, c.String("for-member")))
+		case c.Bool("list-clients"):
+			return failed(args[0], clients(env))
+		case c.String("revoke") != "":
+			return failed(args[0], revoke(env, c.String("revoke")))
+		case c.IsSet("unlock"):
+			return failed(args[0], server.Unlock(env.FS, c.String("unlock")))
+		case c.Bool("worker"):
+			o.Rollout = assemble.Rollout(env)
+			return machine.RunWorker(ctx, env, args, o)
 		}
+		return machine.RunListener(ctx, env, args, o)
 	}
-	switch {
-	case o.listed:
-		err = clients(env)
-	case o.revoke != "":
-		err = revoke(env, o.revoke)
-	case o.unlock != nil:
-		err = server.Unlock(env.FS, *o.unlock)
-	case o.worker:
-		o.Rollout = assemble.Rollout(env)
-		return machine.RunWorker(ctx, env, args, o.Options)
-	default:
-		return machine.RunListener(ctx, env, args, o.Options)
+	return cmdline.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: help,
+		Flags:                 append(flags(&o), cmdline.HelpFlag("-h", "this text"), cmdline.SuiteVersionFlag(args[0])),
+		Action:                cmdline.RefuseOperands(action),
+	}, args)
+}
+
+func flags(o *machine.Options) []cli.Flag {
+	return []cli.Flag{
+		cmdline.PortFlag("listen at this port (11111)", func(port uint16) { o.Port = uint32(port) }),
+		&cli.StringFlag{Name: "listen", Usage: "`ADDRESS` listen at this address only", Destination: &o.Address},
+		&cli.StringFlag{
+			Name: "u", Usage: "`USER` run as this user or user id (ricci), if started by root",
+			Value: server.User, Destination: &o.User,
+		},
+		&cli.BoolFlag{
+			Name: "c", Usage: "tell the name of the node and the cluster to everybody", Destination: &o.Announce,
+		},
+		&cli.BoolFlag{Name: "f", Usage: "stay in the foreground, log to standard error"},
+		&cli.BoolFlag{Name: "d", Usage: "the same"},
+		&cli.BoolFlag{Name: "F", Aliases: []string{"s", "x"}, Usage: "ignored: options of the original"},
+		&cli.StringFlag{
+			Name: "unlock", Usage: "`FINGERPRINT` let this new client try the password while strangers guess it",
+		},
+		&cli.BoolFlag{Name: "worker", Usage: "be the part that runs as root"},
+		&cli.BoolFlag{
+			Name: "fingerprint", Usage: "print the SHA-256 of this node's certificate, which clients ask about",
+		},
+		&cli.StringFlag{
+			Name: "for-member", Usage: "`TOPIC` check or write the cluster.conf of a member, as fenced does",
+		},
+		&cli.BoolFlag{Name: "list-clients", Usage: "print the certificates of the clients that are trusted"},
+		&cli.StringFlag{Name: "revoke", Usage: "`FINGERPRINT` on this node, no longer trust the one that begins so"},
 	}
-	if err != nil {
-		return exit.Errorf(1, "%s: %w", args[0], err)
-	}
-	return nil
 }
 
 // trusted returns the clients and authorities of this node.

@@ -57,11 +57,7 @@ type tool struct {
 func run(ctx context.Context, env platform.Env, args []string) error {
 	t := &tool{env: env}
 	app := t.app()
-	args, err := cmdline.Arrange(app.Flags, app.Commands, args)
-	if err != nil {
-		return exit.Errorf(exitUsage, "smapictl: %v; see 'smapictl --help'", err)
-	}
-	return app.RunContext(ctx, args)
+	return cmdline.Dialect{Shared: app.Flags}.Run(ctx, env, app, args)
 }
 
 // app builds the command line.
@@ -69,7 +65,7 @@ func (t *tool) app() *cli.App {
 	usage := func(c *cli.Context, err error, _ bool) error {
 		return exit.Errorf(exitUsage, "smapictl: %v; see 'smapictl --help'", err)
 	}
-	app := &cli.App{
+	return &cli.App{
 		Name:      name,
 		Usage:     summary,
 		UsageText: "smapictl [options] COMMAND [options] [GUEST ...]",
@@ -102,31 +98,11 @@ func (t *tool) app() *cli.App {
 				Usage: "`LIMIT` of a whole call with the connect, in seconds or as 1m30s"},
 			&cli.BoolFlag{Name: "json", Usage: "print a JSON object per result, one a line"},
 			&cli.StringFlag{Name: "trace", Usage: "log requests and responses to `FILE`, - for standard output"},
-			helpFlag(),
 		},
-		Commands:             t.commands(),
-		Action:               t.noCommand,
-		Reader:               t.env.Stdin,
-		Writer:               t.env.Stdout,
-		ErrWriter:            t.env.Stderr,
-		ExitErrHandler:       func(*cli.Context, error) {},
-		OnUsageError:         usage,
-		HideVersion:          true,
-		HideHelp:             true,
-		EnableBashCompletion: true,
+		Commands:     t.commands(),
+		Action:       t.noCommand,
+		OnUsageError: usage,
 	}
-	for _, c := range app.Commands {
-		c.OnUsageError = usage
-		c.HideHelp = true
-		c.Flags = append(c.Flags, helpFlag())
-	}
-	return app
-}
-
-// helpFlag is a flag of our own in the place of the library's, which is one
-// variable for the whole process and is written to by every run.
-func helpFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "help", Aliases: []string{"h"}, Usage: "show help", DisableDefaultText: true}
 }
 
 func (t *tool) noCommand(c *cli.Context) error {

@@ -53,7 +53,7 @@ func (t *tool) commands() []*cli.Command {
 // command builds a subcommand; operands is "", "GUEST ..." or "[GUEST ...]".
 func (t *tool) command(name, operands, usage string, do cli.ActionFunc, flags ...cli.Flag) *cli.Command {
 	return &cli.Command{
-		Name: name, Usage: usage, ArgsUsage: operands, Flags: flags,
+		Name: name, Usage: usage, ArgsUsage: operands, Flags: flags, HideHelpCommand: true,
 		Action: func(c *cli.Context) error {
 			switch {
 			case operands == "" && c.Args().Present():

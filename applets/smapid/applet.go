@@ -6,6 +6,7 @@ package smapid
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -18,6 +19,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/sim/smapid"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
@@ -43,13 +45,6 @@ const controlVariable = "SMAPID_CONTROL"
 
 func run(ctx context.Context, env platform.Env, args []string) error {
 	control := ctlCommand(ctx, env)
-	if len(args) > 1 && args[1] == control.Name {
-		rest, err := cmdline.Arrange(control.Flags, control.Subcommands, args[1:])
-		if err != nil {
-			return exit.Errorf(exitUsage, "smapid ctl: %v; see 'smapid ctl --help'", err)
-		}
-		args = append(args[:1:1], rest...)
-	}
 	var f smapid.Flags
 	var quiet bool
 	app := &cli.App{
@@ -68,22 +63,19 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			return serve(c.Context, env, f, quiet)
 		},
 		Commands:                  []*cli.Command{control},
-		Reader:                    env.Stdin,
-		Writer:                    env.Stdout,
-		ErrWriter:                 env.Stderr,
-		ExitErrHandler:            func(*cli.Context, error) {},
 		OnUsageError:              usageError,
-		HideVersion:               true,
-		HideHelpCommand:           true,
-		EnableBashCompletion:      true,
 		DisableSliceFlagSeparator: true,
 	}
-	return app.RunContext(ctx, args)
+	return cmdline.Dialect{Syntax: getopt.Go, Shared: control.Flags}.Run(ctx, env, app, args)
 }
 
-// usageError turns a fault that urfave/cli found into one line.
-func usageError(_ *cli.Context, err error, _ bool) error {
-	return exit.Errorf(exitUsage, "smapid: %v; see 'smapid --help'", err)
+// usageError turns a mistake on the command line into one line.
+func usageError(_ *cli.Context, err error, isSubcommand bool) error {
+	var fault *getopt.SyntaxError
+	if isSubcommand && errors.As(err, &fault) {
+		return exit.Errorf(exitUsage, "smapid ctl: %v; see 'smapid ctl --help'", fault)
+	}
+	return exit.Errorf(exitUsage, "smapid: %s; see 'smapid --help'", cmdline.GoWording(err))
 }
 
 // daemonFlags are the options of the service.

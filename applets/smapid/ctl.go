@@ -16,6 +16,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/sim/smapid"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -44,8 +45,7 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 	command := func(
 		name, args, usage string, least, most int, f func(c *cli.Context) error, flags ...cli.Flag,
 	) *cli.Command {
-		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Flags: flags, OnUsageError: usageError,
-			HideHelpCommand: true,
+		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Flags: flags, HideHelpCommand: true,
 			Action: func(c *cli.Context) error {
 				if n := c.NArg(); n < least || n > most {
 					return exit.Errorf(exitUsage, "smapid ctl %s: %d arguments; it is 'smapid ctl %s %s'",
@@ -60,7 +60,7 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 	system := &cli.StringFlag{Name: "system", Usage: "the guest of the system `NAME`"}
 	return &cli.Command{
 		Name: "ctl", Usage: "look at a running simulator and change it", ArgsUsage: "COMMAND [argument ...]",
-		OnUsageError: usageError, HideHelpCommand: true,
+		HideHelpCommand: true,
 		Flags: []cli.Flag{
 			&cli.StringFlag{
 				Name: "control", Usage: "the simulator's control socket `PATH` (SMAPID_CONTROL)", Destination: &t.path,
@@ -75,7 +75,7 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 				return exit.Errorf(exitUsage, "smapid ctl: no command is called '%s'; see 'smapid ctl --help'",
 					c.Args().First())
 			}
-			return cli.ShowSubcommandHelp(c)
+			return cmdline.ShowHelp(c)
 		},
 		Subcommands: []*cli.Command{
 			command("status", "", "show members, guests, endpoints and faults", 0, 0, t.status),

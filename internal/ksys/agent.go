@@ -2,6 +2,7 @@ package ksys
 
 import (
 	"context"
+	"fmt"
 	"io"
 
 	"github.com/haobox/haobox/platform"
@@ -15,9 +16,11 @@ const (
 	ocfUnimplemented = 3
 	ocfNotInstalled  = 5
 	ocfNotRunning    = 7
-	agentUsage       = "usage: ksys.sh start | stop | status | monitor | meta-data | validate-all | --help\n\n" +
-		"  --help     print this text\n"
 )
+
+// AgentUsage is the help of the resource agent.
+const AgentUsage = "usage: ksys.sh start | stop | status | monitor | meta-data | validate-all | --help\n\n" +
+	"  --help     print this text\n"
 
 // agentMetadata describes the agent in the dialect of rgmanager. The times
 // are those of the scripts: the start takes up to 110 s, the stop 90, a call
@@ -62,30 +65,32 @@ const agentMetadata = `<?xml version="1.0"?>
 </resource-agent>
 `
 
-// Agent runs one action of the resource agent. A manager that uses it starts
+// Agent runs the action that is the only one of words. A manager that uses the agent starts
 // the resource once and waits for it, so it needs no startup monitor; the
 // status is the long-running monitor's.
-func Agent(ctx context.Context, env platform.Env, m Machine, args []string) int {
-	if len(args) != 2 {
-		io.WriteString(env.Stderr, agentUsage)
+func Agent(ctx context.Context, env platform.Env, m Machine, words []string) int {
+	if len(words) > 1 {
+		fmt.Fprintf(env.Stderr, "ksys.sh: surplus argument %q after %s; parameters come in OCF_RESKEY_ variables\n",
+			words[1], words[0])
+	}
+	if len(words) != 1 {
+		io.WriteString(env.Stderr, AgentUsage)
 		return ocfArgs
 	}
-	switch args[1] {
+	action := words[0]
+	switch action {
 	case "meta-data":
 		io.WriteString(env.Stdout, agentMetadata)
 		return ocfSuccess
-	case "--help", "-h":
-		io.WriteString(env.Stdout, agentUsage)
-		return ocfSuccess
 	case "start", "stop", "status", "monitor", "validate-all":
 	default:
-		io.WriteString(env.Stderr, agentUsage)
+		io.WriteString(env.Stderr, AgentUsage)
 		return ocfUnimplemented
 	}
 	s := NewScript(env, m, "ksys", "policy", env.Getenv("OCF_RESKEY_policy"), "statedir",
 		env.Getenv("OCF_RESKEY_statedir"))
 	code := ExitOK
-	switch args[1] {
+	switch action {
 	case "start":
 		code = s.Start(ctx)
 	case "stop":

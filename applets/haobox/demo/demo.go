@@ -23,7 +23,7 @@ type tool struct {
 // Command returns "haobox demo". all is the table of applets.
 func Command(env platform.Env, all []applet.Entry) *cli.Command {
 	t := tool{env: env, all: all}
-	c := &cli.Command{
+	return &cli.Command{
 		Name:  "demo",
 		Usage: "show what haobox does, using only this machine",
 		Description: "Without a name, the first one is shown. Nothing is installed, nothing leaves this machine, " +
@@ -37,8 +37,4 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 			return t.tellFence(c.Context, demoLogoff)
 		},
 	}
-	for _, sub := range c.Subcommands {
-		sub.OnUsageError = cmdline.UsageError
-	}
-	return c
 }

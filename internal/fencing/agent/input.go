@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -37,32 +36,50 @@ func usagef(format string, args ...any) error {
 	return &UsageError{Text: fmt.Sprintf(format, args...)}
 }
 
-// FromArgs reads the command line, without the agent's name.
-func FromArgs(options []Option, args []string) (*Values, error) {
-	settings, operands, err := getopt.Parse(spec(options), args)
-	if err != nil {
-		return nil, usagef("Parse error: %v", err)
+// CommandLine is a command line as the agent's applet has parsed it.
+type CommandLine struct {
+	// Settings are the options in the order in which they were given.
+	Settings []Setting
+	Operands []string
+	// Err is why the line could not be parsed, or nil.
+	Err error
+}
+
+// Setting is one option of a command line.
+type Setting struct {
+	// Name is the Option.Name.
+	Name string
+	// Spelling is how it was written, "-u" or "--ipport". Only Option.Redirect reads it.
+	Spelling string
+	// Value is empty for an option that takes none.
+	Value string
+}
+
+// FromCommandLine checks the settings of a command line, in their order. Operands are ignored.
+func FromCommandLine(options []Option, line *CommandLine) (*Values, error) {
+	if line.Err != nil {
+		return nil, usagef("Parse error: %v", line.Err)
 	}
 	v := &Values{options: options, set: map[string]string{}}
 	verbose := 0
-	for _, s := range settings {
-		o := find(options, normal(s.Name))
+	for _, s := range line.Settings {
+		o, value := find(options, s.Name), s.Value
+		if !o.TakesValue() {
+			value = "1"
+		}
 		if o.Redirect != nil {
 			o = find(options, o.Redirect(s.Spelling, s.Value))
 		}
-		value := s.Value
-		if !s.HasValue {
-			value = "1"
-			if o.Name == "verbose" {
-				verbose++
-				v.set["verbose_level"] = strconv.Itoa(verbose)
-			}
+		if o.Name == "verbose" {
+			verbose++
+			v.set["verbose_level"] = strconv.Itoa(verbose)
 		}
-		if err := v.put(o, value, true); err != nil {
+		err := v.put(o, value, true)
+		if err != nil {
 			return nil, err
 		}
 	}
-	for _, op := range operands {
+	for _, op := range line.Operands {
 		if strings.HasPrefix(op, "-") {
 			return nil, usagef("Parse error: '%s' comes after '--'; options go before it", op)
 		}

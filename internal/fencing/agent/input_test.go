@@ -163,65 +163,11 @@ func TestFromText_Slips(t *testing.T) {
 	}
 }
 
-func TestFromArgs_NotesOperands(t *testing.T) {
+func TestFromCommandLine_NotesOperands(t *testing.T) {
 	t.Parallel()
-	if v, err := FromArgs(sample,
-		[]string{"off"}); err != nil || !cmp.Equal(v.Notes, []string{"operand 'off' is ignored"}) {
+	v, err := FromCommandLine(sample, &CommandLine{Operands: []string{"off"}})
+	if err != nil || !cmp.Equal(v.Notes, []string{"operand 'off' is ignored"}) {
 		t.Errorf("%+v, %v", v, err)
-	}
-}
-
-func TestFromArgs(t *testing.T) {
-	t.Parallel()
-	type set = map[string]string
-	tests := []struct {
-		name string
-		args string
-		want set
-		err  string
-	}{
-		{name: "short and separate", args: "-o off -n A", want: set{"action": "off", "plug": "A"}},
-		{name: "short and attached", args: "-ooff -nA", want: set{"action": "off", "plug": "A"}},
-		{name: "a cluster", args: "-vvqz", want: set{"verbose": "1", "verbose_level": "2", "quiet": "1", "ssl": "1"}},
-		{name: "a cluster with a value", args: "-qooff", want: set{"quiet": "1", "action": "off"}},
-		{name: "long with and without an equals sign", args: "--action=off --plug A",
-			want: set{"action": "off", "plug": "A"}},
-		{name: "a unique prefix", args: "--act=off --verbose-l=4", want: set{"action": "off", "verbose_level": "4"}},
-		{name: "an exact name before a longer one", args: "--verbose",
-			want: set{"verbose": "1", "verbose_level": "1"}},
-		{name: "another long name", args: "--port=A", want: set{"plug": "A"}},
-		{name: "options after operands", args: "x -o off", want: set{"action": "off"}},
-		{name: "the last one wins", args: "-n A -n B", want: set{"plug": "B"}},
-		{name: "-u with a number", args: "-u 44445", want: set{"ipport": "44445"}},
-		{name: "-u with a user", args: "-u CMANAGER", want: set{"username": "CMANAGER"}},
-		{name: "a boolean with a value", args: "--disable-timeout=false", want: set{"disable_timeout": "0"}},
-		{name: "a boolean with a bad value", args: "--disable-timeout=x", err: "must be true or false"},
-		{name: "an ambiguous prefix", args: "--p=A",
-			err: "ambiguous option '--p' (could be --plug, --port, --password)"},
-		{name: "an unknown option", args: "--frob", err: "unknown option '--frob'"},
-		{name: "an unknown letter", args: "-X", err: "unknown option '-X'"},
-		{name: "a missing value", args: "-o", err: "option needs a value '-o'"},
-		{name: "a value too many", args: "--quiet=1", err: "option takes no value '--quiet'"},
-		{name: "an option behind --", args: "-o off -- -n A", err: "'-n' comes after '--'"},
-		{name: "a bad number", args: "--delay=x", err: "delay must be"},
-	}
-	for _, tc := range tests {
-		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
-			v, err := FromArgs(sample, strings.Fields(tc.args))
-			if tc.err != "" {
-				if err == nil || !strings.Contains(err.Error(), tc.err) || !errors.Is(err, ErrUsage) {
-					t.Fatalf("error %v, want %q", err, tc.err)
-				}
-				return
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-			if diff := cmp.Diff(tc.want, v.set); diff != "" {
-				t.Errorf("options (-want +got):\n%s", diff)
-			}
-		})
 	}
 }
 

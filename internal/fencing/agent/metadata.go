@@ -24,7 +24,7 @@ func (o *Option) mixed() string {
 	}
 	if o.Long != "" {
 		long := "--" + o.Long
-		if o.takesValue() && !o.Bare {
+		if o.TakesValue() && !o.Bare {
 			long += "=[" + o.Arg + "]"
 		}
 		names = append(names, long)

@@ -12,8 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/haobox/haobox/internal/util/getopt"
 )
 
 // Kind is the type of an option's value, as in the metadata's content element.
@@ -71,8 +69,8 @@ type Option struct {
 	Redirect func(spelling, value string) string
 }
 
-// takesValue reports whether the option needs a value on the command line.
-func (o *Option) takesValue() bool { return o.Kind != Boolean || o.Arg != "" }
+// TakesValue reports whether the option needs a value on the command line.
+func (o *Option) TakesValue() bool { return o.Kind != Boolean || o.Arg != "" }
 
 // has reports whether key, in any case and with - for _, is one of the
 // option's names on standard input.
@@ -92,25 +90,6 @@ func find(options []Option, key string) *Option {
 		}
 	}
 	return nil
-}
-
-// spec is the options as getopt_long sees them.
-func spec(options []Option) []getopt.Option {
-	out := make([]getopt.Option, 0, len(options))
-	for _, o := range options {
-		if o.Long == "" && o.Short == "" {
-			continue
-		}
-		a := getopt.Option{Name: o.Long, Long: o.OtherLong, Short: o.Short}
-		if o.Long == "" {
-			a.Name, a.Hidden = o.Name, true
-		}
-		if o.takesValue() {
-			a.Arity = getopt.Required
-		}
-		out = append(out, a)
-	}
-	return out
 }
 
 // Values are the options that were given, by Option.Name, and the rest of

@@ -58,17 +58,12 @@ type Agent struct {
 	Dial func(Endpoint) (smapi.Dialer, error)
 }
 
-// Run runs the agent as called: with options in args[1:] or, if there are
-// none, on standard input. It returns the exit status and has written all
-// texts.
-func (a *Agent) Run(ctx context.Context, env platform.Env, args []string) int {
+// Run runs the agent with the options of line or, if line is nil, with those on standard
+// input. It writes all texts, and returns the exit status.
+func (a *Agent) Run(ctx context.Context, env platform.Env, line *agent.CommandLine) int {
 	log := &logger{clock: env.Clock, stderr: env.Stderr, syslog: env.Log}
 	options := Options(a.Name)
-	if n := len(args); n > 1 && args[n-1] == agent.CompletionFlag {
-		_, _ = io.WriteString(env.Stdout, agent.Completion(options))
-		return agent.ExitOK
-	}
-	values, err := read(env, options, args)
+	values, err := read(env, options, line)
 	if err != nil {
 		return usage(log, err)
 	}
@@ -76,9 +71,9 @@ func (a *Agent) Run(ctx context.Context, env platform.Env, args []string) int {
 }
 
 // read returns the options as the caller gave them.
-func read(env platform.Env, options []agent.Option, args []string) (*agent.Values, error) {
-	if len(args) > 1 {
-		return agent.FromArgs(options, args[1:])
+func read(env platform.Env, options []agent.Option, line *agent.CommandLine) (*agent.Values, error) {
+	if line != nil {
+		return agent.FromCommandLine(options, line)
 	}
 	return agent.FromStdin(options, env.Stdin, env.Clock)
 }

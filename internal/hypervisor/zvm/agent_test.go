@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/haobox/haobox/internal/fencing/agent"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/internal/sim/zvmsim/zvmtest"
@@ -76,13 +77,18 @@ func (c oddNames) Read(p []byte) (int, error) {
 }
 
 func (b *bench) stdin(text string) int {
-	return b.agent.Run(context.Background(), b.env.WithStdin(text), []string{b.agent.Name})
+	return b.agent.Run(context.Background(), b.env.WithStdin(text), nil)
 }
 
-func (b *bench) args(args ...string) int {
+// args runs the agent with a command line of these options, each a name and a value.
+func (b *bench) args(pairs ...string) int {
+	var line agent.CommandLine
+	for pair := range slices.Chunk(pairs, 2) {
+		line.Settings = append(line.Settings, agent.Setting{Name: pair[0], Value: pair[1]})
+	}
 	env := b.env.Env
 	env.Stdin = neverRead{}
-	return b.agent.Run(context.Background(), env, append([]string{b.agent.Name}, args...))
+	return b.agent.Run(context.Background(), env, &line)
 }
 
 // neverRead is the standard input of an agent that has arguments.
@@ -228,7 +234,7 @@ func TestAgent_IUCVNeedsNoCredentials(t *testing.T) {
 			t.Errorf("CNODE1 is %v", got)
 		}
 		for _, action := range []string{"monitor", "list", "list-status", "on", "reboot"} {
-			if s := b.args("-n", "CNODE1", "-o", action); s != 0 {
+			if s := b.args("plug", "CNODE1", "action", action); s != 0 {
 				t.Errorf("%s: status %d: %s", action, s, b.env.Stderr)
 			}
 		}
@@ -263,7 +269,7 @@ func TestAgent_PasswordSources(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, zvmtest.Config("CNODE1"))
-		base := []string{"-a", "ZVM1", "-l", "cmanager", "-n", "CNODE1", "-o", "status"}
+		base := []string{"ip", "ZVM1", "username", "cmanager", "plug", "CNODE1", "action", "status"}
 		if err := os.WriteFile(filepath.Join(b.env.Root, "pw"), []byte("SECRET\r\nrest\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -276,8 +282,8 @@ func TestAgent_PasswordSources(t *testing.T) {
 			},
 		}}
 		for _, extra := range [][]string{
-			{"-p", "SECRET"}, {"--password-file=/pw"}, {"-p", "WRONG", "--password-file=/pw"},
-			{"-S", "get password"}, {"-p", "WRONG", "-S", "get password"},
+			{"password", "SECRET"}, {"password_file", "/pw"}, {"password", "WRONG", "password_file", "/pw"},
+			{"password_script", "get password"}, {"password", "WRONG", "password_script", "get password"},
 		} {
 			if s := b.args(append(slices.Clone(base), extra...)...); s != 0 {
 				t.Errorf("%q: status %d: %s", extra, s, b.env.Stderr)
@@ -290,7 +296,7 @@ func TestAgent_PasswordSources(t *testing.T) {
 		b.env.Runner.Programs["sh"] = platformtest.Program{
 			Result: platform.Result{ExitCode: -1, Signal: 9, TimedOut: true},
 		}
-		if s := b.args(append(slices.Clone(base), "-S", "sleep 99")...); s != 1 ||
+		if s := b.args(append(slices.Clone(base), "password_script", "sleep 99")...); s != 1 ||
 			!strings.Contains(b.env.Stderr.String(), "gave no answer in 10s") {
 			t.Errorf("a script that hangs: status %d: %s", s, b.env.Stderr)
 		}
@@ -330,7 +336,7 @@ func TestAgent_DefaultsFile(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if s := b.Run(context.Background(), env.WithStdin(manualStdin+tc.stdin), []string{IP}); s != 1 {
+			if s := b.Run(context.Background(), env.WithStdin(manualStdin+tc.stdin), nil); s != 1 {
 				t.Errorf("status %d", s)
 			}
 			if got := env.Stderr.String(); !strings.Contains(got, tc.want) {
@@ -356,7 +362,7 @@ func TestAgent_DelayAndSignals(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(time.Second, cancel)
 		if s := b.agent.Run(ctx, b.env.WithStdin(manualStdin+"action=on\ndelay=99\npower_timeout=99\nip=ZVM1\n"),
-			[]string{IP}); s != 0 {
+			nil); s != 0 {
 			t.Errorf("on has no delay: %d", s)
 		}
 	})
@@ -369,7 +375,7 @@ func TestAgent_DelayAndSignals(t *testing.T) {
 			time.AfterFunc(time.Second, cancel)
 			start := time.Now()
 			if s := b.agent.Run(ctx, b.env.WithStdin(manualStdin+text),
-				[]string{IP}); s != 1 || time.Since(start) != time.Second {
+				nil); s != 1 || time.Since(start) != time.Second {
 				t.Errorf("%q: status %d after %v", text, s, time.Since(start))
 			}
 		}

@@ -65,7 +65,7 @@ func (c call) result(t *testing.T) string {
 		}
 	}
 	began, before := time.Now(), len(b.sim.Actions())
-	status := b.agent.Run(ctx, b.env.WithStdin(manualStdin+strings.ReplaceAll(c.options, "; ", "\n")), []string{IP})
+	status := b.agent.Run(ctx, b.env.WithStdin(manualStdin+strings.ReplaceAll(c.options, "; ", "\n")), nil)
 	var changes []string
 	for _, a := range b.sim.Actions()[before:] {
 		if c, is := a.(zvmsim.Changed); is && (c.To == zvmsim.On || c.To == zvmsim.Off) {
@@ -195,15 +195,6 @@ func TestAgent_MonitorAndList(t *testing.T) {
 		}...)
 	}
 	runCalls(t, calls)
-}
-
-func TestAgent_Completion(t *testing.T) {
-	t.Parallel()
-	env := platformtest.NewEnv(t)
-	status := (&Agent{Name: IP}).Run(t.Context(), env.Env, []string{IP, agent.CompletionFlag})
-	if status != 0 || !strings.Contains(env.Stdout.String(), "--plug") {
-		t.Errorf("exit status %d: %s", status, env.Stdout)
-	}
 }
 
 func TestAgent_ClientsAndNames_BadOptions(t *testing.T) {

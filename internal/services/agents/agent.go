@@ -68,6 +68,8 @@ func always(*Call) bool { return true }
 type NamedAction struct {
 	Name string
 	Do   Action
+	// MaxArgs is how many words may follow the action on the command line.
+	MaxArgs int
 }
 
 // Program is the agent's name for rgmanager: "ip.sh".

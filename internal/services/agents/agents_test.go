@@ -170,6 +170,8 @@ func TestMain_Statuses(t *testing.T) {
 		{"stopped for rgmanager", Fail(7, "x"), 0, "script.sh status", nil, 7},
 		{"stopped for rgmanager where the old agent says 1", Fail(7, "x"), 1, "script.sh status", nil, 1},
 		{"stopped for Pacemaker whatever the old agent says", Fail(7, "x"), 1, "script monitor", nil, 7},
+		{"a surplus word", nil, 0, "script.sh stop web", nil, 2},
+		{"a surplus word for Pacemaker", nil, 0, "script meta-data web", nil, 2},
 		{"an unknown word", nil, 0, "script.sh dance", nil, 3},
 		{"no word for rgmanager", nil, 0, "script.sh", nil, 3},
 		{"no word for Pacemaker", nil, 0, "script", nil, 2},

@@ -108,7 +108,7 @@ func (m mounter) agent() *Agent {
 		Type:  m.kind,
 		Start: m.withNFSClients(m.start), Stop: m.stop, Status: m.status, Validate: m.validateWithDisks,
 		Parallel: m.parallel,
-		More:     []NamedAction{{accessAction, m.checkAccess}},
+		More:     []NamedAction{{Name: accessAction, Do: m.checkAccess}},
 		// A check reads the mount table; what may hang is done by a program
 		// that is killed or left behind.
 		InProcess: (*Call).isStatusCheck,

@@ -70,7 +70,7 @@ func IP(open func() (Net, error), kill Kill) *Agent {
 	return &Agent{
 		Type:  "ip",
 		Start: a.start, Stop: a.stop, Status: a.status, Validate: a.validate, Parallel: a.parallel,
-		More: []NamedAction{{announceAction, a.announce}, {"verify-all", a.validate}},
+		More: []NamedAction{{Name: announceAction, Do: a.announce}, {Name: "verify-all", Do: a.validate}},
 		// Every wait is a timer of its own; the few programs have limits.
 		InProcess: always,
 	}

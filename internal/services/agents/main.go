@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,59 +12,77 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Main runs an agent's command line, "NAME ACTION [WORD ...]", and returns the
-// exit status. args[0] is the name it was called by: one that ends in ".sh" is
-// rgmanager's, any other one Pacemaker's.
+// Main runs the call "NAME ACTION [WORD ...]", and returns the exit status. args[0] is the
+// name it was called by: one that ends in ".sh" is rgmanager's, any other one Pacemaker's.
 func (a *Agent) Main(ctx context.Context, env platform.Env, args []string) int {
-	name, words := args[0], args[1:]
-	dialect := OCF
+	name, dialect := args[0], OCF
 	if strings.HasSuffix(name, ".sh") {
 		dialect = RGManager
 	}
-	if len(words) == 0 {
-		io.WriteString(env.Stderr, a.usage(name))
+	if len(args) == 1 {
+		io.WriteString(env.Stderr, a.Usage(name))
 		return dialect.code(Unimplemented, BadArguments)
 	}
-	switch words[0] {
-	case "--help", "-h", "help", "usage":
-		io.WriteString(env.Stdout, a.usage(name))
+	action, words := args[1], args[2:]
+	isMetadata := action == "meta-data" || action == "metadata"
+	switch {
+	case action == "help", action == "usage":
+		io.WriteString(env.Stdout, a.Usage(name))
 		return OK
-	case "--generate-bash-completion":
-		io.WriteString(env.Stdout, strings.Join(a.words(), "\n")+"\n")
-		return OK
-	case "meta-data", "metadata":
-		text, err := a.Metadata(dialect)
-		if err == nil {
-			_, err = env.Stdout.Write(text)
-		}
-		if err != nil {
-			fmt.Fprintf(env.Stderr, "%s: print the metadata: %v\n", name, err)
-			return Generic
-		}
-		return OK
+	case !isMetadata && a.action(action) == nil:
+		io.WriteString(env.Stderr, a.Usage(name))
+		return Unimplemented
+	case len(words) > a.maxArgs(action):
+		fmt.Fprintf(env.Stderr, "%s: %s\n", name, a.describeSurplus(env, action, words))
+		return BadArguments
+	case isMetadata:
+		return a.printMetadata(env, name, dialect)
 	}
-	c, err := a.NewCall(env, dialect, words[0])
+	c, err := a.NewCall(env, dialect, action)
 	if err != nil {
 		fmt.Fprintf(env.Stderr, "%s: %v\n", name, err)
 		return BadArguments
 	}
-	c.Args = words[1:]
-	if a.action(c.Action) == nil {
-		io.WriteString(env.Stderr, a.usage(name))
-		return Unimplemented
-	}
-	// "haobox service stop web" must not succeed by stopping nothing. A manager always describes the resource.
-	own := slices.ContainsFunc(a.More, func(n NamedAction) bool { return n.Name == c.Action })
-	if len(c.Args) > 0 && !own && c.Name == "" && len(c.Params) == 0 {
-		fmt.Fprintf(env.Stderr, "%s: cannot %s %q: this is a resource agent, which reads OCF_RESKEY_ variables; "+
-			"control services with clusvcadm, and see them with clustat\n", name, c.Action, c.Args[0])
-		return BadArguments
-	}
+	c.Args = words
 	return a.Do(ctx, c)
 }
 
-// words are the actions that the agent knows.
-func (a *Agent) words() []string {
+// maxArgs returns how many words may follow an action.
+func (a *Agent) maxArgs(action string) int {
+	for _, m := range a.More {
+		if m.Name == action {
+			return m.MaxArgs
+		}
+	}
+	return 0
+}
+
+// describeSurplus says why an action with too many words is refused. A manager always
+// describes the resource; a call that does not is a person's, such as "haobox service stop web".
+func (a *Agent) describeSurplus(env platform.Env, action string, words []string) string {
+	allowed := a.maxArgs(action)
+	c, err := a.NewCall(env, OCF, action)
+	if err == nil && allowed == 0 && c.Name == "" && len(c.Params) == 0 && a.action(action) != nil {
+		return fmt.Sprintf("cannot %s %q: this is a resource agent, which reads OCF_RESKEY_ variables; "+
+			"control services with clusvcadm, and see them with clustat", action, words[0])
+	}
+	return fmt.Sprintf("surplus argument %q after %s; parameters come in OCF_RESKEY_ variables", words[allowed], action)
+}
+
+func (a *Agent) printMetadata(env platform.Env, name string, d Dialect) int {
+	text, err := a.Metadata(d)
+	if err == nil {
+		_, err = env.Stdout.Write(text)
+	}
+	if err != nil {
+		fmt.Fprintf(env.Stderr, "%s: print the metadata: %v\n", name, err)
+		return Generic
+	}
+	return OK
+}
+
+// ActionNames returns the actions that the agent knows.
+func (a *Agent) ActionNames() []string {
 	out := []string{"start", "stop", "status", "monitor", "restart", "recover", "reload", "validate-all", "meta-data"}
 	for _, m := range a.More {
 		out = append(out, m.Name)
@@ -73,10 +90,11 @@ func (a *Agent) words() []string {
 	return out
 }
 
-func (a *Agent) usage(name string) string {
+// Usage returns the help of the agent when it is called by name.
+func (a *Agent) Usage(name string) string {
 	return fmt.Sprintf("usage: %s {%s}\n   --help, -h  print this\nParameters come in OCF_RESKEY_NAME variables; "+
 		"'%s meta-data' lists them.\n",
-		name, strings.Join(a.words(), "|"), name)
+		name, strings.Join(a.ActionNames(), "|"), name)
 }
 
 // NewCall reads a call from the environment: parameters from OCF_RESKEY_*,

@@ -17,7 +17,10 @@ func NFSServer(m Machine) *Agent {
 	return &Agent{
 		Type: "nfsserver", Validate: n.verify, Start: n.start, Stop: n.stop, Status: n.status, Recover: n.recover,
 		More: []NamedAction{
-			{"add-client", n.updateClient}, {"del-client", n.updateClient}, {recordAction, n.server.recordReclaims},
+			// rpc.statd passes the names of the client and of the server: rpc.statd(8), --ha-callout.
+			{Name: "add-client", Do: n.updateClient, MaxArgs: 2},
+			{Name: "del-client", Do: n.updateClient, MaxArgs: 2},
+			{Name: recordAction, Do: n.server.recordReclaims},
 		},
 	}
 }

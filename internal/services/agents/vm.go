@@ -36,8 +36,8 @@ func VM(root bool) *Agent {
 		Type: "vm", Validate: v.validate, Start: v.start, Stop: v.stop, Status: v.status,
 		Recover: nothing,
 		More: []NamedAction{
-			{Name: "migrate", Do: v.migrate},
-			{Name: "migrate_to", Do: v.migrate},
+			{Name: "migrate", Do: v.migrate, MaxArgs: 1},
+			{Name: "migrate_to", Do: v.migrate, MaxArgs: 1},
 			{Name: "migrate_from", Do: v.status},
 		},
 	}

@@ -18,16 +18,12 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/identity"
-	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/platform"
 )
 
 // errUnknown means that nothing says whether the certificate is the node's.
 var errUnknown = errors.New("its certificate is not known")
-
-// FingerprintOption is --fingerprint.
-var FingerprintOption = getopt.Option{Name: "fingerprint", Arity: getopt.Required}
 
 // Fingerprints are the values of --fingerprint by host. Those under "" are good for any host.
 type Fingerprints map[string][]string

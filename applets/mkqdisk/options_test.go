@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 func TestParse(t *testing.T) {
@@ -20,19 +22,33 @@ func TestParse(t *testing.T) {
 		{"-f X -L", request{label: "X", hasLabel: true, list: true, verbosity: 1}},
 		{"-L -f X", request{label: "X", hasLabel: true, find: true, verbosity: 1}},
 		{"-dddddddddd operand -L", request{list: true, verbosity: 7}},
-		{"-Lhc", request{list: true, help: true, verbosity: 1}},
+		{"-Lhc", request{}},
 		{"-L -- -c x", request{list: true, verbosity: 1}},
-		{"-v -c",
-			request{
-				verbosity: 1,
-				faults:    []string{"mkqdisk: invalid option -- 'v'", "mkqdisk: option requires an argument -- 'c'"},
-			}},
+		{"-v -L --fo -c", request{label: "o", hasLabel: true, find: true, verbosity: 1}},
 		{"-y --yes --force", request{verbosity: 1, yes: true, force: true}},
-		{"--help", request{verbosity: 1, help: true, long: true}},
+		{"--help", request{}},
 	} {
-		got := parse("mkqdisk", strings.Fields(tc.args))
+		var got request // stays zero after a help
+		err := parse(t.Context(), platformtest.NewEnv(t).Env, strings.Fields("mkqdisk "+tc.args),
+			func(r request) error {
+				got = r
+				return nil
+			})
+		if err != nil {
+			t.Errorf("%s: %v", tc.args, err)
+		}
 		if diff := cmp.Diff(tc.want, got, cmp.AllowUnexported(request{})); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", tc.args, diff)
 		}
+	}
+}
+
+func TestParse_ComplainsTwice(t *testing.T) {
+	t.Parallel()
+	env := platformtest.NewEnv(t)
+	err := parse(t.Context(), env.Env, []string{"mkqdisk", "-v", "-c"}, func(request) error { return nil })
+	want := strings.Repeat("mkqdisk: invalid option -- 'v'\nmkqdisk: option requires an argument -- 'c'\n", 2)
+	if err != nil || env.Stderr.String() != want {
+		t.Errorf("%v, %q; want %q", err, env.Stderr, want)
 	}
 }

@@ -1,0 +1,76 @@
+// This file is the command line of fence_zvm and fence_zvmip. Their table of options also
+// gives the keys of standard input, the metadata and the help, so the flags are made from it.
+
+package fencetools
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/version"
+	"github.com/haobox/haobox/platform"
+)
+
+// RunZVM runs a fence agent for z/VM. kind is zvm.IUCV or zvm.IP. Without arguments, the
+// agent reads its options from standard input.
+func RunZVM(ctx context.Context, env platform.Env, kind string, args []string) error {
+	a := zvm.Agent{Name: kind, Version: version.String(), Dial: zvm.Dial}
+	run := func(line *agent.CommandLine) error { return exit.With(a.Run(ctx, env, line)) }
+	if len(args) == 1 {
+		return run(nil)
+	}
+	return parseAgentLine(ctx, env, zvm.Options(kind), args, run)
+}
+
+// parseAgentLine parses the command line of a fence agent, and calls run with the result.
+func parseAgentLine(
+	ctx context.Context, env platform.Env, options []agent.Option, args []string, run func(*agent.CommandLine) error,
+) error {
+	var line agent.CommandLine
+	return cmdline.Run(ctx, env, &cli.App{
+		Flags: agentFlags(options, &line),
+		BashComplete: func(*cli.Context) {
+			for _, o := range options {
+				if o.Long != "" && !o.Ignored {
+					fmt.Fprintln(env.Stdout, "--"+o.Long)
+				}
+			}
+		},
+		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return run(&agent.CommandLine{Err: err}) },
+		Action: func(c *cli.Context) error {
+			line.Operands = c.Args().Slice()
+			return run(&line)
+		},
+	}, args)
+}
+
+// agentFlags returns flags that add their settings to line. The long and the short names of
+// an option are two flags, because a letter may mean another option (agent.Option.Redirect).
+func agentFlags(options []agent.Option, line *agent.CommandLine) []cli.Flag {
+	flags := make([]cli.Flag, 0, 2*len(options))
+	add := func(o *agent.Option, dashes, name string, aliases []string) {
+		f := &cmdline.FuncFlag{Name: name, Aliases: aliases, Set: cmdline.NeverFails(func(value string) {
+			line.Settings = append(line.Settings, agent.Setting{Name: o.Name, Spelling: dashes + name, Value: value})
+		})}
+		if o.TakesValue() {
+			f.Arg = "value"
+		}
+		flags = append(flags, f)
+	}
+	for i := range options {
+		o := &options[i]
+		if o.Long != "" {
+			add(o, "--", o.Long, o.OtherLong)
+		}
+		for _, letter := range o.Short {
+			add(o, "-", string(letter), nil)
+		}
+	}
+	return flags
+}

@@ -1,0 +1,126 @@
+package cmdline
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/util/version"
+)
+
+// SuiteVersion is the release of the cluster suite whose behaviour the tools have.
+const SuiteVersion = "3.1.8"
+
+// HelpFlag is the option --help. label is how the help lists it, and names its short forms: "-h, -?".
+func HelpFlag(label, usage string) *FuncFlag {
+	f := &FuncFlag{Name: "help", Label: label, Usage: usage, Instead: ShowHelp}
+	for spelling := range strings.SplitSeq(label, ", ") {
+		if spelling != "--help" {
+			f.Aliases = append(f.Aliases, spelling[1:])
+		}
+	}
+	return f
+}
+
+// VersionFlag is an option that prints line and ends the command.
+func VersionFlag(usage, line string, names ...string) *FuncFlag {
+	return &FuncFlag{Name: names[0], Aliases: names[1:], Usage: usage, Instead: func(c *cli.Context) error {
+		_, err := fmt.Fprintln(c.App.Writer, line)
+		return err
+	}}
+}
+
+// SuiteVersionFlag is -V as most tools of the cluster suite have it. Its line begins with prefix.
+func SuiteVersionFlag(prefix string) *FuncFlag {
+	return VersionFlag("version", fmt.Sprintf("%s %s (haobox %s)", prefix, SuiteVersion, version.String()), "V")
+}
+
+func isHelpFlag(f cli.Flag) bool { return f.Names()[0] == "help" }
+
+// withHelpFlag adds -h and --help to flags that have no help option.
+func withHelpFlag(flags []cli.Flag) []cli.Flag {
+	if slices.ContainsFunc(flags, isHelpFlag) {
+		return flags
+	}
+	return append(slices.Clip(flags), HelpFlag("--help, -h", "show help"))
+}
+
+// helpCommand is the library's subcommand "help", made anew for each command.
+func helpCommand() *cli.Command {
+	return &cli.Command{
+		Name: "help", Aliases: []string{"h"}, ArgsUsage: "[command]", HideHelp: true,
+		Usage: "Shows a list of commands or help for one command",
+		Action: func(c *cli.Context) error {
+			parent := c.Lineage()[1]
+			if c.Args().Present() {
+				return cli.ShowCommandHelp(parent, c.Args().First())
+			}
+			return ShowHelp(parent)
+		},
+	}
+}
+
+// ShowHelp prints the help of the command on standard output.
+func ShowHelp(c *cli.Context) error {
+	_, err := io.WriteString(c.App.Writer, Help(c))
+	return err
+}
+
+// Help returns the help of the command.
+//
+// An old command has its layout in CustomAppHelpTemplate, which also serves those of its
+// subcommands that have no template. In it, {{options FLAGS INDENT WIDTH}} lists flags one a
+// line: INDENT blanks, the spellings in a column of WIDTH, and the description.
+func Help(c *cli.Context) string {
+	var data any = c.App
+	layout := cmp.Or(c.App.CustomAppHelpTemplate, cli.AppHelpTemplate)
+	own := c.Command.CustomHelpTemplate
+	isSubcommand := c.Command.HelpName != c.App.Name
+	if isSubcommand && (c.App.CustomAppHelpTemplate == "" || own != cli.CommandHelpTemplate) {
+		data, layout = c.Command, cmp.Or(own, cli.SubcommandHelpTemplate)
+	}
+	var b strings.Builder
+	cli.HelpPrinterCustom(&b, layout, data, map[string]any{"options": listOptions})
+	return b.String()
+}
+
+// listOptions is the template function "options".
+func listOptions(flags []cli.Flag, indent, width int) string {
+	var b strings.Builder
+	for _, f := range flags {
+		head, usage := helpEntry(f)
+		if usage == "" {
+			continue
+		}
+		if len(head) >= width {
+			head += "  "
+		}
+		usage = strings.ReplaceAll(usage, "\n", "\n"+strings.Repeat(" ", indent+width))
+		fmt.Fprintf(&b, "%*s%-*s%s\n", indent, "", width, head, usage)
+	}
+	return b.String()
+}
+
+// helpEntry returns the spellings of a flag with the name of its value, and its description.
+// In an old command, a flag of the library names its value first: "`FILE` read this one".
+func helpEntry(f cli.Flag) (head, usage string) {
+	var label, arg string
+	switch f := f.(type) {
+	case *FuncFlag:
+		label, arg, usage = f.Label, f.Arg, f.Usage
+	case cli.DocGenerationFlag:
+		usage = f.GetUsage()
+		if strings.HasPrefix(usage, "`") {
+			arg, usage, _ = strings.Cut(usage[1:], "` ")
+		}
+	}
+	var spellings []string
+	for _, name := range f.Names() {
+		spellings = append(spellings, strings.Repeat("-", min(len(name), 2))+name)
+	}
+	return strings.TrimSpace(cmp.Or(label, strings.Join(spellings, ", ")) + " " + arg), usage
+}

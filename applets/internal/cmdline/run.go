@@ -1,0 +1,137 @@
+package cmdline
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/platform"
+)
+
+// completionFlag as the last word makes the library print what a shell can offer next.
+const completionFlag = "--generate-bash-completion"
+
+// Run parses the command line args as getopt_long(3) would, and runs app with the streams
+// of env. args[0] is the name that the command was called by, and the default of app.Name.
+//
+// Each command gets -h and --help, unless it declares a flag "help" itself. Each mistake goes
+// to OnUsageError, which subcommands inherit; the default is GetoptError. Run changes app,
+// but no variable of the library, so that tests can run commands in parallel.
+func Run(ctx context.Context, env platform.Env, app *cli.App, args []string) error {
+	return Dialect{}.Run(ctx, env, app, args)
+}
+
+// Dialect lists the ways in which a command line may differ from that of getopt_long(3).
+type Dialect struct {
+	// Syntax says how long options may be written.
+	Syntax getopt.Syntax
+	// FaultsAreOperands hands a word that is no valid option to the action, as an operand.
+	FaultsAreOperands bool
+	// SkipFault, if set, is told of each invalid option, and the command goes on without it.
+	SkipFault func(*getopt.SyntaxError)
+	// Shared are the flags of a command whose options, and those of its subcommands, may
+	// stand on either side of the subcommand's name.
+	Shared []cli.Flag
+	// Wrapper names the subcommand whose operands hold another program's command line.
+	Wrapper string
+}
+
+// Run is the function Run for a command with this dialect.
+func (d Dialect) Run(ctx context.Context, env platform.Env, app *cli.App, args []string) error {
+	configure(app, env, args[0])
+	root := &cli.Command{Name: app.Name, Flags: app.Flags, Subcommands: app.Commands, OnUsageError: app.OnUsageError}
+	if app.EnableBashCompletion && args[len(args)-1] == completionFlag && !slices.Contains(args, "--") {
+		return app.RunContext(ctx, args)
+	}
+	rules := getopt.Rules{Syntax: d.Syntax, FaultsAreOperands: d.FaultsAreOperands}
+	words, faults := rules.Rearrange(d.describe(root), args[1:])
+	for _, fault := range faults {
+		if d.SkipFault == nil {
+			return reportFault(ctx, app, root, fault)
+		}
+		d.SkipFault(fault)
+	}
+	return app.RunContext(ctx, append([]string{args[0]}, words...))
+}
+
+// configure sets what is the same for all commands.
+func configure(app *cli.App, env platform.Env, calledAs string) {
+	if app.Name == "" {
+		app.Name = calledAs
+	}
+	app.Reader, app.Writer, app.ErrWriter = env.Stdin, env.Stdout, env.Stderr
+	app.ExitErrHandler = func(*cli.Context, error) {} // only main ends the process
+	app.Compiled = time.Unix(0, 0)                    // spares the library a look at the binary
+	// The library's help flag and help command are package variables, and each run writes to them.
+	app.HideHelp, app.HideHelpCommand, app.HideVersion = true, true, true
+	app.EnableBashCompletion = app.CustomAppHelpTemplate == "" || app.BashComplete != nil
+	if app.OnUsageError == nil {
+		app.OnUsageError = GetoptError
+	}
+	app.Flags = withHelpFlag(app.Flags)
+	configureCommands(app.Commands, app.OnUsageError)
+	app.OnUsageError = unlessEndedByFlag(app.OnUsageError)
+}
+
+func configureCommands(commands []*cli.Command, inherited cli.OnUsageErrorFunc) {
+	for _, c := range commands {
+		onUsageError := c.OnUsageError
+		if onUsageError == nil {
+			onUsageError = inherited
+		}
+		c.Flags, c.HideHelp, c.OnUsageError = withHelpFlag(c.Flags), true, unlessEndedByFlag(onUsageError)
+		configureCommands(c.Subcommands, onUsageError)
+		if c.CustomHelpTemplate == "" && len(c.Subcommands) == 0 {
+			c.CustomHelpTemplate = cli.CommandHelpTemplate
+		}
+		if !c.HideHelpCommand {
+			c.Subcommands = append(c.Subcommands, helpCommand())
+		}
+	}
+}
+
+// describe tells package getopt what c declares.
+func (d Dialect) describe(c *cli.Command) getopt.Command {
+	out := getopt.Command{
+		Names:         c.Names(),
+		Options:       make([]getopt.Option, len(c.Flags)),
+		SharesOptions: len(d.Shared) > 0 && slices.Contains(c.Flags, d.Shared[0]),
+		WrapsProgram:  c.Name == d.Wrapper,
+	}
+	for i, f := range c.Flags {
+		out.Options[i] = getopt.Option{Names: f.Names(), Arity: arityOf(f), ForSubcommand: isHelpFlag(f)}
+	}
+	for _, sub := range c.Subcommands {
+		isAddedHelp := sub.Name == "help" && !c.HideHelpCommand && c.HideHelp
+		if !isAddedHelp { // a command whose only subcommand is "help" still has operands
+			out.Subcommands = append(out.Subcommands, d.describe(sub))
+		}
+	}
+	return out
+}
+
+func arityOf(f cli.Flag) getopt.Arity {
+	switch f := f.(type) {
+	case *cli.BoolFlag:
+		return getopt.None
+	case *FuncFlag:
+		return f.arity()
+	}
+	return getopt.Required
+}
+
+// reportFault gives a fault that package getopt has found to the command in whose options it stands.
+func reportFault(ctx context.Context, app *cli.App, root *cli.Command, fault *getopt.SyntaxError) error {
+	command := *root
+	for _, name := range fault.Subcommands {
+		command = *command.Command(name)
+	}
+	command.HelpName = strings.Join(append([]string{app.Name}, fault.Subcommands...), " ")
+	c := cli.NewContext(app, nil, &cli.Context{Context: ctx})
+	c.Command = &command
+	return command.OnUsageError(c, fault, len(fault.Subcommands) > 0)
+}

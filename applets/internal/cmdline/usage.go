@@ -1,0 +1,84 @@
+// This file words the mistakes on a command line.
+
+package cmdline
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
+)
+
+// GetoptError is the cli.OnUsageErrorFunc of the tools of the cluster suite: the words of
+// glibc's getopt(3), and exit status 1. A bad value gets one line with the command's name.
+func GetoptError(c *cli.Context, err error, _ bool) error {
+	var fault *getopt.SyntaxError
+	if !errors.As(err, &fault) {
+		return exit.Errorf(ExitFailed, "%s: %w", c.App.Name, err)
+	}
+	return exit.Errorf(ExitFailed, "%s: %s\nPlease use '-h' for usage.", c.App.Name, GlibcWording(fault))
+}
+
+// GlibcWording returns a fault as glibc's getopt(3) reports it.
+func GlibcWording(fault *getopt.SyntaxError) string {
+	name, isShort := fault.Spelling[1:], len(fault.Spelling) == 2
+	switch {
+	case errors.Is(fault, getopt.ErrMissingValue):
+		return fmt.Sprintf("option requires an argument -- '%s'", strings.TrimPrefix(name, "-"))
+	case errors.Is(fault, getopt.ErrUnknown) && isShort:
+		return fmt.Sprintf("invalid option -- '%s'", name)
+	case errors.Is(fault, getopt.ErrUnknown):
+		return fmt.Sprintf("unrecognized option '%s'", fault.Spelling)
+	}
+	return fault.Error()
+}
+
+// GoWording returns a mistake as Go's flag package reports it.
+func GoWording(err error) string {
+	var fault *getopt.SyntaxError
+	switch {
+	case errors.As(err, &fault) && errors.Is(fault, getopt.ErrUnknown):
+		return "flag provided but not defined: -" + strings.TrimLeft(fault.Spelling, "-")
+	case errors.Is(err, getopt.ErrMissingValue):
+		return "flag needs an argument: -" + strings.TrimLeft(fault.Spelling, "-")
+	}
+	return err.Error()
+}
+
+// UsageError is the cli.OnUsageErrorFunc of the commands that the cluster suite did not have:
+// one line that names the help, and ExitUsage.
+func UsageError(c *cli.Context, err error, _ bool) error {
+	command := c.App.Name
+	if c.Command != nil && c.Command.HelpName != "" {
+		command = c.Command.HelpName
+	}
+	var fault *getopt.SyntaxError
+	if errors.As(err, &fault) && command != c.App.Name {
+		return exit.Errorf(ExitUsage, "%s: %v; see '%s --help'", command, fault, command)
+	}
+	text := GoWording(err)
+	if c.Command != nil {
+		for _, f := range c.Command.Flags {
+			d, ok := f.(*cli.DurationFlag)
+			if ok { // the flag package gives no reason
+				text = strings.Replace(text, " -"+d.Name+": parse error",
+					" -"+d.Name+": write a time as 90s, 30m or 48h", 1)
+			}
+		}
+	}
+	return exit.Errorf(ExitUsage, "%s: %s; see '%s --help'", c.App.Name, text, command)
+}
+
+// RefuseOperands returns an action for a tool of the cluster suite that has no operands.
+func RefuseOperands(action cli.ActionFunc) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		if c.Args().Present() {
+			return exit.Errorf(ExitFailed, "%s: unknown option %s", c.App.Name, c.Args().First())
+		}
+		return action(c)
+	}
+}

@@ -1,0 +1,60 @@
+// This file has the command lines of the four scripts that PowerHA calls, and of the resource agent.
+
+package ksystools
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/internal/util/version"
+	"github.com/haobox/haobox/platform"
+)
+
+const scriptHelp = `{{.Name}} - {{.Usage}}
+
+usage: {{.Name}} [--explain | --version | --help]
+
+{{options .Flags 2 11}}`
+
+// Script returns one of the four scripts: Startup, Start, Longrun or Stop. PowerHA calls
+// them without arguments. They only warn about an argument that they do not know, because
+// a monitor that refuses to answer would fail the application.
+func Script(name, summary string, run func(*ksys.Script, context.Context) int) Program {
+	return func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
+		help := cmdline.HelpFlag("--help", "print this text")
+		help.Aliases = []string{"h"}
+		return cmdline.Dialect{Syntax: getopt.POSIX, FaultsAreOperands: true}.Run(ctx, env, &cli.App{
+			Name: name, Usage: summary, CustomAppHelpTemplate: scriptHelp,
+			Flags: []cli.Flag{
+				&cli.BoolFlag{Name: "explain", Usage: "print what it would decide on, as JSON, and change nothing"},
+				cmdline.VersionFlag("print the version", name+" (haobox) "+version.String(), "version"),
+				help,
+			},
+			Action: func(c *cli.Context) error {
+				s := ksys.NewScript(env, m, name)
+				if c.Args().Present() {
+					s.Log(slog.LevelWarn, fmt.Sprintf("arguments ignored: %q", c.Args().Slice()))
+				}
+				if c.Bool("explain") {
+					return exit.With(s.Explain(ctx))
+				}
+				return exit.With(run(s, ctx))
+			},
+		}, args)
+	}
+}
+
+// RunAgent runs the resource agent for the KSYS daemon.
+func RunAgent(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
+	return cmdline.Dialect{FaultsAreOperands: true}.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: ksys.AgentUsage,
+		Action:                func(c *cli.Context) error { return exit.With(ksys.Agent(ctx, env, m, c.Args().Slice())) },
+	}, args)
+}

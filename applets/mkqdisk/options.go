@@ -1,0 +1,82 @@
+//go:build linux
+
+package mkqdisk
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/internal/util/version"
+	"github.com/haobox/haobox/platform"
+)
+
+// maxVerbosity is the severity of debug lines in syslog(3).
+const maxVerbosity = 7
+
+// request is what the command line asks for.
+type request struct {
+	device, label       string
+	hasDevice, hasLabel bool
+	list, find          bool // -L and -f; the last one wins
+	verbosity           int  // the highest syslog severity that is printed
+	yes, force          bool
+}
+
+// parse reads a command line as the original did, and then calls action. It warns about
+// unknown options, and ignores them and all operands. The long options and -y are ours.
+func parse(ctx context.Context, env platform.Env, args []string, action func(request) error) error {
+	r := request{verbosity: 1}
+	var complaints string
+	dialect := cmdline.Dialect{Syntax: getopt.POSIX, SkipFault: func(fault *getopt.SyntaxError) {
+		complaints += args[0] + ": " + cmdline.GlibcWording(fault) + "\n"
+	}}
+	afterBanner := func(next cli.ActionFunc) cli.ActionFunc {
+		return func(c *cli.Context) error {
+			io.WriteString(env.Stderr, complaints+complaints) // the original read its command line twice
+			_, err := fmt.Fprintf(env.Stdout, "mkqdisk v%s\n\n", strings.TrimPrefix(version.String(), "v"))
+			if err != nil {
+				return failed("write the output: %v", err)
+			}
+			return next(c)
+		}
+	}
+	shortHelp := func(*cli.Context) error { return cmdline.Print(env.Stdout, usage+" [-d]\n") }
+	return dialect.Run(ctx, env, &cli.App{
+		CustomAppHelpTemplate: usage + " [-d]\n\n{{options .Flags 3 13}}",
+		Flags: append(r.flags(),
+			&cmdline.FuncFlag{Name: "h", Usage: "print the usage", Instead: afterBanner(shortHelp)},
+			&cmdline.FuncFlag{Name: "help", Usage: "print this", Instead: afterBanner(cmdline.ShowHelp)}),
+		Action: afterBanner(func(*cli.Context) error { return action(r) }),
+	}, args)
+}
+
+func (r *request) flags() []cli.Flag {
+	option := func(name, arg, usage string, set func(value string)) cli.Flag {
+		return &cmdline.FuncFlag{Name: name, Arg: arg, Usage: usage, Set: cmdline.NeverFails(set)}
+	}
+	return []cli.Flag{
+		option("c", "DEVICE", "make a quorum disk of DEVICE; needs -l", func(v string) { r.device, r.hasDevice = v, true }),
+		option("l", "LABEL", "its label, at most 118 characters", func(v string) { r.label, r.hasLabel = v, true }),
+		option("L", "", "list all quorum disks", func(string) { r.list, r.find = true, false }),
+		option("f", "LABEL", "list those with that label", func(v string) {
+			r.label, r.hasLabel = v, true
+			r.list, r.find = false, true
+		}),
+		option("d", "", "say more; five of them show the blocks of the nodes", func(string) {
+			r.verbosity = min(r.verbosity+1, maxVerbosity)
+		}),
+		&cli.BoolFlag{
+			Name: "y", Aliases: []string{"yes"}, Usage: "do not ask before DEVICE is overwritten", Destination: &r.yes,
+		},
+		&cli.BoolFlag{
+			Name: "force", Usage: "overwrite a device that is mounted, in use, or of LVM or RAID, or a file",
+			Destination: &r.force,
+		},
+	}
+}
