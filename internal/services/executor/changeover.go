@@ -17,9 +17,9 @@ func (c *Core) Changeover() (version int, services []string) {
 	}
 	for _, l := range c.sortedLocals() {
 		r := c.st.Records[l.name]
-		updating := l.job != nil && (l.job.why == forUpdate || l.job.why == forInit)
+		updating := l.job != nil && (l.job.purpose == forUpdate || l.job.purpose == forInit)
 		outdated := l.mayRun && c.owns(r) && r.State != api.ServiceFailed && !c.st.Frozen(r) &&
-			!sameTree(l.node, c.conf.tree[l.name])
+			!sameTree(l.tree, c.conf.tree[l.name])
 		if updating || outdated {
 			services = append(services, l.name)
 		}

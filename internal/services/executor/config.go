@@ -11,12 +11,14 @@ import (
 
 // configuration holds the cluster.conf in use, and the one that waits to replace it.
 type configuration struct {
-	current, next      *Config
-	policy, nextPolicy *state.Policy
-	tree               map[string]*resource.Node // the services of current, by name
-	// givers are the services that may still run a resource which they no longer have in
-	// current, by the ID of the resource.
-	givers map[string]*local
+	current    *Config                   // nil before the first one
+	policy     *state.Policy             // of current
+	tree       map[string]*resource.Node // the services of current, by name
+	next       *Config                   // waits until the cluster has agreed on it; nil if none does
+	nextPolicy *state.Policy             // of next
+	// formerHolders are the services that may still run a resource which they no longer have in current, by the ID of
+	// the resource.
+	formerHolders map[string]*local
 }
 
 // configure takes a new configuration.
@@ -37,7 +39,7 @@ func (c *Core) configure(ev Config) {
 		c.setTree(ev.Set)
 		c.warnDomains(p)
 		for _, n := range ev.Set.Tree {
-			c.local(n.ID()).node = n
+			c.local(n.ID()).tree = n
 		}
 		for _, k := range c.opt.Saved {
 			l := c.local(k.Name)
@@ -71,8 +73,8 @@ func (c *Core) setTree(set *resource.Set) {
 	}
 }
 
-// tellConfig spreads a newer configuration, and says that this node has it.
-func (c *Core) tellConfig() {
+// sendConfig spreads a newer configuration, and says that this node has it.
+func (c *Core) sendConfig() {
 	p := c.conf.policy
 	if c.conf.nextPolicy != nil {
 		p = c.conf.nextPolicy
@@ -89,8 +91,8 @@ func (c *Core) tellConfig() {
 	}
 }
 
-// update puts a new configuration into use once the cluster has agreed on it.
-func (c *Core) update() {
+// adoptNextConfig puts a new configuration into use once the cluster has agreed on it.
+func (c *Core) adoptNextConfig() {
 	if c.conf.next == nil {
 		return
 	}
@@ -104,25 +106,26 @@ func (c *Core) update() {
 	}
 	c.changeOver()
 	if !c.shutdown.left {
-		c.tellConfig()
+		c.sendConfig()
 	}
 }
 
 // changeOver puts the next configuration into use, and waits for no job. Each service
-// keeps its old tree until it is idle: see catchUp and change.
+// keeps its old tree until it is idle: see catchUp and beginUpdate.
 func (c *Core) changeOver() {
 	now := c.conf.next
 	c.log(platform.LevelInfo, "", "Stopping changed resources.")
 	resource.Inherit(c.conf.current.Set, now.Set)
 	c.conf.current, c.conf.policy, c.conf.next, c.conf.nextPolicy = now, c.conf.nextPolicy, nil, nil
 	c.setTree(now.Set)
-	c.noteGivers()
+	c.noteFormerHolders()
 	c.agenda.all = true
 	c.log(platform.LevelInfo, "", "Restarting changed resources.")
 	for _, l := range c.sortedLocals() {
 		c.catchUp(l)
 		if r := c.st.Records[l.name]; l.mayRun && c.owns(r) && r.Flags&api.FlagFrozen != 0 {
-			c.log(platform.LevelNotice, l.name, "Service %s is frozen: it gets the new configuration when it is unfrozen",
+			c.log(platform.LevelNotice, l.name,
+				"Service %s is frozen: it gets the new configuration when it is unfrozen",
 				l.name)
 		}
 	}
@@ -138,8 +141,8 @@ func (c *Core) changeOver() {
 // resource that another service still runs.
 func (c *Core) initAdded(n *resource.Node) {
 	l, skip := c.local(n.ID()), n.KeepOnAdd()
-	l.node, l.initDone = n, true
-	n.All(func(x *resource.Node) { skip = skip || c.giver(x) != nil })
+	l.tree, l.initDone = n, true
+	n.All(func(x *resource.Node) { skip = skip || c.formerHolder(x) != nil })
 	if skip {
 		c.log(platform.LevelInfo, l.name, "%s was added to the config, but I am not initializing it.", l.name)
 		return
@@ -155,73 +158,76 @@ func (c *Core) catchUp(l *local) {
 	case l.job != nil:
 	case n == nil:
 		// Gone from the file: the state has it stopped if it is ours.
-		if l.node != nil && l.node.KeepOnDelete() {
-			c.letGo(l)
+		if l.tree != nil && l.tree.KeepOnDelete() {
+			c.abandonRemovedGuest(l)
 		}
 	case !l.mayRun:
-		l.node = n
+		l.tree = n
 	}
 }
 
-// change begins to take a started and idle service to the tree n.
-func (c *Core) change(l *local, n *resource.Node) {
+// beginUpdate begins to take a started and idle service to the tree n.
+func (c *Core) beginUpdate(l *local, n *resource.Node) {
+	if l.report.Kind != state.NoReport {
+		return // the state has yet to hear something else
+	}
 	switch {
-	case l.message.Kind != state.NoReport: // the state has yet to hear something else
-	case !n.Continues(l.node):
-		c.report(l, state.ReportChanged, l.epoch, true, 0) // all of it has to be stopped
+	case !n.Continues(l.tree):
+		c.queueReport(l, state.ReportChanged, l.epoch, true, 0) // all of it has to be stopped
 		c.agenda.touched = append(c.agenda.touched, l)
 	default:
-		resource.DeltaNode(l.node, n)
+		resource.DeltaNode(l.tree, n)
 		n.All(func(x *resource.Node) {
 			if x.Readdressed {
 				c.log(platform.LevelNotice, l.name, "Restarting %s: the addresses of %s have changed", x.ID(), l.name)
 			}
 		})
-		l.update = n
+		l.nextTree = n
 		c.begin(l, resource.CondStop, forUpdate, state.NoTask, "")
 	}
 }
 
-// noteGivers finds the resources that have left a service which may be running here.
+// noteFormerHolders finds the resources that have left a service which may be running here.
 // Shared ones do not count: they may run in several services.
-func (c *Core) noteGivers() {
-	if c.conf.givers == nil {
-		c.conf.givers = map[string]*local{}
+func (c *Core) noteFormerHolders() {
+	if c.conf.formerHolders == nil {
+		c.conf.formerHolders = map[string]*local{}
 	}
-	maps.DeleteFunc(c.conf.givers, func(id string, l *local) bool {
+	maps.DeleteFunc(c.conf.formerHolders, func(id string, l *local) bool {
 		return !l.holds(id) || has(c.conf.tree[l.name], id)
 	})
 	for _, l := range c.sortedLocals() {
-		for _, top := range []*resource.Node{l.node, l.update} {
+		for _, top := range []*resource.Node{l.tree, l.nextTree} {
 			if top == nil || !l.mayRun {
 				continue
 			}
 			top.All(func(x *resource.Node) {
-				if id := x.ID(); x.Resource.Refs <= 1 && c.conf.givers[id] == nil && !has(c.conf.tree[l.name], id) {
-					c.conf.givers[id] = l
+				if id := x.ID(); x.Resource.Refs <= 1 && c.conf.formerHolders[id] == nil &&
+					!has(c.conf.tree[l.name], id) {
+					c.conf.formerHolders[id] = l
 				}
 			})
 		}
 	}
 }
 
-// giver returns the service that has to stop a resource before another one starts it, or nil.
-func (c *Core) giver(n *resource.Node) *local {
-	if l := c.conf.givers[n.ID()]; l != nil && l.holds(n.ID()) {
+// formerHolder returns the service that has to stop a resource before another one starts it, or nil.
+func (c *Core) formerHolder(n *resource.Node) *local {
+	if l := c.conf.formerHolders[n.ID()]; l != nil && l.holds(n.ID()) {
 		return l
 	}
 	return nil
 }
 
-// awaitsGiver reports whether an agent must wait for that, and says so once. The limits
-// are those of the giver's agents; a giver that is frozen or failed needs a person.
-func (c *Core) awaitsGiver(r *run) bool {
-	l, giver := r.job.l, c.giver(r.step.Node)
+// awaitsFormerHolder reports whether an agent must wait for that, and says so once. The limits
+// are those of the former holder's agents; one that is frozen or failed needs a person.
+func (c *Core) awaitsFormerHolder(r *run) bool {
+	l, giver := r.job.service, c.formerHolder(r.step.Node)
 	if giver == nil || giver == l || r.step.Action != "start" {
 		return false
 	}
-	if !r.awaits {
-		r.awaits = true
+	if !r.waitLogged {
+		r.waitLogged = true
 		c.log(platform.LevelNotice, l.name,
 			"Service %s waits until %s has stopped %s; if %[2]s is frozen or failed, unfreeze or disable it",
 			l.name, giver.name, r.step.Node.ID())
@@ -230,7 +236,7 @@ func (c *Core) awaitsGiver(r *run) bool {
 }
 
 // holds reports whether the service may be running a resource here.
-func (l *local) holds(id string) bool { return l.mayRun && (has(l.node, id) || has(l.update, id)) }
+func (l *local) holds(id string) bool { return l.mayRun && (has(l.tree, id) || has(l.nextTree, id)) }
 
 // has reports whether a resource is in a tree, which may be nil.
 func has(top *resource.Node, id string) (found bool) {
@@ -243,21 +249,21 @@ func has(top *resource.Node, id string) (found bool) {
 // updateDone starts the changed resources once their old versions have stopped. If one
 // of those does not stop, the old tree stays: the stop of the service must try it again.
 func (c *Core) updateDone(j *job, ok bool) {
-	switch l := j.l; {
+	switch l := j.service; {
 	case !ok:
-		l.update = nil
-		c.failure(l, j.reason)
+		l.nextTree = nil
+		c.reportCheckFailed(l, j.reason)
 	case j.op == resource.CondStop:
-		l.node, l.update = l.update, nil
+		l.tree, l.nextTree = l.nextTree, nil
 		c.begin(l, resource.CondStart, forUpdate, state.NoTask, "")
 	}
 }
 
-// letGo leaves a guest running that is no longer in the configuration.
-func (c *Core) letGo(l *local) {
+// abandonRemovedGuest leaves a guest running that is no longer in the configuration.
+func (c *Core) abandonRemovedGuest(l *local) {
 	if l.mayRun {
 		c.log(platform.LevelNotice, l.name, "%s removed from the config, but I am not stopping it.", l.name)
 	}
-	l.mayRun, l.started, l.node = false, false, nil
+	l.mayRun, l.started, l.tree = false, false, nil
 	c.save()
 }

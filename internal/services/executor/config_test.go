@@ -149,7 +149,8 @@ func TestConfig_Frozen(t *testing.T) {
 		r.configure(2, tc.conf, 1)
 		r.wait(2 * time.Second)
 		r.say(1, func(s state.Stamp) []byte { // sent just before the freeze
-			return state.ReportMsg{Kind: state.ReportChanged, Service: "service:web", Epoch: r.proc(1).local("service:web").epoch}.Encode(s)
+			return state.ReportMsg{Kind: state.ReportChanged, Service: "service:web",
+				Epoch: r.proc(1).local("service:web").epoch}.Encode(s)
 		})
 		r.want()
 		r.wantLog(1, "service:web is frozen: it gets the new configuration when it is unfrozen")

@@ -15,22 +15,22 @@ import (
 // Core is one node's resource group manager. The package comment describes it.
 // Each part has a file that holds its steps.
 type Core struct {
-	opt    Options
-	self   cluster.Member
-	now    time.Time
-	out    []Action // of this step
-	exited bool
-	doom   string // why this node is to be fenced; see hardrecovery.go
+	opt         Options
+	self        cluster.Member
+	now         time.Time
+	out         []Action // of this step
+	exited      bool
+	fenceReason string // why this node is to be fenced; see hardrecovery.go
 
 	st  *state.State
 	rep *cluster.Replica
-	// sent holds the subjects of the commands that have not come back yet.
-	sent map[string]bool
-	// asked holds the IDs of the clients that wait for a reply.
-	asked map[uint64]bool
-	// safe holds the last report of fenced for each node that is off.
-	safe  map[cluster.NodeID]NodeSafe
-	heard heard
+	// inFlight holds the subjects of the commands that have not come back yet.
+	inFlight map[string]bool
+	// waitingClients holds the IDs of the clients that wait for a reply.
+	waitingClients map[uint64]bool
+	// safeNodes holds the last report of fenced for each node that is off.
+	safeNodes map[cluster.NodeID]NodeSafe
+	receipts  receiptTimes
 	// inspections holds the questions of other members, by the ID of the agent run that answers each.
 	inspections map[uint64]inspection
 
@@ -41,21 +41,21 @@ type Core struct {
 	unsaved bool
 	saveAt  int
 
-	choices state.Settings // as of the last Remember
+	settings state.Settings // as of the last SaveSettings
 
-	engine     engineView    // membership.go
-	sync       replication   // replica.go
-	join       joining       // join.go
-	doubt      doubt         // pause.go
-	emergency  emergency     // corosync_lost.go
-	conf       configuration // config.go
-	agenda     agenda        // work.go
-	jobs       jobTable      // jobs.go
-	validation validation    // validate.go
-	succession succession    // takeover.go
-	leases     leases        // lease.go
-	chores     chores        // housekeeping.go
-	shutdown   shutdown      // shutdown.go
+	engine      engineView    // membership.go
+	sync        replication   // replica.go
+	join        joining       // join.go
+	pause       pauseGuard    // pause.go
+	emergency   emergency     // emergency.go
+	conf        configuration // config.go
+	agenda      agenda        // work.go
+	jobs        jobTable      // jobs.go
+	validation  validation    // validate.go
+	heirs       heirs         // takeover.go
+	leases      leases        // lease.go
+	housekeeper housekeeper   // housekeeping.go
+	shutdown    shutdown      // shutdown.go
 }
 
 // New returns the core of a process that is about to join the group.
@@ -65,17 +65,18 @@ func New(opt Options) *Core {
 	}
 	opt.Newest = cmp.Or(opt.Newest, state.Version)
 	c := &Core{
-		opt: opt, self: opt.Self, st: state.New(opt.Newest), heard: heard{first: 1}, saved: slices.Clone(opt.Saved),
-		sent: map[string]bool{}, asked: map[uint64]bool{}, safe: map[cluster.NodeID]NodeSafe{},
+		opt: opt, self: opt.Self, st: state.New(opt.Newest), receipts: receiptTimes{first: 1},
+		saved:    slices.Clone(opt.Saved),
+		inFlight: map[string]bool{}, waitingClients: map[uint64]bool{}, safeNodes: map[cluster.NodeID]NodeSafe{},
 		locals:      map[string]*local{},
 		inspections: map[uint64]inspection{},
 		engine:      engineView{since: map[cluster.NodeID]time.Time{}},
 		sync:        replication{ignored: map[cluster.Member]bool{}},
 		jobs:        jobTable{running: map[uint64]*run{}},
-		succession:  succession{resigning: map[string]bool{}, off: map[cluster.NodeID]MemberOff{}},
+		heirs:       heirs{resigning: map[string]bool{}, offProofs: map[cluster.NodeID]MemberOff{}},
 		leases:      newLeases(),
 	}
-	c.choices.Merge(opt.Settings...)
+	c.settings.Merge(opt.Settings...)
 	c.rep = cluster.NewReplica(machine{c}, opt.Self)
 	return c
 }
@@ -86,8 +87,8 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 		return nil
 	}
 	c.now = now
-	if c.leases.began.IsZero() {
-		c.leases.began = now
+	if c.leases.beganAt.IsZero() {
+		c.leases.beganAt = now
 	}
 	c.detectPause(now)
 	if several, ok := ev.(AgentsEnded); ok {
@@ -107,7 +108,7 @@ func (c *Core) step(ev Event) {
 	c.agenda.note(ev)
 	switch ev.(type) {
 	case Engine, AgentEnded, Shutdown:
-		c.shutdown.newsAt = c.now
+		c.shutdown.lastEventAt = c.now
 	}
 	c.take(ev)
 	c.react()
@@ -122,16 +123,16 @@ func (c *Core) take(ev Event) {
 		c.configure(ev)
 	case NodeSafe:
 		if !c.obsolete(ev) {
-			c.safe[ev.Node] = ev
+			c.safeNodes[ev.Node] = ev
 		}
 	case MemberOff:
 		c.noteProof(ev)
-		c.succession.off[ev.Node] = ev
+		c.heirs.offProofs[ev.Node] = ev
 		if ev.Ring == 0 {
-			delete(c.succession.off, ev.Node)
+			delete(c.heirs.offProofs, ev.Node)
 		}
 	case Watched:
-		c.succession.watched, c.succession.stale = bool(ev), true
+		c.heirs.watched, c.heirs.needsReview = bool(ev), true
 	case AgentEnded:
 		c.agentEnded(ev)
 	case Check:
@@ -139,12 +140,12 @@ func (c *Core) take(ev Event) {
 	case Client:
 		c.client(ev)
 	case ConfirmInactive:
-		c.vouch(ev)
+		c.confirmInactive(ev)
 	case Survey:
-		c.survey(ev)
+		c.sendSurvey(ev)
 	case Shutdown:
-		if !c.shutdown.asked {
-			c.shutdown.asked, c.shutdown.keep = true, ev.Keep
+		if !c.shutdown.requested {
+			c.shutdown.requested, c.shutdown.keepServices = true, ev.Keep
 			c.log(platform.LevelNotice, "", "Shutting down")
 		}
 	}
@@ -157,26 +158,26 @@ func (c *Core) Wake(checks bool) (time.Time, bool) {
 	if c.emergency.active() {
 		next.add(c.emergency.since.Add(StopLimit + time.Second))
 	}
-	if c.shutdown.asked && !c.shutdown.alone {
-		next.add(c.shutdown.newsAt.Add(LeaveLimit))
+	if c.shutdown.requested && !c.shutdown.alone {
+		next.add(c.shutdown.lastEventAt.Add(LeaveLimit))
 	}
-	if c.doubt.active && c.doubt.until.After(c.now) {
-		next.add(c.doubt.until)
+	if c.pause.active && c.pause.until.After(c.now) {
+		next.add(c.pause.until)
 	}
-	if c.succession.stale && c.succession.reviewAt.After(c.now) {
-		next.add(c.succession.reviewAt)
+	if c.heirs.needsReview && c.heirs.reviewAt.After(c.now) {
+		next.add(c.heirs.reviewAt)
 	}
-	if c.succession.dismissAt.After(c.now) {
-		next.add(c.succession.dismissAt)
+	if c.heirs.dismissAt.After(c.now) {
+		next.add(c.heirs.dismissAt)
 	}
-	if c.leases.beating && c.leases.nextAt.After(c.now) {
+	if c.leases.sending && c.leases.nextAt.After(c.now) {
 		next.add(c.leases.nextAt)
 	}
-	c.choresDue(&next)
+	c.housekeepingDue(&next)
 	for _, q := range c.validation.questions {
 		next.add(q.until)
 	}
-	for _, t := range c.validation.trials {
+	for _, t := range c.validation.runs {
 		next.add(t.until)
 	}
 	for _, l := range c.locals {
@@ -190,8 +191,8 @@ func (c *Core) Wake(checks bool) (time.Time, bool) {
 func (c *Core) Close() {
 	c.exited = true
 	for _, l := range c.locals {
-		if l.job != nil && l.job.o != nil {
-			l.job.o.Close()
+		if l.job != nil && l.job.operation != nil {
+			l.job.operation.Close()
 		}
 	}
 }
@@ -216,16 +217,13 @@ func (c *Core) logNode(about cluster.NodeID, level slog.Level, service, text str
 	c.do(Log{Level: level, Text: text, Service: service, Node: about})
 }
 
-// mayAct reports whether agents may run on behalf of the cluster.
-func (c *Core) mayAct() bool {
-	return c.current() && c.quorate() && !c.doubt.active && !c.emergency.active()
+// MayAct reports, after a Step, whether agents may start something now. That needs a current state, quorum, and proof
+// of membership since the last pause. The actions of that Step have killed whatever must no longer run.
+func (c *Core) MayAct() bool {
+	return c.current() && c.quorate() && !c.pause.active && !c.emergency.active()
 }
 
-// MayAct reports, after a Step, whether agents may start something now. That needs
-// a current state, quorum, and proof of membership since the last pause. The
-// actions of that Step have killed whatever must no longer run.
-func (c *Core) MayAct() bool { return c.mayAct() }
-
+// me returns this node as the state knows it, or nil if the state does not know this process.
 func (c *Core) me() *state.Node {
 	n := c.st.Node(c.self.Node)
 	if n == nil || n.Instance != c.self.Instance {
@@ -236,31 +234,31 @@ func (c *Core) me() *state.Node {
 
 // react does everything that follows from what is known now.
 func (c *Core) react() {
-	if c.doom != "" {
-		c.goDown()
+	if c.fenceReason != "" {
+		c.fenceSelf()
 		return
 	}
-	c.doubt.resolve(c.now)
+	c.pause.resolve(c.now)
 	c.handleEmergency()
 	if c.sync.refused != nil {
 		c.giveUp()
 		return
 	}
 	if c.current() && !c.engine.lost && !c.shutdown.left {
-		if c.doubt.needsPing() {
-			c.broadcast(state.PingMsg{Serial: c.doubt.pauses})
+		if c.pause.needsPing() {
+			c.broadcast(state.PingMsg{Serial: c.pause.pauses})
 		}
-		c.tellView()
-		c.tellSafe()
-		c.tellConfig()
+		c.sendView()
+		c.sendSafeNodes()
+		c.sendConfig()
 		c.advanceJoin()
 		c.housekeeping()
 	}
 	if c.sync.agreed.Outside && !c.engine.lost && !c.emergency.active() {
-		c.watch()
+		c.monitorWithoutCluster()
 	}
-	c.tellQuorum()
-	c.consult()
+	c.passQuorumToReplica()
+	c.advanceValidations()
 	c.work()
 	c.advanceShutdown()
 }

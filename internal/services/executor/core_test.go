@@ -15,13 +15,13 @@ func TestCore_Wake(t *testing.T) {
 	const never, soon = time.Duration(0), 5 * time.Second
 	type change = func(c *Core, l *local, at time.Time)
 	var (
-		due      change = func(_ *Core, l *local, at time.Time) { l.due = at }
-		shutdown change = func(c *Core, _ *local, _ time.Time) { c.shutdown.asked = true }
-		doubt    change = func(c *Core, _ *local, _ time.Time) { c.doubt.active = true }
-		stale    change = func(c *Core, _ *local, _ time.Time) { c.succession.stale = true }
-		until    change = func(c *Core, _ *local, at time.Time) { c.doubt.until, c.succession.reviewAt = at, at }
+		due      change = func(_ *Core, l *local, at time.Time) { l.checkDueAt = at }
+		shutdown change = func(c *Core, _ *local, _ time.Time) { c.shutdown.requested = true }
+		doubt    change = func(c *Core, _ *local, _ time.Time) { c.pause.active = true }
+		stale    change = func(c *Core, _ *local, _ time.Time) { c.heirs.needsReview = true }
+		until    change = func(c *Core, _ *local, at time.Time) { c.pause.until, c.heirs.reviewAt = at, at }
 		repeat   change = func(_ *Core, l *local, at time.Time) {
-			l.job = &job{runs: []*run{{}, {retries: retries{again: at}}}}
+			l.job = &job{runs: []*run{{}, {retries: retries{retryAt: at}}}}
 		}
 	)
 	for _, tc := range []struct {
@@ -38,8 +38,10 @@ func TestCore_Wake(t *testing.T) {
 		{"not during a job", true, []change{due, func(_ *Core, l *local, _ time.Time) { l.job = &job{} }}, never},
 		{"an agent is repeated", false, []change{repeat}, soon},
 		{"a look",
-			false, []change{func(c *Core, l *local, _ time.Time) { l.job, l.lookSince = &job{why: forLook}, c.now }},
-			LookLimit},
+			false, []change{func(c *Core, l *local, _ time.Time) {
+				l.job, l.probeStartedAt = &job{purpose: forProbe}, c.now
+			}},
+			ProbeLimit},
 		{"an emergency", false, []change{func(c *Core, _ *local, _ time.Time) { c.beginEmergency("test") }},
 			StopLimit + time.Second},
 		{"a shutdown", false, []change{shutdown}, LeaveLimit},
@@ -48,23 +50,26 @@ func TestCore_Wake(t *testing.T) {
 		{"the votes of the disk after a pause", false, []change{doubt, until}, soon},
 		{"a review of the heirs", false, []change{stale, until}, soon},
 		{"both wait for something else", false, []change{doubt, stale}, never},
-		{"the end of disarming", false, []change{func(c *Core, _ *local, at time.Time) { c.st.DisarmedUntil = at.Unix() }},
+		{"the end of disarming", false,
+			[]change{func(c *Core, _ *local, at time.Time) { c.st.DisarmedUntil = at.Unix() }},
 			soon},
 		{"a question",
 			false, []change{func(c *Core, _ *local, at time.Time) {
 				c.validation.questions = []*question{{until: at}}
 			}}, soon},
 		{"a trial", false,
-			[]change{func(c *Core, _ *local, at time.Time) { c.validation.trials = []*trial{{until: at}} }}, soon},
+			[]change{func(c *Core, _ *local, at time.Time) { c.validation.runs = []*validationRun{{until: at}} }},
+			soon},
 		{"the first of three",
-			true, []change{shutdown, due, func(c *Core, _ *local, at time.Time) { c.st.DisarmedUntil = at.Unix() + 60 }},
+			true,
+			[]change{shutdown, due, func(c *Core, _ *local, at time.Time) { c.st.DisarmedUntil = at.Unix() + 60 }},
 			soon},
 		{"the first of two",
 			false, []change{shutdown, func(c *Core, _ *local, at time.Time) { c.st.DisarmedUntil = at.Unix() + 60 }},
 			LeaveLimit},
 	} {
 		_, p, l, _ := owner(t, web)
-		l.due, p.succession.stale, p.succession.reviewAt = time.Time{}, false, time.Time{}
+		l.checkDueAt, p.heirs.needsReview, p.heirs.reviewAt = time.Time{}, false, time.Time{}
 		for _, f := range tc.changes {
 			f(p.Core, l, p.now.Add(soon))
 		}
@@ -80,7 +85,7 @@ func TestCore_Close(t *testing.T) {
 	r.slow["1: stop b"] = true
 	r.ask(1, "stop", "web", 0)
 	p.Close()
-	if _, more := l.job.o.Next(); more {
+	if _, more := l.job.operation.Next(); more {
 		t.Error("the job is still open")
 	}
 }
@@ -92,7 +97,8 @@ func TestCore_Log(t *testing.T) {
 		c.logNode(2, platform.LevelInfo, "", "a")
 		c.log(platform.LevelDebug, "", "b")
 		c.logNode(0, platform.LevelDebug, "", "c")
-		want := []Action{Log{platform.LevelInfo, "a", "", 2}, Log{platform.LevelDebug, "b", "", 1}, Log{platform.LevelDebug, "c", "", 1}}
+		want := []Action{Log{platform.LevelInfo, "a", "", 2}, Log{platform.LevelDebug, "b", "", 1},
+			Log{platform.LevelDebug, "c", "", 1}}
 		if !debug {
 			want = want[:1]
 		}

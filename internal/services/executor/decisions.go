@@ -7,14 +7,14 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// heard are the times at which a process heard of decisions, by its own clock.
-type heard struct {
+// receiptTimes holds the times at which this process received decisions, by its own clock.
+type receiptTimes struct {
 	first uint64  // the serial number of at[0]
 	at    []int64 // Unix milliseconds
 }
 
 // upTo notes the time of all decisions up to a serial number that have none yet.
-func (h *heard) upTo(serial uint64, now time.Time) {
+func (h *receiptTimes) upTo(serial uint64, now time.Time) {
 	for h.first+uint64(len(h.at)) <= serial {
 		h.at = append(h.at, now.UnixMilli())
 	}
@@ -23,8 +23,8 @@ func (h *heard) upTo(serial uint64, now time.Time) {
 	}
 }
 
-// of is what Decision.Heard says.
-func (h *heard) of(d state.Decision) int64 {
+// of returns the value for Decision.ReceivedAt.
+func (h *receiptTimes) of(d state.Decision) int64 {
 	if d.Serial < h.first || d.Serial-h.first >= uint64(len(h.at)) {
 		return 0
 	}
@@ -48,14 +48,14 @@ func (c *Core) Since(m Mark) ([]state.Decision, Mark) {
 	if m.st == c.st {
 		all = all[len(all)-int(min(c.st.LastDecision-m.serial, uint64(len(all)))):]
 	}
-	return c.withHeard(all), Mark{c.st, c.st.LastDecision}
+	return c.withReceiptTimes(all), Mark{c.st, c.st.LastDecision}
 }
 
-// withHeard returns a copy of decisions that has their field Heard.
-func (c *Core) withHeard(all []state.Decision) []state.Decision {
+// withReceiptTimes returns a copy of decisions that has their field ReceivedAt.
+func (c *Core) withReceiptTimes(all []state.Decision) []state.Decision {
 	out := slices.Clone(all)
 	for i, d := range out {
-		out[i].ReceivedAt = c.heard.of(d)
+		out[i].ReceivedAt = c.receipts.of(d)
 	}
 	return out
 }
@@ -65,7 +65,7 @@ func (c *Core) Why(service string) []state.Decision {
 	var out []state.Decision
 	for _, d := range c.st.RecentDecisions() {
 		if d.Service == service {
-			d.Candidates, d.ReceivedAt = slices.Clone(d.Candidates), c.heard.of(d)
+			d.Candidates, d.ReceivedAt = slices.Clone(d.Candidates), c.receipts.of(d)
 			out = append(out, d)
 		}
 	}
@@ -73,4 +73,4 @@ func (c *Core) Why(service string) []state.Decision {
 }
 
 // History returns all decisions that are still known, oldest first.
-func (c *Core) History() []state.Decision { return c.withHeard(c.st.RecentDecisions()) }
+func (c *Core) History() []state.Decision { return c.withReceiptTimes(c.st.RecentDecisions()) }

@@ -128,7 +128,8 @@ func TestEmergency_AtTheStart(t *testing.T) {
 	for _, quorate := range []bool{true, false} {
 		r := emptyRig(t, 3, web)
 		p := &proc{
-			Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []SavedService{{Name: "service:web", Started: true}}}),
+			Core: New(
+				Options{Self: cluster.Member{Node: 1}, Saved: []SavedService{{Name: "service:web", Started: true}}}),
 		}
 		r.step(p, parse(t, r.conf))
 		r.want()
@@ -141,7 +142,9 @@ func TestEmergency_AtTheStart(t *testing.T) {
 	}
 	// It cannot stop anything before it has its configuration, and must not end before.
 	r := emptyRig(t, 3, web)
-	p := &proc{Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []SavedService{{Name: "service:web", Started: true}}})}
+	p := &proc{
+		Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []SavedService{{Name: "service:web", Started: true}}}),
+	}
 	r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 4}}})
 	r.step(p, Engine{cluster.Lost{}})
 	r.want()
@@ -180,10 +183,10 @@ func TestEmergency_GuestThatCame(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(l *local, w *state.Record){
 		"":                       func(*local, *state.Record) {},
-		"it was stopped already": func(l *local, _ *state.Record) { l.left = true },
+		"it was stopped already": func(l *local, _ *state.Record) { l.stopOnLoss = true },
 		"it is being stopped":    func(l *local, _ *state.Record) { l.job = &job{} },
 		"it is known":            func(l *local, _ *state.Record) { l.mayRun = true },
-		"it has no tree":         func(l *local, _ *state.Record) { l.node = nil },
+		"it has no tree":         func(l *local, _ *state.Record) { l.tree = nil },
 		"it is elsewhere":        func(_ *local, w *state.Record) { w.Owner = 3 },
 		"it is not started":      func(_ *local, w *state.Record) { w.State = api.ServiceStarting },
 	} {
@@ -240,8 +243,8 @@ func TestPause_Limits(t *testing.T) {
 		c := New(Options{Awake: func() bool { return awake }})
 		c.Step(time.Unix(1000, 0), Tick{})
 		c.Step(time.Unix(2000, 0), Tick{})
-		if c.doubt.active == awake {
-			t.Errorf("awake %v, in doubt %v", awake, c.doubt.active)
+		if c.pause.active == awake {
+			t.Errorf("awake %v, in doubt %v", awake, c.pause.active)
 		}
 	}
 }
@@ -271,7 +274,9 @@ func TestEmergency_WithoutAConfiguration(t *testing.T) {
 	r.step(r.newProc(1, SavedService{Name: "service:gone"}), Engine{cluster.Lost{}})
 	r.want("1: exit 1")
 
-	p := &proc{Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []SavedService{{Name: "service:web", Started: true}}})}
+	p := &proc{
+		Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []SavedService{{Name: "service:web", Started: true}}}),
+	}
 	r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 4}}})
 	r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 8}, Quorate: true}})
 	r.step(p, parse(t, r.conf))

@@ -19,7 +19,7 @@ type Options struct {
 	// Saved are the services that the process before this one left, from the
 	// last Save; nil after a boot. They are checked and adopted if all is well.
 	Saved []SavedService
-	// Settings are those of the last Remember on this node.
+	// Settings are those of the last SaveSettings on this node.
 	Settings []state.Setting
 	// SkipInit leaves out stopping every service once at the start (option -N).
 	SkipInit bool
@@ -34,7 +34,7 @@ type Options struct {
 	// AssumeIdle is how long the members of the cluster whose rgmanager is not
 	// there are waited for after the first one of the group came, until they are
 	// taken to run no service. 0 means forever: until their rgmanager comes,
-	// they are known to be off, or a person says so (AssumeIdleRequest). A
+	// they are known to be off, or a person says so (state.AssumeIdle). A
 	// process that was killed, or is still stopping after its engine ended, may
 	// have left services running for any time.
 	AssumeIdle time.Duration
@@ -46,7 +46,7 @@ type Options struct {
 }
 
 // Event is something that happens to a Core.
-type Event interface{ rgmEvent() }
+type Event interface{ isEvent() }
 
 // Engine is an event of the group or of the watch of the cluster engine: View,
 // Message, Membership, Quorum, Lost.
@@ -125,21 +125,21 @@ type Shutdown struct{ Keep bool }
 // Tick is time that passed.
 type Tick struct{}
 
-func (Engine) rgmEvent()          {}
-func (Config) rgmEvent()          {}
-func (NodeSafe) rgmEvent()        {}
-func (MemberOff) rgmEvent()       {}
-func (Watched) rgmEvent()         {}
-func (AgentEnded) rgmEvent()      {}
-func (AgentsEnded) rgmEvent()     {}
-func (Check) rgmEvent()           {}
-func (Client) rgmEvent()          {}
-func (ConfirmInactive) rgmEvent() {}
-func (Shutdown) rgmEvent()        {}
-func (Tick) rgmEvent()            {}
+func (Engine) isEvent()          {}
+func (Config) isEvent()          {}
+func (NodeSafe) isEvent()        {}
+func (MemberOff) isEvent()       {}
+func (Watched) isEvent()         {}
+func (AgentEnded) isEvent()      {}
+func (AgentsEnded) isEvent()     {}
+func (Check) isEvent()           {}
+func (Client) isEvent()          {}
+func (ConfirmInactive) isEvent() {}
+func (Shutdown) isEvent()        {}
+func (Tick) isEvent()            {}
 
 // Action is something that a Core wants to be done.
-type Action interface{ rgmAction() }
+type Action interface{ isAction() }
 
 // Send sends a message to the group.
 type Send struct{ Payload []byte }
@@ -207,22 +207,22 @@ type Leave struct{}
 // Exit ends the process with a status.
 type Exit struct{ Code int }
 
-func (Send) rgmAction()      {}
-func (RunAgent) rgmAction()  {}
-func (KillAgent) rgmAction() {}
-func (Log) rgmAction()       {}
-func (Reply) rgmAction()     {}
-func (Changed) rgmAction()   {}
-func (Save) rgmAction()      {}
-func (HardDown) rgmAction()  {}
-func (Leave) rgmAction()     {}
-func (Exit) rgmAction()      {}
+func (Send) isAction()      {}
+func (RunAgent) isAction()  {}
+func (KillAgent) isAction() {}
+func (Log) isAction()       {}
+func (Reply) isAction()     {}
+func (Changed) isAction()   {}
+func (Save) isAction()      {}
+func (HardDown) isAction()  {}
+func (Leave) isAction()     {}
+func (Exit) isAction()      {}
 
 // Group is the name of the group that all rgmanagers of a cluster are in.
 const Group = "haobox:rgmanager"
 
 // SavedService is a service that a process of rgmanager may have left running on this node,
-// for the next process (Save, Options.Kept).
+// for the next process (Save, Options.Saved).
 type SavedService struct {
 	Name string `json:"name"`
 	// Started: it was wholly started. Otherwise something of it may run.
@@ -231,8 +231,8 @@ type SavedService struct {
 	Epoch uint64 `json:"epoch"`
 }
 
-// SaveSettings saves the choices for Options.Choices of every later process, also after a boot.
+// SaveSettings saves the settings for Options.Settings of every later process, also after a boot.
 // It must be done before the actions that follow.
 type SaveSettings struct{ Settings []state.Setting }
 
-func (SaveSettings) rgmAction() {}
+func (SaveSettings) isAction() {}

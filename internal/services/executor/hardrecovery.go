@@ -23,9 +23,9 @@ func (c *Core) wantsFencing(l *local) bool {
 	return votes >= conf.Quorum(votes)
 }
 
-// goDown leaves the cluster as a node that has failed, so that fenced fences it.
-func (c *Core) goDown() {
-	c.log(platform.LevelEmerg, "", "%s; this node goes down", c.doom)
-	c.do(HardDown{Reason: c.doom, Fence: true})
+// fenceSelf leaves the cluster as a node that has failed, so that fenced fences it.
+func (c *Core) fenceSelf() {
+	c.log(platform.LevelEmerg, "", "%s; this node goes down", c.fenceReason)
+	c.do(HardDown{Reason: c.fenceReason, Fence: true})
 	c.exited = true
 }

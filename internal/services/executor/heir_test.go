@@ -96,7 +96,7 @@ func TestHeir_Choice(t *testing.T) {
 	if m := r.proc(1).reviewHeirs(); len(m) > 0 {
 		t.Errorf("a node that nobody watches names heirs: %+v", m)
 	}
-	r.proc(1).succession.watched = true
+	r.proc(1).heirs.watched = true
 	if m := r.proc(1).reviewHeirs(); len(m) != 2 || m[0].Heir != 2 || m[1].Heir != 3 {
 		t.Errorf("the heirs are %+v", m)
 	}
@@ -154,7 +154,7 @@ func TestHeir_MayInherit(t *testing.T) {
 		"":                             func(*Core, *local) {},
 		"parts of it may run here":     func(_ *Core, l *local) { l.mayRun = true },
 		"an agent of it runs here":     func(_ *Core, l *local) { l.job = &job{} },
-		"the heir is shutting down":    func(c *Core, _ *local) { c.shutdown.asked = true },
+		"the heir is shutting down":    func(c *Core, _ *local) { c.shutdown.requested = true },
 		"a new configuration waits":    func(c *Core, _ *local) { c.conf.next = c.conf.current },
 		"the services are locked":      func(c *Core, _ *local) { c.st.Locked = true },
 		"the heir is on standby":       func(c *Core, _ *local) { c.me().Standby = true },
@@ -198,7 +198,7 @@ func TestHeir_StartsAfresh(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
 	l := r.proc(2).local("service:web")
-	l.node, l.stuck = nil, true
+	l.tree, l.stopFailed = nil, true
 	r.logOff(1)
 	r.want("2: start web")
 }
@@ -302,10 +302,10 @@ func TestHeir_OtherPlans(t *testing.T) {
 		r.fail(1)
 		p := r.proc(2)
 		l, w := p.local("service:web"), p.st.Records["service:web"]
-		w.Owner, w.Task, l.job.why = tc.owner, tc.task, tc.why
+		w.Owner, w.Task, l.job.purpose = tc.owner, tc.task, tc.why
 		p.finishTakeover(l, w)
-		if l.takeover != nil || l.job.kill != (tc.why == forTakeover) {
-			t.Errorf("%+v: the takeover is %v, its job is killed: %v", tc, l.takeover, l.job.kill)
+		if l.takeover != nil || l.job.abandoned != (tc.why == forTakeover) {
+			t.Errorf("%+v: the takeover is %v, its job is killed: %v", tc, l.takeover, l.job.abandoned)
 		}
 	}
 }

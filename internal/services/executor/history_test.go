@@ -7,13 +7,13 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// TestHeard: a decision has a time in milliseconds where this process heard of it
+// TestReceiptTimes: a decision has a time in milliseconds where this process heard of it
 // by a clock that agrees with its second.
-func TestHeard(t *testing.T) {
+func TestReceiptTimes(t *testing.T) {
 	t.Parallel()
 	const second = 1270000000
 	at := func(ms int64) time.Time { return time.UnixMilli(second*1000 + ms) }
-	h := heard{first: 5} // it came when there were four
+	h := receiptTimes{first: 5} // it came when there were four
 	h.upTo(4, at(0))
 	h.upTo(6, at(123))
 	h.upTo(6, at(500))

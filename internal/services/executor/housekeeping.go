@@ -14,19 +14,20 @@ import (
 // person can do. Our choice: longer than rgmanager takes to start.
 const hintAfter = 15 * time.Second
 
-// chores is the state of housekeeping.
-type chores struct {
+// housekeeper is the state of housekeeping.
+type housekeeper struct {
 	nextAt   time.Time
 	waitsFor string    // the nodes that services wait for, as last logged
 	hintAt   time.Time // when to log what an administrator can do about them
 }
 
-// housekeeping is what the lowest member does for all.
+// housekeeping does what the lowest member does for all, at most once a second.
 func (c *Core) housekeeping() {
-	if c.join.phase != phaseReady || c.now.Before(c.chores.nextAt) || c.st.LowestMember() != c.self.Node || !c.mayAct() {
+	if c.join.phase != phaseReady || c.now.Before(c.housekeeper.nextAt) || c.st.LowestMember() != c.self.Node ||
+		!c.MayAct() {
 		return
 	}
-	c.chores.nextAt = c.now.Add(time.Second)
+	c.housekeeper.nextAt = c.now.Add(time.Second)
 	c.compare()
 	if t := c.st.DisarmedUntil; t != 0 && t <= c.now.Unix() {
 		c.broadcast(state.RequestMsg{Request: state.Arm{}})
@@ -44,15 +45,16 @@ func (c *Core) housekeeping() {
 // Options.AssumeIdle.
 func (c *Core) awaitUnknownNodes() {
 	unknown := c.st.UnknownNodes()
-	if names := c.st.NodeNames(unknown); names != c.chores.waitsFor {
-		c.chores.waitsFor = names
+	if names := c.st.NodeNames(unknown); names != c.housekeeper.waitsFor {
+		c.housekeeper.waitsFor = names
 		if names != "" {
-			c.log(platform.LevelNotice, "", "Services wait until rgmanager runs on %s, or it is known to be off", names)
+			c.log(platform.LevelNotice, "", "Services wait until rgmanager runs on %s, or it is known to be off",
+				names)
 		}
-		c.chores.hintAt = c.now.Add(hintAfter)
+		c.housekeeper.hintAt = c.now.Add(hintAfter)
 	}
-	if idle := c.idleNames(); idle != "" && !c.chores.hintAt.IsZero() && !c.now.Before(c.chores.hintAt) {
-		c.chores.hintAt = time.Time{}
+	if idle := c.idleNames(); idle != "" && !c.housekeeper.hintAt.IsZero() && !c.now.Before(c.housekeeper.hintAt) {
+		c.housekeeper.hintAt = time.Time{}
 		c.log(platform.LevelNotice, "", "If you know that none of them runs there, confirm it: haobox idle %s", idle)
 	}
 	for _, id := range unknown {
@@ -65,8 +67,8 @@ func (c *Core) awaitUnknownNodes() {
 	}
 }
 
-// idleNames are the nodes that a person can vouch for: members of the cluster,
-// but not of the group. For others there is fence_ack_manual.
+// idleNames returns the nodes for which "haobox idle" works: members of the cluster that are not in the group. For
+// others there is fence_ack_manual.
 func (c *Core) idleNames() string {
 	var ids []cluster.NodeID
 	for _, id := range c.st.UnknownNodes() {
@@ -77,8 +79,8 @@ func (c *Core) idleNames() string {
 	return c.st.NodeNames(ids)
 }
 
-// choresDue adds the times at which housekeeping has something to do.
-func (c *Core) choresDue(next *earliest) {
+// housekeepingDue adds the times at which housekeeping has something to do.
+func (c *Core) housekeepingDue(next *earliest) {
 	if c.join.phase == phaseReady && c.st.LowestMember() == c.self.Node {
 		for _, r := range c.st.OrderedRecords() {
 			if r.RetryAt != 0 && r.State == api.ServiceStopped && r.Task == state.NoTask {

@@ -28,28 +28,33 @@ func TestHousekeeping(t *testing.T) {
 		want    string
 	}{
 		{"the end of disarming", []change{over}, "arm"},
-		{"not after a pause", []change{over, func(c *Core, _ *state.Record) { c.doubt.active = true }}, ""},
-		{"not before it has joined", []change{over, func(c *Core, _ *state.Record) { c.join.phase = phaseJoining }}, ""},
+		{"not after a pause", []change{over, func(c *Core, _ *state.Record) { c.pause.active = true }}, ""},
+		{"not before it has joined", []change{over, func(c *Core, _ *state.Record) { c.join.phase = phaseJoining }},
+			""},
 		{"a retry", []change{retry}, "retry"},
-		{"not of a disabled service", []change{retry, func(_ *Core, r *state.Record) { r.State = api.ServiceDisabled }}, ""},
+		{"not of a disabled service",
+			[]change{retry, func(_ *Core, r *state.Record) { r.State = api.ServiceDisabled }}, ""},
 		{"not during a look", []change{retry, func(_ *Core, r *state.Record) { r.Task = state.TaskProbe }}, ""},
 		{"a node is taken to be idle", []change{idle}, "idle, hint"},
 		{"not if it came later",
 			[]change{idle, func(c *Core, _ *state.Record) { c.engine.since[3] = c.engine.since[3].Add(1) }}, "hint"},
-		{"not if node 1 did", []change{idle, func(c *Core, _ *state.Record) { c.join.readyAt = c.join.readyAt.Add(1) }},
+		{"not if node 1 did",
+			[]change{idle, func(c *Core, _ *state.Record) { c.join.readyAt = c.join.readyAt.Add(1) }},
 			"hint"},
 		{"not if it is outside the cluster",
 			[]change{idle, func(c *Core, _ *state.Record) { c.engine.setMembers(cluster.Membership{}, c.now) }}, ""},
-		{"not if its rgmanager is there", []change{idle, func(c *Core, _ *state.Record) { c.st.Node(3).Member = true }}, ""},
+		{"not if its rgmanager is there",
+			[]change{idle, func(c *Core, _ *state.Record) { c.st.Node(3).Member = true }}, ""},
 	} {
 		_, p, _, w := owner(t, web)
-		p.chores.nextAt = time.Time{}
+		p.housekeeper.nextAt = time.Time{}
 		for _, f := range tc.changes {
 			f(p.Core, w)
 		}
 		p.housekeeping()
-		assumed := p.sent["idle 3"]
-		got := words(p.sent["arm"], "arm", p.sent["retry"], "retry", assumed, "idle", p.idleNames() != "", "hint")
+		assumed := p.inFlight["idle 3"]
+		got := words(p.inFlight["arm"], "arm", p.inFlight["retry"], "retry", assumed, "idle",
+			p.idleNames() != "", "hint")
 		if got != tc.want {
 			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
 		}
@@ -85,7 +90,7 @@ func TestHousekeeping_Due(t *testing.T) {
 			f(p.Core, w)
 		}
 		var next earliest
-		p.choresDue(&next)
+		p.housekeepingDue(&next)
 		if next.found != (tc.seconds != 0) || next.found && next.at.Unix() != p.now.Unix()+tc.seconds {
 			t.Errorf("%s: %+v", tc.name, next)
 		}

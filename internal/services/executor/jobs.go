@@ -20,31 +20,31 @@ const (
 	forAdopt                   // check of what a former process left
 	forDisowned                // it is no longer ours to run
 	forUpdate                  // condstop, condstart of a new configuration
-	forLook                    // does a guest run here, which is another node's or nobody's
+	forProbe                   // does a guest run here, which is another node's or nobody's
 	forWatch                   // a check while this node has no part in decisions
 	forTakeover                // a start as the heir
 	forRetry                   // a stop that has failed before
-	forFarewell                // nothing must run here when this node has left
+	forRelease                 // nothing must run here when this node has left
 )
 
 // job is an operation on the tree of a service, on its way.
 type job struct {
-	l    *local
-	op   resource.Op
-	why  purpose
-	task state.Task
-	o    *resource.Operation
+	service   *local
+	op        resource.Op
+	purpose   purpose
+	task      state.Task
+	operation *resource.Operation
 	// runs are the agent calls that must end before the job can go on.
 	runs []*run
-	// spent are the retries of a run that gave up. The next runs inherit them, so that
+	// spentRetries are the retries of a run that gave up. The next runs inherit them, so that
 	// one shortage does not cost the whole limit for each resource.
-	spent retries
-	exit  int // of the last agent
+	spentRetries retries
+	exit         int // of the last agent
 	// reason is what the last agent that failed had to say.
-	reason string
-	kill   bool
-	held   bool // it is in jobTable.held
-	epoch  uint64
+	reason    string
+	abandoned bool   // the job was abandoned, and its agents were told to end
+	held      bool   // it is in jobTable.held
+	epoch     uint64 // local.epoch when the job began
 }
 
 // running reports whether an agent of the job is running. j may be nil.
@@ -54,7 +54,7 @@ func (j *job) running() bool {
 
 // repeating reports whether an agent of the job found nothing out. j may be nil.
 func (j *job) repeating() bool {
-	return j != nil && slices.ContainsFunc(j.runs, func(r *run) bool { return r.unknown > 0 })
+	return j != nil && slices.ContainsFunc(j.runs, func(r *run) bool { return r.unknownCount > 0 })
 }
 
 // run is one agent call of a job.
@@ -62,15 +62,15 @@ type run struct {
 	job  *job
 	step *resource.Step
 	id   uint64 // 0 while it waits
-	// awaits says that the log has its wait for another service; see awaitsGiver.
-	awaits bool
+	// waitLogged says that the log has its wait for another service; see awaitsFormerHolder.
+	waitLogged bool
 	retries
 }
 
 // retries tracks an agent call that found or did nothing; see unknown.go.
 type retries struct {
-	again        time.Time // when it may be repeated
-	unknown      int       // how often it has happened
+	retryAt      time.Time // when it may be repeated
+	unknownCount int       // how often it has happened
 	unknownSince time.Time
 	alarmed      bool
 }
@@ -97,19 +97,19 @@ func (t *jobTable) hold(j *job) {
 
 // begin starts a job on a service that has none.
 func (c *Core) begin(l *local, op resource.Op, why purpose, t state.Task, target string) {
-	j := &job{l: l, op: op, why: why, task: t, epoch: l.epoch}
+	j := &job{service: l, op: op, purpose: why, task: t, epoch: l.epoch}
 	l.job = j
-	if l.node == nil {
+	if l.tree == nil {
 		// Not in this node's configuration: there is nothing to run.
 		c.jobDone(j, 0)
 		return
 	}
 	if op == resource.Start || op == resource.Convalesce || op == resource.CondStart || why == forUpdate {
-		l.mayRun, l.excused, l.swept = true, false, false
+		l.mayRun, l.leftToAdmin, l.stoppedForShutdown = true, false, false
 		c.save()
 	}
 	if why == forAdopt {
-		l.node.All((*resource.Node).Recheck)
+		l.tree.All((*resource.Node).Recheck)
 	}
 	if op == resource.Stop {
 		if l.started { // the next process must not adopt what is half stopped
@@ -117,7 +117,7 @@ func (c *Core) begin(l *local, op resource.Op, why purpose, t state.Task, target
 			c.save()
 		}
 		// All of it: no part is left out of the next start.
-		l.node.All(func(n *resource.Node) { n.Quiesce, n.NeedStart = false, false })
+		l.tree.All(func(n *resource.Node) { n.Quiesce, n.NeedStart = false, false })
 	}
 	sh := resource.Shell{Now: func() time.Time { return c.now }, Target: target,
 		Note: func(kind resource.Kind, text string) {
@@ -130,7 +130,7 @@ func (c *Core) begin(l *local, op resource.Op, why purpose, t state.Task, target
 	if op == resource.Status && c.conf.current.Config.RM.StatusChildMax > 0 {
 		sh.NoStatus = func() bool { return c.statusRunning() >= c.conf.current.Config.RM.StatusChildMax }
 	}
-	j.o = resource.BeginNode(op, l.node, sh)
+	j.operation = resource.BeginNode(op, l.tree, sh)
 	c.advance(j)
 }
 
@@ -146,13 +146,13 @@ func (c *Core) statusRunning() int {
 
 // advance takes a job to its next agent or to its end.
 func (c *Core) advance(j *job) {
-	steps, ok := j.o.Next()
+	steps, ok := j.operation.Next()
 	if !ok {
-		c.jobDone(j, j.o.Result())
+		c.jobDone(j, j.operation.Result())
 		return
 	}
 	for i := range steps {
-		j.runs = append(j.runs, &run{job: j, step: &steps[i], retries: j.spent})
+		j.runs = append(j.runs, &run{job: j, step: &steps[i], retries: j.spentRetries})
 	}
 	c.issue(j)
 }
@@ -160,18 +160,22 @@ func (c *Core) advance(j *job) {
 // issue begins the waiting runs of a job, or holds the job until they may begin.
 func (c *Core) issue(j *job) {
 	for _, r := range j.runs {
+		if r.id != 0 || j.abandoned {
+			continue
+		}
 		switch {
-		case r.id != 0, j.kill:
-		case c.now.Before(r.again) || !c.permitted(j) || c.awaitsGiver(r):
+		case c.now.Before(r.retryAt) || !c.permitted(j):
+			c.jobs.hold(j)
+		case c.awaitsFormerHolder(r):
 			c.jobs.hold(j)
 		default:
 			r.id = c.jobs.newID()
 			c.jobs.running[r.id] = r
 			call := r.step.Call
-			silent := j.why == forInit || call.Action == resource.CheckParallel ||
+			silent := j.purpose == forInit || call.Action == resource.CheckParallel ||
 				call.Action == "status" && call.Node.State != resource.Started
-			a := RunAgent{ID: r.id, Service: j.l.name, Call: call, Silent: silent}
-			if t := j.l.takeover; t != nil {
+			a := RunAgent{ID: r.id, Service: j.service.name, Call: call, Silent: silent}
+			if t := j.service.takeover; t != nil {
 				a.Off = c.st.NodeName(t.owner)
 			}
 			c.do(a)
@@ -185,23 +189,23 @@ func (c *Core) permitted(j *job) bool {
 	if c.emergency.active() {
 		return j.op == resource.Stop
 	}
-	if c.doubt.active {
+	if c.pause.active {
 		return false
 	}
-	switch j.why {
-	case forInit, forAdopt, forDisowned, forRetry, forFarewell:
+	switch j.purpose {
+	case forInit, forAdopt, forDisowned, forRetry, forRelease:
 		return c.current()
 	case forWatch:
 		return c.sync.agreed.Outside
 	}
-	return c.mayAct()
+	return c.MayAct()
 }
 
 func (c *Core) agentEnded(ev AgentEnded) {
 	r := c.jobs.running[ev.ID]
 	if r == nil {
-		c.validated(ev)
-		c.inspected(ev)
+		c.validationEnded(ev)
+		c.inspectionEnded(ev)
 		return
 	}
 	delete(c.jobs.running, ev.ID)
@@ -210,20 +214,21 @@ func (c *Core) agentEnded(ev AgentEnded) {
 	if ev.Exit != 0 && !ev.Unknown && !question {
 		j.reason = state.OneLine(ev.Reason)
 	}
-	if j.kill {
+	if j.abandoned {
 		c.closeIfIdle(j)
 		return
 	}
 	r.step.Exit = ev.Exit
-	switch {
-	case question: // no answer means no
-	case !ev.Unknown:
-		j.spent = retries{}
-		c.checked(j.l, r.step.Node.ID())
-	case c.repeat(r):
-		return
-	default:
-		j.spent = r.retries
+	if !question && !ev.Unknown {
+		j.spentRetries = retries{}
+		c.checked(j.service, r.step.Node.ID())
+	}
+	if !question && ev.Unknown { // for a question, no answer means no
+		repeated := c.repeat(r)
+		if repeated {
+			return
+		}
+		j.spentRetries = r.retries
 	}
 	j.runs = remove(j.runs, r)
 	if len(j.runs) == 0 {
@@ -233,10 +238,10 @@ func (c *Core) agentEnded(ev AgentEnded) {
 
 // abandon kills the agents of a job that is no longer useful.
 func (c *Core) abandon(j *job) {
-	if j.kill {
+	if j.abandoned {
 		return
 	}
-	j.kill = true
+	j.abandoned = true
 	for _, r := range j.runs {
 		if r.id != 0 {
 			c.do(KillAgent{ID: r.id})
@@ -248,42 +253,42 @@ func (c *Core) abandon(j *job) {
 // closeIfIdle ends an abandoned job once all its agents have ended.
 func (c *Core) closeIfIdle(j *job) {
 	if !j.running() {
-		j.o.Close()
+		j.operation.Close()
 		c.jobDone(j, resource.Failure)
 	}
 }
 
-// jobDone is the end of a job.
+// jobDone takes the end of a job.
 func (c *Core) jobDone(j *job, res resource.Result) {
-	l := j.l
-	l.job, l.due = nil, time.Time{}
-	if j.op == resource.Status && l.node != nil {
+	l := j.service
+	l.job, l.checkDueAt = nil, time.Time{}
+	if j.op == resource.Status && l.tree != nil {
 		c.scheduleCheck(l)
 	}
 	c.agenda.touched = append(c.agenda.touched, l)
 	before := SavedService{Started: l.started, Epoch: l.epoch}
 	had := l.mayRun
 	defer func() {
-		if j.why == forUpdate || had != l.mayRun || before != (SavedService{Started: l.started, Epoch: l.epoch}) {
+		if j.purpose == forUpdate || had != l.mayRun || before != (SavedService{Started: l.started, Epoch: l.epoch}) {
 			c.save()
 		}
 	}()
 	ok := res&resource.Failure == 0
-	if j.why == forLook {
-		c.reportLook(l, l.lookEpoch, ok && !j.kill)
+	if j.purpose == forProbe {
+		c.reportProbe(l, l.probeEpoch, ok && !j.abandoned)
 		return
 	}
 	if j.op == resource.Stop {
-		l.swept = c.shutdown.asked
+		l.stoppedForShutdown = c.shutdown.requested
 		if ok {
-			l.mayRun, l.started, l.stuck, l.excused = false, false, false, false
+			l.mayRun, l.started, l.stopFailed, l.leftToAdmin = false, false, false, false
 		} else {
-			l.stuck, l.started = true, false
+			l.stopFailed, l.started = true, false
 		}
 	}
-	if j.kill && j.op != resource.Stop {
+	if j.abandoned && j.op != resource.Stop {
 		// Something of it may run.
-		l.update = nil
+		l.nextTree = nil
 		l.started = l.started && j.op == resource.Status
 		return
 	}
@@ -292,8 +297,8 @@ func (c *Core) jobDone(j *job, res resource.Result) {
 
 // takeResult acts on the result of a job that ran to its end.
 func (c *Core) takeResult(j *job, res resource.Result) {
-	l, ok := j.l, res&resource.Failure == 0
-	switch j.why {
+	l, ok := j.service, res&resource.Failure == 0
+	switch j.purpose {
 	case forTask:
 		c.taskDone(j, ok)
 	case forTakeover:
@@ -301,22 +306,22 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 	case forStatus:
 		c.statusDone(j, res)
 	case forWatch:
-		if !ok && !l.failed {
+		if !ok && !l.checkFailed {
 			c.log(platform.LevelErr, l.name, "Service %s failed, and this rgmanager may not restart it: "+
 				"it does not know the version of the others", l.name)
 		}
-		l.failed = !ok
+		l.checkFailed = !ok
 	case forRepair:
 		c.repairDone(j, res)
 	case forInit:
 		l.initDone = true
-		l.stuck = l.stuck && l.mayRun // a failure counts only if something may be running
+		l.stopFailed = l.stopFailed && l.mayRun // a failure counts only if something may be running
 	case forAdopt:
 		c.adoptDone(l, ok)
 	case forDisowned:
-		c.succession.stopped = true
+		c.heirs.stopped = true
 		if !ok && !c.emergency.active() {
-			c.disownedStuck(l)
+			c.rebootIfUnstoppable(l)
 		}
 	case forRetry:
 		if !ok {
@@ -331,7 +336,7 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 
 // taskDone reports the result of a task to the cluster.
 func (c *Core) taskDone(j *job, ok bool) {
-	l := j.l
+	l := j.service
 	switch j.task {
 	case state.TaskStop:
 		if !ok && c.wantsFencing(l) {
@@ -342,7 +347,7 @@ func (c *Core) taskDone(j *job, ok bool) {
 	case state.TaskMigrate:
 		if ok {
 			l.mayRun, l.started = false, false
-			l.node.State = resource.Stopped
+			l.tree.State = resource.Stopped
 		}
 	case state.TaskConvalesce:
 		if ok {
@@ -351,19 +356,20 @@ func (c *Core) taskDone(j *job, ok bool) {
 			c.log(platform.LevelWarning, l.name, "Failed to repair %s", l.name)
 		}
 	}
-	c.report(l, state.ReportDone, j.epoch, ok, j.exit)
+	c.queueReport(l, state.ReportDone, j.epoch, ok, j.exit)
 	if !ok {
-		l.message.Reason = j.reason
+		l.report.Reason = j.reason
 	}
 }
 
 // statusDone reports a failed check, or begins to repair the failed parts.
 func (c *Core) statusDone(j *job, res resource.Result) {
-	switch l := j.l; {
+	switch l := j.service; {
 	case res&resource.Failure != 0:
-		c.failure(l, j.reason)
+		c.reportCheckFailed(l, j.reason)
 	case res&resource.Recoverable != 0:
-		c.log(platform.LevelWarning, l.name, "Some independent resources in %s failed; Attempting inline recovery", l.name)
+		c.log(platform.LevelWarning, l.name, "Some independent resources in %s failed; Attempting inline recovery",
+			l.name)
 		l.partial = res & resource.Partial
 		c.begin(l, resource.CondStop, forRepair, state.NoTask, "")
 	}
@@ -371,12 +377,12 @@ func (c *Core) statusDone(j *job, res resource.Result) {
 
 // repairDone takes an inline recovery from its stop to its start, and to its end.
 func (c *Core) repairDone(j *job, res resource.Result) {
-	l, ok := j.l, res&resource.Failure == 0
+	l, ok := j.service, res&resource.Failure == 0
 	l.partial |= res & resource.Partial
 	switch {
 	case j.op == resource.CondStop && !ok:
 		c.log(platform.LevelWarning, l.name, "Inline recovery of %s failed", l.name)
-		c.failure(l, j.reason)
+		c.reportCheckFailed(l, j.reason)
 	case j.op == resource.CondStop:
 		c.begin(l, resource.CondStart, forRepair, state.NoTask, "")
 	default:
@@ -385,7 +391,7 @@ func (c *Core) repairDone(j *job, res resource.Result) {
 		if l.partial != 0 {
 			c.log(platform.LevelNotice, l.name, "Note: Some non-critical resources were stopped during recovery.")
 			c.log(platform.LevelNotice, l.name, "Run 'clusvcadm -c %s' to restore them to operation.", l.name)
-			c.report(l, state.ReportPartial, l.epoch, true, 0)
+			c.queueReport(l, state.ReportPartial, l.epoch, true, 0)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func TestJobs_Migration(t *testing.T) {
 		r.fails["1: migrate guest"], r.fails["2: status guest"] = fails, false
 		r.tell(1, Client{ID: 1, Request: state.Migrate{Service: "vm:guest", Node: 2}})
 		if p := r.proc(1); (len(p.kept) > 0) != fails ||
-			(p.local("vm:guest").node.State == resource.Started) != fails {
+			(p.local("vm:guest").tree.State == resource.Started) != fails {
 			t.Errorf("it fails: %v; node 1 takes %+v to be running", fails, p.kept)
 		}
 	}
@@ -170,7 +170,7 @@ func TestJobs_FirstStopFails(t *testing.T) {
 	r := emptyRig(t, 3, web)
 	r.fails["2: stop web"] = true
 	r.boot(1, 2, 3)
-	if r.proc(2).local("service:web").stuck {
+	if r.proc(2).local("service:web").stopFailed {
 		t.Error("it is stuck")
 	}
 }
@@ -190,12 +190,12 @@ func TestJobs_Abandoned(t *testing.T) {
 		started, really bool
 	}{{resource.Status, true, true}, {resource.Status, false, false}, {resource.CondStop, true, false}} {
 		_, p, l, _ := owner(t, webWithScripts)
-		l.node.All(func(n *resource.Node) { n.NeedStop = true; n.Recheck() })
-		l.started, p.doubt.active = tc.started, true // so its agent waits
+		l.tree.All(func(n *resource.Node) { n.NeedStop = true; n.Recheck() })
+		l.started, p.pause.active = tc.started, true // so its agent waits
 		p.begin(l, tc.op, forRepair, state.NoTask, "")
 		j := l.job
 		p.abandon(j)
-		if _, more := j.o.Next(); more || l.job != nil || l.started != tc.really || len(p.jobs.running) > 0 {
+		if _, more := j.operation.Next(); more || l.job != nil || l.started != tc.really || len(p.jobs.running) > 0 {
 			t.Errorf("%+v: it goes on: %v, %v; the service is started: %v", tc, more, l.job != nil, l.started)
 		}
 		if slices.Contains(p.out, Action(KillAgent{})) {
@@ -242,12 +242,12 @@ func TestUnknown_Limits(t *testing.T) {
 		{"recover", forStatus, true, RepeatStart, failure},
 		{"status", forAdopt, true, RepeatStart, resource.ExitUnknown},
 		{"status", forAdopt, false, RepeatStop, failure},
-		{"status", forLook, false, forever, failure},
+		{"status", forProbe, false, forever, failure},
 	} {
 		_, p, l, _ := owner(t, web)
 		l.mayRun = tc.mayRun
-		call := resource.Call{Node: l.node, Action: tc.action}
-		x := &run{job: &job{l: l, why: tc.why}, step: &resource.Step{Call: call, Exit: failure}}
+		call := resource.Call{Node: l.tree, Action: tc.action}
+		x := &run{job: &job{service: l, purpose: tc.why}, step: &resource.Step{Call: call, Exit: failure}}
 		began := p.now
 		for past, want := range []bool{true, true, tc.limit == forever} {
 			p.now = began.Add([]time.Duration{0, tc.limit - 1, tc.limit}[past])
@@ -265,11 +265,11 @@ func TestUnknown_Alarms(t *testing.T) {
 	t.Parallel()
 	r, p, l, _ := owner(t, webWithScripts)
 	call := func(i int, action string) resource.Call {
-		return resource.Call{Node: l.node.Children[i], Action: action}
+		return resource.Call{Node: l.tree.Children[i], Action: action}
 	}
 	a := call(0, "status")
 	b := call(1, "status")
-	stop := &run{job: &job{l: l}, step: &resource.Step{Call: call(0, "stop")}}
+	stop := &run{job: &job{service: l}, step: &resource.Step{Call: call(0, "stop")}}
 	for i, d := range []time.Duration{0, AlarmAfter - 1, 1} {
 		r.pause(d)
 		p.now = r.now
@@ -296,7 +296,7 @@ func TestUnknown_NewLimit(t *testing.T) {
 }
 
 // Node 1 misses its guest, and node 2 is asked to look for it.
-func TestLook_Begins(t *testing.T) {
+func TestProbe_Begins(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name   string
@@ -304,10 +304,14 @@ func TestLook_Begins(t *testing.T) {
 		want   string
 	}{
 		{"as usual", func(*Core, *local, *state.Record) {}, "looks"},
-		{"it has looked", func(_ *Core, l *local, r *state.Record) { l.lookEpoch = r.Epoch }, ""},
-		{"an earlier report is on its way", func(_ *Core, l *local, _ *state.Record) { l.message.Kind = state.ReportDone }, ""},
+		{"it has looked", func(_ *Core, l *local, r *state.Record) { l.probeEpoch = r.Epoch }, ""},
+		{"an earlier report is on its way",
+			func(_ *Core, l *local, _ *state.Record) { l.report.Kind = state.ReportDone }, ""},
 		{"it has just been removed", func(c *Core, _ *local, _ *state.Record) { clear(c.conf.tree) }, "looks"},
-		{"it is not in the configuration", func(c *Core, l *local, _ *state.Record) { l.node = nil; clear(c.conf.tree) },
+		{"it is not in the configuration", func(c *Core, l *local, _ *state.Record) {
+			l.tree = nil
+			clear(c.conf.tree)
+		},
 			"not here"},
 	} {
 		p := withGuest(t).proc(2)
@@ -315,10 +319,10 @@ func TestLook_Begins(t *testing.T) {
 		w.Task, w.Epoch = state.TaskProbe, w.Epoch+1
 		tc.change(p.Core, l, w)
 		got := ""
-		p.lookOn(l, w)
+		p.runProbe(l, w)
 		if l.job != nil {
 			got = "looks"
-		} else if l.message.Kind == state.ReportProbed && !l.message.OK && slices.Contains(p.agenda.touched, l) {
+		} else if l.report.Kind == state.ReportProbed && !l.report.OK && slices.Contains(p.agenda.touched, l) {
 			got = "not here"
 		}
 		if got != tc.want {
@@ -328,18 +332,18 @@ func TestLook_Begins(t *testing.T) {
 }
 
 // "Not known" is not "not here" (docs/adr/0023).
-func TestLook_NoLimitWhileNothingIsKnown(t *testing.T) {
+func TestProbe_NoLimitWhileNothingIsKnown(t *testing.T) {
 	t.Parallel()
 	r := withGuest(t)
 	r.fails["1: status guest"], r.unknown["2: status guest"] = true, true
 	r.tell(1, Check{Service: "vm:guest"})
-	r.wait(2 * LookLimit)
+	r.wait(2 * ProbeLimit)
 	if slices.Contains(r.did, "1: stop guest") {
 		t.Errorf("the cores did %q", r.did)
 	}
 }
 
-func TestLook_LimitEndsOnlyTheLook(t *testing.T) {
+func TestProbe_LimitEndsOnlyTheLook(t *testing.T) {
 	t.Parallel()
 	r := withGuest(t)
 	r.slow["2: start guest"] = true
@@ -348,18 +352,19 @@ func TestLook_LimitEndsOnlyTheLook(t *testing.T) {
 	r.fails["1: status guest"] = true
 	r.tell(2, Client{ID: 3, Request: state.Enable{Service: "vm:guest"}})
 	r.did = nil
-	r.wait(LookLimit)
+	r.wait(ProbeLimit)
 	r.want()
 }
 
 // Only the failure of a guest waits, and only for a member that is about to join.
-func TestLook_WaitsForLookers(t *testing.T) {
+func TestProbe_WaitsForLookers(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ guest, member, waits bool }{{true, true, true}, {false, true, false},
 		{true, false, false}} {
 		_, p, l, w := owner(t, web)
-		p.st.PolicyOf(w).Migratory, p.st.Node(2).Member, p.st.Node(2).Joined, l.failedAt = tc.guest, tc.member, false, p.now
-		if p.waitsForLookers(l, w) != tc.waits {
+		p.st.PolicyOf(w).Migratory, p.st.Node(2).Member, p.st.Node(2).Joined, l.checkFailedAt = tc.guest,
+			tc.member, false, p.now
+		if p.waitsForJoiners(l, w) != tc.waits {
 			t.Errorf("%+v: it waits: %v", tc, !tc.waits)
 		}
 	}

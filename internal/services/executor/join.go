@@ -20,18 +20,18 @@ const (
 
 // joining is this node's progress toward being a working member.
 type joining struct {
-	phase       phase
-	life        uint32       // counts the attempts to join
-	initialized bool         // every service was stopped or adopted once
-	readyAt     time.Time    // when phaseReady began
-	elders      []state.Node // the other working members then
+	phase          phase
+	serial         uint32       // counts the attempts to join
+	initialized    bool         // every service was stopped or adopted once
+	readyAt        time.Time    // when phaseReady began
+	earlierMembers []state.Node // the other working members then
 }
 
 // advanceJoin takes this node through the phases of joining as far as it can go now.
 func (c *Core) advanceJoin() {
-	if me := c.me(); me != nil && me.Joined && me.JoinSerial == c.join.life && c.join.phase == phaseJoining {
+	if me := c.me(); me != nil && me.Joined && me.JoinSerial == c.join.serial && c.join.phase == phaseJoining {
 		c.join.phase = phaseReady
-		c.join.readyAt, c.join.elders = c.now, c.st.OtherMembers(c.self.Node)
+		c.join.readyAt, c.join.earlierMembers = c.now, c.st.OtherMembers(c.self.Node)
 	} else if c.join.phase == phaseReady && (me == nil || !me.Joined) {
 		c.join.phase = phaseWait
 	}
@@ -45,7 +45,8 @@ func (c *Core) advanceJoin() {
 
 // mayJoin reports whether this node has everything that it needs to join.
 func (c *Core) mayJoin() bool {
-	if c.emergency.active() || c.doubt.active || c.shutdown.keep || c.shutdown.asked && !c.join.initialized {
+	if c.emergency.active() || c.pause.active || c.shutdown.keepServices ||
+		c.shutdown.requested && !c.join.initialized {
 		return false
 	}
 	me := c.me()
@@ -62,13 +63,13 @@ func (c *Core) beginInit() {
 	}
 	for _, l := range c.sortedLocals() {
 		if j := l.job; j != nil && j.op != resource.Stop {
-			c.abandon(j) // it belongs to the last life
+			c.abandon(j) // it belongs to the last join
 		}
 		l.takeover = nil
 	}
-	clear(c.succession.resigning) // the join revokes every will that names this node
+	clear(c.heirs.resigning) // the join revokes every appointment that names this node
 	c.join.phase = phaseInit
-	c.join.life++
+	c.join.serial++
 }
 
 // initWindow is how many agents the first join has under way, so that thousands of
@@ -83,15 +84,16 @@ func (c *Core) initAndJoin() {
 	}
 	busy := false
 	m := state.JoinMsg{
-		Serial: c.join.life, Leaving: c.shutdown.asked, ConfigVersion: c.conf.policy.Version, ConfigSum: c.conf.policy.Sum,
-		Settings: c.choices,
+		Serial: c.join.serial, Leaving: c.shutdown.requested, ConfigVersion: c.conf.policy.Version,
+		ConfigSum: c.conf.policy.Sum,
+		Settings:  c.settings,
 	}
 	for _, l := range c.sortedLocals() {
 		if !l.mayRun && len(c.jobs.running) >= initWindow {
 			busy = true
 			continue
 		}
-		if l.job == nil && !c.doubt.active {
+		if l.job == nil && !c.pause.active {
 			c.settleBeforeJoin(l)
 		}
 		if l.job != nil {
@@ -110,7 +112,7 @@ func (c *Core) initAndJoin() {
 	c.join.phase = phaseJoining
 	for _, l := range c.locals {
 		// What the state wants from now on is counted again.
-		l.message.Kind, l.failed, l.epoch, l.lookEpoch, l.left = state.NoReport, false, 0, 0, false
+		l.report.Kind, l.checkFailed, l.epoch, l.probeEpoch, l.stopOnLoss = state.NoReport, false, 0, 0, false
 	}
 	c.broadcast(m)
 }
@@ -118,11 +120,11 @@ func (c *Core) initAndJoin() {
 // declare adds a service to the join message if it may be running here.
 func (c *Core) declare(l *local, m *state.JoinMsg) {
 	switch name := l.name; {
-	case l.started && !l.stuck:
+	case l.started && !l.stopFailed:
 		m.Running = append(m.Running, name)
-		if l.node != nil {
+		if l.tree != nil {
 			partial := false
-			l.node.All(func(n *resource.Node) { partial = partial || n.State == resource.Disabled })
+			l.tree.All(func(n *resource.Node) { partial = partial || n.State == resource.Disabled })
 			if partial {
 				m.Partial = append(m.Partial, name)
 			}
@@ -130,7 +132,7 @@ func (c *Core) declare(l *local, m *state.JoinMsg) {
 	case l.mayRun:
 		m.Failed = append(m.Failed, name)
 		if r := c.st.Records[name]; r != nil && r.LocationKnown {
-			c.disownedStuck(l)
+			c.rebootIfUnstoppable(l)
 		}
 	}
 }
@@ -140,11 +142,11 @@ func (c *Core) settleBeforeJoin(l *local) {
 	r := c.st.Records[l.name]
 	mine := r == nil || r.Owner == c.self.Node || r.Owner == 0 && !r.LocationKnown
 	switch {
-	case l.stuck:
+	case l.stopFailed:
 		c.stopAgain(l, r)
 	case !l.mayRun:
 		c.initialize(l, r)
-	case !c.join.initialized && l.started && !l.initDone && mine && l.node != nil:
+	case !c.join.initialized && l.started && !l.initDone && mine && l.tree != nil:
 		c.begin(l, resource.Status, forAdopt, state.NoTask, "")
 	case !l.started || !mine:
 		// It was being started or stopped when this process or its part of the
@@ -156,11 +158,11 @@ func (c *Core) settleBeforeJoin(l *local) {
 // initialize makes sure that a service that is not known to run here is stopped.
 // A healthy guest is adopted instead.
 func (c *Core) initialize(l *local, r *state.Record) {
-	guest := l.node != nil && l.node.KeepOnAdd()
+	guest := l.tree != nil && l.tree.KeepOnAdd()
 	switch {
-	case guest && l.looked != c.join.life:
+	case guest && l.probedAtJoin != c.join.serial:
 		// A guest that runs is left alone; it may have come by a migration.
-		l.looked = c.join.life
+		l.probedAtJoin = c.join.serial
 		if r != nil && r.Owner == c.self.Node {
 			// It came, and nobody here took notice yet. If it is not well it has
 			// to be stopped before anybody hears that it does not run here.
@@ -168,13 +170,13 @@ func (c *Core) initialize(l *local, r *state.Record) {
 			c.save()
 		}
 		c.begin(l, resource.Status, forAdopt, state.NoTask, "")
-	case guest && l.sick:
+	case guest && l.probeFailed:
 		// Something of it may run anyway.
-		l.sick = false
+		l.probeFailed = false
 		c.begin(l, resource.Stop, forInit, state.NoTask, "")
 	case !c.join.initialized && !l.initDone:
 		l.initDone = true
-		if l.node != nil && !c.opt.SkipInit && !guest {
+		if l.tree != nil && !c.opt.SkipInit && !guest {
 			c.begin(l, resource.Stop, forInit, state.NoTask, "")
 		}
 	}
@@ -183,18 +185,19 @@ func (c *Core) initialize(l *local, r *state.Record) {
 // adoptDone takes the result of checking a service that was left running.
 func (c *Core) adoptDone(l *local, ok bool) {
 	l.initDone = true
-	frozen := c.choices.Get(state.SettingFrozen, l.name).On || c.choices.Get(state.SettingDisarmed, "").Until > c.now.Unix()
+	frozen := c.settings.Get(state.SettingFrozen, l.name).On ||
+		c.settings.Get(state.SettingDisarmed, "").Until > c.now.Unix()
 	if !ok && l.started && frozen {
 		// A person may be working on it. It is checked again when it is unfrozen.
 		ok = true
-		l.node.All((*resource.Node).Recheck)
+		l.tree.All((*resource.Node).Recheck)
 	}
 	if ok {
 		// What is optional and failed is repaired by the next check.
-		l.mayRun, l.started, l.check = true, true, true
-		l.node.Adopt()
+		l.mayRun, l.started, l.checkNow = true, true, true
+		l.tree.Adopt()
 	} else {
 		l.started = false // whatever may be running is stopped next
-		l.sick = !l.mayRun && !c.opt.SkipInit
+		l.probeFailed = !l.mayRun && !c.opt.SkipInit
 	}
 }

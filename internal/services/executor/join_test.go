@@ -20,18 +20,18 @@ func TestJoin_Phases(t *testing.T) {
 		change   func(c *Core)
 	}{
 		{"its join has arrived", phaseJoining, phaseReady, func(*Core) {}},
-		{"an earlier one has", phaseJoining, phaseJoining, func(c *Core) { c.join.life++ }},
+		{"an earlier one has", phaseJoining, phaseJoining, func(c *Core) { c.join.serial++ }},
 		{"it is void already", phaseJoining, phaseJoining, func(c *Core) { c.me().Joined = false }},
 		{"the state says that it must join again", phaseReady, phaseJoining, func(c *Core) { c.me().Joined = false }},
 		{"the state does not know it", phaseReady, phaseWait, func(c *Core) { c.me().Instance++ }},
 		{"it is no member", phaseWait, phaseWait, func(c *Core) { c.me().Member = false }},
 		{"an emergency", phaseWait, phaseWait, func(c *Core) { c.beginEmergency("test") }},
-		{"a pause", phaseWait, phaseWait, func(c *Core) { c.doubt.active = true }},
-		{"it leaves its services running", phaseWait, phaseWait, func(c *Core) { c.shutdown.keep = true }},
+		{"a pause", phaseWait, phaseWait, func(c *Core) { c.pause.active = true }},
+		{"it leaves its services running", phaseWait, phaseWait, func(c *Core) { c.shutdown.keepServices = true }},
 		{"it ends before its first join", phaseWait, phaseWait, func(c *Core) {
-			c.shutdown.asked, c.join.initialized = true, false
+			c.shutdown.requested, c.join.initialized = true, false
 		}},
-		{"it joins again to hand over", phaseWait, phaseJoining, func(c *Core) { c.shutdown.asked = true }},
+		{"it joins again to hand over", phaseWait, phaseJoining, func(c *Core) { c.shutdown.requested = true }},
 		{"it has gone down", phaseInit, phaseInit, func(c *Core) { c.exited = true }},
 	} {
 		_, p, _, _ := owner(t, web)
@@ -44,7 +44,7 @@ func TestJoin_Phases(t *testing.T) {
 	}
 }
 
-// What was begun in the last life ends, except for a stop.
+// What was begun in the last join ends, except for a stop.
 func TestJoin_Again(t *testing.T) {
 	t.Parallel()
 	for op, want := range map[string][]string{
@@ -55,11 +55,11 @@ func TestJoin_Again(t *testing.T) {
 		r.did, r.slow["1: "+op+" web"] = nil, true
 		r.ask(1, "restart", "web", 0)
 		p := r.proc(1)
-		r.still, p.join.phase, p.succession.resigning["service:web"] = true, phaseWait, true
+		r.still, p.join.phase, p.heirs.resigning["service:web"] = true, phaseWait, true
 		r.tell(1, Tick{})
 		r.want(want...)
-		if p.join.life != 2 || len(p.succession.resigning) > 0 {
-			t.Errorf("%+v, resigning %v", p.join, p.succession.resigning)
+		if p.join.serial != 2 || len(p.heirs.resigning) > 0 {
+			t.Errorf("%+v, resigning %v", p.join, p.heirs.resigning)
 		}
 		r.wantLog(1, "1: Initializing Services")
 		r.wantLog(1, "1: Services Initialized")
@@ -75,9 +75,9 @@ func TestJoin_Settle(t *testing.T) {
 		idle    change = func(_ *Core, l *local, _ *state.Record) { l.mayRun, l.started = false, false }
 		others  change = func(_ *Core, _ *local, r *state.Record) { r.Owner = 2 }
 		unknown change = func(c *Core, _ *local, r *state.Record) { delete(c.st.Records, r.Name) }
-		noTree  change = func(_ *Core, l *local, _ *state.Record) { l.node = nil }
-		looked  change = func(c *Core, l *local, _ *state.Record) { l.looked = c.join.life }
-		sick    change = func(_ *Core, l *local, _ *state.Record) { l.sick = true }
+		noTree  change = func(_ *Core, l *local, _ *state.Record) { l.tree = nil }
+		looked  change = func(c *Core, l *local, _ *state.Record) { l.probedAtJoin = c.join.serial }
+		sick    change = func(_ *Core, l *local, _ *state.Record) { l.probeFailed = true }
 		skip    change = func(c *Core, _ *local, _ *state.Record) { c.opt.SkipInit = true }
 	)
 	const check, stop = "status, kept", "stop, kept"
@@ -93,7 +93,8 @@ func TestJoin_Settle(t *testing.T) {
 		{"and the configuration does not", false, []change{first, noTree}, ", kept"},
 		{"and another node has it", false, []change{first, others}, stop},
 		{"it is known to be stopped", false, []change{func(_ *Core, _ *local, r *state.Record) { r.Owner = 0 }}, stop},
-		{"its stop has failed", false, []change{others, func(_ *Core, l *local, _ *state.Record) { l.stuck = true }},
+		{"its stop has failed", false,
+			[]change{others, func(_ *Core, l *local, _ *state.Record) { l.stopFailed = true }},
 			", kept"},
 		{"the first stop", false, []change{first, idle}, "stop"},
 		{"not with -N", false, []change{first, idle, skip}, ""},
@@ -111,7 +112,7 @@ func TestJoin_Settle(t *testing.T) {
 		}
 		p := r.proc(1)
 		l, w := p.local(name), p.st.Records[name]
-		l.initDone, l.looked, l.sick = false, 0, false
+		l.initDone, l.probedAtJoin, l.probeFailed = false, 0, false
 		for _, f := range tc.changes {
 			f(p.Core, l, w)
 		}
@@ -135,7 +136,7 @@ func TestJoin_Settle(t *testing.T) {
 func TestJoin_NothingBeginsAfterAPause(t *testing.T) {
 	t.Parallel()
 	_, p, l, w := owner(t, web)
-	w.Owner, p.doubt.active = 2, true
+	w.Owner, p.pause.active = 2, true
 	p.initAndJoin()
 	if l.job != nil {
 		t.Error("a stop has begun")
@@ -148,8 +149,8 @@ func TestJoin_CheckFails(t *testing.T) {
 		{false, true, false}} {
 		l := &local{mayRun: tc.mayRun}
 		New(Options{SkipInit: tc.skip}).adoptDone(l, false)
-		if l.sick != tc.sick {
-			t.Errorf("%+v: sick is %v", tc, l.sick)
+		if l.probeFailed != tc.sick {
+			t.Errorf("%+v: sick is %v", tc, l.probeFailed)
 		}
 	}
 }
@@ -161,31 +162,37 @@ func TestJoin_AdoptsSharedResources(t *testing.T) {
 		<service name="db"><script ref="s"/></service><service name="web"><script ref="s"/></service>`)
 	p := r.newProc(1)
 	l := p.local("service:web")
-	l.node.Children[0].State = resource.Started
+	l.tree.Children[0].State = resource.Started
 	p.adoptDone(l, true)
-	if p.local("service:db").node.Children[0].Others() != 1 {
+	if p.local("service:db").tree.Children[0].Others() != 1 {
 		t.Error("the other service does not know of it")
 	}
 }
 
 func TestJoin_Declare(t *testing.T) {
 	t.Parallel()
-	stuck := func(l *local, r *state.Record) { l.stuck, r.Owner = true, 2 }
+	stuck := func(l *local, r *state.Record) { l.stopFailed, r.Owner = true, 2 }
 	for _, tc := range []struct {
 		name   string
 		change func(c *Core, l *local, r *state.Record)
 		want   string
 	}{
 		{"it runs", func(*Core, *local, *state.Record) {}, "1 running, 0 partial, 0 failed, reboot false"},
-		{"without a tree", func(_ *Core, l *local, _ *state.Record) { l.node = nil },
+		{"without a tree", func(_ *Core, l *local, _ *state.Record) { l.tree = nil },
 			"1 running, 0 partial, 0 failed, reboot false"},
-		{"in part", func(_ *Core, l *local, _ *state.Record) { l.node.Children[0].State = resource.Disabled },
+		{"in part", func(_ *Core, l *local, _ *state.Record) { l.tree.Children[0].State = resource.Disabled },
 			"1 running, 1 partial, 0 failed, reboot false"},
 		{"it is stuck, and runs elsewhere", func(_ *Core, l *local, r *state.Record) { stuck(l, r) },
 			"0 running, 0 partial, 1 failed, reboot true"},
-		{"nobody knows where it runs", func(_ *Core, l *local, r *state.Record) { stuck(l, r); r.LocationKnown = false },
+		{"nobody knows where it runs", func(_ *Core, l *local, r *state.Record) {
+			stuck(l, r)
+			r.LocationKnown = false
+		},
 			"0 running, 0 partial, 1 failed, reboot false"},
-		{"the state does not have it", func(c *Core, l *local, r *state.Record) { stuck(l, r); delete(c.st.Records, r.Name) },
+		{"the state does not have it", func(c *Core, l *local, r *state.Record) {
+			stuck(l, r)
+			delete(c.st.Records, r.Name)
+		},
 			"0 running, 0 partial, 1 failed, reboot false"},
 	} {
 		_, p, l, w := owner(t, webWithScripts)
@@ -252,20 +259,20 @@ func TestMembership_SaysNothing(t *testing.T) {
 		"":                            func(*Core) {},
 		"the node is in the group":    func(c *Core) { c.st.Node(3).Member = true },
 		"the state is of an old ring": func(c *Core) { c.st.Ring-- },
-		"fenced has said nothing":     func(c *Core) { clear(c.safe); c.st.Node(3).GoneRing = 0 },
+		"fenced has said nothing":     func(c *Core) { clear(c.safeNodes); c.st.Node(3).GoneRing = 0 },
 	} {
 		r, p, _, _ := owner(t, web)
 		r.fail(3)
-		p.safe[3] = NodeSafe{Node: 3, Ring: r.ring.Seq}
+		p.safeNodes[3] = NodeSafe{Node: 3, Ring: r.ring.Seq}
 		change(p.Core)
-		p.tellSafe()
+		p.sendSafeNodes()
 		if (len(p.out) > 0) != (name == "") {
 			t.Errorf("%q: it says that node 3 is off: %v", name, len(p.out) > 0)
 		}
 	}
 	_, p, _, _ := owner(t, web)
 	p.engine.view.Members = p.engine.view.Members[1:]
-	p.tellView()
+	p.sendView()
 	if len(p.out) > 0 {
 		t.Error("it reports a view without itself")
 	}
@@ -277,7 +284,7 @@ func TestMembership_WordOutlivesARing(t *testing.T) {
 	r, p, _, _ := owner(t, web)
 	r.tell(1, NodeSafe{Node: 3, Ring: r.ring.Seq, Left: true})
 	r.tellAll(r.nextRing(r.in)...)
-	if !p.safe[3].Left {
+	if !p.safeNodes[3].Left {
 		t.Error("it is forgotten")
 	}
 }

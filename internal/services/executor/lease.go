@@ -10,79 +10,77 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// An heir that does not answer cannot resign. So its right is a lease from the testator,
-// which the two renew by beats. Once the lease has run out, the testator may dismiss the
+// An heir that does not answer cannot resign. So its right is a lease from the appointer,
+// which the two renew by heartbeats. Once the lease has run out, the appointer may dismiss the
 // heir. docs/adr/0057 says why that is safe.
 
 const (
-	// beatEvery is how often heirs and testators send a beat. Ours: a lease is renewed
-	// after two beats at the latest, which leaves 7 s to prove that a node is off.
-	beatEvery = 4 * time.Second
+	// heartbeatEvery is how often heirs and appointers send a heartbeat. Ours: a lease is renewed
+	// after two heartbeats at the latest, which leaves 7 s to prove that a node is off.
+	heartbeatEvery = 4 * time.Second
 )
 
-// leases are those that this process holds, and those that it has granted. No node
-// compares its clock with that of another.
+// leases are those that this process holds, and those that it has granted. No node compares its clock with that of
+// another.
 type leases struct {
-	// began is the first step of this process. An earlier one may have granted leases until then.
-	began time.Time
-	// beating says that a will names this node. Its next beat is due at nextAt.
-	beating bool
-	nextAt  time.Time
-	// sent are the times of the beats that could still give a lease.
-	sent []time.Time
-	// heard is the last beat of each node.
-	heard map[cluster.NodeID]heardBeat
-	// until is when the lease from each node ends, and provenAt when that node was last proven off.
-	until, provenAt map[cluster.NodeID]time.Time
+	// the first step of this process; an earlier one may have granted leases until then
+	beganAt  time.Time
+	sending  bool                                 // an appointment names this node, so it sends heartbeats
+	nextAt   time.Time                            // when its next heartbeat is due
+	sentAt   []time.Time                          // when it sent the heartbeats that could still give it a lease
+	received map[cluster.NodeID]receivedHeartbeat // the last heartbeat from each node
+	until    map[cluster.NodeID]time.Time         // when the lease from each node ends
+	provenAt map[cluster.NodeID]time.Time         // when each node was last proven off
 }
 
 func newLeases() leases {
 	return leases{
-		heard: map[cluster.NodeID]heardBeat{}, until: map[cluster.NodeID]time.Time{},
+		received: map[cluster.NodeID]receivedHeartbeat{}, until: map[cluster.NodeID]time.Time{},
 		provenAt: map[cluster.NodeID]time.Time{},
 	}
 }
 
-type heardBeat struct {
+type receivedHeartbeat struct {
 	instance uint32
 	mark     int64
 	at       time.Time
 }
 
-// beat sends a beat if one is due. A node that hears the cluster late sends none, because
+// sendHeartbeat sends a heartbeat if one is due. A node that hears the cluster late sends none, because
 // its last one has not come back.
-func (c *Core) beat() {
+func (c *Core) sendHeartbeat() {
 	e := &c.leases
-	if c.now.Before(e.nextAt) || c.sent["heartbeat"] || !e.beating && !c.agenda.all {
+	if c.now.Before(e.nextAt) || c.inFlight["heartbeat"] || !e.sending && !c.agenda.all {
 		return
 	}
-	e.beating = slices.ContainsFunc(c.st.OrderedRecords(), func(r *state.Record) bool {
+	e.sending = slices.ContainsFunc(c.st.OrderedRecords(), func(r *state.Record) bool {
 		return r.Heir == c.self.Node || r.AppointedBy == c.self.Node
 	})
-	if !e.beating {
+	if !e.sending {
 		return
 	}
-	e.nextAt = c.now.Add(beatEvery)
-	e.sent = append(slices.DeleteFunc(e.sent, func(t time.Time) bool { return c.now.Sub(t) >= state.HeirLease }), c.now)
+	e.nextAt = c.now.Add(heartbeatEvery)
+	e.sentAt = append(slices.DeleteFunc(e.sentAt, func(t time.Time) bool { return c.now.Sub(t) >= state.HeirLease }),
+		c.now)
 	m := state.HeartbeatMsg{Mark: c.now.UnixNano()}
-	for _, id := range slices.Sorted(maps.Keys(e.heard)) {
-		m.Echoes = append(m.Echoes, state.Echo{Node: id, Mark: e.heard[id].mark})
+	for _, id := range slices.Sorted(maps.Keys(e.received)) {
+		m.Echoes = append(m.Echoes, state.Echo{Node: id, Mark: e.received[id].mark})
 	}
 	c.broadcast(m)
 }
 
-// heardBeat takes a beat. A newcomer is answered at once, so that a new heir has its lease.
-func (c *Core) heardBeat(from cluster.Member, m state.HeartbeatMsg) {
+// takeHeartbeat takes a heartbeat. A newcomer is answered at once, so that a new heir has its lease.
+func (c *Core) takeHeartbeat(from cluster.Member, m state.HeartbeatMsg) {
 	e := &c.leases
 	if from == c.self {
-		delete(c.sent, "heartbeat")
+		delete(c.inFlight, "heartbeat")
 		return
 	}
-	if last := e.heard[from.Node]; last.instance != from.Instance || c.now.Sub(last.at) > 2*beatEvery {
+	if last := e.received[from.Node]; last.instance != from.Instance || c.now.Sub(last.at) > 2*heartbeatEvery {
 		e.nextAt = time.Time{}
 	}
-	e.heard[from.Node] = heardBeat{from.Instance, m.Mark, c.now}
-	for _, t := range e.sent {
+	e.received[from.Node] = receivedHeartbeat{from.Instance, m.Mark, c.now}
+	for _, t := range e.sentAt {
 		if slices.Contains(m.Echoes, state.Echo{Node: c.self.Node, Mark: t.UnixNano()}) {
 			e.until[from.Node] = t.Add(state.HeirLease)
 			break
@@ -107,17 +105,17 @@ func (c *Core) leased(owner cluster.NodeID) bool {
 	return c.leases.provenAt[owner].Before(c.leases.until[owner])
 }
 
-// mayDismiss reports whether this node is the testator of a service that its heir holds up,
-// and the heir's lease has run out. Other wills stay: they cost nothing.
+// mayDismiss reports whether this node is the appointer of a service that its heir holds up,
+// and the heir's lease has run out. Other appointments stay: they cost nothing.
 func (c *Core) mayDismiss(r *state.Record) bool {
 	if r.AppointedBy != c.self.Node || r.Owner == c.self.Node && !r.WaitsForHeir() {
 		return false
 	}
-	last := c.leases.began
-	if b, ok := c.leases.heard[r.Heir]; ok {
+	last := c.leases.beganAt
+	if b, ok := c.leases.received[r.Heir]; ok {
 		last = b.at
 	}
-	due, h := last.Add(state.HeirLimit), &c.succession
+	due, h := last.Add(state.HeirLimit), &c.heirs
 	if c.now.Before(due) && (h.dismissAt.IsZero() || due.Before(h.dismissAt)) {
 		h.dismissAt = due
 	}

@@ -18,13 +18,13 @@ func TestLease_IsRenewed(t *testing.T) {
 	r.want("2: start web")
 }
 
-func TestLease_NoBeatsWithoutWills(t *testing.T) {
+func TestLease_NoHeartbeatsWithoutHeirs(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
 	r.tell(1, Watched(false))
 	r.wait(2 * state.HeirLease)
 	for _, p := range r.procs {
-		if p.leases.beating || r.now.Sub(p.leases.heard[1].at) < state.HeirLease {
+		if p.leases.sending || r.now.Sub(p.leases.received[1].at) < state.HeirLease {
 			t.Errorf("node %d still sends or hears beats", p.self.Node)
 		}
 	}
@@ -34,9 +34,9 @@ func TestLease_NoBeatsWithoutWills(t *testing.T) {
 func TestProof_HeirWithoutLease(t *testing.T) {
 	t.Parallel()
 	r := toldToStart(t)
-	r.wait(state.HeirLimit) // the heir has sent one more beat meanwhile
+	r.wait(state.HeirLimit) // the heir has sent one more heartbeat meanwhile
 	r.want()
-	r.wait(beatEvery)
+	r.wait(heartbeatEvery)
 	r.want("3: start web")
 	r.logOff(1)
 	r.wait(time.Second)
@@ -44,19 +44,19 @@ func TestProof_HeirWithoutLease(t *testing.T) {
 	r.wantLog(1, "2: n1 is off, but has not answered this heir for 15s")
 }
 
-// The lease counts from the heir's beat, however late the answer arrives.
+// The lease counts from the heir's heartbeat, however late the answer arrives.
 func TestProof_LateAnswerGivesNoLease(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
 	r.proc(2).deaf = true
-	r.wait(beatEvery + state.HeirLease)
+	r.wait(heartbeatEvery + state.HeirLease)
 	r.still = true
 	r.hear(2)
 	r.logOff(1)
 	r.want()
 }
 
-func TestProof_OnlyTheTestatorDismisses(t *testing.T) {
+func TestProof_OnlyTheAppointerDismisses(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
 	r.say(3, aboutWeb(state.OpDismiss, 2))
@@ -106,7 +106,7 @@ func TestLease_HeirThatIsNotFenced(t *testing.T) {
 	}
 }
 
-// A will that holds nothing up stays, so safety rests on clocks as seldom as possible.
+// An appointment that holds nothing up stays, so safety rests on clocks as seldom as possible.
 func TestLease_NoNeedlessDismissal(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)

@@ -10,55 +10,44 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// local is a service on this node.
+// local is what this node knows about a service on its own machine.
 type local struct {
-	name string
-	// node is its place in the tree: the one it was started from.
-	node *resource.Node
-	// mayRun: parts of the service may be running here. started: all parts are.
-	mayRun, started bool
-	// stuck: its stop failed here.
-	stuck bool
-	// excused says that the cluster knows of that failure, and has left it to a person.
-	// retried is the life in which the stop was last tried again.
-	excused bool
-	retried uint32
-	// swept says that a stop has ended since this node was asked to shut down.
-	swept bool
-	// epoch is what the state said when the last task began here.
-	epoch uint64
-	job   *job
-	// handover is the last one to this node.
-	handover handover
-	// takeover is nil unless this node has started it as its heir. heirHintAt is when
-	// to log that the task of heirEpoch waits for another heir.
-	takeover   *takeover
-	heirEpoch  uint64
-	heirHintAt time.Time
-	message    state.ReportMsg
-	reportOut  bool
-	// failed: a check failed, and the state does not show it yet. failedAt is when.
-	failed   bool
-	failedAt time.Time
-	// update is the tree that replaces node when the changed resources have stopped.
-	update *resource.Node
-	// initDone: it was stopped once, checked is when the last check began.
-	initDone bool
-	// looked is the life in which a guest was looked for; sick says that its check
-	// failed then. left says that an emergency has claimed it in order to stop it.
-	looked     uint32
-	sick, left bool
-	// lookEpoch is what was looked for last, lookSince when that began.
-	lookEpoch uint64
-	lookSince time.Time
-	check     bool
-	due       time.Time // of the next check; zero if it has to be found out
-	partial   resource.Result
-	// unchecked is the resource whose check finds nothing out, "" for none;
-	// alarmed: somebody was told that this takes long.
-	unchecked      string
-	uncheckedSince time.Time
-	alarmed        bool
+	name     string         // "type:name"
+	tree     *resource.Node // the tree that the service was started with; nil if the configuration lacks it
+	nextTree *resource.Node // the tree that replaces node once the changed resources have stopped, or nil
+	job      *job           // the operation under way, or nil
+	epoch    uint64         // Record.Epoch when the last task began here
+
+	mayRun             bool   // parts of the service may be running here
+	started            bool   // all parts are running here
+	initDone           bool   // the service was stopped or adopted once since this process began
+	stopFailed         bool   // the last stop here has failed
+	leftToAdmin        bool   // the cluster knows of that failure, and has left it to a person
+	stopRetriedAtJoin  uint32 // the join during which that stop was last tried again
+	stoppedForShutdown bool   // a stop has ended since this node was asked to shut down
+
+	report         state.ReportMsg // what the cluster has yet to take from this node; its Kind is NoReport if nothing
+	reportInFlight bool            // that report is on its way
+	checkFailed    bool            // a check has failed, and the state does not show it yet
+	checkFailedAt  time.Time       // when that check failed
+
+	checkNow       bool            // a watcher wants a check at once
+	checkDueAt     time.Time       // when the next check is due; zero if that has to be worked out
+	partial        resource.Result // says whether the present inline recovery has left resources stopped
+	unchecked      string          // the resource whose checks find nothing out, or ""
+	uncheckedSince time.Time       // when that began
+	alarmed        bool            // the log has an alert about it
+
+	handover   handover  // the last stop on another node that has led straight to a start here
+	takeover   *takeover // the start that this node has made as an heir, or nil
+	heirEpoch  uint64    // the task that last had to wait for an heir
+	heirHintAt time.Time // when to log that it still waits; zero once that is done
+
+	probedAtJoin   uint32    // the join during which this node last probed for the virtual machine
+	probeFailed    bool      // that probe failed, so the machine is stopped before the join
+	stopOnLoss     bool      // it migrated here unnoticed, and must be stopped because quorum was lost
+	probeEpoch     uint64    // Record.Epoch of the last probe that the cluster has asked for
+	probeStartedAt time.Time // when that probe began
 }
 
 func (c *Core) local(name string) *local {
@@ -83,7 +72,7 @@ func (c *Core) sortedLocals() []*local {
 
 // forgetTasks makes this node take every task for a new one, even if it has done one with the same epoch.
 func (l *local) forgetTasks() {
-	l.message.Kind, l.failed, l.epoch, l.lookEpoch, l.handover = state.NoReport, false, 0, 0, handover{}
+	l.report.Kind, l.checkFailed, l.epoch, l.probeEpoch, l.handover = state.NoReport, false, 0, 0, handover{}
 }
 
 // reported notes that a report has come back or was dropped. It is sent again if
@@ -91,10 +80,10 @@ func (l *local) forgetTasks() {
 func (l *local) reported(kind state.ReportKind, epoch uint64) {
 	want := l.epoch
 	if kind == state.ReportProbed {
-		want = l.lookEpoch
+		want = l.probeEpoch
 	}
-	if l.message.Kind == kind && epoch == want {
-		l.reportOut = false
+	if l.report.Kind == kind && epoch == want {
+		l.reportInFlight = false
 	}
 }
 
@@ -115,7 +104,7 @@ func (c *Core) insertSave() {
 	var kept []SavedService
 	for _, l := range c.sortedLocals() {
 		if l.mayRun {
-			changing := l.job != nil && l.job.why == forUpdate // parts of it are stopped
+			changing := l.job != nil && l.job.purpose == forUpdate // parts of it are stopped
 			kept = append(kept, SavedService{Name: l.name, Started: l.started && !changing, Epoch: l.epoch})
 		}
 	}
@@ -125,33 +114,33 @@ func (c *Core) insertSave() {
 	}
 }
 
-// failure tells the cluster that a check failed.
-func (c *Core) failure(l *local, reason string) {
-	l.failed, l.failedAt = true, c.now
-	c.report(l, state.ReportCheckFailed, l.epoch, false, 0)
-	l.message.Reason = reason
+// reportCheckFailed tells the cluster that a check failed.
+func (c *Core) reportCheckFailed(l *local, reason string) {
+	l.checkFailed, l.checkFailedAt = true, c.now
+	c.queueReport(l, state.ReportCheckFailed, l.epoch, false, 0)
+	l.report.Reason = reason
 }
 
-func (c *Core) report(l *local, kind state.ReportKind, epoch uint64, ok bool, code int) {
-	l.reportOut = false
-	l.message = state.ReportMsg{Kind: kind, Service: l.name, Epoch: epoch, OK: ok, Code: int32(code)}
+func (c *Core) queueReport(l *local, kind state.ReportKind, epoch uint64, ok bool, code int) {
+	l.reportInFlight = false
+	l.report = state.ReportMsg{Kind: kind, Service: l.name, Epoch: epoch, OK: ok, Code: int32(code)}
 }
 
 // nextDue adds the times at which the service needs attention.
 func (l *local) nextDue(next *earliest, now time.Time, checks bool) {
-	if checks && l.started && l.job == nil && !l.due.IsZero() {
-		next.add(l.due)
+	if checks && l.started && l.job == nil && !l.checkDueAt.IsZero() {
+		next.add(l.checkDueAt)
 	}
 	if l.job == nil {
 		return
 	}
 	for _, r := range l.job.runs {
-		if r.id == 0 && r.again.After(now) {
-			next.add(r.again)
+		if r.id == 0 && r.retryAt.After(now) {
+			next.add(r.retryAt)
 		}
 	}
-	if l.job.why == forLook {
-		next.add(l.lookSince.Add(LookLimit))
+	if l.job.purpose == forProbe {
+		next.add(l.probeStartedAt.Add(ProbeLimit))
 	}
 }
 
@@ -160,14 +149,14 @@ func (c *Core) anyMayRun() bool {
 	return slices.ContainsFunc(c.sortedLocals(), func(l *local) bool { return l.mayRun })
 }
 
-// remember saves the settings if they have changed. Once this node has joined, the state has all that it knows.
-func (c *Core) remember() {
+// saveSettings saves the settings if they have changed. Once this node has joined, the state has all that it knows.
+func (c *Core) saveSettings() {
 	all := slices.Clone(c.st.Settings)
 	if c.join.phase != phaseReady {
-		all.Merge(c.choices...)
+		all.Merge(c.settings...)
 	}
-	if !slices.Equal(all, c.choices) {
-		c.choices = all
+	if !slices.Equal(all, c.settings) {
+		c.settings = all
 		c.do(SaveSettings{Settings: all})
 	}
 }

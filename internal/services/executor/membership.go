@@ -46,8 +46,8 @@ func (c *Core) engineEvent(ev cluster.Event) {
 	case cluster.Membership:
 		c.engine.setMembers(ev, c.now)
 		for _, id := range ev.Members {
-			if c.obsolete(c.safe[id]) {
-				delete(c.safe, id)
+			if c.obsolete(c.safeNodes[id]) {
+				delete(c.safeNodes, id)
 			}
 		}
 		return
@@ -56,7 +56,7 @@ func (c *Core) engineEvent(ev cluster.Event) {
 		return
 	case cluster.Quorum:
 		c.quorumChanged(ev)
-		return // tellQuorum passes it on to the replica
+		return // passQuorumToReplica passes it on to the replica
 	case cluster.View:
 		c.engine.noteLeft(ev.Left)
 	}
@@ -76,8 +76,8 @@ func (c *Core) quorate() bool {
 	return c.engine.quorum.Quorate && c.engine.quorum.Ring.Seq >= c.engine.view.Ring.Seq && !c.engine.lost
 }
 
-// tellView says what this node sees of the group, unless the state has it.
-func (c *Core) tellView() {
+// sendView says what this node sees of the group, unless the state has it.
+func (c *Core) sendView() {
 	if c.engine.quorum.Ring.Seq < c.engine.view.Ring.Seq || !c.engine.view.Has(c.self) {
 		return
 	}
@@ -112,10 +112,10 @@ func (c *Core) obsolete(s NodeSafe) bool {
 	return !s.Left && s.Ring <= c.engine.ring && slices.Contains(c.engine.members, s.Node)
 }
 
-// tellSafe says which nodes are off.
-func (c *Core) tellSafe() {
+// sendSafeNodes says which nodes are off.
+func (c *Core) sendSafeNodes() {
 	for _, n := range c.st.Nodes {
-		s, ok := c.safe[n.ID]
+		s, ok := c.safeNodes[n.ID]
 		if !ok || !s.Left && slices.Contains(c.engine.members, n.ID) || n.Member || n.Safe || s.Ring < n.GoneRing ||
 			c.st.Ring != c.engine.view.Ring.Seq || s.Left && !c.st.LeftIsEnough(n) {
 			continue

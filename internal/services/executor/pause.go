@@ -41,38 +41,37 @@ func PauseFor(c *config.Config) time.Duration {
 // between two of them.
 func TickFor(pause time.Duration) time.Duration { return min(TickEvery, pause/3) }
 
-// doubt keeps a node from acting after it was paused. The cluster may have gone on
-// without it, so it first sends a ping and waits for it to come back.
-type doubt struct {
-	active   bool
-	lastStep time.Time
-	// pauses counts the pauses. answered is the last one whose ping came back.
-	pauses, answered uint64
-	// until is when the engine has reported everything that expired in the pause.
-	until time.Time
+// pauseGuard keeps a node from acting after it was paused. The cluster may have gone on without it, so it first sends
+// a ping and waits for that to come back.
+type pauseGuard struct {
+	active       bool      // the node has yet to prove that it is a member
+	lastStepAt   time.Time // when the core last ran
+	pauses       uint64    // counts the pauses
+	lastAnswered uint64    // the last pause whose ping has come back
+	until        time.Time // when the engine has reported everything that expired in the pause
 }
 
 // needsPing reports whether the ping for the last pause has yet to come back.
-func (d *doubt) needsPing() bool { return d.active && d.answered < d.pauses }
+func (d *pauseGuard) needsPing() bool { return d.active && d.lastAnswered < d.pauses }
 
 // resolve ends the doubt if there is nothing left to wait for.
-func (d *doubt) resolve(now time.Time) {
+func (d *pauseGuard) resolve(now time.Time) {
 	d.active = d.active && (d.needsPing() || now.Before(d.until))
 }
 
 // detectPause raises a doubt if too much time has passed since the last step.
 func (c *Core) detectPause(now time.Time) {
 	awake := c.opt.Awake != nil && c.opt.Awake()
-	if !awake && !c.doubt.lastStep.IsZero() && now.Sub(c.doubt.lastStep) > c.opt.Pause {
-		c.doubt.active = true
-		c.doubt.pauses++
-		delete(c.sent, "ping")
+	if !awake && !c.pause.lastStepAt.IsZero() && now.Sub(c.pause.lastStepAt) > c.opt.Pause {
+		c.pause.active = true
+		c.pause.pauses++
+		delete(c.inFlight, "ping")
 		if c.conf.current != nil && c.conf.current.Config.Quorumd != nil {
 			// The votes of the disk may count for others by now. A node that has
 			// quorum through them alone gets its ping back in any case, so it
 			// also waits for the engine to report that the votes have expired.
-			c.doubt.until = now.Add(c.opt.Pause)
+			c.pause.until = now.Add(c.opt.Pause)
 		}
 	}
-	c.doubt.lastStep = now
+	c.pause.lastStepAt = now
 }

@@ -10,15 +10,14 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// LookLimit is how long a member may look for a guest; then it has not found
-// it. rgmanager's limit for an answer.
-const LookLimit = 10 * time.Second
+// ProbeLimit is how long a member may probe for a virtual machine before it counts as not found. It is rgmanager's
+// limit for an answer.
+const ProbeLimit = 10 * time.Second
 
-// cannotLook are the members of the cluster without rgmanager, where a guest may
-// have been moved by hand and nobody can be asked. When their rgmanager ended, or
-// was not there, they were known to run nothing: so the guest is started, and a
-// person is told.
-func (c *Core) cannotLook(r *state.Record) (out []cluster.NodeID) {
+// unprobedNodes returns the members of the cluster that have no working rgmanager, if the service is a virtual
+// machine. It may have been moved there by hand, and nobody can be asked. Those nodes were known to run nothing, so it
+// is started, and the log says so.
+func (c *Core) unprobedNodes(r *state.Record) (out []cluster.NodeID) {
 	if !c.st.PolicyOf(r).Migratory {
 		return nil
 	}
@@ -35,52 +34,46 @@ func (c *Core) cannotLook(r *state.Record) (out []cluster.NodeID) {
 // services first may take longer than anybody wants to wait.
 const JoinLimit = 10 * time.Second
 
-// waitsForLookers: a guest that is not well on its owner may have been moved, to
-// a node whose rgmanager can be asked as soon as it has joined: after a pause of
-// several nodes each of them joins again.
-func (c *Core) waitsForLookers(l *local, r *state.Record) bool {
-	end := l.failedAt.Add(JoinLimit)
-	if !c.now.Before(end) || !c.st.PolicyOf(r).Migratory ||
-		!slices.ContainsFunc(c.st.Nodes, func(n *state.Node) bool { return n.Member && !n.Joined }) {
-		return false
-	}
-	c.agenda.dueBy(end)
-	return true
+// waitsForJoiners reports whether the failed check of a virtual machine is held back. The machine may have been moved
+// to a node that can be probed as soon as it has joined. After a pause of several nodes, each of them joins again.
+func (c *Core) waitsForJoiners(l *local, r *state.Record) bool {
+	return c.now.Before(l.checkFailedAt.Add(JoinLimit)) && c.st.PolicyOf(r).Migratory &&
+		slices.ContainsFunc(c.st.Nodes, func(n *state.Node) bool { return n.Member && !n.Joined })
 }
 
-// lookOn runs the check that this node was asked for.
-func (c *Core) lookOn(l *local, r *state.Record) {
-	if l.lookEpoch == r.Epoch || l.message.Kind != state.NoReport {
+// runProbe runs the probe that the cluster has asked this node for.
+func (c *Core) runProbe(l *local, r *state.Record) {
+	if l.probeEpoch == r.Epoch || l.report.Kind != state.NoReport {
 		return
 	}
-	l.lookEpoch, l.lookSince = r.Epoch, c.now
-	c.agenda.looks = append(c.agenda.looks, l)
-	if l.node == nil {
-		c.reportLook(l, r.Epoch, false) // not in this node's configuration
+	l.probeEpoch, l.probeStartedAt = r.Epoch, c.now
+	c.agenda.probes = append(c.agenda.probes, l)
+	if l.tree == nil {
+		c.reportProbe(l, r.Epoch, false) // not in this node's configuration
 		return
 	}
-	c.begin(l, resource.StatusInquiry, forLook, state.NoTask, "")
+	c.begin(l, resource.StatusInquiry, forProbe, state.NoTask, "")
 }
 
-func (c *Core) reportLook(l *local, epoch uint64, found bool) {
-	c.report(l, state.ReportProbed, epoch, found, 0)
+func (c *Core) reportProbe(l *local, epoch uint64, found bool) {
+	c.queueReport(l, state.ReportProbed, epoch, found, 0)
 	c.agenda.touched = append(c.agenda.touched, l)
 }
 
-// lookLate ends the looks that take too long.
-func (c *Core) lookLate() {
+// expireProbes ends the probes that take too long.
+func (c *Core) expireProbes() {
 	var late []*local
-	c.agenda.looks = slices.DeleteFunc(c.agenda.looks, func(l *local) bool {
+	c.agenda.probes = slices.DeleteFunc(c.agenda.probes, func(l *local) bool {
 		// "Not known" is not "not here": the others wait until it is known.
-		over := c.now.Sub(l.lookSince) >= LookLimit && !l.job.repeating()
+		over := c.now.Sub(l.probeStartedAt) >= ProbeLimit && !l.job.repeating()
 		if over {
 			late = append(late, l)
 		}
 		return over
 	})
 	for _, l := range late {
-		if j := l.job; j != nil && j.why == forLook && !j.kill {
-			c.log(platform.LevelWarning, l.name, "Looking for %s took longer than %v", l.name, LookLimit)
+		if j := l.job; j != nil && j.purpose == forProbe && !j.abandoned {
+			c.log(platform.LevelWarning, l.name, "Looking for %s took longer than %v", l.name, ProbeLimit)
 			c.abandon(j)
 		}
 	}

@@ -38,7 +38,8 @@ func TestProof_Revoke(t *testing.T) {
 		{"by the owner", func(r *rig) { r.tell(1, Watched(false)); r.wait(time.Second) },
 			"web started on 1, heir 2 revoked", "web started on 1"},
 		{"by a stop", func(r *rig) { r.ask(3, "stop", "web", 0) }, "web stopped, heir 2", "web stopped"},
-		{"by a move", func(r *rig) { r.ask(3, "relocate", "web", 3) }, "web stopping on 1, heir 2", "web started on 3"},
+		{"by a move", func(r *rig) { r.ask(3, "relocate", "web", 3) }, "web stopping on 1, heir 2",
+			"web started on 3"},
 		{"not by others", func(r *rig) { r.say(3, aboutWeb(state.OpRevoke, 0)) }, "web started on 1, heir 2",
 			"web started on 1, heir 2"},
 	} {
@@ -73,7 +74,7 @@ func TestProof_ResignationCountsWhenSent(t *testing.T) {
 	r.ask(3, "restart", "web", 0)
 	r.want("1: stop web", "1: start web")
 	// The heir resigns when it hears of the stop. Then it hears that the service is started
-	// again, with the same will.
+	// again, with the same appointment.
 	r.still = true
 	r.hear(2)
 	if w := r.proc(2).st.Records["service:web"]; !w.HeirMayStart() {
@@ -143,7 +144,7 @@ func TestProof_OwnerThatBootsIsAnotherNode(t *testing.T) {
 	r := withHeir(t, 3)
 	r.cutPower(1)
 	r.quit(1, cluster.Died)
-	// Node 1 comes back and is told to start the service. It is no longer the testator.
+	// Node 1 comes back and is told to start the service. It is no longer the appointer.
 	st, view, again := r.proc(3).st, r.proc(3).engine.view, cluster.Member{Node: 1, Instance: 9}
 	view.Members = append([]cluster.Member{again}, view.Members...)
 	for _, b := range [][]byte{

@@ -15,13 +15,13 @@ import (
 
 // replication tracks how this node's copy of the state relates to the others.
 type replication struct {
-	informed  bool                    // the state knows where a service runs
-	quorum    cluster.Quorum          // as the replica was last told
-	agreed    cluster.Agreement       // the version of the group
-	refused   error                   // why this process cannot work with the group
-	differed  int                     // how often the state had to be repaired
-	compareAt time.Time               // when to compare the states next
-	ignored   map[cluster.Member]bool // the processes whose version was logged as unknown
+	knowsServices bool                    // the state knows where a service runs
+	quorum        cluster.Quorum          // as the replica was last told
+	agreed        cluster.Agreement       // the version of the group
+	refused       error                   // why this process cannot work with the group
+	differed      int                     // how often the state had to be repaired
+	compareAt     time.Time               // when to compare the states next
+	ignored       map[cluster.Member]bool // the processes whose version was logged as unknown
 }
 
 // current reports whether the state is that of the cluster, as far as this node knows.
@@ -29,17 +29,17 @@ func (c *Core) current() bool {
 	return c.rep.Current() && !c.engine.view.Transitional && c.sync.refused == nil
 }
 
-// tellQuorum reports quorum to the replica, but only once the state knows something.
+// passQuorumToReplica reports quorum to the replica, but only once the state knows something.
 // With two_node, a node that boots alone is quorate at once. Its empty state must
 // not win against the state of a node that has been working.
-func (c *Core) tellQuorum() {
+func (c *Core) passQuorumToReplica() {
 	if c.sync.quorum == c.engine.quorum || c.engine.quorum.Ring.Seq == 0 || !c.rep.Current() {
 		return
 	}
-	if !c.sync.informed {
-		c.sync.informed = len(c.st.Records) > 0 && len(c.st.UnknownNodes()) == 0 ||
+	if !c.sync.knowsServices {
+		c.sync.knowsServices = len(c.st.Records) > 0 && len(c.st.UnknownNodes()) == 0 ||
 			slices.ContainsFunc(c.st.OrderedRecords(), func(r *state.Record) bool { return r.LocationKnown })
-		if !c.sync.informed {
+		if !c.sync.knowsServices {
 			return
 		}
 	}
@@ -61,7 +61,7 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 	}
 	effects := c.st.TakeEffects()
 	if beat, ok := msg.(state.HeartbeatMsg); ok {
-		c.heardBeat(from, beat)
+		c.takeHeartbeat(from, beat)
 		if effects.Redundant {
 			return // a cluster at rest must not look at every service
 		}
@@ -70,11 +70,11 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 	c.takeEffects(effects)
 	switch msg := msg.(type) {
 	case state.SurveyMsg:
-		c.surveyed(Survey(msg))
+		c.takeSurvey(Survey(msg))
 	case state.ValidateMsg, state.ValidatedMsg, state.InspectMsg, state.InspectedMsg:
 		c.validation.inbox = append(c.validation.inbox, received{from, msg})
 	}
-	c.succession.stale = c.succession.stale || c.succession.watched
+	c.heirs.needsReview = c.heirs.needsReview || c.heirs.watched
 	r := effects.Only
 	switch {
 	case from == c.self && c.atRest(r):
@@ -116,9 +116,9 @@ func (m machine) Restore(b []byte, replaced bool) {
 		c.log(platform.LevelErr, "", "%v; rgmanager ends%s", c.sync.refused, what)
 		return
 	}
-	c.sync.informed = false
+	c.sync.knowsServices = false
 	old := c.st
-	c.st, c.heard = st, heard{first: st.LastDecision + 1}
+	c.st, c.receipts = st, receiptTimes{first: st.LastDecision + 1}
 	c.st = c.st.WithVersion(c.sync.agreed.Version)
 	for _, r := range st.OrderedRecords() {
 		was := state.Service{}
@@ -133,21 +133,22 @@ func (m machine) Restore(b []byte, replaced bool) {
 		// This node was cut off from the cluster: what it runs is its own only
 		// if the state says so.
 		if c.join.initialized && replaced {
-			c.log(platform.LevelWarning, "", "This node was cut off from the cluster; checking which services it may keep")
+			c.log(platform.LevelWarning, "",
+				"This node was cut off from the cluster; checking which services it may keep")
 		}
 		c.join.phase = phaseWait
-		for _, id := range slices.Sorted(maps.Keys(c.asked)) {
+		for _, id := range slices.Sorted(maps.Keys(c.waitingClients)) {
 			c.do(Reply{ID: id, Result: api.ResultAgain})
 		}
-		clear(c.asked)
+		clear(c.waitingClients)
 	}
-	clear(c.sent)
-	c.remember()
+	clear(c.inFlight)
+	c.saveSettings()
 }
 
 func (m machine) Changed(v cluster.View, current bool) {
 	m.c.engine.view, m.c.agenda.all = v, true
-	delete(m.c.sent, "view")
+	delete(m.c.inFlight, "view")
 	if !v.Has(m.c.self) && m.c.shutdown.left {
 		m.c.finish(0)
 	}
@@ -160,8 +161,8 @@ func (m machine) Dropped(b []byte) {
 	if err != nil {
 		return
 	}
-	if q, ok := msg.(state.RequestMsg); ok && c.asked[q.ID] {
-		delete(c.asked, q.ID)
+	if q, ok := msg.(state.RequestMsg); ok && c.waitingClients[q.ID] {
+		delete(c.waitingClients, q.ID)
 		c.do(Reply{ID: q.ID, Result: api.ResultAgain})
 	}
 	c.returned(msg)
@@ -170,10 +171,10 @@ func (m machine) Dropped(b []byte) {
 // broadcast sends a message to all members, unless one with the same subject is still on its way.
 func (c *Core) broadcast(m state.Message) {
 	if key := subject(m); key != "" {
-		if c.sent[key] {
+		if c.inFlight[key] {
 			return
 		}
-		c.sent[key] = true
+		c.inFlight[key] = true
 	}
 	c.do(Send{Payload: c.rep.Command(m.Encode(c.stamp()))})
 }
@@ -215,7 +216,7 @@ func subject(m state.Message) string {
 
 // returned notes that a message of this node has come back, or never will.
 func (c *Core) returned(m state.Message) {
-	delete(c.sent, subject(m))
+	delete(c.inFlight, subject(m))
 	switch m := m.(type) {
 	case state.JoinMsg:
 		if me := c.me(); c.join.phase == phaseJoining && (me == nil || !me.Joined) {
@@ -225,7 +226,7 @@ func (c *Core) returned(m state.Message) {
 	case state.HeirMsg:
 		c.heirMsgReturned(m)
 	case state.PingMsg:
-		c.doubt.answered = max(c.doubt.answered, m.Serial)
+		c.pause.lastAnswered = max(c.pause.lastAnswered, m.Serial)
 	case state.ReportMsg:
 		if l := c.locals[m.Service]; l != nil {
 			l.reported(m.Kind, m.Epoch)
@@ -236,10 +237,10 @@ func (c *Core) returned(m state.Message) {
 // takeEffects turns what a message has left to do into actions.
 func (c *Core) takeEffects(e state.Effects) {
 	if c.owns(e.ToFence) {
-		c.doom = "service " + e.ToFence.Name + " could not be stopped, and has hardrecovery"
+		c.fenceReason = "service " + e.ToFence.Name + " could not be stopped, and has hardrecovery"
 	}
 	if e.SettingsChanged {
-		c.remember() // before any reply
+		c.saveSettings() // before any reply
 	}
 	for _, n := range e.Logs {
 		if n.Node == 0 || n.Node == c.self.Node {
@@ -247,8 +248,8 @@ func (c *Core) takeEffects(e state.Effects) {
 		}
 	}
 	for _, r := range e.Replies {
-		if r.To == c.self && c.asked[r.ID] {
-			delete(c.asked, r.ID)
+		if r.To == c.self && c.waitingClients[r.ID] {
+			delete(c.waitingClients, r.ID)
 			c.do(Reply{ID: r.ID, Result: r.Result, Owner: r.Owner, Reason: r.Reason})
 		}
 	}
@@ -258,6 +259,6 @@ func (c *Core) takeEffects(e state.Effects) {
 		}
 		c.do(Changed(x))
 	}
-	c.heard.upTo(c.st.LastDecision, c.now)
+	c.receipts.upTo(c.st.LastDecision, c.now)
 	c.validation.moves = append(c.validation.moves, e.Moves...)
 }

@@ -20,22 +20,25 @@ func TestReplica_QuorumCounts(t *testing.T) {
 	}{
 		{"all nodes are known", func(_ *Core, r *state.Record) { r.LocationKnown = false }, true},
 		{"a service is", func(c *Core, _ *state.Record) { c.st.Node(3).ServicesKnown = false }, true},
-		{"neither", func(c *Core, r *state.Record) { c.st.Node(3).ServicesKnown = false; r.LocationKnown = false }, false},
+		{"neither", func(c *Core, r *state.Record) { c.st.Node(3).ServicesKnown = false; r.LocationKnown = false },
+			false},
 		{"it knew them once",
 			func(c *Core, r *state.Record) {
-				c.st.Node(3).ServicesKnown, r.LocationKnown, c.sync.informed = false, false, true
+				c.st.Node(3).ServicesKnown, r.LocationKnown, c.sync.knowsServices = false, false, true
 			}, true},
 		{"but has taken another state", func(c *Core, r *state.Record) {
-			c.st.Node(3).ServicesKnown, r.LocationKnown, c.sync.informed = false, false, true
+			c.st.Node(3).ServicesKnown, r.LocationKnown, c.sync.knowsServices = false, false, true
 			machine{c}.Restore(c.st.Snapshot(), true)
 		}, false},
-		{"its state is not the cluster's", func(c *Core, _ *state.Record) { c.rep = cluster.NewReplica(machine{c}, c.self) },
+		{"its state is not the cluster's", func(c *Core, _ *state.Record) {
+			c.rep = cluster.NewReplica(machine{c}, c.self)
+		},
 			false},
 	} {
 		_, p, _, w := owner(t, web)
-		p.sync.informed, p.sync.quorum = false, cluster.Quorum{}
+		p.sync.knowsServices, p.sync.quorum = false, cluster.Quorum{}
 		tc.change(p.Core, w)
-		p.tellQuorum()
+		p.passQuorumToReplica()
 		if p.sync.quorum.Quorate != tc.want {
 			t.Errorf("%s: its quorum counts: %v", tc.name, !tc.want)
 		}
@@ -74,14 +77,17 @@ func TestReplica_Restore(t *testing.T) {
 		from, to phase
 	}{{true, phaseJoining, phaseWait}, {false, phaseReady, phaseWait}, {false, phaseInit, phaseInit}} {
 		_, p, _, _ := owner(t, web)
-		p.join.phase, p.asked[7], p.sent["join"], p.sync.agreed.Version = tc.from, true, true, state.TestVersion
+		p.join.phase = tc.from
+		p.waitingClients[7] = true
+		p.inFlight["join"] = true
+		p.sync.agreed.Version = state.TestVersion
 		machine{p.Core}.Restore(p.st.Snapshot(), tc.replaced)
 		answered := slices.Contains(p.out, Action(Reply{ID: 7, Result: api.ResultAgain}))
-		if p.join.phase != tc.to || answered != (tc.to == phaseWait) || p.asked[7] == answered {
-			t.Errorf("%+v: phase %d, answered %v, asked %v", tc, p.join.phase, answered, p.asked)
+		if p.join.phase != tc.to || answered != (tc.to == phaseWait) || p.waitingClients[7] == answered {
+			t.Errorf("%+v: phase %d, answered %v, asked %v", tc, p.join.phase, answered, p.waitingClients)
 		}
-		if len(p.sent) > 0 || p.st.Version != state.TestVersion {
-			t.Errorf("%+v: sent %v, version %d", tc, p.sent, p.st.Version)
+		if len(p.inFlight) > 0 || p.st.Version != state.TestVersion {
+			t.Errorf("%+v: sent %v, version %d", tc, p.inFlight, p.st.Version)
 		}
 	}
 }
@@ -155,12 +161,13 @@ func TestReplica_WhichReportHasReturned(t *testing.T) {
 		sent, back state.ReportKind
 		epoch      uint64
 		want       bool
-	}{{state.ReportDone, state.ReportDone, 1, true}, {state.ReportProbed, state.ReportProbed, 2, true}, {state.ReportDone, state.ReportDone, 2, false},
+	}{{state.ReportDone, state.ReportDone, 1, true}, {state.ReportProbed, state.ReportProbed, 2, true},
+		{state.ReportDone, state.ReportDone, 2, false},
 		{state.ReportDone, state.ReportCheckFailed, 1, false}} {
-		l := &local{epoch: 1, lookEpoch: 2, message: state.ReportMsg{Kind: tc.sent}, reportOut: true}
+		l := &local{epoch: 1, probeEpoch: 2, report: state.ReportMsg{Kind: tc.sent}, reportInFlight: true}
 		l.reported(tc.back, tc.epoch)
-		if l.reportOut == tc.want {
-			t.Errorf("%+v: it is on its way: %v", tc, l.reportOut)
+		if l.reportInFlight == tc.want {
+			t.Errorf("%+v: it is on its way: %v", tc, l.reportInFlight)
 		}
 	}
 }
@@ -178,7 +185,7 @@ func TestReplica_OneReply(t *testing.T) {
 	r.tell(1, Client{ID: 2, Request: state.QueryLock{}})
 	r.say(1, request(2))
 	machine{p.Core}.Dropped(state.PingMsg{Serial: 2}.Encode(p.stamp()))
-	if !p.asked[2] {
+	if !p.waitingClients[2] {
 		t.Error("another command counts as the request")
 	}
 	r.drop(1)
@@ -213,7 +220,7 @@ func TestReplica_DisarmedTwice(t *testing.T) {
 func TestReplica_ReviewIsNotForgotten(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
-	r.proc(1).succession.reviewAt = r.now.Add(time.Second)
+	r.proc(1).heirs.reviewAt = r.now.Add(time.Second)
 	r.tell(1, Watched(false))
 	r.request(2, state.QueryLock{})
 	r.wait(time.Second)

@@ -37,7 +37,7 @@ func (c *Core) hasQuorum() bool { return c.engine.quorum.Quorate && !c.engine.lo
 
 // away reports whether corosync has lost a node, or fenced has proven it off.
 func (c *Core) away(id cluster.NodeID) bool {
-	_, off := c.succession.off[id]
+	_, off := c.heirs.offProofs[id]
 	return off || !slices.Contains(c.engine.members, id)
 }
 
@@ -85,7 +85,7 @@ func (c *Core) wait(r *state.Record) api.Wait {
 // waitForOwner also names the heir. Only that node knows of its takeover until the cluster has noticed.
 func (c *Core) waitForOwner(r *state.Record) api.Wait {
 	w := c.waitForNode(api.WaitForOwner, r.Owner)
-	switch _, off := c.succession.off[r.Owner]; {
+	switch _, off := c.heirs.offProofs[r.Owner]; {
 	case c.takingOver(r.Name) && c.locals[r.Name].started:
 		w.Text += "; its heir " + c.st.NodeName(c.self.Node) + " runs it already"
 	case off && r.Heir != 0 && r.Heir != c.self.Node:
@@ -147,13 +147,13 @@ func (c *Core) waitToStart(r *state.Record) api.Wait {
 // waitForAgent names the agent if it runs on this node.
 func (c *Core) waitForAgent(r *state.Record) api.Wait {
 	l, self := c.locals[r.Name], c.st.NodeName(c.self.Node)
-	if l != nil && l.job != nil && len(l.job.runs) > 0 && (l.job.why == forTask || l.job.why == forUpdate) {
+	if l != nil && l.job != nil && len(l.job.runs) > 0 && (l.job.purpose == forTask || l.job.purpose == forUpdate) {
 		step := l.job.runs[0].step
-		if giver := c.giver(step.Node); giver != nil && l.job.runs[0].awaits {
+		if giver := c.formerHolder(step.Node); giver != nil && l.job.runs[0].waitLogged {
 			return api.Wait{api.WaitForResource, giver.name,
 				"waits until " + giver.name + " has stopped " + step.Node.ID()}
 		}
-		if l.job.why == forUpdate {
+		if l.job.purpose == forUpdate {
 			return api.Wait{api.WaitForAgent, self,
 				"changes over to the new configuration, and waits for the " + step.Action + " of " + step.Node.ID()}
 		}
@@ -167,7 +167,7 @@ func (c *Core) waitForAgent(r *state.Record) api.Wait {
 	case r.Task != state.NoTask:
 		return api.Wait{api.WaitForAgent, c.st.NodeName(r.Owner), "waits for its agents on " + c.st.NodeName(r.Owner)}
 	case l != nil && l.started && l.unchecked != "":
-		return api.Wait{api.WaitForCheck, self, "cannot check " + l.unchecked + ": " + shortReason}
+		return api.Wait{api.WaitForCheck, self, "cannot check " + l.unchecked + ": " + unknownReason}
 	}
 	return api.Wait{}
 }
@@ -175,7 +175,7 @@ func (c *Core) waitForAgent(r *state.Record) api.Wait {
 // eldest reports whether this node has been a working member for longer than all others.
 // Joins have an agreed order, so one node of the quorate part is.
 func (c *Core) eldest() bool {
-	return c.join.phase == phaseReady && !slices.ContainsFunc(c.join.elders, func(e state.Node) bool {
+	return c.join.phase == phaseReady && !slices.ContainsFunc(c.join.earlierMembers, func(e state.Node) bool {
 		n := c.st.Node(e.ID)
 		return n.Alive() && n.Instance == e.Instance && n.JoinSerial == e.JoinSerial
 	})

@@ -46,7 +46,8 @@ func TestReport_Waits(t *testing.T) {
 			r.fail(2, 3)
 		}, 1, "started n1 [quorum ]"},
 		{"another node loses quorum", web, func(r *rig) { r.fail(1, 3) }, 2, "recovering n1 [quorum ]"},
-		{"it is locked", web, func(r *rig) { r.request(1, state.Lock{}); r.fail(1); r.fence(1) }, 2, "stopped  [lock ]"},
+		{"it is locked", web, func(r *rig) { r.request(1, state.Lock{}); r.fail(1); r.fence(1) }, 2,
+			"stopped  [lock ]"},
 		{"it is frozen", web, func(r *rig) { r.ask(1, "freeze", "web", 0); r.fail(1); r.fence(1) }, 2,
 			"stopped  [frozen ]"},
 		{"its domain is empty", only1, func(r *rig) { r.fail(1); r.fence(1) }, 2,

@@ -18,7 +18,7 @@ func (r *rig) rebootAll(ids ...cluster.NodeID) {
 	}
 }
 
-func TestChoices_OutliveTheCluster(t *testing.T) {
+func TestSettings_OutliveTheCluster(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][]cluster.NodeID{{1, 2, 3}, {3, 2, 1}, {2, 3, 1}} {
 		r := newRig(t, 3, web+`<service name="db" domain="d"/><service name="cold" domain="d"/>`)
@@ -39,7 +39,7 @@ func TestChoices_OutliveTheCluster(t *testing.T) {
 }
 
 // Node 3 misses the end of the first time, and starts first after each power failure.
-func TestChoices_Disarmed(t *testing.T) {
+func TestSettings_Disarmed(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	disarm := func() {
@@ -61,11 +61,13 @@ func TestChoices_Disarmed(t *testing.T) {
 }
 
 // Node 3 alone knows of a decision, and comes back late.
-func TestChoices_ComeLate(t *testing.T) {
+func TestSettings_ComeLate(t *testing.T) {
 	t.Parallel()
 	for enabled, want := range map[bool]string{false: "web disabled", true: "web started on 1"} {
 		r := emptyRig(t, 3, web)
-		r.choices[3] = state.Settings{{Name: "service:web", What: state.SettingDisabled, On: true, MadeAt: r.now.Unix() - 1}}
+		r.choices[3] = state.Settings{
+			{Name: "service:web", What: state.SettingDisabled, On: true, MadeAt: r.now.Unix() - 1},
+		}
 		r.boot(1, 2)
 		r.fence(3)
 		r.wantState(1, "web started on 1")
@@ -78,7 +80,7 @@ func TestChoices_ComeLate(t *testing.T) {
 }
 
 // A frozen service may be down for maintenance: the next process does not stop the rest of it.
-func TestChoices_FrozenIsAdopted(t *testing.T) {
+func TestSettings_FrozenIsAdopted(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, webWithScripts)
 	r.ask(1, "freeze", "web", 0)

@@ -16,21 +16,21 @@ const LeaveLimit = 30 * time.Second
 
 // shutdown is the progress of an orderly end of the daemon.
 type shutdown struct {
-	asked     bool
-	keep      bool      // leave the services running for the next process
-	newsAt    time.Time // when the engine or an agent last reported something
-	alone     bool      // this node no longer waits for the cluster
-	announced bool      // the others were told
-	left      bool      // this process has left the group
+	requested    bool
+	keepServices bool      // leave the services running for the next process
+	lastEventAt  time.Time // when the engine or an agent last reported something
+	alone        bool      // this node no longer waits for the cluster
+	announced    bool      // the others were told
+	left         bool      // this process has left the group
 }
 
 // advanceShutdown takes the next step of a shutdown, if one was asked for.
 func (c *Core) advanceShutdown() {
-	if !c.shutdown.asked || c.exited || c.shutdown.left {
+	if !c.shutdown.requested || c.exited || c.shutdown.left {
 		return
 	}
 	busy := slices.ContainsFunc(c.sortedLocals(), func(l *local) bool { return l.job.running() })
-	if !busy && !c.shutdown.alone && !c.now.Before(c.shutdown.newsAt.Add(LeaveLimit)) {
+	if !busy && !c.shutdown.alone && !c.now.Before(c.shutdown.lastEventAt.Add(LeaveLimit)) {
 		c.shutdown.alone = true
 		c.beginEmergency("the cluster did not answer a shutdown")
 		if c.conf.current != nil {
@@ -38,7 +38,12 @@ func (c *Core) advanceShutdown() {
 			return
 		}
 	}
-	if !c.releaseServices() || busy || !c.sayFarewell() {
+	released := c.releaseServices()
+	if !released || busy {
+		return
+	}
+	sent := c.sendRelease()
+	if !sent {
 		return
 	}
 	c.log(platform.LevelNotice, "", "Disconnecting from CMAN")
@@ -52,9 +57,10 @@ func (c *Core) advanceShutdown() {
 // releaseServices gives up this node's services, and reports whether that is done.
 func (c *Core) releaseServices() bool {
 	switch me := c.me(); {
-	case c.shutdown.keep:
+	case c.shutdown.keepServices:
 		return true
 	case c.shutdown.alone:
+		return !c.emergency.active() || c.conf.current == nil
 	case me != nil && me.Joined && c.current():
 		return c.handOver(me)
 	case c.join.initialized && !c.engine.lost && c.engine.quorum.Quorate:
@@ -107,24 +113,24 @@ func (c *Core) Answerable() bool {
 	return c.current() && !c.st.LeftIsEnough(&state.Node{ID: c.self.Node})
 }
 
-// sayFarewell sends the last message of this process, and reports whether it may leave.
-// It first stops what may have come here unnoticed: a guest, or anything before the first join.
-func (c *Core) sayFarewell() bool {
-	if c.shutdown.keep || c.engine.lost || c.conf.current == nil || !c.Answerable() {
+// sendRelease sends the last message of this process, a ReleaseMsg, and reports whether the process may leave. It
+// first stops what may have come here unnoticed: a virtual machine, or anything before the first join.
+func (c *Core) sendRelease() bool {
+	if c.shutdown.keepServices || c.engine.lost || c.conf.current == nil || !c.Answerable() {
 		return true
 	}
 	var m state.ReleaseMsg
 	busy := false
 	for _, r := range c.st.OrderedRecords() {
 		l := c.locals[r.Name]
-		if r.Owner != c.self.Node && r.Heir != c.self.Node || l == nil || l.node == nil || l.mayRun {
+		if r.Owner != c.self.Node && r.Heir != c.self.Node || l == nil || l.tree == nil || l.mayRun {
 			continue
 		}
-		sure := c.join.initialized && !l.node.KeepOnAdd()
-		if !sure && !l.swept && l.job == nil && !c.shutdown.alone {
-			c.begin(l, resource.Stop, forFarewell, state.NoTask, "")
+		sure := c.join.initialized && !l.tree.KeepOnAdd()
+		if !sure && !l.stoppedForShutdown && l.job == nil && !c.shutdown.alone {
+			c.begin(l, resource.Stop, forRelease, state.NoTask, "")
 		}
-		if sure || l.swept && !l.stuck {
+		if sure || l.stoppedForShutdown && !l.stopFailed {
 			m = append(m, r.Name)
 		} else if l.job != nil && !c.shutdown.alone {
 			busy = true

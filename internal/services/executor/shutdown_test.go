@@ -74,15 +74,18 @@ func TestShutdown_Services(t *testing.T) {
 		{"a member", nil, "asks"},
 		{"it has asked", []change{leaving}, "waits"},
 		{"a frozen service stays", []change{leaving, frozen}, "leaves"},
-		{"unless it is busy", []change{leaving, frozen, func(_ *Core, r *state.Record) { r.Task = state.TaskStop }}, "waits"},
+		{"unless it is busy", []change{leaving, frozen, func(_ *Core, r *state.Record) { r.Task = state.TaskStop }},
+			"waits"},
 		{"between two rings", []change{func(c *Core, _ *state.Record) { c.engine.view.Transitional = true }}, "waits"},
 		{"the state does not know it yet", []change{func(c *Core, _ *state.Record) { c.me().Instance++ }}, "waits"},
 		{"it has never joined", []change{out, func(c *Core, _ *state.Record) { c.join.initialized = false }}, "stops"},
 		{"without the engine", []change{out, func(c *Core, _ *state.Record) { c.engine.lost = true }}, "stops"},
 		{"without quorum", []change{out, noVotes}, "stops"},
-		{"and without services", []change{out, noVotes, func(c *Core, r *state.Record) { c.local(r.Name).mayRun = false }},
+		{"and without services",
+			[]change{out, noVotes, func(c *Core, r *state.Record) { c.local(r.Name).mayRun = false }},
 			"leaves"},
-		{"an emergency stops them", []change{out, noVotes, func(c *Core, _ *state.Record) { c.beginEmergency("test") }},
+		{"an emergency stops them",
+			[]change{out, noVotes, func(c *Core, _ *state.Record) { c.beginEmergency("test") }},
 			"waits"},
 	} {
 		_, p, _, w := owner(t, web)
@@ -93,7 +96,7 @@ func TestShutdown_Services(t *testing.T) {
 		switch {
 		case p.releaseServices():
 			got = "leaves"
-		case p.sent["leaving"]:
+		case p.inFlight["leaving"]:
 			got = "asks"
 		case len(p.jobs.running) > 0 && p.emergency.active():
 			got = "stops"

@@ -51,9 +51,8 @@ func (c *Core) Status() Status {
 	return st
 }
 
-// Weight is what this node's services count in a fence race: 1 for each that it
-// runs, and for one with a priority attribute (1 the highest) 100 less that
-// number, at least 1.
+// Weight returns what this node's services count in a fence race. Each running service counts 1. One with a priority
+// attribute (1 is the highest) counts 100 less that number, and at least 1.
 func (c *Core) Weight() int {
 	sum := 0
 	for _, r := range c.st.Records {
@@ -78,8 +77,8 @@ func (c *Core) Dump() string {
 	fmt.Fprintf(&b,
 		"self %d.%d phase %d life %d ring %d current %v quorate %v suspect %v emergency %q lost %v leaving %v left "+
 			"%v config %d of %d\n",
-		c.self.Node, c.self.Instance, c.join.phase, c.join.life, c.engine.view.Ring.Seq, c.current(), c.quorate(),
-		c.doubt.active, c.emergency.why, c.engine.lost, c.shutdown.announced, c.shutdown.left,
+		c.self.Node, c.self.Instance, c.join.phase, c.join.serial, c.engine.view.Ring.Seq, c.current(), c.quorate(),
+		c.pause.active, c.emergency.why, c.engine.lost, c.shutdown.announced, c.shutdown.left,
 		c.polVersion(), c.st.Policy.Version)
 	for _, n := range c.st.Nodes {
 		fmt.Fprintf(&b,
@@ -98,10 +97,10 @@ func (c *Core) Dump() string {
 	}
 	for _, l := range c.sortedLocals() {
 		fmt.Fprintf(&b, "local %s mayRun %v started %v stuck %v epoch %d report %d failed %v",
-			l.name, l.mayRun, l.started, l.stuck, l.epoch, l.message.Kind, l.failed)
+			l.name, l.mayRun, l.started, l.stopFailed, l.epoch, l.report.Kind, l.checkFailed)
 		if j := l.job; j != nil {
 			fmt.Fprintf(&b, " job op %d why %d task %d agents %d running %v kill %v",
-				j.op, j.why, j.task, len(j.runs), j.running(), j.kill)
+				j.op, j.purpose, j.task, len(j.runs), j.running(), j.abandoned)
 		}
 		b.WriteByte('\n')
 	}

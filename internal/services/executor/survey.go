@@ -15,8 +15,8 @@ import (
 // arrives as an Action: a question on all nodes of Surveyed, an answer on the node that asked.
 type Survey state.SurveyMsg
 
-func (Survey) rgmEvent()  {}
-func (Survey) rgmAction() {}
+func (Survey) isEvent()  {}
+func (Survey) isAction() {}
 
 // maySurvey reports whether the other members can be asked.
 func (c *Core) maySurvey() bool {
@@ -35,8 +35,8 @@ func (c *Core) Surveyed() []cluster.NodeID {
 	return nodes
 }
 
-// survey sends a question or an answer. What is for this node needs no message.
-func (c *Core) survey(m Survey) {
+// sendSurvey sends a question or an answer. What is for this node needs no message.
+func (c *Core) sendSurvey(m Survey) {
 	if m.Asker == c.self {
 		c.do(m)
 	}
@@ -45,8 +45,8 @@ func (c *Core) survey(m Survey) {
 	}
 }
 
-// surveyed hands on what has arrived for this node.
-func (c *Core) surveyed(m Survey) {
+// takeSurvey hands on what has arrived for this node.
+func (c *Core) takeSurvey(m Survey) {
 	if question, own := m.From == 0, m.Asker == c.self; question != own {
 		c.do(m)
 	}

@@ -19,11 +19,12 @@ const (
 	heirPatience = 2 * time.Second
 )
 
-// succession is this node's part in the wills of heir.go, as owner and as heir.
-type succession struct {
+// heirs is this node's part in the appointments of heir.go, as owner and as heir.
+type heirs struct {
 	watched bool // see Watched
-	// stale says that the heirs of this node's services need a review, at reviewAt.
-	stale    bool
+	// needsReview says that the heirs of this node's services need a review.
+	needsReview bool
+	// reviewAt is the earliest time for that.
 	reviewAt time.Time
 	// resigning are the services whose resignation or dismissal has not come back yet.
 	resigning map[string]bool
@@ -31,18 +32,17 @@ type succession struct {
 	stopped bool
 	// dismissAt is when the next lease runs out that holds up a service, or zero.
 	dismissAt time.Time
-	// off are the proofs of fenced.
-	off map[cluster.NodeID]MemberOff
+	// offProofs are the proofs of fenced.
+	offProofs map[cluster.NodeID]MemberOff
 }
 
-// takeover is a start that this node made as an heir, until the cluster has its result.
+// takeover is a start that this node has made as an heir, until the cluster has its result.
 type takeover struct {
-	// offAt is when the owner went off, endedAt when the start ended, and noticedAt
-	// when the claim came back.
-	offAt, endedAt, noticedAt time.Time
-	// owner is the node that was proven off, in ring.
-	owner cluster.NodeID
-	ring  uint64
+	owner     cluster.NodeID // the node that was proven off
+	ring      uint64         // the ring in which that was proven
+	offAt     time.Time      // when the owner went off
+	endedAt   time.Time      // when the start ended; zero until then
+	noticedAt time.Time      // when the claim came back; zero until then
 }
 
 // String is the text for "haobox why".
@@ -55,28 +55,30 @@ func (t *takeover) String() string {
 		t.endedAt.Sub(t.offAt).Seconds(), lead.Seconds(), word)
 }
 
-// succeed does what this node has to do as an owner and as an heir.
-func (c *Core) succeed() {
-	h := &c.succession
+// updateHeirs appoints heirs for this node's services, and claims or resigns those that it is heir to.
+func (c *Core) updateHeirs() {
+	h := &c.heirs
 	if c.shutdown.left {
 		return
 	}
-	if h.stale && !c.now.Before(h.reviewAt) && !c.sent["appointments"] {
-		h.stale, h.reviewAt = false, c.now.Add(appointEvery)
+	if h.needsReview && !c.now.Before(h.reviewAt) && !c.inFlight["appointments"] {
+		h.needsReview, h.reviewAt = false, c.now.Add(appointEvery)
 		if m := c.reviewHeirs(); len(m) > 0 {
 			c.broadcast(m)
 		}
 	}
-	c.beat()
-	if !c.agenda.all && !h.stopped && len(h.off) == 0 && (h.dismissAt.IsZero() || c.now.Before(h.dismissAt)) {
+	c.sendHeartbeat()
+	if !c.agenda.all && !h.stopped && len(h.offProofs) == 0 && (h.dismissAt.IsZero() || c.now.Before(h.dismissAt)) {
 		return
 	}
 	h.stopped = false
 	h.dismissAt = time.Time{} // mayDismiss finds the next one
 	var m state.HeirMsg
 	for _, r := range c.st.OrderedRecords() {
+		if h.resigning[r.Name] {
+			continue
+		}
 		switch {
-		case h.resigning[r.Name]:
 		case r.Heir == c.self.Node:
 			if op, due := c.actAsHeir(c.local(r.Name), r); due {
 				m = append(m, state.HeirItem{Op: op, Service: r.Name})
@@ -91,7 +93,7 @@ func (c *Core) succeed() {
 	}
 }
 
-// reviewHeirs returns what has to change in the wills of this node's services.
+// reviewHeirs returns what has to change in the appointments of this node's services.
 func (c *Core) reviewHeirs() (m state.HeirMsg) {
 	var owned, inheritable []*state.Record
 	for _, r := range c.st.OrderedRecords() {
@@ -99,7 +101,7 @@ func (c *Core) reviewHeirs() (m state.HeirMsg) {
 			continue
 		}
 		owned = append(owned, r)
-		if c.succession.watched && c.st.MayHaveHeir(r) {
+		if c.heirs.watched && c.st.MayHaveHeir(r) {
 			inheritable = append(inheritable, r)
 		}
 	}
@@ -121,34 +123,37 @@ func (c *Core) reviewHeirs() (m state.HeirMsg) {
 
 // actAsHeir resigns or takes a service over, and returns what to tell the others.
 func (c *Core) actAsHeir(l *local, r *state.Record) (op state.HeirOp, due bool) {
+	if l.takeover != nil {
+		return 0, false
+	}
 	switch {
-	case l.takeover != nil:
 	case !r.HeirMayStart():
-		if c.owns(r) || !l.mayRun || l.excused || r.StopFailedOn == c.self.Node {
-			c.succession.resigning[r.Name] = true
+		if c.owns(r) || !l.mayRun || l.leftToAdmin || r.StopFailedOn == c.self.Node {
+			c.heirs.resigning[r.Name] = true
 			return state.OpResign, true
 		}
 	case c.provenOff(r.Owner) && c.leased(r.Owner) && c.mayInherit(l, r):
-		c.log(platform.LevelNotice, r.Name, "Taking over service %s from down member %s", r.Name, c.st.NodeName(r.Owner))
-		proof := c.succession.off[r.Owner]
+		c.log(platform.LevelNotice, r.Name, "Taking over service %s from down member %s",
+			r.Name, c.st.NodeName(r.Owner))
+		proof := c.heirs.offProofs[r.Owner]
 		l.takeover = &takeover{offAt: proof.At, owner: r.Owner, ring: proof.Ring}
-		l.node, l.stuck = c.conf.tree[r.Name], false
+		l.tree, l.stopFailed = c.conf.tree[r.Name], false
 		c.begin(l, resource.Start, forTakeover, state.NoTask, "")
 		return state.OpClaim, true
 	}
 	return 0, false
 }
 
-// provenOff reports whether the life of a node that this node knows of has ended. A
-// node that boots again makes a new ring, so a proof counts in its own ring only.
+// provenOff reports whether a node is proven off in the present ring. A node that boots again makes a new ring, so a
+// proof counts in its own ring only.
 func (c *Core) provenOff(id cluster.NodeID) bool {
-	p, ok := c.succession.off[id]
+	p, ok := c.heirs.offProofs[id]
 	return ok && p.Ring == c.engine.ring && p.Ring >= c.engine.view.Ring.Seq
 }
 
 // mayInherit reports whether the rules of placement let this node start a service now.
 func (c *Core) mayInherit(l *local, r *state.Record) bool {
-	if l.mayRun || l.job != nil || c.shutdown.asked || c.conf.next != nil {
+	if l.mayRun || l.job != nil || c.shutdown.requested || c.conf.next != nil {
 		return false
 	}
 	return c.st.MayHaveHeir(r) && c.st.MayTakeOver(r, c.me(), c.takingOver) && c.dependencyRuns(r)
@@ -176,11 +181,11 @@ func (c *Core) heirMsgReturned(m state.HeirMsg) {
 	for _, x := range m {
 		switch x.Op {
 		case state.OpAppoint, state.OpRevoke:
-			c.succession.stale = true
+			c.heirs.needsReview = true
 		case state.OpResign, state.OpDismiss:
-			delete(c.succession.resigning, x.Service)
+			delete(c.heirs.resigning, x.Service)
 		case state.OpClaim:
-			clear(c.succession.off) // the ring works again
+			clear(c.heirs.offProofs) // the ring works again
 			if c.takingOver(x.Service) {
 				c.locals[x.Service].takeover.noticedAt = c.now
 			}
@@ -190,7 +195,7 @@ func (c *Core) heirMsgReturned(m state.HeirMsg) {
 
 // takeoverDone keeps the result of a start until the cluster can hear it.
 func (c *Core) takeoverDone(j *job, ok bool) {
-	l := j.l
+	l := j.service
 	l.started = ok
 	l.takeover.endedAt = c.now
 	if ok {
@@ -210,18 +215,18 @@ func (c *Core) finishTakeover(l *local, r *state.Record) {
 	case t.noticedAt.IsZero():
 		return
 	case !c.owns(r) || r.Task != state.TaskStart: // the claim was refused
-		if l.job != nil && l.job.why == forTakeover {
+		if l.job != nil && l.job.purpose == forTakeover {
 			c.abandon(l.job)
 		}
 	case l.job != nil || c.dependencyStarts(r):
 		return
 	case l.started:
 		l.epoch = r.Epoch
-		c.report(l, state.ReportDone, r.Epoch, true, 0)
-		l.message.Reason = t.String()
-	case l.stuck:
+		c.queueReport(l, state.ReportDone, r.Epoch, true, 0)
+		l.report.Reason = t.String()
+	case l.stopFailed:
 		l.epoch = r.Epoch
-		c.report(l, state.ReportDone, r.Epoch, false, 0)
+		c.queueReport(l, state.ReportDone, r.Epoch, false, 0)
 	case l.mayRun:
 		c.begin(l, resource.Stop, forDisowned, state.NoTask, "")
 		return
@@ -244,8 +249,10 @@ func (c *Core) awaitHeir(l *local, r *state.Record) {
 	if l.heirEpoch != r.Epoch {
 		l.heirEpoch, l.heirHintAt = r.Epoch, c.now.Add(heirPatience)
 	}
+	if l.heirHintAt.IsZero() {
+		return
+	}
 	switch {
-	case l.heirHintAt.IsZero():
 	case c.now.Before(l.heirHintAt):
 		c.agenda.dueBy(l.heirHintAt)
 	default:

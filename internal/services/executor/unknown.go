@@ -28,12 +28,12 @@ const (
 	AlarmAfter = time.Minute
 )
 
-// shortReason is what the log says of a third result; the agent's own line, just
+// unknownReason is what the log says of a third result; the agent's own line, just
 // before it, says more.
-const shortReason = "this node is short of something, or a program that knows does not answer"
+const unknownReason = "this node is short of something, or a program that knows does not answer"
 
-// what names the work of a step: "stop ip:10.0.0.1 of service:web".
-func what(l *local, call *resource.Call) string {
+// describeCall names the work of a step: "stop ip:10.0.0.1 of service:web".
+func describeCall(l *local, call *resource.Call) string {
 	verb, id := call.Action, call.Node.ID()
 	if verb == "status" {
 		verb = "check"
@@ -48,14 +48,14 @@ func what(l *local, call *resource.Call) string {
 // if the job goes on with the exit status of its step.
 func (c *Core) repeat(r *run) bool {
 	j := r.job
-	l, call := j.l, &r.step.Call
+	l, call := j.service, &r.step.Call
 	check := call.Action == "status"
-	if check && j.why == forStatus {
+	if check && j.purpose == forStatus {
 		c.unchecked(l, call)
 		r.step.Exit = resource.ExitUnknown
 		return false
 	}
-	if r.unknown == 0 {
+	if r.unknownCount == 0 {
 		r.unknownSince, r.alarmed = c.now, false
 	}
 	limit := RepeatStart
@@ -64,25 +64,28 @@ func (c *Core) repeat(r *run) bool {
 	}
 	past := c.now.Sub(r.unknownSince)
 	switch {
-	case past >= limit && j.why != forLook:
+	case past >= limit && j.purpose != forProbe:
 		if check && l.mayRun {
 			// It was well when the last process looked. The next checks go on.
-			c.log(platform.LevelAlert, l.name, "Could not %s for %v; it counts as running", what(l, call), limit)
+			c.log(platform.LevelAlert, l.name, "Could not %s for %v; it counts as running",
+				describeCall(l, call), limit)
 			r.step.Exit = resource.ExitUnknown
 		} else {
-			c.log(platform.LevelAlert, l.name, "Could not %s for %v; this counts as a failure", what(l, call), limit)
+			c.log(platform.LevelAlert, l.name, "Could not %s for %v; this counts as a failure",
+				describeCall(l, call), limit)
 		}
 		return false
-	case r.unknown == 0:
-		c.log(platform.LevelErr, l.name, "Cannot %s now: %s; trying again for up to %v", what(l, call), shortReason, limit)
+	case r.unknownCount == 0:
+		c.log(platform.LevelErr, l.name, "Cannot %s now: %s; trying again for up to %v",
+			describeCall(l, call), unknownReason, limit)
 	case past >= AlarmAfter && !r.alarmed:
 		r.alarmed = true
 		c.log(platform.LevelAlert, l.name,
 			"Still cannot %s after %v; look at the processes, descriptors and memory of this node",
-			what(l, call), past.Round(time.Second))
+			describeCall(l, call), past.Round(time.Second))
 	}
-	r.again = c.now.Add(min(repeatPause<<min(r.unknown, 4), repeatPauseMax))
-	r.unknown++
+	r.retryAt = c.now.Add(min(repeatPause<<min(r.unknownCount, 4), repeatPauseMax))
+	r.unknownCount++
 	c.jobs.hold(j)
 	return true
 }
@@ -93,12 +96,13 @@ func (c *Core) unchecked(l *local, call *resource.Call) {
 	switch {
 	case l.unchecked == "":
 		l.unchecked, l.uncheckedSince, l.alarmed = call.Node.ID(), c.now, false
-		c.log(platform.LevelWarning, l.name, "Cannot %s now: %s; it counts as running", what(l, call), shortReason)
+		c.log(platform.LevelWarning, l.name, "Cannot %s now: %s; it counts as running",
+			describeCall(l, call), unknownReason)
 	case l.unchecked == call.Node.ID() && !l.alarmed && past >= AlarmAfter:
 		l.alarmed = true
 		c.log(platform.LevelAlert, l.name,
 			"Still cannot %s after %v; look at the processes, descriptors and memory of this node",
-			what(l, call), past.Round(time.Second))
+			describeCall(l, call), past.Round(time.Second))
 	}
 }
 

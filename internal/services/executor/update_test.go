@@ -25,16 +25,16 @@ func TestUpdate_Watch(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(c *Core, l *local){
 		"":                  func(*Core, *local) {},
-		"no check is due":   func(c *Core, l *local) { l.due = c.now.Add(1) },
+		"no check is due":   func(c *Core, l *local) { l.checkDueAt = c.now.Add(1) },
 		"it is not started": func(_ *Core, l *local) { l.started = false },
 		"a job runs":        func(_ *Core, l *local) { l.job = &job{} },
-		"it has no tree":    func(_ *Core, l *local) { l.node = nil },
+		"it has no tree":    func(_ *Core, l *local) { l.tree = nil },
 	} {
 		_, p, l, _ := owner(t, webWithScripts)
-		l.node.Children[0].Recheck()
-		l.due, p.sync.agreed.Outside, p.agenda.touched = p.now, true, []*local{l}
+		l.tree.Children[0].Recheck()
+		l.checkDueAt, p.sync.agreed.Outside, p.agenda.touched = p.now, true, []*local{l}
 		change(p.Core, l)
-		p.watch()
+		p.monitorWithoutCluster()
 		if (len(p.jobs.running) > 0) != (name == "") || slices.Contains(p.agenda.touched, l) {
 			t.Errorf("%q: %d checks run; left to do: %v", name, len(p.jobs.running), p.agenda.touched)
 		}

@@ -56,8 +56,8 @@ func (q *question) forced() bool {
 	return false
 }
 
-// trial is a service that this node validates for the one that asked.
-type trial struct {
+// validationRun is a service that this node validates for the one that asked.
+type validationRun struct {
 	state.ValidateMsg
 	from  cluster.Member
 	calls []RunAgent // left to be run
@@ -65,15 +65,15 @@ type trial struct {
 	until time.Time
 }
 
-// forward sends a client's request on its way, after the node that would start the
-// service was asked.
-func (c *Core) forward(q *question) {
+// validateAndSend has the node that would start a service validate it, if a request would stop it. Other requests are
+// sent at once.
+func (c *Core) validateAndSend(q *question) {
 	next, stops := c.st.NextOwner(q.request, q.refused)
 	switch n := c.st.Node(next); {
 	case stops && next != 0 && q.forced():
 		c.log(platform.LevelNotice, q.service,
 			"Service %s is stopped without a check of the next node, as was asked for", q.service)
-		c.send(q)
+		c.sendRequest(q)
 	case stops && next != 0:
 		q.node, q.until = n.Process(), c.now.Add(ValidateLimit)
 		c.validation.questions = append(c.validation.questions, q)
@@ -81,13 +81,13 @@ func (c *Core) forward(q *question) {
 	case stops && len(q.refused) > 0:
 		c.refuse(q)
 	default:
-		c.send(q)
+		c.sendRequest(q)
 	}
 }
 
-// send makes a client's request known to all.
-func (c *Core) send(q *question) {
-	if res := c.unable(); res != api.ResultOK {
+// sendRequest sends a request to all members.
+func (c *Core) sendRequest(q *question) {
+	if res := c.requestRefusal(); res != api.ResultOK {
 		c.reply(q, Reply{Result: res})
 		if q.id == 0 {
 			c.validation.moves = append(c.validation.moves, q.request) // later
@@ -111,7 +111,7 @@ func (c *Core) reply(q *question, a Reply) {
 	if q.id == 0 {
 		return
 	}
-	delete(c.asked, q.id)
+	delete(c.waitingClients, q.id)
 	if r := c.st.Records[q.service]; r != nil {
 		a.Owner = r.Owner
 	}
@@ -119,19 +119,19 @@ func (c *Core) reply(q *question, a Reply) {
 	c.do(a)
 }
 
-// try begins to validate a service for another node.
-func (c *Core) try(from cluster.Member, m state.ValidateMsg) {
-	t := &trial{ValidateMsg: m, from: from, until: c.now.Add(ValidateLimit)}
+// beginValidation begins to validate a service for another node.
+func (c *Core) beginValidation(from cluster.Member, m state.ValidateMsg) {
+	t := &validationRun{ValidateMsg: m, from: from, until: c.now.Add(ValidateLimit)}
 	if n := c.conf.tree[m.Service]; n != nil {
 		l := c.locals[m.Service]
 		t.calls = validations(n, l != nil && l.started)
 	}
-	c.validation.trials = append(c.validation.trials, t)
-	c.proceed(t)
+	c.validation.runs = append(c.validation.runs, t)
+	c.runNextValidation(t)
 }
 
-// told takes the answer to a question.
-func (c *Core) told(from cluster.Member, m state.ValidatedMsg) {
+// takeValidated takes the answer to a question.
+func (c *Core) takeValidated(from cluster.Member, m state.ValidatedMsg) {
 	i := slices.IndexFunc(c.validation.questions, func(q *question) bool {
 		return q.id == m.ID && q.node == from && q.service == m.Service
 	})
@@ -141,7 +141,7 @@ func (c *Core) told(from cluster.Member, m state.ValidatedMsg) {
 	q := c.validation.questions[i]
 	c.validation.questions = slices.Delete(c.validation.questions, i, i+1)
 	if m.OK {
-		c.send(q)
+		c.sendRequest(q)
 		return
 	}
 	if q.reason == "" {
@@ -153,13 +153,13 @@ func (c *Core) told(from cluster.Member, m state.ValidatedMsg) {
 		c.refuse(q)
 		return
 	}
-	c.forward(q)
+	c.validateAndSend(q)
 }
 
-// proceed runs the next validate-all, or says that there is no objection.
-func (c *Core) proceed(t *trial) {
+// runNextValidation runs the next validate-all, or says that there is no objection.
+func (c *Core) runNextValidation(t *validationRun) {
 	if len(t.calls) == 0 {
-		c.answer(t, true, "")
+		c.answerValidation(t, true, "")
 		return
 	}
 	t.run = c.jobs.newID()
@@ -168,40 +168,40 @@ func (c *Core) proceed(t *trial) {
 	c.do(run)
 }
 
-func (c *Core) answer(t *trial, ok bool, reason string) {
-	c.validation.trials = remove(c.validation.trials, t)
+func (c *Core) answerValidation(t *validationRun, ok bool, reason string) {
+	c.validation.runs = remove(c.validation.runs, t)
 	c.broadcast(state.ValidatedMsg{ID: t.ID, To: t.from, Service: t.Service, OK: ok, Reason: reason})
 }
 
-// validated takes the end of a validate-all.
-func (c *Core) validated(ev AgentEnded) {
-	i := slices.IndexFunc(c.validation.trials, func(t *trial) bool { return t.run == ev.ID })
+// validationEnded takes the end of a validate-all.
+func (c *Core) validationEnded(ev AgentEnded) {
+	i := slices.IndexFunc(c.validation.runs, func(t *validationRun) bool { return t.run == ev.ID })
 	if i < 0 {
 		return // too late
 	}
-	if t := c.validation.trials[i]; ev.Exit == 0 || ev.Exit == unimplemented || ev.Unknown {
-		c.proceed(t)
+	if t := c.validation.runs[i]; ev.Exit == 0 || ev.Exit == unimplemented || ev.Unknown {
+		c.runNextValidation(t)
 	} else {
-		c.answer(t, false, state.OneLine(ev.Reason))
+		c.answerValidation(t, false, state.OneLine(ev.Reason))
 	}
 }
 
-// consult takes the questions and answers of this step, and ends what takes too long.
-func (c *Core) consult() {
+// advanceValidations takes the questions and answers of this step, and ends what takes too long.
+func (c *Core) advanceValidations() {
 	inbox := c.validation.inbox
 	c.validation.inbox = nil
 	for _, x := range inbox {
 		c.takeReceived(x.from, x.message)
 	}
 	var moves []state.ServiceRequest
-	if len(c.validation.moves) > 0 && c.unable() == api.ResultOK {
+	if len(c.validation.moves) > 0 && c.requestRefusal() == api.ResultOK {
 		moves, c.validation.moves = c.validation.moves, nil
 	}
 	for _, m := range moves {
 		q := newQuestion(0, m)
 		again := slices.ContainsFunc(c.validation.questions, func(o *question) bool { return o.request == m })
 		if c.owns(c.st.Records[q.service]) && !again {
-			c.forward(q)
+			c.validateAndSend(q)
 		}
 	}
 	c.expireValidations()
@@ -212,11 +212,11 @@ func (c *Core) takeReceived(from cluster.Member, m state.Message) {
 	switch m := m.(type) {
 	case state.ValidateMsg:
 		if m.To == c.self {
-			c.try(from, m)
+			c.beginValidation(from, m)
 		}
 	case state.ValidatedMsg:
 		if m.To == c.self {
-			c.told(from, m)
+			c.takeValidated(from, m)
 		}
 	case state.InspectMsg:
 		if m.To == c.self {
@@ -224,7 +224,7 @@ func (c *Core) takeReceived(from cluster.Member, m state.Message) {
 		}
 	case state.InspectedMsg:
 		if m.To == c.self {
-			c.vouched(m)
+			c.takeInspected(m)
 		}
 	}
 }
@@ -232,18 +232,20 @@ func (c *Core) takeReceived(from cluster.Member, m state.Message) {
 // expireValidations ends the questions and trials that are late or no longer needed.
 func (c *Core) expireValidations() {
 	for _, q := range slices.Clone(c.validation.questions) {
-		over, gone, late := q.id != 0 && !c.asked[q.id], !c.engine.view.Has(q.node), !c.now.Before(q.until)
+		over, gone, late := q.id != 0 && !c.waitingClients[q.id], !c.engine.view.Has(q.node), !c.now.Before(q.until)
 		if !over && !gone && !late {
 			continue
 		}
 		c.validation.questions = remove(c.validation.questions, q)
 		name := c.st.NodeName(q.node.Node)
+		if over {
+			continue // it has its answer
+		}
 		switch {
-		case over: // it has its answer
 		case gone && q.target == q.node.Node:
 			c.reply(q, Reply{Result: api.ResultAgain})
 		case gone:
-			c.forward(q)
+			c.validateAndSend(q)
 		case q.id == 0:
 			c.log(platform.LevelWarning, q.service,
 				"Service %s is not stopped: %s did not say within %v whether it can run it",
@@ -251,12 +253,12 @@ func (c *Core) expireValidations() {
 		default:
 			c.log(platform.LevelWarning, q.service, "%s did not say within %v whether it can run %s; "+
 				"continuing without its answer", name, ValidateLimit, q.service)
-			c.send(q)
+			c.sendRequest(q)
 		}
 	}
-	for _, t := range slices.Clone(c.validation.trials) {
+	for _, t := range slices.Clone(c.validation.runs) {
 		if !c.now.Before(t.until) {
-			c.validation.trials = remove(c.validation.trials, t)
+			c.validation.runs = remove(c.validation.runs, t)
 			c.do(KillAgent{ID: t.run})
 		}
 	}
@@ -278,7 +280,8 @@ func validations(n *resource.Node, runs bool) (out []RunAgent) {
 			return 0
 		}
 		switch call.Node.Resource.Rule.Type {
-		case "service", "ip", "apache", "mysql", "named", "postgres-8", "samba": // bring none
+		case "service", "ip", "apache", "mysql", "named", "postgres-8", "samba":
+			return 0 // these bring no files
 		case "lvm":
 			absent = append(absent, "/dev")
 		case "fs", "clusterfs", "netfs":
@@ -298,7 +301,7 @@ func validations(n *resource.Node, runs bool) (out []RunAgent) {
 // validation holds the checks that come before a working service is stopped.
 type validation struct {
 	questions []*question            // asked by this node
-	trials    []*trial               // run by this node
+	runs      []*validationRun       // run by this node
 	inbox     []received             // the questions and answers of this step
 	moves     []state.ServiceRequest // what the state wants the owners to request
 }
@@ -311,7 +314,7 @@ type received struct {
 
 // client takes the request of a client.
 func (c *Core) client(ev Client) {
-	res := c.unable()
+	res := c.requestRefusal()
 	idle, isIdle := ev.Request.(state.AssumeIdle)
 	if res == api.ResultOK && isIdle && !slices.Contains(c.engine.members, idle.Node) {
 		res = api.ResultNoNode // fence_ack_manual is for those
@@ -320,20 +323,20 @@ func (c *Core) client(ev Client) {
 		c.do(Reply{ID: ev.ID, Result: res})
 		return
 	}
-	c.asked[ev.ID] = true
+	c.waitingClients[ev.ID] = true
 	if request, ok := ev.Request.(state.ServiceRequest); ok {
-		c.forward(newQuestion(ev.ID, request))
+		c.validateAndSend(newQuestion(ev.ID, request))
 	} else {
 		c.broadcast(state.RequestMsg{ID: ev.ID, Request: ev.Request})
 	}
 }
 
-// unable says why this node cannot take a request now; OK if it can.
-func (c *Core) unable() api.Result {
+// requestRefusal returns api.ResultOK if this node can take a request now, and otherwise why it cannot.
+func (c *Core) requestRefusal() api.Result {
 	switch {
 	case c.engine.lost || !c.engine.quorum.Quorate:
 		return api.ResultNoQuorum
-	case !c.current() || c.join.phase != phaseReady || c.shutdown.asked:
+	case !c.current() || c.join.phase != phaseReady || c.shutdown.requested:
 		return api.ResultAgain
 	}
 	return api.ResultOK

@@ -34,7 +34,8 @@ func (m machine) Agreed(a cluster.Agreement) {
 		return
 	}
 	if was.Outside {
-		c.log(platform.LevelNotice, "", "The other rgmanagers and this one have version %d of their protocol in common again",
+		c.log(platform.LevelNotice, "",
+			"The other rgmanagers and this one have version %d of their protocol in common again",
 			a.Version)
 	}
 	c.st = c.st.WithVersion(c.sync.agreed.Version)
@@ -53,7 +54,7 @@ func (m machine) Differed(members []cluster.Member) {
 		"it takes theirs over. Please report this", c.st.NodeNames(ids))
 }
 
-// Differed is how often the states of members were found to differ, and made equal.
+// Differed returns how often the states of the members were found to differ, and were made equal.
 func (c *Core) Differed() int { return c.sync.differed }
 
 // compare makes the members compare their states now and then.
@@ -67,12 +68,12 @@ func (c *Core) compare() {
 	}
 }
 
-// watch checks what a former process left running, while this one has no part in
-// decisions.
-func (c *Core) watch() {
+// monitorWithoutCluster checks what an earlier process has left running, while this one has no version in common with
+// the others.
+func (c *Core) monitorWithoutCluster() {
 	c.agenda.touched, c.agenda.all = nil, true // nobody else works
 	for _, l := range c.sortedLocals() {
-		if l.started && l.job == nil && l.node != nil && !c.now.Before(l.due) {
+		if l.started && l.job == nil && l.tree != nil && !c.now.Before(l.checkDueAt) {
 			c.begin(l, resource.Status, forWatch, state.NoTask, "")
 		}
 	}

@@ -16,7 +16,7 @@ type agenda struct {
 	all     bool      // look at every service in this step
 	dueAt   time.Time // when to look at every service again
 	touched []*local  // look at these in this step
-	looks   []*local  // guests that were looked for less than LookLimit ago
+	probes  []*local  // virtual machines that were probed for less than ProbeLimit ago
 	allowed bool      // this node was allowed to work in the last step
 }
 
@@ -24,6 +24,7 @@ type agenda struct {
 func (a *agenda) note(ev Event) {
 	switch ev := ev.(type) {
 	case AgentEnded, Check, Tick, NodeSafe, Client, ConfirmInactive:
+		return
 	case Engine:
 		_, message := ev.Event.(cluster.Message)
 		a.all = a.all || !message // for a message, the methods of machine decide
@@ -44,7 +45,7 @@ func (c *Core) atRest(r *state.Record) bool {
 }
 
 // active reports whether the service may be running here or has a report pending. l may be nil.
-func (l *local) active() bool { return l != nil && (l.mayRun || l.message.Kind != state.NoReport) }
+func (l *local) active() bool { return l != nil && (l.mayRun || l.report.Kind != state.NoReport) }
 
 // dueBy makes sure that every service is looked at no later than t.
 func (a *agenda) dueBy(t time.Time) {
@@ -56,16 +57,16 @@ func (a *agenda) dueBy(t time.Time) {
 // work runs the jobs of this node's services.
 func (c *Core) work() {
 	c.issueHeld()
-	may := c.mayAct() && c.join.phase == phaseReady
+	may := c.MayAct() && c.join.phase == phaseReady
 	if may != c.agenda.allowed {
 		c.agenda.allowed, c.agenda.all = may, true
 	}
 	if !may {
 		return
 	}
-	c.update()
-	c.lookLate()
-	c.succeed()
+	c.adoptNextConfig()
+	c.expireProbes()
+	c.updateHeirs()
 	if c.agenda.all || !c.now.Before(c.agenda.dueAt) {
 		c.agenda.all, c.agenda.dueAt, c.agenda.touched = false, c.now.Add(24*time.Hour), nil
 		for _, name := range c.workList() {
@@ -80,7 +81,7 @@ func (c *Core) work() {
 			c.workOn(l)
 		}
 	}
-	if len(c.conf.givers) > 0 { // one of them may just have let go
+	if len(c.conf.formerHolders) > 0 { // one of them may just have let go
 		c.issueHeld()
 	}
 }
@@ -91,13 +92,13 @@ func (c *Core) issueHeld() {
 	c.jobs.held = nil
 	for _, j := range held {
 		j.held = false
-		if j.l.job == j {
+		if j.service.job == j {
 			c.issue(j)
 		}
 	}
 }
 
-// workList are the services that this node may have to do something about.
+// workList returns the names of the services that this node may have to work on.
 func (c *Core) workList() []string {
 	var out, unlisted []string
 	stray := map[*state.Record]bool{} // active here, but not this node's
@@ -123,7 +124,7 @@ func (c *Core) workList() []string {
 func (c *Core) workOn(l *local) {
 	r := c.st.Records[l.name]
 	c.catchUp(l)
-	if l.message.Kind != state.NoReport {
+	if l.report.Kind != state.NoReport {
 		c.sendReport(l, r)
 	}
 	switch {
@@ -134,11 +135,11 @@ func (c *Core) workOn(l *local) {
 			c.abandon(l.job)
 		}
 	case r != nil && slices.Contains(r.PendingProbes, c.self.Node):
-		c.lookOn(l, r)
+		c.runProbe(l, r)
 	case !c.owns(r):
 		c.disown(l, r)
-	case c.shutdown.keep:
-	// No new job may begin.
+	case c.shutdown.keepServices:
+		return // no new job may begin
 	case r.WaitsForHeir():
 		c.awaitHeir(l, r)
 	case r.Task != state.NoTask:
@@ -156,34 +157,34 @@ func (c *Core) owns(r *state.Record) bool {
 // sendReport sends, delays or drops the pending report about a service.
 func (c *Core) sendReport(l *local, r *state.Record) {
 	switch {
-	case !c.wanted(l, r):
-		l.message.Kind, l.failed = state.NoReport, false
-	case l.message.Kind == state.ReportCheckFailed && c.waitsForLookers(l, r):
-		return
-	case !l.reportOut:
-		l.reportOut = true
-		c.broadcast(l.message)
+	case !c.reportWanted(l, r):
+		l.report.Kind, l.checkFailed = state.NoReport, false
+	case l.report.Kind == state.ReportCheckFailed && c.waitsForJoiners(l, r):
+		c.agenda.dueBy(l.checkFailedAt.Add(JoinLimit))
+	case !l.reportInFlight:
+		l.reportInFlight = true
+		c.broadcast(l.report)
 	}
 }
 
-// wanted reports whether the state still waits for the report about a service.
-func (c *Core) wanted(l *local, r *state.Record) bool {
-	if r == nil || r.Epoch != l.message.Epoch {
+// reportWanted reports whether the state still waits for the report about a service.
+func (c *Core) reportWanted(l *local, r *state.Record) bool {
+	if r == nil || r.Epoch != l.report.Epoch {
 		return false
 	}
-	if l.message.Kind == state.ReportProbed {
+	if l.report.Kind == state.ReportProbed {
 		return slices.Contains(r.PendingProbes, c.self.Node)
 	}
 	if !c.owns(r) {
 		return false
 	}
-	if l.message.Kind == state.ReportDone {
+	if l.report.Kind == state.ReportDone {
 		return r.Task != state.NoTask
 	}
 	if r.Task != state.NoTask || r.State != api.ServiceStarted {
 		return false
 	}
-	switch l.message.Kind {
+	switch l.report.Kind {
 	case state.ReportCheckFailed, state.ReportChanged:
 		return !c.st.Frozen(r)
 	case state.ReportPartial:
@@ -195,20 +196,20 @@ func (c *Core) wanted(l *local, r *state.Record) bool {
 // outdated reports whether the state has moved on, so that a job is no longer useful.
 func (c *Core) outdated(j *job, r *state.Record) bool {
 	if c.owns(r) {
-		return j.why == forStatus && r.Task != state.NoTask
+		return j.purpose == forStatus && r.Task != state.NoTask
 	}
-	return j.why == forTask && j.op != resource.Stop
+	return j.purpose == forTask && j.op != resource.Stop
 }
 
 // disown stops a service that this node no longer owns.
 func (c *Core) disown(l *local, r *state.Record) {
 	failedHere := r != nil && r.StopFailedOn == c.self.Node
-	if failedHere && (r.State == api.ServiceFailed || l.stuck) {
-		l.started, l.excused, l.retried = false, l.stuck, 0 // a person looks after it
+	if failedHere && (r.State == api.ServiceFailed || l.stopFailed) {
+		l.started, l.leftToAdmin, l.stopRetriedAtJoin = false, l.stopFailed, 0 // a person looks after it
 		return
 	}
 	switch {
-	case l.stuck:
+	case l.stopFailed:
 		c.stopAgain(l, r)
 	case l.mayRun:
 		c.log(platform.LevelWarning, l.name, "Stopping service %s: it now belongs to another node", l.name)
@@ -219,16 +220,17 @@ func (c *Core) disown(l *local, r *state.Record) {
 // stopAgain repeats a failed stop once a person has given the service to another node, and
 // again before each join. Only the agents can tell this node that the person has cleaned up.
 func (c *Core) stopAgain(l *local, r *state.Record) {
-	if !l.excused || l.retried == c.join.life || r != nil && (r.StopFailedOn == c.self.Node || r.Owner == c.self.Node) {
+	if !l.leftToAdmin || l.stopRetriedAtJoin == c.join.serial ||
+		r != nil && (r.StopFailedOn == c.self.Node || r.Owner == c.self.Node) {
 		return
 	}
-	l.retried = c.join.life
+	l.stopRetriedAtJoin = c.join.serial
 	c.log(platform.LevelNotice, l.name, "Stopping service %s once more: its last stop here failed", l.name)
 	c.begin(l, resource.Stop, forRetry, state.NoTask, "")
 }
 
-// disownedStuck reboots this node if it cannot stop a service of another node.
-func (c *Core) disownedStuck(l *local) {
+// rebootIfUnstoppable reboots this node if it cannot stop a service of another node.
+func (c *Core) rebootIfUnstoppable(l *local) {
 	switch r := c.st.Records[l.name]; {
 	case r == nil || r.Owner == c.self.Node:
 		return
@@ -244,23 +246,24 @@ func (c *Core) beginTask(l *local, r *state.Record) {
 	if l.epoch == r.Epoch {
 		return // done; the report is on its way
 	}
-	l.epoch, l.failed, l.stuck = r.Epoch, false, false
+	l.epoch, l.checkFailed, l.stopFailed = r.Epoch, false, false
 	switch r.Task {
 	case state.TaskStart:
-		if n := c.conf.tree[l.name]; n != nil && n != l.node {
-			if l.mayRun && l.node != nil {
-				resource.DeltaNode(l.node, n) // what could not be stopped still counts as in use
+		if n := c.conf.tree[l.name]; n != nil && n != l.tree {
+			if l.mayRun && l.tree != nil {
+				resource.DeltaNode(l.tree, n) // what could not be stopped still counts as in use
 			}
-			l.node = n
+			l.tree = n
 		}
-		if silent := c.cannotLook(r); len(silent) > 0 {
-			c.log(platform.LevelNotice, l.name, "Could not check whether %s runs on %s: rgmanager is not running there",
+		if silent := c.unprobedNodes(r); len(silent) > 0 {
+			c.log(platform.LevelNotice, l.name,
+				"Could not check whether %s runs on %s: rgmanager is not running there",
 				l.name, c.st.NodeNames(silent))
 		}
 		c.begin(l, resource.Start, forTask, r.Task, "")
 	case state.TaskStop:
-		if r.AfterStop == state.AfterStopRemove && l.node != nil && l.node.KeepOnDelete() {
-			c.letGo(l)
+		if r.AfterStop == state.AfterStopRemove && l.tree != nil && l.tree.KeepOnDelete() {
+			c.abandonRemovedGuest(l)
 		}
 		c.begin(l, resource.Stop, forTask, r.Task, "")
 	case state.TaskMigrate:
@@ -277,59 +280,59 @@ func (c *Core) monitor(l *local, r *state.Record) {
 		// It came by a migration.
 		l.mayRun, l.started = true, true
 		l.epoch = r.Epoch
-		if l.node != nil {
-			l.node.State = resource.Started
-			l.node.Adopt()
+		if l.tree != nil {
+			l.tree.State = resource.Started
+			l.tree.Adopt()
 		}
 		c.save()
 	}
 	l.epoch = r.Epoch
-	if c.st.Frozen(r) || l.failed || l.node == nil {
+	if c.st.Frozen(r) || l.checkFailed || l.tree == nil {
 		return
 	}
-	if n := c.conf.tree[l.name]; n != nil && n != l.node {
-		c.change(l, n)
+	if n := c.conf.tree[l.name]; n != nil && n != l.tree {
+		c.beginUpdate(l, n)
 		return
 	}
-	if l.due.IsZero() {
-		if d, any := l.node.Due(c.now); any {
-			l.due = c.now.Add(d)
+	if l.checkDueAt.IsZero() {
+		if d, found := l.tree.Due(c.now); found {
+			l.checkDueAt = c.now.Add(d)
 		} else {
-			l.due = c.now.Add(24 * time.Hour)
+			l.checkDueAt = c.now.Add(24 * time.Hour)
 		}
 	}
-	if l.check || !c.now.Before(l.due) {
-		l.check = false
+	if l.checkNow || !c.now.Before(l.checkDueAt) {
+		l.checkNow = false
 		c.begin(l, resource.Status, forStatus, state.NoTask, "")
 		return
 	}
-	c.agenda.dueBy(l.due)
+	c.agenda.dueBy(l.checkDueAt)
 }
 
 // scheduleCheck sets the time of the next status check when one has ended.
 func (c *Core) scheduleCheck(l *local) {
 	// What is still due waits for a moment: a walk may leave something out.
-	d, any := l.node.Due(c.now)
-	if !any {
+	d, found := l.tree.Due(c.now)
+	if !found {
 		d = 24 * time.Hour
 	}
 	least := time.Second
 	if rm := c.conf.current.Config.RM; rm.StatusPollSet {
 		least = max(least, rm.StatusPollInterval)
 	}
-	l.due = c.now.Add(max(d, least))
+	l.checkDueAt = c.now.Add(max(d, least))
 }
 
 // check makes a status check due at once, because a watcher saw a change.
 func (c *Core) check(ev Check) {
 	l := c.locals[ev.Service]
-	if l == nil || !l.started || l.node == nil {
+	if l == nil || !l.started || l.tree == nil {
 		return
 	}
-	l.node.All(func(n *resource.Node) {
+	l.tree.All(func(n *resource.Node) {
 		if ev.Resource == "" || n.ID() == ev.Resource {
 			n.Recheck()
-			l.check = true
+			l.checkNow = true
 		}
 	})
 	c.agenda.touched = append(c.agenda.touched, l)

@@ -30,22 +30,26 @@ func TestWork_WantedReports(t *testing.T) {
 		change func(r *state.Record)
 		want   []state.ReportKind
 	}{
-		{"started", func(*state.Record) {}, []state.ReportKind{state.ReportCheckFailed, state.ReportPartial, state.ReportChanged}},
+		{"started", func(*state.Record) {},
+			[]state.ReportKind{state.ReportCheckFailed, state.ReportPartial, state.ReportChanged}},
 		{"frozen", func(r *state.Record) { r.Flags = api.FlagFrozen }, []state.ReportKind{state.ReportPartial}},
-		{"partly failed", func(r *state.Record) { r.Flags = api.FlagPartial }, []state.ReportKind{state.ReportCheckFailed, state.ReportChanged}},
+		{"partly failed", func(r *state.Record) { r.Flags = api.FlagPartial },
+			[]state.ReportKind{state.ReportCheckFailed, state.ReportChanged}},
 		{"busy", func(r *state.Record) { r.Task = state.TaskConvalesce }, []state.ReportKind{state.ReportDone}},
 		{"not started", func(r *state.Record) { r.State = api.ServiceRecoverable }, nil},
 		{"told something since", func(r *state.Record) { r.Epoch++ }, nil},
 		{"another node's", func(r *state.Record) { r.Owner = 2 }, nil},
 		{"an earlier process's", func(r *state.Record) { r.OwnerInstance++ }, nil},
-		{"looked for here", func(r *state.Record) { r.Owner, r.PendingProbes = 2, []cluster.NodeID{1} }, []state.ReportKind{state.ReportProbed}},
+		{"looked for here", func(r *state.Record) { r.Owner, r.PendingProbes = 2, []cluster.NodeID{1} },
+			[]state.ReportKind{state.ReportProbed}},
 	} {
 		r := *started
 		tc.change(&r)
-		for _, cmd := range []state.ReportKind{state.ReportDone, state.ReportCheckFailed, state.ReportPartial, state.ReportChanged, state.ReportProbed} {
-			p.report(l, cmd, started.Epoch, true, 0)
-			if p.wanted(l, &r) != slices.Contains(tc.want, cmd) || p.wanted(l, nil) {
-				t.Errorf("%s: report %d is wanted: %v", tc.name, cmd, p.wanted(l, &r))
+		for _, cmd := range []state.ReportKind{state.ReportDone, state.ReportCheckFailed, state.ReportPartial,
+			state.ReportChanged, state.ReportProbed} {
+			p.queueReport(l, cmd, started.Epoch, true, 0)
+			if p.reportWanted(l, &r) != slices.Contains(tc.want, cmd) || p.reportWanted(l, nil) {
+				t.Errorf("%s: report %d is wanted: %v", tc.name, cmd, p.reportWanted(l, &r))
 			}
 		}
 	}
@@ -61,14 +65,14 @@ func TestWork_OutdatedJobs(t *testing.T) {
 		r    *state.Record
 		want bool
 	}{
-		{job{why: forStatus}, started, false},
-		{job{why: forStatus}, &busy, true},
-		{job{why: forRepair}, &busy, false},
-		{job{why: forTask, op: resource.Start}, &busy, false},
-		{job{why: forTask, op: resource.Start}, &gone, true},
-		{job{why: forTask, op: resource.Start}, nil, true},
-		{job{why: forTask, op: resource.Stop}, &gone, false},
-		{job{why: forLook, op: resource.StatusInquiry}, &gone, false},
+		{job{purpose: forStatus}, started, false},
+		{job{purpose: forStatus}, &busy, true},
+		{job{purpose: forRepair}, &busy, false},
+		{job{purpose: forTask, op: resource.Start}, &busy, false},
+		{job{purpose: forTask, op: resource.Start}, &gone, true},
+		{job{purpose: forTask, op: resource.Start}, nil, true},
+		{job{purpose: forTask, op: resource.Stop}, &gone, false},
+		{job{purpose: forProbe, op: resource.StatusInquiry}, &gone, false},
 	} {
 		if p.outdated(&tc.j, tc.r) != tc.want {
 			t.Errorf("case %d: the job is outdated: %v", i, !tc.want)
@@ -130,7 +134,7 @@ func TestWork_NoNewJob(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(c *Core){
 		"":                              func(*Core) {},
-		"the services are left running": func(c *Core) { c.shutdown.keep = true },
+		"the services are left running": func(c *Core) { c.shutdown.keepServices = true },
 	} {
 		_, p, l, w := owner(t, web)
 		w.State, w.Task, w.AfterStop, w.Epoch = api.ServiceStopping, state.TaskStop, state.AfterStopStay, w.Epoch+1
@@ -180,14 +184,14 @@ func TestWork_Permitted(t *testing.T) {
 		{"without quorum", func(c *Core) { c.engine.quorum.Quorate = false }, all[1:4]},
 		{"with the quorum of an earlier ring", func(c *Core) { c.engine.quorum.Ring.Seq-- }, all[1:4]},
 		{"between two rings", func(c *Core) { c.engine.view.Transitional = true }, nil},
-		{"after a pause", func(c *Core) { c.doubt.active = true }, nil},
+		{"after a pause", func(c *Core) { c.pause.active = true }, nil},
 		{"in an emergency", func(c *Core) { c.beginEmergency("test") }, nil},
 		{"beside other versions", func(c *Core) { c.sync.agreed.Outside = true }, all},
 	} {
 		_, p, _, _ := owner(t, web)
 		tc.change(p.Core)
 		for _, why := range all {
-			if got := p.permitted(&job{why: why, op: resource.Start}); got != slices.Contains(tc.want, why) {
+			if got := p.permitted(&job{purpose: why, op: resource.Start}); got != slices.Contains(tc.want, why) {
 				t.Errorf("%s: a job of purpose %d may go on: %v", tc.name, why, got)
 			}
 		}
@@ -208,7 +212,7 @@ func TestWork_Agenda(t *testing.T) {
 		"":                func(*local, *state.Record) {},
 		"it is the heir":  func(_ *local, r *state.Record) { r.Heir = 2 },
 		"it may run here": func(l *local, _ *state.Record) { l.mayRun = true },
-		"a report waits":  func(l *local, _ *state.Record) { l.message.Kind = state.ReportProbed },
+		"a report waits":  func(l *local, _ *state.Record) { l.report.Kind = state.ReportProbed },
 	} {
 		p := newRig(t, 3, web).proc(2)
 		r := p.st.Records["service:web"]
@@ -235,7 +239,7 @@ func TestWork_LookEnds(t *testing.T) {
 	r := withGuest(t)
 	r.fails["1: status guest"], r.slow["2: status guest"] = true, true
 	r.tell(1, Check{Service: "vm:guest"})
-	r.wait(LookLimit)
+	r.wait(ProbeLimit)
 	if !slices.Contains(r.did, "2: kill status guest") {
 		t.Errorf("the cores did %q", r.did)
 	}
@@ -248,15 +252,16 @@ func TestWork_GuestArrives(t *testing.T) {
 		l, w := p.local("vm:guest"), p.st.Records["vm:guest"]
 		w.Flags = api.FlagFrozen
 		if !configured {
-			l.node, w.Flags = nil, 0
+			l.tree, w.Flags = nil, 0
 		}
 		p.monitor(l, w)
 		p.insertSave()
-		if want := (SavedService{Name: l.name, Started: true, Epoch: w.Epoch}); !slices.Equal(p.saved, []SavedService{want}) {
+		if want := (SavedService{Name: l.name, Started: true, Epoch: w.Epoch}); !slices.Equal(p.saved,
+			[]SavedService{want}) {
 			t.Errorf("the next process finds %+v", p.saved)
 		}
-		if configured && l.node.State != resource.Started {
-			t.Errorf("its resource is %v", l.node.State)
+		if configured && l.tree.State != resource.Started {
+			t.Errorf("its resource is %v", l.tree.State)
 		}
 		l.started = false
 		p.monitor(l, w)
@@ -269,14 +274,14 @@ func TestWork_GuestArrives(t *testing.T) {
 func TestWork_WhichTreeIsUsed(t *testing.T) {
 	t.Parallel()
 	r, p, l, w := owner(t, web)
-	l.node = nil
+	l.tree = nil
 	r.tell(1, Check{Service: l.name})
 	r.ask(1, "restart", "web", 0)
 	r.want("1: start web")
 	clear(p.conf.tree)
 	r.ask(1, "restart", "web", 0)
 	r.want("1: stop web", "1: start web")
-	l.node = nil
+	l.tree = nil
 	w.State, w.Task, w.AfterStop, w.Epoch = api.ServiceStopping, state.TaskStop, state.AfterStopRemove, w.Epoch+1
 	p.beginTask(l, w)
 	if l.mayRun {
@@ -287,19 +292,19 @@ func TestWork_WhichTreeIsUsed(t *testing.T) {
 func TestWork_NothingToCheck(t *testing.T) {
 	t.Parallel()
 	_, p, l, w := owner(t, web)
-	l.node.Actions, l.due = nil, time.Time{}
+	l.tree.Actions, l.checkDueAt = nil, time.Time{}
 	p.monitor(l, w)
-	if l.job != nil || l.due.Before(p.now.Add(time.Hour)) {
-		t.Errorf("the first check is due at %v", l.due)
+	if l.job != nil || l.checkDueAt.Before(p.now.Add(time.Hour)) {
+		t.Errorf("the first check is due at %v", l.checkDueAt)
 	}
 	p.scheduleCheck(l)
-	if l.due.Before(p.now.Add(time.Hour)) {
-		t.Errorf("the next check is due at %v", l.due)
+	if l.checkDueAt.Before(p.now.Add(time.Hour)) {
+		t.Errorf("the next check is due at %v", l.checkDueAt)
 	}
 	_, p, l, _ = owner(t, webWithScripts)
 	l.started = false
 	p.check(Check{Service: l.name})
-	if l.check {
+	if l.checkNow {
 		t.Error("a service that is not started is to be checked")
 	}
 }

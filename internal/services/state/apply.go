@@ -77,10 +77,10 @@ func (s *State) applyConfig(p *Policy) {
 	if p.Version < s.Policy.Version || p.Version == s.Policy.Version && len(s.Policy.Nodes) > 0 {
 		return
 	}
-	s.SetPolicy(p)
+	s.setPolicy(p)
 	s.cause = fmt.Sprintf("configuration %d", p.Version)
 	for _, x := range p.Nodes {
-		s.EnsureNode(x.ID).Name = x.Name
+		s.ensureNode(x.ID).Name = x.Name
 	}
 	for _, n := range s.Nodes {
 		// A node that nobody has seen yet went, if at all, before this ring.
@@ -108,7 +108,7 @@ func (s *State) applyConfig(p *Policy) {
 	s.mergeSettings(nil) // a service that was left out for a fault may be back
 }
 
-// applyConfigLoaded: a member has the configuration.
+// applyConfigLoaded notes which configuration a member uses now, and gives it services if it is the right one.
 func (s *State) applyConfigLoaded(m ConfigLoadedMsg) {
 	n := s.Node(s.from.Node)
 	if !n.Alive() || n.Instance != s.from.Instance {
@@ -131,6 +131,7 @@ func (s *State) applyValidated(m ValidatedMsg) {
 	}
 }
 
+// applyRetry considers the stopped services whose RetryAt has come.
 func (s *State) applyRetry() {
 	s.cause = "retry"
 	for _, r := range s.OrderedRecords() {
@@ -143,7 +144,7 @@ func (s *State) applyRetry() {
 	}
 }
 
-// applyReport takes what the owner of a service has to say of it.
+// applyReport takes the report of an owner. It ignores those of other processes and of earlier epochs.
 func (s *State) applyReport(m ReportMsg) {
 	r := s.Records[m.Service]
 	if r == nil || r.Owner != s.from.Node || r.OwnerInstance != s.from.Instance || r.Epoch != m.Epoch {
@@ -171,7 +172,7 @@ func (s *State) applyObservation(r *Record, kind ReportKind) {
 	case ReportCheckFailed:
 		if r.Task == NoTask && !s.Frozen(r) {
 			s.cause = "status check of " + r.Name + " failed" + s.agentReason
-			if !s.BeginProbes(r, 0) {
+			if !s.beginProbes(r, 0) {
 				s.stop(r, AfterStopRecover, api.ServiceRecoverable)
 			}
 		}

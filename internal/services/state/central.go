@@ -18,13 +18,20 @@ import (
 // unfreeze or convalesce with a service, and optionally "on NODE" or "best";
 // "final" ends the processing of the event, the default policy included.
 type trigger struct {
-	Name                       string
-	Class                      uint8
-	NodeID, NodeState          int
-	Service                    string
+	// Name is that of the element. It appears as the cause of decisions.
+	Name string
+	// Class is classAny, classNode or classService.
+	Class uint8
+	// NodeID and NodeState select events of classNode. A negative number matches all; the states are 1 (up) and 0.
+	NodeID, NodeState int
+	// Service selects events of classService by the full name. "" matches all.
+	Service string
+	// ServiceState and ServiceOwner select events of classService. A negative number matches all.
 	ServiceState, ServiceOwner int
-	Orders                     []ServiceRequest
-	Final                      bool
+	// Orders are the requests that a matching event makes. It is empty only if Final is set.
+	Orders []ServiceRequest
+	// Final says that no later trigger runs, and not the default policy either.
+	Final bool
 }
 
 // newTriggers reads the events of a configuration in the order of their
@@ -43,7 +50,7 @@ func newTriggers(set *resource.Set, p *Policy) []trigger {
 	return out
 }
 
-// TriggerFaults says which events are not in the language.
+// TriggerFaults returns a message for each event script that cannot be used.
 func TriggerFaults(set *resource.Set, p *Policy) (out []string) {
 	for i := range set.Events {
 		e := &set.Events[i]
@@ -145,8 +152,8 @@ const (
 	classService = uint8(resource.ServiceEvent)
 )
 
-// runTriggers runs the orders of the events that fit; true says that the default
-// policy is left out.
+// runTriggers serves the orders of the event scripts that match, and reports whether one leaves the default policy
+// out.
 func (s *State) runTriggers(ev trigger) bool {
 	if s.inTrigger {
 		return false // what an order does is not an event for the table
@@ -183,8 +190,8 @@ func (t *trigger) fits(ev trigger) bool {
 	return true
 }
 
-// serviceEvent is what central processing does when a service changed; true if
-// it did anything.
+// serviceEvent does what central processing does when a service has changed, and reports whether that changed
+// anything.
 func (s *State) serviceEvent(c Service) bool {
 	if c.State == api.ServiceRecovering {
 		return false // its events came when it was stopped
@@ -199,9 +206,8 @@ func (s *State) serviceEvent(c Service) bool {
 	// last: only disabling it does. The stronger come first.
 	var waiting []*Record
 	for _, r := range s.OrderedRecords() {
-		if x := s.PolicyOf(r).
-			Exclusive; r.State == api.ServiceStopped && r.Task == NoTask &&
-			(r.displacing || x >= 2 && r.LocationKnown && r.RetryAt == 0) {
+		wantsStart := r.displacing || s.PolicyOf(r).Exclusive >= 2 && r.LocationKnown && r.RetryAt == 0
+		if r.State == api.ServiceStopped && r.Task == NoTask && wantsStart {
 			waiting = append(waiting, r)
 		}
 	}

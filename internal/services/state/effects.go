@@ -81,6 +81,7 @@ func (s *State) replyToRequester(r *Record, res api.Result) {
 	r.serving = pendingRequest{}
 }
 
+// log adds a line for the log of the node at, or of all nodes for 0. r may be nil.
 func (s *State) log(at cluster.NodeID, level slog.Level, r *Record, format string, args ...any) {
 	n := LogLine{Node: at, Level: level, Text: fmt.Sprintf(format, args...)}
 	if r != nil {

@@ -10,13 +10,17 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// evaluate looks at all services after a node came (up), went, or became safe.
+// evaluate starts and moves services after the node id has come (up), has gone, or is known to be off. id is 0 if the
+// cause concerns no single node.
 func (s *State) evaluate(id cluster.NodeID, up bool) {
 	if s.Locked || !slices.ContainsFunc(s.Nodes, s.Usable) {
 		return
 	}
-	if s.Policy.Central && s.runTriggers(trigger{Class: classNode, NodeID: int(id), NodeState: number(up)}) {
-		return
+	if s.Policy.Central {
+		final := s.runTriggers(trigger{Class: classNode, NodeID: int(id), NodeState: nodeStateNumber(up)})
+		if final {
+			return
+		}
 	}
 	records := s.OrderedRecords()
 	plan := s.planStarts(records)
@@ -44,7 +48,7 @@ func (s *State) evaluate(id cluster.NodeID, up bool) {
 	}
 }
 
-func number(b bool) int {
+func nodeStateNumber(b bool) int {
 	if b {
 		return 1
 	}
@@ -155,13 +159,13 @@ func (s *State) startAsPlaced(r *Record, placement scheduler.Placement) {
 	}
 }
 
-// onStandby: a service works on a node that is to run none.
+// onStandby reports whether a service is running on a node that is on standby.
 func (s *State) onStandby(r *Record) bool {
 	return r.State == api.ServiceStarted && !s.OwnerLost(r) && s.Node(r.Owner).Standby
 }
 
-// moveAway moves a service from a node on standby as soon as another one can run it.
-// What has to be stopped for that moves when a node has said so: its owner asks.
+// moveAway moves a service off a node on standby if another node can run it. A service that has to be stopped for that
+// moves only after that node has validated it; see Effects.Moves.
 func (s *State) moveAway(r *Record) {
 	best := s.Place(r, 0).Node
 	switch {
@@ -181,8 +185,8 @@ func (s *State) moveAway(r *Record) {
 	}
 }
 
-// considerBetter moves a service to a node that came and is liked better. What has to be
-// stopped for that moves when the node has said that it can run it: its owner asks.
+// considerBetter moves a service to a node that has come and that its failover domain prefers. A service that has to
+// be stopped for that moves only once the node has validated it.
 func (s *State) considerBetter(r *Record, id cluster.NodeID, asked bool) {
 	if !s.shouldFailBack(r, id) {
 		return
@@ -239,7 +243,10 @@ func (s *State) settle() {
 			triggered, s.changesSeen = s.out.Changes[min(s.changesSeen, len(s.out.Changes)):], len(s.out.Changes)
 		}
 		for _, c := range triggered {
-			if c.Old.State != c.New.State && s.serviceEvent(c.New) {
+			if c.Old.State == c.New.State {
+				continue
+			}
+			if s.serviceEvent(c.New) {
 				again = true
 			}
 		}
@@ -259,16 +266,19 @@ func (s *State) settle() {
 	}
 }
 
-// settleService does for one service what follows by itself; false for nothing.
+// settleService does the next thing that follows from the state for one service, and reports whether there was any.
 func (s *State) settleService(r *Record) bool {
 	if r.Task != NoTask || s.OwnerLost(r) {
 		return false
 	}
-	if s.keepDisabled(r) || r.State == api.ServiceStarted && s.stopIfUnwanted(r) {
+	if s.keepDisabled(r) {
+		return true
+	}
+	if s.stopIfUnwanted(r) {
 		return true
 	}
 	if r.Removed && r.State != api.ServiceStarted && r.State != api.ServiceFailed {
-		s.DropRecord(r)
+		s.dropRecord(r)
 		return true
 	}
 	if len(r.Queue) > 0 {
@@ -287,6 +297,9 @@ func (s *State) settleService(r *Record) bool {
 // stopIfUnwanted stops a started service that was removed, whose owner is leaving, or
 // whose dependency is missing. It reports whether it did.
 func (s *State) stopIfUnwanted(r *Record) bool {
+	if r.State != api.ServiceStarted {
+		return false
+	}
 	p := s.PolicyOf(r)
 	switch owner := s.Node(r.Owner); {
 	case r.Removed && s.DisarmedUntil == 0:
@@ -308,6 +321,7 @@ func (s *State) stopIfUnwanted(r *Record) bool {
 	return false
 }
 
+// MissingDependency returns the text for a service whose dependency is not started.
 func (s *State) MissingDependency(r *Record) string {
 	return "needs " + s.PolicyOf(r).Depend + ", which is not started"
 }

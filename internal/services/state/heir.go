@@ -14,13 +14,14 @@ import (
 // To use that time, the owner of a service names an heir beforehand. This file is the
 // replicated part, takeover.go is what nodes do, and docs/adr/0045 says why it is safe.
 
-// Appointment says who may start a service without asking when its owner is proven off.
+// Appointment says who may start a service without asking when its owner is proven off. It is zero if nobody may.
 type Appointment struct {
-	// Heir is 0 for none. Until it is 0 again, the service may be running there.
+	// Heir is that node. Only the owner sets it, and only while it is 0. Until it is 0 again, the service may be
+	// running there, and no other node but AppointedBy starts it.
 	Heir cluster.NodeID
-	// AppointedBy is the node that named it, or 0 if that node may have booted since.
+	// AppointedBy is the owner that has named the heir. It is 0 if that node may have booted since, or Heir is 0.
 	AppointedBy cluster.NodeID
-	// Revoked asks the heir to resign.
+	// Revoked asks the heir to resign. Only the end of the appointment clears it.
 	Revoked bool
 }
 
@@ -30,7 +31,7 @@ func (r *Record) HeirMayStart() bool {
 }
 
 // WaitsForHeir reports whether the owner must put off its task until the heir has
-// resigned. The testator may restart the service: while it lives, the heir does
+// resigned. The appointer may restart the service: while it lives, the heir does
 // nothing. A relocation waits before its stop, so that the wait causes no outage.
 func (r *Record) WaitsForHeir() bool {
 	switch {
@@ -42,15 +43,18 @@ func (r *Record) WaitsForHeir() bool {
 	return r.Task == TaskStop && r.State == api.ServiceStopping && r.AfterStop == AfterStopRelocate
 }
 
+// applyHeir takes changes of appointments.
 func (s *State) applyHeir(m HeirMsg) {
 	for _, x := range m {
 		switch r := s.Records[x.Service]; {
 		case r == nil:
+			continue
 		case x.Op <= OpRevoke:
 			s.changeAppointment(r, x)
 		case x.Op == OpDismiss:
 			s.applyDismissal(r, x.Heir)
 		case r.Heir != s.from.Node:
+			continue // only the heir resigns or claims
 		case x.Op == OpResign:
 			r.Appointment = Appointment{}
 		default:
@@ -63,8 +67,10 @@ func (s *State) applyHeir(m HeirMsg) {
 // changeAppointment takes an owner's word. An appointment does not depend on whether the heir
 // is still there: a node that was just cut off may have received it.
 func (s *State) changeAppointment(r *Record, x HeirItem) {
+	if r.Owner != s.from.Node || r.OwnerInstance != s.from.Instance {
+		return
+	}
 	switch {
-	case r.Owner != s.from.Node || r.OwnerInstance != s.from.Instance:
 	case x.Op == OpRevoke:
 		r.Revoked = r.Heir != 0
 	case r.Heir == 0 && s.Node(x.Heir) != nil:
@@ -73,7 +79,7 @@ func (s *State) changeAppointment(r *Record, x HeirItem) {
 }
 
 // applyClaim makes the heir the owner. Whoever was told to start the service
-// meanwhile has not begun, because of waitsForHeir. If the service is no longer
+// meanwhile has not begun, because of WaitsForHeir. If the service is no longer
 // wanted, the heir stops it and resigns.
 func (s *State) applyClaim(r *Record) {
 	n := s.sender()
@@ -98,8 +104,8 @@ func (s *State) applyClaim(r *Record) {
 	s.assignTask(r, TaskStart)
 }
 
-// releaseGoneHeirs ends the wills whose heir cannot resign and does not run the
-// service: it is off, or its rgmanager ended and the testator still speaks.
+// releaseGoneHeirs ends the appointments whose heir cannot resign and does not run the
+// service: it is off, or its rgmanager ended and the appointer still speaks.
 func (s *State) releaseGoneHeirs() {
 	witness := s.sender()
 	for _, n := range s.Nodes {
@@ -114,7 +120,7 @@ func (s *State) releaseGoneHeirs() {
 	}
 }
 
-// endAppointmentsOf ends all wills that name a node.
+// endAppointmentsOf ends all appointments that name a node.
 func (s *State) endAppointmentsOf(id cluster.NodeID) {
 	for _, r := range s.OrderedRecords() {
 		if r.Heir == id {
@@ -123,8 +129,8 @@ func (s *State) endAppointmentsOf(id cluster.NodeID) {
 	}
 }
 
-// heirLeft ends the wills of an heir that left the group in order. Its claim would have
-// come before; one that was refused has revoked the will, and the service may still run.
+// heirLeft ends the appointments of an heir that left the group in order. Its claim would have
+// come before; one that was refused has revoked the appointment, and the service may still run.
 func (s *State) heirLeft(id cluster.NodeID) {
 	for _, r := range s.OrderedRecords() {
 		if r.Heir == id && !r.Revoked {
@@ -133,13 +139,13 @@ func (s *State) heirLeft(id cluster.NodeID) {
 	}
 }
 
-// isHeir reports whether any will names a node.
+// isHeir reports whether any appointment names a node.
 func (s *State) isHeir(id cluster.NodeID) bool {
 	return slices.ContainsFunc(s.OrderedRecords(), func(r *Record) bool { return r.Heir == id })
 }
 
-// rejoined revokes a will that was made by or for a node that joins again. The node stays
-// the testator only if it has had power all along.
+// rejoined revokes an appointment that was made by or for a node that joins again. The node stays
+// the appointer only if it has had power all along.
 func (w *Appointment) rejoined(id cluster.NodeID, stayedOn bool) {
 	w.Revoked = w.Revoked || w.Heir == id || w.AppointedBy == id
 	if w.AppointedBy == id && !stayedOn {
@@ -148,22 +154,22 @@ func (w *Appointment) rejoined(id cluster.NodeID, stayedOn bool) {
 }
 
 // MayHaveHeir reports whether the next node of a service can be chosen in advance. A
-// guest must be looked for on all nodes first, and event scripts may choose otherwise.
+// guest must be probed for on all nodes first, and event scripts may choose otherwise.
 func (s *State) MayHaveHeir(r *Record) bool {
 	return !r.Removed && !s.Frozen(r) && !s.Locked && !s.PolicyOf(r).Migratory &&
 		!(s.Policy.Central && len(s.Policy.Triggers) > 0)
 }
 
 const (
-	// HeirLease is how long an heir has its right after it sent a beat that the testator
+	// HeirLease is how long an heir has its right after it sent a heartbeat that the appointer
 	// has repeated. Ours: less than the 22 s that corosync needs with cman's default token.
 	HeirLease = 15 * time.Second
-	// HeirLimit is how long a service waits for an heir that is silent, from the last beat
-	// that the testator has heard. Ours: heirLease, and 2 s for clocks that differ in speed.
+	// HeirLimit is how long a service waits for an heir that is silent, from the last heartbeat
+	// that the appointer has heard. Ours: HeirLease, and 2 s for clocks that differ in speed.
 	HeirLimit = HeirLease + 2*time.Second
 )
 
-// applyDismissal ends a will on the word of its testator.
+// applyDismissal ends an appointment on the word of its appointer.
 func (s *State) applyDismissal(r *Record, heir cluster.NodeID) {
 	if n := s.sender(); !n.Alive() || r.AppointedBy != n.ID || r.Heir != heir {
 		return

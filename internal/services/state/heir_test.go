@@ -7,7 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-func TestWill_Rights(t *testing.T) {
+func TestAppointment_Rights(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name         string
@@ -18,26 +18,35 @@ func TestWill_Rights(t *testing.T) {
 		will         Appointment
 		right, waits bool
 	}{
-		{"started by the testator", 1, api.ServiceStarted, NoTask, AfterStopStay, Appointment{2, 1, false}, true, false},
+		{"started by the testator", 1, api.ServiceStarted, NoTask, AfterStopStay,
+			Appointment{2, 1, false}, true, false},
 		{"without an heir", 1, api.ServiceStarted, NoTask, AfterStopStay, Appointment{0, 1, false}, false, false},
 		{"revoked", 1, api.ServiceStarted, NoTask, AfterStopStay, Appointment{2, 1, true}, false, false},
-		{"adopted by another node", 3, api.ServiceStarted, NoTask, AfterStopStay, Appointment{2, 1, false}, false, false},
-		{"restarting in place", 1, api.ServiceStarting, TaskStart, AfterStopRelocate, Appointment{2, 1, false}, false, false},
-		{"starting elsewhere", 3, api.ServiceStarting, TaskStart, AfterStopStay, Appointment{2, 1, false}, false, true},
-		{"starting on the heir", 2, api.ServiceStarting, TaskStart, AfterStopStay, Appointment{2, 1, false}, false, false},
-		{"stopping for a move", 1, api.ServiceStopping, TaskStop, AfterStopRelocate, Appointment{2, 1, false}, false, true},
+		{"adopted by another node", 3, api.ServiceStarted, NoTask, AfterStopStay, Appointment{2, 1, false},
+			false, false},
+		{"restarting in place", 1, api.ServiceStarting, TaskStart, AfterStopRelocate, Appointment{2, 1, false},
+			false, false},
+		{"starting elsewhere", 3, api.ServiceStarting, TaskStart, AfterStopStay,
+			Appointment{2, 1, false}, false, true},
+		{"starting on the heir", 2, api.ServiceStarting, TaskStart, AfterStopStay, Appointment{2, 1, false},
+			false, false},
+		{"stopping for a move", 1, api.ServiceStopping, TaskStop, AfterStopRelocate,
+			Appointment{2, 1, false}, false, true},
 		{"stopping for good", 1, api.ServiceStopping, TaskStop, AfterStopStay, Appointment{2, 1, false}, false, false},
 		{"stopping after a failure", 1, api.ServiceRecoverable, TaskStop, AfterStopRelocate, Appointment{2, 1, false},
 			false, false},
 	} {
-		r := &Record{Service: Service{Owner: tc.owner, State: tc.state}, Appointment: tc.will, Task: tc.task, AfterStop: tc.then}
+		r := &Record{
+			Service: Service{Owner: tc.owner, State: tc.state}, Appointment: tc.will, Task: tc.task,
+			AfterStop: tc.then,
+		}
 		if r.HeirMayStart() != tc.right || r.WaitsForHeir() != tc.waits {
 			t.Errorf("%s: the heir may start it: %v; the owner waits: %v", tc.name, r.HeirMayStart(), r.WaitsForHeir())
 		}
 	}
 }
 
-func TestWill_Rejoined(t *testing.T) {
+func TestAppointment_Rejoined(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		before, after Appointment
@@ -62,7 +71,9 @@ func TestHeir_IgnoredAppointments(t *testing.T) {
 	t.Parallel()
 	two, three := cluster.Member{Node: 2, Instance: 2}, cluster.Member{Node: 3, Instance: 3}
 	for name, do := range map[string]func(run *planner){
-		"of an unknown node": func(run *planner) { run.send(run.st.Node(1), heirMsgFor(OpAppoint, 9).Encode(at(1001))) },
+		"of an unknown node": func(run *planner) {
+			run.send(run.st.Node(1), heirMsgFor(OpAppoint, 9).Encode(at(1001)))
+		},
 		"for an unknown service": func(run *planner) {
 			run.send(run.st.Node(1), HeirMsg{{OpAppoint, "service:gone", 2}}.Encode(at(1001)))
 		},
@@ -85,8 +96,8 @@ func TestHeir_IgnoredAppointments(t *testing.T) {
 	}
 }
 
-// A process that has been replaced is no witness, and an heir releases only its own wills.
-func TestHeir_WillOutlivesOthers(t *testing.T) {
+// A process that has been replaced is no witness, and an heir releases only its own appointments.
+func TestHeir_AppointmentOutlivesOthers(t *testing.T) {
 	t.Parallel()
 	one := cluster.Member{Node: 1, Instance: 1}
 	two := cluster.Member{Node: 2, Instance: 2}

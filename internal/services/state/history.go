@@ -7,7 +7,7 @@ import (
 )
 
 // Decision is one decision about a service, with its inputs. Decisions are
-// part of the replicated state; the last maxHistory are kept.
+// part of the replicated state; the last MaxHistory are kept.
 type Decision struct {
 	Serial uint64 `json:"serial"`
 	// At is the time of the member that gave rise to it, Unix seconds.
@@ -41,12 +41,11 @@ func (d *Decision) Verdict(c scheduler.Candidate) string {
 	return c.Verdict.String()
 }
 
-// addDecision keeps a decision. One that only says again why nothing can be done is
-// kept once.
+// addDecision adds a decision to the history. One that only repeats why nothing can be done is left out.
 func (s *State) addDecision(d Decision) {
 	if d.From == d.To && d.Node == 0 {
-		for i := len(s.History) - 1; i >= 0 && i >= len(s.History)-64; i-- {
-			if h := &s.History[i]; h.Service == d.Service {
+		for i := len(s.history) - 1; i >= 0 && i >= len(s.history)-64; i-- {
+			if h := &s.history[i]; h.Service == d.Service {
 				if h.From == d.From && h.To == d.To && h.Why == d.Why {
 					return
 				}
@@ -56,20 +55,20 @@ func (s *State) addDecision(d Decision) {
 	}
 	s.LastDecision++
 	d.Serial, d.At, d.Cause = s.LastDecision, s.now, s.cause
-	s.History = append(s.History, d)
-	if len(s.History) >= 2*MaxHistory { // seldom, it moves all of them
-		s.History = append(s.History[:0], s.RecentDecisions()...)
+	s.history = append(s.history, d)
+	if len(s.history) >= 2*MaxHistory { // seldom, it moves all of them
+		s.history = append(s.history[:0], s.RecentDecisions()...)
 	}
 }
 
 // amendDecision adds to the reason of a decision of this moment.
 func (s *State) amendDecision(serial uint64, text string) {
-	for i := len(s.History) - 1; i >= 0 && s.History[i].Serial >= serial; i-- {
-		if s.History[i].Serial == serial {
-			s.History[i].Why += text
+	for i := len(s.history) - 1; i >= 0 && s.history[i].Serial >= serial; i-- {
+		if s.history[i].Serial == serial {
+			s.history[i].Why += text
 		}
 	}
 }
 
-// RecentDecisions is the history that counts.
-func (s *State) RecentDecisions() []Decision { return s.History[max(0, len(s.History)-MaxHistory):] }
+// RecentDecisions returns the last MaxHistory decisions, oldest first. The caller must not change them.
+func (s *State) RecentDecisions() []Decision { return s.history[max(0, len(s.history)-MaxHistory):] }

@@ -9,9 +9,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// applyView takes over the members of the group. Every member sends what it
-// sees; what does not fit the view in which it arrives is of an older one, and
-// from the second on they change only whether the sender has quorum.
+// applyView takes over the members of the group. Every member sends what it sees. A message that does not match the
+// view in which it arrives is outdated. After the first one of a view, the others change only whether their sender has
+// quorum.
 func (s *State) applyView(m ViewMsg, view cluster.View) {
 	if m.Ring != view.Ring.Seq || !slices.Equal(m.Members, view.Members) {
 		return
@@ -55,14 +55,17 @@ func (s *State) knowsView(m ViewMsg) bool {
 // addMembers records the processes that are new in a view.
 func (s *State) addMembers(m ViewMsg) {
 	for _, x := range m.Members {
-		n := s.EnsureNode(x.Node)
+		n := s.ensureNode(x.Node)
 		if !n.Member || n.Instance != x.Instance {
 			if n.Member && !slices.ContainsFunc(m.Gone, func(g cluster.Change) bool {
 				return g.Node == n.ID && g.Instance == n.Instance && g.Reason != cluster.Failed
 			}) {
-				s.MarkServicesUnknown(n) // it went and came in one go
+				s.markServicesUnknown(n) // it went and came in one go
 			}
-			*n = Node{ID: n.ID, Name: n.Name, Instance: x.Instance, Member: true, ServicesKnown: n.ServicesKnown, Standby: n.Standby}
+			*n = Node{
+				ID: n.ID, Name: n.Name, Instance: x.Instance, Member: true, ServicesKnown: n.ServicesKnown,
+				Standby: n.Standby,
+			}
 		}
 	}
 }
@@ -86,7 +89,7 @@ func (s *State) removeMembers(m ViewMsg) (downs []*Node) {
 			n.Member, n.Joined, n.Quorate, n.Leaving, n.Safe = false, false, false, false, false
 			n.GoneRing, n.GoneReason = m.Ring, reason
 			if reason == cluster.Failed {
-				s.MarkServicesUnknown(n)
+				s.markServicesUnknown(n)
 			}
 			downs = append(downs, n)
 		}
@@ -109,9 +112,9 @@ func (s *State) nodeDown(n *Node) {
 	s.evaluate(n.ID, false)
 }
 
-// MarkServicesUnknown: a node failed. Its part of the cluster may be quorate in its own eyes,
-// and start what is not started; what is owned here it will not.
-func (s *State) MarkServicesUnknown(n *Node) {
+// markServicesUnknown notes that a node has failed. Its part of the cluster may be quorate in its own eyes, and may
+// start any service that has no owner here.
+func (s *State) markServicesUnknown(n *Node) {
 	n.ServicesKnown = false
 	for _, r := range s.Records {
 		r.LocationKnown = r.LocationKnown && r.Owner != 0
@@ -125,18 +128,17 @@ func (s *State) applyPing(view cluster.View) {
 	}
 }
 
-// hasWitness: another member than the one that was paused has worked with this
-// state all the time. If not, others may have gone on with another one and be
-// gone with it.
+// hasWitness reports whether a member other than the paused sender has worked with this state all the time. If none
+// has, others may have gone on with another state, and may be gone with it.
 func (s *State) hasWitness(view cluster.View) bool {
 	return slices.ContainsFunc(s.Nodes, func(o *Node) bool {
 		return o.ID != s.from.Node && o.Alive() && view.Has(o.Process())
 	})
 }
 
-// distrustAbsentNodes: no node here is quorate now, or none was here for a while, so another
-// part of the cluster may be quorate, or have been, with nodes that were off when
-// they were last heard of. What is said of them counts again as of a ring.
+// distrustAbsentNodes forgets that absent nodes were off. It is called when no node here is quorate, or none ran for a
+// while. Another part of the cluster may then have been quorate with those nodes. Reports about them count again from
+// the given ring.
 func (s *State) distrustAbsentNodes(ring uint64) {
 	for _, n := range s.Nodes {
 		if !n.Member {
@@ -158,8 +160,7 @@ func goneText(r cluster.Reason) string {
 	return "failed"
 }
 
-// applyJoin makes a member ready. It says what it runs; all else that it owned
-// it does not run.
+// applyJoin makes a member ready. The message says what it runs, so it does not run anything else that it owned.
 func (s *State) applyJoin(m JoinMsg) {
 	n := s.sender()
 	if n == nil || !n.Quorate || n.Joined && m.Serial <= n.JoinSerial {
@@ -242,8 +243,10 @@ func (s *State) applySafe(m SafeMsg) {
 		case r.Owner == n.ID:
 			s.ownerStopped(r, s.cause)
 		case m.Left || r.StopFailedOn != n.ID:
+			continue // only the proof that a node is off ends a failed stop there
 		case r.State == api.ServiceFailed:
-			s.log(s.LowestMember(), platform.LevelNotice, r, "Service %s is stopped: %s, where it could not be stopped, is off",
+			s.log(s.LowestMember(), platform.LevelNotice, r,
+				"Service %s is stopped: %s, where it could not be stopped, is off",
 				r.Name, n.Name)
 			r.StopFailedOn = 0
 			s.update(r, func() { r.State = api.ServiceStopped })
@@ -256,9 +259,8 @@ func (s *State) applySafe(m SafeMsg) {
 	s.evaluate(n.ID, false)
 }
 
-// LeftIsEnough: having left the fence domain in order says that a node runs
-// nothing, but not if this state knows of services there: its rgmanager ended
-// without stopping them.
+// LeftIsEnough reports whether leaving the fence domain in order proves that a node runs nothing. It does not if the
+// node is an owner or an heir: its rgmanager may have ended without stopping the services.
 func (s *State) LeftIsEnough(n *Node) bool {
 	for _, r := range s.Records {
 		if r.Owner == n.ID || r.Heir == n.ID {
@@ -268,8 +270,7 @@ func (s *State) LeftIsEnough(n *Node) bool {
 	return true
 }
 
-// ownerStopped: the owner no longer runs it, but has not reported
-// a stop: the owner is off, or has joined again.
+// ownerStopped frees a service whose owner has not reported a stop, but is off or has said that it does not run it.
 func (s *State) ownerStopped(r *Record, why string) {
 	n := s.Node(r.Owner)
 	s.log(s.LowestMember(), platform.LevelDebug, r, "Marking %s on down member %d as stopped", r.Name, r.Owner)
@@ -284,7 +285,7 @@ func (s *State) ownerStopped(r *Record, why string) {
 	s.addDecision(Decision{Service: r.Name, From: was, To: api.ServiceStopped, Why: why})
 	switch {
 	case removed:
-		s.DropRecord(r)
+		s.dropRecord(r)
 	case stopping && follow == AfterStopDisable:
 		s.update(r, func() { r.State = api.ServiceDisabled })
 	case migrating && target != n.ID:
@@ -303,14 +304,14 @@ func (s *State) ownerStopped(r *Record, why string) {
 	}
 }
 
-// applyAssumeIdle: a member of the cluster whose rgmanager is not there runs nothing
-// from before.
+// applyAssumeIdle takes a node without rgmanager to run nothing.
 func (s *State) applyAssumeIdle(id cluster.NodeID) {
 	if n := s.Node(id); n != nil && !n.ServicesKnown && !n.Member {
 		s.markIdle(id, "rgmanager is not running on "+n.Name)
 	}
 }
 
+// markIdle notes that a node runs no services, and starts those that have waited for it.
 func (s *State) markIdle(id cluster.NodeID, cause string) {
 	s.Node(id).ServicesKnown = true
 	s.endAppointmentsOf(id)
@@ -318,6 +319,7 @@ func (s *State) markIdle(id cluster.NodeID, cause string) {
 	s.evaluate(id, false)
 }
 
+// applyLeaving notes that the sender shuts down. settle then moves its services.
 func (s *State) applyLeaving() {
 	n := s.Node(s.from.Node)
 	if !n.Alive() || n.Instance != s.from.Instance || n.Leaving {
@@ -351,6 +353,7 @@ func (s *State) applyRelease(m ReleaseMsg) {
 	s.evaluate(n.ID, false)
 }
 
+// WhyOwnerGone returns the text for a service that waits for the fencing of a node.
 func WhyOwnerGone(name string) string { return "waits until " + name + " is known to be off" }
 
 // OtherMembers returns the working members but one.

@@ -109,7 +109,7 @@ func TestNodes_Changes(t *testing.T) {
 func TestNodes_DoubtAboutStoppedServices(t *testing.T) {
 	t.Parallel()
 	for name, doubt := range map[string]func(s *State){
-		"a node fails":   func(s *State) { s.MarkServicesUnknown(s.Node(2)) },
+		"a node fails":   func(s *State) { s.markServicesUnknown(s.Node(2)) },
 		"quorum is lost": func(s *State) { s.distrustAbsentNodes(8) },
 	} {
 		for _, tc := range []struct {
@@ -142,7 +142,9 @@ func TestNodes_Join(t *testing.T) {
 	}{
 		{"it runs its own", func(r *Record) { r.Flags |= api.FlagPartial }, runs, "web started on 1"},
 		{"in part", func(*Record) {}, JoinMsg{Running: name, Partial: name}, "web started on 1, partly"},
-		{"while it was starting", func(r *Record) { r.State, r.Task, r.LocationKnown = api.ServiceStarting, TaskStart, false },
+		{"while it was starting", func(r *Record) {
+			r.State, r.Task, r.LocationKnown = api.ServiceStarting, TaskStart, false
+		},
 			runs,
 			"web started on 1"},
 		{"while it was stopping", func(r *Record) { r.State, r.Task = api.ServiceStopping, TaskStop }, runs,
@@ -172,7 +174,8 @@ func TestNodes_Join(t *testing.T) {
 			text string
 		}{{r.Flags&api.FlagPartial != 0, "partly"}, {r.Task != NoTask, fmt.Sprint("task ", r.Task)},
 			{r.Epoch != epoch, "told again"},
-			{r.StopFailedOn != 0, fmt.Sprint("on ", r.StopFailedOn)}, {!r.LocationKnown, "not known"}, {run.st.OwnerLost(r), "lost"}} {
+			{r.StopFailedOn != 0, fmt.Sprint("on ", r.StopFailedOn)}, {!r.LocationKnown, "not known"},
+			{run.st.OwnerLost(r), "lost"}} {
 			if x.is {
 				got += ", " + x.text
 			}
@@ -198,7 +201,9 @@ func TestNodes_Off(t *testing.T) {
 		{"it was being stopped", func(r *Record) { r.Task = TaskStop }, "web starting on 3"},
 		{"it was migrating", func(r *Record) { r.Task, r.Target = TaskMigrate, 2 }, "web starting on 2"},
 		{"it was moving", func(r *Record) { r.Task, r.Target = TaskStop, 2 }, "web starting on 3"},
-		{"it could not be stopped there", func(r *Record) { r.Owner, r.State, r.StopFailedOn = 0, api.ServiceFailed, 1 },
+		{"it could not be stopped there", func(r *Record) {
+			r.Owner, r.State, r.StopFailedOn = 0, api.ServiceFailed, 1
+		},
 			"web starting on 3"},
 		{"and was disabled", func(r *Record) { r.Owner, r.State, r.StopFailedOn = 0, api.ServiceDisabled, 1 },
 			"web disabled"},

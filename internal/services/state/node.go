@@ -42,7 +42,7 @@ type Node struct {
 	ConfigSum uint64
 }
 
-// Alive reports whether a node is there to act on what it owns.
+// Alive reports whether a node is a working member. n may be nil.
 func (n *Node) Alive() bool { return n != nil && n.Member && n.Joined }
 
 // Process returns the last process of the node as a member of the group.

@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-// ErrPlan: an event that cannot be planned.
+// ErrPlan means that an event cannot be planned.
 var ErrPlan = errors.New("not an event that can be planned")
 
 // PlanUsage lists the events of Plan.
@@ -76,6 +76,7 @@ func (p *planner) request(plan *forecast, asker *Node, word, what string) error 
 	return nil
 }
 
+// FullName returns the name of a service or virtual machine with its type.
 func (s *State) FullName(name string) string {
 	return config.FullName(name, func(n string) bool { return s.Records[n] != nil })
 }
@@ -158,7 +159,7 @@ func (p *planner) finish() {
 	p.err = fmt.Errorf("no end after %d steps: %w", planSteps, ErrPlan)
 }
 
-// nextTask returns a service whose task can be done, and for taskLook a node that looks.
+// nextTask returns a service whose task can be done, and for TaskProbe a node that looks.
 func (p *planner) nextTask() (next *Record, looker *Node) {
 	for _, r := range p.st.OrderedRecords() {
 		if r.Task == NoTask || p.st.OwnerLost(r) {

@@ -36,45 +36,57 @@ func parseRecovery(s string) recovery {
 	return recoverRestart
 }
 
-// servicePolicy is what decisions need to know of a service.
-type servicePolicy struct {
-	Name      string
+// ServicePolicy is what decisions need to know of a service. Each field comes from the attribute of the same name.
+type ServicePolicy struct {
+	// Name is "type:name". It is unique in a Policy, and never "".
+	Name string
+	// Autostart says that a new service starts without being enabled.
 	Autostart bool
-	// Exclusive is 0 for a service that is not; the number counts with central
-	// processing only.
+	// Exclusive is 0 for a service that shares its node. With central processing, a lower number is a stronger claim.
 	Exclusive int
-	// Migratory: without children and with a migrate action.
+	// Migratory says that the service has no children, and that its agent has the action migrate.
 	Migratory bool
-	Recovery  recovery
-	// Depend is "type:name", "" for none.
-	Depend     string
+	// Recovery says what follows a failure.
+	Recovery recovery
+	// Depend is the service that must be started first, as "type:name", or "".
+	Depend string
+	// DependSoft says that the service runs on when that one stops.
 	DependSoft bool
-	// MaxRestarts within RestartExpire seconds; 0 for no limit, and for never.
-	MaxRestarts   int
+	// MaxRestarts is how often it is restarted in place within RestartExpire. It is 0 for no limit.
+	MaxRestarts int
+	// RestartExpire is how many seconds a restart counts. It is 0 for forever.
 	RestartExpire int
-	Priority      int
-	// Domain is "" for none.
+	// Priority orders the starts of central processing, the lowest number first. It is 0 if it is not set.
+	Priority int
+	// Domain is the name of the failover domain, or "". A domain that does not exist counts as none.
 	Domain string
 }
 
-type nodeName struct {
+type policyNode struct {
 	ID   cluster.NodeID
 	Name string
 }
 
-// Policy is the part of a configuration on which decisions are made. It is
-// replicated: members whose configuration is another one get nothing to start.
+// Policy is the part of a cluster.conf on which decisions are made. It is replicated, and replaced only as a whole by
+// one with a higher Version. Members that have loaded another file get nothing to start.
 type Policy struct {
+	// Version is config_version.
 	Version uint64
-	// Sum tells files of one version apart.
-	Sum      uint64
-	Central  bool
-	Nodes    []nodeName
-	Domains  []scheduler.Domain
-	Services []servicePolicy
+	// Sum is a checksum of the whole file. It tells files of one version apart.
+	Sum uint64
+	// Central says that central processing is on.
+	Central bool
+	// Nodes are the nodes that have an ID, in the order of the file. It is empty only before the first ConfigMsg.
+	Nodes []policyNode
+	// Domains are the failover domains.
+	Domains []scheduler.Domain
+	// Services are the services and virtual machines, in the order of the file.
+	Services []ServicePolicy
+	// Triggers are the event scripts, in the order of their priorities. They run only if Central is set.
 	Triggers []trigger
 }
 
+// Domain returns a failover domain by its name, in any case, or nil.
 func (p *Policy) Domain(name string) *scheduler.Domain {
 	for i := range p.Domains {
 		if strings.EqualFold(p.Domains[i].Name, name) {
@@ -84,7 +96,7 @@ func (p *Policy) Domain(name string) *scheduler.Domain {
 	return nil
 }
 
-// NewPolicy reads a configuration.
+// NewPolicy returns the policy of a configuration.
 func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 	p := &Policy{Version: uint64(max(cfg.Version, 0)), Central: cfg.RM.CentralProcessing}
 	if cfg.Doc != nil {
@@ -94,7 +106,7 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 	}
 	for _, n := range cfg.Nodes {
 		if n.ID > 0 {
-			p.Nodes = append(p.Nodes, nodeName{cluster.NodeID(n.ID), n.Name})
+			p.Nodes = append(p.Nodes, policyNode{cluster.NodeID(n.ID), n.Name})
 		}
 	}
 	for _, d := range set.Domains {
@@ -108,7 +120,7 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 	}
 	for _, n := range set.Tree {
 		get := func(name string) string { v, _ := n.Value(name); return v }
-		s := servicePolicy{
+		s := ServicePolicy{
 			Name: n.ID(), Autostart: resource.Autostart(get("autostart")), Recovery: parseRecovery(get("recovery")),
 			Depend: get("depend"), DependSoft: strings.EqualFold(get("depend_mode"), "soft"),
 			MaxRestarts:   max(resource.Atoi(get("max_restarts")), 0),
@@ -167,7 +179,7 @@ func (w *writer) policy(p *Policy) {
 func (r *reader) policy() *Policy {
 	p := &Policy{Version: r.U64(), Sum: r.U64(), Central: r.Bool()}
 	for range r.Count(maxNodes, 6) {
-		p.Nodes = append(p.Nodes, nodeName{r.Node(), r.Text()})
+		p.Nodes = append(p.Nodes, policyNode{r.Node(), r.Text()})
 	}
 	for range r.Count(maxServices, 9) {
 		d := scheduler.Domain{Name: r.Text(), Ordered: r.Bool(), Restricted: r.Bool(), NoFailback: r.Bool()}
@@ -178,7 +190,7 @@ func (r *reader) policy() *Policy {
 	}
 	seen := map[string]bool{}
 	for range r.Count(maxServices, 26) {
-		s := servicePolicy{
+		s := ServicePolicy{
 			Name: r.Text(), Autostart: r.Bool(), Exclusive: int(r.U32()), Migratory: r.Bool(),
 			Recovery: recovery(r.U8()),
 			Depend:   r.Text(), DependSoft: r.Bool(), MaxRestarts: int(r.U32()), RestartExpire: int(r.U32()),

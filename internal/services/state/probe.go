@@ -10,12 +10,12 @@ import (
 )
 
 // Guests can be moved without rgmanager being asked. Before one is started,
-// and before one that failed a check is given up, all other members look
+// and before one that failed a check is given up, all other members probe
 // whether it runs there: it is adopted where it is (rgmanager 3.2 asks them one
 // by one). The state of the service stays what it was meanwhile, and its task
-// is taskLook.
+// is TaskProbe.
 
-// nodesToProbe are the members that can be asked about a service.
+// nodesToProbe returns the working members but one if the service is a virtual machine, and otherwise nil.
 func (s *State) nodesToProbe(r *Record, but cluster.NodeID) (out []cluster.NodeID) {
 	if !s.PolicyOf(r).Migratory {
 		return nil
@@ -28,9 +28,9 @@ func (s *State) nodesToProbe(r *Record, but cluster.NodeID) (out []cluster.NodeI
 	return out
 }
 
-// BeginProbes begins to look for a guest; false if nobody can. target is where it is
-// to be started if nobody has it, 0 if it failed on its owner.
-func (s *State) BeginProbes(r *Record, target cluster.NodeID) bool {
+// beginProbes asks the members whether they run a virtual machine, and reports whether there is anybody to wait for.
+// target is the node that starts it if none does, or 0 if it has failed on its owner.
+func (s *State) beginProbes(r *Record, target cluster.NodeID) bool {
 	but := target
 	if but == 0 {
 		but = r.Owner
@@ -38,7 +38,7 @@ func (s *State) BeginProbes(r *Record, target cluster.NodeID) bool {
 	who := s.nodesToProbe(r, but)
 	var doubt []cluster.NodeID
 	if target == 0 && s.PolicyOf(r).Migratory {
-		// What is missed here may be where nobody can look now: lookGone waits
+		// What is missed here may be where nobody can look now: dropLostProbes waits
 		// for these.
 		doubt = s.unfencedNodes()
 	}
@@ -60,10 +60,11 @@ func (s *State) BeginProbes(r *Record, target cluster.NodeID) bool {
 	return true
 }
 
-// applyProbed takes what a member found.
+// applyProbed takes the result of a probe.
 func (s *State) applyProbed(m ReportMsg) {
 	r, n := s.Records[m.Service], s.Node(s.from.Node)
-	if r == nil || r.Task != TaskProbe || r.Epoch != m.Epoch || !slices.Contains(r.PendingProbes, s.from.Node) || !n.Alive() ||
+	if r == nil || r.Task != TaskProbe || r.Epoch != m.Epoch || !slices.Contains(r.PendingProbes, s.from.Node) ||
+		!n.Alive() ||
 		n.Instance != s.from.Instance {
 		return
 	}
@@ -75,7 +76,7 @@ func (s *State) applyProbed(m ReportMsg) {
 	s.continueAfterProbes(r)
 }
 
-// adoptFoundGuest: the guest runs on a node that is not its owner.
+// adoptFoundGuest makes the node on which a probe has found a virtual machine its owner.
 func (s *State) adoptFoundGuest(r *Record, n *Node) {
 	was, owner := r.State, r.Owner
 	s.cause = r.Name + " was looked for"
@@ -99,7 +100,7 @@ func (s *State) adoptFoundGuest(r *Record, n *Node) {
 	s.startDependents(r)
 }
 
-// continueAfterProbes goes on when all that were asked have looked in vain.
+// continueAfterProbes starts or recovers a virtual machine once all probes have failed to find it.
 func (s *State) continueAfterProbes(r *Record) {
 	if len(r.PendingProbes) > 0 {
 		return
@@ -109,17 +110,20 @@ func (s *State) continueAfterProbes(r *Record) {
 	s.endProbes(r)
 	r.probed = true
 	defer func() { r.probed = r.probed && r.State == api.ServiceRecoverable }()
+	if target == 0 && s.OwnerLost(r) {
+		return
+	}
 	switch {
-	case target == 0 && s.OwnerLost(r):
 	case target == 0:
 		// What follows its stop need not look again.
 		s.stop(r, AfterStopRecover, api.ServiceRecoverable)
 	case r.Removed:
-		s.DropRecord(r)
+		s.dropRecord(r)
 	case s.Locked, s.Frozen(r):
 		s.giveUpStart(r, api.ResultAgain, "services are locked", nil)
 	case !r.LocationKnown && len(s.UnknownNodes()) > 0:
-		s.giveUpStart(r, api.ResultFencePending, "it is not known whether it runs on "+s.NodeNames(s.UnknownNodes()), nil)
+		s.giveUpStart(r, api.ResultFencePending, "it is not known whether it runs on "+s.NodeNames(s.UnknownNodes()),
+			nil)
 	case !s.CanDepend(r):
 		s.giveUpStart(r, api.ResultDepend, s.MissingDependency(r), nil)
 	case s.refusal(r, target) == scheduler.Fits:
@@ -132,9 +136,9 @@ func (s *State) continueAfterProbes(r *Record) {
 
 func (s *State) endProbes(r *Record) { r.Task, r.PendingProbes, r.startAfterProbes = NoTask, nil, 0 }
 
-// dropLostProbes: nodes went while they looked. One that failed may run the guest
-// until it is known to be off or joins again; of one that left in order, or
-// whose rgmanager ended, the answer is no.
+// dropLostProbes stops waiting for the probes of nodes that have gone. One that has failed may run the virtual machine
+// until it is known to be off or joins again. For one that has left in order, or whose rgmanager has ended, the answer
+// is no.
 func (s *State) dropLostProbes() {
 	for _, r := range s.OrderedRecords() {
 		if r.Task != TaskProbe {
@@ -152,7 +156,7 @@ func (s *State) dropLostProbes() {
 	}
 }
 
-// unfencedNodes are the nodes that failed and are not known to be off.
+// unfencedNodes returns the nodes that have failed and are not known to be off.
 func (s *State) unfencedNodes() (out []cluster.NodeID) {
 	for _, n := range s.Nodes {
 		if !n.Member && !n.Safe && n.GoneReason == cluster.Failed {

@@ -17,7 +17,8 @@ type Service struct {
 	// State is what clustat shows. It is between api.ServiceStopped and api.ServiceMigrating.
 	State api.ServiceState
 	// Owner is the one node that may run the service, or 0. A start, an adoption, a migration or the claim of an
-	// heir sets it. It returns to 0 only when the stop has ended, or the node is off or has joined without the service.
+	// heir sets it. It returns to 0 only when the stop has ended, or the node is off or has joined without the
+	// service.
 	Owner cluster.NodeID
 	// LastOwner is the owner before the present one. It is 0 if the service has had none.
 	LastOwner cluster.NodeID
@@ -153,17 +154,22 @@ type pendingRequest struct {
 	request ServiceRequest
 }
 
-// AssignedTo reports whether a node owns the service or has to look for it.
+// AssignedTo reports whether a node owns the service or has to probe for it.
 func (r *Record) AssignedTo(id cluster.NodeID) bool {
 	return r.Owner == id || slices.Contains(r.PendingProbes, id)
 }
 
-// resetAttempt forgets a walk that came to its end.
+// resetAttempt clears the fields of an attempt that has ended.
 func (r *Record) resetAttempt() {
-	r.Target, r.origin, r.backAtOrigin, r.Tried, r.RetriesFailedStop, r.AfterStop = 0, 0, false, nil, false, AfterStopStay
+	r.Target = 0
+	r.origin = 0
+	r.backAtOrigin = false
+	r.Tried = nil
+	r.RetriesFailedStop = false
+	r.AfterStop = AfterStopStay
 }
 
-// Summary returns a text such as "web started on 1, heir 2 revoked".
+// Summary returns a text such as "web started on 1, heir 2 revoked", for the messages of tests.
 func (r *Record) Summary() string {
 	text := fmt.Sprint(r.Name[strings.Index(r.Name, ":")+1:], " ", r.State)
 	if r.Owner != 0 {

@@ -32,12 +32,11 @@ func (s *State) recoverStopped(r *Record, owner cluster.NodeID) {
 	s.recover(r, owner)
 }
 
-// recover is what the recovery policy does with a service that failed on a node
-// and was stopped there.
+// recover applies the recovery policy to a service that has failed on a node and was stopped there.
 func (s *State) recover(r *Record, owner cluster.NodeID) {
 	p := s.PolicyOf(r)
 	if r.Removed {
-		s.DropRecord(r)
+		s.dropRecord(r)
 		return
 	}
 	r.resetAttempt()
@@ -46,13 +45,13 @@ func (s *State) recover(r *Record, owner cluster.NodeID) {
 		r.restartTimes = slices.DeleteFunc(r.restartTimes, func(t int64) bool {
 			return p.RestartExpire > 0 && s.now-t >= int64(p.RestartExpire)
 		})
+		exceeded := p.MaxRestarts != 0 && len(r.restartTimes) >= p.MaxRestarts
 		switch {
-		case p.MaxRestarts == 0 || len(r.restartTimes) < p.MaxRestarts:
-		case policy == recoverRestartDisable:
+		case exceeded && policy == recoverRestartDisable:
 			s.log(owner, platform.LevelNotice, r, "Restart threshold for %s exceeded; disabling", r.Name)
 			policy = recoverDisable
 			why += fmt.Sprintf(", and max_restarts is %d", p.MaxRestarts)
-		default:
+		case exceeded:
 			s.log(owner, platform.LevelNotice, r, "Restart threshold for %s exceeded; attempting to relocate", r.Name)
 			policy = recoverRelocate
 		}
@@ -63,7 +62,9 @@ func (s *State) recover(r *Record, owner cluster.NodeID) {
 	case !s.CanDepend(r):
 		s.log(owner, platform.LevelInfo, r, "Dependency for %s missing during recovery; marking as stopped", r.Name)
 		s.update(r, func() { r.State = api.ServiceStopped })
-		s.addDecision(Decision{Service: r.Name, From: api.ServiceRecovering, To: api.ServiceStopped, Why: s.MissingDependency(r)})
+		s.addDecision(Decision{
+			Service: r.Name, From: api.ServiceRecovering, To: api.ServiceStopped, Why: s.MissingDependency(r),
+		})
 		s.replyToRequester(r, api.ResultDepend)
 	case policy == recoverRelocate:
 		r.restartTimes = nil
@@ -119,13 +120,13 @@ func (s *State) disablesAfterStart(r *Record) bool {
 	return policy == recoverDisable || policy == recoverRestartDisable && (r.Restarts == 0 || r.backAtOrigin)
 }
 
-// startOnNextNode starts a service on the next node that is left: the preferred one, then
-// the best. When none is left a relocation goes back to where it began.
+// startOnNextNode continues an attempt: it starts a service on the preferred node, or else on the best one that has
+// not been tried. When none is left, a relocation goes back to where it began.
 func (s *State) startOnNextNode(r *Record) {
 	r.AfterStop = AfterStopRelocate
 	switch {
 	case r.Removed:
-		s.DropRecord(r)
+		s.dropRecord(r)
 		return
 	case s.Locked, s.DisarmedUntil != 0:
 		s.giveUpStart(r, api.ResultAgain, "services are locked", nil)
@@ -159,8 +160,8 @@ func (s *State) startOnNextNode(r *Record) {
 	s.giveUpStart(r, res, "no node could start it", placement.Candidates)
 }
 
-// giveUpStart ends a walk without success: it stays stopped, and is tried again
-// when something changes or after RetryAfter.
+// giveUpStart ends an attempt without success. The service stays stopped until something changes or RetryAfter has
+// passed.
 func (s *State) giveUpStart(r *Record, res api.Result, why string, all []scheduler.Candidate) {
 	was := r.State
 	s.update(r, func() { r.State = api.ServiceStopped })
@@ -174,9 +175,13 @@ func (s *State) giveUpStart(r *Record, res api.Result, why string, all []schedul
 func (s *State) stopFailed(r *Record) {
 	owner := r.Owner
 	if r.RetriesFailedStop {
-		s.log(owner, platform.LevelAlert, r, "Marking %s as 'disabled', but some resources may still be allocated!", r.Name)
+		s.log(owner, platform.LevelAlert, r, "Marking %s as 'disabled', but some resources may still be allocated!",
+			r.Name)
 		was := r.State
-		s.update(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, api.ServiceDisabled; r.Flags &^= api.FlagPartial })
+		s.update(r, func() {
+			r.LastOwner, r.Owner, r.State = owner, 0, api.ServiceDisabled
+			r.Flags &^= api.FlagPartial
+		})
 		s.addDecision(Decision{
 			Service: r.Name, From: was, To: api.ServiceDisabled, Why: "asked for, though its stop failed again",
 		})
@@ -196,7 +201,7 @@ func (s *State) stopFailed(r *Record) {
 	s.markFailed(r, res)
 }
 
-// markFailed: it could not be stopped, and nobody may start it.
+// markFailed notes that a service could not be stopped, so that no node may start it.
 func (s *State) markFailed(r *Record, res api.Result) {
 	owner, was := r.Owner, r.State
 	if owner == 0 {
@@ -206,7 +211,8 @@ func (s *State) markFailed(r *Record, res api.Result) {
 	s.update(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, api.ServiceFailed; r.Flags &^= api.FlagPartial })
 	r.StopFailedOn, r.LocationKnown, r.OwnerInstance = owner, true, 0
 	s.log(owner, platform.LevelNotice, r, "Service %s is failed", r.Name)
-	s.log(owner, platform.LevelAlert, r, "#2: Service %s returned failure code.  Last Owner: %s", r.Name, s.NodeName(owner))
+	s.log(owner, platform.LevelAlert, r, "#2: Service %s returned failure code.  Last Owner: %s",
+		r.Name, s.NodeName(owner))
 	s.log(owner, platform.LevelAlert, r, "#4: Administrator intervention required.")
 	s.addDecision(Decision{
 		Service: r.Name, From: was, To: api.ServiceFailed,

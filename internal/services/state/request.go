@@ -26,7 +26,7 @@ type Enable struct {
 	Service string
 	// Node is the preferred node. With 0 that is the node that got the request, unless ByDomain is set.
 	Node cluster.NodeID
-	// ByDomain leaves the choice to the failover domain (clusvcadm -F).
+	// ByDomain leaves the setting to the failover domain (clusvcadm -F).
 	ByDomain bool
 }
 

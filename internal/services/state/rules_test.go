@@ -27,7 +27,7 @@ type rule struct {
 
 func newWorld(t *testing.T) *world {
 	run, r := trio(t)
-	run.st.History = nil
+	run.st.history = nil
 	return &world{run, t, r}
 }
 
@@ -87,7 +87,7 @@ func (w *world) String() string {
 }
 
 func (w *world) said() (text string) {
-	for _, d := range w.st.History {
+	for _, d := range w.st.history {
 		text += d.Cause + ": " + d.Why + "\n"
 	}
 	for _, n := range w.st.out.Logs {
@@ -158,7 +158,7 @@ func (w *world) has(id cluster.NodeID) {
 }
 
 // configure sends a configuration with the same nodes, and all members have it.
-func (w *world) configure(version uint64, services ...servicePolicy) {
+func (w *world) configure(version uint64, services ...ServicePolicy) {
 	p := *w.st.Policy
 	p.Version, p.Services = version, services
 	w.from(3, ConfigMsg{Policy: &p}.Encode)
@@ -169,7 +169,7 @@ func (w *world) configure(version uint64, services ...servicePolicy) {
 
 func (w *world) removed() { w.configure(2) }
 
-func (w *world) pol() *servicePolicy { return w.st.PolicyOf(w.web) }
+func (w *world) pol() *ServicePolicy { return w.st.PolicyOf(w.web) }
 
 func (w *world) guest() { w.pol().Migratory = true }
 
@@ -177,21 +177,21 @@ func (w *world) guest() { w.pol().Migratory = true }
 func (w *world) stopped() { w.web.State, w.web.Owner = api.ServiceStopped, 0 }
 
 // add adds a service that runs on a node, or is stopped if that is 0.
-func (w *world) add(name string, owner cluster.NodeID, p servicePolicy) *Record {
+func (w *world) add(name string, owner cluster.NodeID, p ServicePolicy) *Record {
 	p.Name = "service:" + name
 	r := &Record{Service: Service{Name: p.Name, State: api.ServiceStopped, Transition: 1}, LocationKnown: true}
 	if owner != 0 {
 		r.State, r.Owner, r.OwnerInstance = api.ServiceStarted, owner, uint32(owner)
 	}
 	w.st.Records[p.Name], w.st.Policy.Services = r, append(w.st.Policy.Services, p)
-	w.st.SetPolicy(w.st.Policy)
+	w.st.setPolicy(w.st.Policy)
 	return r
 }
 
 // needsDisabled makes web depend on a service that is disabled.
 func (w *world) needsDisabled() {
 	w.pol().Depend = "service:db"
-	w.add("db", 0, servicePolicy{}).State = api.ServiceDisabled
+	w.add("db", 0, ServicePolicy{}).State = api.ServiceDisabled
 }
 
 // prefers gives web an ordered failover domain with failback.
@@ -280,12 +280,16 @@ func TestRules_StartsAreNumbered(t *testing.T) {
 
 func TestRules_Stop(t *testing.T) {
 	used := func(w *world) {
-		w.web.Flags, w.web.restartTimes, w.web.FailureReason, w.web.LocationKnown = api.FlagPartial, []int64{1}, "old", false
+		w.web.Flags = api.FlagPartial
+		w.web.restartTimes = []int64{1}
+		w.web.FailureReason = "old"
+		w.web.LocationKnown = false
 	}
 	checkRules(t, []rule{
 		{"a stop keeps the count of restarts", func(w *world) { used(w); w.ask("stop", 0); w.done(true) },
 			"web stopped, 1 restarts; = Success"},
-		{"disabling ends it", func(w *world) { used(w); w.ask("disable", 0); w.done(true) }, "web disabled; = Success"},
+		{"disabling ends it", func(w *world) { used(w); w.ask("disable", 0); w.done(true) },
+			"web disabled; = Success"},
 		{"a stop proves nothing about another node", func(w *world) {
 			w.web.StopFailedOn = 2
 			w.ask("disable", 0)
@@ -307,7 +311,11 @@ func TestRules_Stop(t *testing.T) {
 		}, "web disabled, may run on 1; = Warning; see system logs | though its stop failed again"},
 		{"the owner leaves", func(w *world) { w.from(1, LeavingMsg{}.Encode); w.done(true) },
 			"web starting on 3 | node lnx1 leaves"},
-		{"and services are locked", func(w *world) { w.st.Locked = true; w.from(1, LeavingMsg{}.Encode); w.done(true) },
+		{"and services are locked", func(w *world) {
+			w.st.Locked = true
+			w.from(1, LeavingMsg{}.Encode)
+			w.done(true)
+		},
 			"web stopped"},
 		{"a request waits for the one before it", func(w *world) {
 			w.ask("restart", 0)
@@ -340,7 +348,7 @@ func TestRules_Removed(t *testing.T) {
 		{"it causes no event", func(w *world) {
 			w.checkFails()
 			w.removed()
-			w.add("db", 2, servicePolicy{})
+			w.add("db", 2, ServicePolicy{})
 			w.event(true, whenWeb(api.ServiceRecovering), "db")
 			w.done(true)
 		}, "db started on 2"},
@@ -447,7 +455,7 @@ func TestRules_Relocation(t *testing.T) {
 			w.stopped()
 			w.ask("enable", 1)
 			for id := range cluster.NodeID(3) {
-				w.add(fmt.Sprint("x", id+1), id+1, servicePolicy{Exclusive: 1})
+				w.add(fmt.Sprint("x", id+1), id+1, ServicePolicy{Exclusive: 1})
 			}
 			w.notOn(2, 3)
 		}, later + "x1 started on 1; x2 started on 2; x3 started on 3; = Service not runnable: cannot run exclusive"},
@@ -473,7 +481,7 @@ func TestRules_Look(t *testing.T) {
 	checkRules(t, []rule{
 		{"a lock", enable(func(w *world) { w.st.Locked = true }), again},
 		{"rgmanager is disarmed", enable((*world).disarm), again},
-		{"a node is in doubt", enable(func(w *world) { w.st.MarkServicesUnknown(w.st.EnsureNode(4)) }),
+		{"a node is in doubt", enable(func(w *world) { w.st.markServicesUnknown(w.st.ensureNode(4)) }),
 			"web stopped, not known, again in 60; = Fencing operation pending; try again later"},
 		{"the dependency stops", enable((*world).needsDisabled),
 			"web stopped, again in 60; db disabled; = Operation violates dependency rule"},
@@ -508,7 +516,7 @@ func TestRules_Look(t *testing.T) {
 		{"it is found during a relocation, and what needs it starts", func(w *world) {
 			w.guest()
 			w.ask("relocate", 2)
-			w.add("app", 0, servicePolicy{Depend: w.web.Name})
+			w.add("app", 0, ServicePolicy{Depend: w.web.Name})
 			w.done(true)
 			w.says(3, ReportProbed, ReportMsg{OK: true})
 		}, "web started on 3; app starting on 2; = Success"},
@@ -555,7 +563,7 @@ func TestRules_Moves(t *testing.T) {
 			stays + "; move service:web"},
 		{"not if its owner has failed, either", better(func(w *world) { w.goes(1, cluster.Failed) }), stays},
 		{"not to an exclusive service",
-			better(func(w *world) { w.add("db", 2, servicePolicy{Exclusive: 1}) }), stays + "; db started on 2"},
+			better(func(w *world) { w.add("db", 2, ServicePolicy{Exclusive: 1}) }), stays + "; db started on 2"},
 		{"not to the second best node", second(func(*world) {}), stays},
 		{"unless the best one is on standby", second(func(w *world) { w.standby(3) }), stays + "; move service:web"},
 		{"or leaves", second(func(w *world) { w.from(3, LeavingMsg{}.Encode) }), stays + "; move service:web"},
@@ -571,14 +579,18 @@ func TestRules_StoppedServices(t *testing.T) {
 	}
 	// Node 2 is preferred for a new service, but does not have the configuration yet.
 	fresh := func(change func(w *world)) func(*world) {
-		return consider(func(w *world) { w.prefers(2, 1); w.web.Transition, w.st.Node(2).ConfigVersion = 0, 0; change(w) })
+		return consider(func(w *world) {
+			w.prefers(2, 1)
+			w.web.Transition, w.st.Node(2).ConfigVersion = 0, 0
+			change(w)
+		})
 	}
 	// Only node 2 can run web, and it runs the exclusive service db. The lower number is the stronger one.
 	crowded := func(central bool, web, db int) func(*world) {
 		return consider(func(w *world) {
 			w.standby(1, 3)
 			w.st.Policy.Central, w.pol().Exclusive = central, web
-			w.add("db", 2, servicePolicy{Exclusive: db})
+			w.add("db", 2, ServicePolicy{Exclusive: db})
 		})
 	}
 	retry := func(in int64, change func(w *world)) func(*world) {
@@ -610,7 +622,7 @@ func TestRules_StoppedServices(t *testing.T) {
 		{"nor one that is not exclusive", crowded(true, 0, 2), noRoom},
 		{"nor one that has room", consider(func(w *world) {
 			w.st.Policy.Central, w.pol().Exclusive = true, 1
-			w.add("db", 2, servicePolicy{Exclusive: 2})
+			w.add("db", 2, ServicePolicy{Exclusive: 2})
 		}), "web starting on 3; db started on 2"},
 
 		{"it is tried again", retry(0, nothing), "web starting on 3 | retry: best node"},
@@ -621,7 +633,7 @@ func TestRules_StoppedServices(t *testing.T) {
 		{"not during a look", retry(0, func(w *world) { w.web.Task = TaskProbe }), "web stopped, asks [], again in 0"},
 		{"once, if no node is there", retry(0, func(w *world) { w.standby(1, 2, 3) }), "web stopped"},
 		{"and again, if there is no room",
-			retry(0, func(w *world) { w.standby(1, 3); w.add("db", 2, servicePolicy{Exclusive: 1}) }), noRoom},
+			retry(0, func(w *world) { w.standby(1, 3); w.add("db", 2, ServicePolicy{Exclusive: 1}) }), noRoom},
 
 		{"a node has the configuration", func(w *world) { w.stopped(); w.has(2) },
 			"web starting on 3 | configuration 1 on lnx2"},
@@ -637,7 +649,7 @@ func TestRules_OwnerKeepsIt(t *testing.T) {
 	const stops, refused = "web stopping on 1", "= Failed; service running on original owner"
 	checkRules(t, []rule{
 		{"an exclusive service is not in its own way", restart(func(w *world) { w.pol().Exclusive = 1 }), stops},
-		{"another one is", restart(func(w *world) { w.add("db", 1, servicePolicy{Exclusive: 1}) }),
+		{"another one is", restart(func(w *world) { w.add("db", 1, ServicePolicy{Exclusive: 1}) }),
 			"web started on 1; db started on 1; " + refused},
 		{"the owner is on standby", restart(func(w *world) { w.standby(1) }), stops},
 		{"and has another configuration", restart(func(w *world) { w.standby(1); w.st.Node(1).ConfigSum++ }),
@@ -649,8 +661,8 @@ func TestRules_OwnerKeepsIt(t *testing.T) {
 func TestRules_PlanIsMadeAgain(t *testing.T) {
 	checkRules(t, []rule{{"a dependency moves away", func(w *world) {
 		w.guest()
-		w.add("db", 0, servicePolicy{Depend: w.web.Name})
-		w.add("mail", 0, servicePolicy{})
+		w.add("db", 0, ServicePolicy{Depend: w.web.Name})
+		w.add("mail", 0, ServicePolicy{})
 		w.st.Node(1).Standby = true
 		w.has(2)
 	}, "web migrating on 1, to 3; db stopped; mail starting on 3"}})
@@ -685,8 +697,8 @@ func TestRules_Dependencies(t *testing.T) {
 			"web started on 1"},
 		{"a start releases only what needs it", func(w *world) {
 			w.ask("restart", 0)
-			w.add("app", 0, servicePolicy{Depend: w.web.Name})
-			w.add("other", 0, servicePolicy{})
+			w.add("app", 0, ServicePolicy{Depend: w.web.Name})
+			w.add("other", 0, ServicePolicy{})
 			w.done(true, true)
 		}, "web started on 1; app starting on 3; other stopped; = Success"},
 	})
@@ -702,7 +714,7 @@ func TestRules_Events(t *testing.T) {
 	}
 	comes, goes := func(w *world) { w.has(2) }, func(w *world) { w.goes(2, cluster.Left) }
 	db := func(central bool, state api.ServiceState, then func(w *world)) func(*world) {
-		return func(w *world) { w.add("db", 2, servicePolicy{}); w.event(central, whenWeb(state), "db"); then(w) }
+		return func(w *world) { w.add("db", 2, ServicePolicy{}); w.event(central, whenWeb(state), "db"); then(w) }
 	}
 	checkRules(t, []rule{
 		{"a node comes, and the policy is left out", node2(true, 1, comes), "web stopped"},
@@ -715,8 +727,8 @@ func TestRules_Events(t *testing.T) {
 		{"a flag is no event", db(true, api.ServiceStarted, func(w *world) { w.says(1, ReportPartial, ReportMsg{}) }),
 			"web started on 1, partial; db started on 2"},
 		{"what the policy does is one", func(w *world) {
-			w.add("x", 0, servicePolicy{Exclusive: 2})
-			w.add("db", 2, servicePolicy{})
+			w.add("x", 0, ServicePolicy{Exclusive: 2})
+			w.add("db", 2, ServicePolicy{})
 			w.event(true, trigger{Class: classService, Service: "service:x", ServiceState: int(api.ServiceStarting)},
 				"db")
 			w.checkFails()
@@ -803,7 +815,7 @@ func TestRules_Configuration(t *testing.T) {
 		}, "web stopped, not known"},
 		{"a new node may run a missed guest, whatever was said of it before", func(w *world) {
 			p := *w.st.Policy
-			p.Version, p.Nodes = 2, append(p.Nodes, nodeName{4, "lnx4"})
+			p.Version, p.Nodes = 2, append(p.Nodes, policyNode{4, "lnx4"})
 			w.from(1, ConfigMsg{Policy: &p}.Encode)
 			w.from(1, SafeMsg{Node: 4, Ring: 3}.Encode)
 			w.guest()

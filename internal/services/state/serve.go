@@ -476,8 +476,8 @@ func (s *State) serveMigrate(r *Record, from requester, q Migrate) (api.Result, 
 	return 0, false
 }
 
-// NextOwner is the node that would start a service after a request stopped it, 0 for
-// none; stops is false for a request that stops nothing now. Nodes in not are left out.
+// NextOwner returns the node that would start a service after a request has stopped it, or 0. The nodes in not are
+// left out. stops is false for a request that would stop nothing now.
 func (s *State) NextOwner(q ServiceRequest, not []cluster.NodeID) (next cluster.NodeID, stops bool) {
 	name, target := q.Subject()
 	r := s.Records[name]
@@ -507,7 +507,8 @@ func (s *State) NextOwner(q ServiceRequest, not []cluster.NodeID) (next cluster.
 
 // movable reports whether a service is running and a request may stop it now.
 func (s *State) movable(r *Record) bool {
-	return r.State == api.ServiceStarted && r.Task == NoTask && !r.Removed && !s.Frozen(r) && !s.viewPending && !s.Locked &&
+	return r.State == api.ServiceStarted && r.Task == NoTask && !r.Removed && !s.Frozen(r) &&
+		!s.viewPending && !s.Locked &&
 		!s.OwnerLost(r)
 }
 

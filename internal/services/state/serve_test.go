@@ -25,7 +25,7 @@ func TestRequests(t *testing.T) {
 	db := func(central bool, web, db int) change {
 		return func(w *world) {
 			w.st.Policy.Central, w.pol().Exclusive = central, web
-			w.add("db", 2, servicePolicy{Exclusive: db})
+			w.add("db", 2, ServicePolicy{Exclusive: db})
 		}
 	}
 	var (

@@ -8,14 +8,14 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// What a person decided outlives the daemons. The state has a table of choices, each node
+// What a person decided outlives the daemons. The state has a table of settings, each node
 // saves that table, and a node that joins brings its own along. For each subject the later
 // choice wins, so nodes may come back in any order. docs/adr/0058 has the reasons.
 
 const (
 	// maxSettings bounds what is decoded: each service has two, and some have been removed.
 	maxSettings = 16 * maxServices
-	// forgetAfter is how long the choices about a removed service are kept, in seconds, for
+	// forgetAfter is how long the settings about a removed service are kept, in seconds, for
 	// nodes that have missed its removal. Ours: 90 days.
 	forgetAfter = 90 * 24 * 3600
 )
@@ -39,7 +39,7 @@ type Setting struct {
 	// What is "disabled", "frozen", "standby" or "disarmed".
 	What SettingKind `json:"what"`
 	On   bool        `json:"on"`
-	// MadeAt is the time in Unix seconds, but at least one more than that of the choice before.
+	// MadeAt is the time in Unix seconds, but at least one more than that of the setting before.
 	// So clocks matter only between parts of a cluster that did not know of each other.
 	MadeAt int64 `json:"at"`
 	// Until is the end of "disarmed" in Unix seconds. By says who wants that, and why.
@@ -64,7 +64,7 @@ func (t Settings) Get(what SettingKind, name string) (c Setting) {
 	return c
 }
 
-// Merge takes over what is later. Of two choices in the same second, the one that holds
+// Merge takes over what is later. Of two settings in the same second, the one that holds
 // something back wins.
 func (t *Settings) Merge(others ...Setting) {
 	for _, c := range others {
@@ -102,7 +102,7 @@ func (r *reader) settings() (t Settings) {
 	return t
 }
 
-// recordSetting records a choice that is made now.
+// recordSetting records a decision that a person makes now.
 func (s *State) recordSetting(what SettingKind, name string, on bool) {
 	s.out.SettingsChanged = true
 	c := Setting{Name: name, What: what, On: on, MadeAt: max(s.now, s.Settings.Get(what, name).MadeAt+1)}
@@ -144,10 +144,12 @@ func (s *State) mergeSettings(saved Settings) {
 
 func (s *State) disabled(r *Record) bool { return s.Settings.Get(SettingDisabled, r.Name).On }
 
-// undoDisable releases a service that an outdated choice has disabled.
+// undoDisable releases a service that an outdated setting has disabled.
 func (s *State) undoDisable(r *Record) {
+	if r.StopFailedOn != 0 {
+		return // it may still be running there
+	}
 	switch {
-	case r.StopFailedOn != 0: // it may still be running there
 	case r.State == api.ServiceDisabled:
 		s.update(r, func() { r.State = api.ServiceStopped })
 		s.addDecision(
@@ -178,7 +180,7 @@ func (s *State) keepDisabled(r *Record) bool {
 	return true
 }
 
-// forgetRemoved takes back the choices about services that have left the configuration.
+// forgetRemoved takes back the settings about services that have left the configuration.
 func (s *State) forgetRemoved() {
 	for _, c := range slices.Clone(s.Settings) {
 		if r := s.Records[c.Name]; c.On && r != nil && r.Removed {

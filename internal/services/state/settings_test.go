@@ -11,7 +11,7 @@ func chosen(name string, what SettingKind, on bool, at int64) Setting {
 	return Setting{Name: name, What: what, On: on, MadeAt: at}
 }
 
-func TestChoices_Merge(t *testing.T) {
+func TestSettings_Merge(t *testing.T) {
 	t.Parallel()
 	a := Settings{chosen("a", SettingDisabled, true, 5), chosen("a", SettingFrozen, false, 5),
 		chosen("b", SettingDisabled, false, 7)}
@@ -27,11 +27,12 @@ func TestChoices_Merge(t *testing.T) {
 	}
 }
 
-func TestChoices_Rules(t *testing.T) {
+func TestSettings_Rules(t *testing.T) {
 	brings := func(w *world, c ...Setting) {
 		w.pol().Autostart = true
 		w.from(2,
-			JoinMsg{Serial: w.st.Node(2).JoinSerial + 1, ConfigVersion: w.st.Policy.Version, ConfigSum: w.st.Policy.Sum, Settings: c}.Encode)
+			JoinMsg{Serial: w.st.Node(2).JoinSerial + 1, ConfigVersion: w.st.Policy.Version,
+				ConfigSum: w.st.Policy.Sum, Settings: c}.Encode)
 	}
 	disabled := func(on bool, at int64) Setting { return chosen("service:web", SettingDisabled, on, at) }
 	checkRules(t, []rule{
@@ -56,7 +57,7 @@ func TestChoices_Rules(t *testing.T) {
 			w.ask("disable", 0)
 			w.done(true)
 			w.configure(2)
-			w.configure(3, servicePolicy{Name: "service:web", Autostart: true})
+			w.configure(3, ServicePolicy{Name: "service:web", Autostart: true})
 		}, "web stopped, not known; = Success"},
 	})
 }

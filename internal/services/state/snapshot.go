@@ -180,7 +180,7 @@ func Restore(b []byte, newest uint8) (*State, error) {
 	}
 	s := New(newest)
 	s.Version = r.Version
-	s.SetPolicy(r.policy())
+	s.setPolicy(r.policy())
 	s.Locked, s.Ring, s.lastStart, s.beganAt, s.LastDecision = r.Bool(), r.U64(), r.U64(), r.I64(), r.U64()
 	for range r.Count(maxNodes, 39) {
 		n := &Node{ID: r.Node(), Name: r.Text(), Instance: r.U32(), JoinSerial: r.U32()}
@@ -203,7 +203,7 @@ func Restore(b []byte, newest uint8) (*State, error) {
 	s.Settings = r.settings()
 	s.DisarmedBy = r.Text()
 	for range r.Count(MaxHistory, 36) {
-		s.History = append(s.History, r.decision())
+		s.history = append(s.history, r.decision())
 	}
 	if err := r.End(); err != nil {
 		return nil, err

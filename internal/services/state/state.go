@@ -35,8 +35,8 @@ type State struct {
 	beganAt int64
 	// lastStart counts the starts that have succeeded. It never falls.
 	lastStart uint64
-	// History holds the last decisions, oldest first, without gaps. Only RecentDecisions are replicated.
-	History []Decision
+	// history holds the last decisions, oldest first, without gaps. Only RecentDecisions are replicated.
+	history []Decision
 	// LastDecision is the serial number of the last decision. It is 0 before the first one, and never falls.
 	LastDecision uint64
 	// Version is the version of the protocol that the members have agreed on. It is between Oldest and newest.
@@ -82,6 +82,7 @@ func New(newest uint8) *State {
 	return &State{Policy: &Policy{}, Records: map[string]*Record{}, Version: Version, newest: newest}
 }
 
+// Node returns a node by its ID, or nil.
 func (s *State) Node(id cluster.NodeID) *Node {
 	if i := int(id) - 1; i >= 0 && i < len(s.Nodes) && s.Nodes[i].ID == id {
 		return s.Nodes[i] // most clusters number their nodes from 1
@@ -94,7 +95,8 @@ func (s *State) Node(id cluster.NodeID) *Node {
 	return nil
 }
 
-func (s *State) EnsureNode(id cluster.NodeID) *Node {
+// ensureNode returns a node, and adds it if it is new.
+func (s *State) ensureNode(id cluster.NodeID) *Node {
 	if n := s.Node(id); n != nil {
 		return n
 	}
@@ -109,6 +111,7 @@ func (s *State) EnsureNode(id cluster.NodeID) *Node {
 	return n
 }
 
+// NodeName returns the name of a node: "none" for 0, and "node7" or the like for one that is unknown.
 func (s *State) NodeName(id cluster.NodeID) string {
 	if n := s.Node(id); n != nil {
 		return n.Name
@@ -119,7 +122,7 @@ func (s *State) NodeName(id cluster.NodeID) string {
 	return fmt.Sprintf("node%d", id)
 }
 
-// Frozen: nothing is done about a service, whatever happens to it.
+// Frozen reports whether nothing is done about a service, because it is frozen or the cluster is disarmed.
 func (s *State) Frozen(r *Record) bool { return r.Flags&api.FlagFrozen != 0 || s.DisarmedUntil != 0 }
 
 // OwnerLost reports whether the owner has gone or has to join again. The service may
@@ -132,8 +135,7 @@ func (s *State) OwnerLost(r *Record) bool {
 	return !n.Alive() || n.Instance != r.OwnerInstance
 }
 
-// UnknownNodes are those of which it is not known whether they run something
-// from before this state began.
+// UnknownNodes returns the nodes that may run services which the records do not show.
 func (s *State) UnknownNodes() (out []cluster.NodeID) {
 	for _, n := range s.Nodes {
 		if !n.ServicesKnown {
@@ -143,7 +145,7 @@ func (s *State) UnknownNodes() (out []cluster.NodeID) {
 	return out
 }
 
-// LowestMember is the node that speaks for all.
+// LowestMember returns the working member with the lowest ID, or 0. It logs and does the housekeeping for all.
 func (s *State) LowestMember() cluster.NodeID {
 	for _, n := range s.Nodes {
 		if n.Alive() {
@@ -159,8 +161,9 @@ func (s *State) assignTask(r *Record, t Task) {
 	r.Epoch++
 }
 
-// services in the order of the tree, with central processing in that of their
-// priorities; those that are no longer in any configuration come last, by name.
+// OrderedRecords returns the records in an order that is the same on all members: that of cluster.conf, or with
+// central processing that of the priorities. Removed services come last, by name. The caller must not change the
+// slice.
 func (s *State) OrderedRecords() []*Record {
 	if s.order != nil {
 		return s.order
@@ -187,8 +190,8 @@ func (s *State) OrderedRecords() []*Record {
 	return out
 }
 
-// PolicyOf is the policy of a service; for one that was removed an empty one.
-func (s *State) PolicyOf(r *Record) *servicePolicy {
+// PolicyOf returns the policy of a service. For one that was removed, that is an empty one.
+func (s *State) PolicyOf(r *Record) *ServicePolicy {
 	if all := s.Policy.Services; r.policyIndex < len(all) && all[r.policyIndex].Name == r.Name {
 		return &all[r.policyIndex]
 	}
@@ -196,10 +199,11 @@ func (s *State) PolicyOf(r *Record) *servicePolicy {
 		r.policyIndex = i
 		return &s.Policy.Services[i]
 	}
-	return &servicePolicy{Name: r.Name}
+	return &ServicePolicy{Name: r.Name}
 }
 
-func (s *State) SetPolicy(p *Policy) {
+// setPolicy replaces the policy, and rebuilds what is derived from it.
+func (s *State) setPolicy(p *Policy) {
 	s.Policy, s.order, s.loads = p, nil, nil
 	s.dependedOn = map[string]bool{}
 	s.index = make(map[string]int, len(p.Services))
@@ -209,6 +213,7 @@ func (s *State) SetPolicy(p *Policy) {
 	}
 }
 
+// NodeNames returns the names of some nodes, separated by commas.
 func (s *State) NodeNames(ids []cluster.NodeID) string {
 	names := make([]string, len(ids))
 	for i, id := range ids {

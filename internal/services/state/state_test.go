@@ -42,9 +42,9 @@ func TestState_Order(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for _, name := range []string{"c", "a", "d", "b"} {
-		w.add(name, 0, servicePolicy{}).State = api.ServiceFailed
+		w.add(name, 0, ServicePolicy{}).State = api.ServiceFailed
 	}
-	w.configure(2, servicePolicy{Name: "service:z", Priority: 2}, servicePolicy{Name: w.web.Name, Priority: 1})
+	w.configure(2, ServicePolicy{Name: "service:z", Priority: 2}, ServicePolicy{Name: w.web.Name, Priority: 1})
 	if got := w.String(); got != "z stopped, not known; web started on 1; a failed; b failed; c failed; d failed" {
 		t.Error(got)
 	}

@@ -9,9 +9,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// start gives a service to a node, as a decision of its own.
+// start gives a service to a node, unless it must stay disabled or has to be probed for first.
 func (s *State) start(r *Record, id cluster.NodeID, why string, all []scheduler.Candidate) {
-	if s.keepDisabled(r) || s.BeginProbes(r, id) {
+	if s.keepDisabled(r) {
+		return
+	}
+	if s.beginProbes(r, id) {
 		return
 	}
 	was := r.State
@@ -33,12 +36,13 @@ func (s *State) start(r *Record, id cluster.NodeID, why string, all []scheduler.
 	s.assignTask(r, TaskStart)
 }
 
+// startOn is start for a node that the scheduler has not chosen.
 func (s *State) startOn(r *Record, id cluster.NodeID, why string) {
 	s.start(r, id, why, s.Place(r, 0).Candidates)
 }
 
-// stop makes the owner stop a service; state is Stopping, or Error as a part of
-// a recovery.
+// stop tells the owner to stop a service. Until it has, the service is shown as stopping, or as recoverable during a
+// recovery.
 func (s *State) stop(r *Record, next AfterStop, state api.ServiceState) {
 	s.log(r.Owner, platform.LevelNotice, r, "Stopping service %s", r.Name)
 	s.update(r, func() { r.State = state })
@@ -46,6 +50,7 @@ func (s *State) stop(r *Record, next AfterStop, state api.ServiceState) {
 	s.assignTask(r, TaskStop)
 }
 
+// migrate tells the owner to migrate a virtual machine to a node.
 func (s *State) migrate(r *Record, id cluster.NodeID) {
 	r.resetAttempt()
 	r.Target = id
@@ -62,7 +67,9 @@ func (s *State) taskDone(r *Record, m ReportMsg) {
 	case TaskStart:
 		if m.OK && m.Reason != "" { // an heir says how long it took
 			s.addDecision(
-				Decision{Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner, Why: OneLine(m.Reason)})
+				Decision{
+					Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner, Why: OneLine(m.Reason),
+				})
 		}
 		s.startDone(r, m.OK)
 	case TaskStop:
@@ -79,6 +86,7 @@ func (s *State) taskDone(r *Record, m ReportMsg) {
 	}
 }
 
+// startDone takes the end of a start. After a failure the service is stopped, and the next node is tried.
 func (s *State) startDone(r *Record, ok bool) {
 	if ok {
 		home := r.backAtOrigin
@@ -110,7 +118,7 @@ func (s *State) startDone(r *Record, ok bool) {
 	s.stop(r, AfterStopRelocate, api.ServiceRecoverable)
 }
 
-// stopDone is what follows a stop.
+// stopDone takes the end of a stop, and does what Record.AfterStop says.
 func (s *State) stopDone(r *Record, ok bool) {
 	defer func() { r.probed = false }()
 	owner, recovering := r.Owner, r.State == api.ServiceRecoverable
@@ -139,7 +147,8 @@ func (s *State) stopDone(r *Record, ok bool) {
 		if r.AfterStop == AfterStopDisable {
 			r.restartTimes = nil
 		}
-		s.addDecision(Decision{Service: r.Name, From: api.ServiceStopping, To: end, Why: "stopped on " + s.NodeName(owner)})
+		s.addDecision(
+			Decision{Service: r.Name, From: api.ServiceStopping, To: end, Why: "stopped on " + s.NodeName(owner)})
 		s.replyToRequester(r, api.ResultOK)
 		r.FailureReason = ""
 		r.resetAttempt()
@@ -147,7 +156,7 @@ func (s *State) stopDone(r *Record, ok bool) {
 		r.resetAttempt()
 		s.consider(r)
 	case AfterStopRemove:
-		s.DropRecord(r)
+		s.dropRecord(r)
 	case AfterStopRestart:
 		r.AfterStop = AfterStopRelocate
 		if s.mayRestartOn(r, owner) && s.CanDepend(r) {
@@ -163,18 +172,26 @@ func (s *State) stopDone(r *Record, ok bool) {
 	}
 }
 
-// migrateDone takes the agent's status: 150 still running here, 6 does not
-// know how, 7 not migrated for another reason without harm (rgmanager's vm).
+// These are the exit statuses with which rgmanager's vm agent says that a migration has failed without harm.
+const (
+	migrationNotConfigured = 6   // the agent does not know how to migrate
+	migrationRefused       = 7   // it has not migrated for another reason
+	migrationStillHere     = 150 // the virtual machine still runs on its owner
+)
+
+// migrateDone takes the end of a migration. code is the agent's exit status.
 func (s *State) migrateDone(r *Record, ok bool, code int) {
 	owner, target := r.Owner, r.Target
 	if !ok {
-		s.log(owner, platform.LevelErr, r, "Migration of %s to %s failed; return code %d", r.Name, s.NodeName(target), code)
-		res := api.ResultFail
+		s.log(owner, platform.LevelErr, r, "Migration of %s to %s failed; return code %d",
+			r.Name, s.NodeName(target), code)
+		var res api.Result
 		switch code {
-		case 7:
-		case 6:
+		case migrationRefused:
+			res = api.ResultFail
+		case migrationNotConfigured:
 			res = api.ResultInvalid
-		case 150:
+		case migrationStillHere:
 			res = api.ResultRestored
 		default:
 			s.markFailed(r, api.ResultFail)
@@ -209,8 +226,8 @@ func (s *State) endTask(r *Record) {
 	r.resetAttempt()
 }
 
-// DropRecord forgets a service that is no longer in any configuration.
-func (s *State) DropRecord(r *Record) {
+// dropRecord forgets a service that is no longer in any configuration.
+func (s *State) dropRecord(r *Record) {
 	s.replyToRequester(r, api.ResultNoService)
 	for _, q := range r.Queue {
 		s.reply(q.from, Reply{Result: api.ResultNoService})

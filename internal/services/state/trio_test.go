@@ -9,10 +9,10 @@ import (
 
 // trio is a state of three nodes with one service that runs on node 1.
 func trio(t *testing.T) (*planner, *Record) {
-	p := &Policy{Version: 1, Services: []servicePolicy{{Name: "service:web", Autostart: true}}}
+	p := &Policy{Version: 1, Services: []ServicePolicy{{Name: "service:web", Autostart: true}}}
 	run := &planner{st: New(Version), now: 1000, view: cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}}}
 	for id := cluster.NodeID(1); id <= 3; id++ {
-		p.Nodes = append(p.Nodes, nodeName{id, "lnx" + string(rune('0'+id))})
+		p.Nodes = append(p.Nodes, policyNode{id, "lnx" + string(rune('0'+id))})
 		run.view.Members = append(run.view.Members, cluster.Member{Node: id, Instance: uint32(id)})
 	}
 	run.send(&Node{ID: 1, Instance: 1}, ConfigMsg{Policy: p}.Encode(at(1000)))
@@ -118,7 +118,8 @@ func TestState_WordsOfThePast(t *testing.T) {
 			if r.State != api.ServiceStopping {
 				t.Fatalf("it is %v", r.State)
 			}
-			run.send(&tc.from, ReportMsg{Kind: tc.cmd, Service: r.Name, Epoch: r.Epoch - tc.age, OK: tc.ok}.Encode(at(1002)))
+			run.send(&tc.from,
+				ReportMsg{Kind: tc.cmd, Service: r.Name, Epoch: r.Epoch - tc.age, OK: tc.ok}.Encode(at(1002)))
 			if r.State != tc.want {
 				t.Errorf("it is %v, want %v", r.State, tc.want)
 			}

@@ -19,17 +19,19 @@ import (
 
 // messages are one of each kind.
 func messages(t testing.TB) [][]byte {
-	p := &Policy{Version: 1, Sum: 2, Nodes: []nodeName{{1, "lnxa"}},
-		Services: []servicePolicy{{Name: "service:web", Autostart: true}, {Name: "service:off"}}}
+	p := &Policy{Version: 1, Sum: 2, Nodes: []policyNode{{1, "lnxa"}},
+		Services: []ServicePolicy{{Name: "service:web", Autostart: true}, {Name: "service:off"}}}
 	m := cluster.Member{Node: 1, Instance: 7}
 	return [][]byte{
 		ViewMsg{Ring: 4, Quorate: true, Members: []cluster.Member{m, {Node: 2, Instance: 9}},
 			Gone: []cluster.Change{{Member: cluster.Member{Node: 3, Instance: 1}, Reason: cluster.Died}}}.Encode(
 			at(1000)),
-		JoinMsg{Serial: 1, ConfigVersion: 1, ConfigSum: p.Sum, Running: []string{"service:web"}, Failed: []string{"service:off"},
+		JoinMsg{Serial: 1, ConfigVersion: 1, ConfigSum: p.Sum, Running: []string{"service:web"},
+			Failed:   []string{"service:off"},
 			Partial:  []string{"service:web"},
 			Settings: Settings{chosen("lnxb", SettingStandby, true, 999)}}.Encode(at(1001)),
-		ConfigMsg{Policy: p}.Encode(at(1002)), ConfigLoadedMsg{1, p.Sum}.Encode(at(1003)), SafeMsg{2, 8, true}.Encode(at(1004)),
+		ConfigMsg{Policy: p}.Encode(at(1002)), ConfigLoadedMsg{1, p.Sum}.Encode(at(1003)),
+		SafeMsg{2, 8, true}.Encode(at(1004)),
 		AssumeIdleMsg{Node: 2}.Encode(at(1005)),
 		ReportMsg{ReportDone, "service:web", 3, true, 150, ""}.Encode(at(1006)),
 		ReportMsg{ReportCheckFailed, "service:web", 3, false, 0, "why"}.Encode(at(1006)),
@@ -78,7 +80,7 @@ func TestSnapshot_RoundTrip(t *testing.T) {
 		cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
 		t.Errorf("records (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(s.History, got.History); diff != "" || len(s.History) == 0 {
+	if diff := cmp.Diff(s.history, got.history); diff != "" || len(s.history) == 0 {
 		t.Errorf("history (-want +got):\n%s", diff)
 	}
 	if !bytes.Equal(got.Snapshot(), b) {
@@ -94,7 +96,8 @@ func TestOtherVersion(t *testing.T) {
 	for _, v := range []byte{0, Oldest - 1, TestVersion, 255} {
 		for _, b := range messages(t) {
 			b[2] = v
-			if _, err := s.Apply(cluster.Member{Node: 2, Instance: 9}, cluster.View{}, b); !errors.Is(err, ErrVersion) {
+			if _, err := s.Apply(cluster.Member{Node: 2, Instance: 9}, cluster.View{},
+				b); !errors.Is(err, ErrVersion) {
 				t.Errorf("version %d gave %v", v, err)
 			}
 		}
@@ -210,7 +213,7 @@ func big(t testing.TB) (*State, cluster.View) {
 	view := cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}}
 	p := &Policy{Version: 1}
 	for id := cluster.NodeID(1); id <= 16; id++ {
-		p.Nodes = append(p.Nodes, nodeName{id, fmt.Sprintf("lnx%02d", id)})
+		p.Nodes = append(p.Nodes, policyNode{id, fmt.Sprintf("lnx%02d", id)})
 		view.Members = append(view.Members, cluster.Member{Node: id, Instance: uint32(id)})
 	}
 	for i := range 20 {
@@ -222,7 +225,7 @@ func big(t testing.TB) (*State, cluster.View) {
 	}
 	for i := range 1000 {
 		p.Services = append(p.Services,
-			servicePolicy{
+			ServicePolicy{
 				Name: fmt.Sprintf("service:application-%04d", i), Autostart: true,
 				Domain: fmt.Sprintf("domain-%d", i%20),
 			})
@@ -311,12 +314,12 @@ func TestWire_Golden(t *testing.T) {
 
 func wireOf(version uint8) string {
 	at := func(n int64) Stamp { return Stamp{version, n} }
-	p := &Policy{Version: 1, Sum: 1<<40 + 2, Central: true, Nodes: []nodeName{{3, "a"}, {4, ""}},
+	p := &Policy{Version: 1, Sum: 1<<40 + 2, Central: true, Nodes: []policyNode{{3, "a"}, {4, ""}},
 		Domains: []scheduler.Domain{
 			{Name: "d", Ordered: true, Nodes: []scheduler.DomainNode{{ID: 5, Priority: 6}, {ID: 7, Priority: 8}}},
 			{Name: "e", Restricted: true, NoFailback: true},
 		},
-		Services: []servicePolicy{{Name: "service:s", Autostart: true, Exclusive: 9, Recovery: recoverDisable,
+		Services: []ServicePolicy{{Name: "service:s", Autostart: true, Exclusive: 9, Recovery: recoverDisable,
 			Depend: "service:t", DependSoft: true,
 			MaxRestarts: 10, RestartExpire: 11, Priority: -12, Domain: "d"}, {Name: "vm:g", Migratory: true}},
 		Triggers: []trigger{{Name: "n", Class: classService, NodeID: -1, NodeState: 13, Service: "service:s",
@@ -330,10 +333,12 @@ func wireOf(version uint8) string {
 	for _, b := range [][]byte{
 		ViewMsg{Ring: 21, Quorate: true, Members: []cluster.Member{one, {Node: 22}},
 			Gone: []cluster.Change{{Member: one, Reason: cluster.Left}}}.Encode(at(23)),
-		JoinMsg{Serial: 24, Leaving: true, ConfigVersion: 25, ConfigSum: 26, Running: []string{"a", ""}, Failed: []string{"b"},
+		JoinMsg{Serial: 24, Leaving: true, ConfigVersion: 25, ConfigSum: 26, Running: []string{"a", ""},
+			Failed:   []string{"b"},
 			Partial:  []string{"c"},
 			Settings: Settings{chosen("d", SettingFrozen, true, 91)}}.Encode(at(27)),
-		ConfigMsg{Policy: p}.Encode(at(-28)), ConfigLoadedMsg{29, 30}.Encode(at(31)), SafeMsg{32, 33, true}.Encode(at(34)),
+		ConfigMsg{Policy: p}.Encode(at(-28)), ConfigLoadedMsg{29, 30}.Encode(at(31)),
+		SafeMsg{32, 33, true}.Encode(at(34)),
 		AssumeIdleMsg{Node: 36}.Encode(at(35)),
 		ReportMsg{ReportDone, strings.Repeat("x", maxName+1), 37, true, -38, "why"}.Encode(at(39)),
 		ReportMsg{ReportProbed, "service:s", 40, false, 41, ""}.Encode(at(42)),
@@ -354,11 +359,12 @@ func wireOf(version uint8) string {
 	}
 	s := New(Version)
 	s.Version = version
-	s.SetPolicy(p)
+	s.setPolicy(p)
 	s.Settings = Settings{chosen("e", SettingStandby, false, 92)}
 	s.Locked, s.Ring, s.lastStart, s.beganAt, s.LastDecision = true, 48, 49, 50, 51
-	s.Nodes = []*Node{{ID: 52, Name: "a", Instance: 53, JoinSerial: 54, Member: true, Quorate: true, ServicesKnown: true,
-		GoneRing: 55, GoneReason: cluster.Died, ConfigVersion: 56, ConfigSum: 57},
+	s.Nodes = []*Node{{ID: 52, Name: "a", Instance: 53, JoinSerial: 54, Member: true, Quorate: true,
+		ServicesKnown: true,
+		GoneRing:      55, GoneReason: cluster.Died, ConfigVersion: 56, ConfigSum: 57},
 		{ID: 58, Joined: true, Leaving: true, Safe: true}}
 	s.Records = map[string]*Record{
 		"service:s": {Service: Service{Name: "service:s", State: api.ServiceStarted, Owner: 59,
@@ -373,7 +379,7 @@ func wireOf(version uint8) string {
 			RetriesFailedStop: true, LocationKnown: true,
 			probed: true, Appointment: Appointment{86, 87, true}},
 	}
-	s.History = []Decision{{Serial: 78, At: 79, Service: "vm:g", Cause: "c", From: api.ServiceStopped,
+	s.history = []Decision{{Serial: 78, At: 79, Service: "vm:g", Cause: "c", From: api.ServiceStopped,
 		To:   api.ServiceStarting,
 		Node: 80, Why: "w",
 		Candidates: []scheduler.Candidate{{Node: 81, Score: 82, Running: 1 << 17, Verdict: 2}, {Node: 83}}}, {}}

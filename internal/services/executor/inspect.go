@@ -10,7 +10,7 @@ import (
 )
 
 // An agent may find another node's mark on shared storage, such as a tag of LVM. Before it
-// removes the mark, it asks rgmanager to vouch that the resource is not active on that node.
+// removes the mark, it asks rgmanager to confirm that the resource is not active on that node.
 // The state cannot tell: it knows nothing of what administrators start by hand. So a member
 // is asked, and its own agent answers. docs/adr/0051 has the reasons.
 
@@ -28,7 +28,8 @@ func (c *Core) noteHandover(from cluster.Member, m state.Message, changes []stat
 	}
 	for _, x := range changes {
 		s := x.New
-		if s.Name == report.Service && s.Owner == c.self.Node && s.State == api.ServiceStarting && s.LastOwner == from.Node {
+		if s.Name == report.Service && s.Owner == c.self.Node && s.State == api.ServiceStarting &&
+			s.LastOwner == from.Node {
 			c.local(s.Name).handover = handover{from.Node, c.st.Records[s.Name].Epoch}
 		}
 	}
@@ -40,10 +41,10 @@ type inspection struct {
 	state.InspectMsg
 }
 
-// vouch answers a Vouch request, or passes it on to the node that it is about.
-func (c *Core) vouch(ev ConfirmInactive) {
+// confirmInactive answers a ConfirmInactive, or passes it on to the node that it is about.
+func (c *Core) confirmInactive(ev ConfirmInactive) {
 	say := func(res api.Result, reason string) { c.do(Reply{ID: ev.ID, Result: res, Reason: reason}) }
-	if !c.mayAct() || c.join.phase != phaseReady || c.me() == nil {
+	if !c.MayAct() || c.join.phase != phaseReady || c.me() == nil {
 		say(api.ResultAgain, "this node is not a working member of a cluster with quorum")
 		return
 	}
@@ -53,7 +54,7 @@ func (c *Core) vouch(ev ConfirmInactive) {
 	switch {
 	case n == nil:
 		say(api.ResultNoNode, "no node of the cluster has that name")
-	case !there && !n.Member && c.gone(n):
+	case !there && !n.Member && c.provenGone(n):
 		say(api.ResultOK, "it is not in the cluster")
 	case l != nil && l.handover == (handover{n.ID, l.epoch}) && (!canAnswer || n.Leaving):
 		say(api.ResultOK, "it has just stopped "+l.name)
@@ -67,7 +68,7 @@ func (c *Core) vouch(ev ConfirmInactive) {
 		say(api.ResultAgain,
 			"it is a member of the cluster, and its rgmanager is missing, is older or has another cluster.conf")
 	default:
-		c.asked[ev.ID] = true
+		c.waitingClients[ev.ID] = true
 		m := state.InspectMsg{
 			ID: ev.ID, To: n.Process(), Service: l.name,
 			Resource: ev.Resource,
@@ -76,16 +77,18 @@ func (c *Core) vouch(ev ConfirmInactive) {
 	}
 }
 
-// gone reports whether a node outside the cluster has stopped using all shared storage.
+// provenGone reports whether a node outside the cluster has stopped using all shared storage.
 // To have left in order is not enough: an administrator may be working there.
-func (c *Core) gone(n *state.Node) bool {
-	if s, ok := c.safe[n.ID]; ok && !s.Left && s.Ring >= n.GoneRing || n.Safe && n.GoneReason == cluster.Failed {
+func (c *Core) provenGone(n *state.Node) bool {
+	if s, ok := c.safeNodes[n.ID]; ok && !s.Left && s.Ring >= n.GoneRing || n.Safe && n.GoneReason == cluster.Failed {
 		return true
 	}
 	// Nothing can prove a node off that has no fence method.
 	x := c.conf.current.Config.NodeByID(int(n.ID))
 	return x != nil && len(x.Methods) == 0 && n.GoneReason == cluster.Failed &&
-		!slices.ContainsFunc(c.st.OrderedRecords(), func(r *state.Record) bool { return r.Owner == n.ID || r.StopFailedOn == n.ID })
+		!slices.ContainsFunc(c.st.OrderedRecords(), func(r *state.Record) bool {
+			return r.Owner == n.ID || r.StopFailedOn == n.ID
+		})
 }
 
 // starting returns the service for which this node is starting a resource now, or nil.
@@ -111,7 +114,7 @@ func (c *Core) inspect(m inspection) {
 		})
 	}
 	if res == nil {
-		c.testify(m, false, "parts of "+m.Service+" may be running there")
+		c.answerInspection(m, false, "parts of "+m.Service+" may be running there")
 		return
 	}
 	id := c.jobs.newID()
@@ -123,31 +126,34 @@ func (c *Core) inspect(m inspection) {
 // agent API 1.0, "Exit status codes".
 const notRunning = 7
 
-// inspected takes the end of an agent, if inspect began it.
-func (c *Core) inspected(ev AgentEnded) {
+// inspectionEnded takes the end of an agent, if inspect began it.
+func (c *Core) inspectionEnded(ev AgentEnded) {
 	m, ok := c.inspections[ev.ID]
 	delete(c.inspections, ev.ID)
+	if !ok {
+		return
+	}
 	switch {
-	case !ok:
 	case ev.Exit == 0:
-		c.testify(m, false, m.Resource+" is active there, though rgmanager did not start it; stop it there")
+		c.answerInspection(m, false, m.Resource+" is active there, though rgmanager did not start it; stop it there")
 	case ev.Exit == notRunning && !ev.Unknown:
-		c.testify(m, true, "it has checked that "+m.Resource+" is not active there")
+		c.answerInspection(m, true, "it has checked that "+m.Resource+" is not active there")
 	default:
-		c.testify(m, false, "its check says: "+state.OneLine(ev.Reason))
+		c.answerInspection(m, false, "its check says: "+state.OneLine(ev.Reason))
 	}
 }
 
-func (c *Core) testify(m inspection, stopped bool, reason string) {
+// answerInspection answers an inspection.
+func (c *Core) answerInspection(m inspection, stopped bool, reason string) {
 	c.broadcast(state.InspectedMsg{ID: m.ID, To: m.from, Inactive: stopped, Reason: reason})
 }
 
-// vouched hands a member's answer to the agent that waits for it.
-func (c *Core) vouched(m state.InspectedMsg) {
-	if !c.asked[m.ID] {
+// takeInspected hands a member's answer to the agent that waits for it.
+func (c *Core) takeInspected(m state.InspectedMsg) {
+	if !c.waitingClients[m.ID] {
 		return
 	}
-	delete(c.asked, m.ID)
+	delete(c.waitingClients, m.ID)
 	res := api.ResultFail
 	if m.Inactive {
 		res = api.ResultOK

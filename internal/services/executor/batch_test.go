@@ -17,7 +17,7 @@ func wave(t *testing.T) (r *rig, ends AgentsEnded) {
 }
 
 // The next process knows of a start before the cluster does, also if several have ended.
-func TestWave_OneSaveBeforeAllReports(t *testing.T) {
+func TestBatch_OneSaveBeforeAllReports(t *testing.T) {
 	t.Parallel()
 	r, ends := wave(t)
 	var order []string
@@ -38,7 +38,7 @@ func TestWave_OneSaveBeforeAllReports(t *testing.T) {
 }
 
 // The report of a start makes the node look at that service, and at no other.
-func TestWave_ReportConcernsOneService(t *testing.T) {
+func TestBatch_ReportConcernsOneService(t *testing.T) {
 	t.Parallel()
 	r, ends := wave(t)
 	p := r.proc(1)
@@ -46,9 +46,10 @@ func TestWave_ReportConcernsOneService(t *testing.T) {
 	r.still = true
 	r.tell(1, ends[1])
 	web, db := p.local("service:web"), p.local("service:db")
-	web.due, db.due = time.Time{}, time.Time{} // a look finds it out again
+	web.checkDueAt, db.checkDueAt = time.Time{}, time.Time{} // a look finds it out again
 	r.resume()
-	if !web.due.IsZero() || db.due.IsZero() || db.message.Kind != state.NoReport {
-		t.Errorf("the next check of web is at %v, that of db at %v; its report is %d", web.due, db.due, db.message.Kind)
+	if !web.checkDueAt.IsZero() || db.checkDueAt.IsZero() || db.report.Kind != state.NoReport {
+		t.Errorf("the next check of web is at %v, that of db at %v; its report is %d",
+			web.checkDueAt, db.checkDueAt, db.report.Kind)
 	}
 }

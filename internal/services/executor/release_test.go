@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-func TestFarewell_WithoutQuorum(t *testing.T) {
+func TestRelease_WithoutQuorum(t *testing.T) {
 	t.Parallel()
 	for _, leaver := range []cluster.NodeID{1, 2} { // the owner, and the heir
 		r := withHeir(t, 4)
@@ -26,7 +26,7 @@ func TestFarewell_WithoutQuorum(t *testing.T) {
 }
 
 // A process that has never joined knows nothing of its node. Only a stop can tell.
-func TestFarewell_BeforeTheFirstJoin(t *testing.T) {
+func TestRelease_BeforeTheFirstJoin(t *testing.T) {
 	t.Parallel()
 	for fails, want := range map[bool]string{false: "web stopped", true: "web started on 1"} {
 		r := newRig(t, 5, web)
@@ -39,7 +39,7 @@ func TestFarewell_BeforeTheFirstJoin(t *testing.T) {
 	}
 }
 
-func TestFarewell_NotForWhatRuns(t *testing.T) {
+func TestRelease_NotForWhatRuns(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.ask(3, "freeze", "web", 0)

@@ -20,16 +20,18 @@ const StopLimit = 2 * time.Minute
 
 // emergency is the time in which this node stops all its services on its own.
 type emergency struct {
-	why   string // "" if there is no emergency
-	since time.Time
+	why   string    // what has caused it; "" if there is no emergency
+	since time.Time // when it began
 }
 
 func (e *emergency) active() bool { return e.why != "" }
 
 // engineLost begins to stop everything: corosync has ended or no longer answers.
 func (c *Core) engineLost() {
+	if c.engine.lost {
+		return
+	}
 	switch {
-	case c.engine.lost:
 	case c.shutdown.left && !c.anyMayRun():
 		c.finish(0) // it was on its way out
 	default:
@@ -57,11 +59,11 @@ func (c *Core) beginEmergency(why string) {
 	if !c.emergency.active() {
 		c.emergency.why, c.emergency.since = why, c.now
 		for _, l := range c.locals {
-			l.stuck = l.stuck && !l.excused // a person may have cleaned up since: try the stop again
+			l.stopFailed = l.stopFailed && !l.leftToAdmin // a person may have cleaned up since: try the stop again
 		}
 	}
 	c.join.phase = phaseWait
-	clear(c.sent)
+	clear(c.inFlight)
 }
 
 // handleEmergency takes the next step of an emergency, if there is one.
@@ -70,8 +72,15 @@ func (c *Core) handleEmergency() {
 		!c.engine.quorum.Quorate && len(c.saved) > 0 {
 		c.beginEmergency("the process before this one left services running, and there is no quorum")
 	}
+	if c.emergency.active() && c.disarmedInEmergency() {
+		// No other node starts a service before this one is off, so nothing needs to be stopped.
+		c.emergency.since = c.now
+		if c.engine.quorum.Quorate {
+			c.emergency.why = ""
+		}
+		return
+	}
 	switch {
-	case c.emergency.active() && c.spared():
 	case c.emergency.active() && c.conf.current != nil:
 		c.stopAll()
 	case c.engine.lost && len(c.saved) == 0:
@@ -79,17 +88,9 @@ func (c *Core) handleEmergency() {
 	}
 }
 
-// spared reports whether an emergency stops nothing because rgmanager is disarmed.
-// No other node starts a service before this one is off.
-func (c *Core) spared() bool {
-	if c.st.DisarmedUntil <= c.now.Unix() || c.engine.lost || c.shutdown.asked {
-		return false
-	}
-	c.emergency.since = c.now
-	if c.engine.quorum.Quorate {
-		c.emergency.why = ""
-	}
-	return true
+// disarmedInEmergency reports whether an emergency stops nothing, because the cluster is disarmed.
+func (c *Core) disarmedInEmergency() bool {
+	return c.st.DisarmedUntil > c.now.Unix() && !c.engine.lost && !c.shutdown.requested
 }
 
 // stopAll stops everything that runs here, whatever the state says.
@@ -118,10 +119,10 @@ func (c *Core) stopAll() {
 // stopped too.
 func (c *Core) claimMigrated() {
 	for _, r := range c.st.Records {
-		if l := c.locals[r.Name]; l != nil && !l.mayRun && l.node != nil && l.node.KeepOnAdd() &&
-			l.job == nil && !l.left &&
+		if l := c.locals[r.Name]; l != nil && !l.mayRun && l.tree != nil && l.tree.KeepOnAdd() &&
+			l.job == nil && !l.stopOnLoss &&
 			c.owns(r) && r.State == api.ServiceStarted {
-			l.mayRun, l.started, l.left = true, true, true
+			l.mayRun, l.started, l.stopOnLoss = true, true, true
 		}
 	}
 }
@@ -129,7 +130,7 @@ func (c *Core) claimMigrated() {
 // stopUnclean begins or continues the emergency stop of a service. It returns false
 // if the stop has failed.
 func (c *Core) stopUnclean(l *local) bool {
-	l.message.Kind, l.failed = state.NoReport, false
+	l.report.Kind, l.checkFailed = state.NoReport, false
 	if l.job != nil && l.job.op != resource.Stop {
 		c.abandon(l.job)
 	}
@@ -140,11 +141,11 @@ func (c *Core) stopUnclean(l *local) bool {
 	if !l.mayRun {
 		return true
 	}
-	if !l.stuck {
+	if !l.stopFailed {
 		c.log(platform.LevelWarning, l.name, "#69: Unclean stop of %s", l.name)
 		c.begin(l, resource.Stop, forDisowned, state.NoTask, "")
 	}
-	return !l.stuck
+	return !l.stopFailed
 }
 
 func (c *Core) hardDown(why string) {

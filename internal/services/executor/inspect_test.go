@@ -9,7 +9,7 @@ import (
 )
 
 // In each case the service has run on node 1, and an agent on node 2 finds the mark of node 1.
-func TestVouch(t *testing.T) {
+func TestConfirmInactive(t *testing.T) {
 	t.Parallel()
 	// starting makes node 2 begin to start the resource, at a request of that kind.
 	starting := func(r *rig, kind string) {
@@ -114,7 +114,7 @@ func TestVouch(t *testing.T) {
 	}
 }
 
-func TestVouch_UnknownNode(t *testing.T) {
+func TestConfirmInactive_UnknownNode(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.tell(2, ConfirmInactive{ID: 1000, Resource: "lvm:vg"})
