@@ -370,7 +370,7 @@ func (t *tool) change(
 	if now, err = config.Parse(old.Name, now.Bytes()); err != nil {
 		return nil, "", fail("ccs: the changed configuration cannot be read: %v", err)
 	}
-	fault, open, warnings := config.Brought(old, now)
+	fault, open, warnings := config.IssuesOfEdit(old, now)
 	switch {
 	case fault != nil && !t.has("ignore"):
 		return nil, "",
@@ -395,7 +395,7 @@ func (t *tool) changes(old, now *xmldoc.Document) {
 	for _, line := range explain.Change(old, now, resource.Builtin()) {
 		t.say("%s", line)
 	}
-	if hint := trust.Hint(old, now); hint != "" {
+	if hint := trust.RemovalHint(old, now); hint != "" {
 		t.say("%s", hint)
 	}
 }

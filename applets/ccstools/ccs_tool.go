@@ -130,7 +130,7 @@ func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) 
 	if result.VotesNote != "" {
 		fmt.Fprintln(t.env.Stderr, "ccs_tool: warning: "+result.VotesNote)
 	}
-	if hint := trust.Hint(old, doc); hint != "" {
+	if hint := trust.RemovalHint(old, doc); hint != "" {
 		fmt.Fprintln(t.env.Stderr, "ccs_tool: "+hint)
 	}
 	if result.Unresolved != nil {

@@ -106,8 +106,9 @@ func TestKey(t *testing.T) {
 					_, err := sh(2, "umask 377; cat >/etc/corosync/authkey.new", string(key))
 					return err
 				}, func() error {
-					_, err := sh(2, "mv /etc/corosync/authkey.new /etc/corosync/authkey; HAOBOX_LOAD_LOCAL=key "+l.bin+
-						" cman_tool version -r -S", "")
+					_, err := sh(2, "mv /etc/corosync/authkey.new /etc/corosync/authkey; "+l.bin+
+						" cman_tool version step | grep -x {}",
+						`{"step": "write corosync.conf", "limit": 30000000000}`)
 					return err
 				}, func() { changes.Add(1) })
 				t.Cleanup(func() { stop(); e.Close() })

@@ -131,7 +131,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	}
 	group(2)
 	for i := range byte(3) {
-		stranger.Say([]byte{future, i})
+		stranger.Send([]byte{future, i})
 	}
 	platformtest.Eventually(t, "fenced says that it does not hear it", func() error {
 		if len(lines()) == 0 {

@@ -152,7 +152,7 @@ func (t tool) wipeHere(c *cli.Context) (trust.Report, error) {
 }
 
 func (t tool) revokeTrust(c *cli.Context) (trust.Report, error) {
-	return t.clusterTrust().Revoke(c.Context, trust.Revocation{
+	return t.clusterTrust().Revoke(c.Context, trust.RevocationRequest{
 		IDs: c.Args().Slice(), Nodes: c.StringSlice("node"), After: c.Duration("after"),
 		Keep: c.String("keep"), Wipe: !c.Bool("no-wipe"),
 	})

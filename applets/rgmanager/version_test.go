@@ -78,7 +78,7 @@ func TestAnotherVersion(t *testing.T) {
 	group(2)
 	before := l.journal("web")
 	for i := range byte(3) {
-		stranger.Say([]byte{'R', 'G', future, i, 0, 0})
+		stranger.Send([]byte{'R', 'G', future, i, 0, 0})
 	}
 	n1.logged("is ignored")
 	// It is a process on that node, but no rgmanager for this one.

@@ -187,7 +187,7 @@ func (t *rgTestCmd) parse(args []string, i int) *xmldoc.Document {
 		var doc *xmldoc.Document
 		doc, err = xmldoc.Parse(args[i], text)
 		if err == nil {
-			t.hide.LearnConfig(doc, &config.Elsewhere{})
+			t.hide.LearnConfig(doc, &config.SecretSources{})
 			return doc
 		}
 	}

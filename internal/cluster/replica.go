@@ -109,9 +109,9 @@ type era struct {
 type rank uint8
 
 const (
-	none    rank = iota // never had one
-	void                // had one, and it was decided that it does not count
-	current             // its history is one of those to choose from
+	rankNone    rank = iota // never had one
+	rankVoid                // had one, and it was decided that it does not count
+	rankCurrent             // its history is one of those to choose from
 )
 
 // hello is what a member says of its state.
@@ -144,7 +144,7 @@ const (
 func NewReplica(m Machine, self Member) *Replica {
 	r := &Replica{m: m, self: self, since: map[Member]uint64{}}
 	r.vm, _ = m.(Versioned)
-	r.known, r.agreed = map[Member]span{}, Agreement{Version: 1}
+	r.known, r.agreed = map[Member]versionRange{}, Agreement{Version: 1}
 	return r
 }
 
@@ -191,9 +191,9 @@ func (r *Replica) last() era {
 	return r.chain[len(r.chain)-1]
 }
 
-// begin starts a new era, with an agreement or, for each part on its own,
+// beginEra starts a new era, with an agreement or, for each part on its own,
 // after a failure.
-func (r *Replica) begin(failure bool) {
+func (r *Replica) beginEra(failure bool) {
 	last, e := r.last(), era{seq: r.view.Ring.Seq, sum: fnvStart}
 	for _, x := range []uint64{last.seq, last.sum, e.seq, uint64(r.view.Members[0].Node),
 		uint64(r.view.Members[0].Instance)} {
@@ -219,8 +219,8 @@ func fnv(h, x uint64) uint64 {
 
 const fnvStart = 14695981039346656037
 
-// now returns the number of the newest era.
-func (r *Replica) now() uint64 { return r.first + uint64(len(r.chain)) - 1 }
+// eraNumber returns the number of the newest era.
+func (r *Replica) eraNumber() uint64 { return r.first + uint64(len(r.chain)) - 1 }
 
 func (r *Replica) viewChange(v View) {
 	r.view = v
@@ -235,19 +235,19 @@ func (r *Replica) viewChange(v View) {
 		r.m.Changed(v, false)
 		return
 	}
-	if failed && r.rank == current {
+	if failed && r.rank == rankCurrent {
 		// The parts of a partition have different histories from here on.
-		r.begin(true)
+		r.beginEra(true)
 	}
 	merged := slices.ContainsFunc(v.Joined, func(c Change) bool { return c.Reason == Merged })
 	if f, is := r.m.(Fresh); is && merged && f.Fresh() {
-		r.rank = none
+		r.rank = rankNone
 	}
 	// A change in the middle of an agreement or transfer starts it again, and one
 	// that lets somebody in who knew no common version begins one.
 	newRound := len(v.Joined) > 0 || r.round != nil || r.transfer
 	if !newRound && !v.Transitional {
-		newRound = r.choose()
+		newRound = r.chooseVersion()
 	}
 	if newRound {
 		r.round, r.transfer, r.waiting, r.held = map[Member]hello{}, false, false, nil
@@ -256,7 +256,7 @@ func (r *Replica) viewChange(v View) {
 	}
 	// While others are brought up to it the state stays current, but not when
 	// a part of the cluster came back: its state may be the one that counts.
-	if r.rank != current || merged {
+	if r.rank != rankCurrent || merged {
 		r.current = false
 	}
 	r.m.Changed(v, r.current && !v.Transitional)
@@ -324,7 +324,7 @@ func (r *Replica) commandFrame(ev Message) error {
 	if body := ev.Payload[1:]; len(body) < 16 {
 		return fmt.Errorf("command of %d bytes from node %d: %w", len(body), ev.From.Node, ErrBadFrame)
 	}
-	if noted, err := r.noted(ev); noted || err != nil {
+	if noted, err := r.handleNote(ev); noted || err != nil {
 		return err
 	}
 	if r.waiting {
@@ -344,7 +344,7 @@ func (r *Replica) command(ev Message) {
 	e, command := decodeEra(rest), rest[16:]
 	since, known := r.since[ev.From]
 	known = known && version <= r.agreed.Version
-	for i := len(r.chain) - 1; i >= 0 && known && r.rank == current; i-- {
+	for i := len(r.chain) - 1; i >= 0 && known && r.rank == rankCurrent; i-- {
 		if r.chain[i] == e && r.first+uint64(i) >= since {
 			r.m.Apply(ev.From, command)
 			return
@@ -358,25 +358,25 @@ func (r *Replica) command(ev Message) {
 // agree chooses the history that counts. All members do it at the same point
 // of the order with the same hellos.
 func (r *Replica) agree() {
-	r.choose()
+	r.chooseVersion()
 	best := r.bestHistory()
-	mine := r.self == best.low || best.rank == current && r.rank == current && r.last() == best.last &&
-		r.speaks(r.self)
-	r.round, r.donor = nil, best.low
-	r.transfer = best.rank != current && len(r.view.Members) > 1 ||
-		best.rank == current && best.count < len(r.view.Members)
+	mine := r.self == best.lowest || best.rank == rankCurrent && r.rank == rankCurrent && r.last() == best.last &&
+		r.knowsVersion(r.self)
+	r.round, r.donor = nil, best.lowest
+	r.transfer = best.rank != rankCurrent && len(r.view.Members) > 1 ||
+		best.rank == rankCurrent && best.count < len(r.view.Members)
 	if !mine {
-		r.current, r.waiting = false, r.speaks(r.self)
-		if r.rank == current {
-			r.rank = void
+		r.current, r.waiting = false, r.knowsVersion(r.self)
+		if r.rank == rankCurrent {
+			r.rank = rankVoid
 		}
 		return
 	}
-	r.current, r.rank = true, current
-	r.begin(false)
+	r.current, r.rank = true, rankCurrent
+	r.beginEra(false)
 	for _, m := range r.view.Members {
 		if _, old := r.since[m]; !old {
-			r.since[m] = r.now()
+			r.since[m] = r.eraNumber()
 		}
 	}
 	if r.self == r.donor && r.transfer {
@@ -388,22 +388,22 @@ func (r *Replica) agree() {
 // candidate is a history that members have, with the lowest of them and their number.
 type candidate struct {
 	hello
-	low   Member
-	count int
+	lowest Member
+	count  int
 }
 
 // bestHistory compares the hellos of this round: by rank, then by the last quorate
 // ring, then by the number of members.
 func (r *Replica) bestHistory() (best candidate) {
 	for _, m := range r.view.Members { // sorted: the first of a history is its lowest
-		if !r.speaks(m) {
+		if !r.knowsVersion(m) {
 			continue
 		}
-		c := candidate{hello: r.round[m], low: m, count: 1}
-		if c.rank == current {
+		c := candidate{hello: r.round[m], lowest: m, count: 1}
+		if c.rank == rankCurrent {
 			c.count = 0
 			for _, o := range r.view.Members {
-				if h := r.round[o]; h.rank == current && h.last == c.last && r.speaks(o) {
+				if h := r.round[o]; h.rank == rankCurrent && h.last == c.last && r.knowsVersion(o) {
 					c.count++
 					c.quorate = max(c.quorate, h.quorate)
 				}
@@ -461,8 +461,8 @@ func (r *Replica) restore(b []byte) error {
 		since[m] = binary.BigEndian.Uint64(e[8:])
 	}
 	r.first, r.chain, r.since = first, chain, since
-	replaced := r.rank == void
-	r.waiting, r.current, r.rank = false, true, current
+	replaced := r.rank == rankVoid
+	r.waiting, r.current, r.rank = false, true, rankCurrent
 	r.m.Restore(b[16*n:], replaced)
 	held := r.held
 	r.held = nil
@@ -495,7 +495,7 @@ func (h hello) encode() []byte {
 }
 
 func decodeHello(b []byte) (hello, error) {
-	if len(b) != helloSize || rank(b[8]) > current {
+	if len(b) != helloSize || rank(b[8]) > rankCurrent {
 		return hello{}, fmt.Errorf("%d bytes: %w", len(b), ErrBadFrame)
 	}
 	return hello{binary.BigEndian.Uint64(b), rank(b[8]), binary.BigEndian.Uint64(b[9:]), decodeEra(b[17:])}, nil

@@ -36,7 +36,7 @@ type Agreement struct {
 // versions is the part of a Replica that is about versions and checksums.
 type versions struct {
 	vm     Versioned // nil for a machine that has one version
-	known  map[Member]span
+	known  map[Member]versionRange
 	agreed Agreement
 	// compared are the checksums of the members so far, as of a question of
 	// asker; nil if there is none. asked is the number of this member's last one.
@@ -45,9 +45,9 @@ type versions struct {
 	question, asked uint64
 }
 
-// span is what a member says of itself: the versions that it knows, and the one
+// versionRange is what a member says of itself: the versions that it knows, and the one
 // that it used last, 0 for none.
-type span struct{ oldest, newest, used uint8 }
+type versionRange struct{ oldest, newest, used uint8 }
 
 // Notes are messages for replicas that know them. They look like commands of a
 // history that nobody has, which replicas without versions therefore drop:
@@ -76,15 +76,15 @@ func (r *Replica) announce() {
 	if r.vm != nil {
 		oldest, newest := r.vm.Versions()
 		used := r.agreed.Version
-		if r.rank != current {
+		if r.rank != rankCurrent {
 			used = 0
 		}
 		r.out = append(r.out, note(noteVersions, oldest, newest, used))
 	}
 }
 
-// noted takes a message if it is a note. A command is left to others.
-func (r *Replica) noted(ev Message) (done bool, err error) {
+// handleNote takes a message if it is a note. A command is left to others.
+func (r *Replica) handleNote(ev Message) (done bool, err error) {
 	if !isNote(ev.Payload[1:]) {
 		return false, nil
 	}
@@ -99,7 +99,7 @@ func (r *Replica) noted(ev Message) (done bool, err error) {
 	case noteCommand:
 		return false, nil
 	case noteVersions:
-		r.known[ev.From] = span{body[0], body[1], body[2]}
+		r.known[ev.From] = versionRange{body[0], body[1], body[2]}
 	case noteQuestion:
 		if r.round == nil && !r.transfer && r.comparable() && (r.compared == nil || r.asker == ev.From) {
 			r.compared, r.asker, r.question = map[Member]uint64{}, ev.From, binary.BigEndian.Uint64(body)
@@ -122,15 +122,15 @@ func (r *Replica) takeAnswer(from Member, body []byte) {
 	}
 }
 
-// choose finds the version that counts: the newest that all members know. If
+// chooseVersion finds the version that counts: the newest that all members know. If
 // there is none it is the one that most of those know who worked together until
 // now, then the one that most know. It
 // reports whether a member of the view has a part in it that had none before.
-func (r *Replica) choose() bool {
+func (r *Replica) chooseVersion() bool {
 	if r.vm == nil {
 		return false
 	}
-	outside := slices.DeleteFunc(slices.Clone(r.view.Members), r.speaks)
+	outside := slices.DeleteFunc(slices.Clone(r.view.Members), r.knowsVersion)
 	for m := range r.known {
 		if !r.view.Has(m) {
 			delete(r.known, m)
@@ -140,12 +140,12 @@ func (r *Replica) choose() bool {
 	var best [2]int
 	var newest uint8
 	for _, m := range r.view.Members {
-		newest = max(newest, r.span(m).newest)
+		newest = max(newest, r.rangeOf(m).newest)
 	}
 	for v := newest; v > 0; v-- {
 		var n [2]int
 		for _, m := range r.view.Members {
-			if s := r.span(m); s.oldest <= v && v <= s.newest {
+			if s := r.rangeOf(m); s.oldest <= v && v <= s.newest {
 				n[1]++
 				if s.used != 0 {
 					n[0]++
@@ -161,29 +161,29 @@ func (r *Replica) choose() bool {
 		}
 	}
 	r.agreed = a
-	r.agreed.Outside = !r.speaks(r.self)
+	r.agreed.Outside = !r.knowsVersion(r.self)
 	r.vm.Agreed(r.agreed)
-	return slices.ContainsFunc(outside, r.speaks)
+	return slices.ContainsFunc(outside, r.knowsVersion)
 }
 
-// span returns what a member has announced. A machine that is not Versioned announces nothing, and has version 1.
-func (r *Replica) span(m Member) span {
+// rangeOf returns what a member has announced. A machine that is not Versioned announces nothing, and has version 1.
+func (r *Replica) rangeOf(m Member) versionRange {
 	if s, says := r.known[m]; says {
 		return s
 	}
-	return span{1, 1, 1}
+	return versionRange{1, 1, 1}
 }
 
-// speaks reports whether a member knows the version that counts.
-func (r *Replica) speaks(m Member) bool {
-	s := r.span(m)
+// knowsVersion reports whether a member knows the version that counts.
+func (r *Replica) knowsVersion(m Member) bool {
+	s := r.rangeOf(m)
 	return r.vm == nil || s.oldest <= r.agreed.Version && r.agreed.Version <= s.newest
 }
 
 // comparable reports whether all members should have the same state, and can send its checksum.
 func (r *Replica) comparable() bool {
 	return r.current && r.vm != nil &&
-		!slices.ContainsFunc(r.view.Members, func(m Member) bool { return !r.speaks(m) })
+		!slices.ContainsFunc(r.view.Members, func(m Member) bool { return !r.knowsVersion(m) })
 }
 
 // Compare returns the message that makes all members compare their states, or
@@ -228,7 +228,7 @@ func (r *Replica) compare() {
 	case r.self == donor:
 		r.out = append(r.out, r.snapshot())
 	case slices.Contains(wrong, r.self):
-		r.current, r.waiting, r.rank = false, true, none
+		r.current, r.waiting, r.rank = false, true, rankNone
 		r.m.Changed(r.view, false)
 	}
 }

@@ -92,7 +92,7 @@ func (a Alert) Webhook() *url.URL {
 
 func (v *validator) alerts(c *Config) {
 	all := c.Alerts()
-	twice(all, func(a Alert) string { return a.Name }, func(a, first Alert) {
+	forDuplicates(all, func(a Alert) string { return a.Name }, func(a, first Alert) {
 		v.err(a.Elem, "name", "there is already an alert %s, in line %d", a.Name, first.Elem.Pos().Line)
 	})
 	for _, a := range all {

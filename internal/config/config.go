@@ -119,7 +119,7 @@ type Arg struct {
 func (a Arg) Secret() bool { return Secret("fencedevice", a.Name) }
 
 // String returns name=value, without the value of a secret.
-func (a Arg) String() string { return a.Name + "=" + Shown("fencedevice", a.Name, a.Value) }
+func (a Arg) String() string { return a.Name + "=" + RedactValue("fencedevice", a.Name, a.Value) }
 
 // LogValue is String, for slog.
 func (a Arg) LogValue() slog.Value { return slog.StringValue(a.String()) }

@@ -236,27 +236,27 @@ func SetMulticast(doc *xmldoc.Document, addr string) bool {
 	return doc.Root.Child("cman").Child("multicast").Get("addr") != ""
 }
 
-// Brought returns the issues that an edit has added. old and changed are the document before and after it.
+// IssuesOfEdit returns the issues that an edit has added. old and changed are the document before and after it.
 //
 // fault is the first issue for which the edit must be refused. A contradiction is that only within what the edit
 // has changed of the services, because a cluster of two becomes one of three step by step. open is the first of
 // the other contradictions, which a later edit has to repair.
-func Brought(old, changed *xmldoc.Document) (fault, open *Issue, warnings []Issue) {
+func IssuesOfEdit(old, changed *xmldoc.Document) (fault, open *Issue, warnings []Issue) {
 	had := map[string]bool{}
 	for _, i := range check(old, Options{}).issues {
-		had[i.lineless()] = true
+		had[i.textWithoutLine()] = true
 	}
 	tags := map[string]bool{}
 	old.Root.Walk(func(e *xmldoc.Element) { tags[tag(e)] = true })
 	for _, i := range check(changed, Options{}).issues {
-		if had[i.lineless()] {
+		if had[i.textWithoutLine()] {
 			continue
 		}
 		i.place(xmldoc.Paths{})
 		switch {
 		case i.Class == Warning:
 			warnings = append(warnings, i)
-		case i.Class != Contradiction || i.below().Name == "rm" && !tags[tag(i.elem)]:
+		case i.Class != Contradiction || i.section().Name == "rm" && !tags[tag(i.elem)]:
 			return &i, nil, nil
 		case open == nil:
 			open = &i
@@ -265,8 +265,8 @@ func Brought(old, changed *xmldoc.Document) (fault, open *Issue, warnings []Issu
 	return nil, open, warnings
 }
 
-// lineless returns the text without numbers of lines, which an edit above it changes.
-func (i *Issue) lineless() string {
+// textWithoutLine returns the text without numbers of lines, which an edit above it changes.
+func (i *Issue) textWithoutLine() string {
 	text, rest, _ := strings.Cut(i.Text, " line ")
 	return text + strings.TrimLeft(rest, "0123456789")
 }

@@ -60,7 +60,7 @@ func Query(doc *xmldoc.Document, path string) (value string, err error) {
 // slashes, each with at most one predicate [n] or [@a="b"], and at the end
 // possibly @name.
 func QueryLite(doc *xmldoc.Document, path string) (string, error) {
-	list, attr, err := lite(doc, path)
+	list, attr, err := selectLite(doc, path)
 	if err != nil {
 		return "", err
 	}
@@ -77,7 +77,7 @@ func QueryLite(doc *xmldoc.Document, path string) (string, error) {
 
 // Find returns the first element that a path of the reduced language means.
 func Find(doc *xmldoc.Document, path string) (*xmldoc.Element, error) {
-	list, attr, err := lite(doc, path)
+	list, attr, err := selectLite(doc, path)
 	if err == nil && attr != "" {
 		err = ErrBadQuery
 	}
@@ -87,9 +87,9 @@ func Find(doc *xmldoc.Document, path string) (*xmldoc.Element, error) {
 	return list[0], nil
 }
 
-// lite returns the elements that a path means, at least one, and the attribute at its
+// selectLite returns the elements that a path means, at least one, and the attribute at its
 // end.
-func lite(doc *xmldoc.Document, path string) (list []*xmldoc.Element, attr string, err error) {
+func selectLite(doc *xmldoc.Document, path string) (list []*xmldoc.Element, attr string, err error) {
 	rest, ok := strings.CutPrefix(path, "/")
 	if !ok || rest == "" {
 		return nil, "", ErrBadQuery

@@ -19,11 +19,11 @@ import (
 //
 // Never give it text that a stranger chooses and then sees: what it hides there was a right guess.
 type Redactor struct {
-	known []known // sorted
+	known []knownSecret // sorted
 }
 
-// known is a secret with its lower-case form.
-type known struct {
+// knownSecret is a secret with its lower-case form.
+type knownSecret struct {
 	lower string
 	// word is true if the secret is short, and counts only where it stands alone.
 	word bool
@@ -95,7 +95,7 @@ var wholeName = sync.OnceValue(func() *regexp.Regexp {
 // secretName reports whether a value with this name is taken for a secret, as it is in a text.
 func secretName(name string) bool {
 	name = strings.ToLower(name)
-	return firstHint(name, nameHints) >= 0 && !harmlessEnd(name) && wholeName().MatchString(name)
+	return firstHint(name, nameHints) >= 0 && !hasHarmlessSuffix(name) && wholeName().MatchString(name)
 }
 
 // firstHint returns the place of the earliest hint, or -1.
@@ -132,7 +132,7 @@ func (p pattern) each(line, lower string, found func(from, to int)) {
 			continue
 		}
 		switch {
-		case p.named && innocent(lower[:begin], lower[begin:from], line[from:to]):
+		case p.named && knownHarmless(lower[:begin], lower[begin:from], line[from:to]):
 			at = from // there may be a secret within it
 		case from < to:
 			found(from, to)
@@ -140,13 +140,13 @@ func (p pattern) each(line, lower string, found func(from, to int)) {
 	}
 }
 
-// innocent reports whether what follows a name like that of a secret is known to be none.
-func innocent(before, name, value string) bool {
+// knownHarmless reports whether what follows a name like that of a secret is known to be none.
+func knownHarmless(before, name, value string) bool {
 	if name == secrets.Prefix && isReference(name+value) && strings.HasSuffix(strings.TrimRight(before, `\"'`), "=") {
 		return true
 	}
 	name = strings.Trim(name, ":='\"\\ \t")
-	return harmlessEnd(strings.ReplaceAll(name, "-", "_")) || strings.HasPrefix(name, "--no-") ||
+	return hasHarmlessSuffix(strings.ReplaceAll(name, "-", "_")) || strings.HasPrefix(name, "--no-") ||
 		strings.Contains(name, "token") && isTime(value) ||
 		name == "token" && strings.HasSuffix(before, " for the ") ||
 		name == "credentials" && strings.HasPrefix(value, "/") // mount.cifs(8)
@@ -164,8 +164,10 @@ func NewRedactor() *Redactor { return &Redactor{} }
 // WithoutPasswords is Redactor.Text for a caller that has no configuration at hand.
 func WithoutPasswords(text string) string { return NewRedactor().Text(text) }
 
-// Shown is Redactor.Value for a caller that has no configuration at hand.
-func Shown(element, attr, value string) string { return NewRedactor().Value(element, attr, value) }
+// RedactValue is Redactor.Value for a caller that has no configuration at hand.
+func RedactValue(element, attr, value string) string {
+	return NewRedactor().Value(element, attr, value)
+}
 
 // Redactor returns a Redactor that knows the secrets of this configuration. It is shared: teach it no others.
 func (c *Config) Redactor() *Redactor {
@@ -179,7 +181,7 @@ func (c *Config) Redactor() *Redactor {
 func RedactorOf(docs ...*xmldoc.Document) *Redactor {
 	r := NewRedactor()
 	for _, doc := range docs {
-		r.LearnConfig(doc, &Elsewhere{})
+		r.LearnConfig(doc, &SecretSources{})
 	}
 	return r
 }
@@ -199,12 +201,12 @@ func (r *Redactor) Value(element, attr, value string) string {
 	return r.Text(value)
 }
 
-// Elsewhere are the places that a configuration names for further secrets: files, and
+// SecretSources are the places that a configuration names for further secrets: files, and
 // commands for the shell that print them.
-type Elsewhere struct{ Files, Scripts []string }
+type SecretSources struct{ Files, Scripts []string }
 
 // LearnConfig learns the secrets of a document, and adds to where the others are.
-func (r *Redactor) LearnConfig(doc *xmldoc.Document, to *Elsewhere) {
+func (r *Redactor) LearnConfig(doc *xmldoc.Document, to *SecretSources) {
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
 			name := strings.ToLower(a.Name)
@@ -244,7 +246,7 @@ var openTag = regexp.MustCompile(`<[\w-]+\s[^<>]*`)
 
 // LearnBroken is LearnConfig for a text that cannot be read as a whole: it reads the
 // tags one by one.
-func (r *Redactor) LearnBroken(text string, to *Elsewhere) {
+func (r *Redactor) LearnBroken(text string, to *SecretSources) {
 	r.LearnText(text)
 	for _, tag := range openTag.FindAllString(text, -1) {
 		if doc, err := xmldoc.Parse("", []byte(strings.TrimRight(tag, "/ \t\r\n")+"/>")); err == nil {
@@ -289,8 +291,10 @@ func (r *Redactor) learn(secret string, sure bool) {
 	quoted, _ := json.Marshal(secret) // a string always marshals
 	for _, form := range []string{secret, xmldoc.Escape(secret), string(quoted[1 : len(quoted)-1]),
 		url.QueryEscape(secret), url.PathEscape(secret)} {
-		k := known{lowerASCII(form), len(secret) <= shortSecret}
-		i, has := slices.BinarySearchFunc(r.known, k, func(a, b known) int { return strings.Compare(a.lower, b.lower) })
+		k := knownSecret{lowerASCII(form), len(secret) <= shortSecret}
+		i, has := slices.BinarySearchFunc(r.known, k, func(a, b knownSecret) int {
+			return strings.Compare(a.lower, b.lower)
+		})
 		if !has {
 			r.known = slices.Insert(r.known, i, k)
 		}
@@ -355,7 +359,7 @@ func isTime(value string) bool {
 }
 
 // each calls found with each place of the secret, in any case of its letters: z/VM uses capitals.
-func (k known) each(lower string, found func(from, to int)) {
+func (k knownSecret) each(lower string, found func(from, to int)) {
 	for to := 0; ; {
 		i := strings.Index(lower[to:], k.lower)
 		if i < 0 {
@@ -388,7 +392,7 @@ func WithoutSecrets(doc *xmldoc.Document) string {
 	doc = doc.Clone()
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range slices.Clone(e.Attrs) {
-			if shown := Shown(e.Name, a.Name, a.Value); shown != a.Value {
+			if shown := RedactValue(e.Name, a.Name, a.Value); shown != a.Value {
 				e.SetAttr(a.Name, shown)
 			}
 		}

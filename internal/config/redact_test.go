@@ -23,9 +23,9 @@ extra="on" password_file="/etc/pw"/>
 		t.Fatal(err)
 	}
 	r := NewRedactor()
-	var to Elsewhere
+	var to SecretSources
 	r.LearnConfig(doc, &to)
-	if diff := cmp.Diff(Elsewhere{[]string{"/etc/pw", "/etc/cifs"}, []string{"cat /etc/x"}}, to); diff != "" {
+	if diff := cmp.Diff(SecretSources{[]string{"/etc/pw", "/etc/cifs"}, []string{"cat /etc/x"}}, to); diff != "" {
 		t.Errorf("other places of secrets (-want +got):\n%s", diff)
 	}
 	r.LearnFile("username=u\npassword=HUSH5\n")

@@ -10,7 +10,7 @@ import (
 // a secret.
 func Password(element, attr string) bool {
 	a := strings.ToLower(attr)
-	if element == "totem" || harmlessEnd(a) { // token is a time there
+	if element == "totem" || hasHarmlessSuffix(a) { // token is a time there
 		return false
 	}
 	for _, word := range []string{"passw", "passphrase", "secret", "community", "apikey", "api_key"} {
@@ -30,7 +30,7 @@ func Secret(element, attr string) bool {
 			element != "totem" && secretName(attr)
 	}
 	a := strings.ReplaceAll(strings.ToLower(attr), "-", "_")
-	if harmlessEnd(a) || strings.HasPrefix(a, "pcmk_") {
+	if hasHarmlessSuffix(a) || strings.HasPrefix(a, "pcmk_") {
 		return false
 	}
 	for word := range strings.FieldsSeq(harmless) {
@@ -41,8 +41,9 @@ func Secret(element, attr string) bool {
 	return true
 }
 
-// harmlessEnd reports whether a name ends like those that say where a secret is or how to get it, not what it is.
-func harmlessEnd(attr string) bool {
+// hasHarmlessSuffix reports whether a name ends like those that say where a secret is or how to get it, not what it
+// is.
+func hasHarmlessSuffix(attr string) bool {
 	for _, end := range []string{"_path", "_file", "_script", "_timeout", "_version"} {
 		if strings.HasSuffix(attr, end) {
 			return true

@@ -8,19 +8,19 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// apart are the elements below <cluster> whose faults leave membership, quorum
+// nonFatalSections are the elements below <cluster> whose faults leave membership, quorum
 // and fencing alone.
-var apart = []string{"rm", "logging", "dlm", "gfs_controld", "group", "clvmd", "uidgid", "fence_xvmd"}
+var nonFatalSections = []string{"rm", "logging", "dlm", "gfs_controld", "group", "clvmd", "uidgid", "fence_xvmd"}
 
-// Stops returns the first finding that must keep daemons from starting, or nil.
+// FirstFatal returns the first finding that must keep daemons from starting, or nil.
 // Such findings affect membership, quorum or fencing. An error in a service affects
 // only that service; see Config.Services.
-func (r *Report) Stops() *Issue { return r.stops }
+func (r *Report) FirstFatal() *Issue { return r.firstFatal }
 
-// stops finds the issue that Report.FirstFatal returns.
-func (v *validator) stops() *Issue {
+// firstFatal finds the issue that Report.FirstFatal returns.
+func (v *validator) firstFatal() *Issue {
 	for _, i := range v.issues {
-		if i.Class != Warning && !slices.Contains(apart, i.below().Name) {
+		if i.Class != Warning && !slices.Contains(nonFatalSections, i.section().Name) {
 			i.place(xmldoc.Paths{})
 			return &i
 		}
@@ -29,10 +29,10 @@ func (v *validator) stops() *Issue {
 }
 
 // Joinable reports whether a node may join the cluster with this file.
-func (r *Report) Joinable() bool { return r.Stops() == nil }
+func (r *Report) Joinable() bool { return r.FirstFatal() == nil }
 
-// below returns the child of the document's root that has the issue, or the root.
-func (i *Issue) below() *xmldoc.Element {
+// section returns the child of the document's root that has the issue, or the root.
+func (i *Issue) section() *xmldoc.Element {
 	e := i.elem
 	for e.Parent != nil && e.Parent.Parent != nil {
 		e = e.Parent

@@ -100,8 +100,8 @@ func TestStops(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r := Validate(doc, Options{}); r.Stops() == nil || strings.Contains(r.Stops().Path, "/rm") {
-			t.Errorf("%s: %v", name, r.Stops())
+		if r := Validate(doc, Options{}); r.FirstFatal() == nil || strings.Contains(r.FirstFatal().Path, "/rm") {
+			t.Errorf("%s: %v", name, r.FirstFatal())
 		}
 	}
 }

@@ -86,7 +86,7 @@ func (i Issue) Message() string {
 type Report struct {
 	Issues []Issue
 
-	stops *Issue
+	firstFatal *Issue
 }
 
 // Valid reports whether there are no breaches of the grammar and no
@@ -134,7 +134,7 @@ const MaxIssues = 1000
 // each other. It reads the whole file and stops at nothing.
 func Validate(doc *xmldoc.Document, opt Options) *Report {
 	v := check(doc, opt)
-	return &Report{v.keep(), v.stops()}
+	return &Report{v.shownIssues(), v.firstFatal()}
 }
 
 // check finds all issues, in the order of the file.
@@ -154,8 +154,8 @@ func check(doc *xmldoc.Document, opt Options) *validator {
 	return v
 }
 
-// keep returns the issues that are shown, with their places.
-func (v *validator) keep() []Issue {
+// shownIssues returns the issues that are shown, with their places.
+func (v *validator) shownIssues() []Issue {
 	list := v.issues
 	left := len(list) - MaxIssues
 	if left > 0 {
@@ -185,7 +185,7 @@ type validator struct {
 func (v *validator) add(class Class, e *xmldoc.Element, attr, text, allowed string, found ...string) {
 	i := Issue{Class: class, Text: oneLine(text), Allowed: allowed, elem: e, attr: attr}
 	if len(found) > 0 {
-		i.Found, i.HasFound = clip(Shown(e.Name, attr, found[0])), true
+		i.Found, i.HasFound = clip(RedactValue(e.Name, attr, found[0])), true
 	}
 	v.issues = append(v.issues, i)
 }
@@ -217,8 +217,8 @@ func shorten(s string, longest int) string {
 	return s
 }
 
-// ignored marks the last issue as one that keeps no service from running.
-func (v *validator) ignored() { v.issues[len(v.issues)-1].ignored = true }
+// markIgnored marks the last issue as one that keeps no service from running.
+func (v *validator) markIgnored() { v.issues[len(v.issues)-1].ignored = true }
 
 func (v *validator) err(e *xmldoc.Element, attr, format string, args ...any) {
 	v.add(Contradiction, e, attr, fmt.Sprintf(format, args...), "")
@@ -243,7 +243,7 @@ func (v *validator) element(e *xmldoc.Element, d *elemDef) {
 			v.add(Schema, e, a.Name,
 				fmt.Sprintf("Invalid attribute %s for element %s%s", a.Name, e.Name, remark(e.Name, a.Name)),
 				attrNames(d), a.Value)
-			v.ignored()
+			v.markIgnored()
 		}
 	}
 	for _, a := range d.attrs {

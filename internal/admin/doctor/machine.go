@@ -260,7 +260,7 @@ func Needs(set *resource.Set) (out []Need) {
 				continue
 			}
 		default:
-			if use := config.Instead(res.Rule.Type); use != "" {
+			if use := config.Replacement(res.Rule.Type); use != "" {
 				file, fix = path.Join(resource.AgentDir, res.Rule.Agent), use
 			}
 		}

@@ -31,7 +31,7 @@ func checkConfig(f *Facts, r *report) string {
 	}
 	ocf := func(a resource.OCFAgent) *resource.Rule { return f.OCF[a] }
 	result := config.Validate(f.Conf.Doc, config.Options{Rules: f.Rules, OCF: ocf})
-	stops := result.Stops()
+	stops := result.FirstFatal()
 	for _, i := range result.Issues {
 		text := fmt.Sprintf("line %d: %s", i.Pos.Line, i.Message())
 		switch {
@@ -179,7 +179,8 @@ func names(f *Facts, r *report) string {
 				fmt.Sprintf("%s resolves to a loopback address here, %v: the other nodes cannot be reached over it",
 					name, all[slices.IndexFunc(all, netip.Addr.IsLoopback)]), hosts)
 		case name == self &&
-			!localnode.Resolves(name, localnode.Names{Local: f.Local, Lookup: func(string) []netip.Addr { return all }}):
+			!localnode.Resolves(name,
+				localnode.Names{Local: f.Local, Lookup: func(string) []netip.Addr { return all }}):
 			r.add(Problem,
 				fmt.Sprintf("%s is this node, but its address, %v, is not one of this machine", name, all[0]), hosts)
 		}

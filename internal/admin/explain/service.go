@@ -84,7 +84,7 @@ func what(n *resource.Node) string {
 	var parts []string
 	add := func(format, name string) {
 		if v, ok := n.Value(name); ok && v != "" {
-			parts = append(parts, fmt.Sprintf(format, config.Shown("", name, v)))
+			parts = append(parts, fmt.Sprintf(format, config.RedactValue("", name, v)))
 		}
 	}
 	switch n.Resource.Rule.Type {

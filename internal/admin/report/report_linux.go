@@ -134,7 +134,7 @@ func (c collector) learn(ctx context.Context, host string) (*knownConf, error) {
 	if err != nil {
 		return nil, err
 	}
-	var secrets config.Elsewhere
+	var secrets config.SecretSources
 	// The others are where systemd has secrets for services (systemd-creds(1)).
 	for _, dir := range append([]string{"/etc/haobox", "/etc/credstore"}, units...) {
 		found, err := c.below(dir)
@@ -205,7 +205,7 @@ func (c collector) configFiles(main string) ([]string, error) {
 }
 
 // learnSecrets reads the secrets that password scripts and files hold.
-func (c collector) learnSecrets(ctx context.Context, k *knownConf, secrets config.Elsewhere) error {
+func (c collector) learnSecrets(ctx context.Context, k *knownConf, secrets config.SecretSources) error {
 	for _, script := range secrets.Scripts {
 		out := platform.Tail{Limit: maxGathered}
 		_, _ = c.env.Runner.Run(ctx,

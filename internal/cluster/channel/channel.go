@@ -119,8 +119,8 @@ func gcm(key []byte) (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(b)
 }
 
-// shared makes the cipher of two members from their X25519 keys. salt and info are those of HKDF.
-func shared(own *ecdh.PrivateKey, public, salt []byte, info string) (cipher.AEAD, error) {
+// sharedCipher makes the cipher of two members from their X25519 keys. salt and info are those of HKDF.
+func sharedCipher(own *ecdh.PrivateKey, public, salt []byte, info string) (cipher.AEAD, error) {
 	other, err := ecdh.X25519().NewPublicKey(public)
 	if err != nil {
 		return nil, err
@@ -221,7 +221,7 @@ func unseal(salt []byte, conf *config.Config, own *ecdh.PrivateKey, from, self c
 	if salt == nil {
 		return nil, nil, localnode.ErrNoSecret
 	}
-	a, err := shared(own, m.Asker, salt, binding(conf, from, self, m.Asker, own.PublicKey().Bytes()))
+	a, err := sharedCipher(own, m.Asker, salt, binding(conf, from, self, m.Asker, own.PublicKey().Bytes()))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -334,7 +334,7 @@ func (t *asker) tell(ctx context.Context, e cluster.Engine, body []byte) error {
 	ciphers := map[cluster.Member]cipher.AEAD{}
 	unanswered := func(x cluster.Member) bool { return t.replies[x.Node] != nil && request.Keys[x.Node] == nil }
 	err = t.round(ctx, envelope{Kind: kindHello, Asker: public}, unanswered, func(from cluster.Member, m envelope) {
-		if a, err := shared(own, m.Public, t.salt,
+		if a, err := sharedCipher(own, m.Public, t.salt,
 			binding(t.conf, t.caller.Self().Node, from.Node, public, m.Public)); err == nil {
 			ciphers[from], request.Keys[from.Node] = a, a.Seal(nil, nil, key, []byte(asRequest))
 		}

@@ -21,21 +21,21 @@ const KeyGroup = "haobox:key"
 // keyInfo is the info of HKDF for the exchange of a key.
 const keyInfo = "haobox key"
 
-// step is what a message of KeyGroup asks for; an answer repeats it.
-type step string
+// keyStep is what a message of KeyGroup asks for; an answer repeats it.
+type keyStep string
 
 const (
-	stepHello step = "hello" // answered with a public key
-	stepStage step = "stage" // keep the key
-	stepUse   step = "use"   // put it into place, for the reload that follows
+	stepHello keyStep = "hello" // answered with a public key
+	stepStage keyStep = "stage" // keep the key
+	stepUse   keyStep = "use"   // put it into place, for the reload that follows
 )
 
 // keyMessage is an order or an answer in KeyGroup.
 type keyMessage struct {
-	Format int    `json:"format"`
-	Step   step   `json:"step"`
-	Answer bool   `json:"answer,omitempty"`
-	Public []byte `json:"public,omitempty"`
+	Format int     `json:"format"`
+	Step   keyStep `json:"step"`
+	Answer bool    `json:"answer,omitempty"`
+	Public []byte  `json:"public,omitempty"`
 	// Sealed has the key for each node that said hello.
 	Sealed map[cluster.NodeID][]byte `json:"sealed,omitempty"`
 	Error  string                    `json:"error,omitempty"`
@@ -80,7 +80,7 @@ func ListenForKeys(e cluster.Engine, secret func() []byte, stage func(key []byte
 				}
 			case stepStage:
 				var key []byte
-				key, err = open(own, secret(), m, g.Self().Node)
+				key, err = openKey(own, secret(), m, g.Self().Node)
 				if err == nil {
 					err = stage(key)
 				}
@@ -97,11 +97,11 @@ func ListenForKeys(e cluster.Engine, secret func() []byte, stage func(key []byte
 	})
 }
 
-func open(own *ecdh.PrivateKey, secret []byte, m keyMessage, node cluster.NodeID) ([]byte, error) {
+func openKey(own *ecdh.PrivateKey, secret []byte, m keyMessage, node cluster.NodeID) ([]byte, error) {
 	if own == nil {
 		return nil, errors.New("the key exchange was not started")
 	}
-	a, err := shared(own, m.Public, secret, keyInfo)
+	a, err := sharedCipher(own, m.Public, secret, keyInfo)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +141,7 @@ func HandKey(ctx context.Context, e cluster.Engine, secret, key []byte, nodes []
 	}
 	m := keyMessage{Step: stepStage, Public: own.PublicKey().Bytes(), Sealed: map[cluster.NodeID][]byte{}}
 	for _, n := range nodes {
-		a, err := shared(own, hellos[n.ID].Public, secret, keyInfo)
+		a, err := sharedCipher(own, hellos[n.ID].Public, secret, keyInfo)
 		if err != nil {
 			return fmt.Errorf("node %s: %w", n.Name, err)
 		}

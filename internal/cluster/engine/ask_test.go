@@ -36,7 +36,7 @@ func TestAsk(t *testing.T) {
 		{"not running", fmt.Errorf("x: %w", cluster.ErrNotRunning), nil, cluster.NotRunning},
 		{"another user", cluster.ErrDenied, nil, cluster.Denied},
 		{"ends while asked", nil, func(context.Context) (cluster.Status, error) {
-			return cluster.Status{}, lostf(errors.New("x"))
+			return cluster.Status{}, asLost(errors.New("x"))
 		}, cluster.Gone},
 		{"waits for the limit", nil, func(ctx context.Context) (cluster.Status, error) {
 			<-ctx.Done()

@@ -34,7 +34,7 @@ type corosyncEngine struct {
 	device *redialer[*corosync.VoteQuorum]
 	// sharedName is another node's path of the quorum disk; see RegisterDevice.
 	sharedName atomic.Pointer[string]
-	idle       sync.WaitGroup
+	workers    sync.WaitGroup
 	// ctx ends with Close.
 	ctx context.Context
 	end context.CancelFunc
@@ -91,11 +91,11 @@ func OpenCorosync(ctx context.Context, cfg corosync.Config) (_ cluster.Engine, e
 		if err != nil {
 			return nil, err
 		}
-		e.watches.tell(quorumEvent(ev))
+		e.watches.publish(quorumEvent(ev))
 	}
-	e.remember(ctx, e.watches.membership) // for the first Status
-	e.idle.Go(e.watchQuorum)
-	e.idle.Go(e.keepBooks)
+	e.recordJoin(ctx, e.watches.membership) // for the first Status
+	e.workers.Go(e.watchQuorum)
+	e.workers.Go(e.recordJoins)
 	return e, nil
 }
 
@@ -115,7 +115,7 @@ func translate(err error) error {
 	case is(corosync.ErrTimeout):
 		return fmt.Errorf("%w: %w (%v)", cluster.ErrLost, cluster.ErrSilent, err)
 	case is(corosync.ErrLost, corosync.ErrProtocol, corosync.ErrOverrun, corosync.ErrClosed):
-		return lostf(err)
+		return asLost(err)
 	case is(corosync.ErrNotExist, corosync.ErrNameNotFound):
 		return fmt.Errorf("%w (%v)", cluster.ErrNotMember, err)
 	case is(corosync.ErrInvalidParam, corosync.ErrAccess, corosync.ErrExist):
@@ -158,11 +158,11 @@ func (e *corosyncEngine) watchQuorum() {
 	for {
 		ev, err := e.quorumConn.Next(context.Background())
 		if err != nil {
-			e.watches.end(lostf(err), !e.closed.Load())
+			e.watches.end(asLost(err), !e.closed.Load())
 			return
 		}
 		out := quorumEvent(ev)
-		e.watches.tell(out) // first: a quorum disk's vote waits for it
+		e.watches.publish(out) // first: a quorum disk's vote waits for it
 		if m, is := out.(cluster.Membership); is {
 			select {
 			case e.seen <- m:
@@ -172,13 +172,13 @@ func (e *corosyncEngine) watchQuorum() {
 	}
 }
 
-// keepBooks writes memberships down, however long corosync takes: it answers no
+// recordJoins writes memberships down, however long corosync takes: it answers no
 // such request while its membership changes.
-func (e *corosyncEngine) keepBooks() {
+func (e *corosyncEngine) recordJoins() {
 	for {
 		select {
 		case m := <-e.seen:
-			e.remember(e.ctx, m)
+			e.recordJoin(e.ctx, m)
 		case <-e.ctx.Done():
 			return
 		}
@@ -246,8 +246,8 @@ func (e *corosyncEngine) Join(name string, deliver func(cluster.Event)) (cluster
 			return false
 		}
 	}), g)
-	e.idle.Go(g.receive)
-	e.idle.Go(g.transmit)
+	e.workers.Go(g.receive)
+	e.workers.Go(g.transmit)
 	return g, nil
 }
 
@@ -268,11 +268,11 @@ func (g *cpgGroup) Send(payload []byte) error {
 	}
 	g.out = append(g.out, payload)
 	g.waiting += len(payload)
-	g.nudge()
+	g.wakeTransmitter()
 	return nil
 }
 
-func (g *cpgGroup) nudge() {
+func (g *cpgGroup) wakeTransmitter() {
 	select {
 	case g.wake <- struct{}{}:
 	default:
@@ -289,7 +289,7 @@ func (g *cpgGroup) Leave() error {
 		return cluster.ErrNotJoined
 	}
 	g.leaving = true // transmit leaves when what waits is sent
-	g.nudge()
+	g.wakeTransmitter()
 	return nil
 }
 
@@ -307,12 +307,12 @@ func (g *cpgGroup) transmit() {
 		g.mu.Unlock()
 		switch {
 		case send:
-			if g.again(func(ctx context.Context) error { return g.conn.Multicast(ctx, next) }) != nil {
+			if g.retry(func(ctx context.Context) error { return g.conn.Multicast(ctx, next) }) != nil {
 				return // receive sees it too
 			}
 			continue
 		case leave:
-			g.again(func(ctx context.Context) error { return g.conn.Leave(ctx, g.name, g.self.Instance) })
+			g.retry(func(ctx context.Context) error { return g.conn.Leave(ctx, g.name, g.self.Instance) })
 			return
 		}
 		select {
@@ -323,9 +323,9 @@ func (g *cpgGroup) transmit() {
 	}
 }
 
-// again repeats a call that the daemon does not take because the membership
+// retry repeats a call that the daemon does not take because the membership
 // changes: however long that takes, it ends or the connection does.
-func (g *cpgGroup) again(f func(context.Context) error) error {
+func (g *cpgGroup) retry(f func(context.Context) error) error {
 	for {
 		err := f(context.Background())
 		if !errors.Is(err, corosync.ErrTryAgain) {
@@ -346,9 +346,9 @@ func (g *cpgGroup) receive() {
 	for {
 		ev, err := g.conn.Next(context.Background())
 		if err != nil {
-			g.finish(lostf(err))
+			g.finish(asLost(err))
 			if !g.quiet.Load() {
-				g.deliver(cluster.Lost{Err: lostf(err)})
+				g.deliver(cluster.Lost{Err: asLost(err)})
 			}
 			return
 		}
@@ -393,7 +393,7 @@ func (g *cpgGroup) finish(err error) {
 	if g.err == nil {
 		g.err = err
 	}
-	g.nudge()
+	g.wakeTransmitter()
 }
 
 func member(p corosync.Process) cluster.Member {
@@ -452,7 +452,7 @@ func (e *corosyncEngine) Close() error {
 		g.conn.Close()
 	}
 	e.closeConns()
-	e.idle.Wait()
+	e.workers.Wait()
 	return nil
 }
 

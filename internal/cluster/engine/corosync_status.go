@@ -20,9 +20,9 @@ import (
 // itself does not tell. The key vanishes with the daemon, as it should.
 const joinedKey = "haobox.joined."
 
-// remember writes down when nodes joined, for cman_tool. Failures have no
+// recordJoin writes down when nodes joined, for cman_tool. Failures have no
 // effect but a missing time there.
-func (e *corosyncEngine) remember(ctx context.Context, m cluster.Membership) {
+func (e *corosyncEngine) recordJoin(ctx context.Context, m cluster.Membership) {
 	cmap, err := e.cmap.get(ctx)
 	if err != nil {
 		return
@@ -152,7 +152,7 @@ func (e *corosyncEngine) status(ctx context.Context, m cluster.Membership, q clu
 			return st, err
 		}
 		all, err := ctl.Addresses(ctx, uint32(ns.ID))
-		if err != nil && !answered(err) {
+		if err != nil && !isDaemonAnswer(err) {
 			return st, err
 		}
 		for _, a := range all {
@@ -173,7 +173,7 @@ func addVotes(ctx context.Context, v *corosync.VoteQuorum, ns *cluster.NodeStatu
 			if info.State == corosync.NodeLeaving {
 				ns.State = cluster.NodeLeaving
 			}
-		case !answered(err):
+		case !isDaemonAnswer(err):
 			return err
 		}
 	}
@@ -215,14 +215,14 @@ func addIdentity(ctx context.Context, cmap *corosync.CMap, st *cluster.Status) (
 	return nil
 }
 
-// answered reports whether an error is an answer of the daemon: it knows nothing
+// isDaemonAnswer reports whether an error is an answer of the daemon: it knows nothing
 // of a node that it has not seen yet. Anything else is the end of the connection.
-func answered(err error) bool {
+func isDaemonAnswer(err error) bool {
 	var code corosync.Error
 	return errors.As(err, &code)
 }
 
-// joinedAt fills in what remember wrote.
+// joinedAt fills in what recordJoin wrote.
 func joinedAt(ctx context.Context, cmap *corosync.CMap, ns *cluster.NodeStatus) {
 	text, err := cmap.String(ctx, joinedKey+strconv.FormatUint(uint64(ns.ID), 10))
 	if err != nil {

@@ -45,7 +45,7 @@ type watches struct {
 	all        []*watch
 	membership cluster.Membership
 	quorum     cluster.Quorum
-	over       error
+	endedBy    error
 }
 
 // watch is one function that Watch was given. Its lock is held while deliver runs.
@@ -55,7 +55,7 @@ type watch struct {
 	deliver func(cluster.Event)
 }
 
-func (w *watch) tell(ev cluster.Event) {
+func (w *watch) notify(ev cluster.Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.stopped {
@@ -69,9 +69,9 @@ func (s *watches) add(deliver func(cluster.Event)) (func(), error) {
 	w.mu.Lock() // later events wait for the first two
 	defer w.mu.Unlock()
 	s.mu.Lock()
-	if s.over != nil {
+	if s.endedBy != nil {
 		s.mu.Unlock()
-		return nil, s.over
+		return nil, s.endedBy
 	}
 	s.all = append(s.all, w)
 	m, q := s.membership, s.quorum
@@ -94,8 +94,8 @@ func (s *watches) add(deliver func(cluster.Event)) (func(), error) {
 	}, nil
 }
 
-// tell keeps and delivers an event.
-func (s *watches) tell(ev cluster.Event) {
+// publish keeps and delivers an event.
+func (s *watches) publish(ev cluster.Event) {
 	s.mu.Lock()
 	switch ev := ev.(type) {
 	case cluster.Membership:
@@ -106,24 +106,24 @@ func (s *watches) tell(ev cluster.Event) {
 	all := s.all[:len(s.all):len(s.all)]
 	s.mu.Unlock()
 	for _, w := range all {
-		w.tell(ev)
+		w.notify(ev)
 	}
 }
 
 // end ends all watches. If lost is true, each gets cluster.Lost first.
 func (s *watches) end(err error, lost bool) {
 	s.mu.Lock()
-	if s.over != nil {
+	if s.endedBy != nil {
 		s.mu.Unlock()
 		return
 	}
-	s.over = err
+	s.endedBy = err
 	all := s.all
 	s.all = nil
 	s.mu.Unlock()
 	for _, w := range all {
 		if lost {
-			w.tell(cluster.Lost{Err: err})
+			w.notify(cluster.Lost{Err: err})
 		}
 		w.mu.Lock()
 		w.stopped = true
@@ -135,8 +135,8 @@ func (s *watches) end(err error, lost bool) {
 func (s *watches) state() (cluster.Membership, cluster.Quorum, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.membership, s.quorum, s.over
+	return s.membership, s.quorum, s.endedBy
 }
 
-// lostf returns cluster.ErrLost with a reason.
-func lostf(err error) error { return fmt.Errorf("%w (%v)", cluster.ErrLost, err) }
+// asLost returns cluster.ErrLost with a reason.
+func asLost(err error) error { return fmt.Errorf("%w (%v)", cluster.ErrLost, err) }

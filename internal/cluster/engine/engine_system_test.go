@@ -42,7 +42,7 @@ func (e inside) end() {
 	}
 	e.groupMu.Unlock()
 	e.closeConns()
-	e.idle.Wait()
+	e.workers.Wait()
 }
 
 func open(ctx context.Context, n *corotest.Node) (cluster.Engine, error) {

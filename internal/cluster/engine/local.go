@@ -54,8 +54,8 @@ type localEngine struct {
 	local cluster.Node
 	bus   *localbus.Bus
 	watches
-	idle   sync.WaitGroup
-	cancel context.CancelFunc
+	workers sync.WaitGroup
+	cancel  context.CancelFunc
 
 	mu     sync.Mutex
 	groups []*busGroup
@@ -99,7 +99,7 @@ func OpenLocal(ctx context.Context, cfg LocalConfig) (cluster.Engine, error) {
 	e.ring(ev.(localbus.Ring))
 	var run context.Context
 	run, e.cancel = context.WithCancel(context.Background())
-	e.idle.Go(func() { e.run(run) })
+	e.workers.Go(func() { e.run(run) })
 	return e, nil
 }
 
@@ -119,7 +119,7 @@ func translateLocal(err error) error {
 	case is(localbus.ErrNoNode), is(localbus.ErrNoDevice):
 		return fmt.Errorf("%w (%v)", cluster.ErrNotMember, err)
 	}
-	return lostf(err)
+	return asLost(err)
 }
 
 // busGroup is a membership in a group.
@@ -240,22 +240,22 @@ func (e *localEngine) ring(r localbus.Ring) {
 	e.mu.Lock()
 	e.devices, e.nodes = r.Devices, r.Nodes
 	e.mu.Unlock()
-	e.watches.tell(m)
+	e.watches.publish(m)
 	e.recount()
 }
 
-// counted are the votes of a node's part of the cluster.
-type counted struct {
+// voteCount are the votes of a node's part of the cluster.
+type voteCount struct {
 	total, needed, expected int
 	quorate                 bool
 	device                  localbus.Device // of this node; no name for none
-	// waits is true while quorum is undecided: the device is alive, and has not been polled in this ring.
-	waits bool
+	// undecided is true while quorum is undecided: the device is alive, and has not been polled in this ring.
+	undecided bool
 }
 
 // count counts as votequorum does: a device's votes count on the node that casts
 // them, in the ring in which it does.
-func (e *localEngine) count(m cluster.Membership) (c counted) {
+func (e *localEngine) count(m cluster.Membership) (c voteCount) {
 	for _, n := range e.cfg.Nodes {
 		v := max(n.Votes, 1)
 		c.expected += v
@@ -273,7 +273,7 @@ func (e *localEngine) count(m cluster.Membership) (c counted) {
 		if cluster.NodeID(d.Node) != e.local.ID {
 			continue
 		}
-		c.device, c.waits = d, d.Alive && localRing(d.Ring) != m.Ring
+		c.device, c.undecided = d, d.Alive && localRing(d.Ring) != m.Ring
 		if d.Alive && d.Cast && localRing(d.Ring) == m.Ring {
 			c.total += e.cfg.DeviceVotes
 		}
@@ -286,8 +286,8 @@ func (e *localEngine) count(m cluster.Membership) (c counted) {
 // recount tells of quorum, if it changed or the ring is a new one.
 func (e *localEngine) recount() {
 	m, q, _ := e.watches.state()
-	if c := e.count(m); !c.waits && (q.Ring != m.Ring || q.Quorate != c.quorate) {
-		e.watches.tell(cluster.Quorum{Ring: m.Ring, Quorate: c.quorate})
+	if c := e.count(m); !c.undecided && (q.Ring != m.Ring || q.Quorate != c.quorate) {
+		e.watches.publish(cluster.Quorum{Ring: m.Ring, Quorate: c.quorate})
 	}
 }
 
@@ -429,7 +429,7 @@ func (e *localEngine) deviceError(err error) error {
 func (e *localEngine) Close() error {
 	e.cancel()
 	e.bus.Close()
-	e.idle.Wait()
+	e.workers.Wait()
 	return nil
 }
 
@@ -437,5 +437,5 @@ func (e *localEngine) Close() error {
 func (e *localEngine) abandon() {
 	e.cancel()
 	e.bus.Abandon()
-	e.idle.Wait()
+	e.workers.Wait()
 }

@@ -21,9 +21,9 @@ type service interface {
 // redialer is the connection of an engine to a service. It is dialled when somebody
 // needs it, and again when it has ended.
 type redialer[C service] struct {
-	cfg  corosync.Config
-	dial func(context.Context, corosync.Config) (C, error)
-	turn chan struct{} // held by the one who dials
+	cfg     corosync.Config
+	dial    func(context.Context, corosync.Config) (C, error)
+	dialing chan struct{} // held by the one who dials
 
 	mu     sync.Mutex // guards the fields below
 	conn   C
@@ -32,26 +32,26 @@ type redialer[C service] struct {
 }
 
 func newRedialer[C service](cfg corosync.Config, dial func(context.Context, corosync.Config) (C, error)) *redialer[C] {
-	return &redialer[C]{cfg: cfg, dial: dial, turn: make(chan struct{}, 1)}
+	return &redialer[C]{cfg: cfg, dial: dial, dialing: make(chan struct{}, 1)}
 }
 
 // get returns a connection that is open, as far as is known. Nobody waits
 // longer than ctx for another one who dials.
 func (r *redialer[C]) get(ctx context.Context) (C, error) {
 	var none C
-	if c, ok, err := r.living(); ok || err != nil {
+	if c, ok, err := r.current(); ok || err != nil {
 		return c, err
 	}
 	select {
-	case r.turn <- struct{}{}:
+	case r.dialing <- struct{}{}:
 	case <-ctx.Done():
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			return none, fmt.Errorf("wait for a connection: %w", corosync.ErrTimeout)
 		}
 		return none, ctx.Err()
 	}
-	defer func() { <-r.turn }()
-	if c, ok, err := r.living(); ok || err != nil {
+	defer func() { <-r.dialing }()
+	if c, ok, err := r.current(); ok || err != nil {
 		return c, err
 	}
 	c, err := r.dial(ctx, r.cfg)
@@ -83,7 +83,7 @@ func (r *redialer[C]) do(ctx context.Context, f func(C) error) error {
 	return translate(err)
 }
 
-func (r *redialer[C]) living() (c C, ok bool, err error) {
+func (r *redialer[C]) current() (c C, ok bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {

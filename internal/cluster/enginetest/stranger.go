@@ -20,7 +20,7 @@ type Stranger struct {
 	replica *cluster.Replica
 	// early are events from before there was a replica.
 	early []cluster.Event
-	over  bool
+	ended bool
 	// compared says that the replica has just asked for a checksum.
 	compared bool
 }
@@ -57,7 +57,7 @@ func NewStranger(t testing.TB, e cluster.Engine, group string, snapshot []byte) 
 func (s *Stranger) event(ev cluster.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.over {
+	if s.ended {
 		return
 	}
 	if s.replica == nil {
@@ -70,7 +70,7 @@ func (s *Stranger) event(ev cluster.Event) {
 // step needs the lock.
 func (s *Stranger) step(ev cluster.Event) {
 	if _, lost := ev.(cluster.Lost); lost {
-		s.over = true
+		s.ended = true
 		return
 	}
 	send, err := s.replica.Step(ev)
@@ -98,8 +98,8 @@ func (s *Stranger) Members() int {
 	return len(s.replica.View().Members)
 }
 
-// Say sends a command.
-func (s *Stranger) Say(command []byte) {
+// Send sends a command.
+func (s *Stranger) Send(command []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.group.Send(s.replica.Command(command)); err != nil {
@@ -110,7 +110,7 @@ func (s *Stranger) Say(command []byte) {
 // Leave leaves the group in order.
 func (s *Stranger) Leave() {
 	s.mu.Lock()
-	s.over = true
+	s.ended = true
 	s.mu.Unlock()
 	s.stop()
 	if err := s.group.Leave(); err != nil {

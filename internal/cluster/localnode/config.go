@@ -48,7 +48,7 @@ func ReadConfig(env platform.Env, file string, tolerance Tolerance) (*config.Con
 		return config.Decode(doc), nil
 	}
 	report := config.Validate(doc, config.Options{Rules: Rules(context.Background(), env, doc, nil)})
-	fault := report.Stops()
+	fault := report.FirstFatal()
 	if i := slices.IndexFunc(report.Issues,
 		func(i config.Issue) bool { return i.Class != config.Warning }); fault == nil && tolerance == Valid && i >= 0 {
 		fault = &report.Issues[i]

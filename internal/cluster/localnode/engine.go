@@ -19,17 +19,17 @@ import (
 func OpenEngine(
 	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
 ) (cluster.Engine, error) {
-	return open(ctx, env, conf, config, false)
+	return openEngine(ctx, env, conf, config, false)
 }
 
 // Observe opens the engine without joining it. It fails if no engine is running.
 func Observe(
 	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
 ) (cluster.Engine, error) {
-	return open(ctx, env, conf, config, true)
+	return openEngine(ctx, env, conf, config, true)
 }
 
-func open(
+func openEngine(
 	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config, observe bool,
 ) (cluster.Engine, error) {
 	which := env.Getenv(EngineVariable)

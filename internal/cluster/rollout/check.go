@@ -104,10 +104,11 @@ func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live 
 	_, noDLM := n.Env.FS.Stat(dlmPath)
 	named := next.NamedSecrets()
 	live = confchange.Cluster{
-		Quorate: status.Quorate, Needed: status.Needed, Disk: status.DeviceVotes > 0, DiskFault: live.DiskFault,
+		Quorate: status.Quorate, Needed: status.Needed, DiskAlive: status.DeviceVotes > 0, DiskFault: live.DiskFault,
 		Corosync: match.Differences, KeyChanges: n.keyChanges(old, next), DLM: noDLM == nil,
-		Missing: secrets.Missing(n.Env.FS, named), NoKey: named != nil && localnode.SecretKey(n.Env, next) == nil,
-		Alone: !localnode.OnCorosync(n.Env), Systemd: systemd.Running(),
+		MissingSecrets: secrets.Missing(n.Env.FS, named),
+		NoKey:          named != nil && localnode.SecretKey(n.Env, next) == nil,
+		Alone:          !localnode.OnCorosync(n.Env), Systemd: systemd.Running(),
 	}
 	for _, node := range status.Nodes {
 		if node.State == cluster.NodeMember {

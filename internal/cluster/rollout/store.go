@@ -116,7 +116,7 @@ func (n *Node) checkUsable(ctx context.Context, text []byte) error {
 	if conf.Version < 1 {
 		return errors.New("config_version is not a number above 0")
 	}
-	fault := config.Validate(doc, config.Options{Rules: localnode.Rules(ctx, n.Env, doc, nil)}).Stops()
+	fault := config.Validate(doc, config.Options{Rules: localnode.Rules(ctx, n.Env, doc, nil)}).FirstFatal()
 	if fault != nil {
 		return errors.New(fault.String())
 	}

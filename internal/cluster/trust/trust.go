@@ -13,9 +13,9 @@ import (
 	"unicode"
 )
 
-// Unused is how long a client stays trusted without a request. Our choice: longer than
+// MaxUnused is how long a client stays trusted without a request. Our choice: longer than
 // the time between two quarterly changes, and than a spare node stays off.
-const Unused = 180 * 24 * time.Hour
+const MaxUnused = 180 * 24 * time.Hour
 
 // Kind is what somebody shows to be trusted.
 type Kind string

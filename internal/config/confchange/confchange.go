@@ -116,8 +116,8 @@ type Cluster struct {
 	CutOff bool
 	// Needed is how many votes make quorum now.
 	Needed int
-	// Disk is true while qdiskd is alive on this node.
-	Disk bool
+	// DiskAlive is true while qdiskd is alive on this node.
+	DiskAlive bool
 	// DiskFault is why qdiskd would not start with the new file. It is nil if it would, or if the file has no disk.
 	DiskFault error
 	// Corosync are the differences between corosync and the new file.
@@ -126,8 +126,8 @@ type Cluster struct {
 	KeyChanges bool
 	// DLM is true while dlm_controld runs on this node.
 	DLM bool
-	// Missing are the secrets that the new file names and this node lacks.
-	Missing []string
+	// MissingSecrets are the secrets that the new file names and this node lacks.
+	MissingSecrets []string
 	// NoKey is true if the new file names secrets, and this node has no secret key.
 	NoKey bool
 	// Alone is true if one node takes the file by itself, without steps and without corosync.
@@ -142,7 +142,7 @@ const (
 
 	stopAll = `stop the cluster on all nodes, change the file, and start it again; ` +
 		`see "Changing a running cluster" in cluster.conf(5)`
-	twice = "remove it in one change, and add it in the next"
+	inTwoChanges = "remove it in one change, and add it in the next"
 )
 
 // Same reports whether two files differ in nothing but comments and layout.
@@ -205,7 +205,7 @@ func (c *comparison) member(id int) bool { return slices.Contains(c.live.Members
 
 // secrets refuses a file whose named secrets could not be used, or not be shared (docs/adr/0071).
 func (c *comparison) secrets() {
-	for _, name := range c.live.Missing {
+	for _, name := range c.live.MissingSecrets {
 		c.Refuse("the secret "+name+" is missing on this node", secrets.Remedy(name)+" first")
 	}
 	if c.live.NoKey {
@@ -253,7 +253,7 @@ func (c *comparison) removed(was config.Node, now *config.Node) {
 	case !c.live.Quorate:
 		c.Refuse(what+", but it may run in a part of the cluster that has quorum", regainQuorum)
 	case now != nil || other != nil: // corosync refuses a reload that gives an id another address
-		c.Refuse(what, twice)
+		c.Refuse(what, inTwoChanges)
 	default:
 		c.add(Live, what, "")
 	}
@@ -280,7 +280,7 @@ func (c *comparison) network() {
 		case ring >= len(now):
 			c.add(Live, what+" is removed", "")
 		case was[ring] != now[ring] || c.readdressed(ring):
-			c.Refuse(what+" gets another address or port", twice)
+			c.Refuse(what+" gets another address or port", inTwoChanges)
 		}
 	}
 	active := func(conf *config.Config, links int) bool { return links > 1 && conf.Totem.RRPMode == "active" }

@@ -85,7 +85,7 @@ func TestCompare(t *testing.T) {
 		{"a member gets an id", "", three, "", "a 1,b 2,c 4", nil, Refused, "gets the id 4, but it is a member"},
 		{"a stopped node is removed", "", three, pair, two, members(1, 2), Live, "c is removed"},
 		{"one of four is removed", "", four, "", three, members(1, 2, 3), Live, "3 of 3 votes"},
-		{"a stopped node is renamed", "", three, "", "a 1,b 2,x 3", members(1, 2), Refused, twice},
+		{"a stopped node is renamed", "", three, "", "a 1,b 2,x 3", members(1, 2), Refused, inTwoChanges},
 		{"a victim is removed", "", three, pair, two, func(c *Cluster) {
 			c.Members, c.Unfenced = []int{1, 2}, []int{3}
 		},
@@ -137,7 +137,7 @@ func TestCompare(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			old := file(t, 1, tc.body, tc.nodes)
-			live := Cluster{Quorate: true, Needed: old.Quorum(0), Disk: old.Quorumd != nil, Systemd: true}
+			live := Cluster{Quorate: true, Needed: old.Quorum(0), DiskAlive: old.Quorumd != nil, Systemd: true}
 			for _, n := range old.Nodes {
 				live.Members = append(live.Members, n.ID)
 			}

@@ -28,11 +28,11 @@ func (c *comparison) disk() {
 	case now == nil:
 		c.steps("the quorum disk is removed", "the votes change, and qdiskd ends on all members", true)
 	case was.Label != now.Label || now.Label == "" && was.Device != now.Device:
-		c.Refuse("the quorum disk is replaced by another one", twice)
+		c.Refuse("the quorum disk is replaced by another one", inTwoChanges)
 	case timing(was) != timing(now):
 		c.Refuse(fmt.Sprintf("the timing of the quorum disk changes from %s to %s", timing(was), timing(now)),
 			"all nodes must count alike, and the defaults follow the token; write the old values into <quorumd>, or "+
-				twice)
+				inTwoChanges)
 	case needsRestart(was, now):
 		c.restartDisk()
 	case was.Reboot != now.Reboot:
@@ -98,7 +98,7 @@ func votesOf(conf *config.Config, id int) int {
 
 // diskVotes is what the disk of a file gives each of so many members. With master-wins, only one gets it.
 func (c *comparison) diskVotes(conf *config.Config, members int) int {
-	if q := conf.Quorumd; q == nil || q.MasterWins && members > 1 || c.old.Quorumd != nil && !c.live.Disk {
+	if q := conf.Quorumd; q == nil || q.MasterWins && members > 1 || c.old.Quorumd != nil && !c.live.DiskAlive {
 		return 0
 	}
 	return conf.DeviceVotes()

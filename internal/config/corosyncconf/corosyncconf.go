@@ -147,9 +147,9 @@ func (t *translator) add(pos xmldoc.Pos, fatal bool, text string) {
 	t.notes = append(t.notes, Note{Pos: pos, Text: text, Fatal: fatal})
 }
 
-// passed are the values of totem that corosync still has under the same name
+// passedThrough are the values of totem that corosync still has under the same name
 // (corosync.conf(5)); cman's own defaults are those of cman(5).
-var passed = []string{"token_retransmits_before_loss_const", "hold", "merge", "downcheck", "send_join",
+var passedThrough = []string{"token_retransmits_before_loss_const", "hold", "merge", "downcheck", "send_join",
 	"seqno_unchanged_const",
 	"window_size", "max_messages", "miss_count_const", "netmtu"}
 
@@ -190,7 +190,7 @@ func (t *translator) totem() {
 		} else {
 			t.key("fail_recv_const", 2500) // cman(5)
 		}
-		for _, a := range passed {
+		for _, a := range passedThrough {
 			if totem.Get(a) != "" {
 				t.number(totem, a)
 			}

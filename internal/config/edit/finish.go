@@ -28,7 +28,7 @@ func Finish(old, doc *xmldoc.Document) (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("the changed file cannot be read: %w", err)
 	}
-	fault, open, _ := config.Brought(old, again)
+	fault, open, _ := config.IssuesOfEdit(old, again)
 	if open != nil && config.Validate(old, config.Options{}).Valid() {
 		fault = open
 	}

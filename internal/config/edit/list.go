@@ -24,16 +24,16 @@ func (c *Command) Show(doc *xmldoc.Document, args []string) (string, error) {
 	case "getversion":
 		return root.Get("config_version") + "\n", nil
 	case "lsnodes":
-		for _, n := range below(root.Child("clusternodes")) {
-			p.line(0, n.Get("name"), append(p.first(n, "nodeid", "", "votes", "1"), p.names("altname", n)...))
+		for _, n := range childrenOf(root.Child("clusternodes")) {
+			p.line(0, n.Get("name"), append(p.attrs(n, "nodeid", "", "votes", "1"), p.names("altname", n)...))
 		}
 	case "lsfencedev":
-		for _, d := range below(root.Child("fencedevices")) {
-			p.line(0, d.Get("name"), p.first(d, "name"))
+		for _, d := range childrenOf(root.Child("fencedevices")) {
+			p.line(0, d.Get("name"), p.attrs(d, "name"))
 		}
 	case "lsfenceinst":
 		known := len(words) == 0
-		for _, n := range below(root.Child("clusternodes")) {
+		for _, n := range childrenOf(root.Child("clusternodes")) {
 			if len(words) == 0 || words[0] == n.Get("name") {
 				known = true
 				p.fencing(n)
@@ -43,14 +43,14 @@ func (c *Command) Show(doc *xmldoc.Document, args []string) (string, error) {
 			return "", refuse("node %s does not exist in %s", words[0], doc.Name)
 		}
 	case "lsfailoverdomain":
-		for _, d := range below(root.Child("rm").Child("failoverdomains")) {
-			p.line(0, d.Get("name"), p.first(d, "restricted", "0", "ordered", "0", "nofailback", "0"))
+		for _, d := range childrenOf(root.Child("rm").Child("failoverdomains")) {
+			p.line(0, d.Get("name"), p.attrs(d, "restricted", "0", "ordered", "0", "nofailback", "0"))
 			for _, n := range d.Elements() {
-				p.line(1, n.Get("name"), p.first(n))
+				p.line(1, n.Get("name"), p.attrs(n))
 			}
 		}
 	case "lsservices":
-		for _, s := range below(root.Child("rm")) {
+		for _, s := range childrenOf(root.Child("rm")) {
 			if s.Name != "failoverdomains" && s.Name != "resources" {
 				p.tree(0, s.Name, s)
 			}
@@ -85,10 +85,10 @@ func (p *printer) line(depth int, name string, attrs []string) {
 	p.WriteByte('\n')
 }
 
-// first returns the attributes of e: those that are named first, with the value that
+// attrs returns the attributes of e: those that are named first, with the value that
 // follows them if they are missing, unless that is "". The name is already at the
 // start of the line.
-func (p *printer) first(e *xmldoc.Element, names ...string) (out []string) {
+func (p *printer) attrs(e *xmldoc.Element, names ...string) (out []string) {
 	show := func(name, value string) { out = append(out, name+"="+p.hide.Value(e.Name, name, value)) }
 	for i := 0; i+1 < len(names); i += 2 {
 		if v, ok := e.Attr(names[i]); ok {
@@ -114,7 +114,7 @@ func (p *printer) names(elem string, e *xmldoc.Element) (out []string) {
 
 // tree prints an element with everything below it. A name comes first.
 func (p *printer) tree(depth int, title string, e *xmldoc.Element) {
-	attrs := p.first(e)
+	attrs := p.attrs(e)
 	if name, ok := e.Attr("name"); ok {
 		attrs = append([]string{"name=" + name}, attrs...)
 	}
@@ -129,10 +129,10 @@ func (p *printer) fencing(node *xmldoc.Element) {
 	use := func(title string, e *xmldoc.Element) {
 		p.WriteString("  " + title + "\n")
 		for _, d := range e.ChildrenNamed("device") {
-			p.line(2, d.Get("name"), p.first(d))
+			p.line(2, d.Get("name"), p.attrs(d))
 		}
 	}
-	for _, m := range below(node.Child("fence")) {
+	for _, m := range childrenOf(node.Child("fence")) {
 		use(m.Get("name"), m)
 	}
 	if u := node.Child("unfence"); u != nil {
@@ -154,7 +154,7 @@ func (p *printer) misc(root *xmldoc.Element) {
 			}
 		}
 		for _, e := range parent.ChildrenNamed(m[0]) {
-			p.line(0, m[1], p.first(e))
+			p.line(0, m[1], p.attrs(e))
 			for _, d := range e.ChildrenNamed("logging_daemon") {
 				p.tree(1, d.Name, d)
 			}
@@ -205,7 +205,7 @@ func FenceAgent(name string, metadata []byte) (Agent, error) {
 		return Agent{}, err
 	}
 	a := Agent{Name: name, Short: doc.Root.Get("shortdesc")}
-	for _, p := range below(doc.Root.Child("parameters")) {
+	for _, p := range childrenOf(doc.Root.Child("parameters")) {
 		short := ""
 		if d := p.Child("shortdesc"); d != nil {
 			short = strings.Join(strings.Fields(d.Text()), " ")

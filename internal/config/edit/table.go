@@ -29,108 +29,112 @@ func Commands() []Command {
 		{Name: "checkconf", Help: "say whether all nodes have the same configuration"},
 		{Name: "getschema", Help: "print the RELAX NG grammar of cluster.conf"},
 		{Name: "getversion", Help: "print the config_version"},
-		{Name: "setversion", Args: "VERSION", Help: "set the config_version", does: custom, more: setVersion},
-		{Name: "incversion", Help: "add one to the config_version", does: custom},
+		{Name: "setversion", Args: "VERSION", Help: "set the config_version", action: custom, finish: setVersion},
+		{Name: "incversion", Help: "add one to the config_version", action: custom},
 		{Name: "startall", Help: "start the cluster on all nodes"},
 		{Name: "stopall", Help: "stop the cluster, with all services, on all nodes"},
 		{Name: "start", Help: "start the cluster on the host of -h"},
 		{Name: "stop", Help: "stop it there; its services move"},
 
 		{Name: "lsnodes", Help: "list the nodes"},
-		{Name: "addnode", Args: "NODE [--nodeid ID] [--votes VOTES] " + attributes, Help: "add a node", does: add,
-			path: node + "1", said: "Node $1 added.", more: giveID},
-		{Name: "rmnode", Args: "NODE", Help: "remove a node, also from its failover domains", does: remove,
-			path: node + "1", more: leaveDomains},
-		{Name: "addalt", Args: "NODE ALTNAME " + attributes, Help: "set a node's name on the second ring", does: set,
+		{Name: "addnode", Args: "NODE [--nodeid ID] [--votes VOTES] " + attributes, Help: "add a node", action: add,
+			path: node + "1", message: "Node $1 added.", finish: assignID},
+		{Name: "rmnode", Args: "NODE", Help: "remove a node, also from its failover domains", action: remove,
+			path: node + "1", finish: leaveDomains},
+		{Name: "addalt", Args: "NODE ALTNAME " + attributes, Help: "set a node's name on the second ring", action: set,
 			path: node + "1 altname=name:2"},
-		{Name: "rmalt", Args: "NODE", Help: "remove it", does: remove, path: node + "1 altname"},
+		{Name: "rmalt", Args: "NODE", Help: "remove it", action: remove, path: node + "1 altname"},
 
 		{Name: "lsfenceopts", Args: "[AGENT]", Help: "list the installed fence agents, or the options of one"},
 		{Name: "lsfencedev", Help: "list the fence devices"},
 		{Name: "lsfenceinst", Args: "[NODE]", Help: "list how the nodes are fenced"},
-		{Name: "addfencedev", Args: "DEVICE agent=AGENT " + attributes, Help: "add a fence device", does: add,
+		{Name: "addfencedev", Args: "DEVICE agent=AGENT " + attributes, Help: "add a fence device", action: add,
 			path: "fencedevices fencedevice:name:1"},
-		{Name: "rmfencedev", Args: "DEVICE", Help: "remove it", does: remove, path: "fencedevices fencedevice:name:1",
-			more: unused},
-		{Name: "addmethod", Args: "METHOD NODE", Help: "add a method to fence a node", does: add, path: method,
-			said: "Method $1 added to $2."},
-		{Name: "rmmethod", Args: "METHOD NODE", Help: "remove it", does: remove, path: method},
+		{Name: "rmfencedev", Args: "DEVICE", Help: "remove it", action: remove,
+			path:   "fencedevices fencedevice:name:1",
+			finish: refuseIfUsed},
+		{Name: "addmethod", Args: "METHOD NODE", Help: "add a method to fence a node", action: add, path: method,
+			message: "Method $1 added to $2."},
+		{Name: "rmmethod", Args: "METHOD NODE", Help: "remove it", action: remove, path: method},
 		{Name: "addfenceinst", Args: "DEVICE NODE METHOD " + attributes, Help: "use a fence device in a method",
-			does: add, path: devices + "=name:1", more: unfence},
-		{Name: "rmfenceinst", Args: "DEVICE NODE METHOD", Help: "stop using it there", does: remove,
+			action: add, path: devices + "=name:1", finish: unfence},
+		{Name: "rmfenceinst", Args: "DEVICE NODE METHOD", Help: "stop using it there", action: remove,
 			path: devices + ":name:1"},
-		{Name: "addunfenceinst", Args: "DEVICE NODE " + attributes, Help: "let a device unfence a node", does: add,
+		{Name: "addunfenceinst", Args: "DEVICE NODE " + attributes, Help: "let a device unfence a node", action: add,
 			path: node + "2 unfence device=name:1"},
-		{Name: "rmunfenceinst", Args: "DEVICE NODE", Help: "stop that", does: remove,
+		{Name: "rmunfenceinst", Args: "DEVICE NODE", Help: "stop that", action: remove,
 			path: node + "2 unfence device:name:1"},
 
 		{Name: "lsfailoverdomain", Help: "list the failover domains"},
 		{Name: "addfailoverdomain", Args: "DOMAIN [restricted] [ordered] [nofailback]", Help: "add a failover domain",
-			does: add, path: domain, flags: "restricted ordered nofailback"},
-		{Name: "rmfailoverdomain", Args: "DOMAIN", Help: "remove it", does: remove, path: domain},
-		{Name: "addfailoverdomainnode", Args: "DOMAIN NODE [PRIORITY]", Help: "add a node to it", does: add,
+			action: add, path: domain, flags: "restricted ordered nofailback"},
+		{Name: "rmfailoverdomain", Args: "DOMAIN", Help: "remove it", action: remove, path: domain},
+		{Name: "addfailoverdomainnode", Args: "DOMAIN NODE [PRIORITY]", Help: "add a node to it", action: add,
 			path: domain + " failoverdomainnode:name:2=priority:3?"},
-		{Name: "rmfailoverdomainnode", Args: "DOMAIN NODE", Help: "remove a node from it", does: remove,
+		{Name: "rmfailoverdomainnode", Args: "DOMAIN NODE", Help: "remove a node from it", action: remove,
 			path: domain + " failoverdomainnode:name:2"},
 
 		{Name: "lsserviceopts", Args: "[TYPE]", Help: "list the resource types, or the options of one"},
 		{Name: "lsresourceopts", Args: "[TYPE]", Help: "the same"},
 		{Name: "lsservices", Help: "list the services and the shared resources"},
-		{Name: "addresource", Args: "TYPE " + attributes, Help: "add a shared resource", does: add,
+		{Name: "addresource", Args: "TYPE " + attributes, Help: "add a shared resource", action: add,
 			path: "rm resources $1"},
-		{Name: "rmresource", Args: "TYPE " + attributes, Help: "remove the one with these options", does: pick,
+		{Name: "rmresource", Args: "TYPE " + attributes, Help: "remove the one with these options", action: pick,
 			path: "rm resources $1"},
-		{Name: "addservice", Args: "SERVICE " + attributes, Help: "add a service", does: add,
+		{Name: "addservice", Args: "SERVICE " + attributes, Help: "add a service", action: add,
 			path: "rm service:name:1"},
-		{Name: "rmservice", Args: "SERVICE", Help: "remove it", does: remove, path: "rm service:name:1"},
+		{Name: "rmservice", Args: "SERVICE", Help: "remove it", action: remove, path: "rm service:name:1"},
 		{Name: "addsubservice", Args: "SERVICE PLACE " + attributes, Help: "add a resource to a service; " +
-			"PLACE is TYPE, or TYPE[N]:TYPE for one below the N-th, from 0", does: custom, more: subservice},
-		{Name: "rmsubservice", Args: "SERVICE PLACE", Help: "remove it, with all below it", does: custom,
-			more: subservice},
-		{Name: "addvm", Args: "VM " + attributes, Help: "add a virtual machine", does: add, path: "rm vm:name:1"},
-		{Name: "rmvm", Args: "VM", Help: "remove it", does: remove, path: "rm vm:name:1"},
+			"PLACE is TYPE, or TYPE[N]:TYPE for one below the N-th, from 0", action: custom, finish: subservice},
+		{Name: "rmsubservice", Args: "SERVICE PLACE", Help: "remove it, with all below it", action: custom,
+			finish: subservice},
+		{Name: "addvm", Args: "VM " + attributes, Help: "add a virtual machine", action: add, path: "rm vm:name:1"},
+		{Name: "rmvm", Args: "VM", Help: "remove it", action: remove, path: "rm vm:name:1"},
 		{Name: "addaction", Args: "RESOURCE ACTION " + attributes,
-			Help: "set interval, depth or timeout of a resource's action", does: custom, more: resourceAction},
-		{Name: "rmaction", Args: "RESOURCE ACTION " + attributes, Help: "remove that", does: custom,
-			more: resourceAction},
+			Help: "set interval, depth or timeout of a resource's action", action: custom, finish: resourceAction},
+		{Name: "rmaction", Args: "RESOURCE ACTION " + attributes, Help: "remove that", action: custom,
+			finish: resourceAction},
 
 		{Name: "lsquorum", Help: "show the quorum disk"},
 		{Name: "setquorumd", Args: attributes, Help: "set its options; without any there is no quorum disk",
-			does: replace, path: "quorumd"},
-		{Name: "addquorumd", Args: attributes, Help: "the same", does: replace, path: "quorumd"},
-		{Name: "addheuristic", Args: attributes, Help: "add a heuristic", does: add, path: "!quorumd heuristic"},
-		{Name: "rmheuristic", Args: attributes, Help: "remove the one with these options", does: pick,
+			action: replace, path: "quorumd"},
+		{Name: "addquorumd", Args: attributes, Help: "the same", action: replace, path: "quorumd"},
+		{Name: "addheuristic", Args: attributes, Help: "add a heuristic", action: add, path: "!quorumd heuristic"},
+		{Name: "rmheuristic", Args: attributes, Help: "remove the one with these options", action: pick,
 			path: "!quorumd heuristic"},
 
 		{Name: "lsmisc", Help: "show everything else"},
-		{Name: "settotem", Args: attributes, Help: "set the options of corosync's protocol", does: set, path: "totem"},
-		{Name: "setuidgid", Args: "uid=USER gid=GROUP", Help: "let a user use corosync", does: add, path: "uidgid"},
-		{Name: "rmuidgid", Args: "uid=USER gid=GROUP", Help: "no longer", does: pick, path: "uidgid"},
-		{Name: "setdlm", Args: attributes, Help: "set the options of the lock manager", does: set, path: "dlm"},
-		{Name: "setrm", Args: attributes, Help: "set the options of rgmanager", does: set, path: "rm"},
-		{Name: "setcman", Args: attributes, Help: "set the options of the cluster manager", does: set, path: "cman"},
-		{Name: "setmulticast", Args: "[ADDRESS] " + attributes, Help: "set the multicast address", does: set,
+		{Name: "settotem", Args: attributes, Help: "set the options of corosync's protocol", action: set,
+			path: "totem"},
+		{Name: "setuidgid", Args: "uid=USER gid=GROUP", Help: "let a user use corosync", action: add, path: "uidgid"},
+		{Name: "rmuidgid", Args: "uid=USER gid=GROUP", Help: "no longer", action: pick, path: "uidgid"},
+		{Name: "setdlm", Args: attributes, Help: "set the options of the lock manager", action: set, path: "dlm"},
+		{Name: "setrm", Args: attributes, Help: "set the options of rgmanager", action: set, path: "rm"},
+		{Name: "setcman", Args: attributes, Help: "set the options of the cluster manager", action: set, path: "cman"},
+		{Name: "setmulticast", Args: "[ADDRESS] " + attributes, Help: "set the multicast address", action: set,
 			path: "cman multicast=addr:1?"},
-		{Name: "setaltmulticast", Args: "[ADDRESS] " + attributes, Help: "set that of the second ring", does: set,
+		{Name: "setaltmulticast", Args: "[ADDRESS] " + attributes, Help: "set that of the second ring", action: set,
 			path: "cman altmulticast=addr:1?"},
-		{Name: "setfencedaemon", Args: attributes, Help: "set the options of fenced", does: set, path: "fence_daemon"},
-		{Name: "setlogging", Args: attributes, Help: "set the options of all logs", does: set, path: "logging"},
-		{Name: "addlogging", Args: "name=DAEMON " + attributes, Help: "set those of one daemon's log", does: add,
+		{Name: "setfencedaemon", Args: attributes, Help: "set the options of fenced", action: set,
+			path: "fence_daemon"},
+		{Name: "setlogging", Args: attributes, Help: "set the options of all logs", action: set, path: "logging"},
+		{Name: "addlogging", Args: "name=DAEMON " + attributes, Help: "set those of one daemon's log", action: add,
 			path: "logging logging_daemon"},
-		{Name: "rmlogging", Args: "name=DAEMON " + attributes, Help: "remove that", does: pick,
+		{Name: "rmlogging", Args: "name=DAEMON " + attributes, Help: "remove that", action: pick,
 			path: "logging logging_daemon"},
-		{Name: "addalert", Args: "name=NAME " + attributes, Help: "send events to a program or a webhook", does: add,
+		{Name: "addalert", Args: "name=NAME " + attributes, Help: "send events to a program or a webhook", action: add,
 			path: "logging alert"},
-		{Name: "rmalert", Args: "name=NAME " + attributes, Help: "stop sending them", does: pick,
+		{Name: "rmalert", Args: "name=NAME " + attributes, Help: "stop sending them", action: pick,
 			path: "logging alert"},
 
-		{Name: "exp", Args: "ELEMENT [PLACE] " + attributes, Help: "add any element, at the XPath PLACE", does: custom,
-			more: expert},
-		{Name: "exprm", Args: "PLACE", Help: "remove any element", does: custom, more: expert},
+		{Name: "exp", Args: "ELEMENT [PLACE] " + attributes, Help: "add any element, at the XPath PLACE",
+			action: custom,
+			finish: expert},
+		{Name: "exprm", Args: "PLACE", Help: "remove any element", action: custom, finish: expert},
 		{Name: "expset", Args: "PLACE " + attributes, Help: "change some options of any element; name= removes one",
-			does: custom, more: expertSet},
+			action: custom, finish: expertSet},
 		{Name: "expmove", Args: "PLACE up|down", Help: "swap any element with the one before or after it",
-			does: custom, more: expertMove},
+			action: custom, finish: expertMove},
 	}
 }
 
@@ -142,8 +146,8 @@ func setVersion(x *editor) error {
 	return nil
 }
 
-// giveID gives a new node the lowest free id.
-func giveID(x *editor) error {
+// assignID gives a new node the lowest free id.
+func assignID(x *editor) error {
 	if x.e.Get("nodeid") != "" {
 		return nil
 	}
@@ -161,7 +165,7 @@ func giveID(x *editor) error {
 
 // leaveDomains removes a node from the failover domains.
 func leaveDomains(x *editor) error {
-	for _, d := range below(x.doc.Root.Child("rm").Child("failoverdomains")) {
+	for _, d := range childrenOf(x.doc.Root.Child("rm").Child("failoverdomains")) {
 		for _, n := range d.ChildrenNamed("failoverdomainnode") {
 			if n.Get("name") == x.words[0] {
 				d.Remove(n)
@@ -171,9 +175,9 @@ func leaveDomains(x *editor) error {
 	return nil
 }
 
-// unused refuses to remove a fence device that fences a node.
-func unused(x *editor) error {
-	for _, n := range below(x.doc.Root.Child("clusternodes")) {
+// refuseIfUsed refuses to remove a fence device that fences a node.
+func refuseIfUsed(x *editor) error {
+	for _, n := range childrenOf(x.doc.Root.Child("clusternodes")) {
 		for _, way := range n.Elements() { // fence, with methods, and unfence
 			for _, m := range append(way.Elements(), way) {
 				for _, d := range m.ChildrenNamed("device") {
@@ -188,8 +192,8 @@ func unused(x *editor) error {
 	return nil
 }
 
-// below returns the children of an element that may be missing.
-func below(e *xmldoc.Element) []*xmldoc.Element {
+// childrenOf returns the children of an element that may be missing.
+func childrenOf(e *xmldoc.Element) []*xmldoc.Element {
 	if e == nil {
 		return nil
 	}
@@ -200,12 +204,12 @@ func below(e *xmldoc.Element) []*xmldoc.Element {
 // from their disks.
 func unfence(x *editor) error {
 	node, name := x.e.Parent.Parent.Parent, x.words[0]
-	cuts := slices.ContainsFunc(below(x.doc.Root.Child("fencedevices")), func(d *xmldoc.Element) bool {
+	cuts := slices.ContainsFunc(childrenOf(x.doc.Root.Child("fencedevices")), func(d *xmldoc.Element) bool {
 		a := path.Base(d.Get("agent"))
 		return d.Get("name") == name && (a == "fence_scsi" || a == "fence_mpath")
 	})
 	if x.c.NoUnfence || !cuts ||
-		slices.ContainsFunc(below(node.Child("unfence")), func(d *xmldoc.Element) bool {
+		slices.ContainsFunc(childrenOf(node.Child("unfence")), func(d *xmldoc.Element) bool {
 			return d.Get("name") == name
 		}) {
 		return nil
@@ -224,7 +228,7 @@ func unfence(x *editor) error {
 
 // subservice adds a resource to a service, or removes one.
 func subservice(x *editor) error {
-	i := slices.IndexFunc(below(x.doc.Root.Child("rm")), func(s *xmldoc.Element) bool {
+	i := slices.IndexFunc(childrenOf(x.doc.Root.Child("rm")), func(s *xmldoc.Element) bool {
 		return (s.Name == "service" || s.Name == "vm") && s.Get("name") == x.words[0]
 	})
 	if i < 0 {
@@ -240,7 +244,7 @@ func subservice(x *editor) error {
 				return refuse("'%s' must end with the type of the new resource: it becomes the last one of its type",
 					x.words[1])
 			}
-			return give(e.Append(xmldoc.NewElement(typ)), x.attrs)
+			return setAttrs(e.Append(xmldoc.NewElement(typ)), x.attrs)
 		}
 		n, err := 0, error(nil)
 		if numbered {
@@ -308,7 +312,7 @@ func expert(x *editor) error {
 	case err != nil:
 		return x.nothingAt(place, err)
 	case x.c.Name == "exp":
-		return give(e.Append(xmldoc.NewElement(x.words[0])), x.attrs)
+		return setAttrs(e.Append(xmldoc.NewElement(x.words[0])), x.attrs)
 	case e.Parent == nil:
 		return refuse("%s is the whole configuration", place)
 	}
@@ -332,7 +336,7 @@ func findOrMake(doc *xmldoc.Document, place string) (*xmldoc.Element, error) {
 	if e, err = findOrMake(doc, strings.TrimSuffix(above, "/")); err != nil {
 		return nil, err
 	}
-	return put(e, name), nil
+	return addElement(e, name), nil
 }
 
 // expertSet changes the given attributes and keeps all others.
@@ -341,7 +345,7 @@ func expertSet(x *editor) error {
 	if err != nil {
 		return x.nothingAt(x.words[0], err)
 	}
-	if err := give(e, x.attrs); err != nil {
+	if err := setAttrs(e, x.attrs); err != nil {
 		return err
 	}
 	for _, a := range x.attrs {
@@ -359,7 +363,7 @@ func expertMove(x *editor) error {
 	if err != nil {
 		return x.nothingAt(place, err)
 	}
-	siblings := below(e.Parent)
+	siblings := childrenOf(e.Parent)
 	step := map[string]int{"up": -1, "down": 1}[way]
 	to := slices.Index(siblings, e) + step
 	if step == 0 || to < 0 || to >= len(siblings) {

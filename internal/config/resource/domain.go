@@ -44,7 +44,7 @@ func (s *Set) loadDomains(rm, cluster *xmldoc.Element) {
 			return
 		}
 		if s.Domain(name) != nil {
-			s.say(KindStderr, "#31: Domain %s defined multiple times", name)
+			s.addMessage(KindStderr, "#31: Domain %s defined multiple times", name)
 			return
 		}
 		d := Domain{Name: name, Ordered: Atoi(e.Get("ordered")) != 0, Restricted: Atoi(e.Get("restricted")) != 0,
@@ -67,7 +67,7 @@ func (s *Set) domainNodes(d *Domain, e *xmldoc.Element, ids map[string]int) {
 		}
 		key := strings.ToLower(n.Name)
 		if seen[key] {
-			s.say(KindStderr, "#30: Node %s defined multiple times in domain %s", n.Name, d.Name)
+			s.addMessage(KindStderr, "#30: Node %s defined multiple times in domain %s", n.Name, d.Name)
 			return
 		}
 		seen[key] = true
@@ -76,10 +76,10 @@ func (s *Set) domainNodes(d *Domain, e *xmldoc.Element, ids map[string]int) {
 		switch {
 		case !ok:
 			n.ID = -1
-			s.say(KindStderr, "Node %s of failover domain %s is not in clusternodes", n.Name, d.Name)
+			s.addMessage(KindStderr, "Node %s of failover domain %s is not in clusternodes", n.Name, d.Name)
 		case n.ID <= 0:
 			n.ID = -1
-			s.say(KindStderr, "Node %s of failover domain %s has no nodeid in clusternodes; "+
+			s.addMessage(KindStderr, "Node %s of failover domain %s has no nodeid in clusternodes; "+
 				"ccs_tool addnodeids adds them", n.Name, d.Name)
 		}
 		if p := Atoi(x.Get("priority")); d.Ordered && p >= 1 && p <= 100 {
@@ -167,12 +167,12 @@ func (s *Set) event(e *xmldoc.Element, ids map[string]int) (Event, bool) {
 	if v, ok := e.Attr("priority"); ok {
 		ev.Priority = Atoi(v)
 		if ev.Priority < 1 || ev.Priority > 100 {
-			s.say(KindStderr, "event %s: priority %s invalid", ev.Name, v)
+			s.addMessage(KindStderr, "event %s: priority %s invalid", ev.Name, v)
 			return ev, false
 		}
 	}
 	if ev.File == "" && strings.TrimSpace(ev.Script) == "" {
-		s.say(KindStderr, "event %s: no file and no script", ev.Name)
+		s.addMessage(KindStderr, "event %s: no file and no script", ev.Name)
 		return ev, false
 	}
 	class := e.Get("class")
@@ -192,7 +192,7 @@ func (s *Set) event(e *xmldoc.Element, ids map[string]int) (Event, bool) {
 			ev.ServiceOwner = owner(v, ids)
 		}
 	default: // "config" and "reconfig" are known and refused as well
-		s.say(KindStderr, "event %s: class %s unrecognized", ev.Name, class)
+		s.addMessage(KindStderr, "event %s: class %s unrecognized", ev.Name, class)
 		return ev, false
 	}
 	return ev, true

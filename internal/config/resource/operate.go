@@ -335,13 +335,13 @@ func (w *walk) start(n *Node, op Op, action string, fresh bool) Result {
 		}
 		return Failure
 	}
-	n.count(true)
+	n.setUser(true)
 	n.State = Started
 	now := w.now()
-	for i := range n.checked {
-		n.checked[i] = now
+	for i := range n.checkedAt {
+		n.checkedAt[i] = now
 	}
-	n.failures, n.last = nil, 0
+	n.failures, n.lastExit = nil, 0
 	return w.children(n, op)
 }
 
@@ -379,7 +379,7 @@ func (w *walk) stop(n *Node) Result {
 	}
 	n.NeedStop = false
 	if exit == 0 {
-		n.count(false)
+		n.setUser(false)
 		n.State = Stopped
 	}
 	if exit != 0 || res&Failure != 0 {
@@ -454,18 +454,18 @@ func (w *walk) check(n *Node) int {
 		best = n.deepestDue(now)
 	}
 	if best < 0 {
-		return n.last
+		return n.lastExit
 	}
-	n.checked[best] = now
+	n.checkedAt[best] = now
 	exit := w.run(n, "status", n.Actions[best].Depth)
 	if exit == ExitUnknown {
 		interval := time.Duration(n.Actions[best].Interval) * time.Second
-		pause := min(unknownPause<<min(n.unknown, 4), unknownPauseMax, interval)
-		n.unknown++
-		n.checked[best] = now.Add(pause - interval)
-		return n.last
+		pause := min(unknownPause<<min(n.unknownChecks, 4), unknownPauseMax, interval)
+		n.unknownChecks++
+		n.checkedAt[best] = now.Add(pause - interval)
+		return n.lastExit
 	}
-	n.unknown = 0
+	n.unknownChecks = 0
 	if exit != 0 && n.MaxFailures > 0 && n.FailureWindow > 0 {
 		n.failures = recent(n.failures, now, n.FailureWindow)
 		if len(n.failures) < n.MaxFailures {
@@ -479,7 +479,7 @@ func (w *walk) check(n *Node) int {
 			exit = 0
 		}
 	}
-	n.last = exit
+	n.lastExit = exit
 	return exit
 }
 
@@ -487,7 +487,7 @@ func (w *walk) check(n *Node) int {
 func (n *Node) deepestDue(now time.Time) int {
 	best := -1
 	for i, a := range n.Actions {
-		due := n.checked[i].IsZero() || now.Sub(n.checked[i]) >= time.Duration(a.Interval)*time.Second
+		due := n.checkedAt[i].IsZero() || now.Sub(n.checkedAt[i]) >= time.Duration(a.Interval)*time.Second
 		if a.Name == "status" && a.Interval > 0 && due && (best < 0 || a.Depth > n.Actions[best].Depth) {
 			best = i
 		}
@@ -529,8 +529,8 @@ func (n *Node) Due(now time.Time) (time.Duration, bool) {
 				continue
 			}
 			var d time.Duration
-			if !x.checked[i].IsZero() {
-				d = max(x.checked[i].Add(time.Duration(a.Interval)*time.Second).Sub(now), 0)
+			if !x.checkedAt[i].IsZero() {
+				d = max(x.checkedAt[i].Add(time.Duration(a.Interval)*time.Second).Sub(now), 0)
 			}
 			if !found || d < best {
 				best, found = d, true
@@ -540,18 +540,18 @@ func (n *Node) Due(now time.Time) (time.Duration, bool) {
 	return best, found
 }
 
-// Below reports whether n has children.
-func (n *Node) Below() bool { return len(n.Children) > 0 }
+// HasChildren reports whether n has children.
+func (n *Node) HasChildren() bool { return len(n.Children) > 0 }
 
 // KeepOnDelete reports whether deleting n from the configuration leaves the
 // resource running: a childless one with a migrate action whose rule says so.
 func (n *Node) KeepOnDelete() bool {
-	return !n.Below() && !n.Resource.Rule.DestroyOnDelete && n.Resource.Rule.HasAction("migrate")
+	return !n.HasChildren() && !n.Resource.Rule.DestroyOnDelete && n.Resource.Rule.HasAction("migrate")
 }
 
 // KeepOnAdd reports the same for a resource that is added.
 func (n *Node) KeepOnAdd() bool {
-	return !n.Below() && !n.Resource.Rule.InitOnAdd && n.Resource.Rule.HasAction("migrate")
+	return !n.HasChildren() && !n.Resource.Rule.InitOnAdd && n.Resource.Rule.HasAction("migrate")
 }
 
 // Adopt counts what is found started below n, and n itself, as started here: a
@@ -559,7 +559,7 @@ func (n *Node) KeepOnAdd() bool {
 func (n *Node) Adopt() {
 	n.All(func(x *Node) {
 		if x.State == Started {
-			x.count(true)
+			x.setUser(true)
 		}
 	})
 }
@@ -574,6 +574,6 @@ func (n *Node) Recheck() {
 		}
 	}
 	if best >= 0 {
-		n.checked[best] = time.Time{}
+		n.checkedAt[best] = time.Time{}
 	}
 }

@@ -82,7 +82,7 @@ func nextBatch(nodes []*Node, action string) []*Node {
 func (n *Node) mayJoinBatch(action string) bool {
 	switch n.Resource.Rule.Type {
 	case "fs", "clusterfs", "netfs", "ip":
-		return !n.Below() && n.State != Disabled && n.hasAction(action)
+		return !n.HasChildren() && n.State != Disabled && n.hasAction(action)
 	}
 	return false
 }

@@ -252,7 +252,7 @@ func metaBool(s string) bool { return Atoi(s) != 0 || strings.HasPrefix(s, "y") 
 func (r *Rule) declare(e *xmldoc.Element) []Message {
 	o := parseOverride(e)
 	o.Depth = 0 // metadata has no wildcard
-	if checks(o.Name) {
+	if hasDepths(o.Name) {
 		o.Depth = Atoi(e.Get("depth"))
 	}
 	msgs, found := o.apply(r.Actions)
@@ -262,8 +262,8 @@ func (r *Rule) declare(e *xmldoc.Element) []Message {
 	return msgs
 }
 
-// checks reports whether an action of that name has depths.
-func checks(name string) bool {
+// hasDepths reports whether an action of that name has depths.
+func hasDepths(name string) bool {
 	return strings.EqualFold(name, "status") || strings.EqualFold(name, "monitor")
 }
 
@@ -279,7 +279,7 @@ type override struct {
 // parseOverride reads an <action>.
 func parseOverride(e *xmldoc.Element) override {
 	o := override{Action: Action{Name: e.Get("name"), Depth: anyDepth}}
-	if depth, ok := e.Attr("depth"); ok && depth != "*" && checks(o.Name) {
+	if depth, ok := e.Attr("depth"); ok && depth != "*" && hasDepths(o.Name) {
 		o.Depth = Atoi(depth)
 	}
 	var s string

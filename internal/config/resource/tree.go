@@ -66,15 +66,15 @@ type Node struct {
 	// State is the condition on this machine.
 	State State
 
-	xpath    string
-	use      *use        // shared with the same occurrence before a reload
-	inOrder  bool        // CondStart keeps the order of Start: a server needs an address that starts
-	replaced bool        // a node of a newer tree shares use
-	failures []time.Time // the failed checks that were tolerated within FailureWindow
-	restarts []time.Time // the restarts in place within RestartWindow
-	checked  []time.Time // per entry of Actions: when it was last run
-	last     int         // the last check's exit status; 0 after a start
-	unknown  int         // checks in a row that found nothing out
+	xpath         string
+	use           *use        // shared with the same occurrence before a reload
+	inOrder       bool        // CondStart keeps the order of Start: a server needs an address that starts
+	replaced      bool        // a node of a newer tree shares use
+	failures      []time.Time // the failed checks that were tolerated within FailureWindow
+	restarts      []time.Time // the restarts in place within RestartWindow
+	checkedAt     []time.Time // per entry of Actions: when it was last run
+	lastExit      int         // the last check's exit status; 0 after a start
+	unknownChecks int         // checks in a row that found nothing out
 }
 
 // ID returns "type:name" of its resource.
@@ -260,16 +260,16 @@ func (s *Set) applyDefaults(rules Rules, defaults *xmldoc.Element) {
 			}
 			switch {
 			case had && old != v:
-				s.say(KindNote, "changing default for %s attr %s from %s to %s", r.Type, p.Name, old, v)
+				s.addMessage(KindNote, "changing default for %s attr %s from %s to %s", r.Type, p.Name, old, v)
 			case !had:
-				s.say(KindNote, "setting default for %s attr %s to %s", r.Type, p.Name, v)
+				s.addMessage(KindNote, "setting default for %s attr %s to %s", r.Type, p.Name, v)
 			}
 			p.Inherit, p.Default, p.HasDefault = "", v, true
 		}
 	}
 }
 
-func (s *Set) say(kind Kind, format string, args ...any) {
+func (s *Set) addMessage(kind Kind, format string, args ...any) {
 	s.Messages = append(s.Messages, Message{Kind: kind, Text: fmt.Sprintf(format, args...)})
 }
 
@@ -284,7 +284,7 @@ func (s *Set) loadResources(rm *xmldoc.Element) {
 			r, missing := newResource(rule, e)
 			if r == nil {
 				s.fault(Fault{Kind: FaultMissing, Elem: e, Attr: missing, Rule: rule})
-				s.lost(elems[i+1:], rule)
+				s.markLost(elems[i+1:], rule)
 				break
 			}
 			s.Messages = append(s.Messages, r.overrideActions()...)
@@ -301,7 +301,7 @@ func section(e *xmldoc.Element, outer, inner string) []*xmldoc.Element {
 	return nil
 }
 
-func (s *Set) lost(elems []*xmldoc.Element, rule *Rule) {
+func (s *Set) markLost(elems []*xmldoc.Element, rule *Rule) {
 	for _, e := range elems {
 		s.fault(Fault{Kind: FaultLost, Elem: e, Rule: rule})
 	}
@@ -314,8 +314,8 @@ func (s *Set) store(r *Resource) bool {
 		if a.Primary {
 			what = "Primary"
 		}
-		s.say(KindError, "%s attribute collision. type=%s attr=%s value=%s", what, r.Rule.Type, a.Name, a.Value)
-		s.say(KindNote, "Error storing %s resource", r.Rule.Type)
+		s.addMessage(KindError, "%s attribute collision. type=%s attr=%s value=%s", what, r.Rule.Type, a.Name, a.Value)
+		s.addMessage(KindNote, "Error storing %s resource", r.Rule.Type)
 		s.fault(Fault{Kind: FaultCollision, Elem: r.Elem, Attr: a.Name, Value: a.Value, Other: other, Rule: r.Rule})
 		return false
 	}
@@ -354,7 +354,7 @@ func (s *Set) build(parent *Node, e *xmldoc.Element, xpath string) []*Node {
 		for i, child := range elems {
 			n, res := s.node(parent, rule, child, xpath+"/"+c.Type+"["+strconv.Itoa(i+1)+"]")
 			if res == notLoadable {
-				s.lost(elems[i+1:], rule)
+				s.markLost(elems[i+1:], rule)
 				break
 			}
 			if res == built {
@@ -376,7 +376,7 @@ func (s *Set) build(parent *Node, e *xmldoc.Element, xpath string) []*Node {
 		path := xpath + "/child::*[" + strconv.Itoa(i+1) + "]"
 		n, res := s.node(parent, rule, child, path)
 		if res == notLoadable {
-			s.say(KindNote, "No resource found @ %s", path)
+			s.addMessage(KindNote, "No resource found @ %s", path)
 			s.lostUndeclared(children[i+1:], declared)
 			break
 		}
@@ -404,11 +404,11 @@ func (s *Set) node(parent *Node, rule *Rule, e *xmldoc.Element, xpath string) (*
 		r = s.index.find(rule, ref)
 		switch {
 		case r == nil:
-			s.say(KindError, "Reference to nonexistent resource %s (type %s)", ref, rule.Type)
+			s.addMessage(KindError, "Reference to nonexistent resource %s (type %s)", ref, rule.Type)
 			s.fault(Fault{Kind: FaultDangling, Elem: e, Attr: "ref", Value: ref, Rule: rule})
 			return nil, skipped
 		case r.Inline:
-			s.say(KindError, "Reference to inlined resource %s (type %s) is illegal", ref, rule.Type)
+			s.addMessage(KindError, "Reference to inlined resource %s (type %s) is illegal", ref, rule.Type)
 			s.fault(Fault{Kind: FaultInlineRef, Elem: e, Attr: "ref", Value: ref, Other: r, Rule: rule})
 			return nil, skipped
 		}
@@ -426,20 +426,20 @@ func (s *Set) node(parent *Node, rule *Rule, e *xmldoc.Element, xpath string) (*
 		}
 	}
 	if m := r.Rule.MaxInstances; m > 0 && r.Refs >= m {
-		s.say(KindWarning, "Max references exceeded for resource %s (type %s)", r.Attrs[0].Name, rule.Type)
+		s.addMessage(KindWarning, "Max references exceeded for resource %s (type %s)", r.Attrs[0].Name, rule.Type)
 		s.fault(Fault{Kind: FaultMaxRefs, Elem: e, Attr: "ref", Value: r.Name(), Other: r, Rule: rule})
 		return nil, skipped
 	}
 	r.Refs++
 	n := &Node{Resource: r, Parent: parent, Elem: e, Actions: r.Actions, xpath: xpath}
-	n.checked = make([]time.Time, len(n.Actions))
-	s.specials(n)
+	n.checkedAt = make([]time.Time, len(n.Actions))
+	s.readOccurrence(n)
 	n.Children = s.build(n, e, xpath)
 	return n, built
 }
 
-// specials reads the attributes that belong to an occurrence, beside a ref too.
-func (s *Set) specials(n *Node) {
+// readOccurrence reads the attributes that belong to an occurrence, beside a ref too.
+func (s *Set) readOccurrence(n *Node) {
 	if v, ok := n.Elem.Attr("__independent_subtree"); ok && n.Parent != nil {
 		switch {
 		case strings.EqualFold(v, "yes"), Atoi(v) == 1:
@@ -454,7 +454,7 @@ func (s *Set) specials(n *Node) {
 	r := n.Resource
 	switch {
 	case r.Refs > 1 && (r.nonCritical || n.NonCritical):
-		s.say(KindNote, "Non-critical flag for %s is being cleared due to multiple references.", r.ID())
+		s.addMessage(KindNote, "Non-critical flag for %s is being cleared due to multiple references.", r.ID())
 		r.nonCritical = false
 		if n.NonCritical {
 			n.NonCritical, n.Independent, n.MadeCritical = false, false, true

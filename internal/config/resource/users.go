@@ -12,8 +12,8 @@ func (n *Node) Others() int {
 	return *n.Resource.users
 }
 
-// count makes n a user of its resource, or ends that. Repeating it changes nothing.
-func (n *Node) count(user bool) {
+// setUser makes n a user of its resource, or ends that. Repeating it changes nothing.
+func (n *Node) setUser(user bool) {
 	*n.Resource.users = n.Others()
 	if user {
 		*n.Resource.users++

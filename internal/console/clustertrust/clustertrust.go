@@ -47,7 +47,7 @@ func (c Cluster) Sync(ctx context.Context) (trust.Report, error) {
 
 // Revoke ends trusts on all members. The report says what is left for a person to do. An error means that the
 // trust has not ended.
-func (c Cluster) Revoke(ctx context.Context, what trust.Revocation) (r trust.Report, err error) {
+func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r trust.Report, err error) {
 	switch {
 	case len(what.Nodes) == 0 && len(what.IDs) == 0:
 		return r, UsageError(`give an ID of "haobox trust list", or --node`)
@@ -62,7 +62,7 @@ func (c Cluster) Revoke(ctx context.Context, what trust.Revocation) (r trust.Rep
 	if err != nil {
 		return r, err
 	}
-	var ends []trust.End
+	var ends []trust.Revocation
 	var newKey bool
 	for _, start := range what.IDs {
 		id, err := s.find(start)
@@ -70,7 +70,7 @@ func (c Cluster) Revoke(ctx context.Context, what trust.Revocation) (r trust.Rep
 		case err != nil:
 			return r, err
 		case !slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind == trust.Key }):
-			ends = append(ends, trust.End{ID: id})
+			ends = append(ends, trust.Revocation{ID: id})
 		case what.After > 0:
 			return r, UsageError("the key has no end: revoke it without --after to change it now")
 		default:
@@ -90,26 +90,26 @@ func (c Cluster) Revoke(ctx context.Context, what trust.Revocation) (r trust.Rep
 
 // end carries out ends on this node and on the other members, at once or after a time.
 func (c Cluster) end(
-	ctx context.Context, s *survey, ends []trust.End, after time.Duration,
+	ctx context.Context, s *survey, ends []trust.Revocation, after time.Duration,
 ) (r trust.Report, err error) {
 	now := c.Env.Clock.Now()
 	for _, e := range ends {
-		e.At = trust.After(now, s.Trusts, s.Ends)
+		e.At = trust.After(now, s.Trusts, s.Revocations)
 		if after > 0 {
 			e.Until = now.Add(after)
 		}
 		if s.conf != nil {
 			e.Cluster = s.conf.Name
 		}
-		r.Ends = append(r.Ends, e)
+		r.Revocations = append(r.Revocations, e)
 	}
 	for _, x := range s.Trusts {
-		if i := slices.IndexFunc(r.Ends, func(e trust.End) bool { return e.Concerns(x) }); i >= 0 {
-			x.Until, x.Renews = r.Ends[i].Until, false
+		if i := slices.IndexFunc(r.Revocations, func(e trust.Revocation) bool { return e.Concerns(x) }); i >= 0 {
+			x.Until, x.Renews = r.Revocations[i].Until, false
 			r.Trusts = append(r.Trusts, x)
 		}
 	}
-	if err := s.clients.Take(s.conf, now, r.Ends...); err != nil {
+	if err := s.clients.Take(s.conf, now, r.Revocations...); err != nil {
 		return r, err
 	}
 	s, err = c.survey(ctx) // It passes the ends on.

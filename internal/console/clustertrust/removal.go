@@ -25,7 +25,7 @@ import (
 
 // revokeNodes wipes removed nodes, changes the key and revokes them on all members. It goes
 // on after a step that fails, and may be repeated. An error means that the trust has not ended.
-func (c Cluster) revokeNodes(ctx context.Context, what trust.Revocation) (r trust.Report, err error) {
+func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) (r trust.Report, err error) {
 	s, err := c.survey(ctx)
 	if err != nil {
 		return r, err
@@ -41,7 +41,7 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.Revocation) (r trus
 	if i := slices.IndexFunc(what.IDs, func(id string) bool { return !trust.IsID(id) }); i >= 0 {
 		return r, UsageError(fmt.Sprintf("%q is not a whole ID: revoke it without --node", what.IDs[i]))
 	}
-	var ends []trust.End
+	var ends []trust.Revocation
 	for _, node := range what.Nodes {
 		addresses := server.Addresses(ctx, c.Env.Runner, node)
 		if err := c.checkRemoved(ctx, s.conf, node, addresses); err != nil {
@@ -59,7 +59,7 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.Revocation) (r trus
 		// A removed machine names its own certificates, so it must not get to name an authority.
 		if id != what.Keep &&
 			!slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind != trust.Client }) {
-			ends = append(ends, trust.End{ID: id})
+			ends = append(ends, trust.Revocation{ID: id})
 		}
 	}
 	c.changeKey(ctx, &steps)
@@ -82,11 +82,11 @@ func noteRemainingClients(r *trust.Report, all []trust.Trust, keep string) {
 		if ended || x.Kind != trust.Client {
 			continue
 		}
-		wouldEnd := func(e trust.End) bool {
+		wouldEnd := func(e trust.Revocation) bool {
 			e.Keep = ""
 			return e.Concerns(x)
 		}
-		if x.ID == keep && slices.ContainsFunc(r.Ends, wouldEnd) {
+		if x.ID == keep && slices.ContainsFunc(r.Revocations, wouldEnd) {
 			r.Left = append(r.Left, fmt.Sprintf("%q runs on a removed node and is still trusted; "+
 				`move it, then run "haobox trust revoke %s"`, x.Who(), trust.Short(x.ID)))
 		} else if x.Machine == "" && len(x.From) == 0 {

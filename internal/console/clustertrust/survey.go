@@ -49,11 +49,11 @@ func takeSurvey(ctx context.Context, env platform.Env, running runningFunc) (*su
 	if err != nil {
 		return nil, fmt.Errorf("read whom this node trusts: %w", err)
 	}
-	s.Trusts, s.Ends = trust.Merge(nil, local, own.Trusts), own.Ends
+	s.Trusts, s.Revocations = trust.Merge(nil, local, own.Trusts), own.Revocations
 	if conf == nil {
 		return s, nil
 	}
-	replies, noReply := sendEnds(ctx, env, running, len(conf.Nodes), own.Ends)
+	replies, noReply := sendEnds(ctx, env, running, len(conf.Nodes), own.Revocations)
 	for _, n := range conf.Nodes {
 		var theirs trust.Records
 		err := noReply
@@ -66,14 +66,15 @@ func takeSurvey(ctx context.Context, env platform.Env, running runningFunc) (*su
 		if err != nil && n.Name != local {
 			s.Missed = append(s.Missed, trust.Missed{Node: n.Name, Why: err.Error()})
 		}
-		s.Trusts, s.Ends = trust.Merge(s.Trusts, n.Name, theirs.Trusts), append(s.Ends, theirs.Ends...)
+		s.Trusts, s.Revocations = trust.Merge(s.Trusts, n.Name, theirs.Trusts),
+			append(s.Revocations, theirs.Revocations...)
 	}
 	return s, nil
 }
 
 // sendEnds returns the replies of the other members. noReply is the reason for each node that has none.
 func sendEnds(
-	ctx context.Context, env platform.Env, running runningFunc, nodes int, ends []trust.End,
+	ctx context.Context, env platform.Env, running runningFunc, nodes int, ends []trust.Revocation,
 ) (replies []channel.Reply, noReply error) {
 	conf, err := running()
 	if err != nil || nodes < 2 {
@@ -84,7 +85,7 @@ func sendEnds(
 		return nil, err
 	}
 	defer e.Close()
-	request, _ := json.Marshal(trust.Records{Ends: ends}) // It has only texts and times.
+	request, _ := json.Marshal(trust.Records{Revocations: ends}) // It has only texts and times.
 	replies, err = channel.Tell(ctx, env, e, conf, trust.Topic, request)
 	return replies, cmp.Or(err, errors.New("it is not in the running configuration"))
 }
@@ -95,7 +96,7 @@ func exchangeEnds(ctx context.Context, env platform.Env, running runningFunc) (t
 	if err != nil {
 		return trust.Report{}, err
 	}
-	return trust.Report{Missed: s.Missed}, s.clients.Take(s.conf, env.Clock.Now(), s.Ends...)
+	return trust.Report{Missed: s.Missed}, s.clients.Take(s.conf, env.Clock.Now(), s.Revocations...)
 }
 
 // find returns the whole ID that begins with start. A whole one need not be known
@@ -105,7 +106,7 @@ func (s *survey) find(start string) (string, error) {
 	for _, x := range s.Trusts {
 		all = append(all, x.ID)
 	}
-	for _, e := range s.Ends {
+	for _, e := range s.Revocations {
 		if e.Node == "" {
 			all = append(all, e.ID)
 		}

@@ -95,7 +95,7 @@ func (f *field) attribute() string {
 }
 
 // shown is an attribute's value for somebody who may configure.
-func shown(element, attr, value string) string { return config.Shown(element, attr, value) }
+func shown(element, attr, value string) string { return config.RedactValue(element, attr, value) }
 
 // section is a group of fields. With Row they stand side by side.
 type section struct {

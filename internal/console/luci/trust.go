@@ -113,7 +113,7 @@ func (r *request) revoke(by, ids, nodes []string) error {
 			continue
 		}
 		_, err := ask(r, state.peer(name), func(c *client.Client, ctx context.Context) (any, error) {
-			return nil, c.TakeEnds(ctx, report.Ends)
+			return nil, c.TakeEnds(ctx, report.Revocations)
 		})
 		if err != nil {
 			whole, r.failure = false, fmt.Errorf("node %s was not reached", name)

@@ -127,7 +127,7 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 			RestartExpire: resource.ParseTime(get("restart_expire_time")),
 			Priority:      resource.Atoi(get("priority")), Exclusive: resource.Exclusive(get("exclusive")),
 			Domain:    get("domain"),
-			Migratory: !n.Below() && n.Resource.Rule.HasAction("migrate"),
+			Migratory: !n.HasChildren() && n.Resource.Rule.HasAction("migrate"),
 		}
 		if s.Depend != "" && !strings.Contains(s.Depend, ":") {
 			s.Depend = "service:" + s.Depend

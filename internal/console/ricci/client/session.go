@@ -202,7 +202,7 @@ func (s *Session) do(limit time.Duration, r *ricci.Request) (*ricci.Answer, erro
 func (s *Session) debug(direction string, e *xmldoc.Element) {
 	if s.Debug {
 		doc, r := xmldoc.New("", e), config.NewRedactor()
-		r.LearnConfig(doc, &config.Elsewhere{})
+		r.LearnConfig(doc, &config.SecretSources{})
 		fmt.Fprintf(s.Env.Stderr, "%s %s %s", s.Host, direction, r.Text(config.WithoutSecrets(doc)))
 	}
 }

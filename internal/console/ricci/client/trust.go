@@ -41,8 +41,8 @@ func (c *Client) Revoke(ctx context.Context, ids, nodes []string) (trust.Report,
 }
 
 // TakeEnds gives revocations to a node that the members did not reach.
-func (c *Client) TakeEnds(ctx context.Context, ends []trust.End) error {
-	text, err := json.Marshal(trust.Records{Ends: ends})
+func (c *Client) TakeEnds(ctx context.Context, ends []trust.Revocation) error {
+	text, err := json.Marshal(trust.Records{Revocations: ends})
 	if err == nil {
 		_, err = c.report(ctx, "end_trust", ricci.String(Result, string(text)))
 	}
@@ -58,7 +58,8 @@ func (c *Client) Wipe(ctx context.Context, name string) (trust.Report, error) {
 // the other members, also to those that come back later.
 func (c *Client) GiveUp(ctx context.Context, everywhere bool) error {
 	if everywhere {
-		_ = c.TakeEnds(ctx, []trust.End{{ID: c.ID(), Cluster: c.Cluster}}) // if it works, the answer is a refusal
+		// if it works, the answer is a refusal
+		_ = c.TakeEnds(ctx, []trust.Revocation{{ID: c.ID(), Cluster: c.Cluster}})
 	}
 	_, err := c.do(ctx, askLimit, &ricci.Request{Function: ricci.Unauthenticate})
 	if errors.Is(err, ErrNotTrusted) {

@@ -127,7 +127,7 @@ func (c *Clients) note(id string) (n note) {
 
 // limit applies the end of t, if it has one. An end that cannot be read has come.
 func (c *Clients) limit(t trust.Trust, now time.Time) (_ trust.Trust, counts bool) {
-	var e trust.End
+	var e trust.Revocation
 	if load(c.FS, endPrefix+t.ID, &e) != nil {
 		return t, false
 	}
@@ -143,7 +143,7 @@ func (c *Clients) client(f stored, now time.Time) (_ trust.Trust, counts bool) {
 	n := c.note(t.ID)
 	t.Kind, t.By, t.From, t.Since = trust.Client, "ricci's password", n.From, cmp.Or(n.Since, f.written)
 	if !n.Used.IsZero() {
-		t.Until, t.Renews = n.Used.Add(trust.Unused), true
+		t.Until, t.Renews = n.Used.Add(trust.MaxUnused), true
 	}
 	return c.limit(t, now)
 }
@@ -274,7 +274,7 @@ func (c *Clients) Start(now time.Time) error {
 func (c *Clients) Add(der []byte, from netip.Addr, now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var e trust.End
+	var e trust.Revocation
 	id := Fingerprint(der)
 	all, err := c.files()
 	if err = cmp.Or(err, load(c.FS, endPrefix+id, &e)); err != nil {
@@ -294,7 +294,7 @@ func (c *Clients) Add(der []byte, from netip.Addr, now time.Time) error {
 	if err := c.FS.MkdirAll(CertDir+"/clients", 0o700); err != nil {
 		return err
 	}
-	err = c.used(id, note{Since: trust.After(now, nil, []trust.End{e}), From: c.note(id).From}, from, now)
+	err = c.used(id, note{Since: trust.After(now, nil, []trust.Revocation{e}), From: c.note(id).From}, from, now)
 	if err != nil || slices.ContainsFunc(all, func(f stored) bool { return bytes.Equal(f.der, der) }) {
 		return err
 	}

@@ -163,7 +163,7 @@ func (w *Worker) log(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	q := &search{since: now.Add(-time.Duration(age) * time.Second), now: now, redactor: config.NewRedactor(),
 		words: strings.Fields(strings.ToLower(in.String(client.LogWords)))}
 	if conf, err := w.conf(); err == nil {
-		q.redactor.LearnConfig(conf.Doc, &config.Elsewhere{})
+		q.redactor.LearnConfig(conf.Doc, &config.SecretSources{})
 	}
 	named, err := secrets.Load(w.Env.FS)
 	if err != nil {

@@ -87,15 +87,15 @@ func (c *Clients) Records(conf *config.Config, now time.Time) (r trust.Records, 
 	if err != nil || conf == nil {
 		return r, err
 	}
-	r.Ends, err = c.Ends(conf.Name)
+	r.Revocations, err = c.Ends(conf.Name)
 	return r, err
 }
 
 // Ends returns the ends that belong to a cluster.
-func (c *Clients) Ends(cluster string) (all []trust.End, err error) {
+func (c *Clients) Ends(cluster string) (all []trust.Revocation, err error) {
 	ids, err := c.ids(endPrefix)
 	for _, id := range ids {
-		var e trust.End
+		var e trust.Revocation
 		if load(c.FS, endPrefix+id, &e) == nil && e.Cluster == cluster {
 			all = append(all, e)
 		}
@@ -104,7 +104,7 @@ func (c *Clients) Ends(cluster string) (all []trust.End, err error) {
 }
 
 // Take carries out ends and keeps them, unless it has later ones. An end without a time is decided now.
-func (c *Clients) Take(conf *config.Config, now time.Time, ends ...trust.End) error {
+func (c *Clients) Take(conf *config.Config, now time.Time, ends ...trust.Revocation) error {
 	var faults []error
 	for _, e := range ends {
 		if err := c.take(conf, now, e); err != nil {
@@ -114,11 +114,11 @@ func (c *Clients) Take(conf *config.Config, now time.Time, ends ...trust.End) er
 	return cmp.Or(faults...)
 }
 
-func (c *Clients) take(conf *config.Config, now time.Time, e trust.End) error {
+func (c *Clients) take(conf *config.Config, now time.Time, e trust.Revocation) error {
 	if !trust.IsID(e.ID) {
 		return errors.New("this is not an ID")
 	}
-	var old trust.End
+	var old trust.Revocation
 	if load(c.FS, endPrefix+e.ID, &old) == nil && !e.At.IsZero() && !e.At.After(old.At) {
 		return nil
 	}
@@ -127,7 +127,7 @@ func (c *Clients) take(conf *config.Config, now time.Time, e trust.End) error {
 		return err
 	}
 	if e.At.IsZero() {
-		e.At = trust.After(now, all, []trust.End{old})
+		e.At = trust.After(now, all, []trust.Revocation{old})
 	}
 	var follow []string // the IDs that end with it
 	for _, t := range all {
@@ -149,7 +149,7 @@ func (c *Clients) take(conf *config.Config, now time.Time, e trust.End) error {
 		}
 	}
 	for _, id := range follow {
-		err = cmp.Or(err, c.take(conf, now, trust.End{ID: id, Cluster: e.Cluster, At: e.At, Until: e.Until}))
+		err = cmp.Or(err, c.take(conf, now, trust.Revocation{ID: id, Cluster: e.Cluster, At: e.At, Until: e.Until}))
 	}
 	if e.Until.IsZero() { // the original and earlier releases know no ends
 		err = cmp.Or(err,
@@ -167,11 +167,11 @@ func (c *Clients) Exchange(conf *config.Config, now time.Time, request []byte) (
 	if err := json.Unmarshal(request, &in); err != nil {
 		return nil, fmt.Errorf("read the revocations: %w", err)
 	}
-	if i := slices.IndexFunc(in.Ends,
-		func(e trust.End) bool { return conf == nil || e.Cluster != conf.Name }); i >= 0 {
-		return nil, fmt.Errorf("this node does not belong to cluster %.40q", in.Ends[i].Cluster)
+	if i := slices.IndexFunc(in.Revocations,
+		func(e trust.Revocation) bool { return conf == nil || e.Cluster != conf.Name }); i >= 0 {
+		return nil, fmt.Errorf("this node does not belong to cluster %.40q", in.Revocations[i].Cluster)
 	}
-	if err := c.Take(conf, now, in.Ends...); err != nil {
+	if err := c.Take(conf, now, in.Revocations...); err != nil {
 		return nil, err
 	}
 	out, err := c.Records(conf, now)

@@ -54,7 +54,9 @@ func (d *door) write(name, text string) {
 
 func (d *door) trusts() []trust.Trust { return must(d.Clients.List(must(d.worker.conf()), time.Now())) }
 
-func (d *door) end(e trust.End) { check(d.t, d.Clients.Take(must(d.worker.conf()), time.Now(), e)) }
+func (d *door) end(e trust.Revocation) {
+	check(d.t, d.Clients.Take(must(d.worker.conf()), time.Now(), e))
+}
 
 func (d *door) knows(what string, cert tls.Certificate, want bool) {
 	d.t.Helper()
@@ -94,14 +96,14 @@ func TestTrust_EndsWithoutUse(t *testing.T) {
 		inUse, forgotten := issue("localhost", nil, nil), issue("localhost", nil, nil)
 		d.write(CertDir+"/clients/client_cert_a", string(asPEM(inUse)))
 		d.write(CertDir+"/clients/client_cert_b", string(asPEM(forgotten)))
-		start := time.Now().Add(2 * trust.Unused) // the files are old when this release comes
+		start := time.Now().Add(2 * trust.MaxUnused) // the files are old when this release comes
 		check(t, d.Clients.Start(start))
 		use := func(c tls.Certificate, after time.Duration) bool {
 			return d.Clients.Use([]*x509.Certificate{c.Leaf}, desk, start.Add(after))
 		}
-		got := []bool{use(inUse, trust.Unused-1), use(inUse, -10*trust.Unused), use(inUse, trust.Unused),
-			use(forgotten, trust.Unused),
-			use(inUse, 2*trust.Unused-1)}
+		got := []bool{use(inUse, trust.MaxUnused-1), use(inUse, -10*trust.MaxUnused), use(inUse, trust.MaxUnused),
+			use(forgotten, trust.MaxUnused),
+			use(inUse, 2*trust.MaxUnused-1)}
 		if diff := cmp.Diff([]bool{true, true, true, false, false}, got); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
@@ -119,7 +121,7 @@ func TestRevoke_EndsOpenConnections(t *testing.T) {
 			go func() { _, err := c.Do(changeTo("2")); answers <- err }()
 			synctest.Wait()
 		}
-		d.end(trust.End{ID: Fingerprint(luci.Leaf.Raw)})
+		d.end(trust.Revocation{ID: Fingerprint(luci.Leaf.Raw)})
 		if soon, late := <-answers, <-answers; !errors.Is(soon, ricci.AuthenticationRequired) ||
 			late == nil || errors.As(late, new(ricci.Code)) {
 			t.Errorf("requests under way got %v and %v, want a refusal and the end of the connection", soon, late)
@@ -172,12 +174,12 @@ func TestRevoke_ClientsOfAnAuthority(t *testing.T) {
 		ann, bob, cem := issue("ann", &ourCA, nil), issue("bob", &ourCA, nil), issue("cem", &ourCA, nil)
 		d.knows("a twin", twin(ann), true)
 		check(t, d.Clients.Add(bob.Leaf.Raw, desk, time.Now()))
-		d.end(trust.End{ID: signedID(ann.Leaf)})
-		d.end(trust.End{ID: Fingerprint(bob.Leaf.Raw)})
+		d.end(trust.Revocation{ID: signedID(ann.Leaf)})
+		d.end(trust.Revocation{ID: Fingerprint(bob.Leaf.Raw)})
 		for _, c := range []tls.Certificate{ann, twin(ann), bob, twin(bob)} {
 			d.knows("a revoked client", c, false)
 		}
-		d.end(trust.End{ID: Fingerprint(ourCA.Leaf.Raw), Until: time.Now().Add(time.Minute)})
+		d.end(trust.Revocation{ID: Fingerprint(ourCA.Leaf.Raw), Until: time.Now().Add(time.Minute)})
 		d.knows("before the authority's end", cem, true)
 		time.Sleep(time.Minute)
 		d.knows("after the authority's end", cem, false)
@@ -187,16 +189,16 @@ func TestRevoke_ClientsOfAnAuthority(t *testing.T) {
 // TestRevoke_ComesLate is a node that was down.
 func TestRevoke_ComesLate(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
-		exchange := func(cluster string, e trust.End) error {
+		exchange := func(cluster string, e trust.Revocation) error {
 			_, err := d.Clients.Exchange(must(d.worker.conf()), time.Now(),
 				fmt.Appendf(nil, `{"ends":[{"id":%q,"cluster":%q,"at":%s}]}`, e.ID, cluster, must(e.At.MarshalJSON())))
 			return err
 		}
-		e := trust.End{ID: Fingerprint(luci.Leaf.Raw), At: time.Now().Add(-time.Second)}
+		e := trust.Revocation{ID: Fingerprint(luci.Leaf.Raw), At: time.Now().Add(-time.Second)}
 		check(t, exchange("c", e))
 		d.knows("the password came after the revocation", luci, true)
 		e.At = time.Now().Add(time.Hour) // by another clock
-		if exchange("other", e) == nil || exchange("c", trust.End{ID: "../clients/x"}) == nil {
+		if exchange("other", e) == nil || exchange("c", trust.Revocation{ID: "../clients/x"}) == nil {
 			t.Error("an end of another cluster, or with a path for an ID, was taken")
 		}
 		d.knows("after refused ends", luci, true)
@@ -222,7 +224,7 @@ func TestInvitation_EndsWithItsNode(t *testing.T) {
 		}
 	}
 	revoked := func(d *door) {
-		d.end(trust.End{
+		d.end(trust.Revocation{
 			ID: d.trusts()[slices.IndexFunc(d.trusts(),
 				func(x trust.Trust) bool { return x.Kind == trust.Invitation })].ID,
 		})

@@ -78,7 +78,7 @@ func findCopies(env platform.Env, cluster string, homes []string) (c copies, err
 		dir, base := path.Split(name)
 		switch conf := confOfFile(env.FS, name); {
 		case conf != nil && conf.Name == cluster:
-			var elsewhere config.Elsewhere
+			var elsewhere config.SecretSources
 			config.NewRedactor().LearnConfig(conf.Doc, &elsewhere)
 			key, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 			c.confs, c.named = append(c.confs, name), append(append(c.named, key), elsewhere.Files...)

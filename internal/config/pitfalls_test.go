@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// TestKnownToHurt has for each rule a file that it finds and one that it leaves
+// TestPitfalls has for each rule a file that it finds and one that it leaves
 // alone. Each is made of a node section, a fence device section and an <rm>.
-func TestKnownToHurt(t *testing.T) {
+func TestPitfalls(t *testing.T) {
 	t.Parallel()
 	const (
 		power  = `<fencedevice name="p" agent="fence_apc" ipaddr="a"/>`
@@ -139,10 +139,10 @@ func TestKnownToHurt(t *testing.T) {
 		}
 		return []netip.Addr{netip.MustParseAddr("10.0.0.1")}, nil
 	}}
-	if len(hurts) < 30 {
-		t.Errorf("only %d rules", len(hurts))
+	if len(pitfalls) < 30 {
+		t.Errorf("only %d rules", len(pitfalls))
 	}
-	for _, h := range hurts {
+	for _, h := range pitfalls {
 		t.Run(h.name, func(t *testing.T) {
 			t.Parallel()
 			x, has := examples[h.name]

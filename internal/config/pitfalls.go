@@ -14,22 +14,22 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// yes reads a flag as the agents do.
-func yes(v string) bool {
+// isYes reads a flag as the agents do.
+func isYes(v string) bool {
 	return slices.Contains([]string{"1", "yes", "on", "true", "enabled"}, strings.ToLower(v))
 }
 
-// hurt is a set-up that is valid, but known to cause outages or to destroy data.
-type hurt struct {
+// pitfall is a set-up that is valid, but known to cause outages or to destroy data.
+type pitfall struct {
 	name string
 	// source says where it is described.
 	source string
 	// find calls warn for each place that has it.
-	find func(p *hurtView, warn sayFunc)
+	find func(p *pitfallFinder, warn warnFunc)
 }
 
-// hurtView is the configuration in which pitfalls are looked for.
-type hurtView struct {
+// pitfallFinder is the configuration in which pitfalls are looked for.
+type pitfallFinder struct {
 	*Config
 	set *resource.Set
 	opt Options
@@ -48,57 +48,57 @@ const (
 	rhBehavior = rhAdmin + ", HA Resource Behavior"
 )
 
-// hurts lists all pitfalls. The tests have an example for each.
-var hurts = []hurt{
-	{"kdump-late", "fence_kdump(8)", (*hurtView).kdumpLate},
-	{"kdump-alone", "fence_kdump(8)", (*hurtView).kdumpAlone},
-	{"no-unfence", "fence_node(8); " + rhAdmin + ", 7.3", (*hurtView).noUnfence},
-	{"fabric-with-qdisk", rhAdmin + ", 3.9", (*hurtView).fabricWithQdisk},
-	{"shared-power", "Pacemaker Explained, Fence Devices", (*hurtView).sharedPower},
-	{"ipmi-cycle", "https://access.redhat.com/solutions/1990513", (*hurtView).ipmiCycle},
-	{"fence-manual", "fence_ack_manual(8)", (*hurtView).fenceManual},
-	{"fence-nothing", "fenced(8)", (*hurtView).fenceNothing},
-	{"fence-action", "fenced(8)", (*hurtView).wrongAction},
-	{"zvm-guest", "fence_zvmip(8)", (*hurtView).zvmGuest},
-	{"fence-self", "fenced(8)", (*hurtView).fenceSelf},
-	{"race-of-two", "fenced(8)", (*hurtView).raceOfTwo},
-	{"fail-delay", "fenced(8)", (*hurtView).failDelay},
-	{"heuristic-ping", "ping(8)", (*hurtView).heuristicPing},
-	{"heuristic-missing", "https://bugzilla.redhat.com/show_bug.cgi?id=1095418", (*hurtView).heuristicMissing},
-	{"heuristic-slow", "qdisk(5)", (*hurtView).heuristicSlow},
-	{"qdisk-votes", rhAdmin + ", 3.9", (*hurtView).qdiskVotes},
-	{"unstable-device", "udev(7)", (*hurtView).unstableDevice},
-	{"consensus", "corosync.conf(5)", (*hurtView).consensusShort},
-	{"token-short", "corosync.conf(5)", (*hurtView).tokenShort},
-	{"server-before-address", rhBehavior, (*hurtView).serverBeforeAddress},
-	{"no-force-unmount", rhOverview, (*hurtView).noForceUnmount},
-	{"volume-unmanaged", "https://access.redhat.com/articles/3071171", (*hurtView).volumeUnmanaged},
-	{"cluster-file-system-as-fs", "gfs2(5)", (*hurtView).clusterFileSystemAsFs},
-	{"mountpoint-twice", "mount(8)", (*hurtView).mountpointTwice},
-	{"mountpoint-inside", rhBehavior, (*hurtView).mountpointInside},
-	{"script-on-service-disk", rhOverview, (*hurtView).scriptOnServiceDisk},
-	{"nfsserver-twice", "nfsd(8)", (*hurtView).nfsserverTwice},
-	{"nfsserver-and-nfsexport", "nfsserver.sh(8)", (*hurtView).nfsserverAndExport},
-	{"address-before-export", "nfsserver.sh(8)", (*hurtView).addressBeforeExport},
-	{"node-address-as-service", "ip(8)", (*hurtView).nodeAddressAsService},
-	{"no-way-out", "rgmanager(8)", (*hurtView).noWayOut},
-	{"non-critical-shared", "https://bugzilla.redhat.com/show_bug.cgi?id=1128877", (*hurtView).nonCriticalShared},
-	{"exclusive-crowd", "rgmanager(8)", (*hurtView).exclusiveCrowd},
-	{"manager-off", "rgmanager(8)", (*hurtView).managerOff},
-	{"name-unknown", "cman(5)", (*hurtView).nameUnknown},
-	{"no-agent", "rgmanager(8)", (*hurtView).noAgent},
+// pitfalls lists all pitfalls. The tests have an example for each.
+var pitfalls = []pitfall{
+	{"kdump-late", "fence_kdump(8)", (*pitfallFinder).kdumpLate},
+	{"kdump-alone", "fence_kdump(8)", (*pitfallFinder).kdumpAlone},
+	{"no-unfence", "fence_node(8); " + rhAdmin + ", 7.3", (*pitfallFinder).noUnfence},
+	{"fabric-with-qdisk", rhAdmin + ", 3.9", (*pitfallFinder).fabricWithQdisk},
+	{"shared-power", "Pacemaker Explained, Fence Devices", (*pitfallFinder).sharedPower},
+	{"ipmi-cycle", "https://access.redhat.com/solutions/1990513", (*pitfallFinder).ipmiCycle},
+	{"fence-manual", "fence_ack_manual(8)", (*pitfallFinder).fenceManual},
+	{"fence-nothing", "fenced(8)", (*pitfallFinder).fenceNothing},
+	{"fence-action", "fenced(8)", (*pitfallFinder).wrongAction},
+	{"zvm-guest", "fence_zvmip(8)", (*pitfallFinder).zvmGuest},
+	{"fence-self", "fenced(8)", (*pitfallFinder).fenceSelf},
+	{"race-of-two", "fenced(8)", (*pitfallFinder).raceOfTwo},
+	{"fail-delay", "fenced(8)", (*pitfallFinder).failDelay},
+	{"heuristic-ping", "ping(8)", (*pitfallFinder).heuristicPing},
+	{"heuristic-missing", "https://bugzilla.redhat.com/show_bug.cgi?id=1095418", (*pitfallFinder).heuristicMissing},
+	{"heuristic-slow", "qdisk(5)", (*pitfallFinder).heuristicSlow},
+	{"qdisk-votes", rhAdmin + ", 3.9", (*pitfallFinder).qdiskVotes},
+	{"unstable-device", "udev(7)", (*pitfallFinder).unstableDevice},
+	{"consensus", "corosync.conf(5)", (*pitfallFinder).consensusShort},
+	{"token-short", "corosync.conf(5)", (*pitfallFinder).tokenShort},
+	{"server-before-address", rhBehavior, (*pitfallFinder).serverBeforeAddress},
+	{"no-force-unmount", rhOverview, (*pitfallFinder).noForceUnmount},
+	{"volume-unmanaged", "https://access.redhat.com/articles/3071171", (*pitfallFinder).volumeUnmanaged},
+	{"cluster-file-system-as-fs", "gfs2(5)", (*pitfallFinder).clusterFileSystemAsFs},
+	{"mountpoint-twice", "mount(8)", (*pitfallFinder).mountpointTwice},
+	{"mountpoint-inside", rhBehavior, (*pitfallFinder).mountpointInside},
+	{"script-on-service-disk", rhOverview, (*pitfallFinder).scriptOnServiceDisk},
+	{"nfsserver-twice", "nfsd(8)", (*pitfallFinder).nfsserverTwice},
+	{"nfsserver-and-nfsexport", "nfsserver.sh(8)", (*pitfallFinder).nfsserverAndExport},
+	{"address-before-export", "nfsserver.sh(8)", (*pitfallFinder).addressBeforeExport},
+	{"node-address-as-service", "ip(8)", (*pitfallFinder).nodeAddressAsService},
+	{"no-way-out", "rgmanager(8)", (*pitfallFinder).singleNodeDomain},
+	{"non-critical-shared", "https://bugzilla.redhat.com/show_bug.cgi?id=1128877", (*pitfallFinder).nonCriticalShared},
+	{"exclusive-crowd", "rgmanager(8)", (*pitfallFinder).tooManyExclusive},
+	{"manager-off", "rgmanager(8)", (*pitfallFinder).managerOff},
+	{"name-unknown", "cman(5)", (*pitfallFinder).nameUnknown},
+	{"no-agent", "rgmanager(8)", (*pitfallFinder).noAgent},
 }
 
-// sayFunc reports a pitfall at an element, or at its attribute attr.
-type sayFunc = func(e *xmldoc.Element, attr, format string, args ...any)
+// warnFunc reports a pitfall at an element, or at its attribute attr.
+type warnFunc = func(e *xmldoc.Element, attr, format string, args ...any)
 
 // servers are the types that listen on the addresses of their service.
 var servers = []string{"apache", "mysql", "postgres-8", "named", "samba", "smb", "openldap", "tomcat-5", "tomcat-6",
 	"oracledb", "oralistener", "script", "systemd"}
 
-// Instead says what to use for a resource type whose agent is not part of haobox,
+// Replacement says what to use for a resource type whose agent is not part of haobox,
 // "" for the others.
-func Instead(typ string) string {
+func Replacement(typ string) string {
 	switch typ {
 	case "oracledb", "orainstance", "oradg":
 		return "use script with the start script of the database, or ocf with ocf:heartbeat:oracle"
@@ -128,10 +128,10 @@ func Instead(typ string) string {
 	return ""
 }
 
-// knownToHurt warns of each pitfall that the configuration has.
-func (v *validator) knownToHurt(c *Config, set *resource.Set) {
-	p := &hurtView{Config: c, set: set, opt: v.opt}
-	for _, x := range hurts {
+// pitfalls warns of each pitfall that the configuration has.
+func (v *validator) pitfalls(c *Config, set *resource.Set) {
+	p := &pitfallFinder{Config: c, set: set, opt: v.opt}
+	for _, x := range pitfalls {
 		x.find(p, func(e *xmldoc.Element, attr, format string, args ...any) {
 			if e == nil {
 				e = c.Doc.Root
@@ -143,7 +143,7 @@ func (v *validator) knownToHurt(c *Config, set *resource.Set) {
 }
 
 // agent returns the name of a device's fence agent.
-func (p *hurtView) agent(d Device) string {
+func (p *pitfallFinder) agent(d Device) string {
 	if fd := p.FenceDevice(d.Name); fd != nil {
 		return path.Base(fd.Agent)
 	}
@@ -151,17 +151,17 @@ func (p *hurtView) agent(d Device) string {
 }
 
 // arg returns the value that a device's agent sees for the first of names that has one.
-func (p *hurtView) arg(d Device, names ...string) (value string) {
+func (p *pitfallFinder) arg(d Device, names ...string) (value string) {
 	if fd := p.FenceDevice(d.Name); fd != nil {
 		for _, name := range names {
-			value = cmp.Or(value, last(slices.Concat(d.Args, fd.Args), name))
+			value = cmp.Or(value, lastArg(slices.Concat(d.Args, fd.Args), name))
 		}
 	}
 	return value
 }
 
-// last returns the last value of an argument, which is the one that agents use.
-func last(args []Arg, name string) (value string) {
+// lastArg returns the last value of an argument, which is the one that agents use.
+func lastArg(args []Arg, name string) (value string) {
 	for _, a := range args {
 		if a.Name == name {
 			value = strings.ToLower(strings.TrimSpace(a.Value))
@@ -171,7 +171,7 @@ func last(args []Arg, name string) (value string) {
 }
 
 // onlyAgents calls warn for each node that has no other fence agents.
-func (p *hurtView) onlyAgents(warn sayFunc, text string, agents ...string) {
+func (p *pitfallFinder) onlyAgents(warn warnFunc, text string, agents ...string) {
 	for _, n := range p.Nodes {
 		only := len(n.Methods) > 0
 		for _, m := range n.Methods {
@@ -227,7 +227,7 @@ func startOrder(n *resource.Node) []*resource.Node {
 }
 
 // fenceUses yields each device of each node's fence methods.
-func (p *hurtView) fenceUses(yield func(Node, Device) bool) {
+func (p *pitfallFinder) fenceUses(yield func(Node, Device) bool) {
 	for _, n := range p.Nodes {
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
@@ -239,7 +239,7 @@ func (p *hurtView) fenceUses(yield func(Node, Device) bool) {
 	}
 }
 
-func (p *hurtView) kdumpLate(warn sayFunc) {
+func (p *pitfallFinder) kdumpLate(warn warnFunc) {
 	for _, n := range p.Nodes {
 		power := false
 		for _, m := range n.Methods {
@@ -255,12 +255,12 @@ func (p *hurtView) kdumpLate(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) kdumpAlone(warn sayFunc) {
+func (p *pitfallFinder) kdumpAlone(warn warnFunc) {
 	p.onlyAgents(warn, "fence_kdump succeeds only for a node that writes a crash dump: "+
 		"one that hangs is never fenced; add a method with a power device", "fence_kdump")
 }
 
-func (p *hurtView) noUnfence(warn sayFunc) {
+func (p *pitfallFinder) noUnfence(warn warnFunc) {
 	for n, d := range p.fenceUses {
 		a := p.agent(d)
 		if (a == "fence_scsi" || a == "fence_mpath") &&
@@ -272,14 +272,14 @@ func (p *hurtView) noUnfence(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) fabricWithQdisk(warn sayFunc) {
+func (p *pitfallFinder) fabricWithQdisk(warn warnFunc) {
 	if p.Quorumd != nil {
 		p.onlyAgents(warn, "reservations of disks as the only fencing beside a quorum disk: "+
 			"the node is cut off, but keeps running; add a method with a power device", "fence_scsi", "fence_mpath")
 	}
 }
 
-func (p *hurtView) sharedPower(warn sayFunc) {
+func (p *pitfallFinder) sharedPower(warn warnFunc) {
 	p.onlyAgents(warn, "the only fence device has its power from the node itself: "+
 		"without power the node cannot be fenced, and its services stay down; add a second method",
 		"fence_ipmilan", "fence_ilo", "fence_ilo2", "fence_ilo3", "fence_ilo4", "fence_ilo5", "fence_ilo_ssh",
@@ -288,7 +288,7 @@ func (p *hurtView) sharedPower(warn sayFunc) {
 		"fence_redfish")
 }
 
-func (p *hurtView) ipmiCycle(warn sayFunc) {
+func (p *pitfallFinder) ipmiCycle(warn warnFunc) {
 	for _, d := range p.fenceUses {
 		if p.arg(d, "method") == "cycle" {
 			warn(d.Elem, "", "method=\"cycle\" reports success before the node is off: "+
@@ -297,7 +297,7 @@ func (p *hurtView) ipmiCycle(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) fenceManual(warn sayFunc) {
+func (p *pitfallFinder) fenceManual(warn warnFunc) {
 	for _, d := range p.FenceDevices {
 		if a := path.Base(d.Agent); a == "fence_manual" || a == "fence_ack_manual" {
 			warn(d.Elem, "agent", "%s waits for an administrator: failover is not automatic", a)
@@ -305,7 +305,7 @@ func (p *hurtView) fenceManual(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) fenceNothing(warn sayFunc) {
+func (p *pitfallFinder) fenceNothing(warn warnFunc) {
 	for _, d := range p.FenceDevices {
 		if a := path.Base(d.Agent); a == "true" || a == "fence_dummy" || a == "fence_null" {
 			warn(d.Elem, "agent", "%s switches nothing off: two nodes will write to the same disk", a)
@@ -313,7 +313,7 @@ func (p *hurtView) fenceNothing(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) wrongAction(warn sayFunc) {
+func (p *pitfallFinder) wrongAction(warn warnFunc) {
 	for _, n := range p.Nodes {
 		for _, m := range n.Methods {
 			off := len(m.Devices) == 0
@@ -332,7 +332,7 @@ func (p *hurtView) wrongAction(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) zvmGuest(warn sayFunc) {
+func (p *pitfallFinder) zvmGuest(warn warnFunc) {
 	for n, d := range p.fenceUses {
 		if a := p.agent(d); a != "fence_zvmip" && a != "fence_zvm" {
 			continue
@@ -351,11 +351,11 @@ func (p *hurtView) zvmGuest(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) fenceSelf(warn sayFunc) {
+func (p *pitfallFinder) fenceSelf(warn warnFunc) {
 	type plug struct{ device, port string }
 	seen := map[plug]string{}
 	for n, d := range p.fenceUses {
-		target := plug{d.Name, last(d.Args, "port") + last(d.Args, "plug")}
+		target := plug{d.Name, lastArg(d.Args, "port") + lastArg(d.Args, "plug")}
 		if o := seen[target]; target.port != "" && o != "" && o != n.Name {
 			warn(d.Elem, "port", "plug %s of %s belongs to node %s, too: one of the two is switched off for the other",
 				clip(target.port), clip(target.device), o)
@@ -364,7 +364,7 @@ func (p *hurtView) fenceSelf(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) raceOfTwo(warn sayFunc) {
+func (p *pitfallFinder) raceOfTwo(warn warnFunc) {
 	if p.Cman.TwoNode && len(p.Nodes) == 2 && p.FenceDaemon.Race == "none" &&
 		p.Nodes[0].FenceDelay == p.Nodes[1].FenceDelay {
 		warn(p.Doc.Root.Child("fence_daemon"), "fence_race",
@@ -373,14 +373,14 @@ func (p *hurtView) raceOfTwo(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) failDelay(warn sayFunc) {
+func (p *pitfallFinder) failDelay(warn warnFunc) {
 	if d := p.FenceDaemon.PostFailDelay; d >= time.Minute {
 		warn(p.Doc.Root.Child("fence_daemon"), "post_fail_delay",
 			"every takeover waits %v longer: post_fail_delay is meant for a few seconds", d)
 	}
 }
 
-func (p *hurtView) heuristicPing(warn sayFunc) {
+func (p *pitfallFinder) heuristicPing(warn warnFunc) {
 	if p.Quorumd == nil {
 		return
 	}
@@ -392,7 +392,7 @@ func (p *hurtView) heuristicPing(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) heuristicMissing(warn sayFunc) {
+func (p *pitfallFinder) heuristicMissing(warn warnFunc) {
 	if q := p.Quorumd; q != nil && len(p.Nodes) > 2 && len(q.Heuristics) == 0 && q.Votes > 0 {
 		warn(q.Elem, "",
 			"a quorum disk without a heuristic in a cluster of %d nodes: "+
@@ -401,7 +401,7 @@ func (p *hurtView) heuristicMissing(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) heuristicSlow(warn sayFunc) {
+func (p *pitfallFinder) heuristicSlow(warn warnFunc) {
 	if p.Quorumd == nil {
 		return
 	}
@@ -413,14 +413,14 @@ func (p *hurtView) heuristicSlow(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) qdiskVotes(warn sayFunc) {
+func (p *pitfallFinder) qdiskVotes(warn warnFunc) {
 	if q := p.Quorumd; q != nil && len(p.Nodes) > 1 && q.Votes >= len(p.Nodes) {
 		warn(q.Elem, "votes", "the quorum disk has %d votes, as many as all nodes: "+
 			"without the disk all of them together have no quorum", q.Votes)
 	}
 }
 
-func (p *hurtView) unstableDevice(warn sayFunc) {
+func (p *pitfallFinder) unstableDevice(warn warnFunc) {
 	const text = "%s can be another disk after the next boot: use a name below /dev/disk, a label, or a logical volume"
 	if q := p.Quorumd; q != nil && q.Label == "" && unstableName.MatchString(q.Device) {
 		warn(q.Elem, "device", text, q.Device)
@@ -432,20 +432,20 @@ func (p *hurtView) unstableDevice(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) consensusShort(warn sayFunc) {
+func (p *pitfallFinder) consensusShort(warn warnFunc) {
 	if t := p.Totem; p.Doc.Root.Child("totem").Has("consensus") && t.Consensus*5 < t.Token*6 {
 		warn(p.Doc.Root.Child("totem"), "consensus", "a consensus of %v is less than 1.2 times the token of %v",
 			t.Consensus, t.Token)
 	}
 }
 
-func (p *hurtView) tokenShort(warn sayFunc) {
+func (p *pitfallFinder) tokenShort(warn warnFunc) {
 	if t := p.Totem.Token; p.Totem.TokenSet && t < time.Second {
 		warn(p.Doc.Root.Child("totem"), "token", "a token of %v: a node that pauses for a moment is fenced", t)
 	}
 }
 
-func (p *hurtView) serverBeforeAddress(warn sayFunc) {
+func (p *pitfallFinder) serverBeforeAddress(warn warnFunc) {
 	for _, top := range p.set.Tree {
 		var server *resource.Node
 		for _, n := range startOrder(top) {
@@ -461,16 +461,16 @@ func (p *hurtView) serverBeforeAddress(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) noForceUnmount(warn sayFunc) {
+func (p *pitfallFinder) noForceUnmount(warn warnFunc) {
 	for _, r := range resourcesOf(p.set, "fs") {
-		if !yes(r.Value("force_unmount")) && !yes(r.Value("self_fence")) {
+		if !isYes(r.Value("force_unmount")) && !isYes(r.Value("self_fence")) {
 			warn(r.Elem, "", "without force_unmount one open file keeps the service from moving: "+
 				"the stop fails, and an administrator has to fix it")
 		}
 	}
 }
 
-func (p *hurtView) volumeUnmanaged(warn sayFunc) {
+func (p *pitfallFinder) volumeUnmanaged(warn warnFunc) {
 	if p.Doc.Root.Child("clvmd") != nil {
 		return
 	}
@@ -486,7 +486,7 @@ func (p *hurtView) volumeUnmanaged(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) clusterFileSystemAsFs(warn sayFunc) {
+func (p *pitfallFinder) clusterFileSystemAsFs(warn warnFunc) {
 	for _, r := range resourcesOf(p.set, "fs") {
 		if t := r.Value("fstype"); t == "gfs" || t == "gfs2" || t == "ocfs2" {
 			warn(r.Elem, "fstype", "%s is mounted on several nodes: use clusterfs", t)
@@ -499,15 +499,15 @@ func (p *hurtView) clusterFileSystemAsFs(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) mountpointTwice(warn sayFunc) {
+func (p *pitfallFinder) mountpointTwice(warn warnFunc) {
 	at := func(r *resource.Resource) string { return strings.TrimSuffix(r.Value("mountpoint"), "/") }
-	twice(resourcesOf(p.set, "fs"), at, func(r, first *resource.Resource) {
+	forDuplicates(resourcesOf(p.set, "fs"), at, func(r, first *resource.Resource) {
 		warn(r.Elem, "mountpoint", "%s is the mount point of line %d, too: one hides the files of the other",
 			clip(at(r)), first.Elem.Pos().Line)
 	})
 }
 
-func (p *hurtView) mountpointInside(warn sayFunc) {
+func (p *pitfallFinder) mountpointInside(warn warnFunc) {
 	for _, top := range p.set.Tree {
 		var before []*resource.Node
 		for _, n := range startOrder(top) {
@@ -518,7 +518,8 @@ func (p *hurtView) mountpointInside(warn sayFunc) {
 			for _, o := range before {
 				if strings.HasPrefix(o.Resource.Value("mountpoint"), strings.TrimSuffix(point, "/")+"/") {
 					warn(n.Elem, "mountpoint", "%s is mounted after %s, which it then hides: "+
-						"put the inner file system below the outer one", clip(point), clip(o.Resource.Value("mountpoint")))
+						"put the inner file system below the outer one",
+						clip(point), clip(o.Resource.Value("mountpoint")))
 				}
 			}
 			before = append(before, n)
@@ -526,7 +527,7 @@ func (p *hurtView) mountpointInside(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) scriptOnServiceDisk(warn sayFunc) {
+func (p *pitfallFinder) scriptOnServiceDisk(warn warnFunc) {
 	for _, top := range p.set.Tree {
 		var points []string
 		top.All(func(n *resource.Node) {
@@ -546,15 +547,15 @@ func (p *hurtView) scriptOnServiceDisk(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) nfsserverTwice(warn sayFunc) {
-	twice(resourcesOf(p.set, "nfsserver"), func(r *resource.Resource) string { return r.Rule.Type },
+func (p *pitfallFinder) nfsserverTwice(warn warnFunc) {
+	forDuplicates(resourcesOf(p.set, "nfsserver"), func(r *resource.Resource) string { return r.Rule.Type },
 		func(r, first *resource.Resource) {
 			warn(r.Elem, "", "a second nfsserver beside that of line %d: "+
 				"a machine has one NFS server, so the stop of one service ends the other's", first.Elem.Pos().Line)
 		})
 }
 
-func (p *hurtView) nfsserverAndExport(warn sayFunc) {
+func (p *pitfallFinder) nfsserverAndExport(warn warnFunc) {
 	first := func(top *resource.Node, typ string) *resource.Node {
 		order := startOrder(top)
 		if i := slices.IndexFunc(order, func(n *resource.Node) bool { return n.Resource.Rule.Type == typ }); i >= 0 {
@@ -573,7 +574,7 @@ func (p *hurtView) nfsserverAndExport(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) addressBeforeExport(warn sayFunc) {
+func (p *pitfallFinder) addressBeforeExport(warn warnFunc) {
 	for _, top := range p.set.Tree {
 		var address *resource.Node
 		for _, n := range startOrder(top) {
@@ -589,7 +590,7 @@ func (p *hurtView) addressBeforeExport(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) nodeAddressAsService(warn sayFunc) {
+func (p *pitfallFinder) nodeAddressAsService(warn warnFunc) {
 	for _, r := range resourcesOf(p.set, "ip") {
 		a, ok := parseAddr(r.Value("address"))
 		for _, n := range p.Nodes {
@@ -601,7 +602,7 @@ func (p *hurtView) nodeAddressAsService(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) noWayOut(warn sayFunc) {
+func (p *pitfallFinder) singleNodeDomain(warn warnFunc) {
 	if len(p.Nodes) < 2 {
 		return
 	}
@@ -614,7 +615,7 @@ func (p *hurtView) noWayOut(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) exclusiveCrowd(warn sayFunc) {
+func (p *pitfallFinder) tooManyExclusive(warn warnFunc) {
 	var alone []*resource.Node
 	for _, top := range p.set.Tree {
 		if v, _ := top.Value("exclusive"); resource.Exclusive(v) > 0 {
@@ -627,7 +628,7 @@ func (p *hurtView) exclusiveCrowd(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) nonCriticalShared(warn sayFunc) {
+func (p *pitfallFinder) nonCriticalShared(warn warnFunc) {
 	for _, top := range p.set.Tree {
 		top.All(func(n *resource.Node) {
 			if n.MadeCritical {
@@ -639,13 +640,13 @@ func (p *hurtView) nonCriticalShared(warn sayFunc) {
 	}
 }
 
-func (p *hurtView) managerOff(warn sayFunc) {
+func (p *pitfallFinder) managerOff(warn warnFunc) {
 	if p.RM.Disabled && len(p.set.Tree) > 0 {
 		warn(p.Doc.Root.Child("rm"), "disabled", "rgmanager is switched off: no service runs")
 	}
 }
 
-func (p *hurtView) nameUnknown(warn sayFunc) {
+func (p *pitfallFinder) nameUnknown(warn warnFunc) {
 	if p.opt.Resolve == nil {
 		return
 	}
@@ -665,19 +666,19 @@ func (p *hurtView) nameUnknown(warn sayFunc) {
 // MissingAgents returns a sentence for each resource whose agent is missing, as Validate warns of it.
 // has is Options.HasResource.
 func MissingAgents(set *resource.Set, has func(agent string) bool) (out []string) {
-	p := &hurtView{set: set, opt: Options{HasResource: has}}
+	p := &pitfallFinder{set: set, opt: Options{HasResource: has}}
 	p.noAgent(func(_ *xmldoc.Element, _, format string, args ...any) {
 		out = append(out, fmt.Sprintf(format, args...))
 	})
 	return out
 }
 
-func (p *hurtView) noAgent(warn sayFunc) {
+func (p *pitfallFinder) noAgent(warn warnFunc) {
 	if p.opt.HasResource == nil {
 		return
 	}
 	for _, r := range p.set.Resources {
-		if use := Instead(r.Rule.Type); use != "" && !p.opt.HasResource(r.Rule.Agent) {
+		if use := Replacement(r.Rule.Type); use != "" && !p.opt.HasResource(r.Rule.Agent) {
 			warn(r.Elem, "", "there is no agent for %s on this machine (%s): its service cannot start; %s",
 				r.Rule.Type, r.Rule.Agent, use)
 		}

@@ -10,9 +10,9 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// End ends a trust. Nodes keep it and pass it on, so one that was down learns of it.
+// Revocation ends a trust. Nodes keep it and pass it on, so one that was down learns of it.
 // Of two with the same ID, the later one counts.
-type End struct {
+type Revocation struct {
 	// ID is that of a Trust, or one that OfNode has made.
 	ID string `json:"id"`
 	// Cluster is "" for a revocation that stays on its node.
@@ -28,12 +28,12 @@ type End struct {
 }
 
 // OfNode returns the revocation of all trust in a node that has these addresses. The caller sets At.
-func OfNode(node string, addresses []string, keep string) End {
-	return End{ID: ID([]byte("node " + node)), Node: node, Addresses: addresses, Keep: keep}
+func OfNode(node string, addresses []string, keep string) Revocation {
+	return Revocation{ID: ID([]byte("node " + node)), Node: node, Addresses: addresses, Keep: keep}
 }
 
 // Concerns reports whether the revocation is about t.
-func (e End) Concerns(t Trust) bool {
+func (e Revocation) Concerns(t Trust) bool {
 	switch {
 	case t.Kind == Key, t.Kind != Authority && t.Kind != Signed && t.Since.After(e.At):
 		return false
@@ -49,7 +49,7 @@ func (e End) Concerns(t Trust) bool {
 }
 
 // Limit returns t with the term that the revocation leaves it, and whether it still counts.
-func (e End) Limit(t Trust, now time.Time) (_ Trust, counts bool) {
+func (e Revocation) Limit(t Trust, now time.Time) (_ Trust, counts bool) {
 	if e.Concerns(t) {
 		if e.Until.IsZero() {
 			return t, false
@@ -63,7 +63,7 @@ func (e End) Limit(t Trust, now time.Time) (_ Trust, counts bool) {
 
 // After returns now, or a later time if that is needed to follow all these trusts and
 // revocations. So a decision counts although the clocks of nodes differ.
-func After(now time.Time, trusts []Trust, revocations []End) time.Time {
+func After(now time.Time, trusts []Trust, revocations []Revocation) time.Time {
 	for _, t := range trusts {
 		if t.Kind != Key && t.Kind != Authority && t.Since.After(now) {
 			now = t.Since
@@ -89,8 +89,8 @@ func SameMachine(a, b string) bool {
 
 // Records are what a node knows, and what members send each other.
 type Records struct {
-	Trusts []Trust `json:"trusts,omitempty"`
-	Ends   []End   `json:"ends,omitempty"`
+	Trusts      []Trust      `json:"trusts,omitempty"`
+	Revocations []Revocation `json:"ends,omitempty"`
 }
 
 // Topic is the request of the members' channel that takes and returns Records.
@@ -129,8 +129,8 @@ func Passwords(doc *xmldoc.Document) (places []string) {
 	return union(places)
 }
 
-// Hint says what to do after a change that takes nodes out of a configuration; "" if it takes none.
-func Hint(old, now *xmldoc.Document) string {
+// RemovalHint says what to do after a change that takes nodes out of a configuration; "" if it takes none.
+func RemovalHint(old, now *xmldoc.Document) string {
 	command, next := "", config.Decode(now)
 	for _, n := range config.Decode(old).Nodes {
 		if next.Node(n.Name) == nil {
@@ -144,8 +144,8 @@ func Hint(old, now *xmldoc.Document) string {
 		command + `" on a member`
 }
 
-// Revocation is a request to end trusts on all nodes.
-type Revocation struct {
+// RevocationRequest is a request to end trusts on all nodes.
+type RevocationRequest struct {
 	// IDs name the trusts. Without Nodes, the beginning of an ID is enough.
 	IDs []string
 	// After is how long they still last. It is 0 with Nodes.

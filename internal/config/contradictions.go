@@ -25,8 +25,8 @@ const (
 // contradictions checks the parts of a file against each other.
 func (v *validator) contradictions() {
 	c := Decode(v.doc)
-	v.doc.Root.Walk(v.controls)
-	v.doc.Root.Walk(v.idle)
+	v.doc.Root.Walk(v.controlCharacters)
+	v.doc.Root.Walk(v.ineffective)
 	v.nodes(c)
 	v.votes(c)
 	v.quorumDisk(c)
@@ -40,16 +40,16 @@ func (v *validator) contradictions() {
 	v.groups(c, set)
 	v.dependencies(set)
 	v.addresses(set)
-	v.timesOf(set)
+	v.timeExpressions(set)
 	v.ocfParameters(set)
 	v.eventTriggers()
-	v.knownToHurt(c, set)
+	v.pitfalls(c, set)
 }
 
-// controls finds control characters in values, which XML allows as &#10; and the
+// controlCharacters finds control characters in values, which XML allows as &#10; and the
 // like. A fence agent reads lines, so that one in a node's name or in an argument
 // would be the beginning of another argument.
-func (v *validator) controls(e *xmldoc.Element) {
+func (v *validator) controlCharacters(e *xmldoc.Element) {
 	for _, a := range e.Attrs {
 		if !strings.ContainsFunc(a.Value, unicode.IsControl) {
 			continue
@@ -64,8 +64,8 @@ func (v *validator) controls(e *xmldoc.Element) {
 	}
 }
 
-// twice calls dup for every element whose key was there before.
-func twice[T any](list []T, key func(T) string, dup func(again, first T)) {
+// forDuplicates calls dup for every element whose key was there before.
+func forDuplicates[T any](list []T, key func(T) string, dup func(again, first T)) {
 	seen := make(map[string]T, len(list))
 	for _, x := range list {
 		k := key(x)
@@ -81,10 +81,10 @@ func twice[T any](list []T, key func(T) string, dup func(again, first T)) {
 }
 
 func (v *validator) nodes(c *Config) {
-	twice(c.Nodes, func(n Node) string { return n.Name }, func(n, first Node) {
+	forDuplicates(c.Nodes, func(n Node) string { return n.Name }, func(n, first Node) {
 		v.err(n.Elem, "name", "node %s is already defined in line %d", n.Name, first.Elem.Pos().Line)
 	})
-	twice(c.Nodes, func(n Node) string {
+	forDuplicates(c.Nodes, func(n Node) string {
 		if n.ID <= 0 {
 			return "" // the grammar has said so
 		}
@@ -328,7 +328,7 @@ func (v *validator) nodeFencing(c *Config, n Node, used map[string]bool) {
 				"make one fence device with the addresses of all members in ipaddr, separated by commas",
 			strings.Join(split, ", "))
 	}
-	twice(n.Methods, func(m Method) string { return m.Name }, func(m, first Method) {
+	forDuplicates(n.Methods, func(m Method) string { return m.Name }, func(m, first Method) {
 		v.err(m.Elem, "name", "method %s of node %s is already defined in line %d: "+
 			"the first is used twice and this one never", m.Name, n.Name, first.Elem.Pos().Line)
 	})
@@ -387,7 +387,7 @@ func (v *validator) treeFaults(set *resource.Set) {
 				typ, clip(f.Value), times(f.Rule.MaxInstances))
 		case resource.FaultLost:
 			v.err(f.Elem, "", "this %s is left out because of the fault before it", typ)
-			v.ignored()
+			v.markIgnored()
 		case resource.FaultForbidden:
 			v.warn(f.Elem, "", "a %s is never used inside a %s: it is left out", typ, f.Elem.Parent.Name)
 		}
@@ -412,7 +412,7 @@ func times(n int) string {
 
 func (v *validator) domains(c *Config) {
 	list := c.Doc.Root.Child("rm").Child("failoverdomains").ChildrenNamed("failoverdomain")
-	twice(list, func(e *xmldoc.Element) string { return strings.ToLower(e.Get("name")) },
+	forDuplicates(list, func(e *xmldoc.Element) string { return strings.ToLower(e.Get("name")) },
 		func(e, first *xmldoc.Element) {
 			v.err(e, "name",
 				"failover domain %s is already defined in line %d: this one and all that follow are not read",
@@ -420,7 +420,7 @@ func (v *validator) domains(c *Config) {
 		})
 	for _, e := range list {
 		members := e.ChildrenNamed("failoverdomainnode")
-		twice(members, func(m *xmldoc.Element) string { return strings.ToLower(m.Get("name")) },
+		forDuplicates(members, func(m *xmldoc.Element) string { return strings.ToLower(m.Get("name")) },
 			func(m, first *xmldoc.Element) {
 				v.err(m, "name", "node %s is in this domain already, in line %d: "+
 					"this one and all that follow are not read", clip(m.Get("name")), first.Pos().Line)
@@ -444,7 +444,7 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 				clip(n.ID()), resource.RGNameMax)
 		}
 		if d, ok := n.Value("domain"); ok && d != "" {
-			v.liveable(c, set, n, d)
+			v.domainHasNode(c, set, n, d)
 		}
 		r, _ := n.Value("recovery")
 		if !slices.Contains([]string{"", "restart", "relocate", "disable", "restart-disable"}, strings.ToLower(r)) {
@@ -470,8 +470,8 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 	}
 }
 
-// liveable checks that some node can run the group.
-func (v *validator) liveable(c *Config, set *resource.Set, n *resource.Node, name string) {
+// domainHasNode checks that some node can run the group.
+func (v *validator) domainHasNode(c *Config, set *resource.Set, n *resource.Node, name string) {
 	d := set.Domain(name)
 	if d == nil {
 		v.err(n.Elem, "domain", "failover domain %q does not exist", clip(name))
@@ -565,8 +565,8 @@ func (v *validator) addresses(set *resource.Set) {
 	}
 }
 
-// timesOf checks time expressions, which are 0 where they make no sense.
-func (v *validator) timesOf(set *resource.Set) {
+// timeExpressions checks time expressions, which are 0 where they make no sense.
+func (v *validator) timeExpressions(set *resource.Set) {
 	check := func(e *xmldoc.Element, attr string) {
 		if text := e.Get(attr); strings.Trim(text, "0123456789smhdwySMHDWY ") != "" {
 			v.add(Warning, e, attr, "not a time: what is not understood counts as 0",

@@ -7,10 +7,10 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// idleAttrs are the attributes that old files may have, and that do nothing. Those that
+// ineffectiveAttrs are the attributes that old files may have, and that do nothing. Those that
 // package corosyncconf remarks on at a join are not repeated. TestGrammar_EffectOrWarning
 // keeps the list complete.
-var idleAttrs = []struct{ elements, attrs, why string }{
+var ineffectiveAttrs = []struct{ elements, attrs, why string }{
 	{"cman", "shutdown_timeout ccsd_poll nodename", "only cman read it"},
 	{"totem",
 		"version nodeid threads token_retransmit heartbeat_failures_allowed max_network_delay vsftype " +
@@ -35,9 +35,9 @@ var idleAttrs = []struct{ elements, attrs, why string }{
 	{"nfsclient", "svcname", "the built-in agent does not read it"},
 }
 
-// idle warns of the attributes of an element that do nothing.
-func (v *validator) idle(e *xmldoc.Element) {
-	for _, x := range idleAttrs {
+// ineffective warns of the attributes of an element that do nothing.
+func (v *validator) ineffective(e *xmldoc.Element) {
+	for _, x := range ineffectiveAttrs {
 		if !strings.Contains(x.elements, e.Name) || !slices.Contains(strings.Fields(x.elements), e.Name) {
 			continue
 		}

@@ -21,7 +21,7 @@ type Command struct {
 	// Args is what follows it; name=value stands for any number of attributes.
 	Args, Help string
 
-	does action
+	action action
 	// path leads from <cluster> to the element, a word per step:
 	//
 	//	clusternodes            the child of this name, made if something is added
@@ -33,10 +33,10 @@ type Command struct {
 	path string
 	// flags are words that become attributes with the value 1, or 0 if they are missing.
 	flags string
-	// said is printed after a success; $1 is word 1.
-	said string
-	// more is what the path cannot say. It runs last.
-	more func(*editor) error
+	// message is printed after a success; $1 is word 1.
+	message string
+	// finish is what the path cannot say. It runs last.
+	finish func(*editor) error
 	// NoUnfence keeps addfenceinst from adding the unfencing that some agents need.
 	NoUnfence bool
 	// Ignore lets rmfencedev remove a device that is used.
@@ -59,7 +59,7 @@ const (
 	remove
 	// pick removes the one that has the given attributes.
 	pick
-	// custom leaves everything to more.
+	// custom leaves everything to finish.
 	custom
 )
 
@@ -74,7 +74,7 @@ func Find(name string) *Command {
 }
 
 // Edits reports whether the command changes the configuration.
-func (c *Command) Edits() bool { return c.does != show }
+func (c *Command) Edits() bool { return c.action != show }
 
 func refuse(format string, args ...any) error {
 	return config.EditError(fmt.Sprintf(format, args...))
@@ -136,20 +136,20 @@ func (c *Command) Edit(doc *xmldoc.Document, args []string) (message string, err
 		return "", err
 	}
 	x := &editor{c: c, doc: doc, words: words, attrs: attrs}
-	if c.does != custom {
+	if c.action != custom {
 		if err := x.walk(); err != nil {
 			return "", err
 		}
 	}
-	if c.more != nil {
-		if err := c.more(x); err != nil {
+	if c.finish != nil {
+		if err := c.finish(x); err != nil {
 			return "", err
 		}
 	}
 	if c.Name != "setversion" {
 		config.Bump(doc)
 	}
-	message = c.said
+	message = c.message
 	for i, w := range words {
 		message = strings.ReplaceAll(message, "$"+strconv.Itoa(i+1), w)
 	}
@@ -168,18 +168,18 @@ func (x *editor) word(number string) string {
 // step is a word of a path with the words of the command line in it.
 type step struct {
 	elem       string
-	must       bool
+	required   bool
 	key, value string       // the attribute that finds it, if any
-	gets       []config.Arg // attributes that it gets
+	attrs      []config.Arg // attributes that it gets
 }
 
 func (x *editor) step(text string) (s step) {
-	text, s.must = strings.CutPrefix(text, "!")
+	text, s.required = strings.CutPrefix(text, "!")
 	parts := strings.Split(text, "=")
 	for _, more := range parts[1:] {
 		attr, n, _ := strings.Cut(more, ":")
 		if value := x.word(n); value != "" {
-			s.gets = append(s.gets, config.Arg{Name: attr, Value: value})
+			s.attrs = append(s.attrs, config.Arg{Name: attr, Value: value})
 		}
 	}
 	key := strings.Split(parts[0], ":")
@@ -225,7 +225,7 @@ func (x *editor) walk() error {
 	if last.key != "" {
 		attrs = []config.Arg{{Name: last.key, Value: last.value}}
 	}
-	attrs = append(append(attrs, last.gets...), x.attrs...)
+	attrs = append(append(attrs, last.attrs...), x.attrs...)
 	for f := range strings.FieldsSeq(x.c.flags) {
 		value := "0"
 		if slices.Contains(x.words[1:], f) {
@@ -234,20 +234,20 @@ func (x *editor) walk() error {
 		attrs = append(attrs, config.Arg{Name: f, Value: value})
 	}
 	parent, in := x.doc.Root, "in "+x.doc.Name
-	removes := x.c.does == remove || x.c.does == pick
+	removes := x.c.action == remove || x.c.action == pick
 	for _, s := range steps[:len(steps)-1] {
 		found := s.found(parent)
 		switch {
 		case len(found) > 0:
 			parent = found[0]
-		case s.key != "" || s.must:
+		case s.key != "" || s.required:
 			return refuse("%s does not exist %s", s, in)
 		case removes:
 			return refuse("%s does not exist %s", last, in)
 		case len(attrs) == 0:
 			return nil // nothing to set, and nothing there
 		default:
-			parent = put(parent, s.elem)
+			parent = addElement(parent, s.elem)
 		}
 		if s.key != "" {
 			in = fmt.Sprintf("in %s %s", s, in)
@@ -256,15 +256,15 @@ func (x *editor) walk() error {
 	switch found := last.found(parent); {
 	case removes:
 		return x.remove(parent, last, found, in)
-	case x.c.does == add:
+	case x.c.action == add:
 		return x.add(parent, last, found, attrs, in)
 	case len(found) == 0 && len(attrs) == 0:
 		return nil
 	case len(found) == 0:
-		x.e = put(parent, last.elem)
+		x.e = addElement(parent, last.elem)
 	default:
 		x.e = found[0]
-		if len(attrs) == 0 && (x.c.does == replace || len(x.e.Elements()) == 0) {
+		if len(attrs) == 0 && (x.c.action == replace || len(x.e.Elements()) == 0) {
 			parent.Remove(x.e)
 			return nil
 		}
@@ -274,7 +274,7 @@ func (x *editor) walk() error {
 			}
 		}
 	}
-	return give(x.e, attrs)
+	return setAttrs(x.e, attrs)
 }
 
 // add adds a child, unless there is one with its key, or just the same.
@@ -283,24 +283,24 @@ func (x *editor) add(parent *xmldoc.Element, s step, found []*xmldoc.Element, at
 		if s.key != "" {
 			return refuse("%s already exists %s", s, in)
 		}
-		if has(e, attrs) && len(e.Attrs) == len(attrs) {
+		if hasAttrs(e, attrs) && len(e.Attrs) == len(attrs) {
 			return refuse("%s with these options already exists %s", s, in)
 		}
 	}
-	x.e = put(parent, s.elem)
-	return give(x.e, attrs)
+	x.e = addElement(parent, s.elem)
+	return setAttrs(x.e, attrs)
 }
 
 func (x *editor) remove(parent *xmldoc.Element, s step, found []*xmldoc.Element, in string) error {
-	found = slices.DeleteFunc(found, func(e *xmldoc.Element) bool { return !has(e, x.attrs) })
+	found = slices.DeleteFunc(found, func(e *xmldoc.Element) bool { return !hasAttrs(e, x.attrs) })
 	switch {
-	case x.c.does == pick && len(x.attrs) == 0:
+	case x.c.action == pick && len(x.attrs) == 0:
 		return refuse("say which %s: --%s needs options such as name=value", s, x.c.Name)
-	case len(found) == 0 && x.c.does == pick:
+	case len(found) == 0 && x.c.action == pick:
 		return refuse("%s with these options does not exist %s", s, in)
 	case len(found) == 0:
 		return refuse("%s does not exist %s", s, in)
-	case len(found) > 1 && x.c.does == pick:
+	case len(found) > 1 && x.c.action == pick:
 		return refuse("%d times there is %s with these options %s: say more of them", len(found), s, in)
 	}
 	for _, e := range found {
@@ -309,17 +309,17 @@ func (x *editor) remove(parent *xmldoc.Element, s step, found []*xmldoc.Element,
 	return nil
 }
 
-// put adds an element. In the whole configuration the nodes, their fence devices and
+// addElement adds an element. In the whole configuration the nodes, their fence devices and
 // the services come last.
-func put(parent *xmldoc.Element, name string) *xmldoc.Element {
+func addElement(parent *xmldoc.Element, name string) *xmldoc.Element {
 	if parent.Parent != nil || name == "clusternodes" || name == "fencedevices" || name == "rm" {
 		return parent.Append(xmldoc.NewElement(name))
 	}
 	return parent.Prepend(xmldoc.NewElement(name))
 }
 
-// give sets attributes, each once.
-func give(e *xmldoc.Element, attrs []config.Arg) error {
+// setAttrs sets attributes, each once.
+func setAttrs(e *xmldoc.Element, attrs []config.Arg) error {
 	for i, a := range attrs {
 		if slices.ContainsFunc(attrs[:i], func(b config.Arg) bool { return b.Name == a.Name }) {
 			return refuse("%s is given twice", a.Name)
@@ -329,8 +329,8 @@ func give(e *xmldoc.Element, attrs []config.Arg) error {
 	return nil
 }
 
-// has reports whether e has all these attributes.
-func has(e *xmldoc.Element, attrs []config.Arg) bool {
+// hasAttrs reports whether e has all these attributes.
+func hasAttrs(e *xmldoc.Element, attrs []config.Arg) bool {
 	return !slices.ContainsFunc(attrs, func(a config.Arg) bool {
 		v, ok := e.Attr(a.Name)
 		return !ok || v != a.Value
