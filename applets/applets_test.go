@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/applets"
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -75,6 +76,7 @@ func TestApplets_Folders(t *testing.T) {
 // TestApplets_Complete checks that each applet has its manual page, which
 // mentions every alias and every flag of its help, and a script.
 func TestApplets_Complete(t *testing.T) {
+	t.Parallel()
 	for _, e := range applets.All() {
 		t.Run(e.Name, func(t *testing.T) {
 			if scripts, _ := filepath.Glob("testdata/" + e.Name + "_*.txtar"); len(scripts) == 0 {
@@ -115,6 +117,77 @@ func TestApplets_Complete(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestApplets_OptionsFollowOperands checks, with --help, that every command and subcommand
+// reads an option after an operand.
+func TestApplets_OptionsFollowOperands(t *testing.T) {
+	t.Parallel()
+	// Their original fails when it prints its help, unless the option stands alone.
+	helpFails := []string{"clusvcadm", "fence_ack_manual"}
+	checked := 0
+	var check func(a *applet.Applet, command ...string)
+	check = func(a *applet.Applet, command ...string) {
+		want := helpOf(t, a, command...)
+		subcommands := helpCommands(want)
+		for _, sub := range subcommands {
+			if sub != "help" {
+				check(a, append(slices.Clip(command), sub)...)
+			}
+		}
+		line := slices.Concat([]string{a.Name}, command, []string{"operand", "--help"})
+		wrapsProgram := a.Name == "phasim" && slices.Equal(command, []string{"exec"})
+		if len(subcommands) > 0 || wrapsProgram {
+			return
+		}
+		checked++
+		env := platformtest.NewEnv(t)
+		err := a.Run(t.Context(), env.Env, line)
+		if env.Stdout.String() != want || (err != nil) != slices.Contains(helpFails, a.Name) {
+			t.Errorf("%q does not print the help: %v\n%s%s", line, err, env.Stdout, env.Stderr)
+		}
+	}
+	for _, e := range applets.All() {
+		check(e.Applet)
+	}
+	if checked < 100 {
+		t.Errorf("only %d commands were checked", checked)
+	}
+}
+
+// TestApplets_AgentsRefuseSurplus checks every action of every resource agent, under its
+// names for rgmanager and for Pacemaker. An option that it does not know is surplus, too.
+func TestApplets_AgentsRefuseSurplus(t *testing.T) {
+	t.Parallel()
+	const ocfErrArgs = 2
+	arguments := map[string][]string{
+		"migrate": {"node"}, "migrate_to": {"node"},
+		"add-client": {"client", "server"}, "del-client": {"client", "server"},
+	}
+	usageLine := regexp.MustCompile(`^usage: \S+ \{?([^}\n]*)`)
+	checked := 0
+	for _, e := range applets.All() {
+		if !strings.HasPrefix(e.Links[0], "share/cluster/") {
+			continue
+		}
+		list := usageLine.FindStringSubmatch(helpOf(t, e.Applet))[1]
+		for action := range strings.FieldsSeq(strings.NewReplacer("|", " ", "--help", "").Replace(list)) {
+			for name, surplus := range map[string]string{e.Name: "web", e.Aliases[0]: "--force"} {
+				checked++
+				env := platformtest.NewEnv(t)
+				env.Vars["OCF_RESOURCE_INSTANCE"] = "web"
+				line := slices.Concat([]string{name, action}, arguments[action], []string{surplus})
+				status := exit.Status(e.Run(t.Context(), env.Env, line), env.Stderr)
+				want := fmt.Sprintf("surplus argument %q after %s", surplus, action)
+				if status != ocfErrArgs || !strings.Contains(env.Stderr.String(), want) || env.Stdout.String() != "" {
+					t.Errorf("%q: status %d\n%s%s", line, status, env.Stdout, env.Stderr)
+				}
+			}
+		}
+	}
+	if checked < 100 {
+		t.Errorf("only %d calls were checked", checked)
 	}
 }
 

@@ -48,6 +48,8 @@ type Applet struct {
 	// an *exit.Error for a status of the applet's own contract, and any other
 	// error for status 1 with the error's text as one line on standard error.
 	//
+	// Run parses args with package cmdline.
+	//
 	// The argument --help alone succeeds and prints on standard output, among
 	// other things, a line per option: blanks, then all spellings of the
 	// option ("   -n, --plug value  the guest"), then two blanks or a tab and

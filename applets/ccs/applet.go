@@ -40,13 +40,14 @@ var Applet = applet.Applet{
 // exitFailed is the only status of ccs(8) besides 0.
 const exitFailed = 1
 
-// help lists the general options, and then the commands. %d is the number of general options.
+// help lists the general options, and then the commands. %[1]d is the number of general options.
 const help = `Usage: ccs [-f FILE | -h HOST] --COMMAND [arguments] [name=value ...]
-
+{{define "line"}}  {{spellings . | printf "%%-44s"}}  {{.Usage}}
+{{end}}
 Where and how:
-{{options (slice .Flags 0 %[1]d) 2 46}}
+{{range slice .Flags 0 %[1]d}}{{template "line" .}}{{end}}
 Commands, one at a time:
-{{options (slice .Flags %[1]d) 2 46}}`
+{{range slice .Flags %[1]d}}{{template "line" .}}{{end}}`
 
 // tool is one call.
 type tool struct {

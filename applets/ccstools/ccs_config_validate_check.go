@@ -25,7 +25,8 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 	}
 	report := config.Validate(doc, config.Options{
 		Rules: rules, HasAgent: func(agent string) bool { return runner.Installed(t.env, agent) },
-		HasResource: t.hasResource, OCF: localnode.OCF(c.Context, t.env), Resolve: localnode.Resolver(c.Context, t.env, doc),
+		HasResource: t.hasResource, OCF: localnode.OCF(c.Context, t.env),
+		Resolve: localnode.Resolver(c.Context, t.env, doc),
 	})
 	for _, i := range report.Issues {
 		if i.Class != config.Warning || !c.Bool("quiet") {

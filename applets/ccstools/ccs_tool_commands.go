@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -32,7 +33,8 @@ func boolean(long, short, usage string) cli.Flag {
 
 func (t *toolCmd) commands() []*cli.Command {
 	list := []*cli.Command{
-		{Name: "help", Usage: "print the commands", Action: cli.ShowAppHelp},
+		{Name: "help", Usage: "print the commands", Action: cli.ShowAppHelp,
+			Flags: []cli.Flag{&cmdline.FuncFlag{Name: "help", Aliases: []string{"h"}, Instead: cli.ShowAppHelp}}},
 		{Name: "query", Usage: "print the result of an XPath query on the configuration", ArgsUsage: "XPATH",
 			Action: t.query,
 			Flags:  []cli.Flag{boolean("lite", "n", "use the reduced path language")}},

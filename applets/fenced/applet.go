@@ -54,8 +54,9 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	var o options
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: help,
-		Flags:                 append(o.flags(), cmdline.HelpFlag("-h", "this text"), cmdline.SuiteVersionFlag(args[0])),
-		Action:                cmdline.RefuseOperands(func(*cli.Context) error { return serve(ctx, env, args, o) }),
+		Flags: append(o.flags(), cmdline.HelpFlag("-h", "this text"),
+			cmdline.SuiteVersionFlag(args[0])),
+		Action: cmdline.RefuseOperands(func(*cli.Context) error { return serve(ctx, env, args, o) }),
 	}, args)
 }
 
@@ -100,13 +101,15 @@ func (o *options) flags() []cli.Flag {
 		delayFlag("f", "delay before fencing after a node failed (0); -1 forever", -1, &o.PostFailDelay),
 		delayFlag("R", "wait for a manual override after a failed attempt (3)", minOverride, &o.OverrideTime),
 		&cli.StringFlag{
-			Name: "O", Usage: "`PATH` the pipe for it (/var/run/cluster/fenced_override)", Destination: &o.OverridePath,
+			Name: "O", Usage: "`PATH` the pipe for it (/var/run/cluster/fenced_override)",
+			Destination: &o.OverridePath,
 		},
 		&cli.BoolFlag{
 			Name: "join", Usage: `join the fence domain at once, as "fence_tool join" does`, Destination: &o.Join,
 		},
 		&cli.BoolFlag{
-			Name: "after-stop", Usage: "for systemd: leave the fence domain if no daemon has", Destination: &o.AfterStop,
+			Name: "after-stop", Usage: "for systemd: leave the fence domain if no daemon has",
+			Destination: &o.AfterStop,
 		},
 	}
 }

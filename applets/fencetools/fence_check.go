@@ -77,7 +77,9 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "d", Usage: "no log file", Destination: &t.noLog},
 			&cli.BoolFlag{Name: "v", Usage: "tell of every check", Destination: &t.verbose},
-			&cli.BoolFlag{Name: "e", Usage: "show the agents' arguments where something failed", Destination: &t.shown},
+			&cli.BoolFlag{
+				Name: "e", Usage: "show the agents' arguments where something failed", Destination: &t.shown,
+			},
 			&cli.BoolFlag{
 				Name: "f", Usage: "do not ask whether the cluster and the fence domain are in order",
 				Destination: &t.forced,

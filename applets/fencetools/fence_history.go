@@ -62,7 +62,8 @@ func runHistory(ctx context.Context, env platform.Env, args []string) error {
 			return showHistory(c, env, conf)
 		},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			return exit.Errorf(historyExitUsage, "fence_history: %s; see 'fence_history --help'", cmdline.GoWording(err))
+			return exit.Errorf(historyExitUsage, "fence_history: %s; see 'fence_history --help'",
+				cmdline.GoWording(err))
 		},
 	}
 	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)

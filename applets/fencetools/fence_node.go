@@ -102,7 +102,9 @@ func (t *nodeCmd) flags() []cli.Flag {
 			Name: "S", Usage: "ask for the status, by all devices of all methods",
 			Set: cmdline.NeverFails(func(string) { t.mode = method.ModeStatus }),
 		},
-		&cmdline.FuncFlag{Name: "m", Arg: "NUMBER", Usage: "ask only method NUMBER, from 1; with -S", Set: t.setMethod},
+		&cmdline.FuncFlag{
+			Name: "m", Arg: "NUMBER", Usage: "ask only method NUMBER, from 1; with -S", Set: t.setMethod,
+		},
 		&cli.BoolFlag{Name: "v", Usage: "say how each device did; -vv also with its arguments", Count: &t.verbose},
 		&cmdline.FuncFlag{
 			Name: "e", Arg: "0|1", Usage: "tell fenced that the node was fenced (1)",

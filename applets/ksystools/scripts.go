@@ -55,6 +55,8 @@ func Script(name, summary string, run func(*ksys.Script, context.Context) int) P
 func RunAgent(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
 	return cmdline.Dialect{FaultsAreOperands: true}.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: ksys.AgentUsage,
-		Action:                func(c *cli.Context) error { return exit.With(ksys.Agent(ctx, env, m, c.Args().Slice())) },
+		Action: func(c *cli.Context) error {
+			return exit.With(ksys.Agent(ctx, env, m, c.Args().Slice()))
+		},
 	}, args)
 }

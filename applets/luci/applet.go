@@ -58,8 +58,11 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	o := options{"listen": ":8084", "state": statedir.Default, "idle": luci.DefaultIdle.String()}
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: help,
-		Flags:                 append(o.flags(), cmdline.HelpFlag("-h, --help", "this text"), cmdline.SuiteVersionFlag(args[0])),
-		Action:                func(c *cli.Context) error { return dispatch(ctx, env, o, c.LocalFlagNames(), c.Args().Slice()) },
+		Flags: append(o.flags(), cmdline.HelpFlag("-h, --help", "this text"),
+			cmdline.SuiteVersionFlag(args[0])),
+		Action: func(c *cli.Context) error {
+			return dispatch(ctx, env, o, c.LocalFlagNames(), c.Args().Slice())
+		},
 	}, args)
 }
 

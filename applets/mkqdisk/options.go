@@ -61,7 +61,9 @@ func (r *request) flags() []cli.Flag {
 		return &cmdline.FuncFlag{Name: name, Arg: arg, Usage: usage, Set: cmdline.NeverFails(set)}
 	}
 	return []cli.Flag{
-		option("c", "DEVICE", "make a quorum disk of DEVICE; needs -l", func(v string) { r.device, r.hasDevice = v, true }),
+		option("c", "DEVICE", "make a quorum disk of DEVICE; needs -l", func(v string) {
+			r.device, r.hasDevice = v, true
+		}),
 		option("l", "LABEL", "its label, at most 118 characters", func(v string) { r.label, r.hasLabel = v, true }),
 		option("L", "", "list all quorum disks", func(string) { r.list, r.find = true, false }),
 		option("f", "LABEL", "list those with that label", func(v string) {

@@ -35,7 +35,9 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: help,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "f", Usage: "stay in the foreground, log to standard error", Destination: &o.Foreground},
+			&cli.BoolFlag{
+				Name: "f", Usage: "stay in the foreground, log to standard error", Destination: &o.Foreground,
+			},
 			&cli.BoolFlag{Name: "d", Usage: "log each connection that fails", Destination: &o.Debug},
 			&cli.StringFlag{Name: "c", Usage: "`VER` ignored: the generation of the cluster suite"},
 			&cli.StringFlag{Name: "v", Usage: "`LEVEL` ignored: how much is logged"},

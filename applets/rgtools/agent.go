@@ -26,7 +26,9 @@ func RunAgent(ctx context.Context, env platform.Env, kind agents.Kind, args []st
 	agent := kind.New(machine)
 	return cmdline.Dialect{FaultsAreOperands: true}.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: agent.Usage(args[0]),
-		BashComplete:          func(*cli.Context) { fmt.Fprintln(env.Stdout, strings.Join(agent.ActionNames(), "\n")) },
+		BashComplete: func(*cli.Context) {
+			fmt.Fprintln(env.Stdout, strings.Join(agent.ActionNames(), "\n"))
+		},
 		Action: func(c *cli.Context) error {
 			return exit.With(agent.Main(ctx, env, append([]string{args[0]}, c.Args().Slice()...)))
 		},

@@ -102,7 +102,8 @@ func (t *clustatCmd) run() error {
 func (t *clustatCmd) flags() []cli.Flag {
 	return []cli.Flag{
 		&cmdline.FuncFlag{
-			Name: "i", Arg: "SECONDS", Usage: "refresh every SECONDS seconds; not together with -x", Set: t.setInterval,
+			Name: "i", Arg: "SECONDS", Usage: "refresh every SECONDS seconds; not together with -x",
+			Set: t.setInterval,
 		},
 		&cli.BoolFlag{Name: "I", Usage: "print the id of the local node", Destination: &t.own},
 		&cli.BoolFlag{Name: "l", Usage: "long form of the services", Destination: &t.view.Long},

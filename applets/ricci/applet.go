@@ -69,8 +69,9 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	}
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: help,
-		Flags:                 append(flags(&o), cmdline.HelpFlag("-h", "this text"), cmdline.SuiteVersionFlag(args[0])),
-		Action:                cmdline.RefuseOperands(action),
+		Flags: append(flags(&o), cmdline.HelpFlag("-h", "this text"),
+			cmdline.SuiteVersionFlag(args[0])),
+		Action: cmdline.RefuseOperands(action),
 	}, args)
 }
 

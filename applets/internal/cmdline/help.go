@@ -50,18 +50,28 @@ func withHelpFlag(flags []cli.Flag) []cli.Flag {
 }
 
 // helpCommand is the library's subcommand "help", made anew for each command.
-func helpCommand() *cli.Command {
+func helpCommand(onUsageError cli.OnUsageErrorFunc) *cli.Command {
+	showParent := func(c *cli.Context) error { return ShowHelp(c.Lineage()[1]) }
 	return &cli.Command{
-		Name: "help", Aliases: []string{"h"}, ArgsUsage: "[command]", HideHelp: true,
-		Usage: "Shows a list of commands or help for one command",
+		Name: "help", Aliases: []string{"h"}, ArgsUsage: "[command]",
+		Usage:    "Shows a list of commands or help for one command",
+		Flags:    []cli.Flag{&FuncFlag{Name: "help", Instead: showParent}},
+		HideHelp: true, OnUsageError: onUsageError,
 		Action: func(c *cli.Context) error {
-			parent := c.Lineage()[1]
 			if c.Args().Present() {
-				return cli.ShowCommandHelp(parent, c.Args().First())
+				return cli.ShowCommandHelp(c.Lineage()[1], c.Args().First())
 			}
-			return ShowHelp(parent)
+			return showParent(c)
 		},
 	}
+}
+
+// declaredSubcommands returns the subcommands of c without the one that Run has added.
+func declaredSubcommands(c *cli.Command) []*cli.Command {
+	if c.HideHelpCommand {
+		return c.Subcommands
+	}
+	return c.Subcommands[:len(c.Subcommands)-1]
 }
 
 // ShowHelp prints the help of the command on standard output.
@@ -74,7 +84,8 @@ func ShowHelp(c *cli.Context) error {
 //
 // An old command has its layout in CustomAppHelpTemplate, which also serves those of its
 // subcommands that have no template. In it, {{options FLAGS INDENT WIDTH}} lists flags one a
-// line: INDENT blanks, the spellings in a column of WIDTH, and the description.
+// line: INDENT blanks, the spellings in a column of WIDTH, and the description. For other
+// layouts, {{spellings FLAG}} is the first column alone.
 func Help(c *cli.Context) string {
 	var data any = c.App
 	layout := cmp.Or(c.App.CustomAppHelpTemplate, cli.AppHelpTemplate)
@@ -83,8 +94,12 @@ func Help(c *cli.Context) string {
 	if isSubcommand && (c.App.CustomAppHelpTemplate == "" || own != cli.CommandHelpTemplate) {
 		data, layout = c.Command, cmp.Or(own, cli.SubcommandHelpTemplate)
 	}
+	spellings := func(f cli.Flag) string {
+		head, _ := helpEntry(f)
+		return head
+	}
 	var b strings.Builder
-	cli.HelpPrinterCustom(&b, layout, data, map[string]any{"options": listOptions})
+	cli.HelpPrinterCustom(&b, layout, data, map[string]any{"options": listOptions, "spellings": spellings})
 	return b.String()
 }
 

@@ -43,9 +43,12 @@ type Dialect struct {
 // Run is the function Run for a command with this dialect.
 func (d Dialect) Run(ctx context.Context, env platform.Env, app *cli.App, args []string) error {
 	configure(app, env, args[0])
-	root := &cli.Command{Name: app.Name, Flags: app.Flags, Subcommands: app.Commands, OnUsageError: app.OnUsageError}
 	if app.EnableBashCompletion && args[len(args)-1] == completionFlag && !slices.Contains(args, "--") {
 		return app.RunContext(ctx, args)
+	}
+	root := &cli.Command{
+		Name: app.Name, Flags: app.Flags, Subcommands: app.Commands, OnUsageError: app.OnUsageError,
+		HideHelpCommand: true,
 	}
 	rules := getopt.Rules{Syntax: d.Syntax, FaultsAreOperands: d.FaultsAreOperands}
 	words, faults := rules.Rearrange(d.describe(root), args[1:])
@@ -89,7 +92,7 @@ func configureCommands(commands []*cli.Command, inherited cli.OnUsageErrorFunc) 
 			c.CustomHelpTemplate = cli.CommandHelpTemplate
 		}
 		if !c.HideHelpCommand {
-			c.Subcommands = append(c.Subcommands, helpCommand())
+			c.Subcommands = append(c.Subcommands, helpCommand(c.OnUsageError))
 		}
 	}
 }
@@ -105,11 +108,8 @@ func (d Dialect) describe(c *cli.Command) getopt.Command {
 	for i, f := range c.Flags {
 		out.Options[i] = getopt.Option{Names: f.Names(), Arity: arityOf(f), ForSubcommand: isHelpFlag(f)}
 	}
-	for _, sub := range c.Subcommands {
-		isAddedHelp := sub.Name == "help" && !c.HideHelpCommand && c.HideHelp
-		if !isAddedHelp { // a command whose only subcommand is "help" still has operands
-			out.Subcommands = append(out.Subcommands, d.describe(sub))
-		}
+	for _, sub := range declaredSubcommands(c) {
+		out.Subcommands = append(out.Subcommands, d.describe(sub))
 	}
 	return out
 }

@@ -57,7 +57,7 @@ func UsageError(c *cli.Context, err error, _ bool) error {
 		command = c.Command.HelpName
 	}
 	var fault *getopt.SyntaxError
-	if errors.As(err, &fault) && command != c.App.Name {
+	if errors.As(err, &fault) && len(declaredSubcommands(c.Command)) == 0 {
 		return exit.Errorf(ExitUsage, "%s: %v; see '%s --help'", command, fault, command)
 	}
 	text := GoWording(err)

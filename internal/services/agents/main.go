@@ -66,7 +66,8 @@ func (a *Agent) describeSurplus(env platform.Env, action string, words []string)
 		return fmt.Sprintf("cannot %s %q: this is a resource agent, which reads OCF_RESKEY_ variables; "+
 			"control services with clusvcadm, and see them with clustat", action, words[0])
 	}
-	return fmt.Sprintf("surplus argument %q after %s; parameters come in OCF_RESKEY_ variables", words[allowed], action)
+	return fmt.Sprintf("surplus argument %q after %s; parameters come in OCF_RESKEY_ variables",
+		words[allowed], action)
 }
 
 func (a *Agent) printMetadata(env platform.Env, name string, d Dialect) int {
