@@ -19,6 +19,9 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
+// noRelease names the run before the first release, in which this build plays both parts.
+const noRelease = "no release yet, so this build on both nodes"
+
 // TestPreviousReleases: two nodes are updated one after the other. While one has a
 // release of tools/previous-releases and the other one this, requests work on both,
 // also after stops that failed, and both nodes know the same of the services.
@@ -26,18 +29,21 @@ func TestPreviousReleases(t *testing.T) {
 	t.Parallel()
 	real(t)
 	testskip.IfShort(t, "builds older releases")
-	text, err := os.ReadFile("../../tools/previous-releases")
+	out, err := exec.Command("../../tools/previous-releases").CombinedOutput()
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%v: %s", err, out)
 	}
-	for line := range strings.Lines(string(text)) {
-		commit, why, ok := strings.Cut(strings.TrimSpace(line), " ")
-		if !ok || commit == "#" {
-			continue
-		}
-		t.Run(why, func(t *testing.T) {
+	releases := strings.Fields(string(out))
+	if len(releases) == 0 {
+		releases = []string{noRelease}
+	}
+	for _, release := range releases {
+		t.Run(release, func(t *testing.T) {
 			t.Parallel()
-			old := buildOld(t, commit)
+			old := ""
+			if release != noRelease {
+				old = buildOld(t, release)
+			}
 			for _, first := range []int{0, 1} {
 				t.Run(fmt.Sprintf("n%d first", first+1), func(t *testing.T) {
 					t.Parallel()
@@ -62,14 +68,17 @@ func buildOld(t *testing.T, commit string) string {
 	return filepath.Join(dir, "haobox.old")
 }
 
+// updateOneByOne begins with the program old on both nodes, or with this one if that is "".
 func updateOneByOne(t *testing.T, old string, first int) {
 	const two = `<service name="web" recovery="restart"><script name="web" file="/web"/></service>` +
 		`<service name="db"><script name="db" file="/db"/></service>`
 	l := newLab(t, 2, `<cman two_node="1" expected_votes="1"/>`, two, "web", "db").local()
 	current := l.nodes[0].start
 	for _, m := range l.nodes {
-		m.start = func(args ...string) *exec.Cmd {
-			return exec.Command(old, append([]string{machine.Name}, args...)...)
+		if old != "" {
+			m.start = func(args ...string) *exec.Cmd {
+				return exec.Command(old, append([]string{machine.Name}, args...)...)
+			}
 		}
 		m.run()
 	}

@@ -449,7 +449,8 @@ func (w *world) person(h *host, s *service) {
 		return
 	}
 	actions := []string{
-		"relocate", "restart", "disable", "enable", "stop", "freeze", "unfreeze", "lock", "unlock", "migrate", "convalesce",
+		"relocate", "restart", "disable", "enable", "stop", "freeze", "unfreeze", "lock", "unlock",
+		"migrate", "convalesce",
 	}
 	action := actions[w.rng.IntN(len(actions))]
 	var o state.Options

@@ -154,8 +154,11 @@ func (c *Core) initAdded(n *resource.Node) {
 // catchUp gives an idle service the newest tree, unless it may be running: what has been
 // started is stopped with the tree that has started it.
 func (c *Core) catchUp(l *local) {
-	switch n := c.conf.tree[l.name]; {
-	case l.job != nil:
+	if l.job != nil {
+		return
+	}
+	n := c.conf.tree[l.name]
+	switch {
 	case n == nil:
 		// Gone from the file: the state has it stopped if it is ours.
 		if l.tree != nil && l.tree.KeepOnDelete() {

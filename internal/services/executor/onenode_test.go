@@ -22,7 +22,8 @@ func parse(t testing.TB, text string) Config {
 	return Config{Config: cfg, Set: cfg.Set(resource.Builtin())}
 }
 
-const oneNode = `<cluster name="c" config_version="1"><clusternodes><clusternode name="lnxa" nodeid="1"/></clusternodes>
+const oneNode = `<cluster name="c" config_version="1">
+<clusternodes><clusternode name="lnxa" nodeid="1"/></clusternodes>
 <rm><service name="web"><ip address="10.0.0.1"/><script name="s" file="/bin/true"/></service>
 <service name="off" autostart="0"/></rm></cluster>`
 

@@ -46,9 +46,11 @@ func TestStatusPollInterval(t *testing.T) {
 					}
 				}
 			}
-			conf := strings.Replace(
-				`<cluster name="c" config_version="1"><clusternodes><clusternode name="lnxa" nodeid="1"/></clusternodes>
-<rm><service name="web"><script name="s" file="/bin/true"><action name="status" depth="0" interval="10"/></script></service></rm></cluster>`, "<rm>", "<rm"+tc.attrs+">", 1)
+			conf := `<cluster name="c" config_version="1">
+<clusternodes><clusternode name="lnxa" nodeid="1"/></clusternodes>
+<rm` + tc.attrs + `><service name="web">
+<script name="s" file="/bin/true"><action name="status" depth="0" interval="10"/></script>
+</service></rm></cluster>`
 			step(parse(t, conf).event(), Engine{cluster.Membership{Ring: ring, Members: []cluster.NodeID{1}}},
 				Engine{cluster.Quorum{Ring: ring, Quorate: true}},
 				Engine{cluster.View{

@@ -66,7 +66,7 @@ func (c *Core) wait(r *state.Record) api.Wait {
 	case r.Owner == 0 && (r.State == api.ServiceDisabled || r.State == api.ServiceFailed):
 		return api.Wait{}
 	case !c.hasQuorum():
-		return api.Wait{api.WaitForQuorum, "", "waits for quorum"}
+		return api.Wait{For: api.WaitForQuorum, On: "", Text: "waits for quorum"}
 	case r.Owner != 0 && (c.away(r.Owner) || s.OwnerLost(r)):
 		return c.waitForOwner(r)
 	case r.WaitsForHeir():
@@ -98,19 +98,19 @@ func (c *Core) waitForNode(why api.Obstacle, id cluster.NodeID) api.Wait {
 	name := c.st.NodeName(id)
 	switch {
 	case !slices.Contains(c.engine.members, id):
-		return api.Wait{why, name, state.WhyOwnerGone(name)}
+		return api.Wait{For: why, On: name, Text: state.WhyOwnerGone(name)}
 	case c.away(id):
-		return api.Wait{why, name, "waits until the cluster has noticed that " + name + " is off"}
+		return api.Wait{For: why, On: name, Text: "waits until the cluster has noticed that " + name + " is off"}
 	}
-	return api.Wait{why, name, "waits until rgmanager on " + name + " has joined"}
+	return api.Wait{For: why, On: name, Text: "waits until rgmanager on " + name + " has joined"}
 }
 
 func (c *Core) waitForHeir(r *state.Record) api.Wait {
 	s := c.st
 	heir := s.NodeName(r.Heir)
 	if s.Node(r.Heir).Alive() || s.Node(r.AppointedBy).Alive() {
-		return api.Wait{api.WaitForLease, heir,
-			"waits until its heir " + heir + " has answered, or its lease has run out"}
+		return api.Wait{For: api.WaitForLease, On: heir,
+			Text: "waits until its heir " + heir + " has answered, or its lease has run out"}
 	}
 	w := c.waitForNode(api.WaitForNode, r.Heir)
 	w.Text += ", because that node is its heir"
@@ -122,15 +122,15 @@ func (c *Core) waitToStart(r *state.Record) api.Wait {
 	s := c.st
 	switch unknown := s.UnknownNodes(); {
 	case s.DisarmedUntil != 0:
-		return api.Wait{api.WaitForArming, "", "waits until the cluster is armed"}
+		return api.Wait{For: api.WaitForArming, On: "", Text: "waits until the cluster is armed"}
 	case s.Frozen(r):
-		return api.Wait{api.WaitForThaw, "", "waits until it is unfrozen"}
+		return api.Wait{For: api.WaitForThaw, On: "", Text: "waits until it is unfrozen"}
 	case s.Locked:
-		return api.Wait{api.WaitForUnlock, "", "waits until services are unlocked"}
+		return api.Wait{For: api.WaitForUnlock, On: "", Text: "waits until services are unlocked"}
 	case !r.LocationKnown && len(unknown) > 0:
 		return c.waitForNode(api.WaitForNode, unknown[0])
 	case !s.CanDepend(r):
-		return api.Wait{api.WaitForDependency, s.PolicyOf(r).Depend, s.MissingDependency(r)}
+		return api.Wait{For: api.WaitForDependency, On: s.PolicyOf(r).Depend, Text: s.MissingDependency(r)}
 	}
 	placement := s.Place(r, 0)
 	switch {
@@ -139,9 +139,11 @@ func (c *Core) waitToStart(r *state.Record) api.Wait {
 	case r.RetryAt == 0: // a person has stopped it
 		return api.Wait{}
 	case r.Transition == 0:
-		return api.Wait{api.WaitForConfig, "", "waits until its failover domain has the new configuration"}
+		return api.Wait{
+			For: api.WaitForConfig, On: "", Text: "waits until its failover domain has the new configuration",
+		}
 	}
-	return api.Wait{api.WaitForRetry, "", "no node could start it, and it is tried again every minute"}
+	return api.Wait{For: api.WaitForRetry, On: "", Text: "no node could start it, and it is tried again every minute"}
 }
 
 // waitForAgent names the agent if it runs on this node.
@@ -150,24 +152,28 @@ func (c *Core) waitForAgent(r *state.Record) api.Wait {
 	if l != nil && l.job != nil && len(l.job.runs) > 0 && (l.job.purpose == forTask || l.job.purpose == forUpdate) {
 		step := l.job.runs[0].step
 		if giver := c.formerHolder(step.Node); giver != nil && l.job.runs[0].waitLogged {
-			return api.Wait{api.WaitForResource, giver.name,
-				"waits until " + giver.name + " has stopped " + step.Node.ID()}
+			return api.Wait{For: api.WaitForResource, On: giver.name,
+				Text: "waits until " + giver.name + " has stopped " + step.Node.ID()}
 		}
 		if l.job.purpose == forUpdate {
-			return api.Wait{api.WaitForAgent, self,
-				"changes over to the new configuration, and waits for the " + step.Action + " of " + step.Node.ID()}
+			return api.Wait{For: api.WaitForAgent, On: self,
+				Text: "changes over to the new configuration, and waits for the " + step.Action + " of " +
+					step.Node.ID()}
 		}
-		return api.Wait{api.WaitForAgent, self,
-			"waits for the " + step.Action + " of " + step.Node.ID() + " on " + self}
+		return api.Wait{For: api.WaitForAgent, On: self,
+			Text: "waits for the " + step.Action + " of " + step.Node.ID() + " on " + self}
 	}
 	switch {
 	case len(r.PendingProbes) > 0:
-		return api.Wait{api.WaitForAgent, c.st.NodeName(r.PendingProbes[0]),
-			"is being looked for on " + c.st.NodeNames(r.PendingProbes)}
+		return api.Wait{For: api.WaitForAgent, On: c.st.NodeName(r.PendingProbes[0]),
+			Text: "is being looked for on " + c.st.NodeNames(r.PendingProbes)}
 	case r.Task != state.NoTask:
-		return api.Wait{api.WaitForAgent, c.st.NodeName(r.Owner), "waits for its agents on " + c.st.NodeName(r.Owner)}
+		return api.Wait{
+			For: api.WaitForAgent, On: c.st.NodeName(r.Owner),
+			Text: "waits for its agents on " + c.st.NodeName(r.Owner),
+		}
 	case l != nil && l.started && l.unchecked != "":
-		return api.Wait{api.WaitForCheck, self, "cannot check " + l.unchecked + ": " + unknownReason}
+		return api.Wait{For: api.WaitForCheck, On: self, Text: "cannot check " + l.unchecked + ": " + unknownReason}
 	}
 	return api.Wait{}
 }

@@ -406,6 +406,7 @@ func (a *actor) After(d time.Duration, do func()) {
 	a.p.sim.After(d, func() {
 		switch {
 		case a.dead:
+			return
 		case a.p.sim.Frozen(a.p.id(a.name)):
 			a.After(100*time.Millisecond, do)
 		default:

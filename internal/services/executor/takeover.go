@@ -85,7 +85,7 @@ func (c *Core) updateHeirs() {
 			}
 		case c.mayDismiss(r):
 			h.resigning[r.Name] = true
-			m = append(m, state.HeirItem{state.OpDismiss, r.Name, r.Heir})
+			m = append(m, state.HeirItem{Op: state.OpDismiss, Service: r.Name, Heir: r.Heir})
 		}
 	}
 	if len(m) > 0 {
@@ -113,7 +113,7 @@ func (c *Core) reviewHeirs() (m state.HeirMsg) {
 		}
 		switch {
 		case r.Heir == 0:
-			m = append(m, state.HeirItem{state.OpAppoint, r.Name, want})
+			m = append(m, state.HeirItem{Op: state.OpAppoint, Service: r.Name, Heir: want})
 		case r.HeirMayStart():
 			m = append(m, state.HeirItem{Op: state.OpRevoke, Service: r.Name})
 		}

@@ -55,7 +55,7 @@ boot a`)
 	if group, err = e.Join(executor.Group, event); err != nil {
 		t.Fatal(err)
 	}
-	replica = cluster.NewReplica(foreigner{state.Version + 1, state.Version + 2}, group.Self())
+	replica = cluster.NewReplica(foreigner{oldest: state.Version + 1, newest: state.Version + 2}, group.Self())
 	p.sim.Run(time.Second)
 	p.kept["b"] = []executor.SavedService{{Name: "service:db", Started: true, Epoch: 1},
 		{Name: "service:web", Started: true, Epoch: 1}}

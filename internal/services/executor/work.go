@@ -231,11 +231,12 @@ func (c *Core) stopAgain(l *local, r *state.Record) {
 
 // rebootIfUnstoppable reboots this node if it cannot stop a service of another node.
 func (c *Core) rebootIfUnstoppable(l *local) {
-	switch r := c.st.Records[l.name]; {
-	case r == nil || r.Owner == c.self.Node:
+	r := c.st.Records[l.name]
+	if r == nil || r.Owner == c.self.Node {
 		return
-	case r.Heir == c.self.Node && r.StopFailedOn != c.self.Node: // nobody knows that it is stuck here
-	case r.State == api.ServiceFailed || r.State == api.ServiceDisabled:
+	}
+	unreported := r.Heir == c.self.Node && r.StopFailedOn != c.self.Node // nobody knows that it is stuck here
+	if !unreported && (r.State == api.ServiceFailed || r.State == api.ServiceDisabled) {
 		return
 	}
 	c.hardDown("service " + l.name + " runs here, belongs to another node and could not be stopped")

@@ -312,7 +312,8 @@ func (d *Daemon) CheckManaging() error {
 	return nil
 }
 
-// Submit hands on a request, which names a service in full (Core.FullName). There is one answer, unless it is canceled.
+// Submit hands on a request, which names a service in full (Core.FullName). There is one answer, unless it is
+// canceled.
 func (d *Daemon) Submit(r state.Request, answer func(executor.Reply)) (cancel func()) {
 	id, cancel := d.expectReply(answer)
 	d.Step(executor.Client{ID: id, Request: r})

@@ -249,7 +249,8 @@ func TestDaemon_OrderOfActions(t *testing.T) {
 	t.Parallel()
 	m := working(t)
 	m.execute(
-		[]executor.Action{executor.Save{Services: make([]executor.SavedService, 2)}, executor.HardDown{}, executor.HardDown{}})
+		[]executor.Action{executor.Save{Services: make([]executor.SavedService, 2)}, executor.HardDown{},
+			executor.HardDown{}})
 	m.want("save 2", "reboot")
 	timers := m.timers
 	m.Shutdown(false)

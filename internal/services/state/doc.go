@@ -7,7 +7,8 @@
 // package executor has that, and package scheduler chooses the nodes.
 //
 //	s := state.New(state.Version)
-//	_, err := s.Apply(from, view, state.RequestMsg{ID: 1, Request: state.Relocate{Service: "service:web"}}.Encode(stamp))
+//	m := state.RequestMsg{ID: 1, Request: state.Relocate{Service: "service:web"}}
+//	_, err := s.Apply(from, view, m.Encode(stamp))
 //	effects := s.TakeEffects() // log lines, replies and changes
 //	task := s.Records["service:web"].Task // what its owner has to do now
 //

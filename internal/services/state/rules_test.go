@@ -744,7 +744,7 @@ func TestRules_Isolated(t *testing.T) {
 		"work is left":       func(w *world) { w.st.settled = false },
 		"central processing": func(w *world) { w.st.Policy.Central = true },
 		"it is removed":      func(w *world) { w.web.Removed = true },
-		"a request waits":    func(w *world) { w.web.Queue = make([]pendingRequest, 1) },
+		"a request waits":    func(w *world) { w.web.Queue = []pendingRequest{{request: Unfreeze{}}} },
 	} {
 		w := newWorld(t)
 		change(w)
