@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"strings"
 	"testing"
 	"time"
 

@@ -18,7 +18,7 @@ func TestAppointment_Rights(t *testing.T) {
 		will         Appointment
 		right, waits bool
 	}{
-		{"started by the testator", 1, api.ServiceStarted, NoTask, AfterStopStay,
+		{"started by the appointer", 1, api.ServiceStarted, NoTask, AfterStopStay,
 			Appointment{2, 1, false}, true, false},
 		{"without an heir", 1, api.ServiceStarted, NoTask, AfterStopStay, Appointment{0, 1, false}, false, false},
 		{"revoked", 1, api.ServiceStarted, NoTask, AfterStopStay, Appointment{2, 1, true}, false, false},
