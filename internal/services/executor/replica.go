@@ -75,15 +75,26 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 		c.validation.inbox = append(c.validation.inbox, received{from, msg})
 	}
 	c.heirs.needsReview = c.heirs.needsReview || c.heirs.watched
-	r := effects.Only
-	switch {
-	case from == c.self && c.atRest(r):
-		c.agenda.touched = append(c.agenda.touched, c.local(r.Name))
-	case from == c.self || !effects.Redundant && (r == nil || c.involved(r)):
-		c.agenda.all = true
-	}
+	c.noteAffected(effects, from == c.self)
 	if from == c.self {
 		c.returned(msg)
+	}
+}
+
+// noteAffected puts the services on the agenda that a message may have given this node work for.
+func (c *Core) noteAffected(effects state.Effects, own bool) {
+	r := effects.Only
+	switch {
+	case effects.Redundant:
+		for _, r := range effects.Resigned {
+			if c.involved(r) {
+				c.agenda.touched = append(c.agenda.touched, c.local(r.Name))
+			}
+		}
+	case own && c.atRest(r):
+		c.agenda.touched = append(c.agenda.touched, c.local(r.Name))
+	case own || r == nil || c.involved(r):
+		c.agenda.all = true
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 // Apply changes the state by a message of the member from, which has arrived in view. It returns the message; what is
 // left to do is in TakeEffects. Bytes that cannot be decoded change nothing, and give an error as in Decode.
 func (s *State) Apply(from cluster.Member, view cluster.View, b []byte) (Message, error) {
-	s.out.Only, s.out.Redundant = nil, false
+	s.out.Only, s.out.Resigned, s.out.Redundant = nil, nil, false
 	m, stamp, err := s.Decode(b)
 	if errors.Is(err, ErrMessage) && len(b) > 3 {
 		return nil, fmt.Errorf("message %d of node %d: %w", b[3], from.Node, err)

@@ -23,9 +23,11 @@ type Effects struct {
 	SettingsChanged bool
 	// Only is the one service that the last message can have affected. It is nil if that may be any service.
 	Only *Record
-	// Redundant says that the last message has changed nothing. That is common: every member reports each view
-	// and each node that is off.
+	// Redundant says that the last message has changed nothing but the services in Resigned. That is
+	// common: every member reports each view and each node that is off.
 	Redundant bool
+	// Resigned are the services whose heirs have resigned with the last message.
+	Resigned []*Record
 }
 
 // LogLine is a line for the log of one node or of all.

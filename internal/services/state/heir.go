@@ -45,6 +45,8 @@ func (r *Record) WaitsForHeir() bool {
 
 // applyHeir takes changes of appointments.
 func (s *State) applyHeir(m HeirMsg) {
+	// After a failover every heir resigns. None of those messages may cost a look at all services.
+	s.out.Redundant = !slices.ContainsFunc(m, func(x HeirItem) bool { return x.Op != OpResign })
 	for _, x := range m {
 		switch r := s.Records[x.Service]; {
 		case r == nil:
@@ -57,6 +59,7 @@ func (s *State) applyHeir(m HeirMsg) {
 			continue // only the heir resigns or claims
 		case x.Op == OpResign:
 			r.Appointment = Appointment{}
+			s.out.Resigned = append(s.out.Resigned, r)
 		default:
 			s.applyClaim(r)
 		}
@@ -64,16 +67,18 @@ func (s *State) applyHeir(m HeirMsg) {
 	s.releaseGoneHeirs()
 }
 
-// changeAppointment takes an owner's word. An appointment does not depend on whether the heir
-// is still there: a node that was just cut off may have received it.
+// changeAppointment takes an owner's word. An appointment holds even if the heir has gone,
+// because a node that was just cut off may have received it. Only one that is off cannot use it.
 func (s *State) changeAppointment(r *Record, x HeirItem) {
 	if r.Owner != s.from.Node || r.OwnerInstance != s.from.Instance {
 		return
 	}
-	switch {
-	case x.Op == OpRevoke:
+	if x.Op == OpRevoke {
 		r.Revoked = r.Heir != 0
-	case r.Heir == 0 && s.Node(x.Heir) != nil:
+		return
+	}
+	heir := s.Node(x.Heir)
+	if r.Heir == 0 && heir != nil && (heir.Member || !heir.Safe) {
 		r.Appointment = Appointment{Heir: x.Heir, AppointedBy: r.Owner}
 	}
 }
@@ -104,16 +109,19 @@ func (s *State) applyClaim(r *Record) {
 	s.assignTask(r, TaskStart)
 }
 
-// releaseGoneHeirs ends the appointments whose heir cannot resign and does not run the
-// service: it is off, or its rgmanager ended and the appointer still speaks.
+// releaseGoneHeirs ends the sender's appointments of heirs whose rgmanager has ended. Such an heir
+// cannot resign, and does not run the service. applySafe ends those of a node that is off.
 func (s *State) releaseGoneHeirs() {
 	witness := s.sender()
+	if !witness.Alive() {
+		return
+	}
 	for _, n := range s.Nodes {
-		if n.Member || !n.Safe && n.GoneReason == cluster.Failed {
+		if n.Member || n.Safe || n.GoneReason == cluster.Failed {
 			continue
 		}
 		for _, r := range s.OrderedRecords() {
-			if r.Heir == n.ID && (n.Safe || witness.Alive() && witness.ID == r.AppointedBy) {
+			if r.Heir == n.ID && r.AppointedBy == witness.ID {
 				r.Appointment, s.out.Redundant = Appointment{}, false
 			}
 		}

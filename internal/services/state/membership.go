@@ -19,7 +19,8 @@ func (s *State) applyView(m ViewMsg, view cluster.View) {
 	if s.beganAt == 0 {
 		s.beganAt = s.now
 	}
-	s.out.Redundant = s.knowsView(m)
+	known := s.knowsView(m)
+	s.out.Redundant = known
 	s.Ring, s.viewPending = m.Ring, false
 	s.addMembers(m)
 	downs := s.removeMembers(m)
@@ -37,7 +38,9 @@ func (s *State) applyView(m ViewMsg, view cluster.View) {
 	for _, n := range downs {
 		s.nodeDown(n)
 	}
-	s.dropLostProbes()
+	if !known {
+		s.dropLostProbes()
+	}
 }
 
 // knowsView reports whether the state already has the members of a view, and the quorum

@@ -144,7 +144,6 @@ func (s *State) dropLostProbes() {
 		if r.Task != TaskProbe {
 			continue
 		}
-		s.out.Redundant = false
 		before := len(r.PendingProbes)
 		r.PendingProbes = slices.DeleteFunc(r.PendingProbes, func(id cluster.NodeID) bool {
 			n := s.Node(id)
