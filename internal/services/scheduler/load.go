@@ -26,8 +26,11 @@ func (l Load) plus(o Load) Load { return Load{l.Services + o.Services, l.Exclusi
 
 func (l Load) negated() Load { return Load{-l.Services, -l.Exclusive} }
 
-// addLoad changes the load of a node, if the plan has that node.
+// addLoad changes the load of a node, if the plan has that node. id may be 0.
 func (p *planner) addLoad(id cluster.NodeID, l Load) {
+	if id == 0 {
+		return
+	}
 	i := indexOf(p.nodes, id)
 	if i >= 0 {
 		p.loads[i] = p.loads[i].plus(l)

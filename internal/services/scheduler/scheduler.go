@@ -157,5 +157,10 @@ func (p *planner) place(s *Service, out *Placement) {
 
 // indexOf returns the position of a node, or -1.
 func indexOf(nodes []Node, id cluster.NodeID) int {
-	return slices.IndexFunc(nodes, func(n Node) bool { return n.ID == id })
+	for i := range nodes {
+		if nodes[i].ID == id {
+			return i
+		}
+	}
+	return -1
 }
