@@ -43,10 +43,13 @@ func (c *Core) advanceChange() {
 	if c.change.phase == api.PhaseMessages && c.sent.start != c.change.seq {
 		c.change.phase = api.PhaseQuorum // The kindStart was dropped.
 	}
-	if c.change.phase == api.PhaseQuorum && !c.awaitQuorum(mine) {
-		return
+	if c.change.phase == api.PhaseQuorum {
+		c.awaitQuorum(mine)
 	}
-	if c.change.phase == api.PhaseMessages && !c.awaitMessages() {
+	if c.change.phase == api.PhaseMessages {
+		c.awaitMessages()
+	}
+	if c.change.phase == api.PhaseQuorum || c.change.phase == api.PhaseMessages {
 		return
 	}
 	if c.change.master != c.self.Node {
@@ -62,18 +65,18 @@ func (c *Core) advanceChange() {
 	}
 }
 
-// awaitQuorum tells the others that this node is ready for the change, once it has
-// quorum. It reports whether the wait is over.
-func (c *Core) awaitQuorum(mine *member) bool {
+// awaitQuorum tells the others that this node is ready for the change, once it has quorum. It then goes on to the
+// phase "messages".
+func (c *Core) awaitQuorum(mine *member) {
 	if !c.ringsAgree() {
-		return false
+		return
 	}
 	if !c.engine.quorate() {
 		if !c.logged.notQuorate && c.engine.quorum.Ring == c.engine.members.Ring {
 			c.logged.notQuorate = true
 			c.log(slog.LevelDebug, "check_quorum not quorate")
 		}
-		return false
+		return
 	}
 	v := c.replica.View()
 	c.logRing()
@@ -93,14 +96,12 @@ func (c *Core) awaitQuorum(mine *member) bool {
 		c.send(command{kind: kindStart, changeSeq: c.change.seq})
 	}
 	c.change.phase = api.PhaseMessages
-	return true
 }
 
-// awaitMessages picks the master once all members are ready for the change. It reports
-// whether the wait is over.
-func (c *Core) awaitMessages() bool {
+// awaitMessages picks the master once all members are ready for the change. It then goes on to the phase "fencing".
+func (c *Core) awaitMessages() {
 	if slices.ContainsFunc(c.state.members, func(m member) bool { return m.startedSeq != c.change.seq }) {
-		return false
+		return
 	}
 	c.log(slog.LevelDebug, "wait_messages cg %d got all %d", c.change.seq, len(c.state.members))
 	master, complete := c.state.master()
@@ -110,7 +111,6 @@ func (c *Core) awaitMessages() bool {
 	}
 	c.log(slog.LevelDebug, "set_master from %d to %s node %d", c.change.master, word, master)
 	c.change.master, c.change.phase = master, api.PhaseFencing
-	return true
 }
 
 // sendComplete ends the change, once. The command arrives right after the kindVictimDone of the last victim, and no

@@ -55,11 +55,11 @@ type Core struct {
 	replica    *cluster.Replica
 	state      *state
 	now        time.Time
-	nextTickAt time.Time // see Next
-	actions    []Action  // of this step
+	nextTickAt time.Time // See Next.
+	actions    []Action  // They are the result of the present Step.
 	sent       inFlight
 	revision   uint64
-	exited     bool // the daemon has ended
+	exited     bool // The daemon has ended.
 
 	engine         engineView      // membership.go
 	sync           replication     // replica.go
@@ -100,7 +100,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 		c.revision++
 	}
 	if len(c.work.jobs) > 0 {
-		c.wakeAt(c.now.Add(c.cfg.PauseLimit / 4)) // to notice a pause
+		c.wakeAt(c.now.Add(c.cfg.PauseLimit / 4)) // Regular ticks show whether this node was paused.
 	}
 	out := c.actions
 	c.actions = nil

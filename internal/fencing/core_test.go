@@ -102,7 +102,7 @@ func together(s *solo, cfg fencing.Config) {
 		for _, a := range c.Step(s.now, ev) {
 			switch a := a.(type) {
 			case fencing.Send:
-				order = append(order, msg{from, a.Payload})
+				order = append(order, msg{from: from, b: a.Payload})
 			case fencing.Log:
 				if from == s.self {
 					s.log = append(s.log, a.Text)

@@ -141,9 +141,8 @@ func (c *Core) awaitRelease(j *job) (base time.Time, over bool) {
 // detectPause holds fencing back if this node was paused since the last step.
 func (c *Core) detectPause(now time.Time) {
 	if gap := now.Sub(c.now); len(c.work.jobs) > 0 && gap >= c.cfg.PauseLimit {
-		// The engine may have news that this Step does not know of. It needs a
-		// token to hear that the others call this node failed, and has at hand
-		// what ended by itself, such as the votes of a quorum disk.
+		// The engine may have news that this Step does not know of. It needs a token timeout to learn that the
+		// others have declared this node failed. It knows at once that the votes of a quorum disk have expired.
 		wait := c.cfg.PauseLimit
 		if gap >= c.cfg.Token {
 			wait = c.cfg.Token

@@ -72,7 +72,7 @@ type earlyState struct {
 // switchOn is a node that was switched off early, and that the cluster needs for quorum.
 type switchOn struct {
 	node    cluster.NodeID
-	run     int // 0 between two tries
+	run     int // It is 0 between two tries.
 	tries   int
 	retryAt time.Time
 }
@@ -128,7 +128,9 @@ func (c *Core) vote(v Vote) {
 	e := &c.early
 	if v.Verb == api.VoteWatch {
 		if v.Node == c.self.Node {
-			c.revision += uint64(bit(e.watchedUntil.IsZero()))
+			if e.watchedUntil.IsZero() {
+				c.revision++
+			}
 			e.watchedUntil = c.now.Add(cmp.Or(v.Lease, WatchLease))
 		}
 		return
@@ -167,7 +169,7 @@ func (c *Core) advanceEarly() {
 	}
 	if e.echoesReturned == e.echoesSent {
 		e.echoesSent++
-		c.send(command{kind: kindRaceAck}) // To confirm race version 0 changes nothing.
+		c.send(command{kind: kindRaceAck}) // An echo confirms race version 0, which changes nothing.
 	}
 	quorate := c.quorateWithoutSuspects()
 	for _, s := range e.suspects {
@@ -191,7 +193,7 @@ func (c *Core) dropSuspects() {
 	e := &c.early
 	over := len(e.suspects) > 0 && (e.ring != c.engine.members.Ring.Seq || !c.mayActEarly())
 	if over {
-		e.echoesReturned = e.echoesSent // it may never come
+		e.echoesReturned = e.echoesSent // The echo may never come.
 	}
 	e.suspects = slices.DeleteFunc(e.suspects, func(s *suspect) bool {
 		if !over && e.echoesReturned < s.refutedBy {
@@ -248,7 +250,7 @@ func (c *Core) switchOnEnded(ev FenceEnded) {
 		switch {
 		case s.run != ev.Run:
 			return false
-		case ev.Result.OK, len(ev.Result.Entries) == 0: // no entries: its methods leave it off
+		case ev.Result.OK, len(ev.Result.Entries) == 0: // Without entries, its methods leave it off.
 			return true
 		case s.tries == maxSwitchOns:
 			c.log(slog.LevelError, "cannot switch %s on (%s); switch it on by hand",
@@ -275,7 +277,7 @@ func (c *Core) awaitStall(s *suspect) {
 	if s.stalled {
 		return
 	}
-	if c.now.Sub(s.stallAt) > stallTime { // this node was paused: the echo may be waiting
+	if c.now.Sub(s.stallAt) > stallTime { // This node was paused: the echo may be waiting.
 		s.stallAt = c.now.Add(stallTime)
 	}
 	s.stalled = !c.now.Before(s.stallAt)
@@ -304,7 +306,7 @@ func (c *Core) actOnReport(s *suspect) {
 	case s.seenOff && !s.proven:
 		s.proven = true
 		c.revision++
-		c.cancelEarly(&s.offRun) // somebody may switch it on from now on
+		c.cancelEarly(&s.offRun) // Somebody may switch it on from now on.
 		c.log(slog.LevelInfo, "%s is off; its services need not wait for the token timeout", c.nodeName(s.node))
 	case s.offAt.IsZero() && !s.offTried && c.cfg.PostFailDelay == 0 && c.isEarlyMaster():
 		c.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", c.nodeName(s.node))
@@ -347,7 +349,7 @@ func (c *Core) earlyRunEnded(ev FenceEnded) {
 			if ev.Result.OK && s.offAt.IsZero() {
 				s.offAt = c.now
 			}
-			if len(ev.Result.Entries) == 0 { // no agent has run
+			if len(ev.Result.Entries) == 0 { // No agent has run.
 				c.early.leftOff = slices.DeleteFunc(c.early.leftOff, func(id cluster.NodeID) bool {
 					return id == s.node
 				})

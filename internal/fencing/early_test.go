@@ -12,14 +12,14 @@ import (
 func TestVoteRequest_Check(t *testing.T) {
 	t.Parallel()
 	for r, ok := range map[api.VoteRequest]bool{
-		{api.VoteWatch, "", "z/VM"}:                  true,
-		{api.VoteFailed, "n1", "z/VM"}:               true,
-		{api.VoteOff, "n1", strings.Repeat("x", 64)}: true,
-		{api.VoteOff, "n1", strings.Repeat("x", 65)}: false,
-		{api.VoteOff, "n1", ""}:                      false,
-		{api.VoteOff, "n1", "two\nlines"}:            false,
-		{api.VoteOff, "", "z/VM"}:                    false,
-		{"on", "n1", "z/VM"}:                         false,
+		{Verb: api.VoteWatch, Name: "", Voter: "z/VM"}:                  true,
+		{Verb: api.VoteFailed, Name: "n1", Voter: "z/VM"}:               true,
+		{Verb: api.VoteOff, Name: "n1", Voter: strings.Repeat("x", 64)}: true,
+		{Verb: api.VoteOff, Name: "n1", Voter: strings.Repeat("x", 65)}: false,
+		{Verb: api.VoteOff, Name: "n1", Voter: ""}:                      false,
+		{Verb: api.VoteOff, Name: "n1", Voter: "two\nlines"}:            false,
+		{Verb: api.VoteOff, Name: "", Voter: "z/VM"}:                    false,
+		{Verb: "on", Name: "n1", Voter: "z/VM"}:                         false,
 	} {
 		if err := r.Check(); (err == nil) != ok {
 			t.Errorf("%q: %v", r, err)

@@ -42,7 +42,7 @@ func (Proved) event()  {}
 func (Proofs) event()  {}
 func (Proofs) action() {}
 
-// Fingerprint is the fingerprint of all that cluster.conf says about fencing a node. A secret counts with
+// Fingerprint returns a checksum of all that cluster.conf says about fencing a node. A secret counts with
 // the 16 bits of Login.PasswordID. What a password script prints does not count.
 func Fingerprint(c *config.Config, n *config.Node) uint64 {
 	text := fmt.Appendf(nil, "%q %q", c.Name, n.Name)
@@ -74,14 +74,13 @@ func (all Proofs) find(id cluster.NodeID) *api.Proof {
 	return nil
 }
 
-// put keeps a proof unless a later one of its node is known. It reports whether it did.
-func (all *Proofs) put(p api.Proof) bool {
+// put keeps a proof unless a later one of its node is known.
+func (all *Proofs) put(p api.Proof) {
 	if !all.lacks(p) {
-		return false
+		return
 	}
 	*all = append(slices.DeleteFunc(*all, func(o api.Proof) bool { return o.Node == p.Node }), p)
 	*all = (*all)[max(0, len(*all)-maxProofs):]
-	return true
 }
 
 func (all Proofs) lacks(p api.Proof) bool {
@@ -144,7 +143,7 @@ type proofAttempt struct {
 // proofInputs holds everything that calls for a new proof when it changes.
 type proofInputs struct {
 	sum      uint64
-	instance uint32 // of the node's daemon
+	instance uint32 // It names the node's daemon.
 	refusals int
 }
 
@@ -194,7 +193,7 @@ func (c *Core) NextProof() (next cluster.NodeID, due time.Time) {
 	return next, due
 }
 
-// ProofStarted is the event that this node begins to ask about a node. A Proof may follow.
+// ProofStarted is the event that this node begins to ask about a node. The event Proved may follow.
 type ProofStarted struct{ Node cluster.NodeID }
 
 func (ProofStarted) event() {}
@@ -249,7 +248,9 @@ func (c *Core) isSelfProof(p api.Proof) bool { return p.By == p.Node && len(c.cf
 
 // proofReceived sees a new proof before the state takes it.
 func (c *Core) proofReceived(from cluster.Member, p api.Proof) {
-	c.sent.proofs = max(c.sent.proofs-bit(from == c.self), 0)
+	if from == c.self {
+		c.sent.proofs = max(c.sent.proofs-1, 0)
+	}
 	if from != c.self || p.Final {
 		// The node that would fence has the last word, and fence_node may have hit another machine.
 		delete(c.proving.attempts, p.Node)
@@ -259,7 +260,9 @@ func (c *Core) proofReceived(from cluster.Member, p api.Proof) {
 	t.at, t.failures = c.now, max(t.failures, 1)
 	if p.Sum == n.Fingerprint && c.state.victim(p.Node) == nil {
 		t.inputs = c.proofInputsOf(n)
-		t.failures *= bit(failure != nil)
+		if failure == nil {
+			t.failures = 0
+		}
 	}
 	c.proving.attempts[p.Node] = t
 	old := c.state.proofs.find(p.Node)
@@ -279,7 +282,10 @@ func (c *Core) proofReceived(from cluster.Member, p api.Proof) {
 func (c *Core) shareProofs() {
 	changed := false
 	for _, p := range c.state.proofs {
-		changed = c.proving.saved.put(p) || changed
+		if c.proving.saved.lacks(p) {
+			c.proving.saved.put(p)
+			changed = true
+		}
 	}
 	if changed {
 		c.actions = append(c.actions, slices.Clone(c.proving.saved))

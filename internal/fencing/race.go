@@ -20,7 +20,7 @@ func (s *state) decideRace(failed []cluster.NodeID) (settled bool, wins uint8) {
 	var low, lowFailed cluster.NodeID
 	var weight, weightFailed uint64
 	settled = true
-	for _, m := range s.members { // sorted: the first of each side is its lowest
+	for _, m := range s.members { // They are sorted, so the first of each side is its lowest.
 		if slices.Contains(failed, m.node) {
 			weightFailed += uint64(m.weight)
 			if lowFailed == 0 {
@@ -107,9 +107,8 @@ func (c *Config) rank(v *victim) int {
 	return first + 1
 }
 
-// mayStart says whether an attempt against a victim may begin at a time, base
-// being when its delay ended without the race: in the first half of a turn of
-// this side's. If not, it says when.
+// mayStart reports whether an attempt against a victim may begin now. It may in the first half of each turn of this
+// side. base is when the victim's delays have ended. If the answer is no, the time says when to ask again.
 func (c *Config) mayStart(v *victim, base, now time.Time) (bool, time.Time) {
 	if c.Race == RaceNone || v.reason == api.ReasonProcess {
 		return !now.Before(base), base
@@ -134,8 +133,8 @@ func (c *Config) mayStart(v *victim, base, now time.Time) (bool, time.Time) {
 
 // raceInput is what this node contributes to deciding a fence race.
 type raceInput struct {
-	weight     uint32         // of its services
-	diskMaster cluster.NodeID // the master of the quorum disk
+	weight     uint32         // It is the weight of this node's services.
+	diskMaster cluster.NodeID // It is the master of the quorum disk, or 0.
 }
 
 // sendRaceInput sends this node's input to fence races, and confirms that of the others.

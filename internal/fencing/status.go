@@ -118,7 +118,7 @@ func (c *Core) Domain() []cluster.NodeID {
 	return ids
 }
 
-// Stale says that this node was cut off from the domain: see Info.
+// Stale reports whether this node was cut off from the domain: see Info.
 func (c *Core) Stale() bool { return c.sync.stale }
 
 // Transfers counts how often the state was taken over from others: what Nodes
@@ -136,7 +136,7 @@ func (c *Core) Revision() uint64 { return c.revision }
 func (c *Core) History() []api.FenceOp {
 	ops := slices.Clone(c.state.history)
 	for i := range ops {
-		if ops[i].Name == "" { // fenced by hand: the state has no names of configured nodes
+		if ops[i].Name == "" { // The node was fenced by hand, and the state does not have its name.
 			ops[i].Name = c.nodeName(ops[i].Node)
 		}
 	}

@@ -296,7 +296,7 @@ func (d *decoder) body(c *command) {
 
 // encode returns the snapshot: the version as a uint8, and then the fields of state in the order below.
 func (s *state) encode() []byte {
-	e := newEncoder(s.version, 512+3*opSize*len(s.history)) // texts are short
+	e := newEncoder(s.version, 512+3*opSize*len(s.history)) // Texts are short.
 	e.U64(s.changeSeq)
 	e.Bool(s.joinPending)
 	e.U64(s.raceVersion)
@@ -418,7 +418,8 @@ func (e *encoder) proof(p api.Proof) {
 func (d *decoder) proof() api.Proof {
 	p := api.Proof{Node: d.Node(), By: d.Node(), Sum: d.U64(), Time: d.time(), Since: d.time(), Final: d.Bool()}
 	for range d.Count(maxAnswers, 7) {
-		p.Answers = append(p.Answers, api.DeviceAnswer{d.Text(), d.Text(), api.Outcome(d.U8()), d.Text()})
+		p.Answers = append(p.Answers,
+			api.DeviceAnswer{Method: d.Text(), Device: d.Text(), Outcome: api.Outcome(d.U8()), Detail: d.Text()})
 	}
 	return p
 }

@@ -55,7 +55,10 @@ func drawProof(t *rapid.T) api.Proof {
 		Since: drawTime(t, "since"), Final: rapid.Bool().Draw(t, "final")}
 	for range rapid.IntRange(0, 3).Draw(t, "answers") {
 		p.Answers = append(p.Answers,
-			api.DeviceAnswer{drawText(t, "method"), drawText(t, "device"), api.OutcomeFailed, drawText(t, "detail")})
+			api.DeviceAnswer{
+				Method: drawText(t, "method"), Device: drawText(t, "device"), Outcome: api.OutcomeFailed,
+				Detail: drawText(t, "detail"),
+			})
 	}
 	return p
 }
@@ -424,7 +427,10 @@ func wireOf(version uint8) string {
 		Agent: "fence_zvmip",
 		Code:  api.CodeAgent, OK: true,
 		Start: at(5), End: at(6), Attempts: 7, Reason: api.ReasonNode, Detail: strings.Repeat("x", maxText+1)}
-	proof := api.Proof{50, 51, 52, at(53), at(54), true, []api.DeviceAnswer{{"m", "d", api.OutcomeFailed, "why"}}}
+	proof := api.Proof{
+		Node: 50, By: 51, Sum: 52, Time: at(53), Since: at(54), Final: true,
+		Answers: []api.DeviceAnswer{{Method: "m", Device: "d", Outcome: api.OutcomeFailed, Detail: "why"}},
+	}
 	var out strings.Builder
 	for k := kindNewDaemon; k <= kindProof; k++ {
 		c := command{version: version, kind: k, changeSeq: 1<<40 + 8, node: 9, failureID: 10, externalRing: 11,

@@ -43,7 +43,7 @@ func ParseAction(word string) (string, error) {
 	if slices.Contains(actions, w) {
 		return w, nil
 	}
-	return "", usagef("Failed: Unrecognised action '%s'", clip(word))
+	return "", usagef("Failed: Unrecognised action '%s'", abbreviate(word))
 }
 
 // NeedsPlug reports whether an action is about one guest.

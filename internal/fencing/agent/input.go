@@ -88,8 +88,8 @@ func FromCommandLine(options []Option, line *CommandLine) (*Values, error) {
 	return v, nil
 }
 
-// quiet are the keys that callers send and an agent does not need.
-func quiet(key string) bool {
+// silentlyIgnored reports whether a key is one that callers send and an agent does not need.
+func silentlyIgnored(key string) bool {
 	switch key {
 	case "agent", "name", "nodename", "node", "fail_time", "stonith_timeout", "priority", "provides":
 		return true
@@ -162,15 +162,15 @@ func FromText(options []Option, text []byte) (*Values, error) {
 	}
 	v := &Values{options: options, set: map[string]string{}}
 	for n, line := range bytes.Split(text, []byte("\n")) {
-		if err := v.line(n+1, strings.Trim(string(line), " \t\r\v\f")); err != nil {
+		if err := v.readLine(n+1, strings.Trim(string(line), " \t\r\v\f")); err != nil {
 			return nil, err
 		}
 	}
 	return v, nil
 }
 
-// line reads one line, number n.
-func (v *Values) line(n int, line string) error {
+// readLine reads one line, number n.
+func (v *Values) readLine(n int, line string) error {
 	if line == "" || line[0] == '#' {
 		return nil
 	}
@@ -178,7 +178,7 @@ func (v *Values) line(n int, line string) error {
 		return usagef("Parse error: line %d of standard input has a NUL byte", n)
 	}
 	key, value, ok := strings.Cut(line, "=")
-	key, value = normal(strings.TrimSpace(key)), strings.TrimSpace(value)
+	key, value = foldKey(strings.TrimSpace(key)), strings.TrimSpace(value)
 	if len(value) > 1 && value[0] == '"' && value[len(value)-1] == '"' {
 		value = value[1 : len(value)-1]
 	}
@@ -187,11 +187,11 @@ func (v *Values) line(n int, line string) error {
 	case !ok || o == nil:
 		if misspeltAction(key) {
 			return usagef("Parse error: line %d of standard input, '%s', looks like a misspelt action=; "+
-				"nothing was done", n, clip(line))
+				"nothing was done", n, abbreviate(line))
 		}
-		if !quiet(key) {
+		if !silentlyIgnored(key) {
 			v.Notes = append(v.Notes,
-				fmt.Sprintf("line %d of standard input is ignored: unknown option '%s'", n, clip(key)))
+				fmt.Sprintf("line %d of standard input is ignored: unknown option '%s'", n, abbreviate(key)))
 		}
 		return nil
 	case value == "" && o.Kind != String:
@@ -250,9 +250,9 @@ func editDistance(a, b string) int {
 	return d[len(a)][len(b)]
 }
 
-// clip shortens text of the caller for a message and cuts what stands after
+// abbreviate shortens text of the caller for a message and cuts what stands after
 // the first =: it could be a password under a misspelt key.
-func clip(s string) string {
+func abbreviate(s string) string {
 	if k, _, ok := strings.Cut(s, "="); ok {
 		s = k + "=…"
 	}
@@ -275,26 +275,27 @@ func (v *Values) put(o *Option, value string, strict bool) error {
 		case ok:
 			value = "0"
 		case strict && o.Arg != "":
-			return usagef("Failed: %s must be true or false, not '%s'", o.Name, clip(value))
+			return usagef("Failed: %s must be true or false, not '%s'", o.Name, abbreviate(value))
 		default:
 			v.Notes = append(v.Notes,
-				fmt.Sprintf("%s is ignored: '%s' is neither true nor false", o.Name, clip(value)))
+				fmt.Sprintf("%s is ignored: '%s' is neither true nor false", o.Name, abbreviate(value)))
 			return nil
 		}
 	case Integer:
 		if n, err := strconv.Atoi(value); err != nil || n < 0 {
-			return usagef("Failed: The value of %s must be a whole number from 0 on, not '%s'", o.Name, clip(value))
+			return usagef("Failed: The value of %s must be a whole number from 0 on, not '%s'",
+				o.Name, abbreviate(value))
 		}
 	case Seconds:
 		if _, ok := ParseSeconds(value); !ok {
 			return usagef("Failed: The value of %s must be a number of seconds from 0 to %d, not '%s'",
-				o.Name, maxSeconds, clip(value))
+				o.Name, maxSeconds, abbreviate(value))
 		}
 	case Select:
 		value = strings.ToLower(value)
 		if !slices.Contains(o.Choices, value) {
 			return usagef("Failed: The value of %s must be one of %s, not '%s'",
-				o.Name, strings.Join(o.Choices, ", "), clip(value))
+				o.Name, strings.Join(o.Choices, ", "), abbreviate(value))
 		}
 	}
 	v.set[o.Name] = value

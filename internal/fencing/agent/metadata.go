@@ -15,9 +15,9 @@ type Description struct {
 	Options     []Option
 }
 
-// mixed is the option as the metadata's getopt element and the usage text
+// getoptText is the option as the metadata's getopt element and the usage text
 // write it: "-o, --action=[action]".
-func (o *Option) mixed() string {
+func (o *Option) getoptText() string {
 	var names []string
 	if o.Short != "" {
 		names = append(names, "-"+o.Short[:1])
@@ -96,7 +96,7 @@ func (o *Option) parameter(b *strings.Builder, esc *strings.Replacer, name, attr
 		required = 1
 	}
 	fmt.Fprintf(b, "\t<parameter name=\"%s\" unique=\"0\" required=\"%d\"%s>\n", name, required, attr)
-	fmt.Fprintf(b, "\t\t<getopt mixed=\"%s\" />\n", esc.Replace(o.mixed()))
+	fmt.Fprintf(b, "\t\t<getopt mixed=\"%s\" />\n", esc.Replace(o.getoptText()))
 	fmt.Fprintf(b, "\t\t<content type=\"%s\"", o.contentType())
 	if o.Default != "" {
 		fmt.Fprintf(b, " default=\"%s\"", esc.Replace(o.Default))
@@ -126,7 +126,7 @@ func (d *Description) Usage() string {
 	fmt.Fprintf(&b, "Usage:\n\t%s [options]\nOptions:\n", d.Name)
 	for i := range d.Options {
 		o := &d.Options[i]
-		if o.Ignored || o.mixed() == "" {
+		if o.Ignored || o.getoptText() == "" {
 			continue
 		}
 		text := o.Summary
@@ -139,7 +139,7 @@ func (d *Description) Usage() string {
 		if o.Default != "" {
 			text += " (default " + o.Default + ")"
 		}
-		head := "   " + o.mixed()
+		head := "   " + o.getoptText()
 		column := len(head)
 		b.WriteString(head)
 		for i, word := range strings.Fields(text) {

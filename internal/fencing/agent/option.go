@@ -1,7 +1,7 @@
 // Package agent is the contract between a fence agent and those who call
 // it (fenced, Pacemaker, dlm_controld, people): options on the command line
 // and as key=value lines on standard input, actions, texts, exit statuses and
-// metadata. It knows no device; package zvm below it does.
+// metadata. It knows no device; the agents in internal/hypervisor do.
 //
 // Sources: the Fence Agent API (fence-agents), fence_node(8), the manual
 // chapter 8, and runs of the Python agent fence_zvmip 4.12.1.
@@ -76,11 +76,11 @@ func (o *Option) TakesValue() bool { return o.Kind != Boolean || o.Arg != "" }
 // option's names on standard input.
 func (o *Option) has(key string) bool {
 	return o.Name == key || slices.Contains(o.Aliases, key) || slices.Contains(o.Deprecated, key) ||
-		o.Long != "" && normal(o.Long) == key
+		o.Long != "" && foldKey(o.Long) == key
 }
 
-// normal folds a key: lower case, and "-" equals "_".
-func normal(key string) string { return strings.ReplaceAll(strings.ToLower(key), "-", "_") }
+// foldKey folds a key: lower case, and "-" equals "_".
+func foldKey(key string) string { return strings.ReplaceAll(strings.ToLower(key), "-", "_") }
 
 // find returns the option with the folded key.
 func find(options []Option, key string) *Option {

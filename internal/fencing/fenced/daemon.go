@@ -105,7 +105,7 @@ func (d *Daemon) engineEvent(ev cluster.Event) {
 		d.logView(v)
 	}
 	switch ev.(type) {
-	case cluster.View, cluster.Message: // it may make a victim
+	case cluster.View, cluster.Message: // It may make a victim.
 		d.pollCheck()
 	}
 	d.Step(fencing.Cluster{Event: ev})
@@ -209,7 +209,7 @@ func (d *Daemon) Step(ev fencing.Event) {
 			d.savedDomain = ids
 			d.world.Save(ids)
 		}
-		d.world.Changed() // also reports that a stopping daemon no longer knows the state
+		d.world.Changed() // This also reports that a stopping daemon no longer knows the state.
 	}
 	if d.closed {
 		return
@@ -279,7 +279,7 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 	d.attempts = append(d.attempts, at)
 	program := func(agent method.Start, ended func(method.Ended)) func() {
 		if r, off := run.Off(); off {
-			d.endAttempt(at, r, false) // services need not wait until the node is on again
+			d.endAttempt(at, r, false) // Services need not wait until the node is on again.
 		}
 		if !a.StatusOnly {
 			d.proving.heldUntil = d.world.Now().Add(proofHoldOff)
@@ -289,7 +289,7 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 	at.kill = run.Go(d.world.Now, actions, program, func(done method.Done) {
 		r, level := done.Answer(a), slog.LevelDebug
 		if !slices.Contains(d.attempts, at) {
-			level = slog.LevelWarn // the core has logged its result already
+			level = slog.LevelWarn // The core has logged its result already.
 		}
 		if done.Overflow > 0 {
 			d.log(slog.LevelError, "fence_node log overflow %d", done.Overflow)
@@ -314,7 +314,7 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 func (d *Daemon) endAttempt(at *attempt, r fencing.Result, canceled bool) {
 	i := slices.Index(d.attempts, at)
 	if i < 0 {
-		return // it was canceled
+		return // It was canceled.
 	}
 	d.attempts = slices.Delete(d.attempts, i, i+1)
 	d.world.Do(Attempted{at.Fence, r, canceled})

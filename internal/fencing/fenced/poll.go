@@ -44,7 +44,7 @@ func (d *Daemon) updatePolling() {
 	switch {
 	case !f.active:
 		d.poll()
-	case f.cancelWeight != nil: // something else is to be asked from now on
+	case f.cancelWeight != nil: // Something else is to be asked from now on.
 		f.cancelWeight()
 		f.cancelWeight = nil
 		d.askDisk()

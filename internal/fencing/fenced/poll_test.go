@@ -66,8 +66,8 @@ func racers(t *testing.T) (first, second *racer) {
 	return first, second
 }
 
-// TestFeeds_Questions: the daemon asks only what its policy needs, and in one round at a time.
-func TestFeeds_Questions(t *testing.T) {
+// TestPoll_Questions: the daemon asks only what its policy needs, and in one round at a time.
+func TestPoll_Questions(t *testing.T) {
 	t.Parallel()
 	const none, services, qdisk = fencing.RaceNone, fencing.RaceServices, fencing.RaceQdisk
 	for _, tc := range []struct {
@@ -97,8 +97,8 @@ func TestFeeds_Questions(t *testing.T) {
 	}
 }
 
-// TestFeeds_ChangeBetweenRounds: a new policy does not begin a second series of rounds.
-func TestFeeds_ChangeBetweenRounds(t *testing.T) {
+// TestPoll_ChangeBetweenRounds: a new policy does not begin a second series of rounds.
+func TestPoll_ChangeBetweenRounds(t *testing.T) {
 	t.Parallel()
 	r, _ := racers(t)
 	r.follow(fencing.RaceServices)
@@ -111,9 +111,9 @@ func TestFeeds_ChangeBetweenRounds(t *testing.T) {
 	}
 }
 
-// TestFeeds_Victim: while there is a victim rgmanager may not wait with its answer, because each round looks for a
+// TestPoll_Victim: while there is a victim rgmanager may not wait with its answer, because each round looks for a
 // fence_check.
-func TestFeeds_Victim(t *testing.T) {
+func TestPoll_Victim(t *testing.T) {
 	t.Parallel()
 	r, _ := racers(t)
 	r.exits = exits{"reboot": "hangs"}
@@ -126,7 +126,7 @@ func TestFeeds_Victim(t *testing.T) {
 	}
 }
 
-func TestFeeds_EndWithTheDaemon(t *testing.T) {
+func TestPoll_EndWithTheDaemon(t *testing.T) {
 	t.Parallel()
 	r, _ := racers(t)
 	r.follow(fencing.RaceQdisk)
@@ -137,9 +137,9 @@ func TestFeeds_EndWithTheDaemon(t *testing.T) {
 	}
 }
 
-// TestFeeds_DecideRaces: the second node crashes. The first one has the lower number, and so it fences at once,
+// TestPoll_DecideRaces: the second node crashes. The first one has the lower number, and so it fences at once,
 // unless the second one had more services or was the master of the quorum disk. An error is not an answer.
-func TestFeeds_DecideRaces(t *testing.T) {
+func TestPoll_DecideRaces(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		policy        fencing.Race

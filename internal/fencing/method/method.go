@@ -82,9 +82,9 @@ type Mode uint8
 
 // The modes.
 const (
-	ModeFence   Mode = iota // methods until one succeeds
-	ModeUnfence             // all unfence devices
-	ModeStatus              // the status of all devices of all methods, or of one
+	ModeFence   Mode = iota // ModeFence tries the methods until one succeeds.
+	ModeUnfence             // ModeUnfence runs all unfence devices.
+	ModeStatus              // ModeStatus asks the devices of all methods, or of one.
 )
 
 // String returns the word that fence_node prints for the mode.
@@ -157,11 +157,11 @@ type Failure uint8
 // Failures of agents. Those after ExitedItself have no exit status.
 const (
 	ExitedItself Failure = iota
-	CannotFork           // no process could be made: the machine is out of something
-	CannotExec           // no such program, or it may not be run
-	Killed               // by a signal
-	TimedOut             // by Limit
-	NotAsked             // it cannot tell the status of a node without harm
+	CannotFork           // The machine lacks the resources for a process.
+	CannotExec           // There is no such program, or it may not be run.
+	Killed               // A signal has ended the agent.
+	TimedOut             // The agent has exceeded its Limit.
+	NotAsked             // It cannot tell the status of a node without harm.
 )
 
 // Ended is the end of an agent.
@@ -182,7 +182,7 @@ type deviceArgs struct {
 
 // step is a run of an agent.
 type step struct {
-	method, device int // as in log lines
+	method, device int // They count from 0, as in log lines.
 	dev            config.Device
 	// action overrides that of the configuration; "" leaves it alone.
 	action string
@@ -392,7 +392,7 @@ func (r *Run) powerSteps(m int, devices []config.Device) []step {
 			offDevices++
 		}
 	}
-	if offDevices == 0 { // success would say nothing
+	if offDevices == 0 { // Success would prove nothing.
 		return []step{{method: m, code: api.CodeNoDevice}}
 	}
 	var off, on []step
@@ -687,7 +687,7 @@ func (r *Run) failMethod(now time.Time) []Action {
 func (r *Run) proceed(now time.Time) []Action {
 	for r.current < len(r.methods) {
 		g := r.methods[r.current]
-		if r.next == len(g) { // all of it succeeded
+		if r.next == len(g) { // All steps of the method have succeeded.
 			if r.mode == ModeFence {
 				return r.finish(true)
 			}

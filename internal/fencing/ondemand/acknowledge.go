@@ -46,7 +46,7 @@ func writeAck(env platform.Env, pipe, node string) (done bool, err error) {
 	f, err := env.FS.OpenFile(pipe, os.O_WRONLY|syscall.O_NONBLOCK, 0)
 	switch {
 	case os.IsNotExist(err), errors.Is(err, syscall.ENXIO): // ENXIO: nobody reads
-		return false, nil // it is gone, or was left behind
+		return false, nil // It is gone, or was left behind.
 	case err != nil:
 		return false, err
 	}

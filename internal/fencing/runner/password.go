@@ -39,8 +39,8 @@ type Passwords struct {
 	// Routine is for a check that no person has ordered. It never sends a password without a turn.
 	Routine bool
 
-	refusals map[string]error // by password
-	tried    map[string]bool  // by password and addresses
+	refusals map[string]error // The key is the password ID.
+	tried    map[string]bool  // The key is the password ID with the addresses.
 }
 
 // check returns why an agent must not run, or nil.

@@ -178,7 +178,7 @@ func (o *output) flush() {
 		longest = max(longest, len(h))
 	}
 	text = redactor.Text(text)
-	if o.truncated { // a secret may have been cut in two
+	if o.truncated { // A secret may have been cut in two.
 		text = text[:max(0, len(text)-longest)]
 	}
 	o.line, o.truncated = o.line[:0], false

@@ -62,10 +62,10 @@ func (r Runner) AskStatus(ctx context.Context, s method.Start) method.Ended {
 func (r Runner) declaredActions(ctx context.Context, file, agent string) (names []string, err error) {
 	f, err := os.Open(file)
 	if err != nil {
-		return nil, nil // the sandbox may hide what haobox-agents.service can run
+		return nil, nil // The sandbox may hide what haobox-agents.service can run.
 	}
 	defer f.Close()
-	text, _ := io.ReadAll(io.LimitReader(f, maxProgram)) // a part can only lack the marks
+	text, _ := io.ReadAll(io.LimitReader(f, maxProgram)) // A part can only lack the marks.
 	if !bytes.Contains(text, []byte("<resource-agent")) && !bytes.Contains(text, []byte("\nfrom fencing import ")) {
 		return nil, nil
 	}
@@ -93,7 +93,8 @@ func PasswordID(s method.Start) string {
 	sum, has := sha256.New(), false
 	for line := range strings.Lines(string(s.Stdin)) {
 		name, _, _ := strings.Cut(line, "=")
-		secret := config.Password("fencedevice", name) || strings.Contains(name, "passw") // also a script
+		// A password script counts too.
+		secret := config.Password("fencedevice", name) || strings.Contains(name, "passw")
 		has = has || secret
 		if secret || slices.Contains([]string{"ip", "ipaddr", "login", "username"}, name) {
 			io.WriteString(sum, line)

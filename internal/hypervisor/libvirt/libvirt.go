@@ -24,7 +24,7 @@ func Follow(ctx context.Context, env platform.Env, undelivered func(error)) erro
 		q.Voter = "libvirt"
 		err := api.NewClient(env.FS).Vote(ctx, q)
 		if e, is := errors.AsType[*unixhttp.Error](err); is && e.Status == http.StatusNotFound && q.Name != "" {
-			return // the host has other guests, too
+			return // The host has other guests, too.
 		}
 		if err != nil {
 			undelivered(err)

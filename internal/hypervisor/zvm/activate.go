@@ -72,7 +72,7 @@ func (c *Core) answerActivate(now time.Time, i int, res result) {
 	}
 	for j := range c.members {
 		if j != i {
-			c.members[j].power = guestUnknown // one of them has it
+			c.members[j].power = guestUnknown // The guest runs on one of them.
 		}
 	}
 }

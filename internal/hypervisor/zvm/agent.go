@@ -489,7 +489,7 @@ func (r *request) power(ctx context.Context, env platform.Env, log *logger, d *d
 			o := d.fence(ctx, p)
 			if o.Err != nil && step == agent.On && r.action == agent.Reboot {
 				log.warn(agent.WaitingOn.String() + ": " + o.Err.Detail)
-				continue // all are off: the reboot has fenced
+				continue // All guests are off, so the reboot has fenced.
 			}
 			if o.Err != nil {
 				return r.conclude(log, o.Err)

@@ -194,7 +194,7 @@ type member struct {
 type stage int
 
 const (
-	stageOff stage = iota // get every member to off, or look
+	stageOff stage = iota // The core switches the guest off, or only asks for its status.
 	stageVerify
 	stageOn
 )
@@ -338,7 +338,7 @@ func (c *Core) answer(now time.Time, a *Answer) {
 func (c *Core) answerMember(now time.Time, i int, call Call, a *Answer) {
 	m := &c.members[i]
 	if call.Function == smapi.ImageConsoleGet {
-		m.nextCallAt = now // whatever became of it
+		m.nextCallAt = now // Fencing goes on, whatever the result.
 		if a.Err == nil && a.Return == 0 {
 			c.notices = append(c.notices,
 				"the console output of guest "+c.plan.Guest+" is in the reader of the SMAPI user")
@@ -366,7 +366,7 @@ func (c *Core) answerMember(now time.Time, i int, call Call, a *Answer) {
 		c.deadline = earlier(c.deadline, now.Add(c.plan.PowerTimeout))
 	}
 	if !m.answered {
-		c.allOffAt = time.Time{} // it takes part from now on
+		c.allOffAt = time.Time{} // It takes part from now on.
 	}
 	m.answered = true
 	res := result{call.Function, a.Return, a.Reason}
@@ -394,7 +394,7 @@ func (c *Core) answerStatus(now time.Time, i int, res result, names []string) {
 	m.fault, m.missing, m.activationCompared = nil, false, false
 	switch {
 	case res.is(0, 12) && contains(names, c.plan.Guest):
-		m.power = guestUnknown // it contradicts itself: ask again
+		m.power = guestUnknown // It contradicts itself: ask again.
 		m.fault = res.fault(c.prefix(i))
 		return
 	case res.is(0, 12), res.is(200, 12):
@@ -406,7 +406,7 @@ func (c *Core) answerStatus(now time.Time, i int, res result, names []string) {
 	case res.is(0, 0):
 		m.power = guestOn
 		if m.changedAt.IsZero() {
-			m.nextCallAt = now // what is next is not a poll
+			m.nextCallAt = now // The next call is not a poll, so it need not wait.
 		}
 	case res.is(200, 16):
 		m.power, m.forced = guestGoingOff, true
@@ -479,11 +479,11 @@ func (c *Core) answerActivationTime(now time.Time, i int, res result, names []st
 	}
 	switch {
 	case !m.recycleAccepted:
-		m.activationTime, m.activationAsked, m.nextCallAt = stamp, true, now // the Recycle is next
+		m.activationTime, m.activationAsked, m.nextCallAt = stamp, true, now // The Recycle is next.
 	case stamp != "" && m.activationTime != "" && stamp != m.activationTime:
 		m.power, m.askedAt, m.recycleProven = guestOff, now, true
 	case res.ret == 0:
-		m.activationCompared, m.nextCallAt = true, now // the same activation as before
+		m.activationCompared, m.nextCallAt = true, now // It is the same activation as before.
 	default:
 		m.power = guestUnknown
 	}
@@ -702,7 +702,7 @@ func (c *Core) nextFunction(m *member, since time.Duration) (function, param str
 // returns true if the operation goes on.
 func (c *Core) excuse(now time.Time, acts *Actions) bool {
 	if !c.onlySilent(now) {
-		return false // or all had said "off", and one did not say it again
+		return false // This includes a member that does not repeat its "off".
 	}
 	switch c.plan.Unreachable {
 	case UnreachableIgnored:
@@ -713,13 +713,13 @@ func (c *Core) excuse(now time.Time, acts *Actions) bool {
 				m.excused = true
 			}
 		}
-		c.deadline = now.Add(c.plan.CallLimit) // for the second round of the others
+		c.deadline = now.Add(c.plan.CallLimit) // The others need time for their second round.
 		c.advanceOff(now, acts)
 		return true
 	case UnreachableDown:
 		if !c.ssiAsked {
 			c.ssiAsked = true
-			c.deadline = now.Add(c.plan.CallLimit) // one more call, off or not
+			c.deadline = now.Add(c.plan.CallLimit) // One more call is allowed, even after the deadline.
 			c.askSSI(now, acts)
 		}
 		return c.query.ID != 0
@@ -744,7 +744,7 @@ func (c *Core) onlySilent(now time.Time) bool {
 		case m.fault != nil || m.pending.ID == 0 || now.Sub(m.sentAt) >= silentAfter:
 			silent++
 		default:
-			return false // the first call has just begun
+			return false // The first call has just begun.
 		}
 	}
 	return silent > 0 && off > 0
@@ -779,7 +779,7 @@ func (c *Core) answerSSI(now time.Time, a *Answer) {
 	case restIsDown(a.SSI, len(c.members)-len(silent), len(silent)):
 		why = "SSI_Query says that it is down"
 	case !c.ssiAsked:
-		return // they may still answer
+		return // They may still answer.
 	case c.forcedOff() && !(result{smapi.SSIQuery, a.Return, a.Reason}).standalone():
 		why, c.excusedMayRun = "guest "+c.plan.Guest+" was forced off on "+c.plan.Members[c.home], true
 	default:
@@ -840,7 +840,7 @@ func (c *Core) startOn(now time.Time) {
 		m := &c.members[i]
 		m.fault, m.permanentFault, m.changedAt, m.pause, m.nextCallAt = nil, false, time.Time{}, firstPause, now
 		if m.recycleProven {
-			m.power, m.recycleProven = guestUnknown, false // it logs on by itself: look first
+			m.power, m.recycleProven = guestUnknown, false // It logs on by itself: look first.
 		}
 	}
 }

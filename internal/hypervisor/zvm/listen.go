@@ -76,10 +76,10 @@ type Listener struct {
 	// ErrNoHeartbeat, a fault of the options, or an error of package smapi.
 	OnBroken func(err error, advice string)
 
-	pause           time.Duration // before the next subscription
-	unreachable     bool          // the last one got no connection
-	standalone      atomic.Bool   // the device has one address, and its system is not in an SSI cluster
-	passwordRefused atomic.Bool   // z/VM does not take the password
+	pause           time.Duration // It comes before the next subscription.
+	unreachable     bool          // The last subscription got no connection.
+	standalone      atomic.Bool   // The device has one address, and its system is not in an SSI cluster.
+	passwordRefused atomic.Bool   // z/VM does not take the password.
 }
 
 // Listen keeps a subscription until ctx ends.

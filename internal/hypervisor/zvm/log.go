@@ -22,7 +22,7 @@ type logger struct {
 	quiet  bool
 	// level is verbose_level: 1 shows what is done, 2 every message.
 	level int
-	debug io.Writer // nil without a debug file
+	debug io.Writer // It is nil without a debug file.
 	// warned has the texts of warnOnce.
 	warned sync.Map
 }

@@ -13,7 +13,7 @@ func (l *Listener) Members(ctx context.Context) (ssi smapi.SSI, err error) {
 	all, _, err := l.Agent.Clients(ctx, l.Env, l.Options)
 	for range all {
 		c := all[l.Server%len(all)]
-		connect, cancel := context.WithTimeout(ctx, heartbeatLimit) // a system that is down does not refuse
+		connect, cancel := context.WithTimeout(ctx, heartbeatLimit) // A system that is down does not refuse.
 		err = reach(connect, c)
 		cancel()
 		if err == nil {

@@ -80,7 +80,7 @@ func (a *Agent) Survey(ctx context.Context, env platform.Env, stdin []byte, conn
 	if err != nil {
 		return Survey{}, err
 	}
-	d := r.device(env, &logger{clock: env.Clock}) // it stays silent at level 0
+	d := r.device(env, &logger{clock: env.Clock}) // It stays silent at level 0.
 	d.limitConnect(connect)
 	return d.survey(ctx, d.login)
 }

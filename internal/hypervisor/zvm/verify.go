@@ -242,7 +242,7 @@ func (c *Core) answerSystems(now time.Time, q Call, a *Answer, res result) {
 	d.tries = 0
 	d.systemQuestions = d.systemQuestions[1:]
 	if d.standalone == 0 && len(d.systems) == len(c.members) {
-		d.systemQuestions = nil // all members are of one cluster
+		d.systemQuestions = nil // All members belong to one cluster.
 	}
 	if d.standalone+len(d.systems) <= len(c.members)-down {
 		return

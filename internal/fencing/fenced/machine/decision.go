@@ -75,7 +75,7 @@ func (m *machine) saveJSON(order *writeQueue, file string, saved any, what strin
 		}
 		text, err := json.Marshal(saved)
 		if err == nil {
-			_ = m.d.Env.FS.MkdirAll(path.Dir(file), 0o755) // the write says what is wrong
+			_ = m.d.Env.FS.MkdirAll(path.Dir(file), 0o755) // The write says what is wrong.
 			err = m.d.Env.FS.WriteFile(file, text, 0o644)
 		}
 		w.next.err = err

@@ -60,7 +60,7 @@ type eventFinder struct {
 
 func (f *eventFinder) name(id cluster.NodeID) string { return api.NodeName(f.conf(), id) }
 
-// engineEvent looks at an event of the engine, and passes it to the core with deliver. If the core witnesses the loss
+// engineEvent looks at an event of the engine, and passes it to the core with deliver. If the core reports the loss
 // of a node meanwhile, the history and the alert share that event.
 func (f *eventFinder) engineEvent(ev cluster.Event, deliver func(cluster.Event)) {
 	switch ev := ev.(type) {
@@ -116,8 +116,8 @@ func (f *eventFinder) quorumChanged(quorate bool) {
 	}
 }
 
-// witnessed publishes what the core has seen happen to a node.
-func (f *eventFinder) witnessed(w fencing.NodeEvent) {
+// nodeEvent publishes what the core has seen happen to a node.
+func (f *eventFinder) nodeEvent(w fencing.NodeEvent) {
 	e := api.Event{
 		Time: f.now().UTC(), Kind: w.Kind, ID: w.ID, Node: w.Name, By: w.By, Detail: w.Detail, Instance: w.Instance,
 	}

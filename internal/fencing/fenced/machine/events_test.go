@@ -165,7 +165,7 @@ func TestEvents_OneEventForEachLoss(t *testing.T) {
 		f := newTestFinder(t, id)
 		f.engineEvent(viewOf(1, 2, 3), func(cluster.Event) {})
 		f.engineEvent(view, func(cluster.Event) {
-			f.witnessed(fencing.NodeEvent{Kind: api.EventLost, Name: "n1", By: f.name(id)})
+			f.nodeEvent(fencing.NodeEvent{Kind: api.EventLost, Name: "n1", By: f.name(id)})
 		})
 		if len(f.events) != 1 || f.events[0].Kind != api.EventLost {
 			t.Errorf("node %d published %+v", id, f.events)
@@ -180,7 +180,7 @@ func TestEvents_LeaveAndMaintenance(t *testing.T) {
 	member := api.FenceDomain{Current: true, Joined: true, Complete: true, Master: 1}
 	disarmed := member
 	disarmed.DisarmedUntil, disarmed.Disarmed = time.Unix(0, 0), "root"
-	leave := func(f *testFinder) { f.witnessed(fencing.NodeEvent{Kind: api.EventLeft, Name: "n3"}) }
+	leave := func(f *testFinder) { f.nodeEvent(fencing.NodeEvent{Kind: api.EventLeft, Name: "n3"}) }
 	for want, step := range map[string]func(*testFinder){
 		"3 node-left: n3 left the cluster cleanly": leave,
 		"1 cluster-disarmed: no fencing and no recovery until 1970-01-01T00:00:00Z (root)": func(f *testFinder) {

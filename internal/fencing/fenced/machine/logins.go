@@ -46,7 +46,7 @@ func (m *machine) endTurn(end fencing.LoginEnded) {
 
 // reportAccepted tells all nodes that an agent has logged in, so that subscriptions and proofs go on.
 func (m *machine) reportAccepted(agent method.Start) {
-	agent, _ = runner.ResolveSecrets(m.agentEnv.FS, agent) // it has just worked
+	agent, _ = runner.ResolveSecrets(m.agentEnv.FS, agent) // It has just worked.
 	password := runner.PasswordID(agent)
 	account := m.opts.Drivers.Account(m.ctx, m.agentEnv, agent.Agent, agent.Stdin)
 	if account != nil {

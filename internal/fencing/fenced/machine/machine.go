@@ -228,7 +228,7 @@ func (m *machine) Do(a fencing.Action) {
 	case fencing.Proofs:
 		m.saveJSON(&m.proofWrites, proofFile, a, "how far fencing is proven")
 	case fencing.NodeEvent:
-		m.finder.witnessed(a)
+		m.finder.nodeEvent(a)
 	case fencing.MayLogin:
 		m.giveTurn(a)
 	case fencing.StopCheck:

@@ -135,7 +135,7 @@ func (m *machine) exchangeSecrets(ctx context.Context) (s secrets.Survey, err er
 	m.secrets.exchanging.Lock()
 	defer m.secrets.exchanging.Unlock()
 	conf := m.Conf()
-	e, err := localnode.OpenEngine(ctx, m.d.Env, conf, corosync.Config{}) // the daemon's own is in the group already
+	e, err := localnode.OpenEngine(ctx, m.d.Env, conf, corosync.Config{}) // The daemon's own is in the group already.
 	if err != nil {
 		return s, err
 	}
@@ -146,7 +146,7 @@ func (m *machine) exchangeSecrets(ctx context.Context) (s secrets.Survey, err er
 	}
 	// The second round passes on what one member had and another lacks.
 	for range 2 {
-		sent, _ := json.Marshal(own) // strings and numbers
+		sent, _ := json.Marshal(own) // Strings and numbers cannot fail.
 		replies, err := channel.Tell(ctx, m.d.Env, e, conf, secretsTopic, sent)
 		if err != nil {
 			return s, err
@@ -220,7 +220,7 @@ func (m *machine) takeSecrets(_ context.Context, _ string, payload []byte) ([]by
 
 // changeSecret serves "haobox secret" and ricci. Without a change, it only says who has what.
 func (m *machine) changeSecret(ctx context.Context, c *secrets.Change) (any, error) {
-	s, err := m.exchangeSecrets(ctx) // first, so that the change is newer than all that the members have
+	s, err := m.exchangeSecrets(ctx) // The change must be newer than all that the members have.
 	if err != nil {
 		return nil, unixhttp.Refuse(http.StatusConflict, err)
 	}

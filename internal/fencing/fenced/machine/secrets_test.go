@@ -26,7 +26,8 @@ func TestNamedSecrets(t *testing.T) {
 <cman two_node="1" expected_votes="1"/>
 <fence_daemon clean_start="1" fence_proof="0"/><clusternodes>
 <clusternode name="n1" nodeid="1"><fence><method name="m"><device name="zvm" port="G1"/></method></fence></clusternode>
-<clusternode name="n2" nodeid="2"><fence><method name="m"><device name="cloud" port="G2"/></method></fence></clusternode>
+<clusternode name="n2" nodeid="2">
+<fence><method name="m"><device name="cloud" port="G2"/></method></fence></clusternode>
 </clusternodes>
 <fencedevices><fencedevice name="zvm" agent="fence_zvmip" ipaddr="127.0.0.1" ipport=%q
  disable_ssl="1" login="me" passwd="secret:zvm"/>

@@ -20,7 +20,7 @@ func (m *machine) vetoShutdowns() {
 	if !localnode.OnCorosync(m.d.Env) {
 		return
 	}
-	for m.ctx.Err() == nil { // a connection that has ended is made again
+	for m.ctx.Err() == nil { // A connection that has ended is made again.
 		if err := m.answerShutdowns(); m.ctx.Err() == nil {
 			m.d.Debugf("not asked before corosync stops: %v", err)
 		}

@@ -66,7 +66,7 @@ type setup struct {
 	conf     *config.Config
 	dirMaint bool
 	nodes    []node
-	shared   []disk // of owner, for all nodes
+	shared   []disk // The user id owner has them for all nodes.
 	// requesters may fence: user ids for TCP, the nodes themselves for IUCV. users
 	// are those that exist for nothing else.
 	requesters, users []string

@@ -226,7 +226,7 @@ func (c *Client) Relocations(ctx context.Context, target string) ([]Relocation, 
 	list, err := callAndDecode(ctx, c, VMRelocateStatus, c.self(), []byte("status_target="+which+"\x00"),
 		DecodeRelocations)
 	if errors.Is(err, &ResultError{Return: 4, Reason: 3001}) {
-		return nil, nil // there is none
+		return nil, nil // There is no relocation.
 	}
 	return list, err
 }
