@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// phase is where a Core is in its life.
+// phase says how far a Core is between its start and its end.
 type phase int
 
 const (
@@ -18,7 +18,7 @@ const (
 	phaseInit
 	phaseRegister
 	phaseRun
-	phaseLast // the last block is being written
+	phaseLeaving // the last block is being written
 	phaseEnd
 )
 
@@ -41,48 +41,68 @@ const (
 type Core struct {
 	cfg   Config
 	phase phase
-	now   Time     // of this step
-	out   []Action // of this step
+	// now is the time of the present step.
+	now Time
+	// out collects the actions of the present step.
+	out []Action
 
-	ring       cluster.RingID
-	members    Mask
-	haveRing   bool
-	score, max int
+	// ring identifies the last membership of the cluster. It is valid if haveRing is true.
+	ring cluster.RingID
+	// members holds the nodes of that membership that have a slot on the disk.
+	members  Mask
+	haveRing bool
+	// score is that of the heuristics, of maxScore. Both are 1 without heuristics.
+	score int
+	// maxScore is the sum of the scores of all heuristics.
+	maxScore int
 
-	own      Status             // this node's block, as the next heartbeat has it
-	wall     int64              // of the last heartbeat
-	peers    [MaxNodes + 1]peer // by id; that of this node stays blank
+	// own is this node's block, as the next heartbeat will write it.
+	own Status
+	// lastWall is the wall clock of the last heartbeat, in Unix seconds.
+	lastWall int64
+	// peers holds the other nodes by id. The entries of 0 and of this node stay zero.
+	peers    [MaxNodes + 1]peer
 	cycle    cycle
-	calls    calls
+	io       diskIO
 	election election
 	ballot   ballot
 	faults   faults
-	feeding  feeding
+	watchdog watchdogState
 
-	initLeft int // cycles until this node takes part
+	// initCyclesLeft counts down the good cycles until this node takes part.
+	initCyclesLeft int
+	// stopping is true while a master that was asked to stop waits for its successor.
 	stopping bool
-	exitLeft int // cycles that a master waits for its successor
-	linger   int // cycles that it stays after its last block
+	// handoverCyclesLeft counts down that wait.
+	handoverCyclesLeft int
+	// lingerCyclesLeft counts down the cycles that a former master stays after it has released its slot.
+	lingerCyclesLeft int
 }
 
-// cycle is the one under way.
+// cycle is one round of reading the disk, deciding and writing the heartbeat.
 type cycle struct {
-	began, next time.Duration
-	idle        bool // waits for next
-	told        bool // that a call hangs
-	bad         bool // an error in it
-	badInARow   int  // with those before
+	startedAt time.Duration
+	// nextAt is when the next cycle begins. It is valid while idle is true.
+	nextAt time.Duration
+	// idle is true when this cycle has ended.
+	idle bool
+	// hangReported is true once a call of this cycle was reported as hung.
+	hangReported bool
+	// failed is true if the disk returned an error in this cycle.
+	failed bool
+	// failuresInARow counts the failed cycles since the last good one.
+	failuresInARow int
 }
 
 // New returns a core. The configuration must be valid.
 func New(cfg Config) *Core {
 	return &Core{
-		cfg: cfg, score: 1, max: 1,
+		cfg: cfg, score: 1, maxScore: 1,
 		own: Status{Updater: uint32(cfg.Node), Node: uint32(cfg.Node), Incarnation: cfg.Incarnation},
 	}
 }
 
-// Step tells the core something and returns what to do.
+// Step passes an event to the core, and returns the actions to carry out in order.
 func (c *Core) Step(now Time, ev Event) []Action {
 	c.now, c.out = now, nil
 	if c.phase == phaseEnd {
@@ -92,19 +112,19 @@ func (c *Core) Step(now Time, ev Event) []Action {
 	case Start:
 		c.start()
 	case Timer:
-		c.timer()
+		c.handleTimer()
 	case Read:
-		c.read(ev.Blocks)
+		c.handleRead(ev.Blocks)
 	case Wrote:
-		c.wrote(ev)
+		c.handleWrote(ev)
 	case Members:
 		c.ring, c.members, c.haveRing = ev.Ring, ev.Nodes, true
-		c.raiseHold()
+		c.computeHold()
 		c.vote(newRing)
 	case Score:
-		c.score, c.max = ev.Score, ev.Max
+		c.score, c.maxScore = ev.Score, ev.Max
 	case Registered:
-		c.registered()
+		c.handleRegistered()
 	case Reload:
 		c.reload(ev.Config)
 	case Stop:
@@ -112,18 +132,18 @@ func (c *Core) Step(now Time, ev Event) []Action {
 	case PeerHung:
 		c.peerHung(ev)
 	case Echo:
-		c.echo(ev)
+		c.handleEcho(ev)
 	case Counted:
-		c.counted(ev)
+		c.handleCounted(ev)
 	}
-	c.watch()
+	c.checkDiskTimeout()
 	return c.out
 }
 
-func (c *Core) do(a Action) { c.out = append(c.out, a) }
+func (c *Core) emit(a Action) { c.out = append(c.out, a) }
 
 func (c *Core) logf(l slog.Level, format string, args ...any) {
-	c.do(Log{l, fmt.Sprintf(format, args...)})
+	c.emit(Log{l, fmt.Sprintf(format, args...)})
 }
 
 // start writes the first heartbeat.
@@ -132,56 +152,56 @@ func (c *Core) start() {
 		return
 	}
 	c.logf(Info, "Quorum Daemon Initializing")
-	c.phase, c.own.State, c.initLeft = phaseInit, StateInitializing, c.cfg.TKO
-	c.calls.lastRead, c.calls.lastWrite, c.cycle.began = c.now.Mono, c.now.Mono, c.now.Mono
-	c.feeding.fed = c.now.Mono
+	c.phase, c.own.State, c.initCyclesLeft = phaseInit, StateInitializing, c.cfg.TKO
+	c.io.lastGoodReadAt, c.io.lastGoodWriteAt, c.cycle.startedAt = c.now.Mono, c.now.Mono, c.now.Mono
+	c.watchdog.fedAt = c.now.Mono
 	c.heartbeat()
 }
 
-// registered lets this node take part, unless it was told to stop meanwhile.
-func (c *Core) registered() {
+// handleRegistered lets this node take part, unless it was told to stop meanwhile.
+func (c *Core) handleRegistered() {
 	c.ballot.registered = true
-	if c.phase == phaseLast {
+	if c.phase == phaseLeaving {
 		return
 	}
 	c.phase = phaseRun
 	c.vote(newRing)
-	c.begin()
+	c.beginCycle()
 }
 
-func (c *Core) timer() {
-	if c.unanswered() && c.now.Mono >= c.ballot.hold {
+func (c *Core) handleTimer() {
+	if c.ringAwaitsVote() && c.now.Mono >= c.ballot.holdUntil {
 		c.vote(newRing)
 	}
-	if c.cycle.idle && c.now.Mono >= c.cycle.next {
-		c.begin()
+	if c.cycle.idle && c.now.Mono >= c.cycle.nextAt {
+		c.beginCycle()
 	}
 }
 
-// begin starts a cycle: read, decide, write.
-func (c *Core) begin() {
-	c.cycle = cycle{began: c.now.Mono, badInARow: c.cycle.badInARow}
-	c.calls.reading, c.calls.readBegan = true, c.now.Mono
-	c.do(ReadDisk{})
+// beginCycle starts a cycle: read, decide, write.
+func (c *Core) beginCycle() {
+	c.cycle = cycle{startedAt: c.now.Mono, failuresInARow: c.cycle.failuresInARow}
+	c.io.reading, c.io.readStartedAt = true, c.now.Mono
+	c.emit(ReadDisk{})
 }
 
-// read goes on with what is on the disk.
-func (c *Core) read(all *Blocks) {
-	if !c.calls.reading || all == nil {
+// handleRead decides on what is on the disk, and writes the heartbeat.
+func (c *Core) handleRead(all *Blocks) {
+	if !c.io.reading || all == nil {
 		return
 	}
-	c.calls.reading = false
-	if c.phase == phaseLast {
+	c.io.reading = false
+	if c.phase == phaseLeaving {
 		c.heartbeat()
 		return
 	}
-	if c.look(all) {
+	if c.observeBlocks(all) {
 		return
 	}
-	if !c.cycle.bad {
-		c.calls.lastRead = c.calls.readBegan
+	if !c.cycle.failed {
+		c.io.lastGoodReadAt = c.io.readStartedAt
 	}
-	c.judge()
+	c.updatePeers()
 	if c.phase == phaseInit {
 		c.initialize()
 		return
@@ -190,21 +210,21 @@ func (c *Core) read(all *Blocks) {
 		return
 	}
 	c.elect()
-	if c.stopping && (c.own.State != StateExiting || c.exitLeft <= 0) {
-		c.last()
+	if c.stopping && (c.own.State != StateExiting || c.handoverCyclesLeft <= 0) {
+		c.leaveDisk()
 		return
 	}
 	c.vote(beforeWrite)
 	c.heartbeat()
 }
 
-// content reports whether the fault is in what was read.
-func content(err error) bool {
+// isCorrupt reports whether a read succeeded, but gave a damaged block.
+func isCorrupt(err error) bool {
 	return errors.Is(err, ErrHeaderCRC) || errors.Is(err, ErrDataCRC) || errors.Is(err, ErrMagic)
 }
 
-// overruled looks at this node's block and reports whether this is the end.
-func (c *Core) overruled(s Status) bool {
+// checkOwnBlock ends the daemon if another node has written into this node's block. It reports whether it did.
+func (c *Core) checkOwnBlock(s Status) bool {
 	if s.Updater == 0 || int(s.Updater) == c.cfg.Node {
 		return false
 	}
@@ -222,28 +242,29 @@ func (c *Core) overruled(s Status) bool {
 // exitFailed is the exit status after a failure (qdiskd(8)).
 const exitFailed = 255
 
-// initialize is a cycle of the time before this node takes part.
+// initialize runs a cycle of the time before this node takes part.
 func (c *Core) initialize() {
-	if !c.cycle.bad {
-		c.initLeft--
+	if !c.cycle.failed {
+		c.initCyclesLeft--
 	}
-	if c.initLeft > 0 {
+	if c.initCyclesLeft > 0 {
 		c.heartbeat()
 		return
 	}
-	c.logf(Info, "Initial score %d/%d", c.score, c.max)
+	c.logf(Info, "Initial score %d/%d", c.score, c.maxScore)
 	c.logf(Info, "Initialization complete")
-	if c.cfg.MinScore > c.max {
-		c.logf(Warning, "Minimum score (%d) is impossible to achieve (heuristic total = %d)", c.cfg.MinScore, c.max)
+	if c.cfg.MinScore > c.maxScore {
+		c.logf(Warning, "Minimum score (%d) is impossible to achieve (heuristic total = %d)",
+			c.cfg.MinScore, c.maxScore)
 	}
-	if c.cfg.StopCman && c.score < c.needed() {
+	if c.cfg.StopCman && c.score < c.neededScore() {
 		c.logf(Critical, "Telling CMAN to leave the cluster; qdisk is not available")
-		c.do(LeaveCluster{})
+		c.emit(LeaveCluster{})
 		c.end(exitFailed, "the score is too low at the start")
 		return
 	}
 	c.own.State, c.phase = StateNone, phaseRegister
-	c.do(Register{})
+	c.emit(Register{})
 }
 
 // heartbeat writes this node's block.
@@ -251,27 +272,27 @@ func (c *Core) heartbeat() {
 	// The others look for a change, so there is one even if the clock stands
 	// still or was set back.
 	next := uint64(max(c.now.Wall, 0))
-	if c.now.Wall == c.wall || next == c.own.Timestamp {
+	if c.now.Wall == c.lastWall || next == c.own.Timestamp {
 		next = c.own.Timestamp + 1
 	}
-	c.own.Timestamp, c.wall = next, c.now.Wall
-	c.own.AverageWrite, c.own.LastWrite = c.calls.times()
+	c.own.Timestamp, c.lastWall = next, c.now.Wall
+	c.own.AverageWrite, c.own.LastWrite = c.io.writeStats()
 	c.write(c.own)
 }
 
 func (c *Core) write(s Status) {
-	c.calls.writes = append(c.calls.writes, pendingWrite{int(s.Node), c.now.Mono})
-	c.do(WriteBlock{int(s.Node), s})
+	c.io.writes = append(c.io.writes, pendingWrite{int(s.Node), c.now.Mono})
+	c.emit(WriteBlock{int(s.Node), s})
 }
 
-// wrote goes on after a write.
-func (c *Core) wrote(ev Wrote) {
-	if len(c.calls.writes) == 0 || c.calls.writes[0].node != ev.Node {
+// handleWrote takes the result of a write. That of the heartbeat ends the cycle.
+func (c *Core) handleWrote(ev Wrote) {
+	if len(c.io.writes) == 0 || c.io.writes[0].node != ev.Node {
 		return // not asked for
 	}
-	began := c.calls.writes[0].began
-	c.calls.writes = c.calls.writes[1:]
-	c.cycle.bad = c.cycle.bad || ev.Err != nil
+	began := c.io.writes[0].startedAt
+	c.io.writes = c.io.writes[1:]
+	c.cycle.failed = c.cycle.failed || ev.Err != nil
 	switch {
 	case ev.Node != c.cfg.Node:
 		if ev.Err != nil {
@@ -281,68 +302,70 @@ func (c *Core) wrote(ev Wrote) {
 	case ev.Err != nil:
 		c.fault(faultOfWrite, "Error writing to quorum disk: %v", ev.Err)
 	default:
-		c.calls.lastWrite = began
-		c.calls.tookWrite(c.now.Mono - began)
+		c.io.lastGoodWriteAt = began
+		c.io.recordWriteTime(c.now.Mono - began)
 		c.feed()
 	}
-	if c.phase == phaseLast && c.linger > 0 {
-		c.linger--
+	if c.phase == phaseLeaving && c.lingerCyclesLeft > 0 {
+		c.lingerCyclesLeft--
 		if ev.Err == nil {
 			c.publish() // the slot is free
 		}
-		c.cycle.idle, c.cycle.next = true, c.cycle.began+c.cfg.Interval
+		c.cycle.idle, c.cycle.nextAt = true, c.cycle.startedAt+c.cfg.Interval
 		return
 	}
-	if c.phase == phaseLast {
-		if len(c.calls.writes) == 0 && !c.calls.reading {
+	if c.phase == phaseLeaving {
+		if len(c.io.writes) == 0 && !c.io.reading {
 			c.end(0, "stopped")
 		}
 		return
 	}
 	c.vote(afterWrite)
-	c.finish()
+	c.finishCycle()
 }
 
-// finish ends a cycle.
-func (c *Core) finish() {
+// finishCycle ends a cycle.
+func (c *Core) finishCycle() {
 	c.publish()
-	took := c.now.Mono - c.cycle.began
-	if c.cfg.Paranoid && c.phase == phaseRun && took > c.cfg.limit() {
-		c.logf(Emergency, "Failed to complete a cycle within %s (%s) - REBOOTING", plural(c.cfg.limit()), micros(took))
+	took := c.now.Mono - c.cycle.startedAt
+	if c.cfg.Paranoid && c.phase == phaseRun && took > c.cfg.evictionTimeout() {
+		c.logf(Emergency, "Failed to complete a cycle within %s (%s) - REBOOTING",
+			plural(c.cfg.evictionTimeout()), micros(took))
 		c.reboot("a cycle took too long")
 		return
 	}
-	c.cycle.badInARow++
-	if !c.cycle.bad {
-		c.cycle.badInARow = 0
+	c.cycle.failuresInARow++
+	if !c.cycle.failed {
+		c.cycle.failuresInARow = 0
 	}
 	// With a watchdog, giving up would reset the node.
 	if c.cfg.MaxErrorCycles > 0 && !c.cfg.IOTimeout && c.cfg.Watchdog == 0 &&
-		c.cycle.badInARow >= c.cfg.MaxErrorCycles {
+		c.cycle.failuresInARow >= c.cfg.MaxErrorCycles {
 		c.logf(Alert, "Too many I/O errors; giving up.")
 		c.end(0, "too many I/O errors")
 		return
 	}
-	c.cycle.idle, c.cycle.next = true, c.cycle.began+c.cfg.Interval
+	c.cycle.idle, c.cycle.nextAt = true, c.cycle.startedAt+c.cfg.Interval
 	if took >= c.cfg.Interval {
 		text := fmt.Sprintf("qdisk cycle took more than %s to complete", plural(c.cfg.Interval))
 		if again, due := c.faults.due(c.now.Mono, faultOfCycle, text); due {
 			c.logf(Warning, "%s (%s)%s", text, micros(took), again)
 		}
-		c.cycle.next = c.now.Mono + c.cfg.Interval
+		c.cycle.nextAt = c.now.Mono + c.cfg.Interval
 	}
 }
 
 func (c *Core) publish() {
 	r := Report{
-		Node: c.cfg.Node, Wall: c.now.Wall, Score: c.score, Max: c.max, Needed: c.needed(), State: c.own.State,
+		Node: c.cfg.Node, Wall: c.now.Wall, Score: c.score, Max: c.maxScore, Needed: c.neededScore(),
+		State:   c.own.State,
 		Visible: MaskOf(c.cfg.Node),
-		Cast:    c.ballot.cast, Errors: c.cycle.badInARow, Incarnation: c.cfg.Incarnation,
-		LastRead: c.now.Mono - c.calls.lastRead, LastWrite: c.now.Mono - c.calls.lastWrite,
+		Cast:    c.ballot.cast, Errors: c.cycle.failuresInARow, Incarnation: c.cfg.Incarnation,
+		LastRead: c.now.Mono - c.io.lastGoodReadAt, LastWrite: c.now.Mono - c.io.lastGoodWriteAt,
 	}
 	for id := range c.peers {
 		p := &c.peers[id]
-		if p.block.State == StateInitializing && p.changes > 0 {
+		if p.block.State == StateInitializing && p.heartbeatChanges > 0 {
 			r.Initializing = r.Initializing.With(id)
 		}
 		if p.state >= StateRunning {
@@ -355,18 +378,18 @@ func (c *Core) publish() {
 	case c.election.master != 0 && c.election.master != c.cfg.Node:
 		r.Master, r.Quorate = c.election.master, c.peers[c.election.master].block.MasterMask
 	}
-	c.do(Publish{r})
+	c.emit(Publish{r})
 }
 
-// needed is the score that a node needs.
-func (c *Core) needed() int {
+// neededScore returns the score that a node needs.
+func (c *Core) neededScore() int {
 	if c.cfg.MinScore > 0 {
 		return c.cfg.MinScore
 	}
-	return c.max/2 + 1
+	return c.maxScore/2 + 1
 }
 
-// peerHung takes note of a node whose disk hangs: its silence is explained.
+// peerHung notes that the disk of another node hangs. Its silence is explained, so its misses start again from 0.
 func (c *Core) peerHung(ev PeerHung) {
 	if ev.Node < 1 || ev.Node > MaxNodes || ev.Node == c.cfg.Node {
 		return
@@ -377,7 +400,7 @@ func (c *Core) peerHung(ev PeerHung) {
 	c.peers[ev.Node].misses = 0
 }
 
-// reload takes what can change (qdisk(5)).
+// reload takes over the settings that can change while the daemon runs (qdisk(5)).
 func (c *Core) reload(n Config) {
 	was := c.cfg
 	c.cfg.StopCman, c.cfg.IOTimeout, c.cfg.Paranoid, c.cfg.AllowKill = n.StopCman, n.IOTimeout, n.Paranoid, n.AllowKill
@@ -390,53 +413,55 @@ func (c *Core) reload(n Config) {
 	}
 }
 
-// stop is the end in order.
+// stop begins an orderly end. A master first waits for its successor.
 func (c *Core) stop() {
+	if c.stopping || c.phase == phaseLeaving {
+		return
+	}
 	switch {
-	case c.stopping || c.phase == phaseLast:
 	case c.phase == phaseNew:
 		c.end(0, "stopped before the start")
 	case c.phase != phaseRun:
 		c.logf(Info, "Shutdown request received during initialization")
-		c.last()
+		c.leaveDisk()
 	case c.own.State == StateMaster &&
-		(c.cfg.MasterWins || slices.ContainsFunc(c.peers[:], func(p peer) bool { return p.runs() })):
+		(c.cfg.MasterWins || slices.ContainsFunc(c.peers[:], func(p peer) bool { return p.isRunning() })):
 		// In a ring without a master the disk has no votes, and the others may lose quorum.
 		c.stopping, c.own.State = true, StateExiting
-		c.exitLeft = 2*c.cfg.TKO + c.cfg.UpgradeWait + c.cfg.MasterWait
+		c.handoverCyclesLeft = 2*c.cfg.TKO + c.cfg.UpgradeWait + c.cfg.MasterWait
 	default:
-		c.last()
+		c.leaveDisk()
 	}
 }
 
-// last leaves: first the votes go, then the slot.
-func (c *Core) last() {
+// leaveDisk takes back the votes, and then releases this node's slot on the disk.
+func (c *Core) leaveDisk() {
 	if c.ballot.registered {
 		c.logf(Info, "Unregistering quorum device.")
-		c.do(Unregister{})
+		c.emit(Unregister{})
 		c.ballot.registered, c.ballot.cast = false, false
 	}
-	c.phase, c.cycle.idle, c.cycle.began = phaseLast, false, c.now.Mono
+	c.phase, c.cycle.idle, c.cycle.startedAt = phaseLeaving, false, c.now.Mono
 	c.own.State, c.own.MasterMask, c.own.Online = StateNone, 0, 0
-	c.say(MessageNone)
-	if !c.calls.reading { // otherwise read goes on with it
+	c.setMessage(MessageNone)
+	if !c.io.reading { // otherwise handleRead writes it
 		c.heartbeat()
 	}
 }
 
-// end is the end without a reboot.
+// end ends the daemon without a reboot.
 func (c *Core) end(code int, reason string) {
 	if c.ballot.registered {
-		c.do(Unregister{})
+		c.emit(Unregister{})
 	}
-	c.do(Exit{code, reason})
+	c.emit(Exit{code, reason})
 	c.phase = phaseEnd
 }
 
-// reboot ends everything.
+// reboot takes back the vote and takes the machine down.
 func (c *Core) reboot(reason string) {
 	c.withdraw()
-	c.do(Reboot{reason})
+	c.emit(Reboot{reason})
 	c.phase = phaseEnd
 }
 
@@ -447,5 +472,5 @@ func (c *Core) Voting() bool { return c.ballot.cast }
 // Evicted reports whether this node has declared another node dead, and that node
 // has neither left cleanly nor returned.
 func (c *Core) Evicted(id int) bool {
-	return id >= 1 && id <= MaxNodes && (c.peers[id].state == StateEvicted || c.peers[id].evicted != 0)
+	return id >= 1 && id <= MaxNodes && (c.peers[id].state == StateEvicted || c.peers[id].evictedIncarnation != 0)
 }

@@ -1084,11 +1084,11 @@ func TestReport_StatusFile(t *testing.T) {
 // TestTimes: the mean of the last writes, and the one before the last.
 func TestTimes(t *testing.T) {
 	t.Parallel()
-	var c calls
+	var c diskIO
 	for i := range 130 {
-		c.tookWrite(time.Duration(i) * time.Millisecond)
+		c.recordWriteTime(time.Duration(i) * time.Millisecond)
 	}
-	mean, before := c.times()
+	mean, before := c.writeStats()
 	// 70 to 129 ms
 	if mean != (Elapsed{0, 99500}) || before != (Elapsed{0, 128000}) {
 		t.Errorf("%+v %+v", mean, before)
@@ -1209,7 +1209,7 @@ func TestVote_EndsWithTheDisk(t *testing.T) {
 	for b.voted.Cast && b.now.Mono < begin+2*time.Minute {
 		b.cycles(1)
 	}
-	if d := b.now.Mono - begin; d <= cfg.Interval || d > cfg.limit() {
-		t.Errorf("the vote was taken back %v after the last good cycle, want %v", d, cfg.limit())
+	if d := b.now.Mono - begin; d <= cfg.Interval || d > cfg.evictionTimeout() {
+		t.Errorf("the vote was taken back %v after the last good cycle, want %v", d, cfg.evictionTimeout())
 	}
 }

@@ -95,7 +95,7 @@ func TestVote_AtTheEndOfTheHold(t *testing.T) {
 	}{{1, 0, "-"}, {1, 3 * time.Second, "-"}, {0, 0, "y"}, {-1, 0, "y"}, {0, 3 * time.Second, "n"}} {
 		c := voter()
 		c.ring.Seq, c.cfg.SyncTimeout = 8, 5*time.Second
-		c.ballot.hold, c.calls.lastRead = c.now.Mono+tc.left, c.now.Mono-tc.silent
+		c.ballot.holdUntil, c.io.lastGoodReadAt = c.now.Mono+tc.left, c.now.Mono-tc.silent
 		c.Step(c.now, Timer{})
 		if polls(c) != tc.want {
 			t.Errorf("%+v: %s", tc, polls(c))

@@ -2,14 +2,18 @@ package quorumdisk
 
 // election is what a node remembers of the choice of a master.
 type election struct {
-	wait    int // cycles until it may bid
-	age     int // of its bid, in cycles
-	master  int // found in the last cycle, 0 for none
-	masters int // how many were found
+	// cyclesUntilBid counts down the cycles before this node may bid.
+	cyclesUntilBid int
+	// bidAge is how many cycles this node's bid has been on the disk.
+	bidAge int
+	// master is the lowest master that the last cycle found, or 0.
+	master int
+	// masterCount is how many masters it found. Nobody votes while it is above 1.
+	masterCount int
 }
 
-// say puts a message on the disk with the next heartbeat.
-func (c *Core) say(m Message) {
+// setMessage puts a message on the disk with the next heartbeat.
+func (c *Core) setMessage(m Message) {
 	c.own.Message = m
 	c.own.Sequence++
 }
@@ -17,15 +21,15 @@ func (c *Core) say(m Message) {
 // checkScore compares the score with the minimum, and reports whether the daemon
 // must end.
 func (c *Core) checkScore() bool {
-	needed := c.needed()
+	needed := c.neededScore()
 	if c.score < needed {
 		if c.own.State < StateRunning {
 			return false
 		}
 		c.logf(Notice, "Score insufficient for master operation (%d/%d; required=%d); downgrading",
-			c.score, c.max, needed)
+			c.score, c.maxScore, needed)
 		c.own.State, c.own.MasterMask = StateNone, 0
-		c.say(MessageNone)
+		c.setMessage(MessageNone)
 		c.withdraw()
 		if c.cfg.Reboot {
 			c.reboot("the score is too low")
@@ -35,21 +39,22 @@ func (c *Core) checkScore() bool {
 	c.own.Online = c.own.Online.With(c.cfg.Node)
 	switch {
 	case c.own.State == StateNone:
-		c.logf(Notice, "Score sufficient for master operation (%d/%d; required=%d); upgrading", c.score, c.max, needed)
-		c.own.State, c.election.wait = StateRunning, c.cfg.UpgradeWait
-		c.say(MessageNone)
-	case c.own.State == StateRunning && c.election.wait > 0:
-		c.election.wait--
+		c.logf(Notice, "Score sufficient for master operation (%d/%d; required=%d); upgrading",
+			c.score, c.maxScore, needed)
+		c.own.State, c.election.cyclesUntilBid = StateRunning, c.cfg.UpgradeWait
+		c.setMessage(MessageNone)
+	case c.own.State == StateRunning && c.election.cyclesUntilBid > 0:
+		c.election.cyclesUntilBid--
 	}
 	return false
 }
 
-// find looks for masters and for the lowest node that could be one.
-func (c *Core) find() (lowest int) {
-	c.election.master, c.election.masters = 0, 0
+// findMasters counts the masters, and returns the lowest node that could be one.
+func (c *Core) findMasters() (lowest int) {
+	c.election.master, c.election.masterCount = 0, 0
 	for id := range c.peers {
 		p := &c.peers[id]
-		runs, master := p.runs(), p.block.State == StateMaster && p.alive(c.cfg.TKO)
+		runs, master := p.isRunning(), p.block.State == StateMaster && p.countsInElection(c.cfg.TKO)
 		switch {
 		case id == c.cfg.Node:
 			runs, master = c.own.State == StateRunning || c.own.State == StateMaster, c.own.State == StateMaster
@@ -60,7 +65,7 @@ func (c *Core) find() (lowest int) {
 			lowest = id
 		}
 		if master {
-			c.election.masters++
+			c.election.masterCount++
 			if c.election.master == 0 {
 				c.election.master = id
 			}
@@ -69,10 +74,10 @@ func (c *Core) find() (lowest int) {
 	return lowest
 }
 
-// elect is a cycle's part in the election.
+// elect does this cycle's part of the election.
 func (c *Core) elect() {
-	lowest, me := c.find(), c.cfg.Node
-	late := c.calls.silent(c.now.Mono) >= c.cfg.limit()
+	lowest, me := c.findMasters(), c.cfg.Node
+	late := c.io.silentFor(c.now.Mono) >= c.cfg.evictionTimeout()
 	switch {
 	case c.own.State == StateMaster && c.election.master != me:
 		c.logf(Warning, "Master conflict: abdicating")
@@ -85,34 +90,34 @@ func (c *Core) elect() {
 		c.election.master = 0
 	}
 	if c.own.State == StateExiting {
-		c.succeed()
+		c.awaitSuccessor()
 		return
 	}
 	switch {
 	case c.election.master != 0:
 		if c.election.master != me && c.own.Message != MessageNone {
 			c.own.Argument = 0
-			c.say(MessageNone)
+			c.setMessage(MessageNone)
 		}
 	case c.own.State == StateRunning && !late:
-		c.stand(lowest)
+		c.runForMaster(lowest)
 	}
-	c.follow()
+	c.noteNewMaster()
 	c.own.MasterMask = 0
 	if c.own.State == StateMaster {
 		c.own.MasterMask = (c.own.Online & c.members).With(me)
-		c.absent()
+		c.logAbsentMembers()
 	}
 }
 
-// absent names the members of the cluster that do not use the disk: they have
-// quorum only with the votes of nodes.
-func (c *Core) absent() {
+// logAbsentMembers names the members of the cluster that do not use the disk. They have quorum only with the votes of
+// nodes.
+func (c *Core) logAbsentMembers() {
 	for _, id := range c.members.IDs() {
 		if id == c.cfg.Node || id > MaxNodes {
 			continue
 		}
-		if p := &c.peers[id]; p.up() || p.block.State >= StateInitializing && p.misses <= c.cfg.TKO {
+		if p := &c.peers[id]; p.isUp() || p.block.State >= StateInitializing && p.misses <= c.cfg.TKO {
 			continue
 		}
 		if again, due := c.faults.due(c.now.Mono, faultOfAbsent+id, "absent"); due {
@@ -122,21 +127,21 @@ func (c *Core) absent() {
 }
 
 func (c *Core) abdicate() {
-	c.own.State, c.own.MasterMask, c.election.wait = StateRunning, 0, c.cfg.UpgradeWait
-	c.say(MessageNone)
+	c.own.State, c.own.MasterMask, c.election.cyclesUntilBid = StateRunning, 0, c.cfg.UpgradeWait
+	c.setMessage(MessageNone)
 	c.withdraw()
 }
 
-// stand is a cycle without a master: the lowest node bids, the others accept.
-func (c *Core) stand(lowest int) {
-	bidder := c.bidder()
+// runForMaster runs a cycle without a master: the lowest node bids, and the others accept.
+func (c *Core) runForMaster(lowest int) {
+	bidder := c.lowestBidder()
 	switch {
 	case c.own.Message == MessageBid && bidder == 0:
-		c.bid()
-	case c.own.Message != MessageBid && lowest == c.cfg.Node && c.election.wait == 0:
+		c.countAcks()
+	case c.own.Message != MessageBid && lowest == c.cfg.Node && c.election.cyclesUntilBid == 0:
 		c.logf(Debug, "Making bid for master")
-		c.own.Argument, c.election.age = 0, 0
-		c.say(MessageBid)
+		c.own.Argument, c.election.bidAge = 0, 0
+		c.setMessage(MessageBid)
 	case bidder != 0:
 		if !c.members.Has(bidder) {
 			// It will count without this side. The vote must be gone before the
@@ -149,8 +154,8 @@ func (c *Core) stand(lowest int) {
 	}
 }
 
-// bidder is the lowest node below this one that wants to be master, or 0.
-func (c *Core) bidder() int {
+// lowestBidder returns the lowest node below this one that wants to be master, or 0.
+func (c *Core) lowestBidder() int {
 	for id := 1; id < c.cfg.Node; id++ {
 		if p := &c.peers[id]; p.state >= StateRunning && p.block.Message == MessageBid && p.misses <= c.cfg.TKO {
 			return id
@@ -159,13 +164,13 @@ func (c *Core) bidder() int {
 	return 0
 }
 
-// bid goes on with this node's bid: all that are alive have to accept it.
-func (c *Core) bid() {
-	c.election.age++
-	accepted := c.election.age >= c.cfg.MasterWait
+// countAcks makes this node the master once all nodes that count have accepted its bid.
+func (c *Core) countAcks() {
+	c.election.bidAge++
+	accepted := c.election.bidAge >= c.cfg.MasterWait
 	for id := range c.peers {
 		p := &c.peers[id]
-		if !p.alive(c.cfg.TKO) {
+		if !p.countsInElection(c.cfg.TKO) {
 			continue
 		}
 		answer := p.block.Message
@@ -181,7 +186,7 @@ func (c *Core) bid() {
 	if accepted {
 		c.logf(Info, "Assuming master role")
 		c.own.State, c.own.Message, c.own.Argument = StateMaster, MessageNone, 0
-		c.election.master, c.election.masters = c.cfg.Node, 1
+		c.election.master, c.election.masterCount = c.cfg.Node, 1
 	}
 }
 
@@ -190,23 +195,24 @@ func (c *Core) bid() {
 // otherwise they hold their votes back. Ours: one cycle for each, and one to spare.
 const lingerCycles = 3
 
-// succeed is a cycle of a master that waits for its successor.
-func (c *Core) succeed() {
+// awaitSuccessor runs a cycle of a master that is stopping. The wait ends when there is a new master, or no other
+// node.
+func (c *Core) awaitSuccessor() {
 	c.own.MasterMask = 0
 	others := false
 	for id := range c.peers {
 		p := &c.peers[id]
 		if p.state == StateMaster && p.block.State == StateMaster {
 			c.logf(Debug, "New master elected: %d", id)
-			c.exitLeft, c.linger = 0, lingerCycles
+			c.handoverCyclesLeft, c.lingerCyclesLeft = 0, lingerCycles
 			return
 		}
 		others = others || p.state >= StateRunning
 	}
 	if !others {
 		c.logf(Debug, "No other nodes are active. Exiting")
-		c.exitLeft = 0
+		c.handoverCyclesLeft = 0
 		return
 	}
-	c.exitLeft--
+	c.handoverCyclesLeft--
 }

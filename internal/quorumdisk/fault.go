@@ -5,19 +5,16 @@ import (
 	"time"
 )
 
-// What faults are of: the blocks of the nodes from 1, all of them at once, the
-// writing of this node's, and of notices, cycles that take too long, calls that
-// hang, a watchdog that is fed without the disk, what the others say of their calls,
-// and members without the daemon.
+// These are the indexes of faults. The indexes 1 to MaxNodes stand for the blocks of those nodes.
 const (
-	faultOfAll     = 0
-	faultOfWrite   = MaxNodes + 1
-	faultOfNotice  = MaxNodes + 2
-	faultOfCycle   = MaxNodes + 3
-	faultOfCall    = MaxNodes + 4
-	faultOfFeeding = MaxNodes + 5
-	faultOfPeer    = MaxNodes + 5           // and its id
-	faultOfAbsent  = faultOfPeer + MaxNodes // and its id
+	faultOfAll     = 0                      // all blocks at once
+	faultOfWrite   = MaxNodes + 1           // the write of the heartbeat
+	faultOfNotice  = MaxNodes + 2           // the write of an eviction notice
+	faultOfCycle   = MaxNodes + 3           // a cycle that takes too long
+	faultOfCall    = MaxNodes + 4           // a call that hangs
+	faultOfFeeding = MaxNodes + 5           // a watchdog that is fed without the disk
+	faultOfPeer    = MaxNodes + 5           // plus its id: a node that reports a hung call
+	faultOfAbsent  = faultOfPeer + MaxNodes // plus its id: a member without qdiskd
 	faultsOf       = faultOfAbsent + MaxNodes + 1
 )
 
@@ -29,15 +26,15 @@ const (
 	faultMax   = time.Hour
 )
 
-// faults are those that were met and are in the log, by what they are of.
+// faults remembers the last fault of each index, so that the log does not repeat it in every cycle.
 type faults [faultsOf]struct {
 	text        string
 	since, seen time.Duration
 	next, pause time.Duration
 }
 
-// due reports whether a fault is to be in the log now, and how the line ends
-// that says it again. Two faults of one kind are the same if their texts are.
+// due reports whether a fault belongs in the log now. If it is a repetition, again is the end of the line, which says
+// how long the fault has lasted. Two faults with one index are the same if their texts are.
 func (all *faults) due(now time.Duration, of int, text string) (again string, due bool) {
 	f := &all[of]
 	switch {
@@ -61,10 +58,10 @@ func (c *Core) fault(of int, format string, args ...any) {
 	}
 }
 
-// seconds is a duration for a log line.
+// seconds formats a duration for a log line, in whole seconds.
 func seconds(d time.Duration) string { return plural(d.Round(time.Second)) }
 
-// plural is "1 second", "4 seconds".
+// plural returns "1 second", "4 seconds" and so on.
 func plural(d time.Duration) string {
 	n := int(d / time.Second)
 	if n == 1 {
@@ -73,7 +70,7 @@ func plural(d time.Duration) string {
 	return fmt.Sprintf("%d seconds", n)
 }
 
-// micros is the form "%d.%06d" of the original.
+// micros formats a duration as the original did: "%d.%06d".
 func micros(d time.Duration) string {
 	return fmt.Sprintf("%d.%06d", d/time.Second, d%time.Second/time.Microsecond)
 }

@@ -101,7 +101,7 @@ const (
 
 // The faults of a block, as errors of Decode functions.
 var (
-	// ErrShort: less than an envelope, or a payload that ends too early.
+	// ErrShort means that a block is shorter than its envelope, or that its payload ends too early.
 	ErrShort = errors.New("block is too short")
 	// ErrHeaderCRC means that the envelope's checksum is wrong: not a block, or torn.
 	ErrHeaderCRC = errors.New("checksum of the block's header is wrong")
@@ -109,29 +109,32 @@ var (
 	ErrMagic = errors.New("wrong magic number")
 	// ErrDataCRC means that the payload's checksum is wrong.
 	ErrDataCRC = errors.New("checksum of the block's data is wrong")
-	// ErrOldDisk: a disk of Red Hat Cluster Manager 1.2.
+	// ErrOldDisk means that Red Hat Cluster Manager 1.2 made the disk.
 	ErrOldDisk = errors.New("disk of Red Hat Cluster Manager 1.2")
 	// ErrZeroCRC means that a checksum came out as 0, which the format does not allow.
 	ErrZeroCRC = errors.New("checksum is 0")
-	// ErrLabel: a label with a NUL or of more than MaxLabel bytes.
+	// ErrLabel means that a label has a NUL, or more than MaxLabel bytes.
 	ErrLabel = errors.New("label is too long or has a NUL")
 )
 
-// Offset is where the block of a node starts, in bytes; node 0 is the disk's
-// header.
+// Offset returns where the block of a node starts, in bytes. Node 0 is the disk's header.
 func Offset(node, sector int) int64 { return int64(max(slotSize, sector)) * int64(node) }
 
 // MinSize is the least size of a disk in bytes.
 func MinSize(sector int) int64 { return Offset(endSlot, sector) }
 
-// Header is the disk's header.
+// Header is the first block of a disk. mkqdisk writes it once, and qdiskd only reads it.
 type Header struct {
-	// Created is when, in Unix seconds.
+	// Created is when mkqdisk made the disk, in Unix seconds.
 	Created uint64
-	Host    string
-	Label   string
-	// Version2 says that SectorSize is recorded.
-	Version2   bool
+	// Host is the machine on which it did. The disk keeps at most 127 bytes of it.
+	Host string
+	// Label is the name by which nodes find the disk. It has at most MaxLabel bytes, and no NUL.
+	Label string
+	// Version2 is true if the header records SectorSize. Format always sets it.
+	Version2 bool
+	// SectorSize is the logical sector size at that time, in bytes. It is 0 unless Version2 is true. qdiskd refuses a
+	// disk whose sector size has changed since.
 	SectorSize uint32
 }
 
@@ -196,7 +199,7 @@ func (m Message) String() string {
 // Mask is a set of nodes: bit id-1.
 type Mask uint64
 
-// MaskOf is the set of these ids. Others than 1 to 64 are left out.
+// MaskOf returns the set of these ids. Ids outside of 1 to 64 are left out.
 func MaskOf(ids ...int) (m Mask) {
 	for _, id := range ids {
 		m = m.With(id)
@@ -207,7 +210,7 @@ func MaskOf(ids ...int) (m Mask) {
 // Has reports whether the node is in the set.
 func (m Mask) Has(id int) bool { return id >= 1 && id <= 64 && m&(1<<(id-1)) != 0 }
 
-// With is the set and the node.
+// With returns the set with the node added.
 func (m Mask) With(id int) Mask {
 	if id < 1 || id > 64 {
 		return m
@@ -215,10 +218,10 @@ func (m Mask) With(id int) Mask {
 	return m | 1<<(id-1)
 }
 
-// Without is the set without the node.
+// Without returns the set with the node removed.
 func (m Mask) Without(id int) Mask { return m &^ MaskOf(id) }
 
-// IDs are the nodes of the set, sorted.
+// IDs returns the nodes of the set, sorted.
 func (m Mask) IDs() []int {
 	ids := []int{}
 	for id := 1; id <= 64; id++ {
@@ -232,30 +235,49 @@ func (m Mask) IDs() []int {
 // Elapsed is a time span as it lies on the disk.
 type Elapsed struct{ Seconds, Micros uint32 }
 
-// Status is a node's status block.
+// Status is the block of one node. That node writes it once in each cycle. Nobody else does, except mkqdisk and a node
+// that writes an eviction notice. A notice has only Updater, Timestamp, Node and State.
 type Status struct {
-	// Updater is the node that wrote it: another one than Node only for an
-	// eviction, 0 for mkqdisk.
+	// Updater is the node that wrote the block, or 0 for mkqdisk. It differs from Node otherwise only in an eviction
+	// notice.
 	Updater uint32
-	// Timestamp is the heartbeat: it counts that it changes, not what it says.
-	Timestamp       uint64 // Unix seconds
-	Node            uint32
-	State           State
-	Flags           uint16
-	Score, MaxScore uint16
-	AverageWrite    Elapsed
-	LastWrite       Elapsed
-	// Incarnation is made by Incarnation; it tells apart two lives of a node.
+	// Timestamp is the heartbeat, about the writer's time in Unix seconds. It differs from the one before even if the
+	// clock stands still. Readers only look whether it has changed, so clocks need not agree.
+	Timestamp uint64
+	// Node is the id of the node that the block belongs to, from 1 to MaxNodes. It never changes.
+	Node uint32
+	// State is StateEvicted only in an eviction notice. A node takes back its vote before it writes StateNone.
+	State State
+	// Flags is always written as 0. It is read for mkqdisk's output only.
+	Flags uint16
+	// Score is always written as 0, as the original did. It decides nothing.
+	Score uint16
+	// MaxScore is always written as 0, like Score.
+	MaxScore uint16
+	// AverageWrite is the mean time of the node's last 60 heartbeats, and zero before the first. It decides nothing.
+	AverageWrite Elapsed
+	// LastWrite is the time that the heartbeat before the last one took, and zero until there is one. It decides
+	// nothing.
+	LastWrite Elapsed
+	// Incarnation is the same in all heartbeats of one daemon, and not 0. Another value means that the daemon was
+	// restarted. It is 0 in blocks that the node did not write itself.
 	Incarnation uint64
-	Message     Message
-	Sequence    uint16
-	Argument    uint32
-	Online      Mask
-	// MasterMask is the part of the cluster whose nodes may vote; from a master only.
+	// Message is the node's part in an election. A master writes MessageNone.
+	Message Message
+	// Sequence identifies a bid: the node raises it for each new one. With MessageAck, it is the Sequence of the
+	// accepted bid.
+	Sequence uint16
+	// Argument is the id of the bidder with MessageAck, and 0 with MessageBid. It means nothing with MessageNone.
+	Argument uint32
+	// Online holds the nodes that this node sees as up on the disk. It holds the node itself only while its score
+	// suffices.
+	Online Mask
+	// MasterMask holds the nodes that may cast the disk's votes: the master, and those of Online that are in its
+	// membership. It is 0 unless State is StateMaster.
 	MasterMask Mask
 }
 
-// Incarnation is the token of a daemon that started at a time, in Unix seconds.
+// Incarnation returns the value of Status.Incarnation for a daemon that started at a time, in Unix seconds.
 func Incarnation(start int64) uint64 { return uint64(uint32(start))<<32 | uint64(uint32(start)) }
 
 // EncodeHeader returns the header block: one sector. now is the time of the
@@ -382,12 +404,12 @@ func DecodeHeader(b []byte) (Header, error) {
 	if err != nil {
 		return Header{}, err
 	}
-	switch got := binary.BigEndian.Uint32(p); got {
-	case headerMagic:
-	case headerMagicOld:
+	magic := binary.BigEndian.Uint32(p)
+	if magic == headerMagicOld {
 		return Header{}, ErrOldDisk
-	default:
-		return Header{}, &mismatch{ErrMagic, headerMagic, got}
+	}
+	if magic != headerMagic {
+		return Header{}, &mismatch{ErrMagic, headerMagic, magic}
 	}
 	h := Header{
 		Created: binary.BigEndian.Uint64(p[8:]), Host: text(p[16 : 16+hostSize]), Label: text(p[144 : 144+labelSize]),
@@ -399,7 +421,7 @@ func DecodeHeader(b []byte) (Header, error) {
 	return h, nil
 }
 
-// text is what stands before the first NUL.
+// text returns what stands before the first NUL.
 func text(b []byte) string {
 	if i := bytes.IndexByte(b, 0); i >= 0 {
 		b = b[:i]

@@ -29,19 +29,26 @@ type Heuristics struct {
 	// Limit is the longest run.
 	Limit time.Duration
 	all   []heuristic
-	told  bool
-	last  ScoreOf
+	// scoreReported is true once lastScore was returned as an action.
+	scoreReported bool
+	lastScore     ScoreOf
 }
 
 type heuristic struct {
 	Heuristic
-	shown         string // Program without passwords
-	up            bool
-	misses        int
-	running, late bool
-	// hangs says that its last run was too long, which is in the log.
-	hangs       bool
-	began, next time.Duration
+	// redacted is Program without passwords, for the log and the status.
+	redacted string
+	// up is true while the heuristic adds its score.
+	up bool
+	// misses counts its failed runs in a row.
+	misses int
+	// running is true from RunHeuristic until that run has ended.
+	running bool
+	// overdue is true if the present run has taken longer than the limit.
+	overdue bool
+	// lastRunHung is true if its last run was overdue, which the log has said.
+	lastRunHung          bool
+	startedAt, nextRunAt time.Duration
 }
 
 // ScoreOf is a score and the highest possible one.
@@ -68,7 +75,7 @@ func (ScoreOf) heuristicAction()      {}
 func NewHeuristics(all []Heuristic, interval time.Duration, tko int) *Heuristics {
 	h := &Heuristics{Limit: max(interval*time.Duration(tko-1), time.Second)}
 	for _, x := range all {
-		h.all = append(h.all, heuristic{Heuristic: x, shown: config.WithoutPasswords(x.Program)})
+		h.all = append(h.all, heuristic{Heuristic: x, redacted: config.WithoutPasswords(x.Program)})
 	}
 	return h
 }
@@ -76,11 +83,14 @@ func NewHeuristics(all []Heuristic, interval time.Duration, tko int) *Heuristics
 // At returns a heuristic.
 func (h *Heuristics) At(i int) Heuristic { return h.all[i].Heuristic }
 
-// Dump is the state of all.
+// Dump returns the state of all heuristics.
 func (h *Heuristics) Dump() []api.Heuristic {
 	out := []api.Heuristic{}
 	for _, x := range h.all {
-		out = append(out, api.Heuristic{x.shown, x.Score, x.up, x.misses, x.TKO, x.running})
+		out = append(out,
+			api.Heuristic{
+				Program: x.redacted, Score: x.Score, Up: x.up, Misses: x.misses, TKO: x.TKO, Running: x.running,
+			})
 	}
 	return out
 }
@@ -91,16 +101,17 @@ func (h *Heuristics) Tick(now time.Duration) []HeuristicAction {
 	for i := range h.all {
 		x := &h.all[i]
 		switch {
-		case x.running && !x.late && now-x.began > h.Limit:
+		case x.running && !x.overdue && now-x.startedAt > h.Limit:
 			level := Notice
-			if x.hangs {
+			if x.lastRunHung {
 				level = Debug // nothing new
 			}
-			x.late, x.hangs, x.up, x.misses = true, true, false, x.TKO
-			out = append(out, Log{level, fmt.Sprintf("Heuristic: '%s' DOWN - Exceeded timeout of %d seconds", x.shown,
-				int(h.Limit/time.Second))}, EndHeuristic{i})
-		case !x.running && now >= x.next:
-			x.running, x.late, x.began, x.next = true, false, now, now+x.Interval
+			x.overdue, x.lastRunHung, x.up, x.misses = true, true, false, x.TKO
+			out = append(out,
+				Log{level, fmt.Sprintf("Heuristic: '%s' DOWN - Exceeded timeout of %d seconds", x.redacted,
+					int(h.Limit/time.Second))}, EndHeuristic{i})
+		case !x.running && now >= x.nextRunAt:
+			x.running, x.overdue, x.startedAt, x.nextRunAt = true, false, now, now+x.Interval
 			out = append(out, RunHeuristic{i})
 		}
 	}
@@ -114,25 +125,25 @@ func (h *Heuristics) Ended(i int, ok bool, why string) []HeuristicAction {
 		return nil
 	}
 	x.running = false
-	x.hangs = x.late
-	if x.late {
-		ok, x.late = false, false
+	x.lastRunHung = x.overdue
+	if x.overdue {
+		ok, x.overdue = false, false
 	}
 	var out []HeuristicAction
 	switch {
 	case ok:
 		if !x.up {
-			out = append(out, Log{Notice, fmt.Sprintf("Heuristic: '%s' UP", x.shown)})
+			out = append(out, Log{Notice, fmt.Sprintf("Heuristic: '%s' UP", x.redacted)})
 		}
 		x.up, x.misses = true, 0
 	case x.up:
-		out = append(out, Log{Debug, fmt.Sprintf("Heuristic: '%s': %s", x.shown, why)})
+		out = append(out, Log{Debug, fmt.Sprintf("Heuristic: '%s': %s", x.redacted, why)})
 		x.misses++
 		if x.misses >= x.TKO {
 			x.up = false
-			out = append(out, Log{Notice, fmt.Sprintf("Heuristic: '%s' DOWN (%d/%d)", x.shown, x.misses, x.TKO)})
+			out = append(out, Log{Notice, fmt.Sprintf("Heuristic: '%s' DOWN (%d/%d)", x.redacted, x.misses, x.TKO)})
 		} else {
-			out = append(out, Log{Debug, fmt.Sprintf("Heuristic: '%s' missed (%d/%d)", x.shown, x.misses, x.TKO)})
+			out = append(out, Log{Debug, fmt.Sprintf("Heuristic: '%s' missed (%d/%d)", x.redacted, x.misses, x.TKO)})
 		}
 	}
 	return h.score(out)
@@ -143,14 +154,14 @@ func (h *Heuristics) Ended(i int, ok bool, why string) []HeuristicAction {
 // tried again.
 func (h *Heuristics) Unknown(i int, why string) []HeuristicAction {
 	x := &h.all[i]
-	if !x.running || x.late {
+	if !x.running || x.overdue {
 		return h.Ended(i, false, why)
 	}
-	x.running, x.next = false, x.began
-	return []HeuristicAction{Log{Debug, fmt.Sprintf("Heuristic: '%s': %s", x.shown, why)}}
+	x.running, x.nextRunAt = false, x.startedAt
+	return []HeuristicAction{Log{Debug, fmt.Sprintf("Heuristic: '%s': %s", x.redacted, why)}}
 }
 
-// score appends the score if it is another one.
+// score appends the score if it has changed.
 func (h *Heuristics) score(out []HeuristicAction) []HeuristicAction {
 	s := ScoreOf{}
 	for _, x := range h.all {
@@ -162,9 +173,9 @@ func (h *Heuristics) score(out []HeuristicAction) []HeuristicAction {
 	if len(h.all) == 0 {
 		s = ScoreOf{1, 1}
 	}
-	if h.told && s == h.last {
+	if h.scoreReported && s == h.lastScore {
 		return out
 	}
-	h.told, h.last = true, s
+	h.scoreReported, h.lastScore = true, s
 	return append(out, s)
 }

@@ -4,40 +4,50 @@ import "time"
 
 // peer is what is known of another node.
 type peer struct {
-	// state is what this node thinks of it, block what was last on the disk.
+	// state is what this node has concluded about it.
 	state State
+	// block is what was last read from its slot.
 	block Status
-	// life is its incarnation that counts, evicted one that was evicted.
-	life, evicted uint64
-	beat          uint64 // time stamp of its last heartbeat
-	known         bool   // read at least once
-	misses, seen  int
-	// changes counts heartbeats since the first look; that one may be of long ago.
-	changes int
-	// lastActive is when its heartbeat was last seen to change while it could
-	// have had a vote, or the first look.
-	lastActive time.Duration
+	// incarnation is that of the daemon that counts as up, or 0 if none does.
+	incarnation uint64
+	// evictedIncarnation is that of the daemon that was last declared dead. It is 0 once the node has left cleanly or
+	// is up again.
+	evictedIncarnation uint64
+	// lastHeartbeat is the last Timestamp that the node wrote itself.
+	lastHeartbeat uint64
+	// everRead is true once its block was read.
+	everRead bool
+	// misses counts the cycles in a row without a new heartbeat.
+	misses int
+	// heartbeats counts its heartbeats since it was last down. It is up after more than TKOUp of them.
+	heartbeats int
+	// heartbeatChanges is like heartbeats, but without the first block read: that one may be very old.
+	heartbeatChanges int
+	// lastActiveAt is when its heartbeat was last seen to change while it could have had a vote, or else when its
+	// block was first read.
+	lastActiveAt time.Duration
 }
 
-// up reports whether the node counts.
-func (p *peer) up() bool { return p.state >= StateInitializing && p.state != StateExiting }
+// isUp reports whether the node is up and not about to leave.
+func (p *peer) isUp() bool { return p.state >= StateInitializing && p.state != StateExiting }
 
-// runs reports whether it could be master.
-func (p *peer) runs() bool { return p.state == StateRunning || p.state == StateMaster }
+// isRunning reports whether the node could be master.
+func (p *peer) isRunning() bool { return p.state == StateRunning || p.state == StateMaster }
 
-// starts reports whether its block says that it is there, dead or not.
-func (p *peer) starts() bool {
+// claimsPresence reports whether the node's block says that it is there. The node may be dead all the same.
+func (p *peer) claimsPresence() bool {
 	return p.block.State >= StateInitializing && p.block.State != StateExiting
 }
 
-// dead reports whether its block is of a life that was evicted.
-func (p *peer) dead() bool { return p.evicted != 0 && p.evicted == p.block.Incarnation }
+// isEvictedIncarnation reports whether the block was written by a daemon that was evicted.
+func (p *peer) isEvictedIncarnation() bool {
+	return p.evictedIncarnation != 0 && p.evictedIncarnation == p.block.Incarnation
+}
 
-// alive reports whether the node must be reckoned with in an election: it is
-// up, or it was heard lately without being up yet. The original did not look
-// at the latter, and two nodes could elect themselves at once.
-func (p *peer) alive(tko int) bool {
-	return p.up() || p.starts() && p.changes > 0 && p.misses <= tko && !p.dead()
+// countsInElection reports whether the node must accept a bid: it is up, or it was heard lately without being up yet.
+// The original ignored the latter, and two nodes could elect themselves at once.
+func (p *peer) countsInElection(tko int) bool {
+	return p.isUp() || p.claimsPresence() && p.heartbeatChanges > 0 && p.misses <= tko && !p.isEvictedIncarnation()
 }
 
 // miss counts a cycle without a heartbeat, and reports whether that is worth a
@@ -50,106 +60,108 @@ func (p *peer) miss() bool {
 	return p.misses > 1 && p.state != StateNone
 }
 
-// look takes in the node's block, and reports whether it has a new heartbeat or
-// needs none.
-func (p *peer) look(now time.Duration, id int, b Status) bool {
+// observe takes the node's block, and reports whether it has a new heartbeat or needs none.
+func (p *peer) observe(now time.Duration, id int, b Status) bool {
 	p.block = b
 	switch {
-	case !p.known:
-		p.known, p.beat, p.lastActive = true, b.Timestamp, now
+	case !p.everRead:
+		p.everRead, p.lastHeartbeat, p.lastActiveAt = true, b.Timestamp, now
 		if b.State >= StateInitializing {
-			p.seen++
+			p.heartbeats++
 		}
-	case b.Updater != uint32(id): // a notice of eviction is not its heartbeat
+	case b.Updater != uint32(id):
+		return true // an eviction notice is not its heartbeat
 	case b.State < StateInitializing:
-		p.beat = b.Timestamp
-	case b.Timestamp == p.beat:
+		p.lastHeartbeat = b.Timestamp
+	case b.Timestamp == p.lastHeartbeat:
 		return false
 	default:
-		p.misses, p.beat = 0, b.Timestamp
-		p.seen++
-		p.changes++
+		p.misses, p.lastHeartbeat = 0, b.Timestamp
+		p.heartbeats++
+		p.heartbeatChanges++
 		if b.State >= StateRunning {
-			p.lastActive = now
+			p.lastActiveAt = now
 		}
 	}
 	return true
 }
 
-// news is what became of a node in a cycle.
-type news int
+// peerChange is what became of a node in a cycle.
+type peerChange int
 
 const (
-	newsNone news = iota
-	newsLeaving
-	newsLeft
-	newsEvicted // the notice is on its block
-	newsDown    // it fell silent
-	newsSilent  // it is down, and no notice is on its block yet
-	newsUndead  // it writes on after that
-	newsUp
-	newsMaster
+	peerUnchanged peerChange = iota
+	peerLeaving
+	peerLeft
+	peerEvicted     // the notice is on its block
+	peerDown        // it fell silent
+	peerStillSilent // it is down, and no notice is on its block yet
+	peerUndead      // it writes on after that
+	peerUp
+	peerBecameMaster
 )
 
-// step is the rules of qdiskd for a cycle: the first that fits.
-func (p *peer) step(id int, cfg *Config) (what news) {
+// step applies the first of qdiskd's rules that fits the node in this cycle.
+func (p *peer) step(id int, cfg *Config) (what peerChange) {
 	switch {
 	case p.state == StateExiting:
 		p.state = StateNone
-		return newsLeaving
-	case p.gone():
-		return p.over()
-	case p.silent(cfg.TKO):
-		what = newsSilent
-		if p.up() {
-			what, p.seen = newsDown, 0
+		return peerLeaving
+	case p.incarnationEnded():
+		return p.forgetIncarnation()
+	case p.timedOut(cfg.TKO):
+		what = peerStillSilent
+		if p.isUp() {
+			what, p.heartbeats = peerDown, 0
 		}
-		p.state, p.evicted = StateEvicted, p.life
+		p.state, p.evictedIncarnation = StateEvicted, p.incarnation
 		return what
-	case p.dead() && p.writes(id):
-		return newsUndead
-	case p.seen > cfg.TKOUp && p.state < StateInitializing && p.starts() && !p.dead():
-		p.life, p.evicted, p.state = p.block.Incarnation, 0, min(p.block.State, StateRunning)
-		return newsUp
-	case !p.up():
-		return newsNone
+	case p.isEvictedIncarnation() && p.stillWrites(id):
+		return peerUndead
+	case p.heartbeats > cfg.TKOUp && p.state < StateInitializing && p.claimsPresence() && !p.isEvictedIncarnation():
+		p.incarnation, p.evictedIncarnation, p.state = p.block.Incarnation, 0, min(p.block.State, StateRunning)
+		return peerUp
+	case !p.isUp():
+		return peerUnchanged
 	case p.state == StateRunning && p.block.State == StateMaster:
-		what = newsMaster
+		what = peerBecameMaster
 	}
 	p.state = p.block.State
-	if p.life == 0 {
-		p.life = p.block.Incarnation
+	if p.incarnation == 0 {
+		p.incarnation = p.block.Incarnation
 	}
 	return what
 }
 
-// gone reports whether the life that counts is over, by what its block says.
-func (p *peer) gone() bool {
-	return p.state >= StateEvicted && p.block.State <= StateEvicted || p.life != 0 && p.life != p.block.Incarnation
+// incarnationEnded reports whether the block shows that the daemon that counted has stopped, was evicted, or was
+// replaced.
+func (p *peer) incarnationEnded() bool {
+	return p.state >= StateEvicted && p.block.State <= StateEvicted ||
+		p.incarnation != 0 && p.incarnation != p.block.Incarnation
 }
 
-// silent reports whether others may act on its silence.
-func (p *peer) silent(tko int) bool {
+// timedOut reports whether the node has been silent for so long that others may act on it.
+func (p *peer) timedOut(tko int) bool {
 	return p.misses > tko && p.block.State >= StateInitializing && p.state != StateNone
 }
 
-// writes reports whether the last heartbeat is its own and a new one.
-func (p *peer) writes(id int) bool {
+// stillWrites reports whether the last heartbeat is the node's own, and a new one.
+func (p *peer) stillWrites(id int) bool {
 	return p.block.Updater == uint32(id) && p.block.State >= StateInitializing && p.misses == 0
 }
 
-// over forgets a life that has ended.
-func (p *peer) over() news {
-	what := newsEvicted
+// forgetIncarnation resets the entry after the end of a daemon, and returns how that ended.
+func (p *peer) forgetIncarnation() peerChange {
+	what := peerEvicted
 	if p.block.State != StateEvicted {
-		what, p.evicted = newsLeft, 0
+		what, p.evictedIncarnation = peerLeft, 0
 	}
-	p.life, p.seen, p.misses, p.changes, p.state = 0, 0, 0, 0, StateNone
+	p.incarnation, p.heartbeats, p.misses, p.heartbeatChanges, p.state = 0, 0, 0, 0, StateNone
 	return what
 }
 
-// look takes in what is on the disk, and reports whether this is the end.
-func (c *Core) look(all *Blocks) bool {
+// observeBlocks takes what is on the disk, and reports whether the daemon has ended because of it.
+func (c *Core) observeBlocks(all *Blocks) bool {
 	broken := 0
 	for i := range all {
 		if all[i].Err != nil {
@@ -160,20 +172,20 @@ func (c *Core) look(all *Blocks) bool {
 		b := all.Node(id)
 		switch {
 		case b.Err != nil:
-			c.unread(id, b.Err, broken == MaxNodes)
+			c.handleUnreadable(id, b.Err, broken == MaxNodes)
 		case id != c.cfg.Node:
-			if !c.peers[id].look(c.now.Mono, id, b.Status) {
-				c.missed(id)
+			if !c.peers[id].observe(c.now.Mono, id, b.Status) {
+				c.countMiss(id)
 			}
-		case c.overruled(b.Status):
+		case c.checkOwnBlock(b.Status):
 			return true
 		}
 	}
 	return false
 }
 
-// unread is a block that could not be read, or none of them.
-func (c *Core) unread(id int, err error, none bool) {
+// handleUnreadable takes a block that could not be read. none says that no other block could be read either.
+func (c *Core) handleUnreadable(id int, err error, none bool) {
 	switch {
 	case !none:
 		c.fault(id, "Error reading node ID block %d: %v", id, err)
@@ -183,56 +195,56 @@ func (c *Core) unread(id int, err error, none bool) {
 	// A torn block is neither a heartbeat of that node nor a fault of the path to the
 	// disk. What the disk does not give says nothing of the node.
 	switch {
-	case !content(err):
-		c.cycle.bad = true
+	case !isCorrupt(err):
+		c.cycle.failed = true
 	case id != c.cfg.Node:
-		c.missed(id)
+		c.countMiss(id)
 	}
 }
 
-func (c *Core) missed(id int) {
+func (c *Core) countMiss(id int) {
 	if p := &c.peers[id]; p.miss() {
 		c.logf(Debug, "Node %d missed an update (%d/%d)", id, p.misses, c.cfg.TKO)
 	}
 }
 
-// judge finds out who is up, and evicts who is not.
-func (c *Core) judge() {
+// updatePeers finds out which nodes are up, and evicts those that are not.
+func (c *Core) updatePeers() {
 	c.own.Online = 0
 	for id := range c.peers {
 		p := &c.peers[id]
-		if !p.known {
+		if !p.everRead {
 			continue
 		}
 		switch p.step(id, &c.cfg) {
-		case newsLeaving:
+		case peerLeaving:
 			c.logf(Info, "Node %d is about to leave", id)
-		case newsLeft:
+		case peerLeft:
 			c.logf(Notice, "Node %d shutdown", id)
-		case newsEvicted:
+		case peerEvicted:
 			c.logf(Notice, "Node %d evicted", id)
-		case newsDown:
+		case peerDown:
 			c.logf(Debug, "Node %d DOWN", id)
-			c.notice(id)
-		case newsSilent:
-			c.notice(id)
-		case newsUndead:
+			c.evictIfMaster(id)
+		case peerStillSilent:
+			c.evictIfMaster(id)
+		case peerUndead:
 			c.logf(Critical, "Node %d is undead.", id)
 			c.logf(Alert, "Writing eviction notice (again) for node %d", id)
 			c.evict(id)
-		case newsUp:
+		case peerUp:
 			c.logf(Debug, "Node %d is UP", id)
-		case newsMaster:
+		case peerBecameMaster:
 			c.logf(Info, "Node %d is the master", id)
 		}
-		if p.up() {
+		if p.isUp() {
 			c.own.Online = c.own.Online.With(id)
 		}
 	}
 }
 
-// notice evicts a silent node, if this one is the master.
-func (c *Core) notice(id int) {
+// evictIfMaster evicts a silent node, if this one is the master.
+func (c *Core) evictIfMaster(id int) {
 	if c.own.State == StateMaster {
 		c.logf(Notice, "Writing eviction notice for node %d", id)
 		c.evict(id)
@@ -245,6 +257,6 @@ func (c *Core) evict(id int) {
 		Updater: uint32(c.cfg.Node), Timestamp: uint64(max(c.now.Wall, 0)), Node: uint32(id), State: StateEvicted,
 	})
 	if c.cfg.AllowKill && c.members.Has(id) {
-		c.do(Kill{id})
+		c.emit(Kill{id})
 	}
 }

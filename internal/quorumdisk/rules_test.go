@@ -16,10 +16,10 @@ func voter() *Core {
 	ring := cluster.RingID{Node: 1, Seq: 4}
 	c.now.Mono, c.phase, c.own.State = 100*time.Second, phaseRun, StateRunning
 	c.ring, c.members, c.haveRing = ring, MaskOf(1, 2, 3), true
-	c.calls.lastRead, c.calls.lastWrite = c.now.Mono, c.now.Mono
-	c.ballot = ballot{registered: true, cast: true, ring: ring, at: c.now.Mono, heldFor: 1}
-	c.election.master, c.election.masters = 1, 1
-	c.peers[1] = peer{known: true, state: StateMaster, block: Status{State: StateMaster, MasterMask: MaskOf(1, 2)}}
+	c.io.lastGoodReadAt, c.io.lastGoodWriteAt = c.now.Mono, c.now.Mono
+	c.ballot = ballot{registered: true, cast: true, ring: ring, castAt: c.now.Mono, holdMaster: 1}
+	c.election.master, c.election.masterCount = 1, 1
+	c.peers[1] = peer{everRead: true, state: StateMaster, block: Status{State: StateMaster, MasterMask: MaskOf(1, 2)}}
 	return c
 }
 
@@ -37,10 +37,10 @@ func polls(c *Core) string {
 func TestRules_Vote(t *testing.T) {
 	t.Parallel()
 	const s = time.Second
-	silent := func(d time.Duration) func(*Core) { return func(c *Core) { c.calls.lastRead -= d } }
-	election := func(c *Core) { c.election.master, c.election.masters = 0, 0 }
+	silent := func(d time.Duration) func(*Core) { return func(c *Core) { c.io.lastGoodReadAt -= d } }
+	election := func(c *Core) { c.election.master, c.election.masterCount = 0, 0 }
 	heldInNewRing := func(d time.Duration) func(*Core) {
-		return func(c *Core) { c.ring.Seq, c.ballot.hold, c.cfg.SyncTimeout = 8, c.now.Mono+d, 5*s }
+		return func(c *Core) { c.ring.Seq, c.ballot.holdUntil, c.cfg.SyncTimeout = 8, c.now.Mono+d, 5*s }
 	}
 	for _, tc := range []struct {
 		name   string
@@ -51,10 +51,10 @@ func TestRules_Vote(t *testing.T) {
 		{"that has no vote yet", func(c *Core) { c.ballot.cast = false }, "-yy"},
 		{"the master", func(c *Core) { c.own.State, c.cfg.MasterWins = StateMaster, true }, "-yy"},
 		{"a master that leaves", func(c *Core) { c.own.State = StateExiting }, "--n"},
-		{"not at work", func(c *Core) { c.phase = phaseLast }, "---"},
+		{"not at work", func(c *Core) { c.phase = phaseLeaving }, "---"},
 		{"not registered", func(c *Core) { c.ballot.registered = false }, "---"},
 		{"in no ring", func(c *Core) { c.haveRing = false }, "---"},
-		{"two masters", func(c *Core) { c.election.masters = 2 }, "nnn"},
+		{"two masters", func(c *Core) { c.election.masterCount = 2 }, "nnn"},
 		{"a low score", func(c *Core) { c.score = 0 }, "nnn"},
 		{"a low score, and no vote", func(c *Core) { c.score, c.ballot.cast = 0, false }, "-nn"},
 		{"not running", func(c *Core) { c.own.State = StateNone }, "nnn"},
@@ -65,11 +65,11 @@ func TestRules_Vote(t *testing.T) {
 		{"an election", election, "--n"},
 		{"without a vote", func(c *Core) { election(c); c.ballot.cast = false }, "-nn"},
 		{"with that of another ring", func(c *Core) { election(c); c.ring.Seq++ }, "nnn"},
-		{"with one that lasts another cycle", func(c *Core) { election(c); c.ballot.at -= 9*s - 1 }, "--n"},
-		{"with one that does not", func(c *Core) { election(c); c.ballot.at -= 9 * s }, "nnn"},
-		{"and a bad cycle", func(c *Core) { election(c); c.cycle.bad = true }, "--n"},
-		{"a bad cycle", func(c *Core) { c.cycle.bad = true }, "--n"},
-		{"a bad cycle and a low score", func(c *Core) { c.cycle.bad, c.score = true, 0 }, "nnn"},
+		{"with one that lasts another cycle", func(c *Core) { election(c); c.ballot.castAt -= 9*s - 1 }, "--n"},
+		{"with one that does not", func(c *Core) { election(c); c.ballot.castAt -= 9 * s }, "nnn"},
+		{"and a bad cycle", func(c *Core) { election(c); c.cycle.failed = true }, "--n"},
+		{"a bad cycle", func(c *Core) { c.cycle.failed = true }, "--n"},
+		{"a bad cycle and a low score", func(c *Core) { c.cycle.failed, c.score = true, 0 }, "nnn"},
 		{"a late cycle", silent(2 * s), "-yy"},
 		{"a later one", silent(2*s + 1), "--n"},
 		{"a silent disk", silent(4 * s), "nnn"},
@@ -80,7 +80,7 @@ func TestRules_Vote(t *testing.T) {
 		{"it has its answer", func(c *Core) { heldInNewRing(s)(c); c.ring.Seq, c.ballot.cast = 4, false }, "-nn"},
 	} {
 		got := ""
-		for _, m := range []moment{beforeWrite, afterWrite, newRing} {
+		for _, m := range []voteMoment{beforeWrite, afterWrite, newRing} {
 			c := voter()
 			tc.change(c)
 			c.vote(m)
@@ -110,25 +110,25 @@ func TestRules_Hold(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(c *Core, p *peer){
 		"":                   func(*Core, *peer) {},
-		"it was never read":  func(_ *Core, p *peer) { p.known = false },
+		"it was never read":  func(_ *Core, p *peer) { p.everRead = false },
 		"it is in this ring": func(c *Core, _ *peer) { c.members = c.members.With(4) },
 		"it is up":           func(_ *Core, p *peer) { p.state = StateRunning },
 		"it has left":        func(_ *Core, p *peer) { p.block.State = StateNone },
 	} {
 		c := voter()
-		c.ballot.hold = time.Hour
-		c.peers[4] = peer{known: true, block: Status{State: StateRunning}, lastActive: 90 * time.Second}
+		c.ballot.holdUntil = time.Hour
+		c.peers[4] = peer{everRead: true, block: Status{State: StateRunning}, lastActiveAt: 90 * time.Second}
 		change(c, &c.peers[4])
 		for _, master := range []int{1, 0} {
 			c.election.master = master
-			c.follow()
+			c.noteNewMaster()
 		}
-		if c.ballot.hold != time.Hour {
-			t.Errorf("%q: without a new master the hold becomes %v", name, c.ballot.hold)
+		if c.ballot.holdUntil != time.Hour {
+			t.Errorf("%q: without a new master the hold becomes %v", name, c.ballot.holdUntil)
 		}
 		c.election.master = 3
-		c.follow()
-		if c.ballot.hold != map[string]time.Duration{"": 102 * time.Second}[name] || c.ballot.heldFor != 3 {
+		c.noteNewMaster()
+		if c.ballot.holdUntil != map[string]time.Duration{"": 102 * time.Second}[name] || c.ballot.holdMaster != 3 {
 			t.Errorf("%q: %+v", name, c.ballot)
 		}
 	}
@@ -143,42 +143,53 @@ func TestRules_Peer(t *testing.T) {
 		name         string
 		state, block State
 		p            peer
-		news         news
+		news         peerChange
 		want         string
 		alive        bool
 	}{
-		{"it runs", running, running, peer{life: 7, misses: 4}, newsNone, "5, life 7", true},
-		{"its life was not known", running, running, peer{}, newsNone, "5, life 7", true},
-		{"it becomes master", running, master, peer{life: 7}, newsMaster, "6, life 7", true},
-		{"it is master", master, master, peer{life: 7}, newsNone, "6, life 7", true},
-		{"it is about to leave", exiting, exiting, peer{life: 7, changes: 1}, newsLeaving, "0, life 7", false},
-		{"it has left", running, none, peer{life: 7, evicted: 6, seen: 3, changes: 1}, newsLeft, "0", false},
-		{"it has a new life", running, running, peer{life: 6, changes: 1}, newsLeft, "0", false},
-		{"it has a notice", evicted, evicted, peer{life: 7, evicted: 7}, newsEvicted, "0, evicted 7", false},
-		{"it falls silent", running, running, peer{life: 7, misses: 5, seen: 3}, newsDown,
+		{"it runs", running, running, peer{incarnation: 7, misses: 4}, peerUnchanged, "5, life 7", true},
+		{"its life was not known", running, running, peer{}, peerUnchanged, "5, life 7", true},
+		{"it becomes master", running, master, peer{incarnation: 7}, peerBecameMaster, "6, life 7", true},
+		{"it is master", master, master, peer{incarnation: 7}, peerUnchanged, "6, life 7", true},
+		{"it is about to leave", exiting, exiting, peer{incarnation: 7, heartbeatChanges: 1}, peerLeaving,
+			"0, life 7", false},
+		{"it has left", running, none, peer{incarnation: 7, evictedIncarnation: 6, heartbeats: 3, heartbeatChanges: 1},
+			peerLeft, "0", false},
+		{"it has a new life", running, running, peer{incarnation: 6, heartbeatChanges: 1}, peerLeft, "0", false},
+		{"it has a notice", evicted, evicted, peer{incarnation: 7, evictedIncarnation: 7}, peerEvicted,
+			"0, evicted 7", false},
+		{"it falls silent", running, running, peer{incarnation: 7, misses: 5, heartbeats: 3}, peerDown,
 			"1, life 7, evicted 7", false},
-		{"while it initializes", initializing, initializing, peer{life: 7, misses: 5}, newsDown,
+		{"while it initializes", initializing, initializing, peer{incarnation: 7, misses: 5}, peerDown,
 			"1, life 7, evicted 7", false},
-		{"it stays silent", evicted, running, peer{life: 7, evicted: 7, misses: 6, seen: 1}, newsSilent,
+		{"it stays silent", evicted, running, peer{incarnation: 7, evictedIncarnation: 7, misses: 6, heartbeats: 1},
+			peerStillSilent,
 			"1, life 7, evicted 7, seen 1", false},
-		{"it was never up", none, running, peer{misses: 5, changes: 1}, newsNone, "0", false},
-		{"it writes on", none, initializing, peer{evicted: 7, changes: 1}, newsUndead, "0, evicted 7", false},
-		{"it has written, and is silent", none, running, peer{evicted: 7, misses: 1, seen: 3}, newsNone,
+		{"it was never up", none, running, peer{misses: 5, heartbeatChanges: 1}, peerUnchanged, "0", false},
+		{"it writes on", none, initializing, peer{evictedIncarnation: 7, heartbeatChanges: 1}, peerUndead,
+			"0, evicted 7", false},
+		{"it has written, and is silent", none, running, peer{evictedIncarnation: 7, misses: 1, heartbeats: 3},
+			peerUnchanged,
 			"0, evicted 7, seen 3", false},
-		{"it has written its last block", none, none, peer{evicted: 7}, newsNone, "0, evicted 7", false},
-		{"its block is old", none, running, peer{seen: 1}, newsNone, "0, seen 1", false},
-		{"it is heard", none, initializing, peer{seen: 2, changes: 1, misses: 4}, newsNone, "0, seen 2", true},
-		{"it comes up", none, master, peer{evicted: 6, seen: 3}, newsUp, "5, life 7, seen 3", true},
-		{"not while it leaves", none, exiting, peer{seen: 3, changes: 1}, newsNone, "0, seen 3", false},
-		{"it is up", initializing, initializing, peer{life: 7, seen: 3}, newsNone, "2, life 7, seen 3", true},
+		{"it has written its last block", none, none, peer{evictedIncarnation: 7}, peerUnchanged,
+			"0, evicted 7", false},
+		{"its block is old", none, running, peer{heartbeats: 1}, peerUnchanged, "0, seen 1", false},
+		{"it is heard", none, initializing, peer{heartbeats: 2, heartbeatChanges: 1, misses: 4}, peerUnchanged,
+			"0, seen 2", true},
+		{"it comes up", none, master, peer{evictedIncarnation: 6, heartbeats: 3}, peerUp, "5, life 7, seen 3", true},
+		{"not while it leaves", none, exiting, peer{heartbeats: 3, heartbeatChanges: 1}, peerUnchanged,
+			"0, seen 3", false},
+		{"it is up", initializing, initializing, peer{incarnation: 7, heartbeats: 3}, peerUnchanged,
+			"2, life 7, seen 3", true},
 	} {
 		p, cfg := tc.p, testConfig(2)
 		p.state, p.block = tc.state, Status{State: tc.block, Updater: 3, Incarnation: 7}
 		what := p.step(3, &cfg)
 		got := strings.NewReplacer(", life 0", "", ", evicted 0", "", ", seen 0", "").Replace(
-			fmt.Sprintf("%d, life %d, evicted %d, seen %d", p.state, p.life, p.evicted, p.seen))
-		if what != tc.news || got != tc.want || p.alive(cfg.TKO) != tc.alive {
-			t.Errorf("%s: news %d, state %s, alive %v", tc.name, what, got, p.alive(cfg.TKO))
+			fmt.Sprintf("%d, life %d, evicted %d, seen %d",
+				p.state, p.incarnation, p.evictedIncarnation, p.heartbeats))
+		if what != tc.news || got != tc.want || p.countsInElection(cfg.TKO) != tc.alive {
+			t.Errorf("%s: news %d, state %s, alive %v", tc.name, what, got, p.countsInElection(cfg.TKO))
 		}
 	}
 }
@@ -194,20 +205,21 @@ func TestRules_Heartbeat(t *testing.T) {
 		want  peer
 	}{
 		{"the first look", false, Status{Updater: 3, State: StateInitializing, Timestamp: 2}, true,
-			peer{beat: 2, misses: 1, seen: 1, lastActive: 9}},
-		{"at an empty block", false, Status{}, true, peer{misses: 1, lastActive: 9}},
-		{"a notice", true, Status{Updater: 1, State: StateEvicted, Timestamp: 2}, true, peer{beat: 1, misses: 1}},
-		{"a low score", true, Status{Updater: 3, Timestamp: 2}, true, peer{beat: 2, misses: 1}},
+			peer{lastHeartbeat: 2, misses: 1, heartbeats: 1, lastActiveAt: 9}},
+		{"at an empty block", false, Status{}, true, peer{misses: 1, lastActiveAt: 9}},
+		{"a notice", true, Status{Updater: 1, State: StateEvicted, Timestamp: 2}, true,
+			peer{lastHeartbeat: 1, misses: 1}},
+		{"a low score", true, Status{Updater: 3, Timestamp: 2}, true, peer{lastHeartbeat: 2, misses: 1}},
 		{"the same heartbeat", true, Status{Updater: 3, State: StateInitializing, Timestamp: 1}, false,
-			peer{beat: 1, misses: 1}},
+			peer{lastHeartbeat: 1, misses: 1}},
 		{"a new one", true, Status{Updater: 3, State: StateInitializing, Timestamp: 2}, true,
-			peer{beat: 2, seen: 1, changes: 1}},
+			peer{lastHeartbeat: 2, heartbeats: 1, heartbeatChanges: 1}},
 		{"with a vote", true, Status{Updater: 3, State: StateRunning, Timestamp: 2}, true,
-			peer{beat: 2, seen: 1, changes: 1, lastActive: 9}},
+			peer{lastHeartbeat: 2, heartbeats: 1, heartbeatChanges: 1, lastActiveAt: 9}},
 	} {
-		p := peer{known: tc.known, beat: 1, misses: 1}
-		tc.want.known, tc.want.block = true, tc.b
-		if beats := p.look(9, 3, tc.b); beats != tc.beats || p != tc.want {
+		p := peer{everRead: tc.known, lastHeartbeat: 1, misses: 1}
+		tc.want.everRead, tc.want.block = true, tc.b
+		if beats := p.observe(9, 3, tc.b); beats != tc.beats || p != tc.want {
 			t.Errorf("%s: %v, %+v", tc.name, beats, p)
 		}
 	}
@@ -223,7 +235,7 @@ func TestRules_Bid(t *testing.T) {
 		says   Message
 	}{
 		{"accepted", func(*Core, *peer) {}, StateMaster, MessageNone},
-		{"too early", func(c *Core, _ *peer) { c.election.age-- }, StateRunning, MessageBid},
+		{"too early", func(c *Core, _ *peer) { c.election.bidAge-- }, StateRunning, MessageBid},
 		{"refused", func(_ *Core, p *peer) { p.block.Message = MessageNack }, StateRunning, MessageNone},
 		{"another node's bid is accepted", func(_ *Core, p *peer) { p.block.Argument = 1 }, StateRunning, MessageBid},
 		{"an earlier bid is", func(_ *Core, p *peer) { p.block.Sequence-- }, StateRunning, MessageBid},
@@ -231,12 +243,12 @@ func TestRules_Bid(t *testing.T) {
 			StateRunning, MessageBid},
 	} {
 		c := voter()
-		c.election, c.peers[1], c.own.Message, c.own.Sequence = election{age: 2}, peer{}, MessageBid, 9
+		c.election, c.peers[1], c.own.Message, c.own.Sequence = election{bidAge: 2}, peer{}, MessageBid, 9
 		c.peers[3] = peer{
 			state: StateRunning, block: Status{State: StateRunning, Message: MessageAck, Argument: 2, Sequence: 9},
 		}
 		tc.change(c, &c.peers[3])
-		c.stand(2)
+		c.runForMaster(2)
 		if c.own.State != tc.state || c.own.Message != tc.says ||
 			(c.election.master == 2) != (tc.state == StateMaster) {
 			t.Errorf("%s: %+v, %+v", tc.name, c.own, c.election)
@@ -270,7 +282,8 @@ func TestRules_Election(t *testing.T) {
 		{"a bid", all{oneBids, func(c *Core) { c.peers[1].misses = 4 }}, "Running, ack 1, #7, master 0, -"},
 		{"of a silent node", all{oneBids, func(c *Core) { c.peers[1].misses = 5 }},
 			"Running, nothing 0, #0, master 0, -"},
-		{"of one that is not up", all{oneBids, func(c *Core) { c.peers[1].state, c.election.wait = StateNone, 1 }},
+		{"of one that is not up",
+			all{oneBids, func(c *Core) { c.peers[1].state, c.election.cyclesUntilBid = StateNone, 1 }},
 			"Running, nothing 0, #0, master 0, -"},
 		{"a low score accepts none", all{oneBids, func(c *Core) { c.own.State = StateNone }},
 			"None, nothing 0, #0, master 0, -"},
@@ -279,7 +292,8 @@ func TestRules_Election(t *testing.T) {
 			all{oneBids, func(c *Core) { c.peers[1].state, c.own.Message = StateExiting, MessageBid }},
 			"Running, ack 1, #7, master 0, -"},
 		{"a second master", all{master}, "Running, nothing 0, #1, master 1, n"},
-		{"a master without its disk", all{alone, master, func(c *Core) { c.calls.lastRead -= c.cfg.limit() }},
+		{"a master without its disk",
+			all{alone, master, func(c *Core) { c.io.lastGoodReadAt -= c.cfg.evictionTimeout() }},
 			"Running, nothing 0, #1, master 0, n"},
 	} {
 		c := voter()
@@ -310,10 +324,13 @@ func TestRules_Successor(t *testing.T) {
 		left         int
 	}{{StateMaster, StateMaster, 0}, {StateRunning, StateMaster, 4}, {StateMaster, StateRunning, 4}} {
 		c := voter()
-		c.own.MasterMask, c.exitLeft, c.peers[1].state, c.peers[1].block.State = MaskOf(2), 5, tc.state, tc.block
-		c.succeed()
-		if c.exitLeft != tc.left || c.own.MasterMask != 0 {
-			t.Errorf("%+v: %d cycles are left, the mask is %v", tc, c.exitLeft, c.own.MasterMask)
+		c.own.MasterMask = MaskOf(2)
+		c.handoverCyclesLeft = 5
+		c.peers[1].state = tc.state
+		c.peers[1].block.State = tc.block
+		c.awaitSuccessor()
+		if c.handoverCyclesLeft != tc.left || c.own.MasterMask != 0 {
+			t.Errorf("%+v: %d cycles are left, the mask is %v", tc, c.handoverCyclesLeft, c.own.MasterMask)
 		}
 	}
 }
@@ -323,7 +340,7 @@ func TestRules_Absent(t *testing.T) {
 	c := voter()
 	c.members = MaskOf(1, 2, 3, MaxNodes, MaxNodes+1)
 	c.peers[1].misses, c.peers[3] = 9, peer{block: Status{State: StateInitializing}, misses: c.cfg.TKO}
-	c.absent()
+	c.logAbsentMembers()
 	if len(c.out) != 1 || c.faults[faultOfAbsent+MaxNodes].text == "" {
 		t.Errorf("the log has %v, want a line about the last node", c.out)
 	}
@@ -331,10 +348,11 @@ func TestRules_Absent(t *testing.T) {
 
 func TestRules_PeerStates(t *testing.T) {
 	t.Parallel()
-	if (&peer{state: StateExiting}).up() || !(&peer{state: StateMaster}).runs() || (&peer{}).dead() {
+	if (&peer{state: StateExiting}).isUp() || !(&peer{state: StateMaster}).isRunning() ||
+		(&peer{}).isEvictedIncarnation() {
 		t.Error("a node that leaves is up, a master does not run, or a blank block is dead")
 	}
-	if (&peer{block: Status{State: StateRunning, Updater: 1}}).writes(3) {
+	if (&peer{block: Status{State: StateRunning, Updater: 1}}).stillWrites(3) {
 		t.Error("the block of another writer is a heartbeat")
 	}
 	for _, tc := range []struct {
@@ -345,7 +363,7 @@ func TestRules_PeerStates(t *testing.T) {
 		{StateRunning, StateNone, 0, 1, false}, {StateRunning, StateRunning, 1, 2, true}} {
 		c := voter()
 		c.peers[3] = peer{state: tc.state, block: Status{State: tc.block}, misses: tc.before}
-		c.missed(3)
+		c.countMiss(3)
 		if c.peers[3].misses != tc.after || (len(c.out) > 0) != tc.logged {
 			t.Errorf("%+v: %d misses, the log has %v", tc, c.peers[3].misses, c.out)
 		}
@@ -356,15 +374,15 @@ func TestRules_Blocks(t *testing.T) {
 	t.Parallel()
 	var all Blocks
 	c := voter()
-	if c.look(&all) || !c.peers[MaxNodes].known {
+	if c.observeBlocks(&all) || !c.peers[MaxNodes].everRead {
 		t.Error("the last block is not read")
 	}
 	all.Node(2).Status = (Status{Updater: 1, State: StateEvicted})
-	if !c.look(&all) {
+	if !c.observeBlocks(&all) {
 		t.Error("it goes on after its eviction")
 	}
 	c = voter()
-	c.unread(2, errIO, true)
+	c.handleUnreadable(2, errIO, true)
 	if len(c.out) > 0 {
 		t.Errorf("a second line about the same fault: %v", c.out)
 	}
@@ -376,7 +394,7 @@ func TestRules_AgeOfAVote(t *testing.T) {
 	c := voter()
 	c.now.Mono += time.Second
 	c.poll(false)
-	if c.ballot.at != 100*time.Second {
-		t.Errorf("the last vote was at %v", c.ballot.at)
+	if c.ballot.castAt != 100*time.Second {
+		t.Errorf("the last vote was at %v", c.ballot.castAt)
 	}
 }

@@ -19,13 +19,13 @@ func StatusText(s Status, ctime func(uint64) string) string {
 	line("\tScore: %d/%d", s.Score, s.MaxScore)
 	line("\tAverage Cycle speed: %d.%06d seconds", s.AverageWrite.Seconds, s.AverageWrite.Micros)
 	line("\tLast Cycle speed: %d.%06d seconds", s.LastWrite.Seconds, s.LastWrite.Micros)
-	line("\tIncarnation: %016x", s.token())
+	line("\tIncarnation: %016x", s.printedIncarnation())
 	return b.String()
 }
 
-// token is the incarnation as its bytes lie on the disk, the way the original
+// printedIncarnation is the incarnation as its bytes lie on the disk, the way the original
 // printed it.
-func (s Status) token() uint64 {
+func (s Status) printedIncarnation() uint64 {
 	v, out := s.Incarnation, uint64(0)
 	for range 8 {
 		out = out<<8 | v&0xff
@@ -111,7 +111,8 @@ func (b Block) Dump(node int) StatusDump {
 		Time:  unixTime(s.Timestamp),
 		Flags: int(s.Flags), Score: int(s.Score), MaxScore: int(s.MaxScore), Average: seconds(s.AverageWrite),
 		Last:        seconds(s.LastWrite),
-		Incarnation: fmt.Sprintf("%016x", s.token()), Message: s.Message.String(), Sequence: int(s.Sequence),
+		Incarnation: fmt.Sprintf("%016x", s.printedIncarnation()), Message: s.Message.String(),
+		Sequence: int(s.Sequence),
 		Argument: int(s.Argument),
 		Online:   s.Online.IDs(), MasterMask: s.MasterMask.IDs()}
 }

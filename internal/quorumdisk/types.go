@@ -16,21 +16,30 @@ import (
 type Config struct {
 	// Node is this node's id, 1 to MaxNodes.
 	Node int
-	// Interval is the time of a cycle. TKO is how many cycles a node may be
-	// silent, TKOUp how many it must be heard before it counts, UpgradeWait how
-	// many cycles pass before a node may bid, MasterWait how many a bid lasts
-	// at least.
-	Interval                            time.Duration
-	TKO, TKOUp, UpgradeWait, MasterWait int
+	// Interval is the length of a cycle.
+	Interval time.Duration
+	// TKO is how many cycles a node may be silent.
+	TKO int
+	// TKOUp is how many cycles a node must be heard before it counts.
+	TKOUp int
+	// UpgradeWait is how many cycles pass before a node may bid.
+	UpgradeWait int
+	// MasterWait is how many cycles a bid lasts at least.
+	MasterWait int
 	// MinScore is the score that a node needs; 0 means more than half.
 	MinScore int
-	// MasterWins: only the master's vote of the device counts, on its node.
+	// MasterWins gives the disk's votes to the master alone.
 	MasterWins bool
-	Reboot     bool // when the score is too low
-	StopCman   bool // leave the cluster when the daemon cannot work
-	IOTimeout  bool // reboot when the disk is silent for TKO cycles
-	Paranoid   bool // reboot when a cycle takes that long
-	AllowKill  bool // let the cluster end an evicted node
+	// Reboot reboots the node when its score is too low.
+	Reboot bool
+	// StopCman leaves the cluster when the daemon cannot work.
+	StopCman bool
+	// IOTimeout reboots the node when the disk is silent for TKO cycles.
+	IOTimeout bool
+	// Paranoid reboots the node when a cycle takes that long.
+	Paranoid bool
+	// AllowKill lets the master end the cluster manager of an evicted node.
+	AllowKill bool
 	// MaxErrorCycles is how many bad cycles in a row end the daemon; 0 for any.
 	MaxErrorCycles int
 	// VoteTimeout is how long the cluster counts the device's votes on a node
@@ -41,7 +50,7 @@ type Config struct {
 	SyncTimeout time.Duration
 	// Watchdog is the timeout of the node's watchdog, or 0 without one.
 	Watchdog time.Duration
-	// Incarnation tells this life of the daemon from others; see Incarnation.
+	// Incarnation tells this daemon from earlier ones on the node; see Status.Incarnation.
 	Incarnation uint64
 }
 
@@ -58,20 +67,20 @@ func (c Config) Validate() error {
 	fault(c.TKO < 1, "tko %d: it must be 1 or more", c.TKO)
 	fault(c.TKOUp < 1 || c.UpgradeWait < 0 || c.MasterWait < 1,
 		"tko_up %d, upgrade_wait %d, master_wait %d: too small", c.TKOUp, c.UpgradeWait, c.MasterWait)
-	fault(c.VoteTimeout < c.limit(), "the votes of the disk last %v, but a node is evicted after %v: "+
-		"set quorum_dev_poll to more than interval x tko", c.VoteTimeout, c.limit())
+	fault(c.VoteTimeout < c.evictionTimeout(), "the votes of the disk last %v, but a node is evicted after %v: "+
+		"set quorum_dev_poll to more than interval x tko", c.VoteTimeout, c.evictionTimeout())
 	least := config.MinWatchdog(c.Interval, c.TKO)
 	fault(c.Watchdog != 0 && c.Watchdog < least, "watchdog timeout %v: it must be at least %v", c.Watchdog, least)
 	return errors.Join(errs...)
 }
 
-// limit is how long a node may be silent before others may act on it.
-func (c Config) limit() time.Duration { return c.Interval * time.Duration(c.TKO) }
+// evictionTimeout is how long a node may be silent before others may act on it.
+func (c Config) evictionTimeout() time.Duration { return c.Interval * time.Duration(c.TKO) }
 
-// fresh is for how long after its last good cycle a node may renew its vote:
+// renewWindow is for how long after its last good cycle a node may renew its vote:
 // one cycle, and one more that is late. Whoever counts without the node must
 // wait for this and for VoteTimeout. Our choice.
-func (c Config) fresh() time.Duration { return 2 * c.Interval }
+func (c Config) renewWindow() time.Duration { return 2 * c.Interval }
 
 // Time is a moment: Mono only grows, by whatever clock measures intervals, and
 // Wall is in Unix seconds and may do anything.
@@ -83,7 +92,7 @@ type Time struct {
 // Event is an input of a Core: one of the types below.
 type Event interface{ qdiskEvent() }
 
-// Events.
+// These are the events.
 type (
 	// Start comes first, and once.
 	Start struct{}
@@ -102,7 +111,7 @@ type (
 		Ring  cluster.RingID
 		Nodes Mask
 	}
-	// Score is that of the heuristics; it is 1 of 1 as long as none was told.
+	// Score is that of the heuristics; it is 1 of 1 until the first of these events.
 	Score struct{ Score, Max int }
 	// Registered is the answer to Register.
 	Registered struct{}
@@ -141,7 +150,7 @@ func (Counted) qdiskEvent()    {}
 // first failure.
 type Action interface{ qdiskAction() }
 
-// Actions.
+// These are the actions.
 type (
 	// ReadDisk asks for all status blocks: Read. It does not hold up other
 	// actions; neither does WriteBlock.
@@ -227,7 +236,7 @@ const (
 // Call is a call of the disk, with the numbers that the original sent.
 type Call uint32
 
-// Calls.
+// These are the calls.
 const (
 	CallRead  Call = 1
 	CallWrite Call = 2
@@ -248,18 +257,34 @@ func (c Call) String() string {
 
 // Report is a node's state at the end of a cycle.
 type Report struct {
-	Node                int
-	Wall                int64
-	Score, Max, Needed  int
-	State               State
-	Initializing        Mask // others
-	Visible             Mask // with this node
-	Master              int  // 0 for none
-	Quorate             Mask // the master's part of the cluster
-	Cast                bool // this node's vote as it was last given
-	Errors              int  // bad cycles in a row
-	Incarnation         uint64
-	LastRead, LastWrite time.Duration // since then, at the time of the report
+	// Node is this node's id.
+	Node int
+	// Wall is the time of the report, in Unix seconds.
+	Wall int64
+	// Score is that of the heuristics.
+	Score int
+	// Max is the highest possible score.
+	Max int
+	// Needed is the score that the node needs.
+	Needed int
+	State  State
+	// Initializing holds the other nodes that are starting.
+	Initializing Mask
+	// Visible holds this node and the others that run.
+	Visible Mask
+	// Master is the master's id, or 0 if there is none.
+	Master int
+	// Quorate is the master's MasterMask, or 0 without a master.
+	Quorate Mask
+	// Cast is true if this node has the disk's votes.
+	Cast bool
+	// Errors counts the failed cycles in a row.
+	Errors      int
+	Incarnation uint64
+	// LastRead is how long before the report the last good read began.
+	LastRead time.Duration
+	// LastWrite is how long before the report the last good write began.
+	LastWrite time.Duration
 }
 
 // Status writes the status file of qdisk(5); ctime gives a time in the form of
@@ -277,6 +302,7 @@ func (r Report) Status(ctime func(int64) string) string {
 		ctime(r.Wall), r.Node, r.Score, r.Max, r.Needed, r.State, set(r.Initializing), set(r.Visible))
 	switch {
 	case r.State == StateInitializing:
+		return text + "\n" // it knows no master yet
 	case r.Master == 0:
 		text += "Master Node ID: (none)\n"
 	default:

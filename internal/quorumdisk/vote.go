@@ -9,44 +9,49 @@ import (
 // ballot is what the cluster was last told of the votes of the disk, and since
 // when they may be given.
 type ballot struct {
+	// registered is true while the cluster knows the quorum device.
 	registered bool
-	cast       bool
-	ring       cluster.RingID
-	at         time.Duration // of the last vote that was given
-	hold       time.Duration // no vote before
-	heldFor    int           // the master for which that was reckoned
+	// cast is true if the last Poll gave this node the votes.
+	cast bool
+	// ring is the membership of the last Poll.
+	ring cluster.RingID
+	// castAt is the time of the last Poll that gave the votes.
+	castAt time.Duration
+	// holdUntil is the time before which no vote is cast, or 0.
+	holdUntil time.Duration
+	// holdMaster is the master for which holdUntil was computed.
+	holdMaster int
 }
 
-// raiseHold makes this node wait with its vote until those of nodes that fell
-// silent outside of its membership must have run out. It is reckoned for a new
-// master and for a new membership: nodes that fall silent later had no vote,
-// because they had not this master.
-func (c *Core) raiseHold() {
-	c.ballot.hold = 0
+// computeHold makes this node wait with its vote until the votes of nodes that fell silent outside of its membership
+// must have run out. It is called for a new master and for a new membership. Nodes that fall silent later had no vote,
+// because they did not have this master.
+func (c *Core) computeHold() {
+	c.ballot.holdUntil = 0
 	for id := range c.peers {
 		p := &c.peers[id]
 		switch {
-		case !p.known, c.members.Has(id), p.up():
+		case !p.everRead, c.members.Has(id), p.isUp():
 			continue // in the same part, or it has accepted this master
 		case p.block.State == StateNone:
 			continue // it took its vote back before it wrote that
 		}
-		c.ballot.hold = max(c.ballot.hold, p.lastActive+c.cfg.VoteTimeout+c.cfg.fresh())
+		c.ballot.holdUntil = max(c.ballot.holdUntil, p.lastActiveAt+c.cfg.VoteTimeout+c.cfg.renewWindow())
 	}
 }
 
-// follow takes note of a new master.
-func (c *Core) follow() {
-	if m := c.election.master; m != 0 && m != c.ballot.heldFor {
-		c.ballot.heldFor = m
-		c.raiseHold()
+// noteNewMaster computes the hold again if there is a new master.
+func (c *Core) noteNewMaster() {
+	if m := c.election.master; m != 0 && m != c.ballot.holdMaster {
+		c.ballot.holdMaster = m
+		c.computeHold()
 	}
 }
 
-// entitled reports whether the device's votes belong to this node, and keep
-// whether a vote that stands may go on standing although it is not renewed.
+// entitled reports whether the device's votes belong to this node. keep says whether a vote that was cast may stay
+// although it is not renewed.
 func (c *Core) entitled() (cast, keep bool) {
-	if c.election.masters > 1 || c.score < c.needed() {
+	if c.election.masterCount > 1 || c.score < c.neededScore() {
 		return false, false
 	}
 	switch {
@@ -66,39 +71,39 @@ func (c *Core) entitled() (cast, keep bool) {
 	return mine, mine
 }
 
-// worth is entitled, as far as the disk answers.
-func (c *Core) worth() (cast, keep bool) {
+// voteValue is entitled, limited by how well the disk answers.
+func (c *Core) voteValue() (cast, keep bool) {
 	cast, keep = c.entitled()
-	switch silent := c.calls.silent(c.now.Mono); {
-	case silent >= c.cfg.limit():
+	switch silent := c.io.silentFor(c.now.Mono); {
+	case silent >= c.cfg.evictionTimeout():
 		return false, false
-	case silent > c.cfg.fresh() || c.cycle.bad:
+	case silent > c.cfg.renewWindow() || c.cycle.failed:
 		return false, cast || keep
 	}
 	return cast, keep
 }
 
-// moment is when a vote is given.
-type moment int
+// voteMoment says at which point of a cycle vote is called.
+type voteMoment int
 
 const (
-	// beforeWrite: only to take it back.
-	beforeWrite moment = iota
-	// afterWrite: with the heartbeat on the disk.
+	// beforeWrite only takes a vote back.
+	beforeWrite voteMoment = iota
+	// afterWrite may cast or renew a vote, because the heartbeat is on the disk.
 	afterWrite
-	// newRing: at once, because the cluster waits for it.
+	// newRing answers at once, because the cluster waits for it.
 	newRing
 )
 
 // vote tells the cluster what the votes of the device are worth here.
-func (c *Core) vote(m moment) {
+func (c *Core) vote(m voteMoment) {
 	if c.phase != phaseRun || !c.ballot.registered || !c.haveRing {
 		return
 	}
-	cast, keep := c.worth()
-	if held := c.ballot.hold - c.now.Mono; cast && held > 0 {
-		if c.unanswered() && held < c.cfg.SyncTimeout {
-			return // a "no" would cost quorum until then; timer answers
+	cast, keep := c.voteValue()
+	if held := c.ballot.holdUntil - c.now.Mono; cast && held > 0 {
+		if c.ringAwaitsVote() && held < c.cfg.SyncTimeout {
+			return // a "no" would cost quorum until then; handleTimer answers
 		}
 		cast = false
 	}
@@ -107,19 +112,20 @@ func (c *Core) vote(m moment) {
 		c.poll(cast)
 	case cast && m == afterWrite:
 		c.poll(true)
-	case cast, keep && c.stands():
+	case cast, keep && c.voteStillValid():
+		return // the last vote stands
 	case m == afterWrite || c.ballot.cast:
 		c.poll(false)
 	}
 }
 
-// unanswered reports whether the cluster holds its membership for this daemon.
-func (c *Core) unanswered() bool { return c.haveRing && c.ballot.ring != c.ring }
+// ringAwaitsVote reports whether the cluster holds up its new membership for this daemon's answer.
+func (c *Core) ringAwaitsVote() bool { return c.haveRing && c.ballot.ring != c.ring }
 
-// stands reports whether a vote was given and counts for another cycle: one that
-// is not renewed must end before the cluster takes the device for dead.
-func (c *Core) stands() bool {
-	return c.ballot.cast && c.ballot.ring == c.ring && c.now.Mono < c.ballot.at+c.cfg.VoteTimeout-c.cfg.Interval
+// voteStillValid reports whether a vote was cast and counts for another cycle. One that is not renewed must end before
+// the cluster takes the device for dead.
+func (c *Core) voteStillValid() bool {
+	return c.ballot.cast && c.ballot.ring == c.ring && c.now.Mono < c.ballot.castAt+c.cfg.VoteTimeout-c.cfg.Interval
 }
 
 // withdraw takes a vote back at once.
@@ -132,15 +138,16 @@ func (c *Core) withdraw() {
 func (c *Core) poll(cast bool) {
 	c.ballot.cast, c.ballot.ring = cast, c.ring
 	if cast {
-		c.ballot.at = c.now.Mono
+		c.ballot.castAt = c.now.Mono
 	}
-	c.do(Poll{c.ring, cast})
+	c.emit(Poll{c.ring, cast})
 }
 
 // NextInLine reports whether this node would get the votes of the disk if the other of
 // two nodes were off. Only the master has them now, and this node is fit to become it.
 func (c *Core) NextInLine() bool {
-	fit := c.phase == phaseRun && (c.own.State == StateRunning || c.own.State == StateMaster) && c.score >= c.needed()
-	return c.cfg.MasterWins && !c.ballot.cast && fit && c.cycle.badInARow == 0 &&
-		c.calls.silent(c.now.Mono) <= c.cfg.fresh()
+	fit := c.phase == phaseRun && (c.own.State == StateRunning || c.own.State == StateMaster) &&
+		c.score >= c.neededScore()
+	return c.cfg.MasterWins && !c.ballot.cast && fit && c.cycle.failuresInARow == 0 &&
+		c.io.silentFor(c.now.Mono) <= c.cfg.renewWindow()
 }

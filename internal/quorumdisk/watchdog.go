@@ -6,15 +6,19 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// feeding is what a node remembers of its watchdog. Two things feed it (docs/adr/0056):
+// watchdogState is what a node remembers of its watchdog. Two things feed it (docs/adr/0056):
 //
 //   - A heartbeat that reached the disk.
 //   - Without heartbeats, a proof that the nodes have quorum with their own votes. A
 //     message of this node has come back through the ring, and the engine has counted
 //     the votes after that. A silent engine or a broken ring gives no proof.
-type feeding struct {
-	fed, pinged time.Duration
-	warned      bool // of the reset, since it was last fed
+type watchdogState struct {
+	// fedAt is when the watchdog was last fed.
+	fedAt time.Duration
+	// pingedAt is when the last proof of quorum began.
+	pingedAt time.Duration
+	// warned is true if the log has announced the reset since the watchdog was last fed.
+	warned bool
 }
 
 // ProofLimit is how long after its Ping a proof of quorum still feeds the watchdog. A node
@@ -23,8 +27,8 @@ type feeding struct {
 func (c Config) ProofLimit() time.Duration { return c.Watchdog / 3 }
 
 func (c *Core) feed() {
-	c.feeding.fed, c.feeding.warned = c.now.Mono, false
-	c.do(Alive{})
+	c.watchdog.fedAt, c.watchdog.warned = c.now.Mono, false
+	c.emit(Alive{})
 }
 
 // nextPing is when a proof is due: once a cycle, from the second heartbeat that is missing.
@@ -32,7 +36,7 @@ func (c *Core) nextPing() time.Duration {
 	if c.cfg.Watchdog == 0 {
 		return 0
 	}
-	return max(c.calls.lastWrite+c.cfg.fresh(), c.feeding.pinged+c.cfg.Interval)
+	return max(c.io.lastGoodWriteAt+c.cfg.renewWindow(), c.watchdog.pingedAt+c.cfg.Interval)
 }
 
 // ping begins a proof if one is due, and warns when half of the watchdog's time is over.
@@ -40,22 +44,22 @@ func (c *Core) ping() {
 	if c.cfg.Watchdog == 0 || c.now.Mono < c.nextPing() {
 		return
 	}
-	c.feeding.pinged = c.now.Mono
-	c.do(Ping{c.now.Mono})
-	if left := c.feeding.fed + c.cfg.Watchdog - c.now.Mono; left <= c.cfg.Watchdog/2 && !c.feeding.warned {
-		c.feeding.warned = true
+	c.watchdog.pingedAt = c.now.Mono
+	c.emit(Ping{c.now.Mono})
+	if left := c.watchdog.fedAt + c.cfg.Watchdog - c.now.Mono; left <= c.cfg.Watchdog/2 && !c.watchdog.warned {
+		c.watchdog.warned = true
 		c.logf(Critical, "This node has neither the quorum disk nor a proven quorum; "+
 			"unless one returns, the watchdog resets it in %s",
 			seconds(max(left, 0)))
 	}
 }
 
-// timely reports whether a proof that began at that time still counts.
-func (c *Core) timely(sent time.Duration) bool { return c.now.Mono-sent <= c.cfg.ProofLimit() }
+// proofIsTimely reports whether a proof that began at that time still counts.
+func (c *Core) proofIsTimely(sent time.Duration) bool { return c.now.Mono-sent <= c.cfg.ProofLimit() }
 
-func (c *Core) echo(ev Echo) {
-	if c.timely(ev.Sent) {
-		c.do(Count(ev))
+func (c *Core) handleEcho(ev Echo) {
+	if c.proofIsTimely(ev.Sent) {
+		c.emit(Count(ev))
 	}
 }
 
@@ -71,13 +75,13 @@ func NodeQuorum(st cluster.Status) bool {
 	return st.Quorate && min(votes, st.Total) >= st.Needed
 }
 
-// counted ends a proof.
-func (c *Core) counted(ev Counted) {
-	if !ev.Quorate || !c.timely(ev.Sent) {
+// handleCounted ends a proof.
+func (c *Core) handleCounted(ev Counted) {
+	if !ev.Quorate || !c.proofIsTimely(ev.Sent) {
 		return
 	}
 	const text = "No heartbeat reaches the quorum disk, but the nodes have quorum without it: feeding the watchdog"
-	if again, due := c.faults.due(c.now.Mono, faultOfFeeding, text); due || c.feeding.warned {
+	if again, due := c.faults.due(c.now.Mono, faultOfFeeding, text); due || c.watchdog.warned {
 		c.logf(Warning, "%s%s", text, again)
 	}
 	c.feed()

@@ -33,7 +33,7 @@ func TestKinds_AreExplained(t *testing.T) {
 		}
 		return slices.Sorted(slices.Values(kinds))
 	}
-	kinds := find("*.go", `\w +Kind += "([a-z0-9-]+)"`)
+	kinds := find("*.go", `\w +api\.ProblemKind += "([a-z0-9-]+)"`)
 	if diff := cmp.Diff(kinds, find("../../../docs/problems.md", "(?m)^\\| `([a-z][a-z0-9-]+)` \\|")); diff != "" ||
 		len(kinds) == 0 {
 		t.Errorf("kinds without a row (-), and rows without a kind (+):\n%s", diff)

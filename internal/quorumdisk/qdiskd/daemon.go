@@ -31,29 +31,33 @@ type Daemon struct {
 	setup  quorumdisk.Setup
 	core   *quorumdisk.Core
 	scores *quorumdisk.Heuristics
-	runs   []func() // ends of the heuristics' last runs
-	group  cluster.Group
-	report quorumdisk.Report
-	timer  func() // cancels it
-	over   bool
-	// asked says that somebody wants the daemon to end, left that it did so: its
-	// votes were taken back.
-	asked, left bool
+	// killRuns has, for each heuristic, the function that kills its last run. It is nil before the first run.
+	killRuns []func()
+	group    cluster.Group
+	report   quorumdisk.Report
+	// cancelTimer cancels the core's timer. It is nil before the first one.
+	cancelTimer func()
+	// ended is true once the daemon does nothing more.
+	ended bool
+	// stopRequested is true once somebody has asked the daemon to stop.
+	stopRequested bool
+	// leftCleanly is true if it then did, and took back its votes.
+	leftCleanly bool
 }
 
 // New makes a daemon for Start.
 func New(w World, s quorumdisk.Setup) *Daemon {
-	return &Daemon{world: w, setup: s, core: quorumdisk.New(s.Config), runs: make([]func(), len(s.Heuristics)),
+	return &Daemon{world: w, setup: s, core: quorumdisk.New(s.Config), killRuns: make([]func(), len(s.Heuristics)),
 		scores: quorumdisk.NewHeuristics(s.Heuristics, s.Interval, s.TKO)}
 }
 
 // Start joins the group of the other daemons and writes the first heartbeat.
 func (d *Daemon) Start() (err error) {
 	e := d.world.Engine()
-	if d.group, err = e.Join(group, d.event); err != nil {
+	if d.group, err = e.Join(group, d.handleEngineEvent); err != nil {
 		return fmt.Errorf("join the group of the other daemons: %w", err)
 	}
-	if _, err = e.Watch(d.event); err != nil {
+	if _, err = e.Watch(d.handleEngineEvent); err != nil {
 		return fmt.Errorf("watch the cluster: %w", err)
 	}
 	d.Step(quorumdisk.Start{})
@@ -61,7 +65,7 @@ func (d *Daemon) Start() (err error) {
 	return nil
 }
 
-// Core is the core, to be read, as all that follows.
+// Core returns the core. Callers only read it, as they do the results of Setup, Report and Scores.
 func (d *Daemon) Core() *quorumdisk.Core { return d.core }
 
 // Setup returns the daemon's current settings.
@@ -70,15 +74,15 @@ func (d *Daemon) Setup() *quorumdisk.Setup { return &d.setup }
 // Report returns this node's state at the end of the last cycle.
 func (d *Daemon) Report() *quorumdisk.Report { return &d.report }
 
-// Scores are the heuristics.
+// Scores returns the heuristics.
 func (d *Daemon) Scores() *quorumdisk.Heuristics { return d.scores }
 
 // Left reports whether the other nodes consider this node stopped, and so will not
 // evict it.
-func (d *Daemon) Left() bool { return d.left || d.report.State < quorumdisk.StateRunning }
+func (d *Daemon) Left() bool { return d.leftCleanly || d.report.State < quorumdisk.StateRunning }
 
-// event takes an event of the engine.
-func (d *Daemon) event(ev cluster.Event) {
+// handleEngineEvent takes an event of the engine.
+func (d *Daemon) handleEngineEvent(ev cluster.Event) {
 	switch ev := ev.(type) {
 	case cluster.Message:
 		switch {
@@ -102,10 +106,9 @@ func (d *Daemon) event(ev cluster.Event) {
 	}
 }
 
-// Lost is the end without an engine, or with one that has no use for this daemon: its
-// votes are gone.
+// Lost ends the daemon because the engine is gone, or no longer accepts its votes.
 func (d *Daemon) Lost(err error) {
-	if !d.over {
+	if !d.ended {
 		d.log(quorumdisk.Critical, "the cluster manager is gone: %v", err)
 		d.end(exitFailed, fmt.Sprintf("the cluster manager is gone: %v", err))
 	}
@@ -127,14 +130,14 @@ func (d *Daemon) Reload(conf *config.Config) {
 
 // Step passes an event to the core and carries out its actions.
 func (d *Daemon) Step(ev quorumdisk.Event) {
-	if d.over {
+	if d.ended {
 		return
 	}
 	if ev == (quorumdisk.Stop{}) {
-		d.asked = true
+		d.stopRequested = true
 	}
 	actions := d.core.Step(d.world.Now(), ev)
-	for i := 0; i < len(actions) && !d.over; i++ {
+	for i := 0; i < len(actions) && !d.ended; i++ {
 		if p, is := actions[i].(quorumdisk.Poll); is {
 			d.vote(p, actions[i:])
 		} else {
@@ -143,7 +146,8 @@ func (d *Daemon) Step(ev quorumdisk.Event) {
 	}
 }
 
-// vote votes. A heartbeat that follows relies on it: it may accept another master.
+// vote passes a vote to the engine. A heartbeat among the next actions relies on it, because it may accept another
+// master.
 func (d *Daemon) vote(p quorumdisk.Poll, next []quorumdisk.Action) {
 	relied := slices.ContainsFunc(next, func(a quorumdisk.Action) bool {
 		_, is := a.(quorumdisk.WriteBlock)
@@ -162,10 +166,10 @@ func (d *Daemon) act(action quorumdisk.Action) {
 	case quorumdisk.WriteBlock:
 		d.world.Write(a, func(err error) { d.Step(quorumdisk.Wrote{Node: a.Node, Err: err}) })
 	case quorumdisk.SetTimer:
-		if d.timer != nil {
-			d.timer()
+		if d.cancelTimer != nil {
+			d.cancelTimer()
 		}
-		d.timer = d.world.After(max(a.At-d.world.Now().Mono, 0), func() { d.Step(quorumdisk.Timer{}) })
+		d.cancelTimer = d.world.After(max(a.At-d.world.Now().Mono, 0), func() { d.Step(quorumdisk.Timer{}) })
 	case quorumdisk.Register:
 		d.register(d.world.Now().Mono + registerLimit)
 	case quorumdisk.Announce:
@@ -179,14 +183,14 @@ func (d *Daemon) act(action quorumdisk.Action) {
 	case quorumdisk.LeaveCluster:
 		d.leave()
 	case quorumdisk.Exit:
-		d.left = d.asked && a.Code == 0
+		d.leftCleanly = d.stopRequested && a.Code == 0
 		d.log(quorumdisk.Info, "ending: %s", a.Reason)
 		d.end(a.Code, a.Reason)
 	case quorumdisk.Publish:
 		d.report = a.Report
 		d.world.Do(action)
 	case quorumdisk.Reboot:
-		d.over = true
+		d.ended = true
 		d.world.Do(action)
 	default:
 		d.world.Do(action)
@@ -213,8 +217,10 @@ func (d *Daemon) count(sent time.Duration) {
 // register has the engine count the device. until is when it has to have done so.
 func (d *Daemon) register(until time.Duration) {
 	d.world.Register(until-d.world.Now().Mono, func(err error) {
+		if d.ended {
+			return
+		}
 		switch final := errors.Is(err, cluster.ErrRefused) || errors.Is(err, cluster.ErrLost); {
-		case d.over:
 		case err == nil:
 			d.Step(quorumdisk.Registered{})
 		case !final && d.world.Now().Mono+registerPause < until:
@@ -242,7 +248,7 @@ func (d *Daemon) leave() {
 
 // end ends the daemon, with its heuristics.
 func (d *Daemon) end(status int, reason string) {
-	if !d.over {
+	if !d.ended {
 		d.Close()
 		d.world.End(status, reason)
 	}
@@ -250,8 +256,8 @@ func (d *Daemon) end(status int, reason string) {
 
 // Close ends all heuristics. The daemon does nothing from then on.
 func (d *Daemon) Close() {
-	d.over = true
-	for _, kill := range d.runs {
+	d.ended = true
+	for _, kill := range d.killRuns {
 		if kill != nil {
 			kill()
 		}
@@ -260,11 +266,11 @@ func (d *Daemon) Close() {
 
 // Tick runs the heuristics that are due. The world calls it every second if there
 // are any.
-func (d *Daemon) Tick() { d.heuristics(d.scores.Tick(d.world.Now().Mono)) }
+func (d *Daemon) Tick() { d.actOnHeuristics(d.scores.Tick(d.world.Now().Mono)) }
 
-func (d *Daemon) heuristics(all []quorumdisk.HeuristicAction) {
+func (d *Daemon) actOnHeuristics(all []quorumdisk.HeuristicAction) {
 	for _, a := range all {
-		if d.over {
+		if d.ended {
 			return
 		}
 		switch a := a.(type) {
@@ -273,14 +279,14 @@ func (d *Daemon) heuristics(all []quorumdisk.HeuristicAction) {
 		case quorumdisk.ScoreOf:
 			d.Step(quorumdisk.Score(a))
 		case quorumdisk.EndHeuristic:
-			d.runs[a.Index]()
+			d.killRuns[a.Index]()
 		case quorumdisk.RunHeuristic:
-			d.runs[a.Index] = d.world.Run(d.scores.At(a.Index).Program, d.scores.Limit, func(err error) {
+			d.killRuns[a.Index] = d.world.Run(d.scores.At(a.Index).Program, d.scores.Limit, func(err error) {
 				if errors.Is(err, quorumdisk.ErrUnclear) {
-					d.heuristics(d.scores.Unknown(a.Index, err.Error()))
+					d.actOnHeuristics(d.scores.Unknown(a.Index, err.Error()))
 					return
 				}
-				d.heuristics(d.scores.Ended(a.Index, err == nil, fmt.Sprint(err)))
+				d.actOnHeuristics(d.scores.Ended(a.Index, err == nil, fmt.Sprint(err)))
 			})
 		}
 	}

@@ -1,7 +1,5 @@
-// Package qdiskd is the daemon of the quorum disk, written once for two worlds: the
-// machine (internal/quorumdisk/qdiskd/machine) and virtual time (internal/sim/disksim, which
-// internal/sim uses). What simulations find is therefore true of
-// the daemon that ships.
+// Package qdiskd is the daemon of the quorum disk, written once for two worlds: a real machine (package machine) and
+// virtual time (internal/sim/disksim). So what simulations find is true of the daemon that ships.
 //
 //	d := qdiskd.New(world, setup)
 //	if err := d.Start(); err != nil { … }

@@ -190,7 +190,7 @@ func TestDisk_Refused(t *testing.T) {
 		{"nothing", file + "x", "", "no such file", ""},
 	} {
 		b, _ := newBoot(t)
-		d, err := b.disk(&quorumdisk.Setup{Device: tc.device, Label: tc.label}, false)
+		d, err := b.openDisk(&quorumdisk.Setup{Device: tc.device, Label: tc.label}, false)
 		if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: %v, want %q", tc.name, err, tc.want)
 		}

@@ -77,8 +77,7 @@ func TestManual(t *testing.T) {
 		switch {
 		case strings.HasPrefix(c.line, "losetup --find"):
 			got = "/dev/loop0\n" // made above
-		case strings.HasPrefix(c.line, "losetup -d"): // at the end of the test
-		default:
+		case !strings.HasPrefix(c.line, "losetup -d"): // that one runs at the end of the test
 			got = theirs.Replace(sh(mine.Replace(c.line)))
 		}
 		if !printed(c.want, got) {
@@ -86,7 +85,7 @@ func TestManual(t *testing.T) {
 		}
 		if strings.HasPrefix(c.line, "cman_tool wait -q") {
 			daemonIsHardened(t, strings.TrimSpace(sh("cat /run/qdiskd.pid")))
-			if got := priorityOf(t, strings.TrimSpace(sh("cat /run/corosync.pid"))); got != highest-1 {
+			if got := priorityOf(t, strings.TrimSpace(sh("cat /run/corosync.pid"))); got != highestPriority-1 {
 				t.Errorf("corosync has priority %d: on one processor it holds up the vote that it waits for", got)
 			}
 		}
@@ -109,7 +108,7 @@ func daemonIsHardened(t *testing.T, pid string) {
 	if own == 0 || own > maxOwn {
 		t.Errorf("%d KiB of its own are resident, the goal is at most %d", own, maxOwn)
 	}
-	if got := priorityOf(t, pid); got != highest {
+	if got := priorityOf(t, pid); got != highestPriority {
 		t.Errorf("it has priority %d", got)
 	}
 }

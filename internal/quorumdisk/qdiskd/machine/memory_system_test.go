@@ -48,7 +48,8 @@ func BenchmarkCycle_Memory(b *testing.B) {
 	}
 	if err := os.WriteFile(conf,
 		[]byte(
-			`<cluster name="corotest" config_version="1"><cman expected_votes="31"/><logging to_logfile="no" to_syslog="no"/>
+			`<cluster name="corotest" config_version="1"><cman expected_votes="31"/>
+<logging to_logfile="no" to_syslog="no"/>
 <clusternodes>`+nodes.String()+`</clusternodes><quorumd device="`+path+`" votes="15" tko="4" status_file="`+status+
 				`"/></cluster>`), 0o600); err != nil {
 		b.Fatal(err)

@@ -72,7 +72,7 @@ func (e inside) RegisterDevice(ctx context.Context, name string) error {
 }
 
 func (e inside) NodeQuorum(ctx context.Context) (quorate bool, err error) {
-	err = e.n.In(func() (err error) { quorate, err = e.Engine.(counter).NodeQuorum(ctx); return err })
+	err = e.n.In(func() (err error) { quorate, err = e.Engine.(quorumCounter).NodeQuorum(ctx); return err })
 	return quorate, err
 }
 
@@ -306,7 +306,7 @@ func TestThreeNodes(t *testing.T) {
 		}
 		return nil
 	})
-	if quorate, err := m.engine.(counter).NodeQuorum(t.Context()); quorate {
+	if quorate, err := m.engine.(quorumCounter).NodeQuorum(t.Context()); quorate {
 		t.Errorf("safety rule: the disk's votes count as those of nodes: %v", err)
 	}
 	for _, o := range w.nodes {

@@ -43,15 +43,15 @@ type hardware struct {
 // All fields belong to the loop, but for those of the goroutine that does the I/O.
 type shell struct {
 	*qdiskd.Daemon
-	d      *daemon.Daemon
-	began  time.Time // of the clock that only grows
-	m      hardware
-	engine cluster.Engine
-	device cluster.Device // nil on an engine without, and so is voter
-	voter  *voter
-	debug  bool
-	// published is when the last report came, by Now().Mono.
-	published time.Duration
+	d         *daemon.Daemon
+	startedAt time.Time // of the clock that only grows
+	hardware  hardware
+	engine    cluster.Engine
+	device    cluster.Device // nil on an engine without, and so is voter
+	voter     *voter
+	debug     bool
+	// publishedAt is when the last report came, by Now().Mono.
+	publishedAt time.Duration
 
 	// io uses disk and buf, one call at a time. It hangs for as long as the disk does.
 	io    *daemon.Loop
@@ -61,17 +61,17 @@ type shell struct {
 
 	status  chan statusFile // the newest
 	written chan struct{}   // closed when writeStatus has ended
-	// unhardened is the fault of harden that is in the log.
-	unhardened string
-	refreshing atomic.Bool
-	ctx        context.Context
+	// loggedHardenError is the fault of harden that is in the log.
+	loggedHardenError string
+	refreshing        atomic.Bool
+	ctx               context.Context
 }
 
 // newShell begins to work on a disk that is open. It is called in the loop.
 func newShell(
 	ctx context.Context, d *daemon.Daemon, e cluster.Engine, setup quorumdisk.Setup, disk quorumdisk.Disk, m hardware,
 ) (*shell, error) {
-	s := &shell{d: d, began: d.Env.Clock.Now(), m: m, engine: e, ctx: ctx,
+	s := &shell{d: d, startedAt: d.Env.Clock.Now(), hardware: m, engine: e, ctx: ctx,
 		disk: disk, buf: make([]byte, quorumdisk.ReadAllSize(disk.SectorSize())),
 		status: make(chan statusFile, 1), written: make(chan struct{})}
 	untilClose, endIO := context.WithCancel(context.Background())
@@ -104,24 +104,24 @@ func newShell(
 }
 
 func (s *shell) harden() {
-	if s.m.harden == nil {
+	if s.hardware.harden == nil {
 		return
 	}
 	text := ""
-	if err := s.m.harden(s.Setup().Scheduler, s.Setup().Priority); err != nil {
+	if err := s.hardware.harden(s.Setup().Scheduler, s.Setup().Priority); err != nil {
 		text = fmt.Sprintf("set_priority failed: %v", err)
 	}
 	// A machine that does not allow it will not do so half a minute later.
-	if text != "" && text != s.unhardened {
+	if text != "" && text != s.loggedHardenError {
 		s.Log(quorumdisk.Warning, text)
 	}
-	s.unhardened = text
+	s.loggedHardenError = text
 }
 
 // Now is the time by both clocks.
 func (s *shell) Now() quorumdisk.Time {
 	now := s.d.Env.Clock.Now()
-	return quorumdisk.Time{Mono: now.Sub(s.began), Wall: now.Unix()}
+	return quorumdisk.Time{Mono: now.Sub(s.startedAt), Wall: now.Unix()}
 }
 
 // After has do called in the loop.
@@ -191,9 +191,9 @@ func (s *shell) Register(limit time.Duration, done func(error)) {
 	}()
 }
 
-// counter is an engine that can say with one call whether the nodes have quorum. Its Status takes
+// quorumCounter is an engine that can say with one call whether the nodes have quorum. Its Status takes
 // dozens, and on a busy machine they would not end within the limit of a proof.
-type counter interface {
+type quorumCounter interface {
 	NodeQuorum(ctx context.Context) (bool, error)
 }
 
@@ -203,7 +203,7 @@ func (s *shell) NodeQuorum(limit time.Duration, done func(bool, error)) {
 		st, err := s.engine.Status(ctx)
 		return quorumdisk.NodeQuorum(st), err
 	}
-	if c, is := s.engine.(counter); is {
+	if c, is := s.engine.(quorumCounter); is {
 		ask = c.NodeQuorum
 	}
 	go func() {
@@ -218,7 +218,7 @@ func (s *shell) NodeQuorum(limit time.Duration, done func(bool, error)) {
 func (s *shell) Run(program string, limit time.Duration, ended func(error)) (kill func()) {
 	ctx, cancel := context.WithTimeout(s.ctx, limit+endLimit)
 	go func() {
-		err := s.m.run(ctx, program)
+		err := s.hardware.run(ctx, program)
 		cancel()
 		s.d.Loop.Post(func() { ended(err) })
 	}()
@@ -227,12 +227,12 @@ func (s *shell) Run(program string, limit time.Duration, ended func(error)) (kil
 
 // Leave stops the cluster manager of this node.
 func (s *shell) Leave() error {
-	if s.m.leave == nil {
+	if s.hardware.leave == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, s.pollLimit())
 	defer cancel()
-	return s.m.leave(ctx)
+	return s.hardware.leave(ctx)
 }
 
 // Do carries out what only a machine can.
@@ -241,8 +241,8 @@ func (s *shell) Do(a quorumdisk.Action) {
 	case quorumdisk.Publish:
 		s.publish(a.Report)
 	case quorumdisk.Alive:
-		if s.m.watchdog != nil {
-			if err := s.m.watchdog.Feed(); err != nil {
+		if s.hardware.watchdog != nil {
+			if err := s.hardware.watchdog.Feed(); err != nil {
 				s.Log(quorumdisk.Error, err.Error())
 			}
 		}
@@ -259,7 +259,7 @@ func (s *shell) Do(a quorumdisk.Action) {
 
 // kill runs in a goroutine of its own. The node may be gone already.
 func (s *shell) kill(admin cluster.Admin, node int, limit time.Duration) {
-	if s.leaves(cluster.NodeID(node)) {
+	if s.leavesBeforeNextRing(cluster.NodeID(node)) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, limit)
@@ -273,10 +273,10 @@ func (s *shell) kill(admin cluster.Admin, node int, limit time.Duration) {
 // timeouts of a minute each.
 const ringLimit = 2 * time.Minute
 
-// leaves waits until the ring carries messages, and reports whether a node has left it
+// leavesBeforeNextRing waits until the ring carries messages, and reports whether a node has left it
 // by then. corosync delivers a kill that was sent in a broken ring in the next one,
 // where it would hit a node that has rebooted meanwhile.
-func (s *shell) leaves(id cluster.NodeID) bool {
+func (s *shell) leavesBeforeNextRing(id cluster.NodeID) bool {
 	ctx, cancel := context.WithTimeout(s.ctx, ringLimit)
 	defer cancel()
 	events := make(chan cluster.Event, 64) // Watch delivers the first ones before it returns
@@ -337,10 +337,10 @@ func (s *shell) unregister() {
 }
 
 func (s *shell) reboot(reason string) {
-	err := s.m.reboot()
-	if s.m.watchdog != nil {
-		s.m.watchdog.Abandon()
-		s.m.watchdog = nil
+	err := s.hardware.reboot()
+	if s.hardware.watchdog != nil {
+		s.hardware.watchdog.Abandon()
+		s.hardware.watchdog = nil
 	}
 	s.End(ExitFailed, fmt.Sprintf("this node has to go down (%s), and still runs: %v", reason, err))
 }
@@ -356,7 +356,7 @@ func (s *shell) End(status int, reason string) {
 
 // publish shows a report.
 func (s *shell) publish(r quorumdisk.Report) {
-	s.published = s.Now().Mono
+	s.publishedAt = s.Now().Mono
 	s.harden() // the Go run time may have new threads
 	// Its heartbeat is on the disk. Whoever needs quorum waits for that himself.
 	s.d.Ready(fmt.Sprintf("%s, master %d, score %d/%d", r.State, r.Master, r.Score, r.Max))
@@ -426,16 +426,8 @@ func (s *shell) answer() api.DiskStatus {
 // close ends what newShell began. The disk may hang: it is left behind.
 func (s *shell) close() {
 	s.Close()
-	switch {
-	case s.m.watchdog == nil:
-	case !s.Left():
-		// The others take this node for running, and will evict it.
-		s.Log(quorumdisk.Critical, "this node did not leave the disk cleanly: its watchdog will reset it")
-		s.m.watchdog.Abandon()
-	default:
-		if err := s.m.watchdog.Stop(); err != nil {
-			s.Log(quorumdisk.Error, fmt.Sprintf("stop the watchdog: %v", err))
-		}
+	if s.hardware.watchdog != nil {
+		s.releaseWatchdog()
 	}
 	s.endIO()
 	s.engine.Close()
@@ -443,5 +435,19 @@ func (s *shell) close() {
 	select {
 	case <-s.written:
 	case <-time.After(endLimit):
+	}
+}
+
+// releaseWatchdog disarms the watchdog if this node has left the disk cleanly, and otherwise lets it reset the node.
+func (s *shell) releaseWatchdog() {
+	if !s.Left() {
+		// The others take this node for running, and will evict it.
+		s.Log(quorumdisk.Critical, "this node did not leave the disk cleanly: its watchdog will reset it")
+		s.hardware.watchdog.Abandon()
+		return
+	}
+	err := s.hardware.watchdog.Stop()
+	if err != nil {
+		s.Log(quorumdisk.Error, fmt.Sprintf("stop the watchdog: %v", err))
 	}
 }

@@ -123,7 +123,7 @@ func TestDevice(t *testing.T) {
 				t.Errorf("register: %v; the engine heard %q; the log is %q", err, tc.engine.answered(), logged(s))
 			}
 			// The engine refuses a vote that was still under way. That is no failure.
-			s.voter.tell(s.ctx, ballot{told: make(chan bool, 1)})
+			s.voter.send(s.ctx, ballot{accepted: make(chan bool, 1)})
 		})
 	}
 }
@@ -135,7 +135,9 @@ func TestLeave_Limit(t *testing.T) {
 		if err := s.Leave(); err != nil {
 			t.Errorf("with nothing to stop: %v", err)
 		}
-		s.m.leave = func(ctx context.Context) error { return (&engineStub{delay: 3 * time.Second}).call(ctx, "leave") }
+		s.hardware.leave = func(ctx context.Context) error {
+			return (&engineStub{delay: 3 * time.Second}).call(ctx, "leave")
+		}
 		if err := s.Leave(); err == nil {
 			t.Error("a node counts as gone whose engine did not answer")
 		}
@@ -146,7 +148,7 @@ func TestLeave_Limit(t *testing.T) {
 func TestRun_Limit(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T, s *shell) {
-		s.m.run = func(ctx context.Context, program string) error {
+		s.hardware.run = func(ctx context.Context, program string) error {
 			d, _ := time.ParseDuration(program)
 			return (&engineStub{delay: d}).call(ctx, "run")
 		}
@@ -170,7 +172,7 @@ func TestHarden_Log(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T, s *shell) {
 		for _, err := range []error{nil, errBroken, errBroken, nil, errBroken} {
-			s.m.harden = func(string, int) error { return err }
+			s.hardware.harden = func(string, int) error { return err }
 			s.harden()
 			synctest.Wait()
 			s.d.Env.Clock.(*platformtest.Clock).Advance(time.Hour) // the log itself holds back quick repeats

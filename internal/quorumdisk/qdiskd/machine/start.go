@@ -83,14 +83,14 @@ func Serve(ctx context.Context, env platform.Env, args []string, o Options) erro
 	return err
 }
 
-// boot is the time before there is a shell: it waits for the cluster manager and
-// looks for the disk, in a goroutine of its own.
+// boot starts the daemon in a goroutine of its own: it waits for the cluster manager, opens the disk, and then makes
+// the shell.
 type boot struct {
 	Options
 	d      *daemon.Daemon
 	toggle <-chan os.Signal
-	// corosync is its process id, 0 if that is not known.
-	corosync int
+	// corosyncPID is the process id of corosync, or 0 if that is not known.
+	corosyncPID int
 }
 
 func (b *boot) run(ctx context.Context) {
@@ -104,7 +104,7 @@ func (b *boot) begin(ctx context.Context) error {
 	if err := awaitReset(ctx, b.d); err != nil {
 		return err
 	}
-	e, err := b.d.Admit(ctx, b.wait)
+	e, err := b.d.Admit(ctx, b.waitForEngine)
 	if err != nil {
 		return err
 	}
@@ -120,16 +120,16 @@ func (b *boot) begin(ctx context.Context) error {
 		b.d.Line(l.Level, l.Text)
 	}
 	if err != nil {
-		return words("Configuration failed: %v", err)
+		return originalErrorf("Configuration failed: %v", err)
 	}
 	b.d.Debugf("Run Flags: %08x", setup.RunFlags)
 	setup.Incarnation = quorumdisk.Incarnation(b.d.Env.Clock.Now().Unix())
 	local := !localnode.OnCorosync(b.d.Env)
 	if !local {
-		b.compare(ctx, &setup)
+		b.checkCorosync(ctx, &setup)
 	}
 	m := b.hardware(local, e)
-	disk, err := b.disk(&setup, local)
+	disk, err := b.openDisk(&setup, local)
 	if err != nil {
 		if setup.StopCman {
 			err = errors.Join(err, b.leave(ctx, m))
@@ -171,16 +171,16 @@ func (b *boot) begin(ctx context.Context) error {
 	return nil
 }
 
-// wait opens the engine as soon as there is one.
-func (b *boot) wait(ctx context.Context) (cluster.Engine, error) {
-	told := false
+// waitForEngine opens the engine as soon as there is one.
+func (b *boot) waitForEngine(ctx context.Context) (cluster.Engine, error) {
+	logged := false
 	for {
 		e, err := localnode.OpenEngine(ctx, b.d.Env, b.d.Conf(), corosync.Config{})
 		if !errors.Is(err, cluster.ErrNotRunning) {
 			return e, err
 		}
-		if !told {
-			told = true
+		if !logged {
+			logged = true
 			b.d.Infof("Waiting for CMAN to start")
 		}
 		if err := b.d.Env.Clock.Sleep(ctx, waitPause); err != nil {
@@ -189,15 +189,16 @@ func (b *boot) wait(ctx context.Context) (cluster.Engine, error) {
 	}
 }
 
-// compare looks at what corosync runs with, which need not come of cluster.conf.
-func (b *boot) compare(ctx context.Context, setup *quorumdisk.Setup) {
+// checkCorosync fits setup to what corosync runs with, which need not come from cluster.conf. It warns of differences
+// that matter.
+func (b *boot) checkCorosync(ctx context.Context, setup *quorumdisk.Setup) {
 	c, err := corosync.DialCMap(ctx, corosync.Config{})
 	if err != nil {
 		b.d.Warnf("look at the configuration of corosync: %v", err)
 		return
 	}
 	defer c.Close()
-	b.corosync = c.DaemonPID()
+	b.corosyncPID = c.DaemonPID()
 	for _, key := range []string{"quorum.device.timeout", "quorum.device.sync_timeout"} {
 		if ms, err := c.Uint(ctx, key); err == nil {
 			setup.VoteTimeout = max(setup.VoteTimeout, time.Duration(ms)*time.Millisecond)
@@ -216,8 +217,8 @@ func (b *boot) compare(ctx context.Context, setup *quorumdisk.Setup) {
 	}
 }
 
-// disk finds and opens the disk.
-func (b *boot) disk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, error) {
+// openDisk finds and opens the disk.
+func (b *boot) openDisk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, error) {
 	env := b.d.Env
 	o := blockdev.Options{Write: true}
 	path := env.FS.Path(setup.Device)
@@ -236,7 +237,7 @@ func (b *boot) disk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, error
 			for _, line := range unread { // it may be one of these
 				b.d.Warnf("%s", line)
 			}
-			return nil, words("Unable to match label '%s' to any device", setup.Label)
+			return nil, originalErrorf("Unable to match label '%s' to any device", setup.Label)
 		case len(found) > 1:
 			b.d.Warnf("%d matches found for label '%s'; please use 'device=' instead!", len(found), setup.Label)
 		}
@@ -250,17 +251,7 @@ func (b *boot) disk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, error
 	if err != nil {
 		return nil, err
 	}
-	h, err := quorumdisk.Probe(blockdev.Limit(d, device.ProbeLimit))
-	switch {
-	case device.NotQuorumDisk(err):
-		err = words("Specified partition %s does not have a qdisk label", setup.Device)
-	case err != nil:
-	case h.Check(d.SectorSize()) != nil:
-		err = words("Specified device %s does not match kernel's reported sector size (%d != %d)",
-			setup.Device, h.SectorSize, d.SectorSize())
-	case d.Size() < quorumdisk.MinSize(d.SectorSize()):
-		err = fmt.Errorf("%s is too small for a quorum disk", setup.Device)
-	}
+	err = checkDisk(d, setup.Device)
 	if err != nil {
 		go d.Close()
 		return nil, err
@@ -271,9 +262,28 @@ func (b *boot) disk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, error
 	return d, nil
 }
 
-// text is an error in the words of the original.
-type text string
+// checkDisk returns why an open device cannot be used as the quorum disk, or nil.
+func checkDisk(d *blockdev.Device, name string) error {
+	h, err := quorumdisk.Probe(blockdev.Limit(d, device.ProbeLimit))
+	switch {
+	case device.NotQuorumDisk(err):
+		return originalErrorf("Specified partition %s does not have a qdisk label", name)
+	case err != nil:
+		return err
+	case h.Check(d.SectorSize()) != nil:
+		return originalErrorf("Specified device %s does not match kernel's reported sector size (%d != %d)",
+			name, h.SectorSize, d.SectorSize())
+	case d.Size() < quorumdisk.MinSize(d.SectorSize()):
+		return fmt.Errorf("%s is too small for a quorum disk", name)
+	}
+	return nil
+}
 
-func (t text) Error() string { return string(t) }
+// originalError is an error in the words of the original.
+type originalError string
 
-func words(format string, args ...any) error { return text(fmt.Sprintf(format, args...)) }
+func (t originalError) Error() string { return string(t) }
+
+func originalErrorf(format string, args ...any) error {
+	return originalError(fmt.Sprintf(format, args...))
+}

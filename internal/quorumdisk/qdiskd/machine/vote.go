@@ -19,17 +19,22 @@ import (
 type voter struct {
 	device cluster.Device
 	name   string
-	limit  time.Duration // for each call
-	next   chan ballot   // the newest alone
-	failed func(error)   // the engine no longer needs this daemon
-	cast   bool          // as last told; of the daemon's loop
-	over   atomic.Bool   // the device is being taken away
+	// limit bounds each call of the engine.
+	limit time.Duration
+	// next holds the newest ballot that was not sent yet.
+	next chan ballot
+	// failed is called when the engine no longer accepts votes from this daemon.
+	failed func(error)
+	// cast is the last vote that was handed over. It belongs to the daemon's loop.
+	cast bool
+	// unregistering is true once the device is being taken away.
+	unregistering atomic.Bool
 }
 
-// ballot is a vote; told says whether the engine heard it within the limit.
+// ballot is a vote. accepted says whether the engine took it within the limit.
 type ballot struct {
 	quorumdisk.Poll
-	told chan bool
+	accepted chan bool
 }
 
 func newVoter(d cluster.Device, name string, limit time.Duration, failed func(error)) *voter {
@@ -52,15 +57,15 @@ func (v *voter) vote(ctx context.Context, p quorumdisk.Poll, follows bool) bool 
 		return true
 	}
 	select {
-	case told := <-b.told: // the call has the limit, and sees an answer that came in a pause
-		return told
+	case accepted := <-b.accepted: // the call has the limit, and sees an answer that came in a pause
+		return accepted
 	case <-ctx.Done():
 		return false
 	}
 }
 
 // end is called before the device is taken away: after that, no vote counts.
-func (v *voter) end() { v.over.Store(true) }
+func (v *voter) end() { v.unregistering.Store(true) }
 
 // run is the goroutine. It ends with ctx, and not after a failure: the daemon's loop
 // may be waiting for the next ballot, and sees the failure only after that.
@@ -70,22 +75,22 @@ func (v *voter) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case b := <-v.next:
-			v.tell(ctx, b)
+			v.send(ctx, b)
 		}
 	}
 }
 
-func (v *voter) tell(ctx context.Context, b ballot) {
+func (v *voter) send(ctx context.Context, b ballot) {
 	limited, cancel := context.WithTimeout(ctx, v.limit)
 	defer cancel()
 	err := v.device.PollDevice(limited, v.name, b.Cast, b.Ring)
 	switch {
 	case err == nil, errors.Is(err, cluster.ErrWrongRing): // the new ring is under way
-		b.told <- true
-	case errors.Is(err, cluster.ErrSilent), ctx.Err() != nil, v.over.Load():
-		b.told <- false // the next cycle votes again; what is not renewed ends by itself
+		b.accepted <- true
+	case errors.Is(err, cluster.ErrSilent), ctx.Err() != nil, v.unregistering.Load():
+		b.accepted <- false // the next cycle votes again; what is not renewed ends by itself
 	default:
-		b.told <- false
+		b.accepted <- false
 		v.failed(fmt.Errorf("vote of the quorum device: %w", err))
 	}
 }

@@ -135,5 +135,5 @@ func TestVoter_AtTheEnd(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	v := newVoter(&engineStub{err: context.Canceled}, "disk", time.Second, func(err error) { t.Error(err) })
-	v.tell(ctx, ballot{told: make(chan bool, 1)})
+	v.send(ctx, ballot{accepted: make(chan bool, 1)})
 }

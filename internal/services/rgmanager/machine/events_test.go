@@ -61,7 +61,13 @@ func TestTransitionAlerts(t *testing.T) {
 func TestMoves(t *testing.T) {
 	t.Parallel()
 	var m moveTracker
-	conf := &config.Config{Nodes: []config.Node{{ID: 1, Name: "a"}, {ID: 2, Name: "b"}, {ID: 3, Name: "c"}}}
+	doc, err := config.Parse("cluster.conf", []byte(`<cluster name="z" config_version="1"><clusternodes>
+<clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/><clusternode name="c" nodeid="3"/>
+</clusternodes></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	conf := config.Decode(doc)
 	at := func(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
 	walk := func(name string, steps ...state.Service) {
 		for i := 1; i < len(steps); i++ {

@@ -22,7 +22,7 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// errNoReboot: --no-reboot, or nodes that share this machine.
+// errNoReboot takes the place of a reboot with --no-reboot, and where the nodes share this machine.
 var errNoReboot = errors.New("reboot not wanted")
 
 const (
@@ -32,12 +32,12 @@ const (
 	leaveLimit  = 10 * time.Second
 )
 
-// highest is the highest real-time priority, which corosync gives itself. While it
+// highestPriority is the highest real-time priority, which corosync gives itself. While it
 // waits for the vote of this daemon, and any program has asked it something else, it
 // uses all the processor time that it gets: on its processor a lower priority never
 // votes, and the same one waits for its turn, 100 ms each time that it sleeps. So this
 // daemon takes the highest, and leaves corosync the next one.
-const highest = 99
+const highestPriority = 99
 
 // gcPercent lets the heap grow by a quarter between two collections. Our choice.
 const gcPercent = 25
@@ -77,10 +77,10 @@ func (b *boot) hardware(local bool, e cluster.Engine) hardware {
 		if policy == proc.SchedOther {
 			return proc.Schedule(policy, priority)
 		}
-		if err := proc.Schedule(policy, highest); err != nil || b.corosync <= 0 {
+		if err := proc.Schedule(policy, highestPriority); err != nil || b.corosyncPID <= 0 {
 			return err
 		}
-		return proc.Demote(b.corosync, highest-1)
+		return proc.Demote(b.corosyncPID, highestPriority-1)
 	}
 	return m
 }
@@ -139,7 +139,7 @@ func heuristic(ctx context.Context, env platform.Env, program string) error {
 	case "link":
 		return carrier(env, value)
 	case "file":
-		return within(ctx, func() error { _, err := env.FS.Stat(value); return err })
+		return runAbandonable(ctx, func() error { _, err := env.FS.Stat(value); return err })
 	}
 	r, err := env.Runner.Run(ctx, platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", program}})
 	switch {
@@ -173,8 +173,8 @@ func carrier(env platform.Env, iface string) error {
 	return nil
 }
 
-// within runs what the kernel may never finish; it is then left behind.
-func within(ctx context.Context, f func() error) error {
+// runAbandonable runs what the kernel may never finish; it is then left behind.
+func runAbandonable(ctx context.Context, f func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()
 	select {

@@ -1,0 +1,138 @@
+package quorumdisk
+
+import "time"
+
+// diskIO tracks the calls of the disk: which are under way, and when they last succeeded.
+type diskIO struct {
+	// reading is true from ReadDisk until its answer.
+	reading       bool
+	readStartedAt time.Duration
+	// writes lists the writes that are under way, oldest first.
+	writes []pendingWrite
+	// lastGoodReadAt is when the last read without an error began.
+	lastGoodReadAt time.Duration
+	// lastGoodWriteAt is when the last successful write of this node's own block began.
+	lastGoodWriteAt time.Duration
+	// writeTimes is a ring with the durations of the last such writes.
+	writeTimes []time.Duration
+	// oldestWriteTime is the index in writeTimes that is overwritten next.
+	oldestWriteTime int
+}
+
+// pendingWrite is a write of a node's block that has not returned yet.
+type pendingWrite struct {
+	node      int
+	startedAt time.Duration
+}
+
+// pending returns the oldest call that is under way and when it began. The call is 0 if there is none.
+func (d *diskIO) pending() (time.Duration, Call) {
+	switch {
+	case d.reading:
+		return d.readStartedAt, CallRead
+	case len(d.writes) > 0:
+		return d.writes[0].startedAt, CallWrite
+	}
+	return 0, 0
+}
+
+// silentFor returns how long ago the older of the last good read and the last good write began.
+func (d *diskIO) silentFor(now time.Duration) time.Duration {
+	return max(now-d.lastGoodWriteAt, now-d.lastGoodReadAt)
+}
+
+// maxWriteTimes is how many writes the mean covers, as in the original qdiskd.
+const maxWriteTimes = 60
+
+func (d *diskIO) recordWriteTime(t time.Duration) {
+	if len(d.writeTimes) < maxWriteTimes {
+		d.writeTimes = append(d.writeTimes, t)
+		return
+	}
+	d.writeTimes[d.oldestWriteTime] = t
+	d.oldestWriteTime = (d.oldestWriteTime + 1) % maxWriteTimes
+}
+
+// writeStats returns the mean time of the last writes, and the time of the write before the last one.
+func (d *diskIO) writeStats() (mean, before Elapsed) {
+	var sum time.Duration
+	for _, t := range d.writeTimes {
+		sum += t
+	}
+	n := len(d.writeTimes)
+	if n == 0 {
+		return
+	}
+	mean = elapsed(sum / time.Duration(n))
+	if n > 1 {
+		before = elapsed(d.writeTimes[(d.oldestWriteTime+n-2)%n])
+	}
+	return mean, before
+}
+
+func elapsed(d time.Duration) Elapsed {
+	return Elapsed{uint32(d / time.Second), uint32(d % time.Second / time.Microsecond)}
+}
+
+// checkDiskTimeout runs after each step. It acts on a disk that has been silent for too long, and sets the timer.
+func (c *Core) checkDiskTimeout() {
+	if c.phase == phaseNew || c.phase == phaseEnd {
+		return
+	}
+	limit, silent := c.cfg.evictionTimeout(), c.io.silentFor(c.now.Mono)
+	if c.phase == phaseRun && silent >= limit && c.ballot.cast {
+		// Others may evict this node from now on, and count without it.
+		c.logf(Critical, "The quorum disk has been silent for %s; withdrawing its votes", seconds(silent))
+		c.poll(false)
+	}
+	switch {
+	case c.phase == phaseRun && silent >= limit && c.cfg.IOTimeout:
+		what, d := "send a heartbeat within", c.now.Mono-c.io.lastGoodWriteAt
+		if d < limit {
+			what, d = "read from qdisk within", silent
+		}
+		c.logf(Emergency, "Failed to %s %s (%s) - REBOOTING", what, plural(limit), micros(d))
+		c.reboot("the quorum disk is silent")
+	case c.phase == phaseRun && silent >= limit && c.stopping:
+		c.end(0, "stopped; the disk is silent, and says nothing of a successor")
+	case c.phase == phaseLeaving && c.now.Mono-c.cycle.startedAt >= limit:
+		c.end(0, "the last block could not be written")
+	default:
+		c.ping()
+		c.emit(SetTimer{c.nextWakeUp()})
+	}
+}
+
+// nextWakeUp returns when the core has something to do next, if nothing happens before.
+func (c *Core) nextWakeUp() time.Duration {
+	now, limit := c.now.Mono, c.cfg.evictionTimeout()
+	next := now + c.cfg.Interval
+	if c.cycle.idle {
+		next = c.cycle.nextAt
+	} else if began, call := c.io.pending(); call != 0 && !c.cycle.hangReported {
+		// Half of the time until eviction (the original's I/O watchdog).
+		if tell := began + limit/2; now < tell {
+			next = min(next, tell)
+		} else {
+			c.cycle.hangReported = true
+			c.reportHungCall(call, now-began)
+		}
+	}
+	for _, at := range []time.Duration{c.io.lastGoodWriteAt + limit, c.io.lastGoodReadAt + limit, c.ballot.holdUntil,
+		c.nextPing()} {
+		if at > now {
+			next = min(next, at)
+		}
+	}
+	return next
+}
+
+// reportHungCall tells the other nodes of each call that takes too long. The log gets it less and less often, as it
+// does other faults.
+func (c *Core) reportHungCall(call Call, d time.Duration) {
+	if again, due := c.faults.due(c.now.Mono, faultOfCall, "a call hangs"); due {
+		c.logf(Warning, "qdiskd: %s (system call) has hung for %d seconds%s", call, int(d/time.Second), again)
+		c.logf(Warning, "In %d more seconds, we will be evicted", int((c.cfg.evictionTimeout()-d)/time.Second))
+	}
+	c.emit(Announce{call})
+}
