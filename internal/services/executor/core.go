@@ -17,14 +17,14 @@ import (
 type Core struct {
 	opt         Options
 	self        cluster.Member
-	now         time.Time
-	out         []Action // of this step
-	exited      bool
-	fenceReason string // why this node is to be fenced; see hardrecovery.go
+	now         time.Time // of this step
+	out         []Action  // of this step
+	exited      bool      // no more steps are taken
+	fenceReason string    // why this node is to be fenced; see hardrecovery.go
 
 	st  *state.State
 	rep *cluster.Replica
-	// inFlight holds the subjects of the commands that have not come back yet.
+	// inFlight holds the subjects of the messages that have not come back yet.
 	inFlight map[string]bool
 	// waitingClients holds the IDs of the clients that wait for a reply.
 	waitingClients map[uint64]bool
@@ -34,12 +34,11 @@ type Core struct {
 	// inspections holds the questions of other members, by the ID of the agent run that answers each.
 	inspections map[uint64]inspection
 
-	locals map[string]*local
-	sorted []*local       // cache of sortedLocals
-	saved  []SavedService // as of the last Save
-	// unsaved says that this step may need a Save, before out[saveAt].
-	unsaved bool
-	saveAt  int
+	locals  map[string]*local
+	sorted  []*local       // cache of sortedLocals
+	saved   []SavedService // as of the last Save
+	unsaved bool           // this step may need a Save
+	saveAt  int            // where in out that belongs
 
 	settings state.Settings // as of the last SaveSettings
 

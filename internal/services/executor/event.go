@@ -13,8 +13,9 @@ import (
 
 // Options are what a Core knows from the beginning.
 type Options struct {
-	// Self is this process in the group. Name is the node's name.
+	// Self is this process in the group.
 	Self cluster.Member
+	// Name is the name of its node.
 	Name string
 	// Saved are the services that the process before this one left, from the
 	// last Save; nil after a boot. They are checked and adopted if all is well.
@@ -64,7 +65,7 @@ type NodeSafe struct {
 	Node cluster.NodeID
 	// Ring is the sequence of the last ring that fenced has taken into account.
 	Ring uint64
-	// Left: the node is not off, but left the fence domain in order. It is
+	// Left says that the node is not off, but left the fence domain in order. It is
 	// enough for a node whose rgmanager stopped its services or that is gone
 	// from the cluster, not for one whose rgmanager ended and left services
 	// running.
@@ -88,7 +89,7 @@ type Watched bool
 type AgentEnded struct {
 	ID   uint64
 	Exit int
-	// Unknown: the run says nothing about the resource, because this node was
+	// Unknown means that the run says nothing about the resource, because this node was
 	// short of something or somebody who knows did not answer. It is repeated.
 	Unknown bool
 	// Reason is the last error line of an agent that failed.
@@ -153,7 +154,7 @@ type RunAgent struct {
 	// Absent are the folders whose files the service mounts before this call, and has
 	// not mounted here. A validate-all that may have missed them ends with Unknown.
 	Absent []string
-	// Silent: a failure is not worth a notice (the stop of everything at the
+	// Silent says that a failure is not worth a notice (the stop of everything at the
 	// start, or a status check of something that was not started).
 	Silent bool
 	// Off is the name of the service's last owner during a takeover, else "". That node
@@ -201,10 +202,10 @@ type HardDown struct {
 	Fence bool
 }
 
-// Leave leaves the group in order. Exit ends the process; nothing follows it.
+// Leave leaves the group in order.
 type Leave struct{}
 
-// Exit ends the process with a status.
+// Exit ends the process with a status. No action follows it.
 type Exit struct{ Code int }
 
 func (Send) isAction()      {}
@@ -225,9 +226,9 @@ const Group = "haobox:rgmanager"
 // for the next process (Save, Options.Saved).
 type SavedService struct {
 	Name string `json:"name"`
-	// Started: it was wholly started. Otherwise something of it may run.
+	// Started says that all parts were started. Otherwise some may be running.
 	Started bool `json:"started"`
-	// Owner epoch of the start.
+	// Epoch is state.Record.Epoch as of the start.
 	Epoch uint64 `json:"epoch"`
 }
 

@@ -54,12 +54,12 @@ type pauseGuard struct {
 // needsPing reports whether the ping for the last pause has yet to come back.
 func (d *pauseGuard) needsPing() bool { return d.active && d.lastAnswered < d.pauses }
 
-// resolve ends the doubt if there is nothing left to wait for.
+// resolve lets the node act again if there is nothing left to wait for.
 func (d *pauseGuard) resolve(now time.Time) {
 	d.active = d.active && (d.needsPing() || now.Before(d.until))
 }
 
-// detectPause raises a doubt if too much time has passed since the last step.
+// detectPause keeps the node from acting if too much time has passed since the last step.
 func (c *Core) detectPause(now time.Time) {
 	awake := c.opt.Awake != nil && c.opt.Awake()
 	if !awake && !c.pause.lastStepAt.IsZero() && now.Sub(c.pause.lastStepAt) > c.opt.Pause {

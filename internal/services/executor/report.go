@@ -32,7 +32,7 @@ func (c *Core) Report() Status {
 	return st
 }
 
-// hasQuorum is quorate without the doubt between two rings.
+// hasQuorum is like quorate, but stays true between two rings.
 func (c *Core) hasQuorum() bool { return c.engine.quorum.Quorate && !c.engine.lost }
 
 // away reports whether corosync has lost a node, or fenced has proven it off.

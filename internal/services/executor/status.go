@@ -140,9 +140,9 @@ type Status struct {
 type NodeStatus struct {
 	ID   cluster.NodeID
 	Name string
-	// RGManager: its rgmanager is a working member.
+	// RGManager says that its rgmanager is a working member.
 	RGManager bool
-	// Waiting: it is gone and not known to be off; its services wait.
+	// Waiting says that it is gone and not known to be off; its services wait.
 	Waiting       bool
 	Leaving       bool
 	Standby       bool

@@ -176,7 +176,7 @@ func (c *Core) dependencyRuns(r *state.Record) bool {
 	return c.st.CanDepend(r) && !c.provenOff(d.Owner)
 }
 
-// heirMsgReturned notes that a cmdHeir of this node has come back, or never will.
+// heirMsgReturned notes that a HeirMsg of this node has come back, or never will.
 func (c *Core) heirMsgReturned(m state.HeirMsg) {
 	for _, x := range m {
 		switch x.Op {

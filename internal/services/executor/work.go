@@ -312,7 +312,7 @@ func (c *Core) monitor(l *local, r *state.Record) {
 
 // scheduleCheck sets the time of the next status check when one has ended.
 func (c *Core) scheduleCheck(l *local) {
-	// What is still due waits for a moment: a walk may leave something out.
+	// What is still due waits for a moment: a check may leave something out.
 	d, found := l.tree.Due(c.now)
 	if !found {
 		d = 24 * time.Hour

@@ -115,7 +115,7 @@ func (s *State) applyConfigLoaded(m ConfigLoadedMsg) {
 		return
 	}
 	n.ConfigVersion, n.ConfigSum = m.Version, m.Sum
-	if s.Usable(n) {
+	if s.usable(n) {
 		s.cause = fmt.Sprintf("configuration %d on %s", m.Version, n.Name)
 		s.evaluate(n.ID, true)
 	}

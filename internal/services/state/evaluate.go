@@ -13,7 +13,7 @@ import (
 // evaluate starts and moves services after the node id has come (up), has gone, or is known to be off. id is 0 if the
 // cause concerns no single node.
 func (s *State) evaluate(id cluster.NodeID, up bool) {
-	if s.Locked || !slices.ContainsFunc(s.Nodes, s.Usable) {
+	if s.Locked || !slices.ContainsFunc(s.Nodes, s.usable) {
 		return
 	}
 	if s.Policy.Central {

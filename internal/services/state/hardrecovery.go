@@ -14,7 +14,7 @@ import (
 // fencingHelps reports whether the offer of an owner should be accepted. Only one is at a time, because the next node
 // has counted on the vote of this one.
 func (s *State) fencingHelps(r *Record) bool {
-	if r.Task != TaskStop || r.RetriesFailedStop || s.Frozen(r) || s.Locked ||
+	if r.Task != TaskStop || r.retriesFailedStop || s.Frozen(r) || s.Locked ||
 		slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Member && !n.Joined }) {
 		return false
 	}

@@ -6,26 +6,29 @@ import (
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
-// Decision is one decision about a service, with its inputs. Decisions are
-// part of the replicated state; the last MaxHistory are kept.
+// Decision is one decision about a service, with its inputs. Decisions are replicated, and the last MaxHistory are
+// kept. They are for people: no other decision depends on them, and the checksum leaves them out.
 type Decision struct {
+	// Serial numbers the decisions of the cluster from 1, without gaps.
 	Serial uint64 `json:"serial"`
-	// At is the time of the member that gave rise to it, Unix seconds.
+	// At is the time of the message that led to it, in Unix seconds by the sender's clock. It may go backward.
 	At int64 `json:"at"`
-	// ReceivedAt is the same moment by the clock of this node: Unix milliseconds, or 0
-	// where that is not known, because this process was not there or the clocks
-	// differ by a second. It is not a part of the replicated state.
-	ReceivedAt int64  `json:"-"`
-	Service    string `json:"service"`
-	// Cause is the event.
+	// ReceivedAt is the same moment by the clock of this node, in Unix milliseconds. It is not replicated: the
+	// executor sets it in copies. It is 0 if this process was not there, or the clocks differ by a second.
+	ReceivedAt int64 `json:"-"`
+	// Service is "type:name".
+	Service string `json:"service"`
+	// Cause names the event that led to it.
 	Cause string `json:"cause"`
-	// From and To are states; To is 0 for a request that was only asked.
+	// From is the state of the service before.
 	From api.ServiceState `json:"from"`
-	To   api.ServiceState `json:"to"`
-	// Node is the one chosen or meant, 0 for none.
+	// To is the state that the service goes to. It equals From if the service waits, and is 0 for a request.
+	To api.ServiceState `json:"to"`
+	// Node is the node that was chosen, or 0.
 	Node cluster.NodeID `json:"node"`
-	Why  string         `json:"why"`
-	// Candidates are the nodes that were looked at, if any were.
+	// Why is the reason, in the words of "haobox why".
+	Why string `json:"why"`
+	// Candidates are the nodes that the scheduler has looked at. It is empty if it was not asked.
 	Candidates []scheduler.Candidate `json:"candidates,omitempty"`
 }
 

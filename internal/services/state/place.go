@@ -77,8 +77,8 @@ func (s *State) moveLoad(r *Record, former cluster.NodeID) {
 	}
 }
 
-// Usable reports whether a node may be given something to start. n may be nil.
-func (s *State) Usable(n *Node) bool {
+// usable reports whether a node may be given something to start. n may be nil.
+func (s *State) usable(n *Node) bool {
 	return n != nil && s.schedulerNode(n).Verdict() == scheduler.Fits
 }
 
@@ -142,7 +142,7 @@ func (s *State) mayRestartOn(r *Record, id cluster.NodeID) bool {
 // shouldFailBack reports whether a service that works should move to a node that its
 // failover domain prefers.
 func (s *State) shouldFailBack(r *Record, id cluster.NodeID) bool {
-	return r.State == api.ServiceStarted && !s.OwnerLost(r) && s.Usable(s.Node(id)) &&
+	return r.State == api.ServiceStarted && !s.OwnerLost(r) && s.usable(s.Node(id)) &&
 		scheduler.ShouldFailBack(s.schedulerNodes(), s.schedulerService(r), s.running(), id)
 }
 

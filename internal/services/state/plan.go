@@ -22,7 +22,7 @@ const PlanUsage = "kill NODE, leave NODE, standby NODE, fail SERVICE, enable SER
 const planSteps = 100000
 
 // nodeEvent plays "kill", "leave" or "standby" for the node named what.
-func (p *planner) nodeEvent(plan *forecast, asker *Node, word, what string) error {
+func (p *planner) nodeEvent(plan *Forecast, asker *Node, word, what string) error {
 	n := p.st.nodeByName(what)
 	if !n.Alive() {
 		return fmt.Errorf("rgmanager is not running on a node %q: %w", what, ErrPlan)
@@ -43,7 +43,7 @@ func (p *planner) nodeEvent(plan *forecast, asker *Node, word, what string) erro
 }
 
 // failure plays a failed status check of the service named what.
-func (p *planner) failure(plan *forecast, what string) error {
+func (p *planner) failure(plan *Forecast, what string) error {
 	st := p.st
 	r := st.Records[st.FullName(what)]
 	if r == nil || r.State != api.ServiceStarted || st.OwnerLost(r) {
@@ -55,7 +55,7 @@ func (p *planner) failure(plan *forecast, what string) error {
 }
 
 // request plays a request; what is "SERVICE" or "SERVICE NODE".
-func (p *planner) request(plan *forecast, asker *Node, word, what string) error {
+func (p *planner) request(plan *Forecast, asker *Node, word, what string) error {
 	st := p.st
 	q := NewServiceRequest(word, st.FullName(what), Options{})
 	if q == nil {
@@ -177,8 +177,8 @@ func (p *planner) nextTask() (next *Record, looker *Node) {
 	return nil, nil
 }
 
-// forecast is what would follow from an event.
-type forecast struct {
+// Forecast is what would follow from an event.
+type Forecast struct {
 	// Event is the event in other words.
 	Event string
 	// Assumed says on what conditions the forecast holds.
@@ -193,7 +193,7 @@ type forecast struct {
 
 // Forecast plays an event of PlanUsage on a copy of the state, with the code that would decide. The node self asks,
 // at the Unix time now. Every start and stop is taken to succeed, and fencing too. Errors wrap ErrPlan.
-func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*forecast, error) {
+func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecast, error) {
 	st, err := Restore(s.Snapshot(), s.newest)
 	if err != nil {
 		return nil, err
@@ -203,7 +203,7 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*forecas
 	if what == "" {
 		return nil, fmt.Errorf("%q: %w; there are: %s", event, ErrPlan, PlanUsage)
 	}
-	p := &forecast{After: st, Assumed: "every start and stop succeeds"}
+	p := &Forecast{After: st, Assumed: "every start and stop succeeds"}
 	from := st.LastDecision
 	asker := st.Node(self)
 	if !asker.Alive() {

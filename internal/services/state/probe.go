@@ -36,25 +36,25 @@ func (s *State) beginProbes(r *Record, target cluster.NodeID) bool {
 		but = r.Owner
 	}
 	who := s.nodesToProbe(r, but)
-	var doubt []cluster.NodeID
+	var unfenced []cluster.NodeID
 	if target == 0 && s.PolicyOf(r).Migratory {
 		// What is missed here may be where nobody can look now: dropLostProbes waits
 		// for these.
-		doubt = s.unfencedNodes()
+		unfenced = s.unfencedNodes()
 	}
-	if r.probed || len(who)+len(doubt) == 0 {
+	if r.probed || len(who)+len(unfenced) == 0 {
 		r.probed = false
 		return false
 	}
-	if len(doubt) > 0 {
+	if len(unfenced) > 0 {
 		s.log(r.Owner, platform.LevelNotice, r, "Service %s waits until %s is known to be off, where it may run",
-			r.Name, s.NodeNames(doubt))
+			r.Name, s.NodeNames(unfenced))
 		s.addDecision(Decision{
 			Service: r.Name, From: r.State, To: r.State,
-			Why: "it may run on " + s.NodeNames(doubt) + ", and waits until that is known to be off",
+			Why: "it may run on " + s.NodeNames(unfenced) + ", and waits until that is known to be off",
 		})
 	}
-	r.PendingProbes, r.startAfterProbes = append(who, doubt...), target
+	r.PendingProbes, r.startAfterProbes = append(who, unfenced...), target
 	slices.Sort(r.PendingProbes)
 	s.assignTask(r, TaskProbe)
 	return true

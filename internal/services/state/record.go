@@ -94,9 +94,9 @@ type Record struct {
 	taskCause string
 	// AfterStop is set with TaskStop, and read when that has succeeded. It is AfterStopStay outside of an attempt.
 	AfterStop AfterStop
-	// RetriesFailedStop says that the present stop repeats one that failed, because a person disables the service.
+	// retriesFailedStop says that the present stop repeats one that failed, because a person disables the service.
 	// The service is disabled even if it fails again.
-	RetriesFailedStop bool
+	retriesFailedStop bool
 
 	// Target is the node that a migration goes to, or that the attempt prefers. It is 0 if there is none.
 	Target cluster.NodeID
@@ -165,7 +165,7 @@ func (r *Record) resetAttempt() {
 	r.origin = 0
 	r.backAtOrigin = false
 	r.Tried = nil
-	r.RetriesFailedStop = false
+	r.retriesFailedStop = false
 	r.AfterStop = AfterStopStay
 }
 

@@ -174,7 +174,7 @@ func (s *State) giveUpStart(r *Record, res api.Result, why string, all []schedul
 // stopFailed leaves a service that could not be stopped to an administrator.
 func (s *State) stopFailed(r *Record) {
 	owner := r.Owner
-	if r.RetriesFailedStop {
+	if r.retriesFailedStop {
 		s.log(owner, platform.LevelAlert, r, "Marking %s as 'disabled', but some resources may still be allocated!",
 			r.Name)
 		was := r.State

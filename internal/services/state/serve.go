@@ -394,7 +394,7 @@ func (s *State) serveDisable(r *Record, q pendingRequest) (api.Result, bool) {
 // retryFailedStop asks the node on which a stop has failed to try again. The service is disabled either way.
 func (s *State) retryFailedStop(r *Record) {
 	n := s.Node(r.StopFailedOn)
-	r.RetriesFailedStop = true
+	r.retriesFailedStop = true
 	s.update(r, func() { r.Owner = r.StopFailedOn })
 	if !n.Alive() {
 		// Nobody can be asked to stop it, so the person takes the risk.
@@ -457,7 +457,7 @@ func (s *State) serveMigrate(r *Record, from requester, q Migrate) (api.Result, 
 	switch {
 	case !s.PolicyOf(r).Migratory || n == nil:
 		return api.ResultInvalid, true
-	case !s.Usable(n):
+	case !s.usable(n):
 		return api.ResultNoNode, true
 	case r.Owner == n.ID && r.State == api.ServiceStarted:
 		return api.ResultOK, true

@@ -36,18 +36,20 @@ const (
 type Setting struct {
 	// Name is that of the service, "type:name", or of the node. It is "" for the cluster.
 	Name string `json:"name"`
-	// What is "disabled", "frozen", "standby" or "disarmed".
+	// What is the kind of the setting. Together with Name it is unique in Settings.
 	What SettingKind `json:"what"`
-	On   bool        `json:"on"`
-	// MadeAt is the time in Unix seconds, but at least one more than that of the setting before.
+	// On is false if the decision was taken back.
+	On bool `json:"on"`
+	// MadeAt is when the decision was made, in Unix seconds, but at least one more than that of the setting before.
 	// So clocks matter only between parts of a cluster that did not know of each other.
 	MadeAt int64 `json:"at"`
-	// Until is the end of "disarmed" in Unix seconds. By says who wants that, and why.
-	Until int64  `json:"until,omitempty"`
-	By    string `json:"by,omitempty"`
+	// Until is State.DisarmedUntil as of the decision. It is 0 unless What is SettingDisarmed and On is set.
+	Until int64 `json:"until,omitempty"`
+	// By is State.DisarmedBy as of the decision, and "" whenever Until is 0.
+	By string `json:"by,omitempty"`
 }
 
-// Settings is a table that is sorted by subject.
+// Settings is a table of settings, sorted by name and kind. Only Merge adds to it.
 type Settings []Setting
 
 func (t Settings) find(what SettingKind, name string) (int, bool) {
@@ -56,7 +58,7 @@ func (t Settings) find(what SettingKind, name string) (int, bool) {
 	})
 }
 
-// Get returns the zero value if nobody has chosen.
+// Get returns a setting, or the zero value if nobody has made that decision.
 func (t Settings) Get(what SettingKind, name string) (c Setting) {
 	if i, ok := t.find(what, name); ok {
 		c = t[i]
@@ -64,8 +66,7 @@ func (t Settings) Get(what SettingKind, name string) (c Setting) {
 	return c
 }
 
-// Merge takes over what is later. Of two settings in the same second, the one that holds
-// something back wins.
+// Merge adds settings, and replaces those that are older. Of two from the same second, the one that is on wins.
 func (t *Settings) Merge(others ...Setting) {
 	for _, c := range others {
 		i, ok := t.find(c.What, c.Name)

@@ -73,7 +73,7 @@ func (w *writer) record(r *Record, withTexts bool) {
 	}
 	w.Node(r.Target)
 	w.Node(r.origin)
-	w.bits(r.backAtOrigin, r.RetriesFailedStop, r.Removed, r.LocationKnown, r.displacing, r.probed)
+	w.bits(r.backAtOrigin, r.retriesFailedStop, r.Removed, r.LocationKnown, r.displacing, r.probed)
 	w.nodes(r.Tried)
 	w.requester(r.serving.from)
 	w.optionalRequest(r.serving.request)
@@ -116,7 +116,7 @@ func (r *reader) record() *Record {
 	}}
 	x.OwnerInstance, x.Epoch, x.Task, x.AfterStop = r.U32(), r.U64(), Task(r.U8()), AfterStop(r.U8())
 	x.taskCause, x.Target, x.origin = r.Text(), r.Node(), r.Node()
-	r.bits(&x.backAtOrigin, &x.RetriesFailedStop, &x.Removed, &x.LocationKnown, &x.displacing, &x.probed)
+	r.bits(&x.backAtOrigin, &x.retriesFailedStop, &x.Removed, &x.LocationKnown, &x.displacing, &x.probed)
 	x.Tried, x.serving.from = r.nodes(), r.requester()
 	x.serving.request, _ = r.optionalRequest().(ServiceRequest) // nil if there is none
 	x.StopFailedOn, x.RetryAt, x.startSerial = r.Node(), r.I64(), r.U64()

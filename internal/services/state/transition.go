@@ -134,7 +134,7 @@ func (s *State) stopDone(r *Record, ok bool) {
 		end = api.ServiceRecovering
 	}
 	r.LocationKnown, r.OwnerInstance = true, 0
-	if r.RetriesFailedStop {
+	if r.retriesFailedStop {
 		r.StopFailedOn = 0
 	}
 	s.update(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, end; r.Flags &^= api.FlagPartial })

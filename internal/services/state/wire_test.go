@@ -376,7 +376,7 @@ func wireOf(version uint8) string {
 			PendingProbes: []cluster.NodeID{75}, startAfterProbes: 76,
 			Queue: []pendingRequest{pending, {request: Disable{}}}},
 		"vm:g": {Service: Service{Name: "vm:g", State: api.ServiceStopped, Flags: api.FlagPartial},
-			RetriesFailedStop: true, LocationKnown: true,
+			retriesFailedStop: true, LocationKnown: true,
 			probed: true, Appointment: Appointment{86, 87, true}},
 	}
 	s.history = []Decision{{Serial: 78, At: 79, Service: "vm:g", Cause: "c", From: api.ServiceStopped,
