@@ -10,9 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path"
-	"time"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -46,8 +44,6 @@ const (
 	checkExitLocked   = 4
 	checkExitFailed   = 5
 )
-
-const logFile = "/var/log/cluster/fence_check.log"
 
 const checkHelp = `Usage:
 
@@ -107,19 +103,18 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 // run opens the log, takes the lock and checks all nodes.
 func (t *checkCmd) run(ctx context.Context, env platform.Env) error {
 	if !t.noLog {
-		_ = env.FS.MkdirAll(path.Dir(logFile), 0o755)
-		f, err := env.FS.OpenFile(logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
+		f, err := ondemand.OpenCheckLog(env)
 		if err != nil {
-			return exit.Errorf(checkExitError, "fence_check: open the log: %w", err)
+			return exit.Errorf(checkExitError, "fence_check: %w", err)
 		}
 		defer f.Close()
 		t.out = io.MultiWriter(env.Stdout, f)
 	}
-	t.print("fence_check run at %s pid: %d", env.Clock.Now().Format(time.UnixDate), os.Getpid())
+	t.print("%s", ondemand.CheckHeading(env))
 	release, pid, err := daemon.Lock(env, ondemand.CheckLock)
 	switch {
 	case errors.Is(err, proc.ErrLocked):
-		t.print("Another process (%d) is holding the lock", pid)
+		t.print("%s", ondemand.LockedText(pid))
 		return exit.With(checkExitLocked)
 	case err != nil:
 		return exit.Errorf(checkExitError, "fence_check: %w", err)
@@ -146,14 +141,11 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 		}
 		err = checker.CheckNode(ctx, &n, func(r ondemand.MethodResult) {
 			failed = failed || r.Failed
-			t.printResult(r)
+			t.print("%s", strings.Join(r.Lines(t.shown), "\n"))
 		})
-		switch {
-		case errors.Is(err, context.DeadlineExceeded):
-			return t.unable(checkExitError,
-				fmt.Sprintf("the devices have not all answered within %v", ondemand.CheckLimit))
-		case err != nil:
-			return t.unable(checkExitError, "interrupted")
+		if err != nil {
+			t.print("%s", ondemand.UnfinishedText(err))
+			return exit.With(checkExitError)
 		}
 		if checker.RecordErr() != nil && !warned {
 			warned = true
@@ -224,28 +216,4 @@ func (t *checkCmd) checkCluster(ctx context.Context, conf *config.Config) error 
 		return t.unable(checkExitNotReady, "real fencing operation in progress")
 	}
 	return nil
-}
-
-// printResult prints the result of one method.
-func (t *checkCmd) printResult(r ondemand.MethodResult) {
-	result := "success"
-	switch {
-	case r.Skipped:
-		result = "skipped, fence_kdump has no status"
-	case r.Failed:
-		result = "FAILED"
-	}
-	t.print("Testing %s method %d: %s", r.Node, r.Method, result)
-	for _, fault := range r.Faults {
-		t.print("status %s", fault.Line(r.Node))
-		if fault.Detail != "" {
-			t.print("agent says: %s", fault.Detail)
-		}
-		if !t.shown {
-			continue
-		}
-		for _, args := range fault.Args {
-			t.print("agent args: %s", args)
-		}
-	}
 }

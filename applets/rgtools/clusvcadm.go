@@ -19,8 +19,8 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/version"
@@ -45,13 +45,13 @@ const (
 
 // verb is an option that does something to a service.
 type verb struct {
-	option, action, text string
+	option, action string
 }
 
 var verbs = []verb{
-	{"e", "enable", "trying to enable"}, {"d", "disable", "disabling"}, {"s", "stop", "stopping"},
-	{"R", "restart", "trying to restart"}, {"Z", "freeze", "freezing"}, {"U", "unfreeze", "unfreezing"},
-	{"c", "convalesce", "convalescing"}, {"r", "relocate", "relocate"}, {"M", "migrate", "migrate"},
+	{"e", "enable"}, {"d", "disable"}, {"s", "stop"},
+	{"R", "restart"}, {"Z", "freeze"}, {"U", "unfreeze"},
+	{"c", "convalesce"}, {"r", "relocate"}, {"M", "migrate"},
 }
 
 // clusvcadmCmd is one call.
@@ -171,20 +171,26 @@ func (t *clusvcadmCmd) request() error {
 		fmt.Fprintln(t.out, "Migration requires a target cluster member")
 		return exit.With(clusvcadmExitError)
 	}
+	r := operate.ServiceRequest{Action: t.do.action, Service: t.service, Node: t.member}
 	st, err := t.client(statusLimit).Status(t.ctx)
 	if err != nil {
-		t.service = new(api.Status).FullName(t.service)
-		t.announce()
-		fmt.Fprintln(t.out, "Could not connect to resource group manager")
+		r.Service = new(api.Status).FullName(r.Service)
+		fmt.Fprintln(t.out, r.Attempt()+"Could not connect to resource group manager")
 		return t.why(err)
 	}
-	t.service = st.FullName(t.service)
-	target, err := t.target(st)
-	if err != nil {
-		return err
+	in, err := r.Resolve(st)
+	if t.member != "" && st.Node(t.member) == nil {
+		fmt.Fprintf(t.out, "'%s' not in membership list\n", t.member)
 	}
-	t.announce()
-	in := api.Request{Service: t.service, Action: t.do.action, Target: target, ByDomain: t.byDomain, Force: t.force}
+	if r.Node != t.member {
+		fmt.Fprintf(t.out, "Closest match: '%s'\n", r.Node)
+	}
+	if err != nil {
+		fmt.Fprintln(t.out, err)
+		return exit.With(clusvcadmExitError)
+	}
+	io.WriteString(t.out, r.Attempt())
+	in.ByDomain, in.Force = t.byDomain, t.force
 	a, err := t.client(requestLimit).Request(t.ctx, in)
 	if err != nil {
 		var refused *unixhttp.Error
@@ -193,7 +199,7 @@ func (t *clusvcadmCmd) request() error {
 		}
 		return t.why(err)
 	}
-	err = t.report(st, a, target)
+	err = t.report(st, in, a)
 	if a.Unsaved != "" {
 		fmt.Fprintln(t.env.Stderr, "clusvcadm:", a.Unsaved)
 		return cmp.Or(err, exit.With(clusvcadmExitError))
@@ -202,13 +208,11 @@ func (t *clusvcadmCmd) request() error {
 }
 
 // report prints rgmanager's answer and turns it into an exit status.
-func (t *clusvcadmCmd) report(st *api.Status, a api.Answer, target cluster.NodeID) error {
+func (t *clusvcadmCmd) report(st *api.Status, in api.Request, a api.Answer) error {
 	fmt.Fprintln(t.out, a.Code)
-	if a.Code == api.ResultAgain && st.Locked {
-		a.Reason = "clusvcadm: services are locked; clusvcadm -u unlocks them"
-	}
-	if a.Reason != "" {
-		fmt.Fprintln(t.env.Stderr, a.Reason) // scripts read the other lines
+	reason := operate.Reason(a, st)
+	if reason != "" {
+		fmt.Fprintln(t.env.Stderr, reason) // scripts read the other lines
 	}
 	switch {
 	case a.Code == api.ResultAlreadyRunning:
@@ -218,54 +222,10 @@ func (t *clusvcadmCmd) report(st *api.Status, a api.Answer, target cluster.NodeI
 	}
 	if t.do.action == "enable" || t.do.action == "relocate" {
 		warning := ""
-		if target != 0 && a.Owner != target {
+		if in.Target != 0 && a.Owner != in.Target {
 			warning = "Warning: "
 		}
-		fmt.Fprintf(t.out, "%s%s is now running on %s\n", warning, t.service, st.NodeName(a.Owner))
+		fmt.Fprintf(t.out, "%s%s is now running on %s\n", warning, in.Service, st.NodeName(a.Owner))
 	}
 	return nil
-}
-
-// target finds the node of -m: by name, else by the longest common beginning.
-func (t *clusvcadmCmd) target(st *api.Status) (cluster.NodeID, error) {
-	if t.member == "" {
-		return 0, nil
-	}
-	n := st.Node(t.member)
-	if n == nil {
-		fmt.Fprintf(t.out, "'%s' not in membership list\n", t.member)
-		switch close := st.Closest(t.member); len(close) {
-		case 0:
-			fmt.Fprintf(t.out, "No matches for '%s' found\n", t.member)
-			return 0, exit.With(clusvcadmExitError)
-		case 1:
-			fmt.Fprintf(t.out, "Closest match: '%s'\n", close[0])
-			t.member = close[0]
-			n = st.Node(close[0])
-		default:
-			fmt.Fprintf(t.out, "More than one possible match for '%s' found\n", t.member)
-			return 0, exit.With(clusvcadmExitError)
-		}
-	}
-	if t.do.action == "migrate" && !n.Online {
-		fmt.Fprintf(t.out, "'%s' is offline\n", t.member)
-		return 0, exit.With(clusvcadmExitError)
-	}
-	return n.ID, nil
-}
-
-// announce says what is tried; the result follows on the same line.
-func (t *clusvcadmCmd) announce() {
-	switch {
-	case t.do.action == "relocate" || t.do.action == "migrate":
-		fmt.Fprintf(t.out, "Trying to %s %s", t.do.text, t.service)
-		if t.member != "" {
-			fmt.Fprintf(t.out, " to %s", t.member)
-		}
-		io.WriteString(t.out, "...")
-	case t.member != "":
-		fmt.Fprintf(t.out, "Member %s %s %s...", t.member, t.do.text, t.service)
-	default:
-		fmt.Fprintf(t.out, "Local machine %s %s...", t.do.text, t.service)
-	}
 }

@@ -3,6 +3,7 @@ package doctor
 
 import (
 	"errors"
+	"sync"
 
 	"github.com/urfave/cli/v2"
 
@@ -73,13 +74,13 @@ func (t tool) examine(c *cli.Context) error {
 	if c.Bool("fix") && t.env.FS.Path("/") != "/" {
 		return cmdline.Fail("haobox doctor: --fix is for the machine itself: unset HAOBOX_ROOT")
 	}
-	facts, err := doctor.Gather(c.Context, t.env)
+	facts, err := doctor.Gather(c.Context, t.env, new(sync.WaitGroup))
 	if err != nil {
 		return cmdline.Fail("haobox doctor: %v", err)
 	}
 	all := doctor.Judge(facts)
 	if c.Bool("fix") && doctor.Fix(c.Context, t.env, all) {
-		if facts, err = doctor.Gather(c.Context, t.env); err != nil {
+		if facts, err = doctor.Gather(c.Context, t.env, new(sync.WaitGroup)); err != nil {
 			return cmdline.Fail("haobox doctor: %v", err)
 		}
 		all = doctor.Judge(facts)

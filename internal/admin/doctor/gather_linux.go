@@ -71,7 +71,9 @@ type question struct {
 
 // Gather collects the facts about this node for Judge. It asks all questions at the same time; only those that log in
 // at z/VM wait for another one. If some take long, it names them in a line on env.Stderr.
-func Gather(ctx context.Context, env platform.Env) (*Facts, error) {
+//
+// A question that hangs in the kernel outlasts the call. questions counts each until it has really ended.
+func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*Facts, error) {
 	e := examiner{env}
 	hostname, err := env.Hostname()
 	if err != nil {
@@ -88,7 +90,7 @@ func Gather(ctx context.Context, env platform.Env) (*Facts, error) {
 		fmt.Fprintf(e.env.Stderr, "waiting for an answer about %s\n", strings.Join(checks, ", "))
 	}
 	login := firstLogin{done: make(chan struct{})}
-	f := gather(ctx, base, tell, []question{
+	f := gather(ctx, base, questions, tell, []question{
 		{"cluster", corosyncLimit, e.cluster}, {"members", nameLimit + memberLimit, e.members},
 		{"corosync", machineLimit, e.corosync},
 		{"names", nameLimit, e.names}, {"ports", machineLimit, e.ports}, {"firewall", nameLimit, e.firewall},
@@ -106,7 +108,9 @@ func Gather(ctx context.Context, env platform.Env) (*Facts, error) {
 
 // gather adds the answers to base. waiting is called with the checks that have none
 // after a while.
-func gather(ctx context.Context, base *Facts, waiting func(checks []string), all []question) *Facts {
+func gather(
+	ctx context.Context, base *Facts, running *sync.WaitGroup, waiting func(checks []string), all []question,
+) *Facts {
 	type result struct {
 		check string
 		limit time.Duration
@@ -116,10 +120,10 @@ func gather(ctx context.Context, base *Facts, waiting func(checks []string), all
 	results := make(chan result, 2*len(all)) // nobody waits for a reader that is gone
 	for _, q := range all {
 		ctx, cancel := context.WithTimeout(ctx, q.limit)
-		go func() {
+		running.Go(func() {
 			set, err := q.ask(ctx, base)
 			results <- result{q.check, q.limit, set, err}
-		}()
+		})
 		context.AfterFunc(ctx, func() {
 			time.AfterFunc(questionsGrace, func() {
 				results <- result{q.check, q.limit, nil, context.DeadlineExceeded}

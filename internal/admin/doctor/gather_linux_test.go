@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,7 +28,8 @@ func TestGather(t *testing.T) {
 		over := make(chan struct{})
 		defer close(over)
 		var told []string
-		f := gather(t.Context(), &Facts{Silent: map[string]string{}}, func(checks []string) { told = checks },
+		f := gather(t.Context(), &Facts{Silent: map[string]string{}}, new(sync.WaitGroup),
+			func(checks []string) { told = checks },
 			[]question{
 				{"hangs", 10 * time.Second, func(context.Context, *Facts) (answer, error) {
 					<-over

@@ -5,12 +5,13 @@ package doctor
 import (
 	"context"
 	"errors"
+	"sync"
 
 	"github.com/haobox/haobox/platform"
 )
 
 // Gather fails: the nodes of a cluster run Linux.
-func Gather(context.Context, platform.Env) (*Facts, error) {
+func Gather(context.Context, platform.Env, *sync.WaitGroup) (*Facts, error) {
 	return nil, errors.New("nodes of a cluster run Linux")
 }
 

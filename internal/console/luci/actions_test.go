@@ -72,7 +72,7 @@ func TestActions(t *testing.T) {
 		}
 	}
 
-	// To ricci, a start of a running service would be a relocation.
+	// A start of a running service would be a relocation.
 	before := nodes[0].Asked() + nodes[1].Asked()
 	b.click("Service Groups").fill("Select web", "on").click("Start").sees("already running on n2")
 	if after := nodes[0].Asked() + nodes[1].Asked(); after != before {
@@ -88,6 +88,32 @@ func TestActions(t *testing.T) {
 	b.click("Start on n1").sees("can destroy data")
 	if nodes[0].Runs("web") {
 		t.Error("the failed service was started on a second node")
+	}
+}
+
+// TestRelocate_StartsNoProcess: between the click and rgmanager, which runs the agents, nobody starts a process.
+func TestRelocate_StartsNoProcess(t *testing.T) {
+	c := newConsole(t)
+	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")
+	b := c.as(root).open("/cluster/c/services/web").awaits("Relocate to n2")
+	children := func() string {
+		return fmt.Sprintln("luci:", c.runner.Started()) + nodes[0].Children() + nodes[1].Children()
+	}
+	before := children()
+	b.click("Relocate to n2")
+	c.finished()
+	b.awaits("Running on n2")
+	if after := children(); after != before || !nodes[1].Runs("web") {
+		t.Errorf("before the relocation:\n%s\nafter it:\n%s", before, after)
+	}
+	if asked := nodes[0].Asked() + nodes[1].Asked(); !strings.Contains(asked, "haobox/relocate_service") {
+		t.Errorf("no node was asked to relocate:\n%s", asked)
+	}
+
+	// A process would have been noticed: for the page of a node, ricci runs systemctl.
+	b.open("/cluster/c/nodes/n1").sees("rgmanager")
+	if children() == before {
+		t.Errorf("systemctl was not noticed:\n%s", before)
 	}
 }
 

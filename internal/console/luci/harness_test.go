@@ -136,6 +136,8 @@ type console struct {
 	stop  func()
 	// accounts are those of the system.
 	accounts accounts
+	// runner has the programs that luci has started.
+	runner *platformtest.Runner
 }
 
 func newConsole(t *testing.T) *console {
@@ -148,7 +150,7 @@ func init() { hashCost = 2 }
 // loneConsole is for a test that measures the process, and so runs alone.
 func loneConsole(t *testing.T) *console {
 	env, c := platformtest.NewEnv(t), &console{t: t, clock: &clock{began: time.Now().Add(time.Hour)}}
-	env.Env.Clock, c.clock.rechecks = c.clock, make(chan struct{})
+	env.Env.Clock, c.clock.rechecks, c.runner = c.clock, make(chan struct{}), env.Runner
 	c.start(Options{Dial: new(net.Dialer).DialContext, Env: env.Env, Dir: "/", Idle: DefaultIdle,
 		Certificate: &newTLS().Certificates[0],
 		SystemPassword: func(_ context.Context, _, password string) (bool, error) {

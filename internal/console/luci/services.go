@@ -52,9 +52,15 @@ func (r *request) serviceButtons(name, node string, verbs ...string) (out []butt
 	return out
 }
 
-func serviceStep(verb, name, node string) (step client.Step, err error) {
+// serviceStep returns what a node has to do for a button. node is where the service group should run, or "".
+func (s *snapshot) serviceStep(verb, name, node string) (step client.Step, err error) {
+	running := s.services[name].State == "started"
+	name = exactName(s.conf.Doc, name)
 	switch verb {
 	case "start", "relocate":
+		if running && !s.status.Limited {
+			return client.RelocateService(name, node), nil
+		}
 		return client.StartService(name, node), nil
 	case "migrate":
 		if !strings.HasPrefix(name, "vm:") { // ricci would take it for the virtual machine of that name
@@ -104,11 +110,11 @@ func (r *request) serviceAction() error {
 			r.did = fmt.Sprintf("Act on %s: %.20s", name, verb)
 			return errForbidden
 		}
-		step, err := serviceStep(verb, exactName(r.state.conf.Doc, name), node)
+		step, err := r.state.serviceStep(verb, name, node)
 		if err != nil {
 			return err
 		}
-		// To ricci, starting a running service means moving it.
+		// A start of a running service would move it.
 		if v := r.state.services[name]; verb == "start" && v.State == "started" && cmp.Or(node, v.Node) == v.Node {
 			r.tell(idle, "%s is already running on %s.", name, v.Node)
 		} else {

@@ -161,9 +161,10 @@ type Node struct {
 	// Root is the folder that stands for /.
 	Root string
 
-	t        testing.TB
-	network  *Network
-	listener *exec.Cmd
+	t       testing.TB
+	network *Network
+	// listener and worker are the two processes of ricci.
+	listener, worker *exec.Cmd
 }
 
 // Address returns a loopback address that nobody else uses. ccs knows only one port
@@ -199,8 +200,8 @@ func (w *Network) Add(name, conf string) *Node {
 			w.t.Logf("node %s:\n%s%s%s", name, n.tail("/ricci.err"), n.tail("/fenced.err"), n.tail("/rgmanager.err"))
 		}
 	})
-	worker := n.startRicci("--worker")
-	go worker.Wait() // The guard ends it.
+	n.worker = n.startRicci("--worker")
+	go n.worker.Wait() // The guard ends it.
 	n.StartListener()
 	Eventually(w.t, func() string { return "the worker of " + name }, func() bool {
 		c, err := net.Dial("unix", root+workerSocket)

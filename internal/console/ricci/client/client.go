@@ -9,7 +9,7 @@
 //
 //	c := &client.Client{Address: "cnode1:11111", Certificate: &own, Fingerprint: pinned, Dial: dial, Clock: clock}
 //	err := c.Watch(ctx, func(s *client.Status) { show(s) })
-//	err = c.Run(ctx, client.StartService("web", "cnode2"))
+//	err = c.Run(ctx, client.RelocateService("web", "cnode2"))
 //
 // Everything that a node answers is untrusted text. Service names have no
 // "service:" prefix; virtual machines keep their "vm:". See docs/adr/0044.

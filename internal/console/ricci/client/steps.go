@@ -100,9 +100,14 @@ func Activate(version int) Step {
 func service(name string) ricci.Var { return ricci.String("servicename", name) }
 func node(name string) ricci.Var    { return ricci.String("nodename", name) }
 
-// StartService starts a service, or relocates one that runs. on may be "".
+// StartService starts a service. on may be "". It relocates one that runs, which is the only way on an older node.
 func StartService(name, on string) Step {
 	return step("starting "+name, "cluster", "start_service", service(name), node(on))
+}
+
+// RelocateService stops a service that runs, and starts it on another node. to may be "".
+func RelocateService(name, to string) Step {
+	return step("relocating "+name, Module, "relocate_service", service(name), node(to))
 }
 
 // MigrateService moves a virtual machine while it runs.

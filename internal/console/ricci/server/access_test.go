@@ -415,8 +415,8 @@ func TestAccess_EachFunction(t *testing.T) {
 		"storage": "enable_clustered_lvm disable_clustered_lvm",
 		"reboot":  "reboot_now",
 		"haobox": "status timeline why plan check_conf doctor fence_history fence_proofs fence_check fence_agents " +
-			"fence_agent " +
-			"resource_agents freeze_service standby get_key set_key set_secret list_trust end_trust revoke wipe",
+			"fence_agent resource_agents relocate_service freeze_service standby get_key set_key set_secret " +
+			"list_trust end_trust revoke wipe",
 	}
 	for _, f := range functions() {
 		if !slices.Contains(strings.Fields(documented[f.module]), f.name) {

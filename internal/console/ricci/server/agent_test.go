@@ -36,11 +36,11 @@ func emptyCluster(version string) *xmldoc.Element {
 	return root
 }
 
-// newWorker returns a worker on a machine without a cluster. It must run no command of haobox.
+// newWorker returns a worker on a machine without a cluster. It must fence no node.
 func newWorker(t *testing.T, env *platformtest.Env) *Worker {
 	return &Worker{Env: env.Env, Log: testLog{t}, Dir: QueueDir,
-		Own: func(_ context.Context, args ...string) error {
-			t.Errorf("the worker ran %q", args)
+		Fence: func(_ context.Context, node string) error {
+			t.Errorf("the worker has fenced %s", node)
 			return errors.ErrUnsupported
 		},
 		Hello: func() ricci.Hello { return ricci.Hello{Hostname: "n1"} },
@@ -325,5 +325,17 @@ func testListener(t *testing.T) {
 	old.MinVersion, old.MaxVersion = tls.VersionTLS10, tls.VersionTLS11
 	if err := tls.Client(dial("192.0.2.8"), old).Handshake(); err == nil {
 		t.Error("TLS 1.1 was accepted")
+	}
+}
+
+// TestWorker_Panic: a function that crashes fails its batch, and the worker goes on.
+func TestWorker_Panic(t *testing.T) {
+	t.Parallel()
+	w := newWorker(t, platformtest.NewEnv(t))
+	w.Fence = func(context.Context, string) error { panic("a bug") }
+	check(t, w.Load(t.Context()))
+	a := w.answer(t.Context(), ricci.Run("cluster", "fence_node", ricci.String("nodename", "n2")))
+	if _, err := a.Batch.Response(); err == nil || !strings.Contains(err.Error(), "internal error") {
+		t.Errorf("the batch ends with %v", err)
 	}
 }

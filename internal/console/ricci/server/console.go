@@ -13,8 +13,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/edit"
@@ -25,17 +27,20 @@ import (
 	"github.com/haobox/haobox/internal/daemon/history"
 )
 
-// Node is what the module client.Module needs of the machine.
+// Node is what the module client.Module needs of the machine. Its methods are called at the same time, in a
+// process that lives long: none may leave anything behind without a bound.
 type Node interface {
 	// Name returns this node's name in a configuration, or "".
 	Name(conf *config.Config) string
 	// Facts asks the daemons for what "haobox status" shows.
 	Facts(ctx context.Context) health.Facts
-	// Daemons returns a client of this node's daemons.
-	Daemons() api.Client
-	// Output runs an applet of this program. It returns the standard output even if
-	// the applet fails.
-	Output(ctx context.Context, args ...string) (string, error)
+	// Doctor returns what "haobox doctor" finds.
+	Doctor(ctx context.Context) ([]doctor.Finding, error)
+	// CheckFencing asks all fence devices for their status, and gives fenced the results. A device that fails is
+	// an error.
+	CheckFencing(ctx context.Context) error
+	// Revoke ends trusts on all members.
+	Revoke(ctx context.Context, what trust.RevocationRequest) (trust.Report, error)
 }
 
 // consoleFunctions are what luci needs beyond the original's functions.
@@ -54,6 +59,7 @@ func consoleFunctions() []function {
 		{m, "fence_agents", reads, shortLimit, (*Worker).fenceAgents},
 		{m, "fence_agent", reads, shortLimit, (*Worker).fenceAgent},
 		{m, "resource_agents", reads, shortLimit, (*Worker).resourceAgents},
+		{m, "relocate_service", repeats, serviceLimit, (*Worker).relocateService},
 		{m, "freeze_service", repeats, shortLimit, (*Worker).freezeService},
 		{m, "standby", repeats, serviceLimit, (*Worker).standby},
 		{m, "set_secret", repeats, shortLimit, (*Worker).setSecret},
@@ -67,7 +73,7 @@ func asJSON(v any) (ricci.Vars, error) {
 	return ricci.Vars{ricci.String(client.Result, string(text))}, err
 }
 
-// relay returns a daemon's answer as it is.
+// relay returns an answer as JSON, or its error.
 func relay[T any](answer T, err error) (ricci.Vars, error) {
 	if err != nil {
 		return nil, err
@@ -83,7 +89,7 @@ func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error)
 		return nil, errors.New(ricci.NoConfig)
 	}
 	// In this order: no start is shown without the fencing before it.
-	decisions, silent := w.Node.Daemons().Decisions(ctx)
+	decisions, silent := w.daemons(QuestionLimit).Decisions(ctx)
 	if silent != nil {
 		// the error is silent
 		saved, _ := w.history(api.RGManager, s.conf).Events(ctx, api.EventQuery{Kind: api.EventDecided})
@@ -99,11 +105,11 @@ func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error)
 }
 
 func (w *Worker) why(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	return relay(w.Node.Daemons().Why(ctx, in.String("servicename")))
+	return relay(w.daemons(QuestionLimit).Why(ctx, in.String("servicename")))
 }
 
 func (w *Worker) plan(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	return relay(w.Node.Daemons().Plan(ctx, in.String("event")))
+	return relay(w.daemons(QuestionLimit).Plan(ctx, in.String("event")))
 }
 
 func (w *Worker) checkConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
@@ -127,15 +133,11 @@ func (w *Worker) fenceHistory(ctx context.Context, _ ricci.Vars) (ricci.Vars, er
 }
 
 func (w *Worker) history(daemon api.Daemon, conf *config.Config) history.Source {
-	return history.Source{Daemon: daemon, Client: w.Node.Daemons(), Files: w.Env.FS, Conf: conf}
+	return history.Source{Daemon: daemon, Client: w.daemons(QuestionLimit), Files: w.Env.FS, Conf: conf}
 }
 
 func (w *Worker) doctor(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
-	out, err := w.Node.Output(ctx, "haobox", "doctor", "--json")
-	if err != nil && !json.Valid([]byte(out)) { // it also fails when it finds a problem
-		return nil, err
-	}
-	return asJSON(json.RawMessage(out))
+	return relay(w.Node.Doctor(ctx))
 }
 
 func (w *Worker) fenceProofs(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
@@ -148,7 +150,7 @@ func (w *Worker) fenceProofs(ctx context.Context, _ ricci.Vars) (ricci.Vars, err
 
 // proofs asks fenced for the answers that count.
 func (w *Worker) proofs(ctx context.Context) (proofs []api.DeviceProof, err error) {
-	all, err := w.Node.Daemons().Proofs(ctx)
+	all, err := w.daemons(QuestionLimit).Proofs(ctx)
 	for _, s := range all {
 		if s.Proof == nil || s.Changed {
 			continue
@@ -164,10 +166,10 @@ func (w *Worker) proofs(ctx context.Context) (proofs []api.DeviceProof, err erro
 	return proofs, err
 }
 
-// fenceCheck runs fence_check, also if this node is not the fence master. It
+// fenceCheck checks the fence devices, also if this node is not the fence master. It
 // succeeds if there are new proofs, good or bad.
 func (w *Worker) fenceCheck(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
-	domain, err := w.Node.Daemons().FenceDomain(ctx)
+	domain, err := w.daemons(QuestionLimit).FenceDomain(ctx)
 	if err == nil && len(domain.Victims) > 0 {
 		return nil,
 			errors.New("a node is being fenced, and a check could delay that; " +
@@ -177,7 +179,7 @@ func (w *Worker) fenceCheck(ctx context.Context, _ ricci.Vars) (ricci.Vars, erro
 	if err != nil {
 		return nil, fmt.Errorf("check the fence devices: fenced keeps the results: %w", err)
 	}
-	err = w.Own(ctx, "fence_check", "-f")
+	err = asCommand("fence_check", w.Node.CheckFencing(ctx))
 	if after, _ := w.proofs(ctx); !slices.Equal(before, after) {
 		return nil, nil
 	}
@@ -213,24 +215,6 @@ func (w *Worker) resourceAgents(ctx context.Context, _ ricci.Vars) (ricci.Vars, 
 		}
 	}
 	return asJSON(metadata)
-}
-
-func (w *Worker) freezeService(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	if on, _ := in.Bool("on"); on {
-		return w.clusvcadm(ctx, in, "-Z")
-	}
-	return w.clusvcadm(ctx, in, "-U")
-}
-
-func (w *Worker) standby(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	node, err := name(in, "nodename")
-	if err != nil {
-		return nil, err
-	}
-	if on, _ := in.Bool("on"); on {
-		return nil, w.Own(ctx, "haobox", "standby", node)
-	}
-	return nil, w.Own(ctx, "haobox", "standby", "--off", node)
 }
 
 // getKey and setKey use corosync's default file only. Following "keyfile" of

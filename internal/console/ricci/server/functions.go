@@ -41,13 +41,22 @@ type function struct {
 	module, name string
 	kind         kind
 	limit        time.Duration
-	run          func(w *Worker, ctx context.Context, in ricci.Vars) (ricci.Vars, error)
+	run          handler
 }
 
-// Limits of functions, ours. Services take as long to stop as their agents need.
+// handler carries out a function. ctx ends after the limit of that.
+type handler func(w *Worker, ctx context.Context, in ricci.Vars) (ricci.Vars, error)
+
+// These limits are ours.
 const (
-	shortLimit   = time.Minute
+	// shortLimit bounds most functions.
+	shortLimit = time.Minute
+	// serviceLimit bounds a function that starts or stops services, which take as long as their agents need.
 	serviceLimit = 30 * time.Minute
+	// QuestionLimit bounds a question to a daemon about its state.
+	QuestionLimit = 5 * time.Second
+	// rgmanagerLimit bounds a call that is part of a change, but for which rgmanager runs no agent.
+	rgmanagerLimit = 30 * time.Second
 )
 
 // functions is all that the listener can have done as root.
@@ -61,8 +70,8 @@ func functions() []function {
 		{"cluster", "stop_node", repeats, serviceLimit, (*Worker).stopNode},
 		{"cluster", "fence_node", once, 10 * time.Minute, (*Worker).fenceNode},
 		{"cluster", "start_service", repeats, serviceLimit, (*Worker).startService},
-		{"cluster", "stop_service", repeats, serviceLimit, (*Worker).stopService},
-		{"cluster", "restart_service", once, serviceLimit, (*Worker).restartService},
+		{"cluster", "stop_service", repeats, serviceLimit, serviceAction("disable")},
+		{"cluster", "restart_service", once, serviceLimit, serviceAction("restart")},
 		{"cluster", "migrate_service", repeats, serviceLimit, (*Worker).migrateService},
 		{"rpm", "list", reads, shortLimit, (*Worker).listPackages},
 		{"rpm", "query", reads, shortLimit, (*Worker).listPackages},
@@ -108,6 +117,20 @@ func modules() []string {
 
 func isModule(name string) bool { return slices.Contains(modules(), name) }
 
+// asCommand puts the name of a command before an error, and returns nil for nil. Users know an error by the command
+// that prints it, and that command is how they repeat the request on the node.
+func asCommand(command string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", command, err)
+}
+
+// daemons returns a client of this node's daemons, whose calls have a limit.
+func (w *Worker) daemons(limit time.Duration) api.Client {
+	return api.NewClient(w.Env.FS).WithLimit(limit)
+}
+
 // command runs a program and returns its output. The error of one that fails is
 // the last line that it printed.
 func (w *Worker) command(ctx context.Context, stdin string, args ...string) (string, error) {
@@ -143,17 +166,19 @@ const (
 	corosync = "corosync.service"
 )
 
-// name returns an argument that is the name of a node or a service. It becomes a
-// word of a command line, so it must not look like an option.
+// name returns the argument arg, which is the name of a node or a service.
 func name(in ricci.Vars, arg string) (string, error) {
-	s := in.String(arg)
-	if s == "" || len(s) > 255 || s[0] == '-' ||
-		strings.ContainsFunc(s, func(r rune) bool {
-			return r <= ' ' || r == 0x7f || strings.ContainsRune(`"'<>&`, r)
-		}) {
+	if !isName(in.String(arg)) {
 		return "", missingError(arg)
 	}
-	return s, nil
+	return in.String(arg), nil
+}
+
+// isName reports whether a text can name a node or a service. It may reach the command line of an agent, so it must
+// not look like an option.
+func isName(s string) bool {
+	forbidden := func(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune(`"'<>&`, r) }
+	return s != "" && len(s) <= maxName && s[0] != '-' && !strings.ContainsFunc(s, forbidden)
 }
 
 func (w *Worker) conf() (*config.Config, error) {
@@ -239,14 +264,14 @@ func (w *Worker) setVersion(ctx context.Context, in ricci.Vars) (ricci.Vars, err
 // activate has the cluster use doc, which is this node's cluster.conf. It succeeds if that is so already.
 func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document) error {
 	if w.Embedded {
-		daemons := w.Node.Daemons()
+		daemons := w.daemons(QuestionLimit)
 		return cmp.Or(daemons.Reload(ctx, api.Fenced), daemons.Reload(ctx, api.RGManager))
 	}
 	err := w.Rollout.Activate(ctx, rollout.ActivateOptions{})
 	if err == nil || errors.Is(err, rollout.ErrAlreadyInForce) && w.runs(doc) {
 		return nil
 	}
-	return fmt.Errorf("cman_tool: %w", err) // Clients know these errors by the command that prints them.
+	return asCommand("cman_tool", err)
 }
 
 // runs reports whether doc is the running configuration of this node.
@@ -302,7 +327,7 @@ func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error
 		// The lock keeps services from moving to the nodes that stop last, and ends with the cluster.
 		// The original disables them, which here would outlast the next start (docs/adr/0058).
 		// It fails if this node is already without quorum or rgmanager, and nothing moves here then.
-		_ = w.Own(ctx, "clusvcadm", "-l")
+		_, _ = w.daemons(rgmanagerLimit).Lock(ctx, api.Lock{Lock: new(true)})
 	}
 	if err := w.systemctl(ctx, "stop", target); err != nil {
 		return nil, err
@@ -327,67 +352,5 @@ func (w *Worker) fenceNode(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 	if err != nil {
 		return nil, err
 	}
-	return nil, w.Own(ctx, "fence_node", node)
-}
-
-// startService starts a service, or moves one that runs (clusvcadm -e, -r). One
-// that failed is disabled first, which says that somebody has looked after it.
-func (w *Worker) startService(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	service, err := name(in, "servicename")
-	if err != nil {
-		return nil, err
-	}
-	var to []string
-	if in.String("nodename") != "" {
-		node, err := name(in, "nodename")
-		if err != nil {
-			return nil, err
-		}
-		to = []string{"-m", node}
-	}
-	status, err := w.View(ctx)
-	if err != nil {
-		return nil, err
-	}
-	do := "-e"
-	for _, s := range status.ChildrenNamed("service") {
-		switch {
-		case strings.TrimPrefix(s.Get("name"), "service:") != strings.TrimPrefix(service, "service:"):
-		case s.Get("failed") == "true":
-			if err := w.Own(ctx, "clusvcadm", "-d", service); err != nil {
-				return nil, err
-			}
-		case s.Get("running") == "true":
-			do = "-r"
-		}
-	}
-	return nil, w.Own(ctx, append([]string{"clusvcadm", do, service}, to...)...)
-}
-
-func (w *Worker) stopService(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	return w.clusvcadm(ctx, in, "-d")
-}
-
-func (w *Worker) restartService(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	return w.clusvcadm(ctx, in, "-R")
-}
-
-func (w *Worker) clusvcadm(ctx context.Context, in ricci.Vars, do string) (ricci.Vars, error) {
-	service, err := name(in, "servicename")
-	if err != nil {
-		return nil, err
-	}
-	return nil, w.Own(ctx, "clusvcadm", do, service)
-}
-
-func (w *Worker) migrateService(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	service, err := name(in, "servicename")
-	if err != nil {
-		return nil, err
-	}
-	node, err := name(in, "nodename")
-	if err != nil {
-		return nil, err
-	}
-	return nil, w.Own(ctx, "clusvcadm", "-M", "vm:"+strings.TrimPrefix(service, "vm:"), "-m", node)
+	return nil, asCommand("fence_node", w.Fence(ctx, node))
 }

@@ -156,7 +156,7 @@ func TestRecord_NamesCertificateAndUser(t *testing.T) {
 		d.worker.Log = &worker
 		who := fmt.Sprintf(`certificate %s, name %q, user "ann\" root `, Fingerprint(luci.Leaf.Raw),
 			luci.Leaf.Subject.CommonName)
-		d.worker.Own = func(context.Context, ...string) error {
+		d.worker.Fence = func(context.Context, string) error {
 			for _, log := range []string{d.log.String(), worker.String()} {
 				if !strings.Contains(log, `fence_node nodename="n2" "x y"=true`) || !strings.Contains(log, who) {
 					t.Errorf("before the action, a log has %q", log)

@@ -90,7 +90,7 @@ func (w *Worker) startMonitor(ctx context.Context) {
 		}
 	}
 	w.resample()
-	daemons := w.Node.Daemons()
+	daemons := w.daemons(QuestionLimit)
 	go w.follow(ctx, func(news func()) error { return daemons.WatchStatus(ctx, news) })
 	go w.follow(ctx, func(news func()) error {
 		return daemons.WatchFenceNodes(ctx, func(api.FenceNode) error { news(); return nil })

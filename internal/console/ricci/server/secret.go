@@ -15,7 +15,7 @@ func (w *Worker) setSecret(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 	if err := secrets.CheckName(c.Name); err != nil {
 		return nil, err
 	}
-	s, err := w.Node.Daemons().ChangeSecret(ctx, c)
+	s, err := w.daemons(QuestionLimit).ChangeSecret(ctx, c)
 	if err != nil {
 		return nil, err
 	}

@@ -103,7 +103,7 @@ func (w *Worker) unitState(ctx context.Context, u string) (s unitState, err erro
 
 // units does something to services and sets of them. Of a set, what is not
 // installed is left out.
-func units(verb string) func(*Worker, context.Context, ricci.Vars) (ricci.Vars, error) {
+func units(verb string) handler {
 	return func(w *Worker, ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 		var todo []string
 		for _, e := range in.Elements("services") {
@@ -188,7 +188,7 @@ func (w *Worker) listUnits(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 const lvmConf = "/etc/lvm/lvmlocal.conf"
 
 // lvmlockd switches the locks for shared volume groups on and off.
-func lvmlockd(on bool) func(*Worker, context.Context, ricci.Vars) (ricci.Vars, error) {
+func lvmlockd(on bool) handler {
 	return func(w *Worker, ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
 		s, err := w.unitState(ctx, lockd)
 		switch {

@@ -226,30 +226,20 @@ func (w *Worker) endTrust(_ context.Context, in ricci.Vars) (ricci.Vars, error) 
 	return ricci.Vars{ricci.String(client.Result, string(out))}, err
 }
 
-// revoke runs "haobox trust revoke". It succeeds if there is a report, which says what is left to do.
+// revoke ends trusts on all members. It succeeds if there is a report, which says what is left to do. The client
+// wipes removed nodes itself.
 func (w *Worker) revoke(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	args := []string{"haobox", "trust", "revoke", "--json"}
-	for _, node := range in.Strings("nodes") {
-		if _, err := name(ricci.Vars{ricci.String("nodes", node)}, "nodes"); err != nil {
-			return nil, err
-		}
-		args = append(args, "--no-wipe", "--node="+node)
+	what := trust.RevocationRequest{IDs: in.Strings("ids"), Nodes: in.Strings("nodes")}
+	if slices.ContainsFunc(what.Nodes, func(node string) bool { return !isName(node) }) {
+		return nil, missingError("nodes")
+	}
+	if slices.ContainsFunc(what.IDs, func(id string) bool { return !trust.IsID(id) }) {
+		return nil, missingError("ids")
 	}
 	if keep := in.String("keep"); trust.IsID(keep) {
-		args = append(args, "--keep="+keep)
+		what.Keep = keep
 	}
-	for _, id := range in.Strings("ids") {
-		if !trust.IsID(id) {
-			return nil, missingError("ids")
-		}
-		args = append(args, id)
-	}
-	out, err := w.Node.Output(ctx, args...)
-	if err != nil && !json.Valid([]byte(out)) {
-		_, why, _ := strings.Cut(err.Error(), "haobox trust revoke: ")
-		return nil, errors.New(cmp.Or(why, err.Error()))
-	}
-	return asJSON(json.RawMessage(out))
+	return relay(w.Node.Revoke(ctx, what))
 }
 
 // wipe refuses a machine on which the cluster runs, or which has another name in it: a slip must not cost a member.

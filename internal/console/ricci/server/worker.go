@@ -17,6 +17,7 @@ import (
 	"io"
 	"net"
 	"path"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -58,8 +59,8 @@ type Worker struct {
 	Log Log
 	// Dir holds the queue. Nobody but root may write there.
 	Dir string
-	// Own runs an applet of this program. The error is its last line.
-	Own func(ctx context.Context, args ...string) error
+	// Fence fences another node. It returns nil only if that node is off.
+	Fence func(ctx context.Context, node string) error
 	// Hello says what this node is.
 	Hello func() ricci.Hello
 	// Status is the answer to cluster/status. View is what this node itself sees, in
@@ -435,7 +436,7 @@ func (w *Worker) call(ctx context.Context, f *function, module string, c ricci.C
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.limit)
 	defer cancel()
-	out, err := f.run(w, ctx, c.Vars)
+	out, err := w.runHandler(ctx, f, c.Vars)
 	if f.kind != reads {
 		w.resample()
 	}
@@ -447,6 +448,18 @@ func (w *Worker) call(ctx context.Context, f *function, module string, c ricci.C
 		return failure(c, err)
 	}
 	return ricci.Response{Sequence: c.Sequence, Function: c.Function, Vars: append(out, ricci.Bool("success", true))}
+}
+
+// runHandler turns a panic into an error. The batch is stored, so after a crash the worker would run it again,
+// and would never get to any other.
+func (w *Worker) runHandler(ctx context.Context, f *function, in ricci.Vars) (out ricci.Vars, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			w.Log.Warnf("%s/%s has crashed: %v\n%s", f.module, f.name, cause, debug.Stack())
+			out, err = nil, errors.New("ricci has an internal error: see its log")
+		}
+	}()
+	return f.run(w, ctx, in)
 }
 
 func failure(c ricci.Call, err error) ricci.Response {

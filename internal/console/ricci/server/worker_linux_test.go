@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -24,10 +25,10 @@ func member(t *testing.T) *nodetest.Node {
 	return n
 }
 
-// loadOn loads a worker that runs the commands of haobox on the node.
+// loadOn loads a worker that has the files and daemons of the node, beside the node's own worker.
 func loadOn(ctx context.Context, t *testing.T, env *platformtest.Env, n *nodetest.Node) *Worker {
+	env.FS = host.NewFS(n.Root)
 	w := newWorker(t, env)
-	w.Own = func(ctx context.Context, args ...string) error { return n.Command(ctx, args...).Run() }
 	check(t, w.Load(ctx))
 	return w
 }
@@ -115,12 +116,11 @@ func TestWorker_Interrupted(t *testing.T) {
 	env, n := platformtest.NewEnv(t), member(t)
 	ctx, end := context.WithCancel(t.Context())
 	w := loadOn(ctx, t, env, n)
-	own := w.Own
-	w.Own = func(ctx context.Context, args ...string) error { defer end(); return own(ctx, args...) }
+	w.Fence = func(context.Context, string) error { end(); return nil }
 	j := queue(w, fence(), disable("web"))
 	w.run(ctx, j)
 
-	after := newWorker(t, env) // which fails the test if it runs anything
+	after := newWorker(t, env) // which fails the test if it fences
 	check(t, after.Load(t.Context()))
 	b := finish(t, after, j.batch.ID)
 	if _, err := b.Response(); err == nil || !strings.Contains(err.Error(), "does not know the result") {
@@ -129,4 +129,27 @@ func TestWorker_Interrupted(t *testing.T) {
 	if b.Status != ricci.Failed || b.Modules[1].Status != ricci.Removed || !n.Runs("web") {
 		t.Errorf("the batch is %+v; web is running: %t", b, n.Runs("web"))
 	}
+}
+
+// TestWorker_ServiceErrors: a client gets the words that clusvcadm and "haobox standby" end with.
+func TestWorker_ServiceErrors(t *testing.T) {
+	t.Parallel()
+	n := member(t)
+	w := loadOn(t.Context(), t, platformtest.NewEnv(t), n)
+	service := func(name string) ricci.Var { return ricci.String("servicename", name) }
+	node := ricci.String("nodename", "zz")
+	compare := func(run handler, in ricci.Vars, args ...string) {
+		t.Helper()
+		out, _ := n.Command(t.Context(), args...).CombinedOutput() // It is meant to fail.
+		want := args[0] + ": " + strings.TrimPrefix(last(string(out)), args[0]+": ")
+		if _, err := run(w, t.Context(), in); err == nil || err.Error() != want {
+			t.Errorf("%q: got %v, want %s", args, err, want)
+		}
+	}
+	compare(serviceAction("disable"), ricci.Vars{service("ghost")}, "clusvcadm", "-d", "ghost")
+	compare((*Worker).relocateService, ricci.Vars{service("web")}, "clusvcadm", "-r", "web")
+	compare((*Worker).relocateService, ricci.Vars{service("web"), node}, "clusvcadm", "-r", "web", "-m", "zz")
+	compare((*Worker).standby, ricci.Vars{node}, "haobox", "standby", "--off", "zz")
+	n.Run("clusvcadm", "-l")
+	compare(serviceAction("restart"), ricci.Vars{service("web")}, "clusvcadm", "-R", "web")
 }

@@ -25,7 +25,7 @@ const (
 )
 
 // briefModclusterd opens the socket for modclusterd's user alone. Without it ricci still works.
-func (m machine) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
+func (m *machine) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
 	path := m.env.FS.Path(modclusterd.BriefingSocket)
 	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: path}, nil)
 	if err != nil {
@@ -48,7 +48,7 @@ func (m machine) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
 }
 
 // brief writes a briefing, or nothing if it cannot find out. It never reads.
-func (m machine) brief(ctx context.Context, conn net.Conn) {
+func (m *machine) brief(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
 	view, err := modclusterd.LocalView(ctx, m.env, briefingLimit)
 	if err != nil {

@@ -18,7 +18,6 @@ import (
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -72,12 +71,8 @@ func FuzzWorkerSockets(f *testing.F) {
 		env.Vars["HAOBOX_ENGINE"] = "local:" + env.Root
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		m := machine{env.Env}
-		w := &server.Worker{Env: env.Env, Log: log{Logger: env.Env.Log}, Dir: server.QueueDir, Own: m.own,
-			Hello: m.hello, Status: m.status,
-			View: m.view, Hold: m.hold,
-			Rollout: &rollout.Node{Env: env.Env, Daemons: daemon.NewRolloutClient(env.Env)},
-			Node:    m, Embedded: true}
+		m := newMachine(env.Env, &rollout.Node{Env: env.Env, Daemons: daemon.NewRolloutClient(env.Env)})
+		w := m.worker(log{Logger: env.Env.Log})
 		if err := errors.Join(env.FS.MkdirAll(daemon.RunDir, 0o755), w.Load(ctx)); err != nil {
 			t.Fatal(err)
 		}

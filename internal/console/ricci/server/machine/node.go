@@ -1,0 +1,160 @@
+//go:build linux
+
+package machine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime/debug"
+	"strings"
+	"sync"
+
+	"github.com/haobox/haobox/internal/admin/doctor"
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/clustertrust"
+	"github.com/haobox/haobox/internal/console/modclusterd"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/server"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+// maxExaminations is how many runs of the doctor may be under way, with those that a hanging disk keeps from
+// ending. Our choice: each luci asks for one at a time.
+const maxExaminations = 3
+
+// machine is what the worker needs of this one. It is safe for concurrent use.
+type machine struct {
+	env     platform.Env
+	rollout *rollout.Node
+	// examinations has an element for each run of the doctor that has not ended.
+	examinations chan struct{}
+	// checkingFences is held while the fence devices are checked. A lock file would not exclude its own process.
+	checkingFences sync.Mutex
+}
+
+func newMachine(env platform.Env, node *rollout.Node) *machine {
+	return &machine{env: env, rollout: node, examinations: make(chan struct{}, maxExaminations)}
+}
+
+// worker returns a worker for this machine that has not been loaded.
+func (m *machine) worker(log server.Log) *server.Worker {
+	return &server.Worker{
+		Env: m.env, Log: log, Dir: server.QueueDir, Rollout: m.rollout, Embedded: !localnode.OnCorosync(m.env),
+		Node: m, Fence: m.fence, Hello: m.hello, Status: m.status, View: m.view, Hold: m.hold,
+		Key: func(conf *config.Config) []byte { return localnode.SecretKey(m.env, conf) },
+	}
+}
+
+// Doctor returns what "haobox doctor" finds.
+func (m *machine) Doctor(ctx context.Context) ([]doctor.Finding, error) {
+	select {
+	case m.examinations <- struct{}{}:
+	case <-ctx.Done():
+		return nil, errors.New(`earlier checks of this node have not ended; run "haobox doctor" there`)
+	}
+	var questions sync.WaitGroup
+	defer func() { go m.endExamination(&questions) }()
+	env := m.env
+	env.Stderr = io.Discard // Nobody watches what takes so long.
+	facts, err := doctor.Gather(ctx, env, &questions)
+	if err != nil {
+		return nil, fmt.Errorf("haobox doctor: %w", err)
+	}
+	return doctor.Judge(facts), nil
+}
+
+// endExamination waits for the last question of a run of the doctor, and then frees its place and its memory.
+func (m *machine) endExamination(questions *sync.WaitGroup) {
+	questions.Wait()
+	<-m.examinations
+	debug.FreeOSMemory() // The worker is at rest for most of its life.
+}
+
+// Revoke ends trusts on all members.
+func (m *machine) Revoke(ctx context.Context, what trust.RevocationRequest) (trust.Report, error) {
+	return clustertrust.Cluster{Env: m.env, Rollout: m.rollout}.Revoke(ctx, what)
+}
+
+// Name returns this node's name in conf, or "".
+func (m *machine) Name(conf *config.Config) string {
+	name, _ := localnode.LocalName(m.env, conf)
+	return name
+}
+
+// Facts asks the daemons of this node.
+func (m *machine) Facts(ctx context.Context) health.Facts {
+	f, err := status.Facts(ctx, m.env, server.QuestionLimit)
+	f.Engine = cmp.Or(err, f.Engine)
+	return f
+}
+
+// compatOS is what the original luci has to read to know the cluster suite of this
+// node: it looks for the code name of RHEL 6.
+const compatOS = "Red Hat Enterprise Linux Server release 6.10 (Santiago)"
+
+func (m *machine) hello() ricci.Hello {
+	h := ricci.Hello{OS: compatOS}
+	h.Hostname, _ = m.env.Hostname()
+	if text, err := m.env.FS.ReadFile("/etc/os-release"); err == nil { // os-release(5)
+		for line := range strings.Lines(string(text)) {
+			if v, is := strings.CutPrefix(strings.TrimSpace(line), "PRETTY_NAME="); is {
+				h.RealOS = strings.Trim(v, `"'`)
+			}
+		}
+	}
+	if c := status.Conf(m.env); c != nil {
+		h.Cluster, h.Alias = c.Name, c.Doc.Root.Get("alias")
+		if h.Alias == "" {
+			h.Alias = c.Name
+		}
+	}
+	return h
+}
+
+// status is what modclusterd knows of all nodes, or without it this node alone.
+func (m *machine) status(ctx context.Context) (*xmldoc.Element, error) {
+	if e, err := m.modclusterd(ctx); err == nil {
+		return e, nil
+	}
+	return m.view(ctx)
+}
+
+func (m *machine) view(ctx context.Context) (*xmldoc.Element, error) {
+	c, err := modclusterd.LocalView(ctx, m.env, server.QuestionLimit)
+	if err != nil {
+		return nil, err
+	}
+	return c.Element(), nil
+}
+
+func (m *machine) modclusterd(ctx context.Context) (*xmldoc.Element, error) {
+	d := transport.Dialer{
+		Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: m.env.FS.Path(api.ModclusterdSocket)},
+		Clock:    m.env.Clock,
+	}
+	conn, err := d.Dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(m.env.Clock.Now().Add(2 * server.QuestionLimit)) // it asks as we would
+	if _, err := conn.Write([]byte("GET")); err != nil {
+		return nil, err
+	}
+	return ricci.NewConn(conn).Receive(ricci.MaxMessage)
+}
+
+func (m *machine) hold(ctx context.Context) (func(), error) {
+	return rollout.Lock(ctx, m.env, config.Path)
+}
