@@ -203,7 +203,7 @@ func (t *tool) onConfig(c *edit.Command, args, words []string) error {
 	if err != nil {
 		return err
 	}
-	now, said := old, ""
+	now, message := old, ""
 	switch {
 	case c != nil && c.Name == "createcluster":
 		now, err = t.create(p.name, old, words[0])
@@ -221,16 +221,16 @@ func (t *tool) onConfig(c *edit.Command, args, words []string) error {
 		}
 		return t.print(text)
 	default:
-		now, said, err = t.change(c, old, args)
+		now, message, err = t.change(c, old, args)
 	}
 	if err != nil {
 		return err
 	}
-	return t.commit(c, p, old, now, said)
+	return t.commit(c, p, old, now, message)
 }
 
 // commit saves the result of a command, prints its message and distributes the file if asked.
-func (t *tool) commit(c *edit.Command, p *place, old, now *xmldoc.Document, said string) (err error) {
+func (t *tool) commit(c *edit.Command, p *store, old, now *xmldoc.Document, message string) (err error) {
 	var hosts []string
 	if t.has("sync") {
 		if hosts, err = t.approve(now); err != nil {
@@ -247,8 +247,8 @@ func (t *tool) commit(c *edit.Command, p *place, old, now *xmldoc.Document, said
 			return err
 		}
 	}
-	if said != "" {
-		if err := t.print(said + "\n"); err != nil {
+	if message != "" {
+		if err := t.print(message + "\n"); err != nil {
 			return err
 		}
 	}
@@ -259,8 +259,8 @@ func (t *tool) commit(c *edit.Command, p *place, old, now *xmldoc.Document, said
 	return nil
 }
 
-// place is where a configuration is.
-type place struct {
+// store is where a configuration is.
+type store struct {
 	name string
 	// read returns nil without an error if there is none.
 	read func() (*xmldoc.Document, error)
@@ -270,7 +270,7 @@ type place struct {
 }
 
 // open goes to the configuration of -f or -h. Who changes that of -f has it alone.
-func (t *tool) open(c *edit.Command) (*place, error) {
+func (t *tool) open(c *edit.Command) (*store, error) {
 	file := t.set["file"]
 	sends := c != nil && c.Name == "setconf"
 	if sends && (file == "" || !t.has("host")) {
@@ -281,7 +281,7 @@ func (t *tool) open(c *edit.Command) (*place, error) {
 	if file == "" {
 		return t.openHost(replaces)
 	}
-	p := &place{name: file, close: func() {}}
+	p := &store{name: file, close: func() {}}
 	if c != nil && (c.Edits() || c.Name == "createcluster") {
 		release, err := rollout.Lock(t.ctx, t.env, file)
 		if err != nil {
@@ -354,7 +354,7 @@ func (t *tool) create(place string, old *xmldoc.Document, name string) (*xmldoc.
 		return nil, fail("ccs: no cluster can be called '%s': a name has 1 to 15 characters", name)
 	}
 	if old != nil {
-		t.changes(old, doc)
+		t.warnOfChanges(old, doc)
 	}
 	return doc, nil
 }
@@ -362,9 +362,9 @@ func (t *tool) create(place string, old *xmldoc.Document, name string) (*xmldoc.
 // change is an edit, and what there is to say of it before it is written.
 func (t *tool) change(
 	c *edit.Command, old *xmldoc.Document, args []string,
-) (now *xmldoc.Document, said string, err error) {
+) (now *xmldoc.Document, message string, err error) {
 	now = old.Clone()
-	if said, err = c.Edit(now, args); err != nil {
+	if message, err = c.Edit(now, args); err != nil {
 		return nil, "", err
 	}
 	// Read again, so that what is found has its place in the new file.
@@ -377,32 +377,32 @@ func (t *tool) change(
 		return nil, "",
 			fail("Validation Failure, unable to modify configuration file (use -i to ignore this error): %v", fault)
 	case fault != nil:
-		t.say("this error was ignored: %v", fault)
+		t.warn("this error was ignored: %v", fault)
 	case open != nil:
-		t.say("the cluster cannot use the file before another edit: %v", open)
+		t.warn("the cluster cannot use the file before another edit: %v", open)
 	}
 	for _, w := range warnings {
 		// What was added is not finished: the next commands repair the rest.
 		if w.Rule != "" || !strings.HasPrefix(c.Name, "add") {
-			t.say("%v", w)
+			t.warn("%v", w)
 		}
 	}
-	t.changes(old, now)
-	return now, said, nil
+	t.warnOfChanges(old, now)
+	return now, message, nil
 }
 
-// changes says what a running cluster loses by a new configuration.
-func (t *tool) changes(old, now *xmldoc.Document) {
+// warnOfChanges says what a running cluster loses by a new configuration.
+func (t *tool) warnOfChanges(old, now *xmldoc.Document) {
 	for _, line := range explain.Change(old, now, resource.Builtin()) {
-		t.say("%s", line)
+		t.warn("%s", line)
 	}
 	if hint := trust.RemovalHint(old, now); hint != "" {
-		t.say("%s", hint)
+		t.warn("%s", hint)
 	}
 }
 
-// say is for what a person should know and a script need not.
-func (t *tool) say(format string, args ...any) {
+// warn is for what a person should know and a script need not.
+func (t *tool) warn(format string, args ...any) {
 	fmt.Fprintf(t.env.Stderr, "ccs: "+format+"\n", args...)
 }
 

@@ -60,13 +60,13 @@ func (t *tool) session() (*client.Session, error) {
 }
 
 // openHost goes to the configuration of a node. With replaces it need not be readable.
-func (t *tool) openHost(replaces bool) (*place, error) {
+func (t *tool) openHost(replaces bool) (*store, error) {
 	s, err := t.session()
 	if err != nil {
 		return nil, err
 	}
 	t.source = s
-	return &place{
+	return &store{
 		name: "the cluster.conf of " + s.Host, close: s.Close,
 		read: func() (*xmldoc.Document, error) {
 			doc, err := s.Config()
@@ -118,7 +118,7 @@ func nodes(doc *xmldoc.Document) []string { return rollout.NodeNames(config.Deco
 func (t *tool) report(errs []error) (failed int) {
 	for _, err := range errs {
 		if err != nil {
-			t.say("%v", err)
+			t.warn("%v", err)
 			failed++
 		}
 	}
@@ -139,7 +139,7 @@ func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 				"mend that, or -i goes on without them", silent, len(all))
 	}
 	for _, line := range v.Notes() {
-		t.say("%s", line)
+		t.warn("%s", line)
 	}
 	return v.Reached(), nil
 }
@@ -191,7 +191,7 @@ func (t *tool) check(doc *xmldoc.Document) error {
 		return fail("ccs: all nodes have the same file, but %v", v.Refusal())
 	}
 	if v.Inactive() != nil {
-		t.say("the file is not in force on %s: --sync --activate does that", strings.Join(v.Inactive(), ", "))
+		t.warn("the file is not in force on %s: --sync --activate does that", strings.Join(v.Inactive(), ", "))
 	}
 	return t.print("All nodes in sync.\n")
 }

@@ -87,10 +87,10 @@ func runApp(ctx context.Context, env platform.Env, args []string, prefix string,
 type validateCmd struct{ env platform.Env }
 
 func (t *validateCmd) action(c *cli.Context) error {
-	if err := exclusive(c, "f", "l", "r", "C"); err != nil {
+	if err := checkExclusive(c, "f", "l", "r", "C"); err != nil {
 		return err
 	}
-	if err := exclusive(c, "v", "q"); err != nil {
+	if err := checkExclusive(c, "v", "q"); err != nil {
 		return err
 	}
 	if l := c.String("loader"); c.IsSet("loader") && l != loader {
@@ -101,19 +101,19 @@ func (t *validateCmd) action(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := t.newer(c, doc); err != nil {
+	if err := t.checkNewer(c, doc); err != nil {
 		return err
 	}
 	if !c.IsSet("file") {
-		if err := t.temporary(c, doc); err != nil {
+		if err := t.writeTemporary(c, doc); err != nil {
 			return err
 		}
 	}
 	return t.validate(c, doc)
 }
 
-// exclusive refuses two of the options at once.
-func exclusive(c *cli.Context, names ...string) error {
+// checkExclusive refuses two of the options at once.
+func checkExclusive(c *cli.Context, names ...string) error {
 	given := ""
 	for _, n := range names {
 		if !c.IsSet(n) {
@@ -139,7 +139,7 @@ func (t *validateCmd) load(c *cli.Context) (*xmldoc.Document, error) {
 	case c.Bool("running"):
 		file = config.RunningPath
 	}
-	t.say(c, "Reading "+file)
+	t.printVerbose(c, "Reading "+file)
 	text, err := config.Read(t.env.FS, file)
 	if err != nil {
 		return nil, exit.Errorf(validateExitError, "Unable to get the configuration: %v", err)
@@ -151,14 +151,14 @@ func (t *validateCmd) load(c *cli.Context) (*xmldoc.Document, error) {
 	return doc, nil
 }
 
-func (t *validateCmd) say(c *cli.Context, text string) {
+func (t *validateCmd) printVerbose(c *cli.Context, text string) {
 	if c.Bool("verbose") {
 		fmt.Fprintln(t.env.Stdout, text)
 	}
 }
 
-// newer checks the version against that of -R.
-func (t *validateCmd) newer(c *cli.Context, doc *xmldoc.Document) error {
+// checkNewer checks the version against that of -R.
+func (t *validateCmd) checkNewer(c *cli.Context, doc *xmldoc.Document) error {
 	if !c.IsSet("newer-than") {
 		return nil
 	}
@@ -177,8 +177,8 @@ func (t *validateCmd) newer(c *cli.Context, doc *xmldoc.Document) error {
 	return nil
 }
 
-// temporary leaves what was loaded in a file, if that is wanted.
-func (t *validateCmd) temporary(c *cli.Context, doc *xmldoc.Document) error {
+// writeTemporary leaves what was loaded in a file, if that is wanted.
+func (t *validateCmd) writeTemporary(c *cli.Context, doc *xmldoc.Document) error {
 	tmp := c.String("temp")
 	if tmp == "" && c.Bool("keep") {
 		tmp = fmt.Sprintf("/tmp/%s.%d", validateName, os.Getpid())
@@ -195,7 +195,7 @@ func (t *validateCmd) temporary(c *cli.Context, doc *xmldoc.Document) error {
 		return exit.Errorf(validateExitError, "write the temporary file %s: %v", tmp, err)
 	}
 	if c.Bool("keep") {
-		t.say(c, "The loaded configuration is in "+tmp)
+		t.printVerbose(c, "The loaded configuration is in "+tmp)
 		return nil
 	}
 	if err := t.env.FS.Remove(tmp); err != nil {

@@ -20,7 +20,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 	rules := resource.Builtin()
 	if !c.Bool("no-update") {
 		rules = localnode.Rules(c.Context, t.env, doc, func(unknown []string) {
-			t.say(c, "Asking the agents in "+resource.AgentDir+" for "+strings.Join(unknown, ", "))
+			t.printVerbose(c, "Asking the agents in "+resource.AgentDir+" for "+strings.Join(unknown, ", "))
 		})
 	}
 	report := config.Validate(doc, config.Options{
@@ -34,7 +34,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 		}
 	}
 	if !c.Bool("quiet") {
-		t.readable(doc)
+		t.warnIfWorldReadable(doc)
 	}
 	if !report.Valid() {
 		fmt.Fprintln(t.env.Stdout, "Configuration fails to validate")
@@ -51,8 +51,8 @@ func (t *validateCmd) hasResource(agent string) bool {
 	return rollout.HasResource(t.env, resource.AgentDir, agent)
 }
 
-// readable warns of a file with passwords that everybody may read.
-func (t *validateCmd) readable(doc *xmldoc.Document) {
+// warnIfWorldReadable warns of a file with passwords that everybody may read.
+func (t *validateCmd) warnIfWorldReadable(doc *xmldoc.Document) {
 	info, err := t.env.FS.Stat(doc.Name)
 	if err != nil || info.Mode().Perm()&0o004 == 0 {
 		return

@@ -32,7 +32,7 @@ func (t *tool) admin() error {
 	switch t.command {
 	case "expected":
 		if err := do.SetExpected(t.ctx, t.numbers["e"]); err != nil {
-			return t.die("can't set expected votes: %s", text(err))
+			return t.die("can't set expected votes: %s", errnoText(err))
 		}
 		t.env.Log.Warn(fmt.Sprintf("expected votes set to %d by hand", t.numbers["e"]))
 	case "votes":
@@ -44,7 +44,7 @@ func (t *tool) admin() error {
 				err = do.Kill(t.ctx, node.ID, "cman_tool kill")
 			}
 			if err != nil {
-				fmt.Fprintf(t.env.Stderr, "Can't kill node %s : %s\n", name, text(err))
+				fmt.Fprintf(t.env.Stderr, "Can't kill node %s : %s\n", name, errnoText(err))
 			}
 		}
 	}
@@ -56,13 +56,13 @@ func (t *tool) setVotes(e cluster.Engine, do cluster.Admin) (err error) {
 	node := e.Local()
 	if len(t.names) > 0 {
 		if node, err = t.find(e, t.names[0]); err != nil {
-			return t.die("Can't set votes for node %s : %s", t.names[0], text(err))
+			return t.die("Can't set votes for node %s : %s", t.names[0], errnoText(err))
 		}
 	}
 	if err := do.SetVotes(t.ctx, node.ID, t.numbers["v"]); err != nil && len(t.names) > 0 {
-		return t.die("Can't set votes for node %s : %s", node.Name, text(err))
+		return t.die("Can't set votes for node %s : %s", node.Name, errnoText(err))
 	} else if err != nil {
-		return t.die("can't set votes: %s", text(err))
+		return t.die("can't set votes: %s", errnoText(err))
 	}
 	return nil
 }

@@ -125,8 +125,8 @@ func (t *tool) open() (cluster.Engine, error) {
 	return e, t.fail(err)
 }
 
-// text is an error as the old tool put it: by the errno of its daemon.
-func text(err error) string {
+// errnoText is an error as the old tool put it: by the errno of its daemon.
+func errnoText(err error) string {
 	switch {
 	case errors.Is(err, cluster.ErrNotMember):
 		return "Node is not yet a cluster member"

@@ -46,8 +46,8 @@ func (t *tool) leave() error {
 	return t.fail(membership.Leave(t.ctx, t.env, membership.LeaveOptions{
 		Remove: t.remove, Force: t.force, Retry: t.has("w"), Timeout: t.timeout(),
 		OnVotesLost: func(votes, expected int, err error) {
-			t.say(fmt.Sprintf("this node stays, but without its %d votes of %d expected: %s",
-				votes, expected, text(err)))
+			t.warn(fmt.Sprintf("this node stays, but without its %d votes of %d expected: %s",
+				votes, expected, errnoText(err)))
 		},
 	}))
 }
@@ -85,7 +85,7 @@ func (t *tool) step() error {
 func (t *tool) timeout() time.Duration { return time.Duration(t.numbers["t"]) * time.Second }
 
 func (t *tool) waitOptions() membership.WaitOptions {
-	return membership.WaitOptions{Quorum: t.has("q"), Timeout: t.timeout(), Hint: t.say}
+	return membership.WaitOptions{Quorum: t.has("q"), Timeout: t.timeout(), Hint: t.warn}
 }
 
 func (t *tool) rolloutOptions() rollout.Options {
@@ -99,7 +99,7 @@ func (t *tool) rolloutOptions() rollout.Options {
 			if n.Kind == rollout.Finding {
 				fmt.Fprintln(t.env.Stderr, n.Text)
 			} else {
-				t.say(n.Text)
+				t.warn(n.Text)
 			}
 		},
 	}
@@ -117,8 +117,8 @@ func (t *tool) validation() rollout.Validation {
 	return rollout.ReportFaults
 }
 
-// say prints a line with the command's name on standard error.
-func (t *tool) say(line string) { fmt.Fprintf(t.env.Stderr, "%s: %s\n", t.name, line) }
+// warn prints a line with the command's name on standard error.
+func (t *tool) warn(line string) { fmt.Fprintf(t.env.Stderr, "%s: %s\n", t.name, line) }
 
 // fail gives an error the words and the exit status of cman_tool. It returns nil for nil.
 func (t *tool) fail(err error) error {
@@ -131,7 +131,7 @@ func (t *tool) fail(err error) error {
 			return t.die("%s\n%s: %v", localnode.NotRunningText, t.name, err)
 		}
 	case *membership.LeaveError:
-		return t.die("Error leaving cluster: %s", text(err.Err))
+		return t.die("Error leaving cluster: %s", errnoText(err.Err))
 	}
 	if errors.Is(err, localnode.ErrTimedOut) {
 		return exit.Errorf(exitTimeout, "%s: %v", t.name, err)

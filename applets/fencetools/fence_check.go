@@ -55,11 +55,11 @@ Ask the fence devices of all nodes for their status, from the fence master.
 
 // checkCmd is one call.
 type checkCmd struct {
-	env                           platform.Env
-	noLog, verbose, shown, forced bool
-	file                          string
-	out                           io.Writer
-	insist                        bool
+	env                              platform.Env
+	noLog, verbose, showArgs, forced bool
+	file                             string
+	out                              io.Writer
+	retryPassword                    bool
 }
 
 func runCheck(ctx context.Context, env platform.Env, args []string) error {
@@ -74,14 +74,14 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 			&cli.BoolFlag{Name: "d", Usage: "no log file", Destination: &t.noLog},
 			&cli.BoolFlag{Name: "v", Usage: "tell of every check", Destination: &t.verbose},
 			&cli.BoolFlag{
-				Name: "e", Usage: "show the agents' arguments where something failed", Destination: &t.shown,
+				Name: "e", Usage: "show the agents' arguments where something failed", Destination: &t.showArgs,
 			},
 			&cli.BoolFlag{
 				Name: "f", Usage: "do not ask whether the cluster and the fence domain are in order",
 				Destination: &t.forced,
 			},
 			&cli.BoolFlag{
-				Name: "r", Usage: "send a password again although z/VM has refused it twice", Destination: &t.insist,
+				Name: "r", Usage: "send a password again although z/VM has refused it twice", Destination: &t.retryPassword,
 			},
 			&cli.StringFlag{
 				Name: "c", Usage: "`FILE` use this cluster.conf, not the one that the cluster runs with",
@@ -132,7 +132,7 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 		return exit.Errorf(checkExitError, "fence_check: %w", err)
 	}
 	checker := ondemand.NewChecker(t.env, conf,
-		ondemand.CheckOptions{Drivers: hypervisor.Drivers(), Insist: t.insist, Trial: t.file != ""})
+		ondemand.CheckOptions{Drivers: hypervisor.Drivers(), Insist: t.retryPassword, Trial: t.file != ""})
 	failed, warned := false, false
 	for _, n := range conf.Nodes {
 		err := t.checkCluster(ctx, conf)
@@ -141,7 +141,7 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 		}
 		err = checker.CheckNode(ctx, &n, func(r ondemand.MethodResult) {
 			failed = failed || r.Failed
-			t.print("%s", strings.Join(r.Lines(t.shown), "\n"))
+			t.print("%s", strings.Join(r.Lines(t.showArgs), "\n"))
 		})
 		if err != nil {
 			t.print("%s", ondemand.UnfinishedText(err))

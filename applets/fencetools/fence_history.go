@@ -69,8 +69,8 @@ func runHistory(ctx context.Context, env platform.Env, args []string) error {
 	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 }
 
-// object is an operation as JSON for scripts: words in the place of numbers.
-type object struct {
+// historyEntry is an operation as JSON for scripts: words in the place of numbers.
+type historyEntry struct {
 	Node     string    `json:"node"`
 	NodeID   uint32    `json:"nodeid"`
 	By       string    `json:"by"`
@@ -88,7 +88,7 @@ type object struct {
 	Detail   string    `json:"detail,omitempty"`
 }
 
-func objectOf(op api.FenceOp, conf *config.Config) object {
+func newHistoryEntry(op api.FenceOp, conf *config.Config) historyEntry {
 	by := fmt.Sprintf("node %d", op.Master)
 	if conf != nil {
 		if n := conf.NodeByID(int(op.Master)); n != nil {
@@ -99,8 +99,9 @@ func objectOf(op api.FenceOp, conf *config.Config) object {
 	if op.Code != 0 {
 		result = op.Code.String()
 	}
-	return object{Node: op.Name, NodeID: uint32(op.Node), By: by, ByID: uint32(op.Master), Reason: op.Reason.String(),
-		How: op.How.String(), OK: op.OK,
+	return historyEntry{Node: op.Name, NodeID: uint32(op.Node), By: by, ByID: uint32(op.Master),
+		Reason: op.Reason.String(),
+		How:    op.How.String(), OK: op.OK,
 		Result: result, Method: op.Method, Device: op.Device, Agent: op.Agent, Attempts: op.Attempts, Start: op.Start,
 		End: op.End, Detail: op.Detail}
 }
@@ -111,7 +112,7 @@ func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 	show := func(ops ...api.FenceOp) error {
 		for _, op := range ops {
 			if node := c.String("node"); node == "" || strings.EqualFold(node, op.Name) {
-				if err := historyLine(table, objectOf(op, conf), c.Bool("json")); err != nil {
+				if err := historyLine(table, newHistoryEntry(op, conf), c.Bool("json")); err != nil {
 					return err
 				}
 			}
@@ -156,7 +157,7 @@ func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 const historyHeader = "END\tNODE\tRESULT\tHOW\tBY\tTOOK\tTRIES\tDEVICE\tAGENT\tREASON\n"
 
 // historyLine writes an operation.
-func historyLine(w io.Writer, o object, asJSON bool) error {
+func historyLine(w io.Writer, o historyEntry, asJSON bool) error {
 	if asJSON {
 		return json.NewEncoder(w).Encode(o)
 	}

@@ -46,17 +46,17 @@ text is printed on standard error.
 
 // nodeCmd is one call.
 type nodeCmd struct {
-	env     platform.Env
-	name    string // argv[0]
-	node    string // as typed
-	mode    method.Mode
-	method  int
-	verbose int
-	tell    bool
+	env          platform.Env
+	name         string // argv[0]
+	node         string // as typed
+	mode         method.Mode
+	method       int
+	verbose      int
+	notifyFenced bool
 }
 
 func runNode(ctx context.Context, env platform.Env, args []string) error {
-	t := &nodeCmd{env: env, name: args[0], tell: true}
+	t := &nodeCmd{env: env, name: args[0], notifyFenced: true}
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: nodeHelp,
 		Flags:                 t.flags(),
@@ -72,7 +72,7 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 
 func (t *nodeCmd) run(ctx context.Context, env platform.Env) error {
 	r, err := ondemand.RunNode(ctx, env, ondemand.NodeRequest{
-		Node: t.node, Mode: t.mode, Method: t.method, SkipFenced: !t.tell, Drivers: hypervisor.Drivers(),
+		Node: t.node, Mode: t.mode, Method: t.method, SkipFenced: !t.notifyFenced, Drivers: hypervisor.Drivers(),
 	})
 	if err != nil {
 		return exit.Errorf(nodeExitFailed, "%s: %w", t.name, err)
@@ -108,7 +108,7 @@ func (t *nodeCmd) flags() []cli.Flag {
 		&cli.BoolFlag{Name: "v", Usage: "say how each device did; -vv also with its arguments", Count: &t.verbose},
 		&cmdline.FuncFlag{
 			Name: "e", Arg: "0|1", Usage: "tell fenced that the node was fenced (1)",
-			Set: cmdline.NeverFails(func(value string) { t.tell = value != "0" }),
+			Set: cmdline.NeverFails(func(value string) { t.notifyFenced = value != "0" }),
 		},
 		cmdline.HelpFlag("-h", "this text"),
 		cmdline.SuiteVersionFlag(t.name),

@@ -41,8 +41,8 @@ const (
 	toolExitError = 1
 	// toolPause between two looks, and every how many of them something is said:
 	// fence_tool(8).
-	toolPause = time.Second
-	sayEvery  = 10
+	toolPause   = time.Second
+	reportEvery = 10
 )
 
 const toolHelp = `Usage:
@@ -57,22 +57,22 @@ Options:
 
 // toolCmd is one call.
 type toolCmd struct {
-	ctx  context.Context
-	env  platform.Env
-	name string
-	all  bool
+	ctx          context.Context
+	env          platform.Env
+	name         string
+	showAllNodes bool
 	// The waits in seconds; -1 is forever.
-	connect, quorum, members, result int
+	connectWait, quorumWait, membersWait, resultWait int
 }
 
 func runTool(ctx context.Context, env platform.Env, args []string) error {
 	t := &toolCmd{ctx: ctx, env: env, name: args[0]}
 	flags := []cli.Flag{
-		&cli.BoolFlag{Name: "n", Usage: "show all nodes; for ls", Destination: &t.all},
-		secondsFlag("t", "try so long to reach the cluster (0), -1 forever; for join", &t.connect),
-		secondsFlag("q", "wait so long for quorum (0); for join", &t.quorum),
-		secondsFlag("m", "wait so long for all nodes of cluster.conf (0); for join", &t.members),
-		secondsFlag("w", "wait so long for the result (0); for join and leave", &t.result),
+		&cli.BoolFlag{Name: "n", Usage: "show all nodes; for ls", Destination: &t.showAllNodes},
+		secondsFlag("t", "try so long to reach the cluster (0), -1 forever; for join", &t.connectWait),
+		secondsFlag("q", "wait so long for quorum (0); for join", &t.quorumWait),
+		secondsFlag("m", "wait so long for all nodes of cluster.conf (0); for join", &t.membersWait),
+		secondsFlag("w", "wait so long for the result (0); for join and leave", &t.resultWait),
 		cmdline.HelpFlag("-h", "this text"),
 		cmdline.SuiteVersionFlag(t.name),
 	}
@@ -122,23 +122,23 @@ func (t *toolCmd) die(format string, args ...any) error {
 	return exit.Errorf(toolExitError, "%s: %s", t.name, fmt.Sprintf(format, args...))
 }
 
-// cannot is an error about somebody who does not answer: the line of the
+// unreachable is an error about somebody who does not answer: the line of the
 // original, and below it why.
-func (t *toolCmd) cannot(what string, err error) error {
+func (t *toolCmd) unreachable(what string, err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, cluster.ErrDenied) {
 		return t.die("%s: permission denied; run the command as root", what)
 	}
 	return t.die("%s\n%s: %v", what, t.name, err)
 }
 
-// say is a line on standard error while waiting.
-func (t *toolCmd) say(format string, args ...any) {
+// warn is a line on standard error while waiting.
+func (t *toolCmd) warn(format string, args ...any) {
 	fmt.Fprintf(t.env.Stderr, "%s: %s\n", t.name, fmt.Sprintf(format, args...))
 }
 
-// until looks once a second until look says that it is done, at most seconds
+// pollUntil looks once a second until look says that it is done, at most seconds
 // (-1 forever). Every ten times it says what it waits for.
-func (t *toolCmd) until(seconds int, waiting string, look func() bool) bool {
+func (t *toolCmd) pollUntil(seconds int, waiting string, look func() bool) bool {
 	for n := 0; ; n++ {
 		if look() {
 			return true
@@ -146,8 +146,8 @@ func (t *toolCmd) until(seconds int, waiting string, look func() bool) bool {
 		if seconds >= 0 && n >= seconds || t.env.Clock.Sleep(t.ctx, toolPause) != nil {
 			return false
 		}
-		if (n+1)%sayEvery == 0 {
-			t.say("%s", waiting)
+		if (n+1)%reportEvery == 0 {
+			t.warn("%s", waiting)
 		}
 	}
 }
@@ -173,7 +173,7 @@ func (t *toolCmd) ls() error {
 		fmt.Fprintf(&b, "%d ", id)
 	}
 	b.WriteByte('\n')
-	if t.all {
+	if t.showAllNodes {
 		b.WriteString("all nodes\n")
 		bit := map[bool]int{true: 1}
 		for _, n := range in.Nodes {
@@ -192,7 +192,7 @@ func (t *toolCmd) dump() error {
 		_, err = t.env.Stdout.Write(text)
 	}
 	if err != nil {
-		return t.cannot("dump: can't communicate with fenced", err)
+		return t.unreachable("dump: can't communicate with fenced", err)
 	}
 	return nil
 }
@@ -201,23 +201,23 @@ func (t *toolCmd) dump() error {
 func (t *toolCmd) join() error {
 	var e cluster.Engine
 	var err error
-	if !t.until(t.connect, "retrying cman connection", func() bool {
+	if !t.pollUntil(t.connectWait, "retrying cman connection", func() bool {
 		conf, why := localnode.RunningConfig(t.env) // for the embedded engine
 		if e, err = localnode.Observe(t.ctx, t.env, conf, corosync.Config{Limit: ondemand.CallLimit}); err != nil {
 			err = errors.Join(err, why)
 		}
 		return err == nil
 	}) {
-		return t.cannot("can't connect to cman", cluster.NewUnavailable(err))
+		return t.unreachable("can't connect to cman", cluster.NewUnavailable(err))
 	}
 	defer e.Close()
-	if t.quorum != 0 && !t.until(t.quorum, "delaying for quorum", func() bool {
+	if t.quorumWait != 0 && !t.pollUntil(t.quorumWait, "delaying for quorum", func() bool {
 		st, err := e.Status(t.ctx)
 		return err == nil && st.Quorate
 	}) {
-		t.say("continuing without quorum")
+		t.warn("continuing without quorum")
 	}
-	if t.members != 0 && !t.until(t.members, "delaying for members", func() bool {
+	if t.membersWait != 0 && !t.pollUntil(t.membersWait, "delaying for members", func() bool {
 		conf, err := localnode.RunningConfig(t.env)
 		st, errStatus := e.Status(t.ctx)
 		if err != nil || errStatus != nil {
@@ -230,7 +230,7 @@ func (t *toolCmd) join() error {
 		}
 		return true
 	}) {
-		t.say("continuing without all members")
+		t.warn("continuing without all members")
 	}
 	err = t.client().JoinFenceDomain(t.ctx)
 	switch {
@@ -239,7 +239,7 @@ func (t *toolCmd) join() error {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return t.die("fenced not running, unlocked lockfile")
 	case err != nil:
-		return t.cannot("join: can't communicate with fenced", err)
+		return t.unreachable("join: can't communicate with fenced", err)
 	}
 	t.wait("join", true)
 	return nil
@@ -247,14 +247,14 @@ func (t *toolCmd) join() error {
 
 // wait waits for the result. That it does not come is not a failure: fence_tool(8).
 func (t *toolCmd) wait(op string, joined bool) {
-	if t.result == 0 {
+	if t.resultWait == 0 {
 		return
 	}
-	if !t.until(t.result, "waiting for fenced to "+op+" the fence group.", func() bool {
+	if !t.pollUntil(t.resultWait, "waiting for fenced to "+op+" the fence group.", func() bool {
 		in, err := t.domain()
 		return err == nil && in.Joined == joined
 	}) {
-		t.say("%s not complete", op)
+		t.warn("%s not complete", op)
 	}
 }
 
@@ -267,10 +267,10 @@ func (t *toolCmd) leave() error {
 	var refused *unixhttp.Error
 	switch {
 	case errors.As(err, &refused):
-		t.say("%v", refused)
+		t.warn("%v", refused)
 		return t.die("cannot leave due to active systems")
 	case err != nil:
-		return t.cannot("leave: can't communicate with fenced", err)
+		return t.unreachable("leave: can't communicate with fenced", err)
 	}
 	t.wait("leave", false)
 	return nil

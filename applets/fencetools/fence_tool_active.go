@@ -14,12 +14,12 @@ func (t *toolCmd) active() bool {
 		if len(f) < 4 || f[2] != "gfs" && f[2] != "gfs2" || strings.Contains(f[3], "lockproto=lock_nolock") {
 			continue
 		}
-		t.say("found %s file system mounted from %s on %s", f[2], f[0], f[1])
+		t.warn("found %s file system mounted from %s on %s", f[2], f[0], f[1])
 		found = true
 	}
 	spaces, _ := t.env.FS.ReadDir("/sys/kernel/dlm")
 	for _, e := range spaces {
-		t.say("found dlm lockspace /sys/kernel/dlm/%s", e.Name())
+		t.warn("found dlm lockspace /sys/kernel/dlm/%s", e.Name())
 		found = true
 	}
 	return found

@@ -38,7 +38,7 @@ func (t tool) assumeIdle(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	awaited, err := maintenance.AssumeIdle(c.Context, t.env, n, t.who(), func() error {
+	awaited, err := maintenance.AssumeIdle(c.Context, t.env, n, t.requester(), func() error {
 		if c.Bool("y") {
 			return nil
 		}
@@ -71,8 +71,8 @@ func (t tool) confirm(name string) error {
 	return nil
 }
 
-// who is the person, for the log.
-func (t tool) who() string {
+// requester is the person, for the log.
+func (t tool) requester() string {
 	user := cmp.Or(t.env.Getenv("USER"), "root")
 	if sudo := t.env.Getenv("SUDO_USER"); sudo != "" && sudo != user {
 		user = sudo + " as " + user

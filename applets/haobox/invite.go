@@ -14,8 +14,8 @@ import (
 	"github.com/haobox/haobox/internal/util/prompt"
 )
 
-// inviteFor is how long an invitation is valid.
-const inviteFor = time.Hour
+// invitationLifetime is how long an invitation is valid.
+const invitationLifetime = time.Hour
 
 // invite is "haobox invite": a token with which one node joins once.
 func (t tool) invite() *cli.Command {
@@ -25,7 +25,7 @@ func (t tool) invite() *cli.Command {
 		UsageText: "haobox invite [--valid DURATION] [--from ADDRESS|any] NODE",
 		Description: "NODE is in cluster.conf already. The command to type there goes to standard error, " +
 			"the token that it asks for to standard output.",
-		Flags: []cli.Flag{&cli.DurationFlag{Name: "valid", Usage: "for how long", Value: inviteFor},
+		Flags: []cli.Flag{&cli.DurationFlag{Name: "valid", Usage: "for how long", Value: invitationLifetime},
 			&cli.StringFlag{Name: "from", Usage: "the address from which NODE comes if it is behind NAT, or any"}},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {

@@ -88,7 +88,7 @@ func (t tool) disarm() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			length := c.Duration("for")
-			in := api.Disarm{Seconds: int(length / time.Second), By: t.who()}
+			in := api.Disarm{Seconds: int(length / time.Second), By: t.requester()}
 			if c.String("reason") != "" {
 				in.By += ": " + c.String("reason")
 			}
@@ -120,7 +120,7 @@ func (t tool) arm() *cli.Command {
 			if c.NArg() > 0 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox arm: '%s' is an unexpected argument", c.Args().First())
 			}
-			return t.setDisarmed(c, api.Disarm{By: t.who()},
+			return t.setDisarmed(c, api.Disarm{By: t.requester()},
 				"Armed: failed nodes are fenced, and services monitored.\n")
 		},
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
-// exitPerson is the status of "migrate" when something is left for you to fix.
-const exitPerson = 3
+// exitManualWork is the status of "migrate" when something is left for you to fix.
+const exitManualWork = 3
 
 // migrate is "haobox migrate FILE": what becomes of a cluster.conf of RHEL 6.
 func (t tool) migrate() *cli.Command {
@@ -80,7 +80,7 @@ func (t tool) migrate() *cli.Command {
 					"the corrected file is %s; what it does, and what is dangerous: haobox explain %s\n", to, to)
 			}
 			if !r.Done() {
-				return exit.With(exitPerson)
+				return exit.With(exitManualWork)
 			}
 			return nil
 		},

@@ -13,19 +13,19 @@ import (
 // gatherer asks the system's commands for an observation.
 type gatherer struct {
 	*ksys.Script
-	local bool
-	limit time.Duration
-	ends  time.Time
+	local    bool
+	limit    time.Duration
+	deadline time.Time
 }
 
 // ask runs a command within the query limit and the time that is left.
 func (g *gatherer) ask(ctx context.Context, argv ...string) (ksys.Output, error) {
-	limit := max(min(ksys.QueryLimit, g.ends.Sub(g.Env.Clock.Now())), 100*time.Millisecond)
+	limit := max(min(ksys.QueryLimit, g.deadline.Sub(g.Env.Clock.Now())), 100*time.Millisecond)
 	return g.Commands.Run(ctx, limit, argv...)
 }
 
-// view returns the entry for a node, and adds one if there is none.
-func view(o *ksys.Observation, node string) *ksys.NodeView {
+// viewOf returns the entry for a node, and adds one if there is none.
+func viewOf(o *ksys.Observation, node string) *ksys.NodeView {
 	for i, v := range o.Nodes {
 		if ksys.SameHost(v.Name, node) {
 			return &o.Nodes[i]
@@ -38,22 +38,22 @@ func view(o *ksys.Observation, node string) *ksys.NodeView {
 // report gathers and judges. installed says that PowerHA is there at all.
 func (g *gatherer) report(ctx context.Context, preconfig bool) (r ksys.Report, installed bool) {
 	now := g.Env.Clock.Now()
-	g.ends = now.Add(g.limit)
+	g.deadline = now.Add(g.limit)
 	o := ksys.Observation{Time: now, Local: g.Node()}
 	flag := g.Flag(ctx)
 	o.Flag, o.FlagKnown = flag.Verdict, flag.Err == nil
-	installed = g.cluster(ctx, &o)
+	installed = g.askCluster(ctx, &o)
 	if !g.local {
-		g.everywhere(ctx, &o)
+		g.askAllNodes(ctx, &o)
 	}
 	if !o.Reached {
-		g.here(ctx, view(&o, g.Node()))
+		g.askThisNode(ctx, viewOf(&o, g.Node()))
 	}
 	return ksys.Judge(o, preconfig), installed
 }
 
-// cluster asks PowerHA and KSYS about the cluster.
-func (g *gatherer) cluster(ctx context.Context, o *ksys.Observation) bool {
+// askCluster asks PowerHA and KSYS about the cluster.
+func (g *gatherer) askCluster(ctx context.Context, o *ksys.Observation) bool {
 	installed := false
 	if out, err := g.ask(ctx, "clmgr", "query", "cluster"); !errors.Is(err, fs.ErrNotExist) {
 		installed = true
@@ -88,47 +88,47 @@ func (g *gatherer) cluster(ctx context.Context, o *ksys.Observation) bool {
 	return installed
 }
 
-// questions are what each node is asked.
-var questions = []question{
-	{[]string{"lssrc", "-ls", "clstrmgrES"}, manager},
-	{[]string{"lssrc", "-ls", "IBM.ConfigRM"}, leader},
-	{[]string{"lssrc", "-s", ksys.DaemonName}, daemon},
+// nodeQuestions are what each node is asked.
+var nodeQuestions = []nodeQuestion{
+	{[]string{"lssrc", "-ls", "clstrmgrES"}, takeManager},
+	{[]string{"lssrc", "-ls", "IBM.ConfigRM"}, takeLeader},
+	{[]string{"lssrc", "-s", ksys.DaemonName}, takeDaemon},
 }
 
-type question struct {
+type nodeQuestion struct {
 	argv []string
 	take func(v *ksys.NodeView, text string)
 }
 
-// everywhere asks all nodes through clcmd, and sets o.Reached if that works.
-func (g *gatherer) everywhere(ctx context.Context, o *ksys.Observation) {
-	for _, q := range questions {
+// askAllNodes asks all nodes through clcmd, and sets o.Reached if that works.
+func (g *gatherer) askAllNodes(ctx context.Context, o *ksys.Observation) {
+	for _, q := range nodeQuestions {
 		out, err := g.ask(ctx, append([]string{"clcmd"}, q.argv...)...)
 		if err != nil {
 			continue
 		}
 		for _, n := range ksys.ParseClcmd(out.Stdout) {
 			o.Reached = true
-			q.take(view(o, n.Node), n.Text)
+			q.take(viewOf(o, n.Node), n.Text)
 		}
 	}
 }
 
-// here asks this node alone.
-func (g *gatherer) here(ctx context.Context, v *ksys.NodeView) {
-	for _, q := range questions {
+// askThisNode asks this node alone.
+func (g *gatherer) askThisNode(ctx context.Context, v *ksys.NodeView) {
+	for _, q := range nodeQuestions {
 		if out, err := g.ask(ctx, q.argv...); err == nil {
 			q.take(v, out.Text())
 		}
 	}
 }
 
-func manager(v *ksys.NodeView, text string) { v.Manager = ksys.ClusterManagerState(text) }
+func takeManager(v *ksys.NodeView, text string) { v.Manager = ksys.ClusterManagerState(text) }
 
-func leader(v *ksys.NodeView, text string) {
+func takeLeader(v *ksys.NodeView, text string) {
 	if name, _, err := ksys.ParseLeader(text); err == nil {
 		v.Leader = name
 	}
 }
 
-func daemon(v *ksys.NodeView, text string) { v.Daemon = ksys.ParseDaemon(text) }
+func takeDaemon(v *ksys.NodeView, text string) { v.Daemon = ksys.ParseDaemon(text) }

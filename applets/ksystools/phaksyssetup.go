@@ -109,8 +109,8 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 }
 
-// given returns the context that holds a flag: one before the word counts like one after it.
-func given(c *cli.Context, flag string) *cli.Context {
+// contextOf returns the context that holds a flag: one before the word counts like one after it.
+func contextOf(c *cli.Context, flag string) *cli.Context {
 	for _, l := range c.Lineage() {
 		if l.Command != nil && l.IsSet(flag) {
 			return l
@@ -119,13 +119,13 @@ func given(c *cli.Context, flag string) *cli.Context {
 	return c
 }
 
-func wantsJSON(c *cli.Context) bool { return given(c, "json").Bool("json") }
+func wantsJSON(c *cli.Context) bool { return contextOf(c, "json").Bool("json") }
 
 func setupOptions(c *cli.Context) (setup.Options, error) {
 	o := setup.DefaultOptions()
-	text := func(flag string) string { return given(c, flag).String(flag) }
-	number := func(flag string) int { return given(c, flag).Int(flag) }
-	yes := func(flag string) bool { return given(c, flag).Bool(flag) }
+	text := func(flag string) string { return contextOf(c, flag).String(flag) }
+	number := func(flag string) int { return contextOf(c, flag).Int(flag) }
+	yes := func(flag string) bool { return contextOf(c, flag).Bool(flag) }
 	switch t := text("type"); t {
 	case "", "ha", "dr":
 		o.Type = t
@@ -148,7 +148,7 @@ func setupOptions(c *cli.Context) (setup.Options, error) {
 	o.Heartbeat, o.Existing, o.Rhosts, o.Layout = text("heartbeat"), text("existing"), text("rhosts"), text("layout")
 	o.NoOnline, o.DryRun, o.Probe, o.Resume = yes("no-online"), yes("dry-run"), yes("probe"), yes("resume")
 	o.Rollback, o.PaperOutput, o.ForceXML, o.Yes = yes("rollback"), yes("paper-output"), yes("force-xml"), yes("yes")
-	o.Wait = given(c, "wait").Duration("wait")
+	o.Wait = contextOf(c, "wait").Duration("wait")
 	if p := text("progress"); !slices.Contains([]string{"plain", "json", "none"}, p) {
 		return o, fmt.Errorf("--progress %q: it must be plain, json or none", p)
 	}
@@ -179,7 +179,7 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 		o.DryRun = true
 	}
 	h := &setup.Host{
-		Env: env, Progress: given(c, "progress").String("progress"),
+		Env: env, Progress: contextOf(c, "progress").String("progress"),
 		Commands: commands, Resolve: m.Resolve,
 		Link: func(to string) error {
 			self, err := os.Executable()

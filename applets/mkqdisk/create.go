@@ -21,10 +21,10 @@ const (
 	// heartbeats. slowAfter is when a person is told that it takes long. Our choice.
 	writeLimit = 2 * time.Minute
 	slowAfter  = 3 * time.Second
-	// heartbeatLooks is how often a disk that was used is looked at for heartbeats,
+	// heartbeatChecks is how often a disk that was used is looked at for heartbeats,
 	// which come each second if nothing else is configured. Our choice.
-	heartbeatLooks = 6
-	heartbeatPause = 500 * time.Millisecond
+	heartbeatChecks = 6
+	heartbeatPause  = 500 * time.Millisecond
 )
 
 // create makes a disk. It asks when all that can be looked at before has been:
@@ -63,7 +63,7 @@ func (c command) create(ctx context.Context) error {
 	if need := quorumdisk.MinSize(dev.SectorSize()); dev.Size() < need {
 		return failed("%s is too small: it has %d bytes and a quorum disk needs %d", c.device, dev.Size(), need)
 	}
-	d := &patient{blockdev.Limit(dev, writeLimit), c}
+	d := &progressDisk{blockdev.Limit(dev, writeLimit), c}
 	_, before := quorumdisk.Probe(d)
 	if before == nil && !c.force {
 		if ids := c.writers(ctx, d); len(ids) > 0 {
@@ -75,7 +75,7 @@ func (c command) create(ctx context.Context) error {
 }
 
 // format asks for confirmation and writes the disk. before is the result of probing it.
-func (c command) format(d *patient, before error) error {
+func (c command) format(d *progressDisk, before error) error {
 	host, err := c.env.Hostname()
 	if err != nil {
 		return failed("ask for this machine's name: %v", err)
@@ -119,7 +119,7 @@ func (c command) writers(ctx context.Context, d quorumdisk.Disk) (ids []string) 
 	for id := 1; id <= quorumdisk.MaxNodes; id++ {
 		maybe = maybe || running(before.Node(id))
 	}
-	for left := heartbeatLooks; maybe && len(ids) == 0 && left > 0; left-- {
+	for left := heartbeatChecks; maybe && len(ids) == 0 && left > 0; left-- {
 		if c.env.Clock.Sleep(ctx, heartbeatPause) != nil {
 			break
 		}
@@ -134,14 +134,14 @@ func (c command) writers(ctx context.Context, d quorumdisk.Disk) (ids []string) 
 	return ids
 }
 
-// patient tells a person when the disk takes long.
-type patient struct {
+// progressDisk tells a person when the disk takes long.
+type progressDisk struct {
 	*blockdev.Limited
 	c command
 }
 
 // WriteAt writes one block.
-func (p *patient) WriteAt(b []byte, offset int64) error {
+func (p *progressDisk) WriteAt(b []byte, offset int64) error {
 	done := make(chan error)
 	go func() { done <- p.Limited.WriteAt(b, offset) }()
 	for waited := slowAfter; ; waited += slowAfter {

@@ -272,7 +272,7 @@ func (t *tool) inject(c *cli.Context) error {
 			if i.Node == "*" {
 				return exit.Errorf(exitUsage, "%s: inject %s: name one node", name, i.What)
 			}
-			return attack(t.env, d, w, i)
+			return phasim.PlantFlag(t.env, d, w, i)
 		}
 		w.Inject(i)
 		return nil

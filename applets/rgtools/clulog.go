@@ -36,9 +36,9 @@ var Clulog = applet.Applet{
 // clulogRgmanager is whose log it is, and the name that has no prefix.
 const clulogRgmanager = "rgmanager"
 
-// handLimit bounds how long a line waits for rgmanager. It is handed over then,
+// handoverLimit bounds how long a line waits for rgmanager. It is handed over then,
 // too, and is logged when the daemon goes on. Our choice.
-const handLimit = 50 * time.Millisecond
+const handoverLimit = 50 * time.Millisecond
 
 const clulogHelp = `{{.Name}} [-m logname] -s severity "message text"
 
@@ -82,7 +82,7 @@ func RunClulog(ctx context.Context, env platform.Env, args []string) error {
 // that hangs, and a process that writes there cannot even be killed. Without
 // rgmanager the line goes where the daemon's own lines would go.
 func writeClulog(ctx context.Context, env platform.Env, level slog.Level, text string) {
-	c := api.NewClient(env.FS).WithLimit(handLimit)
+	c := api.NewClient(env.FS).WithLimit(handoverLimit)
 	sent := false
 	dial := c.Dial
 	c.Dial = func(ctx context.Context, d api.Daemon) (net.Conn, error) {

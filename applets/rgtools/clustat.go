@@ -58,12 +58,12 @@ const clustatHelp = "usage: clustat <options>\n{{options .Flags 4 13}}"
 
 // clustatCmd is one call.
 type clustatCmd struct {
-	ctx                          context.Context
-	limit                        time.Duration // callLimit
-	env                          platform.Env
-	view                         clustatView
-	every                        time.Duration
-	xml, json, fast, quorum, own bool
+	ctx                                        context.Context
+	limit                                      time.Duration // callLimit
+	env                                        platform.Env
+	view                                       clustatView
+	interval                                   time.Duration
+	xml, json, fast, checkQuorum, printLocalID bool
 }
 
 // RunClustat runs the command line args.
@@ -89,14 +89,14 @@ func (t *clustatCmd) run() error {
 		t.view.Service = "" // services are not asked for then
 	}
 	t.view.Zone = cmdline.Zone(t.env)
-	if t.every > 0 {
-		return t.again()
+	if t.interval > 0 {
+		return t.refresh()
 	}
 	st, err := t.status()
 	if err != nil {
 		return err
 	}
-	return t.once(st, t.env.Stdout)
+	return t.printOnce(st, t.env.Stdout)
 }
 
 func (t *clustatCmd) flags() []cli.Flag {
@@ -105,7 +105,7 @@ func (t *clustatCmd) flags() []cli.Flag {
 			Name: "i", Arg: "SECONDS", Usage: "refresh every SECONDS seconds; not together with -x",
 			Set: t.setInterval,
 		},
-		&cli.BoolFlag{Name: "I", Usage: "print the id of the local node", Destination: &t.own},
+		&cli.BoolFlag{Name: "I", Usage: "print the id of the local node", Destination: &t.printLocalID},
 		&cli.BoolFlag{Name: "l", Usage: "long form of the services", Destination: &t.view.Long},
 		&cli.StringFlag{
 			Name: "m", Usage: "`MEMBER` show only this member; exit status 0 if it is online",
@@ -115,7 +115,7 @@ func (t *clustatCmd) flags() []cli.Flag {
 			Name: "s", Usage: "`SERVICE` show only this service; exit status 0 if it is started, starting or stopping",
 			Destination: &t.view.Service,
 		},
-		&cli.BoolFlag{Name: "Q", Usage: "no output; exit status 0 if there is quorum", Destination: &t.quorum},
+		&cli.BoolFlag{Name: "Q", Usage: "no output; exit status 0 if there is quorum", Destination: &t.checkQuorum},
 		cmdline.VersionFlag("print the version", "clustat version "+version.String(), "v"),
 		&cmdline.FuncFlag{Name: "x", Usage: "print XML", Set: t.setXML},
 		&cli.BoolFlag{
@@ -132,26 +132,26 @@ func (t *clustatCmd) setInterval(value string) error {
 	if err != nil {
 		seconds = 1
 	}
-	t.every = time.Duration(min(max(seconds, 1), math.MaxInt32)) * time.Second
+	t.interval = time.Duration(min(max(seconds, 1), math.MaxInt32)) * time.Second
 	return nil
 }
 
 // setXML is -x. As in the original, it is refused only after -i.
 func (t *clustatCmd) setXML(string) error {
-	if t.every > 0 {
+	if t.interval > 0 {
 		return exit.Errorf(clustatExitError, "Error: Options '-i' and '-x' are mutually exclusive")
 	}
 	t.xml = true
 	return nil
 }
 
-// once prints the status; the exit status is part of the contract.
-func (t *clustatCmd) once(st *api.Status, w io.Writer) error {
+// printOnce prints the status; the exit status is part of the contract.
+func (t *clustatCmd) printOnce(st *api.Status, w io.Writer) error {
 	switch {
-	case t.own:
+	case t.printLocalID:
 		fmt.Fprintf(w, "0x%08x\n", st.Local)
 		return nil
-	case t.quorum:
+	case t.checkQuorum:
 		if !st.Quorate {
 			return exit.With(clustatExitError)
 		}

@@ -60,7 +60,7 @@ type clusvcadmCmd struct {
 	env platform.Env
 	out io.Writer
 
-	do       verb
+	verb     verb
 	service  string
 	member   string
 	byDomain bool
@@ -85,7 +85,7 @@ func RunClusvcadm(ctx context.Context, env platform.Env, args []string) error {
 			switch {
 			case t.service != "":
 				return t.request()
-			case t.do.option != "":
+			case t.verb.option != "":
 				fmt.Fprintf(env.Stderr, "%s: the name of the group is empty\n", c.App.Name)
 			case len(args) > 1:
 				fmt.Fprintf(env.Stderr, "%s: there is nothing to do: no option names a request\n", c.App.Name)
@@ -117,7 +117,7 @@ func (t *clusvcadmCmd) flags() []cli.Flag {
 		&cli.BoolFlag{Name: "force", Destination: &t.force},
 	}
 	for _, v := range verbs {
-		set := cmdline.NeverFails(func(service string) { t.do, t.service = v, service })
+		set := cmdline.NeverFails(func(service string) { t.verb, t.service = v, service })
 		flags = append(flags, &cmdline.FuncFlag{Name: v.option, Arg: "group", Set: set})
 	}
 	return flags
@@ -147,7 +147,7 @@ func (t *clusvcadmCmd) locking(lock *bool, fault string) error {
 	locked, err := t.client(statusLimit).Lock(t.ctx, api.Lock{Lock: lock})
 	if err != nil {
 		fmt.Fprintln(t.out, fault)
-		return t.why(err)
+		return t.failWithCause(err)
 	}
 	text := "Resource groups unlocked"
 	if locked {
@@ -157,26 +157,26 @@ func (t *clusvcadmCmd) locking(lock *bool, fault string) error {
 	return nil
 }
 
-// why puts a cause that the original did not tell on standard error.
-func (t *clusvcadmCmd) why(err error) error {
+// failWithCause puts a cause that the original did not tell on standard error.
+func (t *clusvcadmCmd) failWithCause(err error) error {
 	return exit.Errorf(clusvcadmExitError, "clusvcadm: %v", err)
 }
 
 // request is everything that has a service.
 func (t *clusvcadmCmd) request() error {
-	if t.force && t.do.action != "relocate" && t.do.action != "restart" {
+	if t.force && t.verb.action != "relocate" && t.verb.action != "restart" {
 		return exit.Errorf(clusvcadmExitError, "clusvcadm: --force works only with -r and -R")
 	}
-	if t.do.action == "migrate" && t.member == "" {
+	if t.verb.action == "migrate" && t.member == "" {
 		fmt.Fprintln(t.out, "Migration requires a target cluster member")
 		return exit.With(clusvcadmExitError)
 	}
-	r := operate.ServiceRequest{Action: t.do.action, Service: t.service, Node: t.member}
+	r := operate.ServiceRequest{Action: t.verb.action, Service: t.service, Node: t.member}
 	st, err := t.client(statusLimit).Status(t.ctx)
 	if err != nil {
 		r.Service = new(api.Status).FullName(r.Service)
 		fmt.Fprintln(t.out, r.Attempt()+"Could not connect to resource group manager")
-		return t.why(err)
+		return t.failWithCause(err)
 	}
 	in, err := r.Resolve(st)
 	if t.member != "" && st.Node(t.member) == nil {
@@ -197,7 +197,7 @@ func (t *clusvcadmCmd) request() error {
 		if !errors.As(err, &refused) {
 			fmt.Fprintln(t.env.Stderr, "Error receiving reply!")
 		}
-		return t.why(err)
+		return t.failWithCause(err)
 	}
 	err = t.report(st, in, a)
 	if a.Unsaved != "" {
@@ -220,7 +220,7 @@ func (t *clusvcadmCmd) report(st *api.Status, in api.Request, a api.Answer) erro
 	case a.Code != api.ResultOK:
 		return exit.With(a.Code.ExitCode())
 	}
-	if t.do.action == "enable" || t.do.action == "relocate" {
+	if t.verb.action == "enable" || t.verb.action == "relocate" {
 		warning := ""
 		if in.Target != 0 && a.Owner != in.Target {
 			warning = "Warning: "

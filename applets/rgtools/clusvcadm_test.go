@@ -150,7 +150,7 @@ func TestReport(t *testing.T) {
 		exit int
 	}{{0, "Success\n", 0}, {-1, "Failure\n", 255}, {-19, "Warning; see system logs\n", 237}, {-99, "Unknown\n", 157}} {
 		env := platformtest.NewEnv(t)
-		cmd := &clusvcadmCmd{env: env.Env, out: env.Stdout, do: verb{action: "convalesce"}}
+		cmd := &clusvcadmCmd{env: env.Env, out: env.Stdout, verb: verb{action: "convalesce"}}
 		exit := exit.Status(cmd.report(&api.Status{}, api.Request{}, api.Answer{Code: tc.code}), env.Stderr)
 		if exit != tc.exit || env.Stdout.String() != tc.out || env.Stderr.String() != "" {
 			t.Errorf("code %d: exit status %d, %q, %q; want %d, %q",

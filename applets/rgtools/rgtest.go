@@ -65,7 +65,7 @@ func RunRGTest(ctx context.Context, env platform.Env, args []string) error {
 			"rg_test [agent_dir ...] delta OLD NEW",
 		OnUsageError: func(*cli.Context, error, bool) error { return badUsage(env) },
 		Action: func(c *cli.Context) error {
-			return (&rgTestCmd{ctx: ctx, env: env, b: &bytes.Buffer{}}).run(c.Args().Slice())
+			return (&rgTestCmd{ctx: ctx, env: env, out: &bytes.Buffer{}}).run(c.Args().Slice())
 		},
 	}
 	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
@@ -78,12 +78,12 @@ func badUsage(env platform.Env) error {
 
 // rgTestCmd is one call.
 type rgTestCmd struct {
-	hide config.Redactor // knows the files that were read
-	ctx  context.Context
-	env  platform.Env
-	dir  string // the agent directory, "" if none is named
-	// b collects standard output until an agent is run.
-	b *bytes.Buffer
+	redactor config.Redactor // knows the files that were read
+	ctx      context.Context
+	env      platform.Env
+	dir      string // the agent directory, "" if none is named
+	// out collects standard output until an agent is run.
+	out *bytes.Buffer
 }
 
 func (t *rgTestCmd) run(args []string) error {
@@ -118,8 +118,8 @@ func (t *rgTestCmd) isFolder(args []string) bool {
 }
 
 func (t *rgTestCmd) flush() {
-	t.env.Stdout.Write(t.b.Bytes())
-	t.b.Reset()
+	t.env.Stdout.Write(t.out.Bytes())
+	t.out.Reset()
 }
 
 func (t *rgTestCmd) mode(args []string) error {
@@ -128,7 +128,7 @@ func (t *rgTestCmd) mode(args []string) error {
 		t.progress("Running in rules mode.")
 		rules := t.rules()
 		t.progress(fmt.Sprintf("Loaded %d resource rules", len(rules)))
-		resource.PrintRules(t.b, rules)
+		resource.PrintRules(t.out, rules)
 		return nil
 	case "test", "noop":
 		t.progress("Running in test mode.")
@@ -148,7 +148,7 @@ func (t *rgTestCmd) agents() string { return cmp.Or(t.dir, resource.AgentDir) }
 // rules runs the agents. A missing folder means no rules, as ever, if it is
 // named; without a name the rules are those that rgmanager works with.
 func (t *rgTestCmd) rules() resource.Rules {
-	rules, err := resource.LoadRules(t.ctx, t.env.FS, t.env.Runner, t.agents(), t.say)
+	rules, err := resource.LoadRules(t.ctx, t.env.FS, t.env.Runner, t.agents(), t.printMessage)
 	if err != nil && (t.dir != "" || !errors.Is(err, fs.ErrNotExist)) {
 		t.progress("rg_test: " + err.Error())
 	}
@@ -158,20 +158,20 @@ func (t *rgTestCmd) rules() resource.Rules {
 	return rules
 }
 
-func (t *rgTestCmd) say(m resource.Message) {
+func (t *rgTestCmd) printMessage(m resource.Message) {
 	if m.Kind == resource.KindStderr {
 		t.progress(m.String())
 		return
 	}
-	t.b.WriteString(m.String())
+	t.out.WriteString(m.String())
 	if !m.NoNewline {
-		t.b.WriteByte('\n')
+		t.out.WriteByte('\n')
 	}
 }
 
-func (t *rgTestCmd) sayAll(list []resource.Message) {
+func (t *rgTestCmd) printMessages(list []resource.Message) {
 	for _, m := range list {
-		t.say(m)
+		t.printMessage(m)
 	}
 }
 
@@ -179,7 +179,7 @@ func (t *rgTestCmd) sayAll(list []resource.Message) {
 // which is not part of the compared output.
 func (t *rgTestCmd) parse(args []string, i int) *xmldoc.Document {
 	if i >= len(args) {
-		fmt.Fprintln(t.b, "Error parsing (null)")
+		fmt.Fprintln(t.out, "Error parsing (null)")
 		return nil
 	}
 	text, err := t.env.FS.ReadFile(args[i])
@@ -187,12 +187,12 @@ func (t *rgTestCmd) parse(args []string, i int) *xmldoc.Document {
 		var doc *xmldoc.Document
 		doc, err = xmldoc.Parse(args[i], text)
 		if err == nil {
-			t.hide.LearnConfig(doc, &config.SecretSources{})
+			t.redactor.LearnConfig(doc, &config.SecretSources{})
 			return doc
 		}
 	}
 	t.progress("rg_test: " + err.Error())
-	fmt.Fprintf(t.b, "Error parsing %s\n", args[i])
+	fmt.Fprintf(t.out, "Error parsing %s\n", args[i])
 	return nil
 }
 
@@ -204,7 +204,7 @@ func (t *rgTestCmd) test(args []string, noop bool) error {
 		return nil
 	}
 	set := resource.Load(rules, doc.Root)
-	t.sayAll(set.Messages)
+	t.printMessages(set.Messages)
 	has := func(agent string) bool { return rollout.HasResource(t.env, t.agents(), agent) }
 	for _, text := range config.MissingAgents(set, has) {
 		t.progress("rg_test: warning: " + text)
@@ -214,18 +214,18 @@ func (t *rgTestCmd) test(args []string, noop bool) error {
 	}
 	t.progress(fmt.Sprintf("Loaded %d resource rules", len(rules)))
 	if len(set.Resources) > 0 {
-		t.b.WriteString("=== Resources List ===\n")
-		showRgTest(t, resource.PrintResources, set.Resources)
+		t.out.WriteString("=== Resources List ===\n")
+		printRedacted(t, resource.PrintResources, set.Resources)
 	}
 	if len(set.Tree) > 0 {
-		t.b.WriteString("=== Resource Tree ===\n")
-		showRgTest(t, resource.PrintTree, set.Tree)
+		t.out.WriteString("=== Resource Tree ===\n")
+		printRedacted(t, resource.PrintTree, set.Tree)
 	}
 	if len(set.Domains) > 0 {
-		t.b.WriteString("=== Failover Domains ===\n")
-		resource.PrintDomains(t.b, set.Domains)
+		t.out.WriteString("=== Failover Domains ===\n")
+		resource.PrintDomains(t.out, set.Domains)
 	}
-	t.b.WriteString("=== Event Triggers ===\n")
-	resource.PrintEvents(t.b, set.Events)
+	t.out.WriteString("=== Event Triggers ===\n")
+	resource.PrintEvents(t.out, set.Events)
 	return nil
 }

@@ -15,44 +15,44 @@ func (t *rgTestCmd) delta(args []string) error {
 		return exit.With(rgTestExitUsage)
 	}
 	old := resource.Load(rules, doc.Root)
-	t.sayAll(old.Messages)
+	t.printMessages(old.Messages)
 	rules2 := t.rules()
 	doc = t.parse(args, 1)
 	if doc == nil {
 		return exit.With(rgTestExitUsage)
 	}
 	now := resource.LoadDelta(rules, rules2, doc.Root)
-	t.sayAll(now.Messages)
+	t.printMessages(now.Messages)
 	resource.Delta(old, now)
-	t.b.WriteString("=== Old Resource List ===\n")
-	showRgTest(t, resource.PrintResources, old.Resources)
-	t.b.WriteString("=== New Resource List ===\n")
-	showRgTest(t, resource.PrintResources, now.Resources)
-	t.b.WriteString("=== Old Resource Tree ===\n")
-	showRgTest(t, resource.PrintTree, old.Tree)
-	t.b.WriteString("=== New Resource Tree ===\n")
-	showRgTest(t, resource.PrintTree, now.Tree)
+	t.out.WriteString("=== Old Resource List ===\n")
+	printRedacted(t, resource.PrintResources, old.Resources)
+	t.out.WriteString("=== New Resource List ===\n")
+	printRedacted(t, resource.PrintResources, now.Resources)
+	t.out.WriteString("=== Old Resource Tree ===\n")
+	printRedacted(t, resource.PrintTree, old.Tree)
+	t.out.WriteString("=== New Resource Tree ===\n")
+	printRedacted(t, resource.PrintTree, now.Tree)
 	sh := t.shell(true)
-	t.b.WriteString("=== Operations (down-phase) ===\n")
+	t.out.WriteString("=== Operations (down-phase) ===\n")
 	for _, n := range old.Tree {
 		if n.Resource.NeedStop {
-			t.b.WriteString("[kill] ")
+			t.out.WriteString("[kill] ")
 			if n.KeepOnDelete() {
-				fmt.Fprintf(t.b, "[no-op] %s was removed from the config, but I am not stopping it.\n", n.ID())
+				fmt.Fprintf(t.out, "[no-op] %s was removed from the config, but I am not stopping it.\n", n.ID())
 				continue
 			}
 		}
 		resource.OperateNode(resource.CondStop, n, sh)
 	}
-	t.b.WriteString("=== Operations (up-phase) ===\n")
+	t.out.WriteString("=== Operations (up-phase) ===\n")
 	for _, n := range now.Tree {
 		switch {
 		case !n.Resource.NeedStart || n.Resource.Reconfig:
 			resource.OperateNode(resource.CondStart, n, sh)
 		case n.KeepOnAdd():
-			fmt.Fprintf(t.b, "[init] [noop] %s was added, but I am not initializing it\n", n.ID())
+			fmt.Fprintf(t.out, "[init] [noop] %s was added, but I am not initializing it\n", n.ID())
 		default:
-			t.b.WriteString("[init] ")
+			t.out.WriteString("[init] ")
 			resource.OperateNode(resource.Stop, n, sh)
 		}
 	}

@@ -41,7 +41,7 @@ func (t *rgTestCmd) operate(set *resource.Set, args []string, noop bool) error {
 	typ, name := args[1], args[2]
 	target := set.Find(typ, name)
 	if target == nil {
-		fmt.Fprintf(t.b, "No resource %s of type %s found\n", name, typ)
+		fmt.Fprintf(t.out, "No resource %s of type %s found\n", name, typ)
 		return nil
 	}
 	sh := t.shell(noop)
@@ -50,16 +50,16 @@ func (t *rgTestCmd) operate(set *resource.Set, args []string, noop bool) error {
 			return nil
 		}
 		sh.Target = args[3]
-		fmt.Fprintf(t.b, "Migrating %s to %s...\n", name, sh.Target)
+		fmt.Fprintf(t.out, "Migrating %s to %s...\n", name, sh.Target)
 	} else {
-		fmt.Fprintf(t.b, op.begin, name)
+		fmt.Fprintf(t.out, op.begin, name)
 	}
 	res := set.Operate(op.op, target, sh)
 	if res == 0 {
-		fmt.Fprintf(t.b, op.done, name)
+		fmt.Fprintf(t.out, op.done, name)
 		return nil
 	}
-	fmt.Fprintf(t.b, op.fail, name)
+	fmt.Fprintf(t.out, op.fail, name)
 	if op.op == resource.Status {
 		return exit.With(int(res))
 	}
@@ -70,10 +70,10 @@ func (t *rgTestCmd) operate(set *resource.Set, args []string, noop bool) error {
 func (t *rgTestCmd) shell(noop bool) resource.Shell {
 	return resource.Shell{
 		Now:  t.env.Clock.Now,
-		Note: func(_ resource.Kind, text string) { fmt.Fprintln(t.b, text) },
+		Note: func(_ resource.Kind, text string) { fmt.Fprintln(t.out, text) },
 		Run: func(c resource.Call) int {
 			if noop {
-				fmt.Fprintf(t.b, "[%s] %s\n", c.Action, c.Node.ID())
+				fmt.Fprintf(t.out, "[%s] %s\n", c.Action, c.Node.ID())
 				return 0
 			}
 			t.flush()

@@ -50,8 +50,8 @@ type tool struct {
 	out    printer
 	log    *traceLog
 	server transport.Endpoint
-	// elsewhere is what notActive found out.
-	elsewhere string
+	// inactiveState is what notActive found out.
+	inactiveState string
 }
 
 func run(ctx context.Context, env platform.Env, args []string) error {

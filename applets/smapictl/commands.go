@@ -99,7 +99,7 @@ func (t *tool) check(c *cli.Context) error {
 	if err := t.client.CheckAuthentication(c.Context); err != nil {
 		return err
 	}
-	return t.done(result{Function: smapi.CheckAuthentication})
+	return t.reportSuccess(result{Function: smapi.CheckAuthentication})
 }
 
 func (t *tool) level(c *cli.Context) error {
@@ -107,7 +107,8 @@ func (t *tool) level(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return t.done(result{Function: smapi.QueryAPIFunctionalLevel, Reason: level, System: smapi.LevelName(level)})
+	return t.reportSuccess(
+		result{Function: smapi.QueryAPIFunctionalLevel, Reason: level, System: smapi.LevelName(level)})
 }
 
 func (t *tool) activate(c *cli.Context) error {
@@ -155,7 +156,7 @@ func (t *tool) image(function, guest string, res smapi.ImageResult, err error) e
 	if err != nil {
 		return err
 	}
-	return t.done(r)
+	return t.reportSuccess(r)
 }
 
 func (t *tool) status(c *cli.Context) error {
@@ -170,11 +171,11 @@ func (t *tool) status(c *cli.Context) error {
 		r := result{Function: smapi.ImageStatusQuery, Guest: guest, State: power.String()}
 		switch power {
 		case smapi.PowerOff:
-			r.Reason, r.State = 12, t.notActive(c)
+			r.Reason, r.State = 12, t.stateOfInactive(c)
 		case smapi.PowerGoingOff:
 			r.Return, r.Reason = 200, 16
 		}
-		return t.done(r)
+		return t.reportSuccess(r)
 	})
 }
 
@@ -186,18 +187,18 @@ func (t *tool) active(c *cli.Context) error {
 	return err
 }
 
-// notActive is the state of guests that are not active here. In an SSI cluster
+// stateOfInactive is the state of guests that are not active here. In an SSI cluster
 // they may run on another member.
-func (t *tool) notActive(c *cli.Context) string {
-	if t.elsewhere == "" {
-		t.elsewhere = smapi.PowerOff.String()
+func (t *tool) stateOfInactive(c *cli.Context) string {
+	if t.inactiveState == "" {
+		t.inactiveState = smapi.PowerOff.String()
 		if ssi, err := t.client.SSI(c.Context); err == nil && len(ssi.Hosts()) > 1 {
-			t.elsewhere = "unknown"
+			t.inactiveState = "unknown"
 			fmt.Fprintf(t.env.Stderr, "smapictl: a guest that is not active here may run on "+
 				"another member of the SSI cluster (%s): ask them all\n", smapi.SystemNames(ssi.Hosts()))
 		}
 	}
-	return t.elsewhere
+	return t.inactiveState
 }
 
 func (t *tool) list(c *cli.Context) error {
@@ -217,7 +218,7 @@ func (t *tool) states(c *cli.Context, names, active []string) {
 	for _, n := range names {
 		state := smapi.PowerOn.String()
 		if !slices.Contains(active, n) {
-			state = t.notActive(c)
+			state = t.stateOfInactive(c)
 		}
 		t.out.print(fmt.Sprintf("%-8s  %s", n, state), guestState{n, state})
 	}
@@ -262,7 +263,7 @@ func (t *tool) console(c *cli.Context) error {
 		if err := t.client.ConsoleGet(c.Context, guest); err != nil {
 			return err
 		}
-		return t.done(result{Function: smapi.ImageConsoleGet, Guest: guest})
+		return t.reportSuccess(result{Function: smapi.ImageConsoleGet, Guest: guest})
 	})
 }
 
@@ -305,8 +306,8 @@ func (t *tool) relocations(c *cli.Context) error {
 	return nil
 }
 
-// errEnough ends a subscription after the number of events asked for.
-var errEnough = errors.New("enough events")
+// errCountReached ends a subscription after the number of events asked for.
+var errCountReached = errors.New("enough events")
 
 func (t *tool) events(c *cli.Context) error {
 	if c.Int("count") < 0 {
@@ -318,12 +319,12 @@ func (t *tool) events(c *cli.Context) error {
 			t.out.print(v.text(), v)
 			seen++
 			if seen == c.Int("count") {
-				return errEnough
+				return errCountReached
 			}
 		}
 		return t.out.err
 	})
-	if errors.Is(err, errEnough) || errors.Is(err, context.Canceled) {
+	if errors.Is(err, errCountReached) || errors.Is(err, context.Canceled) {
 		return nil
 	}
 	return err

@@ -92,8 +92,8 @@ func (r result) text() string {
 	return b.String()
 }
 
-// done reports a success.
-func (t *tool) done(r result) error {
+// reportSuccess reports a success.
+func (t *tool) reportSuccess(r result) error {
 	r.explain()
 	t.log.result(r)
 	t.out.print(r.text(), r)

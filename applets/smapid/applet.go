@@ -141,8 +141,9 @@ func serve(ctx context.Context, env platform.Env, f smapid.Flags, quiet bool) er
 		return exit.Errorf(exitUsage, "smapid: %w", err)
 	}
 	cfg := smapid.Config{
-		Setup: setup, Network: network{}, Runner: env.Runner, FS: env.FS, Clock: env.Clock, Environ: os.Environ(),
-		Out: env.Stdout, Err: env.Stderr, Log: env.Stdout, Version: version.String(),
+		Setup: setup, Network: smapid.HostNetwork{}, Runner: env.Runner, FS: env.FS, Clock: env.Clock,
+		Environ: os.Environ(),
+		Out:     env.Stdout, Err: env.Stderr, Log: env.Stdout, Version: version.String(),
 		Ready: func() { notify("READY=1") },
 	}
 	if quiet {

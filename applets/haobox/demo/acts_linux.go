@@ -13,11 +13,11 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// acts sets the scene and plays the acts in order.
-func (x *scene) acts(ctx, living context.Context, all *sync.WaitGroup) error {
+// playActs sets the scene and plays the acts in order.
+func (x *scene) playActs(ctx, lifetime context.Context, all *sync.WaitGroup) error {
 	s := x.story
 	s.heading("haobox demo: a web service that moves (the manual, chapter 6)")
-	err := x.prepare(ctx, living)
+	err := x.prepare(ctx, lifetime)
 	if err == nil && x.options.luci {
 		err = x.prepareConsole()
 	}
@@ -26,33 +26,33 @@ func (x *scene) acts(ctx, living context.Context, all *sync.WaitGroup) error {
 	}
 	x.introduce()
 	way := &http.Transport{DisableKeepAlives: true}
-	x.asks = &client{
+	x.client = &client{
 		url: "http://" + x.address + "/index.html", clock: x.env.Clock,
-		http: http.Client{Transport: way, Timeout: askLimit},
+		http: http.Client{Transport: way, Timeout: requestLimit},
 	}
 	if x.host != nil {
 		// A transport would go on dialling for a request that was given up.
 		way.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, askLimit)
+			ctx, cancel := context.WithTimeout(ctx, requestLimit)
 			defer cancel()
 			return x.host.DialContext(ctx, network, address)
 		}
-		s.tell("client", "a separate host, 172.17.16.%d, asks http://%s/ every 10 ms", clientHost, x.address)
+		s.log("client", "a separate host, 172.17.16.%d, asks http://%s/ every 10 ms", clientHost, x.address)
 	}
 
-	if err := x.startNodes(ctx, living, all); err != nil {
+	if err := x.startNodes(ctx, lifetime, all); err != nil {
 		return err
 	}
 	if x.options.luci {
-		if err := errors.Join(x.showCluster(ctx, x.nodes), x.startLuci(ctx, living, all)); err != nil {
+		if err := errors.Join(x.showCluster(ctx, x.nodes), x.startLuci(ctx, lifetime, all)); err != nil {
 			return err
 		}
-		s.tell("luci", "%s", x.console.login())
+		s.log("luci", "%s", x.console.login())
 	}
-	rejoin := func(ctx context.Context) error { return x.rejoin(ctx, living) }
-	acts := []func(context.Context) error{x.relocate, x.crashWeb, x.freeze, rejoin, x.failBack, x.epilogue}
+	rejoin := func(ctx context.Context) error { return x.rejoin(ctx, lifetime) }
+	acts := []func(context.Context) error{x.relocate, x.crashWeb, x.freeze, rejoin, x.failBack, x.printSummary}
 	if x.options.fenceOnly {
-		acts = []func(context.Context) error{x.freeze, rejoin, x.epilogue}
+		acts = []func(context.Context) error{x.freeze, rejoin, x.printSummary}
 	}
 	for _, play := range acts {
 		if err := play(ctx); err != nil {
@@ -65,35 +65,35 @@ func (x *scene) acts(ctx, living context.Context, all *sync.WaitGroup) error {
 // introduce describes the cluster.
 func (x *scene) introduce() {
 	s := x.story
-	for _, m := range x.missing {
-		s.tell("left out", "%s", m)
+	for _, m := range x.omissions {
+		s.log("left out", "%s", m)
 	}
-	s.tell("smapid", "a simulated z/VM; %s are logged on", x.names())
+	s.log("smapid", "a simulated z/VM; %s are logged on", x.nodeNames())
 	if x.corosync {
-		s.tell("engine", "corosync, one on each node, with a token of %d ms", corosyncToken)
+		s.log("engine", "corosync, one on each node, with a token of %d ms", corosyncToken)
 	} else {
-		s.tell("engine", "the embedded one, with a token of %d ms", freezeToken)
+		s.log("engine", "the embedded one, with a token of %d ms", freezeToken)
 	}
 	what := x.web.name
-	if x.private {
+	if x.inNamespaces {
 		what += " at " + serviceAddress + "/24"
 	}
 	if x.device != "" {
 		what += ", its pages on " + x.device + " (ext4)"
 	}
-	s.tell("service", "ZHA_WEBSERVICE: %s", what)
+	s.log("service", "ZHA_WEBSERVICE: %s", what)
 }
 
-func (x *scene) startNodes(ctx, living context.Context, all *sync.WaitGroup) error {
+func (x *scene) startNodes(ctx, lifetime context.Context, all *sync.WaitGroup) error {
 	s, n2, n1 := x.story, x.nodes[0], x.nodes[1]
-	s.heading("Act 1: " + x.names() + " start")
+	s.heading("Act 1: " + x.nodeNames() + " start")
 	start := x.env.Clock.Now()
-	all.Go(func() { x.asks.run(living) })
+	all.Go(func() { x.client.run(lifetime) })
 	for _, m := range x.nodes {
-		if err := x.boot(living, m); err != nil {
+		if err := x.boot(lifetime, m); err != nil {
 			return err
 		}
-		s.tell(m.name, "boots: %s", x.daemons())
+		s.log(m.name, "boots: %s", x.daemonNames())
 		if err := x.eventually(ctx, "fenced of "+m.name+" answers", func() bool {
 			_, err := m.daemons.FenceDomain(ctx)
 			return err == nil
@@ -101,62 +101,64 @@ func (x *scene) startNodes(ctx, living context.Context, all *sync.WaitGroup) err
 			return err
 		}
 	}
-	all.Go(func() { x.watch(living, n2) })
-	_, back, err := x.runsOn(ctx, n1, start)
+	all.Go(func() { x.watch(lifetime, n2) })
+	_, back, err := x.awaitService(ctx, n1, start)
 	if err != nil {
 		return err
 	}
-	x.table = append(x.table, act{name: "start of all nodes", start: start, back: back})
-	s.at(back, "client", "has the first answer of http://%s/", x.address)
+	x.results = append(x.results, actResult{name: "start of all nodes", startedAt: start, recoveredAt: back})
+	s.logAt(back, "client", "has the first answer of http://%s/", x.address)
 	if err := x.showNeighbour(); err != nil {
 		return err
 	}
-	return x.domain(ctx, n2)
+	return x.awaitFenceDomain(ctx, n2)
 }
 
 func (x *scene) relocate(ctx context.Context) error {
 	s, n2, n1 := x.story, x.nodes[0], x.nodes[1]
 	s.heading("Act 2: clusvcadm -r ZHA_WEBSERVICE -m CNODE2")
-	row := act{name: "relocate by clusvcadm", start: x.env.Clock.Now()}
+	row := actResult{name: "relocate by clusvcadm", startedAt: x.env.Clock.Now()}
 	if _, err := x.command(ctx, n1, "clusvcadm", "-r", "ZHA_WEBSERVICE", "-m", "CNODE2"); err != nil {
 		return err
 	}
-	return x.ends(ctx, n2, &row)
+	return x.finishAct(ctx, n2, &row)
 }
 
 func (x *scene) crashWeb(ctx context.Context) error {
 	s, n2, n1 := x.story, x.nodes[0], x.nodes[1]
 	s.heading("Act 3: the web server on CNODE2 is killed; recovery=\"relocate\"")
-	row := act{name: "web server killed", start: x.env.Clock.Now()}
+	row := actResult{name: "web server killed", startedAt: x.env.Clock.Now()}
 	if n := x.killWeb(n2); n == 0 {
 		return errors.New("found no process of the web server on CNODE2")
 	}
 	var err error
-	row.detected, err = x.noticed(ctx, "rgmanager sees that the web server is gone", row.start, func(s sight) bool {
-		return s.state != api.ServiceStarted || s.owner != n2.name
-	})
+	row.detectedAt, err = x.awaitObservation(ctx, "rgmanager sees that the web server is gone", row.startedAt,
+		func(s observation) bool {
+			return s.state != api.ServiceStarted || s.owner != n2.name
+		})
 	if err != nil {
 		return err
 	}
-	s.at(row.detected, "rgmanager", "shows that the service has failed, after %.3f s",
-		row.detected.Sub(row.start).Seconds())
-	return x.ends(ctx, n1, &row)
+	s.logAt(row.detectedAt, "rgmanager", "shows that the service has failed, after %.3f s",
+		row.detectedAt.Sub(row.startedAt).Seconds())
+	return x.finishAct(ctx, n1, &row)
 }
 
 func (x *scene) freeze(ctx context.Context) error {
 	s, n2, n1 := x.story, x.nodes[0], x.nodes[1]
 	s.heading("Act 4: #CP SLEEP on the console of CNODE1")
-	row := act{name: "CNODE1 frozen", start: x.env.Clock.Now()}
+	row := actResult{name: "CNODE1 frozen", startedAt: x.env.Clock.Now()}
 	proc.StopTree(n1.proc.PID())
-	s.tell("CNODE1", "is frozen: its processes exist, but do not answer")
+	s.log("CNODE1", "is frozen: its processes exist, but do not answer")
 	var err error
-	row.detected, err = x.noticed(ctx, "the token is lost: CNODE1 has said nothing for too long", row.start,
-		func(s sight) bool { return s.lost })
+	row.detectedAt, err = x.awaitObservation(ctx, "the token is lost: CNODE1 has said nothing for too long",
+		row.startedAt,
+		func(s observation) bool { return s.nodeLost })
 	if err != nil {
 		return err
 	}
-	s.at(row.detected, "rgmanager", "shows that CNODE1 is gone, after %.3f s; the service waits for fenced",
-		row.detected.Sub(row.start).Seconds())
+	s.logAt(row.detectedAt, "rgmanager", "shows that CNODE1 is gone, after %.3f s; the service waits for fenced",
+		row.detectedAt.Sub(row.startedAt).Seconds())
 	var op api.FenceOp
 	if err := x.eventually(ctx, "z/VM says that CNODE1 is off", func() bool {
 		ops, err := n2.daemons.FenceHistory(ctx)
@@ -171,10 +173,10 @@ func (x *scene) freeze(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	row.fenced = op.End
-	s.at(op.Start, "fenced", "CNODE%d fences CNODE1", op.Master)
-	s.at(op.End, "fenced", "%s has seen CNODE1 off, after %.3f s", op.Agent, op.End.Sub(op.Start).Seconds())
-	if err := x.ends(ctx, n2, &row); err != nil {
+	row.fencedAt = op.End
+	s.logAt(op.Start, "fenced", "CNODE%d fences CNODE1", op.Master)
+	s.logAt(op.End, "fenced", "%s has seen CNODE1 off, after %.3f s", op.Agent, op.End.Sub(op.Start).Seconds())
+	if err := x.finishAct(ctx, n2, &row); err != nil {
 		return err
 	}
 	select {
@@ -185,33 +187,33 @@ func (x *scene) freeze(ctx context.Context) error {
 	return nil
 }
 
-func (x *scene) rejoin(ctx, living context.Context) error {
+func (x *scene) rejoin(ctx, lifetime context.Context) error {
 	s, n2, n1 := x.story, x.nodes[0], x.nodes[1]
 	s.heading("Act 5: CNODE1 boots; nofailback=\"1\" keeps the service where it is")
-	row := act{name: "CNODE1 back, nofailback=\"1\"", start: x.env.Clock.Now()}
-	if err := x.boot(living, n1); err != nil {
+	row := actResult{name: "CNODE1 back, nofailback=\"1\"", startedAt: x.env.Clock.Now()}
+	if err := x.boot(lifetime, n1); err != nil {
 		return err
 	}
-	s.tell(n1.name, "boots: %s", x.daemons())
-	if err := x.domain(ctx, n2); err != nil {
+	s.log(n1.name, "boots: %s", x.daemonNames())
+	if err := x.awaitFenceDomain(ctx, n2); err != nil {
 		return err
 	}
-	if err := x.online(ctx); err != nil {
+	if err := x.awaitRgmanagers(ctx); err != nil {
 		return err
 	}
-	s.tell("CNODE1", "has joined the fence domain; rgmanager runs there")
+	s.log("CNODE1", "has joined the fence domain; rgmanager runs there")
 	stays := x.env.Clock.Now()
 	if err := x.eventually(ctx, "it is sure that nothing moves",
 		func() bool { return x.env.Clock.Now().Sub(stays) > stayTime }); err != nil {
 		return err
 	}
-	return x.ends(ctx, n2, &row)
+	return x.finishAct(ctx, n2, &row)
 }
 
 func (x *scene) failBack(ctx context.Context) error {
 	s, n1 := x.story, x.nodes[1]
 	s.heading("Act 6: the administrator sets nofailback=\"0\"; CNODE1 has the better priority")
-	row := act{name: "nofailback=\"0\"", start: x.env.Clock.Now()}
+	row := actResult{name: "nofailback=\"0\"", startedAt: x.env.Clock.Now()}
 	if err := x.configure(2, 0); err != nil {
 		return err
 	}
@@ -223,5 +225,5 @@ func (x *scene) failBack(ctx context.Context) error {
 			return fmt.Errorf("reload rgmanager of %s: %w", m.name, err)
 		}
 	}
-	return x.ends(ctx, n1, &row)
+	return x.finishAct(ctx, n1, &row)
 }

@@ -13,19 +13,19 @@ import (
 )
 
 const (
-	// askEvery is the time between two requests of the client.
-	askEvery = 10 * time.Millisecond
-	// askLimit is when an answer counts as lost. Our choice: longer than an answer of
+	// requestInterval is the time between two requests of the client.
+	requestInterval = 10 * time.Millisecond
+	// requestLimit is when an answer counts as lost. Our choice: longer than an answer of
 	// a busy machine, and shorter than the second after which TCP asks again.
-	askLimit = 500 * time.Millisecond
+	requestLimit = 500 * time.Millisecond
 	// demoPage is what the web server of the story shows.
 	demoPage = "Cluster Test Page"
 )
 
 // probe is one request; done is zero while it is under way.
 type probe struct {
-	sent, done time.Time
-	ok         bool
+	sentAt, doneAt time.Time
+	ok             bool
 }
 
 // client asks a web server again and again, each time over a new connection,
@@ -46,16 +46,16 @@ func (c *client) run(ctx context.Context) {
 	for next := c.clock.Now(); ; {
 		c.mu.Lock()
 		i := len(c.probes)
-		c.probes = append(c.probes, probe{sent: c.clock.Now()})
+		c.probes = append(c.probes, probe{sentAt: c.clock.Now()})
 		c.mu.Unlock()
 		all.Go(func() {
 			ok := c.ask(ctx)
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			c.probes[i].done, c.probes[i].ok = c.clock.Now(), ok
+			c.probes[i].doneAt, c.probes[i].ok = c.clock.Now(), ok
 		})
 		// A machine that is late does not ask twice as often afterwards.
-		next = next.Add(askEvery)
+		next = next.Add(requestInterval)
 		if now := c.clock.Now(); next.Before(now) {
 			next = now
 		}
@@ -89,33 +89,33 @@ func (c *client) outage(from, started time.Time) (lost int, back time.Time) {
 	defer c.mu.Unlock()
 	for _, p := range c.probes {
 		switch {
-		case p.sent.Before(from):
+		case p.sentAt.Before(from):
 			continue
-		case p.done.IsZero():
+		case p.doneAt.IsZero():
 			return 0, time.Time{}
 		case !p.ok:
 			lost++
 			back = time.Time{}
 		case back.IsZero():
-			back = p.done
+			back = p.doneAt
 		}
-		if p.ok && p.sent.After(started) {
+		if p.ok && p.sentAt.After(started) {
 			return lost, back
 		}
 	}
 	return 0, time.Time{}
 }
 
-// act is a row of the table; a zero time is one that there is not.
-type act struct {
-	name                          string
-	start, detected, fenced, back time.Time
-	lost                          int
-	counted                       bool
+// actResult is a row of the table; a zero time is one that there is not.
+type actResult struct {
+	name                                         string
+	startedAt, detectedAt, fencedAt, recoveredAt time.Time
+	lostRequests                                 int
+	hasLossCount                                 bool
 }
 
-// table is the end of the story.
-func (s *story) table(acts []act) {
+// printResults is the end of the story.
+func (s *story) printResults(acts []actResult) {
 	const form = "  %-34s %14s  %12s  %10s  %13s\n"
 	fmt.Fprintf(s.out, form, "act", "detected after", "fenced after", "back after", "requests lost")
 	for _, a := range acts {
@@ -123,13 +123,13 @@ func (s *story) table(acts []act) {
 			if when.IsZero() {
 				return "-"
 			}
-			return fmt.Sprintf("%.3f s", when.Sub(a.start).Seconds())
+			return fmt.Sprintf("%.3f s", when.Sub(a.startedAt).Seconds())
 		}
 		lost := "-"
-		if a.counted {
-			lost = fmt.Sprint(a.lost)
+		if a.hasLossCount {
+			lost = fmt.Sprint(a.lostRequests)
 		}
-		fmt.Fprintf(s.out, form, a.name, after(a.detected), after(a.fenced), after(a.back), lost)
+		fmt.Fprintf(s.out, form, a.name, after(a.detectedAt), after(a.fencedAt), after(a.recoveredAt), lost)
 	}
 	fmt.Fprint(s.out,
 		"\n  All from the start of the act. Detected: rgmanager of CNODE2, asked every 10 ms, shows the fault.\n"+

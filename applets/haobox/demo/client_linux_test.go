@@ -32,7 +32,7 @@ func TestClient_LossesAndReturn(t *testing.T) {
 		{"none lost: the first answer", probes, 55, 65, 0, at(64)},
 		{"a loss after the service was back does not count", probes[:6], 0, 35, 2, at(43)},
 		{"no request since the start", probes, 0, 70, 0, time.Time{}},
-		{"one is under way", []probe{{sent: at(0)}, {at(10), at(12), true}}, 0, 0, 0, time.Time{}},
+		{"one is under way", []probe{{sentAt: at(0)}, {at(10), at(12), true}}, 0, 0, 0, time.Time{}},
 		{"no answer at all", probes[2:4], 0, 0, 0, time.Time{}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -51,11 +51,11 @@ func TestStory_Table(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	zero := time.Unix(1000, 0)
-	(&story{out: &out}).table([]act{
-		{name: "start", start: zero, back: zero.Add(1500 * time.Millisecond)},
-		{name: "frozen", start: zero, detected: zero.Add(2 * time.Second), fenced: zero.Add(4 * time.Second),
-			back: zero.Add(5 * time.Second), lost: 466, counted: true},
-		{name: "nothing", start: zero, counted: true},
+	(&story{out: &out}).printResults([]actResult{
+		{name: "start", startedAt: zero, recoveredAt: zero.Add(1500 * time.Millisecond)},
+		{name: "frozen", startedAt: zero, detectedAt: zero.Add(2 * time.Second), fencedAt: zero.Add(4 * time.Second),
+			recoveredAt: zero.Add(5 * time.Second), lostRequests: 466, hasLossCount: true},
+		{name: "nothing", startedAt: zero, hasLossCount: true},
 	})
 	want := "" +
 		"  act                                detected after  fenced after  back after  requests lost\n" +

@@ -37,18 +37,18 @@ const (
 
 // console is the luci of a demo.
 type console struct {
-	// door is a port on the machine's own loopback interface. luci may be in a
+	// listener is a port on the machine's own loopback interface. luci may be in a
 	// network that no browser can reach.
-	door net.Listener
+	listener net.Listener
 	// password is that of luci's user and of each ricci. It is random: who knows it
 	// can run programs as the user of the demo.
 	password string
-	// inside is where luci listens, room where the machine room does.
-	inside, room string
+	// luciAddress is where luci listens, room where the machine room does.
+	luciAddress, roomAddress string
 }
 
-// openDoor listens at luci's usual port, or at any if that is taken.
-func openDoor() (*os.File, error) {
+// listenForLuci listens at luci's usual port, or at any if that is taken.
+func listenForLuci() (*os.File, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:8084")
 	if err != nil {
 		l, err = net.Listen("tcp", "127.0.0.1:0")
@@ -60,8 +60,8 @@ func openDoor() (*os.File, error) {
 	return l.(*net.TCPListener).File()
 }
 
-// put writes a file, and makes its folder.
-func put(name, text string, mode os.FileMode) error {
+// writeFile writes a file, and makes its folder.
+func writeFile(name, text string, mode os.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return err
 	}
@@ -70,32 +70,34 @@ func put(name, text string, mode os.FileMode) error {
 
 // prepareConsole gives the nodes what ricci needs. It is called before they boot.
 func (x *scene) prepareConsole() error {
-	door, err := net.FileListener(x.options.door)
+	door, err := net.FileListener(x.options.luciSocket)
 	if err != nil {
 		return fmt.Errorf("take over the port for luci: %w", err)
 	}
-	x.console = &console{door: door, password: strings.ToLower(rand.Text()[:16])}
-	errs := []error{put(x.dir+"/password", x.console.password, 0o600), put(x.dir+"/standins", standIns, 0o755)}
+	x.console = &console{listener: door, password: strings.ToLower(rand.Text()[:16])}
+	errs := []error{writeFile(x.dir+"/password", x.console.password, 0o600),
+		writeFile(x.dir+"/standins", standIns, 0o755)}
 	for _, name := range []string{"systemctl", "journalctl", "unix_chkpwd", "apt-get", "dpkg-query", "dnf",
 		"zypper", "rpm"} {
 		errs = append(errs, os.Symlink(x.dir+"/standins", x.dir+"/bin/"+name))
 	}
 	for _, m := range x.nodes {
-		errs = append(errs, put(m.dir+"/proc/uptime", "0.00 0.00\n", 0o644), put(m.dir+"/usr/bin/apt-get", "", 0o644),
+		errs = append(errs, writeFile(m.dir+"/proc/uptime", "0.00 0.00\n", 0o644),
+			writeFile(m.dir+"/usr/bin/apt-get", "", 0o644),
 			os.MkdirAll(m.dir+"/usr/sbin", 0o755),
 			os.Symlink(x.self, m.dir+"/usr/sbin/fence_zvmip"), os.Symlink(x.self, m.dir+"/usr/sbin/fence_zvm"))
 		if !x.options.playground {
-			errs = append(errs, put(m.dir+"/scripted", "", 0o644))
+			errs = append(errs, writeFile(m.dir+"/scripted", "", 0o644))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// reach is the address at which luci finds a node: in the network of the simulated
+// ricciAddress is the address at which luci finds a node: in the network of the simulated
 // z/VM, which without namespaces is a part of 127.0.0.0/8.
-func (x *scene) reach(m *member) string {
+func (x *scene) ricciAddress(m *member) string {
 	address, _, _ := strings.Cut(m.address, "/")
-	return x.vm[:strings.LastIndex(x.vm, ".")] + address[strings.LastIndex(address, "."):]
+	return x.zvmAddress[:strings.LastIndex(x.zvmAddress, ".")] + address[strings.LastIndex(address, "."):]
 }
 
 // ricciPrograms are the two halves of ricci, or none if the demo has no luci. With
@@ -118,7 +120,7 @@ func (t tool) ricciPrograms(self string, relocated bool) []sandbox.Program {
 
 func (x *scene) luciCommand(args ...string) platform.Cmd {
 	return platform.Cmd{Path: x.self, Args: append([]string{"luci", "--state", "/state"}, args...),
-		Env: []string{"HAOBOX_ROOT=" + x.dir + "/luci", "TZ=" + x.env.Getenv("TZ"), marked(x.dir)}}
+		Env: []string{"HAOBOX_ROOT=" + x.dir + "/luci", "TZ=" + x.env.Getenv("TZ"), storyMark(x.dir)}}
 }
 
 // configureLuci runs a command of luci that reads the password.
@@ -136,7 +138,7 @@ func (x *scene) showCluster(ctx context.Context, nodes []*member) error {
 		if err := x.awaitRicci(ctx, m); err != nil {
 			return err
 		}
-		args = append(args, m.name+"="+x.reach(m))
+		args = append(args, m.name+"="+x.ricciAddress(m))
 	}
 	return x.configureLuci(ctx, args...)
 }
@@ -148,12 +150,12 @@ func (x *scene) awaitRicci(ctx context.Context, m *member) error {
 	}
 	return x.eventually(ctx, "ricci of "+m.name+" answers", func() bool {
 		return listens("unix", m.dir+"/r/haobox/ricci-worker.sock") &&
-			listens("tcp", net.JoinHostPort(x.reach(m), strconv.Itoa(ricci.Port)))
+			listens("tcp", net.JoinHostPort(x.ricciAddress(m), strconv.Itoa(ricci.Port)))
 	})
 }
 
-// startLuci starts luci and opens the door to it, until living ends.
-func (x *scene) startLuci(ctx, living context.Context, all *sync.WaitGroup) error {
+// startLuci starts luci and opens the door to it, until lifetime ends.
+func (x *scene) startLuci(ctx, lifetime context.Context, all *sync.WaitGroup) error {
 	if err := x.configureLuci(ctx, "--set-password", luciUser, "--admin"); err != nil {
 		return err
 	}
@@ -164,28 +166,28 @@ func (x *scene) startLuci(ctx, living context.Context, all *sync.WaitGroup) erro
 	defer out.Close()
 	cmd := x.luciCommand("--listen", "127.0.0.1:0")
 	cmd.Stdout, cmd.Stderr = out, out
-	luci, err := x.env.Runner.Start(living, cmd)
+	luci, err := x.env.Runner.Start(lifetime, cmd)
 	if err != nil {
 		return err
 	}
 	all.Go(func() { _, _ = luci.Wait() })
 	c := x.console
-	var said []byte
+	var output []byte
 	if err := x.eventually(ctx, "luci listens", func() (found bool) {
-		said, _ = os.ReadFile(out.Name())
-		_, rest, _ := strings.Cut(string(said), "luci is at https://")
-		c.inside, _, found = strings.Cut(rest, "/")
+		output, _ = os.ReadFile(out.Name())
+		_, rest, _ := strings.Cut(string(output), "luci is at https://")
+		c.luciAddress, _, found = strings.Cut(rest, "/")
 		return found
 	}); err != nil {
-		return fmt.Errorf("%w: %s", err, said)
+		return fmt.Errorf("%w: %s", err, output)
 	}
-	context.AfterFunc(living, func() { c.door.Close() })
+	context.AfterFunc(lifetime, func() { c.listener.Close() })
 	all.Go(func() {
-		for living.Err() == nil {
-			if conn, err := c.door.Accept(); err == nil {
-				all.Go(func() { c.forward(living, conn) })
+		for lifetime.Err() == nil {
+			if conn, err := c.listener.Accept(); err == nil {
+				all.Go(func() { c.forward(lifetime, conn) })
 			} else {
-				_ = x.env.Clock.Sleep(living, lookEvery)
+				_ = x.env.Clock.Sleep(lifetime, pollInterval)
 			}
 		}
 	})
@@ -197,11 +199,11 @@ func (x *scene) startLuci(ctx, living context.Context, all *sync.WaitGroup) erro
 func (c *console) forward(ctx context.Context, browser net.Conn) {
 	defer browser.Close()
 	defer context.AfterFunc(ctx, func() { browser.Close() })()
-	in, to := bufio.NewReader(browser), c.inside
+	in, to := bufio.NewReader(browser), c.luciAddress
 	if first, err := in.Peek(1); err != nil {
 		return
-	} else if first[0] != tlsHandshake && c.room != "" {
-		to = c.room
+	} else if first[0] != tlsHandshake && c.roomAddress != "" {
+		to = c.roomAddress
 	}
 	server, err := net.DialTimeout("tcp", to, readyLimit)
 	if err != nil {
@@ -216,5 +218,5 @@ func (c *console) forward(ctx context.Context, browser net.Conn) {
 
 // login says how to get in.
 func (c *console) login() string {
-	return fmt.Sprintf("https://%s/  user %s, password %s", c.door.Addr(), luciUser, c.password)
+	return fmt.Sprintf("https://%s/  user %s, password %s", c.listener.Addr(), luciUser, c.password)
 }

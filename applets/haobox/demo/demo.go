@@ -34,7 +34,7 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, fmt.Errorf("there is no demonstration %q", c.Args().First()), true)
 			}
-			return t.tellFence(c.Context, demoLogoff)
+			return t.runFenceDemo(c.Context, demoLogoff)
 		},
 	}
 }

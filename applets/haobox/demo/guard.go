@@ -20,8 +20,8 @@ const (
 	storyFile = ".story"
 )
 
-// marked is the variable that tells the processes of the story in dir.
-func marked(dir string) string { return storyVariable + "=" + dir }
+// storyMark is the variable that tells the processes of the story in dir.
+func storyMark(dir string) string { return storyVariable + "=" + dir }
 
 func (t tool) demoGuard() *cli.Command {
 	return &cli.Command{Name: "guard", Hidden: true, Usage: "a process of the others",
@@ -39,7 +39,7 @@ func (t tool) guard(dir string) error {
 	if _, err := io.Copy(io.Discard, t.env.Stdin); err != nil {
 		return cmdline.Fail("haobox demo guard: %v", err)
 	}
-	proc.KillMarked(marked(dir))
+	proc.KillMarked(storyMark(dir))
 	if err := os.RemoveAll(dir); err != nil {
 		return cmdline.Fail("haobox demo guard: %v", err)
 	}

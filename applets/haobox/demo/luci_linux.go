@@ -33,8 +33,8 @@ const (
 	// bootTime passes between a guest's logon and its first process. It lets fenced
 	// finish first, as on a real machine. Ours.
 	bootTime = 3 * time.Second
-	// operatorEvery is the time between two looks for guests that were logged on.
-	operatorEvery = 200 * time.Millisecond
+	// logonPollInterval is the time between two looks for guests that were logged on.
+	logonPollInterval = 200 * time.Millisecond
 	// sharedDisk is the device of the manual's GFS2 file system.
 	sharedDisk = "/dev/mapper/vg_cluster-ha_lv"
 	// mountGFS2 is a helper for mount(8). All nodes share one kernel, so they can
@@ -45,15 +45,15 @@ const (
 // playground is "haobox demo luci": machines that are left to the user.
 type playground struct {
 	*scene
-	living context.Context
+	lifetime context.Context
 	// power is held while a node is booted, crashed or looked at.
 	power sync.Mutex
 	qdisk bool
 }
 
-// play sets the playground up, and runs it until living ends. ctx limits the setup.
-func (x *scene) play(ctx, living context.Context, all *sync.WaitGroup) error {
-	p := &playground{scene: x, living: living}
+// runPlayground sets the playground up, and runs it until lifetime ends. ctx limits the setup.
+func (x *scene) runPlayground(ctx, lifetime context.Context, all *sync.WaitGroup) error {
+	p := &playground{scene: x, lifetime: lifetime}
 	x.story.heading("haobox demo: three clusters and three free nodes in luci")
 	x.nodes = x.members(3)
 	slices.SortFunc(x.nodes, func(a, b *member) int { return strings.Compare(a.name, b.name) })
@@ -62,15 +62,15 @@ func (x *scene) play(ctx, living context.Context, all *sync.WaitGroup) error {
 	if err := p.prepare(ctx, shown); err != nil {
 		return err
 	}
-	for _, text := range x.missing {
-		x.story.tell("left out", "%s", text)
+	for _, text := range x.omissions {
+		x.story.log("left out", "%s", text)
 	}
 	for _, m := range x.nodes {
-		if err := x.boot(living, m); err != nil {
+		if err := x.boot(lifetime, m); err != nil {
 			return err
 		}
 	}
-	defer p.operate()()
+	defer p.rebootOnLogon()()
 	for _, s := range shown {
 		if err := p.present(ctx, s); err != nil {
 			return err
@@ -81,17 +81,17 @@ func (x *scene) play(ctx, living context.Context, all *sync.WaitGroup) error {
 			return err
 		}
 	}
-	on, err := x.onScript()
-	if err := errors.Join(err, p.openRoom(all), x.startLuci(ctx, living, all)); err != nil {
+	on, err := x.writeOnScript()
+	if err := errors.Join(err, p.openRoom(all), x.startLuci(ctx, lifetime, all)); err != nil {
 		return err
 	}
-	if x.private {
-		on = "nsenter -t " + x.outer + " -m -p " + on
+	if x.inNamespaces {
+		on = "nsenter -t " + x.outerPID + " -m -p " + on
 	}
 	fmt.Fprintf(x.env.Stdout, "\n%s\nCrash a node:       http://%s/%s\nCommands on a node: %s SHOP1 clustat\n",
-		p.hints(), x.console.door.Addr(), x.console.password, on)
+		p.hints(), x.console.listener.Addr(), x.console.password, on)
 	x.story.heading("It runs until you press Ctrl-C.")
-	<-living.Done()
+	<-lifetime.Done()
 	return nil
 }
 
@@ -102,14 +102,14 @@ func (p *playground) hints() string {
 	fmt.Fprintf(&b, "luci: %s\nIts certificate is self-signed, so your browser will warn you.\n\n"+
 		"To build the manual's cluster:\n", p.console.login())
 	for _, m := range p.nodes[:3] {
-		row("node "+m.name, "ricci hostname "+p.reach(m)+", the same password as above")
+		row("node "+m.name, "ricci hostname "+p.ricciAddress(m)+", the same password as above")
 	}
-	row("fence device", "z/VM over TCP/IP at "+p.vm+", user CMANAGER, password SECRET")
+	row("fence device", "z/VM over TCP/IP at "+p.zvmAddress+", user CMANAGER, password SECRET")
 	row("fence instance", "the virtual machine has the name of the node")
 	if p.device != "" {
 		row("GFS2", sharedDisk+" on /var/www/html (ext4 stands in for it)")
 	}
-	if p.private {
+	if p.inNamespaces {
 		row("IP address", serviceAddress+"/24")
 	}
 	if p.web.name == "apache2" {
@@ -127,29 +127,30 @@ func (p *playground) prepare(ctx context.Context, shown []*showcase) error {
 		return err
 	}
 	// The manual's form has no fields for the port and the certificate.
-	err := p.startVM(p.living, "--listen", "tls:"+p.vm+":44444", "--tls-write-cert", p.dir+"/zvm.pem", "--on-logon",
+	err := p.startVM(p.lifetime, "--listen", "tls:"+p.zvmAddress+":44444", "--tls-write-cert",
+		p.dir+"/zvm.pem", "--on-logon",
 		`touch "`+p.dir+`/$1.logon"`)
 	errs := []error{err, p.prepareConsole(), p.hostEngine(p.engine())}
 	for _, s := range shown {
 		errs = append(errs, s.install(p.scene), p.hostEngine(s.nodes[0].engine))
 	}
 	for _, m := range p.nodes {
-		errs = append(errs, put(m.dir+"/etc/init.d/demo", pretender(m, "demo"), 0o755),
-			put(m.dir+"/usr/sbin/mount.gfs2", mountGFS2, 0o755),
-			put(m.dir+"/etc/httpd/conf/httpd.conf", apacheConf("/etc/httpd", "/var/www/html"), 0o644))
+		errs = append(errs, writeFile(m.dir+"/etc/init.d/demo", dummyInitScript(m, "demo"), 0o755),
+			writeFile(m.dir+"/usr/sbin/mount.gfs2", mountGFS2, 0o755),
+			writeFile(m.dir+"/etc/httpd/conf/httpd.conf", apacheConf("/etc/httpd", "/var/www/html"), 0o644))
 		for _, dir := range []string{"/etc/cluster", "/var/lib/haobox", "/var/lib/ricci", "/var/www/html",
 			resource.AgentDir} {
 			errs = append(errs, os.MkdirAll(m.dir+dir, 0o755))
 		}
 	}
-	if err := errors.Join(errs...); err != nil || !p.private {
+	if err := errors.Join(errs...); err != nil || !p.inNamespaces {
 		return err
 	}
 	if p.web.name != "apache2" {
-		p.without("Apache: Debian's apache2 is not installed")
+		p.noteOmission("Apache: Debian's apache2 is not installed")
 	}
-	if err := p.disks(ctx); err != nil {
-		p.without("shared disks: %v", err)
+	if err := p.makeDisks(ctx); err != nil {
+		p.noteOmission("shared disks: %v", err)
 	}
 	return sandbox.Bind{From: p.dir + "/hosts", At: "/etc/hosts"}.Mount() // for luci
 }
@@ -163,13 +164,13 @@ func (p *playground) hostEngine(engine string) error {
 	}
 	stop, err := localbus.Host(dir)
 	if err == nil {
-		context.AfterFunc(p.living, stop)
+		context.AfterFunc(p.lifetime, stop)
 	}
 	return err
 }
 
-// devices makes the /dev of the nodes, which has none of the machine's disks.
-func devices(dir string) error {
+// makeDevices makes the /dev of the nodes, which has none of the machine's disks.
+func makeDevices(dir string) error {
 	err := os.MkdirAll(dir+"/dev/shm", 0o755)
 	for _, name := range []string{"/dev/null", "/dev/zero", "/dev/random", "/dev/urandom"} {
 		err = cmp.Or(err, copyDevice(name, dir+name))
@@ -188,25 +189,25 @@ func copyDevice(from, to string) error {
 	return syscall.Chmod(to, st.Mode&0o777)
 }
 
-// disks makes the manual's file system and its quorum disk.
-func (p *playground) disks(ctx context.Context) error {
-	if err := p.disk(ctx, p.living); err != nil {
+// makeDisks makes the manual's file system and its quorum disk.
+func (p *playground) makeDisks(ctx context.Context) error {
+	if err := p.makeDisk(ctx, p.lifetime); err != nil {
 		return err
 	}
 	file := p.dir + "/qdisk"
-	if err := cmp.Or(copyDevice(p.device, p.dir+sharedDisk), put(file, "", 0o600),
+	if err := cmp.Or(copyDevice(p.device, p.dir+sharedDisk), writeFile(file, "", 0o600),
 		os.Truncate(file, 16<<20)); err != nil {
 		return err
 	}
 	if _, err := os.Stat(config.Path); err == nil {
-		p.without("the quorum disk: this machine's own cluster would see it")
+		p.noteOmission("the quorum disk: this machine's own cluster would see it")
 		return nil
 	}
 	loop, err := sandbox.Loop(file)
 	if err != nil {
 		return err
 	}
-	context.AfterFunc(p.living, func() { loop.Close() })
+	context.AfterFunc(p.lifetime, func() { loop.Close() })
 	_, err = p.run(ctx, "mkqdisk",
 		platform.Cmd{Path: p.self, Args: []string{"mkqdisk", "-c", loop.Name(), "-l", "QDISK"},
 			Stdin: strings.NewReader("y\n"), Stdout: io.Discard, Limit: mkfsLimit})
@@ -215,9 +216,9 @@ func (p *playground) disks(ctx context.Context) error {
 	return err
 }
 
-// machine is process 1 of a node of the playground. address is "" without
+// runPlaygroundNode is process 1 of a node of the playground. address is "" without
 // namespaces.
-func (t tool) machine(ctx context.Context, dir, address string) error {
+func (t tool) runPlaygroundNode(ctx context.Context, dir, address string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -249,14 +250,14 @@ func (t tool) machine(ctx context.Context, dir, address string) error {
 	return sandbox.Init(ctx, append(t.ricciPrograms(self, false), boot))
 }
 
-// operate boots each node that z/VM has logged on or that wants a reboot, until
+// rebootOnLogon boots each node that z/VM has logged on or that wants a reboot, until
 // stop is called.
-func (p *playground) operate() (stop func()) {
-	ctx, cancel := context.WithCancel(p.living)
+func (p *playground) rebootOnLogon() (stop func()) {
+	ctx, cancel := context.WithCancel(p.lifetime)
 	var all sync.WaitGroup
 	for _, m := range p.nodes {
 		all.Go(func() {
-			for p.env.Clock.Sleep(ctx, operatorEvery) == nil {
+			for p.env.Clock.Sleep(ctx, logonPollInterval) == nil {
 				if os.Remove(p.dir+"/"+m.name+".logon") != nil {
 					continue
 				}
@@ -265,7 +266,7 @@ func (p *playground) operate() (stop func()) {
 					return
 				}
 				p.power.Lock()
-				if err := p.boot(p.living, m); err != nil {
+				if err := p.boot(p.lifetime, m); err != nil {
 					fmt.Fprintf(p.env.Stdout, "%s does not boot: %v\n", m.name, err)
 				}
 				p.power.Unlock()
@@ -279,7 +280,7 @@ func (p *playground) operate() (stop func()) {
 func (p *playground) crash(ctx context.Context, m *member) {
 	p.power.Lock()
 	defer p.power.Unlock()
-	if m.alive() && p.powerOff(ctx, p.dir, m.name) == nil {
+	if m.isAlive() && p.powerOff(ctx, p.dir, m.name) == nil {
 		<-m.ended
 	}
 }
@@ -291,9 +292,9 @@ func (p *playground) openRoom(all *sync.WaitGroup) error {
 	if err != nil {
 		return fmt.Errorf("open a port for the machine room: %w", err)
 	}
-	p.console.room = l.Addr().String()
+	p.console.roomAddress = l.Addr().String()
 	s := &http.Server{Handler: http.HandlerFunc(p.serveRoom), ReadHeaderTimeout: readyLimit}
-	context.AfterFunc(p.living, func() { s.Close() })
+	context.AfterFunc(p.lifetime, func() { s.Close() })
 	all.Go(func() { _ = s.Serve(l) })
 	return nil
 }
@@ -309,16 +310,16 @@ func (p *playground) serveRoom(w http.ResponseWriter, r *http.Request) {
 		case "Crash":
 			p.crash(r.Context(), m)
 		case "Boot":
-			_ = put(p.dir+"/"+m.name+".logon", "", 0o600) // if it fails, the page shows a node that stays down
+			_ = writeFile(p.dir+"/"+m.name+".logon", "", 0o600) // if it fails, the page shows a node that stays down
 		}
 		p.power.Lock()
 		state, action := "running", "Crash"
-		if !m.alive() {
+		if !m.isAlive() {
 			state, action = "down", "Boot"
 		}
 		p.power.Unlock()
 		fmt.Fprintf(&rows, "<tr><th scope=row>%[1]s<td>%[2]s<td>%[3]s<td>"+
-			"<button name=%[1]s value=%[4]s>%[4]s %[1]s</button>\n", m.name, p.reach(m), state, action)
+			"<button name=%[1]s value=%[4]s>%[4]s %[1]s</button>\n", m.name, p.ricciAddress(m), state, action)
 	}
 	if r.Method == http.MethodPost {
 		http.Redirect(w, r, r.URL.Path, http.StatusSeeOther)

@@ -28,9 +28,9 @@ const (
 	// corosyncToken is corosync's token in the story, in ms: its default before
 	// version 3.1, which a machine that is busy keeps.
 	corosyncToken = 1000
-	// lookEvery is the time between two looks at the service's state: how exact
+	// pollInterval is the time between two looks at the service's state: how exact
 	// "detected after" is.
-	lookEvery = 10 * time.Millisecond
+	pollInterval = 10 * time.Millisecond
 	// actLimit bounds a wait of the story, and serviceLimit all of it. Our choice: real
 	// daemons on a machine that has other things to do.
 	actLimit     = time.Minute
@@ -73,70 +73,70 @@ type webServer struct {
 type scene struct {
 	tool
 	self, dir string
-	// private: nodes have namespaces, and the service an address and, if device
+	// inNamespaces: nodes have namespaces, and the service an address and, if device
 	// is not "", a file system.
-	private bool
+	inNamespaces bool
 	// corosync: the nodes have corosync, and not the embedded engine.
-	corosync bool
-	outer    string        // the stage's process number outside
-	host     *sandbox.Host // the client's, if it is private
-	vm       string        // address of the simulated z/VM
-	address  string        // address and port of the web server
-	device   string
-	web      webServer
-	missing  []string
+	corosync   bool
+	outerPID   string        // the stage's process number outside
+	host       *sandbox.Host // the client's, if it is private
+	zvmAddress string        // address of the simulated z/VM
+	address    string        // address and port of the web server
+	device     string
+	web        webServer
+	omissions  []string
 
-	options serviceOptions
-	asks    *client
-	table   []act // one row for each act played
-	story   *story
-	z       *zvm
-	console *console  // nil without luci
-	nodes   []*member // the survivor, the one that is frozen
+	options   serviceOptions
+	client    *client
+	results   []actResult // one row for each act played
+	story     *story
+	simulator *zvm
+	console   *console  // nil without luci
+	nodes     []*member // the survivor, the one that is frozen
 
-	mu   sync.Mutex
-	seen []sight
+	mu           sync.Mutex
+	observations []observation
 }
 
-// sight is what rgmanager of CNODE2 shows from a time on.
-type sight struct {
+// observation is what rgmanager of CNODE2 shows from a time on.
+type observation struct {
 	at    time.Time
 	state api.ServiceState
 	owner string
-	// lost: CNODE1 is not a member, or has no rgmanager.
-	lost bool
+	// nodeLost: CNODE1 is not a member, or has no rgmanager.
+	nodeLost bool
 }
 
-// same reports whether nothing has changed but the time.
-func (s sight) same(as sight) bool {
-	return s.state == as.state && s.owner == as.owner && s.lost == as.lost
+// equalButForTime reports whether nothing has changed but the time.
+func (s observation) equalButForTime(as observation) bool {
+	return s.state == as.state && s.owner == as.owner && s.nodeLost == as.nodeLost
 }
 
-// without notes something that this story lacks.
-func (x *scene) without(format string, args ...any) {
-	x.missing = append(x.missing, fmt.Sprintf(format, args...))
+// noteOmission notes something that this story lacks.
+func (x *scene) noteOmission(format string, args ...any) {
+	x.omissions = append(x.omissions, fmt.Sprintf(format, args...))
 }
 
-// tell tells the story.
-func (x *scene) tell(ctx context.Context, o serviceOptions) error {
+// perform tells the story.
+func (x *scene) perform(ctx context.Context, o serviceOptions) error {
 	x.story = &story{out: x.env.Stdout, now: x.env.Clock.Now, start: x.env.Clock.Now()}
 	if proc.IsTerminal(x.env.Stdout) && x.env.Getenv("TERM") != "dumb" {
-		x.story.live, x.story.color = true, x.env.Getenv("NO_COLOR") == "" // no-color.org
+		x.story.isTerminal, x.story.color = true, x.env.Getenv("NO_COLOR") == "" // no-color.org
 	}
 	x.options, x.nodes = o, x.members(o.nodes)
 	acting, cancel := context.WithTimeout(ctx, serviceLimit)
 	defer cancel()
 	// Processes and goroutines outlive the acts if the cluster is kept.
-	living, end := context.WithCancel(ctx)
+	lifetime, end := context.WithCancel(ctx)
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer end()
 	defer x.stop()
-	play := x.acts
+	play := x.playActs
 	if o.playground {
-		play = x.play
+		play = x.runPlayground
 	}
-	err := play(acting, living, &all)
+	err := play(acting, lifetime, &all)
 	switch {
 	case o.playground && err == nil:
 		return nil
@@ -147,20 +147,20 @@ func (x *scene) tell(ctx context.Context, o serviceOptions) error {
 		return err
 	}
 	if o.keep {
-		x.howToPlay()
-		x.reboots(ctx, living)
+		x.printInstructions()
+		x.rebootFencedNodes(ctx, lifetime)
 		x.story.heading("The end: everything is stopped and removed")
 	}
 	return nil
 }
 
-// reboots boots nodes that were switched off, until ctx ends.
-func (x *scene) reboots(ctx, living context.Context) {
+// rebootFencedNodes boots nodes that were switched off, until ctx ends.
+func (x *scene) rebootFencedNodes(ctx, lifetime context.Context) {
 	for {
 		i := -1
 		for i < 0 {
-			i = slices.IndexFunc(x.nodes, func(m *member) bool { return !m.alive() })
-			if x.env.Clock.Sleep(ctx, lookEvery) != nil {
+			i = slices.IndexFunc(x.nodes, func(m *member) bool { return !m.isAlive() })
+			if x.env.Clock.Sleep(ctx, pollInterval) != nil {
 				return
 			}
 		}
@@ -170,7 +170,7 @@ func (x *scene) reboots(ctx, living context.Context) {
 		// to know that it was off; here it would be too quick. One that nobody logs
 		// on boots in the end, to be played with.
 		_ = x.eventually(ctx, m.name+" is logged on", func() bool {
-			lines, err := x.z.log(ctx)
+			lines, err := x.simulator.log(ctx)
 			on := slices.ContainsFunc(lines, func(l smapid.LogLine) bool {
 				return l.Time.After(off) && strings.Contains(l.Line, "LOGON") && strings.Contains(l.Line, m.name)
 			})
@@ -183,18 +183,18 @@ func (x *scene) reboots(ctx, living context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		x.story.tell(m.name, "was switched off, and boots")
-		if err := x.boot(living, m); err != nil {
+		x.story.log(m.name, "was switched off, and boots")
+		if err := x.boot(lifetime, m); err != nil {
 			if ctx.Err() == nil {
-				x.story.tell(m.name, "does not boot: %v", err)
+				x.story.log(m.name, "does not boot: %v", err)
 			}
 			return
 		}
 	}
 }
 
-// alive reports whether a node's first process is there, frozen or not.
-func (m *member) alive() bool {
+// isAlive reports whether a node's first process is there, frozen or not.
+func (m *member) isAlive() bool {
 	select {
 	case <-m.ended:
 		return false
@@ -211,38 +211,40 @@ func (x *scene) stop() {
 			<-m.ended
 		}
 	}
-	if x.z != nil {
-		x.z.stop()
+	if x.simulator != nil {
+		x.simulator.stop()
 	}
 }
 
 // prepare makes the folders, the file system, the configuration and the
 // simulated z/VM.
-func (x *scene) prepare(ctx, living context.Context) error {
+func (x *scene) prepare(ctx, lifetime context.Context) error {
 	if err := cmp.Or(os.MkdirAll(x.dir+"/www", 0o755), os.MkdirAll(x.dir+"/httpd", 0o755),
 		x.linkApplets()); err != nil {
 		return err
 	}
-	if x.private {
-		if err := x.disk(ctx, living); err != nil {
-			x.without("the file system: %v", err)
+	if x.inNamespaces {
+		if err := x.makeDisk(ctx, lifetime); err != nil {
+			x.noteOmission("the file system: %v", err)
 		}
 	}
 	if x.device == "" {
-		if err := putPage(x.dir + "/www"); err != nil {
+		if err := writePage(x.dir + "/www"); err != nil {
 			return err
 		}
 	}
 	if err := x.prepareWeb(); err != nil {
 		return err
 	}
-	if err := x.startVM(living); err != nil {
+	if err := x.startVM(lifetime); err != nil {
 		return err
 	}
 	return x.configure(1, 1)
 }
 
-func putPage(dir string) error { return put(dir+"/index.html", "<h1>"+demoPage+"</h1>\n", 0o644) }
+func writePage(dir string) error {
+	return writeFile(dir+"/index.html", "<h1>"+demoPage+"</h1>\n", 0o644)
+}
 
 // linkApplets makes the folder in which the nodes find their commands.
 func (x *scene) linkApplets() error {
@@ -266,16 +268,16 @@ func (x *scene) startVM(ctx context.Context, options ...string) (err error) {
 		return err
 	}
 	off := fmt.Sprintf(`[ ! -e "%[1]s/$1.pid" ] || "%[1]s/bin/haobox" demo service-off "%[1]s" "$1"`, x.dir)
-	x.z, err = x.startZVM(ctx, x.self, x.dir, x.vm, strings.Join(names, ","), x.options.logoff,
+	x.simulator, err = x.startZVM(ctx, x.self, x.dir, x.zvmAddress, strings.Join(names, ","), x.options.logoff,
 		append(options, "--on-logoff", off)...)
 	return err
 }
 
-// disk makes a file system with the page on a loop device, which all nodes see until
-// living ends.
-func (x *scene) disk(ctx, living context.Context) error {
+// makeDisk makes a file system with the page on a loop device, which all nodes see until
+// lifetime ends.
+func (x *scene) makeDisk(ctx, lifetime context.Context) error {
 	page, file := x.dir+"/page", x.dir+"/disk"
-	if err := cmp.Or(putPage(page), put(file, "", 0o600), os.Truncate(file, 16<<20)); err != nil {
+	if err := cmp.Or(writePage(page), writeFile(file, "", 0o600), os.Truncate(file, 16<<20)); err != nil {
 		return err
 	}
 	mkfs := platform.Cmd{
@@ -289,7 +291,7 @@ func (x *scene) disk(ctx, living context.Context) error {
 		return err
 	}
 	x.device = dev.Name()
-	context.AfterFunc(living, func() { _ = dev.Close() })
+	context.AfterFunc(lifetime, func() { _ = dev.Close() })
 	return nil
 }
 
@@ -301,7 +303,7 @@ func (x *scene) configure(version, nofailback int) error {
 			"      <fs name=\"ZHA-FS\" device=\"%s\" fstype=\"ext4\" mountpoint=\"%s/www\" force_unmount=\"1\"/>\n",
 			x.device, x.dir)
 	}
-	if x.private {
+	if x.inNamespaces {
 		fmt.Fprintf(&resources, "      <ip address=\"%s/24\" sleep_time=\"0\"/>\n", serviceAddress)
 	}
 	fmt.Fprintf(&resources, "      %s\n", x.web.resource)
@@ -323,35 +325,36 @@ func (x *scene) configure(version, nofailback int) error {
 		fmt.Fprintf(&nodes, node, i+1)
 		fmt.Fprintf(&domain, "        <failoverdomainnode name=\"CNODE%[1]d\" priority=\"%[1]d\"/>\n", i+1)
 	}
-	text := fmt.Sprintf(sceneConf, version, votes, totem, nodes.String(), x.vm, x.z.port, nofailback, domain.String(),
+	text := fmt.Sprintf(sceneConf, version, votes, totem, nodes.String(), x.zvmAddress, x.simulator.port, nofailback,
+		domain.String(),
 		resources.String())
 	for _, m := range x.nodes {
-		if err := put(m.conf(), text, 0o600); err != nil {
+		if err := writeFile(m.conf(), text, 0o600); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// ends waits for the end of an act, when the service runs on m and answers, and
+// finishAct waits for the end of an act, when the service runs on m and answers, and
 // adds its row.
-func (x *scene) ends(ctx context.Context, m *member, row *act) error {
-	lost, back, err := x.runsOn(ctx, m, row.start)
+func (x *scene) finishAct(ctx context.Context, m *member, row *actResult) error {
+	lost, back, err := x.awaitService(ctx, m, row.startedAt)
 	if err != nil {
 		return err
 	}
-	row.counted, row.lost = true, lost
+	row.hasLossCount, row.lostRequests = true, lost
 	if lost == 0 {
-		x.story.tell("client", "lost no request; the service is on %s", m.name)
+		x.story.log("client", "lost no request; the service is on %s", m.name)
 	} else {
-		row.back = back
-		x.story.at(back, "client", "is answered again by %s, after %.3f s; %d requests were lost",
-			m.name, back.Sub(row.start).Seconds(), lost)
+		row.recoveredAt = back
+		x.story.logAt(back, "client", "is answered again by %s, after %.3f s; %d requests were lost",
+			m.name, back.Sub(row.startedAt).Seconds(), lost)
 		if err := x.showNeighbour(); err != nil {
 			return err
 		}
 	}
-	x.table = append(x.table, *row)
+	x.results = append(x.results, *row)
 	return nil
 }
 
@@ -371,36 +374,36 @@ func (x *scene) showNeighbour() error {
 			whose = n.name + "'s"
 		}
 	}
-	x.story.tell("client", "finds %s at %v, %s eth0", serviceAddress, mac, whose)
+	x.story.log("client", "finds %s at %v, %s eth0", serviceAddress, mac, whose)
 	return nil
 }
 
-// daemons are what a node starts.
-func (x *scene) daemons() string {
+// daemonNames are what a node starts.
+func (x *scene) daemonNames() string {
 	if x.corosync {
 		return "corosync, fenced, rgmanager"
 	}
 	return "fenced, rgmanager"
 }
 
-// waitShown is after what time of waiting the story says what for. Our choice.
-const waitShown = 300 * time.Millisecond
+// progressDelay is after what time of waiting the story says what for. Our choice.
+const progressDelay = 300 * time.Millisecond
 
-// waiting shows, on a terminal, for what the story waits. It is called again and
+// showProgress shows, on a terminal, for what the story waits. It is called again and
 // again, until rest.
-func (s *story) waiting(what string) {
+func (s *story) showProgress(what string) {
 	now := s.now()
-	if s.waits.IsZero() {
-		s.waits = now
+	if s.waitingSince.IsZero() {
+		s.waitingSince = now
 	}
-	if !s.live || now.Sub(s.waits) < waitShown {
+	if !s.isTerminal || now.Sub(s.waitingSince) < progressDelay {
 		return
 	}
 	line := fmt.Sprintf("%8.1f s  %-12s %s", now.Sub(s.start).Seconds(), "...", "waiting until "+what)
-	if line != s.pending {
+	if line != s.progressLine {
 		fmt.Fprint(s.out, clearLine+s.paint(faint, line))
 	}
-	s.pending = line
+	s.progressLine = line
 }
 
 // eventually looks again and again, at most for actLimit, and tells who watches
@@ -408,10 +411,10 @@ func (s *story) waiting(what string) {
 func (x *scene) eventually(ctx context.Context, what string, look func() bool) error {
 	within, cancel := context.WithTimeout(ctx, actLimit)
 	defer cancel()
-	defer x.story.rest()
+	defer x.story.clearProgress()
 	for !look() {
-		x.story.waiting(what)
-		switch err := x.env.Clock.Sleep(within, lookEvery); {
+		x.story.showProgress(what)
+		switch err := x.env.Clock.Sleep(within, pollInterval); {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err != nil:
@@ -421,8 +424,8 @@ func (x *scene) eventually(ctx context.Context, what string, look func() bool) e
 	return nil
 }
 
-// epilogue shows the logs and the table.
-func (x *scene) epilogue(ctx context.Context) error {
+// printSummary shows the logs and the table.
+func (x *scene) printSummary(ctx context.Context) error {
 	for _, f := range []struct {
 		name, title string
 		first       []string
@@ -438,7 +441,7 @@ func (x *scene) epilogue(ctx context.Context) error {
 		x.story.heading("Act 4 in /var/log/cluster/" + f.name + ".log of CNODE2" + f.title)
 		x.printLines(string(log), f.first, f.last)
 	}
-	lines, err := x.z.log(ctx)
+	lines, err := x.simulator.log(ctx)
 	if err != nil {
 		return err
 	}
@@ -453,8 +456,8 @@ func (x *scene) epilogue(ctx context.Context) error {
 	x.story.heading("clustat on CNODE2")
 	fmt.Fprint(x.env.Stdout, text)
 	x.story.heading("What it took; the client asked every 10 ms and gave up after " +
-		strconv.Itoa(int(askLimit.Milliseconds())) + " ms")
-	x.story.table(x.table)
+		strconv.Itoa(int(requestLimit.Milliseconds())) + " ms")
+	x.story.printResults(x.results)
 	fmt.Fprintln(x.env.Stdout)
 	return nil
 }
@@ -475,42 +478,42 @@ func (x *scene) status(ctx context.Context, m *member) (st api.Status, service a
 
 // watch notes the changes of what a node's rgmanager shows.
 func (x *scene) watch(ctx context.Context, m *member) {
-	last := sight{} // 0 is not a state
-	for x.env.Clock.Sleep(ctx, lookEvery) == nil {
+	last := observation{} // 0 is not a state
+	for x.env.Clock.Sleep(ctx, pollInterval) == nil {
 		st, s, ok := x.status(ctx, m)
-		now := sight{at: x.env.Clock.Now(), state: s.State, owner: st.NodeName(s.Owner),
-			lost: slices.ContainsFunc(st.Nodes, func(n api.Node) bool {
+		now := observation{at: x.env.Clock.Now(), state: s.State, owner: st.NodeName(s.Owner),
+			nodeLost: slices.ContainsFunc(st.Nodes, func(n api.Node) bool {
 				return n.Name == x.nodes[1].name && (!n.Online || !n.RGManager)
 			})}
-		if !ok || now.same(last) {
+		if !ok || now.equalButForTime(last) {
 			continue
 		}
 		last = now
 		x.mu.Lock()
-		x.seen = append(x.seen, now)
+		x.observations = append(x.observations, now)
 		x.mu.Unlock()
 	}
 }
 
-// noticed is when rgmanager first showed something after a time.
-func (x *scene) noticed(
-	ctx context.Context, what string, from time.Time, is func(sight) bool,
+// awaitObservation is when rgmanager first showed something after a time.
+func (x *scene) awaitObservation(
+	ctx context.Context, what string, from time.Time, is func(observation) bool,
 ) (at time.Time, err error) {
 	err = x.eventually(ctx, what, func() bool {
 		x.mu.Lock()
 		defer x.mu.Unlock()
-		i := slices.IndexFunc(x.seen, func(s sight) bool { return s.at.After(from) && is(s) })
+		i := slices.IndexFunc(x.observations, func(s observation) bool { return s.at.After(from) && is(s) })
 		if i >= 0 {
-			at = x.seen[i].at
+			at = x.observations[i].at
 		}
 		return i >= 0
 	})
 	return at, err
 }
 
-// runsOn waits until the service is started on a node, and a request made
+// awaitService waits until the service is started on a node, and a request made
 // afterwards was answered. It returns the client's outage since a time.
-func (x *scene) runsOn(ctx context.Context, m *member, since time.Time) (lost int, back time.Time, err error) {
+func (x *scene) awaitService(ctx context.Context, m *member, since time.Time) (lost int, back time.Time, err error) {
 	if err := x.eventually(ctx, "ZHA_WEBSERVICE is started on "+m.name, func() bool {
 		st, s, ok := x.status(ctx, x.nodes[0])
 		return ok && s.State == api.ServiceStarted && st.NodeName(s.Owner) == m.name
@@ -519,22 +522,22 @@ func (x *scene) runsOn(ctx context.Context, m *member, since time.Time) (lost in
 	}
 	started := x.env.Clock.Now()
 	err = x.eventually(ctx, "the web server answers", func() bool {
-		lost, back = x.asks.outage(since, started)
+		lost, back = x.client.outage(since, started)
 		return !back.IsZero()
 	})
 	return lost, back, err
 }
 
-// domain waits until both nodes are in the fence domain.
-func (x *scene) domain(ctx context.Context, m *member) error {
+// awaitFenceDomain waits until both nodes are in the fence domain.
+func (x *scene) awaitFenceDomain(ctx context.Context, m *member) error {
 	return x.eventually(ctx, fmt.Sprintf("%s sees %d members of the fence domain", m.name, len(x.nodes)), func() bool {
 		in, err := m.daemons.FenceDomain(ctx)
 		return err == nil && in.Joined && len(in.Members) == len(x.nodes) && in.Wait == api.PhaseIdle
 	})
 }
 
-// online waits until all rgmanagers know of each other.
-func (x *scene) online(ctx context.Context) error {
+// awaitRgmanagers waits until all rgmanagers know of each other.
+func (x *scene) awaitRgmanagers(ctx context.Context) error {
 	return x.eventually(ctx, "rgmanager runs on all nodes", func() bool {
 		for _, m := range x.nodes {
 			st, _, ok := x.status(ctx, m)
@@ -547,22 +550,22 @@ func (x *scene) online(ctx context.Context) error {
 	})
 }
 
-// names lists the nodes.
-func (x *scene) names() string {
+// nodeNames lists the nodes.
+func (x *scene) nodeNames() string {
 	if len(x.nodes) == 2 {
 		return "CNODE1 and CNODE2"
 	}
 	return "CNODE1, CNODE2 and CNODE3"
 }
 
-// howToPlay says how to look at what keeps running.
-func (x *scene) howToPlay() {
-	on, err := x.onScript()
+// printInstructions says how to look at what keeps running.
+func (x *scene) printInstructions() {
+	on, err := x.writeOnScript()
 	if err != nil {
-		x.story.tell("left out", "a way to play: %v", err)
+		x.story.log("left out", "a way to play: %v", err)
 	}
 	if x.console != nil {
-		x.story.tell("luci", "%s", x.console.login())
+		x.story.log("luci", "%s", x.console.login())
 	}
 	x.story.heading("It keeps running until you press Ctrl-C. In another terminal:")
 	lines := []string{
@@ -576,8 +579,8 @@ func (x *scene) howToPlay() {
 	if x.corosync {
 		lines = append(lines, "$on CNODE2 cman_tool nodes")
 	}
-	if x.private {
-		on = "nsenter -t " + x.outer + " -m -p " + on
+	if x.inNamespaces {
+		on = "nsenter -t " + x.outerPID + " -m -p " + on
 		lines = append(lines, "$on CNODE2 tail -f /var/log/cluster/rgmanager.log",
 			"$on CNODE2 sh                      # a shell there; ip addr, ps")
 	} else {
@@ -589,8 +592,8 @@ func (x *scene) howToPlay() {
 	fmt.Fprintln(x.env.Stdout)
 }
 
-// onScript makes the program that runs others as on a node.
-func (x *scene) onScript() (file string, err error) {
+// writeOnScript makes the program that runs others as on a node.
+func (x *scene) writeOnScript() (file string, err error) {
 	script := "#!/bin/sh\n# usage: on NODE PROGRAM [ARGUMENT...], or on NODE freeze\nn=$1\ncase $n in\n" +
 		"'') echo 'usage: on NODE PROGRAM [ARGUMENT...], or on NODE freeze' >&2; exit 2;;\n"
 	for _, m := range x.nodes {
@@ -604,7 +607,7 @@ func (x *scene) onScript() (file string, err error) {
 	script += "*) echo \"on: there is no node '$n'\" >&2; exit 2;;\nesac\nshift\ncase $1 in\n" +
 		"'') echo 'usage: on NODE PROGRAM [ARGUMENT...]' >&2; exit 2;;\n" +
 		"freeze) exec haobox demo service-freeze '" + x.dir + "' \"$n\";;\nesac\n"
-	if x.private {
+	if x.inNamespaces {
 		script += "exec nsenter -t \"$(cat '" + x.dir + "'/\"$n\".pid)\" -m -n -p -- \"$@\"\n"
 	} else {
 		script += "exec \"$@\"\n"

@@ -33,11 +33,11 @@ type serviceOptions struct {
 	// listening socket. playground is "demo luci": no acts, and more nodes.
 	luci, playground bool
 	//nolint:unused // only Linux has this demo
-	door *os.File
+	luciSocket *os.File
 }
 
-// valid finds what does not go together.
-func (o serviceOptions) valid() error {
+// check finds what does not go together.
+func (o serviceOptions) check() error {
 	switch {
 	case o.nodes < 2 || o.nodes > 3:
 		return fmt.Errorf("--nodes %d: it must be 2 or 3", o.nodes)
@@ -68,10 +68,10 @@ func (t tool) demoService() *cli.Command {
 			o := serviceOptions{keep: c.Bool("keep"), loopback: c.Bool("loopback"), corosync: c.Bool("corosync"),
 				nodes: c.Int("nodes"),
 				luci:  c.Bool("luci"), logoff: demoLogoff}
-			if err := o.valid(); err != nil {
+			if err := o.check(); err != nil {
 				return cmdline.UsageError(c, err, true)
 			}
-			if err := t.tellService(c.Context, o); err != nil {
+			if err := t.runServiceDemo(c.Context, o); err != nil {
 				return cmdline.Fail("haobox demo service: %v", err)
 			}
 			return nil
@@ -94,7 +94,7 @@ func (t tool) demoLuci() *cli.Command {
 			o := serviceOptions{
 				playground: true, luci: true, keep: true, loopback: c.Bool("loopback"), nodes: 3, logoff: demoLogoff,
 			}
-			if err := t.tellService(c.Context, o); err != nil {
+			if err := t.runServiceDemo(c.Context, o); err != nil {
 				return cmdline.Fail("haobox demo luci: %v", err)
 			}
 			return nil
@@ -117,13 +117,13 @@ func (t tool) demoFence() *cli.Command {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errNoArguments, true)
 			}
-			return t.tellFence(c.Context, c.Duration("logoff-delay"))
+			return t.runFenceDemo(c.Context, c.Duration("logoff-delay"))
 		},
 	}
 }
 
-func (t tool) tellFence(ctx context.Context, logoff time.Duration) error {
-	if err := t.tellService(ctx, serviceOptions{nodes: 2, fenceOnly: true, logoff: logoff}); err != nil {
+func (t tool) runFenceDemo(ctx context.Context, logoff time.Duration) error {
+	if err := t.runServiceDemo(ctx, serviceOptions{nodes: 2, fenceOnly: true, logoff: logoff}); err != nil {
 		return cmdline.Fail("haobox demo: %v", err)
 	}
 	return nil

@@ -44,12 +44,12 @@ const (
 	// engineVariable, which daemons read, and its value for corosync.
 	engineVariable = "HAOBOX_ENGINE"
 	corosyncEngine = "corosync"
-	// leastRoom is what the smaller story may write, in bytes; it is a tenth, most
+	// minFreeBytes is what the smaller story may write, in bytes; it is a tenth, most
 	// of it logs. Our choice.
-	leastRoom = 4 << 20
-	// longestRoom is how long its folder may be: a socket's path has at most 107
+	minFreeBytes = 4 << 20
+	// maxParentLength is how long its folder may be: a socket's path has at most 107
 	// bytes (unix(7)), and this story adds "/d-0123456789/nBILLING1/r/haobox/ricci-worker.sock".
-	longestRoom = 107 - 50
+	maxParentLength = 107 - 50
 	// mkfsLimit bounds making a file system of 16 MiB.
 	mkfsLimit = 20 * time.Second
 )
@@ -57,9 +57,9 @@ const (
 // daemonFolders are where a distribution has corosync.
 var daemonFolders = []string{"/usr/sbin", "/sbin"}
 
-// tellService tells the whole story in namespaces, or the smaller one where they
+// runServiceDemo tells the whole story in namespaces, or the smaller one where they
 // cannot be had.
-func (t tool) tellService(ctx context.Context, o serviceOptions) error {
+func (t tool) runServiceDemo(ctx context.Context, o serviceOptions) error {
 	if !slices.ContainsFunc(t.all, func(e applet.Entry) bool { return e.Answers("rgmanager") }) {
 		return errNoCluster
 	}
@@ -72,10 +72,10 @@ func (t tool) tellService(ctx context.Context, o serviceOptions) error {
 			strings.Join(daemonFolders, " or "))
 	}
 	if o.luci {
-		if o.door, err = openDoor(); err != nil {
+		if o.luciSocket, err = listenForLuci(); err != nil {
 			return err
 		}
-		defer o.door.Close()
+		defer o.luciSocket.Close()
 	}
 	smaller := func(why string) error {
 		if o.corosync {
@@ -91,11 +91,13 @@ func (t tool) tellService(ctx context.Context, o serviceOptions) error {
 	case os.Geteuid() != 0:
 		return smaller(`they need root, or "unshare -Ur" before the command`)
 	}
-	return t.inNamespaces(ctx, self, o, smaller)
+	return t.runInNamespaces(ctx, self, o, smaller)
 }
 
-// inNamespaces runs the full demo. It calls smaller if it cannot create namespaces.
-func (t tool) inNamespaces(ctx context.Context, self string, o serviceOptions, smaller func(why string) error) error {
+// runInNamespaces runs the full demo. It calls smaller if it cannot create namespaces.
+func (t tool) runInNamespaces(
+	ctx context.Context, self string, o serviceOptions, smaller func(why string) error,
+) error {
 	run := ctx
 	if !o.keep {
 		var cancel context.CancelFunc
@@ -111,7 +113,7 @@ func (t tool) inNamespaces(ctx context.Context, self string, o serviceOptions, s
 		Stdout: t.env.Stdout, Stderr: &errs, Private: true, Grace: stopGrace,
 	}
 	if o.luci {
-		cmd.Stdin = o.door
+		cmd.Stdin = o.luciSocket
 	}
 	res, err := t.env.Runner.Run(run, cmd)
 	switch {
@@ -177,17 +179,17 @@ func (t tool) demoParts() []*cli.Command {
 		part("service-stage", 4, func(ctx context.Context, arg func(int) string) error {
 			nodes, _ := strconv.Atoi(arg(3))
 			o := serviceOptions{keep: arg(1) == "true", corosync: arg(2) == "true", nodes: nodes, logoff: demoLogoff,
-				luci: arg(4) == "true", playground: arg(5) == "true", door: os.Stdin}
-			if err := o.valid(); err != nil {
+				luci: arg(4) == "true", playground: arg(5) == "true", luciSocket: os.Stdin}
+			if err := o.check(); err != nil {
 				return cmdline.Fail("haobox demo service-stage: %v", err)
 			}
-			return t.stage(ctx, arg(0), o)
+			return t.runStage(ctx, arg(0), o)
 		}),
 		part("service-node", 2, func(ctx context.Context, arg func(int) string) error {
-			return t.node(ctx, arg(0), arg(1), arg(2))
+			return t.runNode(ctx, arg(0), arg(1), arg(2))
 		}),
 		part("luci-node", 2, func(ctx context.Context, arg func(int) string) error {
-			return t.machine(ctx, arg(0), arg(2))
+			return t.runPlaygroundNode(ctx, arg(0), arg(2))
 		}),
 		part("service-off", 2, func(ctx context.Context, arg func(int) string) error {
 			return t.powerOff(ctx, arg(0), arg(1))
@@ -205,15 +207,15 @@ func (t tool) demoParts() []*cli.Command {
 	}
 }
 
-// stage is the process that has the bridge, the client, the simulated z/VM and
+// runStage is the process that has the bridge, the client, the simulated z/VM and
 // the nodes.
-func (t tool) stage(ctx context.Context, dir string, o serviceOptions) error {
+func (t tool) runStage(ctx context.Context, dir string, o serviceOptions) error {
 	outer, _ := os.Readlink("/proc/self") // its number outside
 	if err := sandbox.Stage(dir, netip.MustParsePrefix(stageAddress)); err != nil {
 		return exit.Errorf(exitNoStage, "%v", err)
 	}
 	if o.playground {
-		if err := devices(dir); err != nil {
+		if err := makeDevices(dir); err != nil {
 			return exit.Errorf(exitNoStage, "%v", err)
 		}
 		o.corosync = corosyncInstalled()
@@ -222,8 +224,8 @@ func (t tool) stage(ctx context.Context, dir string, o serviceOptions) error {
 	if err != nil {
 		return cmdline.Fail("haobox demo service: find the running binary: %v", err)
 	}
-	x := &scene{tool: t, self: self, dir: dir, private: true, outer: outer, corosync: o.corosync}
-	x.vm, _, _ = strings.Cut(stageAddress, "/")
+	x := &scene{tool: t, self: self, dir: dir, inNamespaces: true, outerPID: outer, corosync: o.corosync}
+	x.zvmAddress, _, _ = strings.Cut(stageAddress, "/")
 	x.address = serviceAddress + ":80"
 	x.web = x.chooseWeb()
 	host, err := sandbox.NewHost("c1", netip.MustParsePrefix(fmt.Sprintf("172.17.16.%d/24", clientHost)))
@@ -232,7 +234,7 @@ func (t tool) stage(ctx context.Context, dir string, o serviceOptions) error {
 	}
 	defer host.Close()
 	x.host = host
-	if err := x.tell(ctx, o); err != nil {
+	if err := x.perform(ctx, o); err != nil {
 		return cmdline.Fail("haobox demo: %v", err)
 	}
 	return nil
@@ -241,11 +243,11 @@ func (t tool) stage(ctx context.Context, dir string, o serviceOptions) error {
 // loopbackStory is the story without root: no namespaces, so one network for
 // both nodes, and nothing that is mounted.
 func (t tool) loopbackStory(ctx context.Context, self string, o serviceOptions, why string) error {
-	dir, err := t.room()
+	dir, err := t.makeStoryDir()
 	if err != nil {
 		return err
 	}
-	tidy, err := t.guarded(ctx, self, dir)
+	tidy, err := t.startGuard(ctx, self, dir)
 	if err != nil {
 		return err
 	}
@@ -254,33 +256,33 @@ func (t tool) loopbackStory(ctx context.Context, self string, o serviceOptions, 
 	if err != nil {
 		return err
 	}
-	x := &scene{tool: t, self: self, dir: dir, vm: "127.0.0.1", address: loopbackAddress + ":" + port}
+	x := &scene{tool: t, self: self, dir: dir, zvmAddress: "127.0.0.1", address: loopbackAddress + ":" + port}
 	x.web = x.ownWeb()
-	x.without("namespaces: %s", why)
-	x.without("so the nodes are processes on the loopback interface;")
+	x.noteOmission("namespaces: %s", why)
+	x.noteOmission("so the nodes are processes on the loopback interface;")
 	if o.luci { // ricci's port is fixed, so each demo takes a network of its own
-		x.vm = fmt.Sprintf("127.%d.%d.254", 32+rand.IntN(200), rand.IntN(256))
+		x.zvmAddress = fmt.Sprintf("127.%d.%d.254", 32+rand.IntN(200), rand.IntN(256))
 	}
 	if o.playground {
-		x.without("addresses, file systems, Apache and the quorum disk")
-		return x.tell(ctx, o)
+		x.noteOmission("addresses, file systems, Apache and the quorum disk")
+		return x.perform(ctx, o)
 	}
-	x.without("the address %s as a resource: %s is everywhere already;", serviceAddress, loopbackAddress)
-	x.without("the file system: only root can mount one;")
-	x.without("apache2 and nginx: the web server is the demo's own")
-	return x.tell(ctx, o)
+	x.noteOmission("the address %s as a resource: %s is everywhere already;", serviceAddress, loopbackAddress)
+	x.noteOmission("the file system: only root can mount one;")
+	x.noteOmission("apache2 and nginx: the web server is the demo's own")
+	return x.perform(ctx, o)
 }
 
-// room makes a folder for the smaller story: where a few files have room, a
+// makeStoryDir makes a folder for the smaller story: where a few files have room, a
 // script may be run, and the path of a socket is short enough.
-func (t tool) room() (dir string, err error) {
+func (t tool) makeStoryDir() (dir string, err error) {
 	var faults []string
 	for _, parent := range []string{os.TempDir(), t.env.Getenv("XDG_RUNTIME_DIR"), "/dev/shm", "/var/tmp"} {
 		if parent == "" {
 			continue
 		}
-		err := sandbox.Fits(parent, leastRoom)
-		if err == nil && len(parent) > longestRoom {
+		err := sandbox.Fits(parent, minFreeBytes)
+		if err == nil && len(parent) > maxParentLength {
 			err = fmt.Errorf("%s: the name is too long for that of a socket", parent)
 		}
 		if err == nil {
@@ -352,7 +354,7 @@ func (x *scene) boot(ctx context.Context, m *member) error {
 	if x.options.playground {
 		args[2] = "luci-node"
 	}
-	if x.private {
+	if x.inNamespaces {
 		args = append(args, m.address)
 	}
 	errs, err := os.OpenFile(m.dir+"/node.err", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -361,7 +363,7 @@ func (x *scene) boot(ctx context.Context, m *member) error {
 	}
 	defer errs.Close()
 	if m.proc, err = x.env.Runner.Start(ctx,
-		platform.Cmd{Path: x.self, Args: args, Env: x.environ(m), Stderr: errs, Private: x.private}); err != nil {
+		platform.Cmd{Path: x.self, Args: args, Env: x.environ(m), Stderr: errs, Private: x.inNamespaces}); err != nil {
 		return err
 	}
 	m.ended = make(chan struct{})
@@ -375,7 +377,7 @@ func (x *scene) boot(ctx context.Context, m *member) error {
 	if err != nil {
 		return err
 	}
-	if x.private {
+	if x.inNamespaces {
 		return sandbox.Plug(m.port, netip.MustParsePrefix(m.address).Addr(), m.proc.PID())
 	}
 	return nil
@@ -388,15 +390,16 @@ func (x *scene) environ(m *member) []string {
 		"TZ=" + x.env.Getenv("TZ"),
 		"TERM=" + x.env.Getenv("TERM"), engineVariable + "=" + cmp.Or(m.engine, x.engine()), "HAOBOX_NODE=" + m.name,
 		// A node that cannot stop something would reboot: not this machine.
-		"HAOBOX_HARD_DOWN=/bin/true", marked(x.dir),
+		"HAOBOX_HARD_DOWN=/bin/true", storyMark(x.dir),
 	}
 	if x.options.luci {
-		out = append(out, nodeVariable+"="+m.dir, ricciVariable+"="+x.reach(m), "SSL_CERT_FILE="+x.dir+"/zvm.pem")
+		out = append(out, nodeVariable+"="+m.dir, ricciVariable+"="+x.ricciAddress(m),
+			"SSL_CERT_FILE="+x.dir+"/zvm.pem")
 	}
-	if x.private && x.options.playground {
+	if x.inNamespaces && x.options.playground {
 		return out
 	}
-	if x.private {
+	if x.inNamespaces {
 		return append(out, config.PathVariable+"="+m.conf())
 	}
 	return append(out, "HAOBOX_ROOT="+m.dir, "HAOBOX_RUN="+m.dir+"/r")
@@ -412,9 +415,9 @@ func (x *scene) engine() string {
 
 func (m *member) conf() string { return m.dir + "/etc/cluster/cluster.conf" }
 
-// node is process 1 of a node: it starts the daemons. address is "" without
+// runNode is process 1 of a node: it starts the daemons. address is "" without
 // namespaces.
-func (t tool) node(ctx context.Context, dir, name, address string) error {
+func (t tool) runNode(ctx context.Context, dir, name, address string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return cmdline.Fail("haobox demo service: find the running binary: %v", err)
@@ -532,10 +535,10 @@ func (t tool) serveFiles(ctx context.Context, address, dir string) error {
 // command runs an applet as on a node, and returns what it prints.
 func (x *scene) command(ctx context.Context, m *member, args ...string) (string, error) {
 	env := x.environ(m)
-	if x.private {
+	if x.inNamespaces {
 		env = append(env, "HAOBOX_RUN="+m.dir+"/r") // the node has it as /run
 	}
-	if x.private && x.options.playground {
+	if x.inNamespaces && x.options.playground {
 		env = append(env, "HAOBOX_ROOT="+m.dir)
 	}
 	return x.run(ctx, strings.Join(args, " "), platform.Cmd{Path: x.self, Args: args, Env: env, Limit: readyLimit})

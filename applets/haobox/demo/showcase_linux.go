@@ -48,8 +48,8 @@ func (x *scene) showcases() []*showcase {
 	return all
 }
 
-// pretender is an init script that starts nothing. It forgets its state at a boot.
-func pretender(m *member, name string) string {
+// dummyInitScript is an init script that starts nothing. It forgets its state at a boot.
+func dummyInitScript(m *member, name string) string {
 	return fmt.Sprintf("#!/bin/sh\nf='%s/r/%s.on'\ncase $1 in start) : >\"$f\" ;; stop) rm -f \"$f\" ;; "+
 		"*) [ -e \"$f\" ] || exit 3 ;; esac\n", m.dir, name)
 }
@@ -58,9 +58,9 @@ func pretender(m *member, name string) string {
 func (s *showcase) install(x *scene) error {
 	var errs []error
 	for _, m := range s.nodes {
-		errs = append(errs, put(m.conf(), s.conf(x), 0o600), put(m.dir+"/enabled", "", 0o644))
+		errs = append(errs, writeFile(m.conf(), s.conf(x), 0o600), writeFile(m.dir+"/enabled", "", 0o644))
 		for _, name := range s.services {
-			errs = append(errs, put(m.dir+"/etc/init.d/"+name, pretender(m, name), 0o755))
+			errs = append(errs, writeFile(m.dir+"/etc/init.d/"+name, dummyInitScript(m, name), 0o755))
 		}
 	}
 	return errors.Join(errs...)
@@ -84,7 +84,7 @@ func (s *showcase) conf(x *scene) string {
 	}
 	line("  </clusternodes>\n  <fencedevices>")
 	line(`    <fencedevice name="ZVMPOWER" agent="fence_zvmip" ipaddr="%s" login="%s" passwd="SECRET"/>`,
-		x.vm, s.login)
+		x.zvmAddress, s.login)
 	line("  </fencedevices>\n  <rm>\n    <failoverdomains>")
 	for i, m := range s.nodes {
 		line(`      <failoverdomain name="PREFER_%s" ordered="1">`, m.name)
@@ -102,8 +102,8 @@ func (s *showcase) conf(x *scene) string {
 	return b.String()
 }
 
-// settled reports whether each service runs on the node that it prefers.
-func (s *showcase) settled(ctx context.Context) bool {
+// isSettled reports whether each service runs on the node that it prefers.
+func (s *showcase) isSettled(ctx context.Context) bool {
 	st, err := s.nodes[0].daemons.Status(ctx)
 	if err != nil {
 		return false
@@ -119,7 +119,8 @@ func (s *showcase) settled(ctx context.Context) bool {
 
 // present brings a cluster into the state that it is to show, and into luci.
 func (p *playground) present(ctx context.Context, s *showcase) error {
-	if err := p.eventually(ctx, "the services of "+s.name+" run", func() bool { return s.settled(ctx) }); err != nil {
+	if err := p.eventually(ctx, "the services of "+s.name+" run",
+		func() bool { return s.isSettled(ctx) }); err != nil {
 		return err
 	}
 	if err := p.showCluster(ctx, s.nodes); err != nil {
@@ -133,6 +134,6 @@ func (p *playground) present(ctx context.Context, s *showcase) error {
 	if s.crash {
 		p.crash(ctx, s.nodes[s.size-1])
 	}
-	p.story.tell(s.name, "%s", s.about)
+	p.story.log(s.name, "%s", s.about)
 	return nil
 }

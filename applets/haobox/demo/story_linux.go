@@ -17,11 +17,11 @@ type story struct {
 	out   io.Writer
 	start time.Time
 	now   func() time.Time
-	// live: a terminal, where a line may be taken back; color: it may have colours.
-	live, color bool
+	// isTerminal: a terminal, where a line may be taken back; color: it may have colours.
+	isTerminal, color bool
 
-	waits   time.Time // since when, zero: it does not
-	pending string    // the progress line that the terminal shows now
+	waitingSince time.Time // since when, zero: it does not
+	progressLine string    // the progress line that the terminal shows now
 }
 
 // Control sequences of a terminal (ECMA-48): CR and EL, SGR.
@@ -32,14 +32,14 @@ const (
 	plain     = "\x1b[m"
 )
 
-// tell prints what happened now, by whom.
-func (s *story) tell(who, format string, args ...any) {
-	s.at(s.now(), who, format, args...)
+// log prints what happened now, by whom.
+func (s *story) log(who, format string, args ...any) {
+	s.logAt(s.now(), who, format, args...)
 }
 
-// at prints what happened at a time.
-func (s *story) at(when time.Time, who, format string, args ...any) {
-	s.rest()
+// logAt prints what happened at a time.
+func (s *story) logAt(when time.Time, who, format string, args ...any) {
+	s.clearProgress()
 	fmt.Fprintf(s.out, "%8.3f s  %-12s %s\n", when.Sub(s.start).Seconds(), who, fmt.Sprintf(format, args...))
 }
 
@@ -51,25 +51,25 @@ func (s *story) paint(color, text string) string {
 	return color + text + plain
 }
 
-// rest takes back what waiting has shown.
-func (s *story) rest() {
-	s.waits = time.Time{}
-	if s.live && s.pending != "" {
+// clearProgress takes back what waiting has shown.
+func (s *story) clearProgress() {
+	s.waitingSince = time.Time{}
+	if s.isTerminal && s.progressLine != "" {
 		fmt.Fprint(s.out, clearLine)
 	}
-	s.pending = ""
+	s.progressLine = ""
 }
 
 // heading starts a part of the story.
 func (s *story) heading(text string) {
-	s.rest()
+	s.clearProgress()
 	fmt.Fprintf(s.out, "\n%s\n\n", s.paint(bold, text))
 }
 
-// guarded has a process watch this one, and take away what the story in dir
+// startGuard has a process watch this one, and take away what the story in dir
 // leaves even if this process is killed: processes, frozen or not, and the
 // folder. tidy, called at the end, removes the folder and ends the guard.
-func (t tool) guarded(ctx context.Context, self, dir string) (tidy func(), err error) {
+func (t tool) startGuard(ctx context.Context, self, dir string) (tidy func(), err error) {
 	if err := os.WriteFile(filepath.Join(dir, storyFile), nil, 0o600); err != nil {
 		return nil, err
 	}

@@ -37,7 +37,7 @@ func (x *scene) ownWeb() webServer { return x.scriptWeb("the demo's own web serv
 // node's root.
 func (x *scene) scriptWeb(name, mark string) webServer {
 	file := "/web"
-	if x.private {
+	if x.inNamespaces {
 		file = x.dir + "/web"
 	}
 	return webServer{name: name, mark: mark, resource: fmt.Sprintf(`<script name="ZHA-WEB" file="%s"/>`, file)}
@@ -88,11 +88,11 @@ stop)
 status) alive;;
 esac
 `
-	if x.private {
+	if x.inNamespaces {
 		return os.WriteFile(x.dir+"/web", fmt.Appendf(nil, script, "/run/ZHA-WEB.pid", command), 0o755)
 	}
 	for _, m := range x.nodes {
-		if err := put(m.dir+"/web", fmt.Sprintf(script, m.dir+"/r/ZHA-WEB.pid", command), 0o755); err != nil {
+		if err := writeFile(m.dir+"/web", fmt.Sprintf(script, m.dir+"/r/ZHA-WEB.pid", command), 0o755); err != nil {
 			return err
 		}
 	}

@@ -38,7 +38,7 @@ func (t tool) startZVM(
 	ready := filepath.Join(dir, "ready")
 	var errs bytes.Buffer
 	proc, err := t.env.Runner.Start(ctx, platform.Cmd{
-		Path: self, Grace: stopGrace, Stderr: &errs, Env: append(t.env.Environ(), marked(dir)),
+		Path: self, Grace: stopGrace, Stderr: &errs, Env: append(t.env.Environ(), storyMark(dir)),
 		Args: append(
 			[]string{"smapid", "--listen", "tcp:" + at + ":0", "--guests", guests, "--authorize", "CMANAGER:SECRET",
 				"--control", socket, "--ready-file", ready, "--logoff-delay", logoff.String()}, more...),

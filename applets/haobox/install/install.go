@@ -40,7 +40,7 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 			&cli.BoolFlag{Name: "force", Usage: "move files out of the way that are not haobox's"},
 			&cli.BoolFlag{Name: "no-copy", Usage: "only make the links; the binary is there already"}),
 		Action: func(c *cli.Context) error {
-			p, links, err := place(c, env, all)
+			p, links, err := readTarget(c, env, all)
 			if err != nil {
 				return err
 			}
@@ -66,7 +66,7 @@ func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
 			"files that install moved away come back. Configuration stays.",
 		Flags: placementFlags(),
 		Action: func(c *cli.Context) error {
-			p, links, err := place(c, env, all)
+			p, links, err := readTarget(c, env, all)
 			if err != nil {
 				return err
 			}
@@ -75,8 +75,8 @@ func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
 	}
 }
 
-// place reads the flags. It also returns the links of the named applets, or of all.
-func place(c *cli.Context, env platform.Env, all []applet.Entry) (*install.Target, []string, error) {
+// readTarget reads the flags. It also returns the links of the named applets, or of all.
+func readTarget(c *cli.Context, env platform.Env, all []applet.Entry) (*install.Target, []string, error) {
 	prefix := path.Clean(c.String("prefix"))
 	if !path.IsAbs(prefix) {
 		return nil, nil, exit.Errorf(cmdline.ExitUsage, "haobox %s: --prefix '%s' is not an absolute path",

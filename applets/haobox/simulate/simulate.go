@@ -71,7 +71,7 @@ func (t tool) runSimulation(c *cli.Context) error {
 	if err := checkOptions(c); err != nil {
 		return err
 	}
-	cfg, err := t.simulated(c)
+	cfg, err := t.readConfig(c)
 	if err != nil {
 		return err
 	}
@@ -143,8 +143,8 @@ func verdict(r *sim.Report) error {
 	return nil
 }
 
-// simulated reads the configuration.
-func (t tool) simulated(c *cli.Context) (sim.Config, error) {
+// readConfig reads the configuration.
+func (t tool) readConfig(c *cli.Context) (sim.Config, error) {
 	file := config.File(t.env.Getenv)
 	if c.NArg() == 1 {
 		file = c.Args().First()
@@ -176,7 +176,7 @@ func (t tool) simulated(c *cli.Context) (sim.Config, error) {
 // simulateAll runs all seeds, on all processors, and adds them up in order. When
 // ctx ends, the runs end, and what they would have said is left out. The result
 // is that of the last run, nil without one.
-func simulateAll(ctx context.Context, bar *bar, seeds sim.Seeds) (*sim.Report, *sim.Result) {
+func simulateAll(ctx context.Context, bar *progressBar, seeds sim.Seeds) (*sim.Report, *sim.Result) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // runs make much garbage and keep little
 	var ended atomic.Bool
 	defer context.AfterFunc(ctx, func() { ended.Store(true) })()
@@ -235,22 +235,22 @@ func draw(file string, conf *config.Config, r *sim.Result) error {
 	return cmp.Or(r.SVG(f, names), f.Close())
 }
 
-// bar is a progress bar on a terminal; on anything else it is silent.
-type bar struct {
+// progressBar is a progress bar on a terminal; on anything else it is silent.
+type progressBar struct {
 	w     io.Writer
 	total uint64
 	shown uint64
 }
 
-func newBar(w io.Writer, total uint64) *bar {
-	b := &bar{total: total}
+func newBar(w io.Writer, total uint64) *progressBar {
+	b := &progressBar{total: total}
 	if proc.IsTerminal(w) {
 		b.w = w
 	}
 	return b
 }
 
-func (b *bar) show(done uint64) {
+func (b *progressBar) show(done uint64) {
 	const width = 40
 	if k := uint64(float64(done) / float64(b.total) * width); b.w != nil && (k > b.shown || done == 1) {
 		b.shown = k
@@ -259,7 +259,7 @@ func (b *bar) show(done uint64) {
 	}
 }
 
-func (b *bar) end() {
+func (b *progressBar) end() {
 	if b.w != nil {
 		fmt.Fprint(b.w, "\r\x1b[K")
 	}

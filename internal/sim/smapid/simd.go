@@ -3,7 +3,7 @@
 // listeners of every member, runs the hooks of guests, remembers the state in a
 // file, writes the audit, and answers on the control socket.
 //
-// It opens nothing itself: listeners come from a Network, programs are started
+// Listeners come from a Network, of which HostNetwork is the real one. Programs are started
 // by a platform.Runner, files are those of a platform.FS.
 //
 // When it ends, it ends in this order: listeners and connections, hooks, the

@@ -7,16 +7,15 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
-	"github.com/haobox/haobox/internal/sim/smapid"
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// network is the machine's network for the simulator.
-type network struct{}
+// HostNetwork is the machine's network for the simulator.
+type HostNetwork struct{}
 
 // Listen opens an endpoint, with what is to be wrong with its TLS.
-func (network) Listen(
-	ctx context.Context, endpoint string, cert smapid.Certificate, fault smapid.TLSFault,
+func (HostNetwork) Listen(
+	ctx context.Context, endpoint string, cert Certificate, fault TLSFault,
 ) (net.Listener, string, []byte, error) {
 	e, err := transport.ParseListen(endpoint, transport.Defaults{Port: smapi.Port, Program: smapi.Program})
 	if err != nil {
@@ -28,15 +27,15 @@ func (network) Listen(
 		s := transport.ServerTLS{CertFile: cert.CertFile, KeyFile: cert.KeyFile, Names: cert.Names}
 		now := time.Now()
 		switch fault {
-		case smapid.TLSExpired:
+		case TLSExpired:
 			s.CertFile, s.KeyFile = "", ""
 			s.NotBefore, s.NotAfter = now.AddDate(-1, 0, 0), now.AddDate(0, 0, -1)
-		case smapid.TLSWrongHost:
+		case TLSWrongHost:
 			s.CertFile, s.KeyFile = "", ""
 			s.Names = []string{"elsewhere.invalid"}
-		case smapid.TLSUnknownCA:
+		case TLSUnknownCA:
 			s.CertFile, s.KeyFile = "", ""
-		case smapid.TLSOld:
+		case TLSOld:
 			s.MaxVersion = tls.VersionTLS11
 		}
 		if config, certificate, err = s.Config(e); err != nil {
@@ -44,7 +43,7 @@ func (network) Listen(
 		}
 	}
 	open := e
-	if fault == smapid.TLSPlain {
+	if fault == TLSPlain {
 		open.Scheme = transport.TCP
 	}
 	l, err := transport.Listen(ctx, open, config)
@@ -55,15 +54,15 @@ func (network) Listen(
 	return l, e.String(), certificate, nil
 }
 
-// PeerName is the name that the transport vouches for.
-func (network) PeerName(conn net.Conn) (string, bool) { return transport.PeerName(conn) }
+// PeerName is the name that the transport has verified.
+func (HostNetwork) PeerName(conn net.Conn) (string, bool) { return transport.PeerName(conn) }
 
 // Reset ends a connection with a reset, where there is one.
-func (network) Reset(conn net.Conn) { transport.Reset(conn) }
+func (HostNetwork) Reset(conn net.Conn) { transport.Reset(conn) }
 
 // Backlog limits the queue of connections; where that cannot be done, clients
 // see a server that accepts and never answers.
-func (network) Backlog(l net.Listener, n int) {
+func (HostNetwork) Backlog(l net.Listener, n int) {
 	if t, ok := l.(*transport.Listener); ok {
 		_ = t.Backlog(n)
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-// showRgTest prints resources without their passwords: what rg_test says is sent to
+// printRedacted prints resources without their passwords: what rg_test says is sent to
 // others who are to help. Agents get them anyway.
-func showRgTest[T any](t *rgTestCmd, write func(io.Writer, T), what T) {
+func printRedacted[T any](t *rgTestCmd, write func(io.Writer, T), what T) {
 	var b bytes.Buffer
 	write(&b, what)
 	for line := range strings.Lines(b.String()) {
@@ -19,6 +19,6 @@ func showRgTest[T any](t *rgTestCmd, write func(io.Writer, T), what T) {
 		if value != "" && config.Secret("", name) {
 			line = strings.Replace(line, value, "***\n", 1)
 		}
-		t.b.WriteString(t.hide.Text(line))
+		t.out.WriteString(t.redactor.Text(line))
 	}
 }

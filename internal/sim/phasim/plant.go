@@ -9,15 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/internal/ksys"
-	"github.com/haobox/haobox/internal/sim/phasim"
 	"github.com/haobox/haobox/platform"
 )
 
 // foreignUser is the owner of a planted flag file: nobody, on most systems.
 const foreignUser = 65534
 
-// attack puts something else in the place of a node's flag file.
-func attack(env platform.Env, d *phasim.Dir, w *phasim.World, i phasim.Injection) error {
+// PlantFlag puts something else in the place of a node's flag file.
+func PlantFlag(env platform.Env, d *Dir, w *World, i Injection) error {
 	n := w.Node(i.Node)
 	dir := env.FS.Path(path.Join(d.Root(n.Name), ksys.DefaultConfig().StateDir))
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -7,13 +7,13 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
-// again is -i.
-func (t *clustatCmd) again() error {
+// refresh is -i.
+func (t *clustatCmd) refresh() error {
 	var once error
-	err := cmdline.Redraw(t.ctx, t.env, t.every, func() func() string {
+	err := cmdline.Redraw(t.ctx, t.env, t.interval, func() func() string {
 		st, fault := t.status()
-		if fault == nil && (t.own || t.quorum) {
-			once = t.once(st, t.env.Stdout)
+		if fault == nil && (t.printLocalID || t.checkQuorum) {
+			once = t.printOnce(st, t.env.Stdout)
 			return nil
 		}
 		return func() string {
