@@ -55,7 +55,7 @@ func TestGrammar_EffectOrWarning(t *testing.T) {
 	if again := effects(t, with(t, config.GrammarAttr{}, ""), rules); again != plain {
 		t.Fatalf("one file has two effects:\n%s\n%s", plain, again)
 	}
-	code := source(t, "../services/agents/*.go") + source(t, "../services/executor/policy.go")
+	code := source(t, "../services/agents/*.go") + source(t, "../services/state/policy.go")
 	for _, a := range config.GrammarAttrs(rules) {
 		if a.Rule != nil && reaches(a, rules, code) {
 			continue
@@ -64,7 +64,8 @@ func TestGrammar_EffectOrWarning(t *testing.T) {
 			doc := with(t, a, v)
 			return warned(doc, a, rules) || effects(t, doc, rules) != plain
 		}) {
-			t.Errorf("%s of <%s> has no effect and no warning: give it one, or add it to idleAttrs", a.Name, a.Element)
+			t.Errorf("%s of <%s> has no effect and no warning: give it one, or add it to ineffectiveAttrs",
+				a.Name, a.Element)
 		}
 	}
 }

@@ -37,6 +37,8 @@ const (
 )
 
 // ErrTimedOut means that the cluster has not done in time what a command waits for. The words are cman's.
+//
+//nolint:staticcheck // the capital is that of cman
 var ErrTimedOut = errors.New("Timed-out waiting for cluster")
 
 // DialCorosync connects to the service of corosync that reloads and stops it.

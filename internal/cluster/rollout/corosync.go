@@ -103,7 +103,7 @@ func (op *operation) applyOverrides(conf *config.Config, o *corosyncconf.Options
 	name, node := cmp.Or(given.ClusterName, getenv("CMAN_CLUSTER_NAME")), conf.Node(o.Local)
 	switch {
 	case len(name) > maxClusterName:
-		return fmt.Errorf("Invalid cluster name. It must be %d characters or fewer", maxClusterName)
+		return fmt.Errorf("%w. It must be %d characters or fewer", errLongClusterName, maxClusterName)
 	case name != "" && name != conf.Name:
 		return fmt.Errorf("the cluster is called %s in %s, and no daemon would work in %s: change the name there",
 			conf.Name, op.file(), name)

@@ -9,6 +9,8 @@ import (
 )
 
 // Scripts and the clients of ricci read these errors, so they keep the words and capitals of cman.
+//
+//nolint:staticcheck // the capitals are those of cman
 var (
 	// ErrAlreadyInForce means that all members use the file, and that there was nothing to activate.
 	ErrAlreadyInForce = errors.New("Not reloading, " + confchange.NotNewer)
@@ -22,10 +24,15 @@ var (
 
 	errNoVersion       = errors.New("Unable to retrive the new config version")
 	errCorosyncRefuses = errors.New("Not joining, corosync cannot run with this configuration")
+	errNodeNotFound    = errors.New("Cannot find node name in cluster.conf")
+	errLongClusterName = errors.New("Invalid cluster name")
+	errNotReloading    = errors.New("Not reloading")
+	errNotJoining      = errors.New("Not joining")
+	errLoading         = errors.New("Error loading configuration in corosync/cman")
 )
 
 // notReloading is the error of an activation that has not begun.
-func notReloading(reason error) error { return fmt.Errorf("Not reloading, %w", reason) }
+func notReloading(reason error) error { return fmt.Errorf("%w, %w", errNotReloading, reason) }
 
 // RefusedError means that the cluster does not take a file, and runs as before.
 type RefusedError struct {
@@ -47,8 +54,7 @@ type IncompleteError struct {
 }
 
 func (e *IncompleteError) Error() string {
-	return fmt.Sprintf("Error loading configuration in corosync/cman: version %d is not in force everywhere: %v",
-		e.Version, e.Reason)
+	return fmt.Sprintf("%v: version %d is not in force everywhere: %v", errLoading, e.Version, e.Reason)
 }
 
 func (e *IncompleteError) Unwrap() error { return e.Reason }

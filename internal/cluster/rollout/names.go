@@ -7,7 +7,6 @@ package rollout
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -39,7 +38,7 @@ func (op *operation) localName(ctx context.Context, conf *config.Config) (string
 	}
 	name, found := localnode.FindLocal(NodeNames(conf), machine)
 	if !found {
-		return "", errors.New("Cannot find node name in cluster.conf")
+		return "", errNodeNotFound
 	}
 	if !localnode.Resolves(name, machine) {
 		return "", fmt.Errorf("node name %s does not resolve to an address of this machine; "+

@@ -75,7 +75,7 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 	}
 	err = c.Reload(ctx)
 	if err != nil {
-		return fmt.Errorf("Error loading configuration in corosync/cman: %w", err)
+		return fmt.Errorf("%w: %w", errLoading, err)
 	}
 	return nil
 }
@@ -182,7 +182,7 @@ func (p *preparation) forgetCluster() {
 func (p *preparation) initialConfig(ctx context.Context) (conf *config.Config, fromFile bool, err error) {
 	conf, err = p.loadOwn()
 	if err == nil && !p.validate(ctx, conf, config.Options{}, (*config.Report).Joinable) {
-		err = fmt.Errorf("Not joining, %w", ErrInvalid)
+		err = fmt.Errorf("%w, %w", errNotJoining, ErrInvalid)
 	}
 	last, noLast := p.loadLast()
 	switch {

@@ -80,10 +80,11 @@ func TestBytes(t *testing.T) {
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
-		m := message{rapid.Uint8().Draw(t, "a"), rapid.Uint16().Draw(t, "b"), rapid.Uint32().Draw(t, "c"),
-			rapid.Uint64().Draw(t, "d"), rapid.Int64().Draw(t, "e"),
-			rapid.Bool().Draw(t, "f"), cluster.NodeID(rapid.Uint32().Draw(t, "g")), rapid.String().Draw(t, "h"),
-			rapid.SliceOfN(rapid.Uint8(), 0, maxList).Draw(t, "i")}
+		m := message{A: rapid.Uint8().Draw(t, "a"), B: rapid.Uint16().Draw(t, "b"), C: rapid.Uint32().Draw(t, "c"),
+			D: rapid.Uint64().Draw(t, "d"), E: rapid.Int64().Draw(t, "e"),
+			F: rapid.Bool().Draw(t, "f"), G: cluster.NodeID(rapid.Uint32().Draw(t, "g")),
+			H: rapid.String().Draw(t, "h"),
+			I: rapid.SliceOfN(rapid.Uint8(), 0, maxList).Draw(t, "i")}
 		b := bytes.TrimPrefix(m.encode(), []byte("head"))
 		got, err := decode(b)
 		if err != nil {

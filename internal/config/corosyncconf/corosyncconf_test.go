@@ -189,14 +189,14 @@ func TestCheckKey(t *testing.T) {
 		info info
 		want string
 	}{
-		{info{256, 0o400}, ""},
-		{info{128, 0o600}, ""},
-		{info{4096, 0o400}, ""},
-		{info{127, 0o400}, "127 bytes"},
-		{info{4097, 0o400}, "4097 bytes"},
-		{info{256, 0o440}, "0440"},
-		{info{256, 0o604}, "0604"},
-		{info{256, fs.ModeDir | 0o700}, "not a regular file"},
+		{info{size: 256, mode: 0o400}, ""},
+		{info{size: 128, mode: 0o600}, ""},
+		{info{size: 4096, mode: 0o400}, ""},
+		{info{size: 127, mode: 0o400}, "127 bytes"},
+		{info{size: 4097, mode: 0o400}, "4097 bytes"},
+		{info{size: 256, mode: 0o440}, "0440"},
+		{info{size: 256, mode: 0o604}, "0604"},
+		{info{size: 256, mode: fs.ModeDir | 0o700}, "not a regular file"},
 	} {
 		err := corosyncconf.CheckKey("/k", tc.info)
 		if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
