@@ -369,7 +369,7 @@ func TestRun_Panic(t *testing.T) {
 		"invalid memory address or nil pointer dereference"; r.Failure != want {
 		t.Errorf("failed with %q, want %q", r.Failure, want)
 	}
-	if !slices.ContainsFunc(r.Lines, func(l Line) bool { return strings.Contains(l.Text, "simulate.(*world).play") }) {
+	if !slices.ContainsFunc(r.Lines, func(l Line) bool { return strings.Contains(l.Text, "sim.(*world).play") }) {
 		t.Errorf("the timeline does not say where: %v", r.Lines)
 	}
 	var report Report

@@ -6,6 +6,9 @@ import (
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
+// MaxHistory is how many decisions the state keeps. Our choice; the history on disk has the older ones.
+const MaxHistory = 2000
+
 // Decision is one decision about a service, with its inputs. Decisions are replicated, and the last MaxHistory are
 // kept. They are for people: no other decision depends on them, and the checksum leaves them out.
 type Decision struct {

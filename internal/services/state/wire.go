@@ -18,7 +18,6 @@ const (
 	maxServices = 1 << 16
 	maxNodes    = 1 << 10
 	maxQueue    = 16
-	MaxHistory  = 2000
 )
 
 // command is the type of a message on the wire. New ones go to the end.
