@@ -263,16 +263,15 @@ func pageFlags(source []byte) []string {
 		dashes := "" // of the option that the next word names
 		after := ""  // the word before
 		for _, w := range words {
+			isDelimiter := strings.Trim(w, ",|;:.()[]") == "" // in "Fl a | b", it does not end the macro
 			switch {
 			case w == "Fl" && after == "Fl":
 				dashes += "-"
 			case w == "Fl":
 				dashes = "-"
-			case strings.Trim(w, ",|;:.()[]") == "":
-				// Fl a | b: a delimiter does not end the macro.
 			case len(w) == 2 && w[0] >= 'A' && w[0] <= 'Z':
 				dashes = ""
-			case dashes != "":
+			case dashes != "" && !isDelimiter:
 				out = append(out, dashes+w)
 				dashes = "-"
 			}

@@ -52,7 +52,6 @@ func between(t *testing.T, lines []string, first, last string) []string {
 // onNobody runs an applet on a machine where nothing runs.
 func onNobody(t *testing.T, root string, args ...string) (out string, status int) {
 	t.Helper()
-	t.Setenv("HAOBOX_TEST_ALONE", "1") // panics in a parallel test: urfave/cli writes package variables at every run
 	var all bytes.Buffer
 	env := host.Env()
 	env.FS, env.Stdout, env.Stderr = host.NewFS(root), &all, &all

@@ -203,13 +203,15 @@ func (t *tool) onConfig(c *edit.Command, args, words []string) error {
 	if err != nil {
 		return err
 	}
-	now, message := old, ""
+	var now *xmldoc.Document
+	var message string
 	switch {
 	case c != nil && c.Name == "createcluster":
 		now, err = t.create(p.name, old, words[0])
 	case old == nil:
 		return fail("ccs: %s does not exist; --createcluster makes a new one", p.name)
 	case c == nil || c.Name == "setconf":
+		return t.commit(c, p, old, old, "")
 	case c.Name == "checkconf":
 		return t.check(old)
 	case c.Name == "startall", c.Name == "stopall":

@@ -39,7 +39,8 @@ mount -t tmpfs tmpfs /sys/kernel
 mkdir -p /sys/kernel/config/dlm/cluster/comms /sys/kernel/config/dlm/cluster/spaces /sys/kernel/dlm
 mkdir -p /etc/dlm
 mount -t tmpfs tmpfs /etc/dlm
-printf 'enable_fencing=1\nenable_startup_fencing=0\nenable_plock=0\npost_join_delay=1\nfence_all %s\n' "$1/agents/fence_domain" >/etc/dlm/dlm.conf
+printf 'enable_fencing=1\nenable_startup_fencing=0\nenable_plock=0\npost_join_delay=1\nfence_all %s\n' \
+	"$1/agents/fence_domain" >/etc/dlm/dlm.conf
 ln -s "$2" "$1/agents/fence_domain"
 export HAOBOX_ROOT="$1/root" HAOBOX_RUN="$1/run"
 exec dlm_controld -D

@@ -34,11 +34,15 @@ const labConf = `<cluster name="lab" config_version="%d">
   <totem token="1000"/>
   <logging debug="on" to_syslog="no"/>
   <clusternodes>
-    <clusternode name="n1" nodeid="1"><fence><method name="1"><device name="zvm" port="GUEST1"/></method></fence></clusternode>
-    <clusternode name="n2" nodeid="2"><fence><method name="1"><device name="zvm" port="GUEST2"/></method></fence></clusternode>
-    <clusternode name="n3" nodeid="3"><fence><method name="1"><device name="zvm" port="GUEST3"/></method></fence></clusternode>
+    <clusternode name="n1" nodeid="1"><fence><method name="1"><device name="zvm" port="GUEST1"/></method>
+    </fence></clusternode>
+    <clusternode name="n2" nodeid="2"><fence><method name="1"><device name="zvm" port="GUEST2"/></method>
+    </fence></clusternode>
+    <clusternode name="n3" nodeid="3"><fence><method name="1"><device name="zvm" port="GUEST3"/></method>
+    </fence></clusternode>
   </clusternodes>
-  <fencedevices><fencedevice name="zvm" agent="fence_zvmip" ipaddr="unix:%s/smapi" login="CMANAGER" passwd="%s"/></fencedevices>
+  <fencedevices>
+  <fencedevice name="zvm" agent="fence_zvmip" ipaddr="unix:%s/smapi" login="CMANAGER" passwd="%s"/></fencedevices>
   <fence_daemon post_join_delay="3" post_fail_delay="0" retry_max="3"/>
 </cluster>
 `
@@ -46,7 +50,10 @@ const labConf = `<cluster name="lab" config_version="%d">
 func newLab(t *testing.T, bin string) *lab {
 	t.Helper()
 	dir := platformtest.ShortDir(t)
-	l := &lab{corotest.Start(t, corotest.Options{Nodes: 3, Cluster: "lab"}), t, bin, dir, "SECRET"}
+	l := &lab{
+		Cluster: corotest.Start(t, corotest.Options{Nodes: 3, Cluster: "lab"}), t: t, bin: bin, zvm: dir,
+		pass: "SECRET",
+	}
 	l.startZVM()
 	for _, n := range l.Nodes {
 		l.conf(n, 1)

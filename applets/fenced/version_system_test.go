@@ -25,7 +25,8 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-const versionConf = `<cluster name="lab" config_version="1"><cman two_node="1" expected_votes="1"/><logging to_syslog="no"/>
+const versionConf = `<cluster name="lab" config_version="1"><cman two_node="1" expected_votes="1"/>
+<logging to_syslog="no"/>
 <clusternodes><clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/></clusternodes>
 <fence_daemon clean_start="1"/></cluster>
 `

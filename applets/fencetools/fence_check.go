@@ -81,7 +81,8 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 				Destination: &t.forced,
 			},
 			&cli.BoolFlag{
-				Name: "r", Usage: "send a password again although z/VM has refused it twice", Destination: &t.retryPassword,
+				Name: "r", Usage: "send a password again although z/VM has refused it twice",
+				Destination: &t.retryPassword,
 			},
 			&cli.StringFlag{
 				Name: "c", Usage: "`FILE` use this cluster.conf, not the one that the cluster runs with",

@@ -61,7 +61,7 @@ type toolCmd struct {
 	env          platform.Env
 	name         string
 	showAllNodes bool
-	// The waits in seconds; -1 is forever.
+	// The waits of -t, -q, -m and -w, in seconds; -1 means forever.
 	connectWait, quorumWait, membersWait, resultWait int
 }
 
@@ -260,7 +260,11 @@ func (t *toolCmd) wait(op string, joined bool) {
 
 // leave leaves the domain if nothing relies on it.
 func (t *toolCmd) leave() error {
-	if t.active() {
+	dependents := ondemand.Dependents(t.env.FS)
+	for _, what := range dependents {
+		t.warn("found %s", what)
+	}
+	if len(dependents) > 0 {
 		return t.die("cannot leave due to active systems")
 	}
 	err := t.client().LeaveFenceDomain(t.ctx)

@@ -25,13 +25,12 @@ func (t tool) explain() *cli.Command {
 			Name: "format", Value: "text", Usage: "`FORMAT` of the page: text, json or svg (a picture)",
 		}},
 		Action: func(c *cli.Context) error {
-			file := config.File(t.env.Getenv)
-			switch c.NArg() {
-			case 0:
-			case 1:
-				file = c.Args().First()
-			default:
+			if c.NArg() > 1 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox explain: one file at a time, not %d", c.NArg())
+			}
+			file := config.File(t.env.Getenv)
+			if c.Args().Present() {
+				file = c.Args().First()
 			}
 			write, ok := map[string]func(*explain.Page) error{
 				"text": func(p *explain.Page) error { return p.Text(t.env.Stdout) },

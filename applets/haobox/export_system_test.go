@@ -22,7 +22,8 @@ import (
 const exported = `<cluster name="c" config_version="1">
   <clusternodes>
     <clusternode name="CNODE1" nodeid="1"><fence delay="5">
-      <method name="1"><device name="zvm1" port="LINUX1"/><device name="zvm2" port="it's$(exit)&quot;q&quot;\1"/></method>
+      <method name="1"><device name="zvm1" port="LINUX1"/>
+      <device name="zvm2" port="it's$(exit)&quot;q&quot;\1"/></method>
     </fence></clusternode>
     <clusternode name="CNODE2" nodeid="2"/>
   </clusternodes>
@@ -93,7 +94,8 @@ func TestExport_RealTools(t *testing.T) {
 cibadmin --modify -X '<cib have-quorum="1"/>'
 for n in 1 2; do
 	cibadmin --modify --allow-create -o nodes -X "<node id='$n' uname='CNODE$n'/>"
-	cibadmin --modify --allow-create -o status -X "<node_state id='$n' uname='CNODE$n' in_ccm='true' crmd='online' join='member' expected='member'/>"
+	cibadmin --modify --allow-create -o status \
+		-X "<node_state id='$n' uname='CNODE$n' in_ccm='true' crmd='online' join='member' expected='member'/>"
 done
 `+tool.load+"\ncrm_verify -V --xml-file \"$CIB_file\"")
 				cmd.Env = append(os.Environ(), "CIB_file="+cib, "OUT="+out, "HOME="+t.TempDir(),
@@ -114,8 +116,9 @@ done
 			})
 		}
 	})
-	want := []value{{"ipaddr", "192.0.2.1"}, {"login", "C MANAGER"}, {"passwd", `a\'<b>"$c`},
-		{"pcmk_delay_base", "CNODE1:5s"}, {"pcmk_host_map", "CNODE1:LINUX1"}}
+	want := []value{{Name: "ipaddr", Value: "192.0.2.1"}, {Name: "login", Value: "C MANAGER"},
+		{Name: "passwd", Value: `a\'<b>"$c`},
+		{Name: "pcmk_delay_base", Value: "CNODE1:5s"}, {Name: "pcmk_host_map", Value: "CNODE1:LINUX1"}}
 	if got := results[0].Devices; len(got) != 2 || !slices.Equal(want, got[0].Values) || len(results[0].Levels) != 1 {
 		t.Errorf("%+v; want two devices, the first with %v, and a level", results[0], want)
 	}

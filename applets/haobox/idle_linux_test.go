@@ -25,8 +25,7 @@ func envOf(t *testing.T, n *cmdtest.Node) *platformtest.Env {
 }
 
 // TestIdle: the word for a node is given only when its name was typed, or with
-// -y, and only for a member of the cluster without rgmanager. It is not parallel:
-// urfave/cli writes package variables at every run.
+// -y, and only for a member of the cluster without rgmanager.
 func TestIdle(t *testing.T) {
 	nodes := cmdtest.Nodes(t, fourNodes, "n1", "n2", "n4")
 	nodes[0].Start("rgmanager", "-f")

@@ -48,8 +48,7 @@ func fenceDomain(t *testing.T) *cmdtest.Node {
 	return nodes[0]
 }
 
-// TestVote: what fenced hears of a command line. It is not parallel: urfave/cli
-// writes package variables at every run.
+// TestVote: what fenced hears of a command line.
 func TestVote(t *testing.T) {
 	n := fenceDomain(t)
 	watched := func(t *testing.T) bool {

@@ -51,12 +51,12 @@ func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {
 	case timeout < 1 || timeout > 3600 || watch < 0 || watch > 86400:
 		return exit.Errorf(ksys.ExitUsage, "%s: --timeout is 1 to 3600 seconds, --watch up to 86400", statusName)
 	}
-	g := &gatherer{
-		Script: ksys.NewScript(env, m, statusName), local: c.Bool("local"),
-		limit: time.Duration(timeout) * time.Second,
+	g := &ksys.Gatherer{
+		Script: ksys.NewScript(env, m, statusName), Local: c.Bool("local"),
+		Limit: time.Duration(timeout) * time.Second,
 	}
 	for {
-		report, installed := g.report(c.Context, c.Bool("preconfig"))
+		report, installed := g.Report(c.Context, c.Bool("preconfig"))
 		text := []byte(report.Table())
 		if c.Bool("json") {
 			text = report.JSON()

@@ -105,14 +105,13 @@ func (c command) show() error {
 	}
 	switch {
 	case matches > 0:
+		return nil
 	case denied != nil: // it may be one of these
 		return failed("%v: run as root to scan all devices", denied)
 	case c.find:
 		return failed("no quorum disk has the label %q; mkqdisk -L lists all", c.label)
-	default:
-		return failed("there is no quorum disk")
 	}
-	return nil
+	return failed("there is no quorum disk")
 }
 
 // stanza is the listing of one disk.

@@ -7,12 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/platform/blockdev"
 )
 
@@ -21,10 +21,6 @@ const (
 	// heartbeats. slowAfter is when a person is told that it takes long. Our choice.
 	writeLimit = 2 * time.Minute
 	slowAfter  = 3 * time.Second
-	// heartbeatChecks is how often a disk that was used is looked at for heartbeats,
-	// which come each second if nothing else is configured. Our choice.
-	heartbeatChecks = 6
-	heartbeatPause  = 500 * time.Millisecond
 )
 
 // create makes a disk. It asks when all that can be looked at before has been:
@@ -66,7 +62,8 @@ func (c command) create(ctx context.Context) error {
 	d := &progressDisk{blockdev.Limit(dev, writeLimit), c}
 	_, before := quorumdisk.Probe(d)
 	if before == nil && !c.force {
-		if ids := c.writers(ctx, d); len(ids) > 0 {
+		ids := device.ActiveWriters(ctx, c.env.Clock, d)
+		if len(ids) > 0 {
 			return failed("%s is the quorum disk of a running cluster, node %s writes to it: "+
 				"stop qdiskd there, or use --force", c.device, strings.Join(ids, ", "))
 		}
@@ -108,30 +105,6 @@ func (c command) format(d *progressDisk, before error) error {
 		return failed("write the header: %v", err)
 	}
 	return nil
-}
-
-// writers are the nodes whose heartbeat changes. Where no node is marked as
-// running it does not wait.
-func (c command) writers(ctx context.Context, d quorumdisk.Disk) (ids []string) {
-	running := func(b *quorumdisk.Block) bool { return b.Err == nil && b.Status.State >= quorumdisk.StateInitializing }
-	before := quorumdisk.ReadAll(d, nil)
-	maybe := false
-	for id := 1; id <= quorumdisk.MaxNodes; id++ {
-		maybe = maybe || running(before.Node(id))
-	}
-	for left := heartbeatChecks; maybe && len(ids) == 0 && left > 0; left-- {
-		if c.env.Clock.Sleep(ctx, heartbeatPause) != nil {
-			break
-		}
-		now := quorumdisk.ReadAll(d, nil)
-		for id := 1; id <= quorumdisk.MaxNodes; id++ {
-			if b := now.Node(id); running(b) && running(before.Node(id)) &&
-				b.Status.Timestamp != before.Node(id).Status.Timestamp {
-				ids = append(ids, strconv.Itoa(id))
-			}
-		}
-	}
-	return ids
 }
 
 // progressDisk tells a person when the disk takes long.

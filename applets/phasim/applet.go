@@ -165,16 +165,17 @@ func (t *tool) init(c *cli.Context) error {
 
 func (t *tool) run(c *cli.Context) error {
 	var sc phasim.Scenario
-	switch s := c.String("scenario"); s {
-	case "":
-	case "list":
+	scenario := c.String("scenario")
+	if scenario == "list" {
 		for _, sc := range phasim.Scenarios() {
 			fmt.Fprintf(t.env.Stdout, "%-24s %s\n", sc.Name, sc.About)
 		}
 		return nil
-	default:
+	}
+	if scenario != "" {
 		var err error
-		if sc, err = phasim.FindScenario(s); err != nil {
+		sc, err = phasim.FindScenario(scenario)
+		if err != nil {
 			return exit.Errorf(exitUsage, "%s run: %v", name, err)
 		}
 	}
@@ -185,12 +186,12 @@ func (t *tool) run(c *cli.Context) error {
 	seconds, stop := sc.Until, func(*phasim.World) bool { return false }
 	if sc.Name == "" {
 		if seconds, err = strconv.Atoi(c.String("until")); err != nil {
-			if _, err := holds(&phasim.World{}, c.String("until")); err != nil {
+			if _, err := phasim.Holds(&phasim.World{}, c.String("until")); err != nil {
 				return exit.Errorf(exitUsage, "%s run: --until: %v", name, err)
 			}
 			const day = 86400
 			seconds = day
-			stop = func(w *phasim.World) bool { ok, _ := holds(w, c.String("until")); return ok }
+			stop = func(w *phasim.World) bool { ok, _ := phasim.Holds(w, c.String("until")); return ok }
 		}
 	}
 	if err := d.With(sc.Prepare); err != nil {
@@ -284,7 +285,7 @@ func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Se
 func (t *tool) assert(c *cli.Context) error {
 	return t.with(c, func(_ *phasim.Dir, w *phasim.World) error {
 		for _, e := range c.Args().Slice() {
-			ok, err := holds(w, e)
+			ok, err := phasim.Holds(w, e)
 			if err != nil {
 				return exit.Errorf(exitUsage, "%s assert: %v", name, err)
 			}
@@ -294,25 +295,6 @@ func (t *tool) assert(c *cli.Context) error {
 		}
 		return nil
 	})
-}
-
-// holds evaluates one expression.
-func holds(w *phasim.World, expr string) (bool, error) {
-	key, want, ok := strings.Cut(expr, "=")
-	what, node, _ := strings.Cut(key, ":")
-	n := w.Node(node)
-	switch {
-	case !ok || want == "":
-	case what == "leader" && node == "":
-		return len(w.Parts) > 0 && w.Parts[0].Leader == want, nil
-	case what == "group" && node == "":
-		return w.Placed(ksys.ResourceGroup, want) == "ONLINE", nil
-	case what == "vmr" && node != "":
-		return n != nil && n.VMR().State == want, nil
-	case what == "up" && node != "" && (want == "yes" || want == "no"):
-		return n != nil && n.Up == (want == "yes"), nil
-	}
-	return false, fmt.Errorf("expression %q: the forms are leader=NODE, group=NODE, vmr:NODE=STATE, up:NODE=yes", expr)
 }
 
 // Program is a program for KSYS nodes, which phasim runs on a simulated one.

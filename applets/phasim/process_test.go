@@ -256,11 +256,10 @@ func TestConcurrentStartupMonitors(t *testing.T) {
 	codes := l.atOnce(20, func(int) []string { return []string{"phasim", "exec", "ksys7001", "startupmonksys"} })
 	created := 0
 	for _, c := range codes {
-		switch c {
-		case ksys.StartupCreated:
+		switch {
+		case c == ksys.StartupCreated:
 			created++
-		case ksys.ExitOK:
-		default:
+		case c != ksys.ExitOK:
 			t.Errorf("exit status %d", c)
 		}
 	}
@@ -325,7 +324,7 @@ func TestStopDuringStart(t *testing.T) {
 	start := make(chan result, 1)
 	go func() {
 		out, code := l.run("phasim", "exec", "--speed", speed, "ksys7001", "startksys")
-		start <- result{out, code}
+		start <- result{out: out, code: code}
 	}()
 	for {
 		if _, code := l.run("phasim", "assert", "vmr:ksys7001=stopping"); code == 0 {

@@ -390,14 +390,17 @@ export S=%s # killServices finds by it what is left
 case $1 in
 meta-data) cat <<END
 <resource-agent name="odd"><parameters><parameter name="name" primary="1"/></parameters>
-<actions><action name="start" timeout="9"/><action name="stop" timeout="9"/><action name="status" interval="1" timeout="9"/></actions></resource-agent>
+<actions><action name="start" timeout="9"/><action name="stop" timeout="9"/>
+<action name="status" interval="1" timeout="9"/></actions></resource-agent>
 END
 ;;
 start) # a daemon that keeps the agent's output, and noise
 	sleep 100000 & echo $! >$S/odd.$$.pid; echo start >>$S/odd
 	head -c 3000000 /dev/urandom; exit 0;;
 status)
-	if [ -e $S/bad ]; then rm $S/bad; head -c 3000000 /dev/urandom; printf 'x\033[31m\001forged\n'; yes line | head -n 20000; exit 200; fi
+	if [ -e $S/bad ]; then
+		rm $S/bad; head -c 3000000 /dev/urandom; printf 'x\033[31m\001forged\n'; yes line | head -n 20000; exit 200
+	fi
 	exit 0;;
 stop) echo stop >>$S/odd; if [ -e $S/killed ]; then kill -9 $$; fi; exit 0;;
 esac

@@ -42,7 +42,8 @@ func TestUnits(t *testing.T) {
 		"/etc/hosts": "127.0.0.1 localhost\n10.77.0.1 n1\n",
 		"/etc/cluster/cluster.conf": `<cluster name="unit" config_version="1">
 <totem token="10000"/>
-<clusternodes><clusternode name="n1" nodeid="1"><fence><method name="m"><device name="d"/></method></fence></clusternode></clusternodes>
+<clusternodes><clusternode name="n1" nodeid="1"><fence><method name="m"><device name="d"/></method></fence>
+</clusternode></clusternodes>
 <fencedevices><fencedevice name="d" agent="fence_test"/></fencedevices>
 <fence_daemon post_join_delay="0"/>
 <quorumd device="` + device + `" interval="1" tko="3" votes="1"/>

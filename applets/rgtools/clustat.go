@@ -58,12 +58,16 @@ const clustatHelp = "usage: clustat <options>\n{{options .Flags 4 13}}"
 
 // clustatCmd is one call.
 type clustatCmd struct {
-	ctx                                        context.Context
-	limit                                      time.Duration // callLimit
-	env                                        platform.Env
-	view                                       clustatView
-	interval                                   time.Duration
-	xml, json, fast, checkQuorum, printLocalID bool
+	ctx   context.Context
+	env   platform.Env
+	limit time.Duration // callLimit, except in tests
+	view  clustatView
+
+	interval     time.Duration // -i; 0 prints once
+	xml, json    bool          // -x, --json
+	fast         bool          // -f
+	checkQuorum  bool          // -Q
+	printLocalID bool          // -I
 }
 
 // RunClustat runs the command line args.
@@ -245,10 +249,9 @@ func (t *clustatCmd) status() (*api.Status, error) {
 	fault := ""
 	var refused *unixhttp.Error
 	switch {
-	case t.ctx.Err() != nil:
-	case errors.As(err, &refused):
+	case t.ctx.Err() == nil && errors.As(err, &refused):
 		fault = "Service states unavailable: " + refused.Text
-	case errors.Is(err, context.DeadlineExceeded):
+	case t.ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded):
 		fault = "Timed out waiting for a response from Resource Group Manager"
 	}
 	s, err := t.members()

@@ -37,10 +37,12 @@ func TestMain(m *testing.M) {
 
 // pictureConf has a service for each look of clustat.
 const pictureConf = `<cluster name="ZCLUSTER" config_version="1"><cman cluster_id="7"/><clusternodes>
-<clusternode name="CNODE1" nodeid="1"/><clusternode name="CNODE2" nodeid="2"/><clusternode name="CNODE3" nodeid="3"/></clusternodes>
+<clusternode name="CNODE1" nodeid="1"/><clusternode name="CNODE2" nodeid="2"/>
+<clusternode name="CNODE3" nodeid="3"/></clusternodes>
 <rm>%s</rm></cluster>`
 
-const pictureServices = `<service name="ZHA_WEBSERVICE" autostart="0"/><service name="iced" autostart="0"/><service name="off" autostart="0"/>
+const pictureServices = `<service name="ZHA_WEBSERVICE" autostart="0"/><service name="iced" autostart="0"/>
+<service name="off" autostart="0"/>
 <service name="db" autostart="0"><script name="db" file="/db"/></service>`
 
 // startPair starts rgmanager on three nodes, and stops the last one in order. Services would wait

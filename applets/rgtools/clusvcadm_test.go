@@ -16,7 +16,8 @@ import (
 )
 
 const clusvcadmConf = `<cluster name="c" config_version="1"><clusternodes>
-<clusternode name="lnxa" nodeid="1"/><clusternode name="lnxb" nodeid="2"/><clusternode name="off" nodeid="3"/></clusternodes>
+<clusternode name="lnxa" nodeid="1"/><clusternode name="lnxb" nodeid="2"/>
+<clusternode name="off" nodeid="3"/></clusternodes>
 <rm><failoverdomains>
   <failoverdomain name="b" ordered="1" nofailback="1">
     <failoverdomainnode name="lnxb" priority="1"/><failoverdomainnode name="lnxa" priority="2"/>

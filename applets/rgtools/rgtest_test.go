@@ -58,7 +58,8 @@ func machine(t *testing.T, fail map[string]int) *platformtest.Env {
 const before = `<cluster name="c" config_version="1">
 <clusternodes><clusternode name="A" nodeid="1"/></clusternodes>
 <rm>
- <failoverdomains><failoverdomain name="d" ordered="1" restricted="1"><failoverdomainnode name="A" priority="1"/></failoverdomain></failoverdomains>
+ <failoverdomains><failoverdomain name="d" ordered="1" restricted="1">
+ <failoverdomainnode name="A" priority="1"/></failoverdomain></failoverdomains>
  <resource-defaults><script service_name="none"/></resource-defaults>
  <resources><script name="s" file="/s"/><ip address="10.0.0.1"/><ip address="10.0.0.1"/></resources>
  <service name="web" domain="d" autostart="0">
@@ -82,8 +83,6 @@ const after = `<cluster name="c" config_version="2">
  <vm name="coming"/>
  <service name="new"><lvm name="l" vg_name="v"/></service>
 </rm></cluster>`
-
-// The command line library writes package variables: tests of Run are not parallel.
 
 // TestOutput compares standard output, without the Loading lines, and the exit
 // status of each mode with the golden files.
@@ -143,7 +142,8 @@ func TestOutput(t *testing.T) {
 func TestOutput_NoPasswords(t *testing.T) {
 	env := machine(t, nil)
 	const text = `<cluster name="c" config_version="1"><rm><service name="s">
-		<netfs name="n" host="h" export="x" mountpoint="/m" fstype="cifs" options="username=u,password=S3CRET,uid=0"/></service></rm></cluster>`
+		<netfs name="n" host="h" export="x" mountpoint="/m" fstype="cifs"
+			options="username=u,password=S3CRET,uid=0"/></service></rm></cluster>`
 	if err := os.WriteFile(filepath.Join(env.Root, "c.conf"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -298,7 +298,6 @@ func (t *control) verbs() error {
 func (t *control) clock(c *cli.Context) error {
 	var in smapid.ClockRequest
 	switch what, arg := c.Args().First(), c.Args().Get(1); {
-	case c.NArg() == 0:
 	case c.NArg() == 2 && what == "advance":
 		in.Advance = arg
 	case c.NArg() == 2 && what == "rate":
@@ -307,7 +306,7 @@ func (t *control) clock(c *cli.Context) error {
 			return exit.Errorf(exitUsage, "smapid ctl clock: rate '%s' is not a number above 0", arg)
 		}
 		in.Rate = rate
-	default:
+	case c.NArg() > 0:
 		return exit.Errorf(exitUsage, "smapid ctl clock: it is 'clock', 'clock advance TIME' or 'clock rate FACTOR'")
 	}
 	var out smapid.ClockReply

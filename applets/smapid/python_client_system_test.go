@@ -48,7 +48,7 @@ func runAgent(t *testing.T, path, stdin string, env []string, args ...string) re
 	if err != nil && !errors.As(err, &exit) {
 		t.Fatalf("%s: %v", path, err)
 	}
-	return result{stdout.String(), cmd.ProcessState.ExitCode(), stderr.String()}
+	return result{Stdout: stdout.String(), Status: cmd.ProcessState.ExitCode(), Stderr: stderr.String()}
 }
 
 // TestPythonAgent_OnSmapid: the Python agent fences through our simulated

@@ -22,7 +22,7 @@ const (
 	demoPage = "Cluster Test Page"
 )
 
-// probe is one request; done is zero while it is under way.
+// probe is one request; doneAt is zero while it is under way.
 type probe struct {
 	sentAt, doneAt time.Time
 	ok             bool
@@ -106,15 +106,18 @@ func (c *client) outage(from, started time.Time) (lost int, back time.Time) {
 	return 0, time.Time{}
 }
 
-// actResult is a row of the table; a zero time is one that there is not.
+// actResult is a row of the final table. A time is zero if the act has no such event.
 type actResult struct {
-	name                                         string
-	startedAt, detectedAt, fencedAt, recoveredAt time.Time
-	lostRequests                                 int
-	hasLossCount                                 bool
+	name         string
+	startedAt    time.Time
+	detectedAt   time.Time // rgmanager has shown the fault
+	fencedAt     time.Time // the agent has seen the node off
+	recoveredAt  time.Time // the client got the first answer after its last lost request
+	lostRequests int
+	hasLossCount bool // the service was running before the act, so lostRequests means something
 }
 
-// printResults is the end of the story.
+// printResults prints the table that ends the story.
 func (s *story) printResults(acts []actResult) {
 	const form = "  %-34s %14s  %12s  %10s  %13s\n"
 	fmt.Fprintf(s.out, form, "act", "detected after", "fenced after", "back after", "requests lost")

@@ -42,9 +42,9 @@ type console struct {
 	listener net.Listener
 	// password is that of luci's user and of each ricci. It is random: who knows it
 	// can run programs as the user of the demo.
-	password string
-	// luciAddress is where luci listens, room where the machine room does.
-	luciAddress, roomAddress string
+	password    string
+	luciAddress string // where luci listens
+	roomAddress string // where the page that crashes nodes is served, or ""
 }
 
 // listenForLuci listens at luci's usual port, or at any if that is taken.
@@ -154,7 +154,7 @@ func (x *scene) awaitRicci(ctx context.Context, m *member) error {
 	})
 }
 
-// startLuci starts luci and opens the door to it, until lifetime ends.
+// startLuci starts luci and forwards connections to it, until lifetime ends.
 func (x *scene) startLuci(ctx, lifetime context.Context, all *sync.WaitGroup) error {
 	if err := x.configureLuci(ctx, "--set-password", luciUser, "--admin"); err != nil {
 		return err

@@ -63,7 +63,11 @@ func TestDemoLuci(t *testing.T) {
 	for name, part := range map[string]func(visit){
 		"crash": visit.crash, "maintenance": visit.maintenance, "repair": visit.repair, "create": visit.create,
 	} {
-		parts.Go(func() { t.Run(name, func(t *testing.T) { part(visit{t, ctx, said[1], said[2], said[3]}) }) })
+		parts.Go(func() {
+			t.Run(name, func(t *testing.T) {
+				part(visit{T: t, ctx: ctx, network: said[1], room: said[2], password: said[3]})
+			})
+		})
 	}
 	parts.Wait()
 	if err := errors.Join(s.cmd.Process.Signal(os.Interrupt), s.cmd.Wait()); err != nil {

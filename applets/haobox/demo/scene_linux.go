@@ -48,7 +48,8 @@ const sceneConf = `<cluster name="ZCLUSTER" config_version="%d">
   <clusternodes>
 %s  </clusternodes>
   <fencedevices>
-    <fencedevice name="ZVMPPOWER" agent="fence_zvmip" ipaddr="%s" ipport="%s" disable_ssl="1" login="CMANAGER" passwd="SECRET"/>
+    <fencedevice name="ZVMPPOWER" agent="fence_zvmip" ipaddr="%s" ipport="%s"
+                 disable_ssl="1" login="CMANAGER" passwd="SECRET"/>
   </fencedevices>
   <fence_daemon post_join_delay="60" fence_race="none"/>
   <rm>
@@ -69,32 +70,32 @@ type webServer struct {
 	mark     string // a part of the command line of its processes
 }
 
-// scene is the story while it is told.
+// scene holds the machines of a running demo, and what has been seen of them.
 type scene struct {
 	tool
-	self, dir string
-	// inNamespaces: nodes have namespaces, and the service an address and, if device
-	// is not "", a file system.
+	self string // the running binary
+	dir  string // the folder of all files of the demo
+	// inNamespaces says that each node has its own namespaces. The service then has an
+	// address and, if device is set, a file system.
 	inNamespaces bool
-	// corosync: the nodes have corosync, and not the embedded engine.
-	corosync   bool
-	outerPID   string        // the stage's process number outside
-	host       *sandbox.Host // the client's, if it is private
-	zvmAddress string        // address of the simulated z/VM
-	address    string        // address and port of the web server
-	device     string
-	web        webServer
-	omissions  []string
+	corosync     bool          // the nodes run corosync, and not the embedded engine
+	outerPID     string        // the process id of the stage outside its namespace
+	host         *sandbox.Host // the client's machine; nil without namespaces
+	zvmAddress   string        // where the simulated z/VM listens
+	address      string        // address and port of the web server
+	device       string        // the loop device with the pages, or ""
+	web          webServer
+	omissions    []string // what this machine cannot show, and why
 
 	options   serviceOptions
 	client    *client
-	results   []actResult // one row for each act played
+	results   []actResult // one for each act that was played
 	story     *story
 	simulator *zvm
 	console   *console  // nil without luci
-	nodes     []*member // the survivor, the one that is frozen
+	nodes     []*member // the first one survives, the second one is frozen
 
-	mu           sync.Mutex
+	mu           sync.Mutex // guards observations
 	observations []observation
 }
 
@@ -103,7 +104,7 @@ type observation struct {
 	at    time.Time
 	state api.ServiceState
 	owner string
-	// nodeLost: CNODE1 is not a member, or has no rgmanager.
+	// nodeLost says that CNODE1 is not a member, or has no rgmanager.
 	nodeLost bool
 }
 
@@ -117,7 +118,8 @@ func (x *scene) noteOmission(format string, args ...any) {
 	x.omissions = append(x.omissions, fmt.Sprintf(format, args...))
 }
 
-// perform tells the story.
+// perform runs the demo and prints its story. lifetime, in all that it calls, ends with the demo;
+// ctx also ends at the limit of the acts.
 func (x *scene) perform(ctx context.Context, o serviceOptions) error {
 	x.story = &story{out: x.env.Stdout, now: x.env.Clock.Now, start: x.env.Clock.Now()}
 	if proc.IsTerminal(x.env.Stdout) && x.env.Getenv("TERM") != "dumb" {
@@ -378,7 +380,7 @@ func (x *scene) showNeighbour() error {
 	return nil
 }
 
-// daemonNames are what a node starts.
+// daemonNames lists the daemons that a node starts.
 func (x *scene) daemonNames() string {
 	if x.corosync {
 		return "corosync, fenced, rgmanager"
@@ -390,7 +392,7 @@ func (x *scene) daemonNames() string {
 const progressDelay = 300 * time.Millisecond
 
 // showProgress shows, on a terminal, for what the story waits. It is called again and
-// again, until rest.
+// again, until clearProgress.
 func (s *story) showProgress(what string) {
 	now := s.now()
 	if s.waitingSince.IsZero() {
@@ -406,8 +408,7 @@ func (s *story) showProgress(what string) {
 	s.progressLine = line
 }
 
-// eventually looks again and again, at most for actLimit, and tells who watches
-// for what the story waits.
+// eventually polls look until it is true, at most for actLimit. A terminal shows what it waits for.
 func (x *scene) eventually(ctx context.Context, what string, look func() bool) error {
 	within, cancel := context.WithTimeout(ctx, actLimit)
 	defer cancel()
@@ -495,7 +496,7 @@ func (x *scene) watch(ctx context.Context, m *member) {
 	}
 }
 
-// awaitObservation is when rgmanager first showed something after a time.
+// awaitObservation waits for the first matching observation after from, and returns its time.
 func (x *scene) awaitObservation(
 	ctx context.Context, what string, from time.Time, is func(observation) bool,
 ) (at time.Time, err error) {

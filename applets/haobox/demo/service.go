@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 )
 
-// errNoCluster: the daemons of the story are for Linux.
+// errNoCluster is returned on systems other than Linux, which lack the daemons of the story.
 var errNoCluster = errors.New("there is no rgmanager for this system")
 
 // serviceOptions are those of "haobox demo service".
@@ -29,14 +29,16 @@ type serviceOptions struct {
 	fenceOnly bool
 	// logoff is how long the simulated z/VM takes to log a guest off.
 	logoff time.Duration
-	// luci shows the nodes in a web console, which is reached through door, a
-	// listening socket. playground is "demo luci": no acts, and more nodes.
-	luci, playground bool
+	// luci shows the nodes in a web console.
+	luci bool
+	// playground is "demo luci": it has no acts, and more nodes.
+	playground bool
+	// luciSocket is the listening socket through which a browser reaches luci.
 	//nolint:unused // only Linux has this demo
 	luciSocket *os.File
 }
 
-// check finds what does not go together.
+// check refuses options that do not go together.
 func (o serviceOptions) check() error {
 	switch {
 	case o.nodes < 2 || o.nodes > 3:

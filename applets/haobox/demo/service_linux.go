@@ -316,7 +316,7 @@ type member struct {
 	daemons                  api.Client
 }
 
-// members: the first is the hub of the embedded engine, and never frozen.
+// members returns n nodes. The first is the hub of the embedded engine, and is never frozen.
 func (x *scene) members(n int) []*member {
 	// 172.17.16.3 is the address of the service.
 	return []*member{x.member("CNODE2", 2), x.member("CNODE1", 1), x.member("CNODE3", 4)}[:n]
@@ -556,7 +556,7 @@ func (x *scene) killWeb(m *member) int {
 	return n
 }
 
-// dumpLogs helps who must find out why the story stopped.
+// dumpLogs prints the last lines of the nodes' logs, to show why the story stopped.
 func (x *scene) dumpLogs(to io.Writer) {
 	for _, m := range x.nodes {
 		for _, f := range []string{"node.err", "ricci.err", "fenced.err", "rgmanager.err",

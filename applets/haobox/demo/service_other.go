@@ -8,6 +8,6 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-func (t tool) tellService(context.Context, serviceOptions) error { return errNoCluster }
+func (t tool) runServiceDemo(context.Context, serviceOptions) error { return errNoCluster }
 
 func (t tool) demoParts() []*cli.Command { return nil }

@@ -12,16 +12,17 @@ import (
 )
 
 // story prints a demonstration: lines with the time since its start. One
-// goroutine at a time tells.
+// goroutine at a time may use it.
 type story struct {
 	out   io.Writer
 	start time.Time
 	now   func() time.Time
-	// isTerminal: a terminal, where a line may be taken back; color: it may have colours.
-	isTerminal, color bool
+	// isTerminal says that out is a terminal, where a line can be taken back.
+	isTerminal bool
+	color      bool // the terminal may show colours
 
-	waitingSince time.Time // since when, zero: it does not
-	progressLine string    // the progress line that the terminal shows now
+	waitingSince time.Time // zero while the story waits for nothing
+	progressLine string    // what the terminal shows in its last line, or ""
 }
 
 // Control sequences of a terminal (ECMA-48): CR and EL, SGR.
@@ -51,7 +52,7 @@ func (s *story) paint(color, text string) string {
 	return color + text + plain
 }
 
-// clearProgress takes back what waiting has shown.
+// clearProgress takes back what showProgress has shown.
 func (s *story) clearProgress() {
 	s.waitingSince = time.Time{}
 	if s.isTerminal && s.progressLine != "" {

@@ -54,8 +54,9 @@ func (x *scene) prepareWeb() error {
 		conf := x.dir + "/nginx.conf"
 		if err := os.WriteFile(conf,
 			fmt.Appendf(nil, `daemon off; pid /run/nginx.pid; error_log /var/log/nginx-error.log; events {}
-http { access_log off; client_body_temp_path /run/nginx-1; proxy_temp_path /run/nginx-2; fastcgi_temp_path /run/nginx-3;
-uwsgi_temp_path /run/nginx-4; scgi_temp_path /run/nginx-5; server { listen %s; root %s; } }
+http { access_log off; client_body_temp_path /run/nginx-1; proxy_temp_path /run/nginx-2;
+fastcgi_temp_path /run/nginx-3; uwsgi_temp_path /run/nginx-4; scgi_temp_path /run/nginx-5;
+server { listen %s; root %s; } }
 `, x.address, root), 0o644); err != nil {
 			return err
 		}

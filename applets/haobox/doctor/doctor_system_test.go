@@ -23,10 +23,13 @@ import (
 const doctorConf = `<cluster name="corotest" config_version="%d">
   <cman two_node="1" expected_votes="1"/>
   <clusternodes>
-    <clusternode name="n1" nodeid="1"><fence><method name="1"><device name="zvm" port="GUEST1"/></method></fence></clusternode>
-    <clusternode name="n2" nodeid="2"><fence><method name="1"><device name="zvm" port="GUEST2"/></method></fence></clusternode>
+    <clusternode name="n1" nodeid="1"><fence><method name="1"><device name="zvm" port="GUEST1"/></method>
+    </fence></clusternode>
+    <clusternode name="n2" nodeid="2"><fence><method name="1"><device name="zvm" port="GUEST2"/></method>
+    </fence></clusternode>
   </clusternodes>
-  <fencedevices><fencedevice name="zvm" agent="fence_zvmip" ipaddr="unix:%s/smapi" login="CMANAGER" passwd="%s"/></fencedevices>
+  <fencedevices>
+  <fencedevice name="zvm" agent="fence_zvmip" ipaddr="unix:%s/smapi" login="CMANAGER" passwd="%s"/></fencedevices>
 </cluster>
 `
 
@@ -53,7 +56,8 @@ func TestDoctor(t *testing.T) {
 	for _, n := range l.Nodes {
 		// The agent of this program comes before one that is installed.
 		must(n.Command("sh", "-ec",
-			`mkdir -p "$1/root/etc/cluster" "$1/run" "$1/bin"; ln -s /proc "$1/root/proc"; ln -s "$2" "$1/bin/fence_zvmip"
+			`mkdir -p "$1/root/etc/cluster" "$1/run" "$1/bin"; ln -s /proc "$1/root/proc"
+ln -s "$2" "$1/bin/fence_zvmip"
 			printf '10.77.0.1 n1\n10.77.0.2 n2\n' >"$1/hosts"; mount --bind "$1/hosts" /etc/hosts`, "sh", n.Dir, bin))
 		write(n, 1, "SECRET")
 	}

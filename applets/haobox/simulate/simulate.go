@@ -1,20 +1,14 @@
-// Package sim is "haobox simulate": the command line of internal/sim.
+// Package simulate is "haobox simulate": the command line of internal/sim.
 package simulate
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"os"
-	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -79,7 +73,9 @@ func (t tool) runSimulation(c *cli.Context) error {
 	if c.IsSet("seed") {
 		seeds.From, seeds.Count = c.Uint64("seed"), 1
 	}
-	report, last := simulateAll(c.Context, newBar(t.env.Stderr, seeds.Count), seeds)
+	bar := newBar(t.env.Stderr, seeds.Count)
+	report, last := seeds.RunAll(c.Context, bar.show)
+	bar.end()
 	if c.Context.Err() != nil {
 		last = nil // what it would show is not the whole run
 	}
@@ -171,56 +167,6 @@ func (t tool) readConfig(c *cli.Context) (sim.Config, error) {
 			"%v (ccs_config_validate prints all faults)\n", report.Issues[i])
 	}
 	return cfg, nil
-}
-
-// simulateAll runs all seeds, on all processors, and adds them up in order. When
-// ctx ends, the runs end, and what they would have said is left out. The result
-// is that of the last run, nil without one.
-func simulateAll(ctx context.Context, bar *progressBar, seeds sim.Seeds) (*sim.Report, *sim.Result) {
-	defer debug.SetGCPercent(debug.SetGCPercent(800)) // runs make much garbage and keep little
-	var ended atomic.Bool
-	defer context.AfterFunc(ctx, func() { ended.Store(true) })()
-	seeds.Stop = ended.Load
-	type run struct {
-		i uint64
-		*sim.Result
-	}
-	workers := min(uint64(runtime.GOMAXPROCS(0)), seeds.Count)
-	results := make(chan run, workers)
-	var next atomic.Uint64
-	var wg sync.WaitGroup
-	for range workers {
-		wg.Go(func() {
-			for i := next.Add(1) - 1; i < seeds.Count && !ended.Load(); i = next.Add(1) - 1 {
-				results <- run{i, seeds.Run(i)}
-			}
-		})
-	}
-	go func() { wg.Wait(); close(results) }()
-	report := &sim.Report{
-		Services: []sim.SummaryLine{}, Violations: []sim.Violation{}, Assumed: sim.Assumptions(seeds.Conf),
-	}
-	var last *sim.Result
-	early := map[uint64]*sim.Result{} // those before them still run
-	done := uint64(0)
-	for r := range results {
-		if r.Stopped {
-			continue
-		}
-		early[r.i] = r.Result
-		for x := early[done]; x != nil; x = early[done] {
-			report.Add(x)
-			last = x
-			delete(early, done)
-			done++
-			bar.show(done)
-		}
-	}
-	for _, i := range slices.Sorted(maps.Keys(early)) { // after one that was stopped
-		report.Add(early[i])
-	}
-	bar.end()
-	return report, last
 }
 
 func draw(file string, conf *config.Config, r *sim.Result) error {

@@ -84,7 +84,7 @@ func TestSimulate_Interrupted(t *testing.T) {
 			if tc.ended {
 				cancel()
 			}
-			report, last := simulateAll(ctx, newBar(io.Discard, s.Count), s)
+			report, last := s.RunAll(ctx, newBar(io.Discard, s.Count).show)
 			switch {
 			case tc.ended && (report.Seeds != 0 || last != nil):
 				t.Errorf("%d runs, the last one %v", report.Seeds, last)

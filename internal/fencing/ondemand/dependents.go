@@ -1,0 +1,28 @@
+//go:build linux
+
+package ondemand
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// Dependents describes what relies on fencing on this node, and so forbids it to leave the
+// fence domain: mounted cluster file systems and DLM lock spaces.
+func Dependents(fs platform.FS) (found []string) {
+	mounts, _ := fs.ReadFile("/proc/mounts")
+	for line := range strings.Lines(string(mounts)) {
+		f := strings.Fields(line) // device, folder, type, options: fstab(5)
+		if len(f) < 4 || f[2] != "gfs" && f[2] != "gfs2" || strings.Contains(f[3], "lockproto=lock_nolock") {
+			continue
+		}
+		found = append(found, fmt.Sprintf("%s file system mounted from %s on %s", f[2], f[0], f[1]))
+	}
+	spaces, _ := fs.ReadDir("/sys/kernel/dlm")
+	for _, e := range spaces {
+		found = append(found, "dlm lockspace /sys/kernel/dlm/"+e.Name())
+	}
+	return found
+}

@@ -1,0 +1,135 @@
+package ksys
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"time"
+)
+
+// Gatherer asks the system's commands for an observation.
+type Gatherer struct {
+	*Script
+	// Local restricts the questions to this node.
+	Local bool
+	// Limit bounds one call of Report.
+	Limit time.Duration
+
+	deadline time.Time // of the current call of Report
+}
+
+// ask runs a command within the query limit and the time that is left.
+func (g *Gatherer) ask(ctx context.Context, argv ...string) (Output, error) {
+	limit := max(min(QueryLimit, g.deadline.Sub(g.Env.Clock.Now())), 100*time.Millisecond)
+	return g.Commands.Run(ctx, limit, argv...)
+}
+
+// viewOf returns the entry for a node, and adds one if there is none.
+func viewOf(o *Observation, node string) *NodeView {
+	for i, v := range o.Nodes {
+		if SameHost(v.Name, node) {
+			return &o.Nodes[i]
+		}
+	}
+	o.Nodes = append(o.Nodes, NodeView{Name: node})
+	return &o.Nodes[len(o.Nodes)-1]
+}
+
+// Report gathers and judges. installed says that PowerHA is there at all.
+func (g *Gatherer) Report(ctx context.Context, preconfig bool) (r Report, installed bool) {
+	now := g.Env.Clock.Now()
+	g.deadline = now.Add(g.Limit)
+	o := Observation{Time: now, Local: g.Node()}
+	flag := g.Flag(ctx)
+	o.Flag, o.FlagKnown = flag.Verdict, flag.Err == nil
+	installed = g.askCluster(ctx, &o)
+	if !g.Local {
+		g.askAllNodes(ctx, &o)
+	}
+	if !o.Reached {
+		g.askThisNode(ctx, viewOf(&o, g.Node()))
+	}
+	return Judge(o, preconfig), installed
+}
+
+// askCluster asks PowerHA and KSYS about the cluster.
+func (g *Gatherer) askCluster(ctx context.Context, o *Observation) bool {
+	installed := false
+	if out, err := g.ask(ctx, "clmgr", "query", "cluster"); !errors.Is(err, fs.ErrNotExist) {
+		installed = true
+		if err == nil && out.Code == 0 {
+			attrs := ParseAttributes(out.Stdout)
+			o.ClusterName, _ = Attr(attrs, "CLUSTER_NAME")
+			o.ClusterType, _ = Attr(attrs, "TYPE")
+			if nodes, ok := Attr(attrs, "NODES"); ok && !g.Local {
+				o.Defined = SplitList(nodes)
+			}
+		}
+	}
+	if out, err := g.ask(ctx, "clRGinfo"); !errors.Is(err, fs.ErrNotExist) {
+		installed = true
+		if err == nil && out.Code == 0 {
+			o.Groups, o.GroupsKnown = ParseGroups(out.Stdout), true
+		}
+	}
+	out, err := g.ask(ctx, "ksysmgr", "query", "cluster")
+	switch {
+	case err != nil:
+		o.KsysWhy = err.Error()
+	case out.Code == 2: // ksysmgr's "not found"
+		o.KsysWhy = "no cluster"
+	case out.Code != 0:
+		o.KsysWhy = cmp.Or(FirstLine(out.Text()), "failed")
+	default:
+		if o.Ksys, err = ParseKsysmgr(out.Stdout); err != nil {
+			o.KsysWhy = "no cluster"
+		}
+	}
+	return installed
+}
+
+// nodeQuestions are what each node is asked.
+var nodeQuestions = []nodeQuestion{
+	{[]string{"lssrc", "-ls", "clstrmgrES"}, takeManager},
+	{[]string{"lssrc", "-ls", "IBM.ConfigRM"}, takeLeader},
+	{[]string{"lssrc", "-s", DaemonName}, takeDaemon},
+}
+
+type nodeQuestion struct {
+	argv []string
+	take func(v *NodeView, text string)
+}
+
+// askAllNodes asks all nodes through clcmd, and sets o.Reached if that works.
+func (g *Gatherer) askAllNodes(ctx context.Context, o *Observation) {
+	for _, q := range nodeQuestions {
+		out, err := g.ask(ctx, append([]string{"clcmd"}, q.argv...)...)
+		if err != nil {
+			continue
+		}
+		for _, n := range ParseClcmd(out.Stdout) {
+			o.Reached = true
+			q.take(viewOf(o, n.Node), n.Text)
+		}
+	}
+}
+
+// askThisNode asks this node alone.
+func (g *Gatherer) askThisNode(ctx context.Context, v *NodeView) {
+	for _, q := range nodeQuestions {
+		if out, err := g.ask(ctx, q.argv...); err == nil {
+			q.take(v, out.Text())
+		}
+	}
+}
+
+func takeManager(v *NodeView, text string) { v.Manager = ClusterManagerState(text) }
+
+func takeLeader(v *NodeView, text string) {
+	if name, _, err := ParseLeader(text); err == nil {
+		v.Leader = name
+	}
+}
+
+func takeDaemon(v *NodeView, text string) { v.Daemon = ParseDaemon(text) }
