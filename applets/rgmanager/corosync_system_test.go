@@ -266,7 +266,7 @@ func TestCorosync(t *testing.T) {
 		n1.cmd.Process.Signal(syscall.SIGSTOP) // it is not to notice
 		c.Nodes[0].Kill()
 		n1.kill(syscall.SIGKILL)
-		os.Remove(filepath.Join(n1.root, daemon.KeptFile)) // gone with the machine
+		os.Remove(filepath.Join(n1.root, daemon.SavedServicesFile)) // gone with the machine
 		n2.members(2)
 		n2.in("web", api.ServiceRecovering, 1)
 		off()
@@ -360,7 +360,7 @@ func TestCorosync(t *testing.T) {
 		_ = syscall.Kill(n1.pid("web"), syscall.SIGKILL)
 		os.Remove(filepath.Join(l.shared, "fail.stop"))
 		os.Remove(filepath.Join(l.shared, "web.n1.pid"))
-		os.Remove(filepath.Join(n1.root, daemon.KeptFile))
+		os.Remove(filepath.Join(n1.root, daemon.SavedServicesFile))
 		n2.members(2)
 		off()
 		n3.in("web", api.ServiceStarted, 2)

@@ -134,9 +134,9 @@ func withFullRights[T any](
 ) (result T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	if d.Env.Getenv(variable) != "" {
+	if d.Env.Getenv(confinedVariable) != "" {
 		client := api.NewClient(d.Env.FS)
-		err = client.WithLimit(helloLimit).PingAgents(ctx)
+		err = client.WithLimit(readyLimit).PingAgents(ctx)
 		if err == nil {
 			result, err = remote(ctx, client.WithLimit(limit))
 			refusal, refused := errors.AsType[*unixhttp.Error](err)

@@ -103,14 +103,14 @@ type Daemon struct {
 	// Events carries what the daemon finds to its history, its alerts and its metrics.
 	Events Stream
 
-	cfg     Config
-	mux     *http.ServeMux
-	ready   func()
-	working atomic.Bool // Ready was called
-	notes   syslog.Queue[string]
-	status  atomic.Value // the newest, a string
-	stop    context.CancelFunc
-	busy    int // see Busy; it belongs to the loop
+	cfg            Config
+	mux            *http.ServeMux
+	releaseStarter func()
+	announcedReady atomic.Bool // Ready was called
+	systemdQueue   syslog.Queue[string]
+	status         atomic.Value // the newest, a string
+	stop           context.CancelFunc
+	busy           int // see Busy; it belongs to the loop
 
 	mu       sync.Mutex
 	conf     *config.Config
@@ -154,9 +154,9 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 	}
 	cfg.EndLimit = cmp.Or(cfg.EndLimit, EndLimit)
 	cfg.Rollout = cmp.Or(cfg.Rollout, &rollout.Node{Env: env, Daemons: NewRolloutClient(env)})
-	d := &Daemon{Env: env, cfg: cfg, Loop: newLoop(env.Clock), mux: http.NewServeMux(), ready: ready}
-	d.notes.Write = func(state string) { _, _ = sd.SdNotify(false, state) }
-	d.notes.Lost = func(int) string { return "" }
+	d := &Daemon{Env: env, cfg: cfg, Loop: newLoop(env.Clock), mux: http.NewServeMux(), releaseStarter: ready}
+	d.systemdQueue.Write = func(state string) { _, _ = sd.SdNotify(false, state) }
+	d.systemdQueue.Lost = func(int) string { return "" }
 	if err := d.run(ctx, start); err != nil {
 		var ended *exit.Error
 		if errors.As(err, &ended) {
@@ -227,7 +227,7 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 			d.Stop(err)
 		}
 	})
-	return d.work(ctx)
+	return d.runUntilStopped(ctx)
 }
 
 // EndLimit limits how long a daemon may take to exit after Stop, and how long its
@@ -235,14 +235,14 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 // process. Our choice: a silent engine takes 4 s to time out.
 const EndLimit = 10 * time.Second
 
-// work is the daemon's life, and its end within EndLimit whatever hangs.
-func (d *Daemon) work(ctx context.Context) error {
+// runUntilStopped is the daemon's life, and its end within EndLimit whatever hangs.
+func (d *Daemon) runUntilStopped(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		d.Loop.run(ctx)
-		d.tell(sd.SdNotifyStopping)
-		d.ends()
+		d.notifySystemd(sd.SdNotifyStopping)
+		d.runStopHooks()
 	}()
 	select {
 	case <-done:
@@ -260,8 +260,8 @@ func (d *Daemon) work(ctx context.Context) error {
 	return d.err
 }
 
-// ends runs what OnStop was given.
-func (d *Daemon) ends() {
+// runStopHooks runs what OnStop was given.
+func (d *Daemon) runStopHooks() {
 	d.mu.Lock()
 	all := d.onStop
 	d.mu.Unlock()
@@ -283,16 +283,16 @@ func (d *Daemon) signals(ctx context.Context, c <-chan os.Signal) {
 			case s == syscall.SIGHUP:
 				d.Log.Reopen()
 				// READY=1 ends the reload, but would end the start as well.
-				working := d.working.Load()
+				working := d.announcedReady.Load()
 				if working {
-					d.tell(sd.SdNotifyReloading)
+					d.notifySystemd(sd.SdNotifyReloading)
 				}
 				_ = d.Reload() // which logs what is wrong
 				if working {
-					d.tell(sd.SdNotifyReady)
+					d.notifySystemd(sd.SdNotifyReady)
 				}
 			case f != nil:
-				go d.handOver(ctx, func() { f(s) })
+				go d.handleInLoop(ctx, func() { f(s) })
 			default:
 				d.Stop(nil)
 			}
@@ -303,9 +303,9 @@ func (d *Daemon) signals(ctx context.Context, c <-chan os.Signal) {
 // errStuck: the loop of a daemon hangs.
 var errStuck = errors.New("ended by a signal that it did not react to")
 
-// handOver has a signal handled in the loop, and ends a daemon whose loop does
+// handleInLoop has a signal handled in the loop, and ends a daemon whose loop does
 // not come to it.
-func (d *Daemon) handOver(ctx context.Context, f func()) {
+func (d *Daemon) handleInLoop(ctx context.Context, f func()) {
 	limit, cancel := context.WithTimeout(ctx, d.cfg.EndLimit)
 	defer cancel()
 	if d.Loop.Do(limit, f) != nil && ctx.Err() == nil {
@@ -343,9 +343,9 @@ func (d *Daemon) Restarting(unit string, f func(bool)) {
 // a working member. status is shown by systemctl status. Later calls change
 // the status.
 func (d *Daemon) Ready(status string) {
-	if !d.working.Swap(true) {
-		d.tell(sd.SdNotifyReady)
-		d.ready()
+	if !d.announcedReady.Swap(true) {
+		d.notifySystemd(sd.SdNotifyReady)
+		d.releaseStarter()
 	}
 	d.Status(status)
 }
@@ -353,17 +353,17 @@ func (d *Daemon) Ready(status string) {
 // Status is a line for systemctl status.
 func (d *Daemon) Status(text string) {
 	if old, _ := d.status.Swap(text).(string); old != text {
-		d.tell("STATUS=" + strings.ReplaceAll(text, "\n", " "))
+		d.notifySystemd("STATUS=" + strings.ReplaceAll(text, "\n", " "))
 	}
 }
 
-// tell tells systemd something. It does not wait: systemd reads nothing while it
+// notifySystemd tells systemd something. It does not wait: systemd reads nothing while it
 // starts itself again.
-func (d *Daemon) tell(state string) { d.notes.Put(state) }
+func (d *Daemon) notifySystemd(state string) { d.systemdQueue.Put(state) }
 
 // Started releases the process that started the daemon in the background, although
 // the daemon is not a working member yet. systemd keeps waiting for Ready.
-func (d *Daemon) Started() { d.ready(); d.ready = func() {} }
+func (d *Daemon) Started() { d.releaseStarter(); d.releaseStarter = func() {} }
 
 // Stop ends the daemon; err is what Run returns. The first call counts.
 func (d *Daemon) Stop(err error) {

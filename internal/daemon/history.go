@@ -37,13 +37,13 @@ type History struct {
 	loop *Loop
 
 	// These belong to the loop.
-	log      history.Log
-	exchange history.Exchange
-	group    cluster.Group
-	loaded   bool
-	due      bool          // a write is planned
-	writing  chan struct{} // nil unless a write is under way; closed at its end
-	failing  bool          // the log has said so
+	log           history.Log
+	exchange      history.Exchange
+	group         cluster.Group
+	loaded        bool
+	writePlanned  bool          // a write is planned
+	writing       chan struct{} // nil unless a write is under way; closed at its end
+	failureLogged bool          // the log has said so
 }
 
 // OpenHistory begins to read the daemon's history, subscribes it to d.Events, and answers queries for its events.
@@ -75,7 +75,7 @@ func (h *History) Share(e cluster.Engine) {
 		h.loop.Post(func() {
 			if h.group != nil {
 				h.send(h.exchange.Step(ev)...)
-				h.plan(historyBatch)
+				h.planWrite(historyBatch)
 			}
 		})
 	})
@@ -89,10 +89,10 @@ func (h *History) Share(e cluster.Engine) {
 // record keeps events, and sends the other nodes those that they may have missed. It runs in the history's loop.
 func (h *History) record(events []api.Event) {
 	h.log.Add(events...)
-	h.plan(historyBatch)
+	h.planWrite(historyBatch)
 	for _, e := range events {
 		if history.NeedsSharing(e.Kind) {
-			h.send(history.Tell(e))
+			h.send(history.EventsMessage(e))
 		}
 	}
 }
@@ -143,18 +143,18 @@ func (h *History) load() {
 			text := <-read
 			h.loop.Post(func() {
 				take(text)
-				h.send(history.Again())
+				h.send(history.RoundMessage())
 				h.write()
 			})
 		}()
 	}
 }
 
-// plan has write called after a pause.
-func (h *History) plan(pause time.Duration) {
-	if !h.due {
-		h.due = true
-		h.loop.After(pause, func() { h.due = false; h.write() })
+// planWrite has write called after a pause.
+func (h *History) planWrite(pause time.Duration) {
+	if !h.writePlanned {
+		h.writePlanned = true
+		h.loop.After(pause, func() { h.writePlanned = false; h.write() })
 	}
 }
 
@@ -185,11 +185,11 @@ func (h *History) written(err error, whole bool) {
 	if failing {
 		pause = historyRetry
 	}
-	if failing && !h.failing {
+	if failing && !h.failureLogged {
 		h.d.Warnf("save the history: %v; trying again every %v", err, historyRetry)
 	}
-	h.failing = failing
-	h.plan(pause)
+	h.failureLogged = failing
+	h.planWrite(pause)
 }
 
 // store replaces a file, or appends to it, so that the text outlives a power loss.

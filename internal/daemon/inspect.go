@@ -43,13 +43,13 @@ const (
 	activationLimit = 5 * time.Minute
 )
 
-// stamp tells versions of a file apart. It is zero for a file that is missing.
-type stamp struct {
+// fileStamp tells versions of a file apart. It is zero for a file that is missing.
+type fileStamp struct {
 	inode          uint64
 	size, modified int64
 }
 
-func stampOf(files platform.FS, name string) (s stamp) {
+func fileStampOf(files platform.FS, name string) (s fileStamp) {
 	info, err := files.Stat(name)
 	if err != nil {
 		return s
@@ -61,28 +61,28 @@ func stampOf(files platform.FS, name string) (s stamp) {
 	return s
 }
 
-// costly is a check that runs when what it depends on has changed, and then less and less often.
-type costly struct {
-	seen          any
-	changed, last time.Time
-	found         []api.Problem
+// costlyCheck is a check that runs when what it depends on has changed, and then less and less often.
+type costlyCheck struct {
+	inputs           any
+	changedAt, ranAt time.Time
+	found            []api.Problem
 }
 
 // problems returns what check has found. If that fails, its last answer stands until the next look.
-func (c *costly) problems(now time.Time, seen any, check func() ([]api.Problem, error)) []api.Problem {
+func (c *costlyCheck) problems(now time.Time, seen any, check func() ([]api.Problem, error)) []api.Problem {
 	pause := costlyEvery
 	if slices.ContainsFunc(c.found, func(x api.Problem) bool { return x.Level != api.LevelGood }) {
 		pause = costlyAgain
 	}
-	if seen != c.seen {
-		if c.seen != nil { // the start of the daemon is no change that others follow
-			c.changed = now
+	if seen != c.inputs {
+		if c.inputs != nil { // the start of the daemon is no change that others follow
+			c.changedAt = now
 		}
-		c.seen, c.last = seen, time.Time{}
+		c.inputs, c.ranAt = seen, time.Time{}
 	}
-	if now.Sub(c.last) >= min(now.Sub(c.changed)/4, pause) {
+	if now.Sub(c.ranAt) >= min(now.Sub(c.changedAt)/4, pause) {
 		if found, err := check(); err == nil {
-			c.found, c.last = found, now
+			c.found, c.ranAt = found, now
 		}
 	}
 	return c.found
@@ -98,9 +98,9 @@ type inspector struct {
 	conf               *config.Config
 	sum                string
 	secrets            []string
-	fileStamp          stamp
+	fileStamp          fileStamp
 	file               []api.Problem
-	corosync, programs costly
+	corosync, programs costlyCheck
 	rings              []int
 	dead               []api.DeadLink
 }
@@ -112,7 +112,7 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 	if changed {
 		in.conf, in.sum, in.secrets = conf, selfcheck.Sum(conf), conf.NamedSecrets()
 	}
-	old := in.programs.problems(now, stampOf(host.NewFS(""), program()), func() ([]api.Problem, error) {
+	old := in.programs.problems(now, fileStampOf(host.NewFS(""), ownProgram()), func() ([]api.Problem, error) {
 		ctx, cancel := context.WithTimeout(ctx, inspectLimit)
 		defer cancel()
 		return selfcheck.Replaced(node, askReplaced(ctx, in.env)), nil
@@ -122,7 +122,7 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 		selfcheck.SecretsMissing(node, secrets.Missing(files, in.secrets)),
 		selfcheck.Devices(node, in.devices()), selfcheck.Rivals(node, notedRivals(files)))
 	if localnode.OnCorosync(in.env) {
-		seen := [...]any{conf, stampOf(files, corosyncconf.Path)}
+		seen := [...]any{conf, fileStampOf(files, corosyncconf.Path)}
 		found := in.corosync.problems(now, seen, func() ([]api.Problem, error) { return in.checkCorosync(ctx) })
 		r.Problems = append(r.Problems, found...)
 		in.checkLinks(ctx)
@@ -133,12 +133,12 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 
 // watchFile returns the problems of cluster.conf. changed says that the running configuration is a new one.
 func (in *inspector) watchFile(now time.Time, changed bool) []api.Problem {
-	if s := stampOf(in.env.FS, localnode.File(in.env)); changed || s != in.fileStamp {
+	if s := fileStampOf(in.env.FS, localnode.File(in.env)); changed || s != in.fileStamp {
 		in.fileStamp = s
 		in.file = in.checkFile()
 	}
 	if len(in.file) > 0 &&
-		now.Sub(time.Unix(0, stampOf(in.env.FS, rollout.NextPath).modified)).Abs() < activationLimit {
+		now.Sub(time.Unix(0, fileStampOf(in.env.FS, rollout.NextPath).modified)).Abs() < activationLimit {
 		return selfcheck.Activating(in.node.Name)
 	}
 	return in.file
@@ -149,7 +149,7 @@ func (in *inspector) checkFile() []api.Problem {
 	text, err := in.env.FS.ReadFile(f.Name)
 	f.Missing = errors.Is(err, fs.ErrNotExist)
 	if err != nil && !f.Missing {
-		in.fileStamp = stamp{} // the next look tries again
+		in.fileStamp = fileStamp{} // the next look tries again
 	}
 	if !bytes.Equal(text, in.conf.Doc.Bytes()) {
 		// the reason stays here: it may quote a secret
@@ -168,9 +168,9 @@ func (in *inspector) checkDisk(ctx context.Context) []api.Problem {
 	status, err := api.NewClient(in.env.FS).WithLimit(inspectLimit).DiskStatus(ctx)
 	s := selfcheck.Qdiskd{DiskStatus: status}
 	if api.IsNotRunning(err) {
-		s.Silent = "is not running"
+		s.NoStatusReason = "is not running"
 	} else if err != nil {
-		s.Silent = "is starting, or does not answer"
+		s.NoStatusReason = "is starting, or does not answer"
 	}
 	return s.Check(in.node.Name, in.conf.Quorumd, !localnode.OnCorosync(in.env))
 }
@@ -180,7 +180,7 @@ func (in *inspector) checkAlerts() []api.Problem {
 	var failed []selfcheck.Failure
 	for _, a := range in.conf.Alerts() {
 		// it is never relocated
-		if file := selfcheck.AlertFile(a); file != "" && stampOf(host.NewFS(""), file) == (stamp{}) {
+		if file := selfcheck.AlertFile(a); file != "" && fileStampOf(host.NewFS(""), file) == (fileStamp{}) {
 			missing = append(missing, a)
 		} else if why, err := in.env.FS.ReadFile(failurePath(a)); err == nil {
 			failed = append(failed, selfcheck.Failure{Name: a.Name, Error: string(why)})
@@ -221,7 +221,7 @@ func (in *inspector) checkCorosync(ctx context.Context) ([]api.Problem, error) {
 	for _, d := range m.Differences {
 		differences = append(differences, d.Text)
 	}
-	if key := running.KeyFile(); key != "" && stampOf(in.env.FS, key) == (stamp{}) {
+	if key := running.KeyFile(); key != "" && fileStampOf(in.env.FS, key) == (fileStamp{}) {
 		differences = append(differences,
 			"its key "+key+" is gone, so copy that from another node before the next start")
 	}

@@ -43,19 +43,19 @@ type Log struct {
 	debug            bool
 	lineMax, dumpMax int
 
-	mu          sync.Mutex // guards the fields below; held for no write that can wait
-	how         config.Logging
-	sys         slog.Handler
-	repeats     repeats
-	waits       bool   // a goroutine will say what was counted
-	dump        []byte // of dumpSize, once it is full
-	dumpAt      int
-	syslogLevel slog.Level
-	fileLevel   slog.Level
+	mu             sync.Mutex // guards the fields below; held for no write that can wait
+	settings       config.Logging
+	sys            slog.Handler
+	repeats        repeats
+	summaryPlanned bool   // a goroutine will say what was counted
+	dump           []byte // of dumpSize, once it is full
+	dumpAt         int
+	syslogLevel    slog.Level
+	fileLevel      slog.Level
 
-	file  logFile
-	toErr syslog.Queue[string]
-	ended chan struct{}
+	file        logFile
+	stderrQueue syslog.Queue[string]
+	ended       chan struct{}
 }
 
 // NewLog returns a daemon's log. It uses only the logging fields of cfg.
@@ -66,8 +66,8 @@ func NewLog(env platform.Env, cfg Config) *Log {
 		l.stderr = env.Stderr
 	}
 	l.ended = make(chan struct{})
-	l.toErr.Write = func(s string) { io.WriteString(l.stderr, s) }
-	l.toErr.Lost = func(n int) string { return fmt.Sprintf("%d %s\n", l.env.Clock.Now().Unix(), dropped(n)) }
+	l.stderrQueue.Write = func(s string) { io.WriteString(l.stderr, s) }
+	l.stderrQueue.Lost = func(n int) string { return fmt.Sprintf("%d %s\n", l.env.Clock.Now().Unix(), dropped(n)) }
 	l.file.begin(env, cfg.Name, l.fault)
 	l.Configure(nil)
 	return l
@@ -87,7 +87,7 @@ func (l *Log) Configure(c *config.Config) {
 	l.file.reopen()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.how = how
+	l.settings = how
 	l.syslogLevel, _ = platform.ParseLevel(how.SyslogPriority)
 	l.fileLevel, _ = platform.ParseLevel(how.LogfilePriority)
 	if l.debug {
@@ -130,8 +130,8 @@ func (l *Log) Line(level slog.Level, text string, attrs ...slog.Attr) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.write(l.repeats.add(line{l.env.Clock.Now(), level, text, attrs}))
-	if !l.waits && l.repeats.held() {
-		l.waits = true
+	if !l.summaryPlanned && l.repeats.hasSuppressed() {
+		l.summaryPlanned = true
 		go l.summarise()
 	}
 }
@@ -148,8 +148,8 @@ func (l *Log) summarise() {
 		}
 		l.mu.Lock()
 		l.write(l.repeats.due(l.env.Clock.Now()))
-		more = l.repeats.held()
-		l.waits = more
+		more = l.repeats.hasSuppressed()
+		l.summaryPlanned = more
 		l.mu.Unlock()
 	}
 }
@@ -158,16 +158,16 @@ func (l *Log) summarise() {
 func (l *Log) write(lines []line) {
 	for _, x := range lines {
 		long := fmt.Sprintf("%d %s\n", x.at.Unix(), cut(x.text, l.dumpMax))
-		l.keep(long)
+		l.appendToDump(long)
 		if l.stderr != nil {
-			l.toErr.Put(long)
+			l.stderrQueue.Put(long)
 		}
 		short := cut(x.text, l.lineMax)
-		if l.how.ToSyslog && x.level >= l.syslogLevel {
+		if l.settings.ToSyslog && x.level >= l.syslogLevel {
 			l.toSyslog(x.at, x.level, short, x.attrs)
 		}
-		if l.how.ToLogfile && x.level >= l.fileLevel {
-			l.file.put(l.how.Logfile, x.at, short)
+		if l.settings.ToLogfile && x.level >= l.fileLevel {
+			l.file.put(l.settings.Logfile, x.at, short)
 		}
 	}
 }
@@ -202,8 +202,8 @@ func (l *Log) serve(_ context.Context, in *api.LogLine) (any, error) {
 // cut is the first most bytes of s.
 func cut(s string, most int) string { return s[:min(len(s), most)] }
 
-// keep puts a line into the ring.
-func (l *Log) keep(line string) {
+// appendToDump puts a line into the ring.
+func (l *Log) appendToDump(line string) {
 	fits := cut(line, dumpSize-len(l.dump))
 	l.dump, line = append(l.dump, fits...), line[len(fits):]
 	for line != "" {
@@ -236,5 +236,5 @@ func (l *Log) Close() {
 	close(l.ended)
 	start := time.Now()
 	l.file.queue.Flush(endLimit)
-	l.toErr.Flush(max(0, endLimit-time.Since(start)))
+	l.stderrQueue.Flush(max(0, endLimit-time.Since(start)))
 }

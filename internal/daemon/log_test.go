@@ -205,7 +205,7 @@ func TestLog_RepeatWindows(t *testing.T) {
 		second int64
 		want   string
 	}{{9, ""}, {10, "first"}, {11, "second"}, {1, "third"}} {
-		held, got := r.held(), ""
+		held, got := r.hasSuppressed(), ""
 		for _, l := range r.due(at(tc.second)) {
 			got += strings.TrimSuffix(l.text[strings.Index(l.text, "[")+1:], " 50]")
 		}
@@ -213,7 +213,7 @@ func TestLog_RepeatWindows(t *testing.T) {
 			t.Errorf("second %d: %q is summed up, want %q; something was held: %v", tc.second, got, tc.want, held)
 		}
 	}
-	if r.held() {
+	if r.hasSuppressed() {
 		t.Error("something is held in the end")
 	}
 }

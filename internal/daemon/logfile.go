@@ -24,10 +24,10 @@ type logFile struct {
 	stale atomic.Bool // reopen the file
 
 	// These belong to the queue's goroutine.
-	out    platform.File
-	path   string
-	broken bool // the file ends in the middle of a line
-	lost   int
+	out         platform.File
+	path        string
+	endsMidLine bool // the file ends in the middle of a line
+	lost        int
 }
 
 type fileLine struct {
@@ -74,10 +74,10 @@ func (f *logFile) append(l fileLine) error {
 		if err != nil {
 			return err
 		}
-		f.out, f.path, f.broken = out, l.path, false
+		f.out, f.path, f.endsMidLine = out, l.path, false
 	}
 	text := ""
-	if f.broken {
+	if f.endsMidLine {
 		text = "\n"
 	}
 	if f.lost > 0 {
@@ -86,7 +86,7 @@ func (f *logFile) append(l fileLine) error {
 	text += f.line(l.at, l.text)
 	n, err := io.WriteString(f.out, text)
 	if n > 0 {
-		f.broken = n < len(text) && text[n-1] != '\n'
+		f.endsMidLine = n < len(text) && text[n-1] != '\n'
 	}
 	if err == nil {
 		f.lost = 0

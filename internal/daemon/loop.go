@@ -16,7 +16,7 @@ type Loop struct {
 	clock  platform.Clock
 	mu     sync.Mutex
 	queue  []func()
-	over   bool
+	closed bool
 	wake   chan struct{}
 	ended  chan struct{}
 	timers *timers // nil with another clock than the machine's
@@ -40,7 +40,7 @@ func StartLoop(ctx context.Context, clock platform.Clock) *Loop {
 // Post queues f and does not wait. After the end of the loop f is dropped.
 func (l *Loop) Post(f func()) {
 	l.mu.Lock()
-	if !l.over {
+	if !l.closed {
 		l.queue = append(l.queue, f)
 	}
 	l.mu.Unlock()
@@ -110,7 +110,7 @@ func (l *Loop) run(ctx context.Context) {
 		all := l.queue
 		l.queue = nil
 		if ctx.Err() != nil {
-			l.over = true
+			l.closed = true
 			l.mu.Unlock()
 			return
 		}

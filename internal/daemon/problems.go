@@ -12,8 +12,8 @@ import (
 // ProblemsFile is where rgmanager keeps its health.Memory, for commands and for its next process.
 const ProblemsFile = RunDir + "/rgmanager.problems"
 
-// Problems reads ProblemsFile. If that fails, nobody knows since when there are problems.
-func Problems(env platform.Env) (m health.Memory) {
+// ReadProblems reads ProblemsFile. If that fails, nobody knows since when there are problems.
+func ReadProblems(env platform.Env) (m health.Memory) {
 	if text, err := env.FS.ReadFile(ProblemsFile); err != nil || json.Unmarshal(text, &m) != nil {
 		return nil
 	}

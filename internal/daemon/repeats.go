@@ -39,35 +39,35 @@ type line struct {
 // them: those that equal the one before, and those above maxOfKind that differ
 // in details only. Nothing is held back before it was written once.
 type repeats struct {
-	last  line // the newest one that was written
-	again run  // how often it came again
-	kinds map[string]*run
+	last      line      // the newest one that was written
+	identical lineCount // how often it came again
+	kinds     map[string]*lineCount
 	// Both spare a look at all kinds for each line: no kind is older than oldest,
 	// and holding says whether one has lines to be said.
-	oldest  time.Time
-	holding bool
+	oldest        time.Time
+	anySuppressed bool
 }
 
-// run counts lines since a time.
-type run struct {
-	since time.Time
-	n     int  // written, for a kind
-	held  int  // and not written
-	last  line // of those
+// lineCount counts lines since a time.
+type lineCount struct {
+	since      time.Time
+	written    int  // written, for a kind
+	suppressed int  // and not written
+	last       line // of those
 }
 
 // add takes a line and returns those to write now.
 func (r *repeats) add(l line) (out []line) {
 	if l.text == r.last.text && l.level == r.last.level && slices.EqualFunc(l.attrs, r.last.attrs, slog.Attr.Equal) &&
 		l.at.Sub(r.last.at) < repeatWindow {
-		if r.again.held == 0 {
-			r.again.since = l.at
+		if r.identical.suppressed == 0 {
+			r.identical.since = l.at
 		}
-		r.again.held++
-		r.again.last = l
+		r.identical.suppressed++
+		r.identical.last = l
 		return r.due(l.at)
 	}
-	out = append(r.due(l.at), r.again.summary("")...)
+	out = append(r.due(l.at), r.identical.summary("")...)
 	r.last = l
 	if l.level < platform.LevelInfo {
 		return append(out, l) // who looks for a fault wants to see all
@@ -77,35 +77,35 @@ func (r *repeats) add(l line) (out []line) {
 	if k == nil {
 		if r.kinds == nil || len(r.kinds) >= maxKinds {
 			out = append(out, r.flush()...)
-			r.kinds = map[string]*run{}
+			r.kinds = map[string]*lineCount{}
 		}
-		k = &run{since: l.at}
+		k = &lineCount{since: l.at}
 		r.kinds[key] = k
 	}
-	if k.n < maxOfKind {
-		k.n++
+	if k.written < maxOfKind {
+		k.written++
 		return append(out, l)
 	}
-	k.held++
-	k.last, r.holding = l, true
+	k.suppressed++
+	k.last, r.anySuppressed = l, true
 	return out
 }
 
 // due returns what is to be said of windows that are over.
 func (r *repeats) due(now time.Time) (out []line) {
-	over := func(x *run) bool { return now.Sub(x.since) >= repeatWindow || now.Before(x.since) }
-	if r.again.held > 0 && over(&r.again) {
-		out = r.again.summary("")
+	over := func(x *lineCount) bool { return now.Sub(x.since) >= repeatWindow || now.Before(x.since) }
+	if r.identical.suppressed > 0 && over(&r.identical) {
+		out = r.identical.summary("")
 	}
 	if now.Sub(r.oldest) < repeatWindow && !now.Before(r.last.at) {
 		return out
 	}
-	r.oldest, r.holding = now, false
+	r.oldest, r.anySuppressed = now, false
 	for key, k := range r.kinds {
 		if over(k) {
 			out = append(out, k.summary(" in similar words")...)
 			delete(r.kinds, key)
-		} else if r.holding = r.holding || k.held > 0; k.since.Before(r.oldest) {
+		} else if r.anySuppressed = r.anySuppressed || k.suppressed > 0; k.since.Before(r.oldest) {
 			r.oldest = k.since
 		}
 	}
@@ -114,25 +114,25 @@ func (r *repeats) due(now time.Time) (out []line) {
 
 // flush returns all that is still to be said.
 func (r *repeats) flush() (out []line) {
-	out, r.holding = r.again.summary(""), false
+	out, r.anySuppressed = r.identical.summary(""), false
 	for _, k := range r.kinds {
 		out = append(out, k.summary(" in similar words")...)
 	}
 	return out
 }
 
-// held reports whether there is something to be said later.
-func (r *repeats) held() bool { return r.holding || r.again.held > 0 }
+// hasSuppressed reports whether there is something to be said later.
+func (r *repeats) hasSuppressed() bool { return r.anySuppressed || r.identical.suppressed > 0 }
 
 // summary is the line about those that were counted, in the form of rsyslog,
 // which scripts know.
-func (x *run) summary(how string) []line {
-	if x.held == 0 {
+func (x *lineCount) summary(how string) []line {
+	if x.suppressed == 0 {
 		return nil
 	}
 	l := x.last
-	l.text = fmt.Sprintf("message repeated %d times%s: [%s]", x.held, how, l.text)
-	x.held = 0
+	l.text = fmt.Sprintf("message repeated %d times%s: [%s]", x.suppressed, how, l.text)
+	x.suppressed = 0
 	return []line{l}
 }
 

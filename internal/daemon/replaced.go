@@ -16,8 +16,8 @@ import (
 	"github.com/haobox/haobox/platform/host"
 )
 
-// program is the file that this process was started from. A daemon asks at its start, before anybody renames the file.
-var program = sync.OnceValue(func() string {
+// ownProgram is the file that this process was started from. A daemon asks at its start, before anybody renames the file.
+var ownProgram = sync.OnceValue(func() string {
 	file, _ := os.Executable() // without /proc there are no processes to look at
 	return file
 })
@@ -28,7 +28,7 @@ const firstUser = 1000
 // Replaced returns our daemons on this node whose program was removed, renamed or replaced.
 // It sees only the processes that the caller may trace: root without a sandbox sees all.
 func Replaced(env platform.Env) []string {
-	return replaced(host.NewFS(""), program(), env.Getenv(host.RootVariable))
+	return replaced(host.NewFS(""), ownProgram(), env.Getenv(host.RootVariable))
 }
 
 // replaced looks at the processes that have this root: several nodes can share a machine.
@@ -88,7 +88,7 @@ func daemonName(args []string) string {
 
 // askReplaced is Replaced for a daemon. If that has a sandbox, "haobox agents" looks for it.
 func askReplaced(ctx context.Context, env platform.Env) []string {
-	if env.Getenv(variable) == "" {
+	if env.Getenv(confinedVariable) == "" {
 		return Replaced(env)
 	}
 	daemons, err := api.NewClient(env.FS).ReplacedDaemons(ctx)

@@ -25,10 +25,10 @@ import (
 
 const (
 	reportGroup = "haobox:reports"
-	// lookEvery is the pause between two looks at rest, and lookAgain that while something is
+	// reportPause is the pause between two looks at rest, and lookAgain that while something is
 	// wrong, so that a repair shows soon. Our choice.
-	lookEvery = 3 * time.Second
-	lookAgain = time.Second
+	reportPause             = 3 * time.Second
+	reportPauseWithProblems = time.Second
 )
 
 // reporter looks at this node, and holds the reports of all nodes. It has a loop of its own, so
@@ -44,10 +44,10 @@ type reporter struct {
 	ages      selfcheck.Ages
 	stopTimer func()
 
-	mu    sync.Mutex
-	group cluster.Group
-	board selfcheck.Board
-	own   []byte // the newest report
+	mu        sync.Mutex
+	group     cluster.Group
+	board     selfcheck.Board
+	ownReport []byte // the newest report
 }
 
 // ReportOnNode starts the reports of this node, and serves those of all nodes. devices returns
@@ -58,8 +58,8 @@ func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Devic
 	r.inspector = inspector{
 		env: d.Env, node: e.Local(), devices: devices, links: engine.NewLinks(corosync.Config{Limit: inspectLimit}),
 	}
-	r.loop.Post(r.look)
-	d.OnReload(func(*config.Config) { r.loop.Post(r.look) })
+	r.loop.Post(r.report)
+	d.OnReload(func(*config.Config) { r.loop.Post(r.report) })
 	d.OnStop(func() { cancel(); go r.inspector.links.Close() })
 	d.HandleFunc("GET /v1/reports", unixhttp.Answer(func(*http.Request) (any, error) {
 		r.mu.Lock()
@@ -68,26 +68,26 @@ func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Devic
 	}))
 }
 
-// look makes a report, and sends it if it differs from the last one.
-func (r *reporter) look() {
+// report makes a report, and sends it if it differs from the last one.
+func (r *reporter) report() {
 	r.stopTimer()
 	joined := r.join()
 	report := r.inspector.inspect(r.ctx, r.d.Conf())
 	r.ages.Date(r.d.Env.Clock.Now(), &report)
 	text, _ := json.Marshal(report) // strings, numbers and times of day
 	r.mu.Lock()
-	if joined || !bytes.Equal(text, r.own) {
-		r.own = text
+	if joined || !bytes.Equal(text, r.ownReport) {
+		r.ownReport = text
 		r.send()
 	}
 	r.mu.Unlock()
-	pause := lookEvery
+	pause := reportPause
 	if len(report.Links) > 0 ||
 		slices.ContainsFunc(report.Problems, func(x api.Problem) bool { return x.Level != api.LevelGood }) {
-		pause = lookAgain
+		pause = reportPauseWithProblems
 		r.d.Loop.Post(r.d.Refresh) // the repair may be a new configuration
 	}
-	r.stopTimer = r.loop.After(pause, r.look)
+	r.stopTimer = r.loop.After(pause, r.report)
 }
 
 // join returns true if it has joined the group just now.
@@ -122,8 +122,8 @@ func (r *reporter) step(ev cluster.Event) {
 
 // send needs the lock.
 func (r *reporter) send() {
-	if r.group != nil && r.own != nil && r.group.Send(r.own) != nil {
-		r.own = nil // the next look tries again
+	if r.group != nil && r.ownReport != nil && r.group.Send(r.ownReport) != nil {
+		r.ownReport = nil // the next look tries again
 	}
 }
 

@@ -124,11 +124,11 @@ func TestReplaced(t *testing.T) {
 // TestCostly: a costly check runs once a minute at rest, and at once after a change.
 func TestCostly(t *testing.T) {
 	t.Parallel()
-	var c costly
+	var c costlyCheck
 	now, runs := time.Unix(0, 0), 0
 	pass := func(d time.Duration, seen any) int {
 		runs = 0
-		for end := now.Add(d); now.Before(end); now = now.Add(lookEvery) {
+		for end := now.Add(d); now.Before(end); now = now.Add(reportPause) {
 			c.problems(now, seen, func() ([]api.Problem, error) { runs++; return nil, nil })
 		}
 		return runs
@@ -136,7 +136,7 @@ func TestCostly(t *testing.T) {
 	if first := pass(time.Minute, 1); first != 1 {
 		t.Errorf("%d runs in the first minute", first)
 	}
-	if rest, change := pass(time.Hour, 1), pass(3*lookEvery, 2); rest != 60 || change != 3 {
+	if rest, change := pass(time.Hour, 1), pass(3*reportPause, 2); rest != 60 || change != 3 {
 		t.Errorf("%d runs in an hour at rest, and %d in three looks after a change", rest, change)
 	}
 }

@@ -36,11 +36,11 @@ import (
 )
 
 const (
-	// variable is set by the units that have a sandbox.
-	variable = "HAOBOX_CONFINED"
-	// helloLimit bounds the question whether somebody is there. Our choice: a fence agent
+	// confinedVariable is set by the units that have a sandbox.
+	confinedVariable = "HAOBOX_CONFINED"
+	// readyLimit bounds the question whether somebody is there. Our choice: a fence agent
 	// waits no longer for a helper that hangs.
-	helloLimit = 2 * time.Second
+	readyLimit = 2 * time.Second
 	// answerMargin is for the answer after a program's own limit and grace.
 	answerMargin = 5 * time.Second
 	// forever is the limit of a program that has none: its context ends it.
@@ -73,7 +73,7 @@ func ServeUnconfined(ctx context.Context, env platform.Env, newNode func(platfor
 		unixhttp.Reply(w, runUnconfined(r.Context(), env.Runner, q))
 	})
 	handleRollout(mux, env, newNode)
-	program()
+	ownProgram()
 	mux.HandleFunc("GET /v1/replaced", func(w http.ResponseWriter, _ *http.Request) {
 		unixhttp.Reply(w, Replaced(env))
 	})
@@ -99,24 +99,24 @@ func runUnconfined(ctx context.Context, runner platform.Runner, q api.RunRequest
 // it has one.
 func Unconfined(d *Daemon) platform.Env {
 	env := d.Env
-	if env.Getenv(variable) != "" {
-		env.Runner = &runner{Runner: env.Runner, env: d.Env, warnf: d.Warnf}
+	if env.Getenv(confinedVariable) != "" {
+		env.Runner = &unconfinedRunner{Runner: env.Runner, env: d.Env, warnf: d.Warnf}
 	}
 	return env
 }
 
-// runner has Run done by "haobox agents". Output of both kinds goes to Cmd.Stdout, when
+// unconfinedRunner has Run done by "haobox agents". Output of both kinds goes to Cmd.Stdout, when
 // the program has ended.
-type runner struct {
+type unconfinedRunner struct {
 	platform.Runner
-	env   platform.Env
-	warnf func(format string, args ...any)
-	alone atomic.Bool // the helper did not run the last one
+	env             platform.Env
+	warnf           func(format string, args ...any)
+	warnedOfSandbox atomic.Bool // the helper did not run the last one
 }
 
 // confined runs cmd in the sandbox, because the helper did not: why says the reason.
-func (r *runner) confined(ctx context.Context, cmd platform.Cmd, why error) (platform.Result, error) {
-	if ctx.Err() == nil && !r.alone.Swap(true) {
+func (r *unconfinedRunner) confined(ctx context.Context, cmd platform.Cmd, why error) (platform.Result, error) {
+	if ctx.Err() == nil && !r.warnedOfSandbox.Swap(true) {
 		r.warnf("programs run with the few rights of this daemon: %v", why)
 	}
 	res, err := r.Runner.Run(ctx, cmd)
@@ -125,8 +125,8 @@ func (r *runner) confined(ctx context.Context, cmd platform.Cmd, why error) (pla
 }
 
 // Run runs cmd. Result.Confined says that it had to be in the sandbox.
-func (r *runner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
-	c := api.NewClient(r.env.FS).WithLimit(helloLimit)
+func (r *unconfinedRunner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
+	c := api.NewClient(r.env.FS).WithLimit(readyLimit)
 	if err := c.PingAgents(ctx); err != nil {
 		return r.confined(ctx, cmd, err)
 	}
@@ -157,7 +157,7 @@ func (r *runner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, er
 	case err != nil:
 		return platform.Result{ExitCode: -1}, platform.Silent(fmt.Errorf("run %s: %w", cmd.Path, err))
 	}
-	r.alone.Store(false)
+	r.warnedOfSandbox.Store(false)
 	if cmd.Stdout != nil {
 		_, _ = cmd.Stdout.Write(a.Output)
 	}

@@ -68,7 +68,7 @@ func TestRunner(t *testing.T) {
 	env.Env.Runner = proc.Runner{}
 	env.Env.Environ = func() []string { return []string{"PATH=/usr/bin:/bin", "MINE=1"} }
 	var warnings []string
-	r := &runner{Runner: proc.Runner{}, env: env.Env, warnf: func(f string, _ ...any) {
+	r := &unconfinedRunner{Runner: proc.Runner{}, env: env.Env, warnf: func(f string, _ ...any) {
 		warnings = append(warnings, f)
 	}}
 
@@ -133,7 +133,7 @@ func TestRunner_Releases(t *testing.T) {
 	var out strings.Builder
 	cmd := shell("cat")
 	cmd.Stdout = &out
-	r := &runner{Runner: proc.Runner{}, env: old.Env, warnf: t.Logf}
+	r := &unconfinedRunner{Runner: proc.Runner{}, env: old.Env, warnf: t.Logf}
 	if res, err := r.Run(t.Context(), cmd); err != nil || !res.OK() || !res.Confined || out.String() != "passwd=x\n" {
 		t.Errorf("a helper that does not understand: %+v, %v, output %q", res, err, out.String())
 	}
@@ -151,7 +151,7 @@ func TestRunner_DaemonGone(t *testing.T) {
 	}
 	daemonCtx, gone := context.WithCancel(t.Context())
 	ended := make(chan platform.Result, 1)
-	r := &runner{Runner: proc.Runner{}, env: env.Env, warnf: t.Logf}
+	r := &unconfinedRunner{Runner: proc.Runner{}, env: env.Env, warnf: t.Logf}
 	go func() {
 		res, _ := r.Run(daemonCtx, shell("exec sleep 1000 >"+fifo))
 		ended <- res

@@ -239,7 +239,7 @@ func (v visit) create() {
 	v.check(two.Run(v.ctx, client.DeleteNode()))
 	v.until("CNODE2 has left cleanly", func() bool {
 		events, _ := one.Timeline(v.ctx)
-		return slices.ContainsFunc(events, func(e status.Event) bool {
+		return slices.ContainsFunc(events, func(e status.Mark) bool {
 			return e.Kind == status.Left && e.Node == "CNODE2"
 		})
 	})

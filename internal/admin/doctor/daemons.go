@@ -18,9 +18,9 @@ func (r *report) problems(v Verdict, all []api.Problem) {
 	}
 }
 
-// daemons is about what the nodes report on themselves (docs/adr/0064). It leaves out what other
+// checkDaemons is about what the nodes report on themselves (docs/adr/0064). It leaves out what other
 // checks find for themselves: those also work before the cluster runs.
-func daemons(f *Facts, r *report) string {
+func checkDaemons(f *Facts, r *report) string {
 	r.problems(Warning, selfcheck.Replaced(here, f.Replaced))
 	self := ""
 	if i := slices.IndexFunc(f.Reports,

@@ -54,8 +54,8 @@ type Finding struct {
 // Facts describes a machine. Unless a part is listed in Silent, its zero value is a
 // real answer, such as a missing file or module.
 type Facts struct {
-	// Silent has the checks without an answer, by name, each with the reason.
-	Silent map[string]string
+	// Unanswered has the checks without an answer, by name, each with the reason.
+	Unanswered map[string]string
 
 	// Host is the kernel's host name, Arch is Go's name of the processor.
 	Host, Arch string
@@ -95,10 +95,10 @@ type Facts struct {
 	// Names are the addresses of the nodes' names, Reverse the names of those
 	// addresses, Local the addresses of this machine. Names that nobody answered
 	// for are in Nameless.
-	Names    map[string][]netip.Addr
-	Reverse  map[netip.Addr][]string
-	Local    []netip.Addr
-	Nameless []string
+	Names      map[string][]netip.Addr
+	Reverse    map[netip.Addr][]string
+	Local      []netip.Addr
+	Unresolved []string
 
 	// UDP are the UDP ports in use, with the program that has each, "" if that
 	// cannot be seen.
@@ -178,34 +178,34 @@ type Disk struct {
 	AtBoot bool
 }
 
-// rows are the checks. look reports what it finds and returns what to say if that is
+// checks are the checks. look reports what it finds and returns what to say if that is
 // nothing; "" leaves the row out.
-var rows = []struct {
+var checks = []struct {
 	name string
 	look func(f *Facts, r *report) string
 }{
 	{"config", checkConfig},
-	{"members", members},
-	{"cluster", clusterState},
+	{"members", checkMembers},
+	{"cluster", checkCluster},
 	{"corosync", checkCorosync},
-	{"daemons", daemons},
-	{"names", names},
-	{"ports", ports},
-	{"firewall", firewall},
-	{"qeth", takeover},
-	{"clock", clock},
-	{"kernel", kernel},
+	{"daemons", checkDaemons},
+	{"names", checkNames},
+	{"ports", checkPorts},
+	{"firewall", checkFirewall},
+	{"qeth", checkQeth},
+	{"clock", checkClock},
+	{"kernel", checkKernel},
 	{"zvm", checkZVM},
-	{"fencing", fenceDevices},
-	{"ssi", ssi},
-	{"directory", directory},
+	{"fencing", checkFencing},
+	{"ssi", checkSSI},
+	{"directory", checkDirectory},
 	{"agents", checkAgents},
-	{"lvm", volumes},
+	{"lvm", checkVolumes},
 	{"resources", checkResources},
-	{"quorum-disk", quorumDisk},
-	{"disk-links", diskLinks},
-	{"watchdog", watchdog},
-	{"selinux", selinux},
+	{"quorum-disk", checkQuorumDisk},
+	{"disk-links", checkDiskLinks},
+	{"watchdog", checkWatchdog},
+	{"selinux", checkSELinux},
 }
 
 // report collects what one check finds.
@@ -218,17 +218,17 @@ func (r *report) add(v Verdict, text, fix string) {
 	r.all = append(r.all, Finding{Verdict: v, Check: r.check, Text: text, Fix: fix})
 }
 
-// safe is add with a command that may be run at any time.
-func (r *report) safe(v Verdict, text, command string) {
+// addSafe is add with a command that may be run at any time.
+func (r *report) addSafe(v Verdict, text, command string) {
 	r.all = append(r.all, Finding{Verdict: v, Check: r.check, Text: text, Fix: command, Safe: true})
 }
 
 // Judge runs all checks, and returns the worst findings first.
 func Judge(f *Facts) []Finding {
 	var all []Finding
-	for _, row := range rows {
+	for _, row := range checks {
 		r := &report{check: row.name}
-		if why, silent := f.Silent[row.name]; silent {
+		if why, silent := f.Unanswered[row.name]; silent {
 			r.add(Unknown, why, "")
 		} else if fine := row.look(f, r); len(r.all) == 0 && fine != "" {
 			r.add(OK, fine, "")

@@ -51,7 +51,7 @@ func parse(t *testing.T, text string) *config.Config {
 func healthy(t *testing.T) *Facts {
 	one, two := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 	return &Facts{
-		Silent: map[string]string{}, Host: "cnode1", Arch: "s390x", File: config.Path, Mode: 0o600,
+		Unanswered: map[string]string{}, Host: "cnode1", Arch: "s390x", File: config.Path, Mode: 0o600,
 		Conf: parse(t, conf), Running: parse(t, conf),
 		Members: map[string]rollout.Packet{"cnode2": {Version: 4, State: rollout.Quorate, Sum: []byte("same")}},
 		Sum:     []byte("same"), RunningSum: []byte("same"),
@@ -84,8 +84,8 @@ func TestJudge_Healthy(t *testing.T) {
 	t.Parallel()
 	all := Judge(healthy(t))
 	text := Text(all)
-	if Worst(all) != OK || len(all) != len(rows) || !strings.HasSuffix(text, "\n\nNothing is wrong.\n") {
-		t.Errorf("%d checks of a healthy node gave:\n%s", len(rows), text)
+	if Worst(all) != OK || len(all) != len(checks) || !strings.HasSuffix(text, "\n\nNothing is wrong.\n") {
+		t.Errorf("%d checks of a healthy node gave:\n%s", len(checks), text)
 	}
 	if want := "quorum-disk  /dev/dasde1 with the label QDISK\n"; !strings.Contains(text, want) {
 		t.Errorf("no %q in:\n%s", want, text)
@@ -175,13 +175,13 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"the way back leads elsewhere",
 			plant(func(f *Facts) { f.Reverse[f.Names["cnode2"][0]] = []string{"cnode1."} }),
 			`^warning names cnode2 has the address 10.0.0.2, but that address has the name cnode1`},
-		{"a silent name server", plant(func(f *Facts) { f.Nameless = []string{"cnode2"}; delete(f.Names, "cnode2") }),
+		{"a silent name server", plant(func(f *Facts) { f.Unresolved = []string{"cnode2"}; delete(f.Names, "cnode2") }),
 			`^unknown names the name service did not answer for cnode2 -> add it to /etc/hosts`},
 		{"corosync's port taken", plant(func(f *Facts) { f.UDP[5405] = "dnsmasq" }),
 			`^problem ports the cluster needs UDP port 5405, but dnsmasq uses it -> stop dnsmasq`},
 		{"a port of nobody knows whom", plant(func(f *Facts) { f.UDP[5404] = "" }),
 			`^unknown ports UDP port 5404 is in use.* -> run this command as root`},
-		{"a firewall that is closed", plant(func(f *Facts) { f.Closed = []Zone{{"public", f.Ports()}} }),
+		{"a firewall that is closed", plant(func(f *Facts) { f.Closed = []Zone{{"public", f.neededPorts()}} }),
 			`^problem firewall .* zone public does not let in 5404/udp and 5405/udp -> firewall-cmd --zone=public ` +
 				`--add-service=haobox && .* safe$`},
 		{"a clock on its own", plant(func(f *Facts) { f.Synchronised = false }),
@@ -287,7 +287,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			`^warning watchdog .*of 7200 s`},
 		{"a program from a home folder", plant(func(f *Facts) { f.Label = "unconfined_u:object_r:user_home_t:s0" }),
 			`^problem selinux .*user_home_t -> restorecon -F -v /usr/sbin/haobox safe$`},
-		{"a check that hung", plant(func(f *Facts) { f.Silent["clock"] = "no answer within 3s" }),
+		{"a check that hung", plant(func(f *Facts) { f.Unanswered["clock"] = "no answer within 3s" }),
 			`^unknown clock no answer within 3s`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -331,7 +331,7 @@ func TestAtBoot(t *testing.T) {
 		{"dasd=100", false},
 		{"", false},
 	} {
-		if got := AtBoot("0.0.0200", tc.text); got != tc.want {
+		if got := onlineAtBoot("0.0.0200", tc.text); got != tc.want {
 			t.Errorf("%q: %v", tc.text, got)
 		}
 	}
@@ -346,7 +346,7 @@ func TestBusOf(t *testing.T) {
 		{"../../devices/css0/0.0.0002/0.0.0200/virtio3/block/vdc/vdc1", "", ""},
 		{"../../devices/pci0000:00/0000:00:04.0/virtio1/block/vda", "", ""},
 	} {
-		if bus, typ := BusOf(tc.path); bus != tc.bus || typ != tc.typ {
+		if bus, typ := busOf(tc.path); bus != tc.bus || typ != tc.typ {
 			t.Errorf("%s: %q, %q", tc.path, bus, typ)
 		}
 	}
@@ -355,7 +355,7 @@ func TestBusOf(t *testing.T) {
 func TestReadSockets(t *testing.T) {
 	t.Parallel()
 	got := map[string]int{}
-	ReadSockets("  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode "+
+	readSockets("  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode "+
 		"ref pointer drops\n"+
 		" 6541: 0100000A:151D 00000000:0000 07 00000000:00000000 00:00000000 00000000     0        0 21403 2 "+
 		"00000000e4b5b0a5 0\n", got)
@@ -366,7 +366,7 @@ func TestReadSockets(t *testing.T) {
 
 func TestReadModules(t *testing.T) {
 	t.Parallel()
-	got := ReadModules("xfs 1 2 - Live 0x0\nkernel/net/iucv/af-iucv.ko.xz: kernel/net/iucv/iucv.ko.xz\n" +
+	got := readModules("xfs 1 2 - Live 0x0\nkernel/net/iucv/af-iucv.ko.xz: kernel/net/iucv/iucv.ko.xz\n" +
 		"kernel/fs/ext4/ext4.ko\n")
 	if diff := cmp.Diff(map[string]bool{"xfs": true, "af_iucv": true, "ext4": true}, got); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)

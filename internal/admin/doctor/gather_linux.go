@@ -51,7 +51,7 @@ const (
 	diskLimit      = 15 * time.Second // all block devices; qdiskd gives up a disk earlier
 	zvmLimit       = 15 * time.Second // z/VM and its directory manager
 	fenceLimit     = 60 * time.Second // all fence devices together
-	patience       = 4 * time.Second  // until the person is told what takes so long
+	progressDelay  = 4 * time.Second  // until the person is told what takes so long
 	questionsGrace = 2 * time.Second  // for a question to end by its limit with half an answer
 )
 
@@ -80,7 +80,7 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 		return nil, fmt.Errorf("ask for the host name: %w", err)
 	}
 	base := &Facts{
-		Silent: map[string]string{}, Host: hostname, Arch: runtime.GOARCH, Local: host.Local(),
+		Unanswered: map[string]string{}, Host: hostname, Arch: runtime.GOARCH, Local: host.Local(),
 		Program: "/usr/sbin/haobox",
 	}
 	e.readConfig(ctx, base)
@@ -95,11 +95,11 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 		{"corosync", machineLimit, e.corosync},
 		{"names", nameLimit, e.names}, {"ports", machineLimit, e.ports}, {"firewall", nameLimit, e.firewall},
 		{"clock", nameLimit + memberLimit, e.clock}, {"qeth", machineLimit, e.takeover},
-		{"kernel", machineLimit, e.kernel}, {"zvm", zvmLimit, e.zvm}, {"fencing", fenceLimit, login.by(e.fencing)},
-		{"directory", fenceLimit + zvmLimit, login.then(zvmLimit, e.directory)},
+		{"kernel", machineLimit, e.kernel}, {"zvm", zvmLimit, e.zvm}, {"fencing", fenceLimit, login.first(e.fencing)},
+		{"directory", fenceLimit + zvmLimit, login.after(zvmLimit, e.directory)},
 		{"agents", machineLimit, e.agents}, {"quorum-disk", diskLimit, e.quorumDisk},
-		{"lvm", diskLimit + machineLimit, e.volumes}, {"ssi", fenceLimit + zvmLimit, login.then(zvmLimit, e.ssi)},
-		{"disk-links", fenceLimit + diskLimit + zvmLimit, login.then(diskLimit+zvmLimit, e.diskLinks)},
+		{"lvm", diskLimit + machineLimit, e.volumes}, {"ssi", fenceLimit + zvmLimit, login.after(zvmLimit, e.ssi)},
+		{"disk-links", fenceLimit + diskLimit + zvmLimit, login.after(diskLimit+zvmLimit, e.diskLinks)},
 		{"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
 		{"resources", machineLimit, e.resources}, {"daemons", machineLimit, e.daemons},
 	})
@@ -133,7 +133,7 @@ func gather(
 	}
 	out := *base
 	seen := map[string]bool{}
-	slow := time.NewTimer(patience)
+	slow := time.NewTimer(progressDelay)
 	defer slow.Stop()
 	for len(seen) < len(all) {
 		var r result
@@ -155,11 +155,11 @@ func gather(
 		seen[r.check] = true
 		switch {
 		case errors.Is(r.err, context.DeadlineExceeded), errors.Is(r.err, os.ErrDeadlineExceeded):
-			out.Silent[r.check] = fmt.Sprintf("no answer within %v", r.limit)
+			out.Unanswered[r.check] = fmt.Sprintf("no answer within %v", r.limit)
 		case errors.Is(r.err, fs.ErrPermission):
-			out.Silent[r.check] = errRoot.Error()
+			out.Unanswered[r.check] = errRoot.Error()
 		case r.err != nil:
-			out.Silent[r.check] = r.err.Error()
+			out.Unanswered[r.check] = r.err.Error()
 		case r.set != nil:
 			r.set(&out)
 		}
@@ -173,7 +173,7 @@ func (e examiner) readConfig(ctx context.Context, f *Facts) {
 	text, err := e.env.FS.ReadFile(f.File)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		f.Silent["config"] = errRoot.Error()
+		f.Unanswered["config"] = errRoot.Error()
 		return
 	case errors.Is(err, fs.ErrNotExist):
 		return
@@ -303,7 +303,7 @@ func (e examiner) names(ctx context.Context, f *Facts) (answer, error) {
 	found, back, silent := map[string][]netip.Addr{}, map[netip.Addr][]string{}, []string{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
-	for _, name := range AllNames(f.Conf) {
+	for _, name := range allNames(f.Conf) {
 		all.Go(func() {
 			addresses, err := host.Addresses(ctx, e.env.Runner, name)
 			reverse := map[netip.Addr][]string{}
@@ -324,7 +324,7 @@ func (e examiner) names(ctx context.Context, f *Facts) (answer, error) {
 	}
 	all.Wait()
 	slices.Sort(silent)
-	return func(f *Facts) { f.Names, f.Reverse, f.Nameless = found, back, silent }, nil
+	return func(f *Facts) { f.Names, f.Reverse, f.Unresolved = found, back, silent }, nil
 }
 
 func (e examiner) ports(context.Context, *Facts) (answer, error) {
@@ -334,7 +334,7 @@ func (e examiner) ports(context.Context, *Facts) (answer, error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a kernel without IPv6
 			return nil, err
 		}
-		ReadSockets(string(text), sockets)
+		readSockets(string(text), sockets)
 	}
 	used := map[int]string{}
 	for _, port := range sockets {
@@ -365,15 +365,15 @@ func (e examiner) firewall(ctx context.Context, f *Facts) (answer, error) {
 		return nil, nil
 	}
 	var own []netip.Addr
-	for _, name := range AllNames(f.Conf) {
+	for _, name := range allNames(f.Conf) {
 		all, _ := host.Addresses(ctx, e.env.Runner, name) // names reports it
 		for _, a := range all {
 			own = append(own, a.Unmap())
 		}
 	}
-	ports := f.Ports()
+	ports := f.neededPorts()
 	if _, err := e.env.FS.Stat(api.ModclusterdSocket); err == nil {
-		ports = append(ports, ModclusterdPort)
+		ports = append(ports, modclusterdPort)
 	}
 	closed, known := []Zone{}, map[string]bool{}
 	interfaces, err := host.Interfaces(own)
@@ -398,7 +398,7 @@ func (e examiner) firewall(ctx context.Context, f *Facts) (answer, error) {
 func openFirewall(ctx context.Context, z *Zone) error {
 	ctx, cancel := context.WithTimeout(ctx, fixLimit)
 	defer cancel()
-	return firewalld.Open(ctx, z.Name, FirewallService, z.Ports)
+	return firewalld.Open(ctx, z.Name, firewallService, z.Ports)
 }
 
 func (e examiner) clock(ctx context.Context, f *Facts) (answer, error) {
@@ -435,10 +435,10 @@ func (e examiner) kernel(context.Context, *Facts) (answer, error) {
 	running, _ := e.env.FS.ReadFile("/proc/modules")
 	builtin, _ := e.env.FS.ReadFile(dir + "/modules.builtin")
 	systems, _ := e.env.FS.ReadFile("/proc/filesystems")
-	loaded := ReadModules(string(running) + string(builtin) + strings.ReplaceAll(string(systems), "nodev", ""))
+	loaded := readModules(string(running) + string(builtin) + strings.ReplaceAll(string(systems), "nodev", ""))
 	var installed map[string]bool
 	if text, err := e.env.FS.ReadFile(dir + "/modules.dep"); err == nil {
-		installed = ReadModules(string(text))
+		installed = readModules(string(text))
 	}
 	return func(f *Facts) { f.Loaded, f.Installed = loaded, installed }, nil
 }
@@ -548,7 +548,7 @@ func (e examiner) agents(_ context.Context, f *Facts) (answer, error) {
 			faults[d.Agent] = err.Error()
 		}
 	}
-	for _, file := range f.Wanted() {
+	for _, file := range f.wantedFiles() {
 		_, err := e.env.FS.Stat(file)
 		files[file] = err == nil
 	}
@@ -588,8 +588,8 @@ func (e examiner) disks(f *Facts) (found []Disk, fault string, err error) {
 		d := Disk{Path: p}
 		if n, err := blockdev.NumberOf(p); err == nil {
 			where, _ := e.env.FS.Readlink("/sys/dev/block/" + n.String())
-			d.Bus, d.Type = BusOf(where)
-			d.AtBoot = AtBoot(d.Bus, boot)
+			d.Bus, d.Type = busOf(where)
+			d.AtBoot = onlineAtBoot(d.Bus, boot)
 		}
 		found = append(found, d)
 	}
@@ -655,7 +655,7 @@ func unlinked(
 }
 
 func (e examiner) watchdog(_ context.Context, f *Facts) (answer, error) {
-	info, err := host.InspectWatchdog(e.env.FS, f.WatchdogPath())
+	info, err := host.InspectWatchdog(e.env.FS, f.watchdogPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

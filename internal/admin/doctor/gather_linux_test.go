@@ -52,7 +52,7 @@ func TestGather(t *testing.T) {
 		want := map[string]string{
 			"hangs": "no answer within 10s", "forbidden": errRoot.Error(), "fails": "no such thing",
 		}
-		if diff := cmp.Diff(want, f.Silent); diff != "" || !f.VMCP || f.FencingStopped != "half" {
+		if diff := cmp.Diff(want, f.Unanswered); diff != "" || !f.VMCP || f.FencingStopped != "half" {
 			t.Errorf("facts %v, %q (-want +got)\n%s", f.VMCP, f.FencingStopped, diff)
 		}
 		if !slices.Equal(told, []string{"hangs", "half"}) {

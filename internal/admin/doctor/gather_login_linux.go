@@ -19,8 +19,8 @@ type firstLogin struct {
 	refused bool
 }
 
-// by is the question that checks the fence devices.
-func (l *firstLogin) by(ask asker) asker {
+// first is the question that checks the fence devices.
+func (l *firstLogin) first(ask asker) asker {
 	return func(ctx context.Context, f *Facts) (answer, error) {
 		defer close(l.done)
 		set, err := ask(ctx, f)
@@ -35,8 +35,8 @@ func (l *firstLogin) by(ask asker) asker {
 	}
 }
 
-// then is a question that waits for that one, and has limit for itself.
-func (l *firstLogin) then(limit time.Duration, ask asker) asker {
+// after is a question that waits for that one, and has limit for itself.
+func (l *firstLogin) after(limit time.Duration, ask asker) asker {
 	return func(ctx context.Context, f *Facts) (answer, error) {
 		select {
 		case <-l.done:

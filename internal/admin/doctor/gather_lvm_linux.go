@@ -11,7 +11,7 @@ import (
 
 // volumes asks the lvm agent about each of its resources.
 func (e examiner) volumes(ctx context.Context, f *Facts) (answer, error) {
-	resources := f.LVM()
+	resources := f.lvmResources()
 	if len(resources) == 0 {
 		return nil, nil
 	}

@@ -11,11 +11,11 @@ import (
 
 // resources examines this node itself, so that it works before the cluster runs. It asks rgmanager for the others.
 func (e examiner) resources(ctx context.Context, f *Facts) (answer, error) {
-	if len(f.Claims("")) == 0 {
+	if len(f.claims("")) == 0 {
 		return nil, nil
 	}
 	name, _ := localnode.LocalName(e.env, f.Conf) // names reports it
-	found := rivals.ThisNode(e.env, cmp.Or(name, f.Host)).Inspect(ctx, f.Claims(name))
+	found := rivals.ThisNode(e.env, cmp.Or(name, f.Host)).Inspect(ctx, f.claims(name))
 	found = append(found, daemon.AskRivals(ctx, e.env, false)...)
 	return func(f *Facts) { f.Rivals = found }, nil
 }

@@ -14,9 +14,9 @@ type Volume struct {
 	Guard, Fault string
 }
 
-// LVM returns the resources that Facts.Volumes must describe.
-func (f *Facts) LVM() (out []*resource.Resource) {
-	for _, res := range f.set().Resources {
+// lvmResources returns the resources that Facts.Volumes must describe.
+func (f *Facts) lvmResources() (out []*resource.Resource) {
+	for _, res := range f.resourceSet().Resources {
 		if res.Rule.Type == "lvm" {
 			out = append(out, res)
 		}
@@ -24,8 +24,8 @@ func (f *Facts) LVM() (out []*resource.Resource) {
 	return out
 }
 
-// volumes is about the volume groups that move with services.
-func volumes(f *Facts, r *report) string {
+// checkVolumes is about the volume groups that move with services.
+func checkVolumes(f *Facts, r *report) string {
 	var fine []string
 	for _, v := range f.Volumes {
 		if v.Fault != "" {

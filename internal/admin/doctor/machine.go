@@ -15,8 +15,8 @@ import (
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 )
 
-// set are the services of cluster.conf, empty without one.
-func (f *Facts) set() *resource.Set {
+// resourceSet are the services of cluster.conf, empty without one.
+func (f *Facts) resourceSet() *resource.Set {
 	if f.Conf == nil {
 		return &resource.Set{}
 	}
@@ -34,9 +34,9 @@ func (f *Facts) uses(agent string) bool {
 	})
 }
 
-// kernel is about the modules that cluster.conf needs. The kernel loads them itself
+// checkKernel is about the modules that cluster.conf needs. The kernel loads them itself
 // when they are used.
-func kernel(f *Facts, r *report) string {
+func checkKernel(f *Facts, r *report) string {
 	needed := []string{}
 	need := func(module, why string) {
 		if slices.Contains(needed, module) {
@@ -61,7 +61,7 @@ func kernel(f *Facts, r *report) string {
 	if f.Conf != nil && f.Conf.Doc.Root.Child("clvmd") != nil {
 		need("dlm", "clvmd")
 	}
-	for _, res := range f.set().Resources {
+	for _, res := range f.resourceSet().Resources {
 		switch t := res.Rule.Type; t {
 		case "fs", "clusterfs":
 			switch fs := res.Value("fstype"); fs {
@@ -92,7 +92,7 @@ func checkZVM(f *Facts, r *report) string {
 		return ""
 	}
 	if !f.VMCP {
-		r.safe(Warning, "there is no /dev/vmcp: vmcp cannot ask z/VM anything from here",
+		r.addSafe(Warning, "there is no /dev/vmcp: vmcp cannot ask z/VM anything from here",
 			"modprobe vmcp && echo vmcp >/etc/modules-load.d/vmcp.conf")
 	}
 	if f.IUCV != "" {
@@ -123,8 +123,8 @@ var remedies = []struct{ text, fix string }{
 	{"does not exist", "install the fence agent"},
 }
 
-// fenceDevices judges the answers of the fence methods.
-func fenceDevices(f *Facts, r *report) string {
+// checkFencing judges the answers of the fence methods.
+func checkFencing(f *Facts, r *report) string {
 	if f.Conf == nil {
 		return ""
 	}
@@ -220,13 +220,13 @@ func (f *Facts) plugs(node string) []string {
 	return append(out, strings.ToUpper(node))
 }
 
-// mostDirectory is how long a directory manager may take. Our choice: with its sleep of 2
+// maxDirectoryDelay is how long a directory manager may take. Our choice: with its sleep of 2
 // minutes it is a minute on average, without a few seconds.
-const mostDirectory = 10 * time.Second
+const maxDirectoryDelay = 10 * time.Second
 
-// directory is about z/VM's directory manager.
-func directory(f *Facts, r *report) string {
-	if f.Directory > mostDirectory {
+// checkDirectory is about z/VM's directory manager.
+func checkDirectory(f *Facts, r *report) string {
+	if f.Directory > maxDirectoryDelay {
 		r.add(Warning,
 			fmt.Sprintf("z/VM's directory manager took %v to answer, and fencing may have to ask it whether a "+
 				"guest exists", f.Directory.Round(time.Second)), "have DirMaint sleep 10 seconds instead of 2 minutes")
@@ -271,49 +271,49 @@ func Needs(set *resource.Set) (out []Need) {
 	return out
 }
 
-// Wanted are the files whose existence Facts.Files must tell.
-func (f *Facts) Wanted() (out []string) {
-	for _, n := range Needs(f.set()) {
+// wantedFiles are the files whose existence Facts.Files must tell.
+func (f *Facts) wantedFiles() (out []string) {
+	for _, n := range Needs(f.resourceSet()) {
 		out = append(out, n.File)
 	}
-	for _, h := range f.helpers() {
+	for _, h := range f.supportFiles() {
 		out = append(out, h.file)
 	}
 	return out
 }
 
-// helper is a file that alerts or shared storage need, and what to say without it.
-type helper struct {
+// supportFile is a file that alerts or shared storage need, and what to say without it.
+type supportFile struct {
 	file      string
 	verdict   Verdict
 	text, fix string
 }
 
-func (f *Facts) helpers() (out []helper) {
+func (f *Facts) supportFiles() (out []supportFile) {
 	if f.Conf == nil {
 		return nil
 	}
 	for _, a := range f.Conf.Alerts() {
 		if file := selfcheck.AlertFile(a); file != "" {
 			x := selfcheck.AlertsMissing(here, []config.Alert{a})[0]
-			out = append(out, helper{file, Warning, x.Text, x.Remedy})
+			out = append(out, supportFile{file, Warning, x.Text, x.Remedy})
 		}
 	}
 	for _, name := range f.Conf.NamedSecrets() {
 		x := selfcheck.SecretsMissing(here, []string{name})[0]
-		out = append(out, helper{secrets.Dir + "/" + name, Problem, x.Text, x.Remedy})
+		out = append(out, supportFile{secrets.Dir + "/" + name, Problem, x.Text, x.Remedy})
 	}
-	gfs2 := slices.ContainsFunc(f.set().Resources, func(r *resource.Resource) bool {
+	gfs2 := slices.ContainsFunc(f.resourceSet().Resources, func(r *resource.Resource) bool {
 		return r.Value("fstype") == "gfs2" && !strings.Contains(r.Value("options"), "lock_nolock")
 	})
 	clvmd := f.Conf.Doc.Root.Child("clvmd") != nil
 	if gfs2 || clvmd {
 		out = append(out,
-			helper{"/usr/sbin/dlm_controld", Problem, "shared storage needs dlm_controld, which is not installed",
+			supportFile{"/usr/sbin/dlm_controld", Problem, "shared storage needs dlm_controld, which is not installed",
 				"install the package dlm (Debian: dlm-controld)"})
 	}
-	unit := func(name string) helper {
-		return helper{"/etc/systemd/system/haobox-cluster.target.wants/" + name + ".service", Warning,
+	unit := func(name string) supportFile {
+		return supportFile{"/etc/systemd/system/haobox-cluster.target.wants/" + name + ".service", Warning,
 			name + " is not enabled: shared storage does not start and stop with the cluster",
 			"systemctl enable " + name}
 	}
@@ -337,14 +337,14 @@ func checkAgents(f *Facts, r *report) string {
 				"install the package with it (fence-agents)")
 		}
 	}
-	for _, n := range Needs(f.set()) {
+	for _, n := range Needs(f.resourceSet()) {
 		if !f.Files[n.File] {
 			r.add(Problem,
 				fmt.Sprintf("%s:%s cannot start on this node: there is no %s",
 					n.Resource.Rule.Type, n.Resource.Name(), n.File), n.Fix)
 		}
 	}
-	for _, h := range f.helpers() {
+	for _, h := range f.supportFiles() {
 		if !f.Files[h.file] {
 			r.add(h.verdict, h.text, h.fix)
 		}
@@ -352,8 +352,8 @@ func checkAgents(f *Facts, r *report) string {
 	return "all are installed"
 }
 
-// quorumDisk is about the disk of quorumd.
-func quorumDisk(f *Facts, r *report) string {
+// checkQuorumDisk is about the disk of quorumd.
+func checkQuorumDisk(f *Facts, r *report) string {
 	if f.Conf == nil || f.Conf.Quorumd == nil {
 		return ""
 	}
@@ -382,7 +382,7 @@ func quorumDisk(f *Facts, r *report) string {
 	}
 	for _, d := range f.Disks {
 		if d.Bus != "" && !d.AtBoot {
-			r.safe(Warning,
+			r.addSafe(Warning,
 				fmt.Sprintf("the quorum disk %s (%s) is online now, but not after the next boot", d.Path, d.Bus),
 				"chzdev --enable --persistent "+d.Type+" "+d.Bus)
 		}
@@ -390,8 +390,8 @@ func quorumDisk(f *Facts, r *report) string {
 	return strings.TrimSuffix(f.Disks[0].Path+" "+what, " "+f.Disks[0].Path)
 }
 
-// diskLinks is about the other guests' links to the quorum disk.
-func diskLinks(f *Facts, r *report) string {
+// checkDiskLinks is about the other guests' links to the quorum disk.
+func checkDiskLinks(f *Facts, r *report) string {
 	switch {
 	case f.Unlinked == nil:
 		return ""
@@ -404,9 +404,9 @@ func diskLinks(f *Facts, r *report) string {
 	return "all guests of the cluster have the quorum disk"
 }
 
-// selinux is about the label of the program: systemd cannot start one that was moved
+// checkSELinux is about the label of the program: systemd cannot start one that was moved
 // here from a home folder.
-func selinux(f *Facts, r *report) string {
+func checkSELinux(f *Facts, r *report) string {
 	if f.SELinux == "" {
 		return ""
 	}
@@ -416,7 +416,7 @@ func selinux(f *Facts, r *report) string {
 		if f.SELinux == "enforcing" {
 			v = Problem
 		}
-		r.safe(v, fmt.Sprintf("SELinux keeps systemd from starting %s: it has the type %s", f.Program, parts[2]),
+		r.addSafe(v, fmt.Sprintf("SELinux keeps systemd from starting %s: it has the type %s", f.Program, parts[2]),
 			"restorecon -F -v "+quote(f.Program))
 	}
 	return f.SELinux

@@ -44,7 +44,7 @@ func checkConfig(f *Facts, r *report) string {
 		}
 	}
 	if e, attr := f.Conf.Password(); e != nil && f.Mode.Perm()&0o004 != 0 {
-		r.safe(Warning,
+		r.addSafe(Warning,
 			fmt.Sprintf("all users of this machine can read the passwords in %s (line %d)",
 				f.File, e.AttrPos(attr).Line), "chmod o-r "+quote(f.File))
 	}
@@ -54,8 +54,8 @@ func checkConfig(f *Facts, r *report) string {
 	return fmt.Sprintf("cluster %s, version %d, %s", f.Conf.Name, f.Conf.Version, count(len(f.Conf.Nodes), "node"))
 }
 
-// members compares cluster.conf with those of the other nodes.
-func members(f *Facts, r *report) string {
+// checkMembers compares cluster.conf with those of the other nodes.
+func checkMembers(f *Facts, r *report) string {
 	if f.Conf == nil || len(f.Conf.Nodes) < 2 {
 		return ""
 	}
@@ -95,8 +95,8 @@ func members(f *Facts, r *report) string {
 	return "the same on " + list(same)
 }
 
-// clusterState is about corosync's view.
-func clusterState(f *Facts, r *report) string {
+// checkCluster is about corosync's view.
+func checkCluster(f *Facts, r *report) string {
 	if otherCluster(f, r) {
 		return ""
 	}
@@ -154,8 +154,8 @@ func (f *Facts) local() (string, bool) {
 		Lookup:  func(name string) []netip.Addr { return f.Names[name] }})
 }
 
-// names is about the addresses of the nodes, both ways.
-func names(f *Facts, r *report) string {
+// checkNames is about the addresses of the nodes, both ways.
+func checkNames(f *Facts, r *report) string {
 	if f.Conf == nil {
 		return ""
 	}
@@ -168,10 +168,10 @@ func names(f *Facts, r *report) string {
 	}
 	const hosts = "correct /etc/hosts, the same on every node"
 	owner, missing := map[netip.Addr]string{}, []string{}
-	for _, name := range AllNames(f.Conf) {
+	for _, name := range allNames(f.Conf) {
 		all := f.Names[name]
 		switch {
-		case slices.Contains(f.Nameless, name):
+		case slices.Contains(f.Unresolved, name):
 		case len(all) == 0:
 			missing = append(missing, name)
 		case slices.ContainsFunc(all, netip.Addr.IsLoopback) && len(f.Conf.Nodes) > 1:
@@ -202,25 +202,25 @@ func names(f *Facts, r *report) string {
 		r.add(Problem, fmt.Sprintf("there is no address for %s: corosync cannot start", list(missing)),
 			"add "+verb(missing, "it", "them")+" to /etc/hosts on every node")
 	}
-	if len(f.Nameless) > 0 {
-		r.add(Unknown, "the name service did not answer for "+list(f.Nameless),
-			"add "+verb(f.Nameless, "it", "them")+" to /etc/hosts: a node must be able to boot without a name service")
+	if len(f.Unresolved) > 0 {
+		r.add(Unknown, "the name service did not answer for "+list(f.Unresolved),
+			"add "+verb(f.Unresolved, "it", "them")+" to /etc/hosts: a node must be able to boot without a name service")
 	}
 	return "this node is " + self + "; all nodes have addresses"
 }
 
-// ours are the programs that may have our ports.
-var ours = []string{"corosync", "fenced", "rgmanager", "qdiskd", "cman_tool", "haobox"}
+// ownPrograms are the programs that may have our ports.
+var ownPrograms = []string{"corosync", "fenced", "rgmanager", "qdiskd", "cman_tool", "haobox"}
 
-// ports is about the UDP ports of corosync and of the configuration.
-func ports(f *Facts, r *report) string {
+// checkPorts is about the UDP ports of corosync and of the configuration.
+func checkPorts(f *Facts, r *report) string {
 	if f.Conf == nil {
 		return ""
 	}
 	all := append([]int{confPort(f.Conf)}, corosyncconf.Ports(f.Conf)...)
 	for _, p := range all {
 		switch program, used := f.UDP[p]; {
-		case !used || slices.Contains(ours, program):
+		case !used || slices.Contains(ownPrograms, program):
 		case program == "":
 			r.add(Unknown, fmt.Sprintf("UDP port %d is in use; only root can see by which program", p),
 				"run this command as root")
@@ -232,17 +232,17 @@ func ports(f *Facts, r *report) string {
 	return "UDP " + strings.Trim(fmt.Sprint(all), "[]") + ": free or used by the cluster"
 }
 
-// FirewallService is the service of firewalld that the package brings.
-const FirewallService = "haobox"
+// firewallService is the service of firewalld that the package brings.
+const firewallService = "haobox"
 
-// ModclusterdPort is needed only where modclusterd runs. It has a service of its own.
-const ModclusterdPort = "16851/tcp"
+// modclusterdPort is needed only where modclusterd runs. It has a service of its own.
+const modclusterdPort = "16851/tcp"
 
 // dlmPort is that of the distributed lock manager (dlm_controld(8)).
 const dlmPort = "21064/tcp"
 
-// Ports returns the ports that other nodes must reach.
-func (f *Facts) Ports() (out []string) {
+// neededPorts returns the ports that other nodes must reach.
+func (f *Facts) neededPorts() (out []string) {
 	if f.Conf == nil {
 		return nil
 	}
@@ -250,17 +250,17 @@ func (f *Facts) Ports() (out []string) {
 		out = append(out, fmt.Sprintf("%d/udp", p))
 	}
 	shared := func(r *resource.Resource) bool { return r.Value("fstype") == "gfs2" || r.Value("fstype") == "ocfs2" }
-	if f.Conf.Doc.Root.Child("clvmd") != nil || slices.ContainsFunc(f.set().Resources, shared) {
+	if f.Conf.Doc.Root.Child("clvmd") != nil || slices.ContainsFunc(f.resourceSet().Resources, shared) {
 		out = append(out, dlmPort)
 	}
 	return out
 }
 
-// firewall is about the ports that firewalld keeps closed.
-func firewall(f *Facts, r *report) string {
+// checkFirewall is about the ports that firewalld keeps closed.
+func checkFirewall(f *Facts, r *report) string {
 	for _, z := range f.Closed {
-		command := "firewall-cmd --zone=" + z.Name + " --add-service=" + FirewallService
-		if slices.Contains(z.Ports, ModclusterdPort) {
+		command := "firewall-cmd --zone=" + z.Name + " --add-service=" + firewallService
+		if slices.Contains(z.Ports, modclusterdPort) {
 			command += " --add-service=haobox-modclusterd"
 		}
 		r.all = append(r.all, Finding{Verdict: Problem, Check: r.check, Safe: true, Open: &z,
@@ -274,12 +274,12 @@ func firewall(f *Facts, r *report) string {
 	return "firewalld lets in the other nodes"
 }
 
-// mostClock is how far clocks may be apart before it is worth a word. Our choice: more than
+// maxClockOffset is how far clocks may be apart before it is worth a word. Our choice: more than
 // that, and the logs of two nodes cannot be read side by side.
-const mostClock = time.Second
+const maxClockOffset = time.Second
 
-// clock is about the time on this node and on the others.
-func clock(f *Facts, r *report) string {
+// checkClock is about the time on this node and on the others.
+func checkClock(f *Facts, r *report) string {
 	if !f.Synchronised {
 		r.add(Warning, "the clock of this machine is not synchronised: logs of the nodes do not fit together, "+
 			"and certificates can seem to have expired", "systemctl enable --now chronyd (Debian: chrony)")
@@ -287,10 +287,10 @@ func clock(f *Facts, r *report) string {
 	near := []string{}
 	for _, name := range slices.Sorted(maps.Keys(f.Clocks)) {
 		switch d := f.Clocks[name].Round(time.Millisecond); {
-		case d >= mostClock:
+		case d >= maxClockOffset:
 			r.add(Warning, fmt.Sprintf("the clock of %s is %v ahead of this one", name, d),
 				"synchronise both: chronyc tracking")
-		case d <= -mostClock:
+		case d <= -maxClockOffset:
 			r.add(Warning, fmt.Sprintf("the clock of %s is %v behind this one", name, -d),
 				"synchronise both: chronyc tracking")
 		default:
@@ -313,8 +313,8 @@ func nodeNames(c *config.Config) (out []string) {
 	return out
 }
 
-// AllNames are the names of all nodes on all links.
-func AllNames(c *config.Config) (out []string) {
+// allNames are the names of all nodes on all links.
+func allNames(c *config.Config) (out []string) {
 	for _, n := range c.Nodes {
 		out = append(out, n.Name)
 		for _, e := range n.Elem.ChildrenNamed("altname") {

@@ -2,9 +2,9 @@ package doctor
 
 import "github.com/haobox/haobox/internal/config/resource"
 
-// Addresses lists the ip resources of cluster.conf.
-func (f *Facts) Addresses() (out []*resource.Resource) {
-	for _, res := range f.set().Resources {
+// ipResources lists the ip resources of cluster.conf.
+func (f *Facts) ipResources() (out []*resource.Resource) {
+	for _, res := range f.resourceSet().Resources {
 		if res.Rule.Type == "ip" {
 			out = append(out, res)
 		}
@@ -12,8 +12,8 @@ func (f *Facts) Addresses() (out []*resource.Resource) {
 	return out
 }
 
-// takeover is about the addresses of services on qeth cards in layer 3 mode.
-func takeover(f *Facts, r *report) string {
+// checkQeth is about the addresses of services on qeth cards in layer 3 mode.
+func checkQeth(f *Facts, r *report) string {
 	told := map[string]bool{}
 	for _, card := range f.Cards {
 		if why, fix := card.Obstacle(); why != "" && !told[fix] {

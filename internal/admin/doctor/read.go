@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// ReadSockets adds the ports of /proc/net/udp or udp6 (proc_net(5)) to ports, by the
+// readSockets adds the ports of /proc/net/udp or udp6 (proc_net(5)) to ports, by the
 // inode of their sockets.
-func ReadSockets(text string, ports map[string]int) {
+func readSockets(text string, ports map[string]int) {
 	for line := range strings.Lines(text) {
 		w := strings.Fields(line)
 		if len(w) < 10 {
@@ -22,9 +22,9 @@ func ReadSockets(text string, ports map[string]int) {
 	}
 }
 
-// ReadModules returns the names of modules: the first word of each line, as in
+// readModules returns the names of modules: the first word of each line, as in
 // /proc/modules, or a path, as in modules.dep and modules.builtin (depmod(8)).
-func ReadModules(text string) map[string]bool {
+func readModules(text string) map[string]bool {
 	out := map[string]bool{}
 	for line := range strings.Lines(text) {
 		if w := strings.Fields(line); len(w) > 0 {
@@ -41,10 +41,10 @@ const busID = `[0-9a-f]\.[0-3]\.[0-9a-f]{4}`
 // deviceInPath matches a device in a path of sysfs.
 var deviceInPath = regexp.MustCompile(`/(` + busID + `)\b`)
 
-// BusOf finds a disk's device of the channel subsystem in its path in sysfs, and
+// busOf finds a disk's device of the channel subsystem in its path in sysfs, and
 // what chzdev calls its type. Of a SCSI disk it is the adapter. It returns nothing
 // for a virtio disk of a KVM guest, which the kernel brings online by itself.
-func BusOf(sysfs string) (bus, typ string) {
+func busOf(sysfs string) (bus, typ string) {
 	all := deviceInPath.FindAllStringSubmatch(sysfs, -1)
 	if len(all) == 0 || strings.Contains(sysfs, "/virtio") {
 		return "", ""
@@ -62,10 +62,10 @@ var deviceRange = regexp.MustCompile(`(` + busID + `)(?:-(` + busID + `))?`)
 // dasdParameter matches the kernel's parameter dasd.
 var dasdParameter = regexp.MustCompile(`\bdasd=([0-9a-f,-]+)`)
 
-// AtBoot reports whether a text brings a device online: udev's rules as chzdev writes
+// onlineAtBoot reports whether a text brings a device online: udev's rules as chzdev writes
 // them, dasd.conf, zfcp.conf, or the kernel's parameters rd.dasd and dasd with
 // their ranges.
-func AtBoot(bus, text string) bool {
+func onlineAtBoot(bus, text string) bool {
 	if bus == "" {
 		return false
 	}

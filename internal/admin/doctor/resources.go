@@ -2,15 +2,15 @@ package doctor
 
 import "github.com/haobox/haobox/internal/services/rivals"
 
-// Claims returns what only the cluster may start on a node.
-func (f *Facts) Claims(node string) []rivals.Claim { return rivals.Claims(f.set(), node) }
+// claims returns what only the cluster may start on a node.
+func (f *Facts) claims(node string) []rivals.Claim { return rivals.Claims(f.resourceSet(), node) }
 
 // checkResources is about units and lines in fstab that compete with the cluster.
 func checkResources(f *Facts, r *report) string {
 	for _, x := range f.Rivals {
 		r.add(Verdict(x.Verdict), x.Text, x.Fix)
 	}
-	if len(f.Claims("")) == 0 {
+	if len(f.claims("")) == 0 {
 		return ""
 	}
 	return "no unit and no line in fstab starts them outside the cluster"

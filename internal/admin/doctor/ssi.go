@@ -16,8 +16,8 @@ type SSI struct {
 	Gap string
 }
 
-// ssi is about the members of SSI clusters (docs/adr/0060).
-func ssi(f *Facts, r *report) string {
+// checkSSI is about the members of SSI clusters (docs/adr/0060).
+func checkSSI(f *Facts, r *report) string {
 	for _, s := range f.SSI {
 		fix := "see fence_zvmip(8), SSI clusters"
 		switch {

@@ -14,8 +14,8 @@ type Watchdog struct {
 	Min, Max time.Duration
 }
 
-// WatchdogPath is the watchdog of cluster.conf, or else the first one of the machine.
-func (f *Facts) WatchdogPath() string {
+// watchdogPath is the watchdog of cluster.conf, or else the first one of the machine.
+func (f *Facts) watchdogPath() string {
 	const first = "/dev/watchdog"
 	if f.Conf == nil || f.Conf.Quorumd == nil {
 		return first
@@ -23,12 +23,12 @@ func (f *Facts) WatchdogPath() string {
 	return cmp.Or(f.Conf.Quorumd.Watchdog, first)
 }
 
-// watchdog is about the device that takes a hanging node down.
-func watchdog(f *Facts, r *report) string {
+// checkWatchdog is about the device that takes a hanging node down.
+func checkWatchdog(f *Facts, r *report) string {
 	if f.Conf == nil || f.Conf.Quorumd == nil {
 		return ""
 	}
-	q, w, path := f.Conf.Quorumd, f.Watchdog, f.WatchdogPath()
+	q, w, path := f.Conf.Quorumd, f.Watchdog, f.watchdogPath()
 	module := "softdog"
 	if f.Arch == "s390x" {
 		module = "diag288_wdt"
@@ -38,10 +38,10 @@ func watchdog(f *Facts, r *report) string {
 		" nowayout=0\" (or the name of its module) into /etc/modprobe.d/watchdog.conf, and reboot"
 	switch {
 	case w == nil && q.Watchdog == "":
-		r.safe(Warning,
+		r.addSafe(Warning,
 			"there is no "+path+": a node that hangs as a whole does not go down by itself when it is evicted", load)
 	case w == nil:
-		r.safe(Problem, "there is no "+path+", so qdiskd does not start", load)
+		r.addSafe(Problem, "there is no "+path+", so qdiskd does not start", load)
 	case w.NoWayOut && q.Watchdog != "":
 		r.add(Problem, path+" cannot be disarmed (nowayout), so qdiskd does not start", wayOut)
 	case w.NoWayOut:

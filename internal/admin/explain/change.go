@@ -23,7 +23,7 @@ func Change(old, now *xmldoc.Document, rules resource.Rules) (out []string) {
 			say("this removes the last fence device of node %s: when it fails, its services stay down", n.Name)
 		}
 	}
-	if before, after := spare(was), spare(is); after < before {
+	if before, after := spareNodes(was), spareNodes(is); after < before {
 		say("this lowers how many nodes may fail at the same time from %d to %d", before, after)
 	}
 	return append(out, Interrupted(was.Set(rules.Clone()), is.Set(rules.Clone()))...)
@@ -36,8 +36,8 @@ func fenced(c *config.Config, n config.Node) bool {
 	})
 }
 
-// spare is how many nodes may fail while the quorum disk works.
-func spare(c *config.Config) (most int) {
+// spareNodes is how many nodes may fail while the quorum disk works.
+func spareNodes(c *config.Config) (most int) {
 	for _, x := range quorum(c).Cases {
 		if x.Quorate && x.Disk == (c.Quorumd != nil) {
 			most = x.Down

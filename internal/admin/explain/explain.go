@@ -175,10 +175,10 @@ func New(doc *xmldoc.Document, rules resource.Rules) *Page {
 	p.Matrix = matrix(c, set)
 	p.Quorum = quorum(c)
 	p.Disk = disk(c)
-	p.Failure = Detection{Token: span(c.Totem.Token), Consensus: span(c.Totem.Consensus),
-		FailDelay: span(c.FenceDaemon.PostFailDelay),
-		JoinDelay: span(c.FenceDaemon.PostJoinDelay), Override: c.FenceDaemon.OverridePath,
-		OverrideTime: span(c.FenceDaemon.OverrideTime)}
+	p.Failure = Detection{Token: durationText(c.Totem.Token), Consensus: durationText(c.Totem.Consensus),
+		FailDelay: durationText(c.FenceDaemon.PostFailDelay),
+		JoinDelay: durationText(c.FenceDaemon.PostJoinDelay), Override: c.FenceDaemon.OverridePath,
+		OverrideTime: durationText(c.FenceDaemon.OverrideTime)}
 	for _, d := range set.Domains {
 		p.Domains = append(p.Domains, domain(d))
 	}
@@ -191,8 +191,8 @@ func New(doc *xmldoc.Document, rules resource.Rules) *Page {
 	return p
 }
 
-// span writes a duration as people say it: "10 s", "200 ms", "1 min 30 s".
-func span(d time.Duration) string {
+// durationText writes a duration as people say it: "10 s", "200 ms", "1 min 30 s".
+func durationText(d time.Duration) string {
 	switch {
 	case d < 0:
 		return "forever"
@@ -301,8 +301,8 @@ func disk(c *config.Config) *Disk {
 		return nil
 	}
 	d := &Disk{Where: "label " + q.Label, Votes: q.Votes, VotesAuto: q.VotesAuto,
-		Interval: span(q.Interval), TKO: q.TKO,
-		Evicts: span(q.Interval * time.Duration(q.TKO+1)), Recovery: span(q.MasterRecovery()),
+		Interval: durationText(q.Interval), TKO: q.TKO,
+		Evicts: durationText(q.Interval * time.Duration(q.TKO+1)), Recovery: durationText(q.MasterRecovery()),
 		MasterWins: q.MasterWins, MinScore: q.MinScore, Heuristics: []string{}}
 	if q.Label == "" {
 		d.Where = "device " + q.Device
@@ -311,7 +311,7 @@ func disk(c *config.Config) *Disk {
 		d.MaxScore += h.Score
 		d.Heuristics = append(d.Heuristics,
 			fmt.Sprintf("%s: every %s, down after %s in a row, score %d", c.Redactor().Text(h.Program),
-				span(h.Interval), plural(h.TKO, "failure"), h.Score))
+				durationText(h.Interval), plural(h.TKO, "failure"), h.Score))
 	}
 	d.MaxScore = max(d.MaxScore, 1)
 	if d.MinScore == 0 {

@@ -68,7 +68,7 @@ func tree(top *resource.Node) Resource {
 	}
 	var describe func(n *resource.Node) Resource
 	describe = func(n *resource.Node) Resource {
-		r := Resource{ID: n.ID(), What: what(n), Checks: checks(n), Mark: mark(n), Shared: n.Resource.Refs > 1}
+		r := Resource{ID: n.ID(), What: summary(n), Checks: checks(n), Mark: mark(n), Shared: n.Resource.Refs > 1}
 		children := slices.Clone(n.Children)
 		slices.SortStableFunc(children, func(a, b *resource.Node) int { return order[a] - order[b] })
 		for _, c := range children {
@@ -79,8 +79,8 @@ func tree(top *resource.Node) Resource {
 	return describe(top)
 }
 
-// what says in a few words what a resource is about.
-func what(n *resource.Node) string {
+// summary says in a few words what a resource is about.
+func summary(n *resource.Node) string {
 	var parts []string
 	add := func(format, name string) {
 		if v, ok := n.Value(name); ok && v != "" {
@@ -126,7 +126,7 @@ func checks(n *resource.Node) []string {
 	var out []string
 	for _, a := range n.Actions {
 		if a.Name == "status" && a.Interval > 0 {
-			s := "every " + span(time.Duration(a.Interval)*time.Second)
+			s := "every " + durationText(time.Duration(a.Interval)*time.Second)
 			if a.Depth > 0 {
 				s += fmt.Sprintf(" at depth %d", a.Depth)
 			}
@@ -139,7 +139,7 @@ func checks(n *resource.Node) []string {
 func mark(n *resource.Node) string {
 	limit := ""
 	if n.MaxRestarts > 0 {
-		limit = fmt.Sprintf(", at most %s in %s", plural(n.MaxRestarts, "restart"), span(n.RestartWindow))
+		limit = fmt.Sprintf(", at most %s in %s", plural(n.MaxRestarts, "restart"), durationText(n.RestartWindow))
 	}
 	switch {
 	case n.NonCritical:
@@ -171,14 +171,14 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 	if strings.HasSuffix(s.Recovery, "disable") {
 		add("it does not start",
 			"what was started is stopped again, and the service is disabled: you have to enable it")
-	} else if alone(s) {
+	} else if hasOneNode(s) {
 		add("it does not start", "what was started is stopped again; "+
 			"there is no other node to try, so it stays stopped until the membership changes")
 	} else {
-		add("it does not start", "what was started is stopped again, and it is tried on the other nodes"+where(s)+
+		add("it does not start", "what was started is stopped again, and it is tried on the other nodes"+candidatesText(s)+
 			"; if none can, it stays stopped until the membership changes")
 	}
-	if n.HardRecovery() && !alone(s) {
+	if n.HardRecovery() && !hasOneNode(s) {
 		add("it does not stop",
 			"its node is fenced (hardrecovery), if another node can take over; otherwise it is marked failed")
 	} else {
@@ -196,16 +196,16 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 	return out
 }
 
-// where names the nodes that "another node" is one of, if not all can be.
-func where(s *Service) string {
+// candidatesText names the nodes that "another node" is one of, if not all can be.
+func candidatesText(s *Service) string {
 	if len(s.RunsOn) == 0 || s.Elsewhere {
 		return ""
 	}
 	return " of " + strings.Join(s.RunsOn, ", ")
 }
 
-// alone reports whether one node at most may run the service.
-func alone(s *Service) bool { return len(s.RunsOn) < 2 && !s.Elsewhere }
+// hasOneNode reports whether one node at most may run the service.
+func hasOneNode(s *Service) bool { return len(s.RunsOn) < 2 && !s.Elsewhere }
 
 func resourceFailure(n *resource.Node, s *Service) string {
 	times := resource.Atoi(value(n, "max_restarts"))
@@ -214,19 +214,19 @@ func resourceFailure(n *resource.Node, s *Service) string {
 	if times > 0 {
 		limit = "; after " + plural(times, "restart")
 		if window > 0 {
-			limit += " within " + span(time.Duration(window)*time.Second)
+			limit += " within " + durationText(time.Duration(window)*time.Second)
 		}
 	}
 	switch {
-	case s.Recovery == "relocate" && alone(s):
+	case s.Recovery == "relocate" && hasOneNode(s):
 		return "the service is stopped; there is no other node for it"
 	case s.Recovery == "relocate":
-		return "the service is stopped and started on another node" + where(s)
+		return "the service is stopped and started on another node" + candidatesText(s)
 	case s.Recovery == "disable":
 		return "the service is stopped and disabled: you have to enable it"
 	}
-	last := "; if that fails, on another node" + where(s)
-	if alone(s) {
+	last := "; if that fails, on another node" + candidatesText(s)
+	if hasOneNode(s) {
 		last = "; if that fails, it stays stopped"
 	}
 	if limit != "" && s.Recovery == "restart-disable" {
@@ -243,11 +243,11 @@ func value(n *resource.Node, name string) string {
 }
 
 func nodeFailure(c *config.Config, s *Service) string {
-	noticed := "noticed after " + span(c.Totem.Token+c.Totem.Consensus)
-	if alone(s) {
+	noticed := "noticed after " + durationText(c.Totem.Token+c.Totem.Consensus)
+	if hasOneNode(s) {
 		return noticed + "; there is no other node for it, so it waits for this one"
 	}
-	return noticed + ", fenced, and only then started on another node" + where(s)
+	return noticed + ", fenced, and only then started on another node" + candidatesText(s)
 }
 
 func failback(d *resource.Domain, s *Service) string {

@@ -29,7 +29,7 @@ const (
 	sourceLimit = 20 * time.Second // each file, program and daemon
 	scriptLimit = 10 * time.Second // each script that prints a password, as in fence_zvmip(8)
 	packLimit   = 5 * time.Minute  // the whole
-	atOnce      = 4                // sources at a time: the machine has other things to do
+	maxParallel = 4                // sources at a time: the machine has other things to do
 	maxGathered = 8 << 20          // bytes of each source: the last ones
 	maxSecrets  = 1 << 20          // bytes of a file with passwords
 )
@@ -62,7 +62,7 @@ func Write(ctx context.Context, env platform.Env, to string) (err error) {
 	}
 	now := c.env.Clock.Now()
 	folder := "haobox-" + host + "-" + now.Format("20060102-150405")
-	k, err := c.learn(ctx, host)
+	k, err := c.readConfigs(ctx, host)
 	if err != nil {
 		return err
 	}
@@ -106,9 +106,9 @@ func Write(ctx context.Context, env platform.Env, to string) (err error) {
 	return nil
 }
 
-// unread is the error of a file that may have passwords, nil if there is no such file. A
+// unreadableSecrets is the error of a file that may have passwords, nil if there is no such file. A
 // password that is not known would stay in the logs, so there is no report then.
-func unread(file string, err error) error {
+func unreadableSecrets(file string, err error) error {
 	switch {
 	case err == nil, errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR),
 		errors.Is(err, syscall.ENAMETOOLONG):
@@ -122,41 +122,41 @@ func unread(file string, err error) error {
 	return fmt.Errorf("read the passwords to leave out: %w; make %s readable, or remove it", err, file)
 }
 
-// learn reads the configurations, and all secrets that are where they belong.
-func (c collector) learn(ctx context.Context, host string) (*knownConf, error) {
+// readConfigs reads the configurations, and all secrets that are where they belong.
+func (c collector) readConfigs(ctx context.Context, host string) (*knownConf, error) {
 	k := &knownConf{redactor: config.NewRedactor(), files: map[string]string{}}
 	main := localnode.File(c.env)
 	files, err := c.configFiles(main)
 	if err != nil {
 		return nil, err
 	}
-	units, err := c.below("/run/credentials")
+	units, err := c.listFolder("/run/credentials")
 	if err != nil {
 		return nil, err
 	}
 	var secrets config.SecretSources
 	// The others are where systemd has secrets for services (systemd-creds(1)).
 	for _, dir := range append([]string{"/etc/haobox", "/etc/credstore"}, units...) {
-		found, err := c.below(dir)
+		found, err := c.listFolder(dir)
 		if err != nil {
 			return nil, err
 		}
 		secrets.Files = append(secrets.Files, found...)
 	}
-	named, err := c.below(clusterDir + "/secrets")
+	named, err := c.listFolder(clusterDir + "/secrets")
 	if err != nil {
 		return nil, err
 	}
 	for _, file := range named {
-		text, err := c.secret(file)
-		if err := unread(file, err); err != nil {
+		text, err := c.readSecret(file)
+		if err := unreadableSecrets(file, err); err != nil {
 			return nil, err
 		}
 		k.redactor.Learn(strings.TrimSpace(text))
 	}
 	for i, file := range files {
 		text, err := config.Read(c.env.FS, file)
-		if err := unread(file, err); err != nil {
+		if err := unreadableSecrets(file, err); err != nil {
 			return nil, err
 		}
 		if err != nil {
@@ -175,7 +175,7 @@ func (c collector) learn(ctx context.Context, host string) (*knownConf, error) {
 			k.files[file] = config.WithoutSecrets(doc)
 		}
 		if file == main {
-			c.members(ctx, k, doc, host)
+			c.addSubjects(ctx, k, doc, host)
 		}
 	}
 	if err := c.learnSecrets(ctx, k, secrets); err != nil {
@@ -188,13 +188,13 @@ func (c collector) learn(ctx context.Context, host string) (*knownConf, error) {
 func (c collector) configFiles(main string) ([]string, error) {
 	files := []string{main, config.RunningPath}
 	// Older versions have passwords that logs still know.
-	olds, err := c.below(clusterDir)
+	olds, err := c.listFolder(clusterDir)
 	if err != nil {
 		return nil, err
 	}
 	for _, f := range olds {
 		info, err := c.env.FS.Stat(f)
-		if err := unread(f, err); err != nil {
+		if err := unreadableSecrets(f, err); err != nil {
 			return nil, err
 		}
 		if err == nil && info.Mode().IsRegular() && f != main {
@@ -213,8 +213,8 @@ func (c collector) learnSecrets(ctx context.Context, k *knownConf, secrets confi
 		k.redactor.LearnFile(lastLines(&out))
 	}
 	for _, file := range secrets.Files {
-		text, err := c.secret(file)
-		if err := unread(file, err); err != nil {
+		text, err := c.readSecret(file)
+		if err := unreadableSecrets(file, err); err != nil {
 			return err
 		}
 		k.redactor.LearnFile(text)
@@ -222,8 +222,8 @@ func (c collector) learnSecrets(ctx context.Context, k *knownConf, secrets confi
 	return nil
 }
 
-// secret reads a file with passwords.
-func (c collector) secret(file string) (string, error) {
+// readSecret reads a file with passwords.
+func (c collector) readSecret(file string) (string, error) {
 	info, err := c.env.FS.Stat(file)
 	if err != nil || !info.Mode().IsRegular() {
 		return "", err // a pipe would never end
@@ -237,17 +237,17 @@ func (c collector) secret(file string) (string, error) {
 	return string(text), err
 }
 
-// below are the names in a folder, none if there is no such folder.
-func (c collector) below(dir string) (out []string, err error) {
+// listFolder are the names in a folder, none if there is no such folder.
+func (c collector) listFolder(dir string) (out []string, err error) {
 	entries, err := c.env.FS.ReadDir(dir)
 	for _, e := range entries {
 		out = append(out, path.Join(dir, e.Name()))
 	}
-	return out, unread(dir, err)
+	return out, unreadableSecrets(dir, err)
 }
 
-// members are the other nodes, and the services.
-func (c collector) members(ctx context.Context, k *knownConf, doc *xmldoc.Document, host string) {
+// addSubjects are the other nodes, and the services.
+func (c collector) addSubjects(ctx context.Context, k *knownConf, doc *xmldoc.Document, host string) {
 	conf := config.Decode(doc)
 	for _, n := range conf.Nodes {
 		k.subjects = append(k.subjects, "node:"+n.Name)
@@ -298,7 +298,7 @@ func (c collector) pack(ctx context.Context, tar Tar, folder, host string, now t
 		}
 	}
 	results := make([]chan gathered, len(sources))
-	slots := make(chan struct{}, atOnce)
+	slots := make(chan struct{}, maxParallel)
 	var gathering sync.WaitGroup
 	defer gathering.Wait()
 	ctx, cancel := context.WithCancel(ctx)

@@ -15,14 +15,14 @@ const gfs2Page = "/usr/share/doc/haobox/gfs2.md"
 // gfs2 says what GFS2 needs now, or replaces it with XFS on a volume group that moves with
 // its service.
 func (g *migration) gfs2(c *config.Config) {
-	set := c.Set(g.m.Rules.Clone())
+	set := c.Set(g.machine.Rules.Clone())
 	for _, r := range set.Resources {
 		switch {
 		case r.Rule.Type != "clusterfs" || !slices.Contains([]string{"", "gfs2"}, r.Value("fstype")):
-		case g.m.WithoutGFS2:
+		case g.machine.WithoutGFS2:
 			g.toXFS(set, r)
 		default:
-			g.say(Changed, r.Elem, id(r), "GFS2 needs dlm_controld, and RHEL 10 has neither", "",
+			g.addRow(Changed, r.Elem, id(r), "GFS2 needs dlm_controld, and RHEL 10 has neither", "",
 				"systemctl enable haobox-gfs2; or move to XFS with --without-gfs2, see "+gfs2Page)
 		}
 	}
@@ -61,11 +61,11 @@ func (g *migration) toXFS(set *resource.Set, r *resource.Resource) {
 	}
 	refuse := func(why, fix string) {
 		g.missing[id(r)] = true
-		g.say(Wrong, r.Elem, id(r), "cannot become XFS: "+why, "", fix)
+		g.addRow(Wrong, r.Elem, id(r), "cannot become XFS: "+why, "", fix)
 	}
 	switch {
 	case len(uses) == 0:
-		g.say(Changed, r.Elem, id(r), "no service uses it", "", "remove it")
+		g.addRow(Changed, r.Elem, id(r), "no service uses it", "", "remove it")
 		return
 	case group == "":
 		refuse("its device is not the path of a logical volume", `write device="/dev/GROUP/VOLUME"`)
@@ -89,6 +89,6 @@ func (g *migration) toXFS(set *resource.Set, r *resource.Resource) {
 	if options := r.Elem.Get("options"); r.Elem.RemoveAttr("options") {
 		corrected += "; without the mount options " + options
 	}
-	g.say(Changed, r.Elem, id(r), "only the node that runs the service will mount it", corrected,
+	g.addRow(Changed, r.Elem, id(r), "only the node that runs the service will mount it", corrected,
 		"copy the data to XFS before you use the new file, see "+gfs2Page)
 }

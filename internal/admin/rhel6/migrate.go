@@ -79,7 +79,7 @@ func (r *Result) Done() bool {
 // migration is one call of New.
 type migration struct {
 	doc     *xmldoc.Document
-	m       Machine
+	machine Machine
 	rows    []Row
 	missing map[string]bool // resources and fence devices, by "type:name"
 }
@@ -89,7 +89,7 @@ func New(doc *xmldoc.Document, m Machine) *Result {
 	if m.Rules == nil {
 		m.Rules = resource.Builtin()
 	}
-	g := &migration{doc: doc.Clone(), m: m, missing: map[string]bool{}}
+	g := &migration{doc: doc.Clone(), machine: m, missing: map[string]bool{}}
 	for _, rule := range rules {
 		rule(g, config.Decode(g.doc)) // each sees what the one before it corrected
 	}
@@ -103,15 +103,15 @@ func New(doc *xmldoc.Document, m Machine) *Result {
 	return &Result{g.rows, g.doc}
 }
 
-// say adds a row about an element.
-func (g *migration) say(v Verdict, e *xmldoc.Element, what, text, corrected, fix string) {
+// addRow adds a row about an element.
+func (g *migration) addRow(v Verdict, e *xmldoc.Element, what, text, corrected, fix string) {
 	g.rows = append(g.rows, Row{v, e.Pos().Line, what, text, corrected, fix})
 }
 
 // faults reports what is wrong with the corrected file, and then what works.
 func (g *migration) faults() {
 	c := config.Decode(g.doc)
-	report := config.Validate(g.doc, config.Options{Rules: g.m.Rules})
+	report := config.Validate(g.doc, config.Options{Rules: g.machine.Rules})
 	for _, i := range report.Issues {
 		if i.Class != config.Warning {
 			g.rows = append(g.rows,
@@ -131,7 +131,7 @@ func (g *migration) faults() {
 		}
 		g.works(c)
 	}
-	set, _ := c.Services(g.m.Rules)
+	set, _ := c.Services(g.machine.Rules)
 	for _, top := range set.Tree {
 		whole, parts := true, []string{}
 		top.All(func(n *resource.Node) {
@@ -141,7 +141,7 @@ func (g *migration) faults() {
 			}
 		})
 		if whole {
-			g.say(Works, top.Elem, top.ID(), cmp.Or(strings.Join(parts, ", "), "as before"), "", "")
+			g.addRow(Works, top.Elem, top.ID(), cmp.Or(strings.Join(parts, ", "), "as before"), "", "")
 		}
 	}
 }
@@ -150,9 +150,9 @@ func (g *migration) faults() {
 func (g *migration) works(c *config.Config) {
 	votes := fmt.Sprintf("%s; quorum is %d of %s",
 		count(len(c.Nodes), "node"), c.Quorum(0), count(c.NodeVotes()+c.DeviceVotes(), "vote"))
-	g.say(Works, g.doc.Root.Child("clusternodes"), "clusternodes", votes, "", "")
+	g.addRow(Works, g.doc.Root.Child("clusternodes"), "clusternodes", votes, "", "")
 	if q := c.Quorumd; q != nil {
-		g.say(Works, q.Elem, "quorumd", "qdiskd takes the disk over as it is", "", "")
+		g.addRow(Works, q.Elem, "quorumd", "qdiskd takes the disk over as it is", "", "")
 	}
 	for _, d := range c.FenceDevices {
 		var nodes []string
@@ -164,7 +164,7 @@ func (g *migration) works(c *config.Config) {
 			}
 		}
 		if len(nodes) > 0 && !g.missing["fencedevice:"+d.Name] {
-			g.say(Works, d.Elem, "fencedevice "+d.Name, d.Agent+" fences "+strings.Join(nodes, ", "), "", "")
+			g.addRow(Works, d.Elem, "fencedevice "+d.Name, d.Agent+" fences "+strings.Join(nodes, ", "), "", "")
 		}
 	}
 }

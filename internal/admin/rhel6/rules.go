@@ -17,14 +17,14 @@ import (
 
 // rules are what differs from RHEL 6, in the order in which they correct.
 var rules = []func(*migration, *config.Config){
-	(*migration).nodeIDs, (*migration).votes, (*migration).diskLog, (*migration).nothingReads, (*migration).encryption,
+	(*migration).nodeIDs, (*migration).votes, (*migration).diskLog, (*migration).removeObsolete, (*migration).encryption,
 	(*migration).firstStart, (*migration).fencing, (*migration).locking, (*migration).events, (*migration).resources,
 	(*migration).gfs2,
 }
 
-// gone are attributes, or with none whole elements, that are no longer read. The
+// obsolete are attributes, or with none whole elements, that are no longer read. The
 // corrected file leaves them out.
-var gone = []struct{ path, attrs, why string }{
+var obsolete = []struct{ path, attrs, why string }{
 	{"", "alias", "the name alone counts"},
 	{"cman", "transport broadcast", knet},
 	{"cman/multicast", "", knet},
@@ -50,17 +50,17 @@ var gone = []struct{ path, attrs, why string }{
 
 const knet = "corosync 3 sends to each node by itself (knet)"
 
-// nothingReads takes out what is gone.
-func (g *migration) nothingReads(*config.Config) {
-	for _, x := range gone {
+// removeObsolete takes out what is gone.
+func (g *migration) removeObsolete(*config.Config) {
+	for _, x := range obsolete {
 		for _, e := range below(g.doc.Root, x.path) {
 			what := path.Base(cmp.Or(x.path, "cluster"))
 			if x.attrs == "" {
-				if comments(e) {
-					g.say(Changed, e, what, x.why, "", "remove it; it has comments")
+				if hasComments(e) {
+					g.addRow(Changed, e, what, x.why, "", "remove it; it has comments")
 					continue
 				}
-				g.say(Changed, e, what, x.why, "removed", "")
+				g.addRow(Changed, e, what, x.why, "removed", "")
 				e.Parent.Remove(e)
 				continue
 			}
@@ -71,7 +71,7 @@ func (g *migration) nothingReads(*config.Config) {
 				}
 			}
 			if had != nil {
-				g.say(Changed, e, what, strings.Join(had, ", ")+": "+x.why, "removed", "")
+				g.addRow(Changed, e, what, strings.Join(had, ", ")+": "+x.why, "removed", "")
 			}
 		}
 	}
@@ -90,10 +90,10 @@ func below(e *xmldoc.Element, path string) []*xmldoc.Element {
 	return out
 }
 
-// comments reports whether somebody wrote something into an element.
-func comments(e *xmldoc.Element) bool {
+// hasComments reports whether somebody wrote something into an element.
+func hasComments(e *xmldoc.Element) bool {
 	return slices.ContainsFunc(e.Nodes, func(n xmldoc.Node) bool {
-		return n.Kind == xmldoc.KindOther || n.Element != nil && comments(n.Element)
+		return n.Kind == xmldoc.KindOther || n.Element != nil && hasComments(n.Element)
 	})
 }
 
@@ -102,7 +102,7 @@ func (g *migration) nodeIDs(*config.Config) {
 	config.AddNodeIDs(g.doc, 1, func(name string, id int) {
 		for _, e := range below(g.doc.Root, "clusternodes/clusternode") {
 			if e.Get("name") == name {
-				g.say(Changed, e, "clusternode "+name, "every node needs a nodeid",
+				g.addRow(Changed, e, "clusternode "+name, "every node needs a nodeid",
 					fmt.Sprintf("nodeid=%q", strconv.Itoa(id)), "")
 			}
 		}
@@ -119,16 +119,16 @@ func (g *migration) votes(c *config.Config) {
 	case c.Quorumd != nil:
 		cman.RemoveAttr("two_node")
 		cman.SetAttr("expected_votes", strconv.Itoa(all))
-		g.say(Changed, cman, "cman", "two_node beside a quorum disk: one vote would be quorum, whatever the disk says",
+		g.addRow(Changed, cman, "cman", "two_node beside a quorum disk: one vote would be quorum, whatever the disk says",
 			fmt.Sprintf("expected_votes=%q without two_node", strconv.Itoa(all)), "")
 	case len(c.Nodes) != 2:
 		cman.RemoveAttr("two_node")
 		cman.RemoveAttr("expected_votes")
-		g.say(Changed, cman, "cman", fmt.Sprintf("two_node with %s", count(len(c.Nodes), "node")),
+		g.addRow(Changed, cman, "cman", fmt.Sprintf("two_node with %s", count(len(c.Nodes), "node")),
 			"two_node and expected_votes removed: every node counts", "")
 	case c.Cman.ExpectedVotes > 1:
 		cman.SetAttr("expected_votes", "1")
-		g.say(Changed, cman, "cman", "expected_votes is 1 with two_node", `expected_votes="1"`, "")
+		g.addRow(Changed, cman, "cman", "expected_votes is 1 with two_node", `expected_votes="1"`, "")
 	}
 }
 
@@ -159,7 +159,7 @@ func (g *migration) diskLog(*config.Config) {
 		if facility != "" && d.Get("syslog_facility") == "" {
 			d.SetAttr("syslog_facility", facility)
 		}
-		g.say(Changed, q, "quorumd", "log_level, log_facility: all daemons have them in logging",
+		g.addRow(Changed, q, "quorumd", "log_level, log_facility: all daemons have them in logging",
 			`moved to logging_daemon name="QDISKD"`, "")
 	}
 }
@@ -168,13 +168,13 @@ func (g *migration) diskLog(*config.Config) {
 func (g *migration) encryption(c *config.Config) {
 	totem := g.doc.Root.Child("totem")
 	if !c.Totem.SecAuth {
-		g.say(Changed, totem, "totem", "secauth is off: the next releases of corosync refuse plain text",
+		g.addRow(Changed, totem, "totem", "secauth is off: the next releases of corosync refuse plain text",
 			"secauth removed: packets are encrypted", "")
 		totem.RemoveAttr("secauth")
 	}
 	for _, e := range []*xmldoc.Element{g.doc.Root.Child("cman"), totem} {
 		if e != nil && e.Get("keyfile") != "" {
-			g.say(Changed, e, e.Name, "keyfile: corosync 3 needs a key of 128 to 4096 bytes that root alone can read",
+			g.addRow(Changed, e, e.Name, "keyfile: corosync 3 needs a key of 128 to 4096 bytes that root alone can read",
 				"",
 				"make one with corosync-keygen and copy it to all nodes; or remove keyfile and run: haobox key")
 		}
@@ -184,13 +184,13 @@ func (g *migration) encryption(c *config.Config) {
 // firstStart is about nodes that were never seen.
 func (g *migration) firstStart(c *config.Config) {
 	if c.Cman.TwoNode {
-		g.say(Changed, g.doc.Root.Child("cman"), "cman",
+		g.addRow(Changed, g.doc.Root.Child("cman"), "cman",
 			"two_node: at the first start each node waits for the other; "+
 				"cman started one alone, which then fenced the other", "",
 			"to start one alone, after a look at the other: cman_tool expected -e 1")
 	}
 	if d := g.doc.Root.Child("fence_daemon"); d != nil && d.Get("post_join_delay") != "" {
-		g.say(Changed, d, "fence_daemon",
+		g.addRow(Changed, d, "fence_daemon",
 			"post_join_delay: a node that was never seen is asked for its state and waited for, not fenced", "", "")
 	}
 }
@@ -202,23 +202,23 @@ func (g *migration) fencing(c *config.Config) {
 		switch agent := path.Base(d.Agent); {
 		case agent == "fence_manual":
 			g.missing["fencedevice:"+d.Name] = true
-			g.say(Missing, d.Elem, what, "fence_manual no longer exists: it only waited for a person", "",
+			g.addRow(Missing, d.Elem, what, "fence_manual no longer exists: it only waited for a person", "",
 				"take it out of the methods; fence_ack_manual says that a node is off")
-		case d.Agent != "" && !g.m.HasAgent(d.Agent):
+		case d.Agent != "" && !g.machine.HasAgent(d.Agent):
 			g.missing["fencedevice:"+d.Name] = true
-			g.say(Missing, d.Elem, what, "there is no agent "+d.Agent+" on this machine", "",
+			g.addRow(Missing, d.Elem, what, "there is no agent "+d.Agent+" on this machine", "",
 				"install the package with it (fence-agents)")
 		case agent == "fence_zvmip" &&
 			!slices.ContainsFunc(d.Args, func(a config.Arg) bool { return strings.Contains(a.Name, "ssl") }):
 			d.Elem.SetAttr("disable_ssl", "1")
-			g.say(Changed, d.Elem, what, "fence_zvmip uses TLS; that of RHEL 6 had none", `disable_ssl="1"`,
+			g.addRow(Changed, d.Elem, what, "fence_zvmip uses TLS; that of RHEL 6 had none", `disable_ssl="1"`,
 				"remove it when z/VM's SMAPI server has TLS: until then the password crosses the network in clear")
 		}
 	}
 	for _, n := range c.Nodes {
 		for _, m := range n.Methods {
 			if len(m.Devices) > 1 {
-				g.say(Changed, m.Elem, "clusternode "+n.Name,
+				g.addRow(Changed, m.Elem, "clusternode "+n.Name,
 					fmt.Sprintf("method %s: all of its %d devices switch off before any switches on, "+
 						"whatever their actions", m.Name, len(m.Devices)), "", "")
 			}
@@ -229,12 +229,12 @@ func (g *migration) fencing(c *config.Config) {
 // locking is about the lock manager and what needs it.
 func (g *migration) locking(*config.Config) {
 	if e := g.doc.Root.Child("dlm"); e != nil {
-		g.say(Changed, e, "dlm",
+		g.addRow(Changed, e, "dlm",
 			"dlm_controld reads /etc/dlm/dlm.conf, which haobox-dlm.service generates from this file", "",
 			"systemctl enable haobox-dlm")
 	}
 	if e := g.doc.Root.Child("clvmd"); e != nil {
-		g.say(Changed, e, "clvmd", "lvmlockd took its place", "",
+		g.addRow(Changed, e, "clvmd", "lvmlockd took its place", "",
 			"systemctl enable haobox-clvmd, and convert clustered volume groups, see "+gfs2Page)
 	}
 }
@@ -243,7 +243,7 @@ func (g *migration) locking(*config.Config) {
 func (g *migration) events(c *config.Config) {
 	for _, e := range below(g.doc.Root, "rm/events/event") {
 		if c.RM.CentralProcessing {
-			g.say(Wrong, e, "event "+e.Get("name"), "S/Lang scripts are not run", "",
+			g.addRow(Wrong, e, "event "+e.Get("name"), "S/Lang scripts are not run", "",
 				"write orders instead, as: start SERVICE on NODE")
 		}
 	}
@@ -251,32 +251,32 @@ func (g *migration) events(c *config.Config) {
 
 // resources is about agents, and the scripts that systemd replaced.
 func (g *migration) resources(c *config.Config) {
-	for _, r := range c.Set(g.m.Rules.Clone()).Resources {
+	for _, r := range c.Set(g.machine.Rules.Clone()).Resources {
 		switch {
 		case r.Rule.Type == "vm" && r.Elem.Get("use_virsh") == "0":
 			r.Elem.RemoveAttr("use_virsh")
-			g.say(Changed, r.Elem, id(r), "use_virsh: the xm command of Xen is gone, virsh does its work",
+			g.addRow(Changed, r.Elem, id(r), "use_virsh: the xm command of Xen is gone, virsh does its work",
 				"removed", "")
 		case r.Rule.Type == "clusterfs" && r.Value("fstype") == "gfs":
 			g.missing[id(r)] = true
-			g.say(Missing, r.Elem, id(r), "Linux no longer supports GFS", "",
+			g.addRow(Missing, r.Elem, id(r), "Linux no longer supports GFS", "",
 				`convert the file system with gfs2_convert, then write fstype="gfs2"`)
 		}
 	}
-	for _, n := range doctor.Needs(c.Set(g.m.Rules.Clone())) {
-		if g.m.HasFile(n.File) {
+	for _, n := range doctor.Needs(c.Set(g.machine.Rules.Clone())) {
+		if g.machine.HasFile(n.File) {
 			continue
 		}
 		r := n.Resource
 		unit := path.Base(n.File) + ".service"
-		if r.Rule.Type == "script" && path.Base(path.Dir(n.File)) == "init.d" && g.m.HasUnit(unit) {
-			g.say(Changed, r.Elem, id(r), "there is no "+n.File+", but systemd has "+unit,
+		if r.Rule.Type == "script" && path.Base(path.Dir(n.File)) == "init.d" && g.machine.HasUnit(unit) {
+			g.addRow(Changed, r.Elem, id(r), "there is no "+n.File+", but systemd has "+unit,
 				fmt.Sprintf("systemd unit=%q", unit), "keep systemd from starting it at boot: systemctl disable "+unit)
 			g.toUnit(r, unit)
 			continue
 		}
 		g.missing[id(r)] = true
-		g.say(Missing, r.Elem, id(r), "there is no "+n.File+" on this machine", "", n.Fix)
+		g.addRow(Missing, r.Elem, id(r), "there is no "+n.File+" on this machine", "", n.Fix)
 	}
 }
 

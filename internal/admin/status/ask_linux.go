@@ -49,9 +49,9 @@ func Ask(ctx context.Context, env platform.Env, limit time.Duration) (a daemon.N
 // Facts asks the daemons of this node, and where rgmanager does not answer, the
 // cluster engine. limit bounds each question.
 func Facts(ctx context.Context, env platform.Env, limit time.Duration) (health.Facts, error) {
-	f, err := daemon.FactsWith(ctx, env, limit, func() (daemon.NodeStatus, error) { return Ask(ctx, env, limit) })
+	f, err := daemon.GatherFacts(ctx, env, limit, func() (daemon.NodeStatus, error) { return Ask(ctx, env, limit) })
 	if f.RGManager == nil { // otherwise nobody keeps the file up to date
-		f.Memory = daemon.Problems(env)
+		f.Memory = daemon.ReadProblems(env)
 	}
 	return f, err
 }

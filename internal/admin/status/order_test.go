@@ -12,11 +12,11 @@ import (
 func TestTimeline_JoinBeforeFailback(t *testing.T) {
 	t.Parallel()
 	at := time.Date(2026, 1, 1, 12, 0, 0, int(254*time.Millisecond), time.UTC)
-	joined := Event{Time: at.Add(70 * time.Millisecond), Node: "b", Kind: Joined, Text: "b joined the cluster"}
+	joined := Mark{Time: at.Add(70 * time.Millisecond), Node: "b", Kind: Joined, Text: "b joined the cluster"}
 	failback := api.Decision{
 		Time: at, Service: "service:db", Node: "b", From: "started", To: "stopping", Cause: "node b can run it",
 	}
-	events := Timeline([]Event{joined}, nil, []api.Decision{failback}, &config.Config{})
+	events := Timeline([]Mark{joined}, nil, []api.Decision{failback}, &config.Config{})
 	if len(events) != 2 || events[0].Kind != Joined {
 		t.Errorf("the join is not first: %+v", events)
 	}

@@ -22,9 +22,9 @@ func TestWithPast(t *testing.T) {
 		Start: time.Unix(6, 0), End: time.Unix(7, 0)}
 	past := []api.Event{b(1, api.EventLost), op.Event(conf), b(50, api.EventJoined), b(500, api.EventLeft),
 		b(902, api.EventJoined)}
-	observed := []Event{{Time: time.Unix(900, 0), Kind: Joined, Node: "b"}}
+	observed := []Mark{{Time: time.Unix(900, 0), Kind: Joined, Node: "b"}}
 	var got []string
-	for _, e := range Timeline(WithPast(observed, past, conf), history.Ops(past), nil, conf) {
+	for _, e := range Timeline(withUnobserved(observed, past, conf), history.Ops(past), nil, conf) {
 		got = append(got, fmt.Sprint(e.Kind, " ", e.Time.Unix()))
 	}
 	if diff := cmp.Diff([]string{"lost 1", "fencing 6", "fenced 7", "joined 50", "left 500", "joined 900"},

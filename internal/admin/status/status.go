@@ -57,8 +57,8 @@ func Best(all []*Status) (best *Status) {
 	for _, s := range all {
 		if s != nil &&
 			(best == nil ||
-				cmp.Or(order(s.Quorate, best.Quorate), order(s.Member, best.Member), cmp.Compare(s.Ring, best.Ring),
-					order(s.Complete, best.Complete), cmp.Compare(s.ConfigVersion, best.ConfigVersion),
+				cmp.Or(compareBool(s.Quorate, best.Quorate), compareBool(s.Member, best.Member), cmp.Compare(s.Ring, best.Ring),
+					compareBool(s.Complete, best.Complete), cmp.Compare(s.ConfigVersion, best.ConfigVersion),
 					best.Booted.Compare(s.Booted)) > 0) {
 			best = s
 		}
@@ -66,8 +66,8 @@ func Best(all []*Status) (best *Status) {
 	return best
 }
 
-// order compares as cmp.Compare does, with true above false.
-func order(a, b bool) int {
+// compareBool compares as cmp.Compare does, with true above false.
+func compareBool(a, b bool) int {
 	switch {
 	case a == b:
 		return 0

@@ -12,37 +12,37 @@ import (
 	"github.com/haobox/haobox/internal/daemon/health"
 )
 
-// MaxEvents is the length of a timeline.
-const MaxEvents = 500
+// MaxMarks is the length of a timeline.
+const MaxMarks = 500
 
 // lag is how much later than a daemon ricci may notice something. Ours: a busy
 // node, and clocks that differ.
 const lag = 2 * time.Second
 
-// Kind is one of the constants below, or the new state of a service: "started".
-type Kind string
+// MarkKind is one of the constants below, or the new state of a service: "started".
+type MarkKind string
 
 // Kinds of events.
 const (
-	Lost        Kind = "lost"
-	Left        Kind = "left"
-	Joined      Kind = "joined"
-	Quorum      Kind = "quorum"
-	Fencing     Kind = "fencing"
-	Fenced      Kind = "fenced"
-	FenceFailed Kind = "fence-failed"
+	Lost        MarkKind = "lost"
+	Left        MarkKind = "left"
+	Joined      MarkKind = "joined"
+	Quorum      MarkKind = "quorum"
+	Fencing     MarkKind = "fencing"
+	Fenced      MarkKind = "fenced"
+	FenceFailed MarkKind = "fence-failed"
 	// Waiting is a decision that left a service in its state.
-	Waiting Kind = "waiting"
+	Waiting MarkKind = "waiting"
 	// Requested is a request of a person, such as to disable a service.
-	Requested Kind = "requested"
+	Requested MarkKind = "requested"
 )
 
-// Event is a mark on the timeline. Node and Service are "" if it concerns none.
-type Event struct {
+// Mark is a mark on the timeline. Node and Service are "" if it concerns none.
+type Mark struct {
 	Time    time.Time `json:"time"`
 	Node    string    `json:"node,omitempty"`
 	Service string    `json:"service,omitempty"`
-	Kind    Kind      `json:"kind"`
+	Kind    MarkKind  `json:"kind"`
 	Level   api.Level `json:"level"`
 	Text    string    `json:"text"`
 	Why     string    `json:"why"`
@@ -50,13 +50,13 @@ type Event struct {
 
 // Newest keeps MaxEvents. A fifth of them is reserved for nodes: the moves of many
 // services must not push out the crash that caused them.
-func Newest(events []Event) (kept []Event) {
+func Newest(events []Mark) (kept []Mark) {
 	services := 0
 	for _, e := range slices.Backward(events) {
 		if e.Service != "" {
 			services++
 		}
-		if len(kept) < MaxEvents && (e.Service == "" || services <= MaxEvents*4/5) {
+		if len(kept) < MaxMarks && (e.Service == "" || services <= MaxMarks*4/5) {
 			kept = append(kept, e)
 		}
 	}
@@ -71,11 +71,11 @@ func endOfSecond(t time.Time) time.Time { return t.Add(time.Second - time.Millis
 // Observe appends what happened between two statuses of one node and is in no
 // daemon's history: changes of membership and quorum, and starts and stops that
 // have finished. was is nil at first.
-func Observe(events []Event, at time.Time, was, is *Status, conf *config.Config) []Event {
+func Observe(events []Mark, at time.Time, was, is *Status, conf *config.Config) []Mark {
 	if was == nil {
 		was = &Status{}
 	} else if is.Member {
-		events = append(events, membership(at, was, is, conf)...)
+		events = append(events, membershipMarks(at, was, is, conf)...)
 	}
 	before := make(map[string]health.ServiceRow, len(was.Services))
 	for _, s := range was.Services {
@@ -87,7 +87,7 @@ func Observe(events []Event, at time.Time, was, is *Status, conf *config.Config)
 			s.State == old.State && s.Node == old.Node && s.Since.Equal(old.Since) {
 			continue
 		}
-		e := serviceEvent(api.Decision{Time: at, Service: s.Name, Node: s.Node, To: s.State})
+		e := serviceMark(api.Decision{Time: at, Service: s.Name, Node: s.Node, To: s.State})
 		if old.Name == "" && endOfSecond(s.Since).Before(at) {
 			e.Time = endOfSecond(s.Since)
 		}
@@ -96,7 +96,7 @@ func Observe(events []Event, at time.Time, was, is *Status, conf *config.Config)
 	return Newest(events)
 }
 
-func membership(at time.Time, was, is *Status, conf *config.Config) (events []Event) {
+func membershipMarks(at time.Time, was, is *Status, conf *config.Config) (events []Mark) {
 	votes := fmt.Sprintf("votes present: %d, needed for quorum: %d", is.Votes, is.Quorum)
 	for _, n := range is.Nodes {
 		before := slices.ContainsFunc(was.Nodes, func(o health.Node) bool {
@@ -106,60 +106,60 @@ func membership(at time.Time, was, is *Status, conf *config.Config) (events []Ev
 		case now == before, !was.Member && !n.Local: // the others were there first
 		case now:
 			events = append(events,
-				Event{Time: at, Node: n.Name, Kind: Joined, Text: n.Name + " joined the cluster", Why: votes})
+				Mark{Time: at, Node: n.Name, Kind: Joined, Text: n.Name + " joined the cluster", Why: votes})
 		default:
-			events = append(events, gone(at, n, conf))
+			events = append(events, departureMark(at, n, conf))
 		}
 	}
 	switch {
 	case was.Quorate && !is.Quorate:
 		events = append(events,
-			Event{Time: at, Node: is.Node, Kind: Quorum, Level: api.LevelBad, Text: "Quorum lost", Why: votes})
+			Mark{Time: at, Node: is.Node, Kind: Quorum, Level: api.LevelBad, Text: "Quorum lost", Why: votes})
 	case was.Member && !was.Quorate && is.Quorate:
-		events = append(events, Event{Time: at, Node: is.Node, Kind: Quorum, Text: "Quorum gained", Why: votes})
+		events = append(events, Mark{Time: at, Node: is.Node, Kind: Quorum, Text: "Quorum gained", Why: votes})
 	}
 	return events
 }
 
-func gone(at time.Time, n health.Node, conf *config.Config) Event {
-	e := Event{Time: at, Node: n.Name, Kind: Left, Level: api.LevelBusy, Text: n.Name + " left the cluster"}
+func departureMark(at time.Time, n health.Node, conf *config.Config) Mark {
+	e := Mark{Time: at, Node: n.Name, Kind: Left, Level: api.LevelBusy, Text: n.Name + " left the cluster"}
 	switch api.FenceState(n.Fencing) {
 	case api.NodeLeft:
 		e.Why = "it shut down cleanly, so it is not fenced"
 	case api.NodeUnknown:
 		e.Why = "fenced does not say whether it shut down cleanly"
 	default:
-		return lost(at, n.Name, conf)
+		return lossMark(at, n.Name, conf)
 	}
 	return e
 }
 
-func lost(at time.Time, node string, conf *config.Config) Event {
-	return Event{Time: at, Node: node, Kind: Lost, Level: api.LevelBad,
+func lossMark(at time.Time, node string, conf *config.Config) Mark {
+	return Mark{Time: at, Node: node, Kind: Lost, Level: api.LevelBad,
 		Text: "Token lost: " + node + " stopped answering",
 		Why:  fmt.Sprintf("it crashed, hangs or is cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
 }
 
-// WithPast adds the comings and goings in fenced's history that this node did not observe,
+// withUnobserved adds the comings and goings in fenced's history that this node did not observe,
 // because it was away or nobody was watching.
-func WithPast(observed []Event, past []api.Event, conf *config.Config) []Event {
+func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Mark {
 	const near = time.Minute // ours: fenced joins and leaves some time apart from corosync
-	var events []Event
+	var events []Mark
 	for _, p := range past {
-		e := Event{
+		e := Mark{
 			Time: p.Time, Node: p.Node, Kind: Joined, Text: p.Node + " joined the cluster",
 			Why: "it entered the fence domain",
 		}
 		switch p.Kind {
 		case api.EventJoined:
 		case api.EventLeft:
-			e = gone(p.Time, health.Node{Name: p.Node, Fencing: string(api.NodeLeft)}, conf)
+			e = departureMark(p.Time, health.Node{Name: p.Node, Fencing: string(api.NodeLeft)}, conf)
 		case api.EventLost:
-			e = lost(p.Time, p.Node, conf)
+			e = lossMark(p.Time, p.Node, conf)
 		default:
 			continue
 		}
-		same := func(o Event) bool { return o.Kind == e.Kind && o.Node == e.Node && o.Time.Sub(e.Time).Abs() < near }
+		same := func(o Mark) bool { return o.Kind == e.Kind && o.Node == e.Node && o.Time.Sub(e.Time).Abs() < near }
 		if !slices.ContainsFunc(observed, same) {
 			events = append(events, e)
 		}
@@ -169,8 +169,8 @@ func WithPast(observed []Event, past []api.Event, conf *config.Config) []Event {
 
 // Timeline merges what a node observed with the histories of fenced and
 // rgmanager, which are the same on all members.
-func Timeline(observed []Event, ops []api.FenceOp, decisions []api.Decision, conf *config.Config) []Event {
-	events := slices.DeleteFunc(slices.Clone(observed), func(e Event) bool { return e.Service != "" })
+func Timeline(observed []Mark, ops []api.FenceOp, decisions []api.Decision, conf *config.Config) []Mark {
+	events := slices.DeleteFunc(slices.Clone(observed), func(e Mark) bool { return e.Service != "" })
 	fenced := map[string]time.Time{} // when each node was last dealt with
 	for _, op := range ops {
 		if op.Reason != api.ReasonStartup {
@@ -179,22 +179,22 @@ func Timeline(observed []Event, ops []api.FenceOp, decisions []api.Decision, con
 		if op.OK {
 			fenced[op.Name] = op.End
 		}
-		events = append(events, fenceEvents(op, conf)...)
+		events = append(events, fenceMarks(op, conf)...)
 	}
-	events = append(events, decided(decisions, events)...)
+	events = append(events, decisionMarks(decisions, events)...)
 	events = append(events,
-		slices.DeleteFunc(slices.Clone(observed), func(e Event) bool { return e.Service == "" })...)
-	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
-	return Newest(explained(events))
+		slices.DeleteFunc(slices.Clone(observed), func(e Mark) bool { return e.Service == "" })...)
+	slices.SortStableFunc(events, func(a, b Mark) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
+	return Newest(withReasons(events))
 }
 
-// decided turns decisions into events, in the lane of the node that has the
+// decisionMarks turns decisions into events, in the lane of the node that has the
 // service. nodes are the events of the nodes.
-func decided(decisions []api.Decision, nodes []Event) (events []Event) {
+func decisionMarks(decisions []api.Decision, nodes []Mark) (events []Mark) {
 	var last time.Time
 	owner, previous := map[string]string{}, map[string]api.Decision{}
 	for i, d := range decisions {
-		if passing(d, decisions[i+1:]) {
+		if isTransient(d, decisions[i+1:]) {
 			continue
 		}
 		before, target := previous[d.Service], d.Node
@@ -214,7 +214,7 @@ func decided(decisions []api.Decision, nodes []Event) (events []Event) {
 				delete(owner, d.Service)
 			}
 		}
-		e := serviceEvent(d)
+		e := serviceMark(d)
 		if e.Kind == Waiting && strings.HasPrefix(d.Cause, "request ") {
 			e.Kind, e.Text, d.Why = Requested, e.Service+": "+d.Why, d.Cause
 		}
@@ -227,9 +227,9 @@ func decided(decisions []api.Decision, nodes []Event) (events []Event) {
 	return events
 }
 
-// passing reports whether a service was stopped only for a moment: between the
+// isTransient reports whether a service was stopped only for a moment: between the
 // fencing and the next start, or while the nodes of a cluster start.
-func passing(d api.Decision, later []api.Decision) bool {
+func isTransient(d api.Decision, later []api.Decision) bool {
 	return d.To == api.ServiceStopped.String() && (d.From == d.To || d.Cause == d.Why) &&
 		slices.ContainsFunc(later, func(l api.Decision) bool {
 			return l.Service == d.Service && l.Time.Sub(d.Time) < lag
@@ -238,7 +238,7 @@ func passing(d api.Decision, later []api.Decision) bool {
 
 // plausibleTime keeps a decision after the one before it, after the loss that it waits
 // on, and after the join that caused it. ricci notices those a little later than rgmanager.
-func plausibleTime(e Event, cause string, last time.Time, nodes []Event) time.Time {
+func plausibleTime(e Mark, cause string, last time.Time, nodes []Mark) time.Time {
 	at := e.Time
 	if at.Nanosecond() == 0 {
 		at = endOfSecond(at)
@@ -256,21 +256,21 @@ func plausibleTime(e Event, cause string, last time.Time, nodes []Event) time.Ti
 	return at
 }
 
-// explained gives each observed start or stop the reason of the decision that led
+// withReasons gives each observed start or stop the reason of the decision that led
 // to it, and drops it if it says nothing new. A quick start is one event.
-func explained(events []Event) []Event {
-	last := map[string]*Event{}
+func withReasons(events []Mark) []Mark {
+	last := map[string]*Mark{}
 	for i := range events {
 		e := &events[i]
 		before := cmp.Or(last[e.Service],
-			&Event{Why: "rgmanager has forgotten why, because it was restarted or much has happened since"})
+			&Mark{Why: "rgmanager has forgotten why, because it was restarted or much has happened since"})
 		if e.Service != "" && e.Why == "" {
 			if e.Kind == before.Kind && (e.Node == before.Node || e.Node == "") {
 				e.Kind = ""
 				continue
 			}
 			e.Why, e.Node = before.Why, cmp.Or(e.Node, before.Node)
-			if before.Kind == Kind(api.ServiceStarting.String()) && e.Time.Sub(before.Time) < lag {
+			if before.Kind == MarkKind(api.ServiceStarting.String()) && e.Time.Sub(before.Time) < lag {
 				before.Kind = ""
 			}
 		}
@@ -278,12 +278,12 @@ func explained(events []Event) []Event {
 			last[e.Service] = e
 		}
 	}
-	return slices.DeleteFunc(events, func(e Event) bool { return e.Kind == "" })
+	return slices.DeleteFunc(events, func(e Mark) bool { return e.Kind == "" })
 }
 
 // withLoss makes sure that a loss precedes the fencing of a failed node. ricci
 // may have noticed it after fenced did, or may not have been running.
-func withLoss(events []Event, op api.FenceOp, after time.Time, conf *config.Config) []Event {
+func withLoss(events []Mark, op api.FenceOp, after time.Time, conf *config.Config) []Mark {
 	for i, e := range events {
 		if e.Kind == Lost && e.Node == op.Name && e.Time.After(after) && e.Time.Before(op.End.Add(lag)) {
 			if e.Time.After(op.Start) {
@@ -295,15 +295,15 @@ func withLoss(events []Event, op api.FenceOp, after time.Time, conf *config.Conf
 	if op.Reason != api.ReasonNode {
 		return events
 	}
-	return append(events, lost(op.Start, op.Name, conf))
+	return append(events, lossMark(op.Start, op.Name, conf))
 }
 
-func fenceEvents(op api.FenceOp, conf *config.Config) []Event {
+func fenceMarks(op api.FenceOp, conf *config.Config) []Mark {
 	master := fmt.Sprint("node ", op.Master)
 	if n := conf.NodeByID(int(op.Master)); n != nil {
 		master = n.Name
 	}
-	end := Event{Time: op.End, Node: op.Name, Kind: Fenced, Text: op.Name + " was fenced"}
+	end := Mark{Time: op.End, Node: op.Name, Kind: Fenced, Text: op.Name + " was fenced"}
 	switch {
 	case !op.OK:
 		end.Kind, end.Level, end.Text = FenceFailed, api.LevelBad, op.Name+" could not be fenced"
@@ -313,26 +313,26 @@ func fenceEvents(op api.FenceOp, conf *config.Config) []Event {
 			op.Agent, op.End.Sub(op.Start).Seconds())
 	case op.How == api.HowMember:
 		end.Kind, end.Text, end.Why = Joined, op.Name+" needs no fencing", "it came back with a clean start"
-		return []Event{end}
+		return []Mark{end}
 	case op.How == api.HowOverride:
 		end.Why = "an administrator confirmed that it is off (fence_ack_manual)"
-		return []Event{end}
+		return []Mark{end}
 	case op.How == api.HowExternal:
 		end.Why = "fence_node ran on " + master
-		return []Event{end}
+		return []Mark{end}
 	default:
 		end.Why = cmp.Or(op.Detail, op.How.String())
-		return []Event{end}
+		return []Mark{end}
 	}
-	return []Event{{Time: op.Start, Node: op.Name, Kind: Fencing, Level: api.LevelBusy,
+	return []Mark{{Time: op.Start, Node: op.Name, Kind: Fencing, Level: api.LevelBusy,
 		Text: master + " began to fence " + op.Name,
 		Why:  op.Reason.String() + "; its services must not start elsewhere until it is known to be off"}, end}
 }
 
-func serviceEvent(d api.Decision) Event {
+func serviceMark(d api.Decision) Mark {
 	name := Short(d.Service)
-	e := Event{
-		Time: d.Time, Node: d.Node, Service: name, Kind: Kind(d.To), Level: api.LevelBusy, Text: name + " " + d.To,
+	e := Mark{
+		Time: d.Time, Node: d.Node, Service: name, Kind: MarkKind(d.To), Level: api.LevelBusy, Text: name + " " + d.To,
 	}
 	switch d.To {
 	case d.From:

@@ -28,8 +28,8 @@ func TestTimeline_KeepsTheCause(t *testing.T) {
 	t.Parallel()
 	conf := twoNodes(t)
 	moves := slices.Repeat([]api.Decision{{Time: time.Unix(2, 0), Service: "s"}}, 1000)
-	if all := Timeline([]Event{lost(time.Unix(1, 0), "b", conf)}, nil, moves,
-		conf); len(all) > MaxEvents || all[0].Kind != Lost {
+	if all := Timeline([]Mark{lossMark(time.Unix(1, 0), "b", conf)}, nil, moves,
+		conf); len(all) > MaxMarks || all[0].Kind != Lost {
 		t.Errorf("%d events, the first is %+v", len(all), all[0])
 	}
 }
@@ -56,14 +56,14 @@ func TestTimeline_Order(t *testing.T) {
 		}
 	}
 	for name, tc := range map[string]struct {
-		seen    []Event
+		seen    []Mark
 		ops     []api.FenceOp
 		started int64
 		want    string
 	}{
-		"post_fail_delay": {[]Event{lost(at(100), "b", conf)}, []api.FenceOp{op(5100, 6100, true)}, 6200,
+		"post_fail_delay": {[]Mark{lossMark(at(100), "b", conf)}, []api.FenceOp{op(5100, 6100, true)}, 6200,
 			"lost 100, fencing 5100, fenced 6100, started 6200"},
-		"ricci noticed late": {[]Event{lost(at(190), "b", conf)}, []api.FenceOp{op(100, 150, true)}, 170,
+		"ricci noticed late": {[]Mark{lossMark(at(190), "b", conf)}, []api.FenceOp{op(100, 150, true)}, 170,
 			"lost 100, fencing 100, fenced 150, started 170"},
 		"seen by the victim": {nil, []api.FenceOp{op(100, 1500, true)}, 1000,
 			"lost 100, fencing 100, fenced 1500, started 1999"},

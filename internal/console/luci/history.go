@@ -23,7 +23,7 @@ type mark struct {
 type moment struct {
 	Time, After string
 	Marks       map[string][]mark // by lane
-	kind        status.Kind
+	kind        status.MarkKind
 	began       time.Time
 }
 
@@ -43,7 +43,7 @@ func (r *request) timelinePage() error {
 	for i, e := range events {
 		events[i].Text, events[i].Why = r.hide(e.Text), r.hide(e.Why)
 	}
-	events = slices.DeleteFunc(events, func(e status.Event) bool {
+	events = slices.DeleteFunc(events, func(e status.Mark) bool {
 		return !matches(r.FormValue("q"), e.Node, e.Service, e.Text)
 	})
 	from, to := r.window(p, len(events))

@@ -32,7 +32,7 @@ func blab(answer *xmldoc.Element) {
 	const said = "refused fence-hush and mysql-hush; curl -u a:other-hush"
 	results := map[string]any{
 		"doctor":        []map[string]string{{"verdict": "problem", "text": said, "fix": said}},
-		"timeline":      []status.Event{{Text: said, Why: said}},
+		"timeline":      []status.Mark{{Text: said, Why: said}},
 		"fence_proofs":  []api.DeviceProof{{Device: "zvm", Node: "n1", Detail: said}},
 		"fence_history": []map[string]string{{"detail": said}},
 		"status": json.RawMessage(

@@ -69,9 +69,9 @@ func (d Delivery) Result(delivered bool) (payload []byte, again bool) {
 type entry struct {
 	Delivery
 	// holders are the members that have the entry. It is the turn of the first.
-	holders   []cluster.Member
-	notBefore time.Time
-	begun     bool // by this member
+	holders    []cluster.Member
+	notBefore  time.Time
+	attempting bool // by this member
 }
 
 // Outbox holds the deliveries that are not done yet. Each receiver gets its events in
@@ -82,9 +82,9 @@ type Outbox struct {
 	// Leaving makes this member begin only the deliveries that nobody else holds.
 	Leaving bool
 
-	members []cluster.Member
-	entries []*entry
-	unheard int // events that this member sent and has not got back yet
+	members     []cluster.Member
+	entries     []*entry
+	unconfirmed int // events that this member sent and has not got back yet
 }
 
 // Add returns the message that puts an event into all outboxes. It fails if too many
@@ -103,7 +103,7 @@ func (o *Outbox) Add(e Notification, to config.Alert) ([]byte, error) {
 	if to.Program != "" {
 		d.Attempts = programAttempts
 	}
-	o.unheard++
+	o.unconfirmed++
 	return encode(stepNew, d), nil
 }
 
@@ -129,7 +129,7 @@ func (o *Outbox) apply(now time.Time, from cluster.Member, m message) {
 	case m.Step == stepNew:
 		o.entries = append(o.entries, &entry{Delivery: m.Delivery, holders: slices.Clone(o.members)})
 		if from == o.Self {
-			o.unheard--
+			o.unconfirmed--
 		}
 	case i < 0: // from before this member joined
 	case m.Step == stepDone:
@@ -137,7 +137,7 @@ func (o *Outbox) apply(now time.Time, from cluster.Member, m message) {
 	case m.Step == stepFailed && o.entries[i].turnOf(from):
 		x := o.entries[i]
 		x.notBefore = now.Add(min(time.Second<<min(uint(x.Failures), 10), maxPause))
-		x.holders, x.begun = append(x.holders[1:], from), false
+		x.holders, x.attempting = append(x.holders[1:], from), false
 		x.Failures++
 	}
 }
@@ -151,9 +151,9 @@ func (o *Outbox) Due(now time.Time) (due []Delivery, next time.Time) {
 	busy := map[string]bool{}
 	for _, x := range o.entries {
 		switch {
-		case busy[x.To], x.begun, !x.turnOf(o.Self), o.Leaving && len(x.holders) > 1:
+		case busy[x.To], x.attempting, !x.turnOf(o.Self), o.Leaving && len(x.holders) > 1:
 		case !now.Before(x.notBefore):
-			x.begun = true
+			x.attempting = true
 			due = append(due, x.Delivery)
 		case next.IsZero() || x.notBefore.Before(next):
 			next = x.notBefore
@@ -165,6 +165,6 @@ func (o *Outbox) Due(now time.Time) (due []Delivery, next time.Time) {
 
 // Settled reports whether this member can leave without losing or repeating an event.
 func (o *Outbox) Settled() bool {
-	return o.unheard == 0 &&
-		!slices.ContainsFunc(o.entries, func(x *entry) bool { return x.begun || len(x.holders) == 1 })
+	return o.unconfirmed == 0 &&
+		!slices.ContainsFunc(o.entries, func(x *entry) bool { return x.attempting || len(x.holders) == 1 })
 }

@@ -39,7 +39,7 @@ func TestKinds_AreExplained(t *testing.T) {
 		t.Errorf("kinds without a row (-), and rows without a kind (+):\n%s", diff)
 	}
 	for _, kind := range find("../../../docs/problems.md", "(?m)^\\| `([a-z0-9-]+)` \\| [a-z ]+ \\| event \\|") {
-		if !hasEvent(api.ProblemKind(kind)) {
+		if !hasOwnAlert(api.ProblemKind(kind)) {
 			t.Errorf("%s is said to have an event of its own", kind)
 		}
 	}
@@ -230,7 +230,7 @@ func TestMemory(t *testing.T) {
 		var got []string
 		for i, letter := range tc.story {
 			f := well()
-			f.Now, f.Status.Eldest = now.Add(time.Duration(i)*Patience), true
+			f.Now, f.Status.Eldest = now.Add(time.Duration(i)*AlertDelay), true
 			pages[letter](&f)
 			p = Judge(f)
 			next, events := m.Step(f, p)
@@ -246,7 +246,7 @@ func TestMemory(t *testing.T) {
 			t.Errorf("%s: the alerts are %q, want %q", tc.name, got, tc.want)
 		}
 		if len(m) != len(p.Problems) ||
-			len(m) > 0 && !p.Problems[0].Since.Equal(now.Add(time.Duration(tc.since)*Patience)) {
+			len(m) > 0 && !p.Problems[0].Since.Equal(now.Add(time.Duration(tc.since)*AlertDelay)) {
 			t.Errorf("%s: the memory is %v, and the problems are %v", tc.name, m, p.Problems)
 		}
 	}

@@ -32,8 +32,8 @@ const (
 	KindWaitRetry      api.ProblemKind = "wait-retry"
 )
 
-// hasEvent reports whether another event of docs/monitoring.md already tells of such a problem.
-func hasEvent(k api.ProblemKind) bool {
+// hasOwnAlert reports whether another event of docs/monitoring.md already tells of such a problem.
+func hasOwnAlert(k api.ProblemKind) bool {
 	switch k {
 	case KindNoQuorum, KindDisarmed, KindNodeOffline, KindNodeUnfenced, KindServiceFailed, KindServiceDown,
 		KindWaitFencing, KindWaitPerson:
@@ -42,5 +42,5 @@ func hasEvent(k api.ProblemKind) bool {
 	return false
 }
 
-// private reports whether only the node that has such a problem can see it.
-func private(k api.ProblemKind) bool { return k == KindDiskNotVoting || k == KindUnchecked }
+// visibleOnlyLocally reports whether only the node that has such a problem can see it.
+func visibleOnlyLocally(k api.ProblemKind) bool { return k == KindDiskNotVoting || k == KindUnchecked }

@@ -7,19 +7,19 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// Patience is how long a problem must need a person before an alert says so, and how long
+// AlertDelay is how long a problem must need a person before an alert says so, and how long
 // it must be over before another says that. Ours: longer than the restart of a daemon takes.
-const Patience = 15 * time.Second
+const AlertDelay = 15 * time.Second
 
 // Remembered is a problem with its past.
 type Remembered struct {
 	Kind   api.ProblemKind `json:"kind"`
 	Object string          `json:"object,omitempty"`
 	Since  time.Time       `json:"since,omitzero"` // zero once it is over
-	// Told is the text of the alert that it began, "" if none was due or its end was told too.
-	Told string `json:"told,omitempty"`
-	// Differs is since when Told no longer fits the problem; it is zero if it does.
-	Differs time.Time `json:"differs,omitzero"`
+	// AlertedText is the text of the alert that it began, "" if none was due or its end was told too.
+	AlertedText string `json:"told,omitempty"`
+	// OutdatedSince is since when Told no longer fits the problem; it is zero if it does.
+	OutdatedSince time.Time `json:"differs,omitzero"`
 }
 
 type identity struct {
@@ -70,30 +70,30 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 		} else if there && r.Since.IsZero() {
 			r.Since = f.Now
 		}
-		switch due := there && x.Level == api.LevelBad && !hasEvent(x.Kind); {
-		case due == (r.Told != "") || !speaks || !due && !sees:
-			r.Differs = time.Time{}
-		case r.Differs.IsZero():
-			r.Differs = f.Now
-		case f.Now.Sub(r.Differs).Abs() >= Patience:
+		switch due := there && x.Level == api.LevelBad && !hasOwnAlert(x.Kind); {
+		case due == (r.AlertedText != "") || !speaks || !due && !sees:
+			r.OutdatedSince = time.Time{}
+		case r.OutdatedSince.IsZero():
+			r.OutdatedSince = f.Now
+		case f.Now.Sub(r.OutdatedSince).Abs() >= AlertDelay:
 			e := r.flip(due, x)
-			e.Time, e.Reporter = f.Now, f.Status.Eldest || private(r.Kind)
+			e.Time, e.Reporter = f.Now, f.Status.Eldest || visibleOnlyLocally(r.Kind)
 			events = append(events, e)
 		}
 	}
-	next = slices.DeleteFunc(next, func(r Remembered) bool { return r.Since.IsZero() && r.Told == "" })
+	next = slices.DeleteFunc(next, func(r Remembered) bool { return r.Since.IsZero() && r.AlertedText == "" })
 	next.date(p.Problems)
 	return next, events
 }
 
 // flip notes that x has begun, or that the remembered problem has ended, and returns the event for that.
 func (r *Remembered) flip(began bool, x api.Problem) api.Event {
-	r.Differs = time.Time{}
+	r.OutdatedSince = time.Time{}
 	if began {
-		r.Told = x.Text
+		r.AlertedText = x.Text
 		return api.Event{Kind: api.EventProblemBegan, Problem: &x}
 	}
-	ended := api.Problem{Kind: r.Kind, Object: r.Object, Text: r.Told}
-	r.Told = ""
+	ended := api.Problem{Kind: r.Kind, Object: r.Object, Text: r.AlertedText}
+	r.AlertedText = ""
 	return api.Event{Kind: api.EventProblemEnded, Problem: &ended}
 }

@@ -23,8 +23,8 @@ func (f Facts) proven(node string) bool {
 	return slices.ContainsFunc(f.Proofs, func(s api.ProofStatus) bool { return s.Name == node && s.Proven() })
 }
 
-// proofs adds at most one problem for each node. Only a missing method and a failure concern a node that is away.
-func (p *Page) proofs(f Facts) {
+// judgeProofs adds at most one problem for each node. Only a missing method and a failure concern a node that is away.
+func (p *Page) judgeProofs(f Facts) {
 	for _, s := range f.Proofs {
 		x := api.Problem{Level: api.LevelBad, Object: s.Name}
 		switch {
@@ -89,7 +89,7 @@ func unproven(s api.ProofStatus) api.Problem {
 		return x
 	default:
 		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(api.ProofMaxAge)
-		x.Text += " was last proven at " + clock(s.Proof.Time.Local())
+		x.Text += " was last proven at " + formatTime(s.Proof.Time.Local())
 		why, byHand = cmp.Or(s.Waits, "no automatic proof has worked since"), true
 	}
 	x.Text += ": " + why

@@ -65,7 +65,7 @@ func TestProofs(t *testing.T) {
 		if tc.victim {
 			f.Domain.Victims = []cluster.NodeID{1}
 		}
-		p.proofs(f)
+		p.judgeProofs(f)
 		got, text := "", ""
 		for _, x := range p.Problems {
 			got, text = got+fmt.Sprint(int(x.Level), " ", x.Kind), x.Text+"|"+x.Remedy+"."

@@ -28,8 +28,8 @@ const (
 	KindNoReport         api.ProblemKind = "no-report"
 )
 
-// reports adds what the nodes say about themselves, and names those that say nothing.
-func (p *Page) reports(f Facts) {
+// judgeReports adds what the nodes say about themselves, and names those that say nothing.
+func (p *Page) judgeReports(f Facts) {
 	if f.Reports == nil || f.Status == nil {
 		return
 	}

@@ -67,7 +67,7 @@ func TestReports(t *testing.T) {
 		}
 		tc.change(&f, f.Reports)
 		var p Page
-		p.reports(f)
+		p.judgeReports(f)
 		var lines []string
 		for _, x := range p.Problems {
 			lines = append(lines, fmt.Sprintf("%d %s %s: %s", x.Level, x.Kind, x.Object, x.Text))
@@ -81,7 +81,7 @@ func TestReports(t *testing.T) {
 func TestReports_StoppedFencedIsOneProblem(t *testing.T) {
 	t.Parallel()
 	p := Page{Problems: []api.Problem{{Kind: KindFencedDown, Object: "a"}}}
-	p.reports(
+	p.judgeReports(
 		Facts{Status: &api.Status{Nodes: []api.Node{{ID: 1, Name: "a", Online: true}}}, Reports: []api.NodeReport{}})
 	if len(p.Problems) != 1 {
 		t.Errorf("got %v", p.Problems)

@@ -38,7 +38,7 @@ type sharedWait struct {
 	services int
 }
 
-func (p *Page) services(f Facts) {
+func (p *Page) judgeServices(f Facts) {
 	j := serviceJudge{Page: p, f: f, disabled: map[string]bool{}}
 	for _, g := range f.Status.Services {
 		if g.State == api.ServiceDisabled {

@@ -51,9 +51,9 @@ func serial(e *api.Event) uint64 {
 	return e.Decision.Serial
 }
 
-// worth says which of two records of one event is kept: the one with more attempts, the
+// precedence says which of two records of one event is kept: the one with more attempts, the
 // one with milliseconds, or that of the first witness.
-func worth(e *api.Event) int64 {
+func precedence(e *api.Event) int64 {
 	switch {
 	case e.Op != nil:
 		return int64(e.Op.Attempts)

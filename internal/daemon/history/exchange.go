@@ -14,8 +14,8 @@ const (
 	msgHave = 'h'
 	// msgEvents is followed by lines.
 	msgEvents = 'e'
-	// msgAgain begins a round.
-	msgAgain = 'a'
+	// msgRound begins a round.
+	msgRound = 'a'
 )
 
 // perMessage is how many events go into one message. Ours: about 50 KiB, so that the
@@ -36,11 +36,13 @@ type Exchange struct {
 	have    map[cluster.Member]map[uint64]bool // nil between two rounds
 }
 
-// Tell returns the message that gives events to all members at once.
-func Tell(events ...api.Event) []byte { return append([]byte{msgEvents}, encode(events...)...) }
+// EventsMessage returns the message that gives events to all members at once.
+func EventsMessage(events ...api.Event) []byte {
+	return append([]byte{msgEvents}, encode(events...)...)
+}
 
-// Again returns the message that begins a round, for a member whose file was read late.
-func Again() []byte { return []byte{msgAgain} }
+// RoundMessage returns the message that begins a round, for a member whose file was read late.
+func RoundMessage() []byte { return []byte{msgRound} }
 
 // Step takes an event of the group, and returns the messages to send.
 func (x *Exchange) Step(ev cluster.Event) [][]byte {
@@ -61,7 +63,7 @@ func (x *Exchange) Step(ev cluster.Event) [][]byte {
 
 func (x *Exchange) message(from cluster.Member, kind byte, body []byte) [][]byte {
 	switch {
-	case kind == msgAgain:
+	case kind == msgRound:
 		return x.begin()
 	case kind == msgEvents && from != x.Self:
 		decode(body, func(e api.Event, _ int) { x.Log.Add(e) })
@@ -109,7 +111,7 @@ func (x *Exchange) finish() (send [][]byte) {
 	})
 	x.have = nil
 	for part := range slices.Chunk(events, perMessage) {
-		send = append(send, Tell(part...))
+		send = append(send, EventsMessage(part...))
 	}
 	return send
 }

@@ -41,7 +41,7 @@ func sumOf(text []byte) []byte { return fmt.Appendf(nil, "%08x ", crc32.Checksum
 // encode returns the lines of events. It leaves out what decode would refuse.
 func encode(events ...api.Event) (lines []byte) {
 	for _, e := range events {
-		if text, err := json.Marshal(e); err == nil && sumSize+len(text) < maxLine && whole(&e) {
+		if text, err := json.Marshal(e); err == nil && sumSize+len(text) < maxLine && isComplete(&e) {
 			lines = append(append(append(lines, sumOf(text)...), text...), '\n')
 		}
 	}
@@ -54,7 +54,7 @@ func decode(lines []byte, take func(e api.Event, size int)) (damaged int) {
 		var e api.Event
 		text, ended := bytes.CutSuffix(line[min(sumSize, len(line)):], []byte("\n"))
 		if !ended || len(line) > maxLine || !bytes.HasPrefix(line, sumOf(text)) || json.Unmarshal(text, &e) != nil ||
-			!whole(&e) {
+			!isComplete(&e) {
 			damaged++
 			continue
 		}
@@ -63,8 +63,8 @@ func decode(lines []byte, take func(e api.Event, size int)) (damaged int) {
 	return damaged
 }
 
-// whole reports whether an event has what readers of its kind rely on.
-func whole(e *api.Event) bool {
+// isComplete reports whether an event has what readers of its kind rely on.
+func isComplete(e *api.Event) bool {
 	switch e.Kind {
 	case api.EventFenced, api.EventFenceFailed:
 		return e.Op != nil

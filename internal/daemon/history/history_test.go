@@ -204,7 +204,7 @@ func TestExchange(t *testing.T) {
 		all = all[:len(all)-silent]
 		deliver(view)
 		deliver(cluster.View{Members: view.Members[:len(all)]})
-		deliver(cluster.Message{Payload: Again()})
+		deliver(cluster.Message{Payload: RoundMessage()})
 		for _, x := range all {
 			if diff := cmp.Diff([]api.Event{common, night, alone}, x.Log.Events(api.EventQuery{})); diff != "" {
 				t.Errorf("%s: node %d (-want +got)\n%s", name, x.Self.Node, diff)

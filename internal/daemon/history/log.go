@@ -97,7 +97,7 @@ func (l *Log) insert(e api.Event, size int) bool {
 	list := l.subjects[s]
 	if i := slices.IndexFunc(list,
 		func(o entry) bool { return o.ID == e.ID && o.Time.Sub(e.Time).Abs() < skew }); i >= 0 {
-		if worth(&e) <= worth(&list[i].Event) {
+		if precedence(&e) <= precedence(&list[i].Event) {
 			return false
 		}
 		l.size -= list[i].size
@@ -112,7 +112,7 @@ func (l *Log) insert(e api.Event, size int) bool {
 		list, at = slices.Delete(list, 0, 1), at-1
 	}
 	h := fnv.New64a()
-	fmt.Fprintln(h, s.kind, s.name, e.ID, worth(&e))
+	fmt.Fprintln(h, s.kind, s.name, e.ID, precedence(&e))
 	if l.subjects == nil {
 		l.subjects = map[subject][]entry{}
 	}

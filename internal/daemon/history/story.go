@@ -46,13 +46,13 @@ type Line struct {
 	Services []string `json:"services,omitempty"`
 }
 
-// teller turns the events of a node into lines.
-type teller struct {
+// narrator turns the events of a node into lines.
+type narrator struct {
 	lines []Line
-	// joined is when the node last joined, gone when it went after that, and reported when a
+	// joinedAt is when the node last joined, gone when it went after that, and reported when a
 	// voter said so. Each is zero if that has not happened.
-	joined, gone, reported time.Time
-	failed                 int
+	joinedAt, goneAt, reportedAt time.Time
+	failedAttempts               int
 	// onlyDaemon says that nothing went but the node's fenced.
 	onlyDaemon bool
 }
@@ -61,7 +61,7 @@ type teller struct {
 // from that node.
 func Narrate(node string, events []api.Event) []Line {
 	events = slices.SortedStableFunc(slices.Values(events), compare)
-	t := teller{lines: []Line{}}
+	t := narrator{lines: []Line{}}
 	for i, e := range events {
 		if e.Node != node {
 			continue
@@ -78,7 +78,7 @@ func Narrate(node string, events []api.Event) []Line {
 			t.lost(e, l, witnessFenced(events, i))
 		case api.EventJoined:
 			if !joinsAgain(e, events[i+1:]) {
-				t.back(l)
+				t.rejoined(l)
 			}
 		default:
 			t.other(l)
@@ -88,47 +88,47 @@ func Narrate(node string, events []api.Event) []Line {
 	return t.lines
 }
 
-func (t *teller) say(l Line, format string, args ...any) {
+func (t *narrator) addLine(l Line, format string, args ...any) {
 	l.Text = fmt.Sprintf(format, args...)
 	t.lines = append(t.lines, l)
 }
 
-func (t *teller) other(l Line) {
+func (t *narrator) other(l Line) {
 	switch l.Kind {
 	case api.EventReported:
-		if l.Time.Sub(t.reported) > skew {
-			t.reported = l.Time
+		if l.Time.Sub(t.reportedAt) > skew {
+			t.reportedAt = l.Time
 		}
-		t.say(l, "%s reported: %s", l.By, l.Detail)
+		t.addLine(l, "%s reported: %s", l.By, l.Detail)
 	case api.EventRefuted:
-		t.reported = time.Time{}
-		t.say(l, "it still answered, so the report of %s was ignored", l.By)
+		t.reportedAt = time.Time{}
+		t.addLine(l, "it still answered, so the report of %s was ignored", l.By)
 	case api.EventSwitchedOff:
-		t.say(l, "%s began to switch it off, without waiting for the token timeout", l.By)
+		t.addLine(l, "%s began to switch it off, without waiting for the token timeout", l.By)
 	case api.EventLeft:
-		t.gone, t.onlyDaemon = l.Time, false
-		t.say(l, "left in order, so it was not fenced%s", remark(l.Detail))
+		t.goneAt, t.onlyDaemon = l.Time, false
+		t.addLine(l, "left in order, so it was not fenced%s", remark(l.Detail))
 	case api.EventDaemonEnded:
-		t.gone, t.onlyDaemon = l.Time, true
-		t.say(l, "its fenced ended without leaving, as in a restart or a crash")
+		t.goneAt, t.onlyDaemon = l.Time, true
+		t.addLine(l, "its fenced ended without leaving, as in a restart or a crash")
 	}
 }
 
-func (t *teller) lost(e api.Event, l Line, witnessFenced bool) {
+func (t *narrator) lost(e api.Event, l Line, witnessFenced bool) {
 	if witnessFenced {
-		t.say(l, "%s lost contact with it, and was fenced itself", e.By)
+		t.addLine(l, "%s lost contact with it, and was fenced itself", e.By)
 		return
 	}
-	t.gone, t.onlyDaemon = e.Time, false
+	t.goneAt, t.onlyDaemon = e.Time, false
 	if heard := e.LastHeardAt; !heard.IsZero() {
 		// A voter reports what has happened already, so its line comes after this one.
-		if before := t.reported.Add(-time.Millisecond); before.Before(heard) && heard.Sub(before) < skew {
+		if before := t.reportedAt.Add(-time.Millisecond); before.Before(heard) && heard.Sub(before) < skew {
 			heard = before
 		}
-		t.gone = slices.MaxFunc([]time.Time{heard, t.joined}, time.Time.Compare)
-		t.say(Line{Time: t.gone, Kind: LastHeard}, "last heard at about this time")
+		t.goneAt = slices.MaxFunc([]time.Time{heard, t.joinedAt}, time.Time.Compare)
+		t.addLine(Line{Time: t.goneAt, Kind: LastHeard}, "last heard at about this time")
 	}
-	t.say(l, "token lost: %s no longer heard it", e.By)
+	t.addLine(l, "token lost: %s no longer heard it", e.By)
 }
 
 // witnessFenced reports whether a loss was seen from the losing side of a split: its witness
@@ -161,21 +161,21 @@ func joinsAgain(join api.Event, later []api.Event) bool {
 		later[i].Time.Sub(join.Time) < skew
 }
 
-func (t *teller) back(l Line) {
-	away := l.Time.Sub(t.gone)
+func (t *narrator) rejoined(l Line) {
+	away := l.Time.Sub(t.goneAt)
 	switch {
-	case !t.gone.IsZero() && t.onlyDaemon:
+	case !t.goneAt.IsZero() && t.onlyDaemon:
 		l.Seconds = away.Seconds()
-		t.say(l, "its fenced is back after %s", length(away))
-	case !t.gone.IsZero():
+		t.addLine(l, "its fenced is back after %s", length(away))
+	case !t.goneAt.IsZero():
 		l.Seconds = away.Seconds()
-		t.say(l, "back in the cluster after %s", length(away))
-	case !t.joined.IsZero():
-		t.say(l, "joined the cluster again; no node saw it go, as when all fail at once")
+		t.addLine(l, "back in the cluster after %s", length(away))
+	case !t.joinedAt.IsZero():
+		t.addLine(l, "joined the cluster again; no node saw it go, as when all fail at once")
 	default:
-		t.say(l, "joined the cluster")
+		t.addLine(l, "joined the cluster")
 	}
-	*t = teller{lines: t.lines, joined: l.Time}
+	*t = narrator{lines: t.lines, joinedAt: l.Time}
 }
 
 // opLine is the line of an operation, and its device in words.
@@ -191,23 +191,23 @@ func opLine(e api.Event) (l Line, device string) {
 }
 
 // fenceFailed makes one line of the failures in a row, with the last one's reason.
-func (t *teller) fenceFailed(e api.Event) {
+func (t *narrator) fenceFailed(e api.Event) {
 	l, device := opLine(e)
 	l.Time, t.onlyDaemon = e.Time, false
-	t.failed += e.Op.Attempts
+	t.failedAttempts += e.Op.Attempts
 	if last := len(t.lines) - 1; last >= 0 && t.lines[last].Kind == api.EventFenceFailed {
 		l.Time, t.lines = t.lines[last].Time, t.lines[:last]
 	}
 	took := e.Op.End.Sub(l.Time)
-	l.Failed, l.Seconds = t.failed, took.Seconds()
-	t.say(l, "%s could not fence it%s, %s in %s: %s", e.By, device, attempts(t.failed), length(took),
+	l.Failed, l.Seconds = t.failedAttempts, took.Seconds()
+	t.addLine(l, "%s could not fence it%s, %s in %s: %s", e.By, device, attempts(t.failedAttempts), length(took),
 		cmp.Or(e.Op.Detail, e.Op.Code.String()))
 }
 
-func (t *teller) fenced(e api.Event) {
+func (t *narrator) fenced(e api.Event) {
 	op := e.Op
 	l, device := opLine(e)
-	l.Failed = t.failed
+	l.Failed = t.failedAttempts
 	notes := ""
 	if op.Reason == api.ReasonStartup {
 		notes += "; it had not been seen since the cluster started"
@@ -216,25 +216,25 @@ func (t *teller) fenced(e api.Event) {
 	case op.How == api.HowMember: // its join follows
 		return
 	case op.How == api.HowOverride:
-		t.say(l, "fenced by hand: an administrator on %s confirmed that it is off (fence_ack_manual)%s", e.By, notes)
+		t.addLine(l, "fenced by hand: an administrator on %s confirmed that it is off (fence_ack_manual)%s", e.By, notes)
 	case op.How == api.HowExternal:
-		t.say(l, "fenced by hand, with fence_node%s", notes)
+		t.addLine(l, "fenced by hand, with fence_node%s", notes)
 	case op.Code == api.CodeStatusOff && op.Reason == api.ReasonStartup:
-		t.say(l, "%s found it off%s%s", e.By, device, notes)
+		t.addLine(l, "%s found it off%s%s", e.By, device, notes)
 	default:
 		if op.Method > 0 {
 			notes += "; the methods before that one failed"
 		}
-		if t.failed > 0 {
-			notes += "; " + attempts(t.failed) + " had failed"
+		if t.failedAttempts > 0 {
+			notes += "; " + attempts(t.failedAttempts) + " had failed"
 		}
-		t.say(l, "fenced by %s in %s%s%s%s", e.By, length(op.End.Sub(op.Start)), device, notes, remark(op.Detail))
+		t.addLine(l, "fenced by %s in %s%s%s%s", e.By, length(op.End.Sub(op.Start)), device, notes, remark(op.Detail))
 	}
-	t.gone, t.onlyDaemon = cmp.Or(t.gone, l.Time), false
+	t.goneAt, t.onlyDaemon = cmp.Or(t.goneAt, l.Time), false
 }
 
 // moved adds a service to the line of its new node, unless something else has happened since.
-func (t *teller) moved(e api.Event) {
+func (t *narrator) moved(e api.Event) {
 	at := len(t.lines)
 	for i := at - 1; i >= 0 && t.lines[i].Kind == api.EventMoved; i-- {
 		if t.lines[i].To == e.To {

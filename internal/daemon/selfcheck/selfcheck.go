@@ -67,13 +67,13 @@ func Corosync(node string, differences []string) []api.Problem {
 		return nil
 	}
 	return problem(health.KindCorosyncDiffers, node,
-		"corosync on "+node+" does not run as cluster.conf says: "+few(differences),
+		"corosync on "+node+" does not run as cluster.conf says: "+joinFirst(differences),
 		`raise config_version in cluster.conf and run "cman_tool version -r"; `+
 			`what remains needs a restart of corosync`)
 }
 
-// few joins the first texts.
-func few(texts []string) string {
+// joinFirst joins the first texts.
+func joinFirst(texts []string) string {
 	const most = 4
 	if len(texts) <= most {
 		return strings.Join(texts, "; ")
@@ -96,8 +96,8 @@ func NoKey(conf *config.Config, file string) []api.Problem {
 // Qdiskd is what qdiskd has answered on a node.
 type Qdiskd struct {
 	api.DiskStatus
-	// Silent says why there is no status: "is not running", for instance.
-	Silent string
+	// NoStatusReason says why there is no status: "is not running", for instance.
+	NoStatusReason string
 }
 
 // Check compares the status with the quorumd of cluster.conf. On the embedded engine, qdiskd
@@ -108,8 +108,8 @@ func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []api.Probl
 	// Where the master wins, it alone casts the votes.
 	follows := q.MasterWins && s.State == "Running" && s.Master != 0 && s.Master != s.Node
 	switch {
-	case s.Silent != "":
-		text = fmt.Sprintf(noVote, node, s.Silent)
+	case s.NoStatusReason != "":
+		text = fmt.Sprintf(noVote, node, s.NoStatusReason)
 		remedy = `run "systemctl start haobox-qdiskd" there; ` +
 			`if that fails, "haobox doctor" checks the disk and the watchdog`
 	case !s.Vote && !follows:
@@ -137,7 +137,7 @@ func AlertsMissing(node string, alerts []config.Alert) []api.Problem {
 		texts = append(texts,
 			fmt.Sprintf("alert %s cannot be sent from %s: there is no %s", a.Name, node, AlertFile(a)))
 	}
-	return each(health.KindAlertMissing, node, texts, `install it on every node, then run "haobox test-alert"`)
+	return oneProblem(health.KindAlertMissing, node, texts, `install it on every node, then run "haobox test-alert"`)
 }
 
 // SecretsMissing takes the secrets that cluster.conf names and the node lacks. The remedy is that of the first.
@@ -160,7 +160,7 @@ func AlertsFailed(node string, all []Failure) []api.Problem {
 	for _, f := range all {
 		texts = append(texts, fmt.Sprintf("the last attempt of %s to send alert %s failed: %s", node, f.Name, f.Error))
 	}
-	return each(health.KindAlertUndelivered, node, texts, `repair the receiver, then run "haobox test-alert" on `+node)
+	return oneProblem(health.KindAlertUndelivered, node, texts, `repair the receiver, then run "haobox test-alert" on `+node)
 }
 
 // Rivals takes what starts resources outside the cluster. The remedy is that of the first.
@@ -169,14 +169,14 @@ func Rivals(node string, all []api.Finding) []api.Problem {
 	for _, x := range all {
 		texts, remedy = append(texts, x.Text), cmp.Or(remedy, x.Fix)
 	}
-	return each(health.KindRival, node, texts, remedy)
+	return oneProblem(health.KindRival, node, texts, remedy)
 }
 
-func each(kind api.ProblemKind, node string, texts []string, remedy string) []api.Problem {
+func oneProblem(kind api.ProblemKind, node string, texts []string, remedy string) []api.Problem {
 	if len(texts) == 0 {
 		return nil
 	}
-	return problem(kind, node, few(texts), remedy)
+	return problem(kind, node, joinFirst(texts), remedy)
 }
 
 // Replaced takes the daemons whose program was replaced after their start.
@@ -219,7 +219,7 @@ func Devices(node string, all []Device) (out []api.Problem) {
 	if len(texts) == 0 {
 		return out
 	}
-	text := node + " gets no z/VM events, so failover waits for the token timeout: " + few(texts)
+	text := node + " gets no z/VM events, so failover waits for the token timeout: " + joinFirst(texts)
 	remedy := cmp.Or(advice, `test the device with "fence_check"`) +
 		`; "systemctl restart haobox-fenced" there subscribes again at once`
 	return append(out, problem(health.KindEventsOff, node, text, remedy)...)

@@ -53,7 +53,7 @@ func TestChecks(t *testing.T) {
 		{"an edited file", file(File{Conf: edited(t, "ONE", "TWO")}),
 			`.* still has version 4.* -> set config_version to 5.*`},
 		{"a disk that votes", disk(Qdiskd{DiskStatus: api.DiskStatus{Vote: true}}, plain), ``},
-		{"no qdiskd", disk(Qdiskd{Silent: "is not running"}, plain),
+		{"no qdiskd", disk(Qdiskd{NoStatusReason: "is not running"}, plain),
 			`bad qdiskd-not-in-force a: .*qdiskd is not running -> .*start.*`},
 		{"no vote", disk(second, plain), `.*does not vote on a: qdiskd is in state Running.*`},
 		{"only the master votes", disk(second, config.Quorumd{MasterWins: true}), ``},

@@ -15,7 +15,7 @@ import (
 func ThisNode(env platform.Env, name string) Node {
 	return Node{Name: name, Env: env, Units: systemd.Manager{},
 		Running: func() (kept []executor.SavedService, err error) {
-			text, err := env.FS.ReadFile(daemon.KeptFile)
+			text, err := env.FS.ReadFile(daemon.SavedServicesFile)
 			if errors.Is(err, fs.ErrNotExist) {
 				return nil, nil
 			}

@@ -61,7 +61,7 @@ func parseConfig(name string, root *xmldoc.Element) (*xmldoc.Document, error) {
 }
 
 // Timeline returns the latest events, oldest first.
-func (c *Client) Timeline(ctx context.Context) (events []status.Event, err error) {
+func (c *Client) Timeline(ctx context.Context) (events []status.Mark, err error) {
 	err = c.askJSON(ctx, &events, "timeline")
 	return status.Newest(events), err
 }

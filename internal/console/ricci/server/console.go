@@ -93,11 +93,11 @@ func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error)
 	if silent != nil {
 		// the error is silent
 		saved, _ := w.history(api.RGManager, s.conf).Events(ctx, api.EventQuery{Kind: api.EventDecided})
-		decisions = history.Decisions(saved[max(0, len(saved)-status.MaxEvents):], nil)
+		decisions = history.Decisions(saved[max(0, len(saved)-status.MaxMarks):], nil)
 	}
 	past, err := w.history(api.Fenced, s.conf).Events(ctx, api.EventQuery{})
 	err = cmp.Or(silent, err)
-	events := status.Timeline(status.WithPast(s.events, past, s.conf), history.Ops(past), decisions, s.conf)
+	events := status.Timeline(status.withUnobserved(s.events, past, s.conf), history.Ops(past), decisions, s.conf)
 	if err != nil && len(events) == 0 {
 		return nil, err
 	}

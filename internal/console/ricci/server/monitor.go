@@ -52,7 +52,7 @@ type sample struct {
 	status    *status.Status
 	json, tag string
 	conf      *config.Config // the one in use, or nil
-	events    []status.Event
+	events    []status.Mark
 	began     time.Time
 	replaced  chan struct{}
 }

@@ -58,7 +58,7 @@ func (m *machine) ask(ctx context.Context, q fenced.Question) (uint32, error) {
 		st, err := m.engine.Status(ctx)
 		return uint32(max(st.Total-st.Needed, 0)), err
 	case fenced.Busy:
-		return bit(daemon.AnyKept(m.d.Env.FS)), nil
+		return bit(daemon.AnyServiceSaved(m.d.Env.FS)), nil
 	case fenced.InUse:
 		return 0, m.opts.findUncontrolled(m.d.Env.FS)
 	case fenced.Linked:

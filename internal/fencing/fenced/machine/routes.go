@@ -123,7 +123,7 @@ func (m *machine) serveHistory(w http.ResponseWriter, r *http.Request) {
 func (m *machine) runsServices(ctx context.Context) bool {
 	weight, err := m.ask(ctx, fenced.Weight{})
 	if err != nil {
-		return daemon.AnyKept(m.d.Env.FS)
+		return daemon.AnyServiceSaved(m.d.Env.FS)
 	}
 	return weight > 0
 }

@@ -61,14 +61,14 @@ func (h *healthWatch) latest(ctx context.Context) *health.Page {
 
 // watchHealth judges the cluster until the daemon ends.
 func (m *machine) watchHealth() {
-	h, clock, memory := m.health, m.d.Env.Clock, daemon.Problems(m.d.Env)
+	h, clock, memory := m.health, m.d.Env.Clock, daemon.ReadProblems(m.d.Env)
 	for done := make(chan struct{}); m.ctx.Err() == nil; {
 		var services int
 		memory, services = m.judgeHealth(memory)
 		close(done)
 		done = make(chan struct{})
 		times := time.Duration(1 + services/servicesPerPause)
-		beat, stop := clock.After(times * health.Patience)
+		beat, stop := clock.After(times * health.AlertDelay)
 		select {
 		case <-h.changed:
 			_ = clock.Sleep(m.ctx, times*settlePause)
@@ -86,7 +86,7 @@ func (m *machine) judgeHealth(memory health.Memory) (next health.Memory, service
 	case <-m.health.changed: // this page will have it
 	default:
 	}
-	f, _ := daemon.FactsWith(m.ctx, m.d.Env, engineStatusLimit, m.ownStatus)
+	f, _ := daemon.GatherFacts(m.ctx, m.d.Env, engineStatusLimit, m.ownStatus)
 	if m.ctx.Err() != nil {
 		return memory, 0
 	}

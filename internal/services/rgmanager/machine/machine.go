@@ -311,7 +311,7 @@ func (m *machine) logResource(level slog.Level, service, resource, text string) 
 
 // loadServices reads what the process before this one had in its hands.
 func (m *machine) loadServices() []executor.SavedService {
-	f, err := m.d.Env.FS.Open(daemon.KeptFile)
+	f, err := m.d.Env.FS.Open(daemon.SavedServicesFile)
 	if err != nil {
 		return nil
 	}
@@ -319,12 +319,12 @@ func (m *machine) loadServices() []executor.SavedService {
 	info, err := f.Stat()
 	if err != nil || info.Size() > maxSavedBytes {
 		m.d.Errorf("read %s: it has more than %d bytes; every service is stopped and started",
-			daemon.KeptFile, maxSavedBytes)
+			daemon.SavedServicesFile, maxSavedBytes)
 		return nil
 	}
 	var kept []executor.SavedService
 	if err := json.NewDecoder(f).Decode(&kept); err != nil {
-		m.d.Errorf("read %s: %v; every service is stopped and started", daemon.KeptFile, err)
+		m.d.Errorf("read %s: %v; every service is stopped and started", daemon.SavedServicesFile, err)
 		return nil
 	}
 	return kept
@@ -336,7 +336,7 @@ func (m *machine) saveServices(kept []executor.SavedService) {
 	}
 	text, err := json.Marshal(kept)
 	if err == nil {
-		err = m.d.Env.FS.WriteFile(daemon.KeptFile, text, 0o600)
+		err = m.d.Env.FS.WriteFile(daemon.SavedServicesFile, text, 0o600)
 	}
 	m.unsaved = nil
 	if err != nil {

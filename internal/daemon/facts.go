@@ -34,8 +34,8 @@ func askDisk(ctx context.Context, env platform.Env, limit time.Duration, st *api
 	return &disk
 }
 
-// FactsWith is Facts for rgmanager, which has its own status and memory.
-func FactsWith(
+// GatherFacts is Facts for rgmanager, which has its own status and memory.
+func GatherFacts(
 	ctx context.Context, env platform.Env, limit time.Duration, ask func() (NodeStatus, error),
 ) (f health.Facts, err error) {
 	// The members come first. If one has just left, fenced must not be older than they are:

@@ -41,7 +41,7 @@ func Formats() []string { return []string{"pacemaker", "pcs", "crm", "dlm"} }
 // reads the text.
 func Export(c *config.Config, format string, secrets bool) (string, error) {
 	x := exporter{conf: c, secrets: secrets}
-	if err := x.names(); err != nil {
+	if err := x.checkNames(); err != nil {
 		return "", err
 	}
 	for _, n := range c.Nodes {
@@ -113,8 +113,8 @@ type level struct {
 	devices []string
 }
 
-// names looks whether all names are plain words: they stand in commands.
-func (x *exporter) names() error {
+// checkNames looks whether all names are plain words: they stand in commands.
+func (x *exporter) checkNames() error {
 	plain := func(at xmldoc.Pos, what, name string) error {
 		if strings.ContainsAny(name, " '\"`$&|;<>()*?[]{}#~!\\") || strings.ContainsFunc(name, unicode.IsControl) {
 			return fmt.Errorf("%v: %s %q: %w", at, what, name, ErrName)
@@ -131,9 +131,9 @@ func (x *exporter) names() error {
 	return errors.Join(all...)
 }
 
-// whole reports whether all devices of a method are there. Without one of them
+// methodIsComplete reports whether all devices of a method are there. Without one of them
 // the others are no proof that the node is off: all of a method must succeed.
-func (x *exporter) whole(node string, m config.Method) bool {
+func (x *exporter) methodIsComplete(node string, m config.Method) bool {
 	for _, d := range m.Devices {
 		if fd := x.conf.FenceDevice(d.Name); fd == nil || fd.Agent == "" {
 			x.note("node %s, method %s is left out: the fence device %s is not there or has no agent",
@@ -165,7 +165,7 @@ func (x *exporter) resources() {
 			x.note("node %s has no method: nothing can fence it", n.Name)
 		}
 		for i, m := range n.Methods {
-			if !x.whole(n.Name, m) {
+			if !x.methodIsComplete(n.Name, m) {
 				continue
 			}
 			l := level{node: n.Name, index: i + 1}
@@ -176,7 +176,7 @@ func (x *exporter) resources() {
 						"by itself; the ones with action=%q are left out", n.Name, m.Name, action(d, *fd))
 					continue
 				}
-				r := x.resource(n, d, *fd, x.again(m, d.Name))
+				r := x.resource(n, d, *fd, x.switchesOnAgain(m, d.Name))
 				addOnce(&l.devices, r.name)
 				if i == 0 && len(l.devices) == 1 { // once, before the first attempt
 					r.host(n.Name).delay = n.FenceDelay
@@ -224,8 +224,8 @@ func (x *exporter) switchesOn(d config.Device) bool {
 	return a == "on" || a == "enable"
 }
 
-// again reports whether a method switches a device on again.
-func (x *exporter) again(m config.Method, device string) bool {
+// switchesOnAgain reports whether a method switches a device on again.
+func (x *exporter) switchesOnAgain(m config.Method, device string) bool {
 	return slices.ContainsFunc(m.Devices, func(d config.Device) bool { return d.Name == device && x.switchesOn(d) })
 }
 
@@ -652,7 +652,7 @@ type dlmLine struct{ device, agent, args, own string }
 
 // dlmMethod are the lines of a method, none if not all of it can be written.
 func (x *exporter) dlmMethod(n config.Node, m config.Method) (out []dlmLine) {
-	if !x.whole(n.Name, m) {
+	if !x.methodIsComplete(n.Name, m) {
 		return nil
 	}
 	for _, d := range m.Devices {

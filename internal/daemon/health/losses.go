@@ -11,9 +11,9 @@ import (
 // diskWorks reports whether this node can count on the quorum disk. d may be nil.
 func diskWorks(d *api.DiskStatus) bool { return d != nil && (d.Vote || d.NextInLine) }
 
-// losses says of each member whether the cluster would survive its sudden loss: with quorum,
+// judgeLosses says of each member whether the cluster would survive its sudden loss: with quorum,
 // and with all its services running again without a person.
-func (p *Page) losses(f Facts) {
+func (p *Page) judgeLosses(f Facts) {
 	all := p.cannotLoseAny(f)
 	for i := range p.Nodes {
 		row := &p.Nodes[i]

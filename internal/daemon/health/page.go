@@ -92,10 +92,10 @@ type Page struct {
 // Judge makes the page.
 func Judge(f Facts) *Page {
 	p := f.begin()
-	p.fencing(f)
-	p.proofs(f)
-	p.rivals(f.Rivals)
-	p.reports(f)
+	p.judgeFencing(f)
+	p.judgeProofs(f)
+	p.judgeRivals(f.Rivals)
+	p.judgeReports(f)
 	return p.finish(f)
 }
 
@@ -111,31 +111,31 @@ func (f Facts) begin() *Page {
 	p := &Page{Problems: []api.Problem{}, CanLose: []string{}, Nodes: []Node{}, Services: []ServiceRow{}}
 	st := f.Status
 	if st == nil {
-		p.say(api.LevelBad, KindEngineDown, "", fmt.Sprint(f.Engine), `"haobox doctor" tells more`)
+		p.addProblem(api.LevelBad, KindEngineDown, "", fmt.Sprint(f.Engine), `"haobox doctor" tells more`)
 		return p
 	}
 	p.Cluster, p.Quorate, p.Complete = st.Cluster, st.Quorate, f.RGManager == nil && st.ConfigVersion != 0
 	if !st.Quorate {
-		p.say(api.LevelBad, KindNoQuorum, "",
+		p.addProblem(api.LevelBad, KindNoQuorum, "",
 			"this part of the cluster has no quorum: it starts no service and fences no node",
 			f.quorumRemedy())
 	}
 	if f.RGManager != nil {
-		p.say(api.LevelBad, KindRGManagerDown, f.localName(), "what the services do is unknown: "+f.RGManager.Error(),
+		p.addProblem(api.LevelBad, KindRGManagerDown, f.localName(), "what the services do is unknown: "+f.RGManager.Error(),
 			"rgmanager.log tells more")
 	}
 	if st.Locked {
-		p.say(api.LevelBusy, KindLocked, "", "services are locked, so none starts", `"clusvcadm -u" unlocks them`)
+		p.addProblem(api.LevelBusy, KindLocked, "", "services are locked, so none starts", `"clusvcadm -u" unlocks them`)
 	}
-	p.nodes(f)
+	p.judgeNodes(f)
 	return p
 }
 
 // finish adds the services, which come after what holds them up. It dates and sorts the problems.
 func (p *Page) finish(f Facts) *Page {
 	if f.Status != nil {
-		p.services(f)
-		p.losses(f)
+		p.judgeServices(f)
+		p.judgeLosses(f)
 	}
 	f.Memory.date(p.Problems)
 	slices.SortStableFunc(p.Problems, func(a, b api.Problem) int { return cmp.Compare(b.Level, a.Level) })
@@ -145,7 +145,7 @@ func (p *Page) finish(f Facts) *Page {
 	return p
 }
 
-func (p *Page) say(level api.Level, kind api.ProblemKind, object, text, remedy string) {
+func (p *Page) addProblem(level api.Level, kind api.ProblemKind, object, text, remedy string) {
 	p.add(api.Problem{Level: level, Kind: kind, Object: object, Text: text, Remedy: remedy})
 }
 
@@ -193,15 +193,15 @@ func (f Facts) fenceState(node string) api.FenceState {
 	return api.NodeUnknown
 }
 
-func (p *Page) fencing(f Facts) {
+func (p *Page) judgeFencing(f Facts) {
 	switch in, self := f.Domain, f.localName(); {
 	case f.Fenced != nil:
-		p.say(api.LevelBad, KindFencedDown, self, "no node is fenced from here: "+f.Fenced.Error(),
+		p.addProblem(api.LevelBad, KindFencedDown, self, "no node is fenced from here: "+f.Fenced.Error(),
 			"fenced.log tells more")
 	case in.Stale:
-		p.say(api.LevelBad, KindFencedDown, self, "this node was cut off from the cluster", "restart the node")
+		p.addProblem(api.LevelBad, KindFencedDown, self, "this node was cut off from the cluster", "restart the node")
 	case !in.Joined && p.Quorate: // a join waits for quorum
-		p.say(api.LevelBad, KindFencedDown, self, "this node is not in the fence domain",
+		p.addProblem(api.LevelBad, KindFencedDown, self, "this node is not in the fence domain",
 			`join it with "fence_tool join"`)
 	}
 	disarmed := f.Fenced == nil && !f.Domain.DisarmedUntil.IsZero()
@@ -217,23 +217,23 @@ func (p *Page) fencing(f Facts) {
 		}
 		switch last, tried := f.lastAttempt(n); {
 		case !p.Quorate:
-			p.say(api.LevelBusy, KindNodeUnfenced, n.Name,
+			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
 				n.Name+" is not known to be off, and fencing waits for quorum", "")
 		case disarmed:
-			p.say(api.LevelBad, KindNodeUnfenced, n.Name, n.Name+" is not fenced while the cluster is disarmed",
+			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name, n.Name+" is not fenced while the cluster is disarmed",
 				`"haobox arm" ends that`)
 		case tried && !last.OK:
 			text := fmt.Sprintf("%s could not be fenced: %s (attempts: %d)",
 				n.Name, cmp.Or(last.Detail, last.Code.String()), max(last.Attempts, 1))
-			p.say(api.LevelBad, KindNodeUnfenced, n.Name, text, confirmOff(n.Name))
+			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name, text, confirmOff(n.Name))
 		default:
-			p.say(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is being fenced", "")
+			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is being fenced", "")
 		}
 	}
 }
 
 func (p *Page) disarmed(until time.Time, effect, by string) {
-	p.say(api.LevelBad, KindDisarmed, "", fmt.Sprintf("disarmed until %s: %s (%s)", clock(until), effect, by),
+	p.addProblem(api.LevelBad, KindDisarmed, "", fmt.Sprintf("disarmed until %s: %s (%s)", formatTime(until), effect, by),
 		`"haobox arm" ends that`)
 }
 
@@ -247,20 +247,20 @@ func (f Facts) lastAttempt(n api.FenceNode) (last api.FenceOp, tried bool) {
 	return last, tried
 }
 
-func (p *Page) rivals(all []api.Finding) {
+func (p *Page) judgeRivals(all []api.Finding) {
 	for _, x := range all {
 		level := api.LevelBad
 		if x.Verdict == api.SeverityUnknown {
 			level = api.LevelBusy // a node that really hangs is soon reported as offline
 		}
-		p.say(level, KindRival, x.Node, x.Text, x.Fix)
+		p.addProblem(level, KindRival, x.Node, x.Text, x.Fix)
 	}
 }
 
-// clock is a time as people read it.
-func clock(t time.Time) string { return t.Format("15:04:05 MST on 2 January") }
+// formatTime is a time as people read it.
+func formatTime(t time.Time) string { return t.Format("15:04:05 MST on 2 January") }
 
-func (p *Page) nodes(f Facts) {
+func (p *Page) judgeNodes(f Facts) {
 	st, running := f.Status, map[cluster.NodeID]int{}
 	for _, g := range st.Services {
 		if g.State.Running() || g.State == api.ServiceStopping {
@@ -271,14 +271,14 @@ func (p *Page) nodes(f Facts) {
 		if n.QDisk {
 			// A disk that is being added gets its votes in the last step.
 			if (!n.Online || f.Disk != nil && !diskWorks(f.Disk)) && (n.Votes > 0 || !f.activating()) {
-				p.say(api.LevelBad, KindDiskNotVoting, f.localName(),
+				p.addProblem(api.LevelBad, KindDiskNotVoting, f.localName(),
 					"the quorum device "+n.Name+" does not vote on "+f.localName(),
 					`"haobox qdisk show `+n.Name+`" tells more`)
 			}
 			continue
 		}
 		row := Node{
-			Name: n.Name, Local: n.Local, State: "offline", Fencing: string(f.fenceState(n.Name)), Level: p.node(f, n),
+			Name: n.Name, Local: n.Local, State: "offline", Fencing: string(f.fenceState(n.Name)), Level: p.judgeNode(f, n),
 		}
 		if n.Online {
 			row.State = "online"
@@ -291,11 +291,11 @@ func (p *Page) nodes(f Facts) {
 	slices.SortStableFunc(p.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// node adds the problems of a node, and returns the level of its row.
-func (p *Page) node(f Facts, n api.Node) (worst api.Level) {
+// judgeNode adds the problems of a node, and returns the level of its row.
+func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
 	say := func(level api.Level, kind api.ProblemKind, text, remedy string) {
 		worst = max(worst, level)
-		p.say(level, kind, n.Name, text, remedy)
+		p.addProblem(level, kind, n.Name, text, remedy)
 	}
 	switch {
 	case !n.Online:
