@@ -62,22 +62,31 @@ func (x Problem) Line() string { return strings.TrimSuffix(x.Text+"; "+x.Remedy,
 // NodeReport is what a node says about itself. Nodes of different releases exchange it as JSON,
 // so a field keeps its name and its meaning.
 type NodeReport struct {
-	ID   cluster.NodeID `json:"id"`
-	Node string         `json:"node"`
-	// Version and Sum identify the configuration that the node runs with. Sum is "" if it is unknown.
-	Version int    `json:"version"`
-	Sum     string `json:"sum"`
-	// Config says how long the node has had that configuration.
+	// ID is the sender. Each receiver sets it from the group's message, so a node cannot report for another one.
+	ID cluster.NodeID `json:"id"`
+	// Node is the sender's name in the cluster.conf that it runs with.
+	Node string `json:"node"`
+	// Version is the config_version that the node runs with.
+	Version int `json:"version"`
+	// Sum identifies the meaning of that configuration. It is "" if it is unknown, and then differs from no other.
+	Sum string `json:"sum"`
+	// Config says how long the node has had that Sum.
 	Config Age `json:"config"`
-	// Problems are those that the node can judge alone.
-	Problems []Problem  `json:"problems,omitempty"`
-	Links    []DeadLink `json:"links,omitempty"`
+	// Problems holds those that the node can judge alone. The sender dates them, and none is above LevelBusy until it
+	// has lasted. Each report replaces the whole list.
+	Problems []Problem `json:"problems,omitempty"`
+	// Links holds the dead links to peers that are reachable on another link. It is empty with one link, and on the
+	// embedded engine.
+	Links []DeadLink `json:"links,omitempty"`
 }
 
 // Age says how long a node has seen something.
 type Age struct {
+	// Since is when the node's fenced first saw it, by that node's clock, in UTC and whole seconds. It starts again
+	// when fenced does.
 	Since time.Time `json:"since,omitzero"`
-	// Lasting is true when it has outlasted the steps of an orderly start or change.
+	// Lasting is true once it has outlasted the steps of an orderly start or change. The sender decides that, so the
+	// clocks of the nodes need not agree.
 	Lasting bool `json:"lasting,omitempty"`
 }
 
@@ -91,7 +100,9 @@ func (a Age) Level() Level {
 
 // DeadLink is a link of corosync on which a node has no contact with a peer that it reaches on another one.
 type DeadLink struct {
-	Link int    `json:"link"`
+	// Link is corosync's number of the link, from 0.
+	Link int `json:"link"`
+	// Peer is the name of the other node. It is never the sender.
 	Peer string `json:"peer"`
 	Age
 }

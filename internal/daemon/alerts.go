@@ -217,9 +217,9 @@ func sendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.N
 	case res.TimedOut:
 		return fmt.Errorf("%s did not end within %v", to.Program, to.Timeout)
 	}
-	said := strings.TrimSpace(string(out.Bytes()))
-	said = config.WithoutPasswords(said[strings.LastIndexByte(said, '\n')+1:])
-	return fmt.Errorf("%s ended with status %d: %.200s", to.Program, res.ExitCode, cmp.Or(said, "no output"))
+	output := strings.TrimSpace(string(out.Bytes()))
+	output = config.WithoutPasswords(output[strings.LastIndexByte(output, '\n')+1:])
+	return fmt.Errorf("%s ended with status %d: %.200s", to.Program, res.ExitCode, cmp.Or(output, "no output"))
 }
 
 // addHeaders adds those of the alert, and the signature.

@@ -21,6 +21,8 @@
 //		return nil
 //	}
 //
+// What a daemon finds, it publishes on Daemon.Events. The history, the alerts and the metrics subscribe there.
+//
 // Everything that touches the core runs in Loop: events of the engine, timers,
 // requests and signals, one at a time. The order of the end: functions given to
 // OnStop (newest first; leave groups, close the engine), then the control
@@ -235,7 +237,7 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 // process. Our choice: a silent engine takes 4 s to time out.
 const EndLimit = 10 * time.Second
 
-// runUntilStopped is the daemon's life, and its end within EndLimit whatever hangs.
+// runUntilStopped runs the loop and then the stop hooks. After Stop it returns within EndLimit, whatever hangs.
 func (d *Daemon) runUntilStopped(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
@@ -300,7 +302,7 @@ func (d *Daemon) signals(ctx context.Context, c <-chan os.Signal) {
 	}
 }
 
-// errStuck: the loop of a daemon hangs.
+// errStuck means that the loop of a daemon hangs.
 var errStuck = errors.New("ended by a signal that it did not react to")
 
 // handleInLoop has a signal handled in the loop, and ends a daemon whose loop does
@@ -308,7 +310,8 @@ var errStuck = errors.New("ended by a signal that it did not react to")
 func (d *Daemon) handleInLoop(ctx context.Context, f func()) {
 	limit, cancel := context.WithTimeout(ctx, d.cfg.EndLimit)
 	defer cancel()
-	if d.Loop.Do(limit, f) != nil && ctx.Err() == nil {
+	err := d.Loop.Do(limit, f)
+	if err != nil && ctx.Err() == nil {
 		d.Stop(errStuck)
 	}
 }

@@ -1,8 +1,5 @@
 //go:build linux
 
-// This file asks the daemons of this node for the members and services
-// of the cluster.
-
 package daemon
 
 import (
@@ -15,11 +12,14 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// NodeStatus has the status of rgmanager, or where that does not answer the part of it
-// that the cluster engine knows; nil if neither does. The errors say why.
+// NodeStatus is the answer to the question for members and services.
 type NodeStatus struct {
-	Status            *api.Status
-	RGManager, Engine error
+	// Status is that of rgmanager, or else the part of it that the cluster engine knows. It is nil if neither answers.
+	Status *api.Status
+	// RGManager says why rgmanager did not answer.
+	RGManager error
+	// Engine says why the engine did not answer in its place.
+	Engine error
 }
 
 // askDisk returns what qdiskd says, or nil if there is no quorum device or no answer.
@@ -34,7 +34,8 @@ func askDisk(ctx context.Context, env platform.Env, limit time.Duration, st *api
 	return &disk
 }
 
-// GatherFacts is Facts for rgmanager, which has its own status and memory.
+// GatherFacts asks the daemons of this node for what health.Judge needs. ask returns the members and services, which
+// rgmanager has without a question. limit bounds each other question. The error is that of ask.
 func GatherFacts(
 	ctx context.Context, env platform.Env, limit time.Duration, ask func() (NodeStatus, error),
 ) (f health.Facts, err error) {

@@ -36,14 +36,18 @@ type History struct {
 	file string
 	loop *Loop
 
-	// These belong to the loop.
-	log           history.Log
-	exchange      history.Exchange
-	group         cluster.Group
-	loaded        bool
-	writePlanned  bool          // a write is planned
-	writing       chan struct{} // nil unless a write is under way; closed at its end
-	failureLogged bool          // the log has said so
+	// The other fields belong to the loop.
+	log      history.Log
+	exchange history.Exchange
+	group    cluster.Group
+	// loaded is true once the file was read.
+	loaded bool
+	// writePlanned is true while the timer for a write runs.
+	writePlanned bool
+	// writing is nil unless a write is under way. It is closed at the end of that write.
+	writing chan struct{}
+	// failureLogged is true while writes fail, once the log has said so.
+	failureLogged bool
 }
 
 // OpenHistory begins to read the daemon's history, subscribes it to d.Events, and answers queries for its events.
@@ -212,7 +216,8 @@ func (h *History) flush() {
 	defer cancel()
 	for range 2 {
 		var writing chan struct{}
-		if h.loop.Do(ctx, func() { h.write(); writing = h.writing }) != nil || writing == nil {
+		err := h.loop.Do(ctx, func() { h.write(); writing = h.writing })
+		if err != nil || writing == nil {
 			return
 		}
 		select {

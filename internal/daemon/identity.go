@@ -40,7 +40,11 @@ func (d *Daemon) Admit(
 			d.Log.Warnf("waiting up to %v: %v", admitLimit, err)
 		}
 		d.Status("waiting: " + err.Error())
-		if waited >= admitLimit || d.Env.Clock.Sleep(ctx, admitPause) != nil {
+		if waited >= admitLimit {
+			return nil, err
+		}
+		interrupted := d.Env.Clock.Sleep(ctx, admitPause)
+		if interrupted != nil {
 			return nil, err
 		}
 		d.Refresh()

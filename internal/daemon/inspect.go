@@ -63,9 +63,14 @@ func fileStampOf(files platform.FS, name string) (s fileStamp) {
 
 // costlyCheck is a check that runs when what it depends on has changed, and then less and less often.
 type costlyCheck struct {
-	inputs           any
-	changedAt, ranAt time.Time
-	found            []api.Problem
+	// inputs is what the check depended on at the last call. It is comparable.
+	inputs any
+	// changedAt is when inputs last changed.
+	changedAt time.Time
+	// ranAt is when the check last succeeded. It is zero if it is due.
+	ranAt time.Time
+	// found is its last result.
+	found []api.Problem
 }
 
 // problems returns what check has found. If that fails, its last answer stands until the next look.
@@ -179,7 +184,7 @@ func (in *inspector) checkAlerts() []api.Problem {
 	var missing []config.Alert
 	var failed []selfcheck.Failure
 	for _, a := range in.conf.Alerts() {
-		// it is never relocated
+		// The file is never below HAOBOX_ROOT.
 		if file := selfcheck.AlertFile(a); file != "" && fileStampOf(host.NewFS(""), file) == (fileStamp{}) {
 			missing = append(missing, a)
 		} else if why, err := in.env.FS.ReadFile(failurePath(a)); err == nil {
@@ -201,9 +206,14 @@ func noteAttempt(files platform.FS, to config.Alert, err error) {
 	file := failurePath(to)
 	if err == nil {
 		_ = files.Remove(file)
-	} else if _, missing := files.Stat(RunDir); missing == nil && files.MkdirAll(path.Dir(file), 0o700) == nil {
-		_ = files.WriteFile(file, []byte(err.Error()), 0o600)
+		return
 	}
+	_, noRunDir := files.Stat(RunDir)
+	if noRunDir != nil {
+		return
+	}
+	_ = files.MkdirAll(path.Dir(file), 0o700)
+	_ = files.WriteFile(file, []byte(err.Error()), 0o600)
 }
 
 func (in *inspector) checkCorosync(ctx context.Context) ([]api.Problem, error) {

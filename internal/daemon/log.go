@@ -47,7 +47,7 @@ type Log struct {
 	settings       config.Logging
 	sys            slog.Handler
 	repeats        repeats
-	summaryPlanned bool   // a goroutine will say what was counted
+	summaryPlanned bool   // a goroutine will write the summaries
 	dump           []byte // of dumpSize, once it is full
 	dumpAt         int
 	syslogLevel    slog.Level
@@ -73,7 +73,7 @@ func NewLog(env platform.Env, cfg Config) *Log {
 	return l
 }
 
-// Configure takes over what a configuration says; nil is the default.
+// Configure takes over the logging settings of a configuration. nil means the defaults.
 func (l *Log) Configure(c *config.Config) {
 	how := config.Logging{
 		ToSyslog: true, ToLogfile: true, Facility: "local4", SyslogPriority: "info", LogfilePriority: "info",
@@ -97,7 +97,7 @@ func (l *Log) Configure(c *config.Config) {
 		Handler()
 }
 
-// Debugf, Infof, Warnf and Errorf write a line.
+// Debugf writes a line of level debug.
 func (l *Log) Debugf(format string, args ...any) {
 	l.Line(platform.LevelDebug, fmt.Sprintf(format, args...))
 }
@@ -136,7 +136,7 @@ func (l *Log) Line(level slog.Level, text string, attrs ...slog.Attr) {
 	}
 }
 
-// summarise says what was counted, until nothing is.
+// summarise writes the summaries of repeated lines after each window, until none is left.
 func (l *Log) summarise() {
 	for more := true; more; {
 		c, stop := l.env.Clock.After(repeatWindow)
@@ -180,14 +180,14 @@ func (l *Log) toSyslog(now time.Time, level slog.Level, text string, attrs []slo
 	_ = l.sys.Handle(context.Background(), r)
 }
 
-// fault says what is wrong with the log file, where that can be read.
+// fault reports a fault of the log file to syslog.
 func (l *Log) fault(text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.toSyslog(l.env.Clock.Now(), platform.LevelErr, text, nil)
 }
 
-// dropped is what a log says of lines that it does not have.
+// dropped returns the line that stands for lines that could not be written.
 func dropped(n int) string {
 	return fmt.Sprintf("%d log lines were dropped: they could not be written", n)
 }

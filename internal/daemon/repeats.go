@@ -39,21 +39,27 @@ type line struct {
 // them: those that equal the one before, and those above maxOfKind that differ
 // in details only. Nothing is held back before it was written once.
 type repeats struct {
-	last      line      // the newest one that was written
-	identical lineCount // how often it came again
-	kinds     map[string]*lineCount
-	// Both spare a look at all kinds for each line: no kind is older than oldest,
-	// and holding says whether one has lines to be said.
-	oldest        time.Time
+	// last is the newest line that was written.
+	last line
+	// identical counts how often it came again.
+	identical lineCount
+	// kinds counts the lines of each kind in its present window.
+	kinds map[string]*lineCount
+	// oldest is not after the start of any window in kinds. It spares a look at all kinds for each line.
+	oldest time.Time
+	// anySuppressed is true if a kind has lines that were not written.
 	anySuppressed bool
 }
 
 // lineCount counts lines since a time.
 type lineCount struct {
-	since      time.Time
-	written    int  // written, for a kind
-	suppressed int  // and not written
-	last       line // of those
+	since time.Time
+	// written counts the lines of a kind that were written.
+	written int
+	// suppressed counts those that were not.
+	suppressed int
+	// last is the newest of the suppressed lines.
+	last line
 }
 
 // add takes a line and returns those to write now.
@@ -91,7 +97,7 @@ func (r *repeats) add(l line) (out []line) {
 	return out
 }
 
-// due returns what is to be said of windows that are over.
+// due returns the summaries of the windows that are over.
 func (r *repeats) due(now time.Time) (out []line) {
 	over := func(x *lineCount) bool { return now.Sub(x.since) >= repeatWindow || now.Before(x.since) }
 	if r.identical.suppressed > 0 && over(&r.identical) {
@@ -105,14 +111,17 @@ func (r *repeats) due(now time.Time) (out []line) {
 		if over(k) {
 			out = append(out, k.summary(" in similar words")...)
 			delete(r.kinds, key)
-		} else if r.anySuppressed = r.anySuppressed || k.suppressed > 0; k.since.Before(r.oldest) {
+			continue
+		}
+		r.anySuppressed = r.anySuppressed || k.suppressed > 0
+		if k.since.Before(r.oldest) {
 			r.oldest = k.since
 		}
 	}
 	return out
 }
 
-// flush returns all that is still to be said.
+// flush returns all summaries that are still to be written.
 func (r *repeats) flush() (out []line) {
 	out, r.anySuppressed = r.identical.summary(""), false
 	for _, k := range r.kinds {
@@ -121,7 +130,7 @@ func (r *repeats) flush() (out []line) {
 	return out
 }
 
-// hasSuppressed reports whether there is something to be said later.
+// hasSuppressed reports whether a summary is still to be written.
 func (r *repeats) hasSuppressed() bool { return r.anySuppressed || r.identical.suppressed > 0 }
 
 // summary is the line about those that were counted, in the form of rsyslog,

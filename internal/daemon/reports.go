@@ -25,7 +25,7 @@ import (
 
 const (
 	reportGroup = "haobox:reports"
-	// reportPause is the pause between two looks at rest, and lookAgain that while something is
+	// reportPause is the pause between two looks at rest, and reportPauseWithProblems that while something is
 	// wrong, so that a repair shows soon. Our choice.
 	reportPause             = 3 * time.Second
 	reportPauseWithProblems = time.Second
@@ -122,7 +122,11 @@ func (r *reporter) step(ev cluster.Event) {
 
 // send needs the lock.
 func (r *reporter) send() {
-	if r.group != nil && r.ownReport != nil && r.group.Send(r.ownReport) != nil {
+	if r.group == nil || r.ownReport == nil {
+		return
+	}
+	err := r.group.Send(r.ownReport)
+	if err != nil {
 		r.ownReport = nil // the next look tries again
 	}
 }

@@ -24,7 +24,8 @@ func TestReports(t *testing.T) {
 	t.Parallel()
 	alert := filepath.Join(t.TempDir(), "alert")
 	conf := `<cluster name="c" config_version="1"><cman expected_votes="3"/><fence_daemon post_join_delay="600"/>
-<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes><quorumd device="/disk"/>
+<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes>` +
+		`<quorumd device="/disk"/>
 <logging><alert name="mail" program="` + alert + `" events="service-failed"/></logging></cluster>`
 	nodes := cmdtest.Nodes(t, conf, "a", "b")
 	a, b := nodes[0], nodes[1]

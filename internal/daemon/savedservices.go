@@ -10,10 +10,10 @@ import (
 )
 
 // SavedServicesFile is rgmanager's list of the services that may be running on this node, for its
-// next process: a JSON array of executor.Kept. It must not survive a boot.
+// next process: a JSON array of executor.SavedService. It must not survive a boot.
 const SavedServicesFile = RunDir + "/rgmanager.services"
 
-// AnyServiceSaved reports whether KeptFile lists a service, or cannot be examined. It needs no
+// AnyServiceSaved reports whether SavedServicesFile lists a service, or cannot be examined. It needs no
 // file descriptor.
 func AnyServiceSaved(files platform.FS) bool {
 	info, err := files.Stat(SavedServicesFile)

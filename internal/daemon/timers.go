@@ -56,8 +56,11 @@ func (t *timers) add(d time.Duration, run func()) (stop func(), ok bool) {
 		}
 		return -1
 	})
-	if i == 0 && t.alarm.Set(d) != nil {
-		return nil, false
+	if i == 0 {
+		err := t.alarm.Set(d)
+		if err != nil {
+			return nil, false
+		}
 	}
 	t.all = slices.Insert(t.all, i, x)
 	return func() { t.drop(x) }, true

@@ -111,7 +111,7 @@ type unconfinedRunner struct {
 	platform.Runner
 	env             platform.Env
 	warnf           func(format string, args ...any)
-	warnedOfSandbox atomic.Bool // the helper did not run the last one
+	warnedOfSandbox atomic.Bool // the last program ran in the sandbox, and the log has said so
 }
 
 // confined runs cmd in the sandbox, because the helper did not: why says the reason.

@@ -18,7 +18,7 @@ func (r *report) problems(v Verdict, all []api.Problem) {
 	}
 }
 
-// checkDaemons is about what the nodes report on themselves (docs/adr/0064). It leaves out what other
+// checkDaemons checks what the nodes report on themselves (docs/adr/0064). It leaves out what other
 // checks find for themselves: those also work before the cluster runs.
 func checkDaemons(f *Facts, r *report) string {
 	r.problems(Warning, selfcheck.Replaced(here, f.Replaced))

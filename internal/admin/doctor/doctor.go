@@ -1,11 +1,11 @@
-// Package doctor says what keeps a machine from being a good node of its cluster.
-// It judges facts that somebody else has gathered:
+// Package doctor says what keeps a machine from being a good node of its cluster. Gather collects the facts, Judge
+// decides on them without any I/O, and Fix runs the remedies that are safe:
 //
-//	findings := doctor.Judge(&doctor.Facts{Host: "cnode1", Conf: conf, ...})
+//	facts, err := doctor.Gather(ctx, env)
+//	findings := doctor.Judge(facts)
 //
-// What could not be found out is an answer of its own, neither good nor bad. All
-// checks are rows of the table below; the shell, "haobox doctor", has a question for
-// each.
+// What could not be found out is an answer of its own, neither good nor bad. Each check is a row of the table in
+// this file, and has a question of the same name in gather_linux.go.
 package doctor
 
 import (
@@ -30,7 +30,7 @@ type Verdict string
 const (
 	// Problem keeps the cluster, or a service, from working.
 	Problem Verdict = "problem"
-	// Warning will hurt on a bad day.
+	// Warning does no harm now, but may during a failure.
 	Warning Verdict = "warning"
 	// Unknown could not be found out.
 	Unknown Verdict = "unknown"
@@ -51,80 +51,93 @@ type Finding struct {
 	Open *Zone `json:"-"`
 }
 
-// Facts describes a machine. Unless a part is listed in Silent, its zero value is a
+// Facts describes a machine. Unless a part is listed in Unanswered, its zero value is a
 // real answer, such as a missing file or module.
 type Facts struct {
 	// Unanswered has the checks without an answer, by name, each with the reason.
 	Unanswered map[string]string
 
-	// Host is the kernel's host name, Arch is Go's name of the processor.
-	Host, Arch string
+	// Host is the kernel's host name.
+	Host string
+	// Arch is Go's name of the processor.
+	Arch string
 
-	// File is the name of cluster.conf, Mode its mode. Conf is nil without one that
-	// can be read; Fault then says why, "" if there is no file.
-	File  string
-	Mode  fs.FileMode
-	Conf  *config.Config
+	// File is the name of cluster.conf.
+	File string
+	// Mode is its mode.
+	Mode fs.FileMode
+	// Conf is nil if there is no file that can be read.
+	Conf *config.Config
+	// Fault says why Conf is nil. It is "" if there is no file.
 	Fault string
+	// Rules holds the resource types of this machine.
 	Rules resource.Rules
 	// OCF has the metadata of the OCF agents that Conf names and this machine has.
 	OCF map[resource.OCFAgent]*resource.Rule
 	// Running is the configuration that the daemons of this node use, if they do.
 	Running *config.Config
 
-	// Members are the answers of other nodes by name. Sum and RunningSum are the
-	// checksums of Conf and Running.
-	Members         map[string]rollout.Packet
-	Sum, RunningSum []byte
+	// Members holds the answers of other nodes, by name.
+	Members map[string]rollout.Packet
+	// Sum is the checksum of Conf.
+	Sum []byte
+	// RunningSum is the checksum of Running.
+	RunningSum []byte
 
 	// Status is nil where corosync is not running.
 	Status *cluster.Status
 	// Match compares that corosync with cluster.conf. Where none runs, it compares a
 	// corosync.conf that the next start would leave alone.
 	Match corosyncconf.Match
-	// Corosync is the first line of "corosync -v", "" if it is not installed.
-	// CorosyncFault says why corosync cannot work with the options.
-	Corosync, CorosyncFault string
-	Options                 corosyncconf.Options
+	// Corosync is the first line of "corosync -v", or "" if it is not installed.
+	Corosync string
+	// CorosyncFault says why corosync cannot work with Options.
+	CorosyncFault string
+	// Options is what this machine adds to cluster.conf to make corosync.conf.
+	Options corosyncconf.Options
 
-	// Reports are what the nodes say about themselves, and Replaced the daemons of this
-	// machine whose program was replaced.
-	Reports  []api.NodeReport
+	// Reports holds what the nodes say about themselves.
+	Reports []api.NodeReport
+	// Replaced lists the daemons of this machine whose program was replaced.
 	Replaced []string
 
-	// Names are the addresses of the nodes' names, Reverse the names of those
-	// addresses, Local the addresses of this machine. Names that nobody answered
-	// for are in Nameless.
-	Names      map[string][]netip.Addr
-	Reverse    map[netip.Addr][]string
-	Local      []netip.Addr
+	// Names holds the addresses of the nodes' names.
+	Names map[string][]netip.Addr
+	// Reverse holds the names of those addresses.
+	Reverse map[netip.Addr][]string
+	// Local lists the addresses of this machine.
+	Local []netip.Addr
+	// Unresolved lists the names for which the name service did not answer.
 	Unresolved []string
 
 	// UDP are the UDP ports in use, with the program that has each, "" if that
 	// cannot be seen.
 	UDP map[int]string
 
-	// Closed are the zones of firewalld that keep other nodes away. Firewall says that it
-	// runs.
-	Closed   []Zone
+	// Closed lists the zones of firewalld that keep other nodes away.
+	Closed []Zone
+	// Firewall is true if firewalld runs.
 	Firewall bool
 
 	// Cards are the qeth cards in layer 3 mode, once for each address of a service on them.
 	Cards []qeth.Card
 
-	// Synchronised is of this clock; Clocks are how far those of other nodes are
-	// ahead, as far as that is known.
+	// Synchronised is true if this machine's clock is synchronised.
 	Synchronised bool
-	Clocks       map[string]time.Duration
+	// Clocks says how far the clocks of other nodes are ahead, where that is known.
+	Clocks map[string]time.Duration
 
-	// Modules of the kernel: what is loaded or built in, and what is installed.
-	Loaded, Installed map[string]bool
+	// Loaded holds the kernel modules that are loaded or built in.
+	Loaded map[string]bool
+	// Installed holds those that are installed. It is nil if there is no list of them.
+	Installed map[string]bool
 
-	// Guest is the name of this z/VM guest, "" elsewhere. VMCP says that there is
-	// /dev/vmcp. IUCV is why z/VM's SMAPI server cannot be reached over IUCV.
+	// Guest is the name of this z/VM guest, or "" elsewhere.
 	Guest string
-	VMCP  bool
-	IUCV  string
+	// VMCP is true if there is /dev/vmcp.
+	VMCP bool
+	// IUCV says why z/VM's SMAPI server cannot be reached over IUCV, or is "".
+	IUCV string
 
 	// Fencing holds the answers of the fence methods that were checked.
 	Fencing []ondemand.MethodResult
@@ -136,19 +149,19 @@ type Facts struct {
 	// not asked.
 	Directory time.Duration
 
-	// Agents are the fence agents with what is wrong with them, "" if nothing.
-	// Files are those of the files that Wanted names that exist.
+	// Agents says what is wrong with each fence agent, or has "" for it.
 	Agents map[string]string
-	Files  map[string]bool
+	// Files says which of the files that cluster.conf needs exist.
+	Files map[string]bool
 
 	// Volumes are the lvm resources.
 	Volumes []Volume
 	// Rivals is what starts resources outside the cluster, here and on the other nodes.
 	Rivals []api.Finding
 
-	// Disks are the devices with the quorum disk's label, or the one that
-	// cluster.conf names. DiskFault is why that cannot be used.
-	Disks     []Disk
+	// Disks lists the devices with the quorum disk's label, or the one that cluster.conf names.
+	Disks []Disk
+	// DiskFault says why that one cannot be used.
 	DiskFault string
 	// Unlinked are the z/VM guests of the cluster without a link to it; nil if
 	// that was not asked.
@@ -156,9 +169,12 @@ type Facts struct {
 
 	// Watchdog is nil if the device is missing.
 	Watchdog *Watchdog
-	// SELinux is "", "permissive" or "enforcing"; Label is that of the program.
-	SELinux, Label string
-	Program        string
+	// SELinux is "", "permissive" or "enforcing".
+	SELinux string
+	// Label is the SELinux label of Program.
+	Label string
+	// Program is the path of the installed binary.
+	Program string
 }
 
 // Zone is one of firewalld, with interfaces of the cluster and ports ("5405/udp") that
@@ -178,7 +194,7 @@ type Disk struct {
 	AtBoot bool
 }
 
-// checks are the checks. look reports what it finds and returns what to say if that is
+// checks lists all checks. look reports what it finds, and returns what to say if that is
 // nothing; "" leaves the row out.
 var checks = []struct {
 	name string
@@ -228,10 +244,14 @@ func Judge(f *Facts) []Finding {
 	var all []Finding
 	for _, row := range checks {
 		r := &report{check: row.name}
-		if why, silent := f.Unanswered[row.name]; silent {
+		why, unanswered := f.Unanswered[row.name]
+		if unanswered {
 			r.add(Unknown, why, "")
-		} else if fine := row.look(f, r); len(r.all) == 0 && fine != "" {
-			r.add(OK, fine, "")
+		} else {
+			fine := row.look(f, r)
+			if len(r.all) == 0 && fine != "" {
+				r.add(OK, fine, "")
+			}
 		}
 		all = append(all, r.all...)
 	}

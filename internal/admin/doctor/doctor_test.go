@@ -23,8 +23,10 @@ import (
 const conf = `<cluster name="Z" config_version="4">
   <cman expected_votes="3"/>
   <clusternodes>
-    <clusternode name="cnode1" nodeid="1"><fence><method name="1"><device name="ZVM" port="GUEST1"/></method></fence></clusternode>
-    <clusternode name="cnode2" nodeid="2"><fence><method name="1"><device name="ZVM" port="GUEST2"/></method></fence></clusternode>
+    <clusternode name="cnode1" nodeid="1"><fence><method name="1"><device name="ZVM" port="GUEST1"/></method>` +
+	`</fence></clusternode>
+    <clusternode name="cnode2" nodeid="2"><fence><method name="1"><device name="ZVM" port="GUEST2"/></method>` +
+	`</fence></clusternode>
   </clusternodes>
   <quorumd label="QDISK" watchdog="/dev/watchdog"/>
   <fencedevices><fencedevice name="ZVM" agent="fence_zvm" ipaddr="VSMREQIU" passwd="SECRET"/></fencedevices>
@@ -175,7 +177,8 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"the way back leads elsewhere",
 			plant(func(f *Facts) { f.Reverse[f.Names["cnode2"][0]] = []string{"cnode1."} }),
 			`^warning names cnode2 has the address 10.0.0.2, but that address has the name cnode1`},
-		{"a silent name server", plant(func(f *Facts) { f.Unresolved = []string{"cnode2"}; delete(f.Names, "cnode2") }),
+		{"a silent name server",
+			plant(func(f *Facts) { f.Unresolved = []string{"cnode2"}; delete(f.Names, "cnode2") }),
 			`^unknown names the name service did not answer for cnode2 -> add it to /etc/hosts`},
 		{"corosync's port taken", plant(func(f *Facts) { f.UDP[5405] = "dnsmasq" }),
 			`^problem ports the cluster needs UDP port 5405, but dnsmasq uses it -> stop dnsmasq`},

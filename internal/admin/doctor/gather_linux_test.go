@@ -28,7 +28,7 @@ func TestGather(t *testing.T) {
 		over := make(chan struct{})
 		defer close(over)
 		var told []string
-		f := gather(t.Context(), &Facts{Silent: map[string]string{}}, new(sync.WaitGroup),
+		f := gather(t.Context(), &Facts{Unanswered: map[string]string{}}, new(sync.WaitGroup),
 			func(checks []string) { told = checks },
 			[]question{
 				{"hangs", 10 * time.Second, func(context.Context, *Facts) (answer, error) {

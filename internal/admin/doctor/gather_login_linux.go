@@ -19,7 +19,7 @@ type firstLogin struct {
 	refused bool
 }
 
-// first is the question that checks the fence devices.
+// first wraps the question that checks the fence devices.
 func (l *firstLogin) first(ask asker) asker {
 	return func(ctx context.Context, f *Facts) (answer, error) {
 		defer close(l.done)
@@ -35,7 +35,7 @@ func (l *firstLogin) first(ask asker) asker {
 	}
 }
 
-// after is a question that waits for that one, and has limit for itself.
+// after wraps a question so that it waits for the first one, and then has limit for itself.
 func (l *firstLogin) after(limit time.Duration, ask asker) asker {
 	return func(ctx context.Context, f *Facts) (answer, error) {
 		select {

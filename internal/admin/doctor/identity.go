@@ -14,6 +14,7 @@ func otherCluster(f *Facts, r *report) bool {
 		r.add(Warning, "this node is in no cluster yet: corosync runs the sample cluster of its package",
 			corosyncconf.ReplaceSample)
 	case len(m.Differences) == 0:
+		return false
 	case m.Connect() == nil:
 		r.add(Problem, fmt.Sprintf("corosync and cluster.conf differ, which is right only during a change: %v", m),
 			"finish the change: correct cluster.conf, raise its config_version, then cman_tool version -r")

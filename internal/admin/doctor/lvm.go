@@ -24,7 +24,7 @@ func (f *Facts) lvmResources() (out []*resource.Resource) {
 	return out
 }
 
-// checkVolumes is about the volume groups that move with services.
+// checkVolumes checks the volume groups that move with services.
 func checkVolumes(f *Facts, r *report) string {
 	var fine []string
 	for _, v := range f.Volumes {

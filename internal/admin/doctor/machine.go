@@ -34,7 +34,7 @@ func (f *Facts) uses(agent string) bool {
 	})
 }
 
-// checkKernel is about the modules that cluster.conf needs. The kernel loads them itself
+// checkKernel checks the modules that cluster.conf needs. The kernel loads them itself
 // when they are used.
 func checkKernel(f *Facts, r *report) string {
 	needed := []string{}
@@ -43,13 +43,14 @@ func checkKernel(f *Facts, r *report) string {
 			return
 		}
 		needed = append(needed, module)
-		switch {
-		case f.Loaded[module] || f.Installed[module]:
-		case f.Installed == nil:
+		if f.Loaded[module] || f.Installed[module] {
+			return
+		}
+		if f.Installed == nil {
 			r.add(Unknown,
 				fmt.Sprintf("cannot tell whether this kernel has %s, which %s needs: "+
 					"there is no list of its modules in /lib/modules", module, why), "")
-		default:
+		} else {
 			r.add(Problem, fmt.Sprintf("this kernel has no %s, which %s needs", module, why),
 				"install the package with the other modules of this kernel (kernel-modules-extra, "+
 					"linux-modules-extra), or boot the kernel that is installed")
@@ -82,7 +83,7 @@ func checkKernel(f *Facts, r *report) string {
 	return "has " + list(needed) + ", which cluster.conf needs"
 }
 
-// checkZVM is about z/VM around this guest.
+// checkZVM checks z/VM around this guest.
 func checkZVM(f *Facts, r *report) string {
 	if f.Guest == "" {
 		if f.uses("fence_zvm") {
@@ -224,7 +225,7 @@ func (f *Facts) plugs(node string) []string {
 // minutes it is a minute on average, without a few seconds.
 const maxDirectoryDelay = 10 * time.Second
 
-// checkDirectory is about z/VM's directory manager.
+// checkDirectory checks z/VM's directory manager.
 func checkDirectory(f *Facts, r *report) string {
 	if f.Directory > maxDirectoryDelay {
 		r.add(Warning,
@@ -326,7 +327,7 @@ func (f *Facts) supportFiles() (out []supportFile) {
 	return out
 }
 
-// checkAgents is about the programs for fence devices and resources.
+// checkAgents checks the programs for fence devices and resources.
 func checkAgents(f *Facts, r *report) string {
 	if f.Conf == nil {
 		return ""
@@ -352,7 +353,7 @@ func checkAgents(f *Facts, r *report) string {
 	return "all are installed"
 }
 
-// checkQuorumDisk is about the disk of quorumd.
+// checkQuorumDisk checks the disk of quorumd.
 func checkQuorumDisk(f *Facts, r *report) string {
 	if f.Conf == nil || f.Conf.Quorumd == nil {
 		return ""
@@ -390,7 +391,7 @@ func checkQuorumDisk(f *Facts, r *report) string {
 	return strings.TrimSuffix(f.Disks[0].Path+" "+what, " "+f.Disks[0].Path)
 }
 
-// checkDiskLinks is about the other guests' links to the quorum disk.
+// checkDiskLinks checks the other guests' links to the quorum disk.
 func checkDiskLinks(f *Facts, r *report) string {
 	switch {
 	case f.Unlinked == nil:
@@ -404,7 +405,7 @@ func checkDiskLinks(f *Facts, r *report) string {
 	return "all guests of the cluster have the quorum disk"
 }
 
-// checkSELinux is about the label of the program: systemd cannot start one that was moved
+// checkSELinux checks the label of the program: systemd cannot start one that was moved
 // here from a home folder.
 func checkSELinux(f *Facts, r *report) string {
 	if f.SELinux == "" {

@@ -18,7 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 )
 
-// checkConfig is about cluster.conf on this node.
+// checkConfig checks cluster.conf on this node.
 func checkConfig(f *Facts, r *report) string {
 	switch {
 	case f.Conf == nil && f.Fault == "":
@@ -67,9 +67,11 @@ func checkMembers(f *Facts, r *report) string {
 	var silent, same, newer []string
 	configs := []api.NodeReport{{Node: here, Version: mine.Version, Sum: string(sum)}}
 	for _, n := range f.Conf.Nodes {
+		if n.Name == self {
+			continue
+		}
 		m, heard := f.Members[n.Name]
 		switch {
-		case n.Name == self:
 		case !heard:
 			silent = append(silent, n.Name)
 		case m.Version > mine.Version && m.State == rollout.Quorate:
@@ -95,7 +97,7 @@ func checkMembers(f *Facts, r *report) string {
 	return "the same on " + list(same)
 }
 
-// checkCluster is about corosync's view.
+// checkCluster checks corosync's view.
 func checkCluster(f *Facts, r *report) string {
 	if otherCluster(f, r) {
 		return ""
@@ -114,7 +116,7 @@ func checkCluster(f *Facts, r *report) string {
 	return fmt.Sprintf("quorate, %s", count(len(s.Members()), "member"))
 }
 
-// checkCorosync is about the program and its configuration.
+// checkCorosync checks the program and its configuration.
 func checkCorosync(f *Facts, r *report) string {
 	version := strings.TrimSuffix(f.Corosync, ".")
 	switch {
@@ -154,7 +156,7 @@ func (f *Facts) local() (string, bool) {
 		Lookup:  func(name string) []netip.Addr { return f.Names[name] }})
 }
 
-// checkNames is about the addresses of the nodes, both ways.
+// checkNames checks the addresses of the nodes, both ways.
 func checkNames(f *Facts, r *report) string {
 	if f.Conf == nil {
 		return ""
@@ -169,9 +171,11 @@ func checkNames(f *Facts, r *report) string {
 	const hosts = "correct /etc/hosts, the same on every node"
 	owner, missing := map[netip.Addr]string{}, []string{}
 	for _, name := range allNames(f.Conf) {
+		if slices.Contains(f.Unresolved, name) {
+			continue
+		}
 		all := f.Names[name]
 		switch {
-		case slices.Contains(f.Unresolved, name):
 		case len(all) == 0:
 			missing = append(missing, name)
 		case slices.ContainsFunc(all, netip.Addr.IsLoopback) && len(f.Conf.Nodes) > 1:
@@ -204,7 +208,8 @@ func checkNames(f *Facts, r *report) string {
 	}
 	if len(f.Unresolved) > 0 {
 		r.add(Unknown, "the name service did not answer for "+list(f.Unresolved),
-			"add "+verb(f.Unresolved, "it", "them")+" to /etc/hosts: a node must be able to boot without a name service")
+			"add "+verb(f.Unresolved, "it", "them")+
+				" to /etc/hosts: a node must be able to boot without a name service")
 	}
 	return "this node is " + self + "; all nodes have addresses"
 }
@@ -212,19 +217,21 @@ func checkNames(f *Facts, r *report) string {
 // ownPrograms are the programs that may have our ports.
 var ownPrograms = []string{"corosync", "fenced", "rgmanager", "qdiskd", "cman_tool", "haobox"}
 
-// checkPorts is about the UDP ports of corosync and of the configuration.
+// checkPorts checks the UDP ports of corosync and of the configuration.
 func checkPorts(f *Facts, r *report) string {
 	if f.Conf == nil {
 		return ""
 	}
 	all := append([]int{confPort(f.Conf)}, corosyncconf.Ports(f.Conf)...)
 	for _, p := range all {
-		switch program, used := f.UDP[p]; {
-		case !used || slices.Contains(ownPrograms, program):
-		case program == "":
+		program, used := f.UDP[p]
+		if !used || slices.Contains(ownPrograms, program) {
+			continue
+		}
+		if program == "" {
 			r.add(Unknown, fmt.Sprintf("UDP port %d is in use; only root can see by which program", p),
 				"run this command as root")
-		default:
+		} else {
 			r.add(Problem, fmt.Sprintf("the cluster needs UDP port %d, but %s uses it", p, program),
 				"stop "+program+", or set port of cman in cluster.conf")
 		}
@@ -256,7 +263,7 @@ func (f *Facts) neededPorts() (out []string) {
 	return out
 }
 
-// checkFirewall is about the ports that firewalld keeps closed.
+// checkFirewall checks the ports that firewalld keeps closed.
 func checkFirewall(f *Facts, r *report) string {
 	for _, z := range f.Closed {
 		command := "firewall-cmd --zone=" + z.Name + " --add-service=" + firewallService
@@ -278,7 +285,7 @@ func checkFirewall(f *Facts, r *report) string {
 // that, and the logs of two nodes cannot be read side by side.
 const maxClockOffset = time.Second
 
-// checkClock is about the time on this node and on the others.
+// checkClock checks the time on this node and on the others.
 func checkClock(f *Facts, r *report) string {
 	if !f.Synchronised {
 		r.add(Warning, "the clock of this machine is not synchronised: logs of the nodes do not fit together, "+

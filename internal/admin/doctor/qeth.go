@@ -12,12 +12,12 @@ func (f *Facts) ipResources() (out []*resource.Resource) {
 	return out
 }
 
-// checkQeth is about the addresses of services on qeth cards in layer 3 mode.
+// checkQeth checks the addresses of services on qeth cards in layer 3 mode.
 func checkQeth(f *Facts, r *report) string {
-	told := map[string]bool{}
+	reported := map[string]bool{}
 	for _, card := range f.Cards {
-		if why, fix := card.Obstacle(); why != "" && !told[fix] {
-			told[fix] = true
+		if why, fix := card.Obstacle(); why != "" && !reported[fix] {
+			reported[fix] = true
 			r.add(Warning, why, fix)
 		}
 	}

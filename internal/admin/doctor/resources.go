@@ -5,7 +5,7 @@ import "github.com/haobox/haobox/internal/services/rivals"
 // claims returns what only the cluster may start on a node.
 func (f *Facts) claims(node string) []rivals.Claim { return rivals.Claims(f.resourceSet(), node) }
 
-// checkResources is about units and lines in fstab that compete with the cluster.
+// checkResources checks units and lines in fstab that compete with the cluster.
 func checkResources(f *Facts, r *report) string {
 	for _, x := range f.Rivals {
 		r.add(Verdict(x.Verdict), x.Text, x.Fix)

@@ -16,7 +16,7 @@ type SSI struct {
 	Gap string
 }
 
-// checkSSI is about the members of SSI clusters (docs/adr/0060).
+// checkSSI checks the members of SSI clusters (docs/adr/0060).
 func checkSSI(f *Facts, r *report) string {
 	for _, s := range f.SSI {
 		fix := "see fence_zvmip(8), SSI clusters"

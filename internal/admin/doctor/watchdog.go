@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Watchdog is what the kernel says of the device that WatchdogPath names. What it does not say is zero.
+// Watchdog is what the kernel says of the device that watchdogPath names. What it does not say is zero.
 type Watchdog struct {
 	// Idle says that nobody has armed it, and NoWayOut that nobody can disarm it.
 	Idle, NoWayOut bool
@@ -23,7 +23,7 @@ func (f *Facts) watchdogPath() string {
 	return cmp.Or(f.Conf.Quorumd.Watchdog, first)
 }
 
-// checkWatchdog is about the device that takes a hanging node down.
+// checkWatchdog checks the device that takes a hanging node down.
 func checkWatchdog(f *Facts, r *report) string {
 	if f.Conf == nil || f.Conf.Quorumd == nil {
 		return ""

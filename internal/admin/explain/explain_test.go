@@ -57,22 +57,27 @@ const rich = `<cluster name="zc" config_version="3">
  <cman expected_votes="5"/>
  <clusternodes>
   <clusternode name="A" nodeid="1"><altname name="A2"/>
-   <fence><method name="zvm"><device name="z1" port="LA"/><device name="z2" port="LA" passwd="HUSH"/></method><method name="second"><device name="z2"/></method></fence>
+   <fence><method name="zvm"><device name="z1" port="LA"/><device name="z2" port="LA" passwd="HUSH"/></method>` +
+	`<method name="second"><device name="z2"/></method></fence>
    <unfence><device name="z1" action="on"/></unfence></clusternode>
   <clusternode name="B" nodeid="2" votes="2"/>
   <clusternode name="C" nodeid="3"/>
  </clusternodes>
- <fencedevices><fencedevice name="z1" agent="fence_zvmip" ipaddr="192.0.2.1" passwd="HUSH"/><fencedevice name="z2" agent="fence_zvm"/></fencedevices>
+ <fencedevices><fencedevice name="z1" agent="fence_zvmip" ipaddr="192.0.2.1" passwd="HUSH"/>` +
+	`<fencedevice name="z2" agent="fence_zvm"/></fencedevices>
  <quorumd device="/dev/q" votes="1" interval="1" tko="6"><heuristic program="ping -c1 gw" score="2"/></quorumd>
  <rm>
   <failoverdomains>
    <failoverdomain name="one" restricted="1"><failoverdomainnode name="A"/></failoverdomain>
-   <failoverdomain name="two" ordered="1"><failoverdomainnode name="B" priority="2"/><failoverdomainnode name="A" priority="1"/></failoverdomain>
+   <failoverdomain name="two" ordered="1"><failoverdomainnode name="B" priority="2"/>` +
+	`<failoverdomainnode name="A" priority="1"/></failoverdomain>
   </failoverdomains>
   <resources><script name="shared" file="/s"/></resources>
   <service name="a" domain="one" recovery="disable" autostart="0" exclusive="1"><script ref="shared"/></service>
-  <service name="b" domain="two" recovery="restart-disable" max_restarts="3" restart_expire_time="1h" depend="service:a">
-   <fs name="f" device="/dev/f" mountpoint="/f"><mysql name="m" __independent_subtree="1" __max_restarts="2" __restart_expire_time="600"/></fs>
+  <service name="b" domain="two" recovery="restart-disable" max_restarts="3" restart_expire_time="1h" ` +
+	`depend="service:a">
+   <fs name="f" device="/dev/f" mountpoint="/f">` +
+	`<mysql name="m" __independent_subtree="1" __max_restarts="2" __restart_expire_time="600"/></fs>
    <ip address="192.0.2.9/24"/><script ref="shared" /><apache name="w" __independent_subtree="2"/>
   </service>
   <vm name="guest" recovery="relocate"/>
@@ -183,8 +188,10 @@ func TestMatrix(t *testing.T) {
 	const members = `<failoverdomainnode name="gone" priority="1"/><failoverdomainnode name="a" priority="50"/>` +
 		`<failoverdomainnode name="b" priority="7"/><failoverdomainnode name="c" priority="50"/></failoverdomain>`
 	doc, err := config.Parse("f", []byte(`<cluster name="z" config_version="1"><clusternodes>
-<clusternode name="a" nodeid="1" votes="2"><fence><method name="1"><device name="vm"/></method><method name="2"><device name="p"/><device name="vm"/></method></fence></clusternode>
-<clusternode name="b" nodeid="2"><fence><method name="1"><device name="vm"/><device name="missing"/></method></fence></clusternode>
+<clusternode name="a" nodeid="1" votes="2"><fence><method name="1"><device name="vm"/></method>`+
+		`<method name="2"><device name="p"/><device name="vm"/></method></fence></clusternode>
+<clusternode name="b" nodeid="2"><fence><method name="1"><device name="vm"/><device name="missing"/></method>`+
+		`</fence></clusternode>
 <clusternode name="c" nodeid="3"/><clusternode name="d" nodeid="4"/></clusternodes>
 <fencedevices><fencedevice name="vm" agent="fence_zvmip"/><fencedevice name="p" agent="fence_apc"/></fencedevices>
 <rm><failoverdomains><failoverdomain name="o" ordered="1">`+members+`<failoverdomain name="r" restricted="1">`+members+

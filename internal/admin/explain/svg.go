@@ -27,7 +27,8 @@ const style = `text { font: 13px sans-serif; fill: #1c2430 }
 .head { font-weight: bold } .title { font-size: 18px; font-weight: bold }
 .note { fill: #535d6b } .bad { fill: #b3261e; font-weight: bold } .on { fill: #fff }
 .page { fill: #fff } .node { fill: #eef1f5 } line { stroke: #dde2e8 }
-.c0 { fill: #fff; stroke: #aab3bf; stroke-dasharray: 3 3 } .c1 { fill: #1f5fae } .c2 { fill: #a9c9f0 } .c3 { fill: #e0ecfa }`
+.c0 { fill: #fff; stroke: #aab3bf; stroke-dasharray: 3 3 } ` +
+	`.c1 { fill: #1f5fae } .c2 { fill: #a9c9f0 } .c3 { fill: #e0ecfa }`
 
 // SVG draws the Matrix: a column for each node, with its votes and fence devices,
 // and a row for each service. The same page gives the same bytes.

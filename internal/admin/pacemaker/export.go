@@ -27,7 +27,7 @@ var (
 	ErrFormat = errors.New("the formats are pacemaker, pcs, crm and dlm")
 	// ErrNothing means that no node has a method with a fence device.
 	ErrNothing = errors.New("no fence device is used by any node: there is nothing to export")
-	// ErrWord: crmsh has no way to write a value.
+	// ErrWord means that crmsh has no way to write a value.
 	ErrWord = errors.New("crm has no way to write this value; pcs and pacemaker have")
 	// ErrName means that the name of a node, a fence device or an agent is not a plain word.
 	ErrName = errors.New("a name with blanks or with characters that mean something to a shell cannot be exported")
@@ -247,6 +247,7 @@ func (x *exporter) resource(n config.Node, d config.Device, fd config.FenceDevic
 		case "port", "plug":
 			plug = a.Value
 		case "agent", "nodename", "action", "option":
+			continue // Pacemaker passes these itself
 		case "verify":
 			if a.Value == "1" {
 				x.note("fence device %s: verify has no counterpart; Pacemaker believes the agent's exit status",

@@ -17,11 +17,12 @@ const gfs2Page = "/usr/share/doc/haobox/gfs2.md"
 func (g *migration) gfs2(c *config.Config) {
 	set := c.Set(g.machine.Rules.Clone())
 	for _, r := range set.Resources {
-		switch {
-		case r.Rule.Type != "clusterfs" || !slices.Contains([]string{"", "gfs2"}, r.Value("fstype")):
-		case g.machine.WithoutGFS2:
+		if r.Rule.Type != "clusterfs" || !slices.Contains([]string{"", "gfs2"}, r.Value("fstype")) {
+			continue
+		}
+		if g.machine.WithoutGFS2 {
 			g.toXFS(set, r)
-		default:
+		} else {
 			g.addRow(Changed, r.Elem, id(r), "GFS2 needs dlm_controld, and RHEL 10 has neither", "",
 				"systemctl enable haobox-gfs2; or move to XFS with --without-gfs2, see "+gfs2Page)
 		}

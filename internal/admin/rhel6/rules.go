@@ -17,7 +17,8 @@ import (
 
 // rules are what differs from RHEL 6, in the order in which they correct.
 var rules = []func(*migration, *config.Config){
-	(*migration).nodeIDs, (*migration).votes, (*migration).diskLog, (*migration).removeObsolete, (*migration).encryption,
+	(*migration).nodeIDs, (*migration).votes, (*migration).diskLog, (*migration).removeObsolete,
+	(*migration).encryption,
 	(*migration).firstStart, (*migration).fencing, (*migration).locking, (*migration).events, (*migration).resources,
 	(*migration).gfs2,
 }
@@ -50,7 +51,7 @@ var obsolete = []struct{ path, attrs, why string }{
 
 const knet = "corosync 3 sends to each node by itself (knet)"
 
-// removeObsolete takes out what is gone.
+// removeObsolete takes out what is no longer read.
 func (g *migration) removeObsolete(*config.Config) {
 	for _, x := range obsolete {
 		for _, e := range below(g.doc.Root, x.path) {
@@ -119,7 +120,8 @@ func (g *migration) votes(c *config.Config) {
 	case c.Quorumd != nil:
 		cman.RemoveAttr("two_node")
 		cman.SetAttr("expected_votes", strconv.Itoa(all))
-		g.addRow(Changed, cman, "cman", "two_node beside a quorum disk: one vote would be quorum, whatever the disk says",
+		g.addRow(Changed, cman, "cman",
+			"two_node beside a quorum disk: one vote would be quorum, whatever the disk says",
 			fmt.Sprintf("expected_votes=%q without two_node", strconv.Itoa(all)), "")
 	case len(c.Nodes) != 2:
 		cman.RemoveAttr("two_node")
@@ -136,10 +138,10 @@ func (g *migration) votes(c *config.Config) {
 func (g *migration) diskLog(*config.Config) {
 	for _, q := range below(g.doc.Root, "quorumd") {
 		level, facility := q.Get("log_level"), q.Get("log_facility")
-		if !q.RemoveAttr("log_level") && !q.RemoveAttr("log_facility") {
+		hadLevel, hadFacility := q.RemoveAttr("log_level"), q.RemoveAttr("log_facility")
+		if !hadLevel && !hadFacility {
 			continue
 		}
-		q.RemoveAttr("log_facility")
 		logging := g.doc.Root.Child("logging")
 		if logging == nil {
 			logging = g.doc.Root.Append(xmldoc.NewElement("logging"))
@@ -174,7 +176,8 @@ func (g *migration) encryption(c *config.Config) {
 	}
 	for _, e := range []*xmldoc.Element{g.doc.Root.Child("cman"), totem} {
 		if e != nil && e.Get("keyfile") != "" {
-			g.addRow(Changed, e, e.Name, "keyfile: corosync 3 needs a key of 128 to 4096 bytes that root alone can read",
+			g.addRow(Changed, e, e.Name,
+				"keyfile: corosync 3 needs a key of 128 to 4096 bytes that root alone can read",
 				"",
 				"make one with corosync-keygen and copy it to all nodes; or remove keyfile and run: haobox key")
 		}

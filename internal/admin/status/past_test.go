@@ -8,11 +8,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon/history"
 )
 
-// TestWithPast: last night is on the timeline, and what this node has seen itself is there once.
-func TestWithPast(t *testing.T) {
+// TestTimeline_Unobserved: last night is on the timeline, and what this node has seen itself is there once.
+func TestTimeline_Unobserved(t *testing.T) {
 	t.Parallel()
 	conf := twoNodes(t)
 	b := func(second int64, kind api.EventKind) api.Event {
@@ -24,7 +23,7 @@ func TestWithPast(t *testing.T) {
 		b(902, api.EventJoined)}
 	observed := []Mark{{Time: time.Unix(900, 0), Kind: Joined, Node: "b"}}
 	var got []string
-	for _, e := range Timeline(withUnobserved(observed, past, conf), history.Ops(past), nil, conf) {
+	for _, e := range Timeline(observed, past, nil, conf) {
 		got = append(got, fmt.Sprint(e.Kind, " ", e.Time.Unix()))
 	}
 	if diff := cmp.Diff([]string{"lost 1", "fencing 6", "fenced 7", "joined 50", "left 500", "joined 900"},

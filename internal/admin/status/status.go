@@ -16,31 +16,35 @@ import (
 type Status struct {
 	// Page is what "haobox status" shows there. It lists no nodes unless Member.
 	health.Page
-	// Node is the node that answered, Release its haobox, and Booted when its
-	// machine started. Each is zero if unknown.
-	Node    string    `json:"node"`
-	Release string    `json:"release"`
-	Booted  time.Time `json:"booted"`
-	// Member reports whether its cluster engine answers. Ring grows with each change
-	// of the membership.
-	Member bool   `json:"member"`
-	Ring   uint64 `json:"ring"`
-	// Votes are present, of Expected; Quorum are needed.
-	Votes    int `json:"votes"`
+	// Node is the node that answered, or "" if it is not in its cluster.conf.
+	Node string `json:"node"`
+	// Release is the version of its haobox, or "" if that is unknown.
+	Release string `json:"release"`
+	// Booted is when its machine started, or zero if that is unknown.
+	Booted time.Time `json:"booted"`
+	// Member reports whether its cluster engine answers.
+	Member bool `json:"member"`
+	// Ring grows with each change of the membership.
+	Ring uint64 `json:"ring"`
+	// Votes is how many votes are present.
+	Votes int `json:"votes"`
+	// Expected is how many votes the whole cluster has.
 	Expected int `json:"expected"`
-	Quorum   int `json:"quorum"`
-	// ConfigVersion and ConfigSum identify its cluster.conf. RunningVersion is the
-	// one that its daemons use. Each is zero if there is none.
-	ConfigVersion  int    `json:"config_version"`
-	ConfigSum      string `json:"config_sum"`
-	RunningVersion int    `json:"running_version"`
+	// Quorum is how many votes are needed.
+	Quorum int `json:"quorum"`
+	// ConfigVersion is the version of its cluster.conf, or 0 if it has none.
+	ConfigVersion int `json:"config_version"`
+	// ConfigSum identifies the content of that file, and is "" without one.
+	ConfigSum string `json:"config_sum"`
+	// RunningVersion is the version that its daemons use, or 0 if they do not run.
+	RunningVersion int `json:"running_version"`
 	// Standby lists the nodes that get no services.
 	Standby []string `json:"standby,omitempty"`
 	// Disk is nil unless a quorum disk is registered.
 	Disk *Disk `json:"disk,omitempty"`
 	// Events changes whenever the timeline may have news.
 	Events uint64 `json:"events"`
-	// Limited marks the status of an older node, which gives no reasons.
+	// Limited marks the status of a node with the ricci of RHEL 6, which gives no reasons.
 	Limited bool `json:"-"`
 }
 
@@ -57,7 +61,8 @@ func Best(all []*Status) (best *Status) {
 	for _, s := range all {
 		if s != nil &&
 			(best == nil ||
-				cmp.Or(compareBool(s.Quorate, best.Quorate), compareBool(s.Member, best.Member), cmp.Compare(s.Ring, best.Ring),
+				cmp.Or(compareBool(s.Quorate, best.Quorate), compareBool(s.Member, best.Member),
+					cmp.Compare(s.Ring, best.Ring),
 					compareBool(s.Complete, best.Complete), cmp.Compare(s.ConfigVersion, best.ConfigVersion),
 					best.Booted.Compare(s.Booted)) > 0) {
 			best = s

@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/daemon/history"
 )
 
 // MaxMarks is the length of a timeline.
@@ -22,7 +23,7 @@ const lag = 2 * time.Second
 // MarkKind is one of the constants below, or the new state of a service: "started".
 type MarkKind string
 
-// Kinds of events.
+// These are the kinds of marks.
 const (
 	Lost        MarkKind = "lost"
 	Left        MarkKind = "left"
@@ -37,7 +38,7 @@ const (
 	Requested MarkKind = "requested"
 )
 
-// Mark is a mark on the timeline. Node and Service are "" if it concerns none.
+// Mark is how the timeline shows an event to people. Node and Service are "" if it concerns none.
 type Mark struct {
 	Time    time.Time `json:"time"`
 	Node    string    `json:"node,omitempty"`
@@ -48,11 +49,11 @@ type Mark struct {
 	Why     string    `json:"why"`
 }
 
-// Newest keeps MaxEvents. A fifth of them is reserved for nodes: the moves of many
-// services must not push out the crash that caused them.
-func Newest(events []Mark) (kept []Mark) {
+// Newest returns the last MaxMarks marks. A fifth of them is reserved for nodes: the moves of many services must not
+// push out the crash that caused them.
+func Newest(marks []Mark) (kept []Mark) {
 	services := 0
-	for _, e := range slices.Backward(events) {
+	for _, e := range slices.Backward(marks) {
 		if e.Service != "" {
 			services++
 		}
@@ -68,14 +69,14 @@ func Newest(events []Mark) (kept []Mark) {
 // seconds. Rounding down would show a start before the fencing that allowed it.
 func endOfSecond(t time.Time) time.Time { return t.Add(time.Second - time.Millisecond) }
 
-// Observe appends what happened between two statuses of one node and is in no
-// daemon's history: changes of membership and quorum, and starts and stops that
-// have finished. was is nil at first.
-func Observe(events []Mark, at time.Time, was, is *Status, conf *config.Config) []Mark {
+// Observe appends the marks for what changed between two statuses of one node: membership, quorum, and starts and
+// stops that have finished. Most of this is in no daemon's history, and it also happens while the daemons are down.
+// was is nil at first.
+func Observe(marks []Mark, at time.Time, was, is *Status, conf *config.Config) []Mark {
 	if was == nil {
 		was = &Status{}
 	} else if is.Member {
-		events = append(events, membershipMarks(at, was, is, conf)...)
+		marks = append(marks, membershipMarks(at, was, is, conf)...)
 	}
 	before := make(map[string]health.ServiceRow, len(was.Services))
 	for _, s := range was.Services {
@@ -91,34 +92,39 @@ func Observe(events []Mark, at time.Time, was, is *Status, conf *config.Config) 
 		if old.Name == "" && endOfSecond(s.Since).Before(at) {
 			e.Time = endOfSecond(s.Since)
 		}
-		events = append(events, e)
+		marks = append(marks, e)
 	}
-	return Newest(events)
+	return Newest(marks)
 }
 
-func membershipMarks(at time.Time, was, is *Status, conf *config.Config) (events []Mark) {
+func membershipMarks(at time.Time, was, is *Status, conf *config.Config) (marks []Mark) {
 	votes := fmt.Sprintf("votes present: %d, needed for quorum: %d", is.Votes, is.Quorum)
 	for _, n := range is.Nodes {
 		before := slices.ContainsFunc(was.Nodes, func(o health.Node) bool {
 			return o.Name == n.Name && o.State == "online"
 		})
-		switch now := n.State == "online"; {
-		case now == before, !was.Member && !n.Local: // the others were there first
-		case now:
-			events = append(events,
-				Mark{Time: at, Node: n.Name, Kind: Joined, Text: n.Name + " joined the cluster", Why: votes})
-		default:
-			events = append(events, departureMark(at, n, conf))
+		online := n.State == "online"
+		if online == before || !was.Member && !n.Local { // the others were there first
+			continue
+		}
+		if online {
+			marks = append(marks, joinMark(at, n.Name, votes))
+		} else {
+			marks = append(marks, departureMark(at, n, conf))
 		}
 	}
 	switch {
 	case was.Quorate && !is.Quorate:
-		events = append(events,
+		marks = append(marks,
 			Mark{Time: at, Node: is.Node, Kind: Quorum, Level: api.LevelBad, Text: "Quorum lost", Why: votes})
 	case was.Member && !was.Quorate && is.Quorate:
-		events = append(events, Mark{Time: at, Node: is.Node, Kind: Quorum, Text: "Quorum gained", Why: votes})
+		marks = append(marks, Mark{Time: at, Node: is.Node, Kind: Quorum, Text: "Quorum gained", Why: votes})
 	}
-	return events
+	return marks
+}
+
+func joinMark(at time.Time, node, why string) Mark {
+	return Mark{Time: at, Node: node, Kind: Joined, Text: node + " joined the cluster", Why: why}
 }
 
 func departureMark(at time.Time, n health.Node, conf *config.Config) Mark {
@@ -140,18 +146,16 @@ func lossMark(at time.Time, node string, conf *config.Config) Mark {
 		Why:  fmt.Sprintf("it crashed, hangs or is cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
 }
 
-// withUnobserved adds the comings and goings in fenced's history that this node did not observe,
-// because it was away or nobody was watching.
+// withUnobserved adds the joins and departures among fenced's events that this node did not observe, because it was
+// away or nobody was watching.
 func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Mark {
 	const near = time.Minute // ours: fenced joins and leaves some time apart from corosync
-	var events []Mark
+	var marks []Mark
 	for _, p := range past {
-		e := Mark{
-			Time: p.Time, Node: p.Node, Kind: Joined, Text: p.Node + " joined the cluster",
-			Why: "it entered the fence domain",
-		}
+		var e Mark
 		switch p.Kind {
 		case api.EventJoined:
+			e = joinMark(p.Time, p.Node, "it entered the fence domain")
 		case api.EventLeft:
 			e = departureMark(p.Time, health.Node{Name: p.Node, Fencing: string(api.NodeLeft)}, conf)
 		case api.EventLost:
@@ -161,36 +165,37 @@ func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Ma
 		}
 		same := func(o Mark) bool { return o.Kind == e.Kind && o.Node == e.Node && o.Time.Sub(e.Time).Abs() < near }
 		if !slices.ContainsFunc(observed, same) {
-			events = append(events, e)
+			marks = append(marks, e)
 		}
 	}
-	return append(events, observed...)
+	return append(marks, observed...)
 }
 
-// Timeline merges what a node observed with the histories of fenced and
-// rgmanager, which are the same on all members.
-func Timeline(observed []Mark, ops []api.FenceOp, decisions []api.Decision, conf *config.Config) []Mark {
-	events := slices.DeleteFunc(slices.Clone(observed), func(e Mark) bool { return e.Service != "" })
+// Timeline returns the marks for the events of fenced (past) and the decisions of rgmanager, merged with what Observe
+// has found. The oldest comes first.
+func Timeline(observed []Mark, past []api.Event, decisions []api.Decision, conf *config.Config) []Mark {
+	observed = withUnobserved(observed, past, conf)
+	marks := slices.DeleteFunc(slices.Clone(observed), func(e Mark) bool { return e.Service != "" })
 	fenced := map[string]time.Time{} // when each node was last dealt with
-	for _, op := range ops {
+	for _, op := range history.Ops(past) {
 		if op.Reason != api.ReasonStartup {
-			events = withLoss(events, op, fenced[op.Name], conf)
+			marks = withLoss(marks, op, fenced[op.Name], conf)
 		}
 		if op.OK {
 			fenced[op.Name] = op.End
 		}
-		events = append(events, fenceMarks(op, conf)...)
+		marks = append(marks, fenceMarks(op, conf)...)
 	}
-	events = append(events, decisionMarks(decisions, events)...)
-	events = append(events,
+	marks = append(marks, decisionMarks(decisions, marks)...)
+	marks = append(marks,
 		slices.DeleteFunc(slices.Clone(observed), func(e Mark) bool { return e.Service == "" })...)
-	slices.SortStableFunc(events, func(a, b Mark) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
-	return Newest(withReasons(events))
+	slices.SortStableFunc(marks, func(a, b Mark) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
+	return Newest(withReasons(marks))
 }
 
-// decisionMarks turns decisions into events, in the lane of the node that has the
-// service. nodes are the events of the nodes.
-func decisionMarks(decisions []api.Decision, nodes []Mark) (events []Mark) {
+// decisionMarks turns decisions into marks, in the lane of the node that has the service. nodes holds the marks of the
+// nodes.
+func decisionMarks(decisions []api.Decision, nodes []Mark) (marks []Mark) {
 	var last time.Time
 	owner, previous := map[string]string{}, map[string]api.Decision{}
 	for i, d := range decisions {
@@ -222,9 +227,9 @@ func decisionMarks(decisions []api.Decision, nodes []Mark) (events []Mark) {
 			e.Text += " to move to " + target
 		}
 		e.Why, e.Time = Reason(d), plausibleTime(e, d.Cause, last, nodes)
-		events, last = append(events, e), e.Time
+		marks, last = append(marks, e), e.Time
 	}
-	return events
+	return marks
 }
 
 // isTransient reports whether a service was stopped only for a moment: between the
@@ -258,10 +263,10 @@ func plausibleTime(e Mark, cause string, last time.Time, nodes []Mark) time.Time
 
 // withReasons gives each observed start or stop the reason of the decision that led
 // to it, and drops it if it says nothing new. A quick start is one event.
-func withReasons(events []Mark) []Mark {
+func withReasons(marks []Mark) []Mark {
 	last := map[string]*Mark{}
-	for i := range events {
-		e := &events[i]
+	for i := range marks {
+		e := &marks[i]
 		before := cmp.Or(last[e.Service],
 			&Mark{Why: "rgmanager has forgotten why, because it was restarted or much has happened since"})
 		if e.Service != "" && e.Why == "" {
@@ -278,24 +283,24 @@ func withReasons(events []Mark) []Mark {
 			last[e.Service] = e
 		}
 	}
-	return slices.DeleteFunc(events, func(e Mark) bool { return e.Kind == "" })
+	return slices.DeleteFunc(marks, func(e Mark) bool { return e.Kind == "" })
 }
 
 // withLoss makes sure that a loss precedes the fencing of a failed node. ricci
 // may have noticed it after fenced did, or may not have been running.
-func withLoss(events []Mark, op api.FenceOp, after time.Time, conf *config.Config) []Mark {
-	for i, e := range events {
+func withLoss(marks []Mark, op api.FenceOp, after time.Time, conf *config.Config) []Mark {
+	for i, e := range marks {
 		if e.Kind == Lost && e.Node == op.Name && e.Time.After(after) && e.Time.Before(op.End.Add(lag)) {
 			if e.Time.After(op.Start) {
-				events[i].Time = op.Start
+				marks[i].Time = op.Start
 			}
-			return events
+			return marks
 		}
 	}
 	if op.Reason != api.ReasonNode {
-		return events
+		return marks
 	}
-	return append(events, lossMark(op.Start, op.Name, conf))
+	return append(marks, lossMark(op.Start, op.Name, conf))
 }
 
 func fenceMarks(op api.FenceOp, conf *config.Config) []Mark {
@@ -352,7 +357,7 @@ func serviceMark(d api.Decision) Mark {
 	return e
 }
 
-// Reason is a decision in one line: its cause, the rule, and the first candidates.
+// Reason returns a decision in one line: its cause, the rule, and the first candidates.
 func Reason(d api.Decision) string {
 	const most = 4
 	text := strings.Join(slices.Compact([]string{d.Cause, d.Why}), ": ")

@@ -49,27 +49,27 @@ func TestTimeline_Order(t *testing.T) {
 	t.Parallel()
 	conf := twoNodes(t)
 	at := time.UnixMilli
-	op := func(start, end int64, ok bool) api.FenceOp {
+	op := func(start, end int64, ok bool) api.Event {
 		return api.FenceOp{
 			Name: "b", Master: 1, How: api.HowAgent, Reason: api.ReasonNode, Start: at(start),
 			End: at(end), OK: ok,
-		}
+		}.Event(conf)
 	}
 	for name, tc := range map[string]struct {
 		seen    []Mark
-		ops     []api.FenceOp
+		ops     []api.Event
 		started int64
 		want    string
 	}{
-		"post_fail_delay": {[]Mark{lossMark(at(100), "b", conf)}, []api.FenceOp{op(5100, 6100, true)}, 6200,
+		"post_fail_delay": {[]Mark{lossMark(at(100), "b", conf)}, []api.Event{op(5100, 6100, true)}, 6200,
 			"lost 100, fencing 5100, fenced 6100, started 6200"},
-		"ricci noticed late": {[]Mark{lossMark(at(190), "b", conf)}, []api.FenceOp{op(100, 150, true)}, 170,
+		"ricci noticed late": {[]Mark{lossMark(at(190), "b", conf)}, []api.Event{op(100, 150, true)}, 170,
 			"lost 100, fencing 100, fenced 150, started 170"},
-		"seen by the victim": {nil, []api.FenceOp{op(100, 1500, true)}, 1000,
+		"seen by the victim": {nil, []api.Event{op(100, 1500, true)}, 1000,
 			"lost 100, fencing 100, fenced 1500, started 1999"},
-		"a second attempt": {nil, []api.FenceOp{op(1, 2, false), op(9001, 9002, true)}, 9003,
+		"a second attempt": {nil, []api.Event{op(1, 2, false), op(9001, 9002, true)}, 9003,
 			"lost 1, fencing 1, fence-failed 2, fencing 9001, fenced 9002, started 9003"},
-		"two crashes": {nil, []api.FenceOp{op(1, 2, true), op(9001, 9002, true)}, 3,
+		"two crashes": {nil, []api.Event{op(1, 2, true), op(9001, 9002, true)}, 3,
 			"lost 1, fencing 1, fenced 2, started 3, lost 9001, fencing 9001, fenced 9002"},
 	} {
 		var got []string

@@ -31,11 +31,13 @@ const (
 
 // Delivery is an event on its way to one receiver.
 type Delivery struct {
-	// To is the name of an alert in cluster.conf.
-	To    string       `json:"to"`
+	// To is the name of an alert in the reporter's cluster.conf. With Event.ID, it identifies the delivery.
+	To string `json:"to"`
+	// Event is set by the reporter, and never changes.
 	Event Notification `json:"event"`
-	// Failures counts the attempts that failed. It is given up when they reach Attempts.
+	// Failures counts the attempts that failed. It starts at 0, and all holders raise it on the same message.
 	Failures int `json:"failures"`
+	// Attempts is the most attempts that are made. The reporter sets it, and Failures stays below it.
 	Attempts int `json:"attempts"`
 }
 
@@ -68,10 +70,13 @@ func (d Delivery) Result(delivered bool) (payload []byte, again bool) {
 
 type entry struct {
 	Delivery
-	// holders are the members that have the entry. It is the turn of the first.
-	holders    []cluster.Member
-	notBefore  time.Time
-	attempting bool // by this member
+	// holders lists the members that have the entry: those of the view in which it was sent, less those that have
+	// left. It is the turn of the first. All holders have the same list.
+	holders []cluster.Member
+	// notBefore is when the next attempt may begin, by this node's clock. It is zero before the first failure.
+	notBefore time.Time
+	// attempting is true while this member makes an attempt whose result the group has not got yet.
+	attempting bool
 }
 
 // Outbox holds the deliveries that are not done yet. Each receiver gets its events in
@@ -82,9 +87,10 @@ type Outbox struct {
 	// Leaving makes this member begin only the deliveries that nobody else holds.
 	Leaving bool
 
-	members     []cluster.Member
-	entries     []*entry
-	unconfirmed int // events that this member sent and has not got back yet
+	members []cluster.Member
+	entries []*entry
+	// unconfirmed counts the notifications that this member has sent and not got back yet.
+	unconfirmed int
 }
 
 // Add returns the message that puts an event into all outboxes. It fails if too many
@@ -131,7 +137,8 @@ func (o *Outbox) apply(now time.Time, from cluster.Member, m message) {
 		if from == o.Self {
 			o.unconfirmed--
 		}
-	case i < 0: // from before this member joined
+	case i < 0:
+		return // it is from before this member joined
 	case m.Step == stepDone:
 		o.entries = slices.Delete(o.entries, i, i+1)
 	case m.Step == stepFailed && o.entries[i].turnOf(from):
@@ -150,15 +157,17 @@ func (x *entry) turnOf(m cluster.Member) bool { return len(x.holders) > 0 && x.h
 func (o *Outbox) Due(now time.Time) (due []Delivery, next time.Time) {
 	busy := map[string]bool{}
 	for _, x := range o.entries {
-		switch {
-		case busy[x.To], x.attempting, !x.turnOf(o.Self), o.Leaving && len(x.holders) > 1:
-		case !now.Before(x.notBefore):
+		behindAnother := busy[x.To]
+		busy[x.To] = true
+		if behindAnother || x.attempting || !x.turnOf(o.Self) || o.Leaving && len(x.holders) > 1 {
+			continue
+		}
+		if !now.Before(x.notBefore) {
 			x.attempting = true
 			due = append(due, x.Delivery)
-		case next.IsZero() || x.notBefore.Before(next):
+		} else if next.IsZero() || x.notBefore.Before(next) {
 			next = x.notBefore
 		}
-		busy[x.To] = true
 	}
 	return due, next
 }

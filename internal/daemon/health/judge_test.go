@@ -193,7 +193,7 @@ func TestWaits_Shared(t *testing.T) {
 	}
 }
 
-// TestMemory gives each letter one page, Patience after the last.
+// TestMemory gives each letter one page, AlertDelay after the last.
 func TestMemory(t *testing.T) {
 	t.Parallel()
 	partial := func(f *Facts) { f.Status.Services[0].Flags = api.FlagPartial }

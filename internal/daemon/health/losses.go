@@ -57,8 +57,10 @@ func (p *Page) cannotLoseAny(f Facts) string {
 		}
 	}
 	for _, n := range st.Nodes {
+		if n.QDisk || !n.Online {
+			continue
+		}
 		switch {
-		case n.QDisk || !n.Online:
 		case !n.RGManager:
 			return "rgmanager is not working on " + n.Name
 		case f.fenceState(n.Name) != api.NodeMember:
@@ -72,11 +74,12 @@ func (p *Page) cannotLoseAny(f Facts) string {
 func (f Facts) cannotLose(lost *api.Node) string {
 	votes, disk, others, reach := 0, 0, 0, diskWorks(f.Disk)
 	for _, n := range f.Status.Nodes {
-		switch {
-		case !n.Online || n.Name == lost.Name:
-		case n.QDisk:
+		if !n.Online || n.Name == lost.Name {
+			continue
+		}
+		if n.QDisk {
 			disk = n.Votes
-		default:
+		} else {
 			votes, others = votes+n.Votes, others+1
 			reach = reach && (n.Local || slices.Contains(f.Disk.Visible, int(n.ID)))
 		}

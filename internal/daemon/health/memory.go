@@ -11,15 +11,17 @@ import (
 // it must be over before another says that. Ours: longer than the restart of a daemon takes.
 const AlertDelay = 15 * time.Second
 
-// Remembered is a problem with its past.
+// Remembered is what rgmanager keeps of a problem. Kind and Object identify it.
 type Remembered struct {
 	Kind   api.ProblemKind `json:"kind"`
 	Object string          `json:"object,omitempty"`
-	Since  time.Time       `json:"since,omitzero"` // zero once it is over
-	// AlertedText is the text of the alert that it began, "" if none was due or its end was told too.
-	AlertedText string `json:"told,omitempty"`
-	// OutdatedSince is since when Told no longer fits the problem; it is zero if it does.
-	OutdatedSince time.Time `json:"differs,omitzero"`
+	// Since is when this node first saw the problem. It is zero once the problem is over.
+	Since time.Time `json:"since,omitzero"`
+	// AlertedText is the problem's text at the time of the alert that it began. It is "" before that alert, and after
+	// the alert that it ended.
+	AlertedText string `json:"alerted_text,omitempty"`
+	// OutdatedSince is since when an alert is owed: AlertedText no longer fits the problem. It is zero while it fits.
+	OutdatedSince time.Time `json:"outdated_since,omitzero"`
 }
 
 type identity struct {
@@ -43,9 +45,9 @@ func (m Memory) date(all []api.Problem) {
 	}
 }
 
-// Step takes the page that Judge made of f, and dates its problems. It returns the new memory,
-// and the problems that began or ended. All nodes keep the same books and the eldest speaks,
-// so the next one can tell the end of a problem without repeating its beginning.
+// Step takes the page that Judge made of f, and dates its problems. It returns the new memory, and the events for
+// problems that began or ended. All nodes remember the same, and the eldest is the reporter. So the next eldest can
+// report the end of a problem without repeating its beginning.
 func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 	present := map[identity]api.Problem{}
 	known := map[identity]bool{}

@@ -16,27 +16,33 @@ import (
 
 // Facts are what the daemons of this node answered.
 type Facts struct {
-	// Now is when they were asked, and Memory what rgmanager remembers of problems.
-	Now    time.Time
+	// Now is when they were asked.
+	Now time.Time
+	// Memory is what rgmanager remembers of problems.
 	Memory Memory
 	// Disk is qdiskd's answer, nil without one.
 	Disk *api.DiskStatus
 	// sketch says that there is nothing but Status: see Sketch.
 	sketch bool
-	// Status is rgmanager's answer, or without one the engine's; nil if neither
-	// does. RGManager and Engine are the errors.
-	Status            *api.Status
-	RGManager, Engine error
-	// Domain, Nodes and History are fenced's answers; Fenced is its error.
-	Domain  api.FenceDomain
-	Nodes   []api.FenceNode
+	// Status is rgmanager's answer, or else the engine's. It is nil if neither answers.
+	Status *api.Status
+	// RGManager says why rgmanager did not answer, and is nil if it did.
+	RGManager error
+	// Engine says why the engine did not answer in its place.
+	Engine error
+	// Domain is the fence domain. It is valid if Fenced is nil, as are Nodes and History.
+	Domain api.FenceDomain
+	// Nodes is fenced's word on each node.
+	Nodes []api.FenceNode
+	// History holds the operations of the fence domain.
 	History []api.FenceOp
-	Fenced  error
+	// Fenced says why fenced did not answer, and is nil if it did.
+	Fenced error
 	// Proofs is fenced's word on the fencing of each node. It is empty if fenced does not say.
 	Proofs []api.ProofStatus
 	// Rivals is what the nodes found that starts resources outside the cluster.
-	// Surveyed says that they were asked just now, so that their older reports on it do not count.
-	Rivals   []api.Finding
+	Rivals []api.Finding
+	// Surveyed is true if they were asked for that just now, so that their older reports on it do not count.
 	Surveyed bool
 	// Reports is what the nodes say about themselves. It is nil if fenced could not be asked.
 	Reports []api.NodeReport
@@ -47,12 +53,12 @@ type Node struct {
 	Name  string    `json:"name"`
 	Local bool      `json:"local,omitempty"`
 	Level api.Level `json:"level"`
-	// State is "online" or "offline"; Fencing is the fence domain's word on the
-	// node, "unknown" if fenced does not say. Services is null if rgmanager does
-	// not say.
-	State    string `json:"state"`
-	Fencing  string `json:"fencing"`
-	Services *int   `json:"services"`
+	// State is "online" or "offline".
+	State string `json:"state"`
+	// Fencing is the fence domain's word on the node, or "unknown" if fenced does not say.
+	Fencing string `json:"fencing"`
+	// Services is how many services the node runs. It is nil if rgmanager does not say.
+	Services *int `json:"services"`
 	// Proven says that its fencing was seen to work.
 	Proven bool `json:"fencing_proven"`
 	// CannotLose says why the cluster would not survive the loss of this member.
@@ -74,13 +80,13 @@ type ServiceRow struct {
 	Remedy string `json:"remedy,omitempty"`
 }
 
-// Page is the page. Its level is that of the worst that is on it.
+// Page is the judgement of a cluster, as "haobox status" shows it. Its Level is that of its worst problem.
 type Page struct {
 	Cluster string    `json:"cluster"`
 	Level   api.Level `json:"level"`
 	Quorate bool      `json:"quorate"`
-	// Complete: rgmanager said which nodes and services there are. One that has just
-	// begun does not know them yet.
+	// Complete is true if rgmanager said which nodes and services there are. One that has just started does not know
+	// yet.
 	Complete bool          `json:"complete"`
 	Problems []api.Problem `json:"problems"`
 	// CanLose are the members whose sudden loss the cluster survives now, one at a time.
@@ -89,7 +95,7 @@ type Page struct {
 	Services []ServiceRow `json:"services"`
 }
 
-// Judge makes the page.
+// Judge returns the page for the facts.
 func Judge(f Facts) *Page {
 	p := f.begin()
 	p.judgeFencing(f)
@@ -99,8 +105,8 @@ func Judge(f Facts) *Page {
 	return p.finish(f)
 }
 
-// Sketch judges a status that does not come from this release's daemons, such as corosync's
-// members or the document of an older ricci. It says nothing about daemons and fencing.
+// Sketch judges a status that does not come from our daemons, such as corosync's members or the document of RHEL 6's
+// ricci. It says nothing about daemons and fencing.
 func Sketch(st *api.Status) *Page {
 	f := Facts{Status: st, sketch: true}
 	return f.begin().finish(f)
@@ -121,11 +127,13 @@ func (f Facts) begin() *Page {
 			f.quorumRemedy())
 	}
 	if f.RGManager != nil {
-		p.addProblem(api.LevelBad, KindRGManagerDown, f.localName(), "what the services do is unknown: "+f.RGManager.Error(),
+		p.addProblem(api.LevelBad, KindRGManagerDown, f.localName(),
+			"what the services do is unknown: "+f.RGManager.Error(),
 			"rgmanager.log tells more")
 	}
 	if st.Locked {
-		p.addProblem(api.LevelBusy, KindLocked, "", "services are locked, so none starts", `"clusvcadm -u" unlocks them`)
+		p.addProblem(api.LevelBusy, KindLocked, "", "services are locked, so none starts",
+			`"clusvcadm -u" unlocks them`)
 	}
 	p.judgeNodes(f)
 	return p
@@ -144,6 +152,8 @@ func (p *Page) finish(f Facts) *Page {
 	}
 	return p
 }
+
+func (p *Page) add(x api.Problem) { p.Problems = append(p.Problems, x) }
 
 func (p *Page) addProblem(level api.Level, kind api.ProblemKind, object, text, remedy string) {
 	p.add(api.Problem{Level: level, Kind: kind, Object: object, Text: text, Remedy: remedy})
@@ -233,7 +243,8 @@ func (p *Page) judgeFencing(f Facts) {
 }
 
 func (p *Page) disarmed(until time.Time, effect, by string) {
-	p.addProblem(api.LevelBad, KindDisarmed, "", fmt.Sprintf("disarmed until %s: %s (%s)", formatTime(until), effect, by),
+	p.addProblem(api.LevelBad, KindDisarmed, "",
+		fmt.Sprintf("disarmed until %s: %s (%s)", formatTime(until), effect, by),
 		`"haobox arm" ends that`)
 }
 
@@ -278,7 +289,8 @@ func (p *Page) judgeNodes(f Facts) {
 			continue
 		}
 		row := Node{
-			Name: n.Name, Local: n.Local, State: "offline", Fencing: string(f.fenceState(n.Name)), Level: p.judgeNode(f, n),
+			Name: n.Name, Local: n.Local, State: "offline", Fencing: string(f.fenceState(n.Name)),
+			Level: p.judgeNode(f, n),
 		}
 		if n.Online {
 			row.State = "online"
@@ -293,41 +305,41 @@ func (p *Page) judgeNodes(f Facts) {
 
 // judgeNode adds the problems of a node, and returns the level of its row.
 func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
-	say := func(level api.Level, kind api.ProblemKind, text, remedy string) {
+	report := func(level api.Level, kind api.ProblemKind, text, remedy string) {
 		worst = max(worst, level)
 		p.addProblem(level, kind, n.Name, text, remedy)
 	}
+	noRGManager := f.RGManager == nil && !f.sketch && !n.RGManager
 	switch {
 	case !n.Online:
-		say(api.LevelBad, KindNodeOffline, n.Name+" is offline", "once it is up, "+startCluster(n.Name))
+		report(api.LevelBad, KindNodeOffline, n.Name+" is offline", "once it is up, "+startCluster(n.Name))
 		return worst
 	case slices.ContainsFunc(f.Nodes, func(v api.FenceNode) bool { return v.Name == n.Name && v.OffAt != 0 }):
-		say(api.LevelBad, KindNodeOffline, n.Name+" is off, and corosync has yet to notice",
+		report(api.LevelBad, KindNodeOffline, n.Name+" is off, and corosync has yet to notice",
 			"once it is up, "+startCluster(n.Name))
 		return worst
 	case n.Estranged:
-		say(api.LevelBad, KindNodeEstranged, n.Name+" is a member and not in cluster.conf",
+		report(api.LevelBad, KindNodeEstranged, n.Name+" is a member and not in cluster.conf",
 			"stop the cluster there, or add it to cluster.conf")
 		return worst
 	case !p.Quorate: // its daemons wait for quorum
 		return api.LevelBad
-	case f.RGManager != nil || f.sketch || n.RGManager:
-	case n.Joining:
-		say(api.LevelBad, KindRGManagerDown, n.Name+" gets no services: its rgmanager has not joined yet",
+	case noRGManager && n.Joining:
+		report(api.LevelBad, KindRGManagerDown, n.Name+" gets no services: its rgmanager has not joined yet",
 			joinHint(n.Name))
-	default:
-		say(api.LevelBad, KindRGManagerDown, n.Name+" gets no services: rgmanager is not running there",
+	case noRGManager:
+		report(api.LevelBad, KindRGManagerDown, n.Name+" gets no services: rgmanager is not running there",
 			startDaemon("rgmanager", n.Name))
 	}
 	// Only a member of the domain knows who else is one. A victim has a problem of its own.
 	state := f.fenceState(n.Name)
 	if f.fenceState(f.localName()) == api.NodeMember && state != api.NodeMember &&
 		state != api.NodeVictim {
-		say(api.LevelBad, KindFencedDown, n.Name+" is not in the fence domain",
+		report(api.LevelBad, KindFencedDown, n.Name+" is not in the fence domain",
 			startDaemon("fenced", n.Name)+`, or "fence_tool join" if it runs`)
 	}
 	if n.Standby {
-		say(api.LevelBusy, KindNodeStandby, n.Name+" is on standby and gets no services",
+		report(api.LevelBusy, KindNodeStandby, n.Name+" is on standby and gets no services",
 			`"haobox standby --off `+n.Name+`" ends that`)
 	}
 	return worst

@@ -71,7 +71,7 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 	if g.Owner != 0 {
 		row.Node = st.NodeName(g.Owner)
 		if n := st.Node(row.Node); g.Wait.For == "" && (!st.Quorate || n == nil || !n.Online) {
-			g.State = api.ServiceRecovering // an older release still calls it started
+			g.State = api.ServiceRecovering // the ricci of RHEL 6 still calls it started
 		}
 	}
 	row.State = g.State.String()
@@ -86,7 +86,6 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 	switch {
 	case g.Wait.For != "":
 		j.waits(g, &row)
-	case g.State == api.ServiceStarted:
 	case g.State == api.ServiceFailed:
 		text := strings.TrimSuffix("failed, and may be half stopped on "+st.NodeName(g.LastOwner), " on none")
 		report(api.LevelBad, KindServiceFailed, g.Transition, text,
@@ -98,7 +97,7 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 			fmt.Sprintf(`"haobox why %s" tells why, and "clusvcadm -e %[1]s" starts it`, name))
 	case g.State == api.ServiceRecovering || g.State == api.ServiceRecoverable || g.State == api.ServiceChecking:
 		report(api.LevelBad, KindServiceDown, row.Since, "is "+row.State, `"haobox why `+name+`" tells why`)
-	default: // disabled, as somebody wanted it
+	case g.State != api.ServiceStarted: // disabled, as somebody wanted it
 		row.Level = api.LevelBusy
 	}
 	if g.Flags&api.FlagFrozen != 0 {
@@ -120,8 +119,10 @@ func (j *serviceJudge) waits(g api.Service, row *ServiceRow) {
 	if strings.HasPrefix(g.Wait.Text, "waits") {
 		x.Text = row.Name + " " + g.Wait.Text
 	}
+	if x.Kind == KindNoQuorum {
+		return // the page has it already
+	}
 	switch x.Kind {
-	case KindNoQuorum: // the page has it
 	case KindWaitFencing, KindWaitNode, KindWaitHeir, KindWaitPerson, KindChanging:
 		i := slices.IndexFunc(j.shared, func(w sharedWait) bool { return w.Kind == x.Kind && w.Object == x.Object })
 		if i < 0 {

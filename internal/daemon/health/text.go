@@ -13,7 +13,7 @@ import (
 // View holds the options for printing a page.
 type View struct {
 	Now time.Time
-	// Colour: with the colours of ECMA-48, which repeat what the words say.
+	// Colour adds the colours of ECMA-48, which repeat what the words say.
 	Colour bool
 }
 
@@ -172,8 +172,8 @@ func (p *Page) Reached(want string) (reached, known bool) {
 		if g.Name == strings.TrimPrefix(name, "service:") {
 			// While its rgmanager is away, nobody sees whether a started service still runs.
 			doubtful := g.State == api.ServiceStarted.String() && g.Waits != ""
-			return g.State == state &&
-				!doubtful, slices.ContainsFunc(states, func(s api.ServiceState) bool { return s.String() == state })
+			known = slices.ContainsFunc(states, func(s api.ServiceState) bool { return s.String() == state })
+			return g.State == state && !doubtful, known
 		}
 	}
 	return false, false

@@ -51,8 +51,8 @@ func serial(e *api.Event) uint64 {
 	return e.Decision.Serial
 }
 
-// precedence says which of two records of one event is kept: the one with more attempts, the
-// one with milliseconds, or that of the first witness.
+// precedence says which of two records of one event is kept; the higher one wins. That is the one with more attempts,
+// the one with milliseconds, or that of the first witness.
 func precedence(e *api.Event) int64 {
 	switch {
 	case e.Op != nil:

@@ -26,13 +26,16 @@ const (
 // Log holds events within bounds. Each subject has its own share, so one that has many
 // events loses only its own. The zero value is an empty log without a file.
 type Log struct {
-	subjects map[subject][]entry // oldest first
-	size     int
-	// unsaved are the lines to append to the file, which has stored bytes. stored is 0 if the
-	// file has to be replaced. dirty says that it lacks something.
+	// subjects holds the events of each subject, oldest first.
+	subjects map[subject][]entry
+	// size is the length of all their lines, in bytes.
+	size int
+	// unsaved holds the lines to append to the file.
 	unsaved []byte
-	stored  int
-	dirty   bool
+	// stored is the length of the file in bytes, or 0 if it has to be replaced.
+	stored int
+	// dirty is true if the file lacks something.
+	dirty bool
 }
 
 // subject is a kind of events of one service, or else of one node.
@@ -52,7 +55,11 @@ type entry struct {
 func (l *Log) Add(events ...api.Event) {
 	for _, e := range events {
 		line := encode(e)
-		if line == nil || !l.insert(e, len(line)) {
+		if line == nil {
+			continue
+		}
+		changed := l.insert(e, len(line))
+		if !changed {
 			continue
 		}
 		l.dirty = true

@@ -49,11 +49,15 @@ type Line struct {
 // narrator turns the events of a node into lines.
 type narrator struct {
 	lines []Line
-	// joinedAt is when the node last joined, gone when it went after that, and reported when a
-	// voter said so. Each is zero if that has not happened.
-	joinedAt, goneAt, reportedAt time.Time
-	failedAttempts               int
-	// onlyDaemon says that nothing went but the node's fenced.
+	// joinedAt is when the node last joined, or zero.
+	joinedAt time.Time
+	// goneAt is when it went after that, or zero.
+	goneAt time.Time
+	// reportedAt is when a voter reported it after that, or zero.
+	reportedAt time.Time
+	// failedAttempts counts the failed attempts to fence it since it last joined.
+	failedAttempts int
+	// onlyDaemon is true if only the node's fenced went.
 	onlyDaemon bool
 }
 
@@ -61,7 +65,7 @@ type narrator struct {
 // from that node.
 func Narrate(node string, events []api.Event) []Line {
 	events = slices.SortedStableFunc(slices.Values(events), compare)
-	t := narrator{lines: []Line{}}
+	n := narrator{lines: []Line{}}
 	for i, e := range events {
 		if e.Node != node {
 			continue
@@ -69,75 +73,77 @@ func Narrate(node string, events []api.Event) []Line {
 		l := Line{Time: e.Time, Kind: e.Kind, By: e.By, Detail: e.Detail}
 		switch e.Kind {
 		case api.EventFenced:
-			t.fenced(e)
+			n.fenced(e)
 		case api.EventFenceFailed:
-			t.fenceFailed(e)
+			n.fenceFailed(e)
 		case api.EventMoved:
-			t.moved(e)
+			n.moved(e)
 		case api.EventLost:
-			t.lost(e, l, witnessFenced(events, i))
+			n.lost(e, l, witnessFenced(events, i))
 		case api.EventJoined:
 			if !joinsAgain(e, events[i+1:]) {
-				t.rejoined(l)
+				n.rejoined(l)
 			}
 		default:
-			t.other(l)
+			n.other(l)
 		}
 	}
-	slices.SortStableFunc(t.lines, func(a, b Line) int { return a.Time.Compare(b.Time) })
-	return t.lines
+	slices.SortStableFunc(n.lines, func(a, b Line) int { return a.Time.Compare(b.Time) })
+	return n.lines
 }
 
-func (t *narrator) addLine(l Line, format string, args ...any) {
+func (n *narrator) addLine(l Line, format string, args ...any) {
 	l.Text = fmt.Sprintf(format, args...)
-	t.lines = append(t.lines, l)
+	n.lines = append(n.lines, l)
 }
 
-func (t *narrator) other(l Line) {
+func (n *narrator) other(l Line) {
 	switch l.Kind {
 	case api.EventReported:
-		if l.Time.Sub(t.reportedAt) > skew {
-			t.reportedAt = l.Time
+		if l.Time.Sub(n.reportedAt) > skew {
+			n.reportedAt = l.Time
 		}
-		t.addLine(l, "%s reported: %s", l.By, l.Detail)
+		n.addLine(l, "%s reported: %s", l.By, l.Detail)
 	case api.EventRefuted:
-		t.reportedAt = time.Time{}
-		t.addLine(l, "it still answered, so the report of %s was ignored", l.By)
+		n.reportedAt = time.Time{}
+		n.addLine(l, "it still answered, so the report of %s was ignored", l.By)
 	case api.EventSwitchedOff:
-		t.addLine(l, "%s began to switch it off, without waiting for the token timeout", l.By)
+		n.addLine(l, "%s began to switch it off, without waiting for the token timeout", l.By)
 	case api.EventLeft:
-		t.goneAt, t.onlyDaemon = l.Time, false
-		t.addLine(l, "left in order, so it was not fenced%s", remark(l.Detail))
+		n.goneAt, n.onlyDaemon = l.Time, false
+		n.addLine(l, "left in order, so it was not fenced%s", remark(l.Detail))
 	case api.EventDaemonEnded:
-		t.goneAt, t.onlyDaemon = l.Time, true
-		t.addLine(l, "its fenced ended without leaving, as in a restart or a crash")
+		n.goneAt, n.onlyDaemon = l.Time, true
+		n.addLine(l, "its fenced ended without leaving, as in a restart or a crash")
 	}
 }
 
-func (t *narrator) lost(e api.Event, l Line, witnessFenced bool) {
+func (n *narrator) lost(e api.Event, l Line, witnessFenced bool) {
 	if witnessFenced {
-		t.addLine(l, "%s lost contact with it, and was fenced itself", e.By)
+		n.addLine(l, "%s lost contact with it, and was fenced itself", e.By)
 		return
 	}
-	t.goneAt, t.onlyDaemon = e.Time, false
+	n.goneAt, n.onlyDaemon = e.Time, false
 	if heard := e.LastHeardAt; !heard.IsZero() {
 		// A voter reports what has happened already, so its line comes after this one.
-		if before := t.reportedAt.Add(-time.Millisecond); before.Before(heard) && heard.Sub(before) < skew {
+		if before := n.reportedAt.Add(-time.Millisecond); before.Before(heard) && heard.Sub(before) < skew {
 			heard = before
 		}
-		t.goneAt = slices.MaxFunc([]time.Time{heard, t.joinedAt}, time.Time.Compare)
-		t.addLine(Line{Time: t.goneAt, Kind: LastHeard}, "last heard at about this time")
+		n.goneAt = slices.MaxFunc([]time.Time{heard, n.joinedAt}, time.Time.Compare)
+		n.addLine(Line{Time: n.goneAt, Kind: LastHeard}, "last heard at about this time")
 	}
-	t.addLine(l, "token lost: %s no longer heard it", e.By)
+	n.addLine(l, "token lost: %s no longer heard it", e.By)
 }
 
 // witnessFenced reports whether a loss was seen from the losing side of a split: its witness
-// was fenced in that life, and the node that it missed was not.
+// was fenced before it joined again, and the node that it missed was not.
 func witnessFenced(events []api.Event, loss int) (fenced bool) {
 	node, witness := events[loss].Node, events[loss].By
 	for i, e := range events {
+		if e.Kind != api.EventFenced && e.Kind != api.EventJoined {
+			continue
+		}
 		switch {
-		case e.Kind != api.EventFenced && e.Kind != api.EventJoined:
 		case e.Node == node && i > loss:
 			return false
 		case e.Node == witness && e.Kind == api.EventJoined && i > loss:
@@ -161,21 +167,21 @@ func joinsAgain(join api.Event, later []api.Event) bool {
 		later[i].Time.Sub(join.Time) < skew
 }
 
-func (t *narrator) rejoined(l Line) {
-	away := l.Time.Sub(t.goneAt)
+func (n *narrator) rejoined(l Line) {
+	away := l.Time.Sub(n.goneAt)
 	switch {
-	case !t.goneAt.IsZero() && t.onlyDaemon:
+	case !n.goneAt.IsZero() && n.onlyDaemon:
 		l.Seconds = away.Seconds()
-		t.addLine(l, "its fenced is back after %s", length(away))
-	case !t.goneAt.IsZero():
+		n.addLine(l, "its fenced is back after %s", length(away))
+	case !n.goneAt.IsZero():
 		l.Seconds = away.Seconds()
-		t.addLine(l, "back in the cluster after %s", length(away))
-	case !t.joinedAt.IsZero():
-		t.addLine(l, "joined the cluster again; no node saw it go, as when all fail at once")
+		n.addLine(l, "back in the cluster after %s", length(away))
+	case !n.joinedAt.IsZero():
+		n.addLine(l, "joined the cluster again; no node saw it go, as when all fail at once")
 	default:
-		t.addLine(l, "joined the cluster")
+		n.addLine(l, "joined the cluster")
 	}
-	*t = narrator{lines: t.lines, joinedAt: l.Time}
+	*n = narrator{lines: n.lines, joinedAt: l.Time}
 }
 
 // opLine is the line of an operation, and its device in words.
@@ -191,23 +197,23 @@ func opLine(e api.Event) (l Line, device string) {
 }
 
 // fenceFailed makes one line of the failures in a row, with the last one's reason.
-func (t *narrator) fenceFailed(e api.Event) {
+func (n *narrator) fenceFailed(e api.Event) {
 	l, device := opLine(e)
-	l.Time, t.onlyDaemon = e.Time, false
-	t.failedAttempts += e.Op.Attempts
-	if last := len(t.lines) - 1; last >= 0 && t.lines[last].Kind == api.EventFenceFailed {
-		l.Time, t.lines = t.lines[last].Time, t.lines[:last]
+	l.Time, n.onlyDaemon = e.Time, false
+	n.failedAttempts += e.Op.Attempts
+	if last := len(n.lines) - 1; last >= 0 && n.lines[last].Kind == api.EventFenceFailed {
+		l.Time, n.lines = n.lines[last].Time, n.lines[:last]
 	}
 	took := e.Op.End.Sub(l.Time)
-	l.Failed, l.Seconds = t.failedAttempts, took.Seconds()
-	t.addLine(l, "%s could not fence it%s, %s in %s: %s", e.By, device, attempts(t.failedAttempts), length(took),
+	l.Failed, l.Seconds = n.failedAttempts, took.Seconds()
+	n.addLine(l, "%s could not fence it%s, %s in %s: %s", e.By, device, attempts(n.failedAttempts), length(took),
 		cmp.Or(e.Op.Detail, e.Op.Code.String()))
 }
 
-func (t *narrator) fenced(e api.Event) {
+func (n *narrator) fenced(e api.Event) {
 	op := e.Op
 	l, device := opLine(e)
-	l.Failed = t.failedAttempts
+	l.Failed = n.failedAttempts
 	notes := ""
 	if op.Reason == api.ReasonStartup {
 		notes += "; it had not been seen since the cluster started"
@@ -216,35 +222,36 @@ func (t *narrator) fenced(e api.Event) {
 	case op.How == api.HowMember: // its join follows
 		return
 	case op.How == api.HowOverride:
-		t.addLine(l, "fenced by hand: an administrator on %s confirmed that it is off (fence_ack_manual)%s", e.By, notes)
+		n.addLine(l, "fenced by hand: an administrator on %s confirmed that it is off (fence_ack_manual)%s",
+			e.By, notes)
 	case op.How == api.HowExternal:
-		t.addLine(l, "fenced by hand, with fence_node%s", notes)
+		n.addLine(l, "fenced by hand, with fence_node%s", notes)
 	case op.Code == api.CodeStatusOff && op.Reason == api.ReasonStartup:
-		t.addLine(l, "%s found it off%s%s", e.By, device, notes)
+		n.addLine(l, "%s found it off%s%s", e.By, device, notes)
 	default:
 		if op.Method > 0 {
 			notes += "; the methods before that one failed"
 		}
-		if t.failedAttempts > 0 {
-			notes += "; " + attempts(t.failedAttempts) + " had failed"
+		if n.failedAttempts > 0 {
+			notes += "; " + attempts(n.failedAttempts) + " had failed"
 		}
-		t.addLine(l, "fenced by %s in %s%s%s%s", e.By, length(op.End.Sub(op.Start)), device, notes, remark(op.Detail))
+		n.addLine(l, "fenced by %s in %s%s%s%s", e.By, length(op.End.Sub(op.Start)), device, notes, remark(op.Detail))
 	}
-	t.goneAt, t.onlyDaemon = cmp.Or(t.goneAt, l.Time), false
+	n.goneAt, n.onlyDaemon = cmp.Or(n.goneAt, l.Time), false
 }
 
 // moved adds a service to the line of its new node, unless something else has happened since.
-func (t *narrator) moved(e api.Event) {
-	at := len(t.lines)
-	for i := at - 1; i >= 0 && t.lines[i].Kind == api.EventMoved; i-- {
-		if t.lines[i].To == e.To {
+func (n *narrator) moved(e api.Event) {
+	at := len(n.lines)
+	for i := at - 1; i >= 0 && n.lines[i].Kind == api.EventMoved; i-- {
+		if n.lines[i].To == e.To {
 			at = i
 		}
 	}
-	if at == len(t.lines) {
-		t.lines = append(t.lines, Line{Time: e.Time, Kind: api.EventMoved, To: e.To, Detail: e.Detail})
+	if at == len(n.lines) {
+		n.lines = append(n.lines, Line{Time: e.Time, Kind: api.EventMoved, To: e.To, Detail: e.Detail})
 	}
-	l := &t.lines[at]
+	l := &n.lines[at]
 	l.Services = append(l.Services, e.Service)
 	names := slices.Clone(l.Services[:min(len(l.Services), namedServices)])
 	for i := range names {

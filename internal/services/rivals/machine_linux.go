@@ -11,7 +11,8 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-// ThisNode returns this machine for package rivals. It needs no daemon: KeptFile says what the cluster runs here.
+// ThisNode returns this machine for package rivals. It needs no daemon: SavedServicesFile says what the cluster runs
+// here.
 func ThisNode(env platform.Env, name string) Node {
 	return Node{Name: name, Env: env, Units: systemd.Manager{},
 		Running: func() (kept []executor.SavedService, err error) {

@@ -97,7 +97,7 @@ func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error)
 	}
 	past, err := w.history(api.Fenced, s.conf).Events(ctx, api.EventQuery{})
 	err = cmp.Or(silent, err)
-	events := status.Timeline(status.withUnobserved(s.events, past, s.conf), history.Ops(past), decisions, s.conf)
+	events := status.Timeline(s.events, past, decisions, s.conf)
 	if err != nil && len(events) == 0 {
 		return nil, err
 	}

@@ -21,7 +21,6 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/alert"
-	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/platform"
@@ -232,7 +231,7 @@ func TestEvents_ReachAllSubscribers(t *testing.T) {
 	if err != nil || len(events) != 1 || events[0].Kind != api.EventFenced {
 		t.Fatalf("the history has %+v, %v", events, err)
 	}
-	timeline := status.Timeline(nil, history.Ops(events), nil, m.d.Conf())
+	timeline := status.Timeline(nil, events, nil, m.d.Conf())
 	if last := timeline[len(timeline)-1]; last.Kind != status.Fenced || last.Node != "n2" {
 		t.Errorf("the timeline is %+v", timeline)
 	}

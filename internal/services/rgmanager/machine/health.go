@@ -19,7 +19,7 @@ import (
 const (
 	// settlePause comes after a change. It keeps the judge out of a failover, and takes many changes at once.
 	settlePause = time.Second
-	// At rest, the pause is health.Patience. Both are taken once more for each servicesPerPause
+	// At rest, the pause is health.AlertDelay. Both are taken once more for each servicesPerPause
 	// services: 10,000 of them hold up the loop for about 30 ms.
 	servicesPerPause = 2500
 )
@@ -104,7 +104,7 @@ func (m *machine) judgeHealth(memory health.Memory) (next health.Memory, service
 	return next, services
 }
 
-// ownStatus is daemon.AskStatus without the socket. Thousands of services would cost more to encode than to judge.
+// ownStatus is status.Ask without the socket. Thousands of services would cost more to encode than to judge.
 func (m *machine) ownStatus() (a daemon.NodeStatus, _ error) {
 	a.Status, a.RGManager = m.clusterStatus(m.ctx)
 	if a.RGManager == nil {
