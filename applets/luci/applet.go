@@ -173,7 +173,7 @@ func unlock(env platform.Env, server *luci.Server, user string) error {
 	link, err := server.Unlock(user)
 	if err == nil {
 		fmt.Fprintf(env.Stdout, "Within %.0f minutes, %s can open this path at luci's address and log in:\n%s\n",
-			luci.UnlockLife.Minutes(), user, link)
+			luci.UnlockLifetime.Minutes(), user, link)
 	}
 	return err
 }

@@ -139,7 +139,7 @@ func revoke(env platform.Env, fingerprint string) error {
 	if id == "" {
 		return fmt.Errorf("no trusted client has the fingerprint %s...: --list-clients shows them", fingerprint)
 	}
-	return (&server.Clients{FS: env.FS}).Take(nil, env.Clock.Now(), trust.Revocation{ID: id})
+	return (&server.Clients{FS: env.FS}).Revoke(nil, env.Clock.Now(), trust.Revocation{ID: id})
 }
 
 // fingerprint is --fingerprint.

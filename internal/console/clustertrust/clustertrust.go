@@ -109,7 +109,7 @@ func (c Cluster) end(
 			r.Trusts = append(r.Trusts, x)
 		}
 	}
-	if err := s.clients.Take(s.conf, now, r.Revocations...); err != nil {
+	if err := s.clients.Revoke(s.conf, now, r.Revocations...); err != nil {
 		return r, err
 	}
 	s, err = c.survey(ctx) // It passes the ends on.

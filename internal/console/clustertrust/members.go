@@ -73,7 +73,7 @@ func (Member) Serving(d *daemon.Daemon, e cluster.Engine) {
 
 // passOn makes one exchange, if this node has any revocations.
 func passOn(ctx context.Context, d *daemon.Daemon) {
-	ends, _ := (&server.Clients{FS: d.Env.FS}).Ends(d.Conf().Name) // Without the folder there are none.
+	ends, _ := (&server.Clients{FS: d.Env.FS}).Revocations(d.Conf().Name) // Without the folder there are none.
 	if len(ends) == 0 {
 		return
 	}

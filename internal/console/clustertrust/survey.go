@@ -96,7 +96,7 @@ func exchangeEnds(ctx context.Context, env platform.Env, running runningFunc) (t
 	if err != nil {
 		return trust.Report{}, err
 	}
-	return trust.Report{Missed: s.Missed}, s.clients.Take(s.conf, env.Clock.Now(), s.Revocations...)
+	return trust.Report{Missed: s.Missed}, s.clients.Revoke(s.conf, env.Clock.Now(), s.Revocations...)
 }
 
 // find returns the whole ID that begins with start. A whole one need not be known

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/console/luci/access"
 )
 
 // The expectations in this file come from docs/luci.md and the labels of the permissions.
@@ -20,20 +22,20 @@ import (
 // people are the columns of the table. Somebody who is not logged in is "anonymous".
 var people = []user{
 	{Name: "nobody"},
-	{Name: "neighbour", Clusters: map[string][]permission{
+	{Name: "neighbour", Clusters: map[string][]access.Permission{
 		"other": {"view", "config", "service_cmd", "node_cmd", "membership", "remove"}}},
-	{Name: "view", Clusters: map[string][]permission{"c": {"view"}}},
-	{Name: "config", Clusters: map[string][]permission{"c": {"config"}}},
-	{Name: "services", Clusters: map[string][]permission{"c": {"service_cmd"}}},
-	{Name: "nodes", Clusters: map[string][]permission{"c": {"node_cmd"}}},
-	{Name: "members", Clusters: map[string][]permission{"c": {"membership"}}},
-	{Name: "remove", Clusters: map[string][]permission{"c": {"remove"}}},
+	{Name: "view", Clusters: map[string][]access.Permission{"c": {"view"}}},
+	{Name: "config", Clusters: map[string][]access.Permission{"c": {"config"}}},
+	{Name: "services", Clusters: map[string][]access.Permission{"c": {"service_cmd"}}},
+	{Name: "nodes", Clusters: map[string][]access.Permission{"c": {"node_cmd"}}},
+	{Name: "members", Clusters: map[string][]access.Permission{"c": {"membership"}}},
+	{Name: "remove", Clusters: map[string][]access.Permission{"c": {"remove"}}},
 	{Name: "viewer", Role: "viewer"},
 	{Name: "operator", Role: "operator"},
 	{Name: "owner", Role: "owner"},
-	{Name: "creator", Global: []permission{"create_cluster"}},
-	{Name: "importer", Global: []permission{"import_cluster"}},
-	{Name: "admin", Global: []permission{"managers"}},
+	{Name: "creator", Global: []access.Permission{"create_cluster"}},
+	{Name: "importer", Global: []access.Permission{"import_cluster"}},
+	{Name: "admin", Global: []access.Permission{"managers"}},
 }
 
 const (
@@ -49,10 +51,10 @@ const (
 	atShare   = `?at=/cluster/rm/resources/netfs[@name="share"]`
 )
 
-// access has a row for each route and method: a request, who may send it, and for a POST
+// accessTable has a row for each route and method: a request, who may send it, and for a POST
 // a form that changes something. An address that begins with "c/" is in /cluster/.
 // The first person of each row really sends the form, in this order.
-var access = []struct{ request, who, form string }{
+var accessTable = []struct{ request, who, form string }{
 	{"GET /login", everybody, ""},
 	{"GET /unlock?user=view&token=UNLOCK", everybody, ""},
 	{"GET /login/oidc", everybody, ""},
@@ -144,7 +146,7 @@ func TestAccess_HasEachRoute(t *testing.T) {
 	for _, to := range routes() {
 		mux.Handle(to.pattern, http.NotFoundHandler())
 	}
-	for _, row := range access {
+	for _, row := range accessTable {
 		method, address := requestOf(row.request)
 		_, pattern := mux.Handler(must(http.NewRequest(method, address, nil)))
 		rows[method+" "+strings.TrimPrefix(pattern, method+" ")] = true
@@ -212,7 +214,7 @@ func TestAccess(t *testing.T) {
 		must(url.Parse(attr(button, "formaction")+attr(b.formOf(button), "action"))).Query().Get("reviewed"))
 
 	// Whoever is not in a row is refused, learns nothing, and changes nothing.
-	for _, row := range access {
+	for _, row := range accessTable {
 		method, address := requestOf(row.request)
 		before := c.state(n1, other, spare)
 		for name, b := range browsers {
@@ -245,7 +247,7 @@ func TestAccess(t *testing.T) {
 
 	// The others get through. The form of one of them has an effect, so it would have
 	// had one above.
-	for _, row := range access {
+	for _, row := range accessTable {
 		method, address := requestOf(row.request)
 		for i, name := range slices.Backward(strings.Fields(row.who)) {
 			form, before := "", map[string]string(nil)
@@ -255,7 +257,8 @@ func TestAccess(t *testing.T) {
 				form = "username=nobody&password=" + userPassword
 			}
 			b := browsers[name]
-			res := b.send(method, strings.Replace(address, "UNLOCK", c.browserToken("view", unlocked, UnlockLife), 1),
+			res := b.send(method,
+				strings.Replace(address, "UNLOCK", c.browserToken("view", unlocked, UnlockLifetime), 1),
 				form)
 			status, kind := res.StatusCode, res.Header.Get("Content-Type")
 			if method == "GET" && !strings.Contains(address, ".") && !strings.HasPrefix(kind, "text/html") &&

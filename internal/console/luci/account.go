@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/haobox/haobox/internal/console/luci/access"
 )
 
 // Account is what the system or the provider of OpenID Connect says about a person.
@@ -25,23 +27,27 @@ type Account struct {
 	Stamp string `json:"stamp"`
 }
 
-// The ways to log in, as the page Logins names them.
+// These are the ways to log in, as the page Logins names them.
 const (
 	byLuci   = "Kept by luci"
 	bySystem = "System account"
 	byOIDC   = "OpenID Connect"
 )
 
-// origin is who has vouched for a login, and what they said.
+// origin is who has confirmed the user of a login, and what they know of the account.
 type origin struct {
-	by, groupKind string
-	account       Account
-	// renew asks the provider again. Without it, the provider's word is good until the time in until.
+	// by is byLuci, bySystem or byOIDC.
+	by string
+	// groupKind is the prefix of the records of the account's groups.
+	groupKind string
+	account   Account
+	// renew asks the provider again. It is nil without a refresh token.
 	renew func(context.Context) (Account, error)
-	until time.Time
+	// validUntil is when a login ends that cannot be renewed. It is zero for all others.
+	validUntil time.Time
 }
 
-// The limits of logins for which others vouch, all ours.
+// These limits are for logins that the system or a provider has confirmed. All are ours.
 const (
 	// recheckInterval and heartbeat together stay below a minute.
 	recheckInterval = 30 * time.Second
@@ -49,9 +55,9 @@ const (
 	recheckLimit = 25 * time.Second
 	// maxRechecks leaves half of the connections of haobox-luci-password.socket to logins.
 	maxRechecks = 4
-	// doubtLimit ends a login about which luci can find out nothing. A directory may fail
+	// unconfirmedLimit ends a login about which luci can find out nothing. A directory may fail
 	// together with a cluster, when people need luci most.
-	doubtLimit = 15 * time.Minute
+	unconfirmedLimit = 15 * time.Minute
 )
 
 const (
@@ -68,7 +74,7 @@ func (s *Server) hasAdministrator() bool {
 	}
 	return slices.ContainsFunc(s.stored("users"), func(name string) bool {
 		u, err := s.user(name)
-		return name != root && (err != nil || u.may(mayAdminister, ""))
+		return name != root && (err != nil || u.may(access.Administer, ""))
 	})
 }
 
@@ -106,7 +112,7 @@ func (s *Server) addMember(u *user) error {
 
 // verify finds out whether a name and a password may log in. An error means that it could not.
 // The system sees a password only if it would open luci, so luci is not a place to try those of other accounts.
-func (s *Server) verify(ctx context.Context, name, password string) (u *user, right bool, broken error) {
+func (s *Server) verify(ctx context.Context, name, password string) (u *user, right bool, failure error) {
 	u, err := s.user(name)
 	ofSystem := func(entry string) bool { return strings.HasPrefix(entry, systemGroup) }
 	if errors.Is(err, fs.ErrNotExist) && slices.ContainsFunc(s.stored("users"), ofSystem) {
@@ -133,8 +139,8 @@ func (s *Server) verify(ctx context.Context, name, password string) (u *user, ri
 	return u, u.hasPassword(password) && err == nil, nil // Without a hash it is wrong, but takes as long.
 }
 
-// owner returns the user of a login. If the user may no longer be logged in, it ends the login and returns nil.
-func (s *Server) owner(l *login) *user {
+// userOf returns the user of a login. If the user may no longer be logged in, it ends the login and returns nil.
+func (s *Server) userOf(l *login) *user {
 	u, err := s.user(l.user)
 	if err != nil || u.Salt != l.salt {
 		return nil
@@ -167,7 +173,7 @@ func (s *Server) openLogins() []*login {
 	s.mu.Lock()
 	all := slices.Collect(maps.Values(s.logins))
 	s.mu.Unlock()
-	return slices.DeleteFunc(all, func(l *login) bool { return s.owner(l) == nil })
+	return slices.DeleteFunc(all, func(l *login) bool { return s.userOf(l) == nil })
 }
 
 func (s *Server) watchLogins(ctx context.Context) {
@@ -176,7 +182,7 @@ func (s *Server) watchLogins(ctx context.Context) {
 	}
 }
 
-// recheck asks whoever has vouched for a login whether that is still true.
+// recheck asks whoever has confirmed a login whether that is still true.
 // It asks the system once for all logins of an account.
 func (s *Server) recheck(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, recheckLimit)
@@ -186,7 +192,7 @@ func (s *Server) recheck(ctx context.Context) {
 	accounts, asking := map[string]func() (Account, error){}, make(slots, maxRechecks)
 	for _, l := range s.openLogins() {
 		if l.renew != nil {
-			round.Go(func() { s.judge(l, func() (Account, error) { return l.renew(ctx) }) })
+			round.Go(func() { s.recheckLogin(l, func() (Account, error) { return l.renew(ctx) }) })
 		}
 		if l.by != bySystem {
 			continue
@@ -201,42 +207,53 @@ func (s *Server) recheck(ctx context.Context) {
 			})
 		}
 		ask := accounts[l.user]
-		round.Go(func() { s.judge(l, ask) })
+		round.Go(func() { s.recheckLogin(l, ask) })
 	}
 }
 
-// judge ends a login whose account has changed. No answer is neither good nor bad, until doubtLimit.
-func (s *Server) judge(l *login, ask func() (Account, error)) {
+// recheckLogin ends a login whose account has changed. No answer is neither good nor bad, until doubtLimit.
+func (s *Server) recheckLogin(l *login, ask func() (Account, error)) {
 	now, err := ask()
 	s.mu.Lock()
-	first := err != nil && l.doubted.IsZero()
+	first := err != nil && l.unconfirmedSince.IsZero()
 	if first {
-		l.doubted = s.now()
+		l.unconfirmedSince = s.now()
 	} else if err == nil {
-		l.doubted = time.Time{}
+		l.unconfirmedSince = time.Time{}
 	}
-	doubted := l.doubted
+	doubted := l.unconfirmedSince
 	s.mu.Unlock()
 	switch {
 	case first:
-		s.warn(fmt.Sprintf("find out whether %s may stay logged in, which is assumed for %v", l.user, doubtLimit), err)
-	case err != nil && s.now().Sub(doubted) >= doubtLimit:
-		s.endLogin(l, fmt.Errorf("the account could not be checked for %v", doubtLimit))
-	case err != nil:
-	case !now.Open:
-		s.endLogin(l, errors.New("the account can no longer log in"))
-	case now.Stamp != l.account.Stamp:
-		s.endLogin(l, errors.New("the account was locked, or has a new password"))
-	case !slices.Equal(now.Groups, l.account.Groups):
-		s.endLogin(l, errors.New("the groups of the account have changed"))
+		s.warn(fmt.Sprintf("find out whether %s may stay logged in, which is assumed for %v",
+			l.user, unconfirmedLimit), err)
+	case err != nil && s.now().Sub(doubted) >= unconfirmedLimit:
+		s.endLogin(l, fmt.Errorf("the account could not be checked for %v", unconfirmedLimit))
+	case err == nil:
+		if why := now.changeSince(l.account); why != nil {
+			s.endLogin(l, why)
+		}
 	}
 }
 
-// end is when a login ends unless it is used again. The caller holds Server.mu.
-func (s *Server) end(l *login) time.Time {
-	ends := []time.Time{l.used.Add(s.Idle), l.began.Add(loginLimit)}
-	if !l.until.IsZero() {
-		ends = append(ends, l.until)
+// changeSince returns why a login that began with the account before must end, or nil.
+func (a Account) changeSince(before Account) error {
+	switch {
+	case !a.Open:
+		return errors.New("the account can no longer log in")
+	case a.Stamp != before.Stamp:
+		return errors.New("the account was locked, or has a new password")
+	case !slices.Equal(a.Groups, before.Groups):
+		return errors.New("the groups of the account have changed")
+	}
+	return nil
+}
+
+// expiry is when a login ends unless it is used again. The caller holds Server.mu.
+func (s *Server) expiry(l *login) time.Time {
+	ends := []time.Time{l.usedAt.Add(s.Idle), l.beganAt.Add(loginLimit)}
+	if !l.validUntil.IsZero() {
+		ends = append(ends, l.validUntil)
 	}
 	return slices.MinFunc(ends, time.Time.Compare)
 }
@@ -245,7 +262,7 @@ func (r *request) loginsPage() error {
 	all := slices.DeleteFunc(r.s.openLogins(), func(l *login) bool {
 		return !matches(r.FormValue("q"), l.user, l.from)
 	})
-	slices.SortFunc(all, func(a, b *login) int { return b.began.Compare(a.began) })
+	slices.SortFunc(all, func(a, b *login) int { return b.beganAt.Compare(a.beganAt) })
 	table := &card{Head: []string{"User", "Since", "By", "From", "Until, If Not Used", ""}}
 	p := &page{Title: "Logins", Sub: adminTabs("/logins"), Search: "Find a login", Cards: []*card{table}}
 	for _, l := range paginate(r, p, all) {
@@ -254,12 +271,12 @@ func (r *request) loginsPage() error {
 			who.Note = "This browser"
 		}
 		r.s.mu.Lock()
-		end, doubted := r.s.end(l), l.doubted
+		end, doubted := r.s.expiry(l), l.unconfirmedSince
 		r.s.mu.Unlock()
 		if !doubted.IsZero() {
 			by.Note = "No answer about the account since " + timestamp(doubted)
 		}
-		table.add(who, cell{Text: timestamp(l.began)}, by, cell{Text: l.from}, cell{Text: timestamp(end)},
+		table.add(who, cell{Text: timestamp(l.beganAt)}, by, cell{Text: l.from}, cell{Text: timestamp(end)},
 			cell{Buttons: []button{
 				{Label: "End", Of: l.user + " from " + l.from,
 					Post: address("/admin/logins/end", "user", l.user, "login", l.id)},
@@ -271,14 +288,14 @@ func (r *request) loginsPage() error {
 // endLoginsAction ends one login of a user, or all of them.
 func (r *request) endLoginsAction() error {
 	name, id := r.FormValue("user"), r.FormValue("login")
-	r.did = "End all logins of " + name
+	r.action = "End all logins of " + name
 	if id != "" {
-		r.did = "End a login of " + name
+		r.action = "End a login of " + name
 	}
 	if err := r.record(); err != nil {
 		return err
 	}
 	n := r.s.endLogins(func(l *login) bool { return l.user == name && (id == "" || l.id == id) })
-	r.tell(good, "Ended %s.", count(n, "login"))
+	r.notify(good, "Ended %s.", count(n, "login"))
 	return r.redirect("/admin/logins")
 }

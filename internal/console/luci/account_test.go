@@ -100,7 +100,7 @@ func TestLogins_NoAnswerIsNotALock(t *testing.T) {
 	silence := func() {
 		c.accounts.all.Store(root, (*Account)(nil))
 		c.recheck(t.Context())
-		c.clock.ahead.Add(int64(doubtLimit - 1))
+		c.clock.ahead.Add(int64(unconfirmedLimit - 1))
 		c.recheck(t.Context())
 		b.open("/admin/logins").sees("No answer about the account since")
 	}
@@ -122,7 +122,7 @@ func TestLogins_Page(t *testing.T) {
 	admin.click("Admin", "Logins").sees("root This browser",
 		"ann "+timestamp(c.now())+" System account 127.0.0.1:", timestamp(c.now().Add(DefaultIdle)))
 	all := c.openLogins()
-	oldest := all[slices.IndexFunc(all, func(l *login) bool { return l.user == "ann" && l.began.Before(c.now()) })]
+	oldest := all[slices.IndexFunc(all, func(l *login) bool { return l.user == "ann" && l.beganAt.Before(c.now()) })]
 	admin.click("End: ann from " + oldest.from).sees("Ended 1 login.")
 	first.isOut()
 	second.isIn()

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/console/luci/access"
 	release "github.com/haobox/haobox/internal/util/version"
 )
 
@@ -26,19 +27,19 @@ func (r *request) usersPage() error {
 		role := cell{Text: capital(cmp.Or(u.Role, "none"))}
 		if err != nil {
 			role = cell{Level: bad, Text: "Damaged", Note: err.Error()}
-		} else if u.may(mayAdminister, "") {
+		} else if u.may(access.Administer, "") {
 			role.Text = "Luci Administrator"
 		}
 		table.add(cell{Text: name, Href: userURL(name)}, role, cell{Text: list(slices.Sorted(maps.Keys(u.Clusters)))},
-			r.s.wayIn(u))
+			r.s.loginMethod(u))
 	}
 	return r.show(&page{Title: "Users and Permissions", Sub: adminTabs(""), Cards: []*card{table},
 		Buttons: []button{{Label: "Add a User", Style: "primary", Href: "/admin/add"},
 			{Label: "Add a Group", Href: "/admin/add-group"}}})
 }
 
-// wayIn says how a user logs in.
-func (s *Server) wayIn(u *user) cell {
+// loginMethod says how a user logs in.
+func (s *Server) loginMethod(u *user) cell {
 	kind, _, _ := strings.Cut(u.Name, ":")
 	way := cell{Text: bySystem}
 	switch {
@@ -79,7 +80,7 @@ func (r *request) addUserPage() error {
 		if !takesPassword(name) {
 			return "", errors.New("this name is kept for a group, or for a user of OpenID Connect; choose another one")
 		}
-		r.did = "Add user " + name
+		r.action = "Add user " + name
 		if err := r.record(); err != nil {
 			return "", err
 		}
@@ -89,20 +90,20 @@ func (r *request) addUserPage() error {
 	})
 }
 
-func permissionSection(title, prefix string, all []option, has []permission) *section {
+func permissionSection(title, prefix string, all []option, has []access.Permission) *section {
 	s := &section{Title: title}
 	for _, o := range all {
 		s.Fields = append(s.Fields,
 			field{
 				Name: prefix + o.Value, Attr: o.Value, Label: o.Label, Kind: checkbox,
-				Value: tick(slices.Contains(has, permission(o.Value))),
+				Value: tick(slices.Contains(has, access.Permission(o.Value))),
 			})
 	}
 	return s
 }
 
 // grant applies the boxes that were changed, and notes them for the audit log.
-func (r *request) grant(s *section, has []permission) []permission {
+func (r *request) grant(s *section, has []access.Permission) []access.Permission {
 	for _, f := range s.Fields {
 		if !f.changed() {
 			continue
@@ -111,8 +112,8 @@ func (r *request) grant(s *section, has []permission) []permission {
 			has = r.grantServices(f, has)
 			continue
 		}
-		has = with(has, permission(f.Attr), f.on())
-		r.did += fmt.Sprintf("; %s=%t", f.Name, f.on())
+		has = access.With(has, access.Permission(f.Attr), f.on())
+		r.action += fmt.Sprintf("; %s=%t", f.Name, f.on())
 	}
 	return has
 }
@@ -143,7 +144,7 @@ func (r *request) userPage() error {
 				Help: "The user is logged out and cannot log in, also not through a group."})
 	}
 	if u.Name == root || r.user.administersBy(u.Name) { // nobody locks themselves out
-		global.Fields[0].Value, global.Fields[0].Fixed = tick(u.may(mayAdminister, "")), true
+		global.Fields[0].Value, global.Fields[0].Fixed = tick(u.may(access.Administer, "")), true
 	} else {
 		p.Buttons = []button{{Label: "Delete", Style: "danger", Post: userURL(u.Name) + "/delete"}}
 	}
@@ -157,11 +158,11 @@ func (r *request) userPage() error {
 		p.Form.Sections = append(p.Form.Sections, r.s.withServices(boxes, u.Clusters[name]))
 	}
 	return r.serveForm(p, func() (string, error) {
-		r.did = fmt.Sprintf("Change user %s; role=%s; new password: %t",
+		r.action = fmt.Sprintf("Change user %s; role=%s; new password: %t",
 			u.Name, account.get("role").Value, account.get("password").on())
 		lock := account.get("locked")
 		if lock.changed() {
-			r.did += fmt.Sprintf("; locked=%t", lock.on())
+			r.action += fmt.Sprintf("; locked=%t", lock.on())
 			defer r.s.openLogins() // It ends those of a locked user, so they do not come back with an unlock.
 		}
 		return "/admin", r.s.updateUser(u.Name, false, func(u *user) error {
@@ -197,7 +198,7 @@ func (r *request) deleteUser() error {
 	if !r.confirmed("") {
 		return r.confirm(&page{Title: title, Form: &form{Intro: intro, Button: "Delete", Back: "/admin"}}, "")
 	}
-	r.did = "Delete user " + name
+	r.action = "Delete user " + name
 	if err := r.record(); err != nil {
 		return err
 	}
@@ -228,9 +229,9 @@ func (r *request) preferencesPage() error {
 	}
 	return r.serveForm(&page{Title: "Preferences", Form: &form{Sections: []*section{s}, Button: "Submit", Back: "/"}},
 		func() (string, error) {
-			r.did = "Change own preferences"
+			r.action = "Change own preferences"
 			if s.get("password").on() {
-				r.did = "Change own password"
+				r.action = "Change own password"
 			}
 			if err := r.record(); err != nil {
 				return "", err

@@ -11,12 +11,14 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/net/html"
+
+	"github.com/haobox/haobox/internal/console/luci/access"
 )
 
 // TestAdmin_Users: the list says who may do what, and the forms lock nobody out.
 func TestAdmin_Users(t *testing.T) {
 	c := newConsole(t)
-	for _, u := range []user{{Name: "ann", Global: []permission{mayAdminister}},
+	for _, u := range []user{{Name: "ann", Global: []access.Permission{access.Administer}},
 		{Name: "bob", Role: "viewer", Hash: []byte("x")}} {
 		check(t, c.updateUser(u.Name, true, func(to *user) error { *to = u; return nil }))
 	}
@@ -44,7 +46,7 @@ func TestAdmin_TwoAtOnce(t *testing.T) {
 		click("Submit")
 	first.fill("Can Create Clusters", "on").click("Submit")
 	if u := must(c.user("ann")); u.Role != "" || len(u.Clusters) > 0 ||
-		!slices.Equal(u.Global, []permission{mayCreate}) {
+		!slices.Equal(u.Global, []access.Permission{access.CreateCluster}) {
 		t.Errorf("ann is %+v", u)
 	}
 	want := []string{"root: Add user ann", "root: Change user ann; role=viewer; new password: false; c.view=true",

@@ -48,7 +48,7 @@ func (r *request) propose(draft *xmldoc.Document, edit func(*editor) (title stri
 		return e.err
 	}
 	if len(e.commands) == 0 {
-		r.tell(idle, "Nothing was changed.")
+		r.notify(idle, "Nothing was changed.")
 		return nil
 	}
 	doc, err := config.Parse(draft.Name, e.doc.Bytes())
@@ -70,7 +70,7 @@ func (r *request) queue(c change) error {
 	if len(r.pending()) >= maxPending {
 		return errors.New("you have too many pending changes; apply or discard them first")
 	}
-	c.ID, r.did = rand.Text(), "Prepare: "+c.Title
+	c.ID, r.action = rand.Text(), "Prepare: "+c.Title
 	if err := r.record(); err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (r *request) discard() error {
 		return r.confirm(&page{Title: "Discard " + count(len(gone), "change") + "?", Tab: "review",
 			Form: &form{Intro: titles(gone) + ".", Button: "Discard All", Back: r.url("review")}}, "")
 	}
-	r.did = "Discard: " + titles(gone)
+	r.action = "Discard: " + titles(gone)
 	if err := r.record(); err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ func (r *request) reviewPage() error {
 	p.Lead = fmt.Sprintf("Nothing has changed yet. Apply sends version %d to all nodes and activates it.",
 		versionOf(next.doc))
 	p.Buttons = []button{{Label: "Discard All", Post: r.url("discard")}}
-	classes := r.classes(next.doc)
+	classes := r.checkOnNodes(next.doc)
 	if next.blocked() || firstBad(classes) != nil {
 		p.Lead = "These changes cannot be applied. Correct or discard what the checks have found."
 	} else {
@@ -246,8 +246,8 @@ func (r *request) effects(base, doc *xmldoc.Document) (out []notice) {
 	return out
 }
 
-// classes asks all nodes that answer what the running cluster makes of doc. A refusal is a bad notice.
-func (r *request) classes(doc *xmldoc.Document) (out []notice) {
+// checkOnNodes asks all nodes that answer what the running cluster makes of doc. A refusal is a bad notice.
+func (r *request) checkOnNodes(doc *xmldoc.Document) (out []notice) {
 	var hosts []string
 	for _, p := range r.state.peers {
 		if p.reachable() == nil {
@@ -298,16 +298,16 @@ func (r *request) withConfig(f func(source *peer, base *xmldoc.Document) error) 
 }
 
 func (r *request) apply() error {
-	r.did = "Apply"
+	r.action = "Apply"
 	r.failure = r.withConfig(func(source *peer, base *xmldoc.Document) error {
 		changes := r.pending()
 		next := r.proposal(base, changes)
 		if reviewed, _ := r.s.unseal("review", r.FormValue("reviewed")); reviewed != next.digest || next.blocked() {
 			return errors.New("the configuration has changed since you opened the review; look at it again")
 		}
-		r.did = fmt.Sprintf("Apply version %d: %s",
+		r.action = fmt.Sprintf("Apply version %d: %s",
 			versionOf(next.doc), strings.Join(script(source.Host, changes), "; "))
-		if err := r.record(restored(base, next.doc, changes)...); err != nil {
+		if err := r.record(restoredLines(base, next.doc, changes)...); err != nil {
 			return err
 		}
 		if err := r.publish(source, base, next.doc, titles(changes)); err != nil {
@@ -317,14 +317,14 @@ func (r *request) apply() error {
 		return nil
 	})
 	if r.failure != nil {
-		r.tell(bad, "%s Your changes are kept.", sentence(r.failure))
+		r.notify(bad, "%s Your changes are kept.", sentence(r.failure))
 		return r.redirect(r.url("review"))
 	}
 	return r.redirect(r.url(""))
 }
 
-// restored returns the changed lines if an old version comes back, which no command describes.
-func restored(base, doc *xmldoc.Document, changes []change) (lines []string) {
+// restoredLines returns the changed lines if an old version comes back, which no command describes.
+func restoredLines(base, doc *xmldoc.Document, changes []change) (lines []string) {
 	if slices.ContainsFunc(changes, func(c change) bool { return c.Restore != "" }) {
 		for _, l := range difference(base, doc) {
 			lines = append(lines, l.Mark+strings.TrimSpace(l.Text))
@@ -336,39 +336,39 @@ func restored(base, doc *xmldoc.Document, changes []change) (lines []string) {
 // publish replaces base by doc, unless a node refuses it. The source goes first, and refuses if
 // somebody else was faster. After that the change counts, and the user is told which nodes lack it.
 func (r *request) publish(source *peer, base, doc *xmldoc.Document, title string) error {
-	if err := firstBad(r.classes(doc)); err != nil {
+	if err := firstBad(r.checkOnNodes(doc)); err != nil {
 		return err
 	}
 	if err := source.client.Run(r.Context(), client.SetConfig(doc, versionOf(base))); err != nil {
 		return err
 	}
-	r.c.adopt(doc, "", version{User: r.user.Name, Title: title})
-	r.spread(doc,
+	r.c.setConfig(doc, "", version{User: r.user.Name, Title: title})
+	r.distribute(doc,
 		slices.DeleteFunc(nodeNames(doc), func(name string) bool {
 			return name == source.Name || !slices.Contains(nodeNames(base), name)
 		}))
 	return nil
 }
 
-// spread sends doc to nodes and activates it.
-func (r *request) spread(doc *xmldoc.Document, names []string) {
+// distribute sends doc to nodes and activates it.
+func (r *request) distribute(doc *xmldoc.Document, names []string) {
 	state, n := r.c.snapshot(), versionOf(doc)
 	_, errs := rollout.StoreOn(r.Context(), ricciTransport{state}, names, doc)
 	owed := map[string]int{}
 	for i, err := range errs {
 		if err != nil {
 			owed[names[i]] = n
-			r.did += "; missed by " + names[i]
-			r.tell(busy, "Node %s does not have version %d yet; luci keeps trying. %s", names[i], n, sentence(err))
+			r.action += "; missed by " + names[i]
+			r.notify(busy, "Node %s does not have version %d yet; luci keeps trying. %s", names[i], n, sentence(err))
 		}
 	}
-	r.s.warn("note the nodes that missed a version", r.c.store(func(rec *record) { rec.Owed = owed }))
+	r.s.warn("note the nodes that missed a version", r.c.store(func(rec *record) { rec.MissedVersions = owed }))
 	if err := r.c.activate(r.Context(), n); err != nil {
-		r.did += "; not activated"
-		r.tell(bad, "Version %d is saved, but it is not in force on all members. %s", n, sentence(err))
+		r.action += "; not activated"
+		r.notify(bad, "Version %d is saved, but it is not in force on all members. %s", n, sentence(err))
 		return
 	}
-	r.tell(good, "Version %d is applied.", n)
+	r.notify(good, "Version %d is applied.", n)
 }
 
 // activate asks each member that has the version to use it, until one does it for all.
@@ -376,7 +376,7 @@ func (c *cluster) activate(ctx context.Context, version int) error {
 	state := c.snapshot()
 	var hosts []string
 	for _, p := range state.peers {
-		if p.status != nil && state.member(p.Name) && state.owed[p.Name] == 0 {
+		if p.status != nil && state.member(p.Name) && state.missedVersions[p.Name] == 0 {
 			hosts = append(hosts, p.Name)
 		}
 	}
@@ -388,20 +388,20 @@ func (c *cluster) activate(ctx context.Context, version int) error {
 // somebody else has written: they may not be done with it.
 func (c *cluster) catchUp() {
 	state := c.snapshot()
-	for name, n := range state.owed {
+	for name, n := range state.missedVersions {
 		p := state.peer(name)
 		if p == nil || p.status == nil {
 			continue
 		}
 		v, doc, err := c.version(n)
-		ctx := client.WithUser(c.life, v.User)
+		ctx := client.WithUser(c.ctx, v.User)
 		if err == nil && p.status.ConfigVersion <= n {
 			unsent := ricciTransport{state}.Store(ctx, name, doc)
 			if unsent != nil {
 				continue
 			}
 		}
-		c.s.warn("note that a node has caught up", c.store(func(r *record) { delete(r.Owed, name) }))
+		c.s.warn("note that a node has caught up", c.store(func(r *record) { delete(r.MissedVersions, name) }))
 		if err == nil && n >= state.conf.Version { // conf is older if only this node has answered so far
 			err = c.activate(ctx, n)
 		}
@@ -413,14 +413,14 @@ func (c *cluster) catchUp() {
 // syncNodes is "ccs --sync --activate".
 func (r *request) syncNodes() error {
 	err := r.withConfig(func(_ *peer, doc *xmldoc.Document) error {
-		r.did = fmt.Sprintf("Send version %d to all nodes", versionOf(doc))
+		r.action = fmt.Sprintf("Send version %d to all nodes", versionOf(doc))
 		if r.FormValue("version") != strconv.Itoa(versionOf(doc)) {
 			return errors.New("the configuration has changed since you opened the page; look at it again")
 		}
-		if err := cmp.Or(r.record(), firstBad(r.classes(doc))); err != nil {
+		if err := cmp.Or(r.record(), firstBad(r.checkOnNodes(doc))); err != nil {
 			return err
 		}
-		r.spread(doc, nodeNames(doc))
+		r.distribute(doc, nodeNames(doc))
 		return nil
 	})
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/util/fold"
 )
 
@@ -47,7 +48,7 @@ const (
 
 func (e auditEntry) running() bool { return e.Step == beginStep || e.Step == actStep }
 
-// Limits of the audit log, all ours.
+// These limits of the audit log are ours.
 const (
 	// maxQuoted bounds each text that anybody can choose, and maxOutcome the error of an
 	// action. Both are in bytes.
@@ -74,35 +75,35 @@ type auditLog struct {
 	users, strangers *fold.Folder[auditEntry]
 
 	mu sync.Mutex
-	// paid says when each user has the whole budget again.
-	paid map[string]time.Time
+	// refilledAt says when each user has the whole budget again.
+	refilledAt map[string]time.Time
 }
 
 func newAuditLog() *auditLog {
-	return &auditLog{paid: map[string]time.Time{},
+	return &auditLog{refilledAt: map[string]time.Time{},
 		users:     &fold.Folder[auditEntry]{Burst: refusalBurst, Every: userInterval},
 		strangers: &fold.Folder[auditEntry]{Burst: refusalBurst, Every: strangerInterval, Keys: maxStrangers}}
 }
 
-// spend takes bytes from the user's budget, and returns how long the user is then over it.
-func (r *request) spend(bytes int) time.Duration {
+// chargeAudit takes bytes from the user's budget, and returns how long the user is then over it.
+func (r *request) chargeAudit(bytes int) time.Duration {
 	const day = 24 * time.Hour
 	cost := day / dailyBudget * time.Duration(bytes)
-	if r.user.may(mayAdminister, "") {
+	if r.user.may(access.Administer, "") {
 		cost /= adminBudgets
 	}
 	l, now := r.s.auditLog, r.s.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	debt := max(0, l.paid[r.user.Name].Sub(now)) + cost
-	l.paid[r.user.Name] = now.Add(debt)
+	debt := max(0, l.refilledAt[r.user.Name].Sub(now)) + cost
+	l.refilledAt[r.user.Name] = now.Add(debt)
 	return debt - day
 }
 
-// write is writeAudit at the user's expense.
-func (r *request) write(e auditEntry) error {
+// writeCharged is writeAudit at the user's expense.
+func (r *request) writeCharged(e auditEntry) error {
 	n, err := r.s.writeAudit(e)
-	r.spend(n)
+	r.chargeAudit(n)
 	return err
 }
 
@@ -140,23 +141,23 @@ func quoted(text string, limit int) string {
 	return fold.Short(config.WithoutPasswords(text[:min(len(text), 2*limit)]), limit)
 }
 
-// record writes r.did to the disk before it is done. If it fails, nothing may be done.
+// record writes r.action to the disk before it is done. If it fails, nothing may be done.
 // A handler calls it when it knows what it is about to do. Without that call, the log
-// has what dispatch has written before the action, and r.did after it.
+// has what dispatch has written before the action, and r.action after it.
 func (r *request) record(details ...string) error {
-	e, allowed := r.entry(actStep, cmp.Or(r.did, r.describe())), overdraft
+	e, allowed := r.entry(actStep, cmp.Or(r.action, r.describe())), overdraft
 	e.Detail = strings.Join(details, "; ")
 	if e.ID == "" {
 		e.ID, e.Step, allowed = newAuditID(), beginStep, 0
 	}
-	if over := r.spend(0); over > allowed {
-		r.did = ""
+	if over := r.chargeAudit(0); over > allowed {
+		r.action = ""
 		return fmt.Errorf("nothing was done: you have used up your share of the audit log; "+
 			"wait %v, or ask somebody else",
 			over.Truncate(time.Second)+time.Second)
 	}
-	if err := r.write(e); err != nil {
-		r.did = ""
+	if err := r.writeCharged(e); err != nil {
+		r.action = ""
 		return unrecorded(err)
 	}
 	r.recorded = e
@@ -170,44 +171,52 @@ func unrecorded(err error) error {
 		"make room on that disk, or use clusvcadm, fence_node and ccs on a node", err)
 }
 
-// conclude writes how the request has ended.
-func (r *request) conclude() {
-	e := r.entry(endStep, r.did)
+// recordOutcome writes how the request has ended.
+func (r *request) recordOutcome() {
+	e := r.entry(endStep, r.action)
 	if r.failure != nil {
 		e.Error = quoted(r.failure.Error(), maxOutcome)
-		if r.did == "" || e.ID == "" {
+		if r.action == "" || e.ID == "" {
 			e.Error = quoted(e.Error, maxQuoted)
 		}
 	}
-	switch {
-	case e.ID != "":
-		if r.did == "" && r.failure == nil && r.posted() &&
-			strings.HasPrefix(r.w.Header().Get("Content-Type"), "text/html") {
-			e.Step = idleStep
+	if e.ID == "" {
+		if r.action != "" {
+			r.writeUnannounced(e)
 		}
-		if r.did == r.recorded.Action && len(r.did) > maxQuoted {
-			e.Action = "" // once is enough
-		}
-		r.s.warn("write the audit log", r.write(e))
-	case r.did == "":
-	case r.user != nil && r.failure == nil && r.spend(0) <= 0: // a login or a logout, which is never refused
-		e.Step = ""
-		r.s.warn("write the audit log", r.write(e))
-	default:
-		e.Step, e.Action, e.Cluster = "", quoted(e.Action, maxQuoted), fold.Short(e.Cluster, maxQuoted/4)
-		folder, key := r.s.auditLog.users, e.User
-		if r.user == nil {
-			folder = r.s.auditLog.strangers
-			key, _, _ = net.SplitHostPort(e.From)
-		}
-		if folder.Pass(key, e, r.s.now()) {
-			r.s.audit(e, nil)
-		}
+		return
+	}
+	showedPage := strings.HasPrefix(r.w.Header().Get("Content-Type"), "text/html")
+	if r.action == "" && r.failure == nil && r.posted() && showedPage {
+		e.Step = idleStep
+	}
+	if r.action == r.recorded.Action && len(r.action) > maxQuoted {
+		e.Action = "" // The line before the action has it.
+	}
+	r.s.warn("write the audit log", r.writeCharged(e))
+}
+
+// writeUnannounced writes the only line of a request that was not recorded before it was served. Those that anybody
+// can cause are folded.
+func (r *request) writeUnannounced(e auditEntry) {
+	e.Step = ""
+	if r.user != nil && r.failure == nil && r.chargeAudit(0) <= 0 { // a login or a logout, which is never refused
+		r.s.warn("write the audit log", r.writeCharged(e))
+		return
+	}
+	e.Action, e.Cluster = quoted(e.Action, maxQuoted), fold.Short(e.Cluster, maxQuoted/4)
+	folder, key := r.s.auditLog.users, e.User
+	if r.user == nil {
+		folder = r.s.auditLog.strangers
+		key, _, _ = net.SplitHostPort(e.From)
+	}
+	if folder.Pass(key, e, r.s.now()) {
+		r.s.audit(e, nil)
 	}
 }
 
-// admit writes a request to the audit log before it is served, if it needs that.
-func (r *request) admit(to route) error {
+// recordArrival writes a request to the audit log before it is served, if it needs that.
+func (r *request) recordArrival(to route) error {
 	if !r.recordsFirst(to) {
 		return nil
 	}
@@ -215,13 +224,13 @@ func (r *request) admit(to route) error {
 	if to.pattern != "/" {
 		err = r.record()
 	}
-	return r.refuse(to, err)
+	return r.noteRefusal(to, err)
 }
 
-// refuse returns err, and notes it if the request would have been recorded.
-func (r *request) refuse(to route, err error) error {
+// noteRefusal returns err, and notes it if the request would have been recorded.
+func (r *request) noteRefusal(to route, err error) error {
 	if err != nil && r.recordsFirst(to) {
-		r.did = r.describe()
+		r.action = r.describe()
 	}
 	return err
 }
@@ -321,7 +330,7 @@ func (r *request) auditDownload() error {
 	r.w.Header().Set("Content-Disposition", "attachment")
 	if err := r.s.copyAudit(r.w); err != nil {
 		r.failure = fmt.Errorf("the download is incomplete: %w", err)
-		r.conclude()
+		r.recordOutcome()
 		panic(http.ErrAbortHandler) // a part must not look like the whole
 	}
 	return nil

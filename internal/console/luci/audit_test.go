@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -64,7 +65,7 @@ func newAuditor(t *testing.T) *auditor {
 	d.disk = &auditDisk{FS: d.env.FS}
 	d.env.Env.FS, d.env.Env.Clock = d.disk, d.clock
 	d.Server = New(Options{Env: d.env.Env, Dir: "/", Idle: loginLimit})
-	d.life = t.Context()
+	d.ctx = t.Context()
 	check(t, d.updateUser("eve", true, func(*user) error { return nil }))
 	return d
 }
@@ -90,15 +91,16 @@ func (d *auditor) call(name string, to route, method, address, form string) *htt
 func (d *auditor) file() string { text, _ := d.disk.ReadFile(d.auditFile()); return string(text) }
 
 func (d *auditor) page(query string) string {
-	return d.call(root, route{"GET /admin/audit", mayAdminister, (*request).auditPage}, "GET", "/admin/audit?"+query,
+	return d.call(root, route{"GET /admin/audit", access.Administer, (*request).auditPage}, "GET",
+		"/admin/audit?"+query,
 		"").Body.String()
 }
 
 // acts is a route whose handler only sets r.did.
 func acts(count *int) route {
-	return route{"POST /act", loggedIn, func(r *request) error {
+	return route{"POST /act", access.LoggedIn, func(r *request) error {
 		*count++
-		r.did = "Act " + r.FormValue("text")
+		r.action = "Act " + r.FormValue("text")
 		return r.redirect("/")
 	}}
 }
@@ -122,7 +124,7 @@ func TestAudit_EachRouteIsRecordedFirst(t *testing.T) {
 			return nil
 		}
 		d.call(root, to, method, address+"?name=n1&name=n2", "password="+hush)
-		if !recorded && to.needs != public {
+		if !recorded && to.needs != access.Public {
 			unrecorded = append(unrecorded, to.pattern)
 		}
 	}
@@ -157,11 +159,11 @@ func TestAudit_FullDisk(t *testing.T) {
 		t.Errorf("the command line: %v", err)
 	}
 	login := func(r *request) error {
-		r.did = "Log in"
+		r.action = "Log in"
 		r.beginLogin(&user{Name: root, origin: &origin{}})
 		return nil
 	}
-	d.call("", route{"/login", public, login}, "POST", "/", "")
+	d.call("", route{"/login", access.Public, login}, "POST", "/", "")
 	if log := d.env.Log.String(); !holds(log,
 		[]string{"luci_user=root", `luci_action="Log in"`, `luci_error="nothing was done`}) {
 		t.Errorf("the journal has: %s", log)
@@ -179,10 +181,10 @@ func TestAudit_FloodsAreCounted(t *testing.T) {
 	d.call(root, acts(&done), "POST", "/act", "text=needle")
 	long := strings.Repeat(`%22%01<`, 2000)
 	for i := range requests {
-		d.call("eve", route{"POST /", mayConfigure, nil}, "POST", "/cluster/"+long+"/apply", "name="+long)
-		d.call("eve", route{"/", loggedIn, nil}, "POST", "/"+long, "")
-		d.call("", route{"/login", public, func(r *request) error {
-			r.RemoteAddr, r.did, r.failure = fmt.Sprintf("192.0.2.%d:1", i), "Log in as "+long, errWrongPassword
+		d.call("eve", route{"POST /", access.Configure, nil}, "POST", "/cluster/"+long+"/apply", "name="+long)
+		d.call("eve", route{"/", access.LoggedIn, nil}, "POST", "/"+long, "")
+		d.call("", route{"/login", access.Public, func(r *request) error {
+			r.RemoteAddr, r.action, r.failure = fmt.Sprintf("192.0.2.%d:1", i), "Log in as "+long, errWrongPassword
 			return nil
 		}}, "POST", "/login", "")
 	}
@@ -266,7 +268,7 @@ func TestAudit_NamesEverything(t *testing.T) {
 		nodes = append(nodes, fmt.Sprint("n", 10+i))
 	}
 	c.manageStopped(sample("c", nodes...), nodes[0])
-	b := c.as("ann", mayRunNodes, mayConfigure)
+	b := c.as("ann", access.RunNodes, access.Configure)
 	b.send("POST", "/cluster/c/node-action", "do=leave&confirmed=1&name="+strings.Join(nodes, "&name="))
 	b.editWeb(restarts, "3").click("Submit").apply()
 	b.post("/cluster/c/versions/1", nil).apply()

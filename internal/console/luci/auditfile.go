@@ -19,7 +19,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Limits of the files of the audit log, all ours.
+// These limits of the audit log's files are ours.
 const (
 	// maxAuditFile is the size in bytes at which the audit log gets the date in its name
 	// and a new one begins. It also bounds one entry.
@@ -204,8 +204,10 @@ func (s *Server) searchAudit(ctx context.Context, words string, found func(audit
 			start := bytes.LastIndexByte(text, '\n')
 			var line auditEntry
 			if json.Unmarshal(text[start+1:], &line) == nil {
-				if e, whole := later.add(line); whole && e.has(words) && !found(e) {
-					return io.EOF
+				if e, whole := later.add(line); whole && e.has(words) {
+					if !found(e) {
+						return io.EOF
+					}
 				}
 			}
 			text, err = text[:max(0, start)], ctx.Err()

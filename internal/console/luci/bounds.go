@@ -92,11 +92,11 @@ func measure(doc *xmldoc.Document) (elements, parts int) {
 	return elements, parts
 }
 
-// refresh fetches the newest cluster.conf for tend. It returns how long to rest, so that
+// refresh fetches the newest cluster.conf for maintainConfig. It returns how long to rest, so that
 // a node with ever new versions keeps neither the disk nor a processor busy.
 func (c *cluster) refresh(of *peer) time.Duration {
 	const restForPart = 20 * time.Microsecond // 2 s after the largest file
-	_, doc, err := c.fetch(c.life)
+	_, doc, err := c.fetch(c.ctx)
 	c.s.warn("read the cluster.conf of "+c.name, err)
 	if _, is := errors.AsType[oversize](err); is || errors.Is(err, ricci.ErrLimit) {
 		text := fmt.Sprintf("Version %d of the configuration is not shown. %s", of.status.ConfigVersion, sentence(err))
@@ -127,8 +127,8 @@ func (s *snapshot) refusal() []notice {
 // maxVersionBytes bounds the files of a cluster's versions.
 const maxVersionBytes = 64 << 20
 
-// fitting returns how many of the newest versions may stay.
-func (c *cluster) fitting() (n int) {
+// versionsThatFit returns how many of the newest versions may stay.
+func (c *cluster) versionsThatFit() (n int) {
 	total := int64(0)
 	for _, v := range slices.Backward(c.versions()) {
 		if info, err := c.s.Env.FS.Stat(c.s.file(c.versionsFolder(), strconv.Itoa(v))); err == nil {
@@ -142,9 +142,9 @@ func (c *cluster) fitting() (n int) {
 	return n
 }
 
-// slim returns a copy of a peer without the lists in its status. A slow page must not
+// withoutLists returns a copy of a peer without the lists in its status. A slow page must not
 // keep the old lists of all nodes in memory.
-func (p *peer) slim() *peer {
+func (p *peer) withoutLists() *peer {
 	out := *p
 	if p.status != nil {
 		s := *p.status
@@ -175,43 +175,44 @@ func (b *pageBuffer) Write(p []byte) (int, error) {
 	return b.Buffer.Write(p)
 }
 
-// counted returns a text that a page may have many times, or "" once they are too much together.
+// chargePage returns a text that a page may have many times, or "" once they are too much together.
 // show then refuses the page.
-func (r *request) counted(text string) string {
-	if r.spent.Add(int64(len(text))) > maxPage {
+func (r *request) chargePage(text string) string {
+	if r.repeatedBytes.Add(int64(len(text))) > maxPage {
 		return ""
 	}
 	return text
 }
 
-// spentAll reports whether the page will be refused, so that a long loop can end.
-func (r *request) spentAll() bool { return r.spent.Load() > maxPage }
+// isTooLarge reports whether the page will be refused, so that a long loop can end.
+func (r *request) isTooLarge() bool { return r.repeatedBytes.Load() > maxPage }
 
 // overflows reports whether a part of the page was left out. It starts a new count for the page that says so.
 func (r *request) overflows(p *page) bool {
-	return r.spent.Swap(0) > maxPage ||
+	return r.repeatedBytes.Swap(0) > maxPage ||
 		slices.ContainsFunc(p.Cards, func(c *card) bool { return c != nil && len(c.Rows) > maxTableRows })
 }
 
 const (
-	// deskPlaces is how many requests for a small cluster run at a time.
-	deskPlaces = 6
+	// admissionPlaces is how many requests for a small cluster run at a time.
+	admissionPlaces = 6
 	// A request takes one more place for each partsOfPlace parts of cluster.conf. An element counts as partsOfElement.
 	partsOfPlace   = 25_000
 	partsOfElement = 6
-	// deskLimit bounds the wait for places. It outlasts one examination by the doctor.
-	deskLimit = doctorLimit + askLimit
+	// admissionLimit bounds the wait for places. It outlasts one examination by the doctor.
+	admissionLimit = doctorLimit + askLimit
 
 	errBusy = refusal("luci is busy with other pages of this cluster; try again later")
 )
 
-// desk bounds how many requests for one cluster run at a time. They take their places in the order in which they come.
-type desk struct{ queue, places slots }
+// admission bounds how many requests for one cluster run at a time. They take their places in the order in which they
+// come.
+type admission struct{ queue, places slots }
 
-func newDesk() desk { return desk{make(slots, 1), make(slots, deskPlaces)} }
+func newAdmission() admission { return admission{make(slots, 1), make(slots, admissionPlaces)} }
 
-// sit takes places until it has as many as it needs, which may change meanwhile. Call leave also after an error.
-func (d desk) sit(ctx context.Context, need func() int) (leave func(), err error) {
+// enter takes places until it has as many as it needs, which may change meanwhile. Call leave also after an error.
+func (d admission) enter(ctx context.Context, need func() int) (leave func(), err error) {
 	taken := 0
 	leave = func() {
 		for range taken {
@@ -222,7 +223,7 @@ func (d desk) sit(ctx context.Context, need func() int) (leave func(), err error
 		return leave, err
 	}
 	defer d.queue.release()
-	for ; taken < min(need(), deskPlaces); taken++ {
+	for ; taken < min(need(), admissionPlaces); taken++ {
 		if err := d.places.take(ctx); err != nil {
 			return leave, err
 		}
@@ -237,12 +238,12 @@ func extraPlaces(doc *xmldoc.Document) int {
 }
 
 // inTurn makes the requests for a cluster wait for their turn. Viewers and those who post
-// have a desk each, so a viewer cannot hold up an operator. Other clusters never wait.
+// have an admission each, so a viewer cannot hold up an operator. Other clusters never wait.
 func inTurn(to route) route {
 	serve, ends := to.serve, func(end string) bool { return strings.HasSuffix(to.pattern, end) }
 	gathers, least := ends("/logs") || ends("/doctor"), 1
 	if ends("/versions/{name}") {
-		least = deskPlaces/2 + 1 // old files may be larger than the present one
+		least = admissionPlaces/2 + 1 // old files may be larger than the present one
 	}
 	to.serve = func(r *request) error {
 		c := r.c
@@ -262,7 +263,7 @@ func inTurn(to route) route {
 }
 
 func (r *request) awaitTurn(gathers bool, least int) (leave func(), err error) {
-	ctx, cancel := context.WithTimeout(r.Context(), deskLimit)
+	ctx, cancel := context.WithTimeout(r.Context(), admissionLimit)
 	defer cancel()
 	c, d := r.c, r.c.viewing
 	if r.posted() {
@@ -274,11 +275,11 @@ func (r *request) awaitTurn(gathers bool, least int) (leave func(), err error) {
 		return max(least, 1+c.extraPlaces)
 	}
 	if !gathers {
-		return d.sit(ctx, need)
+		return d.enter(ctx, need)
 	}
 	if err := c.gathering.take(ctx); err != nil {
 		return func() {}, err
 	}
-	up, err := d.sit(ctx, need)
+	up, err := d.enter(ctx, need)
 	return func() { up(); c.gathering.release() }, err
 }

@@ -21,10 +21,10 @@ import (
 	"testing/synctest"
 
 	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
-	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -115,7 +115,7 @@ func (c *console) hostile(nodes int, conf *atomic.Pointer[xmldoc.Document], resu
 	for i := range nodes {
 		rec.Nodes = append(rec.Nodes,
 			Node{Name: fmt.Sprint("n", i), Host: "127.0.0.1", Port: l.Addr().(*net.TCPAddr).Port,
-				Fingerprint: server.Fingerprint(config.Certificates[0].Certificate[0])})
+				Fingerprint: trust.ID(config.Certificates[0].Certificate[0])})
 	}
 	check(c.t, c.save("clusters", "c", rec))
 	c.settle("c", func(*status.Status) bool { return true })
@@ -197,7 +197,7 @@ func TestVersions_BoundedOnDisk(t *testing.T) {
 		check(t, c.save(k.versionsFolder(), strconv.Itoa(n), version{}))
 		check(t, os.Truncate(c.Env.FS.Path(c.file(k.versionsFolder(), strconv.Itoa(n))), maxVersionBytes/2))
 	}
-	if n := k.fitting(); n != 2 {
+	if n := k.versionsThatFit(); n != 2 {
 		t.Errorf("%d versions stay", n)
 	}
 }
@@ -208,12 +208,12 @@ func TestInTurn(t *testing.T) {
 	for _, tc := range []struct {
 		pattern     string
 		extra, want int
-	}{{"/nodes", 0, deskPlaces}, {"/nodes", 1, deskPlaces / 2}, {"/nodes", 99, 1}, {"/logs", 0, 1},
+	}{{"/nodes", 0, admissionPlaces}, {"/nodes", 1, admissionPlaces / 2}, {"/nodes", 99, 1}, {"/logs", 0, 1},
 		{"/versions/{name}", 0, 1}} {
 		synctest.Test(t, func(t *testing.T) {
 			c := &cluster{
-				view: &snapshot{}, extraPlaces: tc.extra, gathering: make(slots, 1), viewing: newDesk(),
-				posting: newDesk(),
+				view: &snapshot{}, extraPlaces: tc.extra, gathering: make(slots, 1), viewing: newAdmission(),
+				posting: newAdmission(),
 			}
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()

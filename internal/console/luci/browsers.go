@@ -19,11 +19,11 @@ import (
 // gives no access, only a budget of guesses that strangers cannot use up. Its form is
 // ID.END.KIND.SIGNATURE, where KIND is unlocked, or stands for the password of that time.
 const (
-	// browserLife stays below the 400 days that browsers keep a cookie (RFC 6265bis).
-	browserLife = 365 * 24 * time.Hour
-	// UnlockLife is how long a link of Unlock works.
-	UnlockLife = time.Hour
-	unlocked   = "unlocked"
+	// browserTokenLifetime stays below the 400 days that browsers keep a cookie (RFC 6265bis).
+	browserTokenLifetime = 365 * 24 * time.Hour
+	// UnlockLifetime is how long a link of Unlock works.
+	UnlockLifetime = time.Hour
+	unlocked       = "unlocked"
 
 	errOldLink = refusal(`this link is wrong or too old; ask root for a new one from "luci --unlock"`)
 )
@@ -45,16 +45,16 @@ func (s *Server) loadBrowserKey() (key string, err error) {
 func (s *Server) sign(name, text string) string {
 	key, _ := s.browserKey() // Serve has logged the error
 	mac := hmac.New(sha256.New, []byte(key))
-	fmt.Fprintf(mac, "%q %s", spelling(name), text)
+	fmt.Fprintf(mac, "%q %s", canonicalName(name), text)
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:16])
 }
 
-// spelling is the name that a token is for.
-func spelling(name string) string { return strings.ToLower(strings.TrimSpace(name)) }
+// canonicalName is the name that a token is for.
+func canonicalName(name string) string { return strings.ToLower(strings.TrimSpace(name)) }
 
 // browserCookie differs by account, because people share browsers.
 func browserCookie(name string) string {
-	sum := sha256.Sum256([]byte(spelling(name)))
+	sum := sha256.Sum256([]byte(canonicalName(name)))
 	return fmt.Sprintf("__Host-browser-%x", sum[:4])
 }
 
@@ -90,13 +90,14 @@ func (s *Server) knownBrowser(name, token string) (client, group string) {
 }
 
 func (r *request) setBrowserCookie(name, token string) {
-	http.SetCookie(r.w, &http.Cookie{Name: browserCookie(name), Value: token, MaxAge: int(browserLife.Seconds()),
-		Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
+	http.SetCookie(r.w,
+		&http.Cookie{Name: browserCookie(name), Value: token, MaxAge: int(browserTokenLifetime.Seconds()),
+			Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
 }
 
 // rememberBrowser follows a login with the right password for name.
 func (r *request) rememberBrowser(name string) {
-	r.setBrowserCookie(name, r.s.browserToken(name, r.s.passwordKind(name), browserLife))
+	r.setBrowserCookie(name, r.s.browserToken(name, r.s.passwordKind(name), browserTokenLifetime))
 }
 
 // Unlock returns the path of a link that makes a new browser a known one for a user, for
@@ -111,7 +112,8 @@ func (s *Server) Unlock(name string) (link string, err error) {
 		}
 		return nil
 	})
-	return "/unlock?" + url.Values{"user": {name}, "token": {s.browserToken(name, unlocked, UnlockLife)}}.Encode(), err
+	return "/unlock?" +
+		url.Values{"user": {name}, "token": {s.browserToken(name, unlocked, UnlockLifetime)}}.Encode(), err
 }
 
 // unlockPage takes no other kind of token, or a link could replace a good one with one that is used up.

@@ -35,7 +35,7 @@ func (c command) String() string {
 	words := []string{"--" + c.Name}
 	for _, w := range c.Args {
 		if name, value, ok := strings.Cut(w, "="); ok && !strings.HasPrefix(w, "/") {
-			words = append(words, name+"="+shellWord(shown(element, name, value)))
+			words = append(words, name+"="+shellWord(redactedValue(element, name, value)))
 		} else {
 			words = append(words, shellWord(w))
 		}
@@ -71,7 +71,7 @@ func (c command) overwrites(doc *xmldoc.Document) (notes []string) {
 		if err != nil {
 			break
 		}
-		if shown(e.Name, was.Name, e.Get(was.Name)) == was.Value {
+		if redactedValue(e.Name, was.Name, e.Get(was.Name)) == was.Value {
 			continue
 		}
 		if now := config.RedactorOf(doc).Value(e.Name, was.Name, e.Get(was.Name)); now != was.Value {
@@ -223,7 +223,7 @@ func descendants(e *xmldoc.Element) (all []*xmldoc.Element) {
 // identity returns the attribute that names an element, and its value.
 func identity(e *xmldoc.Element) (attr, value string) {
 	for _, attr := range []string{"ref", "subsys", "name", "address", "InstanceName", "SID", "program"} {
-		if v := e.Get(attr); v != "" && v == shown(e.Name, attr, v) {
+		if v := e.Get(attr); v != "" && v == redactedValue(e.Name, attr, v) {
 			return attr, v
 		}
 	}

@@ -44,9 +44,9 @@ type record struct {
 	Nodes []Node `json:"nodes"`
 	// Pending are the changes of each user that wait for Apply.
 	Pending map[string][]change `json:"pending,omitempty"`
-	// Owed is the version that each node has missed.
-	Owed  map[string]int `json:"owed,omitempty"`
-	Tasks []task         `json:"tasks,omitempty"`
+	// MissedVersions is the version that each node has missed.
+	MissedVersions map[string]int `json:"owed,omitempty"`
+	Tasks          []task         `json:"tasks,omitempty"`
 }
 
 // peer is a node that luci watches. status is nil while it does not answer; err says why.
@@ -62,15 +62,15 @@ type peer struct {
 type cluster struct {
 	s       *Server
 	name    string
-	life    context.Context
+	ctx     context.Context
 	stop    context.CancelFunc
 	changes signal
 	// writing is held while luci reads or replaces the nodes' cluster.conf.
 	writing slots
 	// gathering is held for doctor and logs, which keep the answers of all nodes.
 	gathering slots
-	// The rest bounds the cluster's memory, see bounds.go.
-	viewing, posting desk
+	// These bound the cluster's memory; see bounds.go.
+	viewing, posting admission
 	allowance        *client.Allowance
 
 	// The matrix has its own lock: all pages need mu for their side bar.
@@ -89,9 +89,9 @@ type cluster struct {
 	// extraPlaces is that of conf.
 	extraPlaces int
 	// view is made again after each change.
-	view      *snapshot
-	rules     resource.Rules
-	rulesRead time.Time
+	view        *snapshot
+	rules       resource.Rules
+	rulesReadAt time.Time
 }
 
 const (
@@ -99,10 +99,10 @@ const (
 	askLimit = 10 * time.Second
 	// retryPause is between attempts to reach a node.
 	retryPause = 2 * time.Second
-	// tendInterval is between attempts to fetch or deliver a cluster.conf.
-	tendInterval = 5 * time.Second
-	// rulesLife is how soon luci sees a newly installed resource agent.
-	rulesLife = 5 * time.Minute
+	// maintenanceInterval is between attempts to fetch or deliver a cluster.conf.
+	maintenanceInterval = 5 * time.Second
+	// rulesLifetime is how soon luci sees a newly installed resource agent.
+	rulesLifetime = 5 * time.Minute
 )
 
 func (s *Server) cluster(name string) *cluster {
@@ -135,20 +135,20 @@ func (s *Server) scan() {
 // cluster shows up without nodes, so that somebody notices.
 func (s *Server) open(name string) *cluster {
 	c := &cluster{s: s, name: name, writing: make(slots, 1), gathering: make(slots, 1),
-		viewing: newDesk(), posting: newDesk(), allowance: client.NewAllowance(),
-		record: record{Name: name, Pending: map[string][]change{}, Owed: map[string]int{}}}
+		viewing: newAdmission(), posting: newAdmission(), allowance: client.NewAllowance(),
+		record: record{Name: name, Pending: map[string][]change{}, MissedVersions: map[string]int{}}}
 	s.warn("open cluster "+name, s.load("clusters", name, &c.record))
 	c.conf = config.Decode(c.lastKnown())
 	c.extraPlaces = extraPlaces(c.conf.Doc)
-	if s.life != nil {
-		c.life, c.stop = context.WithCancel(s.life)
+	if s.ctx != nil {
+		c.ctx, c.stop = context.WithCancel(s.ctx)
 		c.update(func() {
 			c.watchNodes()
 			for _, t := range c.record.Tasks {
 				s.workers.Go(func() { c.follow(t) })
 			}
 		})
-		s.workers.Go(c.tend)
+		s.workers.Go(c.maintainConfig)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,7 +169,7 @@ func (c *cluster) update(change func()) {
 // store is update for what has to survive a restart.
 func (c *cluster) store(change func(*record)) (err error) {
 	c.update(func() {
-		err = c.life.Err()
+		err = c.ctx.Err()
 		if err == nil { // a removed cluster must not come back
 			change(&c.record)
 			c.watchNodes()
@@ -191,7 +191,7 @@ func (c *cluster) watchNodes() {
 	})
 	for _, n := range c.record.Nodes {
 		if !slices.ContainsFunc(c.peers, func(p *peer) bool { return p.Node == n }) {
-			ctx, stop := context.WithCancel(c.life)
+			ctx, stop := context.WithCancel(c.ctx)
 			p := &peer{Node: n, client: c.s.client(n, c.name), stop: stop}
 			p.client.Allowance = c.allowance
 			c.peers = append(c.peers, p)
@@ -212,9 +212,9 @@ func (c *cluster) watch(ctx context.Context, p *peer) {
 	}
 }
 
-// tend keeps luci's copy of cluster.conf fresh, and serves nodes that missed a version.
-func (c *cluster) tend() {
-	for c.writing.take(c.life) == nil {
+// maintainConfig keeps luci's copy of cluster.conf fresh, and serves nodes that missed a version.
+func (c *cluster) maintainConfig() {
+	for c.writing.take(c.ctx) == nil {
 		_, change := c.changes.peek()
 		state, rest := c.snapshot(), time.Duration(0)
 		if p := state.source(); p != nil && configKey(p.status) != state.confKey && state.refusal() == nil {
@@ -223,10 +223,10 @@ func (c *cluster) tend() {
 		c.catchUp()
 		c.writing.release()
 		if rest > 0 {
-			c.s.await(c.life, nil, rest)
+			c.s.await(c.ctx, nil, rest)
 		}
-		c.s.await(c.life, change, tendInterval)
-		if c.life.Err() != nil {
+		c.s.await(c.ctx, change, maintenanceInterval)
+		if c.ctx.Err() != nil {
 			return
 		}
 	}
@@ -254,16 +254,16 @@ func (c *cluster) fetch(ctx context.Context) (*peer, *xmldoc.Document, error) {
 	if err := checkSize(doc); err != nil {
 		return nil, nil, err
 	}
-	c.adopt(doc, configKey(p.status), version{})
+	c.setConfig(doc, configKey(p.status), version{})
 	return p, doc, nil
 }
 
-// adopt makes doc the configuration that pages show, and adds it to the history.
-func (c *cluster) adopt(doc *xmldoc.Document, key string, v version) {
+// setConfig makes doc the configuration that pages show, and adds it to the history.
+func (c *cluster) setConfig(doc *xmldoc.Document, key string, v version) {
 	doc.Name = "cluster.conf"
 	conf := config.Decode(doc)
 	c.endServiceGrants(doc)
-	c.s.warn("keep a version of "+c.name, c.keep(conf, v))
+	c.s.warn("keep a version of "+c.name, c.saveVersion(conf, v))
 	c.update(func() { c.conf, c.confKey, c.refused, c.extraPlaces = conf, key, refusedConf{}, extraPlaces(doc) })
 }
 
@@ -271,15 +271,15 @@ func (c *cluster) adopt(doc *xmldoc.Document, key string, v version) {
 func (r *request) rules() resource.Rules {
 	c := r.c
 	c.mu.Lock()
-	rules, fresh := c.rules, r.s.now().Sub(c.rulesRead) < rulesLife
+	rules, fresh := c.rules, r.s.now().Sub(c.rulesReadAt) < rulesLifetime
 	c.mu.Unlock()
 	if fresh {
 		return rules
 	}
-	if now, err := ask(r, r.state.speaker, (*client.Client).Rules); err == nil {
+	if now, err := ask(r, r.state.contact, (*client.Client).Rules); err == nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.rules, c.rulesRead = now, r.s.now()
+		c.rules, c.rulesReadAt = now, r.s.now()
 		return now
 	}
 	if rules == nil {

@@ -9,19 +9,20 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // configureTab is where the tab Configure leads. Who may not edit can read the file.
 func (r *request) configureTab() string {
-	if r.may(mayConfigure) {
+	if r.may(access.Configure) {
 		return "configure/general"
 	}
 	return "versions"
 }
 
 func (r *request) configureTabs(current string) []button {
-	return r.only(mayConfigure,
+	return r.ifPermitted(access.Configure,
 		tabs(r.url(""), current,
 			[]option{{"configure/general", "General"}, {"configure/fence", "Fence Daemon"},
 				{"configure/network", "Network"},
@@ -46,9 +47,9 @@ func (r *request) configurePage() error {
 	return r.serveDialog(p, doc, d)
 }
 
-// expert makes advanced fields from "attribute" and "attribute=default". The validator
+// advancedFields makes advanced fields from "attribute" and "attribute=default". The validator
 // knows their types.
-func expert(words string, first ...field) []field {
+func advancedFields(words string, first ...field) []field {
 	for word := range strings.FieldsSeq(words) {
 		f := field{Advanced: true}
 		f.Attr, f.Default, _ = strings.Cut(word, "=")
@@ -71,13 +72,17 @@ func generalDialog(root *xmldoc.Element) *dialog {
 		})
 	rest := []*section{
 		settings("Cluster Manager", root, "cman",
-			expert("expected_votes two_node=0 port=5405 shutdown_timeout=5000 quorum_dev_poll=10000 ccsd_poll=1000 "+
-				"keyfile cluster_id hash_cluster_id upgrading disallowed")...),
+			advancedFields(
+				"expected_votes two_node=0 port=5405 shutdown_timeout=5000 quorum_dev_poll=10000 ccsd_poll=1000 "+
+					"keyfile cluster_id hash_cluster_id upgrading disallowed")...),
 		settings("Resource Manager", root, "rm",
-			expert("status_child_max status_poll_interval=10 transition_throttling=5 central_processing=0")...),
+			advancedFields(
+				"status_child_max status_poll_interval=10 transition_throttling=5 central_processing=0")...),
 		settings("Lock Manager", root, "dlm",
-			expert("protocol=detect log_debug timewarn enable_fencing enable_quorum enable_deadlk enable_plock "+
-				"plock_rate_limit plock_ownership drop_resources_time drop_resources_count drop_resources_age")...),
+			advancedFields(
+				"protocol=detect log_debug timewarn enable_fencing enable_quorum enable_deadlk enable_plock "+
+					"plock_rate_limit plock_ownership drop_resources_time drop_resources_count "+
+					"drop_resources_age")...),
 	}
 	return newDialog("General Properties", func(e *editor) string {
 		if v := head.get("config_version"); v.changed() {
@@ -94,7 +99,7 @@ func generalDialog(root *xmldoc.Element) *dialog {
 
 func fenceDaemonDialog(root *xmldoc.Element) *dialog {
 	s := settings("", root, "fence_daemon",
-		expert("fence_race_delay retry_max override_path override_time=3 clean_start=0 skip_undefined=0",
+		advancedFields("fence_race_delay retry_max override_path override_time=3 clean_start=0 skip_undefined=0",
 			field{
 				Attr: "post_fail_delay", Label: "Post Fail Delay (seconds)", Kind: number, Default: "0",
 				Help: "The wait before a failed node is fenced.",
@@ -121,11 +126,11 @@ const knetNote = "corosync 3 sends everything by unicast (knet). " +
 func networkDialog(root *xmldoc.Element) *dialog {
 	all := []*section{
 		settings("Timing", root, "totem",
-			expert("join=60 consensus token_retransmits_before_loss_const fail_recv_const netmtu secauth=on",
+			advancedFields("join=60 consensus token_retransmits_before_loss_const fail_recv_const netmtu secauth=on",
 				field{Attr: "token", Label: "Token Timeout (milliseconds)", Kind: number, Default: "10000",
 					Help: "A node that is silent for this long has failed."})...),
 		settings("Transport", root, "cman",
-			expert("broadcast=no", field{Attr: "transport", Label: "Network Transport Type", Kind: radio,
+			advancedFields("broadcast=no", field{Attr: "transport", Label: "Network Transport Type", Kind: radio,
 				Options: []option{{"", "UDP Multicast"}, {"udpb", "UDP Broadcast"},
 					{"udpu", "UDP Unicast (UDPU)"}}})...),
 		settings("Multicast", root, "cman multicast", multicastFields...),
@@ -147,15 +152,15 @@ func ringDialog(root *xmldoc.Element) *dialog {
 	multicast.Help = knetNote
 	d := newDialog("Redundant Ring Configuration", func(e *editor) string {
 		for _, row := range rows {
-			switch name := row.get("name"); {
+			name := row.get("name")
+			switch {
 			case name.on() != rows[0].get("name").on():
 				e.fail(errors.New("give an alternate name to all nodes, or to none"))
-			case !name.changed():
-			case !name.on():
+			case name.changed() && !name.on():
 				e.ccs("rmalt", row.Title)
-			case name.Was == "":
+			case name.changed() && name.Was == "":
 				e.ccs("addalt", row.Title, name.Value)
-			default:
+			case name.changed():
 				e.update(row)
 			}
 		}
@@ -223,7 +228,7 @@ func (r *request) qdiskDialog(root *xmldoc.Element) *dialog {
 		field{Attr: "label", Label: "By Device Label", Help: "The label that you gave to mkqdisk."},
 		field{Attr: "device", Label: "By Filesystem Path to Device (deprecated)"})
 	score := settings("Score and Timing", root, "quorumd",
-		expert("interval votes tko tko_up upgrade_wait=2 master_wait master_wins cman_label status_file "+
+		advancedFields("interval votes tko tko_up upgrade_wait=2 master_wait master_wins cman_label status_file "+
 			"max_error_cycles=0 scheduler=rr priority reboot=1 use_uptime=1 stop_cman=0 paranoid=0 io_timeout=0 "+
 			"allow_kill=1",
 			field{Attr: "min_score", Label: "Minimum Total Score", Kind: number,

@@ -14,7 +14,7 @@ func (r *request) domainsPage() error {
 		Title: "Failover Domains", Lead: "A domain says which nodes a service group prefers.", Tab: "failovers",
 		Search: "Find a domain", Buttons: r.addButton("domain"), Cards: []*card{table},
 	}
-	for _, d := range r.found(p, element(root, "rm", "failoverdomains").Elements()) {
+	for _, d := range r.searchPage(p, element(root, "rm", "failoverdomains").Elements()) {
 		var members []string
 		for _, m := range d.Elements() {
 			name := nameOf(m)

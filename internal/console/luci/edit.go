@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -148,7 +149,7 @@ func (r *request) serveDialog(p *page, doc *xmldoc.Document, d *dialog) error {
 
 // addButton opens a dialog for something new.
 func (r *request) addButton(dialog string) []button {
-	return r.only(mayConfigure, button{Label: "Add", Style: "primary", Href: r.url("edit/" + dialog)})
+	return r.ifPermitted(access.Configure, button{Label: "Add", Style: "primary", Href: r.url("edit/" + dialog)})
 }
 
 func (r *request) dialogButton(label, dialog string, e *xmldoc.Element) button {
@@ -161,7 +162,7 @@ func (r *request) deleteButton(label string, e *xmldoc.Element) button {
 
 // rowButtons are Edit and Delete.
 func (r *request) rowButtons(dialog string, e *xmldoc.Element) []button {
-	return r.only(mayConfigure, r.dialogButton("Edit", dialog, e), r.deleteButton("Delete", e))
+	return r.ifPermitted(access.Configure, r.dialogButton("Edit", dialog, e), r.deleteButton("Delete", e))
 }
 
 // branchButtons adds Up, Down and Remove to the buttons of an element in a tree.
@@ -173,7 +174,7 @@ func (r *request) branchButtons(e *xmldoc.Element, buttons ...button) []button {
 				button{Label: capital(way), Of: nameOf(e), Post: r.url("move", "at", placeOf(e), "way", way)})
 		}
 	}
-	return r.only(mayConfigure, append(buttons, r.deleteButton("Remove", e))...)
+	return r.ifPermitted(access.Configure, append(buttons, r.deleteButton("Remove", e))...)
 }
 
 // editElement proposes a change that needs no form. The review is its confirmation.
@@ -189,7 +190,7 @@ func (r *request) editElement(edit func(*editor, *xmldoc.Element) string) error 
 	}
 	if err := r.propose(doc, func(e *editor) string { return edit(e, at) }); err != nil {
 		r.failure = err
-		r.tell(bad, "%s", sentence(err))
+		r.notify(bad, "%s", sentence(err))
 	}
 	return r.redirect(back)
 }

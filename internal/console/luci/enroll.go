@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -68,18 +69,18 @@ func (s *Server) greet(ctx context.Context, all []*candidate) error {
 // for a new one.
 func (s *Server) authenticate(ctx context.Context, user string, all []*candidate, own *cluster) error {
 	return forEach(all, func(n *candidate) error {
-		if s.taken(n.Node, own) {
+		if s.isEnrolledElsewhere(n.Node, own) {
 			return errors.New("luci already knows this machine as a node of a cluster; " +
 				"to add a missing node, choose Connect on its page")
 		}
-		hello, err := s.passOn(ctx, user, s.client(n.Node, ""), n)
+		hello, err := s.relayPassword(ctx, user, s.client(n.Node, ""), n)
 		n.cluster = hello.Cluster
 		return err
 	})
 }
 
-// taken reports whether the machine is known in another cluster, or by another name.
-func (s *Server) taken(n Node, own *cluster) bool {
+// isEnrolledElsewhere reports whether the machine is known in another cluster, or by another name.
+func (s *Server) isEnrolledElsewhere(n Node, own *cluster) bool {
 	return slices.ContainsFunc(s.allClusters(), func(c *cluster) bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -130,7 +131,7 @@ func (s *Server) register(name string, all []*candidate) (*cluster, error) {
 	}
 	// Somebody may have removed the file of an earlier cluster by hand.
 	if err := s.endGrants(name, "an earlier cluster had this name",
-		func(permission) bool { return true }); err != nil {
+		func(access.Permission) bool { return true }); err != nil {
 		return nil, err
 	}
 	rec := record{Name: name}
@@ -211,7 +212,7 @@ func (r *request) enrolDetails(f *form, all []*candidate) (details []string) {
 			}
 		}
 	}
-	if r.c == nil && !r.may(mayAdminister) {
+	if r.c == nil && !r.may(access.Administer) {
 		details = append(details, r.user.Name+" gets every permission for the cluster")
 	}
 	return details
@@ -297,7 +298,7 @@ func (r *request) enroll(p *page, known []Node, done func([]*candidate) (next st
 	}
 	all, err := candidates(rows, head.get("allSameCheckBox").on())
 	if err == nil {
-		r.did = "Read the certificates of " + describeNodes(all)
+		r.action = "Read the certificates of " + describeNodes(all)
 		err = r.record()
 	}
 	if err == nil {
@@ -307,7 +308,7 @@ func (r *request) enroll(p *page, known []Node, done func([]*candidate) (next st
 		if !r.trusted(p, all) {
 			return r.show(p)
 		}
-		r.did = p.Title + ": " + describeNodes(all)
+		r.action = p.Title + ": " + describeNodes(all)
 		err = r.record(r.enrolDetails(p.Form, all)...)
 	}
 	if err == nil {
@@ -324,15 +325,15 @@ func (r *request) enroll(p *page, known []Node, done func([]*candidate) (next st
 	return r.redirect(next)
 }
 
-// own gives the user every permission for a cluster that they have brought.
-func (r *request) own(c *cluster, doc *xmldoc.Document, v version) error {
+// takeOwnership gives the user every permission for a cluster that they have brought.
+func (r *request) takeOwnership(c *cluster, doc *xmldoc.Document, v version) error {
 	r.SetPathValue("cluster", c.name) // for the audit log
-	c.adopt(doc, "", v)
-	if r.may(mayAdminister) {
+	c.setConfig(doc, "", v)
+	if r.may(access.Administer) {
 		return nil
 	}
 	return r.s.updateUser(r.user.Name, false, func(u *user) error {
-		u.Clusters[c.name] = rolePermissions("owner")
+		u.Clusters[c.name] = access.OfRole("owner")
 		return nil
 	})
 }
@@ -356,7 +357,7 @@ func (r *request) setUp(c *cluster, doc *xmldoc.Document, all []*candidate, s *s
 			c.snapshot().peer(n.Name), client.Setup(doc, o)...)
 	})
 	if r.failure != nil {
-		r.tell(bad, "%s Use Add to try again.", sentence(r.failure))
+		r.notify(bad, "%s Use Add to try again.", sentence(r.failure))
 	}
 }
 
@@ -382,14 +383,14 @@ func (r *request) createPage() error {
 		}
 		o, names := client.SetupOptions{NewCluster: true, Key: client.NewKey()}, []string{}
 		for _, n := range all {
-			current, err := r.s.client(n.Node, "").Current(r.Context())
+			current, err := r.s.client(n.Node, "").HasModule(r.Context())
 			if err != nil {
 				return "", err
 			}
 			names = append(names, n.Name)
 			if !current {
 				o.Key = nil
-				r.tell(busy, "Node %s runs an older release that cannot take a key from luci, "+
+				r.notify(busy, "Node %s runs an older release that cannot take a key from luci, "+
 					"so the cluster gets no secret key.", n.Name)
 			}
 		}
@@ -398,7 +399,7 @@ func (r *request) createPage() error {
 			return "", err
 		}
 		doc := client.NewConfig(name, names)
-		if err := r.own(c, doc, version{User: r.user.Name, Title: "Create the cluster"}); err != nil {
+		if err := r.takeOwnership(c, doc, version{User: r.user.Name, Title: "Create the cluster"}); err != nil {
 			return "", err
 		}
 		r.setUp(c, doc, all, setup, o)
@@ -419,7 +420,7 @@ func (r *request) importPage() error {
 		if len(all) < len(nodeNames(doc)) {
 			next += "connect"
 		}
-		return next, r.own(c, doc, version{})
+		return next, r.takeOwnership(c, doc, version{})
 	})
 }
 
@@ -497,7 +498,7 @@ func (r *request) publishNodes(source *peer, base *xmldoc.Document, e *editor) e
 	if err := r.record(script(source.Host, []change{{Commands: e.commands}})...); err != nil {
 		return err
 	}
-	return r.publish(source, base, e.doc, r.did)
+	return r.publish(source, base, e.doc, r.action)
 }
 
 func (r *request) deleteNodes() error {
@@ -525,7 +526,7 @@ func (r *request) deleteNodes() error {
 					"They lose their copies of the " +
 					"cluster's secrets and all trust, and the cluster gets a new key."}}, "")
 	}
-	r.did = "Delete nodes " + strings.Join(names, ", ")
+	r.action = "Delete nodes " + strings.Join(names, ", ")
 	if err := r.record(); err != nil {
 		return err
 	}
@@ -546,7 +547,7 @@ func (r *request) deleteNodes() error {
 }
 
 func (r *request) deleteCluster(names []string) error {
-	if !r.may(mayRemove) {
+	if !r.may(access.RemoveCluster) {
 		return errForbidden
 	}
 	if !r.confirmed(r.c.name) {
@@ -555,19 +556,19 @@ func (r *request) deleteCluster(names []string) error {
 				Intro: "All nodes lose their cluster.conf, and luci deletes its history. This cannot be undone."}},
 			r.c.name)
 	}
-	r.did = "Delete the cluster"
+	r.action = "Delete the cluster"
 	if err := r.record("its nodes are " + strings.Join(names, ", ")); err != nil {
 		return err
 	}
 	if err := r.purge(names); err != nil {
 		return err
 	}
-	return r.forget()
+	return r.unregisterCluster()
 }
 
 // purge ends all trust in nodes, and removes them from luci.
 func (r *request) purge(names []string) error {
-	r.dismiss(names)
+	r.revokeDeletedNodes(names)
 	return r.c.store(func(rec *record) {
 		rec.Nodes = slices.DeleteFunc(rec.Nodes, func(n Node) bool { return slices.Contains(names, n.Name) })
 	})
@@ -581,17 +582,17 @@ func (r *request) removeCluster() error {
 					"luci forgets its nodes, its history, and " +
 					"everybody's permissions and pending changes for it."}}, "")
 	}
-	r.did = "Remove the cluster from luci"
+	r.action = "Remove the cluster from luci"
 	if err := r.record(); err != nil {
 		return err
 	}
-	r.giveUp()
-	return r.forget()
+	r.endOwnTrust()
+	return r.unregisterCluster()
 }
 
-// forget removes the cluster from luci. Permissions go first: another cluster may get
+// unregisterCluster removes the cluster from luci. Permissions go first: another cluster may get
 // the same name.
-func (r *request) forget() (err error) {
+func (r *request) unregisterCluster() (err error) {
 	s, c := r.s, r.c
 	s.enrolling.Lock()
 	defer s.enrolling.Unlock()
@@ -611,6 +612,6 @@ func (r *request) forget() (err error) {
 	if err != nil {
 		return err
 	}
-	r.tell(good, "luci no longer manages %s.", c.name)
+	r.notify(good, "luci no longer manages %s.", c.name)
 	return r.redirect("/cluster/")
 }

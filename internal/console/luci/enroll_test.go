@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/console/luci/access"
 )
 
 // TestImport_TrustAndOwner: no password goes out until the user has seen the certificate of each node at its address.
@@ -20,7 +22,11 @@ func TestImport_TrustAndOwner(t *testing.T) {
 	at2 := n2.contact().address() + " "
 	print1 := n1.reinstall(t)
 	print2 := n2.reinstall(t)
-	check(t, c.updateUser("ann", true, func(u *user) error { u.Global = []permission{mayImport}; return nil }))
+	check(t,
+		c.updateUser("ann", true, func(u *user) error {
+			u.Global = []access.Permission{access.ImportCluster}
+			return nil
+		}))
 	b := c.as("ann")
 	form := url.Values{"hostname0": {"n1"}, "riccihost0": {n1.Host}, "password0": {ricciPassword},
 		"hostname1": {"n2"}, "riccihost1": {n2.Host}, "password1": {ricciPassword}}
@@ -32,7 +38,7 @@ func TestImport_TrustAndOwner(t *testing.T) {
 	}
 	form["trusted"] = []string{at1 + print1, at2 + print2}
 	b.post("/import", form)
-	if diff := cmp.Diff(map[string][]permission{"c": rolePermissions("owner")},
+	if diff := cmp.Diff(map[string][]access.Permission{"c": access.OfRole("owner")},
 		must(c.user("ann")).Clusters); diff != "" {
 		t.Errorf("permissions (-want +got):\n%s", diff)
 	}
@@ -43,7 +49,7 @@ func TestImport_TrustAndOwner(t *testing.T) {
 func TestDeleteCluster(t *testing.T) {
 	c := newConsole(t)
 	n := c.manageStopped(sample("c", "n1"), "n1")[0]
-	ann, bob := c.as("ann", mayChangeNodes), c.as("bob", mayChangeNodes, mayRemove)
+	ann, bob := c.as("ann", access.ChangeNodes), c.as("bob", access.ChangeNodes, access.RemoveCluster)
 	send := func(b *browser, word string) *browser {
 		return b.post("/cluster/c/delete-nodes", url.Values{"name": {"n1"}, "confirmed": {"1"}, "word": {word}})
 	}

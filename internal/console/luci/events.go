@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/haobox/haobox/internal/console/luci/access"
 )
 
 // signal tells any number of goroutines that something has changed.
@@ -62,7 +64,7 @@ func (r *request) events() error {
 	changes, name := &r.s.changes, r.FormValue("cluster")
 	if name != "" {
 		c := r.s.cluster(name)
-		if c == nil || !r.user.may(mayView, name) {
+		if c == nil || !r.user.may(access.View, name) {
 			return errNotFound
 		}
 		changes = &c.changes
@@ -71,14 +73,21 @@ func (r *request) events() error {
 	r.w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back
 	out := http.NewResponseController(r.w)
 	_ = out.SetReadDeadline(time.Time{})
-	for seen := r.FormValue("since"); r.identify() && (name == "" || r.user.may(mayView, name)); seen = "" {
+	for seen := r.FormValue("since"); ; seen = "" {
+		loggedIn := r.identify() // It reads the user's permissions again.
+		if !loggedIn || name != "" && !r.user.may(access.View, name) {
+			break
+		}
 		count, change := changes.peek()
 		_ = out.SetWriteDeadline(r.s.now().Add(writeLimit))
 		if seen != strconv.Itoa(count) {
 			fmt.Fprint(r.w, "data: changed\n\n")
 		}
-		if out.Flush() != nil || !r.s.await(r.Context(), nil, eventPause) ||
-			!r.s.await(r.Context(), change, heartbeat) {
+		if out.Flush() != nil {
+			break
+		}
+		r.s.await(r.Context(), nil, eventPause)
+		if !r.s.await(r.Context(), change, heartbeat) {
 			break
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -30,7 +31,7 @@ func (b *browser) editWeb(pairs ...string) *browser {
 func TestTwoEditors(t *testing.T) {
 	c := newConsole(t)
 	n := c.manage(sample("c", "n1"), "n1")[0]
-	ann, bob := c.as("ann", mayConfigure), c.as("bob", mayConfigure)
+	ann, bob := c.as("ann", access.Configure), c.as("bob", access.Configure)
 
 	// Different fields of one form merge.
 	ann.editWeb(restarts, "3")
@@ -152,7 +153,8 @@ func lie(answer *xmldoc.Element) {
 			v.SetAttr("value",
 				`{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"config_version":1,
 				"problems":[{"level":"bad","text":`+why+`}],"release":"<blink>",
-				"nodes":[{"name":"n1","state":"online"},{"name":"\"'><blink>/?#","state":"online","fencing":"<blink>"}],
+				"nodes":[{"name":"n1","state":"online"},
+				{"name":"\"'><blink>/?#","state":"online","fencing":"<blink>"}],
 				"services":[{"name":"\"'><blink>/?#","state":"failed","level":"bad","reason":`+why+`}]}`)
 		case "timeline", "why", "plan", "fence_history":
 			v.Parent.Parent.Append(xmldoc.NewElement("API_error", "description", "<blink>no daemon"))
@@ -169,7 +171,7 @@ func TestHostileNode(t *testing.T) {
 	nodes[0].Tamper(func(*xmldoc.Element) {}, lie)
 	c.add(nodes)
 	c.as(root).click("c").awaits("<blink>mount").crawl()
-	c.as("guest", mayView).crawl()
+	c.as("guest", access.View).crawl()
 }
 
 func TestLoginEndsDuringForm(t *testing.T) {
@@ -230,7 +232,7 @@ func TestAddAndDeleteNodes(t *testing.T) {
 func TestEvents_EndWithThePermission(t *testing.T) {
 	c := newConsole(t)
 	c.manageStopped(sample("c", "n1"), "n1")
-	b := c.as("ann", mayView)
+	b := c.as("ann", access.View)
 	res := must(b.client.Get(b.address("/events?cluster=c")))
 	defer res.Body.Close()
 	stream := bufio.NewReader(res.Body)

@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -82,8 +83,8 @@ func paramField(p edit.Param) field {
 // yesOrNo is for switches whose default only the agent or the daemon knows.
 var yesOrNo = []option{{"", "Default"}, {"1", "Yes"}, {"0", "No"}}
 
-// belongs reports whether a parameter is for an instance, or else for its device.
-func belongs(p edit.Param, instance bool) bool {
+// isParamOf reports whether a parameter is for an instance, or else for its device.
+func isParamOf(p edit.Param, instance bool) bool {
 	if p.Deprecated || slices.Contains([]string{"help", "version", "name", "agent"}, p.Name) {
 		return false
 	}
@@ -101,7 +102,7 @@ func (r *request) fenceFields(agent string, e *xmldoc.Element) []field {
 		}
 		fields[i].Required = f.Required && e.Parent == nil // an old one may get it from elsewhere
 	}
-	meta, err := ask(r, r.state.speaker, func(c *client.Client, ctx context.Context) (*edit.Agent, error) {
+	meta, err := ask(r, r.state.contact, func(c *client.Client, ctx context.Context) (*edit.Agent, error) {
 		return c.FenceAgent(ctx, agent)
 	})
 	if err != nil { // an older node: offer what nearly all agents have
@@ -112,7 +113,7 @@ func (r *request) fenceFields(agent string, e *xmldoc.Element) []field {
 	}
 	known := len(fields) > 0
 	for _, p := range meta.Params {
-		if belongs(p, instance) && !hasField(fields, p.Name) {
+		if isParamOf(p, instance) && !hasField(fields, p.Name) {
 			f := paramField(p)
 			f.Advanced = known || !p.Required &&
 				!slices.ContainsFunc(newerNames, func(o option) bool { return o.Value == p.Name || o.Label == p.Name })
@@ -135,7 +136,7 @@ func (r *request) addDeviceDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	agent := r.chosen()
 	if agent == "" {
 		types := fenceTypes
-		if names, err := ask(r, r.state.speaker, (*client.Client).FenceAgentNames); err == nil {
+		if names, err := ask(r, r.state.contact, (*client.Client).FenceAgentNames); err == nil {
 			types = slices.Clone(fenceTypes[:2]) // ours are always there
 			for _, name := range names {
 				if labelOf(types, name) == "" {
@@ -225,7 +226,7 @@ func nodesUsing(doc *xmldoc.Document, device string) (names []string) {
 // methodsCard is the editor for the fencing of a node.
 func (r *request) methodsCard(node *xmldoc.Element) *card {
 	c := &card{Title: "Fence Devices", Help: "Methods are tried in this order. A method works if all its devices do.",
-		Buttons: r.only(mayConfigure, r.dialogButton("Add Fence Method", "method", node),
+		Buttons: r.ifPermitted(access.Configure, r.dialogButton("Add Fence Method", "method", node),
 			r.dialogButton("Add Unfencing", "instance", node))}
 	instances := func(parent *xmldoc.Element) (out []branch) {
 		for _, d := range parent.Elements() {
@@ -254,7 +255,7 @@ func (r *request) methodsCard(node *xmldoc.Element) *card {
 
 // proofs returns what the fence devices have answered. All members know the same.
 func (r *request) proofs() []api.DeviceProof {
-	proofs, _ := ask(r, r.state.speaker, (*client.Client).FenceProofs) // a node that does not answer proves nothing
+	proofs, _ := ask(r, r.state.contact, (*client.Client).FenceProofs) // a node that does not answer proves nothing
 	return proofs
 }
 
@@ -266,7 +267,9 @@ func (r *request) proofCell(proofs []api.DeviceProof, device string, nodes ...st
 			continue
 		}
 		if !p.OK {
-			return cell{Level: bad, Text: "Failed " + r.ago(p.Time), Note: r.counted(p.Node + ": " + r.hide(p.Detail))}
+			return cell{
+				Level: bad, Text: "Failed " + r.ago(p.Time), Note: r.chargePage(p.Node + ": " + r.redact(p.Detail)),
+			}
 		}
 		c = cell{Level: good, Text: "Worked " + r.ago(p.Time)}
 		open = slices.DeleteFunc(open, func(n string) bool { return n == p.Node })
@@ -288,12 +291,13 @@ func (r *request) fencesPage() error {
 	return r.show(&page{Title: "Fence Devices", Tab: "fences", Live: true, Cards: []*card{table, r.fenceHistory()},
 		Lead: "A check asks each device for the status of each node. It switches nothing off. " +
 			"The cluster also checks by itself.",
-		Buttons: slices.Concat(r.only(mayRunNodes, button{Label: "Check Now", Post: r.url("fence-check")}),
-			r.only(mayConfigure, button{Label: "Set a Secret", Href: r.url("secret")}), r.addButton("fence"))})
+		Buttons: slices.Concat(r.ifPermitted(access.RunNodes, button{Label: "Check Now", Post: r.url("fence-check")}),
+			r.ifPermitted(access.Configure, button{Label: "Set a Secret", Href: r.url("secret")}),
+			r.addButton("fence"))})
 }
 
 func (r *request) fenceHistory() *card {
-	ops, err := ask(r, r.state.speaker, (*client.Client).FenceHistory)
+	ops, err := ask(r, r.state.contact, (*client.Client).FenceHistory)
 	if err != nil {
 		return &card{Title: "Fence History", Notices: []notice{{unknown, sentence(err)}}}
 	}
@@ -302,7 +306,7 @@ func (r *request) fenceHistory() *card {
 		result, by := cell{Level: good, Text: "Fenced"}, fmt.Sprint("node ", op.Master)
 		if !op.OK {
 			result = cell{Level: bad, Text: "Failed, " + count(max(op.Attempts, 1), "attempt"),
-				Note: r.hide(cmp.Or(op.Detail, op.Code.String()))}
+				Note: r.redact(cmp.Or(op.Detail, op.Code.String()))}
 		}
 		if n := r.state.conf.NodeByID(int(op.Master)); n != nil {
 			by = n.Name
@@ -334,14 +338,14 @@ func (r *request) fencePage() error {
 }
 
 func (r *request) checkFencing() error {
-	r.did = "Check the fence devices"
-	if r.state.speaker == nil {
+	r.action = "Check the fence devices"
+	if r.state.contact == nil {
 		return errNoNode
 	}
 	if err := r.record(); err != nil {
 		return err
 	}
-	if _, err := r.state.speaker.client.CheckFencing(r.Context()); err != nil {
+	if _, err := r.state.contact.client.CheckFencing(r.Context()); err != nil {
 		return err
 	}
 	return r.redirect(r.url("fences"))

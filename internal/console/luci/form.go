@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// The kinds of fields. A field without one is text, or a menu if it has options.
+// These are the kinds of fields. A field without one is text, or a menu if it has options.
 const (
 	number   = "number"
 	secret   = "password"
@@ -94,8 +94,10 @@ func (f *field) attribute() string {
 	return cmp.Or(f.Value, "0")
 }
 
-// shown is an attribute's value for somebody who may configure.
-func shown(element, attr, value string) string { return config.RedactValue(element, attr, value) }
+// redactedValue is an attribute's value for somebody who may configure.
+func redactedValue(element, attr, value string) string {
+	return config.RedactValue(element, attr, value)
+}
 
 // section is a group of fields. With Row they stand side by side.
 type section struct {
@@ -115,7 +117,7 @@ func bind(title, prefix string, e *xmldoc.Element, fields ...field) *section {
 		if f.Attr == "" {
 			continue
 		}
-		f.Name, f.Value = prefix+f.Attr, shown(e.Name, f.Attr, e.Get(f.Attr))
+		f.Name, f.Value = prefix+f.Attr, redactedValue(e.Name, f.Attr, e.Get(f.Attr))
 		f.Label = cmp.Or(f.Label, f.Attr)
 		f.Advanced = f.Advanced && f.Value == ""
 		switch name, named := secrets.Named(f.Value); {
@@ -181,7 +183,7 @@ func (r *request) read(f *form) bool {
 			x := &s.Fields[i]
 			if x.Attr != "" && x.Attr != "name" && x.Kind == "" && x.Options == nil && !x.Fixed && r.state != nil {
 				// a password of the cluster may stand in it; unchanged fields are never written
-				x.Value = r.hide(x.Value)
+				x.Value = r.redact(x.Value)
 			}
 			x.Was = x.Value
 			if !r.posted() || x.Fixed {
@@ -227,15 +229,18 @@ func (r *request) readField(f *field) {
 // maxValue bounds what is typed into a field, in bytes.
 const maxValue = 4096
 
+// fault returns what is wrong with the value, or "". Only a changed value has to be one that the field allows.
 func (f *field) fault() string {
-	_, notNumber := strconv.Atoi(f.Value)
 	switch {
 	case f.Value == "" && f.Required:
 		return "This field is required."
-	case f.Value == "":
 	case len(f.Value) > maxValue || strings.ContainsFunc(f.Value, unicode.IsControl):
 		return "This is too long, or has a control character in it."
-	case !f.changed():
+	case f.Value == "" || !f.changed():
+		return ""
+	}
+	_, notNumber := strconv.Atoi(f.Value)
+	switch {
 	case f.Kind == number && notNumber != nil:
 		return "Enter a whole number."
 	case f.Options != nil && labelOf(f.Options, f.Value) == "":
@@ -261,9 +266,9 @@ func (r *request) serveForm(p *page, submit func() (next string, err error)) err
 	return r.show(p)
 }
 
-// typed shows the changed fields of a form that cannot come back, because somebody has
+// typedValues shows the changed fields of a form that cannot come back, because somebody has
 // deleted what it edits.
-func (r *request) typed() []*card {
+func (r *request) typedValues() []*card {
 	c := &card{Title: "What You Typed", Head: []string{"Field", "Value"}}
 	for _, name := range slices.Sorted(maps.Keys(r.PostForm)) {
 		if value := r.PostForm.Get(name); value != "" && r.PostForm.Has("was."+name) &&
@@ -272,7 +277,7 @@ func (r *request) typed() []*card {
 				strings.HasPrefix(r.PostForm.Get("was."+name), secrets.Prefix) {
 				value = masked
 			}
-			c.add(cell{Text: name}, cell{Text: shown("", name, value)})
+			c.add(cell{Text: name}, cell{Text: redactedValue("", name, value)})
 		}
 	}
 	if c.Rows == nil {

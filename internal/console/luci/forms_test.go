@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/platform/rapidtest"
 )
 
@@ -75,14 +76,20 @@ func TestManual(t *testing.T) {
 <quorumd label="QDISK"><heuristic program="ping -c1 gw"/></quorumd>
 <cman expected_votes="3"/>
 <clusternodes>
-<clusternode name="CNODE1" votes="1" nodeid="1"><fence><method name="ZVMFENCE"><device name="ZVMPOWER" port="CNODE1"/></method></fence></clusternode>
-<clusternode name="CNODE2" votes="1" nodeid="2"><fence><method name="ZVMFENCE"><device name="ZVMPOWER" port="CNODE2"/></method></fence></clusternode>
+<clusternode name="CNODE1" votes="1" nodeid="1">
+<fence><method name="ZVMFENCE"><device name="ZVMPOWER" port="CNODE1"/></method></fence></clusternode>
+<clusternode name="CNODE2" votes="1" nodeid="2">
+<fence><method name="ZVMFENCE"><device name="ZVMPOWER" port="CNODE2"/></method></fence></clusternode>
 </clusternodes>
-<fencedevices><fencedevice name="ZVMPOWER" agent="fence_zvmip" ipaddr="vm" login="CMANAGER" passwd="vm-hush"/></fencedevices>
+<fencedevices>
+<fencedevice name="ZVMPOWER" agent="fence_zvmip" ipaddr="vm" login="CMANAGER" passwd="vm-hush"/></fencedevices>
 <rm><failoverdomains><failoverdomain name="ZHA_FAILOVER" restricted="0" ordered="0" nofailback="1">
 <failoverdomainnode name="CNODE1"/><failoverdomainnode name="CNODE2"/></failoverdomain></failoverdomains>
-<resources><apache name="ZHA-WEB"/><clusterfs name="ZHA-GFS" mountpoint="/var/www/html" device="/dev/ha" fstype="gfs2" fsid="37908"/><ip address="172.17.16.3/24"/></resources>
-<service name="WEB" domain="ZHA_FAILOVER" recovery="relocate"><apache ref="ZHA-WEB"/><clusterfs ref="ZHA-GFS"/><ip ref="172.17.16.3/24"/></service>
+<resources><apache name="ZHA-WEB"/>
+<clusterfs name="ZHA-GFS" mountpoint="/var/www/html" device="/dev/ha" fstype="gfs2" fsid="37908"/>
+<ip address="172.17.16.3/24"/></resources>
+<service name="WEB" domain="ZHA_FAILOVER" recovery="relocate">
+<apache ref="ZHA-WEB"/><clusterfs ref="ZHA-GFS"/><ip ref="172.17.16.3/24"/></service>
 </rm></cluster>`
 	dump := func(text string) string { return string(config.Dump(must(config.Parse("", []byte(text))))) }
 	for _, n := range nodes {
@@ -99,7 +106,7 @@ func TestForms(t *testing.T) {
 	conf := strings.Replace(sample("c", "n1", "n2"), `<script name="web" file="/etc/init.d/web"/>`,
 		`<ip ref="10.0.0.1/24"/>`, 1)
 	n := c.manageStopped(conf, "n1", "n2")[1]
-	b := c.as("ann", mayConfigure).click("c")
+	b := c.as("ann", access.Configure).click("c")
 	gives := func(texts ...string) { t.Helper(); b.apply(); n.has(t, texts...) }
 
 	b.click("Fence Devices", "Edit").fill("SNA Authorized User Name", "you").click("Submit")

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/haobox/haobox/internal/console/luci/access"
 )
 
 // A group has the same record as a user, and the same pages. The beginning of a name says
@@ -59,7 +61,7 @@ func (s *Server) groupsOf(o *origin) (groups []*user) {
 // hasPermission reports whether the user may do anything, by an own permission or by a group's.
 func (u *user) hasPermission() bool {
 	for cluster := range u.Clusters {
-		if u.may(mayView, cluster) {
+		if u.may(access.View, cluster) {
 			return true
 		}
 	}
@@ -69,7 +71,7 @@ func (u *user) hasPermission() bool {
 // administersBy reports whether a record is the user's own, or a group that makes the user an administrator.
 func (u *user) administersBy(name string) bool {
 	return u.Name == name ||
-		slices.ContainsFunc(u.groups, func(g *user) bool { return g.Name == name && g.may(mayAdminister, "") })
+		slices.ContainsFunc(u.groups, func(g *user) bool { return g.Name == name && g.may(access.Administer, "") })
 }
 
 func (r *request) addGroupPage() error {
@@ -86,7 +88,7 @@ func (r *request) addGroupPage() error {
 			return "", errors.New("choose the kind of the group")
 		}
 		name := s.get("kind").Value + s.get("name").Value
-		r.did = "Add " + name
+		r.action = "Add " + name
 		if err := r.record(); err != nil {
 			return "", err
 		}
@@ -129,10 +131,10 @@ func (s *Server) grant(name string, words []string, give bool) error {
 // readWord splits a word of Grant. cluster is "" for a role, and for a permission that is not given per cluster.
 func readWord(word string) (cluster, p string) {
 	if word == "admin" {
-		return "", string(mayAdminister)
+		return "", string(access.Administer)
 	}
 	dot := strings.LastIndexByte(word, '.')
-	if i := strings.Index(word, "."+string(mayRun(""))); i >= 0 {
+	if i := strings.Index(word, "."+string(access.RunService(""))); i >= 0 {
 		dot = i // The name of a service group may have dots.
 	}
 	if dot <= 0 {
@@ -144,21 +146,22 @@ func readWord(word string) (cluster, p string) {
 // holds reports whether a user has the permission that a word of Grant names, in whatever way.
 func (u *user) holds(word string) bool {
 	cluster, p := readWord(word)
-	_, single := permission(p).service()
-	return rolePermissions(word) == nil && (u.may(permission(p), cluster) || single && u.may(mayRunServices, cluster))
+	_, single := access.Permission(p).Service()
+	return access.OfRole(word) == nil &&
+		(u.may(access.Permission(p), cluster) || single && u.may(access.RunServices, cluster))
 }
 
 func (s *Server) grantWord(u *user, word string, give bool) error {
 	cluster, p := readWord(word)
-	service, single := permission(p).service()
+	service, single := access.Permission(p).Service()
 	switch {
 	case cluster == "" && labelOf(globalPermissions, p) != "":
-		u.Global = with(u.Global, permission(p), give)
-	case rolePermissions(word) != nil && give:
+		u.Global = access.With(u.Global, access.Permission(p), give)
+	case access.OfRole(word) != nil && give:
 		u.Role = word
-	case rolePermissions(word) != nil && u.Role != word:
+	case access.OfRole(word) != nil && u.Role != word:
 		return fmt.Errorf("%s does not have the role %s", u.Name, word)
-	case rolePermissions(word) != nil:
+	case access.OfRole(word) != nil:
 		u.Role = ""
 	case cluster == "" || labelOf(clusterPermissions, p) == "" && !single:
 		return fmt.Errorf("%q is not a permission; luci(8) lists them", word)
@@ -167,7 +170,7 @@ func (s *Server) grantWord(u *user, word string, give bool) error {
 	case single && give && !s.hasService(cluster, service):
 		return fmt.Errorf("the cluster %s has no service group %q", cluster, service)
 	default:
-		u.Clusters[cluster] = with(u.Clusters[cluster], permission(p), give)
+		u.Clusters[cluster] = access.With(u.Clusters[cluster], access.Permission(p), give)
 		if len(u.Clusters[cluster]) == 0 {
 			delete(u.Clusters, cluster)
 		}
@@ -178,13 +181,4 @@ func (s *Server) grantWord(u *user, word string, give bool) error {
 // hasService reports whether the last known cluster.conf of a cluster has a service group that can be given singly.
 func (s *Server) hasService(name, service string) bool {
 	return grantable((&cluster{s: s, name: name}).lastKnown())[service]
-}
-
-// with returns a set of permissions with p, or without.
-func with(has []permission, p permission, on bool) []permission {
-	has = slices.DeleteFunc(has, func(other permission) bool { return other == p })
-	if on {
-		return append(has, p)
-	}
-	return has
 }

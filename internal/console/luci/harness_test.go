@@ -25,7 +25,9 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/server"
@@ -82,7 +84,7 @@ func (m machine) reinstall(t *testing.T) string {
 	check(t, os.Remove(m.Root+file))
 	m.StartListener()
 	block, _ := pem.Decode([]byte(m.Read(file)))
-	return server.Fingerprint(block.Bytes)
+	return trust.ID(block.Bytes)
 }
 
 // has waits until the node's cluster.conf has each text, or lacks it if it begins with "!".
@@ -310,7 +312,7 @@ func (c *console) browser() *browser {
 }
 
 // as returns a browser that is logged in, with permissions for the cluster "c".
-func (c *console) as(name string, may ...permission) *browser {
+func (c *console) as(name string, may ...access.Permission) *browser {
 	check(c.t, c.updateUser(name, true, func(u *user) error { u.Clusters["c"] = may; return nil }))
 	return c.browser().open("/").login(name, userPassword).sees("Homebase")
 }
@@ -440,8 +442,10 @@ func (b *browser) values(button *html.Node) url.Values {
 	values := url.Values{}
 	for _, n := range append(tags(b.doc, "input", "option"), button) {
 		box := attr(n, "type") == checkbox || attr(n, "type") == radio
+		if box && !flag(n, "checked") || b.formOf(n) != b.formOf(button) {
+			continue
+		}
 		switch {
-		case box && !flag(n, "checked"), b.formOf(n) != b.formOf(button):
 		case flag(n, "selected"):
 			values.Add(attr(n.Parent, "name"), attr(n, "value"))
 		case flag(n, "name"):

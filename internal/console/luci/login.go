@@ -23,20 +23,25 @@ const (
 	wrongPause = time.Second
 )
 
-// login is a browser that has shown who it is. Server.mu guards used, doubted and notices.
+// login is a browser that has shown who it is. Server.mu guards usedAt, unconfirmedSince and notices.
 type login struct {
 	*origin
 	// id names the login on the page Logins. It opens nothing.
-	id, from    string
-	user, salt  string
-	began, used time.Time
-	// doubted is since when luci gets no answer about the account.
-	doubted time.Time
+	id string
+	// from is the address of the browser at the login.
+	from string
+	user string
+	// salt is that of the user's record at the login. A new password changes it, which ends the login.
+	salt    string
+	beganAt time.Time
+	usedAt  time.Time
+	// unconfirmedSince is since when luci gets no answer about the account. It is zero while it gets answers.
+	unconfirmedSince time.Time
 	// notices wait for the next page.
 	notices []notice
 }
 
-func (s *Server) expired(l *login) bool { return s.now().After(s.end(l)) }
+func (s *Server) expired(l *login) bool { return s.now().After(s.expiry(l)) }
 
 // loginKey is a hash, so the time that a lookup takes says nothing about cookies.
 func (r *request) loginKey() (key [sha256.Size]byte) {
@@ -57,13 +62,13 @@ func (r *request) identify() bool {
 	l := r.s.logins[r.loginKey()]
 	valid := l != nil && !r.s.expired(l)
 	if valid && !r.background() {
-		l.used = r.s.now()
+		l.usedAt = r.s.now()
 	}
 	r.s.mu.Unlock()
 	if !valid {
 		return false
 	}
-	u := r.s.owner(l)
+	u := r.s.userOf(l)
 	if u == nil {
 		return false
 	}
@@ -82,7 +87,7 @@ func (r *request) setCookie(value string, maxAge int) {
 func (r *request) beginLogin(u *user) {
 	token, now := rand.Text(), r.s.now()
 	r.user, r.login = u, &login{
-		origin: u.origin, id: rand.Text(), from: r.RemoteAddr, user: u.Name, salt: u.Salt, began: now, used: now,
+		origin: u.origin, id: rand.Text(), from: r.RemoteAddr, user: u.Name, salt: u.Salt, beganAt: now, usedAt: now,
 	}
 	r.s.mu.Lock()
 	defer r.s.mu.Unlock()
@@ -94,7 +99,7 @@ func (r *request) beginLogin(u *user) {
 
 func (r *request) logout() error {
 	if r.identify() {
-		r.did = "Log out"
+		r.action = "Log out"
 	}
 	r.s.mu.Lock()
 	delete(r.s.logins, r.loginKey())
@@ -114,10 +119,10 @@ func (r *request) checkPassword(name, password string) (*user, error) {
 	if err != nil {
 		return nil, err
 	}
-	u, right, broken := r.s.verify(r.Context(), name, password)
+	u, right, failure := r.s.verify(r.Context(), name, password)
 	done()
-	if broken != nil {
-		r.s.warn("check the system password of "+name, broken)
+	if failure != nil {
+		r.s.warn("check the system password of "+name, failure)
 		return nil, errNoSystemCheck
 	}
 	if !right {
@@ -181,14 +186,14 @@ func (r *request) loginPage() error {
 	if err != nil {
 		r.status, v.Error = http.StatusTooManyRequests, sentence(err)
 		if !errors.Is(err, errGuessing) { // or anybody could fill the disk
-			r.status, r.did, r.failure = http.StatusUnauthorized, "Log in as "+v.Name, err
+			r.status, r.action, r.failure = http.StatusUnauthorized, "Log in as "+v.Name, err
 			if _, err := r.s.user(v.Name); err != nil {
-				r.did = "Log in as an unknown user" // the name may be a password in the wrong field
+				r.action = "Log in as an unknown user" // the name may be a password in the wrong field
 			}
 		}
 		return r.showLogin(v)
 	}
-	r.did = "Log in"
+	r.action = "Log in"
 	r.beginLogin(u)
 	r.rememberBrowser(v.Name)
 	if v.Resume == "" {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/util/gate"
 )
 
@@ -154,8 +155,8 @@ func TestSetPassword(t *testing.T) {
 	var salts []string
 	for _, step := range []struct {
 		admin bool
-		want  []permission
-	}{{false, nil}, {true, []permission{mayAdminister}}, {true, []permission{mayAdminister}}} {
+		want  []access.Permission
+	}{{false, nil}, {true, []access.Permission{access.Administer}}, {true, []access.Permission{access.Administer}}} {
 		check(t, c.SetPassword("ann", "12345678", step.admin))
 		u := must(c.user("ann"))
 		if !slices.Equal(u.Global, step.want) || slices.Contains(salts, u.Salt) {
@@ -266,7 +267,7 @@ func TestServe_ActionsOutliveTheBrowser(t *testing.T) {
 		r := &request{s: c.Server, Request: must(http.NewRequestWithContext(gone, method, "/", http.NoBody))}
 		r.AddCookie(b.client.Jar.Cookies(b.at)[0])
 		if err := r.dispatch(
-			route{"/a", loggedIn, func(r *request) error { return r.Context().Err() }}); !errors.Is(err, want) {
+			route{"/a", access.LoggedIn, func(r *request) error { return r.Context().Err() }}); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", method, err, want)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -42,7 +43,7 @@ func (r *request) nodeButtons(node string, verbs ...string) (out []button) {
 				})
 		}
 	}
-	return r.only(mayRunNodes, out...)
+	return r.ifPermitted(access.RunNodes, out...)
 }
 
 func (r *request) selectedNodes() ([]string, error) {
@@ -70,7 +71,7 @@ func (r *request) nodeAction() error {
 		}
 		return r.confirm(p, word)
 	}
-	r.did = v.label + ": " + strings.Join(names, ", ")
+	r.action = v.label + ": " + strings.Join(names, ", ")
 	if err := r.record(); err != nil {
 		return err
 	}
@@ -89,7 +90,7 @@ func (r *request) startNodeTask(v nodeVerb, name string) error {
 	case "leave":
 		steps[0] = client.StopNode()
 	case "standby", "resume":
-		on, steps[0] = r.state.speaker, client.Standby(name, v.name == "standby")
+		on, steps[0] = r.state.contact, client.Standby(name, v.name == "standby")
 	case "fence":
 		i := slices.IndexFunc(r.state.peers, func(p *peer) bool {
 			return p.Name != name && p.status != nil && r.state.member(p.Name)
@@ -99,14 +100,14 @@ func (r *request) startNodeTask(v nodeVerb, name string) error {
 		}
 		on, steps[0] = r.state.peers[i], client.FenceNode(name)
 	}
-	if on == nil && r.state.speaker != nil {
+	if on == nil && r.state.contact != nil {
 		return fmt.Errorf("%s: %w", name, errNotConnected)
 	}
 	return r.c.start(r.Context(), r.user.Name, v.label+": "+name, on, steps...)
 }
 
-// contact returns a node's uptime, as DD:HH:MM:SS, and its host.
-func (r *request) contact(name string) (uptime, host cell) {
+// uptimeAndHost returns a node's uptime, as DD:HH:MM:SS, and its host.
+func (r *request) uptimeAndHost(name string) (uptime, host cell) {
 	p := r.state.peer(name)
 	switch {
 	case p == nil:
@@ -123,14 +124,15 @@ func (r *request) contact(name string) (uptime, host cell) {
 func (r *request) nodesPage() error {
 	table := &card{Head: []string{"", "Node Name", "Node ID", "Votes", "Status", "Uptime", "Hostname"},
 		Buttons: append(r.nodeButtons("", "reboot", "join", "leave"),
-			r.only(mayChangeNodes, button{Label: "Delete", Style: "danger", Post: r.url("delete-nodes")})...)}
+			r.ifPermitted(access.ChangeNodes,
+				button{Label: "Delete", Style: "danger", Post: r.url("delete-nodes")})...)}
 	for _, n := range r.state.conf.Nodes {
-		uptime, host := r.contact(n.Name)
+		uptime, host := r.uptimeAndHost(n.Name)
 		table.add(cell{Tick: n.Name}, r.link("nodes", n.Name), cell{Text: strconv.Itoa(n.ID)},
 			cell{Text: strconv.Itoa(n.Votes)}, r.state.nodeState(n.Name), uptime, host)
 	}
 	return r.show(&page{Title: "Nodes", Tab: "nodes", Live: true, Cards: []*card{table},
-		Buttons: r.only(mayChangeNodes, button{Label: "Add", Style: "primary", Href: r.url("add-nodes")})})
+		Buttons: r.ifPermitted(access.ChangeNodes, button{Label: "Add", Style: "primary", Href: r.url("add-nodes")})})
 }
 
 func (r *request) nodePage() error {
@@ -164,9 +166,10 @@ func (r *request) nodePage() error {
 
 func (r *request) propertiesCard(node *xmldoc.Element) *card {
 	c := &card{Title: "Properties", Half: true, Head: []string{"Property", "Value"},
-		Buttons: append(r.only(mayConfigure, r.dialogButton("Update Properties", "node", node)),
-			r.only(mayChangeNodes, button{Label: "Connect", Href: r.url("connect", "name", nameOf(node))})...)}
-	uptime, host := r.contact(nameOf(node))
+		Buttons: append(r.ifPermitted(access.Configure, r.dialogButton("Update Properties", "node", node)),
+			r.ifPermitted(access.ChangeNodes,
+				button{Label: "Connect", Href: r.url("connect", "name", nameOf(node))})...)}
+	uptime, host := r.uptimeAndHost(nameOf(node))
 	c.add(cell{Text: "Number of votes"}, cell{Text: cmp.Or(node.Get("votes"), "1")})
 	c.add(cell{Text: "ricci host"}, host)
 	if p := r.state.peer(nameOf(node)); p != nil {

@@ -44,7 +44,7 @@ const (
 	flowCookie   = cookieName + "-oidc"
 )
 
-// The limits of OpenID Connect, all ours.
+// These limits of OpenID Connect are ours.
 const (
 	// flowLimit is the time that a person has at the provider.
 	flowLimit = 10 * time.Minute
@@ -62,16 +62,16 @@ const (
 // relyingParty is luci's side of OpenID Connect.
 type relyingParty struct {
 	exchanges slots
-	// finding is held during the discovery, and guards the three fields below it.
-	finding sync.Mutex
-	found   *provider
-	missed  error
-	tried   time.Time
+	// discovering is held during the discovery, and guards the three fields below it.
+	discovering  sync.Mutex
+	found        *provider
+	discoveryErr error
+	triedAt      time.Time
 
-	mu     sync.Mutex
-	warned time.Time
-	// spent has the nonces of recent logins, with their times.
-	spent map[string]time.Time
+	mu       sync.Mutex
+	warnedAt time.Time
+	// usedNonces has the nonces of recent logins, with their times.
+	usedNonces map[string]time.Time
 }
 
 // provider is what the discovery has found.
@@ -83,10 +83,10 @@ type provider struct {
 	verifier *oidc.IDTokenVerifier
 }
 
-// guarded is a transport that uses only HTTPS, and takes only small answers.
-type guarded struct{ http.RoundTripper }
+// httpsOnly is a transport that uses only HTTPS, and takes only small answers.
+type httpsOnly struct{ http.RoundTripper }
 
-func (g guarded) RoundTrip(req *http.Request) (*http.Response, error) {
+func (g httpsOnly) RoundTrip(req *http.Request) (*http.Response, error) {
 	if req.URL.Scheme != "https" {
 		return nil, errors.New("luci talks to a provider only by HTTPS")
 	}
@@ -100,18 +100,18 @@ func (g guarded) RoundTrip(req *http.Request) (*http.Response, error) {
 // provider asks at the first need, so a provider that is down does not keep luci from starting.
 func (s *Server) provider() (*provider, error) {
 	rp, o := &s.relying, s.OIDC
-	rp.finding.Lock()
-	defer rp.finding.Unlock()
-	if rp.found != nil || rp.missed != nil && s.now().Sub(rp.tried) < providerPause {
-		return rp.found, rp.missed
+	rp.discovering.Lock()
+	defer rp.discovering.Unlock()
+	if rp.found != nil || rp.discoveryErr != nil && s.now().Sub(rp.triedAt) < providerPause {
+		return rp.found, rp.discoveryErr
 	}
-	client := &http.Client{Transport: guarded{o.Transport}, Timeout: providerLimit,
+	client := &http.Client{Transport: httpsOnly{o.Transport}, Timeout: providerLimit,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	found, err := oidc.NewProvider(oidc.ClientContext(s.life, client), o.Issuer)
+	found, err := oidc.NewProvider(oidc.ClientContext(s.ctx, client), o.Issuer)
 	if err == nil && !strings.HasPrefix(found.Endpoint().AuthURL, "https://") {
 		err = errors.New("its page for logins does not use HTTPS")
 	}
-	rp.missed, rp.tried = err, s.now()
+	rp.discoveryErr, rp.triedAt = err, s.now()
 	if err == nil {
 		rp.found = &provider{found, o, client,
 			&oauth2.Config{ClientID: o.ClientID, ClientSecret: o.Secret, Endpoint: found.Endpoint(),
@@ -169,19 +169,19 @@ func (r *request) beginOIDC() error {
 
 // refuseOIDC shows the login page. Strangers get here at will, so few of them reach the log, and none the audit log.
 func (r *request) refuseOIDC(f flow, why error) error {
-	told := errProvider
-	errors.As(why, &told)
-	if told != errNoFlow {
+	shown := errProvider
+	errors.As(why, &shown)
+	if shown != errNoFlow {
 		rp := &r.s.relying
 		rp.mu.Lock()
-		if r.s.now().Sub(rp.warned) >= providerPause {
-			rp.warned = r.s.now()
+		if r.s.now().Sub(rp.warnedAt) >= providerPause {
+			rp.warnedAt = r.s.now()
 			r.s.Env.Log.Warn(fmt.Sprintf("log in from %s with %s: %.500q", r.RemoteAddr, r.s.OIDC.Issuer, why))
 		}
 		rp.mu.Unlock()
 	}
 	r.status = http.StatusUnauthorized
-	return r.showLogin(loginView{Next: localPath(f.Next), Error: sentence(told)})
+	return r.showLogin(loginView{Next: localPath(f.Next), Error: sentence(shown)})
 }
 
 func (r *request) finishOIDC() error {
@@ -202,7 +202,7 @@ func (r *request) finishOIDC() error {
 	if err != nil {
 		return r.refuseOIDC(f, err)
 	}
-	r.did = "Log in with OpenID Connect as " + u.Subject
+	r.action = "Log in with OpenID Connect as " + u.Subject
 	r.beginLogin(u)
 	// After a redirect the browser would still be coming from the provider, and keep the strict cookie back.
 	r.w.Header().Set("Refresh", "0; url="+must(url.Parse(f.Next)).String())
@@ -243,9 +243,9 @@ func (r *request) redeem(f flow) (*user, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &origin{by: byOIDC, groupKind: oidcGroup, account: account, until: id.Expiry}
+	o := &origin{by: byOIDC, groupKind: oidcGroup, account: account, validUntil: id.Expiry}
 	if token.RefreshToken != "" {
-		o.until, o.renew = time.Time{}, p.renewal(id.Subject, token.RefreshToken)
+		o.validUntil, o.renew = time.Time{}, p.renewal(id.Subject, token.RefreshToken)
 	}
 	u, err := s.subjectsUser(s.OIDC.Issuer+" "+id.Subject, cmp.Or(name, id.Subject))
 	if err != nil {
@@ -254,7 +254,8 @@ func (r *request) redeem(f flow) (*user, error) {
 	if err := s.admit(u, o); err != nil {
 		return nil, fmt.Errorf("%s with the groups %v: %w", u.Name, account.Groups, err)
 	}
-	if !s.spend(f.Nonce) {
+	firstUse := s.useNonce(f.Nonce)
+	if !firstUse {
 		return nil, errNoFlow
 	}
 	return u, s.addMember(u)
@@ -268,15 +269,15 @@ func withoutBody(err error) error {
 	return err
 }
 
-// spend reports whether a nonce is used for the first time. A provider should take a code only once, but need not be
-// relied on.
-func (s *Server) spend(nonce string) bool {
+// useNonce reports whether a nonce is used for the first time. A provider should take a code only once, but need not
+// be relied on.
+func (s *Server) useNonce(nonce string) bool {
 	rp := &s.relying
 	rp.mu.Lock()
 	defer rp.mu.Unlock()
-	maps.DeleteFunc(rp.spent, func(_ string, at time.Time) bool { return s.now().Sub(at) > flowLimit })
-	_, again := rp.spent[nonce]
-	rp.spent[nonce] = s.now()
+	maps.DeleteFunc(rp.usedNonces, func(_ string, at time.Time) bool { return s.now().Sub(at) > flowLimit })
+	_, again := rp.usedNonces[nonce]
+	rp.usedNonces[nonce] = s.now()
 	return !again
 }
 
@@ -349,7 +350,7 @@ func (c claims) get(name string) (texts []string) {
 	return texts
 }
 
-// renewal returns a function that asks with a refresh token whether the provider still vouches for a person.
+// renewal returns a function that asks with a refresh token whether the provider still knows a person.
 func (p *provider) renewal(subject, refresh string) func(context.Context) (Account, error) {
 	var mu sync.Mutex // A refresh token may be good only once.
 	return func(ctx context.Context) (Account, error) {

@@ -91,9 +91,12 @@ func TestOIDC_Glewlwyd(t *testing.T) {
 	admin, issuer, pair := c.browser(), front.URL+"/api/oidc", newTLS().Certificates[0]
 	call(admin, "POST", "auth", `{"username":"admin","password":"password"}`)
 	call(admin, "POST", "mod/plugin", `{"module":"oidc","name":"oidc","display_name":"oidc","parameters":{"iss":%q,
-		"jwt-type":"ecdsa","jwt-key-size":"256","key":%q,"cert":%q,"jwks-show":true,"subject-type":"public","allowed-scope":["openid"],
-		"access-token-duration":7200,"refresh-token-duration":7200,"code-duration":600,"refresh-token-one-use":"always",
-		"auth-type-code-enabled":true,"auth-type-refresh-enabled":true,"pkce-allowed":true,"pkce-required":true,"name-claim":"mandatory",
+		"jwt-type":"ecdsa","jwt-key-size":"256","key":%q,"cert":%q,"jwks-show":true,
+		"subject-type":"public","allowed-scope":["openid"],
+		"access-token-duration":7200,"refresh-token-duration":7200,"code-duration":600,
+		"refresh-token-one-use":"always",
+		"auth-type-code-enabled":true,"auth-type-refresh-enabled":true,"pkce-allowed":true,
+		"pkce-required":true,"name-claim":"mandatory",
 		"claims":[{"name":"groups","user-property":"groups","type":"string","mandatory":true}]}}`, issuer,
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(pair.PrivateKey))}),
 		pem.EncodeToMemory(&pem.Block{

@@ -144,7 +144,7 @@ func TestOIDC_RefusesForgedAndForeignTokens(t *testing.T) {
 			t.Fatalf("a token was not refused: %s", name)
 		}
 	}
-	if len(c.audited()) != 1 || len(c.stored("users")) != 1 || len(c.relying.spent) > 0 {
+	if len(c.audited()) != 1 || len(c.stored("users")) != 1 || len(c.relying.usedNonces) > 0 {
 		t.Errorf("strangers have left %q and %q", c.audited(), c.stored("users"))
 	}
 	p.says(nil).login().click("Continue").sees("oidc:ann", "Release")

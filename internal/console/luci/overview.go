@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
 )
@@ -17,7 +18,7 @@ import (
 // visible returns the clusters that the user may see, the worst first.
 func (r *request) visible() (all []*snapshot) {
 	for _, c := range r.s.allClusters() {
-		if r.user.may(mayView, c.name) {
+		if r.user.may(access.View, c.name) {
 			all = append(all, c.snapshot())
 		}
 	}
@@ -31,8 +32,10 @@ func (r *request) visible() (all []*snapshot) {
 // clustersPage begins a page that lists clusters, and returns those that it shows.
 func (r *request) clustersPage(title string, all []*snapshot) (*page, []*snapshot) {
 	p := &page{Title: title, Live: true, Search: "Find a cluster, node or service",
-		Buttons: append(r.only(mayImport, button{Label: "Add", Of: "an existing cluster", Href: "/import"}),
-			r.only(mayCreate, button{Label: "Create", Of: "a new cluster", Style: "primary", Href: "/create"})...)}
+		Buttons: append(
+			r.ifPermitted(access.ImportCluster, button{Label: "Add", Of: "an existing cluster", Href: "/import"}),
+			r.ifPermitted(access.CreateCluster,
+				button{Label: "Create", Of: "a new cluster", Style: "primary", Href: "/create"})...)}
 	return p, paginate(r, p,
 		slices.DeleteFunc(slices.Clone(all), func(s *snapshot) bool { return !matches(r.FormValue("q"), s.words...) }))
 }
@@ -45,7 +48,7 @@ type tile struct {
 
 func fraction(part, whole int) string { return fmt.Sprintf("%d of %d", part, whole) }
 
-func either(ok bool, otherwise level) level {
+func goodIf(ok bool, otherwise level) level {
 	if ok {
 		return good
 	}
@@ -66,8 +69,8 @@ func (r *request) homePage() error {
 	if len(all) > 0 {
 		p.Lead = "All your clusters, the worst first."
 		tiles = []tile{{"Clusters healthy", fraction(healthy, len(all)), "", all[0].Level},
-			{"Nodes joined", fraction(joined, nodes), "", either(joined == nodes, bad)},
-			{"Services running", fraction(running, services), "", either(running == services, busy)}}
+			{"Nodes joined", fraction(joined, nodes), "", goodIf(joined == nodes, bad)},
+			{"Services running", fraction(running, services), "", goodIf(running == services, busy)}}
 	}
 	p.template, p.Data = "home", map[string]any{"Tiles": tiles, "Clusters": shown}
 	return r.show(p)
@@ -81,14 +84,14 @@ func (r *request) managePage() error {
 	for _, s := range shown {
 		row := make([]cell, len(table.Head))
 		row[0] = cell{Text: s.Name, Href: s.Href}
-		row[1] = cell{Level: either(s.status.Quorate, s.Level), Text: s.Status}
-		if s.speaker != nil {
+		row[1] = cell{Level: goodIf(s.status.Quorate, s.Level), Text: s.Status}
+		if s.contact != nil {
 			row[2].Text = strconv.Itoa(s.status.Votes)
 			row[3].Text = strconv.Itoa(s.status.Expected)
 			row[4].Text = strconv.Itoa(s.status.Quorum)
 			row[5].Text = fraction(s.Joined, len(s.Nodes))
 		}
-		if r.user.may(mayRemove, s.Name) {
+		if r.user.may(access.RemoveCluster, s.Name) {
 			row[6].Buttons = []button{{Label: "Remove", Of: s.Name, Style: "danger", Post: s.Href + "remove"}}
 		}
 		table.add(row...)
@@ -98,18 +101,18 @@ func (r *request) managePage() error {
 }
 
 func (s *snapshot) tiles() []tile {
-	if s.speaker == nil {
+	if s.contact == nil {
 		return nil
 	}
 	quorum := tile{"Quorum", s.Status, fmt.Sprintf("%s, %d needed", count(s.status.Votes, "vote"), s.status.Quorum),
-		either(s.status.Quorate, bad)}
+		goodIf(s.status.Quorate, bad)}
 	if d := s.status.Disk; d != nil {
 		quorum.Note += map[bool]string{true: ", with the quorum disk", false: ", quorum disk offline"}[d.Online]
 	}
-	nodes := tile{"Nodes joined", fraction(s.Joined, len(s.Nodes)), "", either(s.Joined == len(s.Nodes), bad)}
+	nodes := tile{"Nodes joined", fraction(s.Joined, len(s.Nodes)), "", goodIf(s.Joined == len(s.Nodes), bad)}
 	nodes.Note = strings.Join(s.status.Losses(), " ")
 	services := tile{"Services running", fraction(s.Running, s.Services),
-		fmt.Sprint("Configuration version ", s.conf.Version), either(s.Running == s.Services, busy)}
+		fmt.Sprint("Configuration version ", s.conf.Version), goodIf(s.Running == s.Services, busy)}
 	if !s.status.Complete {
 		services.Value, services.Level = "Unknown", unknown
 	}
@@ -126,11 +129,11 @@ func (s *snapshot) fencingTile() tile {
 			proven++
 		}
 	}
-	if n := s.troubled(health.KindFencingBroken); n > 0 {
+	if n := s.countProblems(health.KindFencingBroken); n > 0 {
 		return tile{"Fencing", "Failed", "for " + count(n, "node"), bad}
 	}
-	level := either(proven == len(s.Nodes), busy)
-	if s.troubled(health.KindFencingMissing) > 0 {
+	level := goodIf(proven == len(s.Nodes), busy)
+	if s.countProblems(health.KindFencingMissing) > 0 {
 		level = bad
 	}
 	return tile{"Fencing", fraction(proven, len(s.Nodes)), "nodes have proven fencing", level}
@@ -178,13 +181,13 @@ func (r *request) matrixRow(m *explain.Matrix, row explain.Row, move client.Move
 		verb, out.Href = "enable", r.whatIf("enable", row.Name, "")
 	}
 	for i, place := range row.Cells {
-		if r.spentAll() {
+		if r.isTooLarge() {
 			break
 		}
 		node := m.Columns[i].Name
 		c := matrixCell{
 			Class: "free", Choice: ordinal(place.Choice),
-			Label: r.counted(row.Name + " on " + node + ": " + place.String()),
+			Label: r.chargePage(row.Name + " on " + node + ": " + place.String()),
 		}
 		switch {
 		case node == move.To:
@@ -221,9 +224,9 @@ func (r *request) matrix() *explain.Matrix {
 
 func (r *request) overviewPage() error {
 	p, m := &page{Title: "Overview", Live: true, template: "overview", Search: "Find a service or address"}, r.matrix()
-	if r.state.drift {
+	if r.state.hasDrifted {
 		n := strconv.Itoa(r.state.conf.Version)
-		p.Buttons = r.only(mayConfigure,
+		p.Buttons = r.ifPermitted(access.Configure,
 			button{Label: "Activate Version " + n + " Everywhere", Post: r.url("sync", "version", n)})
 	}
 	plan, moves := r.whatIfCard()
@@ -255,12 +258,13 @@ func (r *request) overviewPage() error {
 func (r *request) rowsToShow(m *explain.Matrix, moves map[string]client.Move) []explain.Row {
 	var first, rest []explain.Row
 	for _, row := range m.Rows {
+		if !matches(r.FormValue("q"), append([]string{row.Name}, row.Addresses...)...) {
+			continue
+		}
 		_, moving := moves[row.Name]
-		switch {
-		case !matches(r.FormValue("q"), append([]string{row.Name}, row.Addresses...)...):
-		case len(m.Rows) > pageSize && (moving || r.state.serviceState(row.Name).Level == bad):
+		if len(m.Rows) > pageSize && (moving || r.state.serviceState(row.Name).Level == bad) {
 			first = append(first, row)
-		default:
+		} else {
 			rest = append(rest, row)
 		}
 	}
@@ -309,9 +313,9 @@ func (r *request) whatIfCard() (*card, map[string]client.Move) {
 	return c, moves
 }
 
-// doubts says where the assumptions of a plan do not hold: rgmanager takes quorum and
+// planWarnings says where the assumptions of a plan do not hold: rgmanager takes quorum and
 // fencing for granted.
-func (s *snapshot) doubts(event string) (out []notice) {
+func (s *snapshot) planWarnings(event string) (out []notice) {
 	verb, name, _ := strings.Cut(event, " ")
 	n := s.conf.Node(name)
 	if n == nil || verb != "kill" && verb != "leave" {
@@ -331,14 +335,14 @@ func (s *snapshot) doubts(event string) (out []notice) {
 // planCard asks rgmanager what it would do. The moves are by service.
 func (r *request) planCard(title, event string) (*card, map[string]client.Move) {
 	c, moves := &card{Title: title, Help: "Nothing has been changed."}, map[string]client.Move{}
-	plan, err := ask(r, r.state.speaker, func(c *client.Client, ctx context.Context) (*client.Plan, error) {
+	plan, err := ask(r, r.state.contact, func(c *client.Client, ctx context.Context) (*client.Plan, error) {
 		return c.Plan(ctx, event)
 	})
 	if err != nil {
 		c.Notices = []notice{{unknown, sentence(err)}}
 		return c, nil
 	}
-	c.Notices = r.state.doubts(event)
+	c.Notices = r.state.planWarnings(event)
 	if plan.Assumed != "" {
 		c.Help += " Assumed: " + strings.TrimSuffix(plan.Assumed, ".") + "."
 	}
@@ -354,7 +358,7 @@ func (r *request) planCard(title, event string) (*card, map[string]client.Move) 
 		if m.To == "" {
 			to = cell{Level: bad, Text: "Nowhere", Note: m.State}
 		}
-		c.add(cell{Text: m.Service}, cell{Text: m.From}, to, cell{Text: r.hide(m.Why)})
+		c.add(cell{Text: m.Service}, cell{Text: m.From}, to, cell{Text: r.redact(m.Why)})
 	}
 	if len(c.Rows) > most {
 		slices.SortStableFunc(c.Rows, func(a, b []cell) int {

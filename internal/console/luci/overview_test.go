@@ -32,7 +32,7 @@ func TestOverview_PromisesNoMoreThanItKnows(t *testing.T) {
 			"That leaves 1 vote"}},
 	} {
 		doc := must(config.Parse("", []byte(sample("c", "a", "b", "c"))))
-		s := &snapshot{conf: config.Decode(doc), speaker: &peer{},
+		s := &snapshot{conf: config.Decode(doc), contact: &peer{},
 			status: &status.Status{Votes: 3, Quorum: 2, Page: health.Page{
 				Quorate: true, Complete: true,
 				Services: []health.ServiceRow{{Name: "web", State: "started", Node: "c"}},
@@ -40,8 +40,8 @@ func TestOverview_PromisesNoMoreThanItKnows(t *testing.T) {
 					{Name: "c", State: "online"}}}}}
 		tt.change(s)
 		s.summarize("c")
-		if got := fmt.Sprint(s.tiles(), s.serviceState("web"), s.doubts("kill a"),
-			s.doubts("leave a")); !holds(got, tt.want) {
+		if got := fmt.Sprint(s.tiles(), s.serviceState("web"), s.planWarnings("kill a"),
+			s.planWarnings("leave a")); !holds(got, tt.want) {
 			t.Errorf("%s: want %q in %s", tt.name, tt.want, got)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -166,10 +167,10 @@ func (r *request) frame(p *page) *frame {
 	if r.user == nil {
 		return f
 	}
-	f.Admin = r.may(mayAdminister)
+	f.Admin = r.may(access.Administer)
 	all := r.visible()
 	f.Clusters = all[:min(len(all), maxSidebar)]
-	// links stay in their places
+	// The links stay in their places when a cluster gets worse.
 	slices.SortFunc(f.Clusters, func(a, b *snapshot) int { return cmp.Compare(a.Name, b.Name) })
 	if !r.background() {
 		r.s.mu.Lock()
@@ -188,7 +189,8 @@ func (r *request) frame(p *page) *frame {
 		[]option{{"", "Overview"}, {"timeline", "Timeline"}, {"nodes", "Nodes"}, {"fences", "Fence Devices"},
 			{"failovers", "Failover Domains"}, {"resources", "Resources"}, {"services", "Service Groups"},
 			{r.configureTab(), "Configure"}, {"logs", "Logs"}, {"doctor", "Doctor"}})
-	f.Tabs = append(f.Tabs, r.only(mayChangeNodes, tabs(r.url(""), p.Tab, []option{{"trust", "Trust"}})...)...)
+	f.Tabs = append(f.Tabs,
+		r.ifPermitted(access.ChangeNodes, tabs(r.url(""), p.Tab, []option{{"trust", "Trust"}})...)...)
 	return f
 }
 
@@ -221,13 +223,14 @@ func (r *request) show(p *page) error {
 	}
 	r.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	r.w.WriteHeader(r.status)
-	_ = http.NewResponseController(r.w).SetWriteDeadline(r.s.now().Add(writeLimit)) // it holds a place at the desk
-	_, _ = out.WriteTo(r.w)                                                         // the browser may be gone
+	// it holds a place of the admission
+	_ = http.NewResponseController(r.w).SetWriteDeadline(r.s.now().Add(writeLimit))
+	_, _ = out.WriteTo(r.w) // the browser may be gone
 	return nil
 }
 
-// tell leaves a notice for the next page.
-func (r *request) tell(l level, format string, args ...any) {
+// notify leaves a notice for the next page.
+func (r *request) notify(l level, format string, args ...any) {
 	const maxNotices = 64
 	r.s.mu.Lock()
 	defer r.s.mu.Unlock()
@@ -251,7 +254,7 @@ func clusterURL(name string) string { return "/cluster/" + url.PathEscape(name) 
 
 // url is an address in the request's cluster.
 func (r *request) url(path string, query ...string) string {
-	return r.counted(address(clusterURL(r.c.name)+path, query...))
+	return r.chargePage(address(clusterURL(r.c.name)+path, query...))
 }
 
 // link is a cell that leads to an entry of a tab.
@@ -259,8 +262,8 @@ func (r *request) link(tab, name string) cell {
 	return cell{Text: name, Href: r.url(tab + "/" + url.PathEscape(name))}
 }
 
-// only returns the buttons if the user has the permission.
-func (r *request) only(p permission, buttons ...button) []button {
+// ifPermitted returns the buttons if the user has the permission.
+func (r *request) ifPermitted(p access.Permission, buttons ...button) []button {
 	if !r.may(p) {
 		return nil
 	}
@@ -298,8 +301,8 @@ func (r *request) window(p *page, total int) (from, to int) {
 	return from, to
 }
 
-// found returns the page of elements that match the search.
-func (r *request) found(p *page, all []*xmldoc.Element) (out []*xmldoc.Element) {
+// searchPage returns the page of elements that match the search.
+func (r *request) searchPage(p *page, all []*xmldoc.Element) (out []*xmldoc.Element) {
 	for _, e := range all {
 		if matches(r.FormValue("q"), e.Name, nameOf(e)) {
 			out = append(out, e)
@@ -378,5 +381,5 @@ func (r *request) values(e *xmldoc.Element) string {
 	return strings.Join(out, ", ")
 }
 
-// hide takes the cluster's secrets out of a text from its nodes. A search must come after it.
-func (r *request) hide(text string) string { return r.state.conf.Redactor().Text(text) }
+// redact takes the cluster's secrets out of a text from its nodes. A search must come after it.
+func (r *request) redact(text string) string { return r.state.conf.Redactor().Text(text) }

@@ -259,7 +259,7 @@ func (r *request) resourcesPage() error {
 		Title: "Resources", Lead: "Service groups can use these global resources, and have their own as well.",
 		Tab: "resources", Search: "Find a resource", Buttons: r.addButton("resource"), Cards: []*card{table},
 	}
-	for _, e := range r.found(p, element(root, "rm", "resources").Elements()) {
+	for _, e := range r.searchPage(p, element(root, "rm", "resources").Elements()) {
 		table.add(cell{Text: nameOf(e), Note: r.values(e)}, cell{Text: resourceType(e.Name)},
 			cell{Text: list(users[describe(e)])},
 			cell{Buttons: r.rowButtons("resource", e)})

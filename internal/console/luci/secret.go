@@ -1,8 +1,6 @@
 package luci
 
-import (
-	"github.com/haobox/haobox/internal/config/secrets"
-)
+import "github.com/haobox/haobox/internal/config/secrets"
 
 // secretPage sets a named secret. luci keeps no copy, and no node hands one out to it.
 func (r *request) secretPage() error {
@@ -19,17 +17,17 @@ func (r *request) secretPage() error {
 		if err := secrets.CheckName(name); err != nil {
 			return "", err
 		}
-		if r.state.speaker == nil {
+		if r.state.contact == nil {
 			return "", errNoNode
 		}
-		r.did = "Set the secret " + name
+		r.action = "Set the secret " + name
 		if err := r.record(); err != nil {
 			return "", err
 		}
-		if err := r.state.speaker.client.SetSecret(r.Context(), name, s.get("value").Value); err != nil {
+		if err := r.state.contact.client.SetSecret(r.Context(), name, s.get("value").Value); err != nil {
 			return "", err
 		}
-		r.tell(good, "The secret %s is set. Nodes that are down get it when they join.", name)
+		r.notify(good, "The secret %s is set. Nodes that are down get it when they join.", name)
 		return r.url("fences"), nil
 	})
 }

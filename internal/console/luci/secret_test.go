@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -19,12 +20,15 @@ import (
 
 // planted has passwords wherever people put them. fence-hush also stands where no word tells it.
 var planted = strings.NewReplacer(`<logging to_syslog="no"/>`, `<logging to_syslog="no">
-<alert name="chat" url="https://chat/url-hush" secret="key-hush"><header name="X-Own" value="header-hush"/></alert></logging>
-<quorumd label="q"><heuristic program="mysqladmin -P 3306 -pmysql-hush ping"/><heuristic program="curl -u mon:curl-hush https://gw/"/>
+<alert name="chat" url="https://chat/url-hush" secret="key-hush">
+<header name="X-Own" value="header-hush"/></alert></logging>
+<quorumd label="q"><heuristic program="mysqladmin -P 3306 -pmysql-hush ping"/>
+<heuristic program="curl -u mon:curl-hush https://gw/"/>
 <heuristic program="/usr/local/bin/mine fence-hush"/></quorumd>`,
 	`port="G1"`, `port="G1" token="token-hush" passwd_script="echo script-hush" apikey="secret:cloud"`,
 	`<script name="web" file="/etc/init.d/web"/>`, `<script name="web" file="/etc/init.d/web"/><netfs ref="share"/>
-<ocf name="proxy" agent="heartbeat:nginx" status10url="https://mon:a@b-hush@localhost/" db_pass="db-hush" auth_token="auth-hush"
+<ocf name="proxy" agent="heartbeat:nginx" status10url="https://mon:a@b-hush@localhost/"
+ db_pass="db-hush" auth_token="auth-hush"
  options="--password 'two words-hush'" check="redis-cli -a redis-hush ping" mine="fence-hush"/>`)
 
 // blab has a node repeat passwords in all that it tells.
@@ -64,9 +68,9 @@ func TestNobodySeesPasswords(t *testing.T) {
 	n := nodes[0]
 	n.Tamper(func(*xmldoc.Element) {}, blab)
 	c.add(nodes)
-	viewer := c.as("guest", mayView).click("c").awaits("refused ***")
+	viewer := c.as("guest", access.View).click("c").awaits("refused ***")
 	viewer.crawl()
-	for _, row := range access { // it has each route
+	for _, row := range accessTable { // it has each route
 		if method, address := requestOf(row.request); method == http.MethodGet {
 			viewer.send(method, address, "")
 		}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/util/gate"
 )
 
@@ -20,7 +21,7 @@ func TestNodesOfAnotherCluster(t *testing.T) {
 	theirs := c.manageStopped(sample("other", "n2"), "n2")[0]
 	ours := c.manage(sample("c", "n1", "n2"), "n1")[0]
 	before := theirs.file() + theirs.Asked()
-	b := c.as("eve", rolePermissions("owner")...).click("c").sees("n2 is not connected")
+	b := c.as("eve", access.OfRole("owner")...).click("c").sees("n2 is not connected")
 	b.editWeb(restarts, "3").click("Submit").apply()
 	b.click("Nodes", "n2", "Reboot", "Reboot").sees("not connected")
 	b.click("Nodes", "n2", "Connect").enter(1, theirs, ricciPassword).click("Connect", "Trust and Continue").

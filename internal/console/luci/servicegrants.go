@@ -7,25 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
-
-// mayRunSome is what the route for service groups needs; serviceAction then checks each name. Nobody is
-// given it: it follows from mayRunServices, and from any mayRun.
-const mayRunSome permission = "some_service_cmd"
-
-// mayRun is mayRunServices for one service group, named as serviceName does. It stands among the
-// permissions for its cluster, so it includes mayView and ends with the cluster.
-func mayRun(service string) permission { return mayRunServices + permission(":"+service) }
-
-func (p permission) runsServices() bool { return strings.HasPrefix(string(p), string(mayRunServices)) }
-
-// service is the service group that a permission names, if any.
-func (p permission) service() (name string, ok bool) {
-	return strings.CutPrefix(string(p), string(mayRun("")))
-}
-
-func (r *request) mayRun(service string) bool { return r.may(mayRunServices) || r.may(mayRun(service)) }
 
 // exactName is a name that rgmanager cannot take for another. Where the service "web" is missing or
 // invalid, it takes "web" for "vm:web".
@@ -60,10 +44,10 @@ func serviceList(text string) (names []string) {
 }
 
 // withServices adds the field for single service groups to the permissions for a cluster.
-func (s *Server) withServices(to *section, has []permission) *section {
+func (s *Server) withServices(to *section, has []access.Permission) *section {
 	var names []string
 	for _, p := range has {
-		if name, ok := p.service(); ok {
+		if name, ok := p.Service(); ok {
 			names = append(names, name)
 		}
 	}
@@ -87,18 +71,18 @@ func (s *Server) withServices(to *section, has []permission) *section {
 }
 
 // grantServices is grant for that field. Names that the administrator has not touched stay as they are now.
-func (r *request) grantServices(f field, has []permission) []permission {
+func (r *request) grantServices(f field, has []access.Permission) []access.Permission {
 	was, now := serviceList(f.Was), serviceList(f.Value)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(was, now)))) {
 		on := slices.Contains(now, name)
 		if on == slices.Contains(was, name) {
 			continue
 		}
-		has = slices.DeleteFunc(has, func(p permission) bool { return p == mayRun(name) })
+		has = slices.DeleteFunc(has, func(p access.Permission) bool { return p == access.RunService(name) })
 		if on {
-			has = append(has, mayRun(name))
+			has = append(has, access.RunService(name))
 		}
-		r.did += fmt.Sprintf("; %s.%s=%t", f.Name, name, on)
+		r.action += fmt.Sprintf("; %s.%s=%t", f.Name, name, on)
 	}
 	return has
 }
@@ -113,21 +97,21 @@ func (c *cluster) endServiceGrants(doc *xmldoc.Document) {
 	if maps.Equal(before, after) {
 		return
 	}
-	err := c.s.endGrants(c.name, "the service group was removed", func(p permission) bool {
-		name, ok := p.service()
+	err := c.s.endGrants(c.name, "the service group was removed", func(p access.Permission) bool {
+		name, ok := p.Service()
 		return ok && !(before[name] && after[name])
 	})
 	c.s.warn("end permissions for service groups of "+c.name, err)
 }
 
 // endGrants takes some permissions for a cluster from everybody, and says so in the audit log.
-func (s *Server) endGrants(cluster, why string, ends func(permission) bool) (err error) {
+func (s *Server) endGrants(cluster, why string, ends func(access.Permission) bool) (err error) {
 	for _, name := range s.stored("users") {
 		u, damaged := s.user(name)
 		if damaged != nil || !slices.ContainsFunc(u.Clusters[cluster], ends) {
 			continue // a damaged file permits nothing
 		}
-		ended := slices.DeleteFunc(u.Clusters[cluster], func(p permission) bool { return !ends(p) })
+		ended := slices.DeleteFunc(u.Clusters[cluster], func(p access.Permission) bool { return !ends(p) })
 		failed := s.updateUser(name, false, func(u *user) error {
 			u.Clusters[cluster] = slices.DeleteFunc(u.Clusters[cluster], ends)
 			if len(u.Clusters[cluster]) == 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/luci/access"
 )
 
 const onlyThese = "c > Run Only These Service Groups"
@@ -74,10 +75,11 @@ func TestServiceGrants_End(t *testing.T) {
 	c := newConsole(t)
 	k := must(c.register("c", nil))
 	configure := func(groups string) {
-		k.adopt(must(config.Parse("", []byte(`<cluster name="c" config_version="1"><rm>`+groups+`</rm></cluster>`))),
+		k.setConfig(
+			must(config.Parse("", []byte(`<cluster name="c" config_version="1"><rm>`+groups+`</rm></cluster>`))),
 			"", version{})
 	}
-	has := func(when string, want ...permission) {
+	has := func(when string, want ...access.Permission) {
 		t.Helper()
 		if got := must(c.user("ann")).Clusters["c"]; !slices.Equal(got, want) {
 			t.Errorf("%s, ann has %v, want %v", when, got, want)
@@ -91,12 +93,12 @@ func TestServiceGrants_End(t *testing.T) {
 	first.fill(onlyThese, "a vm:a").click("Submit")
 	second.open(userURL("ann"))
 	configure(b + guest)
-	has("after a removal", mayRun("vm:a"))
+	has("after a removal", access.RunService("vm:a"))
 	configure(a + b + guest)
 	second.fill(onlyThese, "a, vm:a, b").click("Submit")
-	has("after a form from before the removal", mayRun("vm:a"), mayRun("b"))
+	has("after a form from before the removal", access.RunService("vm:a"), access.RunService("b"))
 	first.open(userURL("ann")).fill(onlyThese, "b").click("Submit")
-	has("after a name was taken out", mayRun("b"))
+	has("after a name was taken out", access.RunService("b"))
 
 	if c.Grant("ann", []string{"c.service_cmd:gone"}, true) == nil ||
 		c.Grant("ann", []string{"c.service_cmd:vm:a"}, true) != nil {
@@ -105,17 +107,17 @@ func TestServiceGrants_End(t *testing.T) {
 	if c.Grant("ann", []string{"c.view"}, false) == nil || c.Grant(root, []string{"admin"}, false) == nil {
 		t.Error("a permission that stays counts as revoked")
 	}
-	has("after the command line", mayRun("b"), mayRun("vm:a"))
+	has("after the command line", access.RunService("b"), access.RunService("vm:a"))
 
-	c.as("ann", mayRun("b"), mayRun("left"), mayRunNodes)
+	c.as("ann", access.RunService("b"), access.RunService("left"), access.RunNodes)
 	configure(b + `<service name="left"/>`)
-	has("after a new group took a name that was left over", mayRun("b"), mayRunNodes)
+	has("after a new group took a name that was left over", access.RunService("b"), access.RunNodes)
 
 	c.stop()
 	c.start(c.Options)
 	k = c.cluster("c")
 	configure(a)
-	has("after a removal while luci was down", mayRunNodes)
+	has("after a removal while luci was down", access.RunNodes)
 
 	check(t, c.Env.FS.Remove(c.file("clusters", "c")))
 	must(c.register("c", nil))

@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -39,7 +40,7 @@ func autostarts(e *xmldoc.Element) bool { return isTrue(cmp.Or(e.Get("autostart"
 
 // serviceButtons act on one service group, or with "" on the ticked ones.
 func (r *request) serviceButtons(name, node string, verbs ...string) (out []button) {
-	if !r.mayRun(name) && (name != "" || !r.may(mayRunSome)) {
+	if !r.mayRunService(name) && (name != "" || !r.may(access.RunSomeService)) {
 		return nil
 	}
 	for _, verb := range verbs {
@@ -106,8 +107,8 @@ func (r *request) serviceAction() error {
 	}
 	var steps []client.Step
 	for _, name := range names {
-		if !r.mayRun(name) {
-			r.did = fmt.Sprintf("Act on %s: %.20s", name, verb)
+		if !r.mayRunService(name) {
+			r.action = fmt.Sprintf("Act on %s: %.20s", name, verb)
 			return errForbidden
 		}
 		step, err := r.state.serviceStep(verb, name, node)
@@ -116,7 +117,7 @@ func (r *request) serviceAction() error {
 		}
 		// A start of a running service would move it.
 		if v := r.state.services[name]; verb == "start" && v.State == "started" && cmp.Or(node, v.Node) == v.Node {
-			r.tell(idle, "%s is already running on %s.", name, v.Node)
+			r.notify(idle, "%s is already running on %s.", name, v.Node)
 		} else {
 			steps = append(steps, step)
 		}
@@ -127,11 +128,11 @@ func (r *request) serviceAction() error {
 			Form: &form{Intro: warning, Button: capital(verb), Back: r.back("services")}}, "")
 	}
 	if len(steps) > 0 {
-		r.did = title
+		r.action = title
 		if err := r.record(); err != nil {
 			return err
 		}
-		if err := r.c.start(r.Context(), r.user.Name, title, r.state.speaker, steps...); err != nil {
+		if err := r.c.start(r.Context(), r.user.Name, title, r.state.contact, steps...); err != nil {
 			return err
 		}
 	}
@@ -154,11 +155,12 @@ func (r *request) servicesPage() error {
 	p := &page{Title: "Service Groups", Tab: "services", Live: true, Search: "Find a service group",
 		Cards: []*card{table},
 		Buttons: append(
-			r.only(mayConfigure, button{Label: "New Virtual Machine", Href: r.url("edit/service", "type", "vm")}),
+			r.ifPermitted(access.Configure,
+				button{Label: "New Virtual Machine", Href: r.url("edit/service", "type", "vm")}),
 			r.addButton("service")...)}
-	for _, e := range r.found(p, serviceGroups(r.draft())) {
+	for _, e := range r.searchPage(p, serviceGroups(r.draft())) {
 		name, box := serviceName(e), cell{}
-		if r.mayRun(name) {
+		if r.mayRunService(name) {
 			box.Tick = name
 		}
 		table.add(box, r.link("services", name), r.draftState(name), cell{Text: r.ago(r.state.services[name].Since)},
@@ -228,7 +230,7 @@ func (r *request) controlCard(name string) *card {
 
 func (r *request) whyCard(name string) *card {
 	c := &card{Title: "Why"}
-	why, err := ask(r, r.state.speaker, func(c *client.Client, ctx context.Context) (*api.Why, error) {
+	why, err := ask(r, r.state.contact, func(c *client.Client, ctx context.Context) (*api.Why, error) {
 		return c.Why(ctx, name)
 	})
 	if err != nil {
@@ -236,7 +238,7 @@ func (r *request) whyCard(name string) *card {
 		return c
 	}
 	for text := range strings.Lines(why.Text(time.Local)) {
-		c.Lines = append(c.Lines, line{Text: r.counted(r.hide(strings.TrimRight(text, "\n")))})
+		c.Lines = append(c.Lines, line{Text: r.chargePage(r.redact(strings.TrimRight(text, "\n")))})
 	}
 	return c
 }
@@ -248,7 +250,7 @@ func (r *request) treeCard(doc *xmldoc.Document, service *xmldoc.Element) *card 
 		numberStarts(top, order)
 	}
 	c := &card{Title: "Resources", Tree: r.branches(service, order),
-		Buttons: r.only(mayConfigure, r.dialogButton("Add Resource", "child", service)),
+		Buttons: r.ifPermitted(access.Configure, r.dialogButton("Add Resource", "child", service)),
 		Help: "The numbers are the start order. " +
 			"Storage and addresses go first, and a child starts after its parent."}
 	if c.Tree == nil {
@@ -272,7 +274,7 @@ func numberStarts(n *resource.Node, order map[*xmldoc.Element]int) {
 
 func (r *request) branches(parent *xmldoc.Element, order map[*xmldoc.Element]int) (out []branch) {
 	for _, e := range parent.Elements() {
-		if r.spentAll() {
+		if r.isTooLarge() {
 			break
 		}
 		b := branch{

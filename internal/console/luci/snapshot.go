@@ -23,15 +23,15 @@ type snapshot struct {
 	confKey string
 	refused refusedConf
 	peers   []*peer
-	// speaker is the node with the best view, nil if none answers. status is that view,
-	// or an empty one.
-	speaker  *peer
-	status   *status.Status
-	services map[string]health.ServiceRow
-	owed     map[string]int
-	tasks    []task
-	// drift: the nodes do not all have, and use, the same cluster.conf.
-	drift bool
+	// contact is the node with the best view, which gets luci's questions. It is nil if none answers.
+	contact *peer
+	// status is the view of that node, or an empty one.
+	status         *status.Status
+	services       map[string]health.ServiceRow
+	missedVersions map[string]int
+	tasks          []task
+	// hasDrifted says that the nodes do not all have, and use, the same cluster.conf.
+	hasDrifted bool
 }
 
 // summary is a cluster in a list of clusters.
@@ -70,17 +70,18 @@ func (c *cluster) snapshot() *snapshot {
 		return c.view
 	}
 	s := &snapshot{
-		conf: c.conf, confKey: c.confKey, status: &status.Status{}, owed: maps.Clone(c.record.Owed),
-		tasks: slices.Clone(c.record.Tasks),
+		conf: c.conf, confKey: c.confKey, status: &status.Status{},
+		missedVersions: maps.Clone(c.record.MissedVersions),
+		tasks:          slices.Clone(c.record.Tasks),
 	}
 	s.count, _ = c.changes.peek()
 	s.refused = c.refused
 	var all []*status.Status
 	for _, p := range c.peers {
-		s.peers, all = append(s.peers, p.slim()), append(all, p.status)
+		s.peers, all = append(s.peers, p.withoutLists()), append(all, p.status)
 	}
 	if best := status.Best(all); best != nil {
-		s.speaker, s.status = s.peers[slices.Index(all, best)], best
+		s.contact, s.status = s.peers[slices.Index(all, best)], best
 	}
 	s.summarize(c.name)
 	c.view = s
@@ -92,7 +93,7 @@ func (s *snapshot) summarize(name string) {
 		Name: name, Href: clusterURL(name), Level: levelOf(s.status.Level), Status: "Quorate", words: []string{name},
 	}
 	switch {
-	case s.speaker == nil:
+	case s.contact == nil:
 		s.Level, s.Status = unknown, "Unknown"
 		s.problem(unknown, "No node answers. The cluster may still be running.")
 	case !s.status.Quorate:
@@ -133,13 +134,13 @@ func (s *snapshot) summarize(name string) {
 		if s.member(n.Name) {
 			s.Joined++
 		}
-		s.judgeContact(n.Name)
+		s.checkContact(n.Name)
 		if !canBeFenced(&n) {
 			unfenced = append(unfenced, n.Name)
 		}
 	}
-	// the daemons may not run
-	if len(unfenced) > 0 && s.conf.Version > 0 && s.troubled(health.KindFencingMissing) == 0 {
+	// The status says that only where the daemons run.
+	if len(unfenced) > 0 && s.conf.Version > 0 && s.countProblems(health.KindFencingMissing) == 0 {
 		s.problem(busy, "There is no fencing for %s, so services cannot fail over from there. "+
 			"Add a fence device, then a fence method on each node's page.", list(unfenced))
 	}
@@ -148,8 +149,8 @@ func (s *snapshot) summarize(name string) {
 	})
 }
 
-// troubled counts the cluster's problems of some kinds.
-func (s *snapshot) troubled(kinds ...api.ProblemKind) (n int) {
+// countProblems counts the cluster's problems of some kinds.
+func (s *snapshot) countProblems(kinds ...api.ProblemKind) (n int) {
 	for _, p := range s.status.Problems {
 		if slices.Contains(kinds, p.Kind) {
 			n++
@@ -165,8 +166,8 @@ func (s *snapshot) problem(l level, format string, args ...any) {
 	}
 }
 
-// judgeContact reports what is wrong between luci and a node.
-func (s *snapshot) judgeContact(name string) {
+// checkContact reports what is wrong between luci and a node.
+func (s *snapshot) checkContact(name string) {
 	switch p := s.peer(name); {
 	case p == nil:
 		s.problem(busy, "Node %s is not connected to luci and gets no changes. Open the node and choose Connect.",
@@ -174,18 +175,26 @@ func (s *snapshot) judgeContact(name string) {
 	case errors.Is(p.err, client.ErrCertificate):
 		s.problem(bad, "Node %s shows a different certificate, so luci does not talk to it. "+
 			"If it was reinstalled, open the node and choose Connect.", name)
-	case s.owed[name] > 0:
+	case s.missedVersions[name] > 0:
 		s.problem(busy, "Node %s has missed version %d of the configuration. "+
-			"luci sends it as soon as the node takes it.", name, s.owed[name])
+			"luci sends it as soon as the node takes it.", name, s.missedVersions[name])
 	case p.err != nil:
 		s.problem(busy, "luci cannot reach node %s. The node's page says why.", name)
-	case p.status == nil || s.confKey == "" || s.refusal() != nil:
+	case p.status != nil && s.confKey != "" && s.refusal() == nil:
+		s.checkVersion(p)
+	}
+}
+
+// checkVersion reports a node that does not have the cluster's configuration, or does not use it.
+func (s *snapshot) checkVersion(p *peer) {
+	name := p.Name
+	switch {
 	case p.status.ConfigVersion != s.conf.Version:
-		s.drift = true
+		s.hasDrifted = true
 		s.problem(busy, "Node %s has version %d of the configuration, not %d.",
 			name, p.status.ConfigVersion, s.conf.Version)
 	case p.status.Member && p.status.RunningVersion > 0 && p.status.RunningVersion != s.conf.Version:
-		s.drift = true
+		s.hasDrifted = true
 		s.problem(busy, "Node %s has version %d of the configuration, but still runs with version %d.",
 			name, s.conf.Version, p.status.RunningVersion)
 	}
@@ -203,7 +212,7 @@ func (s *snapshot) peer(name string) *peer {
 
 // source is the answering node with the newest cluster.conf, or nil.
 func (s *snapshot) source() *peer {
-	best := s.speaker
+	best := s.contact
 	for _, p := range s.peers {
 		if best != nil && p.status != nil && p.status.ConfigVersion > best.status.ConfigVersion {
 			best = p

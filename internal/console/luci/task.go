@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 )
@@ -57,7 +58,10 @@ func (c *cluster) start(ctx context.Context, user, title string, p *peer, steps 
 }
 
 func (c *cluster) follow(t task) {
-	for pause := firstPoll; t.Error == "" && c.s.await(c.life, nil, pause); pause = min(pause*3/2, retryPause) {
+	for pause := firstPoll; t.Error == ""; pause = min(pause*3/2, retryPause) {
+		if !c.s.await(c.ctx, nil, pause) {
+			return
+		}
 		p := c.progress(t)
 		step := max(0, min(p.Step, len(t.Steps)-1))
 		if p.Done {
@@ -89,7 +93,7 @@ func (c *cluster) progress(t task) client.Progress {
 	if node == nil {
 		return lost
 	}
-	ctx, cancel := context.WithTimeout(c.life, askLimit)
+	ctx, cancel := context.WithTimeout(c.ctx, askLimit)
 	defer cancel()
 	p, err := node.client.Progress(ctx, t.Batch)
 	switch {
@@ -110,8 +114,8 @@ func (r *request) dismissTask() error {
 		if t.ID != r.FormValue("task") || t.Error == "" {
 			continue
 		}
-		r.did = "Dismiss: " + t.Title
-		if t.User != r.user.Name && !r.may(mayRunNodes) {
+		r.action = "Dismiss: " + t.Title
+		if t.User != r.user.Name && !r.may(access.RunNodes) {
 			return errForbidden
 		}
 		if err := r.record(); err != nil {

@@ -79,7 +79,7 @@ func (r *request) revokeTrust() error {
 		return r.confirm(&page{Title: "Revoke " + what + "?", Tab: "trust",
 			Form: &form{Button: "Revoke", Back: r.url("trust"), Intro: intro}}, "")
 	}
-	r.did = fmt.Sprintf("Revoke %s: %s", id, what)
+	r.action = fmt.Sprintf("Revoke %s: %s", id, what)
 	if err := r.record(); err != nil {
 		return err
 	}
@@ -113,26 +113,26 @@ func (r *request) revoke(by, ids, nodes []string) error {
 			continue
 		}
 		_, err := ask(r, state.peer(name), func(c *client.Client, ctx context.Context) (any, error) {
-			return nil, c.TakeEnds(ctx, report.Revocations)
+			return nil, c.PassRevocations(ctx, report.Revocations)
 		})
 		if err != nil {
 			whole, r.failure = false, fmt.Errorf("node %s was not reached", name)
-			r.tell(busy, "Node %s was not reached. It learns of the revocation when it joins the cluster. %s",
+			r.notify(busy, "Node %s was not reached. It learns of the revocation when it joins the cluster. %s",
 				name, sentence(err))
 		}
 	}
 	for _, text := range report.Left {
 		r.failure = errors.New(text)
-		r.tell(bad, "Left to do on %s: %s.", first.Name, text)
+		r.notify(bad, "Left to do on %s: %s.", first.Name, text)
 	}
 	if whole {
-		r.tell(good, "The trust has ended on all nodes.")
+		r.notify(good, "The trust has ended on all nodes.")
 	}
 	for _, text := range report.Done {
-		r.tell(good, "%s", sentence(errors.New(text)))
+		r.notify(good, "%s", sentence(errors.New(text)))
 	}
 	if len(report.Change) > 0 {
-		r.tell(busy, "Change the passwords that %s has known: %s.", list(nodes), strings.Join(report.Change, "; "))
+		r.notify(busy, "Change the passwords that %s has known: %s.", list(nodes), strings.Join(report.Change, "; "))
 	}
 	return nil
 }
@@ -152,16 +152,16 @@ func (r *request) wipe(name string) (ids []string) {
 			err = cmp.Or(p.client.Run(r.Context(), client.DeleteNode()), err)
 		}
 		if err == nil || p.reachable() == nil {
-			err = cmp.Or(err, p.client.GiveUp(r.Context(), false))
+			err = cmp.Or(err, p.client.EndOwnTrust(r.Context(), false))
 		}
 	}
 	if err != nil {
-		r.tell(bad, `Node %s still has secrets of the cluster. `+
+		r.notify(bad, `Node %s still has secrets of the cluster. `+
 			`Do not start the cluster there, but run "haobox trust wipe %s". %s`,
 			name, r.c.name, sentence(err))
 	}
 	for _, text := range report.Left {
-		r.tell(busy, "Left to do on %s: %s.", name, text)
+		r.notify(busy, "Left to do on %s: %s.", name, text)
 	}
 	for _, t := range report.Trusts[:min(len(report.Trusts), most)] {
 		if trust.IsID(t.ID) {
@@ -171,8 +171,8 @@ func (r *request) wipe(name string) (ids []string) {
 	return ids
 }
 
-// dismiss wipes deleted nodes, and has those that stay revoke them.
-func (r *request) dismiss(names []string) {
+// revokeDeletedNodes wipes deleted nodes, and has those that stay revoke them.
+func (r *request) revokeDeletedNodes(names []string) {
 	ids := make([][]string, len(names))
 	inParallel(len(names), func(i int) error { ids[i] = r.wipe(names[i]); return nil })
 	stay := slices.DeleteFunc(nodeNames(r.state.conf.Doc), func(name string) bool {
@@ -183,22 +183,22 @@ func (r *request) dismiss(names []string) {
 	}
 	if err := r.revoke(stay, slices.Concat(ids...), names); err != nil {
 		r.failure = err
-		r.tell(bad, `The other nodes still trust %s. Run "haobox trust revoke --node %s" on one of them. %s`,
+		r.notify(bad, `The other nodes still trust %s. Run "haobox trust revoke --node %s" on one of them. %s`,
 			list(names), strings.Join(names, " --node "), sentence(err))
 	}
 }
 
-// giveUp ends luci's trust on all nodes of the cluster.
-func (r *request) giveUp() {
+// endOwnTrust ends luci's trust on all nodes of the cluster.
+func (r *request) endOwnTrust() {
 	peers := r.state.peers
 	away := slices.ContainsFunc(peers, func(p *peer) bool { return p.status == nil })
 	for i, err := range inParallel(len(peers), func(i int) error {
 		ctx, cancel := context.WithTimeout(r.Context(), askLimit)
 		defer cancel()
-		return peers[i].client.GiveUp(ctx, away)
+		return peers[i].client.EndOwnTrust(ctx, away)
 	}) {
 		if err != nil {
-			r.tell(busy, `Node %s may still trust this luci. Run "ricci --revoke %s" there. %s`,
+			r.notify(busy, `Node %s may still trust this luci. Run "ricci --revoke %s" there. %s`,
 				peers[i].Name, trust.Short(r.ownID()), sentence(err))
 		}
 	}

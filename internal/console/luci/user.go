@@ -6,46 +6,26 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"strings"
 
 	"golang.org/x/crypto/scrypt"
-)
 
-// permission is what a user needs for a page. The names are those of the original's
-// groups.
-type permission string
-
-const (
-	public   permission = "public"
-	loggedIn permission = "user"
-
-	mayAdminister permission = "managers"
-	mayCreate     permission = "create_cluster"
-	mayImport     permission = "import_cluster"
-
-	// These are given per cluster. Each of them includes mayView.
-	mayView        permission = "view"
-	mayConfigure   permission = "config"
-	mayRunServices permission = "service_cmd"
-	mayRunNodes    permission = "node_cmd"
-	mayChangeNodes permission = "membership"
-	mayRemove      permission = "remove"
+	"github.com/haobox/haobox/internal/console/luci/access"
 )
 
 var globalPermissions = []option{
-	{string(mayAdminister), "Luci Administrator"},
-	{string(mayCreate), "Can Create Clusters"},
-	{string(mayImport), "Can Import Existing Clusters"},
+	{string(access.Administer), "Luci Administrator"},
+	{string(access.CreateCluster), "Can Create Clusters"},
+	{string(access.ImportCluster), "Can Import Existing Clusters"},
 }
 
 var clusterPermissions = []option{
-	{string(mayView), "View This Cluster"},
-	{string(mayConfigure), "Change the Cluster Configuration"},
-	{string(mayRunServices), "Enable, Disable, Relocate, and Migrate Service Groups"},
-	{string(mayRunNodes), "Stop, Start, and Reboot Cluster Nodes"},
-	{string(mayChangeNodes), "Add and Delete Nodes"},
-	{string(mayRemove), "Remove This Cluster from Luci"},
+	{string(access.View), "View This Cluster"},
+	{string(access.Configure), "Change the Cluster Configuration"},
+	{string(access.RunServices), "Enable, Disable, Relocate, and Migrate Service Groups"},
+	{string(access.RunNodes), "Stop, Start, and Reboot Cluster Nodes"},
+	{string(access.ChangeNodes), "Add and Delete Nodes"},
+	{string(access.RemoveCluster), "Remove This Cluster from Luci"},
 }
 
 // A role is a set of permissions for all clusters.
@@ -54,18 +34,6 @@ var roles = []option{
 	{"viewer", "Viewer: sees every cluster"},
 	{"operator", "Operator: also starts and stops services and nodes"},
 	{"owner", "Owner: has every permission for every cluster"},
-}
-
-func rolePermissions(role string) []permission {
-	switch role {
-	case "viewer":
-		return []permission{mayView}
-	case "operator":
-		return []permission{mayView, mayRunServices, mayRunNodes}
-	case "owner":
-		return []permission{mayView, mayConfigure, mayRunServices, mayRunNodes, mayChangeNodes, mayRemove}
-	}
-	return nil
 }
 
 // root is an administrator that needs no file. It can log in until there is another one.
@@ -77,13 +45,13 @@ type user struct {
 	Name string `json:"name"`
 	// Salt changes with the password, which ends the user's logins. Without a Hash the
 	// system checks the password.
-	Salt     string                  `json:"salt"`
-	Hash     []byte                  `json:"scrypt,omitempty"`
-	Global   []permission            `json:"global,omitempty"`
-	Role     string                  `json:"role,omitempty"`
-	Clusters map[string][]permission `json:"clusters,omitempty"`
-	Expert   bool                    `json:"expert,omitempty"`
-	Theme    string                  `json:"theme,omitempty"`
+	Salt     string                         `json:"salt"`
+	Hash     []byte                         `json:"scrypt,omitempty"`
+	Global   []access.Permission            `json:"global,omitempty"`
+	Role     string                         `json:"role,omitempty"`
+	Clusters map[string][]access.Permission `json:"clusters,omitempty"`
+	Expert   bool                           `json:"expert,omitempty"`
+	Theme    string                         `json:"theme,omitempty"`
 	// A Locked user cannot log in.
 	Locked bool `json:"locked,omitempty"`
 	// A Member was not added by an administrator, but has logged in through a group. It needs a permission to log in.
@@ -91,21 +59,9 @@ type user struct {
 	// Subject is the issuer and the subject of OpenID Connect, with a space between them.
 	Subject string `json:"subject,omitempty"`
 
-	// origin and groups belong to one login. admit sets them.
+	// origin and groups belong to one login. Server.admit sets them.
 	origin *origin
 	groups []*user
-}
-
-func (u *user) may(p permission, cluster string) bool {
-	if slices.ContainsFunc(u.groups, func(g *user) bool { return g.may(p, cluster) }) {
-		return true
-	}
-	if p == loggedIn || u.Name == root || slices.Contains(u.Global, mayAdminister) || slices.Contains(u.Global, p) {
-		return true
-	}
-	has := append(rolePermissions(u.Role), u.Clusters[cluster]...)
-	return slices.Contains(has, p) || p == mayView && len(has) > 0 ||
-		p == mayRunSome && slices.ContainsFunc(has, permission.runsServices)
 }
 
 // minPassword is in characters (NIST SP 800-63B, revision 3).
@@ -148,7 +104,7 @@ func checkName(what, name string) error {
 
 // user returns fs.ErrNotExist for a user whom nobody has added.
 func (s *Server) user(name string) (*user, error) {
-	u := &user{Name: name, Clusters: map[string][]permission{}}
+	u := &user{Name: name, Clusters: map[string][]access.Permission{}}
 	err := s.load("users", name, u)
 	if name == root && errors.Is(err, fs.ErrNotExist) {
 		err = nil
@@ -184,7 +140,7 @@ func (s *Server) SetPassword(name, password string, admin bool) error {
 			return errRoot
 		}
 		if admin {
-			u.Global, u.Locked = with(u.Global, mayAdminister, true), false
+			u.Global, u.Locked = access.With(u.Global, access.Administer, true), false
 		}
 		return u.setPassword(password)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -69,14 +70,14 @@ func (c *cluster) lastKnown() *xmldoc.Document {
 	return xmldoc.New("cluster.conf", root)
 }
 
-// keep adds a version to the history, unless it is there.
-func (c *cluster) keep(conf *config.Config, v version) error {
-	if _, old, err := c.version(conf.Version); c.life.Err() != nil ||
+// saveVersion adds a version to the history, unless it is there.
+func (c *cluster) saveVersion(conf *config.Config, v version) error {
+	if _, old, err := c.version(conf.Version); c.ctx.Err() != nil ||
 		err == nil && bytes.Equal(config.Dump(old), config.Dump(conf.Doc)) {
 		return nil
 	}
 	v.Time, v.Text = c.s.now(), string(conf.Doc.Bytes())
-	return errors.Join(c.s.save(c.versionsFolder(), strconv.Itoa(conf.Version), v), c.prune(c.fitting()))
+	return errors.Join(c.s.save(c.versionsFolder(), strconv.Itoa(conf.Version), v), c.prune(c.versionsThatFit()))
 }
 
 // prune removes all but the newest versions.
@@ -116,7 +117,7 @@ func (r *request) versionPage() error {
 		Title: fmt.Sprint("Version ", n), Lead: v.Title, Tab: r.configureTab(), Sub: r.configureTabs("versions"),
 	}
 	if n != r.state.conf.Version {
-		p.Buttons = r.only(mayConfigure, button{Label: "Restore This Version", Post: r.URL.EscapedPath()})
+		p.Buttons = r.ifPermitted(access.Configure, button{Label: "Restore This Version", Post: r.URL.EscapedPath()})
 	}
 	all := r.c.versions()
 	if i := slices.Index(all, n); i > 0 {

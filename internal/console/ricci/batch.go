@@ -1,6 +1,7 @@
 package ricci
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 
@@ -166,13 +167,13 @@ func (b *Batch) Element() *xmldoc.Element {
 }
 
 func (c *Call) element() *xmldoc.Element {
-	e := xmldoc.NewElement("request", "API_version", orElse(c.API, Version), "sequence", orElse(c.Sequence, "1"))
+	e := xmldoc.NewElement("request", "API_version", cmp.Or(c.API, Version), "sequence", cmp.Or(c.Sequence, "1"))
 	c.Vars.appendTo(e.Append(xmldoc.NewElement("function_call", "name", c.Function)))
 	return e
 }
 
 func (r *Response) element() *xmldoc.Element {
-	e := xmldoc.NewElement("response", "API_version", Version, "sequence", orElse(r.Sequence, "1"))
+	e := xmldoc.NewElement("response", "API_version", Version, "sequence", cmp.Or(r.Sequence, "1"))
 	switch {
 	case r.Crashed:
 		e.Append(xmldoc.NewElement("internal_error"))
@@ -182,13 +183,6 @@ func (r *Response) element() *xmldoc.Element {
 		r.Vars.appendTo(e.Append(xmldoc.NewElement("function_response", "function_name", r.Function)))
 	}
 	return e
-}
-
-func orElse(s, other string) string {
-	if s == "" {
-		return other
-	}
-	return s
 }
 
 // ParseBatch reads a batch. What it does not know is left out.
@@ -223,7 +217,7 @@ func parseResponse(e *xmldoc.Element) Response {
 	if f := e.Child("function_response"); f != nil {
 		r.Function, r.Vars = f.Get("function_name"), parseVars(f)
 	} else if f := e.Child("API_error"); f != nil {
-		r.APIError = orElse(f.Get("description"), "no reason given")
+		r.APIError = cmp.Or(f.Get("description"), "no reason given")
 	} else {
 		r.Crashed = true
 	}

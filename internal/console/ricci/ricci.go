@@ -15,6 +15,7 @@
 package ricci
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 
@@ -253,18 +254,8 @@ func (a *Answer) Element() *xmldoc.Element {
 // ParseAnswer reads an answer or a greeting. It returns an error if the server has
 // dismissed this client.
 func ParseAnswer(e *xmldoc.Element) (*Answer, error) {
-	switch e.Name {
-	case "ricci":
-	case "SSL_required":
-		return nil, fmt.Errorf("ricci wants TLS")
-	case "Clients_SSL_certificate_required":
-		return nil, fmt.Errorf("ricci requires a client certificate")
-	case "Timeout_reached_without_valid_XML_request":
-		return nil, fmt.Errorf("ricci waited too long for a request")
-	case "bye":
-		return nil, fmt.Errorf("ricci ended the connection")
-	default:
-		return nil, fmt.Errorf("this is not ricci: it answers with <%.40s>", e.Name)
+	if e.Name != "ricci" {
+		return nil, dismissal(e.Name)
 	}
 	a := &Answer{Hello: Hello{
 		Authenticated: e.Get("authenticated") == "true",
@@ -285,4 +276,19 @@ func ParseAnswer(e *xmldoc.Element) (*Answer, error) {
 		a.Batch = ParseBatch(b)
 	}
 	return a, nil
+}
+
+// dismissal explains a document with which a server ends the conversation, by the name of its root.
+func dismissal(name string) error {
+	switch name {
+	case "SSL_required":
+		return errors.New("ricci wants TLS")
+	case "Clients_SSL_certificate_required":
+		return errors.New("ricci requires a client certificate")
+	case "Timeout_reached_without_valid_XML_request":
+		return errors.New("ricci waited too long for a request")
+	case "bye":
+		return errors.New("ricci ended the connection")
+	}
+	return fmt.Errorf("this is not ricci: it answers with <%.40s>", name)
 }

@@ -30,8 +30,8 @@ import (
 )
 
 const (
-	// certificateLife stays below the 825 days that Apple's systems accept.
-	certificateLife = 824 * 24 * time.Hour
+	// lifetime stays below the 825 days that Apple's systems accept.
+	lifetime = 824 * 24 * time.Hour
 	// renewInterval is between two looks at the age and the names of the certificate.
 	renewInterval = 24 * time.Hour
 	// fullNameLimit is how long luci waits for the name service to tell this machine's full name.
@@ -53,9 +53,9 @@ type Certificate struct {
 
 	mu sync.Mutex
 	// pair is in use, and text is its file. refused is the last complaint, so that strangers cannot repeat it.
-	pair    *tls.Certificate
-	text    []byte
-	refused string
+	pair        *tls.Certificate
+	text        []byte
+	lastRefusal string
 }
 
 // certifiable reports whether a certificate can have this name or address.
@@ -87,7 +87,7 @@ func New(env platform.Env, file, listen, names string) (*Certificate, error) {
 func (h *Certificate) Get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.complain(h.load())
+	h.reportRefusal(h.load())
 	return h.pair, nil
 }
 
@@ -135,16 +135,16 @@ func (h *Certificate) Refresh(ctx context.Context, asked bool) error {
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.refused = ""
+	h.lastRefusal = ""
 	err := h.load()
 	_, noEntry := h.env.FS.Lstat(h.file) // a link that leads nowhere is the administrator's
 	if errors.Is(noEntry, fs.ErrNotExist) || err == nil && h.outdated(head, found) {
-		err = h.make(head, all)
+		err = h.generate(head, all)
 		if err == nil {
 			err = h.load()
 		}
 	}
-	h.complain(err)
+	h.reportRefusal(err)
 	return err
 }
 
@@ -178,13 +178,13 @@ func (h *Certificate) outdated(head string, names []string) bool {
 		return false
 	}
 	return leaf.IsCA || !bytes.HasPrefix(h.text, []byte(head)) ||
-		now.Before(leaf.NotBefore) || leaf.NotAfter.Sub(now) <= certificateLife/3 ||
+		now.Before(leaf.NotBefore) || leaf.NotAfter.Sub(now) <= lifetime/3 ||
 		slices.ContainsFunc(names, func(name string) bool { return leaf.VerifyHostname(name) != nil })
 }
 
-func (h *Certificate) make(head string, names []string) error {
+func (h *Certificate) generate(head string, names []string) error {
 	now := h.env.Clock.Now()
-	server := transport.ServerTLS{NotBefore: now.Add(-time.Hour), NotAfter: now.Add(certificateLife)}
+	server := transport.ServerTLS{NotBefore: now.Add(-time.Hour), NotAfter: now.Add(lifetime)}
 	for _, name := range names {
 		name = strings.ToLower(name)
 		if !slices.Contains(server.Names, name) {
@@ -218,12 +218,12 @@ func (h *Certificate) load() error {
 			return fmt.Errorf("it expired on %s", end.Format(time.DateOnly))
 		}
 		if !pair.Leaf.Equal(h.pair.Leaf) {
-			h.say(slog.LevelInfo, "luci has a new certificate, with the SHA-256 fingerprint %x",
+			h.log(slog.LevelInfo, "luci has a new certificate, with the SHA-256 fingerprint %x",
 				sha256.Sum256(pair.Leaf.Raw))
 		}
 	}
 	if pair.Leaf.IsCA && !bytes.HasPrefix(text, []byte(selfMade)) {
-		h.say(slog.LevelWarn,
+		h.log(slog.LevelWarn,
 			"the certificate %s is an authority, so its key can sign for other servers; use one with CA:FALSE", h.file)
 	}
 	h.pair, h.text = &pair, text
@@ -246,12 +246,12 @@ func parsePair(text []byte) (pair tls.Certificate, err error) {
 	return pair, err
 }
 
-// complain says once that the old certificate stays in use. It ignores nil. The caller holds h.mu.
-func (h *Certificate) complain(err error) {
-	last := h.refused
-	h.refused = fmt.Sprint(err)
-	if err != nil && h.pair != nil && h.refused != last {
-		h.say(slog.LevelWarn, "cannot use the certificate %s: %v; luci keeps the old one; %s",
+// reportRefusal says once that the old certificate stays in use. It ignores nil. The caller holds h.mu.
+func (h *Certificate) reportRefusal(err error) {
+	last := h.lastRefusal
+	h.lastRefusal = fmt.Sprint(err)
+	if err != nil && h.pair != nil && h.lastRefusal != last {
+		h.log(slog.LevelWarn, "cannot use the certificate %s: %v; luci keeps the old one; %s",
 			h.file, err, Advice)
 	}
 }
@@ -260,8 +260,8 @@ func (h *Certificate) complain(err error) {
 const Advice = "put certificate, chain and key into a file that luci can read, " +
 	"or remove it to get a new one"
 
-// say logs a line, and also shows it to somebody who has started luci by hand.
-func (h *Certificate) say(level slog.Level, format string, args ...any) {
+// log logs a line, and also shows it to somebody who has started luci by hand.
+func (h *Certificate) log(level slog.Level, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	h.env.Log.Log(context.Background(), level, text)
 	if h.env.Getenv("JOURNAL_STREAM") == "" {

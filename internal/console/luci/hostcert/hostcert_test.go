@@ -90,8 +90,8 @@ func TestCertificate_Renewal(t *testing.T) {
 		asked, renewed bool
 	}{
 		{"nothing", func() {}, true, false},
-		{"half of its life", func() { s.env.Clock.Advance(certificateLife / 2) }, true, false},
-		{"three quarters", func() { s.env.Clock.Advance(certificateLife / 4) }, false, true},
+		{"half of its life", func() { s.env.Clock.Advance(lifetime / 2) }, true, false},
+		{"three quarters", func() { s.env.Clock.Advance(lifetime / 4) }, false, true},
 		{"no name service", func() { s.full = "" }, true, false},
 		{"a name service that lies", func() { s.full = "bank.example." }, true, false},
 		{"a new domain", func() { s.full = "box.example.org." }, false, true},
@@ -100,12 +100,16 @@ func TestCertificate_Renewal(t *testing.T) {
 		{"a reload after that", func() {}, true, true},
 		{"a name less", func() { s.given = s.given[1:] }, true, true},
 		{"no file", func() { check(t, s.env.FS.Remove(s.file)) }, true, true},
-		{"an older luci's CA", func() { s.write(t, "# Made by luci, and renewed when it starts.\n"+old.CertPEM+old.KeyPEM) },
+		{"an older luci's CA", func() {
+			s.write(t, "# Made by luci, and renewed when it starts.\n"+old.CertPEM+old.KeyPEM)
+		},
 			false, true},
 		{"the administrator's", func() { s.write(t, old.CertPEM+old.KeyPEM) }, true, false},
-		{"the administrator's below luci's first line", func() { s.write(t, selfMade+"\n"+signed.CertPEM+signed.KeyPEM) },
+		{"the administrator's below luci's first line", func() {
+			s.write(t, selfMade+"\n"+signed.CertPEM+signed.KeyPEM)
+		},
 			true, false},
-		{"its end", func() { s.env.Clock.Advance(10 * certificateLife) }, true, false},
+		{"its end", func() { s.env.Clock.Advance(10 * lifetime) }, true, false},
 	} {
 		step.do()
 		before := s.shown()
@@ -125,7 +129,7 @@ func TestCertificate_RenewedWhileLuciRuns(t *testing.T) {
 	go s.follow(t.Context(), nil)
 	platformtest.Eventually(t, "a new certificate", func() error {
 		if s.shown().Equal(first) {
-			s.env.Clock.Advance(certificateLife)
+			s.env.Clock.Advance(lifetime)
 			return os.ErrNotExist
 		}
 		return nil

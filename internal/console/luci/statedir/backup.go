@@ -34,7 +34,7 @@ const (
 	keyFile = "certs/privkey.pem"
 )
 
-// The limits of a backup, all ours. 1,000 clusters with all their versions have 51,000 files.
+// These limits of a backup are ours. 1,000 clusters with all their versions have 51,000 files.
 const (
 	maxFiles      = 200_000
 	maxFileSize   = 128 << 20
@@ -242,9 +242,9 @@ func Backup(env platform.Env, dir, file string) error {
 			_, err = env.Stdout.Write(packed)
 			return err
 		}
-		return as(uid, gid, func() error { return writeSecret(env.FS.Path(file), packed) })
+		return asUser(uid, gid, func() error { return writeSecret(env.FS.Path(file), packed) })
 	}
-	return as(int(owner.Uid), int(owner.Gid), func() error {
+	return asUser(int(owner.Uid), int(owner.Gid), func() error {
 		release, err := lockState(env, dir, syscall.LOCK_SH)
 		if err != nil {
 			return err

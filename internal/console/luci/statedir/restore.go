@@ -127,7 +127,7 @@ func prepareRestore(env platform.Env, folder string, all files) error {
 	if err := cmp.Or(err, os.RemoveAll(dir+workDir), os.MkdirAll(dir+displaced, 0o700)); err != nil {
 		return err
 	}
-	all.keep(logs)
+	all.mergeLogs(logs)
 	for name, text := range all {
 		name = folder + unpacked + "/" + name
 		if err == nil {
@@ -143,8 +143,8 @@ func prepareRestore(env platform.Env, folder string, all files) error {
 	return err
 }
 
-// keep adds the present audit log, after those lines of the backup's log that it does not have.
-func (all files) keep(logs files) {
+// mergeLogs adds the present audit log, after those lines of the backup's log that it does not have.
+func (all files) mergeLogs(logs files) {
 	has := map[string]bool{}
 	for _, text := range logs {
 		for line := range bytes.Lines(text) {

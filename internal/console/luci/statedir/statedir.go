@@ -69,8 +69,8 @@ func becomeOwner(dir string) error {
 	return proc.Become(int(owner.Uid), int(owner.Gid))
 }
 
-// as lets root call f with the rights of a user, and then takes back those that it had.
-func as(uid, gid int, f func() error) error {
+// asUser lets root call f with the rights of a user, and then takes back those that it had.
+func asUser(uid, gid int, f func() error) error {
 	if os.Getuid() != 0 || uid == os.Geteuid() {
 		return f()
 	}

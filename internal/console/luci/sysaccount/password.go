@@ -94,13 +94,13 @@ func (q question) valid() bool {
 
 // check answers a question. It needs root.
 func (s System) check(ctx context.Context, q question) (a luci.Account, err error) {
-	switch {
-	case !q.valid():
-	case q.About == aboutPassword:
-		a.Open, err = s.checkPassword(ctx, q.User, q.Password)
-	default:
+	if !q.valid() {
+		return a, nil
+	}
+	if q.About != aboutPassword {
 		return s.lookUp(ctx, q.User, q.About == aboutRules)
 	}
+	a.Open, err = s.checkPassword(ctx, q.User, q.Password)
 	return a, err
 }
 

@@ -100,17 +100,17 @@ func (m *monitor) log(level slog.Level, text string) {
 	}
 }
 
-// failed logs what is normal while a node is down, and what strangers can cause.
-func (m *monitor) failed(peer any, err error) {
+// logFailure logs what is normal while a node is down, and what strangers can cause.
+func (m *monitor) logFailure(peer any, err error) {
 	if m.Debug {
 		m.log(slog.LevelInfo, fmt.Sprintf("%v: %v", peer, err))
 	}
 }
 
-// say tells the log and "systemctl status" what the daemon does, if that has changed.
-func (m *monitor) say(level slog.Level, text string) {
-	if text != m.said {
-		m.said = text
+// reportStatus tells the log and "systemctl status" what the daemon does, if that has changed.
+func (m *monitor) reportStatus(level slog.Level, text string) {
+	if text != m.lastStatus {
+		m.lastStatus = text
 		m.log(level, text)
 		_, _ = sd.SdNotify(false, "STATUS="+text)
 	}

@@ -39,15 +39,15 @@ type monitor struct {
 	// Tests replace port and resolve.
 	port    uint16
 	resolve func(ctx context.Context, name string) []netip.Addr
-	// said belongs to the goroutine of run.
-	said string
+	// lastStatus is the status that was reported last. It belongs to the goroutine of run.
+	lastStatus string
 
-	mu    sync.Mutex
-	heard map[string]heard
+	mu       sync.Mutex
+	received map[string]receivedView
 }
 
-// heard is the last word of another node.
-type heard struct {
+// receivedView is the last message of another node.
+type receivedView struct {
 	view *modclusterd.Cluster
 	at   time.Time
 }
@@ -60,7 +60,7 @@ func newMonitor(env platform.Env) *monitor {
 		}
 		return all
 	}
-	return &monitor{env: env, port: modclusterd.Port, resolve: resolve, heard: map[string]heard{}}
+	return &monitor{env: env, port: modclusterd.Port, resolve: resolve, received: map[string]receivedView{}}
 }
 
 // run answers clients and talks to the other nodes until ctx ends.
@@ -68,18 +68,18 @@ func (m *monitor) run(ctx context.Context, local net.Listener) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	all.Go(func() { m.accept(ctx, local, m.client) })
-	var c *circle
+	var c *peerGroup
 	for ctx.Err() == nil {
 		b, err := m.briefing(ctx)
 		if err != nil {
 			c.close()
 			c = nil
-			m.say(slog.LevelWarn,
+			m.reportStatus(slog.LevelWarn,
 				fmt.Sprintf("cannot learn the state of this node: %v; is haobox-ricci-worker.service running?", err))
 		} else {
-			c = m.follow(ctx, c, b)
+			c = m.broadcast(ctx, c, b)
 		}
-		_ = m.env.Clock.Sleep(ctx, modclusterd.Every)
+		_ = m.env.Clock.Sleep(ctx, modclusterd.SendInterval)
 	}
 	c.close()
 }
@@ -122,8 +122,8 @@ func (m *monitor) others() map[string]*modclusterd.Cluster {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := map[string]*modclusterd.Cluster{}
-	for name, h := range m.heard {
-		if m.env.Clock.Now().Sub(h.at) < modclusterd.Stale {
+	for name, h := range m.received {
+		if m.env.Clock.Now().Sub(h.at) < modclusterd.SilenceLimit {
 			all[name] = h.view
 		}
 	}

@@ -19,13 +19,13 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// circle is the talk with the other nodes. It ends when the key or the list of nodes changes.
-type circle struct {
+// peerGroup has the connections to the other nodes. It ends when the key or the list of nodes changes.
+type peerGroup struct {
 	m *monitor
-	// of tells one circle from another.
-	of   string
-	tls  *tls.Config
-	room gate.Room
+	// identity is made of the key and the names of the nodes. When it changes, the group is made anew.
+	identity string
+	tls      *tls.Config
+	room     gate.Room
 	// own are the addresses at which this node listens.
 	own []netip.Addr
 	// outbox has the next message for each other node.
@@ -37,22 +37,22 @@ type circle struct {
 	addresses map[string][]netip.Addr
 }
 
-// follow tells the other nodes what this one sees. It returns the circle for the next time, which may be nil.
-func (m *monitor) follow(ctx context.Context, c *circle, b *modclusterd.Briefing) *circle {
+// broadcast tells the other nodes what this one sees. It returns the group for the next time, which may be nil.
+func (m *monitor) broadcast(ctx context.Context, c *peerGroup, b *modclusterd.Briefing) *peerGroup {
 	var others []string
 	for _, n := range b.View.Nodes[:min(len(b.View.Nodes), modclusterd.MaxNodes)] {
 		if n.Name != b.Local {
 			others = append(others, n.Name)
 		}
 	}
-	if of := fmt.Sprintf("%x %q %q", b.Seed, b.Local, others); c == nil || c.of != of {
+	if of := fmt.Sprintf("%x %q %q", b.Seed, b.Local, others); c == nil || c.identity != of {
 		c.close()
-		c = &circle{m: m, of: of, outbox: map[string]chan []byte{}, addresses: map[string][]netip.Addr{}}
+		c = &peerGroup{m: m, identity: of, outbox: map[string]chan []byte{}, addresses: map[string][]netip.Addr{}}
 		if err := c.open(ctx, b, others); err != nil {
-			m.say(slog.LevelWarn, "not listening to the network: "+err.Error())
+			m.reportStatus(slog.LevelWarn, "not listening to the network: "+err.Error())
 			return nil
 		}
-		m.say(slog.LevelInfo, fmt.Sprintf("listening to the other nodes at %v, port %d", c.own, m.port))
+		m.reportStatus(slog.LevelInfo, fmt.Sprintf("listening to the other nodes at %v, port %d", c.own, m.port))
 	}
 	text := b.View.Message(b.Local)
 	for _, box := range c.outbox {
@@ -65,7 +65,7 @@ func (m *monitor) follow(ctx context.Context, c *circle, b *modclusterd.Briefing
 }
 
 // open listens at the addresses of this node's name, and nowhere else.
-func (c *circle) open(ctx context.Context, b *modclusterd.Briefing, others []string) (err error) {
+func (c *peerGroup) open(ctx context.Context, b *modclusterd.Briefing, others []string) (err error) {
 	switch {
 	case b.Local == "" || len(others) == 0:
 		return errors.New("this machine is not one of several nodes in cluster.conf")
@@ -86,7 +86,7 @@ func (c *circle) open(ctx context.Context, b *modclusterd.Briefing, others []str
 		l, err = transport.Listen(ctx, at, nil)
 		if err == nil {
 			c.own = append(c.own, a)
-			c.all.Go(func() { c.m.accept(ctx, c.room.Listener(l), c.hear) })
+			c.all.Go(func() { c.m.accept(ctx, c.room.Listener(l), c.receiveFrom) })
 		}
 	}
 	if c.own == nil {
@@ -97,13 +97,13 @@ func (c *circle) open(ctx context.Context, b *modclusterd.Briefing, others []str
 		c.outbox[name] = make(chan []byte, 1)
 	}
 	for _, name := range others {
-		c.all.Go(func() { c.tell(ctx, name) })
+		c.all.Go(func() { c.sendTo(ctx, name) })
 	}
 	return nil
 }
 
 // close ends all connections. c may be nil.
-func (c *circle) close() {
+func (c *peerGroup) close() {
 	if c != nil {
 		c.stop()
 		c.all.Wait()
@@ -111,7 +111,7 @@ func (c *circle) close() {
 }
 
 // nodesAt returns the other nodes that have an address.
-func (c *circle) nodesAt(a netip.Addr) (names []string) {
+func (c *peerGroup) nodesAt(a netip.Addr) (names []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for name, all := range c.addresses {
@@ -122,11 +122,11 @@ func (c *circle) nodesAt(a netip.Addr) (names []string) {
 	return names
 }
 
-// hear listens to another node. Other addresses get not even a handshake.
-func (c *circle) hear(_ context.Context, raw net.Conn) {
+// receiveFrom listens to another node. Other addresses get not even a handshake.
+func (c *peerGroup) receiveFrom(_ context.Context, raw net.Conn) {
 	m, names := c.m, c.nodesAt(gate.Address(raw.RemoteAddr().String()))
 	if names == nil {
-		m.failed(raw.RemoteAddr(), errors.New("it is not a node of this cluster"))
+		m.logFailure(raw.RemoteAddr(), errors.New("it is not a node of this cluster"))
 		return
 	}
 	place := c.room.Admit(raw)
@@ -135,10 +135,10 @@ func (c *circle) hear(_ context.Context, raw net.Conn) {
 	err := conn.Handshake()
 	for in := ricci.NewConn(conn); err == nil; {
 		place.Known(names[0])
-		_ = conn.SetDeadline(m.env.Clock.Now().Add(2 * modclusterd.Stale))
+		_ = conn.SetDeadline(m.env.Clock.Now().Add(2 * modclusterd.SilenceLimit))
 		err = m.receive(in, names)
 	}
-	m.failed(names[0], err)
+	m.logFailure(names[0], err)
 }
 
 // receive takes one message from a node with one of the names.
@@ -157,19 +157,19 @@ func (m *monitor) receive(in *ricci.Conn, names []string) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.heard[from] = heard{view, m.env.Clock.Now()}
+	m.received[from] = receivedView{view, m.env.Clock.Now()}
 	return nil
 }
 
-// tell sends a node its messages until ctx ends.
-func (c *circle) tell(ctx context.Context, node string) {
+// sendTo sends a node its messages until ctx ends.
+func (c *peerGroup) sendTo(ctx context.Context, node string) {
 	var conn net.Conn
 	for {
 		select {
 		case text := <-c.outbox[node]:
 			var err error
 			if conn, err = c.send(ctx, node, conn, text); err != nil {
-				c.m.failed(node, err)
+				c.m.logFailure(node, err)
 			}
 		case <-ctx.Done():
 			if conn != nil {
@@ -181,7 +181,7 @@ func (c *circle) tell(ctx context.Context, node string) {
 }
 
 // send sends text over conn, or over a new connection if that is nil. It returns the one for the next time.
-func (c *circle) send(ctx context.Context, node string, conn net.Conn, text []byte) (_ net.Conn, err error) {
+func (c *peerGroup) send(ctx context.Context, node string, conn net.Conn, text []byte) (_ net.Conn, err error) {
 	if conn == nil {
 		if conn, err = c.dial(ctx, node); err != nil {
 			return nil, err
@@ -196,7 +196,7 @@ func (c *circle) send(ctx context.Context, node string, conn net.Conn, text []by
 }
 
 // dial connects from an address of this node's name, because the other one accepts no other.
-func (c *circle) dial(ctx context.Context, node string) (conn net.Conn, err error) {
+func (c *peerGroup) dial(ctx context.Context, node string) (conn net.Conn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, sendLimit)
 	defer cancel()
 	all := c.m.resolve(ctx, node)

@@ -35,7 +35,7 @@ type node struct {
 	t      *testing.T
 	name   string
 	at     netip.Addr
-	circle *circle
+	circle *peerGroup
 }
 
 var view = modclusterd.Cluster{Name: "c", Nodes: []modclusterd.Node{{Name: "n1"}, {Name: "n2"}}}
@@ -63,7 +63,7 @@ var ticks atomic.Int64
 func (n *node) tick(seed []byte) {
 	b := &modclusterd.Briefing{View: view, Local: n.name, Seed: seed}
 	b.View.Version = int(ticks.Add(1))
-	n.circle = n.follow(n.t.Context(), n.circle, b)
+	n.circle = n.broadcast(n.t.Context(), n.circle, b)
 }
 
 // hears waits for news from another node.
@@ -96,8 +96,8 @@ func (n *node) believes(conn net.Conn, from string) bool {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	h := n.heard[from]
-	delete(n.heard, from)
+	h := n.received[from]
+	delete(n.received, from)
 	return h.view != nil && h.view.Alias == "forged"
 }
 
@@ -157,8 +157,8 @@ func TestPeers_NoKeyNoPort(t *testing.T) {
 	n1, n2 := pair(t)
 	n1.tick(seed("key"))
 	n1.tick(nil)
-	if conn, err := n1.dialFrom(n2.at); err == nil || !strings.Contains(n1.said, "haobox key") {
-		t.Errorf("%v; it says %q", conn, n1.said)
+	if conn, err := n1.dialFrom(n2.at); err == nil || !strings.Contains(n1.lastStatus, "haobox key") {
+		t.Errorf("%v; it says %q", conn, n1.lastStatus)
 	}
 }
 

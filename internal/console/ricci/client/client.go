@@ -39,7 +39,7 @@ const (
 	Result = "json"
 )
 
-// Limits of a client, all ours. An earlier deadline of the context wins.
+// These limits of a Client are ours. An earlier deadline of the context wins.
 const (
 	// askLimit bounds a question, and runLimit a request that changes something.
 	// ricci's own limits are a minute and, for services, half an hour.
@@ -87,8 +87,8 @@ type Client struct {
 	questions, calls chan struct{}
 }
 
-// gaveUp says why a wait was given up: the caller has cancelled ctx, or a limit is over.
-func gaveUp(ctx context.Context) error {
+// waitError says why a wait was given up: the caller has cancelled ctx, or a limit is over.
+func waitError(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err()
 	}
@@ -104,7 +104,7 @@ func explain(ctx context.Context, err error) error {
 			return op.Err // The caller names the address.
 		}
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return gaveUp(ctx)
+		return waitError(ctx)
 	case errors.Is(err, ricci.AuthenticationRequired):
 		return ErrNotTrusted
 	case errors.Is(err, ricci.OtherCluster):
@@ -142,7 +142,7 @@ func (c *Client) exchange(
 	r.Cluster, r.User = cmp.Or(c.Cluster, conn.hello.Cluster), userOf(ctx)
 	a, err := conn.do(ctx, limit, maxAnswer, &r)
 	if a != nil && a.Batch != nil {
-		cutReasons(a.Batch)
+		shortenReasons(a.Batch)
 	}
 	return a, explain(ctx, err)
 }
@@ -154,16 +154,16 @@ func (c *Client) sameCluster(name string) error {
 	return nil
 }
 
-// plausible checks what a node says about its cluster.
-func (c *Client) plausible(name string, nodes int) error {
+// checkCluster checks what a node says about its cluster.
+func (c *Client) checkCluster(name string, nodes int) error {
 	if nodes > maxNodes {
 		return fmt.Errorf("%w: it reports %d nodes, and the limit is %d", ricci.ErrLimit, nodes, maxNodes)
 	}
 	return c.sameCluster(name)
 }
 
-// fault names the node in an error; nil stays nil.
-func (c *Client) fault(err error) error {
+// withAddress names the node in an error; nil stays nil.
+func (c *Client) withAddress(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -175,7 +175,7 @@ func (c *Client) fault(err error) error {
 func (c *Client) Greet(ctx context.Context) (hello ricci.Hello, fingerprint string, err error) {
 	conn, err := c.open(ctx, c.Fingerprint != "")
 	if err != nil {
-		return hello, "", c.fault(err)
+		return hello, "", c.withAddress(err)
 	}
 	conn.close()
 	return conn.hello, conn.fingerprint, nil
@@ -188,7 +188,7 @@ func (c *Client) Authenticate(ctx context.Context, password string) (ricci.Hello
 	if err != nil {
 		return ricci.Hello{}, err
 	}
-	return a.Hello, c.fault(c.sameCluster(a.Cluster))
+	return a.Hello, c.withAddress(c.sameCluster(a.Cluster))
 }
 
 // Do sends one request on a new connection.
@@ -215,7 +215,7 @@ func (c *Client) queue(
 	select {
 	case slots <- struct{}{}:
 	case <-ctx.Done():
-		return nil, c.fault(fmt.Errorf("waiting for earlier requests: %w", gaveUp(ctx)))
+		return nil, c.withAddress(fmt.Errorf("waiting for earlier requests: %w", waitError(ctx)))
 	}
 	life := ctx
 	if slots == c.questions {
@@ -233,18 +233,18 @@ func (c *Client) queue(
 	case err := <-done:
 		return a, err
 	case <-ctx.Done():
-		return nil, c.fault(gaveUp(ctx))
+		return nil, c.withAddress(waitError(ctx))
 	}
 }
 
 func (c *Client) send(ctx context.Context, limit time.Duration, r *ricci.Request) (*ricci.Answer, error) {
 	conn, err := c.open(ctx, true)
 	if err != nil {
-		return nil, c.fault(err)
+		return nil, c.withAddress(err)
 	}
 	defer conn.close()
 	a, err := c.exchange(ctx, conn, limit, *r)
-	return a, c.fault(err)
+	return a, c.withAddress(err)
 }
 
 // ask calls a function that changes nothing.
@@ -272,7 +272,7 @@ func (c *Client) askJSON(ctx context.Context, out any, function string, in ...ri
 	if err != nil {
 		return err
 	}
-	return c.fault(c.budget(function).decode(vars, out))
+	return c.withAddress(c.budget(function).decode(vars, out))
 }
 
 // failure is a function that failed, in the node's own words.

@@ -35,7 +35,7 @@ func (f Fingerprints) Add(value string) error {
 		if !named {
 			host, print = "", word
 		}
-		print = plain(print)
+		print = normalizeFingerprint(print)
 		if b, err := hex.DecodeString(print); err != nil || len(b) != sha256.Size {
 			return fmt.Errorf(
 				"--fingerprint %q: it needs the 64 digits that \"ricci --fingerprint\" prints on the node", word)
@@ -45,8 +45,10 @@ func (f Fingerprints) Add(value string) error {
 	return nil
 }
 
-// plain takes a fingerprint as openssl prints it, too.
-func plain(print string) string { return strings.ToLower(strings.ReplaceAll(print, ":", "")) }
+// normalizeFingerprint takes a fingerprint as openssl prints it, too.
+func normalizeFingerprint(print string) string {
+	return strings.ToLower(strings.ReplaceAll(print, ":", ""))
+}
 
 // has reports whether the certificate was given. One that was given for another host is not good for this one.
 func (f Fingerprints) has(host, print string) bool {
@@ -70,7 +72,7 @@ func (f Fingerprints) Confirm(ctx context.Context, env platform.Env, p *prompt.P
 %s
 Compare that with "ricci --fingerprint" on %[1]s. Is it the same (yes/no/[fingerprint])? `
 	answer, err := p.Line(ctx, env, fmt.Sprintf(question, host, print))
-	answer = plain(strings.TrimSpace(answer))
+	answer = normalizeFingerprint(strings.TrimSpace(answer))
 	if answer == "yes" || answer == print {
 		return nil
 	}
@@ -93,9 +95,9 @@ func (s *Session) recognize() error {
 	if s.inOwnCluster {
 		return nil
 	}
-	err = s.known(s.address, s.conn.fingerprint, false)
+	err = s.checkKnownHost(s.address, s.conn.fingerprint, false)
 	if errors.Is(err, errUnknown) && s.Fingerprints.has(s.Host, s.conn.fingerprint) {
-		return s.known(s.address, s.conn.fingerprint, true)
+		return s.checkKnownHost(s.address, s.conn.fingerprint, true)
 	}
 	return err
 }
@@ -134,12 +136,7 @@ func (s *Session) prove() (bool, error) {
 // clusterKey returns the secret key of this machine's cluster, or nil.
 func (d *Dialer) clusterKey() []byte {
 	d.readKey.Do(func() {
-		var conf *config.Config
-		if text, err := config.Read(d.Env.FS, config.File(d.Env.Getenv)); err == nil {
-			if doc, err := config.Parse("", text); err == nil {
-				conf = config.Decode(doc)
-			}
-		}
+		conf, _ := config.Load(d.Env.FS, config.File(d.Env.Getenv)) // The key may come before cluster.conf.
 		d.key = localnode.SecretKey(d.Env, conf)
 	})
 	return d.key
@@ -148,7 +145,8 @@ func (d *Dialer) clusterKey() []byte {
 // firstContact decides on a certificate that is not known. A running member says itself which certificate it has;
 // otherwise a person decides.
 func (s *Session) firstContact(ctx context.Context) error {
-	if err := s.known(s.address, s.conn.fingerprint, false); !errors.Is(err, errUnknown) { // it may be in a list twice
+	// it may be in a list twice
+	if err := s.checkKnownHost(s.address, s.conn.fingerprint, false); !errors.Is(err, errUnknown) {
 		return err
 	}
 	if print, answered := memberFingerprint(ctx, s.Env, s.Host); !answered {
@@ -159,16 +157,16 @@ func (s *Session) firstContact(ctx context.Context) error {
 		return errors.New("what listens at its port is not its ricci: " +
 			"the node says that it has no such certificate; nothing was sent")
 	}
-	return s.known(s.address, s.conn.fingerprint, true)
+	return s.checkKnownHost(s.address, s.conn.fingerprint, true)
 }
 
 // checked ends a line of known_hosts. Earlier releases wrote lines without asking anybody: those can only refuse a
 // certificate.
 const checked = "checked"
 
-// known compares a node's fingerprint with that of the first contact.
+// checkKnownHost compares a node's fingerprint with that of the first contact.
 // If there was none, it keeps it with accept, or returns errUnknown.
-func (d *Dialer) known(address, print string, accept bool) error {
+func (d *Dialer) checkKnownHost(address, print string, accept bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	dir, err := d.home()

@@ -44,7 +44,8 @@ func confOf(name, version string, nodes ...string) string {
 		text += `<clusternode name="` + n + `" nodeid="` + string(rune('1'+i)) + `"/>`
 	}
 	return text +
-		`</clusternodes><fencedevices><fencedevice name="d" agent="fence_zvmip" ipaddr="127.0.0.1" login="u" passwd="hush"/>
+		`</clusternodes><fencedevices>
+<fencedevice name="d" agent="fence_zvmip" ipaddr="127.0.0.1" login="u" passwd="hush"/>
 </fencedevices></cluster>`
 }
 

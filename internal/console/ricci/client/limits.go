@@ -27,10 +27,10 @@ const (
 	maxLarge    = 2
 	// maxText is where a text for people is cut.
 	maxText = 2000
-	// itemWeight is what an entry of a list takes in memory beside its texts. escapeWeight
+	// itemSize is what an entry of a list takes in memory beside its texts. escapeSize
 	// is that of an escaped character, which may become a line of a page.
-	itemWeight   = 160
-	escapeWeight = 32
+	itemSize   = 160
+	escapeSize = 32
 )
 
 // Allowance is shared by the clients of one cluster, so that its nodes together take no
@@ -48,14 +48,16 @@ func (a *Allowance) Share(nodes int) { a.nodes.Store(int64(nodes)) }
 
 // budget says how much the result of a function may weigh in memory.
 type budget struct {
-	// one is for each node, and all for the nodes of a cluster together. all is 0 if only one is asked.
-	one, all int
-	// prose means that only people read the texts, so long ones are cut.
-	prose bool
+	// perNode is for the answer of one node, in bytes.
+	perNode int
+	// perCluster is for the nodes of a cluster together. It is 0 if only one is asked.
+	perCluster int
+	// cutTexts means that only people read the texts, so long ones are cut.
+	cutTexts bool
 }
 
 // plainBudget is for the functions that budgets does not name.
-var plainBudget = budget{one: 1 << 20}
+var plainBudget = budget{perNode: 1 << 20}
 
 var budgets = map[string]budget{
 	"status":          {2 << 20, 48 << 20, true},
@@ -77,8 +79,8 @@ func (c *Client) budget(function string) budget {
 	if !named {
 		return plainBudget
 	}
-	if b.all > 0 && c.Allowance != nil {
-		b.one = min(b.one, b.all/max(1, int(c.Allowance.nodes.Load())))
+	if b.perCluster > 0 && c.Allowance != nil {
+		b.perNode = min(b.perNode, b.perCluster/max(1, int(c.Allowance.nodes.Load())))
 	}
 	return b
 }
@@ -90,9 +92,9 @@ func tooLarge(limit int) error {
 
 // decode reads the JSON in a result, unless that would weigh too much.
 func (b budget) decode(vars ricci.Vars, out any) error {
-	text, weight := b.weigh(vars.String(Result))
-	if weight > b.one {
-		return tooLarge(b.one)
+	text, weight := b.measure(vars.String(Result))
+	if weight > b.perNode {
+		return tooLarge(b.perNode)
 	}
 	if err := json.Unmarshal(text, out); err != nil {
 		return fmt.Errorf("read the answer: %w", shortenError(err))
@@ -100,12 +102,12 @@ func (b budget) decode(vars ricci.Vars, out any) error {
 	return nil
 }
 
-// weigh returns a JSON text as it is to be read, and about the memory that this takes. It
+// measure returns a JSON text as it is to be read, and about the memory that this takes. It
 // stops when that is too much.
-func (b budget) weigh(text string) (kept []byte, weight int) {
+func (b budget) measure(text string) (out []byte, weight int) {
 	const outside = -1
 	var open []byte // the brackets
-	for i, length := 0, outside; i < len(text) && weight+len(kept) <= b.one; i++ {
+	for i, length := 0, outside; i < len(text) && weight+len(out) <= b.perNode; i++ {
 		c := text[i]
 		switch {
 		case length == outside && c == '"':
@@ -117,53 +119,53 @@ func (b budget) weigh(text string) (kept []byte, weight int) {
 		case length == outside:
 			// The fields of an object have their place already, but a result may be a map.
 			if c == ',' && (len(open) <= 1 || open[len(open)-1] == '[') {
-				weight += itemWeight
+				weight += itemSize
 			}
 		case c == '"':
 			length = outside
-		case b.prose && length >= maxText && c&0xC0 != 0x80: // not inside a character
+		case b.cutTexts && length >= maxText && c&0xC0 != 0x80: // not inside a character
 			for ; i < len(text) && text[i] != '"'; i++ {
 				if text[i] == '\\' {
 					i++
 				}
 			}
-			kept, c, length = append(kept, "…"...), '"', outside
+			out, c, length = append(out, "…"...), '"', outside
 		case c == '\\':
 			end := min(i+len(`\n`), len(text))
 			if strings.HasPrefix(text[i:], `\u`) {
 				end = min(i+len(`\u0000`), len(text))
 			}
-			kept, weight, length, i = append(kept, text[i:end]...), weight+escapeWeight, length+1, end-1
+			out, weight, length, i = append(out, text[i:end]...), weight+escapeSize, length+1, end-1
 			continue
 		default:
 			length++
 		}
-		kept = append(kept, c)
+		out = append(out, c)
 		if length == outside && c == '[' {
-			weight += itemWeight
+			weight += itemSize
 		}
 	}
-	return kept, weight + len(kept)
+	return out, weight + len(out)
 }
 
 // fit cuts the long values of elements, and refuses elements that weigh too much. It does not look at their children.
 func (b budget) fit(all []*xmldoc.Element) error {
 	weight := 0
 	for _, e := range all {
-		weight += itemWeight
+		weight += itemSize
 		for i := range e.Attrs {
-			e.Attrs[i].Value = cut(e.Attrs[i].Value)
+			e.Attrs[i].Value = shorten(e.Attrs[i].Value)
 			weight += len(e.Attrs[i].Value)
 		}
 	}
-	if weight > b.one {
-		return tooLarge(b.one)
+	if weight > b.perNode {
+		return tooLarge(b.perNode)
 	}
 	return nil
 }
 
-// cut shortens a long text. The result does not keep the rest in memory.
-func cut(text string) string {
+// shorten shortens a long text. The result does not keep the rest in memory.
+func shorten(text string) string {
 	if len(text) <= maxText {
 		return text
 	}
@@ -173,22 +175,22 @@ func cut(text string) string {
 // shortenError replaces an error that quotes too much of what a node has sent.
 func shortenError(err error) error {
 	if err != nil && len(err.Error()) > maxText {
-		return errors.New(cut(err.Error()))
+		return errors.New(shorten(err.Error()))
 	}
 	return err
 }
 
-// cutReasons shortens all that can become the text of an error.
-func cutReasons(b *ricci.Batch) {
+// shortenReasons shortens all that can become the text of an error.
+func shortenReasons(b *ricci.Batch) {
 	for i := range b.Modules {
 		m := &b.Modules[i]
-		m.Name = cut(m.Name)
+		m.Name = shorten(m.Name)
 		for j := range m.Responses {
 			r := &m.Responses[j]
-			r.Function, r.APIError = cut(r.Function), cut(r.APIError)
+			r.Function, r.APIError = shorten(r.Function), shorten(r.APIError)
 			for k, v := range r.Vars {
 				if v.Name == "error_description" {
-					r.Vars[k].Value = cut(v.Value)
+					r.Vars[k].Value = shorten(v.Value)
 				}
 			}
 		}

@@ -25,7 +25,8 @@ func TestBudget_Decode(t *testing.T) {
 		`"` + long + strings.Repeat(long, 99) + `"`: long + "x…",
 	} {
 		var got struct{ A, B string }
-		err := budget{one: 3 * maxText, prose: true}.decode(ricci.Vars{ricci.String(Result, `{"A":`+text+`,"B":"b"}`)},
+		err := budget{perNode: 3 * maxText,
+			cutTexts: true}.decode(ricci.Vars{ricci.String(Result, `{"A":`+text+`,"B":"b"}`)},
 			&got)
 		if err != nil || got.A != want || got.B != "b" {
 			t.Errorf("%.20s: got %d bytes, %q, %v", text, len(got.A), got.B, err)

@@ -17,9 +17,9 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Current reports whether the node has Module. Older ones answer most questions
+// HasModule reports whether the node has Module. Older ones answer most questions
 // with ErrUnsupported.
-func (c *Client) Current(ctx context.Context) (bool, error) {
+func (c *Client) HasModule(ctx context.Context) (bool, error) {
 	_, err := c.ask(ctx, Module, "APIs")
 	if errors.Is(err, ErrUnsupported) {
 		return false, nil
@@ -37,14 +37,14 @@ func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
 	}
 	e := vars.XML("cluster.conf")
 	if e == nil {
-		return nil, c.fault(errors.New("its answer has no cluster.conf"))
+		return nil, c.withAddress(errors.New("its answer has no cluster.conf"))
 	}
 	nodes := 0
 	for _, list := range e.ChildrenNamed("clusternodes") {
 		nodes += len(list.Elements())
 	}
-	if err := c.plausible(e.Get("name"), nodes); err != nil {
-		return nil, c.fault(err)
+	if err := c.checkCluster(e.Get("name"), nodes); err != nil {
+		return nil, c.withAddress(err)
 	}
 	return parseConfig("cluster.conf", e)
 }
@@ -133,7 +133,7 @@ func (c *Client) FenceProofs(ctx context.Context) (proofs []api.DeviceProof, err
 	return proofs, err
 }
 
-// CheckFencing runs fence_check on the node. A device that fails is a Proof, not
+// CheckFencing has the node check its fence devices. A device that fails is a Proof, not
 // an error.
 func (c *Client) CheckFencing(ctx context.Context) ([]api.DeviceProof, error) {
 	if err := c.Run(ctx, step("checking fence devices", Module, "fence_check")); err != nil {
@@ -170,7 +170,7 @@ func (c *Client) Log(ctx context.Context, age time.Duration, words string) (log 
 	vars, err := c.ask(ctx, "log", "get", ricci.Int("age", int(age.Seconds())), ricci.Strings("tags", "cluster"),
 		ricci.String(LogWords, fold.Short(words, maxClause)))
 	if err := c.budget("log").fit(vars.Elements("log_entries")); err != nil {
-		return log, c.fault(err)
+		return log, c.withAddress(err)
 	}
 	for _, text := range vars.Strings(LogLeftOut) {
 		if len(log.LeftOut) < maxClauses {
@@ -192,7 +192,7 @@ func (c *Client) Log(ctx context.Context, age time.Duration, words string) (log 
 	return log, err
 }
 
-// Doctor runs "haobox doctor" on the node.
+// Doctor returns what "haobox doctor" finds on the node.
 func (c *Client) Doctor(ctx context.Context) (findings []doctor.Finding, err error) {
 	err = c.askJSON(ctx, &findings, "doctor")
 	return findings, err

@@ -21,7 +21,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Limits of a Session.
+// These are the limits of a Session.
 const (
 	// authLimit bounds the check of a password. Our choice: the check takes longer after wrong ones.
 	authLimit = 2 * time.Minute

@@ -135,7 +135,8 @@ func TestSession(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = s.conn.raw.SetDeadline(time.Now().Add(greetLimit))
-	if _, err := io.Copy(io.Discard, s.conn.raw.Conn); errors.Is(err, os.ErrDeadlineExceeded) { // bytes may still come first
+	// bytes may still come first
+	if _, err := io.Copy(io.Discard, s.conn.raw.Conn); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("after the end of the context: %v", err)
 	}
 

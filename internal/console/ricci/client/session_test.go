@@ -41,7 +41,7 @@ func TestDialer_Asks(t *testing.T) {
 	case got := <-password:
 		t.Fatalf("the password is %q without a question", got)
 	}
-	if err := c.known("n2:11111", "B", true); err != nil { // waits forever if it waits for the person
+	if err := c.checkKnownHost("n2:11111", "B", true); err != nil { // waits forever if it waits for the person
 		t.Error(err)
 	}
 	if _, err := io.WriteString(person, "secret\n"); err != nil {
@@ -71,7 +71,7 @@ func TestDialer_Known(t *testing.T) {
 		{"/root/.ccs/known_hosts", "n1:11111", "B", false}, // no folder can be made there
 	} {
 		env.Vars["HOME"] = tc.home
-		err := (&Dialer{Env: env.Env}).known(tc.address, tc.certificate, true)
+		err := (&Dialer{Env: env.Env}).checkKnownHost(tc.address, tc.certificate, true)
 		if (err == nil) != tc.accepted {
 			t.Errorf("%+v: %v", tc, err)
 		}
@@ -87,16 +87,16 @@ func TestDialer_KnownAfterEdit(t *testing.T) {
 	c, cert := &Dialer{Env: env.Env}, "A"
 	if err := errors.Join(env.FS.MkdirAll("/root/.ccs", 0o700),
 		env.FS.WriteFile(file, []byte("\nn1:11111 0123"), 0o600),
-		c.known("n2:11111", cert, true)); err != nil {
+		c.checkKnownHost("n2:11111", cert, true)); err != nil {
 		t.Fatal(err)
 	}
-	if c.known("n1:11111", cert, true) == nil {
+	if c.checkKnownHost("n1:11111", cert, true) == nil {
 		t.Error("a last line without a line feed is lost")
 	}
 	if err := errors.Join(env.FS.Remove(file), os.Symlink("known_hosts", env.FS.Path(file))); err != nil {
 		t.Fatal(err)
 	}
-	if c.known("n1:11111", cert, true) == nil {
+	if c.checkKnownHost("n1:11111", cert, true) == nil {
 		t.Error("a file that cannot be read counts as empty")
 	}
 }

@@ -42,7 +42,7 @@ func (c *Client) Start(ctx context.Context, steps ...Step) (id int, err error) {
 		return 0, err
 	}
 	if a.Batch == nil {
-		return 0, c.fault(ricci.BatchMissing)
+		return 0, c.withAddress(ricci.BatchMissing)
 	}
 	return a.Batch.ID, nil
 }
@@ -63,7 +63,7 @@ func (c *Client) Progress(ctx context.Context, id int) (Progress, error) {
 		return Progress{}, err
 	}
 	if a.Batch == nil {
-		return Progress{}, c.fault(ricci.BatchMissing)
+		return Progress{}, c.withAddress(ricci.BatchMissing)
 	}
 	all := a.Batch.Modules
 	p := Progress{Steps: len(all), Done: a.Batch.Status.Ended()}

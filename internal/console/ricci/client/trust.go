@@ -20,7 +20,7 @@ func (c *Client) Trusts(ctx context.Context) ([]trust.Trust, error) {
 		return nil, err
 	}
 	if len(r.Trusts) > most {
-		return nil, c.fault(ricci.ErrLimit)
+		return nil, c.withAddress(ricci.ErrLimit)
 	}
 	return r.Trusts, nil
 }
@@ -30,7 +30,7 @@ func (c *Client) report(ctx context.Context, function string, in ...ricci.Var) (
 	if err != nil {
 		return r, err
 	}
-	return r, c.fault(decode(vars, &r))
+	return r, c.withAddress(decode(vars, &r))
 }
 
 // Revoke has the node end trusts on all members, and all trust in nodes that were removed but
@@ -40,8 +40,8 @@ func (c *Client) Revoke(ctx context.Context, ids, nodes []string) (trust.Report,
 		ricci.String("keep", c.ID()))
 }
 
-// TakeEnds gives revocations to a node that the members did not reach.
-func (c *Client) TakeEnds(ctx context.Context, ends []trust.Revocation) error {
+// PassRevocations gives revocations to a node that the members did not reach.
+func (c *Client) PassRevocations(ctx context.Context, ends []trust.Revocation) error {
 	text, err := json.Marshal(trust.Records{Revocations: ends})
 	if err == nil {
 		_, err = c.report(ctx, "end_trust", ricci.String(Result, string(text)))
@@ -54,12 +54,12 @@ func (c *Client) Wipe(ctx context.Context, name string) (trust.Report, error) {
 	return c.report(ctx, "wipe", node(name), ricci.String("cluster", c.Cluster), ricci.String("keep", c.ID()))
 }
 
-// GiveUp ends the node's trust in this client. With everywhere, the node passes that on to
+// EndOwnTrust ends the node's trust in this client. With everywhere, the node passes that on to
 // the other members, also to those that come back later.
-func (c *Client) GiveUp(ctx context.Context, everywhere bool) error {
+func (c *Client) EndOwnTrust(ctx context.Context, everywhere bool) error {
 	if everywhere {
 		// if it works, the answer is a refusal
-		_ = c.TakeEnds(ctx, []trust.Revocation{{ID: c.ID(), Cluster: c.Cluster}})
+		_ = c.PassRevocations(ctx, []trust.Revocation{{ID: c.ID(), Cluster: c.Cluster}})
 	}
 	_, err := c.do(ctx, askLimit, &ricci.Request{Function: ricci.Unauthenticate})
 	if errors.Is(err, ErrNotTrusted) {

@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/health"
 )
 
-// Times of Watch, all ours.
+// These times of Watch are ours.
 const (
 	// WatchWait is how long a node holds back an answer without news.
 	WatchWait = 10 * time.Second
@@ -46,11 +46,11 @@ func (c *Client) Status(ctx context.Context) (s *status.Status, err error) {
 func (c *Client) Watch(ctx context.Context, each func(*status.Status)) error {
 	conn, err := c.open(ctx, true)
 	if err != nil {
-		return c.fault(err)
+		return c.withAddress(err)
 	}
 	defer conn.close()
 	w := watcher{conn: conn, client: c}
-	next, pause := w.news, watchPause
+	next, pause := w.awaitChange, watchPause
 	for first := true; ; first = false {
 		s, err := next(ctx)
 		if first && errors.Is(err, ErrUnsupported) {
@@ -58,10 +58,10 @@ func (c *Client) Watch(ctx context.Context, each func(*status.Status)) error {
 			continue
 		}
 		if s != nil {
-			err = c.plausible(s.Cluster, len(s.Nodes))
+			err = c.checkCluster(s.Cluster, len(s.Nodes))
 		}
 		if err != nil {
-			return c.fault(err)
+			return c.withAddress(err)
 		}
 		if s != nil {
 			each(s)
@@ -88,7 +88,7 @@ func (w *watcher) call(ctx context.Context, r *ricci.Request) (ricci.Vars, error
 	return results(a.Batch)
 }
 
-func (w *watcher) news(ctx context.Context) (*status.Status, error) {
+func (w *watcher) awaitChange(ctx context.Context) (*status.Status, error) {
 	vars, err := w.call(ctx, ricci.Run(Module, "status", ricci.String("known", w.tag)))
 	if err != nil || vars.String(Result) == "" {
 		return nil, err
@@ -97,7 +97,7 @@ func (w *watcher) news(ctx context.Context) (*status.Status, error) {
 	if err := w.client.budget("status").decode(vars, &s); err != nil {
 		return nil, err
 	}
-	w.tag = cut(vars.String("tag"))
+	w.tag = shorten(vars.String("tag"))
 	return &s, nil
 }
 
@@ -111,9 +111,9 @@ func (w *watcher) poll(ctx context.Context) (*status.Status, error) {
 		return nil, errors.New("its answer has no status")
 	}
 	b := w.client.budget("status")
-	b.one /= 2 // the document is kept beside the status
+	b.perNode /= 2 // the document is kept beside the status
 	if err := cmp.Or(b.fit(append(e.Elements(), e)),
-		w.client.plausible("", len(e.ChildrenNamed("node")))); err != nil {
+		w.client.checkCluster("", len(e.ChildrenNamed("node")))); err != nil {
 		return nil, err
 	}
 	c := modclusterd.Parse(e)
@@ -127,11 +127,11 @@ func (w *watcher) poll(ctx context.Context) (*status.Status, error) {
 		return nil, nil
 	}
 	w.last = c
-	return limited(c), nil
+	return limitedStatus(c), nil
 }
 
-// limited makes a Status of the document that every ricci has.
-func limited(c *modclusterd.Cluster) *status.Status {
+// limitedStatus makes a Status of the document that every ricci has.
+func limitedStatus(c *modclusterd.Cluster) *status.Status {
 	s := &status.Status{
 		Limited: true, Votes: c.Votes, Quorum: c.Quorum, ConfigVersion: c.Version, ConfigSum: strconv.Itoa(c.Version),
 	}

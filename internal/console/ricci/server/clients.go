@@ -17,13 +17,15 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/console/ricci/identity"
 	"github.com/haobox/haobox/platform"
 )
 
 const (
-	// CertDir belongs to the listener and has the files of the original.
+	// StateDir is the home of the user ricci.
 	StateDir = "/var/lib/ricci"
-	CertDir  = StateDir + "/certs"
+	// CertDir belongs to the listener and has the files of the original.
+	CertDir = identity.NodeDir
 	// QueueDir is the worker's. Differs from ricci, whose queue was in StateDir:
 	// what decides for root must be where nobody else can put it.
 	QueueDir = "/var/lib/haobox/ricci"
@@ -40,11 +42,11 @@ const (
 	noteEvery = time.Hour
 )
 
-// The listener writes a note for each client, and root writes ends. Each is a file
+// The listener writes a note for each client, and root writes revocations. Each is a file
 // whose name ends in the ID, so a request cannot write over a revocation.
 const (
-	notePrefix = CertDir + "/note_"
-	endPrefix  = CertDir + "/end_"
+	notePrefix       = CertDir + "/note_"
+	revocationPrefix = CertDir + "/end_"
 )
 
 // Clients are the certificates of the clients that have authenticated, a file each
@@ -55,8 +57,8 @@ type Clients struct {
 	mu sync.Mutex // changes are made one at a time
 }
 
-// stored is a file of CertDir/clients.
-type stored struct {
+// clientFile is a file of CertDir/clients.
+type clientFile struct {
 	file    string
 	der     []byte
 	written time.Time
@@ -71,16 +73,13 @@ type note struct {
 	Chain [][]byte `json:"chain,omitempty"`
 }
 
-// Fingerprint is the SHA-256 of a certificate.
-func Fingerprint(der []byte) string { return trust.ID(der) }
-
 // files returns the clients' files. What is not a certificate is left out.
-func (c *Clients) files() ([]stored, error) {
+func (c *Clients) files() ([]clientFile, error) {
 	files, err := c.FS.ReadDir(CertDir + "/clients")
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	var out []stored
+	var out []clientFile
 	for _, f := range files {
 		info, ierr := f.Info()
 		if ierr != nil || !info.Mode().IsRegular() || info.Size() >= maxCertFile {
@@ -92,7 +91,7 @@ func (c *Clients) files() ([]stored, error) {
 		if rerr != nil || block == nil {
 			continue
 		}
-		out = append(out, stored{name, block.Bytes, info.ModTime()})
+		out = append(out, clientFile{name, block.Bytes, info.ModTime()})
 	}
 	return out, err
 }
@@ -125,18 +124,18 @@ func (c *Clients) note(id string) (n note) {
 	return n
 }
 
-// limit applies the end of t, if it has one. An end that cannot be read has come.
-func (c *Clients) limit(t trust.Trust, now time.Time) (_ trust.Trust, counts bool) {
+// applyRevocation applies the revocation of t, if there is one. One that cannot be read counts as in force.
+func (c *Clients) applyRevocation(t trust.Trust, now time.Time) (_ trust.Trust, valid bool) {
 	var e trust.Revocation
-	if load(c.FS, endPrefix+t.ID, &e) != nil {
+	if load(c.FS, revocationPrefix+t.ID, &e) != nil {
 		return t, false
 	}
 	return e.Limit(t, now)
 }
 
 // client returns the trust of a file. One of an earlier release has no end before Start has seen it.
-func (c *Clients) client(f stored, now time.Time) (_ trust.Trust, counts bool) {
-	t := trust.Trust{ID: Fingerprint(f.der)}
+func (c *Clients) client(f clientFile, now time.Time) (_ trust.Trust, valid bool) {
+	t := trust.Trust{ID: trust.ID(f.der)}
 	if cert, err := x509.ParseCertificate(f.der); err == nil {
 		t = trust.Of(cert)
 	}
@@ -145,7 +144,7 @@ func (c *Clients) client(f stored, now time.Time) (_ trust.Trust, counts bool) {
 	if !n.Used.IsZero() {
 		t.Until, t.Renews = n.Used.Add(trust.MaxUnused), true
 	}
-	return c.limit(t, now)
+	return c.applyRevocation(t, now)
 }
 
 const authorityFile = CertDir + "/auth_CAs.pem"
@@ -160,10 +159,10 @@ func (c *Clients) authorities() (all []*x509.Certificate) {
 	return all
 }
 
-func (c *Clients) authority(cert *x509.Certificate, now time.Time) (_ trust.Trust, counts bool) {
+func (c *Clients) authority(cert *x509.Certificate, now time.Time) (_ trust.Trust, valid bool) {
 	t := trust.Of(cert)
 	t.Kind, t.By, t.Since, t.Until = trust.Authority, "auth_CAs.pem", cert.NotBefore, cert.NotAfter
-	return c.limit(t, now)
+	return c.applyRevocation(t, now)
 }
 
 // signedID is the ID of a client of an authority. It is that of its key: the owner of
@@ -171,7 +170,7 @@ func (c *Clients) authority(cert *x509.Certificate, now time.Time) (_ trust.Trus
 func signedID(cert *x509.Certificate) string { return trust.ID(cert.RawSubjectPublicKeyInfo) }
 
 // signed returns the trust that an authority gives to the first certificate of a chain.
-func (c *Clients) signed(chain []*x509.Certificate, now time.Time) (t trust.Trust, counts bool) {
+func (c *Clients) signed(chain []*x509.Certificate, now time.Time) (t trust.Trust, valid bool) {
 	all := c.authorities()
 	if len(all) == 0 {
 		return t, false
@@ -187,8 +186,8 @@ func (c *Clients) signed(chain []*x509.Certificate, now time.Time) (t trust.Trus
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}) // an error gives no ways
 	for _, way := range ways {
 		if slices.ContainsFunc(way, func(cert *x509.Certificate) bool {
-			_, counts := c.authority(cert, now)
-			return !counts
+			_, valid := c.authority(cert, now)
+			return !valid
 		}) {
 			continue
 		}
@@ -196,17 +195,17 @@ func (c *Clients) signed(chain []*x509.Certificate, now time.Time) (t trust.Trus
 		n := c.note(signedID(chain[0]))
 		t.ID, t.Kind, t.By = signedID(chain[0]), trust.Signed, "authority "+trust.Of(way[len(way)-1]).Name
 		t.From, t.Since, t.Until = n.From, n.Since, chain[0].NotAfter
-		return c.limit(t, now)
+		return c.applyRevocation(t, now)
 	}
 	return t, false
 }
 
 // find returns the trust of the client that has shown a chain of certificates, its own first.
-func (c *Clients) find(chain []*x509.Certificate, now time.Time) (_ trust.Trust, counts bool) {
+func (c *Clients) find(chain []*x509.Certificate, now time.Time) (_ trust.Trust, valid bool) {
 	all, _ := c.files()
 	for _, f := range all {
 		if bytes.Equal(f.der, chain[0].Raw) {
-			if t, counts := c.client(f, now); counts {
+			if t, valid := c.client(f, now); valid {
 				return t, true
 			}
 		}
@@ -217,14 +216,14 @@ func (c *Clients) find(chain []*x509.Certificate, now time.Time) (_ trust.Trust,
 // Known reports whether the client with this certificate, and those that its
 // chain has besides, is trusted.
 func (c *Clients) Known(chain []*x509.Certificate, now time.Time) bool {
-	_, counts := c.find(chain, now)
-	return counts
+	_, valid := c.find(chain, now)
+	return valid
 }
 
 // Use is Known for a client that is there. It notes the time and the address.
 func (c *Clients) Use(chain []*x509.Certificate, from netip.Addr, now time.Time) bool {
-	t, counts := c.find(chain, now)
-	if !counts {
+	t, valid := c.find(chain, now)
+	if !valid {
 		return false
 	}
 	c.mu.Lock()
@@ -238,13 +237,13 @@ func (c *Clients) Use(chain []*x509.Certificate, from netip.Addr, now time.Time)
 				n.Chain = append(n.Chain, cert.Raw)
 			}
 		}
-		_ = c.used(t.ID, n, from, now) // a full disk must not keep luci out
+		_ = c.noteUse(t.ID, n, from, now) // a full disk must not keep luci out
 	}
 	return true
 }
 
-// used writes a note. It keeps the first address and the latest ones.
-func (c *Clients) used(id string, n note, from netip.Addr, now time.Time) error {
+// noteUse writes a note. It keeps the first address and the latest ones.
+func (c *Clients) noteUse(id string, n note, from netip.Addr, now time.Time) error {
 	if now.After(n.Used) { // a clock that is behind for a while must not age a client
 		n.Used = now
 	}
@@ -263,7 +262,7 @@ func (c *Clients) Start(now time.Time) error {
 	defer c.mu.Unlock()
 	all, err := c.files()
 	for _, f := range all {
-		if id := Fingerprint(f.der); c.note(id).Used.IsZero() {
+		if id := trust.ID(f.der); c.note(id).Used.IsZero() {
 			err = cmp.Or(err, save(c.FS, notePrefix+id, note{Since: f.written, Used: now}, 0o600))
 		}
 	}
@@ -275,14 +274,17 @@ func (c *Clients) Add(der []byte, from netip.Addr, now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var e trust.Revocation
-	id := Fingerprint(der)
+	id := trust.ID(der)
 	all, err := c.files()
-	if err = cmp.Or(err, load(c.FS, endPrefix+id, &e)); err != nil {
+	if err = cmp.Or(err, load(c.FS, revocationPrefix+id, &e)); err != nil {
 		return fmt.Errorf("read the trusted certificates: %w", err)
 	}
-	all = slices.DeleteFunc(all, func(f stored) bool { // those that have ended make room
-		t, counts := c.client(f, now)
-		return !counts && !t.Until.IsZero() && !now.Before(t.Until) && c.forget(f) == nil
+	all = slices.DeleteFunc(all, func(f clientFile) bool { // Those that have ended make room.
+		t, valid := c.client(f, now)
+		if valid || t.Until.IsZero() || now.Before(t.Until) {
+			return false
+		}
+		return c.forget(f) == nil
 	})
 	if len(all) >= maxTrusted {
 		return fmt.Errorf("there are %d trusted certificates: remove some with ricci --revoke", len(all))
@@ -294,8 +296,8 @@ func (c *Clients) Add(der []byte, from netip.Addr, now time.Time) error {
 	if err := c.FS.MkdirAll(CertDir+"/clients", 0o700); err != nil {
 		return err
 	}
-	err = c.used(id, note{Since: trust.After(now, nil, []trust.Revocation{e}), From: c.note(id).From}, from, now)
-	if err != nil || slices.ContainsFunc(all, func(f stored) bool { return bytes.Equal(f.der, der) }) {
+	err = c.noteUse(id, note{Since: trust.After(now, nil, []trust.Revocation{e}), From: c.note(id).From}, from, now)
+	if err != nil || slices.ContainsFunc(all, func(f clientFile) bool { return bytes.Equal(f.der, der) }) {
 		return err
 	}
 	return c.FS.WriteFile(CertDir+"/clients/client_cert_"+rand.Text()[:6], text, 0o600)
@@ -303,10 +305,10 @@ func (c *Clients) Add(der []byte, from netip.Addr, now time.Time) error {
 
 // Remove forgets a certificate on this node.
 func (c *Clients) Remove(der []byte) error {
-	return c.removeIf(func(f stored) bool { return bytes.Equal(f.der, der) })
+	return c.removeIf(func(f clientFile) bool { return bytes.Equal(f.der, der) })
 }
 
-func (c *Clients) removeIf(gone func(stored) bool) error {
+func (c *Clients) removeIf(gone func(clientFile) bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all, err := c.files()
@@ -318,11 +320,11 @@ func (c *Clients) removeIf(gone func(stored) bool) error {
 	return err
 }
 
-func (c *Clients) forget(f stored) error {
+func (c *Clients) forget(f clientFile) error {
 	if err := remove(c.FS, f.file); err != nil {
 		return err
 	}
-	return remove(c.FS, notePrefix+Fingerprint(f.der))
+	return remove(c.FS, notePrefix+trust.ID(f.der))
 }
 
 // remove succeeds if the file is gone afterwards.

@@ -22,21 +22,21 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// kind says what a restart of ricci means for a function that runs.
+// kind says what a restart of ricci means for a function that is running.
 type kind uint8
 
 const (
-	// reads changes nothing: a batch of such functions is not stored.
-	reads kind = iota
-	// repeats may be run again: it brings about a state.
-	repeats
-	// once must not: the second time would do it again.
-	once
+	// readOnly changes nothing: a batch of such functions is not stored.
+	readOnly kind = iota
+	// idempotent is run again after a restart: it brings about a state.
+	idempotent
+	// atMostOnce is not run again, because it would have its effect twice.
+	atMostOnce
 	// reboots is the reboot.
 	reboots
 )
 
-// function is a row of what clients may have done.
+// function is something that a trusted client can ask for.
 type function struct {
 	module, name string
 	kind         kind
@@ -59,34 +59,34 @@ const (
 	rgmanagerLimit = 30 * time.Second
 )
 
-// functions is all that the listener can have done as root.
+// functions returns all that the listener can ask root to do.
 func functions() []function {
 	return append([]function{
-		{"cluster", "get_cluster.conf", reads, shortLimit, (*Worker).getConf},
-		{"cluster", "set_cluster.conf", repeats, 5 * time.Minute, (*Worker).setConf},
-		{"cluster", "set_cluster_version", repeats, serviceLimit, (*Worker).setVersion},
-		{"cluster", "status", reads, shortLimit, (*Worker).clusterStatus},
-		{"cluster", "start_node", repeats, serviceLimit, (*Worker).startNode},
-		{"cluster", "stop_node", repeats, serviceLimit, (*Worker).stopNode},
-		{"cluster", "fence_node", once, 10 * time.Minute, (*Worker).fenceNode},
-		{"cluster", "start_service", repeats, serviceLimit, (*Worker).startService},
-		{"cluster", "stop_service", repeats, serviceLimit, serviceAction("disable")},
-		{"cluster", "restart_service", once, serviceLimit, serviceAction("restart")},
-		{"cluster", "migrate_service", repeats, serviceLimit, (*Worker).migrateService},
-		{"rpm", "list", reads, shortLimit, (*Worker).listPackages},
-		{"rpm", "query", reads, shortLimit, (*Worker).listPackages},
-		{"rpm", "install", repeats, installLimit, (*Worker).install},
-		{"rpm", "repository_configured", reads, shortLimit, (*Worker).repositories},
-		{"service", "list", reads, shortLimit, (*Worker).listUnits},
-		{"service", "query", reads, shortLimit, (*Worker).listUnits},
-		{"service", "enable", repeats, shortLimit, units("enable")},
-		{"service", "disable", repeats, shortLimit, units("disable")},
-		{"service", "start", repeats, serviceLimit, units("start")},
-		{"service", "stop", repeats, serviceLimit, units("stop")},
-		{"service", "restart", once, serviceLimit, units("restart")},
-		{"log", "get", reads, shortLimit, (*Worker).log},
-		{"storage", "enable_clustered_lvm", repeats, shortLimit, lvmlockd(true)},
-		{"storage", "disable_clustered_lvm", repeats, shortLimit, lvmlockd(false)},
+		{"cluster", "get_cluster.conf", readOnly, shortLimit, (*Worker).getConf},
+		{"cluster", "set_cluster.conf", idempotent, 5 * time.Minute, (*Worker).setConf},
+		{"cluster", "set_cluster_version", idempotent, serviceLimit, (*Worker).setVersion},
+		{"cluster", "status", readOnly, shortLimit, (*Worker).clusterStatus},
+		{"cluster", "start_node", idempotent, serviceLimit, (*Worker).startNode},
+		{"cluster", "stop_node", idempotent, serviceLimit, (*Worker).stopNode},
+		{"cluster", "fence_node", atMostOnce, 10 * time.Minute, (*Worker).fenceNode},
+		{"cluster", "start_service", idempotent, serviceLimit, (*Worker).startService},
+		{"cluster", "stop_service", idempotent, serviceLimit, serviceAction("disable")},
+		{"cluster", "restart_service", atMostOnce, serviceLimit, serviceAction("restart")},
+		{"cluster", "migrate_service", idempotent, serviceLimit, (*Worker).migrateService},
+		{"rpm", "list", readOnly, shortLimit, (*Worker).listPackages},
+		{"rpm", "query", readOnly, shortLimit, (*Worker).listPackages},
+		{"rpm", "install", idempotent, installLimit, (*Worker).install},
+		{"rpm", "repository_configured", readOnly, shortLimit, (*Worker).repositories},
+		{"service", "list", readOnly, shortLimit, (*Worker).listUnits},
+		{"service", "query", readOnly, shortLimit, (*Worker).listUnits},
+		{"service", "enable", idempotent, shortLimit, units("enable")},
+		{"service", "disable", idempotent, shortLimit, units("disable")},
+		{"service", "start", idempotent, serviceLimit, units("start")},
+		{"service", "stop", idempotent, serviceLimit, units("stop")},
+		{"service", "restart", atMostOnce, serviceLimit, units("restart")},
+		{"log", "get", readOnly, shortLimit, (*Worker).log},
+		{"storage", "enable_clustered_lvm", idempotent, shortLimit, lvmlockd(true)},
+		{"storage", "disable_clustered_lvm", idempotent, shortLimit, lvmlockd(false)},
 		{"reboot", "reboot_now", reboots, rebootLimit, nil},
 	}, append(consoleFunctions(), trustFunctions()...)...)
 }
@@ -97,7 +97,7 @@ func find(module, name string) *function {
 		return &all[i]
 	}
 	if name == "APIs" && isModule(module) {
-		return &function{module, name, reads, shortLimit,
+		return &function{module, name, readOnly, shortLimit,
 			func(*Worker, context.Context, ricci.Vars) (ricci.Vars, error) {
 				return ricci.Vars{ricci.Strings("APIs", ricci.Version)}, nil
 			}}
@@ -143,13 +143,13 @@ func (w *Worker) command(ctx context.Context, stdin string, args ...string) (str
 	case res.TimedOut:
 		return "", fmt.Errorf("%s has not ended in time", strings.Join(args, " "))
 	case !res.OK():
-		why := cmp.Or(last(fault.String()), last(out.String()), fmt.Sprintf("exit status %d", res.ExitCode))
+		why := cmp.Or(lastLine(fault.String()), lastLine(out.String()), fmt.Sprintf("exit status %d", res.ExitCode))
 		return out.String(), fmt.Errorf("%s: %s", strings.Join(args, " "), why)
 	}
 	return out.String(), nil
 }
 
-func last(text string) string {
+func lastLine(text string) string {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	return strings.TrimSpace(lines[len(lines)-1])
 }
@@ -181,18 +181,13 @@ func isName(s string) bool {
 	return s != "" && len(s) <= maxName && s[0] != '-' && !strings.ContainsFunc(s, forbidden)
 }
 
+// conf reads this node's cluster.conf. Without one, the error has the text ricci.NoConfig.
 func (w *Worker) conf() (*config.Config, error) {
-	text, err := config.Read(w.Env.FS, config.Path)
+	conf, err := config.Load(w.Env.FS, config.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, errors.New(ricci.NoConfig)
-	} else if err != nil {
-		return nil, err
 	}
-	doc, err := config.Parse(config.Path, text)
-	if err != nil {
-		return nil, err
-	}
-	return config.Decode(doc), nil
+	return conf, err
 }
 
 func (w *Worker) getConf(context.Context, ricci.Vars) (ricci.Vars, error) {
@@ -238,7 +233,7 @@ func (w *Worker) replace(ctx context.Context, doc *xmldoc.Document, in ricci.Var
 	if given {
 		o.Replaces = &version
 	}
-	release, err := w.Hold(ctx)
+	release, err := w.LockConfig(ctx)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/platform"
 )
@@ -33,8 +34,8 @@ var seenLine = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?m)^[0-9a-f]{64}( [A-Z2-7]{26})?$`)
 })
 
-// seen returns the line of a certificate, or "".
-func seen(fsys platform.FS, fingerprint string) string {
+// seenEntry returns the line of a certificate, or "".
+func seenEntry(fsys platform.FS, fingerprint string) string {
 	text, _ := fsys.ReadFile(seenFile)
 	for line := range strings.Lines(string(text)) {
 		if strings.HasPrefix(line, fingerprint) {
@@ -44,8 +45,8 @@ func seen(fsys platform.FS, fingerprint string) string {
 	return ""
 }
 
-// see adds or replaces a line. The folder keeps other users out, and the file may be root's.
-func see(fsys platform.FS, fingerprint, word string) error {
+// noteSeen adds or replaces a line. The folder keeps other users out, and the file may be root's.
+func noteSeen(fsys platform.FS, fingerprint, word string) error {
 	text, err := fsys.ReadFile(seenFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -64,25 +65,25 @@ func Unlock(fsys platform.FS, fingerprint string) error {
 		return fmt.Errorf("%q is not a fingerprint: give all 64 digits of the SHA-256 of the client's certificate",
 			fingerprint)
 	}
-	if err := see(fsys, plain, rand.Text()[:26]); err != nil {
+	if err := noteSeen(fsys, plain, rand.Text()[:26]); err != nil {
 		return fmt.Errorf("note the certificate: %w; run this as root on a node where ricci has run", err)
 	}
 	return nil
 }
 
-// takePlace tells the Room who the client is, and notes a trusted one for later.
-func (s *session) takePlace() {
-	if !s.known {
+// classifyConnection tells the Room who the client is, and notes a trusted one for later.
+func (s *session) classifyConnection() {
+	if !s.trusted {
 		s.place.Stranger(s.from)
 		return
 	}
-	fingerprint := Fingerprint(s.certs[0].Raw)
+	fingerprint := trust.ID(s.certs[0].Raw)
 	s.place.Known(fingerprint)
 	s.noted.Do(func() {
-		s.l.seeing.Lock()
-		defer s.l.seeing.Unlock()
-		if fsys := s.l.Clients.FS; seen(fsys, fingerprint) == "" {
-			if err := see(fsys, fingerprint, ""); err != nil {
+		s.l.seenMu.Lock()
+		defer s.l.seenMu.Unlock()
+		if fsys := s.l.Clients.FS; seenEntry(fsys, fingerprint) == "" {
+			if err := noteSeen(fsys, fingerprint, ""); err != nil {
 				s.l.Log.Warnf("%v: cannot note its certificate: %v", s.from, err)
 			}
 		}
@@ -91,14 +92,14 @@ func (s *session) takePlace() {
 
 // beginGuess returns nil if the client's password must not be checked.
 func (s *session) beginGuess() *gate.Guess {
-	fingerprint := Fingerprint(s.certs[0].Raw)
-	line := seen(s.l.Clients.FS, fingerprint)
-	if s.known {
+	fingerprint := trust.ID(s.certs[0].Raw)
+	line := seenEntry(s.l.Clients.FS, fingerprint)
+	if s.trusted {
 		line = cmp.Or(line, fingerprint)
 	}
 	_, word, _ := strings.Cut(line, " ")
 	attempt := gate.Attempt{
-		Account: User, From: s.from, Client: line, Group: cmp.Or(word, strconv.FormatBool(s.known)),
+		Account: User, From: s.from, Client: line, Group: cmp.Or(word, strconv.FormatBool(s.trusted)),
 	}
 	guess := s.l.guesses.Begin(attempt, s.l.Clock.Now())
 	if guess != nil && guess.Known {

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/gate"
 )
@@ -52,7 +53,7 @@ func TestGuesses_FromManyAddresses(t *testing.T) {
 		}
 		tries("that client, at the end of its budget", revoked, rightPassword, ricci.TooManyGuesses)
 		for _, cert := range []tls.Certificate{fresh, revoked} {
-			check(t, Unlock(d.env.FS, Fingerprint(cert.Leaf.Raw)))
+			check(t, Unlock(d.env.FS, trust.ID(cert.Leaf.Raw)))
 			if _, hello := d.greet(cert); hello.Authenticated {
 				t.Error("Unlock gives trust")
 			}

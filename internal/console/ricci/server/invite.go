@@ -148,8 +148,8 @@ func (w *Worker) join(_ context.Context, secret, from string) *ricci.Answer {
 		return &ricci.Answer{Code: ricci.InternalError}
 	}
 	conf, err := w.conf()
-	_, counts := w.clients().limit(i.trust(path.Base(name)), w.Env.Clock.Now())
-	if !counts || err == nil && !i.fits(conf, confWritten(w.Env.FS)) {
+	_, valid := w.clients().applyRevocation(i.trust(path.Base(name)), w.Env.Clock.Now())
+	if !valid || err == nil && !i.fits(conf, confWritten(w.Env.FS)) {
 		w.Log.Warnf("the invitation of node %s is too old, was revoked, or is not for this cluster.conf", i.Node)
 		_ = w.Env.FS.Remove(name)
 		return &ricci.Answer{Code: ricci.AuthenticationFailed}

@@ -12,13 +12,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
-// Times and numbers of the original, if nothing else is said.
+// These times and numbers are the original's, unless their comment says otherwise.
 const (
 	handshakeLimit = 30 * time.Second
 	receiveLimit   = 120 * time.Second
@@ -30,7 +31,7 @@ const (
 	MaxClients = 256
 )
 
-// Listener talks to clients and has the worker do what those want whom it knows.
+// Listener talks to clients, and passes the requests of trusted ones on to the worker.
 // Its exported fields are set before Serve.
 type Listener struct {
 	Clock platform.Clock
@@ -47,7 +48,7 @@ type Listener struct {
 	Room gate.Room
 
 	guesses gate.Guesses
-	seeing  sync.Mutex // held while seenFile changes
+	seenMu  sync.Mutex // held while seenFile changes
 }
 
 // Serve talks to one client, and closes the connection.
@@ -86,23 +87,30 @@ func (l *Listener) deadline(c net.Conn, limit time.Duration) {
 
 // session is the conversation with one client.
 type session struct {
-	l     *Listener
-	from  netip.Addr
+	l    *Listener
+	from netip.Addr
+	// place is the connection as the Room knows it.
 	place *gate.Conn
-	noted sync.Once // in seenFile
+	// noted writes the client's certificate to seenFile.
+	noted sync.Once
 	conn  *tls.Conn
 	c     *ricci.Conn
-	certs []*x509.Certificate // of the client, its own first
-	known bool                // set by trust
-	held  atomic.Bool         // the certificate is why it is known
-	wrong int
-	proof *ricci.Request // of the cluster's key; nil before the client has tried
+	// certs are those that the client has shown, its own first.
+	certs []*x509.Certificate
+	// trusted says that the client may use all functions. Only setTrusted changes it.
+	trusted bool
+	// trustedByCertificate says that the certificate is why the client is trusted, and not the cluster's key.
+	trustedByCertificate atomic.Bool
+	// wrongPasswords counts the passwords of this connection that were refused.
+	wrongPasswords int
+	// proof is the client's proof of the cluster's key. It is nil before the client has tried.
+	proof *ricci.Request
 }
 
-// trust sets whether the client is known, which decides on its place.
-func (s *session) trust(known bool) {
-	s.known = known
-	s.takePlace()
+// setTrusted sets whether the client is known, which decides on its place.
+func (s *session) setTrusted(known bool) {
+	s.trusted = known
+	s.classifyConnection()
 }
 
 func (s *session) send(e *xmldoc.Element) error {
@@ -117,7 +125,7 @@ func (s *session) serve(ctx context.Context) string {
 	if len(s.certs) == 0 {
 		return "Clients_SSL_certificate_required"
 	}
-	s.trust(s.stillTrusted())
+	s.setTrusted(s.stillTrusted())
 	ctx, stop := s.untilRevoked(ctx)
 	defer stop()
 	hello := s.hello(ctx)
@@ -126,7 +134,7 @@ func (s *session) serve(ctx context.Context) string {
 	}
 	for {
 		limit := ricci.MaxFirst
-		if s.known {
+		if s.trusted {
 			limit = ricci.MaxMessage
 		}
 		s.l.deadline(s.conn, receiveLimit)
@@ -149,7 +157,7 @@ func (s *session) serve(ctx context.Context) string {
 		if s.send(a.Element()) != nil {
 			return ""
 		}
-		if s.wrong >= maxWrong {
+		if s.wrongPasswords >= maxWrong {
 			return "bye"
 		}
 	}
@@ -157,16 +165,16 @@ func (s *session) serve(ctx context.Context) string {
 
 // hello is what the client may know of this node.
 func (s *session) hello(ctx context.Context) ricci.Hello {
-	if !s.known && !s.l.Announce {
+	if !s.trusted && !s.l.Announce {
 		return ricci.Hello{}
 	}
 	_, hello, done, err := s.worker(ctx)
 	if err != nil {
 		s.l.Log.Warnf("no answer from the part of ricci that runs as root: %v", err)
-		return ricci.Hello{Authenticated: s.known}
+		return ricci.Hello{Authenticated: s.trusted}
 	}
 	done()
-	hello.Authenticated = s.known
+	hello.Authenticated = s.trusted
 	return hello
 }
 
@@ -190,38 +198,40 @@ func (s *session) worker(ctx context.Context) (*ricci.Conn, ricci.Hello, func(),
 }
 
 func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
-	if s.known { // unless it was revoked meanwhile, or the key has changed
-		s.trust(s.stillTrusted() || s.proven(ctx) != nil)
+	if s.trusted { // unless it was revoked meanwhile, or the key has changed
+		s.setTrusted(s.recheckTrust(ctx))
 	}
 	r, code := ricci.ParseRequest(e)
 	r.From = s.from.String()
 	a := &ricci.Answer{Code: code}
+	if code == ricci.VersionMissing || code == ricci.FunctionMissing {
+		a.Hello = s.hello(ctx)
+		return a
+	}
 	switch {
-	case code == ricci.VersionMissing, code == ricci.FunctionMissing:
 	case r.Function == ricci.Authenticate, r.Function == ricci.Join:
 		a = s.authenticate(ctx, r)
 	case r.Function == ricci.Prove:
 		a = s.prove(ctx, r)
 	case r.Function == ricci.Unauthenticate:
 		s.record(r)
-		s.held.Store(false)
+		s.trustedByCertificate.Store(false)
 		if err := s.l.Clients.Remove(s.certs[0].Raw); err != nil {
 			s.l.Log.Warnf("%v: %v", s.from, err)
 			a.Code = ricci.InternalError
 		} else {
-			s.trust(false)
+			s.setTrusted(false)
 		}
-	case !s.known:
+	case !s.trusted:
 		a.Code = ricci.AuthenticationRequired
-	case code != ricci.OK:
-	default:
+	case code == ricci.OK:
 		return s.unlessRevoked(ctx, r, s.forward(ctx, r))
 	}
 	a.Hello = s.hello(ctx)
 	return a
 }
 
-// forward has the worker do it.
+// forward passes a request of a trusted client on to the worker.
 func (s *session) forward(ctx context.Context, r *ricci.Request) *ricci.Answer {
 	s.record(r)
 	w, _, done, err := s.worker(ctx)
@@ -247,7 +257,7 @@ func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Ans
 		guess = s.beginGuess()
 		if guess == nil {
 			s.l.Log.Warnf("%v: too many wrong passwords; nothing was checked", s.from)
-			s.wrong++
+			s.wrongPasswords++
 			_ = s.l.Clock.Sleep(ctx, wrongPause)
 			return &ricci.Answer{Code: ricci.TooManyGuesses}
 		}
@@ -269,12 +279,12 @@ func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Ans
 			s.l.Log.Warnf("%v: the password is right, but %v", s.from, err)
 			return &ricci.Answer{Code: ricci.InternalError}
 		}
-		s.trust(s.stillTrusted())
+		s.setTrusted(s.stillTrusted())
 		s.l.Log.Infof("%v: authenticated; its certificate %s is trusted from now on; %s",
-			s.from, Fingerprint(s.certs[0].Raw), s.names(r))
+			s.from, trust.ID(s.certs[0].Raw), s.names(r))
 		return &ricci.Answer{}
 	case errors.As(err, &code) && code == ricci.AuthenticationFailed:
-		s.wrong++
+		s.wrongPasswords++
 		s.l.Log.Warnf("%v: wrong password", s.from)
 		_ = s.l.Clock.Sleep(ctx, wrongPause)
 		return &ricci.Answer{Code: code}

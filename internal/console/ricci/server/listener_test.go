@@ -19,6 +19,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -147,7 +148,7 @@ func TestGuesses_RightOnesAreFree(t *testing.T) {
 		for range 5 {
 			d.ask(c, "an invitation", joinWith(d.invite()), ricci.OK, true)
 		}
-		for _, line := range []string{"192.0.2.1: has an invitation", Fingerprint(luci.Leaf.Raw) + " is trusted"} {
+		for _, line := range []string{"192.0.2.1: has an invitation", trust.ID(luci.Leaf.Raw) + " is trusted"} {
 			if !strings.Contains(d.log.String(), line) {
 				t.Errorf("the log lacks %q", line)
 			}

@@ -23,7 +23,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Limits of log/get, ours. They hold for each source, so that none pushes out another, and
+// These limits of log/get are ours. They hold for each source, so that none pushes out another, and
 // the sources of "cluster" together fit into one message. The newest lines count.
 const (
 	maxLines = 1000
@@ -55,8 +55,8 @@ const (
 	byKernel
 )
 
-// tagged are the sources of a tag: one of the original's groups, or a program.
-func tagged(tag string) []source {
+// sourcesOfTag are the sources of a tag: one of the original's groups, or a program.
+func sourcesOfTag(tag string) []source {
 	rgmanager := source{"rgmanager", "haobox-rgmanager.service", byRoot}
 	dlm := source{"dlm_controld", "dlm.service", byRoot}
 	cluster := []source{{"corosync", corosync, byRoot}, {"fenced", "haobox-fenced.service", byRoot},
@@ -98,7 +98,7 @@ func (s source) matches() []string {
 
 func (s source) has(program, unit string) bool {
 	if s.program == "" {
-		return !slices.ContainsFunc(tagged("cluster"), func(o source) bool { return o.program == program })
+		return !slices.ContainsFunc(sourcesOfTag("cluster"), func(o source) bool { return o.program == program })
 	}
 	return s.unit == "" || unit == "" || unit == s.unit
 }
@@ -133,16 +133,16 @@ func (q *search) finds(l logLine) bool {
 type excerpt struct {
 	lines []logLine
 	size  int
-	// seen counts the lines before the search. cut says that older ones may be missing.
-	seen int
-	cut  bool
+	// seen counts the lines before the search. truncated says that older ones may be missing.
+	seen      int
+	truncated bool
 }
 
 // add takes the next older line, and reports whether there was room for it.
 func (x *excerpt) add(l logLine) bool {
 	x.size += len(xmldoc.Escape(l.text))
 	if len(x.lines) == maxLines || x.size > maxText {
-		x.cut = true
+		x.truncated = true
 		return false
 	}
 	x.lines = append(x.lines, l)
@@ -183,7 +183,7 @@ func (w *Worker) log(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	var leftOut []string
 	for i, s := range sources {
 		x := w.withFile(found[i], s, q)
-		if x.cut {
+		if x.truncated {
 			leftOut = append(leftOut,
 				fmt.Sprintf("older lines of %v are left out; search for a word, or use journalctl there", s))
 		}
@@ -207,10 +207,10 @@ func (w *Worker) log(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 // sourcesOf returns each source of the tags once. No tag means all.
 func sourcesOf(tags []string) (sources []source) {
 	if len(tags) == 0 {
-		return tagged("")
+		return sourcesOfTag("")
 	}
 	for _, t := range tags {
-		for _, s := range tagged(t) {
+		for _, s := range sourcesOfTag(t) {
 			if !slices.Contains(sources, s) {
 				sources = append(sources, s)
 			}
@@ -224,7 +224,7 @@ func (l logLine) element(now time.Time, tags []string) *xmldoc.Element {
 		strconv.Itoa(max(0, int(now.Sub(l.at).Seconds()))),
 		"msg", l.text, "haobox_time", l.at.UTC().Format(time.RFC3339Nano))
 	for _, t := range tags {
-		if slices.ContainsFunc(tagged(t), func(s source) bool { return s.program == l.program }) {
+		if slices.ContainsFunc(sourcesOfTag(t), func(s source) bool { return s.program == l.program }) {
 			e.Append(xmldoc.NewElement("match", "tag", t))
 		}
 	}
@@ -246,7 +246,9 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 			w.rest = append(w.rest, part...)
 		}
 		if bytes.HasSuffix(part, []byte("\n")) {
-			w.done = w.done || !w.each(w.rest)
+			if !w.done {
+				w.done = !w.each(w.rest)
+			}
 			w.rest = w.rest[:0]
 		}
 	}
@@ -283,11 +285,14 @@ func (w *Worker) journal(ctx context.Context, s source, q *search) (x excerpt, _
 			return true
 		}
 		x.seen++
-		if l := (logLine{time.UnixMicro(j.Time), fold.Short(j.Program, maxName), j.PID,
-			tidy(string(j.Message))}); q.finds(l) && !x.add(l) {
+		l := logLine{time.UnixMicro(j.Time), fold.Short(j.Program, maxName), j.PID, tidy(string(j.Message))}
+		if q.finds(l) {
+			x.add(l)
+		}
+		if x.truncated {
 			enough()
 		}
-		return !x.cut
+		return !x.truncated
 	}}
 	fault := &platform.Head{Limit: maxLine}
 	args := append([]string{"journalctl", "--quiet", "--no-pager", "--all", "--reverse",
@@ -298,11 +303,11 @@ func (w *Worker) journal(ctx context.Context, s source, q *search) (x excerpt, _
 	switch {
 	case err != nil:
 		return x, fmt.Errorf("run journalctl: %w", err)
-	case x.cut || res.TimedOut:
-		x.cut = true
+	case x.truncated || res.TimedOut:
+		x.truncated = true
 	case !res.OK():
 		return x,
-			errors.New("journalctl: " + cmp.Or(last(fault.String()), fmt.Sprintf("exit status %d", res.ExitCode)))
+			errors.New("journalctl: " + cmp.Or(lastLine(fault.String()), fmt.Sprintf("exit status %d", res.ExitCode)))
 	}
 	return x, nil
 }
@@ -327,9 +332,11 @@ func (w *Worker) withFile(journal excerpt, s source, q *search) excerpt {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b logLine) int { return b.at.Compare(a.at) })
-	both := excerpt{cut: journal.cut || file.cut}
-	for i := 0; i < len(all) && both.add(all[i]); {
-		i++
+	both := excerpt{truncated: journal.truncated || file.truncated}
+	for _, l := range all {
+		if !both.add(l) {
+			break
+		}
 	}
 	return both
 }
@@ -361,10 +368,16 @@ func (w *Worker) logFile(program string, q *search) (x excerpt) {
 			continue
 		}
 		l := logLine{at: at, program: program, text: tidy(strings.TrimPrefix(line[end:], " "+program+" "))}
-		if at.Before(q.since) || q.finds(l) && !x.add(l) {
+		if at.Before(q.since) {
+			return x
+		}
+		if q.finds(l) {
+			x.add(l)
+		}
+		if x.truncated {
 			return x
 		}
 	}
-	x.cut = longer
+	x.truncated = longer
 	return x
 }

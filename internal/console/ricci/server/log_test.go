@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -154,7 +155,7 @@ func TestRecord_NamesCertificateAndUser(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
 		var worker lines
 		d.worker.Log = &worker
-		who := fmt.Sprintf(`certificate %s, name %q, user "ann\" root `, Fingerprint(luci.Leaf.Raw),
+		who := fmt.Sprintf(`certificate %s, name %q, user "ann\" root `, trust.ID(luci.Leaf.Raw),
 			luci.Leaf.Subject.CommonName)
 		d.worker.Fence = func(context.Context, string) error {
 			for _, log := range []string{d.log.String(), worker.String()} {

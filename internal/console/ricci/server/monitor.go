@@ -22,7 +22,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Times of the monitor, all ours. A change has 0.5 s to reach the screen.
+// These times of the monitor are ours. A change has 0.5 s to reach the screen.
 const (
 	// samplePause bounds how often busy daemons are asked.
 	samplePause = 100 * time.Millisecond
@@ -36,15 +36,17 @@ const (
 // monitor keeps the status of this node for any number of clients. It asks the
 // daemons when one of them announces a change.
 type monitor struct {
-	wake chan struct{} // has an element if a new sample is wanted
-	news atomic.Uint64 // counts announcements
+	// wake has an element if a new sample is wanted.
+	wake chan struct{}
+	// changeCount counts the changes that the daemons have announced.
+	changeCount atomic.Uint64
 
 	mu     sync.Mutex
 	latest *sample
 
 	// These belong to the goroutine that samples.
 	file, running confCache
-	booted        time.Time
+	bootedAt      time.Time
 }
 
 // sample is the node at a moment. It is never changed.
@@ -53,7 +55,7 @@ type sample struct {
 	json, tag string
 	conf      *config.Config // the one in use, or nil
 	events    []status.Mark
-	began     time.Time
+	beganAt   time.Time
 	replaced  chan struct{}
 }
 
@@ -86,7 +88,7 @@ func (w *Worker) startMonitor(ctx context.Context) {
 	m.wake, m.latest = make(chan struct{}, 1), &sample{replaced: make(chan struct{})}
 	if text, err := w.Env.FS.ReadFile("/proc/uptime"); err == nil {
 		if up, err := modclusterd.Uptime(text); err == nil {
-			m.booted = w.Env.Clock.Now().Add(-up).Round(time.Second)
+			m.bootedAt = w.Env.Clock.Now().Add(-up).Round(time.Second)
 		}
 	}
 	w.resample()
@@ -122,13 +124,13 @@ func (w *Worker) resample() {
 // follow takes each line of a daemon's stream, and its end, as news.
 func (w *Worker) follow(ctx context.Context, watch func(news func()) error) {
 	for ctx.Err() == nil {
-		heard := false
+		announced := false
 		_ = watch(func() { // the sample reports what is wrong
-			heard = true
-			w.monitor.news.Add(1)
+			announced = true
+			w.monitor.changeCount.Add(1)
 			w.resample()
 		})
-		if heard {
+		if announced {
 			w.resample()
 		}
 		_ = w.Env.Clock.Sleep(ctx, redialPause)
@@ -144,8 +146,8 @@ func (m *monitor) current() *sample {
 func (w *Worker) takeSample(ctx context.Context) {
 	m := &w.monitor
 	old := m.current()
-	s := &sample{began: w.Env.Clock.Now(), replaced: make(chan struct{})}
-	s.status, s.conf = w.look(ctx)
+	s := &sample{beganAt: w.Env.Clock.Now(), replaced: make(chan struct{})}
+	s.status, s.conf = w.readStatus(ctx)
 	s.events = status.Observe(slices.Clip(old.events), w.Env.Clock.Now(), old.status, s.status, s.conf)
 	text, _ := json.Marshal(s.status) // it has nothing that cannot be encoded
 	s.json, s.tag = string(text), checksum(text)
@@ -155,12 +157,14 @@ func (w *Worker) takeSample(ctx context.Context) {
 	close(old.replaced)
 }
 
-// look asks the daemons. It also returns the configuration that they use.
-func (w *Worker) look(ctx context.Context) (*status.Status, *config.Config) {
+// readStatus asks the daemons. It also returns the configuration that they use.
+func (w *Worker) readStatus(ctx context.Context) (*status.Status, *config.Config) {
 	m := &w.monitor
 	m.file.read(w.Env.FS, config.Path)
 	m.running.read(w.Env.FS, config.RunningPath)
-	s := &status.Status{Release: version.String(), Booted: m.booted, ConfigSum: m.file.sum, Events: m.news.Load()}
+	s := &status.Status{
+		Release: version.String(), Booted: m.bootedAt, ConfigSum: m.file.sum, Events: m.changeCount.Load(),
+	}
 	conf := m.file.conf
 	facts := w.Node.Facts(ctx)
 	if conf != nil {
@@ -207,7 +211,7 @@ func (w *Worker) liveStatus(ctx context.Context, in ricci.Vars) (ricci.Vars, err
 	}
 	for {
 		s := w.monitor.current()
-		if s.status != nil && s.tag != known && (known != "" || !s.began.Before(asked)) {
+		if s.status != nil && s.tag != known && (known != "" || !s.beganAt.Before(asked)) {
 			return ricci.Vars{ricci.String("tag", s.tag), ricci.String(client.Result, s.json)}, nil
 		}
 		recheck, stop := w.Env.Clock.After(recheckPause)

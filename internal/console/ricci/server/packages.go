@@ -79,7 +79,7 @@ func (w *Worker) manager() (manager, error) {
 	return manager{}, errors.New("this node has none of the package managers dnf, zypper and apt-get")
 }
 
-func (m manager) of(p product) string {
+func (m manager) packageOf(p product) string {
 	if m.deb {
 		return p.deb
 	}
@@ -88,10 +88,10 @@ func (m manager) of(p product) string {
 
 // installed returns the version of a product, "" if it is not installed.
 func (w *Worker) installed(ctx context.Context, m manager, p product) string {
-	if m.of(p) == "" {
+	if m.packageOf(p) == "" {
 		return "haobox"
 	}
-	out, err := w.command(ctx, "", append(slices.Clone(m.version), m.of(p))...)
+	out, err := w.command(ctx, "", append(slices.Clone(m.version), m.packageOf(p))...)
 	if err != nil {
 		return ""
 	}
@@ -109,7 +109,7 @@ func (w *Worker) install(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 	if err != nil {
 		return nil, err
 	}
-	var missing, there []string
+	var missing, present []string
 	for _, e := range wanted {
 		known := false
 		for _, p := range products() {
@@ -118,12 +118,13 @@ func (w *Worker) install(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 				continue
 			}
 			known = true
-			switch {
-			case m.of(p) == "":
-			case w.installed(ctx, m, p) == "":
-				missing = append(missing, m.of(p))
-			default:
-				there = append(there, m.of(p))
+			if m.packageOf(p) == "" {
+				continue // haobox does that itself.
+			}
+			if w.installed(ctx, m, p) == "" {
+				missing = append(missing, m.packageOf(p))
+			} else {
+				present = append(present, m.packageOf(p))
 			}
 		}
 		if !known {
@@ -133,8 +134,8 @@ func (w *Worker) install(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 	if len(missing) > 0 {
 		err = w.packages(ctx, m.install, missing)
 	}
-	if upgrade, has := in.Bool("upgrade"); err == nil && len(there) > 0 && (upgrade || !has) {
-		err = w.packages(ctx, m.upgrade, there)
+	if upgrade, has := in.Bool("upgrade"); err == nil && len(present) > 0 && (upgrade || !has) {
+		err = w.packages(ctx, m.upgrade, present)
 	}
 	return nil, err
 }
@@ -157,7 +158,7 @@ func (w *Worker) packages(ctx context.Context, how, names []string) error {
 		if err == nil && !res.OK() {
 			out, _ := w.Env.FS.ReadFile(log)
 			err = fmt.Errorf("%s: %s",
-				strings.Join(args, " "), cmp.Or(last(string(out)), "exit status "+strconv.Itoa(res.ExitCode)))
+				strings.Join(args, " "), cmp.Or(lastLine(string(out)), "exit status "+strconv.Itoa(res.ExitCode)))
 		}
 		ended <- err
 	}()
@@ -187,7 +188,8 @@ func (w *Worker) listPackages(ctx context.Context, in ricci.Vars) (ricci.Vars, e
 		version := w.installed(ctx, m, p)
 		if wanted("rpm", p.name) {
 			rpms = append(rpms,
-				xmldoc.NewElement("rpm", "name", p.name, "summary", m.of(p), "description", m.of(p), "version",
+				xmldoc.NewElement("rpm", "name", p.name, "summary", m.packageOf(p), "description",
+					m.packageOf(p), "version",
 					version, "repo_version", ""))
 		}
 		if p.set == "" || !wanted("set", p.set) {

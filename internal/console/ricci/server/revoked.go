@@ -16,9 +16,17 @@ const revokeLimit = 2 * time.Second
 
 // stillTrusted asks whether the client's certificate counts, and notes its use.
 func (s *session) stillTrusted() bool {
-	counts := s.l.Clients.Use(s.certs, s.from, s.l.Clock.Now())
-	s.held.Store(counts)
-	return counts
+	valid := s.l.Clients.Use(s.certs, s.from, s.l.Clock.Now())
+	s.trustedByCertificate.Store(valid)
+	return valid
+}
+
+// recheckTrust reports whether the client's certificate still counts, or else its proof of the cluster's key.
+func (s *session) recheckTrust(ctx context.Context) bool {
+	if s.stillTrusted() {
+		return true
+	}
+	return s.checkProof(ctx) != nil
 }
 
 // untilRevoked closes the connection and ends the context when the trust in the client ends.
@@ -28,7 +36,8 @@ func (s *session) untilRevoked(ctx context.Context) (_ context.Context, stop fun
 	idle.Go(func() {
 		for s.l.Clock.Sleep(ctx, revokeLimit) == nil {
 			// The client may give the password, or give up its trust, during the look.
-			if s.held.Load() && !s.l.Clients.Known(s.certs, s.l.Clock.Now()) && s.held.Load() {
+			if s.trustedByCertificate.Load() && !s.l.Clients.Known(s.certs, s.l.Clock.Now()) &&
+				s.trustedByCertificate.Load() {
 				s.l.Log.Infof("%v: its certificate is no longer trusted; ended the connection", s.from)
 				s.conn.NetConn().Close()
 				end()
@@ -41,10 +50,14 @@ func (s *session) untilRevoked(ctx context.Context) (_ context.Context, stop fun
 // unlessRevoked withholds an answer from a client whose trust has ended while it waited. A client
 // of the cluster's key may have changed or wiped that key itself, so it is only denied secrets.
 func (s *session) unlessRevoked(ctx context.Context, r *ricci.Request, a *ricci.Answer) *ricci.Answer {
-	if byKey := !s.held.Load(); byKey && !fetchesSecrets(r) || s.stillTrusted() || s.proven(ctx) != nil {
+	byKey := !s.trustedByCertificate.Load()
+	if byKey && !fetchesSecrets(r) {
 		return a
 	}
-	s.trust(false)
+	if s.recheckTrust(ctx) {
+		return a
+	}
+	s.setTrusted(false)
 	return &ricci.Answer{Code: ricci.AuthenticationRequired}
 }
 

@@ -36,8 +36,8 @@ func (c *Clients) ids(prefix string) (ids []string, err error) {
 
 // List returns all that this node trusts. conf is its cluster.conf, or nil.
 func (c *Clients) List(conf *config.Config, now time.Time) (all []trust.Trust, err error) {
-	add := func(t trust.Trust, counts bool) {
-		if counts && !slices.ContainsFunc(all, func(o trust.Trust) bool { return o.ID == t.ID }) {
+	add := func(t trust.Trust, valid bool) {
+		if valid && !slices.ContainsFunc(all, func(o trust.Trust) bool { return o.ID == t.ID }) {
 			all = append(all, t)
 		}
 	}
@@ -60,7 +60,7 @@ func (c *Clients) List(conf *config.Config, now time.Time) (all []trust.Trust, e
 	invited, err3 := readInvitations(c.FS)
 	for _, id := range slices.Sorted(maps.Keys(invited)) {
 		if i := invited[id]; i.fits(conf, confWritten(c.FS)) {
-			add(c.limit(i.trust(id), now))
+			add(c.applyRevocation(i.trust(id), now))
 		}
 	}
 	return append(all, c.key(conf)), cmp.Or(err, err2, err3)
@@ -81,45 +81,46 @@ func (c *Clients) key(conf *config.Config) trust.Trust {
 	return t
 }
 
-// Records returns what this node trusts, and the ends that it passes on in the cluster of conf, which may be nil.
+// Records returns what this node trusts, and the revocations that it passes on in the cluster of conf.
+// conf may be nil.
 func (c *Clients) Records(conf *config.Config, now time.Time) (r trust.Records, err error) {
 	r.Trusts, err = c.List(conf, now)
 	if err != nil || conf == nil {
 		return r, err
 	}
-	r.Revocations, err = c.Ends(conf.Name)
+	r.Revocations, err = c.Revocations(conf.Name)
 	return r, err
 }
 
-// Ends returns the ends that belong to a cluster.
-func (c *Clients) Ends(cluster string) (all []trust.Revocation, err error) {
-	ids, err := c.ids(endPrefix)
+// Revocations returns the revocations that belong to a cluster.
+func (c *Clients) Revocations(cluster string) (all []trust.Revocation, err error) {
+	ids, err := c.ids(revocationPrefix)
 	for _, id := range ids {
 		var e trust.Revocation
-		if load(c.FS, endPrefix+id, &e) == nil && e.Cluster == cluster {
+		if load(c.FS, revocationPrefix+id, &e) == nil && e.Cluster == cluster {
 			all = append(all, e)
 		}
 	}
 	return all, err
 }
 
-// Take carries out ends and keeps them, unless it has later ones. An end without a time is decided now.
-func (c *Clients) Take(conf *config.Config, now time.Time, ends ...trust.Revocation) error {
+// Revoke carries out revocations and keeps them, unless it has later ones. One without a time is decided now.
+func (c *Clients) Revoke(conf *config.Config, now time.Time, ends ...trust.Revocation) error {
 	var faults []error
 	for _, e := range ends {
-		if err := c.take(conf, now, e); err != nil {
+		if err := c.revoke(conf, now, e); err != nil {
 			faults = append(faults, fmt.Errorf("revoke %s: %w", cmp.Or(e.Node, trust.Short(e.ID)), err))
 		}
 	}
 	return cmp.Or(faults...)
 }
 
-func (c *Clients) take(conf *config.Config, now time.Time, e trust.Revocation) error {
+func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation) error {
 	if !trust.IsID(e.ID) {
 		return errors.New("this is not an ID")
 	}
 	var old trust.Revocation
-	if load(c.FS, endPrefix+e.ID, &old) == nil && !e.At.IsZero() && !e.At.After(old.At) {
+	if load(c.FS, revocationPrefix+e.ID, &old) == nil && !e.At.IsZero() && !e.At.After(old.At) {
 		return nil
 	}
 	all, err := c.List(conf, now)
@@ -143,25 +144,25 @@ func (c *Clients) take(conf *config.Config, now time.Time, e trust.Revocation) e
 	}
 	files, err := c.files()
 	for _, f := range files { // an authority must not let the same client in again
-		if cert, bad := x509.ParseCertificate(f.der); bad == nil && Fingerprint(f.der) == e.ID &&
+		if cert, bad := x509.ParseCertificate(f.der); bad == nil && trust.ID(f.der) == e.ID &&
 			len(c.authorities()) > 0 {
 			follow = append(follow, signedID(cert))
 		}
 	}
 	for _, id := range follow {
-		err = cmp.Or(err, c.take(conf, now, trust.Revocation{ID: id, Cluster: e.Cluster, At: e.At, Until: e.Until}))
+		err = cmp.Or(err, c.revoke(conf, now, trust.Revocation{ID: id, Cluster: e.Cluster, At: e.At, Until: e.Until}))
 	}
 	if e.Until.IsZero() { // the original and earlier releases know no ends
 		err = cmp.Or(err,
-			c.removeIf(func(f stored) bool { t, _ := c.client(f, now); return t.ID == e.ID && e.Concerns(t) }))
+			c.removeIf(func(f clientFile) bool { t, _ := c.client(f, now); return t.ID == e.ID && e.Concerns(t) }))
 	}
 	if err = cmp.Or(err, c.FS.MkdirAll(StateDir, 0o755), c.FS.MkdirAll(CertDir, 0o700)); err != nil {
 		return err // it is not kept, so the next attempt does it all again
 	}
-	return save(c.FS, endPrefix+e.ID, e, 0o644) // root writes it, and the listener reads it
+	return save(c.FS, revocationPrefix+e.ID, e, 0o644) // root writes it, and the listener reads it
 }
 
-// Exchange takes the ends that another member has sent, and returns this node's Records as JSON.
+// Exchange takes the revocations that another member has sent, and returns this node's Records as JSON.
 func (c *Clients) Exchange(conf *config.Config, now time.Time, request []byte) ([]byte, error) {
 	var in trust.Records
 	if err := json.Unmarshal(request, &in); err != nil {
@@ -171,7 +172,7 @@ func (c *Clients) Exchange(conf *config.Config, now time.Time, request []byte) (
 		func(e trust.Revocation) bool { return conf == nil || e.Cluster != conf.Name }); i >= 0 {
 		return nil, fmt.Errorf("this node does not belong to cluster %.40q", in.Revocations[i].Cluster)
 	}
-	if err := c.Take(conf, now, in.Revocations...); err != nil {
+	if err := c.Revoke(conf, now, in.Revocations...); err != nil {
 		return nil, err
 	}
 	out, err := c.Records(conf, now)
@@ -207,10 +208,10 @@ const removalLimit = 5 * time.Minute
 func trustFunctions() []function {
 	const m = client.Module
 	return []function{
-		{m, "list_trust", reads, shortLimit, (*Worker).listTrust},
-		{m, "end_trust", repeats, shortLimit, (*Worker).endTrust},
-		{m, "revoke", once, removalLimit, (*Worker).revoke},
-		{m, "wipe", repeats, serviceLimit, (*Worker).wipe},
+		{m, "list_trust", readOnly, shortLimit, (*Worker).listTrust},
+		{m, "end_trust", idempotent, shortLimit, (*Worker).endTrust},
+		{m, "revoke", atMostOnce, removalLimit, (*Worker).revoke},
+		{m, "wipe", idempotent, serviceLimit, (*Worker).wipe},
 	}
 }
 
@@ -264,7 +265,7 @@ func (w *Worker) wipe(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, j := range w.jobs { // a result may have cluster.conf in it
-		if !j.ended.IsZero() {
+		if !j.endedAt.IsZero() {
 			w.forget(j)
 		}
 	}

@@ -55,7 +55,7 @@ func (d *door) write(name, text string) {
 func (d *door) trusts() []trust.Trust { return must(d.Clients.List(must(d.worker.conf()), time.Now())) }
 
 func (d *door) end(e trust.Revocation) {
-	check(d.t, d.Clients.Take(must(d.worker.conf()), time.Now(), e))
+	check(d.t, d.Clients.Revoke(must(d.worker.conf()), time.Now(), e))
 }
 
 func (d *door) knows(what string, cert tls.Certificate, want bool) {
@@ -117,11 +117,14 @@ func TestRevoke_EndsOpenConnections(t *testing.T) {
 		answers := make(chan error)
 		for _, wait := range []func(context.Context){waits(revokeLimit / 2), waits(10 * revokeLimit)} {
 			c, _ := d.greet(luci)
-			d.worker.Hold = func(ctx context.Context) (func(), error) { wait(ctx); return nil, errors.New("news") }
+			d.worker.LockConfig = func(ctx context.Context) (func(), error) {
+				wait(ctx)
+				return nil, errors.New("news")
+			}
 			go func() { _, err := c.Do(changeTo("2")); answers <- err }()
 			synctest.Wait()
 		}
-		d.end(trust.Revocation{ID: Fingerprint(luci.Leaf.Raw)})
+		d.end(trust.Revocation{ID: trust.ID(luci.Leaf.Raw)})
 		if soon, late := <-answers, <-answers; !errors.Is(soon, ricci.AuthenticationRequired) ||
 			late == nil || errors.As(late, new(ricci.Code)) {
 			t.Errorf("requests under way got %v and %v, want a refusal and the end of the connection", soon, late)
@@ -175,11 +178,11 @@ func TestRevoke_ClientsOfAnAuthority(t *testing.T) {
 		d.knows("a twin", twin(ann), true)
 		check(t, d.Clients.Add(bob.Leaf.Raw, desk, time.Now()))
 		d.end(trust.Revocation{ID: signedID(ann.Leaf)})
-		d.end(trust.Revocation{ID: Fingerprint(bob.Leaf.Raw)})
+		d.end(trust.Revocation{ID: trust.ID(bob.Leaf.Raw)})
 		for _, c := range []tls.Certificate{ann, twin(ann), bob, twin(bob)} {
 			d.knows("a revoked client", c, false)
 		}
-		d.end(trust.Revocation{ID: Fingerprint(ourCA.Leaf.Raw), Until: time.Now().Add(time.Minute)})
+		d.end(trust.Revocation{ID: trust.ID(ourCA.Leaf.Raw), Until: time.Now().Add(time.Minute)})
 		d.knows("before the authority's end", cem, true)
 		time.Sleep(time.Minute)
 		d.knows("after the authority's end", cem, false)
@@ -194,7 +197,7 @@ func TestRevoke_ComesLate(t *testing.T) {
 				fmt.Appendf(nil, `{"ends":[{"id":%q,"cluster":%q,"at":%s}]}`, e.ID, cluster, must(e.At.MarshalJSON())))
 			return err
 		}
-		e := trust.Revocation{ID: Fingerprint(luci.Leaf.Raw), At: time.Now().Add(-time.Second)}
+		e := trust.Revocation{ID: trust.ID(luci.Leaf.Raw), At: time.Now().Add(-time.Second)}
 		check(t, exchange("c", e))
 		d.knows("the password came after the revocation", luci, true)
 		e.At = time.Now().Add(time.Hour) // by another clock
@@ -208,7 +211,7 @@ func TestRevoke_ComesLate(t *testing.T) {
 		d.ask(c, "the password", login(rightPassword), ricci.OK, true)
 		check(t, exchange("c", e))
 		d.knows("the same end again", luci, true)
-		d.write(endPrefix+e.ID, "damaged")
+		d.write(revocationPrefix+e.ID, "damaged")
 		d.knows("an end that cannot be read", luci, false)
 	})
 }
@@ -285,7 +288,8 @@ func TestWipe(t *testing.T) {
 			`<fencedevice passwd_file="/shared/pw"/></cluster>`
 		for name := range strings.FieldsSeq(
 			`/etc/cluster/cluster.conf /etc/cluster/cluster.conf.old /etc/cluster/old/copy.xml
-			/run/haobox/cluster.conf /run/haobox/cluster.conf.next /var/lib/haobox/cluster.conf /root/.ccs/backup/c-1.conf`) {
+			/run/haobox/cluster.conf /run/haobox/cluster.conf.next /var/lib/haobox/cluster.conf
+			/root/.ccs/backup/c-1.conf`) {
 			d.write(name, conf)
 		}
 		for name := range strings.FieldsSeq(
@@ -318,7 +322,7 @@ func TestWipe(t *testing.T) {
 		}
 		if len(r.Left) != 1 || !strings.Contains(r.Left[0], "/shared/pw") ||
 			!slices.ContainsFunc(r.Trusts, func(x trust.Trust) bool {
-				return x.ID == Fingerprint(stranger.Leaf.Raw)
+				return x.ID == trust.ID(stranger.Leaf.Raw)
 			}) {
 			t.Errorf("the report is %+v", r)
 		}

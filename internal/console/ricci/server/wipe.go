@@ -82,7 +82,8 @@ func findCopies(env platform.Env, cluster string, homes []string) (c copies, err
 			config.NewRedactor().LearnConfig(conf.Doc, &elsewhere)
 			key, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 			c.confs, c.named = append(c.confs, name), append(append(c.named, key), elsewhere.Files...)
-		case conf != nil: // of another cluster
+		case conf != nil:
+			continue // It belongs to another cluster.
 		case strings.HasPrefix(name, state+"/"), strings.HasPrefix(name, secrets.Dir+"/"),
 			strings.HasPrefix(name, run+"/") && path.Ext(name) != ".lock",
 			strings.Contains(base, "cluster.conf"), // a damaged copy, or an editor's
@@ -108,7 +109,7 @@ func Wipe(env platform.Env, cluster, keep string, stop func() error) (r trust.Re
 	for _, dir := range []string{CertDir, homes[0] + "/.ccs", homes[len(homes)-1] + "/.ccs"} {
 		text, _ := env.FS.ReadFile(dir + "/cacert.pem")
 		if block, _ := pem.Decode(text); block != nil {
-			r.Trusts = append(r.Trusts, trust.Trust{ID: Fingerprint(block.Bytes)})
+			r.Trusts = append(r.Trusts, trust.Trust{ID: trust.ID(block.Bytes)})
 		}
 	}
 	c, err := findCopies(env, cluster, homes)
@@ -133,7 +134,7 @@ func Wipe(env platform.Env, cluster, keep string, stop func() error) (r trust.Re
 			r.Left = append(r.Left, fmt.Sprintf("remove the secret %s unless other nodes share that file", name))
 		}
 	}
-	err = (&Clients{FS: env.FS}).removeIf(func(f stored) bool { return Fingerprint(f.der) != keep })
+	err = (&Clients{FS: env.FS}).removeIf(func(f clientFile) bool { return trust.ID(f.der) != keep })
 	for _, list := range [][]string{c.others, c.confs} {
 		if err != nil {
 			break

@@ -34,7 +34,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Limits of the queue, all ours.
+// These limits of the queue are ours.
 const (
 	// maxBatches is how many batches there may be, with those whose end nobody has
 	// asked for. keepFinished is how long these stay.
@@ -53,7 +53,8 @@ type Log interface {
 	Warnf(format string, args ...any)
 }
 
-// Worker runs batches. Its exported fields are set before Load.
+// Worker runs batches. It is one process for the life of the unit, and does its work by calling functions: only
+// foreign programs and agents become processes (docs/adr/0082). Its exported fields are set before Load.
 type Worker struct {
 	Env platform.Env
 	Log Log
@@ -66,8 +67,8 @@ type Worker struct {
 	// Status is the answer to cluster/status. View is what this node itself sees, in
 	// the same form: nothing is done because of what others say.
 	Status, View func(ctx context.Context) (*xmldoc.Element, error)
-	// Hold keeps others from changing cluster.conf until release.
-	Hold func(ctx context.Context) (release func(), err error)
+	// LockConfig keeps others from changing cluster.conf until release.
+	LockConfig func(ctx context.Context) (release func(), err error)
 	// Rollout checks, stores and activates a cluster.conf.
 	Rollout *rollout.Node
 	// Key returns the cluster's key if it is secret, or nil. conf is nil without a readable cluster.conf.
@@ -86,10 +87,10 @@ type Worker struct {
 
 // job is a batch and what becomes of it. Worker.mu guards all of it.
 type job struct {
-	batch  ricci.Batch
-	stored bool
-	ended  time.Time // zero before
-	done   chan struct{}
+	batch   ricci.Batch
+	stored  bool
+	endedAt time.Time // zero before
+	done    chan struct{}
 }
 
 // Load takes up the batches of the queue, and runs them until ctx ends.
@@ -127,7 +128,7 @@ func (w *Worker) Load(ctx context.Context) error {
 		j := &job{batch: *b, stored: true, done: make(chan struct{})}
 		w.jobs[b.ID] = j
 		if b.Status.Ended() {
-			j.ended = w.Env.Clock.Now()
+			j.endedAt = w.Env.Clock.Now()
 			close(j.done)
 			continue
 		}
@@ -235,7 +236,7 @@ func (w *Worker) process(ctx context.Context, r *ricci.Request) *ricci.Answer {
 	}
 }
 
-// report shows a batch, and forgets it once its end is told.
+// report returns the state of a batch, and forgets a batch that has ended.
 func (w *Worker) report(id int) *ricci.Answer {
 	w.mu.Lock()
 	j := w.jobs[id]
@@ -243,14 +244,14 @@ func (w *Worker) report(id int) *ricci.Answer {
 		w.mu.Unlock()
 		return &ricci.Answer{Code: ricci.BatchUnknown}
 	}
-	if !j.ended.IsZero() {
+	if !j.endedAt.IsZero() {
 		w.forget(j)
 	}
 	w.mu.Unlock()
 	return &ricci.Answer{Batch: w.snapshot(j)}
 }
 
-// forget is called with mu held.
+// forget removes a batch from the queue. The caller holds w.mu.
 func (w *Worker) forget(j *job) {
 	delete(w.jobs, j.batch.ID)
 	if j.stored {
@@ -274,7 +275,7 @@ func (w *Worker) add(b ricci.Batch) (*job, error) {
 	defer w.mu.Unlock()
 	now := w.Env.Clock.Now()
 	for _, j := range w.jobs {
-		if !j.ended.IsZero() && now.Sub(j.ended) > keepFinished {
+		if !j.endedAt.IsZero() && now.Sub(j.endedAt) > keepFinished {
 			w.forget(j)
 		}
 	}
@@ -293,7 +294,7 @@ func (w *Worker) add(b ricci.Batch) (*job, error) {
 		m.Status, m.Responses = ricci.Scheduled, nil
 		for _, c := range m.Requests {
 			f := find(m.Name, c.Function)
-			j.stored = j.stored || f != nil && f.kind != reads
+			j.stored = j.stored || f != nil && f.kind != readOnly
 		}
 	}
 	j.batch = b
@@ -347,18 +348,18 @@ func (w *Worker) run(ctx context.Context, j *job) {
 		for _, c := range m.Requests {
 			f := find(m.Name, c.Function)
 			var a ricci.Response
-			what := object(c.Vars)
-			if f != nil && f.kind != reads {
+			what := describeArguments(c.Vars)
+			if f != nil && f.kind != readOnly {
 				w.Log.Infof("batch %d: %s: %s%s: begins; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
 			}
 			switch {
-			case m.Status == ricci.Running && f != nil && f.kind == once:
+			case m.Status == ricci.Running && f != nil && f.kind == atMostOnce:
 				a = failure(c, errors.New("ricci ended while this ran, and does not know the result"))
 			case f != nil && f.kind == reboots:
 				a = w.reboot(ctx, j, i, c)
 			default:
 				err := w.change(j, i, func(m *ricci.Module) { m.Status = ricci.Running })
-				if err != nil && f != nil && f.kind == once {
+				if err != nil && f != nil && f.kind == atMostOnce {
 					a = failure(c, fmt.Errorf("not done, because a restart of ricci would do it again: %w", err))
 				} else {
 					a = w.call(ctx, f, m.Name, c)
@@ -374,7 +375,7 @@ func (w *Worker) run(ctx context.Context, j *job) {
 				status, failed = ricci.Failed, true
 				break
 			}
-			if f.kind != reads {
+			if f.kind != readOnly {
 				w.Log.Infof("batch %d: %s: %s%s: done; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
 			}
 		}
@@ -389,7 +390,7 @@ func (w *Worker) run(ctx context.Context, j *job) {
 	if failed {
 		j.batch.Status = ricci.Failed
 	}
-	j.ended = w.Env.Clock.Now()
+	j.endedAt = w.Env.Clock.Now()
 	if err := w.store(j); err != nil {
 		w.Log.Warnf("the end of batch %d would be lost with a restart: %v", j.batch.ID, err)
 	}
@@ -437,7 +438,7 @@ func (w *Worker) call(ctx context.Context, f *function, module string, c ricci.C
 	ctx, cancel := context.WithTimeout(ctx, f.limit)
 	defer cancel()
 	out, err := w.runHandler(ctx, f, c.Vars)
-	if f.kind != reads {
+	if f.kind != readOnly {
 		w.resample()
 	}
 	var missing missingError

@@ -141,7 +141,7 @@ func TestWorker_ServiceErrors(t *testing.T) {
 	compare := func(run handler, in ricci.Vars, args ...string) {
 		t.Helper()
 		out, _ := n.Command(t.Context(), args...).CombinedOutput() // It is meant to fail.
-		want := args[0] + ": " + strings.TrimPrefix(last(string(out)), args[0]+": ")
+		want := args[0] + ": " + strings.TrimPrefix(lastLine(string(out)), args[0]+": ")
 		if _, err := run(w, t.Context(), in); err == nil || err.Error() != want {
 			t.Errorf("%q: got %v, want %s", args, err, want)
 		}

@@ -18,7 +18,7 @@ import (
 
 const (
 	// briefingLimit bounds each question to a daemon, and the writing. Our choice: together
-	// they stay below modclusterd.Stale.
+	// they stay below modclusterd.SilenceLimit.
 	briefingLimit = 2 * time.Second
 	// briefingPause bounds how often modclusterd can make the daemons work. Our choice.
 	briefingPause = 50 * time.Millisecond

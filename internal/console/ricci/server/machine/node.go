@@ -51,7 +51,7 @@ func newMachine(env platform.Env, node *rollout.Node) *machine {
 func (m *machine) worker(log server.Log) *server.Worker {
 	return &server.Worker{
 		Env: m.env, Log: log, Dir: server.QueueDir, Rollout: m.rollout, Embedded: !localnode.OnCorosync(m.env),
-		Node: m, Fence: m.fence, Hello: m.hello, Status: m.status, View: m.view, Hold: m.hold,
+		Node: m, Fence: m.fence, Hello: m.hello, Status: m.status, View: m.view, LockConfig: m.lockConfig,
 		Key: func(conf *config.Config) []byte { return localnode.SecretKey(m.env, conf) },
 	}
 }
@@ -155,6 +155,6 @@ func (m *machine) modclusterd(ctx context.Context) (*xmldoc.Element, error) {
 	return ricci.NewConn(conn).Receive(ricci.MaxMessage)
 }
 
-func (m *machine) hold(ctx context.Context) (func(), error) {
+func (m *machine) lockConfig(ctx context.Context) (func(), error) {
 	return rollout.Lock(ctx, m.env, config.Path)
 }

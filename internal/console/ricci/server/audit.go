@@ -9,12 +9,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/platform"
 )
 
-// Limits of what a client puts into the log, all ours.
+// These limits are for what a client puts into the log. All are ours.
 const (
 	// maxName bounds a name, maxObject the arguments of a call, and maxWarning a
 	// warning. All are in bytes.
@@ -38,8 +39,8 @@ func (s *session) names(r *ricci.Request) string {
 // record logs who wants what, before it is done: all that changes something, and all that
 // fetches secrets. The batch keeps the client for the worker's lines.
 func (s *session) record(r *ricci.Request) {
-	who := "certificate " + Fingerprint(s.certs[0].Raw) + ", " + s.names(r)
-	if r.Function == ricci.Unauthenticate && s.known {
+	who := "certificate " + trust.ID(s.certs[0].Raw) + ", " + s.names(r)
+	if r.Function == ricci.Unauthenticate && s.trusted {
 		s.l.Log.Infof("%v: %s; %s", s.from, r.Function, who)
 	}
 	if r.Batch == nil {
@@ -48,16 +49,16 @@ func (s *session) record(r *ricci.Request) {
 	r.Batch.Client = fmt.Sprintf("from %v, %s", s.from, who)
 	for _, m := range r.Batch.Modules {
 		for _, c := range m.Requests {
-			if f := find(m.Name, c.Function); f != nil && (f.kind != reads || strings.HasPrefix(f.name, "get_")) {
-				s.l.Log.Infof("%v: %s/%s%s; %s", s.from, m.Name, c.Function, object(c.Vars), who)
+			if f := find(m.Name, c.Function); f != nil && (f.kind != readOnly || strings.HasPrefix(f.name, "get_")) {
+				s.l.Log.Infof("%v: %s/%s%s; %s", s.from, m.Name, c.Function, describeArguments(c.Vars), who)
 			}
 		}
 	}
 }
 
-// object says what a call acts on, with a blank before it. It shows only the texts that are
+// describeArguments says what a call acts on, with a blank before it. It shows only the texts that are
 // known to be names: any other may be a secret.
-func object(in ricci.Vars) string {
+func describeArguments(in ricci.Vars) string {
 	var b strings.Builder
 	add := func(name, value string) {
 		if b.Len() <= maxObject {
@@ -110,7 +111,7 @@ func Fold(to Log, clock platform.Clock) (log Log, end func()) {
 	return f, func() {
 		stop()
 		counter.Wait()
-		f.say(f.warnings.Flush())
+		f.logCounts(f.warnings.Flush())
 	}
 }
 
@@ -134,16 +135,19 @@ func (f *folded) count(ctx context.Context) {
 			return
 		case <-f.held:
 		}
-		for more := true; more && f.clock.Sleep(ctx, warningInterval) == nil; {
+		for more := true; more; {
+			if f.clock.Sleep(ctx, warningInterval) != nil {
+				return
+			}
 			var due []fold.Held[string]
 			due, more = f.warnings.Due(f.clock.Now())
-			f.say(due)
+			f.logCounts(due)
 		}
 	}
 }
 
-// say uses the words of the other daemons (docs/adr/0022).
-func (f *folded) say(all []fold.Held[string]) {
+// logCounts uses the words of the other daemons (docs/adr/0022).
+func (f *folded) logCounts(all []fold.Held[string]) {
 	for _, h := range all {
 		f.Log.Warnf("message repeated %d times in similar words: [%s]", h.N, h.Last)
 	}

@@ -43,8 +43,8 @@ func newWorker(t *testing.T, env *platformtest.Env) *Worker {
 			t.Errorf("the worker has fenced %s", node)
 			return errors.ErrUnsupported
 		},
-		Hello: func() ricci.Hello { return ricci.Hello{Hostname: "n1"} },
-		Hold:  func(context.Context) (func(), error) { return func() {}, nil },
+		Hello:      func() ricci.Hello { return ricci.Hello{Hostname: "n1"} },
+		LockConfig: func(context.Context) (func(), error) { return func() {}, nil },
 		Rollout: &rollout.Node{Env: env.Env,
 			OnStored: func(conf *config.Config, previous time.Time) { FollowInvitations(env.FS, conf, previous) }},
 	}
@@ -96,12 +96,12 @@ func TestWorker_SetConf(t *testing.T) {
 			ricci.Vars{ricci.XML("cluster.conf", emptyCluster("2"))})
 		return err
 	}
-	free := w.Hold
-	w.Hold = func(context.Context) (func(), error) { return nil, errors.New("somebody edits it") }
+	free := w.LockConfig
+	w.LockConfig = func(context.Context) (func(), error) { return nil, errors.New("somebody edits it") }
 	if set() == nil {
 		t.Error("a file that is being edited was replaced")
 	}
-	w.Hold = free
+	w.LockConfig = free
 	if err := set(); err != nil {
 		t.Fatal(err)
 	}

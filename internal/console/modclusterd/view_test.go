@@ -43,10 +43,12 @@ func TestMerge_Manual(t *testing.T) {
 	one, two := view(t, "CNODE1", 14493*time.Second, statusOf()), view(t, "CNODE2", 457*time.Second, statusOf())
 	got := string(xmldoc.New("", Merge(one, map[string]*Cluster{"CNODE2": two}).Element()).Bytes())
 	want := `<?xml version="1.0"?>
-<cluster name="ZCLUSTER" alias="ZCLUSTER" cluster_version="6" config_version="12" votes="2" minQuorum="1" quorate="true">
+<cluster name="ZCLUSTER" alias="ZCLUSTER" cluster_version="6" config_version="12" ` +
+		`votes="2" minQuorum="1" quorate="true">
   <node name="CNODE1" nodeid="1" votes="1" online="true" clustered="true" uptime="14493"/>
   <node name="CNODE2" nodeid="2" votes="1" online="true" clustered="true" uptime="457"/>
-  <service name="ZHA_WEBSERVICE" running="true" nodename="CNODE1" failed="false" autostart="true" time_since_transition="83"/>
+  <service name="ZHA_WEBSERVICE" running="true" nodename="CNODE1" failed="false" ` +
+		`autostart="true" time_since_transition="83"/>
   <service name="guest" running="false" failed="true" autostart="false" time_since_transition="0" vm="true"/>
 </cluster>
 `

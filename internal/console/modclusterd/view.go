@@ -20,10 +20,10 @@ import (
 const (
 	// Port is modclusterd's TCP port.
 	Port = 16851
-	// Every is the pause between two messages to a node; after Stale without one it
-	// counts as silent. Both are the original's.
-	Every = 5 * time.Second
-	Stale = 8 * time.Second
+	// SendInterval is the time between two messages to a node. It is the original's.
+	SendInterval = 5 * time.Second
+	// SilenceLimit is how long a node may send nothing before it counts as silent. It is the original's.
+	SilenceLimit = 8 * time.Second
 	// MaxMessage and MaxNodes bound what others send. Our choice.
 	MaxMessage = 1 << 20
 	MaxNodes   = 32
@@ -51,10 +51,11 @@ type Node struct {
 	Name  string `json:"name"`
 	ID    int    `json:"id"`
 	Votes int    `json:"votes"`
-	// Online: the machine is up. Member: it belongs to the cluster. Uptime is 0 where
-	// nobody knows it.
-	Online bool          `json:"online"`
-	Member bool          `json:"member"`
+	// Online says that the machine is up.
+	Online bool `json:"online"`
+	// Member says that it takes part in the cluster.
+	Member bool `json:"member"`
+	// Uptime is 0 where nobody knows it.
 	Uptime time.Duration `json:"uptime"`
 }
 
@@ -65,8 +66,9 @@ type Service struct {
 	Running   bool   `json:"running"`
 	Failed    bool   `json:"failed"`
 	Autostart bool   `json:"autostart"`
-	// Node has it, "" for none.
-	Node  string        `json:"node"`
+	// Node is where it runs, or "".
+	Node string `json:"node"`
+	// Since is the time since its last change of state.
 	Since time.Duration `json:"since"`
 }
 

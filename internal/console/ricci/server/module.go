@@ -47,24 +47,24 @@ type Node interface {
 func consoleFunctions() []function {
 	const m = client.Module
 	return []function{
-		{m, "status", reads, shortLimit, (*Worker).liveStatus},
-		{m, "timeline", reads, shortLimit, (*Worker).timeline},
-		{m, "why", reads, shortLimit, (*Worker).why},
-		{m, "plan", reads, shortLimit, (*Worker).plan},
-		{m, client.CheckConf, reads, shortLimit, (*Worker).checkConf},
-		{m, "doctor", reads, shortLimit, (*Worker).doctor},
-		{m, "fence_history", reads, shortLimit, (*Worker).fenceHistory},
-		{m, "fence_proofs", reads, shortLimit, (*Worker).fenceProofs},
-		{m, "fence_check", repeats, 10 * time.Minute, (*Worker).fenceCheck},
-		{m, "fence_agents", reads, shortLimit, (*Worker).fenceAgents},
-		{m, "fence_agent", reads, shortLimit, (*Worker).fenceAgent},
-		{m, "resource_agents", reads, shortLimit, (*Worker).resourceAgents},
-		{m, "relocate_service", repeats, serviceLimit, (*Worker).relocateService},
-		{m, "freeze_service", repeats, shortLimit, (*Worker).freezeService},
-		{m, "standby", repeats, serviceLimit, (*Worker).standby},
-		{m, "set_secret", repeats, shortLimit, (*Worker).setSecret},
-		{m, "get_key", reads, shortLimit, (*Worker).getKey},
-		{m, "set_key", repeats, shortLimit, (*Worker).setKey},
+		{m, "status", readOnly, shortLimit, (*Worker).liveStatus},
+		{m, "timeline", readOnly, shortLimit, (*Worker).timeline},
+		{m, "why", readOnly, shortLimit, (*Worker).why},
+		{m, "plan", readOnly, shortLimit, (*Worker).plan},
+		{m, client.CheckConf, readOnly, shortLimit, (*Worker).checkConf},
+		{m, "doctor", readOnly, shortLimit, (*Worker).doctor},
+		{m, "fence_history", readOnly, shortLimit, (*Worker).fenceHistory},
+		{m, "fence_proofs", readOnly, shortLimit, (*Worker).fenceProofs},
+		{m, "fence_check", idempotent, 10 * time.Minute, (*Worker).fenceCheck},
+		{m, "fence_agents", readOnly, shortLimit, (*Worker).fenceAgents},
+		{m, "fence_agent", readOnly, shortLimit, (*Worker).fenceAgent},
+		{m, "resource_agents", readOnly, shortLimit, (*Worker).resourceAgents},
+		{m, "relocate_service", idempotent, serviceLimit, (*Worker).relocateService},
+		{m, "freeze_service", idempotent, shortLimit, (*Worker).freezeService},
+		{m, "standby", idempotent, serviceLimit, (*Worker).standby},
+		{m, "set_secret", idempotent, shortLimit, (*Worker).setSecret},
+		{m, "get_key", readOnly, shortLimit, (*Worker).getKey},
+		{m, "set_key", idempotent, shortLimit, (*Worker).setKey},
 	}
 }
 
@@ -91,7 +91,7 @@ func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error)
 	// In this order: no start is shown without the fencing before it.
 	decisions, silent := w.daemons(QuestionLimit).Decisions(ctx)
 	if silent != nil {
-		// the error is silent
+		// The file stands in for the daemon, whose error is the one to report.
 		saved, _ := w.history(api.RGManager, s.conf).Events(ctx, api.EventQuery{Kind: api.EventDecided})
 		decisions = history.Decisions(saved[max(0, len(saved)-status.MaxMarks):], nil)
 	}

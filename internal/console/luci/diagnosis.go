@@ -35,13 +35,13 @@ func (r *request) timelinePage() error {
 		Title: "Timeline", Lead: "What happened on each node, and why. Time runs from left to right.", Tab: "timeline",
 		Live: true, Search: "Find a node or service",
 	}
-	events, err := ask(r, r.state.speaker, (*client.Client).Timeline)
+	events, err := ask(r, r.state.contact, (*client.Client).Timeline)
 	if err != nil {
 		p.Notices = []notice{{unknown, sentence(err)}}
 		return r.show(p)
 	}
 	for i, e := range events {
-		events[i].Text, events[i].Why = r.hide(e.Text), r.hide(e.Why)
+		events[i].Text, events[i].Why = r.redact(e.Text), r.redact(e.Why)
 	}
 	events = slices.DeleteFunc(events, func(e status.Mark) bool {
 		return !matches(r.FormValue("q"), e.Node, e.Service, e.Text)
@@ -104,7 +104,7 @@ func (r *request) logsPage() error {
 		return err
 	})
 	var rows []*logRow
-	bySecond, hide := map[int64]*logRow{}, r.hide
+	bySecond, hide := map[int64]*logRow{}, r.redact
 	for i, log := range logs {
 		if errs[i] != nil {
 			p.Notices = append(p.Notices, notice{unknown, sentence(errs[i])})
@@ -179,7 +179,7 @@ func (r *request) doctorPage() error {
 		if !known {
 			verdict = cell{Level: unknown, Text: "Unknown"}
 		}
-		table.add(verdict, cell{Text: f.Check}, cell{Text: r.hide(f.Text), Note: r.hide(f.Fix)},
+		table.add(verdict, cell{Text: f.Check}, cell{Text: r.redact(f.Text), Note: r.redact(f.Fix)},
 			cell{Text: list(nodes[f])})
 	}
 	slices.SortStableFunc(table.Rows, func(a, b []cell) int {

@@ -29,9 +29,9 @@ func onlyHTTP1() *http.Protocols {
 	return p
 }
 
-// place comes before all other handlers, and before the body is read. It sets RemoteAddr
+// classifyConnection comes before all other handlers, and before the body is read. It sets RemoteAddr
 // and Host to what the client has used, and tells the Room whom the connection serves.
-func (s *Server) place(next http.Handler) http.Handler {
+func (s *Server) classifyConnection(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r := &request{Request: req.WithContext(req.Context()), s: s}
 		scheme := r.behindProxy()
@@ -110,7 +110,7 @@ func (r *request) beginGuess(name string) (guess *gate.Guess, done func(), err e
 	if guess.Known {
 		turns = r.s.hashingKnown
 		if place, ok := r.Context().Value(placeKey{}).(*gate.Conn); ok {
-			place.Known("browser of " + spelling(name))
+			place.Known("browser of " + canonicalName(name))
 		}
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), hashingLimit)
@@ -122,9 +122,11 @@ func (r *request) beginGuess(name string) (guess *gate.Guess, done func(), err e
 	return guess, turns.release, nil
 }
 
-// passOn sends ricci the password that a user has typed. ricci sees only luci, so luci
+// relayPassword sends ricci the password that a user has typed. ricci sees only luci, so luci
 // keeps one user from using up the guesses of all.
-func (s *Server) passOn(ctx context.Context, user string, node *client.Client, n *candidate) (ricci.Hello, error) {
+func (s *Server) relayPassword(
+	ctx context.Context, user string, node *client.Client, n *candidate,
+) (ricci.Hello, error) {
 	guess := s.guesses.Relay(user, n.Fingerprint, s.now())
 	if guess == nil {
 		return ricci.Hello{}, errRelaying

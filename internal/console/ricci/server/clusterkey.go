@@ -15,16 +15,16 @@ func (s *session) prove(ctx context.Context, r *ricci.Request) *ricci.Answer {
 	binding, err := ricci.Binding(s.conn.ConnectionState())
 	if err == nil && s.proof == nil {
 		s.proof = &ricci.Request{Function: ricci.Prove, Proof: r.Proof, Binding: binding}
-		if a := s.proven(ctx); a != nil {
-			s.trust(true)
+		if a := s.checkProof(ctx); a != nil {
+			s.setTrusted(true)
 			return a
 		}
 	}
 	return &ricci.Answer{Code: ricci.AuthenticationFailed}
 }
 
-// proven returns the worker's answer if the client's proof fits the key that the node has now, or nil.
-func (s *session) proven(ctx context.Context) *ricci.Answer {
+// checkProof returns the worker's answer if the client's proof fits the key that the node has now, or nil.
+func (s *session) checkProof(ctx context.Context) *ricci.Answer {
 	if s.proof == nil {
 		return nil
 	}
@@ -66,8 +66,11 @@ func (w *Worker) admit(ctx context.Context, greeted string, r *ricci.Request) ri
 	case r.Origin == "" && (r.Cluster == "" || r.Cluster == greeted):
 		return ricci.OK
 	}
-	switch own := w.Rollout.OwnCluster(ctx); {
-	case own == nil:
+	own := w.Rollout.OwnCluster(ctx)
+	if own == nil {
+		return ricci.OK
+	}
+	switch {
 	case r.Cluster != "" && r.Cluster != own.Name:
 		w.Log.Warnf("refusing a request for cluster %.40q: this node belongs to %q", r.Cluster, own.Name)
 		return ricci.OtherCluster

@@ -163,7 +163,7 @@ func TestGuesses_FromManyAddresses(t *testing.T) {
 		}
 		fresh.tries("429", "ann", userPassword)
 
-		time.Sleep(UnlockLife + time.Second)
+		time.Sleep(UnlockLifetime + time.Second)
 		l.at(shared).gets("403", "GET", link, "").sees("too old").tries("303 /", "ann", userPassword)
 	})
 }

@@ -1,0 +1,94 @@
+// Package access decides what a user of luci may do. It has the permissions, the roles, and the rule that says
+// which of them include others. In package luci, routes.go names the permission that each address needs, and
+// authorize.go asks this package before a request is served.
+package access
+
+import (
+	"slices"
+	"strings"
+)
+
+// Permission is what a user needs for a page or an action. Its values are the names of the original's groups,
+// and are stored in the users' files.
+type Permission string
+
+// Nobody is given these. Routes need them.
+const (
+	// Public is for pages that need no login.
+	Public Permission = "public"
+	// LoggedIn is what every user has.
+	LoggedIn Permission = "user"
+	// RunSomeService follows from RunServices, and from any RunService. The action then checks each name.
+	RunSomeService Permission = "some_service_cmd"
+)
+
+// These are given for luci as a whole.
+const (
+	// Administer includes all other permissions.
+	Administer    Permission = "managers"
+	CreateCluster Permission = "create_cluster"
+	ImportCluster Permission = "import_cluster"
+)
+
+// These are given for a cluster. Each of them includes View.
+const (
+	View          Permission = "view"
+	Configure     Permission = "config"
+	RunServices   Permission = "service_cmd"
+	RunNodes      Permission = "node_cmd"
+	ChangeNodes   Permission = "membership"
+	RemoveCluster Permission = "remove"
+)
+
+// RunService is RunServices for one service group, such as "web" or "vm:guest". It is given for a cluster, so it
+// includes View and ends with the cluster.
+func RunService(name string) Permission { return RunServices + Permission(":"+name) }
+
+// Service returns the service group of a permission that RunService has made. ok is false for all others.
+func (p Permission) Service() (name string, ok bool) {
+	return strings.CutPrefix(string(p), string(RunService("")))
+}
+
+func (p Permission) runsServices() bool { return strings.HasPrefix(string(p), string(RunServices)) }
+
+// OfRole returns the permissions that a role gives for all clusters, or nil if there is no such role.
+func OfRole(role string) []Permission {
+	switch role {
+	case "viewer":
+		return []Permission{View}
+	case "operator":
+		return []Permission{View, RunServices, RunNodes}
+	case "owner":
+		return []Permission{View, Configure, RunServices, RunNodes, ChangeNodes, RemoveCluster}
+	}
+	return nil
+}
+
+// Grants are the permissions that were given to a user or a group.
+type Grants struct {
+	// Global are those for luci as a whole.
+	Global []Permission
+	// Role is "", or one that OfRole knows.
+	Role string
+	// Clusters has those for single clusters, by the cluster's name.
+	Clusters map[string][]Permission
+}
+
+// Allow reports whether the grants include p for a cluster. cluster is "" for a permission that concerns none.
+func (g Grants) Allow(p Permission, cluster string) bool {
+	if p == LoggedIn || slices.Contains(g.Global, Administer) || slices.Contains(g.Global, p) {
+		return true
+	}
+	has := append(OfRole(g.Role), g.Clusters[cluster]...)
+	return slices.Contains(has, p) || p == View && len(has) > 0 ||
+		p == RunSomeService && slices.ContainsFunc(has, Permission.runsServices)
+}
+
+// With returns a set of permissions with p, or without it if on is false. It may change the array of has.
+func With(has []Permission, p Permission, on bool) []Permission {
+	has = slices.DeleteFunc(has, func(other Permission) bool { return other == p })
+	if on {
+		return append(has, p)
+	}
+	return has
+}

@@ -1,0 +1,40 @@
+// This file checks a user's permissions. dispatch calls authorize for each request that needs a login.
+
+package luci
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/console/luci/access"
+)
+
+// authorize refuses a request whose user lacks a permission, and sets r.c and r.state if the address names a
+// cluster. A cluster that the user may not see looks like one that does not exist.
+func (r *request) authorize(needs access.Permission) error {
+	if name := r.PathValue("cluster"); name != "" {
+		c := r.s.cluster(name)
+		if c == nil || !r.may(access.View) {
+			return errNotFound
+		}
+		r.c, r.state = c, c.snapshot()
+	}
+	if !r.may(needs) {
+		return errForbidden
+	}
+	return nil
+}
+
+// may reports whether the request's user has a permission, for the cluster in the address if there is one.
+func (r *request) may(p access.Permission) bool { return r.user.may(p, r.PathValue("cluster")) }
+
+// mayRunService reports whether the request's user may start, stop and move a service group.
+func (r *request) mayRunService(name string) bool {
+	return r.may(access.RunServices) || r.may(access.RunService(name))
+}
+
+// may reports whether the user has a permission: as root, by an own grant, or through a group.
+func (u *user) may(p access.Permission, cluster string) bool {
+	own := access.Grants{Global: u.Global, Role: u.Role, Clusters: u.Clusters}
+	return u.Name == root || own.Allow(p, cluster) ||
+		slices.ContainsFunc(u.groups, func(g *user) bool { return g.may(p, cluster) })
+}

@@ -1,0 +1,109 @@
+package luci
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+)
+
+// request is one request with everything that luci knows about it.
+type request struct {
+	*http.Request
+	w      http.ResponseWriter
+	s      *Server
+	nonce  string
+	status int
+	user   *user
+	login  *login
+	// c is the cluster that the address names, or nil.
+	c *cluster
+	// state is what luci knew of that cluster when the request got its turn.
+	state *snapshot
+	// repeatedBytes counts the bytes of the page's links.
+	repeatedBytes atomic.Int64
+	// action describes for the audit log what the request does. It is "" for one that only looks.
+	action string
+	// failure is why the action did not work, or nil.
+	failure error
+	// recorded is the last line that record has written.
+	recorded auditEntry
+}
+
+// refusal is an error that can be a constant.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+const (
+	errNotFound  = refusal("this does not exist, or you are not allowed to see it")
+	errForbidden = refusal("you do not have the permission for this; a luci administrator can give it to you")
+)
+
+func (r *request) posted() bool { return r.Method == http.MethodPost }
+
+func (r *request) handle(to route) {
+	h := r.w.Header()
+	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'nonce-"+r.nonce+"'; style-src 'self'; "+
+		"img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+	if err := r.dispatch(to); err != nil {
+		r.failure = err
+		r.showError(err)
+	}
+	r.recordOutcome()
+}
+
+func (r *request) dispatch(to route) error {
+	if err := r.ParseForm(); err != nil {
+		return fmt.Errorf("cannot read the form: %w", err)
+	}
+	if to.needs == access.Public {
+		return to.serve(r)
+	}
+	if !r.identify() {
+		return r.askLogin()
+	}
+	if err := r.authorize(to.needs); err != nil {
+		return r.noteRefusal(to, err)
+	}
+	if r.posted() {
+		ctx, cancel := context.WithTimeout(r.s.ctx, actionLimit)
+		defer cancel()
+		r.Request = r.WithContext(ctx)
+	}
+	r.Request = r.WithContext(client.WithUser(r.Context(), r.user.Name))
+	if err := r.resume(); err != nil {
+		return err
+	}
+	if err := r.recordArrival(to); err != nil {
+		return err
+	}
+	return to.serve(r)
+}
+
+func (r *request) showError(err error) {
+	p := &page{Title: "That Did Not Work", Notices: []notice{{bad, sentence(err)}}, Cards: r.typedValues()}
+	r.status = http.StatusConflict
+	switch {
+	case errors.Is(err, errNotFound):
+		r.status, p.Title = http.StatusNotFound, "Not Found"
+	case errors.Is(err, errForbidden):
+		r.status, p.Title = http.StatusForbidden, "Not Allowed"
+	}
+	if err := r.show(p); err != nil {
+		http.Error(r.w, err.Error(), http.StatusInternalServerError)
+	}
+}
+
+func (r *request) redirect(to string) error {
+	r.w.Header().Set("Location", to)
+	r.w.WriteHeader(http.StatusSeeOther)
+	return nil
+}
