@@ -10,7 +10,7 @@ import (
 )
 
 // SavedServicesFile is rgmanager's list of the services that may be running on this node, for its
-// next process: a JSON array of executor.SavedService. It must not survive a boot.
+// next process: a JSON array of api.SavedService. It must not survive a boot.
 const SavedServicesFile = RunDir + "/rgmanager.services"
 
 // AnyServiceSaved reports whether SavedServicesFile lists a service, or cannot be examined. It needs no

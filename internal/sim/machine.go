@@ -3,8 +3,8 @@ package sim
 import (
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/platform"
@@ -20,7 +20,7 @@ type host struct {
 	engine  bool
 	domain  []cluster.NodeID // what the engine keeps for the next fence daemon
 	proc    *proc
-	kept    []executor.SavedService
+	kept    []api.SavedService
 	choices []state.Setting // on its disk
 	parts   map[string]condition
 	late    []func() // what waits while it is frozen

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
@@ -35,10 +36,10 @@ type Core struct {
 	inspections map[uint64]inspection
 
 	locals  map[string]*local
-	sorted  []*local       // cache of sortedLocals
-	saved   []SavedService // as of the last Save
-	unsaved bool           // this step may need a Save
-	saveAt  int            // where in out that belongs
+	sorted  []*local           // cache of sortedLocals
+	saved   []api.SavedService // as of the last Save
+	unsaved bool               // this step may need a Save
+	saveAt  int                // where in out that belongs
 
 	settings state.Settings // as of the last SaveSettings
 

@@ -129,7 +129,7 @@ func TestEmergency_AtTheStart(t *testing.T) {
 		r := emptyRig(t, 3, web)
 		p := &proc{
 			Core: New(
-				Options{Self: cluster.Member{Node: 1}, Saved: []SavedService{{Name: "service:web", Started: true}}}),
+				Options{Self: cluster.Member{Node: 1}, Saved: []api.SavedService{{Name: "service:web", Started: true}}}),
 		}
 		r.step(p, parse(t, r.conf))
 		r.want()
@@ -143,7 +143,7 @@ func TestEmergency_AtTheStart(t *testing.T) {
 	// It cannot stop anything before it has its configuration, and must not end before.
 	r := emptyRig(t, 3, web)
 	p := &proc{
-		Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []SavedService{{Name: "service:web", Started: true}}}),
+		Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []api.SavedService{{Name: "service:web", Started: true}}}),
 	}
 	r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 4}}})
 	r.step(p, Engine{cluster.Lost{}})
@@ -271,11 +271,11 @@ func TestEmergency_WithoutAConfiguration(t *testing.T) {
 	r.want("1: exit 1")
 
 	// A service that is no longer configured has nothing to stop.
-	r.step(r.newProc(1, SavedService{Name: "service:gone"}), Engine{cluster.Lost{}})
+	r.step(r.newProc(1, api.SavedService{Name: "service:gone"}), Engine{cluster.Lost{}})
 	r.want("1: exit 1")
 
 	p := &proc{
-		Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []SavedService{{Name: "service:web", Started: true}}}),
+		Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []api.SavedService{{Name: "service:web", Started: true}}}),
 	}
 	r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 4}}})
 	r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 8}, Quorate: true}})

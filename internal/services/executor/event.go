@@ -19,7 +19,7 @@ type Options struct {
 	Name string
 	// Saved are the services that the process before this one left, from the
 	// last Save; nil after a boot. They are checked and adopted if all is well.
-	Saved []SavedService
+	Saved []api.SavedService
 	// Settings are those of the last SaveSettings on this node.
 	Settings []state.Setting
 	// SkipInit leaves out stopping every service once at the start (option -N).
@@ -192,7 +192,7 @@ type Changed state.ServiceChange
 // Save records the services that may be running here for the next process. It must be
 // done before the actions that follow. A step has at most one. A file that does not survive a boot is
 // the place.
-type Save struct{ Services []SavedService }
+type Save struct{ Services []api.SavedService }
 
 // HardDown makes the node go down at once without stopping anything: it has
 // to be gone and could not stop its services.
@@ -221,16 +221,6 @@ func (Exit) isAction()      {}
 
 // Group is the name of the group that all rgmanagers of a cluster are in.
 const Group = "haobox:rgmanager"
-
-// SavedService is a service that a process of rgmanager may have left running on this node,
-// for the next process (Save, Options.Saved).
-type SavedService struct {
-	Name string `json:"name"`
-	// Started says that all parts were started. Otherwise some may be running.
-	Started bool `json:"started"`
-	// Epoch is state.Record.Epoch as of the start.
-	Epoch uint64 `json:"epoch"`
-}
 
 // SaveSettings saves the settings for Options.Settings of every later process, also after a boot.
 // It must be done before the actions that follow.

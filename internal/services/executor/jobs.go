@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
@@ -266,10 +267,10 @@ func (c *Core) jobDone(j *job, res resource.Result) {
 		c.scheduleCheck(l)
 	}
 	c.agenda.touched = append(c.agenda.touched, l)
-	before := SavedService{Started: l.started, Epoch: l.epoch}
+	before := api.SavedService{Started: l.started, Epoch: l.epoch}
 	had := l.mayRun
 	defer func() {
-		if j.purpose == forUpdate || had != l.mayRun || before != (SavedService{Started: l.started, Epoch: l.epoch}) {
+		if j.purpose == forUpdate || had != l.mayRun || before != (api.SavedService{Started: l.started, Epoch: l.epoch}) {
 			c.save()
 		}
 	}()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
 )
@@ -101,11 +102,11 @@ func (c *Core) insertSave() {
 		return
 	}
 	c.unsaved = false
-	var kept []SavedService
+	var kept []api.SavedService
 	for _, l := range c.sortedLocals() {
 		if l.mayRun {
 			changing := l.job != nil && l.job.purpose == forUpdate // parts of it are stopped
-			kept = append(kept, SavedService{Name: l.name, Started: l.started && !changing, Epoch: l.epoch})
+			kept = append(kept, api.SavedService{Name: l.name, Started: l.started && !changing, Epoch: l.epoch})
 		}
 	}
 	if !slices.Equal(kept, c.saved) {

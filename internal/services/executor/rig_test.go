@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/state"
 )
@@ -46,7 +47,7 @@ type proc struct {
 	// deaf says that its messages wait in inbox.
 	deaf    bool
 	inbox   []cluster.Message
-	kept    []SavedService
+	kept    []api.SavedService
 	changed []Changed
 	surveys []Survey
 }
@@ -336,7 +337,7 @@ func (r *rig) add(p *proc, why cluster.Reason) cluster.Change {
 }
 
 // newProc returns a process that has its configuration.
-func (r *rig) newProc(id cluster.NodeID, kept ...SavedService) *proc {
+func (r *rig) newProc(id cluster.NodeID, kept ...api.SavedService) *proc {
 	r.lives++
 	opt := r.opt
 	opt.Self, opt.Saved, opt.Settings = cluster.Member{Node: id, Instance: r.lives}, kept, r.choices[id]

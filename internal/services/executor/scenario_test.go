@@ -68,7 +68,7 @@ type play struct {
 	conf    *config.Config
 	head    string
 	procs   map[string]*actor
-	kept    map[string][]executor.SavedService
+	kept    map[string][]api.SavedService
 	broken  map[string]bool
 	fails   map[string]int
 	says    map[string]string // what agents say when they fail
@@ -153,7 +153,7 @@ func (p *play) do(w []string) {
 			}
 		}
 		p.head += "</clusternodes>"
-		p.sim, p.procs, p.kept = clustersim.New(cfg), map[string]*actor{}, map[string][]executor.SavedService{}
+		p.sim, p.procs, p.kept = clustersim.New(cfg), map[string]*actor{}, map[string][]api.SavedService{}
 		return
 	case "start":
 		for _, n := range w[1:] {

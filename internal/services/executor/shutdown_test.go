@@ -117,7 +117,7 @@ func TestShutdown_EngineLost(t *testing.T) {
 	r.want("1: stop web", "1: exit 1")
 
 	// Without a configuration it can stop nothing, and no view will say that it has left.
-	p := &proc{Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []SavedService{{Name: "service:web"}}})}
+	p := &proc{Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []api.SavedService{{Name: "service:web"}}})}
 	r.step(p, Engine{cluster.Lost{}})
 	r.step(p, Shutdown{})
 	r.want("1: leave", "1: exit 0")

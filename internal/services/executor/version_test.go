@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/state"
@@ -57,7 +58,7 @@ boot a`)
 	}
 	replica = cluster.NewReplica(foreigner{oldest: state.Version + 1, newest: state.Version + 2}, group.Self())
 	p.sim.Run(time.Second)
-	p.kept["b"] = []executor.SavedService{{Name: "service:db", Started: true, Epoch: 1},
+	p.kept["b"] = []api.SavedService{{Name: "service:db", Started: true, Epoch: 1},
 		{Name: "service:web", Started: true, Epoch: 1}}
 	p.run("start b\nbreak script:d on b\nwait 2m")
 	b := p.procs["b"]

@@ -256,8 +256,8 @@ func TestWork_GuestArrives(t *testing.T) {
 		}
 		p.monitor(l, w)
 		p.insertSave()
-		if want := (SavedService{Name: l.name, Started: true, Epoch: w.Epoch}); !slices.Equal(p.saved,
-			[]SavedService{want}) {
+		if want := (api.SavedService{Name: l.name, Started: true, Epoch: w.Epoch}); !slices.Equal(p.saved,
+			[]api.SavedService{want}) {
 			t.Errorf("the next process finds %+v", p.saved)
 		}
 		if configured && l.tree.State != resource.Started {

@@ -65,7 +65,7 @@ func (d *Daemon) RestoreSettings(choices []state.Setting) { d.opt.Settings = cho
 
 // Start joins the group. kept is the last Save of the process before this one, nil
 // after a boot.
-func (d *Daemon) Start(kept []executor.SavedService) error {
+func (d *Daemon) Start(kept []api.SavedService) error {
 	e, conf := d.world.Engine(), d.world.Conf()
 	d.self, d.startedAt = e.Local(), d.world.Now()
 	n := conf.NodeByID(int(d.self.ID))

@@ -72,7 +72,7 @@ func working(t *testing.T) *machine {
 	return m
 }
 
-func (m *machine) start(kept ...executor.SavedService) {
+func (m *machine) start(kept ...api.SavedService) {
 	if err := m.Start(kept); err != nil {
 		m.t.Fatal(err)
 	}
@@ -161,11 +161,11 @@ func TestDaemon_WaitsForTheFenceDomain(t *testing.T) {
 // What the last process left running is stopped even outside the fence domain, unless it is to stay.
 func TestDaemon_Orphans(t *testing.T) {
 	t.Parallel()
-	orphan := []executor.SavedService{{Name: "service:web", Started: true}}
+	orphan := []api.SavedService{{Name: "service:web", Started: true}}
 	lose := func(m *machine) { m.sim.Lose(1) }
 	for _, tc := range []struct {
 		name  string
-		kept  []executor.SavedService
+		kept  []api.SavedService
 		end   func(m *machine)
 		loads bool
 	}{
@@ -249,7 +249,7 @@ func TestDaemon_OrderOfActions(t *testing.T) {
 	t.Parallel()
 	m := working(t)
 	m.execute(
-		[]executor.Action{executor.Save{Services: make([]executor.SavedService, 2)}, executor.HardDown{},
+		[]executor.Action{executor.Save{Services: make([]api.SavedService, 2)}, executor.HardDown{},
 			executor.HardDown{}})
 	m.want("save 2", "reboot")
 	timers := m.timers

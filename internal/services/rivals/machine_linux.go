@@ -5,8 +5,8 @@ import (
 	"errors"
 	"io/fs"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -15,14 +15,14 @@ import (
 // here.
 func ThisNode(env platform.Env, name string) Node {
 	return Node{Name: name, Env: env, Units: systemd.Manager{},
-		Running: func() (kept []executor.SavedService, err error) {
+		Running: func() (saved []api.SavedService, err error) {
 			text, err := env.FS.ReadFile(daemon.SavedServicesFile)
 			if errors.Is(err, fs.ErrNotExist) {
 				return nil, nil
 			}
 			if err == nil {
-				err = json.Unmarshal(text, &kept)
+				err = json.Unmarshal(text, &saved)
 			}
-			return kept, err
+			return saved, err
 		}}
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -125,7 +124,7 @@ type Node struct {
 	Env   platform.Env
 	Units Units
 	// Running returns the services that the cluster may be running here.
-	Running func() ([]executor.SavedService, error)
+	Running func() ([]api.SavedService, error)
 }
 
 // conditionalFinding is a finding that is void if the cluster itself runs one of some services here.

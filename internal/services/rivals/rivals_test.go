@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -148,10 +148,10 @@ func TestLook(t *testing.T) {
 				t.Fatal(err)
 			}
 			looks := 0
-			node := Node{Name: "n1", Env: env, Units: tc.units, Running: func() ([]executor.SavedService, error) {
+			node := Node{Name: "n1", Env: env, Units: tc.units, Running: func() ([]api.SavedService, error) {
 				looks++
 				if looks == tc.here {
-					return []executor.SavedService{{Name: "service:s"}}, nil
+					return []api.SavedService{{Name: "service:s"}}, nil
 				}
 				return nil, nil
 			}}

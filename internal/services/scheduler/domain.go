@@ -62,7 +62,7 @@ func scoreByDomain(p *planner, s *Service, out *Placement) {
 	scores, known := p.domainScores[key]
 	if !known {
 		ranking := rankDomain(s, p.nodes, func(i int) bool { return p.candidates[i].Verdict == Fits })
-		scores = make([]int, len(p.nodes))
+		scores = make([]int32, len(p.nodes))
 		for i, n := range p.nodes {
 			scores[i] = ranking.score(n.ID)
 		}
@@ -110,7 +110,7 @@ func rankDomain(s *Service, nodes []Node, online func(i int) bool) domainRanking
 }
 
 // score returns the score of a node that is online.
-func (r domainRanking) score(id cluster.NodeID) int {
+func (r domainRanking) score(id cluster.NodeID) int32 {
 	if !r.domain.Allows(id) {
 		return scoreRefused
 	}

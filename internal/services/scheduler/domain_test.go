@@ -14,19 +14,19 @@ func TestDomain_Scores(t *testing.T) {
 		domain *Domain
 		gone   ids
 		owner  cluster.NodeID
-		want   [4]int
+		want   [4]int32
 	}{
-		{"no domain", nil, ids{3}, 1, [4]int{3, 3, 0, 3}},
-		{"unordered", &Domain{}, nil, 0, [4]int{3, 3, 3, 1}},
-		{"restricted", &Domain{Restricted: true}, nil, 0, [4]int{3, 3, 3, 0}},
-		{"no member is online", &Domain{}, ids{1, 2, 3}, 0, [4]int{0, 0, 0, 3}},
-		{"no member of a restricted one", &Domain{Restricted: true}, ids{1, 2, 3}, 0, [4]int{}},
-		{"ordered", &Domain{Ordered: true}, nil, 2, [4]int{3, 2, 2, 1}},
-		{"the preferred node is away", &Domain{Ordered: true}, ids{1}, 0, [4]int{0, 3, 3, 1}},
-		{"no failback", &Domain{Ordered: true, NoFailback: true}, nil, 2, [4]int{2, 3, 2, 1}},
-		{"no failback from the preferred node", &Domain{Ordered: true, NoFailback: true}, nil, 1, [4]int{3, 2, 2, 1}},
+		{"no domain", nil, ids{3}, 1, [4]int32{3, 3, 0, 3}},
+		{"unordered", &Domain{}, nil, 0, [4]int32{3, 3, 3, 1}},
+		{"restricted", &Domain{Restricted: true}, nil, 0, [4]int32{3, 3, 3, 0}},
+		{"no member is online", &Domain{}, ids{1, 2, 3}, 0, [4]int32{0, 0, 0, 3}},
+		{"no member of a restricted one", &Domain{Restricted: true}, ids{1, 2, 3}, 0, [4]int32{}},
+		{"ordered", &Domain{Ordered: true}, nil, 2, [4]int32{3, 2, 2, 1}},
+		{"the preferred node is away", &Domain{Ordered: true}, ids{1}, 0, [4]int32{0, 3, 3, 1}},
+		{"no failback", &Domain{Ordered: true, NoFailback: true}, nil, 2, [4]int32{2, 3, 2, 1}},
+		{"no failback from the preferred node", &Domain{Ordered: true, NoFailback: true}, nil, 1, [4]int32{3, 2, 2, 1}},
 		{"no failback, and the owner is away", &Domain{Ordered: true, NoFailback: true}, ids{2}, 2,
-			[4]int{3, 0, 2, 1}},
+			[4]int32{3, 0, 2, 1}},
 	} {
 		if tc.domain != nil {
 			tc.domain.Nodes = []DomainNode{{1, 1}, {2, 2}, {3, 2}}
@@ -35,7 +35,7 @@ func TestDomain_Scores(t *testing.T) {
 		for _, id := range tc.gone {
 			gone(&nodes[id-1])
 		}
-		var got [4]int
+		var got [4]int32
 		for i, c := range Place(nodes, Service{Domain: tc.domain, Owner: tc.owner}, nil).Candidates {
 			got[i] = c.Score
 		}

@@ -9,7 +9,7 @@ func ShouldFailBack(nodes []Node, service Service, running Running, id cluster.N
 	// the order in which the nodes load it.
 	online := func(i int) bool { return i >= 0 && checkMembership(nodes[i]) == Fits && checkStandby(nodes[i]) == Fits }
 	ranking := rankDomain(&service, nodes, online)
-	score := func(id cluster.NodeID) int {
+	score := func(id cluster.NodeID) int32 {
 		if !online(indexOf(nodes, id)) {
 			return scoreRefused
 		}

@@ -41,7 +41,7 @@ func (p *planner) addLoad(id cluster.NodeID, l Load) {
 // the one with the highest number (docs/adr/0013). It is the last rule that ranks.
 func rankByLoad(p *planner, _ *Service, out *Placement) {
 	for i := range out.Candidates {
-		out.Candidates[i].Running = p.loads[i].Services
+		out.Candidates[i].Running = int32(p.loads[i].Services)
 	}
 	var best *Candidate
 	for _, c := range out.remaining() {

@@ -20,14 +20,15 @@ type Placement struct {
 	DependencyMissing bool
 }
 
-// Candidate is a node that was looked at for a service.
+// Candidate is a node that was looked at for a service. It is kept small: a plan has one for
+// each service and node.
 type Candidate struct {
 	Node cluster.NodeID `json:"node"`
 	// Score is 0 for a refused node. Otherwise it is the score of the failover domain, from
 	// 1 to 3, and 2 more for an exclusive service. The numbers are those of rgmanager.
-	Score int `json:"score"`
+	Score int32 `json:"score"`
 	// Running counts the other services on the node.
-	Running int     `json:"running"`
+	Running int32   `json:"running"`
 	Verdict Verdict `json:"verdict"`
 }
 

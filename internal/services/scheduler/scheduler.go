@@ -121,13 +121,13 @@ type planner struct {
 	// loads include the services that were placed so far.
 	loads []Load
 	// domainScores remembers the scores of the nodes, since many services share a domain.
-	domainScores map[domainKey][]int
+	domainScores map[domainKey][]int32
 }
 
 func newPlanner(nodes []Node, running Running) *planner {
 	p := &planner{
 		nodes: nodes, candidates: make([]Candidate, len(nodes)), loads: make([]Load, len(nodes)),
-		domainScores: map[domainKey][]int{},
+		domainScores: map[domainKey][]int32{},
 	}
 	for i, n := range nodes {
 		p.candidates[i] = Candidate{Node: n.ID, Verdict: n.Verdict()}

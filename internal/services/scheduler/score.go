@@ -2,7 +2,7 @@ package scheduler
 
 // rankByScore leaves the nodes with the best score.
 func rankByScore(_ *planner, _ *Service, out *Placement) {
-	best := 0
+	var best int32
 	for _, c := range out.remaining() {
 		best = max(best, c.Score)
 	}

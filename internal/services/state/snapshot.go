@@ -166,7 +166,7 @@ func (r *reader) decision() Decision {
 	for range r.Count(maxNodes, 8) {
 		d.Candidates = append(d.Candidates,
 			scheduler.Candidate{
-				Node: r.Node(), Score: int(r.U8()), Running: int(r.U16()), Verdict: scheduler.Verdict(r.U8()),
+				Node: r.Node(), Score: int32(r.U8()), Running: int32(r.U16()), Verdict: scheduler.Verdict(r.U8()),
 			})
 	}
 	return d

@@ -61,7 +61,7 @@ type machine struct {
 	alerts   *daemon.Alerts
 	health   *healthWatch
 	ready    bool
-	unsaved  []executor.SavedService // what could not be written for the next process
+	unsaved  []api.SavedService // what could not be written for the next process
 
 	// published marks the last decision that was published.
 	published executor.Mark
@@ -127,7 +127,7 @@ func (m *machine) start(ctx context.Context) error {
 // join has the daemon join the cluster.
 func (m *machine) join(e cluster.Engine) error {
 	m.engine, m.alerts = e, m.d.StartAlerts(e, m.d.Env)
-	var kept []executor.SavedService
+	var kept []api.SavedService
 	if !m.o.StrictExit {
 		kept = m.loadServices()
 	}
@@ -310,7 +310,7 @@ func (m *machine) logResource(level slog.Level, service, resource, text string) 
 }
 
 // loadServices reads what the process before this one had in its hands.
-func (m *machine) loadServices() []executor.SavedService {
+func (m *machine) loadServices() []api.SavedService {
 	f, err := m.d.Env.FS.Open(daemon.SavedServicesFile)
 	if err != nil {
 		return nil
@@ -322,7 +322,7 @@ func (m *machine) loadServices() []executor.SavedService {
 			daemon.SavedServicesFile, maxSavedBytes)
 		return nil
 	}
-	var kept []executor.SavedService
+	var kept []api.SavedService
 	if err := json.NewDecoder(f).Decode(&kept); err != nil {
 		m.d.Errorf("read %s: %v; every service is stopped and started", daemon.SavedServicesFile, err)
 		return nil
@@ -330,9 +330,9 @@ func (m *machine) loadServices() []executor.SavedService {
 	return kept
 }
 
-func (m *machine) saveServices(kept []executor.SavedService) {
+func (m *machine) saveServices(kept []api.SavedService) {
 	if kept == nil {
-		kept = []executor.SavedService{}
+		kept = []api.SavedService{}
 	}
 	text, err := json.Marshal(kept)
 	if err == nil {

@@ -314,7 +314,9 @@ func (m *machine) decisions(all []state.Decision) (out []api.Decision) {
 		}
 		for _, c := range d.Candidates {
 			x.Candidates = append(x.Candidates,
-				api.Candidate{Node: m.nodeName(c.Node), Score: c.Score, Running: c.Running, Verdict: d.Verdict(c)})
+				api.Candidate{
+					Node: m.nodeName(c.Node), Score: int(c.Score), Running: int(c.Running), Verdict: d.Verdict(c),
+				})
 		}
 		out = append(out, x)
 	}
