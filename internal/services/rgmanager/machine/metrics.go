@@ -269,7 +269,7 @@ func addOtherDaemons(page *unixhttp.Metrics, conf *config.Config, fetch func(nam
 	}
 	up := make([]bool, len(names))
 	for i, name := range names {
-		var refused *unixhttp.Error // by an older release, which has no metrics
+		var refused *unixhttp.Error // a refusal is an answer too
 		err := fetch(name)
 		up[i] = err == nil || errors.As(err, &refused)
 	}
