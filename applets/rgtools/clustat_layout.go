@@ -63,7 +63,7 @@ func clustatText(s *api.Status, v clustatView) string {
 		}
 		fmt.Fprintf(&b, "Member Status: %s\n", quorate)
 		if !s.DisarmedUntil.IsZero() {
-			fmt.Fprintf(&b, "Disarmed until %s (%s)\n", v.time(s.DisarmedUntil), s.Disarmed)
+			fmt.Fprintf(&b, "Disarmed until %s (%s)\n", v.time(s.DisarmedUntil), s.DisarmedBy)
 		}
 		b.WriteByte('\n')
 		writeMembers(s, &b, v)

@@ -8,8 +8,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// RunRequest is a platform.Cmd. Later releases may add fields, which this one ignores: after
-// an update the daemon and the helper can be of two releases.
+// RunRequest is the body of POST /v1/run, with the fields of platform.Cmd. Later releases may add fields, which this
+// one ignores: after an update the daemon and the helper can be of two releases.
 type RunRequest struct {
 	Path      string        `json:"path"`
 	Args      []string      `json:"args"`
@@ -20,12 +20,15 @@ type RunRequest struct {
 	Contained bool          `json:"contained"`
 }
 
-// RunResult is how the program ended. Errno is set if it was not started.
+// RunResult is the answer to a RunRequest.
 type RunResult struct {
 	Result platform.Result `json:"result"`
-	Output []byte          `json:"output"`
-	Errno  syscall.Errno   `json:"errno"`
-	Error  string          `json:"error"`
+	// Output is the end of standard output and standard error together.
+	Output []byte `json:"output"`
+	// Errno is set if the system refused to start the program.
+	Errno syscall.Errno `json:"errno"`
+	// Error says why the program did not run. It is "" if it did, however it ended.
+	Error string `json:"error"`
 }
 
 // StepRequest asks "haobox agents" to do this node's part in one step of an activation.

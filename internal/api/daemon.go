@@ -1,7 +1,8 @@
 package api
 
-// LogLine is a line with its severity of syslog(3).
+// LogLine is the body of POST /v1/log.
 type LogLine struct {
+	// Severity is that of syslog(3), from 0 to 7.
 	Severity int    `json:"severity"`
 	Text     string `json:"text"`
 }

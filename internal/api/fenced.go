@@ -11,22 +11,10 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// FenceCode is the result of one device (fenced(8)); 0 is not used.
+// FenceCode is the result of one fence device, as fenced(8) lists them. 0 is not used.
 type FenceCode uint8
 
-// String returns the text of log lines.
-func (c FenceCode) String() string {
-	words := [...]string{"", "success", "error from agent", "error from fork", "error from ccs", "error no method",
-		"error no device",
-		"error config agent", "error config args", "error config method", "error config device",
-		"error method number", "status on", "status off", "status error", "not asked"}
-	if c >= 1 && int(c) < len(words) {
-		return words[c]
-	}
-	return "error unknown"
-}
-
-// The codes; up to 10 they are those of the original.
+// The codes up to 10 are those of the original.
 const (
 	CodeSuccess      FenceCode = 1
 	CodeAgent        FenceCode = 2
@@ -45,17 +33,19 @@ const (
 	CodeNotAsked     FenceCode = 15
 )
 
-// FenceHow says what ended a victim, with the numbers of the original.
-type FenceHow uint8
-
-// String returns the word of fence_tool ls.
-func (h FenceHow) String() string {
-	words := [...]string{"none", "agent", "member", "override", "external"}
-	if int(h) < len(words) {
-		return words[h]
+// String returns the text of log lines.
+func (c FenceCode) String() string {
+	words := [...]string{"", "success", "error from agent", "error from fork", "error from ccs", "error no method",
+		"error no device", "error config agent", "error config args", "error config method", "error config device",
+		"error method number", "status on", "status off", "status error", "not asked"}
+	if c >= 1 && int(c) < len(words) {
+		return words[c]
 	}
-	return "unknown"
+	return "error unknown"
 }
+
+// FenceHow says how a node stopped being a victim, with the numbers of the original.
+type FenceHow uint8
 
 // The ways in which a node stops being a victim.
 const (
@@ -66,8 +56,24 @@ const (
 	HowExternal FenceHow = 4 // fence_node, elsewhere
 )
 
+// String returns the word of fence_tool ls.
+func (h FenceHow) String() string {
+	words := [...]string{"none", "agent", "member", "override", "external"}
+	if int(h) < len(words) {
+		return words[h]
+	}
+	return "unknown"
+}
+
 // FenceReason says why a node became a victim.
 type FenceReason uint8
+
+// The reasons.
+const (
+	ReasonStartup FenceReason = iota + 1 // never seen since the domain began
+	ReasonNode                           // its node failed
+	ReasonProcess                        // its fence daemon ended, the node is there
+)
 
 // String returns the words of the history.
 func (r FenceReason) String() string {
@@ -82,54 +88,55 @@ func (r FenceReason) String() string {
 	return "unknown"
 }
 
-// The reasons.
-const (
-	ReasonStartup FenceReason = iota + 1 // never seen since the domain began
-	ReasonNode                           // its node failed
-	ReasonProcess                        // its fence daemon ended, the node is there
-)
-
-// FenceOp is an entry of the replicated history.
+// FenceOp is an entry of the replicated history of fencing. The master sets its fields.
 type FenceOp struct {
+	// Node is the victim.
 	Node cluster.NodeID `json:"node"`
-	Name string         `json:"name"`
-	// Master is the node that did it.
+	// Name is the victim's name.
+	Name string `json:"name"`
+	// Master is the node that has made the attempt.
 	Master cluster.NodeID `json:"master"`
-	How    FenceHow       `json:"how"`
-	// Method and Device count from 0, as in log lines; of the last device that
-	// was tried.
-	Method int       `json:"method"`
-	Device int       `json:"device"`
-	Agent  string    `json:"agent"`
-	Code   FenceCode `json:"code"`
-	OK     bool      `json:"ok"`
-	// Start and End are the wall clock of the master.
+	// How says how the node stopped being a victim.
+	How FenceHow `json:"how"`
+	// Method is the method of the last device that was tried. It counts from 0, as in log lines.
+	Method int `json:"method"`
+	// Device is the place of that device in its method, from 0.
+	Device int `json:"device"`
+	// Agent is the agent of that device.
+	Agent string `json:"agent"`
+	// Code is the result of that device.
+	Code FenceCode `json:"code"`
+	// OK says that the node is no longer a victim.
+	OK bool `json:"ok"`
+	// Start is when the attempt began, by the clock of the master.
 	Start time.Time `json:"start"`
-	End   time.Time `json:"end"`
+	// End is when it ended, by the same clock.
+	End time.Time `json:"end"`
 	// Attempts is how many attempts in a row ended in this way.
-	Attempts int         `json:"attempts"`
-	Reason   FenceReason `json:"reason"`
-	Detail   string      `json:"detail,omitempty"`
+	Attempts int `json:"attempts"`
+	// Reason is why the node became a victim.
+	Reason FenceReason `json:"reason"`
+	// Detail is one more line about the result, or "". It has nothing secret.
+	Detail string `json:"detail,omitempty"`
 }
 
 // FenceState is what the domain knows of a node.
 type FenceState string
 
-// States of a node, as rgmanager reads them.
+// These are the states of a node, as rgmanager reads them.
 const (
-	// NodeMember: in the fence domain, and has been through a whole change. Only
+	// NodeMember is in the fence domain, and has been through a whole change. Only
 	// then may anything run on the node that relies on fencing: until then there
 	// may be nodes that run and were not heard of, and if the node is cut off now,
 	// it comes back as one that did nothing.
 	NodeMember FenceState = "member"
-	// NodeVictim: to be fenced.
+	// NodeVictim is to be fenced.
 	NodeVictim FenceState = "victim"
-	// NodeOff: fenced, and not back yet.
+	// NodeOff was fenced, and is not back yet.
 	NodeOff FenceState = "off"
-	// NodeLeft: left the domain in order.
+	// NodeLeft has left the domain in order.
 	NodeLeft FenceState = "left"
-	// NodeUnknown: none of these, or about to become a member. Unknown is not
-	// off.
+	// NodeUnknown is none of these, or about to become a member. Unknown is not off.
 	NodeUnknown FenceState = "unknown"
 )
 
@@ -151,14 +158,21 @@ type FenceNode struct {
 	OffAt int64 `json:"off_at,omitempty"`
 	// Watched says of this node that a voter would report its failure.
 	Watched bool `json:"watched,omitempty"`
-	// Instance is that of its daemon in Group as a member or victim; 0 if none
-	// is known.
+	// Instance identifies the node's fenced while that is a member or a victim. It is 0 if none is known.
 	Instance uint32 `json:"-"`
 }
 
-// DomainPhase is the state of the newest change, with the numbers of the
+// DomainPhase is how far the newest change of the fence domain is, with the numbers of the
 // original.
 type DomainPhase int
+
+// The phases of a change.
+const (
+	PhaseIdle     DomainPhase = 0
+	PhaseQuorum   DomainPhase = 1
+	PhaseMessages DomainPhase = 2
+	PhaseFencing  DomainPhase = 3
+)
 
 // String returns the words of fence_tool ls.
 func (w DomainPhase) String() string {
@@ -169,48 +183,48 @@ func (w DomainPhase) String() string {
 	return strconv.Itoa(int(w))
 }
 
-// States of a change.
-const (
-	PhaseIdle     DomainPhase = 0
-	PhaseQuorum   DomainPhase = 1
-	PhaseMessages DomainPhase = 2
-	PhaseFencing  DomainPhase = 3
-)
-
-// FenceDomain is what fence_tool ls shows.
+// FenceDomain is the answer to GET /v1/domain: what "fence_tool ls" shows.
 type FenceDomain struct {
-	// Joined says that this node is in the domain, Complete that it has been
-	// through a whole change: see StateMember.
-	Joined   bool             `json:"joined"`
-	Complete bool             `json:"complete"`
-	Members  []cluster.NodeID `json:"members"`
-	Victims  []cluster.NodeID `json:"victims"`
-	// VictimNow is the victim of the attempt that runs; between attempts, one
-	// of those that are tried again.
+	// Joined says that this node is in the domain.
+	Joined bool `json:"joined"`
+	// Complete says that it has been through a whole change: see NodeMember.
+	Complete bool `json:"complete"`
+	// Members are the nodes in the domain.
+	Members []cluster.NodeID `json:"members"`
+	// Victims are the nodes that are to be fenced.
+	Victims []cluster.NodeID `json:"victims"`
+	// VictimNow is the victim of the attempt that runs. Between attempts, it is one of those that are tried again.
 	VictimNow cluster.NodeID `json:"victim_now"`
-	Master    cluster.NodeID `json:"master"`
-	Wait      DomainPhase    `json:"wait"`
-	// Current says that this node knows the state of the domain; Stale that it
-	// was cut off from the cluster and must be restarted.
+	// Master is the member that fences.
+	Master cluster.NodeID `json:"master"`
+	// Wait is what the newest change waits for.
+	Wait DomainPhase `json:"wait"`
+	// Current says that this node knows the state of the domain.
 	Current bool `json:"current"`
-	Stale   bool `json:"stale"`
-	// DisarmedUntil is until when nobody is fenced, zero for armed; Disarmed says
-	// who wants that, and why.
+	// Stale says that this node was cut off from the cluster, and must be restarted.
+	Stale bool `json:"stale"`
+	// DisarmedUntil is when fencing begins again. It is zero while the cluster is armed.
 	DisarmedUntil time.Time `json:"disarmed_until,omitzero"`
-	Disarmed      string    `json:"disarmed,omitempty"`
-	// Nodes are all nodes, for fence_tool ls -n.
+	// DisarmedBy says who has disarmed the cluster, and why.
+	DisarmedBy string `json:"disarmed,omitempty"`
+	// Nodes are all nodes, for "fence_tool ls -n".
 	Nodes []DomainNode `json:"nodes"`
 }
 
-// DomainNode is a line of fence_tool ls -n.
+// DomainNode is a line of "fence_tool ls -n".
 type DomainNode struct {
-	ID         cluster.NodeID `json:"id"`
-	Name       string         `json:"name"`
-	Member     bool           `json:"member"`
-	Victim     bool           `json:"victim"`
+	ID   cluster.NodeID `json:"id"`
+	Name string         `json:"name"`
+	// Member says that the node is in the domain.
+	Member bool `json:"member"`
+	// Victim says that the node is to be fenced.
+	Victim bool `json:"victim"`
+	// LastMaster is the master when the node last stopped being a victim, or 0.
 	LastMaster cluster.NodeID `json:"last_master"`
-	LastHow    FenceHow       `json:"last_how"`
-	LastTime   time.Time      `json:"last_time"`
+	// LastHow says how that happened.
+	LastHow FenceHow `json:"last_how"`
+	// LastTime is when that happened.
+	LastTime time.Time `json:"last_time"`
 }
 
 // VoteVerb is what a voter says about a node.
@@ -218,7 +232,7 @@ type VoteVerb string
 
 // The verbs. A report proves nothing: it only makes fenced look.
 const (
-	// VoteWatch promises to report the node's failure, for WatchLease.
+	// VoteWatch promises to report the node's failure, for fencing.WatchLease.
 	VoteWatch VoteVerb = "watch"
 	// VoteFailed reports that the node has power but cannot run.
 	VoteFailed VoteVerb = "failed"
@@ -232,8 +246,9 @@ const maxVoter = 64
 // VoteRequest is the body of POST /v1/vote on fenced's control socket.
 type VoteRequest struct {
 	Verb VoteVerb `json:"verb"`
-	// Name is a node, or the port of its fence device. With VerbWatch, "" means this node.
-	Name  string `json:"name"`
+	// Name is a node, or the port of its fence device. With VoteWatch, "" means this node.
+	Name string `json:"name"`
+	// Voter names the sender, for the log.
 	Voter string `json:"voter"`
 }
 

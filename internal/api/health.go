@@ -10,12 +10,22 @@ import (
 // Level says how urgently something needs attention.
 type Level int
 
+// These are the levels of a page, of a problem and of a row.
+const (
+	// LevelGood is as it should be.
+	LevelGood Level = iota
+	// LevelBusy passes by itself, or is as somebody wanted it.
+	LevelBusy
+	// LevelBad wants a person.
+	LevelBad
+)
+
 // MarshalText gives "good", "busy" or "bad".
 func (l Level) MarshalText() ([]byte, error) {
 	return []byte([...]string{"good", "busy", "bad"}[l]), nil
 }
 
-// UnmarshalText is the reverse. A level that it does not know is Bad.
+// UnmarshalText is the reverse. A level that it does not know is LevelBad.
 func (l *Level) UnmarshalText(text []byte) error {
 	switch string(text) {
 	case "good":
@@ -27,16 +37,6 @@ func (l *Level) UnmarshalText(text []byte) error {
 	}
 	return nil
 }
-
-// Levels of a page, of a problem and of a row.
-const (
-	// LevelGood is as it should be.
-	LevelGood Level = iota
-	// LevelBusy passes by itself, or is as somebody wanted it.
-	LevelBusy
-	// LevelBad wants a person.
-	LevelBad
-)
 
 // ProblemKind is the class of a problem, in small letters with hyphens: "node-offline". Programs
 // select by it, so a kind keeps its name.
@@ -56,7 +56,7 @@ type Problem struct {
 	Remedy string `json:"remedy,omitempty"`
 }
 
-// Line is the problem with its remedy.
+// Line returns the problem with its remedy.
 func (x Problem) Line() string { return strings.TrimSuffix(x.Text+"; "+x.Remedy, "; ") }
 
 // NodeReport is what a node says about itself. Nodes of different releases exchange it as JSON,
@@ -90,7 +90,7 @@ type Age struct {
 	Lasting bool `json:"lasting,omitempty"`
 }
 
-// Level is that of a fault of this age.
+// Level returns the level of a fault of this age.
 func (a Age) Level() Level {
 	if a.Lasting {
 		return LevelBad
@@ -105,4 +105,24 @@ type DeadLink struct {
 	// Peer is the name of the other node. It is never the sender.
 	Peer string `json:"peer"`
 	Age
+}
+
+// Severity says how bad a Finding is, in the words of "haobox doctor".
+type Severity string
+
+// The severities.
+const (
+	SeverityProblem Severity = "problem"
+	SeverityWarning Severity = "warning"
+	SeverityUnknown Severity = "unknown"
+)
+
+// Finding is something that a node has found on its machine. Both texts name the node.
+type Finding struct {
+	Verdict Severity `json:"verdict"`
+	Text    string   `json:"text"`
+	// Fix says what to do, or is "".
+	Fix string `json:"fix,omitempty"`
+	// Node is the name of the node that has found it. The node that has asked fills it in.
+	Node string `json:"node,omitempty"`
 }

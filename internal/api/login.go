@@ -3,13 +3,13 @@ package api
 // LoginUrge says how much a login is wanted.
 type LoginUrge uint8
 
-// The urges.
+// The urges, from the weakest to the strongest.
 const (
 	// UrgeRoutine sends a password that was refused once only with a newer configuration.
 	UrgeRoutine LoginUrge = iota
 	// UrgeCheck is a person's check. It sends a password until it was refused twice.
 	UrgeCheck
-	// UrgeInsist is a person who knows that the password is right by now.
+	// UrgeInsist is the check of a person who knows that the password is right by now.
 	UrgeInsist
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// Outcome is what a device has shown.
+// Outcome is what a fence device has shown about a node.
 type Outcome uint8
 
 // The outcomes.
@@ -16,6 +16,7 @@ const (
 	OutcomeUnknown Outcome = iota
 	// OutcomeWorks means that the device answers and knows the node, or has fenced it.
 	OutcomeWorks
+	// OutcomeFailed means that the device does not answer, or answers wrongly.
 	OutcomeFailed
 	// OutcomeDenied means that a real fencing lacked the authority. No status disproves that.
 	OutcomeDenied
@@ -34,13 +35,15 @@ func (a DeviceAnswer) Failed() bool { return a.Outcome >= OutcomeFailed }
 
 // Proof is what the devices of a node have said last.
 type Proof struct {
-	// By has asked about Node.
+	// Node is the node that the devices were asked about.
 	Node cluster.NodeID `json:"node"`
-	By   cluster.NodeID `json:"by"`
+	// By is the node that has asked.
+	By cluster.NodeID `json:"by"`
 	// Sum is the fencing.Fingerprint of the node in the configuration that was used.
 	Sum uint64 `json:"sum"`
-	// Time is when it ended. Since is when the proofs began to fail, or to work.
-	Time  time.Time `json:"time"`
+	// Time is when the proof ended. It is later than that of the proof which it replaces.
+	Time time.Time `json:"time"`
+	// Since is when the proofs of the node began to fail, or to work.
 	Since time.Time `json:"since"`
 	// Final marks a real fencing, or the check of a person who insists.
 	Final bool `json:"final,omitempty"`
@@ -67,20 +70,24 @@ func (p Proof) Failure() *DeviceAnswer {
 
 // ProofStatus says how far the fencing of a node is proven.
 type ProofStatus struct {
+	// Name is the name of the node.
 	Name string `json:"name"`
-	// Methods says that the node has a fence method, Member that it is in the fence domain.
+	// Methods says that the node has a fence method.
 	Methods bool `json:"methods"`
-	Member  bool `json:"member"`
+	// Member says that the node is in the fence domain.
+	Member bool `json:"member"`
 	// Waits says why no proof comes by itself now. It is empty if one does.
 	Waits string `json:"waits,omitempty"`
-	// Proof is the last one, or nil, and By the name of the node that has asked.
+	// Proof is the last proof, or nil.
 	Proof *Proof `json:"proof,omitempty"`
-	By    string `json:"by,omitempty"`
-	// Changed says that cluster.conf has changed since then, Old that it is older than
-	// ProofMaxAge, and Own that the node has only asked about itself.
+	// By is the name of the node that has made it.
+	By string `json:"by,omitempty"`
+	// Changed says that cluster.conf has changed since then.
 	Changed bool `json:"changed,omitempty"`
-	Old     bool `json:"old,omitempty"`
-	Own     bool `json:"own,omitempty"`
+	// Old says that the proof is older than ProofMaxAge.
+	Old bool `json:"old,omitempty"`
+	// Own says that the node has only asked about itself.
+	Own bool `json:"own,omitempty"`
 }
 
 // Proven reports whether the node can be fenced, as far as a proof shows it.

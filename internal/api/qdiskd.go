@@ -1,36 +1,61 @@
 package api
 
-// Dump returns the state of a heuristic.
-type Heuristic struct {
-	Program string `json:"program"`
-	Score   int    `json:"score"`
-	Up      bool   `json:"up"`
-	Misses  int    `json:"misses"`
-	TKO     int    `json:"tko"`
-	Running bool   `json:"running"`
+// DiskStatus is the answer to GET /v1/status of qdiskd.
+type DiskStatus struct {
+	// Node is the id of this node.
+	Node int `json:"node"`
+	// Master is the id of the disk's master, or 0.
+	Master int `json:"master"`
+	// State is this node's state on the disk, such as "Running".
+	State string `json:"state"`
+	// Vote says that the disk votes on this node.
+	Vote bool `json:"vote"`
+	// NextInLine says that it would without the master.
+	NextInLine bool `json:"next_in_line"`
+	// Votes is how many votes the disk has.
+	Votes int `json:"votes"`
+	// Score is the sum of the heuristics that pass.
+	Score int `json:"score"`
+	// MaxScore is the sum of all heuristics.
+	MaxScore int `json:"max_score"`
+	// Needed is the least score with which the node is fit.
+	Needed int `json:"needed_score"`
+	// Visible are the ids of the nodes whose heartbeats are on the disk.
+	Visible []int `json:"visible"`
+	// Quorate are the ids of the nodes in the master's part of the cluster.
+	Quorate []int `json:"quorate"`
+	// Device is the path of the disk.
+	Device string `json:"device"`
+	// Label is the label of the disk, or "".
+	Label string `json:"label,omitempty"`
+	// BadCycles counts the cycles in a row that had an error.
+	BadCycles int `json:"bad_cycles"`
+	// LastRead is how long ago the disk was read, in seconds.
+	LastRead float64 `json:"last_read_seconds"`
+	// LastWrite is how long ago the disk was written, in seconds.
+	LastWrite float64 `json:"last_write_seconds"`
+	// Watchdog is the timeout of the watchdog in seconds, or 0 if none is armed.
+	Watchdog float64 `json:"watchdog_seconds"`
+	// Heuristics are in the order of cluster.conf.
+	Heuristics []Heuristic `json:"heuristics"`
+	// Pending are the attributes of quorumd that wait for a restart of qdiskd.
+	Pending []string `json:"pending,omitempty"`
 }
 
-// DiskStatus is GET /v1/status.
-type DiskStatus struct {
-	Node       int         `json:"node"`
-	Master     int         `json:"master"`
-	State      string      `json:"state"`
-	Vote       bool        `json:"vote"`
-	NextInLine bool        `json:"next_in_line"`
-	Votes      int         `json:"votes"`
-	Score      int         `json:"score"`
-	MaxScore   int         `json:"max_score"`
-	Needed     int         `json:"needed_score"`
-	Visible    []int       `json:"visible"`
-	Quorate    []int       `json:"quorate"`
-	Device     string      `json:"device"`
-	Label      string      `json:"label,omitempty"`
-	BadCycles  int         `json:"bad_cycles"`
-	LastRead   float64     `json:"last_read_seconds"`
-	LastWrite  float64     `json:"last_write_seconds"`
-	Watchdog   float64     `json:"watchdog_seconds"`
-	Heuristics []Heuristic `json:"heuristics"`
-	Pending    []string    `json:"pending,omitempty"`
+// Heuristic is the state of one heuristic of the quorum disk.
+type Heuristic struct {
+	// Program is the command line, without passwords.
+	Program string `json:"program"`
+	// Score is what the heuristic counts while it is up.
+	Score int `json:"score"`
+	// Up says that the heuristic passes.
+	Up bool `json:"up"`
+	// Misses counts its failures in a row.
+	Misses int `json:"misses"`
+	// TKO is how many misses take it down.
+	TKO int `json:"tko"`
+	// Running says that its program runs now.
+	Running bool `json:"running"`
 }
 
 // DiskDebug is the answer to POST /v1/debug.

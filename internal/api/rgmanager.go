@@ -1,9 +1,3 @@
-// Package api is what rgmanager's control socket and its tools share: the
-// objects of the socket, the layouts of clustat(8) and the words of
-// clusvcadm(8).
-//
-// Output is that of rgmanager 3.2 to the byte; what is new (JSON) has forms of
-// its own.
 package api
 
 import (
@@ -11,80 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config"
 )
-
-// Status is the answer to GET /v1/status.
-type Status struct {
-	Cluster string `json:"cluster"`
-	// ID is cman's cluster id, Generation the sequence of the ring.
-	ID         int            `json:"id"`
-	Generation uint64         `json:"generation"`
-	Quorate    bool           `json:"quorate"`
-	Local      cluster.NodeID `json:"local"`
-	// Quorum is how many votes are needed, 0 if unknown.
-	Quorum int `json:"quorum,omitempty"`
-	// Eldest says that this node sends the alerts about problems. It stays within rgmanager.
-	Eldest bool `json:"-"`
-	// GroupMember: rgmanager runs on this node.
-	GroupMember bool `json:"group_member"`
-	// Locked: no service is started (clusvcadm -l).
-	Locked bool `json:"locked,omitempty"`
-	// DisarmedUntil is until when rgmanager does nothing about failures, zero if it
-	// does; Disarmed says who wants that, and why.
-	DisarmedUntil time.Time `json:"disarmed_until,omitzero"`
-	Disarmed      string    `json:"disarmed,omitempty"`
-	ConfigVersion int       `json:"config_version,omitempty"`
-	Nodes         []Node    `json:"nodes"`
-	Services      []Service `json:"services,omitempty"`
-	// Error says why there are no services.
-	Error string `json:"error,omitempty"`
-}
-
-// Node is a member of the cluster or a node of its configuration.
-type Node struct {
-	ID     cluster.NodeID `json:"id"`
-	Name   string         `json:"name"`
-	Online bool           `json:"online"`
-	Local  bool           `json:"local,omitempty"`
-	// Estranged: it is online and not in the configuration.
-	Estranged bool `json:"estranged,omitempty"`
-	RGManager bool `json:"rgmanager,omitempty"`
-	// Standby: a person wants it to run no services.
-	Standby bool `json:"standby,omitempty"`
-	// Master and Worker are set with central processing.
-	Master bool `json:"master,omitempty"`
-	Worker bool `json:"worker,omitempty"`
-	// QDisk: it is the quorum disk.
-	QDisk bool `json:"qdisk,omitempty"`
-	// Votes are those that it has while it is online.
-	Votes int `json:"votes,omitempty"`
-	// Joining says that its rgmanager runs, but is not a working member.
-	Joining bool `json:"joining,omitempty"`
-	// Strands says which service would stay down after its loss, "" for none.
-	Strands string `json:"strands,omitempty"`
-}
-
-// Service is a resource group.
-type Service struct {
-	Name       string         `json:"name"` // "service:web"
-	State      ServiceState   `json:"state"`
-	StateName  string         `json:"state_name"`
-	Flags      ServiceFlags   `json:"flags"`
-	Owner      cluster.NodeID `json:"owner"`
-	LastOwner  cluster.NodeID `json:"last_owner"`
-	Restarts   uint32         `json:"restarts"`
-	Transition time.Time      `json:"transition"`
-	// OwnerName and LastOwnerName are for readers of the JSON.
-	OwnerName     string `json:"owner_name,omitempty"`
-	LastOwnerName string `json:"last_owner_name,omitempty"`
-	// Reason is why it failed last: "CNODE2: [fs] no such device".
-	Reason string `json:"reason,omitempty"`
-	// Heir is the node that starts it as soon as its owner is proven off; "" for none.
-	Heir string `json:"heir,omitempty"`
-	// Wait is what it waits for.
-	Wait Wait `json:"wait,omitzero"`
-}
 
 // Changeover is the answer to GET /v1/changeover.
 type Changeover struct {
@@ -104,21 +25,22 @@ type Rivals struct {
 
 // Request is the body of POST /v1/request: something to do with a service.
 type Request struct {
+	// Service is a name with or without its type: "service:web" or "web".
 	Service string `json:"service"`
 	// Action is "enable", "disable", "stop", "restart", "relocate",
 	// "migrate", "freeze", "unfreeze" or "convalesce".
 	Action string `json:"action"`
 	// Target is the preferred node, 0 for none.
 	Target cluster.NodeID `json:"target,omitempty"`
-	// ByDomain: the failover domain decides where to (clusvcadm -e -F).
+	// ByDomain lets the failover domain choose the node (clusvcadm -e -F).
 	ByDomain bool `json:"by_domain,omitempty"`
 	// Force skips validate-all before a restart or a relocation (clusvcadm --force).
 	Force bool `json:"force,omitempty"`
 }
 
-// Answer is what a request came to.
+// Answer is the outcome of a request.
 type Answer struct {
-	// Code is rgmanager's result code, 0 or negative.
+	// Code is ResultOK, or negative.
 	Code Result `json:"code"`
 	// Owner is the node that the service runs on now.
 	Owner cluster.NodeID `json:"owner,omitempty"`
@@ -138,7 +60,7 @@ func (a Answer) Refusal() string {
 	return a.Text
 }
 
-// SaveLimit is how long an answer waits for a decision to reach the disk. Ours: a busy disk
+// SaveLimit is how long an answer waits for a decision to reach the disk. Our choice: a busy disk
 // needs a few seconds, and clients wait for 30.
 const SaveLimit = 10 * time.Second
 
@@ -154,18 +76,20 @@ func Unsaved(file string, err error) string {
 		"repair the disk and repeat the command", file, err)
 }
 
-// Lock is the body of POST /v1/lock, and the answer: whether services are
-// locked. Lock null only asks.
+// Lock is the body of POST /v1/lock, and its answer.
 type Lock struct {
-	Lock   *bool `json:"lock,omitempty"`
-	Locked bool  `json:"locked"`
+	// Lock locks all services if it is true, and unlocks them if it is false. If it is nil, the request only asks.
+	Lock *bool `json:"lock,omitempty"`
+	// Locked says in the answer that services are locked.
+	Locked bool `json:"locked"`
 }
 
 // Idle is the body of POST /v1/idle: a person's word that a member of the
-// cluster without rgmanager runs no services. By says who that is, for the logs.
+// cluster without rgmanager runs no services.
 type Idle struct {
 	Node cluster.NodeID `json:"node"`
-	By   string         `json:"by"`
+	// By names the person, for the logs.
+	By string `json:"by"`
 }
 
 // Self is the answer to GET /v1/self.
@@ -181,11 +105,11 @@ type InactiveQuery struct {
 	Resource string `json:"resource"`
 }
 
-// Standby is the body of POST /v1/standby: a node is to run no services, or may
-// again.
+// Standby is the body of POST /v1/standby.
 type Standby struct {
 	Node cluster.NodeID `json:"node"`
-	On   bool           `json:"on"`
+	// On makes the node give up its services and get no new ones. Without it, the standby ends.
+	On bool `json:"on"`
 }
 
 // Weight is the answer to GET /v1/weight: what this node's services are worth
@@ -194,104 +118,11 @@ type Weight struct {
 	Weight int `json:"weight"`
 }
 
-// Why is the answer to GET /v1/why?service=NAME: where a service is, and the
-// decisions that brought it there, oldest first.
-type Why struct {
-	Service   Service    `json:"service"`
-	Decisions []Decision `json:"decisions"`
-	// Error says why rgmanager does not give the state of the service. Service then has only its name.
-	Error string `json:"error,omitempty"`
-}
-
-// Decision is one decision about a service, with its inputs.
-type Decision struct {
-	Serial  uint64 `json:"serial"`
-	Service string `json:"service"`
-	// Time has milliseconds if the rgmanager that was asked was there; otherwise
-	// they are 0.
-	Time time.Time `json:"time"`
-	// Cause is the event, Why the reason of what was decided.
-	Cause string `json:"cause"`
-	Why   string `json:"why"`
-	From  string `json:"from"`
-	To    string `json:"to"`
-	// Node is the one chosen or meant, "" for none.
-	Node string `json:"node,omitempty"`
-	// Candidates are the nodes that were looked at.
-	Candidates []Candidate `json:"candidates,omitempty"`
-}
-
-// Candidate is a node that was looked at for a service.
-type Candidate struct {
-	Node string `json:"node"`
-	// Score is 0 illegal, 1 good, 2 better, 3 best, by the failover domain.
-	Score   int    `json:"score"`
-	Running int    `json:"running"`
-	Verdict string `json:"verdict"`
-}
-
-// FullName is the name of a service or virtual machine with its type.
-func (s *Status) FullName(name string) string {
-	return config.FullName(name, func(n string) bool { return s.Service(n) != nil })
-}
-
-// NodeName is the name of a node: "none" for 0, "unknown" for one that is not
-// in the list.
-func (s *Status) NodeName(id cluster.NodeID) string {
-	if id == 0 {
-		return "none"
-	}
-	for i := range s.Nodes {
-		if s.Nodes[i].ID == id {
-			return s.Nodes[i].Name
-		}
-	}
-	return "unknown"
-}
-
-// Node finds a node by name, or nil.
-func (s *Status) Node(name string) *Node {
-	for i := range s.Nodes {
-		if s.Nodes[i].Name == name {
-			return &s.Nodes[i]
-		}
-	}
-	return nil
-}
-
-// Service finds a service by its full name, or nil.
-func (s *Status) Service(name string) *Service {
-	for i := range s.Services {
-		if s.Services[i].Name == name {
-			return &s.Services[i]
-		}
-	}
-	return nil
-}
-
-// Closest returns the names that share the longest beginning with name, and
-// none if not even the first letter is shared.
-func (s *Status) Closest(name string) []string {
-	best := 0
-	var out []string
-	for _, n := range s.Nodes {
-		l := 0
-		for l < len(name) && l < len(n.Name) && name[l] == n.Name[l] {
-			l++
-		}
-		switch {
-		case l == 0 || l < best:
-		case l > best:
-			best, out = l, []string{n.Name}
-		default:
-			out = append(out, n.Name)
-		}
-	}
-	return out
-}
-
 // Shutdown is the body of POST /v1/shutdown.
 type Shutdown struct {
 	// Keep leaves the services running for the next rgmanager. Otherwise they move to other nodes.
 	Keep bool `json:"keep"`
 }
+
+// ChoicesFile is where rgmanager saves what is disabled, frozen or on standby. It outlives a boot.
+const ChoicesFile = "/var/lib/haobox/rgmanager.json"

@@ -1,7 +1,61 @@
 package api
 
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Service is the status of a service or virtual machine. It is the only such struct: other forms,
+// such as clustat's, are made from it.
+type Service struct {
+	// Name is the full name, with the type: "service:web".
+	Name string `json:"name"`
+	// State is what is true of the service, as far as the node that answers can tell.
+	State ServiceState `json:"state"`
+	// StateName is State in a word, for readers of the JSON.
+	StateName string       `json:"state_name"`
+	Flags     ServiceFlags `json:"flags"`
+	// Owner is the node that is responsible for the service, or 0.
+	Owner cluster.NodeID `json:"owner"`
+	// LastOwner is the owner before that, or 0.
+	LastOwner cluster.NodeID `json:"last_owner"`
+	// Restarts counts the restarts in a row after failures.
+	Restarts uint32 `json:"restarts"`
+	// Transition is when the state last changed, in whole seconds. It is zero if it never has.
+	Transition time.Time `json:"transition"`
+	// OwnerName is the name of Owner.
+	OwnerName string `json:"owner_name,omitempty"`
+	// LastOwnerName is the name of LastOwner.
+	LastOwnerName string `json:"last_owner_name,omitempty"`
+	// Reason is why the service failed last: "CNODE2: [fs] no such device". It is "" once the
+	// service is started again, or stopped by a person.
+	Reason string `json:"reason,omitempty"`
+	// Heir is the node that starts the service as soon as its owner is proven off, or "".
+	Heir string `json:"heir,omitempty"`
+	// Wait is what the service waits for.
+	Wait Wait `json:"wait,omitzero"`
+}
+
 // ServiceState is the state of a service, with rgmanager's numbers.
 type ServiceState uint8
+
+// The states of a service.
+const (
+	ServiceStopped       ServiceState = 110
+	ServiceStarting      ServiceState = 111
+	ServiceStarted       ServiceState = 112
+	ServiceStopping      ServiceState = 113
+	ServiceFailed        ServiceState = 114
+	ServiceUninitialized ServiceState = 115
+	ServiceChecking      ServiceState = 116
+	// ServiceRecoverable means that the service is being stopped because something of it failed.
+	ServiceRecoverable ServiceState = 117
+	// ServiceRecovering means that it was stopped after a failure, and is about to be started again.
+	ServiceRecovering ServiceState = 118
+	ServiceDisabled   ServiceState = 119
+	ServiceMigrating  ServiceState = 120
+)
 
 // String returns the word that clustat shows.
 func (s ServiceState) String() string {
@@ -17,25 +71,16 @@ func (s ServiceState) String() string {
 // exclusive services and the like: started or starting.
 func (s ServiceState) Running() bool { return s == ServiceStarted || s == ServiceStarting }
 
-// The states of a service.
-const (
-	ServiceStopped       ServiceState = 110
-	ServiceStarting      ServiceState = 111
-	ServiceStarted       ServiceState = 112
-	ServiceStopping      ServiceState = 113
-	ServiceFailed        ServiceState = 114
-	ServiceUninitialized ServiceState = 115
-	ServiceChecking      ServiceState = 116
-	// ServiceRecoverable: it is being stopped because something of it failed.
-	ServiceRecoverable ServiceState = 117
-	// ServiceRecovering: stopped after a failure, and about to be started again.
-	ServiceRecovering ServiceState = 118
-	ServiceDisabled   ServiceState = 119
-	ServiceMigrating  ServiceState = 120
-)
-
-// ServiceFlags of a service.
+// ServiceFlags is the set of the flags of a service.
 type ServiceFlags uint32
+
+// The flags, with rgmanager's numbers.
+const (
+	// FlagFrozen means that the service is neither checked nor moved.
+	FlagFrozen ServiceFlags = 1
+	// FlagPartial means that a non-critical resource of it has failed.
+	FlagPartial ServiceFlags = 2
+)
 
 // Names returns the names of the flags that are set.
 func (f ServiceFlags) Names() []string {
@@ -61,12 +106,6 @@ func (f ServiceFlags) Letters() string {
 	return s
 }
 
-// The flags, with rgmanager's numbers.
-const (
-	FlagFrozen  ServiceFlags = 1
-	FlagPartial ServiceFlags = 2
-)
-
 // Obstacle is what a service waits for.
 type Obstacle string
 
@@ -78,9 +117,9 @@ const (
 	WaitForOwner Obstacle = "owner"
 	// WaitForNode is a node that may run the service without being its owner. "haobox idle" ends that too.
 	WaitForNode Obstacle = "node"
-	// WaitForLease ends when an heir answers, or after HeirLimit.
+	// WaitForLease ends when an heir answers, or after state.HeirLimit.
 	WaitForLease Obstacle = "lease"
-	// WaitForUnlock, ForThaw and ForArming have no On.
+	// WaitForUnlock, WaitForThaw and WaitForArming have no On.
 	WaitForUnlock Obstacle = "lock"
 	WaitForThaw   Obstacle = "frozen"
 	WaitForArming Obstacle = "disarmed"
@@ -92,7 +131,7 @@ const (
 	WaitForExclusive Obstacle = "exclusive"
 	// WaitForConfig is a node that lacks the configuration. On is empty while that is still normal.
 	WaitForConfig Obstacle = "configuration"
-	// WaitForRetry ends after RetryAfter, and has no On.
+	// WaitForRetry ends after state.RetryAfter, and has no On.
 	WaitForRetry Obstacle = "retry"
 	// WaitForAgent is a start, stop or change that is under way.
 	WaitForAgent Obstacle = "agent"
@@ -105,44 +144,14 @@ const (
 // Wait says what keeps a service from running, or from being known to run. It is zero if nothing does.
 type Wait struct {
 	For Obstacle `json:"for"`
-	On  string   `json:"on,omitempty"`
+	// On names the node or service that is waited for, as the obstacle says.
+	On string `json:"on,omitempty"`
 	// Text has the words of "haobox why".
 	Text string `json:"text"`
 }
 
 // Result is what became of a request, with rgmanager's numbers.
 type Result int
-
-// String returns the text that clusvcadm prints.
-func (r Result) String() string {
-	switch r {
-	case ResultYes:
-		return "Yes"
-	case ResultNo:
-		return "No"
-	}
-	texts := [...]string{"Success", "Failure", "Aborted; service failed", "Service not mastered locally",
-		"Service does not exist",
-		"Operation would cause a deadlock", "Temporary failure; try again", "Operation violates dependency rule",
-		"Invalid operation for resource", "Operation requires quorum", "Service is already running",
-		"Failure: Service is frozen",
-		"Target node dead / nonexistent", "Fencing operation pending; try again later", "S/Lang Script Error",
-		"Service not runnable",
-		"Service not runnable: cannot run exclusive", "Failed; service running on original owner", "Permission denied",
-		"Warning; see system logs"}
-	if r > 0 || int(-r) >= len(texts) {
-		return "Unknown"
-	}
-	return texts[-r]
-}
-
-// ExitCode is clusvcadm's exit status for the result.
-func (r Result) ExitCode() int {
-	if r == ResultAlreadyRunning {
-		return 0
-	}
-	return int(r) & 0xff
-}
 
 // The results.
 const (
@@ -170,22 +179,46 @@ const (
 	ResultWarning        Result = -19
 )
 
-// Severity says how bad a Finding is, in the words of "haobox doctor".
-type Severity string
+// String returns the text that clusvcadm prints.
+func (r Result) String() string {
+	switch r {
+	case ResultYes:
+		return "Yes"
+	case ResultNo:
+		return "No"
+	}
+	texts := [...]string{
+		-ResultOK:             "Success",
+		-ResultFail:           "Failure",
+		-ResultAbort:          "Aborted; service failed",
+		-ResultForward:        "Service not mastered locally",
+		-ResultNoService:      "Service does not exist",
+		-ResultDeadlock:       "Operation would cause a deadlock",
+		-ResultAgain:          "Temporary failure; try again",
+		-ResultDepend:         "Operation violates dependency rule",
+		-ResultInvalid:        "Invalid operation for resource",
+		-ResultNoQuorum:       "Operation requires quorum",
+		-ResultAlreadyRunning: "Service is already running",
+		-ResultFrozen:         "Failure: Service is frozen",
+		-ResultNoNode:         "Target node dead / nonexistent",
+		-ResultFencePending:   "Fencing operation pending; try again later",
+		-ResultScriptError:    "S/Lang Script Error",
+		-ResultNotRunnable:    "Service not runnable",
+		-ResultNotExclusive:   "Service not runnable: cannot run exclusive",
+		-ResultRestored:       "Failed; service running on original owner",
+		-ResultPermission:     "Permission denied",
+		-ResultWarning:        "Warning; see system logs",
+	}
+	if r > 0 || int(-r) >= len(texts) {
+		return "Unknown"
+	}
+	return texts[-r]
+}
 
-// The verdicts.
-const (
-	SeverityProblem Severity = "problem"
-	SeverityWarning Severity = "warning"
-	SeverityUnknown Severity = "unknown"
-)
-
-// Finding is something that a node has found on its machine. Both texts name the node.
-type Finding struct {
-	Verdict Severity `json:"verdict"`
-	Text    string   `json:"text"`
-	// Fix says what to do, or is "".
-	Fix string `json:"fix,omitempty"`
-	// Node is the name of the node. It is not in the message: the node that has asked fills it in.
-	Node string `json:"node,omitempty"`
+// ExitCode returns clusvcadm's exit status for the result.
+func (r Result) ExitCode() int {
+	if r == ResultAlreadyRunning {
+		return 0
+	}
+	return int(r) & 0xff
 }

@@ -6,16 +6,62 @@ import (
 	"time"
 )
 
-// Plan is the answer to POST /v1/plan: what would happen, and nothing done.
+// Why is the answer to GET /v1/why?service=NAME.
+type Why struct {
+	// Service is the present state of the service.
+	Service Service `json:"service"`
+	// Decisions are those that led to it, oldest first.
+	Decisions []Decision `json:"decisions"`
+	// Error says why rgmanager does not give the state of the service. Service then has only its name.
+	Error string `json:"error,omitempty"`
+}
+
+// Decision is one decision about a service, with its inputs.
+type Decision struct {
+	// Serial orders the decisions of one second.
+	Serial uint64 `json:"serial"`
+	// Service is the full name of the service.
+	Service string `json:"service"`
+	// Time has milliseconds only if the rgmanager that was asked was a member then.
+	Time time.Time `json:"time"`
+	// Cause is the event that called for a decision.
+	Cause string `json:"cause"`
+	// Why is the reason for what was decided.
+	Why string `json:"why"`
+	// From is the name of the service's state before the decision.
+	From string `json:"from"`
+	// To is the name of its state afterwards.
+	To string `json:"to"`
+	// Node is the node that was chosen or meant, or "".
+	Node string `json:"node,omitempty"`
+	// Candidates are the nodes that were considered.
+	Candidates []Candidate `json:"candidates,omitempty"`
+}
+
+// Candidate is a node that was considered for a service.
+type Candidate struct {
+	Node string `json:"node"`
+	// Score is how the failover domain rates the node: 0 illegal, 1 good, 2 better, 3 best.
+	Score int `json:"score"`
+	// Running is how many services the node ran.
+	Running int `json:"running"`
+	// Verdict says in words why the node was chosen, or why not.
+	Verdict string `json:"verdict"`
+}
+
+// Plan is the answer to POST /v1/plan: what would happen after an event.
 type Plan struct {
-	// Event is the event in other words, Assumed on what conditions.
-	Event   string `json:"event"`
+	// Event is the event in other words.
+	Event string `json:"event"`
+	// Assumed says on what conditions the plan holds.
 	Assumed string `json:"assumed"`
-	// Result is the answer to a request.
+	// Result is the answer that the event would get, if it is a request.
 	Result string `json:"result,omitempty"`
-	// Before and After are the services that would change.
-	Before    []Service  `json:"before"`
-	After     []Service  `json:"after"`
+	// Before are the services that would change, as they are now.
+	Before []Service `json:"before"`
+	// After are those services as they would be.
+	After []Service `json:"after"`
+	// Decisions are those that would be made, in order.
 	Decisions []Decision `json:"decisions"`
 }
 
@@ -24,7 +70,7 @@ type PlanRequest struct {
 	Event string `json:"event"`
 }
 
-// where says where a service is.
+// where returns the state, the node and the flags of a service in words.
 func (g *Service) where() string {
 	text := g.State.String()
 	switch {
@@ -39,7 +85,7 @@ func (g *Service) where() string {
 	return text
 }
 
-// Text is the output of "haobox why". zone is where times are shown.
+// Text returns the output of "haobox why". zone is where times are shown.
 func (w *Why) Text(zone *time.Location) string {
 	var b strings.Builder
 	if w.Error != "" {
@@ -83,7 +129,7 @@ func (w *Why) Text(zone *time.Location) string {
 	return b.String()
 }
 
-// write is a decision below its cause.
+// write writes the lines of a decision that stand below its cause.
 func (d *Decision) write(b *strings.Builder) {
 	b.WriteString("    ")
 	if d.From == d.To {
@@ -104,7 +150,7 @@ func (d *Decision) write(b *strings.Builder) {
 	}
 }
 
-// Text is the output of "haobox plan".
+// Text returns the output of "haobox plan".
 func (p *Plan) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "If %s:\n", p.Event)

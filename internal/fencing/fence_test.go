@@ -201,13 +201,13 @@ func TestDelay_Disarmed(t *testing.T) {
 		r := newRig(t, 2, byLowest) // a turn lasts 12 s, and attempts begin in its first half
 		until := r.now.Add(d)
 		r.tell(1, Disarm{Until: until, By: "root"})
-		if in := r.core(1).Info(); !in.DisarmedUntil.Equal(until) || in.Disarmed != "root" {
+		if in := r.core(1).Info(); !in.DisarmedUntil.Equal(until) || in.DisarmedBy != "root" {
 			t.Errorf("%+v", in)
 		}
 		r.fail(2)
 		r.after(want, "1: fence 2")
 		r.wantLog(0, "the other side goes first")
-		if in := r.core(1).Info(); in.Disarmed != "" {
+		if in := r.core(1).Info(); in.DisarmedBy != "" {
 			t.Errorf("%+v", in)
 		}
 	}

@@ -22,7 +22,7 @@ func (c *Core) Info() api.FenceDomain {
 		in.Wait = api.PhaseQuorum
 	}
 	if c.disarmed() {
-		in.DisarmedUntil, in.Disarmed = c.state.decision.Until, c.state.decision.By
+		in.DisarmedUntil, in.DisarmedBy = c.state.decision.Until, c.state.decision.By
 	}
 	in.Members = memberIDs(c.state.members)
 	for _, v := range c.state.victims {

@@ -216,10 +216,10 @@ func (p *Page) judgeFencing(f Facts) {
 	}
 	disarmed := f.Fenced == nil && !f.Domain.DisarmedUntil.IsZero()
 	if disarmed {
-		p.disarmed(f.Domain.DisarmedUntil, "no node is fenced", f.Domain.Disarmed)
+		p.disarmed(f.Domain.DisarmedUntil, "no node is fenced", f.Domain.DisarmedBy)
 	}
 	if st := f.Status; st != nil && !st.DisarmedUntil.IsZero() {
-		p.disarmed(st.DisarmedUntil, "no service is monitored", st.Disarmed)
+		p.disarmed(st.DisarmedUntil, "no service is monitored", st.DisarmedBy)
 	}
 	for _, n := range f.Nodes {
 		if n.State != api.NodeVictim || f.Fenced != nil {

@@ -73,7 +73,8 @@ func TestJudge(t *testing.T) {
 			g.State, g.Owner, g.LastOwner, g.Reason = api.ServiceFailed, 0, 2, "CNODE2: [fs] /dev/dasdc1 is in use"
 		}, api.LevelBad},
 		{"a service runs nowhere",
-			func(f *Facts) { f.Status.Services[0].State, f.Status.Services[0].Owner = api.ServiceStopped, 0 }, api.LevelBad},
+			func(f *Facts) { f.Status.Services[0].State, f.Status.Services[0].Owner = api.ServiceStopped, 0 },
+			api.LevelBad},
 		{"disabled and frozen", func(f *Facts) {
 			f.Status.Services[0].State, f.Status.Services[0].Owner = api.ServiceDisabled, 0
 			f.Status.Services[1].Flags = api.FlagFrozen
@@ -82,8 +83,8 @@ func TestJudge(t *testing.T) {
 		{"locked", func(f *Facts) { f.Status.Locked = true }, api.LevelBusy},
 		{"on standby", func(f *Facts) { f.Status.Nodes[1].Standby = true }, api.LevelBusy},
 		{"disarmed", func(f *Facts) {
-			f.Status.DisarmedUntil, f.Status.Disarmed = now, "fred as root: new switch"
-			f.Domain.DisarmedUntil, f.Domain.Disarmed = now, "fred as root: new switch"
+			f.Status.DisarmedUntil, f.Status.DisarmedBy = now, "fred as root: new switch"
+			f.Domain.DisarmedUntil, f.Domain.DisarmedBy = now, "fred as root: new switch"
 		}, api.LevelBad},
 		{"rgmanager does not answer", func(f *Facts) {
 			f.RGManager, f.Status.Services = errors.New("rgmanager is not running on this node"), nil

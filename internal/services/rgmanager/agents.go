@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// How many agents run at a time. Our choice: enough for a node that takes over 200
+// These limit how many agents run at a time. Our choice: enough for a node that takes over 200
 // services, and few enough that their programs do not make the machine slow.
 // Checks have a limit of their own, so that hanging ones hold up no start.
 const (
@@ -21,27 +21,30 @@ const (
 // choice: some 20 short scripts end in this time.
 const batchLimit = 50 * time.Millisecond
 
-// agentQueue are those that run or wait for their turn.
+// agentQueue has the agents that run or wait for their turn.
 type agentQueue struct {
-	all             map[uint64]*agent
-	waiting         []*agent
-	actions, checks int
-	unreported      executor.AgentsEnded // that the core does not know of yet
+	all     map[uint64]*agent // by the ID of their RunAgent
+	waiting []*agent          // in the order in which they start
+	actions int               // how many agents run that are not checks
+	checks  int               // how many checks run
+	// unreported are the results that the core does not know of yet.
+	unreported executor.AgentsEnded
 }
 
+// agent is one run of a resource agent.
 type agent struct {
 	executor.RunAgent
 	run    Agent
-	kill   func() // nil while it waits
-	killed bool
+	kill   func() // nil while the agent waits
+	killed bool   // the core has asked to kill it
 }
 
-// isCheck: it changes nothing.
+// isCheck reports whether the agent changes nothing.
 func (a *agent) isCheck() bool {
 	return a.Call.Action == "status" || a.Call.Action == "monitor" || a.Call.Action == "validate-all"
 }
 
-// startsNothing agents may run in doubt: they start nothing.
+// startsNothing reports whether an agent may run although this node is not sure that it belongs to the cluster.
 func startsNothing(a executor.RunAgent) bool {
 	// CheckParallel is part of a stop, and must not queue behind checks that hang.
 	return (&agent{RunAgent: a}).isCheck() || a.Call.Action == "stop" || a.Call.Action == resource.CheckParallel
@@ -55,7 +58,7 @@ func (p *agentQueue) add(a executor.RunAgent, run Agent) {
 	p.waiting = append(p.waiting, x)
 }
 
-// counter is what counts the agents of its kind that run, and their limit.
+// counter returns the count of the running agents of a's kind, and their limit.
 func (p *agentQueue) counter(a *agent) (n *int, limit int) {
 	if a.isCheck() {
 		return &p.checks, maxChecks
@@ -63,47 +66,52 @@ func (p *agentQueue) counter(a *agent) (n *int, limit int) {
 	return &p.actions, maxActions
 }
 
-// startAgents begins the agents that may run now.
+// startAgents starts the agents that may run now.
 func (d *Daemon) startAgents() {
 	p := &d.agents
 	if len(p.waiting) == 0 {
 		return
 	}
-	may, kept := d.core.MayAct(), p.waiting[:0]
+	mayAct, stillWaiting := d.core.MayAct(), p.waiting[:0]
 	for _, a := range p.waiting {
-		n, limit := p.counter(a)
-		switch {
-		case a.killed:
-		case !may && !startsNothing(a.RunAgent), *n >= limit:
-			kept = append(kept, a)
-		default:
-			*n++
-			a.kill = a.run(func(how executor.AgentEnded) { d.agentEnded(a, how) })
+		if a.killed {
+			continue
 		}
+		n, limit := p.counter(a)
+		if !mayAct && !startsNothing(a.RunAgent) || *n >= limit {
+			stillWaiting = append(stillWaiting, a)
+			continue
+		}
+		*n++
+		a.kill = a.run(func(result executor.AgentEnded) { d.agentEnded(a, result) })
 	}
-	clear(p.waiting[len(kept):])
-	p.waiting = kept
+	clear(p.waiting[len(stillWaiting):])
+	p.waiting = stillWaiting
 }
 
 // agentEnded takes the result of an agent. If the next action takes its place at once, the core
 // gets it together with others. To the core, the agent has only run a little longer.
-func (d *Daemon) agentEnded(a *agent, how executor.AgentEnded) {
+func (d *Daemon) agentEnded(a *agent, result executor.AgentEnded) {
 	p := &d.agents
 	n, limit := p.counter(a)
 	*n--
 	delete(p.all, a.ID)
-	how.ID = a.ID
+	result.ID = a.ID
 	if !a.isCheck() && !d.closed && !d.wasPaused() {
 		d.startAgents()
 	}
 	if *n < limit {
 		d.reportEnded()
-		d.Step(how)
-	} else if p.unreported = append(p.unreported, how); len(p.unreported) == 1 {
+		d.Step(result)
+		return
+	}
+	p.unreported = append(p.unreported, result)
+	if len(p.unreported) == 1 {
 		d.world.After(batchLimit, d.reportEnded)
 	}
 }
 
+// reportEnded gives the core the results that agentEnded has held back.
 func (d *Daemon) reportEnded() {
 	if ended := d.agents.unreported; len(ended) > 0 {
 		d.agents.unreported = nil
@@ -111,7 +119,7 @@ func (d *Daemon) reportEnded() {
 	}
 }
 
-// killAgent ends an agent; its end is reported as ever.
+// killAgent ends an agent. Its end is reported like any other.
 func (d *Daemon) killAgent(id uint64) {
 	a := d.agents.all[id]
 	if a == nil {
@@ -126,7 +134,7 @@ func (d *Daemon) killAgent(id uint64) {
 	d.Step(executor.AgentEnded{ID: id, Exit: 1})
 }
 
-// MustDefer says that an agent must no longer start, because this process was
+// MustDefer reports whether an agent must not start now, because this process was
 // paused after the core asked for it: this node may have been cut off from the
 // cluster since. Any goroutine may ask, at the last moment.
 func (d *Daemon) MustDefer(a executor.RunAgent) bool {
@@ -138,7 +146,7 @@ func (d *Daemon) wasPaused() bool {
 	return d.world.Now().Sub(d.startedAt.Add(time.Duration(d.lastStep.Load()))) > d.opt.Pause
 }
 
-// Requeue puts an agent back that was not begun for a pause: it begins when the core
+// Requeue puts an agent back that MustDefer has held up. It starts when the core
 // has proved that this node still belongs to the cluster, or is killed. A start
 // that failed instead would leave the service stopped for a while, for nothing but
 // a busy machine.

@@ -20,36 +20,49 @@ import (
 // left it. Our choice.
 const leaveLimit = 10 * time.Second
 
-// Daemon is rgmanager on a node. It is for one goroutine, but for Paused.
+// Daemon is rgmanager on one node. Only MustDefer is safe for concurrent use.
 type Daemon struct {
-	world  World
-	opt    executor.Options
-	self   cluster.Node
-	group  cluster.Group
-	core   *executor.Core
-	closed bool
+	world World
+	opt   executor.Options
+	self  cluster.Node
+	group cluster.Group
+	core  *executor.Core // nil before Start
 
-	queue     []executor.Event // what happens while the core's actions are carried out
-	stepping  bool
+	// closed says that the daemon does nothing any more.
+	closed bool
+	// stepping says that Step is under way.
+	stepping bool
+	// queue has the events that arrive meanwhile.
+	queue []executor.Event
+	// startedAt is the time of Start.
 	startedAt time.Time
-	lastStep  atomic.Int64 // when the core was last stepped, since base
+	// lastStep is when the core was last stepped, in nanoseconds since startedAt.
+	lastStep atomic.Int64
+
+	// resources are those that the core was last given. They are nil until managing is set.
 	resources *resource.Set
-	loggedRM  config.RM // what the log has of it
-	// managing: services may be managed, since this node is in the fence domain.
-	managing   bool
-	hasOrphans bool // the process before this one left services running
+	// loggedRM has the settings that the log has reported.
+	loggedRM config.RM
+	// managing says that the core may know the services: this node is in the fence domain, or needs none, or has
+	// to stop them.
+	managing bool
+	// hasOrphans says that the process before this one left services running.
+	hasOrphans bool
+	// fenceNodes has what fenced last said of each node.
 	fenceNodes map[cluster.NodeID]api.FenceNode
 
-	agents        agentQueue
-	pending       map[uint64]func(executor.Reply)
+	agents agentQueue
+	// pending has the functions that take the replies to requests, by their IDs.
+	pending map[uint64]func(executor.Reply)
+	// lastRequest is the ID of the newest request.
 	lastRequest   uint64
 	weightWaiters []*weightWaiter
 }
 
-// weightWaiter waits for another weight of the services here than the one it knows.
+// weightWaiter waits until the weight of this node's services differs from the one it knows.
 type weightWaiter struct {
 	known  int
-	answer func(int, error)
+	answer func(int, error) // nil once the wait is canceled
 }
 
 // New makes a daemon for Start, which completes the options.
@@ -60,12 +73,12 @@ func New(w World, opt executor.Options) *Daemon {
 	}
 }
 
-// RestoreSettings takes the last Remember on this node, before Start.
-func (d *Daemon) RestoreSettings(choices []state.Setting) { d.opt.Settings = choices }
+// RestoreSettings takes the settings that were last saved on this node. Call it before Start.
+func (d *Daemon) RestoreSettings(saved []state.Setting) { d.opt.Settings = saved }
 
-// Start joins the group. kept is the last Save of the process before this one, nil
+// Start joins the group. saved is the last Save of the process before this one, nil
 // after a boot.
-func (d *Daemon) Start(kept []api.SavedService) error {
+func (d *Daemon) Start(saved []api.SavedService) error {
 	e, conf := d.world.Engine(), d.world.Conf()
 	d.self, d.startedAt = e.Local(), d.world.Now()
 	n := conf.NodeByID(int(d.self.ID))
@@ -76,8 +89,8 @@ func (d *Daemon) Start(kept []api.SavedService) error {
 	if d.group, err = e.Join(executor.Group, d.onEngineEvent); err != nil {
 		return fmt.Errorf("join the group of resource group managers: %w", err)
 	}
-	d.hasOrphans = len(kept) > 0
-	d.opt.Self, d.opt.Name, d.opt.Saved, d.opt.Pause = d.group.Self(), d.self.Name, kept, executor.PauseFor(conf)
+	d.hasOrphans = len(saved) > 0
+	d.opt.Self, d.opt.Name, d.opt.Saved, d.opt.Pause = d.group.Self(), d.self.Name, saved, executor.PauseFor(conf)
 	d.core = executor.New(d.opt)
 	if _, err = e.Watch(d.onEngineEvent); err != nil {
 		return fmt.Errorf("watch the cluster: %w", err)
@@ -93,16 +106,16 @@ func (d *Daemon) Start(kept []api.SavedService) error {
 	return nil
 }
 
-// Core is the core, to be read; nil before Start.
+// Core returns the core, which the caller may only read. It is nil before Start.
 func (d *Daemon) Core() *executor.Core { return d.core }
 
-// Self is this daemon in the group.
+// Self returns this daemon as a member of the group.
 func (d *Daemon) Self() cluster.Member { return d.opt.Self }
 
-// Name is that of this node.
+// Name returns the name of this node.
 func (d *Daemon) Name() string { return d.self.Name }
 
-// Resources are the services as the core was last told; nil for none yet.
+// Resources returns the resource trees that the core was last given, or nil.
 func (d *Daemon) Resources() *resource.Set { return d.resources }
 
 // onEngineEvent takes an event of the engine.
@@ -148,10 +161,10 @@ func (d *Daemon) UpdateFenceNode(n api.FenceNode) {
 	}
 }
 
-// KnowsFenceNode says that Fenced was told just that before.
+// KnowsFenceNode reports whether n is what UpdateFenceNode was last given for that node.
 func (d *Daemon) KnowsFenceNode(n api.FenceNode) bool { return d.fenceNodes[n.ID] == n }
 
-// startManaging lets the core know the services.
+// startManaging gives the core its first configuration, unless it has one.
 func (d *Daemon) startManaging() {
 	if !d.managing {
 		d.managing = true
@@ -159,7 +172,7 @@ func (d *Daemon) startManaging() {
 	}
 }
 
-// Reload takes the newest configuration, the first one when this node is in the
+// Reload gives the core the newest configuration. It does nothing before this node is in the
 // fence domain.
 func (d *Daemon) Reload() {
 	if !d.managing {
@@ -218,12 +231,15 @@ func (d *Daemon) Step(ev executor.Event) {
 		d.execute(d.core.Step(now, d.queue[i]))
 	}
 	// Only the engine changes the state, and weighing looks at every service.
-	news := slices.ContainsFunc(d.queue, func(ev executor.Event) bool { _, is := ev.(executor.Engine); return is })
+	fromEngine := slices.ContainsFunc(d.queue, func(ev executor.Event) bool {
+		_, is := ev.(executor.Engine)
+		return is
+	})
 	clear(d.queue)
 	d.queue, d.stepping = d.queue[:0], false
 	if !d.closed {
 		d.startAgents()
-		if news {
+		if fromEngine {
 			d.notifyWeightWaiters()
 		}
 		d.world.Stepped()
@@ -301,7 +317,7 @@ func (d *Daemon) Leave() {
 	}
 }
 
-// CheckManaging says why nothing is known of services yet; nil if that is not so.
+// CheckManaging returns why nothing is known of services yet, or nil.
 func (d *Daemon) CheckManaging() error {
 	switch {
 	case d.core == nil:
@@ -335,8 +351,7 @@ func (d *Daemon) expectReply(answer func(executor.Reply)) (id uint64, cancel fun
 	return id, func() { delete(d.pending, id) }
 }
 
-// AwaitWeight answers what the services on this node are worth, as soon as that is not
-// what is known.
+// AwaitWeight calls answer with the weight of this node's services, as soon as that differs from known.
 func (d *Daemon) AwaitWeight(known int, answer func(int, error)) (cancel func()) {
 	w := &weightWaiter{known, answer}
 	d.weightWaiters = append(d.weightWaiters, w)
@@ -344,6 +359,7 @@ func (d *Daemon) AwaitWeight(known int, answer func(int, error)) (cancel func())
 	return func() { w.answer = nil }
 }
 
+// notifyWeightWaiters answers those who know another weight than the present one.
 func (d *Daemon) notifyWeightWaiters() {
 	if len(d.weightWaiters) == 0 || d.core == nil {
 		return
@@ -351,17 +367,18 @@ func (d *Daemon) notifyWeightWaiters() {
 	weight, all := d.core.Weight(), d.weightWaiters
 	d.weightWaiters = nil
 	for _, w := range all {
-		switch {
-		case w.answer == nil:
-		case w.known == weight:
+		if w.answer == nil {
+			continue
+		}
+		if w.known == weight {
 			d.weightWaiters = append(d.weightWaiters, w)
-		default:
+		} else {
 			w.answer(weight, nil)
 		}
 	}
 }
 
-// log writes a line about a service, "" for none.
+// log writes a line about a service. service is "" for other lines.
 func (d *Daemon) log(level slog.Level, service, format string, args ...any) {
 	d.world.Do(executor.Log{Level: level, Text: fmt.Sprintf(format, args...), Service: service, Node: d.self.ID})
 }

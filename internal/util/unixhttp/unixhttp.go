@@ -1,10 +1,10 @@
 // Package unixhttp is how our commands talk to our daemons: HTTP with JSON over a
 // unix socket that only root and the daemon's own user may open, so that
-// "curl --unix-socket" works as well. Paths carry a version, "/v1/guests".
+// "curl --unix-socket" works as well. The routes and their types are in package api.
 //
 // A handler is made by Answer or Take, or calls Reply and Fail. An error is the object
 // {"error": "text"} with a status of 400 or above. Client reads both. The
-// socket itself, with its access rights, is the business of the applet.
+// socket itself, with its access rights, is the business of the caller of Serve.
 package unixhttp
 
 import (
@@ -29,17 +29,16 @@ import (
 // guests and pages of a log.
 const maxBody = 4 << 20
 
-// The limits of a server, ours: its clients are on the same machine.
+// These are the limits of a server. Our choice: its clients are on the same machine.
 const (
-	// headerLimit is for a request's header, closeLimit for requests under
-	// way when the server ends.
+	// headerLimit bounds the time for a request's header.
 	headerLimit = 10 * time.Second
-	closeLimit  = 2 * time.Second
-	// idleLimit is between two requests of a connection, and maxConns how many
-	// connections there may be: a client that opens more
-	// must not take the descriptors that services need.
+	// closeLimit is how long requests under way may take when the server ends.
+	closeLimit = 2 * time.Second
+	// idleLimit bounds the time between two requests of a connection.
 	idleLimit = time.Minute
-	maxConns  = 128
+	// maxConns bounds the connections, so that no client takes the descriptors that services need.
+	maxConns = 128
 )
 
 // DefaultLimit bounds a call of a Client without a limit of its own.
@@ -49,7 +48,8 @@ const DefaultLimit = 30 * time.Second
 type Error struct {
 	// Status is the HTTP status.
 	Status int
-	Text   string
+	// Text is the error in the words of the daemon.
+	Text string
 }
 
 func (e *Error) Error() string { return e.Text }
@@ -207,7 +207,7 @@ type Client struct {
 
 func (c *Client) limit() time.Duration { return cmp.Or(c.Limit, DefaultLimit) }
 
-// refusal is an answer with a status of 400 or above, in the words of the daemon
+// refusal returns the error for an answer with a status of 400 or above, in the words of the daemon
 // or, if they are none of Fail, of the server.
 func refusal(method, path string, status int, text []byte) *Error {
 	var e errorBody
@@ -304,8 +304,8 @@ func (c *Client) Lines(ctx context.Context, path string, each func(line []byte) 
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	begun := context.AfterFunc(begin, func() { conn.Close() })
-	defer begun()
+	stopLimit := context.AfterFunc(begin, func() { conn.Close() })
+	defer stopLimit()
 	fail := func(what string, err error) error {
 		switch {
 		case ctx.Err() != nil:
@@ -323,7 +323,7 @@ func (c *Client) Lines(ctx context.Context, path string, each func(line []byte) 
 		return fail("read the daemon's answer", err)
 	}
 	// The body is not closed: that reads it to its end, which may never come.
-	if !begun() {
+	if !stopLimit() {
 		return fail("read the daemon's answer", context.DeadlineExceeded)
 	}
 	if resp.StatusCode >= 400 {

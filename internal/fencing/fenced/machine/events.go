@@ -220,7 +220,7 @@ func (f *eventFinder) publishArming(domain api.FenceDomain) {
 	f.disarmedUntil = domain.DisarmedUntil
 	e := api.Event{Time: f.now(), Kind: api.EventArmed, Reporter: domain.Master == f.self}
 	if !domain.DisarmedUntil.IsZero() {
-		e.Kind, e.DisarmedUntil, e.By = api.EventDisarmed, domain.DisarmedUntil, domain.Disarmed
+		e.Kind, e.DisarmedUntil, e.By = api.EventDisarmed, domain.DisarmedUntil, domain.DisarmedBy
 	}
 	f.publish(e)
 }

@@ -29,7 +29,7 @@ func NativeAgents() (byType map[string]*agents.Agent, done func()) {
 	return byType, done
 }
 
-// agentRuns are the resource agents that run.
+// agentRuns has the resource agents that run. They outlive the daemon's context, until endAgents.
 type agentRuns struct {
 	runner  runner.Runner
 	ctx     context.Context
@@ -37,8 +37,8 @@ type agentRuns struct {
 	running sync.WaitGroup
 }
 
-// Agent makes the job now: the tree is the core's, and must not be read while it
-// steps.
+// Agent makes the job at once, because the resource tree is the core's and must not be read
+// while the core steps.
 func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 	j := runner.FromCall(a.Call, resource.AgentDir)
 	j.ExpectFailure, j.Unmounted = j.ExpectFailure || a.Silent, a.Absent
@@ -71,8 +71,7 @@ func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 	}
 }
 
-// endAgents ends what still runs and waits for it, but not for what does not even
-// go when killed.
+// endAgents kills the agents that still run and waits for them, but at most for closeLimit.
 func (m *machine) endAgents() {
 	m.runs.cancel()
 	done := make(chan struct{})

@@ -15,10 +15,10 @@ const fenceRetry = 500 * time.Millisecond
 // followFenced hands on what fenced says of nodes, until the daemon ends.
 func (m *machine) followFenced() {
 	client := api.NewClient(m.d.Env.FS)
-	silent := false
+	logged := false
 	for m.ctx.Err() == nil {
 		err := client.WatchFenceNodes(m.ctx, func(n api.FenceNode) error {
-			silent = false
+			logged = false
 			m.d.Loop.Post(func() {
 				if off := n.State == api.NodeOff; off || n.State == api.NodeLeft {
 					m.metrics.observeNodeDown(m.Now(), n.ID, !off)
@@ -28,8 +28,8 @@ func (m *machine) followFenced() {
 			})
 			return nil
 		})
-		if err != nil && !silent {
-			silent = true // said once, until it answers again
+		if err != nil && !logged {
+			logged = true // until fenced answers again
 			m.d.Debugf("fenced: %v", err)
 		}
 		_ = m.d.Env.Clock.Sleep(m.ctx, fenceRetry)

@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
-// How often the cluster is judged, all ours.
+// These say how often the cluster is judged. All are our choice.
 const (
 	// settlePause comes after a change. It keeps the judge out of a failover, and takes many changes at once.
 	settlePause = time.Second
@@ -54,7 +54,7 @@ func (h *healthWatch) latest(ctx context.Context) *health.Page {
 		case <-done:
 		case <-ctx.Done():
 		}
-	default: // it is at work
+	default: // the judge is at work
 	}
 	return h.page.Load()
 }

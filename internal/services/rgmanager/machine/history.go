@@ -18,34 +18,41 @@ const shownDecisions = 500
 // withSavedDecisions adds the decisions that only the history has to those of the core. service is ""
 // for all.
 func (m *machine) withSavedDecisions(ctx context.Context, service string, live []api.Event) ([]api.Decision, error) {
-	kept, err := m.eventLog.Events(ctx, api.EventQuery{Kind: api.EventDecided, Service: service})
-	return history.Decisions(kept, live), err
+	saved, err := m.eventLog.Events(ctx, api.EventQuery{Kind: api.EventDecided, Service: service})
+	return history.Decisions(saved, live), err
 }
 
-// history answers GET /v1/history: the latest decisions about all services, oldest
+// history answers with the latest decisions about all services, oldest
 // first.
 func (m *machine) history(r *http.Request) (any, error) {
 	var live []api.Event
-	if err := m.whenManaging(r.Context(),
-		func() error { live = m.decisionEvents(m.Core().History()); return nil }); err != nil {
+	err := m.whenManaging(r.Context(), func() error {
+		live = m.decisionEvents(m.Core().History())
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
 	all, err := m.withSavedDecisions(r.Context(), "", live)
 	return all[max(0, len(all)-shownDecisions):], err
 }
 
-// changes answers GET /v1/changes: an empty object at once, and another whenever the
+// changes streams an empty object at once, and another whenever the
 // status may have changed. A slow reader gets one for many changes.
 func (m *machine) changes(w http.ResponseWriter, r *http.Request) {
 	write := unixhttp.Stream(w)
 	for {
 		var next chan struct{}
-		if m.d.Loop.Do(r.Context(), func() {
+		err := m.d.Loop.Do(r.Context(), func() {
 			if m.nextChange == nil {
 				m.nextChange = make(chan struct{})
 			}
 			next = m.nextChange
-		}) != nil || write(struct{}{}) != nil {
+		})
+		if err == nil {
+			err = write(struct{}{})
+		}
+		if err != nil {
 			return
 		}
 		select {

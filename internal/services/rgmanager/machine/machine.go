@@ -35,7 +35,7 @@ const (
 	// refreshEvery is how often it is looked for a configuration that another
 	// daemon took over. Our choice: ticks come more often with a short token.
 	refreshEvery = time.Second
-	// maxSavedBytes bounds it, ours: 16,000 services of 63 bytes.
+	// maxSavedBytes bounds the file of the services that run here. Our choice: 16,000 services of 63 bytes.
 	maxSavedBytes = 4 << 20
 	// Unit is the unit of systemd.
 	Unit = "haobox-rgmanager.service"
@@ -60,13 +60,15 @@ type machine struct {
 	metrics  *metrics
 	alerts   *daemon.Alerts
 	health   *healthWatch
-	ready    bool
-	unsaved  []api.SavedService // what could not be written for the next process
 
+	// ready says that the daemon has been a working member, and has told systemd so.
+	ready bool
+	// unsaved is the list of services that could not be written for the next process, or nil.
+	unsaved []api.SavedService
 	// published marks the last decision that was published.
 	published executor.Mark
-
-	nextChange chan struct{} // nil while nobody waits for one
+	// nextChange is closed when the status may have changed. It is nil while nobody waits for that.
+	nextChange chan struct{}
 }
 
 func newMachine(d *daemon.Daemon, o Options) *machine {
@@ -78,7 +80,7 @@ func newMachine(d *daemon.Daemon, o Options) *machine {
 	return m
 }
 
-// start runs in the loop.
+// start opens the control socket and begins to wait for the cluster engine. It runs in the loop.
 func (m *machine) start(ctx context.Context) error {
 	m.ctx = ctx
 	m.eventLog = m.d.OpenHistory()
@@ -127,13 +129,13 @@ func (m *machine) start(ctx context.Context) error {
 // join has the daemon join the cluster.
 func (m *machine) join(e cluster.Engine) error {
 	m.engine, m.alerts = e, m.d.StartAlerts(e, m.d.Env)
-	var kept []api.SavedService
+	var saved []api.SavedService
 	if !m.o.StrictExit {
-		kept = m.loadServices()
+		saved = m.loadServices()
 	}
 	m.eventLog.Share(e)
 	m.RestoreSettings(m.loadSettings())
-	if err := m.Start(kept); err != nil {
+	if err := m.Start(saved); err != nil {
 		return err
 	}
 	m.d.OnReload(func(*config.Config) { m.Reload(); m.scheduleInspection() })
@@ -171,13 +173,13 @@ func (m *machine) loadRules() resource.Rules {
 	return rules
 }
 
-// Now is the time of day.
+// Now returns the time of day.
 func (m *machine) Now() time.Time { return m.d.Env.Clock.Now() }
 
-// After has do called in the loop.
+// After calls do in the loop when d has passed.
 func (m *machine) After(d time.Duration, do func()) { m.d.Loop.After(d, do) }
 
-// Engine is the engine, with events that come in the loop.
+// Engine returns the engine, whose events arrive in the loop.
 func (m *machine) Engine() cluster.Engine {
 	return cluster.Via{Engine: m.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		m.d.Loop.Post(func() {
@@ -188,7 +190,7 @@ func (m *machine) Engine() cluster.Engine {
 	}}
 }
 
-// Conf is the configuration that runs now.
+// Conf returns the configuration that runs now.
 func (m *machine) Conf() *config.Config { return m.d.Conf() }
 
 // Services loads the services with the rules of the agents that are installed.
@@ -264,8 +266,7 @@ func (m *machine) End(code int) {
 	m.d.Stop(exit.With(code))
 }
 
-// terminate is SIGTERM: the services go to other nodes; when systemd only restarts
-// the daemon they stay.
+// terminate handles SIGTERM. The services go to other nodes, unless systemd only restarts the daemon.
 func (m *machine) terminate() {
 	switch {
 	case m.Core() == nil:
@@ -290,7 +291,7 @@ func (m *machine) log(a executor.Log) {
 	m.d.Line(a.Level, a.Text, attrs...)
 }
 
-// nodeName is the name of a node, or its number if cluster.conf does not have it.
+// nodeName returns the name of a node, or its number if cluster.conf does not have it.
 func (m *machine) nodeName(id cluster.NodeID) string {
 	if n := m.d.Conf().NodeByID(int(id)); n != nil {
 		return n.Name
@@ -309,7 +310,7 @@ func (m *machine) logResource(level slog.Level, service, resource, text string) 
 		slog.String("resource", resource))
 }
 
-// loadServices reads what the process before this one had in its hands.
+// loadServices reads which services the process before this one may have left running.
 func (m *machine) loadServices() []api.SavedService {
 	f, err := m.d.Env.FS.Open(daemon.SavedServicesFile)
 	if err != nil {
@@ -322,25 +323,26 @@ func (m *machine) loadServices() []api.SavedService {
 			daemon.SavedServicesFile, maxSavedBytes)
 		return nil
 	}
-	var kept []api.SavedService
-	if err := json.NewDecoder(f).Decode(&kept); err != nil {
+	var saved []api.SavedService
+	if err := json.NewDecoder(f).Decode(&saved); err != nil {
 		m.d.Errorf("read %s: %v; every service is stopped and started", daemon.SavedServicesFile, err)
 		return nil
 	}
-	return kept
+	return saved
 }
 
-func (m *machine) saveServices(kept []api.SavedService) {
-	if kept == nil {
-		kept = []api.SavedService{}
+// saveServices writes that list for the next process. After a failure, refresh tries again.
+func (m *machine) saveServices(saved []api.SavedService) {
+	if saved == nil {
+		saved = []api.SavedService{}
 	}
-	text, err := json.Marshal(kept)
+	text, err := json.Marshal(saved)
 	if err == nil {
 		err = m.d.Env.FS.WriteFile(daemon.SavedServicesFile, text, 0o600)
 	}
 	m.unsaved = nil
 	if err != nil {
-		m.unsaved = kept
+		m.unsaved = saved
 		m.d.Errorf("keep the list of services for the next process: %v; trying again", err)
 	}
 }
@@ -361,11 +363,9 @@ func takeDown(env platform.Env, reason string, reboot func() error) error {
 		}
 	}
 	var err error
-	switch how {
-	case "reboot":
+	if how == "reboot" {
 		err = reboot()
-	case "exit":
-	default:
+	} else if how != "exit" {
 		_, err = env.Runner.Run(context.Background(),
 			platform.Cmd{Path: how, Args: []string{how, reason}, Limit: hardDownLimit})
 	}
@@ -376,7 +376,7 @@ func takeDown(env platform.Env, reason string, reboot func() error) error {
 }
 
 const (
-	// ExitHardDown is ours.
+	// ExitHardDown is the exit status of a daemon that had to take its node down.
 	ExitHardDown = 3
 	// fencingLimit is how long a node waits to be fenced once the others can miss it, ours.
 	fencingLimit = time.Minute

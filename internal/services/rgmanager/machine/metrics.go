@@ -27,7 +27,7 @@ import (
 // process to a file system check.
 var buckets = [...]float64{0.001, 0.005, 0.025, 0.1, 0.5, 1, 2.5, 5, 10, 30, 60, 300}
 
-// histogram is one of Prometheus (its exposition formats, text version 0.0.4).
+// histogram is a histogram in the text format 0.0.4 of Prometheus.
 type histogram struct {
 	counts [len(buckets)]uint64
 	n      uint64
@@ -48,16 +48,16 @@ func (h *histogram) add(d time.Duration) {
 // detectWindow is how long after an event a failure is put down to it: our choice.
 const detectWindow = 30 * time.Second
 
-// metrics counts. It belongs to the loop.
+// metrics has the counters of rgmanager. It belongs to the loop.
 type metrics struct {
-	transitions map[[2]string]uint64 // service, state
-	failures    map[[2]string]uint64 // type, action
-	unknown     map[[2]string]uint64 // type, action
-	agents      map[[2]string]*histogram
-	phases      map[string]*histogram // start, stop, detect, fence
-	enteredAt   map[string]time.Time  // service: in its state
-	eventAt     map[string]time.Time
-	lostAt      map[cluster.NodeID]time.Time
+	transitions map[[2]string]uint64         // by service and state
+	failures    map[[2]string]uint64         // by the agent's type and action
+	unknown     map[[2]string]uint64         // runs without a result, by type and action
+	agents      map[[2]string]*histogram     // run times, by type and action
+	phases      map[string]*histogram        // by "start", "stop", "detect" and "fence"
+	enteredAt   map[string]time.Time         // when each service entered its state
+	eventAt     map[string]time.Time         // when the watcher last saw an event of each service
+	lostAt      map[cluster.NodeID]time.Time // when each node left that is not known to be off yet
 	members     int
 	quorate     bool
 	ring        uint64
@@ -79,7 +79,7 @@ func (m *metrics) observePhase(name string, d time.Duration) {
 	h.add(d)
 }
 
-// observeEngine counts members.
+// observeEngine follows the membership and the quorum.
 func (m *metrics) observeEngine(now time.Time, ev cluster.Event) {
 	switch ev := ev.(type) {
 	case cluster.Membership:
@@ -95,7 +95,7 @@ func (m *metrics) observeEngine(now time.Time, ev cluster.Event) {
 	}
 }
 
-// observeNodeDown: fenced knows a node to be off, or to have left in order.
+// observeNodeDown notes that fenced knows a node to be off, or to have left in order.
 func (m *metrics) observeNodeDown(now time.Time, id cluster.NodeID, left bool) {
 	if at, ok := m.lostAt[id]; ok && !left {
 		m.observePhase("fence", now.Sub(at))
@@ -103,9 +103,10 @@ func (m *metrics) observeNodeDown(now time.Time, id cluster.NodeID, left bool) {
 	delete(m.lostAt, id)
 }
 
-// observeEvent: a watcher saw something of a service.
+// observeEvent notes that the watcher saw something happen to a service.
 func (m *metrics) observeEvent(now time.Time, service string) { m.eventAt[service] = now }
 
+// observeAgent counts a run of an agent.
 func (m *metrics) observeAgent(typ, action string, r runner.Result) {
 	key := [2]string{typ, action}
 	h := m.agents[key]
@@ -114,8 +115,10 @@ func (m *metrics) observeAgent(typ, action string, r runner.Result) {
 		m.agents[key] = h
 	}
 	h.add(r.Elapsed)
+	if r.Canceled || action == resource.CheckParallel {
+		return
+	}
 	switch {
-	case r.Canceled, action == resource.CheckParallel:
 	case r.Unknown:
 		m.unknown[key]++
 	case r.Exit != 0:
@@ -239,7 +242,7 @@ func (h *histogram) write(p *unixhttp.Metrics, labels ...string) {
 	p.Part("_count", h.n, labels...)
 }
 
-// serveMetrics answers GET /v1/metrics.
+// serveMetrics answers with the metrics of all daemons of this node.
 func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	page, err := m.metricsPage(r.Context())
 	replyMetrics(w, page, err)
@@ -283,7 +286,7 @@ func addOtherDaemons(page *unixhttp.Metrics, conf *config.Config, fetch func(nam
 // daemonLimit bounds the wait for the page of another daemon. Our choice.
 const daemonLimit = 2 * time.Second
 
-// metricsAddress is the address to listen on: without a host it is for this
+// metricsAddress returns the address to listen on. One without a host is for this
 // machine alone.
 func metricsAddress(s string) string {
 	host, port, err := net.SplitHostPort(s)
@@ -293,14 +296,14 @@ func metricsAddress(s string) string {
 	return s
 }
 
-// listenMetrics answers the same on a TCP address, for everybody: it holds
+// listenMetrics serves the metrics on a TCP address, to everybody: they hold
 // names of services and nodes, and nothing can be changed there.
 func (m *machine) listenMetrics() error {
 	l, err := new(net.ListenConfig).Listen(m.ctx, "tcp", metricsAddress(m.o.MetricsAddress))
 	if err != nil {
 		return fmt.Errorf("open the address for metrics: %w", err)
 	}
-	m.d.Infof("metrics: http://%s/v1/metrics", l.Addr())
+	m.d.Infof("metrics: http://%s%s", l.Addr(), metricsPath)
 	go func() {
 		if err := serveMetricsPort(m.ctx, l, m.metricsPage); err != nil {
 			m.d.Errorf("metrics: %v", err)

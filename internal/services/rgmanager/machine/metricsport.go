@@ -26,6 +26,9 @@ const (
 	metricsHeader = 8 << 10
 )
 
+// metricsPath is the only path of that address.
+const metricsPath = "/v1/metrics"
+
 // metricsPlaces leave the descriptors to the services, even with a limit of 1,024.
 var metricsPlaces = gate.Places{Silent: 256, Talking: 128, Heavy: 16}
 
@@ -39,8 +42,9 @@ type sharedPage struct {
 	err              error
 }
 
-// get returns a page that was begun after the call. life is that of the server.
-func (s *sharedPage) get(life, ctx context.Context) (*unixhttp.Metrics, error) {
+// get returns a page that was begun after the call. server ends when the server does, and ctx when
+// the client has gone.
+func (s *sharedPage) get(server, ctx context.Context) (*unixhttp.Metrics, error) {
 	asked := time.Now()
 	select {
 	case s.turn <- struct{}{}:
@@ -50,7 +54,7 @@ func (s *sharedPage) get(life, ctx context.Context) (*unixhttp.Metrics, error) {
 	defer func() { <-s.turn }()
 	if s.beganAt.Before(asked) {
 		time.Sleep(time.Until(s.endedAt.Add(metricsPause)))
-		ctx, cancel := context.WithTimeout(life, metricsLimit)
+		ctx, cancel := context.WithTimeout(server, metricsLimit)
 		defer cancel()
 		s.beganAt = time.Now()
 		s.page, s.err = s.render(ctx)
@@ -59,14 +63,14 @@ func (s *sharedPage) get(life, ctx context.Context) (*unixhttp.Metrics, error) {
 	return s.page, s.err
 }
 
-// serveMetricsPort answers GET /v1/metrics on l until ctx ends.
+// serveMetricsPort serves the metrics on l until ctx ends.
 func serveMetricsPort(
 	ctx context.Context, l net.Listener, page func(context.Context) (*unixhttp.Metrics, error),
 ) error {
 	type connKey struct{}
 	room, shared := &gate.Room{Places: metricsPlaces}, &sharedPage{render: page, turn: make(chan struct{}, 1)}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /v1/metrics", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("GET "+metricsPath, func(w http.ResponseWriter, r *http.Request) {
 		conn := r.Context().Value(connKey{}).(*gate.Conn)
 		conn.Stranger(gate.Address(r.RemoteAddr)) // silent ones can no longer push it out
 		page, err := shared.get(ctx, conn.Context())

@@ -24,12 +24,12 @@ import (
 // resource. Our choice: a link that flaps must not keep a core busy.
 const minCheckInterval = 100 * time.Millisecond
 
-// recheckDelays is when a resource is checked once more after an event. Our choice: a process
+// recheckDelays say when a resource is checked once more after an event. Our choice: a process
 // that has ended exists for scripts until init has taken notice of it, and an
 // interface that is set up again gets its own address back after DHCP has answered.
 var recheckDelays = []time.Duration{500 * time.Millisecond, 5 * time.Second}
 
-// scanDelays are how long after a start the processes of services are looked for:
+// scanDelays say how long after a start the processes of services are looked for:
 // servers go into the background in their own time.
 var scanDelays = []time.Duration{0, time.Second, 5 * time.Second}
 
@@ -40,22 +40,28 @@ const (
 	maxScanRest = time.Second
 )
 
-// resourceWatch turns what happens on the machine into checks. It belongs to the
-// loop.
+// resourceWatch turns what happens on the machine into checks of resources. It belongs to the loop.
+// The key of a resource is the name of its service, a line end, and its ID.
 type resourceWatch struct {
 	m       *machine
 	watcher *watch.Watcher
-	// services are those that run here: their nodes by key.
-	services     map[string]map[string]*resource.Node
-	serviceOf    map[string]string // key to service
-	checkedAt    map[string]time.Time
-	delayed      map[string]bool
+	// services has the resources of each service that runs here, by their keys.
+	services map[string]map[string]*resource.Node
+	// serviceOf has the service of each key that is watched.
+	serviceOf map[string]string
+	// checkedAt says when an event last caused a check of a key.
+	checkedAt map[string]time.Time
+	// delayed has the keys whose next check waits for minCheckInterval.
+	delayed map[string]bool
+	// plannedScans has those of scanDelays whose timer runs.
 	plannedScans map[time.Duration]bool
-	// processes are those that are watched, by key.
+	// processes has the processes that are watched for each key.
 	processes map[string][]watch.Target
-	// scanning says that a scan or the rest after it is under way, and rescan that another is wanted.
-	scanning, rescan bool
-	// roots are the services of indexed, by ID.
+	// scanning says that a scan, or the rest after it, is under way.
+	scanning bool
+	// rescan says that another scan is wanted after it.
+	rescan bool
+	// roots has the trees of indexed, by their IDs.
 	roots   map[string]*resource.Node
 	indexed *resource.Set
 }
@@ -69,7 +75,8 @@ func newResourceWatch(m *machine) (*resourceWatch, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &resourceWatch{m: m, watcher: w, services: map[string]map[string]*resource.Node{}, serviceOf: map[string]string{},
+	x := &resourceWatch{m: m, watcher: w, services: map[string]map[string]*resource.Node{},
+		serviceOf: map[string]string{},
 		checkedAt: map[string]time.Time{}, delayed: map[string]bool{}, plannedScans: map[time.Duration]bool{},
 		processes: map[string][]watch.Target{}}
 	go func() {
@@ -91,7 +98,7 @@ func newResourceWatch(m *machine) (*resourceWatch, error) {
 
 func (x *resourceWatch) close() { x.watcher.Close() }
 
-// onServiceChange follows the services of this node.
+// onServiceChange watches a service while it is started on this node.
 func (x *resourceWatch) onServiceChange(a executor.Changed) {
 	name := cmp.Or(a.New.Name, a.Old.Name)
 	switch {
@@ -102,7 +109,7 @@ func (x *resourceWatch) onServiceChange(a executor.Changed) {
 	}
 }
 
-// onResourceStart follows what was started in a service that goes on: a resource that a new
+// onResourceStart watches what was started in a service that keeps running: a resource that a new
 // configuration has, or that was repaired.
 func (x *resourceWatch) onResourceStart(service string) {
 	if len(x.services[service]) > 0 {
@@ -182,7 +189,7 @@ func (x *resourceWatch) setTargets(key string, t []watch.Target) {
 	}
 }
 
-// targetOf is what there is to watch for a resource besides its processes.
+// targetOf returns what there is to watch for a resource besides its processes.
 func targetOf(n *resource.Node) (watch.Target, bool) {
 	value := func(name string) string { v, _ := n.Value(name); return v }
 	switch n.Resource.Rule.Type {
@@ -262,7 +269,7 @@ func (x *resourceWatch) watchProcesses(all map[string][]int) {
 	}
 }
 
-// onEvent asks for a check at once.
+// onEvent asks for a check of a resource at once, and for more after recheckDelays.
 func (x *resourceWatch) onEvent(key string) {
 	service, ok := x.serviceOf[key]
 	if !ok {

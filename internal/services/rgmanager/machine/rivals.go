@@ -19,11 +19,12 @@ import (
 const (
 	// answersLimit is how long the answers of the nodes are waited for. Our choice: a person waits for them.
 	answersLimit = 4 * time.Second
-	// inspectLimit bounds the look at this machine. Our choice: that of an agent's question to systemd.
+	// inspectLimit bounds an inspection of this machine. Our choice: that of an agent's question to systemd.
 	inspectLimit = 10 * time.Second
-	// inspectEvery is the pause after a look, and lookSoon that after one that has found something.
-	// Our choice: a look asks systemd about every unit, and a passing finding must not cause an alert.
-	inspectEvery        = time.Minute
+	// inspectEvery is the pause after an inspection. Our choice: each asks systemd about every unit.
+	inspectEvery = time.Minute
+	// inspectAfterFinding is the pause after one that has found something. Our choice: a passing
+	// finding must not cause an alert.
 	inspectAfterFinding = 10 * time.Second
 )
 
@@ -31,11 +32,14 @@ const (
 type surveys struct {
 	lastID uint64                          // the ID of this node's last question
 	asked  map[uint64]chan executor.Survey // this node's questions
-	// waiting are the questions that the next look answers. One look runs at a time.
+	// waiting are the questions that the next inspection answers.
 	waiting []executor.Survey
-	// due asks for a look without a question, and stopTimer cancels the next such look. It may be nil.
-	due, inspecting bool
-	stopTimer       func()
+	// due asks for an inspection although no question waits.
+	due bool
+	// inspecting says that an inspection is under way. Only one is at a time.
+	inspecting bool
+	// stopTimer cancels the next periodic inspection. It is nil before the first.
+	stopTimer func()
 }
 
 // rivals asks all nodes, and returns what each one has found.
@@ -65,7 +69,7 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 		silent := api.Finding{Verdict: api.SeverityUnknown, Text: text, Node: m.nodeName(n)}
 		out = append(out, api.Rivals{Local: n == m.Self().Node, Findings: []api.Finding{silent}})
 	}
-	over, stop := m.d.Env.Clock.After(answersLimit)
+	timeout, stop := m.d.Env.Clock.After(answersLimit)
 	defer stop()
 	for left := len(nodes); left > 0; {
 		select {
@@ -76,7 +80,7 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 					out[i].Findings[k].Node = m.nodeName(a.From)
 				}
 			}
-		case <-over:
+		case <-timeout:
 			return out, nil
 		case <-r.Context().Done():
 			return nil, r.Context().Err()
@@ -98,7 +102,8 @@ func (m *machine) onSurvey(s executor.Survey) {
 	}
 }
 
-// scheduleInspection examines this machine without a question, so that luci, the metrics and the alerts know of rivals.
+// scheduleInspection examines this machine without a question, so that luci, the metrics and the alerts know of
+// rivals.
 func (m *machine) scheduleInspection() {
 	m.surveys.due = true
 	m.inspect()

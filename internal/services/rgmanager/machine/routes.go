@@ -25,7 +25,7 @@ import (
 // waits 10 s.
 const engineStatusLimit = 5 * time.Second
 
-// registerRoutes are the requests of the control socket.
+// registerRoutes is the route table of the control socket. Each route has a method of api.Client.
 func (m *machine) registerRoutes() {
 	m.d.HandleFunc("GET /v1/status", atMost(func() int { return m.d.Conf().RM.StatusMax }, unixhttp.Answer(m.status)))
 	m.d.HandleFunc("POST /v1/request", unixhttp.Take(m.request))
@@ -69,19 +69,20 @@ func atMost(limit func() int, h http.HandlerFunc) http.HandlerFunc {
 // inLoop runs f in the loop, once there is a core.
 func (m *machine) inLoop(ctx context.Context, f func() error) error {
 	var err error
-	if e := m.d.Loop.Do(ctx, func() {
+	loopErr := m.d.Loop.Do(ctx, func() {
 		if m.Core() == nil {
 			err = rgmanager.ErrStarting
 			return
 		}
 		err = f()
-	}); e != nil {
-		return e
+	})
+	if loopErr != nil {
+		return loopErr
 	}
 	return err
 }
 
-// whenManaging is in for everything about services: none is known before the fence
+// whenManaging is inLoop for everything about services: none is known before the fence
 // domain is joined.
 func (m *machine) whenManaging(ctx context.Context, f func() error) error {
 	return m.inLoop(ctx, func() error {
@@ -92,7 +93,7 @@ func (m *machine) whenManaging(ctx context.Context, f func() error) error {
 	})
 }
 
-// changeover is how far this node is with a new configuration.
+// changeover answers how far this node is with a new configuration.
 func (m *machine) changeover(r *http.Request) (any, error) {
 	var c api.Changeover
 	err := m.d.Loop.Do(r.Context(), func() {
@@ -106,13 +107,18 @@ func (m *machine) changeover(r *http.Request) (any, error) {
 	return c, nil
 }
 
-// status is everything that clustat shows.
+// status answers with everything that clustat shows.
 func (m *machine) status(r *http.Request) (any, error) { return m.clusterStatus(r.Context()) }
 
+// clusterStatus merges the core's report with the engine's membership. It must not be called in the loop.
 func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
 	var st executor.Status
 	var e cluster.Engine
-	if err := m.whenManaging(ctx, func() error { st, e = m.Core().Report(), m.engine; return nil }); err != nil {
+	err := m.whenManaging(ctx, func() error {
+		st, e = m.Core().Report(), m.engine
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
 	limit, cancel := context.WithTimeout(ctx, engineStatusLimit)
@@ -125,7 +131,7 @@ func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
 	out := api.FromCluster(es, conf)
 	out.GroupMember, out.Locked, out.ConfigVersion, out.Eldest = true, st.Locked, st.ConfigVersion, st.Eldest
 	if st.DisarmedUntil != 0 {
-		out.DisarmedUntil, out.Disarmed = time.Unix(st.DisarmedUntil, 0).UTC(), st.Disarmed
+		out.DisarmedUntil, out.DisarmedBy = time.Unix(st.DisarmedUntil, 0).UTC(), st.Disarmed
 	}
 	for _, n := range st.Nodes {
 		for i := range out.Nodes {
@@ -151,6 +157,7 @@ func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
 // maxName bounds the name in a request: resource.RGNameMax with room.
 const maxName = 256
 
+// request carries out what clusvcadm asks for a service.
 func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 	if in.Action == "start" || state.NewServiceRequest(in.Action, "", state.Options{}) == nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("no such action: %q", in.Action))
@@ -181,8 +188,11 @@ func (m *machine) submit(ctx context.Context, req state.Request) (executor.Reply
 func (m *machine) await(ctx context.Context, send func(answer func(executor.Reply)) func()) (executor.Reply, error) {
 	c := make(chan executor.Reply, 1)
 	var cancel func()
-	if err := m.whenManaging(ctx,
-		func() error { cancel = send(func(a executor.Reply) { c <- a }); return nil }); err != nil {
+	err := m.whenManaging(ctx, func() error {
+		cancel = send(func(a executor.Reply) { c <- a })
+		return nil
+	})
+	if err != nil {
 		return executor.Reply{}, err
 	}
 	select {
@@ -206,8 +216,7 @@ func (m *machine) lock(ctx context.Context, in *api.Lock) (any, error) {
 	if err == nil && a.Result < 0 {
 		err = errors.New(a.Result.String())
 	}
-	return api.Lock{Locked: in.Lock != nil && *in.Lock || a.Result == api.ResultYes},
-		err
+	return api.Lock{Locked: in.Lock != nil && *in.Lock || a.Result == api.ResultYes}, err
 }
 
 // idle takes a person's word about a node.
@@ -216,8 +225,7 @@ func (m *machine) idle(ctx context.Context, in *api.Idle) (any, error) {
 		return nil, unixhttp.Refuse(http.StatusBadRequest,
 			fmt.Errorf("the user name must be at most %d printable characters", maxName))
 	}
-	return m.submitForAnswer(ctx,
-		state.AssumeIdle{RequestedBy: in.By, Node: in.Node})
+	return m.submitForAnswer(ctx, state.AssumeIdle{RequestedBy: in.By, Node: in.Node})
 }
 
 // self tells an agent the name of its node.
@@ -262,7 +270,7 @@ func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
 	return m.submitAndSave(ctx, req, "")
 }
 
-// submitAndSave is reply for a decision about a subject that has to be saved.
+// submitAndSave is submitForAnswer for a setting. It also waits until the settings of subject are saved.
 func (m *machine) submitAndSave(ctx context.Context, req state.Request, subject string) (any, error) {
 	a, err := m.submitForAnswer(ctx, req)
 	if err == nil {
@@ -271,13 +279,13 @@ func (m *machine) submitAndSave(ctx context.Context, req state.Request, subject 
 	return a, err
 }
 
-// submitForAnswer answers with what a request came to.
+// submitForAnswer is submit with the result as an api.Answer.
 func (m *machine) submitForAnswer(ctx context.Context, req state.Request) (api.Answer, error) {
 	a, err := m.submit(ctx, req)
 	return api.Answer{Code: a.Result, Text: a.Result.String()}, err
 }
 
-// why is the history of a service.
+// why answers with the state of a service and the decisions about it.
 func (m *machine) why(r *http.Request) (any, error) {
 	var out api.Why
 	var live []api.Event
@@ -298,14 +306,14 @@ func (m *machine) why(r *http.Request) (any, error) {
 	return &out, err
 }
 
+// decisions returns decisions in the form of the API, with the names of their nodes.
 func (m *machine) decisions(all []state.Decision) (out []api.Decision) {
 	for _, d := range all {
 		if d.To == 0 { // nothing was decided yet
 			d.To = d.From
 		}
 		x := api.Decision{Serial: d.Serial, Service: d.Service, Time: time.Unix(d.At, 0).UTC(),
-			Cause: d.Cause, Why: d.Why,
-			From: d.From.String(), To: d.To.String()}
+			Cause: d.Cause, Why: d.Why, From: d.From.String(), To: d.To.String()}
 		if d.Node != 0 {
 			x.Node = m.nodeName(d.Node)
 		}
@@ -323,7 +331,7 @@ func (m *machine) decisions(all []state.Decision) (out []api.Decision) {
 	return out
 }
 
-// plan is what would happen after an event.
+// plan answers what would happen after an event.
 func (m *machine) plan(ctx context.Context, in *api.PlanRequest) (any, error) {
 	var out api.Plan
 	err := m.whenManaging(ctx, func() error {
@@ -331,8 +339,10 @@ func (m *machine) plan(ctx context.Context, in *api.PlanRequest) (any, error) {
 		if err != nil {
 			return err
 		}
-		out = api.Plan{Event: p.Event, Assumed: p.Assumed, Result: p.Result, Decisions: m.decisions(p.Decisions)}
-		out.Before, out.After = p.Before, p.After
+		out = api.Plan{
+			Event: p.Event, Assumed: p.Assumed, Result: p.Result,
+			Before: p.Before, After: p.After, Decisions: m.decisions(p.Decisions),
+		}
 		return nil
 	})
 	return &out, unixhttp.Refuse(http.StatusBadRequest, err)

@@ -22,21 +22,21 @@ const settingsWriteLimit = time.Second
 
 // settingsFile is the content of api.ChoicesFile.
 type settingsFile struct {
-	// Cluster keeps a node from taking them along to another cluster.
+	// Cluster keeps a node from taking the settings along to another cluster.
 	Cluster  string          `json:"cluster"`
 	Settings []state.Setting `json:"choices"`
 }
 
 // settingsWriter is the state of writing api.ChoicesFile.
 type settingsWriter struct {
-	pending *settingsFile // nil if the file has the newest
-	writing *settingsFile // nil unless a write is under way
-	written chan error
-	lastErr error           // of the last write; the log has said so
+	pending *settingsFile   // what the file should have; nil if it has that
+	writing *settingsFile   // what is being written; nil unless a write is under way
+	written chan error      // gets the result of that write
+	lastErr error           // the error of the last write, which the log has reported
 	saved   []state.Setting // what the file has
 }
 
-// loadSettings reads the choices that were saved on this node.
+// loadSettings reads the settings that were saved on this node.
 func (m *machine) loadSettings() []state.Setting {
 	var saved settingsFile
 	text, err := m.d.Env.FS.ReadFile(api.ChoicesFile)
@@ -54,13 +54,13 @@ func (m *machine) loadSettings() []state.Setting {
 	return saved.Settings
 }
 
-// saveSettings saves the choices.
+// saveSettings saves the settings.
 func (m *machine) saveSettings(all []state.Setting) {
 	m.settings.pending = &settingsFile{m.Conf().Name, all}
 	m.writeSettings()
 }
 
-// writeSettings writes what the file lacks, unless an earlier write still hangs.
+// writeSettings writes what the file unsaved, unless an earlier write still hangs.
 func (m *machine) writeSettings() {
 	x, files := &m.settings, m.d.Env.FS
 	m.collectWrite()
@@ -95,6 +95,7 @@ func (m *machine) collectWrite() {
 	}
 }
 
+// settingsWritten takes the result of a write.
 func (m *machine) settingsWritten(err error) {
 	x := &m.settings
 	if err == nil && x.pending == x.writing {
@@ -109,7 +110,7 @@ func (m *machine) settingsWritten(err error) {
 	x.writing, x.lastErr = nil, err
 }
 
-// isUnsaved reports whether the file would bring back other choices about a service, a node or,
+// isUnsaved reports whether the file would bring back other settings about a service, a node or,
 // for "", the cluster.
 func (x *settingsWriter) isUnsaved(name string) bool {
 	inForce := func(all []state.Setting) (on []state.Setting) {
@@ -124,30 +125,30 @@ func (x *settingsWriter) isUnsaved(name string) bool {
 	return x.pending != nil && !slices.Equal(inForce(x.pending.Settings), inForce(x.saved))
 }
 
-// awaitSaved waits, outside of the loop, until the choices about a subject are on disk. It returns
+// awaitSaved waits, outside of the loop, until the settings about a subject are on disk. It returns
 // what api.Answer says if they are not.
 func (m *machine) awaitSaved(ctx context.Context, name string) string {
-	const lookEvery = 100 * time.Millisecond // ours
+	const pollInterval = 100 * time.Millisecond // our choice
 	x := &m.settings
-	for waited := time.Duration(0); waited < api.SaveLimit; waited += lookEvery {
-		var lacks, failed bool
+	for waited := time.Duration(0); waited < api.SaveLimit; waited += pollInterval {
+		var unsaved, failed bool
 		err := m.inLoop(ctx, func() error {
 			m.collectWrite()
 			if waited == 0 && x.lastErr != nil {
 				m.writeSettings() // the disk may have been repaired
 			}
-			lacks, failed = x.isUnsaved(name), x.lastErr != nil && x.writing == nil
+			unsaved, failed = x.isUnsaved(name), x.lastErr != nil && x.writing == nil
 			return x.lastErr
 		})
 		switch {
 		case ctx.Err() != nil, errors.Is(err, context.Canceled):
 			return api.Unsaved(api.ChoicesFile, rgmanager.ErrEnded)
-		case !lacks:
+		case !unsaved:
 			return ""
 		case failed:
 			return api.Unsaved(api.ChoicesFile, err)
 		}
-		_ = m.d.Env.Clock.Sleep(ctx, lookEvery) // the next turn sees the end of ctx
+		_ = m.d.Env.Clock.Sleep(ctx, pollInterval) // the next turn sees the end of ctx
 	}
 	return api.Unsaved(api.ChoicesFile, api.ErrSlowDisk)
 }

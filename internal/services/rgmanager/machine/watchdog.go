@@ -23,8 +23,8 @@ const guardedVariable = "HAOBOX_RGMANAGER_GUARDED"
 // that an administrator's killall reaches it, too (rgmanager 3.0.12).
 const killallWait = 3 * time.Second
 
-// runWatchdog is --strict-exit's watchdog: it runs the daemon as its child, and when
-// that is ended by a signal, this machine is rebooted.
+// runWatchdog is the watchdog of --strict-exit. It runs the daemon as its child, and reboots this
+// machine if a signal ends the child.
 func runWatchdog(ctx context.Context, env platform.Env, args []string, o Options) error {
 	ctx = context.WithoutCancel(ctx)
 	signals := make(chan os.Signal, 8)

@@ -15,12 +15,12 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
-// maxWeightWait bounds "wait" of a question for the weight, ours: whoever asks
+// maxWeightWait bounds "wait" of a question for the weight. Our choice: whoever asks
 // wants to know some day that this daemon hangs.
 const maxWeightWait = time.Minute
 
-// weight answers GET /v1/weight at once, and GET /v1/weight?not=N&wait=SECONDS
-// when the weight is another than N, at the latest after that time.
+// weight answers with the weight of this node's services. With ?not=N&wait=SECONDS it first waits
+// that long for the weight to differ from N.
 func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
 	not, wait, err := weightWait(r.URL.Query())
 	if err != nil {
@@ -47,10 +47,10 @@ func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
 		unixhttp.Fail(w, http.StatusServiceUnavailable, err)
 		return
 	}
-	over, stop := m.d.Env.Clock.After(wait)
+	timeout, stop := m.d.Env.Clock.After(wait)
 	defer stop()
 	if wait == 0 {
-		over = nil
+		timeout = nil
 	}
 	select {
 	case a := <-c:
@@ -59,7 +59,7 @@ func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		unixhttp.Reply(w, api.Weight{Weight: a.n})
-	case <-over:
+	case <-timeout:
 		m.d.Loop.Post(cancel)
 		unixhttp.Reply(w, api.Weight{Weight: not})
 	case <-r.Context().Done():

@@ -1,0 +1,151 @@
+package api
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// routeFolders says which daemons serve the routes that a folder registers.
+var routeFolders = map[string][]Daemon{
+	"daemon":                     {RGManager, Fenced, Qdiskd, Agents},
+	"services/rgmanager/machine": {RGManager},
+	"fencing/fenced/machine":     {Fenced},
+	"quorumdisk/qdiskd/machine":  {Qdiskd},
+}
+
+// anyDaemon is the argument of the methods that take a Daemon.
+const anyDaemon Daemon = "any"
+
+// TestClient_Routes checks that each route of each daemon has a method, and each method a route.
+func TestClient_Routes(t *testing.T) {
+	t.Parallel()
+	called := calledRoutes(t)
+	unserved := maps.Clone(called)
+	for folder, daemons := range routeFolders {
+		for _, pattern := range registeredRoutes(t, folder) {
+			found := false
+			for _, d := range append(daemons, anyDaemon) {
+				found = found || called[route{d, pattern}] != ""
+				delete(unserved, route{d, pattern})
+			}
+			if !found {
+				t.Errorf("the route %s of %s has no method", pattern, folder)
+			}
+		}
+	}
+	for r, method := range unserved {
+		t.Errorf("%s calls %s of %s, which has no such route", method, r.pattern, r.daemon)
+	}
+}
+
+type route struct {
+	daemon  Daemon
+	pattern string
+}
+
+// registeredRoutes returns the patterns that the source of a folder of internal gives to HandleFunc.
+func registeredRoutes(t *testing.T, folder string) (patterns []string) {
+	t.Helper()
+	call := regexp.MustCompile(`(?m)^\s*[\w.]+\.HandleFunc\(\s*"([A-Z]+ /v1/[^"]+)"`)
+	files, _ := filepath.Glob("../" + folder + "/*.go") // the pattern is well-formed
+	for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range call.FindAllStringSubmatch(string(text), -1) {
+			patterns = append(patterns, match[1])
+		}
+	}
+	return patterns
+}
+
+// calledRoutes calls each method with zero values, and returns the names of the methods by their routes.
+func calledRoutes(t *testing.T) map[route]string {
+	called := map[route]string{}
+	for method := range reflect.TypeFor[Client]().Methods() {
+		if slices.Contains([]string{"WithLimit", "Raw", "Disarm"}, method.Name) {
+			continue
+		}
+		var routes []route
+		client := listening(func(r route) string {
+			routes = append(routes, r)
+			return ""
+		})
+		args := []reflect.Value{reflect.ValueOf(client), reflect.ValueOf(t.Context())}
+		for i := len(args); i < method.Type.NumIn(); i++ {
+			arg := reflect.Zero(method.Type.In(i))
+			if arg.Type() == reflect.TypeFor[Daemon]() {
+				arg = reflect.ValueOf(anyDaemon)
+			}
+			args = append(args, arg)
+		}
+		method.Func.Call(args)
+		if len(routes) != 1 {
+			t.Fatalf("%s calls %v, not one route", method.Name, routes)
+		}
+		called[routes[0]] = method.Name
+	}
+	return called
+}
+
+// listening returns a client whose requests go to answer. That returns the body of the response, or "" to hang up.
+func listening(answer func(route) string) Client {
+	return Client{Dial: func(_ context.Context, d Daemon) (net.Conn, error) {
+		near, far := net.Pipe()
+		go func() {
+			defer far.Close()
+			r, err := http.ReadRequest(bufio.NewReader(far))
+			if err != nil {
+				return
+			}
+			r.Body.Close() // reads it to its end
+			if body := answer(route{d, r.Method + " " + r.URL.Path}); body != "" {
+				fmt.Fprintf(far, "HTTP/1.0 200 OK\r\n\r\n%s", body)
+			}
+		}()
+		return near, nil
+	}}
+}
+
+// TestClient_DisarmOrder checks that services are never recovered while fencing is disarmed.
+func TestClient_DisarmOrder(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name    string
+		seconds int
+		silent  Daemon
+		want    []Daemon
+	}{
+		{"disarm", 60, "", []Daemon{RGManager, Fenced}},
+		{"arm", 0, "", []Daemon{Fenced, RGManager}},
+		{"without rgmanager, fenced stays armed", 60, RGManager, []Daemon{RGManager}},
+		{"without fenced, rgmanager is armed again", 60, Fenced, []Daemon{RGManager, Fenced, RGManager}},
+		{"without fenced, rgmanager is still armed", 0, Fenced, []Daemon{Fenced, RGManager}},
+	} {
+		var got []Daemon
+		_, err := listening(func(r route) string {
+			got = append(got, r.daemon)
+			if r.daemon == tc.silent {
+				return ""
+			}
+			return "{}"
+		}).Disarm(t.Context(), Disarm{Seconds: tc.seconds})
+		if diff := cmp.Diff(tc.want, got); diff != "" || (err != nil) != (tc.silent != "") {
+			t.Errorf("%s: %v (-want +got)\n%s", tc.name, err, diff)
+		}
+	}
+}

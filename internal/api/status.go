@@ -1,0 +1,175 @@
+package api
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+)
+
+// Status is the answer to GET /v1/status of rgmanager: the cluster as one node sees it.
+type Status struct {
+	// Cluster is the name of the cluster.
+	Cluster string `json:"cluster"`
+	// ID is cman's cluster id.
+	ID int `json:"id"`
+	// Generation is the sequence number of the ring.
+	Generation uint64 `json:"generation"`
+	// Quorate says that this node's part of the cluster has quorum.
+	Quorate bool `json:"quorate"`
+	// Local is the node that has answered.
+	Local cluster.NodeID `json:"local"`
+	// Quorum is how many votes are needed, or 0 if that is unknown.
+	Quorum int `json:"quorum,omitempty"`
+	// Eldest says that this node sends the alerts about problems. It stays within rgmanager.
+	Eldest bool `json:"-"`
+	// GroupMember says that rgmanager runs on this node.
+	GroupMember bool `json:"group_member"`
+	// Locked says that no service is started (clusvcadm -l).
+	Locked bool `json:"locked,omitempty"`
+	// DisarmedUntil is when rgmanager acts on failures again. It is zero while the cluster is armed.
+	DisarmedUntil time.Time `json:"disarmed_until,omitzero"`
+	// DisarmedBy says who has disarmed the cluster, and why.
+	DisarmedBy string `json:"disarmed,omitempty"`
+	// ConfigVersion is the config_version that the services are managed by, or 0 without rgmanager.
+	ConfigVersion int `json:"config_version,omitempty"`
+	// Nodes include the quorum disk, if there is one.
+	Nodes []Node `json:"nodes"`
+	// Services are sorted by name.
+	Services []Service `json:"services,omitempty"`
+	// Error says why there are no services.
+	Error string `json:"error,omitempty"`
+}
+
+// Node is a member of the cluster, a node of its configuration, or the quorum disk.
+type Node struct {
+	ID   cluster.NodeID `json:"id"`
+	Name string         `json:"name"`
+	// Online says that the node is a member of the cluster, or that the quorum disk votes.
+	Online bool `json:"online"`
+	// Local marks the node that has answered.
+	Local bool `json:"local,omitempty"`
+	// Estranged says that the engine knows the node, and the configuration does not.
+	Estranged bool `json:"estranged,omitempty"`
+	// RGManager says that the node's rgmanager is a working member.
+	RGManager bool `json:"rgmanager,omitempty"`
+	// Standby says that a person wants the node to run no services.
+	Standby bool `json:"standby,omitempty"`
+	// Master marks the first node with RGManager, but only with central processing.
+	Master bool `json:"master,omitempty"`
+	// Worker marks the other such nodes then.
+	Worker bool `json:"worker,omitempty"`
+	// QDisk marks the quorum disk.
+	QDisk bool `json:"qdisk,omitempty"`
+	// Votes are those that the node has while it is online.
+	Votes int `json:"votes,omitempty"`
+	// Joining says that the node's rgmanager runs, but is not a working member.
+	Joining bool `json:"joining,omitempty"`
+	// Strands says which service would stay down after the loss of the node. It is "" if none would.
+	Strands string `json:"strands,omitempty"`
+}
+
+// FromCluster returns the part of a Status that does not need rgmanager: the nodes of the
+// configuration, merged with those of the engine. If cfg is nil, all nodes count as configured.
+func FromCluster(s cluster.Status, cfg *config.Config) *Status {
+	out := &Status{
+		Cluster: s.Cluster, Generation: s.Ring.Seq, Quorate: s.Quorate, Quorum: s.Needed, Local: s.Local,
+	}
+	if out.Cluster == "" && cfg != nil {
+		out.Cluster = cfg.Name
+	}
+	out.ID = config.RunningID(out.Cluster, cfg)
+	for _, n := range s.Nodes {
+		x := Node{
+			ID: n.ID, Name: n.Name, Online: n.State == cluster.NodeMember, Local: n.ID == s.Local,
+			Votes: n.Votes,
+		}
+		if cfg != nil {
+			if c := cfg.NodeByID(int(n.ID)); c != nil {
+				x.Name = c.Name
+			} else {
+				x.Estranged = cfg.Node(n.Name) == nil
+			}
+		}
+		out.Nodes = append(out.Nodes, x)
+	}
+	if cfg != nil {
+		for _, c := range cfg.Nodes {
+			if !slices.ContainsFunc(out.Nodes, func(n Node) bool {
+				return n.ID == cluster.NodeID(c.ID) || n.Name == c.Name
+			}) {
+				out.Nodes = append(out.Nodes, Node{ID: cluster.NodeID(c.ID), Name: c.Name})
+			}
+		}
+	}
+	if s.DeviceName != "" {
+		out.Nodes = append(out.Nodes,
+			Node{Name: s.DeviceName, Online: s.DeviceVotes > 0, QDisk: true, Votes: s.DeviceVotes})
+	}
+	return out
+}
+
+// LiveOnly leaves out the nodes that are not online (clustat -f).
+func (s *Status) LiveOnly() {
+	s.Nodes = slices.DeleteFunc(s.Nodes, func(n Node) bool { return !n.Online })
+}
+
+// FullName returns the name of a service or virtual machine with its type.
+func (s *Status) FullName(name string) string {
+	return config.FullName(name, func(n string) bool { return s.Service(n) != nil })
+}
+
+// NodeName returns the name of a node: "none" for 0, "unknown" for one that is not
+// in the list.
+func (s *Status) NodeName(id cluster.NodeID) string {
+	if id == 0 {
+		return "none"
+	}
+	for i := range s.Nodes {
+		if s.Nodes[i].ID == id {
+			return s.Nodes[i].Name
+		}
+	}
+	return "unknown"
+}
+
+// Node returns the node of a name, or nil.
+func (s *Status) Node(name string) *Node {
+	for i := range s.Nodes {
+		if s.Nodes[i].Name == name {
+			return &s.Nodes[i]
+		}
+	}
+	return nil
+}
+
+// Service returns the service of a full name, or nil.
+func (s *Status) Service(name string) *Service {
+	for i := range s.Services {
+		if s.Services[i].Name == name {
+			return &s.Services[i]
+		}
+	}
+	return nil
+}
+
+// Closest returns the names that share the longest beginning with name, and
+// none if not even the first letter is shared.
+func (s *Status) Closest(name string) []string {
+	best := 0
+	var out []string
+	for _, n := range s.Nodes {
+		l := 0
+		for l < len(name) && l < len(n.Name) && name[l] == n.Name[l] {
+			l++
+		}
+		if l > best {
+			best, out = l, nil
+		}
+		if l > 0 && l == best {
+			out = append(out, n.Name)
+		}
+	}
+	return out
+}
