@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/url"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -93,37 +92,34 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 				&cli.DurationFlag{Name: "limit", Value: time.Minute, Usage: "give up after `TIME`"}),
 			command("member", "NAME STATE", "make a member "+strings.Join(zvmsim.MemberStates(), ", "), 2, 2,
 				func(c *cli.Context) error {
-					return t.call("POST", "/v1/members/"+url.PathEscape(c.Args().First()),
-						smapid.MemberRequest{State: c.Args().Get(1)}, nil)
+					return t.client().SetMemberState(t.ctx, c.Args().First(), c.Args().Get(1))
 				}),
 			command("authority", "MEMBER", "replace the AUTHLIST and NAMELIST of a member", 1, 1, t.authority,
 				&cli.StringFlag{Name: "authlist", Usage: "by the AUTHLIST in `FILE`; without it, the member has none"},
 				&cli.StringFlag{Name: "namelist", Usage: "and the NAMELIST in `FILE`"}),
 			command("faults", "", "show the faults", 0, 0, func(*cli.Context) error {
-				var out []zvmsim.FaultStatus
-				return t.get("/v1/faults", &out, func(w io.Writer) { printFaults(w, out) })
+				out, err := t.client().Faults(t.ctx)
+				return t.show(out, err, func(w io.Writer) { printFaults(w, out) })
 			}),
 			command("fault", "FAULT", "add a fault, and print its number", 1, 1, func(c *cli.Context) error {
-				var out zvmsim.FaultStatus
-				return t.show("POST", "/v1/faults", smapid.FaultRequest{Fault: c.Args().First()}, &out,
-					func(w io.Writer) { fmt.Fprintln(w, out.ID) })
+				out, err := t.client().AddFault(t.ctx, c.Args().First())
+				return t.show(out, err, func(w io.Writer) { fmt.Fprintln(w, out.ID) })
 			}),
 			command("unfault", "[NUMBER]", "remove a fault, or all", 0, 1, func(c *cli.Context) error {
-				return t.call("DELETE", strings.TrimSuffix("/v1/faults/"+url.PathEscape(c.Args().First()), "/"), nil,
-					nil)
+				return t.client().RemoveFault(t.ctx, c.Args().First())
 			}),
 			command("verbs", "", "list what a fault can do", 0, 0, func(*cli.Context) error { return t.verbs() }),
 			command("tls", "FAULT [ENDPOINT]", "give the TLS of an endpoint, or of all, a fault: "+
 				strings.Join(smapid.TLSFaults(), ", "), 1, 2, func(c *cli.Context) error {
-				return t.call("POST", "/v1/tls", smapid.TLSRequest{Fault: c.Args().First(), Endpoint: c.Args().Get(1)},
-					nil)
+				in := smapid.TLSRequest{Fault: c.Args().First(), Endpoint: c.Args().Get(1)}
+				return t.client().SetTLSFault(t.ctx, in)
 			}),
 			command("clock", "[advance TIME | rate FACTOR]", "show the clock, move it forward, or change its speed",
 				0, 2, t.clock),
 			command("log", "", "show the operator's log", 0, 0, t.log,
 				&cli.BoolFlag{Name: "follow", Usage: "keep printing new lines until interrupted"}),
 			command("stop", "", "end the simulator", 0, 0, func(*cli.Context) error {
-				return t.call("POST", "/v1/stop", nil, nil)
+				return t.client().Stop(t.ctx)
 			}),
 		},
 	}
@@ -138,31 +134,33 @@ func (t *control) failed(name string, err error) error {
 	return exit.Errorf(exitFailed, "smapid ctl %s: %w", name, err)
 }
 
-// call makes a request on the control socket.
-func (t *control) call(method, target string, in, out any) error {
-	path := cmp.Or(t.path, t.env.Getenv(controlVariable))
-	if path == "" {
-		return exit.Errorf(exitUsage,
-			"smapid ctl: no control socket; give --control PATH as to the simulator, or set %s", controlVariable)
-	}
-	real := t.env.FS.Path(path)
-	client := &unixhttp.Client{Dial: func(ctx context.Context) (net.Conn, error) {
-		for end := t.env.Clock.Now().Add(t.patience); ; {
-			conn, err := new(net.Dialer).DialContext(ctx, "unix", real)
-			switch {
-			case err == nil:
-				return conn, nil
-			case !t.env.Clock.Now().Before(end) || t.env.Clock.Sleep(ctx, retryPause) != nil:
-				return nil, fmt.Errorf("%w: is the simulator running with --control %s?", err, path)
-			}
-		}
-	}, Limit: t.patience + unixhttp.DefaultLimit}
-	return client.Do(t.ctx, method, target, in, out)
+// client returns a client of the control socket.
+func (t *control) client() smapid.Client {
+	return smapid.Client{Socket: unixhttp.Client{Dial: t.dial, Limit: t.patience + unixhttp.DefaultLimit}}
 }
 
-// show makes a request and prints its answer, as JSON or with text.
-func (t *control) show(method, path string, in, out any, text func(w io.Writer)) error {
-	if err := t.call(method, path, in, out); err != nil {
+// dial connects to the control socket, and tries again for as long as --patience allows.
+func (t *control) dial(ctx context.Context) (net.Conn, error) {
+	path := cmp.Or(t.path, t.env.Getenv(controlVariable))
+	if path == "" {
+		return nil, exit.Errorf(exitUsage,
+			"smapid ctl: no control socket; give --control PATH as to the simulator, or set %s", controlVariable)
+	}
+	for end := t.env.Clock.Now().Add(t.patience); ; {
+		conn, err := new(net.Dialer).DialContext(ctx, "unix", t.env.FS.Path(path))
+		if err == nil {
+			return conn, nil
+		}
+		if !t.env.Clock.Now().Before(end) || ctx.Err() != nil {
+			return nil, fmt.Errorf("%w: is the simulator running with --control %s?", err, path)
+		}
+		_ = t.env.Clock.Sleep(ctx, retryPause) // the next attempt notices the end of ctx
+	}
+}
+
+// show prints the answer of a call, as JSON or with text. It returns err if the call has failed.
+func (t *control) show(out any, err error, text func(w io.Writer)) error {
+	if err != nil {
 		return err
 	}
 	if t.json {
@@ -175,13 +173,9 @@ func (t *control) show(method, path string, in, out any, text func(w io.Writer))
 	return w.Flush()
 }
 
-func (t *control) get(path string, out any, text func(w io.Writer)) error {
-	return t.show("GET", path, nil, out, text)
-}
-
 func (t *control) status(*cli.Context) error {
-	var s smapid.StatusReply
-	return t.get("/v1/status", &s, func(w io.Writer) {
+	s, err := t.client().Status(t.ctx)
+	return t.show(s, err, func(w io.Writer) {
 		fmt.Fprintf(w, "time %s, rate %v, up %s\n\n", s.Time.Format("2006-01-02 15:04:05.000"), s.Rate, s.Up)
 		fmt.Fprintln(w, "MEMBER\tSYSTEM\tSTATE\tUSERS\tWORKERS\tAUTHLIST")
 		for _, m := range s.Members {
@@ -230,24 +224,24 @@ func printFaults(w io.Writer, faults []zvmsim.FaultStatus) {
 
 // guest shows a guest or does something to it.
 func (t *control) guest(c *cli.Context, do, member string) error {
-	path := "/v1/guests/" + url.PathEscape(c.Args().First())
+	name, system := c.Args().First(), c.String("system")
 	var g zvmsim.GuestStatus
-	text := func(w io.Writer) { printGuest(w, g) }
+	var err error
 	if do == "" {
-		return t.get(path+"?system="+url.QueryEscape(c.String("system")), &g, text)
+		g, err = t.client().Guest(t.ctx, name, system)
+	} else {
+		g, err = t.client().ChangeGuest(t.ctx, name, smapid.GuestRequest{Do: do, System: system, Member: member})
 	}
-	return t.show("POST", path, smapid.GuestRequest{Do: do, System: c.String("system"), Member: member}, &g, text)
+	return t.show(g, err, func(w io.Writer) { printGuest(w, g) })
 }
 
 // wait waits for the state of a guest.
 func (t *control) wait(c *cli.Context) error {
 	name, state, limit := c.Args().First(), strings.ToUpper(c.Args().Get(1)), c.Duration("limit")
-	q := url.Values{"system": {c.String("system")}, "state": {state}}
 	for end := t.env.Clock.Now().Add(limit); ; {
 		left := end.Sub(t.env.Clock.Now())
-		q.Set("wait", max(min(left, waitStep), 0).String())
-		var g zvmsim.GuestStatus
-		if err := t.call("GET", "/v1/guests/"+url.PathEscape(name)+"?"+q.Encode(), nil, &g); err != nil {
+		g, err := t.client().AwaitGuest(t.ctx, name, c.String("system"), state, max(min(left, waitStep), 0))
+		if err != nil {
 			return err
 		}
 		if g.State.String() == state {
@@ -276,8 +270,8 @@ func (t *control) authority(c *cli.Context) error {
 		}
 		in.NameList = string(text)
 	}
-	var out struct{ Warnings []string }
-	if err := t.call("PUT", "/v1/members/"+url.PathEscape(c.Args().First())+"/authority", in, &out); err != nil {
+	out, err := t.client().SetAuthority(t.ctx, c.Args().First(), in)
+	if err != nil {
 		return err
 	}
 	for _, w := range out.Warnings {
@@ -309,28 +303,28 @@ func (t *control) clock(c *cli.Context) error {
 	case c.NArg() > 0:
 		return exit.Errorf(exitUsage, "smapid ctl clock: it is 'clock', 'clock advance TIME' or 'clock rate FACTOR'")
 	}
-	var out smapid.ClockReply
-	return t.show("POST", "/v1/clock", in, &out, func(w io.Writer) {
+	out, err := t.client().Clock(t.ctx, in)
+	return t.show(out, err, func(w io.Writer) {
 		fmt.Fprintf(w, "%s, rate %v\n", out.Time.Format("2006-01-02 15:04:05.000"), out.Rate)
 	})
 }
 
 // log prints the operator's log.
 func (t *control) log(c *cli.Context) error {
-	var s smapid.StatusReply
-	if err := t.call("GET", "/v1/status", nil, &s); err != nil {
+	s, err := t.client().Status(t.ctx)
+	if err != nil {
 		return err
 	}
+	var wait time.Duration
+	if c.Bool("follow") {
+		wait = waitStep
+	}
 	for after := 0; ; {
-		q := url.Values{"after": {strconv.Itoa(after)}}
-		if c.Bool("follow") {
-			q.Set("wait", waitStep.String())
-		}
-		var out smapid.LogReply
-		if err := t.call("GET", "/v1/log?"+q.Encode(), nil, &out); err != nil {
+		lines, err := t.client().Log(t.ctx, after, wait)
+		if err != nil {
 			return err
 		}
-		for _, l := range out.Lines {
+		for _, l := range lines {
 			after = l.N
 			var err error
 			switch {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/sim/smapid"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -26,7 +25,7 @@ type zvm struct {
 	port   string
 	proc   platform.Process
 	ended  chan platform.Result
-	client unixhttp.Client
+	client smapid.Client
 }
 
 // startZVM starts smapid with guests, which listens on a port of the address at,
@@ -47,7 +46,7 @@ func (t tool) startZVM(
 		return nil, err
 	}
 	z := &zvm{proc: proc, ended: make(chan platform.Result, 1)}
-	z.client.Dial = dialUnix(socket)
+	z.client.Socket.Dial = dialUnix(socket)
 	go func() {
 		res, _ := proc.Wait()
 		z.ended <- res
@@ -81,11 +80,11 @@ func (t tool) startZVM(
 
 // log is the operator's log so far.
 func (z *zvm) log(ctx context.Context) ([]smapid.LogLine, error) {
-	var reply smapid.LogReply
-	if err := z.client.Do(ctx, "GET", "/v1/log", nil, &reply); err != nil {
+	lines, err := z.client.Log(ctx, 0, 0)
+	if err != nil {
 		return nil, fmt.Errorf("read the operator's log from smapid: %w", err)
 	}
-	return reply.Lines, nil
+	return lines, nil
 }
 
 // stop ends smapid.

@@ -61,6 +61,12 @@ type AuthorityRequest struct {
 	NameList string  `json:"namelist,omitempty"`
 }
 
+// AuthorityReply is the answer to an AuthorityRequest.
+type AuthorityReply struct {
+	// Warnings name the lines that match nothing.
+	Warnings []string `json:"warnings"`
+}
+
 // FaultRequest is the body of POST /v1/faults.
 type FaultRequest struct {
 	Fault string `json:"fault"`
@@ -345,9 +351,7 @@ func (d *Daemon) putAuthority(r *http.Request, in AuthorityRequest) (any, error)
 		ev.AuthList = []byte(*in.AuthList)
 	}
 	// Lines that match nothing are told to who sent them.
-	reply := struct {
-		Warnings []string `json:"warnings"`
-	}{[]string{}}
+	reply := AuthorityReply{Warnings: []string{}}
 	for _, a := range d.server.Do(ev) {
 		switch a := a.(type) {
 		case zvmsim.Refused:
