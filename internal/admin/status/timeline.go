@@ -51,18 +51,18 @@ type Mark struct {
 
 // Newest returns the last MaxMarks marks. A fifth of them is reserved for nodes: the moves of many services must not
 // push out the crash that caused them.
-func Newest(marks []Mark) (kept []Mark) {
+func Newest(marks []Mark) (newest []Mark) {
 	services := 0
 	for _, e := range slices.Backward(marks) {
 		if e.Service != "" {
 			services++
 		}
-		if len(kept) < MaxMarks && (e.Service == "" || services <= MaxMarks*4/5) {
-			kept = append(kept, e)
+		if len(newest) < MaxMarks && (e.Service == "" || services <= MaxMarks*4/5) {
+			newest = append(newest, e)
 		}
 	}
-	slices.Reverse(kept)
-	return kept
+	slices.Reverse(newest)
+	return newest
 }
 
 // endOfSecond is for times from before this node joined, which come in whole

@@ -76,15 +76,15 @@ func Ops(events []api.Event) []api.FenceOp {
 	return ops
 }
 
-// Decisions returns the decisions of kept and of live, each once. live are those that
-// rgmanager still has; they stay in their order, whatever the clocks said.
-func Decisions(kept, live []api.Event) []api.Decision {
+// Decisions returns the decisions among the events of the history (saved) and those that rgmanager still has (live),
+// each once. The live ones stay in their order, whatever the clocks said.
+func Decisions(saved, live []api.Event) []api.Decision {
 	known := make(map[string]bool, len(live))
 	for _, e := range live {
 		known[e.ID] = true
 	}
 	out := []api.Decision{}
-	for _, e := range kept {
+	for _, e := range saved {
 		if e.Decision == nil || known[e.ID] {
 			continue
 		}
