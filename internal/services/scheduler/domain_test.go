@@ -24,7 +24,8 @@ func TestDomain_Scores(t *testing.T) {
 		{"ordered", &Domain{Ordered: true}, nil, 2, [4]int32{3, 2, 2, 1}},
 		{"the preferred node is away", &Domain{Ordered: true}, ids{1}, 0, [4]int32{0, 3, 3, 1}},
 		{"no failback", &Domain{Ordered: true, NoFailback: true}, nil, 2, [4]int32{2, 3, 2, 1}},
-		{"no failback from the preferred node", &Domain{Ordered: true, NoFailback: true}, nil, 1, [4]int32{3, 2, 2, 1}},
+		{"no failback from the preferred node", &Domain{Ordered: true, NoFailback: true}, nil, 1,
+			[4]int32{3, 2, 2, 1}},
 		{"no failback, and the owner is away", &Domain{Ordered: true, NoFailback: true}, ids{2}, 2,
 			[4]int32{3, 0, 2, 1}},
 	} {
