@@ -16,7 +16,8 @@ import (
 	"github.com/haobox/haobox/platform/host"
 )
 
-// ownProgram is the file that this process was started from. A daemon asks at its start, before anybody renames the file.
+// ownProgram is the file that this process was started from. A daemon asks at its start, before anybody renames the
+// file.
 var ownProgram = sync.OnceValue(func() string {
 	file, _ := os.Executable() // without /proc there are no processes to look at
 	return file

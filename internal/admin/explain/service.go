@@ -175,8 +175,9 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 		add("it does not start", "what was started is stopped again; "+
 			"there is no other node to try, so it stays stopped until the membership changes")
 	} else {
-		add("it does not start", "what was started is stopped again, and it is tried on the other nodes"+candidatesText(s)+
-			"; if none can, it stays stopped until the membership changes")
+		add("it does not start",
+			"what was started is stopped again, and it is tried on the other nodes"+candidatesText(s)+
+				"; if none can, it stays stopped until the membership changes")
 	}
 	if n.HardRecovery() && !hasOneNode(s) {
 		add("it does not stop",

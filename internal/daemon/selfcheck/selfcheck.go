@@ -160,7 +160,8 @@ func AlertsFailed(node string, all []Failure) []api.Problem {
 	for _, f := range all {
 		texts = append(texts, fmt.Sprintf("the last attempt of %s to send alert %s failed: %s", node, f.Name, f.Error))
 	}
-	return oneProblem(health.KindAlertUndelivered, node, texts, `repair the receiver, then run "haobox test-alert" on `+node)
+	return oneProblem(health.KindAlertUndelivered, node, texts,
+		`repair the receiver, then run "haobox test-alert" on `+node)
 }
 
 // Rivals takes what starts resources outside the cluster. The remedy is that of the first.
