@@ -1,6 +1,7 @@
 // Package hypervisor lists the kinds of hypervisor that haobox speaks to. Each kind has a folder here, with the
 // code that switches a guest off and the code that hears of a guest's end. For z/VM, these are zvm/core.go and
-// zvm/watcher.go.
+// zvm/watcher.go. KVM guests are switched off by a third-party agent, so libvirt only reports their end, as an
+// external voter ("haobox vote").
 //
 // # Adding a kind
 //
