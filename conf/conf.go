@@ -6,7 +6,8 @@
 // generate writes it and everything else that shows the metadata again.
 package conf
 
-//go:generate go test ../internal/config/resource ../internal/config ../internal/admin/explain ../applets/rgtools -update
+//go:generate go test ../internal/config/resource ../internal/config -update
+//go:generate go test ../internal/admin/explain ../applets/rgtools -update
 
 import (
 	"embed"

@@ -66,8 +66,10 @@ func TestServices_Example(t *testing.T) {
 	}
 	doc, err := config.Parse("docs/services.md", []byte(`<cluster name="c" config_version="1">
 <cman two_node="1" expected_votes="1"/>
-<clusternodes><clusternode name="a" nodeid="1"><fence><method name="1"><device name="f" port="N"/></method></fence></clusternode>
-<clusternode name="b" nodeid="2"><fence><method name="1"><device name="f" port="M"/></method></fence></clusternode></clusternodes>
+<clusternodes><clusternode name="a" nodeid="1"><fence><method name="1"><device name="f" port="N"/></method></fence>
+</clusternode>
+<clusternode name="b" nodeid="2"><fence><method name="1"><device name="f" port="M"/></method></fence></clusternode>
+</clusternodes>
 <fencedevices><fencedevice name="f" agent="fence_zvmip"/></fencedevices>
 <rm><service `+service+`</service></rm></cluster>`))
 	if err != nil {

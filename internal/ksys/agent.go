@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/haobox/haobox/platform"
 )
@@ -29,7 +30,8 @@ const agentMetadata = `<?xml version="1.0"?>
 <resource-agent version="rgmanager 2.0" name="ksys">
     <version>1.0</version>
     <longdesc lang="en">
-        The KSYS daemon (IBM.VMR) on the group leader of its RSCT peer domain. Only one service of a cluster can have it.
+        The KSYS daemon (IBM.VMR) on the group leader of its RSCT peer domain. ` +
+	`Only one service of a cluster can have it.
     </longdesc>
     <shortdesc lang="en">
         KSYS daemon of VM Recovery Manager
@@ -41,7 +43,8 @@ const agentMetadata = `<?xml version="1.0"?>
             <content type="string"/>
         </parameter>
         <parameter name="policy">
-            <longdesc lang="en">Whether the flag file of a start that has not finished counts: paper or strict.</longdesc>
+            <longdesc lang="en">Whether the flag file of a start that has not finished counts: ` +
+	`paper or strict.</longdesc>
             <shortdesc lang="en">Startup policy</shortdesc>
             <content type="string" default="strict"/>
         </parameter>
@@ -78,12 +81,11 @@ func Agent(ctx context.Context, env platform.Env, m Machine, words []string) int
 		return ocfArgs
 	}
 	action := words[0]
-	switch action {
-	case "meta-data":
+	if action == "meta-data" {
 		io.WriteString(env.Stdout, agentMetadata)
 		return ocfSuccess
-	case "start", "stop", "status", "monitor", "validate-all":
-	default:
+	}
+	if !slices.Contains([]string{"start", "stop", "status", "monitor", "validate-all"}, action) {
 		io.WriteString(env.Stderr, AgentUsage)
 		return ocfUnimplemented
 	}

@@ -35,7 +35,8 @@ const (
 
 // defaultPath is the only place commands are looked up in; an inherited PATH
 // is never used by programs that PowerHA starts as root.
-const defaultPath = "/usr/bin:/usr/sbin:/usr/es/sbin/cluster/utilities:/usr/es/sbin/cluster/sbin:/opt/rsct/bin:/usr/sbin/rsct/bin:/opt/IBM/ksys"
+const defaultPath = "/usr/bin:/usr/sbin:/usr/es/sbin/cluster/utilities:/usr/es/sbin/cluster/sbin:" +
+	"/opt/rsct/bin:/usr/sbin/rsct/bin:/opt/IBM/ksys"
 
 // Config is the configuration of the four scripts and the status command.
 type Config struct {

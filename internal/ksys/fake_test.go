@@ -104,11 +104,12 @@ func (s *system) Run(_ context.Context, cmd platform.Cmd) (platform.Result, erro
 	case "startsrc -s IBM.VMR":
 		s.call("start")
 		err = s.startErr
-		switch {
-		case err != nil:
-		case s.startTakes > 0:
+		if err != nil {
+			break
+		}
+		if s.startTakes > 0 {
 			s.until, s.next = s.clock.Now().Add(s.startTakes), "active"
-		default:
+		} else {
 			s.become("active")
 		}
 	case "stopsrc -s IBM.VMR", "stopsrc -f -s IBM.VMR", "stopsrc -c -s IBM.VMR":

@@ -116,7 +116,7 @@ func SplitList(value string) []string {
 // KsysCluster holds the output of "ksysmgr query cluster".
 type KsysCluster struct{ Name, State, Type string }
 
-// ErrNoKsysCluster: ksysmgr printed no cluster.
+// ErrNoKsysCluster means that ksysmgr printed no cluster.
 var ErrNoKsysCluster = errors.New("no KSYS cluster")
 
 // ParseKsysmgr reads Name, State and Type, with any blanks after the colon.

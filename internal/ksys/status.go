@@ -227,10 +227,9 @@ func (j *judge) managers() Check {
 			c.add(HealthFail, "%s does not answer", n)
 		case !ok || v.Manager == "":
 			c.add(HealthUnknown, "%s unknown", n)
-		case v.Manager == "ST_STABLE":
 		case v.Manager == "ST_RP_RUNNING", v.Manager == "ST_BARRIER", v.Manager == "ST_CBARRIER":
 			c.add(HealthWarn, "%s is %s", n, v.Manager)
-		default:
+		case v.Manager != "ST_STABLE":
 			c.add(HealthFail, "%s is %s", n, v.Manager)
 		}
 	}
@@ -242,9 +241,10 @@ func (j *judge) leaders() Check {
 	unknown := ""
 	for _, n := range j.names {
 		v, ok := j.views[n]
+		if !ok && j.o.Reached {
+			continue // Check C1 reports the missing node.
+		}
 		switch {
-		case !ok && j.o.Reached:
-			// It is not there; C1 says so.
 		case v.Leader == "":
 			unknown = n
 		case j.leader == "":

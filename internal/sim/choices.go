@@ -119,8 +119,10 @@ func (c *choice) forgotten(st executor.Status) string {
 		}
 	}
 	for _, x := range st.Services {
-		switch frozen := x.Flags&api.FlagFrozen != 0; {
-		case x.Name != c.service || frozen:
+		if x.Name != c.service || x.Flags&api.FlagFrozen != 0 {
+			continue
+		}
+		switch {
 		case c.kind == state.SettingFrozen:
 			return x.Name + " is frozen"
 		case (x.State == api.ServiceStarted || x.State == api.ServiceStopped) && st.DisarmedUntil == 0:

@@ -270,6 +270,7 @@ func (h *host) endDaemon(n int) {
 			h.After(w.between(200*time.Millisecond, 5*time.Second), h.startFenced)
 		}
 	case p == nil:
+		return // The remaining faults need a running rgmanager.
 	case n < 78:
 		h.note("rgmanager of %s is killed", h.name)
 		p.kill()

@@ -364,14 +364,14 @@ func (d *fdaemon) Ask(q fenced.Question, answer func(uint32, error)) (cancel fun
 	p := d.h.proc
 	switch q := q.(type) {
 	case fenced.Weight:
-		switch {
-		case len(d.h.w.services) == 0: // a story says what they are worth
-		case p != nil:
+		if len(d.h.w.services) == 0 {
+			break // Without services, the story sets the weights.
+		}
+		if p != nil {
 			late := func(t time.Duration, do func()) { d.After(max(t, d.h.mutedUntil-d.h.w.sim.Now()), do) }
 			return vmsim.Weigh(p.Daemon, q, late, answer)
-		default:
-			d.After(time.Millisecond, func() { answer(0, fenced.ErrNotRunning) })
 		}
+		d.After(time.Millisecond, func() { answer(0, fenced.ErrNotRunning) })
 	case fenced.HandOver:
 		d.After(time.Millisecond, func() {
 			if p == nil || p.dead {
@@ -679,12 +679,10 @@ func (d *fdaemon) hold(n api.FenceNode, o *host, self bool) {
 		if o.power && o.life == old.life && o.vouched != o.life {
 			w.violation("called off", "fenced of %s calls %s off, which runs", d.h.name, o.name)
 		}
-	case !self || !d.wasSelf || old.Instance == 0 || n.State == api.NodeVictim || n.State == api.NodeOff:
-	case old.State == api.NodeMember && f.left[was]:
-		// It left in order.
-	case old.State == api.NodeVictim, old.State == api.NodeMember:
-		// Only by a daemon that was restarted, or had never been relied on, may a
-		// node that was either become something else than off.
+	case self && d.wasSelf && old.Instance != 0 && n.State != api.NodeVictim && n.State != api.NodeOff &&
+		(old.State == api.NodeVictim || old.State == api.NodeMember && !f.left[was]):
+		// A victim, or a member that did not leave cleanly, must end as off. The only exception is a node whose
+		// daemon was restarted or had never been relied on.
 		back := f.newest[n.ID] != old.Instance || !f.relied[was]
 		for _, i := range d.Core().Info().Nodes {
 			if i.ID == n.ID && (i.LastHow != api.HowMember || !back) {

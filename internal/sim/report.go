@@ -109,11 +109,12 @@ func (r *Report) Text(w io.Writer) error {
 	for _, f := range r.Failures {
 		fmt.Fprintf(b, "\nThe simulation itself failed with seed %d, %s\n", f.Seed, f.Text)
 	}
-	switch {
-	case r.Seeds == 0:
-	case len(r.Violations) == 0:
+	if r.Seeds == 0 {
+		return b.Flush()
+	}
+	if len(r.Violations) == 0 {
 		fmt.Fprintln(b, "\nNothing happened that must not happen.")
-	default:
+	} else {
 		fmt.Fprintln(b, "\nThis must never happen, and did:")
 		for _, v := range r.Violations {
 			fmt.Fprintf(b, "  seed %d at %s\n", v.Seed, v.Text)
@@ -146,10 +147,10 @@ func (l Line) String() string {
 }
 
 // Timeline writes what happened in a run that was traced.
-func (x *Result) Timeline(w io.Writer) error {
+func (r *Result) Timeline(w io.Writer) error {
 	b := bufio.NewWriter(w)
-	fmt.Fprintf(b, "seed %d: seconds, node, and what happened; * is the simulation's doing\n", x.Seed)
-	for _, l := range x.Lines {
+	fmt.Fprintf(b, "seed %d: seconds, node, and what happened; * is the simulation's doing\n", r.Seed)
+	for _, l := range r.Lines {
 		fmt.Fprintln(b, l)
 	}
 	return b.Flush()
@@ -158,22 +159,22 @@ func (x *Result) Timeline(w io.Writer) error {
 // SVG draws a traced run: a lane for each node, in it a row for each service
 // that ran there, and behind them when the node was off or frozen. names are
 // those of the nodes.
-func (x *Result) SVG(w io.Writer, names map[cluster.NodeID]string) error {
+func (r *Result) SVG(w io.Writer, names map[cluster.NodeID]string) error {
 	const left, width, row, legend, legendRow = 140, 1200, 16, 8, 14
 	b := bufio.NewWriter(w)
 	var services []string
-	for _, s := range x.Services {
+	for _, s := range r.Services {
 		services = append(services, s.Name)
 	}
 	top := 60 + (len(services)-1)/legend*legendRow
 	lane := row*len(services) + 14
 	ids := slices.Sorted(maps.Keys(names))
 	height := top + lane*len(ids) + 40
-	at := func(d time.Duration) float64 { return left + width*d.Seconds()/max(x.Length, time.Second).Seconds() }
+	at := func(d time.Duration) float64 { return left + width*d.Seconds()/max(r.Length, time.Second).Seconds() }
 	fmt.Fprintf(b, "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%d\" font-family=\"sans-serif\" "+
 		"font-size=\"11\">\n", left+width+20, height)
 	fmt.Fprintf(b, "<rect width=\"100%%\" height=\"100%%\" fill=\"#ffffff\"/>\n"+
-		"<text x=\"10\" y=\"20\" font-size=\"15\">seed %d, %v, %d faults</text>\n", x.Seed, x.Length, x.Faults)
+		"<text x=\"10\" y=\"20\" font-size=\"15\">seed %d, %v, %d faults</text>\n", r.Seed, r.Length, r.Faults)
 	for i, s := range services {
 		dx, dy := left+i%legend*150, 28+i/legend*legendRow
 		fmt.Fprintf(b, "<rect x=\"%d\" y=\"%d\" width=\"10\" height=\"10\" fill=\"%s\"/>"+
@@ -186,7 +187,7 @@ func (x *Result) SVG(w io.Writer, names map[cluster.NodeID]string) error {
 			left, y, width, lane-6, y+lane/2, html.EscapeString(names[id]))
 	}
 	draw := func(background bool) {
-		for _, s := range x.Spans {
+		for _, s := range r.Spans {
 			i := slices.Index(ids, s.Node)
 			k := slices.Index(services, s.What)
 			if i < 0 || (k < 0) != background {
@@ -208,7 +209,7 @@ func (x *Result) SVG(w io.Writer, names map[cluster.NodeID]string) error {
 	}
 	draw(true)
 	draw(false)
-	for _, l := range x.Lines {
+	for _, l := range r.Lines {
 		if !l.Fault {
 			continue
 		}
@@ -224,7 +225,7 @@ func (x *Result) SVG(w io.Writer, names map[cluster.NodeID]string) error {
 			at(l.At), y, fill, l.At.Round(time.Millisecond), html.EscapeString(l.Text))
 	}
 	for i := range 11 {
-		d := x.Length * time.Duration(i) / 10
+		d := r.Length * time.Duration(i) / 10
 		fmt.Fprintf(b, "<text x=\"%.1f\" y=\"%d\" text-anchor=\"middle\" fill=\"#555\">%v</text>\n",
 			at(d), height-16, d.Round(time.Second))
 	}

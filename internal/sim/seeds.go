@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// ErrNothing: a configuration with nothing to simulate.
+// ErrNothing means that a configuration has nothing to simulate.
 var ErrNothing = errors.New("nothing to simulate")
 
 // Check says whether a configuration can be simulated.

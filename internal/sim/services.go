@@ -213,13 +213,14 @@ func (w *world) runAgain(st *executor.Status, limit time.Duration) {
 		if s == nil || !s.autostart {
 			continue
 		}
-		switch {
-		case x.State == api.ServiceFailed:
-		case x.State == api.ServiceStarted && s.node == x.Owner:
-		case x.State == api.ServiceStarted:
-			w.violation("runs again", "%s is called started on %s, but does not run there", x.Name, x.OwnerName)
-		case s.depend != "" && w.notRunning(st, s.depend), !w.room(st, s):
-		default:
+		if x.State == api.ServiceStarted {
+			if s.node != x.Owner {
+				w.violation("runs again", "%s is called started on %s, but does not run there", x.Name, x.OwnerName)
+			}
+			continue
+		}
+		cannotRun := x.State == api.ServiceFailed || s.depend != "" && w.notRunning(st, s.depend) || !w.room(st, s)
+		if !cannotRun {
 			w.violation("runs again", "%s is %s %v after the faults ended", x.Name, x.StateName, limit)
 		}
 	}

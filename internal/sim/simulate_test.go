@@ -92,24 +92,31 @@ func confs() []string {
 		`<cluster name="three" config_version="1"><clusternodes>
 <clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/><clusternode name="c" nodeid="3"/></clusternodes>
 <totem token="3000"/><rm>
-<failoverdomains><failoverdomain name="ab" restricted="1" ordered="1"><failoverdomainnode name="a" priority="1"/><failoverdomainnode name="b" priority="2"/></failoverdomain>
-<failoverdomain name="c" ordered="1" nofailback="1"><failoverdomainnode name="c" priority="1"/><failoverdomainnode name="a" priority="2"/></failoverdomain></failoverdomains>
+<failoverdomains><failoverdomain name="ab" restricted="1" ordered="1"><failoverdomainnode name="a" priority="1"/>
+<failoverdomainnode name="b" priority="2"/></failoverdomain>
+<failoverdomain name="c" ordered="1" nofailback="1"><failoverdomainnode name="c" priority="1"/>
+<failoverdomainnode name="a" priority="2"/></failoverdomain></failoverdomains>
 <service name="web" domain="ab" recovery="relocate"><ip address="10.0.0.1"/><script name="s1" file="/s1"/></service>
-<service name="db" domain="c" max_restarts="2" restart_expire_time="60"><fs name="f" device="/dev/d" mountpoint="/m"><script name="s2" file="/s2" VARIABLE="1"/></fs></service>
+<service name="db" domain="c" max_restarts="2" restart_expire_time="60"><fs name="f" device="/dev/d" mountpoint="/m">
+<script name="s2" file="/s2" VARIABLE="1"/></fs></service>
 <service name="app" depend="service:db"><script name="s3" file="/s3"/></service></rm></cluster>`,
 		// Two nodes, where each side has quorum in its own eyes.
 		`<cluster name="two" config_version="1"><cman two_node="1" expected_votes="1"/><clusternodes>
 <clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes><totem token="3000"/><rm>
-<failoverdomains><failoverdomain name="d" ordered="1"><failoverdomainnode name="a" priority="1"/><failoverdomainnode name="b" priority="2"/></failoverdomain></failoverdomains>
+<failoverdomains><failoverdomain name="d" ordered="1"><failoverdomainnode name="a" priority="1"/>
+<failoverdomainnode name="b" priority="2"/></failoverdomain></failoverdomains>
 <service name="web" domain="d"><ip address="10.0.0.1"/><script name="s1" file="/s1"/></service>
 <service name="db" recovery="restart"><script name="s2" file="/s2" VARIABLE="1"/></service></rm></cluster>`,
 		// Exclusive services, guests, optional parts.
 		`<cluster name="four" config_version="1"><clusternodes>
-<clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/><clusternode name="c" nodeid="3"/><clusternode name="d" nodeid="4"/></clusternodes>
+<clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/><clusternode name="c" nodeid="3"/>
+<clusternode name="d" nodeid="4"/></clusternodes>
 <totem token="3000"/><rm CENTRAL>
-<failoverdomains><failoverdomain name="v" ordered="1"><failoverdomainnode name="b" priority="1"/></failoverdomain></failoverdomains>
+<failoverdomains><failoverdomain name="v" ordered="1"><failoverdomainnode name="b" priority="1"/></failoverdomain>
+</failoverdomains>
 <service name="only" exclusive="1"><script name="s1" file="/s1"/></service>
-<service name="parts" recovery="restart"><script name="s2" file="/s2"/><script name="s3" file="/s3" __independent_subtree="2" VARIABLE="1"/></service>
+<service name="parts" recovery="restart"><script name="s2" file="/s2"/>
+<script name="s3" file="/s3" __independent_subtree="2" VARIABLE="1"/></service>
 <vm name="guest" domain="v" migrate="live"/></rm></cluster>`,
 	}
 }
@@ -175,7 +182,8 @@ func TestRecover(t *testing.T) {
 	t.Parallel()
 	conf := decode(t, `<cluster name="nfs" config_version="1"><cman two_node="1" expected_votes="1"/><clusternodes>
 <clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes><rm>
-<service name="nfs"><nfsserver name="s" path="/srv"><nfsclient name="c" target="*" path="/srv"/></nfsserver></service></rm></cluster>`)
+<service name="nfs"><nfsserver name="s" path="/srv"><nfsclient name="c" target="*" path="/srv"/></nfsserver>
+</service></rm></cluster>`)
 	for seed := range uint64(20) {
 		r := Run(Config{Conf: conf, Rules: resource.Builtin(), Seed: seed, Faults: time.Hour, Every: time.Minute})
 		if wrong := r.wrong(); len(wrong) > 0 {
@@ -200,8 +208,10 @@ func withFences(text string, kind uint64) string {
 			node+`><fence><method name="1">`+device+`</method></fence></clusternode>`, 1)
 	}
 	return strings.Replace(text, "<rm",
-		`<fencedevices><fencedevice name="zvm" agent="fence_zvmip" ipaddr="ZVM1,ZVM2" login="U" passwd="P" agent_limit="90"/>
-<fencedevice name="zvm2" agent="fence_zvm" ipaddr="ZVM3"/><fencedevice name="other" agent="fence_ipmilan" agent_limit="60"/></fencedevices>
+		`<fencedevices><fencedevice name="zvm" agent="fence_zvmip" ipaddr="ZVM1,ZVM2" login="U" passwd="P"
+ agent_limit="90"/>
+<fencedevice name="zvm2" agent="fence_zvm" ipaddr="ZVM3"/>
+<fencedevice name="other" agent="fence_ipmilan" agent_limit="60"/></fencedevices>
 <fence_daemon post_join_delay="3"/><rm`, 1)
 }
 
@@ -387,7 +397,8 @@ func TestRun_Panic(t *testing.T) {
 // TestDisk_LeftOut: it is said why a quorum disk is not played.
 func TestDisk_LeftOut(t *testing.T) {
 	t.Parallel()
-	two := `<cluster name="c" config_version="1">%s<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes>
+	two := `<cluster name="c" config_version="1">%s<clusternodes><clusternode name="a" nodeid="1"/>
+<clusternode name="b" nodeid="2"/></clusternodes>
 <rm><service name="s"><script name="s" file="/s"/></service></rm></cluster>`
 	for _, tc := range []struct{ name, conf, want string }{
 		{"two_node", `<cman two_node="1" expected_votes="1"/><quorumd label="q"/>`,
@@ -431,7 +442,8 @@ func TestRunsAgain(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			conf := decode(t,
-				`<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/><clusternodes><clusternode name="a" nodeid="1"/>
+				`<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/><clusternodes>
+<clusternode name="a" nodeid="1"/>
 <clusternode name="b" nodeid="2"/></clusternodes><rm `+tc.attrs+`>`+tc.rm+`</rm></cluster>`)
 			for seed := range uint64(3) {
 				if r := Run(Config{Conf: conf, Rules: resource.Builtin(), Seed: seed, Faults: 10 * time.Minute,

@@ -338,8 +338,10 @@ func (s *story) services() string {
 			return h.name + " has no working rgmanager"
 		}
 		for _, x := range h.proc.Core().Status().Services {
+			if x.State == api.ServiceFailed {
+				continue
+			}
 			switch {
-			case x.State == api.ServiceFailed:
 			case x.State != api.ServiceStarted:
 				return x.Name + " is " + x.StateName
 			case s.w.service(x.Name).node != x.Owner:
@@ -364,12 +366,13 @@ func (s *story) split() {
 	}
 	for range w.rng.IntN(6) {
 		w.sim.After(w.upTo(20*time.Millisecond), func() {
-			switch d := w.anyHost().fenced; {
-			case s.Disk && (d == nil || s.Race == fencing.RaceQdisk):
-			// the disk decides, and an evicted node may be down
-			case s.Race == fencing.RaceQdisk:
+			d := w.anyHost().fenced
+			if s.Disk && (d == nil || s.Race == fencing.RaceQdisk) {
+				return // The disk decides, and an evicted node may be down.
+			}
+			if s.Race == fencing.RaceQdisk {
 				d.Step(fencing.QuorumDisk{Master: w.anyHost().id})
-			default:
+			} else {
 				d.Step(fencing.Weight{Weight: uint32(w.rng.IntN(3))})
 			}
 		})
@@ -554,7 +557,8 @@ func (s *story) fencedFault(h *host) {
 		d.Step(fencing.Weight{Weight: uint32(w.rng.IntN(4))})
 	case k == 7 && !s.Disk:
 		d.Step(fencing.QuorumDisk{Master: cluster.NodeID(w.rng.IntN(len(w.hosts) + 1))})
-	case k < 8: // rgmanager or qdiskd says it
+	case k < 8:
+		return // The weight comes from rgmanager, and the master from qdiskd.
 	case k == 8 && w.chance(50):
 		w.note("fenced of %s is stopped", h.name)
 		w.fences.left[d.Self()] = true

@@ -154,8 +154,10 @@ func (d *Device) WriteAt(b []byte, offset int64) error {
 func (d *Device) transfer(call func(int, []byte, int64) (int, error), buf []byte, offset int64, short error) error {
 	for done := 0; done < len(buf); {
 		n, err := call(int(d.f.Fd()), buf[done:], offset+int64(done))
+		if errors.Is(err, unix.EINTR) {
+			continue
+		}
 		switch {
-		case errors.Is(err, unix.EINTR):
 		case err != nil:
 			return err
 		case n == 0:

@@ -65,7 +65,7 @@ type Info struct {
 
 // Candidate reports whether the device could hold a shared disk: it can be opened,
 // and no local device is built on it (mkqdisk(8)).
-func (i Info) Candidate() bool { return len(i.Paths) > 0 && i.Holders == 0 && i.RAID == NoRAID }
+func (d Info) Candidate() bool { return len(d.Paths) > 0 && d.Holders == 0 && d.RAID == NoRAID }
 
 // Roots are the folders that Scan reads; tests have their own.
 type Roots struct {

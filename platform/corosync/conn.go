@@ -296,24 +296,23 @@ func decodeHandshake(b []byte) (handshake, error) {
 	if err := r.err("handshake"); err != nil {
 		return h, err
 	}
-	switch syscall.Errno(-code) {
-	case 0:
-	case syscall.EAGAIN:
-		return h, ErrNotReady
-	case syscall.EACCES, syscall.EPERM:
-		return h, ErrNotAllowed
-	case syscall.ENOSYS:
-		return h, ErrNoService
-	default:
-		return h, fmt.Errorf("the daemon answered: %w", syscall.Errno(-code))
+	if code != 0 {
+		switch syscall.Errno(-code) {
+		case syscall.EAGAIN:
+			return h, ErrNotReady
+		case syscall.EACCES, syscall.EPERM:
+			return h, ErrNotAllowed
+		case syscall.ENOSYS:
+			return h, ErrNoService
+		default:
+			return h, fmt.Errorf("the daemon answered: %w", syscall.Errno(-code))
+		}
 	}
-	switch r.i32(24) {
-	case 0:
-	case 1:
-		h.shm = true
-	default:
-		return h, fmt.Errorf("connection type %d: %w", r.i32(24), ErrProtocol)
+	connType := r.i32(24) // 0 is a socket, 1 is shared memory
+	if connType != 0 && connType != 1 {
+		return h, fmt.Errorf("connection type %d: %w", connType, ErrProtocol)
 	}
+	h.shm = connType == 1
 	if h.maxMsg < requestHeader || h.maxMsg > maxRingWords*4 {
 		return h, fmt.Errorf("message size %d: %w", h.maxMsg, ErrProtocol)
 	}
@@ -609,9 +608,11 @@ func (c *Conn) round(
 	if c.dead.Load() || c.ch.dropped() {
 		return ErrLost
 	}
-	switch id := request(parts[0]).id(); c.ch.flow() {
-	case flowOpen:
-	case flowNoMulticast:
+	id, flow := request(parts[0]).id(), c.ch.flow()
+	if flow != flowOpen && flow != flowNoMulticast {
+		return ErrTryAgain
+	}
+	if flow == flowNoMulticast {
 		if c.service == "cpg" && (id == cpgMulticast || id == cpgPartial) {
 			return ErrTryAgain
 		}
@@ -621,8 +622,6 @@ func (c *Conn) round(
 		if c.service != "votequorum" {
 			return errLater
 		}
-	default:
-		return ErrTryAgain
 	}
 	if answer != nil && c.late {
 		// Answers come in the order of their requests: the first one is that of

@@ -374,7 +374,6 @@ func (h *hub) handle(c *client, f head, body []byte) bool {
 			return false
 		}
 		c.put(head{Kind: kindAnswer, ID: f.ID, Error: h.ask(c, f)}, nil)
-	case kindPong:
 	case kindBye:
 		c.bye = true
 		return false
@@ -394,7 +393,7 @@ func (h *hub) handle(c *client, f head, body []byte) bool {
 		}
 		h.drop(killed)
 	default:
-		return false
+		return f.Kind == kindPong // A pong needs no answer; any other kind is a protocol error.
 	}
 	return true
 }

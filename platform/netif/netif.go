@@ -138,10 +138,12 @@ func (n *Net) changed() bool {
 		// wakes its monitor, which costs ten times as much as the look (docs/adr/0017).
 		_, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(n.events.GetFd()),
 			uintptr(unsafe.Pointer(&n.buf[0])), uintptr(len(n.buf)), unix.MSG_DONTWAIT, 0, 0)
+		if errno == unix.EINTR {
+			continue
+		}
 		switch errno {
 		case unix.EAGAIN:
 			return changed
-		case unix.EINTR:
 		case 0, unix.ENOBUFS:
 			changed = true
 		default:

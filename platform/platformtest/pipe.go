@@ -99,7 +99,9 @@ func (p *pipeEnd) Close() error {
 	return nil
 }
 
-func (p *pipeEnd) SetDeadline(t time.Time) error      { return p.change(func() { p.readBy, p.writeBy = t, t }) }
+func (p *pipeEnd) SetDeadline(t time.Time) error {
+	return p.change(func() { p.readBy, p.writeBy = t, t })
+}
 func (p *pipeEnd) SetReadDeadline(t time.Time) error  { return p.change(func() { p.readBy = t }) }
 func (p *pipeEnd) SetWriteDeadline(t time.Time) error { return p.change(func() { p.writeBy = t }) }
 func (p *pipeEnd) LocalAddr() net.Addr                { return &net.UnixAddr{Net: "pipe", Name: "pipe"} }

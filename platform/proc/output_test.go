@@ -17,7 +17,8 @@ import (
 // both outputs, wherever that goes.
 func TestRun_Later(t *testing.T) {
 	t.Parallel()
-	const script = `(until [ -e go ]; do sleep 0.02; done; set -e; echo late; echo late >&2; dd if=/dev/zero bs=1024 count=200; : >alive) &
+	const script = `(until [ -e go ]; do sleep 0.02; done; set -e; echo late; echo late >&2
+dd if=/dev/zero bs=1024 count=200; : >alive) &
 echo early`
 	for _, tc := range []struct {
 		name  string

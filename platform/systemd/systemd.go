@@ -125,9 +125,9 @@ func answer(err error) error {
 		switch strings.TrimPrefix(e.Name, "org.freedesktop.DBus.Error.") {
 		case "NoReply", "Timeout", "TimedOut", "ServiceUnknown", "NameHasNoOwner", "Disconnected", "NoServer",
 			"LimitsExceeded", "NoMemory", "UnknownObject":
-		default:
-			return err
+			return platform.Silent(err)
 		}
+		return err
 	}
 	return platform.Silent(err)
 }

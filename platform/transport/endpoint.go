@@ -150,11 +150,9 @@ func cutScheme(text string) (Endpoint, string, error) {
 	} else if base, ok := strings.CutSuffix(e.Scheme, "6"); ok {
 		e.Scheme, e.Family = base, 6
 	}
-	switch {
-	case !found:
-	case e.Scheme == TCP, e.Scheme == TLS:
-		return e, rest, nil
-	case e.Family == 0 && (e.Scheme == IUCV || e.Scheme == VSock || e.Scheme == Unix):
+	isIP := e.Scheme == TCP || e.Scheme == TLS
+	isLocal := e.Scheme == IUCV || e.Scheme == VSock || e.Scheme == Unix
+	if found && (isIP || isLocal && e.Family == 0) {
 		return e, rest, nil
 	}
 	return Endpoint{}, "", e.fault(text, errors.New("the scheme is none of tcp, tls, iucv, vsock and unix"))

@@ -291,11 +291,14 @@ func (w *Watcher) run() {
 			_ = w.readMounts() // told to all if it fails
 		}
 		for _, ev := range events[:max(n, 0)] {
-			switch key, isProcess := w.procs[ev.Fd]; {
-			case isProcess && over(ev.Fd):
-				w.add(key)
-				w.endProcess(ev.Fd)
-			case isProcess: // the number was another process's a moment ago
+			key, isProcess := w.procs[ev.Fd]
+			switch {
+			case isProcess:
+				// The descriptor may have belonged to another process a moment ago, so ask again.
+				if over(ev.Fd) {
+					w.add(key)
+					w.endProcess(ev.Fd)
+				}
 			case int(ev.Fd) == w.net:
 				w.readNet(buf)
 			case int(ev.Fd) == w.mounts:

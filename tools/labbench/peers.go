@@ -82,7 +82,8 @@ func conf(services, race string, t totem) string {
   <clusternodes>
 %s  </clusternodes>
   <fencedevices>
-    <fencedevice name="zvm" agent="fence_zvmip" ipaddr="%s" ipport="%s" disable_ssl="1" login="CMANAGER" passwd="SECRET"/>
+    <fencedevice name="zvm" agent="fence_zvmip" ipaddr="%s" ipport="%s" disable_ssl="1"
+                 login="CMANAGER" passwd="SECRET"/>
   </fencedevices>
   <fence_daemon post_join_delay="60"%s/>
   <rm>
@@ -420,11 +421,13 @@ func cib(resources string) string {
 		zvmPort + `"/>
 <nvpair id="zvm-user" name="username" value="CMANAGER"/><nvpair id="zvm-pw" name="password" value="SECRET"/>
 <nvpair id="zvm-ssl" name="disable_ssl" value="1"/>
-<nvpair id="zvm-map" name="pcmk_host_map" value="n1:N1;n2:N2"/><nvpair id="zvm-check" name="pcmk_host_check" value="static-list"/>
+<nvpair id="zvm-map" name="pcmk_host_map" value="n1:N1;n2:N2"/>
+<nvpair id="zvm-check" name="pcmk_host_check" value="static-list"/>
 </instance_attributes></primitive>
 ` + resources + `</resources>
 <constraints/>
-<rsc_defaults><meta_attributes id="defaults"><nvpair id="d-sticky" name="resource-stickiness" value="100"/></meta_attributes></rsc_defaults>
+<rsc_defaults><meta_attributes id="defaults"><nvpair id="d-sticky" name="resource-stickiness" value="100"/>
+</meta_attributes></rsc_defaults>
 </configuration><status/></cib>
 `
 }
@@ -438,7 +441,8 @@ func ipPrimitive(id, addr string, seconds int) string {
 `, id, addr, bits[1:], seconds)
 }
 
-const nginxPrimitive = `<primitive id="nginx" class="ocf" provider="heartbeat" type="nginx"><instance_attributes id="nginx-a">
+const nginxPrimitive = `<primitive id="nginx" class="ocf" provider="heartbeat" type="nginx">
+<instance_attributes id="nginx-a">
 <nvpair id="nginx-conf" name="configfile" value="/etc/nginx/nginx.conf"/>
 </instance_attributes><operations><op id="nginx-monitor" name="monitor" interval="10s"/></operations></primitive>
 `

@@ -219,7 +219,8 @@ error_log /var/log/nginx/error.log;
 events {}
 http {
   access_log off;
-  client_body_temp_path /run/nginx-1; proxy_temp_path /run/nginx-2; fastcgi_temp_path /run/nginx-3; uwsgi_temp_path /run/nginx-4; scgi_temp_path /run/nginx-5;
+  client_body_temp_path /run/nginx-1; proxy_temp_path /run/nginx-2; fastcgi_temp_path /run/nginx-3;
+  uwsgi_temp_path /run/nginx-4; scgi_temp_path /run/nginx-5;
   server { listen 80; location / { return 200 "%s\n"; } }
 }
 `

@@ -291,7 +291,8 @@ func (c *campaign) play(r *round, name string) bool {
 const (
 	sizes = `for u in corosync haobox-fenced haobox-rgmanager haobox-qdiskd haobox-agents; do
 		p=$(systemctl show -P MainPID $u); [ $p = 0 ] ||
-		echo $u age $(ps -o etimes= -p $p) fds $(ls /proc/$p/fd | wc -l) $(grep -E '^(VmRSS|RssAnon|Threads)' /proc/$p/status)
+		echo $u age $(ps -o etimes= -p $p) fds $(ls /proc/$p/fd | wc -l) \
+			$(grep -E '^(VmRSS|RssAnon|Threads)' /proc/$p/status)
 	done`
 	goroutines = `for u in haobox-agents haobox-fenced haobox-rgmanager; do
 		systemctl kill --kill-whom=main -s QUIT $u; sleep 2

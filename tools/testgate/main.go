@@ -235,7 +235,8 @@ func (p progress) Err(line string) error {
 // test that never ended has failed.
 func read(w io.Writer, stage string, stream io.Reader) (results []result, err error) {
 	p := progress{testjson.NewEventFormatter(w, "standard-quiet", testjson.FormatOptions{}), w, map[string]bool{}}
-	all, err := testjson.ScanTestOutput(testjson.ScanConfig{Stdout: stream, Handler: p, IgnoreNonJSONOutputLines: true})
+	all, err := testjson.ScanTestOutput(
+		testjson.ScanConfig{Stdout: stream, Handler: p, IgnoreNonJSONOutputLines: true})
 	testjson.PrintSummary(w, all, testjson.SummarizeFailed|testjson.SummarizeErrors|testjson.SummarizeOutput)
 	resultOf := func(action string, t testjson.TestCase) result {
 		return result{Stage: stage, Package: t.Package, Test: t.Test.Name(), Action: action}

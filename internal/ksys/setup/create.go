@@ -381,16 +381,16 @@ func (r *creator) build() int {
 	// The query decides whether step 3 is needed; its text is shown at its
 	// place in the paper's order.
 	known := r.query(clmgr, "query", "cluster")
-	switch {
-	case strings.Contains(known.Text(), "no cluster is defined"):
-	case known.OK():
+	if !strings.Contains(known.Text(), "no cluster is defined") {
+		if !known.OK() {
+			r.tell("cannot determine whether a cluster exists: clmgr query cluster: " + ksys.FirstLine(known.Text()))
+			return ExitUndecided
+		}
 		r.exists = true
-		if code := r.adopt(known); code != ExitOK {
+		code := r.adopt(known)
+		if code != ExitOK {
 			return code
 		}
-	default:
-		r.tell("cannot determine whether a cluster exists: clmgr query cluster: " + ksys.FirstLine(known.Text()))
-		return ExitUndecided
 	}
 	if !r.do(2, "add nodes to "+rhostsFile, r.rhosts) || !r.do(3, "restart clcomd", r.clcomd) {
 		return ExitStep

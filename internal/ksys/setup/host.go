@@ -190,23 +190,23 @@ func (s *sequence) until(limit, pause time.Duration, cond func() bool) bool {
 }
 
 // still says now and then that a long command runs.
-func (h *sequence) still(limit time.Duration, argv []string) (stop func()) {
-	if h.Progress != "plain" || limit <= queryLimit {
+func (s *sequence) still(limit time.Duration, argv []string) (stop func()) {
+	if s.Progress != "plain" || limit <= queryLimit {
 		return func() {}
 	}
-	ctx, cancel := context.WithCancel(h.ctx)
+	ctx, cancel := context.WithCancel(s.ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for began := h.Env.Clock.Now(); ; {
-			due, release := h.Env.Clock.After(stillEvery)
+		for began := s.Env.Clock.Now(); ; {
+			due, release := s.Env.Clock.After(stillEvery)
 			select {
 			case <-due:
 			case <-ctx.Done():
 				release()
 				return
 			}
-			h.tell(fmt.Sprintf("        %s: still running (%.0fs)",
-				strings.Join(argv[:min(3, len(argv))], " "), h.Env.Clock.Now().Sub(began).Seconds()))
+			s.tell(fmt.Sprintf("        %s: still running (%.0fs)",
+				strings.Join(argv[:min(3, len(argv))], " "), s.Env.Clock.Now().Sub(began).Seconds()))
 		}
 	})
 	return func() { cancel(); wg.Wait() }
@@ -328,8 +328,10 @@ func (s *sequence) failed(title string, err error) {
 
 func (s *sequence) report(name, result string) {
 	took := s.Env.Clock.Now().Sub(s.began)
+	if s.o.DryRun {
+		return
+	}
 	switch {
-	case s.o.DryRun:
 	case s.Progress == "json":
 		line, err := json.Marshal(struct {
 			Step    int     `json:"step"`

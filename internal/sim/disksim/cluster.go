@@ -229,6 +229,7 @@ func (c *Cluster) Fault(m *Member) {
 		c.Trace("%s clock jumps by %d s", m.Name, by)
 		m.Clock.Jump(by)
 	case d == nil || !m.Host.Executes():
+		return // The remaining faults need a running daemon.
 	case k == 10:
 		m.Kill(last)
 	case k == 11:

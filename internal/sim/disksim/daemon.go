@@ -65,15 +65,16 @@ func (d *Daemon) Master() int { return d.master }
 // run does something in the daemon now, or when it is no longer stopped, and looks
 // whether the rules hold.
 func (d *Daemon) run(do func()) {
-	switch {
-	case !d.life.Alive():
-	case d.stopped:
-		d.backlog = append(d.backlog, do)
-	default:
-		d.look()
-		do()
-		d.m.c.Check()
+	if !d.life.Alive() {
+		return
 	}
+	if d.stopped {
+		d.backlog = append(d.backlog, do)
+		return
+	}
+	d.look()
+	do()
+	d.m.c.Check()
 }
 
 // Tell delivers an event to the daemon, or queues it while the daemon is paused.

@@ -155,13 +155,14 @@ func (n *Node) Woke() bool { return n.thawed != 0 && n.w.Sim.Now() <= n.thawed+R
 func (n *Node) After(d time.Duration, do func()) {
 	life := n.life
 	n.w.Sim.After(d, func() {
-		switch {
-		case n.life != life:
-		case n.w.Sim.Frozen(n.ID):
-			n.backlog = append(n.backlog, do)
-		default:
-			do()
+		if n.life != life {
+			return
 		}
+		if n.w.Sim.Frozen(n.ID) {
+			n.backlog = append(n.backlog, do)
+			return
+		}
+		do()
 	})
 }
 

@@ -72,7 +72,8 @@ systems:
     namelist: |
       :nick.NODES
       :list.CNODE1 CNODE2
-    delays: {logoff: 2s, logoff_spread: 1s, logon: 0s, answer: 5ms, answer_spread: 1ms, relocation: 4s, signal: 1m, max_force: 1h, logon_spread: 3s}
+    delays: {logoff: 2s, logoff_spread: 1s, logon: 0s, answer: 5ms, answer_spread: 1ms, ` +
+		`relocation: 4s, signal: 1m, max_force: 1h, logon_spread: 3s}
     switches: {strict_case: yes, errors: bare, elsewhere_activate: 45}
     directory_manager: {down: true, deny: X1}
     security_manager: {deny: [X2, X3]}

@@ -20,13 +20,14 @@ func Weigh(
 	canceled := false
 	end := g.AwaitWeight(known, func(n int, err error) {
 		after(time.Millisecond, func() {
-			switch {
-			case canceled:
-			case err != nil:
-				answer(0, fenced.ErrNotRunning)
-			default:
-				answer(uint32(n), nil)
+			if canceled {
+				return
 			}
+			if err != nil {
+				answer(0, fenced.ErrNotRunning)
+				return
+			}
+			answer(uint32(n), nil)
 		})
 	})
 	return func() { canceled = true; end() }

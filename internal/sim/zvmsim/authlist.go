@@ -171,8 +171,10 @@ func ParseNameList(text []byte, comments bool) ([]List, []LineFault) {
 				}
 			}
 			value = upper(value)
+			if value == "" {
+				continue
+			}
 			switch {
-			case value == "":
 			case inNick && current == nil:
 				add(i+1, value)
 			case inNick:

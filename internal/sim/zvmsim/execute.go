@@ -399,8 +399,10 @@ func (c *Core) relocations(j *job) answer {
 func (c *Core) operation(j *job) answer {
 	id := binary.BigEndian.Uint32(j.req.Params)
 	for _, o := range c.ops {
+		if o.id != id {
+			continue
+		}
 		switch {
-		case o.id != id:
 		case !o.done:
 			return answer{reason: 104}
 		case o.failed:

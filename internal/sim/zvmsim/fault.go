@@ -366,8 +366,10 @@ func (p *faultParser) applyDo() {
 }
 
 func (p *faultParser) applyExecute() {
+	if p.execute == "" {
+		return
+	}
 	switch p.execute {
-	case "":
 	case "yes":
 		p.f.Execute = ExecuteYes
 	case "no":

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
 func TestParseFault(t *testing.T) {
@@ -110,7 +112,7 @@ func TestValidate_SaysAllThatIsWrong(t *testing.T) {
 			Guests: []Guest{{Name: "TOOLONGNAME"}, {Name: "CNODE1", Member: "B"}, {Name: "cnode1"}},
 			Users: []User{{Name: ""},
 				{Name: "U",
-					Password: "0123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789"}},
+					Password: smapi.Secret(strings.Repeat("0123456789", 22))}},
 			Delays: Delays{Logoff: -1}},
 		{Name: "one"},
 	}}

@@ -36,13 +36,14 @@ func Scenarios(t *testing.T, play func(t *testing.T, text string) string) {
 func Lines(text string, out io.Writer, do func(words []string)) {
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
-		switch {
-		case line == "":
-		case line[0] == '#':
-			fmt.Fprintln(out, line)
-		default:
-			fmt.Fprintln(out, ">", line)
-			do(strings.Fields(line))
+		if line == "" {
+			continue
 		}
+		if line[0] == '#' {
+			fmt.Fprintln(out, line)
+			continue
+		}
+		fmt.Fprintln(out, ">", line)
+		do(strings.Fields(line))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -45,11 +46,10 @@ func (p *parser) source(text []byte) error {
 		return p.fail(-1, ErrEncoding, "found UTF-16; allowed: UTF-8, US-ASCII, ISO-8859-1")
 	}
 	s, p.doc.bom = strings.CutPrefix(s, byteOrderMark)
-	switch enc := declaredEncoding(s); strings.ToLower(enc) {
-	case "", "utf-8", "utf8", "us-ascii", "ascii":
-	case "iso-8859-1", "iso8859-1", "latin1", "latin-1":
+	enc := declaredEncoding(s)
+	if slices.Contains([]string{"iso-8859-1", "iso8859-1", "latin1", "latin-1"}, strings.ToLower(enc)) {
 		s, p.doc.encoding = decodeLatin1(s), enc
-	default:
+	} else if !slices.Contains([]string{"", "utf-8", "utf8", "us-ascii", "ascii"}, strings.ToLower(enc)) {
 		return p.fail(-1, ErrEncoding, fmt.Sprintf("found %q; allowed: UTF-8, US-ASCII, ISO-8859-1", enc))
 	}
 	p.doc.src = s
