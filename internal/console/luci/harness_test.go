@@ -304,7 +304,10 @@ type browser struct {
 }
 
 func (c *console) browser() *browser {
-	way := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	// With the default curves, each handshake would make keys that the server does not take, and begin again.
+	way := &http.Transport{
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.CurveP256}},
+	}
 	c.t.Cleanup(way.CloseIdleConnections)
 	return &browser{
 		t: c.t, at: must(url.Parse(c.url)), client: &http.Client{Jar: must(cookiejar.New(nil)), Transport: way},

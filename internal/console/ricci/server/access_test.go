@@ -273,9 +273,10 @@ func (d *door) dial(from string) net.Conn {
 	return ours
 }
 
-// as returns the TLS of a client that shows cert, whatever the server asks for.
+// as returns the TLS of a client that shows cert, whatever the server asks for. P-256 is written in assembly,
+// which the race detector does not slow down.
 func as(cert tls.Certificate) *tls.Config {
-	return &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519},
+	return &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.CurveP256},
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil }}
 }
 
@@ -329,6 +330,7 @@ func TestAccess(t *testing.T) {
 					continue // The client cannot send them.
 				}
 				t.Run(client.name+"/password "+password.name+"/invitation "+invitation.name, func(t *testing.T) {
+					t.Parallel()
 					synctest.Test(t, func(t *testing.T) {
 						newDoor(t).visit(client.cert, client.is, password, invitation)
 					})
