@@ -32,7 +32,7 @@ var listeners = []struct{ file, what, fuzz, strangers string }{
 	{"internal/daemon/unconfined.go", "haobox agents", "FuzzUnconfinedSocket", "FuzzUnconfinedSocket"},
 	{"internal/cluster/rollout/peers.go", "the UDP port for cluster.conf", "FuzzPeersPort", "TestPeers_Strangers"},
 	{"internal/fencing/fenced/machine/oldsock.go", "fenced's abstract sockets", "FuzzOldSockets", "TestOwnerOnly_Strangers"},
-	{"applets/smapid/network.go", "smapid's endpoints", "FuzzEndpoints", "TestEndpoint_Strangers"},
+	{"internal/sim/smapid/network.go", "smapid's endpoints", "FuzzEndpoints", "TestEndpoint_Strangers"},
 	{"applets/smapid/applet.go", "smapid's control socket", "FuzzEndpoints", "TestTransport_Unix"},
 	{"platform/localbus/hub.go", "the embedded engine's hub", "FuzzHub", "FuzzHub"},
 }
