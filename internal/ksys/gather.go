@@ -91,14 +91,14 @@ func (g *Gatherer) askCluster(ctx context.Context, o *Observation) bool {
 
 // nodeQuestions are what each node is asked.
 var nodeQuestions = []nodeQuestion{
-	{[]string{"lssrc", "-ls", "clstrmgrES"}, takeManager},
-	{[]string{"lssrc", "-ls", "IBM.ConfigRM"}, takeLeader},
-	{[]string{"lssrc", "-s", DaemonName}, takeDaemon},
+	{[]string{"lssrc", "-ls", "clstrmgrES"}, parseManagerInto},
+	{[]string{"lssrc", "-ls", "IBM.ConfigRM"}, parseLeaderInto},
+	{[]string{"lssrc", "-s", DaemonName}, parseDaemonInto},
 }
 
 type nodeQuestion struct {
-	argv []string
-	take func(v *NodeView, text string)
+	argv  []string
+	parse func(v *NodeView, text string)
 }
 
 // askAllNodes asks all nodes through clcmd, and sets o.Reached if that works.
@@ -110,7 +110,7 @@ func (g *Gatherer) askAllNodes(ctx context.Context, o *Observation) {
 		}
 		for _, n := range ParseClcmd(out.Stdout) {
 			o.Reached = true
-			q.take(viewOf(o, n.Node), n.Text)
+			q.parse(viewOf(o, n.Node), n.Text)
 		}
 	}
 }
@@ -119,17 +119,17 @@ func (g *Gatherer) askAllNodes(ctx context.Context, o *Observation) {
 func (g *Gatherer) askThisNode(ctx context.Context, v *NodeView) {
 	for _, q := range nodeQuestions {
 		if out, err := g.ask(ctx, q.argv...); err == nil {
-			q.take(v, out.Text())
+			q.parse(v, out.Text())
 		}
 	}
 }
 
-func takeManager(v *NodeView, text string) { v.Manager = ClusterManagerState(text) }
+func parseManagerInto(v *NodeView, text string) { v.Manager = ClusterManagerState(text) }
 
-func takeLeader(v *NodeView, text string) {
+func parseLeaderInto(v *NodeView, text string) {
 	if name, _, err := ParseLeader(text); err == nil {
 		v.Leader = name
 	}
 }
 
-func takeDaemon(v *NodeView, text string) { v.Daemon = ParseDaemon(text) }
+func parseDaemonInto(v *NodeView, text string) { v.Daemon = ParseDaemon(text) }

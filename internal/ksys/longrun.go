@@ -28,30 +28,30 @@ func (s *Script) longrun(ctx context.Context) error {
 	s.budget = LongrunBudget
 	s.remove(FlagFile)
 	if by, busy := s.restarting(); busy {
-		return &ending{code: ExitOK, verdict: "SKIP", text: "restart-in-progress by=" + by + " node=" + s.Node()}
+		return &exitError{code: ExitOK, verdict: "SKIP", text: "restart-in-progress by=" + by + " node=" + s.Node()}
 	}
 
 	for tries := 0; ; tries++ {
 		d := s.Commands.Daemon(ctx, s.limit(QueryLimit))
 		s.leader = s.Commands.Leader(ctx, s.limit(QueryLimit), s.Self)
-		s.about = func() string {
+		s.linePrefix = func() string {
 			return fmt.Sprintf("node=%s leader=%s vmr=%s", s.Node(), s.leader, d.State)
 		}
 		switch {
 		case s.leader.Where == LeaderRemote:
-			return s.monitored(LongrunNotLeader, "FAIL", 0)
+			return s.finishMonitor(LongrunNotLeader, "FAIL", 0)
 		case d.State == DaemonDown, d.State == DaemonStopping, d.State == DaemonAbsent:
-			return s.monitored(LongrunNotActive, "FAIL", 0)
+			return s.finishMonitor(LongrunNotActive, "FAIL", 0)
 		case s.leader.Where == LeaderLocal && d.State == DaemonActive:
 			if err := s.probe(ctx); err != nil {
 				s.fault("deep probe: " + err.Error())
-				return s.monitored(LongrunProbe, "FAIL", 0)
+				return s.finishMonitor(LongrunProbe, "FAIL", 0)
 			}
-			return s.monitored(ExitOK, "OK", 0)
+			return s.finishMonitor(ExitOK, "OK", 0)
 		}
 		// A command that is not installed does not appear within seconds.
-		if d.Missing && s.leader.Missing || tries == longrunRetries || s.left() <= longrunReserve {
-			return s.unknown(d)
+		if d.Missing && s.leader.Missing || tries == longrunRetries || s.timeLeft() <= longrunReserve {
+			return s.finishUnknown(d)
 		}
 		if err := s.sleep(ctx, longrunRetry); err != nil {
 			return err
@@ -62,7 +62,7 @@ func (s *Script) longrun(ctx context.Context) error {
 // probe asks the daemon itself, if that is configured.
 func (s *Script) probe(ctx context.Context) (err error) {
 	for range probes {
-		if !s.Config.DeepProbe || s.left() <= 0 {
+		if !s.Config.DeepProbe || s.timeLeft() <= 0 {
 			return err
 		}
 		err = s.Commands.DaemonAnswers(ctx, s.limit(QueryLimit))
@@ -73,24 +73,24 @@ func (s *Script) probe(ctx context.Context) (err error) {
 	return err
 }
 
-// unknown ends a call that proved nothing: the first ones in a row are
+// finishUnknown ends a call that proved nothing: the first ones in a row are
 // forgiven.
-func (s *Script) unknown(d Daemon) error {
+func (s *Script) finishUnknown(d Daemon) error {
 	count := s.counter().Unknown + 1
 	if count <= s.Config.UnknownTolerance {
 		s.warn("state unknown, tolerated")
-		return s.monitored(ExitOK, "WARN", count)
+		return s.finishMonitor(ExitOK, "WARN", count)
 	}
 	s.crit("group leader " + s.leader.String() + ", " + DaemonName + " " + d.State.String())
 	if d.Missing {
-		return s.monitored(ExitMissing, "FAIL", count)
+		return s.finishMonitor(ExitMissing, "FAIL", count)
 	}
-	return s.monitored(LongrunUnknown, "FAIL", count)
+	return s.finishMonitor(LongrunUnknown, "FAIL", count)
 }
 
-// monitored ends a call of the monitor; unknown is how many in a row proved
+// finishMonitor ends a call of the monitor; unknown is how many in a row proved
 // nothing. A success like the one before is logged once an hour.
-func (s *Script) monitored(code int, verdict string, unknown int) error {
+func (s *Script) finishMonitor(code int, verdict string, unknown int) error {
 	before, now := s.counter(), s.now()
 	since := now.Sub(before.Logged)
 	quiet := code == ExitOK && before.Verdict == verdict && since >= 0 && since < logEvery
@@ -100,7 +100,7 @@ func (s *Script) monitored(code int, verdict string, unknown int) error {
 	}
 	// A call that is like the one before need not wait for the disk.
 	if after != before {
-		s.note(s.Store.Replace(CounterFile, after.Encode()))
+		s.logError(s.Store.Replace(CounterFile, after.Encode()))
 	}
-	return &ending{code: code, verdict: verdict, text: s.about(), quiet: quiet}
+	return &exitError{code: code, verdict: verdict, text: s.linePrefix(), quiet: quiet}
 }

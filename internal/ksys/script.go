@@ -51,12 +51,12 @@ type Script struct {
 	// Log takes one line for the log; it never fails.
 	Log func(level slog.Level, text string)
 
-	began   time.Time
-	budget  time.Duration
-	leader  Leader // the last look
-	release func() // drops the lock
-	// about begins the script's line.
-	about func() string
+	startedAt time.Time
+	budget    time.Duration
+	leader    Leader // the last look
+	release   func() // drops the lock
+	// linePrefix begins the script's line.
+	linePrefix func() string
 	// interrupted is asked after each wait; an error ends the script.
 	interrupted func() error
 }
@@ -89,7 +89,7 @@ func NewScript(env platform.Env, m Machine, name string, settings ...string) *Sc
 	s.Store, err = m.OpenStore(env.FS.Path(config.StateDir))
 	if err != nil {
 		// The script goes on as far as it can without.
-		s.Store = unusable{errors.New(err.Error())}
+		s.Store = unusableStore{errors.New(err.Error())}
 		s.fault(err.Error())
 		if isUnsafe(err) {
 			fmt.Fprintf(env.Stderr, "%s: %v\n", name, err)
@@ -129,8 +129,8 @@ func (s *Script) fault(text string)  { s.Log(slog.LevelError, text) }
 func (s *Script) warn(text string)   { s.Log(slog.LevelWarn, text) }
 func (s *Script) inform(text string) { s.Log(slog.LevelInfo, text) }
 
-// note logs an error that does not matter for the result.
-func (s *Script) note(err error) {
+// logError logs an error that does not matter for the result.
+func (s *Script) logError(err error) {
 	if err != nil {
 		s.warn(err.Error())
 	}
@@ -146,11 +146,11 @@ func (s *Script) Node() string {
 
 func (s *Script) now() time.Time { return s.Env.Clock.Now() }
 
-// left is what is left of the script's budget.
-func (s *Script) left() time.Duration { return s.budget - s.now().Sub(s.began) }
+// timeLeft is what is left of the script's budget.
+func (s *Script) timeLeft() time.Duration { return s.budget - s.now().Sub(s.startedAt) }
 
 // limit is the limit of a command: d, or what is left.
-func (s *Script) limit(d time.Duration) time.Duration { return max(min(d, s.left()), time.Second) }
+func (s *Script) limit(d time.Duration) time.Duration { return max(min(d, s.timeLeft()), time.Second) }
 
 // sleep waits. An error ends the script: somebody asked for that, its time is
 // used up, or a signal came.
@@ -161,8 +161,8 @@ func (s *Script) sleep(ctx context.Context, d time.Duration) error {
 	return s.interrupted()
 }
 
-// ending is the error that ends a script: its exit status and its line.
-type ending struct {
+// exitError is the error that ends a script: its exit status and its line.
+type exitError struct {
 	code          int
 	verdict, text string
 	// flag is what becomes of a flag file that exists; "" leaves it.
@@ -171,20 +171,20 @@ type ending struct {
 	quiet bool
 }
 
-func (e *ending) Error() string { return e.verdict + " " + e.text }
+func (e *exitError) Error() string { return e.verdict + " " + e.text }
 
 // end ends the script with a line about this node.
-func (s *Script) end(e ending) error {
-	e.text = s.about() + " " + e.text
+func (s *Script) end(e exitError) error {
+	e.text = s.linePrefix() + " " + e.text
 	return &e
 }
 
-func (s *Script) succeed(text string) error {
-	return s.end(ending{code: ExitOK, verdict: "OK", text: text})
+func (s *Script) exitOK(text string) error {
+	return s.end(exitError{code: ExitOK, verdict: "OK", text: text})
 }
 
-func (s *Script) fail(code int, text string) error {
-	return s.end(ending{code: code, verdict: "FAIL", text: text, flag: FlagFailed})
+func (s *Script) exitFailed(code int, text string) error {
+	return s.end(exitError{code: code, verdict: "FAIL", text: text, flag: FlagFailed})
 }
 
 // Exit statuses for a signal, as a shell reports them.
@@ -198,12 +198,12 @@ const (
 // run runs a script, prints its line and returns its exit status. When ctx is
 // done the script ends at its next wait with the status of the signal.
 func (s *Script) run(ctx context.Context, script func(ctx context.Context) error) int {
-	s.began = s.now()
-	s.about = func() string { return "node=" + s.Node() }
+	s.startedAt = s.now()
+	s.linePrefix = func() string { return "node=" + s.Node() }
 	s.interrupted = func() error { return nil }
 	defer s.unlock()
 	err := script(ctx)
-	var end *ending
+	var end *exitError
 	switch {
 	case ctx.Err() != nil:
 		return signalStatus(ctx)

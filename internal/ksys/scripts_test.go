@@ -54,7 +54,7 @@ func TestStartup_Table(t *testing.T) {
 			StartupReplaced, StartupReplaced, FlagRequested},
 		{"unsafe", func(g *rig) { g.mem.unsafe[FlagFile] = true }, StartupReplaced, StartupReplaced, FlagRequested},
 		{"disk full", func(g *rig) { g.mem.full = true }, ExitStateDir, ExitStateDir, ""},
-		{"no state folder", func(g *rig) { g.Store = unusable{errFull} }, ExitStateDir, ExitStateDir, ""},
+		{"no state folder", func(g *rig) { g.Store = unusableStore{errFull} }, ExitStateDir, ExitStateDir, ""},
 	} {
 		for _, policy := range []Policy{PolicyPaper, PolicyStrict} {
 			t.Run(tc.name+"/"+string(policy), func(t *testing.T) {
@@ -213,7 +213,8 @@ func TestStart_Sequences(t *testing.T) {
 					t.Errorf("waited %v", g.took())
 				}
 			}},
-		{"state folder unusable", func(g *rig) { g.Store = unusable{errFull} }, ExitStateDir, "", FlagRequested, nil},
+		{"state folder unusable", func(g *rig) { g.Store = unusableStore{errFull} }, ExitStateDir, "",
+			FlagRequested, nil},
 		{"stop during start", func(g *rig) {
 			g.sys.onCall = func(c string) {
 				if c == "stop" {
@@ -297,7 +298,7 @@ func TestStop_Sequences(t *testing.T) {
 				}
 			}
 		}, ExitOK, "status stop status status"},
-		{"state folder unusable: the work goes on", func(g *rig) { g.Store = unusable{errFull} }, ExitOK,
+		{"state folder unusable: the work goes on", func(g *rig) { g.Store = unusableStore{errFull} }, ExitOK,
 			"status stop status status"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -433,7 +434,7 @@ func TestLongrun_LockAndProbe(t *testing.T) {
 			ExitOK, "OK"},
 		{"probe hangs twice", func(g *rig) { g.Config.DeepProbe = true; g.sys.probes = []error{slow, slow} },
 			LongrunProbe, "FAIL"},
-		{"no state folder", func(g *rig) { g.Store = unusable{errFull} }, ExitOK, "OK"},
+		{"no state folder", func(g *rig) { g.Store = unusableStore{errFull} }, ExitOK, "OK"},
 		{"disk full", func(g *rig) { g.mem.full = true }, ExitOK, "OK"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

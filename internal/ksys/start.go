@@ -11,16 +11,16 @@ import (
 // The start script's own limits; together with a stop's 40 s they stay below
 // StartBudget, and that below the stabilization interval of 120 s. Our choice.
 const (
-	startLockWait  = 5 * time.Second
-	leaderRetry    = 2 * time.Second
-	leaderPatience = 15 * time.Second
-	activeWait     = 33 * time.Second
-	activeStable   = 3 * time.Second
-	activeGrace    = 3 * time.Second
-	standbyWait    = 20 * time.Second
-	maxStarts      = 2
-	// recheckPatience is for the last look at the leader.
-	recheckPatience = 8 * time.Second
+	startLockWait = 5 * time.Second
+	leaderRetry   = 2 * time.Second
+	leaderTimeout = 15 * time.Second
+	activeWait    = 33 * time.Second
+	activeStable  = 3 * time.Second
+	activeGrace   = 3 * time.Second
+	standbyWait   = 20 * time.Second
+	maxStarts     = 2
+	// recheckTimeout is for the last look at the leader.
+	recheckTimeout = 8 * time.Second
 )
 
 // Start is startksys, the start script. On the group leader it restarts the
@@ -30,7 +30,7 @@ const (
 func (s *Script) Start(ctx context.Context) int { return s.run(ctx, s.start) }
 
 func (s *Script) start(ctx context.Context) error {
-	s.about = func() string { return "node=" + s.Node() + " leader=" + s.leader.String() }
+	s.linePrefix = func() string { return "node=" + s.Node() + " leader=" + s.leader.String() }
 	s.interrupted = s.startInterrupted
 	s.budget = StartBudget
 	if err := s.lock(ctx, startLockWait); err != nil {
@@ -43,12 +43,12 @@ func (s *Script) start(ctx context.Context) error {
 	switch {
 	case s.leader.Where == LeaderRemote:
 		s.inform("not the group leader, " + s.leader.Name + " is: the group moves on")
-		return s.standBy(ctx, ending{code: StartNotLeader, verdict: "NOT-LEADER", flag: FlagRejected})
+		return s.standBy(ctx, exitError{code: StartNotLeader, verdict: "NOT-LEADER", flag: FlagRejected})
 	case s.leader.Where == LeaderUnknown && s.Config.AssumeLocal:
 		s.crit("group leader " + s.leader.String() + ": going on as the leader, as configured")
 	case s.leader.Where == LeaderUnknown:
 		s.crit("group leader " + s.leader.String())
-		return s.standBy(ctx, ending{code: StartLeaderUnknown, verdict: "FAIL", flag: FlagFailed})
+		return s.standBy(ctx, exitError{code: StartLeaderUnknown, verdict: "FAIL", flag: FlagFailed})
 	}
 
 	before, err := s.knownDaemon(ctx)
@@ -60,9 +60,9 @@ func (s *Script) start(ctx context.Context) error {
 		after, err = s.stopDaemon(ctx, before, 0)
 		switch {
 		case errors.Is(err, errNoStopsrc):
-			return s.fail(ExitMissing, err.Error())
+			return s.exitFailed(ExitMissing, err.Error())
 		case errors.Is(err, errStuck):
-			return s.fail(StartNotActive, "vmr="+after.State.String()+" after stopsrc -c")
+			return s.exitFailed(StartNotActive, "vmr="+after.State.String()+" after stopsrc -c")
 		case err != nil:
 			return err
 		}
@@ -79,9 +79,9 @@ func (s *Script) start(ctx context.Context) error {
 func (s *Script) startInterrupted() error {
 	switch {
 	case s.cancelled():
-		return s.end(ending{code: StartCancelled, verdict: "CANCELLED", text: "by stopksys"})
-	case s.left() <= 0:
-		return s.fail(StartNotActive, "budget of 110 s used up")
+		return s.end(exitError{code: StartCancelled, verdict: "CANCELLED", text: "by stopksys"})
+	case s.timeLeft() <= 0:
+		return s.exitFailed(StartNotActive, "budget of 110 s used up")
 	}
 	return nil
 }
@@ -93,16 +93,16 @@ func (s *Script) confirmLeader(ctx context.Context, before Daemon, pid int) erro
 		s.leader = s.Commands.Leader(ctx, s.limit(QueryLimit), s.Self)
 		switch {
 		case s.leader.Where == LeaderRemote:
-			return s.end(ending{
+			return s.end(exitError{
 				code: StartLeaderMoved, verdict: "FAIL", text: "leader moved during the start", flag: FlagRejected,
 			})
 		case s.leader.Where == LeaderLocal || s.Config.AssumeLocal:
-			return s.end(ending{
+			return s.end(exitError{
 				code: ExitOK, verdict: "OK", text: fmt.Sprintf("pid=%d->%d", before.PID, pid), flag: FlagStarted,
 			})
-		case s.now().Sub(began) >= recheckPatience:
+		case s.now().Sub(began) >= recheckTimeout:
 			s.crit("group leader " + s.leader.String() + " after the restart")
-			return s.fail(StartLeaderUnknown, "leader unknown after the restart")
+			return s.exitFailed(StartLeaderUnknown, "leader unknown after the restart")
 		}
 		if err := s.sleep(ctx, leaderRetry); err != nil {
 			return err
@@ -121,7 +121,7 @@ func (s *Script) findLeader(ctx context.Context) error {
 		now, wait := s.now(), leaderRetry
 		switch {
 		case s.leader.Missing:
-			return s.fail(ExitMissing, "lssrc is missing")
+			return s.exitFailed(ExitMissing, "lssrc is missing")
 		case s.leader.Where == LeaderLocal:
 			return nil
 		case s.leader.Where == LeaderRemote:
@@ -132,7 +132,7 @@ func (s *Script) findLeader(ctx context.Context) error {
 			if wait <= 0 {
 				return nil
 			}
-		case now.Sub(began) >= leaderPatience:
+		case now.Sub(began) >= leaderTimeout:
 			return nil
 		}
 		if err := s.sleep(ctx, wait); err != nil {
@@ -143,7 +143,7 @@ func (s *Script) findLeader(ctx context.Context) error {
 
 // standBy sees that the daemon runs on a node that does not lead, and ends the
 // script.
-func (s *Script) standBy(ctx context.Context, e ending) error {
+func (s *Script) standBy(ctx context.Context, e exitError) error {
 	for began := s.now(); ; {
 		d := s.Commands.Daemon(ctx, s.limit(QueryLimit))
 		e.text = "vmr=" + d.State.String()
@@ -178,11 +178,11 @@ func (s *Script) startDaemon(ctx context.Context, d Daemon) (pid int, err error)
 		down := d.State == DaemonDown && (starts == 0 || !active.IsZero() || s.now().Sub(asked) >= activeGrace)
 		switch {
 		case d.State == DaemonAbsent:
-			return 0, s.fail(StartAbsent, "vmr=absent")
+			return 0, s.exitFailed(StartAbsent, "vmr=absent")
 		case d.State == DaemonActive && s.now().Sub(active) >= activeStable:
 			return pid, nil
 		case down && starts == maxStarts:
-			return 0, s.fail(StartNotActive, "vmr=inoperative after two starts")
+			return 0, s.exitFailed(StartNotActive, "vmr=inoperative after two starts")
 		case down:
 			if starts > 0 || !active.IsZero() {
 				s.warn(DaemonName + " fell back to inoperative, starting it again")
@@ -191,12 +191,12 @@ func (s *Script) startDaemon(ctx context.Context, d Daemon) (pid int, err error)
 			asked, active = s.now(), time.Time{}
 			err := s.Commands.StartDaemon(ctx, s.limit(RequestLimit))
 			if errors.Is(err, fs.ErrNotExist) {
-				return 0, s.fail(ExitMissing, "startsrc is missing")
+				return 0, s.exitFailed(ExitMissing, "startsrc is missing")
 			} else if err != nil {
 				s.fault(err.Error())
 			}
 		case s.now().Sub(began) >= activeWait:
-			return 0, s.fail(StartNotActive, "vmr="+d.State.String()+" after 33 s")
+			return 0, s.exitFailed(StartNotActive, "vmr="+d.State.String()+" after 33 s")
 		}
 		if err := s.sleep(ctx, pollEvery); err != nil {
 			return 0, err

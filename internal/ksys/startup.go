@@ -18,16 +18,16 @@ const flagRounds = 3
 func (s *Script) Startup(ctx context.Context) int { return s.run(ctx, s.startup) }
 
 func (s *Script) startup(ctx context.Context) error {
-	created := &ending{code: StartupCreated, verdict: "REQUEST", text: "flag=created"}
+	created := &exitError{code: StartupCreated, verdict: "REQUEST", text: "flag=created"}
 	for range flagRounds {
 		flag := s.Flag(ctx)
 		switch {
 		case flag.Err != nil:
 			return s.stateDirUnusable(flag.Err)
 		case flag.Verdict == FlagFresh && (s.Config.Policy != PolicyStrict || flag.State == FlagStarted):
-			return &ending{code: ExitOK, verdict: "OK", text: "flag=" + string(flag.State)}
+			return &exitError{code: ExitOK, verdict: "OK", text: "flag=" + string(flag.State)}
 		case flag.Verdict == FlagFresh:
-			return &ending{code: StartupNotStarted, verdict: "FAIL", text: "flag=" + string(flag.State)}
+			return &exitError{code: StartupNotStarted, verdict: "FAIL", text: "flag=" + string(flag.State)}
 		case flag.Verdict == FlagStale:
 			s.warn("flag file is stale: " + flag.Why)
 		case flag.Verdict == FlagUnsafe:
@@ -36,7 +36,7 @@ func (s *Script) startup(ctx context.Context) error {
 		}
 		if flag.Verdict != FlagAbsent {
 			s.remove(FlagFile)
-			created = &ending{code: StartupReplaced, verdict: "REQUEST", text: "flag=replaced"}
+			created = &exitError{code: StartupReplaced, verdict: "REQUEST", text: "flag=replaced"}
 		}
 		err := s.createFlag(ctx, FlagRequested)
 		switch {
@@ -48,5 +48,5 @@ func (s *Script) startup(ctx context.Context) error {
 		// Another call was faster: its file decides.
 	}
 	s.fault("flag file appears and disappears")
-	return &ending{code: ExitStateDir, verdict: "FAIL", text: "flag=unstable"}
+	return &exitError{code: ExitStateDir, verdict: "FAIL", text: "flag=unstable"}
 }

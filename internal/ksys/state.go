@@ -21,16 +21,16 @@ type Store interface {
 	Holder(name string) (note string, held bool, err error)
 }
 
-// unusable stands for a state folder that cannot be used. What can do without
+// unusableStore stands for a state folder that cannot be used. What can do without
 // it does.
-type unusable struct{ err error }
+type unusableStore struct{ err error }
 
-func (u unusable) Read(string) ([]byte, time.Time, error) { return nil, time.Time{}, u.err }
-func (u unusable) Create(string, []byte) error            { return u.err }
-func (u unusable) Replace(string, []byte) error           { return nil }
-func (u unusable) Remove(string) error                    { return nil }
-func (u unusable) Lock(string, string) (func(), error)    { return nil, u.err }
-func (u unusable) Holder(string) (string, bool, error)    { return "", false, nil }
+func (u unusableStore) Read(string) ([]byte, time.Time, error) { return nil, time.Time{}, u.err }
+func (u unusableStore) Create(string, []byte) error            { return u.err }
+func (u unusableStore) Replace(string, []byte) error           { return nil }
+func (u unusableStore) Remove(string) error                    { return nil }
+func (u unusableStore) Lock(string, string) (func(), error)    { return nil, u.err }
+func (u unusableStore) Holder(string) (string, bool, error)    { return "", false, nil }
 
 func isUnsafe(err error) bool {
 	var u interface{ Unsafe() bool }
@@ -45,7 +45,7 @@ func isLocked(err error) bool {
 // remove removes a state file; that it is not there is fine.
 func (s *Script) remove(name string) {
 	if err := s.Store.Remove(name); !errors.Is(err, fs.ErrNotExist) {
-		s.note(err)
+		s.logError(err)
 	}
 }
 
@@ -87,7 +87,7 @@ func (s *Script) markFlag(ctx context.Context, state FlagState) {
 		return
 	}
 	if err != nil {
-		s.note(err)
+		s.logError(err)
 		return
 	}
 	f, ok := ParseFlag(data, changed)
@@ -98,7 +98,7 @@ func (s *Script) markFlag(ctx context.Context, state FlagState) {
 		f.Node, f.Boot = s.Node(), s.bootID(ctx)
 	}
 	f.State, f.PID = state, s.PID
-	s.note(s.Store.Replace(FlagFile, f.Encode()))
+	s.logError(s.Store.Replace(FlagFile, f.Encode()))
 }
 
 // bootID names the current boot: Linux has an id, AIX the time of the boot.
@@ -134,9 +134,9 @@ func (s *Script) lock(ctx context.Context, patience time.Duration) error {
 			return nil
 		case !isLocked(err):
 			return s.stateDirUnusable(err)
-		case s.now().Sub(s.began) >= patience:
+		case s.now().Sub(s.startedAt) >= patience:
 			s.fault("another start or stop script holds the lock")
-			return &ending{code: ExitLocked, verdict: "FAIL", text: "lock=held node=" + s.Node()}
+			return &exitError{code: ExitLocked, verdict: "FAIL", text: "lock=held node=" + s.Node()}
 		}
 		if err := s.sleep(ctx, lockPoll); err != nil {
 			return err
@@ -152,7 +152,7 @@ func (s *Script) unlock() {
 }
 
 // errStateDir ends a script that cannot do without the state folder.
-var errStateDir error = &ending{code: ExitStateDir, verdict: "FAIL", text: "statedir=unusable"}
+var errStateDir error = &exitError{code: ExitStateDir, verdict: "FAIL", text: "statedir=unusable"}
 
 func (s *Script) stateDirUnusable(err error) error {
 	s.fault("state folder unusable: " + err.Error())
@@ -163,7 +163,7 @@ func (s *Script) stateDirUnusable(err error) error {
 // that is older than its budget hangs and does not excuse the daemon's state.
 func (s *Script) restarting() (by string, busy bool) {
 	text, held, err := s.Store.Holder(LockFile)
-	s.note(err)
+	s.logError(err)
 	if !held {
 		return "", false
 	}
@@ -193,7 +193,7 @@ func (s *Script) restarting() (by string, busy bool) {
 func (s *Script) cancelStart() (withdraw func()) {
 	release, err := s.Store.Lock(CancelFile, fmt.Sprintf("pid=%d\n", s.PID))
 	if !isLocked(err) {
-		s.note(err)
+		s.logError(err)
 	}
 	return func() {
 		s.remove(CancelFile)
@@ -207,7 +207,7 @@ func (s *Script) cancelStart() (withdraw func()) {
 // a dead one left is not locked and does not count.
 func (s *Script) cancelled() bool {
 	_, held, err := s.Store.Holder(CancelFile)
-	s.note(err)
+	s.logError(err)
 	return held
 }
 

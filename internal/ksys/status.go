@@ -152,7 +152,8 @@ func Judge(o Observation, preconfig bool) Report {
 	}
 	slices.Sort(j.names)
 	r := Report{Version: 1, Time: o.Time.UTC()}
-	r.Checks = []Check{j.managers(), j.leaders(), j.group(), j.agreement(), j.daemons(), j.ksys(), j.flag()}
+	r.Checks = []Check{j.checkManagers(), j.checkLeaders(), j.checkGroup(), j.checkGroupOnLeader(), j.checkDaemons(),
+		j.checkKsys(), j.checkFlag()}
 	for _, c := range r.Checks {
 		r.Result = max(r.Result, c.Result)
 	}
@@ -163,7 +164,7 @@ func Judge(o Observation, preconfig bool) Report {
 	return r
 }
 
-func known(s string) *string {
+func nilIfEmpty(s string) *string {
 	if s == "" {
 		return nil
 	}
@@ -172,19 +173,19 @@ func known(s string) *string {
 
 func (j *judge) cluster() ReportCluster {
 	c := ReportCluster{
-		Name: known(j.o.ClusterName), Type: known(kind(j.o.ClusterType)), Leader: known(j.leader),
+		Name: nilIfEmpty(j.o.ClusterName), Type: nilIfEmpty(kind(j.o.ClusterType)), Leader: nilIfEmpty(j.leader),
 		RG: ReportGroup{Name: ResourceGroup},
 	}
 	for _, n := range j.names {
 		if s := j.states[n]; s != "" && s != "OFFLINE" {
-			c.RG.Node, c.RG.State = known(n), known(s)
+			c.RG.Node, c.RG.State = nilIfEmpty(n), nilIfEmpty(s)
 			if s == "ONLINE" {
 				break
 			}
 		}
 	}
 	if c.RG.State == nil && len(j.states) > 0 {
-		c.RG.State = known("OFFLINE")
+		c.RG.State = nilIfEmpty("OFFLINE")
 	}
 	return c
 }
@@ -202,9 +203,11 @@ func kind(t string) string {
 
 func (j *judge) node(name string) ReportNode {
 	v := j.views[name]
-	n := ReportNode{Name: name, FQDN: known(v.Name), Manager: known(v.Manager), RG: known(j.states[name])}
+	n := ReportNode{
+		Name: name, FQDN: nilIfEmpty(v.Name), Manager: nilIfEmpty(v.Manager), RG: nilIfEmpty(j.states[name]),
+	}
 	if v.Daemon.State != DaemonUnknown {
-		n.VMR = known(v.Daemon.State.String())
+		n.VMR = nilIfEmpty(v.Daemon.State.String())
 		n.PID = &v.Daemon.PID
 	}
 	if v.Leader != "" {
@@ -214,8 +217,8 @@ func (j *judge) node(name string) ReportNode {
 	return n
 }
 
-// managers is C1: every cluster manager is stable.
-func (j *judge) managers() Check {
+// checkManagers is C1: every cluster manager is stable.
+func (j *judge) checkManagers() Check {
 	c := Check{ID: "C1"}
 	if len(j.names) == 0 {
 		c.add(HealthUnknown, "no node is known")
@@ -236,8 +239,8 @@ func (j *judge) managers() Check {
 	return c
 }
 
-// leaders is C2: all nodes name one group leader.
-func (j *judge) leaders() Check {
+// checkLeaders is C2: all nodes name one group leader.
+func (j *judge) checkLeaders() Check {
 	unknown := ""
 	for _, n := range j.names {
 		v, ok := j.views[n]
@@ -264,8 +267,8 @@ func (j *judge) leaders() Check {
 	return Check{ID: "C2"}
 }
 
-// group is C3: the resource group is online on exactly one node.
-func (j *judge) group() Check {
+// checkGroup is C3: the resource group is online on exactly one node.
+func (j *judge) checkGroup() Check {
 	if !j.o.GroupsKnown {
 		return Check{"C3", HealthUnknown, "clRGinfo gives no answer"}
 	}
@@ -295,8 +298,8 @@ func (j *judge) group() Check {
 	return Check{ID: "C3"}
 }
 
-// agreement is C4: the group is where the leader is.
-func (j *judge) agreement() Check {
+// checkGroupOnLeader is C4: the group is where the leader is.
+func (j *judge) checkGroupOnLeader() Check {
 	switch {
 	case j.leader == "" || j.owner == "":
 		return Check{"C4", HealthUnknown, "group leader or owner of " + ResourceGroup + " unknown"}
@@ -307,8 +310,8 @@ func (j *judge) agreement() Check {
 	return Check{ID: "C4"}
 }
 
-// daemons is C5: the daemon is active everywhere.
-func (j *judge) daemons() Check {
+// checkDaemons is C5: the daemon is active everywhere.
+func (j *judge) checkDaemons() Check {
 	c := Check{ID: "C5"}
 	if len(j.names) == 0 {
 		return Check{"C5", HealthUnknown, "no node is known"}
@@ -331,8 +334,8 @@ func (j *judge) daemons() Check {
 	return c
 }
 
-// ksys is C6: ksysmgr knows the cluster by its name and type.
-func (j *judge) ksys() Check {
+// checkKsys is C6: ksysmgr knows the cluster by its name and type.
+func (j *judge) checkKsys() Check {
 	hint := ", see " + ConfigXML
 	switch k := j.o.Ksys; {
 	case j.o.KsysWhy == "no cluster":
@@ -350,8 +353,8 @@ func (j *judge) ksys() Check {
 	return Check{ID: "C6"}
 }
 
-// flag is C7: there is no flag file on this node, unless it is acquiring.
-func (j *judge) flag() Check {
+// checkFlag is C7: there is no flag file on this node, unless it is acquiring.
+func (j *judge) checkFlag() Check {
 	state := j.states[ShortName(j.o.Local)]
 	switch {
 	case !j.o.FlagKnown:

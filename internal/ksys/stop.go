@@ -25,8 +25,8 @@ func (s *Script) Stop(ctx context.Context) int { return s.run(ctx, s.stop) }
 func (s *Script) stop(ctx context.Context) error {
 	s.budget = StopBudget
 	s.interrupted = func() error {
-		if s.left() <= 0 {
-			return s.fail(StopUnknown, "budget of 90 s used up")
+		if s.timeLeft() <= 0 {
+			return s.exitFailed(StopUnknown, "budget of 90 s used up")
 		}
 		return nil
 	}
@@ -43,40 +43,40 @@ func (s *Script) stop(ctx context.Context) error {
 	s.remove(FlagFile)
 	s.remove(CounterFile)
 	if s.Config.StopMode == StopModeNone {
-		return s.succeed("stop_mode=none")
+		return s.exitOK("stop_mode=none")
 	}
 	d, err := s.knownDaemon(ctx)
 	if err != nil {
 		return err
 	}
 	if d.State == DaemonAbsent {
-		return s.succeed("vmr=absent")
+		return s.exitOK("vmr=absent")
 	}
 	if d.State != DaemonDown {
 		d, err = s.stopDaemon(ctx, d, maxRespawns)
 		switch {
 		case errors.Is(err, errNoStopsrc):
-			return s.fail(StopStuck, err.Error())
+			return s.exitFailed(StopStuck, err.Error())
 		case errors.Is(err, errStuck) && d.State == DaemonUnknown:
-			return s.fail(StopUnknown, "vmr=unknown")
+			return s.exitFailed(StopUnknown, "vmr=unknown")
 		case errors.Is(err, errStuck):
-			return s.fail(StopStuck, "vmr="+d.State.String()+" after stopsrc -c")
+			return s.exitFailed(StopStuck, "vmr="+d.State.String()+" after stopsrc -c")
 		case err != nil:
 			return err
 		case d.State == DaemonActive:
 			s.warn("RMC keeps starting " + DaemonName + ": it was restarted and stands by")
-			return s.succeed("vmr=restarted by RMC")
+			return s.exitOK("vmr=restarted by RMC")
 		}
 	}
 
 	if s.Config.StopMode == StopModeRestart {
 		err := s.Commands.StartDaemon(ctx, s.limit(RequestLimit))
 		if err == nil {
-			return s.succeed("vmr=restarted")
+			return s.exitOK("vmr=restarted")
 		}
 		s.fault(err.Error())
 	}
-	return s.succeed("vmr=inoperative")
+	return s.exitOK("vmr=inoperative")
 }
 
 // The times of a stop that escalates: the normal request, after 20 s a forced
@@ -155,10 +155,10 @@ func (s *Script) knownDaemon(ctx context.Context) (Daemon, error) {
 		case d.State != DaemonUnknown:
 			return d, nil
 		case tries == stateRetries && d.Missing:
-			return d, s.fail(ExitMissing, "lssrc is missing")
+			return d, s.exitFailed(ExitMissing, "lssrc is missing")
 		case tries == stateRetries:
 			// StartNotActive is the same status.
-			return d, s.fail(StopUnknown, "vmr=unknown")
+			return d, s.exitFailed(StopUnknown, "vmr=unknown")
 		}
 		s.warn("state of " + DaemonName + " unknown: " + d.Why)
 		if err := s.sleep(ctx, stateRetry); err != nil {

@@ -55,14 +55,14 @@ var lines = map[string]func(*disksim.Node){
 	"freeze": (*disksim.Node).Freeze,
 	"thaw":   (*disksim.Node).Thaw,
 	"kill":   func(n *disksim.Node) { n.Kill(0) },
-	"stop":   func(n *disksim.Node) { n.Daemon().Tell(quorumdisk.Stop{}) },
+	"stop":   func(n *disksim.Node) { n.Daemon().Deliver(quorumdisk.Stop{}) },
 	"start":  func(n *disksim.Node) { n.Launch(0) },
 	"hangs":  func(n *disksim.Node) { n.Port.SetPath(disksim.PathHangs) },
 	"fails":  func(n *disksim.Node) { n.Port.SetPath(disksim.PathFails) },
 	"works":  func(n *disksim.Node) { n.Port.SetPath(disksim.PathGood) },
-	"deaf":   func(n *disksim.Node) { n.Deafen(time.Minute) },
-	"unfit":  func(n *disksim.Node) { n.Daemon().Tell(quorumdisk.Score{Score: 0, Max: 1}) },
-	"fit":    func(n *disksim.Node) { n.Daemon().Tell(quorumdisk.Score{Score: 1, Max: 1}) },
+	"deaf":   func(n *disksim.Node) { n.HangEngine(time.Minute) },
+	"unfit":  func(n *disksim.Node) { n.Daemon().Deliver(quorumdisk.Score{Score: 0, Max: 1}) },
+	"fit":    func(n *disksim.Node) { n.Daemon().Deliver(quorumdisk.Score{Score: 1, Max: 1}) },
 }
 
 func (p *play) do(w []string) {
@@ -130,12 +130,13 @@ func (p *play) start(w []string) {
 	if watchdog {
 		cfg.Watchdog = 10*time.Second + consensus + cfg.SyncTimeout
 	}
-	world := disksim.Config{Nodes: nodes, Quorumdisk: cfg, Consensus: consensus, Stay: true, Trace: func(line string) {
-		if _, text, _ := strings.Cut(strings.TrimSpace(line),
-			" "); !p.mute && !strings.Contains(text, "missed an update") {
-			fmt.Fprintln(&p.out, text)
-		}
-	}}
+	world := disksim.Config{Nodes: nodes, Quorumdisk: cfg, Consensus: consensus, NoRestart: true,
+		Trace: func(line string) {
+			if _, text, _ := strings.Cut(strings.TrimSpace(line),
+				" "); !p.mute && !strings.Contains(text, "missed an update") {
+				fmt.Fprintln(&p.out, text)
+			}
+		}}
 	if oneVote {
 		world.Votes = 1
 	}

@@ -25,7 +25,7 @@ func TestChanges(t *testing.T) {
 		w := newWorld(Config{Rules: rules, Seed: seed, Trace: trace, Settle: DefaultSettle}, 2)
 		w.cfg.Conf = changed(t, w, 1)
 		w.cfg.Updates = []*config.Config{changed(t, w, 2), changed(t, w, 3)}
-		return w.tell(playChange)
+		return w.runProtected(playChange)
 	})
 }
 
@@ -53,10 +53,11 @@ func playChange(w *world) {
 	busy := w.anyService()
 	h, outages, frozen := w.host(busy.node), busy.stats.Outages, w.chance(30)
 	if frozen {
-		w.ask(h, state.Freeze{Service: busy.name})
+		w.sendRequest(h, state.Freeze{Service: busy.name})
 	} else {
-		h.short[busy.name+"/"+busy.checked[0]] = w.sim.Now() + executor.RepeatStop // its stop is tried again and again
-		w.ask(h, state.Restart{Service: busy.name, Force: true})
+		// its stop is tried again and again
+		h.shortageUntil[busy.name+"/"+busy.checked[0]] = w.sim.Now() + executor.RepeatStop
+		w.sendRequest(h, state.Restart{Service: busy.name, Force: true})
 	}
 	for range w.cfg.Updates {
 		pass(w.between(time.Second, 10*time.Second))
@@ -83,6 +84,6 @@ func playChange(w *world) {
 	}
 	w.repair()
 	w.settle()
-	w.judge()
+	w.checkRecovered()
 	w.finish()
 }

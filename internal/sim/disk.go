@@ -27,8 +27,8 @@ const (
 	diskSettle = 8
 )
 
-// qdaemon is a process of qdiskd (disksim.Life).
-type qdaemon struct {
+// qdiskdProcess is a process of qdiskd (disksim.Life).
+type qdiskdProcess struct {
 	h      *host
 	core   *disksim.Daemon
 	engine cluster.Engine
@@ -83,10 +83,10 @@ func (w *world) addDisk(setups []quorumdisk.Setup) {
 	silent := q.Interval * time.Duration(q.TKO)
 	rng := rand.New(rand.NewPCG(w.cfg.Seed, 0x6469736b))
 	w.disk = &disksim.Cluster{Sim: w.sim, Disk: disksim.NewDisk(w.sim, rng), Rand: rng, Span: diskSpan * silent,
-		Slowest: silent * diskSlow / 2,
-		Trace:   func(format string, args ...any) { w.line(0, true, platform.LevelInfo, format, args...) },
-		Violate: func(format string, args ...any) { w.violation("quorum disk", format, args...) },
-		Mended:  func() bool { return w.calm }}
+		Slowest:  silent * diskSlow / 2,
+		Trace:    func(format string, args ...any) { w.line(0, true, platform.LevelInfo, format, args...) },
+		Violate:  func(format string, args ...any) { w.violation("quorum disk", format, args...) },
+		Repaired: func() bool { return w.faultsOver }}
 	for i, n := range w.cfg.Conf.Nodes {
 		s := setups[i]
 		w.disk.Add(cluster.NodeID(n.ID), n.Name, cmp.Or(s.Name, s.Device, s.Label), s,
@@ -98,7 +98,7 @@ func (w *world) addDisk(setups []quorumdisk.Setup) {
 type diskHost struct{ *host }
 
 // Executes says that it runs and is not frozen.
-func (h diskHost) Executes() bool { return h.power && h.engine && !h.w.sim.Frozen(h.id) }
+func (h diskHost) Executes() bool { return h.poweredOn && h.engineUp && !h.w.sim.Frozen(h.id) }
 
 // Woke says that it has just been thawed.
 func (h diskHost) Woke() bool {
@@ -121,11 +121,11 @@ func (h diskHost) LoseEngine() { h.loseEngine() }
 
 // LeaveCluster ends it in order; a person or systemd starts it again.
 func (h diskHost) LeaveCluster() {
-	if !h.power || !h.engine || h.w.sim.Frozen(h.id) {
+	if !h.poweredOn || !h.engineUp || h.w.sim.Frozen(h.id) {
 		return
 	}
 	h.w.line(h.id, true, platform.LevelInfo, "%s leaves the cluster", h.name)
-	h.engine = false
+	h.engineUp = false
 	h.w.sim.Stop(h.id)
 	h.engineEnded()
 }
@@ -148,21 +148,21 @@ func (h diskHost) Publish(r quorumdisk.Report) {
 
 // startDisk starts qdiskd on a host.
 func (h *host) startDisk() {
-	if h.w.disk == nil || h.qdiskd != nil || !h.power || !h.engine {
+	if h.w.disk == nil || h.qdiskd != nil || !h.poweredOn || !h.engineUp {
 		return
 	}
 	e, err := h.w.sim.Engine(h.id)
 	if err != nil {
 		return
 	}
-	h.qdiskd = &qdaemon{h: h, engine: e}
+	h.qdiskd = &qdiskdProcess{h: h, engine: e}
 	if h.qdiskd.core, err = h.w.disk.Member(h.id).Start(h.qdiskd, e); err != nil {
 		h.qdiskd.end() // the engine is ending; it comes with the next one
 	}
 }
 
 // end ends the process; nil is none.
-func (q *qdaemon) end() {
+func (q *qdiskdProcess) end() {
 	if q != nil && !q.dead {
 		q.dead = true
 		q.h.qdiskd = nil
@@ -170,10 +170,10 @@ func (q *qdaemon) end() {
 }
 
 // Alive says that it runs, frozen or not.
-func (q *qdaemon) Alive() bool { return !q.dead }
+func (q *qdiskdProcess) Alive() bool { return !q.dead }
 
 // After has do called in d if the process is alive by then.
-func (q *qdaemon) After(d time.Duration, do func()) {
+func (q *qdiskdProcess) After(d time.Duration, do func()) {
 	q.h.After(d, func() {
 		if !q.dead {
 			do()
@@ -182,7 +182,7 @@ func (q *qdaemon) After(d time.Duration, do func()) {
 }
 
 // Exit ends it without a word.
-func (q *qdaemon) Exit() {
+func (q *qdiskdProcess) Exit() {
 	if !q.dead {
 		q.end()
 		q.h.w.sim.Kill(q.engine)
@@ -190,7 +190,7 @@ func (q *qdaemon) Exit() {
 }
 
 // Log is a line of its log.
-func (q *qdaemon) Log(l quorumdisk.Log) {
+func (q *qdiskdProcess) Log(l quorumdisk.Log) {
 	if l.Level < quorumdisk.Info {
 		return
 	}

@@ -25,13 +25,13 @@ var eventFaults = []eventFault{
 	{"two guests die", (*host).diesWithAnother},
 	{"partition at a logoff", (*host).diesInPartition},
 	{"guest relocation", (*host).relocates},
-	{"false event", (*host).isSlandered},
-	{"late event", (*host).diesUnheard},
-	{"broken subscription", (*host).diesUnwatched},
+	{"false event", (*host).getsFalseEvent},
+	{"late event", (*host).diesWithLateEvent},
+	{"broken subscription", (*host).diesWithBrokenSubscription},
 	{"expired subscription", (*host).diesAsLeaseEnds},
 	{"immediate logon", (*host).diesAndReturns},
 	{"logoff during a move", (*host).diesDuringMove},
-	{"logoff as a lease ends", (*host).diesAsHeirIsDismissed},
+	{"logoff as a lease ends", (*host).diesDuringLongLag},
 	{"rgmanager dies at a logoff", (*host).diesWithRgmanager},
 }
 
@@ -45,18 +45,18 @@ func (w *world) eventFault(h *host, s *service) {
 	if owner := w.host(s.node); owner != nil {
 		h = owner
 	}
-	if !h.watched || !h.power {
+	if !h.watched || !h.poweredOn {
 		return
 	}
 	f := eventFaults[w.rng.IntN(len(eventFaults))]
 	w.count(f.name)
 	w.line(h.id, true, platform.LevelInfo, "%s: %s", h.name, f.name)
-	w.fences.lastBad = max(w.fences.lastBad, w.elapsed()) // who is off now did not lose a race
+	w.fences.lastFaultAt = max(w.fences.lastFaultAt, w.elapsed()) // who is off now did not lose a race
 	f.do(h)
 }
 
-// report sends an event about a host to the subscription of every fenced.
-func (h *host) report(verb api.VoteVerb) {
+// sendGuestEvent sends an event about a host to the subscription of every fenced.
+func (h *host) sendGuestEvent(verb api.VoteVerb) {
 	if !h.watched {
 		return
 	}
@@ -74,8 +74,8 @@ func (h *host) report(verb api.VoteVerb) {
 
 // soon does something within d, unless the faults are over by then.
 func (w *world) soon(d time.Duration, do func()) {
-	w.sim.After(w.lasts(w.upTo(d)), func() {
-		if !w.calm {
+	w.sim.After(w.noteFaultDuration(w.upTo(d)), func() {
+		if !w.faultsOver {
 			do()
 		}
 	})
@@ -83,15 +83,15 @@ func (w *world) soon(d time.Duration, do func()) {
 
 func (h *host) logOff() {
 	f := h.w.fences
-	f.lastBad = max(f.lastBad, h.w.elapsed())
+	f.lastFaultAt = max(f.lastFaultAt, h.w.elapsed())
 	f.hv.Do(zvmsim.Die{Guest: h.guest})
 }
 
 func (h *host) panics() {
-	if h.power {
+	if h.poweredOn {
 		h.off("its kernel panicked")
 		h.bootLater()
-		h.report(api.VoteFailed)
+		h.sendGuestEvent(api.VoteFailed)
 	}
 }
 
@@ -122,23 +122,23 @@ func (h *host) relocates() {
 		h.freeze()
 		h.thawIn(w.between(200*time.Millisecond, 2*time.Second))
 	}
-	w.soon(200*time.Millisecond, func() { h.report(api.VoteOff) })
+	w.soon(200*time.Millisecond, func() { h.sendGuestEvent(api.VoteOff) })
 }
 
-func (h *host) isSlandered() {
-	h.report([]api.VoteVerb{api.VoteFailed, api.VoteOff}[h.w.rng.IntN(2)])
+func (h *host) getsFalseEvent() {
+	h.sendGuestEvent([]api.VoteVerb{api.VoteFailed, api.VoteOff}[h.w.rng.IntN(2)])
 }
 
-func (h *host) diesUnheard() {
+func (h *host) diesWithLateEvent() {
 	if d := h.w.anyHost().fenced; d != nil {
-		d.lateUntil = h.w.sim.Now() + h.w.lasts(h.w.upTo(20*time.Second))
+		d.lateUntil = h.w.sim.Now() + h.w.noteFaultDuration(h.w.upTo(20*time.Second))
 	}
 	h.diesAndReturns()
 }
 
-func (h *host) diesUnwatched() {
+func (h *host) diesWithBrokenSubscription() {
 	if d := h.w.anyHost().fenced; d != nil {
-		d.deafUntil = h.w.sim.Now() + h.w.lasts(h.w.upTo(zvm.HeartbeatEvery))
+		d.deafUntil = h.w.sim.Now() + h.w.noteFaultDuration(h.w.upTo(zvm.HeartbeatEvery))
 	}
 	h.dies()
 }
@@ -166,66 +166,66 @@ func (h *host) diesAndReturns() {
 // cluster late, and the host dies. Nothing else happens meanwhile.
 func (h *host) diesDuringMove() {
 	const span = 10 * time.Second // a move, with its validation
-	if h.proc != nil {
-		h.moveUnheard(span)
+	if h.rgmanager != nil {
+		h.moveWhileHeirsLag(span)
 		h.w.soon(span, h.dies)
 	}
 }
 
-// diesAsHeirIsDismissed is diesDuringMove with heirs that stay behind for longer than their lease.
-func (h *host) diesAsHeirIsDismissed() {
-	if h.proc != nil {
-		h.moveUnheard(2 * state.HeirLimit)
+// diesDuringLongLag is diesDuringMove with heirs that stay behind for longer than their lease.
+func (h *host) diesDuringLongLag() {
+	if h.rgmanager != nil {
+		h.moveWhileHeirsLag(2 * state.HeirLimit)
 		h.After(h.w.between(state.HeirLimit/2, 3*state.HeirLimit/2), h.dies)
 	}
 }
 
-// moveUnheard moves or stops the host's services, while their heirs hear nothing for a time.
-func (h *host) moveUnheard(span time.Duration) {
+// moveWhileHeirsLag moves or stops the host's services, while their heirs hear nothing for a time.
+func (h *host) moveWhileHeirsLag(span time.Duration) {
 	w := h.w
-	for _, s := range h.proc.Core().Status().Services {
+	for _, s := range h.rgmanager.Core().Status().Services {
 		if s.Owner != h.id {
 			continue
 		}
 		r := state.Relocate{Service: s.Name}
 		for _, o := range w.hosts {
-			if o.name == s.Heir && o.proc != nil {
-				o.proc.lag(span)
+			if o.name == s.Heir && o.rgmanager != nil {
+				o.rgmanager.lag(span)
 			} else if o != h {
 				r.Node = o.id
 			}
 		}
 		if w.chance(30) {
 			w.service(s.Name).userStop = true
-			w.ask(h, state.Stop{Service: s.Name})
-			w.ask(h, state.Enable{Service: s.Name, Node: r.Node})
+			w.sendRequest(h, state.Stop{Service: s.Name})
+			w.sendRequest(h, state.Enable{Service: s.Name, Node: r.Node})
 		} else {
-			w.ask(h, r)
+			w.sendRequest(h, r)
 		}
 	}
-	w.quiet = w.sim.Now() + w.lasts(span)
+	w.noFaultsUntil = w.sim.Now() + w.noteFaultDuration(span)
 }
 
 func (h *host) diesWithRgmanager() {
 	w, o := h.w, h.w.anyHost()
 	h.dies()
 	w.soon(2*time.Second, func() {
-		if life := o.life; o.proc != nil && !w.sim.Frozen(o.id) {
+		if life := o.bootCount; o.rgmanager != nil && !w.sim.Frozen(o.id) {
 			w.line(o.id, true, platform.LevelInfo, "rgmanager of %s is killed", o.name)
-			o.proc.kill()
-			w.sim.After(w.upTo(15*time.Second), func() { o.startProc(life) })
+			o.rgmanager.kill()
+			w.sim.After(w.upTo(15*time.Second), func() { o.startRgmanager(life) })
 		}
 	})
 }
 
 // lag holds the group's messages back for a while, or until the next other event.
-func (p *proc) lag(d time.Duration) {
+func (p *rgmanagerProcess) lag(d time.Duration) {
 	p.lagging = true
 	p.After(d, p.catchUp)
 }
 
 // holdBack reports whether lag keeps an event for later.
-func (p *proc) holdBack(ev cluster.Event, deliver func(cluster.Event)) bool {
+func (p *rgmanagerProcess) holdBack(ev cluster.Event, deliver func(cluster.Event)) bool {
 	if _, is := ev.(cluster.Message); is && p.lagging {
 		p.held = append(p.held, func() { deliver(ev) })
 		return true
@@ -234,7 +234,7 @@ func (p *proc) holdBack(ev cluster.Event, deliver func(cluster.Event)) bool {
 	return false
 }
 
-func (p *proc) catchUp() {
+func (p *rgmanagerProcess) catchUp() {
 	held := p.held
 	p.lagging, p.held = false, nil
 	for _, deliver := range held {
@@ -242,22 +242,22 @@ func (p *proc) catchUp() {
 	}
 }
 
-// beginEarly holds an attempt before the token timeout against the rule: a false
+// checkEarlyAttempt holds an attempt before the token timeout against the rule: a false
 // event must not switch off a member of a ring that works.
-func (d *fdaemon) beginEarly(a fencing.Fence) {
+func (d *fencedProcess) checkEarlyAttempt(a fencing.Fence) {
 	w := d.h.w
 	if a.StatusOnly || a.SwitchOn {
 		return
 	}
 	w.count("early attempts")
-	w.fences.lastBad = max(w.fences.lastBad, w.elapsed()) // it takes no part in a race
+	w.fences.lastFaultAt = max(w.fences.lastFaultAt, w.elapsed()) // it takes no part in a race
 	ring, members := w.sim.Ring(d.h.id)
 	troubled := func(id cluster.NodeID) bool {
 		theirs, _ := w.sim.Ring(id)
 		return theirs != ring || w.sim.Frozen(id) || w.elapsed()-w.host(id).thawedAt < staleLag
 	}
-	fresh := w.sim.Now()-w.healedAt < staleLag || ring.Seq != d.known[a.Node].Ring
-	if !w.parted && !fresh && !slices.ContainsFunc(members, troubled) {
+	fresh := w.sim.Now()-w.healedAt < staleLag || ring.Seq != d.reported[a.Node].Ring
+	if !w.partitioned && !fresh && !slices.ContainsFunc(members, troubled) {
 		w.violation("fencing who is well", "%s switches %s off while their ring works", d.h.name, a.Name)
 	}
 }

@@ -21,25 +21,25 @@ type ring struct {
 }
 
 func (w *world) ringOf(h *host) (ring, bool) {
-	if !h.power || !h.engine || w.sim.Frozen(h.id) || h.proc == nil {
+	if !h.poweredOn || !h.engineUp || w.sim.Frozen(h.id) || h.rgmanager == nil {
 		return ring{}, false
 	}
-	return h.proc.ring, h.proc.ring.seq != 0
+	return h.rgmanager.ring, h.rgmanager.ring.seq != 0
 }
 
-// lookSoon has watchFencing called in a second.
-func (w *world) lookSoon() {
-	if !w.looking && w.fences == nil {
-		w.looking = true
+// scheduleFencingCheck has watchFencing called in a second.
+func (w *world) scheduleFencingCheck() {
+	if !w.fencingCheckDue && w.fences == nil {
+		w.fencingCheckDue = true
 		w.sim.After(time.Second, w.watchFencing)
 	}
 }
 
 // watchFencing looks who misses whom, and shoots.
 func (w *world) watchFencing() {
-	w.looking = false
+	w.fencingCheckDue = false
 	for _, h := range w.hosts {
-		if h.shooting {
+		if h.beingFenced {
 			continue
 		}
 		missed := false
@@ -50,49 +50,49 @@ func (w *world) watchFencing() {
 			}
 			missed = true
 			if !h.offNow {
-				w.shoot(by, h)
+				w.fenceLater(by, h)
 			}
 			break
 		}
 		if missed {
-			w.lookSoon()
+			w.scheduleFencingCheck()
 			if h.offNow {
-				w.tellSafe(h)
+				w.announceOff(h)
 			}
 		}
 	}
 }
 
-// shoot tries to switch a host off after a while.
-func (w *world) shoot(by, h *host) {
-	h.shooting = true
+// fenceLater tries to switch a host off after a while.
+func (w *world) fenceLater(by, h *host) {
+	h.beingFenced = true
 	w.sim.After(w.between(300*time.Millisecond, 8*time.Second), func() {
-		h.shooting = false
+		h.beingFenced = false
 		r, ok := w.ringOf(by)
 		switch {
 		case !ok || !r.quorate || slices.Contains(r.members, h.id):
 			return // it came back, or the one that shoots is gone itself
-		case w.sim.Now() < w.fenceBad:
+		case w.sim.Now() < w.fencingFailsUntil:
 			w.line(by.id, true, platform.LevelInfo, "fencing of %s fails", h.name)
 			return
 		}
-		was := h.power
+		was := h.poweredOn
 		h.off("fenced by " + by.name)
 		h.offNow, h.offRing = true, r.seq
-		w.idle(h)
+		w.markIdle(h)
 		w.line(by.id, true, platform.LevelInfo, "%s is fenced", h.name)
-		w.tellSafe(h)
+		w.announceOff(h)
 		if was {
 			h.bootLater()
 		}
 	})
 }
 
-// tellSafe tells everybody that a host is off, as of the ring in which its
+// announceOff tells everybody that a host is off, as of the ring in which its
 // fencing is known.
-func (w *world) tellSafe(h *host) {
+func (w *world) announceOff(h *host) {
 	for _, o := range w.hosts {
-		p := o.proc
+		p := o.rgmanager
 		if p == nil {
 			continue
 		}
@@ -102,14 +102,14 @@ func (w *world) tellSafe(h *host) {
 		}
 		h.offRing = max(h.offRing, r.seq)
 		seq := r.seq
-		if p.told[h.id] == seq {
+		if p.announcedOff[h.id] == seq {
 			continue
 		}
-		p.told[h.id] = seq
-		life := h.life
+		p.announcedOff[h.id] = seq
+		life := h.bootCount
 		w.sim.After(w.upTo(20*time.Millisecond), func() {
 			o.run(func() {
-				if h.life == life && o.proc == p {
+				if h.bootCount == life && o.rgmanager == p {
 					p.Step(executor.NodeSafe{Node: h.id, Ring: seq})
 				}
 			})
@@ -122,7 +122,7 @@ func (w *world) nextFault(end time.Duration) {
 	if w.elapsed() >= end {
 		return
 	}
-	if w.sim.Now() >= w.quiet {
+	if w.sim.Now() >= w.noFaultsUntil {
 		w.fault()
 	}
 	d := w.upTo(2 * w.cfg.Every)
@@ -178,13 +178,13 @@ func (w *world) commonFault(h *host, s *service) {
 	case n < 46:
 		w.breakPart(s)
 	case n < 52:
-		h.spoil(h.startBad, s, 30*time.Second, "%s cannot be started on %s for a while")
+		h.breakAgents(h.startFailsUntil, s, 30*time.Second, "%s cannot be started on %s for a while")
 	case n < 54:
-		h.spoil(h.stopBad, s, 15*time.Second, "%s cannot be stopped on %s for a while")
+		h.breakAgents(h.stopFailsUntil, s, 15*time.Second, "%s cannot be stopped on %s for a while")
 	case n < 60:
-		h.spoil(h.slow, s, 20*time.Second, "agents of %s on %s are slow for a while")
+		h.breakAgents(h.slowUntil, s, 20*time.Second, "agents of %s on %s are slow for a while")
 	case n < 66:
-		w.spoilFencing()
+		w.breakFencing()
 	case n < 82:
 		if !w.sim.Frozen(h.id) {
 			h.endDaemon(n)
@@ -192,7 +192,7 @@ func (w *world) commonFault(h *host, s *service) {
 	case n < 84:
 		w.update()
 	default:
-		w.person(h, s)
+		w.randomUserRequest(h, s)
 	}
 }
 
@@ -202,14 +202,14 @@ func (h *host) note(format string, args ...any) {
 }
 
 func (h *host) crash() {
-	if h.power {
+	if h.poweredOn {
 		h.off("it crashed")
 		h.bootLater()
 	}
 }
 
 func (h *host) pause() {
-	if h.power && !h.w.sim.Frozen(h.id) {
+	if h.poweredOn && !h.w.sim.Frozen(h.id) {
 		h.note("%s is frozen", h.name)
 		h.freeze()
 		h.thawIn(h.w.between(200*time.Millisecond, 40*time.Second))
@@ -225,7 +225,7 @@ func (w *world) breakPart(s *service) {
 	part := s.checked[w.rng.IntN(len(s.checked))]
 	h.note("%s of %s fails", part, s.name)
 	h.set(s.name+"/"+part, broken)
-	if p := h.proc; p != nil {
+	if p := h.rgmanager; p != nil {
 		w.sim.After(w.upTo(10*time.Second), func() {
 			h.run(func() {
 				if !p.dead {
@@ -236,30 +236,30 @@ func (w *world) breakPart(s *service) {
 	}
 }
 
-// spoil makes the agents of a service misbehave for up to d. format gets the names of
+// breakAgents makes the agents of a service misbehave for up to d. format gets the names of
 // the service and the host.
-func (h *host) spoil(until map[string]time.Duration, s *service, d time.Duration, format string) {
-	if w := h.w; h.power {
+func (h *host) breakAgents(until map[string]time.Duration, s *service, d time.Duration, format string) {
+	if w := h.w; h.poweredOn {
 		h.note(format, s.name, h.name)
-		until[s.name] = w.sim.Now() + w.lasts(w.upTo(d))
+		until[s.name] = w.sim.Now() + w.noteFaultDuration(w.upTo(d))
 	}
 }
 
-func (w *world) spoilFencing() {
+func (w *world) breakFencing() {
 	w.line(0, true, platform.LevelInfo, "fencing fails for a while")
 	if w.fences != nil {
 		w.fences.fail(w.upTo(2 * time.Minute))
 		return
 	}
-	w.fenceBad = w.sim.Now() + w.upTo(30*time.Second)
+	w.fencingFailsUntil = w.sim.Now() + w.upTo(30*time.Second)
 }
 
 // endDaemon ends one of the host's daemons. n is the percentile of commonFault.
 func (h *host) endDaemon(n int) {
-	w, d, p, life := h.w, h.fenced, h.proc, h.life
+	w, d, p, life := h.w, h.fenced, h.rgmanager, h.bootCount
 	switch {
 	case n < 70:
-		if h.power && h.engine {
+		if h.poweredOn && h.engineUp {
 			h.loseEngine()
 		}
 	case n < 72 && w.fences != nil:
@@ -274,7 +274,7 @@ func (h *host) endDaemon(n int) {
 	case n < 78:
 		h.note("rgmanager of %s is killed", h.name)
 		p.kill()
-		w.sim.After(w.between(200*time.Millisecond, 5*time.Second), func() { h.startProc(life) })
+		w.sim.After(w.between(200*time.Millisecond, 5*time.Second), func() { h.startRgmanager(life) })
 	default:
 		keep := w.chance(50)
 		h.note("rgmanager of %s is restarted, services kept: %v", h.name, keep)
@@ -289,15 +289,15 @@ func (h *host) mute() {
 	if d == nil || w.sim.Frozen(h.id) || h.muted() {
 		return
 	}
-	span := w.lasts(w.upTo(45 * time.Second)) // fenced gives up after 30 s
+	span := w.noteFaultDuration(w.upTo(45 * time.Second)) // fenced gives up after 30 s
 	w.count("muted daemons")
 	h.note("fenced and rgmanager of %s do not hear each other for %v", h.name, span.Round(time.Millisecond))
 	h.mutedUntil = w.sim.Now() + span
-	w.sim.After(span, func() { h.run(func() { h.fenced.tell() }) })
+	w.sim.After(span, func() { h.run(func() { h.fenced.notifyRgmanager() }) })
 	if w.chance(30) {
 		w.count("hand-overs")
 		h.note("fenced of %s is stopped", h.name)
-		w.fences.left[d.Self()] = true
+		w.fences.toldToLeave[d.Self()] = true
 		for _, s := range w.services {
 			s.settle(h) // a node that leaves in order speaks for its earlier lives, too
 		}
@@ -307,9 +307,9 @@ func (h *host) mute() {
 
 func (h *host) muted() bool { return h.w.sim.Now() < h.mutedUntil }
 
-// release returns the newest version of rgmanager's protocol that a starting daemon knows, or 0 for that of this
-// release. Most know the next one, so that the cluster often changes over, and back.
-func (w *world) release() uint8 {
+// randomProtocolVersion returns the newest version of rgmanager's protocol that a starting daemon knows, or 0 for that
+// of this release. Most know the next one, so that the cluster often changes over, and back.
+func (w *world) randomProtocolVersion() uint8 {
 	if !w.cfg.Releases {
 		return 0
 	}
@@ -323,7 +323,7 @@ func (w *world) release() uint8 {
 // shortage leaves a node without descriptors, processes or memory for a while, or
 // makes one that knows about a resource silent, and has everything checked.
 func (w *world) shortage(h *host, s *service) {
-	if !h.power {
+	if !h.poweredOn {
 		return
 	}
 	key, what := "", h.name+" has no processes left"
@@ -333,8 +333,8 @@ func (w *world) shortage(h *host, s *service) {
 	}
 	d := w.between(100*time.Millisecond, 50*time.Second)
 	w.line(h.id, true, platform.LevelInfo, "%s for %v", what, d.Round(time.Millisecond))
-	h.short[key] = w.sim.Now() + w.lasts(d)
-	p := h.proc
+	h.shortageUntil[key] = w.sim.Now() + w.noteFaultDuration(d)
+	p := h.rgmanager
 	if p == nil {
 		return
 	}
@@ -360,15 +360,15 @@ func (w *world) pauseSome() {
 	k := 2 + w.rng.IntN(len(all)-1)
 	last := w.between(200*time.Millisecond, 40*time.Second)
 	if w.chance(40) { // before, while they are paused, or as they go on
-		w.sim.After(w.lasts(w.upTo(last+last/4)), w.splitUnlessOver)
+		w.sim.After(w.noteFaultDuration(w.upTo(last+last/4)), w.splitUnlessOver)
 		if w.chance(50) {
 			w.split()
 		}
 	}
-	at := w.lasts(w.upTo(3 * time.Second))
+	at := w.noteFaultDuration(w.upTo(3 * time.Second))
 	same := w.chance(50)
 	w.sim.After(at, func() {
-		if w.calm {
+		if w.faultsOver {
 			return
 		}
 		for _, i := range all[:k] {
@@ -377,7 +377,7 @@ func (w *world) pauseSome() {
 			if !same {
 				d = w.between(200*time.Millisecond, last)
 			}
-			if h.power && !w.sim.Frozen(h.id) {
+			if h.poweredOn && !w.sim.Frozen(h.id) {
 				w.line(h.id, true, platform.LevelInfo, "%s is frozen, at the same time as others", h.name)
 				h.freeze()
 				h.thawIn(d)
@@ -386,8 +386,8 @@ func (w *world) pauseSome() {
 	})
 	if k < len(all) && w.chance(30) {
 		h := w.hosts[all[k]]
-		w.sim.After(w.lasts(at+w.upTo(last)), func() {
-			if !w.calm {
+		w.sim.After(w.noteFaultDuration(at+w.upTo(last)), func() {
+			if !w.faultsOver {
 				h.crash()
 			}
 		})
@@ -403,17 +403,17 @@ func (w *world) split() {
 	}
 	slices.Sort(part)
 	w.line(0, true, platform.LevelInfo, "the network splits: %v on one side", part)
-	w.parted = true
+	w.partitioned = true
 	w.sim.Partition(part)
-	w.sim.After(w.lasts(w.between(time.Second, 40*time.Second)), func() {
+	w.sim.After(w.noteFaultDuration(w.between(time.Second, 40*time.Second)), func() {
 		w.line(0, true, platform.LevelInfo, "the network is whole again")
-		w.parted, w.healedAt = false, w.sim.Now()
+		w.partitioned, w.healedAt = false, w.sim.Now()
 		w.sim.Heal()
 	})
 }
 
 func (w *world) splitUnlessOver() {
-	if !w.calm {
+	if !w.faultsOver {
 		w.split()
 	}
 }
@@ -425,10 +425,10 @@ func (w *world) update() {
 	}
 	conf := w.cfg.Updates[w.version]
 	w.version++
-	w.learn(conf)
+	w.loadServices(conf)
 	w.line(0, true, platform.LevelInfo, "configuration %d", conf.Version)
 	for _, h := range w.hosts {
-		p := h.proc
+		p := h.rgmanager
 		w.sim.After(w.upTo(3*time.Second), func() {
 			h.run(func() {
 				if p != nil && !p.dead {
@@ -439,14 +439,14 @@ func (w *world) update() {
 	}
 }
 
-// person does something with a service.
-func (w *world) person(h *host, s *service) {
+// randomUserRequest does something with a service.
+func (w *world) randomUserRequest(h *host, s *service) {
 	if s.keepOnAdd && w.chance(40) {
-		w.byHand(s)
+		w.migrateByHand(s)
 		return
 	}
 	if w.chance(10) {
-		w.maintain(h)
+		w.randomMaintenance(h)
 		return
 	}
 	actions := []string{
@@ -464,52 +464,52 @@ func (w *world) person(h *host, s *service) {
 	s.userStop = s.userStop || action == "stop"
 	switch action {
 	case "lock":
-		w.ask(h, state.Lock{})
+		w.sendRequest(h, state.Lock{})
 	case "unlock":
-		w.ask(h, state.Unlock{})
+		w.sendRequest(h, state.Unlock{})
 	default:
-		w.ask(h, state.NewServiceRequest(action, s.name, o))
+		w.sendRequest(h, state.NewServiceRequest(action, s.name, o))
 	}
 }
 
-// maintain: somebody puts a node on standby, or disarms the cluster.
-func (w *world) maintain(h *host) {
+// randomMaintenance: somebody puts a node on standby, or disarms the cluster.
+func (w *world) randomMaintenance(h *host) {
 	pick := w.rng.IntN(5)
 	node := w.anyHost().id
 	var ev fencing.Disarm
 	switch pick {
 	case 0, 1:
-		w.ask(h, state.Standby{Node: node})
+		w.sendRequest(h, state.Standby{Node: node})
 		return
 	case 2:
-		w.ask(h, state.EndStandby{Node: node})
+		w.sendRequest(h, state.EndStandby{Node: node})
 		return
 	case 3:
-		ev.Until = time.Unix(w.now().Add(w.lasts(time.Duration(1+w.rng.IntN(300))*time.Second)).Unix(), 0)
-		w.ask(h, state.Disarm{Until: ev.Until.Unix()})
+		ev.Until = time.Unix(w.now().Add(w.noteFaultDuration(time.Duration(1+w.rng.IntN(300))*time.Second)).Unix(), 0)
+		w.sendRequest(h, state.Disarm{Until: ev.Until.Unix()})
 	default:
-		w.ask(h, state.Arm{})
+		w.sendRequest(h, state.Arm{})
 	}
-	if d := h.fenced; d.runs() {
+	if d := h.fenced; d.running() {
 		d.Step(ev)
 	}
 }
 
-// byHand: somebody moves a guest without rgmanager, at a moment when all is
+// migrateByHand: somebody moves a guest without rgmanager, at a moment when all is
 // well and stays so until it is noticed.
-func (w *world) byHand(s *service) {
+func (w *world) migrateByHand(s *service) {
 	h := w.host(s.node)
 	to := w.anyHost()
-	if h == nil || to == h || w.parted || w.disk != nil && (w.disk.Faulty() || w.disk.Settled() != "") {
+	if h == nil || to == h || w.partitioned || w.disk != nil && (w.disk.Faulty() || w.disk.Settled() != "") {
 		return
 	}
 	for _, o := range w.hosts {
 		r, ok := w.ringOf(o)
-		if !ok || o.shooting || !o.proc.Core().Ready() || len(r.members) != len(w.hosts) {
+		if !ok || o.beingFenced || !o.rgmanager.Core().Ready() || len(r.members) != len(w.hosts) {
 			return
 		}
 	}
-	st := h.proc.Core().Status()
+	st := h.rgmanager.Core().Status()
 	if slices.ContainsFunc(st.Nodes, func(n executor.NodeStatus) bool { return n.Leaving }) {
 		return // nobody would find it there
 	}
@@ -520,8 +520,8 @@ func (w *world) byHand(s *service) {
 	}
 	w.line(0, true, platform.LevelInfo, "somebody moves %s from %s to %s by hand", s.name, h.name, to.name)
 	h.migrated(s, to.name)
-	w.quiet = w.sim.Now() + w.lasts(20*time.Second)
-	p := h.proc
+	w.noFaultsUntil = w.sim.Now() + w.noteFaultDuration(20*time.Second)
+	p := h.rgmanager
 	var check func()
 	check = func() {
 		h.run(func() {
@@ -534,24 +534,24 @@ func (w *world) byHand(s *service) {
 				slices.ContainsFunc(p.Core().Status().Services, func(x api.Service) bool {
 					return x.Name == s.name && x.State == api.ServiceStarted && x.Owner == h.id
 				}) {
-				w.sim.After(missedAgain, check)
+				w.sim.After(vmCheckInterval, check)
 			}
 		})
 	}
 	w.sim.After(w.upTo(2*time.Second), check)
 }
 
-// missedAgain is when a guest that is not where it was is checked again: the
+// vmCheckInterval is when a guest that is not where it was is checked again: the
 // interval of vm's status.
-const missedAgain = 30 * time.Second
+const vmCheckInterval = 30 * time.Second
 
 // failed reports whether some node takes the service for failed.
 func (w *world) failed(s *service) bool {
 	for _, h := range w.hosts {
-		if h.proc == nil {
+		if h.rgmanager == nil {
 			continue
 		}
-		for _, x := range h.proc.Core().Status().Services {
+		for _, x := range h.rgmanager.Core().Status().Services {
 			if x.Name == s.name &&
 				(x.State == api.ServiceFailed || x.State == api.ServiceRecoverable || x.State == api.ServiceStopping) {
 				return true
@@ -561,82 +561,82 @@ func (w *world) failed(s *service) bool {
 	return false
 }
 
-func (w *world) ask(h *host, r state.Request) {
-	if p := h.proc; p != nil && !w.sim.Frozen(h.id) {
+func (w *world) sendRequest(h *host, r state.Request) {
+	if p := h.rgmanager; p != nil && !w.sim.Frozen(h.id) {
 		service := ""
 		if about, ok := r.(state.ServiceRequest); ok {
 			service, _ = about.Subject()
 		}
 		w.line(h.id, true, platform.LevelInfo, "somebody on %s asks to %s %s", h.name, r, service)
-		p.Submit(r, w.overhear(p, r))
+		p.Submit(r, w.recordRequest(p, r))
 	}
 }
 
 // repair ends all faults.
 func (w *world) repair() {
-	w.calm = true
+	w.faultsOver = true
 	w.line(0, true, platform.LevelInfo, "all faults end")
-	w.parted, w.healedAt = false, w.sim.Now()
+	w.partitioned, w.healedAt = false, w.sim.Now()
 	w.sim.Heal()
-	w.fenceBad = 0
+	w.fencingFailsUntil = 0
 	if w.fences != nil {
-		w.fences.mend()
+		w.fences.repair()
 	}
 	if w.disk != nil {
-		w.disk.Mend()
+		w.disk.Repair()
 	}
 	for _, h := range w.hosts {
-		if h.power {
+		if h.poweredOn {
 			h.thaw()
-			if !h.engine {
+			if !h.engineUp {
 				h.restartEngine()
 			}
-			clear(h.startBad)
-			clear(h.short)
-			clear(h.stopBad)
-			clear(h.slow)
+			clear(h.startFailsUntil)
+			clear(h.shortageUntil)
+			clear(h.stopFailsUntil)
+			clear(h.slowUntil)
 		}
 	}
-	w.sim.After(choicesAfter, w.checkChoices)
+	w.sim.After(checkDecisionsAfter, w.checkDecisions)
 	// People undo what people did.
 	for i := range 4 {
 		w.sim.After(time.Duration(i)*time.Minute+90*time.Second, func() {
 			if w.fences != nil && i > 0 {
-				w.fences.operate()
+				w.fences.restartCutOffNodes()
 			}
 			for _, h := range w.hosts {
-				if h.proc == nil || !h.proc.Core().Ready() {
+				if h.rgmanager == nil || !h.rgmanager.Core().Ready() {
 					continue
 				}
 				if w.version > 0 {
 					for _, o := range w.hosts {
-						if o.proc != nil {
-							o.proc.Reload()
+						if o.rgmanager != nil {
+							o.rgmanager.Reload()
 						}
 					}
 				}
-				st := h.proc.Core().Status()
+				st := h.rgmanager.Core().Status()
 				if st.DisarmedUntil != 0 && i == 2 { // the last round repairs what shows then
-					w.ask(h, state.Arm{})
+					w.sendRequest(h, state.Arm{})
 				}
 				if st.Locked {
-					w.ask(h, state.Unlock{})
+					w.sendRequest(h, state.Unlock{})
 				}
 				for _, n := range st.Nodes {
 					if n.Standby {
-						w.ask(h, state.EndStandby{Node: n.ID})
+						w.sendRequest(h, state.EndStandby{Node: n.ID})
 					}
 				}
 				for _, x := range st.Services {
 					if x.Flags&api.FlagFrozen != 0 {
-						w.ask(h, state.Unfreeze{Service: x.Name})
+						w.sendRequest(h, state.Unfreeze{Service: x.Name})
 					}
 					if x.Flags&api.FlagPartial != 0 {
-						w.ask(h, state.Convalesce{Service: x.Name})
+						w.sendRequest(h, state.Convalesce{Service: x.Name})
 					}
 					if s := w.service(x.Name); s != nil && s.autostart &&
 						(x.State == api.ServiceDisabled || i > 0 && w.leftStopped(s, x)) {
-						w.ask(h, state.Enable{Service: x.Name, ByDomain: true})
+						w.sendRequest(h, state.Enable{Service: x.Name, ByDomain: true})
 					}
 				}
 				break

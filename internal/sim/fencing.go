@@ -22,40 +22,40 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// fences is the real way of fencing: fenced on every host, the methods of the
+// fenceWorld is the real way of fencing: fenced on every host, the methods of the
 // configuration, and below them the core of fence_zvmip and simulated z/VM systems.
 // Devices of other kinds are assumed to work most of the time.
-type fences struct {
+type fenceWorld struct {
 	w  *world
 	hv *vmsim.Hypervisor // nil if no node has a device of z/VM
-	// lives says in which life of its host each process of fenced began, and newest
+	// bootOf says in which life of its host each process of fenced began, and newest
 	// is the last one of each host.
-	lives  map[cluster.Member]int
+	bootOf map[cluster.Member]int
 	newest map[cluster.NodeID]uint32
-	// member is when a node was last called a member of the fence domain.
-	member map[cluster.NodeID]time.Duration
-	// relied are the processes that were members for somebody: what relies on
+	// lastMemberAt is when a node was last called a member of the fence domain.
+	lastMemberAt map[cluster.NodeID]time.Duration
+	// wasMember are the processes that were members for somebody: what relies on
 	// fencing may have run beside them. left are those that were told to leave.
-	relied, left map[cluster.Member]bool
-	attempts     []*attempt
+	wasMember, toldToLeave map[cluster.Member]bool
+	attempts               []*attempt
 	// decisions are what fenced has on the disk of each host.
 	decisions map[cluster.NodeID]fencing.DisarmDecision
-	// began is when the last attempt to fence began, lastBad when z/VM or a device
+	// lastAttemptAt is when the last attempt to fence began, lastBad when z/VM or a device
 	// last began to fail.
-	began, lastBad time.Duration
+	lastAttemptAt, lastFaultAt time.Duration
 }
 
 // attempt is an attempt to fence a host, or to look (Look).
 type attempt struct {
 	fencing.Fence
-	d      *fdaemon
-	victim *host
-	over   bool
-	begun  time.Duration
+	d         *fencedProcess
+	victim    *host
+	ended     bool
+	startedAt time.Duration
 }
 
-// fdaemon is a process of fenced, and the world that it lives in.
-type fdaemon struct {
+// fencedProcess is a process of fenced, and the world that it lives in.
+type fencedProcess struct {
 	*fenced.Daemon
 	h      *host
 	engine cluster.Engine
@@ -66,21 +66,21 @@ type fdaemon struct {
 	override bool
 	// stopped are the members that it saw leave the group in order.
 	stopped map[cluster.Member]bool
-	// known is what it last said of nodes, since it took over the state of others
+	// reported is what it last said of nodes, since it took over the state of others
 	// for the last time; wasSelf that it was a member then.
-	known     map[cluster.NodeID]known
-	wasSelf   bool
+	reported  map[cluster.NodeID]reportedNode
+	wasMember bool
 	transfers uint64
 	// Its subscription loses events until deafUntil, and holds them back until lateUntil.
 	deafUntil, lateUntil time.Duration
 }
 
-// known is what a daemon last said of a node.
-type known struct {
+// reportedNode is what a daemon last said of a node.
+type reportedNode struct {
 	api.FenceNode
-	// life is that which must be over before the node may be called off; 0 for no
+	// bootCount is that which must be over before the node may be called off; 0 for no
 	// rule.
-	life int
+	bootCount int
 }
 
 // zvmDevice returns the agent of a device and what it reads. simulated says that it is
@@ -161,10 +161,11 @@ func Assumptions(c *config.Config) (out []string) {
 	return append(append(out, diskAssumptions(c)...), "long times in which nothing changes are skipped")
 }
 
-func newFences(w *world) *fences {
-	f := &fences{
-		w: w, lives: map[cluster.Member]int{}, newest: map[cluster.NodeID]uint32{},
-		member: map[cluster.NodeID]time.Duration{}, relied: map[cluster.Member]bool{}, left: map[cluster.Member]bool{},
+func newFences(w *world) *fenceWorld {
+	f := &fenceWorld{
+		w: w, bootOf: map[cluster.Member]int{}, newest: map[cluster.NodeID]uint32{},
+		lastMemberAt: map[cluster.NodeID]time.Duration{}, wasMember: map[cluster.Member]bool{},
+		toldToLeave: map[cluster.Member]bool{},
 	}
 	f.decisions = map[cluster.NodeID]fencing.DisarmDecision{}
 	layout, _ := layoutZVM(w.cfg.Conf, w.story != nil) // Assumptions tells of an error
@@ -183,35 +184,35 @@ func newFences(w *world) *fences {
 		delays = w.story.delays()
 	}
 	var err error
-	if f.hv, err = vmsim.New(w.sim, epoch(), w.cfg.Seed, layout.clusters, delays, f.changed); err != nil {
+	if f.hv, err = vmsim.New(w.sim, epoch(), w.cfg.Seed, layout.clusters, delays, f.guestChanged); err != nil {
 		panic(err) // layoutZVM has checked it
 	}
 	return f
 }
 
-// changed follows what z/VM does with a guest.
-func (f *fences) changed(a zvmsim.Changed) {
+// guestChanged follows what z/VM does with a guest.
+func (f *fenceWorld) guestChanged(a zvmsim.Changed) {
 	for _, h := range f.w.hosts {
 		if h.guest != a.Guest {
 			continue
 		}
 		switch a.To {
 		case zvmsim.Off:
-			f.down(h, "z/VM logged it off")
-			h.report(api.VoteOff)
+			f.fencedOff(h, "z/VM logged it off")
+			h.sendGuestEvent(api.VoteOff)
 		case zvmsim.On:
 			h.powerOn()
 		}
 	}
 }
 
-// down: a host was switched off from outside, by fencing.
-func (f *fences) down(h *host, why string) {
+// fencedOff: a host was switched off from outside, by fencing.
+func (f *fenceWorld) fencedOff(h *host, why string) {
 	w := f.w
-	was := h.power
+	was := h.poweredOn
 	h.off(why)
-	w.idle(h)
-	h.shot = true
+	w.markIdle(h)
+	h.fencedOff = true
 	// Of two nodes that lose each other one survives. That says nothing of a
 	// node that was frozen, which finds the other one gone and shoots later, nor
 	// of two that came up without each other.
@@ -222,9 +223,10 @@ func (f *fences) down(h *host, why string) {
 			o = w.hosts[1]
 		}
 		calm := func(t time.Duration) bool { return t == 0 || w.elapsed()-t > time.Minute }
-		if o.shot && !o.power && calm(f.lastBad) && calm(h.thawedAt) && calm(o.thawedAt) && calm(h.frozenFrom) &&
-			calm(o.frozenFrom) &&
-			calm(h.engineFrom) && calm(o.engineFrom) {
+		if o.fencedOff && !o.poweredOn && calm(f.lastFaultAt) && calm(h.thawedAt) && calm(o.thawedAt) &&
+			calm(h.frozenSince) &&
+			calm(o.frozenSince) &&
+			calm(h.engineStartedAt) && calm(o.engineStartedAt) {
 			w.violation("fence race", "%s and %s shot each other", w.hosts[0].name, w.hosts[1].name)
 		}
 	}
@@ -232,10 +234,10 @@ func (f *fences) down(h *host, why string) {
 }
 
 // fail has SMAPI of one system, or all other devices, fail for a while.
-func (f *fences) fail(d time.Duration) {
+func (f *fenceWorld) fail(d time.Duration) {
 	w := f.w
-	f.lastBad = w.elapsed() + d
-	w.fenceBad = w.sim.Now() + d
+	f.lastFaultAt = w.elapsed() + d
+	w.fencingFailsUntil = w.sim.Now() + d
 	if f.hv == nil {
 		return
 	}
@@ -245,8 +247,8 @@ func (f *fences) fail(d time.Duration) {
 	w.sim.After(d, func() { f.hv.Do(zvmsim.SetMember{Member: member, State: zvmsim.MemberUp}) })
 }
 
-// mend ends that.
-func (f *fences) mend() {
+// repair ends that.
+func (f *fenceWorld) repair() {
 	if f.hv == nil {
 		return
 	}
@@ -255,16 +257,16 @@ func (f *fences) mend() {
 	}
 }
 
-// operate: if all nodes were cut off from the fence domain, one after
+// restartCutOffNodes: if all nodes were cut off from the fence domain, one after
 // the other, nobody is left to deal with them. A person starts them again.
-func (f *fences) operate() {
+func (f *fenceWorld) restartCutOffNodes() {
 	for _, h := range f.w.hosts {
-		if h.power && (h.fenced == nil || !h.fenced.Core().Stale()) {
+		if h.poweredOn && (h.fenced == nil || !h.fenced.Core().Stale()) {
 			return
 		}
 	}
 	for _, h := range f.w.hosts {
-		if h.power {
+		if h.poweredOn {
 			h.off("a person restarts it")
 			h.bootLater()
 		}
@@ -273,21 +275,24 @@ func (f *fences) operate() {
 
 // startFenced starts fenced on a host.
 func (h *host) startFenced() {
-	if h.w.fences == nil || h.fenced != nil || !h.power || !h.engine || h.halted || h.w.sim.Now() < h.stoppedUntil {
+	if h.w.fences == nil || h.fenced != nil || !h.poweredOn || !h.engineUp || h.halted ||
+		h.w.sim.Now() < h.stoppedUntil {
 		return
 	}
 	e, err := h.w.sim.Engine(h.id)
 	if err != nil {
 		return
 	}
-	d := &fdaemon{h: h, engine: e, stopped: map[cluster.Member]bool{}, known: map[cluster.NodeID]known{}}
+	d := &fencedProcess{
+		h: h, engine: e, stopped: map[cluster.Member]bool{}, reported: map[cluster.NodeID]reportedNode{},
+	}
 	d.Daemon = fenced.New(d, nil)
 	h.fenced = d
 	if d.Start(h.domain) != nil {
 		d.end()
 		return
 	}
-	h.w.fences.lives[d.Self()] = h.life
+	h.w.fences.bootOf[d.Self()] = h.bootCount
 	h.w.fences.newest[h.id] = d.Self().Instance
 	d.Step(h.w.fences.decisions[h.id])
 	d.Step(fencing.Join{})
@@ -297,7 +302,7 @@ func (h *host) startFenced() {
 }
 
 // end ends the process, with its agents.
-func (d *fdaemon) end() {
+func (d *fencedProcess) end() {
 	d.dead = true
 	d.Close()
 	if d.h.fenced == d {
@@ -306,10 +311,10 @@ func (d *fdaemon) end() {
 }
 
 // Now is the time of day.
-func (d *fdaemon) Now() time.Time { return d.h.w.now() }
+func (d *fencedProcess) Now() time.Time { return d.h.w.now() }
 
 // After has do called while the process lives.
-func (d *fdaemon) After(t time.Duration, do func()) {
+func (d *fencedProcess) After(t time.Duration, do func()) {
 	d.h.After(t, func() {
 		if !d.dead {
 			do()
@@ -318,18 +323,18 @@ func (d *fdaemon) After(t time.Duration, do func()) {
 }
 
 // Engine is that of the host, overheard for the rules.
-func (d *fdaemon) Engine() cluster.Engine {
+func (d *fencedProcess) Engine() cluster.Engine {
 	return cluster.Via{Engine: d.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		switch ev := ev.(type) {
 		case cluster.Membership:
 			for _, id := range ev.Members {
 				if o := d.h.w.host(id); len(ev.Members) > 1 {
-					o.met = true
+					o.joinedOthers = true
 				}
 			}
 		case cluster.View:
 			for _, c := range ev.Left {
-				if c.Reason == cluster.Left && d.known[c.Node].State == api.NodeMember {
+				if c.Reason == cluster.Left && d.reported[c.Node].State == api.NodeMember {
 					d.stopped[c.Member] = true
 				}
 			}
@@ -341,15 +346,15 @@ func (d *fdaemon) Engine() cluster.Engine {
 }
 
 // Conf is the configuration that is simulated.
-func (d *fdaemon) Conf() *config.Config { return d.h.w.cfg.Conf }
+func (d *fencedProcess) Conf() *config.Config { return d.h.w.cfg.Conf }
 
 // Run runs an agent.
-func (d *fdaemon) Run(a method.Start, ended func(method.Ended)) (kill func()) {
+func (d *fencedProcess) Run(a method.Start, ended func(method.Ended)) (kill func()) {
 	return d.h.program(a, ended)
 }
 
 // AskStatus runs an agent for a proof. It must only ask, and not beside this daemon's fencing.
-func (d *fdaemon) AskStatus(a method.Start, ended func(method.Ended)) (kill func()) {
+func (d *fencedProcess) AskStatus(a method.Start, ended func(method.Ended)) (kill func()) {
 	w := d.h.w
 	w.count("proofs")
 	if input(a.Agent, string(a.Stdin)).Action != agent.Status || len(d.Core().Info().Victims) > 0 {
@@ -360,8 +365,8 @@ func (d *fdaemon) AskStatus(a method.Start, ended func(method.Ended)) (kill func
 }
 
 // Ask asks rgmanager of the same host. What qdiskd says comes by Publish.
-func (d *fdaemon) Ask(q fenced.Question, answer func(uint32, error)) (cancel func()) {
-	p := d.h.proc
+func (d *fencedProcess) Ask(q fenced.Question, answer func(uint32, error)) (cancel func()) {
+	p := d.h.rgmanager
 	switch q := q.(type) {
 	case fenced.Weight:
 		if len(d.h.w.services) == 0 {
@@ -389,7 +394,7 @@ func (d *fdaemon) Ask(q fenced.Question, answer func(uint32, error)) (cancel fun
 		st, err := d.engine.Status(context.Background())
 		answer(uint32(max(st.Total-st.Needed, 0)), err)
 	case fenced.Busy:
-		answer(uint32(len(d.h.kept)), nil)
+		answer(uint32(len(d.h.savedServices)), nil)
 	case fenced.DiskNext:
 		if q := d.h.qdiskd; q != nil && q.core.Core().NextInLine() {
 			answer(1, nil)
@@ -406,13 +411,13 @@ func (d *fdaemon) Ask(q fenced.Question, answer func(uint32, error)) (cancel fun
 }
 
 // Checker: no fence_check runs.
-func (d *fdaemon) Checker() int { return 0 }
+func (d *fencedProcess) Checker() int { return 0 }
 
 // Save keeps the domain with the engine.
-func (d *fdaemon) Save(domain []cluster.NodeID) { d.h.domain = domain }
+func (d *fencedProcess) Save(domain []cluster.NodeID) { d.h.domain = domain }
 
 // Log is a line of the report.
-func (d *fdaemon) Log(level slog.Level, text string) {
+func (d *fencedProcess) Log(level slog.Level, text string) {
 	if c := d.Core(); c != nil && c.Repairs() > 0 {
 		d.h.w.violation("one state", "%s: %s", d.h.name, text)
 	}
@@ -422,7 +427,7 @@ func (d *fdaemon) Log(level slog.Level, text string) {
 }
 
 // End ends the process. It is started again.
-func (d *fdaemon) End(silently bool) {
+func (d *fencedProcess) End(silently bool) {
 	h, w := d.h, d.h.w
 	d.end()
 	w.sim.After(0, func() { // it may be ending just now
@@ -437,11 +442,11 @@ func (d *fdaemon) End(silently bool) {
 
 // Do does what the daemon wants of the world, and holds attempts against the
 // rules.
-func (d *fdaemon) Do(a fencing.Action) {
+func (d *fencedProcess) Do(a fencing.Action) {
 	switch a := a.(type) {
 	case fencing.Fence:
 		if a.Early {
-			d.beginEarly(a)
+			d.checkEarlyAttempt(a)
 		} else {
 			d.begin(a)
 		}
@@ -459,12 +464,12 @@ func (d *fdaemon) Do(a fencing.Action) {
 }
 
 // begin is the begin of an attempt.
-func (d *fdaemon) begin(a fencing.Fence) {
+func (d *fencedProcess) begin(a fencing.Fence) {
 	h, w := d.h, d.h.w
-	at := &attempt{Fence: a, d: d, victim: w.host(a.Node), begun: w.sim.Now()}
+	at := &attempt{Fence: a, d: d, victim: w.host(a.Node), startedAt: w.sim.Now()}
 	w.fences.attempts = append(w.fences.attempts, at)
 	w.line(h.id, true, platform.LevelInfo, "%s begins to fence %s", h.name, at.victim.name)
-	if k := d.known[a.Node]; k.Instance != 0 && d.stopped[cluster.Member{Node: a.Node, Instance: k.Instance}] {
+	if k := d.reported[a.Node]; k.Instance != 0 && d.stopped[cluster.Member{Node: a.Node, Instance: k.Instance}] {
 		w.violation("fencing who left", "%s fences %s, whose fenced was stopped in order", h.name, at.victim.name)
 	}
 	if a.StatusOnly {
@@ -472,56 +477,56 @@ func (d *fdaemon) begin(a fencing.Fence) {
 		return
 	}
 	w.count("attempts")
-	w.fences.began = w.sim.Now()
-	if at.victim.power && !at.victim.met {
+	w.fences.lastAttemptAt = w.sim.Now()
+	if at.victim.poweredOn && !at.victim.joinedOthers {
 		w.violation("fencing who is late", "%s fences %s, which was never a member: its cluster is only started late",
 			h.name, at.victim.name)
 	}
-	d.judge(at)
+	d.checkAttemptStart(at)
 }
 
 // ended is its end.
-func (d *fdaemon) ended(a fenced.Attempted) {
+func (d *fencedProcess) ended(a fenced.Attempted) {
 	w, f := d.h.w, d.h.w.fences
 	i := slices.IndexFunc(f.attempts, func(at *attempt) bool { return at.d == d && at.Run == a.Run })
 	at := f.attempts[i]
-	at.over = true
+	at.ended = true
 	f.attempts = slices.Delete(f.attempts, i, i+1)
 	switch {
 	case a.Canceled:
-		d.gaveUp(at)
-	case a.StatusOnly && a.Result.OK && !at.victim.power:
-		w.idle(at.victim)
+		d.checkAttemptCanceled(at)
+	case a.StatusOnly && a.Result.OK && !at.victim.poweredOn:
+		w.markIdle(at.victim)
 	case a.Result.OK && !a.StatusOnly:
 		w.count("fenced")
 	}
 }
 
-// idle: nothing of a service runs on a host, as far as anybody can know.
-func (w *world) idle(h *host) {
+// markIdle: nothing of a service runs on a host, as far as anybody can know.
+func (w *world) markIdle(h *host) {
 	for _, s := range w.services {
-		delete(s.maybe, h.id)
+		delete(s.mayRunOn, h.id)
 	}
 }
 
 // ring is what the engine says, or nothing.
-func (d *fdaemon) ring() (ring cluster.RingID, quorate bool) {
+func (d *fencedProcess) ring() (ring cluster.RingID, quorate bool) {
 	st, err := d.engine.Status(context.Background())
 	return st.Ring, err == nil && st.Quorate
 }
 
-// runs says that it works.
-func (d *fdaemon) runs() bool { return d != nil && !d.dead && !d.h.w.sim.Frozen(d.h.id) }
+// running says that it works.
+func (d *fencedProcess) running() bool { return d != nil && !d.dead && !d.h.w.sim.Frozen(d.h.id) }
 
-// judge holds the beginning of an attempt against the rules.
-func (d *fdaemon) judge(at *attempt) {
+// checkAttemptStart holds the beginning of an attempt against the rules.
+func (d *fencedProcess) checkAttemptStart(at *attempt) {
 	h, w := d.h, d.h.w
 	before, quorateNow := d.ring()
 	// The votes of a disk come and go without a new ring.
 	quorateNow = quorateNow || w.disk != nil && w.disk.Member(h.id).JustQuorate()
 	var others []*attempt // of nodes that are together with this one
 	for _, o := range w.fences.attempts {
-		if o == at || o.victim != at.victim || !o.d.runs() || w.fences.member[at.victim.id] > o.begun {
+		if o == at || o.victim != at.victim || !o.d.running() || w.fences.lastMemberAt[at.victim.id] > o.startedAt {
 			continue // one goes on when its victim comes back, to switch it on again
 		}
 		if theirs, _ := o.d.ring(); theirs == before {
@@ -529,7 +534,7 @@ func (d *fdaemon) judge(at *attempt) {
 		}
 	}
 	w.sim.After(disksim.RuleGrace, func() {
-		if at.over || !d.runs() {
+		if at.ended || !d.running() {
 			return
 		}
 		mine, quorate := d.ring()
@@ -537,7 +542,7 @@ func (d *fdaemon) judge(at *attempt) {
 			w.violation("fencing without quorum", "%s fences %s", h.name, at.victim.name)
 		}
 		for _, o := range others {
-			if o.over || !o.d.runs() {
+			if o.ended || !o.d.running() {
 				continue
 			}
 			if theirs, _ := o.d.ring(); theirs == mine {
@@ -547,14 +552,14 @@ func (d *fdaemon) judge(at *attempt) {
 		}
 		for _, x := range w.hosts {
 			o := x.fenced
-			if o == d || !o.runs() {
+			if o == d || !o.running() {
 				continue
 			}
 			if theirs, _ := o.ring(); theirs != mine || mine != before ||
 				!slices.Contains(o.Core().Info().Members, x.id) || !o.Core().Info().Current {
 				continue
 			}
-			if k := o.known[h.id]; k.Ring != 0 && k.State == api.NodeVictim && k.Instance == d.Self().Instance {
+			if k := o.reported[h.id]; k.Ring != 0 && k.State == api.NodeVictim && k.Instance == d.Self().Instance {
 				w.violation("fencing by a victim", "%s fences %s, but is a victim itself, as %s knows",
 					h.name, at.victim.name, x.name)
 			}
@@ -562,12 +567,12 @@ func (d *fdaemon) judge(at *attempt) {
 	})
 }
 
-// gaveUp holds the end of an attempt that a daemon cancels against the rule: what was
+// checkAttemptCanceled holds the end of an attempt that a daemon cancels against the rule: what was
 // asked of z/VM cannot be taken back, so no agent is ended half-way because its
 // victim came back.
-func (d *fdaemon) gaveUp(at *attempt) {
+func (d *fencedProcess) checkAttemptCanceled(at *attempt) {
 	w, in := d.h.w, d.Core().Info()
-	if at.StatusOnly || w.sim.Now()-at.begun < disksim.RuleGrace || !in.Joined || in.Stale {
+	if at.StatusOnly || w.sim.Now()-at.startedAt < disksim.RuleGrace || !in.Joined || in.Stale {
 		return
 	}
 	for _, n := range in.Nodes {
@@ -614,16 +619,16 @@ func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
 		}
 		e := method.Ended{}
 		switch {
-		case w.sim.Now() < w.fenceBad:
+		case w.sim.Now() < w.fencingFailsUntil:
 			e.Exit, e.Detail = 1, "the device does not answer"
 		case in.Action == agent.Status:
-			if !victim.power {
+			if !victim.poweredOn {
 				e.Exit = 2
 			}
 		case in.Action == agent.On:
 			victim.boot()
 		default:
-			w.fences.down(victim, "switched off by "+a.Agent)
+			w.fences.fencedOff(victim, "switched off by "+a.Agent)
 		}
 		over(e)
 	})
@@ -632,14 +637,14 @@ func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
 
 // Changed hands on what fenced says of nodes, and holds it against what it said
 // before and against the truth.
-func (d *fdaemon) Changed() {
+func (d *fencedProcess) Changed() {
 	h, w := d.h, d.h.w
 	if d.dead {
 		return
 	}
 	if t := d.Core().Transfers(); t != d.transfers {
-		d.transfers, d.wasSelf = t, false // what was said before is void
-		clear(d.known)
+		d.transfers, d.wasMember = t, false // what was said before is void
+		clear(d.reported)
 		clear(d.stopped)
 	}
 	nodes := d.Core().Nodes()
@@ -648,42 +653,42 @@ func (d *fdaemon) Changed() {
 	})
 	for _, n := range nodes {
 		if o := w.host(n.ID); n.Ring != 0 && o != nil { // else it does not say anything at the moment
-			d.hold(n, o, self)
+			d.checkReportedNode(n, o, self)
 		}
 	}
-	d.wasSelf = self
-	d.tell()
+	d.wasMember = self
+	d.notifyRgmanager()
 }
 
-// hold holds what fenced says of a host against the rules. self: its own is a member.
-func (d *fdaemon) hold(n api.FenceNode, o *host, self bool) {
+// checkReportedNode holds what fenced says of a host against the rules. self: its own is a member.
+func (d *fencedProcess) checkReportedNode(n api.FenceNode, o *host, self bool) {
 	w, f := d.h.w, d.h.w.fences
-	old, seen := d.known[n.ID]
-	now, was := known{n, old.life}, cluster.Member{Node: n.ID, Instance: old.Instance}
+	old, seen := d.reported[n.ID]
+	now, was := reportedNode{n, old.bootCount}, cluster.Member{Node: n.ID, Instance: old.Instance}
 	if n.State == api.NodeMember {
-		f.relied[cluster.Member{Node: n.ID, Instance: n.Instance}] = true
-		f.member[n.ID] = w.sim.Now()
+		f.wasMember[cluster.Member{Node: n.ID, Instance: n.Instance}] = true
+		f.lastMemberAt[n.ID] = w.sim.Now()
 	}
-	if n.OffAt != 0 && o.power && o.life == f.lives[cluster.Member{Node: n.ID, Instance: n.Instance}] {
+	if n.OffAt != 0 && o.poweredOn && o.bootCount == f.bootOf[cluster.Member{Node: n.ID, Instance: n.Instance}] {
 		w.violation("called off", "fenced of %s calls the member %s off, which runs", d.h.name, o.name)
 	}
 	switch {
 	case n.State == api.NodeMember, n.State == api.NodeVictim && n.Instance != 0:
-		now.life = f.lives[cluster.Member{Node: n.ID, Instance: n.Instance}]
+		now.bootCount = f.bootOf[cluster.Member{Node: n.ID, Instance: n.Instance}]
 	case n.State == api.NodeVictim && old.State != api.NodeVictim:
-		now.life = 0
-		if seen && old.State == api.NodeUnknown && o.power {
-			now.life = o.life
+		now.bootCount = 0
+		if seen && old.State == api.NodeUnknown && o.poweredOn {
+			now.bootCount = o.bootCount
 		}
 	case n.State == api.NodeOff && (old.State == api.NodeVictim || old.State == api.NodeMember):
-		if o.power && o.life == old.life && o.vouched != o.life {
+		if o.poweredOn && o.bootCount == old.bootCount && o.wronglyAckedBoot != o.bootCount {
 			w.violation("called off", "fenced of %s calls %s off, which runs", d.h.name, o.name)
 		}
-	case self && d.wasSelf && old.Instance != 0 && n.State != api.NodeVictim && n.State != api.NodeOff &&
-		(old.State == api.NodeVictim || old.State == api.NodeMember && !f.left[was]):
+	case self && d.wasMember && old.Instance != 0 && n.State != api.NodeVictim && n.State != api.NodeOff &&
+		(old.State == api.NodeVictim || old.State == api.NodeMember && !f.toldToLeave[was]):
 		// A victim, or a member that did not leave cleanly, must end as off. The only exception is a node whose
 		// daemon was restarted or had never been relied on.
-		back := f.newest[n.ID] != old.Instance || !f.relied[was]
+		back := f.newest[n.ID] != old.Instance || !f.wasMember[was]
 		for _, i := range d.Core().Info().Nodes {
 			if i.ID == n.ID && (i.LastHow != api.HowMember || !back) {
 				w.violation("forgotten", "fenced of %s forgets %s: it was %s, is %s, last how %s, back %v",
@@ -691,22 +696,22 @@ func (d *fdaemon) hold(n api.FenceNode, o *host, self bool) {
 			}
 		}
 	}
-	d.known[n.ID] = now
+	d.reported[n.ID] = now
 }
 
-// tell has rgmanager of the same host hear what fenced says; nil says nothing.
-func (d *fdaemon) tell() {
-	if d == nil || d.dead || d.h.proc == nil || d.h.muted() {
+// notifyRgmanager has rgmanager of the same host hear what fenced says; nil says nothing.
+func (d *fencedProcess) notifyRgmanager() {
+	if d == nil || d.dead || d.h.rgmanager == nil || d.h.muted() {
 		return
 	}
 	for _, n := range d.Core().Nodes() {
-		if d.h.proc == nil {
+		if d.h.rgmanager == nil {
 			return // it ended by what it heard
 		}
-		if !d.h.proc.KnowsFenceNode(n) && (n.State == api.NodeOff || n.State == api.NodeLeft) {
+		if !d.h.rgmanager.KnowsFenceNode(n) && (n.State == api.NodeOff || n.State == api.NodeLeft) {
 			d.h.w.line(d.h.id, true, platform.LevelInfo, "rgmanager hears that %s is %s as of ring %d",
 				n.Name, n.State, n.Ring)
 		}
-		d.h.proc.UpdateFenceNode(n)
+		d.h.rgmanager.UpdateFenceNode(n)
 	}
 }

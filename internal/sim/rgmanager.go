@@ -13,47 +13,48 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// proc is a process of rgmanager, and the world that it lives in.
-type proc struct {
+// rgmanagerProcess is a process of rgmanager, and the world that it lives in.
+type rgmanagerProcess struct {
 	*rgmanager.Daemon
-	h       *host
-	engine  cluster.Engine
-	dead    bool
-	quorate bool
-	ring    ring
-	runs    int // agents
-	wake    uint64
-	told    map[cluster.NodeID]uint64 // that a host is off as of a ring
-	lagging bool
-	held    []func() // see lag
+	h             *host
+	engine        cluster.Engine
+	dead          bool
+	quorate       bool
+	ring          ring
+	runningAgents int // agents
+	wake          uint64
+	announcedOff  map[cluster.NodeID]uint64 // that a host is off as of a ring
+	lagging       bool
+	held          []func() // see lag
 }
 
-// startProc starts rgmanager.
-func (h *host) startProc(life int) {
+// startRgmanager starts rgmanager.
+func (h *host) startRgmanager(life int) {
 	h.run(func() {
-		if h.life != life || h.proc != nil || !h.power || !h.engine || h.halted || len(h.w.services) == 0 {
+		if h.bootCount != life || h.rgmanager != nil || !h.poweredOn || !h.engineUp || h.halted ||
+			len(h.w.services) == 0 {
 			return
 		}
 		e, err := h.w.sim.Engine(h.id)
 		if err != nil {
 			return
 		}
-		p := &proc{h: h, engine: e, told: map[cluster.NodeID]uint64{}}
-		p.Daemon = rgmanager.New(p, executor.Options{Newest: h.w.release(), Awake: func() bool {
+		p := &rgmanagerProcess{h: h, engine: e, announcedOff: map[cluster.NodeID]uint64{}}
+		p.Daemon = rgmanager.New(p, executor.Options{Newest: h.w.randomProtocolVersion(), Awake: func() bool {
 			paused := h.paused
 			h.paused = false
 			return !paused
 		}})
-		h.proc, h.paused = p, false
-		p.RestoreSettings(h.choices)
-		if p.Start(h.kept) != nil {
+		h.rgmanager, h.paused = p, false
+		p.RestoreSettings(h.savedSettings)
+		if p.Start(h.savedServices) != nil {
 			p.end()
 			return
 		}
 		if h.w.fences == nil {
 			p.UpdateFenceNode(api.FenceNode{ID: h.id, State: api.NodeMember})
 		}
-		h.After(time.Millisecond, h.fenced.tell)
+		h.After(time.Millisecond, h.fenced.notifyRgmanager)
 		for _, o := range h.w.hosts {
 			if o.offNow {
 				p.Step(executor.NodeSafe{Node: o.id, Ring: o.offRing})
@@ -63,24 +64,24 @@ func (h *host) startProc(life int) {
 }
 
 // kill ends rgmanager without a word, and its agents with it.
-func (p *proc) kill() {
+func (p *rgmanagerProcess) kill() {
 	p.end()
 	p.h.w.sim.Kill(p.engine)
 }
 
-func (p *proc) end() {
+func (p *rgmanagerProcess) end() {
 	p.dead = true
 	p.Close()
-	if p.h.proc == p {
-		p.h.proc = nil
+	if p.h.rgmanager == p {
+		p.h.rgmanager = nil
 	}
 }
 
 // Now is the time of day.
-func (p *proc) Now() time.Time { return p.h.w.now() }
+func (p *rgmanagerProcess) Now() time.Time { return p.h.w.now() }
 
 // After has do called while the process lives.
-func (p *proc) After(d time.Duration, do func()) {
+func (p *rgmanagerProcess) After(d time.Duration, do func()) {
 	p.h.After(d, func() {
 		if !p.dead {
 			do()
@@ -89,7 +90,7 @@ func (p *proc) After(d time.Duration, do func()) {
 }
 
 // Engine is that of the host, overheard for the rules.
-func (p *proc) Engine() cluster.Engine {
+func (p *rgmanagerProcess) Engine() cluster.Engine {
 	return cluster.Via{Engine: p.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		if p.holdBack(ev, deliver) {
 			return
@@ -100,10 +101,10 @@ func (p *proc) Engine() cluster.Engine {
 			if p.h.w.disk != nil {
 				p.ring.quorate = false // nobody knows before the disk was heard
 			}
-			p.h.w.lookSoon()
+			p.h.w.scheduleFencingCheck()
 		case cluster.Quorum:
 			p.quorate, p.ring.quorate = ev.Quorate, ev.Quorate
-			p.h.w.lookSoon()
+			p.h.w.scheduleFencingCheck()
 		case cluster.Lost:
 			p.quorate, p.ring.quorate = false, false
 		}
@@ -112,22 +113,22 @@ func (p *proc) Engine() cluster.Engine {
 }
 
 // Conf is the newest configuration.
-func (p *proc) Conf() *config.Config { return p.h.w.conf() }
+func (p *rgmanagerProcess) Conf() *config.Config { return p.h.w.conf() }
 
 // Services loads the services, also those with a fault.
-func (p *proc) Services(c *config.Config) (*resource.Set, []config.LeftOut) {
+func (p *rgmanagerProcess) Services(c *config.Config) (*resource.Set, []config.LeftOut) {
 	return c.Set(p.h.w.cfg.Rules), nil
 }
 
 // Stepped has the core woken when something is due.
-func (p *proc) Stepped() {
+func (p *rgmanagerProcess) Stepped() {
 	p.wake++
 	n := p.wake
 	sick := false
 	for _, c := range p.h.parts {
 		sick = sick || c == broken
 	}
-	for _, till := range p.h.short {
+	for _, till := range p.h.shortageUntil {
 		sick = sick || p.h.w.sim.Now() < till
 	}
 	if at, any := p.Core().Wake(sick); any {
@@ -140,7 +141,7 @@ func (p *proc) Stepped() {
 }
 
 // Do does what the daemon wants of the world.
-func (p *proc) Do(a executor.Action) {
+func (p *rgmanagerProcess) Do(a executor.Action) {
 	h, w := p.h, p.h.w
 	switch a := a.(type) {
 	case executor.Log:
@@ -157,9 +158,9 @@ func (p *proc) Do(a executor.Action) {
 			w.line(h.id, false, a.Level, "%s", a.Text)
 		}
 	case executor.Save:
-		h.kept = a.Services
+		h.savedServices = a.Services
 	case executor.SaveSettings:
-		h.choices = a.Settings
+		h.savedSettings = a.Settings
 	case executor.HardDown:
 		w.count("resets")
 		h.off("it went down by itself: " + a.Reason)
@@ -168,23 +169,23 @@ func (p *proc) Do(a executor.Action) {
 }
 
 // End ends the process. It is started again.
-func (p *proc) End(int) {
-	h, life := p.h, p.h.life
+func (p *rgmanagerProcess) End(int) {
+	h, life := p.h, p.h.bootCount
 	p.end()
 	_ = p.engine.Close()
-	h.w.sim.After(h.w.between(time.Second, 5*time.Second), func() { h.startProc(life) })
+	h.w.sim.After(h.w.between(time.Second, 5*time.Second), func() { h.startRgmanager(life) })
 }
 
 // Agent is a resource agent.
-func (p *proc) Agent(a executor.RunAgent) rgmanager.Agent {
+func (p *rgmanagerProcess) Agent(a executor.RunAgent) rgmanager.Agent {
 	return func(ended func(executor.AgentEnded)) (kill func()) {
 		over := false
-		p.runs++
+		p.runningAgents++
 		end := func(d time.Duration, how func() int, unknown bool) {
 			p.After(d, func() {
 				if !over {
 					over = true
-					p.runs--
+					p.runningAgents--
 					ended(executor.AgentEnded{Exit: how(), Unknown: unknown})
 				}
 			})
@@ -196,14 +197,14 @@ func (p *proc) Agent(a executor.RunAgent) rgmanager.Agent {
 
 // agent runs a resource agent: end is called once, with how long it takes and what
 // it returns then.
-func (p *proc) agent(a executor.RunAgent, end func(d time.Duration, how func() int, unknown bool)) {
+func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, how func() int, unknown bool)) {
 	h, w := p.h, p.h.w
 	s := w.service(a.Service)
 	key := a.Service + "/" + a.Call.Node.ID()
 	now := w.sim.Now()
 	d := w.between(20*time.Millisecond, 1500*time.Millisecond)
 	exit := 0
-	if now < max(h.short[""], h.short[key]) {
+	if now < max(h.shortageUntil[""], h.shortageUntil[key]) {
 		if a.Call.Action == "start" {
 			w.checkStart(p, s)
 		}
@@ -214,20 +215,20 @@ func (p *proc) agent(a executor.RunAgent, end func(d time.Duration, how func() i
 	switch a.Call.Action {
 	case "start", "recover":
 		w.checkStart(p, s)
-		s.maybe[h.id] = true
+		s.mayRunOn[h.id] = true
 		h.set(key, partly)
-		if now < h.startBad[a.Service] {
+		if now < h.startFailsUntil[a.Service] {
 			exit = 1
 		}
 	case resource.CheckParallel:
 		d = time.Millisecond
 	case "validate-all":
-		if now < h.startBad[a.Service] {
+		if now < h.startFailsUntil[a.Service] {
 			exit = 5
 		}
 	case "stop":
 		d = w.between(20*time.Millisecond, time.Second)
-		if h.parts[key] != down && now < h.stopBad[a.Service] {
+		if h.parts[key] != down && now < h.stopFailsUntil[a.Service] {
 			exit = 1
 		}
 	case "status":
@@ -236,7 +237,7 @@ func (p *proc) agent(a executor.RunAgent, end func(d time.Duration, how func() i
 			exit = 7
 		}
 	}
-	if now < h.slow[a.Service] && a.Call.Action != "status" {
+	if now < h.slowUntil[a.Service] && a.Call.Action != "status" {
 		d = w.between(2*time.Second, 40*time.Second)
 	}
 	end(d, func() int {

@@ -22,16 +22,16 @@ type service struct {
 	depend    string
 	exclusive int // 0 for not
 	policy    string
-	maybe     map[cluster.NodeID]bool // where it may run, as far as anybody can know
+	mayRunOn  map[cluster.NodeID]bool // where it may run, as far as anybody can know
 
-	node      cluster.NodeID // where it runs wholly, 0 for nowhere
-	last      cluster.NodeID
-	since     time.Duration // of the present state
-	began     bool
-	first     time.Duration
-	stats     ServiceStats
-	keepOnAdd bool // not stopped when rgmanager starts
-	userStop  bool // a person has asked to stop it
+	node       cluster.NodeID // where it runs wholly, 0 for nowhere
+	last       cluster.NodeID
+	since      time.Duration // of the present state
+	everRan    bool
+	firstRanAt time.Duration
+	stats      ServiceStats
+	keepOnAdd  bool // not stopped when rgmanager starts
+	userStop   bool // a person has asked to stop it
 }
 
 // condition of a part of a service on a host.
@@ -48,13 +48,13 @@ const (
 // already: some of clustersim's delays of 1 ms.
 const staleLag = 20 * time.Millisecond
 
-// learn takes the services of a configuration over.
-func (w *world) learn(c *config.Config) {
+// loadServices takes the services of a configuration over.
+func (w *world) loadServices(c *config.Config) {
 	set := c.Set(w.cfg.Rules)
 	for _, n := range set.Tree {
 		s := w.service(n.ID())
 		if s == nil {
-			s = &service{name: n.ID(), maybe: map[cluster.NodeID]bool{}}
+			s = &service{name: n.ID(), mayRunOn: map[cluster.NodeID]bool{}}
 			s.stats.Name = n.ID()
 			w.services = append(w.services, s)
 		}
@@ -101,14 +101,14 @@ func (w *world) service(name string) *service {
 // migrated moves all of a service to another host, if that is there.
 func (h *host) migrated(s *service, target string) bool {
 	for _, o := range h.w.hosts {
-		if o.name != target || !o.power || h.w.sim.Frozen(o.id) {
+		if o.name != target || !o.poweredOn || h.w.sim.Frozen(o.id) {
 			continue
 		}
 		for _, part := range s.parts {
 			h.set(s.name+"/"+part, down)
 			o.set(s.name+"/"+part, up)
 		}
-		s.maybe[o.id] = true
+		s.mayRunOn[o.id] = true
 		s.settle(h)
 		return true
 	}
@@ -132,22 +132,22 @@ func (s *service) settle(h *host) {
 			return
 		}
 	}
-	delete(s.maybe, h.id)
+	delete(s.mayRunOn, h.id)
 }
 
 // checkStart is what has to hold whenever something of a service is started.
-func (w *world) checkStart(p *proc, s *service) {
+func (w *world) checkStart(p *rgmanagerProcess, s *service) {
 	h := p.h
-	for id := range s.maybe {
+	for id := range s.mayRunOn {
 		if id == h.id {
 			continue
 		}
 		o := w.host(id)
-		if o.vouched == o.life {
+		if o.wronglyAckedBoot == o.bootCount {
 			continue // a person was wrong
 		}
 		for _, part := range s.parts {
-			if o.power && o.parts[s.name+"/"+part] != down {
+			if o.poweredOn && o.parts[s.name+"/"+part] != down {
 				w.violation("two nodes", "%s is started on %s while %s of it runs on %s", s.name, h.name, part, o.name)
 			}
 		}
@@ -164,7 +164,7 @@ func (w *world) checkStart(p *proc, s *service) {
 	// With two_node both sides of a split go on. A pause below the limit cannot
 	// be noticed; the simulated engine leaves a node out at once when another
 	// one boots meanwhile, where corosync waits for its consensus timeout.
-	short := h.thawedAt != 0 && w.elapsed()-h.thawedAt < staleLag && h.thawedAt-h.frozenFrom <= w.pause()
+	short := h.thawedAt != 0 && w.elapsed()-h.thawedAt < staleLag && h.thawedAt-h.frozenSince <= w.pause()
 	if mine, ok := w.ringOf(h); ok && !w.cfg.Conf.Cman.TwoNode && !short {
 		for _, o := range w.hosts {
 			if r, ok := w.ringOf(o); ok && o != h && r.quorate && r.seq > mine.seq && w.sim.Now()-r.since > staleLag &&
@@ -176,8 +176,8 @@ func (w *world) checkStart(p *proc, s *service) {
 	}
 }
 
-// judge looks whether everything is well again.
-func (w *world) judge() {
+// checkRecovered looks whether everything is well again.
+func (w *world) checkRecovered() {
 	if w.disk != nil {
 		if why := w.disk.Settled(); why != "" {
 			w.violation("quorum disk", "%v after the faults ended %s", w.cfg.Settle, why)
@@ -186,13 +186,13 @@ func (w *world) judge() {
 	var st *executor.Status
 	for _, h := range w.hosts {
 		switch {
-		case !h.power || h.proc == nil || !h.proc.Core().Ready():
+		case !h.poweredOn || h.rgmanager == nil || !h.rgmanager.Core().Ready():
 			w.violation("back again", "%s is not a working member %v after the faults ended", h.name, w.cfg.Settle)
 		case st == nil:
-			x := h.proc.Core().Status()
+			x := h.rgmanager.Core().Status()
 			st = &x
 		default:
-			x := h.proc.Core().Status()
+			x := h.rgmanager.Core().Status()
 			for i := range x.Services {
 				if i >= len(st.Services) || x.Services[i].State != st.Services[i].State ||
 					x.Services[i].Owner != st.Services[i].Owner {
@@ -202,12 +202,12 @@ func (w *world) judge() {
 		}
 	}
 	if st != nil {
-		w.runAgain(st, w.cfg.Settle)
+		w.checkLiveness(st, w.cfg.Settle)
 	}
 }
 
-// runAgain is the rule of liveness: limit after the last fault, every service runs that can.
-func (w *world) runAgain(st *executor.Status, limit time.Duration) {
+// checkLiveness is the rule of liveness: limit after the last fault, every service runs that can.
+func (w *world) checkLiveness(st *executor.Status, limit time.Duration) {
 	for _, x := range st.Services {
 		s := w.service(x.Name)
 		if s == nil || !s.autostart {
@@ -219,17 +219,18 @@ func (w *world) runAgain(st *executor.Status, limit time.Duration) {
 			}
 			continue
 		}
-		cannotRun := x.State == api.ServiceFailed || s.depend != "" && w.notRunning(st, s.depend) || !w.room(st, s)
+		cannotRun := x.State == api.ServiceFailed || s.depend != "" && w.notRunning(st, s.depend) ||
+			!w.hasEligibleNode(st, s)
 		if !cannotRun {
 			w.violation("runs again", "%s is %s %v after the faults ended", x.Name, x.StateName, limit)
 		}
 	}
 }
 
-// room: some node may run a service that does not run. Exclusive ones take a node
+// hasEligibleNode: some node may run a service that does not run. Exclusive ones take a node
 // for themselves; with central processing they also get that of a weaker one,
 // which has a larger number.
-func (w *world) room(st *executor.Status, s *service) bool {
+func (w *world) hasEligibleNode(st *executor.Status, s *service) bool {
 	return slices.ContainsFunc(w.hosts, func(h *host) bool {
 		return s.allows(h.id) && !slices.ContainsFunc(st.Services, func(x api.Service) bool {
 			o := w.service(x.Name)
@@ -257,7 +258,7 @@ func (w *world) observe() {
 	for _, s := range w.services {
 		var at cluster.NodeID
 		for _, h := range w.hosts {
-			if !h.power || w.sim.Frozen(h.id) {
+			if !h.poweredOn || w.sim.Frozen(h.id) {
 				continue
 			}
 			all := len(s.parts) > 0
@@ -280,11 +281,11 @@ func (w *world) observe() {
 			if s.last != 0 && s.last != at {
 				s.stats.Moves++
 			}
-			if !s.began {
-				s.began, s.first = true, now
+			if !s.everRan {
+				s.everRan, s.firstRanAt = true, now
 			}
 			s.last = at
-		} else if s.began {
+		} else if s.everRan {
 			s.stats.Outages++
 		}
 		s.since = now
@@ -292,7 +293,7 @@ func (w *world) observe() {
 }
 
 func (w *world) account(s *service, now time.Duration) {
-	if !s.began {
+	if !s.everRan {
 		return
 	}
 	if d := now - s.since; s.node != 0 {

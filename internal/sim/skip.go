@@ -13,8 +13,8 @@ import (
 const (
 	// longGap is the shortest time between two faults of which a part is skipped.
 	longGap = 3 * time.Minute
-	// wellEvery is how often the cluster is inspected in such a gap.
-	wellEvery = 3 * time.Second
+	// healthCheckInterval is how often the cluster is inspected in such a gap.
+	healthCheckInterval = 3 * time.Second
 )
 
 // longestMemory returns how long rgmanager remembers restarts and failures of the
@@ -29,8 +29,8 @@ func longestMemory(e *xmldoc.Element) (d time.Duration) {
 	return d
 }
 
-// lasts notes that a fault goes on for d, even if the cluster looks well. It returns d.
-func (w *world) lasts(d time.Duration) time.Duration {
+// noteFaultDuration notes that a fault goes on for d, even if the cluster looks well. It returns d.
+func (w *world) noteFaultDuration(d time.Duration) time.Duration {
 	w.faultEnd = max(w.faultEnd, w.sim.Now()+d)
 	return d
 }
@@ -44,14 +44,14 @@ func (w *world) skipTo(at time.Duration, then func()) {
 	var look func()
 	look = func() {
 		now, left := w.sim.Now(), at-w.elapsed()
-		if now < max(began, w.faultEnd, w.fenceBad)+w.cfg.Settle && !w.well() {
+		if now < max(began, w.faultEnd, w.fencingFailsUntil)+w.cfg.Settle && !w.healthy() {
 			unwell = now
 		}
 		// A cluster that stays unwell is inspected less and less often.
-		switch wait := max(wellEvery, (now-began)/16); {
+		switch wait := max(healthCheckInterval, (now-began)/16); {
 		case left <= wait:
 			w.sim.After(left, then)
-		case now-unwell <= w.memory+wait:
+		case now-unwell <= w.failureMemory+wait:
 			w.sim.After(wait, look)
 		default:
 			w.line(0, true, platform.LevelInfo, "nothing happens for %v", left.Round(time.Second))
@@ -72,26 +72,27 @@ func (w *world) settle() {
 	}
 	const people, again = 5 * time.Minute, 10 * time.Second
 	w.run(min(w.elapsed()+people, end))
-	for w.elapsed() < end && !w.well() {
+	for w.elapsed() < end && !w.healthy() {
 		w.run(min(w.elapsed()+again, end))
 	}
 }
 
-// well says that nothing is wrong and nothing under way.
-func (w *world) well() bool {
-	if w.parted || w.sim.Now() < max(w.fenceBad, w.faultEnd) ||
+// healthy says that nothing is wrong and nothing under way.
+func (w *world) healthy() bool {
+	if w.partitioned || w.sim.Now() < max(w.fencingFailsUntil, w.faultEnd) ||
 		w.disk != nil && (w.disk.Faulty() || w.disk.Settled() != "") {
 		return false
 	}
-	return !slices.ContainsFunc(w.hosts, func(h *host) bool { return !h.well() })
+	return !slices.ContainsFunc(w.hosts, func(h *host) bool { return !h.healthy() })
 }
 
-func (h *host) well() bool {
-	if !h.power || !h.engine || h.w.sim.Frozen(h.id) || h.shooting || h.proc == nil || h.proc.runs > 0 ||
-		!h.proc.Core().Ready() || !h.proc.quorate {
+func (h *host) healthy() bool {
+	if !h.poweredOn || !h.engineUp || h.w.sim.Frozen(h.id) || h.beingFenced || h.rgmanager == nil ||
+		h.rgmanager.runningAgents > 0 ||
+		!h.rgmanager.Core().Ready() || !h.rgmanager.quorate {
 		return false
 	}
-	if h.w.fences != nil && h.outside() != "" {
+	if h.w.fences != nil && h.whyNotFenceMember() != "" {
 		return false
 	}
 	for _, c := range h.parts {
@@ -99,7 +100,7 @@ func (h *host) well() bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(h.proc.Core().Status().Services, func(s api.Service) bool {
+	return !slices.ContainsFunc(h.rgmanager.Core().Status().Services, func(s api.Service) bool {
 		return s.State != api.ServiceStarted && s.State != api.ServiceFailed && s.State != api.ServiceDisabled
 	})
 }

@@ -19,10 +19,11 @@ func TestSkip(t *testing.T) {
 	}{
 		{"nothing", func(*world) {}, 0, time.Minute, true},
 		{"a crash", func(w *world) { w.hosts[0].panics() }, 20 * time.Second, longGap, true},
-		{"a fault that does not show", func(w *world) { w.lasts(time.Hour) }, time.Hour, 2 * time.Hour, true},
-		{"restart_expire_time", func(w *world) { w.memory = time.Hour }, time.Hour, 2 * time.Hour, true},
+		{"a fault that does not show", func(w *world) { w.noteFaultDuration(time.Hour) }, time.Hour,
+			2 * time.Hour, true},
+		{"restart_expire_time", func(w *world) { w.failureMemory = time.Hour }, time.Hour, 2 * time.Hour, true},
 		{"a person stops the service", func(w *world) {
-			w.ask(w.hosts[0], state.Stop{Service: "service:web"})
+			w.sendRequest(w.hosts[0], state.Stop{Service: "service:web"})
 		}, DefaultSettle, 2 * DefaultSettle, false},
 	} {
 		w := newWorld(Config{Conf: decode(t, withFences(confs()[1], 0)), Rules: resource.Builtin(), Fencing: true,

@@ -73,21 +73,21 @@ type story struct {
 	// token is the simulated cluster's. It is short, to make stories short; a quorum
 	// disk needs a longer one.
 	token time.Duration
-	// late is how long after its first boot somebody starts the cluster on a node.
-	late map[cluster.NodeID]time.Duration
-	// trouble counts the rounds in which the operator found a node in a bad state.
-	trouble map[cluster.NodeID]int
+	// clusterStartDelay is how long after its first boot somebody starts the cluster on a node.
+	clusterStartDelay map[cluster.NodeID]time.Duration
+	// badRounds counts the rounds in which the operator found a node in a bad state.
+	badRounds map[cluster.NodeID]int
 }
 
-// Tell runs a story. It does not panic: see Result.Failure.
-func (x Story) Tell(trace bool) *Result {
+// Run runs a story. It does not panic: see Result.Failure.
+func (x Story) Run(trace bool) *Result {
 	w := newWorld(Config{Rules: resource.Builtin(), Seed: x.Seed, Fencing: true, Together: x.Together, Trace: trace},
 		1)
 	w.story = &story{
-		Story: x, w: w, token: time.Second, late: map[cluster.NodeID]time.Duration{},
-		trouble: map[cluster.NodeID]int{},
+		Story: x, w: w, token: time.Second, clusterStartDelay: map[cluster.NodeID]time.Duration{},
+		badRounds: map[cluster.NodeID]int{},
 	}
-	return w.tell(func(w *world) { w.story.play() })
+	return w.runProtected(func(w *world) { w.story.play() })
 }
 
 func (s *story) play() {
@@ -102,12 +102,12 @@ func (s *story) play() {
 	w.build()
 	most := w.rng.IntN(3)
 	for _, h := range w.hosts {
-		s.late[h.id] = w.upTo(time.Duration(most) * 30 * time.Second)
+		s.clusterStartDelay[h.id] = w.upTo(time.Duration(most) * 30 * time.Second)
 		w.fences.hv.Do(zvmsim.SetGuest{Guest: h.guest, State: zvmsim.On})
 	}
 	switch {
 	case s.Upkeep:
-		s.upkeep()
+		s.maintenance()
 	case s.Split:
 		s.split()
 	default:
@@ -121,10 +121,10 @@ func (w *world) note(format string, args ...any) {
 	w.line(0, true, platform.LevelInfo, format, args...)
 }
 
-// boots is how long a node takes until its cluster is started.
-func (s *story) boots(h *host) time.Duration {
-	late := s.late[h.id]
-	delete(s.late, h.id)
+// bootTime is how long a node takes until its cluster is started.
+func (s *story) bootTime(h *host) time.Duration {
+	late := s.clusterStartDelay[h.id]
+	delete(s.clusterStartDelay, h.id)
 	return late + s.w.between(500*time.Millisecond, 2500*time.Millisecond)
 }
 
@@ -140,14 +140,14 @@ func (s *story) delays() zvmsim.Delays {
 	return d
 }
 
-// liar is a bad agent, as they are found: it may say that a guest is off without
+// falseSuccessAgent is a bad agent, as they are found: it may say that a guest is off without
 // having done anything, but its status is right.
-const liar = "fence_old"
+const falseSuccessAgent = "fence_old"
 
 // badAgent says how an agent fails before it has done anything; nil if it hangs.
 func (s *story) badAgent(agent, action string) (how *method.Ended, bad bool) {
 	r := s.w.rng
-	if !s.w.calm && !s.Split {
+	if !s.w.faultsOver && !s.Split {
 		switch r.IntN(20) {
 		case 0:
 			return &method.Ended{Failure: method.CannotExec, Detail: "no such file"}, true
@@ -157,7 +157,7 @@ func (s *story) badAgent(agent, action string) (how *method.Ended, bad bool) {
 			return nil, true
 		}
 	}
-	return &method.Ended{}, agent == liar && action != "status" && r.IntN(2) == 0
+	return &method.Ended{}, agent == falseSuccessAgent && action != "status" && r.IntN(2) == 0
 }
 
 // clusterConf writes the cluster.conf of the story. Guests may run on any member of
@@ -206,7 +206,7 @@ func (s *story) clusterConf() string {
 	fmt.Fprintf(&b, "</clusternodes>\n"+
 		"<fencedevices><fencedevice name=\"all\" agent=\"fence_zvmip\" ipaddr=\"%[1]s\" agent_limit=\"60\"/>"+
 		"<fencedevice name=\"old\" agent=\"%[2]s\" ipaddr=\"%[1]s\" agent_limit=\"60\"/></fencedevices>\n",
-		members, liar)
+		members, falseSuccessAgent)
 	if s.Services {
 		b.WriteString(`<rm><failoverdomains><failoverdomain name="d" ordered="1">` +
 			`<failoverdomainnode name="CNODE1" priority="1"/>` +
@@ -242,16 +242,16 @@ func (s *story) diskConf() string {
 			flag(r.IntN(8) == 0), 3*flag(r.IntN(6) == 0), flag(s.Nodes == 2 && r.IntN(2) == 0))
 }
 
-// pass lets the story go on, up to a broken rule.
-func (s *story) pass(d time.Duration) { s.w.until(d, s.broken) }
+// advance lets the story go on, up to a broken rule.
+func (s *story) advance(d time.Duration) { s.w.until(d, s.violated) }
 
-func (s *story) broken() bool { return len(s.w.res.Violations) > 0 }
+func (s *story) violated() bool { return len(s.w.res.Violations) > 0 }
 
-// becomes waits until something is well: why says what is not, "" for nothing.
-func (s *story) becomes(rule string, limit time.Duration, why func() string) {
+// await waits until something is well: why says what is not, "" for nothing.
+func (s *story) await(rule string, limit time.Duration, why func() string) {
 	text, look := "", time.Duration(0)
 	if !s.w.until(limit, func() bool {
-		if s.broken() {
+		if s.violated() {
 			return true
 		}
 		if s.w.sim.Now() < look {
@@ -269,10 +269,10 @@ func (s *story) becomes(rule string, limit time.Duration, why func() string) {
 func (s *story) faults() {
 	w := s.w
 	if w.rng.IntN(3) > 0 { // else the faults begin while all start
-		s.pass(15 * time.Second)
+		s.advance(15 * time.Second)
 	}
 	for range s.Steps {
-		if s.broken() {
+		if s.violated() {
 			return
 		}
 		if w.disk != nil && w.chance(50) {
@@ -284,34 +284,34 @@ func (s *story) faults() {
 		if s.Disk {
 			pause = 2 * s.token // often within the limits of the disk
 		}
-		s.pass(w.upTo(pause))
+		s.advance(w.upTo(pause))
 	}
-	s.mend()
+	s.repair()
 	// Retries pause for half a minute, agents take 20 s, guests up to 40 s, and the
 	// operator looks every 10 s.
-	s.becomes("well again", 20*time.Minute, s.fencing)
+	s.await("well again", 20*time.Minute, s.fencingProblem)
 	if w.disk != nil {
-		s.becomes("quorum disk", 5*time.Minute, w.disk.Settled)
+		s.await("quorum disk", 5*time.Minute, w.disk.Settled)
 	}
 	if s.Services {
-		s.becomes("runs again", 5*time.Minute, s.services)
+		s.await("runs again", 5*time.Minute, s.serviceProblem)
 	}
 }
 
-// fencing says what is not well in the fence domain.
-func (s *story) fencing() string {
+// fencingProblem says what is not well in the fence domain.
+func (s *story) fencingProblem() string {
 	for _, h := range s.w.hosts {
-		if why := h.outside(); why != "" {
+		if why := h.whyNotFenceMember(); why != "" {
 			return h.name + " " + why
 		}
 	}
 	return ""
 }
 
-// outside says why a host is not a full member of a healthy fence domain.
-func (h *host) outside() string {
+// whyNotFenceMember says why a host is not a full member of a healthy fence domain.
+func (h *host) whyNotFenceMember() string {
 	switch {
-	case !h.power:
+	case !h.poweredOn:
 		return "does not run"
 	case h.w.sim.Frozen(h.id):
 		return "is frozen"
@@ -331,13 +331,13 @@ func (h *host) outside() string {
 	return ""
 }
 
-// services says which service does not run.
-func (s *story) services() string {
+// serviceProblem says which service does not run.
+func (s *story) serviceProblem() string {
 	for _, h := range s.w.hosts {
-		if h.proc == nil || !h.proc.Core().Ready() {
+		if h.rgmanager == nil || !h.rgmanager.Core().Ready() {
 			return h.name + " has no working rgmanager"
 		}
-		for _, x := range h.proc.Core().Status().Services {
+		for _, x := range h.rgmanager.Core().Status().Services {
 			if x.State == api.ServiceFailed {
 				continue
 			}
@@ -356,12 +356,12 @@ func (s *story) services() string {
 // decides the race is changing.
 func (s *story) split() {
 	w := s.w
-	s.becomes("two nodes", 5*time.Minute, s.fencing)
+	s.await("two nodes", 5*time.Minute, s.fencingProblem)
 	master := 0
 	if w.disk != nil {
 		master = s.beforeSplit()
 	}
-	if s.broken() {
+	if s.violated() {
 		return
 	}
 	for range w.rng.IntN(6) {
@@ -377,13 +377,13 @@ func (s *story) split() {
 			}
 		})
 	}
-	s.pass(w.upTo(25 * time.Millisecond))
+	s.advance(w.upTo(25 * time.Millisecond))
 	w.note("split")
-	split, lives := w.sim.Now(), w.hosts[0].life+w.hosts[1].life
+	split, lives := w.sim.Now(), w.hosts[0].bootCount+w.hosts[1].bootCount
 	w.sim.Partition([]cluster.NodeID{1})
-	s.pass(3 * time.Minute)
-	alive := slices.DeleteFunc(slices.Clone(w.hosts), func(h *host) bool { return !h.power })
-	if s.broken() || len(alive) == 2 && w.hosts[0].life+w.hosts[1].life != lives {
+	s.advance(3 * time.Minute)
+	alive := slices.DeleteFunc(slices.Clone(w.hosts), func(h *host) bool { return !h.poweredOn })
+	if s.violated() || len(alive) == 2 && w.hosts[0].bootCount+w.hosts[1].bootCount != lives {
 		return // one lost the disk as well and rebooted: it waits for the other, or for a person
 	}
 	if len(alive) != 1 {
@@ -398,7 +398,8 @@ func (s *story) split() {
 		}
 		// The engine notices; post_fail_delay is up to 3 s, a node's delay up to 4 s;
 		// who is second waits for a turn, which is longer than all that.
-		if late := w.fences.began - split; s.Race == fencing.RaceQdisk && late > s.token+s.token/5+8*time.Second {
+		if late := w.fences.lastAttemptAt -
+			split; s.Race == fencing.RaceQdisk && late > s.token+s.token/5+8*time.Second {
 			w.violation("fence race",
 				"node %d has the master of the disk and fences %v after the split: as if it came second", master, late)
 		}
@@ -421,12 +422,12 @@ func (s *story) beforeSplit() (master int) {
 		// The lowest becomes master first; stopped in order, it is followed by the
 		// other one, which stays it.
 		if d := q.Members[0].Host.Daemon(); k == 5 && d != nil {
-			s.pass(30 * time.Second)
-			d.Tell(quorumdisk.Stop{})
-			s.pass(30 * time.Second)
+			s.advance(30 * time.Second)
+			d.Deliver(quorumdisk.Stop{})
+			s.advance(30 * time.Second)
 		}
-		s.becomes("quorum disk", 5*time.Minute, q.Settled)
-		s.pass(3 * time.Second) // fenced knows it, on both
+		s.await("quorum disk", 5*time.Minute, q.Settled)
+		s.advance(3 * time.Second) // fenced knows it, on both
 		if d := mine.Host.Daemon(); d != nil {
 			return d.Master()
 		}
@@ -470,7 +471,7 @@ func (s *story) fault() {
 	case k == 3:
 		h.off("it halts") // its guest stays logged on
 	case k < 7:
-		if h.power && !w.sim.Frozen(h.id) {
+		if h.poweredOn && !w.sim.Frozen(h.id) {
 			w.note("%s is frozen", h.name)
 			h.freeze()
 			if w.rng.IntN(3) > 0 {
@@ -509,25 +510,25 @@ func (s *story) fault() {
 		hv.Do(zvmsim.Die{Guest: h.guest})
 		smapi(zvmsim.MemberNoService, hv.Members...)
 		w.sim.After(w.between(5*time.Second, 35*time.Second), func() {
-			if !w.calm {
-				s.vouch()
+			if !w.faultsOver {
+				s.ackVictim()
 			}
 		})
 	case k == 22:
 		s.fenceNode(h)
 	case k == 25:
 		// A person starts a node although others are missing, rightly or not.
-		if d := h.fenced; d.runs() && s.Nodes == 2 && !s.Disk {
+		if d := h.fenced; d.running() && s.Nodes == 2 && !s.Disk {
 			w.note("%s is started alone", h.name)
 			_ = d.engine.(cluster.Admin).SetExpected(context.Background(), 1) // refused while both are there
 		}
 	default:
 		s.fencedFault(h)
-		if s.Services && h.proc != nil && !w.sim.Frozen(h.id) && w.chance(50) {
+		if s.Services && h.rgmanager != nil && !w.sim.Frozen(h.id) && w.chance(50) {
 			w.note("rgmanager of %s is killed", h.name)
-			h.proc.kill()
-			life := h.life
-			w.sim.After(w.upTo(5*time.Second), func() { h.startProc(life) })
+			h.rgmanager.kill()
+			life := h.bootCount
+			w.sim.After(w.upTo(5*time.Second), func() { h.startRgmanager(life) })
 		}
 	}
 }
@@ -543,7 +544,7 @@ func (s *story) start(h *host) {
 // fencedFault is a fault of fenced, or what people do with it.
 func (s *story) fencedFault(h *host) {
 	w, d := s.w, h.fenced
-	if !d.runs() {
+	if !d.running() {
 		return
 	}
 	switch k := w.rng.IntN(10); {
@@ -561,41 +562,41 @@ func (s *story) fencedFault(h *host) {
 		return // The weight comes from rgmanager, and the master from qdiskd.
 	case k == 8 && w.chance(50):
 		w.note("fenced of %s is stopped", h.name)
-		w.fences.left[d.Self()] = true
+		w.fences.toldToLeave[d.Self()] = true
 		d.Terminate()
 	case k == 8:
 		// fence_tool leave, and join again some time later.
 		w.note("%s leaves the domain", h.name)
-		w.fences.left[d.Self()] = true
+		w.fences.toldToLeave[d.Self()] = true
 		d.Step(fencing.Leave{})
 		d.After(w.upTo(15*time.Second), func() {
 			w.note("%s joins the domain again", h.name)
 			d.Step(fencing.Join{})
 		})
 	default:
-		s.vouch()
+		s.ackVictim()
 	}
 }
 
-// vouch lets a person say that a victim is off, where fenced asks for it. Most look
+// ackVictim lets a person say that a victim is off, where fenced asks for it. Most look
 // first.
-func (s *story) vouch() {
+func (s *story) ackVictim() {
 	w := s.w
 	for _, h := range w.hosts {
-		if !h.fenced.runs() || !h.fenced.override {
+		if !h.fenced.running() || !h.fenced.override {
 			continue
 		}
 		for _, id := range h.fenced.Core().Info().Victims {
 			x := w.host(id)
-			if x.power && w.rng.IntN(8) > 0 {
+			if x.poweredOn && w.rng.IntN(8) > 0 {
 				continue
 			}
-			w.note("a person at %s vouches for %s (it runs: %v)", h.name, x.name, x.power)
+			w.note("a person at %s vouches for %s (it runs: %v)", h.name, x.name, x.poweredOn)
 			w.count("overrides")
-			if x.power {
-				x.vouched = x.life
+			if x.poweredOn {
+				x.wronglyAckedBoot = x.bootCount
 			}
-			w.idle(x)
+			w.markIdle(x)
 			h.fenced.Ack(strings.ToLower(x.name))
 			return
 		}
@@ -606,7 +607,7 @@ func (s *story) vouch() {
 // told.
 func (s *story) fenceNode(h *host) {
 	w, victim := s.w, s.w.anyHost()
-	if !h.fenced.runs() || victim == h {
+	if !h.fenced.running() || victim == h {
 		return
 	}
 	w.note("fence_node %s on %s", victim.name, h.name)
@@ -629,11 +630,11 @@ func (s *story) fenceNode(h *host) {
 	})
 }
 
-// mend ends all faults but what has happened to nodes; an operator goes round from
+// repair ends all faults but what has happened to nodes; an operator goes round from
 // then on.
-func (s *story) mend() {
+func (s *story) repair() {
 	w, hv := s.w, s.w.fences.hv
-	w.calm = true
+	w.faultsOver = true
 	w.note("all faults are mended")
 	w.sim.Heal()
 	hv.Do(zvmsim.RemoveFault{})
@@ -644,14 +645,14 @@ func (s *story) mend() {
 		}
 		w.sim.After(w.upTo(4*time.Minute), func() {
 			w.note("SMAPI is up")
-			clear(s.trouble)
-			w.fences.mend()
+			clear(s.badRounds)
+			w.fences.repair()
 		})
 	} else {
-		w.fences.mend()
+		w.fences.repair()
 	}
 	if w.disk != nil {
-		w.disk.Mend()
+		w.disk.Repair()
 	}
 	var round func()
 	round = func() {
@@ -663,10 +664,10 @@ func (s *story) mend() {
 	w.sim.After(10*time.Second, round)
 }
 
-// patience is how many rounds of 10 s the operator gives the cluster to deal with a
+// operatorWaitRounds is how many rounds of 10 s the operator gives the cluster to deal with a
 // node by itself: pauses of half a minute between attempts, agents that hang for a
 // minute, and guests that take 40 s to log off while the agent waits for 20.
-const patience = 30
+const operatorWaitRounds = 30
 
 // operate is what an operator does who looks at a node: start what is off; and what
 // hangs for minutes although the cluster should have dealt with it is restarted.
@@ -674,23 +675,23 @@ func (s *story) operate(h *host) {
 	w := s.w
 	s.start(h)
 	bad := w.fences.hv.State(h.guest) == zvmsim.On &&
-		(!h.power || !h.engine || !h.fenced.runs() || h.fenced.Core().Stale())
+		(!h.poweredOn || !h.engineUp || !h.fenced.running() || h.fenced.Core().Stale())
 	if !bad {
-		s.trouble[h.id] = 0
+		s.badRounds[h.id] = 0
 		return
 	}
-	s.trouble[h.id]++
-	if s.trouble[h.id] < patience {
+	s.badRounds[h.id]++
+	if s.badRounds[h.id] < operatorWaitRounds {
 		return
 	}
-	s.trouble[h.id] = 0
+	s.badRounds[h.id] = 0
 	for _, o := range w.hosts {
-		if !o.fenced.runs() {
+		if !o.fenced.running() {
 			continue
 		}
 		if in := o.fenced.Core().
 			Info(); in.Complete && in.Wait == api.PhaseFencing &&
-			o.fenced.known[h.id].State == api.NodeVictim {
+			o.fenced.reported[h.id].State == api.NodeVictim {
 			w.violation("fenced by itself", "%s has not fenced %s, although nothing has been wrong for five minutes",
 				o.name, h.name)
 		}

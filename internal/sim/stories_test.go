@@ -16,7 +16,7 @@ func TestStories_Replay(t *testing.T) {
 		if seed%4 == 3 {
 			x = DiskStoryOf(seed)
 		}
-		a, b, quiet := x.Tell(true), x.Tell(true), x.Tell(false)
+		a, b, quiet := x.Run(true), x.Run(true), x.Run(false)
 		if diff := cmp.Diff(a.Lines, b.Lines); diff != "" {
 			t.Fatalf("seed %d gives two stories:\n%s", seed, diff)
 		}
@@ -31,7 +31,7 @@ func TestStories_Replay(t *testing.T) {
 
 // storiesWith runs stories, in which certain things have to happen.
 func storiesWith(t *testing.T, many, few uint64, of func(uint64) Story, what ...string) {
-	sum, counts := play(t, many, few, func(seed uint64, trace bool) *Result { return of(seed).Tell(trace) })
+	sum, counts := play(t, many, few, func(seed uint64, trace bool) *Result { return of(seed).Run(trace) })
 	if sum.Disk != nil {
 		counts["faults of the disk"] = sum.Disk.Faults
 		counts["masters"] = sum.Disk.Masters

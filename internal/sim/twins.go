@@ -66,14 +66,14 @@ func Twins(cfg Config) *Result {
 // playPlot returns where each service runs after each act, 0 for nowhere.
 func playPlot(cfg Config, acts []act) (w *world, places [][]cluster.NodeID) {
 	w = newWorld(cfg, 0x7477696e)
-	w.tell(func(w *world) {
+	w.runProtected(func(w *world) {
 		w.build()
 		for i, a := range acts {
 			w.faults++
 			w.line(0, true, platform.LevelInfo, "act %d: %s", i, a.text)
 			a.do(w)
 			w.run(w.elapsed() + RecoveryLimit)
-			w.judgeAct()
+			w.checkAfterAct()
 			var at []cluster.NodeID
 			for _, s := range w.services {
 				at = append(at, s.node)
@@ -85,25 +85,25 @@ func playPlot(cfg Config, acts []act) (w *world, places [][]cluster.NodeID) {
 	return w, places
 }
 
-// judgeAct expects the services to run if there is quorum, and fencing works.
-func (w *world) judgeAct() {
+// checkAfterAct expects the services to run if there is quorum, and fencing works.
+func (w *world) checkAfterAct() {
 	if w.res.Counts["resets"] > 0 {
 		w.violation("stays on", "a node has reset itself, although it could stop all its services")
 	}
 	for _, h := range w.hosts {
-		if quorate, _ := w.sim.Votes(h.id); !quorate || !h.executes() || w.sim.Now() < w.fenceBad {
+		if quorate, _ := w.sim.Votes(h.id); !quorate || !h.running() || w.sim.Now() < w.fencingFailsUntil {
 			continue
 		}
-		if h.proc == nil || !h.proc.Core().Ready() {
+		if h.rgmanager == nil || !h.rgmanager.Core().Ready() {
 			w.violation("back again", "%s has quorum, but is not a working member after %v", h.name, RecoveryLimit)
 			continue
 		}
-		st := h.proc.Core().Status()
-		w.runAgain(&st, RecoveryLimit)
+		st := h.rgmanager.Core().Status()
+		w.checkLiveness(&st, RecoveryLimit)
 	}
 }
 
-func (h *host) executes() bool { return h.power && !h.w.sim.Frozen(h.id) }
+func (h *host) running() bool { return h.poweredOn && !h.w.sim.Frozen(h.id) }
 
 // plot draws acts. Nodes and services are named by their places in world.
 type plot struct {
@@ -173,17 +173,17 @@ func (p *plot) stopFails(service int) {
 			if h == nil {
 				return
 			}
-			h.stopBad[s.name] = wholeRun
+			h.stopFailsUntil[s.name] = wholeRun
 			for range 2 {
-				w.ask(h, state.Disable{Service: s.name})
+				w.sendRequest(h, state.Disable{Service: s.name})
 				w.run(w.elapsed() + 10*time.Second)
 			}
-			clear(h.stopBad)
+			clear(h.stopFailsUntil)
 			for _, part := range s.parts {
 				h.set(s.name+"/"+part, down)
 			}
 			s.settle(h)
-			w.ask(h, state.Enable{Service: s.name, Node: w.hosts[to].id})
+			w.sendRequest(h, state.Enable{Service: s.name, Node: w.hosts[to].id})
 		})
 	if p.IntN(3) == 0 {
 		p.powerFails(service)
@@ -209,13 +209,13 @@ func (p *plot) anything(service int) {
 	case 2:
 		onOwner("is shut down", func(h *host, _ *world) { h.shutDown() })
 	case 3:
-		onOwner("restarts its rgmanager", func(h *host, _ *world) { h.proc.Shutdown(true) })
+		onOwner("restarts its rgmanager", func(h *host, _ *world) { h.rgmanager.Shutdown(true) })
 	case 4:
 		onOwner("finds it broken", func(_ *host, w *world) { w.breakPart(w.services[service]) })
 	default:
 		to := p.IntN(p.nodes)
 		onOwner(fmt.Sprint("is asked to move it to the node at ", to), func(h *host, w *world) {
-			w.ask(h,
+			w.sendRequest(h,
 				state.Relocate{Service: w.services[service].name, Node: w.hosts[to].id})
 		})
 		p.acts[len(p.acts)-1].moves = true
@@ -224,7 +224,7 @@ func (p *plot) anything(service int) {
 
 // setSMAPI puts all SMAPI servers into a state, in which fencing fails for d.
 func (w *world) setSMAPI(state zvmsim.MemberState, d time.Duration) {
-	w.fenceBad = w.sim.Now() + d
+	w.fencingFailsUntil = w.sim.Now() + d
 	for _, m := range w.fences.hv.Members {
 		w.fences.hv.Do(zvmsim.SetMember{Member: m, State: state})
 	}
@@ -232,14 +232,14 @@ func (w *world) setSMAPI(state zvmsim.MemberState, d time.Duration) {
 
 // start is an operator who boots a host, or resets it if it hangs.
 func (h *host) start() {
-	if h.power && h.w.sim.Frozen(h.id) {
+	if h.poweredOn && h.w.sim.Frozen(h.id) {
 		h.off("a person resets it")
 	}
 	h.boot()
 }
 
 func (h *host) hangs() {
-	if h.executes() {
+	if h.running() {
 		h.freeze()
 	}
 }
@@ -252,16 +252,16 @@ func (h *host) losesPower() {
 // shutDown ends the daemons in the order of their units, and then logs the guest off.
 func (h *host) shutDown() {
 	w := h.w
-	if !h.executes() {
+	if !h.running() {
 		return
 	}
 	h.halted = true
-	if h.proc != nil {
-		h.proc.Shutdown(false)
+	if h.rgmanager != nil {
+		h.rgmanager.Shutdown(false)
 	}
-	ended := w.until(RecoveryLimit, func() bool { return h.proc == nil })
+	ended := w.until(RecoveryLimit, func() bool { return h.rgmanager == nil })
 	if d := h.fenced; d != nil {
-		w.fences.left[d.Self()] = true
+		w.fences.toldToLeave[d.Self()] = true
 		d.Terminate()
 	}
 	if !w.until(RecoveryLimit, func() bool { return h.fenced == nil }) || !ended {

@@ -214,10 +214,10 @@ type Storage interface {
 // own with a buffer of its own, and until it ends all others fail at once with
 // ErrStuck. Safe for concurrent use; calls take turns.
 type Limited struct {
-	d     Storage
-	limit time.Duration
-	mu    sync.Mutex
-	late  chan error // of the call that stays behind
+	d         Storage
+	limit     time.Duration
+	mu        sync.Mutex
+	stuckCall chan error // of the call that stays behind
 }
 
 // Limit wraps a device. The caller closes the device itself, in the background
@@ -247,10 +247,10 @@ func (l *Limited) WriteAt(b []byte, offset int64) error {
 func (l *Limited) do(f func() error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.late != nil {
+	if l.stuckCall != nil {
 		select {
-		case <-l.late:
-			l.late = nil
+		case <-l.stuckCall:
+			l.stuckCall = nil
 		default:
 			return ErrStuck
 		}
@@ -263,7 +263,7 @@ func (l *Limited) do(f func() error) error {
 	case err := <-done:
 		return err
 	case <-t.C:
-		l.late = done
+		l.stuckCall = done
 		return fmt.Errorf("%w (%v)", ErrTimeout, l.limit)
 	}
 }

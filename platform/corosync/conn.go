@@ -44,7 +44,7 @@ const (
 	// retryFirst and retryMost bound the pause before a request that the
 	// daemon could not take is sent again.
 	retryFirst = 100 * time.Microsecond
-	retryMost  = 10 * time.Millisecond
+	retryMax   = 10 * time.Millisecond
 	// notReadyPause is the pause before connecting again to a daemon that is
 	// still starting.
 	notReadyPause = 50 * time.Millisecond
@@ -106,13 +106,13 @@ type Conn struct {
 	// call is held while a request and its answer are under way. late, which
 	// belongs to its holder, says that a caller gave up and its answer is still
 	// to come.
-	call chan struct{}
-	late bool
-	dead atomic.Bool
-	done chan struct{}
-	idle sync.WaitGroup
-	once sync.Once
-	turn turn
+	call          chan struct{}
+	answerPending bool
+	dead          atomic.Bool
+	done          chan struct{}
+	idle          sync.WaitGroup
+	once          sync.Once
+	turn          turn
 
 	mu     sync.Mutex // guards the fields below
 	err    error
@@ -134,8 +134,8 @@ type channels interface {
 	dropped() bool
 	// wake makes a waiting recv look at its stop condition.
 	wake()
-	// leftovers removes what a dead daemon left of the connection.
-	leftovers()
+	// removeFiles removes what a dead daemon left of the connection.
+	removeFiles()
 	close()
 }
 
@@ -367,9 +367,9 @@ func (c *Conn) fail(err error) {
 func (c *Conn) read() {
 	switch ch := c.ch.(type) {
 	case stepper:
-		c.readThere(ch)
+		c.readInBackground(ch)
 	case runner:
-		c.ended(guarded(func() error { return ch.run(c.put) }))
+		c.ended(recoverFault(func() error { return ch.run(c.put) }))
 	}
 }
 
@@ -377,14 +377,14 @@ func (c *Conn) read() {
 func (c *Conn) ended(err error) {
 	closed := c.dead.Load()
 	c.fail(err)
-	if !closed && c.gone() {
-		c.ch.leftovers()
+	if !closed && c.daemonExited() {
+		c.ch.removeFiles()
 	}
 }
 
-// guarded runs f; a fault of the mapping (somebody truncated the file) becomes
+// recoverFault runs f; a fault of the mapping (somebody truncated the file) becomes
 // ErrLost instead of the end of the process.
-func guarded(f func() error) (err error) {
+func recoverFault(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		switch p := recover().(type) {
@@ -398,9 +398,9 @@ func guarded(f func() error) (err error) {
 	return f()
 }
 
-// gone says whether the daemon's process has ended. It may take a moment
+// daemonExited says whether the daemon's process has ended. It may take a moment
 // between the end of its sockets and that of the process.
-func (c *Conn) gone() bool {
+func (c *Conn) daemonExited() bool {
 	if c.pid <= 0 {
 		return false
 	}
@@ -467,7 +467,7 @@ func (c *Conn) next(ctx context.Context) ([]byte, error) {
 			return nil, err
 		}
 		if s, is := c.ch.(stepper); is {
-			c.readHere(ctx, s)
+			c.readAsCaller(ctx, s)
 			continue
 		}
 		select {
@@ -539,7 +539,7 @@ func (c *Conn) exchange(ctx context.Context, parts [][]byte, answer func(time.Ti
 	}
 	defer func() { <-c.call }()
 	stop := func() bool { return c.dead.Load() || ctx.Err() != nil }
-	return c.outcome(ctx, guarded(func() error { return c.attempt(deadline, parts, answer, stop) }))
+	return c.outcome(ctx, recoverFault(func() error { return c.attempt(deadline, parts, answer, stop) }))
 }
 
 // outcome turns the result of an exchange into the caller's error. It ends the connection
@@ -555,7 +555,7 @@ func (c *Conn) outcome(ctx context.Context, err error) error {
 	if cause := c.Err(); cause != nil {
 		return fmt.Errorf("service %s: %w", c.service, cause)
 	}
-	if errors.Is(err, errGaveUp) { // that is the end of this call alone
+	if errors.Is(err, errCallTimedOut) { // that is the end of this call alone
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return ctx.Err()
 		}
@@ -567,8 +567,8 @@ func (c *Conn) outcome(ctx context.Context, err error) error {
 }
 
 var (
-	// errGaveUp: the caller's time is over, and the connection is as good as before.
-	errGaveUp = errors.New("gave up")
+	// errCallTimedOut: the caller's time is over, and the connection is as good as before.
+	errCallTimedOut = errors.New("gave up")
 	// errLater: the daemon answers when the membership is settled.
 	errLater = errors.New("the membership changes")
 )
@@ -587,7 +587,7 @@ func (c *Conn) attempt(
 		}
 		if stop() || time.Until(deadline) <= pause {
 			if later {
-				return errGaveUp
+				return errCallTimedOut
 			}
 			return fmt.Errorf("service %s: the daemon took no request: %w", c.service, ErrTryAgain)
 		}
@@ -597,7 +597,7 @@ func (c *Conn) attempt(
 		case <-c.done:
 			t.Stop()
 		}
-		pause = min(2*pause, retryMost)
+		pause = min(2*pause, retryMax)
 	}
 }
 
@@ -623,7 +623,7 @@ func (c *Conn) round(
 			return errLater
 		}
 	}
-	if answer != nil && c.late {
+	if answer != nil && c.answerPending {
 		// Answers come in the order of their requests: the first one is that of
 		// the caller that gave up. Until it is there nothing more is asked, so
 		// that a silent daemon finds one old request and not hundreds.
@@ -643,9 +643,9 @@ func (c *Conn) round(
 // await waits for an answer and remembers if the caller has stopped waiting for it.
 func (c *Conn) await(answer func() error) error {
 	err := answer()
-	c.late = !c.dead.Load() && (errors.Is(err, ErrTimeout) || errors.Is(err, errGaveUp))
-	if c.late {
-		return errGaveUp
+	c.answerPending = !c.dead.Load() && (errors.Is(err, ErrTimeout) || errors.Is(err, errCallTimedOut))
+	if c.answerPending {
+		return errCallTimedOut
 	}
 	return err
 }

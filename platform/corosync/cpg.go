@@ -211,7 +211,7 @@ again:
 		_, err := c.do(ctx, req, part)
 		if errors.Is(err, ErrInterrupt) {
 			select {
-			case <-time.After(retryMost):
+			case <-time.After(retryMax):
 			case <-c.done:
 				return c.Err()
 			}

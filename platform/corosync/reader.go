@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// absence is how long after the last call for an event the connection's own
+// readerIdleDelay is how long after the last call for an event the connection's own
 // goroutine goes back to reading. What is not read until then waits in the
 // ring, which holds a megabyte.
-const absence = 10 * time.Millisecond
+const readerIdleDelay = 10 * time.Millisecond
 
 // stepper is a way of events that can be read one wake-up at a time, by
 // whoever has the turn.
@@ -43,19 +43,19 @@ type turn struct {
 	calls   atomic.Uint64
 	left    chan struct{}
 
-	mu     sync.Mutex // guards kicked, together with the socket's read deadline
-	kicked bool
+	mu          sync.Mutex // guards kicked, together with the socket's read deadline
+	interrupted bool
 }
 
-// longAgo is a deadline that has passed.
-func longAgo() time.Time { return time.Unix(1, 0) }
+// pastDeadline is a deadline that has passed.
+func pastDeadline() time.Time { return time.Unix(1, 0) }
 
-// kick makes the one whose turn it is give it up.
-func (c *Conn) kick() {
+// interruptReader makes the one whose turn it is give it up.
+func (c *Conn) interruptReader() {
 	c.turn.mu.Lock()
 	defer c.turn.mu.Unlock()
-	c.turn.kicked = true
-	c.sock.SetReadDeadline(longAgo())
+	c.turn.interrupted = true
+	c.sock.SetReadDeadline(pastDeadline())
 }
 
 // start is for the one who has just taken the turn. The goroutine may not
@@ -67,16 +67,16 @@ func (c *Conn) start(caller bool) bool {
 	if !caller && t.waiting.Load() {
 		return false
 	}
-	if t.kicked {
-		t.kicked = false
+	if t.interrupted {
+		t.interrupted = false
 		c.sock.SetReadDeadline(time.Time{})
 	}
 	return true
 }
 
-// readHere reads events for the caller of next until there are some, the
+// readAsCaller reads events for the caller of next until there are some, the
 // connection has ended or ctx is over; next looks which.
-func (c *Conn) readHere(ctx context.Context, s stepper) {
+func (c *Conn) readAsCaller(ctx context.Context, s stepper) {
 	t := &c.turn
 	t.waiting.Store(true)
 	defer func() {
@@ -90,7 +90,7 @@ func (c *Conn) readHere(ctx context.Context, s stepper) {
 	select {
 	case t.taken <- struct{}{}:
 	default:
-		c.kick()
+		c.interruptReader()
 		select {
 		case t.taken <- struct{}{}:
 		case <-c.done:
@@ -109,21 +109,21 @@ func (c *Conn) readHere(ctx context.Context, s stepper) {
 	c.start(true)
 	if ctx.Done() != nil {
 		over := make(chan struct{})
-		stop := context.AfterFunc(ctx, func() { c.kick(); close(over) })
+		stop := context.AfterFunc(ctx, func() { c.interruptReader(); close(over) })
 		defer func() {
 			if !stop() {
 				<-over
 			}
 		}()
 	}
-	if err := guarded(func() error { return s.step(true, c.put) }); err != nil &&
+	if err := recoverFault(func() error { return s.step(true, c.put) }); err != nil &&
 		!errors.Is(err, os.ErrDeadlineExceeded) {
 		c.ended(err)
 	}
 }
 
-// readThere is the connection's own goroutine.
-func (c *Conn) readThere(s stepper) {
+// readInBackground is the connection's own goroutine.
+func (c *Conn) readInBackground(s stepper) {
 	t := &c.turn
 	for {
 		select {
@@ -133,7 +133,7 @@ func (c *Conn) readThere(s stepper) {
 		}
 		err := error(os.ErrDeadlineExceeded)
 		if c.start(false) {
-			err = guarded(func() error {
+			err = recoverFault(func() error {
 				for {
 					if err := s.step(false, c.put); err != nil {
 						return err
@@ -146,15 +146,15 @@ func (c *Conn) readThere(s stepper) {
 			c.ended(err)
 			return
 		}
-		if !c.absent() {
+		if !c.waitUntilNoCaller() {
 			return
 		}
 	}
 }
 
-// absent waits until no caller of next has come for a while; false means that
+// waitUntilNoCaller waits until no caller of next has come for a while; false means that
 // the connection has ended.
-func (c *Conn) absent() bool {
+func (c *Conn) waitUntilNoCaller() bool {
 	t := &c.turn
 	for {
 		select {
@@ -163,7 +163,7 @@ func (c *Conn) absent() bool {
 			return false
 		}
 		for calls := t.calls.Load(); ; {
-			pause := time.NewTimer(absence)
+			pause := time.NewTimer(readerIdleDelay)
 			select {
 			case <-pause.C:
 			case <-c.done:

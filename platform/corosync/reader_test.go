@@ -78,7 +78,7 @@ func TestConn_TakesTurns(t *testing.T) {
 				fc.empty() // the ring holds some hundreds
 			}
 			if rng.IntN(20) == 0 {
-				time.Sleep(time.Duration(rng.IntN(int(absence / 4))))
+				time.Sleep(time.Duration(rng.IntN(int(readerIdleDelay / 4))))
 			}
 		}
 	}()
@@ -92,7 +92,7 @@ func TestConn_TakesTurns(t *testing.T) {
 		cancel()
 		if errors.Is(err, context.DeadlineExceeded) {
 			if rng.IntN(10) == 0 {
-				time.Sleep(time.Duration(rng.IntN(int(2 * absence))))
+				time.Sleep(time.Duration(rng.IntN(int(2 * readerIdleDelay))))
 			}
 			continue
 		}

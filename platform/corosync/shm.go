@@ -23,14 +23,14 @@ type rings struct {
 	files         []string // for leftovers
 	sock          *net.UnixConn
 	raw           syscall.RawConn
-	// nudge writes the byte that wakes the daemon, without waiting; nudged is
+	// writeWakeByte writes the byte that wakes the daemon, without waiting; nudged is
 	// its result. Both belong to the sender, the rest to the reader.
-	nudge  func(fd uintptr) bool
-	nudged error
-	look   func(fd uintptr) bool
-	looked int
-	poll   [1]unix.PollFd
-	got    [512]byte
+	writeWakeByte func(fd uintptr) bool
+	wakeErr       error
+	look          func(fd uintptr) bool
+	looked        int
+	poll          [1]unix.PollFd
+	got           [512]byte
 }
 
 // ringPath completes a name that is not a path (libqb 1).
@@ -48,8 +48,8 @@ func openRings(h handshake, sock *net.UnixConn) (*rings, error) {
 		return nil, err
 	}
 	s := &rings{sock: sock, raw: raw}
-	s.nudge = func(fd uintptr) bool {
-		_, s.nudged = unix.Write(int(fd), oneByte)
+	s.writeWakeByte = func(fd uintptr) bool {
+		_, s.wakeErr = unix.Write(int(fd), oneByte)
 		return true
 	}
 	s.look = func(fd uintptr) bool {
@@ -137,9 +137,9 @@ func (s *rings) send(deadline time.Time, parts [][]byte) error {
 	}
 	// After the semaphore was posted: the daemon looks at its value when the
 	// byte comes.
-	err = s.raw.Write(s.nudge)
+	err = s.raw.Write(s.writeWakeByte)
 	if err == nil {
-		err = s.nudged
+		err = s.wakeErr
 	}
 	if errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.EINTR) {
 		// The socket is full. A deadline costs more than the byte, so it is
@@ -157,7 +157,7 @@ func (s *rings) send(deadline time.Time, parts [][]byte) error {
 func (s *rings) recv(deadline time.Time, stop func() bool) ([]byte, error) {
 	if !spin(s.resp.tryWait) && !s.resp.wait(time.Until(deadline), stop) {
 		if stop() {
-			return nil, errGaveUp // or the end of the connection, which counts more
+			return nil, errCallTimedOut // or the end of the connection, which counts more
 		}
 		return nil, ErrTimeout
 	}
@@ -217,14 +217,14 @@ func ended(err error) error {
 
 func (s *rings) wake() { s.resp.wake(1 << 30) }
 
-func (s *rings) leftovers() {
+func (s *rings) removeFiles() {
 	for i := 0; i+1 < len(s.files); i += 2 {
 		removeChannel(s.files[i], s.files[i+1])
 	}
 }
 
 func (s *rings) close() {
-	guarded(func() error {
+	recoverFault(func() error {
 		for _, r := range []*ring{&s.req, &s.resp, &s.ev} {
 			atomic.StoreUint32(r.word(offRefCount), 0)
 		}

@@ -93,7 +93,7 @@ func (s *sockets) recv(deadline time.Time, stop func() bool) ([]byte, error) {
 		case !errors.Is(err, os.ErrDeadlineExceeded):
 			return nil, lost(err)
 		case stop():
-			return nil, errGaveUp
+			return nil, errCallTimedOut
 		case time.Until(deadline) <= 0:
 			return nil, ErrTimeout
 		}
@@ -160,7 +160,7 @@ func (s *sockets) run(put func([]byte) error) error {
 // wake has nothing to do: recv looks up by itself.
 func (s *sockets) wake() {}
 
-func (s *sockets) leftovers() { removeChannel(s.file) }
+func (s *sockets) removeFiles() { removeChannel(s.file) }
 
 func (s *sockets) close() {
 	for _, c := range []*net.UnixConn{s.req, s.ev} {

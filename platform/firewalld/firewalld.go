@@ -155,24 +155,24 @@ func Open(ctx context.Context, zone, service string, ports []string) error {
 		return err
 	}
 	errs := []error{
-		done(c.call(object, "zone.addService", nil, zone, service, int32(0))),
-		done(c.call(saved, "config.zone.addService", nil, service)),
+		ignoreHarmless(c.call(object, "zone.addService", nil, zone, service, int32(0))),
+		ignoreHarmless(c.call(saved, "config.zone.addService", nil, service)),
 	}
 	open, err := c.open(zone)
 	errs = append(errs, err)
 	for _, p := range ports {
 		if number, protocol, _ := strings.Cut(p, "/"); !Covers(open, p) {
 			errs = append(errs,
-				done(c.call(object, "zone.addPort", nil, zone, number, protocol, int32(0))),
-				done(c.call(saved, "config.zone.addPort", nil, number, protocol)))
+				ignoreHarmless(c.call(object, "zone.addPort", nil, zone, number, protocol, int32(0))),
+				ignoreHarmless(c.call(saved, "config.zone.addPort", nil, number, protocol)))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// done is the error of a change, but nil when it was made before, or counts from the next
+// ignoreHarmless is the error of a change, but nil when it was made before, or counts from the next
 // start.
-func done(err error) error {
+func ignoreHarmless(err error) error {
 	if err != nil &&
 		(strings.Contains(err.Error(), "ALREADY_ENABLED") || strings.Contains(err.Error(), "INVALID_SERVICE")) {
 		return nil

@@ -20,10 +20,10 @@ const RunVariable = "HAOBOX_RUN"
 // Env returns the surroundings of this process. Nothing is opened or
 // connected before it is used. Call it once.
 func Env() platform.Env {
-	stderr := stream(os.Stderr, 2)
+	stderr := reopenStream(os.Stderr, 2)
 	return platform.Env{
 		Stdin:    os.Stdin,
-		Stdout:   stream(os.Stdout, 1),
+		Stdout:   reopenStream(os.Stdout, 1),
 		Stderr:   stderr,
 		Getenv:   os.Getenv,
 		Environ:  os.Environ,

@@ -46,11 +46,11 @@ func (s *signals) Value(key any) any {
 	return nil
 }
 
-// stream returns standard output or standard error under a descriptor of its
+// reopenStream returns standard output or standard error under a descriptor of its
 // own: the run time ends a process that writes to the descriptor 1 or 2 after
 // the reader is gone (package os/signal, "SIGPIPE"), and for an agent that is
 // an error of the write. f is returned if it is not open.
-func stream(f *os.File, fd int) *os.File {
+func reopenStream(f *os.File, fd int) *os.File {
 	own, err := unix.Dup(fd)
 	if err != nil {
 		return f

@@ -19,9 +19,9 @@ import (
 // the time that the z/VM cloud connector of Feilong waits.
 const ConnectLimit = 60 * time.Second
 
-// pauses are the waits before each further attempt, those of Feilong. The
+// retryDelays are the waits before each further attempt, those of Feilong. The
 // request server answers so while it starts or while many clients come at once.
-var pauses = [...]time.Duration{
+var retryDelays = [...]time.Duration{
 	0, 0, time.Second, time.Second, 2 * time.Second, 2 * time.Second,
 	8 * time.Second, 8 * time.Second, 16 * time.Second, 32 * time.Second,
 }
@@ -66,21 +66,21 @@ func (d *Dialer) Dial(ctx context.Context) (net.Conn, error) {
 			return conn, nil
 		}
 		err = fmt.Errorf("connect to %s over IUCV: %w", addrOf(&to), err)
-		if ctx.Err() != nil || !passing(err) || attempt == len(pauses) {
+		if ctx.Err() != nil || !isTransient(err) || attempt == len(retryDelays) {
 			return nil, err
 		}
-		if end, ok := ctx.Deadline(); ok && time.Until(end) <= pauses[attempt] {
+		if end, ok := ctx.Deadline(); ok && time.Until(end) <= retryDelays[attempt] {
 			return nil, err
 		}
-		if clock.Sleep(ctx, pauses[attempt]) != nil {
+		if clock.Sleep(ctx, retryDelays[attempt]) != nil {
 			return nil, err
 		}
 	}
 }
 
-// passing reports whether a further attempt may succeed. EINTR is a signal to
+// isTransient reports whether a further attempt may succeed. EINTR is a signal to
 // this process: with a time limit set the kernel does not restart the call.
-func passing(err error) bool {
+func isTransient(err error) bool {
 	return errors.Is(err, ErrRefused) || errors.Is(err, ErrBusy) || errors.Is(err, unix.EINTR)
 }
 

@@ -66,8 +66,8 @@ func (h *hub) deviceList() (out []Device) {
 	return out
 }
 
-// tellDevices tells all clients of a change; h.mu is held.
-func (h *hub) tellDevices() { h.toAll(head{Kind: kindDevices, Devices: h.deviceList()}) }
+// broadcastDevices tells all clients of a change; h.mu is held.
+func (h *hub) broadcastDevices() { h.toAll(frameHeader{Kind: kindDevices, Devices: h.deviceList()}) }
 
 // adopt takes over a device that a client knows of an earlier hub: as alive as
 // it was, in the ring of then. h.mu is held.
@@ -77,28 +77,28 @@ func (h *hub) adopt(node uint32, known []Device) {
 			n := &hubDevice{Device: d}
 			h.devices = append(h.devices, n)
 			if n.Alive {
-				h.watch(n)
+				h.expireUnlessPolled(n)
 			}
 		}
 	}
 }
 
-// watch lets a device die unless it is polled in time; h.mu is held.
-func (h *hub) watch(d *hubDevice) {
+// expireUnlessPolled lets a device die unless it is polled in time; h.mu is held.
+func (h *hub) expireUnlessPolled(d *hubDevice) {
 	d.polls++
 	polls := d.polls
 	time.AfterFunc(time.Duration(d.LimitMS)*time.Millisecond, func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		if d.polls == polls && slices.Contains(h.devices, d) && !h.over {
+		if d.polls == polls && slices.Contains(h.devices, d) && !h.closed {
 			d.Alive, d.Cast = false, false
-			h.tellDevices()
+			h.broadcastDevices()
 		}
 	})
 }
 
-// ask does what a client wants of its node's device; h.mu is held.
-func (h *hub) ask(c *client, f head) (code string) {
+// handleDeviceRequest does what a client wants of its node's device; h.mu is held.
+func (h *hub) handleDeviceRequest(c *client, f frameHeader) (code string) {
 	var want Device
 	if len(f.Devices) == 1 {
 		want = f.Devices[0]
@@ -113,7 +113,7 @@ func (h *hub) ask(c *client, f head) (code string) {
 		case d == nil:
 			h.devices = append(h.devices,
 				&hubDevice{Device: Device{Node: c.node.ID, Name: want.Name, LimitMS: want.LimitMS}})
-			h.tellDevices()
+			h.broadcastDevices()
 		default:
 			d.LimitMS = want.LimitMS
 		}
@@ -132,14 +132,14 @@ func (h *hub) ask(c *client, f head) (code string) {
 			return codeWrongRing
 		}
 		d.Alive, d.Cast, d.Ring = true, want.Cast, want.Ring
-		h.watch(d)
+		h.expireUnlessPolled(d)
 	case opUnregister:
 		h.devices = slices.DeleteFunc(h.devices, func(o *hubDevice) bool { return o == d })
-		h.tellDevices()
+		h.broadcastDevices()
 		return ""
 	}
 	if d.Device != before {
-		h.tellDevices()
+		h.broadcastDevices()
 	}
 	return ""
 }
@@ -173,7 +173,7 @@ func (b *Bus) UnregisterDevice(ctx context.Context, name string) error {
 }
 
 func (b *Bus) deviceCall(ctx context.Context, op string, d Device) error {
-	a, err := b.call(ctx, head{Kind: kindDevice, Op: op, Devices: []Device{d}})
+	a, err := b.call(ctx, frameHeader{Kind: kindDevice, Op: op, Devices: []Device{d}})
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s the quorum device %s: %w", op, d.Name, err)
@@ -201,12 +201,12 @@ func (b *Bus) ownDevices() (out []Device) {
 var errHubGone = errors.New("the hub is gone")
 
 // call asks the hub something and waits for its answer, for Takeover at most.
-func (b *Bus) call(ctx context.Context, f head) (head, error) {
-	answer := make(chan head, 1)
+func (b *Bus) call(ctx context.Context, f frameHeader) (frameHeader, error) {
+	answer := make(chan frameHeader, 1)
 	b.mu.Lock()
 	if b.err != nil {
 		defer b.mu.Unlock()
-		return head{}, b.err
+		return frameHeader{}, b.err
 	}
 	b.lastCall++
 	f.ID = b.lastCall
@@ -226,15 +226,15 @@ func (b *Bus) call(ctx context.Context, f head) (head, error) {
 	select {
 	case a, ok := <-answer:
 		if !ok {
-			return head{}, errHubGone
+			return frameHeader{}, errHubGone
 		}
 		return a, nil
 	case <-b.done:
-		return head{}, b.Err()
+		return frameHeader{}, b.Err()
 	case <-ctx.Done():
-		return head{}, ctx.Err()
+		return frameHeader{}, ctx.Err()
 	case <-t.C:
-		return head{}, ErrTimeout
+		return frameHeader{}, ErrTimeout
 	}
 }
 

@@ -22,8 +22,8 @@ const (
 	maxHead = 1 << 20
 )
 
-// head says what a frame is. Kind decides which fields count.
-type head struct {
+// frameHeader says what a frame is. Kind decides which fields count.
+type frameHeader struct {
 	Kind    string   `json:"kind"`
 	Version int      `json:"version,omitempty"`
 	Group   string   `json:"group,omitempty"`
@@ -71,7 +71,7 @@ const (
 )
 
 // writeFrame writes one frame.
-func writeFrame(w io.Writer, h head, body []byte) error {
+func writeFrame(w io.Writer, h frameHeader, body []byte) error {
 	b, err := json.Marshal(h)
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func writeFrame(w io.Writer, h head, body []byte) error {
 
 // readFrame reads one frame. Memory grows with what comes, not with what the
 // lengths announce.
-func readFrame(r io.Reader) (h head, body []byte, err error) {
+func readFrame(r io.Reader) (h frameHeader, body []byte, err error) {
 	var lengths [frameLengths]byte
 	if _, err := io.ReadFull(r, lengths[:]); err != nil {
 		return h, nil, err

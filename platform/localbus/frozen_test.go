@@ -224,10 +224,10 @@ func TestHub_Silent(t *testing.T) {
 			h := &hub{token: token}
 			for _, p := range tc.all {
 				h.clients = append(h.clients,
-					&client{node: Node{ID: p.node}, heard: now.Add(-p.ago), observer: p.observer})
+					&client{node: Node{ID: p.node}, heardAt: now.Add(-p.ago), observer: p.observer})
 			}
 			var got []int
-			for _, c := range h.silent(now) {
+			for _, c := range h.silentClients(now) {
 				got = append(got, slices.Index(h.clients, c))
 			}
 			if !slices.Equal(got, tc.want) {

@@ -13,8 +13,8 @@ import (
 // FuzzHub sends anything to the hub, which then must still take in a node.
 func FuzzHub(f *testing.F) {
 	var buf bytes.Buffer
-	writeFrame(&buf, head{Kind: kindHello, Version: protocolVersion, Node: Node{ID: 2}}, nil)
-	writeFrame(&buf, head{Kind: kindSend, Group: "g"}, []byte("body"))
+	writeFrame(&buf, frameHeader{Kind: kindHello, Version: protocolVersion, Node: Node{ID: 2}}, nil)
+	writeFrame(&buf, frameHeader{Kind: kindSend, Group: "g"}, []byte("body"))
 	f.Add(buf.Bytes())
 	f.Add([]byte("\x00\x00\x00\x02\x7f\x00\x00\x00{}"))
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -28,7 +28,7 @@ type hub struct {
 	seq     uint64
 	groups  map[string][]Member
 	devices []*hubDevice
-	over    bool
+	closed  bool
 	stopped chan struct{} // closed when over is set
 }
 
@@ -42,8 +42,8 @@ type client struct {
 	bye     bool
 	// observer only looks on.
 	observer bool
-	// heard is when its last frame came.
-	heard time.Time
+	// heardAt is when its last frame came.
+	heardAt time.Time
 	// read is closed when its last frame has been read.
 	read chan struct{}
 
@@ -60,7 +60,7 @@ type membership struct {
 }
 
 type frame struct {
-	h    head
+	h    frameHeader
 	body []byte
 }
 
@@ -88,10 +88,10 @@ func startHub(dir string, lock *os.File, token time.Duration) (*hub, error) {
 func (h *hub) close(end func(*client)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.over {
+	if h.closed {
 		return
 	}
-	h.over = true
+	h.closed = true
 	close(h.stopped)
 	h.listener.Close() // removes the socket
 	for _, c := range h.clients {
@@ -124,35 +124,35 @@ func (h *hub) ping() {
 		// After a pause of its own it is the hub that has not listened.
 		paused := now.Sub(last) > h.token/2
 		last = now
-		if !h.over {
+		if !h.closed {
 			for _, c := range h.clients {
 				if paused {
-					c.heard = now
+					c.heardAt = now
 				}
 			}
-			silent := h.silent(now)
+			silent := h.silentClients(now)
 			for _, c := range silent {
 				c.end()
 			}
 			h.drop(silent)
-			h.toAll(head{Kind: kindPing})
+			h.toAll(frameHeader{Kind: kindPing})
 		}
 		h.mu.Unlock()
 	}
 }
 
-// silent are the clients that were not heard for a token. The processes of a node
+// silentClients are the clients that were not heard for a token. The processes of a node
 // that is stopped were last heard one after the other: they are waited for, so
 // that the node fails and not first one of its processes. One that is stopped
 // alone is known by the others of its node going on without it. h.mu is held.
-func (h *hub) silent(now time.Time) (out []*client) {
+func (h *hub) silentClients(now time.Time) (out []*client) {
 	for _, c := range h.clients {
-		if now.Sub(c.heard) <= h.token {
+		if now.Sub(c.heardAt) <= h.token {
 			continue
 		}
 		if wait := slices.ContainsFunc(h.clients, func(o *client) bool {
-			return o.node.ID == c.node.ID && !o.observer && now.Sub(o.heard) <= h.token &&
-				o.heard.Sub(c.heard) <= h.token/2
+			return o.node.ID == c.node.ID && !o.observer && now.Sub(o.heardAt) <= h.token &&
+				o.heardAt.Sub(c.heardAt) <= h.token/2
 		}); !wait {
 			out = append(out, c)
 		}
@@ -160,8 +160,8 @@ func (h *hub) silent(now time.Time) (out []*client) {
 	return out
 }
 
-// dismiss lets a client of this process go in order.
-func (h *hub) dismiss(self Member) {
+// closeLocalClient lets a client of this process go in order.
+func (h *hub) closeLocalClient(self Member) {
 	h.mu.Lock()
 	i := slices.IndexFunc(h.clients, func(c *client) bool { return c.self == self })
 	var c *client
@@ -195,7 +195,8 @@ func (h *hub) serve(conn net.Conn) {
 	conn.SetReadDeadline(time.Now().Add(writeLimit))
 	hello, _, err := readFrame(r)
 	if err != nil || hello.Kind != kindHello || hello.Version != protocolVersion || hello.Node.ID == 0 {
-		writeFrame(conn, head{Kind: kindAnswer, Error: fmt.Sprintf("expected a hello of version %d", protocolVersion)},
+		writeFrame(conn,
+			frameHeader{Kind: kindAnswer, Error: fmt.Sprintf("expected a hello of version %d", protocolVersion)},
 			nil)
 		conn.Close()
 		return
@@ -223,10 +224,10 @@ func (h *hub) serve(conn net.Conn) {
 func (h *hub) add(c *client, seq uint64, devices []Device) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.over {
+	if h.closed {
 		return false
 	}
-	c.heard = time.Now()
+	c.heardAt = time.Now()
 	known := c.observer || h.present(c.node.ID)
 	older := seq > h.seq // it has seen a later ring than this hub: a new one
 	h.seq = max(h.seq, seq)
@@ -238,7 +239,7 @@ func (h *hub) add(c *client, seq uint64, devices []Device) bool {
 	if !known || older {
 		h.seq++
 	}
-	c.node.Since, c.node.At = h.seq, c.heard.Unix()
+	c.node.Since, c.node.At = h.seq, c.heardAt.Unix()
 	for _, o := range others { // of several processes the first brought the node
 		if o.node.ID == c.node.ID && !o.observer {
 			c.node.Since, c.node.At = o.node.Since, o.node.At
@@ -246,10 +247,10 @@ func (h *hub) add(c *client, seq uint64, devices []Device) bool {
 	}
 	if !known || older {
 		for _, o := range others {
-			o.put(head{Kind: kindRing, Ring: h.ring(), Nodes: h.nodes(), Devices: h.deviceList()}, nil)
+			o.put(frameHeader{Kind: kindRing, Ring: h.ring(), Nodes: h.nodes(), Devices: h.deviceList()}, nil)
 		}
 	}
-	c.put(head{Kind: kindWelcome, Ring: h.ring(), Nodes: h.nodes(), Devices: h.deviceList(),
+	c.put(frameHeader{Kind: kindWelcome, Ring: h.ring(), Nodes: h.nodes(), Devices: h.deviceList(),
 		TokenMS: h.token.Milliseconds()}, nil)
 	return true
 }
@@ -260,7 +261,7 @@ func (h *hub) remove(c *client) {
 	defer h.mu.Unlock()
 	if slices.Contains(h.clients, c) {
 		c.end()
-		if !h.over {
+		if !h.closed {
 			h.drop([]*client{c})
 		}
 	}
@@ -276,7 +277,7 @@ func (h *hub) drop(gone []*client) {
 		h.devices = slices.DeleteFunc(h.devices, func(d *hubDevice) bool {
 			return !slices.ContainsFunc(nodes, func(n Node) bool { return n.ID == d.Node })
 		})
-		h.toAll(head{Kind: kindRing, Ring: h.ring(), Nodes: nodes, Devices: h.deviceList()})
+		h.toAll(frameHeader{Kind: kindRing, Ring: h.ring(), Nodes: nodes, Devices: h.deviceList()})
 	}
 	for _, c := range gone {
 		reason := Died
@@ -317,14 +318,14 @@ func (h *hub) ring() RingID {
 	return RingID{Node: n[0].ID, Seq: h.seq}
 }
 
-func (h *hub) toAll(f head) {
+func (h *hub) toAll(f frameHeader) {
 	for _, c := range h.clients {
 		c.put(f, nil)
 	}
 }
 
 // toGroup sends to the members of a group and to those that were in it.
-func (h *hub) toGroup(name string, f head, body []byte, also *client) {
+func (h *hub) toGroup(name string, f frameHeader, body []byte, also *client) {
 	for _, c := range h.clients {
 		if c == also || slices.ContainsFunc(c.members, func(m membership) bool { return m.group == name }) {
 			c.put(f, body)
@@ -333,13 +334,13 @@ func (h *hub) toGroup(name string, f head, body []byte, also *client) {
 }
 
 // handle does what a client asks for; false ends it.
-func (h *hub) handle(c *client, f head, body []byte) bool {
+func (h *hub) handle(c *client, f frameHeader, body []byte) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.over || !slices.Contains(h.clients, c) {
+	if h.closed || !slices.Contains(h.clients, c) {
 		return false // dropped
 	}
-	c.heard = time.Now()
+	c.heardAt = time.Now()
 	m := membership{f.Group, f.From}
 	in := slices.Contains(c.members, m)
 	switch f.Kind {
@@ -358,7 +359,7 @@ func (h *hub) handle(c *client, f head, body []byte) bool {
 		if f.Merge {
 			reason = Merged
 		}
-		h.view(f.Group, head{Joined: []Change{{f.From, reason}}}, nil)
+		h.view(f.Group, frameHeader{Joined: []Change{{f.From, reason}}}, nil)
 	case kindLeave:
 		if !in {
 			return false
@@ -368,22 +369,22 @@ func (h *hub) handle(c *client, f head, body []byte) bool {
 		if !in {
 			return false
 		}
-		h.toGroup(f.Group, head{Kind: kindMessage, Group: f.Group, From: f.From}, body, nil)
+		h.toGroup(f.Group, frameHeader{Kind: kindMessage, Group: f.Group, From: f.From}, body, nil)
 	case kindDevice:
 		if c.observer {
 			return false
 		}
-		c.put(head{Kind: kindAnswer, ID: f.ID, Error: h.ask(c, f)}, nil)
+		c.put(frameHeader{Kind: kindAnswer, ID: f.ID, Error: h.handleDeviceRequest(c, f)}, nil)
 	case kindBye:
 		c.bye = true
 		return false
 	case kindKill:
-		answer := head{Kind: kindAnswer, ID: f.ID, Error: fmt.Sprintf("node %d", f.Target)}
+		answer := frameHeader{Kind: kindAnswer, ID: f.ID, Error: fmt.Sprintf("node %d", f.Target)}
 		var killed []*client
 		for _, o := range h.clients {
 			if o.node.ID == f.Target {
 				answer.Error = ""
-				o.put(head{Kind: kindKilled}, nil)
+				o.put(frameHeader{Kind: kindKilled}, nil)
 				killed = append(killed, o)
 			}
 		}
@@ -413,16 +414,16 @@ func (h *hub) leave(m membership, reason Reason) {
 			owner = c
 		}
 	}
-	h.view(m.group, head{Left: []Change{{m.Member, reason}}}, owner)
+	h.view(m.group, frameHeader{Left: []Change{{m.Member, reason}}}, owner)
 }
 
-func (h *hub) view(name string, f head, also *client) {
+func (h *hub) view(name string, f frameHeader, also *client) {
 	f.Kind, f.Group, f.Ring, f.Members = kindView, name, h.ring(), slices.Clone(h.groups[name])
 	h.toGroup(name, f, nil, also)
 }
 
 // put queues a frame for a client; one that does not read is dropped.
-func (c *client) put(h head, body []byte) {
+func (c *client) put(h frameHeader, body []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -461,9 +462,9 @@ func (c *client) end() {
 	c.conn.Close()
 }
 
-// unwritable ends a client after a failed write. If it has closed its socket, what it
+// endAfterWriteError ends a client after a failed write. If it has closed its socket, what it
 // sent before is read first, within limit: without its bye it would count as failed.
-func (c *client) unwritable(err error, limit time.Duration) {
+func (c *client) endAfterWriteError(err error, limit time.Duration) {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		c.finish()
 		c.conn.SetReadDeadline(time.Now().Add(limit))
@@ -499,7 +500,7 @@ func (c *client) writer(limit time.Duration) {
 			for _, f := range out {
 				c.conn.SetWriteDeadline(time.Now().Add(limit))
 				if err := writeFrame(w, f.h, f.body); err != nil {
-					c.unwritable(err, limit)
+					c.endAfterWriteError(err, limit)
 					return
 				}
 				c.mu.Lock()
@@ -507,7 +508,7 @@ func (c *client) writer(limit time.Duration) {
 				c.mu.Unlock()
 			}
 			if err := w.Flush(); err != nil {
-				c.unwritable(err, limit)
+				c.endAfterWriteError(err, limit)
 				return
 			}
 		}

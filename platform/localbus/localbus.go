@@ -198,7 +198,7 @@ type Bus struct {
 	ready  chan struct{}
 	// devices is what the hub said last; calls wait for its answers.
 	devices  []Device
-	calls    map[uint64]chan head
+	calls    map[uint64]chan frameHeader
 	lastCall uint64
 }
 
@@ -209,8 +209,8 @@ type group struct {
 	members []Member
 	joined  bool // its own join came back
 	leaving bool
-	// mine are messages that were sent and did not come back yet.
-	mine [][]byte
+	// unconfirmed are messages that were sent and did not come back yet.
+	unconfirmed [][]byte
 }
 
 // instances gives each membership of this process a name of its own.
@@ -239,7 +239,7 @@ func Open(ctx context.Context, cfg Config) (*Bus, error) {
 	}
 	b := &Bus{
 		cfg: cfg, self: Member{cfg.Node.ID, newInstance()}, done: make(chan struct{}), ready: make(chan struct{}, 1),
-		calls: map[uint64]chan head{},
+		calls: map[uint64]chan frameHeader{},
 	}
 	ctx, cancel := context.WithTimeout(ctx, cfg.Takeover)
 	defer cancel()
@@ -259,7 +259,7 @@ func Host(dir string) (stop func(), err error) {
 		return nil, err
 	}
 	b := &Bus{cfg: Config{Dir: dir, Token: DefaultToken}}
-	b.lead()
+	b.tryBecomeHub()
 	if b.hub == nil {
 		return nil, fmt.Errorf("cannot become the hub of the local engine in %s", dir)
 	}
@@ -267,7 +267,7 @@ func Host(dir string) (stop func(), err error) {
 }
 
 // follow starts to use the hub that sent the welcome h. b.mu is held, or b is not shared yet.
-func (b *Bus) follow(conn net.Conn, h head, newHub bool) {
+func (b *Bus) follow(conn net.Conn, h frameHeader, newHub bool) {
 	b.conn, b.ring, b.devices = conn, h.Ring, h.Devices
 	b.token = time.Duration(h.TokenMS) * time.Millisecond
 	if b.token <= 0 {
@@ -277,37 +277,37 @@ func (b *Bus) follow(conn net.Conn, h head, newHub bool) {
 }
 
 // connect finds a hub or becomes it, until ctx ends.
-func (b *Bus) connect(ctx context.Context) (net.Conn, head, error) {
+func (b *Bus) connect(ctx context.Context) (net.Conn, frameHeader, error) {
 	for {
 		conn, welcome, err := b.attempt(ctx)
 		if err == nil || errors.Is(err, ErrProtocol) || errors.Is(err, os.ErrPermission) || b.cfg.Observe {
 			return conn, welcome, err
 		}
-		b.lead()
+		b.tryBecomeHub()
 		select {
 		case <-ctx.Done():
-			return nil, head{}, err
+			return nil, frameHeader{}, err
 		case <-b.done:
-			return nil, head{}, ErrClosed
+			return nil, frameHeader{}, ErrClosed
 		case <-time.After(retryPause):
 		}
 	}
 }
 
 // attempt makes one connection.
-func (b *Bus) attempt(ctx context.Context) (net.Conn, head, error) {
+func (b *Bus) attempt(ctx context.Context) (net.Conn, frameHeader, error) {
 	b.mu.Lock()
 	last, devices := b.ring, b.ownDevices()
 	b.mu.Unlock()
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "unix", filepath.Join(b.cfg.Dir, socketName))
 	if err != nil {
-		return nil, head{}, err
+		return nil, frameHeader{}, err
 	}
 	if !peerAllowed(conn) {
 		// Whoever decides the order of messages decides what root starts and fences.
 		conn.Close()
-		return nil, head{}, fmt.Errorf("the hub belongs to another user: %w", os.ErrPermission)
+		return nil, frameHeader{}, fmt.Errorf("the hub belongs to another user: %w", os.ErrPermission)
 	}
 	limit := time.Now().Add(b.cfg.Token)
 	if t, set := ctx.Deadline(); set && t.Before(limit) {
@@ -315,9 +315,9 @@ func (b *Bus) attempt(ctx context.Context) (net.Conn, head, error) {
 	}
 	conn.SetDeadline(limit)
 	err = writeFrame(conn,
-		head{Kind: kindHello, Version: protocolVersion, Node: b.cfg.Node, From: b.self, Seq: last.Seq,
+		frameHeader{Kind: kindHello, Version: protocolVersion, Node: b.cfg.Node, From: b.self, Seq: last.Seq,
 			Devices: devices, Observe: b.cfg.Observe}, nil)
-	var h head
+	var h frameHeader
 	if err == nil {
 		h, _, err = readFrame(conn)
 	}
@@ -326,14 +326,14 @@ func (b *Bus) attempt(ctx context.Context) (net.Conn, head, error) {
 	}
 	if err != nil {
 		conn.Close()
-		return nil, head{}, err
+		return nil, frameHeader{}, err
 	}
 	conn.SetDeadline(time.Time{})
 	return conn, h, nil
 }
 
-// lead makes this process the hub if nobody is.
-func (b *Bus) lead() {
+// tryBecomeHub makes this process the hub if nobody is.
+func (b *Bus) tryBecomeHub() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.hub != nil || b.err != nil {
@@ -401,10 +401,10 @@ func (b *Bus) await(conn net.Conn, r *bufio.Reader) error {
 }
 
 // frame handles one; b.mu is held.
-func (b *Bus) frame(h head, body []byte) error {
+func (b *Bus) frame(h frameHeader, body []byte) error {
 	switch h.Kind {
 	case kindPing:
-		b.post(head{Kind: kindPong}, nil)
+		b.post(frameHeader{Kind: kindPong}, nil)
 	case kindKilled:
 		return fmt.Errorf("node killed: %w", ErrLost)
 	case kindAnswer:
@@ -442,8 +442,8 @@ func (b *Bus) frame(h head, body []byte) error {
 		if g == nil || !g.joined {
 			return nil
 		}
-		if h.From == g.self && len(g.mine) > 0 {
-			g.mine = g.mine[1:]
+		if h.From == g.self && len(g.unconfirmed) > 0 {
+			g.unconfirmed = g.unconfirmed[1:]
 		}
 		b.event(Message{Group: h.Group, From: h.From, Payload: body})
 	}
@@ -491,12 +491,12 @@ func (b *Bus) reconnect() net.Conn {
 	// have it, so it must not be sent again. It counts here, where nobody else
 	// is now.
 	for _, g := range b.groups {
-		for _, m := range g.mine {
+		for _, m := range g.unconfirmed {
 			if g.joined {
 				b.event(Message{Group: g.name, From: g.self, Payload: m})
 			}
 		}
-		g.mine = nil
+		g.unconfirmed = nil
 	}
 	b.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), b.cfg.Takeover)
@@ -520,9 +520,9 @@ func (b *Bus) reconnect() net.Conn {
 			b.groups = slices.DeleteFunc(b.groups, func(o *group) bool { return o == g })
 			continue
 		}
-		b.post(head{Kind: kindJoin, Group: g.name, From: g.self, Merge: g.joined}, nil)
-		for _, m := range g.mine {
-			b.post(head{Kind: kindSend, Group: g.name, From: g.self}, m)
+		b.post(frameHeader{Kind: kindJoin, Group: g.name, From: g.self, Merge: g.joined}, nil)
+		for _, m := range g.unconfirmed {
+			b.post(frameHeader{Kind: kindSend, Group: g.name, From: g.self}, m)
 		}
 	}
 	return conn
@@ -530,7 +530,7 @@ func (b *Bus) reconnect() net.Conn {
 
 // post writes a frame to the hub; b.mu is held, so frames keep their order. A
 // write that fails is the end of the hub, which read sees too.
-func (b *Bus) post(h head, body []byte) {
+func (b *Bus) post(h frameHeader, body []byte) {
 	if b.conn == nil {
 		return
 	}
@@ -595,7 +595,7 @@ func (b *Bus) Join(name string) (Member, error) {
 	}
 	g := &group{name: name, self: Member{b.cfg.Node.ID, newInstance()}}
 	b.groups = append(b.groups, g)
-	b.post(head{Kind: kindJoin, Group: name, From: g.self}, nil)
+	b.post(frameHeader{Kind: kindJoin, Group: name, From: g.self}, nil)
 	return g.self, nil
 }
 
@@ -612,7 +612,7 @@ func (b *Bus) Leave(name string) error {
 		return fmt.Errorf("leave %s: %w", name, ErrNotJoined)
 	}
 	g.leaving = true
-	b.post(head{Kind: kindLeave, Group: name, From: g.self}, nil)
+	b.post(frameHeader{Kind: kindLeave, Group: name, From: g.self}, nil)
 	return nil
 }
 
@@ -629,15 +629,15 @@ func (b *Bus) Send(name string, payload []byte) error {
 	case len(payload) > MaxMessage:
 		return fmt.Errorf("send %d bytes: %w", len(payload), ErrTooBig)
 	}
-	g.mine = append(g.mine, payload)
-	b.post(head{Kind: kindSend, Group: name, From: g.self}, payload)
+	g.unconfirmed = append(g.unconfirmed, payload)
+	b.post(frameHeader{Kind: kindSend, Group: name, From: g.self}, payload)
 	return nil
 }
 
 // Kill ends all processes' connections of a node; they get ErrLost, the others
 // see the node fail.
 func (b *Bus) Kill(ctx context.Context, node uint32) error {
-	a, err := b.call(ctx, head{Kind: kindKill, Target: node})
+	a, err := b.call(ctx, frameHeader{Kind: kindKill, Target: node})
 	switch {
 	case errors.Is(err, errHubGone), errors.Is(err, ErrTimeout):
 		return fmt.Errorf("kill node %d: %w", node, ErrTimeout)
@@ -697,11 +697,11 @@ func (b *Bus) Close() error {
 	b.mu.Lock()
 	h, alive := b.hub, b.err == nil
 	if alive {
-		b.post(head{Kind: kindBye}, nil)
+		b.post(frameHeader{Kind: kindBye}, nil)
 	}
 	b.mu.Unlock()
 	if h != nil && alive {
-		h.dismiss(b.self) // not left to chance: the hub stops right after
+		h.closeLocalClient(b.self) // not left to chance: the hub stops right after
 	}
 	b.fail(ErrClosed)
 	b.end()

@@ -221,8 +221,8 @@ func TestHub_ByeAfterAFailedWrite(t *testing.T) {
 	}
 	defer c.Close()
 	if err := errors.Join(
-		writeFrame(c, head{Kind: kindHello, Version: protocolVersion, Node: Node{ID: 2}, From: other}, nil),
-		writeFrame(c, head{Kind: kindJoin, Group: "g", From: other}, nil)); err != nil {
+		writeFrame(c, frameHeader{Kind: kindHello, Version: protocolVersion, Node: Node{ID: 2}, From: other}, nil),
+		writeFrame(c, frameHeader{Kind: kindJoin, Group: "g", From: other}, nil)); err != nil {
 		t.Fatal(err)
 	}
 	a.members(2)
@@ -240,7 +240,7 @@ func TestHub_ByeAfterAFailedWrite(t *testing.T) {
 		}
 		return nil
 	})
-	writeFrame(c, head{Kind: kindBye}, nil)
+	writeFrame(c, frameHeader{Kind: kindBye}, nil)
 	if v := a.members(1); !cmp.Equal(v.Left, []Change{{other, Left}}) {
 		t.Errorf("left %v", v.Left)
 	}
@@ -293,29 +293,29 @@ func TestHub_BadClients(t *testing.T) {
 	a.join("g")
 	a.members(1)
 	hello := func(w io.Writer) {
-		writeFrame(w, head{Kind: kindHello, Version: protocolVersion, Node: Node{ID: 2}}, nil)
+		writeFrame(w, frameHeader{Kind: kindHello, Version: protocolVersion, Node: Node{ID: 2}}, nil)
 	}
 	for name, say := range map[string]func(w io.Writer){
 		"nothing": func(io.Writer) {},
 		"garbage": func(w io.Writer) { w.Write(bytes.Repeat([]byte("garbage!"), 100)) },
 		"another version": func(w io.Writer) {
-			writeFrame(w, head{Kind: kindHello, Version: 9, Node: Node{ID: 2}}, nil)
+			writeFrame(w, frameHeader{Kind: kindHello, Version: 9, Node: Node{ID: 2}}, nil)
 		},
-		"no hello":        func(w io.Writer) { writeFrame(w, head{Kind: kindSend, Group: "g"}, nil) },
+		"no hello":        func(w io.Writer) { writeFrame(w, frameHeader{Kind: kindSend, Group: "g"}, nil) },
 		"length of 4 GiB": func(w io.Writer) { hello(w); w.Write(bytes.Repeat([]byte{0xff}, 8)) },
 		"no JSON":         func(w io.Writer) { hello(w); w.Write(append(make([]byte, 3), 1, 0, 0, 0, 0, '{')) },
-		"unknown kind":    func(w io.Writer) { hello(w); writeFrame(w, head{Kind: "x"}, nil) },
+		"unknown kind":    func(w io.Writer) { hello(w); writeFrame(w, frameHeader{Kind: "x"}, nil) },
 		"a stranger's name": func(w io.Writer) {
 			hello(w)
-			writeFrame(w, head{Kind: kindJoin, Group: "g", From: Member{1, 1}}, nil)
+			writeFrame(w, frameHeader{Kind: kindJoin, Group: "g", From: Member{1, 1}}, nil)
 		},
 		"message of a non-member": func(w io.Writer) {
 			hello(w)
-			writeFrame(w, head{Kind: kindSend, Group: "g", From: Member{2, 1}}, []byte("x"))
+			writeFrame(w, frameHeader{Kind: kindSend, Group: "g", From: Member{2, 1}}, []byte("x"))
 		},
 		"leave of a non-member": func(w io.Writer) {
 			hello(w)
-			writeFrame(w, head{Kind: kindLeave, Group: "g", From: Member{2, 1}}, nil)
+			writeFrame(w, frameHeader{Kind: kindLeave, Group: "g", From: Member{2, 1}}, nil)
 		},
 	} {
 		c, err := net.Dial("unix", filepath.Join(dir, "hub.sock"))
@@ -342,9 +342,9 @@ func TestClient_BadHub(t *testing.T) {
 	t.Parallel()
 	for name, say := range map[string]func(w io.Writer){
 		"garbage":    func(w io.Writer) { w.Write(bytes.Repeat([]byte{'x'}, 64)) },
-		"no welcome": func(w io.Writer) { writeFrame(w, head{Kind: kindAnswer, Error: "no"}, nil) },
+		"no welcome": func(w io.Writer) { writeFrame(w, frameHeader{Kind: kindAnswer, Error: "no"}, nil) },
 		"garbage later": func(w io.Writer) {
-			writeFrame(w, head{Kind: kindWelcome}, nil)
+			writeFrame(w, frameHeader{Kind: kindWelcome}, nil)
 			w.Write(bytes.Repeat([]byte{0xff}, 64))
 		},
 	} {
@@ -400,7 +400,7 @@ func TestBus_LeaksNothing(t *testing.T) {
 func TestFrame_RoundTrip(t *testing.T) {
 	t.Parallel()
 	var buf bytes.Buffer
-	h := head{
+	h := frameHeader{
 		Kind: kindView, Group: "g", Ring: RingID{1, 2}, Members: []Member{{1, 2}},
 		Left: []Change{{Member{3, 4}, Failed}},
 	}
@@ -425,7 +425,7 @@ func TestFrame_RoundTrip(t *testing.T) {
 // announced.
 func FuzzFrame(f *testing.F) {
 	var buf bytes.Buffer
-	writeFrame(&buf, head{Kind: kindSend, Group: "g"}, []byte("body"))
+	writeFrame(&buf, frameHeader{Kind: kindSend, Group: "g"}, []byte("body"))
 	f.Add(buf.Bytes())
 	f.Add(binary.BigEndian.AppendUint32([]byte{0, 0, 0, 2}, 1<<26))
 	f.Add(append(make([]byte, 3), 2, 0, 0, 0, 0, '{', '}'))
@@ -467,7 +467,7 @@ func TestHub_SilentClient(t *testing.T) {
 	}
 	defer c.Close()
 	if err := writeFrame(c,
-		head{Kind: kindHello, Version: protocolVersion, Node: Node{ID: 2, Name: "n2"}, From: Member{2, 1}},
+		frameHeader{Kind: kindHello, Version: protocolVersion, Node: Node{ID: 2, Name: "n2"}, From: Member{2, 1}},
 		nil); err != nil {
 		t.Fatal(err)
 	}

@@ -26,9 +26,9 @@ import (
 // at once. Probe asks three times in 60 ms, because a service waits for it.
 const probeFirst = 10 * time.Millisecond
 
-// ethernet is the length of a link-layer address that ARP and neighbour
+// isEthernet is the length of a link-layer address that ARP and neighbour
 // discovery work with here.
-func ethernet(l *platform.Link) bool { return len(l.HW) == hwSize && !l.NoARP && !l.Loopback }
+func isEthernet(l *platform.Link) bool { return len(l.HW) == hwSize && !l.NoARP && !l.Loopback }
 
 // listen opens a packet socket on an interface.
 func listen(l *platform.Link, protocol int) (*packet.Conn, error) {
@@ -44,8 +44,8 @@ func listen(l *platform.Link, protocol int) (*packet.Conn, error) {
 // host's link-layer address, or "". It returns "" on interfaces that cannot be
 // probed.
 func (n *Net) Probe(ctx context.Context, l *platform.Link, a netip.Addr) (string, error) {
-	claims := func(b []byte, from net.Addr) net.HardwareAddr { return owner(b, from, a, l.HW) }
-	return ask(ctx, l, a, claims, probeFirst, 2*probeFirst, 3*probeFirst)
+	claims := func(b []byte, from net.Addr) net.HardwareAddr { return claimant(b, from, a, l.HW) }
+	return sendProbes(ctx, l, a, claims, probeFirst, 2*probeFirst, 3*probeFirst)
 }
 
 // Claimed probes once for another owner of a local address, and waits for the full
@@ -68,18 +68,18 @@ func (n *Net) Claimed(ctx context.Context, l *platform.Link, a netip.Addr, wait 
 		} else if p, err := decodeNDP(b); err != nil || p.typ != advertisement {
 			return nil
 		}
-		return owner(b, from, a, own...)
+		return claimant(b, from, a, own...)
 	}
-	return ask(ctx, l, a, answers, wait)
+	return sendProbes(ctx, l, a, answers, wait)
 }
 
-// ask sends one probe for each wait. It returns the first host that claims finds in a
+// sendProbes sends one probe for each wait. It returns the first host that claims finds in a
 // packet, or "".
-func ask(
+func sendProbes(
 	ctx context.Context, l *platform.Link, a netip.Addr, claims func([]byte, net.Addr) net.HardwareAddr,
 	waits ...time.Duration,
 ) (string, error) {
-	if !ethernet(l) {
+	if !isEthernet(l) {
 		return "", nil
 	}
 	protocol, frame, to := unix.ETH_P_ARP, []byte(nil), net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
@@ -129,11 +129,11 @@ func ask(
 		}
 	}
 	// On a busy machine the time may be over before what came in it was read.
-	return waiting(c, buf, claims)
+	return readQueued(c, buf, claims)
 }
 
-// waiting looks through what has come and was not read yet.
-func waiting(c *packet.Conn, buf []byte, claims func([]byte, net.Addr) net.HardwareAddr) (who string, err error) {
+// readQueued looks through what has come and was not read yet.
+func readQueued(c *packet.Conn, buf []byte, claims func([]byte, net.Addr) net.HardwareAddr) (who string, err error) {
 	raw, err := c.SyscallConn()
 	if err == nil {
 		err = c.SetReadDeadline(time.Time{})
@@ -164,8 +164,8 @@ func waiting(c *packet.Conn, buf []byte, claims func([]byte, net.Addr) net.Hardw
 // all processors pass by before it is gone, which takes some 10 ms.
 func closeLater(c *packet.Conn) { go func() { _ = c.Close() }() }
 
-// owner returns who claims the address in a packet, or nil.
-func owner(b []byte, from net.Addr, a netip.Addr, own ...[]byte) net.HardwareAddr {
+// claimant returns who claims the address in a packet, or nil.
+func claimant(b []byte, from net.Addr, a netip.Addr, own ...[]byte) net.HardwareAddr {
 	var hw []byte
 	if a.Is4() {
 		p, err := decodeARP(b)
@@ -197,7 +197,7 @@ func owner(b []byte, from net.Addr, a netip.Addr, own ...[]byte) net.HardwareAdd
 // other (RFC 5227, section 3), for IPv6 as an unsolicited advertisement (RFC
 // 4861, section 7.2.6). An interface without neighbours needs none.
 func (n *Net) Announce(l *platform.Link, a netip.Addr) error {
-	if !ethernet(l) {
+	if !isEthernet(l) {
 		return nil
 	}
 	own := [hwSize]byte(l.HW)

@@ -327,7 +327,7 @@ func (n *Net) restore(index int, p netip.Prefix, before []netlink.Route) []error
 	}
 	var faults []error
 	for _, r := range before {
-		if has(after, &r) {
+		if hasRoute(after, &r) {
 			continue
 		}
 		if r.Src != nil && r.Src.Equal(net.IP(p.Addr().AsSlice())) {
@@ -345,9 +345,9 @@ func (n *Net) restore(index int, p netip.Prefix, before []netlink.Route) []error
 	return faults
 }
 
-// has reports whether the list has a route of the same destination, gateway,
+// hasRoute reports whether the list has a route of the same destination, gateway,
 // table and metric.
-func has(list []netlink.Route, r *netlink.Route) bool {
+func hasRoute(list []netlink.Route, r *netlink.Route) bool {
 	for i := range list {
 		o := &list[i]
 		if o.Table == r.Table && o.Priority == r.Priority && o.Gw.Equal(r.Gw) && prefix(o.Dst) == prefix(r.Dst) {

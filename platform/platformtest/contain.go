@@ -15,10 +15,10 @@ import (
 const sweeper = `cat; echo 1 >"$0/cgroup.kill"
 for try in 1 2 3 4 5 6 7 8 9 10; do find "$0" -depth -type d -exec rmdir {} + && break; sleep 0.2; done`
 
-// lifeline is the sweeper's standard input. It closes when this process ends, however it ends.
+// sweeperStdin is the sweeper's standard input. It closes when this process ends, however it ends.
 //
 //nolint:unused // It keeps the garbage collector from closing the file.
-var lifeline *os.File
+var sweeperStdin *os.File
 
 // Contain moves this process into a control group of its own, which disappears with all
 // that is in it when the process ends. Tests that kill our daemons call it, because those
@@ -50,7 +50,7 @@ func moveInto(group string) error {
 		return err
 	}
 	defer r.Close()
-	lifeline = w
+	sweeperStdin = w
 	// Ctrl-C ends the tests, and the sweeper has its work after that.
 	cmd := exec.Command("sh", "-c", "trap '' INT TERM HUP; "+sweeper, group)
 	cmd.Stdin = r

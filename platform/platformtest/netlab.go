@@ -30,12 +30,12 @@ const NetHub = "hub"
 // NetLab is a set of namespaces. It belongs to the goroutine of the test, whose
 // thread goes from one to the other.
 type NetLab struct {
-	t     testing.TB
-	home  netns.NsHandle
-	spots []spot
+	t          testing.TB
+	home       netns.NsHandle
+	namespaces []namespace
 }
 
-type spot struct {
+type namespace struct {
 	name string
 	ns   netns.NsHandle
 	h    *netlink.Handle
@@ -56,7 +56,7 @@ func NewNetLab(t testing.TB, nodes ...string) *NetLab {
 	l.home = home
 	t.Cleanup(func() {
 		_ = netns.Set(l.home)
-		for _, s := range l.spots {
+		for _, s := range l.namespaces {
 			s.h.Close()
 			s.ns.Close()
 		}
@@ -67,12 +67,12 @@ func NewNetLab(t testing.TB, nodes ...string) *NetLab {
 		l.must("make a network namespace", err)
 		h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 		l.must("open netlink", err)
-		l.spots = append(l.spots, spot{name, ns, h})
+		l.namespaces = append(l.namespaces, namespace{name, ns, h})
 		l.Up(name, "lo")
 	}
 	l.Add(NetHub, &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}})
 	l.Address(NetHub, "br0", "192.0.2.254/24", "2001:db8::fe/64")
-	for i, s := range l.spots[1:] {
+	for i, s := range l.namespaces[1:] {
 		port := fmt.Sprintf("p%d", i+1)
 		l.Cable(s.name, "eth0", NetHub, port)
 		l.must("plug "+port, l.Handle(NetHub).LinkSetMaster(l.link(NetHub, port), l.link(NetHub, "br0")))
@@ -87,7 +87,7 @@ func (l *NetLab) Cable(a, ifa, b, ifb string) {
 	l.t.Helper()
 	l.Add(a,
 		&netlink.Veth{
-			LinkAttrs: netlink.LinkAttrs{Name: ifa}, PeerName: ifb, PeerNamespace: netlink.NsFd(l.spot(b).ns),
+			LinkAttrs: netlink.LinkAttrs{Name: ifa}, PeerName: ifb, PeerNamespace: netlink.NsFd(l.namespace(b).ns),
 		})
 	l.Up(b, ifb)
 	l.Up(a, ifa)
@@ -118,12 +118,12 @@ func module(kind string) string {
 }
 
 // Handle is netlink inside a node.
-func (l *NetLab) Handle(node string) *netlink.Handle { return l.spot(node).h }
+func (l *NetLab) Handle(node string) *netlink.Handle { return l.namespace(node).h }
 
 // In runs f with the thread inside a node.
 func (l *NetLab) In(node string, f func()) {
 	l.t.Helper()
-	l.must("enter "+node, netns.Set(l.spot(node).ns))
+	l.must("enter "+node, netns.Set(l.namespace(node).ns))
 	f()
 	l.must("return", netns.Set(l.home))
 }
@@ -141,7 +141,7 @@ func (l *NetLab) Learn(a, hw string) {
 	mac, err := net.ParseMAC(hw)
 	l.must("read "+hw, err)
 	l.must("learn "+a,
-		l.spots[0].h.NeighSet(&netlink.Neigh{
+		l.namespaces[0].h.NeighSet(&netlink.Neigh{
 			LinkIndex: l.link(NetHub, "br0").Attrs().Index, IP: net.ParseIP(a), HardwareAddr: mac,
 			State: netlink.NUD_REACHABLE,
 		}))
@@ -150,7 +150,7 @@ func (l *NetLab) Learn(a, hw string) {
 // Neighbour is where the hub believes an address to be, or "".
 func (l *NetLab) Neighbour(a string) string {
 	l.t.Helper()
-	list, err := l.spots[0].h.NeighList(l.link(NetHub, "br0").Attrs().Index, netlink.FAMILY_ALL)
+	list, err := l.namespaces[0].h.NeighList(l.link(NetHub, "br0").Attrs().Index, netlink.FAMILY_ALL)
 	l.must("list neighbours", err)
 	ip := net.ParseIP(a)
 	for _, n := range list {
@@ -178,7 +178,7 @@ func (l *NetLab) Addresses(node, name string) string {
 // Down takes an interface down, Up sets it up.
 func (l *NetLab) Down(node, name string) {
 	l.t.Helper()
-	l.must("take "+name+" down", l.spot(node).h.LinkSetDown(l.link(node, name)))
+	l.must("take "+name+" down", l.namespace(node).h.LinkSetDown(l.link(node, name)))
 }
 
 // Up sets an interface up.
@@ -207,15 +207,15 @@ func (l *NetLab) link(node, name string) netlink.Link {
 	return link
 }
 
-func (l *NetLab) spot(name string) spot {
+func (l *NetLab) namespace(name string) namespace {
 	l.t.Helper()
-	for _, s := range l.spots {
+	for _, s := range l.namespaces {
 		if s.name == name {
 			return s
 		}
 	}
 	l.t.Fatalf("no node %s in the lab", name)
-	return spot{}
+	return namespace{}
 }
 
 func (l *NetLab) must(what string, err error) {

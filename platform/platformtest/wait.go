@@ -10,15 +10,15 @@ import (
 // enough for a busy or emulated machine, and only a failing test ever uses it up.
 const Patience = time.Minute
 
-// lookPause is the time between two looks of Eventually.
-const lookPause = 20 * time.Millisecond
+// pollInterval is the time between two looks of Eventually.
+const pollInterval = 20 * time.Millisecond
 
 // Eventually calls look until it returns nil. After Patience it ends the test as
 // TimedOut does, with what was awaited and the last error.
 func Eventually(t testing.TB, what string, look func() error) {
 	t.Helper()
 	// The last look begins after the deadline, so that a pause of this process cannot use up the time.
-	for deadline := time.Now().Add(Patience); ; time.Sleep(lookPause) {
+	for deadline := time.Now().Add(Patience); ; time.Sleep(pollInterval) {
 		last := time.Now().After(deadline)
 		err := look()
 		if err == nil {

@@ -46,9 +46,9 @@ var cgroups atomic.Uint32
 // by itself: not by a session of its own, nor when its parent ends.
 type cgroup struct {
 	dir, parent string
-	// rest is the folder of the group that gets what is left: parent, or one
+	// leftoverDir is the folder of the group that gets what is left: parent, or one
 	// below it that is made when it is needed.
-	rest string
+	leftoverDir string
 	// shared: it is the group with the name itself, in which others may be.
 	shared bool
 	fd     *os.File
@@ -66,7 +66,7 @@ func newCgroup(rest string, shared bool) *cgroup {
 	if shared {
 		dir := filepath.Join(parent, platform.GroupPrefix+url.PathEscape(rest))
 		_ = os.Mkdir(dir, 0o755) // it may be there
-		g := &cgroup{dir: dir, parent: parent, rest: dir, shared: true}
+		g := &cgroup{dir: dir, parent: parent, leftoverDir: dir, shared: true}
 		return g.open()
 	}
 	n := cgroups.Add(1)
@@ -86,9 +86,9 @@ func newCgroup(rest string, shared bool) *cgroup {
 		}
 		n = cgroups.Add(1)
 	}
-	g := &cgroup{dir: dir, parent: parent, rest: parent}
+	g := &cgroup{dir: dir, parent: parent, leftoverDir: parent}
 	if rest != "" {
-		g.rest = filepath.Join(parent, platform.GroupPrefix+url.PathEscape(rest))
+		g.leftoverDir = filepath.Join(parent, platform.GroupPrefix+url.PathEscape(rest))
 	}
 	return g.open()
 }
@@ -164,8 +164,8 @@ func (g *cgroup) release(killed bool) {
 		g.remove() // unless there is something in it
 		return
 	}
-	if g.rest != g.parent {
-		defer syscall.Rmdir(g.rest) // unless there is something in it
+	if g.leftoverDir != g.parent {
+		defer syscall.Rmdir(g.leftoverDir) // unless there is something in it
 	}
 	if killed {
 		for end := time.Now().Add(killedWait); !g.remove() && time.Now().Before(end); {
@@ -181,14 +181,14 @@ func (g *cgroup) release(killed bool) {
 		if err != nil {
 			return
 		}
-		if len(pids) > 0 && g.rest != g.parent && os.Mkdir(g.rest, 0o755) != nil {
-			if _, err := os.Stat(g.rest); err != nil {
-				g.rest = g.parent
+		if len(pids) > 0 && g.leftoverDir != g.parent && os.Mkdir(g.leftoverDir, 0o755) != nil {
+			if _, err := os.Stat(g.leftoverDir); err != nil {
+				g.leftoverDir = g.parent
 			}
 		}
 		for pid := range bytes.FieldsSeq(pids) {
 			// One that ended meanwhile is not a fault.
-			_ = os.WriteFile(filepath.Join(g.rest, "cgroup.procs"), pid, 0)
+			_ = os.WriteFile(filepath.Join(g.leftoverDir, "cgroup.procs"), pid, 0)
 		}
 	}
 }

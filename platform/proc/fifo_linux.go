@@ -36,7 +36,7 @@ type FIFO struct {
 // replaced; anything else of that name, also a symbolic link, is ErrNotOurs.
 func MakeFIFO(path string) (*FIFO, error) {
 	if info, err := os.Lstat(path); err == nil {
-		if !ours(info) {
+		if !isOwnFIFO(info) {
 			return nil, fmt.Errorf("%s %w", path, ErrNotOurs)
 		}
 		if err := os.Remove(path); err != nil {
@@ -55,14 +55,14 @@ func MakeFIFO(path string) (*FIFO, error) {
 		os.Remove(path)
 		return nil, err
 	}
-	if info, err := f.Stat(); err != nil || !ours(info) || info.Mode().Perm() != 0o600 {
+	if info, err := f.Stat(); err != nil || !isOwnFIFO(info) || info.Mode().Perm() != 0o600 {
 		f.Close()
 		return nil, fmt.Errorf("%s %w", path, ErrNotOurs)
 	}
 	return &FIFO{f, path}, nil
 }
 
-func ours(info fs.FileInfo) bool {
+func isOwnFIFO(info fs.FileInfo) bool {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	return ok && info.Mode().Type() == fs.ModeNamedPipe && int(st.Uid) == os.Geteuid()
 }

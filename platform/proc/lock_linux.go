@@ -29,7 +29,7 @@ func Lock(path string) (release func(), holder int, err error) {
 	if err := syscall.FcntlFlock(f.Fd(), syscall.F_SETLK, &lock); err != nil {
 		defer f.Close()
 		if errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.EACCES) {
-			holder, _ = holds(f)
+			holder, _ = lockOwner(f)
 			return nil, holder, ErrLocked
 		}
 		return nil, 0, fmt.Errorf("lock %s: %w", path, err)
@@ -48,10 +48,10 @@ func LockHolder(path string) (int, error) {
 		return 0, err
 	}
 	defer f.Close()
-	return holds(f)
+	return lockOwner(f)
 }
 
-func holds(f *os.File) (int, error) {
+func lockOwner(f *os.File) (int, error) {
 	lock := syscall.Flock_t{Type: syscall.F_WRLCK, Whence: io.SeekStart}
 	if err := syscall.FcntlFlock(f.Fd(), syscall.F_GETLK, &lock); err != nil {
 		return 0, fmt.Errorf("ask for the lock of %s: %w", f.Name(), err)

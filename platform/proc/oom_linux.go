@@ -18,7 +18,7 @@ type protection struct {
 	own   string
 }
 
-var shield protection
+var oomProtection protection
 
 // without calls start while this process has no adjustment of its own, so that
 // what it starts has none either. It cannot be taken from the child in time: that

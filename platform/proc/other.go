@@ -33,7 +33,7 @@ func HideInput(*os.File) (restore func(), ok bool) { return nil, false }
 
 type protection struct{}
 
-var shield protection
+var oomProtection protection
 
 func (protection) without(start func() error) error { return start() }
 

@@ -16,27 +16,27 @@ import (
 // the disk is full.
 const drain = "exec tee /dev/null <&3 3<&- &"
 
-// outletBuffer is how many bytes are read from a program at a time. Ours: most print a line or nothing.
-const outletBuffer = 4096
+// outputBuffer is how many bytes are read from a program at a time. Ours: most print a line or nothing.
+const outputBuffer = 4096
 
-// outlet is a pipe from a program to a writer of this process.
-type outlet struct {
+// outputPipe is a pipe from a program to a writer of this process.
+type outputPipe struct {
 	r, w *os.File
 	// open gets whether the pipe still had writers when the copying ended.
 	open chan bool
 }
 
-// outlets are the pipes of a platform.Cmd with Later.
-type outlets []outlet
+// outputPipes are the pipes of a platform.Cmd with Later.
+type outputPipes []outputPipe
 
 // connect puts pipes in the place of the command's writers.
-func connect(c *exec.Cmd) (list outlets, err error) {
+func connect(c *exec.Cmd) (list outputPipes, err error) {
 	same := c.Stdout == c.Stderr
 	for _, to := range []*io.Writer{&c.Stdout, &c.Stderr} {
 		if _, file := (*to).(*os.File); file || *to == nil {
 			continue
 		}
-		o := outlet{open: make(chan bool, 1)}
+		o := outputPipe{open: make(chan bool, 1)}
 		if o.r, o.w, err = os.Pipe(); err != nil {
 			list.started()
 			list.close(nil)
@@ -44,7 +44,7 @@ func connect(c *exec.Cmd) (list outlets, err error) {
 		}
 		go func(to io.Writer) {
 			// a File would bring its own
-			_, err := io.CopyBuffer(to, struct{ io.Reader }{o.r}, make([]byte, outletBuffer))
+			_, err := io.CopyBuffer(to, struct{ io.Reader }{o.r}, make([]byte, outputBuffer))
 			o.open <- errors.Is(err, os.ErrDeadlineExceeded)
 		}(*to)
 		*to, list = o.w, append(list, o)
@@ -56,7 +56,7 @@ func connect(c *exec.Cmd) (list outlets, err error) {
 }
 
 // started closes the ends that only the program needs.
-func (list outlets) started() {
+func (list outputPipes) started() {
 	for _, o := range list {
 		o.w.Close()
 	}
@@ -64,7 +64,7 @@ func (list outlets) started() {
 
 // close reads the rest, for outputGrace at most. A pipe that somebody still holds then
 // goes to a process that reads it into the file of later, unless later is nil.
-func (list outlets) close(later func() platform.File) {
+func (list outputPipes) close(later func() platform.File) {
 	end := time.Now().Add(outputGrace)
 	for _, o := range list {
 		_ = o.r.SetReadDeadline(end) // pipes have deadlines

@@ -40,7 +40,7 @@ func (Runner) Start(ctx context.Context, cmd platform.Cmd) (platform.Process, er
 	p := &process{cancel: cancel, grace: cmd.Grace}
 	err := spare.start(func() error {
 		if cmd.Group != "" {
-			return shield.without(func() error { return p.begin(ctx, cmd) })
+			return oomProtection.without(func() error { return p.begin(ctx, cmd) })
 		}
 		return p.begin(ctx, cmd)
 	})
@@ -120,14 +120,14 @@ func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
 	p.cmd = c
 	p.later = cmd.Later
 	if p.later != nil {
-		if p.outlets, err = connect(c); err != nil {
+		if p.outputs, err = connect(c); err != nil {
 			return err
 		}
 	}
 	err = c.Start()
-	p.outlets.started()
+	p.outputs.started()
 	if err != nil {
-		p.outlets.close(nil)
+		p.outputs.close(nil)
 		return err
 	}
 	p.started = time.Now()
@@ -140,7 +140,7 @@ type process struct {
 	grace   time.Duration
 	started time.Time
 	group   *cgroup // or nil
-	outlets outlets
+	outputs outputPipes
 	later   func() platform.File
 	killed  atomic.Bool
 	// ended is written by exec's watcher before Wait returns.
@@ -197,7 +197,7 @@ func (p *process) Wait() (platform.Result, error) {
 	if p.killed.Load() {
 		p.later = nil // what is left is on its way out
 	}
-	p.outlets.close(p.later)
+	p.outputs.close(p.later)
 	if p.group != nil && (!p.ended || p.grace <= 0) { // else it is for end
 		p.group.release(p.killed.Load())
 	}

@@ -94,7 +94,7 @@ func descendants(leader int) []int {
 // It leaves this process alone, and those of other users.
 func KillMarked(mark string) {
 	for range treeRounds {
-		found := marked(mark)
+		found := markedProcesses(mark)
 		if len(found) == 0 {
 			return
 		}
@@ -107,9 +107,9 @@ func KillMarked(mark string) {
 	}
 }
 
-// marked lists the processes with a variable in the environment that they were
+// markedProcesses lists the processes with a variable in the environment that they were
 // started with (proc(5)), but this one. Those that have ended have none.
-func marked(mark string) (out []int) {
+func markedProcesses(mark string) (out []int) {
 	eachProcess("environ", func(pid int, environ string) {
 		if pid != os.Getpid() && slices.Contains(strings.Split(environ, "\x00"), mark) {
 			out = append(out, pid)

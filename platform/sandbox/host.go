@@ -21,7 +21,7 @@ import (
 // its own neighbour table, in which this process makes connections. Safe for
 // concurrent use.
 type Host struct {
-	there, here *os.File // namespaces: the host's, this process's
+	hostNS, ownNS *os.File // namespaces: the host's, this process's
 	// using is held while a thread is on the host, and by Close.
 	using  sync.RWMutex
 	closed bool
@@ -32,12 +32,12 @@ type Host struct {
 func NewHost(port string, at netip.Prefix) (*Host, error) {
 	h := &Host{}
 	var err error
-	if h.here, err = os.Open(threadNet); err != nil {
+	if h.ownNS, err = os.Open(threadNet); err != nil {
 		return nil, fmt.Errorf("open the network namespace: %w", err)
 	}
 	err = h.make()
 	if err == nil {
-		err = plug(port, MAC(at.Addr()), netlink.NsFd(h.there.Fd()))
+		err = plug(port, MAC(at.Addr()), netlink.NsFd(h.hostNS.Fd()))
 	}
 	if err == nil {
 		err = h.in(func() error { return configure(cable, at) })
@@ -61,10 +61,10 @@ func (h *Host) make() (err error) {
 		h.using.RUnlock()
 		return fmt.Errorf("make a network namespace: %w", err)
 	}
-	if h.there, err = os.Open(threadNet); err != nil {
+	if h.hostNS, err = os.Open(threadNet); err != nil {
 		err = fmt.Errorf("open a new network namespace: %w", err)
 	}
-	return h.back(err)
+	return h.leave(err)
 }
 
 // enter moves the calling thread to the host, and keeps the goroutine on it
@@ -76,7 +76,7 @@ func (h *Host) enter() error {
 		return net.ErrClosed
 	}
 	runtime.LockOSThread()
-	if err := unix.Setns(int(h.there.Fd()), unix.CLONE_NEWNET); err != nil {
+	if err := unix.Setns(int(h.hostNS.Fd()), unix.CLONE_NEWNET); err != nil {
 		runtime.UnlockOSThread()
 		h.using.RUnlock()
 		return fmt.Errorf("enter the host's network namespace: %w", err)
@@ -84,11 +84,11 @@ func (h *Host) enter() error {
 	return nil
 }
 
-// back undoes enter, and passes an error on. A thread that cannot go back stays
+// leave undoes enter, and passes an error on. A thread that cannot go back stays
 // locked, and ends with its goroutine.
-func (h *Host) back(err error) error {
+func (h *Host) leave(err error) error {
 	defer h.using.RUnlock()
-	if e := unix.Setns(int(h.here.Fd()), unix.CLONE_NEWNET); e != nil {
+	if e := unix.Setns(int(h.ownNS.Fd()), unix.CLONE_NEWNET); e != nil {
 		return fmt.Errorf("leave the host's network namespace: %w", e)
 	}
 	runtime.UnlockOSThread()
@@ -100,7 +100,7 @@ func (h *Host) in(f func() error) error {
 	if err := h.enter(); err != nil {
 		return err
 	}
-	return h.back(f())
+	return h.leave(f())
 }
 
 // DialContext connects from the host, as net.Dialer.DialContext does. address
@@ -113,7 +113,7 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 	// when Control runs, in the goroutine of the call; the rest may take long, and
 	// needs no thread.
 	left := false
-	leave := func() error { left = true; return h.back(nil) }
+	leave := func() error { left = true; return h.leave(nil) }
 	d := net.Dialer{Control: func(string, string, syscall.RawConn) error { return leave() }}
 	if err := h.enter(); err != nil {
 		return nil, err
@@ -154,6 +154,6 @@ func (h *Host) Close() {
 	h.using.Lock()
 	defer h.using.Unlock()
 	h.closed = true
-	_ = h.there.Close() // a nil file only returns an error
-	_ = h.here.Close()
+	_ = h.hostNS.Close() // a nil file only returns an error
+	_ = h.ownNS.Close()
 }

@@ -45,7 +45,7 @@ const (
 // Stage makes this process's namespaces a place for nodes: an empty folder in
 // memory at dir, and a bridge with the address at, on which Plug connects them.
 func Stage(dir string, at netip.Prefix) error {
-	if err := own(); err != nil {
+	if err := isolate(); err != nil {
 		return err
 	}
 	if err := unix.Mount("haobox", dir, "tmpfs", 0, "mode=0755"); err != nil {
@@ -68,9 +68,9 @@ func MAC(of netip.Addr) net.HardwareAddr {
 	return append(net.HardwareAddr{2, 0}, b[max(0, len(b)-4):]...)
 }
 
-// own separates this process's mounts from its parent's, shows its own
+// isolate separates this process's mounts from its parent's, shows its own
 // processes in /proc, and has the loopback interface up.
-func own() error {
+func isolate() error {
 	if os.Getpid() != 1 {
 		return errors.New("set up namespaces: this process has none of its own")
 	}
@@ -186,7 +186,7 @@ func (b Bind) Mount() error {
 // Node makes this process's namespaces a node: folders of its own in the place of
 // the machine's, and the address at on eth0, for which it waits until ctx ends.
 func Node(ctx context.Context, at netip.Prefix, binds []Bind) error {
-	if err := own(); err != nil {
+	if err := isolate(); err != nil {
 		return err
 	}
 	for _, b := range binds {

@@ -32,7 +32,7 @@ func (q *Queue[T]) Put(line T) {
 		q.lost++
 		return
 	}
-	q.tell()
+	q.reportLost()
 	q.lines = append(q.lines, line)
 	if q.done == nil {
 		q.done = make(chan struct{})
@@ -40,8 +40,8 @@ func (q *Queue[T]) Put(line T) {
 	}
 }
 
-// tell queues the line about dropped ones, with the lock held.
-func (q *Queue[T]) tell() {
+// reportLost queues the line about dropped ones, with the lock held.
+func (q *Queue[T]) reportLost() {
 	if q.lost > 0 {
 		q.lines = append(q.lines, q.Lost(q.lost))
 		q.lost = 0
@@ -53,7 +53,7 @@ func (q *Queue[T]) run(done chan struct{}) {
 	for {
 		q.mu.Lock()
 		if len(q.lines) == 0 {
-			q.tell()
+			q.reportLost()
 		}
 		if len(q.lines) == 0 {
 			q.lines, q.done = nil, nil

@@ -114,11 +114,11 @@ type sink struct {
 	ending                   chan struct{} // closed by close
 	end                      sync.Once
 
-	mu    sync.Mutex // held for one try at most, which does not wait
-	conn  *socket
-	known bool    // there was a log once: it will come back
-	last  *socket // the journal's stream, at the end
-	tag   string  // that last has announced
+	mu            sync.Mutex // held for one try at most, which does not wait
+	conn          *socket
+	everConnected bool    // there was a log once: it will come back
+	last          *socket // the journal's stream, at the end
+	tag           string  // that last has announced
 }
 
 func newSink(stderr *os.File, root string) *sink {
@@ -153,7 +153,7 @@ func (s *sink) write(r record) {
 		case <-t.C:
 		case <-s.ending:
 			t.Stop()
-			if s.leave(r) {
+			if s.writeToStream(r) {
 				return
 			}
 			time.Sleep(firstRetry)
@@ -170,9 +170,9 @@ func (s *sink) try(r record) bool {
 		if s.conn == nil {
 			s.conn = s.dial()
 			if s.conn == nil {
-				return !s.known
+				return !s.everConnected
 			}
-			s.known = true
+			s.everConnected = true
 		}
 		b := r.bsd
 		if s.conn.native {
@@ -182,7 +182,7 @@ func (s *sink) try(r record) bool {
 		if err == nil || err == syscall.EMSGSIZE {
 			return true
 		}
-		if waits(err) {
+		if isTransient(err) {
 			return false
 		}
 		s.conn.Close()
@@ -207,10 +207,10 @@ func (s *sink) dial() *socket {
 	return dial("unix", s.devLog)
 }
 
-// leave hands a record to the journal through a stream, as its services do with
+// writeToStream hands a record to the journal through a stream, as its services do with
 // their standard error. The kernel keeps it there until the journal reads, also
 // when this process has ended.
-func (s *sink) leave(r record) bool {
+func (s *sink) writeToStream(r record) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last == nil || s.tag != r.tag {
@@ -293,7 +293,7 @@ func (c *socket) put(b []byte) (n int, err error) {
 	return n, err
 }
 
-// waits reports whether a write may succeed later on the same socket.
-func waits(err error) bool {
+// isTransient reports whether a write may succeed later on the same socket.
+func isTransient(err error) bool {
 	return err == syscall.EAGAIN || err == syscall.ENOBUFS || err == syscall.EINTR || err == syscall.ENOMEM
 }

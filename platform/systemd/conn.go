@@ -65,5 +65,5 @@ func (c *conn) property(ctx context.Context, name string) (string, error) {
 	var text string
 	err := c.manager.CallWithContext(ctx, "org.freedesktop.DBus.Properties.Get", 0, busName+".Manager", name).
 		Store(&text)
-	return text, answer(err)
+	return text, markNoAnswer(err)
 }

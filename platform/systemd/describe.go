@@ -55,7 +55,7 @@ func (p properties) units(names ...string) (out []string) {
 func (c *conn) describe(ctx context.Context, name string) (platform.Unit, error) {
 	all, err := c.GetAllPropertiesContext(ctx, name)
 	if err != nil {
-		return platform.Unit{}, answer(err)
+		return platform.Unit{}, markNoAnswer(err)
 	}
 	p := properties(all)
 	tested, _ := p["ConditionTimestamp"].(uint64)

@@ -69,10 +69,10 @@ func (Manager) Hold(ctx context.Context, unit string, parts []string) (loose []s
 		dbus.PropDescription("Order at shutdown: the cluster stops " + unit), dbus.PropAfter(held...),
 		dbus.PropBefore(managers...),
 	}, nil)
-	if refusal(err, "UnitExists") {
+	if isSystemdError(err, "UnitExists") {
 		_, err = c.StartUnitContext(ctx, holdName(unit), unordered, nil)
 	}
-	return loose, answer(err)
+	return loose, markNoAnswer(err)
 }
 
 // afterManagers lists the units that are ordered after a manager, directly or not.
@@ -96,7 +96,7 @@ func (c *conn) afterManagers(ctx context.Context) ([]string, error) {
 func (c *conn) ordered(ctx context.Context, unit, property string) ([]string, error) {
 	p, err := c.GetUnitPropertyContext(ctx, unit, property)
 	if err != nil {
-		return nil, answer(err)
+		return nil, markNoAnswer(err)
 	}
 	units, _ := p.Value.Value().([]string)
 	return units, nil
@@ -104,14 +104,15 @@ func (c *conn) ordered(ctx context.Context, unit, property string) ([]string, er
 
 // Release ends the Hold of a unit, if there is one.
 func (Manager) Release(ctx context.Context, unit string) error {
-	if err := job(ctx, "stop", holdName(unit), unordered, (*dbus.Conn).StopUnitContext); !refusal(err, "NoSuchUnit") {
+	if err := job(ctx, "stop", holdName(unit), unordered,
+		(*dbus.Conn).StopUnitContext); !isSystemdError(err, "NoSuchUnit") {
 		return err
 	}
 	return nil
 }
 
-// refusal reports whether err is systemd's error with that name.
-func refusal(err error, name string) bool {
+// isSystemdError reports whether err is systemd's error with that name.
+func isSystemdError(err error, name string) bool {
 	var e godbus.Error
 	return errors.As(err, &e) && e.Name == busName+"."+name
 }

@@ -54,14 +54,14 @@ func (Manager) QueueRestart(ctx context.Context, unit string) error {
 	}
 	defer c.Close()
 	if _, err := c.RestartUnitContext(ctx, unit, "replace", nil); err != nil {
-		return fmt.Errorf("restart %s: %w", unit, answer(err))
+		return fmt.Errorf("restart %s: %w", unit, markNoAnswer(err))
 	}
 	return nil
 }
 
-// jobLook is how often it is looked whether a job is still there: systemd forgets
+// jobPollInterval is how often it is looked whether a job is still there: systemd forgets
 // who waits for its end when it starts again in place (systemctl daemon-reexec).
-const jobLook = time.Second
+const jobPollInterval = time.Second
 
 // queue is a method of dbus.Conn that queues a job for a unit, in a mode.
 type queue func(*dbus.Conn, context.Context, string, string, chan<- string) (int, error)
@@ -74,9 +74,9 @@ func job(ctx context.Context, what, unit, mode string, run queue) error {
 	defer c.Close()
 	done := make(chan string, 1)
 	if _, err := run(c.Conn, ctx, unit, mode, done); err != nil {
-		return fmt.Errorf("%s %s: %w", what, unit, answer(err))
+		return fmt.Errorf("%s %s: %w", what, unit, markNoAnswer(err))
 	}
-	look := time.NewTicker(jobLook)
+	look := time.NewTicker(jobPollInterval)
 	defer look.Stop()
 	gone := false
 	for {
@@ -117,9 +117,9 @@ func jobID(property any) (id uint32) {
 	return id
 }
 
-// answer marks an error that does not come from systemd itself: it was not there,
+// markNoAnswer marks an error that does not come from systemd itself: it was not there,
 // or did not answer.
-func answer(err error) error {
+func markNoAnswer(err error) error {
 	var e godbus.Error
 	if errors.As(err, &e) {
 		switch strings.TrimPrefix(e.Name, "org.freedesktop.DBus.Error.") {

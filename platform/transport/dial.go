@@ -40,7 +40,7 @@ func NewDialer(text string, def Defaults, tls ClientTLS) (*Dialer, error) {
 // that returns true.
 func (d *Dialer) Dial(ctx context.Context) (net.Conn, error) {
 	conn, err := d.connect(ctx)
-	return conn, mark(err)
+	return conn, markPermanent(err)
 }
 
 func (d *Dialer) connect(ctx context.Context) (net.Conn, error) {

@@ -141,14 +141,14 @@ func TestParse_AnyTextIsRefusedOrStable(t *testing.T) {
 func TestMark(t *testing.T) {
 	t.Parallel()
 	var p interface{ Permanent() bool }
-	for _, err := range lasting {
-		if got := mark(fmt.Errorf("connect: %w", err)); !errors.As(got, &p) || !errors.Is(got, err) {
+	for _, err := range permanentErrors {
+		if got := markPermanent(fmt.Errorf("connect: %w", err)); !errors.As(got, &p) || !errors.Is(got, err) {
 			t.Errorf("%v is not marked, or lost", err)
 		}
 	}
 	for _, err := range []error{ErrNoHandshake, io.EOF, iucv.ErrBusy, iucv.ErrRefused, iucv.ErrNotLoggedOn,
 		ErrVSockNoListener} {
-		if errors.As(mark(err), &p) {
+		if errors.As(markPermanent(err), &p) {
 			t.Errorf("%v may pass and is marked", err)
 		}
 	}

@@ -17,16 +17,16 @@ func (permanent) Permanent() bool { return true }
 // Unwrap returns the error itself.
 func (p permanent) Unwrap() error { return p.error }
 
-// lasting are the errors that Dial marks.
-var lasting = []error{
+// permanentErrors are the errors that Dial marks.
+var permanentErrors = []error{
 	iucv.ErrNoSupport, iucv.ErrNotZVM, iucv.ErrNoAuthority, ErrNoVSock, ErrVSockNoTransport,
 	ErrPlainServer, ErrUntrusted, ErrWrongHost, ErrExpired, ErrWeakSignature, ErrTLSVersion, ErrCipherSuite,
 	ErrCAFile, ErrEndpoint,
 }
 
-// mark marks err if it lasts.
-func mark(err error) error {
-	for _, l := range lasting {
+// markPermanent marks err if it lasts.
+func markPermanent(err error) error {
+	for _, l := range permanentErrors {
 		if errors.Is(err, l) {
 			return permanent{err}
 		}

@@ -46,13 +46,13 @@ type Watcher struct {
 	targets map[string][]Target
 	count   int
 	// byName finds keys by target: addresses, mounts and units.
-	byName  map[Target]map[string]bool
-	procs   map[int32]string // pidfd to its key
-	links   map[int32]bool   // interface index: it has a carrier
-	net     int              // netlink socket, -1 if none
-	mounts  int              // the mount table, -1 if it is not open
-	read    time.Time        // when it was read last
-	present map[string]bool  // mount points that are there
+	byName       map[Target]map[string]bool
+	procs        map[int32]string // pidfd to its key
+	links        map[int32]bool   // interface index: it has a carrier
+	net          int              // netlink socket, -1 if none
+	mounts       int              // the mount table, -1 if it is not open
+	mountsReadAt time.Time        // when it was read last
+	present      map[string]bool  // mount points that are there
 
 	cancel context.CancelFunc
 	ctx    context.Context
@@ -176,7 +176,7 @@ func (w *Watcher) begin(key string, t *Target) error {
 				return fmt.Errorf("%s: %w", w.cfg.MountInfo, err)
 			}
 			w.mounts = fd
-			w.nudge() // it is read from time to time from now on
+			w.wakeUp() // it is read from time to time from now on
 		}
 		// Read each time: what was mounted before this call is in it. What
 		// others lost since the last time is told to them.
@@ -231,24 +231,24 @@ func (w *Watcher) endProcess(fd int32) {
 	unix.Close(int(fd)) // and out of the epoll set with it
 }
 
-// fire tells about the keys of a target.
-func (w *Watcher) fire(t Target) {
+// notify tells about the keys of a target.
+func (w *Watcher) notify(t Target) {
 	for k := range w.byName[t] {
 		w.add(k)
 	}
 }
 
-// fireKind tells about everything of a kind.
-func (w *Watcher) fireKind(k Kind) {
+// notifyKind tells about everything of a kind.
+func (w *Watcher) notifyKind(k Kind) {
 	for t := range w.byName {
 		if t.Kind == k {
-			w.fire(t)
+			w.notify(t)
 		}
 	}
 }
 
-// over reports whether the process of a pidfd has ended.
-func over(fd int32) bool {
+// hasExited reports whether the process of a pidfd has ended.
+func hasExited(fd int32) bool {
 	n, err := unix.Poll([]unix.PollFd{{Fd: fd, Events: unix.POLLIN}}, 0)
 	return n > 0 || err != nil
 }
@@ -257,20 +257,20 @@ func over(fd int32) bool {
 // nothing is known to go untold, and a wake-up costs more than the read.
 const mountsEvery = 10 * time.Second
 
-// patience is how long run may sleep, in milliseconds as epoll_wait(2) has
+// pollTimeout is how long run may sleep, in milliseconds as epoll_wait(2) has
 // them: forever if only the kernel has something to tell.
-func (w *Watcher) patience() int {
+func (w *Watcher) pollTimeout() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.mounts < 0 {
 		return -1
 	}
-	left := min(time.Until(w.read.Add(w.cfg.MountsEvery)), time.Hour)
+	left := min(time.Until(w.mountsReadAt.Add(w.cfg.MountsEvery)), time.Hour)
 	return int(max(left+time.Millisecond-1, 0) / time.Millisecond)
 }
 
-// nudge wakes run.
-func (w *Watcher) nudge() {
+// wakeUp wakes run.
+func (w *Watcher) wakeUp() {
 	_, _ = unix.Write(w.wake, binary.NativeEndian.AppendUint64(nil, 1))
 }
 
@@ -278,7 +278,7 @@ func (w *Watcher) run() {
 	events := make([]unix.EpollEvent, 64)
 	buf := make([]byte, 1<<16)
 	for {
-		n, err := unix.EpollWait(w.ep, events, w.patience())
+		n, err := unix.EpollWait(w.ep, events, w.pollTimeout())
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
@@ -287,7 +287,7 @@ func (w *Watcher) run() {
 			w.mu.Unlock()
 			return
 		}
-		if w.mounts >= 0 && time.Since(w.read) >= w.cfg.MountsEvery {
+		if w.mounts >= 0 && time.Since(w.mountsReadAt) >= w.cfg.MountsEvery {
 			_ = w.readMounts() // told to all if it fails
 		}
 		for _, ev := range events[:max(n, 0)] {
@@ -295,7 +295,7 @@ func (w *Watcher) run() {
 			switch {
 			case isProcess:
 				// The descriptor may have belonged to another process a moment ago, so ask again.
-				if over(ev.Fd) {
+				if hasExited(ev.Fd) {
 					w.add(key)
 					w.endProcess(ev.Fd)
 				}
@@ -319,7 +319,7 @@ func (w *Watcher) readNet(buf []byte) {
 		case errors.Is(err, unix.EINTR):
 			continue
 		case errors.Is(err, unix.ENOBUFS): // some were lost
-			w.fireKind(Address)
+			w.notifyKind(Address)
 			continue
 		case err != nil:
 			return
@@ -345,7 +345,7 @@ func (w *Watcher) message(typ uint16, b []byte) {
 		// what this machine sends.
 		first := a.Is4() && flags&unix.IFA_F_SECONDARY == 0
 		if ok && (typ == unix.RTM_DELADDR || flags&unix.IFA_F_DADFAILED != 0 || first) {
-			w.fire(Target{Kind: Address, Name: a.String()})
+			w.notify(Target{Kind: Address, Name: a.String()})
 		}
 	case unix.RTM_NEWLINK, unix.RTM_DELLINK:
 		// struct ifinfomsg: family u8, pad u8, type u16, index i32 @4, flags u32 @8.
@@ -361,7 +361,7 @@ func (w *Watcher) message(typ uint16, b []byte) {
 		if typ == unix.RTM_DELLINK {
 			delete(w.links, index)
 		}
-		w.fireKind(Address)
+		w.notifyKind(Address)
 	}
 }
 
@@ -400,15 +400,15 @@ func decodeAddr(b []byte) (a netip.Addr, flags uint32, ok bool) {
 
 // readMounts finds out which mounts have gone.
 func (w *Watcher) readMounts() error {
-	w.read = time.Now()
+	w.mountsReadAt = time.Now()
 	now, err := mountPoints(w.cfg.MountInfo)
 	if err != nil {
-		w.fireKind(Mount)
+		w.notifyKind(Mount)
 		return err
 	}
 	for t := range w.byName {
 		if t.Kind == Mount && w.present[t.Name] && !now[t.Name] {
-			w.fire(t)
+			w.notify(t)
 		}
 	}
 	w.present = now
@@ -437,10 +437,10 @@ func (w *Watcher) watchUnits() {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			if unit == "" {
-				w.fireKind(Unit)
+				w.notifyKind(Unit)
 				return
 			}
-			w.fire(Target{Kind: Unit, Name: unit})
+			w.notify(Target{Kind: Unit, Name: unit})
 		})
 		select {
 		case <-w.ctx.Done():
@@ -460,7 +460,7 @@ func (w *Watcher) Close() {
 	w.closed = true
 	w.mu.Unlock()
 	w.cancel()
-	w.nudge()
+	w.wakeUp()
 	w.wg.Wait()
 	w.release()
 }

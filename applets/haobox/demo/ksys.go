@@ -16,7 +16,7 @@ func (t tool) demoKsys() *cli.Command {
 		Usage: "fail a KSYS node under a simulated PowerHA in the middle of a VM's recovery",
 		Action: func(*cli.Context) error {
 			var story bytes.Buffer
-			if err := phasim.TellStory(&story); err != nil {
+			if err := phasim.PrintStory(&story); err != nil {
 				return cmdline.Fail("haobox demo: %v", err)
 			}
 			return cmdline.Print(t.env.Stdout, story.String())

@@ -36,11 +36,11 @@ type creator struct {
 	*sequence
 	// changed says that this run changed the definition.
 	changed bool
-	// made are the commands that undo what this run added, newest last.
-	made [][]string
+	// undoCommands are the commands that undo what this run added, newest last.
+	undoCommands [][]string
 	// exists says that the cluster is there already; left that the person
 	// does not want to go on.
-	exists, left bool
+	exists, quit bool
 	// owner is the node where the resource group came online.
 	owner string
 }
@@ -48,14 +48,14 @@ type creator struct {
 // Create builds the cluster. A dry run returns its commands.
 func (h *Host) Create(ctx context.Context, o Options) (plan []PlanStep, code int) {
 	r := &creator{sequence: h.sequence(ctx, o, steps)}
-	r.why = inDetail
+	r.why = explainInDetail
 	code = r.done(r.create())
 	return r.plan, code
 }
 
 func (r *creator) create() int {
 	switch answered := r.chooseType() && r.questions(); {
-	case r.left: // q and the end of the input are not errors
+	case r.quit: // q and the end of the input are not errors
 		return ExitOK
 	case !answered:
 		return ExitInvalid
@@ -87,7 +87,7 @@ func (r *creator) chooseType() bool {
 		return true
 	}
 	if r.o.Yes {
-		r.tell("--type is needed with --yes")
+		r.printStderr("--type is needed with --yes")
 		return false
 	}
 	for range maxTries {
@@ -102,10 +102,10 @@ func (r *creator) chooseType() bool {
 			r.print("You selected cluster type as DR\nPlease provide the DR values.\n\n")
 			return true
 		case end, strings.EqualFold(answer, "q"):
-			r.left = true
+			r.quit = true
 			return false
 		}
-		r.tell("Invalid selection.")
+		r.printStderr("Invalid selection.")
 	}
 	return false
 }
@@ -142,20 +142,20 @@ func (r *creator) questions() bool {
 // ask asks up to maxTries times until check finds no fault.
 func (r *creator) ask(prompt string, check func(text string) []string) bool {
 	if r.o.Yes {
-		r.tell("an answer is missing, and --yes forbids to ask: " + strings.TrimSpace(prompt))
+		r.printStderr("an answer is missing, and --yes forbids to ask: " + strings.TrimSpace(prompt))
 		return false
 	}
 	for range maxTries {
 		text, end := r.question(prompt)
 		if end && text == "" || strings.EqualFold(text, "q") {
-			r.left = true
+			r.quit = true
 			return false
 		}
 		faults := check(text)
 		if len(faults) == 0 {
 			return true
 		}
-		r.tell(faults...)
+		r.printStderr(faults...)
 	}
 	return false
 }
@@ -178,24 +178,24 @@ func (r *creator) disk(prompt string, to *string) bool {
 // all faults, and then the filesets.
 func (r *creator) validate() int {
 	o := &r.o
-	faults := o.static()
+	faults := o.staticFaults()
 	add := func(format string, args ...any) { faults = append(faults, fmt.Sprintf(format, args...)) }
 	if !o.Root && !o.DryRun {
 		add("only root can configure PowerHA")
 	}
-	if o.queries() {
+	if o.mayQuery() {
 		r.checkNodes(add)
 	}
 	if len(faults) > 0 {
-		r.tell(faults...)
+		r.printStderr(faults...)
 		return ExitInvalid
 	}
 	if !o.HavePHA && !o.DryRun {
-		r.tell("PowerHA SystemMirror is not installed: clmgr was not found")
+		r.printStderr("PowerHA SystemMirror is not installed: clmgr was not found")
 		return ExitNoPowerHA
 	}
-	if o.HaveLslpp && o.queries() {
-		if !r.filesets("") {
+	if o.HaveLslpp && o.mayQuery() {
+		if !r.checkFilesets("") {
 			return ExitFilesets
 		}
 		r.print("All filesets are present.\n\n")
@@ -206,7 +206,7 @@ func (r *creator) validate() int {
 // checkNodes checks the names of the nodes and this node's disk, and calls add for each fault.
 func (r *creator) checkNodes(add func(format string, args ...any)) {
 	o := &r.o
-	nodes := o.all()
+	nodes := o.allNodes()
 	home := nodes
 	if o.Type == "dr" && !o.Yes {
 		home = o.Site1.Nodes
@@ -268,9 +268,9 @@ func (r *creator) checkDisk(node, disk string, argv ...string) string {
 // the fileset's name.
 var levels = []struct{ prefix, level string }{{"cluster.es.", "7.1.3"}, {"ksys.", "1.3.0.2"}}
 
-// filesets checks the filesets of a node. For another node, where is " on NODE" and
+// checkFilesets checks the filesets of a node. For another node, where is " on NODE" and
 // prefix is the command that gets there.
-func (r *creator) filesets(where string, prefix ...string) bool {
+func (r *creator) checkFilesets(where string, prefix ...string) bool {
 	good := true
 	optional := "ksys.main.msg.en_US.cmds"
 	for _, name := range append(ksys.Filesets(r.o.Type), optional) {
@@ -278,14 +278,14 @@ func (r *creator) filesets(where string, prefix ...string) bool {
 		f, ok := ksys.FindFileset(ran.Stdout, name)
 		switch {
 		case (!ok || f.Broken || ran.Code != 0) && name == optional:
-			r.tell("warning: fileset " + name + " is not installed" + where)
+			r.printStderr("warning: fileset " + name + " is not installed" + where)
 		case !ok || f.Broken || ran.Code != 0:
 			good = false
 			r.print("Fileset " + name + " is not installed" + where + ".\n")
 		default:
 			for _, l := range levels {
 				if strings.HasPrefix(name, l.prefix) && older(f.Level, l.level) {
-					r.tell(fmt.Sprintf("warning: fileset %s%s is at level %s; %s or later is needed",
+					r.printStderr(fmt.Sprintf("warning: fileset %s%s is at level %s; %s or later is needed",
 						name, where, f.Level, l.level))
 				}
 			}
@@ -312,15 +312,15 @@ func older(a, b string) bool {
 
 // query runs a command that changes nothing. In a dry run without --probe it
 // is not run, and nothing is taken to exist.
-func (r *creator) query(argv ...string) Ran {
-	if !r.o.queries() {
-		return Ran{Output: ksys.Output{Code: 1, Stderr: "ERROR: no cluster is defined.\n"}}
+func (r *creator) query(argv ...string) CommandResult {
+	if !r.o.mayQuery() {
+		return CommandResult{Output: ksys.Output{Code: 1, Stderr: "ERROR: no cluster is defined.\n"}}
 	}
 	return r.exec(queryLimit, argv...)
 }
 
-// inDetail explains a failure with the last lines of the output, and says how to go on.
-func inDetail(ran Ran) string {
+// explainInDetail explains a failure with the last lines of the output, and says how to go on.
+func explainInDetail(ran CommandResult) string {
 	why := fmt.Sprintf("exit status %d", ran.Code)
 	switch {
 	case ran.Missing:
@@ -349,7 +349,7 @@ func (r *creator) define(class, name string, attrs []string, undo string) error 
 		return err
 	}
 	r.changed = true
-	r.made = append(r.made, []string{clmgr, "delete", class, undo})
+	r.undoCommands = append(r.undoCommands, []string{clmgr, "delete", class, undo})
 	return nil
 }
 
@@ -361,7 +361,7 @@ func (r *creator) compare(class, name string, have []ksys.Attribute, want []stri
 		k, v, _ := strings.Cut(w, "=")
 		if h, ok := ksys.Attr(have, k); ok && !sameValue(h, v) {
 			differ = append(differ, w)
-			r.tell(fmt.Sprintf("warning: %s %s has %s=%s, not %s", class, name, k, h, v))
+			r.printStderr(fmt.Sprintf("warning: %s %s has %s=%s, not %s", class, name, k, h, v))
 		}
 	}
 	if len(differ) > 0 && r.o.Existing == "update" {
@@ -383,7 +383,8 @@ func (r *creator) build() int {
 	known := r.query(clmgr, "query", "cluster")
 	if !strings.Contains(known.Text(), "no cluster is defined") {
 		if !known.OK() {
-			r.tell("cannot determine whether a cluster exists: clmgr query cluster: " + ksys.FirstLine(known.Text()))
+			r.printStderr("cannot determine whether a cluster exists: clmgr query cluster: " +
+				ksys.FirstLine(known.Text()))
 			return ExitUndecided
 		}
 		r.exists = true
@@ -392,11 +393,11 @@ func (r *creator) build() int {
 			return code
 		}
 	}
-	if !r.do(2, "add nodes to "+rhostsFile, r.rhosts) || !r.do(3, "restart clcomd", r.clcomd) {
+	if !r.do(2, "add nodes to "+rhostsFile, r.writeRhosts) || !r.do(3, "restart clcomd", r.restartClcomd) {
 		return ExitStep
 	}
 	if !r.exists {
-		if code := r.remote(); code != ExitOK {
+		if code := r.checkRemoteNodes(); code != ExitOK {
 			return code
 		}
 		r.do(4, "query cluster", func() (string, error) {
@@ -408,7 +409,7 @@ func (r *creator) build() int {
 				"No PHA cluster is present. Creating PHA cluster with name " + r.o.clusterName() + ".\n")
 			return "none", nil
 		})
-		if !r.do(5, "add cluster "+r.o.clusterName(), r.cluster) {
+		if !r.do(5, "add cluster "+r.o.clusterName(), r.addCluster) {
 			return ExitStep
 		}
 	}
@@ -417,17 +418,17 @@ func (r *creator) build() int {
 
 // deploy adds KSYS to the cluster and brings it online.
 func (r *creator) deploy() int {
-	ok := r.objects() &&
-		r.do(10, "write "+ksys.ConfigXML, r.xml) &&
-		r.collection() &&
+	ok := r.addObjects() &&
+		r.do(10, "write "+ksys.ConfigXML, r.writeConfigXML) &&
+		r.addFileCollection() &&
 		r.do(12, "synchronize and verify", r.sync) &&
-		r.do(13, "bring the cluster online", r.online) &&
-		r.do(14, "wait for the resource group", r.settle)
+		r.do(13, "bring the cluster online", r.bringOnline) &&
+		r.do(14, "wait for the resource group", r.awaitStable)
 	if !ok {
 		return ExitStep
 	}
 	if r.owner != "" {
-		r.tell(ksys.ResourceGroup + " is online on " + r.owner)
+		r.printStderr(ksys.ResourceGroup + " is online on " + r.owner)
 	}
 	return ExitOK
 }
@@ -440,16 +441,16 @@ func (r *creator) say(text string) {
 }
 
 // adopt compares an existing cluster with the wanted one.
-func (r *creator) adopt(known Ran) int {
+func (r *creator) adopt(known CommandResult) int {
 	o := &r.o
 	attrs := ksys.ParseAttributes(known.Stdout)
 	name, ok := ksys.Attr(attrs, "CLUSTER_NAME")
 	if !ok {
-		r.tell("cannot determine which cluster exists: clmgr query cluster prints no CLUSTER_NAME")
+		r.printStderr("cannot determine which cluster exists: clmgr query cluster prints no CLUSTER_NAME")
 		return ExitUndecided
 	}
 	if o.Existing == "abort" {
-		r.tell("PHA cluster " + name + " exists")
+		r.printStderr("PHA cluster " + name + " exists")
 		return ExitExisting
 	}
 	var differ []string
@@ -468,12 +469,12 @@ func (r *creator) adopt(known Ran) int {
 			slices.Sort(out)
 			return strings.Join(out, ",")
 		}
-		if a, b := labels(ksys.SplitList(have)), labels(o.all()); a != b {
+		if a, b := labels(ksys.SplitList(have)), labels(o.allNodes()); a != b {
 			differ = append(differ, fmt.Sprintf("nodes: %s exist, %s are wanted", a, b))
 		}
 	}
 	if len(differ) > 0 {
-		r.tell("PHA cluster " + name + " exists and differs:\n  " + strings.Join(differ, "\n  "))
+		r.printStderr("PHA cluster " + name + " exists and differs:\n  " + strings.Join(differ, "\n  "))
 		return ExitExisting
 	}
 	o.ClusterName = name
@@ -488,25 +489,25 @@ func (r *creator) clusterType() string {
 	return "NSC"
 }
 
-// rhosts is step 2: clcomd talks only to the addresses in its file.
-func (r *creator) rhosts() (string, error) {
+// writeRhosts is step 2: clcomd talks only to the addresses in its file.
+func (r *creator) writeRhosts() (string, error) {
 	if r.o.Rhosts == "keep" || r.exists {
 		return "kept", nil
 	}
 	if r.o.DryRun {
-		r.print("+ add the addresses of " + strings.Join(r.o.all(), " ") + " to " + rhostsFile + "\n")
+		r.print("+ add the addresses of " + strings.Join(r.o.allNodes(), " ") + " to " + rhostsFile + "\n")
 		return "ok", nil
 	}
 	text, _, err := r.read(rhostsFile)
 	if err != nil {
-		return "", r.failure(Ran{Err: err}, "read", rhostsFile)
+		return "", r.failure(CommandResult{Err: err}, "read", rhostsFile)
 	}
 	have := strings.Fields(text)
 	if text != "" && !strings.HasSuffix(text, "\n") {
 		text += "\n"
 	}
 	added := false
-	for _, n := range r.o.all() {
+	for _, n := range r.o.allNodes() {
 		addresses, _ := r.Resolve(r.ctx, n) // validate has looked at them
 		for _, ip := range addresses {
 			if !slices.Contains(have, ip) && !slices.Contains(have, n) {
@@ -520,13 +521,13 @@ func (r *creator) rhosts() (string, error) {
 		return "nothing to add", nil
 	}
 	if err := r.save(rhostsFile, text, 0o600); err != nil {
-		return "", r.failure(Ran{Err: err}, "write", rhostsFile)
+		return "", r.failure(CommandResult{Err: err}, "write", rhostsFile)
 	}
 	return "ok", nil
 }
 
-// clcomd is step 3: the daemon reads its file only at its start.
-func (r *creator) clcomd() (string, error) {
+// restartClcomd is step 3: the daemon reads its file only at its start.
+func (r *creator) restartClcomd() (string, error) {
 	if r.exists {
 		return "not needed", nil
 	}
@@ -541,7 +542,8 @@ func (r *creator) clcomd() (string, error) {
 			q := r.exec(srcLimit, "lssrc", "-s", "clcomd")
 			return stateOf(q.Stdout, "clcomd") == part.want
 		}) {
-			return "", r.failure(Ran{Err: fmt.Errorf("clcomd is not %s within %v", part.want, srcWait)}, argv...)
+			return "",
+				r.failure(CommandResult{Err: fmt.Errorf("clcomd is not %s within %v", part.want, srcWait)}, argv...)
 		}
 	}
 	return "ok", nil
@@ -557,25 +559,25 @@ func stateOf(text, name string) string {
 	return ""
 }
 
-// remote checks filesets and disks of the other nodes through clcomd, which
+// checkRemoteNodes checks filesets and disks of the other nodes through clcomd, which
 // works from step 3 on. Without cl_rsh clmgr has the last word.
-func (r *creator) remote() int {
+func (r *creator) checkRemoteNodes() int {
 	o := &r.o
-	if !o.HaveRemote || !o.queries() {
+	if !o.HaveRemote || !o.mayQuery() {
 		return ExitOK
 	}
 	good := true
 	var faults []string
-	for _, n := range o.all() {
+	for _, n := range o.allNodes() {
 		if ksys.SameHost(n, o.LocalNode) {
 			continue
 		}
 		if ran := r.exec(queryLimit, "cl_rsh", n, "lslpp", "-lc",
 			"cluster.es.server.rte"); ran.Missing || ran.Err != nil || ran.Text() == "" {
-			r.tell("warning: " + n + " cannot be asked through clcomd; its filesets and disks are not checked")
+			r.printStderr("warning: " + n + " cannot be asked through clcomd; its filesets and disks are not checked")
 			continue
 		}
-		good = r.filesets(" on "+n, "cl_rsh", n) && good
+		good = r.checkFilesets(" on "+n, "cl_rsh", n) && good
 		disk := o.Disk
 		if o.Type == "dr" {
 			disk = o.Site2.Disk
@@ -587,7 +589,7 @@ func (r *creator) remote() int {
 			faults = append(faults, f)
 		}
 	}
-	r.tell(faults...)
+	r.printStderr(faults...)
 	switch {
 	case !good:
 		return ExitFilesets
@@ -597,9 +599,9 @@ func (r *creator) remote() int {
 	return ExitOK
 }
 
-func (r *creator) cluster() (string, error) {
+func (r *creator) addCluster() (string, error) {
 	o := &r.o
-	attrs := []string{"TYPE=" + r.clusterType(), "NODES=" + strings.Join(o.all(), ",")}
+	attrs := []string{"TYPE=" + r.clusterType(), "NODES=" + strings.Join(o.allNodes(), ",")}
 	if o.Type == "ha" {
 		attrs = append(attrs, "REPOSITORIES="+o.Disk)
 	}
@@ -609,10 +611,10 @@ func (r *creator) cluster() (string, error) {
 	return "ok", r.define("cluster", o.clusterName(), attrs, "NODES=ALL")
 }
 
-// objects are steps 5 (sites) to 9.
-func (r *creator) objects() bool {
+// addObjects are steps 5 (sites) to 9.
+func (r *creator) addObjects() bool {
 	o := &r.o
-	where := []string{"NODES=" + strings.Join(o.all(), ",")}
+	where := []string{"NODES=" + strings.Join(o.allNodes(), ",")}
 	if o.Type == "dr" {
 		where = []string{"PRIMARYNODES=" + o.Site1.Name, "SECONDARYNODES=" + o.Site2.Name, "SITE_POLICY=ignore"}
 		for _, s := range []Site{o.Site1, o.Site2} {
@@ -650,8 +652,8 @@ func (r *creator) objects() bool {
 			append(where, "STARTUP="+o.Startup, "FALLOVER=FNPN", "FALLBACK=NFB", "APPLICATIONS="+ksys.Controller)...)
 }
 
-// xml is step 10: KSYS reads its cluster's name and type from the file.
-func (r *creator) xml() (string, error) {
+// writeConfigXML is step 10: KSYS reads its cluster's name and type from the file.
+func (r *creator) writeConfigXML() (string, error) {
 	typ := strings.ToUpper(r.o.Type)
 	if r.o.DryRun {
 		r.print("+ write cluster name " + r.o.clusterName() + " and type " + typ + " to " + ksys.ConfigXML + "\n")
@@ -659,7 +661,7 @@ func (r *creator) xml() (string, error) {
 	}
 	old, exists, err := r.read(ksys.ConfigXML)
 	if err != nil {
-		return "", r.failure(Ran{Err: err}, "read", ksys.ConfigXML)
+		return "", r.failure(CommandResult{Err: err}, "read", ksys.ConfigXML)
 	}
 	data := ksys.NewConfigXML(ksys.KsysCluster{Name: r.o.clusterName(), State: "Online", Type: typ})
 	if exists {
@@ -668,10 +670,11 @@ func (r *creator) xml() (string, error) {
 		case err == nil:
 			data = edited
 		case r.o.ForceXML:
-			r.tell("warning: " + ksys.ConfigXML + " is replaced: " + err.Error())
+			r.printStderr("warning: " + ksys.ConfigXML + " is replaced: " + err.Error())
 		default:
-			r.tell("warning: " + ksys.ConfigXML + " is left as it is: " + err.Error() + " (--force-xml replaces it)")
-			r.tell("xml: skipped")
+			r.printStderr("warning: " + ksys.ConfigXML + " is left as it is: " + err.Error() +
+				" (--force-xml replaces it)")
+			r.printStderr("xml: skipped")
 			return "skipped", nil
 		}
 	}
@@ -679,14 +682,14 @@ func (r *creator) xml() (string, error) {
 		return "identical", nil
 	}
 	if err := r.save(ksys.ConfigXML, string(data), 0o644); err != nil {
-		return "", r.failure(Ran{Err: err}, "write", ksys.ConfigXML)
+		return "", r.failure(CommandResult{Err: err}, "write", ksys.ConfigXML)
 	}
 	r.changed = true
 	return "ok", nil
 }
 
-// collection is step 11, with the scripts themselves.
-func (r *creator) collection() bool {
+// addFileCollection is step 11, with the scripts themselves.
+func (r *creator) addFileCollection() bool {
 	r.step = 11
 	files := make([]string, 0, 5)
 	for _, s := range scripts {
@@ -695,8 +698,8 @@ func (r *creator) collection() bool {
 			r.print("+ install " + scriptPath(s) + " (" + r.o.Layout + ")\n")
 			continue
 		}
-		if err := r.script(s, r.o.Layout); err != nil {
-			r.failed("install "+s, r.failure(Ran{Err: err}, "write", scriptPath(s)))
+		if err := r.installScript(s, r.o.Layout); err != nil {
+			r.failed("install "+s, r.failure(CommandResult{Err: err}, "write", scriptPath(s)))
 			return false
 		}
 	}
@@ -707,7 +710,7 @@ func (r *creator) collection() bool {
 // sync is step 12. PowerHA knows whether something is not yet deployed; an
 // answer without that attribute counts only what this run changed.
 func (r *creator) sync() (string, error) {
-	need := r.changed || !r.o.queries()
+	need := r.changed || !r.o.mayQuery()
 	if !need {
 		q := r.query(clmgr, "query", "cluster")
 		v, ok := ksys.Attr(ksys.ParseAttributes(q.Stdout), "UNSYNCED_CHANGES")
@@ -732,14 +735,14 @@ func (r *creator) stable() bool {
 		}
 		seen[ksys.ShortName(n.Node)] = true
 	}
-	return !slices.ContainsFunc(r.o.all(), func(n string) bool { return !seen[ksys.ShortName(n)] })
+	return !slices.ContainsFunc(r.o.allNodes(), func(n string) bool { return !seen[ksys.ShortName(n)] })
 }
 
-func (r *creator) online() (string, error) {
+func (r *creator) bringOnline() (string, error) {
 	switch {
 	case r.o.NoOnline:
 		return "left out", nil
-	case r.o.queries() && r.stable():
+	case r.o.mayQuery() && r.stable():
 		return "is online", nil
 	}
 	argv := []string{clmgr, "online", "cluster", "WHEN=now", "MANAGE=auto"}
@@ -750,8 +753,8 @@ func (r *creator) online() (string, error) {
 	return "ok", r.apply(longLimit, argv...)
 }
 
-// settle is step 14: wait until the cluster is stable and the group online.
-func (r *creator) settle() (string, error) {
+// awaitStable is step 14: wait until the cluster is stable and the group online.
+func (r *creator) awaitStable() (string, error) {
 	if r.o.NoOnline || r.o.DryRun {
 		return "left out", nil
 	}
@@ -767,7 +770,9 @@ func (r *creator) settle() (string, error) {
 	if !r.until(r.o.Wait, statePause, func() bool { return r.stable() && online() }) {
 		return "",
 			r.failure(
-				Ran{Err: fmt.Errorf("%s is not online on a stable cluster within %v", ksys.ResourceGroup, r.o.Wait)},
+				CommandResult{
+					Err: fmt.Errorf("%s is not online on a stable cluster within %v", ksys.ResourceGroup, r.o.Wait),
+				},
 				"clRGinfo")
 	}
 	q := r.query("clcmd", "haobox", "--version")
@@ -776,7 +781,7 @@ func (r *creator) settle() (string, error) {
 		text := strings.TrimSpace(n.Text)
 		version = cmp.Or(version, text)
 		if text != version {
-			r.tell(fmt.Sprintf("warning: haobox differs between the nodes: %q on %s, %q on the first",
+			r.printStderr(fmt.Sprintf("warning: haobox differs between the nodes: %q on %s, %q on the first",
 				text, n.Node, version))
 		}
 	}
@@ -785,10 +790,10 @@ func (r *creator) settle() (string, error) {
 
 // rollback undoes what this run added, newest first.
 func (r *creator) rollback() {
-	for _, argv := range slices.Backward(r.made) {
-		r.tell("undo: " + Quote(argv))
+	for _, argv := range slices.Backward(r.undoCommands) {
+		r.printStderr("undo: " + Quote(argv))
 		if ran := r.change(addLimit, argv...); !ran.OK() {
-			r.tell("undo failed: " + Quote(argv) + ": " + ksys.FirstLine(ran.Text()))
+			r.printStderr("undo failed: " + Quote(argv) + ": " + ksys.FirstLine(ran.Text()))
 		}
 	}
 }

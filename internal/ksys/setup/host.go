@@ -40,8 +40,8 @@ const (
 // Journal is where every command of a run is recorded.
 const Journal = "/var/ksys/log/phaksyssetup.journal"
 
-// stillEvery is how often a long command is said to be running. Our choice.
-const stillEvery = 15 * time.Second
+// progressInterval is how often a long command is said to be running. Our choice.
+const progressInterval = 15 * time.Second
 
 // Host gives access to the machine being set up and to its administrator.
 type Host struct {
@@ -68,7 +68,7 @@ type sequence struct {
 	step, of int
 	plan     []PlanStep
 	// why explains a command that failed.
-	why func(Ran) string
+	why func(CommandResult) string
 }
 
 // PlanStep is one command of a dry run.
@@ -86,7 +86,7 @@ func (h *Host) sequence(ctx context.Context, o Options, of int) *sequence {
 // done returns the exit status of a run that ends with code.
 func (s *sequence) done(code int) int {
 	if s.ctx.Err() != nil {
-		s.tell("interrupted: " + context.Cause(s.ctx).Error() + "; run it again with --resume")
+		s.printStderr("interrupted: " + context.Cause(s.ctx).Error() + "; run it again with --resume")
 		return ExitStep
 	}
 	return code
@@ -95,7 +95,7 @@ func (s *sequence) done(code int) int {
 // print writes to standard output, tell writes lines to standard error.
 func (h *Host) print(text string) { _, _ = h.Write([]byte(text)) }
 
-func (h *Host) tell(lines ...string) {
+func (h *Host) printStderr(lines ...string) {
 	h.out.Lock()
 	defer h.out.Unlock()
 	for _, line := range lines {
@@ -118,8 +118,8 @@ func (h *Host) question(prompt string) (answer string, end bool) {
 	return strings.TrimSpace(line), err != nil
 }
 
-// Ran is the result of a command.
-type Ran struct {
+// CommandResult is the result of a command.
+type CommandResult struct {
 	ksys.Output
 	// Missing: not installed. Err: it gave no status (time, signal).
 	Missing bool
@@ -127,23 +127,23 @@ type Ran struct {
 }
 
 // OK reports an exit status of 0.
-func (r Ran) OK() bool { return r.Err == nil && !r.Missing && r.Code == 0 }
+func (r CommandResult) OK() bool { return r.Err == nil && !r.Missing && r.Code == 0 }
 
 // exec runs a command.
-func (s *sequence) exec(limit time.Duration, argv ...string) Ran {
+func (s *sequence) exec(limit time.Duration, argv ...string) CommandResult {
 	return s.run(limit, io.Discard, argv)
 }
 
 // change runs a command that changes something: its output is shown as it comes,
 // and it is recorded. A dry run shows the command instead.
-func (s *sequence) change(limit time.Duration, argv ...string) Ran {
+func (s *sequence) change(limit time.Duration, argv ...string) CommandResult {
 	if s.o.DryRun {
 		s.plan = append(s.plan, PlanStep{s.step, argv})
 		s.print("+ " + Quote(argv) + "\n")
-		return Ran{}
+		return CommandResult{}
 	}
 	began := s.Env.Clock.Now()
-	stop := s.still(limit, argv)
+	stop := s.reportWhileRunning(limit, argv)
 	ran := s.run(limit, s.Host, argv)
 	stop()
 	s.journal(argv, began, ran)
@@ -158,19 +158,19 @@ func (s *sequence) apply(limit time.Duration, argv ...string) error {
 	return nil
 }
 
-func (s *sequence) failure(ran Ran, argv ...string) error {
+func (s *sequence) failure(ran CommandResult, argv ...string) error {
 	return fmt.Errorf("%s: %s", Quote(argv), s.why(ran))
 }
 
-func (s *sequence) run(limit time.Duration, see io.Writer, argv []string) Ran {
+func (s *sequence) run(limit time.Duration, see io.Writer, argv []string) CommandResult {
 	if err := s.ctx.Err(); err != nil {
-		return Ran{Err: err}
+		return CommandResult{Err: err}
 	}
 	out, err := s.Commands.Stream(s.ctx, limit, see, argv...)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Ran{Output: ksys.Output{Code: ksys.ExitMissing}, Missing: true}
+		return CommandResult{Output: ksys.Output{Code: ksys.ExitMissing}, Missing: true}
 	}
-	return Ran{Output: out, Err: err}
+	return CommandResult{Output: out, Err: err}
 }
 
 // until polls cond until it is true or the time is over. A dry run waits for
@@ -189,8 +189,8 @@ func (s *sequence) until(limit, pause time.Duration, cond func() bool) bool {
 	}
 }
 
-// still says now and then that a long command runs.
-func (s *sequence) still(limit time.Duration, argv []string) (stop func()) {
+// reportWhileRunning says now and then that a long command runs.
+func (s *sequence) reportWhileRunning(limit time.Duration, argv []string) (stop func()) {
 	if s.Progress != "plain" || limit <= queryLimit {
 		return func() {}
 	}
@@ -198,14 +198,14 @@ func (s *sequence) still(limit time.Duration, argv []string) (stop func()) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for began := s.Env.Clock.Now(); ; {
-			due, release := s.Env.Clock.After(stillEvery)
+			due, release := s.Env.Clock.After(progressInterval)
 			select {
 			case <-due:
 			case <-ctx.Done():
 				release()
 				return
 			}
-			s.tell(fmt.Sprintf("        %s: still running (%.0fs)",
+			s.printStderr(fmt.Sprintf("        %s: still running (%.0fs)",
 				strings.Join(argv[:min(3, len(argv))], " "), s.Env.Clock.Now().Sub(began).Seconds()))
 		}
 	})
@@ -213,7 +213,7 @@ func (s *sequence) still(limit time.Duration, argv []string) (stop func()) {
 }
 
 // journal records a command that changed something.
-func (h *Host) journal(argv []string, began time.Time, ran Ran) {
+func (h *Host) journal(argv []string, began time.Time, ran CommandResult) {
 	entry := struct {
 		Argv  []string  `json:"argv"`
 		Start time.Time `json:"start"`
@@ -237,7 +237,7 @@ func (h *Host) journal(argv []string, began time.Time, ran Ran) {
 		jerr = errors.Join(werr, f.Close())
 	}
 	if jerr != nil {
-		h.tell("warning: the journal is not written: " + jerr.Error())
+		h.printStderr("warning: the journal is not written: " + jerr.Error())
 	}
 }
 
@@ -280,13 +280,13 @@ func (s *sequence) remove(name string) {
 	if s.o.DryRun {
 		s.print("+ remove " + name + "\n")
 	} else if err := s.Env.FS.Remove(name); err != nil {
-		s.tell("warning: " + err.Error())
+		s.printStderr("warning: " + err.Error())
 	}
 }
 
-// script installs one of the programs that PowerHA calls. One that is there
+// installScript installs one of the programs that PowerHA calls. One that is there
 // is kept.
-func (h *Host) script(name, layout string) error {
+func (h *Host) installScript(name, layout string) error {
 	p := scriptPath(name)
 	if st, err := h.Env.FS.Stat(p); err == nil && st.Mode().IsRegular() && st.Mode()&0o111 != 0 {
 		return nil
@@ -323,7 +323,7 @@ func (s *sequence) do(number int, title string, work func() (result string, err 
 
 func (s *sequence) failed(title string, err error) {
 	s.report(title, "failed")
-	s.tell(fmt.Sprintf("step %d, %s, failed: %v", s.step, title, err))
+	s.printStderr(fmt.Sprintf("step %d, %s, failed: %v", s.step, title, err))
 }
 
 func (s *sequence) report(name, result string) {
@@ -341,9 +341,9 @@ func (s *sequence) report(name, result string) {
 			Seconds float64 `json:"seconds"`
 		}{s.step, s.of, name, cmp.Or(result, "running"), took.Seconds()})
 		if err == nil {
-			s.tell(string(line))
+			s.printStderr(string(line))
 		}
 	case s.Progress == "plain" && result != "":
-		s.tell(fmt.Sprintf("[%2d/%d] %s ... %s (%.0fs)", s.step, s.of, name, result, took.Seconds()))
+		s.printStderr(fmt.Sprintf("[%2d/%d] %s ... %s (%.0fs)", s.step, s.of, name, result, took.Seconds()))
 	}
 }

@@ -80,11 +80,11 @@ func SplitNodes(text string) []string {
 	return out
 }
 
-// queries reports whether the run may query the system.
-func (o *Options) queries() bool { return !o.DryRun || o.Probe }
+// mayQuery reports whether the run may query the system.
+func (o *Options) mayQuery() bool { return !o.DryRun || o.Probe }
 
-// all are the nodes of the cluster.
-func (o *Options) all() []string {
+// allNodes are the nodes of the cluster.
+func (o *Options) allNodes() []string {
 	if o.Type == "dr" {
 		return slices.Concat(o.Site1.Nodes, o.Site2.Nodes)
 	}
@@ -95,7 +95,7 @@ func (o *Options) clusterName() string {
 	if o.ClusterName != "" {
 		return o.ClusterName
 	}
-	nodes := o.all()
+	nodes := o.allNodes()
 	if len(nodes) == 0 {
 		return ""
 	}
@@ -159,13 +159,13 @@ func badCluster(n string) string {
 	return ""
 }
 
-// static returns the faults that can be seen without asking anything.
-func (o *Options) static() []string {
+// staticFaults returns the faults that can be seen without asking anything.
+func (o *Options) staticFaults() []string {
 	var out []string
 	if o.Type == "dr" {
 		out = slices.Concat(checkNodes(o.Site1.Nodes, 1), checkNodes(o.Site2.Nodes, 1))
 		if len(out) == 0 {
-			out = checkNodes(o.all(), 2)
+			out = checkNodes(o.allNodes(), 2)
 		}
 		out = slices.Concat(out, checkDiskName(o.Site1.Disk), checkDiskName(o.Site2.Disk))
 		if o.Site1.Name == o.Site2.Name {

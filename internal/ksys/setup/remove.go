@@ -21,7 +21,7 @@ const removeSteps = 6
 // cluster nobody could delete it later.
 func (h *Host) Remove(ctx context.Context, o Options) int {
 	r := &remover{sequence: h.sequence(ctx, o, removeSteps)}
-	r.why = briefly
+	r.why = explainBriefly
 	return r.done(r.removal())
 }
 
@@ -32,36 +32,36 @@ type remover struct {
 	name   string
 }
 
-func briefly(ran Ran) string {
+func explainBriefly(ran CommandResult) string {
 	if ran.Err != nil {
 		return ran.Err.Error()
 	}
 	return fmt.Sprintf("exit status %d: %s", ran.Code, ksys.FirstLine(ran.Text()))
 }
 
-func (r *remover) query(argv ...string) Ran { return r.exec(queryLimit, argv...) }
+func (r *remover) query(argv ...string) CommandResult { return r.exec(queryLimit, argv...) }
 
 func (r *remover) removal() int {
 	q := r.query(clmgr, "query", "cluster")
 	r.exists = q.OK()
 	switch {
 	case q.Missing:
-		r.tell("PowerHA SystemMirror is not installed: clmgr was not found")
+		r.printStderr("PowerHA SystemMirror is not installed: clmgr was not found")
 		return ExitNoPowerHA
 	case !r.exists && !strings.Contains(q.Text(), "no cluster is defined"):
-		r.tell("cannot determine whether a cluster exists: " + ksys.FirstLine(q.Text()))
+		r.printStderr("cannot determine whether a cluster exists: " + ksys.FirstLine(q.Text()))
 		return ExitUndecided
 	}
 	r.name, _ = ksys.Attr(ksys.ParseAttributes(q.Stdout), "CLUSTER_NAME")
 	if code, sure := r.confirm(); !sure {
 		return code
 	}
-	ok := r.do(1, "take the cluster offline", r.offline) &&
-		r.do(2, "start the peer domain", r.domain) &&
-		r.do(3, "delete the host groups", r.hostGroups) &&
+	ok := r.do(1, "take the cluster offline", r.takeOffline) &&
+		r.do(2, "start the peer domain", r.startDomain) &&
+		r.do(3, "delete the host groups", r.deleteHostGroups) &&
 		r.do(4, "stop the peer domain", r.stopDomain) &&
-		r.do(5, "delete the cluster", r.cluster) &&
-		r.do(6, "remove the state files and unchanged scripts", r.files)
+		r.do(5, "delete the cluster", r.deleteCluster) &&
+		r.do(6, "remove the state files and unchanged scripts", r.deleteFiles)
 	if !ok {
 		return ExitStep
 	}
@@ -76,7 +76,7 @@ func (r *remover) confirm() (code int, sure bool) {
 	case r.o.Yes && r.o.ClusterName == r.name:
 		return ExitOK, true
 	case r.o.Yes:
-		r.tell(fmt.Sprintf("--cluster-name %q is not the name of the cluster, %s", r.o.ClusterName, r.name))
+		r.printStderr(fmt.Sprintf("--cluster-name %q is not the name of the cluster, %s", r.o.ClusterName, r.name))
 		return ExitInvalid, false
 	}
 	r.print("This removes the PHA cluster " + r.name + " and all KSYS host groups.\n")
@@ -84,14 +84,14 @@ func (r *remover) confirm() (code int, sure bool) {
 	if r.name != "" && answer == r.name {
 		return ExitOK, true
 	}
-	r.tell("that is not the cluster's name; nothing was changed")
+	r.printStderr("that is not the cluster's name; nothing was changed")
 	if end {
 		return ExitOK, false
 	}
 	return ExitInvalid, false
 }
 
-func (r *remover) offline() (string, error) {
+func (r *remover) takeOffline() (string, error) {
 	idle := func() bool {
 		for _, g := range ksys.ParseGroups(r.query("clRGinfo").Stdout) {
 			if g.State == "ONLINE" || g.State == "ACQUIRING" || g.State == "RELEASING" {
@@ -110,7 +110,7 @@ func (r *remover) offline() (string, error) {
 		return "", err
 	}
 	if !r.until(r.o.Wait, statePause, idle) {
-		return "", r.failure(Ran{Err: errors.New("a resource group is still online")}, argv...)
+		return "", r.failure(CommandResult{Err: errors.New("a resource group is still online")}, argv...)
 	}
 	return "ok", nil
 }
@@ -125,8 +125,8 @@ func (r *remover) domainState() string {
 	return ""
 }
 
-// domain is step 2: host groups can be deleted only in an online domain.
-func (r *remover) domain() (string, error) {
+// startDomain is step 2: host groups can be deleted only in an online domain.
+func (r *remover) startDomain() (string, error) {
 	state := r.domainState()
 	if !r.exists || state == "" || state == "Online" {
 		return "not needed", nil
@@ -136,12 +136,12 @@ func (r *remover) domain() (string, error) {
 		return "", err
 	}
 	if !r.until(domainWait, statePause, func() bool { return r.domainState() == "Online" }) {
-		return "", r.failure(Ran{Err: fmt.Errorf("the domain is not online within %v", domainWait)}, argv...)
+		return "", r.failure(CommandResult{Err: fmt.Errorf("the domain is not online within %v", domainWait)}, argv...)
 	}
 	return "ok", nil
 }
 
-func (r *remover) hostGroups() (string, error) {
+func (r *remover) deleteHostGroups() (string, error) {
 	argv := []string{"ksysmgr", "query", "host_group"}
 	q := r.query(argv...)
 	// 2 is ksysmgr's "not found".
@@ -168,16 +168,16 @@ func (r *remover) stopDomain() (string, error) {
 	return "ok", r.apply(addLimit, "stoprpdomain", r.name)
 }
 
-func (r *remover) cluster() (string, error) {
+func (r *remover) deleteCluster() (string, error) {
 	if !r.exists {
 		return "none", nil
 	}
 	return "ok", r.apply(longLimit, clmgr, "delete", "cluster", "NODES=ALL")
 }
 
-// files is step 6: our own files. ksysmgr.xml and the logs stay, and so does
+// deleteFiles is step 6: our own files. ksysmgr.xml and the logs stay, and so does
 // a wrapper that somebody changed.
-func (r *remover) files() (string, error) {
+func (r *remover) deleteFiles() (string, error) {
 	for _, f := range []string{ksys.FlagFile, ksys.LockFile, ksys.CounterFile, ksys.CancelFile} {
 		r.remove(r.o.StateDir + "/" + f)
 	}
@@ -218,16 +218,17 @@ func (s *sequence) fixType() int {
 		}
 	}
 	if err != nil {
-		s.tell(err.Error())
+		s.printStderr(err.Error())
 		return ExitStep
 	}
 	ran := s.change(queryLimit, argv...)
 	switch {
 	case ran.Missing:
-		s.tell("RSCT is not installed: chrsrc was not found")
+		s.printStderr("RSCT is not installed: chrsrc was not found")
 		return ExitNoPowerHA
 	case !ran.OK():
-		s.tell("the change is accepted on the group leader only: " + Quote(argv) + ": " + ksys.FirstLine(ran.Text()))
+		s.printStderr("the change is accepted on the group leader only: " + Quote(argv) + ": " +
+			ksys.FirstLine(ran.Text()))
 		return ExitStep
 	}
 	s.print("Cluster type is HA.\n")
@@ -240,10 +241,10 @@ func (h *Host) Verify(ctx context.Context, o Options) int {
 	ran := s.change(longLimit, clmgr, "verify", "cluster")
 	switch {
 	case ran.Missing:
-		s.tell("PowerHA SystemMirror is not installed: clmgr was not found")
+		s.printStderr("PowerHA SystemMirror is not installed: clmgr was not found")
 		return ExitNoPowerHA
 	case !ran.OK():
-		s.tell("the verification failed: " + ksys.FirstLine(ran.Stderr))
+		s.printStderr("the verification failed: " + ksys.FirstLine(ran.Stderr))
 		return ExitStep
 	}
 	return s.done(ExitOK)

@@ -72,34 +72,34 @@ type Sim struct {
 	seq      uint64           // of the newest ring
 	instance uint32
 	expected int
-	// tags give each node the part of the network it is in.
-	tags map[cluster.NodeID]int
+	// partitionOf give each node the part of the network it is in.
+	partitionOf map[cluster.NodeID]int
 }
 
 // node is a machine with its engine.
 type node struct {
-	sim     *Sim
-	id      cluster.NodeID
-	name    string
-	votes   int
-	life    int // how often it was started
-	up      bool
-	frozen  bool
-	ring    *ring
-	next    int           // index into ring.log of what is to be delivered
-	due     time.Duration // of the last delivery put on: they keep their order
-	told    time.Duration // the same for watches
-	groups  map[string][]cluster.Member
-	outbox  []entry // what the ring has not ordered yet
-	sent    time.Duration
-	engines []*engine
-	joined  map[cluster.NodeID]time.Duration // when it saw members join
-	incarn  map[cluster.NodeID]uint64
-	quorate bool
-	linked  time.Duration // when its links are up
-	waiting bool          // for all nodes, with TwoNode
-	backlog []func()      // what came while it was frozen
-	device  device
+	sim            *Sim
+	id             cluster.NodeID
+	name           string
+	votes          int
+	bootCount      int // how often it was started
+	up             bool
+	frozen         bool
+	ring           *ring
+	next           int           // index into ring.log of what is to be delivered
+	lastDeliveryAt time.Duration // of the last delivery put on: they keep their order
+	lastWatchAt    time.Duration // the same for watches
+	groups         map[string][]cluster.Member
+	outbox         []entry // what the ring has not ordered yet
+	sent           time.Duration
+	engines        []*engine
+	joined         map[cluster.NodeID]time.Duration // when it saw members join
+	incarnations   map[cluster.NodeID]uint64
+	quorate        bool
+	linksUpAt      time.Duration // when its links are up
+	waiting        bool          // for all nodes, with TwoNode
+	backlog        []func()      // what came while it was frozen
+	device         device
 }
 
 // device is the quorum device of a node.
@@ -168,7 +168,7 @@ func New(cfg Config) *Sim {
 	}
 	s := &Sim{
 		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x636c7573)), nodes: map[cluster.NodeID]*node{},
-		tags: map[cluster.NodeID]int{},
+		partitionOf: map[cluster.NodeID]int{},
 	}
 	for _, c := range cfg.Nodes {
 		n := &node{sim: s, id: c.ID, name: c.Name, votes: max(c.Votes, 1)}
@@ -277,14 +277,14 @@ func (s *Sim) Start(id cluster.NodeID) {
 	if n == nil || n.up {
 		return
 	}
-	*n = node{sim: s, id: n.id, name: n.name, votes: n.votes, life: n.life + 1, up: true,
+	*n = node{sim: s, id: n.id, name: n.name, votes: n.votes, bootCount: n.bootCount + 1, up: true,
 		groups: map[string][]cluster.Member{},
-		joined: map[cluster.NodeID]time.Duration{id: s.now}, incarn: map[cluster.NodeID]uint64{},
-		linked: s.now + s.cfg.Delay + s.cfg.LinkUp, waiting: s.cfg.TwoNode}
+		joined: map[cluster.NodeID]time.Duration{id: s.now}, incarnations: map[cluster.NodeID]uint64{},
+		linksUpAt: s.now + s.cfg.Delay + s.cfg.LinkUp, waiting: s.cfg.TwoNode}
 	n.ring = s.newRing([]cluster.NodeID{id})
-	n.incarn[id] = n.ring.id.Seq
+	n.incarnations[id] = n.ring.id.Seq
 	n.count()
-	s.At(n.linked, s.reform)
+	s.At(n.linksUpAt, s.reform)
 }
 
 // Crash switches a node off. Its processes disappear without receiving an event.
@@ -365,7 +365,7 @@ func (s *Sim) Ring(id cluster.NodeID) (cluster.RingID, []cluster.NodeID) {
 // has neither. A node that is down has none.
 func (s *Sim) Votes(id cluster.NodeID) (quorate, device bool) {
 	n := s.nodes[id]
-	if n == nil || !n.up || n.waits() {
+	if n == nil || !n.up || n.waitsForDevice() {
 		return false, false
 	}
 	return n.quorate, n.device.counts(n.ring)
@@ -378,11 +378,11 @@ func (s *Sim) NodeQuorum(id cluster.NodeID) bool {
 	if n == nil || !n.up || s.broken(n.ring) {
 		return false
 	}
-	votes := n.total()
+	votes := n.totalVotes()
 	if n.device.counts(n.ring) {
 		votes -= s.cfg.DeviceVotes
 	}
-	return votes >= n.needed()
+	return votes >= n.quorumVotes()
 }
 
 // Frozen reports whether a node is frozen, for processes that have timers of
@@ -392,10 +392,10 @@ func (s *Sim) Frozen(id cluster.NodeID) bool { return s.nodes[id].frozen }
 // Partition splits the network so that only nodes in the same list see each other.
 // Unlisted nodes form one more partition.
 func (s *Sim) Partition(parts ...[]cluster.NodeID) {
-	clear(s.tags)
+	clear(s.partitionOf)
 	for i, p := range parts {
 		for _, id := range p {
-			s.tags[id] = i + 1
+			s.partitionOf[id] = i + 1
 		}
 	}
 	s.detect()
@@ -403,7 +403,7 @@ func (s *Sim) Partition(parts ...[]cluster.NodeID) {
 
 // Heal ends all partitions.
 func (s *Sim) Heal() {
-	clear(s.tags)
+	clear(s.partitionOf)
 	s.resume()
 }
 
@@ -419,13 +419,13 @@ func (s *Sim) Kill(e cluster.Engine) {
 func (s *Sim) resume() {
 	for _, id := range s.ids {
 		n := s.nodes[id]
-		n.kick()
+		n.sendPending()
 		if r := n.ring; n.up && !n.frozen && !s.broken(r) {
-			n.due = max(n.due, s.now+s.delay())
-			s.At(n.due, func() {
+			n.lastDeliveryAt = max(n.lastDeliveryAt, s.now+s.delay())
+			s.At(n.lastDeliveryAt, func() {
 				n.run(func() {
 					for n.ring == r && n.next < len(r.log) {
-						n.take()
+						n.deliverNext()
 					}
 				})
 			})
@@ -437,9 +437,9 @@ func (s *Sim) resume() {
 // detect makes silence noticed after the token and the consensus.
 func (s *Sim) detect() { s.After(s.cfg.Token+s.cfg.Consensus, s.reform) }
 
-// parts are the nodes that can talk to each other at the moment, each list
+// partitions are the nodes that can talk to each other at the moment, each list
 // sorted, in the order of their lowest node.
-func (s *Sim) parts() [][]cluster.NodeID {
+func (s *Sim) partitions() [][]cluster.NodeID {
 	byTag := map[int]int{}
 	var out [][]cluster.NodeID
 	for _, id := range s.ids {
@@ -447,14 +447,14 @@ func (s *Sim) parts() [][]cluster.NodeID {
 		if !n.up || n.frozen {
 			continue
 		}
-		if s.now < n.linked {
+		if s.now < n.linksUpAt {
 			out = append(out, []cluster.NodeID{id})
 			continue
 		}
-		i, seen := byTag[s.tags[id]]
+		i, seen := byTag[s.partitionOf[id]]
 		if !seen {
 			i = len(out)
-			byTag[s.tags[id]] = i
+			byTag[s.partitionOf[id]] = i
 			out = append(out, nil)
 		}
 		out[i] = append(out[i], id)
@@ -465,7 +465,7 @@ func (s *Sim) parts() [][]cluster.NodeID {
 // broken says that the token of a ring does not come round.
 func (s *Sim) broken(r *ring) bool {
 	for _, id := range r.members {
-		if n := s.nodes[id]; n.ring != r || n.frozen || s.tags[id] != s.tags[r.members[0]] {
+		if n := s.nodes[id]; n.ring != r || n.frozen || s.partitionOf[id] != s.partitionOf[r.members[0]] {
 			return true
 		}
 	}
@@ -479,7 +479,7 @@ func (s *Sim) newRing(members []cluster.NodeID) *ring {
 
 // reform gives each part of the network its ring.
 func (s *Sim) reform() {
-	for _, p := range s.parts() {
+	for _, p := range s.partitions() {
 		r := s.nodes[p[0]].ring
 		same := slices.Equal(p, r.members)
 		for _, id := range p {
@@ -531,7 +531,7 @@ func (s *Sim) form(members []cluster.NodeID) {
 		next.order(s, e)
 	}
 	for _, id := range members {
-		s.nodes[id].kick()
+		s.nodes[id].sendPending()
 	}
 }
 
@@ -546,7 +546,7 @@ func (s *Sim) flush(r *ring, together []*node) (resend []entry) {
 	cut := low + s.rng.IntN(len(r.log)-low+1)
 	for _, n := range together {
 		for n.ring == r && n.next < cut {
-			n.take()
+			n.deliverNext()
 		}
 	}
 	for _, e := range r.log[cut:] {
@@ -562,13 +562,13 @@ func (r *ring) order(s *Sim, e entry) {
 	r.log = append(r.log, e)
 	for _, id := range r.members {
 		n := s.nodes[id]
-		n.due = max(n.due, s.now+s.delay())
-		s.At(n.due, func() {
+		n.lastDeliveryAt = max(n.lastDeliveryAt, s.now+s.delay())
+		s.At(n.lastDeliveryAt, func() {
 			n.run(func() {
 				// What is under way when the token is lost arrives or not;
 				// the rest is settled when the next ring forms.
 				if n.ring == r && n.next < len(r.log) && !(s.broken(r) && s.rng.IntN(2) == 0) {
-					n.take()
+					n.deliverNext()
 				}
 			})
 		})
@@ -603,15 +603,15 @@ func (n *node) pump() {
 	}
 }
 
-// kick makes everything that waits go out.
-func (n *node) kick() {
+// sendPending makes everything that waits go out.
+func (n *node) sendPending() {
 	for range n.outbox {
 		n.pumpLater()
 	}
 }
 
-// locals are this node's processes in a group.
-func (n *node) locals(name string) (all []*group) {
+// localMembers are this node's processes in a group.
+func (n *node) localMembers(name string) (all []*group) {
 	for _, e := range n.engines {
 		for _, g := range e.groups {
 			if g.name == name && !g.gone {
@@ -622,8 +622,8 @@ func (n *node) locals(name string) (all []*group) {
 	return all
 }
 
-// take delivers the next entry of the ring.
-func (n *node) take() {
+// deliverNext delivers the next entry of the ring.
+func (n *node) deliverNext() {
 	e := n.ring.log[n.next]
 	n.next++
 	at := slices.Index(n.groups[e.group], e.from)
@@ -632,7 +632,7 @@ func (n *node) take() {
 		if at < 0 {
 			return // left meanwhile
 		}
-		for _, g := range n.locals(e.group) {
+		for _, g := range n.localMembers(e.group) {
 			if g.joined {
 				g.deliver(cluster.Message{Group: e.group, From: e.from, Payload: e.payload})
 			}
@@ -653,7 +653,7 @@ func (n *node) take() {
 	} else {
 		v.Left = change
 	}
-	for _, g := range n.locals(e.group) {
+	for _, g := range n.localMembers(e.group) {
 		g.joined = g.joined || g.self == e.from
 		if g.joined {
 			if g.self == e.from && e.change != cluster.Joined {
@@ -678,13 +678,13 @@ func (n *node) move(next *ring, from map[cluster.NodeID]*ring, groups map[string
 		if !together(id) {
 			mb.Left = append(mb.Left, id)
 			delete(n.joined, id)
-			delete(n.incarn, id)
+			delete(n.incarnations, id)
 		}
 	}
 	for _, id := range next.members {
 		if !together(id) {
 			mb.Joined = append(mb.Joined, id)
-			n.joined[id], n.incarn[id] = n.sim.now, next.id.Seq
+			n.joined[id], n.incarnations[id] = n.sim.now, next.id.Seq
 		}
 	}
 	var names []string
@@ -707,7 +707,7 @@ func (n *node) move(next *ring, from map[cluster.NodeID]*ring, groups map[string
 				came = append(came, cluster.Change{Member: m, Reason: cluster.Merged})
 			}
 		}
-		for _, g := range n.locals(name) {
+		for _, g := range n.localMembers(name) {
 			if g.joined && len(left) > 0 {
 				g.deliver(cluster.View{
 					Group: name, Ring: next.id, Members: slices.Clone(stay), Left: left, Transitional: len(came) > 0,
@@ -718,17 +718,17 @@ func (n *node) move(next *ring, from map[cluster.NodeID]*ring, groups map[string
 			}
 		}
 	}
-	n.tell(mb)
+	n.notifyWatches(mb)
 	n.recount(true)
 }
 
-// tell delivers an event to all watches, a moment later.
-func (n *node) tell(ev cluster.Event) {
-	life := n.life
-	n.told = max(n.told, n.sim.now+n.sim.delay())
-	n.sim.At(n.told, func() {
+// notifyWatches delivers an event to all watches, a moment later.
+func (n *node) notifyWatches(ev cluster.Event) {
+	life := n.bootCount
+	n.lastWatchAt = max(n.lastWatchAt, n.sim.now+n.sim.delay())
+	n.sim.At(n.lastWatchAt, func() {
 		n.run(func() {
-			if !n.up || n.life != life {
+			if !n.up || n.bootCount != life {
 				return
 			}
 			for _, e := range slices.Clone(n.engines) {
@@ -742,8 +742,8 @@ func (n *node) tell(ev cluster.Event) {
 	})
 }
 
-// total are the votes that a node sees.
-func (n *node) total() int {
+// totalVotes are the votes that a node sees.
+func (n *node) totalVotes() int {
 	sum := 0
 	for _, id := range n.ring.members {
 		sum += n.sim.nodes[id].votes
@@ -757,11 +757,11 @@ func (n *node) total() int {
 // counts says that the device's votes count in a ring.
 func (d *device) counts(r *ring) bool { return d.alive && d.cast && d.ring == r.id }
 
-// waits says that the ring of the node waits for a word of the device.
-func (n *node) waits() bool { return n.device.alive && n.device.ring != n.ring.id }
+// waitsForDevice says that the ring of the node waits for a word of the device.
+func (n *node) waitsForDevice() bool { return n.device.alive && n.device.ring != n.ring.id }
 
-func (n *node) needed() int {
-	return cluster.QuorumNeeded(n.sim.expected, n.total(), n.sim.cfg.TwoNode, len(n.ring.members))
+func (n *node) quorumVotes() int {
+	return cluster.QuorumNeeded(n.sim.expected, n.totalVotes(), n.sim.cfg.TwoNode, len(n.ring.members))
 }
 
 func (n *node) count() {
@@ -773,18 +773,18 @@ func (n *node) count() {
 		return
 	}
 	n.waiting = false
-	n.quorate = n.total() >= n.needed()
+	n.quorate = n.totalVotes() >= n.quorumVotes()
 }
 
 // recount tells the watches if quorum changed, or in any case.
 func (n *node) recount(always bool) {
-	if n.waits() {
+	if n.waitsForDevice() {
 		return
 	}
 	was := n.quorate
 	n.count()
 	if always || was != n.quorate {
-		n.tell(cluster.Quorum{Ring: n.ring.id, Quorate: n.quorate})
+		n.notifyWatches(cluster.Quorum{Ring: n.ring.id, Quorate: n.quorate})
 	}
 }
 
@@ -853,13 +853,13 @@ func (e *engine) Watch(deliver func(cluster.Event)) (func(), error) {
 	w := &watch{deliver: deliver}
 	e.watches = append(e.watches, w)
 	n := e.n
-	n.told = max(n.told, n.sim.now+n.sim.delay())
-	n.sim.At(n.told, func() {
+	n.lastWatchAt = max(n.lastWatchAt, n.sim.now+n.sim.delay())
+	n.sim.At(n.lastWatchAt, func() {
 		n.run(func() {
 			if !w.stopped {
 				w.deliver(cluster.Membership{Ring: n.ringID(), Members: n.ringMembers()})
 			}
-			if !w.stopped && (n.ring == nil || !n.waits()) {
+			if !w.stopped && (n.ring == nil || !n.waitsForDevice()) {
 				w.deliver(cluster.Quorum{Ring: n.ringID(), Quorate: n.quorate})
 			}
 		})
@@ -945,7 +945,7 @@ func (e *engine) Status(context.Context) (cluster.Status, error) {
 	st := cluster.Status{
 		Engine: "clustersim", Cluster: "simulated", Local: n.id, Ring: n.ring.id, Quorate: n.quorate,
 		TwoNode:  s.cfg.TwoNode,
-		Expected: s.expected, Total: n.total(), Needed: n.needed(), DeviceName: n.device.name,
+		Expected: s.expected, Total: n.totalVotes(), Needed: n.quorumVotes(), DeviceName: n.device.name,
 	}
 	if n.device.alive {
 		st.DeviceVotes = s.cfg.DeviceVotes
@@ -957,7 +957,7 @@ func (e *engine) Status(context.Context) (cluster.Status, error) {
 		}
 		if slices.Contains(n.ring.members, id) {
 			ns.State = cluster.NodeMember
-			ns.Incarnation = n.incarn[id]
+			ns.Incarnation = n.incarnations[id]
 			ns.JoinedAt = time.Unix(0, 0).UTC().Add(n.joined[id])
 		}
 		st.Nodes = append(st.Nodes, ns)
@@ -993,14 +993,14 @@ func (e *engine) PollDevice(_ context.Context, name string, cast bool, ring clus
 	case ring != n.ring.id:
 		return cluster.ErrWrongRing
 	}
-	waited := n.waits()
+	waited := n.waitsForDevice()
 	d.alive, d.cast, d.ring = true, cast, ring
 	d.polls++
-	polls, life := d.polls, n.life
+	polls, life := d.polls, n.bootCount
 	n.sim.After(n.sim.cfg.DeviceTimeout, func() {
 		n.run(func() {
-			if n.up && n.life == life && n.device.polls == polls {
-				waited := n.waits()
+			if n.up && n.bootCount == life && n.device.polls == polls {
+				waited := n.waitsForDevice()
 				n.device.alive, n.device.cast = false, false
 				n.recount(waited)
 				n.sim.recountAll()
@@ -1016,7 +1016,7 @@ func (e *engine) UnregisterDevice(_ context.Context, name string) error {
 	if e.err != nil || e.n.device.name != name {
 		return cluster.ErrRefused
 	}
-	waited := e.n.waits()
+	waited := e.n.waitsForDevice()
 	e.n.device = device{}
 	e.n.recount(waited)
 	e.n.sim.recountAll()
@@ -1027,7 +1027,7 @@ func (e *engine) SetExpected(_ context.Context, votes int) error {
 	if e.err != nil {
 		return e.err
 	}
-	n, total := e.n, e.n.total()
+	n, total := e.n, e.n.totalVotes()
 	if votes < total ||
 		n.quorate && total < cluster.QuorumNeeded(votes, total, n.sim.cfg.TwoNode, len(n.ring.members)) {
 		return fmt.Errorf("expected votes %d: %w", votes, cluster.ErrRefused)

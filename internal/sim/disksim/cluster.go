@@ -42,12 +42,12 @@ type Member struct {
 	Clock *Clock
 
 	c *Cluster
-	// quorate is when it was last seen with quorum.
-	quorate time.Duration
+	// quorateAt is when it was last seen with quorum.
+	quorateAt time.Duration
 	// fails and hangs are its heuristics that do so at the moment.
 	fails, hangs []bool
-	// deaf is until when its engine does not answer, and doomed when a watchdog without a daemon expires.
-	deaf, doomed time.Duration
+	// engineHangsUntil is until when its engine does not answer, and doomed when a watchdog without a daemon expires.
+	engineHangsUntil, watchdogExpiresAt time.Duration
 }
 
 // Cluster is a quorum disk with a qdiskd on every node, for simulations of whole
@@ -63,10 +63,10 @@ type Cluster struct {
 	Span, Slowest time.Duration
 	// Trace writes a line of the story, Violate says that a rule was broken.
 	Trace, Violate func(format string, args ...any)
-	// Mended says that faults are over.
-	Mended  func() bool
-	Members []*Member
-	Stats   Stats
+	// Repaired says that faults are over.
+	Repaired func() bool
+	Members  []*Member
+	Stats    Stats
 
 	name   string // of the device
 	voters []voter
@@ -122,7 +122,7 @@ func (c *Cluster) Check() {
 	for _, m := range c.Members {
 		if quorate, votes := m.votes(); quorate || votes {
 			if quorate {
-				m.quorate = c.Sim.Now()
+				m.quorateAt = c.Sim.Now()
 			}
 			id, ring := c.Sim.Ring(m.ID)
 			c.voters = append(c.voters, voter{m, quorate, votes, id, ring})
@@ -154,15 +154,15 @@ func (c *Cluster) compare(a, b *voter) {
 	case apart && a.quorate && b.quorate:
 		c.Violate("%s in %v and %s in %v have quorum", a.Name, a.ring, b.Name, b.ring)
 	case a.votes && b.votes && !a.Host.Woke() && !b.Host.Woke() &&
-		(a.without(b.Member, a.ring) || b.without(a.Member, b.ring)):
+		(a.hasEvicted(b.Member, a.ring) || b.hasEvicted(a.Member, b.ring)):
 		c.Violate("the disk's votes count on %s in %v and on %s in %v, and one has evicted the other",
 			a.Name, a.ring, b.Name, b.ring)
 	}
 }
 
-// without says that a node goes on in its ring without another one that it has
+// hasEvicted says that a node goes on in its ring without another one that it has
 // evicted.
-func (m *Member) without(o *Member, ring []cluster.NodeID) bool {
+func (m *Member) hasEvicted(o *Member, ring []cluster.NodeID) bool {
 	d := m.Host.Daemon()
 	return d != nil && d.Core().Evicted(int(o.ID)) && !slices.Contains(ring, o.ID)
 }
@@ -170,7 +170,7 @@ func (m *Member) without(o *Member, ring []cluster.NodeID) bool {
 // JustQuorate reports whether a node had quorum so recently that its daemons may
 // not know of the loss.
 func (m *Member) JustQuorate() bool {
-	return m.quorate != 0 && m.c.Sim.Now() <= m.quorate+RuleGrace
+	return m.quorateAt != 0 && m.c.Sim.Now() <= m.quorateAt+RuleGrace
 }
 
 // votes are what a machine that executes instructions has.
@@ -183,19 +183,19 @@ func (m *Member) votes() (quorate, device bool) {
 
 // Fault disturbs the disk, ways to it, clocks, or the daemon of a node.
 func (c *Cluster) Fault(m *Member) {
-	if c.Mended() {
+	if c.Repaired() {
 		return
 	}
 	c.Stats.Faults++
 	if m.Setup.Watchdog > 0 && c.Rand.IntN(4) == 0 {
-		c.starve(m)
+		c.cutDiskForAll(m)
 		return
 	}
 	r, d := c.Rand, m.Host.Daemon()
 	last := time.Duration(r.Int64N(int64(c.Span)))
 	later := func(do func()) {
 		c.Sim.After(last, func() {
-			if !c.Mended() {
+			if !c.Repaired() {
 				do()
 			}
 		})
@@ -209,12 +209,12 @@ func (c *Cluster) Fault(m *Member) {
 	case k == 4:
 		path := PathFails + Path(r.IntN(2))
 		c.Trace("all lose their way to the disk: %s", path)
-		c.all(path)
-		later(func() { c.all(PathGood) })
+		c.setAllPaths(path)
+		later(func() { c.setAllPaths(PathGood) })
 	case k == 5:
 		c.Disk.Slow = 1 + time.Duration(r.Int64N(int64(c.Slowest)))
 		c.Trace("the disk is slow: %v", c.Disk.Slow)
-		later(func() { c.Disk.Slow = Brisk })
+		later(func() { c.Disk.Slow = HealthyLatency })
 	case k == 6:
 		c.Trace("writes are torn")
 		c.Disk.Torn = r.Float64() / 2
@@ -235,10 +235,10 @@ func (c *Cluster) Fault(m *Member) {
 	case k == 11:
 		c.Trace("%s qdiskd gets SIGSTOP", m.Name)
 		d.stopped = true
-		d.life.After(last, d.proceed)
+		d.process.After(last, d.resume)
 	case k == 12:
 		c.Trace("%s qdiskd is stopped in order", m.Name)
-		d.Tell(quorumdisk.Stop{})
+		d.Deliver(quorumdisk.Stop{})
 	default:
 		c.failHeuristics(m, d, last)
 	}
@@ -249,8 +249,8 @@ func (c *Cluster) Fault(m *Member) {
 func (c *Cluster) failHeuristics(m *Member, d *Daemon, last time.Duration) {
 	if len(m.fails) == 0 {
 		c.Trace("%s heuristics fail", m.Name)
-		d.Tell(quorumdisk.Score{Score: 0, Max: 1})
-		d.life.After(last, func() { d.Tell(quorumdisk.Score{Score: 1, Max: 1}) })
+		d.Deliver(quorumdisk.Score{Score: 0, Max: 1})
+		d.process.After(last, func() { d.Deliver(quorumdisk.Score{Score: 1, Max: 1}) })
 		return
 	}
 	i, what, bad := c.Rand.IntN(len(m.fails)), "fails", m.fails
@@ -274,17 +274,17 @@ func (m *Member) Kill(later time.Duration) {
 	m.Host.StartDaemon(later)
 }
 
-// all changes the way of all machines.
-func (c *Cluster) all(path Path) {
+// setAllPaths changes the way of all machines.
+func (c *Cluster) setAllPaths(path Path) {
 	for _, m := range c.Members {
 		m.Port.SetPath(path)
 	}
 }
 
-// Mend makes disk, ways, clocks and heuristics good, and starts daemons.
-func (c *Cluster) Mend() {
-	c.Disk.Slow, c.Disk.Torn = Brisk, 0
-	c.all(PathGood)
+// Repair makes disk, ways, clocks and heuristics good, and starts daemons.
+func (c *Cluster) Repair() {
+	c.Disk.Slow, c.Disk.Torn = HealthyLatency, 0
+	c.setAllPaths(PathGood)
 	for _, m := range c.Members {
 		m.Clock.Stuck = false
 		clear(m.fails)
@@ -292,10 +292,10 @@ func (c *Cluster) Mend() {
 	}
 	for _, m := range c.Members {
 		if d := m.Host.Daemon(); d != nil {
-			d.life.After(0, func() {
-				d.proceed()
+			d.process.After(0, func() {
+				d.resume()
 				if len(d.m.Setup.Heuristics) == 0 {
-					d.Tell(quorumdisk.Score{Score: 1, Max: 1})
+					d.Deliver(quorumdisk.Score{Score: 1, Max: 1})
 				}
 			})
 		}
@@ -305,7 +305,7 @@ func (c *Cluster) Mend() {
 
 // Faulty reports whether a disk fault is in effect.
 func (c *Cluster) Faulty() bool {
-	return c.Disk.Slow > Brisk || c.Disk.Torn > 0 || c.threatened() ||
+	return c.Disk.Slow > HealthyLatency || c.Disk.Torn > 0 || c.resetPossible() ||
 		slices.ContainsFunc(c.Members, func(m *Member) bool {
 			d := m.Host.Daemon()
 			return m.Port.path != PathGood || m.Clock.Stuck || slices.Contains(m.fails, true) ||

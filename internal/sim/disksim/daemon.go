@@ -12,8 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk/qdiskd"
 )
 
-// Life is a process of qdiskd, as the simulation around it has it.
-type Life interface {
+// Process is a process of qdiskd, as the simulation around it has it.
+type Process interface {
 	// Alive says that it runs, frozen or not.
 	Alive() bool
 	// After has do called in d if the process is alive by then; while the
@@ -27,19 +27,19 @@ type Life interface {
 // Daemon is one run of qdiskd on a simulated machine, and implements its World.
 type Daemon struct {
 	*qdiskd.Daemon
-	m       *Member
-	life    Life
-	engine  cluster.Engine
-	master  int
-	stopped bool // by SIGSTOP, the daemon alone
-	backlog []func()
-	dog     dog
+	m        *Member
+	process  Process
+	engine   cluster.Engine
+	master   int
+	stopped  bool // by SIGSTOP, the daemon alone
+	backlog  []func()
+	watchdog watchdog
 }
 
 // Start starts the daemon, which opens the disk and joins the group. It fails if
 // the engine is unusable.
-func (m *Member) Start(life Life, engine cluster.Engine) (*Daemon, error) {
-	d := &Daemon{m: m, life: life, engine: engine}
+func (m *Member) Start(life Process, engine cluster.Engine) (*Daemon, error) {
+	d := &Daemon{m: m, process: life, engine: engine}
 	s := m.Setup
 	s.Incarnation = quorumdisk.Incarnation(m.Clock.Wall()) // a stuck clock gives the same one again
 	m.Port.Open(life)
@@ -49,14 +49,14 @@ func (m *Member) Start(life Life, engine cluster.Engine) (*Daemon, error) {
 		life.After(time.Second, d.tick)
 	}
 	err := d.Daemon.Start()
-	d.dog.armed = d.dog.armed && err == nil
+	d.watchdog.armed = d.watchdog.armed && err == nil
 	return d, err
 }
 
 // tick looks after the heuristics every second.
 func (d *Daemon) tick() {
 	d.run(d.Tick)
-	d.life.After(time.Second, d.tick)
+	d.process.After(time.Second, d.tick)
 }
 
 // Master returns the node that the daemon considers master, or 0.
@@ -65,23 +65,23 @@ func (d *Daemon) Master() int { return d.master }
 // run does something in the daemon now, or when it is no longer stopped, and looks
 // whether the rules hold.
 func (d *Daemon) run(do func()) {
-	if !d.life.Alive() {
+	if !d.process.Alive() {
 		return
 	}
 	if d.stopped {
 		d.backlog = append(d.backlog, do)
 		return
 	}
-	d.look()
+	d.recordActualState()
 	do()
 	d.m.c.Check()
 }
 
-// Tell delivers an event to the daemon, or queues it while the daemon is paused.
-func (d *Daemon) Tell(ev quorumdisk.Event) { d.run(func() { d.Step(ev) }) }
+// Deliver delivers an event to the daemon, or queues it while the daemon is paused.
+func (d *Daemon) Deliver(ev quorumdisk.Event) { d.run(func() { d.Step(ev) }) }
 
-// proceed is SIGCONT.
-func (d *Daemon) proceed() {
+// resume is SIGCONT.
+func (d *Daemon) resume() {
 	d.stopped = false
 	late := d.backlog
 	d.backlog = nil
@@ -98,7 +98,7 @@ func (d *Daemon) Now() quorumdisk.Time {
 // After has do called while the process lives.
 func (d *Daemon) After(t time.Duration, do func()) (cancel func()) {
 	canceled := false
-	d.life.After(t, func() {
+	d.process.After(t, func() {
 		if !canceled {
 			d.run(do)
 		}
@@ -113,7 +113,7 @@ func (d *Daemon) Engine() cluster.Engine {
 		switch ev.(type) {
 		case cluster.View:
 		case cluster.Message:
-			d.hear(func() { deliver(ev) })
+			d.whenEngineAnswers(func() { deliver(ev) })
 		default:
 			d.run(func() { deliver(ev) })
 		}
@@ -133,7 +133,7 @@ func (d *Daemon) Write(w quorumdisk.WriteBlock, done func(error)) {
 	d.m.Port.Write(w, func(err error) {
 		d.run(func() {
 			if err == nil && cluster.NodeID(w.Node) == d.m.ID {
-				d.dog.wrote = d.m.c.Sim.Now()
+				d.watchdog.wroteAt = d.m.c.Sim.Now()
 			}
 			done(err)
 		})
@@ -143,8 +143,8 @@ func (d *Daemon) Write(w quorumdisk.WriteBlock, done func(error)) {
 // device is the engine's part for the votes of the disk.
 func (d *Daemon) device() cluster.Device { return d.engine.(cluster.Device) }
 
-// told is what came of a word to the engine: it may be gone, and nothing else.
-func (d *Daemon) told(what string, err error) error {
+// checkEngineError is what came of a word to the engine: it may be gone, and nothing else.
+func (d *Daemon) checkEngineError(what string, err error) error {
 	if err != nil && !errors.Is(err, cluster.ErrLost) {
 		d.m.c.Violate("%s qdiskd: %s: %v", d.m.Name, what, err)
 	}
@@ -153,7 +153,7 @@ func (d *Daemon) told(what string, err error) error {
 
 // Register makes the device known.
 func (d *Daemon) Register(_ time.Duration, done func(error)) {
-	err := d.told("register", d.device().RegisterDevice(context.Background(), d.m.c.name))
+	err := d.checkEngineError("register", d.device().RegisterDevice(context.Background(), d.m.c.name))
 	d.After(time.Millisecond, func() { done(err) })
 }
 
@@ -163,7 +163,7 @@ func (d *Daemon) Vote(p quorumdisk.Poll, _ bool) error {
 	if errors.Is(err, cluster.ErrWrongRing) {
 		return nil
 	}
-	return d.told("vote", err)
+	return d.checkEngineError("vote", err)
 }
 
 // maxHeuristic is the longest run of a heuristic that does not hang.
@@ -199,7 +199,7 @@ func (d *Daemon) Leave() error {
 
 // Log is a line of the story.
 func (d *Daemon) Log(level slog.Level, text string) {
-	d.life.Log(quorumdisk.Log{Level: level, Text: text})
+	d.process.Log(quorumdisk.Log{Level: level, Text: text})
 }
 
 // Do carries out an action of the daemon.
@@ -209,7 +209,7 @@ func (d *Daemon) Do(a quorumdisk.Action) {
 	case quorumdisk.Alive:
 		d.feed()
 	case quorumdisk.Unregister:
-		_ = d.told("unregister", d.device().UnregisterDevice(context.Background(), c.name))
+		_ = d.checkEngineError("unregister", d.device().UnregisterDevice(context.Background(), c.name))
 	case quorumdisk.Kill:
 		target := c.Member(cluster.NodeID(a.Node))
 		if target == nil {
@@ -232,9 +232,9 @@ func (d *Daemon) Do(a quorumdisk.Action) {
 
 // End ends the process; what runs it starts it again.
 func (d *Daemon) End(int, string) {
-	d.dog.armed = d.dog.armed && !d.Left()
-	if d.life.Alive() {
-		d.life.After(0, d.life.Exit)
+	d.watchdog.armed = d.watchdog.armed && !d.Left()
+	if d.process.Alive() {
+		d.process.After(0, d.process.Exit)
 		d.m.Host.StartDaemon(time.Second + time.Duration(d.m.c.Rand.Int64N(int64(20*time.Second))))
 	}
 }
@@ -242,5 +242,5 @@ func (d *Daemon) End(int, string) {
 // kill ends it without a word.
 func (d *Daemon) kill() {
 	d.Close()
-	d.life.Exit()
+	d.process.Exit()
 }

@@ -12,8 +12,8 @@ import (
 // epoch is the wall clock at the start, in Unix seconds.
 const epoch = 1_300_000_000
 
-// Brisk is the longest time of a call of a disk that is well.
-const Brisk = 20 * time.Millisecond
+// HealthyLatency is the longest time of a call of a disk that is well.
+const HealthyLatency = 20 * time.Millisecond
 
 // errIO is what a lost way to the disk gives.
 var errIO = errors.New("input/output error")
@@ -33,7 +33,7 @@ type Disk struct {
 
 // NewDisk returns an empty disk as mkqdisk makes it.
 func NewDisk(sim *clustersim.Sim, rng *rand.Rand) *Disk {
-	d := &Disk{Slow: Brisk, sim: sim, rng: rng}
+	d := &Disk{Slow: HealthyLatency, sim: sim, rng: rng}
 	for i := range d.blocks {
 		d.blocks[i].Status = quorumdisk.Status{Node: uint32(i + 1), Timestamp: epoch}
 	}
@@ -68,19 +68,19 @@ func (p Path) String() string {
 // ended may still reach the disk, and what hangs does so when the way is good
 // again.
 type Port struct {
-	disk  *Disk
-	path  Path
-	stuck []func() // calls that wait for the path
-	queue []func(done func(tell func()))
-	busy  bool
-	life  Life
+	disk    *Disk
+	path    Path
+	stuck   []func() // calls that wait for the path
+	queue   []func(done func(tell func()))
+	busy    bool
+	process Process
 }
 
 // Port returns a good way to the disk.
 func (d *Disk) Port() *Port { return &Port{disk: d} }
 
 // Open opens the disk for a new run of the daemon.
-func (p *Port) Open(life Life) { p.queue, p.busy, p.life = nil, false, life }
+func (p *Port) Open(life Process) { p.queue, p.busy, p.process = nil, false, life }
 
 // SetPath changes the state of the path to the disk. Hung calls resume unless the
 // new path hangs too.
@@ -115,7 +115,7 @@ func (p *Port) next() {
 	if p.busy || len(p.queue) == 0 {
 		return
 	}
-	do, life := p.queue[0], p.life
+	do, life := p.queue[0], p.process
 	p.queue, p.busy = p.queue[1:], true
 	do(func(tell func()) {
 		// A frozen node begins no call, but goes on with those that wait.
@@ -152,7 +152,7 @@ func (p *Port) Read(tell func(*quorumdisk.Blocks)) {
 
 // Write writes a block.
 func (p *Port) Write(a quorumdisk.WriteBlock, tell func(error)) {
-	d, life := p.disk, p.life
+	d, life := p.disk, p.process
 	p.call(func(done func(func())) {
 		p.reach(func() {
 			before, after := d.latency()/2, d.latency()/2

@@ -31,8 +31,8 @@ type Config struct {
 	Votes int
 	// Consensus is that of clustersim.Config.
 	Consensus time.Duration
-	// Stay: what goes down, machine or daemon, is not started again.
-	Stay bool
+	// NoRestart: what goes down, machine or daemon, is not started again.
+	NoRestart bool
 	// Trace gets a line for each thing that happens, if it is set.
 	Trace func(line string)
 }
@@ -42,25 +42,25 @@ type World struct {
 	Cluster
 	Nodes []*Node // by id-1
 	// Broken are the rules that were violated.
-	Broken []string
-	mended bool
-	stay   bool
+	Broken    []string
+	repaired  bool
+	noRestart bool
 }
 
 // Node is a machine (Host) that runs nothing but qdiskd.
 type Node struct {
 	*Member
-	w       *World
-	life    int // of the machine
-	up      bool
-	daemon  *Daemon
-	thawed  time.Duration
-	backlog []func()
+	w         *World
+	bootCount int // of the machine
+	up        bool
+	daemon    *Daemon
+	thawedAt  time.Duration
+	backlog   []func()
 }
 
 // New builds a world in which no node runs.
 func New(cfg Config) *World {
-	w := &World{stay: cfg.Stay}
+	w := &World{noRestart: cfg.NoRestart}
 	trace := func(format string, args ...any) {
 		if cfg.Trace != nil {
 			cfg.Trace(fmt.Sprintf("%10.3f ", w.Sim.Now().Seconds()) + fmt.Sprintf(format, args...))
@@ -76,7 +76,7 @@ func New(cfg Config) *World {
 	// Faults last around the limits in which the nodes reckon.
 	w.Cluster = Cluster{Sim: clustersim.New(c), Rand: rand.New(rand.NewPCG(cfg.Seed, 0x7164697364)),
 		Span: 25 * time.Second, Slowest: 8 * time.Second, Trace: trace,
-		Mended: func() bool { return w.mended },
+		Repaired: func() bool { return w.repaired },
 		Violate: func(format string, args ...any) {
 			trace("BROKEN "+format, args...)
 			w.Broken = append(w.Broken, fmt.Sprintf("at %.3f s: ", w.Sim.Now().Seconds())+fmt.Sprintf(format, args...))
@@ -98,7 +98,7 @@ func (n *Node) Boot() {
 		return
 	}
 	n.w.Trace("%s boots", n.Name)
-	n.life++
+	n.bootCount++
 	n.up = true
 	n.w.Sim.Start(n.ID)
 	n.Launch(0)
@@ -110,13 +110,13 @@ func (n *Node) Crash() {
 		return
 	}
 	n.w.Trace("%s is down", n.Name)
-	n.life++
+	n.bootCount++
 	n.up, n.daemon, n.backlog = false, nil, nil
 	n.w.Sim.Crash(n.ID)
 	n.w.Sim.Thaw(n.ID)
-	life := n.life
+	life := n.bootCount
 	n.w.Sim.After(time.Duration(5+n.w.Rand.IntN(40))*time.Second, func() {
-		if n.life == life && !n.w.stay {
+		if n.bootCount == life && !n.w.noRestart {
 			n.Boot()
 		}
 	})
@@ -136,7 +136,7 @@ func (n *Node) Thaw() {
 		return
 	}
 	n.w.Trace("%s goes on", n.Name)
-	n.thawed = n.w.Sim.Now()
+	n.thawedAt = n.w.Sim.Now()
 	n.w.Sim.Thaw(n.ID)
 	late := n.backlog
 	n.backlog = nil
@@ -149,13 +149,13 @@ func (n *Node) Thaw() {
 func (n *Node) Executes() bool { return n.up && !n.w.Sim.Frozen(n.ID) }
 
 // Woke reports whether the machine has just been thawed.
-func (n *Node) Woke() bool { return n.thawed != 0 && n.w.Sim.Now() <= n.thawed+RuleGrace }
+func (n *Node) Woke() bool { return n.thawedAt != 0 && n.w.Sim.Now() <= n.thawedAt+RuleGrace }
 
 // After calls do after d, unless the machine goes down first.
 func (n *Node) After(d time.Duration, do func()) {
-	life := n.life
+	life := n.bootCount
 	n.w.Sim.After(d, func() {
-		if n.life != life {
+		if n.bootCount != life {
 			return
 		}
 		if n.w.Sim.Frozen(n.ID) {
@@ -171,7 +171,7 @@ func (n *Node) Daemon() *Daemon { return n.daemon }
 
 // StartDaemon starts it in d, as systemd does.
 func (n *Node) StartDaemon(d time.Duration) {
-	if !n.w.stay {
+	if !n.w.noRestart {
 		n.Launch(d)
 	}
 }
@@ -184,7 +184,7 @@ func (n *Node) Launch(d time.Duration) {
 		}
 		e, err := n.w.Sim.Engine(n.ID)
 		if err == nil {
-			n.daemon, err = n.Start(&process{n: n, engine: e, life: n.life}, e)
+			n.daemon, err = n.Start(&nodeProcess{n: n, engine: e, bootCount: n.bootCount}, e)
 		}
 		if err != nil {
 			n.w.Violate("the simulation itself: qdiskd of %s: %v", n.Name, err)
@@ -211,19 +211,19 @@ func (n *Node) Reboot(reason string) {
 // Publish does nothing, because this simulation has no clients.
 func (n *Node) Publish(quorumdisk.Report) {}
 
-// process is a Life on a Node.
-type process struct {
-	n      *Node
-	engine cluster.Engine
-	life   int // of the machine
-	over   bool
+// nodeProcess is a Life on a Node.
+type nodeProcess struct {
+	n         *Node
+	engine    cluster.Engine
+	bootCount int // of the machine
+	exited    bool
 }
 
 // Alive says that it runs.
-func (p *process) Alive() bool { return !p.over && p.life == p.n.life }
+func (p *nodeProcess) Alive() bool { return !p.exited && p.bootCount == p.n.bootCount }
 
 // After has do called in d, if it is alive by then.
-func (p *process) After(d time.Duration, do func()) {
+func (p *nodeProcess) After(d time.Duration, do func()) {
 	p.n.After(d, func() {
 		if p.Alive() {
 			do()
@@ -232,13 +232,13 @@ func (p *process) After(d time.Duration, do func()) {
 }
 
 // Exit ends it.
-func (p *process) Exit() {
-	p.over, p.n.daemon = true, nil
+func (p *nodeProcess) Exit() {
+	p.exited, p.n.daemon = true, nil
 	p.n.w.Sim.Kill(p.engine)
 }
 
 // Log is a line of the story.
-func (p *process) Log(l quorumdisk.Log) { p.n.w.Trace("%s: %s", p.n.Name, l.Text) }
+func (p *nodeProcess) Log(l quorumdisk.Log) { p.n.w.Trace("%s: %s", p.n.Name, l.Text) }
 
 // Run runs for a time and stops at the first violation.
 func (w *World) Run(d time.Duration) {
@@ -280,13 +280,13 @@ func (w *World) fault() {
 // Quiet ends all faults; machines that are down are booted.
 func (w *World) Quiet() {
 	w.Trace("quiet")
-	w.mended = true
+	w.repaired = true
 	w.Sim.Heal()
 	for _, n := range w.Nodes {
 		n.Thaw()
 		n.Boot()
 	}
-	w.Mend()
+	w.Repair()
 }
 
 // Converged says why there is not exactly one master that all nodes know, in one

@@ -28,9 +28,9 @@ const (
 const (
 	stateFile = "state.json"
 	stateLock = "state.lock"
-	// lockPatience bounds the wait for the World of another process. Our choice.
-	lockPatience = 30 * time.Second
-	lockPause    = time.Millisecond
+	// lockTimeout bounds the wait for the World of another process. Our choice.
+	lockTimeout = 30 * time.Second
+	lockPause   = time.Millisecond
 )
 
 // ErrNodeDown ends the processes of a node that crashed.
@@ -114,7 +114,7 @@ func (d *Dir) lock() (func(), error) {
 			return release, nil
 		}
 		var l interface{ Locked() bool }
-		if !errors.As(err, &l) || !l.Locked() || d.Clock.Now().Sub(began) > lockPatience {
+		if !errors.As(err, &l) || !l.Locked() || d.Clock.Now().Sub(began) > lockTimeout {
 			return nil, err
 		}
 		if err := d.Clock.Sleep(context.Background(), lockPause); err != nil {

@@ -143,7 +143,7 @@ func (w *World) applyToDaemon(n *Node, i Injection) {
 	case "vmr crash":
 		if n.Up {
 			v.At = 0
-			w.become(v, stateDown)
+			w.setState(v, stateDown)
 		}
 	case "vmr stuck-stopping":
 		v.StuckUntil = w.Now + seconds(i.Value, forever)

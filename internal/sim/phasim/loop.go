@@ -39,9 +39,9 @@ type lostNode struct {
 	at   int64
 }
 
-// scriptPatience bounds one script in real time. Our choice: with virtual time a
+// scriptTimeout bounds one script in real time. Our choice: with virtual time a
 // script takes well under a second.
-const scriptPatience = 5 * time.Minute
+const scriptTimeout = 5 * time.Minute
 
 // Run runs until virtual second until, or until stop says so after an event.
 func (l *Loop) Run(ctx context.Context, until int, stop func(w *World) bool) error {
@@ -64,7 +64,7 @@ func (l *Loop) Run(ctx context.Context, until int, stop func(w *World) bool) err
 		return err
 	}
 	l.powerha.Settings = DefaultSettings()
-	if err := l.tell(ctx, ClusterOnline{Up: up}); err != nil {
+	if err := l.deliver(ctx, ClusterOnline{Up: up}); err != nil {
 		return err
 	}
 	end := start + int64(until)*1000
@@ -87,7 +87,7 @@ func (l *Loop) Run(ctx context.Context, until int, stop func(w *World) bool) err
 		if err != nil || done {
 			return err
 		}
-		if err := l.happen(ctx); err != nil {
+		if err := l.deliverDue(ctx); err != nil {
 			return err
 		}
 		if l.Dir.Speed > 0 {
@@ -104,8 +104,8 @@ func (l *Loop) Run(ctx context.Context, until int, stop func(w *World) bool) err
 // ms is a time of the World's clock in its milliseconds.
 func (l *Loop) ms(w *World, t time.Time) int64 { return w.Now + t.Sub(w.Clock()).Milliseconds() }
 
-// happen tells the manager what became due.
-func (l *Loop) happen(ctx context.Context) error {
+// deliverDue tells the manager what became due.
+func (l *Loop) deliverDue(ctx context.Context) error {
 	var events []any
 	err := l.Dir.With(func(w *World) error {
 		for _, n := range w.Nodes {
@@ -140,16 +140,16 @@ func (l *Loop) happen(ctx context.Context) error {
 		return err
 	}
 	for _, ev := range events {
-		if err := l.tell(ctx, ev); err != nil {
+		if err := l.deliver(ctx, ev); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// tell gives the manager an event and carries out what it wants, a script's
+// deliver gives the manager an event and carries out what it wants, a script's
 // result included.
-func (l *Loop) tell(ctx context.Context, ev any) error {
+func (l *Loop) deliver(ctx context.Context, ev any) error {
 	queue := []any{ev}
 	for len(queue) > 0 {
 		var now time.Time
@@ -208,7 +208,7 @@ func (l *Loop) script(ctx context.Context, r RunScript) (done ScriptDone, ended 
 	args := []string{"phasim", "exec", "--speed", strconv.FormatFloat(l.Dir.Speed, 'g', -1, 64), r.Node, r.Script}
 	res, err := l.Env.Runner.Run(ctx,
 		platform.Cmd{Path: path.Join(l.Dir.Path, "bin/phasim"), Args: args, Env: l.Dir.NodeEnv(r.Node),
-			Dir: "/", Stdout: &out, Stderr: &out, Limit: scriptPatience})
+			Dir: "/", Stdout: &out, Stderr: &out, Limit: scriptTimeout})
 	if err != nil {
 		return done, false, fmt.Errorf("run %s on %s: %w", r.Script, r.Node, err)
 	}

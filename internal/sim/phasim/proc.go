@@ -26,7 +26,7 @@ type proc struct {
 	epoch  int
 	boots  int
 	jump   int64 // World.Jump at its start: intervals do not jump
-	over   bool
+	ended  bool
 	code   int
 	out    strings.Builder
 
@@ -65,8 +65,8 @@ func newProc(sim *Sim, n *Node, r RunScript) *proc {
 
 // kill ends the script without a result. What it still tries has no effect.
 func (p *proc) kill() {
-	if !p.over {
-		p.over = true
+	if !p.ended {
+		p.ended = true
 		p.stop()
 	}
 }
@@ -76,7 +76,7 @@ func (p *proc) Now() time.Time {
 }
 
 func (p *proc) Sleep(_ context.Context, d time.Duration) error {
-	if p.over || !p.yield(d) {
+	if p.ended || !p.yield(d) {
 		return ErrNodeDown
 	}
 	return nil
@@ -84,7 +84,7 @@ func (p *proc) Sleep(_ context.Context, d time.Duration) error {
 
 // Run runs a simulated command.
 func (p *proc) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
-	if p.over {
+	if p.ended {
 		return platform.Result{ExitCode: -1, Signal: 9}, nil
 	}
 	a := p.sim.World.Exec(Call{Node: p.node.Name, Argv: append([]string{cmd.Path}, cmd.Args[1:]...), Scope: "2"})
@@ -111,11 +111,11 @@ type simFile struct {
 	holder  *proc
 }
 
-func (f simFile) held() bool { return f.holder != nil && !f.holder.over }
+func (f simFile) held() bool { return f.holder != nil && !f.holder.ended }
 
 // write is the fault that keeps the script from writing.
 func (p *proc) write() error {
-	if p.over {
+	if p.ended {
 		return ErrNodeDown
 	}
 	return p.sim.World.writeFault(p.node)

@@ -36,15 +36,15 @@ const (
 	n2 = "ksys7002"
 )
 
-// begun is how every scenario begins: the group comes online on the first
+// initialCalls is how every scenario begins: the group comes online on the first
 // node, which is the group leader.
-func begun(more ...string) []string {
+func initialCalls(more ...string) []string {
 	return append([]string{n1 + " startupmonksys 1", n1 + " startksys 0", n1 + " startupmonksys 0",
 		n1 + " longrunmonksys 0"}, more...)
 }
 
-// moved is how the group comes online on the second node.
-func moved() []string {
+// failoverCalls is how the group comes online on the second node.
+func failoverCalls() []string {
 	return []string{n2 + " startupmonksys 1", n2 + " startksys 0", n2 + " startupmonksys 0", n2 + " longrunmonksys 0"}
 }
 
@@ -53,30 +53,31 @@ func moved() []string {
 func Scenarios() []Scenario {
 	return []Scenario{
 		{Name: "normal", About: "the group comes online on the group leader and stays", Until: 500,
-			Want: begun(), Owner: n1},
+			Want: initialCalls(), Owner: n1},
 		{Name: "daemon-crash", About: "the daemon dies once and is restarted on its node", Until: 800,
 			Steps: []ScenarioStep{{At: 300, Node: n1, What: "vmr crash"}},
-			Want:  begun(n1+" longrunmonksys 2", n1+" stopksys 0", n1+" startksys 0", n1+" longrunmonksys 0"),
+			Want:  initialCalls(n1+" longrunmonksys 2", n1+" stopksys 0", n1+" startksys 0", n1+" longrunmonksys 0"),
 			Owner: n1},
 		{Name: "daemon-crash-twice", About: "the daemon dies twice; the leader stays, so no node may carry the group",
 			Until: 1000,
 			Steps: []ScenarioStep{{At: 300, Node: n1, What: "vmr crash"}, {At: 520, Node: n1, What: "vmr crash"}},
-			Want: begun(n1+" longrunmonksys 2", n1+" stopksys 0", n1+" startksys 0", n1+" longrunmonksys 0",
+			Want: initialCalls(n1+" longrunmonksys 2", n1+" stopksys 0", n1+" startksys 0", n1+" longrunmonksys 0",
 				n1+" longrunmonksys 2", n1+" stopksys 0", n2+" startupmonksys 1", n2+" startksys 1", n2+" stopksys 0"),
 			Result: ksys.HealthFail},
 		{Name: "node-crash", About: "the node crashes and returns; the group moves and stays there", Until: 1200,
 			Steps: []ScenarioStep{{At: 300, Node: n1, What: "node reboot 300"}},
-			Want:  append(begun(), moved()...), Owner: n2},
+			Want:  append(initialCalls(), failoverCalls()...), Owner: n2},
 		{Name: "leader-move", About: "group leadership moves without a failure; the group follows", Until: 1200,
 			Steps: []ScenarioStep{{At: 300, Node: n1, What: "leader move " + n2}},
-			Want: append(begun(n1+" longrunmonksys 1", n1+" stopksys 0", n1+" startksys 1", n1+" longrunmonksys 1",
-				n1+" stopksys 0"),
-				moved()...),
+			Want: append(
+				initialCalls(n1+" longrunmonksys 1", n1+" stopksys 0", n1+" startksys 1", n1+" longrunmonksys 1",
+					n1+" stopksys 0"),
+				failoverCalls()...),
 			Owner: n2, Result: ksys.HealthWarn},
 		{Name: "vm-failure-during-move", About: "the node crashes while it recovers a virtual machine; " +
 			"the restart elsewhere resumes it", Until: 900,
 			Steps: []ScenarioStep{{At: 330, Node: n1, What: "node reboot 200"}},
-			Want:  append(begun(), moved()...), Owner: n2},
+			Want:  append(initialCalls(), failoverCalls()...), Owner: n2},
 		{Name: "stuck-stopping", About: "the daemon never leaves stopping", Until: 600,
 			Steps:  []ScenarioStep{{At: 0, Node: n1, What: "vmr stuck-stopping"}},
 			Want:   []string{n1 + " startupmonksys 1", n1 + " startksys 2", n1 + " stopksys 1"},
@@ -86,18 +87,19 @@ func Scenarios() []Scenario {
 			Steps: []ScenarioStep{{At: 60, Node: n1, What: "node reboot 120"},
 				{At: 700, Node: n2, What: "node reboot 200"}},
 			Want: append(
-				append([]string{n1 + " startupmonksys 1", n1 + " startksys 0", n1 + " startupmonksys 0"}, moved()...),
+				append([]string{n1 + " startupmonksys 1", n1 + " startksys 0", n1 + " startupmonksys 0"},
+					failoverCalls()...),
 				n1+" startupmonksys 2", n1+" startksys 0", n1+" startupmonksys 0", n1+" longrunmonksys 0"),
 			Owner: n1},
 		{Name: "leader-unknown", About: "no node can name the leader; nobody may take the group", Until: 1200,
 			Steps: []ScenarioStep{{At: 300, Node: "*", What: "leader unknown"}},
-			Want: begun(n1+" longrunmonksys 4", n1+" stopksys 0", n1+" startksys 4", n1+" longrunmonksys 0",
+			Want: initialCalls(n1+" longrunmonksys 4", n1+" stopksys 0", n1+" startksys 4", n1+" longrunmonksys 0",
 				n1+" longrunmonksys 4",
 				n1+" stopksys 0", n2+" startupmonksys 1", n2+" startksys 4", n2+" stopksys 0"),
 			Result: ksys.HealthFail},
 		{Name: "split", About: "the peer domain splits; both halves name a leader", Until: 700,
 			Steps: []ScenarioStep{{At: 300, Node: "*", What: "split " + n1 + "|" + n2}},
-			Want:  begun(), Owner: n1, Result: ksys.HealthFail},
+			Want:  initialCalls(), Owner: n1, Result: ksys.HealthFail},
 	}
 }
 

@@ -67,7 +67,7 @@ func (s *Sim) Online() {
 }
 
 // Send tells the manager something now.
-func (s *Sim) Send(ev any) { s.at(s.World.Now, func() { s.tell(ev) }) }
+func (s *Sim) Send(ev any) { s.at(s.World.Now, func() { s.deliver(ev) }) }
 
 func (s *Sim) at(t int64, do func()) {
 	s.queue = append(s.queue, pending{t, do})
@@ -89,7 +89,7 @@ func (s *Sim) RunUntil(t int64, stop func() bool) {
 		case due <= t:
 			s.World.AdvanceTo(max(due, s.World.Now))
 			s.flush()
-			s.notice()
+			s.detectNodeChanges()
 		default:
 			s.World.AdvanceTo(t)
 			return
@@ -114,9 +114,9 @@ func (s *Sim) trace(format string, args ...any) {
 	s.Trace = append(s.Trace, fmt.Sprintf("T+%06d ", s.World.Now/1000)+fmt.Sprintf(format, args...))
 }
 
-// notice ends the scripts of nodes that died, and tells the manager about
+// detectNodeChanges ends the scripts of nodes that died, and tells the manager about
 // nodes that it lost or that joined.
-func (s *Sim) notice() {
+func (s *Sim) detectNodeChanges() {
 	w := s.World
 	for _, p := range s.procs {
 		if !p.node.Up || p.node.Boots != p.boots {
@@ -138,7 +138,7 @@ func (s *Sim) notice() {
 		} else if !n.Up {
 			s.at(w.Now+s.PowerHA.Settings.Detect.Milliseconds(), func() {
 				s.World.event(fmt.Sprintf("NODE_DOWN_COMPLETE on node %d", n.Number))
-				s.tell(NodeLost{n.Name})
+				s.deliver(NodeLost{n.Name})
 			})
 		}
 	}
@@ -148,18 +148,18 @@ func (s *Sim) notice() {
 func (s *Sim) Expel(node string) {
 	s.known[node] = false
 	s.expelled[node] = s.World.Node(node).Boots
-	s.tell(NodeLost{node})
+	s.deliver(NodeLost{node})
 }
 
-// tell gives the manager an event and carries out what it wants.
-func (s *Sim) tell(ev any) {
+// deliver gives the manager an event and carries out what it wants.
+func (s *Sim) deliver(ev any) {
 	for _, a := range s.PowerHA.Step(s.World.Clock(), ev) {
 		switch a := a.(type) {
 		case SetState:
 			s.World.Place(ksys.ResourceGroup, a.Node, a.State)
 			s.trace("group %s on %s", a.State, a.Node)
 		case SetTimer:
-			s.at(s.World.Now+a.At.Sub(s.World.Clock()).Milliseconds(), func() { s.tell(TimerDue{a.ID}) })
+			s.at(s.World.Now+a.At.Sub(s.World.Clock()).Milliseconds(), func() { s.deliver(TimerDue{a.ID}) })
 		case RunScript:
 			s.start(a)
 		}
@@ -173,13 +173,13 @@ func (s *Sim) start(r RunScript) {
 		return // the node is dead and PowerHA has not noticed: no answer comes
 	}
 	p := newProc(s, n, r)
-	s.procs = append(slices.DeleteFunc(s.procs, func(p *proc) bool { return p.over }), p)
+	s.procs = append(slices.DeleteFunc(s.procs, func(p *proc) bool { return p.ended }), p)
 	if r.Limit > 0 {
 		s.at(s.World.Now+r.Limit.Milliseconds(), func() {
-			if !p.over {
+			if !p.ended {
 				p.kill()
 				s.trace("%s %s killed: no answer within %v", n.Name, p.script, r.Limit)
-				s.tell(ScriptDone{ID: r.ID, Code: codeDown})
+				s.deliver(ScriptDone{ID: r.ID, Code: codeDown})
 			}
 		})
 	}
@@ -188,14 +188,14 @@ func (s *Sim) start(r RunScript) {
 
 // resume runs a script up to its next wait, or to its end.
 func (s *Sim) resume(p *proc) {
-	if p.over {
+	if p.ended {
 		return
 	}
 	if wait, more := p.next(); more {
 		s.at(s.World.Now+wait.Milliseconds(), func() { s.resume(p) })
 		return
 	}
-	p.over = true
+	p.ended = true
 	_, line, _ := strings.Cut(strings.TrimSpace(p.out.String()), ": ")
 	c := ScriptCall{p.node.Name, p.script, p.code, p.epoch, s.PowerHA.Epoch}
 	s.Calls = append(s.Calls, fmt.Sprintf("%s %s %d", c.Node, c.Script, c.Code))
@@ -203,7 +203,7 @@ func (s *Sim) resume(p *proc) {
 	if s.Done != nil {
 		s.Done(s, c)
 	}
-	s.tell(ScriptDone{ID: p.id, Code: c.Code})
+	s.deliver(ScriptDone{ID: p.id, Code: c.Code})
 }
 
 // Close ends the scripts that still run.

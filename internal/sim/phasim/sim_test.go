@@ -179,7 +179,7 @@ func (h *history) inject() {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	h.sim.at(w.Now, func() { w.Inject(i); h.sim.notice() })
+	h.sim.at(w.Now, func() { w.Inject(i); h.sim.detectNodeChanges() })
 }
 
 // split cuts one node off. Its half of the domain has no quorum, and PowerHA
@@ -211,7 +211,7 @@ func (h *history) split(loser string, after int64) {
 				w.Inject(Injection{At: w.Now, Node: loser, What: "node reboot", Value: "60"})
 			}
 			w.Inject(Injection{At: w.Now, Node: "*", What: "heal"})
-			s.notice()
+			s.detectNodeChanges()
 		})
 	})
 }
@@ -288,14 +288,14 @@ func (h *history) strike() {
 		return
 	}
 	for _, p := range s.procs {
-		if p.over || p.script != "startksys" {
+		if p.ended || p.script != "startksys" {
 			continue
 		}
 		h.ambush = false
 		n := p.node.Name
 		w.Inject(Injection{At: w.Now, Node: n, What: "vmr stuck-stopping", Value: fmt.Sprint(10 + h.n(30))})
 		if h.n(2) == 0 {
-			s.at(w.Now+int64(10+h.n(20))*1000, func() { s.tell(MoveGroup{}) })
+			s.at(w.Now+int64(10+h.n(20))*1000, func() { s.deliver(MoveGroup{}) })
 		} else {
 			h.split(n, int64(1+h.n(12))*1000)
 		}

@@ -24,9 +24,9 @@ type story struct {
 	w   io.Writer
 	err error
 	sim *Sim
-	// told is how much of the trace was printed.
-	told int
-	vm   virtualMachine
+	// printedLines is how much of the trace was printed.
+	printedLines int
+	vm           virtualMachine
 }
 
 // virtualMachine is the machine that KSYS recovers: the daemon that holds the
@@ -39,13 +39,13 @@ type virtualMachine struct {
 	since int64
 }
 
-// TellStory prints the paper's "VM failure scenario" as a timeline: a managed
+// PrintStory prints the paper's "VM failure scenario" as a timeline: a managed
 // virtual machine crashes, the KSYS node that recovers it crashes too, the
 // group leader and the resource group move, and the restart of the daemon
 // there resumes the work. The scripts decide with the same code as under
 // PowerHA; everything around them is simulated, so the times are virtual and
 // the same at every run.
-func TellStory(w io.Writer) error {
+func PrintStory(w io.Writer) error {
 	world, err := New(Options{Nodes: []string{n1, n2}, Seed: 7001})
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func TellStory(w io.Writer) error {
 	t.vm.state = "running"
 	t.sim.Watch = func(*Sim) { t.work(); t.flush() }
 	defer t.sim.Close()
-	t.tell()
+	t.run()
 	return t.err
 }
 
@@ -83,8 +83,8 @@ func (t *story) until(what string, cond func(w *World) bool) {
 
 // flush prints what happened.
 func (t *story) flush() {
-	for ; t.told < len(t.sim.Trace); t.told++ {
-		t.print("%s\n", t.sim.Trace[t.told])
+	for ; t.printedLines < len(t.sim.Trace); t.printedLines++ {
+		t.print("%s\n", t.sim.Trace[t.printedLines])
 	}
 }
 
@@ -173,7 +173,7 @@ func (t *story) work() {
 	}
 }
 
-func (t *story) tell() {
+func (t *story) run() {
 	s, w := t.sim, t.sim.World
 	t.print("A PowerHA cluster of two KSYS nodes, simulated. Times are virtual; the scripts\n" +
 		"decide with the code that PowerHA would call.\n\nStep 1: the cluster comes up on the group leader\n\n")
@@ -195,7 +195,7 @@ func (t *story) tell() {
 	s.at(storyNodeCrash*1000, func() {
 		t.say("HMC: chsysstate -r lpar -o shutdown --immed --restart -n %s", n1)
 		w.Inject(Injection{At: w.Now, Node: n1, What: "node reboot", Value: fmt.Sprint(storyReboot)})
-		s.notice()
+		s.detectNodeChanges()
 	})
 	for at := storyNodeCrash; at < storyEnd; at += 5 {
 		s.at(int64(at)*1000, func() {}) // the daemon works without events too

@@ -11,10 +11,10 @@ import (
 
 // The story is the same at every run and has the rows of the paper's tables
 // 1 to 3 in their order.
-func TestTellStory(t *testing.T) {
+func TestPrintStory(t *testing.T) {
 	t.Parallel()
 	var b strings.Builder
-	if err := TellStory(&b); err != nil {
+	if err := PrintStory(&b); err != nil {
 		t.Fatalf("%v\n%s", err, b.String())
 	}
 	goldentest.Compare(t, "testdata/story.golden", b.String())

@@ -342,13 +342,13 @@ func (w *World) nextDue() int64 {
 func (w *World) AdvanceTo(t int64) {
 	for due := w.nextDue(); due != never && due <= t; due = w.nextDue() {
 		w.Now = max(w.Now, due)
-		w.happen()
+		w.applyDue()
 	}
 	w.Now = max(w.Now, t)
 }
 
-// happen does what is due now.
-func (w *World) happen() {
+// applyDue does what is due now.
+func (w *World) applyDue() {
 	var run []Injection
 	w.Due = slices.DeleteFunc(w.Due, func(i Injection) bool {
 		if i.At <= w.Now {
@@ -372,7 +372,7 @@ func (w *World) happen() {
 		for _, s := range n.Subsys {
 			if s.At > 0 && s.At <= w.Now {
 				s.At = 0
-				w.become(s, s.Next)
+				w.setState(s, s.Next)
 			}
 		}
 	}
@@ -384,8 +384,8 @@ func (w *World) happen() {
 	}
 }
 
-// become gives a subsystem a new state.
-func (w *World) become(s *Subsystem, state string) {
+// setState gives a subsystem a new state.
+func (w *World) setState(s *Subsystem, state string) {
 	switch state {
 	case stateActive:
 		if s.FailStarts > 0 {

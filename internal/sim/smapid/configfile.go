@@ -94,7 +94,7 @@ func (r *reader) globals(s *Setup, wait **bool) []field {
 				{"ca_out", file(&s.CAFile)},
 			})
 			if (s.Certificate.CertFile == "") != (s.Certificate.KeyFile == "") {
-				r.bad(n, path, "cert and key go together")
+				r.addError(n, path, "cert and key go together")
 			}
 		}},
 		{"hooks", r.keys([]field{
@@ -131,7 +131,7 @@ func parseRate(s string) (float64, error) {
 // command reads a hook: text, or a list of a program and its arguments.
 func (r *reader) command(to *Command) setter {
 	return func(n ast.Node, path string) {
-		if _, ok := r.plain(n, path).(*ast.SequenceNode); ok {
+		if _, ok := r.resolve(n, path).(*ast.SequenceNode); ok {
 			r.strings(&to.Args)(n, path)
 			return
 		}
@@ -293,7 +293,7 @@ func (s *system) user(r *reader) setter {
 			{"expired", r.boolean(&u.Expired)},
 		})
 		if u.Name == "" {
-			r.bad(n, path, "a user has a name")
+			r.addError(n, path, "a user has a name")
 		}
 		u.Password = smapi.Secret(password)
 		s.Users = append(s.Users, u)
@@ -324,7 +324,7 @@ func (s *system) guest(r *reader) setter {
 			{"on_logon", r.command(&hooks.OnLogon)},
 		})
 		if g.Name == "" {
-			r.bad(n, path, "a guest has a name")
+			r.addError(n, path, "a guest has a name")
 		}
 		g.Undefined = !defined
 		s.Guests = append(s.Guests, g)
@@ -349,7 +349,7 @@ func (s *system) member(r *reader) setter {
 				{"state", value(r, &m.State, zvmsim.ParseMemberState)},
 			}, m.auth.fields(r)...))
 			if m.Name == "" {
-				r.bad(n, path, "a member has a name")
+				r.addError(n, path, "a member has a name")
 			}
 		}
 		s.members = append(s.members, m)
@@ -369,7 +369,7 @@ func (r *reader) endpoint(to *[]Endpoint) setter {
 				{"tls", value(r, &e.TLS, ParseTLSFault)},
 			})
 			if e.Text == "" {
-				r.bad(n, path,
+				r.addError(n, path,
 					"an endpoint has at: tcp:HOST:PORT, tls:HOST:PORT, unix:PATH, vsock:PORT or iucv:PROGRAM")
 			}
 		}
@@ -390,7 +390,7 @@ func (s *system) finish(r *reader, n ast.Node, path string) {
 			m.auth.nameList = s.auth.nameList
 		}
 		if m.auth.missing && m.auth.given {
-			r.bad(n, path, "member %s has an AUTHLIST and no_authlist", m.Name)
+			r.addError(n, path, "member %s has an AUTHLIST and no_authlist", m.Name)
 		}
 		m.NameList = m.auth.nameList
 		if !m.auth.missing {
@@ -403,7 +403,7 @@ func (s *system) finish(r *reader, n ast.Node, path string) {
 		s.Members = append(s.Members, m.Member)
 		for _, e := range m.listen {
 			if e.Member != "" && !strings.EqualFold(e.Member, m.Name) {
-				r.bad(n, path, "member %s listens for member %s", m.Name, e.Member)
+				r.addError(n, path, "member %s listens for member %s", m.Name, e.Member)
 			}
 			e.Member = m.Name
 			s.setup.Endpoints = append(s.setup.Endpoints, e)

@@ -57,7 +57,7 @@ func (r *reader) parse(text []byte) ast.Node {
 	}
 	switch {
 	case len(file.Docs) > 1:
-		r.bad(file.Docs[1].Body, "", "there is a second document; only one is read")
+		r.addError(file.Docs[1].Body, "", "there is a second document; only one is read")
 		return nil
 	case len(file.Docs) == 0:
 		return nil
@@ -65,8 +65,8 @@ func (r *reader) parse(text []byte) ast.Node {
 	return file.Docs[0].Body
 }
 
-// bad notes a fault at n.
-func (r *reader) bad(n ast.Node, path, format string, args ...any) {
+// addError notes a fault at n.
+func (r *reader) addError(n ast.Node, path, format string, args ...any) {
 	line := 0
 	if n != nil {
 		if t := n.GetToken(); t != nil && t.Position != nil {
@@ -80,8 +80,8 @@ func (r *reader) bad(n ast.Node, path, format string, args ...any) {
 		fmt.Errorf("%s:%d: %w: %s%s", r.name, line, ErrConfigFile, path, fmt.Sprintf(format, args...)))
 }
 
-// plain follows anchors, aliases and tags to the value itself; nil is null.
-func (r *reader) plain(n ast.Node, path string) ast.Node {
+// resolve follows anchors, aliases and tags to the value itself; nil is null.
+func (r *reader) resolve(n ast.Node, path string) ast.Node {
 	// An alias may stand for another one; a chain longer than this is a loop.
 	for range 10 {
 		switch v := n.(type) {
@@ -96,7 +96,7 @@ func (r *reader) plain(n ast.Node, path string) ast.Node {
 		case *ast.AliasNode:
 			target, ok := r.anchors[v.Value.String()]
 			if !ok {
-				r.bad(n, path, "nothing above is called &%s", v.Value.String())
+				r.addError(n, path, "nothing above is called &%s", v.Value.String())
 				return nil
 			}
 			n = target
@@ -108,19 +108,19 @@ func (r *reader) plain(n ast.Node, path string) ast.Node {
 			return n
 		}
 	}
-	r.bad(n, path, "it stands for itself")
+	r.addError(n, path, "it stands for itself")
 	return nil
 }
 
 // mapping reads the keys of n.
 func (r *reader) mapping(n ast.Node, path string, fields []field) {
-	v := r.plain(n, path)
+	v := r.resolve(n, path)
 	if v == nil {
 		return
 	}
 	pairs, ok := pairsOf(v)
 	if !ok {
-		r.bad(n, path, "it is %s, not keys with values", kind(v))
+		r.addError(n, path, "it is %s, not keys with values", kind(v))
 		return
 	}
 	known := make([]string, len(fields))
@@ -132,7 +132,7 @@ func (r *reader) mapping(n ast.Node, path string, fields []field) {
 		if i := slices.Index(known, key); i >= 0 {
 			fields[i].set(p.Value, strings.TrimPrefix(path+"."+key, "."))
 		} else {
-			r.bad(p.Key, path, "unknown key %q; known are %s", key, strings.Join(known, ", "))
+			r.addError(p.Key, path, "unknown key %q; known are %s", key, strings.Join(known, ", "))
 		}
 	}
 }
@@ -155,14 +155,14 @@ func pairsOf(n ast.Node) (pairs []*ast.MappingValueNode, ok bool) {
 
 // isMapping reports whether n has keys.
 func (r *reader) isMapping(n ast.Node, path string) bool {
-	_, ok := pairsOf(r.plain(n, path))
+	_, ok := pairsOf(r.resolve(n, path))
 	return ok
 }
 
 // list reads every item with each; a single value is a list of one.
 func (r *reader) list(each setter) setter {
 	return func(n ast.Node, path string) {
-		switch v := r.plain(n, path).(type) {
+		switch v := r.resolve(n, path).(type) {
 		case nil:
 		case *ast.SequenceNode:
 			for i, item := range v.Values {
@@ -215,12 +215,12 @@ func textNode(text string) ast.Node {
 // scalar passes the text of a single value to take, and notes its error.
 func (r *reader) scalar(take func(text string) error) setter {
 	return func(n ast.Node, path string) {
-		switch v := r.plain(n, path); v.(type) {
+		switch v := r.resolve(n, path); v.(type) {
 		case nil, *ast.MappingNode, *ast.MappingValueNode, *ast.SequenceNode:
-			r.bad(n, path, "it is %s, not a single value", kind(v))
+			r.addError(n, path, "it is %s, not a single value", kind(v))
 		default:
 			if err := take(scalarText(v)); err != nil {
-				r.bad(n, path, "%v", err)
+				r.addError(n, path, "%v", err)
 			}
 		}
 	}

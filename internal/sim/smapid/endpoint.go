@@ -190,8 +190,8 @@ func (e *endpoint) faultNow() (TLSFault, <-chan struct{}) {
 	return e.fault, e.changed
 }
 
-// isOpen notes whether connections are taken.
-func (e *endpoint) isOpen(open bool, fault TLSFault) {
+// setOpen notes whether connections are taken.
+func (e *endpoint) setOpen(open bool, fault TLSFault) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.open != open || e.openFault != fault {
@@ -243,7 +243,7 @@ func (e *endpoint) serve(ctx context.Context) {
 				l.Close()
 				l = nil
 			}
-			e.isOpen(false, TLSGood)
+			e.setOpen(false, TLSGood)
 			select {
 			case <-changed:
 			case <-ctx.Done():
@@ -278,7 +278,7 @@ func (e *endpoint) accept(ctx context.Context, l net.Listener, opened TLSFault, 
 	if fault != opened {
 		return
 	}
-	e.isOpen(true, fault)
+	e.setOpen(true, fault)
 	var closing atomic.Bool
 	endWatch := background(ctx, func(ctx context.Context) {
 		e.watch(ctx, l, tlsChanged)

@@ -123,9 +123,9 @@ func (h *hooks) run(ctx context.Context, hook zvmsim.Hook) error {
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s: %w", what, ctx.Err())
 	case res.TimedOut:
-		return fmt.Errorf("%s: not done after %v%s", what, limit, said(out.String()))
+		return fmt.Errorf("%s: not done after %v%s", what, limit, outputSuffix(out.String()))
 	case !res.OK():
-		return fmt.Errorf("%s: exit status %d%s", what, res.ExitCode, said(out.String()))
+		return fmt.Errorf("%s: exit status %d%s", what, res.ExitCode, outputSuffix(out.String()))
 	}
 	return nil
 }
@@ -134,8 +134,8 @@ func (h *hooks) run(ctx context.Context, hook zvmsim.Hook) error {
 // bytes: our choice.
 const maxHookOutput = 1 << 10
 
-// said is a hook's output on one line and after a colon.
-func said(out string) string {
+// outputSuffix is a hook's output on one line and after a colon.
+func outputSuffix(out string) string {
 	if text := strings.Join(strings.Fields(out), " "); text != "" {
 		return ": " + text
 	}

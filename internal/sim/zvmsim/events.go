@@ -132,7 +132,7 @@ type Wire struct {
 	Pause   time.Duration
 	// Length and Array change lengths; ArrayAt is the offset of the array's
 	// length in Response.Data, or -1 if there is none.
-	Length, Array Lie
+	Length, Array LengthChange
 	ArrayAt       int
 	// Garbage is sent instead of the response if it is not nil.
 	Garbage []byte

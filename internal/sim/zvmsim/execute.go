@@ -127,7 +127,7 @@ func (c *Core) eventSubscribe(j *job, pretend bool) answer {
 		key, _, _ := smapi.CutString(j.req.Params)
 		j.conn.matchKey, j.conn.requester = upper(key), j.requester
 	}
-	return answer{stay: !pretend}
+	return answer{keepOpen: !pretend}
 }
 
 // eventUnsubscribe is Event_Unsubscribe.

@@ -97,10 +97,10 @@ type Effect struct {
 	OneByte, OneWrite bool
 
 	// Length changes the output length of the response.
-	Length Lie
+	Length LengthChange
 	// Array changes the length of the array in the output: the last one if
 	// the function has several. Output without an array is not changed.
-	Array Lie
+	Array LengthChange
 	// WrongID gives the response another request id.
 	WrongID bool
 	// Garbage replaces the response by as many random bytes.
@@ -116,29 +116,29 @@ type Effect struct {
 	AsyncTime time.Duration
 }
 
-// Lie is a change of a length.
-type Lie struct {
-	Kind LieKind
+// LengthChange is a change of a length.
+type LengthChange struct {
+	Kind LengthChangeKind
 	// Value is added (LieAdd) or put in its place (LieSet).
 	Value int64
 }
 
-// LieKind says how a Lie changes a length.
-type LieKind int
+// LengthChangeKind says how a Lie changes a length.
+type LengthChangeKind int
 
 // The kinds of a Lie.
 const (
-	LieNone LieKind = iota
-	LieAdd
-	LieSet
+	LengthUnchanged LengthChangeKind = iota
+	LengthAdd
+	LengthSet
 )
 
 // apply returns the changed length, modulo 2^32.
-func (l Lie) apply(n uint32) uint32 {
+func (l LengthChange) apply(n uint32) uint32 {
 	switch l.Kind {
-	case LieAdd:
+	case LengthAdd:
 		return n + uint32(l.Value)
-	case LieSet:
+	case LengthSet:
 		return uint32(l.Value)
 	}
 	return n
@@ -230,7 +230,7 @@ type faultParams struct {
 	given  []string
 	at     int
 	delay  time.Duration
-	value  Lie
+	value  LengthChange
 	rc, rs int
 }
 
@@ -257,13 +257,13 @@ func ParseFault(text string) (Fault, error) {
 		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
 		switch {
 		case !ok || value == "":
-			p.bad("%q is not key=value", part)
+			p.addError("%q is not key=value", part)
 		case slices.Contains(p.given, key):
-			p.bad("%s is given twice", key)
+			p.addError("%s is given twice", key)
 		default:
 			p.given = append(p.given, key)
 			if err := p.set(key, value); err != nil {
-				p.bad("%s=%s: %v", key, value, err)
+				p.addError("%s=%s: %v", key, value, err)
 			}
 		}
 	}
@@ -282,7 +282,7 @@ type faultParser struct {
 	errs        []error
 }
 
-func (p *faultParser) bad(format string, args ...any) {
+func (p *faultParser) addError(format string, args ...any) {
 	p.errs = append(p.errs, fmt.Errorf("%w %q: %s", ErrFault, p.f.Text, fmt.Sprintf(format, args...)))
 }
 
@@ -326,13 +326,14 @@ func (p *faultParser) setParam(key, value string) (err error) {
 			err = errors.New("it must not be negative")
 		}
 	case "value":
-		p.value, err = parseLie(value)
+		p.value, err = parseLengthChange(value)
 	case "rc":
 		p.rc, err = parseCode(value)
 	case "rs":
 		p.rs, err = parseCode(value)
 	default:
-		p.bad("unknown key %q; known are function, target, member, user, skip, count, probability, do, execute, at, "+
+		p.addError("unknown key %q; known are function, target, member, user, skip, count, probability, do, "+
+			"execute, at, "+
 			"delay, value, rc and rs", key)
 	}
 	return err
@@ -340,18 +341,18 @@ func (p *faultParser) setParam(key, value string) (err error) {
 
 func (p *faultParser) applyDo() {
 	if p.do == "" {
-		p.bad("do= is missing; it is one or several, joined by +, of %s", verbNames())
+		p.addError("do= is missing; it is one or several, joined by +, of %s", verbNames())
 		return
 	}
 	for _, word := range strings.Split(p.do, "+") {
 		i := slices.IndexFunc(verbs, func(v Verb) bool { return v.Name == word })
 		if i < 0 {
-			p.bad("unknown do=%s; known are %s", word, verbNames())
+			p.addError("unknown do=%s; known are %s", word, verbNames())
 			continue
 		}
 		for _, n := range verbs[i].needs {
 			if !slices.Contains(p.given, n) {
-				p.bad("do=%s needs %s=", word, n)
+				p.addError("do=%s needs %s=", word, n)
 			}
 		}
 		verbs[i].set(&p.f.Effect, &p.faultParams)
@@ -378,23 +379,23 @@ func (p *faultParser) applyExecute() {
 		p.f.Execute, p.f.Late = ExecuteLate, p.delayOr(DefaultLate)
 		p.used = append(p.used, "delay")
 	default:
-		p.bad("execute=%s is not yes, no or late", p.execute)
+		p.addError("execute=%s is not yes, no or late", p.execute)
 	}
 }
 
 // check finds parts that do not go together.
 func (p *faultParser) check() {
 	if p.f.Refuse && (p.f.Function != "" || p.f.Target != "" || p.f.User != "") {
-		p.bad("do=refuse happens before a request is read: it can be limited to a member alone")
+		p.addError("do=refuse happens before a request is read: it can be limited to a member alone")
 	}
 	for _, k := range p.given {
 		if p.do != "" && !slices.Contains(p.used, k) &&
 			slices.Contains([]string{"at", "delay", "value", "rc", "rs"}, k) {
-			p.bad("%s= has no meaning for do=%s", k, p.do)
+			p.addError("%s= has no meaning for do=%s", k, p.do)
 		}
 	}
 	if len(p.errs) == 0 && p.f.Effect == (Effect{}) {
-		p.bad("it does nothing")
+		p.addError("it does nothing")
 	}
 }
 
@@ -424,20 +425,20 @@ func parseCode(s string) (int, error) {
 	return int(n), nil
 }
 
-// parseLie reads "+N" and "-N" as changes, "=-N" and "N" as a value.
-func parseLie(s string) (Lie, error) {
-	kind := LieSet
+// parseLengthChange reads "+N" and "-N" as changes, "=-N" and "N" as a value.
+func parseLengthChange(s string) (LengthChange, error) {
+	kind := LengthSet
 	switch {
 	case strings.HasPrefix(s, "="):
 		s = s[1:]
 	case s[0] == '+' || s[0] == '-':
-		kind = LieAdd
+		kind = LengthAdd
 	}
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil || n < -1<<31 || n > 1<<32-1 {
-		return Lie{}, errors.New("not N, +N, -N or =N (to set a negative one) within 32 bits")
+		return LengthChange{}, errors.New("not N, +N, -N or =N (to set a negative one) within 32 bits")
 	}
-	return Lie{Kind: kind, Value: n}, nil
+	return LengthChange{Kind: kind, Value: n}, nil
 }
 
 // ruleState is a rule with what it has seen.

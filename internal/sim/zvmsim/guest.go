@@ -64,13 +64,13 @@ func (c *Core) setState(g *guest, to State) {
 func (c *Core) guestDue(g *guest) {
 	switch g.state {
 	case Starting:
-		c.cameOn(g)
+		c.completeLogon(g)
 	case Stopping:
 		if g.def.LogoffHook {
 			g.ticket = c.hook(g, Off)
 		}
 		if !g.def.LogoffHook || g.sys.Switches.IgnoreHooks {
-			c.loggedOff(g)
+			c.completeLogoff(g)
 		}
 	}
 }
@@ -82,9 +82,9 @@ func (c *Core) hook(g *guest, event State) uint64 {
 	return c.ticket
 }
 
-// moved completes a relocation. The members tell of it with an event each, and
+// completeRelocation completes a relocation. The members tell of it with an event each, and
 // none of them is a logon or logoff.
-func (c *Core) moved(g *guest) {
+func (c *Core) completeRelocation(g *guest) {
 	from, to := g.member, g.moveTo
 	if to.state != MemberUp {
 		g.moveTo = nil
@@ -96,8 +96,8 @@ func (c *Core) moved(g *guest) {
 	c.operatorLine(from, "USER %s HAS BEEN RELOCATED FROM %s TO %s", g.name, from.name, to.name)
 }
 
-// cameOn completes a logon.
-func (c *Core) cameOn(g *guest) {
+// completeLogon completes a logon.
+func (c *Core) completeLogon(g *guest) {
 	g.since = c.now
 	c.setState(g, On)
 	c.operatorLine(g.member, "AUTO LOGON *** %s USERS = %d BY %s", g.name, c.users(g.member), g.by)
@@ -107,9 +107,9 @@ func (c *Core) cameOn(g *guest) {
 	}
 }
 
-// loggedOff completes a logoff that was asked for, and goes on with the second
+// completeLogoff completes a logoff that was asked for, and goes on with the second
 // half of a recycle.
-func (c *Core) loggedOff(g *guest) {
+func (c *Core) completeLogoff(g *guest) {
 	again := g.recycle
 	g.recycle = nil
 	g.gen++
@@ -128,8 +128,8 @@ func (c *Core) loggedOff(g *guest) {
 	}
 }
 
-// wentOff ends a guest by itself or with its member.
-func (c *Core) wentOff(g *guest, cause string) {
+// endGuest ends a guest by itself or with its member.
+func (c *Core) endGuest(g *guest, cause string) {
 	wasOn := g.running()
 	g.cause = cause
 	g.gen++
@@ -162,7 +162,7 @@ func (c *Core) hookDone(ev HookDone) {
 			}
 			g.ticket = 0
 			if ev.Err == nil {
-				c.loggedOff(g)
+				c.completeLogoff(g)
 				return
 			}
 			g.hookFailed = true
@@ -316,7 +316,7 @@ func (c *Core) die(g *guest, _ *member) error {
 	if g.state == Off {
 		return g.stateError(On)
 	}
-	c.wentOff(g, g.name)
+	c.endGuest(g, g.name)
 	return nil
 }
 

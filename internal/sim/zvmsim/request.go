@@ -35,8 +35,8 @@ type answer struct {
 	// arrayAt is the offset in data of an array's length, plus one; 0 means
 	// that there is none.
 	arrayAt int
-	// stay keeps the connection open without a response: a subscription.
-	stay bool
+	// keepOpen keeps the connection open without a response: a subscription.
+	keepOpen bool
 	// idOnly ends the reply with the request id.
 	idOnly bool
 }
@@ -140,8 +140,8 @@ func (c *Core) work(j *job) answer {
 			return a
 		}
 		c.ops = append(c.ops, operation{id: j.id})
-		if len(c.ops) > keptResponses {
-			c.ops = slices.Delete(c.ops, 0, len(c.ops)-keptResponses)
+		if len(c.ops) > maxSavedResponses {
+			c.ops = slices.Delete(c.ops, 0, len(c.ops)-maxSavedResponses)
 		}
 		c.schedule(e.AsyncTime, timer{kind: timerLate, job: j})
 		return answer{ret: 592, data: smapi.AppendInt4(nil, j.id)}
@@ -159,8 +159,8 @@ func (c *Core) work(j *job) answer {
 	return a
 }
 
-// late does the work of a job whose answer has gone out already.
-func (c *Core) late(j *job) {
+// executeLate does the work of a job whose answer has gone out already.
+func (c *Core) executeLate(j *job) {
 	if m := j.conn.member; m.state.gone() {
 		return
 	}
@@ -184,12 +184,12 @@ func (c *Core) finish(j *job) {
 	case j.answer.idOnly:
 		c.auditEnd(j, true)
 		c.closeConn(j.conn.id, EndClose)
-	case j.answer.stay && c.conns[j.conn.id] != nil:
+	case j.answer.keepOpen && c.conns[j.conn.id] != nil:
 		c.auditEnd(j, true)
 		j.conn.subscribed = true
 		c.subscribers = append(c.subscribers, j.conn)
 	default:
-		c.keep(j)
+		c.saveResponse(j)
 		c.auditEnd(j, c.conns[j.conn.id] != nil)
 		c.send(j, e.OneWrite, true)
 		if e.Cut == CutInside {
@@ -209,9 +209,9 @@ func (c *Core) finish(j *job) {
 	}
 }
 
-// keep remembers the response for Response_Recovery.
-func (c *Core) keep(j *job) {
-	if len(c.saved) >= keptResponses {
+// saveResponse remembers the response for Response_Recovery.
+func (c *Core) saveResponse(j *job) {
+	if len(c.saved) >= maxSavedResponses {
 		c.saved = slices.Delete(c.saved, 0, 1)
 	}
 	c.saved = append(c.saved, j.response())

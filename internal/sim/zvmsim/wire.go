@@ -22,7 +22,7 @@ func (s *Send) Bytes() []byte {
 		b = append(b, w.Garbage...)
 	} else {
 		b = smapi.AppendResponse(b, s.Response)
-		w.bend(b[start:])
+		w.corrupt(b[start:])
 	}
 	if w.Cut && w.CutAt < len(b)-start {
 		b = b[:start+w.CutAt]
@@ -34,10 +34,10 @@ func (s *Send) Bytes() []byte {
 // request id, return and reason code.
 const responseHead = 16
 
-// bend changes the lengths in a response.
-func (w *Wire) bend(resp []byte) {
-	change := func(at int, l Lie) {
-		if l.Kind != LieNone && at+4 <= len(resp) {
+// corrupt changes the lengths in a response.
+func (w *Wire) corrupt(resp []byte) {
+	change := func(at int, l LengthChange) {
+		if l.Kind != LengthUnchanged && at+4 <= len(resp) {
 			binary.BigEndian.PutUint32(resp[at:], l.apply(binary.BigEndian.Uint32(resp[at:])))
 		}
 	}

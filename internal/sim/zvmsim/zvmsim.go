@@ -231,9 +231,9 @@ type operation struct {
 	done, failed bool
 }
 
-// keptResponses is how many responses Response_Recovery can find, and how many
+// maxSavedResponses is how many responses Response_Recovery can find, and how many
 // asynchronous operations are remembered: our choice.
-const keptResponses = 64
+const maxSavedResponses = 64
 
 // firstRequestID is the id of the first request: any number will do, and one
 // that is neither small nor round shows in a dump.
@@ -393,14 +393,14 @@ func (c *Core) runTimers(now time.Time) {
 			}
 		case timerMove:
 			if t.gen == t.guest.gen && t.guest.moveTo != nil {
-				c.moved(t.guest)
+				c.completeRelocation(t.guest)
 			}
 		case timerAccept:
 			c.accept(t.job)
 		case timerFinish:
 			c.finish(t.job)
 		case timerLate:
-			c.late(t.job)
+			c.executeLate(t.job)
 		}
 	}
 }
@@ -551,7 +551,7 @@ func (c *Core) setMember(m *member, state MemberState) {
 		for _, g := range m.sys.guests {
 			if g.member == m && g.state != Off {
 				g.recycle = nil
-				c.wentOff(g, m.name+" "+state.String())
+				c.endGuest(g, m.name+" "+state.String())
 			}
 		}
 	}

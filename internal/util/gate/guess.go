@@ -44,8 +44,8 @@ type Attempt struct {
 // Guesses limits wrong passwords. The zero value is ready, and safe for concurrent use.
 type Guesses struct {
 	mu sync.Mutex
-	// began is the time of the first guess. Times count from it, so setting the clock changes nothing.
-	began                                       time.Time
+	// firstGuessAt is the time of the first guess. Times count from it, so setting the clock changes nothing.
+	firstGuessAt                                time.Time
 	networks, accounts, clients, groups, relays ledger
 }
 
@@ -56,9 +56,9 @@ type ledger []time.Duration
 
 // charge is what a guess costs in one ledger.
 type charge struct {
-	paid     *time.Duration
-	burst    time.Duration
-	interval time.Duration
+	paidUntil *time.Duration
+	burst     time.Duration
+	interval  time.Duration
 }
 
 func (l *ledger) charge(name string, burst int, interval time.Duration) charge {
@@ -83,7 +83,7 @@ type Guess struct {
 func (g *Guesses) Begin(a Attempt, now time.Time) *Guess {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	account := fold(a.Account)
+	account := canonicalAccount(a.Account)
 	if a.Client != "" {
 		if guess := g.pay(now, g.clients.charge(a.Client, ClientBurst, AccountInterval),
 			g.groups.charge(account+" "+a.Group, AccountBurst, AccountInterval)); guess != nil {
@@ -104,17 +104,17 @@ func (g *Guesses) Relay(user, server string, now time.Time) *Guess {
 
 // pay takes all charges or none.
 func (g *Guesses) pay(now time.Time, charges ...charge) *Guess {
-	if g.began.IsZero() {
-		g.began = now
+	if g.firstGuessAt.IsZero() {
+		g.firstGuessAt = now
 	}
-	at := max(0, now.Sub(g.began))
+	at := max(0, now.Sub(g.firstGuessAt))
 	for _, c := range charges {
-		if *c.paid-at+c.interval > c.burst {
+		if *c.paidUntil-at+c.interval > c.burst {
 			return nil
 		}
 	}
 	for _, c := range charges {
-		*c.paid = max(*c.paid, at) + c.interval
+		*c.paidUntil = max(*c.paidUntil, at) + c.interval
 	}
 	return &Guess{of: g, charges: charges}
 }
@@ -125,15 +125,15 @@ func (g *Guess) Refund() {
 	g.of.mu.Lock()
 	defer g.of.mu.Unlock()
 	for _, c := range g.charges {
-		*c.paid -= c.interval
+		*c.paidUntil -= c.interval
 	}
 	g.charges = nil
 }
 
-// fold gives one name to all spellings that PAM, SSSD, winbind or LDAP may take for one
+// canonicalAccount gives one name to all spellings that PAM, SSSD, winbind or LDAP may take for one
 // account: in any case, with spaces, with a domain, or cut off by a zero byte. LDAP also
 // maps other letters to those of ASCII (RFC 4518), so all names with such letters are one.
-func fold(name string) string {
+func canonicalAccount(name string) string {
 	name, _, _ = strings.Cut(name, "\x00")
 	if strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }) {
 		return ""

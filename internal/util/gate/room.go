@@ -66,16 +66,16 @@ type Room struct {
 type line struct {
 	conns  []*Conn
 	crowds map[string]*int
-	// short replaces the number of places until the line is empty. It is 0 if descriptors suffice.
-	short int
+	// reducedLimit replaces the number of places until the line is empty. It is 0 if descriptors suffice.
+	reducedLimit int
 }
 
 // Conn is a connection that has a place in a Room until it is closed.
 type Conn struct {
 	net.Conn
-	room *Room
-	life context.Context
-	end  context.CancelFunc
+	room   *Room
+	ctx    context.Context
+	cancel context.CancelFunc
 
 	// Room.mu guards the rest.
 	stage stage
@@ -108,7 +108,7 @@ func (r *Room) Admit(raw net.Conn) *Conn {
 		return c
 	}
 	c, remote := &Conn{Conn: raw, room: r}, raw.RemoteAddr().String()
-	c.life, c.end = context.WithCancel(context.Background())
+	c.ctx, c.cancel = context.WithCancel(context.Background())
 	crowd := network(Address(remote))
 	if r.Shared != nil && r.Shared(Address(remote)) {
 		crowd = remote
@@ -147,7 +147,7 @@ func (r *Room) trim(s stage) (out []*Conn) {
 	l, p := &r.lines[s], r.Places
 	places := [stages]int{cmp.Or(p.Silent, 2048), cmp.Or(p.Talking, 512), cmp.Or(p.Heavy, 32),
 		cmp.Or(p.Known, 1024)}[s]
-	for len(l.conns) > min(places, cmp.Or(l.short, places)) {
+	for len(l.conns) > min(places, cmp.Or(l.reducedLimit, places)) {
 		among := l.conns
 		if s != known {
 			// The younger half stays. A flood that takes a new address for each connection
@@ -169,7 +169,7 @@ func (r *Room) remove(c *Conn) {
 	i := slices.Index(l.conns, c)
 	l.conns = slices.Delete(l.conns, i, i+1)
 	if len(l.conns) == 0 {
-		l.short = 0
+		l.reducedLimit = 0
 	}
 	*c.size--
 	if *c.size == 0 {
@@ -217,7 +217,7 @@ func (r *Room) shrink() []*Conn {
 		}
 	}
 	l := &r.lines[longest]
-	l.short = max(fewestPlaces, len(l.conns)/2)
+	l.reducedLimit = max(fewestPlaces, len(l.conns)/2)
 	return r.trim(longest)
 }
 
@@ -281,13 +281,13 @@ func (c *Conn) Write(p []byte) (int, error) {
 }
 
 // Context returns a context that ends when the connection is closed on this side.
-func (c *Conn) Context() context.Context { return c.life }
+func (c *Conn) Context() context.Context { return c.ctx }
 
 // Close closes the connection and frees its place.
 func (c *Conn) Close() error {
 	c.room.mu.Lock()
 	c.room.remove(c)
 	c.room.mu.Unlock()
-	c.end()
+	c.cancel()
 	return c.Conn.Close()
 }

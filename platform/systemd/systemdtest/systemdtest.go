@@ -125,7 +125,7 @@ func Start(t testing.TB, o Options) *Machine {
 	m := &Machine{t: t}
 	t.Cleanup(func() {
 		if t.Failed() {
-			m.tell(log.Name())
+			m.logFailure(log.Name())
 		}
 		in.Close()
 		cmd.Wait()
@@ -190,8 +190,8 @@ func (m *Machine) Path(name string) string {
 // Bus is the address of the machine's system bus, for DBUS_SYSTEM_BUS_ADDRESS.
 func (m *Machine) Bus() string { return "unix:path=" + m.Path("/run/dbus/system_bus_socket") }
 
-// tell prints what is known of a failure.
-func (m *Machine) tell(log string) {
+// logFailure prints what is known of a failure.
+func (m *Machine) logFailure(log string) {
 	if m.PID > 0 {
 		out, _ := m.Command("journalctl", "-b", "--no-pager", "-n", "60").CombinedOutput()
 		m.t.Logf("journal:\n%s", out)

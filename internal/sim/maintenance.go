@@ -7,18 +7,18 @@ import (
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 )
 
-// upkeep is the story of a healthy cluster that people work on. Nobody is fenced for
+// maintenance is the story of a healthy cluster that people work on. Nobody is fenced for
 // that, and every fenced knows what they have decided last.
-func (s *story) upkeep() {
+func (s *story) maintenance() {
 	w := s.w
-	w.calm = true
+	w.faultsOver = true
 	var until time.Time
 	settle := func() {
-		s.pass(20 * time.Second)
-		s.becomes("well again", 5*time.Minute, s.fencing)
+		s.advance(20 * time.Second)
+		s.await("well again", 5*time.Minute, s.fencingProblem)
 	}
 	settle()
-	for step := 0; step < s.Steps && !s.broken(); step++ {
+	for step := 0; step < s.Steps && !s.violated(); step++ {
 		w.faults++
 		switch h := w.anyHost(); w.rng.IntN(4) {
 		case 0:
@@ -33,7 +33,7 @@ func (s *story) upkeep() {
 			s.interruptRestart(h)
 		}
 		settle()
-		if w.fences.began != 0 {
+		if w.fences.lastAttemptAt != 0 {
 			w.violation("fencing who is healthy", "a node was fenced, although none has failed")
 		}
 		for _, h := range w.hosts {
@@ -52,13 +52,13 @@ func (s *story) decide(h *host, until time.Time) {
 	misses := absent != h && w.chance(50)
 	if misses {
 		w.note("fenced of %s is stopped", absent.name)
-		w.fences.left[absent.fenced.Self()] = true
+		w.fences.toldToLeave[absent.fenced.Self()] = true
 		absent.fenced.Terminate()
-		s.pass(500 * time.Millisecond) // the next one starts after a second or more
+		s.advance(500 * time.Millisecond) // the next one starts after a second or more
 	}
 	w.note("somebody on %s disarms until %v", h.name, until)
 	h.fenced.Step(fencing.Disarm{Until: until})
-	s.pass(200 * time.Millisecond)
+	s.advance(200 * time.Millisecond)
 	if misses {
 		s.powerCycle(absent)
 	}
@@ -71,10 +71,10 @@ func (s *story) powerCycle(first *host) {
 	for _, h := range w.hosts {
 		w.fences.hv.Do(zvmsim.Die{Guest: h.guest})
 	}
-	s.pass(time.Minute)
+	s.advance(time.Minute)
 	if first != nil {
 		s.start(first)
-		s.pass(10 * time.Second)
+		s.advance(10 * time.Second)
 	}
 	for _, h := range w.hosts {
 		s.start(h)
@@ -89,13 +89,13 @@ func (s *story) interruptRestart(h *host) {
 	w.note("fenced of %s is restarted", h.name)
 	h.fenced.restarting = true
 	h.fenced.Terminate()
-	s.pass(w.between(10*time.Millisecond, 900*time.Millisecond))
+	s.advance(w.between(10*time.Millisecond, 900*time.Millisecond))
 	h.startFenced()
-	s.pass(w.upTo(5 * time.Millisecond))
+	s.advance(w.upTo(5 * time.Millisecond))
 	w.note("fenced of %s is stopped", h.name)
-	w.fences.left[h.fenced.Self()] = true
+	w.fences.toldToLeave[h.fenced.Self()] = true
 	h.stoppedUntil = w.sim.Now() + 15*time.Second // longer than the others wait
 	h.fenced.Terminate()
-	s.pass(15 * time.Second)
+	s.advance(15 * time.Second)
 	h.startFenced()
 }

@@ -10,10 +10,10 @@ import (
 // has no descriptors, processes or memory left, or when it lost messages.
 var shortages = [...]error{syscall.EMFILE, syscall.ENFILE, syscall.EAGAIN, syscall.ENOMEM, syscall.ENOBUFS}
 
-// silence is an error that Silent has marked.
-type silence struct{ error }
+// noAnswerError is an error that Silent has marked.
+type noAnswerError struct{ error }
 
-func (s silence) Unwrap() error { return s.error }
+func (s noAnswerError) Unwrap() error { return s.error }
 
 // Silent marks an error that comes from a program that would know the answer
 // and did not give one: it restarts, hangs or is not there. Nil stays nil.
@@ -21,7 +21,7 @@ func Silent(err error) error {
 	if err == nil {
 		return nil
 	}
-	return silence{err}
+	return noAnswerError{err}
 }
 
 // Unknown reports whether an error leaves the question open: descriptors, processes
@@ -31,14 +31,14 @@ func Unknown(err error) bool {
 	// A server that takes no more connections on its socket is an answer.
 	var call *os.SyscallError
 	if errors.As(err, &call) && call.Syscall == "connect" && call.Err == error(syscall.EAGAIN) {
-		return errors.As(err, new(silence))
+		return errors.As(err, new(noAnswerError))
 	}
 	for _, s := range shortages {
 		if errors.Is(err, s) {
 			return true
 		}
 	}
-	return errors.As(err, new(silence))
+	return errors.As(err, new(noAnswerError))
 }
 
 // Full reports whether an error only says that there is no space left, no inode or

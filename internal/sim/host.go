@@ -12,40 +12,40 @@ import (
 
 // host is a machine.
 type host struct {
-	w       *world
-	id      cluster.NodeID
-	name    string
-	power   bool
-	life    int
-	engine  bool
-	domain  []cluster.NodeID // what the engine keeps for the next fence daemon
-	proc    *proc
-	kept    []api.SavedService
-	choices []state.Setting // on its disk
-	parts   map[string]condition
-	late    []func() // what waits while it is frozen
-	paused  bool     // since its rgmanager was last stepped
-	offRing uint64   // known to be off as of this ring; 0 for not
-	offNow  bool
-	startBad, stopBad,
-	slow map[string]time.Duration // agents fail or hang until then
-	// short: agents of a part of a service, "" for all, find and do nothing until
+	w             *world
+	id            cluster.NodeID
+	name          string
+	poweredOn     bool
+	bootCount     int
+	engineUp      bool
+	domain        []cluster.NodeID // what the engine keeps for the next fence daemon
+	rgmanager     *rgmanagerProcess
+	savedServices []api.SavedService
+	savedSettings []state.Setting // on its disk
+	parts         map[string]condition
+	backlog       []func() // what waits while it is frozen
+	paused        bool     // since its rgmanager was last stepped
+	offRing       uint64   // known to be off as of this ring; 0 for not
+	offNow        bool
+	startFailsUntil, stopFailsUntil,
+	slowUntil map[string]time.Duration // agents fail or hang until then
+	// shortageUntil: agents of a part of a service, "" for all, find and do nothing until
 	// then.
-	short               map[string]time.Duration
-	offFrom, frozenFrom time.Duration
-	thawedAt            time.Duration
-	engineFrom          time.Duration // when its engine started
-	mutedUntil          time.Duration // its fenced and rgmanager do not hear each other
-	stoppedUntil        time.Duration // nobody starts its fenced
-	shooting            bool
-	fenced              *fdaemon
-	qdiskd              *qdaemon
-	guest               string // of z/VM, "" if it is none
-	watched             bool   // z/VM reports its failures
-	shot                bool   // switched off by fencing, and not on since
-	halted              bool   // it stays off, and its daemons too, until somebody boots it
-	met                 bool   // was a member together with another node since the story began
-	vouched             int    // life of it that a person said was over, wrongly
+	shortageUntil         map[string]time.Duration
+	offSince, frozenSince time.Duration
+	thawedAt              time.Duration
+	engineStartedAt       time.Duration // when its engine started
+	mutedUntil            time.Duration // its fenced and rgmanager do not hear each other
+	stoppedUntil          time.Duration // nobody starts its fenced
+	beingFenced           bool
+	fenced                *fencedProcess
+	qdiskd                *qdiskdProcess
+	guest                 string // of z/VM, "" if it is none
+	watched               bool   // z/VM reports its failures
+	fencedOff             bool   // switched off by fencing, and not on since
+	halted                bool   // it stays off, and its daemons too, until somebody boots it
+	joinedOthers          bool   // was a member together with another node since the story began
+	wronglyAckedBoot      int    // life of it that a person said was over, wrongly
 }
 
 // boot switches a machine on.
@@ -58,26 +58,28 @@ func (h *host) boot() {
 }
 
 func (h *host) powerOn() {
-	if h.power {
+	if h.poweredOn {
 		return
 	}
-	h.shot, h.halted = false, false
+	h.fencedOff, h.halted = false, false
 	h.w.line(h.id, true, platform.LevelInfo, "%s boots", h.name)
-	h.span("off", h.offFrom)
-	h.power, h.offNow, h.offRing = true, false, 0
-	h.life++
+	h.span("off", h.offSince)
+	h.poweredOn, h.offNow, h.offRing = true, false, 0
+	h.bootCount++
 	h.parts = map[string]condition{}
-	h.startBad, h.stopBad, h.slow = map[string]time.Duration{}, map[string]time.Duration{}, map[string]time.Duration{}
-	h.short = map[string]time.Duration{}
-	h.kept, h.late, h.paused = nil, nil, false
+	h.startFailsUntil = map[string]time.Duration{}
+	h.stopFailsUntil = map[string]time.Duration{}
+	h.slowUntil = map[string]time.Duration{}
+	h.shortageUntil = map[string]time.Duration{}
+	h.savedServices, h.backlog, h.paused = nil, nil, false
 	for _, s := range h.w.services {
 		if s.keepOnAdd {
-			delete(s.maybe, h.id)
+			delete(s.mayRunOn, h.id)
 		}
 	}
 	if s := h.w.story; s != nil {
 		h.w.sim.Thaw(h.id)
-		h.After(s.boots(h), func() { h.startEngine(0, time.Second) })
+		h.After(s.bootTime(h), func() { h.startEngine(0, time.Second) })
 		return
 	}
 	h.startEngine(500*time.Millisecond, 2*time.Second)
@@ -86,11 +88,11 @@ func (h *host) powerOn() {
 // startEngine starts the cluster engine and what goes with it, each a moment later;
 // rgmanager takes between two times.
 func (h *host) startEngine(least, most time.Duration) {
-	if !h.power || h.engine {
+	if !h.poweredOn || h.engineUp {
 		return
 	}
 	h.w.sim.Start(h.id)
-	h.engine, h.engineFrom, h.domain = true, h.w.elapsed(), nil
+	h.engineUp, h.engineStartedAt, h.domain = true, h.w.elapsed(), nil
 	others := 300 * time.Millisecond
 	if h.w.story != nil {
 		others = time.Second
@@ -101,25 +103,25 @@ func (h *host) startEngine(least, most time.Duration) {
 	if h.w.disk != nil {
 		h.After(h.w.upTo(others), h.startDisk)
 	}
-	life := h.life
-	h.w.sim.After(h.w.between(least, most), func() { h.startProc(life) })
+	life := h.bootCount
+	h.w.sim.After(h.w.between(least, most), func() { h.startRgmanager(life) })
 }
 
 // off switches a machine off, at once.
 func (h *host) off(why string) {
-	if !h.power {
+	if !h.poweredOn {
 		return
 	}
 	h.w.line(h.id, true, platform.LevelInfo, "%s is off: %s", h.name, why)
-	h.power, h.engine = false, false
-	h.life++
-	h.offFrom = h.w.elapsed()
+	h.poweredOn, h.engineUp = false, false
+	h.bootCount++
+	h.offSince = h.w.elapsed()
 	if h.w.sim.Frozen(h.id) {
-		h.span("frozen", h.frozenFrom)
+		h.span("frozen", h.frozenSince)
 	}
-	h.late = nil
-	if h.proc != nil {
-		h.proc.end()
+	h.backlog = nil
+	if h.rgmanager != nil {
+		h.rgmanager.end()
 	}
 	if h.fenced != nil {
 		h.fenced.end()
@@ -133,17 +135,17 @@ func (h *host) off(why string) {
 // bootLater lets a machine come back. In a story it does if z/VM still has it logged
 // on; if not, an operator is needed.
 func (h *host) bootLater() {
-	life := h.life
+	life := h.bootCount
 	if h.w.story != nil {
 		h.w.sim.After(h.w.upTo(rebootTime), func() {
-			if h.life == life && h.w.fences.hv.State(h.guest) == zvmsim.On {
+			if h.bootCount == life && h.w.fences.hv.State(h.guest) == zvmsim.On {
 				h.powerOn()
 			}
 		})
 		return
 	}
 	h.w.sim.After(h.w.between(20*time.Second, 60*time.Second), func() {
-		if h.life == life && !h.halted {
+		if h.bootCount == life && !h.halted {
 			h.boot()
 		}
 	})
@@ -154,8 +156,8 @@ const rebootTime = 5 * time.Second
 
 // run does something on the machine now, or when it is thawed.
 func (h *host) run(do func()) {
-	if h.power && h.w.sim.Frozen(h.id) {
-		h.late = append(h.late, do)
+	if h.poweredOn && h.w.sim.Frozen(h.id) {
+		h.backlog = append(h.backlog, do)
 		return
 	}
 	do()
@@ -163,9 +165,9 @@ func (h *host) run(do func()) {
 
 // thawIn lets a host go on in a while, in this life.
 func (h *host) thawIn(d time.Duration) {
-	life := h.life
+	life := h.bootCount
 	h.w.sim.After(d, func() {
-		if h.life == life {
+		if h.bootCount == life {
 			h.thaw()
 		}
 	})
@@ -173,11 +175,11 @@ func (h *host) thawIn(d time.Duration) {
 
 func (h *host) loseEngine() {
 	w := h.w
-	if !h.power || !h.engine || w.sim.Frozen(h.id) {
+	if !h.poweredOn || !h.engineUp || w.sim.Frozen(h.id) {
 		return
 	}
 	w.line(h.id, true, platform.LevelInfo, "the cluster engine of %s ends", h.name)
-	h.engine = false
+	h.engineUp = false
 	w.sim.Lose(h.id)
 	h.engineEnded()
 }
@@ -189,16 +191,16 @@ func (h *host) engineEnded() {
 	if h.w.story != nil && h.w.chance(50) {
 		return
 	}
-	life := h.life
+	life := h.bootCount
 	h.w.sim.After(h.w.between(5*time.Second, 30*time.Second), func() {
-		if h.life == life && !h.engine {
+		if h.bootCount == life && !h.engineUp {
 			h.restartEngine()
 		}
 	})
 }
 
 func (h *host) freeze() {
-	h.frozenFrom = h.w.elapsed()
+	h.frozenSince = h.w.elapsed()
 	h.w.sim.Freeze(h.id)
 	h.paused = true
 	h.w.observe()
@@ -209,11 +211,11 @@ func (h *host) thaw() {
 		return
 	}
 	h.w.line(h.id, true, platform.LevelInfo, "%s goes on", h.name)
-	h.span("frozen", h.frozenFrom)
+	h.span("frozen", h.frozenSince)
 	h.thawedAt = h.w.elapsed()
 	h.w.sim.Thaw(h.id)
-	late := h.late
-	h.late = nil
+	late := h.backlog
+	h.backlog = nil
 	for _, do := range late {
 		do()
 	}
@@ -234,11 +236,11 @@ func (h *host) span(what string, from time.Duration) {
 // After has do called in d, in this life of the host; while it is frozen it
 // waits (vmsim.Machine).
 func (h *host) After(d time.Duration, do func()) {
-	life := h.life
+	life := h.bootCount
 	h.w.sim.After(d, func() {
-		if h.life == life {
+		if h.bootCount == life {
 			h.run(func() {
-				if h.life == life && h.power {
+				if h.bootCount == life && h.poweredOn {
 					do()
 				}
 			})

@@ -12,7 +12,7 @@
 // A Story is short and has many faults, above all of what fences; tests and "make
 // soak" tell them:
 //
-//	result := sim.StoryOf(7).Tell(false)
+//	result := sim.StoryOf(7).Run(false)
 //
 // What it leaves out: real resource agents, the content of services, and, unless
 // Config.Fencing is set, fenced.
@@ -136,35 +136,35 @@ type Result struct {
 
 // world is a run.
 type world struct {
-	cfg      Config
-	sim      *clustersim.Sim
-	rng      *rand.Rand
-	hosts    []*host
-	services []*service
-	res      *Result
-	calm     bool // faults are over
-	seen     map[string]bool
-	version  int // of Updates
-	faults   int
-	fenceBad time.Duration // fencing fails until then
-	looking  bool
-	quiet    time.Duration    // no faults until then
-	fences   *fences          // nil without Config.Fencing
-	disk     *disksim.Cluster // nil without a quorum disk
-	parted   bool
-	healedAt time.Duration
-	choices  []*choice
-	story    *story // nil for a configuration of somebody
+	cfg               Config
+	sim               *clustersim.Sim
+	rng               *rand.Rand
+	hosts             []*host
+	services          []*service
+	res               *Result
+	faultsOver        bool // faults are over
+	seen              map[string]bool
+	version           int // of Updates
+	faults            int
+	fencingFailsUntil time.Duration // fencing fails until then
+	fencingCheckDue   bool
+	noFaultsUntil     time.Duration    // no faults until then
+	fences            *fenceWorld      // nil without Config.Fencing
+	disk              *disksim.Cluster // nil without a quorum disk
+	partitioned       bool
+	healedAt          time.Duration
+	decisions         []*decision
+	story             *story // nil for a configuration of somebody
 	// skipped is how much of the story's time skipTo has left out. Nothing is
 	// skipped before faultEnd, nor until the cluster has been well for memory.
-	skipped, faultEnd, memory time.Duration
+	skipped, faultEnd, failureMemory time.Duration
 }
 
 // epoch is the time of day at which runs begin.
 func epoch() time.Time { return time.Unix(1_000_000_000, 0).UTC() }
 
-// crashed ends a run in which the simulation itself is wrong, or a core panics.
-func (w *world) crashed(why any, stack []byte) {
+// recordPanic ends a run in which the simulation itself is wrong, or a core panics.
+func (w *world) recordPanic(why any, stack []byte) {
 	at := w.elapsed().Round(time.Millisecond)
 	text, _, _ := strings.Cut(fmt.Sprint(why), "\n")
 	w.res.Failure = fmt.Sprintf("%v into the story: %s", at, text)
@@ -183,7 +183,7 @@ func Run(cfg Config) (r *Result) {
 	if cfg.Every <= 0 {
 		cfg.Every = 12 * time.Second
 	}
-	return newWorld(cfg, 0x72676d).tell((*world).play)
+	return newWorld(cfg, 0x72676d).runProtected((*world).play)
 }
 
 func newWorld(cfg Config, stream uint64) *world {
@@ -191,11 +191,11 @@ func newWorld(cfg Config, stream uint64) *world {
 		res: &Result{Seed: cfg.Seed, Counts: map[string]int{}}, seen: map[string]bool{}}
 }
 
-// tell has a run played.
-func (w *world) tell(play func(*world)) (r *Result) {
+// runProtected has a run played.
+func (w *world) runProtected(play func(*world)) (r *Result) {
 	defer func() {
 		if p := recover(); p != nil {
-			w.crashed(p, debug.Stack())
+			w.recordPanic(p, debug.Stack())
 			r = w.res
 		}
 	}()
@@ -226,8 +226,8 @@ func (w *world) build() {
 	}
 	slices.SortFunc(w.hosts, func(a, b *host) int { return int(a.id) - int(b.id) })
 	w.sim = clustersim.New(sc)
-	w.memory = longestMemory(c.Doc.Root)
-	w.learn(c)
+	w.failureMemory = longestMemory(c.Doc.Root)
+	w.loadServices(c)
 	if w.cfg.Fencing {
 		w.fences = newFences(w)
 	}
@@ -256,7 +256,7 @@ func (w *world) play() {
 	}
 	w.repair()
 	w.settle()
-	w.judge()
+	w.checkRecovered()
 	if len(w.res.Violations) > 0 {
 		w.dump()
 	}
@@ -343,17 +343,17 @@ func (w *world) finish() {
 		if s.node != 0 && w.cfg.Trace {
 			w.res.Spans = append(w.res.Spans, Span{s.node, s.name, s.since, now})
 		}
-		if s.began {
-			s.stats.Total = now - s.first
+		if s.everRan {
+			s.stats.Total = now - s.firstRanAt
 		}
 		w.res.Services = append(w.res.Services, s.stats)
 	}
 	for _, h := range w.hosts {
-		if !h.power {
-			h.span("off", h.offFrom)
+		if !h.poweredOn {
+			h.span("off", h.offSince)
 		}
-		if h.proc != nil {
-			h.proc.Close()
+		if h.rgmanager != nil {
+			h.rgmanager.Close()
 		}
 	}
 	w.res.Faults, w.res.Length = w.faults, now
@@ -370,8 +370,8 @@ func (r *Result) String() string {
 // dump shows all cores in the timeline.
 func (w *world) dump() {
 	for _, h := range w.hosts {
-		if h.proc != nil {
-			w.line(h.id, true, platform.LevelDebug, "%s", h.proc.Core().Dump())
+		if h.rgmanager != nil {
+			w.line(h.id, true, platform.LevelDebug, "%s", h.rgmanager.Core().Dump())
 		}
 	}
 }

@@ -352,11 +352,11 @@ func (d *Daemon) observe(a zvmsim.Action) {
 	case zvmsim.Hook:
 		d.hooks.add(d.hookCtx, a)
 	case zvmsim.Changed:
-		d.touch()
+		d.requestSave()
 		d.guestChanged()
 	case zvmsim.MemberChanged:
 		d.member(a.Member).set(a.State)
-		d.touch()
+		d.requestSave()
 	}
 }
 
@@ -417,8 +417,8 @@ func (d *Daemon) restore(core *zvmsim.Core) ([]zvmsim.Warning, error) {
 	return core.Restore(d.clock.Now(), snap), nil
 }
 
-// touch asks for the state to be kept.
-func (d *Daemon) touch() {
+// requestSave asks for the state to be kept.
+func (d *Daemon) requestSave() {
 	select {
 	case d.dirty <- struct{}{}:
 	default:

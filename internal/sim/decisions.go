@@ -1,0 +1,155 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+// This file has the rule that what a person decided outlives every daemon. It binds the
+// node that has confirmed the decision: others may have been off at that time.
+
+const (
+	// decisionGap is how long after a contrary request a decision is not relied on. Their
+	// order is open if the two were made in different parts of the cluster.
+	decisionGap = 10 * time.Second
+	// checkDecisionsAfter is how long after the faults the decisions are examined: just before
+	// people undo them (repair).
+	checkDecisionsAfter = 89 * time.Second
+)
+
+// decisionSubject is what a request decides: a service is disabled or frozen, or a node is on standby.
+type decisionSubject struct {
+	kind    state.SettingKind
+	service string
+	node    *host
+}
+
+// decision is what the world knows about a subject.
+type decision struct {
+	decisionSubject
+	confirmedBy *host // nil unless the decision holds
+	// opposing are the processes that have yet to answer a request against it.
+	opposing  []*rgmanagerProcess
+	opposedAt time.Duration
+}
+
+// decisionFor returns what a request is about, or nil, and whether it is for that or against it.
+func (w *world) decisionFor(r state.Request) (c *decision, pro bool) {
+	var s decisionSubject
+	switch r := r.(type) {
+	case state.Disable:
+		s, pro = decisionSubject{kind: state.SettingDisabled, service: r.Service}, true
+	case state.Enable, state.Relocate, state.Restart: // the last two enable a stopped service
+		name, _ := r.(state.ServiceRequest).Subject()
+		s = decisionSubject{kind: state.SettingDisabled, service: name}
+	case state.Freeze:
+		s, pro = decisionSubject{kind: state.SettingFrozen, service: r.Service}, true
+	case state.Unfreeze:
+		s = decisionSubject{kind: state.SettingFrozen, service: r.Service}
+	case state.Standby:
+		s, pro = decisionSubject{kind: state.SettingStandby, node: w.host(r.Node)}, true
+	case state.EndStandby:
+		s = decisionSubject{kind: state.SettingStandby, node: w.host(r.Node)}
+	default:
+		return nil, false
+	}
+	i := slices.IndexFunc(w.decisions, func(c *decision) bool { return c.decisionSubject == s })
+	if i < 0 {
+		i, w.decisions = len(w.decisions), append(w.decisions, &decision{decisionSubject: s})
+	}
+	return w.decisions[i], pro
+}
+
+// recordRequest notes a request, and returns what takes its answer.
+func (w *world) recordRequest(p *rgmanagerProcess, r state.Request) func(executor.Reply) {
+	c, pro := w.decisionFor(r)
+	if c == nil || w.cfg.Conf.Doc.Root.Child("rm").Child("events") != nil {
+		return func(executor.Reply) {} // events decide, too
+	}
+	if !pro {
+		c.confirmedBy, c.opposing, c.opposedAt = nil, append(c.opposing, p), w.sim.Now()
+		return func(executor.Reply) {
+			i := slices.Index(c.opposing, p)
+			c.opposing, c.opposedAt = slices.Delete(c.opposing, i, i+1), w.sim.Now()
+		}
+	}
+	asked := w.sim.Now()
+	return func(a executor.Reply) {
+		open := slices.ContainsFunc(c.opposing, func(p *rgmanagerProcess) bool { return !p.dead })
+		if a.Result == api.ResultOK && !open && asked > c.opposedAt+decisionGap {
+			c.confirmedBy = p.h
+		}
+	}
+}
+
+// checkDisabled holds a start against the decisions.
+func (w *world) checkDisabled(h *host, s *service) {
+	for _, c := range w.decisions {
+		if c.confirmedBy == h && c.decisionSubject == (decisionSubject{kind: state.SettingDisabled, service: s.name}) {
+			w.violation("decided", "%s starts %s, which a person has disabled there", h.name, s.name)
+		}
+	}
+}
+
+// checkDecisions looks whether a cluster that is complete again knows all decisions.
+func (w *world) checkDecisions() {
+	if slices.ContainsFunc(w.hosts, func(h *host) bool { return h.rgmanager == nil || !h.rgmanager.Core().Ready() }) {
+		return
+	}
+	for _, c := range w.decisions {
+		if c.confirmedBy == nil {
+			continue
+		}
+		w.count("decisions")
+		if what := c.missingFrom(c.confirmedBy.rgmanager.Core().Status()); what != "" {
+			w.violation("decided", "%s has forgotten that %s", c.confirmedBy.name, what)
+		}
+	}
+}
+
+// missingFrom describes the decision if a status does not show it.
+func (c *decision) missingFrom(st executor.Status) string {
+	for _, n := range st.Nodes {
+		if c.node != nil && n.ID == c.node.id && !n.Standby {
+			return n.Name + " is on standby"
+		}
+	}
+	for _, x := range st.Services {
+		if x.Name != c.service || x.Flags&api.FlagFrozen != 0 {
+			continue
+		}
+		switch {
+		case c.kind == state.SettingFrozen:
+			return x.Name + " is frozen"
+		case (x.State == api.ServiceStarted || x.State == api.ServiceStopped) && st.DisarmedUntil == 0:
+			return x.Name + " is disabled"
+		}
+	}
+	return ""
+}
+
+// blackout lets a person decide something, and then takes the power from all nodes.
+// They come back in any order, and some have missed the decision.
+func (w *world) blackout(h *host, s *service) {
+	pick := w.rng.IntN(7)
+	node := w.anyHost().id
+	requests := [7]state.Request{
+		state.Disable{Service: s.name}, state.Disable{Service: s.name}, state.Enable{Service: s.name, Node: node},
+		state.Freeze{Service: s.name}, state.Unfreeze{Service: s.name},
+		state.Standby{Node: node}, state.EndStandby{Node: node},
+	}
+	if !w.failed(s) {
+		w.sendRequest(h, requests[pick])
+	}
+	if w.chance(30) {
+		w.sim.After(w.noteFaultDuration(w.upTo(5*time.Second)), func() {
+			for _, o := range w.hosts {
+				o.crash()
+			}
+		})
+	}
+}
