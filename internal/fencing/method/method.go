@@ -17,7 +17,7 @@
 // it: a method for each server means that any one's word is enough, several
 // devices in one method that every server must confirm.
 //
-// Four things go beyond fenced(8), docs/adr/0009 and 0059:
+// Four things go beyond fenced(8), docs/adr/0009 and 0019:
 //
 // A method with several devices switches all off before it switches any on: a
 // node with a power supply on each device would otherwise never be without

@@ -12,7 +12,7 @@ import (
 
 // An heir that does not answer cannot resign. So its right is a lease from the appointer,
 // which the two renew by heartbeats. Once the lease has run out, the appointer may dismiss the
-// heir. docs/adr/0057 says why that is safe.
+// heir. docs/adr/0045 says why that is safe.
 
 const (
 	// heartbeatEvery is how often heirs and appointers send a heartbeat. Ours: a lease is renewed

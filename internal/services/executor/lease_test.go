@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// These tests stand for the sentences of docs/adr/0057. Node 1 is the owner, and node 2 its heir.
+// These tests stand for the sentences of docs/adr/0045. Node 1 is the owner, and node 2 its heir.
 
 func TestLease_IsRenewed(t *testing.T) {
 	t.Parallel()
