@@ -17,7 +17,7 @@ func TestSecurity(t *testing.T) {
 	testskip.IfForeign(t, "reads all tests, and says the same of them on any machine")
 	var tests strings.Builder
 	err := filepath.WalkDir(".", func(name string, d fs.DirEntry, err error) error {
-		if name == "bin" || name == ".git" {
+		if err == nil && d.IsDir() && (name == "bin" || name == ".git") {
 			return fs.SkipDir
 		}
 		if err != nil || !strings.HasSuffix(name, "_test.go") {
