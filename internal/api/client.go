@@ -46,7 +46,7 @@ type Client struct {
 	Limit time.Duration
 }
 
-// NewClient returns a client of the node that has this file system. It connects anew for each call.
+// NewClient returns a client of the node that has this file system. It connects again for each call.
 func NewClient(files platform.FS) Client {
 	return Client{Dial: func(ctx context.Context, d Daemon) (net.Conn, error) {
 		socket := files.Path(d.Socket())

@@ -160,7 +160,7 @@ func runSeed(all []scene, rules resource.Rules, seed uint64, trace bool) *Result
 }
 
 // TestSeeds runs random faults against whole clusters. A failure names its
-// seed; -rgm.seed shows its timeline.
+// seed; -seed shows its timeline.
 func TestSeeds(t *testing.T) {
 	t.Parallel()
 	all, rules := scenes(t), resource.Builtin()

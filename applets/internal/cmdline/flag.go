@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/util/getopt"
 )
 
-// FuncFlag is a cli.Flag that acts where it stands on the command line, each time that it
+// FuncFlag is a cli.Flag that acts at its place in the command line, each time that it
 // is given. It is for options whose order matters, and for values with rules of their own.
 type FuncFlag struct {
 	// Name and Aliases are the spellings, without dashes.

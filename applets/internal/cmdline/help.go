@@ -49,7 +49,7 @@ func withHelpFlag(flags []cli.Flag) []cli.Flag {
 	return append(slices.Clip(flags), HelpFlag("--help, -h", "show help"))
 }
 
-// helpCommand is the library's subcommand "help", made anew for each command.
+// helpCommand is the library's subcommand "help", made again for each command.
 func helpCommand(onUsageError cli.OnUsageErrorFunc) *cli.Command {
 	showParent := func(c *cli.Context) error { return ShowHelp(c.Lineage()[1]) }
 	return &cli.Command{

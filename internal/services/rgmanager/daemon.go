@@ -28,7 +28,7 @@ type Daemon struct {
 	group cluster.Group
 	core  *executor.Core // nil before Start
 
-	// closed says that the daemon does nothing any more.
+	// closed says that the daemon no longer does anything.
 	closed bool
 	// stepping says that Step is under way.
 	stepping bool

@@ -31,7 +31,7 @@ type World interface {
 	Engine() cluster.Engine
 	// Conf returns the newest configuration.
 	Conf() *config.Config
-	// Services loads the services of a configuration anew, and says which are left out for a fault.
+	// Services loads the services of a configuration again, and says which are left out for a fault.
 	Services(c *config.Config) (*resource.Set, []config.LeftOut)
 	// Agent prepares the run of a resource agent. It must read the resource tree now, not when
 	// the agent starts.

@@ -22,7 +22,7 @@ import (
 // peerGroup has the connections to the other nodes. It ends when the key or the list of nodes changes.
 type peerGroup struct {
 	m *monitor
-	// identity is made of the key and the names of the nodes. When it changes, the group is made anew.
+	// identity is made of the key and the names of the nodes. When it changes, the group is made again.
 	identity string
 	tls      *tls.Config
 	room     gate.Room
