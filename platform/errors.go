@@ -15,8 +15,8 @@ type noAnswerError struct{ error }
 
 func (s noAnswerError) Unwrap() error { return s.error }
 
-// Silent marks an error that comes from a program that would know the answer
-// and did not give one: it restarts, hangs or is not there. Nil stays nil.
+// Silent marks an error as "no answer": the program that knows the answer is restarting, hangs or is missing.
+// Unknown reports true for the result. Silent(nil) is nil.
 func Silent(err error) error {
 	if err == nil {
 		return nil

@@ -22,8 +22,8 @@ type Link struct {
 	// Up is the administrator's state; Carrier is the kernel's word on the
 	// link below. A driver that cannot tell always has Carrier.
 	Up, Carrier bool
-	// Loopback; NoARP interfaces have nobody to ask (OSA cards and
-	// HiperSockets in layer 3 mode answer for themselves).
+	// Loopback and NoARP interfaces have no neighbours to ask. OSA cards and HiperSockets in layer 3 mode are
+	// NoARP.
 	Loopback, NoARP bool
 	// Kind is the kernel's word, "bond", "bridge", "vlan", "veth", or "".
 	Kind string
@@ -43,7 +43,7 @@ type LinkAddr struct {
 	Prefix netip.Prefix
 	// Tentative and Failed are states of IPv6 duplicate address detection.
 	Tentative, Failed bool
-	// Secondary: another address of the same network came first.
+	// Secondary means that another address of the same network came first.
 	Secondary bool
 }
 

@@ -20,9 +20,9 @@ const ConfigFile = "/etc/haobox/ksys.conf"
 type Policy string
 
 const (
-	// PolicyPaper: any fresh flag file is a success, as the paper says.
+	// PolicyPaper counts any fresh flag file as a success, as the paper does.
 	PolicyPaper Policy = "paper"
-	// PolicyStrict: only a flag file that a successful start script marked.
+	// PolicyStrict counts only a flag file that a successful start script has marked.
 	PolicyStrict Policy = "strict"
 )
 

@@ -75,15 +75,14 @@ type FlagVerdict int
 
 // The verdicts.
 const (
-	// FlagAbsent: there is none.
+	// FlagAbsent means that there is no flag file.
 	FlagAbsent FlagVerdict = iota
-	// FlagFresh: made on this node since it booted, not long ago.
+	// FlagFresh means that the file was made recently, on this node and since it booted.
 	FlagFresh
-	// FlagStale: left over from another node, boot or time. It must not make
-	// PowerHA skip the start script, because then the daemon would go on with
-	// an old configuration.
+	// FlagStale means that the file is left over from another node, boot or time. It must not make PowerHA skip
+	// the start script, because the daemon would then go on with an old configuration.
 	FlagStale
-	// FlagUnsafe: not a file that only we could have made.
+	// FlagUnsafe means that another user could have made the file.
 	FlagUnsafe
 )
 

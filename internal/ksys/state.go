@@ -21,8 +21,7 @@ type Store interface {
 	Holder(name string) (note string, held bool, err error)
 }
 
-// unusableStore stands for a state folder that cannot be used. What can do without
-// it does.
+// unusableStore stands in for a state folder that cannot be used. Operations that a script can do without succeed.
 type unusableStore struct{ err error }
 
 func (u unusableStore) Read(string) ([]byte, time.Time, error) { return nil, time.Time{}, u.err }

@@ -15,13 +15,12 @@ const MaxConfigXML = 1 << 20
 
 // The faults of ksysmgr.xml.
 var (
-	// ErrXMLTooLarge, ErrXMLDeclaration: refused unread.
+	// ErrXMLTooLarge and ErrXMLDeclaration mean that the file was refused before it was parsed.
 	ErrXMLTooLarge    = errors.New("larger than 1 MiB")
 	ErrXMLDeclaration = errors.New("has a document type or entity declaration")
-	// ErrXMLSyntax: not well formed.
+	// ErrXMLSyntax means that the file is not well-formed.
 	ErrXMLSyntax = errors.New("not well-formed XML")
-	// ErrXMLUnknown: well formed, but not exactly one cluster with a name, a
-	// state and a type.
+	// ErrXMLUnknown means that the file does not have exactly one cluster with a name, a state and a type.
 	ErrXMLUnknown = errors.New("no single cluster element with name, state and type")
 )
 

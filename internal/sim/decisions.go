@@ -21,23 +21,24 @@ const (
 	checkDecisionsAfter = 89 * time.Second
 )
 
-// decisionSubject is what a request decides: a service is disabled or frozen, or a node is on standby.
+// decisionSubject is what a request decides: that a service is disabled or frozen, or that a node is on standby.
 type decisionSubject struct {
 	kind    state.SettingKind
 	service string
 	node    *host
 }
 
-// decision is what the world knows about a subject.
+// decision is what the simulation knows about the administrator's last decision on a subject.
 type decision struct {
 	decisionSubject
 	confirmedBy *host // nil unless the decision holds
-	// opposing are the processes that have yet to answer a request against it.
+	// opposing are the processes that have yet to answer a request against the decision.
 	opposing  []*rgmanagerProcess
 	opposedAt time.Duration
 }
 
-// decisionFor returns what a request is about, or nil, and whether it is for that or against it.
+// decisionFor returns the decision that a request concerns, or nil. pro reports whether the request makes that
+// decision rather than undoes it.
 func (w *world) decisionFor(r state.Request) (c *decision, pro bool) {
 	var s decisionSubject
 	switch r := r.(type) {
@@ -64,7 +65,7 @@ func (w *world) decisionFor(r state.Request) (c *decision, pro bool) {
 	return w.decisions[i], pro
 }
 
-// recordRequest notes a request, and returns what takes its answer.
+// recordRequest records a request, and returns the function that takes its reply.
 func (w *world) recordRequest(p *rgmanagerProcess, r state.Request) func(executor.Reply) {
 	c, pro := w.decisionFor(r)
 	if c == nil || w.cfg.Conf.Doc.Root.Child("rm").Child("events") != nil {
@@ -86,7 +87,7 @@ func (w *world) recordRequest(p *rgmanagerProcess, r state.Request) func(executo
 	}
 }
 
-// checkDisabled holds a start against the decisions.
+// checkDisabled checks that a start contradicts no confirmed decision.
 func (w *world) checkDisabled(h *host, s *service) {
 	for _, c := range w.decisions {
 		if c.confirmedBy == h && c.decisionSubject == (decisionSubject{kind: state.SettingDisabled, service: s.name}) {
@@ -95,7 +96,7 @@ func (w *world) checkDisabled(h *host, s *service) {
 	}
 }
 
-// checkDecisions looks whether a cluster that is complete again knows all decisions.
+// checkDecisions checks that a cluster that is complete again knows all confirmed decisions.
 func (w *world) checkDecisions() {
 	if slices.ContainsFunc(w.hosts, func(h *host) bool { return h.rgmanager == nil || !h.rgmanager.Core().Ready() }) {
 		return

@@ -18,16 +18,15 @@ const (
 	// diskFaults of a hundred faults are those of the quorum disk, if there is
 	// one.
 	diskFaults = 35
-	// diskSpan and diskSlow are, in times that a node may be silent on the disk
-	// (interval x tko), the longest fault and half of the longest call.
+	// diskSpan is the longest fault, and diskSlow is half of the longest call. Their unit is the time for which a
+	// node may be silent on the disk (interval x tko).
 	diskSpan, diskSlow = 4, 3
-	// diskSettle is, in times that a new master takes, what a cluster needs to
-	// be well beyond DefaultSettle: nodes that are evicted boot, are found up,
-	// and may be evicted once more by those that were silent meanwhile.
+	// diskSettle is the time that a cluster gets to recover beyond DefaultSettle, in units of the time to elect a
+	// master. Evicted nodes boot and may be evicted once more by those that were silent meanwhile.
 	diskSettle = 8
 )
 
-// qdiskdProcess is a process of qdiskd (disksim.Life).
+// qdiskdProcess is a simulated process of qdiskd. It implements disksim.Process.
 type qdiskdProcess struct {
 	h      *host
 	core   *disksim.Daemon
@@ -94,13 +93,13 @@ func (w *world) addDisk(setups []quorumdisk.Setup) {
 	}
 }
 
-// diskHost is a host as disksim wants it.
+// diskHost adapts a host to disksim.Host.
 type diskHost struct{ *host }
 
-// Executes says that it runs and is not frozen.
+// Executes reports whether the host is running and not frozen.
 func (h diskHost) Executes() bool { return h.poweredOn && h.engineUp && !h.w.sim.Frozen(h.id) }
 
-// Woke says that it has just been thawed.
+// Woke reports whether the host has just been thawed.
 func (h diskHost) Woke() bool {
 	return h.thawedAt != 0 && h.w.elapsed() <= h.thawedAt+disksim.RuleGrace
 }
@@ -113,13 +112,13 @@ func (h diskHost) Daemon() *disksim.Daemon {
 	return h.qdiskd.core
 }
 
-// StartDaemon starts it in d.
+// StartDaemon starts qdiskd after d.
 func (h diskHost) StartDaemon(d time.Duration) { h.After(d, h.startDisk) }
 
 // LoseEngine ends the cluster engine.
 func (h diskHost) LoseEngine() { h.loseEngine() }
 
-// LeaveCluster ends it in order; a person or systemd starts it again.
+// LeaveCluster stops the cluster engine cleanly. A person or systemd starts it again.
 func (h diskHost) LeaveCluster() {
 	if !h.poweredOn || !h.engineUp || h.w.sim.Frozen(h.id) {
 		return
@@ -161,7 +160,7 @@ func (h *host) startDisk() {
 	}
 }
 
-// end ends the process; nil is none.
+// end ends the process. It does nothing if q is nil.
 func (q *qdiskdProcess) end() {
 	if q != nil && !q.dead {
 		q.dead = true
@@ -169,10 +168,10 @@ func (q *qdiskdProcess) end() {
 	}
 }
 
-// Alive says that it runs, frozen or not.
+// Alive reports whether the process exists, even if it is frozen.
 func (q *qdiskdProcess) Alive() bool { return !q.dead }
 
-// After has do called in d if the process is alive by then.
+// After calls do after d if the process is alive by then.
 func (q *qdiskdProcess) After(d time.Duration, do func()) {
 	q.h.After(d, func() {
 		if !q.dead {
@@ -181,7 +180,7 @@ func (q *qdiskdProcess) After(d time.Duration, do func()) {
 	})
 }
 
-// Exit ends it without a word.
+// Exit ends the process abruptly.
 func (q *qdiskdProcess) Exit() {
 	if !q.dead {
 		q.end()
@@ -189,7 +188,7 @@ func (q *qdiskdProcess) Exit() {
 	}
 }
 
-// Log is a line of its log.
+// Log adds a line of qdiskd's log to the timeline.
 func (q *qdiskdProcess) Log(l quorumdisk.Log) {
 	if l.Level < quorumdisk.Info {
 		return

@@ -13,8 +13,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// wholeRun is the lease of a simulated subscription: its heartbeats are not played,
-// only the time that they need to find a broken one.
+// wholeRun is the lease of a simulated subscription. Heartbeats are not simulated; only the time that they need to
+// detect a broken subscription is.
 const wholeRun = 100 * 365 * 24 * time.Hour
 
 // eventFaults are the faults that a failover before the token timeout must survive.
@@ -143,8 +143,8 @@ func (h *host) diesWithBrokenSubscription() {
 	h.dies()
 }
 
-// diesAsLeaseEnds: the host's own subscription has broken, so it revokes its heirs. It
-// dies at about that time, or gets a new subscription.
+// diesAsLeaseEnds breaks the host's own subscription, so that it revokes its heirs. The host dies at about that
+// time, or gets a new subscription.
 func (h *host) diesAsLeaseEnds() {
 	const span = 2 * time.Second
 	w, d := h.w, h.fenced
@@ -162,8 +162,8 @@ func (h *host) diesAndReturns() {
 	h.w.soon(time.Second, func() { h.w.fences.hv.Do(zvmsim.SetGuest{Guest: h.guest, State: zvmsim.On}) })
 }
 
-// diesDuringMove: the host's services are moved or stopped while their heirs hear the
-// cluster late, and the host dies. Nothing else happens meanwhile.
+// diesDuringMove moves or stops the host's services while their heirs receive messages late, and kills the host.
+// Nothing else happens meanwhile.
 func (h *host) diesDuringMove() {
 	const span = 10 * time.Second // a move, with its validation
 	if h.rgmanager != nil {
@@ -242,8 +242,8 @@ func (p *rgmanagerProcess) catchUp() {
 	}
 }
 
-// checkEarlyAttempt holds an attempt before the token timeout against the rule: a false
-// event must not switch off a member of a ring that works.
+// checkEarlyAttempt checks an attempt that starts before the token timeout: a false event must not switch off a
+// member of a working ring.
 func (d *fencedProcess) checkEarlyAttempt(a fencing.Fence) {
 	w := d.h.w
 	if a.StatusOnly || a.SwitchOn {

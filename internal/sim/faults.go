@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// ring is what a host's engine says.
+// ring is the membership as a host's engine reports it.
 type ring struct {
 	seq     uint64
 	quorate bool
@@ -35,7 +35,8 @@ func (w *world) scheduleFencingCheck() {
 	}
 }
 
-// watchFencing looks who misses whom, and shoots.
+// watchFencing stands in for fenced when Config.Fencing is off. It finds the hosts that a quorate partition
+// misses, and fences them.
 func (w *world) watchFencing() {
 	w.fencingCheckDue = false
 	for _, h := range w.hosts {
@@ -88,8 +89,7 @@ func (w *world) fenceLater(by, h *host) {
 	})
 }
 
-// announceOff tells everybody that a host is off, as of the ring in which its
-// fencing is known.
+// announceOff tells all nodes that a host is off, as of the ring in which its fencing became known.
 func (w *world) announceOff(h *host) {
 	for _, o := range w.hosts {
 		p := o.rgmanager
@@ -439,7 +439,7 @@ func (w *world) update() {
 	}
 }
 
-// randomUserRequest does something with a service.
+// randomUserRequest sends a random request of an administrator about a service.
 func (w *world) randomUserRequest(h *host, s *service) {
 	if s.keepOnAdd && w.chance(40) {
 		w.migrateByHand(s)
@@ -472,7 +472,7 @@ func (w *world) randomUserRequest(h *host, s *service) {
 	}
 }
 
-// randomMaintenance: somebody puts a node on standby, or disarms the cluster.
+// randomMaintenance puts a node on standby, or disarms the cluster.
 func (w *world) randomMaintenance(h *host) {
 	pick := w.rng.IntN(5)
 	node := w.anyHost().id
@@ -495,8 +495,8 @@ func (w *world) randomMaintenance(h *host) {
 	}
 }
 
-// migrateByHand: somebody moves a guest without rgmanager, at a moment when all is
-// well and stays so until it is noticed.
+// migrateByHand moves a guest without rgmanager. The cluster is healthy then, and stays so until rgmanager
+// notices.
 func (w *world) migrateByHand(s *service) {
 	h := w.host(s.node)
 	to := w.anyHost()
@@ -545,7 +545,7 @@ func (w *world) migrateByHand(s *service) {
 // interval of vm's status.
 const vmCheckInterval = 30 * time.Second
 
-// failed reports whether some node takes the service for failed.
+// failed reports whether any node considers the service failed.
 func (w *world) failed(s *service) bool {
 	for _, h := range w.hosts {
 		if h.rgmanager == nil {

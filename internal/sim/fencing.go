@@ -22,26 +22,25 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// fenceWorld is the real way of fencing: fenced on every host, the methods of the
-// configuration, and below them the core of fence_zvmip and simulated z/VM systems.
-// Devices of other kinds are assumed to work most of the time.
+// fenceWorld runs the real fencing code: fenced on every host, the methods of the configuration, and the core of
+// fence_zvmip on simulated z/VM systems. Devices of other kinds are assumed to work most of the time.
 type fenceWorld struct {
 	w  *world
 	hv *vmsim.Hypervisor // nil if no node has a device of z/VM
-	// bootOf says in which life of its host each process of fenced began, and newest
-	// is the last one of each host.
+	// bootOf is the host's bootCount at which each process of fenced started. newest is each host's latest
+	// process.
 	bootOf map[cluster.Member]int
 	newest map[cluster.NodeID]uint32
 	// lastMemberAt is when a node was last called a member of the fence domain.
 	lastMemberAt map[cluster.NodeID]time.Duration
-	// wasMember are the processes that were members for somebody: what relies on
-	// fencing may have run beside them. left are those that were told to leave.
+	// wasMember has the processes that some node counted as members, so services may have run beside them.
+	// toldToLeave has those that were told to leave the domain.
 	wasMember, toldToLeave map[cluster.Member]bool
 	attempts               []*attempt
 	// decisions are what fenced has on the disk of each host.
 	decisions map[cluster.NodeID]fencing.DisarmDecision
-	// lastAttemptAt is when the last attempt to fence began, lastBad when z/VM or a device
-	// last began to fail.
+	// lastAttemptAt is when the last attempt to fence began. lastFaultAt is when z/VM or a device last began to
+	// fail.
 	lastAttemptAt, lastFaultAt time.Duration
 }
 
@@ -54,20 +53,20 @@ type attempt struct {
 	startedAt time.Duration
 }
 
-// fencedProcess is a process of fenced, and the world that it lives in.
+// fencedProcess is a simulated process of fenced, and implements its World.
 type fencedProcess struct {
 	*fenced.Daemon
 	h      *host
 	engine cluster.Engine
 	dead   bool
-	// restarting: systemd ends it only to start the next one.
+	// restarting is true if systemd ends the process only to start the next one.
 	restarting bool
-	// override: it asks people to vouch for victims.
+	// override is true while fenced asks for a manual acknowledgement of its victims.
 	override bool
-	// stopped are the members that it saw leave the group in order.
+	// stopped are the members that this process saw leave the group cleanly.
 	stopped map[cluster.Member]bool
-	// reported is what it last said of nodes, since it took over the state of others
-	// for the last time; wasSelf that it was a member then.
+	// reported is what fenced last said of each node, since it last took over the state of others. wasMember is
+	// true if it was a member itself then.
 	reported  map[cluster.NodeID]reportedNode
 	wasMember bool
 	transfers uint64
@@ -78,8 +77,7 @@ type fencedProcess struct {
 // reportedNode is what a daemon last said of a node.
 type reportedNode struct {
 	api.FenceNode
-	// bootCount is that which must be over before the node may be called off; 0 for no
-	// rule.
+	// bootCount is the boot of the host that must have ended before the node may be called off. 0 means any.
 	bootCount int
 }
 
@@ -206,7 +204,7 @@ func (f *fenceWorld) guestChanged(a zvmsim.Changed) {
 	}
 }
 
-// fencedOff: a host was switched off from outside, by fencing.
+// fencedOff records that fencing has switched a host off.
 func (f *fenceWorld) fencedOff(h *host, why string) {
 	w := f.w
 	was := h.poweredOn
@@ -247,7 +245,7 @@ func (f *fenceWorld) fail(d time.Duration) {
 	w.sim.After(d, func() { f.hv.Do(zvmsim.SetMember{Member: member, State: zvmsim.MemberUp}) })
 }
 
-// repair ends that.
+// repair ends the failures that fail has started.
 func (f *fenceWorld) repair() {
 	if f.hv == nil {
 		return
@@ -257,8 +255,8 @@ func (f *fenceWorld) repair() {
 	}
 }
 
-// restartCutOffNodes: if all nodes were cut off from the fence domain, one after
-// the other, nobody is left to deal with them. A person starts them again.
+// restartCutOffNodes acts as an operator. If all nodes were cut off from the fence domain one after the other,
+// none is left to fence them, so a person starts them again.
 func (f *fenceWorld) restartCutOffNodes() {
 	for _, h := range f.w.hosts {
 		if h.poweredOn && (h.fenced == nil || !h.fenced.Core().Stale()) {
@@ -313,7 +311,7 @@ func (d *fencedProcess) end() {
 // Now is the time of day.
 func (d *fencedProcess) Now() time.Time { return d.h.w.now() }
 
-// After has do called while the process lives.
+// After calls do while the process lives.
 func (d *fencedProcess) After(t time.Duration, do func()) {
 	d.h.After(t, func() {
 		if !d.dead {
@@ -322,7 +320,7 @@ func (d *fencedProcess) After(t time.Duration, do func()) {
 	})
 }
 
-// Engine is that of the host, overheard for the rules.
+// Engine returns the host's engine, wrapped so that the rules can observe it.
 func (d *fencedProcess) Engine() cluster.Engine {
 	return cluster.Via{Engine: d.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		switch ev := ev.(type) {
@@ -410,13 +408,13 @@ func (d *fencedProcess) Ask(q fenced.Question, answer func(uint32, error)) (canc
 	return func() {}
 }
 
-// Checker: no fence_check runs.
+// Checker returns 0, because fence_check never runs in a simulation.
 func (d *fencedProcess) Checker() int { return 0 }
 
 // Save keeps the domain with the engine.
 func (d *fencedProcess) Save(domain []cluster.NodeID) { d.h.domain = domain }
 
-// Log is a line of the report.
+// Log adds a line of fenced's log to the timeline.
 func (d *fencedProcess) Log(level slog.Level, text string) {
 	if c := d.Core(); c != nil && c.Repairs() > 0 {
 		d.h.w.violation("one state", "%s: %s", d.h.name, text)
@@ -440,8 +438,7 @@ func (d *fencedProcess) End(silently bool) {
 	h.After(w.between(time.Second, 5*time.Second), h.startFenced)
 }
 
-// Do does what the daemon wants of the world, and holds attempts against the
-// rules.
+// Do carries out an action of the daemon, and checks its attempts against the rules.
 func (d *fencedProcess) Do(a fencing.Action) {
 	switch a := a.(type) {
 	case fencing.Fence:
@@ -463,7 +460,7 @@ func (d *fencedProcess) Do(a fencing.Action) {
 	}
 }
 
-// begin is the begin of an attempt.
+// begin records the start of an attempt.
 func (d *fencedProcess) begin(a fencing.Fence) {
 	h, w := d.h, d.h.w
 	at := &attempt{Fence: a, d: d, victim: w.host(a.Node), startedAt: w.sim.Now()}
@@ -485,7 +482,7 @@ func (d *fencedProcess) begin(a fencing.Fence) {
 	d.checkAttemptStart(at)
 }
 
-// ended is its end.
+// ended records the end of an attempt.
 func (d *fencedProcess) ended(a fenced.Attempted) {
 	w, f := d.h.w, d.h.w.fences
 	i := slices.IndexFunc(f.attempts, func(at *attempt) bool { return at.d == d && at.Run == a.Run })
@@ -502,23 +499,23 @@ func (d *fencedProcess) ended(a fenced.Attempted) {
 	}
 }
 
-// markIdle: nothing of a service runs on a host, as far as anybody can know.
+// markIdle records that no service can be running on a host.
 func (w *world) markIdle(h *host) {
 	for _, s := range w.services {
 		delete(s.mayRunOn, h.id)
 	}
 }
 
-// ring is what the engine says, or nothing.
+// ring returns the ring and the quorum that the engine reports, or zero values.
 func (d *fencedProcess) ring() (ring cluster.RingID, quorate bool) {
 	st, err := d.engine.Status(context.Background())
 	return st.Ring, err == nil && st.Quorate
 }
 
-// running says that it works.
+// running reports whether the process exists and is not frozen.
 func (d *fencedProcess) running() bool { return d != nil && !d.dead && !d.h.w.sim.Frozen(d.h.id) }
 
-// checkAttemptStart holds the beginning of an attempt against the rules.
+// checkAttemptStart checks the start of an attempt against the rules.
 func (d *fencedProcess) checkAttemptStart(at *attempt) {
 	h, w := d.h, d.h.w
 	before, quorateNow := d.ring()
@@ -567,9 +564,8 @@ func (d *fencedProcess) checkAttemptStart(at *attempt) {
 	})
 }
 
-// checkAttemptCanceled holds the end of an attempt that a daemon cancels against the rule: what was
-// asked of z/VM cannot be taken back, so no agent is ended half-way because its
-// victim came back.
+// checkAttemptCanceled checks an attempt that fenced cancels. A request to z/VM cannot be taken back, so no agent
+// may be ended half-way because its victim came back.
 func (d *fencedProcess) checkAttemptCanceled(at *attempt) {
 	w, in := d.h.w, d.Core().Info()
 	if at.StatusOnly || w.sim.Now()-at.startedAt < disksim.RuleGrace || !in.Joined || in.Stale {
@@ -635,8 +631,8 @@ func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
 	return func() { killed = true }
 }
 
-// Changed hands on what fenced says of nodes, and holds it against what it said
-// before and against the truth.
+// Changed passes on what fenced says of the nodes, and checks it against its earlier reports and against the
+// truth.
 func (d *fencedProcess) Changed() {
 	h, w := d.h, d.h.w
 	if d.dead {
@@ -660,7 +656,8 @@ func (d *fencedProcess) Changed() {
 	d.notifyRgmanager()
 }
 
-// checkReportedNode holds what fenced says of a host against the rules. self: its own is a member.
+// checkReportedNode checks what fenced says of a host against the rules. self is true if fenced's own node is a
+// member.
 func (d *fencedProcess) checkReportedNode(n api.FenceNode, o *host, self bool) {
 	w, f := d.h.w, d.h.w.fences
 	old, seen := d.reported[n.ID]
@@ -699,7 +696,7 @@ func (d *fencedProcess) checkReportedNode(n api.FenceNode, o *host, self bool) {
 	d.reported[n.ID] = now
 }
 
-// notifyRgmanager has rgmanager of the same host hear what fenced says; nil says nothing.
+// notifyRgmanager passes fenced's view to rgmanager on the same host. It does nothing if d is nil.
 func (d *fencedProcess) notifyRgmanager() {
 	if d == nil || d.dead || d.h.rgmanager == nil || d.h.muted() {
 		return

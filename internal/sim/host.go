@@ -10,31 +10,32 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// host is a machine.
+// host is a simulated machine. Its times count from the start of the simulation.
 type host struct {
-	w             *world
-	id            cluster.NodeID
-	name          string
-	poweredOn     bool
-	bootCount     int
-	engineUp      bool
-	domain        []cluster.NodeID // what the engine keeps for the next fence daemon
-	rgmanager     *rgmanagerProcess
-	savedServices []api.SavedService
-	savedSettings []state.Setting // on its disk
-	parts         map[string]condition
-	backlog       []func() // what waits while it is frozen
-	paused        bool     // since its rgmanager was last stepped
-	offRing       uint64   // known to be off as of this ring; 0 for not
-	offNow        bool
-	startFailsUntil, stopFailsUntil,
-	slowUntil map[string]time.Duration // agents fail or hang until then
-	// shortageUntil: agents of a part of a service, "" for all, find and do nothing until
-	// then.
+	w               *world
+	id              cluster.NodeID
+	name            string
+	poweredOn       bool
+	bootCount       int
+	engineUp        bool
+	domain          []cluster.NodeID // what the engine keeps for the next fence daemon
+	rgmanager       *rgmanagerProcess
+	savedServices   []api.SavedService
+	savedSettings   []state.Setting // on its disk
+	parts           map[string]condition
+	backlog         []func() // what waits while it is frozen
+	paused          bool     // since its rgmanager was last stepped
+	offRing         uint64   // known to be off as of this ring; 0 for not
+	offNow          bool
+	startFailsUntil map[string]time.Duration
+	stopFailsUntil  map[string]time.Duration
+	slowUntil       map[string]time.Duration // agents hang until then
+	// shortageUntil is when the agents of a resource work again. Until then they find nothing and do nothing. The
+	// key "" stands for all resources.
 	shortageUntil         map[string]time.Duration
 	offSince, frozenSince time.Duration
 	thawedAt              time.Duration
-	engineStartedAt       time.Duration // when its engine started
+	engineStartedAt       time.Duration
 	mutedUntil            time.Duration // its fenced and rgmanager do not hear each other
 	stoppedUntil          time.Duration // nobody starts its fenced
 	beingFenced           bool
@@ -45,7 +46,7 @@ type host struct {
 	fencedOff             bool   // switched off by fencing, and not on since
 	halted                bool   // it stays off, and its daemons too, until somebody boots it
 	joinedOthers          bool   // was a member together with another node since the story began
-	wronglyAckedBoot      int    // life of it that a person said was over, wrongly
+	wronglyAckedBoot      int    // the bootCount at which a person wrongly acknowledged it as off
 }
 
 // boot switches a machine on.
@@ -85,8 +86,8 @@ func (h *host) powerOn() {
 	h.startEngine(500*time.Millisecond, 2*time.Second)
 }
 
-// startEngine starts the cluster engine and what goes with it, each a moment later;
-// rgmanager takes between two times.
+// startEngine starts the cluster engine, and then the daemons. rgmanager starts after a delay between least and
+// most.
 func (h *host) startEngine(least, most time.Duration) {
 	if !h.poweredOn || h.engineUp {
 		return
@@ -163,7 +164,7 @@ func (h *host) run(do func()) {
 	do()
 }
 
-// thawIn lets a host go on in a while, in this life.
+// thawIn thaws the host after d, unless it reboots first.
 func (h *host) thawIn(d time.Duration) {
 	life := h.bootCount
 	h.w.sim.After(d, func() {
@@ -184,8 +185,7 @@ func (h *host) loseEngine() {
 	h.engineEnded()
 }
 
-// engineEnded: the machine goes on without its engine, which is started again, in a
-// story not always.
+// engineEnded lets the machine run on without its engine. The engine is restarted, though not in every story.
 func (h *host) engineEnded() {
 	h.qdiskd.end()
 	if h.w.story != nil && h.w.chance(50) {
@@ -233,8 +233,8 @@ func (h *host) span(what string, from time.Duration) {
 	}
 }
 
-// After has do called in d, in this life of the host; while it is frozen it
-// waits (vmsim.Machine).
+// After calls do after d, unless the host reboots first. While the host is frozen, the call waits. It implements
+// vmsim.Machine.
 func (h *host) After(d time.Duration, do func()) {
 	life := h.bootCount
 	h.w.sim.After(d, func() {

@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// rgmanagerProcess is a process of rgmanager, and the world that it lives in.
+// rgmanagerProcess is a simulated process of rgmanager, and implements its World.
 type rgmanagerProcess struct {
 	*rgmanager.Daemon
 	h             *host
@@ -23,7 +23,7 @@ type rgmanagerProcess struct {
 	ring          ring
 	runningAgents int // agents
 	wake          uint64
-	announcedOff  map[cluster.NodeID]uint64 // that a host is off as of a ring
+	announcedOff  map[cluster.NodeID]uint64 // the ring as of which each host was announced as off
 	lagging       bool
 	held          []func() // see lag
 }
@@ -63,7 +63,7 @@ func (h *host) startRgmanager(life int) {
 	})
 }
 
-// kill ends rgmanager without a word, and its agents with it.
+// kill ends rgmanager and its agents abruptly.
 func (p *rgmanagerProcess) kill() {
 	p.end()
 	p.h.w.sim.Kill(p.engine)
@@ -80,7 +80,7 @@ func (p *rgmanagerProcess) end() {
 // Now is the time of day.
 func (p *rgmanagerProcess) Now() time.Time { return p.h.w.now() }
 
-// After has do called while the process lives.
+// After calls do while the process lives.
 func (p *rgmanagerProcess) After(d time.Duration, do func()) {
 	p.h.After(d, func() {
 		if !p.dead {
@@ -89,7 +89,7 @@ func (p *rgmanagerProcess) After(d time.Duration, do func()) {
 	})
 }
 
-// Engine is that of the host, overheard for the rules.
+// Engine returns the host's engine, wrapped so that the rules can observe it.
 func (p *rgmanagerProcess) Engine() cluster.Engine {
 	return cluster.Via{Engine: p.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		if p.holdBack(ev, deliver) {
@@ -140,7 +140,7 @@ func (p *rgmanagerProcess) Stepped() {
 	}
 }
 
-// Do does what the daemon wants of the world.
+// Do carries out an action of the daemon.
 func (p *rgmanagerProcess) Do(a executor.Action) {
 	h, w := p.h, p.h.w
 	switch a := a.(type) {

@@ -8,7 +8,7 @@ import (
 // ErrNothing means that a configuration has nothing to simulate.
 var ErrNothing = errors.New("nothing to simulate")
 
-// Check says whether a configuration can be simulated.
+// Check reports whether a configuration can be simulated.
 func (c Config) Check() error {
 	ids := map[int]bool{}
 	for _, n := range c.Conf.Nodes {

@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/services/executor"
 )
 
-// service is what the world knows of one.
+// service is the true state of a simulated service.
 type service struct {
 	name      string
 	parts     []string // resources with a start action
@@ -34,7 +34,7 @@ type service struct {
 	userStop   bool // a person has asked to stop it
 }
 
-// condition of a part of a service on a host.
+// condition is the state of one resource on a host.
 type condition uint8
 
 const (
@@ -48,7 +48,7 @@ const (
 // already: some of clustersim's delays of 1 ms.
 const staleLag = 20 * time.Millisecond
 
-// loadServices takes the services of a configuration over.
+// loadServices adds the services of a configuration to the simulation.
 func (w *world) loadServices(c *config.Config) {
 	set := c.Set(w.cfg.Rules)
 	for _, n := range set.Tree {
@@ -83,7 +83,7 @@ func (w *world) loadServices(c *config.Config) {
 	}
 }
 
-// allows: the failover domain does not keep it from a node.
+// allows reports whether the failover domain lets the service run on a node.
 func (s *service) allows(id cluster.NodeID) bool {
 	return s.domain == nil || !s.domain.Restricted ||
 		slices.ContainsFunc(s.domain.Nodes, func(n resource.DomainNode) bool { return cluster.NodeID(n.ID) == id })
@@ -135,7 +135,7 @@ func (s *service) settle(h *host) {
 	delete(s.mayRunOn, h.id)
 }
 
-// checkStart is what has to hold whenever something of a service is started.
+// checkStart checks the rules that must hold whenever a resource of a service starts.
 func (w *world) checkStart(p *rgmanagerProcess, s *service) {
 	h := p.h
 	for id := range s.mayRunOn {
@@ -176,7 +176,7 @@ func (w *world) checkStart(p *rgmanagerProcess, s *service) {
 	}
 }
 
-// checkRecovered looks whether everything is well again.
+// checkRecovered checks that the cluster has recovered from all faults.
 func (w *world) checkRecovered() {
 	if w.disk != nil {
 		if why := w.disk.Settled(); why != "" {
@@ -206,7 +206,7 @@ func (w *world) checkRecovered() {
 	}
 }
 
-// checkLiveness is the rule of liveness: limit after the last fault, every service runs that can.
+// checkLiveness checks that every service that can run does so. limit is the time since the last fault.
 func (w *world) checkLiveness(st *executor.Status, limit time.Duration) {
 	for _, x := range st.Services {
 		s := w.service(x.Name)
@@ -227,9 +227,8 @@ func (w *world) checkLiveness(st *executor.Status, limit time.Duration) {
 	}
 }
 
-// hasEligibleNode: some node may run a service that does not run. Exclusive ones take a node
-// for themselves; with central processing they also get that of a weaker one,
-// which has a larger number.
+// hasEligibleNode reports whether some node may run a stopped service. An exclusive service needs a node for
+// itself. With central processing it may take the node of a weaker one, which has a larger number.
 func (w *world) hasEligibleNode(st *executor.Status, s *service) bool {
 	return slices.ContainsFunc(w.hosts, func(h *host) bool {
 		return s.allows(h.id) && !slices.ContainsFunc(st.Services, func(x api.Service) bool {

@@ -90,7 +90,7 @@ type Line struct {
 	At time.Duration
 	// Node is 0 for what is outside of all nodes.
 	Node cluster.NodeID
-	// Fault: made by the simulation; otherwise it is a line of the node's log.
+	// Fault is true for a line of the simulation, and false for a line of the node's log.
 	Fault bool
 	Level slog.Level
 	Text  string
@@ -126,7 +126,7 @@ type Result struct {
 	// is wrong, or a core panics. The timeline has the rest. The other results
 	// mean nothing then.
 	Failure string
-	// Stopped: Config.Stop ended the run, and the other results mean nothing.
+	// Stopped is true if Config.Stop ended the run. The other results mean nothing then.
 	Stopped bool
 	// Disk counts what happened to the quorum disk; nil without one.
 	Disk *disksim.Stats
@@ -134,7 +134,7 @@ type Result struct {
 	Counts map[string]int
 }
 
-// world is a run.
+// world is the state of one run.
 type world struct {
 	cfg               Config
 	sim               *clustersim.Sim
@@ -142,21 +142,21 @@ type world struct {
 	hosts             []*host
 	services          []*service
 	res               *Result
-	faultsOver        bool // faults are over
+	faultsOver        bool
 	seen              map[string]bool
 	version           int // of Updates
 	faults            int
-	fencingFailsUntil time.Duration // fencing fails until then
+	fencingFailsUntil time.Duration
 	fencingCheckDue   bool
-	noFaultsUntil     time.Duration    // no faults until then
+	noFaultsUntil     time.Duration
 	fences            *fenceWorld      // nil without Config.Fencing
 	disk              *disksim.Cluster // nil without a quorum disk
 	partitioned       bool
 	healedAt          time.Duration
 	decisions         []*decision
-	story             *story // nil for a configuration of somebody
-	// skipped is how much of the story's time skipTo has left out. Nothing is
-	// skipped before faultEnd, nor until the cluster has been well for memory.
+	story             *story // nil when a user's configuration is simulated
+	// skipped is how much of the story's time skipTo has left out. Nothing is skipped before faultEnd, nor until
+	// the cluster has been healthy for failureMemory.
 	skipped, faultEnd, failureMemory time.Duration
 }
 
@@ -191,7 +191,7 @@ func newWorld(cfg Config, stream uint64) *world {
 		res: &Result{Seed: cfg.Seed, Counts: map[string]int{}}, seen: map[string]bool{}}
 }
 
-// runProtected has a run played.
+// runProtected calls play, and turns a panic into Result.Failure.
 func (w *world) runProtected(play func(*world)) (r *Result) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -263,7 +263,7 @@ func (w *world) play() {
 	w.finish()
 }
 
-// count counts what happened, so that a test can see that the faults bite.
+// count counts an event, so that a test can see that the faults have an effect.
 func (w *world) count(what string) { w.res.Counts[what]++ }
 
 // elapsed is the time of the story.
@@ -314,7 +314,7 @@ func (w *world) line(id cluster.NodeID, fault bool, level slog.Level, format str
 	}
 }
 
-// violation keeps what must not happen, each kind of it once.
+// violation records a broken rule, once for each rule.
 func (w *world) violation(rule, format string, args ...any) {
 	text := fmt.Sprintf("%v %s: ", w.elapsed().Round(time.Millisecond), rule) + fmt.Sprintf(format, args...)
 	w.line(0, true, slog.LevelError, "VIOLATION %s", text)
@@ -335,7 +335,7 @@ func (w *world) conf() *config.Config {
 // pause is Options.Pause.
 func (w *world) pause() time.Duration { return executor.PauseFor(w.cfg.Conf) }
 
-// finish closes the books.
+// finish completes the statistics of the run.
 func (w *world) finish() {
 	now := w.elapsed()
 	for _, s := range w.services {

@@ -62,8 +62,8 @@ func (w *world) skipTo(at time.Duration, then func()) {
 	look()
 }
 
-// settle lets the cluster become well. With a disk it goes on only as long as it
-// is not, once people have done what they do then.
+// settle gives the cluster time to recover. With a quorum disk it stops early, once the cluster is healthy and the
+// operator has acted.
 func (w *world) settle() {
 	end := w.elapsed() + w.cfg.Settle
 	if w.disk == nil {
@@ -77,7 +77,7 @@ func (w *world) settle() {
 	}
 }
 
-// healthy says that nothing is wrong and nothing under way.
+// healthy reports whether nothing is wrong and no change is under way.
 func (w *world) healthy() bool {
 	if w.partitioned || w.sim.Now() < max(w.fencingFailsUntil, w.faultEnd) ||
 		w.disk != nil && (w.disk.Faulty() || w.disk.Settled() != "") {

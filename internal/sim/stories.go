@@ -66,7 +66,7 @@ func DiskStoryOf(seed uint64) Story {
 	return s
 }
 
-// story is a Story that is told.
+// story is a running Story.
 type story struct {
 	Story
 	w *world
@@ -242,12 +242,12 @@ func (s *story) diskConf() string {
 			flag(r.IntN(8) == 0), 3*flag(r.IntN(6) == 0), flag(s.Nodes == 2 && r.IntN(2) == 0))
 }
 
-// advance lets the story go on, up to a broken rule.
+// advance runs the story for d, or until a rule is broken.
 func (s *story) advance(d time.Duration) { s.w.until(d, s.violated) }
 
 func (s *story) violated() bool { return len(s.w.res.Violations) > 0 }
 
-// await waits until something is well: why says what is not, "" for nothing.
+// await waits up to limit until why returns "". Otherwise it reports why's text as a violation of rule.
 func (s *story) await(rule string, limit time.Duration, why func() string) {
 	text, look := "", time.Duration(0)
 	if !s.w.until(limit, func() bool {
@@ -298,7 +298,7 @@ func (s *story) faults() {
 	}
 }
 
-// fencingProblem says what is not well in the fence domain.
+// fencingProblem describes what is wrong in the fence domain, or returns "".
 func (s *story) fencingProblem() string {
 	for _, h := range s.w.hosts {
 		if why := h.whyNotFenceMember(); why != "" {
@@ -331,7 +331,7 @@ func (h *host) whyNotFenceMember() string {
 	return ""
 }
 
-// serviceProblem says which service does not run.
+// serviceProblem names a service that is not running, or returns "".
 func (s *story) serviceProblem() string {
 	for _, h := range s.w.hosts {
 		if h.rgmanager == nil || !h.rgmanager.Core().Ready() {
@@ -578,8 +578,7 @@ func (s *story) fencedFault(h *host) {
 	}
 }
 
-// ackVictim lets a person say that a victim is off, where fenced asks for it. Most look
-// first.
+// ackVictim lets a person acknowledge that a victim is off, where fenced asks for that. Most check first.
 func (s *story) ackVictim() {
 	w := s.w
 	for _, h := range w.hosts {

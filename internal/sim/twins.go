@@ -150,7 +150,7 @@ func (p *plot) powerFails(int) {
 	p.onNodes("are started", (*host).start, dead...)
 }
 
-// fencingFails has life go on beside a node that cannot be fenced.
+// fencingFails lets the cluster go on beside a node that cannot be fenced.
 func (p *plot) fencingFails(service int) {
 	p.add("SMAPI is away", func(w *world) { w.setSMAPI(zvmsim.MemberNoService, wholeRun) })
 	if node := p.IntN(p.nodes); p.IntN(2) == 0 {

@@ -23,16 +23,15 @@ var (
 	ErrNotBlock = errors.New("not a block device")
 	// ErrReadOnly means that the device is to be written, and the kernel lets nobody.
 	ErrReadOnly = errors.New("the device is read-only")
-	// ErrAlign: an offset or a length that is not whole sectors. A fault of
-	// the caller.
+	// ErrAlign means that an offset or a length is not a whole number of sectors. That is a bug in the caller.
 	ErrAlign = errors.New("not whole sectors")
 	// ErrTimeout means that the device did not answer within the limit, and may still.
 	ErrTimeout = errors.New("no answer of the device within the limit")
-	// ErrStuck: an earlier call that ran into its limit is still under way.
+	// ErrStuck means that an earlier call that ran into its limit is still under way.
 	ErrStuck = errors.New("the device has not yet answered an earlier call")
 )
 
-// Options of Open.
+// Options say how Open opens a device.
 type Options struct {
 	// Write opens for writing too; without it WriteAt fails.
 	Write bool

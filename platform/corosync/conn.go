@@ -103,9 +103,8 @@ type Conn struct {
 	pid     int
 	ch      channels
 
-	// call is held while a request and its answer are under way. late, which
-	// belongs to its holder, says that a caller gave up and its answer is still
-	// to come.
+	// call is held while a request and its answer are under way. Its holder owns answerPending, which is true if a
+	// caller gave up and its answer is still to come.
 	call          chan struct{}
 	answerPending bool
 	dead          atomic.Bool
@@ -121,7 +120,7 @@ type Conn struct {
 	ready  chan struct{} // one element: there may be something to read
 }
 
-// channels is the way messages go: rings or sockets. Events are read as a
+// channels carry the messages of a connection, through rings or sockets. For events, each implementation is also a
 // stepper or a runner.
 type channels interface {
 	// send hands over one request. ErrTryAgain means that there is no room now.
@@ -398,8 +397,7 @@ func recoverFault(f func() error) (err error) {
 	return f()
 }
 
-// daemonExited says whether the daemon's process has ended. It may take a moment
-// between the end of its sockets and that of the process.
+// daemonExited reports whether the daemon's process has ended. That may be a moment after its sockets have closed.
 func (c *Conn) daemonExited() bool {
 	if c.pid <= 0 {
 		return false
@@ -567,9 +565,9 @@ func (c *Conn) outcome(ctx context.Context, err error) error {
 }
 
 var (
-	// errCallTimedOut: the caller's time is over, and the connection is as good as before.
+	// errCallTimedOut means that the caller's time is over. The connection remains usable.
 	errCallTimedOut = errors.New("gave up")
-	// errLater: the daemon answers when the membership is settled.
+	// errLater means that the daemon answers when the membership is settled.
 	errLater = errors.New("the membership changes")
 )
 

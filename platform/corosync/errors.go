@@ -10,30 +10,30 @@ import (
 // What can happen to a connection. Answers of the daemon itself are of type
 // Error.
 var (
-	// ErrNotRunning: nobody listens on the service's socket.
+	// ErrNotRunning means that nobody listens on the service's socket.
 	ErrNotRunning = errors.New("corosync is not running")
 	// ErrNotReady means that the daemon runs but did not let clients in within the limit
 	// (its first synchronisation is not over).
 	ErrNotReady = errors.New("corosync is not ready for clients")
-	// ErrNotAllowed: the daemon refuses this user. It lets in uid 0, gid 0 and
+	// ErrNotAllowed means that the daemon refuses this user. It lets in uid 0, gid 0 and
 	// those named in a uidgid section of its configuration.
 	ErrNotAllowed = errors.New("corosync refuses this user")
-	// ErrNotDaemon: the process that listens runs under another user than root
+	// ErrNotDaemon means that the process that listens runs under another user than root
 	// or this process's own, so it is not trusted with file names.
 	ErrNotDaemon = errors.New("the listener is not corosync")
 	// ErrNoService means that the daemon does not offer this service.
 	ErrNoService = errors.New("corosync does not offer the service")
 	// ErrLost means that the daemon is gone, or dropped the connection.
 	ErrLost = errors.New("connection to corosync lost")
-	// ErrTimeout: no answer within the limit. The connection goes on.
+	// ErrTimeout means that no answer came within the limit. The connection remains usable.
 	ErrTimeout = errors.New("no answer from corosync within the limit")
-	// ErrProtocol: something was received that no corosync 3 sends.
+	// ErrProtocol means that something was received that no corosync 3 sends.
 	ErrProtocol = errors.New("not the protocol of corosync 3")
-	// ErrOverrun: events were not read and exceeded Config.QueueLimit.
+	// ErrOverrun means that events were not read and exceeded Config.QueueLimit.
 	ErrOverrun = errors.New("events of corosync were not read")
-	// ErrClosed: Close was called.
+	// ErrClosed means that Close was called.
 	ErrClosed = errors.New("connection to corosync closed")
-	// ErrTooBig means that a message or name beyond its limit; nothing was sent.
+	// ErrTooBig means that a message or name exceeds its limit. Nothing was sent.
 	ErrTooBig = errors.New("too big for corosync")
 )
 

@@ -28,7 +28,7 @@ const trackChanges = 2
 // QuorumEvent is one of QuorumState and RingChange.
 type QuorumEvent interface{ quorumEvent() }
 
-// QuorumState says whether this part is quorate, as of a ring.
+// QuorumState reports whether this part is quorate, as of a ring.
 type QuorumState struct {
 	Quorate bool
 	Ring    RingID

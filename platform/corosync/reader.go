@@ -43,14 +43,14 @@ type turn struct {
 	calls   atomic.Uint64
 	left    chan struct{}
 
-	mu          sync.Mutex // guards kicked, together with the socket's read deadline
+	mu          sync.Mutex // guards interrupted, together with the socket's read deadline
 	interrupted bool
 }
 
 // pastDeadline is a deadline that has passed.
 func pastDeadline() time.Time { return time.Unix(1, 0) }
 
-// interruptReader makes the one whose turn it is give it up.
+// interruptReader makes the current reader give up its turn.
 func (c *Conn) interruptReader() {
 	c.turn.mu.Lock()
 	defer c.turn.mu.Unlock()
@@ -58,8 +58,8 @@ func (c *Conn) interruptReader() {
 	c.sock.SetReadDeadline(pastDeadline())
 }
 
-// start is for the one who has just taken the turn. The goroutine may not
-// begin when a caller waits: it would take back the kick that is meant for it.
+// start prepares a read for whoever has just taken the turn. The background goroutine must not read while a caller
+// waits, because it would clear the interruption that is meant for it.
 func (c *Conn) start(caller bool) bool {
 	t := &c.turn
 	t.mu.Lock()
@@ -122,7 +122,7 @@ func (c *Conn) readAsCaller(ctx context.Context, s stepper) {
 	}
 }
 
-// readInBackground is the connection's own goroutine.
+// readInBackground reads events while no caller does. It runs in the connection's own goroutine.
 func (c *Conn) readInBackground(s stepper) {
 	t := &c.turn
 	for {

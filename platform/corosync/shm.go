@@ -17,14 +17,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rings is the shared-memory way: one ring for each direction.
+// rings implements channels in shared memory, with one ring for each direction.
 type rings struct {
 	req, resp, ev ring
-	files         []string // for leftovers
+	files         []string // for removeFiles
 	sock          *net.UnixConn
 	raw           syscall.RawConn
-	// writeWakeByte writes the byte that wakes the daemon, without waiting; nudged is
-	// its result. Both belong to the sender, the rest to the reader.
+	// writeWakeByte wakes the daemon without waiting, and wakeErr is its result. Both belong to the sender; the
+	// remaining fields belong to the reader.
 	writeWakeByte func(fd uintptr) bool
 	wakeErr       error
 	look          func(fd uintptr) bool

@@ -170,8 +170,7 @@ func Open(ctx context.Context, zone, service string, ports []string) error {
 	return errors.Join(errs...)
 }
 
-// ignoreHarmless is the error of a change, but nil when it was made before, or counts from the next
-// start.
+// ignoreHarmless returns err, or nil if the change was made before or takes effect at the next start.
 func ignoreHarmless(err error) error {
 	if err != nil &&
 		(strings.Contains(err.Error(), "ALREADY_ENABLED") || strings.Contains(err.Error(), "INVALID_SERVICE")) {

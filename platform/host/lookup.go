@@ -32,7 +32,7 @@ func Local() (out []netip.Addr) {
 	return out
 }
 
-// Interfaces returns those that have one of the addresses, without loopback.
+// Interfaces returns the names of the interfaces that have one of the addresses, without loopback.
 func Interfaces(of []netip.Addr) (out []string, err error) {
 	all, err := net.Interfaces()
 	for _, i := range all {

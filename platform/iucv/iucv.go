@@ -28,7 +28,7 @@ var (
 	// ErrNoAuthority means that the directory entry does not allow the connection.
 	ErrNoAuthority = errors.New("z/VM does not allow it: " +
 		"add the statement IUCV ANY, or IUCV with that guest's name, to the directory entry of this guest")
-	// ErrBusy: this guest or the other has no connection left, or the other
+	// ErrBusy means that this guest or the other has no connection left, or the other
 	// side did not accept in time.
 	ErrBusy = errors.New("no IUCV connection is free: " +
 		"it was not accepted in time, or MAXCONN in the directory entry of this guest or that one is reached")

@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	// ErrWrongRing: the ring changed; act on the new one.
+	// ErrWrongRing means that the ring has changed. The caller should act on the new one.
 	ErrWrongRing = errors.New("not the ring of the moment")
 	// ErrNoDevice means that the node has no quorum device of that name.
 	ErrNoDevice = errors.New("no such quorum device")
@@ -83,7 +83,7 @@ func (h *hub) adopt(node uint32, known []Device) {
 	}
 }
 
-// expireUnlessPolled lets a device die unless it is polled in time; h.mu is held.
+// expireUnlessPolled marks a device as dead unless it is polled in time. h.mu must be held.
 func (h *hub) expireUnlessPolled(d *hubDevice) {
 	d.polls++
 	polls := d.polls
@@ -197,7 +197,7 @@ func (b *Bus) ownDevices() (out []Device) {
 	return out
 }
 
-// errHubGone: the hub that was asked is gone, and another is being looked for.
+// errHubGone means that the hub that was asked is gone, and another is being looked for.
 var errHubGone = errors.New("the hub is gone")
 
 // call asks the hub something and waits for its answer, for Takeover at most.

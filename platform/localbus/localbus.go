@@ -41,17 +41,17 @@ import (
 var (
 	// ErrLost means that there was no hub for Config.Takeover, or the node was killed.
 	ErrLost = errors.New("the local engine is gone")
-	// ErrClosed: Close was called.
+	// ErrClosed means that Close was called.
 	ErrClosed = errors.New("closed")
 	// ErrNotJoined means that the group was not joined, or left.
 	ErrNotJoined = errors.New("not a member of the group")
 	// ErrJoined means that the group was joined before.
 	ErrJoined = errors.New("a member of the group already")
-	// ErrTooBig: a message beyond MaxMessage.
+	// ErrTooBig means that a message exceeds MaxMessage.
 	ErrTooBig = errors.New("message too big")
 	// ErrNoNode means that no such node is there.
 	ErrNoNode = errors.New("no such node")
-	// ErrTimeout: no answer of the hub within the limit.
+	// ErrTimeout means that the hub did not answer within the limit.
 	ErrTimeout = errors.New("no answer of the hub")
 )
 
@@ -92,7 +92,7 @@ type Node struct {
 	At    int64  `json:"at,omitempty"`
 }
 
-// Member is a process in a group; Instance tells its lives apart.
+// Member is a process in a group. Instance distinguishes the processes and joins of one node.
 type Member struct {
 	Node     uint32 `json:"node"`
 	Instance uint32 `json:"instance"`
@@ -131,7 +131,7 @@ type Ring struct {
 	Nodes []Node // sorted by id
 	// Devices are the quorum devices of the nodes, as in an event of that name.
 	Devices []Device
-	// Others were lost together with the hub, and those in Nodes found again.
+	// NewHub is true if the other nodes were lost together with the hub, and those in Nodes were found again.
 	NewHub bool
 }
 

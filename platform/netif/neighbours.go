@@ -26,8 +26,7 @@ import (
 // at once. Probe asks three times in 60 ms, because a service waits for it.
 const probeFirst = 10 * time.Millisecond
 
-// isEthernet is the length of a link-layer address that ARP and neighbour
-// discovery work with here.
+// isEthernet reports whether ARP and neighbour discovery work on an interface.
 func isEthernet(l *platform.Link) bool { return len(l.HW) == hwSize && !l.NoARP && !l.Loopback }
 
 // listen opens a packet socket on an interface.
@@ -132,7 +131,7 @@ func sendProbes(
 	return readQueued(c, buf, claims)
 }
 
-// readQueued looks through what has come and was not read yet.
+// readQueued searches the packets that have arrived but were not read yet.
 func readQueued(c *packet.Conn, buf []byte, claims func([]byte, net.Addr) net.HardwareAddr) (who string, err error) {
 	raw, err := c.SyscallConn()
 	if err == nil {

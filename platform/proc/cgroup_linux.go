@@ -49,7 +49,7 @@ type cgroup struct {
 	// leftoverDir is the folder of the group that gets what is left: parent, or one
 	// below it that is made when it is needed.
 	leftoverDir string
-	// shared: it is the group with the name itself, in which others may be.
+	// shared is true if this is the named group itself, which other processes may be in.
 	shared bool
 	fd     *os.File
 }

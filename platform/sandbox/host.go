@@ -68,7 +68,7 @@ func (h *Host) make() (err error) {
 }
 
 // enter moves the calling thread to the host, and keeps the goroutine on it
-// until back.
+// until leave.
 func (h *Host) enter() error {
 	h.using.RLock()
 	if h.closed {

@@ -26,7 +26,7 @@ func Running() bool {
 // Manager is the systemd of this machine.
 type Manager struct{}
 
-// Running is the function Running.
+// Running reports whether systemd is the init system.
 func (Manager) Running() bool { return Running() }
 
 // Start starts a unit and waits for the end of the job, until ctx ends. A job
@@ -59,8 +59,8 @@ func (Manager) QueueRestart(ctx context.Context, unit string) error {
 	return nil
 }
 
-// jobPollInterval is how often it is looked whether a job is still there: systemd forgets
-// who waits for its end when it starts again in place (systemctl daemon-reexec).
+// jobPollInterval is how often a caller checks that its job still exists. systemd forgets who waits for a job when
+// it re-executes itself (systemctl daemon-reexec).
 const jobPollInterval = time.Second
 
 // queue is a method of dbus.Conn that queues a job for a unit, in a mode.

@@ -24,7 +24,7 @@ var permanentErrors = []error{
 	ErrCAFile, ErrEndpoint,
 }
 
-// markPermanent marks err if it lasts.
+// markPermanent wraps err in permanent if it is one of permanentErrors.
 func markPermanent(err error) error {
 	for _, l := range permanentErrors {
 		if errors.Is(err, l) {

@@ -27,10 +27,10 @@ const (
 var (
 	// ErrNoVSock means that the kernel has no AF_VSOCK.
 	ErrNoVSock = errors.New("this kernel has no vsock: run 'modprobe vsock'")
-	// ErrVSockNoTransport: nothing carries vsock to that context id.
+	// ErrVSockNoTransport means that nothing carries vsock to that context id.
 	ErrVSockNoTransport = errors.New("nothing carries vsock to that context id: load vsock_loopback for 1, " +
 		"vmw_vsock_virtio_transport in a guest that has a vsock device, vhost_vsock on its host")
-	// ErrVSockNoAnswer: the connect timed out in the kernel, after two seconds.
+	// ErrVSockNoAnswer means that the connect timed out in the kernel, after two seconds.
 	ErrVSockNoAnswer = errors.New(
 		"no answer from that context id: there is no such machine, or, for 1, vsock_loopback is not loaded")
 	// ErrVSockNoListener means that the other side has no listener at that port.

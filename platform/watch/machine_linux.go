@@ -231,14 +231,14 @@ func (w *Watcher) endProcess(fd int32) {
 	unix.Close(int(fd)) // and out of the epoll set with it
 }
 
-// notify tells about the keys of a target.
+// notify reports a change for every key that watches the target.
 func (w *Watcher) notify(t Target) {
 	for k := range w.byName[t] {
 		w.add(k)
 	}
 }
 
-// notifyKind tells about everything of a kind.
+// notifyKind reports a change for every key that watches a target of the kind.
 func (w *Watcher) notifyKind(k Kind) {
 	for t := range w.byName {
 		if t.Kind == k {
@@ -257,8 +257,8 @@ func hasExited(fd int32) bool {
 // nothing is known to go untold, and a wake-up costs more than the read.
 const mountsEvery = 10 * time.Second
 
-// pollTimeout is how long run may sleep, in milliseconds as epoll_wait(2) has
-// them: forever if only the kernel has something to tell.
+// pollTimeout returns how long run may sleep, in milliseconds for epoll_wait(2). It is unlimited if nothing needs
+// polling.
 func (w *Watcher) pollTimeout() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()

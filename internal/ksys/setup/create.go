@@ -38,8 +38,7 @@ type creator struct {
 	changed bool
 	// undoCommands are the commands that undo what this run added, newest last.
 	undoCommands [][]string
-	// exists says that the cluster is there already; left that the person
-	// does not want to go on.
+	// exists is true if the cluster is already there. quit is true if the user chose not to go on.
 	exists, quit bool
 	// owner is the node where the resource group came online.
 	owner string

@@ -92,7 +92,7 @@ func (s *sequence) done(code int) int {
 	return code
 }
 
-// print writes to standard output, tell writes lines to standard error.
+// print writes to standard output.
 func (h *Host) print(text string) { _, _ = h.Write([]byte(text)) }
 
 func (h *Host) printStderr(lines ...string) {
@@ -121,7 +121,7 @@ func (h *Host) question(prompt string) (answer string, end bool) {
 // CommandResult is the result of a command.
 type CommandResult struct {
 	ksys.Output
-	// Missing: not installed. Err: it gave no status (time, signal).
+	// Missing is true if the command is not installed. Err is set if it timed out or a signal ended it.
 	Missing bool
 	Err     error
 }
@@ -189,7 +189,7 @@ func (s *sequence) until(limit, pause time.Duration, cond func() bool) bool {
 	}
 }
 
-// reportWhileRunning says now and then that a long command runs.
+// reportWhileRunning prints a line every progressInterval while a long command runs.
 func (s *sequence) reportWhileRunning(limit time.Duration, argv []string) (stop func()) {
 	if s.Progress != "plain" || limit <= queryLimit {
 		return func() {}

@@ -144,8 +144,8 @@ type group struct {
 	name    string
 	self    cluster.Member
 	deliver func(cluster.Event)
-	// joined: its own join was delivered. leaving: nothing more is sent.
-	// gone: no more events.
+	// joined is true once the process's own join was delivered. It sends nothing more once leaving is true, and
+	// gets no more events once gone is true.
 	joined, leaving, gone bool
 }
 
@@ -225,13 +225,13 @@ func (q *events) pop() event {
 	return first
 }
 
-// At has do called at a time; a time that is past means now.
+// At calls do at a time; a time that is past means now.
 func (s *Sim) At(at time.Duration, do func()) {
 	s.serial++
 	s.queue.push(event{max(at, s.now), s.serial, do})
 }
 
-// After has do called in d from now.
+// After calls do after d.
 func (s *Sim) After(d time.Duration, do func()) { s.At(s.now+d, do) }
 
 // Step makes the next thing happen; false if there is none.
@@ -462,7 +462,7 @@ func (s *Sim) partitions() [][]cluster.NodeID {
 	return out
 }
 
-// broken says that the token of a ring does not come round.
+// broken reports whether the token of a ring fails to come round.
 func (s *Sim) broken(r *ring) bool {
 	for _, id := range r.members {
 		if n := s.nodes[id]; n.ring != r || n.frozen || s.partitionOf[id] != s.partitionOf[r.members[0]] {
@@ -742,7 +742,7 @@ func (n *node) notifyWatches(ev cluster.Event) {
 	})
 }
 
-// totalVotes are the votes that a node sees.
+// totalVotes returns the votes that a node sees.
 func (n *node) totalVotes() int {
 	sum := 0
 	for _, id := range n.ring.members {
@@ -757,7 +757,7 @@ func (n *node) totalVotes() int {
 // counts says that the device's votes count in a ring.
 func (d *device) counts(r *ring) bool { return d.alive && d.cast && d.ring == r.id }
 
-// waitsForDevice says that the ring of the node waits for a word of the device.
+// waitsForDevice reports whether the node's ring waits for a poll of the quorum device.
 func (n *node) waitsForDevice() bool { return n.device.alive && n.device.ring != n.ring.id }
 
 func (n *node) quorumVotes() int {

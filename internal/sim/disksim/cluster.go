@@ -13,12 +13,11 @@ import (
 
 // Host is a machine of the simulation around a Cluster.
 type Host interface {
-	// Executes says that it runs and is not frozen; Woke that it was thawed
-	// within the last RuleGrace.
+	// Executes reports whether the machine is running and not frozen. Woke reports whether it was thawed within
+	// the last RuleGrace.
 	Executes() bool
 	Woke() bool
-	// After has do called in d, in this life of the machine; while it is frozen
-	// it waits.
+	// After calls do after d, unless the machine reboots first. While it is frozen, the call waits.
 	After(d time.Duration, do func())
 	// Daemon is the one that runs, or nil; StartDaemon has it started in d.
 	Daemon() *Daemon
@@ -42,11 +41,12 @@ type Member struct {
 	Clock *Clock
 
 	c *Cluster
-	// quorateAt is when it was last seen with quorum.
+	// quorateAt is when the node was last seen with quorum.
 	quorateAt time.Duration
-	// fails and hangs are its heuristics that do so at the moment.
+	// fails and hangs say for each heuristic whether it fails or hangs now.
 	fails, hangs []bool
-	// engineHangsUntil is until when its engine does not answer, and doomed when a watchdog without a daemon expires.
+	// engineHangsUntil is when the node's engine answers again. watchdogExpiresAt is when a watchdog that has lost
+	// its daemon expires.
 	engineHangsUntil, watchdogExpiresAt time.Duration
 }
 
@@ -111,12 +111,9 @@ func (c *Cluster) Member(id cluster.NodeID) *Member {
 	return nil
 }
 
-// Check is the rules of the disk: its votes never count, and nobody has quorum,
-// in two parts of the cluster; and where they count without a node that was
-// evicted, that node is down or silent: they do not count there. A frozen
-// node does nothing; when it goes on it is in a ring of long ago, which has
-// nodes in common with the others', until its engine and qdiskd have looked:
-// RuleGrace.
+// Check checks the rules of the disk. Its votes never count in two partitions, and two partitions never have
+// quorum. Where the votes count without an evicted node, they do not count on that node. A thawed node is still in
+// an old ring until its engine and qdiskd notice; it gets RuleGrace for that.
 func (c *Cluster) Check() {
 	c.voters = c.voters[:0]
 	for _, m := range c.Members {
@@ -145,7 +142,7 @@ type voter struct {
 	ring           []cluster.NodeID
 }
 
-// compare looks at two of them in different rings.
+// compare checks two voters that are in different rings.
 func (c *Cluster) compare(a, b *voter) {
 	apart := !slices.ContainsFunc(a.ring, func(id cluster.NodeID) bool { return slices.Contains(b.ring, id) })
 	switch {
@@ -160,8 +157,7 @@ func (c *Cluster) compare(a, b *voter) {
 	}
 }
 
-// hasEvicted says that a node goes on in its ring without another one that it has
-// evicted.
+// hasEvicted reports whether m has evicted o, and goes on in a ring without it.
 func (m *Member) hasEvicted(o *Member, ring []cluster.NodeID) bool {
 	d := m.Host.Daemon()
 	return d != nil && d.Core().Evicted(int(o.ID)) && !slices.Contains(ring, o.ID)
@@ -181,7 +177,7 @@ func (m *Member) votes() (quorate, device bool) {
 	return m.c.Sim.Votes(m.ID)
 }
 
-// Fault disturbs the disk, ways to it, clocks, or the daemon of a node.
+// Fault disturbs the disk, the paths to it, the clocks, or the daemon of a node.
 func (c *Cluster) Fault(m *Member) {
 	if c.Repaired() {
 		return
@@ -274,14 +270,14 @@ func (m *Member) Kill(later time.Duration) {
 	m.Host.StartDaemon(later)
 }
 
-// setAllPaths changes the way of all machines.
+// setAllPaths sets the state of every machine's path to the disk.
 func (c *Cluster) setAllPaths(path Path) {
 	for _, m := range c.Members {
 		m.Port.SetPath(path)
 	}
 }
 
-// Repair makes disk, ways, clocks and heuristics good, and starts daemons.
+// Repair ends all faults of the disk, paths, clocks and heuristics, and starts missing daemons.
 func (c *Cluster) Repair() {
 	c.Disk.Slow, c.Disk.Torn = HealthyLatency, 0
 	c.setAllPaths(PathGood)
@@ -313,7 +309,7 @@ func (c *Cluster) Faulty() bool {
 		})
 }
 
-// Settled says why there is not one master that all know, or nothing.
+// Settled returns "" if all nodes know the same master. Otherwise it describes what is wrong.
 func (c *Cluster) Settled() string {
 	master := 0
 	for _, m := range c.Members {

@@ -12,14 +12,14 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk/qdiskd"
 )
 
-// Process is a process of qdiskd, as the simulation around it has it.
+// Process is a process of qdiskd, provided by the surrounding simulation.
 type Process interface {
-	// Alive says that it runs, frozen or not.
+	// Alive reports whether the process exists, even if it is frozen.
 	Alive() bool
-	// After has do called in d if the process is alive by then; while the
+	// After calls do after d if the process is alive by then; while the
 	// machine is frozen it waits.
 	After(d time.Duration, do func())
-	// Exit ends it without a word.
+	// Exit ends the process abruptly.
 	Exit()
 	Log(quorumdisk.Log)
 }
@@ -80,7 +80,7 @@ func (d *Daemon) run(do func()) {
 // Deliver delivers an event to the daemon, or queues it while the daemon is paused.
 func (d *Daemon) Deliver(ev quorumdisk.Event) { d.run(func() { d.Step(ev) }) }
 
-// resume is SIGCONT.
+// resume continues the daemon, as SIGCONT does.
 func (d *Daemon) resume() {
 	d.stopped = false
 	late := d.backlog
@@ -95,7 +95,7 @@ func (d *Daemon) Now() quorumdisk.Time {
 	return quorumdisk.Time{Mono: d.m.c.Sim.Now(), Wall: d.m.Clock.Wall()}
 }
 
-// After has do called while the process lives.
+// After calls do while the process lives.
 func (d *Daemon) After(t time.Duration, do func()) (cancel func()) {
 	canceled := false
 	d.process.After(t, func() {
@@ -143,7 +143,7 @@ func (d *Daemon) Write(w quorumdisk.WriteBlock, done func(error)) {
 // device is the engine's part for the votes of the disk.
 func (d *Daemon) device() cluster.Device { return d.engine.(cluster.Device) }
 
-// checkEngineError is what came of a word to the engine: it may be gone, and nothing else.
+// checkEngineError checks the result of a call of the engine. The only allowed error is that the engine is gone.
 func (d *Daemon) checkEngineError(what string, err error) error {
 	if err != nil && !errors.Is(err, cluster.ErrLost) {
 		d.m.c.Violate("%s qdiskd: %s: %v", d.m.Name, what, err)
@@ -157,7 +157,7 @@ func (d *Daemon) Register(_ time.Duration, done func(error)) {
 	d.After(time.Millisecond, func() { done(err) })
 }
 
-// Vote votes.
+// Vote polls the engine's quorum device.
 func (d *Daemon) Vote(p quorumdisk.Poll, _ bool) error {
 	err := d.device().PollDevice(context.Background(), d.m.c.name, p.Cast, p.Ring)
 	if errors.Is(err, cluster.ErrWrongRing) {
@@ -239,7 +239,7 @@ func (d *Daemon) End(int, string) {
 	}
 }
 
-// kill ends it without a word.
+// kill ends the daemon abruptly.
 func (d *Daemon) kill() {
 	d.Close()
 	d.process.Exit()

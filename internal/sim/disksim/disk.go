@@ -12,10 +12,10 @@ import (
 // epoch is the wall clock at the start, in Unix seconds.
 const epoch = 1_300_000_000
 
-// HealthyLatency is the longest time of a call of a disk that is well.
+// HealthyLatency is the longest time that a call of a healthy disk takes.
 const HealthyLatency = 20 * time.Millisecond
 
-// errIO is what a lost way to the disk gives.
+// errIO is the error of a failed path to the disk.
 var errIO = errors.New("input/output error")
 
 // Disk is a quorum disk that machines share, in the time of a simulated
@@ -42,7 +42,7 @@ func NewDisk(sim *clustersim.Sim, rng *rand.Rand) *Disk {
 
 func (d *Disk) latency() time.Duration { return time.Duration(1 + d.rng.Int64N(int64(d.Slow))) }
 
-// Path is the state of a machine's way to the disk.
+// Path is the state of a machine's path to the disk.
 type Path int
 
 // Paths.
@@ -63,10 +63,8 @@ func (p Path) String() string {
 	return "calls hang"
 }
 
-// Port is a machine's way to the disk, over all its lives. Calls are carried
-// out one after the other. What was on its way when the machine or its daemon
-// ended may still reach the disk, and what hangs does so when the way is good
-// again.
+// Port is a machine's path to the disk, across reboots. Calls run one after the other. A call that was under way
+// when the machine or its daemon ended may still reach the disk. A hung call resumes when the path works again.
 type Port struct {
 	disk    *Disk
 	path    Path
@@ -76,7 +74,7 @@ type Port struct {
 	process Process
 }
 
-// Port returns a good way to the disk.
+// Port returns a new, working path to the disk.
 func (d *Disk) Port() *Port { return &Port{disk: d} }
 
 // Open opens the disk for a new run of the daemon.

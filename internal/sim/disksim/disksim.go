@@ -31,7 +31,7 @@ type Config struct {
 	Votes int
 	// Consensus is that of clustersim.Config.
 	Consensus time.Duration
-	// NoRestart: what goes down, machine or daemon, is not started again.
+	// NoRestart keeps machines and daemons down once they have failed.
 	NoRestart bool
 	// Trace gets a line for each thing that happens, if it is set.
 	Trace func(line string)
@@ -199,10 +199,10 @@ func (n *Node) LoseEngine() {
 	}
 }
 
-// LeaveCluster does so too.
+// LeaveCluster takes the machine down, as LoseEngine does.
 func (n *Node) LeaveCluster() { n.LoseEngine() }
 
-// Reboot does so too.
+// Reboot takes the machine down. It boots again later.
 func (n *Node) Reboot(reason string) {
 	n.w.Trace("%s reboots: %s", n.Name, reason)
 	n.Crash()
@@ -211,7 +211,7 @@ func (n *Node) Reboot(reason string) {
 // Publish does nothing, because this simulation has no clients.
 func (n *Node) Publish(quorumdisk.Report) {}
 
-// nodeProcess is a Life on a Node.
+// nodeProcess implements Process on a Node.
 type nodeProcess struct {
 	n         *Node
 	engine    cluster.Engine
@@ -219,10 +219,10 @@ type nodeProcess struct {
 	exited    bool
 }
 
-// Alive says that it runs.
+// Alive reports whether the process exists.
 func (p *nodeProcess) Alive() bool { return !p.exited && p.bootCount == p.n.bootCount }
 
-// After has do called in d, if it is alive by then.
+// After calls do after d, if it is alive by then.
 func (p *nodeProcess) After(d time.Duration, do func()) {
 	p.n.After(d, func() {
 		if p.Alive() {
@@ -231,7 +231,7 @@ func (p *nodeProcess) After(d time.Duration, do func()) {
 	})
 }
 
-// Exit ends it.
+// Exit ends the process.
 func (p *nodeProcess) Exit() {
 	p.exited, p.n.daemon = true, nil
 	p.n.w.Sim.Kill(p.engine)

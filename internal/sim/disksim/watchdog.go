@@ -20,9 +20,10 @@ const watchdogCheckInterval = 250 * time.Millisecond
 type watchdog struct {
 	armed bool
 	fedAt time.Duration
-	// wroteAt is when a heartbeat last reached the disk, and quorate when the nodes last had quorum.
+	// wroteAt is when a heartbeat last reached the disk. quorateAt is when the nodes last had quorum.
 	wroteAt, quorateAt time.Duration
-	// quorumHiddenAt is when the daemon last could not have seen a quorum, and owed when it last must have.
+	// quorumHiddenAt is when the daemon last could not have seen a quorum. quorumVisibleAt is when it last must
+	// have seen one.
 	quorumHiddenAt, quorumVisibleAt time.Duration
 }
 
@@ -55,7 +56,7 @@ func (d *Daemon) resetIfExpired() {
 	m.Host.Reboot("its watchdog expired")
 }
 
-// recordActualState notes what the node really has, whatever its daemon thinks.
+// recordActualState records the node's real quorum and heartbeat, whatever its daemon believes.
 func (d *Daemon) recordActualState() {
 	m, w, now := d.m, &d.watchdog, d.m.c.Sim.Now()
 	if !w.armed {
@@ -94,7 +95,7 @@ func (m *Member) HangEngine(d time.Duration) {
 	m.engineHangsUntil = max(m.engineHangsUntil, m.c.Sim.Now()+d)
 }
 
-// whenEngineAnswers has do called when the engine answers again.
+// whenEngineAnswers calls do when the engine answers again.
 func (d *Daemon) whenEngineAnswers(do func()) {
 	d.recordActualState()
 	if wait := d.m.engineHangsUntil - d.m.c.Sim.Now(); wait > 0 {

@@ -63,17 +63,17 @@ type Certificate struct {
 type TLSFault int
 
 const (
-	// TLSGood: nothing.
+	// TLSGood means that TLS works.
 	TLSGood TLSFault = iota
-	// TLSExpired: the certificate is out of its time.
+	// TLSExpired means that the certificate is out of its time.
 	TLSExpired
-	// TLSWrongHost: the certificate is for another host.
+	// TLSWrongHost means that the certificate is for another host.
 	TLSWrongHost
-	// TLSUnknownCA: the certificate is not among those of Setup.CAFile.
+	// TLSUnknownCA means that the certificate is not among those of Setup.CAFile.
 	TLSUnknownCA
-	// TLSOld: only TLS 1.1 is spoken.
+	// TLSOld means that only TLS 1.1 is spoken.
 	TLSOld
-	// TLSPlain: no TLS is spoken.
+	// TLSPlain means that no TLS is spoken.
 	TLSPlain
 )
 
@@ -417,7 +417,7 @@ func (d *Daemon) restore(core *zvmsim.Core) ([]zvmsim.Warning, error) {
 	return core.Restore(d.clock.Now(), snap), nil
 }
 
-// requestSave asks for the state to be kept.
+// requestSave asks saveStates to write the state file.
 func (d *Daemon) requestSave() {
 	select {
 	case d.dirty <- struct{}{}:

@@ -50,7 +50,7 @@ var (
 	// ErrMisaligned means that a field of an AUTHLIST record does not stand in its
 	// columns, so the record matches nothing.
 	ErrMisaligned = errors.New("misaligned")
-	// ErrNameList: a part of a NAMELIST belongs to no list, or names a list
+	// ErrNameList means that a part of a NAMELIST belongs to no list, or names a list
 	// again.
 	ErrNameList = errors.New("not a part of a name list")
 )

@@ -177,12 +177,12 @@ type Switches struct {
 type ErrorOutput int
 
 const (
-	// ErrorsBare: nothing, so that the answer has 12 bytes. Only a function on
-	// a list of images gives its counts and the failing array.
+	// ErrorsBare adds no output, so that the answer has 12 bytes. Only a function on a list of images gives its
+	// counts and the failing array.
 	ErrorsBare ErrorOutput = iota
-	// ErrorsCounted: a function on one image gives them as well.
+	// ErrorsCounted means that a function on one image gives them as well.
 	ErrorsCounted
-	// ErrorsText: a string with a message for all functions.
+	// ErrorsText adds a string with a message, for all functions.
 	ErrorsText
 )
 

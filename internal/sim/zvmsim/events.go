@@ -16,8 +16,7 @@ type Event interface{ event() }
 // Tick does nothing but bring the core up to the time of the step.
 type Tick struct{}
 
-// Connect is a client at the door of a member. The core answers with Close if
-// it is turned away.
+// Connect is a client that connects to a member. The core answers with Close if it refuses the client.
 type Connect struct {
 	Conn ConnID
 	// Member is whose server it is; "" means the first of the first system.
@@ -151,8 +150,7 @@ type Push struct {
 type Close struct {
 	Conn ConnID
 	How  End
-	// Refused says that the client was turned away at the door: with
-	// EndSilence it waits there forever.
+	// Refused is true if the connection was not accepted. With EndSilence the client then waits forever.
 	Refused bool
 }
 

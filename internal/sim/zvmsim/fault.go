@@ -119,14 +119,14 @@ type Effect struct {
 // LengthChange is a change of a length.
 type LengthChange struct {
 	Kind LengthChangeKind
-	// Value is added (LieAdd) or put in its place (LieSet).
+	// Value is added (LengthAdd) or put in its place (LengthSet).
 	Value int64
 }
 
-// LengthChangeKind says how a Lie changes a length.
+// LengthChangeKind says how a LengthChange changes a length.
 type LengthChangeKind int
 
-// The kinds of a Lie.
+// The kinds of a LengthChange.
 const (
 	LengthUnchanged LengthChangeKind = iota
 	LengthAdd

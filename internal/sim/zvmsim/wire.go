@@ -6,8 +6,7 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
-// Bytes returns what is to be sent for s: the right bytes of the reply, bent
-// as Wire says.
+// Bytes returns the bytes of the reply, corrupted as s.Wire says.
 func (s *Send) Bytes() []byte {
 	var b []byte
 	if s.ID {

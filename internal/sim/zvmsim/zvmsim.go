@@ -33,13 +33,13 @@ import (
 type State int
 
 const (
-	// Off: not logged on.
+	// Off means that the guest is not logged on.
 	Off State = iota
-	// Starting: Image_Activate was accepted, the guest is not on yet.
+	// Starting means that Image_Activate was accepted, the guest is not on yet.
 	Starting
-	// On: logged on.
+	// On means that the guest is logged on.
 	On
-	// Stopping: a logoff is pending; the guest still runs.
+	// Stopping means that a logoff is pending; the guest still runs.
 	Stopping
 )
 
@@ -66,19 +66,19 @@ func (s *State) UnmarshalText(name []byte) error {
 type MemberState int
 
 const (
-	// MemberUp: everything works.
+	// MemberUp means that everything works.
 	MemberUp MemberState = iota
-	// MemberDown: the system was shut down. Connections are refused, its guests
+	// MemberDown means that the system was shut down. Connections are refused, its guests
 	// are gone, and the other members know that.
 	MemberDown
-	// MemberNoService: only the SMAPI servers are not there; guests run.
+	// MemberNoService means that only the SMAPI servers are not there; guests run.
 	MemberNoService
-	// MemberHung: connections are accepted and nothing is ever answered;
+	// MemberHung means that connections are accepted and nothing is ever answered;
 	// guests run.
 	MemberHung
-	// MemberFull: connections are not even accepted; guests run.
+	// MemberFull means that connections are not even accepted; guests run.
 	MemberFull
-	// MemberIsolated: the member works, but is not joined to the SSI cluster.
+	// MemberIsolated means that the member works, but is not joined to the SSI cluster.
 	MemberIsolated
 	// MemberCrashed is like MemberDown, but the other members do not know what has
 	// become of the system. They log nobody on until it is up or declared down.
