@@ -211,7 +211,8 @@ func (s *Server) recheck(ctx context.Context) {
 	}
 }
 
-// recheckLogin ends a login whose account has changed. No answer is neither good nor bad, until doubtLimit.
+// recheckLogin ends a login whose account has changed. No answer is neither good nor bad, until
+// unconfirmedLimit.
 func (s *Server) recheckLogin(l *login, ask func() (Account, error)) {
 	now, err := ask()
 	s.mu.Lock()

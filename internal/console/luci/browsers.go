@@ -101,7 +101,7 @@ func (r *request) rememberBrowser(name string) {
 }
 
 // Unlock returns the path of a link that makes a new browser a known one for a user, for
-// UnlockLife. The user still needs the password. The server need not be this process.
+// UnlockLifetime. The user still needs the password. The server need not be this process.
 func (s *Server) Unlock(name string) (link string, err error) {
 	if err := checkName("user", name); err != nil {
 		return "", err

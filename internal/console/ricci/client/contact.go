@@ -145,7 +145,7 @@ func (d *Dialer) clusterKey() []byte {
 // firstContact decides on a certificate that is not known. A running member says itself which certificate it has;
 // otherwise a person decides.
 func (s *Session) firstContact(ctx context.Context) error {
-	// it may be in a list twice
+	// The host may be in a list twice.
 	if err := s.checkKnownHost(s.address, s.conn.fingerprint, false); !errors.Is(err, errUnknown) {
 		return err
 	}

@@ -164,7 +164,7 @@ func (b budget) fit(all []*xmldoc.Element) error {
 	return nil
 }
 
-// shorten shortens a long text. The result does not keep the rest in memory.
+// shorten cuts a text at maxText. The result does not keep the rest in memory.
 func shorten(text string) string {
 	if len(text) <= maxText {
 		return text
@@ -180,7 +180,7 @@ func shortenError(err error) error {
 	return err
 }
 
-// shortenReasons shortens all that can become the text of an error.
+// shortenReasons cuts all that can become the text of an error.
 func shortenReasons(b *ricci.Batch) {
 	for i := range b.Modules {
 		m := &b.Modules[i]

@@ -124,7 +124,7 @@ func (c *Clients) note(id string) (n note) {
 	return n
 }
 
-// applyRevocation applies the revocation of t, if there is one. One that cannot be read counts as in force.
+// applyRevocation limits t by its revocation, if there is one. One that cannot be read counts as in force.
 func (c *Clients) applyRevocation(t trust.Trust, now time.Time) (_ trust.Trust, valid bool) {
 	var e trust.Revocation
 	if load(c.FS, revocationPrefix+t.ID, &e) != nil {

@@ -99,7 +99,7 @@ type session struct {
 	certs []*x509.Certificate
 	// trusted says that the client may use all functions. Only setTrusted changes it.
 	trusted bool
-	// trustedByCertificate says that the certificate is why the client is trusted, and not the cluster's key.
+	// trustedByCertificate is false for a client that only the cluster's key lets in.
 	trustedByCertificate atomic.Bool
 	// wrongPasswords counts the passwords of this connection that were refused.
 	wrongPasswords int
@@ -107,7 +107,7 @@ type session struct {
 	proof *ricci.Request
 }
 
-// setTrusted sets whether the client is known, which decides on its place.
+// setTrusted sets whether the client is trusted, which decides on its place in the Room.
 func (s *session) setTrusted(known bool) {
 	s.trusted = known
 	s.classifyConnection()

@@ -55,7 +55,7 @@ const (
 	byKernel
 )
 
-// sourcesOfTag are the sources of a tag: one of the original's groups, or a program.
+// sourcesOfTag returns the sources of a tag: one of the original's groups, or a program.
 func sourcesOfTag(tag string) []source {
 	rgmanager := source{"rgmanager", "haobox-rgmanager.service", byRoot}
 	dlm := source{"dlm_controld", "dlm.service", byRoot}

@@ -87,10 +87,13 @@ type Worker struct {
 
 // job is a batch and what becomes of it. Worker.mu guards all of it.
 type job struct {
-	batch   ricci.Batch
-	stored  bool
-	endedAt time.Time // zero before
-	done    chan struct{}
+	batch ricci.Batch
+	// stored says that the batch changes something, and so has a file in the queue.
+	stored bool
+	// endedAt is zero until the batch has ended.
+	endedAt time.Time
+	// done is closed when it has.
+	done chan struct{}
 }
 
 // Load takes up the batches of the queue, and runs them until ctx ends.
