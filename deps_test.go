@@ -9,12 +9,14 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io"
 	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -56,25 +58,64 @@ type rule struct {
 // Applets have the names of their commands (rg_test).
 var support = []string{"*test", "platform/testskip"}
 
-// simulators stand in for a cluster or a part of it.
-var simulators = []string{"*sim", "internal/sim/..."}
+// floors are the subjects of internal, from the bottom (docs/architecture.md).
+var floors = [][]string{
+	{"util"}, {"config"}, {"cluster"}, {"api"}, {"daemon"}, {"services", "fencing", "quorumdisk", "ksys"},
+	{"hypervisor"}, {"admin"}, {"console"}, {"sim"},
+}
 
-var rules = []rule{
+// serviceLayers are the packages of services that make rgmanager, from the bottom.
+var serviceLayers = []string{"scheduler", "state", "executor", "rgmanager", "rgmanager/machine"}
+
+// deciders are the packages that decide. They get the time, files and connections handed in, so the simulator can run
+// them.
+var deciders = []string{
+	"internal/config/...", "internal/cluster", "internal/cluster/wire", "internal/daemon/alert",
+	"internal/daemon/health", "internal/fencing", "internal/fencing/method", "internal/fencing/fenced",
+	"internal/ksys",
+	"internal/quorumdisk", "internal/quorumdisk/qdiskd", "internal/services/scheduler", "internal/services/state",
+	"internal/services/executor", "internal/services/rgmanager",
+}
+
+// simulators stand in for a cluster or a part of it.
+var simulators = []string{"internal/sim/..."}
+
+// layerRules let a subject import only lower floors, and a layer of services only lower layers.
+func layerRules() (all []rule) {
+	var below []string
+	for _, floor := range floors {
+		var subjects []string
+		for _, name := range floor {
+			subject := "internal/" + name + "/..."
+			subjects = append(subjects, subject)
+			all = append(all, rule{from: []string{subject}, except: support, direct: true,
+				forbidden: []string{"internal/..."}, allowed: append([]string{subject}, below...),
+				why: "a subject imports only lower floors; those of one floor talk through api"})
+		}
+		below = append(below, subjects...)
+	}
+	for i, layer := range serviceLayers {
+		r := rule{from: []string{"internal/services/" + layer}, why: "a layer of services imports only lower layers"}
+		for _, above := range serviceLayers[i+1:] {
+			r.forbidden = append(r.forbidden, "internal/services/"+above)
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+var rules = append(layerRules(), []rule{
 	{from: []string{"platform"}, forbidden: []string{"./..."},
 		why: "the seam types stand below everything"},
 	{from: []string{"platform/..."}, forbidden: []string{"internal/...", "applets/..."},
 		why: "a leaf of platform knows the system and no rule of clusters"},
-	{from: []string{"internal/..."}, except: support, forbidden: []string{"applets/..."},
-		why: "what we know does not depend on the commands that use it"},
-	{from: []string{"internal/..."}, except: support, forbidden: []string{"platform/..."},
-		allowed: []string{"platform"},
-		why:     "a domain declares what it needs as an interface; the applet hands in the leaf"},
-	{from: []string{"internal/..."}, except: support, forbidden: []string{
-		"golang.org/x/sys/...", "os/exec", "github.com/urfave/...", "github.com/coreos/go-systemd/...",
-		"github.com/mdlayher/...", "github.com/vishvananda/...", "github.com/godbus/..."},
-		why: "a domain makes no system calls, starts no programs and reads no command lines"},
-	{from: []string{"internal/..."}, except: support, forbidden: []string{"syscall", "unsafe"}, direct: true,
-		why: "a domain makes no system calls"},
+	{from: []string{"internal/..."}, except: support, forbidden: []string{"applets/...", "github.com/urfave/..."},
+		why: "a subject knows nothing of the commands that use it, or of their command lines"},
+	{from: deciders, forbidden: []string{"platform/..."}, allowed: []string{"platform"},
+		why: "a package that decides declares what it needs as an interface"},
+	{from: deciders, direct: true,
+		forbidden: []string{"net", "net/http", "crypto/tls", "os/...", "syscall", "unsafe", "golang.org/x/sys/..."},
+		why:       "a package that decides makes no system calls"},
 	{from: []string{"applets/..."}, except: []string{"applets", "applets/haobox"}, forbidden: []string{"applets/..."},
 		allowed: []string{"applets/applet", "applets/internal/..."},
 		why: "applets never import each other; what they share moves down to internal, " +
@@ -87,7 +128,7 @@ var rules = []rule{
 	{from: []string{"applets/applet"}, forbidden: []string{"./..."}, allowed: []string{"platform"},
 		why: "the contract imports nothing but the seam types"},
 	{from: []string{"."}, forbidden: []string{"./..."},
-		allowed: []string{"applets", "applets/applet", "platform/host"}, direct: true,
+		allowed: []string{"applets", "applets/applet", "internal/util/exit", "platform/host"}, direct: true,
 		why: "main chooses the applet and turns its error into a status, nothing more"},
 	{from: []string{"./..."}, except: support, forbidden: slices.Concat(support, []string{
 		"testing/...", "github.com/google/go-cmp/...", "github.com/rogpeppe/...", "pgregory.net/..."}),
@@ -103,7 +144,7 @@ var rules = []rule{
 		"github.com/coreos/go-systemd/v22/daemon", "github.com/coreos/go-systemd/v22/dbus", "github.com/godbus/...",
 		"github.com/vishvananda/...", "github.com/mdlayher/socket"},
 		why: "does not build on AIX, or means nothing there"},
-}
+}...)
 
 // listed is what "go list" says of a package.
 type listed struct {
@@ -155,8 +196,8 @@ func full(name string) string {
 	return name
 }
 
-// matches reports whether the import path is one of the names. "*sim" is every
-// package of ours, applets excepted, whose name or folder ends in "sim".
+// matches reports whether the import path is one of the names. "*test" is every
+// package of ours, applets excepted, whose name or folder ends in "test".
 func matches(path string, names []string) bool {
 	for _, n := range names {
 		if end, ok := strings.CutPrefix(n, "*"); ok {
@@ -254,21 +295,25 @@ func TestDeps(t *testing.T) {
 // another package.
 func TestDeps_RulesBite(t *testing.T) {
 	t.Parallel()
+	in := func(name string) string { return module + "/internal/" + name }
 	all := map[string]*listed{
-		module + "/internal/a":  {Imports: []string{"fmt", module + "/internal/b"}},
-		module + "/internal/b":  {Imports: []string{"example.org/x"}},
-		"example.org/x":         {Imports: []string{"os/exec"}},
-		"fmt":                   {Standard: true, Imports: []string{"os/exec"}},
-		module + "/applets/one": {Imports: []string{module + "/applets/applet", module + "/applets/two"}},
-		module + "/applets/two": {Imports: []string{module + "/applets/applet"}},
+		in("config"):             {Imports: []string{"fmt", in("util/a")}},
+		in("util/a"):             {Imports: []string{module + "/platform/proc"}},
+		in("api"):                {Imports: []string{in("config"), in("daemon")}},
+		in("fencing/runner"):     {Imports: []string{in("api"), in("services/agents")}},
+		in("services/scheduler"): {Imports: []string{in("services/state")}},
+		in("ksys"):               {Imports: []string{"os/exec"}},
+		"fmt":                    {Standard: true, Imports: []string{"os/exec"}},
+		module + "/applets/one":  {Imports: []string{module + "/applets/applet", module + "/applets/two"}},
+		module + "/applets/two":  {Imports: []string{module + "/applets/applet"}},
 	}
 	var got []string
 	for _, r := range rules {
 		got = append(got, r.violations(all)...)
 	}
 	want := []string{
-		"a -> b -> example.org/x -> os/exec",
-		"b -> example.org/x -> os/exec",
+		"config -> util/a -> " + module + "/platform/proc", "api imports daemon",
+		"fencing/runner imports services/agents", "services/scheduler imports services/state", "ksys imports os/exec",
 		"applets/one imports " + module + "/applets/two",
 	}
 	if len(got) != len(want) {
@@ -309,71 +354,149 @@ func TestDeps_List(t *testing.T) {
 	goldentest.Compare(t, name, got)
 }
 
-// dialling are the names of package net and its users that open connections
-// or ask name servers; domains get a connection or a dialer handed in.
-var dialling = []string{
-	"net.Dial", "net.DialTimeout", "net.DialTCP", "net.DialUDP", "net.DialUnix", "net.DialIP", "net.Dialer",
-	"net.Listen", "net.ListenTCP", "net.ListenUDP", "net.ListenUnix", "net.ListenPacket", "net.ListenConfig",
-	"net.FileConn",
-	"net.LookupHost", "net.LookupIP", "net.LookupAddr", "net.Resolver", "net.ResolveTCPAddr", "net.Interfaces",
-	"net.InterfaceByName",
-	"tls.Dial", "tls.DialWithDialer", "tls.Dialer", "tls.Listen",
-	"http.Get", "http.Post", "http.DefaultClient", "http.ListenAndServe",
-	"os.Open", "os.OpenFile", "os.Create", "os.ReadFile", "os.WriteFile", "os.Getenv", "os.Exit", "os.Stdin",
-	"os.Stdout", "os.Stderr", "os.Args",
-	"time.Now", "time.Sleep", "time.After", "time.NewTimer", "time.NewTicker", "time.AfterFunc",
-	"time.Since", "time.Until",
-}
-
-// TestDeps_Sources reads our sources: os.Exit in main alone,
-// and no domain that reaches around its seams to the network, the
-// files, the clock or the process.
-func TestDeps_Sources(t *testing.T) {
+// TestDeps_Subjects checks that each folder of internal has a floor, and a row in docs/architecture.md.
+func TestDeps_Subjects(t *testing.T) {
 	t.Parallel()
-	fset := token.NewFileSet()
-	seen := 0
-	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if d.IsDir() && path != "." &&
-			(strings.HasPrefix(d.Name(), ".") ||
-				slices.Contains([]string{"tools", "testdata", "bin", "dist"}, d.Name())) {
-			return filepath.SkipDir
-		}
-		if d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-			return nil
-		}
-		f, err := parser.ParseFile(fset, path, nil, parser.SkipObjectResolution)
-		if err != nil {
-			return err
-		}
-		seen++
-		folder := module + "/" + filepath.ToSlash(filepath.Dir(path))
-		domain := matches(folder, []string{"internal/..."}) && !matches(folder, support)
-		ast.Inspect(f, func(n ast.Node) bool {
-			if n, ok := n.(*ast.SelectorExpr); ok {
-				x, ok := n.X.(*ast.Ident)
-				if !ok {
-					return true
-				}
-				name := x.Name + "." + n.Sel.Name
-				if domain && slices.Contains(dialling, name) {
-					t.Errorf("%s: %s in a domain: hand it in from the applet", fset.Position(n.Pos()), name)
-				}
-				if name == "os.Exit" && path != "main.go" && !matches(folder, support) {
-					t.Errorf("%s: os.Exit: only main ends the process", fset.Position(n.Pos()))
-				}
-			}
-			return true
-		})
-		return nil
-	})
-	if err != nil {
+	folders, err := os.ReadDir("internal")
+	page, pageErr := os.ReadFile("docs/architecture.md")
+	if err := errors.Join(err, pageErr); err != nil {
 		t.Fatal(err)
 	}
-	if seen < 10 {
+	var names []string
+	for _, f := range folders {
+		names = append(names, f.Name())
+		if !bytes.Contains(page, []byte("| [`"+f.Name()+"`](../internal/"+f.Name()+") |")) {
+			t.Errorf("docs/architecture.md has no row for %s", f.Name())
+		}
+	}
+	if want := slices.Sorted(slices.Values(slices.Concat(floors...))); !slices.Equal(names, want) {
+		t.Errorf("internal has %v, and the floors have %v", names, want)
+	}
+}
+
+// impure are the names that let a package read the clock or ask a daemon, although its imports are allowed.
+var impure = []string{
+	"time.Now", "time.Sleep", "time.After", "time.NewTimer", "time.NewTicker", "time.AfterFunc", "time.Since",
+	"time.Until", "api.Client", "api.NewClient",
+}
+
+// routeTables are the packages that may spell out a route of our control sockets.
+var routeTables = []string{
+	"internal/api", "internal/daemon", "internal/fencing/fenced/machine", "internal/quorumdisk/qdiskd/machine",
+	"internal/services/rgmanager/machine", "internal/sim/smapid",
+}
+
+// selfStarters are the packages that may start our own binary, with what they start. All others call the function.
+var selfStarters = map[string]string{
+	"applets/haobox/demo":                 "the daemons and commands that it shows",
+	"applets/ksystools":                   "nothing: it links the scripts to the binary",
+	"applets/phasim":                      "nothing: it links the simulated commands to the binary",
+	"applets/rgtools":                     "resource agents",
+	"internal/admin/install":              "nothing: it copies the binary",
+	"internal/admin/report":               "the commands whose output a support case wants",
+	"internal/admin/storage":              "nothing: it names the binary in a file",
+	"internal/daemon":                     "nothing: it notices that the binary was replaced",
+	"internal/fencing/runner":             "fence agents",
+	"internal/services/agents":            "a part of an agent that may hang",
+	"internal/services/rgmanager/machine": "the guard that outlives a hung rgmanager",
+	"internal/services/runner":            "resource agents",
+	"platform/proc":                       "the process that keeps reading an agent's output",
+}
+
+// sourceFault says which rule a piece of source in a package breaks, or returns "".
+func sourceFault(pkg string, n ast.Node) string {
+	text := ""
+	switch n := n.(type) {
+	case *ast.SelectorExpr:
+		text = types.ExprString(n)
+	case *ast.BasicLit:
+		text = n.Value
+	}
+	switch {
+	case slices.Contains(impure, text) && matches(full(pkg), deciders):
+		return text + " in a package that decides: hand it in"
+	case route.MatchString(text) && !slices.Contains(routeTables, pkg):
+		return text + " is a route: call its method of api.Client"
+	case (text == "os.Executable" || text == `"/proc/self/exe"`) && selfStarters[pkg] == "":
+		return text + " would run one of our commands: call its function"
+	}
+	return hiddenFlow(n)
+}
+
+var route = regexp.MustCompile(`^"([A-Z]+ )?/v1/`)
+
+// hiddenFlow finds what a reader easily misses: an empty case, or a statement in the head of an if or a switch. A new
+// variable and the check of an error may stand there.
+func hiddenFlow(n ast.Node) string {
+	var head ast.Stmt
+	switch n := n.(type) {
+	case *ast.IfStmt:
+		if strings.HasSuffix(strings.ToLower(types.ExprString(n.Cond)), "err != nil") {
+			return ""
+		}
+		head = n.Init
+	case *ast.SwitchStmt:
+		if slices.ContainsFunc(n.Body.List, func(c ast.Stmt) bool { return len(c.(*ast.CaseClause).Body) == 0 }) {
+			return "an empty case hides control flow: return early, or turn the condition around"
+		}
+		head = n.Init
+	}
+	if a, ok := head.(*ast.AssignStmt); head == nil || ok && a.Tok == token.DEFINE {
+		return ""
+	}
+	return "a statement hides in the head: give it a line of its own"
+}
+
+func sourceFaults(fset *token.FileSet, name string, source any) (faults []string, err error) {
+	f, err := parser.ParseFile(fset, name, source, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	for n := range ast.Preorder(f) {
+		if fault := sourceFault(filepath.Dir(name), n); fault != "" {
+			faults = append(faults, fmt.Sprintf("%s: %s", fset.Position(n.Pos()), fault))
+		}
+	}
+	return faults, nil
+}
+
+// TestDeps_Sources checks the rules that imports do not show.
+func TestDeps_Sources(t *testing.T) {
+	t.Parallel()
+	fset, seen := token.NewFileSet(), 0
+	for _, top := range []string{"applets", "internal", "platform"} {
+		err := filepath.WalkDir(top, func(name string, _ fs.DirEntry, err error) error {
+			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") ||
+				matches(full(filepath.Dir(name)), support) {
+				return err
+			}
+			seen++
+			faults, err := sourceFaults(fset, name, nil)
+			for _, fault := range faults {
+				t.Error(fault)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if seen < 100 {
 		t.Fatalf("read %d sources; this test would see nothing", seen)
+	}
+}
+
+func TestDeps_SourceRulesBite(t *testing.T) {
+	t.Parallel()
+	for body, want := range map[string]int{
+		`time.Now()`: 1, `get("GET /v1/status")`: 1, `run("/proc/self/exe")`: 1,
+		`if n++; n > 1 {}`: 1, `switch { case a: ; default: b() }`: 1,
+		`if n := f(); n > 1 {}`: 0, `if n, err = f(); err != nil {}`: 0,
+	} {
+		faults, err := sourceFaults(token.NewFileSet(), "internal/fencing/a.go", "package p; func f() {"+body+"}")
+		if err != nil || len(faults) != want {
+			t.Errorf("%s: %q, %v; want %d faults", body, faults, err, want)
+		}
 	}
 }
 
@@ -397,7 +520,8 @@ func TestDeps_Licences(t *testing.T) {
 	users := map[string][]string{} // by text: many have the same
 	for _, module := range slices.Sorted(maps.Keys(modules)) {
 		found := false
-		for _, name := range []string{"LICENSE", "LICENSE.md", "LICENSE.txt", "NOTICE", "PATENTS"} {
+		for _, name := range []string{"LICENSE", "LICENSE.md", "LICENSE.txt", "LICENSE-BSD", "LICENSE-MIT",
+			"NOTICE", "PATENTS"} {
 			text, err := os.ReadFile(filepath.Join(modules[module], name))
 			if errors.Is(err, fs.ErrNotExist) {
 				continue
