@@ -490,7 +490,7 @@ func TestDeps_SourceRulesBite(t *testing.T) {
 	t.Parallel()
 	for body, want := range map[string]int{
 		`time.Now()`: 1, `get("GET /v1/status")`: 1, `run("/proc/self/exe")`: 1,
-		`if n++; n > 1 {}`: 1, `switch { case a: ; default: b() }`: 1,
+		`if n++; n > 1 {}`: 1, `switch { case a: default: b() }`: 1,
 		`if n := f(); n > 1 {}`: 0, `if n, err = f(); err != nil {}`: 0,
 	} {
 		faults, err := sourceFaults(token.NewFileSet(), "internal/fencing/a.go", "package p; func f() {"+body+"}")
