@@ -16,17 +16,17 @@ import (
 type phrase struct{ text, instead string }
 
 var phrases = []phrase{
-	{"can not", "cannot"},
-	{"for ever", "forever"},
-	{"goes down hard", "reboots at once"},
-	{"any more", "no longer"},
-	{"anew", "again"},
-	{"passed over", "ignored"},
-	{"stands on", "needs"},
-	{"persons", "administrators"},
-	{"is no member", "is not a member"},
-	{"went on without", "was cut off from"},
-	{"nobody listens at", "nothing is listening on"},
+	{text: "can not", instead: "cannot"},
+	{text: "for ever", instead: "forever"},
+	{text: "goes down hard", instead: "reboots at once"},
+	{text: "any more", instead: "no longer"},
+	{text: "anew", instead: "again"},
+	{text: "passed over", instead: "ignored"},
+	{text: "stands on", instead: "needs"},
+	{text: "persons", instead: "administrators"},
+	{text: "is no member", instead: "is not a member"},
+	{text: "went on without", instead: "was cut off from"},
+	{text: "nobody listens at", instead: "nothing is listening on"},
 }
 
 // oldLines are messages of the original programs. Scripts read them, so they stay.

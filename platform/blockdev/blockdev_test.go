@@ -166,17 +166,18 @@ func TestScan_Tree(t *testing.T) {
 	}
 	var got []row
 	for _, d := range all {
-		got = append(got, row{d.Name, len(d.Paths), d.Holders, d.RAID, d.Candidate()})
+		got = append(got,
+			row{Name: d.Name, Paths: len(d.Paths), Holders: d.Holders, RAID: d.RAID, Candidate: d.Candidate()})
 	}
 	want := []row{
-		{"dasda", 2, 0, blockdev.NoRAID, true},
-		{"dasda1", 1, 0, blockdev.NoRAID, true},
-		{"md0", 1, 0, blockdev.Array, false},
-		{"sda", 1, 1, blockdev.NoRAID, false},
-		{"sda1", 1, 1, blockdev.NoRAID, false},
-		{"sdb", 1, 0, blockdev.NoRAID, true},
-		{"sdb1", 1, 0, blockdev.Part, false},
-		{"sdc", 0, 0, blockdev.NoRAID, false},
+		{Name: "dasda", Paths: 2, Holders: 0, RAID: blockdev.NoRAID, Candidate: true},
+		{Name: "dasda1", Paths: 1, Holders: 0, RAID: blockdev.NoRAID, Candidate: true},
+		{Name: "md0", Paths: 1, Holders: 0, RAID: blockdev.Array, Candidate: false},
+		{Name: "sda", Paths: 1, Holders: 1, RAID: blockdev.NoRAID, Candidate: false},
+		{Name: "sda1", Paths: 1, Holders: 1, RAID: blockdev.NoRAID, Candidate: false},
+		{Name: "sdb", Paths: 1, Holders: 0, RAID: blockdev.NoRAID, Candidate: true},
+		{Name: "sdb1", Paths: 1, Holders: 0, RAID: blockdev.Part, Candidate: false},
+		{Name: "sdc", Paths: 0, Holders: 0, RAID: blockdev.NoRAID, Candidate: false},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -41,7 +41,7 @@ const (
 	// smaller size stops all deliveries at the first bigger message.
 	fullMessages = 1 << 20
 
-	// retryFirst and retryMost bound the pause before a request that the
+	// retryFirst and retryMax bound the pause before a request that the
 	// daemon could not take is sent again.
 	retryFirst = 100 * time.Microsecond
 	retryMax   = 10 * time.Millisecond

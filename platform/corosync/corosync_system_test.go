@@ -192,7 +192,8 @@ func TestServices_Answer(t *testing.T) {
 		if err := p.Join(ctx, "haobox:other", 0); !errors.Is(err, corosync.ErrExist) {
 			t.Errorf("second group on a connection: %v", err)
 		}
-		if got := (group{p, t}).members(1).Members; got[0] != (corosync.Process{Node: 1, PID: uint32(os.Getpid())}) {
+		if got := (group{CPG: p, t: t}).members(1).
+			Members; got[0] != (corosync.Process{Node: 1, PID: uint32(os.Getpid())}) {
 			t.Errorf("members %v", got)
 		}
 		if err := p.Leave(ctx, "haobox:test", 0); err != nil {
@@ -359,7 +360,7 @@ var pids atomic.Uint32
 
 func join(t *testing.T, n *corotest.Node, name string) group {
 	t.Helper()
-	g := group{in(t, n, corosync.DialCPG, corosync.Config{}), t}
+	g := group{CPG: in(t, n, corosync.DialCPG, corosync.Config{}), t: t}
 	if err := g.Join(limited(t), name, 1000+pids.Add(1)); err != nil {
 		t.Fatal(err)
 	}

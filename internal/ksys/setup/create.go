@@ -53,7 +53,8 @@ func (h *Host) Create(ctx context.Context, o Options) (plan []PlanStep, code int
 }
 
 func (r *creator) create() int {
-	switch answered := r.chooseType() && r.questions(); {
+	answered := r.chooseType() && r.questions()
+	switch {
 	case r.quit: // q and the end of the input are not errors
 		return ExitOK
 	case !answered:
@@ -392,7 +393,10 @@ func (r *creator) build() int {
 			return code
 		}
 	}
-	if !r.do(2, "add nodes to "+rhostsFile, r.writeRhosts) || !r.do(3, "restart clcomd", r.restartClcomd) {
+	if !r.do(2, "add nodes to "+rhostsFile, r.writeRhosts) {
+		return ExitStep
+	}
+	if !r.do(3, "restart clcomd", r.restartClcomd) {
 		return ExitStep
 	}
 	if !r.exists {
