@@ -47,6 +47,9 @@ const (
 const (
 	// EventAdmitted says that this node became a full member of the fence domain, and so may run services.
 	EventAdmitted EventKind = "admitted"
+	// EventDropped says that this node is no longer in the fence domain and may join it again, although no EventLeft
+	// was recorded. That happens to a node that was cut off while fencing was disarmed.
+	EventDropped EventKind = "dropped"
 	// EventUnreachable says that a node stopped answering, and the fence domain recorded no EventLost for it.
 	EventUnreachable EventKind = "unreachable"
 	// EventQuorumLost says that this node lost quorum. Detail lists the nodes of its part of the cluster.

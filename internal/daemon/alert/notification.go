@@ -38,7 +38,7 @@ func KindOf(e api.Event) config.EventKind {
 	switch e.Kind {
 	case api.EventAdmitted:
 		return config.NodeJoined
-	case api.EventLeft:
+	case api.EventLeft, api.EventDropped:
 		return config.NodeLeft
 	case api.EventLost, api.EventUnreachable:
 		return config.NodeLost

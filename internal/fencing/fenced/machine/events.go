@@ -159,6 +159,10 @@ func (f *eventFinder) domainChanged(domain api.FenceDomain, ops []api.FenceOp) {
 	}
 	f.publishOps(ops, toReport)
 	f.publishArming(domain)
+	if f.joined && f.admitted && !domain.Joined && !domain.Stale {
+		f.admitted = false
+		f.publish(api.Event{Time: f.now(), Kind: api.EventDropped, Node: f.name(f.self), Reporter: true})
+	}
 	f.joined = domain.Joined
 	if domain.Complete && !f.admitted {
 		f.admitted = true

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -191,6 +192,42 @@ func TestEvents_LeaveAndMaintenance(t *testing.T) {
 			f.domainChanged(member, nil)
 			return f.found(func() { step(f); step(f) })
 		})
+	}
+}
+
+// TestEvents_DropAndReturn: a node that was cut off while fencing was disarmed takes over a domain that it is not in,
+// and joins again. The others have reported its loss, so the administrator must hear of its return.
+func TestEvents_DropAndReturn(t *testing.T) {
+	t.Parallel()
+	member := api.FenceDomain{Current: true, Joined: true, Complete: true, Master: 1}
+	f := newTestFinder(t, 3)
+	f.domainChanged(member, nil)
+	for _, step := range []struct {
+		name   string
+		leaves bool
+		domain api.FenceDomain
+		want   []string
+	}{
+		{"dropped", false, api.FenceDomain{Current: true}, []string{"node-left"}},
+		{"back", false, member, []string{"node-joined"}},
+		{"a leave in order", true, api.FenceDomain{Current: true}, []string{"node-left"}},
+		{"back again", false, member, []string{"node-joined"}},
+		{"stale", false, api.FenceDomain{Current: true, Stale: true}, nil},
+	} {
+		var got []string
+		for _, e := range f.found(func() {
+			if step.leaves {
+				f.nodeEvent(fencing.NodeEvent{Kind: api.EventLeft, Name: "n3"})
+			}
+			f.domainChanged(step.domain, nil)
+		}) {
+			if alert.Due(e) {
+				got = append(got, string(alert.KindOf(e)))
+			}
+		}
+		if !slices.Equal(got, step.want) {
+			t.Errorf("%s: got the alerts %q, want %q", step.name, got, step.want)
+		}
 	}
 }
 
