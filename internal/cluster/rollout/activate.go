@@ -30,7 +30,28 @@ const (
 )
 
 // leading lets a process lead one activation at a time: corosync admits a process to a group only once.
-var leading sync.Mutex
+// It holds a value while one is under way.
+var leading = make(chan struct{}, 1)
+
+// takeLead waits until no other activation of this process is under way, or ctx ends.
+func takeLead(ctx context.Context) (release func(), err error) {
+	select {
+	case leading <- struct{}{}:
+		return func() { <-leading }, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("another activation is under way on this node: %w", ctx.Err())
+	}
+}
+
+// AwaitActivation waits until this process leads no activation, or ctx ends. A daemon calls it before it ends:
+// an activation that is cut off may leave qdiskd stopped or with old settings, which a second one does not mend.
+func AwaitActivation(ctx context.Context) error {
+	release, err := takeLead(ctx)
+	if err == nil {
+		release()
+	}
+	return err
+}
 
 // Activate brings this node's cluster.conf into force on all members, or on none. It returns nil when
 // corosync, the daemons and the services of all members use the file.
@@ -38,10 +59,13 @@ var leading sync.Mutex
 // The error is an *IncompleteError if only some of them do. After any other error the cluster runs as before:
 // see ErrAlreadyInForce, ErrInvalid, ErrNotSent, *RefusedError and *localnode.ConnectError.
 func (n *Node) Activate(ctx context.Context, o ActivateOptions) error {
-	leading.Lock()
-	defer leading.Unlock()
+	release, err := takeLead(ctx)
+	if err != nil {
+		return notReloading(err)
+	}
+	defer release()
 	a := &activation{operation: n.begin(o.Options)}
-	err := a.makePlan(ctx)
+	err = a.makePlan(ctx)
 	if err != nil {
 		return err
 	}

@@ -186,6 +186,9 @@ func (n *Node) diskStep(ctx context.Context, step confchange.Step, conf *config.
 
 // diskMissing says why the disk cannot give its votes yet, or returns "".
 func (n *Node) diskMissing(ctx context.Context, conf *config.Config, s cluster.Status) string {
+	if conf.Quorumd == nil { // A later activation has removed it meanwhile.
+		return "its configuration has no quorum disk"
+	}
 	disk, err := n.Daemons.Disk(ctx)
 	if err != nil {
 		return "qdiskd does not answer"

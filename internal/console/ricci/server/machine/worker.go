@@ -8,7 +8,9 @@ import (
 	"net"
 	"os"
 	"sync"
+	"time"
 
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
@@ -17,6 +19,9 @@ import (
 const (
 	// workerSocket is where the listener reaches the worker.
 	workerSocket = daemon.RunDir + "/ricci-worker.sock"
+	// activationLimit is how long the worker puts off its end for an activation that it leads. Our choice: with
+	// daemon.EndLimit, it stays below the 90 s that systemd gives a stop.
+	activationLimit = 75 * time.Second
 )
 
 // RunWorker is "ricci --worker". args is its command line, with which it goes to the background.
@@ -58,10 +63,22 @@ func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) 
 			}
 		})
 		d.OnStop(func() { stop(); l.Close(); all.Wait() })
+		d.OnSignal(func(os.Signal) { go stopAfterActivation(ctx, d) })
 		m.briefModclusterd(ctx, d)
 		d.Ready("working for ricci")
 		return nil
 	})
+}
+
+// stopAfterActivation stops the worker as soon as it leads no activation, or after activationLimit.
+func stopAfterActivation(ctx context.Context, d *daemon.Daemon) {
+	ctx, cancel := context.WithTimeout(ctx, activationLimit)
+	defer cancel()
+	err := rollout.AwaitActivation(ctx)
+	if err != nil {
+		d.Warnf("ending in the middle of an activation: %v", err)
+	}
+	d.Stop(nil)
 }
 
 // workerListener opens the socket for the listener's user alone.

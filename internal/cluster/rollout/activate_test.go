@@ -1,0 +1,47 @@
+//go:build linux
+
+package rollout
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+)
+
+// Who waits for another activation of the process gives up with its context, and goes on when that one has ended.
+func TestActivate_WaitsForTheLead(t *testing.T) {
+	t.Parallel()
+	release, err := takeLead(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, err := range []error{new(Node).Activate(ended, ActivateOptions{}), AwaitActivation(ended)} {
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("during another activation: %v", err)
+		}
+	}
+	release()
+	err = AwaitActivation(t.Context())
+	if err != nil {
+		t.Errorf("after it: %v", err)
+	}
+}
+
+// otherMaster has a disk whose master is node 2, and that gives this node no vote.
+type otherMaster struct{ Daemons }
+
+func (otherMaster) Disk(context.Context) (DiskStatus, error) { return DiskStatus{Master: 2}, nil }
+
+// A step runs inside a daemon, which a late order must not crash.
+func TestDiskMissing_DiskRemoved(t *testing.T) {
+	t.Parallel()
+	n := &Node{Daemons: otherMaster{}}
+	if n.diskMissing(t.Context(), &config.Config{}, cluster.Status{Local: 1}) == "" {
+		t.Error("a configuration without a disk has its votes")
+	}
+}
