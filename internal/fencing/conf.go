@@ -53,6 +53,9 @@ type Config struct {
 	Events bool
 	// Prove lets the daemon prove fencing by itself.
 	Prove bool
+	// NextRelease makes the daemon offer a version of the protocol that stands in for the next release. Only the
+	// simulator sets it, and only New reads it.
+	NextRelease bool
 }
 
 // Node is a node of the configuration.

@@ -80,7 +80,11 @@ func New(cfg Config, self cluster.Member) *Core {
 	c := &Core{cfg: cfg.withDefaults(), self: self, state: &state{}}
 	c.engine.joinedRing = map[cluster.NodeID]uint64{}
 	c.proving.attempts = map[cluster.NodeID]proofAttempt{}
-	c.replica = cluster.NewReplica((*stateMachine)(c), self)
+	var m cluster.Machine = (*stateMachine)(c)
+	if cfg.NextRelease {
+		m = &nextRelease{stateMachine: (*stateMachine)(c), oldest: oldest}
+	}
+	c.replica = cluster.NewReplica(m, self)
 	return c
 }
 

@@ -6,52 +6,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// nextVersion is a version of the protocol that only these tests know. Its state also counts the commands, and its
-// snapshot has that count in front, so this release can neither read it nor arrive at the same checksum.
-const nextVersion = version + 1
-
-// nextRelease is the state machine of a release that knows the versions from oldest to nextVersion.
-type nextRelease struct {
-	*stateMachine
-	oldest   uint8
-	agreed   uint8
-	commands uint8 // It stays 0 unless nextVersion is agreed.
-}
-
-func (n *nextRelease) Versions() (uint8, uint8) { return n.oldest, nextVersion }
-
-func (n *nextRelease) Agreed(a cluster.Agreement) {
-	n.agreed = a.Version
-	if a.Version != nextVersion {
-		n.commands = 0
-	}
-	a.Version = min(a.Version, version)
-	n.stateMachine.Agreed(a)
-}
-
-func (n *nextRelease) Apply(from cluster.Member, b []byte) {
-	if n.agreed == nextVersion {
-		n.commands++
-	}
-	n.stateMachine.Apply(from, b)
-}
-
-func (n *nextRelease) Sum() uint64 { return n.stateMachine.Sum() + uint64(n.commands) }
-
-func (n *nextRelease) Snapshot() []byte {
-	if n.agreed != nextVersion {
-		return n.stateMachine.Snapshot()
-	}
-	return append([]byte{nextVersion, n.commands}, n.stateMachine.Snapshot()...)
-}
-
-func (n *nextRelease) Restore(b []byte, replaced bool) {
-	if b[0] == nextVersion {
-		n.commands, b = b[1], b[2:]
-	}
-	n.stateMachine.Restore(b, replaced)
-}
-
 // update restarts the daemon of a node as the next release, which knows the versions from oldest on.
 func (r *rig) update(id cluster.NodeID, oldest uint8) *nextRelease {
 	r.t.Helper()
@@ -93,6 +47,20 @@ func TestVersions_RollingUpdate(t *testing.T) {
 	wantAgreed(version)
 	r.fail(3)
 	r.want("1: fence 3")
+}
+
+// TestVersions_NextRelease shows that Config.NextRelease, which the simulator sets, makes daemons change over.
+func TestVersions_NextRelease(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	r.cfg.NextRelease = true
+	r.quit(1, cluster.Left)
+	r.boot(1)
+	other := r.update(2, version)
+	r.wait(2 * compareEvery)
+	if other.agreed != nextVersion {
+		t.Errorf("the daemons have agreed on version %d, want %d", other.agreed, nextVersion)
+	}
 }
 
 // TestVersions_NoneInCommon starts this release among nodes that no longer know its version.

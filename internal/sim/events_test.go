@@ -70,7 +70,8 @@ func TestHandOvers(t *testing.T) {
 // TestReleases: all rules hold while the nodes have different releases.
 func TestReleases(t *testing.T) {
 	t.Parallel()
-	playFenced(t, Config{Releases: true}, "older releases", "takeovers")
+	playFenced(t, Config{Releases: true},
+		"older rgmanager", "newer rgmanager", "older fenced", "newer fenced", "takeovers")
 }
 
 // playFenced plays clusters with z/VM and its events, and expects some things to happen.

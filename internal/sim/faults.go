@@ -307,16 +307,27 @@ func (h *host) mute() {
 
 func (h *host) muted() bool { return h.w.sim.Now() < h.mutedUntil }
 
-// randomProtocolVersion returns the newest version of rgmanager's protocol that a starting daemon knows, or 0 for that
-// of this release. Most know the next one, so that the cluster often changes over, and back.
-func (w *world) randomProtocolVersion() uint8 {
+// startsAsNextRelease draws whether a starting daemon knows the next version of its protocol. With Config.Releases
+// most do, so that the cluster often changes over, and back.
+func (w *world) startsAsNextRelease(daemon string) bool {
 	if !w.cfg.Releases {
-		return 0
+		return false
 	}
 	if w.chance(70) {
+		w.count("newer " + daemon)
+		return true
+	}
+	w.count("older " + daemon)
+	return false
+}
+
+// randomProtocolVersion returns the newest version of rgmanager's protocol that a starting daemon knows, or 0 for that
+// of this release.
+func (w *world) randomProtocolVersion() uint8 {
+	next := w.startsAsNextRelease("rgmanager")
+	if next {
 		return state.TestVersion
 	}
-	w.count("older releases")
 	return 0
 }
 

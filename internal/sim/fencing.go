@@ -284,7 +284,11 @@ func (h *host) startFenced() {
 	d := &fencedProcess{
 		h: h, engine: e, stopped: map[cluster.Member]bool{}, reported: map[cluster.NodeID]reportedNode{},
 	}
-	d.Daemon = fenced.New(d, nil)
+	next := h.w.startsAsNextRelease("fenced")
+	d.Daemon = fenced.New(d, func(c fencing.Config) fencing.Config {
+		c.NextRelease = next
+		return c
+	})
 	h.fenced = d
 	if d.Start(h.domain) != nil {
 		d.end()

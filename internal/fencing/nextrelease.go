@@ -1,0 +1,49 @@
+package fencing
+
+import "github.com/haobox/haobox/internal/cluster"
+
+// nextVersion is a version of the protocol that only tests offer. Its state also counts the commands, and its
+// snapshot has that count in front, so this release can neither read it nor arrive at the same checksum.
+const nextVersion = version + 1
+
+// nextRelease is the state machine of a release that knows the versions from oldest to nextVersion.
+type nextRelease struct {
+	*stateMachine
+	oldest   uint8
+	agreed   uint8
+	commands uint8 // It stays 0 unless nextVersion is agreed.
+}
+
+func (n *nextRelease) Versions() (uint8, uint8) { return n.oldest, nextVersion }
+
+func (n *nextRelease) Agreed(a cluster.Agreement) {
+	n.agreed = a.Version
+	if a.Version != nextVersion {
+		n.commands = 0
+	}
+	a.Version = min(a.Version, version)
+	n.stateMachine.Agreed(a)
+}
+
+func (n *nextRelease) Apply(from cluster.Member, b []byte) {
+	if n.agreed == nextVersion {
+		n.commands++
+	}
+	n.stateMachine.Apply(from, b)
+}
+
+func (n *nextRelease) Sum() uint64 { return n.stateMachine.Sum() + uint64(n.commands) }
+
+func (n *nextRelease) Snapshot() []byte {
+	if n.agreed != nextVersion {
+		return n.stateMachine.Snapshot()
+	}
+	return append([]byte{nextVersion, n.commands}, n.stateMachine.Snapshot()...)
+}
+
+func (n *nextRelease) Restore(b []byte, replaced bool) {
+	if len(b) >= 2 && b[0] == nextVersion {
+		n.commands, b = b[1], b[2:]
+	}
+	n.stateMachine.Restore(b, replaced)
+}
