@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/moby/sys/mountinfo"
+	"github.com/haobox/haobox/platform/mounttable"
 )
 
 // Uses describes how this machine uses the device: mounted, as swap, below another
@@ -89,12 +89,11 @@ func (d Info) stackedUse() string {
 
 // mountedAt returns a mount point of the device in a mount table, or "".
 func mountedAt(table string, n Number) (string, error) {
-	f, err := os.Open(table)
+	text, err := os.ReadFile(table)
 	if err != nil {
 		return "", err
 	}
-	defer f.Close()
-	mounts, err := mountinfo.GetMountsFromReader(f, nil)
+	mounts, err := mounttable.Parse(text)
 	for _, m := range mounts {
 		if fmt.Sprintf("%d:%d", m.Major, m.Minor) == n.String() {
 			return m.Mountpoint, nil

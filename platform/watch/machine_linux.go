@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -12,8 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/platform/mounttable"
 )
 
 // Config says what the machine's Watcher uses.
@@ -421,7 +421,7 @@ func mountPoints(file string) (map[string]bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	mounts, err := mountinfo.GetMountsFromReader(bytes.NewReader(text), nil)
+	mounts, err := mounttable.Parse(text)
 	points := map[string]bool{}
 	for _, m := range mounts {
 		points[m.Mountpoint] = true

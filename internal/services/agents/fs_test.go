@@ -32,10 +32,17 @@ func TestParseMount(t *testing.T) {
 		{"41 35 0:51 / /x rw - tmpfs tmpfs ro",
 			Mount{ID: 41, Parent: 35, Device: "0:51", Point: "/x", Source: "tmpfs", Type: "tmpfs", ReadOnly: true,
 				Root: "/", Options: "ro"}},
+		// A user can make a line as long as this, by moving the folders above a mount of FUSE.
+		{"42 35 0:52 / " + strings.Repeat(`/a\040b`, 20000) + " rw - fuse x rw",
+			Mount{ID: 42, Parent: 35, Device: "0:52", Point: strings.Repeat("/a b", 20000), Source: "x", Type: "fuse",
+				Root: "/", Options: "rw"}},
+		{"43 35 0:53 / /x rw - overlay x rw" + strings.Repeat(`,lowerdir+=/a\040b`, 5000) + "\n",
+			Mount{ID: 43, Parent: 35, Device: "0:53", Point: "/x", Source: "x", Type: "overlay",
+				Root: "/", Options: "rw" + strings.Repeat(`,lowerdir+=/a\040b`, 5000)}},
 	} {
 		got, err := parseMounts([]byte(tc.line))
 		if diff := cmp.Diff([]Mount{tc.want}, got); err != nil || diff != "" {
-			t.Errorf("%s: %v (-want +got):\n%s", tc.line, err, diff)
+			t.Errorf("%.100s: %v (-want +got):\n%.1000s", tc.line, err, diff)
 		}
 	}
 	for _, bad := range []string{"\n", "36", "36 35 98:0 / /x rw", "a b c d e f - g h", "1 2 3 4 5 6 -", "- - -"} {

@@ -1,16 +1,15 @@
 package agents
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 
-	"github.com/moby/sys/mountinfo"
+	"github.com/haobox/haobox/platform/mounttable"
 )
 
 // parseMounts reads a table in the format of proc_pid_mountinfo(5).
 func parseMounts(text []byte) (mounts []Mount, err error) {
-	lines, err := mountinfo.GetMountsFromReader(bytes.NewReader(text), nil)
+	lines, err := mounttable.Parse(text)
 	for _, l := range lines {
 		m := Mount{
 			ID: l.ID, Parent: l.Parent, Device: fmt.Sprintf("%d:%d", l.Major, l.Minor),
