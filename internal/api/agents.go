@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// RunRequest is the body of POST /v1/run, with the fields of platform.Cmd. Later releases may add fields, which this
+// RunRequest is the body of POST /v2/run, with the fields of platform.Cmd. Later releases may add fields, which this
 // one ignores: after an update the daemon and the helper can be of two releases.
 type RunRequest struct {
 	Path      string        `json:"path"`
@@ -20,7 +20,8 @@ type RunRequest struct {
 	Contained bool          `json:"contained"`
 }
 
-// RunResult is the answer to a RunRequest.
+// RunResult is the answer to a RunRequest. Its zero value means success, so a key that changes its name needs a new
+// version of the route: a daemon that misses the exit status would take a fence agent that failed for one that worked.
 type RunResult struct {
 	Result platform.Result `json:"result"`
 	// Output is the end of standard output and standard error together.

@@ -15,7 +15,7 @@ func (c Client) PingAgents(ctx context.Context) error {
 // RunProgram has "haobox agents" run a program, and waits for its end. Limit must allow for that.
 // The program is ended when the call is.
 func (c Client) RunProgram(ctx context.Context, r RunRequest) (RunResult, error) {
-	return post[RunResult](ctx, c, Agents, "/v1/run", r)
+	return post[RunResult](ctx, c, Agents, "/v2/run", r)
 }
 
 // ReplacedDaemons returns the daemons of this node whose program was replaced since their start.

@@ -59,7 +59,7 @@ type route struct {
 // registeredRoutes returns the patterns that the source of a folder of internal gives to HandleFunc.
 func registeredRoutes(t *testing.T, folder string) (patterns []string) {
 	t.Helper()
-	call := regexp.MustCompile(`(?m)^\s*[\w.]+\.HandleFunc\(\s*"([A-Z]+ /v1/[^"]+)"`)
+	call := regexp.MustCompile(`(?m)^\s*[\w.]+\.HandleFunc\(\s*"([A-Z]+ /v\d/[^"]+)"`)
 	files, _ := filepath.Glob("../" + folder + "/*.go") // the pattern is well-formed
 	for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {
 		text, err := os.ReadFile(file)

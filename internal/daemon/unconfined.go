@@ -64,7 +64,7 @@ func ServeUnconfined(ctx context.Context, env platform.Env, newNode func(platfor
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/ready", func(w http.ResponseWriter, _ *http.Request) { unixhttp.Reply(w, nil) })
-	mux.HandleFunc("POST /v1/run", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST /v2/run", func(w http.ResponseWriter, r *http.Request) {
 		var q api.RunRequest
 		if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
 			unixhttp.Fail(w, http.StatusBadRequest, fmt.Errorf("read the request's JSON: %w", err))

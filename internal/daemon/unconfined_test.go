@@ -21,6 +21,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
@@ -58,7 +59,7 @@ func serve(t *testing.T, env *platformtest.Env) {
 // FuzzUnconfinedSocket sends anything to "haobox agents". Its runner has no programs.
 func FuzzUnconfinedSocket(f *testing.F) {
 	fuzzSocket(f, api.Agents, serve, "/v1/ready",
-		"POST /v1/run HTTP/1.0\r\nContent-Length: 25\r\n\r\n"+`{"path":"x","args":["x"]}`)
+		"POST /v2/run HTTP/1.0\r\nContent-Length: 25\r\n\r\n"+`{"path":"x","args":["x"]}`)
 }
 
 // TestRunner runs programs through a real helper, and without one.
@@ -117,10 +118,16 @@ func TestRunner_Releases(t *testing.T) {
 	env.Env.Runner = proc.Runner{}
 	serve(t, env)
 	var a api.RunResult
-	err := api.NewClient(env.FS).Raw(api.Agents).Do(t.Context(), "POST", "/v1/run",
+	err := api.NewClient(env.FS).Raw(api.Agents).Do(t.Context(), "POST", "/v2/run",
 		map[string]any{"path": "/bin/true", "args": []string{"true"}, "later": 1}, &a)
 	if err != nil || !a.Result.OK() || a.Error != "" {
 		t.Errorf("a request with a field of a later release: %+v, %v", a, err)
+	}
+	// Version 1 of the route answered with "ExitCode". Who asks for it would read 0 in every answer of today.
+	err = api.NewClient(env.FS).Raw(api.Agents).Do(t.Context(), "POST", "/v1/run",
+		map[string]any{"path": "/bin/false", "args": []string{"false"}}, &a)
+	if refused := new(unixhttp.Error); !errors.As(err, &refused) || refused.Status != http.StatusNotFound {
+		t.Errorf("a request of a daemon that knows other keys: %+v, %v", a, err)
 	}
 
 	// On its way, the request gets a form that this release cannot read.
