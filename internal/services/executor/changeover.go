@@ -18,7 +18,7 @@ func (c *Core) Changeover() (version int, services []string) {
 	for _, l := range c.sortedLocals() {
 		r := c.st.Records[l.name]
 		updating := l.job != nil && (l.job.purpose == forUpdate || l.job.purpose == forInit)
-		outdated := l.mayRun && c.owns(r) && r.State != api.ServiceFailed && !c.st.Frozen(r) &&
+		outdated := l.possiblyRunning && c.owns(r) && r.State != api.ServiceFailed && !c.st.Unmanaged(r) &&
 			!sameTree(l.tree, c.conf.tree[l.name])
 		if updating || outdated {
 			services = append(services, l.name)

@@ -18,7 +18,7 @@ type configuration struct {
 	nextPolicy *state.Policy             // of next
 	// formerHolders are the services that may still run a resource which they no longer have in current, by the ID of
 	// the resource.
-	formerHolders map[string]*local
+	formerHolders map[string]*localService
 }
 
 // configure takes a new configuration.
@@ -43,7 +43,7 @@ func (c *Core) configure(ev Config) {
 		}
 		for _, k := range c.opt.Saved {
 			l := c.local(k.Name)
-			l.mayRun, l.started, l.epoch = true, k.Started, k.Epoch
+			l.possiblyRunning, l.started, l.epoch = true, k.Started, k.Epoch
 		}
 	case p.Version <= c.conf.policy.Version:
 		if p.Sum != c.conf.policy.Sum || p.Version < c.conf.policy.Version {
@@ -123,7 +123,7 @@ func (c *Core) changeOver() {
 	c.log(platform.LevelInfo, "", "Restarting changed resources.")
 	for _, l := range c.sortedLocals() {
 		c.catchUp(l)
-		if r := c.st.Records[l.name]; l.mayRun && c.owns(r) && r.Flags&api.FlagFrozen != 0 {
+		if r := c.st.Records[l.name]; l.possiblyRunning && c.owns(r) && r.Flags&api.FlagFrozen != 0 {
 			c.log(platform.LevelNotice, l.name,
 				"Service %s is frozen: it gets the new configuration when it is unfrozen",
 				l.name)
@@ -153,7 +153,7 @@ func (c *Core) initAdded(n *resource.Node) {
 
 // catchUp gives an idle service the newest tree, unless it may be running: what has been
 // started is stopped with the tree that has started it.
-func (c *Core) catchUp(l *local) {
+func (c *Core) catchUp(l *localService) {
 	if l.job != nil {
 		return
 	}
@@ -164,13 +164,13 @@ func (c *Core) catchUp(l *local) {
 		if l.tree != nil && l.tree.KeepOnDelete() {
 			c.abandonRemovedGuest(l)
 		}
-	case !l.mayRun:
+	case !l.possiblyRunning:
 		l.tree = n
 	}
 }
 
 // beginUpdate begins to take a started and idle service to the tree n.
-func (c *Core) beginUpdate(l *local, n *resource.Node) {
+func (c *Core) beginUpdate(l *localService, n *resource.Node) {
 	if l.report.Kind != state.NoReport {
 		return // the state has yet to hear something else
 	}
@@ -194,14 +194,14 @@ func (c *Core) beginUpdate(l *local, n *resource.Node) {
 // Shared ones do not count: they may run in several services.
 func (c *Core) noteFormerHolders() {
 	if c.conf.formerHolders == nil {
-		c.conf.formerHolders = map[string]*local{}
+		c.conf.formerHolders = map[string]*localService{}
 	}
-	maps.DeleteFunc(c.conf.formerHolders, func(id string, l *local) bool {
+	maps.DeleteFunc(c.conf.formerHolders, func(id string, l *localService) bool {
 		return !l.holds(id) || has(c.conf.tree[l.name], id)
 	})
 	for _, l := range c.sortedLocals() {
 		for _, top := range []*resource.Node{l.tree, l.nextTree} {
-			if top == nil || !l.mayRun {
+			if top == nil || !l.possiblyRunning {
 				continue
 			}
 			top.All(func(x *resource.Node) {
@@ -215,7 +215,7 @@ func (c *Core) noteFormerHolders() {
 }
 
 // formerHolder returns the service that has to stop a resource before another one starts it, or nil.
-func (c *Core) formerHolder(n *resource.Node) *local {
+func (c *Core) formerHolder(n *resource.Node) *localService {
 	if l := c.conf.formerHolders[n.ID()]; l != nil && l.holds(n.ID()) {
 		return l
 	}
@@ -239,7 +239,9 @@ func (c *Core) awaitsFormerHolder(r *run) bool {
 }
 
 // holds reports whether the service may be running a resource here.
-func (l *local) holds(id string) bool { return l.mayRun && (has(l.tree, id) || has(l.nextTree, id)) }
+func (l *localService) holds(id string) bool {
+	return l.possiblyRunning && (has(l.tree, id) || has(l.nextTree, id))
+}
 
 // has reports whether a resource is in a tree, which may be nil.
 func has(top *resource.Node, id string) (found bool) {
@@ -263,10 +265,10 @@ func (c *Core) updateDone(j *job, ok bool) {
 }
 
 // abandonRemovedGuest leaves a guest running that is no longer in the configuration.
-func (c *Core) abandonRemovedGuest(l *local) {
-	if l.mayRun {
+func (c *Core) abandonRemovedGuest(l *localService) {
+	if l.possiblyRunning {
 		c.log(platform.LevelNotice, l.name, "%s removed from the config, but I am not stopping it.", l.name)
 	}
-	l.mayRun, l.started, l.tree = false, false, nil
+	l.possiblyRunning, l.started, l.tree = false, false, nil
 	c.save()
 }

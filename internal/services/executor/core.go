@@ -35,8 +35,8 @@ type Core struct {
 	// inspections holds the questions of other members, by the ID of the agent run that answers each.
 	inspections map[uint64]inspection
 
-	locals  map[string]*local
-	sorted  []*local           // cache of sortedLocals
+	locals  map[string]*localService
+	sorted  []*localService    // cache of sortedLocals
 	saved   []api.SavedService // as of the last Save
 	unsaved bool               // this step may need a Save
 	saveAt  int                // where in out that belongs
@@ -68,16 +68,16 @@ func New(opt Options) *Core {
 		opt: opt, self: opt.Self, st: state.New(opt.Newest), receipts: receiptTimes{first: 1},
 		saved:    slices.Clone(opt.Saved),
 		inFlight: map[string]bool{}, waitingClients: map[uint64]bool{}, safeNodes: map[cluster.NodeID]NodeSafe{},
-		locals:      map[string]*local{},
+		locals:      map[string]*localService{},
 		inspections: map[uint64]inspection{},
 		engine:      engineView{since: map[cluster.NodeID]time.Time{}},
 		sync:        replication{ignored: map[cluster.Member]bool{}},
 		jobs:        jobTable{running: map[uint64]*run{}},
-		heirs:       heirs{resigning: map[string]bool{}, offProofs: map[cluster.NodeID]MemberOff{}},
+		heirs:       heirs{resigning: map[string]bool{}, offProofs: map[cluster.NodeID]MemberProvenOff{}},
 		leases:      newLeases(),
 	}
 	c.settings.Merge(opt.Settings...)
-	c.rep = cluster.NewReplica(machine{c}, opt.Self)
+	c.rep = cluster.NewReplica(replicaAdapter{c}, opt.Self)
 	return c
 }
 
@@ -125,14 +125,14 @@ func (c *Core) take(ev Event) {
 		if !c.obsolete(ev) {
 			c.safeNodes[ev.Node] = ev
 		}
-	case MemberOff:
+	case MemberProvenOff:
 		c.noteProof(ev)
 		c.heirs.offProofs[ev.Node] = ev
 		if ev.Ring == 0 {
 			delete(c.heirs.offProofs, ev.Node)
 		}
-	case Watched:
-		c.heirs.watched, c.heirs.needsReview = bool(ev), true
+	case HypervisorWatching:
+		c.heirs.hypervisorWatching, c.heirs.needsReview = bool(ev), true
 	case AgentEnded:
 		c.agentEnded(ev)
 	case Check:
@@ -174,7 +174,7 @@ func (c *Core) Wake(checks bool) (time.Time, bool) {
 		next.add(c.leases.nextAt)
 	}
 	c.housekeepingDue(&next)
-	for _, q := range c.validation.questions {
+	for _, q := range c.validation.held {
 		next.add(q.until)
 	}
 	for _, t := range c.validation.runs {

@@ -13,14 +13,14 @@ import (
 func TestCore_Wake(t *testing.T) {
 	t.Parallel()
 	const never, soon = time.Duration(0), 5 * time.Second
-	type change = func(c *Core, l *local, at time.Time)
+	type change = func(c *Core, l *localService, at time.Time)
 	var (
-		due      change = func(_ *Core, l *local, at time.Time) { l.checkDueAt = at }
-		shutdown change = func(c *Core, _ *local, _ time.Time) { c.shutdown.requested = true }
-		doubt    change = func(c *Core, _ *local, _ time.Time) { c.pause.active = true }
-		stale    change = func(c *Core, _ *local, _ time.Time) { c.heirs.needsReview = true }
-		until    change = func(c *Core, _ *local, at time.Time) { c.pause.until, c.heirs.reviewAt = at, at }
-		repeat   change = func(_ *Core, l *local, at time.Time) {
+		due      change = func(_ *Core, l *localService, at time.Time) { l.checkDueAt = at }
+		shutdown change = func(c *Core, _ *localService, _ time.Time) { c.shutdown.requested = true }
+		doubt    change = func(c *Core, _ *localService, _ time.Time) { c.pause.active = true }
+		stale    change = func(c *Core, _ *localService, _ time.Time) { c.heirs.needsReview = true }
+		until    change = func(c *Core, _ *localService, at time.Time) { c.pause.until, c.heirs.reviewAt = at, at }
+		repeat   change = func(_ *Core, l *localService, at time.Time) {
 			l.job = &job{runs: []*run{{}, {retries: retries{retryAt: at}}}}
 		}
 	)
@@ -33,39 +33,47 @@ func TestCore_Wake(t *testing.T) {
 		{"at rest", true, []change{until}, never},
 		{"a check", true, []change{due}, soon},
 		{"not without checks", false, []change{due}, never},
-		{"not if it is not started", true, []change{due, func(_ *Core, l *local, _ time.Time) { l.started = false }},
+		{"not if it is not started", true,
+			[]change{due, func(_ *Core, l *localService, _ time.Time) { l.started = false }},
 			never},
-		{"not during a job", true, []change{due, func(_ *Core, l *local, _ time.Time) { l.job = &job{} }}, never},
+		{"not during a job", true, []change{due, func(_ *Core, l *localService, _ time.Time) { l.job = &job{} }},
+			never},
 		{"an agent is repeated", false, []change{repeat}, soon},
 		{"a look",
-			false, []change{func(c *Core, l *local, _ time.Time) {
+			false, []change{func(c *Core, l *localService, _ time.Time) {
 				l.job, l.probeStartedAt = &job{purpose: forProbe}, c.now
 			}},
 			ProbeLimit},
-		{"an emergency", false, []change{func(c *Core, _ *local, _ time.Time) { c.beginEmergency("test") }},
+		{"an emergency", false, []change{func(c *Core, _ *localService, _ time.Time) { c.beginEmergency("test") }},
 			StopLimit + time.Second},
 		{"a shutdown", false, []change{shutdown}, LeaveLimit},
 		{"that no longer waits", false,
-			[]change{shutdown, func(c *Core, _ *local, _ time.Time) { c.shutdown.alone = true }}, never},
+			[]change{shutdown, func(c *Core, _ *localService, _ time.Time) { c.shutdown.alone = true }}, never},
 		{"the votes of the disk after a pause", false, []change{doubt, until}, soon},
 		{"a review of the heirs", false, []change{stale, until}, soon},
 		{"both wait for something else", false, []change{doubt, stale}, never},
 		{"the end of disarming", false,
-			[]change{func(c *Core, _ *local, at time.Time) { c.st.DisarmedUntil = at.Unix() }},
+			[]change{func(c *Core, _ *localService, at time.Time) { c.st.DisarmedUntil = at.Unix() }},
 			soon},
-		{"a question",
-			false, []change{func(c *Core, _ *local, at time.Time) {
-				c.validation.questions = []*question{{until: at}}
+		{"a held request",
+			false, []change{func(c *Core, _ *localService, at time.Time) {
+				c.validation.held = []*heldRequest{{until: at}}
 			}}, soon},
-		{"a trial", false,
-			[]change{func(c *Core, _ *local, at time.Time) { c.validation.runs = []*validationRun{{until: at}} }},
+		{"a validation run", false,
+			[]change{func(c *Core, _ *localService, at time.Time) {
+				c.validation.runs = []*validationRun{{until: at}}
+			}},
 			soon},
 		{"the first of three",
 			true,
-			[]change{shutdown, due, func(c *Core, _ *local, at time.Time) { c.st.DisarmedUntil = at.Unix() + 60 }},
+			[]change{shutdown, due, func(c *Core, _ *localService, at time.Time) {
+				c.st.DisarmedUntil = at.Unix() + 60
+			}},
 			soon},
 		{"the first of two",
-			false, []change{shutdown, func(c *Core, _ *local, at time.Time) { c.st.DisarmedUntil = at.Unix() + 60 }},
+			false, []change{shutdown, func(c *Core, _ *localService, at time.Time) {
+				c.st.DisarmedUntil = at.Unix() + 60
+			}},
 			LeaveLimit},
 	} {
 		_, p, l, _ := owner(t, web)

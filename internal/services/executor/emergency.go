@@ -32,7 +32,7 @@ func (c *Core) engineLost() {
 		return
 	}
 	switch {
-	case c.shutdown.left && !c.anyMayRun():
+	case c.shutdown.left && !c.anyPossiblyRunning():
 		c.finish(0) // it was on its way out
 	default:
 		c.engine.lost = true
@@ -98,7 +98,8 @@ func (c *Core) stopAll() {
 	c.claimMigrated()
 	busy := false
 	for _, l := range c.sortedLocals() {
-		if !c.stopUnclean(l) {
+		ok := c.stopUnclean(l)
+		if !ok {
 			c.hardDown("service " + l.name + " could not be stopped after " + c.emergency.why)
 			return
 		}
@@ -119,17 +120,17 @@ func (c *Core) stopAll() {
 // stopped too.
 func (c *Core) claimMigrated() {
 	for _, r := range c.st.Records {
-		if l := c.locals[r.Name]; l != nil && !l.mayRun && l.tree != nil && l.tree.KeepOnAdd() &&
+		if l := c.locals[r.Name]; l != nil && !l.possiblyRunning && l.tree != nil && l.tree.KeepOnAdd() &&
 			l.job == nil && !l.stopOnLoss &&
 			c.owns(r) && r.State == api.ServiceStarted {
-			l.mayRun, l.started, l.stopOnLoss = true, true, true
+			l.possiblyRunning, l.started, l.stopOnLoss = true, true, true
 		}
 	}
 }
 
 // stopUnclean begins or continues the emergency stop of a service. It returns false
 // if the stop has failed.
-func (c *Core) stopUnclean(l *local) bool {
+func (c *Core) stopUnclean(l *localService) bool {
 	l.report.Kind, l.checkFailed = state.NoReport, false
 	if l.job != nil && l.job.op != resource.Stop {
 		c.abandon(l.job)
@@ -138,7 +139,7 @@ func (c *Core) stopUnclean(l *local) bool {
 		c.issue(l.job) // it may have been held
 		return true
 	}
-	if !l.mayRun {
+	if !l.possiblyRunning {
 		return true
 	}
 	if !l.stopFailed {

@@ -129,7 +129,9 @@ func TestEmergency_AtTheStart(t *testing.T) {
 		r := emptyRig(t, 3, web)
 		p := &proc{
 			Core: New(
-				Options{Self: cluster.Member{Node: 1}, Saved: []api.SavedService{{Name: "service:web", Started: true}}}),
+				Options{
+					Self: cluster.Member{Node: 1}, Saved: []api.SavedService{{Name: "service:web", Started: true}},
+				}),
 		}
 		r.step(p, parse(t, r.conf))
 		r.want()
@@ -143,7 +145,8 @@ func TestEmergency_AtTheStart(t *testing.T) {
 	// It cannot stop anything before it has its configuration, and must not end before.
 	r := emptyRig(t, 3, web)
 	p := &proc{
-		Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []api.SavedService{{Name: "service:web", Started: true}}}),
+		Core: New(
+			Options{Self: cluster.Member{Node: 1}, Saved: []api.SavedService{{Name: "service:web", Started: true}}}),
 	}
 	r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 4}}})
 	r.step(p, Engine{cluster.Lost{}})
@@ -181,14 +184,14 @@ func TestEmergency_Disarmed(t *testing.T) {
 // A guest has migrated to node 2, which has had no time to look at it.
 func TestEmergency_GuestThatCame(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(l *local, w *state.Record){
-		"":                       func(*local, *state.Record) {},
-		"it was stopped already": func(l *local, _ *state.Record) { l.stopOnLoss = true },
-		"it is being stopped":    func(l *local, _ *state.Record) { l.job = &job{} },
-		"it is known":            func(l *local, _ *state.Record) { l.mayRun = true },
-		"it has no tree":         func(l *local, _ *state.Record) { l.tree = nil },
-		"it is elsewhere":        func(_ *local, w *state.Record) { w.Owner = 3 },
-		"it is not started":      func(_ *local, w *state.Record) { w.State = api.ServiceStarting },
+	for name, change := range map[string]func(l *localService, w *state.Record){
+		"":                       func(*localService, *state.Record) {},
+		"it was stopped already": func(l *localService, _ *state.Record) { l.stopOnLoss = true },
+		"it is being stopped":    func(l *localService, _ *state.Record) { l.job = &job{} },
+		"it is known":            func(l *localService, _ *state.Record) { l.possiblyRunning = true },
+		"it has no tree":         func(l *localService, _ *state.Record) { l.tree = nil },
+		"it is elsewhere":        func(_ *localService, w *state.Record) { w.Owner = 3 },
+		"it is not started":      func(_ *localService, w *state.Record) { w.State = api.ServiceStarting },
 	} {
 		r := emptyRig(t, 3, guest+web)
 		r.fails["1: status guest"], r.fails["2: status guest"], r.fails["3: status guest"] = true, true, true
@@ -201,8 +204,9 @@ func TestEmergency_GuestThatCame(t *testing.T) {
 		l := p.local("vm:guest")
 		change(l, p.st.Records[l.name])
 		p.claimMigrated()
-		if l.started != (name == "") || p.local("service:web").mayRun {
-			t.Errorf("%q: the guest is to be stopped: %v; web: %v", name, l.started, p.local("service:web").mayRun)
+		if l.started != (name == "") || p.local("service:web").possiblyRunning {
+			t.Errorf("%q: the guest is to be stopped: %v; web: %v",
+				name, l.started, p.local("service:web").possiblyRunning)
 		}
 	}
 }
@@ -275,7 +279,8 @@ func TestEmergency_WithoutAConfiguration(t *testing.T) {
 	r.want("1: exit 1")
 
 	p := &proc{
-		Core: New(Options{Self: cluster.Member{Node: 1}, Saved: []api.SavedService{{Name: "service:web", Started: true}}}),
+		Core: New(
+			Options{Self: cluster.Member{Node: 1}, Saved: []api.SavedService{{Name: "service:web", Started: true}}}),
 	}
 	r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 4}}})
 	r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 8}, Quorate: true}})

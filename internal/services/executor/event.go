@@ -72,18 +72,18 @@ type NodeSafe struct {
 	Left bool
 }
 
-// MemberOff says that fenced has proven a node off that corosync still counts as a
+// MemberProvenOff says that fenced has proven a node off that corosync still counts as a
 // member of a ring. Ring 0 takes that back.
-type MemberOff struct {
+type MemberProvenOff struct {
 	Node cluster.NodeID
 	Ring uint64
 	// At is when it went off, for people.
 	At time.Time
 }
 
-// Watched says whether a hypervisor would report the failure of this node. Only then
+// HypervisorWatching says whether a hypervisor would report the failure of this node. Only then
 // do its services get heirs.
-type Watched bool
+type HypervisorWatching bool
 
 // AgentEnded is the end of a RunAgent.
 type AgentEnded struct {
@@ -126,18 +126,18 @@ type Shutdown struct{ Keep bool }
 // Tick is time that passed.
 type Tick struct{}
 
-func (Engine) isEvent()          {}
-func (Config) isEvent()          {}
-func (NodeSafe) isEvent()        {}
-func (MemberOff) isEvent()       {}
-func (Watched) isEvent()         {}
-func (AgentEnded) isEvent()      {}
-func (AgentsEnded) isEvent()     {}
-func (Check) isEvent()           {}
-func (Client) isEvent()          {}
-func (ConfirmInactive) isEvent() {}
-func (Shutdown) isEvent()        {}
-func (Tick) isEvent()            {}
+func (Engine) isEvent()             {}
+func (Config) isEvent()             {}
+func (NodeSafe) isEvent()           {}
+func (MemberProvenOff) isEvent()    {}
+func (HypervisorWatching) isEvent() {}
+func (AgentEnded) isEvent()         {}
+func (AgentsEnded) isEvent()        {}
+func (Check) isEvent()              {}
+func (Client) isEvent()             {}
+func (ConfirmInactive) isEvent()    {}
+func (Shutdown) isEvent()           {}
+func (Tick) isEvent()               {}
 
 // Action is something that a Core wants to be done.
 type Action interface{ isAction() }
@@ -151,15 +151,15 @@ type RunAgent struct {
 	ID      uint64
 	Service string
 	Call    resource.Call
-	// Absent are the folders whose files the service mounts before this call, and has
+	// UnmountedDirs are the folders whose files the service mounts before this call, and has
 	// not mounted here. A validate-all that may have missed them ends with Unknown.
-	Absent []string
-	// Silent says that a failure is not worth a notice (the stop of everything at the
+	UnmountedDirs []string
+	// FailureExpected says that a failure is not worth a notice (the stop of everything at the
 	// start, or a status check of something that was not started).
-	Silent bool
-	// Off is the name of the service's last owner during a takeover, else "". That node
+	FailureExpected bool
+	// ProvenOffOwner is the name of the service's last owner during a takeover, else "". That node
 	// is proven off, but corosync may still list it as a member.
-	Off string
+	ProvenOffOwner string
 }
 
 // KillAgent ends a run that takes too long to wait for: its AgentEnded is still

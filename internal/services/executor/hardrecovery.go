@@ -9,7 +9,7 @@ import (
 
 // wantsFencing reports whether this node offers to be fenced for a service that it cannot
 // stop. The others need a fence method for that, and quorum without it.
-func (c *Core) wantsFencing(l *local) bool {
+func (c *Core) wantsFencing(l *localService) bool {
 	conf, n := c.conf.current.Config, c.conf.tree[l.name]
 	if me := conf.NodeByID(int(c.self.Node)); n == nil || !n.HardRecovery() || me == nil || len(me.Methods) == 0 {
 		return false

@@ -69,7 +69,7 @@ func TestHeir_ClaimsItsOwn(t *testing.T) {
 	if len(r.queue) != 1 {
 		t.Errorf("the heir has sent %d messages, want only its claim", len(r.queue))
 	}
-	r.tell(2, Watched(false))
+	r.tell(2, HypervisorWatching(false))
 	r.fail(1)
 	r.wantState(3, "web started on 2")
 	r.want("1: stop web", "2: start web")
@@ -96,7 +96,7 @@ func TestHeir_Choice(t *testing.T) {
 	if m := r.proc(1).reviewHeirs(); len(m) > 0 {
 		t.Errorf("a node that nobody watches names heirs: %+v", m)
 	}
-	r.proc(1).heirs.watched = true
+	r.proc(1).heirs.hypervisorWatching = true
 	if m := r.proc(1).reviewHeirs(); len(m) != 2 || m[0].Heir != 2 || m[1].Heir != 3 {
 		t.Errorf("the heirs are %+v", m)
 	}
@@ -105,7 +105,7 @@ func TestHeir_Choice(t *testing.T) {
 func TestHeir_Reviews(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
-	r.tell(1, Watched(false))
+	r.tell(1, HypervisorWatching(false))
 	r.wait(appointEvery - 1)
 	r.wantState(1, "web started on 1, heir 2")
 	r.wait(1)
@@ -114,9 +114,9 @@ func TestHeir_Reviews(t *testing.T) {
 	// An appointment that was dropped is made again.
 	r.wait(time.Second)
 	r.still = true
-	r.tell(1, Watched(true))
+	r.tell(1, HypervisorWatching(true))
 	r.queue, r.still = nil, false
-	machine{r.proc(1).Core}.Dropped(aboutWeb(state.OpAppoint, 2)(state.Stamp{Version: state.Version}))
+	replicaAdapter{r.proc(1).Core}.Dropped(aboutWeb(state.OpAppoint, 2)(state.Stamp{Version: state.Version}))
 	r.wait(time.Second)
 	r.wantState(1, "web started on 1, heir 2")
 }
@@ -126,7 +126,7 @@ func TestHeir_NotAppointedAfterLeaving(t *testing.T) {
 	r := newRig(t, 3, web)
 	r.tell(1, Shutdown{Keep: true})
 	r.still = true
-	r.tell(1, Watched(true))
+	r.tell(1, HypervisorWatching(true))
 	if len(r.queue) > 0 {
 		t.Error("the owner names an heir after it has left")
 	}
@@ -142,7 +142,8 @@ func TestHeir_Resigns(t *testing.T) {
 	owned.Owner, owned.OwnerInstance, failed.StopFailedOn = 2, p.self.Instance, 2
 	// It may run the service, if the state says so in another way.
 	for x, want := range map[*state.Record]bool{&w: false, &owned: true, &failed: true} {
-		if op, due := p.actAsHeir(&local{mayRun: true}, x); due != want || due && op != state.OpResign {
+		if op, due := p.actAsHeir(&localService{possiblyRunning: true},
+			x); due != want || due && op != state.OpResign {
 			t.Errorf("%s, failed on %d: operation %d, due %v", x.Summary(), x.StopFailedOn, op, due)
 		}
 	}
@@ -150,15 +151,15 @@ func TestHeir_Resigns(t *testing.T) {
 
 func TestHeir_MayInherit(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(c *Core, l *local){
-		"":                             func(*Core, *local) {},
-		"parts of it may run here":     func(_ *Core, l *local) { l.mayRun = true },
-		"an agent of it runs here":     func(_ *Core, l *local) { l.job = &job{} },
-		"the heir is shutting down":    func(c *Core, _ *local) { c.shutdown.requested = true },
-		"a new configuration waits":    func(c *Core, _ *local) { c.conf.next = c.conf.current },
-		"the services are locked":      func(c *Core, _ *local) { c.st.Locked = true },
-		"the heir is on standby":       func(c *Core, _ *local) { c.me().Standby = true },
-		"its domain excludes the heir": func(c *Core, _ *local) { c.st.Policy.Services[0].Domain = "only1" },
+	for name, change := range map[string]func(c *Core, l *localService){
+		"":                             func(*Core, *localService) {},
+		"parts of it may run here":     func(_ *Core, l *localService) { l.possiblyRunning = true },
+		"an agent of it runs here":     func(_ *Core, l *localService) { l.job = &job{} },
+		"the heir is shutting down":    func(c *Core, _ *localService) { c.shutdown.requested = true },
+		"a new configuration waits":    func(c *Core, _ *localService) { c.conf.next = c.conf.current },
+		"the services are locked":      func(c *Core, _ *localService) { c.st.Locked = true },
+		"the heir is on standby":       func(c *Core, _ *localService) { c.me().Standby = true },
+		"its domain excludes the heir": func(c *Core, _ *localService) { c.st.Policy.Services[0].Domain = "only1" },
 	} {
 		p := withHeir(t, 3).proc(2)
 		l := p.local("service:web")
@@ -249,7 +250,7 @@ func TestHeir_ClaimOfAnEarlierLife(t *testing.T) {
 	r.logOff(1)
 	p := r.proc(2)
 	p.beginInit()
-	machine{p.Core}.Dropped(aboutWeb(state.OpClaim, 0)(state.Stamp{Version: state.Version}))
+	replicaAdapter{p.Core}.Dropped(aboutWeb(state.OpClaim, 0)(state.Stamp{Version: state.Version}))
 	if p.takingOver("service:web") || p.takingOver("service:unknown") {
 		t.Error("it is still taking over")
 	}

@@ -92,7 +92,7 @@ func (c *Core) provenGone(n *state.Node) bool {
 }
 
 // starting returns the service for which this node is starting a resource now, or nil.
-func (c *Core) starting(resource string) *local {
+func (c *Core) starting(resource string) *localService {
 	for _, l := range c.sortedLocals() {
 		if l.job != nil && slices.ContainsFunc(l.job.runs, func(r *run) bool {
 			return r.id != 0 && r.step.Action == "start" && r.step.Node.ID() == resource
@@ -106,7 +106,7 @@ func (c *Core) starting(resource string) *local {
 // inspect runs the check of the resource that another member asks about.
 func (c *Core) inspect(m inspection) {
 	var res *resource.Node
-	if n := c.conf.tree[m.Service]; n != nil && !c.local(m.Service).mayRun {
+	if n := c.conf.tree[m.Service]; n != nil && !c.local(m.Service).possiblyRunning {
 		n.All(func(x *resource.Node) {
 			if x.ID() == m.Resource {
 				res = x
@@ -119,7 +119,7 @@ func (c *Core) inspect(m inspection) {
 	}
 	id := c.jobs.newID()
 	c.inspections[id] = m
-	c.do(RunAgent{ID: id, Service: m.Service, Call: resource.Call{Node: res, Action: "status"}, Silent: true})
+	c.do(RunAgent{ID: id, Service: m.Service, Call: resource.Call{Node: res, Action: "status"}, FailureExpected: true})
 }
 
 // notRunning is the status of an agent whose resource is cleanly stopped: OCF resource

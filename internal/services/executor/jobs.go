@@ -30,7 +30,7 @@ const (
 
 // job is an operation on the tree of a service, on its way.
 type job struct {
-	service   *local
+	service   *localService
 	op        resource.Op
 	purpose   purpose
 	task      state.Task
@@ -97,7 +97,7 @@ func (t *jobTable) hold(j *job) {
 }
 
 // begin starts a job on a service that has none.
-func (c *Core) begin(l *local, op resource.Op, why purpose, t state.Task, target string) {
+func (c *Core) begin(l *localService, op resource.Op, why purpose, t state.Task, target string) {
 	j := &job{service: l, op: op, purpose: why, task: t, epoch: l.epoch}
 	l.job = j
 	if l.tree == nil {
@@ -106,7 +106,7 @@ func (c *Core) begin(l *local, op resource.Op, why purpose, t state.Task, target
 		return
 	}
 	if op == resource.Start || op == resource.Convalesce || op == resource.CondStart || why == forUpdate {
-		l.mayRun, l.leftToAdmin, l.stoppedForShutdown = true, false, false
+		l.possiblyRunning, l.leftToAdmin, l.stoppedForShutdown = true, false, false
 		c.save()
 	}
 	if why == forAdopt {
@@ -175,9 +175,9 @@ func (c *Core) issue(j *job) {
 			call := r.step.Call
 			silent := j.purpose == forInit || call.Action == resource.CheckParallel ||
 				call.Action == "status" && call.Node.State != resource.Started
-			a := RunAgent{ID: r.id, Service: j.service.name, Call: call, Silent: silent}
+			a := RunAgent{ID: r.id, Service: j.service.name, Call: call, FailureExpected: silent}
 			if t := j.service.takeover; t != nil {
-				a.Off = c.st.NodeName(t.owner)
+				a.ProvenOffOwner = c.st.NodeName(t.owner)
 			}
 			c.do(a)
 		}
@@ -210,9 +210,9 @@ func (c *Core) agentEnded(ev AgentEnded) {
 		return
 	}
 	delete(c.jobs.running, ev.ID)
-	j, question := r.job, r.step.Action == resource.CheckParallel
+	j, parallelQuery := r.job, r.step.Action == resource.CheckParallel
 	r.id, j.exit = 0, ev.Exit
-	if ev.Exit != 0 && !ev.Unknown && !question {
+	if ev.Exit != 0 && !ev.Unknown && !parallelQuery {
 		j.reason = state.OneLine(ev.Reason)
 	}
 	if j.abandoned {
@@ -220,11 +220,11 @@ func (c *Core) agentEnded(ev AgentEnded) {
 		return
 	}
 	r.step.Exit = ev.Exit
-	if !question && !ev.Unknown {
+	if !parallelQuery && !ev.Unknown {
 		j.spentRetries = retries{}
 		c.checked(j.service, r.step.Node.ID())
 	}
-	if !question && ev.Unknown { // for a question, no answer means no
+	if !parallelQuery && ev.Unknown { // for that query, no answer means no
 		repeated := c.repeat(r)
 		if repeated {
 			return
@@ -268,9 +268,10 @@ func (c *Core) jobDone(j *job, res resource.Result) {
 	}
 	c.agenda.touched = append(c.agenda.touched, l)
 	before := api.SavedService{Started: l.started, Epoch: l.epoch}
-	had := l.mayRun
+	had := l.possiblyRunning
 	defer func() {
-		if j.purpose == forUpdate || had != l.mayRun || before != (api.SavedService{Started: l.started, Epoch: l.epoch}) {
+		if j.purpose == forUpdate || had != l.possiblyRunning ||
+			before != (api.SavedService{Started: l.started, Epoch: l.epoch}) {
 			c.save()
 		}
 	}()
@@ -282,7 +283,7 @@ func (c *Core) jobDone(j *job, res resource.Result) {
 	if j.op == resource.Stop {
 		l.stoppedForShutdown = c.shutdown.requested
 		if ok {
-			l.mayRun, l.started, l.stopFailed, l.leftToAdmin = false, false, false, false
+			l.possiblyRunning, l.started, l.stopFailed, l.leftToAdmin = false, false, false, false
 		} else {
 			l.stopFailed, l.started = true, false
 		}
@@ -316,7 +317,7 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 		c.repairDone(j, res)
 	case forInit:
 		l.initDone = true
-		l.stopFailed = l.stopFailed && l.mayRun // a failure counts only if something may be running
+		l.stopFailed = l.stopFailed && l.possiblyRunning // a failure counts only if something may be running
 	case forAdopt:
 		c.adoptDone(l, ok)
 	case forDisowned:
@@ -347,7 +348,7 @@ func (c *Core) taskDone(j *job, ok bool) {
 		l.started = ok
 	case state.TaskMigrate:
 		if ok {
-			l.mayRun, l.started = false, false
+			l.possiblyRunning, l.started = false, false
 			l.tree.State = resource.Stopped
 		}
 	case state.TaskConvalesce:

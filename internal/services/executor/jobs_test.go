@@ -149,8 +149,8 @@ func TestJobs_Silent(t *testing.T) {
 		"2: stop x": true, "2: status guest": true, "1: check-parallel x": true, "1: start x": false,
 		"1: status x": false,
 	} {
-		if a, ran := r.calls[line]; !ran || a.Silent != want {
-			t.Errorf("%q ran: %v, is silent: %v", line, ran, a.Silent)
+		if a, ran := r.calls[line]; !ran || a.FailureExpected != want {
+			t.Errorf("%q ran: %v, is silent: %v", line, ran, a.FailureExpected)
 		}
 	}
 }
@@ -159,7 +159,7 @@ func TestJobs_HeirNamesTheNodeThatIsOff(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
 	r.logOff(1)
-	if r.calls["2: start web"].Off != "n1" {
+	if r.calls["2: start web"].ProvenOffOwner != "n1" {
 		t.Errorf("%+v", r.calls["2: start web"])
 	}
 }
@@ -245,7 +245,7 @@ func TestUnknown_Limits(t *testing.T) {
 		{"status", forProbe, false, forever, failure},
 	} {
 		_, p, l, _ := owner(t, web)
-		l.mayRun = tc.mayRun
+		l.possiblyRunning = tc.mayRun
 		call := resource.Call{Node: l.tree, Action: tc.action}
 		x := &run{job: &job{service: l, purpose: tc.why}, step: &resource.Step{Call: call, Exit: failure}}
 		began := p.now
@@ -300,15 +300,15 @@ func TestProbe_Begins(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name   string
-		change func(c *Core, l *local, r *state.Record)
+		change func(c *Core, l *localService, r *state.Record)
 		want   string
 	}{
-		{"as usual", func(*Core, *local, *state.Record) {}, "looks"},
-		{"it has looked", func(_ *Core, l *local, r *state.Record) { l.probeEpoch = r.Epoch }, ""},
+		{"as usual", func(*Core, *localService, *state.Record) {}, "looks"},
+		{"it has looked", func(_ *Core, l *localService, r *state.Record) { l.probeEpoch = r.Epoch }, ""},
 		{"an earlier report is on its way",
-			func(_ *Core, l *local, _ *state.Record) { l.report.Kind = state.ReportDone }, ""},
-		{"it has just been removed", func(c *Core, _ *local, _ *state.Record) { clear(c.conf.tree) }, "looks"},
-		{"it is not in the configuration", func(c *Core, l *local, _ *state.Record) {
+			func(_ *Core, l *localService, _ *state.Record) { l.report.Kind = state.ReportDone }, ""},
+		{"it has just been removed", func(c *Core, _ *localService, _ *state.Record) { clear(c.conf.tree) }, "looks"},
+		{"it is not in the configuration", func(c *Core, l *localService, _ *state.Record) {
 			l.tree = nil
 			clear(c.conf.tree)
 		},

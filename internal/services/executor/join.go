@@ -89,7 +89,7 @@ func (c *Core) initAndJoin() {
 		Settings:  c.settings,
 	}
 	for _, l := range c.sortedLocals() {
-		if !l.mayRun && len(c.jobs.running) >= initWindow {
+		if !l.possiblyRunning && len(c.jobs.running) >= initWindow {
 			busy = true
 			continue
 		}
@@ -118,7 +118,7 @@ func (c *Core) initAndJoin() {
 }
 
 // declare adds a service to the join message if it may be running here.
-func (c *Core) declare(l *local, m *state.JoinMsg) {
+func (c *Core) declare(l *localService, m *state.JoinMsg) {
 	switch name := l.name; {
 	case l.started && !l.stopFailed:
 		m.Running = append(m.Running, name)
@@ -129,7 +129,7 @@ func (c *Core) declare(l *local, m *state.JoinMsg) {
 				m.Partial = append(m.Partial, name)
 			}
 		}
-	case l.mayRun:
+	case l.possiblyRunning:
 		m.Failed = append(m.Failed, name)
 		if r := c.st.Records[name]; r != nil && r.LocationKnown {
 			c.rebootIfUnstoppable(l)
@@ -138,13 +138,13 @@ func (c *Core) declare(l *local, m *state.JoinMsg) {
 }
 
 // settleBeforeJoin stops, adopts or leaves alone a service before this node joins.
-func (c *Core) settleBeforeJoin(l *local) {
+func (c *Core) settleBeforeJoin(l *localService) {
 	r := c.st.Records[l.name]
 	mine := r == nil || r.Owner == c.self.Node || r.Owner == 0 && !r.LocationKnown
 	switch {
 	case l.stopFailed:
 		c.stopAgain(l, r)
-	case !l.mayRun:
+	case !l.possiblyRunning:
 		c.initialize(l, r)
 	case !c.join.initialized && l.started && !l.initDone && mine && l.tree != nil:
 		c.begin(l, resource.Status, forAdopt, state.NoTask, "")
@@ -157,7 +157,7 @@ func (c *Core) settleBeforeJoin(l *local) {
 
 // initialize makes sure that a service that is not known to run here is stopped.
 // A healthy guest is adopted instead.
-func (c *Core) initialize(l *local, r *state.Record) {
+func (c *Core) initialize(l *localService, r *state.Record) {
 	guest := l.tree != nil && l.tree.KeepOnAdd()
 	switch {
 	case guest && l.probedAtJoin != c.join.serial:
@@ -166,7 +166,7 @@ func (c *Core) initialize(l *local, r *state.Record) {
 		if r != nil && r.Owner == c.self.Node {
 			// It came, and nobody here took notice yet. If it is not well it has
 			// to be stopped before anybody hears that it does not run here.
-			l.mayRun, l.started = true, true
+			l.possiblyRunning, l.started = true, true
 			c.save()
 		}
 		c.begin(l, resource.Status, forAdopt, state.NoTask, "")
@@ -183,7 +183,7 @@ func (c *Core) initialize(l *local, r *state.Record) {
 }
 
 // adoptDone takes the result of checking a service that was left running.
-func (c *Core) adoptDone(l *local, ok bool) {
+func (c *Core) adoptDone(l *localService, ok bool) {
 	l.initDone = true
 	frozen := c.settings.Get(state.SettingFrozen, l.name).On ||
 		c.settings.Get(state.SettingDisarmed, "").Until > c.now.Unix()
@@ -194,10 +194,10 @@ func (c *Core) adoptDone(l *local, ok bool) {
 	}
 	if ok {
 		// What is optional and failed is repaired by the next check.
-		l.mayRun, l.started, l.checkNow = true, true, true
+		l.possiblyRunning, l.started, l.checkNow = true, true, true
 		l.tree.Adopt()
 	} else {
 		l.started = false // whatever may be running is stopped next
-		l.probeFailed = !l.mayRun && !c.opt.SkipInit
+		l.probeFailed = !l.possiblyRunning && !c.opt.SkipInit
 	}
 }

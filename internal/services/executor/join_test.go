@@ -69,16 +69,18 @@ func TestJoin_Again(t *testing.T) {
 // Each case says what node 1 does first about a service before it joins.
 func TestJoin_Settle(t *testing.T) {
 	t.Parallel()
-	type change = func(c *Core, l *local, r *state.Record)
+	type change = func(c *Core, l *localService, r *state.Record)
 	var (
-		first   change = func(c *Core, l *local, _ *state.Record) { c.join.initialized = false }
-		idle    change = func(_ *Core, l *local, _ *state.Record) { l.mayRun, l.started = false, false }
-		others  change = func(_ *Core, _ *local, r *state.Record) { r.Owner = 2 }
-		unknown change = func(c *Core, _ *local, r *state.Record) { delete(c.st.Records, r.Name) }
-		noTree  change = func(_ *Core, l *local, _ *state.Record) { l.tree = nil }
-		looked  change = func(c *Core, l *local, _ *state.Record) { l.probedAtJoin = c.join.serial }
-		sick    change = func(_ *Core, l *local, _ *state.Record) { l.probeFailed = true }
-		skip    change = func(c *Core, _ *local, _ *state.Record) { c.opt.SkipInit = true }
+		first change = func(c *Core, l *localService, _ *state.Record) { c.join.initialized = false }
+		idle  change = func(_ *Core, l *localService, _ *state.Record) {
+			l.possiblyRunning, l.started = false, false
+		}
+		others  change = func(_ *Core, _ *localService, r *state.Record) { r.Owner = 2 }
+		unknown change = func(c *Core, _ *localService, r *state.Record) { delete(c.st.Records, r.Name) }
+		noTree  change = func(_ *Core, l *localService, _ *state.Record) { l.tree = nil }
+		looked  change = func(c *Core, l *localService, _ *state.Record) { l.probedAtJoin = c.join.serial }
+		sick    change = func(_ *Core, l *localService, _ *state.Record) { l.probeFailed = true }
+		skip    change = func(c *Core, _ *localService, _ *state.Record) { c.opt.SkipInit = true }
 	)
 	const check, stop = "status, kept", "stop, kept"
 	for _, tc := range []struct {
@@ -92,9 +94,10 @@ func TestJoin_Settle(t *testing.T) {
 		{"and the state does not have it", false, []change{first, unknown}, check},
 		{"and the configuration does not", false, []change{first, noTree}, ", kept"},
 		{"and another node has it", false, []change{first, others}, stop},
-		{"it is known to be stopped", false, []change{func(_ *Core, _ *local, r *state.Record) { r.Owner = 0 }}, stop},
+		{"it is known to be stopped", false, []change{func(_ *Core, _ *localService, r *state.Record) { r.Owner = 0 }},
+			stop},
 		{"its stop has failed", false,
-			[]change{others, func(_ *Core, l *local, _ *state.Record) { l.stopFailed = true }},
+			[]change{others, func(_ *Core, l *localService, _ *state.Record) { l.stopFailed = true }},
 			", kept"},
 		{"the first stop", false, []change{first, idle}, "stop"},
 		{"not with -N", false, []change{first, idle, skip}, ""},
@@ -147,7 +150,7 @@ func TestJoin_CheckFails(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ mayRun, skip, sick bool }{{false, false, true}, {true, false, false},
 		{false, true, false}} {
-		l := &local{mayRun: tc.mayRun}
+		l := &localService{possiblyRunning: tc.mayRun}
 		New(Options{SkipInit: tc.skip}).adoptDone(l, false)
 		if l.probeFailed != tc.sick {
 			t.Errorf("%+v: sick is %v", tc, l.probeFailed)
@@ -171,25 +174,25 @@ func TestJoin_AdoptsSharedResources(t *testing.T) {
 
 func TestJoin_Declare(t *testing.T) {
 	t.Parallel()
-	stuck := func(l *local, r *state.Record) { l.stopFailed, r.Owner = true, 2 }
+	stuck := func(l *localService, r *state.Record) { l.stopFailed, r.Owner = true, 2 }
 	for _, tc := range []struct {
 		name   string
-		change func(c *Core, l *local, r *state.Record)
+		change func(c *Core, l *localService, r *state.Record)
 		want   string
 	}{
-		{"it runs", func(*Core, *local, *state.Record) {}, "1 running, 0 partial, 0 failed, reboot false"},
-		{"without a tree", func(_ *Core, l *local, _ *state.Record) { l.tree = nil },
+		{"it runs", func(*Core, *localService, *state.Record) {}, "1 running, 0 partial, 0 failed, reboot false"},
+		{"without a tree", func(_ *Core, l *localService, _ *state.Record) { l.tree = nil },
 			"1 running, 0 partial, 0 failed, reboot false"},
-		{"in part", func(_ *Core, l *local, _ *state.Record) { l.tree.Children[0].State = resource.Disabled },
+		{"in part", func(_ *Core, l *localService, _ *state.Record) { l.tree.Children[0].State = resource.Disabled },
 			"1 running, 1 partial, 0 failed, reboot false"},
-		{"it is stuck, and runs elsewhere", func(_ *Core, l *local, r *state.Record) { stuck(l, r) },
+		{"it is stuck, and runs elsewhere", func(_ *Core, l *localService, r *state.Record) { stuck(l, r) },
 			"0 running, 0 partial, 1 failed, reboot true"},
-		{"nobody knows where it runs", func(_ *Core, l *local, r *state.Record) {
+		{"nobody knows where it runs", func(_ *Core, l *localService, r *state.Record) {
 			stuck(l, r)
 			r.LocationKnown = false
 		},
 			"0 running, 0 partial, 1 failed, reboot false"},
-		{"the state does not have it", func(c *Core, l *local, r *state.Record) {
+		{"the state does not have it", func(c *Core, l *localService, r *state.Record) {
 			stuck(l, r)
 			delete(c.st.Records, r.Name)
 		},

@@ -89,7 +89,7 @@ func (c *Core) takeHeartbeat(from cluster.Member, m state.HeartbeatMsg) {
 }
 
 // noteProof remembers when a proof has arrived, and says if that is too late.
-func (c *Core) noteProof(p MemberOff) {
+func (c *Core) noteProof(p MemberProvenOff) {
 	c.leases.provenAt[p.Node] = c.now
 	named := func(r *state.Record) bool { return r.Heir == c.self.Node && r.Owner == p.Node }
 	if p.Ring != 0 && !c.leased(p.Node) && slices.ContainsFunc(c.st.OrderedRecords(), named) {
@@ -105,19 +105,17 @@ func (c *Core) leased(owner cluster.NodeID) bool {
 	return c.leases.provenAt[owner].Before(c.leases.until[owner])
 }
 
-// mayDismiss reports whether this node is the appointer of a service that its heir holds up,
-// and the heir's lease has run out. Other appointments stay: they cost nothing.
-func (c *Core) mayDismiss(r *state.Record) bool {
-	if r.AppointedBy != c.self.Node || r.Owner == c.self.Node && !r.WaitsForHeir() {
-		return false
-	}
+// heldUpByHeir reports whether this node is the appointer of a service that its heir holds up. Only such an heir is
+// dismissed. Other appointments stay: they cost nothing.
+func (c *Core) heldUpByHeir(r *state.Record) bool {
+	return r.AppointedBy == c.self.Node && (r.Owner != c.self.Node || r.WaitsForHeir())
+}
+
+// dismissibleAt returns when the lease of a service's heir has certainly run out.
+func (c *Core) dismissibleAt(r *state.Record) time.Time {
 	last := c.leases.beganAt
 	if b, ok := c.leases.received[r.Heir]; ok {
 		last = b.at
 	}
-	due, h := last.Add(state.HeirLimit), &c.heirs
-	if c.now.Before(due) && (h.dismissAt.IsZero() || due.Before(h.dismissAt)) {
-		h.dismissAt = due
-	}
-	return !c.now.Before(due)
+	return last.Add(state.HeirLimit)
 }

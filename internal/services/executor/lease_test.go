@@ -21,7 +21,7 @@ func TestLease_IsRenewed(t *testing.T) {
 func TestLease_NoHeartbeatsWithoutHeirs(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
-	r.tell(1, Watched(false))
+	r.tell(1, HypervisorWatching(false))
 	r.wait(2 * state.HeirLease)
 	for _, p := range r.procs {
 		if p.leases.sending || r.now.Sub(p.leases.received[1].at) < state.HeirLease {

@@ -11,15 +11,15 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// local is what this node knows about a service on its own machine.
-type local struct {
+// localService is what this node knows about a service on its own machine.
+type localService struct {
 	name     string         // "type:name"
 	tree     *resource.Node // the tree that the service was started with; nil if the configuration lacks it
-	nextTree *resource.Node // the tree that replaces node once the changed resources have stopped, or nil
+	nextTree *resource.Node // the tree that replaces tree once the changed resources have stopped, or nil
 	job      *job           // the operation under way, or nil
 	epoch    uint64         // Record.Epoch when the last task began here
 
-	mayRun             bool   // parts of the service may be running here
+	possiblyRunning    bool   // parts of the service may be running here
 	started            bool   // all parts are running here
 	initDone           bool   // the service was stopped or adopted once since this process began
 	stopFailed         bool   // the last stop here has failed
@@ -51,10 +51,11 @@ type local struct {
 	probeStartedAt time.Time // when that probe began
 }
 
-func (c *Core) local(name string) *local {
+// local returns what this node knows about a service, and adds an entry if there is none.
+func (c *Core) local(name string) *localService {
 	l := c.locals[name]
 	if l == nil {
-		l = &local{name: name}
+		l = &localService{name: name}
 		c.locals[name] = l
 		c.sorted = nil
 	}
@@ -62,9 +63,9 @@ func (c *Core) local(name string) *local {
 }
 
 // sortedLocals returns all local services in the order of their names.
-func (c *Core) sortedLocals() []*local {
+func (c *Core) sortedLocals() []*localService {
 	if c.sorted == nil {
-		c.sorted = slices.SortedFunc(maps.Values(c.locals), func(a, b *local) int {
+		c.sorted = slices.SortedFunc(maps.Values(c.locals), func(a, b *localService) int {
 			return strings.Compare(a.name, b.name)
 		})
 	}
@@ -72,13 +73,13 @@ func (c *Core) sortedLocals() []*local {
 }
 
 // forgetTasks makes this node take every task for a new one, even if it has done one with the same epoch.
-func (l *local) forgetTasks() {
+func (l *localService) forgetTasks() {
 	l.report.Kind, l.checkFailed, l.epoch, l.probeEpoch, l.handover = state.NoReport, false, 0, 0, handover{}
 }
 
 // reported notes that a report has come back or was dropped. It is sent again if
 // the state still waits for it.
-func (l *local) reported(kind state.ReportKind, epoch uint64) {
+func (l *localService) reported(kind state.ReportKind, epoch uint64) {
 	want := l.epoch
 	if kind == state.ReportProbed {
 		want = l.probeEpoch
@@ -104,7 +105,7 @@ func (c *Core) insertSave() {
 	c.unsaved = false
 	var kept []api.SavedService
 	for _, l := range c.sortedLocals() {
-		if l.mayRun {
+		if l.possiblyRunning {
 			changing := l.job != nil && l.job.purpose == forUpdate // parts of it are stopped
 			kept = append(kept, api.SavedService{Name: l.name, Started: l.started && !changing, Epoch: l.epoch})
 		}
@@ -116,19 +117,19 @@ func (c *Core) insertSave() {
 }
 
 // reportCheckFailed tells the cluster that a check failed.
-func (c *Core) reportCheckFailed(l *local, reason string) {
+func (c *Core) reportCheckFailed(l *localService, reason string) {
 	l.checkFailed, l.checkFailedAt = true, c.now
 	c.queueReport(l, state.ReportCheckFailed, l.epoch, false, 0)
 	l.report.Reason = reason
 }
 
-func (c *Core) queueReport(l *local, kind state.ReportKind, epoch uint64, ok bool, code int) {
+func (c *Core) queueReport(l *localService, kind state.ReportKind, epoch uint64, ok bool, code int) {
 	l.reportInFlight = false
 	l.report = state.ReportMsg{Kind: kind, Service: l.name, Epoch: epoch, OK: ok, Code: int32(code)}
 }
 
 // nextDue adds the times at which the service needs attention.
-func (l *local) nextDue(next *earliest, now time.Time, checks bool) {
+func (l *localService) nextDue(next *earliest, now time.Time, checks bool) {
 	if checks && l.started && l.job == nil && !l.checkDueAt.IsZero() {
 		next.add(l.checkDueAt)
 	}
@@ -145,9 +146,9 @@ func (l *local) nextDue(next *earliest, now time.Time, checks bool) {
 	}
 }
 
-// anyMayRun reports whether any service may be running here.
-func (c *Core) anyMayRun() bool {
-	return slices.ContainsFunc(c.sortedLocals(), func(l *local) bool { return l.mayRun })
+// anyPossiblyRunning reports whether any service may be running here.
+func (c *Core) anyPossiblyRunning() bool {
+	return slices.ContainsFunc(c.sortedLocals(), func(l *localService) bool { return l.possiblyRunning })
 }
 
 // saveSettings saves the settings if they have changed. Once this node has joined, the state has all that it knows.

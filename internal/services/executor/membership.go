@@ -116,10 +116,13 @@ func (c *Core) obsolete(s NodeSafe) bool {
 func (c *Core) sendSafeNodes() {
 	for _, n := range c.st.Nodes {
 		s, ok := c.safeNodes[n.ID]
-		if !ok || !s.Left && slices.Contains(c.engine.members, n.ID) || n.Member || n.Safe || s.Ring < n.GoneRing ||
-			c.st.Ring != c.engine.view.Ring.Seq || s.Left && !c.st.LeftIsEnough(n) {
+		if !ok || c.st.Ring != c.engine.view.Ring.Seq {
 			continue
 		}
-		c.broadcast(state.SafeMsg{Node: n.ID, Ring: s.Ring, Left: s.Left})
+		backAgain := !s.Left && slices.Contains(c.engine.members, n.ID)
+		m := state.SafeMsg{Node: n.ID, Ring: s.Ring, Left: s.Left}
+		if !backAgain && c.st.AcceptsSafe(m) {
+			c.broadcast(m)
+		}
 	}
 }

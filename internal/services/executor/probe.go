@@ -36,13 +36,13 @@ const JoinLimit = 10 * time.Second
 
 // waitsForJoiners reports whether the failed check of a virtual machine is held back. The machine may have been moved
 // to a node that can be probed as soon as it has joined. After a pause of several nodes, each of them joins again.
-func (c *Core) waitsForJoiners(l *local, r *state.Record) bool {
+func (c *Core) waitsForJoiners(l *localService, r *state.Record) bool {
 	return c.now.Before(l.checkFailedAt.Add(JoinLimit)) && c.st.PolicyOf(r).Migratory &&
 		slices.ContainsFunc(c.st.Nodes, func(n *state.Node) bool { return n.Member && !n.Joined })
 }
 
 // runProbe runs the probe that the cluster has asked this node for.
-func (c *Core) runProbe(l *local, r *state.Record) {
+func (c *Core) runProbe(l *localService, r *state.Record) {
 	if l.probeEpoch == r.Epoch || l.report.Kind != state.NoReport {
 		return
 	}
@@ -55,15 +55,15 @@ func (c *Core) runProbe(l *local, r *state.Record) {
 	c.begin(l, resource.StatusInquiry, forProbe, state.NoTask, "")
 }
 
-func (c *Core) reportProbe(l *local, epoch uint64, found bool) {
+func (c *Core) reportProbe(l *localService, epoch uint64, found bool) {
 	c.queueReport(l, state.ReportProbed, epoch, found, 0)
 	c.agenda.touched = append(c.agenda.touched, l)
 }
 
 // expireProbes ends the probes that take too long.
 func (c *Core) expireProbes() {
-	var late []*local
-	c.agenda.probes = slices.DeleteFunc(c.agenda.probes, func(l *local) bool {
+	var late []*localService
+	c.agenda.probes = slices.DeleteFunc(c.agenda.probes, func(l *localService) bool {
 		// "Not known" is not "not here": the others wait until it is known.
 		over := c.now.Sub(l.probeStartedAt) >= ProbeLimit && !l.job.repeating()
 		if over {

@@ -35,7 +35,7 @@ func TestProof_Revoke(t *testing.T) {
 		do           func(r *rig)
 		asked, after string
 	}{
-		{"by the owner", func(r *rig) { r.tell(1, Watched(false)); r.wait(time.Second) },
+		{"by the owner", func(r *rig) { r.tell(1, HypervisorWatching(false)); r.wait(time.Second) },
 			"web started on 1, heir 2 revoked", "web started on 1"},
 		{"by a stop", func(r *rig) { r.ask(3, "stop", "web", 0) }, "web stopped, heir 2", "web stopped"},
 		{"by a move", func(r *rig) { r.ask(3, "relocate", "web", 3) }, "web stopping on 1, heir 2",
@@ -46,7 +46,7 @@ func TestProof_Revoke(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			r := withHeir(t, 3)
-			r.tell(3, Watched(false))
+			r.tell(3, HypervisorWatching(false))
 			r.proc(2).deaf = true
 			tc.do(r)
 			r.wantState(3, tc.asked)
@@ -69,7 +69,7 @@ func TestProof_OnlyTheHeirResignsOrClaims(t *testing.T) {
 func TestProof_ResignationCountsWhenSent(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
-	r.tell(1, Watched(false))
+	r.tell(1, HypervisorWatching(false))
 	r.proc(2).deaf = true
 	r.ask(3, "restart", "web", 0)
 	r.want("1: stop web", "1: start web")
@@ -132,7 +132,7 @@ func TestProof_NotFromAnotherRing(t *testing.T) {
 			}
 			r.logOff(3) // so that the ring stands still
 			r.cutPower(1)
-			r.tell(2, MemberOff{Node: 1, Ring: tc.ring, At: r.now})
+			r.tell(2, MemberProvenOff{Node: 1, Ring: tc.ring, At: r.now})
 			r.wait(time.Second)
 			r.want(tc.want...)
 		})
@@ -165,7 +165,7 @@ func TestProof_OwnerThatBootsIsAnotherNode(t *testing.T) {
 func toldToStart(t *testing.T) *rig {
 	t.Helper()
 	r := withHeir(t, 3)
-	r.tellAll(Watched(false))
+	r.tellAll(HypervisorWatching(false))
 	r.proc(2).deaf = true
 	r.ask(3, "stop", "web", 0)
 	r.ask(3, "enable", "web", 3)

@@ -49,10 +49,10 @@ func (c *Core) passQuorumToReplica() {
 	}
 }
 
-// machine is the Core as its replica sees it.
-type machine struct{ c *Core }
+// replicaAdapter lets cluster.Replica drive a Core, without adding the methods for that to those of Core.
+type replicaAdapter struct{ c *Core }
 
-func (m machine) Apply(from cluster.Member, b []byte) {
+func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 	c := m.c
 	msg, err := c.st.Apply(from, c.engine.view, b)
 	if err != nil {
@@ -62,7 +62,7 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 	effects := c.st.TakeEffects()
 	if beat, ok := msg.(state.HeartbeatMsg); ok {
 		c.takeHeartbeat(from, beat)
-		if effects.Redundant {
+		if effects.NoneAffected {
 			return // a cluster at rest must not look at every service
 		}
 	}
@@ -74,7 +74,7 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 	case state.ValidateMsg, state.ValidatedMsg, state.InspectMsg, state.InspectedMsg:
 		c.validation.inbox = append(c.validation.inbox, received{from, msg})
 	}
-	c.heirs.needsReview = c.heirs.needsReview || c.heirs.watched
+	c.heirs.needsReview = c.heirs.needsReview || c.heirs.hypervisorWatching
 	c.noteAffected(effects, from == c.self)
 	if from == c.self {
 		c.returned(msg)
@@ -83,9 +83,9 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 
 // noteAffected puts the services on the agenda that a message may have given this node work for.
 func (c *Core) noteAffected(effects state.Effects, own bool) {
-	r := effects.Only
+	r := effects.SoleAffected
 	switch {
-	case effects.Redundant:
+	case effects.NoneAffected:
 		for _, r := range effects.Resigned {
 			if c.involved(r) {
 				c.agenda.touched = append(c.agenda.touched, c.local(r.Name))
@@ -112,9 +112,9 @@ func (c *Core) logBadMessage(from cluster.Member, err error) {
 		"rgmanager of %s is ignored: %v; install the same haobox on all nodes", c.st.NodeName(from.Node), err))
 }
 
-func (m machine) Snapshot() []byte { return m.c.st.Snapshot() }
+func (m replicaAdapter) Snapshot() []byte { return m.c.st.Snapshot() }
 
-func (m machine) Restore(b []byte, replaced bool) {
+func (m replicaAdapter) Restore(b []byte, replaced bool) {
 	c := m.c
 	c.agenda.all = true
 	st, err := state.Restore(b, c.opt.Newest)
@@ -157,7 +157,7 @@ func (m machine) Restore(b []byte, replaced bool) {
 	c.saveSettings()
 }
 
-func (m machine) Changed(v cluster.View, current bool) {
+func (m replicaAdapter) Changed(v cluster.View, current bool) {
 	m.c.engine.view, m.c.agenda.all = v, true
 	delete(m.c.inFlight, "view")
 	if !v.Has(m.c.self) && m.c.shutdown.left {
@@ -165,7 +165,7 @@ func (m machine) Changed(v cluster.View, current bool) {
 	}
 }
 
-func (m machine) Dropped(b []byte) {
+func (m replicaAdapter) Dropped(b []byte) {
 	c := m.c
 	c.agenda.all = true
 	msg, _, err := c.st.Decode(b)
@@ -190,7 +190,7 @@ func (c *Core) broadcast(m state.Message) {
 	c.do(Send{Payload: c.rep.Command(m.Encode(c.stamp()))})
 }
 
-// subject returns the key in Core.sent of a message that is sent one at a time, and "" for all others.
+// subject returns the key in Core.inFlight of a message that is sent one at a time, and "" for all others.
 func subject(m state.Message) string {
 	switch m := m.(type) {
 	case state.ViewMsg:

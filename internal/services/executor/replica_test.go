@@ -28,10 +28,10 @@ func TestReplica_QuorumCounts(t *testing.T) {
 			}, true},
 		{"but has taken another state", func(c *Core, r *state.Record) {
 			c.st.Node(3).ServicesKnown, r.LocationKnown, c.sync.knowsServices = false, false, true
-			machine{c}.Restore(c.st.Snapshot(), true)
+			replicaAdapter{c}.Restore(c.st.Snapshot(), true)
 		}, false},
 		{"its state is not the cluster's", func(c *Core, _ *state.Record) {
-			c.rep = cluster.NewReplica(machine{c}, c.self)
+			c.rep = cluster.NewReplica(replicaAdapter{c}, c.self)
 		},
 			false},
 	} {
@@ -62,7 +62,7 @@ func TestReplica_BadState(t *testing.T) {
 	t.Parallel()
 	for state, hints := range map[string]int{"RS\xff": 1, "junk": 0} {
 		r, p, _, _ := owner(t, web)
-		machine{p.Core}.Restore([]byte(state), false)
+		replicaAdapter{p.Core}.Restore([]byte(state), false)
 		r.step(p, Tick{})
 		r.wantLog(1, "rgmanager ends")
 		r.wantLog(hints, "install the haobox that the other nodes have")
@@ -81,7 +81,7 @@ func TestReplica_Restore(t *testing.T) {
 		p.waitingClients[7] = true
 		p.inFlight["join"] = true
 		p.sync.agreed.Version = state.TestVersion
-		machine{p.Core}.Restore(p.st.Snapshot(), tc.replaced)
+		replicaAdapter{p.Core}.Restore(p.st.Snapshot(), tc.replaced)
 		answered := slices.Contains(p.out, Action(Reply{ID: 7, Result: api.ResultAgain}))
 		if p.join.phase != tc.to || answered != (tc.to == phaseWait) || p.waitingClients[7] == answered {
 			t.Errorf("%+v: phase %d, answered %v, asked %v", tc, p.join.phase, answered, p.waitingClients)
@@ -104,7 +104,7 @@ func TestReplica_Changes(t *testing.T) {
 	r.ask(1, "freeze", "web", 0)
 	frozen := p.st.Records["service:web"].Service
 	p.changed, r.still = nil, true
-	machine{p.Core}.Restore(snapshot, true)
+	replicaAdapter{p.Core}.Restore(snapshot, true)
 	r.step(p, Tick{})
 	if !slices.Equal(p.changed, []Changed{{frozen, old}}) {
 		t.Errorf("another state brings %+v", p.changed)
@@ -125,7 +125,7 @@ func TestReplica_Heard(t *testing.T) {
 	r.boot(1)
 	r.boot(2)
 	r.ask(1, "freeze", "web", 0)
-	machine{r.proc(2).Core}.Restore(r.proc(1).st.Snapshot(), false)
+	replicaAdapter{r.proc(2).Core}.Restore(r.proc(1).st.Snapshot(), false)
 	r.proc(2).join.phase = phaseReady
 	r.ask(1, "unfreeze", "web", 0)
 	if all := r.proc(2).History(); all[len(all)-2].ReceivedAt != 0 || all[len(all)-1].ReceivedAt != r.now.UnixMilli() {
@@ -137,7 +137,7 @@ func TestReplica_Heard(t *testing.T) {
 func (r *rig) drop(id cluster.NodeID) {
 	p := r.proc(id)
 	for _, m := range r.queue {
-		machine{p.Core}.Dropped(m.Payload[len(p.rep.Command(nil)):])
+		replicaAdapter{p.Core}.Dropped(m.Payload[len(p.rep.Command(nil)):])
 	}
 	r.queue, r.still = nil, false
 	r.tell(id, Tick{})
@@ -164,7 +164,7 @@ func TestReplica_WhichReportHasReturned(t *testing.T) {
 	}{{state.ReportDone, state.ReportDone, 1, true}, {state.ReportProbed, state.ReportProbed, 2, true},
 		{state.ReportDone, state.ReportDone, 2, false},
 		{state.ReportDone, state.ReportCheckFailed, 1, false}} {
-		l := &local{epoch: 1, probeEpoch: 2, report: state.ReportMsg{Kind: tc.sent}, reportInFlight: true}
+		l := &localService{epoch: 1, probeEpoch: 2, report: state.ReportMsg{Kind: tc.sent}, reportInFlight: true}
 		l.reported(tc.back, tc.epoch)
 		if l.reportInFlight == tc.want {
 			t.Errorf("%+v: it is on its way: %v", tc, l.reportInFlight)
@@ -184,7 +184,7 @@ func TestReplica_OneReply(t *testing.T) {
 	r.still = true
 	r.tell(1, Client{ID: 2, Request: state.QueryLock{}})
 	r.say(1, request(2))
-	machine{p.Core}.Dropped(state.PingMsg{Serial: 2}.Encode(p.stamp()))
+	replicaAdapter{p.Core}.Dropped(state.PingMsg{Serial: 2}.Encode(p.stamp()))
 	if !p.waitingClients[2] {
 		t.Error("another command counts as the request")
 	}
@@ -200,7 +200,7 @@ func TestReplica_DroppedJoin(t *testing.T) {
 	_, p, _, _ := owner(t, web)
 	p.join.phase = phaseJoining
 	p.me().Instance++
-	(machine{p.Core}).Dropped(state.JoinMsg{}.Encode(p.stamp()))
+	(replicaAdapter{p.Core}).Dropped(state.JoinMsg{}.Encode(p.stamp()))
 	if p.join.phase != phaseWait {
 		t.Error("it does not join again")
 	}
@@ -221,7 +221,7 @@ func TestReplica_ReviewIsNotForgotten(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
 	r.proc(1).heirs.reviewAt = r.now.Add(time.Second)
-	r.tell(1, Watched(false))
+	r.tell(1, HypervisorWatching(false))
 	r.request(2, state.QueryLock{})
 	r.wait(time.Second)
 	r.wantState(1, "web started on 1")
@@ -235,7 +235,7 @@ func TestCore_RefusesOtherState(t *testing.T) {
 	old[2] = state.Version + 1
 	self := cluster.Member{Node: 2, Instance: 9}
 	c := New(Options{Self: self})
-	machine{c}.Restore(old, false)
+	replicaAdapter{c}.Restore(old, false)
 	var exit, touched bool
 	for _, a := range append(c.Step(time.Unix(1, 0), parse(t, oneNode)), c.Step(time.Unix(2, 0), Tick{})...) {
 		switch a := a.(type) {

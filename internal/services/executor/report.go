@@ -27,7 +27,7 @@ func (c *Core) Report() Status {
 		}
 	}
 	for i, n := range s.Nodes {
-		st.Nodes[i].Joining, st.Nodes[i].Strands = n.Member && !n.Joined, s.Strands(n)
+		st.Nodes[i].Joining, st.Nodes[i].StrandedOnLoss = n.Member && !n.Joined, s.StrandedByLossOf(n)
 	}
 	return st
 }
@@ -47,7 +47,7 @@ func (c *Core) shown(r *state.Record) api.ServiceState {
 	switch {
 	case n == nil || c.hasQuorum() && !c.away(n.ID) && !c.st.OwnerLost(r):
 		return r.State
-	case n.ID == c.self.Node && (l == nil || !l.mayRun):
+	case n.ID == c.self.Node && (l == nil || !l.possiblyRunning):
 		return api.ServiceStopped
 	case n.ID == c.self.Node && !l.started:
 		return api.ServiceStopping
@@ -123,13 +123,13 @@ func (c *Core) waitToStart(r *state.Record) api.Wait {
 	switch unknown := s.UnknownNodes(); {
 	case s.DisarmedUntil != 0:
 		return api.Wait{For: api.WaitForArming, On: "", Text: "waits until the cluster is armed"}
-	case s.Frozen(r):
+	case s.Unmanaged(r):
 		return api.Wait{For: api.WaitForThaw, On: "", Text: "waits until it is unfrozen"}
 	case s.Locked:
 		return api.Wait{For: api.WaitForUnlock, On: "", Text: "waits until services are unlocked"}
 	case !r.LocationKnown && len(unknown) > 0:
 		return c.waitForNode(api.WaitForNode, unknown[0])
-	case !s.CanDepend(r):
+	case !s.DependencyMet(r):
 		return api.Wait{For: api.WaitForDependency, On: s.PolicyOf(r).Depend, Text: s.MissingDependency(r)}
 	}
 	placement := s.Place(r, 0)
@@ -138,7 +138,7 @@ func (c *Core) waitToStart(r *state.Record) api.Wait {
 		return s.WaitForPlace(r, placement.Candidates)
 	case r.RetryAt == 0: // a person has stopped it
 		return api.Wait{}
-	case r.Transition == 0:
+	case r.StateChangedAt == 0:
 		return api.Wait{
 			For: api.WaitForConfig, On: "", Text: "waits until its failover domain has the new configuration",
 		}

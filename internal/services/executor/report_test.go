@@ -125,7 +125,7 @@ func TestReport_Strands(t *testing.T) {
 	} {
 		r := newRig(t, 3, tc.services)
 		tc.happens(r)
-		got, before := r.proc(2).Report().Nodes[0].Strands, shownWeb(r, 2)
+		got, before := r.proc(2).Report().Nodes[0].StrandedOnLoss, shownWeb(r, 2)
 		r.fail(1)
 		r.fence(1)
 		after := shownWeb(r, 2)
@@ -141,8 +141,9 @@ func TestReport_MemberShutsDown(t *testing.T) {
 	core := newRig(t, 3, web).proc(2)
 	core.st.Node(3).Leaving = true
 	nodes := core.Report().Nodes
-	if nodes[1].Strands != "n3 is shutting down" || nodes[2].Strands != "" {
-		t.Errorf("n2 strands %q and n3 %q, want that only n3 may be lost", nodes[1].Strands, nodes[2].Strands)
+	if nodes[1].StrandedOnLoss != "n3 is shutting down" || nodes[2].StrandedOnLoss != "" {
+		t.Errorf("n2 strands %q and n3 %q, want that only n3 may be lost",
+			nodes[1].StrandedOnLoss, nodes[2].StrandedOnLoss)
 	}
 }
 

@@ -101,7 +101,7 @@ func withHeir(t *testing.T, n int) *rig {
 }
 
 func (r *rig) watch() {
-	r.tellAll(Watched(true))
+	r.tellAll(HypervisorWatching(true))
 	r.wait(appointEvery)
 }
 
@@ -389,7 +389,7 @@ func (r *rig) powerOff(id cluster.NodeID) {
 func (r *rig) logOff(id cluster.NodeID) {
 	r.t.Helper()
 	r.powerOff(id)
-	r.tellAll(MemberOff{Node: id, Ring: r.ring.Seq, At: r.now})
+	r.tellAll(MemberProvenOff{Node: id, Ring: r.ring.Seq, At: r.now})
 }
 
 // fence fences a node that has failed.

@@ -173,7 +173,7 @@ func (p *play) do(w []string) {
 		sim.Run(3 * time.Second)
 	case "watched", "unwatched":
 		for _, n := range w[1:] {
-			p.procs[n].Step(executor.Watched(w[0] == "watched"))
+			p.procs[n].Step(executor.HypervisorWatching(w[0] == "watched"))
 		}
 	case "lag":
 		p.procs[w[1]].held = []func(){}
@@ -296,7 +296,7 @@ func (p *play) logOff(name string) {
 	p.sim.Crash(p.id(name))
 	for _, n := range p.names {
 		if a := p.procs[n]; a != nil {
-			a.Step(executor.MemberOff{Node: p.id(name), Ring: ring.Seq, At: p.now()})
+			a.Step(executor.MemberProvenOff{Node: p.id(name), Ring: ring.Seq, At: p.now()})
 		}
 	}
 	p.sim.Run(500 * time.Millisecond)
@@ -492,7 +492,9 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 			a.say(". %s", what)
 		}
 		says := p.says[x.Call.Action+" "+id+" "+a.name]
-		absent := slices.ContainsFunc(x.Absent, func(folder string) bool { return strings.Contains(says, folder+"/") })
+		absent := slices.ContainsFunc(x.UnmountedDirs, func(folder string) bool {
+			return strings.Contains(says, folder+"/")
+		})
 		a.After(max(50*time.Millisecond, p.slow[id+" "+a.name]), func() {
 			ended(executor.AgentEnded{Exit: exit, Reason: says, Unknown: absent})
 		})

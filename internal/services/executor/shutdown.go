@@ -29,7 +29,7 @@ func (c *Core) advanceShutdown() {
 	if !c.shutdown.requested || c.exited || c.shutdown.left {
 		return
 	}
-	busy := slices.ContainsFunc(c.sortedLocals(), func(l *local) bool { return l.job.running() })
+	busy := slices.ContainsFunc(c.sortedLocals(), func(l *localService) bool { return l.job.running() })
 	if !busy && !c.shutdown.alone && !c.now.Before(c.shutdown.lastEventAt.Add(LeaveLimit)) {
 		c.shutdown.alone = true
 		c.beginEmergency("the cluster did not answer a shutdown")
@@ -65,7 +65,7 @@ func (c *Core) releaseServices() bool {
 		return c.handOver(me)
 	case c.join.initialized && !c.engine.lost && c.engine.quorum.Quorate:
 		return false // it joins first, or the state is about to be current
-	case !c.emergency.active() && c.anyMayRun():
+	case !c.emergency.active() && c.anyPossiblyRunning():
 		c.beginEmergency("shutdown without quorum")
 		c.stopAll()
 		return false
@@ -81,7 +81,7 @@ func (c *Core) handOver(me *state.Node) bool {
 		return false
 	}
 	for _, r := range c.st.OrderedRecords() {
-		if r.Owner == c.self.Node && !(c.st.Frozen(r) && r.Task == state.NoTask) {
+		if r.Owner == c.self.Node && !(c.st.Unmanaged(r) && r.Task == state.NoTask) {
 			return false
 		}
 		if r.AppointedBy == c.self.Node && r.Owner != c.self.Node {
@@ -110,7 +110,7 @@ func (c *Core) finish(code int) {
 
 // Answerable reports whether other nodes must assume that a service runs on this one.
 func (c *Core) Answerable() bool {
-	return c.current() && !c.st.LeftIsEnough(&state.Node{ID: c.self.Node})
+	return c.current() && c.st.IsOwnerOrHeir(c.self.Node)
 }
 
 // sendRelease sends the last message of this process, a ReleaseMsg, and reports whether the process may leave. It
@@ -123,7 +123,7 @@ func (c *Core) sendRelease() bool {
 	busy := false
 	for _, r := range c.st.OrderedRecords() {
 		l := c.locals[r.Name]
-		if r.Owner != c.self.Node && r.Heir != c.self.Node || l == nil || l.tree == nil || l.mayRun {
+		if r.Owner != c.self.Node && r.Heir != c.self.Node || l == nil || l.tree == nil || l.possiblyRunning {
 			continue
 		}
 		sure := c.join.initialized && !l.tree.KeepOnAdd()

@@ -82,7 +82,7 @@ func TestShutdown_Services(t *testing.T) {
 		{"without the engine", []change{out, func(c *Core, _ *state.Record) { c.engine.lost = true }}, "stops"},
 		{"without quorum", []change{out, noVotes}, "stops"},
 		{"and without services",
-			[]change{out, noVotes, func(c *Core, r *state.Record) { c.local(r.Name).mayRun = false }},
+			[]change{out, noVotes, func(c *Core, r *state.Record) { c.local(r.Name).possiblyRunning = false }},
 			"leaves"},
 		{"an emergency stops them",
 			[]change{out, noVotes, func(c *Core, _ *state.Record) { c.beginEmergency("test") }},

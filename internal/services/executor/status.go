@@ -42,8 +42,8 @@ func (c *Core) Status() Status {
 			Owner: r.Owner, OwnerName: name(r.Owner), LastOwner: r.LastOwner, LastOwnerName: name(r.LastOwner),
 			Restarts: r.Restarts, Reason: r.FailureReason, Heir: name(r.Heir),
 		}
-		if r.Transition != 0 {
-			g.Transition = time.Unix(r.Transition, 0).UTC()
+		if r.StateChangedAt != 0 {
+			g.Transition = time.Unix(r.StateChangedAt, 0).UTC()
 		}
 		st.Services = append(st.Services, g)
 	}
@@ -97,7 +97,7 @@ func (c *Core) Dump() string {
 	}
 	for _, l := range c.sortedLocals() {
 		fmt.Fprintf(&b, "local %s mayRun %v started %v stuck %v epoch %d report %d failed %v",
-			l.name, l.mayRun, l.started, l.stopFailed, l.epoch, l.report.Kind, l.checkFailed)
+			l.name, l.possiblyRunning, l.started, l.stopFailed, l.epoch, l.report.Kind, l.checkFailed)
 		if j := l.job; j != nil {
 			fmt.Fprintf(&b, " job op %d why %d task %d agents %d running %v kill %v",
 				j.op, j.purpose, j.task, len(j.runs), j.running(), j.abandoned)
@@ -147,10 +147,10 @@ type NodeStatus struct {
 	Leaving       bool
 	Standby       bool
 	ConfigVersion int
-	// Joining says that its rgmanager runs, but is not a working member. Strands says which
+	// Joining says that its rgmanager runs, but is not a working member. StrandedOnLoss says which
 	// service would stay down after its loss, "" for none. Only Report sets them.
-	Joining bool
-	Strands string
+	Joining        bool
+	StrandedOnLoss string
 }
 
 // byName sorts services as clustat does.

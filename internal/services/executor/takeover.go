@@ -19,9 +19,10 @@ const (
 	heirPatience = 2 * time.Second
 )
 
-// heirs is this node's part in the appointments of heir.go, as owner and as heir.
+// heirs is this node's part in the appointments (state.Appointment), as owner and as heir.
 type heirs struct {
-	watched bool // see Watched
+	// hypervisorWatching is the last HypervisorWatching event.
+	hypervisorWatching bool
 	// needsReview says that the heirs of this node's services need a review.
 	needsReview bool
 	// reviewAt is the earliest time for that.
@@ -33,7 +34,7 @@ type heirs struct {
 	// dismissAt is when the next lease runs out that holds up a service, or zero.
 	dismissAt time.Time
 	// offProofs are the proofs of fenced.
-	offProofs map[cluster.NodeID]MemberOff
+	offProofs map[cluster.NodeID]MemberProvenOff
 }
 
 // takeover is a start that this node has made as an heir, until the cluster has its result.
@@ -68,11 +69,14 @@ func (c *Core) updateHeirs() {
 		}
 	}
 	c.sendHeartbeat()
-	if !c.agenda.all && !h.stopped && len(h.offProofs) == 0 && (h.dismissAt.IsZero() || c.now.Before(h.dismissAt)) {
+	mayResign := c.agenda.all || h.stopped
+	mayClaim := len(h.offProofs) > 0
+	mayDismiss := !h.dismissAt.IsZero() && !c.now.Before(h.dismissAt)
+	if !mayResign && !mayClaim && !mayDismiss {
 		return
 	}
 	h.stopped = false
-	h.dismissAt = time.Time{} // mayDismiss finds the next one
+	h.dismissAt = time.Time{} // the loop finds the next one
 	var m state.HeirMsg
 	for _, r := range c.st.OrderedRecords() {
 		if h.resigning[r.Name] {
@@ -80,12 +84,18 @@ func (c *Core) updateHeirs() {
 		}
 		switch {
 		case r.Heir == c.self.Node:
-			if op, due := c.actAsHeir(c.local(r.Name), r); due {
+			op, due := c.actAsHeir(c.local(r.Name), r)
+			if due {
 				m = append(m, state.HeirItem{Op: op, Service: r.Name})
 			}
-		case c.mayDismiss(r):
-			h.resigning[r.Name] = true
-			m = append(m, state.HeirItem{Op: state.OpDismiss, Service: r.Name, Heir: r.Heir})
+		case c.heldUpByHeir(r):
+			at := c.dismissibleAt(r)
+			if !c.now.Before(at) {
+				h.resigning[r.Name] = true
+				m = append(m, state.HeirItem{Op: state.OpDismiss, Service: r.Name, Heir: r.Heir})
+			} else if h.dismissAt.IsZero() || at.Before(h.dismissAt) {
+				h.dismissAt = at
+			}
 		}
 	}
 	if len(m) > 0 {
@@ -101,7 +111,7 @@ func (c *Core) reviewHeirs() (m state.HeirMsg) {
 			continue
 		}
 		owned = append(owned, r)
-		if c.heirs.watched && c.st.MayHaveHeir(r) {
+		if c.heirs.hypervisorWatching && c.st.MayHaveHeir(r) {
 			inheritable = append(inheritable, r)
 		}
 	}
@@ -122,13 +132,16 @@ func (c *Core) reviewHeirs() (m state.HeirMsg) {
 }
 
 // actAsHeir resigns or takes a service over, and returns what to tell the others.
-func (c *Core) actAsHeir(l *local, r *state.Record) (op state.HeirOp, due bool) {
+func (c *Core) actAsHeir(l *localService, r *state.Record) (op state.HeirOp, due bool) {
 	if l.takeover != nil {
 		return 0, false
 	}
 	switch {
 	case !r.HeirMayStart():
-		if c.owns(r) || !l.mayRun || l.leftToAdmin || r.StopFailedOn == c.self.Node {
+		// The appointment is what tells the others that the service may be running here. It must last until that
+		// is over, or the record says so in another way.
+		failedStopKnown := l.leftToAdmin || r.StopFailedOn == c.self.Node
+		if !l.possiblyRunning || c.owns(r) || failedStopKnown {
 			c.heirs.resigning[r.Name] = true
 			return state.OpResign, true
 		}
@@ -152,8 +165,8 @@ func (c *Core) provenOff(id cluster.NodeID) bool {
 }
 
 // mayInherit reports whether the rules of placement let this node start a service now.
-func (c *Core) mayInherit(l *local, r *state.Record) bool {
-	if l.mayRun || l.job != nil || c.shutdown.requested || c.conf.next != nil {
+func (c *Core) mayInherit(l *localService, r *state.Record) bool {
+	if l.possiblyRunning || l.job != nil || c.shutdown.requested || c.conf.next != nil {
 		return false
 	}
 	return c.st.MayHaveHeir(r) && c.st.MayTakeOver(r, c.me(), c.takingOver) && c.dependencyRuns(r)
@@ -173,7 +186,7 @@ func (c *Core) dependencyRuns(r *state.Record) bool {
 	case c.takingOver(d.Name):
 		return c.locals[d.Name].started
 	}
-	return c.st.CanDepend(r) && !c.provenOff(d.Owner)
+	return c.st.DependencyMet(r) && !c.provenOff(d.Owner)
 }
 
 // heirMsgReturned notes that a HeirMsg of this node has come back, or never will.
@@ -210,29 +223,41 @@ func (c *Core) takeoverDone(j *job, ok bool) {
 // finishTakeover reports a takeover as the start that the state now asks for. A failed
 // one does not count, because an agent may need the new membership: the service is
 // stopped, and then started as usual.
-func (c *Core) finishTakeover(l *local, r *state.Record) {
-	switch t := l.takeover; {
-	case t.noticedAt.IsZero():
-		return
-	case !c.owns(r) || r.Task != state.TaskStart: // the claim was refused
+func (c *Core) finishTakeover(l *localService, r *state.Record) {
+	t := l.takeover
+	if t.noticedAt.IsZero() {
+		return // the claim has not come back yet
+	}
+	claimRefused := !c.owns(r) || r.Task != state.TaskStart
+	if claimRefused {
 		if l.job != nil && l.job.purpose == forTakeover {
 			c.abandon(l.job)
 		}
-	case l.job != nil || c.dependencyStarts(r):
+		c.endTakeover(l)
 		return
+	}
+	if l.job != nil || c.dependencyStarts(r) {
+		return
+	}
+	switch {
 	case l.started:
 		l.epoch = r.Epoch
 		c.queueReport(l, state.ReportDone, r.Epoch, true, 0)
 		l.report.Reason = t.String()
+		c.endTakeover(l)
 	case l.stopFailed:
 		l.epoch = r.Epoch
 		c.queueReport(l, state.ReportDone, r.Epoch, false, 0)
-	case l.mayRun:
+		c.endTakeover(l)
+	case l.possiblyRunning: // the start has failed
 		c.begin(l, resource.Stop, forDisowned, state.NoTask, "")
-		return
-	case c.engine.view.Ring.Seq <= t.ring:
-		return
+	case c.engine.view.Ring.Seq > t.ring: // it is stopped, and the new membership is there for the usual start
+		c.endTakeover(l)
 	}
+}
+
+// endTakeover returns a service to the usual work.
+func (c *Core) endTakeover(l *localService) {
 	l.takeover = nil
 	c.agenda.touched = append(c.agenda.touched, l)
 }
@@ -245,7 +270,7 @@ func (c *Core) dependencyStarts(r *state.Record) bool {
 }
 
 // awaitHeir explains a long wait for an heir, once.
-func (c *Core) awaitHeir(l *local, r *state.Record) {
+func (c *Core) awaitHeir(l *localService, r *state.Record) {
 	if l.heirEpoch != r.Epoch {
 		l.heirEpoch, l.heirHintAt = r.Epoch, c.now.Add(heirPatience)
 	}

@@ -33,7 +33,7 @@ const (
 const unknownReason = "this node is short of something, or a program that knows does not answer"
 
 // describeCall names the work of a step: "stop ip:10.0.0.1 of service:web".
-func describeCall(l *local, call *resource.Call) string {
+func describeCall(l *localService, call *resource.Call) string {
 	verb, id := call.Action, call.Node.ID()
 	if verb == "status" {
 		verb = "check"
@@ -59,13 +59,13 @@ func (c *Core) repeat(r *run) bool {
 		r.unknownSince, r.alarmed = c.now, false
 	}
 	limit := RepeatStart
-	if call.Action == "stop" || check && !l.mayRun {
+	if call.Action == "stop" || check && !l.possiblyRunning {
 		limit = RepeatStop
 	}
 	past := c.now.Sub(r.unknownSince)
 	switch {
 	case past >= limit && j.purpose != forProbe:
-		if check && l.mayRun {
+		if check && l.possiblyRunning {
 			// It was well when the last process looked. The next checks go on.
 			c.log(platform.LevelAlert, l.name, "Could not %s for %v; it counts as running",
 				describeCall(l, call), limit)
@@ -91,7 +91,7 @@ func (c *Core) repeat(r *run) bool {
 }
 
 // unchecked notes that a check of a started service found nothing out.
-func (c *Core) unchecked(l *local, call *resource.Call) {
+func (c *Core) unchecked(l *localService, call *resource.Call) {
 	past := c.now.Sub(l.uncheckedSince)
 	switch {
 	case l.unchecked == "":
@@ -107,7 +107,7 @@ func (c *Core) unchecked(l *local, call *resource.Call) {
 }
 
 // checked notes that an agent found something out or did something.
-func (c *Core) checked(l *local, resource string) {
+func (c *Core) checked(l *localService, resource string) {
 	if l.unchecked == resource {
 		c.log(platform.LevelNotice, l.name, "%s can be checked again", resource)
 		l.unchecked = ""

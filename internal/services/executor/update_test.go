@@ -23,16 +23,16 @@ func TestUpdate_StatesDiffer(t *testing.T) {
 // Without a common version, a process still checks what is started here.
 func TestUpdate_Watch(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(c *Core, l *local){
-		"":                  func(*Core, *local) {},
-		"no check is due":   func(c *Core, l *local) { l.checkDueAt = c.now.Add(1) },
-		"it is not started": func(_ *Core, l *local) { l.started = false },
-		"a job runs":        func(_ *Core, l *local) { l.job = &job{} },
-		"it has no tree":    func(_ *Core, l *local) { l.tree = nil },
+	for name, change := range map[string]func(c *Core, l *localService){
+		"":                  func(*Core, *localService) {},
+		"no check is due":   func(c *Core, l *localService) { l.checkDueAt = c.now.Add(1) },
+		"it is not started": func(_ *Core, l *localService) { l.started = false },
+		"a job runs":        func(_ *Core, l *localService) { l.job = &job{} },
+		"it has no tree":    func(_ *Core, l *localService) { l.tree = nil },
 	} {
 		_, p, l, _ := owner(t, webWithScripts)
 		l.tree.Children[0].Recheck()
-		l.checkDueAt, p.sync.agreed.Outside, p.agenda.touched = p.now, true, []*local{l}
+		l.checkDueAt, p.sync.agreed.Outside, p.agenda.touched = p.now, true, []*localService{l}
 		change(p.Core, l)
 		p.monitorWithoutCluster()
 		if (len(p.jobs.running) > 0) != (name == "") || slices.Contains(p.agenda.touched, l) {

@@ -27,8 +27,8 @@ const ValidateLimit = 20 * time.Second
 // agent API 1.0, "Exit status codes".
 const unimplemented = 3
 
-// question is a request that waits for the node that would start the service.
-type question struct {
+// heldRequest is a request that waits for the node that would start the service.
+type heldRequest struct {
 	id      uint64 // of the client, or 0 if the state wants the move
 	request state.ServiceRequest
 	service string           // as in request
@@ -39,14 +39,14 @@ type question struct {
 	reason  string           // why the first of them did
 }
 
-func newQuestion(id uint64, request state.ServiceRequest) *question {
-	q := &question{id: id, request: request}
+func newHeldRequest(id uint64, request state.ServiceRequest) *heldRequest {
+	q := &heldRequest{id: id, request: request}
 	q.service, q.target = request.Subject()
 	return q
 }
 
 // forced reports whether the person wants no validation.
-func (q *question) forced() bool {
+func (q *heldRequest) forced() bool {
 	switch r := q.request.(type) {
 	case state.Restart:
 		return r.Force
@@ -67,7 +67,7 @@ type validationRun struct {
 
 // validateAndSend has the node that would start a service validate it, if a request would stop it. Other requests are
 // sent at once.
-func (c *Core) validateAndSend(q *question) {
+func (c *Core) validateAndSend(q *heldRequest) {
 	next, stops := c.st.NextOwner(q.request, q.refused)
 	switch n := c.st.Node(next); {
 	case stops && next != 0 && q.forced():
@@ -76,7 +76,7 @@ func (c *Core) validateAndSend(q *question) {
 		c.sendRequest(q)
 	case stops && next != 0:
 		q.node, q.until = n.Process(), c.now.Add(ValidateLimit)
-		c.validation.questions = append(c.validation.questions, q)
+		c.validation.held = append(c.validation.held, q)
 		c.broadcast(state.ValidateMsg{ID: q.id, To: q.node, Service: q.service})
 	case stops && len(q.refused) > 0:
 		c.refuse(q)
@@ -86,7 +86,7 @@ func (c *Core) validateAndSend(q *question) {
 }
 
 // sendRequest sends a request to all members.
-func (c *Core) sendRequest(q *question) {
+func (c *Core) sendRequest(q *heldRequest) {
 	if res := c.requestRefusal(); res != api.ResultOK {
 		c.reply(q, Reply{Result: res})
 		if q.id == 0 {
@@ -101,13 +101,13 @@ func (c *Core) sendRequest(q *question) {
 	c.broadcast(state.RequestMsg{ID: q.id, Request: q.request})
 }
 
-func (c *Core) refuse(q *question) {
+func (c *Core) refuse(q *heldRequest) {
 	c.log(platform.LevelWarning, q.service, "Service %s is not stopped: %s", q.service, q.reason)
 	c.reply(q, Reply{Result: api.ResultRestored, Reason: q.reason + "; clusvcadm --force skips this check"})
 }
 
 // reply answers a client whose request comes to nothing.
-func (c *Core) reply(q *question, a Reply) {
+func (c *Core) reply(q *heldRequest, a Reply) {
 	if q.id == 0 {
 		return
 	}
@@ -130,16 +130,16 @@ func (c *Core) beginValidation(from cluster.Member, m state.ValidateMsg) {
 	c.runNextValidation(t)
 }
 
-// takeValidated takes the answer to a question.
+// takeValidated takes the answer to a ValidateMsg of this node.
 func (c *Core) takeValidated(from cluster.Member, m state.ValidatedMsg) {
-	i := slices.IndexFunc(c.validation.questions, func(q *question) bool {
+	i := slices.IndexFunc(c.validation.held, func(q *heldRequest) bool {
 		return q.id == m.ID && q.node == from && q.service == m.Service
 	})
 	if i < 0 {
 		return // too late
 	}
-	q := c.validation.questions[i]
-	c.validation.questions = slices.Delete(c.validation.questions, i, i+1)
+	q := c.validation.held[i]
+	c.validation.held = slices.Delete(c.validation.held, i, i+1)
 	if m.OK {
 		c.sendRequest(q)
 		return
@@ -186,7 +186,7 @@ func (c *Core) validationEnded(ev AgentEnded) {
 	}
 }
 
-// advanceValidations takes the questions and answers of this step, and ends what takes too long.
+// advanceValidations takes the inbox of this step, and ends what takes too long.
 func (c *Core) advanceValidations() {
 	inbox := c.validation.inbox
 	c.validation.inbox = nil
@@ -198,8 +198,8 @@ func (c *Core) advanceValidations() {
 		moves, c.validation.moves = c.validation.moves, nil
 	}
 	for _, m := range moves {
-		q := newQuestion(0, m)
-		again := slices.ContainsFunc(c.validation.questions, func(o *question) bool { return o.request == m })
+		q := newHeldRequest(0, m)
+		again := slices.ContainsFunc(c.validation.held, func(o *heldRequest) bool { return o.request == m })
 		if c.owns(c.st.Records[q.service]) && !again {
 			c.validateAndSend(q)
 		}
@@ -207,7 +207,7 @@ func (c *Core) advanceValidations() {
 	c.expireValidations()
 }
 
-// takeReceived handles a question or an answer if it is for this process.
+// takeReceived handles a message of the inbox if it is for this process.
 func (c *Core) takeReceived(from cluster.Member, m state.Message) {
 	switch m := m.(type) {
 	case state.ValidateMsg:
@@ -229,14 +229,14 @@ func (c *Core) takeReceived(from cluster.Member, m state.Message) {
 	}
 }
 
-// expireValidations ends the questions and trials that are late or no longer needed.
+// expireValidations ends the held requests and the runs that are late or no longer needed.
 func (c *Core) expireValidations() {
-	for _, q := range slices.Clone(c.validation.questions) {
+	for _, q := range slices.Clone(c.validation.held) {
 		over, gone, late := q.id != 0 && !c.waitingClients[q.id], !c.engine.view.Has(q.node), !c.now.Before(q.until)
 		if !over && !gone && !late {
 			continue
 		}
-		c.validation.questions = remove(c.validation.questions, q)
+		c.validation.held = remove(c.validation.held, q)
 		name := c.st.NodeName(q.node.Node)
 		if over {
 			continue // it has its answer
@@ -275,7 +275,7 @@ func validations(n *resource.Node, runs bool) (out []RunAgent) {
 			return 0
 		}
 		call.Enforced = false // ValidateLimit is the limit
-		out = append(out, RunAgent{Call: call, Absent: slices.Clone(absent)})
+		out = append(out, RunAgent{Call: call, UnmountedDirs: slices.Clone(absent)})
 		if runs {
 			return 0
 		}
@@ -300,10 +300,10 @@ func validations(n *resource.Node, runs bool) (out []RunAgent) {
 
 // validation holds the checks that come before a working service is stopped.
 type validation struct {
-	questions []*question            // asked by this node
-	runs      []*validationRun       // run by this node
-	inbox     []received             // the questions and answers of this step
-	moves     []state.ServiceRequest // what the state wants the owners to request
+	held  []*heldRequest         // wait for the answer of another node
+	runs  []*validationRun       // run by this node
+	inbox []received             // the messages about validations and inspections of this step
+	moves []state.ServiceRequest // what the state wants the owners to request
 }
 
 // received is a message with its sender.
@@ -325,7 +325,7 @@ func (c *Core) client(ev Client) {
 	}
 	c.waitingClients[ev.ID] = true
 	if request, ok := ev.Request.(state.ServiceRequest); ok {
-		c.validateAndSend(newQuestion(ev.ID, request))
+		c.validateAndSend(newHeldRequest(ev.ID, request))
 	} else {
 		c.broadcast(state.RequestMsg{ID: ev.ID, Request: ev.Request})
 	}

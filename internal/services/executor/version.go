@@ -16,11 +16,11 @@ const CompareEvery = 10 * time.Second
 func (c *Core) stamp() state.Stamp { return state.Stamp{Version: c.st.Version, At: c.now.Unix()} }
 
 // Versions implements cluster.Versioned, as the next methods do.
-func (m machine) Versions() (oldest, newest uint8) {
+func (m replicaAdapter) Versions() (oldest, newest uint8) {
 	return state.Oldest, m.c.opt.Newest
 }
 
-func (m machine) Agreed(a cluster.Agreement) {
+func (m replicaAdapter) Agreed(a cluster.Agreement) {
 	c := m.c
 	was := c.sync.agreed
 	c.sync.agreed, c.agenda.all = a, true
@@ -41,9 +41,9 @@ func (m machine) Agreed(a cluster.Agreement) {
 	c.st = c.st.WithVersion(c.sync.agreed.Version)
 }
 
-func (m machine) Sum() uint64 { return m.c.st.Checksum() }
+func (m replicaAdapter) Sum() uint64 { return m.c.st.Checksum() }
 
-func (m machine) Differed(members []cluster.Member) {
+func (m replicaAdapter) Differed(members []cluster.Member) {
 	c := m.c
 	c.sync.differed++
 	var ids []cluster.NodeID

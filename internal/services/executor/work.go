@@ -13,11 +13,11 @@ import (
 
 // agenda says which services need attention, so that most steps look at few of them.
 type agenda struct {
-	all     bool      // look at every service in this step
-	dueAt   time.Time // when to look at every service again
-	touched []*local  // look at these in this step
-	probes  []*local  // virtual machines that were probed for less than ProbeLimit ago
-	allowed bool      // this node was allowed to work in the last step
+	all     bool            // look at every service in this step
+	dueAt   time.Time       // when to look at every service again
+	touched []*localService // look at these in this step
+	probes  []*localService // virtual machines that were probed for less than ProbeLimit ago
+	allowed bool            // this node was allowed to work in the last step
 }
 
 // note puts every service on the agenda, unless an event is about a single one.
@@ -27,7 +27,7 @@ func (a *agenda) note(ev Event) {
 		return
 	case Engine:
 		_, message := ev.Event.(cluster.Message)
-		a.all = a.all || !message // for a message, the methods of machine decide
+		a.all = a.all || !message // for a message, the methods of replicaAdapter decide
 	default:
 		a.all = true
 	}
@@ -45,7 +45,9 @@ func (c *Core) atRest(r *state.Record) bool {
 }
 
 // active reports whether the service may be running here or has a report pending. l may be nil.
-func (l *local) active() bool { return l != nil && (l.mayRun || l.report.Kind != state.NoReport) }
+func (l *localService) active() bool {
+	return l != nil && (l.possiblyRunning || l.report.Kind != state.NoReport)
+}
 
 // dueBy makes sure that every service is looked at no later than t.
 func (a *agenda) dueBy(t time.Time) {
@@ -106,7 +108,7 @@ func (c *Core) workList() []string {
 		if !l.active() {
 			continue
 		}
-		if r := c.st.Records[l.name]; r == nil && l.mayRun {
+		if r := c.st.Records[l.name]; r == nil && l.possiblyRunning {
 			unlisted = append(unlisted, l.name)
 		} else if r != nil && r.Owner != c.self.Node {
 			stray[r] = true
@@ -121,7 +123,7 @@ func (c *Core) workList() []string {
 }
 
 // workOn takes the next step that brings a local service in line with the state.
-func (c *Core) workOn(l *local) {
+func (c *Core) workOn(l *localService) {
 	r := c.st.Records[l.name]
 	c.catchUp(l)
 	if l.report.Kind != state.NoReport {
@@ -155,7 +157,7 @@ func (c *Core) owns(r *state.Record) bool {
 }
 
 // sendReport sends, delays or drops the pending report about a service.
-func (c *Core) sendReport(l *local, r *state.Record) {
+func (c *Core) sendReport(l *localService, r *state.Record) {
 	switch {
 	case !c.reportWanted(l, r):
 		l.report.Kind, l.checkFailed = state.NoReport, false
@@ -168,7 +170,7 @@ func (c *Core) sendReport(l *local, r *state.Record) {
 }
 
 // reportWanted reports whether the state still waits for the report about a service.
-func (c *Core) reportWanted(l *local, r *state.Record) bool {
+func (c *Core) reportWanted(l *localService, r *state.Record) bool {
 	if r == nil || r.Epoch != l.report.Epoch {
 		return false
 	}
@@ -186,7 +188,7 @@ func (c *Core) reportWanted(l *local, r *state.Record) bool {
 	}
 	switch l.report.Kind {
 	case state.ReportCheckFailed, state.ReportChanged:
-		return !c.st.Frozen(r)
+		return !c.st.Unmanaged(r)
 	case state.ReportPartial:
 		return r.Flags&api.FlagPartial == 0
 	}
@@ -202,7 +204,7 @@ func (c *Core) outdated(j *job, r *state.Record) bool {
 }
 
 // disown stops a service that this node no longer owns.
-func (c *Core) disown(l *local, r *state.Record) {
+func (c *Core) disown(l *localService, r *state.Record) {
 	failedHere := r != nil && r.StopFailedOn == c.self.Node
 	if failedHere && (r.State == api.ServiceFailed || l.stopFailed) {
 		l.started, l.leftToAdmin, l.stopRetriedAtJoin = false, l.stopFailed, 0 // a person looks after it
@@ -211,7 +213,7 @@ func (c *Core) disown(l *local, r *state.Record) {
 	switch {
 	case l.stopFailed:
 		c.stopAgain(l, r)
-	case l.mayRun:
+	case l.possiblyRunning:
 		c.log(platform.LevelWarning, l.name, "Stopping service %s: it now belongs to another node", l.name)
 		c.begin(l, resource.Stop, forDisowned, state.NoTask, "")
 	}
@@ -219,9 +221,10 @@ func (c *Core) disown(l *local, r *state.Record) {
 
 // stopAgain repeats a failed stop once a person has given the service to another node, and
 // again before each join. Only the agents can tell this node that the person has cleaned up.
-func (c *Core) stopAgain(l *local, r *state.Record) {
-	if !l.leftToAdmin || l.stopRetriedAtJoin == c.join.serial ||
-		r != nil && (r.StopFailedOn == c.self.Node || r.Owner == c.self.Node) {
+func (c *Core) stopAgain(l *localService, r *state.Record) {
+	alreadyRetried := l.stopRetriedAtJoin == c.join.serial
+	stillRecordedHere := r != nil && (r.StopFailedOn == c.self.Node || r.Owner == c.self.Node)
+	if !l.leftToAdmin || alreadyRetried || stillRecordedHere {
 		return
 	}
 	l.stopRetriedAtJoin = c.join.serial
@@ -230,7 +233,7 @@ func (c *Core) stopAgain(l *local, r *state.Record) {
 }
 
 // rebootIfUnstoppable reboots this node if it cannot stop a service of another node.
-func (c *Core) rebootIfUnstoppable(l *local) {
+func (c *Core) rebootIfUnstoppable(l *localService) {
 	r := c.st.Records[l.name]
 	if r == nil || r.Owner == c.self.Node {
 		return
@@ -243,7 +246,7 @@ func (c *Core) rebootIfUnstoppable(l *local) {
 }
 
 // beginTask begins what the state tells this node to do with a service.
-func (c *Core) beginTask(l *local, r *state.Record) {
+func (c *Core) beginTask(l *localService, r *state.Record) {
 	if l.epoch == r.Epoch {
 		return // done; the report is on its way
 	}
@@ -251,7 +254,7 @@ func (c *Core) beginTask(l *local, r *state.Record) {
 	switch r.Task {
 	case state.TaskStart:
 		if n := c.conf.tree[l.name]; n != nil && n != l.tree {
-			if l.mayRun && l.tree != nil {
+			if l.possiblyRunning && l.tree != nil {
 				resource.DeltaNode(l.tree, n) // what could not be stopped still counts as in use
 			}
 			l.tree = n
@@ -276,10 +279,10 @@ func (c *Core) beginTask(l *local, r *state.Record) {
 }
 
 // monitor applies a new configuration to a started service, and checks it when due.
-func (c *Core) monitor(l *local, r *state.Record) {
-	if !l.mayRun && !r.Removed {
+func (c *Core) monitor(l *localService, r *state.Record) {
+	if !l.possiblyRunning && !r.Removed {
 		// It came by a migration.
-		l.mayRun, l.started = true, true
+		l.possiblyRunning, l.started = true, true
 		l.epoch = r.Epoch
 		if l.tree != nil {
 			l.tree.State = resource.Started
@@ -288,7 +291,7 @@ func (c *Core) monitor(l *local, r *state.Record) {
 		c.save()
 	}
 	l.epoch = r.Epoch
-	if c.st.Frozen(r) || l.checkFailed || l.tree == nil {
+	if c.st.Unmanaged(r) || l.checkFailed || l.tree == nil {
 		return
 	}
 	if n := c.conf.tree[l.name]; n != nil && n != l.tree {
@@ -311,7 +314,7 @@ func (c *Core) monitor(l *local, r *state.Record) {
 }
 
 // scheduleCheck sets the time of the next status check when one has ended.
-func (c *Core) scheduleCheck(l *local) {
+func (c *Core) scheduleCheck(l *localService) {
 	// What is still due waits for a moment: a check may leave something out.
 	d, found := l.tree.Due(c.now)
 	if !found {

@@ -15,7 +15,7 @@ const webWithScripts = `<service name="web" domain="d"><script name="a" file="/a
 	`<script name="b" file="/b"/></service>`
 
 // owner returns node 1 of three, with what it knows about its service web.
-func owner(t *testing.T, services string) (*rig, *proc, *local, *state.Record) {
+func owner(t *testing.T, services string) (*rig, *proc, *localService, *state.Record) {
 	t.Helper()
 	r := newRig(t, 3, services)
 	p := r.proc(1)
@@ -95,23 +95,27 @@ func TestWork_Disowned(t *testing.T) {
 	const stop, reboot = "1: stop web", "1: reboot"
 	for _, tc := range []struct {
 		name   string
-		change func(p *proc, l *local, r *state.Record)
+		change func(p *proc, l *localService, r *state.Record)
 		want   []string
 	}{
-		{"another node has it", func(_ *proc, _ *local, r *state.Record) { r.Owner, r.OwnerInstance = 2, 2 },
+		{"another node has it", func(_ *proc, _ *localService, r *state.Record) { r.Owner, r.OwnerInstance = 2, 2 },
 			[]string{stop, reboot}},
-		{"an earlier process has it", func(_ *proc, _ *local, r *state.Record) { r.OwnerInstance++ }, []string{stop}},
-		{"it is not known", func(p *proc, _ *local, r *state.Record) { delete(p.st.Records, r.Name) }, []string{stop}},
-		{"it is disabled", func(_ *proc, _ *local, r *state.Record) { r.Owner, r.State = 0, api.ServiceDisabled },
+		{"an earlier process has it", func(_ *proc, _ *localService, r *state.Record) { r.OwnerInstance++ },
 			[]string{stop}},
-		{"after a failure here", func(_ *proc, _ *local, r *state.Record) {
+		{"it is not known", func(p *proc, _ *localService, r *state.Record) { delete(p.st.Records, r.Name) },
+			[]string{stop}},
+		{"it is disabled", func(_ *proc, _ *localService, r *state.Record) {
+			r.Owner, r.State = 0, api.ServiceDisabled
+		},
+			[]string{stop}},
+		{"after a failure here", func(_ *proc, _ *localService, r *state.Record) {
 			r.Owner, r.State, r.StopFailedOn, r.Appointment = 0, api.ServiceDisabled, 1, state.Appointment{Heir: 1}
 		}, []string{stop}},
-		{"it has failed elsewhere", func(_ *proc, _ *local, r *state.Record) {
+		{"it has failed elsewhere", func(_ *proc, _ *localService, r *state.Record) {
 			r.Owner, r.State, r.StopFailedOn = 0, api.ServiceFailed, 2
 		},
 			[]string{stop}},
-		{"it has failed here", func(_ *proc, _ *local, r *state.Record) {
+		{"it has failed here", func(_ *proc, _ *localService, r *state.Record) {
 			r.Owner, r.State, r.StopFailedOn = 0, api.ServiceFailed, 1
 		},
 			nil},
@@ -121,7 +125,7 @@ func TestWork_Disowned(t *testing.T) {
 			r, p, l, w := owner(t, web)
 			r.fails[stop], r.still = true, true
 			tc.change(p, l, w)
-			r.tell(1, Watched(false))
+			r.tell(1, HypervisorWatching(false))
 			r.want(tc.want...)
 			if l.started {
 				t.Error("it still counts as started")
@@ -208,11 +212,11 @@ func TestWork_Agenda(t *testing.T) {
 			t.Errorf("after event %d, all services are looked at: %v", i, a.all)
 		}
 	}
-	for name, change := range map[string]func(l *local, r *state.Record){
-		"":                func(*local, *state.Record) {},
-		"it is the heir":  func(_ *local, r *state.Record) { r.Heir = 2 },
-		"it may run here": func(l *local, _ *state.Record) { l.mayRun = true },
-		"a report waits":  func(l *local, _ *state.Record) { l.report.Kind = state.ReportProbed },
+	for name, change := range map[string]func(l *localService, r *state.Record){
+		"":                func(*localService, *state.Record) {},
+		"it is the heir":  func(_ *localService, r *state.Record) { r.Heir = 2 },
+		"it may run here": func(l *localService, _ *state.Record) { l.possiblyRunning = true },
+		"a report waits":  func(l *localService, _ *state.Record) { l.report.Kind = state.ReportProbed },
 	} {
 		p := newRig(t, 3, web).proc(2)
 		r := p.st.Records["service:web"]
@@ -284,7 +288,7 @@ func TestWork_WhichTreeIsUsed(t *testing.T) {
 	l.tree = nil
 	w.State, w.Task, w.AfterStop, w.Epoch = api.ServiceStopping, state.TaskStop, state.AfterStopRemove, w.Epoch+1
 	p.beginTask(l, w)
-	if l.mayRun {
+	if l.possiblyRunning {
 		t.Error("a service without a tree is not stopped")
 	}
 }

@@ -143,12 +143,12 @@ func (d *Daemon) UpdateFenceNode(n api.FenceNode) {
 	old := d.fenceNodes[n.ID]
 	d.fenceNodes[n.ID] = n
 	if n.Watched != old.Watched {
-		d.Step(executor.Watched(n.Watched))
+		d.Step(executor.HypervisorWatching(n.Watched))
 	}
 	if n.OffAt != 0 {
-		d.Step(executor.MemberOff{Node: n.ID, Ring: n.Ring, At: time.UnixMilli(n.OffAt)})
+		d.Step(executor.MemberProvenOff{Node: n.ID, Ring: n.Ring, At: time.UnixMilli(n.OffAt)})
 	} else if old.OffAt != 0 {
-		d.Step(executor.MemberOff{Node: n.ID})
+		d.Step(executor.MemberProvenOff{Node: n.ID})
 	}
 	switch n.State {
 	case api.NodeOff, api.NodeLeft:

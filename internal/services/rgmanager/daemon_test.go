@@ -216,8 +216,9 @@ func TestDaemon_Proof(t *testing.T) {
 	for _, n := range []api.FenceNode{{ID: 3, Ring: 4}, off, off, {ID: 3, Ring: 4}, {ID: 1, Watched: true}} {
 		m.UpdateFenceNode(n)
 	}
-	want := []executor.Event{executor.MemberOff{Node: 3, Ring: 4, At: time.UnixMilli(1)}, executor.MemberOff{Node: 3},
-		executor.Watched(true)}
+	want := []executor.Event{executor.MemberProvenOff{Node: 3, Ring: 4, At: time.UnixMilli(1)},
+		executor.MemberProvenOff{Node: 3},
+		executor.HypervisorWatching(true)}
 	if !slices.Equal(m.queue, want) {
 		t.Errorf("the core is told %+v", m.queue)
 	}

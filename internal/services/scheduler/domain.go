@@ -2,7 +2,8 @@ package scheduler
 
 import "github.com/haobox/haobox/internal/cluster"
 
-// Domain is a failover domain of cluster.conf.
+// Domain is a failover domain of cluster.conf. It is part of state.Policy, so it is replicated: a new field needs a
+// new version of the protocol.
 type Domain struct {
 	Name string
 	// Ordered says that the priorities of the nodes count.
@@ -17,7 +18,8 @@ type Domain struct {
 // DomainNode is a member of a Domain.
 type DomainNode struct {
 	ID cluster.NodeID
-	// Priority is from 1, the most preferred, to 100. It is 0 if cluster.conf gives none.
+	// Priority is from 1, the most preferred, to 100. It is 0 if cluster.conf gives none, which ranks even
+	// better than 1.
 	Priority int
 }
 

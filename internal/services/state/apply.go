@@ -12,7 +12,7 @@ import (
 // Apply changes the state by a message of the member from, which has arrived in view. It returns the message; what is
 // left to do is in TakeEffects. Bytes that cannot be decoded change nothing, and give an error as in Decode.
 func (s *State) Apply(from cluster.Member, view cluster.View, b []byte) (Message, error) {
-	s.out.Only, s.out.Resigned, s.out.Redundant = nil, nil, false
+	s.out.SoleAffected, s.out.Resigned, s.out.NoneAffected = nil, nil, false
 	m, stamp, err := s.Decode(b)
 	if errors.Is(err, ErrMessage) && len(b) > 3 {
 		return nil, fmt.Errorf("message %d of node %d: %w", b[3], from.Node, err)
@@ -23,8 +23,8 @@ func (s *State) Apply(from cluster.Member, view cluster.View, b []byte) (Message
 	s.now, s.from, s.agentReason = stamp.At, from, ""
 	s.viewPending = slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Member && !view.Has(n.Process()) })
 	s.dispatch(m, view)
-	s.out.Redundant = s.out.Redundant && s.settled
-	if !s.out.Redundant {
+	s.out.NoneAffected = s.out.NoneAffected && s.settled
+	if !s.out.NoneAffected {
 		s.settle()
 	}
 	return m, nil
@@ -66,7 +66,7 @@ func (s *State) dispatch(m Message, view cluster.View) {
 	case HeirMsg:
 		s.applyHeir(m)
 	case HeartbeatMsg:
-		s.out.Redundant = true
+		s.out.NoneAffected = true
 	case ValidatedMsg:
 		s.applyValidated(m)
 	}
@@ -117,7 +117,7 @@ func (s *State) applyConfigLoaded(m ConfigLoadedMsg) {
 	n.ConfigVersion, n.ConfigSum = m.Version, m.Sum
 	if s.usable(n) {
 		s.cause = fmt.Sprintf("configuration %d on %s", m.Version, n.Name)
-		s.evaluate(n.ID, true)
+		s.placeServices(n.ID, mayTakeServices)
 	}
 }
 
@@ -136,7 +136,7 @@ func (s *State) applyRetry() {
 	s.cause = "retry"
 	for _, r := range s.OrderedRecords() {
 		if r.RetryAt != 0 && r.RetryAt <= s.now && r.State == api.ServiceStopped && r.Task == NoTask {
-			s.consider(r)
+			s.startIfPossible(r)
 			if r.RetryAt <= s.now {
 				r.RetryAt = 0
 			}
@@ -151,7 +151,7 @@ func (s *State) applyReport(m ReportMsg) {
 		return // of what is over
 	}
 	if s.isolated(r) {
-		s.out.Only = r
+		s.out.SoleAffected = r
 	}
 	if text := OneLine(m.Reason); !m.OK && text != "" {
 		r.FailureReason, s.agentReason = s.NodeName(r.Owner)+": "+text, ": "+text
@@ -170,16 +170,17 @@ func (s *State) applyReport(m ReportMsg) {
 func (s *State) applyObservation(r *Record, kind ReportKind) {
 	switch kind {
 	case ReportCheckFailed:
-		if r.Task == NoTask && !s.Frozen(r) {
+		if r.Task == NoTask && !s.Unmanaged(r) {
 			s.cause = "status check of " + r.Name + " failed" + s.agentReason
-			if !s.beginProbes(r, 0) {
+			probing := s.beginProbes(r, 0)
+			if !probing {
 				s.stop(r, AfterStopRecover, api.ServiceRecoverable)
 			}
 		}
 	case ReportPartial:
 		s.update(r, func() { r.Flags |= api.FlagPartial })
 	case ReportChanged:
-		if r.Task == NoTask && !s.Frozen(r) {
+		if r.Task == NoTask && !s.Unmanaged(r) {
 			s.cause = "its configuration changed"
 			s.stop(r, AfterStopEvaluate, api.ServiceStopping)
 		}

@@ -218,7 +218,7 @@ func (s *State) serviceEvent(c Service) bool {
 				s.PolicyOf(r).Exclusive, r.Name)
 			s.cause = "a stopped exclusive service is started again"
 		}
-		s.consider(r)
+		s.startIfPossible(r)
 		switch {
 		case r.State != api.ServiceStopped:
 			r.displacing = false
@@ -238,7 +238,7 @@ func (s *State) displace(r *Record) bool {
 	}
 	nodes, service := s.schedulerNodes(), s.schedulerService(r)
 	for _, o := range s.OrderedRecords() {
-		if o.State != api.ServiceStarted || o.Task != NoTask || s.Frozen(o) ||
+		if o.State != api.ServiceStarted || o.Task != NoTask || s.Unmanaged(o) ||
 			!scheduler.MayDisplace(nodes, service, s.schedulerService(o)) {
 			continue
 		}

@@ -21,11 +21,11 @@ type Effects struct {
 	ToFence *Record
 	// SettingsChanged says that State.Settings may have to be saved again.
 	SettingsChanged bool
-	// Only is the one service that the last message can have affected. It is nil if that may be any service.
-	Only *Record
-	// Redundant says that the last message has changed nothing but the services in Resigned. That is
+	// SoleAffected is the one service that the last message can have affected. It is nil if that may be any service.
+	SoleAffected *Record
+	// NoneAffected says that the last message has affected no service, apart from those in Resigned. That is
 	// common: every member reports each view and each node that is off.
-	Redundant bool
+	NoneAffected bool
 	// Resigned are the services whose heirs have resigned with the last message.
 	Resigned []*Record
 }
@@ -105,7 +105,7 @@ func (s *State) update(r *Record, change func()) {
 	s.moveLoad(r, old.Owner)
 	if old != r.Service {
 		if old.State != r.State {
-			r.Transition = s.now
+			r.StateChangedAt = s.now
 		}
 		s.out.Changes = append(s.out.Changes, ServiceChange{Old: old, New: r.Service})
 	}

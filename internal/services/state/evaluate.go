@@ -10,9 +10,18 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// evaluate starts and moves services after the node id has come (up), has gone, or is known to be off. id is 0 if the
-// cause concerns no single node.
-func (s *State) evaluate(id cluster.NodeID, up bool) {
+// availability says what has just become of a node.
+type availability bool
+
+const (
+	mayTakeServices availability = true  // it has joined, or a restriction has ended: running services may move
+	takesNoServices availability = false // it has gone, is leaving, or is known to be off or idle
+)
+
+// placeServices starts and moves services after the availability of the node id has changed. id is 0 if the cause
+// concerns no single node.
+func (s *State) placeServices(id cluster.NodeID, change availability) {
+	up := change == mayTakeServices
 	if s.Locked || !slices.ContainsFunc(s.Nodes, s.usable) {
 		return
 	}
@@ -25,7 +34,7 @@ func (s *State) evaluate(id cluster.NodeID, up bool) {
 	records := s.OrderedRecords()
 	plan := s.planStarts(records)
 	for i, r := range records {
-		if r.Task != NoTask || s.Frozen(r) {
+		if r.Task != NoTask || s.Unmanaged(r) {
 			continue
 		}
 		switch {
@@ -43,20 +52,21 @@ func (s *State) evaluate(id cluster.NodeID, up bool) {
 		case up && s.onStandby(r):
 			s.moveAway(r)
 		case up:
-			s.considerBetter(r, id, false)
+			s.failBack(r, id, false)
 		}
 	}
 }
 
-func nodeStateNumber(b bool) int {
-	if b {
+// nodeStateNumber returns the state of a node as event scripts see it.
+func nodeStateNumber(up bool) int {
+	if up {
 		return 1
 	}
 	return 0
 }
 
-// consider starts a stopped service if it may and can.
-func (s *State) consider(r *Record) {
+// startIfPossible starts a stopped service if it may and can.
+func (s *State) startIfPossible(r *Record) {
 	obstacle := s.startObstacle(r)
 	if obstacle == noObstacle {
 		s.startAsPlaced(r, s.Place(r, 0))
@@ -80,13 +90,13 @@ const (
 // startObstacle returns the first obstacle of a service. It changes nothing.
 func (s *State) startObstacle(r *Record) startObstacle {
 	switch {
-	case r.State != api.ServiceStopped || r.Task != NoTask || s.Frozen(r) || r.Removed || s.Locked:
+	case r.State != api.ServiceStopped || r.Task != NoTask || s.Unmanaged(r) || r.Removed || s.Locked:
 		return notStartable
-	case r.Transition == 0 && !s.PolicyOf(r).Autostart && !r.LocationKnown:
+	case r.isNew() && !s.PolicyOf(r).Autostart && !r.LocationKnown:
 		return autostartOff
 	case !r.LocationKnown && slices.ContainsFunc(s.Nodes, func(n *Node) bool { return !n.ServicesKnown }):
 		return locationUnknown
-	case !s.CanDepend(r):
+	case !s.DependencyMet(r):
 		return dependencyMissing
 	case s.awaitsConfig(r):
 		return configPending
@@ -123,7 +133,7 @@ const configWait = 5
 // awaitsConfig reports whether a new service waits for that. Otherwise it would start on
 // the first node that has the configuration, and with nofailback stay there.
 func (s *State) awaitsConfig(r *Record) bool {
-	if r.Transition != 0 || r.RetryAt != 0 && r.RetryAt <= s.now {
+	if !r.isNew() || r.RetryAt != 0 && r.RetryAt <= s.now {
 		return false
 	}
 	d := s.Policy.Domain(s.PolicyOf(r).Domain)
@@ -144,7 +154,8 @@ func (s *State) startAsPlaced(r *Record, placement scheduler.Placement) {
 		s.start(r, placement.Node, why, placement.Candidates)
 		return
 	}
-	if s.displace(r) {
+	makingRoom := s.displace(r)
+	if makingRoom {
 		return
 	}
 	if slices.ContainsFunc(placement.Candidates, scheduler.Candidate.Occupied) {
@@ -185,15 +196,15 @@ func (s *State) moveAway(r *Record) {
 	}
 }
 
-// considerBetter moves a service to a node that has come and that its failover domain prefers. A service that has to
+// failBack moves a service to a node that has come and that its failover domain prefers. A service that has to
 // be stopped for that moves only once the node has validated it.
-func (s *State) considerBetter(r *Record, id cluster.NodeID, asked bool) {
+func (s *State) failBack(r *Record, id cluster.NodeID, validated bool) {
 	if !s.shouldFailBack(r, id) {
 		return
 	}
 	word := "Relocating"
 	migrate := s.PolicyOf(r).Migratory
-	if !migrate && !asked {
+	if !migrate && !validated {
 		s.out.Moves = append(s.out.Moves, Failback{Service: r.Name, Node: id})
 		return
 	}
@@ -222,7 +233,7 @@ func (s *State) startDependents(r *Record) {
 	}
 	for _, o := range s.OrderedRecords() {
 		if s.PolicyOf(o).Depend == r.Name && o.State == api.ServiceStopped {
-			s.consider(o)
+			s.startIfPossible(o)
 		}
 	}
 }
@@ -246,18 +257,16 @@ func (s *State) settle() {
 			if c.Old.State == c.New.State {
 				continue
 			}
-			if s.serviceEvent(c.New) {
-				again = true
-			}
+			changed := s.serviceEvent(c.New)
+			again = again || changed
 		}
 		affected := s.OrderedRecords()
-		if s.out.Only != nil {
-			affected = []*Record{s.out.Only}
+		if s.out.SoleAffected != nil {
+			affected = []*Record{s.out.SoleAffected}
 		}
 		for _, r := range affected {
-			if s.settleService(r) {
-				again = true
-			}
+			changed := s.settleService(r)
+			again = again || changed
 		}
 		s.settled = !again
 		if s.settled {
@@ -271,10 +280,12 @@ func (s *State) settleService(r *Record) bool {
 	if r.Task != NoTask || s.OwnerLost(r) {
 		return false
 	}
-	if s.keepDisabled(r) {
+	disabled := s.keepDisabled(r)
+	if disabled {
 		return true
 	}
-	if s.stopIfUnwanted(r) {
+	stopping := s.stopIfUnwanted(r)
+	if stopping {
 		return true
 	}
 	if r.Removed && r.State != api.ServiceStarted && r.State != api.ServiceFailed {
@@ -301,17 +312,18 @@ func (s *State) stopIfUnwanted(r *Record) bool {
 		return false
 	}
 	p := s.PolicyOf(r)
-	switch owner := s.Node(r.Owner); {
+	owner := s.Node(r.Owner)
+	switch {
 	case r.Removed && s.DisarmedUntil == 0:
 		s.cause = "it was removed from the configuration"
 		r.Flags &^= api.FlagFrozen
 		s.stop(r, AfterStopRemove, api.ServiceStopping)
 		return true
-	case owner.Leaving && !s.Frozen(r):
+	case owner.Leaving && !s.Unmanaged(r):
 		s.cause = "node " + owner.Name + " leaves"
 		s.stop(r, AfterStopEvaluate, api.ServiceStopping)
 		return true
-	case !s.Frozen(r) && s.dependency(r).ForcesStop(p.DependSoft):
+	case !s.Unmanaged(r) && s.dependency(r).ForcesStop(p.DependSoft):
 		s.log(r.Owner, platform.LevelWarning, r, "Stopping service %s: Dependency missing", r.Name)
 		s.cause = s.MissingDependency(r)
 		s.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopping, Why: s.cause})

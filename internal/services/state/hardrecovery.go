@@ -14,7 +14,7 @@ import (
 // fencingHelps reports whether the offer of an owner should be accepted. Only one is at a time, because the next node
 // has counted on the vote of this one.
 func (s *State) fencingHelps(r *Record) bool {
-	if r.Task != TaskStop || r.retriesFailedStop || s.Frozen(r) || s.Locked ||
+	if r.Task != TaskStop || r.retriesFailedStop || s.Unmanaged(r) || s.Locked ||
 		slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Member && !n.Joined }) {
 		return false
 	}
@@ -24,7 +24,7 @@ func (s *State) fencingHelps(r *Record) bool {
 // fenceOwner accepts the offer.
 func (s *State) fenceOwner(r *Record) {
 	n := s.Node(r.Owner)
-	n.Joined, s.out.Only, s.out.ToFence = false, nil, r
+	n.Joined, s.out.SoleAffected, s.out.ToFence = false, nil, r
 	s.cause = "stop of " + r.Name + " failed" + s.agentReason
 	s.log(0, platform.LevelCrit, r, "Service %s failed to stop on %s; that node is fenced, as hardrecovery says",
 		r.Name, n.Name)

@@ -12,7 +12,8 @@ import (
 
 // corosync orders no messages from the failure of a node until its next membership.
 // To use that time, the owner of a service names an heir beforehand. This file is the
-// replicated part, takeover.go is what nodes do, and docs/adr/0045 says why it is safe.
+// replicated part, package executor has what nodes do (executor/takeover.go), and
+// docs/adr/0045 says why it is safe.
 
 // Appointment says who may start a service without asking when its owner is proven off. It is zero if nobody may.
 type Appointment struct {
@@ -46,12 +47,12 @@ func (r *Record) WaitsForHeir() bool {
 // applyHeir takes changes of appointments.
 func (s *State) applyHeir(m HeirMsg) {
 	// After a failover every heir resigns. None of those messages may cost a look at all services.
-	s.out.Redundant = !slices.ContainsFunc(m, func(x HeirItem) bool { return x.Op != OpResign })
+	s.out.NoneAffected = !slices.ContainsFunc(m, func(x HeirItem) bool { return x.Op != OpResign })
 	for _, x := range m {
 		switch r := s.Records[x.Service]; {
 		case r == nil:
 			continue
-		case x.Op <= OpRevoke:
+		case x.Op == OpAppoint || x.Op == OpRevoke:
 			s.changeAppointment(r, x)
 		case x.Op == OpDismiss:
 			s.applyDismissal(r, x.Heir)
@@ -88,8 +89,7 @@ func (s *State) changeAppointment(r *Record, x HeirItem) {
 // wanted, the heir stops it and resigns.
 func (s *State) applyClaim(r *Record) {
 	n := s.sender()
-	unwanted := r.State == api.ServiceDisabled || r.State == api.ServiceFailed ||
-		r.Task == TaskStop && r.AfterStop <= AfterStopDisable
+	unwanted := r.State == api.ServiceDisabled || r.State == api.ServiceFailed || r.stopsForGood()
 	if unwanted || !n.Alive() || !scheduler.HasRoom(s.schedulerService(r), s.running(), n.ID) {
 		r.Revoked = true
 		return
@@ -122,7 +122,7 @@ func (s *State) releaseGoneHeirs() {
 		}
 		for _, r := range s.OrderedRecords() {
 			if r.Heir == n.ID && r.AppointedBy == witness.ID {
-				r.Appointment, s.out.Redundant = Appointment{}, false
+				r.Appointment, s.out.NoneAffected = Appointment{}, false
 			}
 		}
 	}
@@ -164,7 +164,7 @@ func (w *Appointment) rejoined(id cluster.NodeID, stayedOn bool) {
 // MayHaveHeir reports whether the next node of a service can be chosen in advance. A
 // guest must be probed for on all nodes first, and event scripts may choose otherwise.
 func (s *State) MayHaveHeir(r *Record) bool {
-	return !r.Removed && !s.Frozen(r) && !s.Locked && !s.PolicyOf(r).Migratory &&
+	return !r.Removed && !s.Unmanaged(r) && !s.Locked && !s.PolicyOf(r).Migratory &&
 		!(s.Policy.Central && len(s.Policy.Triggers) > 0)
 }
 

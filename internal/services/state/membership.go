@@ -20,7 +20,7 @@ func (s *State) applyView(m ViewMsg, view cluster.View) {
 		s.beganAt = s.now
 	}
 	known := s.knowsView(m)
-	s.out.Redundant = known
+	s.out.NoneAffected = known
 	s.Ring, s.viewPending = m.Ring, false
 	s.addMembers(m)
 	downs := s.removeMembers(m)
@@ -60,9 +60,10 @@ func (s *State) addMembers(m ViewMsg) {
 	for _, x := range m.Members {
 		n := s.ensureNode(x.Node)
 		if !n.Member || n.Instance != x.Instance {
-			if n.Member && !slices.ContainsFunc(m.Gone, func(g cluster.Change) bool {
+			endedWithoutFailure := slices.ContainsFunc(m.Gone, func(g cluster.Change) bool {
 				return g.Node == n.ID && g.Instance == n.Instance && g.Reason != cluster.Failed
-			}) {
+			})
+			if n.Member && !endedWithoutFailure {
 				s.markServicesUnknown(n) // it went and came in one go
 			}
 			*n = Node{
@@ -112,7 +113,7 @@ func (s *State) nodeDown(n *Node) {
 			s.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Node: 0, Why: WhyOwnerGone(n.Name)})
 		}
 	}
-	s.evaluate(n.ID, false)
+	s.placeServices(n.ID, takesNoServices)
 }
 
 // markServicesUnknown notes that a node has failed. Its part of the cluster may be quorate in its own eyes, and may
@@ -182,13 +183,15 @@ func (s *State) applyJoin(m JoinMsg) {
 	}
 	s.mergeSettings(m.Settings)
 	for _, r := range s.OrderedRecords() {
-		r.rejoined(n.ID,
-			again || r.AppointedBy == n.ID && slices.Contains(m.Running, r.Name))
-		if r.Owner == n.ID || r.Owner == 0 && !r.LocationKnown && r.State != api.ServiceFailed {
+		// An appointer that still runs the service cannot have booted since.
+		stillRuns := r.AppointedBy == n.ID && slices.Contains(m.Running, r.Name)
+		r.rejoined(n.ID, again || stillRuns)
+		mayRunAnywhere := r.Owner == 0 && !r.LocationKnown && r.State != api.ServiceFailed
+		if r.Owner == n.ID || mayRunAnywhere {
 			s.reconcile(r, n, m)
 		}
 	}
-	s.evaluate(n.ID, true)
+	s.placeServices(n.ID, mayTakeServices)
 }
 
 // reconcile takes what a joining node says about a service that it owns, or that may
@@ -230,11 +233,11 @@ func withFlag(flags, flag api.ServiceFlags, set bool) api.ServiceFlags {
 
 // applySafe releases the services of a node that has gone and is off.
 func (s *State) applySafe(m SafeMsg) {
-	n := s.Node(m.Node)
-	if n == nil || n.Member || n.Safe || m.Ring < n.GoneRing || m.Left && !s.LeftIsEnough(n) {
-		s.out.Redundant = true
+	if !s.AcceptsSafe(m) {
+		s.out.NoneAffected = true
 		return
 	}
+	n := s.Node(m.Node)
 	n.Safe, n.ServicesKnown = true, true
 	s.endAppointmentsOf(n.ID)
 	s.cause = "node " + n.Name + " is off"
@@ -259,18 +262,29 @@ func (s *State) applySafe(m SafeMsg) {
 		}
 	}
 	s.dropLostProbes()
-	s.evaluate(n.ID, false)
+	s.placeServices(n.ID, takesNoServices)
 }
 
-// LeftIsEnough reports whether leaving the fence domain in order proves that a node runs nothing. It does not if the
-// node is an owner or an heir: its rgmanager may have ended without stopping the services.
-func (s *State) LeftIsEnough(n *Node) bool {
+// AcceptsSafe reports whether a SafeMsg would be news, and is proof enough that its node runs nothing.
+func (s *State) AcceptsSafe(m SafeMsg) bool {
+	n := s.Node(m.Node)
+	if n == nil || n.Member || n.Safe {
+		return false
+	}
+	outdated := m.Ring < n.GoneRing
+	// A node may leave the fence domain in order after its rgmanager has ended without stopping the services.
+	mayHaveLeftServices := m.Left && s.IsOwnerOrHeir(n.ID)
+	return !outdated && !mayHaveLeftServices
+}
+
+// IsOwnerOrHeir reports whether the records say that some service may be running on a node.
+func (s *State) IsOwnerOrHeir(id cluster.NodeID) bool {
 	for _, r := range s.Records {
-		if r.Owner == n.ID || r.Heir == n.ID {
-			return false
+		if r.Owner == id || r.Heir == id {
+			return true
 		}
 	}
-	return true
+	return false
 }
 
 // ownerStopped frees a service whose owner has not reported a stop, but is off or has said that it does not run it.
@@ -319,7 +333,7 @@ func (s *State) markIdle(id cluster.NodeID, cause string) {
 	s.Node(id).ServicesKnown = true
 	s.endAppointmentsOf(id)
 	s.cause = cause
-	s.evaluate(id, false)
+	s.placeServices(id, takesNoServices)
 }
 
 // applyLeaving notes that the sender shuts down. settle then moves its services.
@@ -353,7 +367,7 @@ func (s *State) applyRelease(m ReleaseMsg) {
 			s.ownerStopped(r, "no longer runs on "+n.Name)
 		}
 	}
-	s.evaluate(n.ID, false)
+	s.placeServices(n.ID, takesNoServices)
 }
 
 // WhyOwnerGone returns the text for a service that waits for the fencing of a node.

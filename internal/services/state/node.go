@@ -28,7 +28,9 @@ type Node struct {
 	// or a person's word sets it. A failure clears it, because the node may go on in another part of the cluster.
 	ServicesKnown bool
 	// Safe says of a node that is not a member that it is off, or has left in order without services, as of GoneRing.
-	// It is also set from a join until the process leaves the group, but means nothing then.
+	// For a member it only says that the process has joined at some time, so readers check Member first. Safe implies
+	// ServicesKnown. The reverse does not hold: a node whose rgmanager has ended, or that a person has declared idle,
+	// runs nothing but what the records say, and yet the services that it owns are not released.
 	Safe bool
 	// GoneRing is the oldest ring from which a SafeMsg about the node counts: as a rule, the one in which it went.
 	// It is 0 for a member.

@@ -190,8 +190,8 @@ func (s *State) dependency(r *Record) scheduler.Dependency {
 	return scheduler.DependencyMet
 }
 
-// CanDepend reports whether the dependency of a service lets it start.
-func (s *State) CanDepend(r *Record) bool { return s.dependency(r).AllowsStart() }
+// DependencyMet reports whether the dependency of a service lets it start.
+func (s *State) DependencyMet(r *Record) bool { return s.dependency(r).AllowsStart() }
 
 // WaitForPlace says why no node may run a service. Of the nodes that the failover domain
 // allows, it names the one that is the easiest to make fit.
@@ -225,8 +225,8 @@ func (s *State) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 	return w
 }
 
-// Strands says which service would stay down if a node failed now and was fenced, or returns "".
-func (s *State) Strands(lost *Node) string {
+// StrandedByLossOf says which service would stay down if a node failed now and was fenced, or returns "".
+func (s *State) StrandedByLossOf(lost *Node) string {
 	for _, n := range s.Nodes {
 		if n != lost && n.Alive() && n.Leaving {
 			return n.Name + " is shutting down" // and its votes may go with it
@@ -245,7 +245,7 @@ func (s *State) Strands(lost *Node) string {
 			continue
 		}
 		switch {
-		case s.Frozen(r):
+		case s.Unmanaged(r):
 			return r.Name + " is frozen"
 		case placements[i].DependencyMissing:
 			return r.Name + " " + s.MissingDependency(r)
@@ -262,7 +262,7 @@ func (s *State) planLoss(lost cluster.NodeID) (records []*Record, placements []s
 	var services []scheduler.Service
 	for _, r := range s.OrderedRecords() {
 		owned := r.Owner == lost && !r.Removed
-		stopped := r.Owner == 0 && r.State == api.ServiceStopped && !s.Frozen(r)
+		stopped := r.Owner == 0 && r.State == api.ServiceStopped && !s.Unmanaged(r)
 		if !owned && !stopped {
 			continue
 		}

@@ -89,8 +89,8 @@ func (s *State) adoptFoundGuest(r *Record, n *Node) {
 		r.State, r.Owner, r.Restarts = api.ServiceStarted, n.ID, 0
 		r.Flags &^= api.FlagPartial
 	})
-	s.lastStart++
-	r.OwnerInstance, r.LocationKnown, r.RetryAt, r.StopFailedOn, r.startSerial = n.Instance, true, 0, 0, s.lastStart
+	s.startCount++
+	r.OwnerInstance, r.LocationKnown, r.RetryAt, r.StopFailedOn, r.startSerial = n.Instance, true, 0, 0, s.startCount
 	s.addDecision(Decision{
 		Service: r.Name, From: was, To: api.ServiceStarted, Node: n.ID,
 		Why: "it runs there already, though rgmanager did not start it",
@@ -119,12 +119,12 @@ func (s *State) continueAfterProbes(r *Record) {
 		s.stop(r, AfterStopRecover, api.ServiceRecoverable)
 	case r.Removed:
 		s.dropRecord(r)
-	case s.Locked, s.Frozen(r):
+	case s.Locked, s.Unmanaged(r):
 		s.giveUpStart(r, api.ResultAgain, "services are locked", nil)
 	case !r.LocationKnown && len(s.UnknownNodes()) > 0:
 		s.giveUpStart(r, api.ResultFencePending, "it is not known whether it runs on "+s.NodeNames(s.UnknownNodes()),
 			nil)
-	case !s.CanDepend(r):
+	case !s.DependencyMet(r):
 		s.giveUpStart(r, api.ResultDepend, s.MissingDependency(r), nil)
 	case s.refusal(r, target) == scheduler.Fits:
 		s.startOn(r, target, "no other member runs it")

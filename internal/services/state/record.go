@@ -17,15 +17,16 @@ type Service struct {
 	// State is what clustat shows. It is between api.ServiceStopped and api.ServiceMigrating.
 	State api.ServiceState
 	// Owner is the one node that may run the service, or 0. A start, an adoption, a migration or the claim of an
-	// heir sets it. It returns to 0 only when the stop has ended, or the node is off or has joined without the
-	// service.
+	// heir sets it. So does the repetition of a failed stop. It returns to 0 when the stop has ended, or the node is
+	// off or no longer has the service. A failed migration that may have done harm clears it too: markFailed then
+	// keeps the node in Record.StopFailedOn. Record lists the states that have an owner.
 	Owner cluster.NodeID
 	// LastOwner is the owner before the present one. It is 0 if the service has had none.
 	LastOwner cluster.NodeID
 	// Restarts counts the starts in a row that followed a failure. Any other start resets it to 0.
 	Restarts uint32
-	// Transition is when State last changed, in Unix seconds. It is 0 while it has never changed.
-	Transition int64
+	// StateChangedAt is when State last changed, in Unix seconds. It is 0 while it has never changed; see isNew.
+	StateChangedAt int64
 	// Flags has api.FlagFrozen as a person has set it, and api.FlagPartial while the owner runs the service without
 	// some non-critical resources.
 	Flags api.ServiceFlags
@@ -62,6 +63,23 @@ const (
 
 // Record is all that the cluster knows about a service. Only Apply changes it.
 //
+// Between two messages, State, Task and Owner occur in these combinations only:
+//
+//	State              Task            Owner  Meaning
+//	stopped, disabled  NoTask          0      it is at rest
+//	stopped, disabled  TaskProbe       0      a virtual machine is looked for before its start
+//	recovering         TaskProbe       0      the same, during a recovery
+//	starting           TaskStart       set
+//	started            NoTask          set    it is at rest
+//	started            TaskConvalesce  set    the owner repairs its non-critical resources
+//	started            TaskProbe       set    a virtual machine is looked for after a failed check
+//	migrating          TaskMigrate     set    Owner is the source, and Target the destination
+//	stopping           TaskStop        set
+//	recoverable        TaskStop        set    the stop follows a failed start or check
+//	failed             NoTask          0      it may still be running on StopFailedOn
+//
+// The loss of the owner changes none of the three by itself; see State.OwnerLost.
+//
 // Some fields describe an attempt: the search for a node that can start the service, from the first stop or start
 // until a start succeeds or no node is left. resetAttempt clears them.
 type Record struct {
@@ -92,7 +110,8 @@ type Record struct {
 	// taskCause is the cause of the decision that set Task. The decisions that follow from the result inherit it.
 	// Nothing is decided on it.
 	taskCause string
-	// AfterStop is set with TaskStop, and read when that has succeeded. It is AfterStopStay outside of an attempt.
+	// AfterStop says what follows the present stop, and decides nothing unless Task is TaskStop. Every stop sets it.
+	// An attempt also sets it to AfterStopRelocate before a start. It is AfterStopStay outside of an attempt.
 	AfterStop AfterStop
 	// retriesFailedStop says that the present stop repeats one that failed, because a person disables the service.
 	// The service is disabled even if it fails again.
@@ -113,7 +132,8 @@ type Record struct {
 	// displacing says that a weaker exclusive service was told to stop for this one, which has not started since.
 	// Only central processing sets it.
 	displacing bool
-	// startSerial is State.lastStart as of the last start that succeeded. It is 0 before the first one.
+	// startSerial is State.startCount as of the last start that succeeded. It is 0 before the first one. Nothing is
+	// decided on it, but it is part of the snapshot.
 	startSerial uint64
 	// restartTimes are the restarts that count against max_restarts, in Unix seconds, oldest first. It stays empty
 	// without that limit, and is cleared when the service is disabled or its recovery policy relocates it.
@@ -152,6 +172,14 @@ type requester struct {
 type pendingRequest struct {
 	from    requester
 	request ServiceRequest
+}
+
+// isNew reports whether the service is still in the state in which it came into the configuration.
+func (r *Record) isNew() bool { return r.StateChangedAt == 0 }
+
+// stopsForGood reports whether a stop is under way after which the service stays stopped or is disabled.
+func (r *Record) stopsForGood() bool {
+	return r.Task == TaskStop && (r.AfterStop == AfterStopStay || r.AfterStop == AfterStopDisable)
 }
 
 // AssignedTo reports whether a node owns the service or has to probe for it.

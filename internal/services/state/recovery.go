@@ -59,7 +59,7 @@ func (s *State) recover(r *Record, owner cluster.NodeID) {
 	switch {
 	case policy == recoverDisable:
 		s.disable(r, owner, why, api.ResultOK)
-	case !s.CanDepend(r):
+	case !s.DependencyMet(r):
 		s.log(owner, platform.LevelInfo, r, "Dependency for %s missing during recovery; marking as stopped", r.Name)
 		s.update(r, func() { r.State = api.ServiceStopped })
 		s.addDecision(Decision{
@@ -131,7 +131,7 @@ func (s *State) startOnNextNode(r *Record) {
 	case s.Locked, s.DisarmedUntil != 0:
 		s.giveUpStart(r, api.ResultAgain, "services are locked", nil)
 		return
-	case !s.CanDepend(r):
+	case !s.DependencyMet(r):
 		s.giveUpStart(r, api.ResultDepend, s.MissingDependency(r), nil)
 		return
 	}
@@ -165,6 +165,7 @@ func (s *State) startOnNextNode(r *Record) {
 func (s *State) giveUpStart(r *Record, res api.Result, why string, all []scheduler.Candidate) {
 	was := r.State
 	s.update(r, func() { r.State = api.ServiceStopped })
+	s.countFailedAttempt(r)
 	r.RetryAt = s.now + s.retryDelay(r)
 	s.addDecision(Decision{Service: r.Name, From: was, To: api.ServiceStopped, Why: why, Candidates: all})
 	s.replyToRequester(r, res)

@@ -179,7 +179,7 @@ func (w *world) stopped() { w.web.State, w.web.Owner = api.ServiceStopped, 0 }
 // add adds a service that runs on a node, or is stopped if that is 0.
 func (w *world) add(name string, owner cluster.NodeID, p ServicePolicy) *Record {
 	p.Name = "service:" + name
-	r := &Record{Service: Service{Name: p.Name, State: api.ServiceStopped, Transition: 1}, LocationKnown: true}
+	r := &Record{Service: Service{Name: p.Name, State: api.ServiceStopped, StateChangedAt: 1}, LocationKnown: true}
 	if owner != 0 {
 		r.State, r.Owner, r.OwnerInstance = api.ServiceStarted, owner, uint32(owner)
 	}
@@ -575,13 +575,13 @@ func TestRules_Moves(t *testing.T) {
 
 func TestRules_StoppedServices(t *testing.T) {
 	consider := func(change func(w *world)) func(*world) {
-		return func(w *world) { w.stopped(); change(w); w.st.consider(w.web) }
+		return func(w *world) { w.stopped(); change(w); w.st.startIfPossible(w.web) }
 	}
 	// Node 2 is preferred for a new service, but does not have the configuration yet.
 	fresh := func(change func(w *world)) func(*world) {
 		return consider(func(w *world) {
 			w.prefers(2, 1)
-			w.web.Transition, w.st.Node(2).ConfigVersion = 0, 0
+			w.web.StateChangedAt, w.st.Node(2).ConfigVersion = 0, 0
 			change(w)
 		})
 	}
@@ -614,7 +614,7 @@ func TestRules_StoppedServices(t *testing.T) {
 		{"a new one waits for its failover domain", fresh(nothing), "web stopped, again in 5"},
 		{"the wait does not grow", fresh(func(w *world) { w.web.RetryAt = w.now + 1 }), "web stopped, again in 1"},
 		{"it ends", fresh(func(w *world) { w.web.RetryAt = w.now }), "web starting on 1"},
-		{"an old one does not wait", fresh(func(w *world) { w.web.Transition = 1 }), "web starting on 1"},
+		{"an old one does not wait", fresh(func(w *world) { w.web.StateChangedAt = 1 }), "web starting on 1"},
 
 		{"a stronger exclusive service makes room", crowded(true, 1, 2), "web stopped; db stopping on 2"},
 		{"only with central processing", crowded(false, 1, 2), noRoom},
@@ -749,7 +749,7 @@ func TestRules_Isolated(t *testing.T) {
 		w := newWorld(t)
 		change(w)
 		w.says(1, ReportPartial, ReportMsg{})
-		if (w.st.out.Only != nil) != (name == "") {
+		if (w.st.out.SoleAffected != nil) != (name == "") {
 			t.Errorf("%q: only web is looked at: %v", name, name != "")
 		}
 	}
@@ -773,7 +773,7 @@ func TestRules_IgnoredCommands(t *testing.T) {
 			n.ConfigVersion = 0
 			w.has(2)
 			n.Joined, n.Instance, w.st.viewPending = true, 2, false
-			w.st.consider(w.web)
+			w.st.startIfPossible(w.web)
 		}
 	}
 	checkRules(t, []rule{

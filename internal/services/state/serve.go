@@ -70,9 +70,9 @@ func (s *State) route(r *Record, q pendingRequest) (res api.Result, done bool) {
 	case s.OwnerLost(r):
 		return api.ResultFencePending, true
 	case isFailback:
-		if r.Task == NoTask && !s.Frozen(r) && !s.Locked {
+		if r.Task == NoTask && !s.Unmanaged(r) && !s.Locked {
 			s.cause = "node " + s.NodeName(failback.Node) + " can run it"
-			s.considerBetter(r, failback.Node, true)
+			s.failBack(r, failback.Node, true)
 		}
 		return 0, false
 	case r.Task != NoTask:
@@ -108,7 +108,7 @@ func (s *State) setLocked(on bool) {
 		return
 	}
 	s.log(0, platform.LevelNotice, nil, "Resource Groups Unlocked")
-	s.evaluate(0, true)
+	s.placeServices(0, mayTakeServices)
 }
 
 // assumeIdle takes an administrator's word that a node runs no services.
@@ -131,7 +131,7 @@ func (s *State) setStandby(id cluster.NodeID, on bool) api.Result {
 	}
 	s.recordSetting(SettingStandby, n.Name, on)
 	if s.markStandby(n, on) {
-		s.evaluate(id, true)
+		s.placeServices(id, mayTakeServices)
 	}
 	return api.ResultOK
 }
@@ -157,7 +157,7 @@ func (s *State) setDisarmed(until int64, by string) {
 	armed := s.markDisarmed(until, by)
 	s.recordSetting(SettingDisarmed, "", until != 0)
 	if armed {
-		s.evaluate(0, true)
+		s.placeServices(0, mayTakeServices)
 	}
 }
 
@@ -211,7 +211,7 @@ func (s *State) begin(r *Record, q pendingRequest) (res api.Result, done bool) {
 	case Unfreeze:
 		return s.serveFreeze(r, false), true
 	}
-	if s.Frozen(r) {
+	if s.Unmanaged(r) {
 		return api.ResultFrozen, true
 	}
 	switch req := q.request.(type) {
@@ -246,7 +246,7 @@ func (s *State) serveFreeze(r *Record, freeze bool) api.Result {
 	s.recordSetting(SettingFrozen, r.Name, freeze)
 	s.update(r, func() { r.Flags = withFlag(r.Flags, api.FlagFrozen, freeze) })
 	if !freeze && r.State == api.ServiceStopped {
-		s.consider(r)
+		s.startIfPossible(r)
 	}
 	return api.ResultOK
 }
@@ -301,7 +301,7 @@ func (s *State) serveEnable(r *Record, from requester, q Enable) (api.Result, bo
 		return api.ResultAgain, true
 	case !r.LocationKnown && len(s.UnknownNodes()) > 0:
 		return api.ResultFencePending, true
-	case !s.CanDepend(r):
+	case !s.DependencyMet(r):
 		return api.ResultDepend, true
 	}
 	return s.enable(r, from, q)
@@ -336,7 +336,8 @@ func (s *State) enable(r *Record, from requester, q Enable) (api.Result, bool) {
 
 // enableWithoutNode makes room for a service that no node may run, or refuses the request.
 func (s *State) enableWithoutNode(r *Record, q pendingRequest, placement scheduler.Placement) (api.Result, bool) {
-	if s.displace(r) {
+	makingRoom := s.displace(r)
+	if makingRoom {
 		s.recordSetting(SettingDisabled, r.Name, false)
 		s.update(r, func() { r.State = api.ServiceStopped })
 		r.serving = q
@@ -443,7 +444,7 @@ func (s *State) serveRelocate(r *Record, from requester, q Relocate) (api.Result
 // restartable returns api.ResultOK if a node could start a service again after a request has stopped it, and otherwise
 // why none could.
 func (s *State) restartable(r *Record, q ServiceRequest) api.Result {
-	if !s.CanDepend(r) {
+	if !s.DependencyMet(r) {
 		return api.ResultDepend
 	}
 	if next, _ := s.NextOwner(q, nil); next == 0 {
@@ -507,7 +508,7 @@ func (s *State) NextOwner(q ServiceRequest, not []cluster.NodeID) (next cluster.
 
 // movable reports whether a service is running and a request may stop it now.
 func (s *State) movable(r *Record) bool {
-	return r.State == api.ServiceStarted && r.Task == NoTask && !r.Removed && !s.Frozen(r) &&
+	return r.State == api.ServiceStarted && r.Task == NoTask && !r.Removed && !s.Unmanaged(r) &&
 		!s.viewPending && !s.Locked &&
 		!s.OwnerLost(r)
 }

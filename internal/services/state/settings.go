@@ -66,14 +66,23 @@ func (t Settings) Get(what SettingKind, name string) (c Setting) {
 	return c
 }
 
-// Merge adds settings, and replaces those that are older. Of two from the same second, the one that is on wins.
+// supersedes reports whether c wins against another setting about the same subject. Of two from the same second, the
+// one that is on wins, and then the one that lasts longer.
+func (c Setting) supersedes(old Setting) bool {
+	if c.MadeAt == old.MadeAt && c.On != old.On {
+		return c.On
+	}
+	return cmp.Or(cmp.Compare(c.MadeAt, old.MadeAt), cmp.Compare(c.Until, old.Until), cmp.Compare(c.By, old.By)) > 0
+}
+
+// Merge adds settings, and replaces those that are older. The result does not depend on their order.
 func (t *Settings) Merge(others ...Setting) {
 	for _, c := range others {
 		i, ok := t.find(c.What, c.Name)
 		if !ok {
 			*t = slices.Insert(*t, i, c)
-		} else if old := &(*t)[i]; c.MadeAt > old.MadeAt || c.MadeAt == old.MadeAt && c.On {
-			*old = c
+		} else if c.supersedes((*t)[i]) {
+			(*t)[i] = c
 		}
 	}
 }
@@ -172,7 +181,7 @@ func (s *State) keepDisabled(r *Record) bool {
 		s.update(r, func() { r.State = api.ServiceDisabled })
 		s.replyToRequester(r, api.ResultFail)
 		r.resetAttempt()
-	case r.State == api.ServiceStarted && !s.Frozen(r) && !s.OwnerLost(r):
+	case r.State == api.ServiceStarted && !s.Unmanaged(r) && !s.OwnerLost(r):
 		s.addDecision(Decision{Service: r.Name, From: api.ServiceStarted, To: api.ServiceStopping, Why: why})
 		s.stop(r, AfterStopDisable, api.ServiceStopping)
 	default:

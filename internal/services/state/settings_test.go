@@ -27,6 +27,24 @@ func TestSettings_Merge(t *testing.T) {
 	}
 }
 
+// TestSettings_MergeTie has two parts of a cluster that were disarmed in the same second.
+func TestSettings_MergeTie(t *testing.T) {
+	t.Parallel()
+	disarmed := func(until int64, by string) Setting {
+		return Setting{What: SettingDisarmed, On: true, MadeAt: 5, Until: until, By: by}
+	}
+	want := disarmed(90, "bob")
+	for _, loser := range []Setting{disarmed(60, "carol"), disarmed(90, "alice")} {
+		for _, order := range [][]Setting{{want, loser}, {loser, want}} {
+			var got Settings
+			got.Merge(order...)
+			if !cmp.Equal(got, Settings{want}) {
+				t.Errorf("%v give %v", order, got)
+			}
+		}
+	}
+}
+
 func TestSettings_Rules(t *testing.T) {
 	brings := func(w *world, c ...Setting) {
 		w.pol().Autostart = true

@@ -21,7 +21,7 @@ func (s *State) write(withTexts bool) []byte {
 	w.policy(s.Policy)
 	w.Bool(s.Locked)
 	w.U64(s.Ring)
-	w.U64(s.lastStart)
+	w.U64(s.startCount)
 	w.I64(s.beganAt)
 	if withTexts {
 		w.U64(s.LastDecision)
@@ -62,7 +62,7 @@ func (w *writer) record(r *Record, withTexts bool) {
 	w.Node(r.Owner)
 	w.Node(r.LastOwner)
 	w.U32(r.Restarts)
-	w.I64(r.Transition)
+	w.I64(r.StateChangedAt)
 	w.U32(uint32(r.Flags))
 	w.U32(r.OwnerInstance)
 	w.U64(r.Epoch)
@@ -112,7 +112,7 @@ func (r *reader) requester() requester { return requester{r.member(), r.U64()} }
 func (r *reader) record() *Record {
 	x := &Record{Service: Service{
 		Name: r.Text(), State: api.ServiceState(r.U8()), Owner: r.Node(), LastOwner: r.Node(), Restarts: r.U32(),
-		Transition: r.I64(), Flags: api.ServiceFlags(r.U32()),
+		StateChangedAt: r.I64(), Flags: api.ServiceFlags(r.U32()),
 	}}
 	x.OwnerInstance, x.Epoch, x.Task, x.AfterStop = r.U32(), r.U64(), Task(r.U8()), AfterStop(r.U8())
 	x.taskCause, x.Target, x.origin = r.Text(), r.Node(), r.Node()
@@ -181,7 +181,7 @@ func Restore(b []byte, newest uint8) (*State, error) {
 	s := New(newest)
 	s.Version = r.Version
 	s.setPolicy(r.policy())
-	s.Locked, s.Ring, s.lastStart, s.beganAt, s.LastDecision = r.Bool(), r.U64(), r.U64(), r.I64(), r.U64()
+	s.Locked, s.Ring, s.startCount, s.beganAt, s.LastDecision = r.Bool(), r.U64(), r.U64(), r.I64(), r.U64()
 	for range r.Count(maxNodes, 39) {
 		n := &Node{ID: r.Node(), Name: r.Text(), Instance: r.U32(), JoinSerial: r.U32()}
 		r.bits(&n.Member, &n.Joined, &n.Quorate, &n.Leaving, &n.ServicesKnown, &n.Safe, &n.Standby)

@@ -32,9 +32,10 @@ type State struct {
 	// Ring is the sequence number of the ring of the last ViewMsg. It is 0 before the first one.
 	Ring uint64
 	// beganAt is the time of the first ViewMsg, in Unix seconds. It is 0 before, and never changes after.
+	// Nothing is decided on it, but it is part of the snapshot.
 	beganAt int64
-	// lastStart counts the starts that have succeeded. It never falls.
-	lastStart uint64
+	// startCount counts the starts that have succeeded. It never falls, and only gives Record.startSerial its value.
+	startCount uint64
 	// history holds the last decisions, oldest first, without gaps. Only RecentDecisions are replicated.
 	history []Decision
 	// LastDecision is the serial number of the last decision. It is 0 before the first one, and never falls.
@@ -54,7 +55,8 @@ type State struct {
 	order []*Record
 	// loads caches running. It is dropped whenever order is.
 	loads scheduler.Running
-	// settled says that the last call of settle has left nothing to do.
+	// settled says that the last call of settle has left nothing to do. It only saves work, and is false after
+	// Restore. So one member may call settle where another does not, and that extra call must change nothing.
 	settled bool
 
 	// now is the time of the message that is being applied, in Unix seconds, by the clock of its sender.
@@ -122,8 +124,8 @@ func (s *State) NodeName(id cluster.NodeID) string {
 	return fmt.Sprintf("node%d", id)
 }
 
-// Frozen reports whether nothing is done about a service, because it is frozen or the cluster is disarmed.
-func (s *State) Frozen(r *Record) bool { return r.Flags&api.FlagFrozen != 0 || s.DisarmedUntil != 0 }
+// Unmanaged reports whether rgmanager leaves a service alone, because it is frozen or the cluster is disarmed.
+func (s *State) Unmanaged(r *Record) bool { return r.Flags&api.FlagFrozen != 0 || s.DisarmedUntil != 0 }
 
 // OwnerLost reports whether the owner has gone or has to join again. The service may
 // still be running there.

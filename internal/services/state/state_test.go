@@ -32,7 +32,7 @@ func TestState_Set(t *testing.T) {
 	w.now++
 	w.ask("freeze", 0)
 	w.ask("freeze", 0)
-	if len(w.st.out.Changes) != 1 || w.web.Transition == w.now {
+	if len(w.st.out.Changes) != 1 || w.web.StateChangedAt == w.now {
 		t.Errorf("two freezes are these changes: %+v", w.st.out.Changes)
 	}
 }

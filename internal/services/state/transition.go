@@ -11,10 +11,12 @@ import (
 
 // start gives a service to a node, unless it must stay disabled or has to be probed for first.
 func (s *State) start(r *Record, id cluster.NodeID, why string, all []scheduler.Candidate) {
-	if s.keepDisabled(r) {
+	disabled := s.keepDisabled(r)
+	if disabled {
 		return
 	}
-	if s.beginProbes(r, id) {
+	probing := s.beginProbes(r, id)
+	if probing {
 		return
 	}
 	was := r.State
@@ -91,8 +93,8 @@ func (s *State) startDone(r *Record, ok bool) {
 	if ok {
 		home := r.backAtOrigin
 		r.LocationKnown, r.RetryAt = true, 0
-		s.lastStart++
-		r.startSerial = s.lastStart
+		s.startCount++
+		r.startSerial = s.startCount
 		s.update(r, func() { r.State = api.ServiceStarted })
 		s.log(r.Owner, platform.LevelNotice, r, "Service %s started", r.Name)
 		if r.origin != 0 && r.origin != r.Owner {
@@ -106,7 +108,7 @@ func (s *State) startDone(r *Record, ok bool) {
 		r.FailureReason = ""
 		r.resetAttempt()
 		s.startDependents(r)
-		if !home && s.onStandby(r) && !s.Frozen(r) { // since it began to start
+		if !home && s.onStandby(r) && !s.Unmanaged(r) { // since it began to start
 			s.moveAway(r)
 		}
 		return
@@ -154,12 +156,12 @@ func (s *State) stopDone(r *Record, ok bool) {
 		r.resetAttempt()
 	case AfterStopEvaluate:
 		r.resetAttempt()
-		s.consider(r)
+		s.startIfPossible(r)
 	case AfterStopRemove:
 		s.dropRecord(r)
 	case AfterStopRestart:
 		r.AfterStop = AfterStopRelocate
-		if s.mayRestartOn(r, owner) && s.CanDepend(r) {
+		if s.mayRestartOn(r, owner) && s.DependencyMet(r) {
 			s.startOn(r, owner, "restart was asked for")
 		} else {
 			r.Tried = append(r.Tried, owner)

@@ -33,13 +33,19 @@ func (s *State) WithVersion(version uint8) *State {
 	return restored
 }
 
+// countFailedAttempt notes an attempt in which no node could start a service.
+func (s *State) countFailedAttempt(r *Record) {
+	if s.Version >= TestVersion {
+		r.failedAttempts++
+	}
+}
+
 // retryDelay returns how many seconds a service waits after an attempt in which no node could start it.
 func (s *State) retryDelay(r *Record) int64 {
 	delay := int64(RetryAfter.Seconds())
 	if s.Version < TestVersion {
 		return delay
 	}
-	r.failedAttempts++
 	if r.failedAttempts == 1 {
 		return delay / 2
 	}

@@ -361,7 +361,7 @@ func wireOf(version uint8) string {
 	s.Version = version
 	s.setPolicy(p)
 	s.Settings = Settings{chosen("e", SettingStandby, false, 92)}
-	s.Locked, s.Ring, s.lastStart, s.beganAt, s.LastDecision = true, 48, 49, 50, 51
+	s.Locked, s.Ring, s.startCount, s.beganAt, s.LastDecision = true, 48, 49, 50, 51
 	s.Nodes = []*Node{{ID: 52, Name: "a", Instance: 53, JoinSerial: 54, Member: true, Quorate: true,
 		ServicesKnown: true,
 		GoneRing:      55, GoneReason: cluster.Died, ConfigVersion: 56, ConfigSum: 57},
@@ -369,7 +369,7 @@ func wireOf(version uint8) string {
 	s.Records = map[string]*Record{
 		"service:s": {Service: Service{Name: "service:s", State: api.ServiceStarted, Owner: 59,
 			LastOwner: 60, Restarts: 61,
-			Transition: 62, Flags: api.FlagFrozen}, OwnerInstance: 63, Epoch: 64,
+			StateChangedAt: 62, Flags: api.FlagFrozen}, OwnerInstance: 63, Epoch: 64,
 			Task: taskCount - 1, AfterStop: afterStopCount - 1, Target: 65, origin: 66, backAtOrigin: true,
 			Tried: []cluster.NodeID{67, 68}, Removed: true, serving: pending,
 			StopFailedOn: 70, displacing: true, RetryAt: 71, startSerial: 72, restartTimes: []int64{73, -74},

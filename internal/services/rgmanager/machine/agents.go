@@ -41,9 +41,9 @@ type agentRuns struct {
 // while the core steps.
 func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 	j := runner.FromCall(a.Call, resource.AgentDir)
-	j.ExpectFailure, j.Unmounted = j.ExpectFailure || a.Silent, a.Absent
-	if a.Off != "" {
-		j.Environ = append(j.Environ, agents.OffVariable+"="+a.Off)
+	j.ExpectFailure, j.Unmounted = j.ExpectFailure || a.FailureExpected, a.UnmountedDirs
+	if a.ProvenOffOwner != "" {
+		j.Environ = append(j.Environ, agents.OffVariable+"="+a.ProvenOffOwner)
 	}
 	return func(ended func(executor.AgentEnded)) (kill func()) {
 		ctx, cancel := context.WithCancel(m.runs.ctx)

@@ -119,7 +119,8 @@ func (m *moveTracker) step(c executor.Changed, away func(cluster.NodeID) bool) {
 func (m *moveTracker) take(now time.Time, decided []api.Event, conf *config.Config) (events []api.Event) {
 	for _, x := range m.finished {
 		e := api.Event{
-			Time: time.Unix(x.Transition, 0).UTC(), Kind: api.EventMoved, ID: fmt.Sprint(x.Transition, "/", x.Owner),
+			Time: time.Unix(x.StateChangedAt, 0).UTC(), Kind: api.EventMoved,
+			ID:   fmt.Sprint(x.StateChangedAt, "/", x.Owner),
 			Node: api.NodeName(conf, x.from), Service: x.Name, To: api.NodeName(conf, x.Owner),
 		}
 		if now.Sub(e.Time).Abs() < 2*time.Second { // Transition was cut to a second

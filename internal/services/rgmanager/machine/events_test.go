@@ -71,7 +71,7 @@ func TestMoves(t *testing.T) {
 	at := func(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
 	walk := func(name string, steps ...state.Service) {
 		for i := 1; i < len(steps); i++ {
-			steps[i].Name, steps[i].Transition = name, at(9).Unix()
+			steps[i].Name, steps[i].StateChangedAt = name, at(9).Unix()
 			m.step(executor.Changed{Old: steps[i-1], New: steps[i]}, func(id cluster.NodeID) bool { return id == 2 })
 		}
 	}

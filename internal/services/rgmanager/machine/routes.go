@@ -137,7 +137,7 @@ func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
 		for i := range out.Nodes {
 			if out.Nodes[i].ID == n.ID && !out.Nodes[i].QDisk {
 				out.Nodes[i].RGManager, out.Nodes[i].Standby = n.RGManager, n.Standby
-				out.Nodes[i].Joining, out.Nodes[i].Strands = n.Joining, n.Strands
+				out.Nodes[i].Joining, out.Nodes[i].Strands = n.Joining, n.StrandedOnLoss
 				out.Nodes[i].Worker = n.RGManager && conf.RM.CentralProcessing
 			}
 		}
