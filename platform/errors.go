@@ -10,14 +10,14 @@ import (
 // has no descriptors, processes or memory left, or when it lost messages.
 var shortages = [...]error{syscall.EMFILE, syscall.ENFILE, syscall.EAGAIN, syscall.ENOMEM, syscall.ENOBUFS}
 
-// noAnswerError is an error that Silent has marked.
+// noAnswerError is an error that NoAnswer has marked.
 type noAnswerError struct{ error }
 
 func (s noAnswerError) Unwrap() error { return s.error }
 
-// Silent marks an error as "no answer": the program that knows the answer is restarting, hangs or is missing.
-// Unknown reports true for the result. Silent(nil) is nil.
-func Silent(err error) error {
+// NoAnswer marks an error as "no answer": the program that knows the answer is restarting, hangs or is missing.
+// Unknown reports true for the result. NoAnswer(nil) is nil.
+func NoAnswer(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -25,7 +25,7 @@ func Silent(err error) error {
 }
 
 // Unknown reports whether an error leaves the question open: descriptors, processes
-// or memory ran out, or no answer came (Silent). The caller should ask again, and
+// or memory ran out, or no answer came (NoAnswer). The caller should ask again, and
 // treat it as neither success nor failure.
 func Unknown(err error) bool {
 	// A server that takes no more connections on its socket is an answer.

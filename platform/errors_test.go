@@ -17,17 +17,17 @@ func TestUnknown(t *testing.T) {
 		&fs.PathError{Op: "open", Path: "/proc", Err: syscall.EMFILE},
 		fmt.Errorf("start ls: %w", os.NewSyscallError("fork/exec", syscall.EAGAIN)),
 		errors.Join(errors.New("something else"), syscall.ENOBUFS),
-		fmt.Errorf("state of nginx: %w", platform.Silent(errors.New("no reply"))),
+		fmt.Errorf("state of nginx: %w", platform.NoAnswer(errors.New("no reply"))),
 	} {
 		if !platform.Unknown(err) {
 			t.Errorf("%v counts as an answer", err)
 		}
 	}
 	busy := fmt.Errorf("dial: %w", os.NewSyscallError("connect", syscall.EAGAIN))
-	if !platform.Unknown(platform.Silent(busy)) {
+	if !platform.Unknown(platform.NoAnswer(busy)) {
 		t.Error("whoever is marked as silent is not")
 	}
-	for _, err := range []error{nil, busy, syscall.ENOENT, errors.New("no reply"), platform.Silent(nil)} {
+	for _, err := range []error{nil, busy, syscall.ENOENT, errors.New("no reply"), platform.NoAnswer(nil)} {
 		if platform.Unknown(err) {
 			t.Errorf("%v counts as no answer", err)
 		}

@@ -96,14 +96,14 @@ type Cmd struct {
 	// It does not inherit this process's protection from the kernel's choice of
 	// what to end when memory is short.
 	Group string
-	// Stays starts the program in the named Group itself: it is a server that
+	// StartInGroup starts the program in the named Group itself: it is a server that
 	// goes on when this process ends.
-	Stays bool
-	// Later opens the file that gets the output of what the program leaves running,
+	StartInGroup bool
+	// LateOutput opens the file that gets the output of what the program leaves running,
 	// which then outlives this process as well. It is called only if something is
-	// left. If it returns nil, that output is thrown away. Without Later, such a
+	// left. If it returns nil, that output is thrown away. Without LateOutput, such a
 	// process gets SIGPIPE when it writes.
-	Later func() File
+	LateOutput func() File
 }
 
 // GroupPrefix begins the name of the folder of a Cmd.Group; the escaped name

@@ -190,8 +190,9 @@ func (t *tool) check(doc *xmldoc.Document) error {
 	if v.Refusal() != nil {
 		return fail("ccs: all nodes have the same file, but %v", v.Refusal())
 	}
-	if v.Inactive() != nil {
-		t.warn("the file is not in force on %s: --sync --activate does that", strings.Join(v.Inactive(), ", "))
+	if v.RunningAnotherFile() != nil {
+		t.warn("the file is not in force on %s: --sync --activate does that",
+			strings.Join(v.RunningAnotherFile(), ", "))
 	}
 	return t.print("All nodes in sync.\n")
 }

@@ -20,7 +20,7 @@ func TestChoices(t *testing.T) {
 	m.run()
 	m.in("web", api.ServiceStarted, 1)
 	m.ask("disable", "service:web", 0)
-	file := filepath.Join(m.root, api.ChoicesFile)
+	file := filepath.Join(m.root, api.SettingsFile)
 	var text []byte
 	l.eventually("it is saved", func() (err error) { // a slow disk is not waited for
 		text, err = os.ReadFile(file)

@@ -66,7 +66,7 @@ func (c Client) NodeName(ctx context.Context) (string, error) {
 
 // ConfirmInactive asks whether a resource is proven not to be active on a node. The Answer has
 // ResultOK if so, and always a reason.
-func (c Client) ConfirmInactive(ctx context.Context, q InactiveQuery) (Answer, error) {
+func (c Client) ConfirmInactive(ctx context.Context, q ConfirmInactiveRequest) (Answer, error) {
 	return post[Answer](ctx, c, RGManager, "/v1/vouch", q)
 }
 

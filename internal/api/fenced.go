@@ -88,13 +88,13 @@ func (r FenceReason) String() string {
 	return "unknown"
 }
 
-// FenceOp is an entry of the replicated history of fencing. The master sets its fields.
+// FenceOp is an entry of the replicated history of fencing.
 type FenceOp struct {
 	// Node is the victim.
 	Node cluster.NodeID `json:"node"`
 	// Name is the victim's name.
 	Name string `json:"name"`
-	// Master is the node that has made the attempt.
+	// Master is the node that has made the attempt or passed the override on. It is 0 for HowExternal.
 	Master cluster.NodeID `json:"master"`
 	// How says how the node stopped being a victim.
 	How FenceHow `json:"how"`
@@ -140,9 +140,8 @@ const (
 	NodeUnknown FenceState = "unknown"
 )
 
-// FenceNode is a node as rgmanager sees it. A failed node is safe when State is
-// off or left and Ring is at or past the ring in which it was seen to go, or
-// when Off is: that one survives the node's coming back.
+// FenceNode is a node as rgmanager sees it. A failed node is safe when State is NodeOff or NodeLeft, and Ring is
+// at or past the ring in which it was seen to go.
 type FenceNode struct {
 	ID    cluster.NodeID `json:"id"`
 	Name  string         `json:"name"`
@@ -151,11 +150,12 @@ type FenceNode struct {
 	// does not know the state of the domain. Of a node that was off and came
 	// back to the cluster without its daemon it is a ring before that.
 	Ring uint64 `json:"ring"`
-	// Off is the ring in which the node was last known to be off.
-	Off uint64 `json:"off"`
-	// OffAt says of a member of Ring that it is proven off and that the others keep
-	// quorum. It is the time of the logoff in Unix milliseconds, and 0 otherwise.
-	OffAt int64 `json:"off_at,omitempty"`
+	// LastOffRing is the ring in which the node was last known to be off, or 0. It survives the node's return, so that
+	// ondemand.AwaitOff notices a fencing even if it has missed NodeOff. rgmanager does not read it.
+	LastOffRing uint64 `json:"off"`
+	// ProvenOffAt is when a member of Ring was logged off, in Unix milliseconds. It is 0 unless the node is proven
+	// off and the others keep quorum.
+	ProvenOffAt int64 `json:"off_at,omitempty"`
 	// Watched says of this node that a voter would report its failure.
 	Watched bool `json:"watched,omitempty"`
 	// Instance identifies the node's fenced while that is a member or a victim. It is 0 if none is known.
@@ -187,8 +187,8 @@ func (w DomainPhase) String() string {
 type FenceDomain struct {
 	// Joined says that this node is in the domain.
 	Joined bool `json:"joined"`
-	// Complete says that it has been through a whole change: see NodeMember.
-	Complete bool `json:"complete"`
+	// Established says that it has been through a whole change: see NodeMember.
+	Established bool `json:"complete"`
 	// Members are the nodes in the domain.
 	Members []cluster.NodeID `json:"members"`
 	// Victims are the nodes that are to be fenced.
@@ -227,7 +227,8 @@ type DomainNode struct {
 	LastTime time.Time `json:"last_time"`
 }
 
-// VoteVerb is what a voter says about a node.
+// VoteVerb is what a voter says about a node. A voter is a program that watches nodes from outside, and a vote is
+// its report ("haobox vote"). Neither has to do with the votes of quorum.
 type VoteVerb string
 
 // The verbs. A report proves nothing: it only makes fenced look.
@@ -243,7 +244,7 @@ const (
 // maxVoter bounds the name of a voter, in bytes.
 const maxVoter = 64
 
-// VoteRequest is the body of POST /v1/vote on fenced's control socket.
+// VoteRequest is the body of POST /v1/vote on fenced's control socket: a report, not a vote of quorum.
 type VoteRequest struct {
 	Verb VoteVerb `json:"verb"`
 	// Name is a node, or the port of its fence device. With VoteWatch, "" means this node.

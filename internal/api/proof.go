@@ -31,7 +31,9 @@ type DeviceAnswer struct {
 }
 
 // Failed reports whether the device would not fence the node.
-func (a DeviceAnswer) Failed() bool { return a.Outcome >= OutcomeFailed }
+func (a DeviceAnswer) Failed() bool {
+	return a.Outcome != OutcomeUnknown && a.Outcome != OutcomeWorks
+}
 
 // Proof is what the devices of a node have said last.
 type Proof struct {
@@ -45,8 +47,9 @@ type Proof struct {
 	Time time.Time `json:"time"`
 	// Since is when the proofs of the node began to fail, or to work.
 	Since time.Time `json:"since"`
-	// Final marks a real fencing, or the check of a person who insists.
-	Final bool `json:"final,omitempty"`
+	// Authoritative marks a real fencing, or the check of a person who insists. Only such a proof counts for
+	// a victim, or replaces OutcomeDenied.
+	Authoritative bool `json:"final,omitempty"`
 	// Answers end for each method at the first device that does not work.
 	Answers []DeviceAnswer `json:"answers"`
 }
@@ -72,27 +75,27 @@ func (p Proof) Failure() *DeviceAnswer {
 type ProofStatus struct {
 	// Name is the name of the node.
 	Name string `json:"name"`
-	// Methods says that the node has a fence method.
-	Methods bool `json:"methods"`
+	// HasMethods says that the node has a fence method.
+	HasMethods bool `json:"methods"`
 	// Member says that the node is in the fence domain.
 	Member bool `json:"member"`
-	// Waits says why no proof comes by itself now. It is empty if one does.
-	Waits string `json:"waits,omitempty"`
+	// WaitReason says why no proof comes by itself now. It is empty if one does.
+	WaitReason string `json:"waits,omitempty"`
 	// Proof is the last proof, or nil.
 	Proof *Proof `json:"proof,omitempty"`
 	// By is the name of the node that has made it.
 	By string `json:"by,omitempty"`
-	// Changed says that cluster.conf has changed since then.
-	Changed bool `json:"changed,omitempty"`
-	// Old says that the proof is older than ProofMaxAge.
-	Old bool `json:"old,omitempty"`
-	// Own says that the node has only asked about itself.
-	Own bool `json:"own,omitempty"`
+	// ConfigChanged says that cluster.conf has changed since then.
+	ConfigChanged bool `json:"changed,omitempty"`
+	// Expired says that the proof is older than ProofMaxAge.
+	Expired bool `json:"old,omitempty"`
+	// SelfChecked says that the node has only asked about itself.
+	SelfChecked bool `json:"own,omitempty"`
 }
 
 // Proven reports whether the node can be fenced, as far as a proof shows it.
 func (s ProofStatus) Proven() bool {
-	return s.Methods && s.Proof != nil && s.Proof.Works() && !s.Changed && !s.Old && !s.Own
+	return s.HasMethods && s.Proof != nil && s.Proof.Works() && !s.ConfigChanged && !s.Expired && !s.SelfChecked
 }
 
 // ProofRequest is the body of POST /v1/proofs on fenced's control socket.

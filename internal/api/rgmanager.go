@@ -98,9 +98,9 @@ type Self struct {
 	Name string `json:"name"`
 }
 
-// InactiveQuery is the body of POST /v1/vouch. It asks whether a resource, such as "lvm:data", is
-// proven not to be active on a node. The Answer has the code 0 if so, and always a reason.
-type InactiveQuery struct {
+// ConfirmInactiveRequest is the body of POST /v1/vouch, whose path keeps an older name. It asks whether a resource,
+// such as "lvm:data", is proven not to be active on a node. The Answer has ResultOK if so, and always a reason.
+type ConfirmInactiveRequest struct {
 	Node     string `json:"node"`
 	Resource string `json:"resource"`
 }
@@ -124,5 +124,5 @@ type Shutdown struct {
 	Keep bool `json:"keep"`
 }
 
-// ChoicesFile is where rgmanager saves what is disabled, frozen or on standby. It outlives a boot.
-const ChoicesFile = "/var/lib/haobox/rgmanager.json"
+// SettingsFile is where rgmanager saves what is disabled, frozen or on standby. It outlives a boot.
+const SettingsFile = "/var/lib/haobox/rgmanager.json"

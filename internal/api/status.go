@@ -22,8 +22,8 @@ type Status struct {
 	Local cluster.NodeID `json:"local"`
 	// Quorum is how many votes are needed, or 0 if that is unknown.
 	Quorum int `json:"quorum,omitempty"`
-	// Eldest says that this node sends the alerts about problems. It stays within rgmanager.
-	Eldest bool `json:"-"`
+	// SendsAlerts says that this node sends the alerts about problems. It stays within rgmanager.
+	SendsAlerts bool `json:"-"`
 	// GroupMember says that rgmanager runs on this node.
 	GroupMember bool `json:"group_member"`
 	// Locked says that no service is started (clusvcadm -l).
@@ -66,8 +66,8 @@ type Node struct {
 	Votes int `json:"votes,omitempty"`
 	// Joining says that the node's rgmanager runs, but is not a working member.
 	Joining bool `json:"joining,omitempty"`
-	// Strands says which service would stay down after the loss of the node. It is "" if none would.
-	Strands string `json:"strands,omitempty"`
+	// StrandedOnLoss says which service would stay down after the loss of the node. It is "" if none would.
+	StrandedOnLoss string `json:"strands,omitempty"`
 }
 
 // FromCluster returns the part of a Status that does not need rgmanager: the nodes of the

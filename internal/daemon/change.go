@@ -68,7 +68,7 @@ func owners(services []api.Service) (ids []cluster.NodeID) {
 // Victims returns the nodes that fenced has to fence, and whether this node has ever worked in the domain.
 func (c RolloutClient) Victims(ctx context.Context) (victims []cluster.NodeID, joined bool, err error) {
 	domain, err := c.client.FenceDomain(ctx)
-	return domain.Victims, domain.Complete, rolloutError(err)
+	return domain.Victims, domain.Established, rolloutError(err)
 }
 
 // Disk returns what qdiskd sees.

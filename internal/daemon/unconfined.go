@@ -155,7 +155,7 @@ func (r *unconfinedRunner) Run(ctx context.Context, cmd platform.Cmd) (platform.
 	case errors.As(err, &refused) && refused.Status < http.StatusInternalServerError: // nothing was started
 		return r.confined(ctx, cmd, err)
 	case err != nil:
-		return platform.Result{ExitCode: -1}, platform.Silent(fmt.Errorf("run %s: %w", cmd.Path, err))
+		return platform.Result{ExitCode: -1}, platform.NoAnswer(fmt.Errorf("run %s: %w", cmd.Path, err))
 	}
 	r.warnedOfSandbox.Store(false)
 	if cmd.Stdout != nil {

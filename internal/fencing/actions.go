@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// Action is what the shell does.
+// Action is what the daemon does.
 type Action interface{ action() }
 
 type (

@@ -92,7 +92,7 @@ func (c *Core) awaitQuorum(mine *member) {
 		c.logged.counts = fmt.Sprintf("started %d m %d j %d r %d f %d",
 			mine.startedSeq, len(c.state.members), bit(c.state.joinPending), failed, failed)
 		c.log(slog.LevelDebug, "send_start %d:%d flags %d %s",
-			c.self.Node, c.change.seq, bit(!mine.complete)|bit(mine.complete)<<1, c.logged.counts)
+			c.self.Node, c.change.seq, bit(!mine.established)|bit(mine.established)<<1, c.logged.counts)
 		c.send(command{kind: kindStart, changeSeq: c.change.seq})
 	}
 	c.change.phase = api.PhaseMessages
@@ -104,9 +104,9 @@ func (c *Core) awaitMessages() {
 		return
 	}
 	c.log(slog.LevelDebug, "wait_messages cg %d got all %d", c.change.seq, len(c.state.members))
-	master, complete := c.state.master()
+	master, established := c.state.master()
 	word := "low"
-	if complete {
+	if established {
 		word = "complete"
 	}
 	c.log(slog.LevelDebug, "set_master from %d to %s node %d", c.change.master, word, master)

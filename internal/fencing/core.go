@@ -46,7 +46,7 @@ const (
 	defaultCheckDelay = 5 * time.Second
 )
 
-// Core decides for the fence daemon of one node; its shell acts. It has no clock,
+// Core decides for the fence daemon of one node; the daemon acts. It has no clock,
 // starts nothing and waits for nothing. It is not safe for concurrent use. Each
 // part has a file that holds its steps.
 type Core struct {

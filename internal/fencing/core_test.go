@@ -126,7 +126,7 @@ func together(s *solo, cfg fencing.Config) {
 	}
 	// Quorum is old news.
 	both(fencing.Cluster{Event: cluster.Quorum{Ring: ring(4), Quorate: true}})
-	if in := s.core.Info(); !in.Complete || len(in.Members) != 2 || in.Master != 1 {
+	if in := s.core.Info(); !in.Established || len(in.Members) != 2 || in.Master != 1 {
 		s.t.Fatalf("the domain does not come together: %+v\n%s", in, strings.Join(s.log, "\n"))
 	}
 }
@@ -517,7 +517,7 @@ func TestCore_BadMessages(t *testing.T) {
 	if len(s.log) != 3 || !strings.Contains(s.log[0], "message ignored") {
 		t.Errorf("%q", s.log)
 	}
-	if !s.core.Info().Complete {
+	if !s.core.Info().Established {
 		t.Error("a bad message ended the membership")
 	}
 }
@@ -729,7 +729,7 @@ func TestCore_CompleteBehindTheLast(t *testing.T) {
 			t.Errorf("%d changes ended after %d of 2 victims:\n%s", n, i+1, text)
 		}
 	}
-	if in := s.core.Info(); !in.Complete || len(in.Victims) > 0 {
+	if in := s.core.Info(); !in.Established || len(in.Victims) > 0 {
 		t.Errorf("%+v", in)
 	}
 }

@@ -56,7 +56,7 @@ func (l *lab) note() { fmt.Fprintf(&l.record, "knows %s\n", knows(l.nodes[1].Cor
 func knows(c *fencing.Core) string {
 	var b strings.Builder
 	for _, n := range c.Nodes() {
-		fmt.Fprintf(&b, "%d:%s:%d ", n.ID, n.State, n.Off)
+		fmt.Fprintf(&b, "%d:%s:%d ", n.ID, n.State, n.LastOffRing)
 	}
 	return b.String()
 }

@@ -33,8 +33,13 @@ func (c *Core) awaitDelay() {
 		return
 	}
 	if d.changeSeq != c.change.seq {
-		if !c.awaitCheck() {
-			return
+		if c.work.checkPID != 0 {
+			c.limitCheck()
+			if c.now.Before(d.checkUntil) {
+				c.wakeAt(d.checkUntil)
+				return
+			}
+			c.killCheck()
 		}
 		c.beginDelay(held)
 	}
@@ -66,25 +71,20 @@ func (c *Core) awaitDelay() {
 	}
 }
 
-// awaitCheck gives a running fence_check time to end, and then stops it. It reports
-// whether the wait is over.
-func (c *Core) awaitCheck() bool {
-	if c.work.checkPID == 0 {
-		return true
-	}
+// limitCheck sets the time by which the running fence_check must end, unless it is set already.
+func (c *Core) limitCheck() {
 	d := &c.work.delay
 	if d.checkUntil.IsZero() {
 		d.checkUntil = c.now.Add(c.cfg.CheckDelay)
 		c.log(slog.LevelDebug, "delay fencing for fence_check_pid %d", c.work.checkPID)
 	}
-	if c.now.Before(d.checkUntil) {
-		c.wakeAt(d.checkUntil)
-		return false
-	}
+}
+
+// killCheck asks the daemon to end the running fence_check.
+func (c *Core) killCheck() {
 	c.log(slog.LevelDebug, "kill fence_check_pid %d delay %d", c.work.checkPID, seconds(c.cfg.CheckDelay))
 	c.actions = append(c.actions, StopCheck{c.work.checkPID})
 	c.work.checkPID = 0
-	return true
 }
 
 // beginDelay begins the delay for a number of victims.
@@ -132,7 +132,7 @@ func (c *Core) awaitRelease(j *job) (base time.Time, over bool) {
 		return base, false
 	}
 	if !j.running && c.disarmed() {
-		c.wakeAt(c.state.decision.Until)
+		c.wakeAt(c.state.disarm.Until)
 		return base, false
 	}
 	return base, true

@@ -7,7 +7,7 @@ import (
 )
 
 // DisarmDecision is the last "haobox disarm" or "haobox arm". It outlives the daemons: as an
-// action, the shell saves it on disk; as an event before Join, it is what was saved.
+// action, the daemon saves it on disk; as an event before Join, it is what was saved.
 // Of those that the nodes bring along, the newest one counts.
 type DisarmDecision struct {
 	// Until is when fencing begins again. It is zero if the decision was to arm.
@@ -26,7 +26,7 @@ func (DisarmDecision) action() {}
 // one that is newer than theirs. That goes out before the join, so that this node never
 // acts without it.
 func (c *Core) shareDecision() {
-	switch agreed := c.state.decision; {
+	switch agreed := c.state.disarm; {
 	case agreed.At.After(c.savedDecision.At):
 		c.savedDecision = agreed
 		c.actions = append(c.actions, agreed)
@@ -44,7 +44,7 @@ func (c *Core) shareDecision() {
 }
 
 // disarmed reports whether an administrator has suspended fencing.
-func (c *Core) disarmed() bool { return c.now.Before(c.state.decision.Until) }
+func (c *Core) disarmed() bool { return c.now.Before(c.state.disarm.Until) }
 
 // CheckDisarm returns why the event Disarm would be ignored now, or nil.
 func (c *Core) CheckDisarm() error {

@@ -45,7 +45,7 @@
 //	method/          which agents run for a node, and what their exit statuses mean
 //	runner/          finds fence agents and runs them as processes
 //	agent/           the Fence Agent API, for our own agents
-//	driver/          what a kind of hypervisor adds to its agent
+//	guestwatch/      how a hypervisor reports a guest's end and tries a password
 //	ondemand/        the work of fence_check, fence_node and fence_ack_manual
 //
 // The code that switches a guest off is in internal/hypervisor.
@@ -57,7 +57,7 @@
 // nothing from there on, and is fenced. Only a daemon that was restarted, and
 // therefore sends kindNewDaemon, ends its node's time as a victim. A daemon must not start on
 // a node where something still runs that relies on fencing; to find that out is
-// the work of the shell.
+// the work of the daemon.
 //
 // Attempts belong to a victim, not to a node: a node that comes back and fails
 // again is another victim, and what an attempt at the first one says does not

@@ -17,7 +17,7 @@ import (
 // noticed, and is switched on again then. See docs/adr/0045.
 
 const (
-	// WatchLease is how long VerbWatch counts. Ours: three heartbeats of a voter.
+	// WatchLease is how long api.VoteWatch counts. Ours: three heartbeats of a voter.
 	WatchLease = 90 * time.Second
 	// stallTime is how long the ring must stand still before a report is believed.
 	// Ours: a message goes round in a few milliseconds.
@@ -34,7 +34,7 @@ const (
 	switchOnPause = 30 * time.Second
 )
 
-// Vote is the event of a voter's report.
+// Vote is the event of a voter's report about a node. It is not a vote of quorum: see api.VoteVerb.
 type Vote struct {
 	Verb api.VoteVerb
 	Node cluster.NodeID
@@ -42,7 +42,7 @@ type Vote struct {
 	Voter string
 	// Event is what the voter has seen, for the history: "logoff". "" stands for the verb.
 	Event string
-	// Spare is how many votes the cluster can lose and keep quorum.
+	// Spare is how many votes of quorum the cluster can lose and keep quorum.
 	Spare int
 	// Lease takes the place of WatchLease if it is not 0.
 	Lease time.Duration
@@ -116,10 +116,10 @@ func (e *earlyState) suspect(id cluster.NodeID) *suspect {
 	return nil
 }
 
-// mayActEarly reports whether this node is a complete member of an armed domain with quorum, and may use reports.
+// mayActEarly reports whether this node may use reports: it is an established member of an armed, quorate domain.
 func (c *Core) mayActEarly() bool {
 	mine := c.localMember()
-	return c.cfg.Events && c.ready() && mine != nil && mine.complete && c.ringsAgree() &&
+	return c.cfg.Events && c.ready() && mine != nil && mine.established && c.ringsAgree() &&
 		c.engine.quorate() && !c.disarmed()
 }
 
@@ -168,8 +168,7 @@ func (c *Core) advanceEarly() {
 		return
 	}
 	if e.echoesReturned == e.echoesSent {
-		e.echoesSent++
-		c.send(command{kind: kindRaceAck}) // An echo confirms race version 0, which changes nothing.
+		c.sendEcho()
 	}
 	quorate := c.quorateWithoutSuspects()
 	for _, s := range e.suspects {
@@ -185,6 +184,16 @@ func (c *Core) advanceEarly() {
 	}
 }
 
+// sendEcho sends a message whose return shows that the ring still turns. An echo has no kind of its own on the
+// wire: it is a kindRaceAck of race version 0, which changes nothing in the state.
+func (c *Core) sendEcho() {
+	c.early.echoesSent++
+	c.send(command{kind: kindRaceAck})
+}
+
+// isEcho reports whether sendEcho has made the command.
+func (c command) isEcho() bool { return c.kind == kindRaceAck && c.raceVersion == 0 }
+
 // echoReturned notes that an echo of this node has come back.
 func (e *earlyState) echoReturned() { e.echoesReturned = min(e.echoesReturned+1, e.echoesSent) }
 
@@ -195,9 +204,11 @@ func (c *Core) dropSuspects() {
 	if over {
 		e.echoesReturned = e.echoesSent // The echo may never come.
 	}
-	e.suspects = slices.DeleteFunc(e.suspects, func(s *suspect) bool {
+	var remaining []*suspect
+	for _, s := range e.suspects {
 		if !over && e.echoesReturned < s.refutedBy {
-			return false
+			remaining = append(remaining, s)
+			continue
 		}
 		if !over {
 			c.log(slog.LevelWarn, "ignoring the report of %s: %s still answers in the cluster",
@@ -207,8 +218,8 @@ func (c *Core) dropSuspects() {
 		c.cancelEarly(&s.offRun)
 		c.cancelEarly(&s.statusRun)
 		c.revision++
-		return true
-	})
+	}
+	e.suspects = remaining
 }
 
 // switchOnAgain finishes early attempts if the next ring has no quorum. Nobody fences
@@ -246,20 +257,23 @@ func (c *Core) switchOnAgain() {
 
 // switchOnEnded takes the end of a run of switchOnAgain.
 func (c *Core) switchOnEnded(ev FenceEnded) {
-	c.early.switchOns = slices.DeleteFunc(c.early.switchOns, func(s *switchOn) bool {
+	var remaining []*switchOn
+	for _, s := range c.early.switchOns {
+		done := ev.Result.OK || len(ev.Result.Entries) == 0 // Without entries, its methods leave it off.
 		switch {
 		case s.run != ev.Run:
-			return false
-		case ev.Result.OK, len(ev.Result.Entries) == 0: // Without entries, its methods leave it off.
-			return true
+			remaining = append(remaining, s)
+		case done:
+			continue
 		case s.tries == maxSwitchOns:
 			c.log(slog.LevelError, "cannot switch %s on (%s); switch it on by hand",
 				c.nodeName(s.node), lastFault(ev.Result))
-			return true
+		default:
+			s.run, s.retryAt = 0, c.now.Add(switchOnPause)
+			remaining = append(remaining, s)
 		}
-		s.run, s.retryAt = 0, c.now.Add(switchOnPause)
-		return false
-	})
+	}
+	c.early.switchOns = remaining
 }
 
 func (c *Core) quorateWithoutSuspects() bool {
@@ -318,7 +332,9 @@ func (c *Core) actOnReport(s *suspect) {
 
 // isEarlyMaster reports whether this node would be the master without the suspects.
 func (c *Core) isEarlyMaster() bool {
-	i := slices.IndexFunc(c.state.members, func(m member) bool { return m.complete && c.early.suspect(m.node) == nil })
+	i := slices.IndexFunc(c.state.members, func(m member) bool {
+		return m.established && c.early.suspect(m.node) == nil
+	})
 	return i >= 0 && c.state.members[i].node == c.self.Node
 }
 
@@ -355,8 +371,8 @@ func (c *Core) earlyRunEnded(ev FenceEnded) {
 				})
 			}
 		case s.statusRun:
-			s.statusRun, s.seenOff, s.nextCheckAt, last = 0, ev.Result.OK, c.now.Add(statusCheckPause),
-				s.checks == maxStatusChecks
+			s.statusRun, s.seenOff, s.nextCheckAt = 0, ev.Result.OK, c.now.Add(statusCheckPause)
+			last = s.checks == maxStatusChecks
 		}
 		if last && !ev.Result.OK {
 			c.log(slog.LevelWarn, "cannot prove that %s is off (%s); waiting for the token timeout",
@@ -378,6 +394,6 @@ func lastFault(r Result) string {
 func (c *Core) addEarlyStatus(n *api.FenceNode) {
 	n.Watched = n.ID == c.self.Node && !c.early.watchedUntil.IsZero()
 	if s := c.early.suspect(n.ID); s != nil && s.proven && n.Ring == c.early.ring {
-		n.OffAt = s.offAt.UnixMilli()
+		n.ProvenOffAt = s.offAt.UnixMilli()
 	}
 }

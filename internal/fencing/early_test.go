@@ -95,7 +95,7 @@ func TestEarly_RepeatedReports(t *testing.T) {
 	// A proof outlasts a pause, and keeps the time of the first report.
 	r.pause(time.Minute)
 	r.tell(1, Tick{})
-	if r.core(1).Nodes()[2].OffAt != time.Unix(1000, 0).UnixMilli() {
+	if r.core(1).Nodes()[2].ProvenOffAt != time.Unix(1000, 0).UnixMilli() {
 		t.Errorf("%+v", r.core(1).Nodes()[2])
 	}
 }
@@ -163,7 +163,7 @@ func TestEarly_ShotIsCanceled(t *testing.T) {
 	r.want()
 
 	r = shotEarly(t)
-	r.core(1).state.decision.Until = r.now.Add(time.Hour)
+	r.core(1).state.disarm.Until = r.now.Add(time.Hour)
 	r.tell(1, Tick{})
 	r.want("1: cancel off 3")
 }
@@ -176,7 +176,7 @@ func TestEarly_OffAtTheReport(t *testing.T) {
 	r.wait(time.Second)
 	r.end("1: off 3", true)
 	r.end("1: look 3", true)
-	if r.core(1).Nodes()[2].OffAt != at.UnixMilli() {
+	if r.core(1).Nodes()[2].ProvenOffAt != at.UnixMilli() {
 		t.Errorf("%+v", r.core(1).Nodes()[2])
 	}
 }

@@ -18,7 +18,7 @@ type (
 	// Join asks to join the fence domain (fence_tool join).
 	Join struct{}
 	// Leave asks to leave it (fence_tool leave). Whether file systems or
-	// services are in use is for the shell to find out before.
+	// services are in use is for the daemon to find out before.
 	Leave struct {
 		// Busy says that services may still run on this node. The others then call
 		// it unknown instead of left.

@@ -84,20 +84,27 @@ type killedEngine struct {
 
 // dropFinishedJobs removes the jobs whose victim has ended, and cancels their agents.
 func (c *Core) dropFinishedJobs() {
-	c.work.jobs = slices.DeleteFunc(c.work.jobs, func(j *job) bool {
+	var remaining []*job
+	for _, j := range c.work.jobs {
 		v := c.state.victim(j.node)
-		gone := v == nil || v.failureID != j.failureID
-		if !gone || !j.running {
-			return gone
+		switch {
+		case v != nil && v.failureID == j.failureID:
+			remaining = append(remaining, j)
+		case j.running:
+			c.detachOrCancel(j)
 		}
-		r := c.findRecord(j.node)
-		if !j.statusOnly && r != nil && r.how == api.HowMember {
-			c.work.detached = append(c.work.detached, j)
-		} else {
-			c.actions = append(c.actions, Cancel{j.run})
-		}
-		return true
-	})
+	}
+	c.work.jobs = remaining
+}
+
+// detachOrCancel deals with the running agent of a victim that has ended: see masterWork.detached.
+func (c *Core) detachOrCancel(j *job) {
+	r := c.findRecord(j.node)
+	if !j.statusOnly && r != nil && r.how == api.HowMember {
+		c.work.detached = append(c.work.detached, j)
+	} else {
+		c.actions = append(c.actions, Cancel{j.run})
+	}
 }
 
 // fenceVictims does the work of the master: it keeps a job for each victim, and completes the change after the last.
@@ -174,12 +181,19 @@ func (c *Core) advanceJob(j *job) {
 		}
 		return
 	}
-	if c.awaitTurn(j, v, base) {
+	due, at := c.nextTurn(j, v, base)
+	if !due {
+		c.logRaceWait(j, v, at)
+		c.wakeAt(at)
+		return
+	}
+	earlierAgentRuns := slices.ContainsFunc(c.work.detached, func(o *job) bool { return o.node == j.node })
+	if !earlierAgentRuns {
 		c.beginAttempt(j, v)
 	}
 }
 
-// beginAttempt asks the shell to fence a victim.
+// beginAttempt asks the daemon to fence a victim.
 func (c *Core) beginAttempt(j *job, v *victim) {
 	name := c.nodeName(j.node)
 	c.work.lastRun++
@@ -226,7 +240,8 @@ func (c *Core) attemptEnded(ev FenceEnded) {
 		lines.WriteString(e.Line(name) + "\n")
 		op.Method, op.Device, op.Agent, op.Code, op.Detail = e.Method, e.Device, e.Agent, e.Code, e.Detail
 	}
-	if loud := j.attempt <= loggedRetries || lines.String() != j.lastResult; loud || ev.Result.OK {
+	loud := j.attempt <= loggedRetries || lines.String() != j.lastResult
+	if loud || ev.Result.OK {
 		for _, e := range ev.Result.Entries {
 			level := slog.LevelDebug
 			if e.Code != api.CodeSuccess {
@@ -288,7 +303,9 @@ func (c *Core) hasRestarted(v *victim) bool {
 func (c *Core) killEngine(v *victim) {
 	stale := c.replica.View().Has(cluster.Member{Node: v.node, Instance: v.instance})
 	k := killedEngine{v.node, c.engine.members.Ring.Seq}
-	if v.reason != api.ReasonProcess && !stale || !c.engine.has(v.node) || slices.Contains(c.work.killed, k) {
+	mustEnd := v.reason == api.ReasonProcess || stale
+	alreadyKilled := slices.Contains(c.work.killed, k)
+	if !mustEnd || !c.engine.has(v.node) || alreadyKilled {
 		return
 	}
 	c.work.killed = append(slices.DeleteFunc(c.work.killed, func(o killedEngine) bool { return o.node == v.node }), k)

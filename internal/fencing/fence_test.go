@@ -59,7 +59,7 @@ func TestChange_LostMessagesAreSentAgain(t *testing.T) {
 	r.still = true
 	r.after(time.Second, "1: fence 3")
 	r.wantQueue(1) // the others must hear at once that it is being fenced
-	r.core(1).state.decision.Until = r.now.Add(time.Hour)
+	r.core(1).state.disarm.Until = r.now.Add(time.Hour)
 	r.drop()
 	if !r.core(2).state.victim(3).fenceIssued {
 		t.Error("the others do not know that it is being fenced")
@@ -487,7 +487,7 @@ func TestManual_OnlyInTheDomain(t *testing.T) {
 		r.still = true
 		r.tell(2, Ack{Name: "n3"})
 		r.wantLog(1, "2: override of n3 ignored: this node is not in the fence domain")
-		if r.core(2).CheckDisarm() == nil || r.core(2).Info().Complete || r.core(2).Domain() != nil {
+		if r.core(2).CheckDisarm() == nil || r.core(2).Info().Established || r.core(2).Domain() != nil {
 			t.Errorf("%s, and counts as a member: %+v", name, r.core(2).Info())
 		}
 	}

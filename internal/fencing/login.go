@@ -141,19 +141,28 @@ func (c *Core) advanceLogins() {
 	if c.ready() {
 		c.sendVerdicts()
 	}
-	l.waiting = slices.DeleteFunc(l.waiting, func(w WantLogin) bool {
-		refused := c.sent.logins == 0 && !c.state.refusals.allow(w)
-		if refused {
-			c.actions = append(c.actions, MayLogin{ID: w.ID})
-		}
-		return refused
-	})
+	if c.sent.logins == 0 {
+		c.denyRefusedLogins()
+	}
 	if c.ready() && l.running == 0 && c.sent.logins == 0 {
 		c.passTurn()
 	}
 	if l.running != 0 {
 		c.wakeAt(l.runningUntil)
 	}
+}
+
+// denyRefusedLogins answers the waiting logins whose password must not be sent again, and removes them.
+func (c *Core) denyRefusedLogins() {
+	var remaining []WantLogin
+	for _, w := range c.logins.waiting {
+		if c.state.refusals.allow(w) {
+			remaining = append(remaining, w)
+		} else {
+			c.actions = append(c.actions, MayLogin{ID: w.ID, OK: false})
+		}
+	}
+	c.logins.waiting = remaining
 }
 
 // passTurn gives the turn to the next login of this node, asks the group for it, or gives it back.

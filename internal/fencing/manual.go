@@ -2,7 +2,6 @@ package fencing
 
 import (
 	"log/slog"
-	"slices"
 	"strings"
 	"time"
 
@@ -21,13 +20,16 @@ type externalFence struct {
 // its kindStart, so the master has not begun to fence.
 func (c *Core) sendExternalFences() {
 	member := c.localMember() != nil
-	c.externalFences = slices.DeleteFunc(c.externalFences, func(x externalFence) bool {
-		if member && c.state.victim(x.node) != nil {
+	var remaining []externalFence
+	for _, x := range c.externalFences {
+		switch {
+		case member && c.state.victim(x.node) != nil:
 			c.send(command{kind: kindExternal, node: x.node, externalRing: x.ring})
-			return true
+		case c.now.Before(x.until):
+			remaining = append(remaining, x)
 		}
-		return !c.now.Before(x.until)
-	})
+	}
+	c.externalFences = remaining
 }
 
 func (c *Core) acknowledge(name string) {

@@ -50,7 +50,7 @@ func (c *Core) engineEvent(ev cluster.Event) {
 		c.log(slog.LevelError, "message ignored: %v", err)
 	}
 	if v, is := ev.(cluster.View); is && !v.Has(c.self) {
-		c.exit(nil) // The shell has left the group.
+		c.exit(nil) // The daemon has left the group.
 		return
 	}
 	for _, b := range send {

@@ -175,7 +175,7 @@ func TestProof_EndsWithItsRing(t *testing.T) {
 	t.Parallel()
 	r := seenOff(t)
 	r.wait(time.Second)
-	if n := r.core(1).Nodes()[2]; n.OffAt != time.Unix(1000, 0).UnixMilli() || n.Ring != r.ring.Seq {
+	if n := r.core(1).Nodes()[2]; n.ProvenOffAt != time.Unix(1000, 0).UnixMilli() || n.Ring != r.ring.Seq {
 		t.Errorf("the proof is %+v in ring %d", n, r.ring.Seq)
 	}
 	r.queue = nil

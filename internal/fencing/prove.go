@@ -32,7 +32,7 @@ const (
 // password.
 const WithheldDetail = "not asked again after a failure, because wrong passwords may lock the account"
 
-// Proofs outlive the daemons. As an action, the shell saves them on disk; as an event, they are what was saved.
+// Proofs outlive the daemons. As an action, the daemon saves them on disk; as an event, they are what was saved.
 type Proofs []api.Proof
 
 // Proved is the event of a proof that this node has made. The core fills in By, Time and Since.
@@ -96,7 +96,7 @@ func (s *state) applyProof(cmd command) {
 	}
 	p, old := cmd.proof, s.proofs.find(cmd.proof.Node)
 	switch {
-	case s.victim(p.Node) != nil && !p.Final:
+	case s.victim(p.Node) != nil && !p.Authoritative:
 		return // The node has failed meanwhile, so "off" was not a wrong answer.
 	case old != nil && old.Sum == p.Sum && !p.Works() && p.Failure() == nil:
 		return // The proof says nothing.
@@ -116,7 +116,7 @@ func inheritFailures(p *api.Proof, old api.Proof) {
 		for _, o := range old.Answers {
 			unasked := a.Outcome == api.OutcomeUnknown || a.Detail == WithheldDetail
 			if o.Method == a.Method && o.Device == a.Device &&
-				(o.Failed() && unasked || o.Outcome == api.OutcomeDenied && !p.Final) {
+				(o.Failed() && unasked || o.Outcome == api.OutcomeDenied && !p.Authoritative) {
 				p.Answers[i] = o
 			}
 		}
@@ -159,7 +159,7 @@ func (c *Core) proofInputsOf(n Node) proofInputs {
 // proves itself.
 func (c *Core) proverOf(id cluster.NodeID) cluster.NodeID {
 	for _, m := range c.state.members {
-		if m.complete && (m.node != id || len(c.cfg.Nodes) == 1) {
+		if m.established && (m.node != id || len(c.cfg.Nodes) == 1) {
 			return m.node
 		}
 	}
@@ -251,7 +251,7 @@ func (c *Core) proofReceived(from cluster.Member, p api.Proof) {
 	if from == c.self {
 		c.sent.proofs = max(c.sent.proofs-1, 0)
 	}
-	if from != c.self || p.Final {
+	if from != c.self || p.Authoritative {
 		// The node that would fence has the last word, and fence_node may have hit another machine.
 		delete(c.proving.attempts, p.Node)
 		return
@@ -304,23 +304,23 @@ func (c *Core) shareProofs() {
 // ProofStatuses says for each node of the configuration how far its fencing is proven.
 func (c *Core) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 	for _, n := range c.cfg.Nodes {
-		s := api.ProofStatus{Name: n.Name, Methods: n.HasMethods, Member: c.state.member(n.ID) != nil}
+		s := api.ProofStatus{Name: n.Name, HasMethods: n.HasMethods, Member: c.state.member(n.ID) != nil}
 		switch err := c.CheckProof(); {
 		case err != nil:
-			s.Waits = err.Error()
+			s.WaitReason = err.Error()
 		case !c.cfg.Prove:
-			s.Waits = `cluster.conf has fence_proof="0"`
+			s.WaitReason = `cluster.conf has fence_proof="0"`
 		case len(c.state.victims) > 0:
-			s.Waits = "a node is to be fenced first"
+			s.WaitReason = "a node is to be fenced first"
 		case c.proverOf(n.ID) == 0:
-			s.Waits = "no other node is in the fence domain"
+			s.WaitReason = "no other node is in the fence domain"
 		}
 		if p := c.state.proofs.find(n.ID); p != nil {
 			s.Proof = new(*p)
 			s.By = c.nodeName(p.By)
-			s.Changed = p.Sum != n.Fingerprint
-			s.Old = now.Sub(p.Time) > api.ProofMaxAge
-			s.Own = c.isSelfProof(*p)
+			s.ConfigChanged = p.Sum != n.Fingerprint
+			s.Expired = now.Sub(p.Time) > api.ProofMaxAge
+			s.SelfChecked = c.isSelfProof(*p)
 		}
 		all = append(all, s)
 	}

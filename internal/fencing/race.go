@@ -151,23 +151,23 @@ func (c *Core) sendRaceInput(mine *member) {
 	}
 }
 
-// awaitTurn waits for this side's turn in a fence race, for the pause between attempts,
-// and for an earlier agent to end. It reports whether the wait is over.
-func (c *Core) awaitTurn(j *job, v *victim, base time.Time) bool {
-	ok, at := c.cfg.mayStart(v, base, c.now)
+// nextTurn reports whether this side has its turn in a fence race, and the pause between attempts is over.
+// If not, at is when to ask again.
+func (c *Core) nextTurn(j *job, v *victim, base time.Time) (due bool, at time.Time) {
+	due, at = c.cfg.mayStart(v, base, c.now)
 	if j.retryAt.After(at) {
-		ok, at = !c.now.Before(j.retryAt), j.retryAt
+		return !c.now.Before(j.retryAt), j.retryAt
 	}
-	if !ok {
-		if !j.raceLogged && j.attempt == 0 && c.cfg.rank(v) > 0 {
-			j.raceLogged = true
-			c.log(slog.LevelInfo, "fence race with %s by %s: the other side goes first, waiting %s",
-				c.nodeName(j.node), c.raceText(v), at.Sub(c.now))
-		}
-		c.wakeAt(at)
-		return false
+	return due, at
+}
+
+// logRaceWait says once that the first attempt waits for the other side of a fence race.
+func (c *Core) logRaceWait(j *job, v *victim, until time.Time) {
+	if !j.raceLogged && j.attempt == 0 && c.cfg.rank(v) > 0 {
+		j.raceLogged = true
+		c.log(slog.LevelInfo, "fence race with %s by %s: the other side goes first, waiting %s",
+			c.nodeName(j.node), c.raceText(v), until.Sub(c.now))
 	}
-	return !slices.ContainsFunc(c.work.detached, func(o *job) bool { return o.node == j.node })
 }
 
 func (c *Core) raceText(v *victim) string {

@@ -15,7 +15,7 @@ import (
 type replication struct {
 	// usable says that this node's state is that of the domain.
 	usable bool
-	// reliedOn says that this daemon has been a complete member, so that services may rely on what it did.
+	// reliedOn says that this daemon has been an established member, so that services may rely on what it did.
 	reliedOn bool
 	// stale says that such a daemon was cut off from the domain. It is never cleared: the daemon must be restarted.
 	stale bool
@@ -78,7 +78,7 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 		c.log(slog.LevelError, "message of node %d ignored: %v", from.Node, err)
 		return
 	}
-	if from == c.self && cmd.kind == kindRaceAck && cmd.raceVersion == 0 {
+	if from == c.self && cmd.isEcho() {
 		c.early.echoReturned()
 	}
 	if from == c.self && (cmd.kind == kindLoginTurn || cmd.kind == kindLoginVerdict) {
@@ -97,7 +97,7 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 		j.sentIssued = false
 	}
 	c.logApplied(from, cmd, wasVictim && c.state.victim(cmd.node) == nil)
-	if mine := c.localMember(); mine != nil && mine.complete {
+	if mine := c.localMember(); mine != nil && mine.established {
 		c.sync.reliedOn = true
 	}
 }

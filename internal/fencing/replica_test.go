@@ -55,7 +55,7 @@ func TestReplica_Restore(t *testing.T) {
 		r := fencing3(t)
 		c, other := r.core(1), &state{victims: []victim{{node: 1, reason: api.ReasonNode}}}
 		if tc.disarmed {
-			other.decision.Until = r.now.Add(time.Hour)
+			other.disarm.Until = r.now.Add(time.Hour)
 		}
 		revision, transfers := c.Revision(), c.Transfers()
 		c.sync.reliedOn, r.still = tc.stateful, true

@@ -393,7 +393,7 @@ func (r *rig) wantNodes(id cluster.NodeID, want string) {
 	r.t.Helper()
 	var got []string
 	for _, n := range r.core(id).Nodes() {
-		if n.OffAt != 0 {
+		if n.ProvenOffAt != 0 {
 			n.State = "proven"
 		}
 		got = append(got, string(n.State))

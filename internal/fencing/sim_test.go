@@ -853,7 +853,7 @@ func TestCore_FreshNodeDoesNotWin(t *testing.T) {
 	l.sim.Partition([]cluster.NodeID{1})
 	l.boot(2)
 	l.run(3 * time.Second) // within its post_join_delay
-	if in := l.nodes[2].Core().Info(); !in.Joined || in.Complete || len(in.Victims) != 1 {
+	if in := l.nodes[2].Core().Info(); !in.Joined || in.Established || len(in.Victims) != 1 {
 		t.Fatalf("not the situation to be tested: %+v", in)
 	}
 	l.sim.Heal()

@@ -36,8 +36,8 @@ type state struct {
 	records []nodeRecord
 	// history holds the last HistorySize operations, oldest first. Nothing is decided by it.
 	history []api.FenceOp
-	// decision is the newest "haobox disarm" or "haobox arm". It is zero if there was none. Its At only rises.
-	decision DisarmDecision
+	// disarm is the newest "haobox disarm" or "haobox arm". It is zero if there was none. Its At only rises.
+	disarm DisarmDecision
 	// loginTurn is the one daemon that may try a password at a fence device. It is zero if the turn is free.
 	// It is cleared when that daemon gives the turn back or leaves the group.
 	loginTurn cluster.Member
@@ -56,9 +56,9 @@ type member struct {
 	node cluster.NodeID
 	// instance names the daemon that has joined. The commands of the node's other daemons do not count as a member's.
 	instance uint32
-	// complete says that the member has been through a whole change, so that services on it may rely on fencing.
+	// established says that the member has been through a whole change, so that services on it may rely on fencing.
 	// The master's kindComplete sets it, and nothing clears it. A victim that may rejoin keeps it.
-	complete bool
+	established bool
 	// startedSeq is the newest change that the member has quorum for. Its kindStart raises it. It is 0 before the
 	// first one, and never exceeds state.changeSeq.
 	startedSeq uint64
@@ -81,9 +81,9 @@ type victim struct {
 	name string
 	// instance names the daemon that has failed. It is 0 for a startup victim.
 	instance uint32
-	// wasComplete says that services may have relied on that daemon. That very daemon is then not trusted again,
+	// wasEstablished says that services may have relied on that daemon. That very daemon is then not trusted again,
 	// unless the cluster is disarmed. It is false for a startup victim.
-	wasComplete bool
+	wasEstablished bool
 	// reason says why the node is a victim. It is never 0.
 	reason api.FenceReason
 	// failureID is the state.changeSeq that made the victim. A node that comes back and fails again gets a higher
@@ -103,6 +103,12 @@ type victim struct {
 	// victim even if it returns. The master sets it when it starts the agent, and clears it only if the node is back
 	// and no attempt can take effect any longer.
 	fenceIssued bool
+}
+
+// wasReliedOn reports whether a daemon of the victim's node is the very one that has failed, and services may have
+// relied on it.
+func (x *victim) wasReliedOn(daemon cluster.Member) bool {
+	return x.instance == daemon.Instance && x.wasEstablished
 }
 
 // departure is what became of a node that is neither member nor victim.
@@ -211,16 +217,16 @@ func (s *state) endVictim(id cluster.NodeID, how api.FenceHow, by cluster.NodeID
 	s.transitions = append(s.transitions, transition{kind: victimEnded, node: id, how: how})
 }
 
-// established reports whether a member has been through a whole change. There is no startup fencing then.
-func (s *state) established() bool {
-	return slices.ContainsFunc(s.members, func(m member) bool { return m.complete })
+// hasEstablishedMember reports whether a member has been through a whole change. There is no startup fencing then.
+func (s *state) hasEstablishedMember() bool {
+	return slices.ContainsFunc(s.members, func(m member) bool { return m.established })
 }
 
-// master returns the node that fences: the lowest complete member, or else the lowest member.
+// master returns the node that fences: the lowest established member, or else the lowest member.
 // It returns 0 if the domain is empty.
-func (s *state) master() (id cluster.NodeID, complete bool) {
+func (s *state) master() (id cluster.NodeID, established bool) {
 	for _, m := range s.members {
-		if m.complete {
+		if m.established {
 			return m.node, true
 		}
 	}
@@ -273,8 +279,9 @@ func (s *state) addFailedMembers(failed []cluster.NodeID, v cluster.View) {
 	for _, id := range failed {
 		m := *s.member(id)
 		vi := victim{
-			node: id, instance: m.instance, wasComplete: m.complete, reason: api.ReasonNode, failureID: s.changeSeq,
-			failRing: v.Ring.Seq, aliveRing: m.joinRing, raceSettled: settled, raceWins: wins,
+			node: id, instance: m.instance, wasEstablished: m.established, reason: api.ReasonNode,
+			failureID: s.changeSeq, failRing: v.Ring.Seq, aliveRing: m.joinRing,
+			raceSettled: settled, raceWins: wins,
 		}
 		if slices.ContainsFunc(v.Left, func(c cluster.Change) bool {
 			return c.Node == id && c.Instance == m.instance && c.Reason == cluster.Died
@@ -304,8 +311,8 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 	case c.kind == kindProof:
 		s.applyProof(c)
 	case c.kind == kindSavedDisarm:
-		if c.decidedAt.After(s.decision.At) {
-			s.decision = DisarmDecision{c.disarmUntil, c.disarmedBy, c.decidedAt}
+		if c.decidedAt.After(s.disarm.At) {
+			s.disarm = DisarmDecision{c.disarmUntil, c.disarmedBy, c.decidedAt}
 		}
 	case self != nil && self.instance == from.Instance:
 		s.applyMember(self, from, v, c)
@@ -316,7 +323,7 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 		s.changeSeq++
 		s.addTransition(nodeFailed, from.Node)
 		s.addVictim(victim{
-			node: from.Node, instance: from.Instance, wasComplete: true, reason: api.ReasonNode,
+			node: from.Node, instance: from.Instance, wasEstablished: true, reason: api.ReasonNode,
 			failureID: s.changeSeq, failRing: v.Ring.Seq, aliveRing: v.Ring.Seq,
 			raceSettled: true, raceWins: winsEveryRace,
 		})
@@ -352,8 +359,8 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 			s.raceVersion++
 		}
 	case kindDisarm:
-		s.decision.Until, s.decision.By = c.disarmUntil, c.disarmedBy
-		s.decision.At = later(c.sentAt, s.decision.At.Add(1))
+		s.disarm.Until, s.disarm.By = c.disarmUntil, c.disarmedBy
+		s.disarm.At = later(c.sentAt, s.disarm.At.Add(1))
 	case kindRaceAck:
 		if c.raceVersion <= s.raceVersion {
 			self.ackedRaceVersion = max(self.ackedRaceVersion, c.raceVersion)
@@ -372,7 +379,7 @@ func (s *state) applyComplete(c command) {
 	}
 	for i := range s.members {
 		m := &s.members[i]
-		m.complete = m.complete || m.startedSeq == s.changeSeq
+		m.established = m.established || m.startedSeq == s.changeSeq
 	}
 }
 
@@ -400,17 +407,18 @@ func (s *state) applyVictim(from cluster.Member, v cluster.View, c command) {
 // mayRejoin reports whether a victim may come back without a restart. That is so while the cluster is disarmed and
 // no agent has started: nobody has taken over from the node then.
 func (s *state) mayRejoin(x *victim, now time.Time) bool {
-	return !x.fenceIssued && now.Before(s.decision.Until)
+	return !x.fenceIssued && now.Before(s.disarm.Until)
 }
 
 // admitDaemon ends the victim of a node that is back with a new fence daemon. It reports whether the daemon can be
 // trusted. One that was in the domain when its node failed cannot.
 func (s *state) admitDaemon(from cluster.Member, at time.Time) bool {
 	x := s.victim(from.Node)
-	if x != nil && (x.fenceIssued && len(s.members) > 0 || x.instance == from.Instance && x.wasComplete) {
-		return false
-	}
 	if x != nil {
+		mayBeSwitchedOff := x.fenceIssued && len(s.members) > 0
+		if mayBeSwitchedOff || x.wasReliedOn(from) {
+			return false
+		}
 		by, _ := s.master()
 		s.endVictim(from.Node, api.HowMember, by, at, 0)
 	}
@@ -422,7 +430,7 @@ func (s *state) admitDaemon(from cluster.Member, at time.Time) bool {
 // applyJoin lets a daemon into the domain if it can be trusted.
 func (s *state) applyJoin(from cluster.Member, v cluster.View, c command) {
 	x := s.victim(from.Node)
-	rejoins := x != nil && x.instance == from.Instance && x.wasComplete && s.mayRejoin(x, c.sentAt)
+	rejoins := x != nil && x.wasReliedOn(from) && s.mayRejoin(x, c.sentAt)
 	if rejoins {
 		s.endVictim(from.Node, api.HowMember, from.Node, c.sentAt, 0)
 	}
@@ -431,12 +439,12 @@ func (s *state) applyJoin(from cluster.Member, v cluster.View, c command) {
 		return
 	}
 	s.addMember(from, v, c)
-	s.member(from.Node).complete = rejoins // What relied on the daemon before its failure still runs.
+	s.member(from.Node).established = rejoins // What relied on the daemon before its failure still runs.
 }
 
 // addMember adds a daemon to the domain. If the domain is new, the nodes that are missing become victims.
 func (s *state) addMember(from cluster.Member, v cluster.View, c command) {
-	fresh := !s.established()
+	fresh := !s.hasEstablishedMember()
 	i, _ := slices.BinarySearchFunc(s.members, from.Node, func(m member, id cluster.NodeID) int {
 		return cmp.Compare(m.node, id)
 	})
@@ -468,7 +476,13 @@ func (s *state) addMember(from cluster.Member, v cluster.View, c command) {
 // was running when fence_node began. The sender must have been in this domain by then, because the rings of another
 // domain are numbers of another sequence.
 func (s *state) applyExternal(by *member, v cluster.View, c command) {
-	if x := s.victim(c.node); x != nil && x.aliveRing <= c.externalRing && by.joinRing <= c.externalRing {
+	x := s.victim(c.node)
+	if x == nil {
+		return
+	}
+	hitThisIncarnation := x.aliveRing <= c.externalRing
+	ringOfThisDomain := by.joinRing <= c.externalRing
+	if hitThisIncarnation && ringOfThisDomain {
 		s.addToHistory(api.FenceOp{
 			Node: c.node, Name: x.name, How: api.HowExternal, OK: true, Start: c.sentAt, End: c.sentAt, Attempts: 1,
 			Reason: x.reason,

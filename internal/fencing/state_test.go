@@ -20,7 +20,7 @@ func newState() (*state, cluster.View) {
 		m := cluster.Member{Node: id, Instance: uint32(id) * 10}
 		v.Members = append(v.Members, m)
 		s.members = append(s.members,
-			member{node: id, instance: m.Instance, complete: true, startedSeq: 3, joinRing: 4})
+			member{node: id, instance: m.Instance, established: true, startedSeq: 3, joinRing: 4})
 	}
 	return s, v
 }
@@ -99,7 +99,7 @@ func TestState_Trust(t *testing.T) {
 		t.Error("a stale node says that it is off")
 	}
 	s.apply(one, back, command{kind: kindComplete, changeSeq: s.changeSeq})
-	if !s.member(1).complete || s.victim(3) == nil {
+	if !s.member(1).established || s.victim(3) == nil {
 		t.Error("a change is complete although there is a victim")
 	}
 	// Taking a view twice changes nothing.
@@ -144,7 +144,7 @@ func TestState_Forgives(t *testing.T) {
 		{"being fenced", time.Hour, true, false}} {
 		s, v := newState()
 		three, now := v.Members[2], time.Unix(1000, 0)
-		s.decision.Until = now.Add(tc.disarmed)
+		s.disarm.Until = now.Add(tc.disarmed)
 		v = gone(v, 8, three, cluster.Failed)
 		s.applyView(v)
 		s.victim(3).fenceIssued = tc.shot
@@ -155,7 +155,7 @@ func TestState_Forgives(t *testing.T) {
 			t.Errorf("%s: it is not a victim any more, and not yet a member", tc.name)
 		}
 		s.apply(three, v, command{kind: kindJoin, sentAt: now.Add(time.Second)})
-		if m := s.member(3); (m != nil) != tc.is || m != nil && !m.complete {
+		if m := s.member(3); (m != nil) != tc.is || m != nil && !m.established {
 			t.Errorf("%s: %+v", tc.name, m)
 		}
 	}
@@ -178,7 +178,7 @@ func TestState_NotBesideAVictim(t *testing.T) {
 			s.apply(m, v, command{kind: kindStart, changeSeq: s.changeSeq})
 		}
 		s.apply(one, v, command{kind: kindComplete, changeSeq: s.changeSeq})
-		return s.member(4).complete
+		return s.member(4).established
 	}
 	if complete() {
 		t.Error("it is a whole member while there is a victim")
@@ -253,7 +253,7 @@ func TestState_Departures(t *testing.T) {
 func summary(s *state) string {
 	text := fmt.Sprint(s.changeSeq, ":")
 	for _, m := range s.members {
-		text += fmt.Sprint(" ", m.node) + strings.Repeat("+", bit(m.complete))
+		text += fmt.Sprint(" ", m.node) + strings.Repeat("+", bit(m.established))
 	}
 	for _, v := range s.victims {
 		text += fmt.Sprintf(" %d=%s", v.node,
@@ -307,12 +307,12 @@ func TestState_Commands(t *testing.T) {
 	four := cluster.Member{Node: 4, Instance: 40}
 	fails := func(instance uint32, complete bool) func(*state) {
 		return func(s *state) {
-			s.decision.Until = time.Unix(1, 0)
-			s.addVictim(victim{node: 4, instance: instance, wasComplete: complete, reason: api.ReasonNode})
+			s.disarm.Until = time.Unix(1, 0)
+			s.addVictim(victim{node: 4, instance: instance, wasEstablished: complete, reason: api.ReasonNode})
 		}
 	}
 	young := func(s *state) {
-		s.members[0].complete, s.members[1].startedSeq, s.members[2].complete = false, 2, false
+		s.members[0].established, s.members[1].startedSeq, s.members[2].established = false, 2, false
 	}
 	fresh := func(s *state) {
 		s.members = []member{{node: 9}}

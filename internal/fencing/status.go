@@ -11,7 +11,7 @@ import (
 func (c *Core) Info() api.FenceDomain {
 	mine := c.localMember()
 	in := api.FenceDomain{
-		Joined: mine != nil, Complete: mine != nil && mine.complete && c.ready(), Wait: c.change.phase,
+		Joined: mine != nil, Established: mine != nil && mine.established && c.ready(), Wait: c.change.phase,
 		Current: c.sync.usable && !c.exited, Stale: c.sync.stale,
 	}
 	in.Master = c.change.master
@@ -22,7 +22,7 @@ func (c *Core) Info() api.FenceDomain {
 		in.Wait = api.PhaseQuorum
 	}
 	if c.disarmed() {
-		in.DisarmedUntil, in.DisarmedBy = c.state.decision.Until, c.state.decision.By
+		in.DisarmedUntil, in.DisarmedBy = c.state.disarm.Until, c.state.disarm.By
 	}
 	in.Members = memberIDs(c.state.members)
 	for _, v := range c.state.victims {
@@ -59,7 +59,7 @@ func (c *Core) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
 	n := api.FenceNode{ID: id, Name: c.nodeName(id), State: api.NodeUnknown, Ring: ring}
 	r := c.findRecord(id)
 	if r != nil {
-		n.Off = r.offRing
+		n.LastOffRing = r.offRing
 	}
 	if c.ready() {
 		n.State, n.Instance = c.nodeState(id)
@@ -78,7 +78,7 @@ func (c *Core) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
 func (c *Core) nodeState(id cluster.NodeID) (api.FenceState, uint32) {
 	m, v, r := c.state.member(id), c.state.victim(id), c.findRecord(id)
 	switch {
-	case m != nil && m.complete:
+	case m != nil && m.established:
 		return api.NodeMember, m.instance
 	case m != nil:
 		return api.NodeUnknown, m.instance

@@ -304,7 +304,7 @@ func (s *state) encode() []byte {
 	for _, m := range s.members {
 		e.Node(m.node)
 		e.U32(m.instance)
-		e.Bool(m.complete)
+		e.Bool(m.established)
 		e.U64(m.startedSeq)
 		e.U64(m.joinRing)
 		e.U32(m.weight)
@@ -316,7 +316,7 @@ func (s *state) encode() []byte {
 		e.Node(v.node)
 		e.Text(v.name)
 		e.U32(v.instance)
-		e.Bool(v.wasComplete)
+		e.Bool(v.wasEstablished)
 		e.U8(uint8(v.reason))
 		e.U64(v.failureID)
 		e.U64(v.failRing)
@@ -338,9 +338,9 @@ func (s *state) encode() []byte {
 	for _, o := range s.history {
 		e.op(o)
 	}
-	e.time(s.decision.Until)
-	e.Text(s.decision.By)
-	e.time(s.decision.At)
+	e.time(s.disarm.Until)
+	e.Text(s.disarm.By)
+	e.time(s.disarm.At)
 	e.Node(s.loginTurn.Node)
 	e.U32(s.loginTurn.Instance)
 	e.Count(len(s.refusals))
@@ -365,13 +365,14 @@ func decodeState(b []byte) (*state, error) {
 	s := &state{version: d.Version, changeSeq: d.U64(), joinPending: d.Bool(), raceVersion: d.U64()}
 	for range d.Count(maxNodes, 37) {
 		s.members = append(s.members, member{
-			node: d.Node(), instance: d.U32(), complete: d.Bool(), startedSeq: d.U64(), joinRing: d.U64(),
+			node: d.Node(), instance: d.U32(), established: d.Bool(), startedSeq: d.U64(), joinRing: d.U64(),
 			weight: d.U32(), diskMaster: d.Node(), ackedRaceVersion: d.U64(),
 		})
 	}
 	for range d.Count(maxNodes, 38) {
 		s.victims = append(s.victims, victim{
-			node: d.Node(), name: d.Text(), instance: d.U32(), wasComplete: d.Bool(), reason: api.FenceReason(d.U8()),
+			node: d.Node(), name: d.Text(), instance: d.U32(), wasEstablished: d.Bool(),
+			reason:    api.FenceReason(d.U8()),
 			failureID: d.U64(), failRing: d.U64(), aliveRing: d.U64(),
 			raceSettled: d.Bool(), raceWins: d.U8(), fenceIssued: d.Bool(),
 		})
@@ -385,7 +386,7 @@ func decodeState(b []byte) (*state, error) {
 	for range d.Count(maxOps, opSize) {
 		s.history = append(s.history, d.op())
 	}
-	s.decision = DisarmDecision{Until: d.time(), By: d.Text(), At: d.time()}
+	s.disarm = DisarmDecision{Until: d.time(), By: d.Text(), At: d.time()}
 	s.loginTurn = cluster.Member{Node: d.Node(), Instance: d.U32()}
 	for range d.Count(maxPasswords, 11) {
 		s.refusals = append(s.refusals, refusal{d.Text(), d.U8(), d.U64()})
@@ -405,7 +406,7 @@ func (e *encoder) proof(p api.Proof) {
 	e.U64(p.Sum)
 	e.time(p.Time)
 	e.time(p.Since)
-	e.Bool(p.Final)
+	e.Bool(p.Authoritative)
 	e.Count(len(p.Answers))
 	for _, a := range p.Answers {
 		e.Text(a.Method)
@@ -416,7 +417,9 @@ func (e *encoder) proof(p api.Proof) {
 }
 
 func (d *decoder) proof() api.Proof {
-	p := api.Proof{Node: d.Node(), By: d.Node(), Sum: d.U64(), Time: d.time(), Since: d.time(), Final: d.Bool()}
+	p := api.Proof{
+		Node: d.Node(), By: d.Node(), Sum: d.U64(), Time: d.time(), Since: d.time(), Authoritative: d.Bool(),
+	}
 	for range d.Count(maxAnswers, 7) {
 		p.Answers = append(p.Answers,
 			api.DeviceAnswer{Method: d.Text(), Device: d.Text(), Outcome: api.Outcome(d.U8()), Detail: d.Text()})

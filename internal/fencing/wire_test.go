@@ -52,7 +52,7 @@ func drawOp(t *rapid.T) api.FenceOp {
 func drawProof(t *rapid.T) api.Proof {
 	p := api.Proof{Node: drawID(t, "node"), By: drawID(t, "by"), Sum: rapid.Uint64().Draw(t, "sum"),
 		Time:  drawTime(t, "time"),
-		Since: drawTime(t, "since"), Final: rapid.Bool().Draw(t, "final")}
+		Since: drawTime(t, "since"), Authoritative: rapid.Bool().Draw(t, "final")}
 	for range rapid.IntRange(0, 3).Draw(t, "answers") {
 		p.Answers = append(p.Answers,
 			api.DeviceAnswer{
@@ -164,7 +164,7 @@ func drawState(t *rapid.T) *state {
 	for range few.Draw(t, "proofs") {
 		s.proofs = append(s.proofs, drawProof(t))
 	}
-	s.decision = DisarmDecision{drawTime(t, "disarmed"), drawText(t, "by"), drawTime(t, "at")}
+	s.disarm = DisarmDecision{drawTime(t, "disarmed"), drawText(t, "by"), drawTime(t, "at")}
 	return s
 }
 
@@ -428,7 +428,7 @@ func wireOf(version uint8) string {
 		Code:  api.CodeAgent, OK: true,
 		Start: at(5), End: at(6), Attempts: 7, Reason: api.ReasonNode, Detail: strings.Repeat("x", maxText+1)}
 	proof := api.Proof{
-		Node: 50, By: 51, Sum: 52, Time: at(53), Since: at(54), Final: true,
+		Node: 50, By: 51, Sum: 52, Time: at(53), Since: at(54), Authoritative: true,
 		Answers: []api.DeviceAnswer{{Method: "m", Device: "d", Outcome: api.OutcomeFailed, Detail: "why"}},
 	}
 	var out strings.Builder
@@ -443,12 +443,12 @@ func wireOf(version uint8) string {
 	}
 	s := &state{version: version, changeSeq: 17, joinPending: true, raceVersion: 18,
 		members: []member{
-			{node: 19, instance: 20, complete: true, startedSeq: 21, joinRing: 22, weight: 23, diskMaster: 24,
+			{node: 19, instance: 20, established: true, startedSeq: 21, joinRing: 22, weight: 23, diskMaster: 24,
 				ackedRaceVersion: 25},
 			{node: 26},
 		},
 		victims: []victim{
-			{node: 27, name: "b", instance: 28, wasComplete: true, reason: api.ReasonProcess, failureID: 29,
+			{node: 27, name: "b", instance: 28, wasEstablished: true, reason: api.ReasonProcess, failureID: 29,
 				failRing: 30, aliveRing: 31,
 				raceSettled: true, raceWins: 5, fenceIssued: true},
 		},
@@ -456,7 +456,7 @@ func wireOf(version uint8) string {
 			{node: 32, departure: departureOff, offRing: 33, fencedBy: 34, how: api.HowAgent, endedAt: at(35)},
 		},
 		proofs:  Proofs{proof},
-		history: []api.FenceOp{op, {}}, decision: DisarmDecision{at(37), "root: why", at(38)},
+		history: []api.FenceOp{op, {}}, disarm: DisarmDecision{at(37), "root: why", at(38)},
 		loginTurn: cluster.Member{Node: 40, Instance: 41}, refusals: refusals{{"U/1", 2, 42}},
 	}
 	fmt.Fprintf(&out, "snapshot: %x\n", s.encode())

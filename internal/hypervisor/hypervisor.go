@@ -11,17 +11,17 @@
 //     confirms that the guest is off. Like every command, it has a row in applets/table.go. Add its name to
 //     method.Builtin too, so that fenced runs it without a file and trusts its action "status". The agent then
 //     gets the options verify_plug and skip_wait_on, which it must accept.
-//   - A [driver.Driver], which reports the end of a guest and tries a password. Register it in [Drivers].
+//   - A [guestwatch.Driver], which reports the end of a guest and tries a password. Register it in [Drivers].
 //
 // A simulator of the hypervisor belongs in internal/sim.
 package hypervisor
 
 import (
-	"github.com/haobox/haobox/internal/fencing/driver"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 )
 
 // Drivers returns the drivers of all kinds of hypervisor.
-func Drivers() driver.Set {
-	return driver.Set{zvm.Driver{}}
+func Drivers() guestwatch.Set {
+	return guestwatch.Set{zvm.Driver{}}
 }

@@ -670,7 +670,7 @@ func (d *fencedProcess) checkReportedNode(n api.FenceNode, o *host, self bool) {
 		f.wasMember[cluster.Member{Node: n.ID, Instance: n.Instance}] = true
 		f.lastMemberAt[n.ID] = w.sim.Now()
 	}
-	if n.OffAt != 0 && o.poweredOn && o.bootCount == f.bootOf[cluster.Member{Node: n.ID, Instance: n.Instance}] {
+	if n.ProvenOffAt != 0 && o.poweredOn && o.bootCount == f.bootOf[cluster.Member{Node: n.ID, Instance: n.Instance}] {
 		w.violation("called off", "fenced of %s calls the member %s off, which runs", d.h.name, o.name)
 	}
 	switch {

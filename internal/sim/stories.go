@@ -689,7 +689,7 @@ func (s *story) operate(h *host) {
 			continue
 		}
 		if in := o.fenced.Core().
-			Info(); in.Complete && in.Wait == api.PhaseFencing &&
+			Info(); in.Established && in.Wait == api.PhaseFencing &&
 			o.fenced.reported[h.id].State == api.NodeVictim {
 			w.violation("fenced by itself", "%s has not fenced %s, although nothing has been wrong for five minutes",
 				o.name, h.name)

@@ -66,7 +66,7 @@ func Addresses(ctx context.Context, runner platform.Runner, name string) ([]neti
 	defer cancel()
 	all, err := net.DefaultResolver.LookupNetIP(limited, "ip", name)
 	if err == nil || limited.Err() != nil {
-		return all, platform.Silent(err)
+		return all, platform.NoAnswer(err)
 	}
 	var out bytes.Buffer
 	if _, err := runner.Run(ctx,
@@ -82,7 +82,7 @@ func Addresses(ctx context.Context, runner platform.Runner, name string) ([]neti
 		}
 	}
 	if unknown := (*net.DNSError)(nil); len(all) == 0 && !(errors.As(err, &unknown) && unknown.IsNotFound) {
-		return nil, platform.Silent(err)
+		return nil, platform.NoAnswer(err)
 	}
 	return all, nil
 }

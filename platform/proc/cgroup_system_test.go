@@ -168,7 +168,8 @@ func TestGroup_Stays(t *testing.T) {
 	var out strings.Builder
 	res, err := Runner{}.Run(t.Context(),
 		platform.Cmd{
-			Path: "/bin/cat", Args: []string{"cat", "/proc/self/cgroup"}, Stdout: &out, Group: name, Stays: true,
+			Path: "/bin/cat", Args: []string{"cat", "/proc/self/cgroup"}, Stdout: &out, Group: name,
+			StartInGroup: true,
 		})
 	if want := "/" + platform.GroupPrefix + url.PathEscape(name) +
 		"\n"; err != nil || !res.OK() || !strings.Contains(out.String(), want) {

@@ -26,7 +26,7 @@ type outputPipe struct {
 	open chan bool
 }
 
-// outputPipes are the pipes of a platform.Cmd with Later.
+// outputPipes are the pipes of a platform.Cmd with LateOutput.
 type outputPipes []outputPipe
 
 // connect puts pipes in the place of the command's writers.

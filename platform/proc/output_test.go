@@ -42,7 +42,7 @@ echo early`
 			if tc.apart {
 				cmd.Stderr = &other
 			}
-			cmd.Later = func() platform.File {
+			cmd.LateOutput = func() platform.File {
 				if tc.flags < 0 {
 					return nil
 				}

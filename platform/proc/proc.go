@@ -54,7 +54,7 @@ func (Runner) Start(ctx context.Context, cmd platform.Cmd) (platform.Process, er
 // begin starts cmd in a control group of its own, if it is to have one.
 func (p *process) begin(ctx context.Context, cmd platform.Cmd) error {
 	if cmd.Contained || cmd.Group != "" {
-		p.group = newCgroup(cmd.Group, cmd.Stays)
+		p.group = newCgroup(cmd.Group, cmd.StartInGroup)
 	}
 	err := p.start(ctx, cmd)
 	if err != nil && p.group != nil {
@@ -118,7 +118,7 @@ func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
 	c.WaitDelay = outputGrace
 	c.Cancel = p.end
 	p.cmd = c
-	p.later = cmd.Later
+	p.later = cmd.LateOutput
 	if p.later != nil {
 		if p.outputs, err = connect(c); err != nil {
 			return err

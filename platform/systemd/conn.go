@@ -35,7 +35,7 @@ func connect(ctx context.Context) (*conn, error) {
 		return bus, err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("connect to systemd: %w", platform.Silent(err))
+		return nil, fmt.Errorf("connect to systemd: %w", platform.NoAnswer(err))
 	}
 	return c, nil
 }

@@ -92,7 +92,7 @@ func job(ctx context.Context, what, unit, mode string, run queue) error {
 			}
 			if !c.Connected() && ctx.Err() == nil {
 				return fmt.Errorf("%s %s: %w",
-					what, unit, platform.Silent(errors.New("the connection to systemd is gone")))
+					what, unit, platform.NoAnswer(errors.New("the connection to systemd is gone")))
 			}
 			p, err := c.GetUnitPropertyContext(ctx, unit, "Job")
 			if err != nil {
@@ -125,9 +125,9 @@ func markNoAnswer(err error) error {
 		switch strings.TrimPrefix(e.Name, "org.freedesktop.DBus.Error.") {
 		case "NoReply", "Timeout", "TimedOut", "ServiceUnknown", "NameHasNoOwner", "Disconnected", "NoServer",
 			"LimitsExceeded", "NoMemory", "UnknownObject":
-			return platform.Silent(err)
+			return platform.NoAnswer(err)
 		}
 		return err
 	}
-	return platform.Silent(err)
+	return platform.NoAnswer(err)
 }

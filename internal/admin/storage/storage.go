@@ -87,7 +87,7 @@ func WaitForDomain(ctx context.Context, env platform.Env, _ *config.Config) erro
 		if err != nil {
 			return err
 		}
-		if in.Complete && len(in.Victims) == 0 {
+		if in.Established && len(in.Victims) == 0 {
 			return nil
 		}
 		if !announced {

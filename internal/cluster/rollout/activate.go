@@ -53,11 +53,12 @@ func AwaitActivation(ctx context.Context) error {
 	return err
 }
 
-// Activate brings this node's cluster.conf into force on all members, or on none. It returns nil when
-// corosync, the daemons and the services of all members use the file.
+// Activate brings this node's cluster.conf into force on all members. It returns nil when corosync, the daemons
+// and the services of all members use the file.
 //
-// The error is an *IncompleteError if only some of them do. After any other error the cluster runs as before:
-// see ErrAlreadyInForce, ErrInvalid, ErrNotSent, *RefusedError and *localnode.ConnectError.
+// The steps up to and including confchange.Write are reversible: after a failure there, they are undone, and the
+// cluster runs as before. See ErrAlreadyInForce, ErrInvalid, ErrNotSent, *RefusedError and *localnode.ConnectError.
+// A later step cannot be undone. Its failure is an *IncompleteError, and only some members may use the file then.
 func (n *Node) Activate(ctx context.Context, o ActivateOptions) error {
 	release, err := takeLead(ctx)
 	if err != nil {
@@ -71,7 +72,11 @@ func (n *Node) Activate(ctx context.Context, o ActivateOptions) error {
 	}
 	if len(a.plan.Differences) == 0 && len(a.behind(ctx, a.before)) == 0 {
 		a.plan.Steps = []confchange.Step{confchange.Settle} // An earlier activation may have given up waiting.
-		return cmp.Or(a.lead(ctx), ErrAlreadyInForce)
+		err = a.lead(ctx)
+		if err != nil {
+			return err
+		}
+		return ErrAlreadyInForce
 	}
 	local, _ := a.before.Node(a.before.Local)
 	err = a.checkJoined(ctx, local.Name)
@@ -168,7 +173,7 @@ func (a *activation) announce() {
 }
 
 // send gives the file to the other nodes. Only the members must get it.
-func (a *activation) send(ctx context.Context, transport NewTransport) error {
+func (a *activation) send(ctx context.Context, transport TransportFactory) error {
 	var members, absent []string
 	for _, n := range a.conf.Nodes {
 		node, _ := a.before.Node(cluster.NodeID(n.ID))
@@ -242,7 +247,9 @@ func (a *activation) lead(ctx context.Context) error {
 // makeReady has the other members check the file, and does the steps that can be undone.
 func (a *activation) makeReady(ctx context.Context, steps []confchange.Step) error {
 	a.order.Sum = a.sum(a.conf)
-	err := cmp.Or(a.saveNext(a.conf), a.do(ctx, confchange.Check, a.withoutLocal(a.nodes)...))
+	saveErr := a.saveNext(a.conf)
+	checkErr := a.do(ctx, confchange.Check, a.withoutLocal(a.nodes)...)
+	err := cmp.Or(saveErr, checkErr)
 	for _, step := range steps {
 		if err == nil {
 			err = a.do(ctx, step, a.nodes...)
@@ -261,22 +268,24 @@ func (a *activation) undoAll(ctx context.Context) {
 // commit does the remaining steps. It goes on after a failure, so that as many members as possible agree.
 func (a *activation) commit(ctx context.Context, steps []confchange.Step) (err error) {
 	for _, step := range steps {
+		var stepErr error
 		switch step {
 		case confchange.Reload:
-			err = cmp.Or(err, a.reloadCorosync(ctx))
+			stepErr = a.reloadCorosync(ctx)
 		case confchange.RestartDisk:
-			err = cmp.Or(err, a.restartDisk(ctx))
+			stepErr = a.restartDisk(ctx)
 		default:
-			err = cmp.Or(err, a.do(ctx, step, a.nodes...))
+			stepErr = a.do(ctx, step, a.nodes...)
 		}
+		err = cmp.Or(err, stepErr) // The first failure is reported.
 	}
-	after, unknown := localnode.Status(ctx, a.Env)
+	after, statusErr := localnode.Status(ctx, a.Env)
 	behind := a.behind(ctx, after)
 	if err == nil && len(behind) > 0 {
 		err = fmt.Errorf(`no daemon could be told on %s: run "cman_tool version -r -S" there`,
 			strings.Join(behind, ", "))
 	}
-	return cmp.Or(err, unknown)
+	return cmp.Or(err, statusErr)
 }
 
 func (a *activation) withoutLocal(nodes []cluster.NodeID) []cluster.NodeID {

@@ -73,7 +73,7 @@ type Options struct {
 type ActivateOptions struct {
 	Options
 	// SendWith has the file sent to the other nodes first. Without it, they must have the file already.
-	SendWith NewTransport
+	SendWith TransportFactory
 }
 
 // Validation says what happens to a cluster.conf that has faults (cman_tool -D).

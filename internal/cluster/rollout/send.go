@@ -38,7 +38,7 @@ type SendOptions struct {
 	// RequireAll sends nothing unless all hosts answer.
 	RequireAll bool
 	// Transport reaches the hosts that the members' channel does not.
-	Transport NewTransport
+	Transport TransportFactory
 }
 
 // Sent is the result of Send.
@@ -75,18 +75,18 @@ func (n *Node) Send(ctx context.Context, o SendOptions) (Sent, error) {
 		hosts = slices.DeleteFunc(NodeNames(conf), func(name string) bool { return name == local })
 	}
 	fallback := o.Transport(doc.Root.Get("name"))
-	verdict := CheckOn(ctx, channelFirst{n.tellMembers(ctx, hosts, CheckTopic, text), fallback}, hosts, doc)
-	err = verdict.Refusal()
+	checked := CheckOn(ctx, channelFirst{n.tellMembers(ctx, hosts, CheckTopic, text), fallback}, hosts, doc)
+	err = checked.Refusal()
 	if err != nil {
 		return Sent{}, fmt.Errorf("nothing was sent, because %w", err)
 	}
-	unreached := errors.Join(verdict.Errors...)
+	unreached := errors.Join(checked.Errors...)
 	if unreached != nil && o.RequireAll {
 		return Sent{}, unreached
 	}
-	hosts = verdict.Reached()
+	hosts = checked.Reached()
 	stored, errs := StoreOn(ctx, channelFirst{n.tellMembers(ctx, hosts, StoreTopic, text), fallback}, hosts, doc)
-	return Sent{doc.Root.Get("config_version"), stored}, errors.Join(append(verdict.Errors, errs...)...)
+	return Sent{doc.Root.Get("config_version"), stored}, errors.Join(append(checked.Errors, errs...)...)
 }
 
 // tellMembers gives a file to those hosts that are running members, this node included, and returns their

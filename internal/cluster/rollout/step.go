@@ -144,7 +144,8 @@ func (op *operation) undo(ctx context.Context, local string, running, next *conf
 	if !corosyncconf.Ours(text) {
 		return stopErr
 	}
-	return cmp.Or(op.rewriteCorosync(ctx, running, local), stopErr)
+	rewriteErr := op.rewriteCorosync(ctx, running, local)
+	return cmp.Or(rewriteErr, stopErr)
 }
 
 // handToDaemons makes next the running configuration. old may be nil.

@@ -25,8 +25,8 @@ type Transport interface {
 	Store(ctx context.Context, host string, doc *xmldoc.Document) error
 }
 
-// NewTransport returns a Transport that reaches only the nodes of the named cluster.
-type NewTransport func(cluster string) Transport
+// TransportFactory makes a Transport that reaches only the nodes of the named cluster.
+type TransportFactory func(cluster string) Transport
 
 // Activator has a node call Node.Activate.
 type Activator interface {
@@ -35,8 +35,8 @@ type Activator interface {
 	Activate(ctx context.Context, host string, version int) (everywhere bool, err error)
 }
 
-// Verdict is what hosts say about a file before any of them gets it. Plans and Errors are in the order of Hosts.
-type Verdict struct {
+// CheckResults is what hosts say about a file before any of them gets it. Plans and Errors are in the order of Hosts.
+type CheckResults struct {
 	Hosts []string
 	Plans []confchange.Plan
 	// Errors has an error for each host that could not be asked, and nil for the others.
@@ -44,8 +44,8 @@ type Verdict struct {
 }
 
 // CheckOn asks all hosts what their running cluster makes of a file. It changes nothing.
-func CheckOn(ctx context.Context, t Transport, hosts []string, doc *xmldoc.Document) Verdict {
-	v := Verdict{Hosts: hosts, Plans: make([]confchange.Plan, len(hosts))}
+func CheckOn(ctx context.Context, t Transport, hosts []string, doc *xmldoc.Document) CheckResults {
+	v := CheckResults{Hosts: hosts, Plans: make([]confchange.Plan, len(hosts))}
 	v.Errors = inParallel(hosts, func(i int, host string) (err error) {
 		v.Plans[i], err = t.Plan(ctx, host, doc)
 		return err
@@ -54,7 +54,7 @@ func CheckOn(ctx context.Context, t Transport, hosts []string, doc *xmldoc.Docum
 }
 
 // Refusal returns why hosts refuse the file, or nil if none does.
-func (v Verdict) Refusal() error {
+func (v CheckResults) Refusal() error {
 	var reasons, texts []string
 	for i, plan := range v.Plans {
 		err := plan.Err()
@@ -70,7 +70,7 @@ func (v Verdict) Refusal() error {
 }
 
 // Notes returns the notes of the first plan that has any.
-func (v Verdict) Notes() []string {
+func (v CheckResults) Notes() []string {
 	for _, plan := range v.Plans {
 		notes := plan.Notes()
 		if notes != nil {
@@ -80,8 +80,8 @@ func (v Verdict) Notes() []string {
 	return nil
 }
 
-// Inactive returns the hosts on which the cluster runs with another file.
-func (v Verdict) Inactive() (hosts []string) {
+// RunningAnotherFile returns the hosts on which the cluster runs with another file.
+func (v CheckResults) RunningAnotherFile() (hosts []string) {
 	for i, plan := range v.Plans {
 		if len(plan.Differences) > 0 {
 			hosts = append(hosts, v.Hosts[i])
@@ -91,7 +91,7 @@ func (v Verdict) Inactive() (hosts []string) {
 }
 
 // Reached returns the hosts that have answered.
-func (v Verdict) Reached() []string { return succeeded(v.Hosts, v.Errors) }
+func (v CheckResults) Reached() []string { return succeeded(v.Hosts, v.Errors) }
 
 // StoreOn gives a file to all hosts. It returns those that have it now, and an error or nil for each host.
 func StoreOn(ctx context.Context, t Transport, hosts []string, doc *xmldoc.Document) (stored []string, errs []error) {

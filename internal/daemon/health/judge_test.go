@@ -91,13 +91,13 @@ func TestLosses(t *testing.T) {
 			f.Nodes = append(f.Nodes, api.FenceNode{Name: "C", State: api.NodeVictim})
 		},
 			0, "C is not fenced"},
-		{"a logoff", func(f *Facts) { f.Nodes[1].OffAt = 1 }, 0, "CNODE2 has just failed"},
+		{"a logoff", func(f *Facts) { f.Nodes[1].ProvenOffAt = 1 }, 0, "CNODE2 has just failed"},
 		{"no proof", func(f *Facts) { f.Proofs[1].Proof = nil }, 1, "Cannot lose CNODE2: fencing is not proven."},
-		{"a changed device", func(f *Facts) { f.Proofs[0].Changed = true }, 1,
+		{"a changed device", func(f *Facts) { f.Proofs[0].ConfigChanged = true }, 1,
 			"Cannot lose CNODE1: fencing is not proven."},
 		{"an SSI member is shut down", away(api.LevelBusy), 2, both},
 		{"an SSI member has crashed", away(api.LevelBad), 0, "fence device z may fail"},
-		{"a service is tied", func(f *Facts) { f.Status.Nodes[0].Strands = "web is frozen" }, 1,
+		{"a service is tied", func(f *Facts) { f.Status.Nodes[0].StrandedOnLoss = "web is frozen" }, 1,
 			"Cannot lose CNODE1: web is frozen."},
 	} {
 		f := well()
@@ -200,13 +200,13 @@ func TestMemory(t *testing.T) {
 	pages := map[rune]func(*Facts){
 		'.': func(*Facts) {},
 		'p': partial,
-		'y': func(f *Facts) { partial(f); f.Status.Eldest = false },
+		'y': func(f *Facts) { partial(f); f.Status.SendsAlerts = false },
 		'q': func(f *Facts) { partial(f); f.Status.Quorate = false },
 		'r': func(f *Facts) { f.Status.Services, f.Status.ConfigVersion = nil, 0 },
 		'o': func(f *Facts) { f.Status.Services[0].State = api.ServiceFailed },
 		's': func(f *Facts) { f.Status.Nodes[1].Standby = true },
 		'd': func(f *Facts) {
-			f.Status.Eldest, f.Status.Nodes = false, append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true})
+			f.Status.SendsAlerts, f.Status.Nodes = false, append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true})
 		},
 	}
 	const began, ended = "problem-began service-partial web", "problem-ended service-partial web"
@@ -230,7 +230,7 @@ func TestMemory(t *testing.T) {
 		var got []string
 		for i, letter := range tc.story {
 			f := well()
-			f.Now, f.Status.Eldest = now.Add(time.Duration(i)*AlertDelay), true
+			f.Now, f.Status.SendsAlerts = now.Add(time.Duration(i)*AlertDelay), true
 			pages[letter](&f)
 			p = Judge(f)
 			next, events := m.Step(f, p)

@@ -52,7 +52,7 @@ func (p *Page) cannotLoseAny(f Facts) string {
 		if n.State == api.NodeVictim {
 			return n.Name + " is not fenced yet"
 		}
-		if n.OffAt != 0 {
+		if n.ProvenOffAt != 0 {
 			return n.Name + " has just failed"
 		}
 	}
@@ -94,5 +94,5 @@ func (f Facts) cannotLose(lost *api.Node) string {
 	case !f.proven(lost.Name):
 		return "fencing is not proven"
 	}
-	return lost.Strands
+	return lost.StrandedOnLoss
 }

@@ -79,7 +79,7 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 			r.OutdatedSince = f.Now
 		case f.Now.Sub(r.OutdatedSince).Abs() >= AlertDelay:
 			e := r.flip(due, x)
-			e.Time, e.Reporter = f.Now, f.Status.Eldest || visibleOnlyLocally(r.Kind)
+			e.Time, e.Reporter = f.Now, f.Status.SendsAlerts || visibleOnlyLocally(r.Kind)
 			events = append(events, e)
 		}
 	}

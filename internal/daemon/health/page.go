@@ -314,7 +314,7 @@ func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
 	case !n.Online:
 		report(api.LevelBad, KindNodeOffline, n.Name+" is offline", "once it is up, "+startCluster(n.Name))
 		return worst
-	case slices.ContainsFunc(f.Nodes, func(v api.FenceNode) bool { return v.Name == n.Name && v.OffAt != 0 }):
+	case slices.ContainsFunc(f.Nodes, func(v api.FenceNode) bool { return v.Name == n.Name && v.ProvenOffAt != 0 }):
 		report(api.LevelBad, KindNodeOffline, n.Name+" is off, and corosync has yet to notice",
 			"once it is up, "+startCluster(n.Name))
 		return worst

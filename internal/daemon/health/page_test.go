@@ -21,8 +21,8 @@ func well() Facts {
 	return Facts{
 		Now: now,
 		Proofs: []api.ProofStatus{
-			{Name: "CNODE1", Methods: true, Member: true, Proof: proof},
-			{Name: "CNODE2", Methods: true, Member: true, Proof: proof},
+			{Name: "CNODE1", HasMethods: true, Member: true, Proof: proof},
+			{Name: "CNODE2", HasMethods: true, Member: true, Proof: proof},
 		},
 		Status: &api.Status{Cluster: "ZHACLUSTER", Quorate: true, GroupMember: true, Local: 1,
 			ConfigVersion: 1, Quorum: 1,

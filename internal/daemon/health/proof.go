@@ -28,13 +28,13 @@ func (p *Page) judgeProofs(f Facts) {
 	for _, s := range f.Proofs {
 		x := api.Problem{Level: api.LevelBad, Object: s.Name}
 		switch {
-		case !s.Methods && len(f.Proofs) > 1: // nobody would fence the only node
+		case !s.HasMethods && len(f.Proofs) > 1: // nobody would fence the only node
 			x.Kind = KindFencingMissing
 			x.Text = "there is no fencing for " + s.Name + ": if it fails, its services wait for a person"
 			x.Remedy = `add a fence device and a method to cluster.conf; "man fenced" tells how`
-		case !s.Methods:
+		case !s.HasMethods:
 			continue
-		case s.Proof != nil && !s.Changed && s.Proof.Failure() != nil:
+		case s.Proof != nil && !s.ConfigChanged && s.Proof.Failure() != nil:
 			if slices.Contains(f.Domain.Victims, s.Proof.Node) {
 				continue // that it cannot be fenced is a problem already
 			}
@@ -69,13 +69,13 @@ func broken(s api.ProofStatus) api.Problem {
 // unproven is Busy while a proof is under way, or if somebody chose an agent or a setting that gives none.
 func unproven(s api.ProofStatus) api.Problem {
 	x := api.Problem{Level: api.LevelBusy, Kind: KindFencingUnproven, Object: s.Name, Text: "the fencing of " + s.Name}
-	why, byHand := cmp.Or(s.Waits, "a proof is under way"), s.Waits != ""
+	why, byHand := cmp.Or(s.WaitReason, "a proof is under way"), s.WaitReason != ""
 	switch {
-	case s.Proof == nil, s.Own:
+	case s.Proof == nil, s.SelfChecked:
 		x.Text += " was never proven by another node"
-	case s.Changed:
+	case s.ConfigChanged:
 		x.Kind, x.Text = KindFencingChanged, x.Text+" has changed since its proof"
-		why = cmp.Or(s.Waits, "the next one comes as soon as the nodes use the same cluster.conf")
+		why = cmp.Or(s.WaitReason, "the next one comes as soon as the nodes use the same cluster.conf")
 	case !s.Proof.Works():
 		i := slices.IndexFunc(s.Proof.Answers, func(a api.DeviceAnswer) bool {
 			return a.Outcome == api.OutcomeUnknown
@@ -90,7 +90,7 @@ func unproven(s api.ProofStatus) api.Problem {
 	default:
 		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(api.ProofMaxAge)
 		x.Text += " was last proven at " + formatTime(s.Proof.Time.Local())
-		why, byHand = cmp.Or(s.Waits, "no automatic proof has worked since"), true
+		why, byHand = cmp.Or(s.WaitReason, "no automatic proof has worked since"), true
 	}
 	x.Text += ": " + why
 	if byHand {

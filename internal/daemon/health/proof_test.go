@@ -18,7 +18,7 @@ func TestProofs(t *testing.T) {
 	untold := answer("0", api.OutcomeUnknown, "it has no status")
 	type standing = api.ProofStatus
 	with := func(s standing, answers ...api.DeviceAnswer) standing {
-		s.Methods, s.By = true, "b"
+		s.HasMethods, s.By = true, "b"
 		if answers != nil {
 			s.Proof = &api.Proof{Node: 1, Time: now, Since: now, Answers: answers}
 		}
@@ -39,13 +39,15 @@ func TestProofs(t *testing.T) {
 		{name: "the only node needs none", alone: true},
 		{name: "away", standing: with(standing{})},
 		{name: "first proof", standing: with(member), want: "1 fencing-unproven", part: "under way|."},
-		{name: "switched off", standing: with(standing{Member: true, Waits: "why"}), want: "1 fencing-unproven",
+		{name: "switched off", standing: with(standing{Member: true, WaitReason: "why"}), want: "1 fencing-unproven",
 			part: `why|run "fence_check -f"`},
-		{name: "by itself", standing: with(standing{Member: true, Own: true}, works), want: "1 fencing-unproven"},
+		{name: "by itself", standing: with(standing{Member: true, SelfChecked: true}, works),
+			want: "1 fencing-unproven"},
 		{name: "cannot tell", standing: with(member, untold), want: "1 fencing-unproven",
 			part: "it has no status|use"},
-		{name: "changed", standing: with(standing{Member: true, Changed: true}, fails), want: "1 fencing-changed"},
-		{name: "old", standing: with(standing{Member: true, Old: true}, works), want: "1 fencing-proof-old"},
+		{name: "changed", standing: with(standing{Member: true, ConfigChanged: true}, fails),
+			want: "1 fencing-changed"},
+		{name: "old", standing: with(standing{Member: true, Expired: true}, works), want: "1 fencing-proof-old"},
 		{name: "failed", standing: with(member, fails), want: "2 fencing-broken",
 			part: "a cannot be fenced: device d, asked by b: no guest"},
 		{name: "a victim", standing: with(standing{}, fails), victim: true},

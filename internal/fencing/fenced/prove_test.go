@@ -79,8 +79,8 @@ func (p *prover) knows(t *testing.T, after time.Duration, want string) {
 			word = "proven"
 		case s.Proof == nil:
 			word = "none"
-		case s.Changed, s.Old, s.Own:
-			word = map[bool]string{s.Changed: "changed", s.Old: "old", s.Own: "own"}[true]
+		case s.ConfigChanged, s.Expired, s.SelfChecked:
+			word = map[bool]string{s.ConfigChanged: "changed", s.Expired: "old", s.SelfChecked: "own"}[true]
 		case s.Proof.Failure() != nil:
 			word = "failed"
 		default:
@@ -103,7 +103,7 @@ func (p *prover) hasAsked(t *testing.T, want int) {
 // check is fence_check on this node.
 func (p *prover) check(id int, code api.FenceCode, insist bool) {
 	proof := method.ProofOfStatus(p.conf, p.conf.NodeByID(id), []fencing.Entry{{Code: code}}, true)
-	proof.Final = insist
+	proof.Authoritative = insist
 	p.Step(fencing.Proved{Proof: proof})
 }
 
@@ -181,7 +181,7 @@ func TestProve_ByHand(t *testing.T) {
 		t.Errorf("the node that had none saves %v", a.disk)
 	}
 	for _, s := range a.Core().ProofStatuses(a.Now().Add(api.ProofMaxAge + time.Hour)) {
-		if s.Proven() || !s.Old {
+		if s.Proven() || !s.Expired {
 			t.Errorf("after two days: %+v", s)
 		}
 	}

@@ -118,7 +118,7 @@ func (s Secret) String() string { return fmt.Sprintf("(%d bytes)", len(s)) }
 // LogValue is String, for slog.
 func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 
-// Action is what the shell does: Start or Done.
+// Action is what the caller does: Start or Done.
 type Action interface{ action() }
 
 // Start runs an agent. It is answered by Ended with the same ID.

@@ -41,7 +41,7 @@ func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) api.P
 			a.Outcome = api.OutcomeDenied
 		}
 	})
-	p.Final = true
+	p.Authoritative = true
 	return p
 }
 

@@ -29,10 +29,10 @@ func AwaitOff(ctx context.Context, env platform.Env, node cluster.NodeID, limit 
 			return nil
 		}
 		if first {
-			first, offBefore = false, n.Off
+			first, offBefore = false, n.LastOffRing
 		}
 		switch {
-		case n.State == api.NodeOff, n.Off > offBefore:
+		case n.State == api.NodeOff, n.LastOffRing > offBefore:
 			return errNodeOff
 		case n.State == api.NodeLeft:
 			return errors.New("it left the fence domain before it failed: nobody fences it")

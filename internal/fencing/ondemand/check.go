@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/fencing/driver"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/platform"
@@ -31,7 +31,7 @@ var ErrCheckRunning = errors.New("another process is checking the fence devices"
 // CheckOptions are the settings of a check.
 type CheckOptions struct {
 	// Drivers try each password once before the agents send it.
-	Drivers driver.Set
+	Drivers guestwatch.Set
 	// Insist sends a password however often it was refused.
 	Insist bool
 	// Trial keeps the results from fenced. It is for a configuration that may not be the running one.
@@ -143,7 +143,7 @@ func (c *Checker) record(ctx context.Context, p api.Proof) {
 	if c.opt.Trial || c.recordErr != nil || len(p.Answers) == 0 {
 		return
 	}
-	p.Final = c.opt.Insist
+	p.Authoritative = c.opt.Insist
 	c.recordErr = fencedClient(c.env).SubmitProof(ctx, api.ProofRequest{Proof: p, Wait: true})
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/fencing/driver"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/platform"
@@ -38,7 +38,7 @@ type NodeRequest struct {
 	// SkipFenced keeps the result of a fencing from fenced, which then fences the node again.
 	SkipFenced bool
 	// Drivers try each password once before the agents ask for the status.
-	Drivers driver.Set
+	Drivers guestwatch.Set
 }
 
 // NodeResult is the result of a [NodeRequest].

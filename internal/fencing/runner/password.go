@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/fencing/driver"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/platform"
 )
@@ -33,7 +33,7 @@ type Passwords struct {
 	// Fenced reaches the fence daemon of this node, which need not run.
 	Fenced api.Client
 	// Drivers know the accounts of our own agents.
-	Drivers driver.Set
+	Drivers guestwatch.Set
 	// Insist sends a password however often it was refused.
 	Insist bool
 	// Routine is for a check that no person has ordered. It never sends a password without a turn.
@@ -88,7 +88,7 @@ func (p *Passwords) endTurn(ctx context.Context, end api.LoginResult) {
 }
 
 // try logs in once in this node's turn. It returns an error if the password must not be sent again.
-func (p *Passwords) try(ctx context.Context, account *driver.Account) error {
+func (p *Passwords) try(ctx context.Context, account *guestwatch.Account) error {
 	turn, err := p.awaitTurn(ctx, account.PasswordID)
 	switch {
 	case err != nil:

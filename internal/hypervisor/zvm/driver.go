@@ -7,16 +7,16 @@ import (
 	"path"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/fencing/driver"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform"
 )
 
-// Driver is the [driver.Driver] of z/VM.
+// Driver is the [guestwatch.Driver] of z/VM.
 type Driver struct{}
 
 // Account returns the SMAPI user of a run of fence_zvmip. fence_zvm sends no password.
-func (Driver) Account(ctx context.Context, env platform.Env, agent string, options []byte) *driver.Account {
+func (Driver) Account(ctx context.Context, env platform.Env, agent string, options []byte) *guestwatch.Account {
 	if path.Base(agent) != IP {
 		return nil
 	}
@@ -26,7 +26,7 @@ func (Driver) Account(ctx context.Context, env platform.Env, agent string, optio
 		return nil
 	}
 	addresses, _, _ := a.Names(env, options) // Clients has checked them.
-	return &driver.Account{
+	return &guestwatch.Account{
 		PasswordID: passwordID(clients[0]),
 		Addresses:  addresses,
 		Withheld:   fmt.Errorf("%w; %s", ErrWithheld, PasswordAdvice),

@@ -14,16 +14,16 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/fencing/driver"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
 // voterName is the name under which z/VM's reports appear in the log and in the history.
 const voterName = "z/VM"
 
-// watcher is the [driver.Watcher] of the z/VM fence devices of one configuration.
+// watcher is the [guestwatch.Watcher] of the z/VM fence devices of one configuration.
 type watcher struct {
-	host    driver.Host
+	host    guestwatch.Host
 	devices []*watchedDevice // It does not change after Watch has returned.
 
 	mu sync.Mutex // It guards the fields below.
@@ -50,7 +50,9 @@ type watchedDevice struct {
 }
 
 // Watch subscribes to the events of every SMAPI server in conf, and follows the members of SSI clusters.
-func (Driver) Watch(ctx context.Context, host driver.Host, conf *config.Config, subscribe bool) driver.Watcher {
+func (Driver) Watch(
+	ctx context.Context, host guestwatch.Host, conf *config.Config, subscribe bool,
+) guestwatch.Watcher {
 	w := &watcher{host: host, broken: map[subscriptionID]selfcheck.Failure{}, ssi: map[string]smapi.SSI{}}
 	for _, n := range conf.Nodes {
 		for _, m := range n.Methods {
@@ -183,7 +185,7 @@ func (w *watcher) warnNoEvents(device string, err error, advice string) {
 		device, err, advice)
 }
 
-// CanProveOff implements [driver.Watcher].
+// CanProveOff implements [guestwatch.Watcher].
 func (w *watcher) CanProveOff(ctx context.Context, node cluster.NodeID, voter string) bool {
 	for _, dev := range w.devices {
 		if !w.deviceCanProveOff(ctx, dev, node, voter) {
@@ -258,7 +260,7 @@ func (w *watcher) setBroken(id subscriptionID, err error, advice string) {
 	w.broken[id] = selfcheck.Failure{Name: name, Error: err.Error(), Advice: advice}
 }
 
-// Devices implements [driver.Watcher].
+// Devices implements [guestwatch.Watcher].
 func (w *watcher) Devices() []selfcheck.Device {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -171,7 +171,7 @@ func (a *Agent) validateAll(ctx context.Context, c *Call) error {
 		return err
 	}
 	if point := c.unmountedPoint(); point != "" {
-		return platform.Silent(fmt.Errorf("%w; %s is not mounted here, so this cannot be checked", err, point))
+		return platform.NoAnswer(fmt.Errorf("%w; %s is not mounted here, so this cannot be checked", err, point))
 	}
 	return err
 }

@@ -346,7 +346,7 @@ const killWait = time.Second
 // device or server that is gone) it cannot.
 func (c *Call) runWithLimit(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
 	limit := cmd.Limit
-	cmd.Limit, cmd.Later = 0, LateOutput(c.Env.FS, c.Type, c.Name)
+	cmd.Limit, cmd.LateOutput = 0, LateOutput(c.Env.FS, c.Type, c.Name)
 	began := c.Env.Clock.Now()
 	expired, stop := c.Env.Clock.After(limit)
 	defer stop()

@@ -33,7 +33,7 @@ func (m Machine) checkInUse(c *Call, device string) (bool, error) {
 	switch {
 	case !ok:
 		err := fmt.Errorf("%s: %s does not say within %v whether it is in use", c.Instance(), device, inUseLimit)
-		return false, platform.Silent(err)
+		return false, platform.NoAnswer(err)
 	case a.err != nil:
 		return false, fmt.Errorf("%s: find out whether %s is in use: %w", c.Instance(), device, a.err)
 	}

@@ -105,7 +105,7 @@ func nfsThreads(c *Call) int {
 	text, ok := withLimit(c, QueryLimit, func() string { return c.read(nfsControl + "/threads") })
 	if !ok {
 		err := fmt.Errorf("the kernel does not say within %v whether the NFS server runs", QueryLimit)
-		c.warn(platform.Silent(err))
+		c.warn(platform.NoAnswer(err))
 	}
 	n, _ := strconv.Atoi(strings.TrimSpace(text)) // there is no such file without the server's module
 	return n
@@ -148,7 +148,7 @@ func (n nfsd) withLock(ctx context.Context, c *Call, f func() error) error {
 		return err == nil
 	})
 	if !locked {
-		return platform.Silent(
+		return platform.NoAnswer(
 			fmt.Errorf("waited %v for another agent that changes the NFS server: %s: %w", limit, file, err))
 	}
 	defer release()

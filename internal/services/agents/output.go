@@ -24,7 +24,7 @@ func openOutput(fs platform.FS, file string) (platform.File, error) {
 	return fs.OpenFile(file, appendFlags, 0o640)
 }
 
-// LateOutput returns the platform.Cmd.Later for the programs of a resource.
+// LateOutput returns the platform.Cmd.LateOutput for the programs of a resource.
 func LateOutput(fs platform.FS, typ, name string) func() platform.File {
 	return func() platform.File {
 		f, err := openOutput(fs, outputFile(typ, name))

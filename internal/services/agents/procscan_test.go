@@ -48,7 +48,7 @@ func TestScanner_SharesNoUncertainty(t *testing.T) {
 		m, s, r := newMachine(t), &ProcessScanner{}, &scanRound{done: make(chan struct{})}
 		leader, follower, looked := censusCall(m, s), censusCall(m, s), false
 		if doubtful {
-			_ = leader.uncertainty.record(platform.Silent(fs.ErrClosed))
+			_ = leader.uncertainty.record(platform.NoAnswer(fs.ErrClosed))
 		}
 		follower.Env.FS = listedFS{follower.Env.FS, func() { looked = true }}
 		s.runRound(leader, r)

@@ -45,7 +45,7 @@ func (m Machine) localNodeName(ctx context.Context, c *Call) (string, error) {
 	case err == nil:
 		return name, nil
 	case errors.Is(err, context.DeadlineExceeded), platform.Unknown(err):
-		return "", platform.Silent(fmt.Errorf("ask rgmanager for the name of this node: %w", err))
+		return "", platform.NoAnswer(fmt.Errorf("ask rgmanager for the name of this node: %w", err))
 	}
 	if c.Dialect == OCF {
 		if out, err := c.Query(ctx, QueryLimit, "crm_node", "-n"); err == nil {
@@ -81,7 +81,7 @@ func (m Machine) proveInactive(ctx context.Context, c *Call, node string) (proof
 	client := m.Manager(c.Env).WithLimit(proofLimit)
 	var a api.Answer
 	_ = c.Await(ctx, proofWait, func() error {
-		a, err = client.ConfirmInactive(ctx, api.InactiveQuery{Node: node, Resource: c.Instance()})
+		a, err = client.ConfirmInactive(ctx, api.ConfirmInactiveRequest{Node: node, Resource: c.Instance()})
 		switch refusal := new(unixhttp.Error); {
 		case errors.As(err, &refusal), errors.Is(err, context.DeadlineExceeded):
 			return err // rgmanager is starting, or the other node has gone meanwhile

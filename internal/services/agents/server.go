@@ -429,7 +429,7 @@ func startInBackground(
 	cmd.Stdout, cmd.Stderr = f, f
 	cmd.Env = append(cmd.Env, instanceVariable+c.Instance())
 	if !c.inOwnCgroup() {
-		cmd.Group, cmd.Stays = c.cgroupName(), true
+		cmd.Group, cmd.StartInGroup = c.cgroupName(), true
 	}
 	p, err = c.Env.Runner.Start(context.WithoutCancel(ctx), cmd)
 	if err != nil {

@@ -345,7 +345,7 @@ func (s systemdAgent) status(ctx context.Context, c *Call) error {
 	defer cancel()
 	// A unit that could not be held has not failed when a shutdown stops it.
 	if down, _ := s.units.ShuttingDown(ctx); down && c.Dialect != OCF {
-		return platform.Silent(fmt.Errorf("%s: %s, and this machine is shutting down", c.Instance(), unitState(u)))
+		return platform.NoAnswer(fmt.Errorf("%s: %s, and this machine is shutting down", c.Instance(), unitState(u)))
 	}
 	if f.Unit.Down() && !slices.ContainsFunc(f.Members(), (*platform.Unit).Alive) {
 		return Fail(NotRunning, "%s: %s", c.Instance(), unitState(u))

@@ -126,14 +126,14 @@ func (c *Call) recordShortage(cmd platform.Cmd, res platform.Result, short strin
 		return
 	}
 	if short != "" {
-		_ = c.uncertainty.record(platform.Silent(errors.New(short)))
+		_ = c.uncertainty.record(platform.NoAnswer(errors.New(short)))
 		return
 	}
 	if res.Signal != SIGKILL || res.TimedOut {
 		return
 	}
 	if OOMKillOccurred(c.Env.FS) {
-		_ = c.uncertainty.record(platform.Silent(fmt.Errorf("%s was killed for lack of memory", cmd.Args[0])))
+		_ = c.uncertainty.record(platform.NoAnswer(fmt.Errorf("%s was killed for lack of memory", cmd.Args[0])))
 	}
 }
 

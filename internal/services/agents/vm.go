@@ -255,7 +255,7 @@ func noLibvirt(o Output) bool {
 // unknownIfNoLibvirt marks the failure of a command as no answer if there was none.
 func unknownIfNoLibvirt(o Output, err error) error {
 	if noLibvirt(o) {
-		return platform.Silent(err)
+		return platform.NoAnswer(err)
 	}
 	return err
 }
@@ -301,7 +301,7 @@ func (v vm) status(ctx context.Context, c *Call) error {
 	case vmOther, vmGone:
 		return Fail(Generic, "Virtual machine %s is %s", c.Name, text)
 	default:
-		return platform.Silent(Fail(Generic, "Virtual machine %s: indeterminate status: %s", c.Name, text))
+		return platform.NoAnswer(Fail(Generic, "Virtual machine %s: indeterminate status: %s", c.Name, text))
 	}
 	if c.Depth >= 10 {
 		return g.runStatusProgram(ctx)
@@ -336,7 +336,7 @@ func (v vm) start(ctx context.Context, c *Call) error {
 		return nil
 	case vmUnknown, vmGone:
 		// A second instance would ruin its disk.
-		return platform.Silent(Fail(Generic,
+		return platform.NoAnswer(Fail(Generic,
 			"Virtual machine %s is not started, because it is not known whether it runs: %s", c.Name, text))
 	}
 	if err := g.boot(ctx); err != nil {
@@ -420,7 +420,8 @@ func (v vm) stop(ctx context.Context, c *Call) error {
 	case vmOff, vmGone:
 		return nil
 	case vmUnknown:
-		return platform.Silent(Fail(Generic, "Virtual machine %s: it is not known whether it runs: %s", c.Name, text))
+		return platform.NoAnswer(
+			Fail(Generic, "Virtual machine %s: it is not known whether it runs: %s", c.Name, text))
 	}
 	if snap := g.snapshot(); snap != "" {
 		c.Infof("Saving virtual machine %s to %s", c.Name, snap)

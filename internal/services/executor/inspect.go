@@ -38,7 +38,7 @@ func (c *Core) noteHandover(from cluster.Member, m state.Message, changes []stat
 // inspection is another member's question whether a resource is inactive here.
 type inspection struct {
 	from cluster.Member
-	state.InspectMsg
+	state.ConfirmInactiveMsg
 }
 
 // confirmInactive answers a ConfirmInactive, or passes it on to the node that it is about.
@@ -69,7 +69,7 @@ func (c *Core) confirmInactive(ev ConfirmInactive) {
 			"it is a member of the cluster, and its rgmanager is missing, is older or has another cluster.conf")
 	default:
 		c.waitingClients[ev.ID] = true
-		m := state.InspectMsg{
+		m := state.ConfirmInactiveMsg{
 			ID: ev.ID, To: n.Process(), Service: l.name,
 			Resource: ev.Resource,
 		}
@@ -145,11 +145,11 @@ func (c *Core) inspectionEnded(ev AgentEnded) {
 
 // answerInspection answers an inspection.
 func (c *Core) answerInspection(m inspection, stopped bool, reason string) {
-	c.broadcast(state.InspectedMsg{ID: m.ID, To: m.from, Inactive: stopped, Reason: reason})
+	c.broadcast(state.ConfirmInactiveReplyMsg{ID: m.ID, To: m.from, Inactive: stopped, Reason: reason})
 }
 
 // takeInspected hands a member's answer to the agent that waits for it.
-func (c *Core) takeInspected(m state.InspectedMsg) {
+func (c *Core) takeInspected(m state.ConfirmInactiveReplyMsg) {
 	if !c.waitingClients[m.ID] {
 		return
 	}

@@ -71,7 +71,7 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 	switch msg := msg.(type) {
 	case state.SurveyMsg:
 		c.takeSurvey(Survey(msg))
-	case state.ValidateMsg, state.ValidatedMsg, state.InspectMsg, state.InspectedMsg:
+	case state.ValidateMsg, state.ValidatedMsg, state.ConfirmInactiveMsg, state.ConfirmInactiveReplyMsg:
 		c.validation.inbox = append(c.validation.inbox, received{from, msg})
 	}
 	c.heirs.needsReview = c.heirs.needsReview || c.heirs.hypervisorWatching

@@ -218,11 +218,11 @@ func (c *Core) takeReceived(from cluster.Member, m state.Message) {
 		if m.To == c.self {
 			c.takeValidated(from, m)
 		}
-	case state.InspectMsg:
+	case state.ConfirmInactiveMsg:
 		if m.To == c.self {
 			c.inspect(inspection{from, m})
 		}
-	case state.InspectedMsg:
+	case state.ConfirmInactiveReplyMsg:
 		if m.To == c.self {
 			c.takeInspected(m)
 		}

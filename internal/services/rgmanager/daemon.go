@@ -145,9 +145,9 @@ func (d *Daemon) UpdateFenceNode(n api.FenceNode) {
 	if n.Watched != old.Watched {
 		d.Step(executor.HypervisorWatching(n.Watched))
 	}
-	if n.OffAt != 0 {
-		d.Step(executor.MemberProvenOff{Node: n.ID, Ring: n.Ring, At: time.UnixMilli(n.OffAt)})
-	} else if old.OffAt != 0 {
+	if n.ProvenOffAt != 0 {
+		d.Step(executor.MemberProvenOff{Node: n.ID, Ring: n.Ring, At: time.UnixMilli(n.ProvenOffAt)})
+	} else if old.ProvenOffAt != 0 {
 		d.Step(executor.MemberProvenOff{Node: n.ID})
 	}
 	switch n.State {

@@ -212,7 +212,7 @@ func TestDaemon_Proof(t *testing.T) {
 	t.Parallel()
 	m := working(t)
 	m.stepping = true // what the core would be told waits
-	off := api.FenceNode{ID: 3, Ring: 4, OffAt: 1}
+	off := api.FenceNode{ID: 3, Ring: 4, ProvenOffAt: 1}
 	for _, n := range []api.FenceNode{{ID: 3, Ring: 4}, off, off, {ID: 3, Ring: 4}, {ID: 1, Watched: true}} {
 		m.UpdateFenceNode(n)
 	}

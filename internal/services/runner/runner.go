@@ -446,7 +446,7 @@ func (r *Runner) runChild(ctx context.Context, j Job, cmd platform.Cmd, native b
 		r.logLine(j, line, native)
 	}, Dropped: func(line string) { j.recordLine(line, native) }}
 	cmd.Stdout, cmd.Stderr, cmd.Contained = out, out, true
-	cmd.Later = agents.LateOutput(r.Env.FS, j.Type, j.Name)
+	cmd.LateOutput = agents.LateOutput(r.Env.FS, j.Type, j.Name)
 	if !j.isReadOnly() {
 		// What it leaves running is watched, and found by this.
 		cmd.Group = platform.GroupName(j.Type+":"+j.Name, r.Env.Getenv("HAOBOX_ROOT"))

@@ -172,8 +172,8 @@ type ValidatedMsg struct {
 	Reason string
 }
 
-// InspectMsg asks the member To whether a resource of a service is inactive there.
-type InspectMsg struct {
+// ConfirmInactiveMsg asks the member To whether a resource of a service is inactive there.
+type ConfirmInactiveMsg struct {
 	// ID is that of the question that waits for the answer.
 	ID      uint64
 	To      cluster.Member
@@ -182,8 +182,8 @@ type InspectMsg struct {
 	Resource string
 }
 
-// InspectedMsg answers an InspectMsg of the member To.
-type InspectedMsg struct {
+// ConfirmInactiveReplyMsg answers a ConfirmInactiveMsg of the member To.
+type ConfirmInactiveReplyMsg struct {
 	ID       uint64
 	To       cluster.Member
 	Inactive bool

@@ -190,7 +190,7 @@ func (m ValidatedMsg) Encode(s Stamp) []byte {
 }
 
 // Encode implements Message.
-func (m InspectMsg) Encode(s Stamp) []byte {
+func (m ConfirmInactiveMsg) Encode(s Stamp) []byte {
 	w := newWriter(cmdInspect, s)
 	w.U64(m.ID)
 	w.member(m.To)
@@ -200,7 +200,7 @@ func (m InspectMsg) Encode(s Stamp) []byte {
 }
 
 // Encode implements Message.
-func (m InspectedMsg) Encode(s Stamp) []byte {
+func (m ConfirmInactiveReplyMsg) Encode(s Stamp) []byte {
 	w := newWriter(cmdInspected, s)
 	w.U64(m.ID)
 	w.member(m.To)

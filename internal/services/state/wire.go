@@ -136,9 +136,9 @@ func (r *reader) message(cmd command) Message {
 	case cmdValidated:
 		return ValidatedMsg{r.U64(), r.member(), r.Text(), r.Bool(), r.Text()}
 	case cmdInspect:
-		return InspectMsg{r.U64(), r.member(), r.Text(), r.Text()}
+		return ConfirmInactiveMsg{r.U64(), r.member(), r.Text(), r.Text()}
 	case cmdInspected:
-		return InspectedMsg{r.U64(), r.member(), r.Bool(), r.Text()}
+		return ConfirmInactiveReplyMsg{r.U64(), r.member(), r.Bool(), r.Text()}
 	case cmdSurvey:
 		return r.surveyMsg()
 	}

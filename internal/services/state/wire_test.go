@@ -41,7 +41,7 @@ func messages(t testing.TB) [][]byte {
 		SurveyMsg{m, 6, 2, []api.Finding{{Verdict: api.SeverityWarning, Text: "a", Fix: "b"}}}.Encode(at(1012)),
 		HeartbeatMsg{5, []Echo{{2, 6}}}.Encode(at(1013)), ReleaseMsg{"service:gone"}.Encode(at(1014)),
 		ValidateMsg{1, m, "a"}.Encode(at(1015)), ValidatedMsg{2, m, "a", true, "b"}.Encode(at(1016)),
-		InspectMsg{3, m, "a", "b"}.Encode(at(1017)), InspectedMsg{4, m, true, "b"}.Encode(at(1018)),
+		ConfirmInactiveMsg{3, m, "a", "b"}.Encode(at(1017)), ConfirmInactiveReplyMsg{4, m, true, "b"}.Encode(at(1018)),
 	}
 }
 
@@ -345,7 +345,8 @@ func wireOf(version uint8) string {
 		request.Encode(at(43)), LeavingMsg{}.Encode(at(44)), RetryMsg{}.Encode(at(45)),
 		PingMsg{Serial: 47}.Encode(at(46)),
 		ValidateMsg{96, one, "a"}.Encode(at(97)), ValidatedMsg{98, one, "a", true, "b"}.Encode(at(99)),
-		InspectMsg{100, one, "a", "b"}.Encode(at(101)), InspectedMsg{102, one, true, "b"}.Encode(at(103)),
+		ConfirmInactiveMsg{100, one, "a", "b"}.Encode(at(101)),
+		ConfirmInactiveReplyMsg{102, one, true, "b"}.Encode(at(103)),
 	} {
 		fmt.Fprintf(&out, "message %d: %x\n", b[3], b)
 	}

@@ -29,7 +29,7 @@ func (s *Session) Check(doc *xmldoc.Document) (p confchange.Plan, err error) {
 
 // NodeTransport returns how a node reaches the others through their ricci. certs is the folder of the certificate
 // to show: "" is that of this node, or if it has none, that of the user. Port 0 is ricci's own.
-func NodeTransport(env platform.Env, certs string, port int, fingerprints Fingerprints) rollout.NewTransport {
+func NodeTransport(env platform.Env, certs string, port int, fingerprints Fingerprints) rollout.TransportFactory {
 	return func(cluster string) rollout.Transport {
 		d := &Dialer{Env: env, Dir: certs, Port: port, Fingerprints: fingerprints, Cluster: cluster}
 		_, err := env.FS.Stat(path.Join(identity.NodeDir, identity.CertFile))

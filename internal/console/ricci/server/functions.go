@@ -337,7 +337,7 @@ func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error
 			!errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("remove cluster.conf: %w", err)
 		}
-		_ = w.Env.FS.Remove(api.ChoicesFile) // a new cluster may get the same name; most nodes have no such file
+		_ = w.Env.FS.Remove(api.SettingsFile) // a new cluster may get the same name; most nodes have no such file
 	}
 	return nil, nil
 }

@@ -152,11 +152,11 @@ func (w *Worker) fenceProofs(ctx context.Context, _ ricci.Vars) (ricci.Vars, err
 func (w *Worker) proofs(ctx context.Context) (proofs []api.DeviceProof, err error) {
 	all, err := w.daemons(QuestionLimit).Proofs(ctx)
 	for _, s := range all {
-		if s.Proof == nil || s.Changed {
+		if s.Proof == nil || s.ConfigChanged {
 			continue
 		}
 		for _, a := range s.Proof.Answers {
-			if a.Failed() || a.Outcome == api.OutcomeWorks && !s.Old && !s.Own {
+			if a.Failed() || a.Outcome == api.OutcomeWorks && !s.Expired && !s.SelfChecked {
 				proofs = append(proofs,
 					api.DeviceProof{Time: s.Proof.Time, Node: s.Name, Method: a.Method, Device: a.Device,
 						OK: !a.Failed(), Detail: a.Detail})

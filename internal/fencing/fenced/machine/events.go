@@ -164,7 +164,7 @@ func (f *eventFinder) domainChanged(domain api.FenceDomain, ops []api.FenceOp) {
 		f.publish(api.Event{Time: f.now(), Kind: api.EventDropped, Node: f.name(f.self), Reporter: true})
 	}
 	f.joined = domain.Joined
-	if domain.Complete && !f.admitted {
+	if domain.Established && !f.admitted {
 		f.admitted = true
 		f.publish(api.Event{Time: f.now(), Kind: api.EventAdmitted, Node: f.name(f.self), Reporter: true})
 	}

@@ -149,7 +149,7 @@ func TestEvents_Domain(t *testing.T) {
 			op.Node, op.Name, op.End = 4, "n4", time.Unix(int64(i), 0)
 			ops = append(ops, *op)
 		}
-		in := api.FenceDomain{Current: true, Joined: true, Complete: true, Master: 1, Victims: step.victims}
+		in := api.FenceDomain{Current: true, Joined: true, Established: true, Master: 1, Victims: step.victims}
 		checkAlerts(t, step.name, step.want, func(id cluster.NodeID) []api.Event {
 			return nodes[id].found(func() { nodes[id].domainChanged(in, ops) })
 		})
@@ -177,7 +177,7 @@ func TestEvents_OneEventForEachLoss(t *testing.T) {
 // TestEvents_LeaveAndMaintenance: a node reports its own leave, and the master reports maintenance.
 func TestEvents_LeaveAndMaintenance(t *testing.T) {
 	t.Parallel()
-	member := api.FenceDomain{Current: true, Joined: true, Complete: true, Master: 1}
+	member := api.FenceDomain{Current: true, Joined: true, Established: true, Master: 1}
 	disarmed := member
 	disarmed.DisarmedUntil, disarmed.DisarmedBy = time.Unix(0, 0), "root"
 	leave := func(f *testFinder) { f.nodeEvent(fencing.NodeEvent{Kind: api.EventLeft, Name: "n3"}) }
@@ -199,7 +199,7 @@ func TestEvents_LeaveAndMaintenance(t *testing.T) {
 // and joins again. The others have reported its loss, so the administrator must hear of its return.
 func TestEvents_DropAndReturn(t *testing.T) {
 	t.Parallel()
-	member := api.FenceDomain{Current: true, Joined: true, Complete: true, Master: 1}
+	member := api.FenceDomain{Current: true, Joined: true, Established: true, Master: 1}
 	f := newTestFinder(t, 3)
 	f.domainChanged(member, nil)
 	for _, step := range []struct {

@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/fencing/driver"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -23,7 +23,7 @@ func (m *machine) watchHypervisors(conf *config.Config) {
 	m.stopWatchers = cancel
 	// The embedded engine has no token, so events gain nothing there.
 	subscribe := conf.FenceDaemon.Events && localnode.OnCorosync(m.d.Env)
-	var all []driver.Watcher
+	var all []guestwatch.Watcher
 	for _, d := range m.opts.Drivers {
 		all = append(all, d.Watch(ctx, watcherHost{m}, conf, subscribe))
 	}
@@ -38,7 +38,7 @@ func (m *machine) watchedDevices() (all []selfcheck.Device) {
 	return all
 }
 
-// watcherHost is the daemon as a [driver.Host].
+// watcherHost is the daemon as a [guestwatch.Host].
 type watcherHost struct{ m *machine }
 
 func (h watcherHost) Env() platform.Env { return h.m.agentEnv }

@@ -24,8 +24,8 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/fencing/driver"
 	"github.com/haobox/haobox/internal/fencing/fenced"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/fencing/runner"
@@ -80,7 +80,7 @@ type machine struct {
 	proofWrites writeQueue
 
 	// hypervisors holds a watcher for each driver. Any goroutine may read it.
-	hypervisors atomic.Pointer[[]driver.Watcher]
+	hypervisors atomic.Pointer[[]guestwatch.Watcher]
 	// stopWatchers ends those watchers. It is nil before the first ones.
 	stopWatchers context.CancelFunc
 

@@ -41,7 +41,7 @@ func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
 
 func metrics(in api.FenceDomain, tried attempts) *unixhttp.Metrics {
 	p := new(unixhttp.Metrics)
-	p.Family("haobox_fence_joined", "Whether this node is a full member of the fence domain.").Sample(in.Complete)
+	p.Family("haobox_fence_joined", "Whether this node is a full member of the fence domain.").Sample(in.Established)
 	p.Family("haobox_fence_members", "Members of the fence domain.").Sample(len(in.Members))
 	p.Family("haobox_fence_disarmed", "Whether fencing is switched off for maintenance.").
 		Sample(!in.DisarmedUntil.IsZero())

@@ -28,7 +28,7 @@ func TestMetrics(t *testing.T) {
 	} {
 		finder.attempted(a)
 	}
-	in := api.FenceDomain{Complete: true, Members: []cluster.NodeID{1}, Nodes: []api.DomainNode{
+	in := api.FenceDomain{Established: true, Members: []cluster.NodeID{1}, Nodes: []api.DomainNode{
 		{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", LastHow: api.HowAgent, LastTime: at},
 		{ID: 3, Name: `n"3`, Victim: true}}}
 	goldentest.Compare(t, "testdata/metrics.golden", metrics(in, tried).String())

@@ -10,7 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/fencing/driver"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -19,7 +19,7 @@ type Options struct {
 	// Version is the release that the first line of the log names.
 	Version string
 	// Drivers are the kinds of hypervisor that the daemon watches.
-	Drivers driver.Set
+	Drivers guestwatch.Set
 	// ChannelUsers answer what other members ask about higher subjects.
 	ChannelUsers []ChannelUser
 	// Join makes the daemon join the fence domain at once.

@@ -108,7 +108,7 @@ func TestPoll_AsksWhatDecides(t *testing.T) {
 	}
 	wait("a member of the domain", func() bool {
 		in, err := fenced.FenceDomain(ctx)
-		return err == nil && in.Complete
+		return err == nil && in.Established
 	})
 	reload := func(race string) {
 		t.Helper()

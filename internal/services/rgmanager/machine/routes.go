@@ -129,7 +129,7 @@ func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
 	}
 	conf := m.d.Conf()
 	out := api.FromCluster(es, conf)
-	out.GroupMember, out.Locked, out.ConfigVersion, out.Eldest = true, st.Locked, st.ConfigVersion, st.Eldest
+	out.GroupMember, out.Locked, out.ConfigVersion, out.SendsAlerts = true, st.Locked, st.ConfigVersion, st.Eldest
 	if st.DisarmedUntil != 0 {
 		out.DisarmedUntil, out.DisarmedBy = time.Unix(st.DisarmedUntil, 0).UTC(), st.Disarmed
 	}
@@ -137,7 +137,7 @@ func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
 		for i := range out.Nodes {
 			if out.Nodes[i].ID == n.ID && !out.Nodes[i].QDisk {
 				out.Nodes[i].RGManager, out.Nodes[i].Standby = n.RGManager, n.Standby
-				out.Nodes[i].Joining, out.Nodes[i].Strands = n.Joining, n.StrandedOnLoss
+				out.Nodes[i].Joining, out.Nodes[i].StrandedOnLoss = n.Joining, n.StrandedOnLoss
 				out.Nodes[i].Worker = n.RGManager && conf.RM.CentralProcessing
 			}
 		}
@@ -238,7 +238,7 @@ func (m *machine) self(r *http.Request) (any, error) {
 }
 
 // confirmInactive tells an agent whether it may take a resource from another node.
-func (m *machine) confirmInactive(ctx context.Context, in *api.InactiveQuery) (any, error) {
+func (m *machine) confirmInactive(ctx context.Context, in *api.ConfirmInactiveRequest) (any, error) {
 	var node cluster.NodeID
 	if n := m.d.Conf().Node(in.Node); n != nil {
 		node = cluster.NodeID(n.ID)

@@ -20,14 +20,14 @@ import (
 // itself. Our choice: a disk that hangs must not hold up a failover.
 const settingsWriteLimit = time.Second
 
-// settingsFile is the content of api.ChoicesFile.
+// settingsFile is the content of api.SettingsFile.
 type settingsFile struct {
 	// Cluster keeps a node from taking the settings along to another cluster.
 	Cluster  string          `json:"cluster"`
 	Settings []state.Setting `json:"choices"`
 }
 
-// settingsWriter is the state of writing api.ChoicesFile.
+// settingsWriter is the state of writing api.SettingsFile.
 type settingsWriter struct {
 	pending *settingsFile   // what the file should have; nil if it has that
 	writing *settingsFile   // what is being written; nil unless a write is under way
@@ -39,13 +39,13 @@ type settingsWriter struct {
 // loadSettings reads the settings that were saved on this node.
 func (m *machine) loadSettings() []state.Setting {
 	var saved settingsFile
-	text, err := m.d.Env.FS.ReadFile(api.ChoicesFile)
+	text, err := m.d.Env.FS.ReadFile(api.SettingsFile)
 	if err == nil {
 		err = json.Unmarshal(text, &saved)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		m.d.Errorf("read %s: %v; only the other nodes know what is disabled, frozen or on standby",
-			api.ChoicesFile, err)
+			api.SettingsFile, err)
 	}
 	if err != nil || saved.Cluster != m.Conf().Name {
 		return nil
@@ -70,9 +70,9 @@ func (m *machine) writeSettings() {
 	saved, written := x.pending, make(chan error, 1)
 	x.writing, x.written = saved, written
 	go func() {
-		text, _ := json.MarshalIndent(saved, "", "\t")       // texts and numbers cannot fail
-		_ = files.MkdirAll(path.Dir(api.ChoicesFile), 0o755) // the write reports it
-		written <- files.WriteFile(api.ChoicesFile, append(text, '\n'), 0o644)
+		text, _ := json.MarshalIndent(saved, "", "\t")        // texts and numbers cannot fail
+		_ = files.MkdirAll(path.Dir(api.SettingsFile), 0o755) // the write reports it
+		written <- files.WriteFile(api.SettingsFile, append(text, '\n'), 0o644)
 	}()
 	if x.lastErr != nil {
 		return // the next refresh looks at the result
@@ -142,13 +142,13 @@ func (m *machine) awaitSaved(ctx context.Context, name string) string {
 		})
 		switch {
 		case ctx.Err() != nil, errors.Is(err, context.Canceled):
-			return api.Unsaved(api.ChoicesFile, rgmanager.ErrEnded)
+			return api.Unsaved(api.SettingsFile, rgmanager.ErrEnded)
 		case !unsaved:
 			return ""
 		case failed:
-			return api.Unsaved(api.ChoicesFile, err)
+			return api.Unsaved(api.SettingsFile, err)
 		}
 		_ = m.d.Env.Clock.Sleep(ctx, pollInterval) // the next turn sees the end of ctx
 	}
-	return api.Unsaved(api.ChoicesFile, api.ErrSlowDisk)
+	return api.Unsaved(api.SettingsFile, api.ErrSlowDisk)
 }

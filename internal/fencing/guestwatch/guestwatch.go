@@ -1,10 +1,10 @@
-// Package driver is the contract between fencing and a kind of hypervisor. A fence agent is enough to switch a
-// node off. A [Driver] adds what only the hypervisor's own protocol can do: it reports the end of a guest before
-// corosync notices, and it tries a password with a single login.
+// Package guestwatch is the contract by which a kind of hypervisor reports the end of a guest before corosync
+// notices, and tries a password with a single login. It switches nothing off: that is the work of a fence agent.
+// A [Driver] adds only what needs the hypervisor's own protocol.
 //
 // The drivers are in internal/hypervisor, which says how to add one. The applets hand them to fenced and to the
 // commands that check fence devices.
-package driver
+package guestwatch
 
 import (
 	"context"
@@ -59,7 +59,7 @@ type Host interface {
 	Infof(format string, args ...any)
 	// Warnf writes a warning to fenced's log.
 	Warnf(format string, args ...any)
-	// Vote passes a report about a node on. A report proves nothing: fenced asks the fence agent.
+	// Vote passes a report about a node on. It is no vote of quorum, and proves nothing: fenced asks the agent.
 	Vote(v fencing.Vote)
 	// ProveAgain says that a device was lost or is back, so that its proofs may no longer be true.
 	ProveAgain()
