@@ -151,7 +151,8 @@ func (s *spelling) encodes(call *ast.CallExpr, i int) bool {
 		return s.encoded[params.At(min(i, params.Len()-1))]
 	}
 	text := types.ExprString(call.Fun)
-	return i == 0 && (strings.HasPrefix(text, "json.Marshal") || strings.HasSuffix(text, ".Encode") && len(call.Args) == 1)
+	return i == 0 &&
+		(strings.HasPrefix(text, "json.Marshal") || strings.HasSuffix(text, ".Encode") && len(call.Args) == 1)
 }
 
 func (s *spelling) checkValue(e ast.Expr) {

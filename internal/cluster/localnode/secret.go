@@ -32,7 +32,8 @@ func SecretKey(env platform.Env, conf *config.Config) []byte {
 // HasSecret reports whether the cluster of conf has a secret, which channel.Tell needs.
 func HasSecret(env platform.Env, conf *config.Config) bool { return Secret(env, conf) != nil }
 
-// Secret returns the cluster's secret. It is made from corosync's key, or else from all passwords of conf. It is nil if there are none.
+// Secret returns the cluster's secret. It is made from corosync's key, or else from all passwords of conf. It is nil
+// if there are none.
 func Secret(env platform.Env, conf *config.Config) (all []byte) {
 	if key := SecretKey(env, conf); key != nil {
 		derived := DeriveKey(key)

@@ -139,7 +139,8 @@ func stories() []story {
 	recovered := func(n *scraped) { n.change(api.ServiceRecoverable, api.ServiceRecovering) }
 	fenced := func(took time.Duration) func(*scraped) {
 		return func(n *scraped) {
-			n.counts.observeEngine(time.Time{}, cluster.Membership{Members: []cluster.NodeID{1}, Left: []cluster.NodeID{2}})
+			n.counts.observeEngine(time.Time{},
+				cluster.Membership{Members: []cluster.NodeID{1}, Left: []cluster.NodeID{2}})
 			n.counts.observeNodeDown(time.Time{}.Add(took), 2, false)
 		}
 	}
