@@ -14,12 +14,11 @@ linters:
       line-length: 119
       tab-width: 4
     nolintlint:
-      allow-unused: true # what is unused on AIX is used on Linux
       require-explanation: true
       require-specific: true
     staticcheck:
-      # QF are an editor's offers. ST1003 forbids the underscores in the names of our tests.
-      checks: [all, -QF*, -ST1003]
+      # QF are an editor's offers. ST1003 forbids the underscores in our tests' names, and ST1023 a type that informs.
+      checks: [all, -QF*, -ST1003, -ST1023]
   exclusions:
     rules:
       - linters: [forbidigo]

@@ -1,4 +1,4 @@
-// Package edit is ccs(8): it shows and changes a cluster.conf, every part of it.
+// Package ccs is ccs(8): it shows and changes a cluster.conf, every part of it.
 // What each option does is in internal/config/edit.
 package ccs
 

@@ -404,7 +404,7 @@ func (c *Conn) daemonExited() bool {
 	}
 	for i := range 3 {
 		if i > 0 {
-			time.Sleep(10 * time.Millisecond) //nolint:forbidigo // below the seam types, and not a decision
+			time.Sleep(10 * time.Millisecond) // below the seam types, and not a decision
 		}
 		if errors.Is(syscall.Kill(c.pid, 0), syscall.ESRCH) {
 			return true

@@ -34,7 +34,6 @@ type serviceOptions struct {
 	// playground is "demo luci": it has no acts, and more nodes.
 	playground bool
 	// luciSocket is the listening socket through which a browser reaches luci.
-	//nolint:unused // only Linux has this demo
 	luciSocket *os.File
 }
 

@@ -19,10 +19,10 @@ func Builtin() Rules {
 }
 
 // Complete adds the rules of Builtin of which there is none of the type yet.
-func (r *Rules) Complete() {
+func (rs *Rules) Complete() {
 	for i := range builtinRules {
-		if r.Find(builtinRules[i].Type) == nil {
-			r.Add(builtinRules[i].clone())
+		if rs.Find(builtinRules[i].Type) == nil {
+			rs.Add(builtinRules[i].clone())
 		}
 	}
 }

@@ -261,12 +261,12 @@ func stateName(n int) string {
 }
 
 // describe returns the event's middle line in rg_test.
-func (e *Event) describe() string {
-	switch e.Class {
+func (ev *Event) describe() string {
+	switch ev.Class {
 	case NodeEvent:
-		return fmt.Sprintf("Node %d State %d", e.NodeID, e.NodeState)
+		return fmt.Sprintf("Node %d State %d", ev.NodeID, ev.NodeState)
 	case ServiceEvent:
-		return fmt.Sprintf("RG %s State %s", cmp.Or(e.Service, "(null)"), stateName(e.ServiceState))
+		return fmt.Sprintf("RG %s State %s", cmp.Or(ev.Service, "(null)"), stateName(ev.ServiceState))
 	}
 	return "(Any event)"
 }

@@ -293,7 +293,7 @@ func slowDelta(old, now *Set) {
 			}
 			for _, r := range candidates {
 				c := compare(l.Resource, r.Resource)
-				if c < 0 {
+				if c == otherType {
 					continue
 				}
 				if r.Resource.NeedStart {

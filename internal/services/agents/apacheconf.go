@@ -227,7 +227,7 @@ func (r *rewriter) include(pattern string, depth int) (done bool, err error) {
 	}
 	names, err := r.glob(pattern)
 	if err != nil || depth > 16 { // 16: ours; httpd itself stops at 128
-		return false, nil //nolint:nilerr // httpd says what is wrong with it, with the line
+		return false, nil // httpd says what is wrong with it, with the line
 	}
 	texts := make([]string, len(names))
 	found := false
@@ -238,7 +238,7 @@ func (r *rewriter) include(pattern string, depth int) (done bool, err error) {
 				r.c.Instance(), maxIncludes)
 		}
 		if texts[i], err = readServerConf(r.c, n); err != nil {
-			return false, nil //nolint:nilerr // as above
+			return false, nil // as above
 		}
 		found = found || r.needsRewrite(texts[i])
 	}

@@ -319,7 +319,7 @@ func parseExports(text string) []export {
 		if line == "" {
 			continue
 		}
-		name, rest := "", line
+		var name, rest string
 		if line[0] == '/' {
 			i := strings.LastIndexAny(line, " \t")
 			if i < 0 || !strings.HasSuffix(line, ")") {

@@ -3,7 +3,7 @@ package agents
 import (
 	"cmp"
 	"context"
-	"crypto/sha1" //nolint:gosec // a mark of rgmanager's agents that tells an edited file, no protection
+	"crypto/sha1" // a mark of rgmanager's agents that tells an edited file, no protection
 	"errors"
 	"fmt"
 	"io/fs"
@@ -229,7 +229,7 @@ func wasEdited(text string) bool {
 }
 
 func checksum(text string) string {
-	return fmt.Sprintf("%x", sha1.Sum([]byte(text))) //nolint:gosec // see the import
+	return fmt.Sprintf("%x", sha1.Sum([]byte(text))) // see the import
 }
 
 // generate writes the configuration for a resource, made from another one,

@@ -95,4 +95,6 @@ func (c Client) Log(ctx context.Context, after int, wait time.Duration) ([]LogLi
 }
 
 // Stop ends the simulator.
-func (c Client) Stop(ctx context.Context) error { return c.Socket.Do(ctx, "POST", "/v1/stop", nil, nil) }
+func (c Client) Stop(ctx context.Context) error {
+	return c.Socket.Do(ctx, "POST", "/v1/stop", nil, nil)
+}

@@ -23,13 +23,13 @@ func checkRequest(doc *xmldoc.Document) *ricci.Request {
 
 // plan reads the answer to checkRequest. The plan is empty if no cluster runs on the node, or
 // if its release cannot tell.
-func (most budget) plan(b *ricci.Batch) (p confchange.Plan, err error) {
-	vars, err := results(b)
+func (b budget) plan(batch *ricci.Batch) (p confchange.Plan, err error) {
+	vars, err := results(batch)
 	if errors.Is(err, ErrUnsupported) {
 		return p, nil
 	}
 	if err == nil {
-		err = most.decode(vars, &p)
+		err = b.decode(vars, &p)
 	}
 	return p, err
 }
