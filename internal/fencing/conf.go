@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-// Forever as a delay means that it never ends by time (-1 in cluster.conf).
+// Forever as a delay means that it never ends by time. It is -1 in the options -f and -j of fenced.
 const Forever time.Duration = -1
 
 // Config is what the core has to know of cluster.conf. See ConfigOf.

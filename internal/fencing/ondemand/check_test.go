@@ -20,7 +20,7 @@ import (
 )
 
 const checkConf = `<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/>
-<logging to_syslog="no"/><fence_daemon clean_start="1" fence_proof="0" post_fail_delay="-1" post_join_delay="-1"/>
+<logging to_syslog="no"/><fence_daemon clean_start="1" fence_proof="0"/>
 <clusternodes><clusternode name="n1" nodeid="1"/>
 <clusternode name="n2" nodeid="2"><fence><method name="m"><device name="d"/></method></fence></clusternode>
 </clusternodes><fencedevices><fencedevice name="d" agent=%q/></fencedevices></cluster>`
@@ -34,7 +34,8 @@ func TestCheckAll_StopsForAVictim(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodes := cmdtest.Nodes(t, fmt.Sprintf(checkConf, agent), "n1", "n2")
-	nodes[0].Start("fenced", "-D", "-q", "--join")
+	// This fenced never fences, or its agent would hang too and outlive the test.
+	nodes[0].Start("fenced", "-D", "-q", "--join", "-f", "-1", "-j", "-1")
 	second := nodes[1].Start("fenced", "-D", "-q", "--join")
 	nodes[0].Await("member count 2", "fence_tool", "ls")
 
