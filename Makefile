@@ -173,11 +173,15 @@ test-tools: tools ## a stage of test-system: the tests of the programs in tools
 # count too: tests kill them, and never see their exit status. A test that counts bytes
 # would count those of the detector; "make test" runs it.
 RACE_SKIP := ^TestHostileNode_Memory$$
+# A simulation is one goroutine, so the detector only makes it slow. "make test" runs these,
+# and the scripts of "haobox simulate" cover the code that runs several at once.
+SIMULATIONS := ./internal/sim $(addprefix ./internal/sim/,clustersim disksim phasim)
+RACE_PACKAGES = $(filter-out $(SIMULATIONS),$(patsubst $(MODULE)/%,./%,$(patsubst $(MODULE),./,$(shell go list -tags system $(PACKAGES)))))
 test-race: tools ## a stage of test-system: plain and system tests with the race detector
 	@mkdir -p bin/test && rm -f bin/test/race-report.*
-	CGO_ENABLED=1 GORACE='atexit_sleep_ms=10 log_path=$(CURDIR)/bin/test/race-report' \
+	@CGO_ENABLED=1 GORACE='atexit_sleep_ms=10 log_path=$(CURDIR)/bin/test/race-report' \
 		$(GATE) run -stage race -out bin/test/race.json -- \
-		go test -json -count=1 -race -tags system -p $(AT_A_TIME) -timeout $(TEST_TIMEOUT) -skip '$(RACE_SKIP)' $(PACKAGES); \
+		go test -json -count=1 -race -tags system -p $(AT_A_TIME) -timeout $(TEST_TIMEOUT) -skip '$(RACE_SKIP)' $(RACE_PACKAGES); \
 		status=$$?; if cat bin/test/race-report.* 2>/dev/null; then exit 1; fi; exit $$status
 
 # A real s390x kernel below the same tests, as root. -short, because its
