@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -170,24 +171,24 @@ func playCluster(b *testing.B, name string) []byte {
 	b.Cleanup(func() { l.Close() })
 	names := []string{name + "a", name + "b", name + "c"}
 	conf := client.NewConfig(name, names).Root
-	status := client.Status{
+	state := status.Status{
 		Page: health.Page{Cluster: name, Quorate: true, Complete: true}, Member: true, ConfigVersion: 1,
 		RunningVersion: 1,
 	}
 	var nodes []map[string]any
 	for _, n := range names {
-		status.Nodes = append(status.Nodes, health.Node{Name: n, State: "online", Fencing: "member"})
+		state.Nodes = append(state.Nodes, health.Node{Name: n, State: "online", Fencing: "member"})
 		nodes = append(nodes, map[string]any{"name": n, "host": "127.0.0.1", "port": l.Addr().(*net.TCPAddr).Port,
 			"fingerprint": fmt.Sprintf("%x", sha256.Sum256(config.Certificates[0].Certificate[0]))})
 	}
 	for i := range 10 {
-		s := health.Service{Name: fmt.Sprint("service", i), State: "started", Node: names[i%3], Since: time.Now()}
-		status.Services = append(status.Services, s)
+		s := health.ServiceRow{Name: fmt.Sprint("service", i), State: "started", Node: names[i%3], Since: time.Now()}
+		state.Services = append(state.Services, s)
 		e := conf.Child("rm").Append(xmldoc.NewElement("service", "name", s.Name, "recovery", "relocate"))
 		e.Append(xmldoc.NewElement("ip", "address", fmt.Sprint("192.0.2.", i+1)))
 		e.Append(xmldoc.NewElement("script", "name", s.Name, "file", "/etc/init.d/"+s.Name))
 	}
-	text, err := json.Marshal(status)
+	text, err := json.Marshal(state)
 	check(b, err)
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
