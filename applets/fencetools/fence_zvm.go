@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"
@@ -21,7 +21,7 @@ import (
 // agent reads its options from standard input.
 func RunZVM(ctx context.Context, env platform.Env, kind string, args []string) error {
 	a := zvm.Agent{Name: kind, Version: version.String(), Dial: zvm.Dial}
-	run := func(line *agent.CommandLine) error { return exit.With(a.Run(ctx, env, line)) }
+	run := func(line *agentproto.CommandLine) error { return exit.With(a.Run(ctx, env, line)) }
 	if len(args) == 1 {
 		return run(nil)
 	}
@@ -30,9 +30,10 @@ func RunZVM(ctx context.Context, env platform.Env, kind string, args []string) e
 
 // parseAgentLine parses the command line of a fence agent, and calls run with the result.
 func parseAgentLine(
-	ctx context.Context, env platform.Env, options []agent.Option, args []string, run func(*agent.CommandLine) error,
+	ctx context.Context, env platform.Env, options []agentproto.Option, args []string,
+	run func(*agentproto.CommandLine) error,
 ) error {
-	var line agent.CommandLine
+	var line agentproto.CommandLine
 	return cmdline.Run(ctx, env, &cli.App{
 		Flags: agentFlags(options, &line),
 		BashComplete: func(*cli.Context) {
@@ -42,7 +43,7 @@ func parseAgentLine(
 				}
 			}
 		},
-		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return run(&agent.CommandLine{Err: err}) },
+		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return run(&agentproto.CommandLine{Err: err}) },
 		Action: func(c *cli.Context) error {
 			line.Operands = c.Args().Slice()
 			return run(&line)
@@ -51,12 +52,13 @@ func parseAgentLine(
 }
 
 // agentFlags returns flags that add their settings to line. The long and the short names of
-// an option are two flags, because a letter may mean another option (agent.Option.Redirect).
-func agentFlags(options []agent.Option, line *agent.CommandLine) []cli.Flag {
+// an option are two flags, because a letter may mean another option (agentproto.Option.Redirect).
+func agentFlags(options []agentproto.Option, line *agentproto.CommandLine) []cli.Flag {
 	flags := make([]cli.Flag, 0, 2*len(options))
-	add := func(o *agent.Option, dashes, name string, aliases []string) {
+	add := func(o *agentproto.Option, dashes, name string, aliases []string) {
 		f := &cmdline.FuncFlag{Name: name, Aliases: aliases, Set: cmdline.NeverFails(func(value string) {
-			line.Settings = append(line.Settings, agent.Setting{Name: o.Name, Spelling: dashes + name, Value: value})
+			line.Settings = append(line.Settings,
+				agentproto.Setting{Name: o.Name, Spelling: dashes + name, Value: value})
 		})}
 		if o.TakesValue() {
 			f.Arg = "value"

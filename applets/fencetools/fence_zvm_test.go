@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -50,14 +50,14 @@ func TestParseAgentLine(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			options := zvm.Options(zvm.IP)
-			var v *agent.Values
+			var v *agentproto.Values
 			err := parseAgentLine(t.Context(), platformtest.NewEnv(t).Env, options, strings.Fields("fence "+tc.args),
-				func(line *agent.CommandLine) (err error) {
-					v, err = agent.FromCommandLine(options, line)
+				func(line *agentproto.CommandLine) (err error) {
+					v, err = agentproto.FromCommandLine(options, line)
 					return err
 				})
 			if tc.err != "" {
-				if err == nil || !strings.Contains(err.Error(), tc.err) || !errors.Is(err, agent.ErrUsage) {
+				if err == nil || !strings.Contains(err.Error(), tc.err) || !errors.Is(err, agentproto.ErrUsage) {
 					t.Fatalf("error %v, want %q", err, tc.err)
 				}
 				return

@@ -7,10 +7,10 @@
 //
 // A new kind gets a folder beside zvm, and provides two things:
 //
-//   - A fence agent, built on package fencing/agent. It exits with 0 for "off" and "reboot" only if the hypervisor
-//     confirms that the guest is off. Like every command, it has a row in applets/table.go. Add its name to
-//     method.Builtin too, so that fenced runs it without a file and trusts its action "status". The agent then
-//     gets the options verify_plug and skip_wait_on, which it must accept.
+//   - A fence agent, built on package fencing/agentproto. It exits with 0 for "off" and "reboot" only if the
+//     hypervisor confirms that the guest is off. Like every command, it has a row in applets/table.go. Add its name to
+//     method.Builtin too, so that fenced runs it without a file and trusts its action "status". The agent then gets
+//     the options verify_plug and skip_wait_on, which it must accept.
 //   - A [guestwatch.Driver], which reports the end of a guest and tries a password. Register it in [Drivers].
 //
 // A simulator of the hypervisor belongs in internal/sim.

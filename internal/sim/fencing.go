@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
@@ -359,7 +359,7 @@ func (d *fencedProcess) Run(a method.Start, ended func(method.Ended)) (kill func
 func (d *fencedProcess) AskStatus(a method.Start, ended func(method.Ended)) (kill func()) {
 	w := d.h.w
 	w.count("proofs")
-	if input(a.Agent, string(a.Stdin)).Action != agent.Status || len(d.Core().Info().Victims) > 0 {
+	if input(a.Agent, string(a.Stdin)).Action != agentproto.Status || len(d.Core().Info().Victims) > 0 {
 		w.violation("harmless proof", "the proof of %s by %s is no question, or is in the way of fencing",
 			a.Victim, d.h.name)
 	}
@@ -606,7 +606,7 @@ func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
 			switch {
 			case o.Err != nil:
 				e.Exit, e.Detail = 1, o.Err.Error()
-			case in.Action == agent.Status && !o.On:
+			case in.Action == agentproto.Status && !o.On:
 				e.Exit = 2
 			}
 			over(e)
@@ -621,11 +621,11 @@ func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
 		switch {
 		case w.sim.Now() < w.fencingFailsUntil:
 			e.Exit, e.Detail = 1, "the device does not answer"
-		case in.Action == agent.Status:
+		case in.Action == agentproto.Status:
 			if !victim.poweredOn {
 				e.Exit = 2
 			}
-		case in.Action == agent.On:
+		case in.Action == agentproto.On:
 			victim.boot()
 		default:
 			w.fences.fencedOff(victim, "switched off by "+a.Agent)

@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/sim/clustersim"
 )
@@ -191,7 +191,7 @@ func TestProve_ByHand(t *testing.T) {
 func TestProve_Fencing(t *testing.T) {
 	t.Parallel()
 	a, b := provers(t, func(p *prover) { p.hangs = true })
-	a.hangs, a.fences = false, method.Ended{Exit: 1, Detail: agent.PrivilegesMissing.String()}
+	a.hangs, a.fences = false, method.Ended{Exit: 1, Detail: agentproto.PrivilegesMissing.String()}
 	b.Close()
 	if len(b.did) != 1 {
 		t.Errorf("at its end, a daemon with a question did %q", b.did)

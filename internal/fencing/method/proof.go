@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 )
 
 // wrongMachineDetail is the fault of a device that says "off" of a node that runs.
@@ -37,7 +37,7 @@ func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) api.P
 		switch {
 		case e.Code == api.CodeSuccess, r.OK && e.Method == r.Entries[len(r.Entries)-1].Method: // "on" may fail
 			a.Outcome = api.OutcomeWorks
-		case strings.Contains(e.Detail, agent.PrivilegesMissing.String()):
+		case strings.Contains(e.Detail, agentproto.PrivilegesMissing.String()):
 			a.Outcome = api.OutcomeDenied
 		}
 	})

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
@@ -19,14 +19,15 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 	seen := slices.ContainsFunc(c.members, func(m member) bool { return m.power == guestOn })
 	d := &c.verification
 	switch elsewhere := !d.alreadyActiveAt.IsZero() && now.Sub(d.alreadyActiveAt) >= elsewhereAfter; {
-	case c.plan.Action == agent.Reboot && !d.alreadyActiveAt.IsZero() && (d.assumption != "" || elsewhere && !seen):
-		c.fail(&agent.FaultError{Fault: agent.WaitingOff, Detail: fmt.Sprintf(
+	case c.plan.Action == agentproto.Reboot && !d.alreadyActiveAt.IsZero() &&
+		(d.assumption != "" || elsewhere && !seen):
+		c.fail(&agentproto.FaultError{Fault: agentproto.WaitingOff, Detail: fmt.Sprintf(
 			"guest %s is not active here, but Image_Activate says that it is active already: it runs on another "+
 				"member of the SSI cluster; name the addresses of all members in ip, separated by commas",
 			c.plan.Guest)})
 		return
-	case seen, elsewhere && c.plan.Action == agent.On:
-		c.finish(Outcome{On: true, Already: c.plan.Action == agent.On && !c.activated})
+	case seen, elsewhere && c.plan.Action == agentproto.On:
+		c.finish(Outcome{On: true, Already: c.plan.Action == agentproto.On && !c.activated})
 		return
 	}
 	if !now.Before(c.deadline) {
@@ -62,7 +63,7 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 func (c *Core) answerActivate(now time.Time, i int, res result) {
 	if res.ret == 0 {
 		c.activated, c.verification.assumption = true, ""
-		if c.plan.SkipWaitOn && c.plan.Action == agent.Reboot && c.verification.alreadyActiveAt.IsZero() {
+		if c.plan.SkipWaitOn && c.plan.Action == agentproto.Reboot && c.verification.alreadyActiveAt.IsZero() {
 			c.finish(Outcome{})
 		}
 		return
@@ -113,8 +114,8 @@ func (c *Core) retryOn(now time.Time, acts *Actions) {
 	}
 	if c.verification.assumption != "" {
 		fault.Detail = c.verification.assumption + "; " + fault.Detail
-	} else if c.plan.Action == agent.Reboot {
-		c.warnf("%v: %s", agent.WaitingOn, fault.Detail)
+	} else if c.plan.Action == agentproto.Reboot {
+		c.warnf("%v: %s", agentproto.WaitingOn, fault.Detail)
 		c.finish(Outcome{})
 		return
 	}
@@ -122,12 +123,12 @@ func (c *Core) retryOn(now time.Time, acts *Actions) {
 }
 
 // onFault says why the guest is not on.
-func (c *Core) onFault(now time.Time) *agent.FaultError {
+func (c *Core) onFault(now time.Time) *agentproto.FaultError {
 	for i := range c.members {
 		if f := c.members[i].fault; f != nil && (c.members[i].permanentFault || len(c.members) == 1) {
 			return f
 		}
 	}
-	return &agent.FaultError{Fault: agent.WaitingOn,
+	return &agentproto.FaultError{Fault: agentproto.WaitingOn,
 		Detail: fmt.Sprintf("guest %s is not logged on after %v", c.plan.Guest, now.Sub(c.onSince).Round(time.Second))}
 }

@@ -28,7 +28,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform"
 )
@@ -60,7 +60,7 @@ type Agent struct {
 
 // Run runs the agent with the options of line or, if line is nil, with those on standard
 // input. It writes all texts, and returns the exit status.
-func (a *Agent) Run(ctx context.Context, env platform.Env, line *agent.CommandLine) int {
+func (a *Agent) Run(ctx context.Context, env platform.Env, line *agentproto.CommandLine) int {
 	log := &logger{clock: env.Clock, stderr: env.Stderr, syslog: env.Log}
 	options := Options(a.Name)
 	values, err := read(env, options, line)
@@ -71,17 +71,17 @@ func (a *Agent) Run(ctx context.Context, env platform.Env, line *agent.CommandLi
 }
 
 // read returns the options as the caller gave them.
-func read(env platform.Env, options []agent.Option, line *agent.CommandLine) (*agent.Values, error) {
+func read(env platform.Env, options []agentproto.Option, line *agentproto.CommandLine) (*agentproto.Values, error) {
 	if line != nil {
-		return agent.FromCommandLine(options, line)
+		return agentproto.FromCommandLine(options, line)
 	}
-	return agent.FromStdin(options, env.Stdin, env.Clock)
+	return agentproto.FromStdin(options, env.Stdin, env.Clock)
 }
 
 // usage reports a fault of the options.
 func usage(log *logger, err error) int {
 	log.fail(err.Error(), "Please use '-h' for usage")
-	return agent.ExitFailed
+	return agentproto.ExitFailed
 }
 
 // Clients are for those who ask z/VM something else with the options of a fence
@@ -113,29 +113,31 @@ func (a *Agent) Names(env platform.Env, stdin []byte) (addresses, guests []strin
 // request reads the options of a fence device as those of a status request.
 func (a *Agent) request(env platform.Env, stdin []byte) (*request, error) {
 	options := Options(a.Name)
-	v, err := agent.FromText(options, stdin)
+	v, err := agentproto.FromText(options, stdin)
 	if err != nil {
 		return nil, err
 	}
-	return &request{agent: a, action: agent.Status, values: v, warn: func(string) {}}, defaults(env, options, v)
+	return &request{agent: a, action: agentproto.Status, values: v, warn: func(string) {}}, defaults(env, options, v)
 }
 
-func (a *Agent) run(ctx context.Context, env platform.Env, log *logger, options []agent.Option, v *agent.Values) int {
-	action, err := agent.ParseAction(v.Text("action"))
+func (a *Agent) run(
+	ctx context.Context, env platform.Env, log *logger, options []agentproto.Option, v *agentproto.Values,
+) int {
+	action, err := agentproto.ParseAction(v.Text("action"))
 	if err != nil {
 		return usage(log, err)
 	}
-	d := agent.Description{
+	d := agentproto.Description{
 		Name: a.Name, Short: shortText(a.Name), Long: longText(a.Name), URL: "https://github.com/haobox/haobox",
 		Options: options,
 	}
 	switch {
-	case v.Bool("help") || action == agent.Help:
+	case v.Bool("help") || action == agentproto.Help:
 		return printText(env, d.Usage())
-	case v.Bool("version") || action == agent.Version:
+	case v.Bool("version") || action == agentproto.Version:
 		return printText(env, a.Version+"\n")
-	case action == agent.Metadata || action == agent.Manpage:
-		return printText(env, d.XML(action == agent.Manpage))
+	case action == agentproto.Metadata || action == agentproto.Manpage:
+		return printText(env, d.XML(action == agentproto.Manpage))
 	}
 	if err := defaults(env, options, v); err != nil {
 		return usage(log, err)
@@ -152,8 +154,8 @@ func (a *Agent) run(ctx context.Context, env platform.Env, log *logger, options 
 	if err := r.check(ctx, env); err != nil {
 		return usage(log, err)
 	}
-	if action == agent.ValidateAll {
-		return agent.ExitOK
+	if action == agentproto.ValidateAll {
+		return agentproto.ExitOK
 	}
 	return r.execute(ctx, env, log)
 }
@@ -162,14 +164,14 @@ func (a *Agent) run(ctx context.Context, env platform.Env, log *logger, options 
 // fault.
 func printText(env platform.Env, text string) int {
 	if _, err := io.WriteString(env.Stdout, text); err != nil {
-		return agent.ExitFailed
+		return agentproto.ExitFailed
 	}
-	return agent.ExitOK
+	return agentproto.ExitOK
 }
 
 // defaults reads the defaults file into the options that were not given. What
 // decides whom to fence is not taken from there.
-func defaults(env platform.Env, options []agent.Option, v *agent.Values) error {
+func defaults(env platform.Env, options []agentproto.Option, v *agentproto.Values) error {
 	text, err := env.FS.ReadFile(DefaultsFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -177,7 +179,7 @@ func defaults(env platform.Env, options []agent.Option, v *agent.Values) error {
 	if err != nil {
 		return usagef("Failed: cannot read the defaults: %v", err)
 	}
-	d, err := agent.FromText(options, text)
+	d, err := agentproto.FromText(options, text)
 	if err != nil {
 		return usagef("Failed: %s: %v", DefaultsFile, err)
 	}
@@ -194,7 +196,7 @@ func defaults(env platform.Env, options []agent.Option, v *agent.Values) error {
 }
 
 // configure sets up verbosity and the debug file.
-func (l *logger) configure(env platform.Env, v *agent.Values) (func(), error) {
+func (l *logger) configure(env platform.Env, v *agentproto.Values) (func(), error) {
 	l.quiet = v.Bool("quiet")
 	l.level = v.Int("verbose_level")
 	if _, given := v.Given("verbose_level"); !given && v.Bool("verbose") {
@@ -216,7 +218,7 @@ func (l *logger) configure(env platform.Env, v *agent.Values) (func(), error) {
 type request struct {
 	agent    *Agent
 	action   string
-	values   *agent.Values
+	values   *agentproto.Values
 	plugs    []string
 	dialers  []smapi.Dialer
 	names    []string
@@ -248,7 +250,7 @@ func (r *request) check(ctx context.Context, env platform.Env) error {
 	if err := r.checkAddress(); err != nil {
 		return err
 	}
-	if agent.NeedsPlug(r.action) {
+	if agentproto.NeedsPlug(r.action) {
 		if err := r.checkPlugs(); err != nil {
 			return err
 		}
@@ -337,7 +339,7 @@ func (r *request) checkPassword(ctx context.Context, env platform.Env) error {
 	password, _ := v.Given("password")
 	switch {
 	case script != "":
-		if r.action == agent.ValidateAll {
+		if r.action == agentproto.ValidateAll {
 			return nil // nothing is run to validate
 		}
 		// The Runner of a daemon in a sandbox would mix standard error into the password.
@@ -420,22 +422,24 @@ func (r *request) execute(ctx context.Context, env platform.Env, log *logger) in
 	login, shell, power := r.limits(env)
 	d, plan := r.device(env, log), r.plan(login, shell, power)
 	switch r.action {
-	case agent.Monitor:
+	case agentproto.Monitor:
 		d.limitConnect(plan.FirstAnswerLimit)
 		return r.conclude(log, d.monitor(ctx))
-	case agent.List, agent.ListStatus:
+	case agentproto.List, agentproto.ListStatus:
 		d.limitConnect(plan.FirstAnswerLimit)
-		guests, err := d.list(ctx, r.action == agent.ListStatus)
+		guests, err := d.list(ctx, r.action == agentproto.ListStatus)
 		if err != nil {
 			return r.conclude(log, err)
 		}
 		return printText(env, r.listing(guests))
 	}
-	if delay := v.Duration("delay"); delay > 0 && (r.action == agent.Off || r.action == agent.Reboot) {
+	if delay := v.Duration("delay"); delay > 0 && (r.action == agentproto.Off || r.action == agentproto.Reboot) {
 		log.debugLine("waiting for the delay of " + delay.String())
 		if err := env.Clock.Sleep(ctx, delay); err != nil {
 			return r.conclude(log,
-				&agent.FaultError{Fault: agent.GenericError, Detail: "interrupted during the delay; nothing was done"})
+				&agentproto.FaultError{
+					Fault: agentproto.GenericError, Detail: "interrupted during the delay; nothing was done",
+				})
 		}
 	}
 	return r.power(ctx, env, log, d, plan)
@@ -456,7 +460,7 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 		OnAttempts: v.Int("retry_on"), SkipWaitOn: v.Bool("skip_wait_on"),
 		Unreachable: UnreachableOf(v.Text("ssi_unreachable")),
 	}
-	if r.action == agent.On {
+	if r.action == agentproto.On {
 		p.OnAttempts++ // the first one and retry_on more
 	}
 	switch v.Text("verify_plug") {
@@ -473,13 +477,13 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 // reboot switches off all before it switches any on, and status is on if one
 // is.
 func (r *request) power(ctx context.Context, env platform.Env, log *logger, d *device, p Plan) int {
-	if p.ForceTime != smapi.Immediate && r.action != agent.On && r.action != agent.Status {
+	if p.ForceTime != smapi.Immediate && r.action != agentproto.On && r.action != agentproto.Status {
 		log.warn("force_time is '" + p.ForceTime +
 			"', not IMMED: the guest keeps running for a time, which is not what fencing is for")
 	}
 	steps := []string{r.action}
-	if r.action == agent.Reboot && len(r.plugs) > 1 {
-		steps = []string{agent.Off, agent.On}
+	if r.action == agentproto.Reboot && len(r.plugs) > 1 {
+		steps = []string{agentproto.Off, agentproto.On}
 	}
 	started := env.Clock.Now()
 	all := Outcome{Already: true}
@@ -487,8 +491,8 @@ func (r *request) power(ctx context.Context, env platform.Env, log *logger, d *d
 		for _, plug := range r.plugs {
 			p.Guest, p.Action = plug, step
 			o := d.fence(ctx, p)
-			if o.Err != nil && step == agent.On && r.action == agent.Reboot {
-				log.warn(agent.WaitingOn.String() + ": " + o.Err.Detail)
+			if o.Err != nil && step == agentproto.On && r.action == agentproto.Reboot {
+				log.warn(agentproto.WaitingOn.String() + ": " + o.Err.Detail)
 				continue // All guests are off, so the reboot has fenced.
 			}
 			if o.Err != nil {
@@ -504,14 +508,14 @@ func (r *request) power(ctx context.Context, env platform.Env, log *logger, d *d
 // report prints the result of a power action. The text goes out last: it
 // changes nothing if nobody reads it.
 func (r *request) report(env platform.Env, log *logger, o Outcome, took time.Duration) int {
-	text, status := "", agent.ExitOK
+	text, status := "", agentproto.ExitOK
 	switch r.action {
-	case agent.Status:
+	case agentproto.Status:
 		text = "Status: ON"
 		if !o.On {
-			text, status = "Status: OFF", agent.ExitOff
+			text, status = "Status: OFF", agentproto.ExitOff
 		}
-	case agent.Reboot:
+	case agentproto.Reboot:
 		text = "Success: Rebooted"
 	default:
 		text = "Success: Powered " + strings.ToUpper(r.action)
@@ -519,7 +523,7 @@ func (r *request) report(env platform.Env, log *logger, o Outcome, took time.Dur
 			text = "Success: Already " + strings.ToUpper(r.action)
 		}
 	}
-	if r.action != agent.Status {
+	if r.action != agentproto.Status {
 		log.success(text, "guest", strings.Join(r.plugs, ","), "elapsed", took.Round(time.Millisecond).String())
 	}
 	_, _ = io.WriteString(env.Stdout, text+"\n")
@@ -529,18 +533,18 @@ func (r *request) report(env platform.Env, log *logger, o Outcome, took time.Dur
 // conclude turns the error of an action into texts and the exit status.
 func (r *request) conclude(log *logger, err error) int {
 	if err == nil {
-		return agent.ExitOK
+		return agentproto.ExitOK
 	}
-	var fault *agent.FaultError
+	var fault *agentproto.FaultError
 	if !errors.As(err, &fault) {
-		fault = &agent.FaultError{Detail: err.Error()}
+		fault = &agentproto.FaultError{Detail: err.Error()}
 	}
 	detail := fault.Detail
 	if len(r.plugs) > 0 && !strings.Contains(detail, r.plugs[0]) {
 		detail = r.action + " of " + strings.Join(r.plugs, ",") + ": " + detail
 	}
 	log.fail(fault.Fault.String(), detail)
-	return agent.ExitFailed
+	return agentproto.ExitFailed
 }
 
 // listing is the output of list and list-status: name, separator, alias, and
@@ -551,7 +555,7 @@ func (r *request) listing(guests map[string]string) string {
 	sep := r.values.Text("separator")
 	for _, name := range slices.Sorted(maps.Keys(guests)) {
 		b.WriteString(name + sep)
-		if r.action == agent.ListStatus {
+		if r.action == agentproto.ListStatus {
 			b.WriteString(sep + guests[name])
 		}
 		b.WriteByte('\n')

@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/internal/sim/zvmsim/zvmtest"
@@ -82,9 +82,9 @@ func (b *bench) stdin(text string) int {
 
 // args runs the agent with a command line of these options, each a name and a value.
 func (b *bench) args(pairs ...string) int {
-	var line agent.CommandLine
+	var line agentproto.CommandLine
 	for pair := range slices.Chunk(pairs, 2) {
-		line.Settings = append(line.Settings, agent.Setting{Name: pair[0], Value: pair[1]})
+		line.Settings = append(line.Settings, agentproto.Setting{Name: pair[0], Value: pair[1]})
 	}
 	env := b.env.Env
 	env.Stdin = neverRead{}

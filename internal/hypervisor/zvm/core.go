@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
@@ -126,7 +126,7 @@ type Actions struct {
 // Outcome is the end of an operation.
 type Outcome struct {
 	// Err is nil if the action succeeded.
-	Err *agent.FaultError
+	Err *agentproto.FaultError
 	// On is the guest's state as it was last seen.
 	On bool
 	// Already says that nothing had to be done.
@@ -158,7 +158,7 @@ type member struct {
 	// pause is the time between two polls. It grows from call to call.
 	pause time.Duration
 	// fault is why the last call gave no answer about the guest, or nil.
-	fault *agent.FaultError
+	fault *agentproto.FaultError
 	// permanentFault says that repeating the call will not help.
 	permanentFault bool
 	// answered says that the member has answered at least once.
@@ -251,7 +251,7 @@ type Core struct {
 func NewCore(p Plan) *Core {
 	p.PollInterval = max(p.PollInterval, firstPause)
 	c := &Core{plan: p, members: make([]member, len(p.Members)), onAttemptsLeft: max(p.OnAttempts, 1)}
-	if p.Action == agent.On {
+	if p.Action == agentproto.On {
 		c.stage = stageOn
 	}
 	return c
@@ -269,7 +269,7 @@ func (c *Core) Step(now time.Time, a *Answer) Actions {
 			c.onSince = now
 		}
 		c.deadline = now.Add(c.plan.FirstAnswerLimit + c.plan.CallLimit)
-		if c.plan.Action != agent.Status {
+		if c.plan.Action != agentproto.Status {
 			c.deadline = now.Add(c.plan.FirstAnswerLimit + c.plan.PowerTimeout)
 		}
 	}
@@ -290,7 +290,7 @@ func (c *Core) Step(now time.Time, a *Answer) Actions {
 func (c *Core) finish(o Outcome) { c.done = &o }
 
 // fail ends the operation with a fault.
-func (c *Core) fail(f *agent.FaultError) { c.finish(Outcome{Err: f, On: c.anyOn()}) }
+func (c *Core) fail(f *agentproto.FaultError) { c.finish(Outcome{Err: f, On: c.anyOn()}) }
 
 func (c *Core) warnf(format string, args ...any) {
 	c.warnings = append(c.warnings, fmt.Sprintf(format, args...))
@@ -360,7 +360,7 @@ func (c *Core) answerMember(now time.Time, i int, call Call, a *Answer) {
 		}
 		return
 	}
-	if !m.answered && c.plan.Action != agent.Status &&
+	if !m.answered && c.plan.Action != agentproto.Status &&
 		!slices.ContainsFunc(c.members, func(m member) bool { return m.answered }) {
 		// The time for the change begins with the first word from z/VM.
 		c.deadline = earlier(c.deadline, now.Add(c.plan.PowerTimeout))
@@ -416,7 +416,7 @@ func (c *Core) answerStatus(now time.Time, i int, res result, names []string) {
 		return
 	}
 	if m.excused && !c.activated {
-		c.fail(&agent.FaultError{Fault: agent.StatusUnknown,
+		c.fail(&agentproto.FaultError{Fault: agentproto.StatusUnknown,
 			Detail: c.prefix(i) + "answers late that guest " + c.plan.Guest + " is logged on there; try again"})
 	}
 	m.seenOn, m.askedAt = true, m.sentAt
@@ -458,7 +458,7 @@ func (c *Core) answerChange(now time.Time, i int, function string, res result) {
 		m.recycleAccepted = m.recycleAccepted || function == smapi.ImageRecycle
 	case res.is(200, 12), res.is(200, 4) && function != smapi.ImageActivate:
 		return // The guest is not active on the system that was asked to log it off.
-	case res.is(200, 4) && c.plan.Action == agent.Reboot && !c.seenOn && !c.plan.MissingAsOff:
+	case res.is(200, 4) && c.plan.Action == agentproto.Reboot && !c.seenOn && !c.plan.MissingAsOff:
 		c.failMissing()
 	case function == smapi.ImageRecycle && res.permanent():
 		m.skipRecycle = true
@@ -639,7 +639,7 @@ func (c *Core) advanceOff(now time.Time, acts *Actions) {
 		c.ssiAskedEarly = true
 		c.askSSI(now, acts)
 	}
-	if c.plan.Action == agent.Status && c.anyOn() {
+	if c.plan.Action == agentproto.Status && c.anyOn() {
 		c.finish(Outcome{On: true})
 		return
 	}
@@ -683,10 +683,10 @@ func (c *Core) callNext(now time.Time, i int, acts *Actions) {
 
 // nextFunction chooses the next call to a member. since is the time since the member last accepted a change.
 func (c *Core) nextFunction(m *member, since time.Duration) (function, param string) {
-	if c.plan.Action == agent.Status || m.power != guestOn {
+	if c.plan.Action == agentproto.Status || m.power != guestOn {
 		return smapi.ImageStatusQuery, ""
 	}
-	cycle := c.plan.Cycle && c.plan.Action == agent.Reboot && !m.skipRecycle
+	cycle := c.plan.Cycle && c.plan.Action == agentproto.Reboot && !m.skipRecycle
 	switch {
 	case cycle && !m.activationAsked, cycle && m.recycleAccepted && m.activationTime != "" && !m.activationCompared:
 		return smapi.ImageQueryActivateTime, ""
@@ -796,8 +796,8 @@ func (c *Core) answerSSI(now time.Time, a *Answer) {
 
 // offFault says why off is not proven: the guest is on, or the worst member
 // is not known.
-func (c *Core) offFault() *agent.FaultError {
-	var fault *agent.FaultError
+func (c *Core) offFault() *agentproto.FaultError {
+	var fault *agentproto.FaultError
 	for i := range c.members {
 		m := &c.members[i]
 		if m.permanentFault && m.fault != nil {
@@ -810,23 +810,23 @@ func (c *Core) offFault() *agent.FaultError {
 		case m.fault != nil:
 			fault = m.fault
 		case fault == nil && c.seenOn:
-			fault = &agent.FaultError{Fault: agent.WaitingOff,
+			fault = &agentproto.FaultError{Fault: agentproto.WaitingOff,
 				Detail: fmt.Sprintf("%sguest %s is still logged on after %v",
 					c.prefix(c.home), c.plan.Guest, c.plan.PowerTimeout)}
 		case fault == nil:
-			fault = &agent.FaultError{Fault: agent.TimedOut,
+			fault = &agentproto.FaultError{Fault: agentproto.TimedOut,
 				Detail: fmt.Sprintf("%sno answer on guest %s", c.prefix(i), c.plan.Guest)}
 		}
 	}
 	if fault == nil {
-		fault = &agent.FaultError{
-			Fault: agent.StatusUnknown, Detail: "no member says whether guest " + c.plan.Guest + " is on",
+		fault = &agentproto.FaultError{
+			Fault: agentproto.StatusUnknown, Detail: "no member says whether guest " + c.plan.Guest + " is on",
 		}
 	}
 	if c.anyOn() {
-		return &agent.FaultError{Fault: agent.WaitingOff, Detail: fault.Detail}
+		return &agentproto.FaultError{Fault: agentproto.WaitingOff, Detail: fault.Detail}
 	}
-	return &agent.FaultError{Fault: fault.Fault, Detail: fault.Detail + notDown(c.ssi)}
+	return &agentproto.FaultError{Fault: fault.Fault, Detail: fault.Detail + notDown(c.ssi)}
 }
 
 // startOn begins the way to on, or begins it again.

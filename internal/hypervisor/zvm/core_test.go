@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform/rapidtest"
 )
@@ -609,7 +609,8 @@ func TestCore_NeverLies(t *testing.T) {
 		w.logoff = time.Duration(rapid.IntRange(0, 40_000).Draw(t, "logoff")) * time.Millisecond
 		w.logon = time.Duration(rapid.IntRange(0, 40_000).Draw(t, "logon")) * time.Millisecond
 		w.faults = rapid.SliceOfN(rapid.Custom(drawFault), 0, 12).Draw(t, "faults")
-		p := w.plan(rapid.SampledFrom([]string{agent.Off, agent.Reboot, agent.On, agent.Status}).Draw(t, "action"))
+		p := w.plan(rapid.SampledFrom([]string{agentproto.Off, agentproto.Reboot, agentproto.On, agentproto.Status}).
+			Draw(t, "action"))
 		p.Cycle = rapid.Bool().Draw(t, "cycle")
 		p.Console = rapid.Bool().Draw(t, "console")
 		p.Verify = rapid.SampledFrom([]Verify{VerifyAuto, VerifyAlways, VerifyNever}).Draw(t, "verify")
@@ -631,13 +632,13 @@ func TestCore_NeverLies(t *testing.T) {
 		off := !w.active() && !w.elsewhere || lies
 		succeeded := o.Err == nil
 		switch {
-		case succeeded && p.Action == agent.Off && !off:
+		case succeeded && p.Action == agentproto.Off && !off:
 			t.Fatalf("off of a guest that is on: %s", w.functions())
-		case succeeded && p.Action == agent.Reboot && (!w.wasOff || w.elsewhere) && !lies:
+		case succeeded && p.Action == agentproto.Reboot && (!w.wasOff || w.elsewhere) && !lies:
 			t.Fatalf("reboot of a guest that was never off: %s", w.functions())
-		case succeeded && p.Action == agent.Status && !o.On && !off:
+		case succeeded && p.Action == agentproto.Status && !o.On && !off:
 			t.Fatalf("status off of a guest that is on: %s", w.functions())
-		case succeeded && (p.Action == agent.Off || p.Action == agent.Status && !o.On) && !w.known &&
+		case succeeded && (p.Action == agentproto.Off || p.Action == agentproto.Status && !o.On) && !w.known &&
 			p.Verify == VerifyAlways && !p.MissingAsOff && !lies:
 			t.Fatalf("off of a guest that does not exist: %s", w.functions())
 		}

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform"
 )
@@ -65,7 +65,7 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 			answer = nil
 		case <-ctx.Done():
 			stop()
-			return Outcome{Err: &agent.FaultError{Fault: agent.GenericError, Detail: interrupted}}
+			return Outcome{Err: &agentproto.FaultError{Fault: agentproto.GenericError, Detail: interrupted}}
 		}
 		stop()
 	}
@@ -198,7 +198,7 @@ func (d *device) callWhileBusy(ctx context.Context, i int, req smapi.Request) (A
 			return a, nil
 		case smapi.Classify(r.function, r.ret, r.reason) == smapi.Started && try < listBusyTries:
 			if err := d.clock.Sleep(ctx, listBusyPause); err != nil {
-				return a, &agent.FaultError{Fault: agent.GenericError, Detail: interrupted}
+				return a, &agentproto.FaultError{Fault: agentproto.GenericError, Detail: interrupted}
 			}
 		default:
 			return a, r.fault(memberPrefix(d.names, i))

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
@@ -24,7 +24,7 @@ type Endpoint struct {
 }
 
 // endpoint turns one element of the ip option into an endpoint.
-func endpoint(agent, addr string, v *agent.Values) (Endpoint, error) {
+func endpoint(agent, addr string, v *agentproto.Values) (Endpoint, error) {
 	e := Endpoint{CAFile: v.Text("ssl_ca"), Insecure: v.Bool("ssl_insecure")}
 	for _, scheme := range []string{"unix:", "vsock:", "iucv:"} {
 		if rest, ok := strings.CutPrefix(addr, scheme); ok {
@@ -65,7 +65,7 @@ func endpoint(agent, addr string, v *agent.Values) (Endpoint, error) {
 
 // plainTCP reports whether TLS is off. TLS is the default, as in the Python
 // agent; ssl=0 or disable_ssl=1 turn it off, and nothing else ever does.
-func plainTCP(v *agent.Values) bool {
+func plainTCP(v *agentproto.Values) bool {
 	if v.Bool("disable_ssl") {
 		return true
 	}
@@ -100,5 +100,5 @@ func hostPort(addr, port string) (string, string, error) {
 }
 
 func usagef(format string, args ...any) error {
-	return &agent.UsageError{Text: fmt.Sprintf(format, args...)}
+	return &agentproto.UsageError{Text: fmt.Sprintf(format, args...)}
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 )
 
 // TestEndpoint: the forms of an address in fence_zvmip(8), and which options turn TLS off.
@@ -27,7 +27,7 @@ func TestEndpoint(t *testing.T) {
 		{IUCV, "vsmreqiu", "", "iucv:VSMREQIU", ""},
 		{IUCV, "vm.example.org", "", "", "not a z/VM user id"},
 	} {
-		v, err := agent.FromText(Options(IP), []byte(strings.ReplaceAll(tc.options, " ", "\n")))
+		v, err := agentproto.FromText(Options(IP), []byte(strings.ReplaceAll(tc.options, " ", "\n")))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
@@ -32,20 +32,20 @@ func (r result) permanent() bool {
 }
 
 // fault is what a caller of the agent is told about the codes.
-func (r result) fault(where string) *agent.FaultError {
+func (r result) fault(where string) *agentproto.FaultError {
 	name, meaning := smapi.Describe(r.function, r.ret, r.reason)
-	f := agent.StatusUnknown
+	f := agentproto.StatusUnknown
 	switch class := smapi.Classify(r.function, r.ret, r.reason); {
 	case class == smapi.Credentials:
-		f = agent.LoginDenied
+		f = agentproto.LoginDenied
 	case class == smapi.Privilege:
-		f = agent.PrivilegesMissing
+		f = agentproto.PrivilegesMissing
 	case r.function == smapi.ImageActivate:
-		f = agent.WaitingOn
+		f = agentproto.WaitingOn
 	case r.function == smapi.ImageDeactivate || r.function == smapi.ImageRecycle:
-		f = agent.WaitingOff
+		f = agentproto.WaitingOff
 	}
-	return &agent.FaultError{Fault: f,
+	return &agentproto.FaultError{Fault: f,
 		Detail: fmt.Sprintf("%sSMAPI %s returned %d/%d (%s: %s)", where, r.function, r.ret, r.reason, name, meaning)}
 }
 
@@ -61,23 +61,23 @@ func permanent(err error) bool {
 
 // transportFault is what a caller of the agent is told about an exchange
 // with the server at address that gave no answer.
-func transportFault(address string, err error) *agent.FaultError {
+func transportFault(address string, err error) *agentproto.FaultError {
 	hint := ""
 	if errors.Is(err, smapi.ErrTimeout) {
 		hint = "; login_timeout and shell_timeout set the limits"
 	}
-	return &agent.FaultError{Fault: faultOf(err), Detail: address + ": " + err.Error() + hint}
+	return &agentproto.FaultError{Fault: faultOf(err), Detail: address + ": " + err.Error() + hint}
 }
 
 // faultOf returns the Fence Agent API's fault for an error of the transport.
-func faultOf(err error) agent.Fault {
+func faultOf(err error) agentproto.Fault {
 	switch {
 	case errors.Is(err, smapi.ErrConnect): // A connection that times out counts here.
-		return agent.LoginDenied
+		return agentproto.LoginDenied
 	case errors.Is(err, smapi.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
-		return agent.TimedOut
+		return agentproto.TimedOut
 	case errors.Is(err, smapi.ErrLost), errors.Is(err, smapi.ErrProtocol):
-		return agent.ConnectionLost
+		return agentproto.ConnectionLost
 	}
-	return agent.LoginDenied
+	return agentproto.LoginDenied
 }

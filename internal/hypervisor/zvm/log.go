@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform"
 )
@@ -29,7 +29,7 @@ type logger struct {
 
 // line writes one line to the debug file, and to standard error if show.
 func (l *logger) line(show bool, level, text string) {
-	s := agent.LogLine(l.clock.Now(), level, text)
+	s := agentproto.LogLine(l.clock.Now(), level, text)
 	if show {
 		_, _ = io.WriteString(l.stderr, s)
 	}

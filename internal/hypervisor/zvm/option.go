@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 )
 
 // The names of the two agents.
@@ -22,7 +22,7 @@ const ServerGuest = "VSMREQIU"
 // Options returns the options of an agent. Both agents accept the options of
 // both, so that one set of device attributes fits either; what an agent has
 // no use for is ignored and not in its metadata.
-func Options(agent string) []agent.Option {
+func Options(agent string) []agentproto.Option {
 	out := slices.Clone(options)
 	ignored := ipOnly
 	if agent == IP {
@@ -61,14 +61,14 @@ func portOrUser(spelling, value string) string {
 // options is the merged table of the manual's tables 6 and 7, the old C
 // agents and the Python agent; names, letters and defaults that the Python
 // agent has are its own.
-var options = []agent.Option{
+var options = []agentproto.Option{
 	{Name: "action", Aliases: []string{"option"}, Long: "action", Short: "o", Arg: "action", Default: "reboot",
 		Required: true,
 		Summary:  "What to do"},
 	{Name: "ip", Deprecated: []string{"ipaddr"}, Aliases: []string{"members"}, Long: "ip",
 		OtherLong: []string{"ipaddr", "members"}, Short: "a", Arg: "ip", Required: true,
 		Summary: "Address of the z/VM system's SMAPI server; several, with commas, are the members of an SSI cluster"},
-	{Name: "ipport", Long: "ipport", Short: "u", Arg: "port", Kind: agent.Integer, Default: "44444",
+	{Name: "ipport", Long: "ipport", Short: "u", Arg: "port", Kind: agentproto.Integer, Default: "44444",
 		Redirect: portOrUser,
 		Summary:  "TCP port of the SMAPI server"},
 	{Name: "username", Deprecated: []string{"login"}, Aliases: []string{"authuser"}, Long: "username", Short: "l",
@@ -86,79 +86,81 @@ var options = []agent.Option{
 		Summary: "z/VM user id of the guest to fence"},
 	{Name: "zvmsys", Aliases: []string{"zvm_sys"}, Long: "zvmsys", Arg: "system",
 		Summary: "z/VM system of the SMAPI server; for future use, Linux has no distributed IUCV"},
-	{Name: "method", Long: "method", Short: "m", Arg: "method", Kind: agent.Select,
+	{Name: "method", Long: "method", Short: "m", Arg: "method", Kind: agentproto.Select,
 		Choices: []string{"onoff", "cycle"}, Default: "onoff",
 		Summary: "How to reboot: off, proof of off, and on; or Image_Recycle and proof that it happened"},
 	{Name: "force_time", Long: "force-time", Arg: "time", Default: "IMMED",
 		Summary: "When the guest is forced off: IMMED, WITHIN seconds, BY hh:mm; only IMMED is right for fencing"},
-	{Name: "console", Long: "console", Kind: agent.Boolean,
+	{Name: "console", Long: "console", Kind: agentproto.Boolean,
 		Summary: "Send the guest's console output to the reader of the SMAPI user before it is forced off, " +
 			"to see later why it hung"},
-	{Name: "ssl", Long: "ssl", Short: "z", Kind: agent.Boolean, Default: "1",
+	{Name: "ssl", Long: "ssl", Short: "z", Kind: agentproto.Boolean, Default: "1",
 		Summary: "Use TLS and verify the server's certificate"},
-	{Name: "ssl_secure", Long: "ssl-secure", Kind: agent.Boolean,
+	{Name: "ssl_secure", Long: "ssl-secure", Kind: agentproto.Boolean,
 		Summary: "Use TLS and verify the server's certificate, the same as ssl"},
-	{Name: "ssl_insecure", Long: "ssl-insecure", Kind: agent.Boolean,
+	{Name: "ssl_insecure", Long: "ssl-insecure", Kind: agentproto.Boolean,
 		Summary: "Use TLS without verifying the server's certificate"},
-	{Name: "disable_ssl", Long: "disable-ssl", Kind: agent.Boolean,
+	{Name: "disable_ssl", Long: "disable-ssl", Kind: agentproto.Boolean,
 		Summary: "Use plain TCP: the password crosses the network in clear"},
 	{Name: "ssl_ca", Aliases: []string{"ca_file"}, Long: "ssl-ca", Arg: "file",
 		Summary: "File of the certificate authorities to trust instead of the system's"},
-	{Name: "tls1.0", Kind: agent.Boolean, Internal: true, Ignored: true},
-	{Name: "notls", Kind: agent.Boolean, Internal: true, Ignored: true},
-	{Name: "inet4_only", Long: "inet4-only", Short: "4", Kind: agent.Boolean,
+	{Name: "tls1.0", Kind: agentproto.Boolean, Internal: true, Ignored: true},
+	{Name: "notls", Kind: agentproto.Boolean, Internal: true, Ignored: true},
+	{Name: "inet4_only", Long: "inet4-only", Short: "4", Kind: agentproto.Boolean,
 		Summary: "Use IPv4 addresses only"},
-	{Name: "inet6_only", Long: "inet6-only", Short: "6", Kind: agent.Boolean,
+	{Name: "inet6_only", Long: "inet6-only", Short: "6", Kind: agentproto.Boolean,
 		Summary: "Use IPv6 addresses only"},
-	{Name: "missing_as_off", Long: "missing-as-off", Kind: agent.Boolean,
+	{Name: "missing_as_off", Long: "missing-as-off", Kind: agentproto.Boolean,
 		Summary: "Treat a guest that does not exist as off, for instance one with a misspelt name"},
-	{Name: "verify_plug", Long: "verify-plug", Arg: "0|1|auto", Kind: agent.Select,
+	{Name: "verify_plug", Long: "verify-plug", Arg: "0|1|auto", Kind: agentproto.Select,
 		Choices: []string{"auto", "0", "1"}, Default: "auto",
 		Summary: "Ask whether the guest exists if it is off already: " +
 			"auto for off and reboot, 1 for status as well, 0 never"},
-	{Name: "ssi_unreachable", Long: "ssi-unreachable", Arg: "fail|ignore|down", Kind: agent.Select,
+	{Name: "ssi_unreachable", Long: "ssi-unreachable", Arg: "fail|ignore|down", Kind: agentproto.Select,
 		Choices: []string{"fail", "ignore", "down"}, Default: "down",
 		Summary: "What to do if an SSI member does not answer: " +
 			"fail, ignore it, or go on if z/VM says that it is down"},
-	{Name: "nodename_as_plug", Long: "nodename-as-plug", Kind: agent.Boolean,
+	{Name: "nodename_as_plug", Long: "nodename-as-plug", Kind: agentproto.Boolean,
 		Summary: "Take the node's name for the guest's when no plug is given"},
 	{Name: "nodename", Aliases: []string{"node"}, Long: "nodename", Arg: "name", Internal: true, Ignored: true},
-	{Name: "delay", Long: "delay", Arg: "seconds", Kind: agent.Seconds, Default: "0",
+	{Name: "delay", Long: "delay", Arg: "seconds", Kind: agentproto.Seconds, Default: "0",
 		Summary: "Wait before off and reboot"},
-	{Name: "login_timeout", Long: "login-timeout", Arg: "seconds", Kind: agent.Seconds, Default: "5",
+	{Name: "login_timeout", Long: "login-timeout", Arg: "seconds", Kind: agentproto.Seconds, Default: "5",
 		Summary: "Limit of one connect with its TLS handshake"},
-	{Name: "shell_timeout", Long: "shell-timeout", Arg: "seconds", Kind: agent.Seconds, Default: "5",
+	{Name: "shell_timeout", Long: "shell-timeout", Arg: "seconds", Kind: agentproto.Seconds, Default: "5",
 		Summary: "Limit of one SMAPI request and its answer"},
-	{Name: "power_timeout", Long: "power-timeout", Arg: "seconds", Kind: agent.Seconds, Default: "20",
+	{Name: "power_timeout", Long: "power-timeout", Arg: "seconds", Kind: agentproto.Seconds, Default: "20",
 		Summary: "Limit for the guest to go off, and again to go on"},
-	{Name: "power_wait", Long: "power-wait", Arg: "seconds", Kind: agent.Seconds, Default: "0",
+	{Name: "power_wait", Long: "power-wait", Arg: "seconds", Kind: agentproto.Seconds, Default: "0",
 		Summary: "Wait after each accepted off and on"},
-	{Name: "stonith_status_sleep", Long: "stonith-status-sleep", Arg: "seconds", Kind: agent.Seconds, Default: "1",
+	{Name: "stonith_status_sleep", Long: "stonith-status-sleep", Arg: "seconds",
+		Kind: agentproto.Seconds, Default: "1",
 		Summary: "Longest pause between two looks at the guest's state; the first ones are shorter"},
-	{Name: "retry_on", Long: "retry-on", Arg: "attempts", Kind: agent.Integer, Default: "1",
+	{Name: "retry_on", Long: "retry-on", Arg: "attempts", Kind: agentproto.Integer, Default: "1",
 		Summary: "Further attempts to switch the guest on"},
-	{Name: "skip_wait_on", Long: "skip-wait-on", Kind: agent.Boolean,
+	{Name: "skip_wait_on", Long: "skip-wait-on", Kind: agentproto.Boolean,
 		Summary: "End a reboot as soon as z/VM has accepted the logon"},
-	{Name: "disable_timeout", Long: "disable-timeout", Arg: "true/false", Kind: agent.Boolean,
+	{Name: "disable_timeout", Long: "disable-timeout", Arg: "true/false", Kind: agentproto.Boolean,
 		Summary: "Leave the limits to the caller (default true under pacemaker-fenced)"},
-	{Name: "timeout", Long: "timeout", Short: "Tt", Arg: "seconds", Kind: agent.Seconds, Internal: true, Ignored: true,
+	{Name: "timeout", Long: "timeout", Short: "Tt", Arg: "seconds", Kind: agentproto.Seconds, Internal: true,
+		Ignored: true,
 		Summary: "Accepted and ignored, as in the manual"},
 	{Name: "separator", Long: "separator", Short: "C", Arg: "char", Default: ",",
 		Summary: "Separator in the output of list and list-status"},
 	{Name: "plug_separator", Long: "plug-separator", Arg: "char", Default: ",",
 		Summary: "Separator between several guests in plug"},
-	{Name: "verbose", Long: "verbose", Short: "v", Kind: agent.Boolean,
+	{Name: "verbose", Long: "verbose", Short: "v", Kind: agentproto.Boolean,
 		Summary: "Say on standard error what is done; -vv shows the messages"},
-	{Name: "verbose_level", Long: "verbose-level", Arg: "level", Kind: agent.Integer, Bare: true,
+	{Name: "verbose_level", Long: "verbose-level", Arg: "level", Kind: agentproto.Integer, Bare: true,
 		Summary: "The same as a number"},
-	{Name: "quiet", Long: "quiet", Short: "q", Kind: agent.Boolean,
+	{Name: "quiet", Long: "quiet", Short: "q", Kind: agentproto.Boolean,
 		Summary: "Write nothing to standard error but what verbose asks for"},
 	{Name: "debug_file", Deprecated: []string{"debug"}, Long: "debug-file", Short: "D", Arg: "debugfile",
 		Summary: "File to append all messages to; never holds a password"},
 	{Name: "gnutlscli_path", Long: "gnutlscli-path", Arg: "path", Default: "/usr/bin/gnutls-cli", Ignored: true,
 		Summary: "Accepted and ignored: TLS is built in"},
-	{Name: "version", Long: "version", Short: "V", Kind: agent.Boolean,
+	{Name: "version", Long: "version", Short: "V", Kind: agentproto.Boolean,
 		Summary: "Print the version and exit"},
-	{Name: "help", Aliases: []string{"usage"}, Long: "help", Short: "h", Kind: agent.Boolean,
+	{Name: "help", Aliases: []string{"usage"}, Long: "help", Short: "h", Kind: agentproto.Boolean,
 		Summary: "Print this help and exit"},
 }

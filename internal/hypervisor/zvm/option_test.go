@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/internal/sim/zvmsim/zvmtest"
@@ -220,15 +220,15 @@ func TestFaults(t *testing.T) {
 		t.Error("the transport's word does not count")
 	}
 	for i, tc := range []struct {
-		got  *agent.FaultError
-		want agent.Fault
+		got  *agentproto.FaultError
+		want agentproto.Fault
 		hint bool
 	}{
-		{result{smapi.ImageDeactivate, 900, 99}.fault(""), agent.WaitingOff, false},
-		{result{smapi.ImageRecycle, 900, 99}.fault(""), agent.WaitingOff, false},
-		{transportFault("", errors.Join(smapi.ErrConnect, smapi.ErrTimeout)), agent.LoginDenied, true},
-		{transportFault("", context.DeadlineExceeded), agent.TimedOut, false},
-		{transportFault("", smapi.ErrProtocol), agent.ConnectionLost, false},
+		{result{smapi.ImageDeactivate, 900, 99}.fault(""), agentproto.WaitingOff, false},
+		{result{smapi.ImageRecycle, 900, 99}.fault(""), agentproto.WaitingOff, false},
+		{transportFault("", errors.Join(smapi.ErrConnect, smapi.ErrTimeout)), agentproto.LoginDenied, true},
+		{transportFault("", context.DeadlineExceeded), agentproto.TimedOut, false},
+		{transportFault("", smapi.ErrProtocol), agentproto.ConnectionLost, false},
 	} {
 		if tc.got.Fault != tc.want || strings.Contains(tc.got.Detail, "login_timeout") != tc.hint {
 			t.Errorf("%d: %v, want %v", i, tc.got, tc.want)

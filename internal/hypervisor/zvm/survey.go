@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform"
 )
@@ -67,7 +67,7 @@ type Survey struct {
 	// Gap says why the device cannot prove now that a guest is off; it is nil if it can.
 	Gap error
 
-	silent []*agent.FaultError
+	silent []*agentproto.FaultError
 }
 
 // Survey asks each address of a device, with a limit for each connection to be made. stdin is
@@ -115,7 +115,7 @@ func (d *device) survey(
 		}
 	}
 	if first < 0 {
-		return c, &agent.FaultError{
+		return c, &agentproto.FaultError{
 			Fault: c.silent[0].Fault, Detail: "no member of the SSI cluster answers: " + c.silent[0].Detail,
 		}
 	}
@@ -125,7 +125,7 @@ func (d *device) survey(
 		d.unreachable == UnreachableDown && restIsDown(c.SSI, c.Addresses-len(c.silent), len(c.silent))
 	switch {
 	case len(c.silent) > 0 && !excused:
-		c.Gap = &agent.FaultError{Fault: c.silent[0].Fault, Detail: c.silent[0].Detail + notDown(c.SSI)}
+		c.Gap = &agentproto.FaultError{Fault: c.silent[0].Fault, Detail: c.silent[0].Detail + notDown(c.SSI)}
 	case len(d.unreachable.hosts(c.SSI)) > c.Addresses:
 		c.Gap = fmt.Errorf("%w (%s)", ErrMembers, smapi.SystemNames(c.SSI.Members))
 	}

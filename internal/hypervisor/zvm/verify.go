@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
@@ -71,7 +71,7 @@ func (c *Core) startVerify(now time.Time) {
 	if c.plan.Verify == VerifyNever {
 		return
 	}
-	if c.plan.Action != agent.Status {
+	if c.plan.Action != agentproto.Status {
 		// It does nothing to a guest that is off. One that was logged on this
 		// moment goes off and on, and the next attempt finds it.
 		d.existenceQuestions = append(d.existenceQuestions, question{smapi.ImageRecycle, c.plan.Guest, first})
@@ -83,7 +83,7 @@ func (c *Core) startVerify(now time.Time) {
 
 // failMissing ends the operation because there is no such guest.
 func (c *Core) failMissing() {
-	c.fail(&agent.FaultError{Fault: agent.StatusUnknown,
+	c.fail(&agentproto.FaultError{Fault: agentproto.StatusUnknown,
 		Detail: "z/VM has no guest " + c.plan.Guest +
 			": refusing to report it as fenced; correct its name (port or plug) in the fence device"})
 }
@@ -121,9 +121,9 @@ func (c *Core) advanceVerify(now time.Time, acts *Actions) {
 // verified goes on with a guest that is off, as far as can be known.
 func (c *Core) verified(now time.Time) {
 	switch c.plan.Action {
-	case agent.Status:
+	case agentproto.Status:
 		c.finish(Outcome{})
-	case agent.Reboot:
+	case agentproto.Reboot:
 		c.startOn(now)
 	default:
 		c.finish(Outcome{Already: !c.seenOn})
@@ -154,7 +154,7 @@ func (c *Core) answerVerification(now time.Time, q Call, a *Answer) {
 		case res.is(200, 4):
 			c.failMissing()
 		case res.ret == 0, res.is(200, 16), res.is(200, 8):
-			c.fail(&agent.FaultError{Fault: agent.WaitingOff, Detail: "guest " + c.plan.Guest +
+			c.fail(&agentproto.FaultError{Fault: agentproto.WaitingOff, Detail: "guest " + c.plan.Guest +
 				" was logged on while it was being fenced, and is on its way off and on again; fence it once more"})
 		}
 	case smapi.ImageNameQueryDM:
@@ -179,13 +179,13 @@ func (c *Core) existenceUnproven() {
 	const hint = "check the name, and let the SMAPI user call Image_Recycle or Image_Name_Query_DM (VSMWORK1 AUTHLIST)"
 	text := fmt.Sprintf("guest %s is not active, and z/VM does not say whether it exists", c.plan.Guest)
 	switch {
-	case c.plan.Action == agent.Status && c.plan.Verify != VerifyAlways:
+	case c.plan.Action == agentproto.Status && c.plan.Verify != VerifyAlways:
 		c.warnf("%s; a misspelt name looks the same", text)
-	case c.plan.Action == agent.Reboot:
+	case c.plan.Action == agentproto.Reboot:
 		c.verification.assumption = text + ": " + hint
 	default:
-		c.fail(&agent.FaultError{
-			Fault: agent.StatusUnknown, Detail: text + ": " + hint + "; missing_as_off=1 accepts it as off",
+		c.fail(&agentproto.FaultError{
+			Fault: agentproto.StatusUnknown, Detail: text + ": " + hint + "; missing_as_off=1 accepts it as off",
 		})
 	}
 }
@@ -212,11 +212,11 @@ func (c *Core) answerSystems(now time.Time, q Call, a *Answer, res result) {
 		text := "the SMAPI user may not call SSI_Query, which says whether the z/VM system belongs to an SSI " +
 			"cluster: a guest that runs on a member not named in ip looks as if it were off"
 		switch {
-		case c.plan.Action == agent.Reboot:
+		case c.plan.Action == agentproto.Reboot:
 			d.assumption = text
 		case c.plan.Verify == VerifyAlways:
-			c.fail(&agent.FaultError{
-				Fault: agent.PrivilegesMissing, Detail: text + "; verify_plug=1 needs it (VSMWORK1 AUTHLIST)",
+			c.fail(&agentproto.FaultError{
+				Fault: agentproto.PrivilegesMissing, Detail: text + "; verify_plug=1 needs it (VSMWORK1 AUTHLIST)",
 			})
 			return
 		default:
@@ -251,7 +251,7 @@ func (c *Core) answerSystems(now time.Time, q Call, a *Answer, res result) {
 	if down > 0 {
 		advice = "a member that does not answer is no longer down, or ip names a system outside the cluster"
 	}
-	c.fail(&agent.FaultError{Fault: agent.StatusUnknown, Detail: fmt.Sprintf(
+	c.fail(&agentproto.FaultError{Fault: agentproto.StatusUnknown, Detail: fmt.Sprintf(
 		"guest %s is not active here, but it can run on another member of the SSI cluster (%s): %s",
 		c.plan.Guest, smapi.SystemNames(d.systems), advice)})
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
@@ -103,7 +103,7 @@ func (w *world) plan(action string) Plan {
 		FirstAnswerLimit: 10 * time.Second, CallLimit: 10 * time.Second, PowerTimeout: 20 * time.Second,
 		PollInterval: time.Second, OnAttempts: 1,
 	}
-	if action == agent.On {
+	if action == agentproto.On {
 		p.OnAttempts = 2
 	}
 	for i := range w.members {

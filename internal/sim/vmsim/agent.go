@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
@@ -151,7 +151,7 @@ func (in Input) Complete() bool { return in.Port != "" && len(in.Members) > 0 }
 
 // ReadInput reads it.
 func ReadInput(stdin string) Input {
-	in := Input{Action: agent.Reboot}
+	in := Input{Action: agentproto.Reboot}
 	for line := range strings.Lines(stdin) {
 		key, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
 		switch key {

@@ -1,11 +1,11 @@
-// Package agent is the contract between a fence agent and those who call
+// Package agentproto is the contract between a fence agent and those who call
 // it (fenced, Pacemaker, dlm_controld, people): options on the command line
 // and as key=value lines on standard input, actions, texts, exit statuses and
 // metadata. It knows no device; the agents in internal/hypervisor do.
 //
 // Sources: the Fence Agent API (fence-agents), fence_node(8), the manual
 // chapter 8, and runs of the Python agent fence_zvmip 4.12.1.
-package agent
+package agentproto
 
 import (
 	"slices"
