@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -37,11 +38,13 @@ const (
 type tool struct {
 	env platform.Env
 	all []applet.Entry
+	// prompter is the only reader of standard input.
+	prompter *prompt.Prompter
 }
 
 // Run runs "haobox ARGS" over the table all.
 func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []string) error {
-	t := tool{env: env, all: all}
+	t := tool{env: env, all: all, prompter: new(prompt.Prompter)}
 	app := &cli.App{
 		Name:  Name,
 		Usage: Summary,
@@ -55,11 +58,34 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 			&cli.BoolFlag{Name: "version", Usage: "print the version"},
 		},
 		Commands: []*cli.Command{
-			t.agents(), t.arm(), t.corosyncConf(), demo.Command(env, all), t.disarm(), doctor.Command(env),
-			t.explain(), t.export(), t.idle(), install.Command(env, all), t.invite(), t.join(), t.key(),
-			t.migrate(), t.plan(), t.qdisk(), report.Command(env), t.secret(),
-			simulate.Command(env), t.standby(), t.status(), t.storage(), t.testAlert(), t.trust(),
-			install.Uninstall(env, all), t.vote(), t.why(), t.zvmSetup(),
+			t.agents(),
+			t.arm(),
+			t.corosyncConf(),
+			demo.Command(env, all),
+			t.disarm(),
+			doctor.Command(env),
+			t.explain(),
+			t.export(),
+			t.idle(),
+			install.Command(env, all),
+			t.invite(),
+			t.join(),
+			t.key(),
+			t.migrate(),
+			t.plan(),
+			t.qdisk(),
+			report.Command(env),
+			t.secret(),
+			simulate.Command(env),
+			t.standby(),
+			t.status(),
+			t.storage(),
+			t.testAlert(),
+			t.trust(),
+			install.Uninstall(env, all),
+			t.vote(),
+			t.why(),
+			t.zvmSetup(),
 		},
 		Action: t.root, OnUsageError: cmdline.UsageError,
 	}

@@ -42,7 +42,7 @@ func (t tool) assumeIdle(c *cli.Context) error {
 		if c.Bool("y") {
 			return nil
 		}
-		return t.confirm(n.Name)
+		return t.confirmIdle(n.Name)
 	})
 	if err != nil {
 		return cmdline.Fail("haobox idle: %v", err)
@@ -54,8 +54,8 @@ func (t tool) assumeIdle(c *cli.Context) error {
 		fmt.Sprintf("%s runs no services, as you confirmed. Services that waited for it are started.\n", n.Name))
 }
 
-// confirm has the person type the node's name.
-func (t tool) confirm(name string) error {
+// confirmIdle has the person type the node's name.
+func (t tool) confirmIdle(name string) error {
 	question := fmt.Sprintf("If part of a service runs on %[1]s, it will run twice and may destroy its data.\n"+
 		"Did you look on %[1]s, and nothing runs there? Then type its name: ", name)
 	if err := cmdline.Print(t.env.Stdout, question); err != nil {

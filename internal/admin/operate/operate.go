@@ -1,5 +1,5 @@
-// Package operate turns what an administrator wants done with a service into a request for rgmanager, and the
-// answer into words. clusvcadm prints those, and ricci returns them to luci.
+// Package operate does what an administrator wants done with a running cluster: the work of the everyday commands
+// of haobox, and the requests of clusvcadm and luci.
 package operate
 
 import (

@@ -1,0 +1,53 @@
+package operate
+
+import (
+	"context"
+	"errors"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Cluster is a running cluster, as one of its nodes or a console offers it to an administrator.
+type Cluster interface {
+	// Status returns the nodes and services as rgmanager knows them.
+	Status(ctx context.Context) (*api.Status, error)
+	// Page returns the judged state of the whole cluster, which "haobox status" shows.
+	Page(ctx context.Context) (*health.Page, error)
+	// Request has rgmanager act on a service, and waits for its answer.
+	Request(ctx context.Context, r api.Request) (api.Answer, error)
+	// Config returns the cluster.conf that is in force. The caller may edit it.
+	Config(ctx context.Context) (*xmldoc.Document, error)
+	// Apply gives doc the next version, and brings it into force on all members. It returns ErrOutdated if the
+	// version in force is not o.Base.
+	Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptions) (api.Change, error)
+}
+
+// ErrOutdated means that somebody else has changed the configuration since it was read.
+var ErrOutdated = errors.New("somebody else has changed the configuration meanwhile")
+
+// changeAttempts is how often Change edits again because somebody else was faster. Our choice.
+const changeAttempts = 8
+
+// Change edits the configuration that is in force, and applies the result. If somebody else was faster, it calls
+// edit again on their configuration, so that neither change is lost. It sets o.Base itself.
+func Change(
+	ctx context.Context, c Cluster, o api.ApplyOptions, edit func(*xmldoc.Document) error,
+) (api.Change, error) {
+	for attempt := 1; ; attempt++ {
+		doc, err := c.Config(ctx)
+		if err != nil {
+			return api.Change{}, err
+		}
+		o.Base = versionOf(doc)
+		err = edit(doc)
+		if err != nil {
+			return api.Change{}, err
+		}
+		change, err := c.Apply(ctx, doc, o)
+		if !errors.Is(err, ErrOutdated) || attempt == changeAttempts {
+			return change, err
+		}
+	}
+}

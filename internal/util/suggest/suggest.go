@@ -1,0 +1,46 @@
+// Package suggest finds the word that somebody has mistyped.
+package suggest
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/xrash/smetrics"
+)
+
+// Closest returns the choice that is most like word, or "" if none is near: more than a third of the letters differ.
+// Two letters that have changed places are near, and so is the beginning of a choice from three letters on.
+func Closest(word string, choices []string) string {
+	word = strings.ToLower(word)
+	best, least := "", max(1, (len(word)+1)/3)+1
+	for _, choice := range choices {
+		other := strings.ToLower(choice)
+		distance := smetrics.WagnerFischer(word, other, 1, 1, 1)
+		if swapped(word, other) || len(word) >= 3 && strings.HasPrefix(other, word) {
+			distance = min(distance, 1)
+		}
+		if distance < least && distance < len(word) {
+			best, least = choice, distance
+		}
+	}
+	return best
+}
+
+// swapped reports whether a is b with two neighbouring bytes exchanged.
+func swapped(a, b string) bool {
+	for i := 0; len(a) == len(b) && i+1 < len(a); i++ {
+		if a[i] != b[i] {
+			return a[i] == b[i+1] && a[i+1] == b[i] && a[i+2:] == b[i+2:]
+		}
+	}
+	return false
+}
+
+// Hint returns "; did you mean 'CHOICE'?" for the end of an error, or "" if no choice is near to word.
+func Hint(word string, choices []string) string {
+	best := Closest(word, choices)
+	if best == "" {
+		return ""
+	}
+	return fmt.Sprintf("; did you mean '%s'?", best)
+}
