@@ -78,6 +78,9 @@ aix: ## build and vet for AIX what builds there
 AGENTS   = $(shell bin/haobox --list-full | awk -F '\t' '$$5 ~ /share\/cluster/ {gsub(",", " ", $$4); print $$1, $$4} $$1 == "phasim" {gsub(",", " ", $$4); print $$4}')
 SHARE   := $(DESTDIR)$(PREFIX)/share
 COMPDIR := $(SHARE)/bash-completion/completions
+FISHDIR := $(SHARE)/fish/vendor_completions.d
+# Debian's zsh looks in vendor-completions instead; tools/pack moves the file there.
+ZSHDIR  := $(SHARE)/zsh/site-functions
 
 # The packages hold what this installs: see tools/pack.
 install: build ## install below DESTDIR and PREFIX (/usr): binary, symlinks, units, manual pages, completion, examples
@@ -85,6 +88,8 @@ install: build ## install below DESTDIR and PREFIX (/usr): binary, symlinks, uni
 		install -D -m 644 $$page '$(SHARE)'/man/man$${page##*.}/$${page##*/}; \
 	done
 	install -D -m 644 packaging/completion/haobox.bash '$(COMPDIR)/haobox'
+	install -D -m 644 packaging/completion/haobox.zsh '$(ZSHDIR)/_haobox'
+	install -D -m 644 packaging/completion/haobox.fish '$(FISHDIR)/haobox.fish'
 	@set -e; for name in $$(ls bin/links); do \
 		case " haobox $(AGENTS) " in *" $$name "*) ;; *) ln -sf haobox '$(COMPDIR)'/$$name ;; esac; \
 	done
@@ -101,6 +106,7 @@ uninstall: build ## remove what install put there, but for configuration
 	@set -e; for name in $$(ls bin/links); do \
 		case " $(AGENTS) " in *" $$name "*) ;; *) rm -f '$(COMPDIR)'/$$name ;; esac; \
 	done
+	rm -f '$(ZSHDIR)/_haobox' '$(FISHDIR)/haobox.fish'
 	rm -rf '$(SHARE)/doc/haobox'
 
 demo: build ## move a web service between two nodes, through everything that happens to it

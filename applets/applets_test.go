@@ -206,16 +206,16 @@ func helpOf(t *testing.T, a *applet.Applet, command ...string) string {
 }
 
 // helpCommands returns the commands of a help text: the first words of the
-// lines below "COMMANDS:", to the next empty line.
+// lines below "COMMANDS:", to the next heading at the margin. Headings of groups end with a colon.
 func helpCommands(help string) []string {
 	_, list, ok := strings.Cut(help, "COMMANDS:\n")
 	if !ok {
 		return nil
 	}
-	list, _, _ = strings.Cut(list, "\n\n")
+	list = regexp.MustCompile(`\n\n(\S|   )`).Split(list, 2)[0]
 	var out []string
 	for line := range strings.Lines(list) {
-		if f := strings.Fields(line); len(f) > 0 && f[0][0] != '-' {
+		if f := strings.Fields(line); len(f) > 0 && f[0][0] != '-' && !strings.HasSuffix(line, ":\n") {
 			out = append(out, strings.TrimSuffix(f[0], ","))
 		}
 	}

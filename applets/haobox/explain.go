@@ -23,7 +23,7 @@ func (t tool) explain() *cli.Command {
 			"happens on each kind of failure. The default is " + config.Path + ". Passwords are left out.",
 		Flags: []cli.Flag{&cli.StringFlag{
 			Name: "format", Value: "text", Usage: "`FORMAT` of the page: text, json or svg (a picture)",
-		}},
+		}, jsonFlag()},
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox explain: one file at a time, not %d", c.NArg())
@@ -32,14 +32,18 @@ func (t tool) explain() *cli.Command {
 			if c.Args().Present() {
 				file = c.Args().First()
 			}
+			format := c.String("format")
+			if c.Bool("json") {
+				format = "json"
+			}
 			write, ok := map[string]func(*explain.Page) error{
 				"text": func(p *explain.Page) error { return p.Text(t.env.Stdout) },
 				"json": func(p *explain.Page) error { return p.JSON(t.env.Stdout) },
 				"svg":  func(p *explain.Page) error { return p.SVG(t.env.Stdout) },
-			}[c.String("format")]
+			}[format]
 			if !ok {
 				return exit.Errorf(cmdline.ExitUsage,
-					"haobox explain: unknown format '%s'; there are text, json and svg", c.String("format"))
+					"haobox explain: unknown format '%s'; there are text, json and svg", format)
 			}
 			doc, err := t.readConf("haobox explain", file)
 			if err != nil {

@@ -1,5 +1,5 @@
-// Package haobox is the "haobox" command. It lists the applets and has the
-// subcommands that the old cluster suite did not have. A large subcommand has its
+// Package haobox is the "haobox" command. It is the one tool for people, where the
+// other applets keep the old names for scripts. A large subcommand has its
 // own folder, a small one its own file.
 package haobox
 
@@ -19,7 +19,6 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/internal/util/version"
@@ -31,7 +30,7 @@ import (
 // Run, because it holds this applet too.
 const (
 	Name    = "haobox"
-	Summary = "list, install and try the applets of this binary"
+	Summary = "build, run and change a cluster"
 )
 
 // tool is what the subcommands share.
@@ -44,12 +43,28 @@ type tool struct {
 
 // Run runs "haobox ARGS" over the table all.
 func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []string) error {
+	out := &jsonOutput{to: env.Stdout}
+	if wantsJSON(args) { // else commands must see whether the output is a terminal
+		env.Stdout = out
+	}
 	t := tool{env: env, all: all, prompter: new(prompt.Prompter)}
+	app := t.app()
+	if len(args) > 1 && args[1] == completeCommand {
+		return t.complete(app, args[2:])
+	}
+	err := cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
+	if wantsJSON(args) {
+		return out.end(err)
+	}
+	return err
+}
+
+// app returns all commands.
+func (t tool) app() *cli.App {
+	env, all := t.env, t.all
 	app := &cli.App{
 		Name:  Name,
 		Usage: Summary,
-		UsageText: "haobox [--list | --list-full | --version]\nhaobox COMMAND [options]\n" +
-			"haobox APPLET [the applet's own options]",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "list", Usage: "print the names of all applets, one a line"},
 			&cli.BoolFlag{
@@ -66,6 +81,7 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 			doctor.Command(env),
 			t.explain(),
 			t.export(),
+			t.help(),
 			t.idle(),
 			install.Command(env, all),
 			t.invite(),
@@ -83,13 +99,40 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 			t.testAlert(),
 			t.trust(),
 			install.Uninstall(env, all),
+			t.version(),
 			t.vote(),
 			t.why(),
 			t.zvmSetup(),
 		},
 		Action: t.root, OnUsageError: cmdline.UsageError,
 	}
-	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
+	groupByTask(app)
+	t.makeAlike(app.VisibleCommands())
+	return app
+}
+
+// makeAlike gives the commands what all have in common.
+func (t tool) makeAlike(commands []*cli.Command) {
+	for _, c := range commands {
+		c.HideHelpCommand = true // a service may be called "help"
+		if len(c.Subcommands) == 0 {
+			t.addJSON(c)
+		} else {
+			refuseUnknownSubcommands(c)
+			t.makeAlike(c.Subcommands)
+		}
+		hideObviousDefaults(c.Flags)
+	}
+}
+
+// hideObviousDefaults keeps "(default: false)" out of the help.
+func hideObviousDefaults(flags []cli.Flag) {
+	for _, f := range flags {
+		b, ok := f.(*cli.BoolFlag)
+		if ok && !b.Value {
+			b.DisableDefaultText = true
+		}
+	}
 }
 
 // root is "haobox" without a command.
@@ -100,8 +143,7 @@ func (t tool) root(c *cli.Context) error {
 	case c.Bool("list"), c.Bool("list-full"):
 		return cmdline.Print(t.env.Stdout, t.listing(c.Bool("list-full")))
 	case c.Args().Present():
-		return exit.Errorf(cmdline.ExitUsage, "haobox: no command and no applet is called '%s'; "+
-			"'haobox --list' prints the applets, 'haobox --help' the commands", c.Args().First())
+		return t.unknownCommand(c)
 	}
 	return cmdline.ShowHelp(c)
 }

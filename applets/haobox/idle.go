@@ -25,7 +25,7 @@ func (t tool) idle() *cli.Command {
 			"confirms that none of them runs there. If one does, it will run twice and may destroy its data. " +
 			"Check first.\n" +
 			"Without -y the name of the node has to be typed again. For a node that is off there is fence_ack_manual.",
-		Flags:  []cli.Flag{&cli.BoolFlag{Name: "y", Usage: "do not ask for confirmation"}},
+		Flags:  []cli.Flag{yesFlag()},
 		Action: t.assumeIdle,
 	}
 }
@@ -39,7 +39,7 @@ func (t tool) assumeIdle(c *cli.Context) error {
 		return err
 	}
 	awaited, err := maintenance.AssumeIdle(c.Context, t.env, n, t.requester(), func() error {
-		if c.Bool("y") {
+		if c.Bool("yes") {
 			return nil
 		}
 		return t.confirmIdle(n.Name)

@@ -18,12 +18,12 @@ func (t tool) key() *cli.Command {
 			"Before the first start it is made on this node; copy it to the others.",
 		Flags: []cli.Flag{&cli.BoolFlag{
 			Name: "force", Usage: "continue without nodes that are down, or replace the key of a stopped cluster",
-		}},
+		}, jsonFlag()},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errors.New("key takes no arguments"), true)
 			}
-			return t.runKey(c.Context, c.Bool("force"))
+			return t.runKey(c)
 		},
 	}
 }

@@ -25,6 +25,6 @@ func linuxOnly(name string) *cli.Command {
 
 func (t tool) runAgents(context.Context) error { return errors.New("fenced runs on Linux only") }
 
-func (t tool) runKey(context.Context, bool) error {
+func (t tool) runKey(*cli.Context) error {
 	return cmdline.Fail("haobox key: corosync runs on Linux only")
 }

@@ -1,4 +1,4 @@
-// This file has what makes all commands behave alike: their groups in the help, --json, --yes and exit statuses.
+// This file has what makes all commands behave alike: --json, --yes and exit statuses.
 
 package haobox
 
@@ -16,16 +16,6 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/prompt"
-)
-
-// The tasks by which the help groups the commands.
-const (
-	taskBuild    = "Build a cluster"
-	taskLook     = "See how it is"
-	taskChange   = "Change it"
-	taskMaintain = "Maintain it"
-	taskMove     = "Move in or out"
-	taskTry      = "Try and install"
 )
 
 func jsonFlag() cli.Flag { return &cli.BoolFlag{Name: "json", Usage: "print JSON"} }

@@ -33,14 +33,6 @@ func (t tool) qdisk() *cli.Command {
 			},
 			Action: t.qdiskShow,
 		}},
-		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return exit.Errorf(cmdline.ExitUsage,
-					"haobox qdisk: there is no '%s', only show; see 'haobox qdisk --help'", c.Args().First())
-			}
-			return cmdline.ShowHelp(c)
-		},
-		HideHelpCommand: true,
 	}
 }
 

@@ -10,20 +10,17 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/util/prompt"
 )
 
 // secret is "haobox secret".
 func (t tool) secret() *cli.Command {
 	sub := func(name, args, usage string, action cli.ActionFunc) *cli.Command {
-		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Action: action,
-			HideHelpCommand: true}
+		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Action: action, Flags: []cli.Flag{jsonFlag()}}
 	}
 	return &cli.Command{
-		Name:            "secret",
-		Usage:           "keep passwords on all nodes, outside cluster.conf",
-		Description:     `cluster.conf names a secret in place of a password: passwd="secret:NAME".`,
-		HideHelpCommand: true,
+		Name:        "secret",
+		Usage:       "keep passwords on all nodes, outside cluster.conf",
+		Description: `cluster.conf names a secret in place of a password: passwd="secret:NAME".`,
 		Subcommands: []*cli.Command{
 			sub("set", "NAME", "ask for the value, or read it from standard input, and give it to all nodes",
 				t.changeSecret),
@@ -47,7 +44,7 @@ func (t tool) changeSecret(c *cli.Context) (err error) {
 	}
 	if !change.Remove {
 		done = "set"
-		if change.Value, err = new(prompt.Prompter).Secret(c.Context, t.env, "value of "+change.Name); err != nil {
+		if change.Value, err = t.prompter.Secret(c.Context, t.env, "value of "+change.Name); err != nil {
 			return cmdline.Fail("haobox secret set: read the value: %v", err)
 		}
 	}
@@ -72,7 +69,7 @@ func (t tool) changeSecret(c *cli.Context) (err error) {
 		text += fmt.Sprintf("cluster.conf names it like this: passwd=\"%s%s\"\n", secrets.Prefix, change.Name)
 	}
 	text = fmt.Sprintf("%s is %s on %s\n%s", change.Name, done, strings.Join(reached, ", "), text)
-	if err := cmdline.Print(t.env.Stdout, text); err != nil {
+	if err := t.result(c, s, text); err != nil {
 		return err
 	}
 	return unreached(verb, s)
@@ -90,7 +87,7 @@ func (t tool) listSecrets(c *cli.Context) error {
 	if alone {
 		text += "fenced is not running here, so the other nodes were not asked\n"
 	}
-	if err := cmdline.Print(t.env.Stdout, text); err != nil {
+	if err := t.result(c, s, text); err != nil {
 		return err
 	}
 	if !agreed {

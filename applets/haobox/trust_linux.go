@@ -1,7 +1,6 @@
 package haobox
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -18,14 +17,13 @@ import (
 
 // trust is "haobox trust": who has power over this cluster, and how that ends.
 func (t tool) trust() *cli.Command {
-	asJSON := func() cli.Flag { return &cli.BoolFlag{Name: "json", Usage: "print the result as JSON"} }
 	all := []*cli.Command{{
 		Name: "list", Usage: "print whom the nodes trust, since when, by whom and until when",
-		Flags: []cli.Flag{asJSON()}, Action: t.trustAction(0, 0, t.listTrust),
+		Flags: []cli.Flag{jsonFlag()}, Action: t.trustAction(0, 0, t.listTrust),
 	}, {
 		Name: "revoke", Usage: "end a trust on all nodes, or all trust in a node that was removed",
 		ArgsUsage: "[ID...]",
-		Flags: []cli.Flag{asJSON(),
+		Flags: []cli.Flag{jsonFlag(),
 			&cli.DurationFlag{Name: "after", Usage: "end it after this time, not at once"},
 			&cli.StringSliceFlag{
 				Name: "node", Usage: "revoke and wipe this removed node, and change the cluster's key",
@@ -35,25 +33,15 @@ func (t tool) trust() *cli.Command {
 		Action: t.trustAction(0, -1, t.revokeTrust),
 	}, {
 		Name: "sync", Usage: "exchange revocations with the other members, as fenced does when one joins",
-		Action: t.trustAction(0, 0, t.syncTrust),
+		Flags: []cli.Flag{jsonFlag()}, Action: t.trustAction(0, 0, t.syncTrust),
 	}, {
 		Name: "wipe", Usage: "on a node that was removed: delete its copies of the cluster's secrets",
 		ArgsUsage: "CLUSTER",
-		Action:    t.trustAction(1, 1, t.wipeHere),
+		Flags:     []cli.Flag{jsonFlag()}, Action: t.trustAction(1, 1, t.wipeHere),
 	}}
-	for _, c := range all {
-		c.HideHelpCommand = true
-	}
 	return &cli.Command{Name: "trust",
 		Usage:       "list and end the trust in clients, authorities, invitations and removed nodes",
-		Subcommands: all, HideHelpCommand: true,
-		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return exit.Errorf(cmdline.ExitUsage, "haobox trust: there is no '%s'; see 'haobox trust --help'",
-					c.Args().First())
-			}
-			return cmdline.ShowHelp(c)
-		}}
+		Subcommands: all}
 }
 
 // trustAction runs a subcommand with least to most operands, or any number for -1, and prints its report.
@@ -70,12 +58,7 @@ func (t tool) trustAction(least, most int, do func(*cli.Context) (trust.Report, 
 			return cmdline.Fail("%s: %v", name, err)
 		}
 		listing := c.Command.Name == "list"
-		text := trustText(r, listing)
-		if c.Bool("json") {
-			b, _ := json.MarshalIndent(r, "", "  ") // texts and times
-			text = string(b) + "\n"
-		}
-		if err := cmdline.Print(t.env.Stdout, text); err != nil {
+		if err := t.result(c, r, trustText(r, listing)); err != nil {
 			return err
 		}
 		for _, m := range r.Missed {

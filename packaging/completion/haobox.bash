@@ -1,12 +1,10 @@
-# bash completion for haobox and its applets. It reads the options and commands
-# from "NAME --help", the names of the applets from "haobox --list", and those of
-# nodes and services from cluster.conf; it runs nothing else, so that completing a
-# fence agent cannot fence.
+# bash completion for haobox and its applets. "haobox complete" prints the choices for
+# haobox itself. An applet's options and commands come from "NAME --help", and nodes and
+# services from cluster.conf. Nothing else runs, so that completing a fence agent cannot fence.
 
 # _haobox_help APPLET [COMMAND]
 _haobox_help() {
 	case $1 in
-	haobox) shift ;;
 	cman_tool | fence_tool | rg_test) set -- "$1" ;; # one text for all commands
 	esac
 	haobox "$@" --help 2>/dev/null </dev/null
@@ -30,7 +28,6 @@ _haobox_commands() {
 	case $* in
 	cman_tool) _haobox_help "$1" | awk '/^  [a-z]/ { print $1 }'; return ;;
 	rg_test) printf '%s\n' delta noop rules test; return ;;
-	'haobox plan') printf '%s\n' disable enable fail kill leave migrate relocate restart stop; return ;;
 	fence_tool\ * | rg_test\ *) return ;; # their commands have no help of their own
 	esac
 	_haobox_help "$@" | awk '
@@ -48,14 +45,10 @@ _haobox_configured() {
 _haobox_kind() {
 	case $1:$2:$3 in
 	clusvcadm:*:-[dercMRsZU] | clustat:*:-s) echo service ;;
-	haobox:why:*) echo service node ;;
-	clusvcadm:*:-[mn] | haobox:idle:* | haobox:standby:* | fence_node:* | fence_ack_manual:*) echo node ;;
+	clusvcadm:*:-[mn] | fence_node:* | fence_ack_manual:*) echo node ;;
 	clustat:*:-m | cman_tool:*:-n | fence_history:*:--node | ccs_tool:delnode:delnode | ccs_sync:*:[!-]*) echo node ;;
 	ccs:*:-h | ccs:*:--host | ccs:*:--rmnode | ccs:*:--addalt | ccs:*:--rmalt | ccs:*:--lsfenceinst) echo node ;;
 	ccs:*:--rmservice | ccs:*:--addsubservice | ccs:*:--rmsubservice | ccs_tool:delservice:delservice) echo service ;;
-	haobox:plan:plan) ;;
-	haobox:plan:*able | haobox:plan:fail | haobox:plan:stop | haobox:plan:restart | haobox:plan:relocate | haobox:plan:migrate) echo service ;;
-	haobox:plan:*) echo node ;;
 	esac
 }
 
@@ -66,21 +59,21 @@ _haobox() {
 		name=${COMP_WORDS[1]}
 		first=2
 	fi
-	if [ "$COMP_CWORD" -gt "$first" ]; then
+	if [ "$name" != haobox ] && [ "$COMP_CWORD" -gt "$first" ]; then
 		case ${COMP_WORDS[first]} in
 		-*) ;;
 		*) if _haobox_commands "$name" | grep -qxF -- "${COMP_WORDS[first]}"; then command=${COMP_WORDS[first]}; fi ;;
 		esac
 	fi
-	case $cur in
-	-*) words=$(_haobox_options "$name" ${command:+"$command"}) ;;
+	case $name:$cur in
+	haobox:*) words=$(haobox complete "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null </dev/null | cut -f 1) ;;
+	"$name":-*) words=$(_haobox_options "$name" ${command:+"$command"}) ;;
 	*)
 		kind=$(_haobox_kind "$name" "$command" "${COMP_WORDS[COMP_CWORD - 1]}")
 		if [ -n "$kind" ]; then
 			words=$(for word in $kind; do _haobox_configured "$word"; done)
 		elif [ "$COMP_CWORD" = "$first" ]; then
 			words=$(_haobox_commands "$name")
-			if [ "$name" = haobox ]; then words+=$'\n'$(haobox --list); fi
 		elif [ -n "$command" ] && [ "$COMP_CWORD" = $((first + 1)) ]; then
 			words=$(_haobox_commands "$name" "$command")
 		fi

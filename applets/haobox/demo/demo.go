@@ -4,12 +4,10 @@ package demo
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -31,9 +29,6 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 		Subcommands: append([]*cli.Command{t.demoFence(), t.demoKsys(), t.demoLuci(), t.demoService(), t.demoGuard()},
 			t.demoParts()...),
 		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return cmdline.UsageError(c, fmt.Errorf("there is no demonstration %q", c.Args().First()), true)
-			}
 			return t.runFenceDemo(c.Context, demoLogoff)
 		},
 	}

@@ -28,9 +28,8 @@ func placementFlags() []cli.Flag {
 // Command returns "haobox install". all is the table of applets.
 func Command(env platform.Env, all []applet.Entry) *cli.Command {
 	return &cli.Command{
-		Name: "install",
-		Usage: "copy the binary to PREFIX/sbin/haobox, make the applets' symlinks, " +
-			"write the systemd units and related files",
+		Name:      "install",
+		Usage:     "install the binary as PREFIX/sbin/haobox, with the applets' symlinks and the units",
 		ArgsUsage: "[APPLET ...]",
 		Description: "Without names, everything is installed, except where another program's file is in the way: " +
 			"the output names it. With\n" +

@@ -31,6 +31,8 @@ func Command(env platform.Env) *cli.Command {
 				return cmdline.UsageError(c, errors.New("report takes no arguments"), true)
 			case c.IsSet("o") && c.String("o") == "":
 				return exit.Errorf(cmdline.ExitUsage, "haobox report: -o needs the name of a file")
+			case c.String("o") == "-" && c.Bool("json"):
+				return exit.Errorf(cmdline.ExitUsage, "haobox report: -o - and --json both need standard output")
 			}
 			err := report.Write(c.Context, env, c.String("o"))
 			if err != nil {

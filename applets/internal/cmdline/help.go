@@ -91,7 +91,8 @@ func Help(c *cli.Context) string {
 	layout := cmp.Or(c.App.CustomAppHelpTemplate, cli.AppHelpTemplate)
 	own := c.Command.CustomHelpTemplate
 	isSubcommand := c.Command.HelpName != c.App.Name
-	if isSubcommand && (c.App.CustomAppHelpTemplate == "" || own != cli.CommandHelpTemplate) {
+	sharesLayout := c.App.CustomAppHelpTemplate != "" && own == cli.CommandHelpTemplate
+	if isSubcommand && !sharesLayout {
 		data, layout = c.Command, cmp.Or(own, cli.SubcommandHelpTemplate)
 	}
 	spellings := func(f cli.Flag) string {

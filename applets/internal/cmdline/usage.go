@@ -11,6 +11,7 @@ import (
 
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/internal/util/suggest"
 )
 
 // GetoptError is the cli.OnUsageErrorFunc of the tools of the cluster suite: the words of
@@ -58,7 +59,7 @@ func UsageError(c *cli.Context, err error, _ bool) error {
 	}
 	var fault *getopt.SyntaxError
 	if errors.As(err, &fault) && len(declaredSubcommands(c.Command)) == 0 {
-		return exit.Errorf(ExitUsage, "%s: %v; see '%s --help'", command, fault, command)
+		return exit.Errorf(ExitUsage, "%s: %v%s", command, fault, optionHint(c, fault, command))
 	}
 	text := GoWording(err)
 	if c.Command != nil {
@@ -70,7 +71,23 @@ func UsageError(c *cli.Context, err error, _ bool) error {
 			}
 		}
 	}
-	return exit.Errorf(ExitUsage, "%s: %s; see '%s --help'", c.App.Name, text, command)
+	return exit.Errorf(ExitUsage, "%s: %s%s", c.App.Name, text, optionHint(c, fault, command))
+}
+
+// optionHint ends the line of a mistake: it names the option that was probably meant, or else the help. fault may
+// be nil.
+func optionHint(c *cli.Context, fault *getopt.SyntaxError, command string) string {
+	if fault != nil && errors.Is(fault, getopt.ErrUnknown) {
+		var names []string
+		for _, f := range c.Command.Flags {
+			names = append(names, f.Names()[0])
+		}
+		name := suggest.Closest(strings.TrimLeft(fault.Spelling, "-"), names)
+		if len(name) > 1 {
+			return fmt.Sprintf("; did you mean '--%s'?", name)
+		}
+	}
+	return fmt.Sprintf("; see '%s --help'", command)
 }
 
 // RefuseOperands returns an action for a tool of the cluster suite that has no operands.

@@ -31,9 +31,9 @@ const (
 // KeyChange is the result of NewKey.
 type KeyChange struct {
 	// Switched is how many nodes use the new key. It is 0 if no cluster runs, and only the file was written.
-	Switched int
+	Switched int `json:"switched"`
 	// Absent are the nodes that need a copy of the key before they start.
-	Absent []string
+	Absent []string `json:"absent,omitempty"`
 }
 
 // Report says in whole lines what was done, and what is left to do.

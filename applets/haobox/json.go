@@ -1,0 +1,82 @@
+// This file makes sure that --json gives one JSON document, whatever the command and however it ends.
+
+package haobox
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/util/exit"
+)
+
+// jsonOutput is standard output while --json is on the command line.
+type jsonOutput struct {
+	to      io.Writer
+	written bool
+}
+
+func (o *jsonOutput) Write(p []byte) (int, error) {
+	o.written = true
+	return o.to.Write(p)
+}
+
+func wantsJSON(args []string) bool {
+	return slices.Contains(args, "--json") || slices.Contains(args, "-json")
+}
+
+// outcome is the JSON of a command that has no result of its own, or has failed before it had one.
+type outcome struct {
+	// Status is the exit status.
+	Status int    `json:"status"`
+	Error  string `json:"error,omitempty"`
+	// Lines are what the command prints without --json.
+	Lines []string `json:"lines,omitempty"`
+}
+
+func outcomeOf(err error) outcome {
+	var text strings.Builder
+	status := exit.Status(err, &text)
+	return outcome{Status: status, Error: strings.TrimSpace(text.String())}
+}
+
+// end prints the error as JSON if the command has printed nothing, and returns it.
+func (o *jsonOutput) end(err error) error {
+	if err == nil || o.written {
+		return err
+	}
+	return errors.Join(err, cmdline.PrintJSON(o, outcomeOf(err)))
+}
+
+// addJSON gives --json to a command whose result is a text: a file for another program, or a story.
+func (t tool) addJSON(command *cli.Command) {
+	if slices.ContainsFunc(command.Flags, func(f cli.Flag) bool { return f.Names()[0] == "json" }) {
+		return
+	}
+	action := command.Action
+	command.Flags = append(command.Flags, jsonFlag())
+	command.Action = func(c *cli.Context) error {
+		out, ok := t.env.Stdout.(*jsonOutput)
+		if !ok || !c.Bool("json") {
+			return action(c)
+		}
+		var text bytes.Buffer
+		stdout := out.to
+		out.to = &text
+		if strings.HasPrefix(c.Command.HelpName, Name+" demo") { // it takes its time, and may wait for a key
+			out.to = io.MultiWriter(&text, t.env.Stderr)
+		}
+		err := action(c)
+		out.to = stdout
+		result := outcomeOf(err)
+		for line := range strings.Lines(text.String()) {
+			result.Lines = append(result.Lines, strings.TrimSuffix(line, "\n"))
+		}
+		return errors.Join(err, cmdline.PrintJSON(out, result))
+	}
+}
