@@ -136,7 +136,7 @@ func (c *Client) FenceProofs(ctx context.Context) (proofs []api.DeviceProof, err
 // CheckFencing has the node check its fence devices. A device that fails is a Proof, not
 // an error.
 func (c *Client) CheckFencing(ctx context.Context) ([]api.DeviceProof, error) {
-	if err := c.Run(ctx, step("checking fence devices", Module, "fence_check")); err != nil {
+	if err := c.Run(ctx, ProveFencing(false)); err != nil {
 		return nil, err
 	}
 	return c.FenceProofs(ctx)

@@ -418,7 +418,9 @@ func TestAccess_EachFunction(t *testing.T) {
 		"reboot":  "reboot_now",
 		"haobox": "status timeline why plan check_conf doctor fence_history fence_proofs fence_check fence_agents " +
 			"fence_agent resource_agents relocate_service freeze_service standby get_key set_key set_secret " +
-			"list_trust end_trust revoke wipe",
+			"list_trust end_trust revoke wipe disarm confirm_off assume_idle unlock convalesce_service " +
+			"join_fence_domain restart_daemons restore_conf new_key test_alerts resource_defaults " +
+			"get_report report_part",
 	}
 	for _, f := range functions() {
 		if !slices.Contains(strings.Fields(documented[f.module]), f.name) {

@@ -88,7 +88,7 @@ func functions() []function {
 		{"storage", "enable_clustered_lvm", idempotent, shortLimit, lvmlockd(true)},
 		{"storage", "disable_clustered_lvm", idempotent, shortLimit, lvmlockd(false)},
 		{"reboot", "reboot_now", reboots, rebootLimit, nil},
-	}, append(consoleFunctions(), trustFunctions()...)...)
+	}, slices.Concat(consoleFunctions(), trustFunctions(), remedyFunctions())...)
 }
 
 func find(module, name string) *function {

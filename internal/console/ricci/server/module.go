@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -37,8 +38,12 @@ type Node interface {
 	// Doctor returns what "haobox doctor" finds.
 	Doctor(ctx context.Context) ([]doctor.Finding, error)
 	// CheckFencing asks all fence devices for their status, and gives fenced the results. A device that fails is
-	// an error.
-	CheckFencing(ctx context.Context) error
+	// an error. With insist, it also sends a password that the device has refused.
+	CheckFencing(ctx context.Context, insist bool) error
+	// NewKey has the running cluster switch to a new key.
+	NewKey(ctx context.Context) (rollout.KeyChange, error)
+	// TestAlert sends a test event to an alert of conf.
+	TestAlert(ctx context.Context, conf *config.Config, to config.Alert) error
 	// Revoke ends trusts on all members.
 	Revoke(ctx context.Context, what trust.RevocationRequest) (trust.Report, error)
 }
@@ -168,7 +173,7 @@ func (w *Worker) proofs(ctx context.Context) (proofs []api.DeviceProof, err erro
 
 // fenceCheck checks the fence devices, also if this node is not the fence master. It
 // succeeds if there are new proofs, good or bad.
-func (w *Worker) fenceCheck(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+func (w *Worker) fenceCheck(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	domain, err := w.daemons(QuestionLimit).FenceDomain(ctx)
 	if err == nil && len(domain.Victims) > 0 {
 		return nil,
@@ -179,7 +184,8 @@ func (w *Worker) fenceCheck(ctx context.Context, _ ricci.Vars) (ricci.Vars, erro
 	if err != nil {
 		return nil, fmt.Errorf("check the fence devices: fenced keeps the results: %w", err)
 	}
-	err = asCommand("fence_check", w.Node.CheckFencing(ctx))
+	insist, _ := in.Bool("insist")
+	err = asCommand("fence_check", w.Node.CheckFencing(ctx, insist))
 	if after, _ := w.proofs(ctx); !slices.Equal(before, after) {
 		return nil, nil
 	}

@@ -83,6 +83,9 @@ type Worker struct {
 	mu        sync.Mutex
 	jobs      map[int]*job
 	passwords chan struct{} // one element for each check under way
+	// reporting is held while the support report is made or read. It guards reportID, which is "" without a report.
+	reporting sync.Mutex
+	reportID  string
 }
 
 // job is a batch and what becomes of it. Worker.mu guards all of it.

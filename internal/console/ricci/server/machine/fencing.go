@@ -26,7 +26,7 @@ func (m *machine) fence(ctx context.Context, node string) error {
 
 // CheckFencing asks all fence devices for their status, also if this node is not the fence master. It writes
 // the same lines to fence_check.log as the command does.
-func (m *machine) CheckFencing(ctx context.Context) error {
+func (m *machine) CheckFencing(ctx context.Context, insist bool) error {
 	log, err := ondemand.OpenCheckLog(m.env)
 	if err != nil {
 		return err
@@ -45,7 +45,7 @@ func (m *machine) CheckFencing(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	checker := ondemand.NewChecker(m.env, conf, ondemand.CheckOptions{Drivers: hypervisor.Drivers()})
+	checker := ondemand.NewChecker(m.env, conf, ondemand.CheckOptions{Drivers: hypervisor.Drivers(), Insist: insist})
 	results, err := checker.CheckAll(ctx)
 	var failure error
 	for _, r := range results {

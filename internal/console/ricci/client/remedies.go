@@ -1,0 +1,125 @@
+package client
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"io"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Disarm suspends fencing and recovery in the whole cluster. With 0 seconds, it arms the cluster.
+func Disarm(d api.Disarm) Step {
+	text := "disarming the cluster"
+	if d.Seconds == 0 {
+		text = "arming the cluster"
+	}
+	return step(text, Module, "disarm", ricci.Int("seconds", d.Seconds), ricci.String("by", d.By))
+}
+
+// ConfirmOff passes on a person's word that a node is off. It fails unless the node waits to be fenced.
+func ConfirmOff(name string) Step {
+	return step("confirming that "+name+" is off", Module, "confirm_off", node(name))
+}
+
+// AssumeIdle passes on the word of the person by that a member without rgmanager runs no services.
+func AssumeIdle(name, by string) Step {
+	return step("confirming that "+name+" runs no services", Module, "assume_idle", node(name), ricci.String("by", by))
+}
+
+// Unlock lets services start again after "clusvcadm -l".
+func Unlock() Step { return step("unlocking the services", Module, "unlock") }
+
+// ConvalesceService starts the stopped resources of a service that runs without them.
+func ConvalesceService(name string) Step {
+	return step("repairing "+name, Module, "convalesce_service", service(name))
+}
+
+// ProveFencing has the node ask all fence devices. A device that fails is a proof, not an error. With insist, a
+// password is sent even if the device has refused it.
+func ProveFencing(insist bool) Step {
+	return step("checking fence devices", Module, "fence_check", ricci.Bool("insist", insist))
+}
+
+func daemonNamed(name string) ricci.Var {
+	return ricci.Elements("services", xmldoc.NewElement("service", "name", name))
+}
+
+// StartDaemon starts one of Client.Daemons.
+func StartDaemon(name string) Step {
+	return step("starting "+name, "service", "start", daemonNamed(name))
+}
+
+// RestartDaemon restarts one of Client.Daemons, or starts it.
+func RestartDaemon(name string) Step {
+	return step("restarting "+name, "service", "restart", daemonNamed(name))
+}
+
+// JoinFenceDomain starts fenced if it does not run, and has it join the fence domain.
+func JoinFenceDomain() Step { return step("joining the fence domain", Module, "join_fence_domain") }
+
+// RestartDaemons begins the restart of all daemons after an update. Services keep running.
+func RestartDaemons() Step { return step("restarting the daemons", Module, "restart_daemons") }
+
+// RestoreConfig replaces the node's cluster.conf by the one that it runs with.
+func RestoreConfig() Step { return step("restoring cluster.conf", Module, "restore_conf") }
+
+// ChangeKey has a running cluster switch to a new key.
+func ChangeKey() Step { return step("changing the key", Module, "new_key") }
+
+// Delivery is the result of a test of an alert. Error is empty if the receiver has taken the event.
+type Delivery struct {
+	Alert string `json:"alert"`
+	Error string `json:"error,omitempty"`
+}
+
+// TestAlerts has the node send a test event to one alert, or with "" to all.
+func (c *Client) TestAlerts(ctx context.Context, name string) (all []Delivery, err error) {
+	vars, err := c.call(ctx, runLimit, ricci.Run(Module, "test_alerts", ricci.String("name", name)))
+	if err == nil {
+		err = c.withAddress(decode(vars, &all))
+	}
+	return all, err
+}
+
+// ResourceDefaults returns where the node's distribution keeps the files of servers.
+func (c *Client) ResourceDefaults(ctx context.Context) (d resource.Defaults, err error) {
+	err = c.askJSON(ctx, &d, "resource_defaults")
+	return d, err
+}
+
+// maxReport bounds a support report, in bytes. Ours: a report has up to 8 MiB of each log before it is packed.
+const maxReport = 256 << 20
+
+// Report has the node make the archive of "haobox report". When that is ready, it calls open with the size, and
+// copies the archive to the writer that it gets.
+func (c *Client) Report(ctx context.Context, open func(size int) io.Writer) error {
+	made, err := c.call(ctx, runLimit, ricci.Run(Module, "get_report"))
+	if err != nil {
+		return err
+	}
+	size, _ := made.Int("size")
+	if size < 1 || size > maxReport {
+		return c.withAddress(tooLarge(maxReport))
+	}
+	for to, offset := open(size), 0; offset < size; {
+		vars, err := c.ask(ctx, Module, "report_part",
+			ricci.String("id", made.String("id")), ricci.Int("offset", offset))
+		if err != nil {
+			return err
+		}
+		part, err := base64.StdEncoding.DecodeString(vars.String("part"))
+		if err != nil || len(part) == 0 || len(part) > size-offset {
+			return c.withAddress(errors.New("it has sent a damaged part of the report"))
+		}
+		if _, err := to.Write(part); err != nil {
+			return err
+		}
+		offset += len(part)
+	}
+	return nil
+}

@@ -1,0 +1,213 @@
+// This file has the functions that end problems (docs/problems.md), and the support report.
+
+package server
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/report"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+)
+
+// slowLimit bounds a function that waits for other machines, or for many programs. Our choice.
+const slowLimit = 10 * time.Minute
+
+// remedyFunctions are those of this file. A person's word holds for the moment in which it was given, so a function
+// that passes it on is not run again after a restart.
+func remedyFunctions() []function {
+	const m = client.Module
+	return []function{
+		{m, "disarm", atMostOnce, shortLimit, (*Worker).disarm},
+		{m, "confirm_off", atMostOnce, shortLimit, (*Worker).confirmOff},
+		{m, "assume_idle", atMostOnce, shortLimit, (*Worker).assumeIdle},
+		{m, "unlock", idempotent, shortLimit, (*Worker).unlock},
+		{m, "convalesce_service", idempotent, serviceLimit, serviceAction("convalesce")},
+		{m, "join_fence_domain", idempotent, shortLimit, (*Worker).joinFenceDomain},
+		{m, "restart_daemons", atMostOnce, shortLimit, (*Worker).restartDaemons},
+		{m, "restore_conf", idempotent, shortLimit, (*Worker).restoreConf},
+		{m, "new_key", atMostOnce, slowLimit, (*Worker).newKey},
+		{m, "test_alerts", atMostOnce, slowLimit, (*Worker).testAlerts},
+		{m, "resource_defaults", readOnly, shortLimit, (*Worker).resourceDefaults},
+		{m, "get_report", readOnly, slowLimit, (*Worker).makeReport},
+		{m, "report_part", readOnly, shortLimit, (*Worker).reportPart},
+	}
+}
+
+func (w *Worker) disarm(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	seconds, has := in.Int("seconds")
+	if !has {
+		return nil, missingError("seconds")
+	}
+	d := api.Disarm{Seconds: seconds, By: in.String("by")}
+	if err := d.Check(); err != nil {
+		return nil, err
+	}
+	unsaved, err := w.daemons(rgmanagerLimit).Disarm(ctx, d)
+	if err == nil && len(unsaved) > 0 {
+		err = errors.New(strings.Join(unsaved, "; "))
+	}
+	return nil, err
+}
+
+func (w *Worker) confirmOff(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	node, err := name(in, "nodename")
+	if err != nil {
+		return nil, err
+	}
+	err = w.daemons(rgmanagerLimit).AckFenced(ctx, node)
+	if e, is := errors.AsType[*unixhttp.Error](err); is && e.Status == http.StatusNotFound {
+		return nil, fmt.Errorf("nobody waits for the fencing of %s, so nothing was confirmed", node)
+	}
+	return nil, err
+}
+
+func (w *Worker) assumeIdle(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	node, err := name(in, "nodename")
+	if err != nil {
+		return nil, err
+	}
+	n, err := maintenance.FindNode(ctx, w.Env, node)
+	if err != nil {
+		return nil, err
+	}
+	confirmed := func() error { return nil } // the client has asked its user
+	_, err = maintenance.AssumeIdle(ctx, w.Env, n, in.String("by"), confirmed)
+	return nil, err
+}
+
+func (w *Worker) unlock(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	locked, err := w.daemons(rgmanagerLimit).Lock(ctx, api.Lock{Lock: new(false)})
+	if err == nil && locked {
+		err = errors.New("the services are still locked")
+	}
+	return nil, err
+}
+
+// joinFenceDomain starts fenced if it does not run, and has it join.
+func (w *Worker) joinFenceDomain(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	if err := w.systemctl(ctx, "start", "haobox-fenced.service"); err != nil {
+		return nil, err
+	}
+	return nil, w.daemons(rgmanagerLimit).JoinFenceDomain(ctx)
+}
+
+// restartDaemons does not wait, because the unit also restarts this process.
+func (w *Worker) restartDaemons(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	return nil, w.systemctl(ctx, "start", "--no-block", "haobox-restart.service")
+}
+
+// restoreConf replaces this node's cluster.conf by the one that it runs with. Store keeps the old file.
+func (w *Worker) restoreConf(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	release, err := w.LockConfig(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	running, err := config.Load(w.Env.FS, config.RunningPath)
+	if err != nil {
+		return nil, fmt.Errorf("read the configuration in force: %w", err)
+	}
+	return nil, w.Rollout.Store(ctx, running.Doc, rollout.StoreOptions{})
+}
+
+func (w *Worker) newKey(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	change, err := w.Node.NewKey(ctx)
+	if err == nil && (change.Switched == 0 || len(change.Absent) > 0) {
+		err = errors.New(change.Report())
+	}
+	return nil, asCommand("haobox key", err)
+}
+
+// testAlerts sends a test event to the alert "name", or to all. One that fails is a result, not an error.
+func (w *Worker) testAlerts(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	conf, err := w.conf()
+	if err != nil {
+		return nil, err
+	}
+	var all []client.Delivery
+	for _, to := range conf.Alerts() {
+		if to.Name != cmp.Or(in.String("name"), to.Name) {
+			continue
+		}
+		d := client.Delivery{Alert: to.Name}
+		if err := w.Node.TestAlert(ctx, conf, to); err != nil {
+			d.Error = err.Error()
+		}
+		all = append(all, d)
+	}
+	if len(all) == 0 {
+		return nil, errors.New("the cluster.conf of this node has no such alert")
+	}
+	return asJSON(all)
+}
+
+func (w *Worker) resourceDefaults(context.Context, ricci.Vars) (ricci.Vars, error) {
+	return asJSON(resource.FindDefaults(w.Env.FS))
+}
+
+// reportFile is the latest support report. It is in the queue's folder, which only root can read.
+func (w *Worker) reportFile() string { return path.Join(w.Dir, "report.tar.gz") }
+
+// makeReport replaces the support report. A client fetches it in parts, because it may be larger than an answer.
+func (w *Worker) makeReport(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	if !w.reporting.TryLock() {
+		return nil, errors.New("this node is making a report for somebody else; try again in a minute")
+	}
+	defer w.reporting.Unlock()
+	w.reportID = ""
+	if err := remove(w.Env.FS, w.reportFile()); err != nil {
+		return nil, err
+	}
+	env := w.Env
+	env.Stderr = io.Discard
+	if err := report.Write(ctx, env, w.reportFile()); err != nil {
+		return nil, asCommand("haobox report", err)
+	}
+	info, err := w.Env.FS.Stat(w.reportFile())
+	if err != nil {
+		return nil, err
+	}
+	w.reportID = rand.Text()
+	return ricci.Vars{ricci.String("id", w.reportID), ricci.Int("size", int(info.Size()))}, nil
+}
+
+// reportPart returns the bytes of a report from "offset" on. It removes the file with the last part.
+func (w *Worker) reportPart(_ context.Context, in ricci.Vars) (ricci.Vars, error) {
+	const partSize = 512 << 10 // bytes; ours, well below what a client takes in one answer
+	w.reporting.Lock()
+	defer w.reporting.Unlock()
+	if w.reportID == "" || in.String("id") != w.reportID {
+		return nil, errors.New("somebody else has asked for a newer report; try again")
+	}
+	f, err := w.Env.FS.Open(w.reportFile())
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	offset, _ := in.Int("offset")
+	if _, err := io.CopyN(io.Discard, f, int64(offset)); err != nil {
+		return nil, missingError("offset")
+	}
+	part, err := io.ReadAll(io.LimitReader(f, partSize+1))
+	if err == nil && len(part) <= partSize {
+		w.reportID, err = "", remove(w.Env.FS, w.reportFile())
+	}
+	return ricci.Vars{ricci.String("part", base64.StdEncoding.EncodeToString(part[:min(len(part), partSize)]))}, err
+}
