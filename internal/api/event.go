@@ -35,6 +35,18 @@ const (
 	EventFenceFailed EventKind = "fence-failed"
 )
 
+// These kinds are about the cluster. fenced publishes them, and the history keeps them.
+const (
+	// EventQuorumLost says that this node lost quorum. Detail lists the nodes of its part of the cluster.
+	EventQuorumLost EventKind = "quorum-lost"
+	// EventQuorumRegained says that this node has quorum again.
+	EventQuorumRegained EventKind = "quorum-regained"
+	// EventDisarmed says that maintenance of the cluster began or was prolonged. It has DisarmedUntil and By.
+	EventDisarmed EventKind = "disarmed"
+	// EventArmed says that the maintenance ended.
+	EventArmed EventKind = "armed"
+)
+
 // These kinds are about a service. rgmanager publishes them, and the history keeps them.
 const (
 	// EventDecided says what the cluster decided about the service. It has a Decision.
@@ -52,14 +64,6 @@ const (
 	EventDropped EventKind = "dropped"
 	// EventUnreachable says that a node stopped answering, and the fence domain recorded no EventLost for it.
 	EventUnreachable EventKind = "unreachable"
-	// EventQuorumLost says that this node lost quorum. Detail lists the nodes of its part of the cluster.
-	EventQuorumLost EventKind = "quorum-lost"
-	// EventQuorumRegained says that this node has quorum again.
-	EventQuorumRegained EventKind = "quorum-regained"
-	// EventDisarmed says that maintenance of the cluster began or was prolonged. It has DisarmedUntil and By.
-	EventDisarmed EventKind = "disarmed"
-	// EventArmed says that the maintenance ended.
-	EventArmed EventKind = "armed"
 	// EventFenceAttempted says that this node ran the fence agents of a node. It has an Attempt.
 	EventFenceAttempted EventKind = "fence-attempted"
 	// EventServiceChanged says that a service has another state. It has a Transition.

@@ -195,6 +195,19 @@ func (u *user) screenshot(name string) {
 	u.Helper()
 	picture, err := chromedp.Run(u.tab, chromedp.FullScreenshot(100))
 	check(u, err)
+	u.save(name, picture)
+}
+
+// viewport is a screenshot of what is in sight.
+func (u *user) viewport(name string) {
+	u.Helper()
+	picture, err := chromedp.Run(u.tab, chromedp.CaptureScreenshot())
+	check(u, err)
+	u.save(name, picture)
+}
+
+func (u *user) save(name string, picture []byte) {
+	u.Helper()
 	check(u, os.MkdirAll(*screenshots, 0o755))
 	name = strings.Join(regexp.MustCompile(`\w+`).FindAllString(name, 8), "-")
 	check(u,

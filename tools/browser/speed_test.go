@@ -125,19 +125,13 @@ func BenchmarkPcsd(b *testing.B) {
 // BenchmarkThousandClusters runs the real luci. Its 3,000 nodes are played by this
 // process, over TLS, and send 30 changes a second.
 func BenchmarkThousandClusters(b *testing.B) {
-	const password = "a thousand"
-	state := b.TempDir()
-	add := exec.Command(*haobox, "luci", "--state", state, "--set-password", "admin", "--admin")
-	add.Stdin = strings.NewReader(password + "\n")
-	check(b, add.Run())
-	check(b, os.MkdirAll(state+"/clusters", 0o700))
+	records := map[string][]byte{}
 	for i := range 1000 {
 		name := fmt.Sprint("cluster", i)
-		check(b, os.WriteFile(state+"/clusters/"+name+".json", playCluster(b, name), 0o600))
+		records[name] = playCluster(b, name)
 	}
-	out, pid := serve(b, "https://", "luci", "--state", state, "--listen", "127.0.0.1:0")
-	luci := regexp.MustCompile(`https://[^/]+`).FindString(out)
-	c := loggedIn(b, luci, password)
+	luci, pid := startLuci(b, records)
+	c := loggedIn(b, luci, playedPassword)
 	const everything = "10000 of 10000"
 	fetch(b, c, luci, everything)
 	began, busy := time.Now(), processorTime(b, pid)
@@ -160,26 +154,33 @@ func processorTime(b *testing.B, pid int) float64 {
 	return (user + system) / 100
 }
 
+const playedPassword = "a thousand"
+
+// startLuci runs a luci that has these records of clusters, and the user admin with playedPassword.
+func startLuci(b *testing.B, records map[string][]byte) (address string, pid int) {
+	state := b.TempDir()
+	add := exec.Command(*haobox, "luci", "--state", state, "--set-password", "admin", "--admin")
+	add.Stdin = strings.NewReader(playedPassword + "\n")
+	check(b, add.Run())
+	check(b, os.MkdirAll(state+"/clusters", 0o700))
+	for name, record := range records {
+		check(b, os.WriteFile(state+"/clusters/"+name+".json", record, 0o600))
+	}
+	out, pid := serve(b, "https://", "luci", "--state", state, "--listen", "127.0.0.1:0")
+	return regexp.MustCompile(`https://[^/]+`).FindString(out), pid
+}
+
 // playCluster answers for three nodes with ten services, and returns luci's record
 // of the cluster.
 func playCluster(b *testing.B, name string) []byte {
-	config, _, err := transport.ServerTLS{Names: []string{name}}.Config(transport.Endpoint{})
-	check(b, err)
-	config.ClientAuth = tls.RequireAnyClientCert
-	l, err := tls.Listen("tcp", "127.0.0.1:0", config)
-	check(b, err)
-	b.Cleanup(func() { l.Close() })
 	names := []string{name + "a", name + "b", name + "c"}
 	conf := client.NewConfig(name, names).Root
 	state := status.Status{
 		Page: health.Page{Cluster: name, Quorate: true, Complete: true}, Member: true, ConfigVersion: 1,
 		RunningVersion: 1,
 	}
-	var nodes []map[string]any
 	for _, n := range names {
 		state.Nodes = append(state.Nodes, health.Node{Name: n, State: "online", Fencing: "member"})
-		nodes = append(nodes, map[string]any{"name": n, "host": "127.0.0.1", "port": l.Addr().(*net.TCPAddr).Port,
-			"fingerprint": fmt.Sprintf("%x", sha256.Sum256(config.Certificates[0].Certificate[0]))})
 	}
 	for i := range 10 {
 		s := health.ServiceRow{Name: fmt.Sprint("service", i), State: "started", Node: names[i%3], Since: time.Now()}
@@ -190,34 +191,53 @@ func playCluster(b *testing.B, name string) []byte {
 	}
 	text, err := json.Marshal(state)
 	check(b, err)
+	return playNodes(b, name, names, func(call ricci.Call) ricci.Vars {
+		if call.Function != "status" {
+			return ricci.Vars{ricci.XML("cluster.conf", conf)}
+		}
+		if call.Vars.String("known") != "" {
+			time.Sleep(client.WatchWait)
+			if rand.IntN(10) > 0 {
+				return nil // no news
+			}
+		}
+		return ricci.Vars{ricci.String("tag", "t"), ricci.String(client.Result, string(text))}
+	})
+}
+
+// playNodes answers the calls to the nodes of a cluster, and returns luci's record of it.
+func playNodes(b *testing.B, cluster string, names []string, answer func(ricci.Call) ricci.Vars) []byte {
+	config, _, err := transport.ServerTLS{Names: []string{cluster}}.Config(transport.Endpoint{})
+	check(b, err)
+	config.ClientAuth = tls.RequireAnyClientCert
+	l, err := tls.Listen("tcp", "127.0.0.1:0", config)
+	check(b, err)
+	b.Cleanup(func() { l.Close() })
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			go playNode(conn, conf, string(text))
+			go playNode(conn, cluster, answer)
 		}
 	}()
-	record, err := json.Marshal(map[string]any{"name": name, "nodes": nodes})
+	var nodes []map[string]any
+	for _, n := range names {
+		nodes = append(nodes, map[string]any{"name": n, "host": "127.0.0.1", "port": l.Addr().(*net.TCPAddr).Port,
+			"fingerprint": fmt.Sprintf("%x", sha256.Sum256(config.Certificates[0].Certificate[0]))})
+	}
+	record, err := json.Marshal(map[string]any{"name": cluster, "nodes": nodes})
 	check(b, err)
 	return record
 }
 
-func playNode(conn net.Conn, conf *xmldoc.Element, status string) {
+func playNode(conn net.Conn, cluster string, answer func(ricci.Call) ricci.Vars) {
 	defer conn.Close()
-	c, answer := ricci.NewConn(conn), ricci.Answer{Hello: ricci.Hello{Authenticated: true}}
-	for c.Send(answer.Element()) == nil {
+	c, a := ricci.NewConn(conn), ricci.Answer{Hello: ricci.Hello{Authenticated: true, Cluster: cluster}}
+	for c.Send(a.Element()) == nil {
 		e, err := c.Receive(ricci.MaxMessage)
 		if err != nil {
 			return
 		}
 		r, _ := ricci.ParseRequest(e)
-		call := r.Batch.Modules[0].Requests[0]
-		vars := ricci.Vars{ricci.Bool("success", true), ricci.String("tag", "t"), ricci.String(client.Result, status)}
-		if call.Function != "status" {
-			vars = append(vars[:1], ricci.XML("cluster.conf", conf))
-		} else if call.Vars.String("known") != "" {
-			if time.Sleep(client.WatchWait); rand.IntN(10) > 0 {
-				vars = vars[:1] // no news
-			}
-		}
-		answer.Batch = &ricci.Batch{ID: 1, Modules: []ricci.Module{{Responses: []ricci.Response{{Vars: vars}}}}}
+		vars := append(answer(r.Batch.Modules[0].Requests[0]), ricci.Bool("success", true))
+		a.Batch = &ricci.Batch{ID: 1, Modules: []ricci.Module{{Responses: []ricci.Response{{Vars: vars}}}}}
 	}
 }

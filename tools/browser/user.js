@@ -38,6 +38,25 @@
     see(pattern) {
       if (!new RegExp(pattern).test(words(document.body))) throw "it is not on the page";
     },
+    // A live update must leave the focus, and the place on the screen, where remember has put them.
+    remember(name) {
+      const e = find("a[href], button", name);
+      e.focus();
+      document.remembered = e.getBoundingClientRect().y;
+    },
+    unmoved(name) {
+      this.focused(name);
+      const moved = document.activeElement.getBoundingClientRect().y - document.remembered;
+      if (Math.abs(moved) > 2) throw `"${name}" has moved by ${moved} pixels`;
+    },
+    top: () => scrollTo(0, 0),
+    unfold: () => all("summary")[0].click(),
+    // Returns the bytes of the updates since the last call.
+    received() {
+      const updates = performance.getEntriesByType("resource").filter((e) => e.initiatorType === "fetch");
+      performance.clearResourceTimings();
+      return `${updates.reduce((sum, e) => sum + e.transferSize, 0)}`;
+    },
     idle() {
       if (all(".task").length) throw "a task is running or has failed";
     },

@@ -16,6 +16,9 @@ import (
 // MaxMarks is the length of a timeline.
 const MaxMarks = 500
 
+// maxServiceMarks is how many of them may be about services.
+const maxServiceMarks = MaxMarks * 4 / 5
+
 // lag is how much later than a daemon ricci may notice something. Ours: a busy
 // node, and clocks that differ.
 const lag = 2 * time.Second
@@ -29,6 +32,9 @@ const (
 	Left        MarkKind = "left"
 	Joined      MarkKind = "joined"
 	Quorum      MarkKind = "quorum"
+	QuorumLost  MarkKind = "quorum-lost"
+	Disarmed    MarkKind = "disarmed"
+	Armed       MarkKind = "armed"
 	Fencing     MarkKind = "fencing"
 	Fenced      MarkKind = "fenced"
 	FenceFailed MarkKind = "fence-failed"
@@ -47,6 +53,8 @@ type Mark struct {
 	Level   api.Level `json:"level"`
 	Text    string    `json:"text"`
 	Why     string    `json:"why"`
+	// Version is that of the configuration, if the mark is a change of it.
+	Version int `json:"version,omitempty"`
 }
 
 // Newest returns the last MaxMarks marks. A fifth of them is reserved for nodes: the moves of many services must not
@@ -57,12 +65,23 @@ func Newest(marks []Mark) (newest []Mark) {
 		if e.Service != "" {
 			services++
 		}
-		if len(newest) < MaxMarks && (e.Service == "" || services <= MaxMarks*4/5) {
+		if len(newest) < MaxMarks && (e.Service == "" || services <= maxServiceMarks) {
 			newest = append(newest, e)
 		}
 	}
 	slices.Reverse(newest)
 	return newest
+}
+
+// IsFull reports whether Newest may have left out marks.
+func IsFull(marks []Mark) bool {
+	services := 0
+	for _, e := range marks {
+		if e.Service != "" {
+			services++
+		}
+	}
+	return len(marks) >= MaxMarks || services >= maxServiceMarks
 }
 
 // endOfSecond is for times from before this node joined, which come in whole
@@ -115,12 +134,18 @@ func membershipMarks(at time.Time, was, is *Status, conf *config.Config) (marks 
 	}
 	switch {
 	case was.Quorate && !is.Quorate:
-		marks = append(marks,
-			Mark{Time: at, Node: is.Node, Kind: Quorum, Level: api.LevelBad, Text: "Quorum lost", Why: votes})
+		marks = append(marks, quorumMark(at, is.Node, false, votes))
 	case was.Member && !was.Quorate && is.Quorate:
-		marks = append(marks, Mark{Time: at, Node: is.Node, Kind: Quorum, Text: "Quorum gained", Why: votes})
+		marks = append(marks, quorumMark(at, is.Node, true, votes))
 	}
 	return marks
+}
+
+func quorumMark(at time.Time, node string, quorate bool, why string) Mark {
+	if quorate {
+		return Mark{Time: at, Node: node, Kind: Quorum, Text: "Quorum gained on " + node, Why: why}
+	}
+	return Mark{Time: at, Node: node, Kind: QuorumLost, Level: api.LevelBad, Text: "Quorum lost on " + node, Why: why}
 }
 
 func joinMark(at time.Time, node, why string) Mark {
@@ -146,8 +171,8 @@ func lossMark(at time.Time, node string, conf *config.Config) Mark {
 		Why:  fmt.Sprintf("it crashed, hangs or is cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
 }
 
-// withUnobserved adds the joins and departures among fenced's events that this node did not observe, because it was
-// away or nobody was watching.
+// withUnobserved adds those of fenced's events that this node did not observe, because it was away, ricci was
+// restarted, or no status shows them.
 func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Mark {
 	const near = time.Minute // ours: fenced joins and leaves some time apart from corosync
 	var marks []Mark
@@ -160,6 +185,15 @@ func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Ma
 			e = departureMark(p.Time, health.Node{Name: p.Node, Fencing: string(api.NodeLeft)}, conf)
 		case api.EventLost:
 			e = lossMark(p.Time, p.Node, conf)
+		case api.EventQuorumLost:
+			e = quorumMark(p.Time, p.Node, false, "its part of the cluster had only "+p.Detail)
+		case api.EventQuorumRegained:
+			e = quorumMark(p.Time, p.Node, true, "enough votes were present again")
+		case api.EventDisarmed:
+			e = Mark{Time: p.Time, Kind: Disarmed, Level: api.LevelBusy, Text: "The cluster was disarmed by " + p.By,
+				Why: "it does nothing about failures until it is armed again"}
+		case api.EventArmed:
+			e = Mark{Time: p.Time, Kind: Armed, Text: "The cluster was armed", Why: "it acts on failures again"}
 		default:
 			continue
 		}

@@ -251,7 +251,7 @@ func (r *request) preferencesPage() error {
 func (r *request) aboutPage() error {
 	table := &card{Head: []string{"Property", "Value"}}
 	table.add(cell{Text: "Release"}, cell{Text: release.String()})
-	table.add(cell{Text: "Licence"}, cell{Text: "Apache-2.0", Note: "with htmx (0BSD)"})
+	table.add(cell{Text: "Licence"}, cell{Text: "Apache-2.0", Note: "with Idiomorph (0BSD)"})
 	table.add(cell{Text: "Help"}, cell{Text: "man luci"})
 	table.add(cell{Text: "Time"}, cell{Text: timestamp(r.s.now()), Note: "All times are shown in this zone."})
 	return r.show(&page{

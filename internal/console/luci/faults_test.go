@@ -199,7 +199,7 @@ func TestLargeCluster(t *testing.T) {
 		Replace(sample("c", nodes...))
 	n := c.manage(conf, "n0")[0]
 	b := c.as(root).click("c").sees("1 of 1000", "1 of 32", "1 to 100 of 1000").click("Next").sees("101 to 200")
-	if cells := len(tags(b.doc, "td")); cells != 32*pageSize {
+	if cells := len(tags(b.doc, "td")); cells != (1+32)*pageSize {
 		t.Errorf("the page has %d cells", cells)
 	}
 	b.open("?q=s998").sees("s998", "!s997").editWeb(restarts, "3").click("Submit", "Review and Apply").

@@ -53,7 +53,7 @@ func (r *request) loginKey() (key [sha256.Size]byte) {
 
 // background reports whether a page asks by itself, which does not keep a login alive.
 func (r *request) background() bool {
-	return r.Header.Get("HX-Request") != "" || r.URL.Path == "/events"
+	return r.Header.Get(updateHeader) != "" || r.URL.Path == "/events"
 }
 
 // identify sets r.user and r.login, and reports whether the login is valid.

@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/explain"
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -139,91 +137,8 @@ func (s *snapshot) fencingTile() tile {
 	return tile{"Fencing", fraction(proven, len(s.Nodes)), "nodes have proven fencing", level}
 }
 
-// The matrix has a column for each node and a row for each service group. Each Href
-// leads to a what-if.
-type (
-	matrixColumn struct {
-		Name, Href, Votes, Fence string
-		State                    cell
-		Chosen                   bool
-	}
-	matrixRow struct {
-		Name, Href, Note string
-		// State is set if no cell shows it.
-		State cell
-		Cells []matrixCell
-	}
-	matrixCell struct{ Class, Text, Choice, Label, Href string }
-)
-
-func ordinal(n int) string {
-	switch {
-	case n == 0:
-		return ""
-	case n%10 > 3 || n%100/10 == 1:
-		return strconv.Itoa(n) + "th"
-	}
-	return strconv.Itoa(n) + []string{"th", "st", "nd", "rd"}[n%10]
-}
-
-// whatIf is the address of the overview with a question.
-func (r *request) whatIf(verb, service, node string) string {
-	return r.url("", "if", verb, "service", service, "node", node, "q", r.FormValue("q"))
-}
-
-func (r *request) matrixRow(m *explain.Matrix, row explain.Row, move client.Move) matrixRow {
-	v, state := r.state.services[row.Name], r.state.serviceState(row.Name)
-	out := matrixRow{
-		Name: row.Name, Href: r.whatIf("fail", row.Name, ""), Note: strings.Join(row.Addresses, ", "), State: state,
-	}
-	verb := "relocate"
-	if v.State != "started" {
-		verb, out.Href = "enable", r.whatIf("enable", row.Name, "")
-	}
-	for i, place := range row.Cells {
-		if r.isTooLarge() {
-			break
-		}
-		node := m.Columns[i].Name
-		c := matrixCell{
-			Class: "free", Choice: ordinal(place.Choice),
-			Label: r.chargePage(row.Name + " on " + node + ": " + place.String()),
-		}
-		switch {
-		case node == move.To:
-			c.Class, c.Text = "arrives", "Would start"
-		case node == move.From:
-			c.Class, c.Text = "leaves", "Would stop"
-		case node == v.Node:
-			c.Class, c.Href = "owner "+string(state.Level), r.link("services", row.Name).Href
-			c.Text, _, _ = strings.Cut(state.Text, " on ")
-		case !place.Allowed:
-			c.Class = "barred"
-		case r.state.active(node):
-			c.Href = r.whatIf(verb, row.Name, node)
-		default:
-			c.Class = "away"
-		}
-		out.Cells = append(out.Cells, c)
-		if node == v.Node {
-			out.State = cell{Note: state.Note}
-		}
-	}
-	return out
-}
-
-// matrix is made once for each configuration, when somebody first looks.
-func (r *request) matrix() *explain.Matrix {
-	r.c.matrixMu.Lock()
-	defer r.c.matrixMu.Unlock()
-	if r.c.matrixOf != r.state.conf {
-		r.c.matrix, r.c.matrixOf = explain.NewMatrix(r.state.conf.Doc, resource.Builtin()), r.state.conf
-	}
-	return r.c.matrix
-}
-
 func (r *request) overviewPage() error {
-	p, m := &page{Title: "Overview", Live: true, template: "overview", Search: "Find a service or address"}, r.matrix()
+	p := &page{Title: "Overview", Live: true, template: "overview"}
 	if r.state.hasDrifted {
 		n := strconv.Itoa(r.state.conf.Version)
 		p.Buttons = r.ifPermitted(access.Configure,
@@ -234,41 +149,9 @@ func (r *request) overviewPage() error {
 		p.Cards = []*card{{Title: "Why It Would Move", Head: plan.Head, Rows: plan.Rows}}
 		plan.Head, plan.Rows = nil, nil
 	}
-	var columns []matrixColumn
-	for _, c := range m.Columns {
-		column := matrixColumn{Name: c.Name, Href: r.link("nodes", c.Name).Href, Votes: count(c.Votes, "vote"),
-			Fence: strings.Join(c.Fence, " → "),
-			State: r.state.nodeState(c.Name), Chosen: c.Name == r.FormValue("node")}
-		if r.state.member(c.Name) {
-			column.Href = r.whatIf("kill", "", c.Name)
-		}
-		columns = append(columns, column)
-	}
-	var rows []matrixRow
-	for _, row := range paginate(r, p, r.rowsToShow(m, moves)) {
-		rows = append(rows, r.matrixRow(m, row, moves[row.Name]))
-	}
 	p.Data = map[string]any{"Tiles": r.state.tiles(), "Problems": r.state.Worst(8), "Plan": plan,
-		"Columns": columns, "Rows": rows, "Timeline": r.url("timeline")}
+		"Matrix": r.matrixView(p, moves), "Timeline": r.url("timeline")}
 	return r.show(p)
-}
-
-// rowsToShow keeps rows in their places while they fit on a page. Beyond that, those
-// that would move or need a person come first.
-func (r *request) rowsToShow(m *explain.Matrix, moves map[string]client.Move) []explain.Row {
-	var first, rest []explain.Row
-	for _, row := range m.Rows {
-		if !matches(r.FormValue("q"), append([]string{row.Name}, row.Addresses...)...) {
-			continue
-		}
-		_, moving := moves[row.Name]
-		if len(m.Rows) > pageSize && (moving || r.state.serviceState(row.Name).Level == bad) {
-			first = append(first, row)
-		} else {
-			rest = append(rest, row)
-		}
-	}
-	return append(first, rest...)
 }
 
 // questions are the events that rgmanager can plan for.

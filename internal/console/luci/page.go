@@ -124,7 +124,10 @@ type page struct {
 	Tab          string
 	Sub, Buttons []button
 	// Search labels a search field, if there is one.
-	Search  string
+	Search string
+	// SearchKeeps holds the values that a search sends along.
+	SearchKeeps map[string]string
+
 	Notices []notice
 	Cards   []*card
 	Form    *form
@@ -147,13 +150,11 @@ type frame struct {
 	Admin              bool
 	Flash              []notice
 	Events             string
-	// Age is kept by a search of the logs.
-	Age      string
-	Clusters []*snapshot
-	Cluster  *summary
-	Tabs     []button
-	Tasks    []task
-	Pending  string
+	Clusters           []*snapshot
+	Cluster            *summary
+	Tabs               []button
+	Tasks              []task
+	Pending            string
 }
 
 // maxSidebar is the number of clusters in the side bar.
@@ -161,7 +162,7 @@ const maxSidebar = 12
 
 func (r *request) frame(p *page) *frame {
 	f := &frame{
-		page: p, Nonce: r.nonce, Path: r.URL.Path, Query: r.Form.Get("q"), Age: r.Form.Get("age"), User: r.user,
+		page: p, Nonce: r.nonce, Path: r.URL.Path, Query: r.Form.Get("q"), User: r.user,
 		Events: "/events",
 	}
 	if r.user == nil {
@@ -221,10 +222,14 @@ func (r *request) show(p *page) error {
 	if err := r.s.templates.ExecuteTemplate(&out, "frame", f); err != nil {
 		return err
 	}
-	r.w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	r.w.WriteHeader(r.status)
 	// it holds a place of the admission
 	_ = http.NewResponseController(r.w).SetWriteDeadline(r.s.now().Add(writeLimit))
+	if r.background() && r.status == http.StatusOK {
+		r.sendUpdate(out.Bytes())
+		return nil
+	}
+	r.w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	r.w.WriteHeader(r.status)
 	_, _ = out.WriteTo(r.w) // the browser may be gone
 	return nil
 }

@@ -83,8 +83,8 @@ func TestLoginsEnd(t *testing.T) {
 	// A page that updates itself does not keep its login alive.
 	c.clock.ahead.Add(int64(DefaultIdle))
 	update := must(http.NewRequest("GET", c.url, nil))
-	update.Header.Set("HX-Request", "true")
-	admin.load(admin.client.Do(update)).sees("Homebase")
+	update.Header.Set(updateHeader, "none")
+	admin.load(admin.client.Do(update)).sees("Homebase", `"parts"`)
 	c.clock.ahead.Add(1)
 	admin.open("/").login(root, userPassword)
 
@@ -136,12 +136,12 @@ func TestAssets(t *testing.T) {
 		res.Body.Close()
 	}
 	t.Logf("%d bytes compressed", size)
-	if size < 10_000 || size > 60_000 {
+	if size < 5_000 || size > 60_000 {
 		t.Error("the limit is 60 KB")
 	}
 	if sum := fmt.Sprintf("%x",
-		sha256.Sum256(must(embedded.ReadFile("assets/htmx.min.js")))); !strings.Contains(assetNotes, sum) {
-		t.Errorf("htmx has the checksum %s, which is not in assets/README.md", sum)
+		sha256.Sum256(must(embedded.ReadFile("assets/idiomorph.min.js")))); !strings.Contains(assetNotes, sum) {
+		t.Errorf("Idiomorph has the checksum %s, which is not in assets/README.md", sum)
 	}
 }
 

@@ -13,7 +13,8 @@
 //	bounds.go                      how much memory a cluster may take
 //	enroll.go                      the only way for a node to become known
 //	form.go change.go apply.go     from a form to ccs commands to a new cluster.conf
-//	overview.go diagnosis.go       the pages that explain
+//	overview.go matrix.go timeline.go logs.go diagnosis.go   the pages that explain
+//	events.go update.go            how a page follows its cluster
 //	fencing.go services.go configure.go nodes.go   the tabs and their forms
 //
 // Package machine puts a Server together from sysaccount, hostcert and statedir.
@@ -69,6 +70,7 @@ type Server struct {
 	relying   relyingParty
 	// changes fires when any cluster changes.
 	changes signal
+	sent    sentPages
 	// workers are the goroutines of all clusters.
 	workers sync.WaitGroup
 

@@ -18,7 +18,7 @@ import (
 // Keeps reports whether the history keeps events of a kind.
 func Keeps(kind api.EventKind) bool {
 	switch kind {
-	case api.EventFenced, api.EventFenceFailed, api.EventDecided, api.EventMoved:
+	case api.EventFenced, api.EventFenceFailed, api.EventDecided, api.EventMoved, api.EventDisarmed, api.EventArmed:
 		return true
 	}
 	return NeedsSharing(kind)
@@ -29,7 +29,7 @@ func Keeps(kind api.EventKind) bool {
 func NeedsSharing(kind api.EventKind) bool {
 	switch kind {
 	case api.EventJoined, api.EventLeft, api.EventLost, api.EventDaemonEnded, api.EventReported, api.EventRefuted,
-		api.EventSwitchedOff:
+		api.EventSwitchedOff, api.EventQuorumLost, api.EventQuorumRegained:
 		return true
 	}
 	return false

@@ -1,13 +1,14 @@
-// Keeps a page up to date. The server says when something has changed, and htmx fetches
-// the page again. Everything else works without this file.
+// Keeps a page up to date. The server says when something has changed. The page then asks for the
+// lines that differ (update.go), and Idiomorph changes only those elements. Everything else works without this file.
 "use strict";
 
-const follow = document.getElementById("follow");
+const live = document.getElementById("live");
 const stale = document.getElementById("stale");
 const all = (selector) => [...document.querySelectorAll(selector)];
-const refresh = () => htmx.trigger(follow, "refresh");
 const silenceLimit = 35000; // milliseconds: two heartbeats of the server, and a bit
-let stream, restore, pressed, missed;
+const answerLimit = 30000; // milliseconds
+let stream, pressed, missed, asking, again;
+let known = { tag: "none", lines: [] };
 let fresh = new Date();
 
 // An old picture must never pass for the present one.
@@ -16,11 +17,78 @@ function markStale(reason) {
   if (stale.textContent !== text) stale.textContent = text;
 }
 
+// One question is under way at a time. Those that come meanwhile become one more.
+async function refresh() {
+  again = true;
+  if (asking) return;
+  asking = true;
+  while (again) {
+    again = false;
+    await update().catch(() => markStale("luci does not answer."));
+  }
+  asking = false;
+}
+
+async function update() {
+  const answer = await fetch(location.href, {
+    headers: { "Luci-Update": known.tag },
+    redirect: "manual",
+    signal: AbortSignal.timeout(answerLimit),
+  });
+  if (answer.status === 401) return markStale("Your login has ended; reload the page to log in again.");
+  if (answer.status !== 200) return markStale("Reload it to see why.");
+  const { tag, parts } = await answer.json();
+  const lines = parts.flatMap((p) => (Array.isArray(p) ? known.lines.slice(...p) : p.split(/(?<=\n)/)));
+  known = { tag, lines };
+  if (pressed) missed = true;
+  else draw(new DOMParser().parseFromString(lines.join(""), "text/html"));
+  fresh = new Date();
+  stale.textContent = "";
+}
+
+// An element may be used again for another row. So ticks, open lists and the focus follow what it stands for.
+const controls = "#live :is(a, button, input, summary, .scroll), #clusters a";
+const identity = (e) => e.id || ["href", "formaction", "aria-label", "data-key"].map((a) => e.getAttribute(a)).join();
+
+function draw(page) {
+  const chosen = new Set(all("#live :is(:checked, [open] > summary)").map(identity));
+  const focused = document.activeElement;
+  const focus = focused.matches(controls) && identity(focused);
+  const field = document.querySelector("#live [type=search]");
+  const typed = field?.value;
+  for (const id of ["live", "health", "clusters"]) {
+    Idiomorph.morph(document.getElementById(id), page.getElementById(id), {
+      ignoreActiveValue: focused === field,
+      callbacks: {
+        // Screen readers announce the health when it is touched, so leave alone what is the same.
+        beforeNodeMorphed: (old, next) => !old.isEqualNode(next),
+        beforeAttributeUpdated: (name) => name !== "open",
+      },
+    });
+  }
+  if (field && field.value !== typed) field.value = typed;
+  for (const e of all("#live [type=checkbox]")) e.checked = chosen.has(identity(e));
+  for (const e of all("#live summary")) e.parentNode.open = chosen.has(identity(e));
+  if (focus && identity(document.activeElement) !== focus) {
+    document.activeElement.blur(); // a key must not press a button that has become another one
+    all(controls).find((e) => identity(e) === focus)?.focus({ preventScroll: true });
+  }
+  fit();
+}
+
+// A matrix that is too wide scrolls in a box. Any other one scrolls with the page.
+function fit() {
+  const sheet = document.querySelector(".sheet");
+  document.body.classList.toggle("fits", sheet?.firstElementChild.offsetWidth <= sheet?.offsetWidth);
+}
+fit();
+addEventListener("resize", fit);
+
 // A browser has six connections for a server, so hidden tabs give theirs back.
 function listen() {
   stream?.close();
   if (document.hidden) return;
-  stream = new EventSource(follow.dataset.events);
+  stream = new EventSource(document.getElementById("follow").dataset.events);
   stream.onmessage = stream.onerror = refresh;
 }
 listen();
@@ -34,22 +102,7 @@ setInterval(() => {
   if (stale.textContent || new Date() - fresh > silenceLimit) refresh();
 }, 5000);
 
-follow.addEventListener("htmx:configRequest", (event) => {
-  event.detail.path = location.pathname + location.search;
-});
-
-follow.addEventListener("htmx:afterRequest", ({ detail }) => {
-  if (detail.xhr.status === 200) {
-    fresh = new Date();
-    stale.textContent = "";
-  } else if (detail.xhr.status === 401) {
-    markStale("Your login has ended; reload the page to log in again.");
-  } else {
-    markStale(detail.xhr.status ? "Reload it to see why." : "luci does not answer.");
-  }
-});
-
-// A button that is replaced between press and release would lose the click.
+// A button that changes between press and release would lose the click, or do something else.
 addEventListener("pointerdown", (event) => (pressed = event.button === 0));
 for (const end of ["pointerup", "pointercancel", "blur"]) {
   addEventListener(end, () => {
@@ -58,33 +111,13 @@ for (const end of ["pointerup", "pointercancel", "blur"]) {
   });
 }
 
-// Ticks, focus and scroll positions survive an update.
-const controls = "#live a, #live button, #live input, #live .scroll, #clusters a";
-const identity = (e) => ["href", "formaction", "aria-label"].map((a) => e.getAttribute(a)).join();
-
-document.addEventListener("htmx:beforeSwap", ({ detail }) => {
-  if (pressed) {
-    detail.shouldSwap = false;
-    missed = true;
-    return;
-  }
-  const before = new Map(all("#live :checked, #live .scroll").map((e) => [identity(e), [e.checked, e.scrollLeft]]));
-  const focus = document.activeElement.matches(controls) && identity(document.activeElement);
-  restore = () => {
-    for (const e of all("#live input, #live .scroll")) {
-      if (before.has(identity(e))) [e.checked, e.scrollLeft] = before.get(identity(e));
-    }
-    if (focus) all(controls).find((e) => identity(e) === focus)?.focus({ preventScroll: true });
-  };
-});
-document.addEventListener("htmx:afterSwap", () => restore());
-
-// Screen readers announce the health when it is replaced, so do that only for news.
-document.addEventListener("htmx:oobBeforeSwap", ({ detail }) => {
-  if (detail.target.id === "health") detail.shouldSwap = detail.fragment.textContent !== detail.target.textContent;
+// A small cell of the matrix says what it is. The page has these words once, for screen readers.
+live.addEventListener("pointerover", ({ target }) => {
+  if (target.matches(".compact .slot")) target.title = target.querySelector(".unseen")?.textContent ?? "";
 });
 
-document.querySelector("[type=search]")?.addEventListener("input", ({ target }) => {
+addEventListener("input", ({ target }) => {
+  if (target.type !== "search") return;
   const url = new URL(location);
   url.searchParams.set("q", target.value);
   url.searchParams.delete("from");

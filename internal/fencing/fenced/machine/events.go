@@ -4,6 +4,7 @@ package machine
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -40,6 +41,8 @@ type eventFinder struct {
 	// unreported names the nodes that the present view has lost, while this node still has to report them.
 	unreported []string
 	quorate    bool
+	// lostQuorum is true from a loss of quorum until it is back.
+	lostQuorum bool
 	// reportedQuorumLoss is true from a loss of quorum that this node reported until quorum is back.
 	reportedQuorumLoss bool
 
@@ -95,24 +98,26 @@ func (f *eventFinder) viewChanged(v cluster.View) {
 	f.group = v.Members
 }
 
-// quorumChanged publishes the loss of quorum, and its return on the node that reported the loss.
+// quorumChanged publishes the loss of quorum, and its return. The node that reported the one reports the other.
 func (f *eventFinder) quorumChanged(quorate bool) {
 	lost := f.quorate && !quorate
 	f.quorate = quorate
+	e := api.Event{Time: f.now().UTC(), Node: f.name(f.self)}
+	e.ID = fmt.Sprint(e.Time.UnixNano()) // each node has its own
 	switch {
-	case quorate && f.reportedQuorumLoss:
-		f.reportedQuorumLoss = false
-		f.publish(api.Event{Time: f.now(), Kind: api.EventQuorumRegained, Node: f.name(f.self), Reporter: true})
+	case quorate && f.lostQuorum:
+		e.Kind, e.Reporter = api.EventQuorumRegained, f.reportedQuorumLoss
+		f.lostQuorum, f.reportedQuorumLoss = false, false
+		f.publish(e)
 	case lost:
 		var names []string
 		for _, id := range f.members {
 			names = append(names, f.name(id))
 		}
 		f.reportedQuorumLoss = f.isLowest(func(m cluster.Member) bool { return slices.Contains(f.members, m.Node) })
-		f.publish(api.Event{
-			Time: f.now(), Kind: api.EventQuorumLost, Node: f.name(f.self), Detail: strings.Join(names, ", "),
-			Reporter: f.reportedQuorumLoss,
-		})
+		f.lostQuorum = true
+		e.Kind, e.Detail, e.Reporter = api.EventQuorumLost, strings.Join(names, ", "), f.reportedQuorumLoss
+		f.publish(e)
 	}
 }
 
@@ -221,8 +226,11 @@ func (f *eventFinder) publishArming(domain api.FenceDomain) {
 	if f.disarmedUntil.Equal(domain.DisarmedUntil) {
 		return
 	}
+	e := api.Event{
+		Time: f.now().UTC(), Kind: api.EventArmed, Reporter: domain.Master == f.self,
+		ID: fmt.Sprint(f.disarmedUntil.Unix(), "/", domain.DisarmedUntil.Unix()),
+	}
 	f.disarmedUntil = domain.DisarmedUntil
-	e := api.Event{Time: f.now(), Kind: api.EventArmed, Reporter: domain.Master == f.self}
 	if !domain.DisarmedUntil.IsZero() {
 		e.Kind, e.DisarmedUntil, e.By = api.EventDisarmed, domain.DisarmedUntil, domain.DisarmedBy
 	}

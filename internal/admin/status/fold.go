@@ -1,0 +1,147 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Entry is a mark, or several that are shown as one.
+type Entry struct {
+	// Mark is the newest of them. For a wave it sums them up, and Node is "" unless they have the same.
+	Mark
+	// Subjects counts what a wave happened to, as in "12 services". It is "" for other entries.
+	Subjects string
+	// Times is how often it happened.
+	Times int
+	// Marks holds them all, oldest first.
+	Marks []Mark
+}
+
+// These limits of Fold are ours.
+const (
+	// A wave is the same thing that happens to at least waveSize services or nodes, with pauses of up to wavePause.
+	waveSize  = 4
+	wavePause = 30 * time.Second
+	// A repeat is the same event at least repeatSize times, with pauses of up to repeatPause.
+	repeatSize  = 3
+	repeatPause = time.Hour
+)
+
+// Fold makes one entry of each wave, and then of each repeat. The entry stands where its newest mark stood, so no
+// effect comes before its cause. The oldest comes first, in marks too.
+func Fold(marks []Mark) []Entry {
+	entries := make([]Entry, len(marks))
+	for i, m := range marks {
+		entries[i] = Entry{Mark: m, Times: 1, Marks: []Mark{m}}
+	}
+	type waveKey struct {
+		kind MarkKind
+		// era is 0 for nodes. For services it grows with each mark of a node, which may be another cause.
+		era int
+	}
+	era := 1
+	entries = foldBy(entries, wavePause, wave, func(e Entry) waveKey {
+		if e.Service == "" {
+			era++
+			return waveKey{e.Kind, 0}
+		}
+		return waveKey{e.Kind, era}
+	})
+	return foldBy(entries, repeatPause, repeat, func(e Entry) [2]string { return [2]string{e.Node, e.Text} })
+}
+
+// foldBy offers join each series of entries that have one key and no longer pause.
+func foldBy[K comparable](all []Entry, pause time.Duration, join func([]Entry) (Entry, bool),
+	key func(Entry) K) (out []Entry) {
+	type series struct {
+		entries []Entry
+		last    int
+	}
+	open, of := map[K]*series{}, make([]*series, len(all))
+	for i, e := range all {
+		k := key(e)
+		if open[k] == nil || e.Time.Sub(all[open[k].last].Time) > pause {
+			open[k] = &series{}
+		}
+		of[i] = open[k]
+		of[i].entries, of[i].last = append(of[i].entries, e), i
+	}
+	joined := map[*series]bool{}
+	for i, e := range slices.Backward(all) {
+		if i == of[i].last {
+			if sum, ok := join(of[i].entries); ok {
+				e, joined[of[i]] = sum, true
+			}
+		} else if joined[of[i]] {
+			continue
+		}
+		out = append(out, e)
+	}
+	slices.Reverse(out)
+	return out
+}
+
+// merge returns the newest entry with the marks of all.
+func merge(all []Entry) Entry {
+	sum := all[len(all)-1]
+	sum.Marks = nil
+	for _, e := range all {
+		sum.Marks = append(sum.Marks, e.Marks...)
+	}
+	return sum
+}
+
+func repeat(all []Entry) (Entry, bool) {
+	sum := merge(all)
+	sum.Times = len(all)
+	return sum, len(all) >= repeatSize
+}
+
+func wave(all []Entry) (Entry, bool) {
+	sum := merge(all)
+	nodes, services := map[string]bool{}, map[string]bool{}
+	for _, e := range all {
+		nodes[e.Node], services[e.Service] = true, true
+		if e.Why != sum.Why {
+			sum.Why = ""
+		}
+	}
+	subjects, noun := nodes, "nodes"
+	if sum.Service != "" {
+		subjects, noun = services, "services"
+	}
+	sum.Subjects = fmt.Sprint(len(subjects), " ", noun)
+	sum.Text = sum.Subjects + " " + wavePhrase(sum.Mark)
+	if len(nodes) > 1 {
+		sum.Node = ""
+	} else if sum.Node != "" {
+		sum.Text += " on " + sum.Node
+	}
+	sum.Service = ""
+	return sum, len(subjects) >= waveSize
+}
+
+func wavePhrase(m Mark) string {
+	switch m.Kind {
+	case Lost:
+		return "stopped answering"
+	case Joined, Left:
+		return string(m.Kind) + " the cluster"
+	case Quorum:
+		return "gained quorum"
+	case QuorumLost:
+		return "lost quorum"
+	case Fencing:
+		return "were being fenced"
+	case Fenced:
+		return "were fenced"
+	case FenceFailed:
+		return "could not be fenced"
+	case Waiting:
+		return "had to wait"
+	case Requested:
+		return "got a request"
+	}
+	return string(m.Kind)
+}

@@ -1,0 +1,47 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestFold(t *testing.T) {
+	t.Parallel()
+	// A mark is "SECOND KIND NODE [SERVICE]".
+	for name, tc := range map[string]struct{ marks, want string }{
+		"two crashes stay apart": {"1 lost a, 2 fenced a, 90 lost a, 91 fenced a",
+			"a lost, a fenced, a lost, a fenced"},
+		"a service flaps": {"1 failed a w, 2 started a w, 11 failed a w, 12 started a w, 13 lost b, 21 failed a w, " +
+			"22 started a w", "b lost, aw failed ×3, aw started ×3"},
+		"a long pause ends a repeat": {"1 lost a, 2 lost a, 3 lost a, 9000 lost a", "a lost ×3, a lost"},
+		"a failover": {"1 started a w, 2 started b x, 3 started a y, 4 started b z",
+			"4 services started"},
+		"to one node": {"1 started a w, 2 started a x, 3 started a y, 4 started a z",
+			"4 services started on a"},
+		"another cause": {"1 started a w, 2 started a x, 3 fenced b, 4 started a y, 5 started a z",
+			"aw started, ax started, b fenced, ay started, az started"},
+		"a split": {"1 lost a, 1 lost b, 2 fenced a, 2 lost c, 2 lost d, 3 fenced b, 3 fenced c, 4 fenced d",
+			"4 nodes stopped answering, 4 nodes were fenced"},
+	} {
+		var marks []Mark
+		for text := range strings.SplitSeq(tc.marks, ", ") {
+			var m Mark
+			var second int64
+			_, _ = fmt.Sscan(text, &second, &m.Kind, &m.Node, &m.Service) // the service may be missing
+			m.Time, m.Text = time.Unix(second, 0), m.Node+m.Service+" "+string(m.Kind)
+			marks = append(marks, m)
+		}
+		var got []string
+		kept := 0
+		for _, e := range Fold(marks) {
+			got, kept = append(got, strings.TrimSuffix(fmt.Sprint(e.Text, " ×", e.Times), " ×1")), kept+len(e.Marks)
+		}
+		if diff := cmp.Diff(tc.want, strings.Join(got, ", ")); diff != "" || kept != len(marks) {
+			t.Errorf("%s keeps %d of %d marks (-want +got)\n%s", name, kept, len(marks), diff)
+		}
+	}
+}

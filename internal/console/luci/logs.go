@@ -1,0 +1,102 @@
+package luci
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/console/ricci/client"
+)
+
+// logLine is a line of the merged log.
+type logLine struct {
+	client.LogLine
+	Node string
+}
+
+// logLines returns what the nodes have logged within age, newest first. words must all be in a line, and node is ""
+// for all nodes. The notices say what is missing.
+func (r *request) logLines(age time.Duration, words, node string) (lines []logLine, missing []notice) {
+	peers := slices.DeleteFunc(slices.Clone(r.state.peers), func(p *peer) bool { return node != "" && p.Name != node })
+	logs := make([]client.Log, len(peers))
+	errs := inParallel(len(peers), func(i int) (err error) {
+		logs[i], err = ask(r, peers[i], func(c *client.Client, ctx context.Context) (client.Log, error) {
+			return c.Log(ctx, age, words)
+		})
+		return err
+	})
+	var silent, reasons []string
+	leftOut := map[string][]string{} // the nodes of each reason
+	for i, log := range logs {
+		name := peers[i].Name
+		if errs[i] != nil && missing == nil {
+			missing = []notice{{unknown, sentence(errs[i])}}
+		} else if errs[i] != nil {
+			silent = append(silent, name)
+		}
+		for _, text := range log.LeftOut {
+			if leftOut[text] == nil {
+				reasons = append(reasons, text)
+			}
+			leftOut[text] = append(leftOut[text], name)
+		}
+		for _, l := range slices.Backward(log.Lines) {
+			l.Text = r.redact(l.Text)
+			if matches(words, l.Program, l.Text) {
+				lines = append(lines, logLine{l, name})
+			}
+		}
+	}
+	if silent != nil {
+		missing = append(missing, notice{unknown, "The lines of " + list(silent) + " are missing, too."})
+	}
+	for _, text := range reasons {
+		who := "Node"
+		if len(leftOut[text]) > 1 {
+			who = "Nodes"
+		}
+		missing = append(missing, notice{busy, fmt.Sprintf("%s %s: %s.", who, list(leftOut[text]), r.redact(text))})
+	}
+	slices.SortStableFunc(lines, func(a, b logLine) int { return b.Time.Compare(a.Time) })
+	return lines, missing
+}
+
+// tints is the number of colours that luci.css has for the names of nodes.
+const tints = 6
+
+func (r *request) logsPage() error {
+	ages := []option{{"10m", "10 Minutes"}, {"1h", "1 Hour"}, {"5h", "5 Hours"}, {"24h", "1 Day"}}
+	age, words, node := r.FormValue("age"), r.FormValue("q"), r.FormValue("node")
+	if labelOf(ages, age) == "" {
+		age = "1h"
+	}
+	p := &page{
+		Title: "Logs", Lead: "All nodes in one list, newest first. Click a node to see only its lines.", Tab: "logs",
+		Sub: tabs("", age, ages), Search: "Search the logs", SearchKeeps: map[string]string{"age": age, "node": node},
+		template: "logs",
+	}
+	for i, o := range ages {
+		p.Sub[i].Href = r.url("logs", "age", o.Value, "q", words, "node", node)
+	}
+	if node != "" {
+		if r.state.peer(node) == nil {
+			return errNotFound
+		}
+		p.Lead = "The lines of " + node + ", newest first."
+		p.Buttons = []button{{Label: "Show All Nodes", Href: r.url("logs", "age", age, "q", words)}}
+	}
+	type row struct {
+		logLine
+		Href string
+		Tint int
+	}
+	lines, missing := r.logLines(must(time.ParseDuration(age)), words, node)
+	var rows []row
+	for _, l := range paginate(r, p, lines) {
+		rows = append(rows, row{l, r.url("logs", "age", age, "q", words, "node", l.Node),
+			slices.Index(r.state.peers, r.state.peer(l.Node)) % tints})
+	}
+	p.Notices, p.Data = missing, rows
+	return r.show(p)
+}

@@ -1,0 +1,275 @@
+package luci
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/explain"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+)
+
+// The matrix has a column for each node and a row for each service group. Each Href
+// leads to a what-if.
+type (
+	matrixView struct {
+		Columns []matrixColumn
+		Rows    []matrixRow
+		// Compact has small cells without words.
+		Compact bool
+		// Choices are the rows of links that filter, sort and choose the form.
+		Choices []matrixChoice
+		// Query is the filter by name, and Kept the rest of the address, which its form sends along.
+		Query string
+		Kept  url.Values
+		// Empty says why there are no rows.
+		Empty string
+	}
+	matrixChoice struct {
+		Label string
+		Links []button
+	}
+	matrixColumn struct {
+		Name, Short, Href, Votes, Fence string
+		State                           cell
+		Chosen                          bool
+		// Services is how many it has, and Only the address that shows them.
+		Services int
+		Only     string
+	}
+	matrixRow struct {
+		Name, Href, Note string
+		// State names the owner.
+		State cell
+		Cells []matrixCell
+	}
+	matrixCell struct{ Class, Text, Choice, Label, Href string }
+)
+
+// A matrix with more nodes or services than these is compact, unless the user chooses. Ours: what fits on a laptop.
+const (
+	roomyNodes    = 4
+	roomyServices = 20
+)
+
+// viewOptions are the parts of the address that say how the matrix is shown. Every link in it keeps them.
+var viewOptions = []string{"q", "only", "sort", "form"}
+
+// overviewURL is the address of the overview as it is shown now, with other values for some names.
+func (r *request) overviewURL(query ...string) string {
+	for _, name := range viewOptions {
+		set := false
+		for pair := range slices.Chunk(query, 2) {
+			set = set || pair[0] == name
+		}
+		if !set {
+			query = append(query, name, r.FormValue(name))
+		}
+	}
+	return r.url("", query...)
+}
+
+// whatIf is the address of the overview with a question.
+func (r *request) whatIf(verb, service, node string) string {
+	return r.overviewURL("if", verb, "service", service, "node", node)
+}
+
+// viewURL is the address that changes one of viewOptions. It keeps the question.
+func (r *request) viewURL(name, value string) string {
+	return r.overviewURL(name, value,
+		"if", r.FormValue("if"), "service", r.FormValue("service"), "node", r.FormValue("node"))
+}
+
+// matrix is made once for each configuration, when somebody first looks.
+func (r *request) matrix() *explain.Matrix {
+	r.c.matrixMu.Lock()
+	defer r.c.matrixMu.Unlock()
+	if r.c.matrixOf != r.state.conf {
+		r.c.matrix, r.c.matrixOf = explain.NewMatrix(r.state.conf.Doc, resource.Builtin()), r.state.conf
+	}
+	return r.c.matrix
+}
+
+// matrixView returns one page of the matrix. moves are those of a what-if.
+func (r *request) matrixView(p *page, moves map[string]client.Move) *matrixView {
+	m := r.matrix()
+	form := r.FormValue("form")
+	if form != "roomy" && form != "compact" {
+		form = "roomy"
+		if len(m.Columns) > roomyNodes || len(m.Rows) > roomyServices {
+			form = "compact"
+		}
+	}
+	v := &matrixView{Compact: form == "compact", Query: r.FormValue("q"), Kept: r.URL.Query(),
+		Columns: r.matrixColumns(m), Empty: "No service group to display"}
+	v.Kept.Del("q")
+	v.Kept.Del("from")
+	rows := r.matchingRows(m)
+	troubled := slices.DeleteFunc(slices.Clone(rows), func(row explain.Row) bool {
+		_, moving := moves[row.Name]
+		return !moving && r.state.serviceState(row.Name).Level.urgency() < 0
+	})
+	if len(m.Rows) > 0 {
+		v.Choices = []matrixChoice{
+			r.matrixChoice("Show", "only", r.FormValue("only"), option{"", fmt.Sprintf("All (%d)", len(rows))},
+				option{"problems", fmt.Sprintf("Only Problems (%d)", len(troubled))}),
+			r.matrixChoice("Sort by", "sort", r.FormValue("sort"),
+				option{"", "Urgency"}, option{"name", "Name"}, option{"node", "Node"}),
+			r.matrixChoice("Form", "form", form, option{"roomy", "Roomy"}, option{"compact", "Compact"})}
+		v.Empty = "No service matches the filter."
+	}
+	if r.FormValue("only") == "problems" && len(rows) > 0 {
+		rows, v.Empty = troubled, "None of these services has a problem."
+	}
+	r.sortRows(m, rows, moves)
+	for _, row := range paginate(r, p, rows) {
+		v.Rows = append(v.Rows, r.matrixRow(v, row, moves[row.Name]))
+	}
+	return v
+}
+
+func (r *request) matrixChoice(label, name, current string, all ...option) matrixChoice {
+	c := matrixChoice{Label: label, Links: tabs("", current, all)}
+	for i := range c.Links {
+		c.Links[i].Href = r.viewURL(name, all[i].Value) + "#matrix"
+	}
+	return c
+}
+
+func (r *request) matrixColumns(m *explain.Matrix) (columns []matrixColumn) {
+	owned := map[string]int{}
+	for _, v := range r.state.services {
+		owned[v.Node]++
+	}
+	domain := commonDomain(m.Columns)
+	for _, c := range m.Columns {
+		column := matrixColumn{
+			Name: c.Name, Short: strings.TrimSuffix(c.Name, domain), Href: r.link("nodes", c.Name).Href,
+			Votes: count(c.Votes, "vote"), Fence: strings.Join(c.Fence, " → "),
+			State: r.state.nodeState(c.Name), Chosen: c.Name == r.FormValue("node"),
+			Services: owned[c.Name], Only: r.viewURL("q", c.Name) + "#matrix",
+		}
+		if r.state.member(c.Name) {
+			column.Href = r.whatIf("kill", "", c.Name)
+		}
+		columns = append(columns, column)
+	}
+	return columns
+}
+
+// commonDomain returns what follows the host name in the names of all nodes, such as ".example.org", or "".
+func commonDomain(nodes []explain.Column) (domain string) {
+	for i, n := range nodes {
+		host, rest, _ := strings.Cut(n.Name, ".")
+		if strings.Trim(host, digits) == "" || i > 0 && "."+rest != domain { // an address has no domain
+			return ""
+		}
+		domain = "." + rest
+	}
+	return domain
+}
+
+// matchingRows applies the filter. The name of a node selects the services that it has, so n1 does not find n10.
+func (r *request) matchingRows(m *explain.Matrix) []explain.Row {
+	query := strings.TrimSpace(r.FormValue("q"))
+	isNode := r.state.conf.Node(query) != nil
+	return slices.DeleteFunc(slices.Clone(m.Rows), func(row explain.Row) bool {
+		owner := r.state.services[row.Name].Node
+		if isNode {
+			return owner != query && row.Name != query
+		}
+		return !matches(query, append([]string{row.Name, owner}, row.Addresses...)...)
+	})
+}
+
+// sortRows sorts as the user has chosen. By urgency, a service that only starts or stops keeps its place.
+func (r *request) sortRows(m *explain.Matrix, rows []explain.Row, moves map[string]client.Move) {
+	rank, order := make(map[string]int, len(rows)), r.FormValue("sort")
+	for _, row := range rows {
+		_, moving := moves[row.Name]
+		switch {
+		case order == "node": // those without a node come first
+			owner := r.state.services[row.Name].Node
+			rank[row.Name] = slices.IndexFunc(m.Columns, func(c explain.Column) bool { return c.Name == owner })
+		case moving && len(m.Rows) > roomyServices:
+			rank[row.Name] = -bad.urgency() - 1
+		default:
+			rank[row.Name] = -max(0, r.state.serviceState(row.Name).Level.urgency())
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b explain.Row) int {
+		if order == "name" {
+			return compareNames(a.Name, b.Name)
+		}
+		return cmp.Compare(rank[a.Name], rank[b.Name])
+	})
+}
+
+const digits = "0123456789"
+
+// compareNames ignores case, and puts web9 before web10.
+func compareNames(a, b string) int {
+	x, y := strings.TrimRight(a, digits), strings.TrimRight(b, digits)
+	return cmp.Or(strings.Compare(strings.ToLower(x), strings.ToLower(y)), cmp.Compare(len(a), len(b)),
+		strings.Compare(a, b))
+}
+
+func ordinal(n int) string {
+	switch {
+	case n == 0:
+		return ""
+	case n%10 > 3 || n%100/10 == 1:
+		return strconv.Itoa(n) + "th"
+	}
+	return strconv.Itoa(n) + []string{"th", "st", "nd", "rd"}[n%10]
+}
+
+func (r *request) matrixRow(m *matrixView, row explain.Row, move client.Move) matrixRow {
+	v, state := r.state.services[row.Name], r.state.serviceState(row.Name)
+	out := matrixRow{
+		Name: row.Name, Href: r.whatIf("fail", row.Name, ""), Note: strings.Join(row.Addresses, ", "), State: state,
+	}
+	out.State.Href = r.link("services", row.Name).Href
+	verb := "relocate"
+	if v.State != "started" {
+		verb, out.Href = "enable", r.whatIf("enable", row.Name, "")
+	}
+	word, _, _ := strings.Cut(state.Text, " on ")
+	for i, place := range row.Cells {
+		if r.isTooLarge() {
+			break
+		}
+		node := m.Columns[i].Name
+		c, what := matrixCell{Class: "free", Choice: ordinal(place.Choice)}, place.String()
+		switch {
+		case node == move.To:
+			c.Class, c.Text = "arrives", "Would start"
+		case node == move.From:
+			c.Class, c.Text = "leaves", "Would stop"
+		case node == v.Node:
+			c.Class, c.Text, c.Href = "owner "+string(state.Level), word, out.State.Href
+		case !place.Allowed:
+			c.Class = "barred"
+		case r.state.active(node):
+			c.Href = r.whatIf(verb, row.Name, node)
+		default:
+			c.Class = "away"
+		}
+		if node == v.Node {
+			out.State.Text = word + " on " + m.Columns[i].Short
+		}
+		if m.Compact {
+			c.Choice = strings.TrimRight(c.Choice, "stndrh")
+			if c.Text != "" {
+				c.Text, c.Choice, what = "", "", strings.ToLower(c.Text)+", "+what
+			}
+		}
+		c.Label = r.chargePage(row.Name + " on " + node + ": " + what)
+		out.Cells = append(out.Cells, c)
+	}
+	return out
+}

@@ -1,0 +1,154 @@
+package luci
+
+import (
+	"cmp"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+)
+
+// marks returns the cluster's events without its secrets, oldest first. They come from the histories of the nodes.
+func (r *request) marks() ([]status.Mark, error) {
+	marks, err := ask(r, r.state.contact, (*client.Client).Timeline)
+	for i, e := range marks {
+		marks[i].Text, marks[i].Why = r.redact(e.Text), r.redact(e.Why)
+	}
+	return marks, err
+}
+
+// mark is an entry of the timeline: an event, or several that are folded.
+type mark struct {
+	ID, Time, Day, Lane, Kind, Subject, Text, Why, Href string
+	Level                                               level
+	// Times is how often it happened.
+	Times int
+	// Folded holds the events, newest first, if there are several. Summary opens their list.
+	Folded  []mark
+	Summary string
+}
+
+// moment is a column of the timeline: events of one kind that happened together.
+type moment struct {
+	Time, After string
+	Marks       map[string][]mark // by lane
+	kind        status.MarkKind
+	began       time.Time
+}
+
+const (
+	// clusterLane is for events that belong to no node, or to several.
+	clusterLane = "Cluster"
+	// maxLanes and drawnMarks bound the diagram; the list below it has everything. Ours: what fits on a screen.
+	maxLanes   = 6
+	drawnMarks = 40
+)
+
+func (r *request) timelinePage() error {
+	p := &page{
+		Title: "Timeline", Lead: "What happened to the nodes, the services and the configuration, and why.",
+		Tab: "timeline", Live: true, Search: "Find a node, service or person",
+	}
+	events, err := r.marks()
+	if err != nil {
+		p.Notices = []notice{{unknown, sentence(err)}}
+		return r.show(p)
+	}
+	if status.IsFull(events) {
+		p.Lead += ` Older events are left out; "haobox why" has more of each node and service.`
+	}
+	entries := status.Fold(slices.DeleteFunc(events, func(e status.Mark) bool {
+		return !matches(r.FormValue("q"), e.Node, e.Service, e.Text)
+	}))
+	from, to := r.window(p, len(entries))
+	entries = entries[len(entries)-to : len(entries)-from]
+	marks, ids, versions := make([]mark, len(entries)), map[string]bool{}, r.c.versions()
+	for i, e := range entries {
+		marks[i] = entryMark(e)
+		for ids[marks[i].ID] {
+			marks[i].ID += "x"
+		}
+		ids[marks[i].ID] = true
+		if slices.Contains(versions, e.Version) {
+			marks[i].Href = r.link("versions", strconv.Itoa(e.Version)).Href
+		}
+	}
+	first := max(0, len(marks)-drawnMarks)
+	lanes, moments := r.diagram(entries[first:], marks[first:])
+	slices.Reverse(marks)
+	p.template, p.Data = "timeline", map[string]any{"Lanes": lanes, "Moments": moments, "Marks": marks}
+	return r.show(p)
+}
+
+func plainMark(e status.Mark) mark {
+	at := e.Time.Local()
+	return mark{
+		Time: at.Format("15:04:05.0"), Day: at.Format("2 Jan"), Lane: cmp.Or(e.Node, clusterLane),
+		Level: levelOf(e.Level), Kind: strings.ReplaceAll(string(e.Kind), "-", " "), Subject: e.Service,
+		Text: e.Text, Why: e.Why,
+	}
+}
+
+// entryMark takes the ID from the entry's first event, so that it stays while others are added.
+func entryMark(e status.Entry) mark {
+	m, first, id := plainMark(e.Mark), e.Marks[0], fnv.New32a()
+	fmt.Fprint(id, first.Time.UnixMilli(), first.Node, first.Text)
+	m.ID, m.Times, m.Subject = fmt.Sprintf("e%x", id.Sum32()), e.Times, cmp.Or(e.Subjects, e.Service)
+	if len(e.Marks) == 1 {
+		return m
+	}
+	for _, one := range slices.Backward(e.Marks) {
+		m.Folded = append(m.Folded, plainMark(one))
+	}
+	m.Summary = fmt.Sprintf("All %d events", len(e.Marks))
+	if e.Times > 1 {
+		m.Summary = fmt.Sprintf("%d times since %s", e.Times, first.Time.Local().Format("2 Jan 15:04:05"))
+	}
+	return m
+}
+
+// diagram arranges marks by node and time. In a large cluster, only the nodes with the latest events have a lane.
+func (r *request) diagram(entries []status.Entry, marks []mark) (lanes []string, moments []*moment) {
+	nodes := nodeNames(r.state.conf.Doc)
+	if len(nodes) <= maxLanes {
+		lanes = slices.Clone(nodes)
+	}
+	for _, ofNode := range []bool{true, false} { // what happened to a node itself matters more
+		for i, m := range slices.Backward(marks) {
+			if (entries[i].Service == "") == ofNode && len(lanes) < maxLanes && slices.Contains(nodes, m.Lane) &&
+				!slices.Contains(lanes, m.Lane) {
+				lanes = append(lanes, m.Lane)
+			}
+		}
+	}
+	lanes = slices.DeleteFunc(nodes, func(n string) bool { return !slices.Contains(lanes, n) })
+	last := &moment{}
+	for i, m := range marks {
+		e := entries[i]
+		if gap := e.Time.Sub(last.began); i == 0 || e.Kind != last.kind || gap > time.Second {
+			last = &moment{
+				Time: e.Time.Local().Format(time.TimeOnly), After: m.Day, Marks: map[string][]mark{}, kind: e.Kind,
+				began: e.Time,
+			}
+			moments = append(moments, last)
+			if gap < time.Minute {
+				last.After = fmt.Sprintf("+%.1f s", gap.Seconds())
+			} else if gap < time.Hour {
+				last.After = fmt.Sprintf("+%.0f min", gap.Minutes())
+			}
+		}
+		if m.Lane != clusterLane && !slices.Contains(lanes, m.Lane) {
+			m.Subject, m.Lane = cmp.Or(m.Subject, m.Lane), clusterLane
+		}
+		if !slices.Contains(lanes, m.Lane) {
+			lanes = append(lanes, m.Lane)
+		}
+		last.Marks[m.Lane] = append(last.Marks[m.Lane], m)
+	}
+	return lanes, moments
+}
