@@ -47,7 +47,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.service }} could not be stopped; a person is needed"
-          description: "Stop it by hand on its last owner, then clusvcadm -d and -e."
+          description: "Stop it by hand on its last owner, then run haobox service start."
       - alert: ServiceOnTwoNodes
         expr: sum by (cluster, service) (haobox_service_local) > 1
         for: 30s
@@ -59,7 +59,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.node }} is gone and not known to be off: its services wait"
-          description: "fence_tool ls and fenced.log say why; fence_ack_manual tells the cluster that it is off."
+          description: "fence_tool ls and fenced.log say why; haobox fence confirm tells the cluster that it is off."
       - alert: NoQuorum
         expr: haobox_quorate == 0
         for: 30s

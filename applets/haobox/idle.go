@@ -24,7 +24,7 @@ func (t tool) idle() *cli.Command {
 			"are not started elsewhere. This\n" +
 			"confirms that none of them runs there. If one does, it will run twice and may destroy its data. " +
 			"Check first.\n" +
-			"Without -y the name of the node has to be typed again. For a node that is off there is fence_ack_manual.",
+			"Without -y the name of the node has to be typed again. If it is off: haobox fence confirm.",
 		Flags:  []cli.Flag{yesFlag()},
 		Action: t.assumeIdle,
 	}

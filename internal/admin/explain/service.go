@@ -184,7 +184,7 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 			"its node is fenced (hardrecovery), if another node can take over; otherwise it is marked failed")
 	} else {
 		add("it does not stop",
-			"it is marked failed and is not started again until you disable it ('clusvcadm -d') or its node is fenced")
+			"it is marked failed and is not started again until you run 'haobox service start' or its node is fenced")
 	}
 	add("its node fails", nodeFailure(c, s))
 	add("its node comes back", failback(d, s))

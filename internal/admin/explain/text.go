@@ -116,7 +116,7 @@ func (t printer) fencing(p *Page) {
 	t.line("  It is fenced %s later; at the start of the cluster, missing nodes after %s.", f.FailDelay, f.JoinDelay)
 	for _, n := range p.Nodes {
 		if len(n.Methods) == 0 {
-			t.line("  %s: no method. Its services wait until you confirm that it is off (fence_ack_manual %s).",
+			t.line("  %s: no method. Its services wait until you confirm that it is off (haobox fence confirm %s).",
 				n.Name, n.Name)
 			continue
 		}

@@ -136,10 +136,10 @@ func AssumeIdle(
 	switch {
 	case n.RGManager:
 		return false, fmt.Errorf("rgmanager runs on %s and knows what it runs; to move its services away: "+
-			"stop rgmanager there, or use clusvcadm -r", n.Name)
+			"stop rgmanager there, or use haobox service move", n.Name)
 	case !n.Online:
 		return false,
-			fmt.Errorf("%s is not a member of the cluster; if it is off, tell fenced: fence_ack_manual %[1]s",
+			fmt.Errorf("%s is not a member of the cluster; if it is off, tell fenced: haobox fence confirm %[1]s",
 				n.Name)
 	}
 	err = confirm()

@@ -354,7 +354,7 @@ func fenceMarks(op api.FenceOp, conf *config.Config) []Mark {
 		end.Kind, end.Text, end.Why = Joined, op.Name+" needs no fencing", "it came back with a clean start"
 		return []Mark{end}
 	case op.How == api.HowOverride:
-		end.Why = "an administrator confirmed that it is off (fence_ack_manual)"
+		end.Why = "an administrator confirmed that it is off"
 		return []Mark{end}
 	case op.How == api.HowExternal:
 		end.Why = "fence_node ran on " + master

@@ -78,7 +78,7 @@ func (n *Node) NewKey(ctx context.Context, force bool) (KeyChange, error) {
 	file, named := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 	if named || !conf.Totem.SecAuth {
 		return KeyChange{}, fmt.Errorf("cluster.conf says keyfile=%q, secauth=%v: "+
-			`remove both, activate that with "cman_tool version -r", and try again`, file, conf.Totem.SecAuth)
+			`remove both with "haobox config edit", and try again`, file, conf.Totem.SecAuth)
 	}
 	status, err := e.Status(ctx)
 	if err != nil {

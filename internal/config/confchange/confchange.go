@@ -249,7 +249,7 @@ func (c *comparison) removed(was config.Node, now *config.Node) {
 			`run "systemctl disable --now haobox-cluster.target" there first, which moves its services`)
 	case slices.Contains(c.live.Unfenced, was.ID):
 		c.Refuse(what+", but it has not been fenced",
-			`wait for that, or switch it off and run "fence_ack_manual `+was.Name+`"`)
+			`wait for that, or switch it off and run "haobox fence confirm `+was.Name+`"`)
 	case !c.live.Quorate:
 		c.Refuse(what+", but it may run in a part of the cluster that has quorum", regainQuorum)
 	case now != nil || other != nil: // corosync refuses a reload that gives an id another address

@@ -89,7 +89,7 @@ func TestCompare(t *testing.T) {
 		{"a victim is removed", "", three, pair, two, func(c *Cluster) {
 			c.Members, c.Unfenced = []int{1, 2}, []int{3}
 		},
-			Refused, "fence_ack_manual c"},
+			Refused, "haobox fence confirm c"},
 		{"a minority removes the others", "", three, "", "a 1", minority, Refused, "may run in a part"},
 		{"a minority raises its votes", "", three, "", `a 1 votes="5",b 2,c 3`, minority, Refused,
 			"would give quorum"},

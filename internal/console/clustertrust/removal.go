@@ -122,7 +122,7 @@ func (c Cluster) checkRemoved(ctx context.Context, file *config.Config, node str
 		for _, name := range n.Names() {
 			if trust.SameMachine(name, node) || hasOneOfTheAddresses(name) {
 				return fmt.Errorf(
-					"%s is still a node of cluster %s: stop it, and run \"ccs --rmnode %s --sync --activate\" first",
+					"%s is still a node of cluster %s: run \"haobox node remove %s\" instead",
 					node, file.Name, n.Name)
 			}
 		}

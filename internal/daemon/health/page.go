@@ -169,7 +169,7 @@ func startDaemon(name, node string) string {
 }
 
 func confirmOff(node string) string {
-	return `if it is off, say so with "fence_ack_manual ` + node + `"`
+	return `if it is off, say so with "haobox fence confirm ` + node + `"`
 }
 func joinHint(node string) string { return "rgmanager.log on " + node + " says what it is doing" }
 
@@ -340,7 +340,7 @@ func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
 	}
 	if n.Standby {
 		report(api.LevelBusy, KindNodeStandby, n.Name+" is on standby and gets no services",
-			`"haobox standby --off `+n.Name+`" ends that`)
+			`"haobox node standby --off `+n.Name+`" ends that`)
 	}
 	return worst
 }

@@ -53,13 +53,13 @@ func broken(s api.ProofStatus) api.Problem {
 	if s.Proof.Works() {
 		what += " by method " + a.Method
 	}
-	why, remedy := a.Detail, `mend the device or its entry in cluster.conf; "fence_check -f" asks it again`
+	why, remedy := a.Detail, `mend the device or its entry in cluster.conf; "haobox fence check" asks it again`
 	switch {
 	case a.Outcome == api.OutcomeDenied:
-		remedy = `let the device's user switch the node off, then run "fence_check -f -r"`
+		remedy = `let the device's user switch the node off, then run "haobox fence check --retry-password"`
 	case strings.Contains(why, "BAD_USER_PW") || strings.Contains(why, "PW_EXPIRED"):
 		why = "z/VM refuses the password (BAD_USER_PW or PW_EXPIRED), so it is no longer sent"
-		remedy = `correct the password; if it is right by now, run "fence_check -f -r"`
+		remedy = `correct the password; if it is right by now, run "haobox fence check --retry-password"`
 	}
 	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: s.Name, Since: s.Proof.Since,
 		Remedy: remedy,
@@ -94,7 +94,7 @@ func unproven(s api.ProofStatus) api.Problem {
 	}
 	x.Text += ": " + why
 	if byHand {
-		x.Remedy = `run "fence_check -f" on another node`
+		x.Remedy = `run "haobox fence check" on another node`
 	}
 	return x
 }

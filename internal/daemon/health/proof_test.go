@@ -40,7 +40,7 @@ func TestProofs(t *testing.T) {
 		{name: "away", standing: with(standing{})},
 		{name: "first proof", standing: with(member), want: "1 fencing-unproven", part: "under way|."},
 		{name: "switched off", standing: with(standing{Member: true, WaitReason: "why"}), want: "1 fencing-unproven",
-			part: `why|run "fence_check -f"`},
+			part: `why|run "haobox fence check"`},
 		{name: "by itself", standing: with(standing{Member: true, SelfChecked: true}, works),
 			want: "1 fencing-unproven"},
 		{name: "cannot tell", standing: with(member, untold), want: "1 fencing-unproven",
@@ -57,7 +57,7 @@ func TestProofs(t *testing.T) {
 			want: "2 fencing-broken",
 			part: "|correct the password"},
 		{name: "authority", standing: with(member, answer("1", api.OutcomeDenied, "no")), want: "2 fencing-broken",
-			part: "-f -r"},
+			part: "--retry-password"},
 	} {
 		tc.standing.Name = "a"
 		f, p := Facts{Proofs: []standing{tc.standing}}, &Page{}

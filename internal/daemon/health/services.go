@@ -89,12 +89,12 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 	case g.State == api.ServiceFailed:
 		text := strings.TrimSuffix("failed, and may be half stopped on "+st.NodeName(g.LastOwner), " on none")
 		report(api.LevelBad, KindServiceFailed, g.Transition, text,
-			fmt.Sprintf(`once all of it has stopped: "clusvcadm -d %s", then "clusvcadm -e %[1]s"`, name))
+			`once all of it has stopped: "haobox service start `+name+`"`)
 	case g.State == api.ServiceStopped && j.f.sketch:
 		report(api.LevelBusy, KindServiceDown, g.Transition, "is stopped", "")
 	case g.State == api.ServiceStopped:
 		report(api.LevelBad, KindServiceDown, g.Transition, "is stopped",
-			fmt.Sprintf(`"haobox why %s" tells why, and "clusvcadm -e %[1]s" starts it`, name))
+			fmt.Sprintf(`"haobox why %s" tells why, and "haobox service start %[1]s" starts it`, name))
 	case g.State == api.ServiceRecovering || g.State == api.ServiceRecoverable || g.State == api.ServiceChecking:
 		report(api.LevelBad, KindServiceDown, row.Since, "is "+row.State, `"haobox why `+name+`" tells why`)
 	case g.State != api.ServiceStarted: // disabled, as somebody wanted it
@@ -160,11 +160,11 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 				Level: api.LevelBusy, Kind: KindWaitDependency, Remedy: `"haobox why ` + on + `" tells why`,
 			}
 		}
-		return bad(KindWaitDependency, `"clusvcadm -e `+on+`" starts both`)
+		return bad(KindWaitDependency, `"haobox service start `+on+`" starts both`)
 	case api.WaitForStandby:
-		return bad(KindWaitPlace, `"haobox standby --off `+on+`" gives it a node`)
+		return bad(KindWaitPlace, `"haobox node standby --off `+on+`" gives it a node`)
 	case api.WaitForExclusive:
-		return bad(KindWaitPlace, `make room on `+on+`: "clusvcadm -r" moves a service, "clusvcadm -d" disables it`)
+		return bad(KindWaitPlace, `make room on `+on+`: "haobox service move" or "haobox service stop"`)
 	case api.WaitForDomain:
 		if on == "" {
 			return bad(KindWaitPlace, "add a node to its failover domain")
@@ -176,7 +176,7 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 		}
 		return bad(KindWaitPlace, `"cman_tool version -r" gives `+on+" the configuration")
 	case api.WaitForRetry:
-		return bad(KindWaitRetry, `repair the cause, then "clusvcadm -e `+name+`" tries at once`)
+		return bad(KindWaitRetry, `repair the cause, then "haobox service start `+name+`" tries at once`)
 	case api.WaitForCheck:
 		return bad(KindUnchecked, "look at the processes, descriptors and memory of "+on)
 	}
@@ -222,7 +222,7 @@ func (j *serviceJudge) ofWork(g api.Service) api.Problem {
 		}
 	}
 	if giver := shortName(g.Wait.On); g.Wait.For == api.WaitForResource {
-		x.Remedy = fmt.Sprintf(`if %s is frozen or failed: "clusvcadm -U %[1]s" or "clusvcadm -d %[1]s"`, giver)
+		x.Remedy = fmt.Sprintf(`if %s is frozen or failed: "clusvcadm -U %[1]s" or "haobox service stop %[1]s"`, giver)
 	}
 	return x
 }

@@ -265,7 +265,7 @@ func TestNarrate(t *testing.T) {
 00:16 last heard at about this time
 00:17 z/VM reported: logoff
 00:30 token lost: a no longer heard it
-00:32 fenced by hand: an administrator on a confirmed that it is off (fence_ack_manual)`},
+00:32 fenced by hand: an administrator on a confirmed that it is off`},
 		"a leave, a restart and a " +
 			"power loss": {[]api.Event{b(1, api.EventLeft), b(5, api.EventJoined), moved(6, "web", "b"),
 			b(7, api.EventDaemonEnded), b(8, api.EventJoined), b(50, api.EventJoined)}, `

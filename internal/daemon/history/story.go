@@ -222,7 +222,7 @@ func (n *narrator) fenced(e api.Event) {
 	case op.How == api.HowMember: // its join follows
 		return
 	case op.How == api.HowOverride:
-		n.addLine(l, "fenced by hand: an administrator on %s confirmed that it is off (fence_ack_manual)%s",
+		n.addLine(l, "fenced by hand: an administrator on %s confirmed that it is off%s",
 			e.By, notes)
 	case op.How == api.HowExternal:
 		n.addLine(l, "fenced by hand, with fence_node%s", notes)

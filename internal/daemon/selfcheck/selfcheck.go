@@ -31,7 +31,7 @@ type File struct {
 
 // Check compares the file with the configuration that the node runs with.
 func (f File) Check(node string, running *config.Config) []api.Problem {
-	const activate = `run "cman_tool version -r" there`
+	activate := fmt.Sprintf(`run "haobox apply %s" there`, f.Name)
 	restore := fmt.Sprintf("run \"cp %s %s\" there", config.RunningPath, f.Name)
 	var state, remedy string
 	switch {
@@ -45,7 +45,7 @@ func (f File) Check(node string, running *config.Config) []api.Problem {
 		state, remedy = fmt.Sprintf("is older, version %d", f.Conf.Version), restore
 	case !bytes.Equal(f.Conf.Doc.Bytes(), running.Doc.Bytes()):
 		state = fmt.Sprintf("was changed and still has version %d, so the change is not active", running.Version)
-		remedy = fmt.Sprintf("set config_version to %d, then %s", running.Version+1, activate)
+		remedy = activate
 	default:
 		return nil
 	}
@@ -221,7 +221,7 @@ func Devices(node string, all []Device) (out []api.Problem) {
 		return out
 	}
 	text := node + " gets no z/VM events, so failover waits for the token timeout: " + joinFirst(texts)
-	remedy := cmp.Or(advice, `test the device with "fence_check"`) +
+	remedy := cmp.Or(advice, `test the device with "haobox fence check"`) +
 		`; "systemctl restart haobox-fenced" there subscribes again at once`
 	return append(out, problem(health.KindEventsOff, node, text, remedy)...)
 }

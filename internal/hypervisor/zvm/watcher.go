@@ -59,7 +59,7 @@ func (Driver) Watch(
 			for _, d := range m.Devices {
 				err := w.addDevice(conf, n, d)
 				if err != nil && subscribe {
-					w.warnNoEvents(d.Name, err, "check it with fence_check")
+					w.warnNoEvents(d.Name, err, "check it with haobox fence check")
 					w.setBroken(subscriptionID{device: d.Name}, err, "")
 				}
 			}
