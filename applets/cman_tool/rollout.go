@@ -65,7 +65,10 @@ func (t *tool) version() error {
 	if t.set["r"] != "" {
 		fmt.Fprintln(t.env.Stderr, "Warning: specifying a version for the -r flag is deprecated and no longer used")
 	}
-	o := rollout.ActivateOptions{Options: t.rolloutOptions()}
+	o := rollout.ActivateOptions{
+		Options: t.rolloutOptions(),
+		Origin:  confchange.Origin{By: localnode.Person(t.env), Command: "cman_tool version -r"},
+	}
 	if !t.has("S") {
 		o.SendWith = client.NodeTransport(t.env, "", 0, t.fingerprints)
 	}

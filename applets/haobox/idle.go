@@ -2,7 +2,6 @@ package haobox
 
 import (
 	"bufio"
-	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 )
 
 // idle is "haobox idle NODE": a person confirms that a member of the cluster
@@ -72,10 +72,4 @@ func (t tool) confirmIdle(name string) error {
 }
 
 // requester is the person, for the log.
-func (t tool) requester() string {
-	user := cmp.Or(t.env.Getenv("USER"), "root")
-	if sudo := t.env.Getenv("SUDO_USER"); sudo != "" && sudo != user {
-		user = sudo + " as " + user
-	}
-	return user
-}
+func (t tool) requester() string { return localnode.Person(t.env) }

@@ -43,7 +43,7 @@ type StepRequest struct {
 type FileRequest struct {
 	// Env is the environment of the daemon that asks, as KEY=value.
 	Env []string `json:"env"`
-	// Topic is rollout.CheckTopic or rollout.StoreTopic.
+	// Topic is one of those of rollout.Node.Receive.
 	Topic string `json:"topic"`
 	File  []byte `json:"file"`
 }

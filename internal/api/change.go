@@ -12,6 +12,8 @@ type ApplyOptions struct {
 	// By is the user who asks, and Reason the command, for the history.
 	By     string `json:"by,omitempty"`
 	Reason string `json:"reason,omitempty"`
+	// Progress gets a line for each thing that takes time. It may be nil, and is not called from another machine.
+	Progress func(line string) `json:"-"`
 }
 
 // Change is what a new cluster.conf has changed, or would change. It contains no secrets.
@@ -23,4 +25,11 @@ type Change struct {
 	Differences []confchange.Difference `json:"differences,omitempty"`
 	// Interruptions say which services stop or restart.
 	Interruptions []string `json:"interruptions,omitempty"`
+	// Notes are the other consequences that a person should know.
+	Notes []string `json:"notes,omitempty"`
+	// Diff has the changed lines of the file with a few around them. Each begins with "+", "-" or a blank.
+	Diff []string `json:"diff,omitempty"`
 }
+
+// Revision is a version of the configuration that has been in force, with who has activated it.
+type Revision = confchange.Revision

@@ -47,6 +47,11 @@ const (
 	EventArmed EventKind = "armed"
 )
 
+// EventConfigured says that a new configuration came into force. It has a Version. By is the person, Node the node
+// that led the activation, and Detail the command, as far as they are known. fenced publishes it, and the history
+// keeps it.
+const EventConfigured EventKind = "configured"
+
 // These kinds are about a service. rgmanager publishes them, and the history keeps them.
 const (
 	// EventDecided says what the cluster decided about the service. It has a Decision.
@@ -94,6 +99,8 @@ type Event struct {
 	To string `json:"to,omitempty"`
 	// Detail says more, for people. It may be empty.
 	Detail string `json:"detail,omitempty"`
+	// Version is the config_version of EventConfigured.
+	Version int `json:"version,omitempty"`
 	// Instance identifies the fenced process of EventJoined. It is 0 for other kinds.
 	Instance uint32 `json:"instance,omitempty"`
 	// LastHeardAt is about when the node of EventLost was last heard. It is zero if that is not known.

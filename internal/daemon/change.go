@@ -107,7 +107,7 @@ func (d *Daemon) serveOrders(e cluster.Engine) {
 	d.OnStop(func() { cancel(); stop() })
 }
 
-// FileHandler answers rollout.CheckTopic or rollout.StoreTopic on the members' channel.
+// FileHandler answers a topic of rollout.Node.Receive on the members' channel.
 func (d *Daemon) FileHandler(topic string) channel.Handler {
 	return func(ctx context.Context, from string, file []byte) ([]byte, error) {
 		if topic == rollout.StoreTopic {

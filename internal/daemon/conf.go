@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/platform"
@@ -103,6 +104,9 @@ func (d *Daemon) firstConfig() error {
 // take makes c the running configuration.
 func (d *Daemon) take(c *config.Config, write bool) error {
 	if write {
+		if err := revision.Record(d.Env.FS, d.Env.Clock.Now(), d.Conf(), c); err != nil {
+			d.Log.Warnf("keep version %d for \"haobox config history\": %v", c.Version, err)
+		}
 		if err := d.Env.FS.MkdirAll(path.Dir(config.RunningPath), 0o755); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -22,13 +23,18 @@ type Cluster interface {
 	// Apply gives doc the next version, and brings it into force on all members. It returns ErrOutdated if the
 	// version in force is not o.Base.
 	Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptions) (api.Change, error)
+	// History returns the configurations that have been in force and are still kept, the newest first.
+	History(ctx context.Context) ([]api.Revision, error)
+	// Revision returns the cluster.conf of a version that History has.
+	Revision(ctx context.Context, version int) (*xmldoc.Document, error)
 }
 
 // ErrOutdated means that somebody else has changed the configuration since it was read.
-var ErrOutdated = errors.New("somebody else has changed the configuration meanwhile")
+var ErrOutdated = rollout.ErrOutdated
 
-// changeAttempts is how often Change edits again because somebody else was faster. Our choice.
-const changeAttempts = 8
+// changeAttempts is how often Change edits again because somebody else was faster. Each time somebody wins, so
+// this many people can change things at once. Our choice: one on each node of the largest cluster.
+const changeAttempts = 32
 
 // Change edits the configuration that is in force, and applies the result. If somebody else was faster, it calls
 // edit again on their configuration, so that neither change is lost. It sets o.Base itself.

@@ -3,16 +3,21 @@ package operate
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"strconv"
+	"io/fs"
+	"slices"
+	"time"
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -45,41 +50,92 @@ func (l Local) Config(context.Context) (*xmldoc.Document, error) {
 	return conf.Doc, nil
 }
 
-// Apply implements Cluster.
+// luci and ccs store a file first, and then activate it. Apply gives them pendingAttempts pauses for that, before it
+// takes their file for an edit that somebody has left. Both are our choice.
+const (
+	pendingAttempts = 3
+	pendingPause    = 500 * time.Millisecond
+)
+
+// maxReason bounds a name or a command in the history, in bytes. Our choice.
+const maxReason = 200
+
+// Apply implements Cluster. With a refusal, the Change still says what was asked for.
 func (l Local) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptions) (api.Change, error) {
-	release, err := rollout.Lock(ctx, l.Env, config.Path)
+	options := rollout.ApplyOptions{Base: o.Base, Check: o.Check, Origin: confchange.Origin{
+		By: fold.Short(o.By, maxReason), Command: fold.Short(config.RedactorOf(doc).Text(o.Reason), maxReason),
+	}}
+	if o.Progress != nil {
+		options.Progress = func(n rollout.Notice) { o.Progress(n.Text) }
+	}
+	applied, err := l.Node.Apply(ctx, doc, options)
+	for attempt := 0; errors.Is(err, rollout.ErrPendingEdit) && attempt < pendingAttempts; attempt++ {
+		if l.Env.Clock.Sleep(ctx, pendingPause) != nil {
+			break
+		}
+		applied, err = l.Node.Apply(ctx, doc, options)
+	}
+	incomplete, begun := errors.AsType[*rollout.IncompleteError](err)
+	if begun {
+		err = fmt.Errorf(`version %d is activated, but not in use everywhere: %w; see "haobox status"`,
+			incomplete.Version, incomplete.Reason)
+	}
+	return l.describe(applied), err
+}
+
+func (l Local) describe(a rollout.Applied) (change api.Change) {
+	if a.New == nil {
+		return change
+	}
+	change.Version = a.New.Version
+	if !a.Changed() {
+		return change
+	}
+	change.Changed, change.Differences, change.Notes = true, a.Plan.Differences, a.Plan.Notes()
+	change.Diff = Diff(a.Old.Doc, a.New.Doc)
+	if l.Interruptions != nil {
+		change.Interruptions = l.Interruptions(a.Old, a.New)
+	}
+	return change
+}
+
+// Diff returns the lines of api.Change.Diff. They have no passwords and no comments, and ignore config_version.
+func Diff(old, next *xmldoc.Document) (lines []string) {
+	old, next = old.Clone(), next.Clone()
+	old.Root.RemoveAttr("config_version")
+	next.Root.RemoveAttr("config_version")
+	for _, l := range confchange.Diff(old, next) {
+		lines = append(lines, cmp.Or(l.Mark, " ")+l.Text)
+	}
+	return lines
+}
+
+// History implements Cluster.
+func (l Local) History(ctx context.Context) ([]api.Revision, error) {
+	doc, err := l.Config(ctx)
 	if err != nil {
-		return api.Change{}, err
+		return nil, err
 	}
-	defer release()
-	old, err := l.Config(ctx)
-	if err != nil {
-		return api.Change{}, err
+	all, err := revision.List(l.Env.FS, doc.Root.Get("name"))
+	// The other nodes have told fenced who made the changes that this node has missed.
+	events, _ := l.daemons().Events(ctx, api.Fenced, api.EventQuery{Kind: api.EventConfigured})
+	for _, e := range events {
+		i := slices.IndexFunc(all, func(r api.Revision) bool { return r.Version == e.Version && r.Command == "" })
+		if i >= 0 && e.Detail != "" {
+			all[i].Origin = confchange.Origin{Time: e.Time, By: e.By, Node: e.Node, Command: e.Detail}
+		}
 	}
-	change := api.Change{Version: versionOf(old)}
-	if o.Base != 0 && o.Base != change.Version {
-		return change, ErrOutdated
+	return all, err
+}
+
+// Revision implements Cluster.
+func (l Local) Revision(_ context.Context, version int) (*xmldoc.Document, error) {
+	doc, err := revision.Read(l.Env.FS, version)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf(`this node does not have version %d: "haobox config history" lists those that it has`,
+			version)
 	}
-	doc = doc.Clone()
-	doc.Root.SetAttr("config_version", strconv.Itoa(change.Version))
-	if confchange.Same(old, doc) {
-		return change, nil
-	}
-	change.Changed = true
-	change.Version++
-	doc.Root.SetAttr("config_version", strconv.Itoa(change.Version))
-	plan, err := l.Plan(ctx, doc)
-	change.Differences = plan.Differences
-	change.Interruptions = l.Interruptions(config.Decode(old), config.Decode(doc))
-	err = cmp.Or(err, plan.Err())
-	if err != nil || o.Check {
-		return change, err
-	}
-	err = l.Store(ctx, doc, rollout.StoreOptions{})
-	if err != nil {
-		return change, err
-	}
-	return change, l.Activate(ctx, rollout.ActivateOptions{SendWith: l.Transport})
+	return doc, err
 }
 
 func versionOf(doc *xmldoc.Document) int { return config.Decode(doc).Version }

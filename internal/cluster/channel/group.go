@@ -127,6 +127,26 @@ func (c *Caller) Exchange(
 	return nil
 }
 
+// Stay drops all events until leave is called, which then does Close.
+func (c *Caller) Stay() (leave func()) {
+	stop := make(chan struct{})
+	var dropping sync.WaitGroup
+	dropping.Go(func() {
+		for {
+			select {
+			case <-c.events:
+			case <-stop:
+				return
+			}
+		}
+	})
+	return func() {
+		close(stop)
+		dropping.Wait()
+		c.Close()
+	}
+}
+
 // Close leaves the group and waits until that is done, so that this process can join it again.
 func (c *Caller) Close() {
 	defer c.cancel()

@@ -66,10 +66,20 @@ func (n *Node) Activate(ctx context.Context, o ActivateOptions) error {
 	}
 	defer release()
 	a := &activation{operation: n.begin(o.Options)}
+	wanted, _ := a.loadOwn() // makePlan says what is wrong with the file.
+	endTurn, err := a.takeTurn(ctx)
+	if err != nil {
+		return err
+	}
+	defer endTurn()
 	err = a.makePlan(ctx)
 	if err != nil {
 		return err
 	}
+	if wanted != nil && !confchange.Same(wanted.Doc, a.conf.Doc) {
+		return notReloading(fmt.Errorf("%w, and replaced %s: make your change again", ErrOutdated, a.file()))
+	}
+	a.origin = a.stamp(o.Origin)
 	if len(a.plan.Differences) == 0 && len(a.behind(ctx, a.before)) == 0 {
 		a.plan.Steps = []confchange.Step{confchange.Settle} // An earlier activation may have given up waiting.
 		err = a.lead(ctx)
@@ -97,7 +107,7 @@ func (n *Node) Activate(ctx context.Context, o ActivateOptions) error {
 	return a.lead(ctx)
 }
 
-// activation is one call of Activate.
+// activation is one call of Activate or Apply.
 type activation struct {
 	*operation
 	// conf is the new configuration, and plan what this node makes of it.
@@ -105,6 +115,9 @@ type activation struct {
 	plan confchange.Plan
 	// before is the cluster at the beginning.
 	before cluster.Status
+	origin confchange.Origin
+	// proposed is true for Apply: the members have checked and kept the file before the first order.
+	proposed bool
 
 	// order has what all orders of this activation share.
 	order   confchange.Order
@@ -233,7 +246,7 @@ func (a *activation) lead(ctx context.Context) error {
 	if reversible > 0 {
 		err = a.makeReady(ctx, a.plan.Steps[:reversible])
 		if err != nil {
-			a.undoAll(ctx)
+			a.undoAll(context.WithoutCancel(ctx))
 			return a.refuse(err)
 		}
 	}
@@ -245,11 +258,12 @@ func (a *activation) lead(ctx context.Context) error {
 }
 
 // makeReady has the other members check the file, and does the steps that can be undone.
-func (a *activation) makeReady(ctx context.Context, steps []confchange.Step) error {
-	a.order.Sum = a.sum(a.conf)
-	saveErr := a.saveNext(a.conf)
-	checkErr := a.do(ctx, confchange.Check, a.withoutLocal(a.nodes)...)
-	err := cmp.Or(saveErr, checkErr)
+func (a *activation) makeReady(ctx context.Context, steps []confchange.Step) (err error) {
+	if !a.proposed {
+		a.order.Sum, a.order.Origin = a.sum(a.conf), a.origin
+		saveErr := a.saveNext(a.conf, announcement(a.order))
+		err = cmp.Or(saveErr, a.do(ctx, confchange.Check, a.withoutLocal(a.nodes)...))
+	}
 	for _, step := range steps {
 		if err == nil {
 			err = a.do(ctx, step, a.nodes...)
@@ -270,8 +284,10 @@ func (a *activation) commit(ctx context.Context, steps []confchange.Step) (err e
 	for _, step := range steps {
 		var stepErr error
 		switch step {
+		case confchange.Take: // It is short, and an interruption here would leave the members with different files.
+			stepErr = a.do(context.WithoutCancel(ctx), step, a.nodes...)
 		case confchange.Reload:
-			stepErr = a.reloadCorosync(ctx)
+			stepErr = a.reloadCorosync(context.WithoutCancel(ctx))
 		case confchange.RestartDisk:
 			stepErr = a.restartDisk(ctx)
 		default:

@@ -31,6 +31,13 @@ var (
 	errLoading         = errors.New("Error loading configuration in corosync/cman")
 )
 
+var (
+	// ErrOutdated means that somebody else has changed the configuration since it was read.
+	ErrOutdated = errors.New("somebody else has changed the configuration meanwhile")
+	// ErrPendingEdit means that Apply would replace an edit of a node's cluster.conf, which would be lost.
+	ErrPendingEdit = errors.New("has an edit of cluster.conf that is not in force")
+)
+
 // notReloading is the error of an activation that has not begun.
 func notReloading(reason error) error { return fmt.Errorf("%w, %w", errNotReloading, reason) }
 

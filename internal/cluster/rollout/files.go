@@ -5,10 +5,12 @@
 package rollout
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"path"
 
+	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/config"
 )
 
@@ -41,10 +43,20 @@ func (n *Node) loadRunning() (*config.Config, error) {
 }
 
 // saveNext keeps a file that has passed its check for the later steps: somebody may go on editing cluster.conf.
-func (n *Node) saveNext(conf *config.Config) error { return n.write(NextPath, conf.Doc.Bytes(), 0o600) }
+func (n *Node) saveNext(conf *config.Config, a revision.Announcement) error {
+	return cmp.Or(n.write(NextPath, conf.Doc.Bytes(), 0o600), revision.Announce(n.Env.FS, a))
+}
 
-// saveRunning makes conf the running configuration of the daemons, and keeps it for the next boot.
-func (n *Node) saveRunning(conf *config.Config) error {
+// dropNext takes back saveNext.
+func (n *Node) dropNext() {
+	_ = n.Env.FS.Remove(NextPath) // It is gone if this node has refused the file.
+	revision.Withdraw(n.Env.FS)
+}
+
+// saveRunning makes conf the running configuration of the daemons, and keeps it for the next boot. old is the
+// one that it replaces in a running cluster, or nil.
+func (n *Node) saveRunning(old, conf *config.Config) error {
+	_ = revision.Record(n.Env.FS, n.Env.Clock.Now(), old, conf) // A gap in the history must stop no activation.
 	for _, name := range []string{config.RunningPath, lastPath} {
 		err := n.write(name, conf.Doc.Bytes(), 0o600)
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -74,7 +75,31 @@ type ActivateOptions struct {
 	Options
 	// SendWith has the file sent to the other nodes first. Without it, they must have the file already.
 	SendWith TransportFactory
+	// Origin says who asks, and with which command.
+	Origin confchange.Origin
 }
+
+// ApplyOptions are the options of Apply.
+type ApplyOptions struct {
+	// Base, unless it is 0, is the version that must be in force.
+	Base int
+	// Check stops when all members have checked the file.
+	Check bool
+	// Origin says who asks, and with which command.
+	Origin confchange.Origin
+	// Progress may be nil.
+	Progress func(Notice)
+}
+
+// Applied is the result of Apply.
+type Applied struct {
+	// Old was in force before, and New is in force afterwards, or would be. Both are nil if no cluster runs.
+	Old, New *config.Config
+	Plan     confchange.Plan
+}
+
+// Changed reports whether the file differs from the one that was in force.
+func (a Applied) Changed() bool { return a.Old != a.New }
 
 // Validation says what happens to a cluster.conf that has faults (cman_tool -D).
 type Validation int

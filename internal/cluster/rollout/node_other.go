@@ -15,5 +15,10 @@ func (*Node) Plan(context.Context, *xmldoc.Document) (confchange.Plan, error) {
 	return confchange.Plan{}, nil
 }
 
+// Apply fails: a cluster runs only on Linux.
+func (*Node) Apply(context.Context, *xmldoc.Document, ApplyOptions) (Applied, error) {
+	return Applied{}, errors.ErrUnsupported
+}
+
 // Activate fails: a cluster runs only on Linux.
 func (*Node) Activate(context.Context, ActivateOptions) error { return errors.ErrUnsupported }

@@ -90,7 +90,7 @@ var rounds atomic.Int64
 
 // callMembers finds out which nodes listen. It fails if one is in the group and does not answer.
 func callMembers(ctx context.Context, e cluster.Engine) (*members, error) {
-	caller, err := channel.JoinGroup(ctx, e, group)
+	caller, err := channel.JoinGroup(context.WithoutCancel(ctx), e, group) // Some steps outlast ctx.
 	if err != nil {
 		return nil, fmt.Errorf("call the other members: %w", err)
 	}

@@ -158,7 +158,7 @@ func (p *preparation) configure(ctx context.Context) error {
 			return fmt.Errorf("make the folder of corosync's log: %w", err)
 		}
 	}
-	return p.saveRunning(conf)
+	return p.saveRunning(nil, conf)
 }
 
 // forgetCluster removes the copies with which a node that was removed would start its old cluster:

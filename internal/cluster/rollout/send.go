@@ -146,20 +146,30 @@ func (c channelFirst) result(host string, fallback func() (confchange.Plan, erro
 	return receipt.Plan, nil
 }
 
-// Receive checks or stores the file that a member has sent with CheckTopic or StoreTopic, within channel.Limit.
+// Receive answers what a member has sent with CheckTopic, StoreTopic or ProposeTopic, within channel.Limit.
 func (n *Node) Receive(ctx context.Context, topic string, file []byte) (r confchange.Receipt) {
 	ctx, cancel := context.WithTimeout(ctx, channel.Limit)
 	defer cancel()
-	doc, err := config.Parse("cluster.conf", file)
-	if err == nil && topic == StoreTopic {
-		err = n.lockAndStore(ctx, doc)
-	} else if err == nil {
-		r.Plan, err = n.Plan(ctx, doc)
-	}
+	plan, err := n.receive(ctx, topic, file)
 	if err != nil {
 		r.Error = err.Error()
 	}
+	r.Plan = plan
 	return r
+}
+
+func (n *Node) receive(ctx context.Context, topic string, file []byte) (plan confchange.Plan, err error) {
+	if topic == ProposeTopic {
+		return n.receiveProposal(ctx, file)
+	}
+	doc, err := config.Parse("cluster.conf", file)
+	if err != nil {
+		return plan, err
+	}
+	if topic == StoreTopic {
+		return plan, n.lockAndStore(ctx, doc)
+	}
+	return n.Plan(ctx, doc)
 }
 
 func (n *Node) lockAndStore(ctx context.Context, doc *xmldoc.Document) error {

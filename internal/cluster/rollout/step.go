@@ -10,13 +10,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -76,7 +76,11 @@ func (op *operation) checkOwn(ctx context.Context, order confchange.Order) error
 	if !bytes.Equal(op.sum(conf), order.Sum) {
 		return fmt.Errorf("its %s has version %d too, but other content; %s", op.file(), conf.Version, remedy)
 	}
-	return op.saveNext(conf)
+	return op.saveNext(conf, announcement(order))
+}
+
+func announcement(order confchange.Order) revision.Announcement {
+	return revision.Announcement{Revision: confchange.Revision{Version: order.Version, Origin: order.Origin}}
 }
 
 // check returns what the running cluster makes of a file. invalid is the error for a file with faults.
@@ -129,10 +133,7 @@ func (op *operation) advance(ctx context.Context, order confchange.Order) error 
 
 // undo goes back to the running configuration. Both files may be nil.
 func (op *operation) undo(ctx context.Context, local string, running, next *config.Config) error {
-	err := op.Env.FS.Remove(NextPath)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
+	op.dropNext()
 	if running == nil || next == running {
 		return nil
 	}
@@ -150,22 +151,25 @@ func (op *operation) undo(ctx context.Context, local string, running, next *conf
 
 // handToDaemons makes next the running configuration. old may be nil.
 func (n *Node) handToDaemons(ctx context.Context, old, next *config.Config) error {
-	err := n.saveRunning(next)
+	// The other members go on, so this one does too if it cannot write cluster.conf.
+	storeErr := n.storeProposed(ctx, next)
+	err := n.saveRunning(old, next)
 	if err != nil {
 		return err
 	}
-	_ = n.Env.FS.Remove(NextPath) // It is gone if two people activate the same file.
+	n.dropNext()
 	if old == nil || !confchange.MasterWinsEnds(old.Quorumd, next.Quorumd) {
-		return nil
+		return storeErr
 	}
 	// This node needs the disk's votes before corosync raises the quorum.
-	return await(ctx, n.Env.Clock, func() string {
+	err = await(ctx, n.Env.Clock, func() string {
 		disk, err := n.Daemons.Disk(ctx)
 		if !errors.Is(err, ErrDaemonNotRunning) && !disk.Voting {
 			return "qdiskd does not vote"
 		}
 		return ""
 	})
+	return cmp.Or(storeErr, err)
 }
 
 // diskStep starts qdiskd, waits until it works with those of the other members, or does both after a stop.

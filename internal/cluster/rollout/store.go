@@ -14,10 +14,15 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
+
+// proposalLimit is how long a file that Apply has proposed keeps Store away: a command that is killed does not take
+// its file back. Our choice: the steps before it is written take about a second.
+const proposalLimit = time.Minute
 
 // StoreOptions say which cluster.conf Store may replace. The zero value allows any of the same cluster.
 type StoreOptions struct {
@@ -59,7 +64,17 @@ func (n *Node) Store(ctx context.Context, doc *xmldoc.Document, o StoreOptions) 
 	if err != nil {
 		return fmt.Errorf("the running cluster cannot take this cluster.conf: %w", err)
 	}
-	err = n.Env.FS.MkdirAll(path.Dir(config.Path), 0o750)
+	announced, at := revision.Announced(n.Env.FS)
+	if announced.Proposed && n.Env.Clock.Now().Sub(at).Abs() < proposalLimit {
+		return fmt.Errorf("somebody else is changing the configuration on %s; do it again", announced.Node)
+	}
+	return n.replace(next)
+}
+
+// replace writes cluster.conf and keeps the old one. The caller holds the Lock.
+func (n *Node) replace(next *config.Config) error {
+	text := next.Doc.Bytes()
+	err := n.Env.FS.MkdirAll(path.Dir(config.Path), 0o750)
 	if err != nil {
 		return err
 	}

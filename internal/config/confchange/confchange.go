@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -147,6 +148,22 @@ const (
 
 // Same reports whether two files differ in nothing but comments and layout.
 func Same(a, b *xmldoc.Document) bool { return bytes.Equal(config.Dump(a), config.Dump(b)) }
+
+// SaysMore reports whether two files differ in more than comments, layout and config_version.
+func SaysMore(a, b *xmldoc.Document) bool {
+	a, b = a.Clone(), b.Clone()
+	a.Root.RemoveAttr("config_version")
+	b.Root.RemoveAttr("config_version")
+	return !Same(a, b)
+}
+
+var comment = regexp.MustCompile(`(?s)<!--.*?-->`)
+
+// Differs reports whether two files differ in more than layout and config_version.
+func Differs(a, b *xmldoc.Document) bool {
+	return SaysMore(a, b) ||
+		!slices.EqualFunc(comment.FindAll(a.Bytes(), -1), comment.FindAll(b.Bytes(), -1), bytes.Equal)
+}
 
 // Raise says what to do about a file that differs from the running one but has no higher version.
 func Raise(file, running int) string {

@@ -9,6 +9,8 @@ type Order struct {
 	Version int `json:"version,omitempty"`
 	// Sum is a keyed checksum of the new file. Only Check uses it.
 	Sum []byte `json:"sum,omitempty"`
+	// Origin says who activates the file. Only Check uses it.
+	Origin Origin `json:"origin,omitzero"`
 	// Unchecked lets an invalid file pass (cman_tool -D).
 	Unchecked bool `json:"unchecked,omitempty"`
 	// Limit bounds the step.

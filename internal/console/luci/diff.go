@@ -1,86 +1,12 @@
 package luci
 
 import (
-	"slices"
-
-	"github.com/aymanbagabas/go-udiff/lcs"
-
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// line is a line of cluster.conf as pages show it. Mark is "+", "-" or "".
-type line struct {
-	Mark, Text string
-	// real has the secrets, so a changed password shows as a changed line.
-	real string
-}
-
-// listing prints one tag per line, without secrets and without comments: people write
-// passwords there, too.
-func listing(hide *config.Redactor, e *xmldoc.Element, indent string) []line {
-	tag := line{Text: indent + "<" + e.Name}
-	tag.real = tag.Text
-	for _, a := range e.Attrs {
-		tag.Text += " " + a.Name + `="` + xmldoc.Escape(hide.Value(e.Name, a.Name, a.Value)) + `"`
-		tag.real += "\x00" + a.Name + "=" + a.Value
-	}
-	if len(e.Elements()) == 0 {
-		return []line{{Text: tag.Text + "/>", real: tag.real + "\x00"}}
-	}
-	tag.Text += ">"
-	lines := []line{tag}
-	for _, c := range e.Elements() {
-		lines = append(lines, listing(hide, c, indent+"  ")...)
-	}
-	end := indent + "</" + e.Name + ">"
-	return append(lines, line{Text: end, real: end + nameOf(e)})
-}
-
-// merge returns all lines of both lists, marked. The library gives up after about 100 changed lines, and reports the
-// rest as one replacement, so merge asks again about each replacement.
-func merge(a, b []line) (all []line) {
-	next := 0
-	for _, d := range lcs.DiffLines(realTexts(a), realTexts(b)) {
-		all, next = append(all, a[next:d.Start]...), d.End
-		removed, added := a[d.Start:d.End], b[d.ReplStart:d.ReplEnd]
-		if len(removed) < len(a) {
-			all = append(all, merge(removed, added)...)
-		} else {
-			all = append(append(all, marked("-", removed)...), marked("+", added)...)
-		}
-	}
-	return append(all, a[next:]...)
-}
-
-func realTexts(lines []line) []string {
-	texts := make([]string, len(lines))
-	for i, l := range lines {
-		texts[i] = l.real
-	}
-	return texts
-}
-
-func marked(mark string, lines []line) (all []line) {
-	for _, l := range lines {
-		all = append(all, line{Mark: mark, Text: l.Text})
-	}
-	return all
-}
+// line is a line of cluster.conf as pages show it.
+type line = confchange.Line
 
 // difference returns the changed lines with a few around them.
-func difference(old, now *xmldoc.Document) (lines []line) {
-	const around, gap = 2, "…"
-	hide := config.RedactorOf(old, now)
-	all := merge(listing(hide, old.Root, ""), listing(hide, now.Root, ""))
-	for i, l := range all {
-		if slices.ContainsFunc(all[max(0, i-around):min(len(all), i+around+1)], func(l line) bool {
-			return l.Mark != ""
-		}) {
-			lines = append(lines, l)
-		} else if len(lines) > 0 && lines[len(lines)-1].Text != gap {
-			lines = append(lines, line{Text: gap})
-		}
-	}
-	return lines
-}
+func difference(old, now *xmldoc.Document) []line { return confchange.Diff(old, now) }

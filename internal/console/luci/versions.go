@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -126,7 +127,7 @@ func (r *request) versionPage() error {
 				&card{Title: fmt.Sprint("Changes Since Version ", all[i-1]), Lines: difference(old, doc)})
 		}
 	}
-	lines := listing(config.RedactorOf(doc, r.state.conf.Doc), doc.Root, "")
+	lines := confchange.Listing(config.RedactorOf(doc, r.state.conf.Doc), doc.Root, "")
 	p.Cards = append(p.Cards, &card{Title: "cluster.conf", Help: "Without passwords and comments.", Lines: lines})
 	return r.show(p)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/platform"
@@ -34,6 +35,21 @@ func quote(text string) string { return strconv.Quote(fold.Short(text, maxName))
 // names are what the client calls itself and its user.
 func (s *session) names(r *ricci.Request) string {
 	return "name " + quote(s.certs[0].Subject.CommonName) + ", user " + quote(r.User)
+}
+
+// clientKey is the key of Batch.Client in the context of a function.
+type clientKey struct{}
+
+// originOf returns who has asked for the function that runs with ctx, by the client's own word.
+func originOf(ctx context.Context) confchange.Origin {
+	client, _ := ctx.Value(clientKey{}).(string)
+	_, names, _ := strings.Cut(client, ", name ")
+	var name, user string
+	_, err := fmt.Sscanf(names, "%q, user %q", &name, &user)
+	if err != nil {
+		return confchange.Origin{Command: "ricci"}
+	}
+	return confchange.Origin{By: fold.Short(user, maxName), Command: "ricci for " + fold.Short(name, maxName)}
 }
 
 // record logs who wants what, before it is done: all that changes something, and all that

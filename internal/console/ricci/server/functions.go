@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -258,11 +259,16 @@ func (w *Worker) setVersion(ctx context.Context, in ricci.Vars) (ricci.Vars, err
 
 // activate has the cluster use doc, which is this node's cluster.conf. It succeeds if that is so already.
 func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document) error {
+	origin := originOf(ctx)
 	if w.Embedded {
+		origin.Time = w.Env.Clock.Now().UTC()
+		r := confchange.Revision{Version: config.Decode(doc).Version, Origin: origin}
+		_ = revision.Announce(w.Env.FS, revision.Announcement{Revision: r}) // It is only for the history.
+		defer revision.Withdraw(w.Env.FS)
 		daemons := w.daemons(QuestionLimit)
 		return cmp.Or(daemons.Reload(ctx, api.Fenced), daemons.Reload(ctx, api.RGManager))
 	}
-	err := w.Rollout.Activate(ctx, rollout.ActivateOptions{})
+	err := w.Rollout.Activate(ctx, rollout.ActivateOptions{Origin: origin})
 	if err == nil || errors.Is(err, rollout.ErrAlreadyInForce) && w.runs(doc) {
 		return nil
 	}

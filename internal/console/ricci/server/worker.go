@@ -336,6 +336,7 @@ func (w *Worker) change(j *job, at int, f func(m *ricci.Module)) error {
 func (w *Worker) run(ctx context.Context, j *job) {
 	w.mu.Lock()
 	j.batch.Status = ricci.Running
+	ctx = context.WithValue(ctx, clientKey{}, j.batch.Client)
 	w.mu.Unlock()
 	failed := false
 	for i, m := range w.snapshot(j).Modules {

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
@@ -246,6 +247,19 @@ func (m *machine) startEvents(restarted bool) {
 	}
 	m.d.StartAlerts(m.engine, m.agentEnv)
 	m.d.Events.Subscribe(m.d.Loop, daemon.OfKind(api.EventFenceAttempted), m.attempts.count)
+	m.d.OnReload(m.configured)
+}
+
+// configured publishes that a configuration has come into force. The disk is read outside the loop.
+func (m *machine) configured(conf *config.Config) {
+	now := m.Now().UTC()
+	go func() {
+		r := revision.Get(m.d.Env.FS, conf.Version)
+		m.d.Events.Publish(api.Event{
+			Time: cmp.Or(r.Time, now), Kind: api.EventConfigured, ID: fmt.Sprint("version/", r.Version),
+			Version: r.Version, Node: r.Node, By: r.By, Detail: r.Command,
+		})
+	}()
 }
 
 // refreshEvery is how often fenced looks for new alerts in the running configuration.

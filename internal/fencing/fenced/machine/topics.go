@@ -22,9 +22,10 @@ type ChannelUser interface {
 // hearMembers serves the members' channel until the daemon ends.
 func (m *machine) hearMembers() {
 	topics := map[string]channel.Handler{
-		rollout.CheckTopic: m.d.FileHandler(rollout.CheckTopic),
-		rollout.StoreTopic: m.d.FileHandler(rollout.StoreTopic),
-		secretsTopic:       m.takeSecrets,
+		rollout.CheckTopic:   m.d.FileHandler(rollout.CheckTopic),
+		rollout.StoreTopic:   m.d.FileHandler(rollout.StoreTopic),
+		rollout.ProposeTopic: m.d.FileHandler(rollout.ProposeTopic),
+		secretsTopic:         m.takeSecrets,
 	}
 	for _, user := range m.opts.ChannelUsers {
 		maps.Copy(topics, user.Topics(m.d))

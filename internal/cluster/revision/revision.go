@@ -1,0 +1,200 @@
+// Package revision keeps the last configurations that were in force on this node, and who activated them
+// (docs/adr/0089). They are for people: the cluster decides nothing by them.
+//
+// A revision is a file that is named after its version. Its first line is JSON, and the rest is the cluster.conf.
+package revision
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// Dir holds the revisions. Only root can enter it, because a cluster.conf may have passwords.
+	Dir = "/var/lib/haobox/revisions"
+	// announcedPath holds the Announcement while an activation is under way.
+	announcedPath = "/run/haobox/announced.json"
+
+	// Most is how many revisions are kept, and maxBytes how large they may be together. The newest two always stay.
+	// Both are our choice.
+	Most     = 50
+	maxBytes = 32 << 20
+)
+
+// head is the first line of a file.
+type head struct {
+	Cluster string `json:"cluster"`
+	confchange.Revision
+}
+
+// Announcement says who is about to activate a version.
+type Announcement struct {
+	confchange.Revision
+	// Proposed is true if the file is not this node's cluster.conf yet, and becomes that when it is activated.
+	Proposed bool `json:"proposed,omitempty"`
+}
+
+// Announce leaves an announcement for the process that will call Record.
+func Announce(files platform.FS, a Announcement) error {
+	text, err := json.Marshal(a)
+	if err != nil {
+		return err
+	}
+	err = files.MkdirAll(path.Dir(announcedPath), 0o755)
+	if err != nil {
+		return err
+	}
+	return files.WriteFile(announcedPath, text, 0o600)
+}
+
+// Announced returns the announcement and when it was made. Both are zero if there is none.
+func Announced(files platform.FS) (a Announcement, at time.Time) {
+	info, err := files.Stat(announcedPath)
+	if err != nil {
+		return a, at
+	}
+	text, err := files.ReadFile(announcedPath)
+	if err != nil || json.Unmarshal(text, &a) != nil {
+		return Announcement{}, at
+	}
+	return a, info.ModTime()
+}
+
+// Withdraw removes the announcement.
+func Withdraw(files platform.FS) { _ = files.Remove(announcedPath) } // Mostly there is none.
+
+// Record keeps conf, which comes into force now, with what was announced of its version. old is the configuration
+// that it replaces, or nil if this node has not seen that. A configuration that is kept already stays as it is.
+func Record(files platform.FS, now time.Time, old, conf *config.Config) error {
+	r := confchange.Revision{Version: conf.Version, Origin: confchange.Origin{Time: now.UTC()}}
+	announced, _ := Announced(files)
+	if announced.Version == conf.Version {
+		r = announced.Revision
+	}
+	if old != nil && old.Name == conf.Name && old.Version < conf.Version {
+		r.Replaces = old.Version
+		// It is missing if it came into force before this node kept revisions.
+		err := keep(files, old, confchange.Revision{Version: old.Version})
+		if err != nil {
+			return err
+		}
+	}
+	err := keep(files, conf, r)
+	if err != nil {
+		return err
+	}
+	return prune(files, conf)
+}
+
+func keep(files platform.FS, conf *config.Config, r confchange.Revision) error {
+	text := conf.Doc.Bytes()
+	kept, err := files.ReadFile(file(r.Version))
+	_, kept, _ = bytes.Cut(kept, []byte("\n"))
+	if err == nil && bytes.Equal(kept, text) {
+		return nil
+	}
+	line, err := json.Marshal(head{conf.Name, r})
+	err = errors.Join(err, files.MkdirAll(path.Dir(Dir), 0o755), files.MkdirAll(Dir, 0o700))
+	if err != nil {
+		return err
+	}
+	return files.WriteFile(file(r.Version), slices.Concat(line, []byte("\n"), text), 0o600)
+}
+
+// prune removes the oldest revisions, and those that do not lead to conf: they are of an earlier cluster.
+func prune(files platform.FS, conf *config.Config) error {
+	all, err := versions(files)
+	kept, size := 0, int64(0)
+	for _, version := range all {
+		info, gone := files.Stat(file(version))
+		if gone != nil {
+			continue
+		}
+		ours := version <= conf.Version && readHead(files, version).Cluster == conf.Name
+		if ours {
+			kept, size = kept+1, size+info.Size()
+		}
+		if !ours || kept > Most || kept > 2 && size > maxBytes {
+			_ = files.Remove(file(version)) // Another daemon may be faster, and the next revision tries again.
+		}
+	}
+	return err
+}
+
+func file(version int) string { return path.Join(Dir, strconv.Itoa(version)) }
+
+// versions returns the versions that have a file, the newest first.
+func versions(files platform.FS) (all []int, err error) {
+	list, err := files.ReadDir(Dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, entry := range list {
+		version, err := strconv.Atoi(entry.Name())
+		if err == nil {
+			all = append(all, version)
+		}
+	}
+	slices.Sort(all)
+	slices.Reverse(all)
+	return all, nil
+}
+
+// readHead returns the zero value if the file is missing or damaged.
+func readHead(files platform.FS, version int) (h head) {
+	f, err := files.Open(file(version))
+	if err != nil {
+		return h
+	}
+	defer f.Close()
+	line, err := bufio.NewReader(f).ReadBytes('\n')
+	if err != nil || json.Unmarshal(line, &h) != nil || h.Version != version {
+		return head{}
+	}
+	return h
+}
+
+// Get returns what is known of a version. Only Version is set if it is not kept.
+func Get(files platform.FS, version int) confchange.Revision {
+	r := readHead(files, version).Revision
+	r.Version = version
+	return r
+}
+
+// List returns the revisions of a cluster, the newest first.
+func List(files platform.FS, cluster string) (list []confchange.Revision, err error) {
+	all, err := versions(files)
+	if err != nil {
+		return nil, fmt.Errorf("read the history of the configuration: %w", err)
+	}
+	for _, version := range all {
+		h := readHead(files, version)
+		if h.Cluster == cluster {
+			list = append(list, h.Revision)
+		}
+	}
+	return list, nil
+}
+
+// Read returns the cluster.conf of a version. The error is fs.ErrNotExist if it is not kept.
+func Read(files platform.FS, version int) (*xmldoc.Document, error) {
+	text, err := files.ReadFile(file(version))
+	if err != nil {
+		return nil, err
+	}
+	_, text, _ = bytes.Cut(text, []byte("\n"))
+	return config.Parse(fmt.Sprint("version ", version), text)
+}

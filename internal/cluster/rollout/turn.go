@@ -1,0 +1,92 @@
+//go:build linux
+
+// This file lets one activation at a time run in the whole cluster; see docs/adr/0089.
+
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/channel"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+// turnGroup is the group of the engine in which a process is alone while it has the turn.
+const turnGroup = "haobox:turn"
+
+// takeTurn waits until no other process of the cluster activates a configuration, and keeps the others waiting until
+// release is called or this process ends. All members see the joins of a group in the same order, so of two that
+// join, at least one finds the other there. That one leaves, and tries again. The caller has the lead.
+func (op *operation) takeTurn(ctx context.Context) (release func(), err error) {
+	e, err := op.openEngine(ctx)
+	if err != nil {
+		return nil, err
+	}
+	began, told := op.Env.Clock.Now(), false
+	for {
+		// The turn lasts until release, also if ctx ends while the last steps run.
+		caller, err := channel.JoinGroup(context.WithoutCancel(ctx), e, turnGroup)
+		if err != nil {
+			e.Close()
+			return nil, fmt.Errorf("ask whether somebody else changes the configuration: %w", err)
+		}
+		err = caller.Exchange(ctx, callLimit, []byte("turn"),
+			func(m cluster.Message) bool { return m.From == caller.Self() }, func() bool { return true })
+		other := slices.IndexFunc(caller.Members, func(m cluster.Member) bool { return m != caller.Self() })
+		if err == nil && other < 0 {
+			leave := caller.Stay()
+			return func() { leave(); e.Close() }, nil
+		}
+		if err == nil {
+			where := nodeName(ctx, e, caller.Members[other].Node)
+			if op.Env.Clock.Now().Sub(began) > queueLimit {
+				err = fmt.Errorf("a change on %s is under way after %v: try again when it has ended", where, queueLimit)
+			} else if !told {
+				told = true
+				op.infof("waiting for a change that is under way on %s", where)
+			}
+		}
+		caller.Close()
+		if err == nil {
+			err = op.Env.Clock.Sleep(ctx, pollEvery+rand.N(2*pollEvery))
+		}
+		if err != nil {
+			e.Close()
+			return nil, fmt.Errorf("wait for the turn to change the configuration: %w", err)
+		}
+	}
+}
+
+// openEngine opens an engine that can join groups. The error is a *localnode.ConnectError if no cluster runs here.
+func (n *Node) openEngine(ctx context.Context) (cluster.Engine, error) {
+	if localnode.OnCorosync(n.Env) {
+		return localnode.Connect(ctx, n.Env)
+	}
+	// On the embedded engine, joining would make a member of a node that is stopped.
+	s, err := localnode.Status(ctx, n.Env)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(s.Members(), s.Local) {
+		return nil, localnode.CannotConnect(n.Env, cluster.ErrNotRunning)
+	}
+	conf, err := localnode.RunningConfig(n.Env)
+	if err != nil {
+		return nil, err
+	}
+	return localnode.OpenEngine(ctx, n.Env, conf, corosync.Config{})
+}
+
+func nodeName(ctx context.Context, e cluster.Engine, id cluster.NodeID) string {
+	s, _ := e.Status(ctx) // The id will do.
+	node, known := s.Node(id)
+	if !known {
+		return fmt.Sprint("node ", id)
+	}
+	return node.Name
+}

@@ -1,0 +1,23 @@
+package confchange
+
+import "time"
+
+// Origin says who has activated a configuration. What is not known is empty.
+type Origin struct {
+	Time time.Time `json:"time,omitzero"`
+	// By is the person, and Node the node that has led the activation.
+	By   string `json:"by,omitempty"`
+	Node string `json:"node,omitempty"`
+	// Command is what the person has run, without secrets.
+	Command string `json:"command,omitempty"`
+}
+
+// Revision is a version of the configuration that has been in force.
+type Revision struct {
+	Version int `json:"version"`
+	// Replaces is the version that was in force before it, or 0 if the node has not seen that.
+	Replaces int `json:"replaces,omitempty"`
+	// From is the config_version of the file from which it was made, or 0.
+	From int `json:"from,omitempty"`
+	Origin
+}
