@@ -74,7 +74,9 @@ func (t tool) app() *cli.App {
 		},
 		Commands: []*cli.Command{
 			t.agents(),
+			t.apply(),
 			t.arm(),
+			t.config(),
 			t.corosyncConf(),
 			demo.Command(env, all),
 			t.disarm(),

@@ -386,6 +386,25 @@ func lowerASCII(s string) string {
 	return string(b)
 }
 
+// Hidden returns the first attribute of doc that looks as WithoutSecrets leaves it, or "". A value that known has
+// too is meant so.
+func Hidden(doc, known *xmldoc.Document) (where string) {
+	meant := map[string]bool{}
+	known.Root.Walk(func(e *xmldoc.Element) {
+		for _, a := range e.Attrs {
+			meant[a.Value] = true
+		}
+	})
+	doc.Root.Walk(func(e *xmldoc.Element) {
+		for _, a := range e.Attrs {
+			if where == "" && !meant[a.Value] && strings.Contains(a.Value, hidden) {
+				where = a.Name + " of " + e.Path()
+			}
+		}
+	})
+	return where
+}
+
 // WithoutSecrets returns a document as text without the values of secret attributes
 // and without comments: people write passwords there, too.
 func WithoutSecrets(doc *xmldoc.Document) string {

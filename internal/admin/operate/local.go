@@ -62,6 +62,14 @@ const maxReason = 200
 
 // Apply implements Cluster. With a refusal, the Change still says what was asked for.
 func (l Local) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptions) (api.Change, error) {
+	now, err := l.Config(ctx)
+	if err != nil {
+		return api.Change{}, err
+	}
+	if where := config.Hidden(doc, now); where != "" {
+		return api.Change{}, fmt.Errorf(`%s has "***" in place of a secret: write the secret there, `+
+			`or begin with "haobox config show --secrets"`, where)
+	}
 	options := rollout.ApplyOptions{Base: o.Base, Check: o.Check, Origin: confchange.Origin{
 		By: fold.Short(o.By, maxReason), Command: fold.Short(config.RedactorOf(doc).Text(o.Reason), maxReason),
 	}}
@@ -92,6 +100,10 @@ func (l Local) describe(a rollout.Applied) (change api.Change) {
 		return change
 	}
 	change.Changed, change.Differences, change.Notes = true, a.Plan.Differences, a.Plan.Notes()
+	_, _, warnings := config.IssuesOfEdit(a.Old.Doc, a.New.Doc)
+	for _, w := range warnings {
+		change.Notes = append(change.Notes, a.New.Redactor().Text(w.String()))
+	}
 	change.Diff = Diff(a.Old.Doc, a.New.Doc)
 	if l.Interruptions != nil {
 		change.Interruptions = l.Interruptions(a.Old, a.New)

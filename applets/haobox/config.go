@@ -1,0 +1,293 @@
+// This file has "haobox apply" and "haobox config".
+
+package haobox
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+func checkFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "check", Usage: "only show what would change"}
+}
+
+// apply is "haobox apply FILE".
+func (t tool) apply() *cli.Command {
+	return &cli.Command{
+		Name: "apply", ArgsUsage: "FILE", Usage: "make a file the configuration of the running cluster",
+		Description: "Shows the difference and what restarts, and raises the version. A file that says what is\n" +
+			"in force changes nothing. FILE may be - for standard input. Leave its config_version as it\n" +
+			"is, so that apply notices what others have changed since; or leave it out.",
+		Flags: []cli.Flag{checkFlag(), jsonFlag(), &cli.BoolFlag{
+			Name: "overwrite", Usage: "also undo what others have changed since the file's config_version",
+		}},
+		HideHelpCommand: true,
+		Action:          t.onCluster(1, 1, t.applyFile),
+	}
+}
+
+// config is "haobox config".
+func (t tool) config() *cli.Command {
+	sub := func(name, args, usage string, action cli.ActionFunc, flags ...cli.Flag) *cli.Command {
+		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Action: action,
+			Flags: append(flags, jsonFlag()), HideHelpCommand: true}
+	}
+	return &cli.Command{
+		Name: "config", Usage: "show and edit the configuration, see who changed it, and undo that",
+		HideHelpCommand: true,
+		Subcommands: []*cli.Command{
+			sub("show", "[VERSION]", "print the configuration", t.onCluster(0, 1, t.showConfig),
+				&cli.BoolFlag{Name: "secrets", Usage: "also print passwords and comments"}),
+			sub("edit", " ", "change the configuration in $VISUAL or $EDITOR", t.onCluster(0, 0, t.editConfig),
+				yesFlag()),
+			sub("diff", "[VERSION [VERSION] | FILE]",
+				"show the last change, the changes since a version, or what a file would change",
+				t.onCluster(0, 2, t.diffConfig)),
+			sub("history", " ", "list who has changed the configuration, when and how",
+				t.onCluster(0, 0, t.configHistory)),
+			sub("undo", "[VERSION]", "take back the last change, or go back to a version",
+				t.onCluster(0, 1, t.undoConfig), checkFlag(), yesFlag()),
+		},
+		Action: func(c *cli.Context) error { return usage(c, "say show, edit, diff, history or undo") },
+	}
+}
+
+// onCluster makes the action of a command that has between least and most operands.
+func (t tool) onCluster(least, most int, run func(*cli.Context, operate.Cluster) error) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		err := operands(c, least, most)
+		if err != nil {
+			return err
+		}
+		cluster, err := t.cluster(c)
+		if err != nil {
+			return err
+		}
+		return failed(c, run(c, cluster))
+	}
+}
+
+// readFile parses the cluster.conf in a file, or for "-" that on standard input.
+func (t tool) readFile(name string) (*xmldoc.Document, error) {
+	var text []byte
+	var err error
+	if name == "-" {
+		name = "standard input"
+		text, err = io.ReadAll(io.LimitReader(t.env.Stdin, xmldoc.MaxSize+1))
+	} else {
+		text, err = config.Read(t.env.FS, name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the configuration: %w", err)
+	}
+	return config.Parse(name, text)
+}
+
+func (t tool) applyFile(c *cli.Context, cluster operate.Cluster) error {
+	name := c.Args().First()
+	doc, err := t.readFile(name)
+	if err != nil {
+		return err
+	}
+	o := t.applyOptions(c)
+	o.Check, o.Progress = c.Bool("check"), t.progress
+	whole, err := filepath.Abs(name)
+	if err == nil && name != "-" {
+		o.Reason = c.Command.HelpName + " " + whole
+	}
+	change, err := operate.ApplyFile(c.Context, cluster, doc, o, c.Bool("overwrite"))
+	if errors.Is(err, operate.ErrOutdated) {
+		return fmt.Errorf(`%w; "haobox config diff %s" shows their changes: add those to the file and give it `+
+			"version %d, or drop them with --overwrite", err, doc.Root.Get("config_version"), change.Version)
+	}
+	if err != nil {
+		return err
+	}
+	return t.result(c, change, changeText(change)+outcomeText(change, o.Check))
+}
+
+// changeText shows the difference of a change, and what follows from it.
+func changeText(change api.Change) string {
+	if !change.Changed {
+		return ""
+	}
+	lines := append([]string{}, change.Diff...)
+	if len(lines) == 0 {
+		lines = append(lines, "Only comments differ.")
+	}
+	lines = append(append(append(lines, ""), change.Notes...), change.Interruptions...)
+	if len(change.Interruptions) == 0 {
+		lines = append(lines, "no service is interrupted")
+	}
+	return strings.Join(lines, "\n") + "\n"
+}
+
+// outcomeText is the last line of a command that changes the configuration.
+func outcomeText(change api.Change, check bool) string {
+	switch {
+	case !change.Changed:
+		return fmt.Sprintf("unchanged: version %d says the same\n", change.Version)
+	case check:
+		return fmt.Sprintf("would change: all members accept it as version %d; nothing was done\n", change.Version)
+	}
+	return fmt.Sprintf("changed: version %d is in force\n", change.Version)
+}
+
+// reviewAndApply has the members check doc, shows what it does, asks, and applies it.
+func (t tool) reviewAndApply(
+	c *cli.Context, cluster operate.Cluster, doc *xmldoc.Document, o api.ApplyOptions, question string,
+) (api.Change, error) {
+	o.Check, o.Progress = true, t.progress
+	change, err := cluster.Apply(c.Context, doc, o)
+	if err != nil || !change.Changed || c.Bool("check") {
+		return change, err
+	}
+	fmt.Fprint(t.env.Stderr, changeText(change))
+	err = t.confirm(c, question)
+	if err != nil {
+		return change, err
+	}
+	o.Check = false
+	return cluster.Apply(c.Context, doc, o)
+}
+
+// reviewedText is the result of reviewAndApply for people.
+func reviewedText(c *cli.Context, change api.Change) string {
+	if c.Bool("check") {
+		return changeText(change) + outcomeText(change, true)
+	}
+	return outcomeText(change, false)
+}
+
+// configOf returns the configuration of a version as it was typed.
+func configOf(c *cli.Context, cluster operate.Cluster, word string) (*xmldoc.Document, error) {
+	version, err := strconv.Atoi(word)
+	if err != nil || version < 1 {
+		return nil, usage(c, "'%s' is no version; 'haobox config history' lists them", word)
+	}
+	now, err := cluster.Config(c.Context)
+	if err != nil || config.Decode(now).Version == version {
+		return now, err
+	}
+	return cluster.Revision(c.Context, version)
+}
+
+// earlierConfig returns the configuration of the first operand, or without one, that from before the last change.
+func earlierConfig(c *cli.Context, cluster operate.Cluster, now *xmldoc.Document) (*xmldoc.Document, error) {
+	if c.Args().Present() {
+		return configOf(c, cluster, c.Args().First())
+	}
+	version, err := operate.Previous(c.Context, cluster, config.Decode(now).Version)
+	if err != nil {
+		return nil, err
+	}
+	return cluster.Revision(c.Context, version)
+}
+
+func (t tool) showConfig(c *cli.Context, cluster operate.Cluster) error {
+	doc, err := cluster.Config(c.Context)
+	if err == nil && c.Args().Present() {
+		doc, err = configOf(c, cluster, c.Args().First())
+	}
+	if err != nil {
+		return err
+	}
+	text := string(doc.Bytes())
+	if shown := config.WithoutSecrets(doc); shown != text && !c.Bool("secrets") {
+		text = shown
+		t.progress("passwords and comments are hidden; --secrets prints a file that can be applied")
+	}
+	return t.result(c, struct {
+		Version int    `json:"version"`
+		Text    string `json:"text"`
+	}{config.Decode(doc).Version, text}, strings.TrimSuffix(text, "\n")+"\n")
+}
+
+func (t tool) diffConfig(c *cli.Context, cluster operate.Cluster) error {
+	now, err := cluster.Config(c.Context)
+	if err != nil {
+		return err
+	}
+	name := func(doc *xmldoc.Document) string { return "version " + doc.Root.Get("config_version") }
+	var result struct {
+		From string   `json:"from"`
+		To   string   `json:"to"`
+		Diff []string `json:"diff"`
+	}
+	from, to := now, now
+	_, noNumber := strconv.Atoi(c.Args().First())
+	if c.NArg() == 1 && noNumber != nil {
+		result.To = c.Args().First()
+		to, err = t.readFile(result.To)
+	} else {
+		from, err = earlierConfig(c, cluster, now)
+	}
+	if err == nil && c.NArg() == 2 {
+		to, err = configOf(c, cluster, c.Args().Get(1))
+	}
+	if err != nil {
+		return err
+	}
+	result.From, result.To = name(from), cmp.Or(result.To, name(to))
+	result.Diff = append([]string{}, operate.Diff(from, to)...)
+	text := fmt.Sprintf("--- %s\n+++ %s\n%s\n", result.From, result.To, strings.Join(result.Diff, "\n"))
+	if len(result.Diff) == 0 {
+		text = fmt.Sprintf("%s and %s say the same\n", result.From, result.To)
+	}
+	return t.result(c, result, text)
+}
+
+func (t tool) configHistory(c *cli.Context, cluster operate.Cluster) error {
+	all, err := cluster.History(c.Context)
+	if err != nil {
+		return err
+	}
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "VERSION\tTIME\tBY\tON\tCOMMAND")
+	for _, r := range all {
+		at := "-"
+		if !r.Time.IsZero() {
+			at = r.Time.Local().Format(time.DateTime)
+		}
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", r.Version, at, cmp.Or(r.By, "-"), cmp.Or(r.Node, "-"),
+			cmp.Or(r.Command, "-"))
+	}
+	_ = table.Flush() // It writes to memory.
+	return t.result(c, append([]api.Revision{}, all...), text.String())
+}
+
+func (t tool) undoConfig(c *cli.Context, cluster operate.Cluster) error {
+	now, err := cluster.Config(c.Context)
+	if err != nil {
+		return err
+	}
+	doc, err := earlierConfig(c, cluster, now)
+	if err != nil {
+		return err
+	}
+	o, version := t.applyOptions(c), doc.Root.Get("config_version")
+	o.Base, o.Reason = config.Decode(now).Version, c.Command.HelpName+" "+version
+	change, err := t.reviewAndApply(c, cluster, doc, o, "Go back to what version "+version+" says?")
+	if errors.Is(err, operate.ErrOutdated) {
+		return fmt.Errorf(`%w, so nothing was undone: see "haobox config history"`, err)
+	}
+	if err != nil {
+		return err
+	}
+	return t.result(c, change, reviewedText(c, change))
+}

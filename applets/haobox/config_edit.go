@@ -1,0 +1,131 @@
+// This file has "haobox config edit".
+
+package haobox
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/proc"
+)
+
+// editing is one call of "haobox config edit".
+type editing struct {
+	tool
+	c       *cli.Context
+	cluster operate.Cluster
+	// file is the private copy, and base the configuration from which that was made.
+	file string
+	base *xmldoc.Document
+}
+
+var errCannotMerge = errors.New("somebody else has changed the same lines meanwhile")
+
+func (t tool) editConfig(c *cli.Context, cluster operate.Cluster) error {
+	base, err := cluster.Config(c.Context)
+	if err != nil {
+		return err
+	}
+	// /var/tmp outlives a boot, as when this node is fenced while somebody types.
+	dir := path.Join(cmp.Or(t.env.Getenv("TMPDIR"), "/var/tmp"), "haobox-edit-"+rand.Text()[:12])
+	e := &editing{tool: t, c: c, cluster: cluster, file: path.Join(dir, "cluster.conf"), base: base}
+	err = cmp.Or(t.env.FS.MkdirAll(dir, 0o700), t.env.FS.WriteFile(e.file, base.Bytes(), 0o600))
+	if err != nil {
+		return fmt.Errorf("make a copy to edit: %w", err)
+	}
+	change, err := e.run()
+	text, gone := t.env.FS.ReadFile(e.file)
+	if err != nil && gone == nil && string(text) != string(e.base.Bytes()) {
+		t.progress(fmt.Sprintf(`your text is kept: "haobox apply %s" applies it`, e.file))
+		return err
+	}
+	left, _ := t.env.FS.ReadDir(dir)
+	if err != nil && len(left) > 1 {
+		t.progress("what the editor has saved is kept in " + dir)
+		return err
+	}
+	for _, entry := range left { // An editor's copies have the passwords too.
+		_ = t.env.FS.Remove(path.Join(dir, entry.Name()))
+	}
+	_ = t.env.FS.Remove(dir) // Only its owner can read what stays.
+	if err != nil {
+		return err
+	}
+	return t.result(c, change, outcomeText(change, false))
+}
+
+// run opens the editor until the cluster takes the file, or the person gives up.
+func (e *editing) run() (change api.Change, err error) {
+	for {
+		err = e.openEditor()
+		if err != nil {
+			return change, err
+		}
+		change, err = e.apply()
+		_, declined := errors.AsType[*exit.Error](err)
+		if err == nil || declined || errors.Is(err, errCannotMerge) || e.c.Bool("yes") || e.c.Err() != nil {
+			return change, err
+		}
+		e.progress(err.Error())
+		answer, noAnswer := e.prompter.Line(e.c.Context, e.env, "Edit again? [y/N] ")
+		if noAnswer != nil || !strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y") {
+			return change, err
+		}
+	}
+}
+
+func (e *editing) openEditor() error {
+	editor := cmp.Or(e.env.Getenv("VISUAL"), e.env.Getenv("EDITOR"), "$(command -v editor || echo vi)")
+	err := proc.Interact([]string{"/bin/sh", "-c", editor + ` "$1"`, "sh", e.env.FS.Path(e.file)}, e.env.Environ())
+	if err != nil {
+		return fmt.Errorf("run the editor: %w; nothing was changed, and $VISUAL or $EDITOR chooses another one", err)
+	}
+	return e.c.Err()
+}
+
+// apply applies the copy. It adds what others have changed meanwhile, and then asks again.
+func (e *editing) apply() (api.Change, error) {
+	for {
+		doc, err := e.readFile(e.file)
+		if err != nil {
+			return api.Change{}, err
+		}
+		o := e.applyOptions(e.c)
+		o.Base = config.Decode(e.base).Version
+		if !confchange.Differs(e.base, doc) {
+			return api.Change{Version: o.Base}, nil
+		}
+		change, err := e.reviewAndApply(e.c, e.cluster, doc, o, "Apply this?")
+		if !errors.Is(err, operate.ErrOutdated) {
+			return change, err
+		}
+		theirs, err := e.cluster.Config(e.c.Context)
+		if err != nil {
+			return change, err
+		}
+		merged, ok := confchange.Merge(e.base, doc, theirs)
+		if !ok {
+			return change, fmt.Errorf(`%w, so nothing was changed: "haobox config diff %d" shows what they did`,
+				errCannotMerge, o.Base)
+		}
+		err = e.env.FS.WriteFile(e.file, merged.Bytes(), 0o600)
+		if err != nil {
+			return change, err
+		}
+		e.base = theirs
+		e.progress("somebody else has activated version " + theirs.Root.Get("config_version") +
+			" meanwhile; your edit is now made on that")
+	}
+}

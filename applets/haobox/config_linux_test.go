@@ -1,0 +1,172 @@
+package haobox
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/cmdtest"
+)
+
+// twoToChange has a password, with which the members prove themselves to each other.
+const twoToChange = `<cluster name="c" config_version="1">
+<fence_daemon clean_start="1"/>
+<clusternodes><clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/></clusternodes>
+<fencedevices><fencedevice name="d" agent="fence_zvm" passwd="S3CRET"/></fencedevices>
+<rm>
+<service name="a"/>
+<service name="b"/>
+<service name="c"/>
+<service name="d"/>
+</rm>
+</cluster>
+`
+
+// changeable is a node of a running cluster, and the test that uses it.
+type changeable struct {
+	*cmdtest.Node
+	t *testing.T
+}
+
+func startToChange(t *testing.T) (n1, n2 changeable) {
+	t.Helper()
+	nodes := cmdtest.Nodes(t, twoToChange, "n1", "n2")
+	for _, n := range nodes {
+		n.Vars["USER"] = "fred"
+		n.Start("fenced", "-D", "--join")
+	}
+	nodes[0].Await("wait state none members 1 2", "fence_tool", "ls")
+	for _, n := range nodes {
+		n.Start("rgmanager", "-f")
+	}
+	nodes[0].Await("started", "clustat", "-s", "d")
+	return changeable{nodes[0], t}, changeable{nodes[1], t}
+}
+
+// run runs haobox, and checks its exit status and that its output has the texts and no password.
+func (n changeable) run(status int, typed, args string, texts ...string) string {
+	n.t.Helper()
+	cmd := n.Command(append([]string{"haobox"}, strings.Fields(args)...)...)
+	cmd.Stdin = strings.NewReader(typed)
+	b, _ := cmd.CombinedOutput() // The status says it.
+	out := string(b)
+	missing := slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
+	if cmd.ProcessState.ExitCode() != status || missing || strings.Contains(out, "S3CRET") {
+		n.t.Errorf("%s on %s: %v, want %d and %q in:\n%s", args, n.Name, cmd.ProcessState, status, texts, out)
+	}
+	return out
+}
+
+func (n changeable) read(name string) string {
+	text, _ := os.ReadFile(filepath.Join(n.Root, name)) // A missing file is empty.
+	return string(text)
+}
+
+// inForce returns the cluster.conf of nodes, which all must have and run the same one.
+func inForce(nodes ...changeable) string {
+	nodes[0].t.Helper()
+	want := nodes[0].read(config.Path)
+	for _, n := range nodes {
+		if stored, running := n.read(config.Path), n.Must("haobox", "config", "show", "--secrets"); stored != want ||
+			running != want {
+			n.t.Fatalf("%s has\n%s\nand runs\n%s\nwant\n%s", n.Name, stored, running, want)
+		}
+	}
+	return want
+}
+
+func TestApply(t *testing.T) {
+	t.Parallel()
+	n1, n2 := startToChange(t)
+	next := strings.NewReplacer(`<service name="a"/>`, "", "S3CRET", "S3CRET2").Replace(twoToChange)
+	n1.Write("/new.xml", next)
+	n1.run(0, "", "apply /new.xml --check", `-    <service name="a"/>`, `+    <fencedevice name="d"`,
+		"this stops service:a", "would change")
+	n1.run(1, strings.Replace(twoToChange, `name="b"`, `name="b" colour="x"`, 1), "apply -", "standard input:7")
+	n1.run(1, strings.Replace(twoToChange, `<clusternode name="n2" nodeid="2"/>`, "", 1), "apply -", "is a member")
+	n1.run(1, n1.run(0, "", "config show")[len("passwords and comments are hidden; --secrets prints a file that "+
+		"can be applied\n"):], "apply -", "--secrets")
+	n2.Write(config.Path, strings.Replace(twoToChange, `name="d"/>`, `name="mine"/>`, 1))
+	n1.run(1, "", "apply /new.xml", "node n2 has an edit")
+	n2.Write(config.Path, twoToChange)
+	if inForce(n1, n2) != twoToChange || n1.read(config.Path+".old") != "" {
+		t.Error("a check or a refusal has changed a file")
+	}
+	for _, want := range []bool{true, false} {
+		var change api.Change
+		out, err := n1.Command("haobox", "apply", "--json", "/new.xml").Output()
+		if err != nil || json.Unmarshal(out, &change) != nil || change.Changed != want || change.Version != 2 {
+			t.Fatalf("%v, want changed=%v in %s", err, want, out)
+		}
+	}
+	// Its author goes on with the file, but another one of version 1 would undo that change.
+	n1.Write("/new.xml", strings.Replace(next, "<rm>", "<rm><!-- why -->", 1))
+	n1.run(0, "", "apply /new.xml", "Only comments differ", "changed: version 3")
+	n2.run(1, twoToChange, "apply -", "made from version 1, and version 3 (fred on n1, haobox apply /new.xml)")
+	n2.run(0, twoToChange, "apply - --overwrite", "changed: version 4")
+	n1.run(0, "", "config history", "fred  n2  haobox apply -", "\n1 ")
+	n1.run(0, "", "config diff", "--- version 3", `+    <service name="a"/>`)
+	n1.run(0, "", "config diff 1", "say the same")
+	n1.run(1, "n\n", "config undo", "this stops service:a", "nothing was done")
+	n1.run(0, "y\n", "config undo", "changed: version 5")
+	if got := inForce(n1, n2); !strings.Contains(got, "S3CRET2") || !strings.Contains(got, "why") {
+		t.Errorf("after the undo:\n%s", got)
+	}
+	cmdtest.Eventually(t, func() error {
+		events, err := api.NewClient(envOf(t, n2.Node).FS).Events(t.Context(), api.Fenced,
+			api.EventQuery{Kind: api.EventConfigured})
+		if len(events) != 4 || events[3].Version != 5 || events[3].By != "fred" || events[3].Node != "n1" {
+			return fmt.Errorf("the events are %+v, %w", events, err)
+		}
+		return nil
+	})
+}
+
+func TestConfigEdit(t *testing.T) {
+	t.Parallel()
+	n1, n2 := startToChange(t)
+	editor := func(n changeable, script string) {
+		n.Write("/editor", "#!/bin/sh\n"+script+"\n")
+		n.Vars["EDITOR"] = filepath.Join(n.Root, "editor")
+	}
+	// Four people, two on each node, have read version 1 before any of them saves.
+	ready := t.TempDir()
+	var people sync.WaitGroup
+	for i, name := range []string{"a", "b", "c", "d"} {
+		n := []changeable{n1, n2}[i%2]
+		n.Vars["EDITOR"] = fmt.Sprintf(`touch %s/%s; until [ $(ls %[1]s | wc -l) = 4 ]; do sleep 0.05; done; `+
+			`sed -i 's/service name="%[2]s"/& recovery="relocate"/'`, ready, name)
+		cmd := n.Command("haobox", "config", "edit", "--yes")
+		people.Go(func() {
+			out, err := cmd.CombinedOutput()
+			if err != nil {
+				t.Errorf("the edit of %s: %v\n%s", name, err, out)
+			}
+		})
+	}
+	people.Wait()
+	if got := inForce(n1, n2); strings.Count(got, "relocate") != 4 || !strings.Contains(got, `version="5"`) {
+		t.Fatalf("an edit was lost:\n%s", got)
+	}
+	editor(n1, "true")
+	n1.run(0, "", "config edit", "unchanged")
+	editor(n1, `sed -i 's/wrong="relocate"/recovery="disable"/; t; /name="a"/s/recovery/wrong/' "$1"`)
+	n1.run(0, "y\ny\n", "config edit", "wrong", "Edit again?", `name="a" recovery="disable"`, "changed: version 6")
+	if left, _ := filepath.Glob(n1.Root + "/var/tmp/*"); left != nil {
+		t.Errorf("copies are left: %v", left)
+	}
+	// Somebody changes the same line while the editor is open.
+	editor(n1, `sed -i 's/"disable"/"restart"/' "$1"; `+n1.Command("haobox").Path+" config undo --yes")
+	n1.run(1, "", "config edit", "changed the same lines", "your text is kept")
+	kept, _ := filepath.Glob(n1.Root + "/var/tmp/*/cluster.conf")
+	if len(kept) != 1 || !strings.Contains(n1.read(strings.TrimPrefix(kept[0], n1.Root)), `"restart"`) {
+		t.Errorf("the typed text is lost: %v", kept)
+	}
+}
