@@ -80,6 +80,7 @@ func (t tool) app() *cli.App {
 			t.corosyncConf(),
 			demo.Command(env, all),
 			t.disarm(),
+			t.drill(),
 			doctor.Command(env),
 			t.explain(),
 			t.export(),

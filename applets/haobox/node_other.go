@@ -15,6 +15,8 @@ func (tool) secret() *cli.Command    { return linuxOnly("secret") }
 func (tool) storage() *cli.Command   { return linuxOnly("storage") }
 func (tool) testAlert() *cli.Command { return linuxOnly("test-alert") }
 
+func (tool) drill() *cli.Command { return linuxOnly("drill") }
+
 func (tool) trust() *cli.Command { return linuxOnly("trust") }
 
 func linuxOnly(name string) *cli.Command {

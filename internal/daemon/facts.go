@@ -55,6 +55,7 @@ func GatherFacts(
 	}
 	if f.Fenced == nil {
 		f.Proofs, _ = client.Proofs(ctx) // without an answer, nothing is proven
+		f.Drills, _ = client.Drills(ctx)
 		f.Reports = AskReports(ctx, env, limit)
 	}
 	return f, err

@@ -40,6 +40,8 @@ type Facts struct {
 	Fenced error
 	// Proofs is fenced's word on the fencing of each node. It is empty if fenced does not say.
 	Proofs []api.ProofStatus
+	// Drills are the last results of drills. It is empty if fenced does not say.
+	Drills []api.DrillResult
 	// Rivals is what the nodes found that starts resources outside the cluster.
 	Rivals []api.Finding
 	// Surveyed is true if they were asked for that just now, so that their older reports on it do not count.
@@ -93,6 +95,8 @@ type Page struct {
 	CanLose  []string     `json:"can_lose"`
 	Nodes    []Node       `json:"nodes"`
 	Services []ServiceRow `json:"services"`
+	// Drills has the last result of each step of each service that has had a drill.
+	Drills []api.DrillResult `json:"drills,omitempty"`
 }
 
 // Judge returns the page for the facts.
@@ -102,6 +106,7 @@ func Judge(f Facts) *Page {
 	p.judgeProofs(f)
 	p.judgeRivals(f.Rivals)
 	p.judgeReports(f)
+	p.judgeDrills(f)
 	return p.finish(f)
 }
 

@@ -129,7 +129,7 @@ func (p *Page) Text(v View) string {
 		v.table(&b, []string{"NODE", "STATE", "FENCE DOMAIN", "SERVICES"}, rows, func(i int) api.Level {
 			return p.Nodes[i].Level
 		})
-		b.WriteString("\n" + strings.Join(append(p.Losses(), ""), "\n"))
+		b.WriteString("\n" + strings.Join(slices.Concat(p.Losses(), p.DrillLines(v), []string{""}), "\n"))
 	}
 	if len(p.Services) > 0 {
 		rows := make([][]string, len(p.Services))

@@ -37,6 +37,7 @@ func (m *machine) registerRoutes() {
 	m.d.HandleFunc("POST /v1/standby", unixhttp.Take(m.standby))
 	m.d.HandleFunc("POST /v1/disarm", unixhttp.Take(m.disarm))
 	m.d.HandleFunc("POST /v1/plan", unixhttp.Take(m.plan))
+	m.d.HandleFunc("POST /v1/strike", unixhttp.Take(m.strike))
 	m.d.HandleFunc("POST /v1/shutdown", unixhttp.Take(m.shutdown))
 	m.d.HandleFunc("GET /v1/why", unixhttp.Answer(m.why))
 	m.d.HandleFunc("GET /v1/history", unixhttp.Answer(m.history))

@@ -1,0 +1,122 @@
+package haobox
+
+import (
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"text/tabwriter"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/admin/drill"
+	"github.com/haobox/haobox/internal/api"
+)
+
+// drill is "haobox drill".
+func (t tool) drill() *cli.Command {
+	return &cli.Command{
+		Name: "drill", ArgsUsage: "[SERVICE]",
+		Usage: "prove the cluster: move a service, kill it, fence its node, and show what a client saw",
+		Description: "It says what it will do, and asks. It really switches a node off, but never this one. At the " +
+			"end it puts\nthe service back. \"haobox status\" shows the result, with its age. Ctrl-C is safe.",
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "steps", Usage: "take only the steps in `LIST`, of move,kill,fence"},
+			&cli.StringFlag{Name: "node", Usage: "fence `NODE`, and not the one with the fewest other services"},
+			&cli.StringFlag{Name: "url", Usage: "the client asks `URL`: http://, https://, tcp:// or ping://"},
+			&cli.DurationFlag{Name: "timeout", Usage: "the limit of each wait", Value: drill.DefaultLimit},
+			&cli.BoolFlag{Name: "check", Usage: "only say what the drill would do"},
+			&cli.BoolFlag{Name: "forget", Usage: "only drop the results of SERVICE from the status"},
+			yesFlag(), jsonFlag(),
+		},
+		Action: t.runDrill,
+	}
+}
+
+// drillRequest reads the command line.
+func (t tool) drillRequest(c *cli.Context) (api.DrillRequest, error) {
+	r := api.DrillRequest{
+		Service: c.Args().First(), Node: c.String("node"), URL: c.String("url"), By: t.requester(),
+		TimeoutSeconds: int(c.Duration("timeout") / time.Second),
+	}
+	if c.IsSet("steps") {
+		for step := range strings.SplitSeq(c.String("steps"), ",") {
+			r.Steps = append(r.Steps, api.DrillStep(strings.TrimSpace(step)))
+		}
+	}
+	switch err := drill.Check(r); {
+	case r.TimeoutSeconds < 1:
+		return r, usage(c, "--timeout must be at least 1s")
+	case err != nil:
+		return r, usage(c, "%w", err)
+	case c.Bool("forget") && (r.Service == "" || c.Bool("check") || c.IsSet("steps")):
+		return r, usage(c, "--forget needs the name of a service, and neither --check nor --steps")
+	}
+	return r, operands(c, 0, 1)
+}
+
+func (t tool) runDrill(c *cli.Context) error {
+	r, err := t.drillRequest(c)
+	if err != nil {
+		return err
+	}
+	if c.Bool("forget") {
+		if err := t.daemons().ForgetDrills(c.Context, r.Service); err != nil {
+			return failed(c, err)
+		}
+		return t.result(c, map[string]string{"forgotten": r.Service}, "The drills of "+r.Service+" are forgotten.\n")
+	}
+	plan, err := drill.Prepare(c.Context, t.env, r)
+	if err != nil {
+		return failed(c, err)
+	}
+	text := "The drill of " + plan.Service + ":\n  " + strings.Join(plan.Plan, "\n  ")
+	if c.Bool("check") {
+		return t.result(c, plan, text+"\n")
+	}
+	t.progress(text)
+	if err := t.confirm(c, "This interrupts "+plan.Service+". Go on?"); err != nil {
+		return err
+	}
+	_ = os.Chdir("/") // The present folder may be on a disk that has to move.
+	// Ctrl-C also ends the reader of a pipe, and the drill must outlive that.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	r.Service, r.Node = plan.Service, plan.Victim
+	said := 0
+	result, err := drill.Run(c.Context, t.env, r, func(d api.Drill) {
+		for ; said < len(d.Log); said++ {
+			t.progress(d.Log[said])
+		}
+	})
+	if err := t.result(c, result, drillText(result)); err != nil {
+		return err
+	}
+	return failed(c, err)
+}
+
+// drillText is the table of what the client saw.
+func drillText(d api.Drill) string {
+	if len(d.Steps) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "\nSTEP\tRESULT\tOUTAGE\tLOST REQUESTS\tWHAT HAPPENED")
+	for _, r := range d.Steps {
+		outcome, outage, lost := "passed", "-", "-"
+		if !r.Passed {
+			outcome = "failed"
+		}
+		if r.Client != nil {
+			outage, lost = r.Client.Outage(), fmt.Sprintf("%d of %d", r.Client.Lost, r.Client.Requests)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", r.Step, outcome, outage, lost, r.Detail)
+	}
+	_ = w.Flush() // A Builder cannot fail.
+	if d.Error == "" {
+		fmt.Fprintf(&b, "\n%s has passed the drill. \"haobox status\" shows that on every node.\n", d.Service)
+	}
+	return b.String()
+}

@@ -1,0 +1,390 @@
+package drill
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/channel"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/suggest"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// DefaultLimit bounds each wait of a drill. Our choice: a guest boots in a few minutes.
+	DefaultLimit = 10 * time.Minute
+	// settleLimit is how long problems that pass by themselves may hold up the beginning. Our choice: the first
+	// proof of fencing after a join takes some seconds.
+	settleLimit = 30 * time.Second
+	// maxListed is how many services a sentence names. Our choice.
+	maxListed = 8
+)
+
+// drill is one drill, on the node that leads it.
+type drill struct {
+	// Drill is what the caller gets to see. mu guards Log.
+	api.Drill
+	mu       sync.Mutex
+	progress func(api.Drill)
+
+	env     platform.Env
+	conf    *config.Config
+	daemons api.Client
+	request api.DrillRequest
+	limit   time.Duration
+	began   time.Time
+
+	// service is the full name.
+	service string
+	// local is this node, home is where the service ran at first, and away is where the first step moves it.
+	local, home, away string
+	steps             []api.DrillStep
+	// url is nil if there is no client.
+	url *url.URL
+}
+
+// Check returns what is wrong with a request, whatever the cluster.
+func Check(r api.DrillRequest) error {
+	for _, step := range r.Steps {
+		if !slices.Contains(api.DrillSteps(), step) {
+			return fmt.Errorf("there is no step %q: the steps are move, kill and fence", step)
+		}
+	}
+	if r.Node != "" && len(r.Steps) > 0 && !slices.Contains(r.Steps, api.DrillFence) {
+		return fmt.Errorf("%s is named as the node to fence, but fence is not among the steps", r.Node)
+	}
+	if r.TimeoutSeconds < 0 {
+		return errors.New("the timeout must be positive")
+	}
+	if r.URL == "" {
+		return nil
+	}
+	_, err := parseURL(r.URL)
+	return err
+}
+
+// Prepare returns what Run would do now, or why it would refuse. It changes nothing.
+func Prepare(ctx context.Context, env platform.Env, r api.DrillRequest) (api.Drill, error) {
+	d, release, err := open(ctx, env, r)
+	if err != nil {
+		return api.Drill{}, err
+	}
+	release() // Nobody is kept out while a person thinks.
+	err = d.plan(ctx)
+	return d.Drill, err
+}
+
+// open takes the cluster's lock.
+func open(ctx context.Context, env platform.Env, r api.DrillRequest) (d *drill, release func(), err error) {
+	if err := Check(r); err != nil {
+		return nil, nil, err
+	}
+	d = &drill{
+		Drill: api.Drill{Plan: []string{}, Log: []string{}, Steps: []api.DrillResult{}},
+		env:   env, daemons: api.NewClient(env.FS), request: r, began: env.Clock.Now(),
+		limit: cmp.Or(time.Duration(r.TimeoutSeconds)*time.Second, DefaultLimit),
+	}
+	st, err := d.daemons.Status(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if d.service, err = chooseService(st, r.Service); err != nil {
+		return nil, nil, err
+	}
+	d.Service, d.local = status.Short(d.service), st.NodeName(st.Local)
+	if d.conf, err = localnode.RunningConfig(env); err != nil {
+		return nil, nil, err
+	}
+	if localnode.Secret(env, d.conf) == nil { // Without it, no other node can be asked for its processes.
+		return nil, nil, localnode.ErrNoSecret
+	}
+	release, err = channel.Exclusive(ctx, env, d.conf, "a drill of "+d.Service)
+	return d, release, err
+}
+
+// chooseService returns the full name of the service that is meant.
+func chooseService(st *api.Status, name string) (string, error) {
+	var names, wanted []string
+	for _, g := range st.Services {
+		names = append(names, status.Short(g.Name))
+		if g.State != api.ServiceDisabled {
+			wanted = append(wanted, status.Short(g.Name))
+		}
+	}
+	switch {
+	case len(names) == 0:
+		return "", errors.New(cmp.Or(st.Error, `the cluster has no service: "haobox service add" makes one`))
+	case name != "" && st.Service(st.FullName(name)) == nil:
+		return "", fmt.Errorf("there is no service %q%s", name, suggest.Hint(name, names))
+	case name != "":
+		return st.FullName(name), nil
+	case len(wanted) != 1:
+		return "", fmt.Errorf("name the service to drill: %s", list(names))
+	}
+	return st.FullName(wanted[0]), nil
+}
+
+// list joins names for a sentence.
+func list(names []string) string {
+	if len(names) > maxListed {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListed], ", "), len(names)-maxListed)
+	}
+	return strings.Join(names, ", ")
+}
+
+// obstacle returns the worst problem that forbids a step, or nil. A drill that has failed is none: only another one
+// ends that.
+func obstacle(p *health.Page) *api.Problem {
+	for _, x := range p.Problems {
+		if x.Level != api.LevelGood && x.Kind != health.KindDrillFailed {
+			return &x
+		}
+	}
+	return nil
+}
+
+// healthy returns the page of a cluster that has no problem. It waits only for problems that pass by themselves.
+func (d *drill) healthy(ctx context.Context) (p *health.Page, err error) {
+	wanted := []api.ProblemKind{health.KindNodeStandby, health.KindServiceFrozen, health.KindLocked}
+	err = d.await(ctx, min(settleLimit, d.limit), func() (bool, error) {
+		if p, err = status.Page(ctx, d.env, true); err != nil {
+			return true, err
+		}
+		x := obstacle(p)
+		if x == nil {
+			return true, nil
+		}
+		return x.Level == api.LevelBad || slices.Contains(wanted, x.Kind),
+			fmt.Errorf("the cluster is not healthy: %s", x.Line())
+	})
+	return p, err
+}
+
+// plan chooses the nodes, the steps and the client, and puts them into words.
+func (d *drill) plan(ctx context.Context) error {
+	page, err := d.healthy(ctx)
+	if err != nil {
+		return err
+	}
+	if len(page.CanLose) == 0 {
+		return fmt.Errorf("the cluster would not survive the loss of a node. %s",
+			strings.TrimSuffix(strings.Join(page.Losses(), " "), "."))
+	}
+	st, g, err := d.look(ctx)
+	if err != nil {
+		return err
+	}
+	if g.State != api.ServiceStarted {
+		return fmt.Errorf(`%s is %s: "haobox service start %[1]s" starts it`, d.Service, g.State)
+	}
+	d.home = g.OwnerName
+	places, err := d.places(ctx, st)
+	if err != nil {
+		return err
+	}
+	if len(places) < 2 {
+		return fmt.Errorf("only %s may run %s: add a node to its failover domain", d.home, d.Service)
+	}
+	if d.asked(api.DrillFence) {
+		if d.Victim, err = d.chooseVictim(st, page, places); err != nil {
+			return err
+		}
+	}
+	d.away = cmp.Or(d.Victim, d.home)
+	if d.away == d.home {
+		d.away = places[slices.IndexFunc(places, func(n string) bool { return n != d.home })]
+	}
+	targets, err := d.strike(ctx, d.home, false)
+	if err != nil {
+		return err
+	}
+	if err := d.chooseURL(ctx, targets); err != nil {
+		return err
+	}
+	return d.chooseSteps(ctx, st, targets)
+}
+
+func (d *drill) asked(step api.DrillStep) bool {
+	return len(d.request.Steps) == 0 || slices.Contains(d.request.Steps, step)
+}
+
+// look returns the status of the cluster and of the service.
+func (d *drill) look(ctx context.Context) (*api.Status, *api.Service, error) {
+	st, err := d.daemons.Status(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	g := st.Service(d.service)
+	if g == nil {
+		return nil, nil, errors.New(cmp.Or(st.Error, "the service "+d.Service+" has been removed"))
+	}
+	return st, g, nil
+}
+
+// forecast returns what an event would make of the service. It is nil if the service would stay as it is.
+func (d *drill) forecast(ctx context.Context, event string) (*api.Service, error) {
+	p, err := d.daemons.Plan(ctx, event)
+	return (&api.Status{Services: p.After}).Service(d.service), err
+}
+
+// places returns the nodes that can take the service. Those with the fewest other services come first, and among
+// them this node comes last, so that the client has to use the network.
+func (d *drill) places(ctx context.Context, st *api.Status) (all []string, err error) {
+	for _, n := range st.Nodes {
+		if n.QDisk || !n.Online {
+			continue
+		}
+		after, err := d.forecast(ctx, "relocate "+d.service+" "+n.Name)
+		if err != nil {
+			return nil, err
+		}
+		if n.Name == d.home || after != nil && after.OwnerName == n.Name {
+			all = append(all, n.Name)
+		}
+	}
+	rank := func(node string) int {
+		if node == d.local {
+			return 2*len(d.bystanders(st, node)) + 1
+		}
+		return 2 * len(d.bystanders(st, node))
+	}
+	slices.SortStableFunc(all, func(a, b string) int { return rank(a) - rank(b) })
+	return all, nil
+}
+
+// bystanders returns the other services of a node.
+func (d *drill) bystanders(st *api.Status, node string) (names []string) {
+	for _, g := range st.Services {
+		if g.Name != d.service && g.OwnerName == node && g.State.Running() {
+			names = append(names, status.Short(g.Name))
+		}
+	}
+	return names
+}
+
+// chooseVictim returns the node whose loss disturbs least. It is never this one, which has to watch.
+func (d *drill) chooseVictim(st *api.Status, page *health.Page, places []string) (string, error) {
+	if name := d.request.Node; name != "" {
+		switch {
+		case d.conf.Node(name) == nil:
+			return "", fmt.Errorf("there is no node %q%s", name, suggest.Hint(name, places))
+		case name == d.local:
+			return "", fmt.Errorf("a drill never fences its own node: run it on another one than %s", name)
+		case !slices.Contains(places, name):
+			return "", fmt.Errorf("%s may not run %s: name one of %s", name, d.Service, list(places))
+		}
+		places = []string{name}
+	}
+	var refusal error
+	for _, node := range places {
+		if node == d.local {
+			continue
+		}
+		if refusal = canLose(page, node); refusal == nil {
+			return node, nil
+		}
+	}
+	return "", refusal
+}
+
+func canLose(page *health.Page, node string) error {
+	if slices.Contains(page.CanLose, node) {
+		return nil
+	}
+	why := "it is not online"
+	for _, n := range page.Nodes {
+		if n.Name == node {
+			why = cmp.Or(n.CannotLose, why)
+		}
+	}
+	return fmt.Errorf("the cluster cannot lose %s: %s; the steps move and kill need no fencing", node, why)
+}
+
+// chooseURL takes the first URL at which the service answers now.
+func (d *drill) chooseURL(ctx context.Context, t api.Targets) error {
+	if d.request.URL != "" {
+		d.url, _ = parseURL(d.request.URL) // Check has passed.
+		d.URL = shown(d.url)
+		if err := ask(ctx, d.url); err != nil {
+			return fmt.Errorf("%s does not answer even now: %w; check the URL", d.URL, err)
+		}
+		return nil
+	}
+	for _, u := range candidates(t) {
+		if ask(ctx, u) == nil {
+			d.url, d.URL = u, shown(u)
+			break
+		}
+	}
+	return ctx.Err()
+}
+
+// chooseSteps leaves out the kill where it does not fit, unless a person has asked for it by name.
+func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.Targets) error {
+	take := func(step api.DrillStep, format string, args ...any) {
+		d.steps, d.Plan = append(d.steps, step), append(d.Plan, fmt.Sprintf(format, args...))
+	}
+	if d.asked(api.DrillMove) {
+		take(api.DrillMove, "Move %s from %s to %s.", d.Service, d.home, d.away)
+	}
+	if d.asked(api.DrillKill) {
+		after, err := d.forecast(ctx, "fail "+d.service)
+		if err != nil {
+			return err
+		}
+		unfit := ""
+		if len(t.Processes)+len(t.Addresses) == 0 {
+			unfit = "it has no process and no address that the cluster knows of"
+		} else if after != nil && after.State != api.ServiceStarted {
+			unfit = "its recovery policy would leave it " + after.State.String()
+		}
+		switch {
+		case unfit == "":
+			take(api.DrillKill, "Kill %s, and wait until the cluster has noticed and repaired that.", victims(t))
+		case len(d.request.Steps) > 0:
+			return fmt.Errorf("%s cannot be killed: %s; leave that step out", d.Service, unfit)
+		default:
+			d.Plan = append(d.Plan, fmt.Sprintf("Do not kill %s: %s.", d.Service, unfit))
+		}
+	}
+	if d.Victim != "" {
+		take(api.DrillFence, "Fence %s while it runs %s. It loses its power, and all that runs there ends at once.",
+			d.Victim, d.Service)
+		if others := d.bystanders(st, d.Victim); len(others) > 0 {
+			d.Plan[len(d.Plan)-1] += " That interrupts " + list(others) + " too."
+		}
+		d.Plan = append(d.Plan, fmt.Sprintf("Wait up to %v until %s is back. If fencing leaves it off, switch it on.",
+			d.limit, d.Victim))
+	}
+	d.Plan = append(d.Plan, fmt.Sprintf("Put %s back on %s.", d.Service, d.home))
+	if d.url == nil {
+		d.Plan = append(d.Plan, "No client watches, as the service answers at no known address. A URL would give one.")
+	} else {
+		d.Plan = append(d.Plan, fmt.Sprintf("A client on %s asks %s every %v.", d.local, d.URL, requestEvery))
+	}
+	return nil
+}
+
+// victims says what a kill ends.
+func victims(t api.Targets) string {
+	if len(t.Processes) > 0 {
+		return "the processes of " + list(slices.Sorted(maps.Keys(t.Processes)))
+	}
+	var names []string
+	for _, a := range t.Addresses {
+		names = append(names, a.String())
+	}
+	return "the address " + list(names)
+}

@@ -1,0 +1,427 @@
+package drill
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// lookEvery is the pause between two looks at the cluster. Our choice. The client measures, so it can be coarse.
+	lookEvery = 200 * time.Millisecond
+	// steadyTime is how long a service must be well before a step has passed. Our choice: rgmanager checks a
+	// resource again half a second after an event.
+	steadyTime = time.Second
+	// remindEvery is how often a long wait says what it waits for. Our choice.
+	remindEvery = 15 * time.Second
+	// interruptLimit is how long a drill that is interrupted goes on to end its step and put the service back.
+	// Our choice. The cluster does the rest by itself.
+	interruptLimit = time.Minute
+	// goneMargin is how much longer than corosync's timeouts a node that was fenced may seem a member. Our choice.
+	goneMargin = 30 * time.Second
+	// notice is the severity of syslog(3) for the lines in fenced's log.
+	notice = 5
+)
+
+// failure is an error that the cluster is to blame for. After any other one, the outcome of a step is unknown.
+type failure struct{ error }
+
+// Run checks as Prepare does, and then does the drill. It asks nobody. It calls progress, which may be nil, for each
+// new line of the log and at the end; the calls do not overlap. When ctx ends, it completes the step that has begun
+// and puts the service back. The error is nil only if all steps have passed. The Drill is valid in any case.
+func Run(ctx context.Context, env platform.Env, r api.DrillRequest, progress func(api.Drill)) (api.Drill, error) {
+	result := api.Drill{Service: r.Service, Plan: []string{}, Log: []string{}, Steps: []api.DrillResult{}}
+	d, release, err := open(ctx, env, r)
+	if err == nil {
+		d.progress = progress
+		if err = d.plan(ctx); err == nil {
+			err = d.run(ctx)
+		}
+		release()
+		result = d.Drill
+	}
+	result.Done = true
+	if err != nil {
+		result.Error = err.Error()
+	}
+	if progress != nil {
+		progress(result)
+	}
+	return result, err
+}
+
+// say adds a line to the log.
+func (d *drill) say(format string, args ...any) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.Log = append(d.Log, fmt.Sprintf(format, args...))
+	if d.progress != nil {
+		now := d.Drill
+		now.Log, now.Steps = slices.Clone(d.Log), slices.Clone(d.Steps)
+		d.progress(now)
+	}
+}
+
+// by names the person and the node.
+func (d *drill) by() string { return cmp.Or(d.request.By, "somebody") + " on " + d.local }
+
+// run takes the steps until one fails, and puts the service back.
+func (d *drill) run(ctx context.Context) (err error) {
+	// What has begun uses the context lingering, which ends interruptLimit after ctx.
+	lingering, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	ended := make(chan struct{})
+	defer func() { cancel(); <-ended }()
+	go func() {
+		defer close(ended)
+		defer cancel()
+		select {
+		case <-ctx.Done():
+			d.say("Interrupted. Ending this step and putting %s back, for at most %v.", d.Service, interruptLimit)
+			_ = d.env.Clock.Sleep(lingering, interruptLimit) // It ends early with the drill.
+		case <-lingering.Done():
+		}
+	}()
+	for i, step := range d.steps {
+		if i > 0 {
+			_, err = d.healthy(ctx)
+		}
+		if err = cmp.Or(ctx.Err(), err); err == nil {
+			err = d.take(ctx, lingering, step)
+		}
+		if err != nil {
+			break
+		}
+	}
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		err = errors.New("interrupted: only the steps that have ended count")
+	}
+	back := d.putBack(lingering)
+	if back != nil && err != nil {
+		return fmt.Errorf("%w; %w", err, back)
+	}
+	return cmp.Or(err, back)
+}
+
+// take does one step while the client watches, and records its result.
+func (d *drill) take(ctx, lingering context.Context, step api.DrillStep) error {
+	do := d.move
+	switch step {
+	case api.DrillKill:
+		do = d.kill
+	case api.DrillFence:
+		if err := d.aim(ctx, lingering); err != nil {
+			return err
+		}
+		do = d.fence
+	}
+	var c *client
+	if d.url != nil {
+		c = startClient(lingering, d.env.Clock, d.url)
+	}
+	r := api.DrillResult{Step: step}
+	var err error
+	r.Detail, err = do(lingering, c)
+	if c != nil {
+		r.Client = c.stop()
+	}
+	if err == nil {
+		d.say("%s.%s", r.Detail, clientText(r.Client))
+	}
+	if err == nil && step == api.DrillFence {
+		err = d.awaitReturn(ctx)
+	}
+	return d.record(lingering, r, err)
+}
+
+func clientText(c *api.DrillClient) string {
+	if c == nil {
+		return ""
+	}
+	return fmt.Sprintf(" The client saw an outage of %s, and lost %d of %d requests.", c.Outage(), c.Lost, c.Requests)
+}
+
+// record gives all nodes the result of a step, unless that is unknown. It returns what ends the drill.
+func (d *drill) record(ctx context.Context, r api.DrillResult, outcome error) error {
+	if outcome != nil && !errors.As(outcome, new(failure)) {
+		return outcome
+	}
+	r.Service, r.Time, r.By, r.Passed = d.Service, d.began, d.by(), outcome == nil
+	if outcome != nil {
+		r.Detail = outcome.Error()
+		outcome = fmt.Errorf("the step %s has failed: %w", r.Step, outcome)
+	}
+	d.mu.Lock()
+	d.Steps = append(d.Steps, r)
+	d.mu.Unlock()
+	if err := d.daemons.RecordDrill(context.WithoutCancel(ctx), r); err != nil {
+		return cmp.Or(outcome, fmt.Errorf("keep the result of the step %s: %w", r.Step, err))
+	}
+	return outcome
+}
+
+// await calls check until that is done, and returns its last error. An error without done says what is missing.
+func (d *drill) await(ctx context.Context, limit time.Duration, check func() (done bool, err error)) error {
+	began := d.env.Clock.Now()
+	for reminder := remindEvery; ; {
+		done, err := check()
+		waited := d.env.Clock.Now().Sub(began)
+		switch {
+		case done && err == nil:
+			return nil
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case done:
+			return err
+		case waited > limit && err != nil:
+			return fmt.Errorf("after %v, %w", limit, err)
+		case waited > reminder && err != nil:
+			d.say("Still waiting after %v: %v.", reminder, err)
+			reminder += min(reminder, 4*remindEvery)
+		}
+		_ = d.env.Clock.Sleep(ctx, lookEvery) // The next round sees the end of ctx.
+	}
+}
+
+// failed returns a failure.
+func failed(format string, args ...any) error { return failure{fmt.Errorf(format, args...)} }
+
+// describe says what a service is doing, and why.
+func (d *drill) describe(g *api.Service) string {
+	text := d.Service + " is " + g.State.String()
+	if g.Owner != 0 {
+		text += " on " + g.OwnerName
+	}
+	if why := cmp.Or(g.Wait.Text, g.Reason); why != "" {
+		text += " (" + why + ")"
+	}
+	return text
+}
+
+// givenUp reports whether a service needs a person.
+func givenUp(g *api.Service) bool {
+	return g.State == api.ServiceFailed || g.State == api.ServiceDisabled
+}
+
+// awaitWell waits until the service has been running and answering on one node for steadyTime, and returns that node.
+// lacks says what else is missing while it runs there. c may be nil.
+func (d *drill) awaitWell(ctx context.Context, c *client, lacks func(owner string) error) (owner string, err error) {
+	var since time.Time
+	err = d.await(ctx, d.limit, func() (bool, error) {
+		now := d.env.Clock.Now()
+		_, g, err := d.look(ctx)
+		switch {
+		case err != nil:
+		case givenUp(g):
+			return true, failed("%s", d.describe(g))
+		case g.State != api.ServiceStarted:
+			err = failed("%s", d.describe(g))
+		case lacks != nil:
+			err = lacks(g.OwnerName)
+		}
+		if err != nil {
+			owner = ""
+			return false, err
+		}
+		if owner != g.OwnerName {
+			owner, since = g.OwnerName, now
+		}
+		if c != nil && now.Sub(since) >= steadyTime {
+			if err := c.servedSince(now.Add(-steadyTime)); err != nil {
+				return false, failed("%s, but %w", d.describe(g), err)
+			}
+		}
+		return now.Sub(since) >= steadyTime, nil
+	})
+	return owner, err
+}
+
+// relocate has the cluster move the service to a node.
+func (d *drill) relocate(ctx context.Context, node string) error {
+	st, _, err := d.look(ctx)
+	if err != nil {
+		return err
+	}
+	target := st.Node(node)
+	if target == nil {
+		return fmt.Errorf("the node %s has been removed", node)
+	}
+	a, err := d.daemons.WithLimit(d.limit).
+		Request(ctx, api.Request{Service: d.service, Action: "relocate", Target: target.ID})
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		return failed("after %v, %s has not moved to %s", d.limit, d.Service, node)
+	case err != nil:
+		return fmt.Errorf("move %s to %s: %w", d.Service, node, err)
+	case a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning:
+		return failed("%s did not move to %s: %s", d.Service, node, cmp.Or(a.Reason, a.Text))
+	case a.Owner != 0 && a.Owner != target.ID:
+		return failed(`%s did not start on %s, and runs on %s; "haobox why %[1]s" tells more`,
+			d.Service, node, st.NodeName(a.Owner))
+	}
+	return nil
+}
+
+func (d *drill) move(ctx context.Context, c *client) (string, error) {
+	d.say("Moving %s from %s to %s.", d.Service, d.home, d.away)
+	if err := d.relocate(ctx, d.away); err != nil {
+		return "", err
+	}
+	owner, err := d.awaitWell(ctx, c, nil)
+	if err == nil && owner != d.away {
+		err = failed(`%s did not stay on %s; "haobox why %[1]s" tells more`, d.Service, d.away)
+	}
+	return fmt.Sprintf("%s moved from %s to %s", d.Service, d.home, owner), err
+}
+
+func (d *drill) kill(ctx context.Context, c *client) (string, error) {
+	_, g, err := d.look(ctx)
+	if err != nil {
+		return "", err
+	}
+	d.say("Killing %s on %s.", d.Service, g.OwnerName)
+	killed, err := d.strike(ctx, g.OwnerName, true)
+	if err != nil {
+		return "", err
+	}
+	// The status cannot tell whether the repair is over: it does not change if a resource is restarted in place.
+	owner, err := d.awaitWell(ctx, c, func(owner string) error {
+		now, err := d.strike(ctx, owner, false)
+		if err != nil {
+			return err
+		}
+		if !repaired(killed, now, owner == g.OwnerName) {
+			return failed("nothing has restored %s, and the check of %s on %s has not noticed that",
+				victims(killed), d.Service, owner)
+		}
+		return nil
+	})
+	return fmt.Sprintf("%s was killed on %s, and came back on %s", d.Service, g.OwnerName, owner), err
+}
+
+// repaired reports whether each resource that was killed has new processes, and all addresses are there.
+func repaired(killed, now api.Targets, sameNode bool) bool {
+	for name, old := range killed.Processes {
+		isNew := func(pid int) bool { return !sameNode || !slices.Contains(old, pid) }
+		if !slices.ContainsFunc(now.Processes[name], isNew) {
+			return false
+		}
+	}
+	return len(now.Addresses) >= len(killed.Addresses)
+}
+
+// aim brings the service to the victim, and makes sure once more that the cluster can lose that.
+func (d *drill) aim(ctx, lingering context.Context) error {
+	_, g, err := d.look(ctx)
+	if err != nil {
+		return err
+	}
+	if g.OwnerName != d.Victim {
+		d.say("Moving %s from %s to %s, which is to be fenced.", d.Service, g.OwnerName, d.Victim)
+		if err := d.relocate(lingering, d.Victim); err != nil {
+			return d.record(lingering, api.DrillResult{Step: api.DrillMove}, err)
+		}
+	}
+	var c *client
+	if d.url != nil {
+		c = startClient(lingering, d.env.Clock, d.url)
+		defer c.stop()
+	}
+	owner, err := d.awaitWell(ctx, c, nil)
+	if err != nil {
+		return err
+	}
+	if owner != d.Victim {
+		return fmt.Errorf("%s has left %s, so nobody is fenced", d.Service, d.Victim)
+	}
+	page, err := d.healthy(ctx)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(canLose(page, d.Victim), ctx.Err())
+}
+
+func (d *drill) fence(ctx context.Context, c *client) (string, error) {
+	d.say("Fencing %s.", d.Victim)
+	line := fmt.Sprintf("%s fences %s in a drill of %s", d.by(), d.Victim, d.Service)
+	_ = d.daemons.Log(ctx, api.Fenced, api.LogLine{Severity: notice, Text: line}) // The drill does not depend on it.
+	// Nothing interrupts an agent, which could leave the node off. It has a limit of its own.
+	r, err := ondemand.RunNode(context.WithoutCancel(ctx), d.env, ondemand.NodeRequest{Node: d.Victim})
+	if err != nil {
+		return "", fmt.Errorf("fence %s: %w", d.Victim, err)
+	}
+	if !r.Result.OK {
+		why := r.Summary()
+		for _, e := range r.Result.Entries {
+			why = cmp.Or(method.AgentMessage(strings.TrimSpace(e.Detail)), why)
+		}
+		return "", failed("%s could not be fenced: %s", d.Victim, why)
+	}
+	limit := min(d.limit, d.conf.Totem.Token+d.conf.Totem.Consensus+goneMargin)
+	err = d.await(ctx, limit, func() (bool, error) {
+		_, g, err := d.look(ctx)
+		if err == nil && g.State == api.ServiceStarted && g.OwnerName == d.Victim && g.Wait.For == "" {
+			err = failed("%s still runs %s, though its fence agent has reported success; check that the fence entry "+
+				"names the right machine", d.Victim, d.Service)
+		}
+		return err == nil, err
+	})
+	if err != nil {
+		return "", err
+	}
+	owner, err := d.awaitWell(ctx, c, nil)
+	return fmt.Sprintf("%s was fenced, and %s came back on %s", d.Victim, d.Service, owner), err
+}
+
+// awaitReturn waits until the victim is a working member, and the cluster is as healthy as it was.
+func (d *drill) awaitReturn(ctx context.Context) error {
+	d.say("Waiting until %s is back, for at most %v.", d.Victim, d.limit)
+	return d.await(ctx, d.limit, func() (bool, error) {
+		page, err := status.Page(ctx, d.env, false)
+		if err != nil {
+			return false, err
+		}
+		if x := obstacle(page); x != nil {
+			return false, failed("%s", x.Text)
+		}
+		return true, nil
+	})
+}
+
+// putBack brings the service to where it was. What fails here has failed as a move.
+func (d *drill) putBack(ctx context.Context) error {
+	st, g, err := d.look(ctx)
+	if err != nil {
+		return fmt.Errorf("put %s back on %s: %w", d.Service, d.home, err)
+	}
+	switch home := st.Node(d.home); {
+	case g.State != api.ServiceStarted:
+		return fmt.Errorf(`%s: "haobox status" says what it needs`, d.describe(g))
+	case g.OwnerName == d.home:
+		return nil
+	case home == nil || !home.Online || !home.RGManager:
+		return fmt.Errorf(`%s stays on %s: once %s is back, run "haobox service move %[1]s %[3]s"`,
+			d.Service, g.OwnerName, d.home)
+	}
+	d.say("Putting %s back on %s.", d.Service, d.home)
+	var c *client
+	err = d.relocate(ctx, d.home)
+	if err == nil && d.url != nil {
+		c = startClient(ctx, d.env.Clock, d.url)
+		defer c.stop()
+		_, err = d.awaitWell(ctx, c, nil)
+	}
+	if err != nil {
+		return d.record(ctx, api.DrillResult{Step: api.DrillMove}, err)
+	}
+	return nil
+}

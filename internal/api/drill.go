@@ -1,0 +1,137 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+)
+
+// DrillStep is one trial of a drill.
+type DrillStep string
+
+// The steps of a drill.
+const (
+	// DrillMove moves the service to another node.
+	DrillMove DrillStep = "move"
+	// DrillKill ends its processes, or takes its address away, and tells nobody.
+	DrillKill DrillStep = "kill"
+	// DrillFence has the node that runs it fenced.
+	DrillFence DrillStep = "fence"
+)
+
+// DrillSteps returns all steps, in the order in which a drill takes them.
+func DrillSteps() []DrillStep { return []DrillStep{DrillMove, DrillKill, DrillFence} }
+
+// DrillRequest asks for a drill.
+type DrillRequest struct {
+	// Service may be "" if only one service runs.
+	Service string `json:"service,omitempty"`
+	// Steps are those to take. Without any, the drill takes all that fit the service.
+	Steps []DrillStep `json:"steps,omitempty"`
+	// Node is the node to fence. With "" the drill chooses one.
+	Node string `json:"node,omitempty"`
+	// URL is what the client asks: http://, https://, tcp://HOST:PORT or ping://HOST. With "" the drill finds out.
+	URL string `json:"url,omitempty"`
+	// TimeoutSeconds bounds each wait. 0 means ten minutes.
+	TimeoutSeconds int `json:"timeout_seconds,omitempty"`
+	// By names the person, for the logs and the proof.
+	By string `json:"by,omitempty"`
+}
+
+// Drill is a drill that is planned, under way or over.
+type Drill struct {
+	// Service is the name without "service:".
+	Service string `json:"service"`
+	// Victim is the node that is fenced, or "".
+	Victim string `json:"victim,omitempty"`
+	// URL is what the client asks. It is "" if the service answers at no address that the drill could find.
+	URL string `json:"url,omitempty"`
+	// Plan says in sentences what the drill does.
+	Plan []string `json:"plan"`
+	// Log says what it has done so far. The last line says what it is doing.
+	Log []string `json:"log"`
+	// Steps are those that have passed or failed.
+	Steps []DrillResult `json:"steps"`
+	// Done says that the drill is over.
+	Done bool `json:"done"`
+	// Error says why it has failed or ended early. It is "" if it has passed.
+	Error string `json:"error,omitempty"`
+}
+
+// DrillResult is the outcome of one step. The cluster keeps the last one for each service and step. Nodes of
+// different releases exchange it as JSON, so a field keeps its name and its meaning.
+type DrillResult struct {
+	// Service is the name without "service:".
+	Service string    `json:"service"`
+	Step    DrillStep `json:"step"`
+	// Time is when the drill began, by the clock of its node. All its steps have the same.
+	Time time.Time `json:"time"`
+	// By names the person and the node.
+	By     string `json:"by,omitempty"`
+	Passed bool   `json:"passed"`
+	// Detail says what has happened, or why the step has failed.
+	Detail string `json:"detail"`
+	// Client is nil if no client has asked the service.
+	Client *DrillClient `json:"client,omitempty"`
+}
+
+// DrillClient is what a client has seen during a step.
+type DrillClient struct {
+	// URL has neither query nor user.
+	URL      string `json:"url"`
+	Requests int    `json:"requests"`
+	// Lost counts the requests that got an error, or no answer in time.
+	Lost int `json:"lost"`
+	// OutageMS is the longest time without an answer in milliseconds, or 0 if the client has noticed nothing.
+	OutageMS int64 `json:"outage_ms"`
+}
+
+// Outage returns OutageMS in words: "0.09 s".
+func (c DrillClient) Outage() string { return fmt.Sprintf("%.2f s", float64(c.OutageMS)/1000) }
+
+// DrillRecord is the body of POST /v1/drills on fenced's control socket.
+type DrillRecord struct {
+	// Result replaces that of the same service and step on all nodes.
+	Result *DrillResult `json:"result,omitempty"`
+	// Forget names a service whose results all nodes drop.
+	Forget string `json:"forget,omitempty"`
+}
+
+// Strike is the body of POST /v1/strike on the control socket of the rgmanager that runs a service.
+type Strike struct {
+	// Service is the full name.
+	Service string `json:"service"`
+	// Kill ends the Targets. Without it, the request only asks for them.
+	Kill bool `json:"kill"`
+}
+
+// Targets is the answer to a Strike: what a node has of a service.
+type Targets struct {
+	// Processes has those of each resource that has any, by its name: "systemd:nginx".
+	Processes map[string][]int `json:"processes,omitempty"`
+	// Addresses are those of the service that the node has. They are taken away only if there are no Processes.
+	Addresses []netip.Addr `json:"addresses,omitempty"`
+	// Listeners are the TCP ports of the Processes at the Addresses.
+	Listeners []netip.AddrPort `json:"listeners,omitempty"`
+}
+
+// Drills returns the last result of each step of each service that has had a drill.
+func (c Client) Drills(ctx context.Context) ([]DrillResult, error) {
+	return get[[]DrillResult](ctx, c, Fenced, "/v1/drills")
+}
+
+// RecordDrill gives all nodes the result of a step.
+func (c Client) RecordDrill(ctx context.Context, r DrillResult) error {
+	return send(ctx, c, Fenced, "/v1/drills", DrillRecord{Result: &r})
+}
+
+// ForgetDrills has all nodes drop the results of a service. The error has the status 404 if there are none.
+func (c Client) ForgetDrills(ctx context.Context, service string) error {
+	return send(ctx, c, Fenced, "/v1/drills", DrillRecord{Forget: service})
+}
+
+// Strike finds what this node has of a service that it runs, and may kill that. rgmanager has to notice by itself.
+func (c Client) Strike(ctx context.Context, s Strike) (Targets, error) {
+	return post[Targets](ctx, c, RGManager, "/v1/strike", s)
+}

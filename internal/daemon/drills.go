@@ -1,0 +1,221 @@
+//go:build linux
+
+// This file keeps the results of drills the same on all nodes; see docs/adr/0090.
+
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+)
+
+const (
+	// DrillFile keeps the last result of each step of each service. It outlives a boot.
+	DrillFile  = "/var/lib/haobox/drills.json"
+	drillGroup = "haobox:drills"
+)
+
+// drillEntry is a result with its place among those of the same service and step.
+type drillEntry struct {
+	api.DrillResult
+	// Serial is one more than that of the entry which this one replaces, so the clocks need not agree.
+	Serial uint64 `json:"serial"`
+	// Forgotten keeps a node that was down from bringing the result back.
+	Forgotten bool `json:"forgotten,omitempty"`
+}
+
+// drillBook is the content of DrillFile, and of a message. It counts in its own cluster only.
+type drillBook struct {
+	Cluster string       `json:"cluster"`
+	Entries []drillEntry `json:"entries"`
+}
+
+// find returns where the entry for a result is, or belongs.
+func (b *drillBook) find(r api.DrillResult) (int, bool) {
+	steps := api.DrillSteps()
+	return slices.BinarySearchFunc(b.Entries, r, func(e drillEntry, r api.DrillResult) int {
+		return cmp.Or(cmp.Compare(e.Service, r.Service),
+			slices.Index(steps, e.Step)-slices.Index(steps, r.Step), cmp.Compare(e.Step, r.Step))
+	})
+}
+
+// merge takes the entries that are newer, and reports whether there were any.
+func (b *drillBook) merge(entries []drillEntry) (changed bool) {
+	for _, e := range entries {
+		i, found := b.find(e.DrillResult)
+		if !found {
+			b.Entries, changed = slices.Insert(b.Entries, i, e), true
+		} else if cmp.Or(cmp.Compare(e.Serial, b.Entries[i].Serial), e.Time.Compare(b.Entries[i].Time)) > 0 {
+			b.Entries[i], changed = e, true
+		}
+	}
+	return changed
+}
+
+// put replaces the entry of a result's service and step.
+func (b *drillBook) put(r api.DrillResult) {
+	e := drillEntry{DrillResult: r, Serial: 1}
+	if i, found := b.find(r); found {
+		e.Serial += b.Entries[i].Serial
+	}
+	b.merge([]drillEntry{e})
+}
+
+// forget drops the results of some services, and reports whether there were any.
+func (b *drillBook) forget(drop func(service string) bool) (changed bool) {
+	for i := range b.Entries {
+		if e := &b.Entries[i]; !e.Forgotten && drop(e.Service) {
+			e.Forgotten, e.Serial, changed = true, e.Serial+1, true
+		}
+	}
+	return changed
+}
+
+// drillKeeper holds the book of this node. Any goroutine may use it.
+type drillKeeper struct {
+	d *Daemon
+	// saving orders the writes of DrillFile.
+	saving sync.Mutex
+
+	mu    sync.Mutex
+	book  drillBook
+	group cluster.Group
+}
+
+// KeepDrills serves the results of drills, and exchanges them with each node that joins.
+func (d *Daemon) KeepDrills(e cluster.Engine) {
+	k := &drillKeeper{d: d, book: drillBook{Cluster: d.Conf().Name}}
+	text, err := d.Env.FS.ReadFile(DrillFile)
+	if err == nil {
+		_, err = k.take(text)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		d.Warnf("read %s: %v; only the other nodes know the results of drills", DrillFile, err)
+	}
+	g, err := e.Join(drillGroup, k.step)
+	if err != nil {
+		d.Warnf("this node does not learn the results of drills: %v", err)
+	}
+	k.mu.Lock()
+	k.group = g
+	k.mu.Unlock()
+	_ = k.send() // It fails only with the engine.
+	d.OnReload(k.dropRemoved)
+	d.HandleFunc("GET /v1/drills", unixhttp.Answer(k.results))
+	d.HandleFunc("POST /v1/drills", unixhttp.Take(k.record))
+}
+
+// take merges a book in its JSON form.
+func (k *drillKeeper) take(text []byte) (changed bool, err error) {
+	var theirs drillBook
+	if err := json.Unmarshal(text, &theirs); err != nil {
+		return false, err
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return theirs.Cluster == k.book.Cluster && k.book.merge(theirs.Entries), nil
+}
+
+func (k *drillKeeper) step(ev cluster.Event) {
+	switch ev := ev.(type) {
+	case cluster.View:
+		if len(ev.Joined) > 0 {
+			_ = k.send() // It fails only with the engine.
+		}
+	case cluster.Message:
+		if changed, _ := k.take(ev.Payload); changed { // A book that cannot be read changes nothing.
+			go k.saveOrWarn()
+		}
+	}
+}
+
+// send gives the members this node's book.
+func (k *drillKeeper) send() error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.group == nil || len(k.book.Entries) == 0 {
+		return nil
+	}
+	text, err := json.Marshal(k.book)
+	if err != nil {
+		return err
+	}
+	return k.group.Send(text)
+}
+
+func (k *drillKeeper) save() error {
+	k.saving.Lock()
+	defer k.saving.Unlock()
+	k.mu.Lock()
+	text, err := json.Marshal(k.book)
+	k.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	_ = k.d.Env.FS.MkdirAll(path.Dir(DrillFile), 0o755) // The write says what is wrong.
+	return k.d.Env.FS.WriteFile(DrillFile, text, 0o644)
+}
+
+func (k *drillKeeper) saveOrWarn() {
+	if err := k.save(); err != nil {
+		k.d.Warnf("after a restart, this node will not know the results of drills: %v", err)
+	}
+}
+
+// dropRemoved keeps a new service from inheriting the results of an old one with the same name.
+func (k *drillKeeper) dropRemoved(conf *config.Config) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if len(k.book.Entries) == 0 {
+		return
+	}
+	present := map[string]bool{}
+	if rm := conf.Doc.Root.Child("rm"); rm != nil {
+		for _, e := range rm.Elements() {
+			present[strings.TrimPrefix(e.Name+":"+cmp.Or(e.Get("name"), e.Get("ref")), "service:")] = true
+		}
+	}
+	if k.book.forget(func(service string) bool { return !present[service] }) {
+		go k.saveOrWarn()
+	}
+}
+
+func (k *drillKeeper) results(*http.Request) (any, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	all := []api.DrillResult{}
+	for _, e := range k.book.Entries {
+		if !e.Forgotten {
+			all = append(all, e.DrillResult)
+		}
+	}
+	return all, nil
+}
+
+func (k *drillKeeper) record(_ context.Context, in *api.DrillRecord) (any, error) {
+	name := strings.TrimPrefix(in.Forget, "service:")
+	k.mu.Lock()
+	changed := k.book.forget(func(service string) bool { return service == name })
+	if in.Result != nil {
+		k.book.put(*in.Result)
+	}
+	k.mu.Unlock()
+	if !changed && in.Result == nil {
+		return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("no drill of %.64q is known", name))
+	}
+	return nil, errors.Join(k.send(), k.save())
+}
