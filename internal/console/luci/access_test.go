@@ -91,6 +91,11 @@ var accessTable = []struct{ request, who, form string }{
 	{"GET c/services/web", viewers, ""},
 	{"GET c/versions", viewers, ""},
 	{"GET c/versions/1", viewers, ""},
+	{"GET c/alerts", viewers, ""},
+	{"GET c/disarm", "nodes operator " + owners, ""},
+	{"GET c/report", editors, ""},
+	{"GET c/report.tar.gz?name=n2", editors, "-"}, // see TestReport
+	{"GET c/setup", "members " + owners, ""},
 	{"GET c/configure/general", editors, ""},
 	{"GET c/edit/domain", editors, ""},
 	{"GET c/secret", editors, ""},
@@ -113,6 +118,14 @@ var accessTable = []struct{ request, who, form string }{
 	{"POST c/service-action", "services operator " + owners, "do=disable&name=web&confirmed=1"},
 	{"POST c/node-action", "nodes operator " + owners, "do=standby&name=n1&confirmed=1"},
 	{"POST c/fence-check", "nodes operator " + owners, ""},
+	{"POST c/test-alerts", "nodes operator " + owners, "node=n1"},
+	{"POST c/disarm", "nodes operator " + owners, "minutes=5"},
+	{"POST c/arm", "nodes operator " + owners, "confirmed=1"},
+	{"POST c/unlock", "services operator " + owners, ""},
+	{"POST c/restore-file", editors, "name=n1&confirmed=1"},
+	{"POST c/new-key", "members " + owners, "-"}, // It needs corosync.
+	{"POST c/setup", "members " + owners, "-"},   // see TestSetup_Unfinished
+	{"POST c/give-up", "remove " + owners, "-"},
 	{"POST c/add-nodes", "members " + owners, enrolForm},
 	{"POST c/connect", "members " + owners, enrolForm},
 	{"POST c/revoke", "members " + owners, "id=VISITOR&confirmed=1"},
@@ -269,7 +282,8 @@ func TestAccess(t *testing.T) {
 			if before != nil && !c.namedFirst() {
 				t.Errorf("%s does not call record before it acts", row.request)
 			}
-			if method == "GET" && status != http.StatusOK || slices.Contains([]int{401, 403, 404}, status) {
+			if method == "GET" && row.form != "-" && status != http.StatusOK ||
+				slices.Contains([]int{401, 403, 404}, status) {
 				t.Errorf("%s as %s: status %d: %s", row.request, name, status, textOf(b.doc))
 			}
 			if before != nil && cmp.Equal(before, c.state(n1, other, spare)) {

@@ -29,6 +29,8 @@ func (c command) String() string {
 	switch {
 	case strings.Contains(c.Name, "fence"), c.Name == "expset" && strings.Contains(c.Args[0], "device["):
 		element = "device"
+	case c.Name == "addalert", c.Name == "expset" && strings.Contains(c.Args[0], "/alert"):
+		element = "alert"
 	case c.Name == "expset":
 		element = path.Base(c.Args[0])
 	}

@@ -221,6 +221,7 @@ func (c *cluster) maintainConfig() {
 			rest = c.refresh(p)
 		}
 		c.catchUp()
+		c.dropFinishedSetups()
 		c.writing.release()
 		if rest > 0 {
 			c.s.await(c.ctx, nil, rest)

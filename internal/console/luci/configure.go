@@ -22,12 +22,12 @@ func (r *request) configureTab() string {
 }
 
 func (r *request) configureTabs(current string) []button {
-	return r.ifPermitted(access.Configure,
-		tabs(r.url(""), current,
-			[]option{{"configure/general", "General"}, {"configure/fence", "Fence Daemon"},
-				{"configure/network", "Network"},
-				{"configure/ring", "Redundant Ring"}, {"configure/qdisk", "QDisk"}, {"configure/logging", "Logging"},
-				{"versions", "History"}})...)
+	forms := tabs(r.url(""), current,
+		[]option{{"configure/general", "General"}, {"configure/fence", "Fence Daemon"},
+			{"configure/network", "Network"}, {"configure/ring", "Redundant Ring"}, {"configure/qdisk", "QDisk"},
+			{"configure/logging", "Logging"}})
+	return append(r.ifPermitted(access.Configure, forms...),
+		tabs(r.url(""), current, []option{{"alerts", "Alerts"}, {"versions", "History"}})...)
 }
 
 func (r *request) configurePage() error {

@@ -84,6 +84,8 @@ func dialogKinds() []dialogKind {
 		{"service", "cluster", "services", (*request).addServiceDialog},
 		{"service", "service", "services", (*request).serviceDialog},
 		{"service", "vm", "services", (*request).serviceDialog},
+		{"alert", "cluster", "alerts", (*request).addAlertDialog},
+		{"alert", "alert", "alerts", (*request).alertDialog},
 	}
 }
 
@@ -107,7 +109,7 @@ func (r *request) home(e *xmldoc.Element) (tab, href string) {
 			return "services", r.link("services", serviceName(e)).Href
 		}
 		if tab := labelOf([]option{{"fencedevices", "fences"}, {"failoverdomains", "failovers"},
-			{"resources", "resources"}, {"rm", "services"}}, e.Name); tab != "" {
+			{"resources", "resources"}, {"rm", "services"}, {"logging", "alerts"}}, e.Name); tab != "" {
 			return tab, r.url(tab)
 		}
 	}
@@ -130,7 +132,11 @@ func (r *request) editPage() error {
 		}
 		tab, back := r.home(at)
 		d.Back = cmp.Or(back, r.url(kind.tab))
-		return r.serveDialog(&page{Tab: cmp.Or(tab, kind.tab)}, doc, d)
+		p := &page{Tab: cmp.Or(tab, kind.tab)}
+		if p.Tab == "alerts" {
+			p.Tab, p.Sub = r.configureTab(), r.configureTabs(p.Tab)
+		}
+		return r.serveDialog(p, doc, d)
 	}
 	return errNotFound
 }

@@ -71,6 +71,7 @@ func (s *Server) authenticate(ctx context.Context, user string, all []*candidate
 	return forEach(all, func(n *candidate) error {
 		if s.isEnrolledElsewhere(n.Node, own) {
 			return errors.New("luci already knows this machine as a node of a cluster; " +
+				"if its setup has failed, open that cluster to try again or give up; " +
 				"to add a missing node, choose Connect on its page")
 		}
 		hello, err := s.relayPassword(ctx, user, s.client(n.Node, ""), n)
@@ -338,42 +339,20 @@ func (r *request) takeOwnership(c *cluster, doc *xmldoc.Document, v version) err
 	})
 }
 
-func setupSection() *section {
-	return &section{Title: "Setup", Fields: []field{
-		{Name: "download_pkgs", Label: "Packages", Kind: radio, Value: "local",
-			Options: []option{{"download", "Download Packages"}, {"local", "Use Locally Installed Packages"}}},
-		{Name: "reboot_nodes", Label: "Reboot Nodes Before Joining Cluster", Kind: checkbox},
-		{Name: "shared_storage", Label: "Enable Shared Storage Support", Kind: checkbox},
-	}}
-}
-
-// setUp starts the task that makes each node a member.
-func (r *request) setUp(c *cluster, doc *xmldoc.Document, all []*candidate, s *section, o client.SetupOptions) {
-	o.Download = s.get("download_pkgs").Value == "download"
-	o.Reboot = s.get("reboot_nodes").on()
-	o.SharedStorage = s.get("shared_storage").on()
-	r.failure = forEach(all, func(n *candidate) error {
-		return c.start(r.Context(), r.user.Name, fmt.Sprintf("Creating node %s for cluster %s", n.Name, c.name),
-			c.snapshot().peer(n.Name), client.Setup(doc, o)...)
-	})
-	if r.failure != nil {
-		r.notify(bad, "%s Use Add to try again.", sentence(r.failure))
-	}
-}
-
 // maxClusterName is in characters (cman(5)).
 const maxClusterName = 15
 
 func (r *request) createPage() error {
-	head := &section{
-		Fields: []field{{Name: "cluster_name", Label: "Cluster Name", Required: true, Help: "Up to 15 characters."}},
-	}
-	setup := setupSection()
+	in := r.earlierInputs()
+	head := &section{Fields: []field{
+		{Name: "cluster_name", Label: "Cluster Name", Value: in.Name, Required: true, Help: "Up to 15 characters."},
+	}}
+	choices := setupSection(in.Setup)
 	p := &page{
 		Title: "Create New Cluster", Lead: "Each node needs a running ricci.",
-		Form: &form{Sections: []*section{head, setup}, Button: "Create Cluster", Back: "/cluster/"},
+		Form: &form{Sections: []*section{head, choices}, Button: "Create Cluster", Back: "/cluster/"},
 	}
-	return r.enroll(p, make([]Node, 2), func(all []*candidate) (string, error) {
+	return r.enroll(p, in.Nodes, func(all []*candidate) (string, error) {
 		name := head.get("cluster_name").Value
 		if len(name) > maxClusterName {
 			return "", fmt.Errorf("the cluster name has more than %d characters", maxClusterName)
@@ -381,7 +360,7 @@ func (r *request) createPage() error {
 		if err := belongTo("", all); err != nil {
 			return "", err
 		}
-		o, names := client.SetupOptions{NewCluster: true, Key: client.NewKey()}, []string{}
+		o, names := setup{NewCluster: true, Key: client.NewKey()}, []string{}
 		for _, n := range all {
 			current, err := r.s.client(n.Node, "").HasModule(r.Context())
 			if err != nil {
@@ -402,7 +381,7 @@ func (r *request) createPage() error {
 		if err := r.takeOwnership(c, doc, version{User: r.user.Name, Title: "Create the cluster"}); err != nil {
 			return "", err
 		}
-		r.setUp(c, doc, all, setup, o)
+		r.setUp(c, doc, all, o.with(choices))
 		return clusterURL(name) + "nodes", nil
 	})
 }
@@ -447,21 +426,21 @@ func (r *request) connectPage() error {
 }
 
 func (r *request) addNodesPage() error {
-	setup := setupSection()
+	choices := setupSection(setup{})
 	p := &page{Title: "Add Nodes to Cluster", Tab: "nodes",
 		Lead: "This takes effect at once. Give each new node a fence method afterwards.",
-		Form: &form{Sections: []*section{{}, setup}, Button: "Add Nodes", Back: r.url("nodes")}}
+		Form: &form{Sections: []*section{{}, choices}, Button: "Add Nodes", Back: r.url("nodes")}}
 	return r.enroll(p, make([]Node, 1), func(all []*candidate) (string, error) {
 		if err := belongTo("", all); err != nil {
 			return "", err
 		}
 		return r.url("nodes"), r.withConfig(func(source *peer, base *xmldoc.Document) error {
-			return r.addNodes(source, base, all, setup)
+			return r.addNodes(source, base, all, choices)
 		})
 	})
 }
 
-func (r *request) addNodes(source *peer, base *xmldoc.Document, all []*candidate, setup *section) error {
+func (r *request) addNodes(source *peer, base *xmldoc.Document, all []*candidate, choices *section) error {
 	key, err := source.client.Key(r.Context())
 	if err != nil && !errors.Is(err, client.ErrUnsupported) {
 		return err
@@ -481,7 +460,7 @@ func (r *request) addNodes(source *peer, base *xmldoc.Document, all []*candidate
 	if err := r.c.store(func(rec *record) { rec.connect(all) }); err != nil {
 		return err
 	}
-	r.setUp(r.c, e.doc, all, setup, client.SetupOptions{Key: key})
+	r.setUp(r.c, e.doc, all, setup{Key: key}.with(choices))
 	return nil
 }
 
@@ -513,7 +492,7 @@ func (r *request) deleteNodes() error {
 		}
 		if r.state.unfenced(name) {
 			return fmt.Errorf("node %s has not been fenced and may still run services; "+
-				"wait, or switch it off and run fence_ack_manual", name)
+				"wait, or switch it off and choose Confirm It Is Off on its page", name)
 		}
 	}
 	if len(names) == len(r.state.conf.Nodes) {
@@ -563,7 +542,7 @@ func (r *request) deleteCluster(names []string) error {
 	if err := r.purge(names); err != nil {
 		return err
 	}
-	return r.unregisterCluster()
+	return r.unregisterCluster("/cluster/")
 }
 
 // purge ends all trust in nodes, and removes them from luci.
@@ -587,12 +566,12 @@ func (r *request) removeCluster() error {
 		return err
 	}
 	r.endOwnTrust()
-	return r.unregisterCluster()
+	return r.unregisterCluster("/cluster/")
 }
 
-// unregisterCluster removes the cluster from luci. Permissions go first: another cluster may get
-// the same name.
-func (r *request) unregisterCluster() (err error) {
+// unregisterCluster removes the cluster from luci, and leads to the page next. Permissions go first: another
+// cluster may get the same name.
+func (r *request) unregisterCluster(next string) (err error) {
 	s, c := r.s, r.c
 	s.enrolling.Lock()
 	defer s.enrolling.Unlock()
@@ -613,5 +592,5 @@ func (r *request) unregisterCluster() (err error) {
 		return err
 	}
 	r.notify(good, "luci no longer manages %s.", c.name)
-	return r.redirect("/cluster/")
+	return r.redirect(next)
 }

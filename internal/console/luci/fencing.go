@@ -337,16 +337,28 @@ func (r *request) fencePage() error {
 		Cards:   []*card{table}})
 }
 
+// checkFencing asks all fence devices. No node can prove its own fencing, so "node" names one that should not ask.
 func (r *request) checkFencing() error {
-	r.action = "Check the fence devices"
-	if r.state.contact == nil {
+	by, insist := cmp.Or(r.state.otherMember(r.FormValue("node")), r.state.contact), r.FormValue("insist") != ""
+	if by == nil {
 		return errNoNode
+	}
+	if insist && !r.confirmed("") {
+		return r.confirm(&page{Title: "Prove the fencing again?", Tab: "fences",
+			Form: &form{Button: "Prove Again", Back: r.back("fences"),
+				Intro: "Nothing is switched off. Each device gets its password again, even if it has refused it. " +
+					"After a few wrong ones, z/VM may lock the account."}}, "")
+	}
+	r.action = "Check the fence devices"
+	if insist {
+		r.action += ", also with refused passwords"
 	}
 	if err := r.record(); err != nil {
 		return err
 	}
-	if _, err := r.state.contact.client.CheckFencing(r.Context()); err != nil {
+	if err := by.client.Run(r.Context(), client.ProveFencing(insist)); err != nil {
 		return err
 	}
-	return r.redirect(r.url("fences"))
+	r.notify(idle, "%s has asked the fence devices.", by.Name)
+	return r.redirect(r.back("fences"))
 }

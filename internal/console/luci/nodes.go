@@ -2,11 +2,13 @@ package luci
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -18,7 +20,7 @@ type nodeVerb struct {
 	name, label string
 	// warning is shown before it is done; without one it is done at once.
 	warning string
-	// event is its word in a plan.
+	// event is its word in a plan, if it has one.
 	event string
 }
 
@@ -30,6 +32,25 @@ var nodeVerbs = []nodeVerb{
 	{"standby", "Standby", "The node keeps its vote, but hands its services to other nodes.", "standby"},
 	{"resume", "End Standby", "", ""},
 	{"fence", "Fence", "The node is cut off at once. Data that it has not written is lost.", "kill"},
+	{"confirm-off", "Confirm It Is Off", "The cluster takes your word, and starts the node's services elsewhere at " +
+		"once. If the node still runs, two nodes write to the same disks, and that destroys the data. Switch it off " +
+		"yourself first, and see that it is off. A node that does not answer may still be running.", ""},
+	{"idle", "Confirm It Is Idle", "The cluster takes your word, and starts the node's services elsewhere at once. " +
+		"If a part of one still runs on the node, it runs twice and may destroy its data. " +
+		"Look on the node first.", ""},
+	{"start-rgmanager", "Start rgmanager", "", ""},
+	{"start-fenced", "Join Fence Domain", "", ""},
+	{"restart-fenced", "Restart fenced", "Services keep running. If fenced does not come back, the other nodes " +
+		"fence this one.", ""},
+	{"restart-qdiskd", "Restart qdiskd", "The quorum disk does not vote on this node for a while. Unless all nodes " +
+		"are members, that may cost the quorum.", ""},
+	{"restart-daemons", "Restart Daemons", "The daemons restart one after the other, and services keep running. " +
+		"Do this on one node at a time.", ""},
+}
+
+// destroysData reports whether a mistake with this verb can destroy data. The user then has to type the names.
+func (v nodeVerb) destroysData() bool {
+	return slices.Contains([]string{"fence", "confirm-off", "idle"}, v.name)
 }
 
 // nodeButtons act on one node, or with "" on the ticked ones.
@@ -57,15 +78,24 @@ func (r *request) nodeAction() error {
 		return cmp.Or(err, error(errNotFound))
 	}
 	v, word := nodeVerbs[i], ""
-	if v.name == "fence" {
+	if v.destroysData() {
 		word = list(names)
+	}
+	var signs []notice
+	if v.name == "confirm-off" {
+		if signs, err = r.signsOfLife(names); err != nil {
+			return err
+		}
 	}
 	if v.warning != "" && !r.confirmed(word) {
 		p := &page{
 			Title: v.label + ": " + list(names), Tab: "nodes",
 			Form: &form{Intro: v.warning, Button: v.label, Back: r.back("nodes")},
 		}
-		if len(names) == 1 && r.state.member(names[0]) {
+		if v.destroysData() && v.event == "" {
+			p.Notices, p.Form.Intro = append(signs, notice{bad, v.warning}), ""
+		}
+		if len(names) == 1 && r.state.member(names[0]) && v.event != "" {
 			plan, _ := r.planCard("What Will Happen", v.event+" "+names[0])
 			p.Cards = []*card{plan}
 		}
@@ -82,6 +112,48 @@ func (r *request) nodeAction() error {
 	return r.redirect(r.back("nodes"))
 }
 
+// signsOfLife asks nodes that are said to be off. It refuses one on which the cluster runs, and warns of one that
+// answers: it may have booted since somebody switched it off.
+func (r *request) signsOfLife(names []string) (warnings []notice, err error) {
+	const limit = 3 * time.Second // ours; a node that is off must not hold up its confirmation for long
+	ctx, cancel := context.WithTimeout(r.Context(), limit)
+	defer cancel()
+	alive := make([]bool, len(names))
+	err = errors.Join(inParallel(len(names), func(i int) error {
+		name, p := names[i], r.state.peer(names[i])
+		if !r.state.unfenced(name) {
+			return fmt.Errorf("nobody waits for the fencing of %s, so there is nothing to confirm", name)
+		}
+		if p == nil {
+			return nil
+		}
+		_, _, silent := p.client.Greet(ctx)
+		alive[i] = silent == nil
+		if alive[i] && p.status != nil && p.status.Member {
+			return fmt.Errorf("%s is not off: it has just answered luci, and the cluster runs there; "+
+				"switch it off first", name)
+		}
+		return nil
+	})...)
+	for i, name := range names {
+		if alive[i] {
+			warnings = append(warnings, notice{bad, name + " has just answered luci, so it is running. " +
+				"Go on only if it has been off or has booted since it failed."})
+		}
+	}
+	return warnings, err
+}
+
+// otherMember returns a member that answers and is not the node of this name, or nil.
+func (s *snapshot) otherMember(name string) *peer {
+	for _, p := range append([]*peer{s.contact}, s.peers...) {
+		if p != nil && p.Name != name && p.status != nil && s.member(p.Name) {
+			return p
+		}
+	}
+	return nil
+}
+
 func (r *request) startNodeTask(v nodeVerb, name string) error {
 	on, steps := r.state.peer(name), []client.Step{client.StartNode()}
 	switch v.name {
@@ -92,18 +164,28 @@ func (r *request) startNodeTask(v nodeVerb, name string) error {
 	case "standby", "resume":
 		on, steps[0] = r.state.contact, client.Standby(name, v.name == "standby")
 	case "fence":
-		i := slices.IndexFunc(r.state.peers, func(p *peer) bool {
-			return p.Name != name && p.status != nil && r.state.member(p.Name)
-		})
-		if i < 0 {
+		on, steps[0] = r.state.otherMember(name), client.FenceNode(name)
+		if on == nil {
 			return fmt.Errorf("cannot fence %s: no other member answers", name)
 		}
-		on, steps[0] = r.state.peers[i], client.FenceNode(name)
+	case "confirm-off":
+		on, steps[0] = r.state.contact, client.ConfirmOff(name)
+	case "idle":
+		on, steps[0] = r.state.contact, client.AssumeIdle(name, r.requester())
+	case "start-rgmanager":
+		steps[0] = client.StartDaemon("rgmanager")
+	case "start-fenced":
+		steps[0] = client.JoinFenceDomain()
+	case "restart-fenced", "restart-qdiskd":
+		steps[0] = client.RestartDaemon(strings.TrimPrefix(v.name, "restart-"))
+	case "restart-daemons":
+		steps[0] = client.RestartDaemons()
 	}
 	if on == nil && r.state.contact != nil {
 		return fmt.Errorf("%s: %w", name, errNotConnected)
 	}
-	return r.c.start(r.Context(), r.user.Name, v.label+": "+name, on, steps...)
+	return r.startTask(v.label+": "+name, on,
+		again{Path: "node-action", Query: []string{"do", v.name, "name", name}}, steps...)
 }
 
 // uptimeAndHost returns a node's uptime, as DD:HH:MM:SS, and its host.
@@ -146,6 +228,9 @@ func (r *request) nodePage() error {
 		verbs = []string{"leave", "resume"}
 	} else if r.state.member(name) {
 		verbs = []string{"leave", "standby"}
+	}
+	if r.state.unfenced(name) {
+		verbs = append(verbs, "confirm-off")
 	}
 	services := &card{Title: "Services", Half: true, Head: []string{"Name", "Status"}}
 	for _, v := range r.state.status.Services {

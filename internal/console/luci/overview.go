@@ -138,18 +138,13 @@ func (s *snapshot) fencingTile() tile {
 }
 
 func (r *request) overviewPage() error {
-	p := &page{Title: "Overview", Live: true, template: "overview"}
-	if r.state.hasDrifted {
-		n := strconv.Itoa(r.state.conf.Version)
-		p.Buttons = r.ifPermitted(access.Configure,
-			button{Label: "Activate Version " + n + " Everywhere", Post: r.url("sync", "version", n)})
-	}
+	p := &page{Title: "Overview", Live: true, template: "overview", Buttons: r.clusterButtons()}
 	plan, moves := r.whatIfCard()
 	if len(moves) > 0 { // the reasons go below, so that the cells stay in sight
 		p.Cards = []*card{{Title: "Why It Would Move", Head: plan.Head, Rows: plan.Rows}}
 		plan.Head, plan.Rows = nil, nil
 	}
-	p.Data = map[string]any{"Tiles": r.state.tiles(), "Problems": r.state.Worst(8), "Plan": plan,
+	p.Data = map[string]any{"Tiles": r.state.tiles(), "Problems": r.problems(8), "Plan": plan,
 		"Matrix": r.matrixView(p, moves), "Timeline": r.url("timeline")}
 	return r.show(p)
 }

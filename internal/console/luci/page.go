@@ -153,7 +153,7 @@ type frame struct {
 	Clusters           []*snapshot
 	Cluster            *summary
 	Tabs               []button
-	Tasks              []task
+	Tasks              []shownTask
 	Pending            string
 }
 
@@ -181,7 +181,7 @@ func (r *request) frame(p *page) *frame {
 	if r.c == nil {
 		return f
 	}
-	f.Cluster, f.Tasks = &r.state.summary, r.state.tasks
+	f.Cluster, f.Tasks = &r.state.summary, r.shownTasks()
 	f.Events = address("/events", "cluster", r.c.name, "since", strconv.Itoa(r.state.count))
 	if n := len(r.pending()); n > 0 && p.Tab != "review" && p.Form == nil { // its link would drop what is typed
 		f.Pending = count(n, "change")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -31,42 +32,51 @@ var resourceTypes = []option{
 func resourceType(name string) string { return cmp.Or(labelOf(resourceTypes, name), name) }
 
 // knownParams have the labels and the order of figures 22 to 26 of the manual. Each
-// agent gets those that it has; its other parameters follow.
+// agent gets those that it has; its other parameters follow. What few people change is folded away.
 var knownParams = []field{
 	{Attr: "name", Label: "Name"},
 	{Attr: "address", Label: "IP Address"},
-	{Attr: "monitor_link", Label: "Monitor Link", Kind: checkbox},
-	{Attr: "disable_rdisc", Label: "Disable Updates to Static Routes", Kind: checkbox},
-	{Attr: "sleeptime", Label: "Number of Seconds to Sleep After Removing an IP Address", Kind: number},
+	{Attr: "monitor_link", Label: "Monitor Link", Kind: checkbox, Advanced: true},
+	{Attr: "disable_rdisc", Label: "Disable Updates to Static Routes", Kind: checkbox, Advanced: true},
+	{Attr: "sleeptime", Label: "Number of Seconds to Sleep After Removing an IP Address", Kind: number,
+		Advanced: true},
+	{Attr: "unit", Label: "Unit"},
+	{Attr: "agent", Label: "Agent"},
+	{Attr: "host", Label: "Server"},
+	{Attr: "export", Label: "Export Path"},
+	{Attr: "target", Label: "Clients: Host, Network or Wildcard"},
+	{Attr: "source", Label: "Source Folder"},
 	{Attr: "mountpoint", Label: "Mount Point"},
 	{Attr: "device", Label: "Device, FS Label, or UUID"},
 	{Attr: "fstype", Label: "Filesystem Type"},
 	{Attr: "options", Label: "Mount Options"},
-	{Attr: "fsid", Label: "Filesystem ID (optional)"},
+	{Attr: "fsid", Label: "Filesystem ID (optional)", Advanced: true},
 	{Attr: "force_unmount", Label: "Force Unmount", Kind: checkbox},
-	{Attr: "nfsrestart", Label: "Enable NFS daemon and lockd workaround", Kind: checkbox},
+	{Attr: "nfsrestart", Label: "Enable NFS daemon and lockd workaround", Kind: checkbox, Advanced: true},
 	{Attr: "vg_name", Label: "Volume Group Name"},
 	{Attr: "lv_name", Label: "Logical Volume Name"},
-	{Attr: "self_fence", Label: "Reboot Host Node if Unmount Fails", Kind: checkbox},
+	{Attr: "self_fence", Label: "Reboot Host Node if Unmount Fails", Kind: checkbox, Advanced: true},
 	{Attr: "file", Label: "Full Path to Script File"},
 	{Attr: "server_root", Label: "Server Root"},
 	{Attr: "config_file", Label: "Config File"},
-	{Attr: "httpd_options", Label: "httpd Options"},
-	{Attr: "shutdown_wait", Label: "Shutdown Wait (seconds)", Kind: number},
+	{Attr: "named_working_dir", Label: "Working Folder"},
+	{Attr: "postmaster_options", Label: "Server Options"},
+	{Attr: "httpd_options", Label: "httpd Options", Advanced: true},
+	{Attr: "shutdown_wait", Label: "Shutdown Wait (seconds)", Kind: number, Advanced: true},
 	{Attr: "autostart", Label: "Automatically Start This Service", Kind: checkbox},
-	{Attr: "exclusive", Label: "Run Exclusive", Kind: checkbox,
+	{Attr: "exclusive", Label: "Run Exclusive", Kind: checkbox, Advanced: true,
 		Help: "It runs only on a node that has no other service."},
 	{Attr: "domain", Label: "Failover Domain"},
 	{Attr: "recovery", Label: "Recovery Policy",
 		Options: []option{{"", "Default (Restart)"}, {"relocate", "Relocate"}, {"restart", "Restart"},
 			{"restart-disable", "Restart-Disable"}, {"disable", "Disable"}}},
-	{Attr: "max_restarts", Label: "Maximum Number of Restart Failures", Kind: number},
-	{Attr: "restart_expire_time", Label: "Seconds After Which to Forget a Restart"},
+	{Attr: "max_restarts", Label: "Maximum Number of Restart Failures", Kind: number, Advanced: true},
+	{Attr: "restart_expire_time", Label: "Seconds After Which to Forget a Restart", Advanced: true},
 }
 
 // subtreeFields are the attributes of a place in a service's tree (rgmanager(8)).
 var subtreeFields = []field{
-	{Attr: "__independent_subtree", Label: "If This Resource Fails",
+	{Attr: "__independent_subtree", Label: "If This Resource Fails", Advanced: true,
 		Options: []option{{"", "Recover the whole service group"},
 			{"1", "Independent Subtree: restart only this part"}, {"2", "Non-Critical: go on without this part"}}},
 	{Attr: "__max_restarts", Label: "Maximum Number of Restarts", Kind: number, Advanced: true},
@@ -82,6 +92,10 @@ func ruleFields(rule *resource.Rule) (fields []field) {
 	for _, f := range knownParams {
 		if p := rule.Param(f.Attr); p != nil && p.Inherit == "" {
 			f.Default, f.Required = p.Default, required(p)
+			f.Advanced = f.Advanced && !f.Required
+			if f.Required && !p.Primary {
+				f.Help = p.Short
+			}
 			fields = append(fields, f)
 		}
 	}
@@ -191,6 +205,9 @@ func (r *request) addResourceDialog(root, parent *xmldoc.Element) (*dialog, erro
 		blank.SetAttr("ref", ref)
 	}
 	typed, subtree := resourceSection(rule, blank), bind("Recovery", "", blank, subtreeFields...)
+	if !isRef {
+		r.fillInDefaults(kind, typed)
+	}
 	d := newDialog(title, func(e *editor) string {
 		s := asAttributes(typed)
 		name := primary(rule, s).Value
@@ -204,6 +221,19 @@ func (r *request) addResourceDialog(root, parent *xmldoc.Element) (*dialog, erro
 		d.Sections = append(d.Sections, subtree)
 	}
 	return d, nil
+}
+
+// fillInDefaults enters the paths that a node's distribution has in place of those of the metadata. They go into
+// cluster.conf, so the review shows what the agent will use.
+func (r *request) fillInDefaults(kind string, s *section) {
+	found, _ := ask(r, r.state.contact, (*client.Client).ResourceDefaults) // an older node leaves the form as it is
+	for attr, value := range found.Values[kind] {
+		s.get(attr).Value = value
+	}
+	if len(found.Values[kind]) > 0 {
+		s.Help = fmt.Sprintf("%s The paths are those of %s (%.80s).",
+			strings.TrimSuffix(s.Help, ".")+".", r.state.contact.Name, cmp.Or(found.System, "as installed"))
+	}
 }
 
 func (e *editor) addResource(parent *xmldoc.Element, kind string, attrs []string) {

@@ -72,6 +72,8 @@ func (s *snapshot) serviceStep(verb, name, node string) (step client.Step, err e
 		return client.RestartService(name), nil
 	case "disable":
 		return client.DisableService(name), nil
+	case "convalesce":
+		return client.ConvalesceService(name), nil
 	case "freeze", "unfreeze":
 		return client.FreezeService(name, verb == "freeze"), nil
 	}
@@ -80,18 +82,18 @@ func (s *snapshot) serviceStep(verb, name, node string) (step client.Step, err e
 
 // serviceWarning is what the user has to confirm, or "".
 func (r *request) serviceWarning(verb string, names []string) string {
+	clears := slices.Contains([]string{"start", "relocate", "disable"}, verb)
+	for _, name := range names {
+		if clears && r.state.services[name].State == "failed" {
+			return name + " has failed, and parts of it may still be running. Make sure that they are not: " +
+				"running it twice can destroy data."
+		}
+	}
 	switch verb {
 	case "disable":
 		return "The service group stops, and stays stopped until somebody starts it."
 	case "restart":
 		return "The service group stops and starts again. Its clients are interrupted."
-	case "start", "relocate":
-		for _, name := range names {
-			if r.state.services[name].State == "failed" {
-				return name + " has failed, and parts of it may still be running. Make sure that they are not: " +
-					"running it twice can destroy data."
-			}
-		}
 	}
 	return ""
 }
@@ -106,6 +108,7 @@ func (r *request) serviceAction() error {
 		return fmt.Errorf("the cluster has no node %.80q", node)
 	}
 	var steps []client.Step
+	how := again{Path: "service-action", Query: []string{"do", verb, "node", node}}
 	for _, name := range names {
 		if !r.mayRunService(name) {
 			r.action = fmt.Sprintf("Act on %s: %.20s", name, verb)
@@ -119,7 +122,7 @@ func (r *request) serviceAction() error {
 		if v := r.state.services[name]; verb == "start" && v.State == "started" && cmp.Or(node, v.Node) == v.Node {
 			r.notify(idle, "%s is already running on %s.", name, v.Node)
 		} else {
-			steps = append(steps, step)
+			steps, how.Services = append(steps, step), append(how.Services, name)
 		}
 	}
 	title := strings.TrimSuffix(capital(verb)+" "+strings.Join(names, ", ")+" → "+node, " → ")
@@ -132,7 +135,7 @@ func (r *request) serviceAction() error {
 		if err := r.record(); err != nil {
 			return err
 		}
-		if err := r.c.start(r.Context(), r.user.Name, title, r.state.contact, steps...); err != nil {
+		if err := r.startTask(title, r.state.contact, how, steps...); err != nil {
 			return err
 		}
 	}

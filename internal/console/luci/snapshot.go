@@ -30,8 +30,6 @@ type snapshot struct {
 	services       map[string]health.ServiceRow
 	missedVersions map[string]int
 	tasks          []task
-	// hasDrifted says that the nodes do not all have, and use, the same cluster.conf.
-	hasDrifted bool
 }
 
 // summary is a cluster in a list of clusters.
@@ -42,7 +40,7 @@ type summary struct {
 	Status                    string
 	Nodes                     []notice
 	Joined, Running, Services int
-	Problems                  []notice
+	Problems                  []problem
 	// words are the names that a search finds it by.
 	words []string
 }
@@ -56,11 +54,11 @@ func (s summary) Health() string {
 }
 
 // Worst returns the n worst problems, and a line that counts the rest.
-func (s summary) Worst(n int) []notice {
+func (s summary) Worst(n int) []problem {
 	if len(s.Problems) <= n+1 {
 		return s.Problems
 	}
-	return append(s.Problems[:n:n], notice{idle, fmt.Sprintf("and %d more", len(s.Problems)-n)})
+	return append(s.Problems[:n:n], problem{Level: idle, Text: fmt.Sprintf("and %d more", len(s.Problems)-n)})
 }
 
 func (c *cluster) snapshot() *snapshot {
@@ -95,26 +93,24 @@ func (s *snapshot) summarize(name string) {
 	switch {
 	case s.contact == nil:
 		s.Level, s.Status = unknown, "Unknown"
-		s.problem(unknown, "No node answers. The cluster may still be running.")
+		s.problem(unknown, kindSilent, "", "No node answers. The cluster may still be running.")
 	case !s.status.Quorate:
 		s.Level, s.Status = bad, "Not Quorate"
 	}
 	for _, n := range s.refusal() {
-		s.problem(n.Level, "%s", n.Text)
+		s.problem(n.Level, kindTooLarge, "", "%s", n.Text)
+	}
+	for _, t := range s.unfinished() {
+		s.problem(bad, kindUnfinished, t.Node, "The setup of node %s is unfinished. Try again, or give up.", t.Node)
 	}
 	for i, p := range s.status.Problems {
 		if i >= maxProblems {
 			p.Text, p.Remedy = "…", ""
 		}
-		since := ""
-		if !p.Since.IsZero() {
-			since = p.Since.Local().Format(" (since 15:04 MST on 2 January)")
+		// The setup says better than the node itself why it has no cluster.conf.
+		if p.Kind != health.KindEngineDown || !s.settingUp("") {
+			s.adopt(p)
 		}
-		l := levelOf(p.Level)
-		if l == good {
-			l = idle // advice must not look like something that works
-		}
-		s.problem(l, "%s%s", p.Line(), since)
 	}
 	s.services = make(map[string]health.ServiceRow, len(s.status.Services))
 	for _, v := range s.status.Services {
@@ -140,11 +136,13 @@ func (s *snapshot) summarize(name string) {
 		}
 	}
 	// The status says that only where the daemons run.
-	if len(unfenced) > 0 && s.conf.Version > 0 && s.countProblems(health.KindFencingMissing) == 0 {
-		s.problem(busy, "There is no fencing for %s, so services cannot fail over from there. "+
-			"Add a fence device, then a fence method on each node's page.", list(unfenced))
+	if len(unfenced) > 0 && s.conf.Version > 0 && !s.settingUp("") &&
+		s.countProblems(health.KindFencingMissing) == 0 {
+		s.problem(busy, health.KindFencingMissing, unfenced[0],
+			"There is no fencing for %s, so services cannot fail over from there. "+
+				"Add a fence device, then a fence method on each node's page.", list(unfenced))
 	}
-	slices.SortStableFunc(s.Problems, func(a, b notice) int {
+	slices.SortStableFunc(s.Problems, func(a, b problem) int {
 		return cmp.Compare(b.Level.urgency(), a.Level.urgency())
 	})
 }
@@ -159,8 +157,27 @@ func (s *snapshot) countProblems(kinds ...api.ProblemKind) (n int) {
 	return n
 }
 
-func (s *snapshot) problem(l level, format string, args ...any) {
-	s.Problems = append(s.Problems, notice{l, s.conf.Redactor().Text(fmt.Sprintf(format, args...))})
+// adopt adds a problem that the cluster reports.
+func (s *snapshot) adopt(x api.Problem) {
+	l := levelOf(x.Level)
+	if l == good {
+		l = idle // advice must not look like something that works
+	}
+	s.problem(l, x.Kind, x.Object, "%s", x.Text)
+	p := &s.Problems[len(s.Problems)-1]
+	if x.Remedy != "" {
+		advice := s.conf.Redactor().Text(x.Remedy)
+		p.Text, p.Advice = p.Text+"; "+advice, sentence(errors.New(advice))
+	}
+	if !x.Since.IsZero() {
+		p.Since = x.Since.Local().Format("15:04 MST on 2 January")
+		p.Text += " (since " + p.Since + ")"
+	}
+}
+
+func (s *snapshot) problem(l level, kind api.ProblemKind, object, format string, args ...any) {
+	text := s.conf.Redactor().Text(fmt.Sprintf(format, args...))
+	s.Problems = append(s.Problems, problem{Level: l, Text: text, What: text, kind: kind, object: object})
 	if l.urgency() > s.Level.urgency() {
 		s.Level = l
 	}
@@ -170,17 +187,16 @@ func (s *snapshot) problem(l level, format string, args ...any) {
 func (s *snapshot) checkContact(name string) {
 	switch p := s.peer(name); {
 	case p == nil:
-		s.problem(busy, "Node %s is not connected to luci and gets no changes. Open the node and choose Connect.",
-			name)
+		s.problem(busy, kindNotConnected, name, "Node %s is not connected to luci and gets no changes.", name)
 	case errors.Is(p.err, client.ErrCertificate):
-		s.problem(bad, "Node %s shows a different certificate, so luci does not talk to it. "+
-			"If it was reinstalled, open the node and choose Connect.", name)
+		s.problem(bad, kindNotConnected, name, "Node %s shows a different certificate, so luci does not talk to it. "+
+			"If it was reinstalled, connect it again.", name)
 	case s.missedVersions[name] > 0:
-		s.problem(busy, "Node %s has missed version %d of the configuration. "+
+		s.problem(busy, kindSilent, name, "Node %s has missed version %d of the configuration. "+
 			"luci sends it as soon as the node takes it.", name, s.missedVersions[name])
 	case p.err != nil:
-		s.problem(busy, "luci cannot reach node %s. The node's page says why.", name)
-	case p.status != nil && s.confKey != "" && s.refusal() == nil:
+		s.problem(busy, kindSilent, name, "luci cannot reach node %s. The node's page says why.", name)
+	case p.status != nil && s.confKey != "" && s.refusal() == nil && !s.settingUp(name):
 		s.checkVersion(p)
 	}
 }
@@ -190,12 +206,11 @@ func (s *snapshot) checkVersion(p *peer) {
 	name := p.Name
 	switch {
 	case p.status.ConfigVersion != s.conf.Version:
-		s.hasDrifted = true
-		s.problem(busy, "Node %s has version %d of the configuration, not %d.",
+		s.problem(busy, kindDrifted, name, "Node %s has version %d of the configuration, not %d.",
 			name, p.status.ConfigVersion, s.conf.Version)
 	case p.status.Member && p.status.RunningVersion > 0 && p.status.RunningVersion != s.conf.Version:
-		s.hasDrifted = true
-		s.problem(busy, "Node %s has version %d of the configuration, but still runs with version %d.",
+		s.problem(busy, kindDrifted, name,
+			"Node %s has version %d of the configuration, but still runs with version %d.",
 			name, s.conf.Version, p.status.RunningVersion)
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // task is a batch that a node works on. It survives a restart of luci and a reboot of
-// the node. One that has failed stays on the screen until somebody dismisses it.
+// the node. One that has failed stays on the screen until somebody dismisses it, or tries again.
 type task struct {
 	ID    string    `json:"id"`
 	Title string    `json:"title"`
@@ -26,6 +26,21 @@ type task struct {
 	Steps []string  `json:"steps"`
 	Step  int       `json:"step"`
 	Error string    `json:"error,omitempty"`
+	// Note says what a long step is doing.
+	Note string `json:"note,omitempty"`
+	// Again is nil in a task that cannot be tried again, and in one that has a Setup.
+	Again *again `json:"again,omitempty"`
+	Setup *setup `json:"setup,omitempty"`
+}
+
+// again is the request that has begun a task. To try again is to send it again, so the same permission, question and
+// line in the audit log apply, and the steps fit the cluster as it is then.
+type again struct {
+	// Path is below the cluster's address. Query has names and values in turn.
+	Path  string   `json:"path"`
+	Query []string `json:"query,omitempty"`
+	// Services has the service group of each step. Those before the step that has failed are left out.
+	Services []string `json:"services,omitempty"`
 }
 
 const (
@@ -36,23 +51,51 @@ const (
 	maxTasks  = 100
 )
 
-// start hands steps to a node and follows them in the background.
-func (c *cluster) start(ctx context.Context, user, title string, p *peer, steps ...client.Step) (err error) {
+func (c *cluster) newTask(user, title string, steps []client.Step) task {
+	t := task{ID: rand.Text(), Title: title, User: user, Began: c.s.now()}
+	for _, s := range steps {
+		t.Steps = append(t.Steps, s.Text)
+	}
+	return t
+}
+
+// startTask hands steps to a node. The new task takes the place of the failed one that the user is trying again.
+func (r *request) startTask(title string, p *peer, how again, steps ...client.Step) error {
+	t := r.c.newTask(r.user.Name, title, steps)
+	t.Again = &how
+	if err := r.c.launch(r.Context(), t, p, steps); err != nil {
+		return err
+	}
+	for _, old := range r.state.tasks {
+		if old.ID == r.FormValue("again") && old.Error != "" && old.Again != nil && old.Again.Path == how.Path &&
+			r.tryAgainButton(old) != nil {
+			return r.c.dropTask(old.ID)
+		}
+	}
+	return nil
+}
+
+// addTask drops the failed setup of a node if t is a new one.
+func (rec *record) addTask(t task) {
+	rec.Tasks = append(slices.DeleteFunc(rec.Tasks, func(old task) bool {
+		return t.Setup != nil && old.unfinished() && old.Node == t.Node
+	}), t)
+}
+
+// launch hands the steps of a task to a node, and follows them in the background.
+func (c *cluster) launch(ctx context.Context, t task, p *peer, steps []client.Step) (err error) {
 	if p == nil {
 		return errNoNode
 	}
 	if len(c.snapshot().tasks) >= maxTasks {
 		return errors.New("this cluster has too many tasks; wait for them, and dismiss those that have failed")
 	}
-	t := task{ID: rand.Text(), Title: title, User: user, Node: p.Name, Began: c.s.now()}
-	for _, s := range steps {
-		t.Steps = append(t.Steps, s.Text)
-	}
+	t.Node = p.Name
 	if t.Batch, err = p.client.Start(ctx, steps...); err != nil {
-		return fmt.Errorf("%s: %w", title, err)
+		return fmt.Errorf("%s: %w", t.Title, err)
 	}
 	return c.store(func(r *record) {
-		r.Tasks = append(r.Tasks, t)
+		r.addTask(t)
 		c.s.workers.Go(func() { c.follow(t) })
 	})
 }
@@ -109,14 +152,55 @@ func (c *cluster) dropTask(id string) error {
 	return c.store(func(r *record) { r.Tasks = slices.DeleteFunc(r.Tasks, func(t task) bool { return t.ID == id }) })
 }
 
+// shownTask is a task with the buttons that the user may press.
+type shownTask struct {
+	task
+	Buttons []button
+}
+
+func (r *request) shownTasks() (all []shownTask) {
+	for _, t := range r.state.tasks {
+		shown := shownTask{task: t}
+		if t.unfinished() {
+			shown.Buttons = r.setupButtons(t)
+		} else if t.Error != "" {
+			shown.Buttons = r.tryAgainButton(t)
+			if r.mayDismiss(t) {
+				shown.Buttons = append(shown.Buttons, r.offer("Dismiss", "dismiss", "task", t.ID)...)
+			}
+		}
+		all = append(all, shown)
+	}
+	return all
+}
+
+func (r *request) tryAgainButton(t task) []button {
+	if t.Again == nil {
+		return nil
+	}
+	query := append(slices.Clone(t.Again.Query), "again", t.ID)
+	for _, name := range t.Again.Services[min(t.Step, len(t.Again.Services)):] {
+		if !r.mayRunService(name) {
+			return nil
+		}
+		query = append(query, "name", name)
+	}
+	return of(t.Title, r.offer("Try Again", t.Again.Path, query...))
+}
+
+func (r *request) mayDismiss(t task) bool { return t.User == r.user.Name || r.may(access.RunNodes) }
+
 func (r *request) dismissTask() error {
 	for _, t := range r.state.tasks {
 		if t.ID != r.FormValue("task") || t.Error == "" {
 			continue
 		}
 		r.action = "Dismiss: " + t.Title
-		if t.User != r.user.Name && !r.may(access.RunNodes) {
+		if !r.mayDismiss(t) {
 			return errForbidden
+		}
+		if t.Setup != nil {
+			return errors.New("this goes when the node is a member; try again, or give up")
 		}
 		if err := r.record(); err != nil {
 			return err

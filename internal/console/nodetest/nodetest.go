@@ -321,8 +321,11 @@ func (n *Node) Starts(script string) int {
 	return strings.Count(n.Read("/run/"+script+".calls"), "start")
 }
 
-// Jam makes the script fail whenever it is told to stop on the node.
+// Jam makes the script fail whenever it is told to stop on the node. "dnf" makes the package manager fail.
 func (n *Node) Jam(script string) { n.Write("/run/"+script+".stuck", "") }
+
+// Unjam ends Jam.
+func (n *Node) Unjam(script string) { check(n.t, os.Remove(n.Root+"/run/"+script+".stuck")) }
 
 // Tamper turns the node into a hostile or broken one. From now on, the functions may
 // change each new connection's requests to ricci's worker, and its answers.

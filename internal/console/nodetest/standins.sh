@@ -49,5 +49,6 @@ case ${0##*/} in
 systemctl) systemctl "$@" ;;
 unix_chkpwd) [ "$(tr -d '\0')" = "$RICCI_PASSWORD" ] || exit 7 ;;
 rpm) echo 1 ;;
-dnf | journalctl) ;;
+dnf) [ ! -e "$run/dnf.stuck" ] || { echo "Error: no repository answers" >&2; exit 1; } ;;
+journalctl) ;;
 esac

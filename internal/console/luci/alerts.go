@@ -1,0 +1,131 @@
+package luci
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+func (r *request) alertsPage() error {
+	table := &card{Head: []string{"Name", "Sends To", "Events", ""}}
+	p := &page{Title: "Alerts", Tab: r.configureTab(), Sub: r.configureTabs("alerts"), Live: true,
+		Lead:  "The cluster tells a webhook or a program what happens. A test goes out from every node.",
+		Cards: []*card{table}, Buttons: r.addButton("alert")}
+	inForce := element(r.state.conf.Doc.Root, "logging")
+	for _, e := range element(r.draft().Root, "logging").ChildrenNamed("alert") {
+		name, to, buttons := cell{Text: nameOf(e)}, cell{Text: "Webhook"}, r.rowButtons("alert", e)
+		if e.Has("program") {
+			to = cell{Text: "Program", Note: r.redact(e.Get("program"))}
+		}
+		if named(inForce, nameOf(e)) == nil {
+			name.Note = "Not applied yet"
+		} else {
+			buttons = append(of(nameOf(e), r.offer("Send a Test", "test-alerts", "name", nameOf(e))), buttons...)
+		}
+		table.add(name, to, cell{Text: cmp.Or(r.redact(e.Get("events")), "All")}, cell{Buttons: buttons})
+	}
+	if table.Rows == nil {
+		p.Notices = []notice{{idle, "This cluster has no alerts, so nobody is told when something fails."}}
+		p.Cards = nil
+	}
+	for _, x := range r.state.Problems {
+		if x.kind == health.KindAlertMissing || x.kind == health.KindAlertUndelivered {
+			p.Notices = append(p.Notices, notice{x.Level, x.What})
+		}
+	}
+	return r.show(p)
+}
+
+// alertKinds are the receivers of alerts, by the attribute that names one.
+var alertKinds = []option{{"url", "Webhook"}, {"program", "Program"}}
+
+func alertSection(kind string, e *xmldoc.Element) *section {
+	fields := []field{nameField("Name", e),
+		{Attr: "program", Label: "Full Path to Program", Required: true,
+			Help: "It must be on every node. It runs as root, and gets the event on its standard input."}}
+	if kind == "url" {
+		fields[1] = field{Attr: "url", Label: "URL", Required: true,
+			Help: "It gets each event as JSON. It counts as a password; secret:NAME keeps it out of cluster.conf."}
+		fields = append(fields,
+			field{Attr: "secret", Label: "Key for Signatures", Advanced: true, Help: "As in Standard Webhooks."},
+			field{Attr: "ssl_ca", Label: "File of Trusted Certificates", Advanced: true, Default: "those of the node"})
+	}
+	fields = append(fields,
+		field{Attr: "events", Label: "Events", Default: "all",
+			Help: "For example: node-lost fence-* quorum-lost service-failed problem-*"},
+		field{Attr: "timeout", Label: "Timeout (seconds)", Kind: number, Default: "30", Advanced: true})
+	return bind(labelOf(alertKinds, kind), "", e, withRest(fields, e)...)
+}
+
+func (r *request) addAlertDialog(_, _ *xmldoc.Element) (*dialog, error) {
+	const title = "Add Alert"
+	if labelOf(alertKinds, r.chosen()) == "" {
+		return r.chooser(title, "Receiver", "-- Select a Receiver --", alertKinds), nil
+	}
+	s := alertSection(r.chosen(), xmldoc.NewElement("alert"))
+	return newDialog(title, func(e *editor) string {
+		e.fail(checkName("alert", s.get("name").Value))
+		e.ccs("addalert", s.attributes("")...)
+		return "Add alert " + s.get("name").Value
+	}, s), nil
+}
+
+func (r *request) alertDialog(_, at *xmldoc.Element) (*dialog, error) {
+	if at.Has("program") {
+		return updateDialog(at, alertSection("program", at)), nil
+	}
+	return updateDialog(at, alertSection("url", at)), nil
+}
+
+// testAlerts has each node, or the one named "node", send a test to each alert, or to the one named "name".
+func (r *request) testAlerts() error {
+	name, only := r.FormValue("name"), r.FormValue("node")
+	nodes := slices.DeleteFunc(nodeNames(r.state.conf.Doc), func(n string) bool { return n != cmp.Or(only, n) })
+	if len(nodes) == 0 {
+		return fmt.Errorf("the cluster has no node %.80q", only)
+	}
+	r.action = quoted("Test "+cmp.Or(name, "all alerts")+" from "+list(nodes), maxQuoted)
+	if err := r.record(); err != nil {
+		return err
+	}
+	results := make([][]client.Delivery, len(nodes))
+	errs := inParallel(len(nodes), func(i int) (err error) {
+		p := r.state.peer(nodes[i])
+		if p == nil {
+			return errNotConnected
+		}
+		if err = p.reachable(); err == nil {
+			results[i], err = p.client.TestAlerts(r.Context(), name)
+		}
+		return err
+	})
+	var delivered []string
+	for i, node := range nodes {
+		var faults []string
+		for _, d := range results[i] {
+			if d.Error != "" {
+				faults = append(faults, d.Alert+": "+d.Error)
+			}
+		}
+		if errs[i] != nil {
+			faults = append(faults, errs[i].Error())
+		}
+		if faults == nil {
+			delivered = append(delivered, node)
+			continue
+		}
+		text := r.redact("the test from " + node + " has failed: " + strings.Join(faults, "; "))
+		r.failure = errors.New(quoted(text, maxOutcome))
+		r.notify(bad, "%s", sentence(r.failure))
+	}
+	if delivered != nil {
+		r.notify(good, "The test was delivered from %s.", list(delivered))
+	}
+	return r.redirect(r.back("alerts"))
+}

@@ -1,0 +1,179 @@
+// This file has the actions on a cluster as a whole, and the support report.
+
+package luci
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/daemon/health"
+)
+
+func (s *snapshot) disarmed() bool { return s.countProblems(health.KindDisarmed) > 0 }
+
+// clusterButtons are those at the top of the overview.
+func (r *request) clusterButtons() []button {
+	var all []button
+	if r.state.status.Member && !r.state.disarmed() {
+		all = r.offer("Disarm", "disarm")
+	}
+	return slices.Concat(all, r.offer("Drills", "drills"), r.offer("Support Report", "report"))
+}
+
+// requester names the user in the logs of the nodes.
+func (r *request) requester() string { return r.user.Name + " in luci" }
+
+// runOn records an action, has a node do it, and tells the user when it is done.
+func (r *request) runOn(p *peer, action, done string, step client.Step) error {
+	if err := p.reachable(); err != nil {
+		return err
+	}
+	r.action = action
+	if err := r.record(); err != nil {
+		return err
+	}
+	if err := p.client.Run(r.Context(), step); err != nil {
+		return errors.New(r.redact(err.Error()))
+	}
+	r.notify(good, "%s", done)
+	return nil
+}
+
+// runAndReturn is runOn for a button.
+func (r *request) runAndReturn(p *peer, action, done string, step client.Step) error {
+	if err := r.runOn(p, action, done, step); err != nil {
+		return err
+	}
+	return r.redirect(r.back(""))
+}
+
+func (r *request) disarmPage() error {
+	longest := int(api.MaxDisarm / time.Minute)
+	s := &section{Fields: []field{
+		{Name: "minutes", Label: "Minutes", Kind: number, Required: true, Value: "60",
+			Help: fmt.Sprintf("The cluster then arms itself. At most %d, which is a week.", longest),
+			check: func(f *field) string {
+				if n, _ := strconv.Atoi(f.Value); n < 1 || n > longest {
+					return fmt.Sprintf("Enter 1 to %d.", longest)
+				}
+				return ""
+			}},
+		{Name: "reason", Label: "Reason", Help: "Everybody who looks at the cluster sees it."},
+	}}
+	p := &page{Title: "Disarm the Cluster", Lead: "This is for work on switches, storage or z/VM.",
+		Form: &form{Sections: []*section{s}, Button: "Disarm", Danger: true, Back: r.url(""),
+			Intro: "Services run on as they are, also without quorum. Nobody checks, starts or stops them, and no " +
+				"node is fenced. A node that is still missing at the end is fenced then."}}
+	return r.serveForm(p, func() (string, error) {
+		minutes, _ := strconv.Atoi(s.get("minutes").Value)
+		if minutes < 1 || minutes > longest { // 0 would arm it
+			return "", fmt.Errorf("disarm the cluster for 1 to %d minutes", longest)
+		}
+		d := api.Disarm{Seconds: minutes * 60, By: r.requester()}
+		if reason := s.get("reason"); reason.on() {
+			d.By += ": " + r.redact(reason.Value)
+		}
+		if err := d.Check(); err != nil {
+			return "", err
+		}
+		length := count(minutes, "minute")
+		return r.url(""), r.runOn(r.state.contact, "Disarm for "+length+" ("+d.By+")",
+			"The cluster is disarmed for "+length+".", client.Disarm(d))
+	})
+}
+
+// arm asks first if that will get a node fenced.
+func (r *request) arm() error {
+	missing := slices.DeleteFunc(nodeNames(r.state.conf.Doc), func(n string) bool { return !r.state.unfenced(n) })
+	if len(missing) > 0 && !r.confirmed("") {
+		return r.confirm(&page{Title: "Arm the cluster?", Form: &form{Button: "Arm", Back: r.back(""),
+			Intro: "The cluster will fence " + list(missing) + " at once."}}, "")
+	}
+	return r.runAndReturn(r.state.contact, "Arm", "The cluster is armed: it fences failed nodes and checks services.",
+		client.Disarm(api.Disarm{By: r.requester()}))
+}
+
+func (r *request) unlockServices() error {
+	return r.runAndReturn(r.state.contact, "Unlock the services", "Services may start again.", client.Unlock())
+}
+
+func (r *request) newKey() error {
+	if !r.confirmed("") {
+		return r.confirm(&page{Title: "Make a new key?", Form: &form{Button: "Make a Key", Back: r.back(""),
+			Intro: "All nodes switch to a new secret key, without a pause. Each of them must be a member."}}, "")
+	}
+	return r.runAndReturn(r.state.contact, "Make a new key", "All nodes use a new key.", client.ChangeKey())
+}
+
+// connectedNode returns the node that the parameter "name" names.
+func (r *request) connectedNode() (*peer, error) {
+	name := r.FormValue("name")
+	if p := r.state.peer(name); p != nil {
+		return p, p.reachable()
+	}
+	return nil, fmt.Errorf("luci is not connected to a node %.80q; choose Connect on the node's page", name)
+}
+
+func (r *request) restoreFile() error {
+	p, err := r.connectedNode()
+	if err != nil {
+		return err
+	}
+	if !r.confirmed("") {
+		return r.confirm(&page{Title: "Restore cluster.conf on " + p.Name + "?",
+			Form: &form{Button: "Restore", Back: r.back(""),
+				Intro: "The file gets the configuration that the node runs with. What somebody has changed in it " +
+					"is kept beside it, as cluster.conf.old."}}, "")
+	}
+	return r.runAndReturn(p, "Restore cluster.conf on "+p.Name, p.Name+" has the cluster.conf that it runs with.",
+		client.RestoreConfig())
+}
+
+func (r *request) reportPage() error {
+	table := &card{Head: []string{"Node", "Status", ""}}
+	for _, name := range nodeNames(r.state.conf.Doc) {
+		get := cell{Note: "luci cannot reach it"}
+		if r.state.peer(name).reachable() == nil {
+			get = cell{Buttons: of(name, r.offer("Download", "report.tar.gz", "name", name))}
+		}
+		table.add(r.link("nodes", name), r.state.nodeState(name), get)
+	}
+	return r.show(&page{Title: "Support Report", Cards: []*card{table},
+		Lead: "A report has the logs, configuration and history of a node, without passwords. It names hosts and " +
+			"addresses. The node may need two minutes before the download begins."})
+}
+
+// attachment begins an answer that the browser saves as a file.
+func (r *request) attachment(name, mediaType string, size int) io.Writer {
+	h := r.w.Header()
+	h.Set("Content-Type", mediaType)
+	h.Set("Content-Length", strconv.Itoa(size))
+	h.Set("Content-Disposition", cmp.Or(mime.FormatMediaType("attachment", map[string]string{"filename": name}),
+		"attachment"))
+	return r.w
+}
+
+func (r *request) downloadReport() error {
+	p, err := r.connectedNode()
+	if err != nil {
+		return err
+	}
+	r.action = "Download the support report of " + p.Name
+	begun := false
+	err = p.client.Report(r.Context(), func(size int) io.Writer {
+		begun = true
+		return r.attachment("haobox-"+p.Name+r.s.now().Format("-20060102-150405.tar.gz"), "application/gzip", size)
+	})
+	if begun { // It is too late for a page. The browser sees that bytes are missing.
+		r.failure, err = err, nil
+	}
+	return err
+}

@@ -1,0 +1,374 @@
+// This file gives each problem its buttons (docs/adr/0093).
+
+package luci
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/daemon/health"
+)
+
+// problem is an entry in the list of what needs a person. Text has all of it in one line.
+type problem struct {
+	Level level
+	Text  string
+	// What is Text without Advice and Since, which the overview puts below it.
+	What, Advice, Since string
+	Buttons             []button
+
+	kind   api.ProblemKind
+	object string
+}
+
+// These kinds of problems are between luci and a cluster. The object is a node, or "".
+const (
+	kindSilent       api.ProblemKind = "luci-silent"
+	kindNotConnected api.ProblemKind = "luci-not-connected"
+	kindDrifted      api.ProblemKind = "luci-drifted"
+	kindTooLarge     api.ProblemKind = "luci-too-large"
+	kindUnfinished   api.ProblemKind = "luci-unfinished"
+)
+
+// problems returns the n worst problems with the buttons that the user may press, and a line for the rest.
+func (r *request) problems(n int) (out []problem) {
+	if r.FormValue("needs") == "all" {
+		n = maxProblems
+	}
+	// The box of its task says the same, on every page.
+	all := slices.DeleteFunc(slices.Clone(r.state.Problems), func(p problem) bool { return p.kind == kindUnfinished })
+	for i, p := range all {
+		if i == n && len(all) > n+1 {
+			rest := problem{Level: idle, What: fmt.Sprintf("and %d more", len(all)-n)}
+			if n < maxProblems {
+				rest.Buttons = []button{{Label: "Show All", Href: r.url("", "needs", "all")}}
+			}
+			return append(out, rest)
+		}
+		p.Buttons = r.remedies(p.kind, p.object)
+		out = append(out, p)
+	}
+	return out
+}
+
+// remedies returns the buttons for a problem. A kind of a newer release leads to the doctor.
+func (r *request) remedies(kind api.ProblemKind, object string) []button {
+	remedy := remedyTable()[kind]
+	if remedy == nil {
+		remedy = remedyFinder.doctor
+	}
+	return remedy(remedyFinder{r, object})
+}
+
+// remedyFinder finds buttons for the object of a problem.
+type remedyFinder struct {
+	*request
+	object string
+}
+
+type remedy = func(remedyFinder) []button
+
+// remedyTable has the remedies of each kind of problem, the one that usually helps first. Where only work on a
+// machine helps, they lead to the page that says most about it.
+func remedyTable() map[api.ProblemKind]remedy {
+	type f = remedyFinder
+	all := func(each ...remedy) remedy {
+		return func(x f) (out []button) {
+			for _, one := range each {
+				out = append(out, one(x)...)
+			}
+			return out
+		}
+	}
+	page := func(label, path string) remedy { return func(x f) []button { return x.offer(label, path) } }
+	onNode := func(verb string) remedy { return func(x f) []button { return x.nodeRemedy(verb) } }
+	onService := func(label, verb string) remedy {
+		return func(x f) []button { return x.serviceRemedy(label, verb, x.object) }
+	}
+	form := func(label, name string) remedy {
+		return func(x f) []button {
+			return x.ifPermitted(access.Configure, button{Label: label, Href: x.url("configure/" + name)})
+		}
+	}
+	logs, history, alerts := page("Logs", "logs"), page("History", "versions"), page("Alerts", "alerts")
+	fences, nodes := page("Fence Devices", "fences"), page("Nodes", "nodes")
+	return map[api.ProblemKind]remedy{
+		health.KindEngineDown:    all(f.startMissing, f.doctor),
+		health.KindNoQuorum:      all(f.startMissing, nodes),
+		health.KindDiskNotVoting: all(onNode("restart-qdiskd"), form("Edit Quorum Disk", "qdisk"), f.doctor),
+		health.KindDisarmed:      page("Arm", "arm"),
+		health.KindLocked:        page("Unlock", "unlock"),
+		health.KindWaitPerson:    f.endMaintenance,
+
+		health.KindNodeOffline:   all(onNode("join"), f.openNode),
+		health.KindNodeEstranged: all(history, logs),
+		health.KindNodeStandby:   onNode("resume"),
+		health.KindNodeUnfenced:  all(f.editDevices, f.confirmOff, f.arm, fences),
+		health.KindWaitFencing:   all(f.confirmOff, fences),
+		health.KindRGManagerDown: all(f.startRGManager, logs),
+		health.KindFencedDown:    all(onNode("start-fenced"), logs),
+		health.KindWaitNode:      f.endWait,
+		health.KindWaitHeir:      f.openNode,
+
+		health.KindFencingMissing:  f.addFencing,
+		health.KindFencingBroken:   all(f.editDevices, f.proveAgain, f.openNode),
+		health.KindFencingUnproven: all(f.prove, f.openNode),
+		health.KindFencingChanged:  f.prove,
+		health.KindFencingOld:      f.prove,
+		health.KindEventsOff:       all(onNode("restart-fenced"), fences),
+		health.KindSSIMemberAway:   all(page("Check Now", "fence-check"), fences),
+
+		health.KindConfigNotInForce: all(f.activateNewer, f.restoreFile, history),
+		health.KindConfigActivating: logs,
+		health.KindConfigsDiffer:    all(f.activate, history),
+		health.KindCorosyncDiffers:  all(form("Raise the Version", "general"), f.openNode),
+		health.KindQdiskdNotInForce: all(onNode("restart-qdiskd"), f.doctor),
+		health.KindLinkDown:         all(f.doctor, form("Edit Rings", "ring")),
+		health.KindNoSecretKey:      page("Make a Key", "new-key"),
+		health.KindProgramReplaced:  onNode("restart-daemons"),
+		health.KindSecretMissing:    page("Set the Secret", "secret"),
+		health.KindAlertMissing:     alerts,
+		health.KindAlertUndelivered: all(f.testAlerts, alerts),
+		health.KindNoReport:         f.openNode,
+		health.KindRival:            f.doctor,
+
+		health.KindServiceFailed:  all(onService("Clear and Start", "start"), onService("Clear", "disable"), f.why),
+		health.KindServiceDown:    all(f.revive, f.why),
+		health.KindServiceFrozen:  onService("Unfreeze", "unfreeze"),
+		health.KindServicePartial: all(onService("Start the Rest", "convalesce"), f.why),
+		health.KindServiceSlow:    all(f.why, logs),
+		health.KindUnchecked:      all(onService("Relocate", "relocate"), f.why),
+		health.KindChanging:       page("Service Groups", "services"),
+		health.KindWaitDependency: all(f.startDependency, f.why),
+		health.KindWaitPlace:      all(f.makePlace, f.why),
+		health.KindWaitRetry:      all(onService("Try Again Now", "start"), f.why),
+
+		kindSilent:       f.openNode,
+		kindNotConnected: func(x f) []button { return x.offer("Connect", "connect", "name", x.object) },
+		kindDrifted:      all(f.activate, history),
+		kindTooLarge:     history,
+	}
+}
+
+// offer returns a button for an address of the cluster, or none if routes.go does not let the user go there. It is a
+// link unless the address only takes a POST.
+func (r *request) offer(label, path string, query ...string) []button {
+	for _, to := range routes() {
+		method, found := strings.CutSuffix(to.pattern, "/cluster/{cluster}/"+path)
+		if !found || !r.may(to.needs) {
+			continue
+		}
+		if method == "POST " {
+			return []button{{Label: label, Post: r.url(path, append(query, "back", r.here())...)}}
+		}
+		return []button{{Label: label, Href: r.url(path, query...)}}
+	}
+	return nil
+}
+
+// here is where a button of this page returns to. It is "" on a page that a POST has brought.
+func (r *request) here() string {
+	if r.posted() {
+		return ""
+	}
+	return r.URL.RequestURI()
+}
+
+// of names what buttons act on, for screen readers.
+func of(name string, buttons []button) []button {
+	for i := range buttons {
+		buttons[i].Of = name
+	}
+	return buttons
+}
+
+func (x remedyFinder) doctor() []button { return x.offer("Doctor", "doctor") }
+
+func (x remedyFinder) openNode() []button {
+	if x.state.conf.Node(x.object) == nil {
+		return x.offer("Nodes", "nodes")
+	}
+	return []button{{Label: "Details", Of: x.object, Href: x.link("nodes", x.object).Href}}
+}
+
+func (x remedyFinder) why() []button {
+	return []button{{Label: "Why", Of: x.object, Href: x.link("services", x.object).Href}}
+}
+
+// nodeRemedy leaves out what the node itself would have to do while it does not answer.
+func (x remedyFinder) nodeRemedy(verb string) []button {
+	byOthers := slices.Contains([]string{"resume", "fence", "confirm-off", "idle"}, verb)
+	if x.state.conf.Node(x.object) == nil || !byOthers && x.state.peer(x.object).reachable() != nil {
+		return nil
+	}
+	return of(x.object, x.nodeButtons(x.object, verb))
+}
+
+func (x remedyFinder) serviceRemedy(label, verb, name string) []button {
+	buttons := of(name, x.serviceButtons(name, "", verb))
+	for i := range buttons {
+		buttons[i].Label = label
+	}
+	return buttons
+}
+
+// startMissing starts the cluster on all nodes that answer, and on which it does not run.
+func (x remedyFinder) startMissing() []button {
+	query, names := []string{"do", "join"}, []string{}
+	for _, p := range x.state.peers {
+		if p.status != nil && !p.status.Member && p.status.ConfigVersion > 0 && x.state.conf.Node(p.Name) != nil {
+			query, names = append(query, "name", p.Name), append(names, p.Name)
+		}
+	}
+	switch len(names) {
+	case 0:
+		return nil
+	case 1:
+		return x.offer("Start the Cluster on "+names[0], "node-action", query...)
+	}
+	return x.offer("Start the Cluster on "+count(len(names), "Node"), "node-action", query...)
+}
+
+func (x remedyFinder) arm() []button {
+	if !x.state.disarmed() {
+		return nil
+	}
+	return x.offer("Arm", "arm")
+}
+
+func (x remedyFinder) endMaintenance() []button {
+	if x.state.disarmed() && x.state.countProblems(health.KindLocked) == 0 {
+		return x.arm()
+	}
+	return append(x.arm(), x.offer("Unlock", "unlock")...)
+}
+
+func (x remedyFinder) confirmOff() []button {
+	if !x.state.unfenced(x.object) {
+		return nil
+	}
+	return x.nodeRemedy("confirm-off")
+}
+
+// startRGManager knows that rgmanager waits, at the start of a cluster, until the missing nodes are fenced.
+func (x remedyFinder) startRGManager() []button {
+	if !x.state.status.Complete && x.state.countProblems(health.KindNodeUnfenced) > 0 {
+		return x.offer("See Who Must Be Fenced", "nodes")
+	}
+	return x.nodeRemedy("start-rgmanager")
+}
+
+// endWait is for a node that may run services, and that nobody is fencing.
+func (x remedyFinder) endWait() []button {
+	if !x.state.member(x.object) {
+		return slices.Concat(x.nodeRemedy("join"), x.nodeRemedy("fence"), x.openNode())
+	}
+	return slices.Concat(x.nodeRemedy("start-rgmanager"), x.nodeRemedy("fence"), x.nodeRemedy("idle"))
+}
+
+// editDevices leads to the forms of the node's first fence devices.
+func (x remedyFinder) editDevices() (out []button) {
+	const most = 2
+	root := x.state.conf.Doc.Root
+	node := named(element(root, "clusternodes"), x.object)
+	for _, d := range element(root, "fencedevices").Elements() {
+		if node != nil && len(out) < most && len(instancesOf(node, nameOf(d))) > 0 {
+			out = append(out, button{Label: "Edit " + nameOf(d), Href: x.url("edit/fence", "at", placeOf(d))})
+		}
+	}
+	return x.ifPermitted(access.Configure, out...)
+}
+
+// addFencing leads to the next form on the way to a node that can be fenced. It follows the user's pending changes.
+func (x remedyFinder) addFencing() []button {
+	root := x.draft().Root
+	node := named(element(root, "clusternodes"), x.object)
+	if node == nil {
+		return x.openNode()
+	}
+	next := x.dialogButton("Add Fence Method", "method", node)
+	if methods := element(node, "fence").Elements(); len(methods) > 0 {
+		next = x.dialogButton("Add Fence Instance", "instance", methods[0])
+		if len(methods[0].Elements()) > 0 {
+			next = button{Label: "Review the Change", Href: x.url("review")}
+		}
+	}
+	if len(element(root, "fencedevices").Elements()) == 0 {
+		next = button{Label: "Add a Fence Device", Href: x.url("edit/fence")}
+	}
+	return x.ifPermitted(access.Configure, next)
+}
+
+func (x remedyFinder) prove() []button {
+	return of(x.object, x.offer("Prove Now", "fence-check", "node", x.object))
+}
+
+func (x remedyFinder) proveAgain() []button {
+	return of(x.object, x.offer("Prove Again", "fence-check", "node", x.object, "insist", "1"))
+}
+
+func (x remedyFinder) activate() []button {
+	n := strconv.Itoa(x.state.conf.Version)
+	return x.offer("Activate Version "+n, "sync", "version", n)
+}
+
+func (x remedyFinder) activateNewer() []button {
+	if x.state.conf.Version <= x.state.status.RunningVersion {
+		return nil
+	}
+	return x.activate()
+}
+
+func (x remedyFinder) restoreFile() []button {
+	return of(x.object, x.offer("Restore the File", "restore-file", "name", x.object))
+}
+
+func (x remedyFinder) testAlerts() []button {
+	return of(x.object, x.offer("Send a Test", "test-alerts", "node", x.object))
+}
+
+// revive leaves a service alone that the cluster is recovering.
+func (x remedyFinder) revive() []button {
+	switch v := x.state.services[x.object]; {
+	case slices.Contains(v.Flags, "frozen"):
+		return x.serviceRemedy("Unfreeze", "unfreeze", x.object)
+	case v.State == api.ServiceStopped.String():
+		return x.serviceRemedy("Start", "start", x.object)
+	}
+	return nil
+}
+
+func (x remedyFinder) startDependency() []button {
+	if e := findService(x.state.conf.Doc, x.object); e != nil {
+		if other := status.Short(e.Get("depend")); x.state.services[other].State == api.ServiceDisabled.String() {
+			return x.serviceRemedy("Start "+other, "start", other)
+		}
+	}
+	return nil
+}
+
+// makePlace offers what may give a service a node.
+func (x remedyFinder) makePlace() (out []button) {
+	const most = 2
+	doc := x.state.conf.Doc
+	e := findService(doc, x.object)
+	if e == nil {
+		return nil
+	}
+	domain := named(element(doc.Root, "rm", "failoverdomains"), e.Get("domain"))
+	for _, node := range x.state.status.Standby {
+		if len(out) < most && (domain == nil || !isTrue(domain.Get("restricted")) || named(domain, node) != nil) {
+			out = append(out, x.offer("End Standby of "+node, "node-action", "do", "resume", "name", node)...)
+		}
+	}
+	out = append(out, x.startMissing()...)
+	if domain != nil {
+		out = append(out, x.ifPermitted(access.Configure, x.dialogButton("Edit Failover Domain", "domain", domain))...)
+	}
+	return out
+}
