@@ -127,7 +127,7 @@ func changeText(change api.Change) string {
 	}
 	lines := append([]string{}, change.Diff...)
 	if len(lines) == 0 {
-		lines = append(lines, "Only comments differ.")
+		lines = append(lines, "Only comments or the version differ.")
 	}
 	lines = append(append(append(lines, ""), change.Notes...), change.Interruptions...)
 	if len(change.Interruptions) == 0 {

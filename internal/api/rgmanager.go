@@ -126,3 +126,6 @@ type Shutdown struct {
 
 // SettingsFile is where rgmanager saves what is disabled, frozen or on standby. It outlives a boot.
 const SettingsFile = "/var/lib/haobox/rgmanager.json"
+
+// DisarmFile is where fenced saves the last "haobox disarm" or "haobox arm".
+const DisarmFile = "/var/lib/haobox/fenced.json"

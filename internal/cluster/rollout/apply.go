@@ -76,7 +76,7 @@ func (n *Node) Apply(ctx context.Context, doc *xmldoc.Document, o ApplyOptions) 
 	}
 	local, _ := a.before.Node(a.before.Local)
 	r := confchange.Revision{Version: old.Version, From: config.Decode(doc).Version, Origin: a.stamp(o.Origin)}
-	if confchange.Differs(old.Doc, doc) {
+	if r.From > old.Version || confchange.Differs(old.Doc, doc) {
 		doc = doc.Clone()
 		r.Version = max(old.Version+1, r.From)
 		doc.Root.SetAttr("config_version", strconv.Itoa(r.Version))

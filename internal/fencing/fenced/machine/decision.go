@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	// decisionFile keeps the last "haobox disarm" or "haobox arm".
-	decisionFile = "/var/lib/haobox/fenced.json"
+	decisionFile = api.DisarmFile
 	// saveLimit is how long the end of the daemon waits for that file.
 	// Our choice: a disk that hangs must not use up the 5 s that a restart may take.
 	saveLimit = 2 * time.Second

@@ -1,0 +1,123 @@
+package haobox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/admin/backup"
+	"github.com/haobox/haobox/internal/console/invitation"
+)
+
+// restore is "haobox restore FILE".
+func (t tool) restore() *cli.Command {
+	return &cli.Command{
+		Name: "restore", ArgsUsage: "FILE", Usage: "go back to a backup, or bring a node or a cluster back from one",
+		Description: "Where the cluster runs, this applies the saved configuration, and keeps the present nodes.\n" +
+			"On a stopped or bare node, it puts the files in place and starts the cluster. It looks for\n" +
+			"the other nodes first, and joins them if they run.",
+		Flags: []cli.Flag{
+			checkFlag(), jsonFlag(), yesFlag(),
+			&cli.BoolFlag{Name: "with-nodes", Usage: "take the nodes of the backup in place of the present ones"},
+			&cli.BoolFlag{
+				Name: "others-are-off", Usage: "confirm that all nodes that do not answer are off, also later ones",
+			},
+		},
+		HideHelpCommand: true,
+		Action:          func(c *cli.Context) error { return failed(c, t.restoreFile(c)) },
+	}
+}
+
+func (t tool) restoreFile(c *cli.Context) error {
+	err := operands(c, 1, 1)
+	if err != nil {
+		return err
+	}
+	archive, err := backup.Open(t.env.FS, c.Args().First())
+	if err != nil {
+		return err
+	}
+	t.progress(fmt.Sprintf("the backup is from %s: version %d of cluster %s, with %s",
+		archive.Time.Local().Format(time.DateTime), archive.Version, archive.Cluster, strings.Join(archive.Nodes, ", ")))
+	o := backup.Options{ApplyOptions: t.applyOptions(c), WithNodes: c.Bool("with-nodes")}
+	o.Progress = t.progress
+	o.Start = func(ctx context.Context) error { return invitation.StartCluster(ctx, t.env) }
+	r, err := backup.Prepare(c.Context, t.local(), archive, o)
+	if err != nil {
+		return err
+	}
+	if c.Bool("check") {
+		return t.result(c, r, restorePlan(r)+restoreOutcome(r, true))
+	}
+	fmt.Fprint(t.env.Stderr, restorePlan(r))
+	switch {
+	case r.Mode == backup.Rebuild:
+		err = t.confirmOthersOff(c, r)
+	case r.Changed:
+		err = t.confirm(c, "Restore it?")
+	}
+	if err == nil {
+		err = r.Do(c.Context)
+	}
+	if err != nil {
+		return err
+	}
+	return t.result(c, r, restoreOutcome(r, false)+asLines(r.Next))
+}
+
+func restorePlan(r *backup.Restore) string {
+	if r.Mode == backup.Apply && r.Changed {
+		return changeText(r.Change)
+	}
+	return asLines(slices.Concat(r.Diff, r.Notes))
+}
+
+func restoreOutcome(r *backup.Restore, check bool) string {
+	switch {
+	case r.Mode == backup.Apply:
+		return outcomeText(r.Change, check)
+	case check && r.Mode == backup.Rebuild:
+		return fmt.Sprintf("would change: this node would start with version %d, if you confirm that %s are off\n",
+			r.Version, otherNodes(r))
+	case check:
+		return fmt.Sprintf("would change: this node would join the others with version %d\n", r.Version)
+	case r.Quorate:
+		return fmt.Sprintf("changed: this node runs with version %d, and has quorum\n", r.Version)
+	}
+	return fmt.Sprintf("changed: this node runs with version %d, and waits for quorum\n", r.Version)
+}
+
+func otherNodes(r *backup.Restore) string {
+	if len(r.Silent) == 0 {
+		return "all nodes that were added after the backup"
+	}
+	return strings.Join(r.Silent, ", ") + " and all nodes that were added after the backup"
+}
+
+// confirmOthersOff wants more than --yes, which people give by habit.
+func (t tool) confirmOthersOff(c *cli.Context, r *backup.Restore) error {
+	if c.Bool("others-are-off") {
+		return nil
+	}
+	t.progress("No node with quorum answers, but one may run where this node cannot hear it. If so, services\n" +
+		"would run twice and could destroy their data. Make sure that " + otherNodes(r) + " are off.")
+	if !c.Bool("yes") {
+		answer, err := t.prompter.Line(c.Context, t.env, "If they are, type 'off': ")
+		if err == nil && strings.TrimSpace(answer) == "off" {
+			return nil
+		}
+	}
+	return errors.New("nothing was done; if the other nodes are off, type 'off', or give --others-are-off")
+}
+
+func asLines(lines []string) string {
+	if len(lines) == 0 {
+		return ""
+	}
+	return strings.Join(lines, "\n") + "\n"
+}

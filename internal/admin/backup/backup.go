@@ -1,0 +1,280 @@
+// Package backup saves in one archive what it takes to build a cluster again, and restores that (docs/adr/0089).
+//
+// The archive is a tar file with gzip. Its files have the paths that they have on a node, so tar can read it too.
+package backup
+
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// summaryPath is where the archive has its Summary.
+	summaryPath = "/haobox-backup.json"
+	// format is the version of the archive. Others are refused.
+	format = 1
+	// maxSize bounds all files of an archive, in bytes. Our choice: the largest cluster.conf, and as much again.
+	maxSize = 2 * xmldoc.MaxSize
+)
+
+// Summary describes a backup. It contains no secrets.
+type Summary struct {
+	Format int `json:"format"`
+	// File is the name of the archive. The archive itself does not have it.
+	File    string    `json:"file,omitempty"`
+	Cluster string    `json:"cluster"`
+	Version int       `json:"version"`
+	Nodes   []string  `json:"nodes"`
+	Time    time.Time `json:"time"`
+	// Files are the paths of what is saved.
+	Files []string `json:"files"`
+}
+
+// Archive is a backup in memory.
+type Archive struct {
+	Summary
+	Conf  *config.Config
+	files map[string]file
+}
+
+type file struct {
+	data []byte
+	mode fs.FileMode
+	// time is the version of a named secret.
+	time time.Time
+}
+
+// DefaultName returns a name for a backup that is made now.
+func DefaultName(conf *config.Config, now time.Time) string {
+	return fmt.Sprintf("haobox-%s-v%d-%s.tar.gz", strings.ReplaceAll(conf.Name, "/", "_"), conf.Version,
+		now.Format("20060102-150405"))
+}
+
+// Save writes a backup of this node's cluster to a file that only its owner can read. The cluster need not run. It
+// replaces an earlier backup of that name, but no other file.
+func Save(env platform.Env, name string) (Summary, error) {
+	a, err := collect(env)
+	if err != nil {
+		return Summary{}, err
+	}
+	name = cmp.Or(name, DefaultName(a.Conf, a.Time.Local()))
+	info, err := env.FS.Stat(name)
+	switch {
+	case err == nil && info.IsDir():
+		name = path.Join(name, DefaultName(a.Conf, a.Time.Local()))
+	case err == nil && (info.Size() > 0 || !info.Mode().IsRegular()):
+		_, err = Open(env.FS, name)
+		if err != nil {
+			return Summary{}, fmt.Errorf("%s is there already, and is no backup: give another name", name)
+		}
+	}
+	data, err := a.bytes()
+	if err == nil {
+		err = env.FS.WriteFile(name, data, 0o600)
+	}
+	if err != nil {
+		return Summary{}, fmt.Errorf("write the backup: %w", err)
+	}
+	a.File = name
+	return a.Summary, nil
+}
+
+func collect(env platform.Env) (*Archive, error) {
+	conf, err := localnode.RunningConfig(env)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.New("this machine belongs to no cluster, so there is nothing to save")
+	}
+	if err != nil {
+		return nil, err
+	}
+	now := env.Clock.Now().UTC().Truncate(time.Second)
+	a := &Archive{Conf: conf, files: map[string]file{config.Path: {conf.Doc.Bytes(), 0o640, now}}}
+	all, err := secrets.Load(env.FS)
+	if err != nil {
+		return nil, fmt.Errorf("read the secrets: %w", err)
+	}
+	for _, name := range conf.NamedSecrets() {
+		if all[name].Value == "" {
+			return nil, fmt.Errorf("the secret %s is missing on this node, and the backup would not work: %s", name,
+				secrets.Remedy(name))
+		}
+	}
+	for _, name := range all.Names() {
+		a.files[path.Join(secrets.Dir, name)] = file{[]byte(all[name].Value), 0o600, time.Unix(all[name].Time, 0)}
+	}
+	for _, name := range slices.Concat([]string{keyPath(conf)}, decisionFiles(), namedFiles(conf)) {
+		info, err := env.FS.Stat(name)
+		if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		data, err := env.FS.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		a.files[name] = file{data, info.Mode().Perm(), info.ModTime()}
+	}
+	a.Summary = Summary{
+		Format: format, Cluster: conf.Name, Version: conf.Version, Nodes: nodeNames(conf), Time: now,
+		Files: slices.Sorted(maps.Keys(a.files)),
+	}
+	return a, nil
+}
+
+func keyPath(conf *config.Config) string {
+	name, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	return path.Clean(name)
+}
+
+// decisionFiles have what is disabled, frozen, on standby or disarmed.
+func decisionFiles() []string { return []string{api.SettingsFile, api.DisarmFile} }
+
+// namedFiles returns the files that a configuration needs: those with passwords, and those in our own folders.
+func namedFiles(conf *config.Config) []string {
+	var sources config.SecretSources
+	config.NewRedactor().LearnConfig(conf.Doc, &sources)
+	names := append(sources.Files, zvm.DefaultsFile)
+	conf.Doc.Root.Walk(func(e *xmldoc.Element) {
+		for _, a := range e.Attrs {
+			if strings.HasPrefix(a.Value, "/etc/cluster/") || strings.HasPrefix(a.Value, "/etc/haobox/") {
+				names = append(names, a.Value)
+			}
+		}
+	})
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		return !path.IsAbs(name) || name != path.Clean(name) || name == config.Path || name == keyPath(conf) ||
+			path.Dir(name) == secrets.Dir
+	})
+}
+
+func nodeNames(conf *config.Config) (names []string) {
+	for _, n := range conf.Nodes {
+		names = append(names, n.Name)
+	}
+	return names
+}
+
+func (a *Archive) bytes() ([]byte, error) {
+	summary, err := json.MarshalIndent(a.Summary, "", "\t")
+	if err != nil {
+		return nil, err
+	}
+	files := maps.Clone(a.files)
+	files[summaryPath] = file{append(summary, '\n'), 0o644, a.Time}
+	var out bytes.Buffer
+	zipped := gzip.NewWriter(&out)
+	w := tar.NewWriter(zipped)
+	size := 0
+	for _, name := range append([]string{summaryPath}, a.Files...) {
+		f := files[name]
+		size += len(f.data)
+		if size > maxSize {
+			return nil, fmt.Errorf("with %s, it would have more than %d MiB", name, maxSize>>20)
+		}
+		headErr := w.WriteHeader(&tar.Header{
+			Name: strings.TrimPrefix(name, "/"), Size: int64(len(f.data)), Mode: int64(f.mode), ModTime: f.time,
+		})
+		_, dataErr := w.Write(f.data)
+		err = cmp.Or(err, headErr, dataErr)
+	}
+	err = cmp.Or(err, w.Close(), zipped.Close())
+	return out.Bytes(), err
+}
+
+// Open reads a backup, and checks that it is whole.
+func Open(files platform.FS, name string) (*Archive, error) {
+	f, err := files.Open(name)
+	if err != nil {
+		return nil, fmt.Errorf("read the backup: %w", err)
+	}
+	defer f.Close()
+	a, err := read(f)
+	if err != nil {
+		return nil, fmt.Errorf(`%s is damaged, or was not made by "haobox backup" (%w); `+
+			`"haobox apply" takes a cluster.conf`, name, err)
+	}
+	if a.Format != format {
+		return nil, fmt.Errorf("%s was made by a later release of haobox: update this one", name)
+	}
+	a.File = name
+	return a, nil
+}
+
+func read(f io.Reader) (*Archive, error) {
+	zipped, err := gzip.NewReader(f)
+	if err != nil {
+		return nil, err
+	}
+	limited := io.LimitReader(zipped, maxSize+1<<20) // The heads of the files need room too.
+	a, r := &Archive{files: map[string]file{}}, tar.NewReader(limited)
+	for {
+		head, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		if head.Typeflag != tar.TypeReg || head.Size > maxSize {
+			continue
+		}
+		data, err := io.ReadAll(r)
+		if err != nil {
+			return nil, err
+		}
+		a.files[path.Join("/", head.Name)] = file{data, fs.FileMode(head.Mode) & 0o755, head.ModTime}
+	}
+	_, err = io.Copy(io.Discard, limited) // The checksum is at the end.
+	if err != nil {
+		return nil, err
+	}
+	if json.Unmarshal(a.files[summaryPath].data, &a.Summary) != nil {
+		return nil, errors.New("it has no summary")
+	}
+	for _, name := range a.Files {
+		if _, has := a.files[name]; !has {
+			return nil, errors.New("it lacks " + name)
+		}
+	}
+	doc, err := config.Parse("cluster.conf of the backup", a.files[config.Path].data)
+	if err != nil {
+		return nil, err
+	}
+	a.Conf = config.Decode(doc)
+	return a, nil
+}
+
+// secrets returns the named secrets of the backup.
+func (a *Archive) secrets() secrets.All {
+	all := secrets.All{}
+	for name, f := range a.files {
+		if path.Dir(name) == secrets.Dir {
+			all[path.Base(name)] = secrets.Entry{Value: string(f.data), Time: f.time.Unix()}
+		}
+	}
+	return all
+}

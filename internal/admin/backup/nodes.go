@@ -1,0 +1,108 @@
+package backup
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// keepNodes returns the configuration of a backup with the nodes of the present one, and notes about that. A node
+// that both have gets its fencing from the backup. If the nodes differ, so do the votes, and the present ones stay.
+func keepNodes(saved, present *config.Config) (doc *xmldoc.Document, notes []string) {
+	doc = saved.Doc.Clone()
+	conf, list := config.Decode(doc), child(doc.Root, "clusternodes")
+	var added, gone []string
+	same := true
+	for _, n := range conf.Nodes {
+		now := present.Node(n.Name)
+		if now == nil {
+			gone = append(gone, n.Name)
+		}
+		if now == nil || now.ID != n.ID {
+			same = false
+			list.Remove(n.Elem)
+		}
+	}
+	for _, n := range present.Nodes {
+		was := conf.Node(n.Name)
+		if was != nil && was.ID == n.ID {
+			copyAttr(was.Elem, n.Elem, "address")
+			continue
+		}
+		same, added = false, append(added, n.Name)
+		list.Append(n.Elem.Clone())
+		keepDevices(doc, present, n)
+	}
+	if same {
+		return doc, nil
+	}
+	keepVotes(doc, present)
+	for _, domain := range doc.Root.Child("rm").Child("failoverdomains").ChildrenNamed("failoverdomain") {
+		for _, member := range domain.ChildrenNamed("failoverdomainnode") {
+			if slices.Contains(gone, member.Get("name")) {
+				domain.Remove(member)
+			}
+		}
+	}
+	if added != nil {
+		notes = append(notes, fmt.Sprintf("the backup lacks %s; what the cluster has of that stays",
+			strings.Join(added, ", ")))
+	}
+	if gone != nil {
+		notes = append(notes, fmt.Sprintf("%s of the backup is no node now, and does not come back",
+			strings.Join(gone, ", ")))
+	}
+	return doc, notes
+}
+
+// keepDevices adds the fence devices that a present node uses, and that doc lacks.
+func keepDevices(doc *xmldoc.Document, present *config.Config, n config.Node) {
+	n.Elem.Walk(func(e *xmldoc.Element) {
+		named := func(d *xmldoc.Element) bool { return e.Name == "device" && d.Get("name") == e.Get("name") }
+		devices := present.Doc.Root.Child("fencedevices").ChildrenNamed("fencedevice")
+		i := slices.IndexFunc(devices, named)
+		if i >= 0 && !slices.ContainsFunc(doc.Root.Child("fencedevices").ChildrenNamed("fencedevice"), named) {
+			child(doc.Root, "fencedevices").Append(devices[i].Clone())
+		}
+	})
+}
+
+// keepVotes gives doc all that decides about quorum from the present configuration, which has the same nodes.
+func keepVotes(doc *xmldoc.Document, present *config.Config) {
+	for _, n := range config.Decode(doc).Nodes {
+		copyAttr(n.Elem, present.Node(n.Name).Elem, "votes")
+	}
+	cman := child(doc.Root, "cman")
+	copyAttr(cman, present.Doc.Root.Child("cman"), "two_node")
+	copyAttr(cman, present.Doc.Root.Child("cman"), "expected_votes")
+	if len(cman.Attrs)+len(cman.Nodes) == 0 {
+		doc.Root.Remove(cman)
+	}
+	if disk := doc.Root.Child("quorumd"); disk != nil {
+		doc.Root.Remove(disk)
+	}
+	if disk := present.Doc.Root.Child("quorumd"); disk != nil {
+		doc.Root.Append(disk.Clone())
+	}
+}
+
+// child returns a child of e, and makes it if it is missing.
+func child(e *xmldoc.Element, name string) *xmldoc.Element {
+	if c := e.Child(name); c != nil {
+		return c
+	}
+	return e.Prepend(xmldoc.NewElement(name))
+}
+
+func copyAttr(to, from *xmldoc.Element, name string) {
+	value, has := from.Attr(name)
+	switch {
+	case !has:
+		to.RemoveAttr(name)
+	case to.Get(name) != value:
+		to.SetAttr(name, value)
+	}
+}

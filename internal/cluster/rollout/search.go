@@ -1,0 +1,291 @@
+//go:build linux
+
+// This file looks for a cluster from a node that has stopped or lost its files; see docs/adr/0089.
+
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/revision"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/platform/host"
+)
+
+// listenLimit is how long Search listens at least. corosync calls each of its nodes four times in a token timeout,
+// also one that is down: see knet_ping_interval in corosync.conf(5). Our choice, for timeouts of up to 20 s.
+const listenLimit = 6 * time.Second
+
+// Way is a configuration that a cluster has had, and its key. Key is nil for a cluster without one.
+type Way struct {
+	Conf *config.Config
+	Key  []byte
+}
+
+func (w Way) keys() Keys {
+	public := []byte(corosyncconf.PublicKey(w.Conf.Name))
+	if w.Key == nil || slices.Equal(w.Key, public) {
+		return NewKeys(public, false, w.Conf)
+	}
+	return NewKeys(w.Key, true, w.Conf)
+}
+
+// Found is the result of Search. It is zero if no node was heard, which does not prove that none runs.
+type Found struct {
+	// Way has the configuration of the nodes that run, and the key to which they answer.
+	Way
+	// Nodes have answered.
+	Nodes   []string
+	Quorate bool
+}
+
+// Search looks for running nodes of a cluster, while that is stopped on this node. It asks all nodes that the ways
+// know, and listens on corosync's ports for nodes that they do not know. It fails if it hears a node that does not
+// answer. It changes nothing.
+func (n *Node) Search(ctx context.Context, ways []Way) (Found, error) {
+	if !localnode.OnCorosync(n.Env) {
+		return Found{}, n.searchEmbedded(ctx, ways[0].Conf)
+	}
+	patience, ports := listenLimit, []int{}
+	for _, way := range ways {
+		patience, ports = max(patience, way.Conf.Totem.Token/2), append(ports, corosyncconf.Ports(way.Conf)...)
+	}
+	slices.Sort(ports)
+	here := slices.DeleteFunc(host.Local(), func(a netip.Addr) bool { return !a.IsGlobalUnicast() })
+	callers, err := listenForCallers(here, slices.Compact(ports))
+	if err != nil {
+		return Found{}, err
+	}
+	defer callers.close()
+	return n.begin(Options{}).search(ctx, ways, callers, patience)
+}
+
+// searchEmbedded fails if the embedded engine has members. They take no questions.
+func (n *Node) searchEmbedded(ctx context.Context, conf *config.Config) error {
+	e, err := localnode.Observe(ctx, n.Env, conf, corosync.Config{})
+	if errors.Is(err, cluster.ErrNotRunning) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer e.Close()
+	s, err := e.Status(ctx)
+	if err == nil && len(s.Members()) > 0 {
+		return errors.New("the cluster runs on other nodes: restore the backup on one of those")
+	}
+	return err
+}
+
+// sighting is the answer of a node.
+type sighting struct {
+	Packet
+	from  netip.AddrPort
+	way   Way
+	peers *Peers
+}
+
+func (op *operation) search(ctx context.Context, ways []Way, callers *callers, patience time.Duration) (Found, error) {
+	var answers []sighting
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	waiting, enough := context.WithCancel(ctx)
+	defer enough()
+	for _, way := range ways {
+		state := PeerState{Keys: way.keys()}
+		peers, err := OpenPeers(0, func() PeerState { return state }, nil)
+		if err != nil {
+			enough()
+			asking.Wait()
+			return Found{}, err
+		}
+		defer peers.Close()
+		known := op.peerAddresses(ctx, way.Conf, "")
+		asking.Go(func() {
+			op.askAll(waiting, peers, patience, func() []netip.AddrPort {
+				all := slices.Collect(maps.Values(known))
+				for _, a := range callers.all() {
+					all = append(all, netip.AddrPortFrom(a, uint16(PeerPort(way.Conf))))
+				}
+				return all
+			}, func(from netip.AddrPort, m Packet) {
+				mu.Lock()
+				defer mu.Unlock()
+				answers = append(answers, sighting{m, from, way, peers})
+				if m.State == Quorate {
+					enough()
+				}
+			})
+		})
+	}
+	asking.Wait()
+	if ctx.Err() != nil {
+		return Found{}, ctx.Err()
+	}
+	return op.conclude(ctx, answers, callers.all())
+}
+
+// askAll asks addresses again and again, until patience is over or ctx ends.
+func (op *operation) askAll(
+	ctx context.Context, p *Peers, patience time.Duration, addresses func() []netip.AddrPort,
+	onAnswer func(netip.AddrPort, Packet),
+) {
+	deadline, stop := op.Env.Clock.After(patience)
+	defer stop()
+	asked := map[uint64]netip.AddrPort{}
+	for err := error(nil); err == nil; {
+		for _, to := range addresses() {
+			id := rand.Uint64()
+			asked[id] = to
+			p.send(p.state(), Packet{ID: id}, to)
+		}
+		err = p.round(ctx, op.Env.Clock, deadline, func(m Packet) bool {
+			if from, ours := asked[m.ID]; ours {
+				onAnswer(from, m)
+			}
+			return false
+		})
+	}
+}
+
+// conclude fetches the configuration of the best answer: one with quorum, or else the newest.
+func (op *operation) conclude(ctx context.Context, answers []sighting, callers []netip.Addr) (found Found, err error) {
+	var best sighting
+	if answers != nil {
+		best = slices.MaxFunc(answers, func(a, b sighting) int {
+			return cmp.Or(cmp.Compare(a.State/Quorate, b.State/Quorate), cmp.Compare(a.Version, b.Version))
+		})
+	}
+	for _, caller := range callers {
+		answered := slices.ContainsFunc(answers, func(s sighting) bool { return s.from.Addr() == caller })
+		if !answered && best.State != Quorate {
+			return found, fmt.Errorf("corosync on %v calls this node, so the cluster runs there, but it does not "+
+				`answer to the key that this node has: bring this node back with "haobox node replace" there, `+
+				"or stop the cluster there", caller)
+		}
+	}
+	if answers == nil {
+		return found, nil
+	}
+	file, err := best.peers.fetch(ctx, op.Env.Clock, best.peers.state(), best.from)
+	var doc *xmldoc.Document
+	if err == nil {
+		doc, err = config.Parse("cluster.conf of "+best.Node, file)
+	}
+	if err != nil {
+		return found, fmt.Errorf("the cluster runs on %s; fetch its cluster.conf: %w", best.Node, err)
+	}
+	found = Found{Way: Way{config.Decode(doc), best.way.Key}, Quorate: best.State == Quorate}
+	if found.Conf.Name != best.way.Conf.Name {
+		return Found{}, fmt.Errorf("node %s runs the cluster %s with the same key", best.Node, found.Conf.Name)
+	}
+	for _, s := range answers {
+		found.Nodes = append(found.Nodes, s.Node)
+	}
+	slices.Sort(found.Nodes)
+	found.Nodes = slices.Compact(found.Nodes)
+	return found, nil
+}
+
+// maxCallers bounds the addresses that callers remembers. Our choice: twice the nodes of the largest cluster.
+const maxCallers = 64
+
+// callers collects who sends to corosync's ports of this machine.
+type callers struct {
+	conns   []*net.UDPConn
+	readers sync.WaitGroup
+
+	mu    sync.Mutex
+	heard []netip.Addr
+}
+
+// listenForCallers listens on each address by itself, because the sample cluster has the port on the loopback.
+func listenForCallers(addresses []netip.Addr, ports []int) (*callers, error) {
+	c := &callers{}
+	for _, a := range addresses {
+		for _, port := range ports {
+			conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(a, uint16(port))))
+			if errors.Is(err, syscall.EADDRNOTAVAIL) {
+				continue // The address is not in use yet, or no longer.
+			}
+			if err != nil {
+				c.close()
+				return nil, fmt.Errorf("listen for other nodes: %w; stop corosync on this node", err)
+			}
+			c.conns = append(c.conns, conn)
+			c.readers.Go(func() { c.read(conn) })
+		}
+	}
+	return c, nil
+}
+
+func (c *callers) read(conn *net.UDPConn) {
+	for {
+		_, from, err := conn.ReadFromUDPAddrPort(make([]byte, 1))
+		if err != nil {
+			return
+		}
+		c.mu.Lock()
+		if a := from.Addr().Unmap(); len(c.heard) < maxCallers && !slices.Contains(c.heard, a) {
+			c.heard = append(c.heard, a)
+		}
+		c.mu.Unlock()
+	}
+}
+
+func (c *callers) all() []netip.Addr {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.heard)
+}
+
+func (c *callers) close() {
+	for _, conn := range c.conns {
+		conn.Close()
+	}
+	c.readers.Wait()
+}
+
+// NameIn returns the name of this machine in a configuration, as corosync will find it.
+func (n *Node) NameIn(ctx context.Context, conf *config.Config) (string, error) {
+	if !localnode.OnCorosync(n.Env) {
+		return localnode.LocalName(n.Env, conf)
+	}
+	return n.begin(Options{}).localName(ctx, conf)
+}
+
+// Install makes doc the cluster.conf of a node on which the cluster is stopped, and the configuration that it has
+// used last: it cannot fall back on another one when it starts.
+func (n *Node) Install(ctx context.Context, doc *xmldoc.Document, origin confchange.Origin) error {
+	release, err := Lock(ctx, n.Env, config.Path)
+	if err != nil {
+		return err
+	}
+	defer release()
+	conf := config.Decode(doc)
+	err = n.replace(conf)
+	if err != nil {
+		return err
+	}
+	r := confchange.Revision{Version: conf.Version, Origin: origin}
+	_ = revision.Announce(n.Env.FS, revision.Announcement{Revision: r}) // It is only for the history.
+	defer revision.Withdraw(n.Env.FS)
+	return n.saveRunning(nil, conf)
+}
