@@ -93,8 +93,11 @@ install: build ## install below DESTDIR and PREFIX (/usr): binary, symlinks, uni
 	@set -e; for name in $$(ls bin/links); do \
 		case " haobox $(AGENTS) " in *" $$name "*) ;; *) ln -sf haobox '$(COMPDIR)'/$$name ;; esac; \
 	done
+	@set -e; for part in defaults meta tasks; do \
+		install -D -m 644 packaging/ansible/haobox/$$part/main.yml '$(SHARE)'/ansible/roles/haobox/$$part/main.yml; \
+	done
 	install -d '$(SHARE)/doc/haobox/examples'
-	install -m 644 packaging/copyright CHANGELOG.md docs/gfs2.md docs/monitoring.md docs/update.md '$(SHARE)/doc/haobox/'
+	install -m 644 packaging/copyright CHANGELOG.md docs/automation.md docs/gfs2.md docs/monitoring.md docs/update.md '$(SHARE)/doc/haobox/'
 	install -m 644 conf/cluster.conf.example conf/cluster.rng conf/alerts.yml conf/grafana.json conf/haobox.te '$(SHARE)/doc/haobox/examples/'
 	bin/haobox install --root '$(or $(DESTDIR),/)' --prefix '$(PREFIX)'
 
@@ -107,7 +110,7 @@ uninstall: build ## remove what install put there, but for configuration
 		case " $(AGENTS) " in *" $$name "*) ;; *) rm -f '$(COMPDIR)'/$$name ;; esac; \
 	done
 	rm -f '$(ZSHDIR)/_haobox' '$(FISHDIR)/haobox.fish'
-	rm -rf '$(SHARE)/doc/haobox'
+	rm -rf '$(SHARE)/doc/haobox' '$(SHARE)/ansible/roles/haobox'
 
 demo: build ## move a web service between two nodes, through everything that happens to it
 	@bin/haobox demo service --luci $$([ -t 0 ] && echo --keep)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
@@ -106,8 +107,9 @@ func (t tool) applyFile(c *cli.Context, cluster operate.Cluster) error {
 	o := t.applyOptions(c)
 	o.Check, o.Progress = c.Bool("check"), t.progress
 	whole, err := filepath.Abs(name)
-	if err == nil && name != "-" {
-		o.Reason = c.Command.HelpName + " " + whole
+	host, noHost := t.env.Hostname()
+	if err == nil && noHost == nil && name != "-" {
+		o.Reason = c.Command.HelpName + " " + host + ":" + whole
 	}
 	change, err := operate.ApplyFile(c.Context, cluster, doc, o, c.Bool("overwrite"))
 	if errors.Is(err, operate.ErrOutdated) {
@@ -262,7 +264,7 @@ func (t tool) configHistory(c *cli.Context, cluster operate.Cluster) error {
 	for _, r := range all {
 		at := "-"
 		if !r.Time.IsZero() {
-			at = r.Time.Local().Format(time.DateTime)
+			at = r.Time.In(cmdline.Zone(t.env)).Format(time.DateTime)
 		}
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", r.Version, at, cmp.Or(r.By, "-"), cmp.Or(r.Node, "-"),
 			cmp.Or(r.Command, "-"))

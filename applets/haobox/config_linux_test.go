@@ -15,7 +15,9 @@ import (
 	"github.com/haobox/haobox/internal/util/cmdtest"
 )
 
-// twoToChange has a password, with which the members prove themselves to each other.
+// key lets the members prove themselves to each other.
+var key = strings.Repeat("k", 256)
+
 const twoToChange = `<cluster name="c" config_version="1">
 <fence_daemon clean_start="1"/>
 <clusternodes><clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/></clusternodes>
@@ -40,6 +42,11 @@ func startToChange(t *testing.T) (n1, n2 changeable) {
 	nodes := cmdtest.Nodes(t, twoToChange, "n1", "n2")
 	for _, n := range nodes {
 		n.Vars["USER"] = "fred"
+		n.Write("/etc/corosync/authkey", key)
+		err := os.Chmod(filepath.Join(n.Root, "/etc/corosync/authkey"), 0o400)
+		if err != nil {
+			t.Fatal(err)
+		}
 		n.Start("fenced", "-D", "--join")
 	}
 	nodes[0].Await("wait state none members 1 2", "fence_tool", "ls")
@@ -109,8 +116,9 @@ func TestApply(t *testing.T) {
 	// Its author goes on with the file, but another one of version 1 would undo that change.
 	n1.Write("/new.xml", strings.Replace(next, "<rm>", "<rm><!-- why -->", 1))
 	n1.run(0, "", "apply /new.xml", "Only comments", "changed: version 3")
-	n2.run(1, twoToChange, "apply -", "made from version 1, and version 3 (fred on n1, haobox apply /new.xml)")
+	n2.run(1, twoToChange, "apply -", "made from version 1, and version 3 (fred on n1, haobox apply ", ":/new.xml")
 	n2.run(0, twoToChange, "apply - --overwrite", "changed: version 4")
+	n2.run(1, next, "apply -", "made from version 1")
 	n1.run(0, "", "config history", "fred  n2  haobox apply -", "\n1 ")
 	n1.run(0, "", "config diff", "--- version 3", `+    <service name="a"/>`)
 	n1.run(0, "", "config diff 1", "say the same")
@@ -168,5 +176,56 @@ func TestConfigEdit(t *testing.T) {
 	kept, _ := filepath.Glob(n1.Root + "/var/tmp/*/cluster.conf")
 	if len(kept) != 1 || !strings.Contains(n1.read(strings.TrimPrefix(kept[0], n1.Root)), `"restart"`) {
 		t.Errorf("the typed text is lost: %v", kept)
+	}
+}
+
+func TestRestore(t *testing.T) {
+	t.Parallel()
+	n1, n2 := startToChange(t)
+	n1.run(0, "S3CRET\n", "secret set zvm")
+	named := strings.Replace(twoToChange, "</fencedevices>",
+		`<fencedevice name="e" agent="fence_zvm" passwd="secret:zvm"/></fencedevices>`, 1)
+	n1.run(0, named, "apply -")
+	n1.Must("clusvcadm", "-d", "a")
+	n1.run(1, "", "backup "+config.Path, "is no backup")
+	n1.run(0, "", "backup /saved", "/etc/corosync/authkey", "/etc/cluster/secrets/zvm", api.SettingsFile)
+	info, err := os.Stat(filepath.Join(n1.Root, "saved"))
+	if err != nil || info.Mode().Perm() != 0o600 {
+		t.Fatalf("the backup: %v, %v", info, err)
+	}
+	saved := n1.read("/saved")
+	n2.Write("/saved", saved)
+	n2.Write("/cut", saved[:len(saved)-4])
+	n2.run(1, "", "restore /cut --yes", "is damaged")
+
+	n1.run(0, strings.Replace(twoToChange, `<service name="a"/>`, "", 1), "apply - --overwrite")
+	n1.run(0, "", "secret remove zvm")
+	n2.run(0, "", "restore /saved --check", "the secret zvm comes back", `+    <service name="a"/>`, "would change")
+	n2.run(1, "", "restore /saved", "nothing was done")
+	n2.run(0, "y\n", "restore /saved", "changed: version 4")
+	n2.run(0, "", "restore /saved", "unchanged")
+	n1.Await("disabled", "clustat", "-s", "a")
+	if got := inForce(n1, n2); got != strings.Replace(named, `version="1"`, `version="4"`, 1) {
+		t.Errorf("after the restore:\n%s", got)
+	}
+
+	// Another machine that is called n1 has no files, and hears nobody.
+	bare := changeable{cmdtest.Nodes(t, "", "n1")[0], t}
+	err = os.Remove(filepath.Join(bare.Root, config.Path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	bare.Write("/saved", saved)
+	bare.Write("/bin/systemctl", "#!/bin/sh\necho there is no systemd; exit 1\n")
+	bare.Vars["PATH"] = filepath.Join(bare.Root, "bin")
+	bare.run(1, "off\n", "restore /saved --yes", "n2 and all nodes that were added", "--others-are-off")
+	bare.run(1, "y\n", "restore /saved", "nothing was done")
+	if bare.read(config.Path) != "" {
+		t.Error("a refusal has left a file")
+	}
+	bare.run(1, "off\n", "restore /saved", "the files are in place, but", "there is no systemd")
+	if bare.read("/etc/corosync/authkey") != key || bare.read("/etc/cluster/secrets/zvm") != "S3CRET" ||
+		!strings.Contains(bare.read(api.SettingsFile), "disabled") || !strings.Contains(bare.read(config.Path), "zvm") {
+		t.Error("a file is missing after the restore")
 	}
 }

@@ -16,6 +16,7 @@ import (
 // ApplyFile makes a whole file the configuration. The config_version of the file says from which version it was
 // made. If somebody else has changed the configuration since, the error wraps ErrOutdated, and the Change has what
 // the file would do. A file without a version replaces whatever is in force, and so does any file with force.
+// o.Reason names the file as HOST:PATH, if it has a name.
 func ApplyFile(
 	ctx context.Context, c Cluster, file *xmldoc.Document, o api.ApplyOptions, force bool,
 ) (api.Change, error) {
@@ -32,7 +33,9 @@ func ApplyFile(
 				return api.Change{}, err
 			}
 			// Who applies the same file again and again loses nothing, and need not follow the version.
-			if last.From != from || last.By != o.By || last.Command != o.Reason {
+			sameFile := last.From == from && last.By == o.By && last.Command == o.Reason &&
+				strings.Contains(o.Reason, ":/")
+			if !sameFile {
 				return api.Change{Version: o.Base, Diff: Diff(now, file)}, fmt.Errorf(
 					"%w: the file was made from version %d, and version %d%s is in force", ErrOutdated, from, o.Base,
 					madeBy(last))

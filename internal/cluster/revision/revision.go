@@ -116,7 +116,7 @@ func keep(files platform.FS, conf *config.Config, r confchange.Revision) error {
 
 // prune removes the oldest revisions, and those that do not lead to conf: they are of an earlier cluster.
 func prune(files platform.FS, conf *config.Config) error {
-	all, err := versions(files)
+	all, err := allVersions(files)
 	kept, size := 0, int64(0)
 	for _, version := range all {
 		info, gone := files.Stat(file(version))
@@ -136,8 +136,8 @@ func prune(files platform.FS, conf *config.Config) error {
 
 func file(version int) string { return path.Join(Dir, strconv.Itoa(version)) }
 
-// versions returns the versions that have a file, the newest first.
-func versions(files platform.FS) (all []int, err error) {
+// allVersions returns the versions that have a file, the newest first.
+func allVersions(files platform.FS) (all []int, err error) {
 	list, err := files.ReadDir(Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -176,7 +176,7 @@ func Get(files platform.FS, version int) confchange.Revision {
 
 // List returns the revisions of a cluster, the newest first.
 func List(files platform.FS, cluster string) (list []confchange.Revision, err error) {
-	all, err := versions(files)
+	all, err := allVersions(files)
 	if err != nil {
 		return nil, fmt.Errorf("read the history of the configuration: %w", err)
 	}
