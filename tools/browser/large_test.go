@@ -53,7 +53,7 @@ func newLarge(name string, nodes, services int) *large {
 			add(e, "fencedevice", "name", "zvm", "agent", "fence_zvmip")
 		}
 	})
-	domains := add(l.conf.Child("rm"), "failoverdomains")
+	domains := l.conf.Child("rm").Child("failoverdomains")
 	for i := range nodes {
 		d := add(domains, "failoverdomain", "name", fmt.Sprint("d", i), "ordered", "1", "restricted", "1")
 		for rank := range 3 {
@@ -86,8 +86,8 @@ func (l *large) writeHistory() {
 	for _, n := range l.nodes {
 		add(time.Second, status.Mark{Node: n, Kind: status.Joined, Text: n + " joined the cluster"})
 	}
-	add(time.Minute, status.Mark{Kind: "configured", Version: 1, Text: "ann changed the configuration to version 1",
-		Why: "haobox service set mail1"})
+	add(time.Minute, status.Mark{Kind: status.Configured, Version: 1,
+		Text: "ann changed the configuration to version 1", Why: "haobox service set mail1"})
 	for range 9 {
 		add(3*time.Minute, status.Mark{Node: l.nodes[1], Service: "mail1", Kind: "recovering", Level: api.LevelBad,
 			Text: "mail1 recovering on " + l.nodes[1], Why: "the status check of unit postfix failed"})
@@ -197,9 +197,9 @@ func BenchmarkLarge(b *testing.B) {
 	}
 	received("B/first-change", "shop1 Running on lnx02", func(s *status.Status) { s.Services[0].Node = l.nodes[1] })
 	received("B/move", "shop1 Running on lnx03", func(s *status.Status) { s.Services[0].Node = l.nodes[2] })
-	u.do("remember", "search9")
+	u.do("remember", "mail9")
 	received("B/lost-node", "could not be fenced", l.loseNode)
-	u.do("unmoved", "search9")
+	u.do("unmoved", "mail9")
 	picture("16 scrolled", width, height)
 	u.do("top")
 	picture("16 node lost", width, height)

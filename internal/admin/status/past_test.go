@@ -31,3 +31,29 @@ func TestTimeline_Unobserved(t *testing.T) {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }
+
+// TestTimeline_AfterRestart has only the histories, as a ricci that has just started.
+func TestTimeline_AfterRestart(t *testing.T) {
+	t.Parallel()
+	at := func(second int64) time.Time { return time.Unix(second, 1e6) }
+	past := []api.Event{
+		{Time: at(10), Kind: api.EventConfigured, Version: 7, By: "ann", Node: "a", Detail: "haobox apply"},
+		{Time: at(30), Kind: api.EventDisarmed, By: "bob"}, {Time: at(40), Kind: api.EventArmed},
+		{Time: at(50), Kind: api.EventQuorumLost, Node: "a", Detail: "a"},
+		{Time: at(60), Kind: api.EventQuorumRegained, Node: "a"},
+	}
+	decisions := []api.Decision{
+		{Time: at(20), Service: "service:web", Node: "a", From: "stopped", To: "starting", Cause: "it is new"},
+		{Time: at(70), Service: "service:web", From: "started", To: "stopping", Cause: "request disable"},
+		{Time: at(80), Service: "service:web", Node: "b", From: "disabled", To: "starting", Cause: "request enable"},
+	}
+	var got []string
+	for _, e := range Timeline(nil, past, decisions, twoNodes(t)) {
+		got = append(got, e.Text)
+	}
+	if diff := cmp.Diff([]string{"ann changed the configuration to version 7", "web started on a",
+		"The cluster was disarmed by bob", "The cluster was armed", "Quorum lost on a", "Quorum gained on a",
+		"web stopping on a", "web disabled on a", "web starting on b"}, got); diff != "" {
+		t.Errorf("(-want +got)\n%s", diff)
+	}
+}

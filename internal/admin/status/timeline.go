@@ -35,6 +35,7 @@ const (
 	QuorumLost  MarkKind = "quorum-lost"
 	Disarmed    MarkKind = "disarmed"
 	Armed       MarkKind = "armed"
+	Configured  MarkKind = "configured"
 	Fencing     MarkKind = "fencing"
 	Fenced      MarkKind = "fenced"
 	FenceFailed MarkKind = "fence-failed"
@@ -165,6 +166,15 @@ func departureMark(at time.Time, n health.Node, conf *config.Config) Mark {
 	return e
 }
 
+func configMark(p api.Event) Mark {
+	e := Mark{Time: p.Time, Kind: Configured, Version: p.Version, Why: p.Detail,
+		Text: fmt.Sprintf("%s changed the configuration to version %d", cmp.Or(p.By, "Somebody"), p.Version)}
+	if p.Node != "" {
+		e.Why = strings.TrimSpace(p.Detail + " on " + p.Node)
+	}
+	return e
+}
+
 func lossMark(at time.Time, node string, conf *config.Config) Mark {
 	return Mark{Time: at, Node: node, Kind: Lost, Level: api.LevelBad,
 		Text: "Token lost: " + node + " stopped answering",
@@ -189,6 +199,8 @@ func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Ma
 			e = quorumMark(p.Time, p.Node, false, "its part of the cluster had only "+p.Detail)
 		case api.EventQuorumRegained:
 			e = quorumMark(p.Time, p.Node, true, "enough votes were present again")
+		case api.EventConfigured:
+			e = configMark(p)
 		case api.EventDisarmed:
 			e = Mark{Time: p.Time, Kind: Disarmed, Level: api.LevelBusy, Text: "The cluster was disarmed by " + p.By,
 				Why: "it does nothing about failures until it is armed again"}
@@ -220,7 +232,7 @@ func Timeline(observed []Mark, past []api.Event, decisions []api.Decision, conf 
 		}
 		marks = append(marks, fenceMarks(op, conf)...)
 	}
-	marks = append(marks, decisionMarks(decisions, marks)...)
+	marks = append(marks, decisionMarks(decisions, marks, observed)...)
 	marks = append(marks,
 		slices.DeleteFunc(slices.Clone(observed), func(e Mark) bool { return e.Service == "" })...)
 	slices.SortStableFunc(marks, func(a, b Mark) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
@@ -229,7 +241,7 @@ func Timeline(observed []Mark, past []api.Event, decisions []api.Decision, conf 
 
 // decisionMarks turns decisions into marks, in the lane of the node that has the service. nodes holds the marks of the
 // nodes.
-func decisionMarks(decisions []api.Decision, nodes []Mark) (marks []Mark) {
+func decisionMarks(decisions []api.Decision, nodes, observed []Mark) (marks []Mark) {
 	var last time.Time
 	owner, previous := map[string]string{}, map[string]api.Decision{}
 	for i, d := range decisions {
@@ -262,8 +274,30 @@ func decisionMarks(decisions []api.Decision, nodes []Mark) (marks []Mark) {
 		}
 		e.Why, e.Time = Reason(d), plausibleTime(e, d.Cause, last, nodes)
 		marks, last = append(marks, e), e.Time
+		if end := unobservedEnd(d, decisions[i+1:], observed); end != "" {
+			marks = append(marks, serviceMark(api.Decision{Time: e.Time, Service: d.Service, Node: d.Node, To: end}))
+		}
 	}
 	return marks
+}
+
+// unobservedEnd returns the state in which a start or a stop has ended, if only the next decision tells that.
+// Otherwise it returns "". So a start does not look unfinished after a restart of ricci.
+func unobservedEnd(d api.Decision, later []api.Decision, observed []Mark) string {
+	end := map[string]api.ServiceState{
+		api.ServiceStarting.String(): api.ServiceStarted, api.ServiceStopping.String(): api.ServiceDisabled,
+	}[d.To]
+	next := slices.IndexFunc(later, func(l api.Decision) bool { return l.Service == d.Service })
+	if end == 0 || d.From == d.To || next < 0 || later[next].From != end.String() {
+		return ""
+	}
+	if slices.ContainsFunc(observed, func(o Mark) bool {
+		return o.Service == Short(d.Service) && o.Kind == MarkKind(end.String()) && !o.Time.Before(d.Time) &&
+			o.Time.Before(later[next].Time.Add(lag))
+	}) {
+		return ""
+	}
+	return end.String()
 }
 
 // isTransient reports whether a service was stopped only for a moment: between the

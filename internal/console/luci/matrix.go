@@ -42,7 +42,7 @@ type (
 		Only     string
 	}
 	matrixRow struct {
-		Name, Href, Note string
+		ID, Name, Href, Note string
 		// State names the owner.
 		State cell
 		Cells []matrixCell
@@ -231,7 +231,8 @@ func ordinal(n int) string {
 func (r *request) matrixRow(m *matrixView, row explain.Row, move client.Move) matrixRow {
 	v, state := r.state.services[row.Name], r.state.serviceState(row.Name)
 	out := matrixRow{
-		Name: row.Name, Href: r.whatIf("fail", row.Name, ""), Note: strings.Join(row.Addresses, ", "), State: state,
+		ID: elementID(row.Name), Name: row.Name, Href: r.whatIf("fail", row.Name, ""),
+		Note: strings.Join(row.Addresses, ", "), State: state,
 	}
 	out.State.Href = r.link("services", row.Name).Href
 	verb := "relocate"

@@ -3,7 +3,6 @@ package luci
 import (
 	"cmp"
 	"fmt"
-	"hash/fnv"
 	"slices"
 	"strconv"
 	"strings"
@@ -87,6 +86,9 @@ func (r *request) timelinePage() error {
 
 func plainMark(e status.Mark) mark {
 	at := e.Time.Local()
+	if e.Version > 0 {
+		e.Service = fmt.Sprint("version ", e.Version)
+	}
 	return mark{
 		Time: at.Format("15:04:05.0"), Day: at.Format("2 Jan"), Lane: cmp.Or(e.Node, clusterLane),
 		Level: levelOf(e.Level), Kind: strings.ReplaceAll(string(e.Kind), "-", " "), Subject: e.Service,
@@ -96,9 +98,9 @@ func plainMark(e status.Mark) mark {
 
 // entryMark takes the ID from the entry's first event, so that it stays while others are added.
 func entryMark(e status.Entry) mark {
-	m, first, id := plainMark(e.Mark), e.Marks[0], fnv.New32a()
-	fmt.Fprint(id, first.Time.UnixMilli(), first.Node, first.Text)
-	m.ID, m.Times, m.Subject = fmt.Sprintf("e%x", id.Sum32()), e.Times, cmp.Or(e.Subjects, e.Service)
+	m, first := plainMark(e.Mark), e.Marks[0]
+	m.ID = elementID(fmt.Sprint(first.Time.UnixMilli(), first.Node, first.Text))
+	m.Times, m.Subject = e.Times, cmp.Or(e.Subjects, m.Subject)
 	if len(e.Marks) == 1 {
 		return m
 	}

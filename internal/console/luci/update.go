@@ -5,9 +5,12 @@ import (
 	"compress/gzip"
 	"crypto/rand"
 	"encoding/json"
+	"fmt"
+	"hash/fnv"
 	"hash/maphash"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 )
@@ -99,6 +102,14 @@ func (s *sentPages) update(known string, html []byte) update {
 		u.Parts = append(u.Parts, string(bytes.Join(lines[first:i], nil)))
 	}
 	return u
+}
+
+// elementID returns an id for the element that shows something. With it, luci.js moves the element if it gets another
+// place in its list.
+func elementID(of string) string {
+	h := fnv.New64a()
+	fmt.Fprint(h, of)
+	return "e" + strconv.FormatUint(h.Sum64(), 36)
 }
 
 // sendUpdate answers a page that updates itself. Only updates are compressed. Another site cannot ask for one, so it

@@ -79,7 +79,7 @@ func (p *Page) ProblemsText(v View) string {
 // Losses says in sentences which members the cluster can lose, and why not the others.
 func (p *Page) Losses() (lines []string) {
 	if len(p.CanLose) > 0 {
-		lines = append(lines, "Can lose "+strings.Join(p.CanLose, " or ")+".")
+		lines = append(lines, "Can lose "+p.anyOf(p.CanLose)+".")
 	}
 	var reasons []string
 	nodes := map[string][]string{}
@@ -90,9 +90,27 @@ func (p *Page) Losses() (lines []string) {
 		}
 	}
 	for _, why := range reasons {
-		lines = append(lines, "Cannot lose "+strings.Join(nodes[why], " or ")+": "+why+".")
+		lines = append(lines, "Cannot lose "+p.anyOf(nodes[why])+": "+why+".")
 	}
 	return lines
+}
+
+// anyOf names some members as "a or b". For more than a few, it names the others if those are fewer.
+func (p *Page) anyOf(names []string) string {
+	const few = 5
+	var others []string
+	for _, n := range p.Nodes {
+		if n.State == "online" && !slices.Contains(names, n.Name) {
+			others = append(others, n.Name)
+		}
+	}
+	switch {
+	case len(names) <= few || len(others) >= len(names):
+		return strings.Join(names, " or ")
+	case len(others) == 0:
+		return "any one node"
+	}
+	return "any one node but " + strings.Join(others, " or ")
 }
 
 // Text prints the page.

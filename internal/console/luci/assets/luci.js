@@ -56,6 +56,7 @@ function draw(page) {
   const focus = focused.matches(controls) && identity(focused);
   const field = document.querySelector("#live [type=search]");
   const typed = field?.value;
+  const keepPlace = notePlace();
   for (const id of ["live", "health", "clusters"]) {
     Idiomorph.morph(document.getElementById(id), page.getElementById(id), {
       ignoreActiveValue: focused === field,
@@ -74,6 +75,21 @@ function draw(page) {
     all(controls).find((e) => identity(e) === focus)?.focus({ preventScroll: true });
   }
   fit();
+  keepPlace();
+}
+
+// The rows that somebody has scrolled to stay in their place on the screen when others are added above them. Most
+// rows decide, not one that leaves. Who sees the first row sees what comes before it.
+function notePlace() {
+  const rows = all("#live :is(tr, li)[id]").map((e) => [e, e.getBoundingClientRect().y]);
+  const box = document.querySelector(".sheet");
+  const scroller = box?.scrollTop > 0 ? box : window;
+  const inSight = rows.filter(([, y]) => y >= 0 && y < innerHeight);
+  if (scroller === window && inSight[0] === rows[0]) return () => {};
+  return () => {
+    const moves = inSight.filter(([e]) => e.isConnected).map(([e, y]) => e.getBoundingClientRect().y - y);
+    scroller.scrollBy(0, moves.sort((a, b) => a - b)[moves.length >> 1] ?? 0);
+  };
 }
 
 // A matrix that is too wide scrolls in a box. Any other one scrolls with the page.
