@@ -98,7 +98,7 @@ install: build ## install below DESTDIR and PREFIX (/usr): binary, symlinks, uni
 	done
 	install -d '$(SHARE)/doc/haobox/examples'
 	install -m 644 packaging/copyright CHANGELOG.md docs/automation.md docs/gfs2.md docs/monitoring.md docs/update.md '$(SHARE)/doc/haobox/'
-	install -m 644 conf/cluster.conf.example conf/cluster.rng conf/alerts.yml conf/grafana.json conf/haobox.te '$(SHARE)/doc/haobox/examples/'
+	install -m 644 conf/cluster.conf.example conf/cluster.rng conf/alerts.yml conf/grafana.json conf/haobox.te conf/openapi.json '$(SHARE)/doc/haobox/examples/'
 	bin/haobox install --root '$(or $(DESTDIR),/)' --prefix '$(PREFIX)'
 
 uninstall: build ## remove what install put there, but for configuration

@@ -8,12 +8,19 @@ package conf
 
 //go:generate go test ../internal/config/resource ../internal/config -update
 //go:generate go test ../internal/admin/explain ../applets/rgtools -update
+//go:generate go test ../internal/console/luci -run TestOpenAPI -update
+//go:generate go -C ../tools generate ./apiclient
 
 import (
 	"embed"
 	"io/fs"
 	"strings"
 )
+
+// OpenAPI describes luci's API. It is made from luci's table of operations, and from the types and their comments.
+//
+//go:embed openapi.json
+var OpenAPI string
 
 //go:embed agents/*.xml
 var agents embed.FS

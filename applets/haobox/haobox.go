@@ -39,6 +39,7 @@ type tool struct {
 	all []applet.Entry
 	// prompter is the only reader of standard input.
 	prompter *prompt.Prompter
+	server   *server
 }
 
 // Run runs "haobox ARGS" over the table all.
@@ -47,7 +48,7 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 	if wantsJSON(args) { // else commands must see whether the output is a terminal
 		env.Stdout = out
 	}
-	t := tool{env: env, all: all, prompter: new(prompt.Prompter)}
+	t := tool{env: env, all: all, prompter: new(prompt.Prompter), server: &server{given: map[string]string{}}}
 	app := t.app()
 	if len(args) > 1 && args[1] == completeCommand {
 		return t.complete(app, args[2:])
@@ -113,6 +114,7 @@ func (t tool) app() *cli.App {
 	}
 	groupByTask(app)
 	t.makeAlike(app.VisibleCommands())
+	t.offerServer(app)
 	return app
 }
 

@@ -72,4 +72,9 @@ func (t tool) confirmIdle(name string) error {
 }
 
 // requester is the person, for the log.
-func (t tool) requester() string { return localnode.Person(t.env) }
+func (t tool) requester() string {
+	if t.server.opened {
+		return t.server.cluster.User
+	}
+	return localnode.Person(t.env)
+}

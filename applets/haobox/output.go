@@ -83,9 +83,6 @@ func (t tool) local() operate.Local {
 	return operate.Local{Node: assemble.Rollout(t.env), Transport: client.NodeTransport(t.env, "", 0, nil)}
 }
 
-// cluster returns the cluster on which the command acts.
-func (t tool) cluster(*cli.Context) (operate.Cluster, error) { return t.local(), nil }
-
 // applyOptions say who changes the configuration with this command.
 func (t tool) applyOptions(c *cli.Context) api.ApplyOptions {
 	words := append([]string{c.Command.HelpName}, c.Args().First())

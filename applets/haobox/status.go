@@ -1,6 +1,7 @@
 package haobox
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -60,10 +61,14 @@ func (t tool) showStatus(c *cli.Context) error {
 
 // printStatus prints the page once, or keeps it up to date with --watch.
 func (t tool) printStatus(c *cli.Context) error {
+	cluster, err := t.cluster(c)
+	if err != nil {
+		return err
+	}
 	columns, _ := proc.ScreenSize(t.env.Stdout)
 	view := health.View{Colour: columns > 0 && t.env.Getenv("NO_COLOR") == ""}
 	page := func() (*health.Page, error) {
-		p, err := status.Page(c.Context, t.env, true)
+		p, err := cluster.Page(c.Context)
 		if err != nil {
 			return nil, cmdline.Fail("haobox status: %v", err)
 		}
@@ -102,7 +107,15 @@ func (t tool) printStatus(c *cli.Context) error {
 
 // waitFor is --wait-for.
 func (t tool) waitFor(c *cli.Context) error {
-	err := status.WaitFor(c.Context, t.env, c.String("wait-for"), c.Duration("timeout"))
+	cluster, err := t.cluster(c)
+	if err != nil {
+		return err
+	}
+	want, look := c.String("wait-for"), cluster.Page
+	if t.server.cluster == nil && want != "good" { // This spares all nodes the search for rivals.
+		look = func(ctx context.Context) (*health.Page, error) { return status.Page(ctx, t.env, false) }
+	}
+	err = status.WaitFor(c.Context, t.env.Clock, look, want, c.Duration("timeout"))
 	if errors.Is(err, status.ErrUnknownState) {
 		return exit.Errorf(cmdline.ExitUsage, "haobox status: %v; --help lists them", err)
 	}

@@ -2,14 +2,10 @@ package haobox
 
 import (
 	"strings"
-	"sync"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/status"
-	"github.com/haobox/haobox/internal/admin/why"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -30,11 +26,18 @@ func (t tool) why() *cli.Command {
 			if c.NArg() != 1 || strings.TrimPrefix(subject, "node:") == "" {
 				return exit.Errorf(cmdline.ExitUsage, "haobox why: the name of one service or node is needed")
 			}
-			conf := sync.OnceValue(func() *config.Config { return status.Conf(t.env) })
-			answer, err := why.Asker{Env: t.env, Conf: conf}.Explain(c.Context, subject)
+			cluster, err := t.cluster(c)
+			if err != nil {
+				return err
+			}
+			explanation, err := cluster.Why(c.Context, subject)
+			if explanation.Hint != "" {
+				t.progress(explanation.Hint)
+			}
 			if err != nil {
 				return cmdline.Fail("haobox why: %v", err)
 			}
+			answer := explanation.Answer()
 			if c.Bool("json") {
 				return cmdline.PrintJSON(t.env.Stdout, answer)
 			}
@@ -59,7 +62,11 @@ func (t tool) plan() *cli.Command {
 			if c.NArg() == 0 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox plan: an event is needed, like 'kill CNODE1'")
 			}
-			out, err := t.daemons().Plan(c.Context, strings.Join(c.Args().Slice(), " "))
+			cluster, err := t.cluster(c)
+			if err != nil {
+				return err
+			}
+			out, err := cluster.Predict(c.Context, strings.Join(c.Args().Slice(), " "))
 			if err != nil {
 				return callFailed(c, "ask rgmanager", err)
 			}

@@ -44,6 +44,7 @@ luci [options]
 luci [options] --set-password USER [--admin]
 luci [options] --unlock USER
 luci [options] --grant|--revoke USER|group:NAME|oidc-group:NAME PERMISSION ...
+luci [--state DIR] --add-token USER | --list-tokens | --revoke-token ID
 luci [options] --add-cluster [NODE=]HOST[:PORT] ...
 luci [--state DIR] --backup FILE | --restore FILE
 
@@ -87,6 +88,12 @@ func (o options) flags() []cli.Flag {
 		option("admin", "", "with --set-password: make the user an administrator"),
 		option("grant", "WHO", "give permissions: admin, a role, or CLUSTER.PERMISSION"),
 		option("revoke", "WHO", "take permissions away"),
+		option("add-token", "USER", "print a new token for the API"),
+		option("token-name", "TEXT", "with --add-token: what it is for"),
+		option("token-days", "DAYS", "with --add-token: how long it lasts (90)"),
+		option("token-limit", "ROLE", "with --add-token: no rights beyond viewer, operator or owner"),
+		option("list-tokens", "", "list the tokens of all users"),
+		option("revoke-token", "ID", "end a token"),
 		option("setup-pam", "", "let PAM check system accounts, also those of LDAP and SSSD"),
 		option("oidc-issuer", "URL", "offer a login with this provider of OpenID Connect"),
 		option("oidc-client-id", "ID", "luci's name at the provider"),
@@ -107,6 +114,8 @@ func (o options) flags() []cli.Flag {
 // dispatch does what the command line asks for. given are the names of its options, words its operands.
 func dispatch(ctx context.Context, env platform.Env, o options, given, words []string) (err error) {
 	switch {
+	case checkTokenOptions(o, given) != nil:
+		err = checkTokenOptions(o, given)
 	case o.has("backup") || o.has("restore"):
 		err = moveState(env, o, given, words)
 	case o.has("admin") && !o.has("set-password"):
@@ -161,6 +170,8 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 			return fmt.Errorf("read the password: %w", err)
 		}
 		return server.SetPassword(o["set-password"], password, o.has("admin"))
+	case slices.ContainsFunc(tokenCommands, o.has):
+		return manageTokens(ctx, env, server, o)
 	case o.has("unlock"):
 		return unlock(env, server, o["unlock"])
 	case o.has("add-cluster"):

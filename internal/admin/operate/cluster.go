@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/haobox/haobox/internal/admin/why"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -16,6 +17,10 @@ type Cluster interface {
 	Status(ctx context.Context) (*api.Status, error)
 	// Page returns the judged state of the whole cluster, which "haobox status" shows.
 	Page(ctx context.Context) (*health.Page, error)
+	// Why says why a service is where it is, or what has happened to a node.
+	Why(ctx context.Context, subject string) (why.Explanation, error)
+	// Predict returns what would happen after an event, such as "kill n1". It changes nothing.
+	Predict(ctx context.Context, event string) (api.Plan, error)
 	// Request has rgmanager act on a service, and waits for its answer.
 	Request(ctx context.Context, r api.Request) (api.Answer, error)
 	// Config returns the cluster.conf that is in force. The caller may edit it.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -16,11 +17,15 @@ const waitPause = time.Second
 // ErrUnknownState means that WaitFor was asked for a state that the cluster, its nodes and its services do not have.
 var ErrUnknownState = errors.New("not a state of this cluster, its nodes or its services")
 
-// WaitFor waits up to limit until the cluster has reached a state, as health.Page.Reached names it.
-func WaitFor(ctx context.Context, env platform.Env, want string, limit time.Duration) error {
-	deadline := env.Clock.Now().Add(limit)
+// WaitFor waits up to limit until the cluster has reached a state, as health.Page.Reached names it. look returns
+// the state now.
+func WaitFor(
+	ctx context.Context, clock platform.Clock, look func(context.Context) (*health.Page, error), want string,
+	limit time.Duration,
+) error {
+	deadline := clock.Now().Add(limit)
 	for {
-		p, err := Page(ctx, env, want == "good")
+		p, err := look(ctx)
 		if err != nil {
 			return err
 		}
@@ -30,14 +35,14 @@ func WaitFor(ctx context.Context, env platform.Env, want string, limit time.Dura
 			return nil
 		case !known && p.Complete:
 			return fmt.Errorf("'%s' is %w", want, ErrUnknownState)
-		case !env.Clock.Now().Before(deadline):
+		case !clock.Now().Before(deadline):
 			why := ""
 			if p.Level != api.LevelGood && len(p.Problems) > 0 { // advice is not the reason
 				why = ": " + p.Problems[0].Text
 			}
 			return fmt.Errorf("the cluster is not %s after %v%s", want, limit, why)
 		}
-		err = env.Clock.Sleep(ctx, waitPause)
+		err = clock.Sleep(ctx, waitPause)
 		if err != nil {
 			return fmt.Errorf("interrupted before the cluster was %s", want)
 		}

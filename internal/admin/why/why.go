@@ -3,6 +3,7 @@
 package why
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,22 @@ var errUnknownNode = errors.New("unknown node")
 type Answer interface {
 	// Text is the answer for people, with its times in zone.
 	Text(zone *time.Location) string
+}
+
+// Explanation is an Answer in a form that can be read from JSON. One of Service and Node is set.
+type Explanation struct {
+	Service *api.Why       `json:"service,omitempty"`
+	Node    *history.Story `json:"node,omitempty"`
+	// Hint says that the name of the service is also that of a node.
+	Hint string `json:"hint,omitempty"`
+}
+
+// Answer returns the part that is set.
+func (e Explanation) Answer() Answer {
+	if e.Node != nil {
+		return e.Node
+	}
+	return cmp.Or(e.Service, &api.Why{})
 }
 
 // Asker asks on one node.

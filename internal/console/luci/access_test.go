@@ -65,6 +65,7 @@ var accessTable = []struct{ request, who, form string }{
 	{"GET /events?cluster=c", viewers, ""},
 	{"GET /about", users, ""},
 	{"GET /preferences", users, ""},
+	{"GET /tokens", users, ""},
 	{"GET /create", "creator " + admins, ""},
 	{"GET /import", "importer " + admins, ""},
 	{"GET /admin", admins, ""},
@@ -135,6 +136,8 @@ var accessTable = []struct{ request, who, form string }{
 	{"POST /create", "creator " + admins, "cluster_name=new&" + enrolForm},
 	{"POST /import", "importer " + admins, enrolForm},
 	{"POST /preferences", users, "theme=dark"},
+	{"POST /tokens", users, "name=new"},
+	{"POST /tokens/revoke", users, "-"}, // see TestTokens_Page
 	{"POST /admin/add", admins, "name=new"},
 	{"POST /admin/add-group", admins, "name=new"},
 	{"POST /admin/logins/end?user=new", admins, "-"}, // see TestLogins_Page

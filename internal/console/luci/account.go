@@ -187,6 +187,7 @@ func (s *Server) watchLogins(ctx context.Context) {
 func (s *Server) recheck(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, recheckLimit)
 	defer cancel()
+	s.validTokens() // It removes those that have ended.
 	var round sync.WaitGroup
 	defer round.Wait()
 	accounts, asking := map[string]func() (Account, error){}, make(slots, maxRechecks)

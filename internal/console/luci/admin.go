@@ -164,6 +164,7 @@ func (r *request) userPage() error {
 		if lock.changed() {
 			r.action += fmt.Sprintf("; locked=%t", lock.on())
 			defer r.s.openLogins() // It ends those of a locked user, so they do not come back with an unlock.
+			defer r.s.validTokens()
 		}
 		return "/admin", r.s.updateUser(u.Name, false, func(u *user) error {
 			if lock.changed() {

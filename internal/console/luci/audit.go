@@ -114,6 +114,9 @@ func (r *request) entry(step, action string) auditEntry {
 	if r.user != nil {
 		e.User = r.user.Name
 	}
+	if r.api != nil && r.api.token != nil {
+		e.From += " with token " + r.api.token.ID
+	}
 	return e
 }
 

@@ -292,7 +292,7 @@ func (r *request) reject(f *form, err error) {
 
 // confirmed reports whether the user has answered the question of confirm.
 func (r *request) confirmed(word string) bool {
-	return r.PostForm.Has("confirmed") && strings.TrimSpace(r.PostForm.Get("word")) == word
+	return r.PostForm.Has("confirmed") && (r.api != nil || strings.TrimSpace(r.PostForm.Get("word")) == word)
 }
 
 // confirm asks before a posted action is done. If word is set, the user has to type it.

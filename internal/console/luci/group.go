@@ -99,10 +99,12 @@ func (r *request) addGroupPage() error {
 // Grant gives permissions to a user or a group, or with give false takes them away. A word is
 // admin, create_cluster, import_cluster, a role, or CLUSTER.PERMISSION. Only a group is added if needed.
 func (s *Server) Grant(name string, words []string, give bool) error {
+	return s.Record(grantAction(name, words, give), func() error { return s.grant(name, words, give) })
+}
+
+func grantAction(name string, words []string, give bool) string {
 	action := map[bool]string{true: "Grant to", false: "Revoke from"}[give]
-	return s.Record(fmt.Sprintf("%s %s: %s", action, name, strings.Join(words, " ")), func() error {
-		return s.grant(name, words, give)
-	})
+	return fmt.Sprintf("%s %s: %s", action, name, strings.Join(words, " "))
 }
 
 func (s *Server) grant(name string, words []string, give bool) error {

@@ -207,6 +207,9 @@ func tabs(prefix, current string, all []option) (out []button) {
 }
 
 func (r *request) show(p *page) error {
+	if r.api != nil {
+		return r.answerWith(p)
+	}
 	if r.overflows(p) {
 		return errPageTooLarge
 	}

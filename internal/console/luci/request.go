@@ -20,6 +20,8 @@ type request struct {
 	status int
 	user   *user
 	login  *login
+	// api is nil unless the request is for the API. Its login then lasts for this request only.
+	api *apiCall
 	// c is the cluster that the address names, or nil.
 	c *cluster
 	// state is what luci knew of that cluster when the request got its turn.
@@ -103,6 +105,9 @@ func (r *request) showError(err error) {
 }
 
 func (r *request) redirect(to string) error {
+	if r.api != nil {
+		return nil
+	}
 	r.w.Header().Set("Location", to)
 	r.w.WriteHeader(http.StatusSeeOther)
 	return nil

@@ -29,6 +29,8 @@ func routes() []route {
 		{"GET /events", access.LoggedIn, (*request).events},
 		{"GET /about", access.LoggedIn, (*request).aboutPage},
 		{"/preferences", access.LoggedIn, (*request).preferencesPage},
+		{"/tokens", access.LoggedIn, (*request).tokensPage},
+		{"POST /tokens/revoke", access.LoggedIn, (*request).revokeToken},
 		{"/create", access.CreateCluster, (*request).createPage},
 		{"/import", access.ImportCluster, (*request).importPage},
 		{"GET /admin", access.Administer, (*request).usersPage},

@@ -7,6 +7,7 @@
 //	authorize.go access/           who may do what
 //	login.go user.go admin.go      logins, users, and the pages that manage them
 //	account.go group.go oidc.go    who a user is, and for how long
+//	operations.go api.go tokens.go the API: its addresses, the way of a request, and who may send one
 //	audit.go auditfile.go          who did what
 //	strangers.go browsers.go       limits for strangers, and reverse proxies
 //	cluster.go snapshot.go task.go what luci knows of a cluster, and what it waits for
@@ -82,6 +83,8 @@ type Server struct {
 	hashingKnown slots
 	browserKey   func() (string, error)
 
+	tokens tokenState
+
 	usersMu sync.Mutex
 	// enrolling is held while clusters or nodes are added or removed.
 	enrolling sync.Mutex
@@ -151,7 +154,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, config *tls.Config) 
 	_, err := s.browserKey()
 	s.warn("keep the key for known browsers", err)
 	web := &http.Server{
-		Handler: s.classifyConnection(s.handler()), ConnContext: withPlace, Protocols: onlyHTTP1(),
+		Handler: s.classifyConnection(s.withAPI(s.handler())), ConnContext: withPlace, Protocols: onlyHTTP1(),
 		MaxHeaderBytes:    maxHeader,
 		ReadHeaderTimeout: headerLimit, ReadTimeout: readLimit, WriteTimeout: actionLimit + writeLimit,
 		// Every browser that does not know the certificate causes a line.

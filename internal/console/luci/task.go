@@ -96,14 +96,17 @@ func (c *cluster) launch(ctx context.Context, t task, p *peer, steps []client.St
 	}
 	return c.store(func(r *record) {
 		r.addTask(t)
-		c.s.workers.Go(func() { c.follow(t) })
+		ended := noteTask(ctx, t.ID)
+		c.s.workers.Go(func() { ended(c.follow(t)) })
 	})
 }
 
-func (c *cluster) follow(t task) {
+// follow returns when the task has ended, or luci no longer follows it. The result has an Error unless it has worked.
+func (c *cluster) follow(t task) task {
 	for pause := firstPoll; t.Error == ""; pause = min(pause*3/2, retryPause) {
 		if !c.s.await(c.ctx, nil, pause) {
-			return
+			t.Error = "The result is unknown: luci no longer follows the task."
+			return t
 		}
 		p := c.progress(t)
 		step := max(0, min(p.Step, len(t.Steps)-1))
@@ -111,7 +114,7 @@ func (c *cluster) follow(t task) {
 			c.s.audit(auditEntry{User: t.User, Cluster: c.name, Action: "Finished: " + t.Title}, p.Err)
 			if p.Err == nil {
 				c.s.warn("forget a task", c.dropTask(t.ID))
-				return
+				return t
 			}
 			t.Error = c.snapshot().conf.Redactor().Text(sentence(p.Err))
 		} else if step == t.Step {
@@ -124,6 +127,7 @@ func (c *cluster) follow(t task) {
 			}
 		}))
 	}
+	return t
 }
 
 // progress takes silence for "no news": the node may be rebooting.

@@ -62,6 +62,8 @@ type user struct {
 	// origin and groups belong to one login. Server.admit sets them.
 	origin *origin
 	groups []*user
+	// limit is that of the request's token: a role, or "".
+	limit string
 }
 
 // minPassword is in characters (NIST SP 800-63B, revision 3).

@@ -89,7 +89,7 @@ func functions() []function {
 		{"storage", "enable_clustered_lvm", idempotent, shortLimit, lvmlockd(true)},
 		{"storage", "disable_clustered_lvm", idempotent, shortLimit, lvmlockd(false)},
 		{"reboot", "reboot_now", reboots, rebootLimit, nil},
-	}, slices.Concat(consoleFunctions(), trustFunctions(), remedyFunctions())...)
+	}, slices.Concat(consoleFunctions(), trustFunctions(), callFunctions(), remedyFunctions())...)
 }
 
 func find(module, name string) *function {

@@ -1,0 +1,414 @@
+// This file has the handlers of those operations of the API that do not post the form of a page.
+
+package luci
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/why"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/console/webapi"
+	"github.com/haobox/haobox/internal/daemon/health"
+	release "github.com/haobox/haobox/internal/util/version"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+func (r *request) getAbout(none) (webapi.About, error) {
+	return webapi.About{Release: release.String(), Token: r.api.token.Token}, nil
+}
+
+func (r *request) listUsers(none) (all []webapi.User, err error) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(r.s.stored("users"), root)))) {
+		u, err := r.s.user(name)
+		if err != nil {
+			return nil, err
+		}
+		out := webapi.User{Name: name, Login: r.s.loginMethod(u).Text, Locked: u.Locked}
+		for _, p := range u.Global {
+			word := strings.Replace(string(p), string(access.Administer), "admin", 1)
+			out.Permissions = append(out.Permissions, word)
+		}
+		out.Permissions = append(out.Permissions, strings.Fields(u.Role)...)
+		for _, cluster := range slices.Sorted(maps.Keys(u.Clusters)) {
+			for _, p := range u.Clusters[cluster] {
+				out.Permissions = append(out.Permissions, cluster+"."+string(p))
+			}
+		}
+		all = append(all, out)
+	}
+	return all, nil
+}
+
+func changePermissions(give bool) func(*request, webapi.Permissions) (webapi.Outcome, error) {
+	return func(r *request, in webapi.Permissions) (out webapi.Outcome, err error) {
+		name := r.PathValue("name")
+		administers := func(word string) bool { _, p := readWord(word); return p == string(access.Administer) }
+		if !give && r.user.administersBy(name) && slices.ContainsFunc(in.Permissions, administers) {
+			return out, errors.New("you cannot take admin from yourself, or from a group that gives it to you")
+		}
+		r.action = grantAction(name, in.Permissions, give)
+		if err := r.record(); err != nil {
+			return out, err
+		}
+		return out, r.s.grant(name, in.Permissions, give)
+	}
+}
+
+func (r *request) listLogins(none) (all []webapi.Login, err error) {
+	for _, l := range r.s.openLogins() {
+		all = append(all, webapi.Login{ID: l.id, User: l.user, From: l.from, By: l.by, Since: l.beganAt})
+	}
+	slices.SortFunc(all, func(a, b webapi.Login) int { return b.Since.Compare(a.Since) })
+	return all, nil
+}
+
+func (r *request) listAudit(in webapi.AuditQuery) (all []auditEntry, err error) {
+	const most = 1000
+	r.s.countRefusals(true)
+	found := 0
+	err = r.s.searchAudit(r.Context(), in.Words, func(e auditEntry) (more bool) {
+		found++
+		if found > in.Skip {
+			all = append(all, e)
+		}
+		return len(all) < most
+	})
+	return all, err
+}
+
+func (r *request) listClusters(in webapi.Search) (all []webapi.ClusterSummary, err error) {
+	for _, s := range r.visible() {
+		if !matches(in.Words, s.words...) {
+			continue
+		}
+		out := webapi.ClusterSummary{Name: s.Name, Level: string(s.Level), Status: s.Status,
+			Nodes: len(s.Nodes), NodesJoined: s.Joined, Services: s.Services, ServicesRunning: s.Running}
+		for _, p := range s.Problems[:min(len(s.Problems), maxProblems)] {
+			out.Problems = append(out.Problems, webapi.Notice{Level: string(p.Level), Text: p.Text})
+		}
+		all = append(all, out)
+	}
+	return all, nil
+}
+
+// callContact has the node with the best view carry out a call. It does not use what luci has seen earlier: a
+// program asks right after its change.
+func callContact[In, Out any](r *request, call client.Call[In, Out], in In) (out Out, err error) {
+	if err := r.state.contact.reachable(); err != nil {
+		return out, err
+	}
+	return call.On(r.Context(), r.state.contact.client, in)
+}
+
+// changeContact is callContact for a call that changes something. It records the action first.
+func changeContact[In, Out any](r *request, action string, call client.Call[In, Out], in In) (out Out, err error) {
+	r.action = action
+	if err := r.record(); err != nil {
+		return out, err
+	}
+	return callContact(r, call, in)
+}
+
+func (r *request) getHealth(none) (*health.Page, error) {
+	return callContact(r, client.CallPage, none{})
+}
+
+func (r *request) getStatus(none) (*api.Status, error) {
+	return callContact(r, client.CallStatus, none{})
+}
+
+func (r *request) getWhy(in webapi.Subject) (why.Explanation, error) {
+	return callContact(r, client.CallWhy, in.Subject)
+}
+
+func (r *request) getPlan(in api.PlanRequest) (api.Plan, error) {
+	return callContact(r, client.CallPlan, in.Event)
+}
+
+func (r *request) getTimeline(none) ([]status.Mark, error) { return r.marks() }
+
+func (r *request) getLogs(in webapi.LogQuery) (out webapi.Logs, err error) {
+	if in.Minutes < 0 || in.Minutes > 24*60 {
+		return out, &webapi.Error{Kind: webapi.Invalid, Text: "minutes must be from 1 to 1440"}
+	}
+	lines, missing := r.logLines(time.Duration(cmp.Or(in.Minutes, 60))*time.Minute, in.Words, in.Node)
+	for _, l := range slices.Backward(lines) {
+		out.Lines = append(out.Lines, webapi.LogLine{Time: l.Time, Node: l.Node, Program: l.Program, Text: l.Text})
+	}
+	out.Notices = apiNotices(missing)
+	return out, nil
+}
+
+func (r *request) getDoctor(none) ([]webapi.Examination, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), doctorLimit)
+	defer cancel()
+	all := make([]webapi.Examination, len(r.state.peers))
+	inParallel(len(all), func(i int) error {
+		p := r.state.peers[i]
+		err := p.reachable()
+		if err == nil {
+			all[i].Findings, err = p.client.Doctor(ctx)
+		}
+		all[i].Node = p.Name
+		if err != nil {
+			all[i].Error = sentence(err)
+		}
+		return nil
+	})
+	return all, nil
+}
+
+func (r *request) listTasks(none) (all []webapi.Task, err error) {
+	for _, t := range r.state.tasks {
+		all = append(all, webapi.Task{
+			ID: t.ID, Title: t.Title, User: t.User, Node: t.Node, Began: t.Began,
+			Step: t.Steps[t.Step], Error: t.Error,
+		})
+	}
+	return all, nil
+}
+
+func (r *request) serviceRequest(in api.Request) (api.Answer, error) {
+	exists := func(name string) bool { return findService(r.state.conf.Doc, status.Short(name)) != nil }
+	in.Service = config.FullName(in.Service, exists)
+	action := quoted(capital(in.Action)+" "+status.Short(in.Service), maxQuoted)
+	if in.Target != 0 {
+		action += fmt.Sprint(" → node ", in.Target)
+	}
+	// "service:vm:guest" is not the virtual machine, and no permission for a single service can name it.
+	_, name, _ := strings.Cut(in.Service, ":")
+	if !r.may(access.RunServices) && (strings.Contains(name, ":") || !r.mayRunService(status.Short(in.Service))) {
+		r.action = action
+		return api.Answer{}, errForbidden
+	}
+	a, err := changeContact(r, action, client.CallRequest, in)
+	if err == nil && a.Code != api.ResultOK {
+		r.action += ": " + a.Text
+	}
+	return a, err
+}
+
+func (r *request) listContacts(none) (all []webapi.Contact, err error) {
+	for _, p := range r.state.peers {
+		c := webapi.Contact{Name: p.Name, Host: p.Host, Port: p.Port, Fingerprint: p.Fingerprint}
+		if s := p.status; s != nil {
+			c.Release, c.Booted = s.Release, s.Booted
+			c.ConfigVersion, c.RunningVersion = s.ConfigVersion, s.RunningVersion
+		} else {
+			c.Error = sentence(cmp.Or(p.err, errors.New("luci has not had an answer yet")))
+		}
+		all = append(all, c)
+	}
+	return all, nil
+}
+
+func (r *request) listDaemons(none) (all []webapi.Daemon, err error) {
+	p := r.state.peer(r.PathValue("name"))
+	if p == nil {
+		return nil, errNotFound
+	}
+	daemons, err := ask(r, p, (*client.Client).Daemons)
+	for _, d := range daemons {
+		all = append(all, webapi.Daemon(d))
+	}
+	return all, err
+}
+
+func (r *request) listFenceProofs(none) ([]api.DeviceProof, error) {
+	return ask(r, r.state.contact, (*client.Client).FenceProofs)
+}
+
+func (r *request) listFenceHistory(none) ([]api.FenceOp, error) {
+	return ask(r, r.state.contact, (*client.Client).FenceHistory)
+}
+
+// runningConfig returns the cluster.conf that is in force, or in a cluster that is stopped the newest one.
+func (r *request) runningConfig() (*xmldoc.Document, error) {
+	if p := r.state.contact; p == nil || !p.status.Member {
+		var doc *xmldoc.Document
+		err := r.withConfig(func(_ *peer, base *xmldoc.Document) error { doc = base; return nil })
+		return doc, err
+	}
+	return parseAnswer(callContact(r, client.CallConfig, none{}))
+}
+
+// parseAnswer reads a cluster.conf that a node has sent.
+func parseAnswer(text []byte, err error) (*xmldoc.Document, error) {
+	if err != nil {
+		return nil, err
+	}
+	doc, err := config.Parse("cluster.conf", text)
+	if err != nil {
+		return nil, err
+	}
+	return doc, checkSize(doc)
+}
+
+func (r *request) getConfig(none) (webapi.Config, error) {
+	doc, err := r.runningConfig()
+	if err != nil {
+		return webapi.Config{}, err
+	}
+	return webapi.Config{Version: versionOf(doc), XML: r.maskedText(doc)}, nil
+}
+
+func (r *request) getVersion(none) (webapi.Config, error) {
+	n, _ := strconv.Atoi(r.PathValue("name"))
+	_, doc, err := r.c.version(n)
+	if err != nil {
+		return webapi.Config{}, errNotFound
+	}
+	return webapi.Config{Version: n, XML: r.maskedText(doc)}, nil
+}
+
+func (r *request) listRevisions(none) ([]api.Revision, error) {
+	return callContact(r, client.CallHistory, none{})
+}
+
+func (r *request) getRevision(none) (webapi.Config, error) {
+	n, err := strconv.Atoi(r.PathValue("name"))
+	if err != nil {
+		return webapi.Config{}, errNotFound
+	}
+	doc, err := parseAnswer(callContact(r, client.CallRevision, n))
+	if err != nil {
+		return webapi.Config{}, err
+	}
+	return webapi.Config{Version: n, XML: r.maskedText(doc)}, nil
+}
+
+// applyConfig has a member do what "haobox apply" does there.
+func (r *request) applyConfig(in webapi.Application) (api.Change, error) {
+	base, err := r.runningConfig()
+	if err != nil {
+		return api.Change{}, err
+	}
+	if in.Base != 0 && in.Base != versionOf(base) {
+		return api.Change{}, operate.ErrOutdated
+	}
+	doc, err := r.unmask(base, in.XML)
+	if err != nil {
+		return api.Change{}, &webapi.Error{Kind: webapi.Invalid, Text: err.Error()}
+	}
+	if !slices.Equal(nodeNames(base), nodeNames(doc)) && !r.may(access.ChangeNodes) {
+		return api.Change{}, fmt.Errorf("change the list of nodes: %w", errForbidden)
+	}
+	// The checks and the masks above are for this version.
+	in.Base, in.By, in.Reason = versionOf(base), r.user.Name, quoted(cmp.Or(in.Reason, "luci's API"), maxQuoted)
+	r.action = "Check a configuration: " + in.Reason
+	var details []string
+	if !in.Check {
+		r.action, details = "Apply a configuration: "+in.Reason, diffLines(base, doc)
+	}
+	if err := r.record(details...); err != nil {
+		return api.Change{}, err
+	}
+	change, err := r.applyOnContact(doc, in.ApplyOptions)
+	if err != nil && change.Changed {
+		shown, _ := r.withoutSecrets(change) // If that fails, the error goes without the change.
+		refused, _ := shown.(*api.Change)
+		return change, &webapi.Error{Kind: kindOf(err), Text: r.redact(err.Error()), Change: refused}
+	}
+	return change, err
+}
+
+// applyOnContact applies doc, and notes the new version in luci's history under the user's name.
+func (r *request) applyOnContact(doc *xmldoc.Document, o api.ApplyOptions) (api.Change, error) {
+	if err := r.c.writing.take(r.Context()); err != nil {
+		return api.Change{}, err
+	}
+	defer r.c.writing.release()
+	change, err := callContact(r, client.CallApply, client.Application{Text: doc.Bytes(), Options: o})
+	if err == nil && change.Changed && !o.Check {
+		doc.Root.SetAttr("config_version", strconv.Itoa(change.Version))
+		r.c.setConfig(doc, "", version{User: r.user.Name, Title: o.Reason})
+	}
+	return change, err
+}
+
+func diffLines(base, doc *xmldoc.Document) (lines []string) {
+	for _, l := range difference(base, doc) {
+		if l.Mark != "" {
+			lines = append(lines, l.Mark+strings.TrimSpace(l.Text))
+		}
+	}
+	return lines
+}
+
+func (r *request) listVersions(none) (all []webapi.Version, err error) {
+	for _, n := range r.c.versions() {
+		var v version
+		if err := r.s.load(r.c.versionsFolder(), strconv.Itoa(n), &v); err != nil {
+			v.Title = sentence(err)
+		}
+		all = append(all, webapi.Version{Version: n, Time: v.Time, User: v.User, Title: v.Title})
+	}
+	return all, nil
+}
+
+func (r *request) listResourceTypes(none) ([]edit.Agent, error) {
+	return edit.Resources(r.rules()), nil
+}
+
+func (r *request) listFenceAgents(none) ([]string, error) {
+	return ask(r, r.state.contact, (*client.Client).FenceAgentNames)
+}
+
+func (r *request) getFenceAgent(none) (*edit.Agent, error) {
+	return ask(r, r.state.contact, func(c *client.Client, ctx context.Context) (*edit.Agent, error) {
+		return c.FenceAgent(ctx, r.PathValue("name"))
+	})
+}
+
+func (r *request) reviewPending(none) (out webapi.Review, err error) {
+	changes, base := r.pending(), r.state.conf.Doc
+	if len(changes) == 0 {
+		return out, nil
+	}
+	for _, c := range changes {
+		out.Changes = append(out.Changes, webapi.PendingChange{ID: c.ID, Title: c.Title})
+	}
+	next := r.proposal(base, changes)
+	all := slices.Concat(next.findings, r.checkOnNodes(next.doc), r.effects(base, next.doc))
+	out.Notices, out.Diff = apiNotices(all), diffLines(base, next.doc)
+	if firstBad(all) == nil {
+		out.Reviewed = r.s.seal("review", next.digest)
+	}
+	return out, nil
+}
+
+func (r *request) proposeFile(in webapi.Proposal) (webapi.Review, error) {
+	if len(r.pending()) > 0 {
+		return webapi.Review{}, errors.New("a file would replace your pending changes; apply or discard them first")
+	}
+	doc, err := r.unmask(r.state.conf.Doc, in.XML)
+	if err == nil && doc.Root.Get("name") != r.c.name {
+		err = fmt.Errorf("the file is for the cluster %.40q, not for %s", doc.Root.Get("name"), r.c.name)
+	}
+	if err != nil {
+		return webapi.Review{}, &webapi.Error{Kind: webapi.Invalid, Text: err.Error()}
+	}
+	if err := r.queue(change{Title: "Use a file from the API", Restore: webapi.XML(doc)}); err != nil {
+		return webapi.Review{}, err
+	}
+	return r.reviewPending(none{})
+}
+
+func (r *request) listTrusts(none) (webapi.Trusts, error) {
+	all, silent := r.trusts()
+	return webapi.Trusts{Trusts: all, Notices: apiNotices(silent)}, nil
+}

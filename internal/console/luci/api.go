@@ -1,0 +1,452 @@
+// This file serves the operations of operations.go. It shares authorize, the audit log and the admission with the
+// pages, but takes only a token and never a cookie. See docs/adr/0091.
+
+package luci
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/haobox/haobox/conf"
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/console/webapi"
+	"github.com/haobox/haobox/internal/util/gate"
+)
+
+// operation is an address of the API.
+type operation struct {
+	// id names it in conf/openapi.json. pattern is GET or POST, and a path below webapi.Prefix.
+	id, pattern, summary string
+	// pages are the patterns of the routes that it stands for. It needs the permission of the first.
+	pages []string
+	// in is a struct: the body of a POST, or the query of a GET. out is the answer, or nil for a file.
+	in, out reflect.Type
+	// run gets a pointer to in. If it is nil, the handler of the first page gets in as a form.
+	run func(r *request, in any) (any, error)
+}
+
+// none is the input of an operation that has none.
+type none = struct{}
+
+// action is an operation that posts the form of a page, so the two cannot differ.
+func action[In any](id, pattern, summary string, pages ...string) operation {
+	return operation{id, pattern, summary, pages, reflect.TypeFor[In](), reflect.TypeFor[webapi.Outcome](), nil}
+}
+
+// typed is an operation with a handler of its own.
+func typed[In, Out any](
+	id, pattern, summary string, run func(*request, In) (Out, error), pages ...string,
+) operation {
+	return operation{id, pattern, summary, pages, reflect.TypeFor[In](), reflect.TypeFor[Out](),
+		func(r *request, in any) (any, error) { return run(r, *in.(*In)) }}
+}
+
+// download is an operation whose page sends a file.
+func download(id, pattern, summary string, pages ...string) operation {
+	return operation{id, pattern, summary, pages, reflect.TypeFor[none](), nil, nil}
+}
+
+// page returns the route whose permission the operation needs.
+func (o operation) page() route {
+	all := routes()
+	return all[slices.IndexFunc(all, func(to route) bool { return to.pattern == o.pages[0] })]
+}
+
+// apiCall is what a request to the API has beyond one for a page.
+type apiCall struct {
+	token  *token
+	answer any
+
+	mu sync.Mutex
+	// tasks are those that the request has started. Each channel gets its task when that has ended.
+	tasks map[string]chan task
+}
+
+type apiCallKey struct{}
+
+// noteTask tells a request to the API of a task that it has started. Call ended with the task when that has ended.
+func noteTask(ctx context.Context, id string) (ended func(task)) {
+	end := make(chan task, 1)
+	if call, ok := ctx.Value(apiCallKey{}).(*apiCall); ok {
+		call.mu.Lock()
+		defer call.mu.Unlock()
+		call.tasks[id] = end
+	}
+	return func(t task) { end <- t }
+}
+
+// withAPI serves the API, and leaves all other addresses to pages.
+func (s *Server) withAPI(pages http.Handler) http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET "+webapi.Prefix+"/openapi.json", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = io.WriteString(w, conf.OpenAPI) // The client may be gone.
+	})
+	handle := func(pattern string, o operation) {
+		to := o.page()
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, req *http.Request) {
+			call := &apiCall{tasks: map[string]chan task{}}
+			(&request{Request: req, w: w, s: s, status: http.StatusOK, api: call}).handleCall(o, to)
+		})
+	}
+	for _, o := range operations() {
+		handle(strings.Replace(o.pattern, " ", " "+webapi.Prefix, 1), o)
+	}
+	handle("/", action[none]("", "", "", "/"))
+	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if strings.HasPrefix(req.URL.Path, "/api/") {
+			mux.ServeHTTP(w, req)
+		} else {
+			pages.ServeHTTP(w, req)
+		}
+	})
+}
+
+func (r *request) handleCall(o operation, to route) {
+	h := r.w.Header()
+	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cache-Control", "no-store")
+	r.Form, r.PostForm = url.Values{}, url.Values{}
+	err := r.dispatchCall(o, to)
+	r.failure = cmp.Or(err, r.failure)
+	r.recordOutcome()
+	if r.failure != nil {
+		r.api.answer = r.describeFailure()
+	} else if o.out == nil {
+		return // The page has sent its file.
+	}
+	h.Set("Content-Type", "application/json")
+	_ = http.NewResponseController(r.w).SetWriteDeadline(r.s.now().Add(writeLimit))
+	r.w.WriteHeader(r.status)
+	out := json.NewEncoder(r.w)
+	out.SetEscapeHTML(false)
+	_ = out.Encode(r.api.answer) // The client may be gone.
+}
+
+// dispatchCall is dispatch for the API.
+func (r *request) dispatchCall(o operation, to route) error {
+	if err := r.identifyByToken(); err != nil {
+		return err
+	}
+	if place, ok := r.Context().Value(placeKey{}).(*gate.Conn); ok {
+		place.Known(r.user.Name)
+	}
+	err := r.authorize(to.needs)
+	if err == nil && r.posted() && r.user.limit != "" && (r.c == nil || r.user.limit == "viewer") {
+		err = errForbidden // These need no permission, but a limit is meant to keep a token from them.
+	}
+	if err != nil {
+		return r.noteRefusal(to, err)
+	}
+	ctx := r.Context()
+	if r.posted() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(r.s.ctx, actionLimit)
+		defer cancel()
+	}
+	r.Request = r.WithContext(client.WithUser(context.WithValue(ctx, apiCallKey{}, r.api), r.user.Name))
+	serve := to.serve
+	to.serve = func(r *request) error { return r.serveCall(o, to, serve) }
+	if err := inTurn(to).serve(r); err != nil || o.run != nil {
+		return err
+	}
+	return r.awaitTasks()
+}
+
+// serveCall reads the input, and runs the operation. It has its turn, because a body may be large.
+func (r *request) serveCall(o operation, to route, page func(*request) error) (err error) {
+	in := reflect.New(o.in)
+	if err := r.readInput(in); err != nil && to.pattern != "/" {
+		return r.noteRefusal(to, &webapi.Error{Kind: webapi.Invalid, Text: "read the request: " + err.Error()})
+	}
+	fillForm(r.PostForm, in.Elem())
+	r.Form = r.PostForm
+	if err := r.recordArrival(to); err != nil {
+		return err
+	}
+	if o.run == nil {
+		return page(r)
+	}
+	answer, err := o.run(r, in.Interface())
+	if err == nil {
+		r.api.answer, err = r.withoutSecrets(answer)
+	}
+	return err
+}
+
+// jsonName returns the key of a field in JSON, and whether the field may be missing.
+func jsonName(f reflect.StructField) (name string, optional bool) {
+	name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
+	return name, options != ""
+}
+
+// readInput reads the body or the query into the struct that in points to. It refuses what it does not know: a
+// mistyped "check" must not apply a change.
+func (r *request) readInput(in reflect.Value) error {
+	query := r.URL.Query()
+	if r.posted() {
+		// The wait for a turn may have used up the time.
+		_ = http.NewResponseController(r.w).SetReadDeadline(r.s.now().Add(readLimit))
+		body := json.NewDecoder(http.MaxBytesReader(r.w, r.Body, webapi.MaxBody))
+		body.DisallowUnknownFields()
+		if err := body.Decode(in.Interface()); err != nil && err != io.EOF {
+			return errors.New(quoted(err.Error(), maxQuoted))
+		}
+	}
+	for _, f := range reflect.VisibleFields(in.Elem().Type()) {
+		name, optional := jsonName(f)
+		value := in.Elem().FieldByIndex(f.Index)
+		if !r.posted() && query.Has(name) && !f.Anonymous {
+			if err := setText(value, query.Get(name)); err != nil {
+				return fmt.Errorf("%s must be a whole number", name)
+			}
+			query.Del(name)
+		}
+		allowed := f.Tag.Get("enum")
+		switch {
+		case f.Anonymous || !value.IsZero() && allowed == "" || value.IsZero() && optional:
+			continue
+		case value.IsZero() && (f.Type.Kind() == reflect.String || f.Type.Kind() == reflect.Slice):
+			return fmt.Errorf("%s is missing", name)
+		case allowed != "" && !slices.Contains(strings.Split(allowed, ","), value.String()):
+			return fmt.Errorf("%s must be one of %s", name, allowed)
+		}
+	}
+	for name := range query {
+		return fmt.Errorf("this operation has no parameter %.40q in its address", name)
+	}
+	r.URL.RawQuery = "" // The handlers of pages look there, too.
+	return nil
+}
+
+func setText(value reflect.Value, text string) error {
+	if value.Kind() == reflect.String {
+		value.SetString(text)
+		return nil
+	}
+	n, err := strconv.Atoi(text)
+	value.SetInt(int64(n))
+	return err
+}
+
+// fillForm puts the fields of a struct that have the tag "form" into a form, as a browser would post it.
+func fillForm(to url.Values, in reflect.Value) {
+	for _, f := range reflect.VisibleFields(in.Type()) {
+		name, value := f.Tag.Get("form"), in.FieldByIndex(f.Index)
+		if name == "" || value.IsZero() {
+			continue
+		}
+		switch v := reflect.Indirect(value).Interface().(type) {
+		case bool:
+			to.Set(name, tick(v))
+		case []string:
+			to[name] = v
+		case []webapi.Host:
+			for i, h := range v {
+				n, row := Node{Host: cmp.Or(h.Host, h.Name), Port: cmp.Or(h.Port, ricci.Port)}, strconv.Itoa(i)
+				to.Set("hostname"+row, h.Name)
+				to.Set("password"+row, h.Password)
+				to.Set("riccihost"+row, n.Host)
+				to.Set("port"+row, strconv.Itoa(n.Port))
+				to.Add("trusted", n.address()+" "+h.Fingerprint)
+			}
+		default:
+			to.Set(name, fmt.Sprint(v))
+		}
+	}
+}
+
+// answerWith is show for the API. A page with a form is a question or a refusal; any other is a result.
+func (r *request) answerWith(p *page) error {
+	for _, n := range p.Notices {
+		r.notify(n.Level, "%s", n.Text)
+	}
+	for _, c := range p.Cards {
+		for _, n := range c.Notices {
+			r.notify(n.Level, "%s", n.Text)
+		}
+		for _, row := range c.Rows {
+			var words []string
+			for _, x := range row {
+				words = append(words, strings.Fields(x.Text+" "+x.Note)...)
+			}
+			r.notify(idle, "%s", strings.Join(words, " "))
+		}
+	}
+	switch {
+	case p.Form == nil || r.failure != nil:
+		return nil
+	case p.Form.Error != "":
+		var faults []string
+		for _, s := range p.Form.Sections {
+			for _, f := range s.Fields {
+				if f.Error != "" {
+					faults = append(faults, f.Label+": "+f.Error)
+				}
+			}
+		}
+		return &webapi.Error{Kind: webapi.Invalid, Text: strings.Join(faults, " ")}
+	case p.Form.Hidden.Has("trusted"):
+		return &webapi.Error{Kind: webapi.Unconfirmed, Text: "no password was sent, because a node has another " +
+			`fingerprint; compare the notices with "ricci --fingerprint" on the nodes`}
+	}
+	return &webapi.Error{Kind: webapi.Unconfirmed,
+		Text: strings.TrimSuffix(p.Title, "?") + ": " + p.Form.Intro + ` Send "confirm": true to do it.`}
+}
+
+// awaitTasks waits until the tasks of an action have ended, or actionLimit is over.
+func (r *request) awaitTasks() (err error) {
+	out := webapi.Outcome{Notices: r.noticesSoFar()}
+	for id, end := range r.api.tasks {
+		select {
+		case t := <-end:
+			if t.Error != "" {
+				err = errors.Join(err, fmt.Errorf("%s: %s", t.Title, t.Error))
+			}
+		case <-r.Context().Done():
+			r.status, out.Running = http.StatusAccepted, append(out.Running, id)
+		}
+	}
+	r.api.answer = out
+	if i := slices.IndexFunc(out.Notices, func(n webapi.Notice) bool { return n.Level == string(bad) }); i >= 0 {
+		err = cmp.Or(err, r.failure, errors.New(out.Notices[i].Text))
+	}
+	return err
+}
+
+func (r *request) noticesSoFar() []webapi.Notice {
+	if r.login == nil {
+		return nil
+	}
+	r.s.mu.Lock()
+	defer r.s.mu.Unlock()
+	return apiNotices(r.login.notices)
+}
+
+func apiNotices(all []notice) (out []webapi.Notice) {
+	for _, n := range all {
+		out = append(out, webapi.Notice{Level: string(n.Level), Text: n.Text})
+	}
+	return out
+}
+
+var errorStatuses = map[webapi.ErrorKind]int{
+	webapi.Invalid: http.StatusBadRequest, webapi.Unauthorized: http.StatusUnauthorized,
+	webapi.Forbidden: http.StatusForbidden, webapi.NotFound: http.StatusNotFound, webapi.Failed: http.StatusConflict,
+	webapi.Outdated: http.StatusPreconditionFailed, webapi.Unconfirmed: http.StatusPreconditionRequired,
+	webapi.TooMany: http.StatusTooManyRequests, webapi.Unavailable: http.StatusServiceUnavailable,
+}
+
+func kindOf(err error) webapi.ErrorKind {
+	is := func(causes ...error) bool {
+		return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+	}
+	switch {
+	case is(errNoToken, errWrongToken, errNoLogin):
+		return webapi.Unauthorized
+	case is(errForbidden):
+		return webapi.Forbidden
+	case is(errNotFound):
+		return webapi.NotFound
+	case is(operate.ErrOutdated):
+		return webapi.Outdated
+	case is(errTokenGuessing, errGuessing, errRelaying):
+		return webapi.TooMany
+	case is(errNoNode, errBusy, errAccountUnknown):
+		return webapi.Unavailable
+	}
+	return webapi.Failed
+}
+
+// describeFailure returns the body for r.failure, and sets the status.
+func (r *request) describeFailure() *webapi.Error {
+	e, ok := errors.AsType[*webapi.Error](r.failure)
+	if !ok {
+		e = &webapi.Error{Kind: kindOf(r.failure), Text: r.failure.Error()}
+	}
+	// The cluster's Redactor must not see this text: a viewer chooses a part of it.
+	e.Text, e.Notices, r.status = config.WithoutPasswords(e.Text), r.noticesSoFar(), errorStatuses[e.Kind]
+	if e.Kind == webapi.Unauthorized {
+		r.w.Header().Set("WWW-Authenticate", "Bearer")
+	}
+	return e
+}
+
+// verbatimKeys are the keys of JSON whose values withoutSecrets leaves alone. Pages show these names as they are,
+// and programs need them so. "xml" has been masked already, and "event" repeats what the user has asked.
+var verbatimKeys = []string{
+	"name", "node", "nodes", "cluster", "service", "object", "owner_name", "state", "level", "id", "xml", "event",
+	"reviewed", "fingerprint",
+}
+
+// withoutSecrets returns a copy of an answer in whose texts the secrets of the request's cluster are masked.
+func (r *request) withoutSecrets(answer any) (any, error) {
+	text, err := json.Marshal(answer)
+	if err != nil {
+		return nil, err
+	}
+	copied := reflect.New(reflect.TypeOf(answer))
+	if err := json.Unmarshal(text, copied.Interface()); err != nil {
+		return nil, err
+	}
+	hide := func(text string) string { return text }
+	if r.state != nil {
+		hide = r.redact
+	}
+	tidy(copied, hide)
+	return copied.Interface(), nil
+}
+
+// tidy applies hide to the free texts in a value. It makes nil lists empty, because the description has no null.
+func tidy(v reflect.Value, hide func(string) string) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		tidy(v.Elem(), hide)
+	case reflect.String:
+		if v.Type() == reflect.TypeFor[string]() { // Other types of strings are keywords.
+			v.SetString(hide(v.String()))
+		}
+	case reflect.Slice:
+		if v.IsNil() {
+			v.Set(reflect.MakeSlice(v.Type(), 0, 0))
+		}
+		for i := range v.Len() {
+			tidy(v.Index(i), hide)
+		}
+	case reflect.Map:
+		if v.IsNil() {
+			v.Set(reflect.MakeMap(v.Type()))
+		}
+		for key, value := range v.Seq2() {
+			entry := reflect.New(value.Type()).Elem()
+			entry.Set(value)
+			tidy(entry, hide)
+			v.SetMapIndex(key, entry)
+		}
+	case reflect.Struct:
+		for f, value := range v.Fields() {
+			name, _ := jsonName(f)
+			isText := f.Type == reflect.TypeFor[string]() || f.Type == reflect.TypeFor[[]string]()
+			if isText && slices.Contains(verbatimKeys, name) && f.IsExported() {
+				tidy(value, func(text string) string { return text })
+			} else if f.IsExported() {
+				tidy(value, hide)
+			}
+		}
+	}
+}

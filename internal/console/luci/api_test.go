@@ -1,0 +1,361 @@
+//go:build linux
+
+package luci
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/console/webapi"
+	"github.com/haobox/haobox/internal/util/gate"
+)
+
+// program calls the API with a token.
+type program struct {
+	*browser
+	token string
+	// text is the last answer.
+	text string
+}
+
+func (c *console) program(token string) *program { return &program{browser: c.browser(), token: token} }
+
+// tokenOf adds a user with permissions for the cluster "c", and makes a token as the command line does.
+func (c *console) tokenOf(name, limit string, may ...access.Permission) *program {
+	c.t.Helper()
+	check(c.t, c.updateUser(name, true, func(u *user) error {
+		if may != nil {
+			u.Clusters["c"] = may
+		}
+		return nil
+	}))
+	made, err := New(c.Options).AddToken(c.t.Context(), name, webapi.TokenRequest{Name: "test", Limit: limit})
+	check(c.t, err)
+	return c.program(made.Secret)
+}
+
+// call sends a request such as "GET /about", and returns the status. A path that begins with "c/" is in /clusters/.
+func (p *program) call(request, body string) int {
+	p.t.Helper()
+	method, path, _ := strings.Cut(request, " ")
+	if path[0] != '/' {
+		path = "/clusters/" + path
+	}
+	req := must(http.NewRequest(method, p.address(webapi.Prefix+path), strings.NewReader(body)))
+	if p.token != "" {
+		req.Header.Set("Authorization", "Bearer "+p.token)
+	}
+	res, err := p.client.Do(req)
+	check(p.t, err)
+	defer res.Body.Close()
+	p.text = string(must(io.ReadAll(res.Body)))
+	if strings.Contains(p.text, "-"+hush) || strings.Contains(p.text, ":null") || res.Header.Get("Set-Cookie") != "" {
+		p.t.Fatalf("the answer to %s has a password, a null or a cookie:\n%s", request, p.text)
+	}
+	return res.StatusCode
+}
+
+// gets is call that wants a status, and each text, or its absence if it begins with "!".
+func (p *program) gets(status int, request, body string, texts ...string) *program {
+	p.t.Helper()
+	if got := p.call(request, body); got != status || !holds(p.text, texts) {
+		p.t.Fatalf("%s: want %d with %q, got %d with\n%s", request, status, texts, got, p.text)
+	}
+	return p
+}
+
+// field returns a text in the last answer.
+func (p *program) field(name string) string {
+	var all map[string]any
+	check(p.t, json.Unmarshal([]byte(p.text), &all))
+	return fmt.Sprint(all[name])
+}
+
+func withXML(text, more string) string {
+	return `{"xml":` + string(must(json.Marshal(text))) + more + "}"
+}
+
+// TestAPI_Access sends each operation as each person of the pages' table. The API refuses exactly those whom its
+// page refuses.
+func TestAPI_Access(t *testing.T) {
+	c := newConsole(t)
+	n1 := c.manageStopped(sample("c", "n1", "n2"), "n1")[0]
+	programs := map[string]*program{"anonymous": c.program("")}
+	for _, p := range people {
+		check(t, c.updateUser(p.Name, true, func(u *user) error { *u = p; return nil }))
+		programs[p.Name] = c.tokenOf(p.Name, "")
+	}
+	pages, who := http.NewServeMux(), map[string]string{}
+	for _, to := range routes() {
+		pages.Handle(to.pattern, http.NotFoundHandler())
+	}
+	for _, row := range accessTable {
+		method, address := requestOf(row.request)
+		_, pattern := pages.Handler(must(http.NewRequest(method, address, nil)))
+		who[pattern] += " " + row.who
+	}
+	who["POST /cluster/{cluster}/dismiss"] = viewers // The page's row is for somebody else's task.
+	before := c.state(n1)
+	for _, o := range operations() {
+		// The parameter makes the request invalid for those who get through.
+		request := strings.NewReplacer("{cluster}", "c", "{name}", "n1").Replace(o.pattern) + "?odd=1"
+		for name, p := range programs {
+			want := http.StatusForbidden
+			switch {
+			case name == "anonymous":
+				want = http.StatusUnauthorized
+			case slices.Contains(strings.Fields(who[o.pages[0]]), name):
+				want = http.StatusBadRequest
+			case strings.Contains(o.pattern, "{cluster}") && !slices.Contains(strings.Fields(viewers), name):
+				want = http.StatusNotFound
+			}
+			if got := p.call(request, ""); got != want {
+				t.Errorf("%s as %s: got %d, want %d: %s", request, name, got, want, p.text)
+			}
+		}
+	}
+	if diff := cmp.Diff(before, c.state(n1)); diff != "" {
+		t.Errorf("refused requests had an effect (-before +after):\n%s", diff)
+	}
+
+	// A limit takes rights away, and gives none.
+	const disable = `{"action":"disable","services":["web"]}`
+	c.tokenOf("admin", "viewer").gets(200, "GET c/config", "").gets(403, "GET /users", "").
+		gets(403, "POST c/services/action", disable).gets(403, "POST c/tasks/dismiss", `{"id":"x"}`).
+		gets(403, "POST /tokens", `{"name":"more"}`).gets(200, "GET /tokens", "", `!"user":"owner"`)
+	c.tokenOf("admin", "operator").gets(428, "POST c/services/action", disable).gets(403, "GET c/pending", "")
+	c.tokenOf("view", "owner").gets(403, "POST c/services/action", disable)
+	single := c.tokenOf("single", "operator", access.RunService("web"))
+	single.gets(428, "POST c/services/action", disable)
+	for _, service := range []string{"db", "vm:web", "service:service:web"} {
+		single.gets(403, "POST c/services/request", `{"action":"disable","service":"`+service+`"}`)
+	}
+
+	// A cookie does not open the API, and a token opens no page.
+	b := c.browser().open("/").login("admin", userPassword).sees("Homebase")
+	(&program{browser: b}).gets(401, "GET /users", "")
+	req := must(http.NewRequest("GET", c.url+"/admin", nil))
+	req.Header.Set("Authorization", "Bearer "+programs["admin"].token)
+	stranger := c.browser()
+	stranger.load(stranger.client.Do(req)).sees("Login", "!Users and Permissions")
+}
+
+func TestTokens_Page(t *testing.T) {
+	c := newConsole(t)
+	b := c.as("ann").click("Tokens").fill("What It Is For", "laptop", "Days Until It Expires", "400").
+		click("Make Token").sees("from 1 to 366 days").fill("Days Until It Expires", "2").click("Make Token")
+	secret := regexp.MustCompile(`haobox_\w+`).FindString(textOf(b.doc))
+	p := c.program(secret).gets(200, "GET /about", "", `"user":"ann"`, `"name":"laptop"`)
+	b.click("Done").sees("laptop", "just now", "!"+secret)
+	for name, text := range c.state() {
+		if strings.Contains(text, secret[len(secret)-20:]) {
+			t.Errorf("%s has the secret", name)
+		}
+	}
+	id, expires := c.Tokens()[0].ID, c.Tokens()[0].Expires
+	c.tokenOf("bob", "").gets(200, "GET /tokens", "", "!laptop").gets(409, "POST /tokens/revoke", `{"id":"`+id+`"}`)
+
+	// A token cannot outlive itself through another one.
+	p.gets(200, "POST /tokens", `{"name":"child","days":300}`, expires.Format(time.DateOnly))
+	child := c.program(p.field("secret")).gets(200, "GET /about", "").gets(409, "POST /tokens", `{"name":"x"}`)
+	b.open("/tokens").click("Revoke: laptop").sees("Revoked laptop", "!child")
+	p.gets(401, "GET /about", "")
+	child.gets(401, "GET /about", "")
+	log := string(must(c.Env.FS.ReadFile(c.auditFile())))
+	if !holds(log, []string{"Make token " + id, "with token " + id, "Revoke token " + id, "!" + secret}) {
+		t.Errorf("the audit log is\n%s", log)
+	}
+}
+
+func TestTokens_EndWithTheirAccount(t *testing.T) {
+	t.Parallel()
+	change := func(f func(*user)) func(*console) {
+		return func(c *console) {
+			check(c.t, c.updateUser("ann", false, func(u *user) error { f(u); return nil }))
+		}
+	}
+	system := func(a Account) func(*console) {
+		return func(c *console) {
+			c.accounts.all.Store("ann", &a)
+			c.clock.ahead.Add(int64(recheckInterval))
+		}
+	}
+	for name, end := range map[string]func(*console){
+		"expiry":         func(c *console) { c.clock.ahead.Add(int64(91 * 24 * time.Hour)) },
+		"revoked":        func(c *console) { check(c.t, New(c.Options).RevokeToken(c.Tokens()[0].ID)) },
+		"lock":           change(func(u *user) { u.Locked = true }),
+		"new password":   change(func(u *user) { _ = u.setPassword(userPassword) }),
+		"deleted":        func(c *console) { check(c.t, c.Env.FS.Remove(c.file("users", "ann"))) },
+		"account closed": system(Account{}),
+		"another owner":  system(Account{Open: true, Stamp: "other"}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newConsole(t)
+			p := c.tokenOf("ann", "").gets(200, "GET /about", "")
+			end(c)
+			p.gets(401, "GET /about", "")
+			if left := c.stored("tokens"); len(left) > 0 {
+				t.Errorf("the token could come back: %v", left)
+			}
+		})
+	}
+}
+
+func TestTokens_FollowTheAccount(t *testing.T) {
+	c := newConsole(t)
+	check(t, c.Grant("group:admins", []string{"admin"}, true))
+	later := func(d time.Duration) { c.clock.ahead.Add(int64(d)) }
+	c.accounts.join("ann", "admins")
+	p := c.tokenOf("ann", "").gets(200, "GET /users", "")
+	c.accounts.join("ann")
+	later(recheckInterval)
+	p.gets(403, "GET /users", "")
+
+	// No answer is neither good nor bad.
+	c.accounts.all.Store("ann", (*Account)(nil))
+	later(recheckInterval)
+	p.gets(200, "GET /about", "")
+	later(unconfirmedLimit)
+	p.gets(503, "GET /about", "")
+	c.accounts.join("ann")
+	later(recheckInterval)
+	p.gets(200, "GET /about", "")
+}
+
+func TestTokens_GuessesAreLimited(t *testing.T) {
+	c := newConsole(t)
+	used, fresh := c.tokenOf("ann", "").gets(200, "GET /about", ""), c.tokenOf("bob", "")
+	guesser := c.program(fresh.token[:len(fresh.token)-1] + "0")
+	for range gate.NetworkBurst {
+		guesser.gets(401, "GET /about", "")
+	}
+	guesser.gets(429, "GET /about", "")
+	fresh.gets(429, "GET /about", "") // Otherwise the guesses would go on.
+	used.gets(200, "GET /about", "")
+	c.clock.ahead.Add(int64(gate.NetworkInterval))
+	fresh.gets(200, "GET /about", "")
+}
+
+func TestAPI_Operates(t *testing.T) {
+	c := newConsole(t)
+	nodes := run(install(t, sample("c", "n1", "n2"), "n1", "n2"))
+	check(t, c.SetPassword("admin", userPassword, true))
+	p := c.tokenOf("admin", "")
+
+	// No password goes to a node before its certificate is known.
+	hosts := func(fingerprints ...string) string {
+		var in webapi.Hosts
+		for i, m := range nodes {
+			in.Nodes = append(in.Nodes,
+				webapi.Host{Name: m.Name, Host: m.Host, Password: ricciPassword, Fingerprint: fingerprints[i]})
+		}
+		return string(must(json.Marshal(in)))
+	}
+	p.gets(428, "POST /import", hosts("a", "b"), "no password was sent")
+	if asked := nodes[0].Asked(); asked != "" {
+		t.Fatalf("n1 was asked:\n%s", asked)
+	}
+	p.gets(200, "POST /import", hosts(regexp.MustCompile(`[0-9a-f]{64}`).FindAllString(p.text, -1)...))
+	c.settle("c", func(s *status.Status) bool { return s.Member })
+
+	// Each question has an answer, also for a viewer, and none has a password.
+	viewer := c.tokenOf("viewer", "", access.View)
+	gaps := strings.NewReplacer("{cluster}", "c", "nodes/{name}", "nodes/n1", "versions/{name}", "versions/1",
+		"agents/{name}", "agents/fence_zvmip", "revisions/{name}", "revisions/1",
+		"/why", "/why?subject=web", "/plan", "/plan?event=kill+n1")
+	for _, o := range operations() {
+		asker := p
+		if o.page().needs == access.View {
+			asker = viewer
+		}
+		if strings.HasPrefix(o.pattern, "GET ") && !slices.Contains(slowOperations, o.id) {
+			asker.gets(200, gaps.Replace(o.pattern), "")
+		}
+	}
+
+	// An action answers when it is done, and asks where its page asks.
+	p.gets(200, "POST c/services/action", `{"action":"relocate","services":["web"],"node":"n2"}`)
+	if !nodes[1].Runs("web") {
+		t.Error("web does not run on n2")
+	}
+	p.gets(428, "POST c/services/action", `{"action":"disable","services":["web"]}`, "stays stopped")
+	p.gets(400, "POST c/services/action", `{"action":"disable","services":["web"],"confirmed":true}`, "unknown field")
+	p.gets(400, "POST c/services/action", `{"action":"melt","services":["web"]}`, "must be one of")
+	p.gets(400, "POST c/secrets", `{"name":"a"}`, "value is missing")
+	p.gets(404, "POST /nowhere", `{"a":1}`)
+
+	// A file with masks keeps its secrets, also where they have moved. A mask without a tag is refused.
+	file := p.gets(200, "GET c/config", "").field("xml")
+	p.gets(200, "POST c/config", withXML(file, ""), `"changed":false`)
+	for text, refusal := range map[string]string{
+		viewer.gets(200, "GET c/config", "", "!***#").field("xml"): "cannot replace",
+		strings.Replace(file, "ro,password", "rw,password", 1):     "options of <netfs>",
+		strings.Replace(file, " passwd=", " shown=", 1):            "shown of <fencedevice>",
+	} {
+		p.gets(400, "POST c/config", withXML(text, ""), refusal)
+	}
+	renamed := strings.ReplaceAll(file, `name="zvm"`, `name="host"`)
+	p.gets(200, "POST c/config", withXML(renamed, `,"check":true`), `"changed":true`)
+	p.gets(412, "POST c/config", withXML(renamed, `,"base":7`))
+	c.tokenOf("editor", "", access.Configure).gets(403, "POST c/config",
+		withXML(strings.Replace(file, "</clusternodes>", `<clusternode name="n3" nodeid="3"/></clusternodes>`, 1), ""))
+	nodes[0].has(t, `config_version="1"`)
+	p.gets(200, "POST c/config", withXML(renamed, `,"base":1,"reason":"rename"`), `"version":2`)
+	for _, m := range nodes {
+		if text := m.Read(config.RunningPath); !holds(text, []string{`name="host"`, "fence-hush", "odd-hush",
+			"mount-hush", "<!-- the password was old-hush -->", "!***"}) {
+			t.Errorf("%s runs with\n%s", m.Name, text)
+		}
+	}
+	p.gets(200, "GET c/versions", "", `"user":"admin","title":"rename"`)
+
+	// The pending changes are those of the pages.
+	p.gets(200, "POST c/pending", withXML(file, ""), `+<fencedevice name=\"zvm\"`)
+	p.gets(200, "POST c/pending/apply", `{"reviewed":"`+p.field("reviewed")+`"}`, "Version 3 is applied")
+	nodes[1].has(t, `name="zvm"`, "fence-hush", "!***")
+
+	// A task that fails is an error.
+	nodes[1].Jam("web")
+	p.gets(409, "POST c/services/action", `{"action":"disable","services":["web"],"confirm":true}`, "Disable web")
+	p.gets(200, "GET c/tasks", "", `"error":`)
+	p.gets(200, "GET /audit?words=rename", "", `"user":"admin"`, "with token", "+<fencedevice")
+}
+
+// slowOperations take seconds, and the tests of their pages ask the nodes in the same way.
+var slowOperations = []string{"getReport"}
+
+func TestAPI_Administers(t *testing.T) {
+	c := newConsole(t)
+	check(t, c.SetPassword("admin", userPassword, true))
+	p := c.tokenOf("admin", "")
+	p.gets(200, "POST /users", `{"name":"ann","password":"`+userPassword+`"}`)
+	p.gets(409, "POST /users", `{"name":"ann"}`, "already exists")
+	p.gets(200, "POST /groups", `{"name":"ops"}`)
+	p.gets(200, "POST /users/group:ops/grant", `{"permissions":["operator","create_cluster"]}`)
+	p.gets(409, "POST /users/admin/revoke", `{"permissions":["admin"]}`, "from yourself")
+	p.gets(200, "GET /users", "", `["create_cluster","operator"]`, `["admin"]`)
+	b := c.browser().open("/").login("ann", userPassword)
+	p.gets(200, "GET /logins", "", `"user":"ann"`).gets(200, "POST /logins/end", `{"user":"ann"}`, "Ended 1 login")
+	b.open("/").sees("Login")
+	ann := c.tokenOf("ann", "").gets(200, "POST /preferences", `{"theme":"dark"}`)
+	p.gets(200, "POST /users/ann", `{"locked":true}`).gets(200, "POST /users/ann", `{"locked":false}`)
+	ann.gets(401, "GET /about", "")
+	if u := must(c.user("ann")); u.Theme != "dark" || u.Locked || !u.hasPassword(userPassword) {
+		t.Errorf("ann is %+v", u)
+	}
+	p.gets(428, "POST /users/ann/delete", "").gets(200, "POST /users/ann/delete", `{"confirm":true}`)
+	p.gets(200, "GET /users", "", "!ann")
+	c.program("").gets(200, "GET /openapi.json", "", `"openapi": "3.0.3"`)
+}

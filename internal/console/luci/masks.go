@@ -1,0 +1,139 @@
+// This file hands out cluster.conf without its secrets, and puts them back when the file returns.
+
+package luci
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/console/webapi"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+var (
+	comment       = regexp.MustCompile(`(?s)<!--.*?-->`)
+	maskedComment = regexp.MustCompile(`<!-- \*\*\*(#[\w-]+)? -->`)
+	maskTag       = regexp.MustCompile(`\*\*\*#[\w-]+`)
+)
+
+// maskOf returns what stands for a secret at one kind of place of this cluster. Without luci's key, it is of no use
+// for a guess.
+func (r *request) maskOf(place, secret string) string {
+	const length = 12
+	return masked + "#" + r.s.sign("", fmt.Sprintf("mask %q %q %q", r.c.name, place, secret))[:length]
+}
+
+// maskValues masks the attributes of doc that have a secret, and returns their values by their masks.
+func (r *request) maskValues(doc *xmldoc.Document, tagged bool) map[string]string {
+	hide, values := config.RedactorOf(doc, r.state.conf.Doc), map[string]string{}
+	doc.Root.Walk(func(e *xmldoc.Element) {
+		for _, a := range slices.Clone(e.Attrs) {
+			shown, place := hide.Value(e.Name, a.Name, a.Value), e.Name+" "+a.Name
+			if shown == a.Value {
+				continue
+			}
+			if tagged {
+				shown = strings.Replace(shown, masked, r.maskOf(place, a.Value), 1)
+			}
+			values[place+" "+shown] = a.Value
+			e.SetAttr(a.Name, shown)
+		}
+	})
+	return values
+}
+
+// maskedText returns a cluster.conf without passwords, and without comments: people write passwords there, too.
+// For a user who may configure, each mask has a tag by which unmask finds the secret, wherever it has moved.
+func (r *request) maskedText(doc *xmldoc.Document) string {
+	doc, tagged := doc.Clone(), r.may(access.Configure)
+	r.maskValues(doc, tagged)
+	return comment.ReplaceAllStringFunc(webapi.XML(doc), func(text string) string {
+		if !tagged {
+			return "<!-- " + masked + " -->"
+		}
+		return "<!-- " + r.maskOf("comment", text) + " -->"
+	})
+}
+
+// unmask reads a cluster.conf that a user has sent, and replaces the masks of maskedText by the secrets of base, or
+// of a version that luci or a node keeps. It refuses a mask that it cannot replace, so that no password is lost.
+func (r *request) unmask(base *xmldoc.Document, text string) (*xmldoc.Document, error) {
+	doc, err := r.unmaskFrom(text, base)
+	if _, unknown := err.(unknownMask); !unknown {
+		return doc, err
+	}
+	// A file that was read before a password was changed would bring the old one back, as it would without masks.
+	for _, n := range slices.Backward(r.c.versions()) {
+		if _, old, damaged := r.c.version(n); damaged == nil {
+			if doc, err := r.unmaskFrom(text, base, old); err == nil {
+				return doc, nil
+			}
+		}
+	}
+	revisions, _ := callContact(r, client.CallHistory, none{}) // Without them, err says what to do.
+	for _, v := range revisions[:min(len(revisions), maxRevisions)] {
+		if old, missing := parseAnswer(callContact(r, client.CallRevision, v.Version)); missing == nil {
+			if doc, err := r.unmaskFrom(text, base, old); err == nil {
+				return doc, nil
+			}
+		}
+	}
+	return nil, err
+}
+
+// maxRevisions bounds how many old versions unmask gets from a node. Our choice.
+const maxRevisions = 100
+
+// unknownMask names an attribute with a mask for which luci has no secret.
+type unknownMask string
+
+func (u unknownMask) Error() string {
+	return fmt.Sprintf("%s has a %s that luci cannot replace; type the password in its place, "+
+		"or read the configuration again", string(u), masked)
+}
+
+func (r *request) unmaskFrom(text string, sources ...*xmldoc.Document) (*xmldoc.Document, error) {
+	comments, values, plain := map[string]string{}, map[string]string{}, map[string]bool{}
+	for _, source := range sources {
+		for _, c := range comment.FindAllString(webapi.XML(source), -1) {
+			comments["<!-- "+r.maskOf("comment", c)+" -->"] = c
+		}
+		source.Root.Walk(func(e *xmldoc.Element) {
+			for _, a := range e.Attrs {
+				plain[a.Value] = true
+			}
+		})
+		for mask, value := range r.maskValues(source.Clone(), true) {
+			values[mask] = value
+		}
+	}
+	var lost error
+	text = maskedComment.ReplaceAllStringFunc(text, func(mask string) string {
+		if comments[mask] == "" {
+			lost = unknownMask("a comment")
+		}
+		return comments[mask]
+	})
+	doc, err := config.Parse("cluster.conf", []byte(text))
+	if err != nil {
+		return nil, err
+	}
+	doc.Root.Walk(func(e *xmldoc.Element) {
+		for _, a := range slices.Clone(e.Attrs) {
+			if value, known := values[e.Name+" "+a.Name+" "+a.Value]; known {
+				e.SetAttr(a.Name, value)
+			} else if strings.Contains(a.Value, masked) && (maskTag.MatchString(a.Value) || !plain[a.Value]) {
+				lost = unknownMask(fmt.Sprintf("%.40s of <%.40s> in line %d", a.Name, e.Name, e.Pos().Line))
+			}
+		}
+	})
+	if lost != nil {
+		return nil, lost
+	}
+	return doc, checkSize(doc)
+}

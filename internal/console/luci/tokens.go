@@ -1,0 +1,433 @@
+// This file has the tokens of the API: how they are made, checked and ended. See docs/adr/0091.
+
+package luci
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+
+	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/console/webapi"
+	"github.com/haobox/haobox/internal/util/gate"
+)
+
+// These limits of tokens are ours.
+const (
+	defaultTokenDays = 90
+	maxTokenDays     = 366
+	// maxTokens is for one user, and maxTokenName is in bytes.
+	maxTokens    = 50
+	maxTokenName = 64
+
+	// A token is tokenPrefix, its ID, "_" and 128 random bits. Scanners for secrets go by such a prefix.
+	tokenPrefix   = "haobox_"
+	tokenIDLength = 12
+)
+
+const (
+	errNoToken = refusal(`this needs a token in the header "Authorization: Bearer"; ` +
+		`make one on luci's page Tokens, or with "luci --add-token"`)
+	errWrongToken    = refusal("the token is wrong, or has ended; make a new one on luci's page Tokens")
+	errTokenGuessing = refusal("too many wrong tokens have come from this address; try again later")
+	errTokenExpired  = refusal("the token has expired; make a new one on luci's page Tokens")
+	errNoLogin       = refusal("the token of a user of OpenID Connect works only while that user is logged in; " +
+		"log in to luci in a browser")
+	errAccountUnknown = refusal("luci could not check the account with the system; its log says why")
+)
+
+// token is a file in the folder tokens. It is read for each request, so a revocation counts at once.
+type token struct {
+	webapi.Token
+	// Hash is the SHA-256 of the whole token. Its 128 random bits need no slow hash.
+	Hash []byte `json:"sha256"`
+	// Salt is that of the user's record, and Stamp that of the system account. Each changes with the password, and
+	// when somebody else gets the name.
+	Salt  string `json:"salt"`
+	Stamp string `json:"stamp,omitempty"`
+}
+
+// tokenState is what luci remembers of tokens until it ends.
+type tokenState struct {
+	// mu is held while a token is checked, made or ended.
+	mu sync.Mutex
+	// uses are by ID.
+	uses map[string]tokenUse
+	// asking is held while the system is asked about an account, and guards accounts.
+	asking   sync.Mutex
+	accounts map[string]checkedAccount
+}
+
+type tokenUse struct {
+	at   time.Time
+	from netip.Addr
+}
+
+// checkedAccount is the last answer of the system about an account, and when it was last asked in any case.
+type checkedAccount struct {
+	Account
+	answeredAt, askedAt time.Time
+}
+
+func (s *Server) token(id string) (*token, error) {
+	t := &token{}
+	if len(id) != tokenIDLength || checkName("token", id) != nil {
+		return nil, fs.ErrNotExist
+	}
+	return t, s.load("tokens", id, t)
+}
+
+// whyEnded returns why a token will never work again, as far as luci's own files tell, or nil.
+func (s *Server) whyEnded(t *token) error {
+	u, err := s.user(t.User)
+	_, orphan := s.token(t.Parent)
+	switch {
+	case !s.now().Before(t.Expires):
+		return errTokenExpired
+	case t.Parent != "" && errors.Is(orphan, fs.ErrNotExist):
+		return errors.New("the token that has made it has ended")
+	case errors.Is(err, fs.ErrNotExist), err == nil && u.Salt != t.Salt:
+		return errors.New("its user was deleted, or has a new password")
+	case err != nil:
+		return nil // The record may be readable again later.
+	case u.Locked:
+		return errLocked
+	case u.Name == root && s.hasAdministrator():
+		return errRoot
+	}
+	return nil
+}
+
+// endToken removes a token, and says why in the audit log.
+func (s *Server) endToken(t *token, why error) {
+	err := s.Env.FS.Remove(s.file("tokens", t.ID))
+	if !errors.Is(err, fs.ErrNotExist) {
+		s.audit(auditEntry{User: t.User, Action: fmt.Sprintf("Token %s has ended: %v", t.ID, why)}, err)
+	}
+}
+
+// validTokens removes the tokens that have ended, and returns the others, oldest first.
+func (s *Server) validTokens() (all []*token) {
+	for _, id := range s.stored("tokens") {
+		if t, err := s.token(id); err == nil { // A damaged file opens nothing.
+			all = append(all, t)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *token) int { // A parent goes first.
+		return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.Parent, b.Parent))
+	})
+	return slices.DeleteFunc(all, func(t *token) bool {
+		why := s.whyEnded(t)
+		if why != nil {
+			s.endToken(t, why)
+		}
+		return why != nil
+	})
+}
+
+// newToken makes a token for a user whose origin is known. parent is the token that asks, or nil. record is
+// called with the action before the token is saved.
+func (s *Server) newToken(
+	u *user, parent *token, in webapi.TokenRequest, record func(action string) error,
+) (webapi.NewToken, error) {
+	days := cmp.Or(in.Days, defaultTokenDays)
+	switch {
+	case in.Name == "" || len(in.Name) > maxTokenName || strings.ContainsFunc(in.Name, unicode.IsControl):
+		return webapi.NewToken{}, fmt.Errorf("a token needs a name of up to %d characters", maxTokenName)
+	case days < 1 || days > maxTokenDays:
+		return webapi.NewToken{}, fmt.Errorf("a token lasts from 1 to %d days", maxTokenDays)
+	case in.Limit != "" && access.OfRole(in.Limit) == nil:
+		return webapi.NewToken{}, fmt.Errorf("%.40q is not a role; use viewer, operator or owner", in.Limit)
+	}
+	now := s.now().Truncate(time.Second)
+	t := token{Salt: u.Salt, Token: webapi.Token{
+		ID: rand.Text()[:tokenIDLength], Name: in.Name, User: u.Name, Limit: in.Limit, Created: now,
+		Expires: now.AddDate(0, 0, days),
+	}}
+	if u.origin.by == bySystem {
+		t.Stamp = u.origin.account.Stamp
+	}
+	if parent != nil {
+		if parent.Parent != "" {
+			return webapi.NewToken{}, errors.New("a token that another one has made cannot make tokens")
+		}
+		t.Parent = parent.ID
+		t.Expires = slices.MinFunc([]time.Time{t.Expires, parent.Expires}, time.Time.Compare)
+	}
+	secret := tokenPrefix + t.ID + "_" + rand.Text()
+	sum := sha256.Sum256([]byte(secret))
+	t.Hash = sum[:]
+
+	s.tokens.mu.Lock()
+	defer s.tokens.mu.Unlock()
+	if len(slices.DeleteFunc(s.validTokens(), func(o *token) bool { return o.User != u.Name })) >= maxTokens {
+		return webapi.NewToken{}, fmt.Errorf("%s has %d tokens already; revoke one first", u.Name, maxTokens)
+	}
+	err := record(fmt.Sprintf("Make token %s for %s; name=%q; limit=%s; until %s",
+		t.ID, u.Name, t.Name, cmp.Or(t.Limit, "none"), timestamp(t.Expires)))
+	if err == nil {
+		err = s.save("tokens", t.ID, t)
+	}
+	if err != nil {
+		return webapi.NewToken{}, err
+	}
+	return webapi.NewToken{Token: t.Token, Secret: secret}, nil
+}
+
+// bearerToken returns the token whose secret the request has. Wrong ones are limited as wrong passwords are. The
+// address from which a token has last worked counts as a known browser does, so strangers cannot lock it out.
+func (r *request) bearerToken() (*token, error) {
+	scheme, secret, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		return nil, errNoToken
+	}
+	id, _, _ := strings.Cut(strings.TrimPrefix(secret, tokenPrefix), "_")
+	state, from, sum := &r.s.tokens, gate.Address(r.RemoteAddr), sha256.Sum256([]byte(secret))
+	state.mu.Lock() // Right tokens that come at the same time must not use up the guesses.
+	defer state.mu.Unlock()
+	attempt := gate.Attempt{Account: "token " + id, From: from}
+	if use, used := state.uses[id]; used && use.from == from {
+		attempt.Client = "token " + id
+	}
+	guess := r.s.guesses.Begin(attempt, r.s.now())
+	if guess == nil {
+		return nil, errTokenGuessing
+	}
+	t, err := r.s.token(id)
+	if err != nil || subtle.ConstantTimeCompare(t.Hash, sum[:]) != 1 {
+		r.action = "Use a wrong token"
+		return nil, errWrongToken
+	}
+	guess.Refund()
+	if state.uses == nil {
+		state.uses = map[string]tokenUse{}
+	}
+	state.uses[id] = tokenUse{r.s.now(), from}
+	return t, nil
+}
+
+// identifyByToken is identify for the API. It never looks at a cookie.
+func (r *request) identifyByToken() error {
+	t, err := r.bearerToken()
+	if err != nil {
+		return err
+	}
+	if why := r.s.whyEnded(t); why != nil {
+		r.s.endToken(t, why)
+		return fmt.Errorf("%w: %w", errWrongToken, why)
+	}
+	u, err := r.s.user(t.User)
+	if err != nil {
+		return errWrongToken
+	}
+	o, err := r.s.originOf(r.s.ctx, u)
+	if err != nil {
+		return err
+	}
+	if o.by == bySystem && (!o.account.Open || o.account.Stamp != t.Stamp) {
+		r.s.endToken(t, errors.New("its account can no longer log in, or has a new password"))
+		return errWrongToken
+	}
+	if err := r.s.admit(u, o); err != nil {
+		return fmt.Errorf("%w: %w", errForbidden, err)
+	}
+	u.limit = t.Limit
+	r.user, r.login, r.api.token = u, &login{origin: o, user: u.Name}, t
+	return nil
+}
+
+// originOf finds out what a login of the user would know about the account now.
+func (s *Server) originOf(ctx context.Context, u *user) (*origin, error) {
+	if u.Hash != nil {
+		return &origin{by: byLuci}, nil
+	}
+	if takesPassword(u.Name) {
+		account, err := s.recentAccount(ctx, u.Name)
+		return &origin{by: bySystem, groupKind: systemGroup, account: account}, err
+	}
+	// Only a login can ask the provider whether the account is still there.
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.logins {
+		if l.user == u.Name && l.salt == u.Salt && !s.expired(l) {
+			l.usedAt = s.now()
+			return l.origin, nil
+		}
+	}
+	return nil, errNoLogin
+}
+
+// recentAccount asks the system about an account once in recheckInterval. If the system does not answer, its last
+// answer counts for unconfirmedLimit, as it does for a login.
+func (s *Server) recentAccount(ctx context.Context, name string) (Account, error) {
+	state := &s.tokens
+	state.asking.Lock()
+	defer state.asking.Unlock()
+	known := state.accounts[name]
+	if s.now().Sub(known.askedAt) >= recheckInterval {
+		ctx, cancel := context.WithTimeout(ctx, recheckLimit)
+		defer cancel()
+		account, err := s.SystemAccount(ctx, name, true)
+		s.warn("check the account of "+name+" for a token", err)
+		known.askedAt = s.now()
+		if err == nil {
+			known.Account, known.answeredAt = account, known.askedAt
+		}
+		if state.accounts == nil {
+			state.accounts = map[string]checkedAccount{}
+		}
+		state.accounts[name] = known
+	}
+	if s.now().Sub(known.answeredAt) >= unconfirmedLimit {
+		return Account{}, errAccountUnknown
+	}
+	return known.Account, nil
+}
+
+// forgetAccount makes the next token of a user ask the system. An answer from before a new password would end a
+// token that was made after it.
+func (s *Server) forgetAccount(name string) {
+	s.tokens.asking.Lock()
+	defer s.tokens.asking.Unlock()
+	delete(s.tokens.accounts, name)
+}
+
+// withinLimit reports whether the limit of a token allows a permission. A login has no limit.
+func (u *user) withinLimit(p access.Permission, cluster string) bool {
+	if _, single := p.Service(); single {
+		p = access.RunServices
+	}
+	return u.limit == "" || access.Grants{Role: u.limit}.Allow(p, cluster)
+}
+
+// ownTokens returns the tokens of the request's user, or for an administrator those of all users.
+func (r *request) ownTokens() (all []webapi.Token) {
+	for _, t := range r.s.validTokens() {
+		if t.User == r.user.Name || r.may(access.Administer) {
+			all = append(all, t.Token)
+		}
+	}
+	return all
+}
+
+func (r *request) makeToken(in webapi.TokenRequest) (webapi.NewToken, error) {
+	var parent *token
+	if r.api != nil {
+		parent = r.api.token
+	}
+	r.s.forgetAccount(r.user.Name)
+	return r.s.newToken(r.user, parent, in, func(action string) error {
+		r.action = action
+		return r.record()
+	})
+}
+
+func (r *request) tokensPage() error {
+	s := &section{Title: "New Token", Fields: []field{
+		{Name: "name", Label: "What It Is For", Required: true},
+		{Name: "days", Label: "Days Until It Expires", Kind: number, Value: strconv.Itoa(defaultTokenDays)},
+		{Name: "limit", Label: "Rights", Help: "A token never has more rights than you have.", Options: []option{
+			{"", "All that I have"}, {"viewer", "At most those of a viewer"},
+			{"operator", "At most those of an operator"}, {"owner", "At most those of an owner"}}},
+	}}
+	p := &page{Title: "Tokens", Form: &form{Sections: []*section{s}, Button: "Make Token"},
+		Lead: `A token lets a program, or "haobox --server", act in your name. A new password ends all your tokens.`}
+	if r.read(p.Form) {
+		days, _ := strconv.Atoi(s.get("days").Value) // The form has checked it.
+		made, err := r.makeToken(
+			webapi.TokenRequest{Name: s.get("name").Value, Days: days, Limit: s.get("limit").Value})
+		if err != nil {
+			r.reject(p.Form, err)
+		} else {
+			p.Form, p.Buttons = nil, []button{{Label: "Done", Style: "primary", Href: "/tokens"}}
+			p.Cards = []*card{{Title: "Your New Token", Help: "Copy it now. luci cannot show it again.",
+				Lines: []line{{Text: made.Secret}}}}
+		}
+	}
+	table := &card{Title: "Tokens in Force", Head: []string{"Name", "User", "Rights", "Expires", "Last Used", ""}}
+	for _, t := range paginate(r, p, r.ownTokens()) {
+		r.s.tokens.mu.Lock()
+		use, used := r.s.tokens.uses[t.ID]
+		r.s.tokens.mu.Unlock()
+		last := cell{Note: "not since luci was started"}
+		if used {
+			last = cell{Text: r.ago(use.at), Note: use.from.String()}
+		}
+		table.add(cell{Text: t.Name, Note: t.ID}, cell{Text: t.User}, cell{Text: capital(cmp.Or(t.Limit, "all"))},
+			cell{Text: timestamp(t.Expires)}, last, cell{Buttons: []button{
+				{Label: "Revoke", Of: t.Name, Style: "danger", Post: address("/tokens/revoke", "id", t.ID)}}})
+	}
+	p.Cards = append(p.Cards, table)
+	return r.show(p)
+}
+
+func (r *request) revokeToken() error {
+	all := r.ownTokens()
+	i := slices.IndexFunc(all, func(t webapi.Token) bool { return t.ID == r.FormValue("id") })
+	if i < 0 {
+		return errors.New("you have no such token; it may have ended already")
+	}
+	r.action = fmt.Sprintf("Revoke token %s of %s", all[i].ID, all[i].User)
+	if err := r.record(); err != nil {
+		return err
+	}
+	if err := r.s.Env.FS.Remove(r.s.file("tokens", all[i].ID)); err != nil {
+		return err
+	}
+	r.notify(good, "Revoked %s.", all[i].Name)
+	return r.redirect("/tokens")
+}
+
+// AddToken makes a token for a user who could log in with a password. The server need not be this process.
+func (s *Server) AddToken(ctx context.Context, name string, in webapi.TokenRequest) (made webapi.NewToken, err error) {
+	err = s.Record("Make a token for "+name, func() error {
+		u, err := s.user(name)
+		if err != nil || !takesPassword(name) {
+			return fmt.Errorf("luci has no user %s who logs in with a password; add one with --set-password", name)
+		}
+		o, err := s.originOf(ctx, u)
+		if err == nil && o.by == bySystem && !o.account.Open {
+			err = fmt.Errorf("the system account %s is missing, or may not log in", name)
+		}
+		if err = cmp.Or(err, s.admit(u, o)); err != nil {
+			return err
+		}
+		made, err = s.newToken(u, nil, in, func(action string) error {
+			_, err := s.writeAudit(auditEntry{From: "command line", Action: action})
+			return err
+		})
+		return err
+	})
+	return made, err
+}
+
+// Tokens returns the tokens of all users that are in force, oldest first.
+func (s *Server) Tokens() (all []webapi.Token) {
+	for _, t := range s.validTokens() {
+		all = append(all, t.Token)
+	}
+	return all
+}
+
+// RevokeToken ends a token, and those that it has made.
+func (s *Server) RevokeToken(id string) error {
+	t, err := s.token(id)
+	if errors.Is(err, fs.ErrNotExist) {
+		return errors.New("no token has this ID; --list-tokens lists them") // It may be the secret, given by mistake.
+	}
+	return s.Record(fmt.Sprintf("Revoke token %s of %s", id, t.User), func() error {
+		return s.Env.FS.Remove(s.file("tokens", id))
+	})
+}

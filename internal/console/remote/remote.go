@@ -1,0 +1,227 @@
+// Package remote is a cluster as luci's API offers it, for "haobox --server". It needs nothing of a node, and builds
+// on all systems.
+package remote
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/console/webapi"
+)
+
+// These limits are ours.
+const (
+	// connectLimit bounds the connection, and again the handshake.
+	connectLimit = 15 * time.Second
+	// callLimit outlasts the five minutes after which luci gives up on an action.
+	callLimit = 7 * time.Minute
+	// maxAnswer is in bytes.
+	maxAnswer = 32 << 20
+
+	defaultPort = "8084"
+)
+
+// Options say where luci is, how to know it, and who asks.
+type Options struct {
+	// URL is https://HOST[:PORT], or HOST[:PORT] with luci's port as the default.
+	URL   string
+	Token string
+	// Fingerprint is the SHA-256 of luci's certificate in hexadecimal. CA has the authorities to trust, as PEM.
+	// Without both, the system's authorities count.
+	Fingerprint string
+	CA          []byte
+	// Cluster may be "" if the user sees only one.
+	Cluster string
+}
+
+// Cluster is an operate.Cluster behind luci.
+type Cluster struct {
+	// Name is the cluster's name, and User the one to whom the token belongs. Open sets them.
+	Name, User string
+
+	base  *url.URL
+	token string
+	web   *http.Client
+}
+
+// New checks the options. It sends nothing.
+func New(o Options) (*Cluster, error) {
+	base, err := parseURL(o.URL)
+	if err != nil {
+		return nil, err
+	}
+	if strings.ContainsFunc(o.Token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return nil, errors.New("the token has a blank or a special character in it; copy it again")
+	}
+	config, err := tlsConfig(o)
+	if err != nil {
+		return nil, err
+	}
+	return &Cluster{Name: o.Cluster, base: base, token: o.Token, web: &http.Client{
+		Transport: &http.Transport{
+			Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: connectLimit}).DialContext,
+			TLSClientConfig: config, TLSHandshakeTimeout: connectLimit,
+			// luci closes a connection that is idle for 30 s, and a POST is never sent twice.
+			IdleConnTimeout: connectLimit,
+		},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Timeout:       callLimit,
+	}}, nil
+}
+
+func parseURL(text string) (*url.URL, error) {
+	bare := !strings.Contains(text, "://")
+	if bare {
+		text = "https://" + text
+	}
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery != "" ||
+		strings.Trim(u.Path, "/") != "" {
+		// The text may have a password in it.
+		return nil, errors.New("the address of luci must look like https://luci.example.org:8084")
+	}
+	if bare {
+		u.Host = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), defaultPort))
+	}
+	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
+}
+
+// tlsConfig makes the handshake fail unless the server is luci, so that no token goes to anybody else.
+func tlsConfig(o Options) (*tls.Config, error) {
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	switch {
+	case o.Fingerprint != "" && o.CA != nil:
+		return nil, errors.New("give a fingerprint or a file with authorities, not both")
+	case o.CA != nil:
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(o.CA) {
+			return nil, errors.New("the file with the authorities has no certificate in the format PEM")
+		}
+	case o.Fingerprint != "":
+		want, err := hex.DecodeString(strings.ReplaceAll(o.Fingerprint, ":", ""))
+		if err != nil || len(want) != sha256.Size {
+			return nil, errors.New("the fingerprint needs the 64 digits that luci prints when it starts")
+		}
+		config.InsecureSkipVerify = true // VerifyConnection takes its place.
+		config.VerifyConnection = func(s tls.ConnectionState) error {
+			if got := sha256.Sum256(s.PeerCertificates[0].Raw); !bytes.Equal(got[:], want) {
+				return &tls.CertificateVerificationError{
+					UnverifiedCertificates: s.PeerCertificates, Err: errors.New("it is not the one that you gave"),
+				}
+			}
+			return nil
+		}
+	}
+	return config, nil
+}
+
+// Open finds out whose the token is, and which cluster is meant.
+func (c *Cluster) Open(ctx context.Context) error {
+	about, err := call[webapi.About](ctx, c, http.MethodGet, "/about", nil)
+	if err != nil {
+		return err
+	}
+	c.User = about.Token.User
+	all, err := call[[]webapi.ClusterSummary](ctx, c, http.MethodGet, "/clusters?words="+url.QueryEscape(c.Name), nil)
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, s := range all {
+		if s.Name == c.Name || c.Name == "" && len(all) == 1 {
+			c.Name = s.Name
+			return nil
+		}
+		names = append(names, s.Name)
+	}
+	switch {
+	case c.Name != "":
+		return fmt.Errorf("luci has no cluster '%s' that %s may see; leave out --cluster to get the names",
+			c.Name, c.User)
+	case len(names) == 0:
+		return fmt.Errorf("luci has no cluster that %s may see; ask its administrator", c.User)
+	}
+	return fmt.Errorf("luci has several clusters; choose one with --cluster: %s", strings.Join(names, ", "))
+}
+
+// Close ends the connections to luci.
+func (c *Cluster) Close() { c.web.CloseIdleConnections() }
+
+// call makes one request. A refusal is a *webapi.Error.
+func call[Out any](ctx context.Context, c *Cluster, method, path string, in any) (out Out, err error) {
+	var body []byte
+	if in != nil {
+		if body, err = json.Marshal(in); err != nil {
+			return out, err
+		}
+	}
+	req, err := http.NewRequestWithContext(ctx, method, c.base.String()+webapi.Prefix+path, bytes.NewReader(body))
+	if err != nil {
+		return out, err
+	}
+	req.Header.Set("Authorization", "Bearer "+c.token)
+	req.Header.Set("Content-Type", "application/json")
+	res, err := c.web.Do(req)
+	if err != nil {
+		return out, c.explain(method, err)
+	}
+	defer res.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	if err != nil {
+		return out, c.explain(method, err)
+	}
+	refusal := &webapi.Error{}
+	switch {
+	case res.StatusCode == http.StatusOK && json.Unmarshal(text, &out) == nil:
+		return out, nil
+	case res.StatusCode == http.StatusAccepted:
+		return out, errors.New(`it is not done after five minutes, and goes on; see "haobox status"`)
+	case json.Unmarshal(text, refusal) != nil || refusal.Kind == "":
+		return out, fmt.Errorf("%s answers with the status %d, and not as luci's API does; "+
+			"check the address and luci's release", c.base, res.StatusCode)
+	case refusal.Kind == webapi.Outdated:
+		return out, operate.ErrOutdated
+	}
+	return out, refusal
+}
+
+// explain puts the error of a connection into words.
+func (c *Cluster) explain(method string, err error) error {
+	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return fmt.Errorf("no token was sent to %s, because its certificate is not trusted: %w; if luci prints "+
+			"the same when it starts, give --fingerprint %x", c.base, untrusted.Err,
+			sha256.Sum256(untrusted.UnverifiedCertificates[0].Raw))
+	}
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
+		err = wrapped.Err
+	}
+	op, isOp := errors.AsType[*net.OpError](err)
+	if method == http.MethodGet || isOp && op.Op == "dial" {
+		return fmt.Errorf("ask luci at %s: %w", c.base, err)
+	}
+	return fmt.Errorf(`the result is unknown, because luci at %s has not answered: %w; see "haobox status"`,
+		c.base, err)
+}
+
+func get[Out any](ctx context.Context, c *Cluster, path string) (Out, error) {
+	return call[Out](ctx, c, http.MethodGet, "/clusters/"+url.PathEscape(c.Name)+path, nil)
+}
+
+func post[Out any](ctx context.Context, c *Cluster, path string, in any) (Out, error) {
+	return call[Out](ctx, c, http.MethodPost, "/clusters/"+url.PathEscape(c.Name)+path, in)
+}

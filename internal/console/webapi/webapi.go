@@ -1,0 +1,432 @@
+// Package webapi has the JSON types that luci's API adds to those of package api. luci serves them, package remote
+// uses them, and their comments are the descriptions in conf/openapi.json. The design is in docs/adr/0091.
+//
+// A tag "form" names the field of luci's page that gets the value. A tag "enum" lists the values that are allowed.
+package webapi
+
+import (
+	"regexp"
+	"time"
+	"unicode/utf8"
+
+	"github.com/haobox/haobox/internal/admin/doctor"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Prefix begins the path of each operation.
+const Prefix = "/api/v1"
+
+// MaxBody bounds the body of a request, in bytes. It is twice the largest cluster.conf that luci takes.
+const MaxBody = 4 << 20
+
+// ErrorKind says for programs why a request has failed.
+type ErrorKind string
+
+// These are the kinds of errors.
+const (
+	Invalid      ErrorKind = "invalid"
+	Unauthorized ErrorKind = "unauthorized"
+	Forbidden    ErrorKind = "forbidden"
+	NotFound     ErrorKind = "not_found"
+	Failed       ErrorKind = "failed"
+	Outdated     ErrorKind = "outdated"
+	Unconfirmed  ErrorKind = "unconfirmed"
+	TooMany      ErrorKind = "too_many"
+	Unavailable  ErrorKind = "unavailable"
+)
+
+// Error is the body of each answer whose status is 400 or more.
+type Error struct {
+	// Kind is invalid, unauthorized, forbidden, not_found, failed, outdated, unconfirmed, too_many or unavailable.
+	Kind ErrorKind `json:"kind"`
+	// Text says what has gone wrong, and what to do.
+	Text string `json:"text"`
+	// Notices say what else a page would have shown.
+	Notices []Notice `json:"notices,omitempty"`
+	// Change is what a cluster.conf that was refused would have changed.
+	Change *api.Change `json:"change,omitempty"`
+}
+
+func (e *Error) Error() string { return e.Text }
+
+// Notice is a sentence for people.
+type Notice struct {
+	// Level is good, idle, busy, unknown or bad.
+	Level string `json:"level"`
+	Text  string `json:"text"`
+}
+
+// Outcome is the answer to an action. With the status 200 the action is done. With 202 some of its tasks still run.
+type Outcome struct {
+	Notices []Notice `json:"notices,omitempty"`
+	// Running are the IDs of the tasks that have not ended within five minutes.
+	Running []string `json:"running,omitempty"`
+}
+
+// Confirmation is a part of each request whose page asks before it acts.
+type Confirmation struct {
+	// Confirm answers the page's question with yes. Without it, such a request gets the status 428 and the warning.
+	Confirm bool `json:"confirm,omitempty" form:"confirmed"`
+}
+
+// About describes luci and the token of the request.
+type About struct {
+	// Release is the version of luci's haobox.
+	Release string `json:"release"`
+	Token   Token  `json:"token"`
+}
+
+// Search selects entries of a list.
+type Search struct {
+	// Words must all occur in an entry, in any case.
+	Words string `json:"words,omitempty"`
+}
+
+// Token describes a token.
+type Token struct {
+	// ID names the token. It opens nothing.
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	User string `json:"user"`
+	// Limit is the role beyond which the token has no rights. Without it, the token has all rights of its user.
+	Limit   string    `json:"limit,omitempty" enum:"viewer,operator,owner"`
+	Created time.Time `json:"created"`
+	Expires time.Time `json:"expires"`
+	// Parent is the ID of the token that has made this one. It ends with that one.
+	Parent string `json:"parent,omitempty"`
+}
+
+// TokenRequest asks for a token of the same user.
+type TokenRequest struct {
+	// Name says what the token is for.
+	Name string `json:"name"`
+	// Days is how long it lasts: 90 if it is missing, 366 at most, and never longer than the token that asks.
+	Days  int    `json:"days,omitempty"`
+	Limit string `json:"limit,omitempty" enum:"viewer,operator,owner"`
+}
+
+// NewToken is a token with its secret.
+type NewToken struct {
+	Token Token `json:"token"`
+	// Secret goes after "Authorization: Bearer". luci cannot show it again.
+	Secret string `json:"secret"`
+}
+
+// ByID names a token, a task or a trust.
+type ByID struct {
+	ID string `json:"id" form:"id"`
+	Confirmation
+}
+
+// Preferences changes the settings of the token's user. What is missing stays as it is.
+type Preferences struct {
+	// Theme is light, dark, or "" to follow the system.
+	Theme  *string `json:"theme,omitempty" form:"theme"`
+	Expert *bool   `json:"expert,omitempty" form:"expert"`
+	// Password is a new password, and needs CurrentPassword. It ends all logins and tokens of the user.
+	Password        string `json:"password,omitempty" form:"password"`
+	CurrentPassword string `json:"current_password,omitempty" form:"current"`
+}
+
+// User is a user or a group of luci.
+type User struct {
+	Name string `json:"name"`
+	// Login says how the user logs in.
+	Login  string `json:"login"`
+	Locked bool   `json:"locked"`
+	// Permissions are in the words of "luci --grant".
+	Permissions []string `json:"permissions"`
+}
+
+// NewUser adds a user.
+type NewUser struct {
+	Name string `json:"name" form:"name"`
+	// Password is kept by luci. Without it, the system account of this name is used.
+	Password string `json:"password,omitempty" form:"password"`
+}
+
+// NewGroup adds a group.
+type NewGroup struct {
+	Name string `json:"name" form:"name"`
+	// Kind is "group:" for a group of the system, which is the default, or "oidc-group:".
+	Kind string `json:"kind,omitempty" form:"kind"`
+}
+
+// UserChange changes an account. What is missing stays as it is.
+type UserChange struct {
+	Password string `json:"password,omitempty" form:"password"`
+	Locked   *bool  `json:"locked,omitempty" form:"locked"`
+}
+
+// Permissions are in the words of "luci --grant": admin, create_cluster, import_cluster, a role, or
+// CLUSTER.PERMISSION.
+type Permissions struct {
+	Permissions []string `json:"permissions"`
+}
+
+// Login is a browser that is logged in.
+type Login struct {
+	ID    string    `json:"id"`
+	User  string    `json:"user"`
+	From  string    `json:"from"`
+	By    string    `json:"by"`
+	Since time.Time `json:"since"`
+}
+
+// LoginEnd ends logins.
+type LoginEnd struct {
+	User string `json:"user" form:"user"`
+	// ID is one login. Without it, all logins of the user end.
+	ID string `json:"id,omitempty" form:"login"`
+}
+
+// AuditQuery selects actions of the audit log, newest first.
+type AuditQuery struct {
+	Search
+	// Skip leaves out so many of the newest. An answer has 1,000 at most.
+	Skip int `json:"skip,omitempty"`
+}
+
+// ClusterSummary is a cluster in the list of clusters.
+type ClusterSummary struct {
+	Name string `json:"name"`
+	// Level is good, busy, unknown or bad.
+	Level string `json:"level"`
+	// Status is "Quorate", "Not Quorate" or "Unknown".
+	Status          string `json:"status"`
+	Nodes           int    `json:"nodes"`
+	NodesJoined     int    `json:"nodes_joined"`
+	Services        int    `json:"services"`
+	ServicesRunning int    `json:"services_running"`
+	// Problems include those between luci and the nodes.
+	Problems []Notice `json:"problems,omitempty"`
+}
+
+// Host is a machine with ricci.
+type Host struct {
+	// Name is the node's name in cluster.conf.
+	Name string `json:"name"`
+	// Host is the address of its ricci, if that is not Name.
+	Host string `json:"host,omitempty"`
+	// Port is 11111 if it is missing.
+	Port int `json:"port,omitempty"`
+	// Fingerprint is what "ricci --fingerprint" prints there. Unless it is right, no password is sent, and the
+	// answer has the status 428 and the fingerprints that luci has seen.
+	Fingerprint string `json:"fingerprint"`
+	// Password is that of the user ricci.
+	Password string `json:"password"`
+}
+
+// Hosts are machines that luci is to talk to.
+type Hosts struct {
+	Nodes []Host `json:"nodes" form:"-"`
+}
+
+// Setup makes nodes of machines.
+type Setup struct {
+	Hosts
+	// Packages is download to update installed packages too. The default is local.
+	Packages      string `json:"packages,omitempty" form:"download_pkgs" enum:"local,download"`
+	Reboot        bool   `json:"reboot,omitempty" form:"reboot_nodes"`
+	SharedStorage bool   `json:"shared_storage,omitempty" form:"shared_storage"`
+}
+
+// NewCluster creates a cluster.
+type NewCluster struct {
+	Name string `json:"name" form:"cluster_name"`
+	Setup
+}
+
+// Contact is what luci knows about the ricci of a node.
+type Contact struct {
+	Name        string `json:"name"`
+	Host        string `json:"host"`
+	Port        int    `json:"port"`
+	Fingerprint string `json:"fingerprint"`
+	// Error says why the node does not answer. The fields below are then missing.
+	Error          string    `json:"error,omitempty"`
+	Release        string    `json:"release,omitempty"`
+	Booted         time.Time `json:"booted,omitzero"`
+	ConfigVersion  int       `json:"config_version,omitempty"`
+	RunningVersion int       `json:"running_version,omitempty"`
+}
+
+// Daemon is a daemon of a node.
+type Daemon struct {
+	Name    string `json:"name"`
+	Running bool   `json:"running"`
+	// Enabled says that it starts at boot.
+	Enabled bool `json:"enabled"`
+}
+
+// Nodes names nodes.
+type Nodes struct {
+	Nodes []string `json:"nodes" form:"name"`
+	Confirmation
+}
+
+// NodeAction does something with nodes.
+type NodeAction struct {
+	Action string `json:"action" form:"do" enum:"reboot,join,leave,standby,resume,fence"`
+	Nodes
+}
+
+// ServiceAction does something with services.
+type ServiceAction struct {
+	Action string `json:"action" form:"do" enum:"start,restart,disable,relocate,migrate,freeze,unfreeze"`
+	// Services are names such as "web" or "vm:guest".
+	Services []string `json:"services" form:"name"`
+	// Node is where they should run.
+	Node string `json:"node,omitempty" form:"node"`
+	Confirmation
+}
+
+// Task is something that a node works on, or has failed at. One that has succeeded is no longer listed.
+type Task struct {
+	ID    string    `json:"id"`
+	Title string    `json:"title"`
+	User  string    `json:"user"`
+	Node  string    `json:"node"`
+	Began time.Time `json:"began"`
+	// Step is what the node does now, or has failed at.
+	Step  string `json:"step"`
+	Error string `json:"error,omitempty"`
+}
+
+// TaskID names a task.
+type TaskID struct {
+	ID string `json:"id" form:"task"`
+	Confirmation
+}
+
+// Subject asks why.
+type Subject struct {
+	// Subject is a service or a node. "node:NAME" always means the node.
+	Subject string `json:"subject"`
+}
+
+// LogQuery selects lines of the nodes' logs.
+type LogQuery struct {
+	Search
+	// Node selects the lines of one node.
+	Node string `json:"node,omitempty"`
+	// Minutes is the age of the oldest line: 60 if it is missing, and a day at most.
+	Minutes int `json:"minutes,omitempty"`
+}
+
+// Logs are the lines of all nodes, oldest first.
+type Logs struct {
+	Lines []LogLine `json:"lines"`
+	// Notices say what is missing.
+	Notices []Notice `json:"notices,omitempty"`
+}
+
+// LogLine is a line that a cluster daemon has logged.
+type LogLine struct {
+	Time    time.Time `json:"time"`
+	Node    string    `json:"node"`
+	Program string    `json:"program"`
+	Text    string    `json:"text"`
+}
+
+// Examination is what "haobox doctor" finds on one node.
+type Examination struct {
+	Node     string           `json:"node"`
+	Findings []doctor.Finding `json:"findings,omitempty"`
+	// Error says why the node could not be examined.
+	Error string `json:"error,omitempty"`
+}
+
+// Trusts are all who have power over the nodes.
+type Trusts struct {
+	Trusts []trust.Trust `json:"trusts"`
+	// Notices name the nodes that have not answered.
+	Notices []Notice `json:"notices,omitempty"`
+}
+
+// Config is a cluster.conf.
+type Config struct {
+	Version int `json:"version"`
+	// XML is the file. Passwords and comments are masked with ***. Whoever may configure gets masks with a tag,
+	// which luci turns back into the secrets when the file is applied.
+	XML string `json:"xml"`
+}
+
+// Application is a new cluster.conf.
+type Application struct {
+	// XML is the whole file. Its config_version does not matter.
+	XML string `json:"xml"`
+	api.ApplyOptions
+}
+
+// Version is a cluster.conf that luci has written or seen.
+type Version struct {
+	Version int       `json:"version"`
+	Time    time.Time `json:"time"`
+	// User is missing for a version that was made outside this luci.
+	User  string `json:"user,omitempty"`
+	Title string `json:"title,omitempty"`
+}
+
+// Sync names the version that all nodes are to have. It must be the newest.
+type Sync struct {
+	Version int `json:"version" form:"version"`
+}
+
+// Proposal is a whole cluster.conf as a pending change.
+type Proposal struct {
+	XML string `json:"xml"`
+}
+
+// Review is what the user's pending changes would do. Pages and the API share these changes.
+type Review struct {
+	Changes []PendingChange `json:"changes"`
+	// Notices are the checks and the effects. One with the level bad keeps the changes from being applied.
+	Notices []Notice `json:"notices,omitempty"`
+	// Diff has the changed lines, without secrets.
+	Diff []string `json:"diff,omitempty"`
+	// Reviewed is what applyPending needs. It is missing if the changes cannot be applied.
+	Reviewed string `json:"reviewed,omitempty"`
+}
+
+// PendingChange waits until its user applies it.
+type PendingChange struct {
+	ID    string `json:"id"`
+	Title string `json:"title"`
+}
+
+// Reviewed applies the pending changes, if they are still those of a Review.
+type Reviewed struct {
+	Reviewed string `json:"reviewed" form:"reviewed"`
+}
+
+// Discard drops pending changes.
+type Discard struct {
+	// ID is one change. Without it, all are dropped.
+	ID string `json:"id,omitempty" form:"change"`
+	Confirmation
+}
+
+// Secret is a named secret. No operation returns one.
+type Secret struct {
+	Name  string `json:"name" form:"name"`
+	Value string `json:"value" form:"value"`
+}
+
+// encoding finds the encoding in the declaration of XML.
+var encoding = regexp.MustCompile(`^(<\?xml[^>]*\sencoding\s*=\s*["'])[^"']*`)
+
+// XML returns a document as a text for JSON, which can only carry UTF-8.
+func XML(doc *xmldoc.Document) string {
+	text := doc.Bytes()
+	if utf8.Valid(text) {
+		return string(text)
+	}
+	runes := make([]rune, len(text)) // The only other encoding of xmldoc is ISO 8859-1.
+	for i, b := range text {
+		runes[i] = rune(b)
+	}
+	return encoding.ReplaceAllString(string(runes), "${1}UTF-8")
+}
