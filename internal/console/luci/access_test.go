@@ -93,6 +93,8 @@ var accessTable = []struct{ request, who, form string }{
 	{"GET c/versions", viewers, ""},
 	{"GET c/versions/1", viewers, ""},
 	{"GET c/alerts", viewers, ""},
+	{"GET c/drills", viewers, ""},
+	{"GET c/drill", "operator " + owners, ""},
 	{"GET c/disarm", "nodes operator " + owners, ""},
 	{"GET c/report", editors, ""},
 	{"GET c/report.tar.gz?name=n2", editors, "-"}, // see TestReport
@@ -120,6 +122,9 @@ var accessTable = []struct{ request, who, form string }{
 	{"POST c/node-action", "nodes operator " + owners, "do=standby&name=n1&confirmed=1"},
 	{"POST c/fence-check", "nodes operator " + owners, ""},
 	{"POST c/test-alerts", "nodes operator " + owners, "node=n1"},
+	{"POST c/drill", "operator " + owners, "-"}, // see TestDrill
+	{"POST c/stop-drill", "nodes operator " + owners, "-"},
+	{"POST c/forget-drills", "nodes operator " + owners, "name=web&confirmed=1"},
 	{"POST c/disarm", "nodes operator " + owners, "minutes=5"},
 	{"POST c/arm", "nodes operator " + owners, "confirmed=1"},
 	{"POST c/unlock", "services operator " + owners, ""},

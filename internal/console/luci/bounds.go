@@ -148,7 +148,7 @@ func (p *peer) withoutLists() *peer {
 	out := *p
 	if p.status != nil {
 		s := *p.status
-		s.Problems, s.CanLose, s.Nodes, s.Services, s.Standby = nil, nil, nil, nil, nil
+		s.Problems, s.CanLose, s.Nodes, s.Services, s.Standby, s.Drills = nil, nil, nil, nil, nil, nil
 		out.status = &s
 	}
 	return &out

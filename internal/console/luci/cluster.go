@@ -47,6 +47,8 @@ type record struct {
 	// MissedVersions is the version that each node has missed.
 	MissedVersions map[string]int `json:"owed,omitempty"`
 	Tasks          []task         `json:"tasks,omitempty"`
+	// DrillLeader is the node that has led the newest drill.
+	DrillLeader string `json:"drill_leader,omitempty"`
 }
 
 // peer is a node that luci watches. status is nil while it does not answer; err says why.

@@ -148,6 +148,8 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindWaitPlace:      all(f.makePlace, f.why),
 		health.KindWaitRetry:      all(onService("Try Again Now", "start"), f.why),
 
+		health.KindDrillFailed: all(f.drillAgain, page("Drills", "drills")),
+
 		kindSilent:       f.openNode,
 		kindNotConnected: func(x f) []button { return x.offer("Connect", "connect", "name", x.object) },
 		kindDrifted:      all(f.activate, history),

@@ -110,7 +110,7 @@ func TestRemedies(t *testing.T) {
 	viewer.open("").sees("Failed while restarting", "!Try Again", "!Dismiss")
 	n.Unjam("web")
 	b.open("/cluster/c/").awaits("Clear and Start").click("Clear and Start").sees("can destroy data").click("Start")
-	b.awaits("!web failed", "1 of 1", "!Start web")
+	b.awaits("!half stopped", "1 of 1", "!Start web")
 	starts := n.Starts("web")
 	b.click("Try Again", "Restart")
 	c.finished()
@@ -136,6 +136,26 @@ func TestConfirmOff_RunningNode(t *testing.T) {
 	c.add(nodes)
 	c.settle("c", func(s *status.Status) bool { return strings.Contains(fmt.Sprint(s.Problems), "node-unfenced") })
 	c.as(root).click("c", "Confirm It Is Off").sees("is not off")
+}
+
+// TestDrill takes the one step that these nodes can: their guests are not their processes.
+func TestDrill(t *testing.T) {
+	c := newConsole(t)
+	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")
+	b := c.as("ann", access.RunNodes, access.RunServices).click("c", "Drills", "Run a Drill")
+	b.post("", url.Values{"url": {"http://inside"}, "confirmed": {"1"}}).sees("Not Allowed")
+	b.open("").click("Show the Plan").sees("Fence n", "to confirm").click("Run the Drill").sees("That is not the name")
+	if nodes[1].Starts("web") != 0 {
+		t.Fatal("the drill has begun without the name of its victim")
+	}
+	b.click("Cancel", "Run a Drill").fill("Kill It", "", "Fence Its Node", "").click("Show the Plan").
+		sees("Move web from n1 to n2", "!Fence n").click("Run the Drill")
+	c.finished()
+	b.awaits("It has passed", "web Move Passed", "ann in luci on n")
+	if nodes[1].Starts("web") != 1 || !nodes[0].Runs("web") || len(nodes[0].zvm.Logoffs()) > 1 {
+		t.Errorf("web did not go to n2 and back, or a node was fenced: %q", nodes[0].zvm.Logoffs())
+	}
+	b.click("Forget", "Forget").awaits("!Move Passed")
 }
 
 // TestSetup_Unfinished: a Create that fails can be given up, tried again, changed, and finished by hand.

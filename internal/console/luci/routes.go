@@ -58,6 +58,7 @@ func routes() []route {
 		{"GET " + c + "versions", access.View, (*request).versionsPage},
 		{"GET " + c + "versions/{name}", access.View, (*request).versionPage},
 		{"GET " + c + "alerts", access.View, (*request).alertsPage},
+		{"GET " + c + "drills", access.View, (*request).drillsPage},
 		{"POST " + c + "dismiss", access.View, (*request).dismissTask},
 
 		{c + "configure/{name}", access.Configure, (*request).configurePage},
@@ -74,6 +75,9 @@ func routes() []route {
 		{"POST " + c + "node-action", access.RunNodes, (*request).nodeAction},
 		{"POST " + c + "fence-check", access.RunNodes, (*request).checkFencing},
 		{"POST " + c + "test-alerts", access.RunNodes, (*request).testAlerts},
+		{c + "drill", access.RunNodes, (*request).drillPage},
+		{"POST " + c + "stop-drill", access.RunNodes, (*request).stopDrill},
+		{"POST " + c + "forget-drills", access.RunNodes, (*request).forgetDrills},
 		{c + "disarm", access.RunNodes, (*request).disarmPage},
 		{"POST " + c + "arm", access.RunNodes, (*request).arm},
 		{"POST " + c + "unlock", access.RunServices, (*request).unlockServices},

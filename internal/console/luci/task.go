@@ -109,7 +109,7 @@ func (c *cluster) follow(t task) task {
 			return t
 		}
 		p := c.progress(t)
-		step := max(0, min(p.Step, len(t.Steps)-1))
+		step, note := max(0, min(p.Step, len(t.Steps)-1)), c.drillNote(t)
 		if p.Done {
 			c.s.audit(auditEntry{User: t.User, Cluster: c.name, Action: "Finished: " + t.Title}, p.Err)
 			if p.Err == nil {
@@ -117,10 +117,10 @@ func (c *cluster) follow(t task) task {
 				return t
 			}
 			t.Error = c.snapshot().conf.Redactor().Text(sentence(p.Err))
-		} else if step == t.Step {
+		} else if step == t.Step && note == t.Note {
 			continue
 		}
-		t.Step = step
+		t.Step, t.Note = step, note
 		c.s.warn("keep a task", c.store(func(r *record) {
 			if i := slices.IndexFunc(r.Tasks, func(o task) bool { return o.ID == t.ID }); i >= 0 {
 				r.Tasks[i] = t
@@ -172,6 +172,8 @@ func (r *request) shownTasks() (all []shownTask) {
 			if r.mayDismiss(t) {
 				shown.Buttons = append(shown.Buttons, r.offer("Dismiss", "dismiss", "task", t.ID)...)
 			}
+		} else if t.isDrill() {
+			shown.Buttons = r.offer("Stop the Drill", "stop-drill")
 		}
 		all = append(all, shown)
 	}
@@ -179,7 +181,7 @@ func (r *request) shownTasks() (all []shownTask) {
 }
 
 func (r *request) tryAgainButton(t task) []button {
-	if t.Again == nil {
+	if t.Again == nil || t.isDrill() && !r.may(access.RunServices) {
 		return nil
 	}
 	query := append(slices.Clone(t.Again.Query), "again", t.ID)

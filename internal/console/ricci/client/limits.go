@@ -65,6 +65,7 @@ var budgets = map[string]budget{
 	"doctor":          {1 << 20, 8 << 20, true},
 	CheckConf:         {1 << 20, 4 << 20, true},
 	"plan":            {4 << 20, 0, true},
+	"drill_progress":  {256 << 10, 0, true},
 	"timeline":        {1 << 20, 0, true},
 	"why":             {1 << 20, 0, true},
 	"fence_history":   {1 << 20, 0, true},

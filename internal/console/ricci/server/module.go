@@ -44,6 +44,9 @@ type Node interface {
 	NewKey(ctx context.Context) (rollout.KeyChange, error)
 	// TestAlert sends a test event to an alert of conf.
 	TestAlert(ctx context.Context, conf *config.Config, to config.Alert) error
+	// PrepareDrill and RunDrill are Prepare and Run of package drill.
+	PrepareDrill(ctx context.Context, r api.DrillRequest) (api.Drill, error)
+	RunDrill(ctx context.Context, r api.DrillRequest, progress func(api.Drill)) (api.Drill, error)
 	// Revoke ends trusts on all members.
 	Revoke(ctx context.Context, what trust.RevocationRequest) (trust.Report, error)
 }

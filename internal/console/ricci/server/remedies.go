@@ -29,11 +29,11 @@ import (
 // slowLimit bounds a function that waits for other machines, or for many programs. Our choice.
 const slowLimit = 10 * time.Minute
 
-// remedyFunctions are those of this file. A person's word holds for the moment in which it was given, so a function
-// that passes it on is not run again after a restart.
+// remedyFunctions are those of this file and of drill.go. A person's word holds for the moment in which it was given,
+// so a function that passes it on is not run again after a restart.
 func remedyFunctions() []function {
 	const m = client.Module
-	return []function{
+	return append(drillFunctions(), []function{
 		{m, "disarm", atMostOnce, shortLimit, (*Worker).disarm},
 		{m, "confirm_off", atMostOnce, shortLimit, (*Worker).confirmOff},
 		{m, "assume_idle", atMostOnce, shortLimit, (*Worker).assumeIdle},
@@ -47,7 +47,7 @@ func remedyFunctions() []function {
 		{m, "resource_defaults", readOnly, shortLimit, (*Worker).resourceDefaults},
 		{m, "get_report", readOnly, slowLimit, (*Worker).makeReport},
 		{m, "report_part", readOnly, shortLimit, (*Worker).reportPart},
-	}
+	}...)
 }
 
 func (w *Worker) disarm(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {

@@ -5,6 +5,8 @@ package machine
 import (
 	"context"
 
+	"github.com/haobox/haobox/internal/admin/drill"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
@@ -21,4 +23,14 @@ func (m *machine) TestAlert(ctx context.Context, conf *config.Config, to config.
 	host, _ := m.env.Hostname()
 	e := alert.Notification{Kind: "test", Node: host, Text: "this is a test from " + host}
 	return daemon.SendAlert(ctx, m.env, to, daemon.StampAlert(m.env, conf, e))
+}
+
+// PrepareDrill returns what RunDrill would do now.
+func (m *machine) PrepareDrill(ctx context.Context, r api.DrillRequest) (api.Drill, error) {
+	return drill.Prepare(ctx, m.env, r)
+}
+
+// RunDrill leads a drill.
+func (m *machine) RunDrill(ctx context.Context, r api.DrillRequest, progress func(api.Drill)) (api.Drill, error) {
+	return drill.Run(ctx, m.env, r, progress)
 }

@@ -1,0 +1,281 @@
+// This file runs drills (docs/drill.md). A node leads them; luci asks, and shows how far they are.
+
+package luci
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+)
+
+// drillSteps has the labels of the steps.
+var drillSteps = []option{
+	{string(api.DrillMove), "Move It to Another Node"}, {string(api.DrillKill), "Kill It"},
+	{string(api.DrillFence), "Fence Its Node"},
+}
+
+func (t task) isDrill() bool { return t.Again != nil && t.Again.Path == "drill" }
+
+// runningDrill returns the task of the drill that is under way, or nil.
+func (s *snapshot) runningDrill() *task {
+	if i := slices.IndexFunc(s.tasks, func(t task) bool { return t.isDrill() && t.Error == "" }); i >= 0 {
+		return &s.tasks[i]
+	}
+	return nil
+}
+
+// drillNote returns what a drill is doing. Silence is no news.
+func (c *cluster) drillNote(t task) string {
+	state := c.snapshot()
+	p := state.peer(t.Node)
+	if !t.isDrill() || p == nil {
+		return t.Note
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, askLimit)
+	defer cancel()
+	if d, err := p.client.DrillProgress(ctx); err == nil && d != nil && !d.Done && len(d.Log) > 0 {
+		return quoted(state.conf.Redactor().Text(d.Log[len(d.Log)-1]), maxOutcome)
+	}
+	return t.Note
+}
+
+// drillButton leads to the form for a drill, which needs the permissions for nodes and for services.
+func (r *request) drillButton(label string, query ...string) []button {
+	if !r.may(access.RunServices) || r.state.runningDrill() != nil {
+		return nil
+	}
+	return r.offer(label, "drill", query...)
+}
+
+// lastDrill returns the newest drill that this luci has started, or nil if its node does not have it any longer.
+func (r *request) lastDrill() *api.Drill {
+	r.c.mu.Lock()
+	leader := r.c.record.DrillLeader
+	r.c.mu.Unlock()
+	d, _ := ask(r, r.state.peer(leader), (*client.Client).DrillProgress) // the results do not depend on it
+	return d
+}
+
+func (r *request) drillsPage() error {
+	p := &page{Title: "Drills", Live: true, Buttons: r.drillButton("Run a Drill"),
+		Lead: "A drill moves a service, kills it and has its node fenced, while a client asks it. That proves that " +
+			"this cluster recovers, and shows how long it takes."}
+	for i := range p.Buttons {
+		p.Buttons[i].Style = "primary"
+	}
+	results := &card{Title: "Results", Head: []string{"Service", "Step", "Result", "What a Client Saw", "When", ""}}
+	for i, x := range r.state.status.Drills {
+		result, saw, more := cell{Level: good, Text: "Passed"}, cell{Text: "No client has watched"}, cell{}
+		if !x.Passed {
+			result = cell{Level: bad, Text: "Failed"}
+		}
+		result.Note = r.redact(x.Detail)
+		if c := x.Client; c != nil {
+			saw = cell{Text: "Outage of " + c.Outage(), Note: "lost " + fraction(c.Lost, c.Requests) + " requests"}
+		}
+		if i == 0 || r.state.status.Drills[i-1].Service != x.Service {
+			more.Buttons = of(x.Service, r.offer("Forget", "forget-drills", "name", x.Service))
+		}
+		results.add(r.link("services", x.Service), cell{Text: capital(string(x.Step))}, result, saw,
+			cell{Text: r.ago(x.Time), Note: x.By}, more)
+	}
+	p.Cards = []*card{results}
+	if d := r.lastDrill(); d != nil {
+		p.Cards = []*card{results, r.drillCard(d)}
+		if !d.Done {
+			slices.Reverse(p.Cards)
+		}
+	}
+	return r.show(p)
+}
+
+func (r *request) drillCard(d *api.Drill) *card {
+	c := &card{Title: "Last Drill: " + d.Service, Notices: []notice{{good, "It has passed."}}}
+	switch {
+	case !d.Done:
+		c.Title, c.Notices = "Drill of "+d.Service, []notice{{busy, "It is under way. You can leave this page."}}
+	case d.Error != "":
+		c.Notices = []notice{{bad, r.redact(sentence(errors.New(d.Error)))}}
+	}
+	for _, text := range d.Log {
+		c.Lines = append(c.Lines, line{Text: r.redact(text)})
+	}
+	return c
+}
+
+// drillSection takes its first values from the address.
+func (r *request) drillSection() *section {
+	query := r.URL.Query()
+	service := field{Name: "service", Label: "Service Group", Required: true, Value: query.Get("service"),
+		Options: []option{{"", "-- Select a Service Group --"}}}
+	for _, e := range serviceGroups(r.state.conf.Doc) {
+		service.Options = append(service.Options, option{serviceName(e), serviceName(e)})
+	}
+	if len(service.Options) == 2 {
+		service.Value = cmp.Or(service.Value, service.Options[1].Value)
+	}
+	s := &section{Fields: []field{service}}
+	for _, step := range drillSteps {
+		s.Fields = append(s.Fields, field{Name: step.Value, Label: step.Label, Kind: checkbox,
+			Value: tick(!query.Has("step") || slices.Contains(query["step"], step.Value))})
+	}
+	node := field{Name: "node", Label: "Node to Fence", Advanced: true,
+		Options: []option{{"", "The one that disturbs least"}}}
+	for _, name := range nodeNames(r.state.conf.Doc) {
+		node.Options = append(node.Options, option{name, name})
+	}
+	s.Fields = append(s.Fields, node)
+	if r.may(access.Configure) { // It has a node send requests, from inside its network.
+		s.Fields = append(s.Fields, field{Name: "url", Label: "What the Client Asks", Advanced: true,
+			Default: "the service's address", Help: "http://…, https://…, tcp://HOST:PORT or ping://HOST"})
+	}
+	return s
+}
+
+// drillRequest reads a drillSection. With all steps, the drill leaves out one that does not fit the service.
+func (r *request) drillRequest(s *section) (api.DrillRequest, error) {
+	q := api.DrillRequest{
+		Service: s.get("service").Value, Node: s.get("node").Value, URL: s.get("url").Value, By: r.requester(),
+	}
+	for _, step := range api.DrillSteps() {
+		if s.get(string(step)).on() {
+			q.Steps = append(q.Steps, step)
+		}
+	}
+	switch {
+	case q.URL == "" && r.PostForm.Get("url") != "":
+		return q, errForbidden
+	case len(q.Steps) == 0:
+		return q, errors.New("tick at least one step")
+	case len(q.Steps) == len(api.DrillSteps()):
+		q.Steps = nil
+	}
+	return q, nil
+}
+
+// drillLeader returns a member that is not the victim. A leader is never fenced, so luci's own machine comes first.
+func (r *request) drillLeader(victim string) *peer {
+	short := func(name string) string { name, _, _ = strings.Cut(strings.ToLower(name), "."); return name }
+	if host, err := r.s.Env.Hostname(); err == nil {
+		for _, p := range r.state.peers {
+			own := short(p.Name) == short(host) || short(p.Host) == short(host) || p.Host == "localhost"
+			if own && p.Name != victim && p.status != nil && r.state.member(p.Name) {
+				return p
+			}
+		}
+	}
+	return r.state.otherMember(victim)
+}
+
+// drillPage shows the form, then the plan that a node has made of it, and starts the drill when that is confirmed.
+func (r *request) drillPage() error {
+	if !r.may(access.RunServices) {
+		return errForbidden
+	}
+	s := r.drillSection()
+	p := &page{Title: "Run a Drill", Lead: "These are real faults. You see the plan before anything happens.",
+		Form: &form{Sections: []*section{s}, Button: "Show the Plan", Back: r.url("drills")}}
+	if !r.read(p.Form) {
+		return r.show(p)
+	}
+	q, err := r.drillRequest(s)
+	leader := r.drillLeader(q.Node)
+	var plan api.Drill
+	if err == nil && leader == nil {
+		err = errors.New("a drill needs a member that answers, and that is not the node to fence")
+	}
+	if err == nil && !r.confirmed(q.Node) {
+		if plan, err = leader.client.PrepareDrill(r.Context(), q); err == nil {
+			return r.confirmDrill(plan)
+		}
+	}
+	if err == nil {
+		err = r.startDrill(leader, q)
+	}
+	if errors.Is(err, errForbidden) {
+		return err
+	}
+	if err != nil {
+		r.reject(p.Form, errors.New(r.redact(err.Error())))
+		return r.show(p)
+	}
+	return r.redirect(r.url("drills"))
+}
+
+// confirmDrill puts the victim into the form, so the drill fences no other node than the one that the user has typed.
+func (r *request) confirmDrill(plan api.Drill) error {
+	r.PostForm.Set("node", plan.Victim)
+	steps := &card{Title: "What Will Happen"}
+	for _, text := range plan.Plan {
+		steps.Notices = append(steps.Notices, notice{idle, r.redact(text)})
+	}
+	intro := "Clients of " + plan.Service + " are interrupted."
+	if plan.Victim != "" {
+		intro += " " + plan.Victim + " is cut off at once. Data that it has not written is lost."
+	}
+	return r.confirm(&page{Title: "Drill " + plan.Service + "?", Cards: []*card{steps},
+		Form: &form{Intro: intro, Button: "Run the Drill", Back: r.url("drills")}}, plan.Victim)
+}
+
+func (r *request) startDrill(leader *peer, q api.DrillRequest) error {
+	if t := r.state.runningDrill(); t != nil {
+		return fmt.Errorf("%s has started a drill that is still under way; wait for its end", t.User)
+	}
+	how := again{Path: "drill", Query: []string{"service", q.Service}}
+	for _, step := range q.Steps {
+		how.Query = append(how.Query, "step", string(step))
+	}
+	r.action = "Drill " + q.Service
+	steps := q.Steps
+	if steps == nil {
+		steps = api.DrillSteps()
+	}
+	if err := r.record(fmt.Sprintf("steps %v, led by %s, node to fence %q", steps, leader.Name, q.Node)); err != nil {
+		return err
+	}
+	if err := r.startTask(r.action, leader, how, client.Drill(q)); err != nil {
+		return err
+	}
+	return r.c.store(func(rec *record) { rec.DrillLeader = leader.Name })
+}
+
+func (r *request) stopDrill() error {
+	t := r.state.runningDrill()
+	if t == nil {
+		return errors.New("no drill that luci has started is under way")
+	}
+	return r.runAndReturn(r.state.peer(t.Node), "Stop: "+t.Title,
+		"The drill ends its step, and puts the service back.", client.StopDrill())
+}
+
+func (r *request) forgetDrills() error {
+	name := r.FormValue("name")
+	if findService(r.state.conf.Doc, name) == nil {
+		return fmt.Errorf("the cluster has no service group %.80q", name)
+	}
+	if !r.confirmed("") {
+		return r.confirm(&page{Title: "Forget the drills of " + name + "?",
+			Form: &form{Button: "Forget", Back: r.back("drills"),
+				Intro: "All its results go, also those that have passed. That repairs nothing."}}, "")
+	}
+	return r.runAndReturn(r.state.contact, "Forget the drills of "+name, "The drills of "+name+" are forgotten.",
+		client.ForgetDrills(name))
+}
+
+// drillAgain offers the steps that have failed.
+func (x remedyFinder) drillAgain() []button {
+	query := []string{"service", x.object}
+	for _, result := range x.state.status.Drills {
+		if result.Service == x.object && !result.Passed {
+			query = append(query, "step", string(result.Step))
+		}
+	}
+	return of(x.object, x.drillButton("Drill Again", query...))
+}
