@@ -7,7 +7,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,6 +33,9 @@ func TestManual(t *testing.T) {
 		{"service group", u.addService},
 		{"quorum disk", u.addQuorumDisk},
 		{"the same with ccs", u.compareWithCCS},
+		{"a failed Create", u.failToCreate},
+		{"maintenance", u.maintain},
+		{"a drill", u.drill},
 		{"a node crashes", u.crashNode},
 		{"repair without scripts", u.repairWithoutScripts},
 		{"users", u.addViewer},
@@ -109,6 +114,9 @@ func (u *user) addResource(button, kind string, fields ...string) {
 	u.click(button)
 	u.fill("Resource", kind)
 	u.click("Continue")
+	if slices.Contains(fields, "Filesystem ID (optional)") {
+		u.do("unfold")
+	}
 	u.fill(fields...)
 	u.click("Submit")
 }
@@ -248,6 +256,9 @@ func (u *user) repairWithoutScripts() {
 	u.click("ARCHIVE")
 	u.see("ARCHIVE2 could not be fenced")
 	u.examine("Overview when fencing fails")
+	u.click("Confirm It Is Off")
+	u.see("destroys the data.*Type ARCHIVE2 to confirm")
+	u.click("Cancel")
 	plain := *u
 	plain.inspected = nil // axe-core is a script
 	scripts(false)
@@ -290,8 +301,7 @@ func (u *user) checkCoverage() {
 	check(u, err)
 	text := strings.NewReplacer(`" + c + "`, "/cluster/{cluster}/", `{c + "`, `{"/cluster/{cluster}/`).
 		Replace(string(source))
-	// these two are not pages
-	mux, seen := http.NewServeMux(), map[string]bool{"/events": true, "/admin/audit.jsonl": true}
+	mux, seen := http.NewServeMux(), map[string]bool{"/events": true}
 	routes := regexp.MustCompile(`\t\{"(?:GET )?(/\S*)",`).FindAllStringSubmatch(text, -1)
 	if len(routes) == 0 {
 		u.Fatal("found no routes in luci's source")
@@ -304,7 +314,7 @@ func (u *user) checkCoverage() {
 		seen[pattern] = true
 	}
 	for _, route := range routes {
-		if !seen[route[1]] {
+		if !seen[route[1]] && path.Ext(route[1]) == "" { // the others are downloads
 			u.Errorf("nobody has opened %s; add it to the tour", route[1])
 		}
 	}

@@ -92,16 +92,23 @@ type change struct {
 	Commands []command `json:"commands,omitempty"`
 	// Restore is the text of an older cluster.conf that replaces the whole file.
 	Restore string `json:"restore,omitempty"`
+	// Uploaded says that a user has sent that text, and may not know what has changed since.
+	Uploaded bool `json:"uploaded,omitempty"`
 }
 
 // replay returns a copy of the document with the change in it.
 func (c change) replay(base *xmldoc.Document) (doc *xmldoc.Document, notes []string, err error) {
 	if c.Restore != "" {
 		doc, err = config.Parse(base.Name, []byte(c.Restore))
-		if err == nil {
-			doc.Root.SetAttr("config_version", base.Root.Get("config_version"))
+		if err != nil {
+			return nil, nil, err
 		}
-		return doc, nil, err
+		if c.Uploaded && versionOf(doc) < versionOf(base) {
+			notes = []string{fmt.Sprintf("The file has version %d, and the cluster has version %d. It may undo what "+
+				"others have changed since; read the difference.", versionOf(doc), versionOf(base))}
+		}
+		doc.Root.SetAttr("config_version", base.Root.Get("config_version"))
+		return doc, notes, nil
 	}
 	doc = base.Clone()
 	for _, cmd := range c.Commands {

@@ -22,6 +22,7 @@ const (
 	secret   = "password"
 	checkbox = "checkbox"
 	radio    = "radio"
+	upload   = "file"
 )
 
 // masked stands for a secret wherever one would be shown.
@@ -173,6 +174,8 @@ type form struct {
 	// Cancel leads.
 	Button, More, Back string
 	Danger             bool
+	// Files is for a form whose only field is an upload.
+	Files bool
 }
 
 // read notes the values that the form begins with, and takes what was posted. It

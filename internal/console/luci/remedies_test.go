@@ -4,10 +4,12 @@ package luci
 
 import (
 	"archive/tar"
+	"bytes"
 	"compress/gzip"
 	"crypto/rand"
 	"fmt"
 	"io"
+	"mime/multipart"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -237,6 +239,43 @@ func TestReport(t *testing.T) {
 	if !holds(all.String(), []string{log.String(), "haobox report of", "!-hush"}) {
 		t.Error("the report lacks the log or its README, or has a password")
 	}
+}
+
+// TestFile takes cluster.conf through a download, an editor and an upload.
+func TestFile(t *testing.T) {
+	c := newConsole(t)
+	n := c.manageStopped(sample("c", "n1"), "n1")[0]
+	download := func(b *browser, label string) string {
+		res := must(b.client.Get(b.address(attr(b.find(b.doc, label, "a"), "href"))))
+		defer res.Body.Close()
+		return string(must(io.ReadAll(res.Body)))
+	}
+	if text := download(c.as(root).click("c", "Configure", "History"), "Download with Passwords"); !holds(text,
+		[]string{"fence-hush"}) {
+		t.Errorf("an administrator got no password:\n%s", text)
+	}
+	b := c.as("ann", access.Configure).click("c", "Configure", "History").sees("!with Passwords")
+	text := download(b, "Download")
+	if strings.Contains(text, hush) {
+		t.Fatalf("a password is in the download:\n%s", text)
+	}
+	upload := func(text string) *browser {
+		var body bytes.Buffer
+		form := multipart.NewWriter(&body)
+		must(io.WriteString(must(form.CreateFormFile("file", "edited.conf")), text))
+		check(t, form.Close())
+		return b.load(b.client.Post(b.address("/cluster/c/upload"), form.FormDataContentType(), &body))
+	}
+	upload("<cluster").sees("cluster.conf:1")
+	upload(strings.Replace(text, `name="c"`, `name="d"`, 1)).sees(`for the cluster "d"`)
+	upload(strings.Replace(text, masked+"#", masked+"#x", 1)).sees("luci cannot replace")
+	larger := strings.Repeat(" ", maxBody) + "</cluster>"
+	upload(strings.NewReplacer(`login="me"`, `login="you"`, "</cluster>", larger).Replace(text)).
+		sees("Upload edited.conf", `login="you"`, "!may undo")
+	n.has(t, `login="me"`)
+	b.apply()
+	n.has(t, `login="you"`, `passwd="fence-hush"`, "old-hush", `config_version="2"`)
+	upload(text).sees("The file has version 1, and the cluster has version 2")
 }
 
 func TestForms_DefaultsOfTheNode(t *testing.T) {

@@ -57,6 +57,8 @@ func routes() []route {
 		{"GET " + c + "services/{name}", access.View, (*request).servicePage},
 		{"GET " + c + "versions", access.View, (*request).versionsPage},
 		{"GET " + c + "versions/{name}", access.View, (*request).versionPage},
+		{"GET " + c + "cluster.conf", access.View, (*request).downloadConfig},
+		{"GET " + c + "cluster-with-passwords.conf", access.Administer, (*request).downloadWholeConfig},
 		{"GET " + c + "alerts", access.View, (*request).alertsPage},
 		{"GET " + c + "drills", access.View, (*request).drillsPage},
 		{"POST " + c + "dismiss", access.View, (*request).dismissTask},
@@ -67,6 +69,7 @@ func routes() []route {
 		{"POST " + c + "delete", access.Configure, (*request).deleteElement},
 		{"POST " + c + "move", access.Configure, (*request).moveElement},
 		{"POST " + c + "versions/{name}", access.Configure, (*request).restoreVersion},
+		{c + "upload", access.Configure, (*request).uploadPage},
 		{"GET " + c + "review", access.Configure, (*request).reviewPage},
 		{"POST " + c + "discard", access.Configure, (*request).discard},
 		{"POST " + c + "apply", access.Configure, (*request).apply},
@@ -105,5 +108,5 @@ func (s *Server) handler() http.Handler {
 			(&request{Request: req, w: w, s: s, status: http.StatusOK, nonce: rand.Text()}).handle(to)
 		})
 	}
-	return http.NewCrossOriginProtection().Handler(http.MaxBytesHandler(mux, maxBody))
+	return http.NewCrossOriginProtection().Handler(limitBodies(mux))
 }

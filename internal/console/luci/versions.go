@@ -104,8 +104,8 @@ func (r *request) versionsPage() error {
 	}
 	return r.show(
 		&page{Title: "History", Lead: fmt.Sprintf("luci keeps up to %d versions of cluster.conf.", maxVersions),
-			Notices: r.state.refusal(),
-			Tab:     r.configureTab(), Sub: r.configureTabs("versions"), Cards: []*card{table}})
+			Notices: r.state.refusal(), Buttons: r.fileButtons(),
+			Tab: r.configureTab(), Sub: r.configureTabs("versions"), Cards: []*card{table}})
 }
 
 func (r *request) versionPage() error {

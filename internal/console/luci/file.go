@@ -1,0 +1,107 @@
+// This file lets a user download cluster.conf, and upload one as a pending change.
+
+package luci
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/haobox/haobox/internal/console/webapi"
+	"github.com/haobox/haobox/platform"
+)
+
+// maxUpload bounds a request with a file, in bytes.
+const maxUpload = maxConfBytes + maxBody
+
+// limitBodies bounds what a request may send. Only uploadPage reads a multipart body, and only for a user who may.
+func limitBodies(h http.Handler) http.Handler {
+	forms, files := http.MaxBytesHandler(h, maxBody), http.MaxBytesHandler(h, maxUpload)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.Header.Get("Content-Type"), "multipart/form-data;") &&
+			strings.HasSuffix(r.URL.Path, "/upload") {
+			files.ServeHTTP(w, r)
+		} else {
+			forms.ServeHTTP(w, r)
+		}
+	})
+}
+
+// fileButtons are at the top of the history.
+func (r *request) fileButtons() []button {
+	return append(append(r.offer("Download", "cluster.conf"),
+		r.offer("Download with Passwords", "cluster-with-passwords.conf")...), r.offer("Upload", "upload")...)
+}
+
+func (r *request) sendConfig(what, text string) error {
+	conf := r.state.conf
+	if conf.Version == 0 {
+		return errors.New("luci has not seen the configuration of this cluster yet")
+	}
+	r.action = fmt.Sprintf("Download version %d of cluster.conf %s", conf.Version, what)
+	if err := r.record(); err != nil {
+		return err
+	}
+	name := fmt.Sprintf("%s-%d.cluster.conf", r.c.name, conf.Version)
+	_, r.failure = io.WriteString(r.attachment(name, "application/xml", len(text)), text)
+	return nil
+}
+
+func (r *request) downloadConfig() error {
+	return r.sendConfig("without passwords", r.maskedText(r.state.conf.Doc))
+}
+
+func (r *request) downloadWholeConfig() error {
+	return r.sendConfig("with its passwords", webapi.XML(r.state.conf.Doc))
+}
+
+func (r *request) uploadPage() error {
+	s := &section{Fields: []field{{Name: "file", Label: "cluster.conf", Kind: upload,
+		Help: "Passwords that a download from this luci has replaced by " + masked + " come back by themselves."}}}
+	p := &page{Title: "Upload a Configuration", Tab: r.configureTab(), Sub: r.configureTabs("versions"),
+		Lead: "The file replaces the whole configuration. Nothing changes until you have reviewed and applied it.",
+		Form: &form{Sections: []*section{s}, Button: "Upload and Review", Back: r.url("versions"), Files: true}}
+	return r.serveForm(p, func() (string, error) {
+		name, text, err := r.uploadedFile()
+		if err != nil {
+			return "", err
+		}
+		if len(r.pending()) > 0 {
+			return "", errors.New("a file would replace your pending changes; apply or discard them first")
+		}
+		doc, err := r.unmask(r.state.conf.Doc, text)
+		if err != nil {
+			return "", err
+		}
+		if other := doc.Root.Get("name"); other != r.c.name {
+			return "", fmt.Errorf("the file is for the cluster %.40q, not for %s", other, r.c.name)
+		}
+		return r.url("review"),
+			r.queue(change{Title: "Upload " + quoted(name, maxQuoted), Restore: webapi.XML(doc), Uploaded: true})
+	})
+}
+
+// uploadedFile reads the field "file". It keeps nothing on the disk, because the file may have passwords.
+func (r *request) uploadedFile() (name, text string, err error) {
+	const errNoFile = refusal("choose a file")
+	parts, err := r.MultipartReader()
+	if err != nil {
+		return "", "", errNoFile
+	}
+	for {
+		part, err := parts.NextPart()
+		if err != nil {
+			return "", "", errNoFile
+		}
+		if part.FormName() != "file" || part.FileName() == "" {
+			continue
+		}
+		data, err := platform.ReadAtMost(part, maxConfBytes)
+		if err != nil {
+			return "", "", fmt.Errorf("read the file, which may have %d MiB: %w", maxConfBytes>>20, err)
+		}
+		return part.FileName(), string(data), nil
+	}
+}

@@ -1,0 +1,48 @@
+//go:build browser
+
+package browser
+
+// These are parts of TestManual.
+
+// failToCreate has a folder where cluster.conf should go.
+func (u *user) failToCreate() {
+	u.shell("CNODE3", "mkdir /etc/cluster/cluster.conf")
+	u.click("Manage Clusters", "Create")
+	u.fill("Cluster Name", "SPARE", "Node 1 > Node Name", "CNODE3", "Node 1 > Password", u.password)
+	u.click("Create Cluster", "Trust and Continue")
+	u.see("Failed while writing the configuration.*Try Again")
+	u.click("Change the Inputs", "Change Names or Nodes")
+	u.shell("CNODE3", "rmdir /etc/cluster/cluster.conf")
+	u.click("Give Up and Clean Up")
+	u.see("no longer manages SPARE.*Create New Cluster")
+}
+
+func (u *user) maintain() {
+	u.click("ZCLUSTER", "Disarm")
+	u.fill("Reason", "new switch")
+	u.click("Disarm")
+	u.see("What Needs You.*new switch")
+	u.examine("Overview while disarmed")
+	u.click("Arm", "Support Report", "Configure", "History", "Upload", "Alerts", "Add")
+	u.fill("Receiver", "Program")
+	u.click("Continue")
+	u.fill("Name", "pager", "Full Path to Program", "/bin/true")
+	u.click("Submit")
+	u.apply()
+	u.click("Configure", "Alerts", "Send a Test")
+	u.see("The test was delivered from CNODE1, CNODE2")
+	u.examine("Alerts after a test")
+}
+
+func (u *user) drill() {
+	u.click("Overview", "Drills", "Run a Drill")
+	u.click("Show the Plan")
+	u.see("Fence CNODE2")
+	u.fill("Type CNODE2 to confirm", "CNODE2")
+	u.click("Run the Drill")
+	u.see("It is under way.*Mov")
+	u.screenshot("Drill under way")
+	u.see("Fence Passed.*It has passed")
+	u.examine("Drills with results")
+	u.do("idle")
+}
