@@ -27,6 +27,8 @@ var listeners = []struct{ file, what, fuzz, strangers string }{
 	{"internal/console/ricci/server/machine/worker.go", "ricci's worker", "FuzzWorkerSockets", "TestWorker_Briefing"},
 	{"internal/console/ricci/server/machine/briefing.go", "the worker's socket for modclusterd", "FuzzWorkerSockets",
 		"TestWorker_Briefing"},
+	{"internal/console/invitation/server_linux.go", "the port for invitations", "FuzzInvitationPort",
+		"TestInvitationPort_Strangers"},
 	{"internal/console/modclusterd/machine/peers.go", "modclusterd's port", "FuzzPeerPort", "TestPeerPort_Strangers"},
 	{"internal/console/modclusterd/machine/machine.go", "clumond.sock, from systemd", "FuzzClientSocket",
 		"TestListeners_SocketUnits"},

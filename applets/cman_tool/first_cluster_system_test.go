@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )
 
-// TestFirstCluster follows the first part of docs/first-cluster.md to the letter,
+// TestFirstCluster follows the section "By hand" of docs/first-cluster.md to the letter,
 // on two nodes in namespaces.
 func TestFirstCluster(t *testing.T) {
 	corotest.Need(t)
@@ -19,7 +19,8 @@ func TestFirstCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	section, _, _ := strings.Cut(string(text), "\n## ")
+	_, section, _ := strings.Cut(string(text), "\n## By hand\n")
+	section, _, _ = strings.Cut(section, "\n## ")
 	blocks := codeBlocks(section)
 	if len(blocks) != 4 {
 		t.Fatalf("the section has %d blocks of commands, this test knows what to do with 4", len(blocks))

@@ -20,6 +20,11 @@ func (tool) restore() *cli.Command { return linuxOnly("restore") }
 
 func (tool) trust() *cli.Command { return linuxOnly("trust") }
 
+func (tool) initCluster() *cli.Command { return linuxOnly("init") }
+func (tool) invite() *cli.Command      { return linuxOnly("invite") }
+func (tool) invitations() *cli.Command { return linuxOnly("invitations") }
+func (tool) join() *cli.Command        { return linuxOnly("join") }
+
 func linuxOnly(name string) *cli.Command {
 	return &cli.Command{Name: name, Hidden: true, Action: func(*cli.Context) error {
 		return cmdline.Fail("haobox %s runs on Linux only", name)

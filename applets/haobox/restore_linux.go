@@ -1,7 +1,6 @@
 package haobox
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/internal/admin/backup"
-	"github.com/haobox/haobox/internal/console/invitation"
+	"github.com/haobox/haobox/internal/admin/setup"
 )
 
 // restore is "haobox restore FILE".
@@ -46,7 +45,7 @@ func (t tool) restoreFile(c *cli.Context) error {
 		archive.Time.Local().Format(time.DateTime), archive.Version, archive.Cluster, strings.Join(archive.Nodes, ", ")))
 	o := backup.Options{ApplyOptions: t.applyOptions(c), WithNodes: c.Bool("with-nodes")}
 	o.Progress = t.progress
-	o.Start = func(ctx context.Context) error { return invitation.StartCluster(ctx, t.env) }
+	o.Start = setup.Machine{Node: t.local().Node}.Enable
 	r, err := backup.Prepare(c.Context, t.local(), archive, o)
 	if err != nil {
 		return err

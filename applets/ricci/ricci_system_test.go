@@ -230,36 +230,7 @@ func TestRicci(t *testing.T) {
 		t.Errorf("packages: %v, %v", sets, err)
 	}
 
-	// An invitation hands the files of a node over, once, and by this host alone.
 	run("haobox", "key")
-	invitation := strings.Fields(run("haobox", "invite", "n1"))
-	join := func(root, token string) (string, error) {
-		cmd := m.Command("env", "HAOBOX_ROOT="+root, "haobox", "join", "--no-start", "n1")
-		cmd.Stdin = strings.NewReader(token + "\n")
-		out, err := cmd.CombinedOutput()
-		return string(out), err
-	}
-	token := invitation[len(invitation)-1]
-	other := "B" + token[1:]
-	if token[0] == 'B' {
-		other = "C" + token[1:]
-	}
-	if out, err := join("/new",
-		other); err == nil || !strings.Contains(out, "n1 is not the host that gave this token") {
-		t.Errorf("a token of another host: %s", out)
-	}
-	if out, err := join("/new", token); err != nil {
-		t.Errorf("join: %s", out)
-	}
-	run("cmp", "/etc/corosync/authkey", "/new/etc/corosync/authkey")
-	run("cmp", "/etc/cluster/cluster.conf", "/new/etc/cluster/cluster.conf")
-	if got := run("stat", "-c", "%a",
-		"/new/etc/corosync/authkey", "/new/etc/cluster/cluster.conf"); got != "400\n640" {
-		t.Errorf("the files have the modes %q", got)
-	}
-	if out, err := join("/new2", token); err == nil || !strings.Contains(out, "it was used, or is too old") {
-		t.Errorf("a token that was used: %s", out)
-	}
 
 	vars, err = do("log", "get", ricci.Int("age", 18000), ricci.Strings("tags", "cluster"))
 	if entries := vars.Elements("log_entries"); err != nil || len(entries) == 0 {

@@ -70,6 +70,8 @@ type Node struct {
 	ID      int
 	Votes   int
 	AltName *AltName
+	// Address is the node's IP address on the first ring. If it is "", the name must resolve.
+	Address string
 	// FenceDelay is the wait before this node is fenced.
 	FenceDelay time.Duration
 	// Methods are the ways to fence the node, in the order in which they are tried.
@@ -171,6 +173,8 @@ type Totem struct {
 	Consensus time.Duration
 	RRPMode   string
 	SecAuth   bool
+	// PingInterval is how often knet tries a cluster's only link. It is 0 for corosync's default.
+	PingInterval time.Duration
 }
 
 // Quorumd is the element quorumd. Times are as configured or, if they are not,

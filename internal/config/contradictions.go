@@ -105,6 +105,9 @@ func (v *validator) nodes(c *Config) {
 			v.err(n.Elem, "name", "a node name is that of a host, without blanks: "+
 				"%q has no address, and no node could join", clip(n.Name))
 		}
+		if _, err := netip.ParseAddr(n.Address); err != nil && n.Address != "" {
+			v.err(n.Elem, "address", "%q is not an IP address", clip(n.Address))
+		}
 		if first := c.Nodes[0]; links(n) != links(first) {
 			v.err(n.Elem, "", "every node needs the same number of altname elements: %s has %d, %s has %d",
 				first.Name, links(first)-1, n.Name, links(n)-1)

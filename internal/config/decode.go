@@ -146,7 +146,8 @@ func decodeNodes(c *Config, root *xmldoc.Element) {
 	for _, e := range root.Child("clusternodes").ChildrenNamed("clusternode") {
 		r, fence := reader{e}, reader{e.Child("fence")}
 		n := Node{Name: r.Get("name"), ID: r.num("nodeid", 0), Votes: r.num("votes", defaultVotes),
-			FenceDelay: fence.sec("delay", 0), Unfence: decodeDevices(e.Child("unfence")), Elem: e}
+			Address: r.Get("address"), FenceDelay: fence.sec("delay", 0), Unfence: decodeDevices(e.Child("unfence")),
+			Elem: e}
 		if a := e.Child("altname"); a != nil {
 			n.AltName = &AltName{Name: a.Get("name"), Elem: a}
 		}
@@ -202,6 +203,7 @@ func decodeTotem(c *Config, root *xmldoc.Element) {
 		RRPMode: r.str("rrp_mode", "none"),
 	}
 	t.SecAuth = r.str("secauth", "on") == "on" || r.str("secauth", "on") == "1"
+	t.PingInterval = r.ms("knet_ping_interval", 0)
 	if !r.Has("rrp_mode") && slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.AltName != nil }) {
 		t.RRPMode = "passive"
 	}

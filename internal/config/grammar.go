@@ -181,7 +181,7 @@ func (g *grammar) addCore() {
 			[]attrDef{choice("rrp_mode", "none", "active", "passive")}, nats("rrp_problem_count_threshold"),
 			[]attrDef{choice("secauth", "on", "off", "1", "0")}, text("keyfile"),
 			nats("netmtu", "window_size", "max_messages", "seqno_unchanged_const", "miss_count_const",
-				"token_retransmits_before_loss_const"),
+				"token_retransmits_before_loss_const", "knet_ping_interval"),
 			// corosync.conf(5) of corosync 1.4, which cman passed on.
 			nats("version", "nodeid", "threads", "token_retransmit", "hold", "send_join", "merge", "downcheck",
 				"heartbeat_failures_allowed", "max_network_delay",
@@ -243,7 +243,8 @@ func (g *grammar) addFencing() {
 	g.add("clusternode", &elemDef{
 		attrs: []attrDef{{name: "name", typ: shortText, max: maxNodeName, required: true},
 			{name: "nodeid", typ: positive, required: true},
-			{name: "votes", typ: ranged, max: maxVotes}, {name: "weight", typ: natural}},
+			{name: "votes", typ: ranged, max: maxVotes}, {name: "weight", typ: natural},
+			{name: "address", typ: nonEmpty}},
 		// Differs from cman, which had two rings: corosync 3 has eight links.
 		children: append(many("altname"), one("fence", "unfence")...),
 	})

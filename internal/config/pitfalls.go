@@ -651,6 +651,9 @@ func (p *pitfallFinder) nameUnknown(warn warnFunc) {
 		return
 	}
 	for _, n := range p.Nodes {
+		if n.Address != "" {
+			continue
+		}
 		list, err := p.opt.Resolve(n.Name)
 		switch {
 		case err != nil:

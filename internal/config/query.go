@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -321,10 +322,13 @@ func (n *navigator) MoveTo(other xpath.NodeNavigator) bool {
 	return true
 }
 
-// Names returns the name of the node, and that of its second interface if it has one.
+// Host returns what leads to the node on the first ring: its address if it has one, or else its name.
+func (n *Node) Host() string { return cmp.Or(n.Address, n.Name) }
+
+// Names returns the Host of the node, and the name of its second interface if it has one.
 func (n *Node) Names() []string {
 	if n.AltName != nil {
-		return []string{n.Name, n.AltName.Name}
+		return []string{n.Host(), n.AltName.Name}
 	}
-	return []string{n.Name}
+	return []string{n.Host()}
 }

@@ -32,6 +32,9 @@ var (
 	// ErrNoHandshake means that the server ended the connection in the handshake.
 	ErrNoHandshake = errors.New("the server ended the connection in the TLS handshake: " +
 		"perhaps it does not speak TLS on this port (tcp:, disable_ssl=1)")
+	// ErrSilentServer means that the server took the connection, and did not answer the handshake.
+	ErrSilentServer = errors.New("no answer to the TLS handshake: " +
+		"perhaps the server does not speak TLS on this port (tcp:, disable_ssl=1)")
 	// ErrUntrusted means that no trusted authority signed the server's certificate.
 	ErrUntrusted = errors.New("the server's certificate is signed by an unknown authority: " +
 		"give the authority's certificate (ssl_ca=FILE)")
@@ -161,10 +164,7 @@ func handshake(ctx context.Context, conn net.Conn, config *tls.Config, trust Cli
 		if ctx.Err() != nil {
 			// The server accepted the connection and then said nothing, as a
 			// plain server does that waits for the rest of a request.
-			return nil,
-				fmt.Errorf("connect to %s: no answer to the TLS handshake: "+
-					"perhaps the server does not speak TLS on this port (tcp:, disable_ssl=1): %w",
-					e.address(), ctx.Err())
+			return nil, fmt.Errorf("connect to %s: %w: %w", e.address(), ErrSilentServer, ctx.Err())
 		}
 		return nil, fmt.Errorf("connect to %s: %w", e.address(), explainTLS(err))
 	}

@@ -236,7 +236,7 @@ func (e examiner) others(ctx context.Context, f *Facts) map[string]netip.Addr {
 	var all sync.WaitGroup
 	for _, n := range f.Conf.Nodes {
 		all.Go(func() {
-			found, _ := host.Addresses(ctx, e.env.Runner, n.Name) // names reports it
+			found, _ := host.Addresses(ctx, e.env.Runner, n.Host()) // names reports it
 			if len(found) == 0 || slices.Contains(f.Local, found[0].Unmap()) || found[0].IsLoopback() {
 				return
 			}

@@ -182,7 +182,7 @@ func checkNames(f *Facts, r *report) string {
 			r.add(Problem,
 				fmt.Sprintf("%s resolves to a loopback address here, %v: the other nodes cannot be reached over it",
 					name, all[slices.IndexFunc(all, netip.Addr.IsLoopback)]), hosts)
-		case name == self &&
+		case found && name == f.Conf.Node(self).Host() &&
 			!localnode.Resolves(name,
 				localnode.Names{Local: f.Local, Lookup: func(string) []netip.Addr { return all }}):
 			r.add(Problem,
@@ -195,7 +195,7 @@ func checkNames(f *Facts, r *report) string {
 			owner[a] = name
 			for _, back := range f.Reverse[a] {
 				back = strings.TrimSuffix(back, ".")
-				if back != name && f.Conf.Node(back) != nil && !a.IsLoopback() {
+				if n := f.Conf.Node(back); n != nil && n.Host() != name && !a.IsLoopback() {
 					r.add(Warning,
 						fmt.Sprintf("%s has the address %v, but that address has the name %s", name, a, back), hosts)
 				}
@@ -323,7 +323,7 @@ func nodeNames(c *config.Config) (out []string) {
 // allNames are the names of all nodes on all links.
 func allNames(c *config.Config) (out []string) {
 	for _, n := range c.Nodes {
-		out = append(out, n.Name)
+		out = append(out, n.Host())
 		for _, e := range n.Elem.ChildrenNamed("altname") {
 			out = append(out, e.Get("name"))
 		}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/host"
 )
 
@@ -34,11 +33,15 @@ func (op *operation) localName(ctx context.Context, conf *config.Config) (string
 	machine := localnode.Names{
 		Wanted: wanted, Host: hostname, Local: host.Local(),
 		Reverse: func(a netip.Addr) []string { return host.Names(ctx, a) },
-		Lookup:  func(name string) []netip.Addr { return op.resolve(ctx, name).addresses },
+		Lookup:  func(name string) []netip.Addr { return op.resolve(ctx, conf.Node(name).Host()).addresses },
 	}
 	name, found := localnode.FindLocal(NodeNames(conf), machine)
 	if !found {
 		return "", errNodeNotFound
+	}
+	if address := conf.Node(name).Address; address != "" && !localnode.Resolves(name, machine) {
+		return "", fmt.Errorf("node %s has the address %s in %s, and this machine has not: correct the interfaces",
+			name, address, op.file())
 	}
 	if !localnode.Resolves(name, machine) {
 		return "", fmt.Errorf("node name %s does not resolve to an address of this machine; "+
@@ -52,7 +55,8 @@ func ringNames(n *config.Node) (names []string) {
 	if n == nil {
 		return nil
 	}
-	for _, e := range append([]*xmldoc.Element{n.Elem}, n.Elem.ChildrenNamed("altname")...) {
+	names = []string{n.Host()}
+	for _, e := range n.Elem.ChildrenNamed("altname") {
 		names = append(names, e.Get("name"))
 	}
 	return names
@@ -148,8 +152,12 @@ func (op *operation) resolveAll(ctx context.Context, conf *config.Config) (map[s
 // without an address.
 func (op *operation) peerAddresses(ctx context.Context, conf *config.Config, local string) map[string]netip.AddrPort {
 	names := slices.DeleteFunc(NodeNames(conf), func(name string) bool { return name == local })
+	var hosts []string
+	for _, name := range names {
+		hosts = append(hosts, conf.Node(name).Host())
+	}
 	peers := map[string]netip.AddrPort{}
-	for i, r := range op.resolveEach(ctx, names) {
+	for i, r := range op.resolveEach(ctx, hosts) {
 		if len(r.addresses) > 0 {
 			peers[names[i]] = netip.AddrPortFrom(r.addresses[0].Unmap(), uint16(PeerPort(conf)))
 		}

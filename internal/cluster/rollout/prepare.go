@@ -161,18 +161,21 @@ func (p *preparation) configure(ctx context.Context) error {
 	return p.saveRunning(nil, conf)
 }
 
+// Forget removes what this node has made of its cluster.conf, as a node does that was removed.
+func (n *Node) Forget(o Options) { n.begin(o).forgetCluster() }
+
 // forgetCluster removes the copies with which a node that was removed would start its old cluster:
 // systemd may start corosync although the preparation fails. Two such nodes could fence a real one.
-func (p *preparation) forgetCluster() {
+func (op *operation) forgetCluster() {
 	files := []string{config.RunningPath, lastPath}
-	old, err := p.Env.FS.ReadFile(corosyncconf.Path)
+	old, err := op.Env.FS.ReadFile(corosyncconf.Path)
 	if err == nil && corosyncconf.Ours(old) {
 		files = append(files, corosyncconf.Path)
 	}
 	for _, file := range files {
-		err := p.Env.FS.Remove(file)
+		err := op.Env.FS.Remove(file)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			p.infof("%v; remove that file by hand", err)
+			op.infof("%v; remove that file by hand", err)
 		}
 	}
 }

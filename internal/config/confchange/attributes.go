@@ -43,7 +43,7 @@ var rules = []rule{
 	{"cman/altmulticast", all, never},
 
 	{"totem", "token join consensus fail_recv_const window_size max_messages seqno_unchanged_const miss_count_const " +
-		"token_retransmits_before_loss_const hold send_join merge downcheck", atOnce},
+		"token_retransmits_before_loss_const hold send_join merge downcheck knet_ping_interval", atOnce},
 	{"totem", "netmtu", atStart},
 	{"totem", "rrp_mode secauth keyfile", byMeaning},
 	{"totem",
@@ -61,7 +61,7 @@ var rules = []rule{
 	{"quorumd", "use_uptime", never},
 	{"quorumd/heuristic", "program score interval tko", byMeaning},
 
-	{"clusternodes/clusternode", "name nodeid votes", byMeaning},
+	{"clusternodes/clusternode", "name nodeid votes address", byMeaning},
 	{"clusternodes/clusternode", "weight", never},
 	{"clusternodes/clusternode/altname", "name port", byMeaning},
 	{"clusternodes/clusternode/altname", "mcast ttl", never},

@@ -237,6 +237,8 @@ func (c *comparison) nodes() {
 		switch now := c.next.Node(was.Name); {
 		case now == nil || now.ID != was.ID:
 			c.removed(was, now)
+		case now.Address != was.Address: // corosync refuses a reload that gives an id another address
+			c.Refuse("node "+was.Name+" gets another address", inTwoChanges)
 		case !c.member(was.ID):
 			c.add(Live, "node "+was.Name+" is not a member",
 				fmt.Sprintf("it takes version %d from the members when it starts", c.next.Version))

@@ -220,7 +220,7 @@ func (t *translator) link(link int) {
 		port = t.altPort(link)
 	}
 	ownPort := port != 0 && port != defaultPort
-	if !ownPort && t.links() == 1 {
+	if !ownPort && t.links() == 1 && t.c.Totem.PingInterval == 0 {
 		return
 	}
 	t.section("interface", func() {
@@ -231,6 +231,10 @@ func (t *translator) link(link int) {
 		if timeout := LinkTimeout(t.c); t.links() > 1 {
 			t.key("knet_ping_interval", (timeout / 2).Milliseconds())
 			t.key("knet_ping_timeout", timeout.Milliseconds())
+		} else if interval := t.c.Totem.PingInterval; interval > 0 {
+			t.key("knet_ping_interval", interval.Milliseconds())
+			// corosync takes neither value without the other. This is its default (corosync.conf(5)).
+			t.key("knet_ping_timeout", (t.c.Totem.Token / 2).Milliseconds())
 		}
 	})
 }
@@ -329,7 +333,7 @@ func (t *translator) nodelist() {
 			}
 			seen[id] = true
 			t.section("node", func() {
-				t.key("ring0_addr", t.address(n.Name))
+				t.key("ring0_addr", t.address(n.Host()))
 				for i, alt := range altnames(n) {
 					if i+1 < links {
 						t.key(fmt.Sprintf("ring%d_addr", i+1), t.address(alt.Get("name")))

@@ -131,7 +131,7 @@ func linksOf(n *config.Node) (out []string) {
 	if n == nil {
 		return nil
 	}
-	out = append(out, n.Name)
+	out = append(out, n.Host())
 	for _, e := range altnames(*n) {
 		out = append(out, e.Get("name"))
 	}

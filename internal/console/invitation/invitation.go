@@ -1,49 +1,86 @@
 // Package invitation lets a new node join a cluster once, without a password. A node of the cluster calls Invite,
-// and a person takes the token to the new machine, which calls Join. ricci keeps the invitations and answers
-// them. See docs/adr/0070.
+// and runs a Server while an invitation is open. A person takes the token to the new machine, which calls Join.
+// The records of the invitations are among ricci's trusts. See docs/adr/0086.
+//
+// A join is one connection with TLS, and the token names the server's certificate. Each side sends lines of JSON:
+//
+//	new node                      inviting node
+//	secret                     →  ← cluster.conf and the secrets, so that the node can try its fencing
+//	entry                      →  ← all files, with the key, once the entry is in force
+//	"started" or "gave up"     →  ← whether it can fence the node; or it takes the entry out again
 package invitation
 
 import (
+	"bufio"
 	"cmp"
-	"context"
-	"fmt"
+	"encoding/json"
+	"io"
+	"net"
 	"time"
 
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/identity"
-	"github.com/haobox/haobox/internal/console/ricci/server"
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/internal/admin/setup"
 )
 
-// Invite invites a node that is in cluster.conf already. from is the address or name from which the node will
-// come: "" means its own addresses, and "any" means anywhere. host is the name under which it finds this node.
-func Invite(
-	ctx context.Context, env platform.Env, node, from string, valid time.Duration,
-) (i ricci.Invitation, host string, err error) {
-	conf, err := config.Load(env.FS, config.File(env.Getenv))
-	if err != nil {
-		return i, "", err
+// Port is the TCP port of a Server: the one after ricci's.
+const Port = 11112
+
+const (
+	// maxRequest and maxAnswer bound a line in bytes. Our choice: an answer has a cluster.conf in base64.
+	maxRequest, maxAnswer = 32 << 10, 32 << 20
+	// greetLimit bounds the connection, the handshake and the secret. Our choice.
+	greetLimit = 10 * time.Second
+	// talkLimit bounds the wait for each later line. Our choice: the other side may run fence agents, start the
+	// cluster, or let another node join first.
+	talkLimit = 5 * time.Minute
+)
+
+// request is a line of the new node.
+type request struct {
+	Secret string `json:"secret,omitempty"`
+	// Entry has only the name if the node is in cluster.conf already, and Known is true.
+	Entry *setup.Entry `json:"entry,omitempty"`
+	Known bool         `json:"known,omitempty"`
+	// NoStart says that the node only wants its files.
+	NoStart bool `json:"no_start,omitempty"`
+	// Started says that the node has quorum. GaveUp says that it has stopped, and has removed its files.
+	Started bool `json:"started,omitempty"`
+	GaveUp  bool `json:"gave_up,omitempty"`
+}
+
+// answer is a line of the inviting node.
+type answer struct {
+	// Progress is a line for the person who waits. Another answer follows.
+	Progress string `json:"progress,omitempty"`
+	Error    string `json:"error,omitempty"`
+	// From are the addresses from which a refused token would be taken.
+	From []string `json:"from,omitempty"`
+	// Inviter is the node that answers, and Node the one that is invited, or "" for any.
+	Inviter string       `json:"inviter,omitempty"`
+	Node    string       `json:"node,omitempty"`
+	Files   *setup.Files `json:"files,omitempty"`
+}
+
+// wire is a connection that carries lines of JSON.
+type wire struct {
+	net.Conn
+	lines *bufio.Scanner
+}
+
+func newWire(conn net.Conn, most int) wire {
+	lines := bufio.NewScanner(conn)
+	lines.Buffer(nil, most)
+	return wire{conn, lines}
+}
+
+func (w wire) send(v any, limit time.Duration) error {
+	_ = w.SetDeadline(time.Now().Add(limit)) // If the connection is closed, the next line says so.
+	return json.NewEncoder(w).Encode(v)
+}
+
+func (w wire) receive(v any, limit time.Duration) error {
+	_ = w.SetDeadline(time.Now().Add(limit)) // If the connection is closed, the next line says so.
+	if !w.lines.Scan() {
+		return cmp.Or(w.lines.Err(), io.ErrUnexpectedEOF)
 	}
-	if conf.Node(node) == nil {
-		return i, "", fmt.Errorf(`node %s is not in cluster %s: add it with "ccs_tool addnode" `+
-			`and activate that with "cman_tool version -r"`, node, conf.Name)
-	}
-	host, err = env.Hostname()
-	if err != nil {
-		return i, "", fmt.Errorf("ask for the host name: %w", err)
-	}
-	guest := server.Guest{Node: conf.Node(node).Name, By: cmp.Or(env.Getenv("SUDO_USER"), identity.Account())}
-	if from != "any" {
-		names := []string{from}
-		if from == "" {
-			names = conf.Node(node).Names()
-		}
-		guest.From = server.Addresses(ctx, env.Runner, names...)
-		if len(guest.From) == 0 {
-			return i, "", fmt.Errorf("found no address of %s: add it to /etc/hosts, or give --from", names[0])
-		}
-	}
-	i, err = server.Invite(env, conf, guest, valid)
-	return i, cmp.Or(conf.LocalNode(host), host), err
+	return json.Unmarshal(w.lines.Bytes(), v)
 }

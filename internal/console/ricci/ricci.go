@@ -36,9 +36,6 @@ const (
 	ListModules    = "list_modules"
 	ProcessBatch   = "process_batch"
 	BatchReport    = "batch_report"
-	// Join is haobox's own: its password is an Invitation's, and the answer has the
-	// variables "cluster.conf", xml, and "key", corosync's in base64.
-	Join = "haobox_join"
 )
 
 // Replaces is a haobox extension of cluster/set_cluster.conf that names the version
@@ -148,8 +145,6 @@ type Request struct {
 	Cluster string
 	// User is the person for whom the client acts, such as a user of luci. It is the client's word, and only logged.
 	User string
-	// From is the client's address. The listener sets it for the worker, whatever the client has sent.
-	From string
 }
 
 // Run is the request to run one function of a module, and to answer with its
@@ -170,9 +165,6 @@ func (r *Request) Element() *xmldoc.Element {
 	}
 	if r.User != "" {
 		e.SetAttr("haobox_user", r.User)
-	}
-	if r.From != "" {
-		e.SetAttr("haobox_from", r.From)
 	}
 	if r.BatchID != 0 {
 		e.SetAttr("batch_id", strconv.Itoa(r.BatchID))
@@ -200,7 +192,7 @@ func setAttrs(e *xmldoc.Element, pairs ...string) {
 func ParseRequest(e *xmldoc.Element) (*Request, Code) {
 	r := &Request{Function: e.Get("function"), Password: e.Get("password"), Async: e.Get("async") == "true",
 		Proof: e.Get("haobox_proof"), Binding: e.Get("haobox_binding"), Origin: e.Get("haobox_origin"),
-		Cluster: e.Get("haobox_cluster"), User: e.Get("haobox_user"), From: e.Get("haobox_from")}
+		Cluster: e.Get("haobox_cluster"), User: e.Get("haobox_user")}
 	switch {
 	case e.Get("version") != Version:
 		return r, VersionMissing

@@ -36,6 +36,8 @@ type CheckOptions struct {
 	Insist bool
 	// Trial keeps the results from fenced. It is for a configuration that may not be the running one.
 	Trial bool
+	// Running are nodes that are known to run although they are no members. Their devices must not say "off".
+	Running []string
 }
 
 // Checker asks fence devices for the status of their nodes, and gives fenced the results as proofs.
@@ -133,6 +135,9 @@ func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (
 
 // isMember reports whether fenced has a node as a member, which shows that the node runs.
 func (c *Checker) isMember(ctx context.Context, n *config.Node) bool {
+	if slices.Contains(c.opt.Running, n.Name) {
+		return true
+	}
 	in, err := fencedClient(c.env).FenceDomain(ctx)
 	return err == nil &&
 		slices.ContainsFunc(in.Nodes, func(x api.DomainNode) bool { return x.Name == n.Name && x.Member })

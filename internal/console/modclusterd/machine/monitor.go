@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -54,6 +55,10 @@ type receivedView struct {
 
 func newMonitor(env platform.Env) *monitor {
 	resolve := func(ctx context.Context, name string) []netip.Addr {
+		conf, err := config.Load(env.FS, config.File(env.Getenv))
+		if err == nil && conf.Node(name) != nil {
+			name = conf.Node(name).Host()
+		}
 		all, _ := host.Addresses(ctx, env.Runner, name) // the callers try again
 		for i := range all {
 			all[i] = all[i].Unmap()

@@ -1,9 +1,8 @@
-// Package client is the one client of ricci. All its connections are made in connection.go. It has three ways to
+// Package client is the one client of ricci. All its connections are made in connection.go. It has two ways to
 // find out who answers, before anything secret is sent:
 //
 //   - A Client is for a console. It has pinned the certificate of one node, and has a typed method for each question.
 //   - A Dialer is for a command that a person runs. It goes by the cluster's key, by ~/.ccs/known_hosts, or asks.
-//   - Redeem is for a machine that has an invitation, which names the certificate.
 //
 // A console uses it like this:
 //

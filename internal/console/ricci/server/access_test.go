@@ -127,7 +127,7 @@ var certificates = []struct {
 	{"a foreign CA with the name of ours", issue("ccs", new(issue("CA", nil, authority)), nil), unknown},
 }
 
-// secret is a password or an invitation. A nil text is not sent at all.
+// secret is a password. A nil text is not sent at all.
 type secret struct {
 	name string
 	text func(*door) string
@@ -142,21 +142,6 @@ var passwords = []secret{
 	{"wrong", just("secret-7G"), false},
 	{"empty", just(""), false},
 	{"an invitation", (*door).invite, false},
-}
-
-var invitations = []secret{
-	{"none", nil, false},
-	{"in its last second", func(d *door) string { defer time.Sleep(time.Hour - time.Second); return d.invite() },
-		true},
-	{"expired", func(d *door) string { defer time.Sleep(time.Hour); return d.invite() }, false},
-	{"used", func(d *door) string {
-		text := d.invite()
-		c, _ := d.greet(stranger)
-		must(c.Do(&ricci.Request{Function: ricci.Join, Password: text}))
-		return text
-	}, false},
-	{"the name of its file", func(d *door) string { return path.Base(inviteFile(d.invite())) }, false},
-	{"the password", func(d *door) string { d.invite(); return rightPassword }, false},
 }
 
 func changeTo(version string) *ricci.Request {
@@ -320,31 +305,24 @@ func (s secret) send(d *door, c *ricci.Conn, function, text string, trusted bool
 	return d.ask(c, function, (&ricci.Request{Function: function, Password: text}).Element(), want, trusted)
 }
 
-// TestAccess tries each certificate with each password, invitation and kind of request.
+// TestAccess tries each certificate with each password and kind of request.
 func TestAccess(t *testing.T) {
 	t.Parallel()
 	for _, client := range certificates {
 		for _, password := range passwords {
-			for _, invitation := range invitations {
-				if client.is == sentAway && (password.text != nil || invitation.text != nil) {
-					continue // The client cannot send them.
-				}
-				t.Run(client.name+"/password "+password.name+"/invitation "+invitation.name, func(t *testing.T) {
-					t.Parallel()
-					synctest.Test(t, func(t *testing.T) {
-						newDoor(t).visit(client.cert, client.is, password, invitation)
-					})
-				})
+			if client.is == sentAway && password.text != nil {
+				continue // The client cannot send it.
 			}
+			t.Run(client.name+"/password "+password.name, func(t *testing.T) {
+				t.Parallel()
+				synctest.Test(t, func(t *testing.T) { newDoor(t).visit(client.cert, client.is, password) })
+			})
 		}
 	}
 }
 
-func (d *door) visit(cert tls.Certificate, is standing, password, invitation secret) {
-	t, token := d.t, ""
-	if invitation.text != nil {
-		token = invitation.text(d)
-	}
+func (d *door) visit(cert tls.Certificate, is standing, password secret) {
+	t := d.t
 	trusted := is == pinned || is == signed
 	c, hello := d.greet(cert)
 	if is == sentAway {
@@ -358,17 +336,6 @@ func (d *door) visit(cert tls.Certificate, is standing, password, invitation sec
 		t.Fatalf("the greeting is %+v, want trusted=%t", hello, trusted)
 	}
 
-	// An invitation gives the files of a node, and no trust.
-	if invitation.text != nil {
-		if a := invitation.send(d, c, ricci.Join, token, trusted); invitation.good {
-			r, err := a.Batch.Response()
-			check(t, err)
-			if r.Vars.String("key") != base64.StdEncoding.EncodeToString([]byte(clusterKey)) ||
-				r.Vars.XML("cluster.conf").Get("name") != "c" || r.Vars.String("node") != "n2" {
-				t.Errorf("the invited node got %s", render(a))
-			}
-		}
-	}
 	// A wrong password is refused even from a trusted client, who stays trusted.
 	trusted = trusted || password.good
 	if password.text != nil {

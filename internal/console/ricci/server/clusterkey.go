@@ -61,7 +61,7 @@ func (w *Worker) prove(r *ricci.Request) *ricci.Answer {
 // admit refuses a request that is meant for another cluster. greeted is the cluster in this node's greeting.
 func (w *Worker) admit(ctx context.Context, greeted string, r *ricci.Request) ricci.Code {
 	switch {
-	case r.Function == ricci.Authenticate, r.Function == ricci.Join, r.Function == ricci.Prove:
+	case r.Function == ricci.Authenticate, r.Function == ricci.Prove:
 		return ricci.OK // a stranger does not learn the cluster's name by trying
 	case r.Origin == "" && (r.Cluster == "" || r.Cluster == greeted):
 		return ricci.OK

@@ -14,7 +14,7 @@ import (
 // FuzzListener lets a stranger send anything to ricci's port, inside TLS and instead of it.
 func FuzzListener(f *testing.F) {
 	f.Add(xmldoc.New("", ricci.Run("cluster", "get_cluster.conf").Element()).Bytes(), true)
-	f.Add(append(xmldoc.New("", login("x")).Bytes(), xmldoc.New("", joinWith("x")).Bytes()...), true)
+	f.Add(append(xmldoc.New("", login("x")).Bytes(), xmldoc.New("", login("y")).Bytes()...), true)
 	f.Add([]byte("\x16\x03\x01\x00\x04\x01\xff\xff\xff"), false)
 	f.Add([]byte("<ricci/>"), false)
 	f.Fuzz(func(t *testing.T, data []byte, inside bool) {

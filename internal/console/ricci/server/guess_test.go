@@ -45,8 +45,6 @@ func TestGuesses_FromManyAddresses(t *testing.T) {
 		}
 		tries("a new client", fresh, rightPassword, ricci.TooManyGuesses)
 		tries("a trusted client", luci, rightPassword, ricci.OK)
-		c, _ := d.greetFrom(shared, stranger)
-		d.ask(c, "an invitation", joinWith(d.invite()), ricci.OK, false)
 
 		for range gate.ClientBurst {
 			tries("a client that was trusted", revoked, "x", ricci.AuthenticationFailed)

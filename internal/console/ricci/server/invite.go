@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/base64"
-	"encoding/json"
-	"encoding/pem"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,9 +15,8 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/identity"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -30,10 +27,13 @@ const inviteDir = QueueDir + "/invitations"
 
 // Guest is a node that is invited.
 type Guest struct {
+	// Node is its name. It is "" if any new node may come.
 	Node string `json:"node"`
+	// New is true if the node is not in cluster.conf yet, and adds itself.
+	New bool `json:"new,omitempty"`
 	// By is the user who invites it.
 	By string `json:"by"`
-	// From are the addresses from which it may come. Without any, it may come from anywhere.
+	// From are the addresses from which it may come. Without any, it belongs to the first that shows it.
 	From []string `json:"from,omitempty"`
 }
 
@@ -53,7 +53,7 @@ type invitation struct {
 // out in a version that was skipped, or before an old file was put back.
 func (i invitation) fits(conf *config.Config, written time.Time) bool {
 	same := conf.Version == i.Version && written.Equal(i.Written)
-	return conf.Name == i.Cluster && conf.Node(i.Node) != nil && (same || conf.Version == i.Version+1)
+	return conf.Name == i.Cluster && (i.New || conf.Node(i.Node) != nil && (same || conf.Version == i.Version+1))
 }
 
 // confWritten returns the time of cluster.conf, or zero.
@@ -65,7 +65,11 @@ func confWritten(files platform.FS) time.Time {
 }
 
 func (i invitation) trust(id string) trust.Trust {
-	return trust.Trust{ID: id, Kind: trust.Invitation, Name: "node " + i.Node, Machine: i.Node, From: i.From,
+	name := "node " + i.Node
+	if i.Node == "" {
+		name = "a new node"
+	}
+	return trust.Trust{ID: id, Kind: trust.Invitation, Name: name, Machine: i.Node, From: i.From,
 		By:    "invitation of " + i.By,
 		Since: i.Since, Until: i.Until}
 }
@@ -88,7 +92,7 @@ func readInvitations(files platform.FS) (map[string]invitation, error) {
 	return all, err
 }
 
-// invitationsMu keeps an invitation that is used during FollowInvitations from coming back.
+// invitationsMu lets one of two machines that show a token at the same time have it.
 var invitationsMu sync.Mutex
 
 // FollowInvitations takes the invitations along to a new cluster.conf, or removes them. before is
@@ -102,100 +106,89 @@ func FollowInvitations(files platform.FS, conf *config.Config, before time.Time)
 			_ = files.Remove(inviteDir + "/" + id)
 			continue
 		}
-		i.Version, i.Written = conf.Version, confWritten(files)
-		_ = save(files, inviteDir+"/"+id, i, 0o600)
-	}
-}
-
-// Invite makes an invitation for a node of conf, valid for a time.
-func Invite(env platform.Env, conf *config.Config, guest Guest, valid time.Duration) (ricci.Invitation, error) {
-	var none ricci.Invitation
-	text, err := env.FS.ReadFile(CertDir + "/cacert.pem")
-	block, _ := pem.Decode(text)
-	if errors.Is(err, fs.ErrNotExist) {
-		return none,
-			errors.New("ricci has never run on this node: start it with \"systemctl enable --now haobox-ricci\"")
-	} else if err != nil {
-		return none, err
-	} else if block == nil {
-		return none, fmt.Errorf("%s/cacert.pem is not a certificate", CertDir)
-	}
-	i := ricci.NewInvitation(block.Bytes, rand.Text())
-	now := env.Clock.Now()
-	err = cmp.Or(env.FS.MkdirAll(path.Dir(QueueDir), 0o755), env.FS.MkdirAll(inviteDir, 0o700))
-	if err == nil {
-		err = save(env.FS, inviteFile(i.Secret),
-			invitation{guest, now, now.Add(valid), conf.Name, conf.Version, confWritten(env.FS)}, 0o600)
-	}
-	return i, err
-}
-
-// join answers the secret of an invitation with what a node needs to join, once.
-func (w *Worker) join(_ context.Context, secret, from string) *ricci.Answer {
-	invitationsMu.Lock() // of two that come at a time, one gets it
-	defer invitationsMu.Unlock()
-	name := inviteFile(secret)
-	text, err := w.Env.FS.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return &ricci.Answer{Code: ricci.AuthenticationFailed}
-	}
-	var i invitation
-	if err == nil {
-		err = json.Unmarshal(text, &i)
-	}
-	if err != nil {
-		w.Log.Warnf("cannot read an invitation: %v", err)
-		return &ricci.Answer{Code: ricci.InternalError}
-	}
-	conf, err := w.conf()
-	_, valid := w.clients().applyRevocation(i.trust(path.Base(name)), w.Env.Clock.Now())
-	if !valid || err == nil && !i.fits(conf, confWritten(w.Env.FS)) {
-		w.Log.Warnf("the invitation of node %s is too old, was revoked, or is not for this cluster.conf", i.Node)
-		_ = w.Env.FS.Remove(name)
-		return &ricci.Answer{Code: ricci.AuthenticationFailed}
-	}
-	if len(i.From) > 0 && !slices.Contains(i.From, from) {
-		w.Log.Warnf("the invitation of node %s came from %s, which is not that node", i.Node, from)
-		r := failure(ricci.Call{Function: ricci.Join}, fmt.Errorf("this token is for node %s, but it came from %s: "+
-			"go to the right machine, or behind NAT invite again with --from %[2]s", i.Node, from))
-		r.Vars = append(r.Vars, ricci.Strings("from", i.From...))
-		return joinAnswer(r)
-	}
-	var vars ricci.Vars
-	if err == nil {
-		vars = append(vars, ricci.String("node", i.Node), ricci.XML("cluster.conf", conf.Doc.Root))
-		file, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
-		var key []byte
-		key, err = w.Env.FS.ReadFile(file)
-		if err == nil {
-			vars = append(vars, ricci.String("key", base64.StdEncoding.EncodeToString(key)))
-		} else if errors.Is(err, fs.ErrNotExist) {
-			err = nil // a cluster without a key of its own
+		if !i.New {
+			i.Version, i.Written = conf.Version, confWritten(files)
+			_ = save(files, inviteDir+"/"+id, i, 0o600)
 		}
 	}
-	if err == nil {
-		var all secrets.All
-		all, err = secrets.Load(w.Env.FS)
-		text, _ := json.Marshal(all) // strings and numbers
-		vars = append(vars, ricci.String("secrets", string(text)))
-	}
-	if err == nil {
-		err = w.Env.FS.Remove(name) // and not before: who got nothing may try again
-	}
-	r := ricci.Response{Function: ricci.Join, Vars: append(vars, ricci.Bool("success", true))}
-	if err == nil {
-		w.Log.Infof("node %s got what it needs to join by its invitation", i.Node)
-	} else {
-		w.Log.Warnf("node %s has an invitation, but got nothing: %v", i.Node, err)
-		r = failure(ricci.Call{Function: ricci.Join}, err)
-	}
-	return joinAnswer(r)
 }
 
-func joinAnswer(r ricci.Response) *ricci.Answer {
-	return &ricci.Answer{
-		Batch: &ricci.Batch{ID: 1, Modules: []ricci.Module{{Name: "cluster", Responses: []ricci.Response{r}}}},
+// InviterCertificate returns the certificate that the tokens of this node name. The first call makes it.
+func InviterCertificate(files platform.FS) (tls.Certificate, error) {
+	err := cmp.Or(files.MkdirAll(path.Dir(QueueDir), 0o755), files.MkdirAll(inviteDir, 0o700))
+	if err != nil {
+		return tls.Certificate{}, err
 	}
+	return identity.Load(files, inviteDir, "invitations")
+}
+
+// Invite makes an invitation to the cluster of conf, valid for a time.
+func Invite(env platform.Env, conf *config.Config, guest Guest, valid time.Duration) (ricci.Invitation, error) {
+	pair, err := InviterCertificate(env.FS)
+	if err != nil {
+		return ricci.Invitation{}, err
+	}
+	i := ricci.NewInvitation(pair.Certificate[0], rand.Text())
+	now := env.Clock.Now()
+	return i, save(env.FS, inviteFile(i.Secret),
+		invitation{guest, now, now.Add(valid), conf.Name, conf.Version, confWritten(env.FS)}, 0o600)
+}
+
+// OpenInvitations returns the invitations that are still good, by their ID. It removes those whose time is over.
+func OpenInvitations(env platform.Env, conf *config.Config) (map[string]Guest, error) {
+	all, err := readInvitations(env.FS)
+	open := map[string]Guest{}
+	for id, i := range all {
+		_, valid := (&Clients{FS: env.FS}).applyRevocation(i.trust(id), env.Clock.Now())
+		if !valid {
+			_ = env.FS.Remove(inviteDir + "/" + id) // If it stays, it is judged again.
+		} else if i.fits(conf, confWritten(env.FS)) {
+			open[id] = i.Guest
+		}
+	}
+	return open, err
+}
+
+// These are the refusals of ShowInvitation.
+var (
+	ErrNotInvited = errors.New("the token was used, or is too old or revoked, or its node has left cluster.conf")
+	ErrNotGuest   = errors.New("the token is for another machine")
+)
+
+// ShowInvitation returns who is invited with a secret that has come from an address. An invitation without
+// addresses belongs to that one from now on. It stays open until EndInvitation, so a join can be repeated.
+// With ErrNotGuest, the result says where it must come from.
+func ShowInvitation(env platform.Env, conf *config.Config, secret, from string) (Guest, error) {
+	invitationsMu.Lock()
+	defer invitationsMu.Unlock()
+	open, err := OpenInvitations(env, conf)
+	guest, found := open[trust.ID([]byte(secret))]
+	switch {
+	case err != nil:
+		return Guest{}, fmt.Errorf("read the invitations: %w", err)
+	case !found:
+		return Guest{}, ErrNotInvited
+	case slices.Contains(guest.From, from):
+		return guest, nil
+	case len(guest.From) > 0:
+		return guest, ErrNotGuest
+	}
+	var i invitation
+	err = load(env.FS, inviteFile(secret), &i)
+	if err != nil {
+		return Guest{}, err
+	}
+	i.From = []string{from}
+	return i.Guest, save(env.FS, inviteFile(secret), i, 0o600)
+}
+
+// EndInvitation makes the secret of an invitation worthless.
+func EndInvitation(files platform.FS, secret string) error {
+	err := files.Remove(inviteFile(secret))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // Addresses returns the addresses of those names that have some, in the form in which ricci notes a client's.

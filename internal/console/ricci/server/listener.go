@@ -202,14 +202,13 @@ func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
 		s.setTrusted(s.recheckTrust(ctx))
 	}
 	r, code := ricci.ParseRequest(e)
-	r.From = s.from.String()
 	a := &ricci.Answer{Code: code}
 	if code == ricci.VersionMissing || code == ricci.FunctionMissing {
 		a.Hello = s.hello(ctx)
 		return a
 	}
 	switch {
-	case r.Function == ricci.Authenticate, r.Function == ricci.Join:
+	case r.Function == ricci.Authenticate:
 		a = s.authenticate(ctx, r)
 	case r.Function == ricci.Prove:
 		a = s.prove(ctx, r)
@@ -249,30 +248,21 @@ func (s *session) forward(ctx context.Context, r *ricci.Request) *ricci.Answer {
 }
 
 // authenticate checks a password, and trusts the client's certificate from then on.
-// The secret of an invitation is good for one answer alone. It has 128 random bits, so it
-// needs no limit, and strangers cannot keep an invited node out.
 func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Answer {
-	var guess *gate.Guess
-	if r.Function != ricci.Join {
-		guess = s.beginGuess()
-		if guess == nil {
-			s.l.Log.Warnf("%v: too many wrong passwords; nothing was checked", s.from)
-			s.wrongPasswords++
-			_ = s.l.Clock.Sleep(ctx, wrongPause)
-			return &ricci.Answer{Code: ricci.TooManyGuesses}
-		}
+	guess := s.beginGuess()
+	if guess == nil {
+		s.l.Log.Warnf("%v: too many wrong passwords; nothing was checked", s.from)
+		s.wrongPasswords++
+		_ = s.l.Clock.Sleep(ctx, wrongPause)
+		return &ricci.Answer{Code: ricci.TooManyGuesses}
 	}
 	w, _, done, err := s.worker(ctx)
-	var a *ricci.Answer
 	if err == nil {
 		defer done()
-		a, err = w.Do(r)
+		_, err = w.Do(r)
 	}
 	var code ricci.Code
 	switch {
-	case err == nil && r.Function == ricci.Join:
-		s.l.Log.Infof("%v: has an invitation", s.from)
-		return a
 	case err == nil:
 		guess.Refund()
 		if err := s.l.Clients.Add(s.certs[0].Raw, s.from, s.l.Clock.Now()); err != nil {

@@ -37,10 +37,6 @@ func login(password string) *xmldoc.Element {
 	return (&ricci.Request{Function: ricci.Authenticate, Password: password}).Element()
 }
 
-func joinWith(secret string) *xmldoc.Element {
-	return (&ricci.Request{Function: ricci.Join, Password: secret}).Element()
-}
-
 // lastWords returns the names of the documents that ricci sends until it ends the connection.
 func lastWords(c *ricci.Conn) (names string) {
 	for e, err := c.Receive(ricci.MaxFirst); err == nil; e, err = c.Receive(ricci.MaxFirst) {
@@ -106,7 +102,7 @@ func TestGuesses_EndTheConnection(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
 		c, _ := d.greet(stranger)
 		var took []time.Duration
-		for _, guess := range []*xmldoc.Element{login("a"), joinWith("b"), login("c"), login("d")} {
+		for _, guess := range []*xmldoc.Element{login("a"), login("b"), login("c"), login("d")} {
 			began := time.Now()
 			d.ask(c, "a guess", guess, ricci.AuthenticationFailed, false)
 			took = append(took, time.Since(began)/time.Second)
@@ -145,13 +141,8 @@ func TestGuesses_RightOnesAreFree(t *testing.T) {
 		for range 5 {
 			d.ask(c, "a password", login(rightPassword), ricci.OK, true)
 		}
-		for range 5 {
-			d.ask(c, "an invitation", joinWith(d.invite()), ricci.OK, true)
-		}
-		for _, line := range []string{"192.0.2.1: has an invitation", trust.ID(luci.Leaf.Raw) + " is trusted"} {
-			if !strings.Contains(d.log.String(), line) {
-				t.Errorf("the log lacks %q", line)
-			}
+		if line := trust.ID(luci.Leaf.Raw) + " is trusted"; !strings.Contains(d.log.String(), line) {
+			t.Errorf("the log lacks %q", line)
 		}
 		if all := must(d.Clients.files()); len(all) != 1 || !slices.Equal(all[0].der, luci.Leaf.Raw) {
 			t.Errorf("trusted are %+v, want luci once", all)
@@ -351,56 +342,4 @@ func TestClients_Files(t *testing.T) {
 	if err := c.Remove(luci.Leaf.Raw); err != nil || trusts(luci) || !trusts(formerLuci) {
 		t.Errorf("removed with %v; trusted are %+v", err, must(c.files()))
 	}
-}
-
-func TestInvite_Faults(t *testing.T) {
-	atDoor(t, func(t *testing.T, d *door) {
-		invite := func(disk platform.FS) string {
-			env := d.env.Env
-			env.FS = disk
-			_, err := inviteN2(env)
-			return fmt.Sprint(err)
-		}
-		got := []string{invite(faulty{d.env.FS, "mkdir", inviteDir}), invite(faulty{d.env.FS, "read", "cacert"})}
-		check(t, d.env.FS.WriteFile(CertDir+"/cacert.pem", nil, 0o600))
-		got = append(got, invite(d.env.FS))
-		check(t, d.env.FS.Remove(CertDir+"/cacert.pem"))
-		got = append(got, invite(d.env.FS))
-		for i, want := range []string{"permission denied", "permission denied", "is not a certificate",
-			"ricci has never run"} {
-			if !strings.Contains(got[i], want) {
-				t.Errorf("got %q, want %q", got[i], want)
-			}
-		}
-	})
-}
-
-// TestJoin_Faults shows that a node gets all files or none, and only if its invitation is gone.
-func TestJoin_Faults(t *testing.T) {
-	atDoor(t, func(t *testing.T, d *door) {
-		secret := d.invite()
-		for _, disk := range []faulty{
-			{d.env.FS, "read", inviteDir}, {d.env.FS, "read", corosyncconf.KeyPath}, {d.env.FS, "remove", inviteDir},
-		} {
-			d.worker.Env.FS = disk
-			a := d.worker.join(t.Context(), secret, "")
-			_, err := a.Batch.Response()
-			if err == nil || a.Code == ricci.AuthenticationFailed || strings.Contains(render(a), "config_version") {
-				t.Errorf("cannot %s %s, but the node got %s", disk.call, disk.name, render(a))
-			}
-		}
-		d.worker.Env.FS = d.env.FS
-		check(t, d.env.FS.Remove(corosyncconf.KeyPath))
-		if r, err := d.worker.join(t.Context(), secret, "").
-			Batch.Response(); err != nil || r.Vars.XML("cluster.conf") == nil {
-			t.Errorf("a cluster without a key: %v", err)
-		}
-
-		secret = d.invite()
-		time.Sleep(time.Hour)
-		d.worker.join(t.Context(), secret, "")
-		if left := must(d.env.FS.ReadDir(inviteDir)); len(left) > 0 {
-			t.Errorf("an expired invitation is kept: %v", left)
-		}
-	})
 }

@@ -259,25 +259,45 @@ func TestInvitation_EndsWithItsNode(t *testing.T) {
 				listed := slices.ContainsFunc(d.trusts(), func(x trust.Trust) bool {
 					return x.Kind == trust.Invitation
 				})
-				got := render(d.worker.join(t.Context(), token, desk.String()))
-				if strings.Contains(got, "config_version") != tc.works || listed != tc.works {
-					t.Errorf("want works=%t, but it is listed=%t and gets %s", tc.works, listed, got)
+				if err := d.show(token, desk.String()); (err == nil) != tc.works || listed != tc.works {
+					t.Errorf("want works=%t, but it is listed=%t and gets %v", tc.works, listed, err)
 				}
 			})
 		})
 	}
 }
 
-func TestInvitation_IsForAnAddress(t *testing.T) {
+// show shows the secret of an invitation from an address.
+func (d *door) show(secret, from string) error {
+	_, err := ShowInvitation(d.env.Env, must(d.worker.conf()), secret, from)
+	return err
+}
+
+func TestInvitation_IsForAnAddressAndATime(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
-		join := &ricci.Request{Function: ricci.Join,
-			Password: must(inviteN2(d.env.Env, "192.0.2.2", "2001:db8::2")).Secret,
-			From:     "192.0.2.2"}
-		for _, from := range []string{"192.0.2.66", "2001:db8::2"} {
-			c, _ := d.greetFrom(from, stranger)
-			if got := render(must(c.Do(join))); strings.Contains(got, "config_version") != (from == "2001:db8::2") {
-				t.Errorf("from %s: %s", from, got)
+		want := func(what, secret, from string, want error) {
+			t.Helper()
+			if err := d.show(secret, from); !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", what, err, want)
 			}
+		}
+		named := must(inviteN2(d.env.Env, "192.0.2.2", "2001:db8::2")).Secret
+		want("another address", named, "192.0.2.66", ErrNotGuest)
+		want("the second address", named, "2001:db8::2", nil)
+		want("the name of its file", trust.ID([]byte(named)), "192.0.2.2", ErrNotInvited)
+		check(t, EndInvitation(d.env.FS, named))
+		want("used", named, "192.0.2.2", ErrNotInvited)
+
+		open := must(Invite(d.env.Env, must(d.worker.conf()), Guest{New: true}, time.Hour)).Secret
+		want("the first machine", open, "192.0.2.3", nil)
+		want("a second machine", open, "192.0.2.4", ErrNotGuest)
+		d.write(config.Path, confWith(7))
+		time.Sleep(time.Hour - time.Second)
+		want("again, in its last second", open, "192.0.2.3", nil)
+		time.Sleep(time.Second)
+		want("expired", open, "192.0.2.3", ErrNotInvited)
+		if left := must(readInvitations(d.env.FS)); len(left) > 0 {
+			t.Errorf("an expired invitation is kept: %v", left)
 		}
 	})
 }

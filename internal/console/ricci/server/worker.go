@@ -210,8 +210,6 @@ func (w *Worker) answer(ctx context.Context, r *ricci.Request) *ricci.Answer {
 			return &ricci.Answer{Code: ricci.AuthenticationFailed}
 		}
 		return &ricci.Answer{}
-	case ricci.Join:
-		return w.join(ctx, r.Password, r.From)
 	case ricci.Prove:
 		return w.prove(r)
 	case ricci.ListModules:

@@ -50,36 +50,6 @@ func newWorker(t *testing.T, env *platformtest.Env) *Worker {
 	}
 }
 
-// TestWorker_Join: an invitation is good until it has given what a node needs.
-func TestWorker_Join(t *testing.T) {
-	t.Parallel()
-	env := platformtest.NewEnv(t)
-	w := newWorker(t, env)
-	cert := asPEM(nodeCert)
-	if err := errors.Join(env.FS.MkdirAll(CertDir, 0o700), env.FS.WriteFile(CertDir+"/cacert.pem", cert, 0o600),
-		env.FS.MkdirAll("/etc/cluster", 0o755)); err != nil {
-		t.Fatal(err)
-	}
-	i, err := inviteN2(env.Env)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.join(t.Context(), i.Secret, "").Batch.Response(); err == nil {
-		t.Error("joined a node without a cluster.conf")
-	}
-	if err := env.FS.WriteFile(config.Path, []byte(confWith(2, "n2")), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if a := w.join(t.Context(), i.Secret, ""); a.Code != ricci.OK {
-		t.Errorf("the second attempt: code %d", a.Code)
-	} else if r, err := a.Batch.Response(); err != nil || r.Vars.String("node") != "n2" {
-		t.Errorf("the second attempt: %+v, %v", r, err)
-	}
-	if a := w.join(t.Context(), i.Secret, ""); a.Code != ricci.AuthenticationFailed {
-		t.Errorf("a second node: code %d", a.Code)
-	}
-}
-
 // TestWorker_SetConf replaces a cluster.conf that has passwords only root may read,
 // and does not while somebody else edits it.
 func TestWorker_SetConf(t *testing.T) {

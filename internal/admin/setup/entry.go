@@ -1,0 +1,267 @@
+// Package setup makes a machine the first node of a cluster, or a further one. It writes the node's entry for
+// cluster.conf, tries its fencing before anything changes, and starts the cluster. Package invitation brings
+// the entry to the cluster, and the files back. See docs/adr/0086.
+package setup
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+const (
+	// deviceName is the name of the first fence device, and of the secret with its password.
+	deviceName = "fence"
+	// pingInterval is knet_ping_interval in milliseconds: the shortest that knet's timer allows. With corosync's
+	// default, the cluster hears a new node only after up to half the token timeout.
+	pingInterval = "200"
+)
+
+// Entry is what cluster.conf says about a new node.
+type Entry struct {
+	Name    string `json:"name"`
+	Address string `json:"address"`
+	// AltNames are its names on further rings.
+	AltNames []string `json:"alt_names,omitempty"`
+	// Guest is its name at the fence device, for agents that take one.
+	Guest string `json:"guest"`
+	// FenceArgs are the options in which its fence device differs from that of the other nodes. They may have a
+	// password.
+	FenceArgs []config.Arg `json:"fence_args,omitempty"`
+}
+
+// synonyms are the old names of the options that all fence agents share.
+var synonyms = map[string]string{
+	"port": "plug", "target": "plug", "ipaddr": "ip", "members": "ip", "login": "username", "passwd": "password",
+	"passwd_script": "password_script", "ca_file": "ssl_ca",
+}
+
+func canonical(option string) string { return cmp.Or(synonyms[option], option) }
+
+// valueOf returns the value that an agent takes for an option under any of its names: the last one.
+func valueOf(args []config.Arg, option string) (value string) {
+	for _, a := range args {
+		if canonical(a.Name) == canonical(option) {
+			value = a.Value
+		}
+	}
+	return value
+}
+
+// argsOf returns all options that the agent of a device gets, with "agent".
+func argsOf(conf *config.Config, d config.Device) []config.Arg {
+	if fd := conf.FenceDevice(d.Name); fd != nil {
+		return slices.Concat(d.Args, fd.Args)
+	}
+	return d.Args
+}
+
+func devicesOf(n *config.Node) (all []config.Device) {
+	for _, m := range n.Methods {
+		all = append(all, m.Devices...)
+	}
+	return all
+}
+
+func isZVM(agent string) bool { return strings.HasPrefix(path.Base(agent), "fence_zvm") }
+
+// spell returns a guest's name as the hypervisor behind an agent writes it.
+func spell(guest, agent string) string {
+	if isZVM(agent) {
+		return strings.ToUpper(guest)
+	}
+	return guest
+}
+
+// GuestOf returns a node's name at its first fence device that takes one, or "".
+func GuestOf(conf *config.Config, n *config.Node) (guest string) {
+	for _, d := range devicesOf(n) {
+		guest = cmp.Or(guest, valueOf(argsOf(conf, d), "plug"))
+	}
+	return guest
+}
+
+// Passwords are the values of named secrets, by name.
+type Passwords map[string]string
+
+// set gives an element an option, under the name that it has there already. A password becomes a named secret.
+func (p Passwords) set(e *xmldoc.Element, a config.Arg, secret string) {
+	for _, has := range e.Attrs {
+		if canonical(has.Name) == canonical(a.Name) {
+			a.Name = has.Name
+		}
+	}
+	if _, named := secrets.Named(a.Value); config.Password(e.Name, a.Name) && !named {
+		if canonical(a.Name) != "password" {
+			secret += "-" + a.Name
+		}
+		p[secret], a.Value = a.Value, secrets.Prefix+secret
+	}
+	e.SetAttr(a.Name, a.Value)
+}
+
+// element returns the clusternode of an entry, without fencing.
+func (e Entry) element(id int) *xmldoc.Element {
+	return xmldoc.NewElement("clusternode", "name", e.Name, "nodeid", strconv.Itoa(id), "address", e.Address)
+}
+
+// firstConf returns the cluster.conf of a cluster with one node. e.FenceArgs are the options of its fence device.
+func firstConf(name, agent string, e Entry) (*xmldoc.Document, Passwords, error) {
+	doc := xmldoc.New(config.Path, xmldoc.NewElement("cluster", "name", name, "config_version", "0"))
+	doc.Root.Append(xmldoc.NewElement("totem", "knet_ping_interval", pingInterval))
+	doc.Root.Append(xmldoc.NewElement("clusternodes")).Append(e.element(1)).
+		Append(xmldoc.NewElement("fence")).Append(xmldoc.NewElement("method", "name", deviceName))
+	device := doc.Root.Append(xmldoc.NewElement("fencedevices")).
+		Append(xmldoc.NewElement("fencedevice", "name", deviceName, "agent", agent))
+	passwords := Passwords{}
+	for _, a := range e.FenceArgs {
+		passwords.set(device, a, deviceName)
+	}
+	use := []string{deviceName, e.Name, deviceName}
+	if e.Guest != "" {
+		use = append(use, "port="+spell(e.Guest, agent))
+	}
+	// This adds the unfencing that some agents need, and makes the version 1.
+	_, err := edit.Find("addfenceinst").Edit(doc, use)
+	if err != nil {
+		return nil, nil, err
+	}
+	return doc, passwords, validate(doc)
+}
+
+// validate returns the first fault of a document that keeps a node from starting, or nil.
+func validate(doc *xmldoc.Document) error {
+	if fault := config.Validate(doc, config.Options{}).FirstFatal(); fault != nil {
+		return fmt.Errorf("cluster.conf would not be valid: %s", fault.Text)
+	}
+	return nil
+}
+
+// AddNode adds a node that is fenced in the same ways as the node named like, and makes the votes fit. It returns
+// the passwords of e.FenceArgs, which doc only names. After an error, doc is of no use.
+func AddNode(doc *xmldoc.Document, e Entry, like string) (Passwords, error) {
+	conf := config.Decode(doc)
+	id := 1
+	for _, n := range conf.Nodes {
+		id = max(id, n.ID+1)
+		if strings.EqualFold(n.Name, e.Name) {
+			return nil, fmt.Errorf("cluster %s has a node %s already: give this machine another host name, "+
+				`or run "haobox node replace %[2]s" on a member`, conf.Name, n.Name)
+		}
+		if n.Host() == e.Address {
+			return nil, fmt.Errorf("%s is the address of node %s: give another with --address", e.Address, n.Name)
+		}
+	}
+	model := conf.Node(like)
+	if model == nil {
+		return nil, fmt.Errorf("node %s is not in cluster %s: invite on another node", like, conf.Name)
+	}
+	if rings := len(model.Elem.ChildrenNamed("altname")); rings != len(e.AltNames) {
+		return nil, fmt.Errorf("the nodes have %d further rings: give --altname once for each", rings)
+	}
+	node := model.Elem.Parent.Append(e.element(id))
+	for _, name := range e.AltNames {
+		node.Append(xmldoc.NewElement("altname", "name", name))
+	}
+	passwords := Passwords{}
+	for _, way := range []string{"fence", "unfence"} {
+		if model.Elem.Child(way) == nil {
+			continue
+		}
+		own := node.Append(model.Elem.Child(way).Clone())
+		own.RemoveAttr("delay") // It lets one node win a fence race.
+		own.Walk(func(use *xmldoc.Element) {
+			if use.Name == "device" {
+				e.adapt(conf, use, passwords)
+			}
+		})
+	}
+	edit.FitVotes(doc)
+	return passwords, cmp.Or(checkOwnFencing(config.Decode(doc), e.Name), validate(doc))
+}
+
+// adapt makes the copy of another node's use of a fence device that of the new node.
+func (e Entry) adapt(conf *config.Config, use *xmldoc.Element, passwords Passwords) {
+	shared := conf.FenceDevice(use.Get("name"))
+	if shared == nil {
+		return
+	}
+	use.RemoveAttr("delay")
+	args := e.FenceArgs
+	if use.Has("port") || use.Has("plug") || use.Has("target") || valueOf(shared.Args, "plug") != "" {
+		args = append(slices.Clone(args), config.Arg{Name: "port", Value: spell(e.Guest, shared.Agent)})
+	}
+	own := shared.Name + "-" + e.Name
+	for _, a := range args {
+		if valueOf(shared.Args, a.Name) == "" {
+			passwords.set(use, a, secretName(own))
+			continue
+		}
+		// What a fence device says wins over its use, so the node gets a device of its own.
+		devices := shared.Elem.Parent.ChildrenNamed("fencedevice")
+		i := slices.IndexFunc(devices, func(d *xmldoc.Element) bool { return d.Get("name") == own })
+		if i < 0 {
+			i, devices = len(devices), append(devices, shared.Elem.Parent.Append(shared.Elem.Clone()))
+			devices[i].SetAttr("name", own)
+		}
+		use.SetAttr("name", own)
+		passwords.set(devices[i], a, secretName(own))
+	}
+}
+
+func secretName(device string) string { return strings.ReplaceAll(device, ".", "-") }
+
+// checkOwnFencing refuses a node whose fencing would switch another node off.
+func checkOwnFencing(conf *config.Config, name string) error {
+	target := func(d config.Device) (machine string) {
+		args := argsOf(conf, d)
+		plug, ip, key := valueOf(args, "plug"), valueOf(args, "ip"), valueOf(args, "key")
+		if plug == "" && (ip+key == "" || valueOf(args, "nodename_as_plug") != "") {
+			return "" // The agent goes by the node's name.
+		}
+		return strings.ToLower(fmt.Sprintln(valueOf(args, "agent"), ip, valueOf(args, "ipport"), plug, key))
+	}
+	for _, d := range devicesOf(conf.Node(name)) {
+		same := func(o config.Device) bool { return target(d) != "" && target(o) == target(d) }
+		for _, n := range conf.Nodes {
+			if n.Name == name || !slices.ContainsFunc(devicesOf(&n), same) {
+				continue
+			}
+			if guest := valueOf(argsOf(conf, d), "plug"); guest != "" {
+				return fmt.Errorf("guest %s is node %s: give the guest of this machine with --guest", guest, n.Name)
+			}
+			return fmt.Errorf("the fence device %s would switch node %s off: "+
+				"give the options of this machine's own, such as ip=ADDRESS", d.Name, n.Name)
+		}
+	}
+	return nil
+}
+
+// Withdraw undoes AddNode, if doc has that node. before is the configuration that it was added to.
+func Withdraw(doc *xmldoc.Document, e Entry, before *config.Config) {
+	conf := config.Decode(doc)
+	node := conf.Node(e.Name)
+	if node == nil || node.Address != e.Address {
+		return
+	}
+	node.Elem.Parent.Remove(node.Elem)
+	for _, d := range conf.FenceDevices {
+		if strings.HasSuffix(d.Name, "-"+e.Name) && before.FenceDevice(d.Name) == nil {
+			d.Elem.Parent.Remove(d.Elem)
+		}
+	}
+	edit.FitVotes(doc)
+	// Two nodes may have done without two_node on purpose.
+	if now := config.Decode(doc); now.Cman.TwoNode && len(before.Nodes) == 2 && !before.Cman.TwoNode {
+		doc.Root.Child("cman").RemoveAttr("two_node")
+		doc.Root.Child("cman").RemoveAttr("expected_votes")
+	}
+}

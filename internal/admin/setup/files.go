@@ -1,0 +1,117 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/platform"
+)
+
+// CAFile has the certificates by which the nodes know the first fence device.
+const CAFile = "/etc/cluster/fence-ca.pem"
+
+// Files are what a node needs on its disk.
+type Files struct {
+	Conf []byte `json:"conf"`
+	// Key is that of corosync. It is nil in a cluster without one.
+	Key     []byte      `json:"key,omitempty"`
+	Secrets secrets.All `json:"secrets,omitempty"`
+	// Certificates are the files that fence devices name with ssl_ca, by their paths.
+	Certificates map[string][]byte `json:"certificates,omitempty"`
+}
+
+// ReadFiles returns the files of this node, whose configuration is conf.
+func ReadFiles(files platform.FS, conf *config.Config) (f Files, err error) {
+	keyFile, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	f.Conf, f.Certificates = conf.Doc.Bytes(), map[string][]byte{}
+	f.Key, err = files.ReadFile(keyFile)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return f, err
+	}
+	for _, d := range conf.FenceDevices {
+		name := valueOf(d.Args, "ssl_ca")
+		if text, err := files.ReadFile(name); err == nil { // If it is missing, the trial of the device says so.
+			f.Certificates[name] = text
+		}
+	}
+	f.Secrets, err = secrets.Load(files)
+	return f, err
+}
+
+// Config returns the meaning of f.Conf. The caller may edit its document.
+func (f Files) Config() (*config.Config, error) {
+	doc, err := config.Parse(config.Path, f.Conf)
+	if err != nil {
+		return nil, err
+	}
+	return config.Decode(doc), nil
+}
+
+func writeFile(files platform.FS, name string, text []byte, mode fs.FileMode) error {
+	err := files.MkdirAll(path.Dir(name), 0o755)
+	if err != nil {
+		return err
+	}
+	return files.WriteFile(name, text, mode)
+}
+
+// Write writes the files. cluster.conf comes last, because it lets the cluster start.
+func (f Files) Write(env platform.Env) error {
+	conf, err := f.Config()
+	if err != nil {
+		return err
+	}
+	if len(f.Key) > 0 {
+		name, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+		err = writeFile(env.FS, name, f.Key, 0o400)
+		if err != nil {
+			return err
+		}
+	}
+	for name, text := range f.Certificates {
+		if _, err := env.FS.Stat(name); err == nil && name != CAFile {
+			continue // It is the administrator's, or the distribution's.
+		}
+		err = writeFile(env.FS, name, text, 0o644)
+		if err != nil {
+			return err
+		}
+	}
+	for name := range f.Secrets {
+		if secrets.CheckName(name) == nil { // One that an earlier cluster has left must not count as newer.
+			_ = env.FS.Remove(path.Join(secrets.Dir, name))
+			_ = env.FS.Remove(path.Join(secrets.Dir, "."+name))
+		}
+	}
+	_, err = secrets.Merge(env.FS, f.Secrets, nil)
+	if err != nil {
+		return err
+	}
+	return writeFile(env.FS, config.File(env.Getenv), f.Conf, 0o640)
+}
+
+// OwnConfig returns the cluster.conf of this machine, or nil if it has none.
+func OwnConfig(env platform.Env) (*config.Config, error) {
+	file := config.File(env.Getenv)
+	conf, err := config.Load(env.FS, file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, nil
+	case errors.Is(err, fs.ErrPermission):
+		return nil, fmt.Errorf("%w: run this as root", err)
+	case err != nil:
+		return nil, fmt.Errorf(`%w; correct that file, or move it away with "mv %s %[2]s.broken"`, err, file)
+	}
+	return conf, nil
+}
+
+// Taken returns the refusal for a machine that has the cluster.conf of another cluster.
+func Taken(env platform.Env, own *config.Config) error {
+	return fmt.Errorf(`this machine belongs to cluster %s: end that with "haobox node remove" or "haobox destroy", `+
+		"or move %s away if no such cluster runs", own.Name, config.File(env.Getenv))
+}

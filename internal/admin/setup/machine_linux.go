@@ -1,0 +1,346 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/iucv"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+const (
+	clusterUnit = "haobox-cluster.target"
+	// StartLimit is how long a node may take from its files to being a member. Our choice: it needs a second or two.
+	StartLimit = time.Minute
+	// StopLimit bounds the stop of a node that has never been a member. Our choice.
+	StopLimit = 30 * time.Second
+	// lookPause is between two looks at a node that starts, and tellPause between two lines about it. Our choice.
+	lookPause, tellPause = 25 * time.Millisecond, 5 * time.Second
+)
+
+// Machine is the machine that becomes a node.
+type Machine struct {
+	*rollout.Node
+	// Progress gets a line for each step.
+	Progress func(line string)
+}
+
+// Options are what a person says about the machine. What is missing is found out.
+type Options struct {
+	Address, Guest string
+	AltNames       []string
+	// FenceArgs are options for the fence agent.
+	FenceArgs []config.Arg
+	// NoStart only writes the files.
+	NoStart bool
+}
+
+// Result describes the node that a machine has become.
+type Result struct {
+	Cluster string `json:"cluster"`
+	Node    string `json:"node"`
+	Address string `json:"address"`
+	// Guest is the node's name at its fence device, if that takes one.
+	Guest string `json:"guest,omitempty"`
+	// Nodes are all nodes of the cluster.
+	Nodes []string `json:"nodes"`
+	// Started says that the node is a member.
+	Started bool `json:"started"`
+	// Proven says that the node has fence devices, and that they know it as a machine that runs.
+	Proven bool `json:"fencing_proven"`
+}
+
+// ResultOf describes a node of conf. If it has started, its fencing must have been proven.
+func ResultOf(conf *config.Config, name string, started bool) Result {
+	n := conf.Node(name)
+	return Result{Cluster: conf.Name, Node: name, Address: n.Host(), Guest: GuestOf(conf, n),
+		Nodes: rollout.NodeNames(conf), Started: started, Proven: started && len(n.Methods) > 0}
+}
+
+// Sayf reports a step.
+func (m Machine) Sayf(format string, args ...any) { m.Progress(fmt.Sprintf(format, args...)) }
+
+// CanStart returns why this machine could not start a cluster, or nil.
+func (m Machine) CanStart(ctx context.Context) error {
+	if !systemd.Running() {
+		return errors.New("systemd does not run here: give --no-start, and start the cluster in your own way")
+	}
+	if os.Geteuid() != 0 {
+		return errors.New("only root can start a cluster: use sudo")
+	}
+	units, err := systemd.Manager{}.Describe(ctx, "corosync.service", clusterUnit)
+	switch {
+	case err != nil:
+		return fmt.Errorf("ask systemd for the units of the cluster: %w", err)
+	case units[0].Load != "loaded":
+		return fmt.Errorf("corosync.service is %s: install the package corosync, or unmask it", units[0].Load)
+	case units[1].Load != "loaded":
+		return fmt.Errorf("%s is %s: install haobox from its package", clusterUnit, units[1].Load)
+	}
+	return nil
+}
+
+// CheckVacant returns an error if the corosync of a machine without cluster.conf belongs to somebody's cluster.
+func (m Machine) CheckVacant(ctx context.Context) error {
+	text, _ := m.Env.FS.ReadFile(corosyncconf.Path) // Most distributions bring none.
+	if corosyncconf.Foreign(text) {
+		return fmt.Errorf("%s describes the cluster %q: stop that on this machine, and move the file away",
+			corosyncconf.Path, corosyncconf.IdentityOf(text).Cluster)
+	}
+	c, err := localnode.DialCorosync(ctx)
+	if errors.Is(err, corosync.ErrNotRunning) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("ask corosync which cluster it has: %w", err)
+	}
+	c.Close()
+	match, err := localnode.Match(ctx, m.Env, nil, corosync.Config{Limit: localnode.CallLimit})
+	if err == nil && !match.Sample {
+		err = fmt.Errorf(`corosync runs a cluster here: end it with "systemctl stop %s corosync"`, clusterUnit)
+	}
+	return err
+}
+
+// Entry finds out what cluster.conf should say about this machine. peer is the address of another node, or zero.
+func (m Machine) Entry(ctx context.Context, o Options, peer netip.Addr) (e Entry, err error) {
+	hostname, err := m.Env.Hostname()
+	if err != nil {
+		return e, fmt.Errorf("ask for the host name: %w", err)
+	}
+	e.Name, _, _ = strings.Cut(hostname, ".")
+	if e.Name == "" || e.Name == "localhost" {
+		return e, errors.New(`this machine has no name of its own: give it one with "hostnamectl set-hostname NAME"`)
+	}
+	e.AltNames = o.AltNames
+	e.FenceArgs = slices.DeleteFunc(slices.Clone(o.FenceArgs),
+		func(a config.Arg) bool { return canonical(a.Name) == "plug" })
+	e.Guest = cmp.Or(o.givenGuest(), m.zvmGuest(), e.Name)
+	address, err := m.address(ctx, o.Address, hostname, peer)
+	e.Address = address.String()
+	return e, err
+}
+
+func (o Options) givenGuest() string { return cmp.Or(o.Guest, valueOf(o.FenceArgs, "plug")) }
+
+// zvmGuest returns the user id under which z/VM runs this machine, or "".
+func (m Machine) zvmGuest() string {
+	sysinfo, _ := m.Env.FS.ReadFile("/proc/sysinfo") // Only Linux on IBM Z has it.
+	guest, _ := iucv.Identity(string(sysinfo))
+	return guest
+}
+
+// Resolve returns the addresses of a name at which other machines could reach it.
+func Resolve(ctx context.Context, env platform.Env, name string) (all []netip.Addr) {
+	found, _ := host.Addresses(ctx, env.Runner, name) // No answer is the same as no address.
+	for _, a := range found {
+		if a.Unmap().IsGlobalUnicast() {
+			all = append(all, a.Unmap())
+		}
+	}
+	return all
+}
+
+// address returns this machine's address in the cluster: the given one, or the one on the way to peer. The first
+// node takes that of its name, or its only one, or the one of its default route.
+func (m Machine) address(ctx context.Context, given, hostname string, peer netip.Addr) (netip.Addr, error) {
+	local := slices.DeleteFunc(host.Local(), func(a netip.Addr) bool { return !a.IsGlobalUnicast() })
+	var candidates []netip.Addr
+	switch {
+	case given != "":
+		a, _ := netip.ParseAddr(given)
+		// A cluster that lives on one machine has addresses of the loopback interface.
+		if !slices.Contains(local, a) && (!a.IsLoopback() || localnode.OnCorosync(m.Env)) {
+			return a, fmt.Errorf("%s is not an address at which other nodes reach this machine: "+
+				"give one of %v with --address", given, local)
+		}
+		return a, nil
+	case peer.IsValid():
+		candidates = append(candidates, sourceOf(peer))
+	default:
+		candidates = Resolve(ctx, m.Env, hostname)
+		if v4 := slices.DeleteFunc(slices.Clone(local), netip.Addr.Is6); len(v4) == 1 {
+			candidates = append(candidates, v4[0])
+		}
+		// These are kept for documentation (RFC 5737, RFC 3849), so only a default route leads there.
+		candidates = append(candidates,
+			sourceOf(netip.MustParseAddr("203.0.113.1")), sourceOf(netip.MustParseAddr("2001:db8::1")))
+	}
+	for _, a := range candidates {
+		if slices.Contains(local, a) {
+			return a, nil
+		}
+	}
+	return netip.Addr{}, fmt.Errorf("cannot tell which address the cluster should use: give one of %v with --address",
+		local)
+}
+
+// sourceOf returns the address from which this machine would send to another, or zero. It sends nothing.
+func sourceOf(to netip.Addr) netip.Addr {
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, 9)))
+	if err != nil {
+		return netip.Addr{}
+	}
+	defer conn.Close()
+	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
+}
+
+func (m Machine) systemctl(ctx context.Context, args ...string) error {
+	var out strings.Builder
+	res, err := m.Env.Runner.Run(ctx, platform.Cmd{
+		Path: "systemctl", Args: append([]string{"systemctl", "--quiet"}, args...), Stdout: &out, Stderr: &out,
+		Limit: StopLimit,
+	})
+	if err == nil && !res.OK() {
+		err = errors.New(cmp.Or(strings.Join(strings.Fields(out.String()), " "), "it has not ended in time"))
+	}
+	if err != nil {
+		return fmt.Errorf("systemctl %s: %w", strings.Join(args, " "), err)
+	}
+	return nil
+}
+
+// Start starts the cluster on this node, now and at each boot. It waits until the node is a member that fences
+// and can run services. It does no harm on a node that is one already.
+func (m Machine) Start(ctx context.Context) error {
+	m.Sayf("starting the cluster, now and at each boot")
+	ctx, cancel := context.WithTimeout(ctx, StartLimit)
+	defer cancel()
+	// The target does this too, but only the journal would say what has failed.
+	var findings []string
+	err := m.PrepareJoin(ctx, rollout.Options{Progress: func(n rollout.Notice) {
+		if n.Kind == rollout.Finding {
+			findings = append(findings, n.Text)
+		} else {
+			m.Progress(n.Text)
+		}
+	}})
+	if err != nil && !errors.Is(err, rollout.ErrAlreadyActive) {
+		return errors.New(strings.Join(append([]string{err.Error()}, findings...), "; "))
+	}
+	err = m.Enable(ctx)
+	if err != nil {
+		return err
+	}
+	awaited, told := "the daemons", m.Env.Clock.Now()
+	for {
+		missing := m.missing(ctx)
+		if missing == "" {
+			return nil
+		}
+		if ctx.Err() == nil {
+			awaited = missing
+		}
+		if now := m.Env.Clock.Now(); now.Sub(told) >= tellPause {
+			told = now
+			if unit := failedUnit(ctx); unit != "" {
+				return fmt.Errorf(`%s has failed: "journalctl -u %[1]s" says why`, unit)
+			}
+			m.Sayf("waiting for %s", awaited)
+		}
+		if m.Env.Clock.Sleep(ctx, lookPause) == nil {
+			continue
+		}
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return fmt.Errorf("interrupted while waiting for %s", awaited)
+		}
+		return fmt.Errorf("gave up after %v of waiting for %s", StartLimit, awaited)
+	}
+}
+
+// missing says what this node lacks to be a full member, or returns "".
+func (m Machine) missing(ctx context.Context) string {
+	conf, err := localnode.RunningConfig(m.Env)
+	if err != nil {
+		return "cluster.conf"
+	}
+	daemons := api.NewClient(m.Env.FS).WithLimit(tellPause)
+	domain, err := daemons.FenceDomain(ctx)
+	if err != nil || !domain.Established {
+		s, err := localnode.Status(ctx, m.Env)
+		switch {
+		case err != nil:
+			return "corosync"
+		case !s.Quorate:
+			return fmt.Sprintf("the other nodes; do the firewalls let UDP ports %d and %d through?",
+				rollout.PeerPort(conf), conf.Cman.Port)
+		}
+		return "fenced"
+	}
+	s, err := daemons.Status(ctx)
+	works := func(n api.Node) bool { return n.Local && n.RGManager }
+	if !conf.RM.Disabled && (err != nil || !slices.ContainsFunc(s.Nodes, works)) {
+		return "rgmanager"
+	}
+	return ""
+}
+
+// failedUnit returns the first unit of the cluster that has failed, or "".
+func failedUnit(ctx context.Context) string {
+	names := []string{"haobox-config.service", "corosync.service", "haobox-fenced.service", "haobox-rgmanager.service"}
+	units, _ := systemd.Manager{}.Describe(ctx, names...) // Without an answer, none is known to have failed.
+	if i := slices.IndexFunc(units, func(u platform.Unit) bool { return u.Active == "failed" }); i >= 0 {
+		return names[i]
+	}
+	return ""
+}
+
+// Enable has systemd start the cluster on this node, now and at each boot. It does not wait for the daemons.
+func (m Machine) Enable(ctx context.Context) error {
+	return m.systemctl(ctx, "enable", "--now", clusterUnit)
+}
+
+// Stop stops the cluster on this node.
+func (m Machine) Stop(ctx context.Context) error {
+	return m.systemctl(ctx, "stop", clusterUnit, "corosync.service")
+}
+
+// Retreat stops a node that has not got quorum, and removes the files that it was given, so that no boot starts
+// it. If the node has quorum, Retreat changes nothing and returns false. It works also when ctx has ended.
+func (m Machine) Retreat(ctx context.Context, f Files) (done bool, err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), StopLimit)
+	defer cancel()
+	conf, err := f.Config()
+	if err != nil {
+		return false, err
+	}
+	s, err := localnode.Status(ctx, m.Env)
+	if err == nil && s.Quorate && s.Cluster == conf.Name {
+		return false, nil
+	}
+	m.Sayf("stopping the cluster here, and removing its files")
+	err = cmp.Or(m.systemctl(ctx, "disable", clusterUnit), m.Stop(ctx))
+	if err != nil {
+		return false, err
+	}
+	key, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	names := []string{config.File(m.Env.Getenv), key, CAFile}
+	for _, name := range f.Secrets.Names() {
+		names = append(names, path.Join(secrets.Dir, path.Base(name)))
+	}
+	for _, name := range names {
+		if fault := m.Env.FS.Remove(name); !errors.Is(fault, os.ErrNotExist) {
+			err = cmp.Or(err, fault)
+		}
+	}
+	m.Forget(rollout.Options{Progress: func(n rollout.Notice) { m.Progress(n.Text) }})
+	return err == nil, err
+}

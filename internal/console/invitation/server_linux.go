@@ -1,0 +1,368 @@
+package invitation
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	sd "github.com/coreos/go-systemd/v22/daemon"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/console/ricci/server"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/gate"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// idlePause is between two looks at whether an invitation is open, and memberPause between two at the members.
+	idlePause, memberPause = time.Second, 100 * time.Millisecond
+	// silenceLimit is how long the entry of a node stays whose "haobox join" has ended without a word: systemd may
+	// be starting the cluster there. Our choice: twice the wait of haobox-config.service for the other nodes.
+	silenceLimit = 20 * time.Second
+	// changeLimit bounds adding or withdrawing an entry. Our choice, below talkLimit.
+	changeLimit = 3 * time.Minute
+)
+
+// Server answers the invitations of this node.
+type Server struct {
+	Env     platform.Env
+	Cluster operate.Cluster
+	// Log gets a line for each step of a join.
+	Log func(line string)
+
+	room gate.Room
+	// guests counts the conversations that have shown a good token.
+	guests atomic.Int32
+	// joining is held from the adding of a node until it is a member or withdrawn. Two nodes that are both missing
+	// could cost the cluster its quorum.
+	joining sync.Mutex
+}
+
+// Run listens on a TCP port until no invitation is open and no join is under way, or ctx ends.
+func (s *Server) Run(ctx context.Context, port int) error {
+	for {
+		l, err := new(net.ListenConfig).Listen(ctx, "tcp", ":"+strconv.Itoa(port))
+		if err != nil {
+			return err
+		}
+		_, _ = sd.SdNotify(false, sd.SdNotifyReady)
+		err = s.serve(ctx, l)
+		// Who has invited just now may have found the port still open.
+		if err != nil || ctx.Err() != nil || !s.wanted() {
+			return err
+		}
+	}
+}
+
+// wanted reports whether an invitation is open, or a join is under way.
+func (s *Server) wanted() bool {
+	conf, _ := setup.OwnConfig(s.Env) // Without one, nobody can join.
+	if conf == nil {
+		return s.guests.Load() > 0
+	}
+	open, _ := server.OpenInvitations(s.Env, conf) // One that cannot be read lets nobody in.
+	return len(open) > 0 || s.guests.Load() > 0
+}
+
+// serve answers on l while that is wanted, and closes it.
+func (s *Server) serve(ctx context.Context, l net.Listener) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer cancel()
+	all.Go(func() {
+		for s.wanted() && s.Env.Clock.Sleep(ctx, idlePause) == nil {
+			continue
+		}
+		cancel()
+		l.Close()
+	})
+	pair, err := server.InviterCertificate(s.Env.FS)
+	if err != nil {
+		return fmt.Errorf("read the certificate: %w", err)
+	}
+	secure := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS13}
+	for gated := s.room.Listener(l); ctx.Err() == nil; {
+		raw, err := gated.Accept()
+		if err != nil {
+			_ = s.Env.Clock.Sleep(ctx, memberPause) // Descriptors may be short.
+			continue
+		}
+		all.Go(func() {
+			conn := s.room.Admit(raw)
+			defer conn.Close()
+			defer context.AfterFunc(ctx, func() { conn.Close() })()
+			v := visit{Server: s, wire: newWire(tls.Server(conn, secure), maxRequest)}
+			v.converse(ctx, conn)
+		})
+	}
+	return nil
+}
+
+// visit is the conversation with one machine.
+type visit struct {
+	*Server
+	wire   wire
+	secret string
+	guest  server.Guest
+	// inviter is the name of this node.
+	inviter string
+}
+
+// reply sends an answer, or the error in its place. A node that is gone misses it.
+func (v *visit) reply(a answer, err error) {
+	if err != nil {
+		a = answer{Error: err.Error(), From: a.From}
+	}
+	_ = v.wire.send(a, talkLimit)
+}
+
+func (v *visit) logf(format string, args ...any) { v.Log(fmt.Sprintf(format, args...)) }
+
+func (v *visit) converse(ctx context.Context, conn *gate.Conn) {
+	var r request
+	if v.wire.receive(&r, greetLimit) != nil {
+		return
+	}
+	v.secret = r.Secret
+	from := gate.Address(conn.RemoteAddr().String()).Unmap().WithZone("").String()
+	conf, err := v.admit(from)
+	if err != nil {
+		_ = v.wire.send(answer{Error: err.Error(), From: v.guest.From}, greetLimit) // A stranger may be gone.
+		return
+	}
+	conn.Known(from)
+	v.guests.Add(1)
+	defer v.guests.Add(-1)
+	v.logf("%s has shown an invitation of %s", from, v.guest.By)
+	offer, err := v.offer(ctx, conf)
+	v.reply(offer, err)
+	r = request{}
+	if err != nil || v.wire.receive(&r, talkLimit) != nil || r.Entry == nil {
+		return
+	}
+	if !v.joining.TryLock() {
+		v.reply(answer{Progress: "waiting until another node has joined"}, nil)
+		v.joining.Lock()
+	}
+	defer v.joining.Unlock()
+	_, err = v.admit(from) // It may have been used or revoked meanwhile.
+	if err == nil {
+		err = v.join(ctx, r)
+	}
+	if err != nil {
+		v.logf("the join of %s has failed: %v", trust.Clean(r.Entry.Name), err)
+	}
+	v.reply(answer{}, err)
+}
+
+// admit checks the secret, and returns this node's cluster.conf. Its errors are fit for strangers.
+func (v *visit) admit(from string) (*config.Config, error) {
+	conf, _ := setup.OwnConfig(v.Env)
+	if conf == nil {
+		return nil, errors.New("its cluster.conf cannot be read")
+	}
+	var err error
+	v.guest, err = server.ShowInvitation(v.Env, conf, v.secret, from)
+	switch {
+	case errors.Is(err, server.ErrNotGuest):
+		return nil, fmt.Errorf(`%w, not for %s: run "haobox invite" there; behind NAT, add --from %[2]s`, err, from)
+	case errors.Is(err, server.ErrNotInvited):
+		return nil, fmt.Errorf(`%w: run "haobox invite" there`, err)
+	case err != nil:
+		v.logf("%v", err)
+		return nil, errors.New(`it cannot read its invitations: see "journalctl -u haobox-invitations" there`)
+	}
+	return conf, nil
+}
+
+// files returns the files for a node. The configuration is the one in force, or else own.
+func (v *visit) files(ctx context.Context, own *config.Config) (*setup.Files, error) {
+	if _, err := localnode.Status(ctx, v.Env); err == nil {
+		doc, err := v.Cluster.Config(ctx)
+		if err != nil {
+			return nil, err
+		}
+		own = config.Decode(doc)
+	}
+	f, err := setup.ReadFiles(v.Env.FS, own)
+	return &f, err
+}
+
+// offer is the first answer: what a machine needs to check itself.
+func (v *visit) offer(ctx context.Context, conf *config.Config) (answer, error) {
+	local, err := localNode(ctx, v.Env, conf)
+	if err != nil {
+		return answer{}, err
+	}
+	v.inviter = local.Name
+	f, err := v.files(ctx, conf)
+	if err != nil {
+		return answer{}, err
+	}
+	f.Key = nil
+	return answer{Inviter: v.inviter, Node: v.guest.Node, Files: f}, nil
+}
+
+// join lets a node in. The result is the last answer.
+func (v *visit) join(ctx context.Context, r request) error {
+	e := *r.Entry
+	if v.guest.Node != "" && !sameHost(v.guest.Node, e.Name) {
+		return fmt.Errorf("the token is for node %s", v.guest.Node)
+	}
+	withdraw := func() error { return nil }
+	var err error
+	if !r.Known {
+		withdraw, err = v.add(ctx, e)
+	}
+	if err == nil {
+		err = v.handOver(ctx, e.Name, r.Known && r.NoStart)
+	}
+	if err != nil {
+		if fault := withdraw(); fault != nil {
+			return fmt.Errorf("%w; %w", err, fault)
+		}
+		return err
+	}
+	if r.Known && r.NoStart {
+		return nil
+	}
+	var last request
+	_ = v.wire.receive(&last, setup.StartLimit+2*setup.StopLimit) // Silence is an answer, too.
+	if last.GaveUp || !v.awaitMember(ctx, e.Name) {
+		return withdraw()
+	}
+	v.logf("%s is a member", e.Name)
+	err = server.EndInvitation(v.Env.FS, v.secret)
+	if err != nil || !last.Started {
+		return err
+	}
+	conf, err := localnode.RunningConfig(v.Env)
+	if err != nil || conf.Node(e.Name) == nil {
+		return err
+	}
+	return setup.Prove(ctx, v.Env, conf, e.Name)
+}
+
+func sameHost(a, b string) bool {
+	a, _, _ = strings.Cut(a, ".")
+	b, _, _ = strings.Cut(b, ".")
+	return strings.EqualFold(a, b)
+}
+
+// add brings an entry into force. withdraw takes it out again, and is of use after an error, too.
+func (v *visit) add(ctx context.Context, e setup.Entry) (withdraw func() error, err error) {
+	var before *config.Config
+	change := func(reason string, edit func(*xmldoc.Document) error) error {
+		// An activation that is cut off would leave the members with different files.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeLimit)
+		defer cancel()
+		v.Log(reason)
+		_, err := operate.Change(ctx, v.Cluster, api.ApplyOptions{By: v.guest.By, Reason: reason}, edit)
+		return err
+	}
+	withdraw = func() error {
+		if before == nil {
+			return nil
+		}
+		err := change("haobox join: "+e.Name+" has not come", func(doc *xmldoc.Document) error {
+			setup.Withdraw(doc, e, before)
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf(`%s stays in cluster.conf: %w; join again, or run "haobox node remove %[1]s"`,
+				e.Name, err)
+		}
+		return nil
+	}
+	if !v.guest.New {
+		return withdraw, fmt.Errorf("the token is for node %s as cluster.conf has it", v.guest.Node)
+	}
+	return withdraw, change("haobox join "+trust.Clean(e.Name), func(doc *xmldoc.Document) error {
+		old := config.Decode(doc.Clone())
+		before = nil
+		passwords, err := setup.AddNode(doc, e, v.inviter)
+		if err != nil {
+			return err
+		}
+		f, err := setup.ReadFiles(v.Env.FS, config.Decode(doc))
+		if err != nil {
+			return err
+		}
+		f.Keep(passwords, v.Env.Clock.Now())
+		err = setup.Try(ctx, v.Env, f, e.Name)
+		for name, value := range passwords {
+			if err == nil {
+				_, _, err = daemon.ChangeSecret(ctx, v.Env, secrets.Change{Name: name, Value: value})
+			}
+		}
+		if err == nil {
+			before = old
+		}
+		return err
+	})
+}
+
+// handOver sends a node all its files. With final, that ends the invitation.
+func (v *visit) handOver(ctx context.Context, node string, final bool) error {
+	own, err := config.Load(v.Env.FS, config.File(v.Env.Getenv))
+	if err != nil {
+		return err
+	}
+	f, err := v.files(ctx, own)
+	if err != nil {
+		return err
+	}
+	conf, err := f.Config()
+	switch {
+	case err != nil:
+		return err
+	case conf.Node(node) == nil:
+		return fmt.Errorf("node %s is not in the configuration that is in force: activate it first", node)
+	case !final && v.isMember(ctx, node):
+		return fmt.Errorf("node %s is a member already: give this machine another host name", node)
+	case final:
+		err = server.EndInvitation(v.Env.FS, v.secret)
+		if err != nil {
+			return err
+		}
+	}
+	v.logf("%s gets its files", node)
+	return v.wire.send(answer{Files: f}, talkLimit)
+}
+
+func (v *visit) isMember(ctx context.Context, node string) bool {
+	s, err := localnode.Status(ctx, v.Env)
+	return err == nil && slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool {
+		return n.Name == node && n.State == cluster.NodeMember
+	})
+}
+
+// awaitMember reports whether a node becomes a member within silenceLimit.
+func (v *visit) awaitMember(ctx context.Context, node string) bool {
+	ctx, cancel := context.WithTimeout(ctx, silenceLimit)
+	defer cancel()
+	for !v.isMember(ctx, node) {
+		if v.Env.Clock.Sleep(ctx, memberPause) != nil {
+			return false
+		}
+	}
+	return true
+}
