@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
-// standby is "haobox standby NODE": a node is to run no services.
+// standby is "haobox node standby NODE": a node is to run no services. Scripts may leave out "node".
 func (t tool) standby() *cli.Command {
 	return &cli.Command{
 		Name:      "standby",
@@ -25,10 +25,7 @@ func (t tool) standby() *cli.Command {
 			"remains a member of the cluster, with its vote. That lasts until --off, even if the node restarts.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "off", Usage: "the node may run services again"},
-			&cli.DurationFlag{
-				Name: "wait", Value: maintenance.DefaultMoveLimit,
-				Usage: "how long to wait until the services have moved",
-			},
+			moveLimitFlag("how long to wait until the services have moved"), jsonFlag(),
 		},
 		Action: t.putOnStandby,
 	}
@@ -47,25 +44,23 @@ func (t tool) namedNode(c *cli.Context) (*api.Node, error) {
 }
 
 func (t tool) putOnStandby(c *cli.Context) error {
-	n, err := t.namedNode(c)
+	cluster, _, err := t.clusterOfNode(c, 1, 1)
 	if err != nil {
 		return err
 	}
-	var unsaved, done string
-	if c.Bool("off") {
-		done = " may run services again.\n"
-		unsaved, err = maintenance.EndStandby(c.Context, t.env, n)
-	} else {
+	node, on := c.Args().First(), !c.Bool("off")
+	done := " may run services again.\n"
+	if on {
 		done = " is on standby and runs no services.\n"
-		unsaved, err = maintenance.BeginStandby(c.Context, t.env, n, c.Duration("wait"))
 	}
+	unsaved, err := cluster.Standby(c.Context, node, on, c.Duration("wait"))
 	if err != nil {
-		err = fmt.Errorf("haobox standby: %w", err)
+		err = fmt.Errorf("%s: %w", c.Command.HelpName, err)
 	} else {
-		err = cmdline.Print(t.env.Stdout, n.Name+done)
+		err = t.result(c, map[string]any{"node": node, "standby": on}, node+done)
 	}
 	if unsaved != "" {
-		err = errors.Join(err, errors.New("haobox standby: "+unsaved))
+		err = errors.Join(err, errors.New(c.Command.HelpName+": "+unsaved))
 	}
 	return cmdline.FailAll([]error{err})
 }

@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/haobox/haobox/internal/admin/why"
 	"github.com/haobox/haobox/internal/api"
@@ -23,6 +24,16 @@ type Cluster interface {
 	Predict(ctx context.Context, event string) (api.Plan, error)
 	// Request has rgmanager act on a service, and waits for its answer.
 	Request(ctx context.Context, r api.Request) (api.Answer, error)
+	// Standby takes a node out of service and waits up to limit for its services to move, or brings it back.
+	// unsaved says why the decision may not outlive a restart, with or without an error.
+	Standby(ctx context.Context, node string, on bool, limit time.Duration) (unsaved string, err error)
+	// Proofs returns for each node how far it is proven that it can be fenced.
+	Proofs(ctx context.Context) ([]api.ProofStatus, error)
+	// ProveFencing asks the fence devices now about a node, or with "" about all, and returns Proofs. insist sends a
+	// password however often it was refused.
+	ProveFencing(ctx context.Context, node string, insist bool) ([]api.ProofStatus, error)
+	// ConfirmOff gives a person's word that a node is off whose fencing the cluster waits for.
+	ConfirmOff(ctx context.Context, node string) error
 	// Config returns the cluster.conf that is in force. The caller may edit it.
 	Config(ctx context.Context) (*xmldoc.Document, error)
 	// Apply gives doc the next version, and brings it into force on all members. It returns ErrOutdated if the

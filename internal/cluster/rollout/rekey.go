@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -54,8 +55,9 @@ func (c KeyChange) Report() string {
 }
 
 // NewKey makes a key for corosync. A running cluster switches to it without a pause. Unless force is true,
-// NewKey refuses while a node is down, and keeps the key of a cluster that is not running.
-func (n *Node) NewKey(ctx context.Context, force bool) (KeyChange, error) {
+// NewKey refuses while a node is down, and keeps the key of a cluster that is not running. Nodes that are
+// down and named in gone are meant to be left without the key.
+func (n *Node) NewKey(ctx context.Context, force bool, gone ...string) (KeyChange, error) {
 	key := make([]byte, keySize)
 	rand.Read(key) // It never fails.
 	e, err := engine.OpenCorosync(ctx, corosync.Config{})
@@ -92,7 +94,7 @@ func (n *Node) NewKey(ctx context.Context, force bool) (KeyChange, error) {
 		}
 		if node.State == cluster.NodeMember {
 			others = append(others, node.Node)
-		} else if conf.Node(node.Name) != nil { // corosync remembers nodes that were removed.
+		} else if conf.Node(node.Name) != nil && !slices.Contains(gone, node.Name) { // corosync lists removed ones too.
 			absent = append(absent, node.Name)
 		}
 	}

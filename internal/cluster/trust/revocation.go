@@ -152,6 +152,8 @@ type RevocationRequest struct {
 	After time.Duration
 	// Nodes have left cluster.conf. All trust in them ends, and the cluster gets a new key.
 	Nodes []string
+	// Replaced says that Nodes stay in cluster.conf, for other machines. They must not be members.
+	Replaced bool
 	// Keep is the ID of a client on one of Nodes that stays trusted, or "".
 	Keep string
 	// Wipe has ricci on each of Nodes delete its copies of the cluster's secrets.

@@ -44,8 +44,10 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 	var ends []trust.Revocation
 	for _, node := range what.Nodes {
 		addresses := server.Addresses(ctx, c.Env.Runner, node)
-		if err := c.checkRemoved(ctx, s.conf, node, addresses); err != nil {
-			return r, err
+		if !what.Replaced {
+			if err := c.checkRemoved(ctx, s.conf, node, addresses); err != nil {
+				return r, err
+			}
 		}
 		ends = append(ends, trust.OfNode(node, addresses, what.Keep))
 	}
@@ -62,7 +64,7 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 			ends = append(ends, trust.Revocation{ID: id})
 		}
 	}
-	c.changeKey(ctx, &steps)
+	c.changeKey(ctx, &steps, what.Nodes...)
 	if s, err = c.survey(ctx); err != nil { // a cluster that had no secret has a channel now
 		return r, err
 	}
@@ -165,12 +167,13 @@ func (c Cluster) wipeNode(ctx context.Context, cluster, node string, r *trust.Re
 	return ids
 }
 
-// changeKey gives the cluster a new key if that is safe. Otherwise it notes in the report why not.
-func (c Cluster) changeKey(ctx context.Context, r *trust.Report) {
+// changeKey gives the cluster a new key if that is safe. Otherwise it notes in the report why not. The nodes
+// gone are meant to be left without it.
+func (c Cluster) changeKey(ctx context.Context, r *trust.Report, gone ...string) {
 	var change rollout.KeyChange
 	conf, err := c.runningConfig()
 	if err == nil && localnode.OnCorosync(c.Env) {
-		change, err = c.Rollout.NewKey(ctx, false)
+		change, err = c.Rollout.NewKey(ctx, false, gone...)
 	} else if err == nil {
 		file, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 		if _, err := c.Env.FS.Stat(file); err != nil {

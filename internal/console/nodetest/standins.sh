@@ -37,7 +37,7 @@ systemctl() {
 		start fenced -D -q --join
 		start rgmanager -f
 		;;
-	stop*haobox-cluster.target*)
+	stop*haobox-cluster.target* | stop*haobox-rgmanager.service*haobox-fenced.service*)
 		stop rgmanager
 		stop fenced
 		;;
@@ -45,7 +45,14 @@ systemctl() {
 	return 0
 }
 
+transient() {
+	[ "$1" = --version ] && return
+	while [ "${1#--}" != "$1" ]; do shift; done
+	setsid -f "$@" >>"$HAOBOX_ROOT/transient.err" 2>&1 </dev/null
+}
+
 case ${0##*/} in
+systemd-run) transient "$@" ;;
 systemctl) systemctl "$@" ;;
 unix_chkpwd) [ "$(tr -d '\0')" = "$RICCI_PASSWORD" ] || exit 7 ;;
 rpm) echo 1 ;;

@@ -62,6 +62,11 @@ func NewChecker(env platform.Env, conf *config.Config, opt CheckOptions) *Checke
 // The results are valid also with an error, which is [ErrCheckRunning], [context.DeadlineExceeded], or
 // [context.Canceled] if ctx or a victim has stopped the check.
 func (c *Checker) CheckAll(ctx context.Context) (results []MethodResult, err error) {
+	return c.checkNodes(ctx, c.conf.Nodes)
+}
+
+// checkNodes is CheckAll for some nodes.
+func (c *Checker) checkNodes(ctx context.Context, nodes []config.Node) (results []MethodResult, err error) {
 	if daemon.LockHolder(c.env, CheckLock) != 0 {
 		return nil, ErrCheckRunning
 	}
@@ -78,8 +83,8 @@ func (c *Checker) CheckAll(ctx context.Context) (results []MethodResult, err err
 			return nil
 		})
 	})
-	for i := range c.conf.Nodes {
-		err = c.CheckNode(ctx, &c.conf.Nodes[i], func(r MethodResult) { results = append(results, r) })
+	for i := range nodes {
+		err = c.CheckNode(ctx, &nodes[i], func(r MethodResult) { results = append(results, r) })
 		if err != nil {
 			break
 		}

@@ -106,6 +106,18 @@ func (s *State) applyConfig(p *Policy) {
 	}
 	s.forgetRemoved()
 	s.mergeSettings(nil) // a service that was left out for a fault may be back
+	for _, n := range s.Nodes {
+		// Nobody will ever fence a node that was removed, and a removal is refused while it may run something.
+		if !n.ServicesKnown && s.isRemoved(n) {
+			s.markIdle(n.ID, "node "+n.Name+" is removed")
+		}
+	}
+}
+
+// isRemoved reports whether a node has left both the group and the configuration, and owns nothing.
+func (s *State) isRemoved(n *Node) bool {
+	configured := slices.ContainsFunc(s.Policy.Nodes, func(x policyNode) bool { return x.ID == n.ID })
+	return !configured && len(s.Policy.Nodes) > 0 && !n.Member && !s.IsOwnerOrHeir(n.ID)
 }
 
 // applyConfigLoaded notes which configuration a member uses now, and gives it services if it is the right one.

@@ -145,7 +145,7 @@ func (s *State) hasWitness(view cluster.View) bool {
 // the given ring.
 func (s *State) distrustAbsentNodes(ring uint64) {
 	for _, n := range s.Nodes {
-		if !n.Member {
+		if !n.Member && !s.isRemoved(n) {
 			n.ServicesKnown, n.Safe, n.GoneRing = false, false, max(n.GoneRing, ring)
 		}
 	}

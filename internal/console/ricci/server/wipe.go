@@ -86,6 +86,7 @@ func findCopies(env platform.Env, cluster string, homes []string) (c copies, err
 			continue // It belongs to another cluster.
 		case strings.HasPrefix(name, state+"/"), strings.HasPrefix(name, secrets.Dir+"/"),
 			strings.HasPrefix(name, run+"/") && path.Ext(name) != ".lock",
+			name == "/etc/cluster/fence-ca.pem",
 			strings.Contains(base, "cluster.conf"), // a damaged copy, or an editor's
 			dir == "/etc/corosync/" && strings.Contains(base, "authkey"):
 			c.others = append(c.others, name)
@@ -105,6 +106,18 @@ func Wipe(env platform.Env, cluster, keep string, stop func() error) (r trust.Re
 	if conf := confOfFile(env.FS, config.Path); conf != nil && conf.Name != cluster {
 		return r, fmt.Errorf("this machine belongs to cluster %s, not to %.40q", conf.Name, cluster)
 	}
+	return wipe(env, cluster, keep, stop, false)
+}
+
+// WipeOwn is Wipe for root on this machine, when the daemons have ended. cluster is "" if no configuration can be
+// read. left is what a person still has to do.
+func WipeOwn(env platform.Env, cluster string) (left []string, err error) {
+	r, err := wipe(env, cluster, "", func() error { return nil }, true)
+	return r.Left, err
+}
+
+// wipe does the work of Wipe. With sure, it needs no readable configuration as proof of whose the files are.
+func wipe(env platform.Env, cluster, keep string, stop func() error, sure bool) (r trust.Report, err error) {
 	homes := slices.Compact([]string{"/root", cmp.Or(env.Getenv("HOME"), "/root")})
 	for _, dir := range []string{CertDir, homes[0] + "/.ccs", homes[len(homes)-1] + "/.ccs"} {
 		text, _ := env.FS.ReadFile(dir + "/cacert.pem")
@@ -116,7 +129,7 @@ func Wipe(env platform.Env, cluster, keep string, stop func() error) (r trust.Re
 	if err != nil {
 		return r, fmt.Errorf("look for copies: %w", err)
 	}
-	if len(c.confs) == 0 { // nothing says that the rest is this cluster's
+	if len(c.confs) == 0 && !sure { // nothing says that the rest is this cluster's
 		for _, name := range c.others {
 			if _, gone := env.FS.Lstat(name); gone == nil && strings.HasPrefix(name, "/etc/") {
 				r.Left = append(r.Left, fmt.Sprintf("remove %s if it belongs to cluster %s", name, cluster))

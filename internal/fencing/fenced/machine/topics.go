@@ -3,12 +3,15 @@
 package machine
 
 import (
+	"context"
+	"encoding/json"
 	"maps"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 )
 
 // ChannelUser is a higher subject that uses the members' channel, which fenced serves for the whole node.
@@ -25,6 +28,7 @@ func (m *machine) hearMembers() {
 		rollout.CheckTopic:   m.d.FileHandler(rollout.CheckTopic),
 		rollout.StoreTopic:   m.d.FileHandler(rollout.StoreTopic),
 		rollout.ProposeTopic: m.d.FileHandler(rollout.ProposeTopic),
+		ondemand.ProofTopic:  m.proveOnOrder,
 		secretsTopic:         m.takeSecrets,
 	}
 	for _, user := range m.opts.ChannelUsers {
@@ -39,4 +43,14 @@ func (m *machine) hearMembers() {
 	for _, user := range m.opts.ChannelUsers {
 		user.Serving(m.d, m.engine)
 	}
+}
+
+// proveOnOrder proves the fencing of a member that asks for that: its own proof would not count.
+func (m *machine) proveOnOrder(ctx context.Context, _ string, payload []byte) ([]byte, error) {
+	var order ondemand.ProofOrder
+	err := json.Unmarshal(payload, &order)
+	if err != nil {
+		return nil, err
+	}
+	return nil, ondemand.Prove(ctx, daemon.Unconfined(m.d), m.Conf(), m.opts.Drivers, order)
 }

@@ -1,0 +1,25 @@
+package haobox
+
+import "github.com/urfave/cli/v2"
+
+// destroy is "haobox destroy": the end of a cluster.
+func (t tool) destroy() *cli.Command {
+	return &cli.Command{
+		Name: "destroy", Usage: "stop all services and remove the cluster from all nodes",
+		Description: "Asks first, and keeps a backup on this machine. The data of the services stays.\n" +
+			"Afterwards each machine is ready for \"haobox init\", \"haobox join\" or \"haobox restore\".",
+		Flags: []cli.Flag{
+			jsonFlag(), yesFlag(), moveLimitFlag("how long to wait until a service has stopped"),
+			&cli.BoolFlag{Name: "local", Usage: "only on this machine, such as one that was off when it was removed"},
+		},
+		Action: t.destroyCluster,
+	}
+}
+
+// retire is "haobox retire": a member's part in "node remove" and "destroy".
+func (t tool) retire() *cli.Command {
+	return &cli.Command{
+		Name: "retire", Usage: "wipe this machine on the order of another member; fenced has this called",
+		ArgsUsage: "NODEID", Action: t.obeyRetirement,
+	}
+}

@@ -1,0 +1,129 @@
+// This file is what an administrator asks about single nodes and their fencing.
+
+package operate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/suggest"
+)
+
+const (
+	// confirmLimit bounds the wait until the fence domain has taken a confirmation. Our choice: it is one message.
+	confirmLimit = 30 * time.Second
+	// confirmPause is the time between two looks at the fence domain. Our choice.
+	confirmPause = 100 * time.Millisecond
+)
+
+// FindNode returns a node of conf. The error suggests a similar name.
+func FindNode(conf *config.Config, name string) (*config.Node, error) {
+	node := conf.Node(name)
+	if node != nil {
+		return node, nil
+	}
+	var names []string
+	for _, n := range conf.Nodes {
+		names = append(names, n.Name)
+	}
+	hint := suggest.Hint(name, names)
+	if hint == "" {
+		hint = `; "haobox node list" shows them`
+	}
+	return nil, fmt.Errorf("'%s' is not a node of the cluster%s", name, hint)
+}
+
+// NodeRow is a node as "haobox node list" shows it.
+type NodeRow struct {
+	Name  string `json:"name"`
+	ID    int    `json:"id"`
+	Votes int    `json:"votes"`
+	// State is "online" or "offline".
+	State   string `json:"state"`
+	Standby bool   `json:"standby"`
+	// Fencing is the fence domain's word on the node, or "unknown".
+	Fencing       string `json:"fencing"`
+	FencingProven bool   `json:"fencing_proven"`
+	// Services are those that the node owns. It is nil if rgmanager does not say.
+	Services []string `json:"services"`
+}
+
+// ListNodes returns all nodes, in the order of the configuration.
+func ListNodes(ctx context.Context, c Cluster) ([]NodeRow, error) {
+	doc, err := c.Config(ctx)
+	if err != nil {
+		return nil, err
+	}
+	page, err := c.Page(ctx)
+	if err != nil {
+		return nil, err
+	}
+	st, noStatus := c.Status(ctx)
+	rows := []NodeRow{}
+	for _, n := range config.Decode(doc).Nodes {
+		row := NodeRow{Name: n.Name, ID: n.ID, Votes: n.Votes, State: "unknown", Fencing: "unknown"}
+		i := slices.IndexFunc(page.Nodes, func(x health.Node) bool { return x.Name == n.Name })
+		if i >= 0 {
+			row.State, row.Fencing, row.FencingProven = page.Nodes[i].State, page.Nodes[i].Fencing, page.Nodes[i].Proven
+		}
+		if noStatus == nil && st.Error == "" && st.Node(n.Name) != nil {
+			row.Standby, row.Services = st.Node(n.Name).Standby, []string{}
+			for _, s := range st.Services {
+				if int(s.Owner) == n.ID {
+					row.Services = append(row.Services, status.Short(s.Name))
+				}
+			}
+		}
+		rows = append(rows, row)
+	}
+	return rows, nil
+}
+
+// Standby implements Cluster.
+func (l Local) Standby(ctx context.Context, node string, on bool, limit time.Duration) (unsaved string, err error) {
+	n, err := maintenance.FindNode(ctx, l.Env, node)
+	if err != nil {
+		return "", err
+	}
+	if on {
+		return maintenance.BeginStandby(ctx, l.Env, n, limit)
+	}
+	return maintenance.EndStandby(ctx, l.Env, n)
+}
+
+// Proofs implements Cluster.
+func (l Local) Proofs(ctx context.Context) ([]api.ProofStatus, error) {
+	proofs, err := l.daemons().Proofs(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("ask fenced for its proofs: %w", err)
+	}
+	return proofs, nil
+}
+
+// ConfirmOff implements Cluster.
+func (l Local) ConfirmOff(ctx context.Context, node string) error {
+	err := l.daemons().AckFenced(ctx, node)
+	if err != nil {
+		return fmt.Errorf("tell fenced: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmLimit)
+	defer cancel()
+	for {
+		domain, err := l.daemons().FenceDomain(ctx)
+		waits := func(n api.DomainNode) bool { return n.Name == node && n.Victim }
+		if err == nil && !slices.ContainsFunc(domain.Nodes, waits) {
+			return nil
+		}
+		if l.Env.Clock.Sleep(ctx, confirmPause) != nil {
+			return fmt.Errorf(`the fence domain has not taken the confirmation within %v, which needs quorum; `+
+				`see "haobox status"`, confirmLimit)
+		}
+	}
+}

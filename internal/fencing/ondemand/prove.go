@@ -1,0 +1,46 @@
+//go:build linux
+
+package ondemand
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
+	"github.com/haobox/haobox/platform"
+)
+
+// ProofTopic is the request of the members' channel that takes a ProofOrder.
+const ProofTopic = "prove"
+
+// ProofOrder asks a node to prove now that it could fence others.
+type ProofOrder struct {
+	Nodes []string `json:"nodes"`
+	// Insist is that of CheckOptions.
+	Insist bool `json:"insist,omitempty"`
+}
+
+// Prove carries out an order. It returns nil when all members have the new proofs, whatever those say.
+func Prove(ctx context.Context, env platform.Env, conf *config.Config, drivers guestwatch.Set, o ProofOrder) error {
+	checker := NewChecker(env, conf, CheckOptions{Drivers: drivers, Insist: o.Insist})
+	var nodes []config.Node
+	for _, name := range o.Nodes {
+		node := conf.Node(name)
+		if node == nil {
+			return fmt.Errorf("the running configuration has no node %s", name)
+		}
+		nodes = append(nodes, *node)
+	}
+	_, err := checker.checkNodes(ctx, nodes)
+	switch {
+	case errors.Is(err, context.Canceled) && ctx.Err() == nil:
+		return errors.New(`the check has given way to a real fencing; "haobox status" shows how that goes`)
+	case err != nil:
+		return fmt.Errorf("ask the fence devices: %w", err)
+	case checker.RecordErr() != nil:
+		return fmt.Errorf("give fenced the proofs: %w", checker.RecordErr())
+	}
+	return nil
+}
