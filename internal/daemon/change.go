@@ -71,6 +71,40 @@ func (c RolloutClient) Victims(ctx context.Context) (victims []cluster.NodeID, j
 	return domain.Victims, domain.Established, rolloutError(err)
 }
 
+// Disarm suspends fencing and recovery, unless a person has done that. arm ends it, unless a person has taken over.
+func (c RolloutClient) Disarm(ctx context.Context, length time.Duration, reason string) (arm func() error, err error) {
+	client, by := c.client.WithLimit(channel.Limit), "haobox: "+reason
+	domain, err := client.FenceDomain(ctx)
+	foreign := !domain.DisarmedUntil.IsZero() && domain.DisarmedBy != by
+	if api.IsNotRunning(err) || err == nil && (foreign || !domain.Established) {
+		return func() error { return nil }, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	st, err := client.Status(ctx)
+	withServices := err == nil && st.Quorate && st.Error == ""
+	set := func(d api.Disarm) (err error) {
+		if withServices {
+			_, err = client.Disarm(ctx, d)
+		} else {
+			_, err = client.DisarmFencing(ctx, d)
+		}
+		return err
+	}
+	arm = func() error {
+		domain, err := client.FenceDomain(ctx)
+		if err == nil && domain.DisarmedBy == by {
+			err = set(api.Disarm{By: by})
+		}
+		if err != nil {
+			return fmt.Errorf(`the cluster stays disarmed for up to %v, or until "haobox arm": %w`, length, err)
+		}
+		return nil
+	}
+	return arm, set(api.Disarm{Seconds: int(length / time.Second), By: by})
+}
+
 // Disk returns what qdiskd sees.
 func (c RolloutClient) Disk(ctx context.Context) (rollout.DiskStatus, error) {
 	disk, err := c.client.DiskStatus(ctx)

@@ -17,14 +17,8 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
-const (
-	// prepareLimit bounds taking the file of a node that starts. Our choice: the other nodes get 10 s to answer.
-	prepareLimit = 30 * time.Second
-	// keyChangeTime is how long after the beginning of a change of the key that change is over. Our choice.
-	keyChangeTime = time.Minute
-	// rejoinMargin is how much longer than two memberships a node may need to come back with a new key.
-	rejoinMargin = 10 * time.Second
-)
+// prepareLimit bounds taking the file of a node that starts. Our choice: the other nodes get 10 s to answer.
+const prepareLimit = 30 * time.Second
 
 // serveStartingNodes tells nodes that start which configuration this one runs with. One daemon of a node does
 // that: the port is free for the first. A node that waits for quorum with an older file takes the newer one of a
@@ -116,31 +110,17 @@ func (d *Daemon) serveKeys(e cluster.Engine) {
 	ctx, cancel := context.WithCancel(context.Background())
 	secret := func() []byte { return localnode.Secret(d.Env, d.Conf()) }
 	use := func() error { return d.cfg.Rollout.UseKey(ctx) }
-	stop, err := channel.ListenForKeys(e, secret, d.cfg.Rollout.StageKey, use, func() { d.delayFencing(ctx) })
+	follow := func() {
+		ctx, cancel := context.WithTimeout(ctx, rollout.KeySwitchLimit(d.Conf()))
+		defer cancel()
+		d.Log.Infof("corosync changes its key")
+		d.cfg.Rollout.FollowKey(ctx, e)
+	}
+	stop, err := channel.ListenForKeys(e, secret, d.cfg.Rollout.StageKey, use, func() { go follow() })
 	if err != nil {
 		cancel()
 		d.Log.Warnf("\"haobox key\" of other members cannot reach this node: %v", err)
 		return
 	}
 	d.OnStop(func() { cancel(); stop() })
-}
-
-// delayFencing raises post_fail_delay for keyChangeTime. While corosync changes its key, a busy node can be unable
-// to talk to the others until it has lost the token. It gets the time to come back before it is fenced.
-func (d *Daemon) delayFencing(ctx context.Context) {
-	conf := d.Conf()
-	delayed := *conf
-	least := 2*(conf.Totem.Token+conf.Totem.Consensus) + rejoinMargin
-	if conf.FenceDaemon.PostFailDelay >= 0 {
-		delayed.FenceDaemon.PostFailDelay = max(conf.FenceDaemon.PostFailDelay, least)
-	}
-	_ = d.take(&delayed, false) // It writes nothing, so it cannot fail.
-	d.Log.Infof("corosync changes its key: a node that fails now is fenced after %v",
-		delayed.FenceDaemon.PostFailDelay)
-	go func() {
-		err := d.Env.Clock.Sleep(ctx, keyChangeTime)
-		if err == nil && d.Conf() == &delayed {
-			_ = d.take(conf, false)
-		}
-	}()
 }

@@ -13,11 +13,13 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -102,7 +104,7 @@ func (n *Node) NewKey(ctx context.Context, force bool, gone ...string) (KeyChang
 		return KeyChange{}, fmt.Errorf("%s cannot get the key now: start it first, "+
 			"or use --force and copy %s there before it starts", strings.Join(absent, ", "), corosyncconf.KeyPath)
 	}
-	err = n.switchKey(ctx, e, localnode.Secret(n.Env, conf), key, others)
+	err = n.switchKey(ctx, e, conf, key, others)
 	if err != nil {
 		return KeyChange{}, err
 	}
@@ -110,21 +112,70 @@ func (n *Node) NewKey(ctx context.Context, force bool, gone ...string) (KeyChang
 }
 
 // switchKey gives the key to this node and the others, and makes corosync load it.
-func (n *Node) switchKey(ctx context.Context, e cluster.Engine, secret, key []byte, others []cluster.Node) error {
+//
+// Each corosync begins to send with the new key, and drops the old one, without waiting for the others. One lost
+// packet then cuts a node off until the token is lost. So the cluster is disarmed for the switch.
+func (n *Node) switchKey(
+	ctx context.Context, e cluster.Engine, conf *config.Config, key []byte, others []cluster.Node,
+) error {
 	err := n.StageKey(key)
 	if err != nil {
 		return err
 	}
-	if len(others) > 0 {
-		err = channel.HandKey(ctx, e, secret, key, others)
+	if len(others) == 0 {
+		err = n.UseKey(ctx)
 		if err != nil {
-			return fmt.Errorf("the cluster keeps its key: %w", err)
+			return err
 		}
+		return n.loadKey(ctx)
 	}
-	err = n.UseKey(ctx)
+	// From UseKey on, an interruption would leave the nodes with different keys.
+	ctx = context.WithoutCancel(ctx)
+	handover, err := channel.HandKey(ctx, e, localnode.Secret(n.Env, conf), key, others)
+	if err != nil {
+		return fmt.Errorf("the cluster keeps its key: %w", err)
+	}
+	defer handover.Close()
+	limit := KeySwitchLimit(conf)
+	arm, err := n.Daemons.Disarm(ctx, limit+channel.Limit, "the key changes")
+	if err != nil {
+		return fmt.Errorf("the cluster keeps its key: disarm it for the switch: %w", err)
+	}
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err = n.switchAll(limited, handover)
+	return errors.Join(err, arm())
+}
+
+// switchAll is the part of switchKey that cannot be undone.
+func (n *Node) switchAll(ctx context.Context, handover *channel.KeyHandover) error {
+	err := n.UseKey(ctx)
+	if err == nil {
+		err = handover.Use(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf(`the nodes may have different key files: copy %s from this node to the others, mode 0400, `+
+			`and run "haobox key" again: %w`, corosyncconf.KeyPath, err)
+	}
+	err = n.loadKey(ctx)
 	if err != nil {
 		return err
 	}
+	err = handover.AwaitAll(ctx)
+	if err != nil {
+		return fmt.Errorf(`all nodes have the new key, but not all are back; see "haobox status": %w`, err)
+	}
+	return nil
+}
+
+// KeySwitchLimit bounds the time from a new key file until all members talk with that key. A node that has dropped
+// out needs two new memberships. Our choice: twice that, and a margin for a busy machine.
+func KeySwitchLimit(conf *config.Config) time.Duration {
+	return 4*(conf.Totem.Token+conf.Totem.Consensus) + channel.Limit
+}
+
+// loadKey makes corosync read the key file on all nodes of this node's ring.
+func (n *Node) loadKey(ctx context.Context) error {
 	c, err := corosync.DialCfg(ctx, corosync.Config{})
 	if err == nil {
 		defer c.Close()
@@ -134,6 +185,24 @@ func (n *Node) switchKey(ctx context.Context, e cluster.Engine, secret, key []by
 		return fmt.Errorf(`all nodes have the key, but corosync did not load it; run "corosync-cfgtool -R": %w`, err)
 	}
 	return nil
+}
+
+// FollowKey brings this node back if its corosync misses the reload with which the others switch to a new key: it
+// could never read them again. Until ctx ends, it reloads corosync in each ring that lacks one of the present members.
+// All those must have the key file already.
+func (n *Node) FollowKey(ctx context.Context, e cluster.Engine) {
+	const lookEvery = time.Second // Our choice: a new ring takes several.
+	last, err := e.Status(ctx)
+	if err != nil {
+		return // The engine is gone, which the daemon notices elsewhere.
+	}
+	all := len(last.Members())
+	for n.Env.Clock.Sleep(ctx, lookEvery) == nil {
+		now, err := e.Status(ctx)
+		if err == nil && now.Ring != last.Ring && len(now.Members()) < all && n.loadKey(ctx) == nil {
+			last = now
+		}
+	}
 }
 
 // writeFirstKey writes the key of a cluster that does not run yet.

@@ -129,8 +129,7 @@ func (c Cluster) checkStoppable(ctx context.Context) (running []string, err erro
 	}
 	domain, err := c.daemons().FenceDomain(ctx)
 	if err == nil && st.Quorate && len(domain.Victims) > 0 {
-		return nil, fmt.Errorf(`%s has not been fenced and may still run services: wait for that, `+
-			`or switch it off and run "haobox fence confirm %[1]s"`, st.NodeName(domain.Victims[0]))
+		return nil, notFenced(st.NodeName(domain.Victims[0]))
 	}
 	for _, s := range st.Services {
 		name := status.Short(s.Name)

@@ -56,10 +56,22 @@ func (c Cluster) progressf(format string, args ...any) { c.Progress(fmt.Sprintf(
 // status returns what rgmanager knows.
 func (c Cluster) status(ctx context.Context) (*api.Status, error) {
 	st, err := c.Status(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("ask rgmanager: %w; run this on a node on which the cluster runs", err)
+	if err == nil {
+		return st, nil
 	}
-	return st, nil
+	// At its start, rgmanager waits until the nodes that have never come are fenced.
+	domain, _ := c.daemons().FenceDomain(ctx) // Without fenced there are none.
+	for _, n := range domain.Nodes {
+		if n.Victim {
+			return nil, notFenced(n.Name)
+		}
+	}
+	return nil, fmt.Errorf("ask rgmanager: %w; run this on a node on which the cluster runs", err)
+}
+
+func notFenced(node string) error {
+	return fmt.Errorf(`%s has not been fenced and may still run services: wait for that, `+
+		`or switch it off and run "haobox fence confirm %[1]s"`, node)
 }
 
 // await waits up to limit until missing returns "".

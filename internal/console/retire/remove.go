@@ -207,8 +207,7 @@ func (c Cluster) examine(ctx context.Context, conf *config.Config, name string) 
 		return d, fmt.Errorf("ask fenced: %w", err)
 	}
 	if slices.Contains(domain.Victims, node.ID) {
-		return d, fmt.Errorf(`%s has not been fenced and may still run services: wait for that, `+
-			`or switch it off and run "haobox fence confirm %[1]s"`, name)
+		return d, notFenced(name)
 	}
 	d.moves, err = c.planMoves(ctx, st, node)
 	if err != nil {

@@ -98,7 +98,7 @@ func expectWiped(t *testing.T, n *nodetest.Node) {
 	}
 }
 
-func TestRemove_DownToOneNode(t *testing.T) {
+func TestRemove_RunningNode(t *testing.T) {
 	t.Parallel()
 	nodes := start(t, conf(3, "n2"), 3)
 	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
@@ -126,9 +126,16 @@ func TestRemove_DownToOneNode(t *testing.T) {
 		t.Errorf("n2 runs with %s", text)
 	}
 	expect(t, n2, "node remove n3 --yes --json", `^0: \{ "changed": false`)
+}
 
+func TestRemove_LastButOne(t *testing.T) {
+	t.Parallel()
+	text := strings.Replace(conf(2, "n2"), "<clusternodes>", `<cman two_node="1" expected_votes="1"/><clusternodes>`, 1)
+	nodes := start(t, text, 2)
+	n1, n2 := nodes[0], nodes[1]
+	await(t, n2, "status", `started.*started`)
 	// The embedded engine cannot change a key, which is a failure until it is mended.
-	for _, n := range nodes[:2] {
+	for _, n := range nodes {
 		n.Write("/etc/corosync/authkey", strings.Repeat("k", 256))
 		err := os.Chmod(n.Root+"/etc/corosync/authkey", 0o400)
 		if err != nil {
