@@ -25,7 +25,8 @@ func (t tool) fence() *cli.Command {
 			Name: "list", Usage: "print each node's methods and devices, and the age of their proofs",
 			Flags: []cli.Flag{jsonFlag()}, Action: t.listFences,
 		}, {
-			Name: "check", Usage: "prove now that the nodes could be fenced; none is switched off", ArgsUsage: "[NODE]",
+			Name: "check", Usage: "prove now that the nodes could be fenced; none is switched off",
+			ArgsUsage: "[NODE]",
 			Flags: []cli.Flag{jsonFlag(), &cli.BoolFlag{
 				Name: "retry-password", Usage: "send a password again although the device has refused it twice",
 			}},

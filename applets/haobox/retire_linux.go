@@ -41,7 +41,8 @@ func (t tool) retiring(c *cli.Context, question string) retire.Cluster {
 func (t tool) printRetirement(c *cli.Context, r retirement, done string) error {
 	lines := append([]string{done}, r.Notes...)
 	if r.Passwords != nil {
-		lines = append(lines, "Change these passwords, which that machine has known:\n  "+strings.Join(r.Passwords, "\n  "))
+		lines = append(lines,
+			"Change these passwords, which that machine has known:\n  "+strings.Join(r.Passwords, "\n  "))
 	}
 	if r.Backup != "" {
 		lines = append(lines, fmt.Sprintf(`"haobox restore %s" brings it back. That file has its secrets.`, r.Backup))

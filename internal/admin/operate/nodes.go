@@ -71,7 +71,8 @@ func ListNodes(ctx context.Context, c Cluster) ([]NodeRow, error) {
 		row := NodeRow{Name: n.Name, ID: n.ID, Votes: n.Votes, State: "unknown", Fencing: "unknown"}
 		i := slices.IndexFunc(page.Nodes, func(x health.Node) bool { return x.Name == n.Name })
 		if i >= 0 {
-			row.State, row.Fencing, row.FencingProven = page.Nodes[i].State, page.Nodes[i].Fencing, page.Nodes[i].Proven
+			judged := page.Nodes[i]
+			row.State, row.Fencing, row.FencingProven = judged.State, judged.Fencing, judged.Proven
 		}
 		if noStatus == nil && st.Error == "" && st.Node(n.Name) != nil {
 			row.Standby, row.Services = st.Node(n.Name).Standby, []string{}

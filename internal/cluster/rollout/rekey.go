@@ -96,7 +96,7 @@ func (n *Node) NewKey(ctx context.Context, force bool, gone ...string) (KeyChang
 		}
 		if node.State == cluster.NodeMember {
 			others = append(others, node.Node)
-		} else if conf.Node(node.Name) != nil && !slices.Contains(gone, node.Name) { // corosync lists removed ones too.
+		} else if conf.Node(node.Name) != nil && !slices.Contains(gone, node.Name) { // corosync remembers old ones.
 			absent = append(absent, node.Name)
 		}
 	}

@@ -63,7 +63,8 @@ func (c Cluster) Destroy(ctx context.Context, backup func() error) (Result, erro
 		return r, fmt.Errorf("%w; nothing was removed, and the services that have stopped stay disabled", err)
 	}
 	if reached != nil {
-		c.progressf("Stopping the cluster on %s, and wiping it (at most %v).", strings.Join(reached, ", "), reportLimit)
+		c.progressf("Stopping the cluster on %s, and wiping it (at most %v).",
+			strings.Join(reached, ", "), reportLimit)
 		failures, err := w.retire(ctx, reached, &r)
 		if err != nil {
 			return r, err

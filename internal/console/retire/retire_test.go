@@ -103,7 +103,6 @@ func TestRemove_RunningNode(t *testing.T) {
 	nodes := start(t, conf(3, "n2"), 3)
 	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
 	await(t, n1, "node list", `^0: .* n1 1 1 online \D*- n2 2 1 online \D*db n3 3 1 online \D*web$`)
-	nodetest.Eventually(t, func() string { return "both services" }, func() bool { return n3.Runs("web") && n2.Runs("db") })
 	await(t, n1, "status", `started.*started`)
 
 	expect(t, n1, "fence check n1", `^0: .* n1 power pdu fence_test N1 .* ago by n2 proven$`)
