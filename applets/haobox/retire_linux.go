@@ -91,11 +91,11 @@ func (t tool) replaceNode(c *cli.Context) error {
 		return t.printRetirement(c, retirement{Result: r}, "The old "+node+" has left, but is still trusted. "+
 			"Mend that, and repeat this command.")
 	}
-	token, host, err := invitation.Invite(c.Context, t.env, node, "", invitationLifetime)
+	ticket, err := invitation.Invite(c.Context, t.env, node, "", invitation.Lifetime)
 	if err != nil {
 		return failed(c, fmt.Errorf(`invite the new machine: %w; then run "haobox invite %s"`, err, node))
 	}
-	return t.printRetirement(c, retirement{Result: r, Join: fmt.Sprintf("haobox join %s %s", host, token)},
+	return t.printRetirement(c, retirement{Result: r, Join: ticket.Join},
 		"The old "+node+" is out. The new machine needs its name and address, and must answer to its fence entry.")
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/console/invitation"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/prompt"
+	"github.com/haobox/haobox/platform/proc"
 )
 
 const notStarted = `the files are written; "systemctl enable --now haobox-cluster.target" starts the node` + "\n"
@@ -53,7 +54,12 @@ func (t tool) machine(c *cli.Context, words []string) (setup.Machine, setup.Opti
 }
 
 func (t tool) askSecret(c *cli.Context) func(string) (string, error) {
-	return func(what string) (string, error) { return t.prompter.Secret(c.Context, t.env, what) }
+	return func(what string) (string, error) {
+		if !proc.IsTerminal(t.env.Stdin) {
+			defer t.progress("") // Nobody presses Enter.
+		}
+		return t.prompter.Secret(c.Context, t.env, what)
+	}
 }
 
 // initCluster is "haobox init".

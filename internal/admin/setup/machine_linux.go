@@ -224,6 +224,9 @@ func (m Machine) Start(ctx context.Context) error {
 	m.Sayf("starting the cluster, now and at each boot")
 	ctx, cancel := context.WithTimeout(ctx, StartLimit)
 	defer cancel()
+	// systemd reads all its units again for this, while the sample cluster takes its time to end.
+	enabled := make(chan error, 1)
+	go func() { enabled <- m.systemctl(context.WithoutCancel(ctx), "enable", clusterUnit) }()
 	// The target does this too, but only the journal would say what has failed.
 	var findings []string
 	err := m.PrepareJoin(ctx, rollout.Options{Progress: func(n rollout.Notice) {
@@ -233,10 +236,14 @@ func (m Machine) Start(ctx context.Context) error {
 			m.Progress(n.Text)
 		}
 	}})
+	notEnabled := <-enabled
 	if err != nil && !errors.Is(err, rollout.ErrAlreadyActive) {
 		return errors.New(strings.Join(append([]string{err.Error()}, findings...), "; "))
 	}
-	err = m.Enable(ctx)
+	if notEnabled != nil {
+		return notEnabled
+	}
+	err = m.systemctl(ctx, "start", clusterUnit)
 	if err != nil {
 		return err
 	}
@@ -280,7 +287,7 @@ func (m Machine) missing(ctx context.Context) string {
 		case err != nil:
 			return "corosync"
 		case !s.Quorate:
-			return fmt.Sprintf("the other nodes; do the firewalls let UDP ports %d and %d through?",
+			return fmt.Sprintf("the other nodes (all firewalls must let UDP ports %d and %d through)",
 				rollout.PeerPort(conf), conf.Cman.Port)
 		}
 		return "fenced"

@@ -129,7 +129,8 @@ func TestJoin(t *testing.T) {
 	join("a broken cluster.conf", "n2", `<cluster`, n.token, "move it away")
 	env := join("the invited machine", "n2.example.org", "", n.token, "")
 	for name, want := range map[string]string{
-		config.Path: testConf, corosyncconf.KeyPath: "key", secrets.Dir + "/fence": "hush", setup.CAFile: "certificate",
+		config.Path: testConf, corosyncconf.KeyPath: "key", secrets.Dir + "/fence": "hush",
+		setup.CAFile: "certificate",
 	} {
 		if got, err := env.FS.ReadFile(name); string(got) != want {
 			t.Errorf("%s has %q (%v), want %q", name, got, err, want)
