@@ -80,7 +80,12 @@ func (u *user) createCluster() {
 func (u *user) tour() {
 	u.click("Homebase")
 	u.see("worst first.*ARCHIVE Needs attention.*BILLING Needs a look.*SHOP Healthy")
-	u.click("Add", "About", "Preferences", "BILLING", "SHOP", "Logs")
+	u.click("Add", "About", "Preferences", "BILLING", "SHOP", "SHOP1")
+	u.see("Would start")
+	u.viewport("what if")
+	u.click("Compact")
+	u.examine("Compact overview")
+	u.click("Logs")
 	u.see("fence SHOP3 success")
 	u.click("Configure", "Fence Daemon", "Network", "Redundant Ring", "Logging", "History", "Version 1", "Nodes",
 		"Add", "Cancel",
@@ -241,6 +246,8 @@ func (u *user) crashNode() {
 	u.click("ZCLUSTER", "Timeline")
 	u.see("Newest First.*ZHA_WEBSERVICE started on CNODE1 node CNODE2 is off.*CNODE2 was fenced fence_zvmip " +
 		"confirmed.*Token lost: CNODE2")
+	u.see(`admin changed the configuration to version \d+`)
+	u.viewport("timeline")
 	u.examine("Timeline after the crash")
 	u.served()
 	u.click("Fence Devices")

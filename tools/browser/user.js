@@ -49,7 +49,7 @@
       const moved = document.activeElement.getBoundingClientRect().y - document.remembered;
       if (Math.abs(moved) > 2) throw `"${name}" has moved by ${moved} pixels`;
     },
-    top: () => scrollTo(0, 0),
+    top: () => void scrollTo(0, 0),
     unfold: () => all("summary")[0].click(),
     // Returns the bytes of the updates since the last call.
     received() {

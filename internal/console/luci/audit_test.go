@@ -279,5 +279,6 @@ func TestAudit_NamesEverything(t *testing.T) {
 	if !holds(log.String(), want) {
 		t.Errorf("want %q in:\n%s", want, &log)
 	}
-	b.open("/cluster/c/logs?q=stop_node").awaits("stop_node: begins", `user "ann"`, "!set_cluster.conf")
+	b.open("/cluster/c/logs?q=stop_node").awaits("stop_node: begins", `user "ann"`, "!set_cluster.conf").
+		click(nodes[0]).sees("The lines of "+nodes[0], "stop_node: begins", "!set_cluster.conf")
 }

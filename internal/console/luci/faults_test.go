@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -124,12 +126,18 @@ func TestOlderRelease(t *testing.T) {
 func (b *browser) crawl() {
 	b.t.Helper()
 	seen := map[string]bool{}
+	// Each way to show the matrix is opened once, and not with each of the others and each what-if.
+	isView := func(u *url.URL) bool { return slices.ContainsFunc(viewOptions, u.Query().Has) }
 	for queue := []string{"/"}; len(queue) > 0; queue = queue[1:] {
 		if b.open(queue[0]).status != http.StatusOK {
 			b.t.Errorf("%s: status %d: %s", b.at, b.status, textOf(b.doc))
 		}
+		if isView(b.at) {
+			continue
+		}
 		for _, a := range tags(b.doc, "a") {
-			if to, _, _ := strings.Cut(b.address(attr(a, "href")), "#"); !seen[to] {
+			to, _, _ := strings.Cut(b.address(attr(a, "href")), "#")
+			if !seen[to] && (b.at.RawQuery == "" || !isView(must(url.Parse(to)))) {
 				seen[to], queue = true, append(queue, to)
 			}
 		}

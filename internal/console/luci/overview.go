@@ -111,6 +111,9 @@ func (s *snapshot) tiles() []tile {
 	nodes.Note = strings.Join(s.status.Losses(), " ")
 	services := tile{"Services running", fraction(s.Running, s.Services),
 		fmt.Sprint("Configuration version ", s.conf.Version), goodIf(s.Running == s.Services, busy)}
+	if slices.ContainsFunc(s.status.Services, func(v health.ServiceRow) bool { return levelOf(v.Level) == bad }) {
+		services.Level = bad
+	}
 	if !s.status.Complete {
 		services.Value, services.Level = "Unknown", unknown
 	}

@@ -227,7 +227,7 @@ func (r *request) show(p *page) error {
 	}
 	// it holds a place of the admission
 	_ = http.NewResponseController(r.w).SetWriteDeadline(r.s.now().Add(writeLimit))
-	if r.background() && r.status == http.StatusOK {
+	if r.background() && r.status == http.StatusOK && r.user != nil {
 		r.sendUpdate(out.Bytes())
 		return nil
 	}

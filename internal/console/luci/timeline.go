@@ -105,6 +105,9 @@ func entryMark(e status.Entry) mark {
 		return m
 	}
 	for _, one := range slices.Backward(e.Marks) {
+		if one.Why == e.Why {
+			one.Why = ""
+		}
 		m.Folded = append(m.Folded, plainMark(one))
 	}
 	m.Summary = fmt.Sprintf("All %d events", len(e.Marks))

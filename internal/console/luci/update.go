@@ -25,7 +25,7 @@ const updateHeader = "Luci-Update"
 // update is the answer to such a request. luci.js joins its parts, and has the new page.
 type update struct {
 	Tag string `json:"tag"`
-	// Parts holds new texts, and pairs of numbers for lines of the old page: the first one, and the one after the last.
+	// Parts holds new texts, and ranges of lines of the old page: the first one, and the one after the last.
 	Parts []any `json:"parts"`
 }
 
