@@ -125,7 +125,11 @@ func (t tool) arm() *cli.Command {
 // could not save it.
 func (t tool) setDisarmed(c *cli.Context, in api.Disarm, done string) error {
 	prefix := "haobox " + c.Command.Name + ": "
-	unsaved, err := t.daemons().Disarm(c.Context, in)
+	cluster, err := t.cluster(c)
+	if err != nil {
+		return err
+	}
+	unsaved, err := cluster.Disarm(c.Context, in)
 	if err != nil {
 		return cmdline.Fail("%s%s", prefix, strings.ReplaceAll(err.Error(), "\n", "\n"+prefix))
 	}

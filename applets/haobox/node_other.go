@@ -15,7 +15,6 @@ func (tool) secret() *cli.Command    { return linuxOnly("secret") }
 func (tool) storage() *cli.Command   { return linuxOnly("storage") }
 func (tool) testAlert() *cli.Command { return linuxOnly("test-alert") }
 
-func (tool) drill() *cli.Command   { return linuxOnly("drill") }
 func (tool) restore() *cli.Command { return linuxOnly("restore") }
 
 func (tool) trust() *cli.Command { return linuxOnly("trust") }

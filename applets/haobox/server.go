@@ -4,6 +4,7 @@ package haobox
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -12,14 +13,18 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/remote"
+	"github.com/haobox/haobox/platform"
 )
 
 // remoteCommands reach the cluster through tool.cluster only. A command that is not named here or in
 // machineFreeCommands refuses --server.
 var remoteCommands = []string{
-	"status", "why", "plan", "config", "apply",
+	"status", "why", "plan", "service", "node list", "node standby", "standby", "fence", "config", "apply",
+	"disarm", "arm", "drill",
 }
 
 // machineFreeCommands have nothing to do with a real cluster, so HAOBOX_SERVER does not hinder them.
@@ -135,4 +140,34 @@ func (t tool) cluster(c *cli.Context) (operate.Cluster, error) {
 		s.opened = true
 	}
 	return s.cluster, nil
+}
+
+// drillLeader leads drills: this node, or one that luci chooses.
+type drillLeader interface {
+	PrepareDrill(ctx context.Context, r api.DrillRequest) (api.Drill, error)
+	RunDrill(ctx context.Context, clock platform.Clock, r api.DrillRequest, news func(api.Drill)) (api.Drill, error)
+	ForgetDrills(ctx context.Context, service string) error
+}
+
+func (t tool) drillLeader(c *cli.Context) (drillLeader, error) {
+	if t.server.cluster == nil {
+		return localLeader{t.daemons(), t.env}, nil
+	}
+	_, err := t.cluster(c)
+	return t.server.cluster, err
+}
+
+type localLeader struct {
+	api.Client
+	env platform.Env
+}
+
+func (l localLeader) PrepareDrill(ctx context.Context, r api.DrillRequest) (api.Drill, error) {
+	return drill.Prepare(ctx, l.env, r)
+}
+
+func (l localLeader) RunDrill(
+	ctx context.Context, _ platform.Clock, r api.DrillRequest, news func(api.Drill),
+) (api.Drill, error) {
+	return drill.Run(ctx, l.env, r, news)
 }

@@ -23,8 +23,6 @@ import (
 )
 
 const (
-	// DefaultLimit bounds each wait of a drill. Our choice: a guest boots in a few minutes.
-	DefaultLimit = 10 * time.Minute
 	// settleLimit is how long problems that pass by themselves may hold up the beginning. Our choice: the first
 	// proof of fencing after a join takes some seconds.
 	settleLimit = 30 * time.Second
@@ -53,26 +51,6 @@ type drill struct {
 	steps             []api.DrillStep
 	// url is nil if there is no client.
 	url *url.URL
-}
-
-// Check returns what is wrong with a request, whatever the cluster.
-func Check(r api.DrillRequest) error {
-	for _, step := range r.Steps {
-		if !slices.Contains(api.DrillSteps(), step) {
-			return fmt.Errorf("there is no step %q: the steps are move, kill and fence", step)
-		}
-	}
-	if r.Node != "" && len(r.Steps) > 0 && !slices.Contains(r.Steps, api.DrillFence) {
-		return fmt.Errorf("%s is named as the node to fence, but fence is not among the steps", r.Node)
-	}
-	if r.TimeoutSeconds < 0 {
-		return errors.New("the timeout must be positive")
-	}
-	if r.URL == "" {
-		return nil
-	}
-	_, err := parseURL(r.URL)
-	return err
 }
 
 // Prepare returns what Run would do now, or why it would refuse. It changes nothing.

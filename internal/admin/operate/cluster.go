@@ -22,6 +22,9 @@ type Cluster interface {
 	Why(ctx context.Context, subject string) (why.Explanation, error)
 	// Predict returns what would happen after an event, such as "kill n1". It changes nothing.
 	Predict(ctx context.Context, event string) (api.Plan, error)
+	// Disarm suspends fencing and recovery, or with 0 seconds ends that. unsaved says why the decision may not
+	// outlive a restart.
+	Disarm(ctx context.Context, d api.Disarm) (unsaved []string, err error)
 	// Request has rgmanager act on a service, and waits for its answer.
 	Request(ctx context.Context, r api.Request) (api.Answer, error)
 	// Standby takes a node out of service and waits up to limit for its services to move, or brings it back.

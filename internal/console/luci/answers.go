@@ -120,7 +120,11 @@ func changeContact[In, Out any](r *request, action string, call client.Call[In, 
 	if err := r.record(); err != nil {
 		return out, err
 	}
-	return callContact(r, call, in)
+	out, err = callContact(r, call, in)
+	if err != nil && r.redact(err.Error()) != err.Error() { // It may quote an agent.
+		err = errors.New(r.redact(err.Error()))
+	}
+	return out, err
 }
 
 func (r *request) getHealth(none) (*health.Page, error) {
@@ -143,7 +147,7 @@ func (r *request) getTimeline(none) ([]status.Mark, error) { return r.marks() }
 
 func (r *request) getLogs(in webapi.LogQuery) (out webapi.Logs, err error) {
 	if in.Minutes < 0 || in.Minutes > 24*60 {
-		return out, &webapi.Error{Kind: webapi.Invalid, Text: "minutes must be from 1 to 1440"}
+		return out, invalid(errors.New("minutes must be from 1 to 1440"))
 	}
 	lines, missing := r.logLines(time.Duration(cmp.Or(in.Minutes, 60))*time.Minute, in.Words, in.Node)
 	for _, l := range slices.Backward(lines) {
@@ -228,10 +232,6 @@ func (r *request) listDaemons(none) (all []webapi.Daemon, err error) {
 	return all, err
 }
 
-func (r *request) listFenceProofs(none) ([]api.DeviceProof, error) {
-	return ask(r, r.state.contact, (*client.Client).FenceProofs)
-}
-
 func (r *request) listFenceHistory(none) ([]api.FenceOp, error) {
 	return ask(r, r.state.contact, (*client.Client).FenceHistory)
 }
@@ -302,7 +302,7 @@ func (r *request) applyConfig(in webapi.Application) (api.Change, error) {
 	}
 	doc, err := r.unmask(base, in.XML)
 	if err != nil {
-		return api.Change{}, &webapi.Error{Kind: webapi.Invalid, Text: err.Error()}
+		return api.Change{}, invalid(err)
 	}
 	if !slices.Equal(nodeNames(base), nodeNames(doc)) && !r.may(access.ChangeNodes) {
 		return api.Change{}, fmt.Errorf("change the list of nodes: %w", errForbidden)
@@ -392,17 +392,7 @@ func (r *request) reviewPending(none) (out webapi.Review, err error) {
 }
 
 func (r *request) proposeFile(in webapi.Proposal) (webapi.Review, error) {
-	if len(r.pending()) > 0 {
-		return webapi.Review{}, errors.New("a file would replace your pending changes; apply or discard them first")
-	}
-	doc, err := r.unmask(r.state.conf.Doc, in.XML)
-	if err == nil && doc.Root.Get("name") != r.c.name {
-		err = fmt.Errorf("the file is for the cluster %.40q, not for %s", doc.Root.Get("name"), r.c.name)
-	}
-	if err != nil {
-		return webapi.Review{}, &webapi.Error{Kind: webapi.Invalid, Text: err.Error()}
-	}
-	if err := r.queue(change{Title: "Use a file from the API", Restore: webapi.XML(doc)}); err != nil {
+	if err := r.queueFile("a file through the API", in.XML); err != nil {
 		return webapi.Review{}, err
 	}
 	return r.reviewPending(none{})

@@ -56,8 +56,8 @@ func typed[In, Out any](
 }
 
 // download is an operation whose page sends a file.
-func download(id, pattern, summary string, pages ...string) operation {
-	return operation{id, pattern, summary, pages, reflect.TypeFor[none](), nil, nil}
+func download[In any](id, pattern, summary string, pages ...string) operation {
+	return operation{id, pattern, summary, pages, reflect.TypeFor[In](), nil, nil}
 }
 
 // page returns the route whose permission the operation needs.
@@ -125,10 +125,11 @@ func (r *request) handleCall(o operation, to route) {
 	err := r.dispatchCall(o, to)
 	r.failure = cmp.Or(err, r.failure)
 	r.recordOutcome()
+	if h.Get("Content-Disposition") != "" {
+		return // The page has sent its file, or a part that is shorter than it has said.
+	}
 	if r.failure != nil {
 		r.api.answer = r.describeFailure()
-	} else if o.out == nil {
-		return // The page has sent its file.
 	}
 	h.Set("Content-Type", "application/json")
 	_ = http.NewResponseController(r.w).SetWriteDeadline(r.s.now().Add(writeLimit))
@@ -175,7 +176,8 @@ func (r *request) serveCall(o operation, to route, page func(*request) error) (e
 		return r.noteRefusal(to, &webapi.Error{Kind: webapi.Invalid, Text: "read the request: " + err.Error()})
 	}
 	fillForm(r.PostForm, in.Elem())
-	r.Form = r.PostForm
+	// The handlers of pages look for a name in the address, too.
+	r.Form, r.URL.RawQuery = r.PostForm, url.Values{"name": r.PostForm["name"]}.Encode()
 	if err := r.recordArrival(to); err != nil {
 		return err
 	}
@@ -230,7 +232,6 @@ func (r *request) readInput(in reflect.Value) error {
 	for name := range query {
 		return fmt.Errorf("this operation has no parameter %.40q in its address", name)
 	}
-	r.URL.RawQuery = "" // The handlers of pages look there, too.
 	return nil
 }
 
@@ -305,8 +306,9 @@ func (r *request) answerWith(p *page) error {
 		return &webapi.Error{Kind: webapi.Unconfirmed, Text: "no password was sent, because a node has another " +
 			`fingerprint; compare the notices with "ricci --fingerprint" on the nodes`}
 	}
+	warning := cmp.Or(p.Form.Intro, "Read the notices.")
 	return &webapi.Error{Kind: webapi.Unconfirmed,
-		Text: strings.TrimSuffix(p.Title, "?") + ": " + p.Form.Intro + ` Send "confirm": true to do it.`}
+		Text: strings.TrimSuffix(p.Title, "?") + ". " + warning + ` Send "confirm": true to do it.`}
 }
 
 // awaitTasks waits until the tasks of an action have ended, or actionLimit is over.

@@ -280,7 +280,7 @@ func TestAPI_Operates(t *testing.T) {
 		if o.page().needs == access.View {
 			asker = viewer
 		}
-		if strings.HasPrefix(o.pattern, "GET ") && !slices.Contains(slowOperations, o.id) {
+		if strings.HasPrefix(o.pattern, "GET ") && !slices.Contains(notAsked, o.id) {
 			asker.gets(200, gaps.Replace(o.pattern), "")
 		}
 	}
@@ -333,8 +333,8 @@ func TestAPI_Operates(t *testing.T) {
 	p.gets(200, "GET /audit?words=rename", "", `"user":"admin"`, "with token", "+<fencedevice")
 }
 
-// slowOperations take seconds, and the tests of their pages ask the nodes in the same way.
-var slowOperations = []string{"getReport"}
+// notAsked are left to the tests of their pages: one takes seconds, and the other has the passwords.
+var notAsked = []string{"getReport", "getConfigWithPasswords"}
 
 func TestAPI_Administers(t *testing.T) {
 	c := newConsole(t)

@@ -68,19 +68,23 @@ func (r *request) uploadPage() error {
 		if err != nil {
 			return "", err
 		}
-		if len(r.pending()) > 0 {
-			return "", errors.New("a file would replace your pending changes; apply or discard them first")
-		}
-		doc, err := r.unmask(r.state.conf.Doc, text)
-		if err != nil {
-			return "", err
-		}
-		if other := doc.Root.Get("name"); other != r.c.name {
-			return "", fmt.Errorf("the file is for the cluster %.40q, not for %s", other, r.c.name)
-		}
-		return r.url("review"),
-			r.queue(change{Title: "Upload " + quoted(name, maxQuoted), Restore: webapi.XML(doc), Uploaded: true})
+		return r.url("review"), r.queueFile(name, text)
 	})
+}
+
+// queueFile makes a whole cluster.conf the pending change.
+func (r *request) queueFile(name, text string) error {
+	if len(r.pending()) > 0 {
+		return errors.New("a file would replace your pending changes; apply or discard them first")
+	}
+	doc, err := r.unmask(r.state.conf.Doc, text)
+	if err != nil {
+		return err
+	}
+	if other := doc.Root.Get("name"); other != r.c.name {
+		return fmt.Errorf("the file is for the cluster %.40q, not for %s", other, r.c.name)
+	}
+	return r.queue(change{Title: "Upload " + quoted(name, maxQuoted), Restore: webapi.XML(doc), Uploaded: true})
 }
 
 // uploadedFile reads the field "file". It keeps nothing on the disk, because the file may have passwords.

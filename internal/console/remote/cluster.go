@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/url"
 	"strconv"
-	"time"
 
 	"github.com/haobox/haobox/internal/admin/why"
 	"github.com/haobox/haobox/internal/api"
@@ -73,21 +72,3 @@ func (c *Cluster) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOp
 	}
 	return change, err
 }
-
-var errNeedsNode = errors.New("this does not work through luci; run it on a node")
-
-// Standby implements operate.Cluster.
-func (*Cluster) Standby(context.Context, string, bool, time.Duration) (string, error) {
-	return "", errNeedsNode
-}
-
-// Proofs implements operate.Cluster.
-func (*Cluster) Proofs(context.Context) ([]api.ProofStatus, error) { return nil, errNeedsNode }
-
-// ProveFencing implements operate.Cluster.
-func (*Cluster) ProveFencing(context.Context, string, bool) ([]api.ProofStatus, error) {
-	return nil, errNeedsNode
-}
-
-// ConfirmOff implements operate.Cluster.
-func (*Cluster) ConfirmOff(context.Context, string) error { return errNeedsNode }

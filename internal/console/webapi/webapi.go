@@ -269,13 +269,15 @@ type Nodes struct {
 
 // NodeAction does something with nodes.
 type NodeAction struct {
-	Action string `json:"action" form:"do" enum:"reboot,join,leave,standby,resume,fence"`
+	// Action confirm-off gives your word that a node is off, and idle that it runs no services. A wrong word can
+	// destroy data.
+	Action string `json:"action" form:"do" enum:"reboot,join,leave,standby,resume,fence,confirm-off,idle,start-rgmanager,start-fenced,restart-fenced,restart-qdiskd,restart-daemons"` //nolint:lll // A tag is one line.
 	Nodes
 }
 
 // ServiceAction does something with services.
 type ServiceAction struct {
-	Action string `json:"action" form:"do" enum:"start,restart,disable,relocate,migrate,freeze,unfreeze"`
+	Action string `json:"action" form:"do" enum:"start,restart,disable,relocate,migrate,freeze,unfreeze,convalesce"`
 	// Services are names such as "web" or "vm:guest".
 	Services []string `json:"services" form:"name"`
 	// Node is where they should run.
@@ -413,6 +415,77 @@ type Discard struct {
 type Secret struct {
 	Name  string `json:"name" form:"name"`
 	Value string `json:"value" form:"value"`
+}
+
+// NodeName names a node.
+type NodeName struct {
+	Node string `json:"node" form:"name"`
+}
+
+// NodeFile names the node whose cluster.conf is meant.
+type NodeFile struct {
+	NodeName
+	Confirmation
+}
+
+// SetupRetry goes on with setups that have failed. With other choices, they begin again.
+type SetupRetry struct {
+	// Node is one node. Without it, all are meant.
+	Node          string `json:"node,omitempty" form:"name"`
+	Packages      string `json:"packages,omitempty" form:"download_pkgs" enum:"local,download"`
+	Reboot        *bool  `json:"reboot,omitempty" form:"reboot_nodes"`
+	SharedStorage *bool  `json:"shared_storage,omitempty" form:"shared_storage"`
+}
+
+// StandbyRequest takes a node out of service, or brings it back.
+type StandbyRequest struct {
+	Node string `json:"node"`
+	On   bool   `json:"on"`
+	// WaitSeconds is how long to wait until its services have moved. It is 280 at most, and if it is missing.
+	WaitSeconds *int `json:"wait_seconds,omitempty"`
+}
+
+// FenceCheck asks the fence devices now. Nothing is switched off.
+type FenceCheck struct {
+	// Node is the node to ask about. Without it, all are meant.
+	Node string `json:"node,omitempty"`
+	// Insist sends a password even if the device has refused it. That may lock the account.
+	Insist bool `json:"insist,omitempty"`
+}
+
+// Disarming suspends fencing and recovery.
+type Disarming struct {
+	// Seconds is how long, from 1 to a week.
+	Seconds int    `json:"seconds"`
+	Reason  string `json:"reason,omitempty"`
+}
+
+// AlertTest sends a test event.
+type AlertTest struct {
+	// Alert is the name of one alert. Without it, all get the event.
+	Alert string `json:"alert,omitempty" form:"name"`
+	// Node is the one that sends. Without it, all do.
+	Node string `json:"node,omitempty" form:"node"`
+}
+
+// DrillStart starts a drill. A drill that fences must name the node: take the victim of planDrill.
+type DrillStart struct {
+	api.DrillRequest
+	Confirmation
+}
+
+// DrillState is the newest drill that luci has started.
+type DrillState struct {
+	// Running is true until its task has ended.
+	Running bool `json:"running"`
+	// Drill is missing if its node does not answer, or no longer has it.
+	Drill *api.Drill `json:"drill,omitempty"`
+}
+
+// ServiceName names a service.
+type ServiceName struct {
+	Service string `json:"service" form:"name"`
+	Confirmation
 }
 
 // encoding finds the encoding in the declaration of XML.

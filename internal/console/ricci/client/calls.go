@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/why"
@@ -30,12 +31,30 @@ var (
 	CallConfig   = Call[struct{}, []byte]{Name: "get_cluster_config"}
 	CallHistory  = Call[struct{}, []api.Revision]{Name: "cluster_history"}
 	CallRevision = Call[int, []byte]{Name: "get_cluster_revision"}
-	CallRequest  = Call[api.Request, api.Answer]{"cluster_request",
+
+	CallRequest = Call[api.Request, api.Answer]{"cluster_request",
 		func(r api.Request) string { return r.Action + " " + r.Service }}
 	CallApply = Call[Application, api.Change]{"cluster_apply", func(a Application) string {
 		return fmt.Sprintf("after version %d, check only: %t", a.Options.Base, a.Options.Check)
 	}}
+	CallProofs  = Call[struct{}, []api.ProofStatus]{Name: "cluster_proofs"}
+	CallProve   = Call[ProofOrder, []api.ProofStatus]{"cluster_prove", func(o ProofOrder) string { return o.Node }}
+	CallStandby = Call[StandbyOrder, string]{"cluster_standby",
+		func(o StandbyOrder) string { return fmt.Sprintf("%s, on: %t", o.Node, o.On) }}
 )
+
+// ProofOrder is the argument of CallProve.
+type ProofOrder struct {
+	Node   string `json:"node"`
+	Insist bool   `json:"insist"`
+}
+
+// StandbyOrder is the argument of CallStandby.
+type StandbyOrder struct {
+	Node  string        `json:"node"`
+	On    bool          `json:"on"`
+	Limit time.Duration `json:"limit"`
+}
 
 // Application is the argument of CallApply.
 type Application struct {

@@ -27,6 +27,13 @@ func callFunctions() []function {
 		offer(client.CallConfig, func(l local, ctx context.Context, _ struct{}) ([]byte, error) {
 			return asText(l.Config(ctx))
 		}),
+		offer(client.CallProofs, withoutArgument(local.Proofs)),
+		offer(client.CallProve, func(l local, ctx context.Context, o client.ProofOrder) ([]api.ProofStatus, error) {
+			return l.ProveFencing(ctx, o.Node, o.Insist)
+		}),
+		offer(client.CallStandby, func(l local, ctx context.Context, o client.StandbyOrder) (string, error) {
+			return l.Standby(ctx, o.Node, o.On, o.Limit)
+		}),
 		offer(client.CallHistory, withoutArgument(local.History)),
 		offer(client.CallRevision, func(l local, ctx context.Context, version int) ([]byte, error) {
 			return asText(l.Revision(ctx, version))

@@ -62,13 +62,17 @@ func (t tool) runDrill(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	leader, err := t.drillLeader(c)
+	if err != nil {
+		return err
+	}
 	if c.Bool("forget") {
-		if err := t.daemons().ForgetDrills(c.Context, r.Service); err != nil {
+		if err := leader.ForgetDrills(c.Context, r.Service); err != nil {
 			return failed(c, err)
 		}
 		return t.result(c, map[string]string{"forgotten": r.Service}, "The drills of "+r.Service+" are forgotten.\n")
 	}
-	plan, err := drill.Prepare(c.Context, t.env, r)
+	plan, err := leader.PrepareDrill(c.Context, r)
 	if err != nil {
 		return failed(c, err)
 	}
@@ -85,7 +89,7 @@ func (t tool) runDrill(c *cli.Context) error {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	r.Service, r.Node = plan.Service, plan.Victim
 	said := 0
-	result, err := drill.Run(c.Context, t.env, r, func(d api.Drill) {
+	result, err := leader.RunDrill(c.Context, t.env.Clock, r, func(d api.Drill) {
 		for ; said < len(d.Log); said++ {
 			t.progress(d.Log[said])
 		}

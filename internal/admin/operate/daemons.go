@@ -28,3 +28,8 @@ func (l Local) Why(ctx context.Context, subject string) (e why.Explanation, err 
 func (l Local) Predict(ctx context.Context, event string) (api.Plan, error) {
 	return l.daemons().Plan(ctx, event)
 }
+
+// Disarm implements Cluster.
+func (l Local) Disarm(ctx context.Context, d api.Disarm) (unsaved []string, err error) {
+	return l.daemons().Disarm(ctx, d)
+}
