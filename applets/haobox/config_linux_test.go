@@ -225,7 +225,8 @@ func TestRestore(t *testing.T) {
 	}
 	bare.run(1, "off\n", "restore /saved", "the files are in place, but", "there is no systemd")
 	if bare.read("/etc/corosync/authkey") != key || bare.read("/etc/cluster/secrets/zvm") != "S3CRET" ||
-		!strings.Contains(bare.read(api.SettingsFile), "disabled") || !strings.Contains(bare.read(config.Path), "zvm") {
+		!strings.Contains(bare.read(api.SettingsFile), "disabled") ||
+		!strings.Contains(bare.read(config.Path), "zvm") {
 		t.Error("a file is missing after the restore")
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/backup"
 	"github.com/haobox/haobox/internal/admin/setup"
 )
@@ -42,7 +43,8 @@ func (t tool) restoreFile(c *cli.Context) error {
 		return err
 	}
 	t.progress(fmt.Sprintf("the backup is from %s: version %d of cluster %s, with %s",
-		archive.Time.Local().Format(time.DateTime), archive.Version, archive.Cluster, strings.Join(archive.Nodes, ", ")))
+		archive.Time.In(cmdline.Zone(t.env)).Format(time.DateTime), archive.Version, archive.Cluster,
+		strings.Join(archive.Nodes, ", ")))
 	o := backup.Options{ApplyOptions: t.applyOptions(c), WithNodes: c.Bool("with-nodes")}
 	o.Progress = t.progress
 	o.Start = setup.Machine{Node: t.local().Node}.Enable

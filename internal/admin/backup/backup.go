@@ -83,7 +83,9 @@ func Save(env platform.Env, name string) (Summary, error) {
 	switch {
 	case err == nil && info.IsDir():
 		name = path.Join(name, DefaultName(a.Conf, a.Time.Local()))
-	case err == nil && (info.Size() > 0 || !info.Mode().IsRegular()):
+	case name == "-" || err == nil && !info.Mode().IsRegular():
+		return Summary{}, fmt.Errorf("%s is no file: give the name of a file or of a folder", name)
+	case err == nil && info.Size() > 0:
 		_, err = Open(env.FS, name)
 		if err != nil {
 			return Summary{}, fmt.Errorf("%s is there already, and is no backup: give another name", name)

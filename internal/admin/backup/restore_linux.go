@@ -70,6 +70,8 @@ type Restore struct {
 	// node is this node's name, and key the key that a stopped node gets. It is nil if the node keeps its own.
 	node string
 	key  []byte
+	// running are the other nodes that have answered.
+	running []string
 }
 
 // Prepare finds out what a restore would do on this node. It changes nothing.

@@ -105,7 +105,7 @@ func (r *Restore) newestOf(own *config.Config) *config.Config {
 
 // follow takes the configuration of a node that runs.
 func (r *Restore) follow(found rollout.Found) {
-	r.doc, r.key = found.Conf.Doc, found.Key
+	r.doc, r.key, r.running = found.Conf.Doc, found.Key, found.Nodes
 	if found.Quorate {
 		r.Mode = Rejoin
 	}
@@ -113,7 +113,7 @@ func (r *Restore) follow(found rollout.Found) {
 		strings.Join(found.Nodes, ", "), found.Conf.Version)}
 	saved, _ := keepNodes(r.archive.Conf, found.Conf)
 	if confchange.SaysMore(saved, r.doc) {
-		r.Next = []string{"The cluster has changed since the backup. To undo that, restore again when it has quorum."}
+		r.Next = []string{"The cluster has changed since the backup. To undo that, restore again on a member."}
 	}
 }
 
@@ -151,7 +151,7 @@ func (r *Restore) start(ctx context.Context) error {
 			r.options.Progress("waiting for " + missing)
 		}
 		if r.local.Env.Clock.Sleep(ctx, startEvery) != nil {
-			return fmt.Errorf(`the files are in place, but %s did not come: see "haobox doctor"`, told)
+			return fmt.Errorf(`the files are in place, but this node still waits for %s: see "haobox doctor"`, told)
 		}
 	}
 	r.adviseOthers()
@@ -199,10 +199,13 @@ func (r *Restore) notStarted(ctx context.Context) string {
 		return "corosync"
 	}
 	r.Quorate = status.Quorate
-	r.Silent = slices.DeleteFunc(r.Silent, func(name string) bool {
-		n := config.Decode(r.doc).Node(name)
-		return n != nil && slices.ContainsFunc(status.Members(), func(id cluster.NodeID) bool { return int(id) == n.ID })
-	})
+	for _, n := range config.Decode(r.doc).Nodes {
+		if slices.Contains(status.Members(), cluster.NodeID(n.ID)) {
+			r.Silent = slices.DeleteFunc(r.Silent, func(name string) bool { return name == n.Name })
+		} else if slices.Contains(r.running, n.Name) && !status.Quorate {
+			return "the connection to " + n.Name
+		}
+	}
 	if !status.Quorate && r.Mode == Rejoin {
 		return "quorum with the other nodes"
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -86,17 +87,55 @@ func Record(files platform.FS, now time.Time, old, conf *config.Config) error {
 	}
 	if old != nil && old.Name == conf.Name && old.Version < conf.Version {
 		r.Replaces = old.Version
-		// It is missing if it came into force before this node kept revisions.
-		err := keep(files, old, confchange.Revision{Version: old.Version})
-		if err != nil {
-			return err
+	}
+	var err error
+	if r.Replaces != 0 && old != nil && readHead(files, old.Version).Cluster != old.Name {
+		// It came into force before this node kept revisions.
+		err = keep(files, old, confchange.Revision{Version: old.Version})
+	}
+	return errors.Join(err, keep(files, conf, r), prune(files, conf), followSecrets(files, conf))
+}
+
+// followSecrets makes the earlier revisions name a secret where conf does. Who moves a password out of cluster.conf
+// wants no copy of it left (docs/adr/0071).
+func followSecrets(files platform.FS, conf *config.Config) error {
+	place := func(e *xmldoc.Element, attr string) [3]string { return [3]string{e.Name, e.Get("name"), attr} }
+	named := map[[3]string]string{}
+	conf.Doc.Root.Walk(func(e *xmldoc.Element) {
+		for _, a := range e.Attrs {
+			if _, is := secrets.Named(a.Value); is {
+				named[place(e, a.Name)] = a.Value
+			}
 		}
+	})
+	if len(named) == 0 {
+		return nil
 	}
-	err := keep(files, conf, r)
-	if err != nil {
-		return err
+	all, err := allVersions(files)
+	moved := false
+	for _, version := range all {
+		if version == conf.Version {
+			continue
+		}
+		doc, unreadable := Read(files, version)
+		if unreadable != nil {
+			continue
+		}
+		before := doc.Bytes()
+		doc.Root.Walk(func(e *xmldoc.Element) {
+			for _, a := range slices.Clone(e.Attrs) {
+				if _, is := secrets.Named(a.Value); !is && named[place(e, a.Name)] != "" {
+					e.SetAttr(a.Name, named[place(e, a.Name)])
+				}
+			}
+		})
+		moved = moved || !bytes.Equal(before, doc.Bytes())
+		if !moved {
+			break // The last change has moved no password, and the earlier ones were followed then.
+		}
+		err = errors.Join(err, keep(files, config.Decode(doc), Get(files, version)))
 	}
-	return prune(files, conf)
+	return err
 }
 
 func keep(files platform.FS, conf *config.Config, r confchange.Revision) error {

@@ -38,3 +38,26 @@ func TestRecord_Bounds(t *testing.T) {
 		t.Errorf("another cluster: %s", got)
 	}
 }
+
+func TestRecord_PasswordBecomesSecret(t *testing.T) {
+	t.Parallel()
+	files := platformtest.NewEnv(t).FS
+	var old *config.Config
+	for i, password := range []string{"FIRST", "SECOND", "secret:zvm"} {
+		doc, err := config.Parse("", fmt.Appendf(nil,
+			`<cluster name="c" config_version="%d"><fencedevice name="d" passwd=%q/></cluster>`, i+1, password))
+		if err == nil {
+			err = Record(files, time.Time{}, old, config.Decode(doc))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		old = config.Decode(doc)
+	}
+	for version := 1; version <= 3; version++ {
+		doc, err := Read(files, version)
+		if err != nil || doc.Root.Child("fencedevice").Get("passwd") != "secret:zvm" {
+			t.Errorf("version %d has kept its password: %v", version, err)
+		}
+	}
+}

@@ -36,8 +36,9 @@ const (
 	actCheck action = "check"
 	actKeep  action = "keep"
 	actDrop  action = "drop"
-	// actTake and actSettle are the steps of an activation on the embedded engine, whose daemons take no orders.
-	actTake   action = "take"
+	// actTake activates the file on the embedded engine, whose daemons take no orders.
+	actTake action = "take"
+	// actSettle waits until the daemons and the services use the running configuration.
 	actSettle action = "settle"
 )
 
@@ -94,8 +95,11 @@ func (n *Node) Apply(ctx context.Context, doc *xmldoc.Document, o ApplyOptions) 
 		a.plan, err = a.propose(ctx, proposal{actCheck, r})
 		result.Plan = a.plan
 		needed = len(a.plan.Differences) > 0 || localnode.OnCorosync(a.Env) && a.behind(ctx, a.before) != nil
-		if err != nil || o.Check || !needed {
+		if err != nil || o.Check {
 			return result, err
+		}
+		if !needed { // An earlier activation may have given up waiting.
+			return result, a.settle(ctx, r, nil)
 		}
 		a.infof("version %d is not in force on all members yet; completing that", r.Version)
 		r = revision.Get(a.Env.FS, r.Version)
@@ -124,13 +128,18 @@ func (a *activation) stamp(o confchange.Origin) confchange.Origin {
 
 // bringIntoForce takes the members, who all keep the file, through the steps.
 func (a *activation) bringIntoForce(ctx context.Context, r confchange.Revision) error {
-	a.infof("all members accept version %d; activating it, and waiting until the services have changed over", r.Version)
+	a.infof("all members accept version %d; activating it, and waiting for the services", r.Version)
 	if localnode.OnCorosync(a.Env) {
 		return a.lead(ctx)
 	}
-	_, takeErr := a.propose(context.WithoutCancel(ctx), proposal{actTake, r})
+	_, err := a.propose(context.WithoutCancel(ctx), proposal{actTake, r})
+	return a.settle(ctx, r, err)
+}
+
+// settle waits until all members use their running configuration. earlier is the error of the step before, or nil.
+func (a *activation) settle(ctx context.Context, r confchange.Revision, earlier error) error {
 	_, err := a.propose(ctx, proposal{actSettle, r})
-	err = cmp.Or(takeErr, err)
+	err = cmp.Or(earlier, err)
 	if err != nil {
 		return &IncompleteError{Version: r.Version, Reason: err}
 	}
@@ -219,7 +228,7 @@ func (n *Node) receiveProposal(ctx context.Context, request []byte) (plan confch
 		n.dropNext()
 		return plan, nil
 	case actTake, actSettle:
-		if !localnode.OnCorosync(n.Env) {
+		if p.Action == actSettle || !localnode.OnCorosync(n.Env) {
 			return plan, n.stepAlone(ctx, p)
 		}
 	}
@@ -277,7 +286,7 @@ func (n *Node) hasPendingEdit(running *config.Config, next *xmldoc.Document) boo
 		confchange.SaysMore(next, stored.Doc)
 }
 
-// stepAlone does a step on the embedded engine.
+// stepAlone does a step that no order has asked for.
 func (n *Node) stepAlone(ctx context.Context, p proposal) error {
 	running, err := n.loadRunning()
 	if err != nil {

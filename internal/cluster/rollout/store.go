@@ -64,11 +64,20 @@ func (n *Node) Store(ctx context.Context, doc *xmldoc.Document, o StoreOptions) 
 	if err != nil {
 		return fmt.Errorf("the running cluster cannot take this cluster.conf: %w", err)
 	}
+	err = n.checkNoProposal()
+	if err != nil {
+		return err
+	}
+	return n.replace(next)
+}
+
+// checkNoProposal fails while Apply is about to replace cluster.conf.
+func (n *Node) checkNoProposal() error {
 	announced, at := revision.Announced(n.Env.FS)
 	if announced.Proposed && n.Env.Clock.Now().Sub(at).Abs() < proposalLimit {
 		return fmt.Errorf("somebody else is changing the configuration on %s; do it again", announced.Node)
 	}
-	return n.replace(next)
+	return nil
 }
 
 // replace writes cluster.conf and keeps the old one. The caller holds the Lock.
@@ -183,7 +192,7 @@ func (n *Node) CheckEdit(ctx context.Context, file string, doc *xmldoc.Document)
 	if err != nil {
 		return fmt.Errorf("nothing was changed, because the running cluster cannot take it: %w", err)
 	}
-	return nil
+	return n.checkNoProposal()
 }
 
 func sameFile(files platform.FS, a, b string) bool {

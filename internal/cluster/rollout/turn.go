@@ -45,7 +45,7 @@ func (op *operation) takeTurn(ctx context.Context) (release func(), err error) {
 		if err == nil {
 			where := nodeName(ctx, e, caller.Members[other].Node)
 			if op.Env.Clock.Now().Sub(began) > queueLimit {
-				err = fmt.Errorf("a change on %s is under way after %v: try again when it has ended", where, queueLimit)
+				err = fmt.Errorf("a change on %s is still under way after %v: try again later", where, queueLimit)
 			} else if !told {
 				told = true
 				op.infof("waiting for a change that is under way on %s", where)

@@ -2,6 +2,7 @@ package confchange
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/aymanbagabas/go-udiff/lcs"
 
@@ -25,6 +26,7 @@ func Listing(hide *config.Redactor, e *xmldoc.Element, indent string) []Line {
 		tag.Text += " " + a.Name + `="` + xmldoc.Escape(hide.Value(e.Name, a.Name, a.Value)) + `"`
 		tag.real += "\x00" + a.Name + "=" + a.Value
 	}
+	tag.real += "\x00" + strings.TrimSpace(e.Text()) // An event script may have secrets too.
 	if len(e.Elements()) == 0 {
 		return []Line{{Text: tag.Text + "/>", real: tag.real + "\x00"}}
 	}
