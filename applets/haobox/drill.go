@@ -120,7 +120,7 @@ func drillText(d api.Drill) string {
 	}
 	_ = w.Flush() // A Builder cannot fail.
 	if d.Error == "" {
-		fmt.Fprintf(&b, "\n%s has passed the drill. \"haobox status\" shows that on every node.\n", d.Service)
+		fmt.Fprintf(&b, "\n%s has passed. \"haobox status\" shows these results on every node.\n", d.Service)
 	}
 	return b.String()
 }

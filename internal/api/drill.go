@@ -67,6 +67,8 @@ type DrillResult struct {
 	Step    DrillStep `json:"step"`
 	// Time is when the drill began, by the clock of its node. All its steps have the same.
 	Time time.Time `json:"time"`
+	// Victim is the node that the step has fenced, or "".
+	Victim string `json:"victim,omitempty"`
 	// By names the person and the node.
 	By     string `json:"by,omitempty"`
 	Passed bool   `json:"passed"`

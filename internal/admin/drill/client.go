@@ -3,6 +3,7 @@
 package drill
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -84,25 +85,34 @@ func candidates(t api.Targets) (all []*url.URL) {
 func ask(ctx context.Context, u *url.URL) error {
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
-	switch u.Scheme {
-	case "ping":
+	if u.Scheme == "ping" {
 		return ping(ctx, u.Hostname())
-	case "tcp":
-		c, err := new(net.Dialer).DialContext(ctx, "tcp", u.Host)
-		if err != nil {
-			return err
-		}
-		return c.Close()
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
+	port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+	c, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), port))
 	if err != nil {
 		return err
 	}
-	request.Header.Set("User-Agent", "haobox-drill")
-	// The certificate is not checked: it seldom names the address, and the client believes nothing of the answer.
-	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
-	defer transport.CloseIdleConnections()
-	answer, err := transport.RoundTrip(request)
+	defer c.Close()
+	if u.Scheme == "tcp" {
+		return nil
+	}
+	deadline, _ := ctx.Deadline()
+	_ = c.SetDeadline(deadline) // It fails only on a connection that is closed.
+	if u.Scheme == "https" {
+		// The certificate seldom names the address, and the client believes nothing of the answer.
+		return get(tls.Client(c, &tls.Config{ServerName: u.Hostname(), InsecureSkipVerify: true}), u)
+	}
+	return get(c, u)
+}
+
+// get asks for a page. It does without http.Transport, which writes to standard error if a server speaks first.
+func get(c net.Conn, u *url.URL) error {
+	request := &http.Request{URL: u, Close: true, Header: http.Header{"User-Agent": {"haobox-drill"}}}
+	if err := request.Write(c); err != nil {
+		return err
+	}
+	answer, err := http.ReadResponse(bufio.NewReader(io.LimitReader(c, 2*maxBody)), request)
 	if err != nil {
 		return err
 	}
@@ -134,8 +144,8 @@ func ping(ctx context.Context, host string) error {
 	sent := make([]byte, 16)
 	sent[0] = request
 	rand.Read(sent[4:]) // It never fails.
-
-	if a.Is4() { // The kernel has the sum for IPv6.
+	// For IPv6, the kernel makes the sum.
+	if a.Is4() {
 		sum := platform.Checksum(sent)
 		sent[2], sent[3] = byte(sum>>8), byte(sum)
 	}

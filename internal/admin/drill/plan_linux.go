@@ -329,8 +329,10 @@ func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.Targets) 
 			unfit = "its recovery policy would leave it " + after.State.String()
 		}
 		switch {
+		case unfit == "" && len(t.Processes) > 0:
+			take(api.DrillKill, "Kill %s, and wait until the cluster has repaired that.", victims(t))
 		case unfit == "":
-			take(api.DrillKill, "Kill %s, and wait until the cluster has noticed and repaired that.", victims(t))
+			take(api.DrillKill, "Take %s away, and wait until the cluster has repaired that.", victims(t))
 		case len(d.request.Steps) > 0:
 			return fmt.Errorf("%s cannot be killed: %s; leave that step out", d.Service, unfit)
 		default:

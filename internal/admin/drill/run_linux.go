@@ -138,7 +138,7 @@ func (d *drill) take(ctx, lingering context.Context, step api.DrillStep) error {
 		d.say("%s.%s", r.Detail, clientText(r.Client))
 	}
 	if err == nil && step == api.DrillFence {
-		err = d.awaitReturn(ctx)
+		r.Victim, err = d.Victim, d.awaitReturn(ctx)
 	}
 	return d.record(lingering, r, err)
 }
@@ -351,6 +351,10 @@ func (d *drill) aim(ctx, lingering context.Context) error {
 }
 
 func (d *drill) fence(ctx context.Context, c *client) (string, error) {
+	_, before, err := d.look(ctx)
+	if err != nil {
+		return "", err
+	}
 	d.say("Fencing %s.", d.Victim)
 	line := fmt.Sprintf("%s fences %s in a drill of %s", d.by(), d.Victim, d.Service)
 	_ = d.daemons.Log(ctx, api.Fenced, api.LogLine{Severity: notice, Text: line}) // The drill does not depend on it.
@@ -369,7 +373,7 @@ func (d *drill) fence(ctx context.Context, c *client) (string, error) {
 	limit := min(d.limit, d.conf.Totem.Token+d.conf.Totem.Consensus+goneMargin)
 	err = d.await(ctx, limit, func() (bool, error) {
 		_, g, err := d.look(ctx)
-		if err == nil && g.State == api.ServiceStarted && g.OwnerName == d.Victim && g.Wait.For == "" {
+		if err == nil && g.State == before.State && g.Owner == before.Owner && g.Transition.Equal(before.Transition) {
 			err = failed("%s still runs %s, though its fence agent has reported success; check that the fence entry "+
 				"names the right machine", d.Victim, d.Service)
 		}

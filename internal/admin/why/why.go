@@ -137,6 +137,13 @@ func (a Asker) node(ctx context.Context, name string) (Answer, error) {
 	if err != nil && nodes != nil {
 		story.Notes = append(story.Notes, fmt.Sprintf("Moves of services may be missing: %v", err))
 	}
+	drills, _ := fenced.Client.Drills(ctx) // A note says already that fenced does not answer.
+	for _, r := range drills {
+		if r.Victim == story.Node {
+			story.Notes = append(story.Notes, fmt.Sprintf("A drill of %s has fenced it. That was begun at %s by %s.",
+				r.Service, r.Time.Local().Format(time.DateTime), r.By))
+		}
+	}
 	story.Lines = history.Narrate(story.Node, append(events, moves...))
 	if len(story.Lines) == 0 && !configured {
 		return nil, errUnknownNode

@@ -21,7 +21,7 @@ type Story struct {
 	Node string `json:"node"`
 	// State is what fenced says of the node now. It never comes from the history.
 	State api.FenceState `json:"state"`
-	// Notes say what could not be asked.
+	// Notes say what could not be asked, and what the history does not know.
 	Notes []string `json:"notes,omitempty"`
 	Lines []Line   `json:"events"`
 }
