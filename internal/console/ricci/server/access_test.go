@@ -9,7 +9,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -296,13 +295,14 @@ func (d *door) ask(c *ricci.Conn, what string, e *xmldoc.Element, want ricci.Cod
 
 func render(a *ricci.Answer) string { return string(xmldoc.New("", a.Element()).Bytes()) }
 
-func (s secret) send(d *door, c *ricci.Conn, function, text string, trusted bool) *ricci.Answer {
+func (s secret) send(d *door, c *ricci.Conn, text string, trusted bool) {
 	d.t.Helper()
 	want := ricci.AuthenticationFailed
 	if s.good {
 		want = ricci.OK
 	}
-	return d.ask(c, function, (&ricci.Request{Function: function, Password: text}).Element(), want, trusted)
+	d.ask(c, ricci.Authenticate, (&ricci.Request{Function: ricci.Authenticate, Password: text}).Element(), want,
+		trusted)
 }
 
 // TestAccess tries each certificate with each password and kind of request.
@@ -339,7 +339,7 @@ func (d *door) visit(cert tls.Certificate, is standing, password secret) {
 	// A wrong password is refused even from a trusted client, who stays trusted.
 	trusted = trusted || password.good
 	if password.text != nil {
-		password.send(d, c, ricci.Authenticate, password.text(d), trusted)
+		password.send(d, c, password.text(d), trusted)
 	}
 
 	before := d.state()

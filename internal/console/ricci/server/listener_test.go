@@ -20,7 +20,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -119,9 +118,7 @@ func TestGuesses_EndTheConnection(t *testing.T) {
 
 		// A new connection gains nothing: now not even the right password is checked.
 		c, _ = d.greet(stranger)
-		for range 2 {
-			d.ask(c, "a guess", login("e"), ricci.AuthenticationFailed, false)
-		}
+		d.ask(c, "a guess", login("e"), ricci.AuthenticationFailed, false)
 		c, _ = d.greet(stranger)
 		before := d.state()
 		for range 4 {

@@ -289,10 +289,11 @@ func TestInvitation_IsForAnAddressAndATime(t *testing.T) {
 		want("used", named, "192.0.2.2", ErrNotInvited)
 
 		open := must(Invite(d.env.Env, must(d.worker.conf()), Guest{New: true}, time.Hour)).Secret
+		end := time.Now().Add(time.Hour)
 		want("the first machine", open, "192.0.2.3", nil)
 		want("a second machine", open, "192.0.2.4", ErrNotGuest)
 		d.write(config.Path, confWith(7))
-		time.Sleep(time.Hour - time.Second)
+		time.Sleep(time.Until(end) - time.Second)
 		want("again, in its last second", open, "192.0.2.3", nil)
 		time.Sleep(time.Second)
 		want("expired", open, "192.0.2.3", ErrNotInvited)
