@@ -46,9 +46,9 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 	}
 	name := base(argv[0])
 	a, ok := Find(name)
-	// "haobox qdisk" is a command of haobox; only a link of that name is the daemon.
-	if (!ok || a.Name == haobox.Name) && len(argv) > 1 && argv[1] != "qdisk" {
-		if inner, found := Find(base(argv[1])); found {
+	if (!ok || a.Name == haobox.Name) && len(argv) > 1 {
+		// "haobox service" and "haobox qdisk" are commands of haobox; only links of those names are the applets.
+		if inner, found := Find(base(argv[1])); found && (inner.Name == argv[1] || !haobox.HasCommand(argv[1])) {
 			a, ok, argv = inner, true, argv[1:]
 			name = base(argv[0])
 		}

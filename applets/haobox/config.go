@@ -26,6 +26,10 @@ func checkFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "check", Usage: "only show what would change"}
 }
 
+func forceFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "force", Usage: "go on although a node finds that a new resource cannot run there"}
+}
+
 // apply is "haobox apply FILE".
 func (t tool) apply() *cli.Command {
 	return &cli.Command{
@@ -33,7 +37,7 @@ func (t tool) apply() *cli.Command {
 		Description: "Shows the difference and what restarts, and raises the version. A file that says what is\n" +
 			"in force changes nothing. FILE may be - for standard input. Leave its config_version as it\n" +
 			"is, so that apply notices what others have changed since; or leave it out.",
-		Flags: []cli.Flag{checkFlag(), jsonFlag(), &cli.BoolFlag{
+		Flags: []cli.Flag{checkFlag(), forceFlag(), jsonFlag(), &cli.BoolFlag{
 			Name: "overwrite", Usage: "also undo what others have changed since the file's config_version",
 		}},
 		HideHelpCommand: true,
@@ -54,7 +58,7 @@ func (t tool) config() *cli.Command {
 			sub("show", "[VERSION]", "print the configuration", t.onCluster(0, 1, t.showConfig),
 				&cli.BoolFlag{Name: "secrets", Usage: "also print passwords and comments"}),
 			sub("edit", " ", "change the configuration in $VISUAL or $EDITOR", t.onCluster(0, 0, t.editConfig),
-				yesFlag()),
+				forceFlag(), yesFlag()),
 			sub("diff", "[VERSION [VERSION] | FILE]",
 				"show the last change, the changes since a version, or what a file would change",
 				t.onCluster(0, 2, t.diffConfig)),
@@ -106,6 +110,7 @@ func (t tool) applyFile(c *cli.Context, cluster operate.Cluster) error {
 	}
 	o := t.applyOptions(c)
 	o.Check, o.Progress = c.Bool("check"), t.progress
+	o.TryServices, o.Force = true, c.Bool("force")
 	whole, err := filepath.Abs(name)
 	host, noHost := t.env.Hostname()
 	if err == nil && noHost == nil && name != "-" {

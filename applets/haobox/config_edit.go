@@ -103,6 +103,7 @@ func (e *editing) apply() (api.Change, error) {
 			return api.Change{}, err
 		}
 		o := e.applyOptions(e.c)
+		o.TryServices, o.Force = true, e.c.Bool("force")
 		o.Base = config.Decode(e.base).Version
 		if !confchange.Differs(e.base, doc) {
 			return api.Change{Version: o.Base}, nil

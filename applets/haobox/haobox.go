@@ -60,6 +60,9 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 	return err
 }
 
+// HasCommand reports whether haobox has a command of this name.
+func HasCommand(name string) bool { return tool{}.app().Command(name) != nil }
+
 // app returns all commands.
 func (t tool) app() *cli.App {
 	env, all := t.env, t.all
@@ -104,6 +107,7 @@ func (t tool) app() *cli.App {
 			t.restore(),
 			t.retire(),
 			t.secret(),
+			t.service(),
 			simulate.Command(env),
 			t.standby(),
 			t.status(),

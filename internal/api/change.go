@@ -9,6 +9,10 @@ type ApplyOptions struct {
 	Base int `json:"base,omitempty"`
 	// Check changes nothing, and only finds out what would change.
 	Check bool `json:"check,omitempty"`
+	// TryServices has all nodes check the resources that are new or changed, and take their units over: see Trial.
+	TryServices bool `json:"try_services,omitempty"`
+	// Force goes on although that finds a problem.
+	Force bool `json:"force,omitempty"`
 	// By is the user who asks, and Reason the command, for the history.
 	By     string `json:"by,omitempty"`
 	Reason string `json:"reason,omitempty"`

@@ -36,9 +36,12 @@ func (l Local) Status(ctx context.Context) (*api.Status, error) { return l.daemo
 // Page implements Cluster.
 func (l Local) Page(ctx context.Context) (*health.Page, error) { return status.Page(ctx, l.Env, true) }
 
+// requestLimit bounds a request whose caller has no shorter limit. Our choice: longer than any agent may run.
+const requestLimit = 12 * time.Hour
+
 // Request implements Cluster.
 func (l Local) Request(ctx context.Context, r api.Request) (api.Answer, error) {
-	return l.daemons().Request(ctx, r)
+	return l.daemons().WithLimit(requestLimit).Request(ctx, r)
 }
 
 // Config implements Cluster.
@@ -76,6 +79,13 @@ func (l Local) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptio
 	if o.Progress != nil {
 		options.Progress = func(n rollout.Notice) { o.Progress(n.Text) }
 	}
+	var notes []string
+	if o.TryServices {
+		options.Accepted = func(ctx context.Context, conf *config.Config) (err error) {
+			notes, err = l.tryServices(ctx, conf.Doc, o)
+			return err
+		}
+	}
 	applied, err := l.Node.Apply(ctx, doc, options)
 	for attempt := 0; errors.Is(err, rollout.ErrPendingEdit) && attempt < pendingAttempts; attempt++ {
 		if l.Env.Clock.Sleep(ctx, pendingPause) != nil {
@@ -88,7 +98,37 @@ func (l Local) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptio
 		err = fmt.Errorf(`version %d is activated, but not in use everywhere: %w; see "haobox status"`,
 			incomplete.Version, incomplete.Reason)
 	}
-	return l.describe(applied), err
+	change := l.describe(applied)
+	change.Notes = append(change.Notes, notes...)
+	return change, err
+}
+
+// tryServices has the nodes check the new resources of doc. Unless o says Check, they also take their units over.
+// It returns what a person should know of that.
+func (l Local) tryServices(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptions) ([]string, error) {
+	if o.Progress != nil && !o.Check {
+		o.Progress("checking new resources on all nodes, and taking their units over")
+	}
+	trial := api.Trial{Config: string(doc.Bytes()), TakeOver: !o.Check, Force: o.Force}
+	result, err := l.daemons().TryServices(ctx, trial)
+	if api.IsNotRunning(err) {
+		return []string{"warning: no resource is checked, because rgmanager does not run on this node"}, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("check the new resources: %w", err)
+	}
+	var notes []string
+	for _, line := range result.Warnings {
+		notes = append(notes, "warning: "+line)
+	}
+	for _, line := range result.Steps {
+		if o.Check {
+			notes = append(notes, "this will "+line)
+		} else {
+			notes = append(notes, "done: "+line)
+		}
+	}
+	return notes, result.Err()
 }
 
 func (l Local) describe(a rollout.Applied) (change api.Change) {

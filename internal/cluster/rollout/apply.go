@@ -90,13 +90,19 @@ func (n *Node) Apply(ctx context.Context, doc *xmldoc.Document, o ApplyOptions) 
 			return result, err
 		}
 	}
+	accepted := func(err error) error {
+		if err != nil || o.Accepted == nil || !result.Changed() {
+			return err
+		}
+		return o.Accepted(ctx, a.conf)
+	}
 	needed := result.Changed()
 	if o.Check || !needed {
 		a.plan, err = a.propose(ctx, proposal{actCheck, r})
 		result.Plan = a.plan
 		needed = len(a.plan.Differences) > 0 || localnode.OnCorosync(a.Env) && a.behind(ctx, a.before) != nil
 		if err != nil || o.Check {
-			return result, err
+			return result, accepted(err)
 		}
 		if !needed { // An earlier activation may have given up waiting.
 			return result, a.settle(ctx, r, nil)
@@ -106,6 +112,7 @@ func (n *Node) Apply(ctx context.Context, doc *xmldoc.Document, o ApplyOptions) 
 	}
 	a.plan, err = a.propose(ctx, proposal{actKeep, r})
 	result.Plan = a.plan
+	err = accepted(err)
 	if err == nil {
 		err = a.bringIntoForce(ctx, r)
 	}

@@ -88,6 +88,9 @@ type ApplyOptions struct {
 	Base int
 	// Check stops when all members have checked the file.
 	Check bool
+	// Accepted, if it is not nil, gets a changed file that all members accept, also with Check. No other change can
+	// come in between. Its error is a refusal.
+	Accepted func(ctx context.Context, conf *config.Config) error
 	// Origin says who asks, and with which command.
 	Origin confchange.Origin
 	// Progress may be nil.

@@ -3,6 +3,7 @@ package resource
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -32,6 +33,14 @@ func (s *Set) Domain(name string) *Domain {
 		return &s.Domains[i]
 	}
 	return nil
+}
+
+// Allows reports whether the failover domain of a service lets a node run it.
+func (s *Set) Allows(top *Node, node string) bool {
+	name, _ := top.Value("domain")
+	d := s.Domain(name)
+	return d == nil || !d.Restricted ||
+		slices.ContainsFunc(d.Nodes, func(n DomainNode) bool { return strings.EqualFold(n.Name, node) })
 }
 
 // loadDomains reads the failover domains. A domain that has no name or was

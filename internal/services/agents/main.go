@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -43,8 +44,23 @@ func (a *Agent) Main(ctx context.Context, env platform.Env, args []string) int {
 		fmt.Fprintf(env.Stderr, "%s: %v\n", name, err)
 		return BadArguments
 	}
+	// A stop succeeds whatever its parameters are. Most other actions say themselves which one is missing.
+	if c.isBare() && (action == "stop" || c.checkRequired() == nil && a.validate(ctx, c) == nil) {
+		fmt.Fprintf(env.Stderr, "%s: cannot %s without a resource: %s\n", name, action, notForPeople)
+		return dialect.code(BadArguments, NotConfigured)
+	}
 	c.Args = words
 	return a.Do(ctx, c)
+}
+
+// notForPeople ends the message for a person who takes an agent for a command.
+const notForPeople = `this is a resource agent, which reads OCF_RESKEY_ variables; ` +
+	`control services with "haobox service"`
+
+// isBare reports whether the caller has said nothing about a resource, as no manager would.
+func (c *Call) isBare() bool {
+	describes := func(variable string) bool { return strings.HasPrefix(variable, "OCF_RESKEY_") }
+	return c.Name == "" && len(c.Params) == 0 && !slices.ContainsFunc(c.Env.Environ(), describes)
 }
 
 // maxArgs returns how many words may follow an action.
@@ -58,13 +74,12 @@ func (a *Agent) maxArgs(action string) int {
 }
 
 // describeSurplus says why an action with too many words is refused. A manager always
-// describes the resource; a call that does not is a person's, such as "haobox service stop web".
+// describes the resource; a call that does not is a person's, such as "haobox ip stop web".
 func (a *Agent) describeSurplus(env platform.Env, action string, words []string) string {
 	allowed := a.maxArgs(action)
 	c, err := a.NewCall(env, OCF, action)
-	if err == nil && allowed == 0 && c.Name == "" && len(c.Params) == 0 && a.action(action) != nil {
-		return fmt.Sprintf("cannot %s %q: this is a resource agent, which reads OCF_RESKEY_ variables; "+
-			"control services with clusvcadm, and see them with clustat", action, words[0])
+	if err == nil && allowed == 0 && c.isBare() && a.action(action) != nil {
+		return fmt.Sprintf("cannot %s %q: %s", action, words[0], notForPeople)
 	}
 	return fmt.Sprintf("surplus argument %q after %s; parameters come in OCF_RESKEY_ variables",
 		words[allowed], action)

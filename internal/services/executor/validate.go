@@ -27,6 +27,9 @@ const ValidateLimit = 20 * time.Second
 // agent API 1.0, "Exit status codes".
 const unimplemented = 3
 
+// Objects reports whether the result of a validate-all speaks against a start.
+func Objects(exit int, unknown bool) bool { return exit != 0 && exit != unimplemented && !unknown }
+
 // heldRequest is a request that waits for the node that would start the service.
 type heldRequest struct {
 	id      uint64 // of the client, or 0 if the state wants the move
@@ -124,7 +127,7 @@ func (c *Core) beginValidation(from cluster.Member, m state.ValidateMsg) {
 	t := &validationRun{ValidateMsg: m, from: from, until: c.now.Add(ValidateLimit)}
 	if n := c.conf.tree[m.Service]; n != nil {
 		l := c.locals[m.Service]
-		t.calls = validations(n, l != nil && l.started)
+		t.calls = Validations(n, l != nil && l.started)
 	}
 	c.validation.runs = append(c.validation.runs, t)
 	c.runNextValidation(t)
@@ -179,7 +182,7 @@ func (c *Core) validationEnded(ev AgentEnded) {
 	if i < 0 {
 		return // too late
 	}
-	if t := c.validation.runs[i]; ev.Exit == 0 || ev.Exit == unimplemented || ev.Unknown {
+	if t := c.validation.runs[i]; !Objects(ev.Exit, ev.Unknown) {
 		c.runNextValidation(t)
 	} else {
 		c.answerValidation(t, false, state.OneLine(ev.Reason))
@@ -264,10 +267,10 @@ func (c *Core) expireValidations() {
 	}
 }
 
-// validations are the calls of validate-all for a service, in the order of a start. Where
+// Validations returns the calls of validate-all for a service, in the order of a start. Where
 // it does not run its file systems are not mounted. The calls end there behind the first
 // resource that may bring files to places that nobody can name.
-func validations(n *resource.Node, runs bool) (out []RunAgent) {
+func Validations(n *resource.Node, runs bool) (out []RunAgent) {
 	over := false
 	var absent []string
 	resource.OperateNode(resource.Validate, n, resource.Shell{Run: func(call resource.Call) int {

@@ -66,9 +66,7 @@ func postgresUnit(config string) string {
 func Claims(set *resource.Set, node string) (out []Claim) {
 	index := map[string]int{}
 	for _, top := range set.Tree {
-		name, _ := top.Value("domain")
-		isNode := func(n resource.DomainNode) bool { return strings.EqualFold(n.Name, node) }
-		if d := set.Domain(name); node != "" && d != nil && d.Restricted && !slices.ContainsFunc(d.Nodes, isNode) {
+		if node != "" && !set.Allows(top, node) {
 			continue
 		}
 		top.All(func(n *resource.Node) {
@@ -131,6 +129,8 @@ type Node struct {
 type conditionalFinding struct {
 	api.Finding
 	unless []string
+	// cure ends it, if systemctl can do that without harm to other units.
+	cure Cure
 }
 
 // inspection is one call of Inspect.
@@ -145,8 +145,11 @@ func (s *inspection) add(v api.Severity, unless []string, fix, format string, ar
 		fix = "on " + s.Name + ": " + fix
 	}
 	finding := api.Finding{Verdict: v, Text: fmt.Sprintf(format, args...), Fix: fix}
-	s.all = append(s.all, conditionalFinding{finding, unless})
+	s.all = append(s.all, conditionalFinding{Finding: finding, unless: unless})
 }
+
+// cureWith gives the last finding its cure.
+func (s *inspection) cureWith(verb, unit string) { s.all[len(s.all)-1].cure = Cure{verb, unit} }
 
 // Inspect examines the node. What it cannot find out is a finding too.
 func (n Node) Inspect(ctx context.Context, claims []Claim) (out []api.Finding) {

@@ -117,6 +117,7 @@ func (s *inspection) checkRunning(c *Claim, f *agents.Family, owners map[string]
 			s.add(api.SeverityProblem, owners[u.Name], fix,
 				"%s is running on %s outside the cluster: it can be a second copy of %s",
 				u.Name, s.Name, c.Resource)
+			s.cureWith("stop", u.Name)
 		}
 	}
 	for _, u := range f.Triggers {
@@ -124,6 +125,7 @@ func (s *inspection) checkRunning(c *Claim, f *agents.Family, owners map[string]
 			s.add(api.SeverityWarning, owners[u.Name], "systemctl stop "+shellWord(u.Name),
 				"%s is active on %s: it can trigger a second copy of %s",
 				u.Name, s.Name, c.Resource)
+			s.cureWith("stop", u.Name)
 		}
 	}
 }
@@ -149,6 +151,9 @@ func (s *inspection) checkEnabled(ctx context.Context, describe agents.Describe,
 			s.add(api.SeverityWarning, nil, fix,
 				"%s is enabled on %s: after a boot it can start a second copy of %s",
 				cause.Name, s.Name, c.Resource)
+			if f.Has(cause.Name) && fix != fstabFix && cause.File != "static" {
+				s.cureWith("disable", cause.Name)
+			}
 		}
 	}
 	return nil

@@ -199,4 +199,6 @@ type SurveyMsg struct {
 	// From is the node that answers. It is 0 in a question.
 	From     cluster.NodeID
 	Findings []api.Finding
+	// Trial is a question of package trial, of at most MaxTrial bytes. Without it, the question is for rivals.
+	Trial string
 }

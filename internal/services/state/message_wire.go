@@ -212,6 +212,13 @@ func (m ConfirmInactiveReplyMsg) Encode(s Stamp) []byte {
 // maxFindings is how many findings an answer carries. Our choice: more than fit on a screen.
 const maxFindings = 100
 
+const (
+	// MaxTrial is the longest SurveyMsg.Trial, in bytes. Our choice: a quarter of a message of corosync.
+	MaxTrial = 256 << 10
+	// trialPiece is how much of it goes into one text.
+	trialPiece = 256
+)
+
 // Encode implements Message.
 func (m SurveyMsg) Encode(s Stamp) []byte {
 	w := newWriter(cmdSurvey, s)
@@ -225,6 +232,10 @@ func (m SurveyMsg) Encode(s Stamp) []byte {
 		w.Text(f.Text)
 		w.Text(f.Fix)
 	}
+	w.Count((len(m.Trial) + trialPiece - 1) / trialPiece)
+	for at := 0; at < len(m.Trial); at += trialPiece {
+		w.Text(m.Trial[at:min(at+trialPiece, len(m.Trial))])
+	}
 	return w.Bytes()
 }
 
@@ -233,5 +244,10 @@ func (r *reader) surveyMsg() SurveyMsg {
 	for range r.Count(maxFindings, 6) {
 		m.Findings = append(m.Findings, api.Finding{Verdict: api.Severity(r.Text()), Text: r.Text(), Fix: r.Text()})
 	}
+	var trial []byte
+	for range r.Count(MaxTrial/trialPiece, 2) {
+		trial = append(trial, r.Text()...)
+	}
+	m.Trial = string(trial)
 	return m
 }

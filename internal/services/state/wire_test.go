@@ -38,7 +38,7 @@ func messages(t testing.TB) [][]byte {
 		RequestMsg{5, Relocate{Service: "service:web", Node: 2}}.Encode(at(1007)),
 		LeavingMsg{}.Encode(at(1008)), RetryMsg{}.Encode(at(1009)), PingMsg{Serial: 3}.Encode(at(1010)),
 		HeirMsg{{OpAppoint, "service:web", 2}, {OpClaim, "service:web", 0}}.Encode(at(1011)),
-		SurveyMsg{m, 6, 2, []api.Finding{{Verdict: api.SeverityWarning, Text: "a", Fix: "b"}}}.Encode(at(1012)),
+		SurveyMsg{m, 6, 2, []api.Finding{{Verdict: api.SeverityWarning, Text: "a", Fix: "b"}}, "c"}.Encode(at(1012)),
 		HeartbeatMsg{5, []Echo{{2, 6}}}.Encode(at(1013)), ReleaseMsg{"service:gone"}.Encode(at(1014)),
 		ValidateMsg{1, m, "a"}.Encode(at(1015)), ValidatedMsg{2, m, "a", true, "b"}.Encode(at(1016)),
 		ConfirmInactiveMsg{3, m, "a", "b"}.Encode(at(1017)), ConfirmInactiveReplyMsg{4, m, true, "b"}.Encode(at(1018)),
@@ -354,7 +354,7 @@ func wireOf(version uint8) string {
 	fmt.Fprintf(&out, "message %d: %x\n", cmdHeartbeat, HeartbeatMsg{91, []Echo{{92, 93}, {}}}.Encode(at(94)))
 	fmt.Fprintf(&out, "message %d: %x\n", cmdRelease, ReleaseMsg{"a", "b"}.Encode(at(95)))
 	found := []api.Finding{{Verdict: api.SeverityProblem, Text: "t", Fix: "f"}, {}}
-	fmt.Fprintf(&out, "message %d: %x\n", cmdSurvey, SurveyMsg{one, 88, 89, found}.Encode(at(90)))
+	fmt.Fprintf(&out, "message %d: %x\n", cmdSurvey, SurveyMsg{one, 88, 89, found, "q"}.Encode(at(90)))
 	for _, q := range requests() {
 		fmt.Fprintf(&out, "request %s: %x\n", q, RequestMsg{104, q}.Encode(at(105)))
 	}

@@ -45,52 +45,75 @@ type surveys struct {
 // rivals asks all nodes, and returns what each one has found.
 func (m *machine) rivals(r *http.Request) (any, error) {
 	out := []api.Rivals{}
-	var nodes []cluster.NodeID
+	var self cluster.NodeID
+	claimed := false
+	err := m.whenManaging(r.Context(), func() error {
+		self, claimed = m.Self().Node, m.Resources() != nil && len(rivals.Claims(m.Resources(), "")) > 0
+		return nil
+	})
+	if err != nil || !claimed {
+		return out, err
+	}
+	nodes, answers, err := m.survey(r.Context(), "", answersLimit)
+	for _, n := range nodes {
+		found, answered := answers[n]
+		if !answered {
+			text := fmt.Sprintf("%s did not say within %v whether anything starts resources outside the cluster",
+				m.nodeName(n), answersLimit)
+			found = []api.Finding{{Verdict: api.SeverityUnknown, Text: text}}
+		}
+		for i := range found {
+			found[i].Node = m.nodeName(n)
+		}
+		out = append(out, api.Rivals{Local: n == self, Findings: found})
+	}
+	return out, err
+}
+
+// survey asks all members for their rivals, or the question of a trial. It returns the nodes that were asked, and
+// the answers that have come within limit.
+func (m *machine) survey(
+	ctx context.Context, question string, limit time.Duration,
+) (nodes []cluster.NodeID, found map[cluster.NodeID][]api.Finding, err error) {
+	var asked []cluster.NodeID
 	var answers chan executor.Survey
 	var id uint64
-	err := m.whenManaging(r.Context(), func() error {
-		if m.Resources() == nil || len(rivals.Claims(m.Resources(), "")) == 0 {
-			return nil
-		}
-		nodes = m.Core().Surveyed()
+	err = m.whenManaging(ctx, func() error {
+		asked = m.Core().Surveyed()
 		m.surveys.lastID++
-		id, answers = m.surveys.lastID, make(chan executor.Survey, len(m.d.Conf().Nodes)+len(nodes))
+		id, answers = m.surveys.lastID, make(chan executor.Survey, len(m.d.Conf().Nodes)+len(asked))
 		m.surveys.asked[id] = answers
-		m.Step(executor.Survey{Asker: m.Self(), ID: id})
+		m.Step(executor.Survey{Asker: m.Self(), ID: id, Trial: question})
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer m.d.Loop.Post(func() { delete(m.surveys.asked, id) })
-	for _, n := range nodes {
-		text := fmt.Sprintf("%s did not say within %v whether anything starts resources outside the cluster",
-			m.nodeName(n), answersLimit)
-		silent := api.Finding{Verdict: api.SeverityUnknown, Text: text, Node: m.nodeName(n)}
-		out = append(out, api.Rivals{Local: n == m.Self().Node, Findings: []api.Finding{silent}})
-	}
-	timeout, stop := m.d.Env.Clock.After(answersLimit)
+	timeout, stop := m.d.Env.Clock.After(limit)
 	defer stop()
-	for left := len(nodes); left > 0; {
+	found = map[cluster.NodeID][]api.Finding{}
+	for len(found) < len(asked) {
 		select {
 		case a := <-answers:
-			if i := slices.Index(nodes, a.From); i >= 0 {
-				out[i].Findings, left = slices.Clone(a.Findings), left-1
-				for k := range a.Findings {
-					out[i].Findings[k].Node = m.nodeName(a.From)
-				}
+			if slices.Contains(asked, a.From) {
+				found[a.From] = slices.Clone(a.Findings)
 			}
 		case <-timeout:
-			return out, nil
-		case <-r.Context().Done():
-			return nil, r.Context().Err()
+			return asked, found, nil
+		case <-ctx.Done():
+			return nil, nil, ctx.Err()
 		}
 	}
-	return out, nil
+	return asked, found, nil
 }
 
 // onSurvey takes a question to this node, or an answer to one of its own.
 func (m *machine) onSurvey(s executor.Survey) {
+	if s.From == 0 && s.Trial != "" {
+		m.answerTrial(s)
+		return
+	}
 	if s.From == 0 {
 		m.surveys.waiting = append(m.surveys.waiting, s)
 		m.inspect()

@@ -42,6 +42,7 @@ func (m *machine) registerRoutes() {
 	m.d.HandleFunc("GET /v1/why", unixhttp.Answer(m.why))
 	m.d.HandleFunc("GET /v1/history", unixhttp.Answer(m.history))
 	m.d.HandleFunc("GET /v1/rivals", unixhttp.Answer(m.rivals))
+	m.d.HandleFunc("POST /v1/trial", unixhttp.Take(m.trial))
 	m.d.HandleFunc("GET /v1/weight", m.weight)
 	m.d.HandleFunc("GET /v1/changes", m.changes)
 	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)

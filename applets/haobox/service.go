@@ -1,0 +1,304 @@
+package haobox
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/service"
+)
+
+// service is "haobox service".
+func (t tool) service() *cli.Command {
+	return &cli.Command{
+		Name:  "service",
+		Usage: "add, change, start, stop and move services",
+		Subcommands: []*cli.Command{
+			t.serviceAdd(),
+			{Name: "list", Usage: "list the services, and where they run", Flags: []cli.Flag{jsonFlag()},
+				Action: t.withOperator(0, 0, t.listServices)},
+			{Name: "show", Usage: "show the state, settings and resources of a service", ArgsUsage: "NAME",
+				Flags: []cli.Flag{jsonFlag()}, Action: t.withOperator(1, 1, t.showService)},
+			{
+				Name: "start", Usage: "start a service, also one that has failed", ArgsUsage: "NAME [NODE]",
+				Description: "For a service that has failed, it asks first, and has the stop tried again.",
+				Flags:       serviceFlags("start a failed service although its stop fails again"),
+				Action: t.withOperator(1, 2, func(c *cli.Context, o service.Operator) error {
+					return t.serviceResult(c)(o.Start(c.Context, c.Args().First(), c.Args().Get(1)))
+				}),
+			},
+			{
+				Name: "stop", Usage: "stop a service, and keep it stopped", ArgsUsage: "NAME",
+				Description: `It stays stopped until "haobox service start", even if all nodes restart.`,
+				Flags:       serviceFlags(""),
+				Action: t.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
+					return t.serviceResult(c)(o.Stop(c.Context, c.Args().First()))
+				}),
+			},
+			{
+				Name: "restart", Usage: "stop a service, and start it again", ArgsUsage: "NAME",
+				Flags: serviceFlags("stop it without checking that it can start again"),
+				Action: t.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
+					return t.serviceResult(c)(o.Restart(c.Context, c.Args().First()))
+				}),
+			},
+			{
+				Name: "move", Usage: "move a service to a node, or to the best other one", ArgsUsage: "NAME [NODE]",
+				Flags: serviceFlags("stop it without checking that the other node can start it"),
+				Action: t.withOperator(1, 2, func(c *cli.Context, o service.Operator) error {
+					return t.serviceResult(c)(o.Move(c.Context, c.Args().First(), c.Args().Get(1)))
+				}),
+			},
+			t.serviceSet(),
+			{
+				Name: "remove", Usage: "stop a service, and take it out of the cluster", ArgsUsage: "NAME",
+				Description: "Its data stay on the disks, and its units stay disabled.",
+				Flags:       append(serviceFlags("remove it although its stop fails"), checkFlag()),
+				Action: t.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
+					return t.serviceResult(c)(o.Remove(c.Context, c.Args().First()))
+				}),
+			},
+		},
+	}
+}
+
+// serviceFlags returns the options of a command that acts on a service. force describes --force, if it has that.
+func serviceFlags(force string) []cli.Flag {
+	flags := []cli.Flag{
+		&cli.DurationFlag{Name: "wait", Value: service.DefaultWait, Usage: "how long a start or a stop may take"},
+		yesFlag(), jsonFlag(),
+	}
+	if force != "" {
+		flags = append(flags, &cli.BoolFlag{Name: "force", Usage: force})
+	}
+	return flags
+}
+
+// withOperator returns an action that has between least and most operands, and works on the cluster's services.
+func (t tool) withOperator(least, most int, do func(*cli.Context, service.Operator) error) cli.ActionFunc {
+	return t.onCluster(least, most, func(c *cli.Context, cluster operate.Cluster) error {
+		if c.IsSet("wait") && c.Duration("wait") <= 0 {
+			return usage(c, "--wait needs a time, such as 90s")
+		}
+		options := t.applyOptions(c)
+		options.Check, options.Force, options.Progress = c.Bool("check"), c.Bool("force"), t.progress
+		return do(c, service.Operator{
+			Cluster: cluster, Clock: t.env.Clock, Wait: c.Duration("wait"), Options: options, Progress: t.progress,
+			Confirm: func(question string) error { return t.confirm(c, question) },
+		})
+	})
+}
+
+// specOptions are the options that describe a service.
+type specOptions struct {
+	spec service.Spec
+	// fault is the first wrong value.
+	fault error
+}
+
+// flag returns an option that may be repeated. Unlike the library's lists, it leaves commas in its value alone.
+func (o *specOptions) flag(name, arg, text string, take func(string) error) cli.Flag {
+	return &cmdline.FuncFlag{Name: name, Arg: arg, Usage: text, Set: cmdline.NeverFails(func(value string) {
+		if err := take(value); err != nil && o.fault == nil {
+			o.fault = fmt.Errorf("--%s: %w", name, err)
+		}
+	})}
+}
+
+func (o *specOptions) flags() []cli.Flag {
+	s := &o.spec
+	return []cli.Flag{
+		o.flag("ip", "ADDRESS", "an address that moves with the service, such as 10.0.0.5/24", s.Address),
+		o.flag("fs", "DEVICE:FOLDER", "a file system, such as LABEL=shop:/srv/www or nas:/shop:/srv/www",
+			s.FileSystem),
+		o.flag("lvm", "GROUP", "a volume group that only the node with the service activates", s.Volume),
+		o.flag("unit", "UNIT", "a unit of systemd, such as nginx", s.Unit),
+		o.flag("script", "FILE", "a script that knows start, stop and status", s.Script),
+		o.flag("resource", "TYPE,KEY=VALUE...", "any other resource, or attributes of one", s.Resource),
+		o.flag("prefer", "NODE,...", "the nodes on which it should run, the best first", s.Prefer),
+		&cli.BoolFlag{Name: "only", Usage: "run it on no other nodes than those"},
+		&cli.BoolFlag{Name: "stay", Usage: "do not move it back when a better node returns"},
+		o.flag("recovery", "WHAT", "after a failure: "+strings.Join(service.Recoveries, ", ")+" (default: restart)",
+			func(value string) error { return s.Attribute("recovery=" + value) }),
+		checkFlag(),
+	}
+}
+
+// finish adds the switches and the attributes among the operands.
+func (o *specOptions) finish(c *cli.Context) error {
+	if c.IsSet("only") {
+		o.spec.Only(c.Bool("only"))
+	}
+	if c.IsSet("stay") {
+		o.spec.Stay(c.Bool("stay"))
+	}
+	for _, word := range c.Args().Tail() {
+		o.fault = cmp.Or(o.fault, o.spec.Attribute(word))
+	}
+	if o.fault != nil {
+		return usage(c, "%w", o.fault)
+	}
+	return nil
+}
+
+func (t tool) serviceAdd() *cli.Command {
+	var options specOptions
+	return &cli.Command{
+		Name: "add", Usage: "check a new service on all nodes, add it, and wait until it runs",
+		ArgsUsage: "NAME [KEY=VALUE...]",
+		Description: "Example: haobox service add shop --ip 10.0.0.5/24 --fs LABEL=shop:/srv/www --unit nginx\n\n" +
+			"Nothing changes unless all nodes can run it. From then on only the cluster starts its units: they are\n" +
+			"stopped and disabled at boot on all nodes. Each option for a resource can be given several times.\n" +
+			"KEY=VALUE is an attribute of the service, such as max_restarts=3.",
+		Flags: append(options.flags(), serviceFlags("add it although a node finds a problem")...),
+		Action: t.withOperator(1, -1, func(c *cli.Context, o service.Operator) error {
+			options.fault = cmp.Or(service.CheckName(c.Args().First()), options.fault)
+			if err := options.finish(c); err != nil {
+				return err
+			}
+			if !options.spec.HasResources() {
+				return usage(c, "say what it is made of, such as --ip 10.0.0.5/24 --unit nginx")
+			}
+			return t.serviceResult(c)(o.Add(c.Context, c.Args().First(), &options.spec))
+		}),
+	}
+}
+
+func (t tool) serviceSet() *cli.Command {
+	var options specOptions
+	drop := options.flag("drop", "TYPE[:NAME]", "take resources out, such as fs or ip:10.0.0.5", options.spec.Drop)
+	return &cli.Command{
+		Name: "set", Usage: "change a service, and wait until it runs again", ArgsUsage: "NAME [KEY=VALUE...]",
+		Description: "Example: haobox service set shop --ip 10.0.0.6/24\n\n" +
+			"--ip, --fs, --lvm, --unit and --script replace all resources of their kind. --resource changes the\n" +
+			"attributes of one, or adds it. An empty value removes an attribute, and --prefer '' all preferences.\n" +
+			"It asks before it interrupts the service. If the service then does not start, the change is taken back.",
+		Flags: slices.Concat(options.flags(), []cli.Flag{drop},
+			serviceFlags("change it although a node finds a problem, and keep the change if it does not start")),
+		Action: t.withOperator(1, -1, func(c *cli.Context, o service.Operator) error {
+			if err := options.finish(c); err != nil {
+				return err
+			}
+			if options.spec.IsEmpty() {
+				return usage(c, "say what is to change, such as --ip 10.0.0.6/24; see '%s --help'", c.Command.HelpName)
+			}
+			return t.serviceResult(c)(o.Set(c.Context, c.Args().First(), &options.spec))
+		}),
+	}
+}
+
+// serviceResult returns the function that prints what a command has done with a service.
+func (t tool) serviceResult(c *cli.Context) func(service.Result, error) error {
+	return func(r service.Result, err error) error {
+		if err != nil {
+			return err
+		}
+		text := r.Name + " is " + r.State
+		switch r.State {
+		case "started":
+			text = r.Name + " runs on " + r.Node
+		case "disabled":
+			text = fmt.Sprintf(`%s is stopped, and stays so until "haobox service start %[1]s"`, r.Name)
+		}
+		switch {
+		case c.Bool("check") && r.Changed:
+			text = changeText(*r.Change) + "All nodes accept that; nothing was done"
+		case c.Bool("check"):
+			text = r.Name + " is so already; nothing would change"
+		case !r.Changed:
+			text += "; nothing has changed"
+		}
+		return t.result(c, r, text+".\n")
+	}
+}
+
+func (t tool) listServices(c *cli.Context, o service.Operator) error {
+	all, err := o.List(c.Context)
+	if err != nil {
+		return err
+	}
+	if len(all) == 0 {
+		return t.result(c, all, `There are no services; "haobox service add" makes one.`+"\n")
+	}
+	var text, notes strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "SERVICE\tSTATE\tNODE\tRESOURCES")
+	for _, s := range all {
+		var parts []string
+		for _, r := range s.Resources {
+			parts = append(parts, r.Summary)
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", s.Name, serviceState(s), cmp.Or(s.Node, "-"),
+			cmp.Or(strings.Join(parts, ", "), "-"))
+		if s.Note != "" {
+			fmt.Fprintf(&notes, "%s: %s\n", s.Name, s.Note)
+		}
+	}
+	_ = table.Flush() // It writes to memory.
+	return t.result(c, all, text.String()+notes.String())
+}
+
+func serviceState(s service.Info) string {
+	return strings.Join(append([]string{s.State}, s.Flags...), ", ")
+}
+
+func (t tool) showService(c *cli.Context, o service.Operator) error {
+	s, err := o.Show(c.Context, c.Args().First())
+	if err != nil {
+		return err
+	}
+	var text strings.Builder
+	row := func(label, value string) {
+		if value != "" {
+			fmt.Fprintf(&text, "%-12s%s\n", label, value)
+		}
+	}
+	state := serviceState(s)
+	if s.Node != "" {
+		state += " on " + s.Node
+	}
+	if !s.Since.IsZero() {
+		state += ", since " + s.Since.In(cmdline.Zone(t.env)).Format(time.DateTime)
+	}
+	nodes := cmp.Or(strings.Join(s.Prefers, ", "), "any")
+	if s.Only {
+		nodes += ", and no other"
+	} else if s.Prefers != nil {
+		nodes += ", then any other"
+	}
+	if s.Stays {
+		nodes += "; it does not move back"
+	}
+	row("service", s.Name)
+	row("state", state)
+	row("note", s.Note)
+	row("nodes", nodes)
+	row("recovery", s.Recovery)
+	row("attributes", pairs(s.Attributes, "name", "domain", "recovery"))
+	label := "resources"
+	for _, r := range s.Resources {
+		line := fmt.Sprintf("%s:%s  %s", r.Type, r.Name, pairs(r.Attributes, "name", "address"))
+		row(label, strings.Repeat("  ", r.Depth)+strings.TrimSpace(line))
+		label = ""
+	}
+	return t.result(c, s, text.String())
+}
+
+// pairs returns "KEY=VALUE ..." for all attributes but some.
+func pairs(attributes map[string]string, except ...string) string {
+	var words []string
+	for _, key := range slices.Sorted(maps.Keys(attributes)) {
+		if !slices.Contains(except, key) {
+			words = append(words, key+"="+attributes[key])
+		}
+	}
+	return strings.Join(words, " ")
+}

@@ -1,0 +1,270 @@
+// This file adds, changes and removes services. Each command has the nodes check its edit before anything stops.
+
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// change edits the configuration. With check it only finds out what would happen.
+func (o Operator) change(
+	ctx context.Context, spec *Spec, check bool, edit func(*xmldoc.Document) error,
+) (api.Change, error) {
+	options := o.Options
+	options.Check, options.TryServices = check, true
+	change, err := operate.Change(ctx, o.Cluster, options, func(doc *xmldoc.Document) error {
+		old := doc.Clone()
+		if err := edit(doc); err != nil {
+			return err
+		}
+		return spec.checkEdit(old, doc)
+	})
+	if !check {
+		for _, note := range change.Notes {
+			o.Progress(note)
+		}
+	}
+	return change, spec.explainTypes(err)
+}
+
+// Add defines a service, and waits until it runs. A service that is as spec says stays as it is.
+func (o Operator) Add(ctx context.Context, name string, spec *Spec) (Result, error) {
+	st, err := o.status(ctx)
+	if err == nil && !o.Options.Check {
+		err = hindrance(st, nil, true)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	var added definition
+	change, err := o.change(ctx, spec, o.Options.Check, func(doc *xmldoc.Document) error {
+		err := spec.add(doc, name)
+		added, _ = find(doc, name) // It is there, whether it is new or not.
+		return err
+	})
+	if err != nil || o.Options.Check {
+		return Result{Name: name, Changed: change.Changed, Change: &change}, err
+	}
+	s, err := o.settle(ctx, added.id())
+	if err != nil {
+		return Result{}, err
+	}
+	result := resultOf(s, change.Changed)
+	switch {
+	case s.State == api.ServiceStopped && !resource.Autostart(added.elem.Get("autostart")):
+		o.Progress("with autostart=0 the cluster does not start it by itself")
+	case s.State == api.ServiceDisabled && s.Reason == "" && !change.Changed:
+		err = fmt.Errorf(`%s exists already, and somebody has stopped it; run "haobox service start %[1]s"`, name)
+	case s.State == api.ServiceStarted, s.State == api.ServiceFailed, change.Changed && s.Reason != "":
+		result, err = o.proveRunning(ctx, s.Name, 0, change.Changed)
+	default:
+		result, err = o.bringUp(ctx, s.Name, 0)
+	}
+	result.Change = &change
+	return result, err
+}
+
+// bringUp starts a service unless it runs, preferably on a node, and proves that it runs.
+func (o Operator) bringUp(ctx context.Context, id string, node cluster.NodeID) (Result, error) {
+	if err := o.enable(ctx, id, node); err != nil {
+		return Result{}, err
+	}
+	return o.proveRunning(ctx, id, 0, true)
+}
+
+// revision is one call of Set.
+type revision struct {
+	Operator
+	spec *Spec
+	// service is its state at the beginning.
+	service *api.Service
+	// before is the configuration that the last edit began with.
+	before *xmldoc.Document
+	// newStorage says that the last edit has changed the storage of the service.
+	newStorage bool
+	// after is the service as the last edit has left it.
+	after Info
+}
+
+func (r *revision) edit(doc *xmldoc.Document) error {
+	d, err := find(doc, r.service.Name)
+	if err != nil {
+		return err
+	}
+	storage := d.storage()
+	r.before = doc.Clone()
+	err = r.spec.edit(d)
+	r.newStorage, r.after = d.storage() != storage, d.info()
+	return err
+}
+
+// Set changes a service. If that interrupts it, Set asks first. A service that ran runs afterwards, with its old
+// settings if it does not start with the new ones. One that was stopped stays so.
+func (o Operator) Set(ctx context.Context, name string, spec *Spec) (Result, error) {
+	st, s, err := o.look(ctx, name)
+	if err == nil {
+		s, err = o.settle(ctx, s.Name)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	r := &revision{Operator: o, spec: spec, service: s}
+	plan, err := o.change(ctx, spec, true, r.edit)
+	if err != nil {
+		return Result{}, err
+	}
+	plan.Interruptions = r.interruptions(plan)
+	if !plan.Changed || o.Options.Check {
+		result := resultOf(s, plan.Changed)
+		result.Change = &plan
+		return result, nil
+	}
+	if len(plan.Interruptions) > 0 {
+		if err := hindrance(st, s, true); err != nil {
+			return Result{}, err
+		}
+		for _, line := range plan.Interruptions {
+			o.Progress(line)
+		}
+		if err := o.Confirm("Change " + shortName(s.Name) + "?"); err != nil {
+			return Result{}, err
+		}
+	}
+	result, change, err := r.carryOut(ctx)
+	change.Interruptions = plan.Interruptions
+	result.Change = &change
+	return result, err
+}
+
+// interruptions returns what the clients of the service will notice.
+func (r *revision) interruptions(plan api.Change) (lines []string) {
+	s, name := r.service, shortName(r.service.Name)
+	if s.State != api.ServiceStarted || !plan.Changed {
+		return nil
+	}
+	if r.newStorage {
+		lines = []string{"this restarts all of " + name + ", because its storage changes"}
+	} else {
+		for _, line := range plan.Interruptions {
+			lines = append(lines, strings.TrimSuffix(line, " if it runs"))
+		}
+	}
+	preferences := r.spec.prefer != nil || r.spec.domainAttrs != nil
+	if best := r.after.Prefers; preferences && len(best) > 0 && best[0] != s.OwnerName {
+		lines = append(lines, fmt.Sprintf("this may move %s away from %s", name, s.OwnerName))
+	}
+	return lines
+}
+
+// carryOut makes the change. Whatever fails, it tries to leave a service running that ran before.
+func (r *revision) carryOut(ctx context.Context) (result Result, change api.Change, err error) {
+	s, name := r.service, shortName(r.service.Name)
+	ran := s.State == api.ServiceStarted
+	if ran && r.newStorage {
+		// rgmanager would take the disk from under the server. After "stop", unlike "disable", it starts the service
+		// by itself with the new configuration, even if this process is killed.
+		r.Progress(fmt.Sprintf("stopping %s on %s", name, s.OwnerName))
+		err = r.request(ctx, api.Request{Service: s.Name, Action: "stop"})
+	}
+	if err == nil {
+		change, err = r.change(ctx, r.spec, false, r.edit)
+	}
+	if err != nil {
+		if ran && r.newStorage {
+			err = errors.Join(err, r.resume(context.WithoutCancel(ctx)))
+		}
+		return Result{}, change, err
+	}
+	now, err := r.settle(ctx, s.Name)
+	switch {
+	case err != nil:
+		return Result{}, change, err
+	case !ran:
+		return resultOf(now, true), change, nil
+	case now.State == api.ServiceStopped && now.Reason == "":
+		result, err = r.bringUp(ctx, s.Name, 0)
+	default:
+		result, err = r.proveRunning(ctx, s.Name, 0, true)
+	}
+	if down := new(downError); errors.As(err, &down) && down.state != api.ServiceFailed && !r.Options.Force {
+		err = r.takeBack(ctx, change.Version, down)
+	}
+	return result, change, err
+}
+
+// resume starts the service again after a change that has failed.
+func (r *revision) resume(ctx context.Context) error {
+	r.Progress("starting " + shortName(r.service.Name) + " again")
+	_, err := r.bringUp(ctx, r.service.Name, 0)
+	return err
+}
+
+// takeBack restores the configuration from before a version with which the service does not start.
+func (r *revision) takeBack(ctx context.Context, version int, down *downError) error {
+	r.Progress(down.name + " does not start, so the change is taken back")
+	options := r.Options
+	options.Base, options.Reason = version, options.Reason+" (taken back)"
+	_, err := r.Cluster.Apply(ctx, r.before, options)
+	if err != nil {
+		return errors.Join(down, fmt.Errorf("take the change back: %w", err))
+	}
+	back, err := r.bringUp(ctx, r.service.Name, 0)
+	if err != nil {
+		return errors.Join(fmt.Errorf("the change is taken back, because of this: %s", down.why), err)
+	}
+	return fmt.Errorf("%s does not start with the change: %s; it runs on %s again, with its old settings",
+		down.name, down.why, back.Node)
+}
+
+// Remove asks, stops a service, and takes it out of the configuration. A service that cannot be stopped stays in it.
+func (o Operator) Remove(ctx context.Context, name string) (Result, error) {
+	st, err := o.status(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	edit := func(doc *xmldoc.Document) error {
+		d, err := find(doc, name)
+		if err != nil {
+			return err
+		}
+		name = d.id()
+		return d.remove()
+	}
+	change, err := o.change(ctx, new(Spec), true, edit)
+	result := Result{Name: shortName(name), Changed: true, Change: &change}
+	if err != nil || o.Options.Check {
+		return result, err
+	}
+	s := st.Service(name) // It is nil if rgmanager has left the service out for a fault.
+	if err := hindrance(st, s, false); err != nil {
+		return Result{}, err
+	}
+	question := fmt.Sprintf("Remove %s? Its data stay on the disks.", result.Name)
+	if s != nil && s.OwnerName != "" {
+		question = fmt.Sprintf("Stop %s on %s, and remove it? Its data stay on the disks.", result.Name, s.OwnerName)
+	}
+	if err := o.Confirm(question); err != nil {
+		return Result{}, err
+	}
+	if s != nil {
+		_, err = o.Stop(ctx, name)
+		if err != nil && (!o.Options.Force || errors.Is(err, errStillBusy)) {
+			return Result{}, err
+		}
+	}
+	change, err = o.change(ctx, new(Spec), false, edit)
+	if err != nil && s != nil && s.State.Running() {
+		err = errors.Join(err, (&revision{Operator: o, service: s}).resume(context.WithoutCancel(ctx)))
+	}
+	result.State = "removed"
+	return result, err
+}

@@ -1,0 +1,406 @@
+// This file starts, stops and moves services, and waits for the proof.
+
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// DefaultWait is how long a service may take to start or stop. Our choice: enough for most databases.
+	DefaultWait = 5 * time.Minute
+	// lookPause is the time between two looks at a service. Our choice.
+	lookPause = 100 * time.Millisecond
+)
+
+// Operator acts on the services of a cluster for a person.
+type Operator struct {
+	Cluster operate.Cluster
+	Clock   platform.Clock
+	// Wait bounds each wait for a service.
+	Wait time.Duration
+	// Options go with each change of the configuration. Their Force also skips the checks before a start.
+	Options api.ApplyOptions
+	// Progress gets a line for each step, and for what is being waited for.
+	Progress func(line string)
+	// Confirm asks the person. It returns an error unless they agree.
+	Confirm func(question string) error
+}
+
+// Result is what a command has achieved.
+type Result struct {
+	Name string `json:"name"`
+	// Changed is false if all was as it should be.
+	Changed bool `json:"changed"`
+	// State is that of clustat, or "removed".
+	State string `json:"state"`
+	// Node is where the service runs.
+	Node string `json:"node,omitempty"`
+	// Change is what has changed in the configuration, or would.
+	Change *api.Change `json:"change,omitempty"`
+}
+
+func shortName(id string) string { return strings.TrimPrefix(id, "service:") }
+
+func resultOf(s *api.Service, changed bool) Result {
+	return Result{Name: shortName(s.Name), Changed: changed, State: s.State.String(), Node: s.OwnerName}
+}
+
+// status returns the state of a cluster that can act.
+func (o Operator) status(ctx context.Context) (*api.Status, error) {
+	st, err := o.Cluster.Status(ctx)
+	if err == nil && !st.Quorate {
+		err = errors.New(`the cluster has no quorum; "haobox status" says which nodes are missing`)
+	}
+	return st, err
+}
+
+// look returns the state of a service.
+func (o Operator) look(ctx context.Context, name string) (*api.Status, *api.Service, error) {
+	st, err := o.status(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if s := st.Service(st.FullName(name)); s != nil {
+		return st, s, nil
+	}
+	var names []string
+	for _, s := range st.Services {
+		names = append(names, shortName(s.Name))
+	}
+	return nil, nil, unknownService(name, names)
+}
+
+// hindrance returns why the cluster would not act on a service now, or nil. s may be nil. starts says that the
+// action includes a start.
+func hindrance(st *api.Status, s *api.Service, starts bool) error {
+	switch {
+	case !st.DisarmedUntil.IsZero():
+		return errors.New(`the cluster is disarmed, and neither starts nor stops services; run "haobox arm" first`)
+	case s != nil && s.Flags&api.FlagFrozen != 0:
+		return fmt.Errorf(`%s is frozen; run "clusvcadm -U %[1]s" first`, shortName(s.Name))
+	case starts && st.Locked:
+		return errors.New(`services are locked, so that none starts; run "clusvcadm -u" first`)
+	}
+	return nil
+}
+
+// lookToAct is look for a service that nothing hinders.
+func (o Operator) lookToAct(ctx context.Context, name string, starts bool) (*api.Status, *api.Service, error) {
+	st, s, err := o.look(ctx, name)
+	if err == nil {
+		err = hindrance(st, s, starts)
+	}
+	return st, s, err
+}
+
+// errStillBusy means that a wait has reached its limit. The cluster goes on with its work.
+var errStillBusy = errors.New("the cluster goes on with it")
+
+func (o Operator) timedOut(id, what string) error {
+	return fmt.Errorf(`after %v, %s %s; %w: see "haobox why %[2]s", or give a longer --wait`,
+		o.Wait, shortName(id), what, errStillBusy)
+}
+
+// request sends a request, and repeats it while the cluster is not ready for it. The error says why it has failed.
+func (o Operator) request(ctx context.Context, r api.Request) error {
+	limited, cancel := context.WithTimeout(ctx, o.Wait)
+	defer cancel()
+	told := api.ResultOK
+	for {
+		a, err := o.Cluster.Request(limited, r)
+		early := a.Code == api.ResultAgain || a.Code == api.ResultDeadlock || a.Code == api.ResultFencePending
+		if err == nil && early {
+			if a.Code != told {
+				o.Progress(fmt.Sprintf("waiting until the cluster can act on %s (%s)", shortName(r.Service), a.Text))
+			}
+			told, err = a.Code, o.Clock.Sleep(limited, 10*lookPause)
+		}
+		switch {
+		case err != nil && limited.Err() != nil && ctx.Err() == nil:
+			return o.timedOut(r.Service, "is not done")
+		case err != nil:
+			return err
+		case early:
+			continue
+		case a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning:
+			return o.refusal(ctx, r, a)
+		case a.Unsaved != "":
+			return errors.New(a.Unsaved)
+		}
+		return nil
+	}
+}
+
+// refusal says why a request has failed, and how the service is now.
+func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) error {
+	why := strings.Replace(cmp.Or(a.Reason, a.Text), "clusvcadm --force", "--force", 1)
+	_, s, err := o.look(ctx, r.Service)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%s %s: %s", r.Action, shortName(r.Service), why)
+	case s.State == api.ServiceStarted && a.Reason == "" && a.Code == api.ResultRestored:
+		return fmt.Errorf(`%s still runs on %s: no other node can take it; see "haobox why %[1]s"`,
+			shortName(s.Name), s.OwnerName)
+	case s.State == api.ServiceStarted:
+		return fmt.Errorf("%s still runs on %s: %s", shortName(s.Name), s.OwnerName, why)
+	case r.Action == "disable" || r.Action == "stop":
+		return fmt.Errorf("%s could not be stopped, and parts of it may still run: %s; repair that, and repeat this",
+			shortName(s.Name), cmp.Or(a.Reason, s.Reason, a.Text))
+	}
+	return notRunning(s, cmp.Or(a.Reason, s.Reason, s.Wait.Text, a.Text))
+}
+
+// downError says that a service does not run, and that the cluster has given up for now.
+type downError struct {
+	name, why string
+	state     api.ServiceState
+}
+
+func (e *downError) Error() string {
+	return fmt.Sprintf(`%s does not run (it is %v): %s; repair that, then run "haobox service start %[1]s"`,
+		e.name, e.state, e.why)
+}
+
+func notRunning(s *api.Service, why string) error {
+	return &downError{shortName(s.Name), cmp.Or(why, `"haobox why" has the reason`), s.State}
+}
+
+// busy says what a service is in the middle of, or returns "".
+func busy(s *api.Service) string {
+	atRest := []api.ServiceState{api.ServiceStarted, api.ServiceStopped, api.ServiceDisabled, api.ServiceFailed}
+	passing := []api.Obstacle{api.WaitForAgent, api.WaitForConfig, api.WaitForResource, api.WaitForLease}
+	switch {
+	case !slices.Contains(atRest, s.State):
+		return strings.TrimSuffix(fmt.Sprintf("is %v on %s", s.State, s.OwnerName), " on ")
+	case slices.Contains(passing, s.Wait.For), s.State == api.ServiceStarted && s.Wait.For != "":
+		return "waits: " + s.Wait.Text
+	}
+	return ""
+}
+
+// settle waits until a service is at rest, and returns its state.
+func (o Operator) settle(ctx context.Context, id string) (*api.Service, error) {
+	deadline, told := o.Clock.Now().Add(o.Wait), ""
+	for {
+		_, s, err := o.look(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		what := busy(s)
+		if what == "" {
+			return s, nil
+		}
+		if !o.Clock.Now().Before(deadline) {
+			return nil, o.timedOut(id, what)
+		}
+		if what != told {
+			o.Progress(shortName(id) + " " + what)
+		}
+		told = what
+		if err := o.Clock.Sleep(ctx, lookPause); err != nil {
+			return nil, fmt.Errorf("interrupted while %s %s; %w", shortName(id), what, errStillBusy)
+		}
+	}
+}
+
+// proveRunning waits until a service is at rest, and fails unless all of it runs, on node if that is not 0.
+func (o Operator) proveRunning(ctx context.Context, id string, node cluster.NodeID, changed bool) (Result, error) {
+	s, err := o.settle(ctx, id)
+	switch {
+	case err != nil:
+		return Result{}, err
+	case s.State != api.ServiceStarted:
+		return Result{}, notRunning(s, cmp.Or(s.Reason, s.Wait.Text))
+	case s.Flags&api.FlagPartial != 0:
+		return Result{}, fmt.Errorf(`%s runs on %s without a part that has failed; see "haobox why %[1]s"`,
+			shortName(id), s.OwnerName)
+	case node != 0 && s.Owner != node:
+		return Result{}, fmt.Errorf(`%s runs on %s, not on the node that you asked for; "haobox why %[1]s" says why`,
+			shortName(id), s.OwnerName)
+	}
+	return resultOf(s, changed), nil
+}
+
+// enable has a service started, on node if that is not 0 and can run it.
+func (o Operator) enable(ctx context.Context, id string, node cluster.NodeID) error {
+	return o.request(ctx, api.Request{Service: id, Action: "enable", Target: node, ByDomain: node == 0})
+}
+
+// target returns the ID of a node that can take a service, or 0 for no name. rgmanager would take another node in
+// place of one that cannot.
+func (o Operator) target(ctx context.Context, st *api.Status, id, name string) (cluster.NodeID, error) {
+	if name == "" {
+		return 0, nil
+	}
+	n := st.Node(name)
+	switch {
+	case n == nil || n.QDisk:
+		var known []string
+		for _, x := range st.Nodes {
+			if !x.QDisk {
+				known = append(known, x.Name)
+			}
+		}
+		return 0, unknownNode(name, known)
+	case !n.Online || !n.RGManager:
+		return 0, fmt.Errorf(`%s takes no services now; "haobox status" says why`, name)
+	case n.Standby:
+		return 0, fmt.Errorf(`%s is on standby; run "haobox node standby --off %[1]s" first`, name)
+	}
+	doc, err := o.Cluster.Config(ctx)
+	if err != nil {
+		return 0, err
+	}
+	d, err := find(doc, id)
+	if err != nil {
+		return 0, err
+	}
+	info := d.info()
+	if info.Only && !slices.ContainsFunc(info.Prefers, func(p string) bool { return strings.EqualFold(p, name) }) {
+		return 0, fmt.Errorf(`%s may run only on %s; "haobox service set %[1]s --prefer" changes that`,
+			info.Name, strings.Join(info.Prefers, ", "))
+	}
+	return n.ID, nil
+}
+
+// Start starts a service, on node unless that is "". It asks before it clears a failed one.
+func (o Operator) Start(ctx context.Context, name, node string) (Result, error) {
+	st, s, err := o.lookToAct(ctx, name, true)
+	if err != nil {
+		return Result{}, err
+	}
+	target, err := o.target(ctx, st, s.Name, node)
+	if err != nil {
+		return Result{}, err
+	}
+	name, runs, partial := shortName(s.Name), s.State == api.ServiceStarted, s.Flags&api.FlagPartial != 0
+	switch {
+	case runs && target != 0 && s.Owner != target:
+		err = fmt.Errorf(`%s runs on %s; to move it, run "haobox service move %[1]s %[3]s"`, name, s.OwnerName, node)
+	case runs && partial:
+		o.Progress("starting the part of " + name + " that has failed")
+		err = o.request(ctx, api.Request{Service: s.Name, Action: "convalesce"})
+	case s.State == api.ServiceFailed, s.State == api.ServiceDisabled && s.Reason != "":
+		err = o.clear(ctx, s)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	if !runs {
+		o.Progress("starting " + name)
+	}
+	if err := o.enable(ctx, s.Name, target); err != nil {
+		return Result{}, err
+	}
+	return o.proveRunning(ctx, s.Name, target, !runs || partial)
+}
+
+// clear has a stop that has failed tried again. Only with Force does a service start although that fails too.
+func (o Operator) clear(ctx context.Context, s *api.Service) error {
+	name := shortName(s.Name)
+	if s.State == api.ServiceFailed {
+		err := o.Confirm(fmt.Sprintf("Warning: %s has failed: %s\nParts of it may still run on %s, and a second "+
+			"copy can destroy its data.\nStop it there once more, and then start it?",
+			name, cmp.Or(s.Reason, "it could not be stopped"), cmp.Or(s.LastOwnerName, s.OwnerName, "its last node")))
+		if err != nil {
+			return err
+		}
+		o.Progress("clearing " + name + ": stopping what is left of it, so that no second copy can destroy its data")
+	}
+	err := o.request(ctx, api.Request{Service: s.Name, Action: "disable"})
+	if err == nil || errors.Is(err, errStillBusy) {
+		return err
+	}
+	if o.Options.Force {
+		o.Progress("warning: " + err.Error())
+		return nil
+	}
+	return fmt.Errorf("%w; if you are sure that nothing of it runs, give --force", err)
+}
+
+// Stop stops a service, and keeps it stopped until somebody starts it.
+func (o Operator) Stop(ctx context.Context, name string) (Result, error) {
+	_, s, err := o.lookToAct(ctx, name, false)
+	if err != nil {
+		return Result{}, err
+	}
+	if s.OwnerName != "" {
+		o.Progress(fmt.Sprintf("stopping %s on %s", shortName(s.Name), s.OwnerName))
+	}
+	if err := o.request(ctx, api.Request{Service: s.Name, Action: "disable"}); err != nil {
+		return Result{}, err
+	}
+	after, err := o.settle(ctx, s.Name)
+	if err != nil {
+		return Result{}, err
+	}
+	if after.State != api.ServiceDisabled {
+		return Result{}, fmt.Errorf(`%s is %v again; "haobox why %[1]s" says why`, shortName(s.Name), after.State)
+	}
+	return resultOf(after, s.State != api.ServiceDisabled), nil
+}
+
+// lookRunning is lookToAct for a service that has to run.
+func (o Operator) lookRunning(ctx context.Context, name string) (*api.Status, *api.Service, error) {
+	st, s, err := o.lookToAct(ctx, name, true)
+	if err == nil {
+		s, err = o.settle(ctx, s.Name)
+	}
+	if err == nil && s.State != api.ServiceStarted {
+		err = fmt.Errorf(`%s is %v; run "haobox service start %[1]s"`, shortName(s.Name), s.State)
+	}
+	return st, s, err
+}
+
+// Restart stops a service and starts it again, on the same node if that works.
+func (o Operator) Restart(ctx context.Context, name string) (Result, error) {
+	_, s, err := o.lookRunning(ctx, name)
+	if err != nil {
+		return Result{}, err
+	}
+	o.Progress(fmt.Sprintf("restarting %s on %s", shortName(s.Name), s.OwnerName))
+	if err := o.request(ctx, api.Request{Service: s.Name, Action: "restart", Force: o.Options.Force}); err != nil {
+		return Result{}, err
+	}
+	return o.proveRunning(ctx, s.Name, 0, true)
+}
+
+// Move brings a service to a node, or to the best other one if node is "". A virtual machine migrates to a node that
+// is named.
+func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
+	st, s, err := o.lookRunning(ctx, name)
+	if err != nil {
+		return Result{}, err
+	}
+	if node != "" && node == s.OwnerName {
+		return resultOf(s, false), nil
+	}
+	r := api.Request{Service: s.Name, Action: "relocate", Force: o.Options.Force}
+	if r.Target, err = o.target(ctx, st, s.Name, node); err != nil {
+		return Result{}, err
+	}
+	if strings.HasPrefix(s.Name, "vm:") && r.Target != 0 {
+		r.Action = "migrate"
+	}
+	o.Progress(fmt.Sprintf("moving %s from %s to %s", shortName(s.Name), s.OwnerName, cmp.Or(node, "another node")))
+	if err := o.request(ctx, r); err != nil {
+		return Result{}, err
+	}
+	result, err := o.proveRunning(ctx, s.Name, r.Target, true)
+	if err == nil && result.Node == s.OwnerName {
+		err = fmt.Errorf(`%s is on %s again; "haobox why %[1]s" says why`, result.Name, result.Node)
+	}
+	return result, err
+}

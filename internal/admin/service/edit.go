@@ -1,0 +1,510 @@
+// This file edits the XML of a service. It keeps all that it was not told to change.
+
+package service
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/suggest"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// storageTypes are the resources on which the others of a service keep their files.
+var storageTypes = []string{"lvm", "fs", "clusterfs", "netfs"}
+
+// definition is a service or virtual machine in a document.
+type definition struct {
+	doc  *xmldoc.Document
+	elem *xmldoc.Element
+}
+
+// definitions returns all services and virtual machines of a document.
+func definitions(doc *xmldoc.Document) (all []definition) {
+	for _, e := range doc.Root.Child("rm").Elements() {
+		if e.Name == "service" || e.Name == "vm" {
+			all = append(all, definition{doc, e})
+		}
+	}
+	return all
+}
+
+// find returns the service with a name, which may lack its type.
+func find(doc *xmldoc.Document, name string) (definition, error) {
+	var names []string
+	byID := map[string]definition{}
+	for _, d := range definitions(doc) {
+		names, byID[d.id()] = append(names, d.name()), d
+	}
+	d, found := byID[config.FullName(name, func(id string) bool { return byID[id].elem != nil })]
+	if !found {
+		return d, unknownService(name, names)
+	}
+	return d, nil
+}
+
+func unknownService(name string, names []string) error {
+	return fmt.Errorf("there is no service '%s'%s", name,
+		cmp.Or(suggest.Hint(name, names), `; "haobox service list" shows them`))
+}
+
+func (d definition) name() string { return nameOf(d.elem) }
+
+func (d definition) id() string { return d.elem.Name + ":" + d.name() }
+
+func (d definition) rm() *xmldoc.Element { return d.elem.Parent }
+
+// primaryOf returns the attribute that names the resources of a type.
+func primaryOf(kind string) string {
+	if kind == "ip" {
+		return "address"
+	}
+	return "name"
+}
+
+// nameOf returns the name of a resource, or of the one that a reference leads to.
+func nameOf(e *xmldoc.Element) string { return cmp.Or(e.Get("ref"), e.Get(primaryOf(e.Name))) }
+
+// keyOf returns what tells a resource from others of its type on the command line.
+func keyOf(e *xmldoc.Element) string {
+	address, _, _ := strings.Cut(e.Get("address"), "/")
+	return cmp.Or(address, e.Get("mountpoint"), e.Get("vg_name"),
+		strings.TrimSuffix(e.Get("unit"), ".service"), e.Get("file"))
+}
+
+// uses returns the elements of the resources below the service that have one of some types, or any type.
+func (d definition) uses(kinds ...string) (all []*xmldoc.Element) {
+	d.elem.Walk(func(e *xmldoc.Element) {
+		if e != d.elem && e.Name != "action" && (kinds == nil || slices.Contains(kinds, e.Name)) {
+			all = append(all, e)
+		}
+	})
+	return all
+}
+
+// resolve returns the element with the attributes of a resource: the shared one for a reference.
+func (d definition) resolve(use *xmldoc.Element) *xmldoc.Element {
+	for _, shared := range d.rm().Child("resources").ChildrenNamed(use.Name) {
+		if use.Has("ref") && nameOf(shared) == use.Get("ref") {
+			return shared
+		}
+	}
+	return use
+}
+
+// otherUser returns another service that refers to the same shared resource, or "".
+func (d definition) otherUser(use *xmldoc.Element) string {
+	for _, other := range definitions(d.doc) {
+		same := func(e *xmldoc.Element) bool { return e != use && e.Has("ref") && e.Get("ref") == use.Get("ref") }
+		if slices.ContainsFunc(other.uses(use.Name), same) {
+			return other.name()
+		}
+	}
+	return ""
+}
+
+// storage returns a text that changes with the storage of the service.
+func (d definition) storage() (text string) {
+	for _, use := range d.uses(storageTypes...) {
+		text += fmt.Sprintln(use.Name, attributes(d.resolve(use)))
+	}
+	return text
+}
+
+// attributes returns those of an element, without secrets.
+func attributes(e *xmldoc.Element) map[string]string {
+	all := map[string]string{}
+	for _, a := range e.Attrs {
+		all[a.Name] = config.RedactValue(e.Name, a.Name, a.Value)
+	}
+	return all
+}
+
+func child(parent *xmldoc.Element, name string, add func(*xmldoc.Element) *xmldoc.Element) *xmldoc.Element {
+	if e := parent.Child(name); e != nil {
+		return e
+	}
+	return add(xmldoc.NewElement(name))
+}
+
+func setAttrs(e *xmldoc.Element, attrs []xmldoc.Attr) {
+	for _, a := range attrs {
+		if a.Value == "" {
+			e.RemoveAttr(a.Name)
+		} else if e.Get(a.Name) != a.Value {
+			e.SetAttr(a.Name, a.Value)
+		}
+	}
+}
+
+// errExists means that a service has the name already, and is not as a Spec says.
+var errExists = errors.New("exists already, with other settings")
+
+// add puts a new service into a document. It leaves one alone that is as the Spec says.
+func (s *Spec) add(doc *xmldoc.Document, name string) error {
+	d, err := find(doc, name)
+	if err != nil {
+		rm := child(doc.Root, "rm", doc.Root.Append)
+		return s.edit(definition{doc, rm.Append(xmldoc.NewElement("service", "name", name))})
+	}
+	before := string(doc.Bytes())
+	if s.edit(d) != nil || string(doc.Bytes()) != before {
+		return fmt.Errorf(`%s %w; see "haobox service show %[1]s", and change it with "haobox service set"`,
+			name, errExists)
+	}
+	return nil
+}
+
+// edit makes a service what the Spec says.
+func (s *Spec) edit(d definition) error {
+	if d.elem.Has("ref") {
+		return fmt.Errorf(`%s is defined under <resources>; change it with "haobox config edit"`, d.name())
+	}
+	for _, word := range s.dropped {
+		if err := d.drop(word); err != nil {
+			return err
+		}
+	}
+	// This is the order of a start. --fs stands for both kinds of file systems.
+	for _, kinds := range [][]string{{"lvm"}, {"fs", "netfs"}, {"ip"}, {"script"}, {"systemd"}} {
+		wanted := slices.DeleteFunc(slices.Clone(s.lists), func(e *xmldoc.Element) bool {
+			return !slices.Contains(kinds, e.Name)
+		})
+		if len(wanted) == 0 {
+			continue
+		}
+		if err := d.replace(d.uses(kinds...), wanted); err != nil {
+			return err
+		}
+	}
+	var touched []*xmldoc.Element
+	for _, e := range s.resources {
+		use, err := d.change(e, touched)
+		if err != nil {
+			return err
+		}
+		touched = append(touched, use)
+	}
+	setAttrs(d.elem, s.attrs)
+	return s.editPreferences(d)
+}
+
+// replace makes the resources in have those in wanted. Each keeps its name, other attributes and children.
+func (d definition) replace(have, wanted []*xmldoc.Element) error {
+	partners := make([]*xmldoc.Element, len(wanted))
+	for _, sameKey := range []bool{true, false} {
+		for i, w := range wanted {
+			at := slices.IndexFunc(have, func(use *xmldoc.Element) bool {
+				return use.Name == w.Name && (!sameKey || keyOf(d.resolve(use)) == keyOf(w))
+			})
+			if partners[i] == nil && at >= 0 {
+				partners[i] = have[at]
+				have = slices.Delete(have, at, at+1)
+			}
+		}
+	}
+	for _, use := range have {
+		if err := d.removeLeaf(use); err != nil {
+			return err
+		}
+	}
+	for i, w := range wanted {
+		if partners[i] == nil {
+			d.append(w)
+			continue
+		}
+		old, attrs := d.resolve(partners[i]), slices.Clone(w.Attrs)
+		if w.Name == "systemd" && keyOf(old) == keyOf(w) {
+			continue // "nginx" is "nginx.service".
+		}
+		if w.Name == "fs" && old.Get("device") != w.Get("device") {
+			attrs = append(attrs, xmldoc.Attr{Name: "fstype"}) // That was the type of the other disk.
+		}
+		if err := d.update(partners[i], attrs); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// change alters the resource that e names, and returns its element. Without a name that is the only one of its type,
+// unless that is in touched. If there is none, it is added.
+func (d definition) change(e *xmldoc.Element, touched []*xmldoc.Element) (*xmldoc.Element, error) {
+	all := d.uses(e.Name)
+	matches := slices.DeleteFunc(slices.Clone(all), func(use *xmldoc.Element) bool {
+		if nameOf(e) != "" {
+			return !d.answersTo(use, nameOf(e))
+		}
+		return slices.Contains(touched, use)
+	})
+	// A command that is repeated must find the resources that it has made.
+	isSo := func(use *xmldoc.Element) bool {
+		differs := func(a xmldoc.Attr) bool { return a.Value == "" || d.resolve(use).Get(a.Name) != a.Value }
+		return !slices.ContainsFunc(e.Attrs, differs)
+	}
+	if i := slices.IndexFunc(matches, isSo); i >= 0 {
+		return matches[i], nil
+	}
+	if len(matches) > 1 && keyOf(e) != "" {
+		matches = slices.DeleteFunc(matches, func(use *xmldoc.Element) bool { return !d.answersTo(use, keyOf(e)) })
+	}
+	switch len(matches) {
+	case 0:
+		return d.append(e), nil
+	case 1:
+		return matches[0], d.update(matches[0], e.Attrs)
+	}
+	return nil, fmt.Errorf("%s has %d resources of the type %s; say which, such as %[3]s,%s=%s",
+		d.name(), len(all), e.Name, primaryOf(e.Name), nameOf(matches[0]))
+}
+
+// answersTo reports whether a word is the name of a resource, or its address, mount point, group, unit or file.
+func (d definition) answersTo(use *xmldoc.Element, word string) bool {
+	if use.Name == "ip" {
+		word, _, _ = strings.Cut(word, "/")
+	}
+	return nameOf(use) == word || keyOf(d.resolve(use)) == strings.TrimSuffix(word, ".service")
+}
+
+// update sets attributes of a resource. It refuses to change one that another service shares.
+func (d definition) update(use *xmldoc.Element, attrs []xmldoc.Attr) error {
+	target := d.resolve(use)
+	for _, a := range attrs {
+		if strings.HasPrefix(a.Name, "__") { // These belong to the place in the tree.
+			setAttrs(use, []xmldoc.Attr{a})
+			continue
+		}
+		if target.Get(a.Name) == a.Value {
+			continue
+		}
+		if other := d.otherUser(use); target != use && other != "" {
+			return fmt.Errorf(`%s shares %s:%s with %s; change it for both with "haobox config edit"`,
+				d.name(), use.Name, nameOf(use), other)
+		}
+		setAttrs(target, []xmldoc.Attr{a})
+		if target != use {
+			use.SetAttr("ref", nameOf(target))
+		}
+	}
+	return nil
+}
+
+// append adds a resource to the service, and gives it a free name if it has none.
+func (d definition) append(e *xmldoc.Element) *xmldoc.Element {
+	added := xmldoc.NewElement(e.Name)
+	if nameOf(e) == "" && e.Name != "ip" {
+		base := d.name()
+		if e.Name == "systemd" || e.Name == "script" {
+			base = path.Base(keyOf(e))
+		}
+		added.SetAttr("name", d.freeName(e.Name, base))
+	}
+	setAttrs(added, e.Attrs)
+	// A shell in that folder must not keep the service from moving.
+	if (e.Name == "fs" || e.Name == "netfs") && !e.Has("force_unmount") {
+		added.SetAttr("force_unmount", "1")
+	}
+	return d.elem.Append(added)
+}
+
+// freeName returns base, with a number if an element of the type has that name.
+func (d definition) freeName(kind, base string) string {
+	taken := map[string]bool{}
+	d.rm().Walk(func(e *xmldoc.Element) {
+		if e.Name == kind {
+			taken[strings.ToLower(nameOf(e))] = true
+		}
+	})
+	name := base
+	for n := 2; taken[strings.ToLower(name)]; n++ {
+		name = base + "-" + strconv.Itoa(n)
+	}
+	return name
+}
+
+// drop removes the resources that "TYPE" or "TYPE:NAME" stands for.
+func (d definition) drop(word string) error {
+	kind, name, named := strings.Cut(word, ":")
+	all := slices.DeleteFunc(d.uses(kind), func(use *xmldoc.Element) bool { return named && !d.answersTo(use, name) })
+	if len(all) == 0 {
+		var ids []string
+		for _, use := range d.uses() {
+			ids = append(ids, use.Name+":"+nameOf(use))
+		}
+		return fmt.Errorf("%s has no resource %s; it has %s", d.name(), word, cmp.Or(strings.Join(ids, ", "), "none"))
+	}
+	for _, use := range slices.Backward(all) {
+		if err := d.removeLeaf(use); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeLeaf removes a resource that no other one depends on.
+func (d definition) removeLeaf(use *xmldoc.Element) error {
+	if below := (definition{d.doc, use}).uses(); len(below) > 0 {
+		return fmt.Errorf("%s:%s depends on %s:%s; give --drop %[1]s:%[2]s first", below[0].Name, nameOf(below[0]),
+			use.Name, nameOf(use))
+	}
+	d.removeUse(use)
+	return nil
+}
+
+// removeUse removes a resource, and its shared definition if nobody else refers to that.
+func (d definition) removeUse(use *xmldoc.Element) {
+	if shared := d.resolve(use); shared != use && d.otherUser(use) == "" {
+		shared.Parent.Remove(shared)
+	}
+	use.Parent.Remove(use)
+}
+
+// remove takes the service out of its document, with what only it has used.
+func (d definition) remove() error {
+	for _, other := range definitions(d.doc) {
+		if on := other.elem.Get("depend"); on == d.id() || on == d.name() {
+			return fmt.Errorf(`%s depends on %s; remove it first, or run "haobox service set %[1]s depend="`,
+				other.name(), d.name())
+		}
+	}
+	for _, use := range slices.Backward(d.uses()) {
+		d.removeUse(use)
+	}
+	d.leaveDomain()
+	d.removeUse(d.elem)
+	return nil
+}
+
+// domain returns the failover domain of the service, or nil.
+func (d definition) domain() *xmldoc.Element {
+	for _, e := range d.rm().Child("failoverdomains").ChildrenNamed("failoverdomain") {
+		if strings.EqualFold(e.Get("name"), d.resolve(d.elem).Get("domain")) {
+			return e
+		}
+	}
+	return nil
+}
+
+// domainPrefix begins the name of a failover domain that --prefer has made.
+const domainPrefix = "prefer-"
+
+// ownDomain returns the failover domain that was made for this service and serves no other, or nil.
+func (d definition) ownDomain() *xmldoc.Element {
+	domain := d.domain()
+	shares := func(other definition) bool { return other.elem != d.elem && other.domain() == domain }
+	if !strings.HasPrefix(domain.Get("name"), domainPrefix) || slices.ContainsFunc(definitions(d.doc), shares) {
+		return nil
+	}
+	return domain
+}
+
+func (d definition) leaveDomain() {
+	if own := d.ownDomain(); own != nil {
+		list := own.Parent
+		list.Remove(own)
+		if len(list.Nodes) == 0 {
+			d.rm().Remove(list)
+		}
+	}
+	d.elem.RemoveAttr("domain")
+}
+
+// preferred returns the nodes of a failover domain, the best first.
+func preferred(domain *xmldoc.Element) (names []string) {
+	nodes := domain.ChildrenNamed("failoverdomainnode")
+	if resource.Atoi(domain.Get("ordered")) != 0 {
+		slices.SortStableFunc(nodes, func(a, b *xmldoc.Element) int {
+			return resource.Atoi(a.Get("priority")) - resource.Atoi(b.Get("priority"))
+		})
+	}
+	for _, e := range nodes {
+		names = append(names, e.Get("name"))
+	}
+	return names
+}
+
+// editPreferences gives the service a failover domain of its own. It never changes one that others may use.
+func (s *Spec) editPreferences(d definition) error {
+	if s.prefer == nil && s.domainAttrs == nil {
+		return nil
+	}
+	nodes, before := s.prefer, d.domain()
+	if nodes == nil {
+		nodes = preferred(before)
+	}
+	if len(nodes) == 0 {
+		if slices.ContainsFunc(s.domainAttrs, func(a xmldoc.Attr) bool { return a.Value != "" }) {
+			return errors.New("--only and --stay need nodes; name them with --prefer")
+		}
+		d.leaveDomain()
+		return nil
+	}
+	var known []string
+	for _, n := range config.Decode(d.doc).Nodes {
+		known = append(known, n.Name)
+	}
+	for _, name := range nodes {
+		if !slices.Contains(known, name) {
+			return unknownNode(name, known)
+		}
+	}
+	domain := d.ownDomain()
+	if domain == nil {
+		name := d.freeName("failoverdomain", domainPrefix+d.name())
+		domain = xmldoc.NewElement("failoverdomain", "name", name, "ordered", "1")
+		for _, key := range []string{"restricted", "nofailback"} {
+			setAttrs(domain, []xmldoc.Attr{{Name: key, Value: before.Get(key)}})
+		}
+		child(d.rm(), "failoverdomains", d.rm().Prepend).Append(domain)
+		d.elem.SetAttr("domain", name)
+	}
+	setAttrs(domain, s.domainAttrs)
+	if slices.Equal(preferred(domain), nodes) {
+		return nil
+	}
+	for _, e := range domain.Elements() {
+		domain.Remove(e)
+	}
+	for i, name := range nodes {
+		domain.Append(xmldoc.NewElement("failoverdomainnode", "name", name, "priority", strconv.Itoa(i+1)))
+	}
+	return nil
+}
+
+func unknownNode(name string, known []string) error {
+	return fmt.Errorf("there is no node '%s'%s", name,
+		cmp.Or(suggest.Hint(name, known), "; the nodes are "+strings.Join(known, ", ")))
+}
+
+// checkEdit returns the first fault that an edit has brought into a document. The nodes judge resource types that
+// this machine does not know.
+func (s *Spec) checkEdit(old, now *xmldoc.Document) error {
+	if slices.ContainsFunc(s.resources, func(e *xmldoc.Element) bool { return ruleOf(e.Name) == nil }) {
+		return nil
+	}
+	if fault, _, _ := config.IssuesOfEdit(old, now); fault != nil {
+		return errors.New(fault.Message())
+	}
+	return nil
+}
+
+// explainTypes adds a suggestion to the nodes' refusal of a mistyped resource type.
+func (s *Spec) explainTypes(err error) error {
+	var kinds []string
+	for _, rule := range resource.Builtin() {
+		kinds = append(kinds, rule.Type)
+	}
+	for _, e := range s.resources {
+		if hint := suggest.Hint(e.Name, kinds); err != nil && ruleOf(e.Name) == nil && hint != "" {
+			return fmt.Errorf("%w%s", err, hint)
+		}
+	}
+	return err
+}

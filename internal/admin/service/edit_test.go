@@ -1,0 +1,111 @@
+package service
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+const nodes = `<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/>` +
+	`<clusternode name="n2" nodeid="2"/></clusternodes>`
+
+// specOf takes "OPTION VALUE ..." as the command line would.
+func specOf(line string) (*Spec, error) {
+	s := new(Spec)
+	take := map[string]func(string) error{
+		"ip": s.Address, "fs": s.FileSystem, "lvm": s.Volume, "unit": s.Unit, "script": s.Script, "drop": s.Drop,
+		"resource": s.Resource, "prefer": s.Prefer, "attr": s.Attribute,
+	}
+	for words := strings.Fields(line); len(words) > 0; words = words[2:] {
+		if err := take[words[0]](words[1]); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// edited returns what is in <rm> after a command for the service "shop", or the error.
+func edited(t *testing.T, rm, command, line string) string {
+	doc, err := xmldoc.Parse("", []byte(nodes+"<rm>"+rm+"</rm></cluster>"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := specOf(line)
+	if err != nil {
+		return err.Error()
+	}
+	d, _ := find(doc, "shop")
+	switch command {
+	case "add":
+		err = s.add(doc, "shop")
+	case "set":
+		err = s.edit(d)
+	case "remove":
+		err = d.remove()
+	}
+	if err != nil {
+		return err.Error()
+	}
+	text := regexp.MustCompile(`>\s+<`).ReplaceAllString(string(doc.Bytes()), "><")
+	return strings.NewReplacer(nodes, "", "<rm>", "", "</rm>", "", "<rm/>", "", "</cluster>", "").Replace(text)
+}
+
+func TestEdit(t *testing.T) {
+	t.Parallel()
+	shop := func(inner string) string { return `<service name="shop">` + inner + `</service>` }
+	const (
+		shared = `<resources><ip address="10.0.0.5" monitor_link="0"/></resources>`
+		ref    = `<ip ref="10.0.0.5"/>`
+		other  = `<service name="b">` + ref + `</service>`
+		nested = `<fs name="a" device="/dev/a" mountpoint="/a" fstype="xfs"><systemd name="u" unit="u.service"/></fs>`
+		domain = `<failoverdomains><failoverdomain name="prefer-shop" ordered="1">` +
+			`<failoverdomainnode name="n2" priority="1"/></failoverdomain></failoverdomains>`
+	)
+	for name, c := range map[string]struct{ rm, command, line, want string }{
+		"add, in the order of a start": {"", "add", "unit nginx ip 10.0.0.5/24 fs LABEL=s:/srv/ lvm vg",
+			shop(`<lvm name="shop" vg_name="vg"/><fs name="shop" device="LABEL=s" mountpoint="/srv" ` +
+				`force_unmount="1"/><ip address="10.0.0.5/24"/><systemd name="nginx" unit="nginx"/>`)},
+		"colons in a device, and NFS": {"", "add", "fs /dev/disk/by-path/a:0x1:/a fs [fd00::1]:/x:/b",
+			shop(`<fs name="shop" device="/dev/disk/by-path/a:0x1" mountpoint="/a" force_unmount="1"/>` +
+				`<netfs name="shop" host="fd00::1" export="/x" mountpoint="/b" force_unmount="1"/>`)},
+		"two resources of a type": {"", "add", "resource ocf,agent=a:b resource ocf,agent=a:c",
+			shop(`<ocf name="shop" agent="a:b"/><ocf name="shop-2" agent="a:c"/>`)},
+		"add again": {shop(`<ocf name="shop" agent="a:b"/><ocf name="shop-2" agent="a:c"/>`), "add",
+			"resource ocf,agent=a:b resource ocf,agent=a:c",
+			shop(`<ocf name="shop" agent="a:b"/><ocf name="shop-2" agent="a:c"/>`)},
+		"commas in options": {shop(`<fs name="a"/>`), "set", "resource fs,options=ro,commit=5,noatime,fstype=xfs",
+			shop(`<fs name="a" options="ro,commit=5,noatime" fstype="xfs"/>`)},
+		"another disk keeps its children": {shop(nested), "set", "fs /dev/b:/a unit u",
+			shop(`<fs name="a" device="/dev/b" mountpoint="/a"><systemd name="u" unit="u.service"/></fs>`)},
+		"the address that stays is not touched": {shop(`<ip address="10.0.0.5"/><ip address="10.0.0.6" family="inet"/>`),
+			"set", "ip 10.0.0.6", shop(`<ip address="10.0.0.6" family="inet"/>`)},
+		"a reference follows": {shared + shop(ref), "set", "ip 10.0.0.6",
+			strings.ReplaceAll(shared+shop(ref), "0.5", "0.6")},
+		"what others share is not changed": {shared + shop(ref) + other, "set", "ip 10.0.0.6",
+			`shop shares ip:10.0.0.5 with b; change it for both with "haobox config edit"`},
+		"drop by unit": {shop(nested), "set", "drop unit:u",
+			shop(`<fs name="a" device="/dev/a" mountpoint="/a" fstype="xfs"/>`)},
+		"drop takes nothing else": {shop(nested), "set", "drop fs",
+			"systemd:u depends on fs:a; give --drop systemd:u first"},
+		"which of two": {shop(`<fs name="a"/><fs name="b"/>`), "set", "resource fs,options=ro",
+			"shop has 2 resources of the type fs; say which, such as fs,name=a"},
+		"prefer": {`<service name="shop"/>`, "set", "prefer n2",
+			domain + `<service name="shop" domain="prefer-shop"/>`},
+		"remove takes what only it has used": {domain + shared + `<service name="shop" domain="prefer-shop">` + ref +
+			`</service>`, "remove", "", `<resources/>`},
+		"remove leaves what others use": {shared + shop(ref) + other, "remove", "", shared + other},
+		"a folder of the node": {"", "add", "fs /dev/a:/var/",
+			"/var belongs to the node; mount the file system on a folder of its own"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if diff := cmp.Diff(c.want, edited(t, c.rm, c.command, c.line)); diff != "" {
+				t.Error(diff)
+			}
+		})
+	}
+}

@@ -1,0 +1,115 @@
+// This file describes services.
+
+package service
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Info is the definition of a service, and its state. It has no secrets.
+type Info struct {
+	Name string `json:"name"`
+	// State is that of clustat. It is "unknown" for a service that rgmanager does not have.
+	State string `json:"state"`
+	// Node is where the service runs.
+	Node  string    `json:"node,omitempty"`
+	Since time.Time `json:"since,omitzero"`
+	// Flags are "frozen" and "partial".
+	Flags []string `json:"flags,omitempty"`
+	// Note says why the service has failed, or what it waits for.
+	Note string `json:"note,omitempty"`
+
+	Recovery string `json:"recovery"`
+	// Prefers are the nodes of its failover domain, the best first.
+	Prefers []string `json:"prefers,omitempty"`
+	// Only says that no other node may run it, and Stays that it does not go back to a better node.
+	Only  bool `json:"only,omitempty"`
+	Stays bool `json:"stays,omitempty"`
+	// Attributes are those of the service itself, as cluster.conf has them.
+	Attributes map[string]string `json:"attributes"`
+	Resources  []Resource        `json:"resources"`
+}
+
+// Resource is a part of a service.
+type Resource struct {
+	Type string `json:"type"`
+	Name string `json:"name"`
+	// Summary is its address, mount point, volume group, unit or file, or else its name.
+	Summary string `json:"summary"`
+	// Depth is 0 for a resource right below the service. A deeper one depends on the last one above it.
+	Depth      int               `json:"depth,omitempty"`
+	Attributes map[string]string `json:"attributes"`
+}
+
+func (d definition) info() Info {
+	own, domain := d.resolve(d.elem), d.domain()
+	info := Info{
+		Name: shortName(d.id()), Recovery: cmp.Or(own.Get("recovery"), "restart"), Prefers: preferred(domain),
+		Only: resource.Atoi(domain.Get("restricted")) != 0, Stays: resource.Atoi(domain.Get("nofailback")) != 0,
+		Attributes: attributes(own), Resources: []Resource{},
+	}
+	depths := map[*xmldoc.Element]int{d.elem: -1}
+	for _, use := range d.uses() {
+		e := d.resolve(use)
+		depths[use] = depths[use.Parent] + 1
+		info.Resources = append(info.Resources, Resource{
+			Type: use.Name, Name: nameOf(use), Summary: cmp.Or(keyOf(e), nameOf(use)), Depth: depths[use],
+			Attributes: attributes(e),
+		})
+	}
+	return info
+}
+
+func (d definition) infoWith(st *api.Status) Info {
+	info := d.info()
+	s := st.Service(d.id())
+	if s == nil {
+		info.State, info.Note = "unknown", cmp.Or(st.Error, `rgmanager does not have it; see "haobox status"`)
+		return info
+	}
+	info.State, info.Node, info.Since, info.Flags = s.State.String(), s.OwnerName, s.Transition, s.Flags.Names()
+	info.Note = cmp.Or(s.Reason, s.Wait.Text)
+	return info
+}
+
+// read returns the configuration and the state of the cluster, also without quorum.
+func (o Operator) read(ctx context.Context) (*xmldoc.Document, *api.Status, error) {
+	st, err := o.Cluster.Status(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	doc, err := o.Cluster.Config(ctx)
+	return doc, st, err
+}
+
+// List describes all services, in the order of the configuration.
+func (o Operator) List(ctx context.Context) ([]Info, error) {
+	doc, st, err := o.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all := []Info{}
+	for _, d := range definitions(doc) {
+		all = append(all, d.infoWith(st))
+	}
+	return all, nil
+}
+
+// Show describes one service.
+func (o Operator) Show(ctx context.Context, name string) (Info, error) {
+	doc, st, err := o.read(ctx)
+	if err != nil {
+		return Info{}, err
+	}
+	d, err := find(doc, name)
+	if err != nil {
+		return Info{}, err
+	}
+	return d.infoWith(st), nil
+}

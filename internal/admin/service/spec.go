@@ -1,0 +1,226 @@
+// Package service does the work of "haobox service": it adds, changes and removes services, starts, stops and moves
+// them, and waits for the proof of each. It works on any operate.Cluster (docs/adr/0087).
+package service
+
+import (
+	"fmt"
+	"net/netip"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/suggest"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Spec is what a person has said about a service. Its methods take the words of the command line, and refuse those
+// that are wrong in any cluster. In every list of attributes, an empty value removes the attribute.
+type Spec struct {
+	// attrs are those of the service itself.
+	attrs []xmldoc.Attr
+	// lists replace all resources of their types.
+	lists []*xmldoc.Element
+	// resources each change one resource, or add it.
+	resources []*xmldoc.Element
+	// dropped are "TYPE" or "TYPE:NAME".
+	dropped []string
+
+	// prefer is nil if the preferences stay as they are, and empty to end them.
+	prefer []string
+	// domainAttrs are those of the failover domain that holds the preferences.
+	domainAttrs []xmldoc.Attr
+}
+
+// Recoveries are the things that the cluster can do when a service fails.
+var Recoveries = []string{"restart", "relocate", "disable", "restart-disable"}
+
+// systemFolders must not get a file system of a service: its stop kills all who use it.
+var systemFolders = []string{"/", "/boot", "/dev", "/etc", "/proc", "/run", "/sys", "/tmp", "/usr", "/var", "/var/lib"}
+
+// IsEmpty reports whether nothing has been said.
+func (s *Spec) IsEmpty() bool {
+	return len(s.attrs)+len(s.lists)+len(s.resources)+len(s.dropped)+len(s.domainAttrs) == 0 && s.prefer == nil
+}
+
+// HasResources reports whether a resource has been named.
+func (s *Spec) HasResources() bool { return len(s.lists)+len(s.resources) > 0 }
+
+// CheckName returns an error unless a new service can have the name.
+func CheckName(name string) error {
+	const longest = resource.RGNameMax - len("service:")
+	if len(name) > longest || !regexp.MustCompile(`^\w[\w.-]*$`).MatchString(name) {
+		return fmt.Errorf("'%s' is no name for a service; use at most %d letters, digits and _.-", name, longest)
+	}
+	return nil
+}
+
+func (s *Spec) list(kind string, attrs ...string) error {
+	e := xmldoc.NewElement(kind, attrs...)
+	if slices.ContainsFunc(s.lists, func(o *xmldoc.Element) bool { return o.Name == kind && keyOf(o) == keyOf(e) }) {
+		return fmt.Errorf("%s is given twice", keyOf(e))
+	}
+	s.lists = append(s.lists, e)
+	return nil
+}
+
+// Address takes "ADDRESS[/BITS]".
+func (s *Spec) Address(word string) error {
+	a, err := netip.ParseAddr(word)
+	if strings.Contains(word, "/") {
+		var p netip.Prefix
+		p, err = netip.ParsePrefix(word)
+		a = p.Addr()
+	}
+	if err != nil || !a.IsGlobalUnicast() && !a.IsLinkLocalUnicast() {
+		return fmt.Errorf("'%s' is no address for a service; write it like 10.0.0.5/24", word)
+	}
+	return s.list("ip", "address", word)
+}
+
+// FileSystem takes "DEVICE:MOUNTPOINT", or "HOST:/EXPORT:MOUNTPOINT" for NFS.
+func (s *Spec) FileSystem(word string) error {
+	at := strings.LastIndex(word, ":/") // The names in /dev/disk/by-path have colons too.
+	if at <= 0 {
+		return fmt.Errorf("'%s' is not DEVICE:MOUNTPOINT; write it like LABEL=shop:/srv/www", word)
+	}
+	device, point := word[:at], path.Clean(word[at+1:])
+	if slices.Contains(systemFolders, point) {
+		return fmt.Errorf("%s belongs to the node; mount the file system on a folder of its own", point)
+	}
+	if host, export, remote := strings.Cut(device, ":/"); remote && !path.IsAbs(device) {
+		return s.list("netfs", "host", strings.Trim(host, "[]"), "export", "/"+export, "mountpoint", point)
+	}
+	if !path.IsAbs(device) && !regexp.MustCompile(`^(PART)?(LABEL|UUID)=.`).MatchString(device) {
+		return fmt.Errorf("'%s' is no device; give its path, LABEL=%[1]s or UUID=", device)
+	}
+	return s.list("fs", "device", device, "mountpoint", point)
+}
+
+// Volume takes "VG" or "VG/LV".
+func (s *Spec) Volume(word string) error {
+	group, volume, _ := strings.Cut(strings.TrimPrefix(word, "/dev/"), "/")
+	if group == "" || strings.Contains(volume, "/") {
+		return fmt.Errorf("'%s' is neither VG nor VG/LV", word)
+	}
+	return s.list("lvm", "vg_name", group, "lv_name", volume)
+}
+
+// Unit takes the name of a unit of systemd.
+func (s *Spec) Unit(word string) error {
+	if !regexp.MustCompile(`^\w[\w:.@\\-]*$`).MatchString(word) {
+		return fmt.Errorf("'%s' is no name of a unit; write it like nginx or nginx.service", word)
+	}
+	return s.list("systemd", "unit", word)
+}
+
+// Script takes the path of an init script.
+func (s *Spec) Script(word string) error {
+	if !path.IsAbs(word) {
+		return fmt.Errorf("'%s' does not begin with /; give the path that the script has on all nodes", word)
+	}
+	return s.list("script", "file", word)
+}
+
+// Resource takes "TYPE,KEY=VALUE...". A piece that is no such pair belongs to the value before it, and so does any
+// piece after "options" whose key the type lacks.
+func (s *Spec) Resource(word string) error {
+	pieces := strings.Split(word, ",")
+	e, rule := xmldoc.NewElement(pieces[0]), ruleOf(pieces[0])
+	if !isWord(e.Name) || e.Name == "service" || len(pieces) > 1 && !strings.Contains(pieces[1], "=") {
+		return fmt.Errorf("'%s' is not TYPE,KEY=VALUE...; write it like apache,server_root=/etc/apache2", pieces[0])
+	}
+	last := ""
+	for _, piece := range pieces[1:] {
+		key, value, isPair := strings.Cut(piece, "=")
+		if !isPair || last == "options" && rule != nil && rule.Param(key) == nil {
+			e.SetAttr(last, e.Get(last)+","+piece)
+			continue
+		}
+		if err := checkKey(e.Name, key); err != nil {
+			return err
+		}
+		e.SetAttr(key, value)
+		last = key
+	}
+	s.resources = append(s.resources, e)
+	return nil
+}
+
+// Drop takes "TYPE" or "TYPE:NAME" of the resources that the service is to lose.
+func (s *Spec) Drop(word string) error {
+	if rest, ok := strings.CutPrefix(word, "unit"); ok && (rest == "" || rest[0] == ':') {
+		word = "systemd" + rest // as in --unit
+	}
+	s.dropped = append(s.dropped, word)
+	return nil
+}
+
+// Attribute takes "KEY=VALUE" for the service itself.
+func (s *Spec) Attribute(word string) error {
+	key, value, isPair := strings.Cut(word, "=")
+	switch {
+	case !isPair:
+		return fmt.Errorf("'%s' is an unexpected argument; an attribute is written like max_restarts=3", word)
+	case key == "name":
+		return fmt.Errorf("a service keeps its name; remove it, and add %s", value)
+	case key == "recovery" && value != "" && !slices.Contains(Recoveries, value):
+		return fmt.Errorf("the recovery '%s' is not one of %s%s",
+			value, strings.Join(Recoveries, ", "), suggest.Hint(value, Recoveries))
+	}
+	s.attrs = append(s.attrs, xmldoc.Attr{Name: key, Value: value})
+	return checkKey("service", key)
+}
+
+// Prefer takes the names of nodes, separated by commas, the best first. An empty word ends all preferences.
+func (s *Spec) Prefer(word string) error {
+	if s.prefer == nil {
+		s.prefer = []string{}
+	}
+	for name := range strings.FieldsFuncSeq(word, func(r rune) bool { return r == ',' }) {
+		if slices.Contains(s.prefer, name) {
+			return fmt.Errorf("%s is given twice", name)
+		}
+		s.prefer = append(s.prefer, name)
+	}
+	return nil
+}
+
+// Only says whether the service may run only on the nodes that it prefers.
+func (s *Spec) Only(on bool) { s.domainSwitch("restricted", on) }
+
+// Stay says whether the service stays where it is when a better node comes back.
+func (s *Spec) Stay(on bool) { s.domainSwitch("nofailback", on) }
+
+func (s *Spec) domainSwitch(name string, on bool) {
+	a := xmldoc.Attr{Name: name}
+	if on {
+		a.Value = "1"
+	}
+	s.domainAttrs = append(s.domainAttrs, a)
+}
+
+// ruleOf returns the rule of one of our own resource types, or nil. The nodes judge all others.
+func ruleOf(kind string) *resource.Rule { return resource.Builtin().Find(kind) }
+
+func isWord(text string) bool { return regexp.MustCompile(`^[A-Za-z_][\w.-]*$`).MatchString(text) }
+
+// checkKey returns an error if a type is known to lack an attribute.
+func checkKey(kind, key string) error {
+	if !isWord(key) {
+		return fmt.Errorf("'%s' is no name of an attribute", key)
+	}
+	rule := ruleOf(kind)
+	if rule == nil || rule.OpenParams || rule.Param(key) != nil || strings.HasPrefix(key, "__") {
+		return nil
+	}
+	var keys []string
+	for _, p := range rule.Params {
+		keys = append(keys, p.Name)
+	}
+	if hint := suggest.Hint(key, keys); hint != "" {
+		return fmt.Errorf("%s has no attribute '%s'%s", kind, key, hint)
+	}
+	return fmt.Errorf("%s has no attribute '%s'; it has %s", kind, key, strings.Join(keys, ", "))
+}

@@ -1,0 +1,44 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// Trial is the body of POST /v1/trial. It has all members check the resources that a cluster.conf adds or changes.
+type Trial struct {
+	// Config is the text of a cluster.conf that is not in force yet.
+	Config string `json:"config"`
+	// TakeOver stops the units of those resources and disables them at boot, if no node has found a problem.
+	TakeOver bool `json:"take_over,omitempty"`
+	// Force makes a warning of each problem.
+	Force bool `json:"force,omitempty"`
+}
+
+// TrialResult is the answer to POST /v1/trial. Each text is one line, and names the nodes.
+type TrialResult struct {
+	// Problems say why a resource cannot run or is not safe, and what to do.
+	Problems []string `json:"problems,omitempty"`
+	// Warnings are no reason to refuse the file.
+	Warnings []string `json:"warnings,omitempty"`
+	// Steps say what TakeOver has done, or would do.
+	Steps []string `json:"steps,omitempty"`
+}
+
+// Err returns the problems, or nil if there are none.
+func (r TrialResult) Err() error {
+	var all []error
+	for _, text := range r.Problems {
+		all = append(all, errors.New(text))
+	}
+	return errors.Join(all...)
+}
+
+// trialLimit bounds TryServices. Our choice: rgmanager has shorter limits for each of its questions to the nodes.
+const trialLimit = 15 * time.Minute
+
+// TryServices has all members check the resources that a cluster.conf adds or changes.
+func (c Client) TryServices(ctx context.Context, t Trial) (TrialResult, error) {
+	return post[TrialResult](ctx, c.WithLimit(trialLimit), RGManager, "/v1/trial", t)
+}

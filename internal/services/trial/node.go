@@ -1,0 +1,253 @@
+package trial
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+const (
+	// checkLimit bounds the check on a node. Our choice: a look at all disks may take 30 s.
+	checkLimit = time.Minute
+	// takeOverLimit bounds a takeover on a node. Our choice: systemd gives a unit 90 s to stop, and then kills it.
+	takeOverLimit = 4 * time.Minute
+)
+
+// Limit is how long a node may take for its answer.
+func (q Question) Limit() time.Duration {
+	if q.TakeOver {
+		return takeOverLimit
+	}
+	return checkLimit
+}
+
+// vitalUnits are patterns for the units that a node needs to work, or to be reached.
+var vitalUnits = []string{
+	"haobox-*", "corosync.service", "dbus*", "systemd-*", "ssh.s*", "sshd.s*", "networking.service",
+	"NetworkManager.service", "multipathd.s*", "iscsid.s*", "multi-user.target", "basic.target", "sysinit.target",
+}
+
+// Node is a member that answers a question.
+type Node struct {
+	rivals.Node
+	Machine agents.Machine
+	// Current are the resources in force. Nobody else may use this set meanwhile.
+	Current *resource.Set
+	Rules   resource.Rules
+	// Validate runs validate-all of a resource. It returns why the agent objects, or "".
+	Validate func(ctx context.Context, call executor.RunAgent) string
+}
+
+// candidate is a service that this node may have to run.
+type candidate struct {
+	Service
+	top *resource.Node
+	// fresh has the IDs of the resources that are new to this node.
+	fresh map[string]bool
+}
+
+// Answer checks the services of a question on this node, or takes their units over.
+func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
+	ctx, cancel := context.WithTimeout(ctx, q.Limit())
+	defer cancel()
+	var candidates []candidate
+	var claims []rivals.Claim
+	for _, s := range q.Services {
+		if !slices.Contains(s.Nodes, n.Name) {
+			continue
+		}
+		doc, err := xmldoc.Parse("the question", []byte(s.XML))
+		if err != nil {
+			return n.unknown(err)
+		}
+		set := resource.Load(n.Rules.Clone(), doc.Root)
+		if len(set.Tree) == 0 {
+			return n.unknown(errors.New("rgmanager lacks a resource agent"))
+		}
+		c := candidate{Service: s, top: set.Tree[0], fresh: n.freshResources(set.Tree[0])}
+		candidates = append(candidates, c)
+		claims = append(claims, slices.DeleteFunc(rivals.Claims(set, ""), func(x rivals.Claim) bool {
+			return !c.fresh[x.Resource]
+		})...)
+	}
+	found := n.answerForUnits(ctx, claims, q.TakeOver)
+	if q.TakeOver {
+		return found
+	}
+	held := n.held(q.Replaced)
+	results := make([][]api.Finding, len(candidates))
+	var all sync.WaitGroup
+	for i, c := range candidates {
+		all.Go(func() { results[i] = n.examine(ctx, c, held) })
+	}
+	all.Wait()
+	if ctx.Err() != nil {
+		return n.unknown(fmt.Errorf("it takes more than %v", q.Limit()))
+	}
+	// An answer has room for only so many findings, and must lose no problem.
+	found = append(found, slices.Concat(results...)...)
+	isProblem := func(f api.Finding) bool { return f.Verdict == api.SeverityProblem }
+	problems := slices.DeleteFunc(slices.Clone(found), func(f api.Finding) bool { return !isProblem(f) })
+	return append(problems, slices.DeleteFunc(found, isProblem)...)
+}
+
+func (n Node) unknown(err error) []api.Finding {
+	return []api.Finding{{Verdict: api.SeverityUnknown, Text: fmt.Sprintf("cannot check on %s: %v", n.Name, err)}}
+}
+
+// freshResources returns the IDs of the resources of a service that this node does not have in that form now.
+func (n Node) freshResources(top *resource.Node) map[string]bool {
+	known := map[string][]resource.Attr{}
+	old := n.Current.TopLevel(top.Resource.Rule.Type, top.Resource.Name())
+	if old != nil && n.Current.Allows(old, n.Name) {
+		old.All(func(x *resource.Node) { known[x.ID()] = x.Resource.Attrs })
+	}
+	fresh := map[string]bool{}
+	top.All(func(x *resource.Node) { fresh[x.ID()] = !slices.Equal(known[x.ID()], x.Resource.Attrs) })
+	return fresh
+}
+
+// held returns the addresses, mount points and devices of some services in force.
+func (n Node) held(services []string) (held []string) {
+	for _, id := range services {
+		kind, name, _ := strings.Cut(id, ":")
+		if top := n.Current.TopLevel(kind, name); top != nil {
+			top.All(func(x *resource.Node) { held = append(held, possession(x), x.Resource.Value("device")) })
+		}
+	}
+	return held
+}
+
+// examine checks the new resources of a service with their agents.
+func (n Node) examine(ctx context.Context, c candidate, held []string) (found []api.Finding) {
+	refused := map[string]bool{}
+	refuse := func(x *resource.Node, why string) {
+		why = strings.ReplaceAll(strings.TrimPrefix(why, "["+x.Resource.Rule.Type+"] "), x.ID()+": ", "")
+		refused[x.ID()] = true
+		found = append(found, api.Finding{
+			Verdict: api.SeverityProblem, Text: fmt.Sprintf("%s cannot start on %s: %s", x.ID(), n.Name, why),
+		})
+	}
+	wanted := func(x *resource.Node) bool {
+		return c.fresh[x.ID()] && !refused[x.ID()] && !slices.Contains(c.Masked, x.ID())
+	}
+	for _, call := range executor.Validations(c.top, false) {
+		if !wanted(call.Call.Node) {
+			continue
+		}
+		if why := n.Validate(ctx, call); why != "" {
+			refuse(call.Call.Node, why)
+		}
+	}
+	onVolume := false
+	c.top.All(func(x *resource.Node) { onVolume = onVolume || x.Resource.Rule.Type == "lvm" })
+	c.top.All(func(x *resource.Node) {
+		if !wanted(x) {
+			return
+		}
+		newcomer := agents.Newcomer{
+			Type: x.Resource.Rule.Type, Name: x.Resource.Name(), Held: held, OnVolume: onVolume, Nodes: c.Nodes,
+		}
+		for _, v := range x.Values() {
+			if !v.Null {
+				newcomer.Params = append(newcomer.Params, agents.Param{Name: v.Name, Value: v.Value})
+			}
+		}
+		uuid, err := newcomer.Examine(ctx, n.Env, n.Machine)
+		if err != nil {
+			refuse(x, err.Error())
+		} else if uuid != "" {
+			found = append(found, api.Finding{Verdict: identity, Text: x.Resource.Value("device"), Fix: uuid})
+		}
+	})
+	return found
+}
+
+// answerForUnits returns the rivals of the claims, and the steps that end them. With takeOver it does those steps.
+func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, takeOver bool) []api.Finding {
+	if len(claims) == 0 {
+		return nil
+	}
+	current := rivals.Claims(n.Current, "")
+	cures, found, err := n.InspectNew(ctx, claims, current)
+	if err != nil {
+		return n.unknown(err)
+	}
+	if takeOver {
+		found = nil // The check has reported them.
+	}
+	for _, cure := range cures {
+		vital := slices.ContainsFunc(vitalUnits, func(pattern string) bool {
+			matches, _ := path.Match(pattern, cure.Unit) // The patterns are valid.
+			return matches
+		})
+		if vital {
+			return []api.Finding{{
+				Verdict: api.SeverityProblem, Fix: "choose another unit",
+				Text: fmt.Sprintf("%s is needed on %s at all times, so no service can have it", cure.Unit, n.Name),
+			}}
+		}
+	}
+	if takeOver && len(cures) > 0 {
+		err = n.cure(ctx, cures)
+		if err == nil {
+			err = n.proveCured(ctx, claims, current)
+		}
+		if err != nil {
+			return []api.Finding{{
+				Verdict: api.SeverityProblem, Text: fmt.Sprintf("take the units over on %s: %v", n.Name, err),
+				Fix: "stop and disable them by hand, and repeat the command",
+			}}
+		}
+	}
+	for _, cure := range cures {
+		what := map[string]string{"stop": "stop %s on %s", "disable": "disable %s at boot on %s"}[cure.Verb]
+		found = append(found, api.Finding{Verdict: step, Text: fmt.Sprintf(what, cure.Unit, n.Name)})
+	}
+	return found
+}
+
+// cure calls systemctl, because only that also disables init scripts. An update of a Debian package goes by those.
+func (n Node) cure(ctx context.Context, cures []rivals.Cure) error {
+	for _, verb := range []string{"disable", "stop"} {
+		var units []string
+		for _, cure := range cures {
+			if cure.Verb == verb {
+				units = append(units, cure.Unit)
+			}
+		}
+		if units == nil {
+			continue
+		}
+		call := agents.Call{Env: n.Env}
+		o, err := call.Exec(ctx, takeOverLimit, "systemctl", append([]string{verb, "--"}, units...)...)
+		if err != nil {
+			return err
+		}
+		if !o.OK() {
+			return fmt.Errorf("systemctl %s %s: %s", verb, strings.Join(units, " "), o.LastLine())
+		}
+	}
+	return nil
+}
+
+// proveCured fails if a unit of the claims still runs, or would start at boot.
+func (n Node) proveCured(ctx context.Context, claims, current []rivals.Claim) error {
+	left, _, err := n.InspectNew(ctx, claims, current)
+	if err == nil && len(left) > 0 {
+		err = fmt.Errorf("systemctl %s %s has had no effect", left[0].Verb, left[0].Unit)
+	}
+	return err
+}
