@@ -80,7 +80,7 @@ func (u *user) createCluster() {
 func (u *user) tour() {
 	u.click("Homebase")
 	u.see("worst first.*ARCHIVE Needs attention.*BILLING Needs a look.*SHOP Healthy")
-	u.click("Add", "About", "Preferences", "BILLING", "SHOP", "SHOP1")
+	u.click("Add", "About", "Tokens", "Preferences", "BILLING", "SHOP", "SHOP1")
 	u.see("Would start")
 	u.viewport("what if")
 	u.click("Compact")
@@ -263,6 +263,9 @@ func (u *user) repairWithoutScripts() {
 	u.click("ARCHIVE")
 	u.see("ARCHIVE2 could not be fenced")
 	u.examine("Overview when fencing fails")
+	check(u, chromedp.Do(u.tab, chromedp.EmulateViewport(390, height)))
+	u.viewport("Remedies on a phone")
+	check(u, chromedp.Do(u.tab, chromedp.EmulateViewport(width, height)))
 	u.click("Confirm It Is Off")
 	u.see("destroys the data.*Type ARCHIVE2 to confirm")
 	u.click("Cancel")

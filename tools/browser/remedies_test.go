@@ -11,6 +11,7 @@ func (u *user) failToCreate() {
 	u.fill("Cluster Name", "SPARE", "Node 1 > Node Name", "CNODE3", "Node 1 > Password", u.password)
 	u.click("Create Cluster", "Trust and Continue")
 	u.see("Failed while writing the configuration.*Try Again")
+	u.examine("Nodes after a failed Create")
 	u.click("Change the Inputs", "Change Names or Nodes")
 	u.shell("CNODE3", "rmdir /etc/cluster/cluster.conf")
 	u.click("Give Up and Clean Up")
@@ -34,15 +35,13 @@ func (u *user) maintain() {
 	u.examine("Alerts after a test")
 }
 
+// drill only moves the service, because the next part has a node fenced.
 func (u *user) drill() {
-	u.click("Overview", "Drills", "Run a Drill")
-	u.click("Show the Plan")
-	u.see("Fence CNODE2")
-	u.fill("Type CNODE2 to confirm", "CNODE2")
-	u.click("Run the Drill")
-	u.see("It is under way.*Mov")
-	u.screenshot("Drill under way")
-	u.see("Fence Passed.*It has passed")
+	u.click("Overview", "Drills", "Run a Drill", "Show the Plan")
+	u.see(`Fence CNODE\d.*Type CNODE\d to confirm`)
+	u.open(u.luci + "/cluster/ZCLUSTER/drill?step=move")
+	u.click("Show the Plan", "Run the Drill")
+	u.see("Move Passed.*It has passed")
 	u.examine("Drills with results")
 	u.do("idle")
 }

@@ -135,7 +135,7 @@ var accessTable = []struct{ request, who, form string }{
 	{"POST c/restore-file", editors, "name=n1&confirmed=1"},
 	{"POST c/new-key", "members " + owners, "-"}, // It needs corosync.
 	{"POST c/setup", "members " + owners, "-"},   // see TestSetup_Unfinished
-	{"POST c/give-up", "remove " + owners, "-"},
+	{"POST c/give-up", owners, "-"},
 	{"POST c/add-nodes", "members " + owners, enrolForm},
 	{"POST c/connect", "members " + owners, enrolForm},
 	{"POST c/revoke", "members " + owners, "id=VISITOR&confirmed=1"},

@@ -101,7 +101,7 @@ func (r *request) setupButtons(t task) []button {
 
 // giveUpButton deletes a cluster that has never run. Of one that runs, it deletes the node.
 func (r *request) giveUpButton(t task) []button {
-	if r.state.Joined == 0 && r.state.canBeGivenUp() {
+	if r.state.Joined == 0 && r.state.canBeGivenUp() && r.may(access.ChangeNodes) {
 		return r.offer("Give Up", "give-up")
 	}
 	return of(t.Node, r.offer("Give Up", "delete-nodes", "name", t.Node))
@@ -187,6 +187,9 @@ func (r *request) earlierInputs() createInputs {
 
 // giveUp undoes a Create that has failed, and opens its form again.
 func (r *request) giveUp() error {
+	if !r.may(access.ChangeNodes) { // as for the deletion of all nodes
+		return errForbidden
+	}
 	if !r.state.canBeGivenUp() {
 		return errors.New("only a new cluster without services can be given up; delete nodes on the Nodes tab")
 	}

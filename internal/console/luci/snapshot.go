@@ -108,7 +108,7 @@ func (s *snapshot) summarize(name string) {
 			p.Text, p.Remedy = "…", ""
 		}
 		// The setup says better than the node itself why it has no cluster.conf.
-		if p.Kind != health.KindEngineDown || !s.settingUp("") {
+		if p.Kind != health.KindEngineDown || !s.settingUp(s.contact.Name) {
 			s.adopt(p)
 		}
 	}
