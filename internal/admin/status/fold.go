@@ -48,7 +48,19 @@ func Fold(marks []Mark) []Entry {
 		}
 		return waveKey{e.Kind, era}
 	})
-	return foldBy(entries, repeatPause, repeat, func(e Entry) [2]string { return [2]string{e.Node, e.Text} })
+	type repeatKey struct {
+		node, text string
+		// era is 0 for nodes. For services it grows with each mark of their own node.
+		era int
+	}
+	eras := map[string]int{}
+	return foldBy(entries, repeatPause, repeat, func(e Entry) repeatKey {
+		if e.Service == "" {
+			eras[e.Node]++
+			return repeatKey{e.Node, e.Text, 0}
+		}
+		return repeatKey{e.Node, e.Text, eras[e.Node]}
+	})
 }
 
 // foldBy offers join each series of entries that have one key and no longer pause.

@@ -17,6 +17,8 @@ func TestFold(t *testing.T) {
 			"a lost, a fenced, a lost, a fenced"},
 		"a service flaps": {"1 failed a w, 2 started a w, 11 failed a w, 12 started a w, 13 lost b, 21 failed a w, " +
 			"22 started a w", "b lost, aw failed ×3, aw started ×3"},
+		"a start after a crash is no repeat": {"1 started a w, 2 started a w, 3 lost a, 90 started a w",
+			"aw started, aw started, a lost, aw started"},
 		"a long pause ends a repeat": {"1 lost a, 2 lost a, 3 lost a, 9000 lost a", "a lost ×3, a lost"},
 		"a failover": {"1 started a w, 2 started b x, 3 started a y, 4 started b z",
 			"4 services started"},

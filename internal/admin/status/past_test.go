@@ -37,8 +37,9 @@ func TestTimeline_AfterRestart(t *testing.T) {
 	t.Parallel()
 	at := func(second int64) time.Time { return time.Unix(second, 1e6) }
 	past := []api.Event{
+		{Time: at(1), Kind: api.EventJoined, Node: "a"}, {Time: at(2), Kind: api.EventJoined, Node: "a"},
 		{Time: at(10), Kind: api.EventConfigured, Version: 7, By: "ann", Node: "a", Detail: "haobox apply"},
-		{Time: at(30), Kind: api.EventDisarmed, By: "bob"}, {Time: at(40), Kind: api.EventArmed},
+		{Time: at(30), Kind: api.EventDisarmed, By: "bob: new switch"}, {Time: at(40), Kind: api.EventArmed},
 		{Time: at(50), Kind: api.EventQuorumLost, Node: "a", Detail: "a"},
 		{Time: at(60), Kind: api.EventQuorumRegained, Node: "a"},
 	}
@@ -51,7 +52,8 @@ func TestTimeline_AfterRestart(t *testing.T) {
 	for _, e := range Timeline(nil, past, decisions, twoNodes(t)) {
 		got = append(got, e.Text)
 	}
-	if diff := cmp.Diff([]string{"ann changed the configuration to version 7", "web started on a",
+	if diff := cmp.Diff([]string{"a joined the cluster", "ann changed the configuration to version 7",
+		"web started on a",
 		"The cluster was disarmed by bob", "The cluster was armed", "Quorum lost on a", "Quorum gained on a",
 		"web stopping on a", "web disabled on a", "web starting on b"}, got); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)

@@ -186,10 +186,13 @@ func lossMark(at time.Time, node string, conf *config.Config) Mark {
 func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Mark {
 	const near = time.Minute // ours: fenced joins and leaves some time apart from corosync
 	var marks []Mark
-	for _, p := range past {
+	for i, p := range past {
 		var e Mark
 		switch p.Kind {
 		case api.EventJoined:
+			if history.JoinsAgain(p, past[i+1:]) {
+				continue
+			}
 			e = joinMark(p.Time, p.Node, "it entered the fence domain")
 		case api.EventLeft:
 			e = departureMark(p.Time, health.Node{Name: p.Node, Fencing: string(api.NodeLeft)}, conf)
@@ -202,8 +205,9 @@ func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Ma
 		case api.EventConfigured:
 			e = configMark(p)
 		case api.EventDisarmed:
-			e = Mark{Time: p.Time, Kind: Disarmed, Level: api.LevelBusy, Text: "The cluster was disarmed by " + p.By,
-				Why: "it does nothing about failures until it is armed again"}
+			who, reason, _ := strings.Cut(p.By, ": ")
+			e = Mark{Time: p.Time, Kind: Disarmed, Level: api.LevelBusy, Text: "The cluster was disarmed by " + who,
+				Why: cmp.Or(reason, "it does nothing about failures until it is armed again")}
 		case api.EventArmed:
 			e = Mark{Time: p.Time, Kind: Armed, Text: "The cluster was armed", Why: "it acts on failures again"}
 		default:

@@ -81,7 +81,7 @@ func Narrate(node string, events []api.Event) []Line {
 		case api.EventLost:
 			n.lost(e, l, witnessFenced(events, i))
 		case api.EventJoined:
-			if !joinsAgain(e, events[i+1:]) {
+			if !JoinsAgain(e, events[i+1:]) {
 				n.rejoined(l)
 			}
 		default:
@@ -155,9 +155,9 @@ func witnessFenced(events []api.Event, loss int) (fenced bool) {
 	return fenced
 }
 
-// joinsAgain reports whether the same daemon joins once more without having gone. One that starts
+// JoinsAgain reports whether the same daemon joins once more without having gone. One that starts
 // before its node has found the others begins a domain of its own.
-func joinsAgain(join api.Event, later []api.Event) bool {
+func JoinsAgain(join api.Event, later []api.Event) bool {
 	i := slices.IndexFunc(later, func(e api.Event) bool {
 		return e.Node == join.Node &&
 			slices.Contains([]api.EventKind{api.EventJoined, api.EventLeft, api.EventLost, api.EventDaemonEnded},
