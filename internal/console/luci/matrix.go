@@ -113,10 +113,14 @@ func (r *request) matrixView(p *page, moves map[string]client.Move) *matrixView 
 		_, moving := moves[row.Name]
 		return !moving && r.state.serviceState(row.Name).Level.urgency() < 0
 	})
+	only := "Only Problems"
+	if len(moves) > 0 {
+		only = "Only Problems and Moves"
+	}
 	if len(m.Rows) > 0 {
 		v.Choices = []matrixChoice{
 			r.matrixChoice("Show", "only", r.FormValue("only"), option{"", fmt.Sprintf("All (%d)", len(rows))},
-				option{"problems", fmt.Sprintf("Only Problems (%d)", len(troubled))}),
+				option{"problems", fmt.Sprintf("%s (%d)", only, len(troubled))}),
 			r.matrixChoice("Sort by", "sort", r.FormValue("sort"),
 				option{"", "Urgency"}, option{"name", "Name"}, option{"node", "Node"}),
 			r.matrixChoice("Form", "form", form, option{"roomy", "Roomy"}, option{"compact", "Compact"})}
