@@ -13,7 +13,6 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/prompt"
 )
@@ -80,7 +79,7 @@ func (t tool) confirm(c *cli.Context, question string) error {
 
 // local returns the cluster of which this machine is a member.
 func (t tool) local() operate.Local {
-	return operate.Local{Node: assemble.Rollout(t.env), Transport: client.NodeTransport(t.env, "", 0, nil)}
+	return operate.Local{Node: assemble.Rollout(t.env)}
 }
 
 // applyOptions say who changes the configuration with this command.

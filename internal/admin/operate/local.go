@@ -24,8 +24,6 @@ import (
 // Local is the Cluster of which this machine is a member.
 type Local struct {
 	*rollout.Node
-	// Transport reaches the nodes that the members' channel does not.
-	Transport rollout.TransportFactory
 }
 
 func (l Local) daemons() api.Client { return api.NewClient(l.Env.FS) }
