@@ -107,3 +107,26 @@ func TestSnapshot_Invalid(t *testing.T) {
 		t.Errorf("the nodes are not sorted; %v", err)
 	}
 }
+
+// Nobody fences a node that was removed, so nothing may wait for it, not even after a loss of quorum.
+func TestState_RemovedNode(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.stopped()
+	w.goes(2, cluster.Failed)
+	if w.web.Owner != 0 {
+		t.Fatalf("web does not wait for the failed node: %s", w)
+	}
+	p := *w.st.Policy
+	p.Version++
+	p.Nodes = slices.DeleteFunc(slices.Clone(p.Nodes), func(n policyNode) bool { return n.ID == 2 })
+	w.from(3, ConfigMsg{Policy: &p}.Encode)
+	w.has(1)
+	if w.web.Owner == 0 {
+		t.Errorf("web waits for the removed node: %s", w)
+	}
+	w.st.distrustAbsentNodes(w.st.Ring)
+	if unknown := w.st.UnknownNodes(); unknown != nil {
+		t.Errorf("after a loss of quorum, services would wait for %v", unknown)
+	}
+}
