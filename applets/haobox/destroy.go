@@ -20,6 +20,8 @@ func (t tool) destroy() *cli.Command {
 func (t tool) retire() *cli.Command {
 	return &cli.Command{
 		Name: "retire", Usage: "wipe this machine on the order of another member; fenced has this called",
-		ArgsUsage: "NODEID", Action: t.obeyRetirement,
+		// It is no operand: "haobox retire 3" must not wipe the machine of somebody who means node 3.
+		Flags:  []cli.Flag{&cli.UintFlag{Name: "ordered-by", Usage: "the `ID` of that member"}},
+		Action: t.obeyRetirement,
 	}
 }

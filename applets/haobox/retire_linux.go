@@ -3,7 +3,6 @@ package haobox
 import (
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -170,9 +169,9 @@ func (t tool) lastBackup() (file string, err error) {
 }
 
 func (t tool) obeyRetirement(c *cli.Context) error {
-	asker, err := strconv.ParseUint(c.Args().First(), 10, 31)
-	if err != nil || c.NArg() != 1 {
-		return usage(c, `only fenced has this called; see "haobox destroy --help"`)
+	asker := c.Uint("ordered-by")
+	if asker == 0 || c.NArg() != 0 {
+		return usage(c, `only fenced has this called; you may want "haobox node remove"`)
 	}
 	return failed(c, retire.Obey(c.Context, t.env, cluster.NodeID(asker)))
 }

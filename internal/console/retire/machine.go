@@ -86,7 +86,8 @@ func (Member) Topics(d *daemon.Daemon) map[string]channel.Handler {
 		d.Warnf("node %s takes this machine out of the cluster; see \"journalctl -u %s\"", from, unit)
 		ctx = context.WithoutCancel(ctx) // The unit may stop this daemon before systemd-run has ended.
 		return nil, run(ctx, env, callLimit, "systemd-run", "--quiet", "--collect", "--unit="+unit,
-			"--description=Retirement of this cluster node (haobox)", program, "retire", strconv.Itoa(asker.ID))
+			"--description=Retirement of this cluster node (haobox)", program,
+			"retire", "--ordered-by", strconv.Itoa(asker.ID))
 	}}
 }
 

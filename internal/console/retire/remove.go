@@ -306,11 +306,16 @@ func (c Cluster) checkWithout(ctx context.Context, d departure) (notes []string,
 	if err != nil {
 		return nil, err
 	}
+	next := config.Decode(doc)
+	if next.Quorumd != nil && len(next.Nodes) == 1 {
+		return nil, errors.New(`one node needs no quorum disk: with "haobox config edit", take <quorumd> out, ` +
+			`set two_node="1" and expected_votes="1" in <cman>, and repeat this command`)
+	}
 	_, err = edit.Finish(d.conf.Doc, doc)
 	if err != nil {
 		return nil, err
 	}
-	next := config.Decode(doc)
+	next = config.Decode(doc) // It has a new version now.
 	live := confchange.Cluster{
 		Members: d.remaining(), Quorate: true, Needed: d.engine.Needed, DiskAlive: next.Quorumd != nil,
 		Systemd: systemd.Running(),
@@ -320,11 +325,12 @@ func (c Cluster) checkWithout(ctx context.Context, d departure) (notes []string,
 	}
 	plan := confchange.Compare(d.conf, next, live)
 	err = plan.Err()
-	if err != nil && next.Quorumd != nil {
-		return nil, fmt.Errorf(`%w; or take <quorumd> out with "haobox config edit", remove the node, `+
-			"and add the disk again if it is needed", err)
-	}
-	if err != nil {
+	switch {
+	case err != nil && next.Quorumd != nil && next.DeviceVotes() != d.conf.DeviceVotes():
+		return nil, fmt.Errorf(`the quorum disk cannot lose votes in the same change: write votes="%d" into <quorumd> `+
+			`with "haobox config edit", and repeat this command; then take <quorumd> out in one change, `+
+			"and add it without votes in the next", d.conf.DeviceVotes())
+	case err != nil:
 		return nil, err
 	}
 	for _, n := range plan.Notes() {

@@ -4,6 +4,7 @@ package retire_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 )
@@ -50,7 +52,10 @@ func start(t *testing.T, text string, count int) (nodes []*nodetest.Node) {
 		n.StopListener()
 		n.Write("/run/systemd/system/.exists", "")
 		n.Write("/usr/sbin/fence_test", agent)
-		err := os.Chmod(n.Root+"/usr/sbin/fence_test", 0o755)
+		// Without a key, each exchange makes a secret of the password, which costs time on purpose.
+		n.Write(corosyncconf.KeyPath, strings.Repeat("k", 256))
+		err := errors.Join(os.Chmod(n.Root+"/usr/sbin/fence_test", 0o755),
+			os.Chmod(n.Root+corosyncconf.KeyPath, 0o400))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,7 +68,7 @@ func start(t *testing.T, text string, count int) (nodes []*nodetest.Node) {
 // try runs haobox, and returns its exit status and all that it has printed, with single blanks.
 func try(t *testing.T, n *nodetest.Node, args string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*cmdtest.Patience) // A removal has several waits.
 	defer cancel()
 	cmd := n.Command(ctx, strings.Fields("haobox "+args)...)
 	out, _ := cmd.CombinedOutput() // The status is part of the result.
@@ -119,8 +124,15 @@ func TestRemove_RunningNode(t *testing.T) {
 		t.Error("a refusal has touched web")
 	}
 
-	expect(t, n1, "node remove n3 --yes", `^0: .*n3 is removed, and no longer trusted.* fencedevice pdu: passwd`)
+	expect(t, n1, "retire 3", `^2: `)
+	// The embedded engine cannot change a key, which is a failure until it is mended.
+	expect(t, n1, "node remove n3 --yes", `^1: .*n3 is removed, but .*the cluster keeps its key.*haobox key`)
 	expectWiped(t, n3)
+	err := errors.Join(os.Remove(n1.Root+corosyncconf.KeyPath), os.Remove(n2.Root+corosyncconf.KeyPath))
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect(t, n1, "node remove n3 --yes", `^0: .*n3 is removed, and no longer trusted.* fencedevice pdu: passwd`)
 	if text := n2.Read(config.RunningPath); strings.Contains(text, `"n3"`) || !strings.Contains(text, `two_node="1"`) {
 		t.Errorf("n2 runs with %s", text)
 	}
@@ -133,21 +145,8 @@ func TestRemove_LastButOne(t *testing.T) {
 	nodes := start(t, text, 2)
 	n1, n2 := nodes[0], nodes[1]
 	await(t, n2, "status", `started.*started`)
-	// The embedded engine cannot change a key, which is a failure until it is mended.
-	for _, n := range nodes {
-		n.Write("/etc/corosync/authkey", strings.Repeat("k", 256))
-		err := os.Chmod(n.Root+"/etc/corosync/authkey", 0o400)
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	expect(t, n2, "node remove n1 --yes", `^1: .*n1 is removed, but .*the cluster keeps its key.*haobox key`)
+	expect(t, n2, "node remove n1 --yes", `^1: .*n1 is removed, but `)
 	expectWiped(t, n1)
-	err := os.Remove(n2.Root + "/etc/corosync/authkey")
-	if err != nil {
-		t.Fatal(err)
-	}
-	expect(t, n2, "node remove n1 --yes", `^0: .*n1 is removed, and no longer trusted`)
 	expect(t, n2, "node list", `^0: .*SERVICES n2 2 1 online \D*db, web$`)
 	expect(t, n2, "node remove n2 --yes", `^1: .*only node`)
 }
@@ -160,7 +159,7 @@ func TestRemove_NodeThatNeverStarted(t *testing.T) {
 	expect(t, n1, "node remove n3 --yes", `^1: .*has not been fenced.*haobox fence confirm n3`)
 	expect(t, n1, "fence confirm n3", `^1: .*destroy their data.*nothing was done`)
 	await(t, n1, "fence confirm n3 --yes", `^0: .*n3 counts as off`)
-	await(t, n1, "node remove n3 --yes", `^0: .*n3 is not running, so it was not wiped`)
+	await(t, n1, "node remove n3 --yes", `^1: .*n3 is not running, so it was not wiped`)
 	nodetest.Eventually(t, func() string { return "db on n1" }, func() bool { return n1.Runs("db") })
 }
 
