@@ -35,8 +35,9 @@ func (q Question) Limit() time.Duration {
 
 // vitalUnits are patterns for the units that a node needs to work, or to be reached.
 var vitalUnits = []string{
-	"haobox-*", "corosync.service", "dbus*", "systemd-*", "ssh.s*", "sshd.s*", "networking.service",
-	"NetworkManager.service", "multipathd.s*", "iscsid.s*", "multi-user.target", "basic.target", "sysinit.target",
+	"haobox-*", "corosync.service", "dbus*", "ssh.s*", "sshd.s*", "networking.service", "NetworkManager.service",
+	"systemd-networkd*", "systemd-journald*", "systemd-udevd*", "systemd-logind*", "multipathd.s*", "iscsid.s*",
+	"multi-user.target", "basic.target", "sysinit.target",
 }
 
 // Node is a member that answers a question.
