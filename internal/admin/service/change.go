@@ -152,14 +152,15 @@ func (r *revision) interruptions(plan api.Change) (lines []string) {
 		return nil
 	}
 	if r.newStorage {
-		lines = []string{"this restarts all of " + name + ", because its storage changes"}
+		lines = []string{"this restarts all of " + name + ", perhaps on another node, because its storage changes"}
 	} else {
 		for _, line := range plan.Interruptions {
 			lines = append(lines, strings.TrimSuffix(line, " if it runs"))
 		}
 	}
-	preferences := r.spec.prefer != nil || r.spec.domainAttrs != nil
-	if best := r.after.Prefers; preferences && len(best) > 0 && best[0] != s.OwnerName {
+	// With each new configuration, rgmanager looks for better nodes.
+	mayMove := r.spec.prefer != nil || r.spec.domainAttrs != nil || !r.after.Stays
+	if best := r.after.Prefers; mayMove && len(best) > 0 && best[0] != s.OwnerName {
 		lines = append(lines, fmt.Sprintf("this may move %s away from %s", name, s.OwnerName))
 	}
 	return lines
