@@ -107,7 +107,10 @@ func TestAPI_Access(t *testing.T) {
 		who[pattern] += " " + row.who
 	}
 	who["POST /cluster/{cluster}/dismiss"] = viewers // The page's row is for somebody else's task.
+	who["/cluster/{cluster}/drill"] += " nodes"      // Its second permission is checked after the request is read.
 	before := c.state(n1)
+	programs["nodes"].gets(403, "POST c/drill", `{"confirm":true}`)
+	programs["operator"].gets(403, "POST c/drill/plan", `{"url":"http://inside/"}`)
 	for _, o := range operations() {
 		// The parameter makes the request invalid for those who get through.
 		request := strings.NewReplacer("{cluster}", "c", "{name}", "n1").Replace(o.pattern) + "?odd=1"

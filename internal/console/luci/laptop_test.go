@@ -61,7 +61,7 @@ func TestLaptop(t *testing.T) {
 	l.runs(0, "fence check n2", "n2")
 	l.runs(1, "fence confirm n2 --yes", "n2")
 	l.runs(0, "disarm --for 90s --reason switches")
-	l.runs(0, "status --json", "ann in luci: switches")
+	l.runs(1, "status --json", "ann in luci: switches")
 	l.runs(0, "arm")
 	l.runs(0, "drill web --steps move --check", "The drill of web")
 
