@@ -107,8 +107,11 @@ func TestAPI_Access(t *testing.T) {
 		who[pattern] += " " + row.who
 	}
 	who["POST /cluster/{cluster}/dismiss"] = viewers // The page's row is for somebody else's task.
-	who["/cluster/{cluster}/drill"] += " nodes"      // Its second permission is checked after the request is read.
+	// The second permission of these is checked after the request is read.
+	who["/cluster/{cluster}/drill"] += " nodes"
+	who["POST /cluster/{cluster}/give-up"] += " remove"
 	before := c.state(n1)
+	programs["remove"].gets(403, "POST c/give-up", `{"confirm":true}`)
 	programs["nodes"].gets(403, "POST c/drill", `{"confirm":true}`)
 	programs["operator"].gets(403, "POST c/drill/plan", `{"url":"http://inside/"}`)
 	for _, o := range operations() {
