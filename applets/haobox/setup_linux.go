@@ -71,7 +71,7 @@ func (t tool) initCluster() *cli.Command {
 		Description: "Asks for the password, tries the fence device, makes the key, and starts the cluster, now and " +
 			"at each boot.\nThen it prints the command for the second node. After a failure, run it again.",
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: "zvm", Usage: "the SMAPI server of z/VM, as `HOST[:PORT]`; for SSI all, with commas"},
+			&cli.StringFlag{Name: "zvm", Usage: "z/VM's SMAPI server, as `HOST[:PORT]`; for SSI all, with commas"},
 			&cli.StringFlag{Name: "user", Usage: "the z/VM `USER` that may log the guests off"},
 			&cli.BoolFlag{Name: "no-tls", Usage: "send the password to z/VM in clear"},
 			&cli.StringFlag{Name: "ca", Usage: "trust the authorities in this `FILE` for z/VM's certificate"},

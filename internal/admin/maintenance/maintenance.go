@@ -29,7 +29,7 @@ func FindNode(ctx context.Context, env platform.Env, name string) (*api.Node, er
 	}
 	n := st.Node(name)
 	if n == nil || n.QDisk {
-		return nil, fmt.Errorf("'%s' is not a node of the cluster; clustat lists them", name)
+		return nil, fmt.Errorf(`'%s' is not a node of the cluster; "haobox node list" shows them`, name)
 	}
 	return n, nil
 }

@@ -81,7 +81,7 @@ func TestEdit(t *testing.T) {
 			shop(`<fs name="a" options="ro,commit=5,noatime" fstype="xfs"/>`)},
 		"another disk keeps its children": {shop(nested), "set", "fs /dev/b:/a unit u",
 			shop(`<fs name="a" device="/dev/b" mountpoint="/a"><systemd name="u" unit="u.service"/></fs>`)},
-		"the address that stays is not touched": {shop(`<ip address="10.0.0.5"/><ip address="10.0.0.6" family="inet"/>`),
+		"an address that stays is kept": {shop(`<ip address="10.0.0.5"/><ip address="10.0.0.6" family="inet"/>`),
 			"set", "ip 10.0.0.6", shop(`<ip address="10.0.0.6" family="inet"/>`)},
 		"a reference follows": {shared + shop(ref), "set", "ip 10.0.0.6",
 			strings.ReplaceAll(shared+shop(ref), "0.5", "0.6")},

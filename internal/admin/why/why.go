@@ -63,7 +63,7 @@ func (a Asker) Explain(ctx context.Context, subject string) (Answer, error) {
 	if isNode {
 		story, err := a.node(ctx, name)
 		if errors.Is(err, errUnknownNode) {
-			err = fmt.Errorf("'%s' is not a node of the cluster; clustat lists them", name)
+			err = fmt.Errorf(`'%s' is not a node of the cluster; "haobox node list" shows them`, name)
 		}
 		return story, err
 	}
@@ -104,7 +104,7 @@ func (a Asker) service(ctx context.Context, name string) (Answer, error) {
 	}
 	story, err := a.node(ctx, name)
 	if errors.Is(err, errUnknownNode) {
-		err = fmt.Errorf("there is no service or node '%s'; clustat lists them", name)
+		err = fmt.Errorf(`there is no service or node '%s'; "haobox status" shows them`, name)
 	}
 	return story, err
 }

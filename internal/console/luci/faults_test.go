@@ -137,7 +137,7 @@ func (b *browser) crawl() {
 		}
 		for _, a := range tags(b.doc, "a") {
 			to, _, _ := strings.Cut(b.address(attr(a, "href")), "#")
-			if strings.HasSuffix(to, "/cluster-with-passwords.conf") || strings.HasSuffix(to, "/report.tar.gz") {
+			if strings.HasSuffix(to, "/cluster-with-passwords.conf") || strings.Contains(to, "/report.tar.gz") {
 				continue // these downloads have tests of their own
 			}
 			if !seen[to] && (b.at.RawQuery == "" || !isView(must(url.Parse(to)))) {

@@ -145,7 +145,7 @@ func (w *crew) retire(ctx context.Context, nodes []string, r *Result) (failures 
 	for i, reply := range replies {
 		// A node may stop its fenced before that has answered.
 		if reply.Err == nil || errors.Is(reply.Err, channel.ErrNoAnswer) {
-			replies[i].Err = fmt.Errorf(`it has not reported the end of its daemons; see "journalctl -u %s" there`, unit)
+			replies[i].Err = fmt.Errorf(`its daemons are not known to have ended; see "journalctl -u %s" there`, unit)
 			owing[cluster.NodeID(w.conf.Node(reply.Node).ID)] = &replies[i]
 		}
 	}

@@ -31,7 +31,7 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-// leaveLimit bounds the wait until a node that has stopped its daemons is no member any more. Our choice.
+// leaveLimit bounds the wait until a node that has stopped its daemons has left the cluster. Our choice.
 const leaveLimit = 2 * time.Minute
 
 // markerOf names the file that exists from the change of the configuration until the trust in a node has ended.
@@ -327,8 +327,8 @@ func (c Cluster) checkWithout(ctx context.Context, d departure) (notes []string,
 	err = plan.Err()
 	switch {
 	case err != nil && next.Quorumd != nil && next.DeviceVotes() != d.conf.DeviceVotes():
-		return nil, fmt.Errorf(`the quorum disk cannot lose votes in the same change: write votes="%d" into <quorumd> `+
-			`with "haobox config edit", and repeat this command; then take <quorumd> out in one change, `+
+		return nil, fmt.Errorf(`the quorum disk cannot lose votes in the same change: write votes="%d" into `+
+			`<quorumd> with "haobox config edit", and repeat this command; then take <quorumd> out in one change, `+
 			"and add it without votes in the next", d.conf.DeviceVotes())
 	case err != nil:
 		return nil, err

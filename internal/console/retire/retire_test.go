@@ -40,7 +40,8 @@ func conf(nodes int, dbNodes ...string) string {
 <failoverdomain name="last" ordered="1"><failoverdomainnode name="n%d" priority="1"/></failoverdomain>
 <failoverdomain name="only" restricted="1">%s</failoverdomain></failoverdomains>
 <service name="web" domain="last"><script name="web" file="/etc/init.d/web"/></service>
-<service name="db" domain="only"><script name="db" file="/etc/init.d/db"/></service></rm></cluster>`, list, nodes, only)
+<service name="db" domain="only"><script name="db" file="/etc/init.d/db"/></service>
+</rm></cluster>`, list, nodes, only)
 }
 
 // start starts the first nodes of a cluster.
@@ -141,7 +142,8 @@ func TestRemove_RunningNode(t *testing.T) {
 
 func TestRemove_LastButOne(t *testing.T) {
 	t.Parallel()
-	text := strings.Replace(conf(2, "n2"), "<clusternodes>", `<cman two_node="1" expected_votes="1"/><clusternodes>`, 1)
+	text := strings.Replace(conf(2, "n2"), "<clusternodes>",
+		`<cman two_node="1" expected_votes="1"/><clusternodes>`, 1)
 	nodes := start(t, text, 2)
 	n1, n2 := nodes[0], nodes[1]
 	await(t, n2, "status", `started.*started`)

@@ -387,7 +387,9 @@ func TestAccess_EachFunction(t *testing.T) {
 			"fence_agent resource_agents relocate_service freeze_service standby get_key set_key set_secret " +
 			"list_trust end_trust revoke wipe disarm confirm_off assume_idle unlock convalesce_service " +
 			"join_fence_domain restart_daemons restore_conf new_key test_alerts resource_defaults " +
-			"get_report report_part prepare_drill drill drill_progress stop_drill forget_drills",
+			"get_report report_part prepare_drill drill drill_progress stop_drill forget_drills " +
+			"cluster_status cluster_page cluster_why cluster_plan cluster_request get_cluster_config " +
+			"cluster_proofs cluster_prove cluster_standby cluster_history get_cluster_revision cluster_apply",
 	}
 	for _, f := range functions() {
 		if !slices.Contains(strings.Fields(documented[f.module]), f.name) {
