@@ -53,9 +53,10 @@ var noListeners = map[string]string{
 	"platform/iucv":      "the same",
 	"platform/netif/neighbours.go": "it reads ARP and NDP for a moment, and accepts nothing; " +
 		"FuzzDecodeARP and FuzzDecodeNDP",
-	"applets/haobox/demo":       "a demo on loopback",
-	"internal/util/cmdtest":     "only tests use it",
-	"internal/console/nodetest": "only tests use it",
+	"internal/cluster/rollout/search.go": "it notes who sends packets for a moment, and decodes none",
+	"applets/haobox/demo":                "a demo on loopback",
+	"internal/util/cmdtest":              "only tests use it",
+	"internal/console/nodetest":          "only tests use it",
 }
 
 var (

@@ -53,7 +53,8 @@ func manageTokens(ctx context.Context, env platform.Env, server *luci.Server, o 
 	in := webapi.TokenRequest{Name: cmp.Or(o["token-name"], "command line"), Limit: o["token-limit"]}
 	if o.has("token-days") {
 		var err error
-		if in.Days, err = strconv.Atoi(o["token-days"]); err != nil || in.Days < 1 {
+		in.Days, err = strconv.Atoi(o["token-days"])
+		if err != nil || in.Days < 1 {
 			return fmt.Errorf("--token-days is %q; give a number of days", o["token-days"])
 		}
 	}

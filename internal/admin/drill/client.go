@@ -231,7 +231,8 @@ func startClient(ctx context.Context, clock platform.Clock, u *url.URL) *client 
 				c.seen.add(sent, clock.Now(), err)
 			})
 			now := clock.Now()
-			if next = next.Add(requestEvery); next.Before(now) {
+			next = next.Add(requestEvery)
+			if next.Before(now) {
 				next = now // It does not catch up after a pause.
 			}
 			_ = clock.Sleep(sending, next.Sub(now)) // The loop ends then.

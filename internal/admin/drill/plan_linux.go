@@ -270,7 +270,8 @@ func (d *drill) chooseVictim(st *api.Status, page *health.Page, places []string)
 		if node == d.local {
 			continue
 		}
-		if refusal = canLose(page, node); refusal == nil {
+		refusal = canLose(page, node)
+		if refusal == nil {
 			return node, nil
 		}
 	}

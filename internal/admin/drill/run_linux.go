@@ -44,7 +44,8 @@ func Run(ctx context.Context, env platform.Env, r api.DrillRequest, progress fun
 	d, release, err := open(ctx, env, r)
 	if err == nil {
 		d.progress = progress
-		if err = d.plan(ctx); err == nil {
+		err = d.plan(ctx)
+		if err == nil {
 			err = d.run(ctx)
 		}
 		release()
@@ -95,7 +96,8 @@ func (d *drill) run(ctx context.Context) (err error) {
 		if i > 0 {
 			_, err = d.healthy(ctx)
 		}
-		if err = cmp.Or(ctx.Err(), err); err == nil {
+		err = cmp.Or(ctx.Err(), err)
+		if err == nil {
 			err = d.take(ctx, lingering, step)
 		}
 		if err != nil {
@@ -221,6 +223,8 @@ func (d *drill) awaitWell(ctx context.Context, c *client, lacks func(owner strin
 		_, g, err := d.look(ctx)
 		switch {
 		case err != nil:
+			owner = ""
+			return false, err
 		case givenUp(g):
 			return true, failed("%s", d.describe(g))
 		case g.State != api.ServiceStarted:

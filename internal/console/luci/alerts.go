@@ -100,7 +100,8 @@ func (r *request) testAlerts() error {
 		if p == nil {
 			return errNotConnected
 		}
-		if err = p.reachable(); err == nil {
+		err = p.reachable()
+		if err == nil {
 			results[i], err = p.client.TestAlerts(r.Context(), name)
 		}
 		return err

@@ -192,7 +192,8 @@ func (r *request) drillPage() error {
 		err = errors.New("a drill needs a member that answers, and that is not the node to fence")
 	}
 	if err == nil && !r.confirmed(q.Node) {
-		if plan, err = leader.client.PrepareDrill(r.Context(), q); err == nil {
+		plan, err = leader.client.PrepareDrill(r.Context(), q)
+		if err == nil {
 			return r.confirmDrill(plan)
 		}
 	}
