@@ -42,13 +42,13 @@ func (t tool) choices(app *cli.App, before []string, current string) (out []stri
 	root := &cli.Command{Flags: app.Flags, Subcommands: app.Commands}
 	command := root
 	var given []string
-	var open cli.DocGenerationFlag // the option whose value comes next
+	open := "" // the placeholder of the option whose value comes next
 	for _, word := range before {
 		switch sub := findCommand(command.Subcommands, word); {
-		case open != nil:
-			open = nil
+		case open != "":
+			open = ""
 		case strings.HasPrefix(word, "-"):
-			open = flagWithValue(command, strings.TrimLeft(word, "-"))
+			open = placeholderOf(command, strings.TrimLeft(word, "-"))
 		case command == root && word == "help":
 			continue
 		case sub != nil && given == nil:
@@ -58,10 +58,8 @@ func (t tool) choices(app *cli.App, before []string, current string) (out []stri
 		}
 	}
 	switch {
-	case open != nil:
-		_, placeholder, _ := strings.Cut(open.GetUsage(), "`")
-		placeholder, _, _ = strings.Cut(placeholder, "`")
-		return t.names(placeholder)
+	case open != "":
+		return t.names(open)
 	case strings.HasPrefix(current, "-"):
 		return optionsOf(command)
 	case len(command.Subcommands) == 0:
@@ -80,24 +78,37 @@ func (t tool) choices(app *cli.App, before []string, current string) (out []stri
 	return out
 }
 
-func flagWithValue(command *cli.Command, name string) cli.DocGenerationFlag {
+// describeFlag returns the placeholder of a flag's value, or "" if it takes none, and its description.
+func describeFlag(f cli.Flag) (placeholder, usage string) {
+	switch f := f.(type) {
+	case *cmdline.FuncFlag:
+		return f.Arg, f.Usage
+	case cli.DocGenerationFlag:
+		parts := strings.Split(f.GetUsage(), "`")
+		if len(parts) > 1 {
+			placeholder = parts[1]
+		} else if f.TakesValue() {
+			placeholder = "value"
+		}
+		return placeholder, strings.Join(parts, "")
+	}
+	return "", ""
+}
+
+func placeholderOf(command *cli.Command, option string) (placeholder string) {
 	for _, f := range command.Flags {
-		described, ok := f.(cli.DocGenerationFlag)
-		if ok && described.TakesValue() && slices.Contains(f.Names(), name) {
-			return described
+		if slices.Contains(f.Names(), option) {
+			placeholder, _ = describeFlag(f)
 		}
 	}
-	return nil
+	return placeholder
 }
 
 func optionsOf(command *cli.Command) []string {
 	out := []string{"--help\tshow help"}
 	for _, f := range command.VisibleFlags() {
-		name, usage := f.Names()[0], ""
-		described, ok := f.(cli.DocGenerationFlag)
-		if ok {
-			usage = strings.ReplaceAll(described.GetUsage(), "`", "")
-		}
+		name := f.Names()[0]
+		_, usage := describeFlag(f)
 		out = append(out, strings.Repeat("-", min(len(name), 2))+name+"\t"+strings.Join(strings.Fields(usage), " "))
 	}
 	return out

@@ -160,7 +160,7 @@ var otherWords = map[string]string{
 func meant(word string, commands []*cli.Command, others ...string) string {
 	names := visibleNames(commands)
 	if slices.Contains(names, otherWords[word]) {
-		word = otherWords[word]
+		return suggest.Hint(otherWords[word], names)
 	}
 	var groups []string
 	for _, c := range commands {

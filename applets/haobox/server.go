@@ -41,11 +41,11 @@ type server struct {
 
 // serverOptions are name, variable of the environment, and usage.
 var serverOptions = [][3]string{
-	{"server", "HAOBOX_SERVER", "act through luci at this `URL`, with the token in HAOBOX_TOKEN"},
-	{"cluster", "HAOBOX_CLUSTER", "with --server: the `NAME` of the cluster, if luci has several"},
-	{"token-file", "HAOBOX_TOKEN_FILE", "with --server: read the token from this `FILE`"},
-	{"fingerprint", "HAOBOX_FINGERPRINT", "with --server: trust the certificate with this `SHA256`"},
-	{"ca-file", "HAOBOX_CA_FILE", "with --server: trust only the authorities in this `FILE`"},
+	{"server", "HAOBOX_SERVER", "`URL` act through luci there, with the token in HAOBOX_TOKEN"},
+	{"cluster", "HAOBOX_CLUSTER", "`NAME` with --server: the cluster, if luci has several"},
+	{"token-file", "HAOBOX_TOKEN_FILE", "`FILE` with --server: read the token from it"},
+	{"fingerprint", "HAOBOX_FINGERPRINT", "`SHA256` with --server: trust this certificate"},
+	{"ca-file", "HAOBOX_CA_FILE", "`FILE` with --server: trust only these authorities"},
 }
 
 // offerServer adds the options for luci to app, and makes each command obey or refuse them.

@@ -45,6 +45,10 @@ func (l Local) Request(ctx context.Context, r api.Request) (api.Answer, error) {
 // Config implements Cluster.
 func (l Local) Config(context.Context) (*xmldoc.Document, error) {
 	conf, err := localnode.RunningConfig(l.Env)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf(`this machine is in no cluster: %w; run "haobox init" or "haobox join", `+
+			"or reach one with --server", err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read the configuration in force: %w", err)
 	}
