@@ -232,7 +232,8 @@ func (m *meter) Read(p []byte) (int, error) {
 			return 0, os.ErrDeadlineExceeded
 		}
 	}
-	n, err := m.Conn.Read(p)
+	// TLS reads ahead as far as its buffer has grown, which could be past the limit.
+	n, err := m.Conn.Read(p[:min(len(p), m.limit-m.read)])
 	m.read += n
 	return n, err
 }

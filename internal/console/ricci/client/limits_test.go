@@ -128,3 +128,16 @@ func TestMeter_Turns(t *testing.T) {
 		}
 	})
 }
+
+// TestMeter_ReadsAhead reads as TLS does once its buffer has grown.
+func TestMeter_ReadsAhead(t *testing.T) {
+	t.Parallel()
+	ours, theirs := net.Pipe()
+	defer ours.Close()
+	go func() { _, _ = theirs.Write(make([]byte, 200)) }()
+	m := &meter{Conn: ours}
+	defer m.begin(t.Context(), 100)()
+	if n, err := m.Read(make([]byte, 200)); n != 100 || err != nil {
+		t.Errorf("read %d bytes with a limit of 100: %v", n, err)
+	}
+}
