@@ -195,8 +195,10 @@ type Quorumd struct {
 	// Watchdog is the path of the watchdog, or empty. WatchdogTimeout is set in any case.
 	Watchdog        string
 	WatchdogTimeout time.Duration
-	Heuristics      []Heuristic
-	Elem            *xmldoc.Element
+	// Fencing says that a fence method uses AgentQdisk. Watchdog is then not empty.
+	Fencing    bool
+	Heuristics []Heuristic
+	Elem       *xmldoc.Element
 }
 
 // MasterRecovery returns the minimum time to elect a new master. It must be less

@@ -32,6 +32,7 @@ func (v *validator) contradictions() {
 	v.quorumDisk(c)
 	v.network(c)
 	v.fencing(c)
+	v.fenceQdisk(c)
 	v.alerts(c)
 	v.namedSecrets(c)
 	set := c.Set(v.opt.Rules.Clone())

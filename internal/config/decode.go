@@ -244,6 +244,10 @@ func decodeQuorumd(c *Config, root *xmldoc.Element) {
 		c.Cman.QuorumDevPoll = max(c.Cman.QuorumDevPoll, c.Totem.Token)
 	}
 	q.Watchdog, q.WatchdogTimeout = r.Get("watchdog"), time.Duration(r.num("watchdog_timeout", 0))*time.Second
+	q.Fencing = c.usesQdisk()
+	if q.Fencing && q.Watchdog == "" {
+		q.Watchdog = firstWatchdog
+	}
 	if q.WatchdogTimeout <= 0 {
 		least := max(diag288Timeout, ringRecovery(c.Totem, q), MinWatchdog(q.Interval, q.TKO))
 		q.WatchdogTimeout = (least + time.Second - 1).Truncate(time.Second)

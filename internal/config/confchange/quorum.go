@@ -55,7 +55,7 @@ func needsRestart(was, now *config.Quorumd) bool {
 	sameHeuristic := func(a, b config.Heuristic) bool { a.Elem = b.Elem; return a == b }
 	return !slices.EqualFunc(was.Heuristics, now.Heuristics, sameHeuristic) || was.MinScore != now.MinScore ||
 		was.MasterWins != now.MasterWins && !MasterWinsEnds(was, now) || now.Reboot && !was.Reboot ||
-		was.Elem.Get("cman_label") != now.Elem.Get("cman_label") ||
+		was.Elem.Get("cman_label") != now.Elem.Get("cman_label") || was.Fencing != now.Fencing ||
 		was.Watchdog != now.Watchdog || now.Watchdog != "" && was.WatchdogTimeout != now.WatchdogTimeout
 }
 
