@@ -22,12 +22,10 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform"
@@ -38,8 +36,6 @@ const (
 	// DefaultsFile has key=value lines that stand for options not given, as
 	// ssl=0 for systems without TLS.
 	DefaultsFile = "/etc/haobox/smapi.conf"
-	// passwordScriptLimit bounds password_script.
-	passwordScriptLimit = 10 * time.Second
 	// unlimitedExchange and unlimitedPower take the place of the limits when
 	// disable_timeout leaves them to the caller: an exchange that makes no
 	// progress, and a guest that does not go off, end anyway.
@@ -61,27 +57,24 @@ type Agent struct {
 // Run runs the agent with the options of line or, if line is nil, with those on standard
 // input. It writes all texts, and returns the exit status.
 func (a *Agent) Run(ctx context.Context, env platform.Env, line *agentproto.CommandLine) int {
-	log := &logger{clock: env.Clock, stderr: env.Stderr, syslog: env.Log}
 	options := Options(a.Name)
-	values, err := read(env, options, line)
-	if err != nil {
-		return usage(log, err)
+	frame := agentproto.Frame{
+		Description: agentproto.Description{
+			Name: a.Name, Short: shortText(a.Name), Long: longText(a.Name), URL: agentproto.URL, Options: options,
+		},
+		Version:  a.Version,
+		Defaults: func(v *agentproto.Values) error { return defaults(env, options, v) },
 	}
-	return a.run(ctx, env, log, options, values)
-}
-
-// read returns the options as the caller gave them.
-func read(env platform.Env, options []agentproto.Option, line *agentproto.CommandLine) (*agentproto.Values, error) {
-	if line != nil {
-		return agentproto.FromCommandLine(options, line)
-	}
-	return agentproto.FromStdin(options, env.Stdin, env.Clock)
-}
-
-// usage reports a fault of the options.
-func usage(log *logger, err error) int {
-	log.fail(err.Error(), "Please use '-h' for usage")
-	return agentproto.ExitFailed
+	return frame.Run(env, line, func(action string, v *agentproto.Values, log *agentproto.Log) int {
+		r := request{agent: a, action: action, values: v, warn: log.WarnOnce}
+		if err := r.check(ctx, env); err != nil {
+			return log.Usage(err)
+		}
+		if action == agentproto.ValidateAll {
+			return agentproto.ExitOK
+		}
+		return r.execute(ctx, env, log)
+	})
 }
 
 // Clients are for those who ask z/VM something else with the options of a fence
@@ -120,55 +113,6 @@ func (a *Agent) request(env platform.Env, stdin []byte) (*request, error) {
 	return &request{agent: a, action: agentproto.Status, values: v, warn: func(string) {}}, defaults(env, options, v)
 }
 
-func (a *Agent) run(
-	ctx context.Context, env platform.Env, log *logger, options []agentproto.Option, v *agentproto.Values,
-) int {
-	action, err := agentproto.ParseAction(v.Text("action"))
-	if err != nil {
-		return usage(log, err)
-	}
-	d := agentproto.Description{
-		Name: a.Name, Short: shortText(a.Name), Long: longText(a.Name), URL: "https://github.com/haobox/haobox",
-		Options: options,
-	}
-	switch {
-	case v.Bool("help") || action == agentproto.Help:
-		return printText(env, d.Usage())
-	case v.Bool("version") || action == agentproto.Version:
-		return printText(env, a.Version+"\n")
-	case action == agentproto.Metadata || action == agentproto.Manpage:
-		return printText(env, d.XML(action == agentproto.Manpage))
-	}
-	if err := defaults(env, options, v); err != nil {
-		return usage(log, err)
-	}
-	closeLog, err := log.configure(env, v)
-	if err != nil {
-		return usage(log, err)
-	}
-	defer closeLog()
-	for _, n := range v.Notes {
-		log.debugLine(n)
-	}
-	r := request{agent: a, action: action, values: v, warn: log.warnOnce}
-	if err := r.check(ctx, env); err != nil {
-		return usage(log, err)
-	}
-	if action == agentproto.ValidateAll {
-		return agentproto.ExitOK
-	}
-	return r.execute(ctx, env, log)
-}
-
-// printText writes text for the caller; one that does not read it is its own
-// fault.
-func printText(env platform.Env, text string) int {
-	if _, err := io.WriteString(env.Stdout, text); err != nil {
-		return agentproto.ExitFailed
-	}
-	return agentproto.ExitOK
-}
-
 // defaults reads the defaults file into the options that were not given. What
 // decides whom to fence is not taken from there.
 func defaults(env platform.Env, options []agentproto.Option, v *agentproto.Values) error {
@@ -193,25 +137,6 @@ func defaults(env platform.Env, options []agentproto.Option, v *agentproto.Value
 		}
 	}
 	return nil
-}
-
-// configure sets up verbosity and the debug file.
-func (l *logger) configure(env platform.Env, v *agentproto.Values) (func(), error) {
-	l.quiet = v.Bool("quiet")
-	l.level = v.Int("verbose_level")
-	if _, given := v.Given("verbose_level"); !given && v.Bool("verbose") {
-		l.level = 1
-	}
-	name := v.Text("debug_file")
-	if name == "" {
-		return func() {}, nil
-	}
-	f, err := env.FS.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	if err != nil {
-		return nil, usagef("Failed: cannot open the debug file: %v", err)
-	}
-	l.debug = f
-	return func() { _ = f.Close() }, nil
 }
 
 // request is what a run was asked for, checked.
@@ -331,66 +256,21 @@ func (r *request) checkPlugs() error {
 	return nil
 }
 
-// checkPassword finds the password: from a script, a file, or as given. It
-// never appears in a message.
+// checkPassword finds the password, and checks its length.
 func (r *request) checkPassword(ctx context.Context, env platform.Env) error {
-	v := r.values
-	script, file := v.Text("password_script"), v.Text("password_file")
-	password, _ := v.Given("password")
-	switch {
-	case script != "":
-		if r.action == agentproto.ValidateAll {
-			return nil // nothing is run to validate
-		}
-		// The Runner of a daemon in a sandbox would mix standard error into the password.
-		out := platform.Head{Limit: 64 << 10}
-		res, err := env.Runner.Run(ctx, platform.Cmd{
-			Path: "/bin/sh", Args: []string{"sh", "-c", "exec 2>/dev/null; " + script}, Stdout: &out,
-			Limit: passwordScriptLimit,
-		})
-		switch {
-		case err != nil:
-			return usagef("Failed: password_script could not be run: %v", err)
-		case res.TimedOut:
-			return usagef("Failed: password_script gave no answer in %v and was stopped", passwordScriptLimit)
-		case !res.OK():
-			return usagef("Failed: password_script ended with exit status %d; run it by hand to see why", res.ExitCode)
-		}
-		password = strings.TrimRight(out.String(), " \t\r\n")
-	case file != "":
-		text, err := env.FS.ReadFile(file)
-		if err != nil {
-			return usagef("Failed: cannot read password_file: %v", err)
-		}
-		first, _, _ := strings.Cut(string(text), "\n")
-		password = strings.TrimRight(first, "\r")
-	default:
-		var err error
-		if password, err = secrets.Resolve(env.FS, password); err != nil {
-			return usagef("Failed: %v", err)
-		}
-	}
-	switch {
-	case password == "" && script == "" && file == "":
-		return usagef("Failed: You have to enter password or password script")
-	case password == "":
-		return usagef("Failed: You have to set login password; the password script or file gave an empty one")
-	case len(password) > smapi.MaxPasswordLength:
+	password, err := agentproto.Password(ctx, env, r.values, r.action)
+	if len(password) > smapi.MaxPasswordLength {
 		return usagef("Failed: the password is longer than the %d bytes that SMAPI takes", smapi.MaxPasswordLength)
 	}
 	r.password = smapi.Secret(password)
-	return nil
+	return err
 }
 
 // limits returns the limits of one connect, one exchange and one change of
 // state.
 func (r *request) limits(env platform.Env) (login, shell, power time.Duration) {
 	v := r.values
-	unlimited := env.Getenv("PCMK_service") == "pacemaker-fenced"
-	if _, given := v.Given("disable_timeout"); given {
-		unlimited = v.Bool("disable_timeout")
-	}
-	if !unlimited {
+	if !agentproto.Unlimited(env, v) {
 		login, shell, power = v.Duration("login_timeout"), v.Duration("shell_timeout"), v.Duration("power_timeout")
 	}
 	// In the Python agent 0 means no limit; ours always has one.
@@ -410,14 +290,14 @@ func (r *request) clients(env platform.Env, trace func(direction byte, data []by
 }
 
 // device returns the z/VM systems at the addresses.
-func (r *request) device(env platform.Env, log *logger) *device {
-	return &device{names: r.names, clients: r.clients(env, log.trace), clock: env.Clock, log: log,
+func (r *request) device(env platform.Env, log *agentproto.Log) *device {
+	return &device{names: r.names, clients: r.clients(env, traceTo(log)), clock: env.Clock, log: log,
 		self:        cmp.Or(r.user, "ALL"),
 		unreachable: UnreachableOf(r.values.Text("ssi_unreachable"))}
 }
 
 // execute does what was asked for and returns the exit status.
-func (r *request) execute(ctx context.Context, env platform.Env, log *logger) int {
+func (r *request) execute(ctx context.Context, env platform.Env, log *agentproto.Log) int {
 	v := r.values
 	login, shell, power := r.limits(env)
 	d, plan := r.device(env, log), r.plan(login, shell, power)
@@ -431,10 +311,10 @@ func (r *request) execute(ctx context.Context, env platform.Env, log *logger) in
 		if err != nil {
 			return r.conclude(log, err)
 		}
-		return printText(env, r.listing(guests))
+		return agentproto.Print(env, r.listing(guests))
 	}
 	if delay := v.Duration("delay"); delay > 0 && (r.action == agentproto.Off || r.action == agentproto.Reboot) {
-		log.debugLine("waiting for the delay of " + delay.String())
+		log.Debug("waiting for the delay of " + delay.String())
 		if err := env.Clock.Sleep(ctx, delay); err != nil {
 			return r.conclude(log,
 				&agentproto.FaultError{
@@ -476,9 +356,9 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 // machine with several parts: off and reboot succeed only if all are off, a
 // reboot switches off all before it switches any on, and status is on if one
 // is.
-func (r *request) power(ctx context.Context, env platform.Env, log *logger, d *device, p Plan) int {
+func (r *request) power(ctx context.Context, env platform.Env, log *agentproto.Log, d *device, p Plan) int {
 	if p.ForceTime != smapi.Immediate && r.action != agentproto.On && r.action != agentproto.Status {
-		log.warn("force_time is '" + p.ForceTime +
+		log.Warn("force_time is '" + p.ForceTime +
 			"', not IMMED: the guest keeps running for a time, which is not what fencing is for")
 	}
 	steps := []string{r.action}
@@ -492,7 +372,7 @@ func (r *request) power(ctx context.Context, env platform.Env, log *logger, d *d
 			p.Guest, p.Action = plug, step
 			o := d.fence(ctx, p)
 			if o.Err != nil && step == agentproto.On && r.action == agentproto.Reboot {
-				log.warn(agentproto.WaitingOn.String() + ": " + o.Err.Detail)
+				log.Warn(agentproto.WaitingOn.String() + ": " + o.Err.Detail)
 				continue // All guests are off, so the reboot has fenced.
 			}
 			if o.Err != nil {
@@ -507,31 +387,17 @@ func (r *request) power(ctx context.Context, env platform.Env, log *logger, d *d
 
 // report prints the result of a power action. The text goes out last: it
 // changes nothing if nobody reads it.
-func (r *request) report(env platform.Env, log *logger, o Outcome, took time.Duration) int {
-	text, status := "", agentproto.ExitOK
-	switch r.action {
-	case agentproto.Status:
-		text = "Status: ON"
-		if !o.On {
-			text, status = "Status: OFF", agentproto.ExitOff
-		}
-	case agentproto.Reboot:
-		text = "Success: Rebooted"
-	default:
-		text = "Success: Powered " + strings.ToUpper(r.action)
-		if o.Already {
-			text = "Success: Already " + strings.ToUpper(r.action)
-		}
-	}
+func (r *request) report(env platform.Env, log *agentproto.Log, o Outcome, took time.Duration) int {
+	text, status := agentproto.Result(r.action, o.On, o.Already)
 	if r.action != agentproto.Status {
-		log.success(text, "guest", strings.Join(r.plugs, ","), "elapsed", took.Round(time.Millisecond).String())
+		log.Success(text, "guest", strings.Join(r.plugs, ","), "elapsed", took.Round(time.Millisecond).String())
 	}
 	_, _ = io.WriteString(env.Stdout, text+"\n")
 	return status
 }
 
 // conclude turns the error of an action into texts and the exit status.
-func (r *request) conclude(log *logger, err error) int {
+func (r *request) conclude(log *agentproto.Log, err error) int {
 	if err == nil {
 		return agentproto.ExitOK
 	}
@@ -543,7 +409,7 @@ func (r *request) conclude(log *logger, err error) int {
 	if len(r.plugs) > 0 && !strings.Contains(detail, r.plugs[0]) {
 		detail = r.action + " of " + strings.Join(r.plugs, ",") + ": " + detail
 	}
-	log.fail(fault.Fault.String(), detail)
+	log.Fail(fault.Fault.String(), detail)
 	return agentproto.ExitFailed
 }
 

@@ -290,7 +290,7 @@ func TestAgent_PasswordSources(t *testing.T) {
 			}
 		}
 		if diff := cmp.Diff([]string{"sh", "-c", "exec 2>/dev/null; get password"},
-			asked.Args); diff != "" || asked.Limit != passwordScriptLimit {
+			asked.Args); diff != "" || asked.Limit != agentproto.PasswordScriptLimit {
 			t.Errorf("limit %v, arguments (-want +got):\n%s", asked.Limit, diff)
 		}
 		b.env.Runner.Programs["sh"] = platformtest.Program{

@@ -19,7 +19,7 @@ type device struct {
 	// self is the target of functions that are about no guest.
 	self  string
 	clock platform.Clock
-	log   *logger
+	log   *agentproto.Log
 	// unreachable is the option ssi_unreachable.
 	unreachable Unreachable
 }
@@ -41,10 +41,10 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 	for {
 		acts := core.Step(d.clock.Now(), answer)
 		for _, w := range acts.Warnings {
-			d.log.warn(w)
+			d.log.Warn(w)
 		}
 		for _, n := range acts.Notices {
-			d.log.notice(n)
+			d.log.Notice(n)
 		}
 		if acts.Done != nil {
 			return *acts.Done
@@ -112,7 +112,7 @@ func (d *device) do(ctx context.Context, id, member int, req smapi.Request) Answ
 			}
 		}
 	}
-	d.log.exchange(d.names[member], req, a, d.clock.Now().Sub(started))
+	logExchange(d.log, d.names[member], req, a, d.clock.Now().Sub(started))
 	return a
 }
 

@@ -2,8 +2,6 @@ package zvm
 
 import (
 	"fmt"
-	"net/netip"
-	"strconv"
 	"strings"
 
 	"github.com/haobox/haobox/internal/fencing/agentproto"
@@ -45,7 +43,7 @@ func endpoint(agent, addr string, v *agentproto.Values) (Endpoint, error) {
 		e.Text = "iucv:" + name
 		return e, nil
 	}
-	host, port, err := hostPort(addr, v.Text("ipport"))
+	host, port, err := agentproto.HostPort(addr, v.Text("ipport"))
 	if err != nil {
 		return e, err
 	}
@@ -70,33 +68,6 @@ func plainTCP(v *agentproto.Values) bool {
 		return true
 	}
 	return !v.Bool("ssl") && !v.Bool("ssl_secure") && !v.Bool("ssl_insecure")
-}
-
-// hostPort splits an address that may carry a port of its own: HOST,
-// HOST:PORT, [V6]:PORT, [V6] or V6. The host comes back ready to be joined
-// with a port.
-func hostPort(addr, port string) (string, string, error) {
-	host := addr
-	if _, err := netip.ParseAddr(addr); err != nil {
-		if h, p, ok := strings.Cut(addr, ":"); ok && !strings.HasPrefix(addr, "[") {
-			host, port = h, p
-		} else if h, p, ok := strings.Cut(addr, "]"); ok && strings.HasPrefix(addr, "[") {
-			host = h[1:]
-			if p != "" {
-				port = strings.TrimPrefix(p, ":")
-			}
-		}
-	}
-	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
-		return "", "", usagef("Failed: '%s' of address '%s' is not a TCP port: 1 to 65535", port, addr)
-	}
-	if host == "" || strings.ContainsAny(host, " \t/[]") {
-		return "", "", usagef("Failed: '%s' is not a host name or address", addr)
-	}
-	if strings.Contains(host, ":") {
-		host = "[" + host + "]"
-	}
-	return host, port, nil
 }
 
 func usagef(format string, args ...any) error {

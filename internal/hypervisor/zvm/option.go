@@ -61,7 +61,7 @@ func portOrUser(spelling, value string) string {
 // options is the merged table of the manual's tables 6 and 7, the old C
 // agents and the Python agent; names, letters and defaults that the Python
 // agent has are its own.
-var options = []agentproto.Option{
+var options = slices.Concat([]agentproto.Option{
 	{Name: "action", Aliases: []string{"option"}, Long: "action", Short: "o", Arg: "action", Default: "reboot",
 		Required: true,
 		Summary:  "What to do"},
@@ -149,18 +149,7 @@ var options = []agentproto.Option{
 		Summary: "Separator in the output of list and list-status"},
 	{Name: "plug_separator", Long: "plug-separator", Arg: "char", Default: ",",
 		Summary: "Separator between several guests in plug"},
-	{Name: "verbose", Long: "verbose", Short: "v", Kind: agentproto.Boolean,
-		Summary: "Say on standard error what is done; -vv shows the messages"},
-	{Name: "verbose_level", Long: "verbose-level", Arg: "level", Kind: agentproto.Integer, Bare: true,
-		Summary: "The same as a number"},
-	{Name: "quiet", Long: "quiet", Short: "q", Kind: agentproto.Boolean,
-		Summary: "Write nothing to standard error but what verbose asks for"},
-	{Name: "debug_file", Deprecated: []string{"debug"}, Long: "debug-file", Short: "D", Arg: "debugfile",
-		Summary: "File to append all messages to; never holds a password"},
+}, agentproto.LogOptions, []agentproto.Option{
 	{Name: "gnutlscli_path", Long: "gnutlscli-path", Arg: "path", Default: "/usr/bin/gnutls-cli", Ignored: true,
 		Summary: "Accepted and ignored: TLS is built in"},
-	{Name: "version", Long: "version", Short: "V", Kind: agentproto.Boolean,
-		Summary: "Print the version and exit"},
-	{Name: "help", Aliases: []string{"usage"}, Long: "help", Short: "h", Kind: agentproto.Boolean,
-		Summary: "Print this help and exit"},
-}
+}, agentproto.HelpOptions)

@@ -80,7 +80,7 @@ func (a *Agent) Survey(ctx context.Context, env platform.Env, stdin []byte, conn
 	if err != nil {
 		return Survey{}, err
 	}
-	d := r.device(env, &logger{clock: env.Clock}) // It stays silent at level 0.
+	d := r.device(env, &agentproto.Log{}) // It stays silent at level 0.
 	d.limitConnect(connect)
 	return d.survey(ctx, d.login)
 }
@@ -139,10 +139,10 @@ func (d *device) report(c Survey, unnamed bool) error {
 		return c.Gap
 	}
 	for _, f := range c.silent {
-		d.log.warn(f.Detail)
+		d.log.Warn(f.Detail)
 	}
 	if unnamed && len(c.SSI.Members) > c.Addresses {
-		d.log.warn("this z/VM system belongs to an SSI cluster (" + smapi.SystemNames(c.SSI.Members) +
+		d.log.Warn("this z/VM system belongs to an SSI cluster (" + smapi.SystemNames(c.SSI.Members) +
 			"): name the addresses of all members in ip, separated by commas; " +
 			"without them a guest that is off cannot be fenced")
 	}
