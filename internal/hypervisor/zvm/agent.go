@@ -246,6 +246,8 @@ func (r *request) checkPlugs() error {
 			return usagef("Failed: plug '%s' has an empty name in its list", text)
 		case len(p) > smapi.MaxNameLength:
 			return usagef("Failed: Name of image can not be longer than 8 characters, as '%s' is", p)
+		case p == "*":
+			return usagef("Failed: plug '*' means all guests to z/VM; name the user id of one guest")
 		case !smapi.ValidUserID(p):
 			return usagef("Failed: plug '%s' is not a z/VM user id: 1 to 8 characters without blanks", p)
 		}

@@ -686,3 +686,40 @@ func TestProof_EveryMemberTwice(t *testing.T) {
 		}
 	}
 }
+
+// TestCore_Syntax: a request that z/VM refuses for its syntax is sent once, and ends the operation at once.
+func TestCore_Syntax(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		action, function string
+		members          []power
+	}{
+		{"off", smapi.ImageDeactivate, []power{powerOn}},
+		{"reboot", smapi.ImageDeactivate, []power{powerOn}},
+		{"off", smapi.ImageDeactivate, []power{powerOn, powerOff}},
+		{"off", smapi.ImageDeactivate, []power{powerOff, powerOn}},
+		{"on", smapi.ImageActivate, []power{powerOff}},
+		{"on", smapi.ImageActivate, []power{powerOff, powerOff}},
+		{"status", smapi.ImageStatusQuery, []power{powerOn, powerOff}},
+	} {
+		w := newWorld(tc.members...)
+		for i := range w.members {
+			w.members[i].script = map[string][]fault{tc.function: {{kind: "code", ret: 24, reason: 943, stays: true}}}
+		}
+		p := w.plan(tc.action)
+		p.OnAttempts = 3
+		o, took := w.run(t, p)
+		sent := map[int]int{}
+		for _, c := range w.calls {
+			if c.Function == tc.function {
+				sent[c.Member]++
+			}
+		}
+		got := describe(tc.action, o)
+		if sent[0] > 1 || sent[1] > 1 || took > time.Second || !strings.Contains(got, "SYNTAX") ||
+			strings.Contains(got, "Timed out") {
+			t.Errorf("%s with %v: %q after %v of virtual time; calls %s", tc.action, tc.members, got, took,
+				w.functions())
+		}
+	}
+}

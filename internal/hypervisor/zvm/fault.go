@@ -40,6 +40,8 @@ func (r result) fault(where string) *agentproto.FaultError {
 		f = agentproto.LoginDenied
 	case class == smapi.Privilege:
 		f = agentproto.PrivilegesMissing
+	case name == "SYNTAX":
+		f = agentproto.GenericError // Nothing was waited for.
 	case r.function == smapi.ImageActivate:
 		f = agentproto.WaitingOn
 	case r.function == smapi.ImageDeactivate || r.function == smapi.ImageRecycle:
