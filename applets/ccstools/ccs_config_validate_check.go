@@ -36,6 +36,10 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 	if !c.Bool("quiet") {
 		t.warnIfWorldReadable(doc)
 	}
+	conf := config.Decode(doc)
+	for _, s := range conf.ZVMSystems() {
+		t.printVerbose(c, "Note: "+conf.ZVMLossText(s))
+	}
 	if !report.Valid() {
 		fmt.Fprintln(t.env.Stdout, "Configuration fails to validate")
 		return exit.With(validateExitInvalid)

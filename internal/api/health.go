@@ -75,6 +75,8 @@ type NodeReport struct {
 	// Problems holds those that the node can judge alone. The sender dates them, and none is above LevelBusy until it
 	// has lasted. Each report replaces the whole list.
 	Problems []Problem `json:"problems,omitempty"`
+	// LPAR names the partition of the z/VM system that the node runs on now. It is empty if it is no z/VM guest.
+	LPAR string `json:"lpar,omitempty"`
 	// Links holds the dead links to peers that are reachable on another link. It is empty with one link, and on the
 	// embedded engine.
 	Links []DeadLink `json:"links,omitempty"`

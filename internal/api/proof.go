@@ -56,11 +56,19 @@ type Proof struct {
 
 // Works reports whether all devices of some method work.
 func (p Proof) Works() bool {
-	return slices.ContainsFunc(p.Answers, func(a DeviceAnswer) bool {
-		return !slices.ContainsFunc(p.Answers, func(o DeviceAnswer) bool {
-			return o.Method == a.Method && o.Outcome != OutcomeWorks
-		})
-	})
+	return slices.ContainsFunc(p.Answers, func(a DeviceAnswer) bool { return p.MethodWorks(a.Method) })
+}
+
+// MethodWorks reports whether a method was asked, and all its devices work.
+func (p Proof) MethodWorks(method string) bool {
+	asked := false
+	for _, a := range p.Answers {
+		if a.Method == method && a.Outcome != OutcomeWorks {
+			return false
+		}
+		asked = asked || a.Method == method
+	}
+	return asked
 }
 
 // Failure returns the first device that failed, or nil.
@@ -91,6 +99,19 @@ type ProofStatus struct {
 	Expired bool `json:"old,omitempty"`
 	// SelfChecked says that the node has only asked about itself.
 	SelfChecked bool `json:"own,omitempty"`
+	// ZVM has the address of the node's z/VM system, or those of all members of its SSI cluster. It is empty if
+	// the node is not fenced as a z/VM guest.
+	ZVM []string `json:"zvm,omitempty"`
+	// HostProofs are the methods that can succeed when that system is gone, the best first.
+	HostProofs []HostProof `json:"host_proofs,omitempty"`
+}
+
+// HostProof is a fence method that does not need the node's z/VM system.
+type HostProof struct {
+	// Method is its name in cluster.conf.
+	Method string `json:"method"`
+	// Condition completes "it succeeds if". It is empty if the way in which the system fails does not matter.
+	Condition string `json:"condition,omitempty"`
 }
 
 // Proven reports whether the node can be fenced, as far as a proof shows it.

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"path"
@@ -60,6 +59,8 @@ var pitfalls = []pitfall{
 	{"fence-nothing", "fenced(8)", (*pitfallFinder).fenceNothing},
 	{"fence-action", "fenced(8)", (*pitfallFinder).wrongAction},
 	{"zvm-guest", "fence_zvmip(8)", (*pitfallFinder).zvmGuest},
+	{"zvm-lost", "fence_zvmip(8)", (*pitfallFinder).zvmLost},
+	{"ssi-ignored", "fence_zvmip(8)", (*pitfallFinder).ssiIgnored},
 	{"fence-self", "fenced(8)", (*pitfallFinder).fenceSelf},
 	{"race-of-two", "fenced(8)", (*pitfallFinder).raceOfTwo},
 	{"fail-delay", "fenced(8)", (*pitfallFinder).failDelay},
@@ -140,24 +141,6 @@ func (v *validator) pitfalls(c *Config, set *resource.Set) {
 			v.issues[len(v.issues)-1].Rule = x.name
 		})
 	}
-}
-
-// agent returns the name of a device's fence agent.
-func (p *pitfallFinder) agent(d Device) string {
-	if fd := p.FenceDevice(d.Name); fd != nil {
-		return path.Base(fd.Agent)
-	}
-	return ""
-}
-
-// arg returns the value that a device's agent sees for the first of names that has one.
-func (p *pitfallFinder) arg(d Device, names ...string) (value string) {
-	if fd := p.FenceDevice(d.Name); fd != nil {
-		for _, name := range names {
-			value = cmp.Or(value, lastArg(slices.Concat(d.Args, fd.Args), name))
-		}
-	}
-	return value
 }
 
 // lastArg returns the last value of an argument, which is the one that agents use.
@@ -343,10 +326,10 @@ func (p *pitfallFinder) zvmGuest(warn warnFunc) {
 			warn(d.Elem, "", "no port: the agent does not know which guest %s is, and fencing fails; "+
 				"add port with its z/VM user id", n.Name)
 		case slices.ContainsFunc(strings.Split(guest, ","), func(g string) bool {
-			return len(g) > 8 || strings.Contains(g, " ")
+			return len(g) > 8 || strings.ContainsAny(g, " *")
 		}):
 			warn(d.Elem, "port", "no z/VM guest can have the name %q: fencing fails; "+
-				"a user id has at most 8 characters and no blank", clip(guest))
+				"a user id has at most 8 characters, and no blank or *", clip(guest))
 		}
 	}
 }

@@ -59,6 +59,14 @@ func TestPitfalls(t *testing.T) {
 			devices(`<fencedevice name="z" agent="fence_zvmip" ipaddr="a"/>`),
 			node(method(`<device name="z" port="LNX%d"/>`)) +
 				devices(`<fencedevice name="z" agent="fence_zvmip" ipaddr="a"/>`)},
+		"zvm-lost": {node(method(`<device name="z" port="L" ipaddr="vm%d"/>`)) +
+			devices(`<fencedevice name="z" agent="fence_zvmip"/>`),
+			node(method(`<device name="z" port="L%d" ipaddr="vm"/>`)) +
+				devices(`<fencedevice name="z" agent="fence_zvmip"/>`)},
+		"ssi-ignored": {node(method(`<device name="z" port="L%d"/>`)) +
+			devices(`<fencedevice name="z" agent="fence_zvmip" ipaddr="a,b" ssi_unreachable="ignore"/>`),
+			node(method(`<device name="z" port="L%d"/>`)) +
+				devices(`<fencedevice name="z" agent="fence_zvmip" ipaddr="a,b"/>`)},
 		"race-of-two": {node(method(`<device name="p" port="%d"/>`)) + `<fence_daemon fence_race="none"/>`,
 			node(method(`<device name="p" port="%d"/>`))},
 		"fail-delay": {`<fence_daemon post_fail_delay="600"/>`, `<fence_daemon post_fail_delay="5"/>`},

@@ -29,6 +29,7 @@ import (
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/iucv"
 )
 
 const (
@@ -122,7 +123,7 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 		defer cancel()
 		return selfcheck.Replaced(node, askReplaced(ctx, in.env)), nil
 	})
-	r := api.NodeReport{Node: node, Version: conf.Version, Sum: in.sum}
+	r := api.NodeReport{Node: node, Version: conf.Version, Sum: in.sum, LPAR: in.lpar(conf)}
 	r.Problems = slices.Concat(in.watchFile(now, changed), old, in.checkDisk(ctx), in.checkAlerts(),
 		selfcheck.SecretsMissing(node, secrets.Missing(files, in.secrets)),
 		selfcheck.Devices(node, in.devices()), selfcheck.Rivals(node, notedRivals(files)))
@@ -134,6 +135,18 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 		r.Links = slices.Clone(in.dead)
 	}
 	return r
+}
+
+// lpar names the partition of this node's z/VM system. Only the guests of an SSI cluster can move, and each read of
+// /proc/sysinfo asks the hypervisor, so it is "" for the others.
+func (in *inspector) lpar(conf *config.Config) string {
+	n := conf.Node(in.node.Name)
+	if n == nil || len(conf.ZVMAddresses(*n)) < 2 {
+		return ""
+	}
+	sysinfo, _ := in.env.FS.ReadFile("/proc/sysinfo") // Only Linux on IBM Z has it.
+	_, lpar := iucv.Identity(string(sysinfo))
+	return lpar
 }
 
 // watchFile returns the problems of cluster.conf. changed says that the running configuration is a new one.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 )
@@ -70,6 +71,9 @@ type Node struct {
 	Fingerprint uint64
 	// Votes are what it counts toward quorum.
 	Votes int
+	// ZVM and HostProofs are those of [api.ProofStatus].
+	ZVM        []string
+	HostProofs []api.HostProof
 }
 
 // Race is a policy for fence races.
@@ -121,9 +125,14 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 	}
 	out.Race, _ = ParseRace(fd.Race)
 	for _, n := range c.Nodes {
-		out.Nodes = append(out.Nodes,
-			Node{ID: cluster.NodeID(n.ID), Name: n.Name, Delay: n.FenceDelay, HasMethods: len(n.Methods) > 0,
-				Votes: n.Votes, Fingerprint: Fingerprint(c, &n)})
+		node := Node{ID: cluster.NodeID(n.ID), Name: n.Name, Delay: n.FenceDelay, HasMethods: len(n.Methods) > 0,
+			Votes: n.Votes, Fingerprint: Fingerprint(c, &n), ZVM: c.ZVMAddresses(n)}
+		if node.ZVM != nil {
+			for _, p := range c.HostProofs(n) {
+				node.HostProofs = append(node.HostProofs, api.HostProof{Method: p.Method, Condition: p.Condition})
+			}
+		}
+		out.Nodes = append(out.Nodes, node)
 		if n.ID == int(self) {
 			out.Unfence = len(n.Unfence) > 0
 		}

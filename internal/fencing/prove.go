@@ -304,7 +304,8 @@ func (c *Core) shareProofs() {
 // ProofStatuses says for each node of the configuration how far its fencing is proven.
 func (c *Core) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 	for _, n := range c.cfg.Nodes {
-		s := api.ProofStatus{Name: n.Name, HasMethods: n.HasMethods, Member: c.state.member(n.ID) != nil}
+		s := api.ProofStatus{Name: n.Name, HasMethods: n.HasMethods, Member: c.state.member(n.ID) != nil,
+			ZVM: n.ZVM, HostProofs: n.HostProofs}
 		switch err := c.CheckProof(); {
 		case err != nil:
 			s.WaitReason = err.Error()

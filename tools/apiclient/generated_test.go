@@ -716,6 +716,9 @@ type HealthPage struct {
 	Problems []Problem          `json:"problems"`
 	Quorate  bool               `json:"quorate"`
 	Services []HealthServiceRow `json:"services"`
+
+	// ZvmSystems Systems says for each z/VM system with a member whether the cluster survives its loss.
+	ZvmSystems *[]HealthZVMSystem `json:"zvm_systems,omitempty"`
 }
 
 // HealthServiceRow ServiceRow is how a page shows an api.Service: judged, and in words.
@@ -733,6 +736,21 @@ type HealthServiceRow struct {
 
 	// Waits Waits says what it waits for, and Remedy what ends that.
 	Waits *string `json:"waits,omitempty"`
+}
+
+// HealthZVMSystem ZVMSystem says whether the cluster would survive the loss of a z/VM system now, with all its guests.
+type HealthZVMSystem struct {
+	// CannotLose CannotLose says why the cluster would not survive. It is empty if it would.
+	CannotLose *string `json:"cannot_lose,omitempty"`
+
+	// Condition Condition completes "it survives if". It is empty if the way in which the system fails does not matter.
+	Condition *string `json:"condition,omitempty"`
+
+	// Name Name is the address of its SMAPI server. A member of an SSI cluster has the name of its LPAR, or all addresses of the cluster if a node does not say where it runs.
+	Name string `json:"name"`
+
+	// Nodes Nodes are the members of our cluster that run on it.
+	Nodes []string `json:"nodes"`
 }
 
 // HistoryLine Line is one step of a story. Its other fields are for scripts, and say what Text says.
@@ -786,6 +804,15 @@ type Host struct {
 
 	// Port Port is 11111 if it is missing.
 	Port *int `json:"port,omitempty"`
+}
+
+// HostProof HostProof is a fence method that does not need the node's z/VM system.
+type HostProof struct {
+	// Condition Condition completes "it succeeds if". It is empty if the way in which the system fails does not matter.
+	Condition *string `json:"condition,omitempty"`
+
+	// Method Method is its name in cluster.conf.
+	Method string `json:"method"`
 }
 
 // Hosts Hosts are machines that luci is to talk to.
@@ -1036,6 +1063,9 @@ type ProofStatus struct {
 	// Changed ConfigChanged says that cluster.conf has changed since then.
 	Changed *bool `json:"changed,omitempty"`
 
+	// HostProofs HostProofs are the methods that can succeed when that system is gone, the best first.
+	HostProofs *[]HostProof `json:"host_proofs,omitempty"`
+
 	// Member Member says that the node is in the fence domain.
 	Member bool `json:"member"`
 
@@ -1056,6 +1086,9 @@ type ProofStatus struct {
 
 	// Waits WaitReason says why no proof comes by itself now. It is empty if one does.
 	Waits *string `json:"waits,omitempty"`
+
+	// Zvm ZVM has the address of the node's z/VM system, or those of all members of its SSI cluster. It is empty if the node is not fenced as a z/VM guest.
+	Zvm *[]string `json:"zvm,omitempty"`
 }
 
 // Proposal Proposal is a whole cluster.conf as a pending change.

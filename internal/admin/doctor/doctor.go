@@ -214,6 +214,7 @@ var checks = []struct {
 	{"zvm", checkZVM},
 	{"fencing", checkFencing},
 	{"ssi", checkSSI},
+	{"zvm-loss", checkZVMLoss},
 	{"directory", checkDirectory},
 	{"agents", checkAgents},
 	{"lvm", checkVolumes},

@@ -29,13 +29,15 @@ type Page struct {
 	ClusterID int    `json:"cluster_id"`
 	Multicast string `json:"multicast"`
 
-	Nodes    []Node    `json:"nodes"`
-	Quorum   Quorum    `json:"quorum"`
-	Disk     *Disk     `json:"quorum_disk,omitempty"`
-	Devices  []Device  `json:"fence_devices"`
-	Failure  Detection `json:"node_failure"`
-	Domains  []Domain  `json:"failover_domains"`
-	Services []Service `json:"services"`
+	Nodes   []Node    `json:"nodes"`
+	Quorum  Quorum    `json:"quorum"`
+	Disk    *Disk     `json:"quorum_disk,omitempty"`
+	Devices []Device  `json:"fence_devices"`
+	Failure Detection `json:"node_failure"`
+	// ZVMLosses has a sentence on the loss of each z/VM system.
+	ZVMLosses []string  `json:"zvm_losses,omitempty"`
+	Domains   []Domain  `json:"failover_domains"`
+	Services  []Service `json:"services"`
 	// Findings are what is wrong or dangerous, one line each.
 	Findings []string `json:"findings"`
 	// Matrix is for the picture; it says nothing that the other fields do not.
@@ -179,6 +181,9 @@ func New(doc *xmldoc.Document, rules resource.Rules) *Page {
 		FailDelay: durationText(c.FenceDaemon.PostFailDelay),
 		JoinDelay: durationText(c.FenceDaemon.PostJoinDelay), Override: c.FenceDaemon.OverridePath,
 		OverrideTime: durationText(c.FenceDaemon.OverrideTime)}
+	for _, s := range c.ZVMSystems() {
+		p.ZVMLosses = append(p.ZVMLosses, c.ZVMLossText(s))
+	}
 	for _, d := range set.Domains {
 		p.Domains = append(p.Domains, domain(d))
 	}

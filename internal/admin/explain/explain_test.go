@@ -215,3 +215,28 @@ func TestMatrix(t *testing.T) {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }
+
+func TestSystemFailures(t *testing.T) {
+	t.Parallel()
+	const power = `<method name="1"><device name="z" port="G" ipaddr="%s"/></method>`
+	p := page(t, "c", fmt.Appendf(nil, `<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/>
+		<clusternodes><clusternode name="n1" nodeid="1"><fence>`+power+`
+		<method name="2"><device name="h" port="C/L"/></method></fence></clusternode>
+		<clusternode name="n2" nodeid="2"><fence>`+power+`</fence></clusternode></clusternodes>
+		<fencedevices><fencedevice name="z" agent="fence_zvmip"/><fencedevice name="h" agent="fence_ibmz_host"/>
+		</fencedevices><rm><failoverdomains><failoverdomain name="d" restricted="1"><failoverdomainnode name="n1"/>
+		</failoverdomain></failoverdomains><service name="free"/><service name="tied" domain="d"/></rm></cluster>`,
+		"a", "b"))
+	got := strings.Join(strings.Fields(render(t, p, asText)), " ")
+	for _, want := range []string{
+		"its z/VM system a fails: noticed after 12 s, fenced by method 2 (fence_ibmz_host) when those before it",
+		"works only if the HMC shows its LPAR as deactivated",
+		"its z/VM system b fails: it waits for a person: only that system can prove that n2 is off",
+		"its z/VM system fails: it may run on no other system",
+		"warning: if the z/VM system b fails, services wait for a person",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing in %s", want, got)
+		}
+	}
+}

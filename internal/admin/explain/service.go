@@ -187,6 +187,7 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 			"it is marked failed and is not started again until you run 'haobox service start' or its node is fenced")
 	}
 	add("its node fails", nodeFailure(c, s))
+	out = append(out, systemFailures(c, s)...)
 	add("its node comes back", failback(d, s))
 	add("the cluster loses quorum", "it is stopped")
 	if s.Depends != "" && strings.EqualFold(value(n, "depend_mode"), "soft") {
@@ -249,6 +250,47 @@ func nodeFailure(c *config.Config, s *Service) string {
 		return noticed + "; there is no other node for it, so it waits for this one"
 	}
 	return noticed + ", fenced, and only then started on another node" + candidatesText(s)
+}
+
+// systemFailures say what happens when the z/VM system of the service's node fails: once, or for each system if
+// they differ.
+func systemFailures(c *config.Config, s *Service) (out []Outcome) {
+	mayRun := func(n config.Node) bool { return s.Elsewhere || slices.Contains(s.RunsOn, n.Name) }
+	for _, z := range c.ZVMSystems() {
+		if i := slices.IndexFunc(z.Nodes, mayRun); i >= 0 {
+			elsewhere := z.SSI() && !hasOneNode(s) || slices.ContainsFunc(c.Nodes, func(n config.Node) bool {
+				return mayRun(n) && !slices.Equal(c.ZVMAddresses(n), z.Addresses)
+			})
+			out = append(out,
+				Outcome{"its z/VM system " + z.Name() + " fails", systemFailure(c, z, z.Nodes[i], elsewhere)})
+		}
+	}
+	if len(out) > 0 && !slices.ContainsFunc(out, func(o Outcome) bool { return o.Then != out[0].Then }) {
+		return []Outcome{{"its z/VM system fails", out[0].Then}}
+	}
+	return out
+}
+
+// systemFailure is about a service on node n of system z. elsewhere says that it may run on another system.
+func systemFailure(c *config.Config, z config.ZVMSystem, n config.Node, elsewhere bool) string {
+	survives, why := c.ZVMLoss(z)
+	switch {
+	case !elsewhere:
+		return "it may run on no other system, so it waits for this one"
+	case !survives:
+		return "it waits for a person: " + why
+	}
+	proof := c.HostProofs(n)[0]
+	text := "noticed after " + durationText(c.Totem.Token+c.Totem.Consensus) + ", fenced by method " + proof.Method +
+		" (" + proof.Agent + ")"
+	if proof.Method != n.Methods[0].Name {
+		text += " when those before it have failed"
+	}
+	text += ", and then started on another node"
+	if proof.Condition != "" {
+		text += "; that works only if " + proof.Condition + ", and otherwise it waits for a person"
+	}
+	return text
 }
 
 func failback(d *resource.Domain, s *Service) string {

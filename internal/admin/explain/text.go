@@ -139,6 +139,9 @@ func (t printer) fencing(p *Page) {
 	for _, d := range p.Devices {
 		t.line("  Device %s: %s", d.Name, strings.TrimSpace(d.Agent+" "+strings.Join(d.Args, " ")))
 	}
+	for _, l := range p.ZVMLosses {
+		t.line("  Note: %s.", l)
+	}
 }
 
 // String is "device (agent) arguments".

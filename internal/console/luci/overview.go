@@ -108,7 +108,7 @@ func (s *snapshot) tiles() []tile {
 		quorum.Note += map[bool]string{true: ", with the quorum disk", false: ", quorum disk offline"}[d.Online]
 	}
 	nodes := tile{"Nodes joined", fraction(s.Joined, len(s.Nodes)), "", goodIf(s.Joined == len(s.Nodes), bad)}
-	nodes.Note = strings.Join(s.status.Losses(), " ")
+	nodes.Note = strings.Join(append(s.status.Losses(), s.status.SystemLosses()...), " ")
 	services := tile{"Services running", fraction(s.Running, s.Services),
 		fmt.Sprint("Configuration version ", s.conf.Version), goodIf(s.Running == s.Services, busy)}
 	if slices.ContainsFunc(s.status.Services, func(v health.ServiceRow) bool { return levelOf(v.Level) == bad }) {

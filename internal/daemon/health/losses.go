@@ -72,27 +72,46 @@ func (p *Page) cannotLoseAny(f Facts) string {
 
 // cannotLose returns a reason that concerns one member, or "".
 func (f Facts) cannotLose(lost *api.Node) string {
-	votes, disk, others, reach := 0, 0, 0, diskWorks(f.Disk)
+	switch why := f.quorumWithout([]string{lost.Name}); {
+	case f.othersOf([]string{lost.Name}) == 0:
+		return "it is the only member"
+	case why != "":
+		return why
+	case !f.proven(lost.Name):
+		return "fencing is not proven"
+	}
+	return lost.StrandedOnLoss
+}
+
+// othersOf counts the members beside some nodes.
+func (f Facts) othersOf(lost []string) (others int) {
 	for _, n := range f.Status.Nodes {
-		if !n.Online || n.Name == lost.Name {
+		if n.Online && !n.QDisk && !slices.Contains(lost, n.Name) {
+			others++
+		}
+	}
+	return others
+}
+
+// quorumWithout says why the members beside some nodes would have no quorum, or returns "".
+func (f Facts) quorumWithout(lost []string) string {
+	votes, disk, reach := 0, 0, diskWorks(f.Disk)
+	for _, n := range f.Status.Nodes {
+		if !n.Online || slices.Contains(lost, n.Name) {
 			continue
 		}
 		if n.QDisk {
 			disk = n.Votes
 		} else {
-			votes, others = votes+n.Votes, others+1
+			votes += n.Votes
 			reach = reach && (n.Local || slices.Contains(f.Disk.Visible, int(n.ID)))
 		}
 	}
 	switch needed := f.Status.Quorum; {
-	case others == 0:
-		return "it is the only member"
 	case votes+disk < needed:
 		return fmt.Sprintf("the others have only %d of the %d votes for quorum", votes+disk, needed)
 	case votes < needed && !reach:
 		return "the others need the quorum disk, and it does not work on every node"
-	case !f.proven(lost.Name):
-		return "fencing is not proven"
 	}
-	return lost.StrandedOnLoss
+	return ""
 }

@@ -95,6 +95,8 @@ type Page struct {
 	CanLose  []string     `json:"can_lose"`
 	Nodes    []Node       `json:"nodes"`
 	Services []ServiceRow `json:"services"`
+	// Systems says for each z/VM system with a member whether the cluster survives its loss.
+	Systems []ZVMSystem `json:"zvm_systems,omitempty"`
 	// Drills has the last result of each step of each service that has had a drill.
 	Drills []api.DrillResult `json:"drills,omitempty"`
 }
@@ -149,6 +151,7 @@ func (p *Page) finish(f Facts) *Page {
 	if f.Status != nil {
 		p.judgeServices(f)
 		p.judgeLosses(f)
+		p.judgeSystems(f)
 	}
 	f.Memory.date(p.Problems)
 	slices.SortStableFunc(p.Problems, func(a, b api.Problem) int { return cmp.Compare(b.Level, a.Level) })

@@ -19,9 +19,7 @@ const (
 )
 
 // proven reports whether the others could fence a node, as far as a proof shows it.
-func (f Facts) proven(node string) bool {
-	return slices.ContainsFunc(f.Proofs, func(s api.ProofStatus) bool { return s.Name == node && s.Proven() })
-}
+func (f Facts) proven(node string) bool { return f.proofOf(node).Proven() }
 
 // judgeProofs adds at most one problem for each node. Only a missing method and a failure concern a node that is away.
 func (p *Page) judgeProofs(f Facts) {

@@ -147,7 +147,8 @@ func (p *Page) Text(v View) string {
 		v.table(&b, []string{"NODE", "STATE", "FENCE DOMAIN", "SERVICES"}, rows, func(i int) api.Level {
 			return p.Nodes[i].Level
 		})
-		b.WriteString("\n" + strings.Join(slices.Concat(p.Losses(), p.DrillLines(v), []string{""}), "\n"))
+		lines := slices.Concat(p.Losses(), p.SystemLosses(), p.DrillLines(v), []string{""})
+		b.WriteString("\n" + strings.Join(lines, "\n"))
 	}
 	if len(p.Services) > 0 {
 		rows := make([][]string, len(p.Services))

@@ -143,4 +143,9 @@ func healthMetrics(page *unixhttp.Metrics, p *health.Page) {
 			page.Sample(n.CannotLose == "", "node", n.Name)
 		}
 	}
+	page.Family("haobox_can_lose_zvm",
+		"Whether the cluster would survive the loss of a z/VM system now. haobox status says why not.")
+	for _, s := range p.Systems {
+		page.Sample(s.CannotLose == "", "system", s.Name)
+	}
 }

@@ -1,0 +1,69 @@
+package health
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+func TestSystemLosses(t *testing.T) {
+	t.Parallel()
+	on := func(f *Facts, first, second string) {
+		f.Proofs[0].ZVM, f.Proofs[1].ZVM = strings.Fields(first), strings.Fields(second)
+	}
+	second := func(f *Facts, node int, condition string, o api.Outcome) {
+		s := &f.Proofs[node]
+		proof := *s.Proof
+		proof.Answers = append([]api.DeviceAnswer{{Method: "second", Outcome: o}}, proof.Answers...)
+		s.Proof, s.HostProofs = &proof, []api.HostProof{{Method: "second", Condition: condition}}
+	}
+	ssi := func(lpars ...string) func(*Facts) {
+		return func(f *Facts) {
+			on(f, "x y", "x y")
+			for i, lpar := range lpars {
+				second(f, i, "X", api.OutcomeWorks)
+				f.Reports = append(f.Reports, api.NodeReport{Node: f.Proofs[i].Name, LPAR: lpar})
+			}
+		}
+	}
+	for _, tc := range []struct {
+		name   string
+		change func(*Facts)
+		want   string
+	}{
+		{"no z/VM", func(*Facts) {}, ""},
+		{"one system", func(f *Facts) { on(f, "a", "a") },
+			"Does not survive the loss of z/VM a: all nodes run on it."},
+		{"two systems", func(f *Facts) { on(f, "a", "b") },
+			"Does not survive the loss of z/VM a or b: only that system can prove that its nodes are off."},
+		{"one of two second methods is proven", func(f *Facts) {
+			on(f, "a", "b")
+			second(f, 0, "", api.OutcomeWorks)
+			second(f, 1, "", api.OutcomeUnknown)
+		}, "Survives the loss of z/VM a. " +
+			"Does not survive the loss of z/VM b: the fence method second of CNODE2 is not proven."},
+		{"SSI", ssi("L1", "L2"), "Survives the loss of z/VM L1 or L2, if X."},
+		{"both were moved to one member", ssi("L1", "L1"),
+			"Does not survive the loss of z/VM L1: all nodes run on it."},
+		{"one does not say where it is", ssi("L1", ""), "Does not survive the loss of z/VM L1 or x,y: " +
+			"CNODE2 does not say on which member of the SSI cluster it runs."},
+		{"a service is tied", func(f *Facts) { ssi("L1", "L2")(f); f.Status.Nodes[0].StrandedOnLoss = "Y" },
+			"Does not survive the loss of z/VM L1: Y. Survives the loss of z/VM L2, if X."},
+		{"two of three votes", func(f *Facts) {
+			on(f, "a", "a")
+			second(f, 0, "", api.OutcomeWorks)
+			second(f, 1, "", api.OutcomeWorks)
+			f.Status.Quorum = 2
+			f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "C", Online: true, RGManager: true, Votes: 1})
+			f.Nodes = append(f.Nodes, api.FenceNode{Name: "C", State: api.NodeMember})
+		}, "Does not survive the loss of z/VM a: the others have only 1 of the 2 votes for quorum."},
+		{"locked", func(f *Facts) { on(f, "a", "b"); f.Status.Locked = true }, ""},
+	} {
+		f := well()
+		tc.change(&f)
+		if got := strings.Join(Judge(f).SystemLosses(), " "); got != tc.want {
+			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
+		}
+	}
+}
