@@ -166,7 +166,7 @@ func newFences(w *world) *fenceWorld {
 		toldToLeave: map[cluster.Member]bool{},
 	}
 	f.decisions = map[cluster.NodeID]fencing.DisarmDecision{}
-	layout, _ := layoutZVM(w.cfg.Conf, w.story != nil) // Assumptions tells of an error
+	layout, _ := layoutZVM(w.cfg.Conf, w.story != nil || w.spread) // Assumptions tells of an error
 	if len(layout.guests) == 0 {
 		return f
 	}
@@ -215,7 +215,7 @@ func (f *fenceWorld) fencedOff(h *host, why string) {
 	// node that was frozen, which finds the other one gone and shoots later, nor
 	// of two that came up without each other.
 	race, _ := fencing.ParseRace(w.cfg.Conf.FenceDaemon.Race)
-	if was && w.story == nil && len(w.hosts) == 2 && race != fencing.RaceNone {
+	if was && !h.systemLost && w.story == nil && len(w.hosts) == 2 && race != fencing.RaceNone {
 		o := w.hosts[0]
 		if o == h {
 			o = w.hosts[1]
@@ -618,9 +618,11 @@ func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
 			return
 		}
 		e := method.Ended{}
-		switch {
+		switch answer, powerless := withoutPower(a.Agent, in.Action, victim); {
 		case w.sim.Now() < w.fencingFailsUntil:
 			e.Exit, e.Detail = 1, "the device does not answer"
+		case powerless:
+			e = answer
 		case in.Action == agentproto.Status:
 			if !victim.poweredOn {
 				e.Exit = 2

@@ -45,12 +45,17 @@ type host struct {
 	watched               bool   // z/VM reports its failures
 	fencedOff             bool   // switched off by fencing, and not on since
 	halted                bool   // it stays off, and its daemons too, until somebody boots it
+	systemLost            bool   // its z/VM system has failed for good
+	lparOff               bool   // the HMC shows the LPAR of that system as deactivated
 	joinedOthers          bool   // was a member together with another node since the story began
 	wronglyAckedBoot      int    // the bootCount at which a person wrongly acknowledged it as off
 }
 
 // boot switches a machine on.
 func (h *host) boot() {
+	if h.systemLost {
+		return
+	}
 	if f := h.w.fences; f != nil && f.hv != nil && h.guest != "" && f.hv.State(h.guest) != zvmsim.On {
 		f.hv.Do(zvmsim.LogOn{Guest: h.guest}) // changed has the rest
 		return

@@ -26,6 +26,8 @@ type Report struct {
 	Failures []Violation `json:"failures,omitempty"`
 	// Disk sums up the quorum disk; nil if none was played.
 	Disk *disksim.Stats `json:"disk,omitempty"`
+	// Losses says what comes of the loss of each z/VM system (LoseSystems).
+	Losses []Loss `json:"zvm_losses,omitempty"`
 	// Assumed is what was not simulated, one line each (Assumptions).
 	Assumed []string `json:"assumed,omitempty"`
 }
@@ -88,6 +90,20 @@ func (r *Report) Add(x *Result) {
 	}
 }
 
+// addLosses plays the loss of each z/VM system. These runs do not count toward the availability.
+func (r *Report) addLosses(cfg Config) {
+	var results []*Result
+	r.Losses, results = LoseSystems(cfg)
+	for _, x := range results {
+		if x.Failure != "" {
+			r.Failures = append(r.Failures, Violation{x.Seed, "when a z/VM system was lost, " + x.Failure})
+		}
+		for _, v := range x.Violations {
+			r.Violations = append(r.Violations, Violation{x.Seed, v + ", when a z/VM system was lost"})
+		}
+	}
+}
+
 // Text writes the report for people.
 func (r *Report) Text(w io.Writer) error {
 	b := bufio.NewWriter(w)
@@ -105,6 +121,12 @@ func (r *Report) Text(w io.Writer) error {
 		fmt.Fprintf(b,
 			"\nQuorum disk: %d of the faults, masters elected %d times, notices of eviction written %d times\n",
 			d.Faults, d.Masters, d.Evictions)
+	}
+	if len(r.Losses) > 0 {
+		fmt.Fprintln(b, "\nWhen a z/VM system fails for good:")
+	}
+	for _, l := range r.Losses {
+		fmt.Fprintf(b, "  %s\n", l)
 	}
 	for _, f := range r.Failures {
 		fmt.Fprintf(b, "\nThe simulation itself failed with seed %d, %s\n", f.Seed, f.Text)

@@ -56,5 +56,7 @@ func (s Seeds) RunAll(ctx context.Context, progress func(done uint64)) (*Report,
 	for _, i := range slices.Sorted(maps.Keys(early)) { // after one that was stopped
 		report.Add(early[i])
 	}
+	s.Seed = s.From
+	report.addLosses(s.Config)
 	return report, last
 }

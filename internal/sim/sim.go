@@ -151,6 +151,7 @@ type world struct {
 	noFaultsUntil     time.Duration
 	fences            *fenceWorld      // nil without Config.Fencing
 	disk              *disksim.Cluster // nil without a quorum disk
+	spread            bool             // the guests of an SSI cluster run on different members
 	partitioned       bool
 	healedAt          time.Duration
 	decisions         []*decision

@@ -181,3 +181,17 @@ func (h *Hypervisor) State(guest string) zvmsim.State {
 	}
 	return g.State
 }
+
+// AddressOf returns the address of the system that a guest runs on or would start on, "" for an unknown guest.
+func (h *Hypervisor) AddressOf(guest string) string {
+	g, err := h.core.Guest("", guest)
+	if i := slices.Index(h.Members, g.Member); err == nil && i >= 0 {
+		return h.addresses[i]
+	}
+	return ""
+}
+
+// SetSystem puts the system at one of the addresses into a state.
+func (h *Hypervisor) SetSystem(address string, state zvmsim.MemberState) {
+	h.Do(zvmsim.SetMember{Member: h.Members[slices.Index(h.addresses, address)], State: state})
+}

@@ -1,0 +1,133 @@
+package sim
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
+	"github.com/haobox/haobox/platform"
+)
+
+// Loss is what became of the services when a z/VM system failed and stayed away.
+type Loss struct {
+	// System is the address of its SMAPI server.
+	System string `json:"system"`
+	// Crashed is true if it stopped without a word, and false if it was shut down and its LPAR deactivated.
+	Crashed bool `json:"crashed"`
+	// Down names the services that ran before, and not DefaultSettle later.
+	Down []string `json:"down"`
+	// Seconds is the longest outage of the other services.
+	Seconds float64 `json:"seconds"`
+}
+
+// String is the loss in one line.
+func (l Loss) String() string {
+	how := "is shut down"
+	if l.Crashed {
+		how = "stops without a word"
+	}
+	switch {
+	case len(l.Down) > 0:
+		return fmt.Sprintf("%s %s: a person is needed for %s", l.System, how, strings.Join(l.Down, ", "))
+	case l.Seconds == 0:
+		return fmt.Sprintf("%s %s: no service is interrupted", l.System, how)
+	}
+	return fmt.Sprintf("%s %s: all services run again after %.0f s", l.System, how, l.Seconds)
+}
+
+// LoseSystems plays two runs for each z/VM system that has a node: it is shut down, or it crashes. The nodes of an
+// SSI cluster are spread over its members. The services are first moved to that system, where they may be. The
+// results have what must never happen. Of cfg it reads Conf, Rules, Seed, Stop and Trace.
+func LoseSystems(cfg Config) (losses []Loss, results []*Result) {
+	cfg.Fencing, cfg.Events = true, 1
+	layout, _ := layoutZVM(cfg.Conf, true) // Assumptions tells of an error
+	for _, c := range layout.clusters {
+		for _, address := range c.Addresses {
+			for _, crashed := range []bool{false, true} {
+				l, w := Loss{System: address, Crashed: crashed, Down: []string{}}, newWorld(cfg, 0x6c6f7374)
+				w.spread = true
+				hasNode := false
+				r := w.runProtected(func(w *world) { hasNode = w.playLoss(&l) })
+				if r.Stopped {
+					return losses, results
+				}
+				if hasNode {
+					losses = append(losses, l)
+				}
+				results = append(results, r)
+			}
+		}
+	}
+	return losses, results
+}
+
+// playLoss fills in what comes of a loss. It returns false if no node runs on that system.
+func (w *world) playLoss(l *Loss) (hasNode bool) {
+	w.build()
+	hv := w.fences.hv
+	lost := slices.DeleteFunc(slices.Clone(w.hosts), func(h *host) bool { return hv.AddressOf(h.guest) != l.System })
+	if len(lost) == 0 {
+		return false
+	}
+	for _, h := range w.hosts {
+		h.boot()
+	}
+	w.run(RecoveryLimit)
+	w.gatherServices(lost)
+	before := slices.DeleteFunc(slices.Clone(w.services), func(s *service) bool { return s.node == 0 })
+	for _, s := range before {
+		s.stats.Longest = 0
+	}
+	w.faults++
+	w.line(0, true, platform.LevelInfo, "the z/VM system %s fails for good", l.System)
+	for _, h := range lost {
+		h.halted, h.watched, h.systemLost, h.lparOff = true, false, true, !l.Crashed // z/VM reports nothing more
+	}
+	how := zvmsim.MemberDown
+	if l.Crashed {
+		how = zvmsim.MemberCrashed
+	}
+	hv.SetSystem(l.System, how)
+	w.run(w.elapsed() + DefaultSettle)
+	for _, s := range before {
+		if s.node == 0 {
+			l.Down = append(l.Down, s.name)
+		} else {
+			l.Seconds = max(l.Seconds, s.stats.Longest.Seconds())
+		}
+	}
+	w.finish()
+	return true
+}
+
+// withoutPower is the answer of an agent that switches nothing off. known is false for the other agents.
+func withoutPower(agent, action string, victim *host) (e method.Ended, known bool) {
+	switch path.Base(agent) {
+	case "fence_ibmz_host":
+		switch {
+		case action == agentproto.Status && victim.lparOff:
+			e.Exit = 2
+		case action != agentproto.Status && action != agentproto.On && !victim.lparOff:
+			e.Exit, e.Detail = 1, "the LPAR is not deactivated"
+		}
+		return e, true
+	case "fence_kdump":
+		return method.Ended{Exit: 1, Detail: "the node writes no dump"}, victim.systemLost
+	}
+	return e, false
+}
+
+// gatherServices asks for each service on one of some hosts, so that the loss of those hits it.
+func (w *world) gatherServices(to []*host) {
+	for i, s := range w.services {
+		if h := w.host(s.node); h != nil && !slices.Contains(to, h) {
+			w.sendRequest(h, state.Relocate{Service: s.name, Node: to[i%len(to)].id})
+		}
+	}
+	w.run(w.elapsed() + RecoveryLimit)
+}

@@ -1,0 +1,72 @@
+package sim
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// TestLoseSystems plays the loss of each z/VM system, and compares what the daemons do with what the validator,
+// explain and doctor predict.
+func TestLoseSystems(t *testing.T) {
+	t.Parallel()
+	const twoNode, disk = `<cman two_node="1" expected_votes="1"/>`, `<cman expected_votes="3"/><quorumd label="q"/>`
+	for name, tc := range map[string]struct {
+		head string
+		// nodes have the devices of their methods.
+		nodes []string
+		// want has two letters for each system, for its shutdown and its crash: y if the service comes back.
+		want string
+	}{
+		"one system":          {twoNode, []string{"a scsi", "a scsi"}, "nn"},
+		"two systems":         {twoNode, []string{"a", "b"}, "nnnn"},
+		"a dump is no help":   {twoNode, []string{"kdump a", "kdump b"}, "nnnn"},
+		"reservations on one": {twoNode, []string{"a scsi", "b"}, "yynn"},
+		"the HMC":             {twoNode, []string{"a hmc", "b hmc"}, "ynyn"},
+		"the SSI":             {twoNode, []string{"ssi", "ssi"}, "ynyn"},
+		"a disk alone":        {disk, []string{"a", "b"}, "nnnn"},
+		"the watchdog":        {disk, []string{"a qdisk", "b qdisk"}, "yyyy"},
+		"two of three":        {"", []string{"a scsi", "a scsi", "b scsi"}, "nnyy"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			nodes := ""
+			for i, methods := range tc.nodes {
+				nodes += fmt.Sprintf(`<clusternode name="n%d" nodeid="%[1]d"><fence>`, i+1)
+				for m := range strings.FieldsSeq(methods) {
+					nodes += fmt.Sprintf(`<method name=%q><device name=%[1]q port="N%d"/></method>`, m, i+1)
+				}
+				nodes += `</fence></clusternode>`
+			}
+			c := decode(t, `<cluster name="c" config_version="1">`+tc.head+`<clusternodes>`+nodes+`</clusternodes>
+				<fencedevices><fencedevice name="a" agent="fence_zvmip" ipaddr="a"/>
+				<fencedevice name="b" agent="fence_zvmip" ipaddr="b"/>
+				<fencedevice name="ssi" agent="fence_zvmip" ipaddr="x,y"/>
+				<fencedevice name="hmc" agent="fence_ibmz_host"/><fencedevice name="scsi" agent="fence_scsi"/>
+				<fencedevice name="qdisk" agent="fence_qdisk"/><fencedevice name="kdump" agent="fence_kdump"/>
+				</fencedevices><rm><service name="s"><script name="s" file="/s"/></service></rm></cluster>`)
+			losses, results := LoseSystems(Config{Conf: c, Rules: resource.Builtin(), Seed: 1})
+			for _, r := range results {
+				if r.Failure != "" || len(r.Violations) > 0 {
+					t.Errorf("%s %q", r.Failure, r.Violations)
+				}
+			}
+			got, predicted := "", ""
+			for _, l := range losses {
+				got += map[bool]string{true: "y", false: "n"}[len(l.Down) == 0 && l.Seconds > 0]
+			}
+			for _, s := range c.ZVMSystems() {
+				letters := "nn"
+				if survives, _ := c.ZVMLoss(s); survives {
+					letters = map[bool]string{true: "yy", false: "yn"}[c.HostProofs(s.Nodes[0])[0].Condition == ""]
+				}
+				predicted += strings.Repeat(letters, len(s.Addresses))
+			}
+			if got != tc.want || predicted != tc.want {
+				t.Errorf("got %s, predicted %s, want %s: %v", got, predicted, tc.want, losses)
+			}
+		})
+	}
+}
