@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -110,7 +111,7 @@ func input(agent, stdin string) vmsim.Input {
 // Assumptions says in one line each how nodes are fenced in a simulation of a
 // configuration, and what of it is not simulated.
 func Assumptions(c *config.Config) (out []string) {
-	var real, systems, assumed, none []string
+	var real, systems, modelled, assumed, none []string
 	layout, err := layoutZVM(c, false)
 	if err != nil {
 		why, _, _ := strings.Cut(err.Error(), "\n")
@@ -132,6 +133,8 @@ func Assumptions(c *config.Config) (out []string) {
 					for _, s := range in.Members {
 						add(&systems, s)
 					}
+				} else if base := path.Base(agent); base == config.AgentQdisk || base == "fence_ibmz_host" {
+					add(&modelled, d.Name+" ("+agent+")")
 				} else {
 					add(&assumed, d.Name+" ("+agent+")")
 				}
@@ -146,6 +149,10 @@ func Assumptions(c *config.Config) (out []string) {
 	if len(layout.watched) > 0 {
 		out = append(out, "z/VM reports logoffs and panics, sometimes late or wrongly; "+
 			"heirs take services over before the token timeout")
+	}
+	if len(modelled) > 0 {
+		out = append(out, "assumed of "+strings.Join(modelled, ", ")+
+			": succeeds when its manual page says so, and fails for a while at random")
 	}
 	if len(assumed) > 0 {
 		out = append(out,
@@ -612,8 +619,11 @@ func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
 			over(e)
 		})
 	}
-	killed := false
-	h.After(w.between(500*time.Millisecond, 8*time.Second), func() {
+	killed, takes := false, w.between(500*time.Millisecond, 8*time.Second)
+	if q := w.cfg.Conf.Quorumd; q != nil && path.Base(a.Agent) == config.AgentQdisk && in.Action != agentproto.Status {
+		takes = config.QdiskFenceWait(q.WatchdogTimeout) // Package disksim proves that the node is off by then.
+	}
+	h.After(takes, func() {
 		if killed {
 			return
 		}

@@ -229,7 +229,7 @@ func TestSystemFailures(t *testing.T) {
 		"a", "b"))
 	got := strings.Join(strings.Fields(render(t, p, asText)), " ")
 	for _, want := range []string{
-		"its z/VM system a fails: noticed after 12 s, fenced by method 2 (fence_ibmz_host) when those before it",
+		"its z/VM system a fails: noticed after 12 s, fenced by method 2 (fence_ibmz_host) after those before it",
 		"works only if the HMC shows its LPAR as deactivated",
 		"its z/VM system b fails: it waits for a person: only that system can prove that n2 is off",
 		"its z/VM system fails: it may run on no other system",

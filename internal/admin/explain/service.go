@@ -284,7 +284,10 @@ func systemFailure(c *config.Config, z config.ZVMSystem, n config.Node, elsewher
 	text := "noticed after " + durationText(c.Totem.Token+c.Totem.Consensus) + ", fenced by method " + proof.Method +
 		" (" + proof.Agent + ")"
 	if proof.Method != n.Methods[0].Name {
-		text += " when those before it have failed"
+		text += " after those before it"
+	}
+	if proof.Agent == config.AgentQdisk && c.Quorumd != nil {
+		text += ", which waits " + durationText(config.QdiskFenceWait(c.Quorumd.WatchdogTimeout).Round(time.Second))
 	}
 	text += ", and then started on another node"
 	if proof.Condition != "" {
