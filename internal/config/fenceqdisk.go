@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// AgentQdisk is the fence agent that relies on the victim's own watchdog (docs/adr/0094).
+// AgentQdisk is the fence agent that relies on the victim's own watchdog.
 const AgentQdisk = "fence_qdisk"
 
 // firstWatchdog is the device that AgentQdisk uses unless quorumd names another.
