@@ -69,14 +69,14 @@ within() {
 
 # ---- the cluster ---------------------------------------------------------------
 
-# conf SERVICES: writes $TMP/cluster.conf. Variables: CMAN, FENCED, DEVICES, METHOD, UNFENCE, and NAME for the
+# conf SERVICES: writes $TMP/cluster.conf. Variables: CMAN, FENCED, JOIN (post_join_delay), DEVICES, METHOD, UNFENCE, and NAME for the
 # node's names. In the last three, @ stands for the guest.
 conf() {
 	local n method=${METHOD:-'<device name="zvm" port="@"/>'} name=${NAME:-@} unfence=${UNFENCE:-}
 	{
 		echo "<cluster name=\"vmlab\" config_version=\"1\">"
 		echo "${CMAN:-<cman two_node=\"1\" expected_votes=\"1\"/>}"
-		echo "<totem token=\"10000\"/><fence_daemon post_join_delay=\"120\" ${FENCED:-}/><clusternodes>"
+		echo "<totem token=\"10000\"/><fence_daemon post_join_delay=\"${JOIN:-120}\" ${FENCED:-}/><clusternodes>"
 		for n in n1 n2; do
 			echo "<clusternode name=\"${name//@/$n}\" nodeid=\"${n#n}\"><fence><method name=\"1\">${method//@/$n}</method></fence>${unfence//@/$n}</clusternode>"
 		done
