@@ -44,7 +44,12 @@ func (g *Gatherer) Report(ctx context.Context, preconfig bool) (r Report, instal
 	flag := g.Flag(ctx)
 	o.Flag, o.FlagKnown = flag.Verdict, flag.Err == nil
 	installed = g.askCluster(ctx, &o)
+	// Without an answer the judge matches nodes and hosts by their names.
+	o.Members, _ = AskMembers(func(argv ...string) (Output, error) { return g.ask(ctx, argv...) })
 	if !g.Local {
+		for _, m := range o.Members {
+			o.Defined = append(o.Defined, m.Name)
+		}
 		g.askAllNodes(ctx, &o)
 	}
 	if !o.Reached {
@@ -62,12 +67,9 @@ func (g *Gatherer) askCluster(ctx context.Context, o *Observation) bool {
 			attrs := ParseAttributes(out.Stdout)
 			o.ClusterName, _ = Attr(attrs, "CLUSTER_NAME")
 			o.ClusterType, _ = Attr(attrs, "TYPE")
-			if nodes, ok := Attr(attrs, "NODES"); ok && !g.Local {
-				o.Defined = SplitList(nodes)
-			}
 		}
 	}
-	if out, err := g.ask(ctx, "clRGinfo"); !errors.Is(err, fs.ErrNotExist) {
+	if out, err := g.ask(ctx, "clRGinfo", "-c"); !errors.Is(err, fs.ErrNotExist) {
 		installed = true
 		if err == nil && out.Code == 0 {
 			o.Groups, o.GroupsKnown = ParseGroups(out.Stdout), true

@@ -46,26 +46,22 @@ func isDashes(line string) bool { return len(line) >= 3 && strings.Trim(line, "-
 // GroupState is a resource group's state on one node.
 type GroupState struct{ Group, State, Node string }
 
-// ParseGroups reads clRGinfo: a line that starts with a non-blank opens a
-// group, the last field is the node (without a site), and what is between is
-// the state, which may contain blanks.
+// ParseGroups reads "clRGinfo -c": each line has the group, its state and the
+// node, and more fields, with colons between them. The table that clRGinfo
+// prints for people cuts long names short.
 func ParseGroups(text string) []GroupState {
 	var out []GroupState
-	group := ""
 	for line := range strings.Lines(text) {
-		trimmed := strings.TrimSpace(line)
-		if trimmed == "" || isDashes(trimmed) || strings.HasPrefix(trimmed, "Group Name") {
+		f := strings.Split(strings.TrimSpace(line), ":")
+		if len(f) < 3 {
 			continue
 		}
-		f := strings.Fields(trimmed)
-		if line[0] != ' ' && line[0] != '\t' {
-			group, f = f[0], f[1:]
-		}
-		if group == "" || len(f) < 2 {
+		node, _, _ := strings.Cut(f[2], "@") // a site may follow
+		// A message has a blank after its colon.
+		if slices.Contains([]string{f[0], f[1], node}, "") || f[1][0] == ' ' || strings.Contains(f[0]+node, " ") {
 			continue
 		}
-		node, _, _ := strings.Cut(f[len(f)-1], "@")
-		out = append(out, GroupState{group, strings.Join(f[:len(f)-1], " "), node})
+		out = append(out, GroupState{f[0], f[1], node})
 	}
 	return out
 }

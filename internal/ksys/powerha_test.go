@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/platform/rapidtest"
 )
 
-// paperClcmd and paperGroups are the paper's figures 5 and 7 as printed.
+// paperClcmd is the paper's figure 5 as printed.
 const paperClcmd = `-----
 NODE ksys7002.ausprv.stglabs.ibm.com
 -----
@@ -28,11 +28,9 @@ Subsystem      Group      PID      Status
 IBM.VMR        rsct_rm    13238600  active
 `
 
-const paperGroups = `-----
-Group Name      State           Node
------
-ksysRG          OFFLINE        ksys7001
-                 ACQUIRING     ksys7002
+// colonGroups is the paper's figure 7 in the form of "clRGinfo -c".
+const colonGroups = `ksysRG:OFFLINE:ksys7001:non-concurrent:OFAN:FNPN:NFB:ignore::: : :::
+ksysRG:ACQUIRING:ksys7002:non-concurrent:OFAN:FNPN:NFB:ignore::: : :::
 `
 
 func TestParseClcmd(t *testing.T) {
@@ -56,7 +54,8 @@ func TestParseClcmd(t *testing.T) {
 
 func TestParseGroups(t *testing.T) {
 	t.Parallel()
-	got := ParseGroups(paperGroups + "RG2 ONLINE SECONDARY n1@site1\n    OFFLINE due to lack of node n2\n\n")
+	got := ParseGroups(colonGroups + "RG2:ONLINE SECONDARY:n1@site1\nRG2:OFFLINE due to lack of node:n2\n\n" +
+		"clRGinfo: error:none\nCluster IPC error:a:b\n::\nRG3:ONLINE\n")
 	want := []GroupState{
 		{"ksysRG", "OFFLINE", "ksys7001"}, {"ksysRG", "ACQUIRING", "ksys7002"},
 		{"RG2", "ONLINE SECONDARY", "n1"}, {"RG2", "OFFLINE due to lack of node", "n2"},
@@ -104,7 +103,7 @@ func TestParseOthers(t *testing.T) {
 
 func FuzzPowerHA(f *testing.F) {
 	f.Add(paperClcmd)
-	f.Add(paperGroups)
+	f.Add(colonGroups)
 	f.Add("A=\"b\"\n:::\nName:\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, n := range ParseClcmd(text) {
@@ -116,6 +115,7 @@ func FuzzPowerHA(f *testing.F) {
 			}
 		}
 		ParseAttributes(text)
+		ParseNames(text)
 		_, _ = ParseKsysmgr(text)
 		KsysNames(text)
 		ParseVolumes(text)
@@ -253,6 +253,12 @@ func healthy() Observation {
 	}
 }
 
+// rename gives the nodes names that differ from those of their hosts.
+func rename(o *Observation) {
+	o.Members = []Member{{Name: "one", Host: "ksys7001.x.com"}, {Name: "two", Path: "ksys7002"}}
+	o.Defined, o.Groups[0].Node, o.Groups[1].Node = []string{"one", "two"}, "one", "two"
+}
+
 func TestJudge(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -292,6 +298,17 @@ func TestJudge(t *testing.T) {
 		{"stale flag", func(o *Observation) { o.Flag = FlagStale }, "C7 warn", 1},
 		{"fresh flag while acquiring", func(o *Observation) { o.Flag = FlagFresh; o.Groups[0].State = "ACQUIRING" },
 			"C3 warn C4 unknown", 1},
+		{"nodes are not named as their hosts", rename, "", 0},
+		{"such a node is gone", func(o *Observation) { rename(o); o.Nodes = o.Nodes[1:] }, "C1 fail C5 warn", 2},
+		{"such a node has the group, but does not lead", func(o *Observation) {
+			rename(o)
+			o.Groups[0].State, o.Groups[1].State = "OFFLINE", "ONLINE"
+		}, "C4 fail", 2},
+		{"such a node acquires",
+			func(o *Observation) { rename(o); o.Flag = FlagFresh; o.Groups[0].State = "ACQUIRING" },
+			"C3 warn C4 unknown", 1},
+		{"the hosts of such nodes are unknown", func(o *Observation) { rename(o); o.Members = nil },
+			"C1 unknown C2 unknown C4 unknown C5 unknown", 3},
 		{"nothing known at all", func(o *Observation) { *o = Observation{KsysWhy: "x"} },
 			"C1 unknown C2 unknown C3 unknown C4 unknown C5 unknown C6 unknown C7 unknown", 3},
 	} {

@@ -16,6 +16,8 @@ type Observation struct {
 	ClusterName, ClusterType string
 	// Defined are the cluster's nodes, nil when unknown.
 	Defined []string
+	// Members say which host each node runs on, as far as that is known.
+	Members []Member
 	// Reached says that clcmd worked: then a node without an answer is not
 	// there, instead of unknown.
 	Reached bool
@@ -120,12 +122,31 @@ func (r Report) ExitCode() int {
 // judge holds what several checks need.
 type judge struct {
 	o         Observation
-	names     []string // first labels, sorted
+	names     []string // of the nodes, as first labels, sorted
 	views     map[string]NodeView
 	states    map[string]string // of the resource group
 	leader    string
 	owner     string // where the group is ONLINE, if on one node
 	preconfig bool
+	// unmatched is true if a host answers that is not known as a node, while a node has no
+	// answer. They may be the same machine, so the node does not count as missing.
+	unmatched bool
+}
+
+// nodeOf returns the name of the node that runs on a host.
+func (j *judge) nodeOf(host string) string {
+	for _, m := range j.o.Members {
+		if m.IsHost(host) {
+			return ShortName(m.Name)
+		}
+	}
+	return ShortName(host)
+}
+
+// missing reports whether a node would have answered if it were there.
+func (j *judge) missing(node string) bool {
+	_, answered := j.views[node]
+	return !answered && j.o.Reached && !j.unmatched
 }
 
 // Judge makes a report of an observation. With preconfig a standby node
@@ -142,14 +163,16 @@ func Judge(o Observation, preconfig bool) Report {
 	for _, n := range o.Defined {
 		add(n)
 	}
-	for _, v := range o.Nodes {
-		j.views[add(v.Name)] = v
-	}
 	for _, g := range o.Groups {
 		if g.Group == ResourceGroup {
 			j.states[add(g.Node)] = g.State
 		}
 	}
+	known := len(j.names)
+	for _, v := range o.Nodes {
+		j.views[add(j.nodeOf(v.Name))] = v
+	}
+	j.unmatched = len(j.names) > known && len(j.names) > len(j.views)
 	slices.Sort(j.names)
 	r := Report{Version: 1, Time: o.Time.UTC()}
 	r.Checks = []Check{j.checkManagers(), j.checkLeaders(), j.checkGroup(), j.checkGroupOnLeader(), j.checkDaemons(),
@@ -226,7 +249,7 @@ func (j *judge) checkManagers() Check {
 	for _, n := range j.names {
 		v, ok := j.views[n]
 		switch {
-		case !ok && j.o.Reached:
+		case j.missing(n):
 			c.add(HealthFail, "%s does not answer", n)
 		case !ok || v.Manager == "":
 			c.add(HealthUnknown, "%s unknown", n)
@@ -243,8 +266,8 @@ func (j *judge) checkManagers() Check {
 func (j *judge) checkLeaders() Check {
 	unknown := ""
 	for _, n := range j.names {
-		v, ok := j.views[n]
-		if !ok && j.o.Reached {
+		v := j.views[n]
+		if j.missing(n) {
 			continue // Check C1 reports the missing node.
 		}
 		switch {
@@ -303,11 +326,13 @@ func (j *judge) checkGroupOnLeader() Check {
 	switch {
 	case j.leader == "" || j.owner == "":
 		return Check{"C4", HealthUnknown, "group leader or owner of " + ResourceGroup + " unknown"}
-	case !SameHost(j.leader, j.owner):
-		return Check{"C4", HealthFail,
-			fmt.Sprintf("%s is on %s, the group leader is %s", ResourceGroup, j.owner, FirstLabel(j.leader))}
+	case j.nodeOf(j.leader) == j.owner:
+		return Check{ID: "C4"}
+	case j.unmatched:
+		return Check{"C4", HealthUnknown, "clmgr does not tell the host of " + j.owner}
 	}
-	return Check{ID: "C4"}
+	return Check{"C4", HealthFail,
+		fmt.Sprintf("%s is on %s, the group leader is %s", ResourceGroup, j.owner, j.nodeOf(j.leader))}
 }
 
 // checkDaemons is C5: the daemon is active everywhere.
@@ -317,13 +342,13 @@ func (j *judge) checkDaemons() Check {
 		return Check{"C5", HealthUnknown, "no node is known"}
 	}
 	for _, n := range j.names {
-		v, ok := j.views[n]
+		v := j.views[n]
 		ifDown := HealthWarn
 		if n == j.owner || j.preconfig {
 			ifDown = HealthFail
 		}
 		switch {
-		case !ok && j.o.Reached:
+		case j.missing(n):
 			c.add(ifDown, "%s not there", n)
 		case v.Daemon.State == DaemonUnknown:
 			c.add(HealthUnknown, "%s unknown", n)
@@ -355,7 +380,7 @@ func (j *judge) checkKsys() Check {
 
 // checkFlag is C7: there is no flag file on this node, unless it is acquiring.
 func (j *judge) checkFlag() Check {
-	state := j.states[ShortName(j.o.Local)]
+	state := j.states[j.nodeOf(j.o.Local)]
 	switch {
 	case !j.o.FlagKnown:
 		return Check{"C7", HealthUnknown, "state folder cannot be read"}

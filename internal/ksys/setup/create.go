@@ -42,6 +42,10 @@ type creator struct {
 	exists, quit bool
 	// owner is the node where the resource group came online.
 	owner string
+	// members are the nodes of the cluster, once it exists.
+	members []ksys.Member
+	// diskTaken says which disk is the repository of a cluster already, if any.
+	diskTaken string
 }
 
 // Create builds the cluster. A dry run returns its commands.
@@ -230,38 +234,10 @@ func (r *creator) checkNodes(add func(format string, args ...any)) {
 		}
 	}
 	if o.HaveLspv {
-		disk := o.Disk
-		if o.Type == "dr" {
-			disk = o.Site1.Disk
-			if slices.ContainsFunc(o.Site2.Nodes, isLocal) {
-				disk = o.Site2.Disk
-			}
-		}
-		if f := r.checkDisk(o.LocalNode, disk, "lspv"); f != "" {
+		if f := r.checkDisk(o.LocalNode, "lspv"); f != "" {
 			add("%s", f)
 		}
 	}
-}
-
-// checkDisk looks at a disk with the given lspv command. A disk that belongs
-// to the repository of the existing cluster is found in caavg_private.
-func (r *creator) checkDisk(node, disk string, argv ...string) string {
-	ran := r.exec(queryLimit, argv...)
-	if !ran.OK() {
-		return fmt.Sprintf("disks of %s cannot be listed", node)
-	}
-	for _, v := range ksys.ParseVolumes(ran.Stdout) {
-		switch {
-		case v.Name != disk:
-			continue
-		case v.PVID == "none":
-			return fmt.Sprintf("disk %s of %s has no physical volume id", disk, node)
-		case v.Group != "None" && v.Group != "caavg_private":
-			return fmt.Sprintf("disk %s of %s is not free: it is in volume group %s", disk, node, v.Group)
-		}
-		return ""
-	}
-	return fmt.Sprintf("%s has no disk %s", node, disk)
 }
 
 // levels are the oldest versions of the paper's requirements, by prefix of
@@ -359,6 +335,10 @@ func (r *creator) compare(class, name string, have []ksys.Attribute, want []stri
 	var differ []string
 	for _, w := range want {
 		k, v, _ := strings.Cut(w, "=")
+		// We never move a repository. And clmgr may list the nodes of both sites as a group's NODES.
+		if k == "REPOSITORIES" || k == "NODES" && class == "resource_group" && r.o.Type == "dr" {
+			continue
+		}
 		if h, ok := ksys.Attr(have, k); ok && !sameValue(h, v) {
 			differ = append(differ, w)
 			r.printStderr(fmt.Sprintf("warning: %s %s has %s=%s, not %s", class, name, k, h, v))
@@ -380,18 +360,9 @@ func sameValue(a, b string) bool {
 func (r *creator) build() int {
 	// The query decides whether step 3 is needed; its text is shown at its
 	// place in the paper's order.
-	known := r.query(clmgr, "query", "cluster")
-	if !strings.Contains(known.Text(), "no cluster is defined") {
-		if !known.OK() {
-			r.printStderr("cannot determine whether a cluster exists: clmgr query cluster: " +
-				ksys.FirstLine(known.Text()))
-			return ExitUndecided
-		}
-		r.exists = true
-		code := r.adopt(known)
-		if code != ExitOK {
-			return code
-		}
+	known, code := r.survey()
+	if code != ExitOK {
+		return code
 	}
 	if !r.do(2, "add nodes to "+rhostsFile, r.writeRhosts) {
 		return ExitStep
@@ -399,10 +370,17 @@ func (r *creator) build() int {
 	if !r.do(3, "restart clcomd", r.restartClcomd) {
 		return ExitStep
 	}
-	if !r.exists {
-		if code := r.checkRemoteNodes(); code != ExitOK {
+	// A run that failed may have left a linked cluster without its second site.
+	if !r.exists || r.o.Type == "dr" && !r.query(clmgr, "query", "site", r.o.Site2.Name).OK() {
+		code = r.checkRemoteNodes()
+		if code == ExitOK {
+			code = r.checkRepositories()
+		}
+		if code != ExitOK {
 			return code
 		}
+	}
+	if !r.exists {
 		r.do(4, "query cluster", func() (string, error) {
 			blank := "\n"
 			if r.o.Type == "dr" {
@@ -417,6 +395,23 @@ func (r *creator) build() int {
 		}
 	}
 	return r.deploy()
+}
+
+// survey finds out what exists, and whether this run may change it. It returns
+// clmgr's answer about the cluster.
+func (r *creator) survey() (CommandResult, int) {
+	if !r.o.mayQuery() {
+		return r.query(clmgr, "query", "cluster"), ExitOK
+	}
+	name, known, code := r.findCluster()
+	if code == ExitOK {
+		code = r.checkDomains(r.o.LocalNode, name)
+	}
+	r.exists = name != ""
+	if code == ExitOK && r.exists {
+		code = r.adopt(name, ksys.ParseAttributes(known.Stdout))
+	}
+	return known, code
 }
 
 // deploy adds KSYS to the cluster and brings it online.
@@ -443,15 +438,10 @@ func (r *creator) say(text string) {
 	}
 }
 
-// adopt compares an existing cluster with the wanted one.
-func (r *creator) adopt(known CommandResult) int {
+// adopt accepts an existing cluster if it is the wanted one. One that has other
+// groups must also be named with --cluster-name.
+func (r *creator) adopt(name string, attrs []ksys.Attribute) int {
 	o := &r.o
-	attrs := ksys.ParseAttributes(known.Stdout)
-	name, ok := ksys.Attr(attrs, "CLUSTER_NAME")
-	if !ok {
-		r.printStderr("cannot determine which cluster exists: clmgr query cluster prints no CLUSTER_NAME")
-		return ExitUndecided
-	}
 	if o.Existing == "abort" {
 		r.printStderr("PHA cluster " + name + " exists")
 		return ExitExisting
@@ -463,26 +453,61 @@ func (r *creator) adopt(known CommandResult) int {
 	if t, ok := ksys.Attr(attrs, "TYPE"); ok && t != r.clusterType() {
 		differ = append(differ, fmt.Sprintf("type: %s exists, %s is wanted", t, r.clusterType()))
 	}
-	if have, ok := ksys.Attr(attrs, "NODES"); ok {
-		labels := func(list []string) string {
-			var out []string
-			for _, n := range list {
-				out = append(out, ksys.ShortName(n))
-			}
-			slices.Sort(out)
-			return strings.Join(out, ",")
+	var err error
+	r.members, err = ksys.AskMembers(r.askClmgr)
+	if err != nil {
+		r.printStderr("cannot determine the nodes of PHA cluster " + name + ": " + err.Error())
+		return ExitUndecided
+	}
+	have, want := r.hosts(), o.allNodes()
+	if len(have) != len(want) || slices.ContainsFunc(want, func(host string) bool { return r.member(host) < 0 }) {
+		for i := range have {
+			have[i] = ksys.FirstLabel(have[i])
 		}
-		if a, b := labels(ksys.SplitList(have)), labels(o.allNodes()); a != b {
-			differ = append(differ, fmt.Sprintf("nodes: %s exist, %s are wanted", a, b))
-		}
+		differ = append(differ,
+			fmt.Sprintf("nodes: %s exist, %s are wanted", strings.Join(have, ","), strings.Join(want, ",")))
 	}
 	if len(differ) > 0 {
 		r.printStderr("PHA cluster " + name + " exists and differs:\n  " + strings.Join(differ, "\n  "))
 		return ExitExisting
 	}
+	if o.ClusterName == "" {
+		code := r.checkGroups(name, "to add KSYS to it, give --cluster-name "+name)
+		if code != ExitOK {
+			return code
+		}
+	}
 	o.ClusterName = name
 	r.print("PHA cluster " + name + " is already present.\n")
 	return ExitOK
+}
+
+// member returns the index of the member that runs on a host, -1 if there is none.
+func (r *creator) member(host string) int {
+	return slices.IndexFunc(r.members, func(m ksys.Member) bool { return m.IsHost(host) })
+}
+
+// hosts returns the host names of the members.
+func (r *creator) hosts() []string {
+	var hosts []string
+	for _, m := range r.members {
+		hosts = append(hosts, m.HostName())
+	}
+	return hosts
+}
+
+// nodeNames returns PowerHA's names of the nodes on these hosts, with commas between
+// them. A new node gets the first label of its host name, as in the paper.
+func (r *creator) nodeNames(hosts []string) string {
+	var names []string
+	for _, host := range hosts {
+		name := ksys.FirstLabel(host)
+		if i := r.member(host); i >= 0 {
+			name = r.members[i].Name
+		}
+		names = append(names, name)
+	}
+	return strings.Join(names, ",")
 }
 
 func (r *creator) clusterType() string {
@@ -562,14 +587,17 @@ func stateOf(text, name string) string {
 	return ""
 }
 
-// checkRemoteNodes checks filesets and disks of the other nodes through clcomd, which
-// works from step 3 on. Without cl_rsh clmgr has the last word.
+// checkRemoteNodes checks peer domains, filesets and disks of the other nodes through
+// clcomd, which works from step 3 on. Without cl_rsh clmgr has the last word.
 func (r *creator) checkRemoteNodes() int {
 	o := &r.o
 	if !o.HaveRemote || !o.mayQuery() {
 		return ExitOK
 	}
-	good := true
+	good, cluster := true, ""
+	if r.exists {
+		cluster = o.ClusterName
+	}
 	var faults []string
 	for _, n := range o.allNodes() {
 		if ksys.SameHost(n, o.LocalNode) {
@@ -580,15 +608,11 @@ func (r *creator) checkRemoteNodes() int {
 			r.printStderr("warning: " + n + " cannot be asked through clcomd; its filesets and disks are not checked")
 			continue
 		}
-		good = r.checkFilesets(" on "+n, "cl_rsh", n) && good
-		disk := o.Disk
-		if o.Type == "dr" {
-			disk = o.Site2.Disk
-			if slices.Contains(o.Site1.Nodes, n) {
-				disk = o.Site1.Disk
-			}
+		if code := r.checkDomains(n, cluster, "cl_rsh", n); code != ExitOK {
+			return code
 		}
-		if f := r.checkDisk(n, disk, "cl_rsh", n, "lspv"); f != "" {
+		good = r.checkFilesets(" on "+n, "cl_rsh", n) && good
+		if f := r.checkDisk(n, "cl_rsh", n, "lspv"); f != "" {
 			faults = append(faults, f)
 		}
 	}
@@ -611,17 +635,24 @@ func (r *creator) addCluster() (string, error) {
 	if o.Heartbeat != "" {
 		attrs = append(attrs, "HEARTBEAT_TYPE="+o.Heartbeat)
 	}
-	return "ok", r.define("cluster", o.clusterName(), attrs, "NODES=ALL")
+	err := r.define("cluster", o.clusterName(), attrs, "NODES=ALL")
+	if err == nil && !o.DryRun {
+		r.members, err = ksys.AskMembers(r.askClmgr)
+	}
+	return "ok", err
 }
 
 // addObjects are steps 5 (sites) to 9.
 func (r *creator) addObjects() bool {
 	o := &r.o
-	where := []string{"NODES=" + strings.Join(o.allNodes(), ",")}
+	where := []string{"NODES=" + r.nodeNames(o.allNodes())}
 	if o.Type == "dr" {
-		where = []string{"PRIMARYNODES=" + o.Site1.Name, "SECONDARYNODES=" + o.Site2.Name, "SITE_POLICY=ignore"}
+		where = []string{
+			"NODES=" + r.nodeNames(o.Site1.Nodes), "SECONDARYNODES=" + r.nodeNames(o.Site2.Nodes),
+			"SITE_POLICY=ignore",
+		}
 		for _, s := range []Site{o.Site1, o.Site2} {
-			if !r.add(5, "site", s.Name, "NODES="+strings.Join(s.Nodes, ","), "REPOSITORIES="+s.Disk) {
+			if !r.add(5, "site", s.Name, "NODES="+r.nodeNames(s.Nodes), "REPOSITORIES="+s.Disk) {
 				return false
 			}
 		}
@@ -738,7 +769,7 @@ func (r *creator) stable() bool {
 		}
 		seen[ksys.ShortName(n.Node)] = true
 	}
-	return !slices.ContainsFunc(r.o.allNodes(), func(n string) bool { return !seen[ksys.ShortName(n)] })
+	return len(seen) > 0 && len(seen) >= len(r.members)
 }
 
 func (r *creator) bringOnline() (string, error) {
@@ -762,7 +793,7 @@ func (r *creator) awaitStable() (string, error) {
 		return "left out", nil
 	}
 	online := func() bool {
-		for _, g := range ksys.ParseGroups(r.query("clRGinfo").Stdout) {
+		for _, g := range r.groupStates() {
 			if g.Group == ksys.ResourceGroup && g.State == "ONLINE" {
 				r.owner = g.Node
 				break
@@ -776,9 +807,9 @@ func (r *creator) awaitStable() (string, error) {
 				CommandResult{
 					Err: fmt.Errorf("%s is not online on a stable cluster within %v", ksys.ResourceGroup, r.o.Wait),
 				},
-				"clRGinfo")
+				"clRGinfo", "-c")
 	}
-	q := r.query("clcmd", "haobox", "--version")
+	q := r.query("clcmd", binary, "--version")
 	version := ""
 	for _, n := range ksys.ParseClcmd(q.Stdout) {
 		text := strings.TrimSpace(n.Text)

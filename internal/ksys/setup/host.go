@@ -29,8 +29,8 @@ const (
 	ExitOK        = 0
 	ExitInvalid   = 2  // answers or flags are wrong; nothing was changed
 	ExitFilesets  = 3  // a fileset is missing
-	ExitUndecided = 4  // cannot determine whether a cluster exists
-	ExitExisting  = 5  // another cluster exists
+	ExitUndecided = 4  // cannot determine whether a cluster exists, or whose it is
+	ExitExisting  = 5  // a cluster or peer domain exists that is not ours
 	ExitStep      = 6  // a step failed
 	ExitUsage     = 64 // command line
 	ExitNoPowerHA = 69 // PowerHA SystemMirror is not installed

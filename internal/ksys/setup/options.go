@@ -144,8 +144,8 @@ func checkNodes(nodes []string, low int) []string {
 // checkDiskName returns the faults of a disk's name.
 func checkDiskName(d string) []string {
 	digits, ok := strings.CutPrefix(d, "hdisk")
-	if !ok || digits == "" || len(digits) > 6 || strings.Trim(digits, "0123456789") != "" {
-		return []string{fmt.Sprintf("disk %q: the name of a hard disk is hdisk and a number", d)}
+	if !isPVID(d) && (!ok || digits == "" || len(digits) > 6 || strings.Trim(digits, "0123456789") != "") {
+		return []string{fmt.Sprintf("disk %q: give hdisk and a number, or the 16 digits of a PVID", d)}
 	}
 	return nil
 }
@@ -217,10 +217,13 @@ var scripts = []string{"longrunmonksys", "startupmonksys", "startksys", "stopksy
 
 func scriptPath(name string) string { return path.Join(ksys.ScriptDir, name) }
 
+// binary is where the package for AIX has this program; see tools/pack-aix.
+const binary = "/opt/haobox/bin/haobox"
+
 // WrapperText is the content of a wrapper: a regular file, because members of
 // a file collection are copied to the other nodes.
 func WrapperText(name string) []byte {
-	return []byte("#!/bin/sh\nexec /opt/haobox/bin/haobox " + name + " \"$@\"\n")
+	return []byte("#!/bin/sh\nexec " + binary + " " + name + " \"$@\"\n")
 }
 
 // Quote is a command line that a shell reads back as argv.

@@ -42,17 +42,17 @@ func explainBriefly(ran CommandResult) string {
 func (r *remover) query(argv ...string) CommandResult { return r.exec(queryLimit, argv...) }
 
 func (r *remover) removal() int {
-	q := r.query(clmgr, "query", "cluster")
-	r.exists = q.OK()
-	switch {
-	case q.Missing:
-		r.printStderr("PowerHA SystemMirror is not installed: clmgr was not found")
-		return ExitNoPowerHA
-	case !r.exists && !strings.Contains(q.Text(), "no cluster is defined"):
-		r.printStderr("cannot determine whether a cluster exists: " + ksys.FirstLine(q.Text()))
-		return ExitUndecided
+	name, _, code := r.findCluster()
+	r.name, r.exists = name, name != ""
+	if code == ExitOK && r.exists {
+		code = r.checkDomains(r.o.LocalNode, name)
 	}
-	r.name, _ = ksys.Attr(ksys.ParseAttributes(q.Stdout), "CLUSTER_NAME")
+	if code == ExitOK && r.exists {
+		code = r.checkGroups(name, "take "+ksys.ResourceGroup+" out of it with clmgr")
+	}
+	if code != ExitOK {
+		return code
+	}
 	if code, sure := r.confirm(); !sure {
 		return code
 	}
@@ -81,7 +81,7 @@ func (r *remover) confirm() (code int, sure bool) {
 	}
 	r.print("This removes the PHA cluster " + r.name + " and all KSYS host groups.\n")
 	answer, end := r.question("Enter the cluster name to continue: ")
-	if r.name != "" && answer == r.name {
+	if answer == r.name {
 		return ExitOK, true
 	}
 	r.printStderr("that is not the cluster's name; nothing was changed")
@@ -93,7 +93,7 @@ func (r *remover) confirm() (code int, sure bool) {
 
 func (r *remover) takeOffline() (string, error) {
 	idle := func() bool {
-		for _, g := range ksys.ParseGroups(r.query("clRGinfo").Stdout) {
+		for _, g := range r.groupStates() {
 			if g.State == "ONLINE" || g.State == "ACQUIRING" || g.State == "RELEASING" {
 				return false
 			}
@@ -118,7 +118,7 @@ func (r *remover) takeOffline() (string, error) {
 // domainState is the state of the peer domain, "" if there is none.
 func (r *remover) domainState() string {
 	for _, d := range ksys.ParseDomains(r.query("lsrpdomain").Stdout) {
-		if r.name == "" || d.Name == r.name {
+		if d.Name == r.name {
 			return d.OpState
 		}
 	}
@@ -141,11 +141,15 @@ func (r *remover) startDomain() (string, error) {
 	return "ok", nil
 }
 
+// deleteHostGroups is step 3. Without our cluster, host groups belong to a KSYS
+// that runs by itself.
 func (r *remover) deleteHostGroups() (string, error) {
+	if !r.exists {
+		return "none", nil
+	}
 	argv := []string{"ksysmgr", "query", "host_group"}
 	q := r.query(argv...)
-	// 2 is ksysmgr's "not found".
-	if q.Code == 2 || q.Missing {
+	if q.Code == notFound || q.Missing {
 		return "none", nil
 	}
 	if !q.OK() {
@@ -176,10 +180,13 @@ func (r *remover) deleteCluster() (string, error) {
 }
 
 // deleteFiles is step 6: our own files. ksysmgr.xml and the logs stay, and so does
-// a wrapper that somebody changed.
+// a wrapper that somebody changed or that came with the package.
 func (r *remover) deleteFiles() (string, error) {
 	for _, f := range []string{ksys.FlagFile, ksys.LockFile, ksys.CounterFile, ksys.CancelFile} {
 		r.remove(r.o.StateDir + "/" + f)
+	}
+	if _, err := r.Env.FS.Stat(scriptPath("phaksyssetup")); err == nil {
+		return "ok", nil
 	}
 	for _, s := range scripts {
 		if text, exists, _ := r.read(scriptPath(s)); exists && text == string(WrapperText(s)) {
@@ -206,6 +213,9 @@ func (s *sequence) fixType() int {
 	if s.o.DryRun {
 		s.print("+ add " + line + " to " + environmentFile + "\n+ CT_MANAGEMENT_SCOPE=2 " + Quote(argv) + "\n")
 		return ExitOK
+	}
+	if code := s.checkOurs(); code != ExitOK {
+		return code
 	}
 	text, _, err := s.read(environmentFile)
 	if err == nil && !slices.Contains(strings.Split(text, "\n"), line) {

@@ -584,7 +584,7 @@ func TestCreate_DryRun(t *testing.T) {
 	}
 	var listed []string
 	for _, p := range plan {
-		listed = append(listed, Quote(p.Argv))
+		listed = append(listed, strings.ReplaceAll(Quote(p.Argv), "=hdisk4", "="+pvid4))
 	}
 	if d := cmp.Diff(listed, real.changes); d != "" {
 		t.Errorf("the plan differs from the run (-plan +run):\n%s", d)
@@ -740,6 +740,7 @@ func TestRemoval(t *testing.T) {
 func TestFixScope(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, "ha", "ksys810", "ksys811")
+	r.w.Define()
 	for i := range 2 {
 		if code := r.run(func(h *Host) int { return h.FixType(t.Context(), r.options()) }); code != ExitOK ||
 			!r.w.KsysHA {

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/haobox/haobox/internal/ksys"
 )
 
 // The times of the long commands. Our choice: of the order of the paper's
@@ -83,7 +85,39 @@ func (w *World) clmgr(c Call, n *Node, args []string) Answer {
 	if class == "cluster" {
 		return w.clmgrCluster(c, n, action, name, attrs)
 	}
+	if class == "node" && action == "query" {
+		return w.queryNode(name)
+	}
 	return w.clmgrObject(n, action, class, name, attrs)
+}
+
+// notFound is clmgr's answer for an object that does not exist.
+func notFound(name string) Answer {
+	a := clmgrError("\"%s\" does not exist.", name)
+	a.Code = 2
+	return a
+}
+
+// queryNode describes a node, or lists all if name is empty.
+func (w *World) queryNode(name string) Answer {
+	if name == "" {
+		out := ""
+		for _, host := range w.Cluster.Nodes {
+			out += w.Node(host).label() + "\n"
+		}
+		return Answer{Stdout: out}
+	}
+	n := w.member(name)
+	if n == nil {
+		return notFound(name)
+	}
+	return Answer{Stdout: quoted([]Attr{{"NAME", name}, {"HOSTNAME", w.FQDN(n)}, {"COMMPATH", w.FQDN(n)}})}
+}
+
+// isFree reports whether a disk is free on node m. clmgr runs on n, so a name such
+// as hdisk5 means the disk that has it there.
+func isFree(disk string, n, m *Node) bool {
+	return m.disk(cmp.Or(n.disk(disk).PVID, disk)).VG == "None"
 }
 
 func get(attrs []Attr, key string) string {
@@ -104,8 +138,7 @@ func (w *World) clmgrCluster(c Call, n *Node, action, name string, attrs []Attr)
 		}
 		return Answer{Stdout: quoted(
 			[]Attr{{"CLUSTER_NAME", w.Cluster.Name}, {"TYPE", w.Cluster.Type}, {"STATE", state},
-				{"HEARTBEAT_TYPE", w.Cluster.Heartbeat}, {"NODES", strings.Join(w.Cluster.Nodes, " ")},
-				{"UNSYNCED_CHANGES", strconv.FormatBool(!w.Cluster.Synced)}})}
+				{"HEARTBEAT_TYPE", w.Cluster.Heartbeat}, {"UNSYNCED_CHANGES", strconv.FormatBool(!w.Cluster.Synced)}})}
 	case "add":
 		return w.addCluster(n, name, attrs)
 	case "modify":
@@ -177,18 +210,18 @@ func (w *World) addCluster(n *Node, name string, attrs []Attr) Answer {
 		if node == nil || !node.reachable() {
 			return clmgrError("cannot communicate with node \"%s\" through clcomd.", m)
 		}
-		if disk != "" && node.disk(disk).VG != "None" {
+		if disk != "" && !isFree(disk, n, node) {
 			return clmgrError("disk \"%s\" on node \"%s\" cannot be used as a repository.", disk, m)
 		}
 	}
 	heartbeat := strings.ToLower(get(attrs, "HEARTBEAT_TYPE"))
 	w.Cluster = &Cluster{Name: name, Type: typ, Nodes: nodes, Heartbeat: cmp.Or(heartbeat, "multicast")}
 	w.Peer = Peer{Name: name, Online: true}
-	return Answer{Stdout: w.newClusterText(disk, heartbeat), Took: addClusterTime}
+	return Answer{Stdout: w.newClusterText(*n.disk(disk), heartbeat), Took: addClusterTime}
 }
 
 // newClusterText is the output of "clmgr add cluster". disk and heartbeat may be empty.
-func (w *World) newClusterText(disk, heartbeat string) string {
+func (w *World) newClusterText(disk Disk, heartbeat string) string {
 	name, nodes, kind := w.Cluster.Name, w.Cluster.Nodes, "Standard"
 	if w.Cluster.Type == "LC" {
 		kind = "Linked"
@@ -217,8 +250,8 @@ func (w *World) newClusterText(disk, heartbeat string) string {
 			"Default Multicast IP address will be assigned during synchronization\n")
 	}
 	repository := "None"
-	if disk != "" {
-		repository = disk + " (" + w.Node(nodes[0]).disk(disk).PVID + ")"
+	if disk.Name != "" {
+		repository = disk.Name + " (" + disk.PVID + ")"
 		b.WriteString("\nSuccessfully added a primary repository disk.\n" +
 			"To view the complete configuration of repository disks use:\n" +
 			"\"clmgr query repository\" or \"clmgr view report repository\"\n")
@@ -237,7 +270,7 @@ func (w *World) newClusterText(disk, heartbeat string) string {
 		"deploy the configuration to all defined nodes.\n\n")
 	for _, m := range nodes {
 		fmt.Fprintf(&b, "Communication path %s discovered a new node. Hostname is %s. "+
-			"Adding it to the configuration with Nodename %s.\n", m, w.FQDN(w.Node(m)), m)
+			"Adding it to the configuration with Nodename %s.\n", m, w.FQDN(w.Node(m)), w.Node(m).label())
 	}
 	b.WriteString("Discovering IP Network Connectivity\n" + collection(nodes))
 	for p := 10; p <= 100; p += 10 {
@@ -321,6 +354,9 @@ func (w *World) syncCluster(c Call, n *Node) Answer {
 	b.WriteString("Committing any changes, as required, to all available nodes...\n" + verifyText(w.Cluster.Nodes) +
 		"Verification has completed normally.\n")
 	w.Cluster.Synced = true
+	if w.Cluster.Online {
+		w.startGroups() // a running cluster takes up a new group
+	}
 	return Answer{Stdout: b.String(), Took: syncTime}
 }
 
@@ -349,14 +385,18 @@ func (w *World) online(attrs []Attr) Answer {
 	}
 	w.event("JOIN_NODE_CO on node " + last)
 	b.WriteString("The cluster is now online.\n")
-	// In the simulation PowerHA brings the group online by itself only in the
-	// event loop; without one it is online on the leader at once.
+	w.startGroups()
+	return Answer{Stdout: b.String(), Took: onlineTime}
+}
+
+// startGroups puts each group that runs nowhere on the leader. Only the event
+// loop calls the scripts; without one a group is online at once.
+func (w *World) startGroups() {
 	for _, g := range w.Groups {
-		if !slices.ContainsFunc(g.Nodes, func(p Placement) bool { return p.State == "ONLINE" }) {
+		if !slices.ContainsFunc(g.Nodes, func(p Placement) bool { return p.State != "OFFLINE" }) {
 			w.Place(g.Name, w.Parts[0].Leader, "ONLINE")
 		}
 	}
-	return Answer{Stdout: b.String(), Took: onlineTime}
 }
 
 // restartInterval is clmgr's default for a custom monitor: 1.1 x restart
@@ -390,7 +430,7 @@ func (w *World) clmgrObject(n *Node, action, class, name string, attrs []Attr) A
 		return clmgrError("a name is required.")
 	}
 	if at < 0 && slices.Contains([]string{"query", "modify", "delete"}, action) {
-		return clmgrError("\"%s\" does not exist.", name)
+		return notFound(name)
 	}
 	switch action {
 	case "query":
@@ -439,28 +479,23 @@ func (w *World) addObject(n *Node, class, name string, attrs []Attr) Answer {
 				"Will use %d.\n", restartInterval(attrs))
 		}
 	case "resource_group":
-		nodes := get(attrs, "NODES")
-		if nodes == "" {
-			for _, site := range []string{get(attrs, "PRIMARYNODES"), get(attrs, "SECONDARYNODES")} {
-				if i := w.find("site", site); i >= 0 {
-					site = get(w.Objects[i].Attrs, "NODES")
-				}
-				nodes = strings.Trim(nodes+","+site, ",")
-			}
-		}
 		rg := RG{Name: name}
-		for _, m := range strings.Split(nodes, ",") {
-			node := w.Node(m)
+		for _, m := range ksys.SplitList(get(attrs, "NODES") + "," + get(attrs, "SECONDARYNODES")) {
+			node := w.member(m)
 			if node == nil {
-				return clmgrError("node \"%s\" does not exist.", m)
+				return notFound(m)
 			}
 			rg.Nodes = append(rg.Nodes, Placement{node.Name, "OFFLINE"})
 		}
 		w.Groups = append(w.Groups, rg)
 	case "site":
 		for _, m := range strings.Split(get(attrs, "NODES"), ",") {
-			if w.Node(m) == nil {
-				return clmgrError("node \"%s\" does not exist.", m)
+			node := w.member(m)
+			if node == nil {
+				return notFound(m)
+			}
+			if disk := get(attrs, "REPOSITORIES"); disk != "" && !isFree(disk, n, node) {
+				return clmgrError("disk \"%s\" on node \"%s\" cannot be used as a repository.", disk, m)
 			}
 		}
 		a.Stdout = "Successfully added a primary repository disk.\n"

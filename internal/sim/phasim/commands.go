@@ -282,10 +282,10 @@ func (w *World) clRGinfo(n *Node, args []string) Answer {
 		}
 	}
 	var b strings.Builder
-	if slices.Contains(args, "-s") {
+	if slices.Contains(args, "-s") || slices.Contains(args, "-c") {
 		for _, g := range w.Groups {
 			for _, p := range g.Nodes {
-				fmt.Fprintf(&b, "%s:%s:%s\n", g.Name, p.State, p.Node)
+				fmt.Fprintf(&b, "%s:%s:%s:non-concurrent:OFAN:FNPN:NFB:\n", g.Name, p.State, w.Node(p.Node).label())
 			}
 		}
 		return Answer{Stdout: b.String()}
@@ -299,7 +299,7 @@ func (w *World) clRGinfo(n *Node, args []string) Answer {
 	for _, g := range w.Groups {
 		name := g.Name
 		for _, p := range g.Nodes {
-			row(name, p.State, p.Node)
+			row(name, p.State, w.Node(p.Node).label())
 			name = ""
 		}
 	}

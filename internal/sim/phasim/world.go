@@ -73,7 +73,10 @@ type World struct {
 
 // Node is one KSYS node.
 type Node struct {
-	Name   string `json:"name"`
+	// Name is the first label of the host name.
+	Name string `json:"name"`
+	// Label is PowerHA's name of the node, if that is not Name.
+	Label  string `json:"label,omitempty"`
 	Number int    `json:"number"`
 	// ID is the RSCT node id.
 	ID       uint64       `json:"id"`
@@ -270,6 +273,19 @@ func (w *World) names() (all, up []string) {
 // FQDN is the node's full name.
 func (w *World) FQDN(n *Node) string { return n.Name + "." + w.Suffix }
 
+// label is the node's name for clmgr and clRGinfo.
+func (n *Node) label() string { return cmp.Or(n.Label, n.Name) }
+
+// member returns the node that PowerHA knows by that name, nil if there is none.
+func (w *World) member(label string) *Node {
+	for _, host := range w.Cluster.Nodes {
+		if n := w.Node(host); n.label() == label {
+			return n
+		}
+	}
+	return nil
+}
+
 // BootID names the node's current boot.
 func (n *Node) BootID() string { return fmt.Sprintf("boot-%s-%d", n.Name, n.Boots) }
 
@@ -286,10 +302,10 @@ func (n *Node) subsystem(name string) *Subsystem {
 // reachable reports whether the node answers through clcomd.
 func (n *Node) reachable() bool { return n.Up && n.subsystem("clcomd").State == stateActive }
 
-// disk returns the node's disk of that name, or an empty one if there is none.
+// disk returns the node's disk of that name or PVID, or an empty one if there is none.
 func (n *Node) disk(name string) *Disk {
 	for i, d := range n.Disks {
-		if d.Name == name {
+		if d.Name == name || d.PVID == name {
 			return &n.Disks[i]
 		}
 	}
@@ -447,6 +463,9 @@ func (w *World) crash(n *Node) {
 	n.Up, n.Manager, n.JoinAt = false, "", 0
 	for _, s := range n.Subsys {
 		s.State, s.PID, s.At, s.StuckUntil, s.FailStarts = stateDown, 0, 0, 0, 0
+	}
+	for _, g := range w.Groups {
+		w.Place(g.Name, n.Name, "OFFLINE")
 	}
 	w.trace("crash %s", n.Name)
 	if w.LeaderOf(n) == n.Name {
