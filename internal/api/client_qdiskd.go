@@ -12,3 +12,15 @@ func (c Client) ToggleDiskDebug(ctx context.Context) (on bool, err error) {
 	out, err := post[DiskDebug](ctx, c, Qdiskd, "/v1/debug", nil)
 	return out.Debug, err
 }
+
+// FenceByDisk fences a node through the quorum disk and its watchdog. It returns when the node is off, which takes
+// longer than the default Limit.
+func (c Client) FenceByDisk(ctx context.Context, node string) error {
+	return send(ctx, c, Qdiskd, "/v1/fence", DiskFence{Node: node})
+}
+
+// CheckFenceByDisk returns nil if a node is a member that FenceByDisk could fence. The status 503 means that a qdiskd
+// may still be starting.
+func (c Client) CheckFenceByDisk(ctx context.Context, node string) error {
+	return send(ctx, c, Qdiskd, "/v1/fence/check", DiskFence{Node: node})
+}

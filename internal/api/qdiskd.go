@@ -63,3 +63,9 @@ type DiskDebug struct {
 	// Debug says that qdiskd writes debug lines now.
 	Debug bool `json:"debug"`
 }
+
+// DiskFence is the request of POST /v1/fence and POST /v1/fence/check of qdiskd.
+type DiskFence struct {
+	// Node is the name of the victim in cluster.conf.
+	Node string `json:"node"`
+}

@@ -69,6 +69,15 @@ type Core struct {
 	faults   faults
 	watchdog watchdogState
 
+	// ringAt is when this node learned of its membership.
+	ringAt    time.Duration
+	pledged   pledgeState
+	fenceDisk fenceDisk
+	// victims holds the other nodes by id, for fence_qdisk.
+	victims [MaxNodes + 1]victim
+	// nextProbeAt is the earliest time for the next SignalProbe.
+	nextProbeAt time.Duration
+
 	// initCyclesLeft counts down the good cycles until this node takes part.
 	initCyclesLeft int
 	// stopping is true while a master that was asked to stop waits for its successor.
@@ -118,9 +127,10 @@ func (c *Core) Step(now Time, ev Event) []Action {
 	case Wrote:
 		c.handleWrote(ev)
 	case Members:
-		c.ring, c.members, c.haveRing = ev.Ring, ev.Nodes, true
+		c.ring, c.members, c.haveRing, c.ringAt = ev.Ring, ev.Nodes, true, now.Mono
 		c.computeHold()
 		c.vote(newRing)
+		c.pledge(SignalAsk)
 	case Score:
 		c.score, c.maxScore = ev.Score, ev.Max
 	case Registered:
@@ -128,16 +138,41 @@ func (c *Core) Step(now Time, ev Event) []Action {
 	case Reload:
 		c.reload(ev.Config)
 	case Stop:
-		c.stop()
+		if c.cfg.Fencing {
+			c.release()
+		} else {
+			c.stop()
+		}
 	case PeerHung:
 		c.peerHung(ev)
 	case Echo:
 		c.handleEcho(ev)
 	case Counted:
 		c.handleCounted(ev)
+	default:
+		c.handleFenceEvent(ev)
 	}
+	c.advanceFencing()
 	c.checkDiskTimeout()
 	return c.out
+}
+
+// handleFenceEvent takes the events of fence_qdisk.
+func (c *Core) handleFenceEvent(ev Event) {
+	switch ev := ev.(type) {
+	case Fence:
+		c.beginFencing(ev.Node)
+	case Heard:
+		c.handleSignal(ev)
+	case Joined:
+		c.handleJoined(ev)
+	case FenceRead:
+		c.handleFenceRead(ev)
+	case FenceWrote:
+		c.handleFenceWrote(ev)
+	case Surveyed:
+		c.handleSurveyed(ev)
+	}
 }
 
 func (c *Core) emit(a Action) { c.out = append(c.out, a) }
@@ -154,7 +189,7 @@ func (c *Core) start() {
 	c.logf(Info, "Quorum Daemon Initializing")
 	c.phase, c.own.State, c.initCyclesLeft = phaseInit, StateInitializing, c.cfg.TKO
 	c.io.lastGoodReadAt, c.io.lastGoodWriteAt, c.cycle.startedAt = c.now.Mono, c.now.Mono, c.now.Mono
-	c.watchdog.fedAt = c.now.Mono
+	c.watchdog.fedAt, c.fenceDisk.readAt = c.now.Mono, c.now.Mono
 	c.heartbeat()
 }
 
@@ -182,6 +217,7 @@ func (c *Core) handleTimer() {
 func (c *Core) beginCycle() {
 	c.cycle = cycle{startedAt: c.now.Mono, failuresInARow: c.cycle.failuresInARow}
 	c.io.reading, c.io.readStartedAt = true, c.now.Mono
+	c.readFenceBlocks()
 	c.emit(ReadDisk{})
 }
 
@@ -304,7 +340,9 @@ func (c *Core) handleWrote(ev Wrote) {
 	default:
 		c.io.lastGoodWriteAt = began
 		c.io.recordWriteTime(c.now.Mono - began)
-		c.feed()
+		if c.heartbeatFeeds() {
+			c.feed()
+		}
 	}
 	if c.phase == phaseLeaving && c.lingerCyclesLeft > 0 {
 		c.lingerCyclesLeft--

@@ -15,7 +15,8 @@ const (
 	faultOfFeeding = MaxNodes + 5           // a watchdog that is fed without the disk
 	faultOfPeer    = MaxNodes + 5           // plus its id: a node that reports a hung call
 	faultOfAbsent  = faultOfPeer + MaxNodes // plus its id: a member without qdiskd
-	faultsOf       = faultOfAbsent + MaxNodes + 1
+	faultOfFence   = faultOfAbsent + MaxNodes + 1
+	faultsOf       = faultOfFence + 1
 )
 
 // faultFirst is when a fault that lasts is in the log again, and how long it has

@@ -50,7 +50,7 @@ const (
 const maxName = 254
 
 // Prepare makes a Setup of a cluster.conf for a node, with the lines that the
-// original wrote about it. Incarnation is left to the caller. The error is the
+// original wrote about it. Incarnation, Run and Boot are left to the caller. The error is the
 // reason not to start.
 func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 	q := conf.Quorumd
@@ -68,6 +68,7 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 			MasterWins: q.MasterWins, Reboot: q.Reboot, StopCman: q.StopCman, IOTimeout: q.IOTimeout,
 			Paranoid: q.Paranoid, AllowKill: q.AllowKill,
 			MaxErrorCycles: q.MaxErrorCycles, VoteTimeout: conf.Cman.QuorumDevPoll, SyncTimeout: q.SyncTimeout(),
+			Fencing: q.Fencing,
 		},
 		Votes: q.Votes, Device: q.Device, Label: q.Label, Name: q.CmanLabel, StatusFile: q.StatusFile,
 		Scheduler: q.Scheduler, Priority: q.Priority,
@@ -231,7 +232,7 @@ func (s Setup) needRestart(q *config.Quorumd, masterWins bool) (late []string) {
 		{"cman_label", q.CmanLabel != "" && q.CmanLabel != s.Name},
 		{"master_wins", q.MasterWinsSet && q.MasterWins != masterWins}, {"reboot", q.Reboot && !s.Reboot},
 		{"heuristic", !slices.Equal(heuristicsOf(q), s.Heuristics)},
-		{"watchdog", q.Watchdog != s.WatchdogPath},
+		{"watchdog", q.Watchdog != s.WatchdogPath}, {config.AgentQdisk, q.Fencing != s.Fencing},
 		{"watchdog_timeout", s.Watchdog != 0 && q.WatchdogTimeout != s.WatchdogTimeout},
 	} {
 		if c.changed {

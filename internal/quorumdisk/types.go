@@ -52,6 +52,14 @@ type Config struct {
 	Watchdog time.Duration
 	// Incarnation tells this daemon from earlier ones on the node; see Status.Incarnation.
 	Incarnation uint64
+	// Fencing says that the cluster uses fence_qdisk.
+	Fencing bool
+	// HardWatchdog says that the watchdog is armed, and resets the node even if its kernel hangs.
+	HardWatchdog bool
+	// Run tells this daemon from all others, whatever the clocks do. With Fencing it is not 0.
+	Run uint64
+	// Boot differs after each boot of the machine. It is 0 if that is not known.
+	Boot uint64
 }
 
 // Validate returns all faults of a configuration, joined.
@@ -131,6 +139,28 @@ type (
 		Sent    time.Duration
 		Quorate bool
 	}
+	// Fence asks to fence a node: Fenced.
+	Fence struct{ Node int }
+	// Heard is a Signal of a node.
+	Heard struct {
+		From int
+		Signal
+	}
+	// Joined follows the Members event of a membership that has new nodes.
+	Joined struct{ Nodes Mask }
+	// FenceRead is the answer to ReadFence.
+	FenceRead struct {
+		Blocks *FenceBlocks
+		Err    error
+	}
+	// FenceWrote is the answer to WriteFence.
+	FenceWrote struct{ Err error }
+	// Surveyed is the answer to Survey.
+	Surveyed struct {
+		Sent    time.Duration
+		Ring    cluster.RingID
+		Quorate bool
+	}
 )
 
 func (Start) qdiskEvent()      {}
@@ -145,6 +175,12 @@ func (Stop) qdiskEvent()       {}
 func (PeerHung) qdiskEvent()   {}
 func (Echo) qdiskEvent()       {}
 func (Counted) qdiskEvent()    {}
+func (Fence) qdiskEvent()      {}
+func (Heard) qdiskEvent()      {}
+func (Joined) qdiskEvent()     {}
+func (FenceRead) qdiskEvent()  {}
+func (FenceWrote) qdiskEvent() {}
+func (Surveyed) qdiskEvent()   {}
 
 // Action is an output of a Core. Actions are carried out in order, stopping at the
 // first failure.
@@ -193,6 +229,17 @@ type (
 	Ping struct{ Sent time.Duration }
 	// Count asks the engine whether the nodes have quorum without the disk: Counted, which may never come.
 	Count struct{ Sent time.Duration }
+	// ReadFence asks for all fence blocks: FenceRead.
+	ReadFence struct{}
+	// WriteFence writes this node's fence block: FenceWrote.
+	WriteFence struct{ Block FenceBlock }
+	// Survey asks the engine for its ring and its quorum: Surveyed, which may never come.
+	Survey struct{ Sent time.Duration }
+	// Fenced is the answer to Fence. Without an error, the node has gone down since it pledged.
+	Fenced struct {
+		Node int
+		Err  error
+	}
 	// Reboot takes the machine down at once.
 	Reboot struct{ Reason string }
 	// LeaveCluster stops the cluster manager of this node.
@@ -220,6 +267,11 @@ func (Count) qdiskAction()        {}
 func (Reboot) qdiskAction()       {}
 func (LeaveCluster) qdiskAction() {}
 func (Exit) qdiskAction()         {}
+func (Signal) qdiskAction()       {}
+func (ReadFence) qdiskAction()    {}
+func (WriteFence) qdiskAction()   {}
+func (Survey) qdiskAction()       {}
+func (Fenced) qdiskAction()       {}
 
 // The levels of platform, by the names of the original.
 const (

@@ -8,7 +8,7 @@ import (
 
 // watchdogState is what a node remembers of its watchdog. Two things feed it (docs/adr/0056):
 //
-//   - A heartbeat that reached the disk.
+//   - A heartbeat that reached the disk. With fence_qdisk, see heartbeatFeeds too.
 //   - Without heartbeats, a proof that the nodes have quorum with their own votes. A
 //     message of this node has come back through the ring, and the engine has counted
 //     the votes after that. A silent engine or a broken ring gives no proof.
@@ -36,7 +36,11 @@ func (c *Core) nextPing() time.Duration {
 	if c.cfg.Watchdog == 0 {
 		return 0
 	}
-	return max(c.io.lastGoodWriteAt+c.cfg.renewWindow(), c.watchdog.pingedAt+c.cfg.Interval)
+	good := c.io.lastGoodWriteAt
+	if c.cfg.Fencing {
+		good = min(good, c.fenceDisk.readAt)
+	}
+	return max(good+c.cfg.renewWindow(), c.watchdog.pingedAt+c.cfg.Interval)
 }
 
 // ping begins a proof if one is due, and warns when half of the watchdog's time is over.

@@ -29,7 +29,12 @@ const WatchdogPath = "/dev/watchdog"
 type Watchdog struct {
 	f       *os.File
 	timeout time.Duration
+	// software is true for softdog.
+	software bool
 }
+
+// softdogIdentity is what the module softdog calls itself.
+const softdogIdentity = "Software Watchdog"
 
 // OpenWatchdog starts a watchdog with a timeout in whole seconds, at least one. If the
 // device refuses or rounds it, the nearest one that it takes counts: see Timeout.
@@ -39,10 +44,12 @@ func OpenWatchdog(path string, timeout time.Duration) (*Watchdog, error) {
 		return nil, fmt.Errorf("open the watchdog: %w", err)
 	}
 	d, fd := &Watchdog{f: f}, int(f.Fd())
-	if _, err := unix.IoctlGetWatchdogInfo(fd); err != nil {
+	info, err := unix.IoctlGetWatchdogInfo(fd)
+	if err != nil {
 		f.Close() // Stop would write to it, and it may be a disk
 		return nil, fmt.Errorf("%s is not a watchdog: %w", path, err)
 	}
+	d.software = unix.ByteSliceToString(info.Identity[:]) == softdogIdentity
 	// The kernel reads and writes an int of 32 bits.
 	seconds, err := unix.IoctlGetUint32(fd, unix.WDIOC_GETTIMEOUT)
 	if err == nil {
@@ -73,6 +80,8 @@ func setNearest(wanted, current int, set func(seconds int) error) {
 type WatchdogInfo struct {
 	// Idle says that nobody has armed it, and NoWayOut that nobody can disarm it.
 	Idle, NoWayOut bool
+	// Software says that it is softdog, a timer of the kernel.
+	Software bool
 	// Min and Max are the limits of its timeout.
 	Min, Max time.Duration
 }
@@ -96,12 +105,16 @@ func InspectWatchdog(files platform.FS, path string) (WatchdogInfo, error) {
 		return time.Duration(n) * time.Second
 	}
 	return WatchdogInfo{Idle: read("state") == "inactive", NoWayOut: read("nowayout") == "1",
-		Min: seconds("min_timeout"), Max: seconds("max_timeout")}, nil
+		Software: read("identity") == softdogIdentity,
+		Min:      seconds("min_timeout"), Max: seconds("max_timeout")}, nil
 }
 
 // Timeout returns how long the watchdog waits for a Feed before it resets the
 // machine.
 func (d *Watchdog) Timeout() time.Duration { return d.timeout }
+
+// Software reports whether the watchdog is softdog, which does nothing when the kernel hangs.
+func (d *Watchdog) Software() bool { return d.software }
 
 // Feed restarts the watchdog's timer.
 func (d *Watchdog) Feed() error {

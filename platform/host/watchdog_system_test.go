@@ -79,8 +79,8 @@ func TestDevice_LivesWhileFed(t *testing.T) {
 func TestDevice_Range(t *testing.T) {
 	needWatchdog(t)
 	info, err := host.InspectWatchdog(host.NewFS(""), host.WatchdogPath)
-	if want := (host.WatchdogInfo{Idle: true, Min: time.Second, Max: 65535 * time.Second}); err != nil ||
-		info != want {
+	want := host.WatchdogInfo{Idle: true, Software: true, Min: time.Second, Max: 65535 * time.Second}
+	if err != nil || info != want {
 		t.Fatalf("softdog is %+v, want %+v: %v", info, want, err)
 	}
 	d, err := host.OpenWatchdog(host.WatchdogPath, info.Max+time.Minute)

@@ -271,6 +271,8 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			`^warning watchdog .* -> modprobe diag288_wdt .* safe$`},
 		{"a missing watchdog", plant(func(f *Facts) { f.Watchdog = nil }),
 			`^problem watchdog .*qdiskd does not start -> modprobe .* safe$`},
+		{"softdog as a proof", plant(func(f *Facts) { f.Watchdog.Software, f.Conf.Quorumd.Fencing = true, true }),
+			`^problem watchdog .*is softdog.* -> use a hardware watchdog`},
 		{"an unused watchdog", plant(func(f *Facts) { f.Watchdog.Idle, f.Conf.Quorumd.Watchdog = true, "" }),
 			`^warning watchdog .* -> add watchdog="/dev/watchdog"`},
 		{"an old daemon", plant(func(f *Facts) { f.Replaced = []string{"ricci"} }),

@@ -10,6 +10,8 @@ import (
 type Watchdog struct {
 	// Idle says that nobody has armed it, and NoWayOut that nobody can disarm it.
 	Idle, NoWayOut bool
+	// Software says that it is softdog, a timer of the kernel.
+	Software bool
 	// Min and Max are the limits of its timeout.
 	Min, Max time.Duration
 }
@@ -36,7 +38,12 @@ func checkWatchdog(f *Facts, r *report) string {
 	load := fmt.Sprintf("modprobe %s && echo %[1]s >/etc/modules-load.d/watchdog.conf", module)
 	wayOut := "put \"options " + module +
 		" nowayout=0\" (or the name of its module) into /etc/modprobe.d/watchdog.conf, and reboot"
+	const fix = "use a hardware watchdog (diag288_wdt on IBM Z, i6300esb under KVM), and name it in quorumd"
 	switch {
+	case q.Fencing && w == nil && module == "softdog":
+		r.add(Problem, "there is no "+path+", so qdiskd does not start and fence_qdisk cannot fence this node", fix)
+	case q.Fencing && w != nil && w.Software:
+		r.add(Problem, path+" is softdog, which hangs with the kernel, so fence_qdisk cannot fence this node", fix)
 	case w == nil && q.Watchdog == "":
 		r.addSafe(Warning,
 			"there is no "+path+": a node that hangs as a whole does not go down by itself when it is evicted", load)

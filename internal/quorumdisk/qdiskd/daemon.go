@@ -15,12 +15,14 @@ import (
 
 const (
 	// group carries the hung calls that the original sent on port 178 of cman, in 4 bytes,
-	// and pings of the ring, in 8 bytes. A daemon ignores other lengths.
+	// and pings of the ring, in 8 bytes, and the signals of fence_qdisk. A daemon ignores other lengths.
 	group = "haobox:qdiskd"
 	// registerLimit bounds the attempts to register the device: a change of the
 	// membership refuses it for some token timeouts.
 	registerLimit = 60 * time.Second
 	registerPause = 200 * time.Millisecond
+	// surveyLimit bounds a question for the engine's status, which takes dozens of calls. Our choice.
+	surveyLimit = 20 * time.Second
 	// exitFailed is the status after a failure (qdiskd(8)).
 	exitFailed = 255
 )
@@ -78,14 +80,28 @@ func (d *Daemon) Report() *quorumdisk.Report { return &d.report }
 func (d *Daemon) Scores() *quorumdisk.Heuristics { return d.scores }
 
 // Left reports whether the other nodes consider this node stopped, and so will not
-// evict it.
-func (d *Daemon) Left() bool { return d.leftCleanly || d.report.State < quorumdisk.StateRunning }
+// evict it, and do not rely on its watchdog.
+func (d *Daemon) Left() bool {
+	return (d.leftCleanly || d.report.State < quorumdisk.StateRunning) && !d.core.Pledged()
+}
+
+// maskOf returns the nodes that have a slot on the disk.
+func maskOf(ids []cluster.NodeID) (m quorumdisk.Mask) {
+	for _, id := range ids {
+		if id <= quorumdisk.MaxNodes {
+			m = m.With(int(id))
+		}
+	}
+	return m
+}
 
 // handleEngineEvent takes an event of the engine.
 func (d *Daemon) handleEngineEvent(ev cluster.Event) {
 	switch ev := ev.(type) {
 	case cluster.Message:
-		switch {
+		switch signal, is := quorumdisk.DecodeSignal(ev.Payload); {
+		case is:
+			d.Step(quorumdisk.Heard{From: int(ev.From.Node), Signal: signal})
 		case len(ev.Payload) == 4:
 			d.Step(quorumdisk.PeerHung{
 				Node: int(ev.From.Node), Call: quorumdisk.Call(binary.BigEndian.Uint32(ev.Payload)),
@@ -94,13 +110,10 @@ func (d *Daemon) handleEngineEvent(ev cluster.Event) {
 			d.Step(quorumdisk.Echo{Sent: time.Duration(binary.BigEndian.Uint64(ev.Payload))})
 		}
 	case cluster.Membership:
-		var m quorumdisk.Mask
-		for _, id := range ev.Members {
-			if id <= quorumdisk.MaxNodes {
-				m = m.With(int(id))
-			}
+		d.Step(quorumdisk.Members{Ring: ev.Ring, Nodes: maskOf(ev.Members)})
+		if d.setup.Fencing && len(ev.Joined) > 0 {
+			d.Step(quorumdisk.Joined{Nodes: maskOf(ev.Joined)})
 		}
-		d.Step(quorumdisk.Members{Ring: ev.Ring, Nodes: m})
 	case cluster.Lost:
 		d.Lost(ev.Err)
 	}
@@ -192,6 +205,31 @@ func (d *Daemon) act(action quorumdisk.Action) {
 	case quorumdisk.Reboot:
 		d.ended = true
 		d.world.Do(action)
+	default:
+		d.actForFencing(action)
+	}
+}
+
+// actForFencing carries out the actions of fence_qdisk, and leaves all others to the world.
+func (d *Daemon) actForFencing(action quorumdisk.Action) {
+	switch a := action.(type) {
+	case quorumdisk.Signal:
+		d.send(a.Encode())
+	case quorumdisk.ReadFence:
+		d.world.ReadFence(func(b *quorumdisk.FenceBlocks, err error) {
+			d.Step(quorumdisk.FenceRead{Blocks: b, Err: err})
+		})
+	case quorumdisk.WriteFence:
+		d.world.WriteFence(a.Block, func(err error) { d.Step(quorumdisk.FenceWrote{Err: err}) })
+	case quorumdisk.Survey:
+		d.world.Survey(surveyLimit, func(st cluster.Status, err error) {
+			if err != nil {
+				d.log(quorumdisk.Debug, "ask for the ring and its quorum: %v", err)
+				return
+			}
+			// The flag comes from an event, which may be older than the count of votes.
+			d.Step(quorumdisk.Surveyed{Sent: a.Sent, Ring: st.Ring, Quorate: st.Quorate && st.Total >= st.Needed})
+		})
 	default:
 		d.world.Do(action)
 	}

@@ -27,6 +27,9 @@ type World interface {
 	// before. The disk may never answer.
 	Read(done func(*quorumdisk.Blocks))
 	Write(w quorumdisk.WriteBlock, done func(error))
+	// ReadFence reads all fence blocks, and WriteFence writes that of this node, in the same queue.
+	ReadFence(done func(*quorumdisk.FenceBlocks, error))
+	WriteFence(b quorumdisk.FenceBlock, done func(error))
 	// Register makes the device known to the engine, in limit at most.
 	Register(limit time.Duration, done func(error))
 	// Vote tells the engine what the votes of the disk are worth here. If something
@@ -35,12 +38,14 @@ type World interface {
 	Vote(p quorumdisk.Poll, relied bool) error
 	// NodeQuorum asks the engine whether the nodes have quorum without the disk, for limit at most.
 	NodeQuorum(limit time.Duration, done func(bool, error))
+	// Survey asks the engine for its status, for limit at most.
+	Survey(limit time.Duration, done func(cluster.Status, error))
 	// Run runs a heuristic, for limit at most.
 	Run(program string, limit time.Duration, ended func(error)) (kill func())
 	// Leave stops the cluster engine of this node.
 	Leave() error
 	Log(level slog.Level, text string)
-	// Do carries out Alive, Kill, Publish, Reboot and Unregister.
+	// Do carries out Alive, Fenced, Kill, Publish, Reboot and Unregister.
 	Do(a quorumdisk.Action)
 	// End ends the process. Status 0 is an end without a fault.
 	End(status int, reason string)

@@ -192,3 +192,10 @@ func (e engine) Watch(deliver func(cluster.Event)) (func(), error) {
 	e.w.toWatch = deliver
 	return func() {}, e.w.fails["watch"]
 }
+
+// No daemon of these tests uses fence_qdisk: package disksim tests that.
+func (w *world) ReadFence(func(*quorumdisk.FenceBlocks, error)) {
+	w.t.Error("it reads the fence blocks")
+}
+func (w *world) WriteFence(quorumdisk.FenceBlock, func(error))     { w.t.Error("it writes a fence block") }
+func (w *world) Survey(time.Duration, func(cluster.Status, error)) { w.t.Error("it asks for the ring") }

@@ -48,6 +48,12 @@ type Member struct {
 	// engineHangsUntil is when the node's engine answers again. watchdogExpiresAt is when a watchdog that has lost
 	// its daemon expires.
 	engineHangsUntil, watchdogExpiresAt time.Duration
+	// boot counts the machine's boots, and quorateBoot is the last one that had quorum. Only a World sets them.
+	boot, quorateBoot uint64
+	// watchdogs are those that daemons have armed in this boot.
+	watchdogs []*watchdog
+	// softdog is true if the node's watchdog is no proof.
+	softdog bool
 }
 
 // Cluster is a quorum disk with a qdiskd on every node, for simulations of whole
@@ -70,6 +76,10 @@ type Cluster struct {
 
 	name   string // of the device
 	voters []voter
+	// runs counts the daemons that were started.
+	runs uint64
+	// fenced gets the results of fence_qdisk, with the boot that had to end. It may be nil.
+	fenced func(by *Member, result quorumdisk.Fenced, boot uint64)
 }
 
 // Stats counts what happened.
@@ -119,7 +129,7 @@ func (c *Cluster) Check() {
 	for _, m := range c.Members {
 		if quorate, votes := m.votes(); quorate || votes {
 			if quorate {
-				m.quorateAt = c.Sim.Now()
+				m.quorateAt, m.quorateBoot = c.Sim.Now(), m.boot
 			}
 			id, ring := c.Sim.Ring(m.ID)
 			c.voters = append(c.voters, voter{m, quorate, votes, id, ring})

@@ -34,14 +34,18 @@ type Daemon struct {
 	stopped  bool // by SIGSTOP, the daemon alone
 	backlog  []func()
 	watchdog watchdog
+	// fencing has, for each node that it is asked to fence, the boot that must end.
+	fencing map[int]uint64
 }
 
 // Start starts the daemon, which opens the disk and joins the group. It fails if
 // the engine is unusable.
 func (m *Member) Start(life Process, engine cluster.Engine) (*Daemon, error) {
-	d := &Daemon{m: m, process: life, engine: engine}
+	d := &Daemon{m: m, process: life, engine: engine, fencing: map[int]uint64{}}
 	s := m.Setup
 	s.Incarnation = quorumdisk.Incarnation(m.Clock.Wall()) // a stuck clock gives the same one again
+	m.c.runs++
+	s.Run, s.Boot, s.HardWatchdog = m.c.runs, m.boot, s.Watchdog > 0 && !m.softdog
 	m.Port.Open(life)
 	d.Daemon = qdiskd.New(d, s)
 	d.arm()
@@ -208,6 +212,8 @@ func (d *Daemon) Do(a quorumdisk.Action) {
 	switch a := a.(type) {
 	case quorumdisk.Alive:
 		d.feed()
+	case quorumdisk.Fenced:
+		d.fenced(a)
 	case quorumdisk.Unregister:
 		_ = d.checkEngineError("unregister", d.device().UnregisterDevice(context.Background(), c.name))
 	case quorumdisk.Kill:
@@ -233,6 +239,7 @@ func (d *Daemon) Do(a quorumdisk.Action) {
 // End ends the process; what runs it starts it again.
 func (d *Daemon) End(int, string) {
 	d.watchdog.armed = d.watchdog.armed && !d.Left()
+	d.closeWatchdog()
 	if d.process.Alive() {
 		d.process.After(0, d.process.Exit)
 		d.m.Host.StartDaemon(time.Second + time.Duration(d.m.c.Rand.Int64N(int64(20*time.Second))))
@@ -242,5 +249,6 @@ func (d *Daemon) End(int, string) {
 // kill ends the daemon abruptly.
 func (d *Daemon) kill() {
 	d.Close()
+	d.closeWatchdog()
 	d.process.Exit()
 }

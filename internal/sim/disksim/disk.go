@@ -29,6 +29,7 @@ type Disk struct {
 	sim    *clustersim.Sim
 	rng    *rand.Rand
 	blocks quorumdisk.Blocks
+	fence  quorumdisk.FenceBlocks
 }
 
 // NewDisk returns an empty disk as mkqdisk makes it.
@@ -72,6 +73,8 @@ type Port struct {
 	queue   []func(done func(tell func()))
 	busy    bool
 	process Process
+	// fenceFails makes all calls for the fence blocks fail, as bad sectors do.
+	fenceFails bool
 }
 
 // Port returns a new, working path to the disk.
@@ -131,18 +134,41 @@ func (p *Port) next() {
 
 // Read reads all blocks.
 func (p *Port) Read(tell func(*quorumdisk.Blocks)) {
+	p.read(func(err error) func() {
+		got := p.disk.blocks
+		if err != nil {
+			for i := range got {
+				got[i].Err = err
+			}
+		}
+		return func() { tell(&got) }
+	})
+}
+
+// ReadFence reads all fence blocks.
+func (p *Port) ReadFence(tell func(*quorumdisk.FenceBlocks, error)) {
+	p.read(func(err error) func() {
+		got := p.disk.fence
+		if p.fenceFails {
+			err = errIO
+		}
+		return func() { tell(&got, err) }
+	})
+}
+
+// read calls look in the middle of a call, and its result at the end.
+func (p *Port) read(look func(error) (tell func())) {
 	d := p.disk
 	p.call(func(done func(func())) {
 		p.reach(func() {
 			before, after := d.latency()/2, d.latency()/2
 			d.sim.After(before, func() {
-				got := d.blocks // what the disk has in the middle of the call
+				var err error
 				if p.path == PathFails {
-					for i := range got {
-						got[i].Err = errIO
-					}
+					err = errIO
 				}
-				d.sim.After(after, func() { done(func() { tell(&got) }) })
+				tell := look(err)
+				d.sim.After(after, func() { done(tell) })
 			})
 		})
 	})
@@ -150,6 +176,22 @@ func (p *Port) Read(tell func(*quorumdisk.Blocks)) {
 
 // Write writes a block.
 func (p *Port) Write(a quorumdisk.WriteBlock, tell func(error)) {
+	b := p.disk.blocks.Node(a.Node)
+	p.write(func() { *b = quorumdisk.Block{Status: a.Status} }, func() { b.Err = quorumdisk.ErrDataCRC }, tell)
+}
+
+// WriteFence writes the fence block of a node.
+func (p *Port) WriteFence(node int, f quorumdisk.FenceBlock, tell func(error)) {
+	b := &p.disk.fence[node-1]
+	if p.fenceFails {
+		p.read(func(error) func() { return func() { tell(errIO) } })
+		return
+	}
+	p.write(func() { *b = f }, func() { *b = quorumdisk.FenceBlock{} }, tell)
+}
+
+// write calls land when the block is on the disk, and tear when a part of it is.
+func (p *Port) write(land, tear func(), tell func(error)) {
 	d, life := p.disk, p.process
 	p.call(func(done func(func())) {
 		p.reach(func() {
@@ -161,9 +203,8 @@ func (p *Port) Write(a quorumdisk.WriteBlock, tell func(error)) {
 				}
 				// A failed write may have reached the disk anyway.
 				if err == nil || d.rng.IntN(2) == 0 {
-					land := func() { d.blocks[a.Node-1] = quorumdisk.Block{Status: a.Status} }
 					if d.rng.Float64() < d.Torn {
-						d.blocks[a.Node-1].Err = quorumdisk.ErrDataCRC
+						tear()
 						if err == nil && life.Alive() || d.rng.IntN(2) == 0 {
 							d.sim.After(after, land) // the rest comes, or never
 						}

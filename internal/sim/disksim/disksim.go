@@ -42,7 +42,9 @@ type World struct {
 	Cluster
 	Nodes []*Node // by id-1
 	// Broken are the rules that were violated.
-	Broken    []string
+	Broken []string
+	// Fenced are the results of Fence.
+	Fenced    []quorumdisk.Fenced
 	repaired  bool
 	noRestart bool
 }
@@ -81,7 +83,7 @@ func New(cfg Config) *World {
 			trace("BROKEN "+format, args...)
 			w.Broken = append(w.Broken, fmt.Sprintf("at %.3f s: ", w.Sim.Now().Seconds())+fmt.Sprintf(format, args...))
 		}}
-	w.Disk = NewDisk(w.Sim, w.Rand)
+	w.Disk, w.fenced = NewDisk(w.Sim, w.Rand), w.checkFenced
 	for _, node := range c.Nodes {
 		s := quorumdisk.Setup{Config: cfg.Quorumdisk}
 		s.Node = int(node.ID)
@@ -99,7 +101,7 @@ func (n *Node) Boot() {
 	}
 	n.w.Trace("%s boots", n.Name)
 	n.bootCount++
-	n.up = true
+	n.up, n.boot, n.watchdogs = true, uint64(n.bootCount), nil
 	n.w.Sim.Start(n.ID)
 	n.Launch(0)
 }

@@ -31,6 +31,7 @@ type watchdog struct {
 func (d *Daemon) arm() {
 	if now := d.m.c.Sim.Now(); d.m.Setup.Watchdog > 0 {
 		d.watchdog = watchdog{armed: true, fedAt: now, wroteAt: now, quorumHiddenAt: now}
+		d.m.watchdogs = append(d.m.watchdogs, &d.watchdog)
 		d.resetIfExpired()
 	}
 }
@@ -85,7 +86,9 @@ func (d *Daemon) feed() {
 		m.c.Violate("%s feeds its watchdog without a heartbeat, and %v after the nodes last had quorum",
 			m.Name, now-w.quorateAt)
 	}
-	w.fedAt = now
+	if !m.Setup.Fencing || !m.expired(w) {
+		w.fedAt = now
+	}
 }
 
 // HangEngine delays the messages and the counts of votes that a node's engine gives its qdiskd, as a corosync that

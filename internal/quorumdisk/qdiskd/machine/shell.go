@@ -52,6 +52,8 @@ type shell struct {
 	debug     bool
 	// publishedAt is when the last report came, by Now().Mono.
 	publishedAt time.Duration
+	// fencers has, by the victim's id, those who wait for the result of fencing it.
+	fencers map[int][]chan<- error
 
 	// io uses disk and buf, one call at a time. It hangs for as long as the disk does.
 	io    *daemon.Loop
@@ -73,7 +75,7 @@ func newShell(
 ) (*shell, error) {
 	s := &shell{d: d, startedAt: d.Env.Clock.Now(), hardware: m, engine: e, ctx: ctx,
 		disk: disk, buf: make([]byte, quorumdisk.ReadAllSize(disk.SectorSize())),
-		status: make(chan statusFile, 1), written: make(chan struct{})}
+		status: make(chan statusFile, 1), written: make(chan struct{}), fencers: map[int][]chan<- error{}}
 	untilClose, endIO := context.WithCancel(context.Background())
 	s.io, s.endIO = daemon.StartLoop(untilClose, d.Env.Clock), endIO
 	s.Daemon = qdiskd.New(s, setup)
@@ -89,6 +91,8 @@ func newShell(
 	d.OnReload(s.Reload)
 	d.HandleFunc("GET /v1/status", s.serveStatus)
 	d.HandleFunc("GET /v1/metrics", s.serveMetrics)
+	d.HandleFunc("POST /v1/fence", unixhttp.Take(s.serveFence))
+	d.HandleFunc("POST /v1/fence/check", unixhttp.Take(s.serveFenceCheck))
 	d.HandleFunc("POST /v1/debug", func(w http.ResponseWriter, r *http.Request) {
 		on := false
 		if d.Loop.Do(r.Context(), func() { s.debug = !s.debug; on = s.debug }) == nil {
@@ -250,6 +254,11 @@ func (s *shell) Do(a quorumdisk.Action) {
 		if admin, is := s.engine.(cluster.Admin); is {
 			go s.kill(admin, a.Node, s.pollLimit())
 		}
+	case quorumdisk.Fenced:
+		for _, result := range s.fencers[a.Node] {
+			result <- a.Err
+		}
+		delete(s.fencers, a.Node)
 	case quorumdisk.Unregister:
 		s.unregister()
 	case quorumdisk.Reboot:

@@ -23,6 +23,7 @@ import (
 
 // dog is a watchdog that would take the node down when it is not fed.
 type dog struct {
+	software           bool
 	fed                atomic.Int64
 	stopped, abandoned atomic.Bool
 	err                error
@@ -30,6 +31,7 @@ type dog struct {
 }
 
 func (d *dog) Timeout() time.Duration { return d.timeout }
+func (d *dog) Software() bool         { return d.software }
 func (d *dog) Feed() error            { d.fed.Add(1); return d.err }
 func (d *dog) Stop() error            { d.stopped.Store(true); return d.err }
 func (d *dog) Abandon()               { d.abandoned.Store(true) }

@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/signal"
 	"syscall"
@@ -124,6 +125,7 @@ func (b *boot) begin(ctx context.Context) error {
 	}
 	b.d.Debugf("Run Flags: %08x", setup.RunFlags)
 	setup.Incarnation = quorumdisk.Incarnation(b.d.Env.Clock.Now().Unix())
+	setup.Run, setup.Boot = rand.Uint64()|1, bootID(b.d.Env.FS)
 	local := !localnode.OnCorosync(b.d.Env)
 	if !local {
 		b.checkCorosync(ctx, &setup)
@@ -252,6 +254,9 @@ func (b *boot) openDisk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, e
 		return nil, err
 	}
 	err = checkDisk(d, setup.Device)
+	if need := quorumdisk.MinFenceSize(d.SectorSize()); err == nil && setup.Fencing && d.Size() < need {
+		err = fmt.Errorf("%s is too small for fence_qdisk: use a disk of at least %d KiB", setup.Device, need>>10)
+	}
 	if err != nil {
 		go d.Close()
 		return nil, err

@@ -26,6 +26,7 @@ const (
 // watchdog is a host.Watchdog.
 type watchdog interface {
 	Timeout() time.Duration
+	Software() bool
 	Feed() error
 	Stop() error
 	Abandon()
@@ -84,6 +85,11 @@ func arm(
 	}
 	if setup.Watchdog != wanted {
 		d.Warnf("The watchdog %s does not take a timeout of %v; the nearest one is %v", path, wanted, setup.Watchdog)
+	}
+	setup.HardWatchdog = !w.Software()
+	if setup.Fencing && !setup.HardWatchdog {
+		d.Errorf("fence_qdisk cannot fence this node: %s is softdog, which hangs with the kernel; "+
+			"use a hardware watchdog, such as diag288_wdt", path)
 	}
 	d.Infof("Watchdog %s armed, with a timeout of %v", path, setup.Watchdog)
 	return armed{w, d.Env.FS}, nil

@@ -91,3 +91,20 @@ func TestAwaitReset(t *testing.T) {
 		}
 	}
 }
+
+// TestArm_Softdog: softdog is armed, but it is no proof for fence_qdisk.
+func TestArm_Softdog(t *testing.T) {
+	t.Parallel()
+	for _, software := range []bool{false, true} {
+		d, _ := bare(t, nil)
+		setup := oneNode()
+		setup.Fencing = true
+		_, err := arm(d, "/dev/watchdog", &setup, func(string, time.Duration) (watchdog, error) {
+			return &dog{timeout: 15 * time.Second, software: software}, nil
+		})
+		said := string(d.Dump())
+		if err != nil || setup.HardWatchdog == software || strings.Contains(said, "is softdog") != software {
+			t.Errorf("softdog %v: a proof %v, %v; it says %s", software, setup.HardWatchdog, err, said)
+		}
+	}
+}

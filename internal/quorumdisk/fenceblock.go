@@ -1,0 +1,87 @@
+package quorumdisk
+
+import "encoding/binary"
+
+// A cluster with fence_qdisk has sixteen more blocks, behind those of the original. They have the same envelope.
+// All integers of the payload are big-endian.
+//
+//	offset size field
+//	0      4    magic
+//	4      4    1 if released
+//	8      8    run
+//	16     8    sequence
+//	24     16*8 notices
+const (
+	fenceMagic = 0x48424645 // "HBFE"
+	fenceSize  = 24 + 8*MaxNodes
+)
+
+// FenceBlock is what a node says on the disk for fence_qdisk. Only that node writes it, so no heartbeat and no other
+// node can overwrite a notice.
+type FenceBlock struct {
+	// Run is the Config.Run of the daemon that wrote the block. It is 0 if the block is blank or torn.
+	Run uint64
+	// Sequence differs in each write of that daemon.
+	Sequence uint64
+	// Released is true if that daemon may have disarmed its watchdog.
+	Released bool
+	// Notices has at index N-1 the run of node N that must go down, or 0.
+	Notices [MaxNodes]uint64
+}
+
+// FenceBlocks are the fence blocks of all nodes; node N is at index N-1.
+type FenceBlocks [MaxNodes]FenceBlock
+
+func fenceOffset(node, sector int) int64 { return Offset(endSlot+node-1, sector) }
+
+// MinFenceSize is the least size in bytes of a disk that has fence blocks.
+func MinFenceSize(sector int) int64 { return fenceOffset(MaxNodes+1, sector) }
+
+// WriteFenceBlock writes the fence block of a node, whose id is 1 to MaxNodes.
+func WriteFenceBlock(d Disk, node int, f FenceBlock) error {
+	sector := d.SectorSize()
+	if err := checkSector(sector); err != nil {
+		return err
+	}
+	b := make([]byte, sector)
+	p := b[envelopeSize:]
+	binary.BigEndian.PutUint32(p, fenceMagic)
+	if f.Released {
+		binary.BigEndian.PutUint32(p[4:], 1)
+	}
+	binary.BigEndian.PutUint64(p[8:], f.Run)
+	binary.BigEndian.PutUint64(p[16:], f.Sequence)
+	for i, run := range f.Notices {
+		binary.BigEndian.PutUint64(p[24+8*i:], run)
+	}
+	if err := seal(b, fenceSize, 0); err != nil {
+		return err
+	}
+	return d.WriteAt(b, fenceOffset(node, sector))
+}
+
+// ReadFenceBlocks reads all fence blocks with one call of the disk. buf has ReadAllSize bytes.
+func ReadFenceBlocks(d Disk, buf []byte) (*FenceBlocks, error) {
+	sector, all := d.SectorSize(), &FenceBlocks{}
+	if err := d.ReadAt(buf, fenceOffset(1, sector)); err != nil {
+		return nil, err
+	}
+	for i := range all {
+		all[i] = decodeFenceBlock(buf[Offset(i, sector):][:sector])
+	}
+	return all, nil
+}
+
+// decodeFenceBlock returns the zero block for anything else: mkqdisk does not clear that part of the disk.
+func decodeFenceBlock(b []byte) (f FenceBlock) {
+	p, err := open(b, fenceSize)
+	if err != nil || binary.BigEndian.Uint32(p) != fenceMagic {
+		return f
+	}
+	f.Released = binary.BigEndian.Uint32(p[4:]) != 0
+	f.Run, f.Sequence = binary.BigEndian.Uint64(p[8:]), binary.BigEndian.Uint64(p[16:])
+	for i := range f.Notices {
+		f.Notices[i] = binary.BigEndian.Uint64(p[24+8*i:])
+	}
+	return f
+}
