@@ -34,6 +34,7 @@ func native() []applet.Entry {
 		{Applet: &fencetools.Domain, Links: []string{"sbin/fence_domain"}},
 		{Applet: &fencetools.History, Links: []string{"sbin/fence_history"}},
 		{Applet: &fencetools.Node, Links: []string{"sbin/fence_node"}},
+		{Applet: &fencetools.Qdisk, Links: []string{"sbin/fence_qdisk"}},
 		{Applet: &fencetools.Tool, Links: []string{"sbin/fence_tool"}},
 		{Applet: &fenced.Applet, Links: []string{"sbin/fenced"}},
 		{Applet: &luci.Applet, Links: []string{"sbin/luci"}},

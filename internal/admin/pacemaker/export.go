@@ -135,9 +135,14 @@ func (x *exporter) checkNames() error {
 // the others are no proof that the node is off: all of a method must succeed.
 func (x *exporter) methodIsComplete(node string, m config.Method) bool {
 	for _, d := range m.Devices {
-		if fd := x.conf.FenceDevice(d.Name); fd == nil || fd.Agent == "" {
+		switch fd := x.conf.FenceDevice(d.Name); {
+		case fd == nil || fd.Agent == "":
 			x.note("node %s, method %s is left out: the fence device %s is not there or has no agent",
 				node, m.Name, d.Name)
+			return false
+		case base(fd.Agent) == config.AgentQdisk:
+			x.note("node %s, method %s is left out: fence_qdisk needs qdiskd and fenced; sbd does the same job",
+				node, m.Name)
 			return false
 		}
 	}

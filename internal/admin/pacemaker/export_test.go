@@ -206,3 +206,22 @@ func TestExport_Names(t *testing.T) {
 		}
 	}
 }
+
+// TestExport_Qdisk: fence_qdisk is only mentioned, because it cannot work without our daemons.
+func TestExport_Qdisk(t *testing.T) {
+	t.Parallel()
+	doc, err := config.Parse("c", []byte(`<cluster name="c" config_version="1"><quorumd label="q"/><clusternodes>
+		<clusternode name="a" nodeid="1"><fence><method name="power"><device name="Z" port="A"/></method>
+		<method name="disk"><device name="QD"/></method></fence></clusternode></clusternodes><fencedevices>
+		<fencedevice name="Z" agent="fence_zvm"/><fencedevice name="QD" agent="fence_qdisk"/>
+		</fencedevices></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, format := range Formats() {
+		got, err := Export(config.Decode(doc), format, false)
+		if err != nil || strings.Count(got, "fence_qdisk") != 1 || !strings.Contains(got, "method disk is left out") {
+			t.Errorf("%s: %v\n%s", format, err, got)
+		}
+	}
+}

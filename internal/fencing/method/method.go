@@ -482,6 +482,7 @@ func CutsOffForGood(agent string) bool {
 	// ports of a fabric
 	case "fence_brocade", "fence_cisco_mds", "fence_ifmib", "fence_mcdata", "fence_sanbox2", "fence_vixel",
 		"fence_scsi", "fence_mpath", // reservations of disks
+		config.AgentQdisk, // It cannot switch on.
 		"fence_kdump", "fence_compute", "fence_legacy":
 		return true
 	}
@@ -494,7 +495,7 @@ func Builtin(agent string) bool {
 	case "fence_zvm", "fence_zvmip":
 		return true
 	}
-	return false
+	return path.Base(agent) == config.AgentQdisk
 }
 
 // action is the configured action in effect: agents take the last of several.
@@ -750,6 +751,9 @@ func (r *Run) skipUnusable(now time.Time, o step) []Action {
 func (r *Run) limit(d config.Device) time.Duration {
 	if n, err := strconv.Atoi(r.attr(d, "agent_limit")); err == nil && n > 0 {
 		return min(time.Duration(n)*time.Second, maxAgentLimit)
+	}
+	if fd, q := r.conf.FenceDevice(d.Name), r.conf.Quorumd; q != nil && path.Base(fd.Agent) == config.AgentQdisk {
+		return max(r.opt.AgentLimit, config.QdiskFenceLimit(q.WatchdogTimeout))
 	}
 	return r.opt.AgentLimit
 }
