@@ -35,6 +35,18 @@ func Files() []File {
 	return all
 }
 
+// Aliases returns the places of the symlinks that give units the names of RHEL 6's services, below the prefix.
+// AliasTarget says what each points to.
+func Aliases() (all []string) {
+	for _, name := range []string{"cman", "luci", "modclusterd", "rgmanager", "ricci"} {
+		all = append(all, place(name+".service"))
+	}
+	return all
+}
+
+// AliasTarget returns the name of the unit that an alias stands for. Both are in the same folder.
+func AliasTarget(alias string) string { return "haobox-" + path.Base(alias) }
+
 func place(name string) string {
 	switch path.Ext(name) {
 	case ".preset":

@@ -4,12 +4,13 @@ package cmantool
 
 import (
 	"fmt"
+	"io"
 	"strconv"
 
+	"github.com/haobox/haobox/applets/internal/layout"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
@@ -81,15 +82,17 @@ func (t *tool) find(e cluster.Engine, name string) (cluster.Node, error) {
 	return cluster.Node{}, cluster.ErrNotMember
 }
 
-// services shows the groups.
+// services prints the fence domain, as the original did through group_tool, which no longer exists.
 func (t *tool) services() error {
-	res, err := t.env.Runner.Run(t.ctx, platform.Cmd{Path: "group_tool", Args: []string{"group_tool", "ls"},
-		Stdout: t.env.Stdout, Stderr: t.env.Stderr, Limit: localnode.CallLimit})
+	domain, err := api.NewClient(t.env.FS).FenceDomain(t.ctx)
 	if err != nil {
-		return t.die("Unable to invoke group_tool")
+		return t.die("ask for the fence domain: %v", err)
 	}
-	if !res.OK() {
-		return exit.With(max(res.ExitCode, exitError))
+	if !domain.Joined {
+		return t.die("this node is not in the fence domain; join it with \"fence_tool join\"")
+	}
+	if _, err := io.WriteString(t.env.Stdout, layout.FenceDomain(domain)+"\n"); err != nil {
+		return t.die("write the output: %v", err)
 	}
 	return nil
 }

@@ -175,7 +175,7 @@ func TestCluster(t *testing.T) {
 	l.ok(1, "wait -q -t 5")
 	l.ok(1, "debug -d1")
 	l.ok(1, "debug -d0")
-	l.fails(1, "services", 1, "Unable to invoke group_tool")
+	l.fails(1, "services", 1, "fenced is not running on this node")
 
 	// The conversation is encrypted, since there is a key.
 	conf, err := l.Nodes[0].Command("cat", "/etc/corosync/corosync.conf").Output()

@@ -83,7 +83,7 @@ func commands(action cli.ActionFunc) []*cli.Command {
     -n NAME          only this node; may be repeated
     -F FIELDS        fields instead of the table: id,name,type,addr,votes,exp,state
 `),
-		command("services", `run "group_tool ls"`, ""),
+		command("services", "show the fence domain", ""),
 		command("debug", "switch corosync's debug messages", `
     -d MASK          attached: 0 for off
     -f               accepted

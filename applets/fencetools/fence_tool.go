@@ -20,6 +20,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/applets/internal/layout"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -166,13 +167,7 @@ func (t *toolCmd) ls() error {
 		return t.die("ls: this node is not in the fence domain; join it with \"fence_tool join\"")
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "fence domain\nmember count  %d\nvictim count  %d\nvictim now    %d\nmaster nodeid %d\n"+
-		"wait state    %s\nmembers       ",
-		len(in.Members), len(in.Victims), in.VictimNow, in.Master, in.Wait)
-	for _, id := range in.Members {
-		fmt.Fprintf(&b, "%d ", id)
-	}
-	b.WriteByte('\n')
+	b.WriteString(layout.FenceDomain(in))
 	if t.showAllNodes {
 		b.WriteString("all nodes\n")
 		bit := map[bool]int{true: 1}

@@ -46,7 +46,7 @@ func (t *Target) Install(links []string) error {
 	if !t.Complete {
 		return err
 	}
-	return errors.Join(err, t.files(t.write), t.configurationFolder())
+	return errors.Join(err, t.files(t.write), t.aliases(t.addAlias), t.configurationFolder())
 }
 
 // Uninstall removes those links that point to the binary. If t is Complete, it also removes the binary and all system
@@ -56,7 +56,8 @@ func (t *Target) Uninstall(links []string) error {
 	if !t.Complete {
 		return err
 	}
-	return errors.Join(err, t.files(t.removeFile), t.do("remove "+t.binary(), t.removeBinary))
+	return errors.Join(err, t.aliases(t.removeAlias), t.files(t.removeFile),
+		t.do("remove "+t.binary(), t.removeBinary))
 }
 
 func (t *Target) eachLink(links []string, f func(name string) error) error {
@@ -97,6 +98,43 @@ func (t *Target) files(f func(name string, text []byte) error) error {
 		errs = append(errs, f(t.path(file.Path), text))
 	}
 	return errors.Join(errs...)
+}
+
+// aliases calls f with the place of each old name of a unit, and with the unit that it stands for.
+func (t *Target) aliases(f func(name, unit string) error) error {
+	if runtime.GOOS != "linux" {
+		return nil
+	}
+	var errs []error
+	for _, alias := range packaging.Aliases() {
+		errs = append(errs, f(t.path(alias), packaging.AliasTarget(alias)))
+	}
+	return errors.Join(errs...)
+}
+
+// addAlias never replaces another program's unit, because that may be running.
+func (t *Target) addAlias(name, unit string) error {
+	_, err := t.FS.Lstat(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return t.do("link "+name+" -> "+unit, func() error { return t.FS.Symlink(unit, name) })
+	}
+	if err != nil || t.isAlias(name, unit) {
+		return err
+	}
+	_, err = fmt.Fprintf(t.Out, "keep %s, which is not haobox's: use the name %s\n", name, unit)
+	return err
+}
+
+func (t *Target) removeAlias(name, unit string) error {
+	if !t.isAlias(name, unit) {
+		return nil
+	}
+	return t.removeFile(name, nil)
+}
+
+func (t *Target) isAlias(name, unit string) bool {
+	target, err := t.FS.Readlink(name)
+	return err == nil && target == unit
 }
 
 // isConfiguration reports whether a file belongs to the administrator once it

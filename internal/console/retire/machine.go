@@ -182,7 +182,8 @@ func stopAndWipe(ctx context.Context, env platform.Env) (left []string, err erro
 		return nil, stopErr
 	}
 	if stopErr == nil {
-		err = cmp.Or(systemctl(ctx, env, callLimit, "disable", append(daemonUnits, "haobox-cluster.target")...),
+		atBoot := slices.Concat(daemonUnits, []string{"haobox-cluster.target", "haobox-cman.service"})
+		err = cmp.Or(systemctl(ctx, env, callLimit, "disable", atBoot...),
 			systemctl(ctx, env, callLimit, "stop", "haobox-agents.service", "haobox-invitations.service"))
 		if err != nil {
 			return nil, err
