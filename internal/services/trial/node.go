@@ -38,6 +38,7 @@ var vitalUnits = []string{
 	"haobox-*", "corosync.service", "dbus*", "ssh.s*", "sshd.s*", "networking.service", "NetworkManager.service",
 	"systemd-networkd*", "systemd-journald*", "systemd-udevd*", "systemd-logind*", "multipathd.s*", "iscsid.s*",
 	"multi-user.target", "basic.target", "sysinit.target",
+	"cman.service", "rgmanager.service", "ricci.service", "luci.service", "modclusterd.service",
 }
 
 // Node is a member that answers a question.
