@@ -9,6 +9,7 @@ import (
 	cmantool "github.com/haobox/haobox/applets/cman_tool"
 	"github.com/haobox/haobox/applets/fenced"
 	"github.com/haobox/haobox/applets/fencetools"
+	haoboxsnmp "github.com/haobox/haobox/applets/haobox-snmp"
 	"github.com/haobox/haobox/applets/luci"
 	"github.com/haobox/haobox/applets/mkqdisk"
 	"github.com/haobox/haobox/applets/modclusterd"
@@ -37,6 +38,8 @@ func native() []applet.Entry {
 		{Applet: &fencetools.Qdisk, Links: []string{"sbin/fence_qdisk"}},
 		{Applet: &fencetools.Tool, Links: []string{"sbin/fence_tool"}},
 		{Applet: &fenced.Applet, Links: []string{"sbin/fenced"}},
+		{Applet: &haoboxsnmp.Applet, Aliases: []string{haoboxsnmp.TrapName},
+			Links: []string{"sbin/haobox-snmp", "sbin/" + haoboxsnmp.TrapName}},
 		{Applet: &luci.Applet, Links: []string{"sbin/luci"}},
 		{Applet: &mkqdisk.Applet, Links: []string{"sbin/mkqdisk"}},
 		{Applet: &modclusterd.Applet, Links: []string{"sbin/modclusterd"}},

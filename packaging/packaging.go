@@ -9,7 +9,7 @@ import (
 	"path"
 )
 
-//go:embed *.service *.socket *.target *.preset *.logrotate *.needrestart *.sysusers *.tmpfiles *.xml
+//go:embed *.service *.socket *.target *.preset *.logrotate *.needrestart *.sysusers *.tmpfiles *.xml *.txt
 var files embed.FS
 
 // A File is one of these, and where it belongs: below the prefix, or at an
@@ -59,6 +59,8 @@ func place(name string) string {
 		return "/etc/logrotate.d/haobox"
 	case ".needrestart":
 		return "/etc/needrestart/conf.d/haobox.conf"
+	case ".txt":
+		return "share/snmp/mibs/" + name
 	case ".xml":
 		return "lib/firewalld/services/" + name
 	}

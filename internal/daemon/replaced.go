@@ -81,7 +81,7 @@ func daemonName(args []string) string {
 			return "ricci --worker"
 		}
 		return command
-	case "fenced", "rgmanager", "qdiskd", "modclusterd", "luci":
+	case "fenced", "rgmanager", "qdiskd", "modclusterd", "luci", "haobox-snmp":
 		return command
 	}
 	return ""
