@@ -27,6 +27,8 @@ func common() []applet.Entry {
 		{Applet: &ccstools.Dump, Links: []string{"sbin/ccs_config_dump"}},
 		{Applet: &ccstools.Validate, Links: []string{"sbin/ccs_config_validate"}},
 		{Applet: &ccstools.Tool, Links: []string{"sbin/ccs_tool"}},
+		{Applet: &fencetools.IBMZ, Links: []string{"sbin/fence_ibmz"}},
+		{Applet: &fencetools.IBMZHost, Links: []string{"sbin/fence_ibmz_host"}},
 		{Applet: zvmAgent("fence_zvm", "fence z/VM guests through SMAPI over IUCV", zvm.IUCV),
 			Links: []string{"sbin/fence_zvm"}},
 		{Applet: zvmAgent("fence_zvmip", "fence z/VM guests through SMAPI over TCP/IP", zvm.IP),

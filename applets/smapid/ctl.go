@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/sim/hmcsim"
 	"github.com/haobox/haobox/internal/sim/smapid"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -114,6 +115,8 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 				in := smapid.TLSRequest{Fault: c.Args().First(), Endpoint: c.Args().Get(1)}
 				return t.client().SetTLSFault(t.ctx, in)
 			}),
+			command("hmc", "[TASK CPC/PARTITION | status NAME [STATUS] | fault FAULT]",
+				"show the partitions of the HMC, change one, or add a fault", 0, 3, t.hmc),
 			command("clock", "[advance TIME | rate FACTOR]", "show the clock, move it forward, or change its speed",
 				0, 2, t.clock),
 			command("log", "", "show the operator's log", 0, 0, t.log,
@@ -286,6 +289,20 @@ func (t *control) verbs() error {
 		fmt.Fprintf(w, "%s\t%s\n", v.Name, v.Meaning)
 	}
 	return w.Flush()
+}
+
+// hmc shows and changes the HMC.
+func (t *control) hmc(c *cli.Context) error {
+	args := c.Args()
+	s, err := t.client().HMC(t.ctx, hmcsim.Command{Do: args.First(), Target: args.Get(1), Status: args.Get(2)})
+	return t.show(s, err, func(w io.Writer) {
+		fmt.Fprintln(w, "PARTITION\tSTATUS\tCPC\tHOLDS")
+		for _, p := range s.Partitions {
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", p.Name, p.Status, p.CPCStatus, cmp.Or(p.Member, "a node"))
+		}
+		fmt.Fprintf(w, "\nsessions %d, jobs %d, operations %d, refused logons %d\n",
+			s.Sessions, s.Jobs, s.Operations, s.Refused)
+	})
 }
 
 // clock shows and changes the clock.

@@ -46,7 +46,7 @@ func binary(t *testing.T) string {
 		if err := os.Rename(built, product.path); err != nil {
 			t.Fatal(err)
 		}
-		for _, name := range []string{"smapid", "fence_zvmip", "fence_zvm"} {
+		for _, name := range []string{"smapid", "fence_zvmip", "fence_zvm", "fence_ibmz", "fence_ibmz_host"} {
 			if err := os.Symlink("haobox", filepath.Join(dir, name)); err != nil {
 				t.Fatal(err)
 			}

@@ -33,6 +33,7 @@ func (v *validator) contradictions() {
 	v.network(c)
 	v.fencing(c)
 	v.fenceQdisk(c)
+	v.fenceIBMZ(c)
 	v.alerts(c)
 	v.namedSecrets(c)
 	set := c.Set(v.opt.Rules.Clone())

@@ -132,7 +132,7 @@ func (c *Config) hostProof(m Method) (p HostProof, works bool) {
 				return p, false
 			}
 			p.Agent, p.Condition = agent, ifSeenDown
-		case "fence_ibmz_host":
+		case AgentHostLPAR:
 			p.Agent, p.Condition = agent, ifDeactivated
 		case "", "fence_kdump", "fence_manual", "fence_ack_manual":
 			return p, false

@@ -1,7 +1,7 @@
 // Package hypervisor lists the kinds of hypervisor that haobox speaks to. Each kind has a folder here, with the
 // code that switches a guest off and the code that hears of a guest's end. For z/VM, these are zvm/core.go and
 // zvm/watcher.go. KVM guests are switched off by a third-party agent, so libvirt only reports their end, as an
-// external voter ("haobox vote").
+// external voter ("haobox vote"). hmc switches partitions of IBM Z off, and hears of nothing.
 //
 // # Adding a kind
 //
@@ -18,10 +18,11 @@ package hypervisor
 
 import (
 	"github.com/haobox/haobox/internal/fencing/guestwatch"
+	"github.com/haobox/haobox/internal/hypervisor/hmc"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 )
 
 // Drivers returns the drivers of all kinds of hypervisor.
 func Drivers() guestwatch.Set {
-	return guestwatch.Set{zvm.Driver{}}
+	return guestwatch.Set{zvm.Driver{}, hmc.Driver{}}
 }

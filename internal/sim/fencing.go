@@ -133,7 +133,7 @@ func Assumptions(c *config.Config) (out []string) {
 					for _, s := range in.Members {
 						add(&systems, s)
 					}
-				} else if base := path.Base(agent); base == config.AgentQdisk || base == "fence_ibmz_host" {
+				} else if base := path.Base(agent); base == config.AgentQdisk || base == config.AgentHostLPAR {
 					add(&modelled, d.Name+" ("+agent+")")
 				} else {
 					add(&assumed, d.Name+" ("+agent+")")

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/services/state"
@@ -108,7 +109,7 @@ func (w *world) playLoss(l *Loss) (hasNode bool) {
 // withoutPower is the answer of an agent that switches nothing off. known is false for the other agents.
 func withoutPower(agent, action string, victim *host) (e method.Ended, known bool) {
 	switch path.Base(agent) {
-	case "fence_ibmz_host":
+	case config.AgentHostLPAR:
 		switch {
 		case action == agentproto.Status && victim.lparOff:
 			e.Exit = 2

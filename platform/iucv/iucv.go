@@ -95,3 +95,11 @@ func Identity(sysinfo string) (guest, system string) {
 	}
 	return name, system
 }
+
+// LongPartitionName finds the name that Dynamic Partition Manager has for the partition in the text of /proc/sysinfo.
+// It is "" in classic mode.
+func LongPartitionName(sysinfo string) string {
+	_, rest, _ := strings.Cut(sysinfo, "LPAR Extended Name:")
+	name, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(name)
+}

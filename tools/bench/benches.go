@@ -11,13 +11,23 @@ const (
 // theirs is the Python agent of Debian's fence-agents.
 const theirs = "/usr/sbin/fence_zvmip"
 
+// theirHMCAgent is the Python fence_ibmz of the same package.
+const theirHMCAgent = "/usr/sbin/fence_ibmz"
+
+// hmcConfig gives the simulated z/VM an HMC.
+const hmcConfig = `hmc:
+  listen: tls:127.0.0.1:0
+  users: {name: ` + user + `, password: ` + password + `}
+  cpcs: {name: CPC1, lpars: [LP1, LP2]}
+`
+
 // theirIP is the shell agent of Debian's resource-agents.
 const theirIP = "/usr/lib/ocf/resource.d/heartbeat/IPaddr2"
 
 // benches are the pairs, for the folder of our commands and the ports of a
 // simulated z/VM that acts at once and of one with the delays of a real one,
 // where much of the wall time is z/VM's own. A new pair is a new element.
-func benches(links, quick, slow string) []bench {
+func benches(links, quick, slow string, hmc *server) []bench {
 	ours := filepath.Join(links, "fence_zvmip")
 	agent := func(name, port, action string) bench {
 		args := func(program, action string) []string {
@@ -36,6 +46,11 @@ func benches(links, quick, slow string) []bench {
 				"OCF_RESKEY_ip=" + address, "OCF_RESKEY_cidr_netmask=24", "OCF_RESKEY_nic=v0",
 				"OCF_RESKEY_CRM_meta_interval=10000"}}
 	}
+	// Both agents verify the HMC's certificate.
+	hmcStatus := func(program string) []string {
+		return []string{program, "-a", "localhost", "-u", hmc.hmcPort, "-l", user, "-p", password, "-n", "CPC1/LP1",
+			"-o", "status"}
+	}
 	return []bench{
 		{name: "metadata", ours: []string{ours, "-o", "metadata"}, other: []string{theirs, "-o", "metadata"}},
 		agent("status", quick, "status"),
@@ -44,6 +59,8 @@ func benches(links, quick, slow string) []bench {
 		agent("reboot", quick, "reboot"),
 		agent("off_slow_zvm", slow, "off"),
 		agent("reboot_slow_zvm", slow, "reboot"),
+		{name: "ibmz_status", ours: append(hmcStatus(filepath.Join(links, "fence_ibmz")), "--ssl-ca", hmc.cert),
+			other: hmcStatus(theirHMCAgent), env: []string{"REQUESTS_CA_BUNDLE=" + hmc.cert}},
 		ipAgent("ip_metadata", "meta-data"),
 		ipAgent("ip_status", "monitor", "ip", "address", "replace", address+"/24", "dev", "v0"),
 		ipAgent("ip_start", "start", "ip", "address", "flush", "dev", "v0", "to", address),

@@ -174,7 +174,7 @@ func run(w io.Writer, args []string) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "bench\twall ms ours\tother\tratio\tcpu ms ours\tother\tratio\tpeak KiB ours\tother\tratio\t")
 	var errs []error
-	for _, b := range benches(dir, quick.port, slow.port) {
+	for _, b := range benches(dir, quick.port, slow.port, quick) {
 		if fs.NArg() > 0 && !slices.Contains(fs.Args(), b.name) {
 			continue
 		}
@@ -303,8 +303,10 @@ type server struct {
 	cmd *exec.Cmd
 	dir string
 	// port is where it listens on 127.0.0.1.
-	port   string
-	stderr bytes.Buffer
+	port string
+	// hmcPort is where its HMC listens, and cert is the file of that certificate.
+	hmcPort, cert string
+	stderr        bytes.Buffer
 }
 
 // startServer starts the simulated z/VM with further options.
@@ -314,7 +316,13 @@ func startServer(links string, options ...string) (*server, error) {
 		return nil, err
 	}
 	ready := filepath.Join(dir, "ready")
-	s := &server{dir: dir}
+	s := &server{dir: dir, cert: filepath.Join(dir, "cert.pem")}
+	config := filepath.Join(dir, "smapid.yaml")
+	if err := os.WriteFile(config, []byte(hmcConfig), 0o600); err != nil {
+		os.RemoveAll(dir)
+		return nil, err
+	}
+	options = append(options, "--config", config, "--tls-write-cert", s.cert)
 	s.cmd = exec.Command(filepath.Join(links, "smapid"), append([]string{"--listen", "tcp:127.0.0.1:0",
 		"--guests", "CNODE1,CNODE2", "--authorize", user + ":" + password, "--quiet", "--ready-file", ready},
 		options...)...)
@@ -327,6 +335,8 @@ func startServer(links string, options ...string) (*server, error) {
 		text, err := os.ReadFile(ready)
 		if _, rest, ok := strings.Cut(string(text), "tcp:127.0.0.1:"); err == nil && ok {
 			s.port = strings.Fields(rest)[0]
+			_, rest, _ = strings.Cut(rest, "hmc tls:127.0.0.1:")
+			s.hmcPort, _, _ = strings.Cut(rest, "\n")
 			return s, nil
 		}
 		if time.Now().After(deadline) {

@@ -134,6 +134,8 @@ type Facts struct {
 
 	// Guest is the name of this z/VM guest, or "" elsewhere.
 	Guest string
+	// WrongLPAR says how the HMC devices of this guest do not fit its partition, or is "". LPARRemedy says what to do.
+	WrongLPAR, LPARRemedy string
 	// VMCP is true if there is /dev/vmcp.
 	VMCP bool
 	// IUCV says why z/VM's SMAPI server cannot be reached over IUCV, or is "".

@@ -206,6 +206,8 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			`^unknown kernel cannot tell whether this kernel has xfs`},
 		{"fence_zvm outside of z/VM", plant(func(f *Facts) { f.Guest = "" }),
 			`^problem zvm fence_zvm needs IUCV.* -> use fence_zvmip`},
+		{"the HMC is asked about another partition", plant(func(f *Facts) { f.WrongLPAR, f.LPARRemedy = "X", "Y" }),
+			`^problem zvm X -> Y`},
 		{"no vmcp", plant(func(f *Facts) { f.VMCP = false }),
 			`^warning zvm there is no /dev/vmcp.* -> modprobe vmcp .* safe$`},
 		{"no IUCV authority", plant(func(f *Facts) { f.IUCV = "z/VM does not allow it: add the statement IUCV ANY" }),

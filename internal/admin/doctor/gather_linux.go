@@ -86,6 +86,10 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 	e.readConfig(ctx, base)
 	sysinfo, _ := e.env.FS.ReadFile("/proc/sysinfo") // only Linux on IBM Z has it
 	base.Guest, _ = iucv.Identity(string(sysinfo))
+	if base.Conf != nil && base.Guest != "" {
+		local, _ := localnode.LocalName(e.env, base.Conf) // Another check reports a host that is not a node.
+		base.WrongLPAR, base.LPARRemedy = base.Conf.HostLPARFault(local, localnode.HostLPAR(e.env))
+	}
 	tell := func(checks []string) {
 		fmt.Fprintf(e.env.Stderr, "waiting for an answer about %s\n", strings.Join(checks, ", "))
 	}

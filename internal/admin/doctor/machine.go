@@ -92,6 +92,9 @@ func checkZVM(f *Facts, r *report) string {
 		}
 		return ""
 	}
+	if f.WrongLPAR != "" {
+		r.add(Problem, f.WrongLPAR, f.LPARRemedy)
+	}
 	if !f.VMCP {
 		r.addSafe(Warning, "there is no /dev/vmcp: vmcp cannot ask z/VM anything from here",
 			"modprobe vmcp && echo vmcp >/etc/modules-load.d/vmcp.conf")

@@ -63,9 +63,18 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 	if plan.Err() == nil && len(plan.Differences) > 0 && localnode.OnCorosync(n.Env) {
 		n.checkAddresses(ctx, &plan, old, next)
 		n.checkDisk(&plan, old, next)
+		n.checkHostLPAR(&plan, old, next)
 		n.checkCorosync(ctx, &plan, old, next)
 	}
 	return plan, nil
+}
+
+// checkHostLPAR refuses a file whose HMC devices do not fit the partition that this node runs in.
+func (n *Node) checkHostLPAR(plan *confchange.Plan, old, next *config.Config) {
+	local, _ := localnode.LocalName(n.Env, old) // Without a name there is nothing to compare.
+	if fault, remedy := next.HostLPARFault(local, localnode.HostLPAR(n.Env)); fault != "" {
+		plan.Refuse(fault, remedy)
+	}
 }
 
 // PlanAlone is Plan for a daemon that takes next by itself, without the other members and without corosync.

@@ -141,6 +141,10 @@ func (p *preparation) configure(ctx context.Context) error {
 		return fmt.Errorf("node %s is no longer in the cluster's configuration, which has version %d",
 			local, conf.Version)
 	}
+	err = p.refuseWrongLPAR(conf, local)
+	if err != nil {
+		return err
+	}
 	if p.reloading {
 		err = localnode.CheckIdentity(ctx, p.Env, conf, corosync.Config{Limit: localnode.CallLimit})
 		if err != nil {
@@ -159,6 +163,18 @@ func (p *preparation) configure(ctx context.Context) error {
 		}
 	}
 	return p.saveRunning(nil, conf)
+}
+
+// refuseWrongLPAR keeps a guest out of the cluster if the others would ask the HMC about another partition.
+func (p *preparation) refuseWrongLPAR(conf *config.Config, local string) error {
+	fault, remedy := conf.HostLPARFault(local, localnode.HostLPAR(p.Env))
+	if fault == "" {
+		return nil
+	}
+	if !p.reloading {
+		p.forgetCluster() // Otherwise systemd would start corosync with the files of the last boot.
+	}
+	return fmt.Errorf("%s; %s", fault, remedy)
 }
 
 // Forget removes what this node has made of its cluster.conf, as a node does that was removed.

@@ -221,8 +221,12 @@ type Run struct {
 	failed bool
 	// methodAnswered says that all devices of some method have told the status.
 	methodAnswered bool
-	// allOff says that no device has said "on".
+	// allOff says that no device has said "on" of the node.
 	allOff bool
+	// offInMethod counts the devices of the method under way that have said "off".
+	offInMethod int
+	// methodOff says that all devices of some method have said "off".
+	methodOff bool
 	// done collects the result.
 	done Done
 	// finished says that done was returned.
@@ -341,6 +345,8 @@ func (r *Run) plan(n *config.Node) {
 			if r.mode == ModeFence && !r.opt.SwitchOn {
 				return
 			}
+		case r.opt.Early && slices.ContainsFunc(devices, r.asksHost):
+			continue // z/VM has reported this guest, so its partition is on. The HMC would only cost time.
 		case len(devices) == 0:
 			r.methods = append(r.methods, fault(m, api.CodeNoDevice))
 		case r.mode == ModeStatus:
@@ -439,6 +445,13 @@ func (r *Run) cutsOff(d config.Device) bool {
 		(r.mode != ModeFence || r.opt.SwitchOn || path.Base(fd.Agent) != "fence_kdump")
 }
 
+// asksHost reports whether a device only knows the partition of a node's z/VM system. Its "off" is a proof, but its
+// "on" says nothing about the node.
+func (r *Run) asksHost(d config.Device) bool {
+	fd := r.conf.FenceDevice(d.Name)
+	return fd != nil && path.Base(fd.Agent) == config.AgentHostLPAR
+}
+
 // Off returns the result as soon as it is certain: the node is off, and the run
 // only has to switch it on again.
 func (r *Run) Off() (result fencing.Result, certain bool) {
@@ -492,7 +505,7 @@ func CutsOffForGood(agent string) bool {
 // Builtin reports whether a fence agent is an applet of this binary, by its name.
 func Builtin(agent string) bool {
 	switch path.Base(agent) {
-	case "fence_zvm", "fence_zvmip":
+	case "fence_zvm", "fence_zvmip", config.AgentLPAR, config.AgentHostLPAR:
 		return true
 	}
 	return path.Base(agent) == config.AgentQdisk
@@ -668,7 +681,14 @@ func (r *Run) recordResult(now time.Time, o step, code api.FenceCode, detail str
 		if code != api.CodeStatusOn && code != api.CodeStatusOff {
 			return r.failMethod(now)
 		}
-		r.allOff = r.allOff && code == api.CodeStatusOff
+		r.allOff = r.allOff && (code == api.CodeStatusOff || r.asksHost(o.dev))
+		if r.next == 0 {
+			r.offInMethod = 0
+		}
+		if code == api.CodeStatusOff {
+			r.offInMethod++
+		}
+		r.methodOff = r.methodOff || r.offInMethod == len(g)
 	}
 	r.next++
 	return r.proceed(now)
@@ -770,7 +790,7 @@ func (r *Run) addEntry(e fencing.Entry) {
 func (r *Run) finish(ok bool) []Action {
 	r.finished = true
 	r.done.Result.OK = ok && !r.done.Undefined
-	r.done.Off = r.mode == ModeStatus && r.done.Result.OK && r.allOff
+	r.done.Off = r.mode == ModeStatus && r.done.Result.OK && r.allOff && r.methodOff
 	return []Action{r.done}
 }
 

@@ -629,3 +629,28 @@ func TestProof_EveryDeviceSaysOff(t *testing.T) {
 		}
 	}
 }
+
+// TestStatus_OfTheHost checks that a partition which is on neither proves nor denies that a guest is off.
+func TestStatus_OfTheHost(t *testing.T) {
+	t.Parallel()
+	c := conf(t, `<fence><method name="a"><device name="z"/></method><method name="b"><device name="h"/></method>`+
+		`</fence>`, `<fencedevice name="z" agent="fence_zvmip"/><fencedevice name="h" agent="fence_ibmz_host"/>`)
+	const on, unknown, off = 0, 1, 2
+	for _, tc := range []struct {
+		zvm, host   int
+		early, want bool
+	}{
+		{off, on, false, true}, {unknown, on, false, false}, {unknown, off, false, true}, {on, off, false, false},
+		{off, unknown, true, true}, {unknown, off, true, false},
+	} {
+		_, done, _ := play(t, c, ModeStatus, Options{Early: tc.early}, func(s Start) Ended {
+			if s.Agent == config.AgentHostLPAR {
+				return Ended{Exit: tc.host}
+			}
+			return Ended{Exit: tc.zvm}
+		})
+		if done.Off != tc.want {
+			t.Errorf("%+v: the node counts as off: %v", tc, done.Off)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/sim/hmcsim"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
@@ -74,6 +75,12 @@ func (c Client) RemoveFault(ctx context.Context, number string) error {
 // SetTLSFault gives the TLS of endpoints one of TLSFaults.
 func (c Client) SetTLSFault(ctx context.Context, in TLSRequest) error {
 	return c.Socket.Do(ctx, "POST", "/v1/tls", in, nil)
+}
+
+// HMC does something to the HMC or a partition, and returns their state. The zero command only asks.
+func (c Client) HMC(ctx context.Context, in hmcsim.Command) (out hmcsim.Status, err error) {
+	err = c.Socket.Do(ctx, "POST", "/v1/hmc", in, &out)
+	return out, err
 }
 
 // Clock changes the clock, and returns it. The zero request only asks.

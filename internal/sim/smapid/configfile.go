@@ -97,6 +97,7 @@ func (r *reader) globals(s *Setup, wait **bool) []field {
 				r.addError(n, path, "cert and key go together")
 			}
 		}},
+		{"hmc", r.hmc(&s.HMC)},
 		{"hooks", r.keys([]field{
 			{"on_logoff", r.command(&s.OnLogoff)},
 			{"on_logon", r.command(&s.OnLogon)},

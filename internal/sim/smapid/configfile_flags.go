@@ -61,7 +61,7 @@ func (f Flags) Setup(read func(name string) ([]byte, error)) (Setup, error) {
 	if len(errs) == 0 {
 		note("guests, --authorize", setup.Sim.Validate())
 	}
-	if len(setup.Endpoints) == 0 && setup.Control == "" {
+	if len(setup.Endpoints) == 0 && setup.Control == "" && setup.HMC == nil {
 		errs = append(errs, errors.New("nothing to listen at: give --listen tcp:HOST:PORT or another endpoint"))
 	}
 	if len(errs) > 0 {

@@ -197,6 +197,7 @@ func (d *Daemon) handler() http.Handler {
 		}
 		return nil, d.event(zvmsim.RemoveFault{ID: id})
 	})
+	do("POST /v1/hmc", withBody(d.postHMC))
 	do("POST /v1/tls", withBody(d.postTLS))
 	do("POST /v1/clock", withBody(d.postClock))
 	do("GET /v1/log", d.getLog)
@@ -339,10 +340,15 @@ func (d *Daemon) postMember(r *http.Request, in MemberRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := d.event(zvmsim.SetMember{Member: r.PathValue("name"), State: state}); err != nil {
-		return nil, err
+	return nil, d.setMember(r.Context(), r.PathValue("name"), state)
+}
+
+// setMember puts a member into a state, and waits until its listeners show that.
+func (d *Daemon) setMember(ctx context.Context, name string, state zvmsim.MemberState) error {
+	if err := d.event(zvmsim.SetMember{Member: name, State: state}); err != nil {
+		return err
 	}
-	return nil, d.settle(r.Context())
+	return d.settle(ctx)
 }
 
 func (d *Daemon) putAuthority(r *http.Request, in AuthorityRequest) (any, error) {

@@ -164,6 +164,9 @@ func (d *Daemon) writeCA() error {
 		return nil
 	}
 	var all bytes.Buffer
+	if d.hmc != nil {
+		all.Write(d.hmc.certificate)
+	}
 	for _, e := range d.endpoints {
 		e.mu.Lock()
 		all.Write(e.certificate)

@@ -31,6 +31,8 @@ import (
 type Setup struct {
 	Sim       zvmsim.Config
 	Endpoints []Endpoint
+	// HMC is nil if there is none.
+	HMC *HMCSetup
 
 	// OnLogoff and OnLogon are the hooks of guests without an entry in Guests.
 	OnLogoff, OnLogon Command
@@ -141,6 +143,8 @@ type Daemon struct {
 
 	endpoints []*endpoint
 	members   []*memberState
+	// hmc is nil if there is none.
+	hmc *console
 
 	audit platform.File
 	dirty chan struct{}
@@ -219,6 +223,14 @@ func Run(ctx context.Context, cfg Config) (err error) {
 		defer d.audit.Close()
 	}
 
+	err = d.openHMC(ctx)
+	if err != nil {
+		return err
+	}
+	if d.hmc != nil {
+		defer d.hmc.listener.Close()
+	}
+
 	hookCtx, endHooks := context.WithCancel(context.Background())
 	defer endHooks()
 	d.hookCtx = hookCtx
@@ -245,6 +257,7 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	for _, e := range d.endpoints {
 		wg.Go(func() { e.serve(netCtx) })
 	}
+	wg.Go(func() { d.serveHMC(netCtx) })
 	if err := d.ready(); err != nil {
 		return err
 	}
@@ -356,6 +369,9 @@ func (d *Daemon) observe(a zvmsim.Action) {
 		d.guestChanged()
 	case zvmsim.MemberChanged:
 		d.member(a.Member).set(a.State)
+		if d.hmc != nil {
+			d.hmc.SetMember(a.Member, !a.State.Gone())
+		}
 		d.requestSave()
 	}
 }
@@ -452,6 +468,9 @@ func (d *Daemon) ready() error {
 	var b strings.Builder
 	for _, e := range d.endpoints {
 		fmt.Fprintf(&b, "listen %s %s\n", e.member.name, e.text())
+	}
+	if d.hmc != nil {
+		fmt.Fprintf(&b, "hmc %s\n", d.hmc.actual)
 	}
 	if d.cfg.Control != nil {
 		fmt.Fprintf(&b, "control unix:%s\n", d.cfg.Setup.Control)

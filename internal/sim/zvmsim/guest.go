@@ -138,7 +138,7 @@ func (c *Core) endGuest(g *guest, cause string) {
 	g.recycle = nil
 	c.setState(g, Off)
 	if wasOn {
-		if !g.member.state.gone() {
+		if !g.member.state.Gone() {
 			c.operatorLine(g.member, "GRAF %s LOGOFF AS %s USERS = %d", g.terminal, g.name, c.users(g.member))
 		}
 		if cause == g.name { // it crashed
@@ -291,7 +291,7 @@ func (c *Core) logOn(g *guest, m *member) error {
 	switch {
 	case g.state != Off:
 		return g.stateError(Off)
-	case m.state.gone():
+	case m.state.Gone():
 		return m.stateError()
 	}
 	c.start(g, m, operatorName, operatorName)
@@ -334,7 +334,7 @@ func (c *Core) setGuest(g *guest, m *member, to State) error {
 	switch {
 	case to != On && to != Off:
 		return fmt.Errorf("%w: a guest can be set to ON and OFF, not to %v", ErrGuestState, to)
-	case to == On && m.state.gone():
+	case to == On && m.state.Gone():
 		return m.stateError()
 	}
 	g.gen++

@@ -199,7 +199,7 @@ func checkCore(t *rapid.T, c *Core, state map[string]State) {
 		if pending && !g.Waiting && !g.HookFailed && !c.hasTimer(g.Name) {
 			t.Fatalf("%s is %v and nothing will end that", g.Name, g.State)
 		}
-		if m := c.member(g.Member); m.state.gone() && g.State != Off {
+		if m := c.member(g.Member); m.state.Gone() && g.State != Off {
 			t.Fatalf("%s is %v on %s, which is down", g.Name, g.State, g.Member)
 		}
 	}

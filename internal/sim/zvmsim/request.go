@@ -161,7 +161,7 @@ func (c *Core) work(j *job) answer {
 
 // executeLate does the work of a job whose answer has gone out already.
 func (c *Core) executeLate(j *job) {
-	if m := j.conn.member; m.state.gone() {
+	if m := j.conn.member; m.state.Gone() {
 		return
 	}
 	a := c.execute(j, false)

@@ -85,11 +85,11 @@ const (
 	MemberCrashed
 )
 
-// gone reports whether the system and its guests are not there.
-func (s MemberState) gone() bool { return s == MemberDown || s == MemberCrashed }
+// Gone reports whether the system and its guests are not there.
+func (s MemberState) Gone() bool { return s == MemberDown || s == MemberCrashed }
 
 // Refuses reports whether connections are refused.
-func (s MemberState) Refuses() bool { return s.gone() || s == MemberNoService }
+func (s MemberState) Refuses() bool { return s.Gone() || s == MemberNoService }
 
 // memberStates are the names of the states, in their order.
 var memberStates = []string{"up", "down", "noservice", "hung", "full", "isolated", "crashed"}
@@ -277,7 +277,7 @@ func (c *Core) addSystem(cfg System) {
 		if m := findMember(s.members, gc.Member); m != nil {
 			g.member = m
 		}
-		if gc.On && !g.member.state.gone() {
+		if gc.On && !g.member.state.Gone() {
 			g.state = On
 		}
 		s.guests = append(s.guests, g)
@@ -544,10 +544,10 @@ func (c *Core) setMember(m *member, state MemberState) {
 			c.closeConn(id, EndReset)
 		}
 	}
-	if state.gone() {
+	if state.Gone() {
 		m.queue = nil
 	}
-	if state.gone() || state == MemberIsolated && m.sys.Switches.IsolatedLosesGuests {
+	if state.Gone() || state == MemberIsolated && m.sys.Switches.IsolatedLosesGuests {
 		for _, g := range m.sys.guests {
 			if g.member == m && g.state != Off {
 				g.recycle = nil

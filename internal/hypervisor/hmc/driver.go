@@ -1,0 +1,71 @@
+package hmc
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"path"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
+	"github.com/haobox/haobox/platform"
+)
+
+// Driver is the [guestwatch.Driver] of the HMC. It tries passwords, and receives no events.
+type Driver struct{}
+
+// Account returns the HMC user of a run of fence_ibmz or fence_ibmz_host.
+func (Driver) Account(ctx context.Context, env platform.Env, agent string, options []byte) *guestwatch.Account {
+	name := path.Base(agent)
+	if name != Power && name != Host {
+		return nil
+	}
+	v, err := agentproto.FromText(Options(name), options)
+	if err != nil {
+		return nil
+	}
+	v.Default("connect_retries", "0") // The agent that follows tries again.
+	r := &request{env: env, log: &agentproto.Log{}, values: v, action: agentproto.Monitor}
+	if r.check(ctx) != nil {
+		return nil
+	}
+	// The ID goes over the network, so it has only 16 bits of a checksum: too few to find the password by guessing.
+	sum := sha256.Sum256([]byte(r.password))
+	account := &guestwatch.Account{
+		PasswordID: fmt.Sprintf("hmc:%s/%x", r.user, sum[:2]),
+		Withheld:   errors.New("the HMC has refused this password before, so it was not sent; " + passwordAdvice),
+		Try:        r.tryPassword,
+	}
+	for _, c := range r.consoles {
+		account.Addresses = append(account.Addresses, c.name)
+	}
+	return account
+}
+
+// tryPassword logs on at the first HMC that answers.
+func (r *request) tryPassword(ctx context.Context) (api.LoginVerdict, error) {
+	err := r.ask(ctx, func(*session) error { return nil })
+	switch {
+	case err == nil:
+		return api.VerdictAccepted, nil
+	case errors.Is(err, errRefused):
+		return api.VerdictRefused, err
+	}
+	return api.VerdictUnknown, nil
+}
+
+// Watch returns a watcher that does nothing.
+func (Driver) Watch(context.Context, guestwatch.Host, *config.Config, bool) guestwatch.Watcher {
+	return idle{}
+}
+
+type idle struct{}
+
+func (idle) CanProveOff(context.Context, cluster.NodeID, string) bool { return true }
+
+func (idle) Devices() []selfcheck.Device { return nil }

@@ -1,0 +1,237 @@
+package hmc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+)
+
+const (
+	// firstPause is the first pause between two looks. Each is twice the last, up to stonith_status_sleep. Ours.
+	firstPause = 50 * time.Millisecond
+	// lagLimit is how long the status may lag behind an operation that has failed or got no answer. It is twice the
+	// 5 s that zhmcclient reports.
+	lagLimit = 10 * time.Second
+)
+
+// errLate means that a wait has reached its limit.
+var errLate = errors.New("the time is over")
+
+// power does on, off or reboot. Several plugs are parts of one node: a reboot switches all off before it switches
+// any on. already says that there was nothing to do.
+func (r *request) power(ctx context.Context) (already bool, err error) {
+	already = true
+	each := func(s *session, do func(*session, context.Context, plug) (bool, error)) error {
+		for _, name := range r.plugs {
+			changed, err := do(s, ctx, name)
+			already = already && !changed
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	err = r.ask(ctx, func(s *session) error {
+		if r.action == agentproto.On {
+			return each(s, (*session).switchOn)
+		}
+		err := each(s, (*session).switchOff)
+		if err != nil || r.action == agentproto.Off {
+			return err
+		}
+		err = each(s, (*session).switchOn)
+		if err != nil { // All were off, so the reboot has fenced.
+			r.log.Warn(agentproto.WaitingOn.String() + ": " + err.Error())
+		}
+		return nil
+	})
+	return already, err
+}
+
+// switchOff returns no error only after it has seen the status "off". changed says that it was not off before.
+func (s *session) switchOff(ctx context.Context, name plug) (changed bool, err error) {
+	p, err := s.find(ctx, name)
+	if err != nil || p.state() == off {
+		return false, err
+	}
+	stop := operation{name: "deactivate", from: []state{running, halted}, to: []state{off}}
+	if p.cpc.DPM {
+		stop.name = "stop"
+	}
+	_, err = s.change(ctx, p, stop)
+	if errors.Is(err, errLate) {
+		err = failure{agentproto.WaitingOff, err}
+	}
+	return true, err
+}
+
+// switchOn starts a partition, and tries again retry_on times. changed says that it was not running before.
+func (s *session) switchOn(ctx context.Context, name plug) (changed bool, err error) {
+	for left := s.values.Int("retry_on"); ; left-- {
+		p, err := s.find(ctx, name)
+		if err != nil || p.state() == running {
+			return changed, err
+		}
+		changed, err = true, s.start(ctx, p)
+		if errors.Is(err, errLate) {
+			err = failure{agentproto.WaitingOn, err}
+		}
+		if err == nil || left == 0 || errors.Is(err, errRefused) || codeOf(err) == codeNoPermission {
+			return changed, err
+		}
+		s.log.Debug(err.Error())
+	}
+}
+
+// start makes one attempt to get a partition running.
+func (s *session) start(ctx context.Context, p partition) (err error) {
+	last := operation{name: "load", from: []state{halted}, to: []state{running},
+		detach: s.action == agentproto.Reboot && s.values.Bool("skip_wait_on")}
+	switch {
+	case p.cpc.DPM && p.state() == halted:
+		return fmt.Errorf("%s, and only a stopped partition can be started; use the action reboot", p)
+	case p.cpc.DPM:
+		last.name, last.from = "start", []state{off}
+	case p.state() == off && s.values.Bool("load_on_activate"):
+		last.name, last.from = "activate", []state{off}
+	case p.state() == off:
+		p, err = s.change(ctx, p, operation{name: "activate", from: []state{off}, to: []state{halted, running}})
+		if err != nil {
+			return err
+		}
+	}
+	_, err = s.change(ctx, p, last)
+	return err
+}
+
+// operation is a change of a partition's state.
+type operation struct {
+	// name is the last part of its path.
+	name string
+	// from has the states in which it is sent, and to has those in which it is done.
+	from, to []state
+	// detach says that it is done as soon as the HMC has accepted it.
+	detach bool
+}
+
+// change sends an operation when the state allows it, and returns the partition when its status shows the result.
+// What the job says proves nothing: it can succeed before the status changes, and fail because another one was faster.
+func (s *session) change(ctx context.Context, p partition, op operation) (partition, error) {
+	clock, name, limit := s.env.Clock, p.plug(), s.limit("power_timeout")
+	if agentproto.Unlimited(s.env, s.values) {
+		limit = unlimited
+	}
+	var (
+		accepted bool      // The HMC has carried it out.
+		failed   error     // It says why the last attempt has failed.
+		patience time.Time // Until then, the status may still show that the last attempt has worked.
+	)
+	end := clock.Now().Add(limit)
+	for pause := s.pauses(); !slices.Contains(op.to, p.state()); {
+		due := !accepted && !clock.Now().Before(patience)
+		switch {
+		case !clock.Now().Before(end) && failed != nil:
+			return p, fmt.Errorf("%w after %v, and %s: %w", errLate, limit, p, failed)
+		case !clock.Now().Before(end):
+			return p, fmt.Errorf("%s: %w after %v, and %s; see power_timeout", op.name, errLate, limit, p)
+		case due && failed != nil && !mayRepeat(failed):
+			return p, failed
+		case due && slices.Contains(op.from, p.state()):
+			began := clock.Now()
+			failed = s.operate(ctx, p, op)
+			accepted = failed == nil
+			if accepted && op.detach || isFinal(failed) {
+				return p, failed
+			}
+			patience = clock.Now().Add(lagLimit)
+			switch {
+			case accepted: // The job has a limit of its own.
+				end, pause = end.Add(clock.Now().Sub(began)), s.pauses()
+			case codeOf(failed) == codeBusy:
+				patience = clock.Now()
+			}
+		}
+		err := pause(ctx)
+		if err == nil {
+			p, err = s.find(ctx, name)
+		}
+		if err != nil {
+			return p, err
+		}
+	}
+	return p, nil
+}
+
+// mayRepeat reports whether an operation is sent again after it has failed in this way.
+func mayRepeat(err error) bool {
+	return codeOf(err) == codeBusy || errors.Is(err, errNoAnswer) || errors.Is(err, errNoConnection)
+}
+
+// isFinal reports whether it is useless to watch the status after this failure of an operation.
+func isFinal(err error) bool { return errors.Is(err, errRefused) || codeOf(err) == codeNoPermission }
+
+// pauses returns a function that sleeps a little longer each time.
+func (s *session) pauses() func(context.Context) error {
+	next, longest := firstPause, max(s.values.Duration("stonith_status_sleep"), firstPause)
+	return func(ctx context.Context) error {
+		pause := next
+		next = min(2*next, longest)
+		return s.env.Clock.Sleep(ctx, pause)
+	}
+}
+
+// operate sends an operation, and waits for its job.
+func (s *session) operate(ctx context.Context, p partition, op operation) error {
+	var body any
+	if !p.cpc.DPM {
+		body = map[string]bool{"force": true} // Without it, the HMC spares an LPAR that is operating.
+	}
+	var answer struct {
+		Job string `json:"job-uri"`
+	}
+	err := s.call(ctx, "POST", p.URI+"/operations/"+op.name, body, &answer)
+	if err == nil && !op.detach && s.values.Duration("operation_timeout") > 0 {
+		err = s.awaitJob(ctx, answer.Job)
+	}
+	if err != nil {
+		return fmt.Errorf("%s %s: %w", op.name, p.plug(), err)
+	}
+	return s.env.Clock.Sleep(ctx, s.values.Duration("power_wait"))
+}
+
+// awaitJob waits for the end of a job, and returns its error.
+func (s *session) awaitJob(ctx context.Context, uri string) error {
+	limit := s.values.Duration("operation_timeout")
+	end := s.env.Clock.Now().Add(limit)
+	for pause := s.pauses(); s.env.Clock.Now().Before(end); {
+		var job struct {
+			Status  string `json:"status"`
+			Code    int    `json:"job-status-code"`
+			Reason  int    `json:"job-reason-code"`
+			Results struct {
+				Message string `json:"message"`
+			} `json:"job-results"`
+		}
+		err := pause(ctx)
+		if err == nil {
+			err = s.get(ctx, uri, &job)
+		}
+		if err != nil {
+			return err
+		}
+		if job.Status != "complete" && job.Status != "canceled" {
+			continue
+		}
+		s.remove(ctx, uri)
+		if job.Status == "complete" && job.Code/100 == 2 {
+			return nil
+		}
+		return fmt.Errorf("the job is %s: %w", job.Status,
+			&answerError{code{job.Code, job.Reason}, job.Results.Message})
+	}
+	return fmt.Errorf("%w after %v, and the job is still running; see operation_timeout", errLate, limit)
+}
