@@ -30,9 +30,19 @@ func (c *Config) devicesWith(n Node, agent string) (all []Device) {
 	return all
 }
 
+// plug returns the plug that a known device's agent sees. Unlike arg, it keeps the case, which matters to the HMC.
+func (c *Config) plug(d Device) (value string) {
+	for _, a := range slices.Concat(d.Args, c.FenceDevice(d.Name).Args) {
+		if a.Name == "plug" || a.Name == "port" {
+			value = a.Value
+		}
+	}
+	return value
+}
+
 // partitions returns the names in a device's plug, without their CPCs. A part without both names gives "".
 func (c *Config) partitions(d Device) (names []string) {
-	for plug := range strings.SplitSeq(c.arg(d, "plug", "port"), cmp.Or(c.arg(d, "plug_separator"), ",")) {
+	for plug := range strings.SplitSeq(c.plug(d), cmp.Or(c.arg(d, "plug_separator"), ",")) {
 		cpc, name, _ := strings.Cut(strings.TrimSpace(plug), "/")
 		if cpc == "" {
 			name = ""
@@ -94,7 +104,7 @@ func (c *Config) HostLPARFault(node string, l HostLPAR) (fault, remedy string) {
 		if !slices.ContainsFunc(c.partitions(d), l.mayBe) {
 			return fmt.Sprintf("the z/VM system of %s runs in the partition %s, but fence device %s asks the HMC "+
 					"about %s, so the node could count as off while it runs",
-					node, cmp.Or(l.LongName, l.Name), d.Name, c.arg(d, "plug", "port")),
+					node, cmp.Or(l.LongName, l.Name), d.Name, c.plug(d)),
 				"correct the port of that device in cluster.conf"
 		}
 	}
