@@ -70,7 +70,7 @@ within() {
 # ---- the cluster ---------------------------------------------------------------
 
 # conf SERVICES: writes $TMP/cluster.conf. Variables: CMAN, FENCED, JOIN (post_join_delay), DEVICES, METHOD, UNFENCE, and NAME for the
-# node's names. In the last three, @ stands for the guest.
+# node's names. In the last three, @ stands for the guest, and % for its number.
 conf() {
 	local n method=${METHOD:-'<device name="zvm" port="@"/>'} name=${NAME:-@} unfence=${UNFENCE:-}
 	{
@@ -78,7 +78,8 @@ conf() {
 		echo "${CMAN:-<cman two_node=\"1\" expected_votes=\"1\"/>}"
 		echo "<totem token=\"10000\"/><fence_daemon post_join_delay=\"${JOIN:-120}\" ${FENCED:-}/><clusternodes>"
 		for n in n1 n2; do
-			echo "<clusternode name=\"${name//@/$n}\" nodeid=\"${n#n}\"><fence><method name=\"1\">${method//@/$n}</method></fence>${unfence//@/$n}</clusternode>"
+			echo "<clusternode name=\"${name//@/$n}\" nodeid=\"${n#n}\"><fence><method name=\"1\">${method//@/$n}</method></fence>${unfence//@/$n}</clusternode>" |
+				sed "s/%/${n#n}/g"
 		done
 		echo '</clusternodes><fencedevices>'
 		echo "<fencedevice name=\"zvm\" agent=\"fence_zvmip\" ipaddr=\"zvm\" disable_ssl=\"1\" login=\"CMANAGER\" passwd=\"SECRET\"/>${DEVICES:-}"

@@ -29,3 +29,30 @@ scsi_cluster() {
 	[ "$(keys n1 | wc -l)" = 2 ] || wrong "expected a key of each node on the disk, seen: $(keys n1)"
 }
 keys() { on "$1" "sg_persist -n -i -k $LUN" | grep '^ *0x'; }
+
+# As METHOD: z/VM first, and the device "scsi" if that fails.
+ZVM_THEN_SCSI='<device name="zvm" port="@"/></method><method name="2"><device name="scsi"/>'
+
+# zvm_lost DEVICE: the z/VM system of n1, which runs "files" on DEVICE, stops without a word, and later goes on.
+zvm_lost() {
+	local start rival
+	must n1 'seq 100000 >/srv/data/old; sync'
+	"$LAB" zvm member ZVM1 noservice >/dev/null || skip "SMAPI could not be stopped"
+	"$LAB" freeze n1
+	start=$SECONDS
+	within 200 runs files n2 || wrong "expected the service on n2, seen: $(journal n2)"
+	TOOK=$((SECONDS - start))
+	journal n2 fenced 20
+	[ "$(keys n2 | sort -u | wc -l)" = 1 ] || wrong "expected only the key of n2 on the disk, seen: $(keys n2)"
+	on n2 'seq 100000 | cmp - /srv/data/old' || wrong "the file that n1 had synced is lost"
+	must n2 'seq 500000 600000 >/srv/data/new; sync; nft "add table ip cut
+		add chain ip cut in { type filter hook input priority 0; }
+		add rule ip cut in ip saddr 10.88.0.11 drop"'
+	"$LAB" thaw n1
+	# The read shows that n1 still reaches the disk.
+	within 60 on n1 "dd if=$1 of=/dev/null bs=4k count=1 iflag=direct" || skip "n1 did not get its disk back"
+	rival=$(T=60 on n1 "dd if=/dev/zero of=$1 bs=1M count=8 oflag=direct 2>&1") && wrong "n1 could write after it was fenced"
+	say "n1: $rival"
+	must n2 'clusvcadm -d files'
+	on n2 "mount -o ro $1 /mnt; seq 500000 600000 | cmp - /mnt/new; umount /mnt; e2fsck -fn $1" || wrong "the data of n2 is damaged"
+}
