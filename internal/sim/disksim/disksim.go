@@ -273,6 +273,10 @@ func (w *World) fault() {
 		}
 		w.Trace("%v lose the others", part)
 		w.Sim.Partition(part)
+		if n.Setup.Fencing && len(part)%len(w.Nodes) == 0 {
+			// That ends an earlier partition. Only Heal sends the messages that wait, and they may feed watchdogs.
+			w.Sim.Heal()
+		}
 		w.Sim.After(2*span, w.Sim.Heal)
 	default:
 		w.Fault(n.Member)
