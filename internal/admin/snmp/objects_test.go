@@ -57,7 +57,8 @@ func TestObjects(t *testing.T) {
 			redHatCluster.Sub(2, 2, 0), redHatCluster.Sub(2, 5, 0), redHatCluster.Sub(2, 7, 0),
 			redHatCluster.Sub(2, 15, 0), haobox.Sub(1, 1, 0),
 		} {
-			if at := slices.IndexFunc(all, func(v agentx.Variable) bool { return slices.Equal(v.Name, name) }); at >= 0 {
+			at := slices.IndexFunc(all, func(v agentx.Variable) bool { return slices.Equal(v.Name, name) })
+			if at >= 0 {
 				got[i], _ = all[at].Value.(agentx.Integer)
 			}
 		}
