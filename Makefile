@@ -195,7 +195,7 @@ test-race: tools ## a stage of test-system: plain and system tests with the race
 
 # A real s390x kernel below the same tests, as root. -short, because its
 # processor is emulated.
-KERNEL_MODULES := af_iucv,vsock_loopback,loop,softdog,veth,bridge,macvlan,bonding,8021q,vrf,dm_mod,nfsd,nfsv3,nfsv4
+KERNEL_MODULES := af_iucv,vsock_loopback,loop,softdog,veth,bridge,macvlan,bonding,8021q,vrf,dm_mod,nfsd,nfsv3,nfsv4,ip_vs,ip_vs_rr,ip_vs_wrr
 # What the tests run in the guest. Others of theirs skip there.
 KERNEL_PACKAGES := busybox-static,lvm2,nfs-kernel-server,mount,iproute2,util-linux,coreutils
 # The packages that need the guest's kernel, or whose formats depend on the byte order.

@@ -88,6 +88,7 @@
     <child type="netfs" start="4" stop="6"/>
     <child type="nfsexport" start="5" stop="5"/>
     <child type="nfsclient" start="6" stop="4"/>
+    <child type="lvs" start="6" stop="3"/>
     <child type="ip" start="7" stop="2"/>
     <child type="smb" start="8" stop="3"/>
     <child type="script" start="9" stop="1"/>

@@ -72,6 +72,7 @@ var pitfalls = []pitfall{
 	{"consensus", "corosync.conf(5)", (*pitfallFinder).consensusShort},
 	{"token-short", "corosync.conf(5)", (*pitfallFinder).tokenShort},
 	{"server-before-address", rhBehavior, (*pitfallFinder).serverBeforeAddress},
+	{"balancer-address", "lvs.sh(8)", (*pitfallFinder).balancerAddress},
 	{"no-force-unmount", rhOverview, (*pitfallFinder).noForceUnmount},
 	{"volume-unmanaged", "https://access.redhat.com/articles/3071171", (*pitfallFinder).volumeUnmanaged},
 	{"cluster-file-system-as-fs", "gfs2(5)", (*pitfallFinder).clusterFileSystemAsFs},
@@ -439,6 +440,34 @@ func (p *pitfallFinder) serverBeforeAddress(warn warnFunc) {
 				server = nil
 			case server == nil && slices.Contains(servers, t):
 				server = n
+			}
+		}
+	}
+}
+
+// hostOf returns the address of an ip or lvs resource, without its prefix length.
+func hostOf(n *resource.Node) netip.Addr {
+	text, _, _ := strings.Cut(strings.TrimSpace(n.Resource.Value("address")), "/")
+	address, _ := netip.ParseAddr(text) // the agent reports a bad one
+	return address
+}
+
+func (p *pitfallFinder) balancerAddress(warn warnFunc) {
+	for _, top := range p.set.Tree {
+		order := startOrder(top)
+		for i, n := range order {
+			if n.Resource.Rule.Type != "lvs" {
+				continue
+			}
+			at := slices.IndexFunc(order, func(x *resource.Node) bool {
+				return x.Resource.Rule.Type == "ip" && hostOf(x) == hostOf(n)
+			})
+			if at < 0 {
+				warn(n.Elem, "", "the service has no ip resource with the address %s, so no client reaches "+
+					"this load balancer; add one", clip(n.Resource.Value("address")))
+			} else if at < i {
+				warn(n.Elem, "", "lvs starts after its address, so a move resets open connections; "+
+					"put it directly below the service")
 			}
 		}
 	}

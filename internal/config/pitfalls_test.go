@@ -86,6 +86,11 @@ func TestPitfalls(t *testing.T) {
 		"server-before-address": {rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m"><apache name="a"/>` +
 			`</fs><ip address="10.0.0.1"/></service>`),
 			rm(`<service name="s"><apache name="a"/><ip address="10.0.0.1"/></service>`)},
+		"balancer-address": {
+			rm(`<service name="s"><ip address="10.0.0.1/24">` +
+				`<lvs name="l" address="10.0.0.1" port="80" servers="10.0.0.2"/></ip></service>`),
+			rm(`<service name="s"><ip address="10.0.0.1/24"/>` +
+				`<lvs name="l" address="10.0.0.1" port="80" servers="10.0.0.2"/></service>`)},
 		"no-force-unmount": {rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m"/></service>`),
 			rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m" force_unmount="on"/></service>`)},
 		"volume-unmanaged": {

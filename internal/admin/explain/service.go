@@ -101,6 +101,10 @@ func summary(n *resource.Node) string {
 	case "lvm":
 		add("volume group %s", "vg_name")
 		add("volume %s", "lv_name")
+	case "lvs":
+		add("%s", "address")
+		add("port %s", "port")
+		add("to %s", "servers")
 	case "script":
 		add("%s", "file")
 	case "systemd":

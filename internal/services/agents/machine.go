@@ -32,6 +32,10 @@ type Machine struct {
 	Net func() (Net, error)
 	// Client talks to the servers that an agent started.
 	Client WebClient
+	// IPVS connects to the kernel's load balancer.
+	IPVS func() (IPVS, error)
+	// Checker asks the real servers of a load balancer.
+	Checker ServerChecker
 	// Resolver finds the names of an address.
 	Resolver Resolver
 	// Units talks to systemd.
@@ -59,6 +63,7 @@ var Kinds = []Kind{
 	{"fs", "a file system", FS},
 	{"ip", "a virtual IP address", func(m Machine) *Agent { return nfsd{m}.withNFSLocks(IP(m.Net, m.Kill)) }},
 	{"lvm", "an LVM volume group", LVM},
+	{"lvs", "a load balancer", LVS},
 	{"mysql", "a MySQL or MariaDB server", func(m Machine) *Agent { return MySQL(m.Kill, m.Client) }},
 	{"named", "a BIND name server", func(m Machine) *Agent { return BIND(m.Kill, m.Client) }},
 	{"netfs", "a network file system", NetFS},

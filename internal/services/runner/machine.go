@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
 	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/ipvs"
 	"github.com/haobox/haobox/platform/netif"
 	"github.com/haobox/haobox/platform/probe"
 	"github.com/haobox/haobox/platform/proc"
@@ -34,8 +35,17 @@ func AgentMachine(watch bool) (m agents.Machine, done func()) {
 		DeviceInUse: blockdev.Held, DeviceOfFile: func(file string) string { return blockdev.FileOn(file).String() },
 		Net: l.open, Client: probe.Client{}, Resolver: net.DefaultResolver, Units: units.Manager{},
 		Manager:     func(env platform.Env) api.Client { return api.NewClient(env.FS) },
-		IsLocalHost: isLocalHost,
+		IsLocalHost: isLocalHost, IPVS: OpenIPVS, Checker: probe.Client{},
 	}, l.close
+}
+
+// OpenIPVS connects to the kernel's load balancer.
+func OpenIPVS() (agents.IPVS, error) {
+	table, err := ipvs.Open()
+	if err != nil {
+		return nil, err // not a typed nil inside the interface
+	}
+	return table, nil
 }
 
 // isLocalHost reports whether a host name has an address of this machine.

@@ -54,6 +54,7 @@ type machine struct {
 	runs     agentRuns
 	watch    *resourceWatch
 	surveys  surveys
+	lvs      lvsBackup
 	settings settingsWriter
 	eventLog *daemon.History
 	moves    moveTracker
@@ -93,6 +94,7 @@ func (m *machine) start(ctx context.Context) error {
 		}
 	})
 	native, closeAgents := NativeAgents()
+	m.lvs.keeper.Open = runner.OpenIPVS
 	m.runs.ctx, m.runs.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	m.d.OnStop(m.endAgents)
 	m.runs.runner = runner.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: native,
@@ -254,6 +256,10 @@ func (m *machine) evict(reason string) {
 // Stepped publishes the decisions, and tells systemd when the daemon works.
 func (m *machine) Stepped() {
 	m.publishDecisions()
+	if m.lvs.resources != m.Resources() {
+		m.lvs.resources = m.Resources()
+		m.keepLVSBackup()
+	}
 	if !m.ready && m.Core().Ready() {
 		m.ready = true
 		m.d.Ready("member of the cluster, services are managed")
