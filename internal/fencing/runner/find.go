@@ -3,6 +3,8 @@
 package runner
 
 import (
+	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -15,7 +17,8 @@ import (
 )
 
 // Find returns the program of an agent. A path is taken as it is. A name is looked up in PATH, and then where
-// distributions keep fence agents. An agent of this binary that has no file is the running program itself.
+// distributions keep fence agents. An agent of this binary is the running program itself, if it has no file or only
+// the distribution's Python program: that knows neither our arguments nor our proof of "off".
 // The error wraps [os.ErrNotExist] if there is no such file.
 func Find(env platform.Env, agent string) (file string, err error) {
 	return search(env, agent, func(file string) string { return file })
@@ -42,6 +45,9 @@ func search(env platform.Env, agent string, realPath func(string) string) (strin
 	for _, dir := range append(dirs, env.FS.Path("/usr/sbin"), env.FS.Path("/sbin")) {
 		file := filepath.Join(dir, agent)
 		err := checkExecutable(file)
+		if err == nil && method.Builtin(agent) && isPython(file) {
+			continue
+		}
 		if err == nil {
 			return file, nil
 		}
@@ -53,6 +59,17 @@ func search(env platform.Env, agent string, realPath func(string) string) (strin
 		return "/proc/self/exe", nil
 	}
 	return "", why
+}
+
+// isPython reports whether the first line of a file names Python as its interpreter.
+func isPython(file string) bool {
+	f, err := os.Open(file)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	line, _, _ := bufio.NewReader(f).ReadLine() // A file that cannot be read has no such line.
+	return bytes.HasPrefix(line, []byte("#!")) && bytes.Contains(line, []byte("python"))
 }
 
 func checkExecutable(file string) error {

@@ -132,4 +132,17 @@ func TestFind(t *testing.T) {
 	if got, err := Find(r.Env, "fence_zvm"); got != "/proc/self/exe" || err != nil {
 		t.Errorf("without a file our own agent is %q, %v", got, err)
 	}
+	for _, name := range []string{"/usr/sbin/fence_zvmip", "/usr/sbin/fence_apc"} {
+		if err := env.FS.WriteFile(name, []byte("#!/usr/libexec/platform-python -tt\n"), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	theirs := env.FS.Path("/usr/sbin/fence_zvmip")
+	for agent, want := range map[string]string{
+		"fence_zvmip": "/proc/self/exe", theirs: theirs, "fence_apc": env.FS.Path("/usr/sbin/fence_apc"),
+	} {
+		if got, err := Find(r.Env, agent); got != want || err != nil {
+			t.Errorf("beside the distribution's agents, %s is %q, %v; want %q", agent, got, err, want)
+		}
+	}
 }
