@@ -39,7 +39,7 @@ VMLAB                 ?=
 LABFLAGS              ?=
 
 .NOTPARALLEL:
-.PHONY: help build binary dist packages repo aix install uninstall demo setup tools test mutate fuzz soak clean
+.PHONY: help build binary dist packages source release repo aix install uninstall demo setup tools test mutate fuzz soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -62,6 +62,19 @@ dist: ## static binaries for every target in dist/
 packages: build dist ## Debian and RPM packages of the Linux binaries in dist/packages
 	rm -rf dist/packages
 	tools/pack '$(VERSION)' dist/packages $(foreach cpu,$(notdir $(filter linux/%,$(DIST))),$(cpu:amd64=x86_64)=dist/haobox-linux-$(cpu))
+
+source: ## the last commit as an archive with its modules, and as a source RPM, in dist/source
+	rm -rf dist/source
+	tools/source dist/source
+
+release: ## all that a release has, with SBOMs and SHA256SUMS, in dist/release
+	@[ -z "$$(git status --porcelain)" ] || { echo 'make release: commit your changes first, because the sources are those of the last commit' >&2; exit 1; }
+	$(MAKE) packages source
+	rm -rf dist/release && mkdir dist/release
+	cp dist/packages/* dist/source/* $(addprefix dist/haobox-,$(subst /,-,$(DIST))) dist/release/
+	tools/pack-aix '$(VERSION)' dist/release dist/haobox-aix-ppc64
+	bin/tools/sbom '$(VERSION)' dist/haobox-aix-ppc64 >dist/release/haobox-aix.cdx.json
+	cd dist/release && export LC_ALL=C && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .
 
 repo: ## a repository for apt, dnf and zypper in dist/repo, signed with gpg's KEY, to be served at URL
 	@[ -n '$(KEY)' ] || { echo 'usage: make repo KEY=you@example.com [URL=https://example.com/haobox]; see docs/install.md' >&2; exit 2; }

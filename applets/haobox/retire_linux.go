@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/console/retire"
 )
 
-// lastBackupDir is where "destroy" keeps a backup. No wipe and no removal of the package touches it.
+// lastBackupDir is where "destroy" keeps a backup. No wipe touches it, but a purge of the package does.
 const lastBackupDir = "/var/backups/haobox"
 
 // retirement is the result of "node remove", "node replace" and "destroy".

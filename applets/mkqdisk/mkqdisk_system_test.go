@@ -18,6 +18,7 @@ import (
 
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
 	"github.com/haobox/haobox/platform/host"
@@ -55,7 +56,7 @@ func (c still) Sleep(context.Context, time.Duration) error {
 	return nil
 }
 
-const banner = "mkqdisk vunknown\n\n"
+var banner = "mkqdisk v" + version.String() + "\n\n"
 
 func initialized() string {
 	var b strings.Builder
@@ -72,7 +73,7 @@ func TestCreate_ManualOutput(t *testing.T) {
 	for _, sector := range []int{512, 4096} {
 		dev, file := platformtest.Loop(t, 73728, sector)
 		label := fmt.Sprint("QDISK", sector, os.Getpid())
-		prompt := fmt.Sprintf(banner+"Writing new quorum disk label '%s' to %s.\n"+
+		prompt := banner + fmt.Sprintf("Writing new quorum disk label '%s' to %s.\n"+
 			"WARNING: About to destroy all data on %s; proceed [N/y] ? ", label, dev, dev)
 		for _, no := range []string{"", "n\n", "Y\n"} {
 			code, out, errs := call(t, no, "-c", dev, "-l", label)

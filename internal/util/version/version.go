@@ -1,38 +1,40 @@
 // Package version holds the version of the binary.
 package version
 
-import "runtime/debug"
+import (
+	_ "embed" // For the file VERSION.
+	"runtime/debug"
+	"strings"
+)
 
-// version is set by the linker: -X .../internal/util/version.version=v1.2.3. A source
-// archive has no other way to tell it.
+// file is the newest release or release candidate. tools/version reads it too.
+//
+//go:embed VERSION
+var file string
+
+// version is set by the linker: -X .../internal/util/version.version=1.2.3. The Makefile does that.
 var version string
 
-// String returns the version that the linker was given, or else what the go command
-// recorded: the module's version, or the revision of the checkout. Without any of
-// them it returns "unknown".
+// String returns the version that the linker was given, or else that of the file VERSION. If the go command has
+// recorded a revision without that version's tag, the revision follows after a plus sign.
 func String() string {
 	if version != "" {
 		return version
 	}
-	if info, ok := debug.ReadBuildInfo(); ok {
-		return recorded(info)
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		info = &debug.BuildInfo{}
 	}
-	return "unknown"
+	return withRevision(strings.TrimSpace(file), info.Main.Version)
 }
 
-// recorded writes a revision as tools/version does.
-func recorded(info *debug.BuildInfo) string {
-	if v := info.Main.Version; v != "" && v != "(devel)" {
-		return v
+// withRevision adds to release what the version of the module says of the commit.
+func withRevision(release, module string) string {
+	if module == "" || module == "(devel)" || module == "v"+release {
+		return release
 	}
-	revision, dirty := "unknown", ""
-	for _, s := range info.Settings {
-		switch {
-		case s.Key == "vcs.revision":
-			revision = s.Value[:min(len(s.Value), 10)]
-		case s.Key == "vcs.modified" && s.Value == "true":
-			dirty = "-dirty"
-		}
-	}
-	return revision + dirty
+	// A pseudo-version ends with a dash and the revision, and perhaps with "+dirty".
+	revision := strings.TrimPrefix(module, "v"+release+"+")
+	revision = revision[strings.LastIndexByte(revision, '-')+1:]
+	return release + "+" + strings.ReplaceAll(revision, "+", ".")
 }
