@@ -73,7 +73,6 @@ release: ## all that a release has, with SBOMs and SHA256SUMS, in dist/release
 	rm -rf dist/release && mkdir dist/release
 	cp dist/packages/* dist/source/* $(addprefix dist/haobox-,$(subst /,-,$(DIST))) dist/release/
 	tools/pack-aix '$(VERSION)' dist/release dist/haobox-aix-ppc64
-	bin/tools/sbom '$(VERSION)' dist/haobox-aix-ppc64 >dist/release/haobox-aix.cdx.json
 	cd dist/release && export LC_ALL=C && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .
 
 repo: ## a repository for apt, dnf and zypper in dist/repo, signed with gpg's KEY, to be served at URL
