@@ -22,8 +22,13 @@ const (
 	root   = "../../"
 )
 
-// foreignKeys are the keys of formats that others have defined: those of journalctl -o json.
-var foreignKeys = []string{"__REALTIME_TIMESTAMP", "MESSAGE", "SYSLOG_IDENTIFIER", "_PID", "_SYSTEMD_UNIT"}
+// foreignKeys are the keys of formats that others have defined: those of journalctl -o json,
+// and those of the HMC's Web Services API.
+var foreignKeys = []string{
+	"__REALTIME_TIMESTAMP", "MESSAGE", "SYSLOG_IDENTIFIER", "_PID", "_SYSTEMD_UNIT",
+	"api-session", "dpm-enabled", "job-reason-code", "job-results", "job-status-code", "job-uri",
+	"logical-partitions", "object-uri",
+}
 
 // TestJSON_SnakeCase holds the rule for all JSON of the program, not only for the control sockets.
 // It looks at every struct that has a json tag, every answer of a Client method,
