@@ -18,8 +18,8 @@ const (
 
 // A checkout is a small repository with this package and the scripts that know of releases.
 type checkout struct {
-	t        *testing.T
-	dir, bin string
+	t                 *testing.T
+	dir, bin, modules string
 }
 
 func read(t *testing.T, name string) string {
@@ -34,8 +34,9 @@ func read(t *testing.T, name string) string {
 func newCheckout(t *testing.T) checkout {
 	t.Helper()
 	testskip.IfForeign(t, "needs git and the go command")
-	c := checkout{t, t.TempDir(), t.TempDir()}
-	for _, name := range []string{folder + "version.go", "tools/version", "tools/previous-releases", ".gitattributes"} {
+	c := checkout{t, t.TempDir(), t.TempDir(), t.TempDir()}
+	files := []string{folder + "version.go", "tools/version", "tools/previous-releases", ".gitattributes"}
+	for _, name := range files {
 		c.write(name, read(t, name))
 	}
 	c.write("go.mod", "module example.org/m\n\ngo 1.26\n")
@@ -61,8 +62,9 @@ func (c checkout) want(script, pattern string) string {
 	c.t.Helper()
 	cmd := exec.Command("bash", "-ec", script)
 	cmd.Dir = c.dir
-	cmd.Env = append(os.Environ(), "GOBIN="+c.bin, "GOWORK=off", "GIT_CONFIG_GLOBAL="+os.DevNull,
-		"GIT_CONFIG_NOSYSTEM=1")
+	// The go command notes the version of the main module in the module cache, which must not be the user's.
+	cmd.Env = append(os.Environ(), "GOBIN="+c.bin, "GOMODCACHE="+c.modules, "GOWORK=off",
+		"GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_CONFIG_NOSYSTEM=1")
 	out, err := cmd.CombinedOutput()
 	got := strings.TrimSpace(string(out))
 	if err != nil || !regexp.MustCompile("^(?:"+pattern+")$").MatchString(got) {
