@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"reflect"
 	"syscall"
 	"time"
 
@@ -19,34 +20,72 @@ const drain = "exec tee /dev/null <&3 3<&- &"
 // outputBuffer is how many bytes are read from a program at a time. Ours: most print a line or nothing.
 const outputBuffer = 4096
 
+// pipeCapacity is the most bytes that a pipe holds: 16 pages of 64 KiB, see pipe(7).
+const pipeCapacity = 1 << 20
+
 // outputPipe is a pipe from a program to a writer of this process.
 type outputPipe struct {
 	r, w *os.File
-	// open gets whether the pipe still had writers when the copying ended.
-	open chan bool
+	// done gets the result of copyTo.
+	done chan error
 }
 
-// outputPipes are the pipes of a platform.Cmd with LateOutput.
+// errStillOpen says that a pipe still had writers when the copying ended.
+var errStillOpen = errors.New("the pipe is still open")
+
+// copyTo copies until the pipe has no writer left, or until its deadline.
+func (o outputPipe) copyTo(to io.Writer) error {
+	// The wrapper hides the file's WriteTo, which would bring its own buffer.
+	_, err := io.CopyBuffer(to, struct{ io.Reader }{o.r}, make([]byte, outputBuffer))
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		err = o.copyRest(to)
+	}
+	if !errors.Is(err, errStillOpen) {
+		o.r.Close() // after an error the program gets SIGPIPE, and does not wait for a reader
+	}
+	return err
+}
+
+// copyRest copies what is in the pipe now, without waiting for more. The deadline also passes
+// while this process gets no processor, and must not cut off what the program itself wrote.
+func (o outputPipe) copyRest(to io.Writer) error {
+	raw, err := o.r.SyscallConn()
+	if err != nil {
+		return err
+	}
+	rest, size, n := make([]byte, pipeCapacity+1), 0, 1
+	err = raw.Control(func(fd uintptr) {
+		for n > 0 && size < len(rest) {
+			n, _ = syscall.Read(int(fd), rest[size:]) // -1 if it is empty and open: it does not block
+			size += max(n, 0)
+		}
+	})
+	if err == nil && size > 0 {
+		_, err = to.Write(rest[:size])
+	}
+	if err == nil && n != 0 {
+		return errStillOpen
+	}
+	return err
+}
+
+// outputPipes are the pipes of one program. Those of os/exec would drop what is unread after WaitDelay.
 type outputPipes []outputPipe
 
 // connect puts pipes in the place of the command's writers.
 func connect(c *exec.Cmd) (list outputPipes, err error) {
-	same := c.Stdout == c.Stderr
+	same := reflect.ValueOf(c.Stdout).Comparable() && c.Stdout == c.Stderr
 	for _, to := range []*io.Writer{&c.Stdout, &c.Stderr} {
 		if _, file := (*to).(*os.File); file || *to == nil {
 			continue
 		}
-		o := outputPipe{open: make(chan bool, 1)}
+		o := outputPipe{done: make(chan error, 1)}
 		if o.r, o.w, err = os.Pipe(); err != nil {
 			list.started()
-			list.close(nil)
+			_ = list.close(nil) // nothing was written
 			return nil, err
 		}
-		go func(to io.Writer) {
-			// a File would bring its own
-			_, err := io.CopyBuffer(to, struct{ io.Reader }{o.r}, make([]byte, outputBuffer))
-			o.open <- errors.Is(err, os.ErrDeadlineExceeded)
-		}(*to)
+		go func(to io.Writer) { o.done <- o.copyTo(to) }(*to)
 		*to, list = o.w, append(list, o)
 		if same {
 			c.Stderr = o.w
@@ -62,19 +101,23 @@ func (list outputPipes) started() {
 	}
 }
 
-// close reads the rest, for outputGrace at most. A pipe that somebody still holds then
+// close reads the rest, and waits outputGrace at most for more. A pipe that somebody still holds then
 // goes to a process that reads it into the file of later, unless later is nil.
-func (list outputPipes) close(later func() platform.File) {
+// The error is that of a writer.
+func (list outputPipes) close(later func() platform.File) (err error) {
 	end := time.Now().Add(outputGrace)
 	for _, o := range list {
-		_ = o.r.SetReadDeadline(end) // pipes have deadlines
+		_ = o.r.SetReadDeadline(end) // it fails only for a pipe that is closed already
 	}
 	for _, o := range list {
-		if <-o.open && later != nil {
+		if result := <-o.done; !errors.Is(result, errStillOpen) {
+			err = errors.Join(err, result)
+		} else if later != nil {
 			_ = spare.start(func() error { return handOver(o.r, later()) }) // the program itself has done its work
 		}
 		o.r.Close()
 	}
+	return err
 }
 
 // handOver starts the process that reads a pipe from now on. log may be nil.

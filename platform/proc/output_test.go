@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -90,5 +91,55 @@ func TestRun_WithoutFirstLine(t *testing.T) {
 		if !errors.Is(err, tc.err) || out.String() != tc.want {
 			t.Errorf("%s: %q, %v; want %q, %v", tc.name, out.String(), err, tc.want, tc.err)
 		}
+	}
+}
+
+// writerFunc is a writer that cannot be compared with another.
+type writerFunc func(b []byte) (int, error)
+
+func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
+
+// TestRun_SlowReader: all that a program wrote before its end arrives, however long this process
+// was kept from reading. Half a list with status 0 would pass for the whole.
+func TestRun_SlowReader(t *testing.T) {
+	t.Parallel()
+	const size = 40000 // more than one read takes, and less than a pipe holds
+	for name, later := range map[string]func() platform.File{
+		"plain": nil, "with late output": func() platform.File { return nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			got := 0
+			slow := writerFunc(func(b []byte) (int, error) {
+				if got == 0 {
+					time.Sleep(1500 * time.Millisecond) // longer than Wait waits for more output
+				}
+				got += len(b)
+				return len(b), nil
+			})
+			res, err := proc.Runner{}.Run(t.Context(), platform.Cmd{
+				Path: "/bin/sh", Args: []string{"sh", "-c", fmt.Sprintf("printf %%%ds end", size)},
+				Stdout: slow, Stderr: slow, LateOutput: later,
+			})
+			if err != nil || !res.OK() || got != size {
+				t.Errorf("%d of %d bytes: %+v, %v", got, size, res, err)
+			}
+		})
+	}
+}
+
+// TestRun_WriterFails: output that could not be kept is an error, and does not block the program.
+func TestRun_WriterFails(t *testing.T) {
+	t.Parallel()
+	full := writerFunc(func([]byte) (int, error) { return 0, syscall.ENOSPC })
+	run := func(script string) (platform.Result, error) {
+		return proc.Runner{}.Run(t.Context(),
+			platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: full})
+	}
+	if _, err := run("echo one line"); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("a short output: %v", err)
+	}
+	if res, err := run("while echo more; do :; done; exit 1"); err != nil || res.OK() {
+		t.Errorf("an endless output: %+v, %v", res, err)
 	}
 }

@@ -119,15 +119,13 @@ func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
 	c.Cancel = p.end
 	p.cmd = c
 	p.later = cmd.LateOutput
-	if p.later != nil {
-		if p.outputs, err = connect(c); err != nil {
-			return err
-		}
+	if p.outputs, err = connect(c); err != nil {
+		return err
 	}
 	err = c.Start()
 	p.outputs.started()
 	if err != nil {
-		p.outputs.close(nil)
+		_ = p.outputs.close(nil) // nothing was written
 		return err
 	}
 	p.started = time.Now()
@@ -197,7 +195,9 @@ func (p *process) Wait() (platform.Result, error) {
 	if p.killed.Load() {
 		p.later = nil // what is left is on its way out
 	}
-	p.outputs.close(p.later)
+	if lost := p.outputs.close(p.later); err == nil {
+		err = lost
+	}
 	if p.group != nil && (!p.ended || p.grace <= 0) { // else it is for end
 		p.group.release(p.killed.Load())
 	}
