@@ -140,7 +140,7 @@ func (a Asker) node(ctx context.Context, name string) (Answer, error) {
 	drills, _ := fenced.Client.Drills(ctx) // A note says already that fenced does not answer.
 	for _, r := range drills {
 		if r.Victim == story.Node {
-			story.Notes = append(story.Notes, fmt.Sprintf("A drill of %s has fenced it. That was begun at %s by %s.",
+			story.Notes = append(story.Notes, fmt.Sprintf("A drill of %s has fenced it once, begun at %s by %s.",
 				r.Service, r.Time.Local().Format(time.DateTime), r.By))
 		}
 	}
