@@ -5,6 +5,8 @@ package agents
 import (
 	"bufio"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -60,6 +62,13 @@ func loopDevice(t *testing.T, size int64, mkfs ...string) string {
 	return dev
 }
 
+// newNames returns a label and a UUID that no disk has. Loop devices belong to the whole machine: another run
+// of the tests sees them, and a run that was killed leaves them behind.
+func newNames() (label, uuid string) {
+	n := rand.Int64N(1e12)
+	return fmt.Sprint("h", n), fmt.Sprintf("6f1f6f3e-8f0b-4f0e-9a0e-%012d", n)
+}
+
 // fsCase is a resource on a real device.
 type fsCase struct {
 	t      *testing.T
@@ -98,6 +107,7 @@ const mib = 1 << 20
 
 func TestFS_Cycle(t *testing.T) {
 	testskip.IfForeign(t, "mkfs, losetup and mount")
+	label, uuid := newNames()
 	for _, tc := range []struct {
 		name   string
 		size   int64
@@ -111,10 +121,8 @@ func TestFS_Cycle(t *testing.T) {
 			""},
 		{"the type is found out", 16 * mib, []string{"mkfs.ext4", "-q"}, nil, ""},
 		{"xfs", 320 * mib, []string{"mkfs.xfs", "-q"}, []string{"fstype=xfs"}, ""},
-		{"by label", 16 * mib, []string{"mkfs.ext4", "-q", "-L", "haobox-a"}, []string{"fstype=ext4"},
-			"LABEL=haobox-a"},
-		{"by UUID", 16 * mib, []string{"mkfs.ext4", "-q", "-U", "6f1f6f3e-8f0b-4f0e-9a0e-2b6a3a6f0a11"},
-			[]string{"fstype=ext4"}, "UUID=6f1f6f3e-8f0b-4f0e-9a0e-2b6a3a6f0a11"},
+		{"by label", 16 * mib, []string{"mkfs.ext4", "-q", "-L", label}, []string{"fstype=ext4"}, "LABEL=" + label},
+		{"by UUID", 16 * mib, []string{"mkfs.ext4", "-q", "-U", uuid}, []string{"fstype=ext4"}, "UUID=" + uuid},
 		{"a cluster file system's agent", 16 * mib, []string{"mkfs.ext4", "-q"},
 			[]string{"fstype=ext4", "force_unmount=1"}, ""},
 	} {

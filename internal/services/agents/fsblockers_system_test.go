@@ -3,7 +3,6 @@
 package agents
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,7 +24,7 @@ func wantFree(t *testing.T, device string) {
 // on and stops, and then does not start by that name.
 func TestFS_Copy(t *testing.T) {
 	testskip.IfForeign(t, "mkfs, losetup and mount")
-	label, uuid := fmt.Sprint("h", os.Getpid()), fmt.Sprintf("6f1f6f3e-8f0b-4f0e-9a0e-%012d", os.Getpid())
+	label, uuid := newNames()
 	for _, name := range []string{"LABEL=" + label, "UUID=" + uuid, "/dev/disk/by-uuid/" + uuid} {
 		t.Run(name, func(t *testing.T) {
 			// The copy has the lower number, so blkid names it first.
@@ -65,15 +64,16 @@ func TestDisk_Stacked(t *testing.T) {
 	if text, err := os.ReadFile("/proc/devices"); err != nil || !strings.Contains(string(text), " device-mapper\n") {
 		testskip.Kernel(t, "dm_mod", "no device-mapper in /proc/devices")
 	}
-	f := newFS(t, FS(here()), "LABEL=haobox-stacked")
-	lower := loopDevice(t, mib, "mkswap", "-L", "haobox-stacked")
-	runTool(t, "dmsetup", "create", "--noudevsync", "haobox-stacked", "--table", "0 2048 linear "+lower+" 0")
-	t.Cleanup(func() { _ = exec.Command("dmsetup", "remove", "--noudevsync", "--retry", "haobox-stacked").Run() })
+	name, _ := newNames()
+	f := newFS(t, FS(here()), "LABEL="+name)
+	lower := loopDevice(t, mib, "mkswap", "-L", name)
+	runTool(t, "dmsetup", "create", "--noudevsync", name, "--table", "0 2048 linear "+lower+" 0")
+	t.Cleanup(func() { _ = exec.Command("dmsetup", "remove", "--noudevsync", "--retry", name).Run() })
 	runTool(t, "dmsetup", "mknodes")
 	f.want(OK, "validate-all", 0)
-	second := loopDevice(t, mib, "mkswap", "-L", "haobox-stacked")
+	second := loopDevice(t, mib, "mkswap", "-L", name)
 	f.want(BadArguments, "validate-all", 0)
-	if out := f.env.Stdout.String(); !strings.Contains(out, "/dev/mapper/haobox-stacked") ||
+	if out := f.env.Stdout.String(); !strings.Contains(out, "/dev/mapper/"+name) ||
 		!strings.Contains(out, second) ||
 		strings.Contains(out, lower+" ") {
 		t.Errorf("want the upper device and %s in:\n%s", second, out)
