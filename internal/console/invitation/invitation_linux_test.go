@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/server"
+	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -169,4 +170,16 @@ func FuzzInvitationPort(f *testing.F) {
 		}
 		n.offers()
 	})
+}
+
+// TestJoin_NoQuorumDisk: a machine that cannot see the quorum disk is refused before anything changes.
+func TestJoin_NoQuorumDisk(t *testing.T) {
+	t.Parallel()
+	env := machine(t, "n2")
+	j := Joiner{Machine: setup.Machine{Node: &rollout.Node{Env: env, QuorumDisk: device.Checker{FS: env.FS}}}}
+	conf := strings.Replace(testConf, "<fencedevices>", `<quorumd label="q"/><fencedevices>`, 1)
+	_, err := j.check(t.Context(), wire{}, answer{Inviter: "n1", Files: &setup.Files{Conf: []byte(conf)}}, nil)
+	if err == nil || !strings.Contains(err.Error(), "no disk has the label q: attach the disk") {
+		t.Errorf("got %v", err)
+	}
 }

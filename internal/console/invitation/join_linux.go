@@ -249,6 +249,13 @@ func (j Joiner) check(ctx context.Context, w wire, offer answer, own *config.Con
 	if own != nil && own.Name != conf.Name {
 		return r, setup.Taken(j.Env, own)
 	}
+	if conf.Quorumd != nil && !j.NoStart {
+		err = j.QuorumDisk.Find(conf.Quorumd)
+		if err != nil {
+			return r, fmt.Errorf("cluster %s has a quorum disk, and on this machine %w: attach the disk, and "+
+				"run the command again", conf.Name, err)
+		}
+	}
 	name, err := j.knownAs(ctx, conf)
 	if err != nil {
 		return r, err
