@@ -122,7 +122,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		want string
 	}{
 		{"no cluster.conf", plant(func(f *Facts) { f.Conf = nil }),
-			`^warning config there is no /etc/cluster/cluster.conf.* -> copy it`},
+			`^warning config there is no /etc/cluster/cluster.conf.* -> make a cluster`},
 		{"a file that is not XML",
 			plant(func(f *Facts) { f.Conf, f.Fault = nil, "cluster.conf:3:1: not well-formed" }),
 			`^problem config .*not well-formed -> correct`},

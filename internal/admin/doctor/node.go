@@ -23,7 +23,7 @@ func checkConfig(f *Facts, r *report) string {
 	switch {
 	case f.Conf == nil && f.Fault == "":
 		r.add(Warning, "there is no "+f.File+": only this machine was checked",
-			"copy it from another node, or begin one with ccs_tool create NAME")
+			`make a cluster with "haobox init", or join one with "haobox join"`)
 		return ""
 	case f.Conf == nil:
 		r.add(Problem, f.Fault, "correct the file; ccs_config_validate checks it")

@@ -36,7 +36,8 @@ func ReadConfig(env platform.Env, file string, tolerance Tolerance) (*config.Con
 	b, err := env.FS.ReadFile(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && tolerance != Running:
-		return nil, fmt.Errorf("%w: %w; create one with ccs_tool create; see cluster.conf(5)", ErrConfig, err)
+		return nil, fmt.Errorf(`%w: %w; make a cluster with "haobox init", or join one with "haobox join"`,
+			ErrConfig, err)
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
