@@ -3,6 +3,7 @@
 package luci
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -74,6 +75,18 @@ func startGlewlwyd(t *testing.T) *httptest.Server {
 	return front
 }
 
+// providerKey returns a P-256 key whose coordinates do not begin with a zero byte. glewlwyd 2.7.5 would publish such a
+// coordinate too short, and nobody could log in; see findings/rhonabwy-shortens-a-coordinate.sh.
+func providerKey() tls.Certificate {
+	for {
+		pair := newTLS().Certificates[0]
+		public := must(x509.ParseCertificate(pair.Certificate[0])).RawSubjectPublicKeyInfo // it ends with x and y
+		if public[len(public)-64] != 0 && public[len(public)-32] != 0 {
+			return pair
+		}
+	}
+}
+
 // TestOIDC_Glewlwyd logs in with a real provider, which then takes a group away, and revokes the tokens.
 func TestOIDC_Glewlwyd(t *testing.T) {
 	testskip.IfForeign(t, "needs glewlwyd")
@@ -88,7 +101,7 @@ func TestOIDC_Glewlwyd(t *testing.T) {
 			t.Fatalf("%s %s: status %d: %s", method, path, b.status, textOf(b.doc))
 		}
 	}
-	admin, issuer, pair := c.browser(), front.URL+"/api/oidc", newTLS().Certificates[0]
+	admin, issuer, pair := c.browser(), front.URL+"/api/oidc", providerKey()
 	call(admin, "POST", "auth", `{"username":"admin","password":"password"}`)
 	call(admin, "POST", "mod/plugin", `{"module":"oidc","name":"oidc","display_name":"oidc","parameters":{"iss":%q,
 		"jwt-type":"ecdsa","jwt-key-size":"256","key":%q,"cert":%q,"jwks-show":true,
