@@ -1,0 +1,279 @@
+package cib
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Location rates nodes for a resource.
+type Location struct {
+	// Elem is the constraint.
+	Elem     *xmldoc.Element
+	Resource *Resource
+	Role     Role
+	// Rule selects the nodes. For a constraint that names its node, it is a comparison of "#uname".
+	Rule Rule
+	// Score is what they get, unless ScoreAttribute names the node attribute that has it.
+	Score          int
+	ScoreAttribute string
+}
+
+// Rule is a comparison of a node attribute if Attribute is set. Otherwise it combines Rules.
+type Rule struct {
+	Attribute, Operation, Value string
+	// Type is "string", "number", "integer", "version", or "".
+	Type string
+	// Any says that one of Rules is enough.
+	Any   bool
+	Rules []Rule
+}
+
+// Colocation says that Dependent runs with Primary, or with a negative score apart from it.
+type Colocation struct {
+	Elem                       *xmldoc.Element
+	Dependent, Primary         *Resource
+	DependentRole, PrimaryRole Role
+	Score                      int
+}
+
+// Order says that an action of Then waits for one of First. The actions are start, stop, promote and demote.
+type Order struct {
+	Elem                    *xmldoc.Element
+	First, Then             *Resource
+	FirstAction, ThenAction string
+	// Kind is "Mandatory", "Optional" or "Serialize".
+	Kind string
+	// Symmetrical says that the opposite actions have the opposite order.
+	Symmetrical bool
+}
+
+// maxPairs bounds what sets and tags expand to. Ours: the largest CIB among Pacemaker's tests has a tenth of it.
+const maxPairs = 100000
+
+// set is a resource_set, or one side of a constraint without sets.
+type set struct {
+	members    []*Resource
+	role       Role
+	action     string
+	sequential bool
+}
+
+func (c *CIB) readConstraints() {
+	for _, e := range c.Configuration.Child("constraints").Elements() {
+		faults, l, k, o := len(c.Faults), len(c.Locations), len(c.Colocations), len(c.Orders)
+		switch {
+		case e.Child("lifetime") != nil:
+			c.fault(e, "it has a lifetime: remove that, or the constraint")
+		case e.Name == "rsc_location":
+			c.readLocation(e)
+		case e.Name == "rsc_colocation":
+			c.readColocation(e)
+		case e.Name == "rsc_order":
+			c.readOrder(e)
+		}
+		if len(c.Faults) > faults {
+			c.Locations, c.Colocations, c.Orders = c.Locations[:l], c.Colocations[:k], c.Orders[:o]
+		}
+	}
+}
+
+// named returns the resources that the ID of a resource, a tag or a template stands for in a constraint.
+func (c *CIB) named(constraint *xmldoc.Element, id string) (all []*Resource) {
+	switch e := c.elements[id]; {
+	case c.resources[id] != nil:
+		return []*Resource{c.resources[id]}
+	case e != nil && e.Name == "template":
+		return slices.DeleteFunc(c.Primitives(), func(r *Resource) bool { return r.Template != id })
+	case e != nil && e.Name == "tag":
+		for _, ref := range e.ChildrenNamed("obj_ref") {
+			if r := c.resources[ref.Get("id")]; r != nil {
+				all = append(all, r)
+			}
+		}
+		return all
+	}
+	c.fault(constraint, "it names %q, which is no resource that could be read", id)
+	return nil
+}
+
+// sets returns the resource sets of a constraint.
+func (c *CIB) sets(e *xmldoc.Element) (all []set) {
+	for _, ref := range e.ChildrenNamed("resource_set") {
+		x := c.resolve(ref)
+		s := set{
+			role: ParseRole(x.Get("role")), action: cmp.Or(x.Get("action"), "start"),
+			sequential: Bool(x.Get("sequential"), true),
+		}
+		for _, member := range x.ChildrenNamed("resource_ref") {
+			s.members = append(s.members, c.named(e, member.Get("id"))...)
+		}
+		if !Bool(x.Get("require-all"), true) && len(s.members) > 1 {
+			c.fault(e, "any one of a set is enough for it (require-all=false): name the resource that is needed")
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// pairs calls add for each of a with each of b.
+func (c *CIB) pairs(e *xmldoc.Element, a, b []*Resource, add func(x, y *Resource)) {
+	if len(c.Colocations)+len(c.Orders)+len(a)*len(b) > maxPairs {
+		c.fault(e, "the constraints relate more than %d pairs of resources", maxPairs)
+		return
+	}
+	for _, x := range a {
+		for _, y := range b {
+			add(x, y)
+		}
+	}
+}
+
+func (c *CIB) readLocation(e *xmldoc.Element) {
+	sets := c.sets(e)
+	if pattern, has := e.Attr("rsc-pattern"); has {
+		sets = []set{{members: c.matching(e, pattern), role: ParseRole(e.Get("role"))}}
+	} else if len(sets) == 0 {
+		sets = []set{{members: c.named(e, e.Get("rsc")), role: ParseRole(e.Get("role"))}}
+	}
+	var kinds []Location
+	if node, has := e.Attr("node"); has {
+		kinds = []Location{{Rule: Rule{Attribute: "#uname", Operation: "eq", Value: node}, Score: Score(e.Get("score"))}}
+	}
+	for _, ref := range e.ChildrenNamed("rule") {
+		x := c.resolve(ref)
+		l := Location{Rule: c.readRule(e, x, 0), Score: Score(x.Get("score"))}
+		if !x.Has("score") {
+			l.ScoreAttribute = x.Get("score-attribute")
+		}
+		if x.Has("role") {
+			l.Role = ParseRole(x.Get("role"))
+		}
+		kinds = append(kinds, l)
+	}
+	for _, s := range sets {
+		for _, r := range s.members {
+			for _, l := range kinds {
+				l.Elem, l.Resource, l.Role = e, r, cmp.Or(l.Role, s.role)
+				c.Locations = append(c.Locations, l)
+			}
+		}
+	}
+}
+
+// matching returns the resources at the top whose IDs match a pattern, or with "!" in front do not.
+func (c *CIB) matching(e *xmldoc.Element, pattern string) []*Resource {
+	pattern, not := strings.CutPrefix(pattern, "!")
+	re, err := regexp.CompilePOSIX(pattern)
+	if err != nil {
+		c.fault(e, "its pattern cannot be read: %v", err)
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(c.Resources), func(r *Resource) bool { return re.MatchString(r.ID) == not })
+}
+
+// maxRuleDepth bounds the nesting of rules, which references can make endless. Ours: people use two levels.
+const maxRuleDepth = 4
+
+func (c *CIB) readRule(constraint, e *xmldoc.Element, depth int) Rule {
+	rule := Rule{Any: e.Get("boolean-op") == "or"}
+	for _, x := range e.Elements() {
+		switch {
+		case x.Name == "rule" && depth < maxRuleDepth && len(e.Elements()) <= 16:
+			rule.Rules = append(rule.Rules, c.readRule(constraint, c.resolve(x), depth+1))
+		case x.Name == "date_expression":
+			c.fault(constraint, `it depends on the date: remove it, for example with "pcs resource clear"`)
+		case x.Name != "expression" || x.Get("attribute") == "":
+			c.fault(constraint, "its rule has a <%s> that cannot be read: simplify the rule", x.Name)
+		case cmp.Or(x.Get("value-source"), "literal") != "literal" || strings.Contains(x.Get("attribute"), "%"):
+			c.fault(constraint, "its rule takes a name or value from the resource: write that out")
+		default:
+			rule.Rules = append(rule.Rules,
+				Rule{Attribute: x.Get("attribute"), Operation: x.Get("operation"), Value: x.Get("value"), Type: x.Get("type")})
+		}
+	}
+	return rule
+}
+
+// readColocation expands sets. Within one, each resource depends on the one before it. Of two sets, the earlier one
+// depends on the later one.
+func (c *CIB) readColocation(e *xmldoc.Element) {
+	if name := e.Get("node-attribute"); name != "" && name != "#uname" {
+		c.fault(e, "it relates nodes by their attribute %s: give both resources a rule on that attribute", name)
+	}
+	score, sets := Score(e.Get("score")), c.sets(e)
+	if len(sets) == 0 {
+		sets = []set{
+			{members: c.named(e, e.Get("rsc")), role: ParseRole(e.Get("rsc-role"))},
+			{members: c.named(e, e.Get("with-rsc")), role: ParseRole(e.Get("with-rsc-role"))},
+		}
+	}
+	relate := func(a, b set, dependents, primaries []*Resource) {
+		c.pairs(e, dependents, primaries, func(x, y *Resource) {
+			c.Colocations = append(c.Colocations, Colocation{e, x, y, a.role, b.role, score})
+		})
+	}
+	for i, s := range sets {
+		for k := 1; s.sequential && k < len(s.members); k++ {
+			before := s.members[k-1 : k]
+			if score < 0 { // "apart" is not passed on along a chain
+				before = s.members[:k]
+			}
+			relate(s, s, s.members[k:k+1], before)
+		}
+		if i > 0 && score < 0 {
+			relate(sets[i-1], s, sets[i-1].members, s.members)
+		} else if i > 0 {
+			relate(sets[i-1], s, sets[i-1].first(), s.last())
+		}
+	}
+}
+
+// first returns the members that begin a set: all, unless it is sequential.
+func (s set) first() []*Resource {
+	if s.sequential {
+		return s.members[:min(1, len(s.members))]
+	}
+	return s.members
+}
+
+// last returns the members that end a set.
+func (s set) last() []*Resource {
+	if s.sequential {
+		return s.members[max(len(s.members)-1, 0):]
+	}
+	return s.members
+}
+
+func (c *CIB) readOrder(e *xmldoc.Element) {
+	kind := e.Get("kind")
+	if score, has := e.Attr("score"); kind == "" && has && Score(score) == 0 {
+		kind = "Optional"
+	}
+	kind = cmp.Or(kind, "Mandatory")
+	symmetrical := Bool(e.Get("symmetrical"), true) && kind != "Serialize"
+	sets := c.sets(e)
+	if len(sets) == 0 {
+		action := cmp.Or(e.Get("first-action"), "start")
+		sets = []set{
+			{members: c.named(e, e.Get("first")), action: action},
+			{members: c.named(e, e.Get("then")), action: cmp.Or(e.Get("then-action"), action)},
+		}
+	}
+	relate := func(a, b set, first, then []*Resource) {
+		c.pairs(e, first, then, func(x, y *Resource) {
+			c.Orders = append(c.Orders, Order{e, x, y, a.action, b.action, kind, symmetrical})
+		})
+	}
+	for i, s := range sets {
+		for k := 1; s.sequential && k < len(s.members); k++ {
+			relate(s, s, s.members[k-1:k], s.members[k:k+1])
+		}
+		if i > 0 {
+			relate(sets[i-1], s, sets[i-1].last(), s.first())
+		}
+	}
+}

@@ -1,0 +1,179 @@
+package cib
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Kind says what a Resource is.
+type Kind uint8
+
+// The kinds. The old element master is a Clone.
+const (
+	Primitive Kind = iota
+	Group
+	Clone
+	Bundle
+)
+
+// Resource is a primitive, or a collection of resources.
+type Resource struct {
+	Elem *xmldoc.Element
+	ID   string
+	Kind Kind
+	// Parent is nil at the top. A clone has one child, and a bundle is not read further.
+	Parent   *Resource
+	Children []*Resource
+	// Class, Provider and Type name the agent of a primitive.
+	Class, Provider, Type string
+	// Template is the ID of the template of a primitive, or "".
+	Template string
+	// Params, Meta and Utilization have its own values, then those of its template, then those of its parents.
+	// Meta ends with the defaults.
+	Params, Meta, Utilization Values
+	// Ops are those of a primitive.
+	Ops []Op
+	// Promotable says that a clone has roles.
+	Promotable bool
+}
+
+// Op is an operation of a primitive.
+type Op struct {
+	Elem *xmldoc.Element
+	Name string
+	// Interval is 0 for an action that is not repeated.
+	Interval time.Duration
+	// Settings are the attributes of the element, then its meta attributes, then the defaults.
+	Settings Values
+	// Params are further parameters of the agent.
+	Params Values
+}
+
+// Resource returns the resource of an ID, or nil.
+func (c *CIB) Resource(id string) *Resource { return c.resources[id] }
+
+// Top returns the outermost resource around r, or r itself.
+func (r *Resource) Top() *Resource {
+	for r.Parent != nil {
+		r = r.Parent
+	}
+	return r
+}
+
+// Primitives returns the primitives of a resource, in their order.
+func (r *Resource) Primitives() (all []*Resource) {
+	if r.Kind == Primitive {
+		return []*Resource{r}
+	}
+	for _, child := range r.Children {
+		all = append(all, child.Primitives()...)
+	}
+	return all
+}
+
+// Primitives returns all primitives but those in bundles, in the order of the file.
+func (c *CIB) Primitives() (all []*Resource) {
+	for _, r := range c.Resources {
+		all = append(all, r.Primitives()...)
+	}
+	return all
+}
+
+// IsFenceDevice reports whether a primitive is a fence device.
+func (r *Resource) IsFenceDevice() bool { return r.Class == "stonith" }
+
+// Monitors returns the operations that check a primitive while it runs.
+func (r *Resource) Monitors() []Op {
+	return slices.DeleteFunc(slices.Clone(r.Ops), func(o Op) bool {
+		return o.Name != "monitor" || o.Interval == 0 || !o.Settings.Bool("enabled", true) ||
+			ParseRole(o.Settings.Get("role")) == Stopped
+	})
+}
+
+func (c *CIB) readResources() {
+	defaults := &Resource{Meta: c.ResourceDefaults}
+	if c.Schema.Before(3, 0) { // the upgrade of the schema moves these properties
+		for _, x := range [][2]string{
+			{"default-resource-stickiness", "resource-stickiness"}, {"is-managed-default", "is-managed"},
+		} {
+			if v, set := c.Properties.Find(x[0]); set {
+				defaults.Meta = append(slices.Clip(defaults.Meta), Value{v.Elem, x[1], v.Value})
+			}
+		}
+		if v, set := c.Properties.Find("default-action-timeout"); set {
+			c.OpDefaults = append(c.OpDefaults, Value{v.Elem, "timeout", v.Value})
+		}
+	}
+	for _, e := range c.Configuration.Child("resources").Elements() {
+		if r := c.readResource(e, nil, defaults); r != nil {
+			c.Resources = append(c.Resources, r)
+		}
+	}
+}
+
+// readResource returns nil for an element that is no resource, or cannot be read. It inherits the values of from.
+func (c *CIB) readResource(e *xmldoc.Element, parent, from *Resource) *Resource {
+	kind, known := map[string]Kind{
+		"primitive": Primitive, "group": Group, "clone": Clone, "master": Clone, "bundle": Bundle,
+	}[e.Name]
+	r := &Resource{Elem: e, ID: e.Get("id"), Kind: kind, Parent: parent, Template: e.Get("template")}
+	template := c.elements[r.Template]
+	switch {
+	case !known:
+		return nil
+	case r.ID == "" || c.resources[r.ID] != nil:
+		c.fault(e, "it needs an ID that no other resource has")
+		return nil
+	case parent != nil && (kind >= parent.Kind || parent.Kind == Clone && len(parent.Children) > 0):
+		c.fault(e, "it cannot be inside %s", parent.ID)
+		return nil
+	case r.Template != "" && (template == nil || template.Name != "template"):
+		c.fault(e, "its template %s does not exist", r.Template)
+		return nil
+	}
+	c.resources[r.ID] = r
+	values := func(kind string, inherited Values) Values {
+		return slices.Concat(c.Values(e, kind), c.Values(template, kind), inherited)
+	}
+	r.Params, r.Meta = values("instance_attributes", from.Params), values("meta_attributes", from.Meta)
+	r.Utilization = values("utilization", from.Utilization)
+	r.Promotable = e.Name == "master" || kind == Clone && r.Meta.Bool("promotable", false)
+	switch kind {
+	case Primitive:
+		agent := cmp.Or(template, e)
+		r.Class, r.Provider, r.Type = agent.Get("class"), agent.Get("provider"), agent.Get("type")
+		c.readOps(r, e)
+		c.readOps(r, template)
+	case Group, Clone:
+		for _, x := range e.Elements() {
+			if child := c.readResource(x, r, r); child != nil {
+				r.Children = append(r.Children, child)
+			}
+		}
+	}
+	return r
+}
+
+// readOps adds the operations of a primitive or its template. One of the primitive hides those of the template that
+// have its name and role.
+func (c *CIB) readOps(r *Resource, owner *xmldoc.Element) {
+	own := r.Ops
+	for _, e := range c.resolve(owner.Child("operations")).ChildrenNamed("op") {
+		o := Op{Elem: e, Name: e.Get("name"), Params: c.Values(e, "instance_attributes")}
+		o.Interval, _ = Interval(e.Get("interval"))
+		for _, a := range e.Attrs {
+			if !slices.Contains([]string{"id", "name", "interval", "description"}, a.Name) {
+				o.Settings = append(o.Settings, Value{e, a.Name, a.Value})
+			}
+		}
+		o.Settings = slices.Concat(o.Settings, c.Values(e, "meta_attributes"), c.OpDefaults)
+		if !slices.ContainsFunc(own, func(x Op) bool {
+			return x.Name == o.Name && ParseRole(x.Settings.Get("role")) == ParseRole(o.Settings.Get("role"))
+		}) {
+			r.Ops = append(r.Ops, o)
+		}
+	}
+}

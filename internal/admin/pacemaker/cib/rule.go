@@ -1,0 +1,72 @@
+package cib
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Attributes returns the names of the node attributes that a rule asks for.
+func (r Rule) Attributes() (names []string) {
+	if r.Attribute != "" {
+		return []string{r.Attribute}
+	}
+	for _, x := range r.Rules {
+		names = append(names, x.Attributes()...)
+	}
+	return names
+}
+
+// Attribute returns an attribute of a node: one of Pacemaker's own, a transient one, or a permanent one.
+func (n *Node) Attribute(name string) (value string, set bool) {
+	switch name {
+	case "#uname":
+		return n.Name, true
+	case "#id":
+		return n.ID, true
+	case "#kind":
+		return "cluster", true
+	}
+	value, set = n.Attributes[name]
+	if !set {
+		value, set = n.Transient[name]
+	}
+	return value, set
+}
+
+// Holds reports whether a rule is true for a node.
+func (r Rule) Holds(n *Node) bool {
+	if r.Attribute == "" {
+		decides := slices.ContainsFunc(r.Rules, func(x Rule) bool { return x.Holds(n) == r.Any })
+		return decides == r.Any
+	}
+	value, set := n.Attribute(r.Attribute)
+	order := r.compare(value)
+	switch r.Operation {
+	case "defined":
+		return set
+	case "not_defined":
+		return !set
+	case "ne":
+		return !set || order != 0
+	}
+	return set && map[string]bool{
+		"eq": order == 0, "lt": order < 0, "lte": order <= 0, "gt": order > 0, "gte": order >= 0,
+	}[r.Operation]
+}
+
+// compare orders a value and that of the rule. Without a type, eq and ne compare texts, and the others numbers.
+func (r Rule) compare(value string) int {
+	if r.Type == "version" {
+		return slices.CompareFunc(strings.Split(value, "."), strings.Split(r.Value, "."),
+			func(a, b string) int { return cmp.Compare(Score(a), Score(b)) })
+	}
+	a, errA := strconv.ParseFloat(value, 64)
+	b, errB := strconv.ParseFloat(r.Value, 64)
+	text := r.Type == "string" || r.Type == "" && (r.Operation == "eq" || r.Operation == "ne")
+	if text || errA != nil || errB != nil {
+		return strings.Compare(strings.ToLower(value), strings.ToLower(r.Value))
+	}
+	return cmp.Compare(a, b)
+}
