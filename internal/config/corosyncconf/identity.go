@@ -48,7 +48,7 @@ func (n Node) String() string { return cmp.Or(n.Name, strings.Join(n.Links, "/")
 
 // IdentityOf reads the identity from a corosync.conf(5).
 func IdentityOf(conf []byte) (id Identity) {
-	walk(conf, func(section string) {
+	Walk(conf, func(section string) {
 		if section == "nodelist.node" {
 			id.Nodes = append(id.Nodes, Node{})
 		}

@@ -94,7 +94,7 @@ func (r Running) Differences(c *config.Config) (out []string) {
 func settings(c *config.Config) map[string]string {
 	text, _ := Translate(c, Options{HaveKey: true})
 	out := map[string]string{}
-	walk(text, func(string) {}, func(section, key, value string) {
+	Walk(text, func(string) {}, func(section, key, value string) {
 		if section == "totem" || strings.HasPrefix(section, "quorum") {
 			out[section+"."+key] = value
 		}
@@ -102,9 +102,9 @@ func settings(c *config.Config) map[string]string {
 	return out
 }
 
-// walk reads a corosync.conf(5). It calls begin for each section and set for each value.
+// Walk reads a corosync.conf(5). It calls begin for each section and set for each value.
 // Sections have their whole path: "nodelist.node".
-func walk(conf []byte, begin func(section string), set func(section, key, value string)) {
+func Walk(conf []byte, begin func(section string), set func(section, key, value string)) {
 	var open []string
 	for line := range strings.Lines(string(conf)) {
 		line = strings.TrimSpace(line)
