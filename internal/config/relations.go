@@ -37,6 +37,9 @@ func newWord(e *xmldoc.Element) string {
 		if strings.EqualFold(e.Get("recovery"), "fence") {
 			return `recovery="fence"`
 		}
+		if strings.EqualFold(e.Get("depend_mode"), "ordered") {
+			return `depend_mode="ordered"`
+		}
 		depend := e.Get("depend")
 		named := func(x *xmldoc.Element) bool { return x.Name+":"+x.Get("name") == FullName(depend, isNone) }
 		if len(strings.Fields(depend)) > 1 && !slices.ContainsFunc(e.Parent.Elements(), named) {

@@ -24,7 +24,8 @@ type Relations struct {
 	Prefer, PreferAtStart []condition
 	// After is the list of that attribute.
 	After []string
-	// StopsFirst says that the services in Depend wait with their stop for this one. That is so for a list.
+	// StopsFirst says that the services in Depend wait with their stop for this one. That is so for a list, and
+	// with depend_mode="ordered".
 	StopsFirst bool
 	// Uses is what the service takes of a node's capacity.
 	Uses []scheduler.Use
@@ -142,7 +143,9 @@ func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees m
 	}
 	p.Require = append(p.Require, conditions(rel.Require)...)
 	p.Prefer, p.PreferAtStart, p.After = conditions(rel.Prefer), conditions(rel.PreferAtStart), rel.After
-	p.Copies, p.StopsFirst, p.Uses = rel.Copies, len(rel.Depend) > 1, uses(rel.Uses)
+	mode, _ := n.Value("depend_mode")
+	p.StopsFirst = len(rel.Depend) > 1 || strings.EqualFold(mode, "ordered")
+	p.Copies, p.Uses = rel.Copies, uses(rel.Uses)
 	if rel.Copies == 0 {
 		return
 	}
