@@ -50,7 +50,15 @@ func (p *planner) failure(plan *Forecast, what string) error {
 		return fmt.Errorf("no service %q is started: %w", what, ErrPlan)
 	}
 	plan.Event = "a status check of " + r.Name + " fails"
-	p.send(st.Node(r.Owner), ReportMsg{Kind: ReportCheckFailed, Service: r.Name, Epoch: r.Epoch}.Encode(p.stamp()))
+	owner, report := st.Node(r.Owner), ReportMsg{Kind: ReportCheckFailed, Service: r.Name, Epoch: r.Epoch}
+	if st.PolicyOf(r).FencesOnFailure() {
+		report.Code = CodeFence
+	}
+	p.send(owner, report.Encode(p.stamp()))
+	if !owner.Joined {
+		plan.Assumed = "the other nodes stay quorate, " + owner.Name + " is fenced, and every start and stop succeeds"
+		p.lose(owner)
+	}
 	return nil
 }
 
