@@ -94,6 +94,7 @@ func (t tool) app() *cli.App {
 			t.help(),
 			t.fence(),
 			t.idle(),
+			t.importCIB(),
 			t.initCluster(),
 			install.Command(env, all),
 			t.invitations(),

@@ -70,3 +70,33 @@ func (r Rule) compare(value string) int {
 	}
 	return cmp.Compare(a, b)
 }
+
+// Values returns the values that a rule compares with.
+func (r Rule) Values() (all []string) {
+	if r.Value != "" {
+		return []string{r.Value}
+	}
+	for _, x := range r.Rules {
+		all = append(all, x.Values()...)
+	}
+	return all
+}
+
+// ScoreOn returns what a node gets if the rule holds there. Without the attribute that has the score, it is banned.
+func (l Location) ScoreOn(n *Node) int {
+	if l.ScoreAttribute == "" {
+		return l.Score
+	}
+	if value, set := n.Attribute(l.ScoreAttribute); set {
+		return Score(value)
+	}
+	return -Infinity
+}
+
+// Offered reports whether a resource may use a node unless it is banned there. In an opt-in cluster that needs a
+// constraint on it, or on the group or clone around it.
+func (c *CIB) Offered(r *Resource, n *Node) bool {
+	return c.Properties.Bool("symmetric-cluster", true) || slices.ContainsFunc(c.Locations, func(l Location) bool {
+		return l.Resource.Top() == r.Top() && l.Rule.Holds(n)
+	})
+}

@@ -1,0 +1,136 @@
+package haobox
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/admin/pacemaker/compare"
+	"github.com/haobox/haobox/internal/admin/pacemaker/convert"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// importCIB converts the configuration of a Pacemaker cluster.
+func (t tool) importCIB() *cli.Command {
+	return &cli.Command{
+		Name:      "import",
+		Usage:     "turn the CIB of a Pacemaker cluster into a cluster.conf",
+		ArgsUsage: "[FILE]",
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "corosync", Usage: "take the addresses and the quorum from this corosync.conf `FILE`"},
+			&cli.BoolFlag{Name: "native", Usage: "use haobox's own agents where they do the same job"},
+			&cli.BoolFlag{Name: "check", Usage: "compare the decisions with those of crm_simulate"},
+			&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "write the cluster.conf to this new `FILE`"},
+			jsonFlag(),
+		},
+		Action: t.runImport,
+	}
+}
+
+// imported is what "haobox import --json" prints.
+type imported struct {
+	Conf  string          `json:"cluster_conf"`
+	Rows  []convert.Row   `json:"rows"`
+	Check *compare.Report `json:"check,omitempty"`
+}
+
+func (t tool) runImport(c *cli.Context) error {
+	if c.NArg() > 1 {
+		return exit.Errorf(cmdline.ExitUsage,
+			"haobox import: unexpected argument '%s'; see 'haobox import --help'", c.Args().Get(1))
+	}
+	source, err := t.readCIB(c.Args().First())
+	if err != nil {
+		return cmdline.Fail("haobox import: %v", err)
+	}
+	result, err := t.convert(c.Context, source, c.String("corosync"), c.Bool("native"))
+	if err != nil {
+		return cmdline.Fail("haobox import: %v", err)
+	}
+	out := imported{Conf: string(result.Conf), Rows: result.Rows}
+	if c.Bool("check") {
+		out.Check, err = compare.Check(c.Context, t.env, source, result)
+		if err != nil {
+			return cmdline.Fail("haobox import --check: %v", err)
+		}
+	}
+	err = t.printImport(c, out, result)
+	if err != nil {
+		return err
+	}
+	if err := source.Unsettled(); err != nil {
+		fmt.Fprintf(t.env.Stderr, "haobox import: this cluster cannot be adopted yet: %v\n", err)
+	}
+	if len(result.Missing) > 0 {
+		fmt.Fprintf(t.env.Stderr, "haobox import: these agents are not installed here, so their parameters "+
+			"were not checked: %s\n", strings.Join(result.Missing, ", "))
+	}
+	switch {
+	case result.Refused():
+		return cmdline.Fail("haobox import: the cluster.conf is incomplete: mend what is refused, and import again")
+	case out.Check != nil && !out.Check.Clean():
+		return cmdline.Fail("haobox import: haobox would decide differently: see the table, and the list of what differs")
+	}
+	return nil
+}
+
+// printImport writes the file, the lists and the table. Standard output gets what was asked for.
+func (t tool) printImport(c *cli.Context, out imported, result *convert.Result) error {
+	if name := c.String("output"); name != "" {
+		if _, err := t.env.FS.Lstat(name); err == nil {
+			return cmdline.Fail("haobox import: %s exists already: remove it, or name another file", name)
+		}
+		err := t.env.FS.WriteFile(name, result.Conf, 0o600)
+		if err != nil {
+			return cmdline.Fail("haobox import: cannot write the cluster.conf: %v", err)
+		}
+	}
+	if c.Bool("json") {
+		return cmdline.PrintJSON(t.env.Stdout, out)
+	}
+	fmt.Fprint(t.env.Stderr, result.Text())
+	switch {
+	case out.Check != nil:
+		return cmdline.Print(t.env.Stdout, out.Check.Text())
+	case c.String("output") == "":
+		return cmdline.Print(t.env.Stdout, out.Conf)
+	}
+	return nil
+}
+
+// readCIB reads a file, or for "" and "-" standard input.
+func (t tool) readCIB(name string) (*cib.CIB, error) {
+	var text []byte
+	var err error
+	if name == "" || name == "-" {
+		name = "standard input"
+		text, err = io.ReadAll(io.LimitReader(t.env.Stdin, xmldoc.MaxSize+1))
+	} else {
+		text, err = config.Read(t.env.FS, name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf(`cannot read the CIB: %w; save one with "cibadmin -Q >FILE"`, err)
+	}
+	return cib.Parse(name, text)
+}
+
+// convert imports a CIB with the agents of this machine. corosync names the corosync.conf, or is "".
+func (t tool) convert(ctx context.Context, source *cib.CIB, corosync string, native bool) (*convert.Result, error) {
+	options := convert.Options{Native: native, OCF: localnode.OCF(ctx, t.env)}
+	if corosync != "" {
+		text, err := config.Read(t.env.FS, corosync)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read corosync.conf: %w", err)
+		}
+		options.Corosync = append([]byte{}, text...) // an empty file is not the same as none
+	}
+	return convert.Import(source, options), nil
+}

@@ -1,0 +1,269 @@
+package compare
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/admin/pacemaker/convert"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// simulateLimit bounds one run of crm_simulate. Ours: the largest CIB among Pacemaker's tests takes some seconds.
+	simulateLimit = 2 * time.Minute
+	// maxTransitions is how often Pacemaker is asked again until nothing changes. Ours: it seldom needs a third time.
+	maxTransitions = 5
+	// assumedScore is the promotion score of all copies of an agent that has not given any yet.
+	assumedScore = "10"
+)
+
+// pacemaker answers with crm_simulate. It gets the configuration as it is, and a status that is made for the question.
+type pacemaker struct {
+	*cib.CIB
+	env      platform.Env
+	imported *convert.Result
+	// nodes have all their attributes in Transient, without Pacemaker's own.
+	nodes []*cib.Node
+	// folder has the files of crm_simulate, which hold passwords.
+	folder string
+}
+
+func newPacemaker(env platform.Env, c *cib.CIB, imported *convert.Result) (*pacemaker, error) {
+	p := &pacemaker{CIB: c, env: env, imported: imported}
+	for _, n := range c.Nodes {
+		x := *n
+		x.Transient = maps.Clone(n.Transient)
+		maps.Copy(x.Transient, n.Attributes)
+		maps.DeleteFunc(x.Transient, func(name, _ string) bool { return cib.IsBookkeeping(name) })
+		if !n.Remote {
+			p.nodes = append(p.nodes, &x)
+		}
+	}
+	for _, r := range c.Primitives() {
+		name := "master-" + r.ID
+		for _, n := range p.nodes { // old releases add the number of the instance
+			for key, value := range n.Transient {
+				if strings.HasPrefix(key, name+":") && n.Transient[name] == "" {
+					n.Transient[name] = value
+				}
+			}
+		}
+		if r.Top().Promotable && !slices.ContainsFunc(p.nodes, func(n *cib.Node) bool { return n.Transient[name] != "" }) {
+			for _, n := range p.nodes {
+				n.Transient[name] = assumedScore
+			}
+		}
+	}
+	p.folder = path.Join(cmp.Or(env.Getenv("TMPDIR"), "/tmp"), "haobox-check-"+rand.Text())
+	err := env.FS.MkdirAll(p.folder, 0o700)
+	if err != nil {
+		return nil, fmt.Errorf("cannot make a folder for crm_simulate: %w; set TMPDIR", err)
+	}
+	return p, nil
+}
+
+func (p *pacemaker) close() {
+	left, _ := p.env.FS.ReadDir(p.folder)
+	for _, f := range left {
+		_ = p.env.FS.Remove(path.Join(p.folder, f.Name()))
+	}
+	_ = p.env.FS.Remove(p.folder)
+}
+
+// settle lets Pacemaker go on from a placement until nothing changes. The arguments are those of transition.
+func (p *pacemaker) settle(ctx context.Context, q question, from, favoured cib.Placement) (cib.Placement, error) {
+	for range maxTransitions {
+		next, _, err := p.transition(ctx, q, from, favoured, false)
+		if err != nil || equal(next, from) {
+			return next, err
+		}
+		from = next
+	}
+	return from, nil
+}
+
+// transition returns where the primitives run after one transition, and how long crm_simulate took. The places in
+// favoured get one point more. fresh says that the failure of the question has not been recovered yet.
+func (p *pacemaker) transition(ctx context.Context, q question, from, favoured cib.Placement, fresh bool) (
+	cib.Placement, time.Duration, error,
+) {
+	name := path.Join(p.folder, rand.Text())
+	defer func() { _, _ = p.env.FS.Remove(name), p.env.FS.Remove(name+".out") }()
+	err := p.env.FS.WriteFile(name, p.scene(q, from, favoured, fresh), 0o600)
+	if err != nil {
+		return nil, 0, fmt.Errorf("cannot write a file for crm_simulate: %w; set TMPDIR", err)
+	}
+	var complaint bytes.Buffer
+	file := p.env.FS.Path(name)
+	result, err := p.env.Runner.Run(ctx, platform.Cmd{
+		Path: "crm_simulate", Args: []string{"crm_simulate", "--xml-file", file, "-S", "-Q", "-O", file + ".out"},
+		// Version 2.1.5 keeps its working copy in that folder.
+		Env:    append(p.env.Environ(), "CIB_shadow_dir="+p.env.FS.Path(p.folder)),
+		Stderr: &complaint, Limit: simulateLimit,
+	})
+	switch {
+	case err != nil:
+		return nil, 0, fmt.Errorf("cannot run crm_simulate: %w; install Pacemaker's command line tools", err)
+	case result.TimedOut:
+		return nil, 0, cmp.Or(ctx.Err(), fmt.Errorf("crm_simulate has not answered within %v", simulateLimit))
+	case !result.OK():
+		lines := strings.Split(strings.TrimSpace(complaint.String()), "\n")
+		return nil, 0, fmt.Errorf(`crm_simulate ended with status %d: %s; try the CIB with "crm_verify -V -x FILE"`,
+			result.ExitCode, lines[len(lines)-1])
+	}
+	text, err := p.env.FS.ReadFile(name + ".out")
+	if err != nil {
+		return nil, 0, fmt.Errorf("cannot read the answer of crm_simulate: %w", err)
+	}
+	after, err := cib.Parse("the answer of crm_simulate", text)
+	if err != nil {
+		return nil, 0, err
+	}
+	maps.DeleteFunc(after.Running, func(id string, _ []cib.Place) bool { return p.imported.Members[id].Service == "" })
+	return after.Running, result.Elapsed, nil
+}
+
+// scene returns the CIB for a transition.
+func (p *pacemaker) scene(q question, from, favoured cib.Placement, fresh bool) []byte {
+	root := xmldoc.NewElement("cib", "validate-with", cmp.Or(p.Doc.Root.Get("validate-with"), "none"),
+		"admin_epoch", "0", "epoch", "1", "num_updates", "0", "have-quorum", "1")
+	configuration := root.Append(p.Configuration.Clone())
+	// The cluster is managed, has quorum, and need not look for resources.
+	properties := map[string]string{
+		"maintenance-mode": "false", "stop-all-resources": "false", "enable-startup-probes": "false",
+		"shutdown-lock": "false",
+	}
+	if !slices.ContainsFunc(p.Primitives(), (*cib.Resource).IsFenceDevice) {
+		properties["stonith-enabled"] = "false"
+	}
+	configuration.Walk(func(e *xmldoc.Element) {
+		ofNode := e.Name == "nvpair" && e.Parent.Parent.Name == "node" && e.Parent.Name == "instance_attributes"
+		if ofNode || e.Name == "nvpair" && e.Parent.Name == "cluster_property_set" && properties[e.Get("name")] != "" {
+			e.SetAttr("name", "replaced-"+e.Get("name"))
+		}
+	})
+	if settings := configuration.Child("crm_config"); settings != nil {
+		pairs(settings.Append(xmldoc.NewElement("cluster_property_set", "id", "haobox-properties")), properties)
+	}
+	if constraints := configuration.Child("constraints"); constraints != nil {
+		p.favour(constraints, favoured)
+	}
+	status := root.Append(xmldoc.NewElement("status"))
+	for _, n := range p.nodes {
+		// After the first transition, a node that was fenced for the failure has nothing left.
+		fenced := q.fails != nil && n.Name == q.at && !fresh && p.fences(q.fails)
+		if n.Name == q.down || fenced {
+			status.Append(xmldoc.NewElement("node_state", "id", n.ID, "uname", n.Name,
+				"in_ccm", "false", "crmd", "offline", "join", "down", "expected", "down"))
+		} else {
+			p.nodeState(status, n, q, from, fresh)
+		}
+	}
+	return xmldoc.New("", root).Bytes()
+}
+
+func (p *pacemaker) fences(r *cib.Resource) bool { return p.Fencing() && answers(r, "fence") }
+
+// answers reports whether a check of a primitive has one of some values of on-fail.
+func answers(r *cib.Resource, words ...string) bool {
+	return slices.ContainsFunc(r.Monitors(), func(o cib.Op) bool { return slices.Contains(words, o.Settings.Get("on-fail")) })
+}
+
+// pairs adds values to a block.
+func pairs(block *xmldoc.Element, values map[string]string) {
+	for i, name := range slices.Sorted(maps.Keys(values)) {
+		id := block.Get("id") + "-" + strconv.Itoa(i)
+		block.Append(xmldoc.NewElement("nvpair", "id", id, "name", name, "value", values[name]))
+	}
+}
+
+// favour gives each service one point on the nodes of a placement, and each promoted role one more.
+func (p *pacemaker) favour(constraints *xmldoc.Element, places cib.Placement) {
+	done, count := map[string]bool{}, 0
+	add := func(r *cib.Resource, node string, more ...string) {
+		count++
+		constraints.Append(xmldoc.NewElement("rsc_location",
+			append([]string{"id", "haobox-" + strconv.Itoa(count), "rsc", r.ID, "node", node, "score", "1"}, more...)...))
+	}
+	for _, r := range p.Primitives() {
+		service := p.imported.Members[r.ID].Service
+		for _, at := range places[r.ID] {
+			if done[service] || !p.Offered(r, p.Node(at.Node)) {
+				continue
+			}
+			add(r.Top(), at.Node)
+			if at.Promoted {
+				add(r.Top(), at.Node, "role", map[bool]string{true: "Master", false: "Promoted"}[p.Schema.Before(3, 7)])
+			}
+		}
+		done[service] = true
+	}
+}
+
+// nodeState writes an online node with its attributes, and the history of what runs there.
+func (p *pacemaker) nodeState(status *xmldoc.Element, n *cib.Node, q question, from cib.Placement, fresh bool) {
+	state := status.Append(xmldoc.NewElement("node_state", "id", n.ID, "uname", n.Name,
+		"in_ccm", "true", "crmd", "online", "join", "member", "expected", "member"))
+	attributes := maps.Clone(n.Transient)
+	delete(attributes, "maintenance")
+	if n.Name == q.standby {
+		attributes["standby"] = "on"
+	}
+	now := strconv.FormatInt(p.env.Clock.Now().Unix(), 10)
+	histories := state.Append(xmldoc.NewElement("lrm", "id", n.ID)).Append(xmldoc.NewElement("lrm_resources"))
+	for _, r := range p.Primitives() {
+		i := slices.IndexFunc(from[r.ID], func(at cib.Place) bool { return at.Node == n.Name })
+		failed := r == q.fails && n.Name == q.at
+		if i < 0 && !failed {
+			continue
+		}
+		history := histories.Append(xmldoc.NewElement("lrm_resource", "id", r.ID, "class", r.Class, "type", r.Type))
+		if r.Provider != "" {
+			history.SetAttr("provider", r.Provider)
+		}
+		record := func(suffix, action string, call int, interval time.Duration, got, expected int) {
+			key := fmt.Sprintf("%d:1:%d:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx", call, expected)
+			history.Append(xmldoc.NewElement("lrm_rsc_op", "id", r.ID+suffix, "operation", action,
+				"operation_key", fmt.Sprintf("%s_%s_%d", r.ID, action, interval.Milliseconds()),
+				"call-id", strconv.Itoa(call), "rc-code", strconv.Itoa(got), "op-status", "0",
+				"interval", strconv.FormatInt(interval.Milliseconds(), 10), "last-rc-change", now,
+				"transition-key", key, "transition-magic", fmt.Sprintf("0:%d;%s", got, key)))
+		}
+		action, expected, got := "stop", 0, 1
+		if i >= 0 && from[r.ID][i].Promoted {
+			action, expected, got = "promote", 8, 9
+		} else if i >= 0 {
+			action = "start"
+		}
+		record("_last_0", action, 2, 0, 0, 0)
+		if failed {
+			interval := monitorInterval(r, action == "promote")
+			record("_last_failure_0", "monitor", map[bool]int{true: 3, false: 1}[fresh], interval, got, expected)
+			key := fmt.Sprintf("%s#monitor_%d", r.ID, interval.Milliseconds())
+			attributes["fail-count-"+key], attributes["last-failure-"+key] = "1", now
+		}
+	}
+	block := state.Append(xmldoc.NewElement("transient_attributes", "id", n.ID))
+	pairs(block.Append(xmldoc.NewElement("instance_attributes", "id", "haobox-status-"+n.ID)), attributes)
+}
+
+// monitorInterval returns the interval of the check of a primitive in a role. For one without a check it invents one.
+func monitorInterval(r *cib.Resource, promoted bool) time.Duration {
+	for _, o := range r.Monitors() {
+		if (cib.ParseRole(o.Settings.Get("role")) == cib.Promoted) == promoted {
+			return o.Interval
+		}
+	}
+	return time.Hour
+}

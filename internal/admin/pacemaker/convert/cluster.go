@@ -1,0 +1,249 @@
+package convert
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// habit is a setting for which cluster.conf has no word.
+type habit struct {
+	// same are the values that ask for what haobox does, separated by blanks. "*" stands for all.
+	same string
+	// differs says what happens with any other value.
+	differs string
+}
+
+// account judges a value by a table. It reports false if the table lacks the name.
+func (m *importer) account(table map[string]habit, v cib.Value) bool {
+	h, known := table[v.Name]
+	value := strings.ToLower(v.Value)
+	if cib.Bool(value, true) == cib.Bool(value, false) {
+		value = strconv.FormatBool(cib.IsTrue(value))
+	}
+	if h.same == "*" || slices.Contains(strings.Fields(h.same), value) {
+		m.kept(v.Elem)
+	} else if known {
+		m.differs(v.Elem, "%s", h.differs)
+	}
+	return known
+}
+
+var properties = func() map[string]habit {
+	all := map[string]habit{
+		"no-quorum-policy":       {"stop", "a node without quorum stops its services; one of two nodes keeps quorum"},
+		"maintenance-mode":       {"false", `cluster.conf cannot say it: use "haobox disarm"`},
+		"stop-all-resources":     {"false", `cluster.conf cannot say it: use "haobox service stop"`},
+		"start-failure-is-fatal": {"true", "after a failed start, the next node is tried"},
+		"startup-fencing":        {"true", "a node that is missing at the start is fenced"},
+		"enable-startup-probes":  {"true", "a node always looks for resources before it joins"},
+		"stop-orphan-resources":  {"true", "a service that is removed from the file is stopped"},
+		"stop-orphan-actions":    {"true", "a check that is removed from the file ends"},
+		"enable-acl":             {"false", `give people their rights with "haobox trust"`},
+		"shutdown-lock":          {"false", "the services of a node that shuts down always move"},
+		"have-watchdog":          {"false", "haobox does not use sbd; its quorum disk can use the watchdog"},
+		"node-health-strategy":   {"none", "health attributes count only where require names them"},
+		"placement-strategy": {
+			"default utilization", "of the nodes with room, the one with the fewest services is taken",
+		},
+		"stonith-watchdog-timeout": {"false", "haobox does not take sbd's watchdog as a proof; see fence_qdisk(8)"},
+	}
+	all["fencing-watchdog-timeout"] = all["stonith-watchdog-timeout"]
+	// These are Pacemaker's own notes, or are read elsewhere in this package.
+	for _, name := range strings.Fields(`dc-version cluster-infrastructure last-lrm-refresh expected-quorum-votes
+		cluster-name symmetric-cluster stonith-enabled fencing-enabled stonith-action fencing-action stonith-timeout
+		fencing-timeout`) {
+		all[name] = habit{same: "*"}
+	}
+	for _, name := range strings.Fields(`batch-limit migration-limit node-action-limit load-threshold cluster-delay
+		dc-deadtime election-timeout shutdown-escalation shutdown-lock-limit cluster-recheck-interval transition-delay
+		crmd-transition-delay crmd-integration-timeout crmd-finalization-timeout join-integration-timeout
+		join-finalization-timeout pe-input-series-max pe-warn-series-max pe-error-series-max cluster-ipc-limit
+		concurrent-fencing stonith-max-attempts fencing-max-attempts node-pending-timeout`) {
+		all[name] = habit{differs: "left out: it tunes Pacemaker's own daemons"}
+	}
+	return all
+}()
+
+// cluster returns the root element, with the nodes.
+func (m *importer) cluster() *tag {
+	id := corosyncconf.IdentityOf(m.opt.Corosync)
+	root := &tag{name: "cluster"}
+	root.set("name", cmp.Or(id.Cluster, m.Properties.Get("cluster-name"), "cluster"), "config_version", "1")
+	for _, n := range m.Nodes {
+		if n.Remote {
+			m.refuse(n.Elem, "haobox has no remote nodes: make it a member of corosync")
+		} else {
+			m.nodes = append(m.nodes, n)
+		}
+	}
+	m.corosync(root)
+	for _, v := range m.effective(m.Properties) {
+		if v.Name == "priority-fencing-delay" && cib.Score(v.Value) > 0 {
+			root.add("fence_daemon", "fence_race", "services", "fence_race_delay", seconds(v.Value))
+			m.differs(v.Elem, `fence_race="services": the side with more services fences first, whatever their priority`)
+		} else if !m.account(properties, v) && !slices.Contains(m.ResourceDefaults, v) {
+			m.differs(v.Elem, `left out: if an agent reads it, set it with "haobox attribute set"`)
+		}
+	}
+	list := root.add("clusternodes")
+	numbered := !slices.ContainsFunc(m.nodes, func(n *cib.Node) bool {
+		number, err := strconv.ParseInt(n.ID, 10, 32)
+		return err != nil || number < 1
+	})
+	for i, n := range m.nodes {
+		t := list.add("clusternode", "name", n.Name, "nodeid", n.ID)
+		m.same(n.Elem, "<clusternode>")
+		if !numbered && m.opt.Corosync == nil {
+			t.set("nodeid", strconv.Itoa(i+1))
+			m.differs(n.Elem, "its nodeid is now %d", i+1)
+		}
+		m.links(t, n, id)
+		m.nodeValues(t, n)
+	}
+	for _, x := range id.Nodes {
+		if !slices.ContainsFunc(m.nodes, func(n *cib.Node) bool { return isEntryOf(x, n) }) {
+			m.addRow(Row{Verdict: Refused, What: "corosync.conf " + x.String(), Text: "the CIB lacks this node: " +
+				"start it once, or remove it"})
+		}
+	}
+	return root
+}
+
+// isEntryOf reports whether an entry of corosync's nodelist means a node.
+func isEntryOf(x corosyncconf.Node, n *cib.Node) bool {
+	if x.Name != "" {
+		return strings.EqualFold(x.Name, n.Name)
+	}
+	return strconv.Itoa(x.ID) == n.ID || slices.Contains(x.Links, n.Name)
+}
+
+// links gives a node the number and the addresses that corosync.conf has for it.
+func (m *importer) links(t *tag, n *cib.Node, id corosyncconf.Identity) {
+	i := slices.IndexFunc(id.Nodes, func(x corosyncconf.Node) bool { return isEntryOf(x, n) })
+	if i < 0 {
+		if m.opt.Corosync != nil {
+			m.refuse(n.Elem, "the nodelist of corosync.conf lacks it: name the file of this cluster")
+		}
+		return
+	}
+	if id.Nodes[i].ID > 0 {
+		t.set("nodeid", strconv.Itoa(id.Nodes[i].ID))
+	}
+	for k, link := range id.Nodes[i].Links {
+		switch _, err := netip.ParseAddr(link); {
+		case k > 0 && link != "":
+			t.add("altname", "name", link)
+		case err == nil:
+			t.set("address", link)
+		case link != n.Name:
+			m.differs(n.Elem, "corosync reaches it as %s: put the address of that name into its address", link)
+		}
+	}
+}
+
+// nodeValues writes the attributes and the capacity of a node.
+func (m *importer) nodeValues(t *tag, n *cib.Node) {
+	if n.Standby {
+		m.result.Standby = append(m.result.Standby, n.Name)
+	}
+	primitives := m.Primitives()
+	for _, v := range m.effective(n.Permanent) {
+		// An agent could not delete an attribute that is in the file.
+		ofAgent := strings.HasPrefix(v.Name, "master-") ||
+			slices.ContainsFunc(primitives, func(r *cib.Resource) bool { return strings.HasPrefix(v.Name, r.ID+"-") })
+		switch {
+		case m.account(nodeStates, v):
+			continue
+		case ofAgent:
+			m.differs(v.Elem, `an agent keeps it, so it is not in the file: --adopt or "haobox attribute set" sets it`)
+		case !resource.IsAttributeName(v.Name) || strings.Contains(v.Name, ":") || v.Value == "":
+			m.differs(v.Elem, `left out: an attribute needs a value, and a name of letters, digits and "-_.#"`)
+		default:
+			t.add("attribute", "name", v.Name, "value", v.Value)
+			m.kept(v.Elem)
+		}
+	}
+	t.set("capacity", formatAmounts(m.amounts(n.Utilization)))
+}
+
+var nodeStates = map[string]habit{
+	"standby":     {"false", `cluster.conf cannot say it: --adopt or "haobox standby" sets it`},
+	"maintenance": {"false", `a node has no maintenance mode: use "haobox service freeze" or "haobox disarm"`},
+}
+
+// amounts returns a utilization. Pacemaker ignores it unless placement-strategy asks for it.
+func (m *importer) amounts(values cib.Values) (all []resource.Amount) {
+	counts := cmp.Or(m.Properties.Get("placement-strategy"), "default") != "default"
+	for _, v := range m.effective(values) {
+		m.kept(v.Elem)
+		if n, _ := strconv.ParseInt(v.Value, 10, 40); counts && n > 0 {
+			all = append(all, resource.Amount{Name: v.Name, Count: n})
+		}
+	}
+	return all
+}
+
+// formatAmounts adds up the amounts of each name.
+func formatAmounts(all []resource.Amount) string {
+	var words []string
+	sums := map[string]int64{}
+	for _, a := range all {
+		words = addOnce(words, a.Name)
+		sums[a.Name] += a.Count
+	}
+	for i, name := range words {
+		words[i] += "=" + strconv.FormatInt(sums[name], 10)
+	}
+	return strings.Join(words, " ")
+}
+
+// The defaults of corosync.conf(5) in version 3, in milliseconds.
+const (
+	corosyncToken       = 3000
+	corosyncCoefficient = 650
+)
+
+// corosync writes the quorum and the times of corosync.conf, and accounts for its keys.
+func (m *importer) corosync(root *tag) {
+	values := map[string]string{}
+	carried := strings.Fields(`totem.version totem.cluster_name totem.token totem.token_coefficient totem.consensus
+		quorum.provider quorum.two_node quorum.expected_votes nodelist.node.name nodelist.node.nodeid
+		nodelist.node.ring0_addr nodelist.node.ring1_addr`)
+	corosyncconf.Walk(m.opt.Corosync, func(string) {}, func(section, key, value string) {
+		name := section + "." + key
+		if _, seen := values[name]; seen || key == "" {
+			return
+		}
+		values[name] = value
+		row := Row{Verdict: Same, What: "corosync.conf " + name}
+		if !slices.Contains(carried, name) && (name != "totem.transport" || value != "knet") {
+			row.Verdict, row.Text = Differs, "not in cluster.conf: it holds while this file is kept, as after --adopt"
+		}
+		m.addRow(row)
+	})
+	twoNode := values["quorum.two_node"] == "1"
+	if m.opt.Corosync == nil {
+		twoNode = len(m.nodes) == 2
+		m.addRow(Row{Verdict: Differs, What: "corosync.conf",
+			Text: "not given, so addresses, quorum and times are haobox's defaults: name it with --corosync"})
+	}
+	if twoNode {
+		root.add("cman", "two_node", "1", "expected_votes", "1")
+	} else if votes := values["quorum.expected_votes"]; votes != "" {
+		root.add("cman", "expected_votes", votes)
+	}
+	if m.opt.Corosync != nil {
+		number := func(key string, otherwise int) int { return cib.Score(cmp.Or(values[key], strconv.Itoa(otherwise))) }
+		token := number("totem.token", corosyncToken) +
+			max(len(m.nodes)-2, 0)*number("totem.token_coefficient", corosyncCoefficient)
+		root.add("totem", "token", strconv.Itoa(token),
+			"consensus", strconv.Itoa(number("totem.consensus", (token*6+4)/5)))
+	}
+}

@@ -1,0 +1,197 @@
+package convert
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// fenceOptions are the parameters of a fence device that Pacemaker reads itself.
+var fenceOptions = func() map[string]habit {
+	all := map[string]habit{
+		"pcmk_delay_max":  {"false", "no delay is random: fence_race of fenced(8) says which side fences first"},
+		"pcmk_host_check": {"static-list none", "the device is not asked for its nodes: check the <fence> of each"},
+		"pcmk_off_action": {"off", `the action is "off"`},
+	}
+	for _, name := range strings.Fields(`host_list host_map host_argument delay_base reboot_timeout off_timeout
+		reboot_action`) {
+		all["pcmk_"+name] = habit{same: "*"}
+	}
+	return all
+}()
+
+// fencing writes the fence devices, and the methods of each node.
+func (m *importer) fencing(root *tag) {
+	if !m.Fencing() {
+		m.addRow(Row{Verdict: Refused, What: "property stonith-enabled", Fencing: true,
+			Text: `haobox does not run without fencing: add a device with "pcs stonith create", and set this to true`})
+	}
+	list := &tag{name: "fencedevices"}
+	var devices []*cib.Resource
+	for _, r := range m.Primitives() {
+		if r.IsFenceDevice() && m.fenceDevice(list, r) {
+			devices = append(devices, r)
+		}
+	}
+	for _, level := range m.Configuration.Child("fencing-topology").ChildrenNamed("fencing-level") {
+		m.same(level, "<method>")
+	}
+	nodes := root.children[len(root.children)-1].children
+	for i, n := range m.nodes {
+		m.methods(nodes[i], n, devices)
+	}
+	if len(devices) > 0 {
+		root.children = append(root.children, list)
+	}
+}
+
+// fenceDevice writes a device, and reports whether it can be used.
+func (m *importer) fenceDevice(list *tag, r *cib.Resource) bool {
+	r.Elem.Walk(m.overridden) // how the device is placed and recovered has no meaning: fenced runs on all nodes
+	for _, v := range slices.Concat(r.Meta, r.Params, r.Utilization) {
+		m.overridden(v.Elem)
+	}
+	for _, op := range r.Monitors() {
+		m.differs(op.Elem, "fenced asks for the status at its own times")
+	}
+	if cib.ParseRole(r.Meta.Get("target-role")) == cib.Stopped {
+		m.differs(r.Elem, "left out, because it is disabled")
+		return false
+	}
+	t := list.add("fencedevice", "name", r.ID, "agent", r.Type)
+	m.same(r.Elem, "<fencedevice>")
+	if !strings.HasPrefix(r.Type, "fence_") {
+		t.set("agent", "fence_legacy", "plugin", r.Type)
+		m.differs(r.Elem, "a plugin of cluster-glue needs Pacemaker's fence_legacy: keep that installed")
+	}
+	if strings.HasSuffix(r.Type, "sbd") {
+		m.differs(r.Elem, "sbd must run without Pacemaker, which has not been tried: see fence_qdisk(8)")
+	}
+	for _, v := range r.Params.Effective() {
+		switch {
+		case m.account(fenceOptions, v):
+			continue
+		case strings.HasPrefix(v.Name, "pcmk_") || v.Name == "priority" || v.Name == "stonith-timeout":
+			m.differs(v.Elem, "left out: fenced tries the methods in their order until one succeeds")
+		case v.Name == "action" || v.Name == "provides":
+			continue // see use and methods
+		case !isName(v.Name) || v.Name == "name" || v.Name == "agent":
+			m.refuse(v.Elem, "a fence device cannot have a parameter of this name")
+		default:
+			t.set(v.Name, v.Value)
+		}
+	}
+	t.set("agent_limit", seconds(cmp.Or(r.Params.Get("pcmk_reboot_timeout", "pcmk_off_timeout"),
+		m.Properties.Get("fencing-timeout", "stonith-timeout"))))
+	return true
+}
+
+// perNode looks for a node in a list such as "n1:1;n2:2,3".
+func perNode(list string, n *cib.Node) (value string, found bool) {
+	for _, entry := range strings.FieldsFunc(list, func(r rune) bool { return r == ';' || r == ' ' || r == '\t' }) {
+		if i := strings.IndexAny(entry, ":="); i >= 0 && strings.EqualFold(entry[:i], n.Name) {
+			return entry[i+1:], true
+		}
+	}
+	return "", false
+}
+
+// reaches reports whether a device can fence a node. One without a list is taken to reach all.
+func reaches(r *cib.Resource, n *cib.Node) bool {
+	_, mapped := perNode(r.Params.Get("pcmk_host_map"), n)
+	list := r.Params.Get("pcmk_host_list", "hostlist", "hostname")
+	names := strings.FieldsFunc(strings.ToLower(list), func(r rune) bool { return strings.ContainsRune(" ,;\t", r) })
+	return mapped || slices.Contains(names, strings.ToLower(n.Name)) ||
+		list+r.Params.Get("pcmk_host_map") == "" || r.Params.Get("pcmk_host_check") == "none"
+}
+
+// levels returns the devices of each fencing level of a node. Without levels, each device that reaches it is one.
+func (m *importer) levels(n *cib.Node, devices []*cib.Resource) (all [][]*cib.Resource) {
+	levels := m.Configuration.Child("fencing-topology").ChildrenNamed("fencing-level")
+	levels = slices.DeleteFunc(levels, func(e *xmldoc.Element) bool {
+		if pattern, has := e.Attr("target-pattern"); has {
+			matches, _ := regexp.MatchString(pattern, n.Name)
+			return !matches
+		}
+		if name, has := e.Attr("target-attribute"); has {
+			m.differs(e, "it is written out for the nodes that have the attribute now")
+			return n.Attributes[name] != e.Get("target-value")
+		}
+		return !strings.EqualFold(e.Get("target"), n.Name)
+	})
+	slices.SortStableFunc(levels, func(a, b *xmldoc.Element) int {
+		return cib.Score(a.Get("index")) - cib.Score(b.Get("index"))
+	})
+	for _, e := range levels {
+		var level []*cib.Resource
+		for id := range strings.SplitSeq(e.Get("devices"), ",") {
+			level = append(level, m.Resource(strings.TrimSpace(id)))
+		}
+		if slices.ContainsFunc(level, func(r *cib.Resource) bool { return !slices.Contains(devices, r) }) {
+			m.refuse(e, "one of its devices is missing or disabled: remove the level, or add the device")
+		} else {
+			all = append(all, level)
+		}
+	}
+	for _, r := range devices {
+		if len(levels) == 0 && reaches(r, n) {
+			all = append(all, []*cib.Resource{r})
+		}
+	}
+	return all
+}
+
+// methods writes how a node is fenced, and let in again.
+func (m *importer) methods(node *tag, n *cib.Node, devices []*cib.Resource) {
+	levels := m.levels(n, devices)
+	if len(levels) == 0 {
+		if m.Fencing() {
+			m.addRow(Row{Verdict: Refused, What: describe(n.Elem), Fencing: true,
+				Text: `no device can fence it: add one with "pcs stonith create"`})
+		}
+		return
+	}
+	fence, unfence := node.add("fence"), &tag{name: "unfence"}
+	delays := levels[0][0].Params.Get("pcmk_delay_base")
+	if delay, found := perNode(delays, n); found || strings.Contains(delays, ":") {
+		delays = delay
+	}
+	fence.set("delay", seconds(delays))
+	for i, level := range levels {
+		method := fence.add("method", "name", strconv.Itoa(i+1))
+		for _, r := range level {
+			m.use(method, r, n)
+			if r.Meta.Get("provides") == "unfencing" || r.Type == "fence_scsi" || r.Type == "fence_mpath" {
+				m.use(unfence, r, n).set("action", "on")
+			}
+		}
+	}
+	if len(unfence.children) > 0 {
+		node.children = append(node.children, unfence)
+	}
+}
+
+// use writes the use of a device for a node.
+func (m *importer) use(parent *tag, r *cib.Resource, n *cib.Node) *tag {
+	t := parent.add("device", "name", r.ID)
+	port, mapped := perNode(r.Params.Get("pcmk_host_map"), n)
+	argument := cmp.Or(r.Params.Get("pcmk_host_argument"), "port")
+	// These agents read nodename, which fenced always sends.
+	byName := r.Type == "fence_kdump" || !strings.HasPrefix(r.Type, "fence_")
+	if argument != "none" && isName(argument) && r.Params.Get("port", "plug", argument) == "" && (mapped || !byName) {
+		t.set(argument, cmp.Or(port, n.Name))
+	}
+	action := cmp.Or(r.Params.Get("pcmk_reboot_action", "action"), m.Properties.Get("fencing-action", "stonith-action"))
+	if action == "off" || action == "poweroff" || r.Type == "fence_kdump" {
+		t.set("action", "off")
+	}
+	if r.Params.Get("pcmk_host_list", "pcmk_host_map", "hostlist", "hostname") == "" {
+		m.differs(r.Elem, "it names no nodes, and is taken to reach all: check the <fence> of each")
+	}
+	return t
+}

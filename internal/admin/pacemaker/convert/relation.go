@@ -1,0 +1,376 @@
+package convert
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// relate converts the colocations and orders. A service comes after those that it names, so they must not form a
+// circle. The strongest relations are added first, and a later one that would close a circle gives way.
+func (m *importer) relate() {
+	for _, x := range m.items {
+		if x.role {
+			x.service.follow(m.members(x.res)[0].service)
+		}
+		for _, w := range x.wishes {
+			m.addWish(x, w)
+		}
+	}
+	for _, t := range m.ties() {
+		m.tie(t)
+	}
+	orders := m.orders()
+	for _, o := range orders {
+		if o.mandatory {
+			m.order(o, orders)
+		}
+	}
+	colocations := slices.Clone(m.Colocations)
+	slices.SortStableFunc(colocations, func(a, b cib.Colocation) int {
+		return max(b.Score, -b.Score) - max(a.Score, -a.Score)
+	})
+	for _, c := range colocations {
+		m.colocation(c)
+	}
+	for _, o := range orders {
+		if !o.mandatory {
+			m.order(o, orders)
+		}
+	}
+	for _, o := range m.Orders {
+		if isUpward(o.FirstAction) != isUpward(o.ThenAction) && !m.leftOut(o.Elem, o.First, o.Then) {
+			m.handOver(o)
+		}
+	}
+}
+
+// follow lets a service choose its node after another one. It reports false if that would close a circle.
+func (s *service) follow(leader *service) bool {
+	if reachable(leader, s, func(x *service) []*service { return x.leaders }) {
+		return false
+	}
+	s.leaders = addOnce(s.leaders, leader)
+	return true
+}
+
+func addOnce[T comparable](list []T, x T) []T {
+	if slices.Contains(list, x) {
+		return list
+	}
+	return append(list, x)
+}
+
+func (m *importer) refuseCircle(l link) {
+	m.refuse(l.elem, "services %s and %s would wait for each other: remove one of the constraints between them",
+		l.from.service.name, l.to.service.name)
+}
+
+// require makes a condition of an item one of its service.
+func (m *importer) require(x *item, c resource.Condition, e *xmldoc.Element) {
+	s := x.service
+	s.require, x.bound = addOnce(s.require, c), true
+	s.comesFrom(e)
+	m.same(e, "require=%q of service %s", c, s.name)
+}
+
+// addWish converts the score of a condition. What the stickiness outweighs counts only for a start.
+func (m *importer) addWish(x *item, w wish) {
+	s := x.service
+	if w.score < 0 {
+		w.condition.Not, w.score = !w.condition.Not, -w.score
+		// A node whose location scores add up to less than 0 is banned.
+		if w.score == cib.Infinity || w.condition.Service == "" && w.score > slices.Max(append(s.scores(), 0)) {
+			m.require(x, w.condition, w.elem)
+			return
+		}
+	}
+	if w.score == 0 || s.copies() == "all" {
+		m.same(w.elem, "no effect on %s", s.name)
+		return
+	}
+	s.comesFrom(w.elem)
+	if w.score > s.stickiness() {
+		s.prefer = append(s.prefer, w)
+		m.same(w.elem, "prefer=%q of service %s", w.condition, s.name)
+	} else {
+		s.preferAtStart = append(s.preferAtStart, w)
+		m.same(w.elem, "prefer_at_start=%q of service %s", w.condition, s.name)
+	}
+	if slices.Max(append(s.scores(), 0)) > w.score {
+		m.differs(w.elem, "it counts before the preferences for nodes, although their scores are higher")
+	}
+}
+
+// tie converts a mandatory colocation.
+func (m *importer) tie(t link) {
+	from, to := t.from.service, t.to.service
+	switch {
+	case from == to:
+		t.from.follows = true
+		from.comesFrom(t.elem)
+		m.same(t.elem, "service %s", from.name)
+	case from.promotes(t.to):
+		m.same(t.elem, "service %s promotes it", from.name)
+	case from.follow(to):
+		m.require(t.from, resource.Condition{Service: to.id()}, t.elem)
+	default:
+		m.refuseCircle(t)
+	}
+}
+
+// promotes reports whether a service has the promoted role of the clone that an item is in.
+func (s *service) promotes(copy *item) bool {
+	return !copy.role && slices.ContainsFunc(s.items, func(x *item) bool { return x.role && x.res == copy.res.Top() })
+}
+
+// colocation converts a colocation that is not a tie.
+func (m *importer) colocation(c cib.Colocation) {
+	if m.leftOut(c.Elem, c.Dependent, c.Primary) {
+		return
+	}
+	role := m.roles[c.Primary.Top()]
+	unpromoted := c.PrimaryRole == cib.Unpromoted
+	switch {
+	case c.DependentRole == cib.Unpromoted, unpromoted && (role == nil || c.Score < 0):
+		m.refuse(c.Elem, "a condition cannot say this of unpromoted copies: name the promoted role, or none")
+		return
+	case c.Score == cib.Infinity && !unpromoted:
+		return
+	case c.DependentRole == cib.Promoted && !c.Dependent.Top().Promotable, c.PrimaryRole == cib.Promoted && role == nil:
+		m.differs(c.Elem, "it names the promoted role of a resource without roles, and now holds for the resource")
+	}
+	for _, l := range m.colocated(c) {
+		if c.Score == cib.Infinity {
+			m.tie(l)
+		} else {
+			m.lean(l, c.Score)
+		}
+		if unpromoted {
+			m.lean(link{l.from, role, l.elem}, -c.Score)
+		}
+	}
+}
+
+// lean makes an item want to be with another one, or with a negative score apart from it.
+func (m *importer) lean(l link, score int) {
+	from, to := l.from.service, l.to.service
+	there, apart := resource.Condition{Service: to.id()}, resource.Condition{Not: true, Service: from.id()}
+	switch {
+	case from == to && score == -cib.Infinity:
+		m.refuse(l.elem, "%s and %s must also run together: remove one of the constraints", l.from, l.to)
+	case from == to || score == 0:
+		m.same(l.elem, "no effect on %s", from.name)
+	case from.follow(to):
+		m.addWish(l.from, wish{there, score, l.elem})
+	case score == -cib.Infinity:
+		if !slices.Contains(to.require, apart) {
+			m.differs(l.elem, "%s gives way, not %s, because of their other constraints", to.name, from.name)
+		}
+		to.follow(from)
+		m.require(l.to, apart, l.elem)
+	default:
+		there.Not = score < 0
+		from.preferAtStart = append(from.preferAtStart, wish{there, max(score, -score), l.elem})
+		m.differs(l.elem, "it counts only when %s starts, because %s follows that service", from.name, to.name)
+	}
+}
+
+// sequence says that an item starts after another one, or stops before it, or both.
+type sequence struct {
+	link
+	starts, stops, mandatory bool
+}
+
+func isUpward(action string) bool { return action == "start" || action == "promote" }
+
+func ofRole(action string) bool { return action == "promote" || action == "demote" }
+
+// orders returns the orders between two starts, and between two stops. Those of starts come first.
+func (m *importer) orders() []sequence {
+	var starts, stops []sequence
+	for _, l := range m.groupLinks("ordered") {
+		starts = append(starts, sequence{l, true, true, true})
+	}
+	for _, o := range m.Orders {
+		up := isUpward(o.FirstAction)
+		if up != isUpward(o.ThenAction) || m.leftOut(o.Elem, o.First, o.Then) {
+			continue
+		}
+		if ofRole(o.FirstAction) && !o.First.Top().Promotable || ofRole(o.ThenAction) && !o.Then.Top().Promotable {
+			m.differs(o.Elem, "left out: it names the promotion of a resource without roles, so it orders nothing")
+			continue
+		}
+		if o.Kind == "Serialize" {
+			m.differs(o.Elem, "it orders starts only, and only in this direction")
+		}
+		for _, first := range m.named(o.First, ofRole(o.FirstAction), end(!up)) {
+			for _, then := range m.named(o.Then, ofRole(o.ThenAction), end(up)) {
+				if up {
+					starts = append(starts, sequence{link{then, first, o.Elem}, true, o.Symmetrical, o.Kind == "Mandatory"})
+				} else {
+					stops = append(stops, sequence{link{first, then, o.Elem}, o.Symmetrical, true, o.Kind == "Mandatory"})
+				}
+			}
+		}
+	}
+	return append(starts, stops...)
+}
+
+// order converts one of all orders.
+func (m *importer) order(o sequence, all []sequence) {
+	from, to := o.from.service, o.to.service
+	switch {
+	case from == to:
+		m.orderWithin(o, all)
+	case from.promotes(o.to):
+		m.same(o.elem, "service %s promotes it", from.name)
+	case slices.Contains(from.require, resource.Condition{Service: to.id()}):
+		o.to.awaited = o.to.awaited || o.mandatory && o.stops
+		from.comesFrom(o.elem)
+		m.same(o.elem, "require=%q of service %s", to.id(), from.name)
+	case !o.starts && slices.Contains(from.depend, to):
+		from.hard, o.to.awaited = addOnce(from.hard, to), true
+		m.same(o.elem, "depend=%q of service %s", to.name, from.name)
+	case !o.starts:
+		m.differs(o.elem, "left out: services that do not depend on each other stop in any order")
+	case from.follow(to):
+		m.orderBetween(o)
+	case o.mandatory:
+		m.refuseCircle(o.link)
+	default:
+		m.differs(o.elem, "left out, because %s follows %s", to.name, from.name)
+	}
+}
+
+// orderWithin nests two items of one service. What starts last stops first, so of two opposite orders one must go.
+func (m *importer) orderWithin(o sequence, all []sequence) {
+	s := o.from.service
+	s.comesFrom(o.elem)
+	// Standbys replicate through such an address, and the demotion waits for them (docs/ocf-roles.md).
+	outlives := func(x sequence) bool {
+		return !x.starts && x.from == o.to && x.to.res.Top() == o.from.res.Top()
+	}
+	switch {
+	case o.to.role && !o.stops && m.onlyAddresses(o.from.res.Top()) && slices.ContainsFunc(all, outlives):
+		m.differs(o.elem, "the address starts just before the promotion, so that it can stop after the demotion")
+	case !o.to.startsAfter(o.from):
+		o.from.after = addOnce(o.from.after, o.to)
+		m.same(o.elem, "service %s", s.name)
+		if o.starts && !(o.mandatory && o.stops) {
+			m.differs(o.elem, "%s also stops before %s, and restarts with it", o.from, o.to)
+		}
+	case o.starts && o.mandatory:
+		m.refuse(o.elem, "%s and %s would wait for each other: remove one of the orders", o.from, o.to)
+	default:
+		m.differs(o.elem, "left out: %s starts after %s, so it stops before it", o.to, o.from)
+	}
+}
+
+func (m *importer) onlyAddresses(r *cib.Resource) bool {
+	return !slices.ContainsFunc(m.members(r), func(x *item) bool {
+		return !slices.Contains([]string{"IPaddr2", "IPaddr", "IPv6addr", "ip"}, x.res.Type)
+	})
+}
+
+// orderBetween makes a service wait for another one.
+func (m *importer) orderBetween(o sequence) {
+	from, to := o.from.service, o.to.service
+	from.comesFrom(o.elem)
+	// To depend on copies means the one on the same node. That is wrong where there may be none.
+	everywhere, theirs := to.copies() == "all", to.scores()
+	for i, score := range from.scores() {
+		everywhere = everywhere && (score < 0 || theirs[i] >= 0)
+	}
+	if !o.mandatory || to.copies() != "" && !everywhere {
+		from.after = addOnce(from.after, to)
+		m.same(o.elem, "after=%q of service %s", to.name, from.name)
+		if o.mandatory {
+			m.differs(o.elem, "%s waits while copies of %s start, but it also runs without any", from.name, to.name)
+		} else if o.stops {
+			m.differs(o.elem, "it orders the starts, and not the stops")
+		}
+		return
+	}
+	from.depend, o.from.bound = addOnce(from.depend, to), true
+	if o.stops {
+		from.hard, o.to.awaited = addOnce(from.hard, to), true
+	}
+	m.same(o.elem, "depend=%q of service %s", to.name, from.name)
+	if everywhere && !(from.copies() != "" && o.from.res.Top().Meta.Bool("interleave", false)) {
+		m.differs(o.elem, "%s needs the copy of %s on its own node, and no other", from.name, to.name)
+	}
+}
+
+// handOver converts an order between a start and a stop. Conditions bring one: a service leaves a node before one
+// starts that it excludes, and after one has started that it only avoids.
+func (m *importer) handOver(o cib.Order) {
+	first := m.named(o.First, ofRole(o.FirstAction), head)[0].service
+	then := m.named(o.Then, ofRole(o.ThenAction), head)[0].service
+	avoids := func(w wish) bool { return w.condition == resource.Condition{Not: true, Service: first.id()} }
+	switch up := isUpward(o.FirstAction); {
+	case up && slices.ContainsFunc(then.prefer, avoids):
+		then.comesFrom(o.Elem)
+		m.same(o.Elem, "prefer of service %s moves it only then", then.name)
+	case !up && slices.Contains(first.require, resource.Condition{Not: true, Service: then.id()}):
+		first.comesFrom(o.Elem)
+		m.same(o.Elem, "require of service %s stops it first", first.name)
+	case o.Kind == "Mandatory":
+		m.refuse(o.Elem, "haobox has no order between a start and a stop: keep the two apart with a colocation")
+	default:
+		m.differs(o.Elem, "left out: haobox has no order between a start and a stop")
+	}
+}
+
+// writeRelations writes what a service says about nodes and other services.
+func (m *importer) writeRelations(t *tag, s *service) {
+	names := func(all []*service) string {
+		var words []string
+		for _, x := range all {
+			words = append(words, x.name)
+		}
+		return strings.Join(words, " ")
+	}
+	// Each condition is named once, where it is the strongest.
+	seen := map[resource.Condition]bool{}
+	conditions := func(all []wish) string {
+		var words []string
+		slices.SortStableFunc(all, func(a, b wish) int { return b.score - a.score })
+		for _, w := range all {
+			if !seen[w.condition] {
+				seen[w.condition], words = true, append(words, w.condition.String())
+			}
+		}
+		return strings.Join(words, " ")
+	}
+	var required []wish
+	for _, c := range s.require {
+		required = append(required, wish{condition: c})
+	}
+	t.set("require", conditions(required), "prefer", conditions(s.prefer), "prefer_at_start", conditions(s.preferAtStart),
+		"depend", names(s.depend), "after", names(s.after))
+	switch {
+	case len(s.depend) > 0 && len(s.hard) == 0:
+		t.set("depend_mode", "soft")
+	case len(s.depend) == 1 && s.depend[0].copies() == "":
+		t.set("depend_mode", "ordered")
+	case len(s.hard) < len(s.depend):
+		m.differs(s.items[0].res.Elem, "it stops with all that it depends on, also where the order is not symmetrical")
+	}
+	m.widened(s)
+}
+
+// widened accounts for conditions of one item that now hold for others, which ran without it.
+func (m *importer) widened(s *service) {
+	if !slices.ContainsFunc(s.items, func(x *item) bool { return x.bound && x.follows }) {
+		return
+	}
+	for _, x := range s.items {
+		if !x.follows {
+			m.differs(x.res.Elem, "it runs only while the conditions of all of service %s hold", s.name)
+		}
+	}
+}
