@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
@@ -177,6 +178,9 @@ func (s *State) Predecessor(r *Record) *Record {
 	if old := s.formerSelf(r); old != nil || !p.related() {
 		return old
 	}
+	if x := s.restartingBelow(r); x != nil {
+		return x
+	}
 	earlier := func(family string, busy func(*Record) bool) *Record {
 		for _, x := range s.Members(family) {
 			if s.index[x.Name] < s.index[r.Name] && !s.OwnerLost(x) && busy(x) {
@@ -209,6 +213,44 @@ func (s *State) Predecessor(r *Record) *Record {
 		}
 	}
 	return nil
+}
+
+// restartingBelow returns a copy that is being restarted on the last node of an ordered service, and that the service
+// needs there, directly or through other ordered ones. It returns nil if there is none.
+func (s *State) restartingBelow(r *Record) *Record {
+	p, id := s.PolicyOf(r), cmp.Or(r.Owner, r.LastOwner)
+	if !p.Ordered || !s.usable(s.Node(id)) {
+		return nil
+	}
+	together, _ := p.Required()
+	for _, family := range together {
+		x := s.On(family, id)
+		if x == nil || s.PolicyOf(x).CopyOf == "" || s.index[x.Name] >= s.index[r.Name] || s.OwnerLost(x) {
+			continue
+		}
+		if x.Task == TaskStart && !s.PolicyOf(x).Sensor || x.Task == TaskStop && x.AfterStop == AfterStopRecover {
+			return x
+		}
+		if below := s.restartingBelow(x); below != nil {
+			return below
+		}
+	}
+	return nil
+}
+
+// placeAgain places a stopped service. An ordered one goes back to its last node, unless its conditions or the
+// promotion scores speak for another.
+func (s *State) placeAgain(r *Record) scheduler.Placement {
+	placement := s.Place(r, 0)
+	last := slices.IndexFunc(placement.Candidates, func(c scheduler.Candidate) bool { return c.Node == r.LastOwner })
+	if !s.PolicyOf(r).Ordered || last < 0 {
+		return placement
+	}
+	switch placement.Candidates[last].Verdict {
+	case scheduler.LowerPriority, scheduler.WorseForOthers, scheduler.BusierNode, scheduler.Fits:
+		return s.Place(r, r.LastOwner)
+	}
+	return placement
 }
 
 // formerSelf returns the old form of a service that has got or lost its copies, while that may be running, or nil.
@@ -283,6 +325,9 @@ func (s *State) reconsider(r *Record) bool {
 	switch {
 	case r.State == api.ServiceStopped && !r.resting && (what == changed || r.RetryAt <= s.now):
 		s.startIfPossible(r)
+		if p := s.PolicyOf(r); p.Ordered && p.CopyOf != "" { // others may wait for a restart below it
+			s.tell(freed, s.followers(p.CopyOf)...)
+		}
 	case r.State != api.ServiceStarted || what != changed || s.PolicyOf(r).CopyOf != "":
 		return true
 	case s.onStandby(r):

@@ -102,7 +102,7 @@ func (s *State) startIfPossible(r *Record) {
 	case s.PolicyOf(r).Copies > 0:
 		s.startBestCopies(r)
 	default:
-		s.startAsPlaced(r, s.Place(r, 0))
+		s.startAsPlaced(r, s.placeAgain(r))
 	}
 }
 

@@ -27,6 +27,8 @@ type Relations struct {
 	// StopsFirst says that the services in Depend wait with their stop for this one. That is so for a list, and
 	// with depend_mode="ordered".
 	StopsFirst bool
+	// Ordered stands for depend_mode="ordered": the service waits for the restart of what it needs, and keeps its node.
+	Ordered bool
 	// Uses is what the service takes of a node's capacity.
 	Uses []scheduler.Use
 	// Roles has an entry for each <promote>.
@@ -144,7 +146,8 @@ func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees m
 	p.Require = append(p.Require, conditions(rel.Require)...)
 	p.Prefer, p.PreferAtStart, p.After = conditions(rel.Prefer), conditions(rel.PreferAtStart), rel.After
 	mode, _ := n.Value("depend_mode")
-	p.StopsFirst = len(rel.Depend) > 1 || strings.EqualFold(mode, "ordered")
+	p.Ordered = strings.EqualFold(mode, "ordered")
+	p.StopsFirst = len(rel.Depend) > 1 || p.Ordered
 	p.Copies, p.Uses = rel.Copies, uses(rel.Uses)
 	if rel.Copies == 0 {
 		return
@@ -305,7 +308,7 @@ func (w *writer) relations(p *ServicePolicy) {
 	w.Text(p.CopyOf)
 	w.Node(p.CopyOn)
 	w.U32(uint32(int32(p.Copies)))
-	w.bits(p.StopsFirst, p.Notifies, p.Sensor)
+	w.bits(p.StopsFirst, p.Notifies, p.Sensor, p.Ordered)
 	for _, list := range [][]condition{p.Require, p.Prefer, p.PreferAtStart} {
 		w.Count(len(list))
 		for _, c := range list {
@@ -327,7 +330,7 @@ func (w *writer) relations(p *ServicePolicy) {
 
 func (r *reader) relations(p *ServicePolicy) {
 	p.Depend, p.CopyOf, p.CopyOn, p.Copies = r.texts(), r.Text(), r.Node(), int(int32(r.U32()))
-	r.bits(&p.StopsFirst, &p.Notifies, &p.Sensor)
+	r.bits(&p.StopsFirst, &p.Notifies, &p.Sensor, &p.Ordered)
 	for _, list := range []*[]condition{&p.Require, &p.Prefer, &p.PreferAtStart} {
 		for range r.Count(maxServices, 7) {
 			var c condition

@@ -2,6 +2,7 @@ package cib
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,6 +68,9 @@ func (r Rule) compare(value string) int {
 	text := r.Type == "string" || r.Type == "" && (r.Operation == "eq" || r.Operation == "ne")
 	if text || errA != nil || errB != nil {
 		return strings.Compare(strings.ToLower(value), strings.ToLower(r.Value))
+	}
+	if r.Type == "integer" {
+		return cmp.Compare(math.Trunc(a), math.Trunc(b))
 	}
 	return cmp.Compare(a, b)
 }

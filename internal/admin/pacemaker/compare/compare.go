@@ -122,7 +122,7 @@ func Check(ctx context.Context, env platform.Env, c *cib.CIB, imported *convert.
 		return nil, err
 	}
 	questions := ask(c, imported, start)
-	answers := make([]cib.Placement, len(questions))
+	answers := make([]answer, len(questions))
 	for i, q := range questions {
 		answers[i], err = ours.answer(q)
 		if err != nil {
@@ -169,9 +169,10 @@ func ask(c *cib.CIB, imported *convert.Result, start cib.Placement) []question {
 }
 
 // judge compares Pacemaker's answer with ours. It adds the time of its first run of crm_simulate to spent.
-func judge(ctx context.Context, p *pacemaker, q question, start, ours cib.Placement, spent *atomic.Int64) (
+func judge(ctx context.Context, p *pacemaker, q question, start cib.Placement, own answer, spent *atomic.Int64) (
 	Answer, error,
 ) {
+	ours, moved := own.runs, own.evacuated
 	a := Answer{Question: q.text, Outcome: Same}
 	theirs, took, err := p.transition(ctx, q, start, nil, true)
 	spent.Add(int64(took))
@@ -182,7 +183,6 @@ func judge(ctx context.Context, p *pacemaker, q question, start, ours cib.Placem
 	if err != nil || equal(theirs, ours) {
 		return a, err
 	}
-	moved := without(ours, append([]string{q.standby}, p.imported.Standby...), theirs)
 	if !equal(theirs, moved) {
 		nudged, _, err := p.transition(ctx, q, start, moved, true)
 		if err == nil && !equal(nudged, moved) {
@@ -209,19 +209,6 @@ func sameRoles(a, b []cib.Place) bool {
 		return len(slices.DeleteFunc(slices.Clone(all), func(p cib.Place) bool { return p.Promoted }))
 	}
 	return len(a) == len(b) && unpromoted(a) == unpromoted(b)
-}
-
-// without returns a placement without what is on some nodes, unless it is there in kept too.
-func without(all cib.Placement, nodes []string, kept cib.Placement) cib.Placement {
-	rest := cib.Placement{}
-	for id, places := range all {
-		for _, at := range places {
-			if !slices.Contains(nodes, at.Node) || slices.Contains(kept[id], at) {
-				rest.Add(id, at)
-			}
-		}
-	}
-	return rest
 }
 
 func differences(c *cib.CIB, theirs, ours cib.Placement) (all []Difference) {

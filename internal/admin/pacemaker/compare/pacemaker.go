@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/md5"
 	"crypto/rand"
 	"fmt"
 	"maps"
@@ -26,6 +27,8 @@ const (
 	maxTransitions = 5
 	// assumedScore is the promotion score of all copies of an agent that has not given any yet.
 	assumedScore = "10"
+	// featureSet is that of Pacemaker 2.0. Without one, crm_simulate 2.1.5 does not read the fail counts of operations.
+	featureSet = "3.1.0"
 )
 
 // pacemaker answers with crm_simulate. It gets the configuration as it is, and a status that is made for the question.
@@ -137,7 +140,7 @@ func (p *pacemaker) transition(ctx context.Context, q question, from, favoured c
 // scene returns the CIB for a transition.
 func (p *pacemaker) scene(q question, from, favoured cib.Placement, fresh bool) []byte {
 	root := xmldoc.NewElement("cib", "validate-with", cmp.Or(p.Doc.Root.Get("validate-with"), "none"),
-		"admin_epoch", "0", "epoch", "1", "num_updates", "0", "have-quorum", "1")
+		"crm_feature_set", featureSet, "admin_epoch", "0", "epoch", "1", "num_updates", "0", "have-quorum", "1")
 	configuration := root.Append(p.Configuration.Clone())
 	// The cluster is managed, has quorum, and need not look for resources.
 	properties := map[string]string{
@@ -232,9 +235,9 @@ func (p *pacemaker) nodeState(status *xmldoc.Element, n *cib.Node, q question, f
 		if r.Provider != "" {
 			history.SetAttr("provider", r.Provider)
 		}
-		record := func(suffix, action string, call int, interval time.Duration, got, expected int) {
+		record := func(suffix, action string, call int, interval time.Duration, got, expected int) *xmldoc.Element {
 			key := fmt.Sprintf("%d:1:%d:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx", call, expected)
-			history.Append(xmldoc.NewElement("lrm_rsc_op", "id", r.ID+suffix, "operation", action,
+			return history.Append(xmldoc.NewElement("lrm_rsc_op", "id", r.ID+suffix, "operation", action,
 				"operation_key", fmt.Sprintf("%s_%s_%d", r.ID, action, interval.Milliseconds()),
 				"call-id", strconv.Itoa(call), "rc-code", strconv.Itoa(got), "op-status", "0",
 				"interval", strconv.FormatInt(interval.Milliseconds(), 10), "last-rc-change", now,
@@ -246,7 +249,7 @@ func (p *pacemaker) nodeState(status *xmldoc.Element, n *cib.Node, q question, f
 		} else if i >= 0 {
 			action = "start"
 		}
-		record("_last_0", action, 2, 0, 0, 0)
+		record("_last_0", action, 2, 0, 0, 0).SetAttr("op-digest", digest(r))
 		if failed {
 			interval := monitorInterval(r, action == "promote")
 			record("_last_failure_0", "monitor", map[bool]int{true: 3, false: 1}[fresh], interval, got, expected)
@@ -256,6 +259,16 @@ func (p *pacemaker) nodeState(status *xmldoc.Element, n *cib.Node, q question, f
 	}
 	block := state.Append(xmldoc.NewElement("transient_attributes", "id", n.ID))
 	pairs(block.Append(xmldoc.NewElement("instance_attributes", "id", "haobox-status-"+n.ID)), attributes)
+}
+
+// digest returns what the history of a primitive has if its parameters have not changed since the start. With
+// another one, Pacemaker restarts the resource. It is as crm_simulate 2.1.5 writes it.
+func digest(r *cib.Resource) string {
+	text, params := " <parameters", r.Params.Map()
+	for _, name := range slices.Sorted(maps.Keys(params)) {
+		text += " " + name + `="` + xmldoc.Escape(params[name]) + `"`
+	}
+	return fmt.Sprintf("%x", md5.Sum([]byte(text+"/>\n")))
 }
 
 // monitorInterval returns the interval of the check of a primitive in a role. For one without a check it invents one.

@@ -118,7 +118,7 @@ func (m *importer) ocf(t *tag, r *cib.Resource, params cib.Values) {
 	for _, v := range params {
 		name := v.Name
 		if builtin().Find("ocf").Param(name) != nil || name == "ref" || strings.HasPrefix(name, "__") ||
-			strings.HasPrefix(name, resource.OCFPrefix) || agent != nil && agent.Param(name) == nil {
+			strings.HasPrefix(name, resource.OCFPrefix) || !isName(name) || agent != nil && agent.Param(name) == nil {
 			name = resource.OCFPrefix + name
 		}
 		switch {

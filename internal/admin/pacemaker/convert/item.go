@@ -42,8 +42,6 @@ var metaHabits = func() map[string]habit {
 		"multiple-active": {"stop_start", "a node stops what it finds running before it joins"},
 		"interleave":      {"true", "a copy waits only for the copies on its own node"},
 		"notify":          {"true", "an agent that has the action notify always gets it"},
-		"clone-min":       {"false", "what follows the clone does not wait for a number of copies"},
-		"critical":        {"true", "its failures can move its whole service"},
 		"priority":        {"false", "it counts only among services that use capacity"},
 		"is-managed":      {"true", `cluster.conf cannot say it: --adopt or "haobox service freeze" sets it`},
 		"record-pending":  {same: "*"},
@@ -51,7 +49,7 @@ var metaHabits = func() map[string]habit {
 	all["maintenance"] = habit{"false", all["is-managed"].differs}
 	for _, name := range strings.Fields(`target-role resource-stickiness migration-threshold failure-timeout promotable
 		clone-max clone-node-max promoted-max master-max promoted-node-max master-node-max globally-unique collocated
-		ordered description`) {
+		ordered clone-min critical description`) {
 		all[name] = habit{same: "*"}
 	}
 	return all

@@ -138,7 +138,8 @@ func withValue(name, value string) *cib.Node {
 
 // wishFor gives an item the condition that means what a rule on one attribute means. It reports false if there is none.
 func (m *importer) wishFor(x *item, l cib.Location, rule cib.Rule, name string) bool {
-	if !resource.IsAttributeName(name) || strings.Contains(name, ":") ||
+	own := strings.HasPrefix(name, "#") && !strings.HasPrefix(name, "#health") // Pacemaker computes those
+	if own || !resource.IsAttributeName(name) || strings.Contains(name, ":") ||
 		slices.ContainsFunc(rule.Attributes(), func(other string) bool { return other != name }) {
 		return false
 	}
@@ -171,6 +172,10 @@ func (m *importer) conditionFor(rule cib.Rule, name string) (c resource.Conditio
 	pinged := samples != nil
 	if !pinged {
 		samples = []string{"1", "2", strconv.Itoa(cib.Infinity)}
+	}
+	for _, n := range m.nodes {
+		value, _ := n.Attribute(name)
+		samples = append(samples, value)
 	}
 	for _, v := range rule.Values() {
 		if !strings.ContainsAny(v, " \t\n") {

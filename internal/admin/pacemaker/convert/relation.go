@@ -20,10 +20,15 @@ func (m *importer) relate() {
 			m.addWish(x, w)
 		}
 	}
+	orders := m.orders()
 	for _, t := range m.ties() {
 		m.tie(t)
+		from, to := t.from.service, t.to.service
+		if from != to && !from.promotes(t.to) &&
+			!slices.ContainsFunc(orders, func(o sequence) bool { return o.from.service == from && o.to.service == to }) {
+			m.differs(t.elem, "%s also starts after %s, and restarts with it", from.name, to.name)
+		}
 	}
-	orders := m.orders()
 	for _, o := range orders {
 		if o.mandatory {
 			m.order(o, orders)
@@ -127,6 +132,11 @@ func (s *service) promotes(copy *item) bool {
 	return !copy.role && slices.ContainsFunc(s.items, func(x *item) bool { return x.role && x.res == copy.res.Top() })
 }
 
+// needs reports whether a service runs only where another one does.
+func (s *service) needs(other *service) bool {
+	return slices.Contains(s.require, resource.Condition{Service: other.id()}) || s.promotes(other.items[0])
+}
+
 // colocation converts a colocation that is not a tie.
 func (m *importer) colocation(c cib.Colocation) {
 	if m.leftOut(c.Elem, c.Dependent, c.Primary) {
@@ -228,7 +238,7 @@ func (m *importer) order(o sequence, all []sequence) {
 		m.orderWithin(o, all)
 	case from.promotes(o.to):
 		m.same(o.elem, "service %s promotes it", from.name)
-	case slices.Contains(from.require, resource.Condition{Service: to.id()}):
+	case from.needs(to) && !(o.mandatory && o.starts && minimum(o.to) > 1):
 		o.to.awaited = o.to.awaited || o.mandatory && o.stops
 		from.comesFrom(o.elem)
 		m.same(o.elem, "require=%q of service %s", to.id(), from.name)
@@ -276,33 +286,66 @@ func (m *importer) onlyAddresses(r *cib.Resource) bool {
 	})
 }
 
+// minimum returns how many copies of an item must run before what is ordered after it.
+func minimum(x *item) int {
+	if x.role || x.copies == "" {
+		return 1
+	}
+	return min(max(cib.Score(x.res.Meta.Get("clone-min")), 1), max(len(x.scores), 1))
+}
+
 // orderBetween makes a service wait for another one.
 func (m *importer) orderBetween(o sequence) {
 	from, to := o.from.service, o.to.service
 	from.comesFrom(o.elem)
-	// To depend on copies means the one on the same node. That is wrong where there may be none.
-	everywhere, theirs := to.copies() == "all", to.scores()
-	for i, score := range from.scores() {
-		everywhere = everywhere && (score < 0 || theirs[i] >= 0)
-	}
-	if !o.mandatory || to.copies() != "" && !everywhere {
+	if !o.mandatory {
 		from.after = addOnce(from.after, to)
 		m.same(o.elem, "after=%q of service %s", to.name, from.name)
-		if o.mandatory {
-			m.differs(o.elem, "%s waits while copies of %s start, but it also runs without any", from.name, to.name)
-		} else if o.stops {
+		if o.stops {
 			m.differs(o.elem, "it orders the starts, and not the stops")
 		}
 		return
 	}
-	from.depend, o.from.bound = addOnce(from.depend, to), true
-	if o.stops {
-		from.hard, o.to.awaited = addOnce(from.hard, to), true
+	// To depend on copies means the one on the same node. That is wrong where there may be none.
+	everywhere, theirs := to.copies() == "all" && !o.to.role, to.scores()
+	for _, c := range to.require {
+		everywhere = everywhere && (c.Service == "" || slices.Contains(from.require, c))
 	}
-	m.same(o.elem, "depend=%q of service %s", to.name, from.name)
-	if everywhere && !(from.copies() != "" && o.from.res.Top().Meta.Bool("interleave", false)) {
+	for i, score := range from.scores() {
+		everywhere = everywhere && (score < 0 || theirs[i] >= 0)
+	}
+	interleaved := from.copies() != "" && o.from.res.Meta.Bool("interleave", false) &&
+		cib.Bool(o.elem.Get("require-all"), true)
+	needed := []*service{to}
+	switch n := minimum(o.to); {
+	case to.copies() == "" || interleaved && n == 1:
+		m.same(o.elem, "depend=%q of service %s", to.name, from.name)
+	case everywhere && n == 1:
 		m.differs(o.elem, "%s needs the copy of %s on its own node, and no other", from.name, to.name)
+	default:
+		needed = m.markers(to, n)
+		m.differs(o.elem, "%s depends on empty services that run with copies of %s, and restarts when one of them moves",
+			from.name, to.name)
 	}
+	o.from.bound, o.to.awaited = true, o.to.awaited || o.stops
+	for _, x := range needed {
+		from.depend = addOnce(from.depend, x)
+		if o.stops {
+			from.hard = addOnce(from.hard, x)
+		}
+	}
+}
+
+// markers returns n services without resources. They all run as long as n copies of a service do, on any nodes.
+func (m *importer) markers(of *service, n int) []*service {
+	for len(of.markers) < n {
+		x := &service{name: m.uniqueName(of.name + "-up"), require: []resource.Condition{{Service: of.id()}}}
+		for _, other := range of.markers {
+			x.require = append(x.require, resource.Condition{Not: true, Service: other.id()})
+		}
+		of.markers = append(of.markers, x)
+	}
+	return of.markers[:n]
 }
 
 // handOver converts an order between a start and a stop. Conditions bring one: a service leaves a node before one
@@ -355,9 +398,10 @@ func (m *importer) writeRelations(t *tag, s *service) {
 	switch {
 	case len(s.depend) > 0 && len(s.hard) == 0:
 		t.set("depend_mode", "soft")
-	case len(s.depend) == 1 && s.depend[0].copies() == "":
+	case len(s.depend) > 0 || slices.ContainsFunc(s.leaders, func(x *service) bool { return x.copies() != "" && s.needs(x) }):
 		t.set("depend_mode", "ordered")
-	case len(s.hard) < len(s.depend):
+	}
+	if len(s.hard) > 0 && len(s.hard) < len(s.depend) {
 		m.differs(s.items[0].res.Elem, "it stops with all that it depends on, also where the order is not symmetrical")
 	}
 	m.widened(s)

@@ -24,6 +24,8 @@ type service struct {
 	require             []resource.Condition
 	// prefer has the conditions of prefer and prefer_at_start, with positive scores.
 	prefer, preferAtStart []wish
+	// markers are the services without resources that show that copies of this one run.
+	markers []*service
 	// sources are the IDs of the constraints that it comes from.
 	sources []string
 }
@@ -141,6 +143,10 @@ func belongTogether(t link) bool {
 	if t.from.stopped != t.to.stopped || t.from.frozen != t.to.frozen || t.from.copies+t.to.copies != "" && !ofOneClone {
 		return false
 	}
+	// Without influence, the failures of the dependent one must not move the other.
+	if !ofOneClone && !cib.Bool(t.elem.Get("influence"), t.from.res.Meta.Bool("critical", true)) {
+		return false
+	}
 	// If the dependent one is banned from the last spare node, the other one fails over without it.
 	own, both := 0, 0
 	dependent := t.from.service.scores()
@@ -170,6 +176,10 @@ func (m *importer) newName(s *service) string {
 			break
 		}
 	}
+	return m.uniqueName(name)
+}
+
+func (m *importer) uniqueName(name string) string {
 	name = strings.NewReplacer(":", "-", "@", "-", " ", "-", "=", "-").Replace(name)
 	name = strings.ToValidUTF8(name[:min(len(name), maxName)], "")
 	unique := name
@@ -257,6 +267,12 @@ func (m *importer) writeServices(rm *tag) {
 			m.writeItem(t, x, len(roots) == 1)
 		}
 		t.comment = sourceComment(s)
+		for _, marker := range s.markers {
+			t := services.add("service", "name", marker.name)
+			t.comment = "It runs where a copy of " + s.name + " does. Who depends on it needs no copy on its own node."
+			m.writeRelations(t, marker)
+			t.set("depend_mode", "ordered")
+		}
 	}
 	if len(domains.children) > 0 {
 		rm.children = append(rm.children, domains)
