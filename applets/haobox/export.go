@@ -9,19 +9,21 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/pacemaker"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
-// export writes the fencing of a cluster.conf for others.
+// export writes a cluster.conf for others.
 func (t tool) export() *cli.Command {
 	return &cli.Command{
 		Name:      "export",
-		Usage:     "write the fencing of a cluster.conf for Pacemaker or dlm_controld",
+		Usage:     "write a cluster.conf for Pacemaker, or its fencing for dlm_controld",
 		ArgsUsage: "[FILE]",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "to", Usage: "the `FORMAT`: " + strings.Join(pacemaker.Formats(), ", ")},
 			&cli.BoolFlag{Name: "secrets", Usage: "with the passwords; without, they are variables"},
+			&cli.BoolFlag{Name: "only-fencing", Usage: "without the services"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.String("to") == "" {
@@ -35,7 +37,9 @@ func (t tool) export() *cli.Command {
 			if err != nil {
 				return cmdline.Fail("haobox export: %v", err)
 			}
-			text, err := pacemaker.Export(conf, c.String("to"), c.Bool("secrets"))
+			text, err := pacemaker.Export(conf, c.String("to"), pacemaker.Options{
+				Secrets: c.Bool("secrets"), OnlyFencing: c.Bool("only-fencing"), OCF: localnode.OCF(c.Context, t.env),
+			})
 			switch {
 			case errors.Is(err, pacemaker.ErrFormat):
 				return exit.Errorf(cmdline.ExitUsage, "haobox export: %w", err)

@@ -1,6 +1,9 @@
-// Package pacemaker writes the fencing of a cluster.conf(5) for others: as
-// commands of pcs and crm, as XML of Pacemaker's CIB, and as dlm.conf(5). What
-// has no counterpart is said in comments.
+// Package pacemaker writes a cluster.conf(5) for others: as commands of pcs and
+// crm, as XML of Pacemaker's CIB, and its fencing as dlm.conf(5). What has no
+// counterpart is said in comments.
+//
+// A service becomes a group, one with copies a clone, and the rest constraints.
+// services.go and constraints.go make that model, and model.go writes it.
 //
 // A fence device becomes one stonith resource, with a map from nodes to plugs,
 // for all nodes whose device lines differ in the plug alone; methods become
@@ -17,6 +20,7 @@ import (
 	"unicode"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -25,7 +29,7 @@ import (
 var (
 	// ErrFormat means that there is no such format.
 	ErrFormat = errors.New("the formats are pacemaker, pcs, crm and dlm")
-	// ErrNothing means that no node has a method with a fence device.
+	// ErrNothing means that no node has a method with a fence device, and that no service can be exported.
 	ErrNothing = errors.New("no fence device is used by any node: there is nothing to export")
 	// ErrWord means that crmsh has no way to write a value.
 	ErrWord = errors.New("crm has no way to write this value; pcs and pacemaker have")
@@ -36,11 +40,20 @@ var (
 // Formats are the words for Export.
 func Formats() []string { return []string{"pacemaker", "pcs", "crm", "dlm"} }
 
-// Export returns the configuration in a format. Without secrets, passwords are
-// variables of the shell ($ZVM_PASSWD), or words in capitals where no shell
-// reads the text.
-func Export(c *config.Config, format string, secrets bool) (string, error) {
-	x := exporter{conf: c, secrets: secrets}
+// Options say what Export writes.
+type Options struct {
+	// Secrets puts the passwords into the text. Without it they are variables of the shell ($ZVM_PASSWD), or words in
+	// capitals where no shell reads the text.
+	Secrets bool
+	// OnlyFencing leaves out the services and the attributes of the nodes.
+	OnlyFencing bool
+	// OCF returns the metadata of an agent, or nil if that is unknown. It may be nil itself.
+	OCF func(resource.OCFAgent) *resource.Rule
+}
+
+// Export returns the configuration in a format.
+func Export(c *config.Config, format string, opt Options) (string, error) {
+	x := exporter{conf: c, Options: opt, ids: ids{}}
 	if err := x.checkNames(); err != nil {
 		return "", err
 	}
@@ -55,12 +68,11 @@ func Export(c *config.Config, format string, secrets bool) (string, error) {
 	switch format {
 	case "pcs", "crm", "pacemaker":
 		x.shell = format != "pacemaker"
-		if word := c.NewWord(); word != "" {
-			x.note("only the fencing is exported: the copies, roles and conditions of this file are not (it has %s)",
-				word)
-		}
 		x.resources()
-		if len(x.all) == 0 {
+		if !opt.OnlyFencing {
+			x.services()
+		}
+		if len(x.all)+len(x.parts) == 0 {
 			return "", fmt.Errorf("%v: %w", c.Doc.Root.Pos(), ErrNothing)
 		}
 		switch format {
@@ -82,9 +94,11 @@ func Export(c *config.Config, format string, secrets bool) (string, error) {
 }
 
 type exporter struct {
-	conf    *config.Config
-	secrets bool
-	shell   bool
+	Options
+	model
+	conf  *config.Config
+	shell bool
+	ids   ids
 	// all are the resources; levels, by node, have their names.
 	all    []*stonith
 	levels []level
@@ -337,16 +351,21 @@ func (x *exporter) hide(device string, params []config.Arg) []config.Arg {
 			addOnce(&x.notes, fmt.Sprintf("%s is the content of %s/%s.", variable(device, a.Name), secrets.Dir, name))
 		}
 		list := &x.shown
-		if !x.secrets || named {
+		if !x.Secrets || named {
 			list = &x.hidden
-			out[i].Value = variable(device, a.Name)
-			if x.shell {
-				out[i].Value = "\x00" + out[i].Value
-			}
+			out[i].Value = x.placeholder(device, a.Name)
 		}
 		addOnce(list, device)
 	}
 	return out
+}
+
+// placeholder is the value that stands for a secret; see quote.
+func (x *exporter) placeholder(owner, arg string) string {
+	if x.shell {
+		return "\x00" + variable(owner, arg)
+	}
+	return variable(owner, arg)
 }
 
 // variable is the name that stands for a secret.
@@ -359,18 +378,21 @@ func variable(device, arg string) string {
 	}, strings.ToUpper(device+"_"+arg))
 }
 
-// quote is a word for the shell. A leading NUL marks a variable.
-func quote(name, value string) string {
+// quote is NAME=VALUE as a word for the shell.
+func quote(name, value string) string { return shellWord(name) + "=" + shellWord(value) }
+
+// shellWord is a word for the shell. A leading NUL marks a variable.
+func shellWord(value string) string {
 	if v, is := strings.CutPrefix(value, "\x00"); is {
-		return name + "=\"$" + v + "\""
+		return "\"$" + v + "\""
 	}
 	if value != "" && strings.IndexFunc(value, func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||
 			strings.ContainsRune("_-./:,%@+", r))
 	}) < 0 {
-		return name + "=" + value
+		return value
 	}
-	return name + "='" + strings.ReplaceAll(value, "'", `'\''`) + "'"
+	return "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
 }
 
 // all are the parameters, with those that say which nodes the resource fences,
@@ -427,6 +449,7 @@ func (x *exporter) pcs() {
 		}
 	}
 	x.b.WriteString("pcs property set stonith-enabled=true\n")
+	x.model.pcs(&x.b)
 }
 
 // crmWord is a value as crmsh wants it: it takes its arguments apart once more,
@@ -457,6 +480,9 @@ func (x *exporter) crm() error {
 	for _, r := range x.all {
 		fmt.Fprintf(&x.b, "crm configure primitive %s stonith:%s params", r.name, r.agent)
 		for _, p := range r.all() {
+			if p.Name == "ipaddr" || p.Name == "login" {
+				x.note("crmsh 5 refuses the old names ipaddr and login: write ip and username")
+			}
 			v, err := crmWord(p.Value)
 			if err != nil {
 				return fmt.Errorf("fence device %s: %s: %w", r.name, p.Name, err)
@@ -481,14 +507,11 @@ func (x *exporter) crm() error {
 		x.b.WriteString("\n")
 	}
 	x.b.WriteString("crm configure property stonith-enabled=true\n")
-	return nil
+	return x.model.crm(&x.b)
 }
 
 // cib is the part of the CIB, for cibadmin --modify --allow-create.
 func (x *exporter) cib() string {
-	add := func(parent *xmldoc.Element, name string, attrs ...string) *xmldoc.Element {
-		return parent.Append(xmldoc.NewElement(name, attrs...))
-	}
 	root := xmldoc.NewElement("configuration")
 	resources := add(root, "resources")
 	for _, r := range x.all {
@@ -503,6 +526,7 @@ func (x *exporter) cib() string {
 		}
 		add(add(p, "operations"), "op", "id", r.name+"-monitor-interval-60s", "name", "monitor", "interval", "60s")
 	}
+	x.model.cib(root, x.ids)
 	if x.needsLevels() {
 		topology := add(root, "fencing-topology")
 		for _, l := range x.levels {
@@ -515,7 +539,7 @@ func (x *exporter) cib() string {
 	b.WriteString("<!--\n")
 	for _, n := range x.comments(
 		"the CIB, /var/lib/pacemaker/cib/cib.xml, which every user of the cluster can read with cibadmin") {
-		b.WriteString("  " + strings.ReplaceAll(n, "--", "- -") + "\n")
+		b.WriteString("  " + strings.ReplaceAll(strings.ReplaceAll(n, "--", "- -"), "--", "- -") + "\n")
 	}
 	b.WriteString("-->\n")
 	writeXML(&b, root, 0)
@@ -525,7 +549,7 @@ func (x *exporter) cib() string {
 func writeXML(b *strings.Builder, e *xmldoc.Element, depth int) {
 	indent := strings.Repeat("  ", depth)
 	b.WriteString(indent + "<" + e.Name)
-	escape := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;")
+	escape := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "\n", "&#10;", "\t", "&#9;")
 	for _, a := range e.Attrs {
 		b.WriteString(" " + a.Name + `="` + escape.Replace(a.Value) + `"`)
 	}
@@ -544,6 +568,14 @@ func writeXML(b *strings.Builder, e *xmldoc.Element, depth int) {
 // comments are the notes and what is to be said about passwords.
 func (x *exporter) comments(where string) []string {
 	out := []string{fmt.Sprintf("Fencing of the cluster %s, cluster.conf version %d.", x.conf.Name, x.conf.Version)}
+	if len(x.parts) > 0 {
+		out = []string{
+			fmt.Sprintf("Fencing and services of the cluster %s, cluster.conf version %d.",
+				x.conf.Name, x.conf.Version),
+			"This turns Pacemaker's maintenance mode on. Set maintenance-mode=false when haobox no longer runs " +
+				"the services.",
+		}
+	}
 	for _, d := range x.hidden {
 		out = append(out,
 			fmt.Sprintf("The password of %s is left out; it would end up in %s. "+

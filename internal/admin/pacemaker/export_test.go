@@ -36,7 +36,7 @@ func TestExport(t *testing.T) {
 			}
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				got, err := Export(c, format, secrets)
+				got, err := Export(c, format, Options{Secrets: secrets})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -51,7 +51,7 @@ func TestExport(t *testing.T) {
 
 func TestExport_UnknownFormat(t *testing.T) {
 	t.Parallel()
-	if _, err := Export(sample(t), "xml", false); !errors.Is(err, ErrFormat) {
+	if _, err := Export(sample(t), "xml", Options{}); !errors.Is(err, ErrFormat) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -67,7 +67,7 @@ func TestExport_StatusIsNoFencing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := Export(config.Decode(doc), "dlm", false)
+		got, err := Export(config.Decode(doc), "dlm", Options{})
 		if err != nil || strings.Contains(got, "\nconnect apc") || !strings.Contains(got, "method m is left out") {
 			t.Errorf("%s: %v\n%s", attr, err, got)
 		}
@@ -88,7 +88,7 @@ func TestExport_Nothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, format := range []string{"pcs", "crm", "pacemaker"} {
-			if got, err := Export(config.Decode(doc), format, true); !errors.Is(err, ErrNothing) || got != "" {
+			if got, err := Export(config.Decode(doc), format, Options{}); !errors.Is(err, ErrNothing) || got != "" {
 				t.Errorf("%s as %s: %q, %v", name, format, got, err)
 			}
 		}
@@ -169,7 +169,7 @@ func TestExport_Unusual(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := Export(config.Decode(doc), tc.format, true)
+		got, err := Export(config.Decode(doc), tc.format, Options{Secrets: true})
 		if err != nil {
 			t.Errorf("%s: %v", tc.name, err)
 		}
@@ -200,7 +200,7 @@ func TestExport_Names(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, format := range Formats() {
-			if got, err := Export(config.Decode(doc), format, true); !errors.Is(err, ErrName) || got != "" {
+			if got, err := Export(config.Decode(doc), format, Options{}); !errors.Is(err, ErrName) || got != "" {
 				t.Errorf("%q to %s: %v\n%s", names, format, err, got)
 			}
 		}
@@ -219,7 +219,7 @@ func TestExport_Qdisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, format := range Formats() {
-		got, err := Export(config.Decode(doc), format, false)
+		got, err := Export(config.Decode(doc), format, Options{})
 		if err != nil || strings.Count(got, "fence_qdisk") != 1 || !strings.Contains(got, "method disk is left out") {
 			t.Errorf("%s: %v\n%s", format, err, got)
 		}

@@ -56,6 +56,9 @@ const ocfTimeout = 1200
 // default. Shorter ones are hints of rgmanager, and pcs would make hard limits of them.
 const ocfLeast = 20
 
+// OCFTimeout returns the timeout that we advise Pacemaker to use for the action, in seconds.
+func (a Action) OCFTimeout() int { return max(cmp.Or(a.Timeout, ocfTimeout), ocfLeast) }
+
 func (r *Rule) emit(ocf bool) []byte {
 	var b bytes.Buffer
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -140,7 +143,7 @@ func (a Action) emit(line func(string, ...any), ocf bool) {
 		if a.Name == "status" || a.Name == "reconfig" || a.Name == "recover" || a.Name == "verify-all" {
 			return // rgmanager's words; monitor stands for status
 		}
-		a.Timeout = max(cmp.Or(a.Timeout, ocfTimeout), ocfLeast)
+		a.Timeout = a.OCFTimeout()
 	}
 	line(`    <action name="%s"%s timeout="%d%s"%s/>`, esc(a.Name), attrIf(a.Depth != 0, "depth", a.Depth),
 		a.Timeout, unit, attrIf(a.Interval != 0, "interval", strconv.Itoa(a.Interval)+unit))

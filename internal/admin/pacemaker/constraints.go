@@ -1,0 +1,325 @@
+package pacemaker
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+const (
+	// infinity is the score that makes a constraint mandatory (Pacemaker Explained, "Scores").
+	infinity = 1_000_000
+	// scoreStep is the lowest score that we give. Our choice: it is above the stickiness of 1 that clones have by
+	// default, and far below the promotion scores of the usual agents.
+	scoreStep = 10
+
+	promoted   = "Promoted"
+	unpromoted = "Unpromoted"
+)
+
+// step is one thing that a service starts: a part of its own, or the promoted role of another service.
+type step struct {
+	part *part
+	// of is the service with copies if this step promotes part.
+	of string
+}
+
+func (s step) role() string {
+	if s.of != "" {
+		return promoted
+	}
+	return ""
+}
+
+func (s step) start() event {
+	if s.of != "" {
+		return event{s.part.id(), "promote"}
+	}
+	return event{s.part.id(), "start"}
+}
+
+func (s step) stop() event {
+	if s.of != "" {
+		return event{s.part.id(), "demote"}
+	}
+	return event{s.part.id(), "stop"}
+}
+
+func (s *service) first() step { return s.steps[0] }
+func (s *service) last() step  { return s.steps[len(s.steps)-1] }
+
+// anchor returns the step that the others follow to a node: the first role, or else the first part.
+func (s *service) anchor() step {
+	return s.steps[max(slices.IndexFunc(s.steps, func(x step) bool { return x.of != "" }), 0)]
+}
+
+// chain ties the steps of a service together.
+func (t *translation) chain(s *service) {
+	var steps []step
+	for _, x := range s.steps {
+		if x.of == "" {
+			steps = append(steps, x)
+			continue
+		}
+		for _, p := range t.find(x.of).parts {
+			if p.promotable {
+				steps = append(steps, step{p, x.of})
+			}
+		}
+	}
+	s.steps = steps
+	for i, x := range steps {
+		if x != s.anchor() {
+			t.colocate(x, s.anchor(), infinity)
+		}
+		if i > 0 {
+			t.order(steps[i-1].start(), x.start(), "Mandatory", true)
+		}
+	}
+}
+
+// guard keeps the promoted role from the copies that are not eligible. Pacemaker adds preferences and stickiness to
+// a promotion score, and would promote a copy that its agent has never offered.
+func (t *translation) guard(s *service) {
+	for _, p := range s.parts {
+		if !p.promotable {
+			continue
+		}
+		r := rule{join: "or"}
+		for _, m := range p.members {
+			score := "master-" + m.id
+			r.tests = append(r.tests,
+				expression{score, "not_defined", "", ""}, expression{score, "lt", "integer", "0"})
+		}
+		t.locate(step{p, s.id()}, "eligible", -infinity, r)
+		t.note("Pacemaker adds preferences to the promotion scores, and moves a role when another node " +
+			"gets a higher sum. The rules named *-eligible keep it from copies without a score.")
+	}
+}
+
+func (t *translation) colocate(x, with step, score int) {
+	word := "-with-"
+	if score < 0 {
+		word = "-not-with-"
+	}
+	id := t.ids.claim(x.part.id() + word + with.part.id())
+	t.colocations = append(t.colocations, colocation{id, x.part.id(), x.role(), with.part.id(), with.role(), score})
+}
+
+func (t *translation) order(first, then event, kind string, symmetrical bool) {
+	same := func(o order) bool { return o == order{o.id, first, then, kind, symmetrical} }
+	if !slices.ContainsFunc(t.orders, same) {
+		id := t.ids.claim(first.resource + "-then-" + then.resource)
+		t.orders = append(t.orders, order{id, first, then, kind, symmetrical})
+	}
+}
+
+func (t *translation) locate(x step, name string, score int, r rule) {
+	id := t.ids.claim(x.part.id() + "-" + name)
+	t.locations = append(t.locations, location{id: id, resource: x.part.id(), role: x.role(), score: score, rule: r})
+}
+
+func (t *translation) locateOn(x step, node string, score int) {
+	if x.role() != "" { // pcs knows roles only in rules
+		t.locate(x, "on-"+node, score, rule{tests: []expression{{"#uname", "eq", "", node}}})
+		return
+	}
+	id := t.ids.claim(x.part.id() + "-on-" + node)
+	t.locations = append(t.locations, location{id: id, resource: x.part.id(), node: node, score: score})
+}
+
+// ladder has the scores of a service. We compare nodes by one criterion after the other, and Pacemaker by a sum. So
+// each criterion gets more than all weaker ones together.
+type ladder struct {
+	// nodes has the scores of the failover domain.
+	nodes map[string]int
+	// prefer and atStart have a score for each condition.
+	prefer, atStart []int
+	// stay is the stickiness of each resource.
+	stay  int
+	total int
+}
+
+// rung returns the next score, which a node can get so many times.
+func (l *ladder) rung(times int) int {
+	score := l.total + scoreStep
+	l.total = min(l.total+score*times, infinity)
+	return score
+}
+
+// rungs returns the scores of so many conditions. The first counts most.
+func (l *ladder) rungs(count int) []int {
+	all := make([]int, count)
+	for i := range slices.Backward(all) {
+		all[i] = l.rung(1)
+	}
+	return all
+}
+
+// rank gives the nodes of a domain a score for each priority that is worse than theirs.
+func (l *ladder) rank(d *resource.Domain) {
+	var priorities []int
+	for _, n := range d.Nodes {
+		priorities = append(priorities, -n.Priority)
+	}
+	slices.Sort(priorities)
+	priorities = slices.Compact(priorities)
+	score := l.rung(max(len(priorities)-1, 0))
+	for _, n := range d.Nodes {
+		l.nodes[n.Name] += score * slices.Index(priorities, -n.Priority)
+	}
+}
+
+// scores returns the ladder of a service. What is above the stickiness moves it, and what is below does not.
+func (t *translation) scores(s *service) ladder {
+	l := ladder{nodes: map[string]int{}}
+	if s.Copies == resource.AllCopies { // it has no choice, and a score would count for the promotion
+		return l
+	}
+	d := cmp.Or(t.set.Domain(s.get("domain")), &resource.Domain{Restricted: true})
+	members := func() {
+		if !d.Restricted && len(d.Nodes) < len(t.conf.Nodes) {
+			score := l.rung(1)
+			for _, n := range d.Nodes {
+				l.nodes[n.Name] += score
+			}
+		}
+	}
+	stay := func() { l.stay = l.rung(len(s.members) - len(s.Promotes)) }
+	rank := func() { l.rank(d) }
+	atStart := func() { l.atStart = l.rungs(len(s.PreferAtStart)) }
+	prefer := func() { l.prefer = l.rungs(len(s.Prefer)) }
+	weakestFirst := []func(){atStart, stay, rank, members, prefer}
+	switch {
+	case s.Copies != 0: // a copy never moves
+		weakestFirst = []func(){rank, members, atStart, prefer, stay}
+	case d.NoFailback:
+		weakestFirst = []func(){rank, atStart, stay, members, prefer}
+	}
+	for _, add := range weakestFirst {
+		add()
+	}
+	return l
+}
+
+// place adds the failover domain and the conditions of a service.
+func (t *translation) place(s *service) {
+	l, anchor := t.scores(s), s.anchor()
+	// What follows a role counts twice for it. That is so for its stickiness, so its preferences go there too.
+	wisher := anchor
+	if len(s.parts) > 0 {
+		wisher = step{part: s.parts[0]}
+	}
+	for _, n := range t.conf.Nodes {
+		if !t.set.Allows(s.Node, n.Name) {
+			t.locateOn(anchor, n.Name, -infinity)
+		} else if score := l.nodes[n.Name]; score > 0 {
+			t.locateOn(wisher, n.Name, score)
+			if len(l.atStart) > 0 && score > l.atStart[0] {
+				t.note("%s: its failover domain now counts more than prefer_at_start", s.id())
+			}
+		}
+	}
+	for _, c := range s.Require {
+		t.condition(s, anchor, c, infinity)
+	}
+	for i, score := range l.prefer {
+		t.condition(s, wisher, s.Prefer[i], score)
+	}
+	for i, score := range l.atStart {
+		c := s.PreferAtStart[i]
+		if t.follows(t.find(c.Service), s, map[*service]bool{}) { // only this attribute may close a circle
+			t.note("%s: prefer_at_start=%q is left out, because that service follows this one, "+
+				"and Pacemaker cannot do both; ask for a node attribute", s.id(), c)
+			continue
+		}
+		s.keptAtStart = append(s.keptAtStart, c)
+		t.condition(s, wisher, c, score)
+	}
+}
+
+// condition adds one condition of a service.
+func (t *translation) condition(s *service, x step, c resource.Condition, score int) {
+	other := t.find(c.Service)
+	switch {
+	case c.Service == "" && score == infinity: // a score of INFINITY would forbid no node
+		c.Not = !c.Not
+		t.locate(x, "needs-"+c.Attribute, -infinity, attributeRule(c))
+	case c.Service == "":
+		t.locate(x, "prefers-"+c.Attribute, score, attributeRule(c))
+	case other == nil:
+		t.note("%s: the condition %s is left out with that service", s.id(), c)
+	case !c.Not:
+		t.colocate(x, other.last(), score)
+	default:
+		t.colocate(x, other.anchor(), -score)
+	}
+}
+
+// follows reports whether a service chooses its node after another one.
+func (t *translation) follows(s, leader *service, seen map[*service]bool) bool {
+	if s == nil || s == leader || seen[s] {
+		return s == leader
+	}
+	seen[s] = true
+	named := s.needs()
+	for _, c := range slices.Concat(s.Require, s.Prefer, s.keptAtStart) {
+		named = append(named, c.Service)
+	}
+	return slices.ContainsFunc(named, func(id string) bool { return t.follows(t.find(id), leader, seen) })
+}
+
+// attributeRule returns the rule that is true where a condition on a node attribute is.
+func attributeRule(c resource.Condition) rule {
+	test := func(operation, value string) expression { return expression{c.Attribute, operation, "", value} }
+	switch {
+	case c.Value != "" && !c.Not:
+		return rule{tests: []expression{test("eq", c.Value)}}
+	case c.Value != "":
+		return rule{"or", []expression{test("not_defined", ""), test("ne", c.Value)}}
+	case !c.Not:
+		return rule{"and", []expression{test("defined", ""), test("ne", "0")}}
+	}
+	return rule{"or", []expression{test("not_defined", ""), test("eq", "0")}}
+}
+
+// relate adds what a service waits for, and what waits for it.
+func (t *translation) relate(s *service) {
+	hard := !strings.EqualFold(s.get("depend_mode"), "soft")
+	for _, id := range s.Depend {
+		other := t.find(id)
+		t.order(other.last().start(), s.first().start(), "Mandatory", hard)
+		if other.Copies != 0 && hard {
+			t.colocate(s.anchor(), other.last(), infinity)
+		} else if other.Copies != 0 {
+			t.note("%s: with a soft dependency, Pacemaker may start it on a node without a copy of %s", s.id(), id)
+		}
+	}
+	for _, id := range s.After {
+		if other := t.find(id); other != nil {
+			t.order(other.last().start(), s.first().start(), "Optional", false)
+		}
+	}
+	for _, c := range s.Require {
+		if other := t.find(c.Service); other != nil && c.Not {
+			t.order(s.first().stop(), other.first().start(), "Optional", false)
+		} else if other != nil {
+			t.order(other.last().start(), s.first().start(), "Mandatory", true)
+			t.note("Where a resource cannot run, Pacemaker also moves away the one that it requires. " +
+				"influence=false on their colocation prevents that.")
+		}
+	}
+	for _, c := range s.Prefer {
+		if other := t.find(c.Service); other != nil && c.Not { // it leaves once the other one has started
+			t.order(other.last().start(), s.last().stop(), "Optional", false)
+		}
+	}
+}
+
+// scoreText returns a score as the CIB has it.
+func scoreText(score int) string {
+	return strings.Replace(strconv.Itoa(score), strconv.Itoa(infinity), "INFINITY", 1)
+}

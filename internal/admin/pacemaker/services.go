@@ -1,0 +1,532 @@
+package pacemaker
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+)
+
+// retryAfter is the failure-timeout of a copy that is not restarted at once: rgmanager tries it again after a minute.
+const retryAfter = "60s"
+
+// service is a service or a virtual machine of cluster.conf on its way into the model.
+type service struct {
+	Node *resource.Node
+	resource.Relations
+	// members are its resources, in the order of a start.
+	members []*resource.Node
+	// promoter is the service whose <promote> names this one, or nil.
+	promoter *service
+	// steps are what Pacemaker starts for it, in that order: its parts, and the roles of other services.
+	steps []step
+	parts []*part
+	// keptAtStart are the conditions of prefer_at_start that the model has so far.
+	keptAtStart []resource.Condition
+}
+
+func (s *service) id() string             { return s.Node.ID() }
+func (s *service) get(name string) string { v, _ := s.Node.Value(name); return v }
+
+// translation makes the model of the services.
+type translation struct {
+	*exporter
+	set  *resource.Set
+	kept []*service
+	// primitiveIDs has the id of each resource.
+	primitiveIDs map[*resource.Node]string
+}
+
+// services adds everything but the fencing to the model.
+func (x *exporter) services() {
+	set, faulty := x.conf.Services(resource.Builtin())
+	for _, f := range faulty {
+		x.note("%s is left out: %s", f.ID, x.conf.Redactor().Text(f.Why.Message()))
+	}
+	t := translation{exporter: x, set: set, primitiveIDs: map[*resource.Node]string{}}
+	for _, r := range x.all {
+		x.ids.claim(r.name)
+	}
+	t.choose()
+	// Without this, Pacemaker would start each resource before it knows its constraints, and while haobox still runs
+	// it. It comes after the fence devices: until it has one, crmsh 5 refuses every other change.
+	if len(t.kept) > 0 {
+		t.properties.add("maintenance-mode", "true")
+	}
+	// Agents see the id of their primitive, and name files and promotion scores after it. So these choose first.
+	for _, s := range t.kept {
+		for _, n := range s.members {
+			if n.Promotes() == "" {
+				t.primitiveIDs[n] = x.ids.claim(primitiveNames(n)...)
+			}
+		}
+	}
+	for _, s := range t.kept {
+		t.split(s)
+	}
+	for _, s := range t.kept {
+		t.chain(s)
+	}
+	for _, s := range t.kept {
+		t.guard(s)
+		t.place(s)
+		t.relate(s)
+	}
+	t.nodes()
+	t.rest()
+}
+
+// find returns a service that is exported, or nil.
+func (t *translation) find(id string) *service {
+	for _, s := range t.kept {
+		if s.id() == id {
+			return s
+		}
+	}
+	return nil
+}
+
+// choose keeps the services that Pacemaker can run. One that lacks a part, or something it needs, is worse than none.
+func (t *translation) choose() {
+	for _, top := range t.set.Tree {
+		s := &service{Node: top, Relations: t.set.Relations(top)}
+		resource.OperateNode(resource.Validate, top, resource.Shell{Run: func(c resource.Call) int {
+			if c.Node.Resource.Rule.Type != "service" {
+				s.members = append(s.members, c.Node)
+			}
+			return 0
+		}})
+		t.kept = append(t.kept, s)
+	}
+	for i := 0; i < len(t.kept); i++ {
+		if why := t.obstacle(t.kept[i]); why != "" {
+			t.note("%s is left out: %s", t.kept[i].id(), why)
+			t.kept, i = slices.Delete(t.kept, i, i+1), -1
+		}
+	}
+	for _, s := range t.kept {
+		for _, id := range s.Promotes {
+			t.find(id).promoter = s
+		}
+	}
+}
+
+// obstacle says why a service cannot be exported, or returns "".
+func (t *translation) obstacle(s *service) string {
+	if len(s.members) == 0 {
+		return "it has no resources"
+	}
+	for _, n := range s.members {
+		typ := n.Resource.Rule.Type
+		switch {
+		case n.Synchronous():
+			return n.ID() + " works only with rgmanager; Pacemaker has the agents pgsqlms and pgsql"
+		case !slices.ContainsFunc(agents.Kinds, func(k agents.Kind) bool { return k.Type == typ }):
+			return "haobox has no OCF agent for " + n.ID() + "; write it as <ocf> with an agent of Pacemaker"
+		case n.Resource.Refs > 1 && typ != "nfsexport" && typ != "nfsclient": // these take their path from above
+			return n.ID() + " is used more than once, which Pacemaker cannot do; give it a service with copies"
+		}
+	}
+	for _, id := range s.needs() {
+		if t.find(id) == nil {
+			return "it needs " + id + ", which is left out"
+		}
+	}
+	for _, id := range s.Promotes {
+		if len(t.find(id).Node.Promotables()) == 0 {
+			return id + " has nothing to promote"
+		}
+	}
+	if t.scores(s).total >= infinity/2 {
+		return "it has more preferences than Pacemaker's scores can rank"
+	}
+	return ""
+}
+
+// needs returns the services without which s does not run.
+func (s *service) needs() []string {
+	all := slices.Concat(s.Promotes, s.Depend)
+	for _, c := range s.Require {
+		if c.Service != "" && !c.Not {
+			all = append(all, c.Service)
+		}
+	}
+	return all
+}
+
+// primitiveNames returns the ids that a resource would like, the best first.
+func primitiveNames(n *resource.Node) []string {
+	name, typ := n.Resource.Name(), n.Resource.Rule.Type
+	if typ == "ip" {
+		address, _, _ := strings.Cut(name, "/")
+		return []string{"ip-" + address}
+	}
+	return []string{name, typ + "-" + name}
+}
+
+// split makes the parts of a service. A part ends at a <promote>, and Pacemaker promotes all of a clone or nothing.
+func (t *translation) split(s *service) {
+	var promotables []*resource.Node
+	if s.promoter != nil {
+		promotables = s.Node.Promotables()
+	}
+	var p *part
+	for _, n := range s.members {
+		if n.Promotes() != "" {
+			s.steps, p = append(s.steps, step{of: n.Promotes()}), nil
+			continue
+		}
+		promotable := slices.Contains(promotables, n)
+		if p == nil || p.promotable != promotable {
+			p = &part{promotable: promotable}
+			s.steps, s.parts = append(s.steps, step{part: p}), append(s.parts, p)
+		}
+		p.members = append(p.members, t.primitive(s, n, p))
+	}
+	for _, p := range s.parts {
+		t.wrap(s, p)
+	}
+	if len(s.Uses) > 0 && len(s.parts) > 0 {
+		s.parts[0].members[0].utilization = amounts(s.Uses)
+	}
+	t.noteRest(s)
+	t.parts = append(t.parts, s.parts...)
+}
+
+// wrap gives a part its group, its clone and its meta attributes.
+func (t *translation) wrap(s *service, p *part) {
+	name := s.Node.Resource.Name()
+	switch {
+	case s.Copies != 0:
+		p.clone = t.ids.claim(name, name+"-clone")
+		if len(p.members) > 1 {
+			p.group = t.ids.claim(name + "-group")
+		}
+		p.meta.add("interleave", "true")
+		if s.Copies != resource.AllCopies {
+			p.meta.add("clone-max", strconv.Itoa(s.Copies))
+		}
+	case len(p.members) > 1 || p.members[0].id != name && len(s.parts) == 1:
+		p.group = t.ids.claim(name, name+"-group")
+	}
+	if p.notify {
+		p.meta.add("notify", "true")
+	}
+	if p.promotable {
+		p.meta.add("promotable", "true")
+		if most := s.promoter.Copies; most == resource.AllCopies {
+			p.meta.add("promoted-max", strconv.Itoa(len(t.conf.Nodes)))
+		} else if most > 1 {
+			p.meta.add("promoted-max", strconv.Itoa(most))
+		}
+	}
+	switch {
+	case !resource.Autostart(s.get("autostart")):
+		p.meta.add("target-role", "Stopped")
+	case p.promotable && !resource.Autostart(s.promoter.get("autostart")):
+		p.meta.add("target-role", unpromoted)
+	}
+	if priority := resource.Atoi(s.get("priority")); priority > 0 {
+		p.meta.add("priority", strconv.Itoa(max(101-priority, 1))) // ours go from 1, the first, to 100
+	}
+	if stay := t.scores(s).stay; stay > 0 {
+		p.meta.add("resource-stickiness", strconv.Itoa(stay))
+	}
+	p.meta = append(p.meta, s.limit(s.Node).meta()...)
+	if p.id() == p.members[0].id { // it has one set of meta attributes, and its own values count
+		own := &p.members[0].meta
+		for _, a := range p.meta {
+			if !slices.ContainsFunc(*own, func(b config.Arg) bool { return a.Name == b.Name }) {
+				*own = append(*own, a)
+			}
+		}
+	}
+}
+
+// limit says how many failures make a resource leave its node, 0 for none, and when they are forgotten.
+type limit struct {
+	failures int
+	expire   string
+}
+
+func (l limit) meta() (all args) {
+	if l.failures > 0 {
+		all.add("migration-threshold", strconv.Itoa(l.failures))
+	}
+	if l.expire != "" {
+		all.add("failure-timeout", l.expire)
+	}
+	return all
+}
+
+func (s *service) recovery() string { return strings.ToLower(s.get("recovery")) }
+
+// limit returns the limit of the service, or of one of its resources.
+func (s *service) limit(n *resource.Node) (l limit) {
+	switch {
+	case n.Independent && !n.NonCritical && n.MaxRestarts == 0:
+		return l // it is restarted in place forever
+	case n.NonCritical:
+		l.failures = n.MaxRestarts + 1
+	case n.Independent: // each failure of what is above takes so many of its own
+		l.failures = min((n.MaxRestarts+1)*s.limit(n.Parent).failures, infinity)
+	case n != s.Node:
+		return s.limit(n.Parent)
+	case s.recovery() == "relocate" && s.Copies != 0, s.isSensor():
+		return limit{1, retryAfter}
+	case s.recovery() == "relocate":
+		return limit{failures: 1}
+	case resource.Atoi(s.get("max_restarts")) > 0:
+		l.failures = resource.Atoi(s.get("max_restarts")) + 1
+	}
+	window := int(n.RestartWindow / time.Second)
+	if n == s.Node {
+		window = resource.ParseTime(s.get("restart_expire_time"))
+	}
+	if window > 0 {
+		l.expire = seconds(window)
+	}
+	return l
+}
+
+// isSensor reports whether the service only says which nodes reach the network.
+func (s *service) isSensor() bool {
+	other := func(n *resource.Node) bool { return n.Resource.Rule.Type != "ping" }
+	return s.Copies != 0 && !slices.ContainsFunc(s.members, other)
+}
+
+// within reports whether a resource, or one above it, has a trait.
+func within(n *resource.Node, has func(*resource.Node) bool) bool {
+	return n != nil && (has(n) || within(n.Parent, has))
+}
+
+func isIndependent(n *resource.Node) bool { return n.Independent }
+func isNonCritical(n *resource.Node) bool { return n.NonCritical }
+
+// primitive makes the primitive of a resource.
+func (t *translation) primitive(s *service, n *resource.Node, in *part) *primitive {
+	p := &primitive{id: t.primitiveIDs[n], agent: "ocf:haobox:" + n.Resource.Rule.Type}
+	get := func(name string) string { v, _ := n.Value(name); return v }
+	var actions []string
+	switch typ := n.Resource.Rule.Type; {
+	case typ == "ocf":
+		a, _ := resource.ParseOCFAgent(get("agent"))
+		p.agent, p.params = "ocf:"+a.Provider+":"+a.Type, ocfParams(n)
+		if s.Copies != 0 && t.notifies(a) {
+			in.notify, actions = true, append(actions, resource.ActionNotify)
+		}
+	case typ == "systemd":
+		p.agent = "systemd:" + get("unit")
+	case typ == "script" && path.Dir(get("file")) == "/etc/init.d":
+		p.agent = "lsb:" + path.Base(get("file"))
+	default:
+		p.params = nativeParams(n, p.id)
+	}
+	if in.promotable {
+		actions = append(actions, resource.ActionPromote, resource.ActionDemote)
+	}
+	if n == s.Node && !n.HasChildren() && n.Resource.Rule.HasAction("migrate") {
+		p.meta.add("allow-migrate", "true")
+		actions = append(actions, "migrate_to", "migrate_from")
+	}
+	for _, name := range append([]string{"start", "stop"}, actions...) {
+		p.operations = append(p.operations, t.operation(s, n, name))
+	}
+	p.operations = append(p.operations, t.monitors(s, n, in.promotable)...)
+	if l := s.limit(n); l != s.limit(s.Node) {
+		l.failures = cmp.Or(l.failures, infinity)
+		p.meta = append(p.meta, l.meta()...)
+	}
+	if within(n, isNonCritical) {
+		p.meta.add("critical", "false")
+	}
+	t.hideParams(n, p)
+	return p
+}
+
+// notifies reports whether an agent wants notifications. Of one that is not installed here, we must assume it.
+func (t *translation) notifies(a resource.OCFAgent) bool {
+	if t.OCF == nil {
+		return true
+	}
+	rule := t.OCF(a)
+	return rule == nil || rule.HasAction(resource.ActionNotify)
+}
+
+func ocfParams(n *resource.Node) (all args) {
+	for _, v := range n.Values() {
+		if n.Resource.Rule.Param(v.Name) == nil {
+			all.add(strings.TrimPrefix(v.Name, resource.OCFPrefix), v.Value)
+		}
+	}
+	return all
+}
+
+// nativeParams returns what one of our agents cannot find out by itself under Pacemaker. That has no tree to inherit
+// from, and no services.
+func nativeParams(n *resource.Node, id string) (all args) {
+	rules := resource.Builtin() // with the defaults of the agents, not those of <resource-defaults>
+	for _, v := range n.Values() {
+		p := rules.Find(n.Resource.Rule.Type).Param(v.Name)
+		switch {
+		case v.Value == "", v.Value == p.Default, p.Inherit == "service%name":
+			continue
+		case v.Value == "0" && (v.Name == "nfslock" || v.Name == "use_cache"): // the defaults of a service
+			continue
+		case v.Name == "name" && v.Value == id:
+			continue
+		case v.Name != "name" && n.Parent == nil && rules.Find("service").Param(v.Name) != nil:
+			continue // the policy of a virtual machine
+		}
+		all.add(v.Name, v.Value)
+	}
+	return all
+}
+
+// hideParams replaces the secrets of a primitive.
+func (t *translation) hideParams(n *resource.Node, p *primitive) {
+	for i, a := range p.params {
+		if t.conf.Redactor().Value(n.Resource.Rule.Type, a.Name, a.Value) == a.Value {
+			continue
+		}
+		if t.Secrets {
+			t.note("WARNING: %s of %s is in this text, and ends up in the CIB.", a.Name, n.ID())
+			continue
+		}
+		p.params[i].Value = t.placeholder(p.id, a.Name)
+		t.note("%s stands for %s of %s, which is left out because it may hold a password.",
+			variable(p.id, a.Name), a.Name, n.ID())
+	}
+}
+
+func seconds(n int) string { return strconv.Itoa(n) + "s" }
+
+// timeout returns the limit of an action under Pacemaker, which has one for each.
+func (t *translation) timeout(n *resource.Node, a resource.Action) string {
+	if n.EnforceTimeouts && a.Timeout > 0 {
+		return seconds(a.Timeout)
+	}
+	t.note("Pacemaker ends each action at its timeout. Without __enforce_timeouts ours were only hints: check them.")
+	if v, _ := n.Value(a.Name + "_timeout"); n.Resource.Rule.Type == "systemd" {
+		a.Timeout = max(a.Timeout, resource.ParseTime(v))
+	}
+	return seconds(a.OCFTimeout())
+}
+
+// operation returns an operation that is not repeated.
+func (t *translation) operation(s *service, n *resource.Node, name string) operation {
+	ours, _, _ := strings.Cut(name, "_") // migrate
+	a := resource.Action{Name: ours}
+	if i := slices.IndexFunc(n.Actions, func(a resource.Action) bool { return a.Name == ours }); i >= 0 {
+		a = n.Actions[i]
+	}
+	op := operation{name: name, attrs: args{{Name: "interval", Value: "0s"}}}
+	op.attrs.add("timeout", t.timeout(n, a))
+	if name == "stop" && !s.Node.HardRecovery() {
+		op.attrs.add("on-fail", "block") // Pacemaker would fence
+	}
+	return op
+}
+
+// monitors returns the checks. Pacemaker tells them apart by their intervals, so each gets its own.
+func (t *translation) monitors(s *service, n *resource.Node, promotable bool) (all []operation) {
+	roles, taken := []string{""}, map[int]bool{}
+	if promotable {
+		roles = []string{promoted, unpromoted}
+	}
+	for _, a := range n.Actions {
+		if a.Name != "status" || a.Interval == 0 {
+			continue
+		}
+		if t.conf.RM.StatusPollSet {
+			a.Interval = max(a.Interval, int(t.conf.RM.StatusPollInterval/time.Second))
+		}
+		level, _ := n.Value("check_level")
+		for _, role := range roles {
+			for taken[a.Interval] {
+				a.Interval++
+			}
+			taken[a.Interval] = true
+			op := operation{name: "monitor", level: cmp.Or(a.Depth, resource.Atoi(level))}
+			op.attrs.add("interval", seconds(a.Interval))
+			op.attrs.add("timeout", t.timeout(n, a))
+			op.attrs.add("role", role)
+			if !within(n, isIndependent) {
+				op.attrs.add("on-fail", map[string]string{"disable": "stop", "fence": "fence"}[s.recovery()])
+			}
+			all = append(all, op)
+		}
+	}
+	return all
+}
+
+// noteRest says what Pacemaker does in another way for a service.
+func (t *translation) noteRest(s *service) {
+	say := func(applies bool, format string, args ...any) {
+		if applies {
+			t.note("%s: %s", s.id(), fmt.Sprintf(format, args...))
+		}
+	}
+	say(resource.Exclusive(s.get("exclusive")) > 0, "exclusive has no counterpart; give it a node's whole capacity")
+	say(s.recovery() == "restart-disable", "after its last restart Pacemaker moves it, and does not disable it")
+	say(len(s.parts) == 0 && len(s.Uses) > 0, "uses has no counterpart for a role")
+	say(len(s.parts) == 0, "it has become the promoted role, which follows the recovery policy of its copies")
+	for i, n := range s.members {
+		say(n.MaxFailures > 0, "__max_failures of %s has no counterpart: the first failure counts", n.ID())
+		say(slices.Contains([]string{"apache", "mysql", "named", "postgres-8", "samba"}, n.Resource.Rule.Type),
+			"%s listens where its own configuration says, and no longer on the addresses of the service", n.ID())
+		outside := func(m *resource.Node) bool { return !within(m, func(a *resource.Node) bool { return a == n }) }
+		say(n.Independent && slices.ContainsFunc(s.members[i:], outside),
+			"a failure of %s also stops all that starts after it", n.ID())
+		if i > 0 && !within(n, isIndependent) {
+			t.note("After a failure Pacemaker restarts a resource and those behind it, not the whole service.")
+		}
+		if s.limit(n).failures > 0 && s.limit(n).expire == "" {
+			t.note("A resource that has left a node after failures returns there only after a cleanup.")
+		}
+	}
+}
+
+func amounts(list []resource.Amount) (all args) {
+	for _, a := range list {
+		all.add(a.Name, strconv.FormatInt(a.Count, 10))
+	}
+	return all
+}
+
+// nodes adds the attributes and the capacities of the nodes.
+func (t *translation) nodes() {
+	for _, n := range t.conf.Nodes {
+		capacity, _ := resource.ParseAmounts(n.Capacity) // the validator reports it
+		if len(capacity)+len(n.Attributes) > 0 {
+			t.model.nodes = append(t.model.nodes, node{n.Name, n.ID, n.Attributes, amounts(capacity)})
+		}
+	}
+	if slices.ContainsFunc(t.kept, func(s *service) bool { return len(s.Uses) > 0 }) {
+		t.properties.add("placement-strategy", "utilization")
+		t.note("Pacemaker may stop or move a resource to make room for one with a better priority.")
+	}
+}
+
+// rest names the other sections of the file that Pacemaker does not get.
+func (t *translation) rest() {
+	root := t.conf.Doc.Root
+	if t.conf.Quorumd != nil {
+		t.note("<quorumd> has no counterpart: use corosync's quorum device, or sbd")
+	}
+	for _, e := range slices.Concat(root.Elements(), root.Child("rm").Elements()) {
+		if e.Name == "events" || e.Name == "alerts" || e.Name == "alert" {
+			t.note("<%s> is left out: Pacemaker's alerts and rules work in another way", e.Name)
+		}
+	}
+	if t.conf.RM.Disabled && len(t.kept) > 0 {
+		t.note("<rm> is disabled, but its services are exported")
+	}
+}
