@@ -15,6 +15,8 @@ const (
 	// scoreStep is the lowest score that we give. Our choice: it is above the stickiness of 1 that clones have by
 	// default, and far below the promotion scores of the usual agents.
 	scoreStep = 10
+	// givesWay is the influence of a service on one that it names: that one chooses its node first.
+	givesWay = "false"
 
 	promoted   = "Promoted"
 	unpromoted = "Unpromoted"
@@ -72,8 +74,13 @@ func (t *translation) chain(s *service) {
 	}
 	s.steps = steps
 	for i, x := range steps {
-		if x != s.anchor() {
-			t.colocate(x, s.anchor(), infinity)
+		// Only the first part follows a role, and the others follow that part. Beside it, one that has to leave the
+		// node might not take the role along (findings/pacemaker-second-follower-holds-the-promoted-role.sh).
+		switch {
+		case x.of == "" && x.part != s.parts[0]:
+			t.colocate(x, step{part: s.parts[0]}, infinity, "")
+		case x != s.anchor():
+			t.colocate(x, s.anchor(), infinity, "")
 		}
 		if i > 0 {
 			t.order(steps[i-1].start(), x.start(), "Mandatory", true)
@@ -100,13 +107,14 @@ func (t *translation) guard(s *service) {
 	}
 }
 
-func (t *translation) colocate(x, with step, score int) {
+func (t *translation) colocate(x, with step, score int, influence string) {
 	word := "-with-"
 	if score < 0 {
 		word = "-not-with-"
 	}
 	id := t.ids.claim(x.part.id() + word + with.part.id())
-	t.colocations = append(t.colocations, colocation{id, x.part.id(), x.role(), with.part.id(), with.role(), score})
+	t.colocations = append(t.colocations,
+		colocation{id, x.part.id(), x.role(), with.part.id(), with.role(), score, influence})
 }
 
 func (t *translation) order(first, then event, kind string, symmetrical bool) {
@@ -253,9 +261,9 @@ func (t *translation) condition(s *service, x step, c resource.Condition, score 
 	case other == nil:
 		t.note("%s: the condition %s is left out with that service", s.id(), c)
 	case !c.Not:
-		t.colocate(x, other.last(), score)
+		t.colocate(x, other.last(), score, givesWay)
 	default:
-		t.colocate(x, other.anchor(), -score)
+		t.colocate(x, other.anchor(), -score, givesWay)
 	}
 }
 
@@ -293,7 +301,7 @@ func (t *translation) relate(s *service) {
 		other := t.find(id)
 		t.order(other.last().start(), s.first().start(), "Mandatory", hard)
 		if other.Copies != 0 && hard {
-			t.colocate(s.anchor(), other.last(), infinity)
+			t.colocate(s.anchor(), other.last(), infinity, givesWay)
 		} else if other.Copies != 0 {
 			t.note("%s: with a soft dependency, Pacemaker may start it on a node without a copy of %s", s.id(), id)
 		}
@@ -308,8 +316,6 @@ func (t *translation) relate(s *service) {
 			t.order(s.first().stop(), other.first().start(), "Optional", false)
 		} else if other != nil {
 			t.order(other.last().start(), s.first().start(), "Mandatory", true)
-			t.note("Where a resource cannot run, Pacemaker also moves away the one that it requires. " +
-				"influence=false on their colocation prevents that.")
 		}
 	}
 	for _, c := range s.Prefer {

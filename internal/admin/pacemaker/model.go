@@ -100,6 +100,13 @@ type expression struct{ attribute, operation, typ, value string }
 type colocation struct {
 	id, resource, role, with, withRole string
 	score                              int
+	// influence is "false" if the resource has no say in where the other one runs, or "".
+	influence string
+}
+
+func (c colocation) element(constraints *xmldoc.Element) *xmldoc.Element {
+	return add(constraints, "rsc_colocation", "id", c.id, "rsc", c.resource, "rsc-role", c.role,
+		"with-rsc", c.with, "with-rsc-role", c.withRole, "score", scoreText(c.score), "influence", c.influence)
 }
 
 // event is an action of a resource. It is always named: in an order, the default of the second one is the first.
@@ -216,7 +223,7 @@ func (m *model) pcs(b *strings.Builder) {
 	}
 	for _, c := range m.colocations {
 		line(b, "pcs constraint colocation add", c.role, c.resource, "with", c.withRole, c.with,
-			"score="+scoreText(c.score), "id="+c.id)
+			"score="+scoreText(c.score), optional("influence", c.influence), "id="+c.id)
 	}
 	for _, o := range m.orders {
 		line(b, "pcs constraint order", o.first.name, o.first.resource, "then", o.then.name, o.then.resource,
@@ -269,6 +276,12 @@ func (m *model) crm(b *strings.Builder) error {
 			l.rule.text(func(operation, typ string) string { return typ + ":" + operation }))
 	}
 	for _, c := range m.colocations {
+		if c.influence != "" { // crmsh 4.4 and 5.0 have no word for it
+			var text strings.Builder
+			writeXML(&text, c.element(xmldoc.NewElement("constraints")), 0)
+			line(b, "crm configure xml", shellWord(strings.TrimSpace(text.String())))
+			continue
+		}
 		line(b, "crm configure colocation", c.id, score(c.score), inRole(c.resource, c.role),
 			inRole(c.with, c.withRole))
 	}
@@ -354,8 +367,7 @@ func (m *model) cib(root *xmldoc.Element, taken ids) {
 		l.cib(section("constraints"), taken)
 	}
 	for _, c := range m.colocations {
-		add(section("constraints"), "rsc_colocation", "id", c.id, "rsc", c.resource, "rsc-role", c.role,
-			"with-rsc", c.with, "with-rsc-role", c.withRole, "score", scoreText(c.score))
+		c.element(section("constraints"))
 	}
 	for _, o := range m.orders {
 		add(section("constraints"), "rsc_order", "id", o.id, "first", o.first.resource, "first-action", o.first.name,

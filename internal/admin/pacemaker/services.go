@@ -477,6 +477,7 @@ func (t *translation) noteRest(s *service) {
 	say(resource.Exclusive(s.get("exclusive")) > 0, "exclusive has no counterpart; give it a node's whole capacity")
 	say(s.recovery() == "restart-disable", "after its last restart Pacemaker moves it, and does not disable it")
 	say(len(s.parts) == 0 && len(s.Uses) > 0, "uses has no counterpart for a role")
+	say(s.Copies != 0, "when Pacemaker restarts a copy, its role and what needs it may stay on that node")
 	say(len(s.parts) == 0, "it has become the promoted role, which follows the recovery policy of its copies")
 	for i, n := range s.members {
 		say(n.MaxFailures > 0, "__max_failures of %s has no counterpart: the first failure counts", n.ID())
