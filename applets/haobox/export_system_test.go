@@ -38,7 +38,7 @@ const exported = `<cluster name="c" config_version="1">
       <failoverdomain name="second"><failoverdomainnode name="CNODE2"/></failoverdomain>
     </failoverdomains>
     <service name="data" copies="all"><ocf name="state" agent="pacemaker:Stateful"/></service>
-    <service name="db" domain="second" recovery="relocate">
+    <service name="db" domain="second" prefer="service:data">
       <promote service="data"><ocf name="app" agent="pacemaker:Dummy" fake="it's a $x" check_level="10"/></promote>
     </service>
   </rm>
