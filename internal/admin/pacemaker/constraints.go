@@ -196,7 +196,7 @@ func (t *translation) scores(s *service) ladder {
 			}
 		}
 	}
-	stay := func() { l.stay = l.rung(len(s.members) - len(s.Promotes)) }
+	stay := func() { l.stay = l.rung(max(len(s.members)-len(s.Promotes), 1)) }
 	rank := func() { l.rank(d) }
 	atStart := func() { l.atStart = l.rungs(len(s.PreferAtStart)) }
 	prefer := func() { l.prefer = l.rungs(len(s.Prefer)) }

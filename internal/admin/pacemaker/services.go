@@ -120,9 +120,6 @@ func (t *translation) choose() {
 
 // obstacle says why a service cannot be exported, or returns "".
 func (t *translation) obstacle(s *service) string {
-	if len(s.members) == 0 {
-		return "it has no resources"
-	}
 	for _, n := range s.members {
 		typ := n.Resource.Rule.Type
 		switch {
@@ -189,6 +186,13 @@ func (t *translation) split(s *service) {
 			s.steps, s.parts = append(s.steps, step{part: p}), append(s.parts, p)
 		}
 		p.members = append(p.members, t.primitive(s, n, p))
+	}
+	if len(s.members) == 0 { // others may depend on it, and a group cannot be empty
+		check := operation{name: "monitor", attrs: args{{Name: "interval", Value: "60s"}}}
+		p = &part{members: []*primitive{
+			{id: t.ids.claim(s.Node.Resource.Name()), agent: "ocf:pacemaker:Dummy", operations: []operation{check}},
+		}}
+		s.steps, s.parts = []step{{part: p}}, []*part{p}
 	}
 	for _, p := range s.parts {
 		t.wrap(s, p)
@@ -477,7 +481,8 @@ func (t *translation) noteRest(s *service) {
 	say(resource.Exclusive(s.get("exclusive")) > 0, "exclusive has no counterpart; give it a node's whole capacity")
 	say(s.recovery() == "restart-disable", "after its last restart Pacemaker moves it, and does not disable it")
 	say(len(s.parts) == 0 && len(s.Uses) > 0, "uses has no counterpart for a role")
-	say(s.Copies != 0, "when Pacemaker restarts a copy, its role and what needs it may stay on that node")
+	say(len(s.needs()) > 0 && !slices.Contains([]string{"ordered", "soft"}, strings.ToLower(s.get("depend_mode"))),
+		`when what it needs restarts, Pacemaker may keep it on its node, as with depend_mode="ordered"`)
 	say(len(s.parts) == 0, "it has become the promoted role, which follows the recovery policy of its copies")
 	for i, n := range s.members {
 		say(n.MaxFailures > 0, "__max_failures of %s has no counterpart: the first failure counts", n.ID())
