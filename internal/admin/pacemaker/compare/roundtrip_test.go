@@ -95,8 +95,8 @@ func exportCIB(t *testing.T, conf *config.Config) *cib.CIB {
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{
-		"services.conf", "guides/scratch.xml", "guides/paf.xml", "guides/apache.xml", "guides/nfs.xml",
-		"guides/ensa1.xml", "guides/ensa2.xml",
+		"services.conf", "conditions.conf", "guides/scratch.xml", "guides/paf.xml", "guides/apache.xml",
+		"guides/nfs.xml", "guides/ensa1.xml", "guides/ensa2.xml",
 	} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
@@ -109,7 +109,8 @@ func TestRoundTrip(t *testing.T) {
 				t.Fatalf("not all resources run: %v", start)
 			}
 			for _, q := range ask(x.exported, x.after, start) {
-				for _, d := range differences(x.exported, must(before.answer(q))(t), must(after.answer(q))(t)) {
+				was, is := must(before.answer(q))(t), must(after.answer(q))(t)
+				for _, d := range differences(x.exported, was.runs, is.runs) {
 					t.Errorf("if %s, %s: %s before, and %s after", q.text, d.Resource, d.Pacemaker, d.Haobox)
 				}
 			}
