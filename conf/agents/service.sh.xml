@@ -51,7 +51,7 @@
       <content type="string"/>
     </parameter>
     <parameter name="depend_mode">
-      <longdesc lang="en">hard: stop when the dependency stops; soft: only start after it.</longdesc>
+      <longdesc lang="en">hard: stop when the dependency stops; ordered: stop before it does, and keep the node while it restarts; soft: only start after it.</longdesc>
       <shortdesc lang="en">hard: stop when the dependency stops</shortdesc>
       <content type="string" default="hard"/>
     </parameter>

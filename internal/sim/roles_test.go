@@ -23,6 +23,11 @@ const (
 	ocfServices = `<service name="data" copies="all"><ocf name="r" agent="ocf:pacemaker:Stateful"/></service>
 <service name="db"><promote service="data"><ip address="10.0.0.1"/></promote></service>
 <service name="app" require="service:db"><script name="a" file="/a"/></service>`
+	orderedServices = `<service name="data" copies="all"><ocf name="r" agent="ocf:pacemaker:Stateful"/></service>
+<service name="db" depend_mode="ordered"><promote service="data"><ip address="10.0.0.1"/></promote></service>
+<service name="fs" copies="all"><script name="f" file="/f"/></service>
+<service name="web" copies="all" depend="fs" depend_mode="ordered"><script name="w" file="/w"/></service>
+<service name="app" require="service:web" depend="db" depend_mode="ordered"><script name="a" file="/a"/></service>`
 	relatedServices = `<service name="web" copies="2" uses="memory=1"><script name="w" file="/w"/></service>
 <service name="db" uses="memory=2" prefer="site=east"><script name="d" file="/d"/></service>
 <service name="app" require="service:db"><script name="a" file="/a"/></service>
@@ -77,6 +82,12 @@ func roleSeeds(t testing.TB, sets ...string) func(seed uint64, trace bool) *Resu
 func TestRoles_Relations(t *testing.T) {
 	t.Parallel()
 	play(t, 4000, 40, roleSeeds(t, ocfServices, relatedServices, numberedServices))
+}
+
+// TestRoles_Ordered does the same for services that wait for the restart of what they need.
+func TestRoles_Ordered(t *testing.T) {
+	t.Parallel()
+	play(t, 2000, 12, roleSeeds(t, orderedServices))
 }
 
 // TestRoles_StartBesideTakeover has seeds in which a start was due on a node that had just taken over, as an heir, a

@@ -45,5 +45,6 @@
 //	notice.go        what OCF agents hear of other copies
 //	central.go       the event scripts of central processing
 //	settings.go      what people have decided outlives the daemons
+//	imagine.go       the state of a cluster that does not run haobox yet
 //	version.go       the versions of the protocol
 package state

@@ -30,11 +30,13 @@ func Imagine(policy *Policy, scene Scene, now int64) (*State, error) {
 	ask := func(q Request) { p.send(first, RequestMsg{1, q}.Encode(p.stamp())) }
 	p.send(first, ConfigMsg{policy}.Encode(p.stamp()))
 	for _, n := range policy.Nodes {
-		p.send(&Node{ID: n.ID, Instance: 1}, ViewMsg{Ring: 1, Quorate: true, Members: p.view.Members}.Encode(p.stamp()))
+		p.send(&Node{ID: n.ID, Instance: 1},
+			ViewMsg{Ring: 1, Quorate: true, Members: p.view.Members}.Encode(p.stamp()))
 	}
 	st.DisarmedUntil = now + 1 // so that nothing starts before all have joined
 	for _, n := range st.Nodes {
-		join := JoinMsg{Serial: 1, ConfigVersion: policy.Version, ConfigSum: policy.Sum, Running: scene.Running[n.Name]}
+		join := JoinMsg{Serial: 1, ConfigVersion: policy.Version, ConfigSum: policy.Sum}
+		join.Running = scene.Running[n.Name]
 		p.send(n, join.Encode(p.stamp()))
 	}
 	for _, a := range scene.Attributes {

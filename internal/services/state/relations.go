@@ -27,7 +27,7 @@ type Relations struct {
 	// StopsFirst says that the services in Depend wait with their stop for this one. That is so for a list, and
 	// with depend_mode="ordered".
 	StopsFirst bool
-	// Ordered stands for depend_mode="ordered": the service waits for the restart of what it needs, and keeps its node.
+	// Ordered stands for depend_mode="ordered": it waits for the restart of what it needs, and keeps its node.
 	Ordered bool
 	// Uses is what the service takes of a node's capacity.
 	Uses []scheduler.Use
