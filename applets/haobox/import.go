@@ -25,10 +25,10 @@ func (t tool) importCIB() *cli.Command {
 		Usage:     "turn the CIB of a Pacemaker cluster into a cluster.conf",
 		ArgsUsage: "[FILE]",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "corosync", Usage: "take the addresses and the quorum from this corosync.conf `FILE`"},
+			&cli.StringFlag{Name: "corosync", Usage: "take addresses and quorum from this corosync.conf `FILE`"},
 			&cli.BoolFlag{Name: "native", Usage: "use haobox's own agents where they do the same job"},
 			&cli.BoolFlag{Name: "check", Usage: "compare the decisions with those of crm_simulate"},
-			&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "write the cluster.conf to this new `FILE`"},
+			&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "write the result to this new `FILE`"},
 			jsonFlag(),
 		},
 		Action: t.runImport,
@@ -77,7 +77,7 @@ func (t tool) runImport(c *cli.Context) error {
 	case result.Refused():
 		return cmdline.Fail("haobox import: the cluster.conf is incomplete: mend what is refused, and import again")
 	case out.Check != nil && !out.Check.Clean():
-		return cmdline.Fail("haobox import: haobox would decide differently: see the table, and the list of what differs")
+		return cmdline.Fail("haobox import: haobox would decide differently: read the table, and what differs")
 	}
 	return nil
 }

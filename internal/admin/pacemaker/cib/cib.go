@@ -53,7 +53,7 @@ type Node struct {
 	Elem *xmldoc.Element
 	// ID is corosync's number of the node. Very old clusters have other words there.
 	Name, ID string
-	// Remote says that it is no member of corosync.
+	// Remote says that it is not a member of corosync.
 	Remote bool
 	// Online and Standby are as the status has them.
 	Online, Standby bool
@@ -97,7 +97,7 @@ func Parse(name string, text []byte) (*CIB, error) {
 		elements: map[string]*xmldoc.Element{}, resources: map[string]*Resource{},
 	}
 	if doc.Root.Name != "cib" || c.Configuration == nil {
-		return nil, fmt.Errorf(`%s is no CIB, because it lacks <cib><configuration>: save one with "cibadmin -Q"`, name)
+		return nil, fmt.Errorf(`%s is not a CIB with a configuration: save one with "cibadmin -Q"`, name)
 	}
 	schema, known := parseSchema(doc.Root.Get("validate-with"))
 	if !known {

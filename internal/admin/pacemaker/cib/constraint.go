@@ -141,7 +141,8 @@ func (c *CIB) readLocation(e *xmldoc.Element) {
 	}
 	var kinds []Location
 	if node, has := e.Attr("node"); has {
-		kinds = []Location{{Rule: Rule{Attribute: "#uname", Operation: "eq", Value: node}, Score: Score(e.Get("score"))}}
+		named := Rule{Attribute: "#uname", Operation: "eq", Value: node}
+		kinds = []Location{{Rule: named, Score: Score(e.Get("score"))}}
 	}
 	for _, ref := range e.ChildrenNamed("rule") {
 		x := c.resolve(ref)
@@ -191,8 +192,10 @@ func (c *CIB) readRule(constraint, e *xmldoc.Element, depth int) Rule {
 		case cmp.Or(x.Get("value-source"), "literal") != "literal" || strings.Contains(x.Get("attribute"), "%"):
 			c.fault(constraint, "its rule takes a name or value from the resource: write that out")
 		default:
-			rule.Rules = append(rule.Rules,
-				Rule{Attribute: x.Get("attribute"), Operation: x.Get("operation"), Value: x.Get("value"), Type: x.Get("type")})
+			rule.Rules = append(rule.Rules, Rule{
+				Attribute: x.Get("attribute"), Operation: x.Get("operation"), Value: x.Get("value"),
+				Type: x.Get("type"),
+			})
 		}
 	}
 	return rule

@@ -85,6 +85,14 @@ func (c *CIB) Primitives() (all []*Resource) {
 // IsFenceDevice reports whether a primitive is a fence device.
 func (r *Resource) IsFenceDevice() bool { return r.Class == "stonith" }
 
+// PingAttribute returns the node attribute that a primitive sets if it is Pacemaker's ping, and otherwise "".
+func (r *Resource) PingAttribute() string {
+	if r.Provider == "haobox" || r.Type != "ping" && r.Type != "pingd" {
+		return ""
+	}
+	return cmp.Or(r.Params.Get("name"), "pingd")
+}
+
 // Monitors returns the operations that check a primitive while it runs.
 func (r *Resource) Monitors() []Op {
 	return slices.DeleteFunc(slices.Clone(r.Ops), func(o Op) bool {

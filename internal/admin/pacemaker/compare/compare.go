@@ -188,8 +188,9 @@ func judge(ctx context.Context, p *pacemaker, q question, start cib.Placement, o
 		if err == nil && !equal(nudged, moved) {
 			nudged, err = p.settle(ctx, q, nudged, moved)
 		}
-		// One point must not make anything run that did not.
-		if err != nil || !equal(nudged, moved) || !maps.EqualFunc(theirs, moved, sameRoles) {
+		// One point must not make anything run that did not. And equal scores are no reason to move at rest.
+		atRest := q == question{text: q.text}
+		if err != nil || atRest || !equal(nudged, moved) || !maps.EqualFunc(theirs, moved, sameRoles) {
 			a.Outcome, a.Differences = Different, differences(p.CIB, theirs, ours)
 			return a, err
 		}

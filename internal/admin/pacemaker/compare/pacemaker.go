@@ -27,7 +27,7 @@ const (
 	maxTransitions = 5
 	// assumedScore is the promotion score of all copies of an agent that has not given any yet.
 	assumedScore = "10"
-	// featureSet is that of Pacemaker 2.0. Without one, crm_simulate 2.1.5 does not read the fail counts of operations.
+	// featureSet is that of Pacemaker 2.0. Without one, crm_simulate 2.1.5 ignores the fail counts.
 	featureSet = "3.1.0"
 )
 
@@ -54,18 +54,11 @@ func newPacemaker(env platform.Env, c *cib.CIB, imported *convert.Result) (*pace
 		}
 	}
 	for _, r := range c.Primitives() {
-		name := "master-" + r.ID
-		for _, n := range p.nodes { // old releases add the number of the instance
-			for key, value := range n.Transient {
-				if strings.HasPrefix(key, name+":") && n.Transient[name] == "" {
-					n.Transient[name] = value
-				}
-			}
+		if name := r.PingAttribute(); name != "" {
+			p.assume(name, cmp.Or(r.Params.Get("multiplier"), "1"))
 		}
-		if r.Top().Promotable && !slices.ContainsFunc(p.nodes, func(n *cib.Node) bool { return n.Transient[name] != "" }) {
-			for _, n := range p.nodes {
-				n.Transient[name] = assumedScore
-			}
+		if r.Top().Promotable {
+			p.assume("master-"+r.ID, assumedScore)
 		}
 	}
 	p.folder = path.Join(cmp.Or(env.Getenv("TMPDIR"), "/tmp"), "haobox-check-"+rand.Text())
@@ -74,6 +67,30 @@ func newPacemaker(env platform.Env, c *cib.CIB, imported *convert.Result) (*pace
 		return nil, fmt.Errorf("cannot make a folder for crm_simulate: %w; set TMPDIR", err)
 	}
 	return p, nil
+}
+
+// assume sets an attribute that an agent would set once it runs. That is on all nodes if none has it. Otherwise the
+// nodes that were away get the lowest value of the others.
+func (p *pacemaker) assume(name, value string) {
+	var known []string
+	for _, n := range p.nodes {
+		for _, key := range slices.Sorted(maps.Keys(n.Transient)) { // old releases add the number of the instance
+			if strings.HasPrefix(key, name+":") && n.Transient[name] == "" {
+				n.Transient[name] = n.Transient[key]
+			}
+		}
+		if n.Transient[name] != "" {
+			known = append(known, n.Transient[name])
+		}
+	}
+	if len(known) > 0 {
+		value = slices.MinFunc(known, func(a, b string) int { return cib.Score(a) - cib.Score(b) })
+	}
+	for _, n := range p.nodes {
+		if n.Transient[name] == "" && (len(known) == 0 || !n.Online) {
+			n.Transient[name] = value
+		}
+	}
 }
 
 func (p *pacemaker) close() {
@@ -142,7 +159,8 @@ func (p *pacemaker) scene(q question, from, favoured cib.Placement, fresh bool) 
 	root := xmldoc.NewElement("cib", "validate-with", cmp.Or(p.Doc.Root.Get("validate-with"), "none"),
 		"crm_feature_set", featureSet, "admin_epoch", "0", "epoch", "1", "num_updates", "0", "have-quorum", "1")
 	configuration := root.Append(p.Configuration.Clone())
-	// The cluster is managed, has quorum, and need not look for resources.
+	// The cluster is managed, has quorum, and need not look for resources or unfence nodes. The attributes of the
+	// nodes are in the status.
 	properties := map[string]string{
 		"maintenance-mode": "false", "stop-all-resources": "false", "enable-startup-probes": "false",
 		"shutdown-lock": "false",
@@ -152,7 +170,8 @@ func (p *pacemaker) scene(q question, from, favoured cib.Placement, fresh bool) 
 	}
 	configuration.Walk(func(e *xmldoc.Element) {
 		ofNode := e.Name == "nvpair" && e.Parent.Parent.Name == "node" && e.Parent.Name == "instance_attributes"
-		if ofNode || e.Name == "nvpair" && e.Parent.Name == "cluster_property_set" && properties[e.Get("name")] != "" {
+		property := e.Name == "nvpair" && e.Parent.Name == "cluster_property_set" && properties[e.Get("name")] != ""
+		if ofNode || property || e.Name == "nvpair" && e.Get("name") == "provides" {
 			e.SetAttr("name", "replaced-"+e.Get("name"))
 		}
 	})
@@ -176,11 +195,10 @@ func (p *pacemaker) scene(q question, from, favoured cib.Placement, fresh bool) 
 	return xmldoc.New("", root).Bytes()
 }
 
-func (p *pacemaker) fences(r *cib.Resource) bool { return p.Fencing() && answers(r, "fence") }
-
-// answers reports whether a check of a primitive has one of some values of on-fail.
-func answers(r *cib.Resource, words ...string) bool {
-	return slices.ContainsFunc(r.Monitors(), func(o cib.Op) bool { return slices.Contains(words, o.Settings.Get("on-fail")) })
+// fences reports whether a failed check of a primitive has its node fenced.
+func (p *pacemaker) fences(r *cib.Resource) bool {
+	return p.Fencing() &&
+		slices.ContainsFunc(r.Monitors(), func(o cib.Op) bool { return o.Settings.Get("on-fail") == "fence" })
 }
 
 // pairs adds values to a block.
@@ -193,11 +211,14 @@ func pairs(block *xmldoc.Element, values map[string]string) {
 
 // favour gives each service one point on the nodes of a placement, and each promoted role one more.
 func (p *pacemaker) favour(constraints *xmldoc.Element, places cib.Placement) {
-	done, count := map[string]bool{}, 0
+	done, count, promoted := map[string]bool{}, 0, "Promoted"
+	if p.Schema.Before(3, 7) {
+		promoted = "Master"
+	}
 	add := func(r *cib.Resource, node string, more ...string) {
 		count++
-		constraints.Append(xmldoc.NewElement("rsc_location",
-			append([]string{"id", "haobox-" + strconv.Itoa(count), "rsc", r.ID, "node", node, "score", "1"}, more...)...))
+		attrs := []string{"id", "haobox-" + strconv.Itoa(count), "rsc", r.ID, "node", node, "score", "1"}
+		constraints.Append(xmldoc.NewElement("rsc_location", append(attrs, more...)...))
 	}
 	for _, r := range p.Primitives() {
 		service := p.imported.Members[r.ID].Service
@@ -207,7 +228,7 @@ func (p *pacemaker) favour(constraints *xmldoc.Element, places cib.Placement) {
 			}
 			add(r.Top(), at.Node)
 			if at.Promoted {
-				add(r.Top(), at.Node, "role", map[bool]string{true: "Master", false: "Promoted"}[p.Schema.Before(3, 7)])
+				add(r.Top(), at.Node, "role", promoted)
 			}
 		}
 		done[service] = true
@@ -251,8 +272,11 @@ func (p *pacemaker) nodeState(status *xmldoc.Element, n *cib.Node, q question, f
 		}
 		record("_last_0", action, 2, 0, 0, 0).SetAttr("op-digest", digest(r))
 		if failed {
-			interval := monitorInterval(r, action == "promote")
-			record("_last_failure_0", "monitor", map[bool]int{true: 3, false: 1}[fresh], interval, got, expected)
+			interval, call := monitorInterval(r, action == "promote"), 1
+			if fresh { // it is the last thing that has happened
+				call = 3
+			}
+			record("_last_failure_0", "monitor", call, interval, got, expected)
 			key := fmt.Sprintf("%s#monitor_%d", r.ID, interval.Milliseconds())
 			attributes["fail-count-"+key], attributes["last-failure-"+key] = "1", now
 		}

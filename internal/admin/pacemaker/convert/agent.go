@@ -184,7 +184,8 @@ func (m *importer) operations(t *tag, x *item) {
 	if len(monitors) == 0 {
 		m.differs(r.Elem, "it had no monitor, and is now checked")
 	} else {
-		interval = slices.MinFunc(monitors, func(a, b cib.Op) int { return cmp.Compare(a.Interval, b.Interval) }).Interval
+		byInterval := func(a, b cib.Op) int { return cmp.Compare(a.Interval, b.Interval) }
+		interval = slices.MinFunc(monitors, byInterval).Interval
 	}
 	t.add("action", "name", "status", "interval", formatSeconds(interval), "timeout", m.timeout(r, "monitor"))
 	for _, o := range r.Ops {
@@ -225,8 +226,8 @@ func (m *importer) operation(t *tag, x *item, o cib.Op, interval time.Duration) 
 
 // alternativeAgents do the job of an OCF agent, but need other parameters or another layout of the data.
 var alternativeAgents = map[string]string{
-	"LVM-activate": "lvm", "LVM": "lvm", "pgsql": "postgres", "pgsqlms": "postgres", "ping": "ping", "apache": "apache",
-	"nfsserver": "nfsserver", "exportfs": "nfsexport", "mysql": "mysql", "VirtualDomain": "vm",
+	"LVM-activate": "lvm", "LVM": "lvm", "pgsql": "postgres", "pgsqlms": "postgres", "ping": "ping",
+	"apache": "apache", "nfsserver": "nfsserver", "exportfs": "nfsexport", "mysql": "mysql", "VirtualDomain": "vm",
 }
 
 // native writes one of haobox's own agents if that can take all parameters of a primitive, and reports whether it did.

@@ -71,11 +71,19 @@ var properties = func() map[string]habit {
 	return all
 }()
 
+// maxClusterName is the longest name that cluster.conf(5) allows.
+const maxClusterName = 15
+
 // cluster returns the root element, with the nodes.
 func (m *importer) cluster() *tag {
 	id := corosyncconf.IdentityOf(m.opt.Corosync)
 	root := &tag{name: "cluster"}
 	root.set("name", cmp.Or(id.Cluster, m.Properties.Get("cluster-name"), "cluster"), "config_version", "1")
+	if name := root.get("name"); len(name) > maxClusterName {
+		root.set("name", strings.ToValidUTF8(name[:maxClusterName], ""))
+		m.addRow(Row{Verdict: Refused, What: "the name of the cluster",
+			Text: "it has more than 15 characters: shorten it, which needs a restart of corosync on all nodes"})
+	}
 	for _, n := range m.Nodes {
 		if n.Remote {
 			m.refuse(n.Elem, "haobox has no remote nodes: make it a member of corosync")
@@ -87,7 +95,7 @@ func (m *importer) cluster() *tag {
 	for _, v := range m.effective(m.Properties) {
 		if v.Name == "priority-fencing-delay" && cib.Score(v.Value) > 0 {
 			root.add("fence_daemon", "fence_race", "services", "fence_race_delay", seconds(v.Value))
-			m.differs(v.Elem, `fence_race="services": the side with more services fences first, whatever their priority`)
+			m.differs(v.Elem, "the side with more services fences first, whatever their priority")
 		} else if !m.account(properties, v) && !slices.Contains(m.ResourceDefaults, v) {
 			m.differs(v.Elem, `left out: if an agent reads it, set it with "haobox attribute set"`)
 		}
@@ -240,7 +248,9 @@ func (m *importer) corosync(root *tag) {
 		root.add("cman", "expected_votes", votes)
 	}
 	if m.opt.Corosync != nil {
-		number := func(key string, otherwise int) int { return cib.Score(cmp.Or(values[key], strconv.Itoa(otherwise))) }
+		number := func(key string, otherwise int) int {
+			return cib.Score(cmp.Or(values[key], strconv.Itoa(otherwise)))
+		}
 		token := number("totem.token", corosyncToken) +
 			max(len(m.nodes)-2, 0)*number("totem.token_coefficient", corosyncCoefficient)
 		root.add("totem", "token", strconv.Itoa(token),

@@ -186,7 +186,8 @@ func (m *importer) use(parent *tag, r *cib.Resource, n *cib.Node) *tag {
 	if argument != "none" && isName(argument) && r.Params.Get("port", "plug", argument) == "" && (mapped || !byName) {
 		t.set(argument, cmp.Or(port, n.Name))
 	}
-	action := cmp.Or(r.Params.Get("pcmk_reboot_action", "action"), m.Properties.Get("fencing-action", "stonith-action"))
+	action := cmp.Or(r.Params.Get("pcmk_reboot_action", "action"),
+		m.Properties.Get("fencing-action", "stonith-action"))
 	if action == "off" || action == "poweroff" || r.Type == "fence_kdump" {
 		t.set("action", "off")
 	}

@@ -49,7 +49,7 @@ var metaHabits = func() map[string]habit {
 	all["maintenance"] = habit{"false", all["is-managed"].differs}
 	for _, name := range strings.Fields(`target-role resource-stickiness migration-threshold failure-timeout promotable
 		clone-max clone-node-max promoted-max master-max promoted-node-max master-node-max globally-unique collocated
-		ordered clone-min critical description`) {
+		ordered clone-min critical allow-unhealthy-nodes description`) {
 		all[name] = habit{same: "*"}
 	}
 	return all

@@ -2,6 +2,7 @@ package convert
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,7 +39,9 @@ func (m *importer) leftOut(e *xmldoc.Element, resources ...*cib.Resource) bool {
 // locations gives the items their scores and wishes.
 func (m *importer) locations() {
 	for _, e := range m.Configuration.Child("constraints").Elements() {
-		m.overridden(e) // it may name no resource at all
+		if slices.Contains([]string{"rsc_location", "rsc_colocation", "rsc_order"}, e.Name) {
+			m.overridden(e) // it may name no resource at all
+		}
 	}
 	for _, l := range m.Locations {
 		if m.leftOut(l.Elem, l.Resource) {
@@ -61,6 +64,29 @@ func (m *importer) locations() {
 	}
 	if !m.Properties.Bool("symmetric-cluster", true) {
 		m.optIn()
+	}
+	m.health()
+}
+
+// health keeps the items off nodes whose health attributes ban them. It knows only those that nodes have now.
+func (m *importer) health() {
+	strategy, _ := m.Properties.Find("node-health-strategy")
+	colours := map[string][]string{"migrate-on-red": {"red"}, "only-green": {"red", "yellow"}}[strategy.Value]
+	var names []string
+	for _, n := range m.nodes {
+		names = slices.AppendSeq(slices.AppendSeq(names, maps.Keys(n.Attributes)), maps.Keys(n.Transient))
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		for _, x := range m.items {
+			if !strings.HasPrefix(name, "#health") || x.res.Meta.Bool("allow-unhealthy-nodes", false) {
+				continue
+			}
+			for _, colour := range colours {
+				x.wishes = append(x.wishes,
+					wish{resource.Condition{Attribute: name, Value: colour}, -cib.Infinity, strategy.Elem})
+			}
+		}
 	}
 }
 
@@ -136,7 +162,7 @@ func withValue(name, value string) *cib.Node {
 	return &cib.Node{Attributes: map[string]string{name: value}}
 }
 
-// wishFor gives an item the condition that means what a rule on one attribute means. It reports false if there is none.
+// wishFor gives an item the condition that means what a rule on one attribute means. There may be none.
 func (m *importer) wishFor(x *item, l cib.Location, rule cib.Rule, name string) bool {
 	own := strings.HasPrefix(name, "#") && !strings.HasPrefix(name, "#health") // Pacemaker computes those
 	if own || !resource.IsAttributeName(name) || strings.Contains(name, ":") ||
@@ -204,7 +230,7 @@ func (m *importer) conditionFor(rule cib.Rule, name string) (c resource.Conditio
 // pingValues returns the values but 0 that a ping resource gives an attribute, or nil if none sets it.
 func (m *importer) pingValues(name string) (all []string) {
 	for _, r := range m.Primitives() {
-		if (r.Type == "ping" || r.Type == "pingd") && cmp.Or(r.Params.Get("name"), "pingd") == name {
+		if r.PingAttribute() == name {
 			for i := range strings.Fields(r.Params.Get("host_list")) {
 				all = append(all, strconv.Itoa((i+1)*cib.Score(cmp.Or(r.Params.Get("multiplier"), "1"))))
 			}

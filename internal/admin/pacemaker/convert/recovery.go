@@ -26,7 +26,8 @@ func (x *item) threshold() int {
 func (x *item) onFail() string {
 	monitors := x.res.Monitors()
 	for _, word := range []string{"fence", "standby", "stop", "restart", "demote", "block", "ignore"} {
-		if slices.ContainsFunc(monitors, func(o cib.Op) bool { return cmp.Or(o.Settings.Get("on-fail"), "restart") == word }) {
+		says := func(o cib.Op) bool { return cmp.Or(o.Settings.Get("on-fail"), "restart") == word }
+		if slices.ContainsFunc(monitors, says) {
 			return word
 		}
 	}
@@ -50,7 +51,8 @@ func (m *importer) recovery(t *tag, s *service, roots []*item) {
 	case n == 1:
 		t.set("recovery", "relocate")
 	case n < cib.Infinity:
-		t.set("max_restarts", strconv.Itoa(n-1), "restart_expire_time", seconds(strictest.res.Meta.Get("failure-timeout")))
+		t.set("max_restarts", strconv.Itoa(n-1),
+			"restart_expire_time", seconds(strictest.res.Meta.Get("failure-timeout")))
 	}
 	if v, _ := strictest.res.Meta.Find("migration-threshold"); v.Elem != nil && strictest.threshold() < cib.Infinity {
 		m.differs(v.Elem, "the failures of a service count together, and the node that it leaves is not banned")

@@ -20,18 +20,18 @@ func (m *importer) relate() {
 			m.addWish(x, w)
 		}
 	}
-	orders := m.orders()
+	all := m.orders()
 	for _, t := range m.ties() {
 		m.tie(t)
 		from, to := t.from.service, t.to.service
-		if from != to && !from.promotes(t.to) &&
-			!slices.ContainsFunc(orders, func(o sequence) bool { return o.from.service == from && o.to.service == to }) {
+		orders := func(o sequence) bool { return o.from.service == from && o.to.service == to }
+		if from != to && !from.promotes(t.to) && !slices.ContainsFunc(all, orders) {
 			m.differs(t.elem, "%s also starts after %s, and restarts with it", from.name, to.name)
 		}
 	}
-	for _, o := range orders {
+	for _, o := range all {
 		if o.mandatory {
-			m.order(o, orders)
+			m.order(o, all)
 		}
 	}
 	colocations := slices.Clone(m.Colocations)
@@ -41,9 +41,9 @@ func (m *importer) relate() {
 	for _, c := range colocations {
 		m.colocation(c)
 	}
-	for _, o := range orders {
+	for _, o := range all {
 		if !o.mandatory {
-			m.order(o, orders)
+			m.order(o, all)
 		}
 	}
 	for _, o := range m.Orders {
@@ -150,7 +150,8 @@ func (m *importer) colocation(c cib.Colocation) {
 		return
 	case c.Score == cib.Infinity && !unpromoted:
 		return
-	case c.DependentRole == cib.Promoted && !c.Dependent.Top().Promotable, c.PrimaryRole == cib.Promoted && role == nil:
+	case c.DependentRole == cib.Promoted && !c.Dependent.Top().Promotable,
+		c.PrimaryRole == cib.Promoted && role == nil:
 		m.differs(c.Elem, "it names the promoted role of a resource without roles, and now holds for the resource")
 	}
 	for _, l := range m.colocated(c) {
@@ -206,7 +207,7 @@ func (m *importer) orders() []sequence {
 		starts = append(starts, sequence{l, true, true, true})
 	}
 	for _, o := range m.Orders {
-		up := isUpward(o.FirstAction)
+		up, mandatory := isUpward(o.FirstAction), o.Kind == "Mandatory"
 		if up != isUpward(o.ThenAction) || m.leftOut(o.Elem, o.First, o.Then) {
 			continue
 		}
@@ -220,9 +221,9 @@ func (m *importer) orders() []sequence {
 		for _, first := range m.named(o.First, ofRole(o.FirstAction), end(!up)) {
 			for _, then := range m.named(o.Then, ofRole(o.ThenAction), end(up)) {
 				if up {
-					starts = append(starts, sequence{link{then, first, o.Elem}, true, o.Symmetrical, o.Kind == "Mandatory"})
+					starts = append(starts, sequence{link{then, first, o.Elem}, true, o.Symmetrical, mandatory})
 				} else {
-					stops = append(stops, sequence{link{first, then, o.Elem}, o.Symmetrical, true, o.Kind == "Mandatory"})
+					stops = append(stops, sequence{link{first, then, o.Elem}, o.Symmetrical, true, mandatory})
 				}
 			}
 		}
@@ -324,7 +325,7 @@ func (m *importer) orderBetween(o sequence) {
 		m.differs(o.elem, "%s needs the copy of %s on its own node, and no other", from.name, to.name)
 	default:
 		needed = m.markers(to, n)
-		m.differs(o.elem, "%s depends on empty services that run with copies of %s, and restarts when one of them moves",
+		m.differs(o.elem, "%s depends on empty services that run with copies of %s, and restarts when one moves",
 			from.name, to.name)
 	}
 	o.from.bound, o.to.awaited = true, o.to.awaited || o.stops
@@ -393,12 +394,13 @@ func (m *importer) writeRelations(t *tag, s *service) {
 	for _, c := range s.require {
 		required = append(required, wish{condition: c})
 	}
-	t.set("require", conditions(required), "prefer", conditions(s.prefer), "prefer_at_start", conditions(s.preferAtStart),
-		"depend", names(s.depend), "after", names(s.after))
+	t.set("require", conditions(required), "prefer", conditions(s.prefer),
+		"prefer_at_start", conditions(s.preferAtStart), "depend", names(s.depend), "after", names(s.after))
+	neededCopies := func(x *service) bool { return x.copies() != "" && s.needs(x) }
 	switch {
 	case len(s.depend) > 0 && len(s.hard) == 0:
 		t.set("depend_mode", "soft")
-	case len(s.depend) > 0 || slices.ContainsFunc(s.leaders, func(x *service) bool { return x.copies() != "" && s.needs(x) }):
+	case len(s.depend) > 0 || slices.ContainsFunc(s.leaders, neededCopies):
 		t.set("depend_mode", "ordered")
 	}
 	if len(s.hard) > 0 && len(s.hard) < len(s.depend) {

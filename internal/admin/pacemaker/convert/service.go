@@ -53,7 +53,7 @@ func (s *service) stickiness() (sum int) {
 }
 
 func (s *service) comesFrom(e *xmldoc.Element) {
-	if id := e.Get("id"); e.Name != "group" && !slices.Contains(s.sources, id) {
+	if id := e.Get("id"); strings.HasPrefix(e.Name, "rsc_") && !slices.Contains(s.sources, id) {
 		s.sources = append(s.sources, id)
 	}
 }
@@ -140,7 +140,8 @@ func (m *importer) formServices() {
 
 func belongTogether(t link) bool {
 	ofOneClone := t.elem.Name == "group" && t.from.copies != ""
-	if t.from.stopped != t.to.stopped || t.from.frozen != t.to.frozen || t.from.copies+t.to.copies != "" && !ofOneClone {
+	if t.from.stopped != t.to.stopped || t.from.frozen != t.to.frozen ||
+		t.from.copies+t.to.copies != "" && !ofOneClone {
 		return false
 	}
 	// Without influence, the failures of the dependent one must not move the other.
@@ -242,7 +243,7 @@ func (m *importer) nest(s *service) (roots []*item) {
 		}
 		x.parent.children = append(x.parent.children, x)
 		if !x.startsAfter(x.parent) {
-			m.differs(x.res.Elem, "it now starts after %s, and restarts with it", x.parent)
+			m.differs(x.res.Elem, "%s now comes after %s, and restarts with it", x, x.parent)
 		}
 	}
 	return roots
@@ -304,7 +305,8 @@ func sourceComment(s *service) string {
 	text, width := words[0], len(words[0])
 	for _, word := range words[1:] {
 		separator := ", "
-		if width += len(separator + word); width > lineWidth-len("    <!--  -->") {
+		width += len(separator + word)
+		if width > lineWidth-len("    <!--  -->") {
 			separator, width = ",\n     ", len(word)
 		}
 		text += separator + word
@@ -352,7 +354,8 @@ func (m *importer) domain(list *tag, s *service) string {
 	}
 	d, stickiness := &tag{name: "failoverdomain"}, s.stickiness()
 	stays := stickiness >= ranks[0]-ranks[len(ranks)-1]
-	d.set("name", s.name, "ordered", flag(ordered), "restricted", flag(restricted), "nofailback", flag(ordered && stays))
+	d.set("name", s.name, "ordered", flag(ordered), "restricted", flag(restricted),
+		"nofailback", flag(ordered && stays))
 	for i, score := range scores {
 		rank := slices.Index(ranks, score)
 		if rank < 0 {
@@ -367,8 +370,8 @@ func (m *importer) domain(list *tag, s *service) string {
 		}
 	}
 	for _, other := range list.children {
-		if slices.Equal(other.attrs[2:], d.attrs[2:]) &&
-			slices.EqualFunc(other.children, d.children, func(a, b *tag) bool { return slices.Equal(a.attrs, b.attrs) }) {
+		sameNode := func(a, b *tag) bool { return slices.Equal(a.attrs, b.attrs) }
+		if slices.Equal(other.attrs[2:], d.attrs[2:]) && slices.EqualFunc(other.children, d.children, sameNode) {
 			return other.get("name")
 		}
 	}

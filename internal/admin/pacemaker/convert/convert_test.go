@@ -1,0 +1,305 @@
+package convert
+
+import (
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/goldentest"
+)
+
+func readFile(t testing.TB, name string) []byte {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+func parse(t *testing.T, text []byte) *cib.CIB {
+	t.Helper()
+	c, err := cib.Parse("cib.xml", text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// TestImport_Guides imports the clusters that pcs has built by six guides.
+func TestImport_Guides(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"scratch", "paf", "apache", "nfs", "ensa1", "ensa2", "apache-native"} {
+		guide, native := strings.CutSuffix("../testdata/guides/"+name, "-native")
+		r := Import(parse(t, readFile(t, guide+".xml")),
+			Options{Corosync: readFile(t, guide+".corosync.conf"), Native: native})
+		if r.Refused() || strings.Contains(r.Text(), "example-") {
+			t.Errorf("%s has a refusal, or a password in the lists", name)
+		}
+		goldentest.Compare(t, "testdata/"+name+".golden", string(r.Conf)+"\n"+r.Text())
+	}
+}
+
+// cluster has three nodes and a fence device. In its parts, "{a=1 b=2}" stands for meta attributes, "(a=1)" for
+// instance attributes, and "<dummy ID>" for the beginning of a primitive with a monitor.
+type cluster struct{ properties, resources, constraints, more string }
+
+func (c cluster) xml() []byte {
+	text := `<cib validate-with="pacemaker-3.9"><configuration><crm_config>[` + c.properties + `]</crm_config>
+<nodes><node id="1" uname="n1">(rack=1)</node><node id="2" uname="n2">(rack=2)</node><node id="3" uname="n3"/></nodes>
+<resources>
+<primitive id="zvm" class="stonith" type="fence_zvmip">(ip=192.0.2.1 pcmk_host_map=n1:A;n2:B;n3:C)</primitive>
+` + c.resources + `</resources><constraints>` + c.constraints + `</constraints>` + c.more + `</configuration></cib>`
+	text = regexp.MustCompile(`<dummy (\w+)( on-fail="\w+")?(/?)>`).ReplaceAllStringFunc(text, func(s string) string {
+		words := strings.Fields(strings.Trim(s, "</>"))
+		s, closed := `<primitive id="`+words[1]+`" class="ocf" provider="pacemaker" type="Dummy"><operations><op id="`+
+			words[1]+`-m" name="monitor" interval="10" `+strings.Join(words[2:], " ")+`/></operations>`,
+			strings.HasSuffix(s, "/>")
+		if closed {
+			s += "</primitive>"
+		}
+		return s
+	})
+	n, blocks := 0, map[byte]string{'{': "meta_attributes", '(': "instance_attributes", '[': "cluster_property_set"}
+	id := func() string { n++; return ` id="v` + strconv.Itoa(n) + `"` }
+	return regexp.MustCompile(`[{(\[].*?[})\]]`).ReplaceAllFunc(
+		[]byte(strings.ReplaceAll(text, "</dummy>", "</primitive>")),
+		func(s []byte) []byte {
+			name := blocks[s[0]]
+			block := "<" + name + id() + ">"
+			for pair := range strings.FieldsSeq(string(s[1 : len(s)-1])) {
+				key, value, _ := strings.Cut(pair, "=")
+				block += "<nvpair" + id() + ` name="` + key + `" value="` + value + `"/>`
+			}
+			return []byte(block + "</" + name + ">")
+		})
+}
+
+const (
+	ab       = `<dummy a/><dummy b/>`
+	stateful = `<clone id="c">{promotable=true}<dummy s/></clone>`
+)
+
+func colocation(rest string) string { return `<rsc_colocation id="with" ` + rest + `/>` }
+func order(rest string) string      { return `<rsc_order id="then" ` + rest + `/>` }
+func location(node, score string) string {
+	return `<rsc_location id="on-` + node + `" rsc="a" node="` + node + `" score="` + score + `"/>`
+}
+
+func rule(score, expressions string) string {
+	return `<rsc_location id="where" rsc="a"><rule id="r" boolean-op="or" score="` + score + `">` +
+		strings.ReplaceAll(expressions, "<e ", `<expression attribute="`) + `</rule></rsc_location>`
+}
+
+// TestImport has a case for each rule of the mapping. Each line of want is a pattern for the file or the lists, in
+// which all white space is one blank. Only the cases that name "Refused" may have a refusal.
+func TestImport(t *testing.T) {
+	t.Parallel()
+	bWithA := colocation(`rsc="b" with-rsc="a" score="INFINITY"`)
+	for name, tc := range map[string]struct {
+		cluster
+		want string
+	}{
+		"a tie without an order makes siblings": {
+			cluster{resources: ab, constraints: bWithA},
+			`<service name="b" hardrecovery="1"> <ocf name="a" [^>]*__independent_subtree="1">.*?</ocf> <ocf name="b"`,
+		},
+		"a tie without influence makes two services": {
+			cluster{resources: ab, constraints: colocation(`rsc="b" with-rsc="a" score="INFINITY" influence="false"`)},
+			`<service name="b" require="service:a"`,
+		},
+		"a disabled member does not disable its group": {
+			cluster{resources: `<group id="g"><dummy a/><dummy b>{target-role=Stopped}</dummy><dummy x/></group>`},
+			`<service name="g" hardrecovery="1"> <ocf name="a"[^>]*> (<action[^>]*> )*</ocf>
+			<service name="x" autostart="0" require="service:g"[^>]*> <ocf name="b"`,
+		},
+		"the order of a set": {
+			cluster{resources: ab, constraints: bWithA + `<rsc_order id="o"><resource_set id="s">` +
+				`<resource_ref id="b"/><resource_ref id="a"/></resource_set></rsc_order>`},
+			`<ocf name="b"[^>]*> (<action[^>]*> )*<ocf name="a"`,
+		},
+		"a mandatory order": {
+			cluster{resources: ab, constraints: order(`first="a" then="b"`)},
+			`name="b" depend="a" depend_mode="ordered"`,
+		},
+		"an order that is not symmetrical": {
+			cluster{resources: ab, constraints: order(`first="a" then="b" symmetrical="false"`)}, `depend_mode="soft"`,
+		},
+		"an optional order": {
+			cluster{resources: ab, constraints: order(`first="a" then="b" kind="Optional"`)}, `name="b" after="a"`,
+		},
+		"a promotion that is followed by a promotion": {
+			cluster{resources: ab + stateful, constraints: order(`first="c" first-action="promote" then="b"`)},
+			`Differs.*rsc_order then \(line \d\): left out.*orders nothing`,
+		},
+		"an order on a number of copies": {
+			cluster{resources: `<clone id="c">{clone-min=2}<dummy a/></clone><dummy b/>`,
+				constraints: order(`first="c" then="b"`)},
+			`name="c-up-2" require="service:c !service:c-up"
+			name="b" depend="c-up c-up-2"`,
+		},
+		"orders in a circle": {
+			cluster{resources: ab, constraints: order(`first="a" then="b"`) +
+				`<rsc_order id="o" first="b" then="a"/>`},
+			`INCOMPLETE.*Refused.*would wait for each other`,
+		},
+		"apart": {
+			cluster{resources: ab, constraints: colocation(`rsc="b" with-rsc="a" score="-INFINITY"`)},
+			`name="b" require="!service:a"`,
+		},
+		"apart, against an order": {
+			cluster{resources: ab, constraints: colocation(`rsc="a" with-rsc="b" score="-INFINITY"`) +
+				order(`first="a" then="b"`)},
+			`name="b" require="!service:a" depend="a".*b gives way, not a`,
+		},
+		"a score that the stickiness outweighs": {
+			cluster{
+				resources: ab, constraints: colocation(`rsc="b" with-rsc="a" score="50"`),
+				more: `<rsc_defaults>{resource-stickiness=100}</rsc_defaults>`,
+			},
+			`name="b" prefer_at_start="service:a"`,
+		},
+		"with an unpromoted copy": {
+			cluster{resources: ab + stateful,
+				constraints: colocation(`rsc="a" with-rsc="c" with-rsc-role="Slave" score="INFINITY"`)},
+			`name="a" require="service:c !service:c-promoted"`,
+		},
+		"the old element master": {
+			cluster{resources: `<master id="c">{master-max=2 clone-max=2}<dummy s/></master>`},
+			`name="c" copies="2".*name="c-promoted" copies="2"[^>]*> <promote service="c"/>`,
+		},
+		"scores of nodes": {
+			cluster{resources: ab, constraints: location("n1", "-1") + location("n3", "50")},
+			`ordered="1" restricted="1"> <failoverdomainnode name="n2" priority="2"/>
+<failoverdomainnode name="n3" priority="1"/>`,
+		},
+		"opt-in": {
+			cluster{properties: "symmetric-cluster=false", resources: ab, constraints: location("n2", "0")},
+			`restricted="1"> <failoverdomainnode name="n2"/> </failoverdomain>.*name="b" autostart="0"`,
+		},
+		"the rule for ping": {
+			cluster{resources: ab, constraints: rule("-INFINITY",
+				`<e pingd" operation="not_defined"/><e pingd" operation="lt" value="1"/>`+
+					`<e #uname" operation="eq" value="n1"/>`)},
+			`name="a" domain="a" require="pingd".*The same.*rsc_location where.*Differs`,
+		},
+		"a rule on a permanent attribute": {
+			cluster{resources: ab, constraints: rule("-INFINITY", `<e rack" operation="gt" value="1"/>`)},
+			`<failoverdomainnode name="n1"/> <failoverdomainnode name="n3"/>.*for the values that rack has now`,
+		},
+		"a rule that no condition can say": {
+			cluster{resources: ab, constraints: rule("-INFINITY", `<e load" operation="gt" value="5"/>`)},
+			`Refused.*rsc_location where.*simplify the rule`,
+		},
+		"a rule on the date": {
+			cluster{resources: ab,
+				constraints: rule("100", `<date_expression id="d" operation="lt" end="2030-01-01"/>`)},
+			`Refused.*depends on the date`,
+		},
+		"thresholds": {
+			cluster{resources: `<dummy a>{migration-threshold=3 failure-timeout=2min}</dummy>` +
+				`<dummy b>{migration-threshold=1}</dummy>`},
+			`name="a" max_restarts="2" restart_expire_time="120".*name="b" recovery="relocate"`,
+		},
+		"answers to a failure": {
+			cluster{resources: `<dummy a on-fail="fence"/><dummy b on-fail="stop"/><dummy x on-fail="ignore"/>`},
+			`name="a" recovery="fence".*name="b" recovery="disable".*name="x"[^>]*__max_failures="2"`,
+		},
+		"a stop that blocks": {
+			cluster{resources: `<primitive id="a" class="lsb" type="a"><operations>` +
+				`<op id="o" name="stop" interval="0" timeout="1.5m" on-fail="block"/></operations></primitive>`},
+			`<service name="a"> <script name="a" file="/etc/init.d/a".*name="stop" timeout="60"`,
+		},
+		"a unit, and parameters with our names": {
+			cluster{resources: `<primitive id="u" class="systemd" type="pg@15-main"/><dummy a>(name=x 1=y)</dummy>`},
+			`unit="pg@15-main.service".*param_name="x" param_1="y"`,
+		},
+		"a secret of cibsecret": {cluster{resources: `<dummy a>(passwd=lrm://)</dummy>`},
+			`Refused.*passwd of a.*cibsecret`},
+		"utilization": {
+			cluster{properties: "placement-strategy=balanced", resources: `<dummy a><utilization id="u">` +
+				`<nvpair id="cpu" name="cpu" value="2"/></utilization></dummy>`},
+			`name="a" uses="cpu=2".*Refused.*never starts`,
+		},
+		"fence levels": {
+			cluster{
+				resources: `<primitive id="disk" class="stonith" type="fence_scsi">` +
+					`(devices=/dev/sda pcmk_delay_base=n2:5s)</primitive>`,
+				more: `<fencing-topology><fencing-level id="l2" index="2" target="n2" devices="zvm"/>` +
+					`<fencing-level id="l1" index="1" target-pattern="^n2" devices="disk"/></fencing-topology>`,
+			},
+			`<fence delay="5"> <method name="1"> <device name="disk" port="n2"/> </method> <method name="2">
+<device name="zvm" port="B"/>
+			<unfence> <device name="disk" port="n2" action="on"/>`,
+		},
+		"no fencing, in the newer word": {
+			cluster{properties: "stonith-enabled=true fencing-enabled=false"}, `Refused \(1\).*pcs stonith create`,
+		},
+		"a long name": {cluster{properties: "cluster-name=sixteen-letters-"}, `Refused \(1\).*more than 15`},
+		"what haobox does not have": {
+			cluster{
+				resources: ab + `<bundle id="bundle"/><clone id="c">{clone-node-max=2}<dummy x/></clone>` +
+					`<primitive id="n" class="nagios" type="check_http"/>`,
+				constraints: `<rsc_ticket id="t" rsc="a" ticket="site"/>` +
+					colocation(`rsc="b" with-rsc="n" score="INFINITY"`),
+			},
+			`Differs.*rsc_colocation with.*left out, because n is.*Refused \(4\)`,
+		},
+		"an element of a later release": {
+			cluster{resources: `<dummy a><novelty id="x"/></dummy>`, constraints: `<rsc_novelty id="y"/>`},
+			`Refused \(2\) novelty x.*rsc_novelty y`,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := Import(parse(t, tc.xml()), Options{})
+			got := strings.Join(strings.Fields(string(r.Conf)+r.Text()), " ")
+			for want := range strings.Lines(tc.want) {
+				if !regexp.MustCompile(strings.TrimSpace(want)).MatchString(got) ||
+					r.Refused() != strings.Contains(tc.want, "Refused") {
+					t.Fatalf("want %s\n%s%s", want, r.Conf, r.Text())
+				}
+			}
+		})
+	}
+}
+
+// TestImport_Agents: Pacemaker passes any parameter to an agent, so one that the metadata lacks is no fault.
+func TestImport_Agents(t *testing.T) {
+	t.Parallel()
+	c := cluster{resources: `<dummy a>(state=/s extra=1)</dummy><primitive id="b" class="ocf" provider="x" type="y"/>`}
+	r := Import(parse(t, c.xml()), Options{OCF: func(a resource.OCFAgent) *resource.Rule {
+		if a.Type != "Dummy" {
+			return nil
+		}
+		return &resource.Rule{Params: []resource.Param{{Name: "state"}}}
+	}})
+	if r.Refused() || !strings.Contains(string(r.Conf), ` state="/s" param_extra="1"`) ||
+		strings.Join(r.Missing, " ") != "x:y" {
+		t.Errorf("missing: %v\n%s%s", r.Missing, r.Conf, r.Text())
+	}
+}
+
+// FuzzImport: whatever is a CIB gives a file, or a refusal.
+func FuzzImport(f *testing.F) {
+	f.Add(readFile(f, "../testdata/guides/paf.xml"))
+	f.Add(cluster{resources: ab + stateful, constraints: order(`first="c" then="b"`) + location("n1", "5") +
+		colocation(`rsc="a" with-rsc="c" with-rsc-role="Master" score="INFINITY"`)}.xml())
+	f.Add([]byte(`<cib><configuration><resources><clone id="c"><primitive id="a" class="lsb"/></clone></resources>` +
+		`</configuration></cib>`))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		c, err := cib.Parse("cib.xml", text)
+		if err != nil {
+			return
+		}
+		for _, row := range Import(c, Options{Native: len(text)%2 == 0}).Rows {
+			if row.Verdict != Same && row.Text == "" {
+				t.Errorf("%s has no reason", row.What)
+			}
+		}
+	})
+}
