@@ -21,8 +21,9 @@ func (t tool) standby() *cli.Command {
 		Usage:     "move all services away from a node, and give it none",
 		ArgsUsage: "NODE",
 		Description: "Services move as soon as another node can run them; " +
-			"one that nobody else can run stays where it is. The node\n" +
-			"remains a member of the cluster, with its vote. That lasts until --off, even if the node restarts.",
+			"one that nobody else can run stays where it is, unless it\n" +
+			"has on_standby=\"stop\". The node remains a member of the cluster, with its vote.\n" +
+			"That lasts until --off, even if the node restarts.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "off", Usage: "the node may run services again"},
 			moveLimitFlag("how long to wait until the services have moved"), jsonFlag(),

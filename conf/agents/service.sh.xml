@@ -100,6 +100,11 @@
       <shortdesc lang="en">What it takes of the capacity of a node</shortdesc>
       <content type="string"/>
     </parameter>
+    <parameter name="on_standby" reconfig="1">
+      <longdesc lang="en">What it does on a node on standby if no other node may run it: stay, which is the default, or stop.</longdesc>
+      <shortdesc lang="en">stay or stop, if it cannot leave a node on standby</shortdesc>
+      <content type="string"/>
+    </parameter>
   </parameters>
   <actions>
     <action name="start" timeout="5"/>

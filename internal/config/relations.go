@@ -12,7 +12,7 @@ import (
 )
 
 // relationAttrs are the attributes of a service that came with copies.
-var relationAttrs = []string{"copies", "require", "prefer", "prefer_at_start", "after", "uses"}
+var relationAttrs = []string{"copies", "require", "prefer", "prefer_at_start", "after", "uses", "on_standby"}
 
 // NewWord returns the first word of the file that release 0.1.0 does not know, such as "<promote>" or "copies". It
 // returns "" if there is none.
@@ -136,6 +136,9 @@ func (k *relationChecker) syntax(n *resource.Node) {
 	if number, err := strconv.ParseUint(copies, 10, 15); copies != "" && copies != "all" &&
 		(err != nil || number == 0) {
 		k.add(Contradiction, n.Elem, "copies", "not a number of copies", "all, or a number from 1", copies)
+	}
+	if word := valueOf(n, "on_standby"); word != "" && word != "stay" && word != "stop" {
+		k.add(Contradiction, n.Elem, "on_standby", "not what a service can do on standby", "stay, stop", word)
 	}
 	for _, attr := range []string{"require", "prefer", "prefer_at_start"} {
 		_, err := resource.ParseConditions(valueOf(n, attr))

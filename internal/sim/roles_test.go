@@ -27,7 +27,8 @@ const (
 <service name="db" depend_mode="ordered"><promote service="data"><ip address="10.0.0.1"/></promote></service>
 <service name="fs" copies="all"><script name="f" file="/f"/></service>
 <service name="web" copies="all" depend="fs" depend_mode="ordered"><script name="w" file="/w"/></service>
-<service name="app" require="service:web" depend="db" depend_mode="ordered"><script name="a" file="/a"/></service>`
+<service name="app" require="service:web" depend="db" depend_mode="ordered" on_standby="stop">
+<script name="a" file="/a"/></service>`
 	relatedServices = `<service name="web" copies="2" uses="memory=1"><script name="w" file="/w"/></service>
 <service name="db" uses="memory=2" prefer="site=east"><script name="d" file="/d"/></service>
 <service name="app" require="service:db"><script name="a" file="/a"/></service>

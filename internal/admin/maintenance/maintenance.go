@@ -82,9 +82,10 @@ func setStandby(ctx context.Context, env platform.Env, n *api.Node, on bool) (un
 // the plan leaves there.
 func awaitMoves(ctx context.Context, env platform.Env, n *api.Node, plan api.Plan, limit time.Duration) error {
 	moving := func(s api.Service) bool {
-		planned := slices.ContainsFunc(plan.After, func(p api.Service) bool { return p.Name == s.Name })
-		arrived := s.State == api.ServiceStarted && s.Owner != n.ID || s.CopyOn == n.Name && s.Owner == 0
-		return planned && !arrived && s.State != api.ServiceFailed && s.State != api.ServiceDisabled
+		i := slices.IndexFunc(plan.After, func(p api.Service) bool { return p.Name == s.Name })
+		stops := s.CopyOn == n.Name || i >= 0 && plan.After[i].State == api.ServiceStopped
+		arrived := s.State == api.ServiceStarted && s.Owner != n.ID && !stops || stops && s.Owner == 0
+		return i >= 0 && !arrived && s.State != api.ServiceFailed && s.State != api.ServiceDisabled
 	}
 	st, err := waitWhileAny(ctx, env, moving, limit)
 	if err != nil {

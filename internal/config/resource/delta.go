@@ -53,7 +53,7 @@ func compare(old, now *Resource) difference {
 // without a restart.
 func isPlacement(r *Resource, a *Attr) bool {
 	return (r.Rule.Type == "service" || r.Rule.Type == "vm") &&
-		slices.Contains([]string{"require", "prefer", "prefer_at_start", "after", "uses"}, a.Name)
+		slices.Contains([]string{"require", "prefer", "prefer_at_start", "after", "uses", "on_standby"}, a.Name)
 }
 
 // Delta marks on both sets what has to be stopped, started and reconfigured

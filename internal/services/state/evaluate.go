@@ -230,6 +230,8 @@ func (s *State) moveAway(r *Record) {
 	}
 	best := s.Place(r, 0).Node
 	switch {
+	case best == 0 && s.PolicyOf(r).StopsOnStandby:
+		return // likewise
 	case best == 0:
 		s.addDecision(Decision{
 			Service: r.Name, From: r.State, To: r.State,
@@ -398,7 +400,7 @@ func (s *State) stopIfUnwanted(r *Record) bool {
 		return false
 	case s.unmet(r) != "":
 		s.cause = "the condition " + s.unmet(r) + " no longer holds on " + owner.Name
-	case s.idlesOnStandby(r):
+	case s.idlesOnStandby(r), p.StopsOnStandby && p.CopyOf == "" && s.onStandby(r) && s.Place(r, 0).Node == 0:
 		s.cause = "node " + owner.Name + " is on standby"
 	case p.Copies > 0 && s.Spare(r) && s.lastOfMany(r):
 		s.cause = "it has too many copies"

@@ -25,6 +25,12 @@ func TestImagine_Failure(t *testing.T) {
 			"", "ordered", "disable db", "app stopped, db disabled",
 		},
 		{
+			"it stops on standby", `<service name="db" require="!service:fs" on_standby="stop"/>
+<service name="app" on_standby="stop"/><service name="fs" copies="all" domain="one"/>
+<failoverdomains><failoverdomain name="one" restricted="1"><failoverdomainnode name="n1"/></failoverdomain>
+</failoverdomains>`, "", "", "standby n2", "db stopped, app started on n1",
+		},
+		{
 			"a node is fenced", `<service name="db" RECOVERY/><service name="app"/>`, "fence", "",
 			"fail db", "db started on n1, app started on n1",
 		},

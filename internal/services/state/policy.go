@@ -154,6 +154,7 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 			Domain:    get("domain"),
 			Migratory: !n.HasChildren() && n.Resource.Rule.HasAction("migrate"),
 		}
+		s.Ordered, s.StopsOnStandby = strings.EqualFold(get("depend_mode"), "ordered"), get("on_standby") == "stop"
 		s.relate(n, set.Relations(n), trees)
 		for _, x := range p.expand(s) {
 			if x.CopyOf == "" || trees[x.Name] == nil { // the validator refuses a service with the name of a copy

@@ -29,6 +29,8 @@ type Relations struct {
 	StopsFirst bool
 	// Ordered stands for depend_mode="ordered": it waits for the restart of what it needs, and keeps its node.
 	Ordered bool
+	// StopsOnStandby stands for on_standby="stop".
+	StopsOnStandby bool
 	// Uses is what the service takes of a node's capacity.
 	Uses []scheduler.Use
 	// Roles has an entry for each <promote>.
@@ -57,7 +59,7 @@ type Role struct {
 
 // related reports whether the service has any relations.
 func (p *Relations) related() bool {
-	return p.CopyOf != "" || p.StopsFirst ||
+	return p.CopyOf != "" || p.StopsFirst || p.StopsOnStandby ||
 		len(p.Require)+len(p.Prefer)+len(p.PreferAtStart)+len(p.After)+len(p.Uses)+len(p.Roles) > 0
 }
 
@@ -145,8 +147,6 @@ func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees m
 	}
 	p.Require = append(p.Require, conditions(rel.Require)...)
 	p.Prefer, p.PreferAtStart, p.After = conditions(rel.Prefer), conditions(rel.PreferAtStart), rel.After
-	mode, _ := n.Value("depend_mode")
-	p.Ordered = strings.EqualFold(mode, "ordered")
 	p.StopsFirst = len(rel.Depend) > 1 || p.Ordered
 	p.Copies, p.Uses = rel.Copies, uses(rel.Uses)
 	if rel.Copies == 0 {
@@ -308,7 +308,7 @@ func (w *writer) relations(p *ServicePolicy) {
 	w.Text(p.CopyOf)
 	w.Node(p.CopyOn)
 	w.U32(uint32(int32(p.Copies)))
-	w.bits(p.StopsFirst, p.Notifies, p.Sensor, p.Ordered)
+	w.bits(p.StopsFirst, p.Notifies, p.Sensor, p.Ordered, p.StopsOnStandby)
 	for _, list := range [][]condition{p.Require, p.Prefer, p.PreferAtStart} {
 		w.Count(len(list))
 		for _, c := range list {
@@ -330,7 +330,7 @@ func (w *writer) relations(p *ServicePolicy) {
 
 func (r *reader) relations(p *ServicePolicy) {
 	p.Depend, p.CopyOf, p.CopyOn, p.Copies = r.texts(), r.Text(), r.Node(), int(int32(r.U32()))
-	r.bits(&p.StopsFirst, &p.Notifies, &p.Sensor, &p.Ordered)
+	r.bits(&p.StopsFirst, &p.Notifies, &p.Sensor, &p.Ordered, &p.StopsOnStandby)
 	for _, list := range []*[]condition{&p.Require, &p.Prefer, &p.PreferAtStart} {
 		for range r.Count(maxServices, 7) {
 			var c condition

@@ -54,7 +54,7 @@ func rolesMessages(at Stamp) [][]byte {
 	p := &Policy{Nodes: []policyNode{{1, "a", []config.Arg{{Name: "site", Value: "east"}}, uses}},
 		Services: []ServicePolicy{{Name: "service:d@a", Recovery: recoverFence, Depend: []string{"e", "f"},
 			Relations: Relations{"service:d", 1, -1, []condition{need}, []condition{{}}, []condition{need, {}},
-				[]string{"g"}, true, false, uses, []Role{{"h", true, []string{"i"}}}, false, true}}}}
+				[]string{"g"}, true, false, false, uses, []Role{{"h", true, []string{"i"}}}, false, true}}}}
 	attribute := api.Attribute{Node: "lnxa", Name: "n", Value: "o", Lifetime: "reboot"}
 	pair := Pair{"service:pg", 2, "a", "b"}
 	return [][]byte{

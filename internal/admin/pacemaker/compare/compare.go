@@ -31,8 +31,6 @@ const (
 	Same Outcome = "same"
 	// EqualScores means that Pacemaker gives haobox's answer if each of haobox's nodes gets one point more.
 	EqualScores Outcome = "equal scores"
-	// Stays means that haobox leaves a service on a node on standby, because no other may run it. Pacemaker stops it.
-	Stays Outcome = "stays on standby"
 	// Different is anything else.
 	Different Outcome = "different"
 )
@@ -77,20 +75,18 @@ func (r *Report) Clean() bool { return r.Count(Different) == 0 }
 // Text returns a table of the differences, and a summary.
 func (r *Report) Text() string {
 	var b strings.Builder
-	if r.Count(Different)+r.Count(Stays) > 0 {
+	if !r.Clean() {
 		table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(table, "IF\tRESOURCE\tPACEMAKER\tHAOBOX")
 		for _, a := range r.Answers {
 			for _, d := range a.Differences {
-				remark := map[Outcome]string{Stays: " (stays: no other node may run it)"}[a.Outcome]
-				fmt.Fprintf(table, "%s\t%s\t%s\t%s%s\n", a.Question, d.Resource, d.Pacemaker, d.Haobox, remark)
+				fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", a.Question, d.Resource, d.Pacemaker, d.Haobox)
 			}
 		}
 		_ = table.Flush() // a builder takes everything
 	}
-	fmt.Fprintf(&b, "%d questions: %d with the same answer, %d with another node of equal score, "+
-		"%d where a service stays on standby, %d different\n",
-		len(r.Answers), r.Count(Same), r.Count(EqualScores), r.Count(Stays), r.Count(Different))
+	fmt.Fprintf(&b, "%d questions: %d with the same answer, %d with another node of equal score, %d different\n",
+		len(r.Answers), r.Count(Same), r.Count(EqualScores), r.Count(Different))
 	return b.String()
 }
 
@@ -122,7 +118,7 @@ func Check(ctx context.Context, env platform.Env, c *cib.CIB, imported *convert.
 		return nil, err
 	}
 	questions := ask(c, imported, start)
-	answers := make([]answer, len(questions))
+	answers := make([]cib.Placement, len(questions))
 	for i, q := range questions {
 		answers[i], err = ours.answer(q)
 		if err != nil {
@@ -169,10 +165,9 @@ func ask(c *cib.CIB, imported *convert.Result, start cib.Placement) []question {
 }
 
 // judge compares Pacemaker's answer with ours. It adds the time of its first run of crm_simulate to spent.
-func judge(ctx context.Context, p *pacemaker, q question, start cib.Placement, own answer, spent *atomic.Int64) (
+func judge(ctx context.Context, p *pacemaker, q question, start, ours cib.Placement, spent *atomic.Int64) (
 	Answer, error,
 ) {
-	ours, moved := own.runs, own.evacuated
 	a := Answer{Question: q.text, Outcome: Same}
 	theirs, took, err := p.transition(ctx, q, start, nil, true)
 	spent.Add(int64(took))
@@ -183,23 +178,17 @@ func judge(ctx context.Context, p *pacemaker, q question, start cib.Placement, o
 	if err != nil || equal(theirs, ours) {
 		return a, err
 	}
-	if !equal(theirs, moved) {
-		nudged, _, err := p.transition(ctx, q, start, moved, true)
-		if err == nil && !equal(nudged, moved) {
-			nudged, err = p.settle(ctx, q, nudged, moved)
-		}
-		// One point must not make anything run that did not. And equal scores are no reason to move at rest.
-		atRest := q == question{text: q.text}
-		if err != nil || atRest || !equal(nudged, moved) || !maps.EqualFunc(theirs, moved, sameRoles) {
-			a.Outcome, a.Differences = Different, differences(p.CIB, theirs, ours)
-			return a, err
-		}
+	nudged, _, err := p.transition(ctx, q, start, ours, true)
+	if err == nil && !equal(nudged, ours) {
+		nudged, err = p.settle(ctx, q, nudged, ours)
 	}
 	a.Outcome = EqualScores
-	if !equal(moved, ours) {
-		a.Outcome, a.Differences = Stays, differences(p.CIB, moved, ours)
+	// One point must not make anything run that did not. And equal scores are no reason to move at rest.
+	atRest := q == question{text: q.text}
+	if atRest || !equal(nudged, ours) || !maps.EqualFunc(theirs, ours, sameRoles) {
+		a.Outcome, a.Differences = Different, differences(p.CIB, theirs, ours)
 	}
-	return a, nil
+	return a, err
 }
 
 func equal(a, b cib.Placement) bool { return maps.EqualFunc(a, b, slices.Equal) }

@@ -35,7 +35,7 @@ func TestCheck_Guides(t *testing.T) {
 			report := must(Check(t.Context(), host.Env(), c, imported))(t)
 			var got []string
 			for _, a := range report.Answers {
-				if a.Outcome == Different || a.Outcome == Stays {
+				if a.Outcome == Different {
 					got = append(got, strings.Fields(a.Question)[0])
 				}
 			}

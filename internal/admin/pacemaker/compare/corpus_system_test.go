@@ -126,22 +126,18 @@ func checkEach(t *testing.T, real, importing, largest []specimen) {
 				r.Pacemaker.Seconds()/r.Haobox.Seconds())
 		}
 	}
-	clean, withoutStays := 0, 0
+	clean := 0
 	for _, s := range importing {
 		switch r := check(s); {
 		case r == nil:
 			continue
 		case !r.Clean():
 			t.Logf("%s: %d of %d answers differ", s.name, r.Count(Different), len(r.Answers))
-		case r.Count(Stays) == 0:
-			withoutStays++
-			fallthrough
 		default:
 			clean++
 		}
 	}
-	t.Logf("%d of %d real clusters have a clean check; in %d of them no service stays on standby",
-		clean, len(real), withoutStays)
+	t.Logf("%d of %d real clusters have a clean check", clean, len(real))
 	if clean < len(real)*80/100 {
 		t.Error("fewer than 80 % are clean")
 	}

@@ -72,28 +72,8 @@ func (h *haobox) runs(s *state.ServicePolicy, node string, running cib.Placement
 		!slices.ContainsFunc(s.Roles, func(role state.Role) bool { return missing(role.Of, true) })
 }
 
-// answer is what runs after an event.
-type answer struct {
-	runs cib.Placement
-	// evacuated is the same, unless services stay on a node on standby. Then it is what would run if they did not.
-	evacuated cib.Placement
-}
-
-func (h *haobox) answer(q question) (answer, error) {
-	runs, err := h.play(q)
-	for _, places := range runs {
-		if slices.ContainsFunc(places, func(p cib.Place) bool { return p.Node == q.standby }) {
-			forecast, err := h.rest.Forecast("leave "+q.standby, 0, h.now)
-			if err != nil {
-				return answer{}, err
-			}
-			return answer{runs, h.placement(forecast.After)}, nil
-		}
-	}
-	return answer{runs, runs}, err
-}
-
-func (h *haobox) play(q question) (cib.Placement, error) {
+// answer returns what runs after an event.
+func (h *haobox) answer(q question) (cib.Placement, error) {
 	var event string
 	switch {
 	case q.down != "":

@@ -110,7 +110,7 @@ func TestRoundTrip(t *testing.T) {
 			}
 			for _, q := range ask(x.exported, x.after, start) {
 				was, is := must(before.answer(q))(t), must(after.answer(q))(t)
-				for _, d := range differences(x.exported, was.runs, is.runs) {
+				for _, d := range differences(x.exported, was, is) {
 					t.Errorf("if %s, %s: %s before, and %s after", q.text, d.Resource, d.Pacemaker, d.Haobox)
 				}
 			}

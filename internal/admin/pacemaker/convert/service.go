@@ -279,7 +279,8 @@ func (m *importer) writeServices(rm *tag) {
 		rm.children = append(rm.children, domains)
 	}
 	defaults := rm.add("resource-defaults")
-	defaults.comment = "Pacemaker never calls validate-all, and some agents fail it on a node where they do not run."
+	defaults.comment = "As under Pacemaker, standby empties a node, and no agent is asked for validate-all."
+	defaults.add("service", "on_standby", "stop")
 	defaults.add("ocf", "validate", "0")
 	rm.children = append(rm.children, services.children...)
 }
