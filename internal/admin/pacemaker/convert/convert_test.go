@@ -236,6 +236,21 @@ func TestImport(t *testing.T) {
 <device name="zvm" port="B"/>
 			<unfence> <device name="disk" port="n2" action="on"/>`,
 		},
+		"a port with a blank": {
+			cluster{resources: `<primitive id="f" class="stonith" type="fence_vmware_rest">` +
+				`(pcmk_host_map=n1:web\&#32;1;n2:web)</primitive>`},
+			`<device name="f" port="web 1"/>.*<device name="f" port="web"/>`,
+		},
+		"a node's argument beside a port": {
+			cluster{resources: `<primitive id="f" class="stonith" type="fence_x">` +
+				`(pcmk_host_map=n1:K pcmk_host_argument=key port=9 pcmk_reboot_action=diag)</primitive>`},
+			`<device name="f" key="K"/>.*Differs.*pcmk_reboot_action of f`,
+		},
+		"a cluster that switches off": {
+			cluster{properties: "stonith-action=off", resources: `<primitive id="f" class="stonith" type="fence_x">` +
+				`(pcmk_host_list=n1 pcmk_reboot_action=reboot pcmk_off_action=off)</primitive>`},
+			`<device name="f" port="n1" action="off"/>.*Differs \(1\)`,
+		},
 		"no fencing, in the newer word": {
 			cluster{properties: "stonith-enabled=true fencing-enabled=false"}, `Refused \(1\).*pcs stonith create`,
 		},

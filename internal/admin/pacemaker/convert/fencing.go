@@ -16,10 +16,12 @@ var fenceOptions = func() map[string]habit {
 	all := map[string]habit{
 		"pcmk_delay_max":  {"false", "no delay is random: fence_race of fenced(8) says which side fences first"},
 		"pcmk_host_check": {"static-list none", "the device is not asked for its nodes: check the <fence> of each"},
-		"pcmk_off_action": {"off", `the action is "off"`},
+		// To account, "off" is a word for false.
+		"pcmk_off_action":    {"false", `the action is "off"`},
+		"pcmk_reboot_action": {"false poweroff reboot", "the device really fences, with its default action"},
 	}
-	for _, name := range strings.Fields(`host_list host_map host_argument delay_base reboot_timeout off_timeout
-		reboot_action`) {
+	all["action"] = all["pcmk_reboot_action"]
+	for _, name := range strings.Fields(`host_list host_map host_argument delay_base reboot_timeout off_timeout`) {
 		all["pcmk_"+name] = habit{same: "*"}
 	}
 	return all
@@ -78,8 +80,8 @@ func (m *importer) fenceDevice(list *tag, r *cib.Resource) bool {
 			continue
 		case strings.HasPrefix(v.Name, "pcmk_") || v.Name == "priority" || v.Name == "stonith-timeout":
 			m.differs(v.Elem, "left out: fenced tries the methods in their order until one succeeds")
-		case v.Name == "action" || v.Name == "provides":
-			continue // see use and methods
+		case v.Name == "provides":
+			continue // see methods
 		case !isName(v.Name) || v.Name == "name" || v.Name == "agent":
 			m.refuse(v.Elem, "a fence device cannot have a parameter of this name")
 		default:
@@ -91,11 +93,17 @@ func (m *importer) fenceDevice(list *tag, r *cib.Resource) bool {
 	return true
 }
 
+// In a list of perNode, a backslash makes the next character an ordinary one.
+var (
+	listEntry = regexp.MustCompile(`(?:\\.|[^;\s])+`)
+	escaped   = regexp.MustCompile(`\\(.)`)
+)
+
 // perNode looks for a node in a list such as "n1:1;n2:2,3".
 func perNode(list string, n *cib.Node) (value string, found bool) {
-	for _, entry := range strings.FieldsFunc(list, func(r rune) bool { return r == ';' || r == ' ' || r == '\t' }) {
+	for _, entry := range listEntry.FindAllString(list, -1) {
 		if i := strings.IndexAny(entry, ":="); i >= 0 && strings.EqualFold(entry[:i], n.Name) {
-			return entry[i+1:], true
+			return escaped.ReplaceAllString(entry[i+1:], "$1"), true
 		}
 	}
 	return "", false
@@ -183,12 +191,16 @@ func (m *importer) use(parent *tag, r *cib.Resource, n *cib.Node) *tag {
 	argument := cmp.Or(r.Params.Get("pcmk_host_argument"), "port")
 	// These agents read nodename, which fenced always sends.
 	byName := r.Type == "fence_kdump" || !strings.HasPrefix(r.Type, "fence_")
-	if argument != "none" && isName(argument) && r.Params.Get("port", "plug", argument) == "" && (mapped || !byName) {
+	fixed := r.Params.Get(argument)
+	if argument == "port" || argument == "plug" { // two names of one parameter
+		fixed = r.Params.Get("port", "plug")
+	}
+	if argument != "none" && isName(argument) && fixed == "" && (mapped || !byName) {
 		t.set(argument, cmp.Or(port, n.Name))
 	}
-	action := cmp.Or(r.Params.Get("pcmk_reboot_action", "action"),
-		m.Properties.Get("fencing-action", "stonith-action"))
-	if action == "off" || action == "poweroff" || r.Type == "fence_kdump" {
+	off := func(action string) bool { return action == "off" || action == "poweroff" }
+	if off(r.Params.Get("pcmk_reboot_action", "action")) || r.Type == "fence_kdump" ||
+		off(m.Properties.Get("fencing-action", "stonith-action")) {
 		t.set("action", "off")
 	}
 	if r.Params.Get("pcmk_host_list", "pcmk_host_map", "hostlist", "hostname") == "" {
