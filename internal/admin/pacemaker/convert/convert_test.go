@@ -251,6 +251,28 @@ func TestImport(t *testing.T) {
 				`(pcmk_host_list=n1 pcmk_reboot_action=reboot pcmk_off_action=off)</primitive>`},
 			`<device name="f" port="n1" action="off"/>.*Differs \(1\)`,
 		},
+		"a level with the device of another node": {
+			cluster{
+				resources: `<primitive id="bmc1" class="stonith" type="fence_ipmilan">(pcmk_host_list=n1)</primitive>`,
+				more: `<fencing-topology><fencing-level id="l1" index="1" target-pattern="n.*" devices="bmc1"/>` +
+					`<fencing-level id="l2" index="2" target-pattern="n.*" devices="zvm"/>` +
+					`<fencing-level id="l3" index="1" target="n9" devices="zvm"/></fencing-topology>`,
+			},
+			`<fence> <method name="1"> <device name="zvm" port="B"/> </method> </fence>
+			Differs.*l1 [^:]*: left out for n2.*l3 [^:]*: left out: its target`,
+		},
+		"two levels of one index": {
+			cluster{
+				resources: `<primitive id="pdu" class="stonith" type="fence_apc">(pcmk_host_map=n1:4)</primitive>`,
+				more: `<fencing-topology><fencing-level id="l1" index="1" target="n1" devices="pdu"/>` +
+					`<fencing-level id="l2" index="1" target-pattern="n1" devices="zvm"/></fencing-topology>`,
+			},
+			`<device name="pdu" port="4"/> <device name="zvm" port="A"/>.*Differs.*by its name.*devices of both`,
+		},
+		"sbd's watchdog is no device": {
+			cluster{resources: `<primitive id="watchdog" class="stonith" type="fence_watchdog"/>`},
+			`port="A"/> </method> </fence>.*Differs.*primitive watchdog [^:]*: left out`,
+		},
 		"no fencing, in the newer word": {
 			cluster{properties: "stonith-enabled=true fencing-enabled=false"}, `Refused \(1\).*pcs stonith create`,
 		},

@@ -40,12 +40,14 @@ func (m *importer) fencing(root *tag) {
 			devices = append(devices, r)
 		}
 	}
-	for _, level := range m.Configuration.Child("fencing-topology").ChildrenNamed("fencing-level") {
-		m.same(level, "<method>")
-	}
 	nodes := root.children[len(root.children)-1].children
 	for i, n := range m.nodes {
 		m.methods(nodes[i], n, devices)
+	}
+	for _, level := range m.Configuration.Child("fencing-topology").ChildrenNamed("fencing-level") {
+		if len(m.notes[level]) == 0 {
+			m.differs(level, "left out: its target is no node of the cluster")
+		}
 	}
 	if len(devices) > 0 {
 		root.children = append(root.children, list)
@@ -63,6 +65,10 @@ func (m *importer) fenceDevice(list *tag, r *cib.Resource) bool {
 	}
 	if cib.ParseRole(r.Meta.Get("target-role")) == cib.Stopped {
 		m.differs(r.Elem, "left out, because it is disabled")
+		return false
+	}
+	if r.Type == "fence_watchdog" {
+		m.differs(r.Elem, "left out: haobox does not take sbd's watchdog as a proof; see fence_qdisk(8)")
 		return false
 	}
 	t := list.add("fencedevice", "name", r.ID, "agent", r.Type)
@@ -132,19 +138,24 @@ func (m *importer) levels(n *cib.Node, devices []*cib.Resource) (all [][]*cib.Re
 		}
 		return !strings.EqualFold(e.Get("target"), n.Name)
 	})
+	for _, e := range levels {
+		if e.Has("target") != levels[0].Has("target") {
+			m.differs(e, "%s has levels by its name and others, and all of them count: check its <fence>", n.Name)
+		}
+	}
 	slices.SortStableFunc(levels, func(a, b *xmldoc.Element) int {
 		return cib.Score(a.Get("index")) - cib.Score(b.Get("index"))
 	})
-	for _, e := range levels {
-		var level []*cib.Resource
-		for id := range strings.SplitSeq(e.Get("devices"), ",") {
-			level = append(level, m.Resource(strings.TrimSpace(id)))
+	for rest := levels; len(rest) > 0; {
+		count := 1
+		for count < len(rest) && cib.Score(rest[count].Get("index")) == cib.Score(rest[0].Get("index")) {
+			m.differs(rest[count], "%s has another level of this index: its method needs the devices of both", n.Name)
+			count++
 		}
-		if slices.ContainsFunc(level, func(r *cib.Resource) bool { return !slices.Contains(devices, r) }) {
-			m.refuse(e, "one of its devices is missing or disabled: remove the level, or add the device")
-		} else {
+		if level := m.level(n, rest[:count], devices); level != nil {
 			all = append(all, level)
 		}
+		rest = rest[count:]
 	}
 	for _, r := range devices {
 		if len(levels) == 0 && reaches(r, n) {
@@ -152,6 +163,37 @@ func (m *importer) levels(n *cib.Node, devices []*cib.Resource) (all [][]*cib.Re
 		}
 	}
 	return all
+}
+
+// level returns the devices of the levels that a node has with one index, or nil if they cannot fence it.
+func (m *importer) level(n *cib.Node, parts []*xmldoc.Element, devices []*cib.Resource) (all []*cib.Resource) {
+	usable := true
+	for _, e := range parts {
+		for id := range strings.SplitSeq(e.Get("devices"), ",") {
+			switch r := m.Resource(strings.TrimSpace(id)); {
+			case !slices.Contains(devices, r):
+				usable = false
+				m.refuse(e, "one of its devices is missing or disabled: remove the level, or add the device")
+			case excludes(r, n):
+				usable = false
+				m.differs(e, "left out for %s, which is not among the nodes of %s", n.Name, r.ID)
+			default:
+				all = addOnce(all, r)
+				m.same(e, "<method>")
+			}
+		}
+	}
+	if !usable {
+		return nil
+	}
+	return all
+}
+
+// excludes reports whether a device has a fixed list of nodes that lacks one. An agent for a single machine ignores
+// the port: it would switch off another node, and report success.
+func excludes(r *cib.Resource, n *cib.Node) bool {
+	return r.Params.Get("pcmk_host_list", "pcmk_host_map") != "" && !reaches(r, n) &&
+		cmp.Or(r.Params.Get("pcmk_host_check"), "static-list") == "static-list"
 }
 
 // methods writes how a node is fenced, and let in again.
