@@ -16,6 +16,9 @@ import (
 // defaultTimeout is that of an operation without one (Pacemaker Explained, "Operation Properties").
 const defaultTimeout = 20 * time.Second
 
+// inCibsecret is what the CIB has in place of a value that cibsecret keeps.
+const inCibsecret = "lrm://"
+
 // builtin returns the resource types of haobox.
 var builtin = sync.OnceValue(resource.Builtin)
 
@@ -71,6 +74,9 @@ func (m *importer) primitive(parent *tag, x *item) *tag {
 	params := m.effective(r.Params)
 	for _, v := range params {
 		m.kept(v.Elem)
+		if v.Value == inCibsecret {
+			m.refuse(v.Elem, "cibsecret keeps its value: put the value into the file by hand")
+		}
 	}
 	switch {
 	case r.Class == "lsb":
@@ -124,8 +130,8 @@ func (m *importer) ocf(t *tag, r *cib.Resource, params cib.Values) {
 		switch {
 		case !isName(name):
 			m.refuse(v.Elem, "XML cannot have an attribute of this name: rename or remove the parameter")
-		case v.Value == "lrm://":
-			m.refuse(v.Elem, "cibsecret keeps its value: put the value into the file by hand")
+		case v.Value == inCibsecret:
+			continue // it is refused
 		case v.Value == "":
 			m.differs(v.Elem, "left out, because it is empty")
 		default:

@@ -273,6 +273,10 @@ func TestImport(t *testing.T) {
 			cluster{resources: `<primitive id="watchdog" class="stonith" type="fence_watchdog"/>`},
 			`port="A"/> </method> </fence>.*Differs.*primitive watchdog [^:]*: left out`,
 		},
+		"a fence device's secret of cibsecret": {
+			cluster{resources: `<primitive id="f" class="stonith" type="fence_x">(password=lrm://)</primitive>`},
+			`Refused \(1\) password of f.*cibsecret`,
+		},
 		"no fencing, in the newer word": {
 			cluster{properties: "stonith-enabled=true fencing-enabled=false"}, `Refused \(1\).*pcs stonith create`,
 		},

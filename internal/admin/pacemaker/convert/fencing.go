@@ -88,6 +88,8 @@ func (m *importer) fenceDevice(list *tag, r *cib.Resource) bool {
 			m.differs(v.Elem, "left out: fenced tries the methods in their order until one succeeds")
 		case v.Name == "provides":
 			continue // see methods
+		case v.Value == inCibsecret:
+			m.refuse(v.Elem, `cibsecret keeps its value: store it with "haobox secret set", and write secret:NAME`)
 		case !isName(v.Name) || v.Name == "name" || v.Name == "agent":
 			m.refuse(v.Elem, "a fence device cannot have a parameter of this name")
 		default:
