@@ -231,6 +231,11 @@ func (m *importer) corosync(root *tag) {
 		}
 		values[name] = value
 		row := Row{Verdict: Same, What: "corosync.conf " + name}
+		if !isName(name) { // it may be a line of another file, with a secret
+			row = Row{Verdict: Differs, What: "corosync.conf", Text: "left out: lines that are no settings"}
+			m.others = addOnce(m.others, row)
+			return
+		}
 		if !slices.Contains(carried, name) && (name != "totem.transport" || value != "knet") {
 			row.Verdict, row.Text = Differs, "not in cluster.conf: it holds while this file is kept, as after --adopt"
 		}

@@ -325,6 +325,16 @@ func TestImport_Agents(t *testing.T) {
 	}
 }
 
+// TestImport_WrongCorosync: the lines of a file that is named by mistake must not get into the lists.
+func TestImport_WrongCorosync(t *testing.T) {
+	t.Parallel()
+	text := cluster{resources: `<dummy a>(passwd=example-secret)</dummy>`}.xml()
+	r := Import(parse(t, text), Options{Corosync: append(text, "\nexample-secret"...)})
+	if !r.Refused() || strings.Contains(r.Text(), "example-") {
+		t.Error(r.Text())
+	}
+}
+
 // FuzzImport: whatever is a CIB gives a file, or a refusal.
 func FuzzImport(f *testing.F) {
 	f.Add(readFile(f, "../testdata/guides/paf.xml"))
