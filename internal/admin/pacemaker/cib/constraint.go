@@ -60,6 +60,8 @@ type set struct {
 	role       Role
 	action     string
 	sequential bool
+	// elem is the resource_set. Its score, kind and ordering count between its own members.
+	elem *xmldoc.Element
 }
 
 func (c *CIB) readConstraints() {
@@ -76,6 +78,7 @@ func (c *CIB) readConstraints() {
 			c.readOrder(e)
 		}
 		if len(c.Faults) > faults {
+			c.fault(e, "%s", c.Faults[faults].Text) // that may be about a part, which is not listed by itself
 			c.Locations, c.Colocations, c.Orders = c.Locations[:l], c.Colocations[:k], c.Orders[:o]
 		}
 	}
@@ -106,7 +109,7 @@ func (c *CIB) sets(e *xmldoc.Element) (all []set) {
 		x := c.resolve(ref)
 		s := set{
 			role: ParseRole(x.Get("role")), action: cmp.Or(x.Get("action"), "start"),
-			sequential: Bool(x.Get("sequential"), true),
+			sequential: Bool(x.Get("sequential"), true), elem: x,
 		}
 		for _, member := range x.ChildrenNamed("resource_ref") {
 			s.members = append(s.members, c.named(e, member.Get("id"))...)
@@ -201,8 +204,8 @@ func (c *CIB) readRule(constraint, e *xmldoc.Element, depth int) Rule {
 	return rule
 }
 
-// readColocation expands sets. Within one, each resource depends on the one before it. Of two sets, the earlier one
-// depends on the later one.
+// readColocation expands sets. Within one, each resource depends on the one before it, or with ordering="listed" on
+// the one after it. Of two sets, the earlier one depends on the later one.
 func (c *CIB) readColocation(e *xmldoc.Element) {
 	if name := e.Get("node-attribute"); name != "" && name != "#uname" {
 		c.fault(e, "it relates nodes by their attribute %s: give both resources a rule on that attribute", name)
@@ -214,23 +217,27 @@ func (c *CIB) readColocation(e *xmldoc.Element) {
 			{members: c.named(e, e.Get("with-rsc")), role: ParseRole(e.Get("with-rsc-role"))},
 		}
 	}
-	relate := func(a, b set, dependents, primaries []*Resource) {
+	relate := func(a, b set, dependents, primaries []*Resource, score int) {
 		c.pairs(e, dependents, primaries, func(x, y *Resource) {
 			c.Colocations = append(c.Colocations, Colocation{e, x, y, a.role, b.role, score})
 		})
 	}
 	for i, s := range sets {
-		for k := 1; s.sequential && k < len(s.members); k++ {
-			before := s.members[k-1 : k]
-			if score < 0 { // "apart" is not passed on along a chain
-				before = s.members[:k]
+		members, within := slices.Clone(s.members), Score(cmp.Or(s.elem.Get("score"), e.Get("score")))
+		if s.elem.Get("ordering") == "listed" {
+			slices.Reverse(members)
+		}
+		for k := 1; s.sequential && k < len(members); k++ {
+			before := members[k-1 : k]
+			if within < 0 { // "apart" is not passed on along a chain
+				before = members[:k]
 			}
-			relate(s, s, s.members[k:k+1], before)
+			relate(s, s, members[k:k+1], before, within)
 		}
 		if i > 0 && score < 0 {
-			relate(sets[i-1], s, sets[i-1].members, s.members)
+			relate(sets[i-1], s, sets[i-1].members, s.members, score)
 		} else if i > 0 {
-			relate(sets[i-1], s, sets[i-1].first(), s.last())
+			relate(sets[i-1], s, sets[i-1].first(), s.last(), score)
 		}
 	}
 }
@@ -251,13 +258,17 @@ func (s set) last() []*Resource {
 	return s.members
 }
 
+// orderKind reads a kind in any case. What is not known is mandatory.
+func orderKind(text string) string {
+	return cmp.Or(map[string]string{"optional": "Optional", "serialize": "Serialize"}[strings.ToLower(text)],
+		"Mandatory")
+}
+
 func (c *CIB) readOrder(e *xmldoc.Element) {
 	kind := e.Get("kind")
 	if score, has := e.Attr("score"); kind == "" && has && Score(score) == 0 {
 		kind = "Optional"
 	}
-	kind = cmp.Or(kind, "Mandatory")
-	symmetrical := Bool(e.Get("symmetrical"), true) && kind != "Serialize"
 	sets := c.sets(e)
 	if len(sets) == 0 {
 		action := cmp.Or(e.Get("first-action"), "start")
@@ -266,17 +277,18 @@ func (c *CIB) readOrder(e *xmldoc.Element) {
 			{members: c.named(e, e.Get("then")), action: cmp.Or(e.Get("then-action"), action)},
 		}
 	}
-	relate := func(a, b set, first, then []*Resource) {
+	relate := func(a, b set, first, then []*Resource, kind string) {
+		symmetrical := Bool(e.Get("symmetrical"), true) && kind != "Serialize"
 		c.pairs(e, first, then, func(x, y *Resource) {
 			c.Orders = append(c.Orders, Order{e, x, y, a.action, b.action, kind, symmetrical})
 		})
 	}
 	for i, s := range sets {
 		for k := 1; s.sequential && k < len(s.members); k++ {
-			relate(s, s, s.members[k-1:k], s.members[k:k+1])
+			relate(s, s, s.members[k-1:k], s.members[k:k+1], orderKind(cmp.Or(s.elem.Get("kind"), kind)))
 		}
 		if i > 0 {
-			relate(sets[i-1], s, sets[i-1].last(), s.first())
+			relate(sets[i-1], s, sets[i-1].last(), s.first(), orderKind(kind))
 		}
 	}
 }

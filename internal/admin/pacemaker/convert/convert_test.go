@@ -81,6 +81,7 @@ func (c cluster) xml() []byte {
 
 const (
 	ab       = `<dummy a/><dummy b/>`
+	refs     = `<resource_ref id="a"/><resource_ref id="b"/></resource_set>`
 	stateful = `<clone id="c">{promotable=true}<dummy s/></clone>`
 )
 
@@ -276,6 +277,20 @@ func TestImport(t *testing.T) {
 		"a fence device's secret of cibsecret": {
 			cluster{resources: `<primitive id="f" class="stonith" type="fence_x">(password=lrm://)</primitive>`},
 			`Refused \(1\) password of f.*cibsecret`,
+		},
+		"a set with its own score, as listed": {
+			cluster{resources: ab, constraints: `<rsc_colocation id="k" influence="false">` +
+				`<resource_set id="s" score="INFINITY" ordering="listed">` + refs + `</rsc_colocation>`},
+			`name="a" require="service:b"`,
+		},
+		"a set with its own kind, in small letters": {
+			cluster{resources: ab, constraints: `<rsc_order id="o" kind="Optional">` +
+				`<resource_set id="s" kind="mandatory">` + refs + `</rsc_order>`},
+			`name="b" depend="a"`,
+		},
+		"a reference to nothing in a constraint": {
+			cluster{resources: ab, constraints: `<rsc_order id="o"><resource_set id-ref="gone"/></rsc_order>`},
+			`Refused \(1\) rsc_order o.*refers to gone`,
 		},
 		"no fencing, in the newer word": {
 			cluster{properties: "stonith-enabled=true fencing-enabled=false"}, `Refused \(1\).*pcs stonith create`,
