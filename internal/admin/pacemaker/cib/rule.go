@@ -98,9 +98,10 @@ func (l Location) ScoreOn(n *Node) int {
 }
 
 // Offered reports whether a resource may use a node unless it is banned there. In an opt-in cluster that needs a
-// constraint on it, or on the group or clone around it.
+// constraint on it, or on the group or clone around it. One for the promoted role is not enough.
 func (c *CIB) Offered(r *Resource, n *Node) bool {
 	return c.Properties.Bool("symmetric-cluster", true) || slices.ContainsFunc(c.Locations, func(l Location) bool {
-		return l.Resource.Top() == r.Top() && l.Rule.Holds(n)
+		ofAnother := l.Resource != r && l.Resource.Kind == Primitive
+		return l.Resource.Top() == r.Top() && !ofAnother && l.Role != Promoted && l.Rule.Holds(n)
 	})
 }

@@ -46,11 +46,13 @@ func TestImport_Guides(t *testing.T) {
 
 // cluster has three nodes and a fence device. In its parts, "{a=1 b=2}" stands for meta attributes, "(a=1)" for
 // instance attributes, and "<dummy ID>" for the beginning of a primitive with a monitor.
-type cluster struct{ properties, resources, constraints, more string }
+// third has further attributes of the last node.
+type cluster struct{ properties, resources, constraints, more, third string }
 
 func (c cluster) xml() []byte {
 	text := `<cib validate-with="pacemaker-3.9"><configuration><crm_config>[` + c.properties + `]</crm_config>
-<nodes><node id="1" uname="n1">(rack=1)</node><node id="2" uname="n2">(rack=2)</node><node id="3" uname="n3"/></nodes>
+<nodes><node id="1" uname="n1">(rack=1)</node><node id="2" uname="n2">(rack=2)</node><node id="3" uname="n3"` +
+		c.third + `/></nodes>
 <resources>
 <primitive id="zvm" class="stonith" type="fence_zvmip">(ip=192.0.2.1 pcmk_host_map=n1:A;n2:B;n3:C)</primitive>
 ` + c.resources + `</resources><constraints>` + c.constraints + `</constraints>` + c.more + `</configuration></cib>`
@@ -291,6 +293,22 @@ func TestImport(t *testing.T) {
 		"a reference to nothing in a constraint": {
 			cluster{resources: ab, constraints: `<rsc_order id="o"><resource_set id-ref="gone"/></rsc_order>`},
 			`Refused \(1\) rsc_order o.*refers to gone`,
+		},
+		"exclusive discovery": {
+			cluster{resources: ab,
+				constraints: `<rsc_location id="l" rsc="a" node="n2" score="0" resource-discovery="exclusive"/>`},
+			`restricted="1"> <failoverdomainnode name="n2"/> </failoverdomain>.*Differs.*rsc_location l `,
+		},
+		"a node that only votes": {
+			cluster{resources: ab, third: ` type="ping"`},
+			`restricted="1"> <failoverdomainnode name="n1"/> <failoverdomainnode name="n2"/> </failoverdomain>`,
+		},
+		"opt-in for one member, and for a role": {
+			cluster{
+				properties: "symmetric-cluster=false", resources: `<group id="g">` + ab + `</group>` + stateful,
+				constraints: location("n2", "0") + `<rsc_location id="l" rsc="c" role="Master" node="n1" score="1"/>`,
+			},
+			`name="b" autostart="0".*name="c" copies="all" autostart="0"`,
 		},
 		"no fencing, in the newer word": {
 			cluster{properties: "stonith-enabled=true fencing-enabled=false"}, `Refused \(1\).*pcs stonith create`,

@@ -66,6 +66,33 @@ func (m *importer) locations() {
 		m.optIn()
 	}
 	m.health()
+	m.exclusive()
+}
+
+// exclusive bans the nodes that only vote, and those that resource-discovery="exclusive" does not name. That counts
+// only for a resource at the top.
+func (m *importer) exclusive() {
+	only := map[*cib.Resource][]cib.Location{}
+	for _, l := range m.Locations {
+		word := cmp.Or(l.Elem.Get("resource-discovery"), "always")
+		if word != "always" && len(m.members(l.Resource)) > 0 {
+			m.differs(l.Elem, "its agent may also be called on the nodes that never run %s", l.Resource.ID)
+		}
+		if word == "exclusive" && l.Role != cib.Promoted {
+			only[l.Resource] = append(only[l.Resource], l)
+			if len(subjects(l.Rule)) > 0 {
+				m.differs(l.Elem, "the nodes that may run %s are fixed as they are now", l.Resource.ID)
+			}
+		}
+	}
+	for _, x := range m.items {
+		for i, n := range m.nodes {
+			all, names := only[x.res.Top()], func(l cib.Location) bool { return l.Rule.Holds(n) }
+			if n.Elem.Get("type") == "ping" || all != nil && !slices.ContainsFunc(all, names) {
+				x.scores[i] = -cib.Infinity
+			}
+		}
+	}
 }
 
 // health keeps the items off nodes whose health attributes ban them. It knows only those that nodes have now.
