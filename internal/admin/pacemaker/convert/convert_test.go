@@ -310,6 +310,24 @@ func TestImport(t *testing.T) {
 			},
 			`name="b" autostart="0".*name="c" copies="all" autostart="0"`,
 		},
+		"a disabled dependent with a ban": {
+			cluster{resources: `<dummy a>{target-role=Stopped}</dummy><dummy b/>`, constraints: location("n1", "-9") +
+				colocation(`rsc="a" with-rsc="b" score="INFINITY"`) + order(`first="b" then="a"`)},
+			`Differs.*rsc_colocation with.*of a do not move b`,
+		},
+		"a dislike that the stickiness outweighs": {
+			cluster{resources: `<dummy a>{resource-stickiness=100}</dummy>`, constraints: location("n1", "-50")},
+			`Differs.*on-n1.*does not outweigh`,
+		},
+		"scores that Pacemaker adds to those of the promotion": {
+			cluster{
+				resources: ab + stateful,
+				constraints: colocation(`rsc="a" with-rsc="c" with-rsc-role="Promoted" score="INFINITY"`) +
+					location("n3", "50") + rule("5", `<e rack" operation="eq" value="1"/>`) +
+					`<rsc_location id="l" rsc="c" role="Promoted" node="n1" score="-5"/>`,
+			},
+			`Differs.*promotable of c.*on-n3.*equal scores.*where.*not added.*rsc_location l .*does not outweigh`,
+		},
 		"no fencing, in the newer word": {
 			cluster{properties: "stonith-enabled=true fencing-enabled=false"}, `Refused \(1\).*pcs stonith create`,
 		},

@@ -135,6 +135,12 @@ func (m *importer) addRole(clone *cib.Resource, members []*item) {
 		x.copies = m.copies(n)
 	}
 	m.roles[clone] = m.addItem(x)
+	v, _ := clone.Meta.Find("promotable")
+	m.differs(cmp.Or(v.Elem, clone.Elem),
+		"the role moves when its own score falls below another, whatever the stickiness, and not when another rises")
+	if clone.Elem.Name == "master" && m.Doc.Root.Get("validate-with") == "none" {
+		m.differs(clone.Elem, "it runs, although Pacemaker 3 overlooks a <master> in a CIB without a schema")
+	}
 }
 
 // copies returns the word for a greatest number of copies.

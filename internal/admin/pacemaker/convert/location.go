@@ -20,6 +20,9 @@ type wish struct {
 	elem *xmldoc.Element
 }
 
+// afterScores is how the preference for a node differs in a service with a promoted role.
+const afterScores = "for the promotion it only decides between equal scores of the agent"
+
 // leftOut accounts for a constraint on a resource that is in no service.
 func (m *importer) leftOut(e *xmldoc.Element, resources ...*cib.Resource) bool {
 	for _, r := range resources {
@@ -150,6 +153,7 @@ func (m *importer) locate(x *item, l cib.Location, rule cib.Rule) {
 		m.same(l.Elem, "not needed: a copy without a promotion score is never promoted")
 		return
 	}
+	m.weighed(x, l)
 	if l.ScoreAttribute != "" && !slices.Contains(names, l.ScoreAttribute) {
 		names = append(names, l.ScoreAttribute)
 	}
@@ -170,7 +174,19 @@ func (m *importer) locate(x *item, l cib.Location, rule cib.Rule) {
 	}
 	m.same(l.Elem, "a failover domain")
 	if x.role && l.Score > 0 {
-		m.differs(l.Elem, "for the promotion it only decides between equal scores of the agent")
+		m.differs(l.Elem, afterScores)
+	}
+}
+
+// weighed accounts for a negative score that Pacemaker weighs against a stickiness or a promotion score.
+func (m *importer) weighed(x *item, l cib.Location) {
+	switch {
+	case l.Score >= 0 || l.Score == -cib.Infinity:
+		return
+	case x.role:
+		m.differs(l.Elem, "a higher promotion score does not outweigh it")
+	case x.stickiness() >= -l.Score:
+		m.differs(l.Elem, "the stickiness of %s does not outweigh it", x)
 	}
 }
 

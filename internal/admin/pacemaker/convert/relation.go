@@ -105,6 +105,9 @@ func (m *importer) addWish(x *item, w wish) {
 		s.preferAtStart = append(s.preferAtStart, w)
 		m.same(w.elem, "prefer_at_start=%q of service %s", w.condition, s.name)
 	}
+	if s.hasRole() {
+		m.differs(w.elem, "it is not added to the promotion scores, but counts before or after them")
+	}
 	if slices.Max(append(s.scores(), 0)) > w.score {
 		m.differs(w.elem, "it counts before the preferences for nodes, although their scores are higher")
 	}
@@ -122,14 +125,33 @@ func (m *importer) tie(t link) {
 		m.same(t.elem, "service %s promotes it", from.name)
 	case from.follow(to):
 		m.require(t.from, resource.Condition{Service: to.id()}, t.elem)
+		if pulls(t) {
+			m.differs(t.elem, "the bans and preferences of %s do not move %s", from.name, to.name)
+		}
 	default:
 		m.refuseCircle(t)
 	}
 }
 
+// pulls reports whether Pacemaker lets the scores of the dependent item of a tie choose among the nodes of the other.
+// It does so even if the dependent one is disabled.
+func pulls(t link) bool {
+	own, seen := t.from.service.scores(), map[int]bool{}
+	for i, score := range t.to.service.scores() {
+		if score >= 0 {
+			seen[own[i]] = true
+		}
+	}
+	return len(seen) > 1 && t.to.copies != "all"
+}
+
 // promotes reports whether a service has the promoted role of the clone that an item is in.
 func (s *service) promotes(copy *item) bool {
 	return !copy.role && slices.ContainsFunc(s.items, func(x *item) bool { return x.role && x.res == copy.res.Top() })
+}
+
+func (s *service) hasRole() bool {
+	return slices.ContainsFunc(s.items, func(x *item) bool { return x.role })
 }
 
 // needs reports whether a service runs only where another one does.

@@ -351,6 +351,9 @@ func (m *importer) domain(list *tag, s *service) string {
 	for _, l := range m.Locations {
 		if slices.ContainsFunc(m.named(l.Resource, l.Role == cib.Promoted, head), s.has) {
 			s.comesFrom(l.Elem)
+			if s.hasRole() && l.Score > 0 && len(subjects(l.Rule)) == 0 {
+				m.differs(l.Elem, afterScores)
+			}
 		}
 	}
 	d, stickiness := &tag{name: "failoverdomain"}, s.stickiness()
