@@ -328,6 +328,11 @@ func TestImport(t *testing.T) {
 			},
 			`Differs.*promotable of c.*on-n3.*equal scores.*where.*not added.*rsc_location l .*does not outweigh`,
 		},
+		"a ban of one member of a promotable group": {
+			cluster{resources: `<clone id="c">{promotable=true}<group id="g"><dummy b/><dummy a/>` +
+				`<dummy x>{target-role=Stopped}</dummy></group></clone>`, constraints: location("n1", "-INFINITY")},
+			`name="c" copies="all" domain="c".*Differs.*primitive x [^:]*: it is never promoted`,
+		},
 		"no fencing, in the newer word": {
 			cluster{properties: "stonith-enabled=true fencing-enabled=false"}, `Refused \(1\).*pcs stonith create`,
 		},

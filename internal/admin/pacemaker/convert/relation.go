@@ -14,7 +14,7 @@ import (
 func (m *importer) relate() {
 	for _, x := range m.items {
 		if x.role {
-			x.service.follow(m.members(x.res)[0].service)
+			m.promotion(x)
 		}
 		for _, w := range x.wishes {
 			m.addWish(x, w)
@@ -49,6 +49,17 @@ func (m *importer) relate() {
 	for _, o := range m.Orders {
 		if isUpward(o.FirstAction) != isUpward(o.ThenAction) && !m.leftOut(o.Elem, o.First, o.Then) {
 			m.handOver(o)
+		}
+	}
+}
+
+// promotion lets a role follow its copies. A <promote> names one service, so it may miss members of a group.
+func (m *importer) promotion(role *item) {
+	members := m.members(role.res)
+	role.service.follow(members[0].service)
+	for _, x := range members {
+		if x.service != members[0].service {
+			m.differs(x.res.Elem, "it is never promoted, because it is not in service %s", members[0].service.name)
 		}
 	}
 }

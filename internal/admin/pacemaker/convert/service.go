@@ -148,6 +148,9 @@ func belongTogether(t link) bool {
 	if !ofOneClone && !cib.Bool(t.elem.Get("influence"), t.from.res.Meta.Bool("critical", true)) {
 		return false
 	}
+	if ofOneClone && t.from.res.Top().Promotable { // a <promote> reaches one service
+		return true
+	}
 	// If the dependent one is banned from the last spare node, the other one fails over without it.
 	own, both := 0, 0
 	dependent := t.from.service.scores()
