@@ -333,6 +333,17 @@ func TestImport(t *testing.T) {
 				`<dummy x>{target-role=Stopped}</dummy></group></clone>`, constraints: location("n1", "-INFINITY")},
 			`name="c" copies="all" domain="c".*Differs.*primitive x [^:]*: it is never promoted`,
 		},
+		"a member that has the node fenced": {
+			cluster{resources: `<group id="g"><dummy a/><dummy b on-fail="fence"/><dummy x/></group>`},
+			`Differs \(2\) primitive a [^:]*: its failure fences the node`,
+		},
+		"a member that stays stopped": {
+			cluster{resources: `<dummy a on-fail="stop"/><dummy b/>`, constraints: bWithA},
+			`Differs.*primitive a .*not all that needs it`,
+		},
+		"a stop that blocks by default": {
+			cluster{resources: ab, more: `<op_defaults>{on-fail=block}</op_defaults>`}, `<service name="a">`,
+		},
 		"no fencing, in the newer word": {
 			cluster{properties: "stonith-enabled=true fencing-enabled=false"}, `Refused \(1\).*pcs stonith create`,
 		},

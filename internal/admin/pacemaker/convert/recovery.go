@@ -54,14 +54,17 @@ func (m *importer) recovery(t *tag, s *service, roots []*item) {
 		t.set("max_restarts", strconv.Itoa(n-1),
 			"restart_expire_time", seconds(strictest.res.Meta.Get("failure-timeout")))
 	}
+	s.recovery = t.get("recovery")
 	if v, _ := strictest.res.Meta.Find("migration-threshold"); v.Elem != nil && strictest.threshold() < cib.Infinity {
 		m.differs(v.Elem, "the failures of a service count together, and the node that it leaves is not banned")
 	}
 	// A failed stop fences the node, unless the operation says otherwise.
 	blocks := func(x *item) bool {
-		return slices.ContainsFunc(x.res.Ops, func(o cib.Op) bool {
-			return o.Name == "stop" && cmp.Or(o.Settings.Get("on-fail"), "fence") != "fence"
-		})
+		settings := m.OpDefaults
+		if i := slices.IndexFunc(x.res.Ops, func(o cib.Op) bool { return o.Name == "stop" }); i >= 0 {
+			settings = x.res.Ops[i].Settings
+		}
+		return !x.role && cmp.Or(settings.Get("on-fail"), "fence") != "fence"
 	}
 	hard := !slices.ContainsFunc(s.items, blocks)
 	t.set("hardrecovery", flag(hard))
@@ -78,15 +81,28 @@ func (m *importer) subtree(t *tag, x *item, whole bool) {
 	case word == "ignore" || word == "block":
 		// Two failures within a second would count, and checks are further apart.
 		t.set("__max_failures", "2", "__failure_expire_time", "1")
+	case word == "stop" && !whole:
+		t.set("__independent_subtree", "2")
+		if m.neededOutside(x) {
+			m.differs(x.res.Elem, "after its failure, only what is inside it stops, and not all that needs it")
+		}
+	case !whole && !x.concernsService():
+		t.set("__independent_subtree", "1")
+	case x.service.recovery == "fence" && word != "fence":
+		m.differs(x.res.Elem, "its failure fences the node, too: service %s has one recovery policy", x.service.name)
+	case x.service.recovery == "disable" && word != "stop":
+		m.differs(x.res.Elem, "its failure disables service %s, which has one recovery policy", x.service.name)
 	case whole:
 		return
-	case word == "stop":
-		t.set("__independent_subtree", "2")
-	case !x.concernsService():
-		t.set("__independent_subtree", "1")
 	case word != "fence" && x.threshold() > 1:
 		m.differs(x.res.Elem, "its failure restarts more of service %s than what is inside it", x.service.name)
 	}
+}
+
+// neededOutside reports whether an item, or one inside it, is needed by one that is not inside it.
+func (m *importer) neededOutside(x *item) bool {
+	return slices.ContainsFunc(x.service.items, func(y *item) bool { return y.awaited && y.isIn(x) }) ||
+		slices.ContainsFunc(m.ties(), func(t link) bool { return t.to.isIn(x) && !t.from.isIn(x) })
 }
 
 // otherAnswers says what haobox does instead of the values of on-fail that it lacks.

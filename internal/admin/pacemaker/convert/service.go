@@ -28,6 +28,8 @@ type service struct {
 	markers []*service
 	// sources are the IDs of the constraints that it comes from.
 	sources []string
+	// recovery is as in cluster.conf.
+	recovery string
 }
 
 func (s *service) id() string { return "service:" + s.name }
