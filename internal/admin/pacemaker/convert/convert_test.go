@@ -87,6 +87,13 @@ const (
 	stateful = `<clone id="c">{promotable=true}<dummy s/></clone>`
 )
 
+func dummies(n int) (all string) {
+	for i := range n {
+		all += "<dummy d" + strconv.Itoa(i) + "/>"
+	}
+	return all
+}
+
 func colocation(rest string) string { return `<rsc_colocation id="with" ` + rest + `/>` }
 func order(rest string) string      { return `<rsc_order id="then" ` + rest + `/>` }
 func location(node, score string) string {
@@ -343,6 +350,9 @@ func TestImport(t *testing.T) {
 		},
 		"a stop that blocks by default": {
 			cluster{resources: ab, more: `<op_defaults>{on-fail=block}</op_defaults>`}, `<service name="a">`,
+		},
+		"a group that is too long to nest": {
+			cluster{resources: `<group id="g">` + dummies(300) + `</group>`}, `Refused \(1\) group g.*split the group`,
 		},
 		"no fencing, in the newer word": {
 			cluster{properties: "stonith-enabled=true fencing-enabled=false"}, `Refused \(1\).*pcs stonith create`,

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // item is something that runs: a primitive, or the promoted role of a clone.
@@ -70,6 +71,9 @@ func (m *importer) readItems() {
 	}
 }
 
+// maxNested is how many resources fit into each other, between cluster, rm and service and an action.
+const maxNested = xmldoc.MaxDepth - 4
+
 // refusal returns why a resource at the top cannot be converted, or "".
 func refusal(r *cib.Resource) string {
 	perNode := cib.Score(r.Meta.Get("clone-node-max"))
@@ -77,6 +81,8 @@ func refusal(r *cib.Resource) string {
 	switch {
 	case r.Kind == cib.Bundle:
 		return "haobox has no bundles: run the container as a systemd unit, or with ocf:heartbeat:podman"
+	case len(r.Primitives()) > maxNested && isChain(r.Primitives()[0].Parent):
+		return "cluster.conf cannot nest so many resources: split the group"
 	case r.Kind == cib.Clone && !fences && r.Meta.Bool("globally-unique", perNode > 1):
 		return "copies are all alike, and a node has one: make a resource of each instance"
 	}
