@@ -118,7 +118,7 @@ func Check(ctx context.Context, env platform.Env, c *cib.CIB, imported *convert.
 		return nil, err
 	}
 	questions := ask(c, imported, start)
-	answers := make([]cib.Placement, len(questions))
+	answers := make([]answer, len(questions))
 	for i, q := range questions {
 		answers[i], err = ours.answer(q)
 		if err != nil {
@@ -165,12 +165,17 @@ func ask(c *cib.CIB, imported *convert.Result, start cib.Placement) []question {
 }
 
 // judge compares Pacemaker's answer with ours. It adds the time of its first run of crm_simulate to spent.
-func judge(ctx context.Context, p *pacemaker, q question, start, ours cib.Placement, spent *atomic.Int64) (
+func judge(ctx context.Context, p *pacemaker, q question, start cib.Placement, own answer, spent *atomic.Int64) (
 	Answer, error,
 ) {
-	a := Answer{Question: q.text, Outcome: Same}
+	a, ours := Answer{Question: q.text, Outcome: Same}, own.runs
 	theirs, took, err := p.transition(ctx, q, start, nil, true)
 	spent.Add(int64(took))
+	if own.fenced && !p.fences(q.fails) { // the places do not show that where the scores are equal
+		a.Outcome = Different
+		a.Differences = append(differences(p.CIB, theirs, ours), Difference{"node " + q.at, "stays up", "fenced"})
+		return a, err
+	}
 	if err != nil || equal(theirs, ours) {
 		return a, err
 	}

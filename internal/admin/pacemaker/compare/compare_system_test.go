@@ -51,6 +51,7 @@ func TestCheck_FindsAFault(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ guide, old, new, want string }{
 		{"ensa2", ` prefer="!service:`, ` prefer="service:`, "nothing happens"},
+		{"apache", ` hardrecovery="1"`, ` recovery="fence"`, "stays up"},
 		{"scratch", ` hardrecovery="1"`, ` recovery="relocate"`, "ClusterIP fails on"},
 	} {
 		t.Run(tc.guide, func(t *testing.T) {
@@ -58,7 +59,7 @@ func TestCheck_FindsAFault(t *testing.T) {
 			c, imported := importGuide(t, tc.guide)
 			imported.Conf = bytes.ReplaceAll(imported.Conf, []byte(tc.old), []byte(tc.new))
 			report := must(Check(t.Context(), host.Env(), c, imported))(t)
-			if report.Clean() || !strings.Contains(report.Text(), "\n"+tc.want) {
+			if report.Clean() || !strings.Contains(report.Text(), tc.want) {
 				t.Errorf("want a row for %q:\n%s", tc.want, report.Text())
 			}
 		})

@@ -72,8 +72,14 @@ func (h *haobox) runs(s *state.ServicePolicy, node string, running cib.Placement
 		!slices.ContainsFunc(s.Roles, func(role state.Role) bool { return missing(role.Of, true) })
 }
 
-// answer returns what runs after an event.
-func (h *haobox) answer(q question) (cib.Placement, error) {
+// answer is what runs after an event.
+type answer struct {
+	runs cib.Placement
+	// fenced says that a failed check has had its node fenced.
+	fenced bool
+}
+
+func (h *haobox) answer(q question) (answer, error) {
 	var event string
 	switch {
 	case q.down != "":
@@ -87,18 +93,18 @@ func (h *haobox) answer(q question) (cib.Placement, error) {
 			break
 		}
 		if stopped, contained := contain(h.resources[member]); contained {
-			return h.without(member.Service, stopped, q.at), nil
+			return answer{runs: h.without(member.Service, stopped, q.at)}, nil
 		}
 		event = "fail " + r.Name
 	}
 	if event == "" {
-		return h.placement(h.rest), nil
+		return answer{runs: h.placement(h.rest)}, nil
 	}
 	forecast, err := h.rest.Forecast(event, 0, h.now)
 	if err != nil {
-		return nil, err
+		return answer{}, err
 	}
-	return h.placement(forecast.After), nil
+	return answer{h.placement(forecast.After), q.fails != nil && !forecast.After.NodeNamed(q.at).Joined}, nil
 }
 
 // contain reports whether the first failure of a resource is dealt with inside its service. stopped is the subtree

@@ -109,7 +109,7 @@ func TestRoundTrip(t *testing.T) {
 				t.Fatalf("not all resources run: %v", start)
 			}
 			for _, q := range ask(x.exported, x.after, start) {
-				was, is := must(before.answer(q))(t), must(after.answer(q))(t)
+				was, is := must(before.answer(q))(t).runs, must(after.answer(q))(t).runs
 				for _, d := range differences(x.exported, was, is) {
 					t.Errorf("if %s, %s: %s before, and %s after", q.text, d.Resource, d.Pacemaker, d.Haobox)
 				}
