@@ -354,6 +354,11 @@ func TestImport(t *testing.T) {
 		"a group that is too long to nest": {
 			cluster{resources: `<group id="g">` + dummies(300) + `</group>`}, `Refused \(1\) group g.*split the group`,
 		},
+		"interleaved copies after a promotion": {
+			cluster{resources: stateful + `<clone id="k">{interleave=true}<dummy a/></clone>`,
+				constraints: order(`first="c" first-action="promote" then="k" then-action="start"`)},
+			`name="k" copies="all" require="service:c-promoted"`,
+		},
 		"no fencing, in the newer word": {
 			cluster{properties: "stonith-enabled=true fencing-enabled=false"}, `Refused \(1\).*pcs stonith create`,
 		},

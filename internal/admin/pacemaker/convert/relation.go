@@ -352,6 +352,11 @@ func (m *importer) orderBetween(o sequence) {
 		cib.Bool(o.elem.Get("require-all"), true)
 	needed := []*service{to}
 	switch n := minimum(o.to); {
+	case interleaved && o.to.role && to.copies() == "": // only the copy beside the promoted one may start
+		m.require(o.from, resource.Condition{Service: to.id()}, o.elem)
+		if !o.stops {
+			m.differs(o.elem, "%s also stops with %s", from.name, to.name)
+		}
 	case to.copies() == "" || interleaved && n == 1:
 		m.same(o.elem, "depend=%q of service %s", to.name, from.name)
 	case everywhere && n == 1:
