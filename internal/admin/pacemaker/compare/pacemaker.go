@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/md5"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -133,10 +134,12 @@ func (p *pacemaker) transition(ctx context.Context, q question, from, favoured c
 		Stderr: &complaint, Limit: simulateLimit,
 	})
 	switch {
+	case ctx.Err() != nil:
+		return nil, 0, errors.New("the check was interrupted, and has changed nothing")
 	case err != nil:
 		return nil, 0, fmt.Errorf("cannot run crm_simulate: %w; install Pacemaker's command line tools", err)
 	case result.TimedOut:
-		return nil, 0, cmp.Or(ctx.Err(), fmt.Errorf("crm_simulate has not answered within %v", simulateLimit))
+		return nil, 0, fmt.Errorf("crm_simulate has not answered within %v", simulateLimit)
 	case !result.OK():
 		lines := strings.Split(strings.TrimSpace(complaint.String()), "\n")
 		return nil, 0, fmt.Errorf(`crm_simulate ended with status %d: %s; try the CIB with "crm_verify -V -x FILE"`,
