@@ -54,7 +54,7 @@ func (t tool) plan() *cli.Command {
 		ArgsUsage: "EVENT",
 		Description: "EVENT is one of: kill NODE, leave NODE, fail SERVICE, enable SERVICE [NODE], disable SERVICE, " +
 			"stop SERVICE,\n" +
-			"restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE. " +
+			"restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE, arm. " +
 			"Rgmanager of this node answers, from the running\n" +
 			"state and by the code that would decide.",
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print JSON"}},

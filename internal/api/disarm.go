@@ -68,6 +68,13 @@ func (c Client) Disarm(ctx context.Context, d Disarm) (unsaved []string, err err
 		note(a)
 		return nil
 	}
+	if domain, err := c.FenceDomain(ctx); err == nil && domain.DisarmedUntil.Unix() == AdoptionEnd {
+		err = tellRGManager(d) // Only rgmanager knows whether an adoption may end.
+		if err == nil {
+			err = tellFenced()
+		}
+		return unsaved, err
+	}
 	if d.Seconds == 0 {
 		ofFenced := tellFenced()
 		err = errors.Join(ofFenced, tellRGManager(d))

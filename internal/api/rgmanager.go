@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -57,7 +58,7 @@ func (a Answer) Refusal() string {
 	if a.Code == ResultInvalid {
 		return a.Text + " (another node has an older release of haobox: update it first)"
 	}
-	return a.Text
+	return cmp.Or(a.Reason, a.Text)
 }
 
 // SaveLimit is how long an answer waits for a decision to reach the disk. Our choice: a busy disk

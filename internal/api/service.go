@@ -131,6 +131,8 @@ const (
 	WaitForUnlock Obstacle = "lock"
 	WaitForThaw   Obstacle = "frozen"
 	WaitForArming Obstacle = "disarmed"
+	// WaitForCleanup is a node on which an adoption has left the service alone. Only that node says so.
+	WaitForCleanup Obstacle = "cleanup"
 	// WaitForDependency has a service in On.
 	WaitForDependency Obstacle = "dependency"
 	// WaitForDomain has a node of the failover domain in On, if it has any.

@@ -19,6 +19,12 @@ type DisarmDecision struct {
 	At time.Time `json:"at"`
 }
 
+// SavedDecision is the content of api.DisarmFile. It counts in its own cluster only.
+type SavedDecision struct {
+	Cluster string `json:"cluster"`
+	DisarmDecision
+}
+
 func (DisarmDecision) event()  {}
 func (DisarmDecision) action() {}
 

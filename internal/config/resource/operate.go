@@ -77,6 +77,8 @@ type Call struct {
 	Target string
 	// Copy is set if the resource belongs to a service with copies.
 	Copy *Copy
+	// Probe says that a status check only asks whether the resource runs here.
+	Probe bool
 }
 
 // Shell gives an operation access to its surroundings.

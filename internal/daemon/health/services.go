@@ -158,6 +158,8 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 		return api.Problem{Level: api.LevelBusy, Kind: KindWaitHeir, Object: on}
 	case api.WaitForArming:
 		return bad(KindWaitPerson, `"haobox arm" does that`)
+	case api.WaitForCleanup:
+		return bad(KindWaitPerson, `clean up by hand, or give it back with "haobox import --undo"`)
 	case api.WaitForUnlock:
 		return bad(KindWaitPerson, `"clusvcadm -u" does that`)
 	case api.WaitForThaw:

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // Script runs an init script for start, stop and status. Any nonzero status is a
@@ -45,7 +47,8 @@ func runScript(ctx context.Context, c *Call, word string) error {
 	switch {
 	case o.OK():
 		return nil
-	case word == "status" && c.Dialect == OCF && o.ExitCode == lsbStopped && !o.TimedOut:
+	case word == "status" && (c.Dialect == OCF || c.Bool(resource.MetaPrefix+"probe")) && o.ExitCode == lsbStopped &&
+		!o.TimedOut:
 		return Fail(NotRunning, "%s: %s is not running", c.Instance(), file)
 	case o.Signal != 0 || o.TimedOut:
 		return Fail(Generic, "%s: %s of %s failed (%s)%s", c.Instance(), word, file, o.ExitText(), o.reasonSuffix())

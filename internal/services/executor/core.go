@@ -48,6 +48,7 @@ type Core struct {
 	engine      engineView    // membership.go
 	sync        replication   // replica.go
 	join        joining       // join.go
+	adoption    adoption      // adoption.go
 	pause       pauseGuard    // pause.go
 	emergency   emergency     // emergency.go
 	conf        configuration // config.go
@@ -158,7 +159,7 @@ func (c *Core) take(ev Event) {
 		c.sendSurvey(ev)
 	case Shutdown:
 		if !c.shutdown.requested {
-			c.shutdown.requested, c.shutdown.keepServices = true, ev.Keep
+			c.shutdown.requested, c.shutdown.keepServices = true, ev.Keep || c.adopting()
 			c.log(platform.LevelNotice, "", "Shutting down")
 		}
 	}

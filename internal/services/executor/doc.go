@@ -21,6 +21,7 @@
 //	membership.go    follows members and quorum
 //	replica.go       sends messages, and applies those that arrive
 //	join.go          stops or adopts services before the node joins
+//	adoption.go      finds the services that another cluster manager has started
 //	pause.go         proves that the node is still a member after a pause
 //	emergency.go     stops everything when corosync or quorum is lost
 //	validate.go      takes requests, and has the next node validate a service before it is stopped

@@ -72,6 +72,10 @@ func (c *Core) handleEmergency() {
 		!c.engine.quorum.Quorate && len(c.saved) > 0 {
 		c.beginEmergency("the process before this one left services running, and there is no quorum")
 	}
+	if c.engine.lost && c.adopting() {
+		c.finish(1) // the next process finds the services again
+		return
+	}
 	if c.emergency.active() && c.disarmedInEmergency() {
 		// No other node starts a service before this one is off, so nothing needs to be stopped.
 		c.emergency.since = c.now
@@ -90,7 +94,7 @@ func (c *Core) handleEmergency() {
 
 // disarmedInEmergency reports whether an emergency stops nothing, because the cluster is disarmed.
 func (c *Core) disarmedInEmergency() bool {
-	return c.st.DisarmedUntil > c.now.Unix() && !c.engine.lost && !c.shutdown.requested
+	return c.adopting() || c.st.DisarmedUntil > c.now.Unix() && !c.engine.lost && !c.shutdown.requested
 }
 
 // stopAll stops everything that runs here, whatever the state says.

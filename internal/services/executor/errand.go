@@ -124,11 +124,11 @@ func (e *errand) await(done func() bool) bool {
 // run runs an agent of the copy, and waits for its end.
 func (e *errand) run(call resource.Call) AgentEnded {
 	c := e.core
-	if !e.await(func() bool { return !e.copy.job.running() && e.may() }) {
+	if !e.await(func() bool { return !e.copy.job.running() && e.may() && (call.Probe || !c.adopting()) }) {
 		return AgentEnded{Exit: 1, Reason: call.Action + " of " + call.Node.ID() + " was broken off"}
 	}
 	e.runID = c.jobs.newID()
-	c.do(RunAgent{ID: e.runID, Service: e.copy.name, Call: call, FailureExpected: call.Copy.Probe})
+	c.do(RunAgent{ID: e.runID, Service: e.copy.name, Call: call, FailureExpected: call.Probe || call.Copy.Probe})
 	for e.runID != 0 {
 		if !e.yield(struct{}{}) {
 			e.canceled = true

@@ -24,6 +24,8 @@ type Options struct {
 	Settings []state.Setting
 	// Boot is a number that changes with each boot of this node, and only then. It is 0 if there is none.
 	Boot uint64
+	// Attributes are the node attributes that an adoption begins with. They are ignored once it has ended.
+	Attributes []api.Attribute
 	// SkipInit leaves out stopping every service once at the start (option -N).
 	SkipInit bool
 	// Pause is how long the time between two steps may be before the node

@@ -194,8 +194,11 @@ func (c *Core) issue(j *job) {
 }
 
 // permitted reports whether a job may run its next agent. After a pause, without a
-// current state or without quorum, only the stops of an emergency may.
+// current state or without quorum, only the stops of an emergency may. During an adoption, none may.
 func (c *Core) permitted(j *job) bool {
+	if c.adopting() {
+		return false
+	}
 	if c.emergency.active() {
 		return j.op == resource.Stop
 	}

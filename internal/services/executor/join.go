@@ -57,6 +57,9 @@ func (c *Core) mayJoin() bool {
 func (c *Core) beginInit() {
 	if !c.join.initialized {
 		c.log(platform.LevelInfo, "", "Initializing Services")
+		if c.adopting() {
+			c.log(platform.LevelNotice, "", "Adopting the services that run: nothing is started or stopped")
+		}
 		if c.opt.SkipInit {
 			c.log(platform.LevelInfo, "", "Skipping stop-before-start: overridden by administrator")
 		}
@@ -80,6 +83,11 @@ const initWindow = 256
 
 // initAndJoin stops what this node should not run, then tells the others what it runs.
 func (c *Core) initAndJoin() {
+	adopting := c.adopting()
+	if adopting && (c.me() == nil || !c.adoptAll()) {
+		return
+	}
+	c.adoption.leftAlone = nil
 	if !c.join.initialized && len(c.jobs.running) > initWindow/2 {
 		return // refill the window in one pass, not after each agent
 	}
@@ -94,10 +102,10 @@ func (c *Core) initAndJoin() {
 			busy = true
 			continue
 		}
-		if l.job == nil && !c.pause.active {
+		if l.job == nil && !c.pause.active && !adopting {
 			c.settleBeforeJoin(l)
 		}
-		if l.job != nil {
+		if l.job != nil && !adopting {
 			busy = true
 		} else {
 			c.declare(l, &m)

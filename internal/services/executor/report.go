@@ -66,6 +66,8 @@ func (c *Core) shown(r *state.Record) api.ServiceState {
 func (c *Core) wait(r *state.Record) api.Wait {
 	s := c.st
 	switch {
+	case c.adoption.leftAlone[r.Name] != "":
+		return api.Wait{For: api.WaitForCleanup, On: s.NodeName(c.self.Node), Text: c.adoption.leftAlone[r.Name]}
 	case r.Owner == 0 && (r.State == api.ServiceDisabled || r.State == api.ServiceFailed):
 		return api.Wait{}
 	case !c.hasQuorum():

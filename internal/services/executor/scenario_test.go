@@ -43,7 +43,7 @@ import (
 //	update ATTRIBUTES               a new <rm>, up to "end"; then: config NODE...
 //	wait DURATION | show | why SERVICE | plan EVENT
 //
-// doCopies has further lines.
+// doCopies and doAdoption have further lines.
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	goldentest.Scenarios(t, func(t *testing.T, text string) string {
@@ -80,7 +80,8 @@ type play struct {
 	slow    map[string]time.Duration
 	short   map[string]bool
 	copies  copies
-	bare    bool // processes get no configuration: they wait for the fence domain
+	found   *found // nil unless the scenario has an adoption
+	bare    bool   // processes get no configuration: they wait for the fence domain
 }
 
 // actor is a process of rgmanager, and the world that it lives in.
@@ -290,7 +291,7 @@ func (p *play) do(w []string) {
 		}
 		return
 	default:
-		if !p.doCopies(w) {
+		if !p.doCopies(w) && !p.doAdoption(w) {
 			p.t.Fatalf("unknown line %q", w)
 		}
 	}
@@ -405,8 +406,11 @@ func (p *play) start(name string) {
 	}
 	a.Daemon = rgmanager.New(a, executor.Options{})
 	a.RestoreSettings(slices.DeleteFunc(slices.Clone(p.copies.settings[name]), func(s state.Setting) bool {
-		return s.Value == "" // the scenarios about other settings have the rig
+		return s.Value == "" && p.found == nil // the scenarios about other settings have the rig
 	}))
+	if p.found != nil {
+		a.SetAttributes(p.found.attributes)
+	}
 	p.procs[name] = a
 	if err := a.Start(p.kept[name]); err != nil {
 		p.t.Fatal(err)
@@ -484,7 +488,7 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 			exit = 7
 		}
 		// What is done before it joins is not told, unless it matters.
-		told := a.up || x.Call.Action == "stop" && p.guest[id] == a.name
+		told := a.up || p.found != nil || x.Call.Action == "stop" && p.guest[id] == a.name
 		if exit == 0 && strings.HasPrefix(id, "vm:") {
 			switch x.Call.Action {
 			case "start":
@@ -502,6 +506,10 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 			end, detail = a.runCopy(x.Call, exit)
 			exit = end.Exit
 		}
+		if p.found != nil && x.Call.Copy == nil && exit == 0 {
+			exit = a.runFound(x.Call)
+		}
+		told = told && !x.Call.Probe
 		check := slices.Contains([]string{"status", "validate-all", resource.ActionFollowers}, x.Call.Action)
 		if told && (!check || exit != 0 && exit != resource.ExitPromoted) && !strings.HasPrefix(id, "service:") {
 			what := strings.TrimSpace(x.Call.Action + " " + id + " " + detail)

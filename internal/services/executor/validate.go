@@ -334,7 +334,7 @@ func (c *Core) client(ev Client) {
 		res = api.ResultNoNode // fence_ack_manual is for those
 	}
 	if res != api.ResultOK {
-		c.do(Reply{ID: ev.ID, Result: res})
+		c.do(Reply{ID: ev.ID, Result: res, Reason: c.st.AdoptionRefusal(ev.Request)})
 		return
 	}
 	c.waitingClients[ev.ID] = true

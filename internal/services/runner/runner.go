@@ -134,7 +134,11 @@ func FromCall(c resource.Call, dir string) Job {
 			j.Params = append(j.Params, agents.Param{Name: v.Name, Value: v.Value})
 		}
 	}
-	for _, v := range c.Copy.Params(j.Name) {
+	more := c.Copy.Params(j.Name)
+	if c.Probe && c.Copy == nil {
+		more = []resource.Resolved{{Name: resource.MetaPrefix + "probe", Value: "true"}}
+	}
+	for _, v := range more {
 		j.Params = append(j.Params, agents.Param{Name: v.Name, Value: v.Value})
 		j.Environ = append(j.Environ, "OCF_RESKEY_"+v.Name+"="+v.Value)
 	}

@@ -54,6 +54,10 @@ func (s *State) dispatch(m Message, view cluster.View) {
 	case RequestMsg:
 		from := requester{s.from, m.ID}
 		s.cause = from.cause(m.Request)
+		if why := s.AdoptionRefusal(m.Request); why != "" {
+			s.reply(from, Reply{Result: api.ResultAgain, Reason: why})
+			return
+		}
 		s.request(from, m.Request)
 	case LeavingMsg:
 		s.applyLeaving()

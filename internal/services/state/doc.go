@@ -46,5 +46,6 @@
 //	central.go       the event scripts of central processing
 //	settings.go      what people have decided outlives the daemons
 //	imagine.go       the state of a cluster that does not run haobox yet
+//	adoption.go      services that another cluster manager has started
 //	version.go       the versions of the protocol
 package state

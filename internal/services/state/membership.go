@@ -167,7 +167,7 @@ func goneText(r cluster.Reason) string {
 // applyJoin makes a member ready. The message says what it runs, so it does not run anything else that it owned.
 func (s *State) applyJoin(m JoinMsg) {
 	n := s.sender()
-	if n == nil || !n.Quorate || n.Joined && m.Serial <= n.JoinSerial {
+	if n == nil || !n.Quorate || n.Joined && m.Serial <= n.JoinSerial || s.runsTwice(n, m) {
 		return
 	}
 	again := n.JoinSerial > 0 // this very process has joined before
@@ -191,7 +191,7 @@ func (s *State) applyJoin(m JoinMsg) {
 		// An appointer that still runs the service cannot have booted since.
 		stillRuns := r.AppointedBy == n.ID && slices.Contains(m.Running, r.Name)
 		r.rejoined(n.ID, again || stillRuns)
-		mayRunAnywhere := r.Owner == 0 && !r.LocationKnown && r.State != api.ServiceFailed
+		mayRunAnywhere := r.Owner == 0 && (!r.LocationKnown || s.Adopting()) && r.State != api.ServiceFailed
 		if r.Owner == n.ID || mayRunAnywhere {
 			s.reconcile(r, n, m)
 		}
@@ -279,7 +279,7 @@ func (s *State) AcceptsSafe(m SafeMsg) bool {
 	}
 	outdated := m.Ring < n.GoneRing
 	// A node may leave the fence domain in order after its rgmanager has ended without stopping the services.
-	mayHaveLeftServices := m.Left && s.IsOwnerOrHeir(n.ID)
+	mayHaveLeftServices := m.Left && (s.IsOwnerOrHeir(n.ID) || s.Adopting())
 	return !outdated && !mayHaveLeftServices
 }
 

@@ -16,7 +16,7 @@ var ErrPlan = errors.New("not an event that can be planned")
 
 // PlanUsage lists the events of Plan.
 const PlanUsage = "kill NODE, leave NODE, standby NODE, fail SERVICE, enable SERVICE [NODE], disable SERVICE, " +
-	"stop SERVICE, restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE"
+	"stop SERVICE, restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE, arm"
 
 // planSteps bounds a plan; each service takes a few.
 const planSteps = 100000
@@ -247,7 +247,7 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	}
 	word, what, _ := strings.Cut(strings.TrimSpace(event), " ")
 	what = strings.TrimSpace(what)
-	if what == "" {
+	if (what == "") != (word == "arm") {
 		return nil, fmt.Errorf("%q: %w; there are: %s", event, ErrPlan, PlanUsage)
 	}
 	p := &Forecast{After: st, Assumed: "every start and stop succeeds"}
@@ -268,6 +268,9 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	switch word {
 	case "kill", "leave", "standby":
 		err = run.nodeEvent(p, asker, word, what)
+	case "arm":
+		p.Event = "somebody arms the cluster"
+		run.send(asker, RequestMsg{1, Arm{}}.Encode(run.stamp()))
 	case "fail":
 		err = run.failure(p, what)
 	default:

@@ -60,6 +60,13 @@ type Setting struct {
 // Settings is a table of settings, sorted by name and kind. Only Merge adds to it.
 type Settings []Setting
 
+// SavedSettings is the content of api.SettingsFile.
+type SavedSettings struct {
+	// Cluster keeps a node from taking the settings along to another cluster.
+	Cluster  string    `json:"cluster"`
+	Settings []Setting `json:"choices"`
+}
+
 func (t Settings) find(what SettingKind, name string) (int, bool) {
 	return slices.BinarySearchFunc(t, Setting{Name: name, What: what}, func(a, b Setting) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.What, b.What))

@@ -20,12 +20,6 @@ const (
 	saveLimit = 2 * time.Second
 )
 
-// savedDecision is the content of decisionFile. It counts in its own cluster only.
-type savedDecision struct {
-	Cluster string `json:"cluster"`
-	fencing.DisarmDecision
-}
-
 // writeQueue orders the writes of a file, which happen outside of the loop.
 type writeQueue struct {
 	last *fileWrite // It is the newest write that has begun, or nil.
@@ -42,7 +36,7 @@ func newWrite() *fileWrite { return &fileWrite{done: make(chan struct{})} }
 
 // loadDecision tells the core what an earlier daemon has saved.
 func (m *machine) loadDecision() {
-	var saved savedDecision
+	var saved fencing.SavedDecision
 	text, err := m.d.Env.FS.ReadFile(decisionFile)
 	if err == nil {
 		err = json.Unmarshal(text, &saved)
@@ -60,7 +54,8 @@ func (m *machine) loadDecision() {
 
 // saveDecision saves a decision.
 func (m *machine) saveDecision(x fencing.DisarmDecision) {
-	m.saveJSON(&m.decisionWrites, decisionFile, savedDecision{m.d.Conf().Name, x}, "whether fencing is disarmed")
+	saved := fencing.SavedDecision{Cluster: m.d.Conf().Name, DisarmDecision: x}
+	m.saveJSON(&m.decisionWrites, decisionFile, saved, "whether fencing is disarmed")
 }
 
 // saveJSON saves a value in a file, after the writes that have begun. what names its content in a warning.

@@ -138,6 +138,7 @@ func (m *machine) join(e cluster.Engine) error {
 	}
 	m.eventLog.Share(e)
 	m.RestoreSettings(m.loadSettings())
+	m.SetAttributes(m.loadAdoptedAttributes())
 	m.SetBoot(m.loadBoot())
 	if err := m.Start(saved); err != nil {
 		return err

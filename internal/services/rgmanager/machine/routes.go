@@ -301,7 +301,7 @@ func (m *machine) submitAndSave(ctx context.Context, req state.Request, subject 
 // submitForAnswer is submit with the result as an api.Answer.
 func (m *machine) submitForAnswer(ctx context.Context, req state.Request) (api.Answer, error) {
 	a, err := m.submit(ctx, req)
-	return api.Answer{Code: a.Result, Text: a.Result.String()}, err
+	return api.Answer{Code: a.Result, Text: a.Result.String(), Reason: a.Reason}, err
 }
 
 // why answers with the state of a service and the decisions about it.

@@ -21,25 +21,18 @@ import (
 // itself. Our choice: a disk that hangs must not hold up a failover.
 const settingsWriteLimit = time.Second
 
-// settingsFile is the content of api.SettingsFile.
-type settingsFile struct {
-	// Cluster keeps a node from taking the settings along to another cluster.
-	Cluster  string          `json:"cluster"`
-	Settings []state.Setting `json:"choices"`
-}
-
 // settingsWriter is the state of writing api.SettingsFile.
 type settingsWriter struct {
-	pending *settingsFile   // what the file should have; nil if it has that
-	writing *settingsFile   // what is being written; nil unless a write is under way
-	written chan error      // gets the result of that write
-	lastErr error           // the error of the last write, which the log has reported
-	saved   []state.Setting // what the file has
+	pending *state.SavedSettings // what the file should have; nil if it has that
+	writing *state.SavedSettings // what is being written; nil unless a write is under way
+	written chan error           // gets the result of that write
+	lastErr error                // the error of the last write, which the log has reported
+	saved   []state.Setting      // what the file has
 }
 
 // loadSettings reads the settings that were saved on this node.
 func (m *machine) loadSettings() []state.Setting {
-	var saved settingsFile
+	var saved state.SavedSettings
 	text, err := m.d.Env.FS.ReadFile(api.SettingsFile)
 	if err == nil {
 		err = json.Unmarshal(text, &saved)
@@ -55,9 +48,25 @@ func (m *machine) loadSettings() []state.Setting {
 	return saved.Settings
 }
 
+// loadAdoptedAttributes reads the node attributes that "haobox import --adopt" has saved.
+func (m *machine) loadAdoptedAttributes() (all []api.Attribute) {
+	for _, file := range []string{api.AdoptedAttributesFile, api.AdoptedTransientFile} {
+		var some []api.Attribute
+		text, err := m.d.Env.FS.ReadFile(file)
+		if err == nil {
+			err = json.Unmarshal(text, &some)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			m.d.Errorf("read %s: %v; an adoption lacks these node attributes", file, err)
+		}
+		all = append(all, some...)
+	}
+	return all
+}
+
 // saveSettings saves the settings.
 func (m *machine) saveSettings(all []state.Setting) {
-	m.settings.pending = &settingsFile{m.Conf().Name, all}
+	m.settings.pending = &state.SavedSettings{Cluster: m.Conf().Name, Settings: all}
 	m.writeSettings()
 }
 

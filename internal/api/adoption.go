@@ -1,0 +1,13 @@
+package api
+
+// AdoptionEnd is until when a cluster is disarmed during an adoption, in Unix seconds: the year 2200. No Disarm
+// reaches that far, so this time tells the daemons that an adoption is open. Only arming ends it (docs/adr/0105).
+const AdoptionEnd int64 = 7258118400
+
+// These files have the node attributes that an adoption begins with, as a JSON array of Attribute.
+const (
+	// AdoptedAttributesFile has those that last forever.
+	AdoptedAttributesFile = "/var/lib/haobox/adoption/attributes.json"
+	// AdoptedTransientFile has those of this node that end with its boot, as the file does.
+	AdoptedTransientFile = "/run/haobox/adopted-attributes.json"
+)

@@ -1,0 +1,47 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// During an adoption the cluster is disarmed, and the services are found instead of started (docs/adr/0105). A node
+// joins only if each service runs there completely or not at all, and on no other node. The cluster is armed only
+// when every node has joined or is off. So no service runs twice from then on.
+
+// Adopting reports whether an adoption is open.
+func (s *State) Adopting() bool { return s.DisarmedUntil == api.AdoptionEnd }
+
+// OtherOwner returns the name of the node that owns a service, or "" if that is n or nobody.
+func (s *State) OtherOwner(service string, n *Node) string {
+	r := s.Records[service]
+	if r == nil || r.Owner == 0 || r.Owner == n.ID {
+		return ""
+	}
+	return s.NodeName(r.Owner)
+}
+
+// runsTwice reports whether a node wants to join an adoption with a service that another one has brought.
+func (s *State) runsTwice(n *Node, m JoinMsg) bool {
+	return s.Adopting() && slices.ContainsFunc(m.Running, func(name string) bool { return s.OtherOwner(name, n) != "" })
+}
+
+// AdoptionRefusal returns why a request must wait for the end of an adoption, or "".
+func (s *State) AdoptionRefusal(q Request) string {
+	if !s.Adopting() {
+		return ""
+	}
+	switch q.(type) {
+	case Disarm, ServiceRequest:
+		return `an adoption is open: end it with "haobox arm" or "haobox import --undo"`
+	case Arm:
+		for _, n := range s.Nodes {
+			if !n.Alive() && (n.Member || !n.Safe) {
+				return "what runs on " + n.Name + ` is not adopted: run "haobox import --adopt" on all nodes, ` +
+					`or "fence_node ` + n.Name + `" if that node has failed`
+			}
+		}
+	}
+	return ""
+}
