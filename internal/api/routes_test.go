@@ -121,6 +121,24 @@ func listening(answer func(route) string) Client {
 	}}
 }
 
+// TestClient_DisarmInAdoption checks that fenced stays disarmed if rgmanager does not end an adoption.
+func TestClient_DisarmInAdoption(t *testing.T) {
+	t.Parallel()
+	for code, want := range map[Result][]Daemon{ResultOK: {RGManager, Fenced}, ResultAgain: {RGManager}} {
+		var got []Daemon
+		_, err := listening(func(r route) string {
+			if r != (route{r.daemon, "POST /v1/disarm"}) {
+				return `{"disarmed_until": "2200-01-01T00:00:00Z"}`
+			}
+			got = append(got, r.daemon)
+			return fmt.Sprintf(`{"code": %d}`, code)
+		}).Disarm(t.Context(), Disarm{})
+		if diff := cmp.Diff(want, got); diff != "" || (err == nil) != (code == ResultOK) {
+			t.Errorf("%v: %v (-want +got)\n%s", code, err, diff)
+		}
+	}
+}
+
 // TestClient_DisarmOrder checks that services are never recovered while fencing is disarmed.
 func TestClient_DisarmOrder(t *testing.T) {
 	t.Parallel()
@@ -138,7 +156,9 @@ func TestClient_DisarmOrder(t *testing.T) {
 	} {
 		var got []Daemon
 		_, err := listening(func(r route) string {
-			got = append(got, r.daemon)
+			if r == (route{r.daemon, "POST /v1/disarm"}) {
+				got = append(got, r.daemon)
+			}
 			if r.daemon == tc.silent {
 				return ""
 			}

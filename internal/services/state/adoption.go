@@ -24,7 +24,8 @@ func (s *State) OtherOwner(service string, n *Node) string {
 
 // runsTwice reports whether a node wants to join an adoption with a service that another one has brought.
 func (s *State) runsTwice(n *Node, m JoinMsg) bool {
-	return s.Adopting() && slices.ContainsFunc(m.Running, func(name string) bool { return s.OtherOwner(name, n) != "" })
+	taken := func(name string) bool { return s.OtherOwner(name, n) != "" }
+	return s.Adopting() && slices.ContainsFunc(m.Running, taken)
 }
 
 // AdoptionRefusal returns why a request must wait for the end of an adoption, or "".
