@@ -248,7 +248,10 @@ func (in *inspector) checkCorosync(ctx context.Context) ([]api.Problem, error) {
 		differences = append(differences,
 			"its key "+key+" is gone, so copy that from another node before the next start")
 	}
-	found := selfcheck.Corosync(in.node.Name, append(differences, running.Differences(in.conf)...))
+	if !localnode.KeepsCorosyncConf(in.env) {
+		differences = append(differences, running.Differences(in.conf)...)
+	}
+	found := selfcheck.Corosync(in.node.Name, differences)
 	if !running.Secret() {
 		key, _ := corosyncconf.KeyFile(in.conf, corosyncconf.Options{})
 		found = append(found, selfcheck.NoKey(in.conf, key)...)

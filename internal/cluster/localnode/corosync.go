@@ -53,3 +53,13 @@ func Crypto(env platform.Env) corosyncconf.Crypto {
 	conf, _ := env.FS.ReadFile(corosyncconf.Path)
 	return corosyncconf.CryptoOf(conf)
 }
+
+// KeepsCorosyncConf reports whether the administrator maintains corosync.conf, as after an adoption.
+func KeepsCorosyncConf(env platform.Env) bool {
+	_, err := env.FS.Stat(corosyncconf.KeepPath)
+	if err != nil {
+		return false
+	}
+	conf, _ := env.FS.ReadFile(corosyncconf.Path) // A missing one is made from cluster.conf.
+	return corosyncconf.Foreign(conf)
+}

@@ -142,7 +142,7 @@ func (a *activation) makePlan(ctx context.Context) (err error) {
 	if version <= 0 {
 		return errNoVersion
 	}
-	if version < running {
+	if version < running && !localnode.KeepsCorosyncConf(a.Env) {
 		return a.refuse(fmt.Errorf("%s: the file %s", confchange.NotNewer, confchange.Raise(version, running)))
 	}
 	a.plan, err = a.check(ctx, a.conf, notReloading(ErrInvalid))
@@ -348,6 +348,9 @@ func (a *activation) restartDisk(ctx context.Context) error {
 func (a *activation) reloadCorosync(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, loadLimit)
 	defer cancel()
+	if localnode.KeepsCorosyncConf(a.Env) {
+		return nil
+	}
 	c, err := localnode.DialCorosync(ctx)
 	if err != nil {
 		return err
@@ -372,6 +375,9 @@ func (a *activation) reloadCorosync(ctx context.Context) error {
 
 // behind returns the members of s whose corosync is not known to have the new version.
 func (a *activation) behind(ctx context.Context, s cluster.Status) (names []string) {
+	if localnode.KeepsCorosyncConf(a.Env) {
+		return nil // Its versions are not those of cluster.conf.
+	}
 	cmap, err := corosync.DialCMap(ctx, corosync.Config{Limit: localnode.CallLimit})
 	if err == nil {
 		defer cmap.Close()

@@ -65,7 +65,11 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 		n.checkAddresses(ctx, &plan, old, next)
 		n.checkDisk(&plan, old, next)
 		n.checkHostLPAR(&plan, old, next)
-		n.checkCorosync(ctx, &plan, old, next)
+		if localnode.KeepsCorosyncConf(n.Env) {
+			checkKept(&plan, old, next, live)
+		} else {
+			n.checkCorosync(ctx, &plan, old, next)
+		}
 	}
 	return plan, nil
 }
@@ -213,6 +217,19 @@ func (n *Node) checkDisk(plan *confchange.Plan, old, next *config.Config) {
 	err := n.QuorumDisk.Find(next.Quorumd)
 	if err != nil {
 		plan.Refuse(err.Error(), `attach it to all nodes, and label it with "mkqdisk -c DEVICE -l LABEL"`)
+	}
+}
+
+// checkKept refuses a file that needs another corosync.conf than the one that the administrator maintains.
+func checkKept(plan *confchange.Plan, old, next *config.Config, live confchange.Cluster) {
+	const remedy = "you maintain " + corosyncconf.Path + ": change it on all nodes first, or remove " +
+		corosyncconf.KeepPath + " on all nodes to leave it to haobox"
+	switch {
+	case len(live.Corosync) > 0:
+		plan.Refuse(live.Corosync[0].Text, remedy)
+	case old.Quorumd == nil && next.Quorumd != nil:
+		plan.Refuse("a quorum disk needs a corosync.conf that is made from cluster.conf",
+			"remove "+corosyncconf.KeepPath+" on all nodes first")
 	}
 }
 

@@ -28,10 +28,13 @@ const (
 	maxClusterName = 15
 )
 
-// writeCorosync writes corosync.conf for the node named local.
+// writeCorosync writes corosync.conf for the node named local, unless the administrator maintains it.
 func (op *operation) writeCorosync(
 	ctx context.Context, conf *config.Config, local string, crypto corosyncconf.Crypto,
 ) error {
+	if localnode.KeepsCorosyncConf(op.Env) {
+		return nil
+	}
 	text, err := op.translate(ctx, conf, local, crypto)
 	if err != nil {
 		return err

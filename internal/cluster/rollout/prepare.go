@@ -49,7 +49,7 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 		return nil
 	}
 	old, err := n.Env.FS.ReadFile(corosyncconf.Path)
-	if err == nil && corosyncconf.Foreign(old) {
+	if err == nil && corosyncconf.Foreign(old) && !localnode.KeepsCorosyncConf(n.Env) {
 		p.infof(`%s was not made from cluster.conf and is left alone; "cman_tool join" replaces it`, corosyncconf.Path)
 		return nil
 	}

@@ -54,6 +54,10 @@ func (n *Node) NewKey(ctx context.Context, force bool, gone ...string) (KeyChang
 	if err != nil {
 		return KeyChange{}, err
 	}
+	if localnode.KeepsCorosyncConf(n.Env) {
+		return KeyChange{}, fmt.Errorf("you maintain %s, and so its key: "+
+			"remove %s on all nodes to leave both to haobox", corosyncconf.Path, corosyncconf.KeepPath)
+	}
 	file, named := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 	if named || !conf.Totem.SecAuth {
 		return KeyChange{}, fmt.Errorf("cluster.conf says keyfile=%q, secauth=%v: "+

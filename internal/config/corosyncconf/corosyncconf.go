@@ -27,6 +27,8 @@ const (
 	Path = "/etc/corosync/corosync.conf"
 	// KeyPath is corosync's default key (corosync.conf(5), "keyfile").
 	KeyPath = "/etc/corosync/authkey"
+	// KeepPath is a file that says that the administrator maintains corosync.conf. haobox then never writes that.
+	KeepPath = "/etc/cluster/keep-corosync-conf"
 	// Marker is the first line of a file made by this package.
 	Marker = "# Made from cluster.conf by cman_tool join. Changes in this file are lost."
 
