@@ -1,5 +1,7 @@
 package api
 
+import "context"
+
 // AdoptionEnd is until when a cluster is disarmed during an adoption, in Unix seconds: the year 2200. No Disarm
 // reaches that far, so this time tells the daemons that an adoption is open. Only arming ends it (docs/adr/0105).
 const AdoptionEnd int64 = 7258118400
@@ -11,3 +13,13 @@ const (
 	// AdoptedTransientFile has those of this node that end with its boot, as the file does.
 	AdoptedTransientFile = "/run/haobox/adopted-attributes.json"
 )
+
+// adopting reports whether fenced says that an adoption is open. If it does not answer, rgmanager is asked.
+func (c Client) adopting(ctx context.Context) bool {
+	domain, err := c.FenceDomain(ctx)
+	if err == nil {
+		return domain.DisarmedUntil.Unix() == AdoptionEnd
+	}
+	s, err := c.Status(ctx)
+	return err == nil && s.DisarmedUntil.Unix() == AdoptionEnd
+}

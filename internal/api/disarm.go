@@ -68,7 +68,7 @@ func (c Client) Disarm(ctx context.Context, d Disarm) (unsaved []string, err err
 		note(a)
 		return nil
 	}
-	if domain, err := c.FenceDomain(ctx); err == nil && domain.DisarmedUntil.Unix() == AdoptionEnd {
+	if c.adopting(ctx) {
 		err = tellRGManager(d) // Only rgmanager knows whether an adoption may end.
 		if err == nil {
 			err = tellFenced()

@@ -128,6 +128,9 @@ func TestClient_DisarmInAdoption(t *testing.T) {
 		var got []Daemon
 		_, err := listening(func(r route) string {
 			if r != (route{r.daemon, "POST /v1/disarm"}) {
+				if r.daemon == Fenced && code == ResultAgain {
+					return "" // Then rgmanager tells of the adoption.
+				}
 				return `{"disarmed_until": "2200-01-01T00:00:00Z"}`
 			}
 			got = append(got, r.daemon)
