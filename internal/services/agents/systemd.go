@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -339,6 +340,9 @@ func (s systemdAgent) status(ctx context.Context, c *Call) error {
 	u := f.firstFaulty()
 	if u == nil {
 		c.Debugf("%s", unitState(&f.Unit))
+		if c.Bool(resource.MetaPrefix + "probe") { // Somebody else has started it, so no start has held it.
+			holdUnit(ctx, c, s.units, f.Unit.Name, unitNames(f.Parts))
+		}
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, stateLimit)
