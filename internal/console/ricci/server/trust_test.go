@@ -315,7 +315,7 @@ func TestWipe(t *testing.T) {
 		}
 		for name := range strings.FieldsSeq(
 			`/etc/cluster/.cluster.conf.swp /etc/cluster/pw /etc/cluster/secrets/vm /etc/corosync/authkey.new
-			/var/lib/haobox/ricci/7 /shared/pw /etc/cluster/script`) {
+			/var/lib/haobox/ricci/7 /shared/pw /etc/cluster/script /etc/cluster/keep-corosync-conf`) {
 			d.write(name, "hush")
 		}
 		d.write(corosyncconf.Path, corosyncconf.Marker)
