@@ -257,6 +257,11 @@ func (p *Page) judgeFencing(f Facts) {
 }
 
 func (p *Page) disarmed(until time.Time, effect, by string) {
+	if until.Unix() == api.AdoptionEnd {
+		p.addProblem(api.LevelBad, KindDisarmed, "", "an adoption is open: "+effect,
+			`"haobox arm" or "haobox import --undo" ends that`)
+		return
+	}
 	p.addProblem(api.LevelBad, KindDisarmed, "",
 		fmt.Sprintf("disarmed until %s: %s (%s)", formatTime(until), effect, by),
 		`"haobox arm" ends that`)
