@@ -29,6 +29,8 @@ func (t tool) importCIB() *cli.Command {
 			&cli.BoolFlag{Name: "native", Usage: "use haobox's own agents where they do the same job"},
 			&cli.BoolFlag{Name: "check", Usage: "compare the decisions with those of crm_simulate"},
 			&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "write the result to this new `FILE`"},
+			&cli.BoolFlag{Name: "adopt", Usage: "take over the running cluster; run it on all nodes at the same time"},
+			&cli.BoolFlag{Name: "undo", Usage: "give an adopted cluster back, before it is armed; run it on all nodes"},
 			jsonFlag(),
 		},
 		Action: t.runImport,
@@ -43,6 +45,9 @@ type imported struct {
 }
 
 func (t tool) runImport(c *cli.Context) error {
+	if c.Bool("adopt") || c.Bool("undo") {
+		return t.runAdoption(c)
+	}
 	if c.NArg() > 1 {
 		return exit.Errorf(cmdline.ExitUsage,
 			"haobox import: unexpected argument '%s'; see 'haobox import --help'", c.Args().Get(1))

@@ -35,3 +35,7 @@ func (t tool) runAgents(context.Context) error { return errors.New("fenced runs 
 func (t tool) runKey(*cli.Context) error {
 	return cmdline.Fail("haobox key: corosync runs on Linux only")
 }
+
+func (t tool) runAdoption(*cli.Context) error {
+	return cmdline.Fail("haobox import: --adopt and --undo run on Linux only")
+}

@@ -1,0 +1,84 @@
+package haobox
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/internal/assemble"
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/pacemaker/adopt"
+	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/admin/pacemaker/compare"
+	"github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+)
+
+// runAdoption is "haobox import" with --adopt or --undo.
+func (t tool) runAdoption(c *cli.Context) error {
+	switch {
+	case c.Bool("adopt") && c.Bool("undo"):
+		return usage(c, "give either --adopt or --undo")
+	case c.Bool("native"):
+		return usage(c, "only the agents that have started the resources can adopt them: leave out --native")
+	case c.NArg() > 0 || c.IsSet("corosync") || c.IsSet("output") || c.Bool("check"):
+		return usage(c, "--adopt and --undo work on the running cluster, and take no file and no option but --json")
+	case c.Bool("undo"):
+		return t.undoAdoption(c)
+	}
+	return t.adopt(c)
+}
+
+// importer converts the running cluster. A difference in the check does not stop the adoption: the person sees it
+// before arming.
+func (t tool) importer(c *cli.Context) adopt.Importer {
+	return func(source *cib.CIB, review bool) (adopt.Plan, error) {
+		result, err := t.convert(c.Context, source, corosyncconf.Path, false)
+		if err != nil {
+			return adopt.Plan{}, err
+		}
+		if review {
+			fmt.Fprint(t.env.Stderr, result.Text())
+		}
+		if result.Refused() {
+			return adopt.Plan{}, errors.New("the cluster.conf would be incomplete: mend what is refused")
+		}
+		if review {
+			report, err := compare.Check(c.Context, t.env, source, result)
+			if err != nil {
+				return adopt.Plan{}, fmt.Errorf("check the import: %w", err)
+			}
+			fmt.Fprint(t.env.Stderr, report.Text())
+		}
+		return adopt.Plan{Conf: result.Conf, Frozen: result.Frozen, Standby: result.Standby}, nil
+	}
+}
+
+// adopt is "haobox import --adopt".
+func (t tool) adopt(c *cli.Context) error {
+	m := setup.Machine{Node: assemble.Rollout(t.env), Progress: t.progress}
+	plan, err := adopt.Take(c.Context, m, t.importer(c))
+	if err != nil {
+		return cmdline.Fail("haobox import --adopt: %v", err)
+	}
+	const next = `Nothing is recovered or fenced until "haobox arm". ` +
+		`Until then, "haobox import --undo" gives everything back.`
+	if len(plan.After) == 0 {
+		return t.result(c, plan, plan.Text()+"Adopted. "+next+"\n")
+	}
+	err = t.result(c, plan, plan.Text()+next+"\n")
+	if err != nil {
+		return err
+	}
+	return cmdline.Fail("haobox import --adopt: arming would start or stop services: read the plan before you arm")
+}
+
+// undoAdoption is "haobox import --undo".
+func (t tool) undoAdoption(c *cli.Context) error {
+	err := adopt.Undo(c.Context, setup.Machine{Node: assemble.Rollout(t.env), Progress: t.progress})
+	if err != nil {
+		return cmdline.Fail("haobox import --undo: %v", err)
+	}
+	return t.result(c, map[string]bool{"undone": true}, "Pacemaker has the cluster, and no adoption is open.\n")
+}
