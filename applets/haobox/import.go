@@ -30,7 +30,7 @@ func (t tool) importCIB() *cli.Command {
 			&cli.BoolFlag{Name: "check", Usage: "compare the decisions with those of crm_simulate"},
 			&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "write the result to this new `FILE`"},
 			&cli.BoolFlag{Name: "adopt", Usage: "take over the running cluster; run it on all nodes at the same time"},
-			&cli.BoolFlag{Name: "undo", Usage: "give an adopted cluster back, before it is armed; run it on all nodes"},
+			&cli.BoolFlag{Name: "undo", Usage: "give it back to Pacemaker, unless it is armed; run it on all nodes"},
 			jsonFlag(),
 		},
 		Action: t.runImport,

@@ -62,16 +62,19 @@ func (p Plan) settings(conf *config.Config, at time.Time) state.SavedSettings {
 		add(state.SettingStandby, node)
 	}
 	for _, service := range conf.Doc.Root.Child("rm").ChildrenNamed("service") {
-		name := "service:" + service.Get("name")
-		switch {
-		case !slices.Contains(p.Frozen, name):
-			continue
-		case service.Has("copies"):
-			for _, n := range conf.Nodes {
-				add(state.SettingFrozen, resource.CopyName(name, n.Name))
+		name, what := "service:"+service.Get("name"), state.SettingFrozen
+		if !slices.Contains(p.Frozen, name) {
+			if service.Get("autostart") != "0" {
+				continue
 			}
-		default:
-			add(state.SettingFrozen, name)
+			what = state.SettingDisabled // Otherwise it would wait for the arming, which disables it.
+		}
+		if !service.Has("copies") {
+			add(what, name)
+			continue
+		}
+		for _, n := range conf.Nodes {
+			add(what, resource.CopyName(name, n.Name))
 		}
 	}
 	return state.SavedSettings{Cluster: conf.Name, Settings: all}
@@ -127,8 +130,9 @@ func unmarked(c *cib.CIB, value string) (names []string) {
 func lastingAttributes(c *cib.CIB, conf *config.Config) (all []api.Attribute) {
 	for _, set := range c.Configuration.Child("crm_config").ChildrenNamed("cluster_property_set") {
 		for _, pair := range set.ChildrenNamed("nvpair") {
-			if set.Get("id") != "cib-bootstrap-options" && isOfAgents(pair.Get("name"), pair.Get("value")) {
-				all = append(all, api.Attribute{Name: pair.Get("name"), Value: pair.Get("value"), Lifetime: api.Forever})
+			a := api.Attribute{Name: pair.Get("name"), Value: pair.Get("value"), Lifetime: api.Forever}
+			if set.Get("id") != "cib-bootstrap-options" && isOfAgents(a.Name, a.Value) {
+				all = append(all, a)
 			}
 		}
 	}

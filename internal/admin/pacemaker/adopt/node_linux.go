@@ -60,6 +60,8 @@ type progress struct {
 	Plan Plan `json:"plan"`
 	// Node is the name of this node.
 	Node string `json:"node"`
+	// AtBoot says that a boot has started Pacemaker. Some clusters must not take a fenced node back by themselves.
+	AtBoot bool `json:"at_boot"`
 	// ReadyAt is before any arming, so a node that comes late cannot disarm the cluster again.
 	ReadyAt time.Time `json:"ready_at"`
 }

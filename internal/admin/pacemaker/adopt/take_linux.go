@@ -115,7 +115,11 @@ func (r *run) getReady(ctx context.Context, c *cib.CIB, importer Importer) error
 	if err != nil {
 		return err
 	}
-	r.progress = progress{Plan: plan, ReadyAt: r.Env.Clock.Now()}
+	units, err := systemd.Manager{}.Describe(ctx, pacemakerUnit)
+	if err != nil {
+		return fmt.Errorf("ask systemd for %s: %w", pacemakerUnit, err)
+	}
+	r.progress = progress{Plan: plan, AtBoot: units[0].File == "enabled", ReadyAt: r.Env.Clock.Now()}
 	err = cmp.Or(r.askName(ctx), r.checkPlan(ctx))
 	if err != nil {
 		return err
@@ -145,7 +149,7 @@ func (r *run) checkMachine(ctx context.Context, c *cib.CIB) error {
 		return fmt.Errorf("ask systemd for the units of the cluster: %w", err)
 	}
 	if !units[0].Up() {
-		return fmt.Errorf("%s is %s: only a Pacemaker that systemd runs can be adopted", pacemakerUnit, units[0].Active)
+		return fmt.Errorf("%s is not active: only a Pacemaker that systemd runs can be adopted", pacemakerUnit)
 	}
 	for _, u := range units[1:] {
 		if u.Up() {
@@ -240,7 +244,7 @@ func (r *run) beginMaintenance(ctx context.Context) error {
 	return r.reach(stepTaking)
 }
 
-// replacePacemaker stops Pacemaker, and writes the files of haobox. cluster.conf comes last: it lets the daemons start.
+// replacePacemaker stops Pacemaker, and writes our files. cluster.conf comes last: it lets the daemons start.
 func (r *run) replacePacemaker(ctx context.Context) error {
 	conf, err := r.config()
 	if err != nil {
@@ -269,8 +273,9 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	origin := confchange.Origin{Time: at.UTC(), By: localnode.Person(r.Env), Node: r.progress.Node, Command: disarmedBy}
-	err = r.Install(ctx, conf.Doc, origin)
+	err = r.Install(ctx, conf.Doc, confchange.Origin{
+		Time: at.UTC(), By: localnode.Person(r.Env), Node: r.progress.Node, Command: disarmedBy,
+	})
 	if err != nil {
 		return err
 	}
@@ -280,9 +285,17 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 // startDisarmed starts the daemons, and waits until all nodes have found their services.
 func (r *run) startDisarmed(ctx context.Context) (api.Plan, error) {
 	r.Sayf("starting haobox, disarmed")
-	// The target is left for the next boot: its stop would take corosync along.
-	err := r.commands(ctx,
-		"systemctl enable "+clusterUnit, "systemctl start --no-block "+fencedUnit+" "+rgmanagerUnit)
+	atBoot := "systemctl enable " + clusterUnit
+	if !r.progress.AtBoot {
+		r.Sayf(`like Pacemaker, it will not start at a boot; "%s" changes that`, atBoot)
+		atBoot = "systemctl disable " + clusterUnit
+	}
+	// A stop of the target takes corosync along. So it is left out, unless a boot has ended corosync.
+	start := fencedUnit + " " + rgmanagerUnit
+	if _, err := localnode.Status(ctx, r.Env); err != nil {
+		start = clusterUnit
+	}
+	err := r.commands(ctx, atBoot, "systemctl start --no-block "+start)
 	if err != nil {
 		return api.Plan{}, err
 	}

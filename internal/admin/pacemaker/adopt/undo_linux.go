@@ -47,8 +47,9 @@ func (r *run) undo(ctx context.Context) (err error) {
 	}
 	if r.progress.Step == stepUndoing {
 		err = r.restorePacemaker(ctx)
-	} else if _, err = r.readCIB(ctx); err == nil {
-		err = r.askName(ctx)
+	} else {
+		_, err = r.readCIB(ctx) // Its error says best that Pacemaker does not run.
+		err = cmp.Or(err, r.askName(ctx))
 	}
 	if err != nil {
 		return err
