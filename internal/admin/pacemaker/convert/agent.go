@@ -54,6 +54,8 @@ func (m *importer) writeItem(parent *tag, x *item, whole bool) {
 	var t *tag
 	if x.role {
 		t = parent.add("promote", "service", m.members(x.res)[0].service.name)
+		// Each check of the role runs the agent once more, which Pacemaker does not.
+		t.add("action", "name", "status", "interval", "3600").comment = "The copy's check notices a lost role."
 	} else {
 		t = m.primitive(parent, x)
 		m.subtree(t, x, whole)

@@ -180,7 +180,7 @@ func TestImport(t *testing.T) {
 		},
 		"the old element master": {
 			cluster{resources: `<master id="c">{master-max=2 clone-max=2}<dummy s/></master>`},
-			`name="c" copies="2".*name="c-promoted" copies="2"[^>]*> <promote service="c"/>`,
+			`name="c" copies="2".*name="c-promoted" copies="2"[^>]*> <promote service="c">`,
 		},
 		"scores of nodes": {
 			cluster{resources: ab, constraints: location("n1", "-1") + location("n3", "50")},
