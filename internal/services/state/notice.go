@@ -94,10 +94,11 @@ func (s *State) changeOfRole(r *Record, task Task, on cluster.NodeID) (operation
 		}
 		return "promote", name(r.origin), name(on)
 	}
-	switch r.AfterStop {
-	case AfterStopRestart:
+	switch {
+	// pgsqlms 2.3.0 can stop a crashed primary only if it hears that this node will be promoted again.
+	case r.AfterStop == AfterStopRestart, s.restartingBelow(r) != nil:
 		promote = name(on)
-	case AfterStopRelocate:
+	case r.AfterStop == AfterStopRelocate:
 		promote = name(s.placeAfterStop(r, append(slices.Clone(r.Tried), on), r.Target, outlook{}))
 	}
 	return "demote", name(on), promote
