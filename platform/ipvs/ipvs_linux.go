@@ -54,6 +54,9 @@ const (
 	flagPersistent = 1
 )
 
+// stopAnswerSeconds is how long stopDaemon waits for an answer. Our choice.
+const stopAnswerSeconds = 1
+
 // ErrMalformed is an answer of the kernel that lacks a field.
 var ErrMalformed = errors.New("the kernel's answer is malformed")
 
@@ -216,7 +219,7 @@ func (t *Table) Sync(s platform.ConnectionSync) error {
 		daemon := nl.NewRtAttr(attrDaemon|unix.NLA_F_NESTED, nil)
 		daemon.AddRtAttr(daemonState, nl.Uint32Attr(state))
 		if running[state].Interface != "" {
-			if _, err := t.request(cmdDelDaemon, unix.NLM_F_ACK, daemon); err != nil {
+			if err := t.stopDaemon(state, daemon); err != nil {
 				return fmt.Errorf("stop the connection sync on %s: %w", running[state].Interface, err)
 			}
 		}
@@ -230,6 +233,29 @@ func (t *Table) Sync(s platform.ConnectionSync) error {
 		}
 	}
 	return nil
+}
+
+// stopDaemon stops a sync daemon. Linux 6.1 does not answer if that has only just been started, although it stops it.
+// The kernel has done its work when the request is sent, so the wait can be short, and the list tells the result.
+func (t *Table) stopDaemon(state uint32, daemon *nl.RtAttr) error {
+	socket, err := nl.Subscribe(unix.NETLINK_GENERIC)
+	if err != nil {
+		return err
+	}
+	defer socket.Close()
+	if err := socket.SetReceiveTimeout(&unix.Timeval{Sec: stopAnswerSeconds}); err != nil {
+		return err
+	}
+	req := t.newRequest(cmdDelDaemon, unix.NLM_F_ACK, daemon)
+	req.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_GENERIC: {Socket: socket}}
+	_, err = req.Execute(unix.NETLINK_GENERIC, 0)
+	if errors.Is(err, unix.EAGAIN) {
+		running, listErr := t.daemons()
+		if listErr == nil && running[state].Interface == "" {
+			return nil
+		}
+	}
+	return err
 }
 
 // daemons returns the sync daemons that run, by their state.
@@ -251,13 +277,18 @@ func (t *Table) daemons() (map[uint32]platform.ConnectionSync, error) {
 	return out, nil
 }
 
-// request sends one command, and returns the answers. The limit is netlink's default of a minute.
-func (t *Table) request(command uint8, flags int, attr *nl.RtAttr) ([][]byte, error) {
+func (t *Table) newRequest(command uint8, flags int, attr *nl.RtAttr) *nl.NetlinkRequest {
 	req := nl.NewNetlinkRequest(t.family, flags)
 	req.AddRawData([]byte{command, familyVersion, 0, 0})
 	if attr != nil {
 		req.AddRawData(attr.Serialize())
 	}
+	return req
+}
+
+// request sends one command, and returns the answers. The limit is netlink's default of a minute.
+func (t *Table) request(command uint8, flags int, attr *nl.RtAttr) ([][]byte, error) {
+	req := t.newRequest(command, flags, attr)
 	return req.Execute(unix.NETLINK_GENERIC, 0)
 }
 

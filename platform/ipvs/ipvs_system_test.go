@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/platform"
@@ -101,5 +102,21 @@ func TestIPVS_Sync(t *testing.T) {
 	}
 	if err := table.Sync(platform.ConnectionSync{Interface: "none", ID: 1}); err == nil {
 		t.Error("no error for an interface that does not exist")
+	}
+}
+
+// TestIPVS_StopAtOnce stops sync daemons that may not have begun to run, because this thread goes before them.
+func TestIPVS_StopAtOnce(t *testing.T) {
+	t.Parallel()
+	table := openPrivate(t)
+	must(t, unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1}, 0))
+	daemon := nl.NewRtAttr(attrDaemon|unix.NLA_F_NESTED, nil)
+	daemon.AddRtAttr(daemonState, nl.Uint32Attr(stateMaster))
+	daemon.AddRtAttr(daemonInterface, nl.ZeroTerminated("lo"))
+	daemon.AddRtAttr(daemonID, nl.Uint32Attr(1))
+	for range 5 {
+		_, err := table.request(cmdNewDaemon, unix.NLM_F_ACK, daemon)
+		must(t, err)
+		must(t, table.stopDaemon(stateMaster, daemon))
 	}
 }
