@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/applets/rgtools"
 	"github.com/haobox/haobox/applets/ricci"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/catalog"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -55,8 +56,8 @@ func native() []applet.Entry {
 // resourceAgents are NAME.sh for rgmanager and NAME for Pacemaker. The two are
 // told apart by the name that the agent is called by.
 func resourceAgents() []applet.Entry {
-	out := make([]applet.Entry, len(agents.Kinds))
-	for i, k := range agents.Kinds {
+	out := make([]applet.Entry, len(catalog.Kinds()))
+	for i, k := range catalog.Kinds() {
 		name := k.Type + ".sh"
 		out[i] = applet.Entry{
 			Applet: &applet.Applet{

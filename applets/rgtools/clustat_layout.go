@@ -263,7 +263,7 @@ func copyAttrs(g *api.Service) (text string) {
 	}
 	if data := g.Replication; data != nil {
 		text += fmt.Sprintf(` promotes="%s" eligible="%s" synchronous_standby="%s"`,
-			attr(strings.Join(data.Copies, " ")), attr(strings.Join(data.Eligible, " ")), attr(data.Standby))
+			attr(strings.Join(data.Copies, " ")), attr(strings.Join(data.Eligible, " ")), attr(data.SyncStandby))
 	}
 	return text
 }

@@ -17,8 +17,8 @@ type Replication struct {
 	Synchronous bool `json:"synchronous"`
 	// Primary is the node that was promoted last, as far as is known. It is "" before the first promotion.
 	Primary string `json:"primary,omitempty"`
-	// Standby is the node that has every acknowledged commit, or "". Without one, no failover is possible.
-	Standby string `json:"standby,omitempty"`
+	// SyncStandby is the node that has every acknowledged commit, or "". Without one, no failover is possible.
+	SyncStandby string `json:"standby,omitempty"`
 	// Followers are the standbys that receive the data. Their numbers are a few seconds old.
 	Followers []resource.Follower `json:"followers,omitempty"`
 	// Positions says where the data of the started copies end, while there is no primary.

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/catalog"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -102,7 +103,7 @@ func reaches(a config.GrammarAttr, rules resource.Rules, code string) bool {
 	if strings.HasPrefix(a.Name, "__") {
 		return a.Element != "script" // all types have the same
 	}
-	if !slices.ContainsFunc(agents.Kinds, func(k agents.Kind) bool { return k.Type == a.Element }) {
+	if !slices.ContainsFunc(catalog.Kinds(), func(k agents.Kind) bool { return k.Type == a.Element }) {
 		return true
 	}
 	for _, r := range rules {

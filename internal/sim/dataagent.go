@@ -119,25 +119,25 @@ func (r *replica) act(p *rgmanagerProcess, action string, facts *resource.Copy) 
 			r.rate(p, 5)
 		}
 	case action == resource.ActionPromote:
-		r.promote(d.on(facts.Standby))
+		r.promote(d.on(facts.SyncStandby))
 	case action == resource.ActionDemote:
 		if position := r.demote(); d.score == "" {
-			end.Report.Position = position
+			end.Report.Position = &resource.Position{System: position, History: []resource.Timeline{{ID: 1}}}
 		}
 	case action == resource.ActionFollow:
 		r.follow(d.on(facts.Primary))
 		if facts.Primary == "" {
-			end.Report.Position = strconv.Itoa(r.log.commits) + " commits"
+			end.Report.Position = &resource.Position{History: []resource.Timeline{{ID: 1}}, End: uint64(r.log.commits)}
 		}
 	case action == resource.ActionReach:
-		ok = r.reaches(facts.Position)
+		ok = r.reaches(facts.Position.System)
 	case !r.promoted:
 		ok = false
 	case action == resource.ActionFollowers:
 		end.Report.Followers = r.followers()
 	case action == resource.ActionSync:
-		r.h.note("commits of %s on %s wait for %q", d.family, r.h.name, facts.Standby)
-		r.waitsFor = d.on(facts.Standby)
+		r.h.note("commits of %s on %s wait for %q", d.family, r.h.name, facts.SyncStandby)
+		r.waitsFor = d.on(facts.SyncStandby)
 		if w := d.w; d.ambush && r.waitsFor != nil && !w.faultsOver {
 			d.ambush = false
 			r.waitsFor.stall()

@@ -20,7 +20,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/postgres"
 	"github.com/haobox/haobox/internal/sim/smapid"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pgsql"
@@ -184,7 +184,7 @@ func (d *database) prepareDatabase(ctx, lifetime context.Context) error {
 			return err
 		}
 	}
-	login, err := agents.PostgresLoginSQL(password)
+	login, err := postgres.LoginSQL(password)
 	if err != nil {
 		return err
 	}
@@ -238,11 +238,11 @@ func (d *database) awaitPair(ctx context.Context, primary *member) error {
 			return false
 		}
 		db = st.Service("service:db")
-		return db != nil && db.OwnerName == primary.name && db.Replication != nil && db.Replication.Standby != ""
+		return db != nil && db.OwnerName == primary.name && db.Replication != nil && db.Replication.SyncStandby != ""
 	}); err != nil {
 		return err
 	}
-	d.story.log("rgmanager", "%s is the primary; %s has every commit", primary.name, db.Replication.Standby)
+	d.story.log("rgmanager", "%s is the primary; %s has every commit", primary.name, db.Replication.SyncStandby)
 	return nil
 }
 

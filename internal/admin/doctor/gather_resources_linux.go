@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/postgres"
 	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -39,7 +40,7 @@ func (e examiner) databases(ctx context.Context, f *Facts) (found []api.Finding)
 				params = append(params, agents.Param{Name: name, Value: v})
 			}
 		}
-		faults, err := agents.ExaminePostgres(ctx, e.env, m, res.Name(), params)
+		faults, err := postgres.Examine(ctx, e.env, m, res.Name(), params)
 		if err != nil {
 			found = append(found, api.Finding{Verdict: api.SeverityUnknown,
 				Text: fmt.Sprintf("cannot check postgres:%s: %v", res.Name(), err)})

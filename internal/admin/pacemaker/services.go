@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/catalog"
 )
 
 // retryAfter is the failure-timeout of a copy that is not restarted at once: rgmanager tries it again after a minute.
@@ -125,7 +126,7 @@ func (t *translation) obstacle(s *service) string {
 		switch {
 		case n.Synchronous():
 			return n.ID() + " works only with rgmanager; Pacemaker has the agents pgsqlms and pgsql"
-		case !slices.ContainsFunc(agents.Kinds, func(k agents.Kind) bool { return k.Type == typ }):
+		case !slices.ContainsFunc(catalog.Kinds(), func(k agents.Kind) bool { return k.Type == typ }):
 			return "haobox has no OCF agent for " + n.ID() + "; write it as <ocf> with an agent of Pacemaker"
 		case n.Resource.Refs > 1 && typ != "nfsexport" && typ != "nfsclient": // these take their path from above
 			return n.ID() + " is used more than once, which Pacemaker cannot do; give it a service with copies"

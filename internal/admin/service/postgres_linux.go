@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/postgres"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -41,7 +42,7 @@ type adoption struct {
 	name, data string
 	// node is this node.
 	node   string
-	server *agents.PostgresServer
+	server *postgres.Server
 	// acted says that something besides cluster.conf has been changed.
 	acted bool
 }
@@ -119,7 +120,7 @@ func (a *adoption) findServer(ctx context.Context, exists bool) (err error) {
 		}
 	}
 	m := agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: os.Geteuid() == 0}
-	if a.server, err = agents.FindPostgresServer(ctx, a.env, m, a.data); err != nil {
+	if a.server, err = postgres.FindServer(ctx, a.env, m, a.data); err != nil {
 		return err
 	}
 	switch s := a.server; {
@@ -191,7 +192,7 @@ func (a *adoption) prepareLogin(ctx context.Context) error {
 			return fmt.Errorf("give all nodes the secret %s: %w", a.secret(), err)
 		}
 	}
-	a.Progress(fmt.Sprintf("standbys log in as %s, with the secret %s", agents.PostgresLogin, a.secret()))
+	a.Progress(fmt.Sprintf("standbys log in as %s, with the secret %s", postgres.Login, a.secret()))
 	a.acted = a.acted || !a.server.HasPassword(password)
 	return a.server.SetLogin(ctx, password)
 }
@@ -250,8 +251,8 @@ func (a *adoption) awaitStandbys(ctx context.Context) error {
 		switch {
 		case err != nil:
 			return err
-		case missing == nil && s.Replication.Standby != "":
-			a.Progress(s.Replication.Standby + " has every commit, and can take over")
+		case missing == nil && s.Replication.SyncStandby != "":
+			a.Progress(s.Replication.SyncStandby + " has every commit, and can take over")
 			return nil
 		case missing == nil && len(s.Replication.Followers) == 0 && s.State == api.ServiceStarted:
 			a.Progress("warning: no other node runs a copy now, so " + a.name + " cannot fail over")

@@ -10,9 +10,11 @@ import (
 // docs/adr/0101 has the protocol.
 const (
 	// ActionPromote promotes the resource. It succeeds if that is so already. A synchronous resource goes on
-	// waiting for Copy.Standby at each commit. If that is "", it waits for nobody, unless its settings forbid that.
+	// waiting for Copy.SyncStandby at each commit. If that is "", it waits for nobody, unless its settings forbid that.
+	// It fails, and acknowledges no commit, if its recovery has ended before the end of the log that it had received.
 	ActionPromote = "promote"
-	// ActionDemote ends the promotion. It succeeds if that is so already. It may set Report.Position.
+	// ActionDemote ends the promotion. It succeeds if that is so already. A synchronous resource sets Report.Position
+	// if it can read where its data end, also after a crash or a failed promotion.
 	ActionDemote = "demote"
 	// ActionNotify tells the resource of Copy.Notice. Its result is ignored.
 	ActionNotify = "notify"
@@ -20,13 +22,18 @@ const (
 	// ActionFollow makes an unpromoted synchronous resource replicate from Copy.Primary, or from nobody for "". It is
 	// repeated while the primary does not list this node, and fails only if a repetition cannot help. With
 	// nobody to follow, it sets Report.Position once it knows where its data end.
+	//
+	// Data that the primary does not contain may have acknowledged commits. They are rewound or replaced only if they
+	// end on one of Copy.Abandoned, or with Copy.Rebuild.
 	ActionFollow = "follow"
-	// ActionFollowers sets Report.Followers of a promoted synchronous resource. It changes nothing.
+	// ActionFollowers sets Report.Followers of a promoted synchronous resource. It sets Report.Position to a recent
+	// end of a record that is on its own disk and on that of Copy.SyncStandby, if it knows one. It changes nothing.
 	ActionFollowers = "followers"
-	// ActionSync makes all commits wait for Copy.Standby, and succeeds once that node has all earlier ones on its
+	// ActionSync makes all commits wait for Copy.SyncStandby, and succeeds once that node has all earlier ones on its
 	// disk. With "" it makes them wait for nobody, unless the settings of the resource forbid that.
 	ActionSync = "sync"
-	// ActionReach succeeds once an unpromoted synchronous resource has Copy.Position. It changes nothing.
+	// ActionReach precedes every promotion of a synchronous resource. It succeeds once the data contain
+	// Copy.Position, and sets Report.Position to what they are known to contain. It changes nothing.
 	ActionReach = "reach"
 )
 
@@ -43,16 +50,23 @@ type Copy struct {
 	// Node is this node, and Nodes are all that may have a copy.
 	Node  string
 	Nodes []string
+	// Hosts has the address of each of Nodes, or a name that resolves.
+	Hosts []string
 	// Max is how many copies run at most. PromotedMax is how many are promoted at most, 0 without a <promote>.
 	Max, PromotedMax int
 	// Probe says that nobody expects the resource to be running.
 	Probe bool
 	// Primary is the other node that is promoted, or "". PrimaryHost is its address, or a name that resolves.
 	Primary, PrimaryHost string
-	// Standby is the node that commits wait for, or "".
-	Standby string
-	// Position is Report.Position of the last demote, for ActionReach.
-	Position string
+	// SyncStandby is the node that commits wait for, or "".
+	SyncStandby string
+	// Position is what the data must contain, for ActionReach. The zero value asks for nothing but usable data.
+	Position Position
+	// Abandoned are the timelines that a safe failover has left, or whose loss a person has accepted. What they have
+	// beyond the primary's history may be discarded.
+	Abandoned []Timeline
+	// Rebuild says that a person has asked to replace the data of this copy, whatever they are.
+	Rebuild bool
 	// Notice is the change that is under way, or nil.
 	Notice *Notice
 }
@@ -97,8 +111,11 @@ func (c *Copy) Params(resourceName string) (all []Resolved) {
 		add("1", "master_node_max", "promoted_node_max")
 		add(c.Primary, "primary")
 		add(c.PrimaryHost, "primary_host")
-		add(c.Standby, "standby")
-		add(c.Position, "position")
+		add(strings.Join(c.Hosts, " "), "hosts")
+		add(c.SyncStandby, "sync_standby")
+		add(c.Position.Text(), "position")
+		add(TimelinesText(c.Abandoned), "abandoned")
+		add(strconv.FormatBool(c.Rebuild), "rebuild")
 	}
 	n := c.Notice
 	if n == nil {
@@ -125,12 +142,62 @@ func (c *Copy) Params(resourceName string) (all []Resolved) {
 	return all
 }
 
-// Report is what an agent says besides its exit status.
+// RebuildAttribute returns the name of the node attribute that sets Copy.Rebuild for the copies of a service, such as
+// "service:db-data". rgmanager deletes the attribute after Report.Rebuilt.
+func RebuildAttribute(service string) string {
+	return "rebuild-" + strings.TrimPrefix(service, "service:")
+}
+
+// Report is what a synchronous resource says besides its exit status. The actions say which fields they set.
 type Report struct {
-	// Position is the end of the data, in the agent's own words.
-	Position string `json:"position,omitempty"`
+	// Position is nil if it is not known.
+	Position *Position `json:"position,omitempty"`
 	// Followers are the standbys that receive the data and keep up, sorted by name.
 	Followers []Follower `json:"followers,omitempty"`
+	// Health is set by a check that ends with 0 or ExitPromoted.
+	Health *Health `json:"health,omitempty"`
+	// Rebuilt says that ActionFollow has replaced the data.
+	Rebuilt bool `json:"rebuilt,omitempty"`
+}
+
+// These bound a Health. rgmanager drops what is beyond them. Our choice.
+const (
+	MaxProblems = 16
+	MaxDigests  = 256
+)
+
+// Health is what a check of a running synchronous resource has seen. rgmanager tells all nodes whenever it changes, so
+// its texts must not have counters or times that change with each check. They are single lines without secrets.
+type Health struct {
+	// Stalled says why writes to the resource's disk do not end, or is "". That alone is no failure, because the
+	// storage of all nodes may have paused. rgmanager fails a stalled primary over once the synchronous standby has
+	// written since, and the primary is still stalled after that.
+	Stalled string `json:"stalled,omitempty"`
+	// Unfit says why a promotion of this standby would fail now, or is "".
+	Unfit string `json:"unfit,omitempty"`
+	// NotReplaying says that the standby has stopped applying what it receives, so that its answers grow old.
+	NotReplaying bool `json:"not_replaying,omitempty"`
+	// Problems need a person, and no restart or failover.
+	Problems []Problem `json:"problems,omitempty"`
+	// Digests are of the settings that should be the same on all copies, sorted by name.
+	Digests []Digest `json:"digests,omitempty"`
+}
+
+// Problem is something about a running resource that status and alerts show.
+type Problem struct {
+	// Kind is a fixed word for programs, such as "archive-failing".
+	Kind string `json:"kind"`
+	// Text says what is wrong, and Remedy what to do. Status puts the name of the copy in front of Text.
+	Text   string `json:"text"`
+	Remedy string `json:"remedy,omitempty"`
+	// Minor says that it is only a warning, which leaves the exit status of "haobox status" at 0.
+	Minor bool `json:"minor,omitempty"`
+}
+
+// Digest stands for the value of a setting, which may be a secret.
+type Digest struct {
+	Name string `json:"name"`
+	Sum  uint32 `json:"sum"`
 }
 
 // Follower is a standby as the primary sees it.

@@ -134,7 +134,7 @@ func CopiesOf(st *api.Status, name string) (out []Copy) {
 			Role: g.Role, Unneeded: st.Unneeded(&g), Why: cmp.Or(g.Reason, g.Wait.Text)}
 		i := slices.IndexFunc(data.Followers, func(f resource.Follower) bool { return f.Node == g.CopyOn })
 		if i >= 0 && g.Role == api.RoleUnpromoted {
-			c.Follower, c.Synchronous = &data.Followers[i], data.Standby == g.CopyOn
+			c.Follower, c.Synchronous = &data.Followers[i], data.SyncStandby == g.CopyOn
 		}
 		out = append(out, c)
 	}
@@ -159,8 +159,8 @@ func FailoverOf(g *api.Service) *Failover {
 		return nil
 	}
 	switch {
-	case data.Synchronous && data.Standby != "":
-		return &Failover{[]string{data.Standby}, true, "a failover to " + data.Standby + " would lose no commit"}
+	case data.Synchronous && data.SyncStandby != "":
+		return &Failover{[]string{data.SyncStandby}, true, "a failover to " + data.SyncStandby + " would lose no commit"}
 	case data.Synchronous:
 		return &Failover{[]string{}, false, "a failover is not possible now"}
 	case len(data.Eligible) == 0: // Some agents give scores only once the promoted copy is gone.

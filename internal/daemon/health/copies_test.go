@@ -17,7 +17,7 @@ func TestCopies(t *testing.T) {
 		*Facts
 		db, primary, standby *api.Service
 	}
-	alone := func(p parts) { p.db.Replication.Standby, p.db.Replication.Followers = "", nil }
+	alone := func(p parts) { p.db.Replication.SyncStandby, p.db.Replication.Followers = "", nil }
 	stop := func(g *api.Service, wait api.Obstacle, on string) {
 		g.State, g.Owner, g.Role, g.Wait = api.ServiceStopped, 0, "", api.Wait{For: wait, On: on, Text: "waits"}
 	}
@@ -52,7 +52,7 @@ func TestCopies(t *testing.T) {
 		f, old := well(), now.Add(-time.Hour)
 		f.Status.Services = []api.Service{
 			{Name: "service:db", State: api.ServiceStarted, Owner: 1, OwnerName: "CNODE1", Transition: old,
-				Replication: &api.Replication{Copies: []string{"service:pg"}, Synchronous: true, Standby: "CNODE2",
+				Replication: &api.Replication{Copies: []string{"service:pg"}, Synchronous: true, SyncStandby: "CNODE2",
 					Followers: []resource.Follower{{Node: "CNODE2", Lag: 20 << 10}}}},
 			{Name: "service:pg@CNODE1", State: api.ServiceStarted, Owner: 1, Transition: old,
 				CopyOf: "service:pg", CopyOn: "CNODE1", Role: api.RolePromoted},

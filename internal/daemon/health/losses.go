@@ -81,7 +81,7 @@ func (f Facts) cannotLose(lost *api.Node) string {
 		return "fencing is not proven"
 	}
 	for _, g := range f.Status.Services {
-		if data := g.Replication; data != nil && data.Synchronous && data.Standby == "" && g.Owner == lost.ID {
+		if data := g.Replication; data != nil && data.Synchronous && data.SyncStandby == "" && g.Owner == lost.ID {
 			return shortName(g.Name) + " has no synchronous standby"
 		}
 	}

@@ -27,7 +27,7 @@ const (
 type Action func(ctx context.Context, c *Call) error
 
 // Agent is a resource agent. It holds no state of a resource: what counts is
-// read from the machine each time. Safe for concurrent use.
+// ReadText from the machine each time. Safe for concurrent use.
 type Agent struct {
 	// Type is the resource type, "ip". The metadata is that of the program
 	// Type.sh in package conf.

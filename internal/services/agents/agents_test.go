@@ -27,7 +27,7 @@ func all() []*Agent {
 		Samba(kill, nil),
 		NFSServer(Machine{TryLock: proc.Hold}), NFSExport(Machine{TryLock: proc.Hold}), NFSClient(nil), VM(true),
 		FS(Machine{}), ClusterFS(Machine{}), NetFS(Machine{}), LVM(Machine{}), Systemd(&units{}, kill), OCFAgent(kill),
-		LVS(Machine{}), Ping(Machine{}), ReplicatedPostgres(Machine{Kill: kill, AsUser: proc.As}),
+		LVS(Machine{}), Ping(Machine{}),
 		IP(func() (Net, error) { return &wire{}, nil }, kill),
 	}
 }

@@ -65,7 +65,7 @@ func (a apache) config(c *Call) string {
 	}
 	root := a.root(c)
 	debian := path.Join(root, "apache2.conf")
-	if c.isDefault("config_file") && !c.exists(path.Join(root, f)) && c.exists(debian) {
+	if c.isDefault("config_file") && !c.Exists(path.Join(root, f)) && c.Exists(debian) {
 		return debian
 	}
 	return path.Join(root, f)
@@ -99,7 +99,7 @@ func (a apache) program(c *Call) (string, error) {
 		return p, nil
 	}
 	for _, p := range []string{"/usr/sbin/httpd", "/usr/sbin/apache2"} {
-		if c.exists(p) {
+		if c.Exists(p) {
 			return p, nil
 		}
 	}
@@ -113,7 +113,7 @@ func (a apache) verify(ctx context.Context, c *Call) error {
 	if err := checkFolder(c, root); err != nil {
 		return verifyError(c, "server_root %w", err)
 	}
-	if _, err := readLimited(c, file, maxServerConf); err != nil {
+	if _, err := ReadLimited(c, file, maxServerConf); err != nil {
 		return verifyError(c, "configuration: %v", err)
 	}
 	c.Debugf("Checking Syntax Of The File %s", file)
@@ -196,7 +196,7 @@ func (a apache) status(ctx context.Context, c *Call) error {
 	if !c.IsProbe() {
 		// A server that runs goes on with a file that somebody broke: taking it
 		// down for that would make a warning an outage.
-		c.warn(verifyServer(ctx, c, a.verify))
+		c.Warn(verifyServer(ctx, c, a.verify))
 	}
 	if err := s.monitor(c); err != nil {
 		return err

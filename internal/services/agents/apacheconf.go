@@ -18,7 +18,7 @@ const maxIncludes = 1000
 // $SUFFIX as that script makes it and other variables of the file. Nothing is
 // run. Elsewhere there is no such file and no variable.
 func envvars(c *Call, root string) ([]Param, error) {
-	text, err := readLimited(c, path.Join(root, "envvars"), maxServerConf)
+	text, err := ReadLimited(c, path.Join(root, "envvars"), maxServerConf)
 	if isMissing(err) {
 		return nil, nil
 	}

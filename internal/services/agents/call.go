@@ -96,8 +96,8 @@ func (c *Call) Param(name string) string {
 	return ""
 }
 
-// misconfigured returns the error for a parameter that is wrong on every node.
-func (c *Call) misconfigured(format string, args ...any) error {
+// Misconfigured returns the error for a parameter that is wrong on every node.
+func (c *Call) Misconfigured(format string, args ...any) error {
 	return Fail(c.Dialect.code(BadArguments, NotConfigured), format, args...)
 }
 
@@ -160,7 +160,7 @@ func (c *Call) checkRequired() error {
 	for i := range c.rule.Params {
 		p := &c.rule.Params[i]
 		if p.Required && c.Param(p.Name) == "" {
-			return c.misconfigured("no parameter %q for %s: %s", p.Name, c.Instance(), strings.ToLower(p.Short))
+			return c.Misconfigured("no parameter %q for %s: %s", p.Name, c.Instance(), strings.ToLower(p.Short))
 		}
 	}
 	return nil
@@ -324,6 +324,28 @@ func (c *Call) Stream(ctx context.Context, file, word string, env []string, line
 	return Output{Result: res, Text: why.text}, startError(err)
 }
 
+// Command returns the command for a program that runs in the control group of the resource from its first
+// instruction, so that a stop finds it even after a crash of rgmanager. Its limit is QueryLimit.
+func (c *Call) Command(program string, args ...string) platform.Cmd {
+	cmd := platform.Cmd{Path: program, Args: append([]string{c.Env.FS.Path(program)}, args...), Dir: "/",
+		Env: environ(), StartInGroup: !c.inOwnCgroup() && !c.isStatusCheck(), Limit: QueryLimit}
+	if root := c.root(); root != "" {
+		cmd.Env = append(cmd.Env, rootVariable+"="+root)
+	}
+	return cmd
+}
+
+// RunFolder returns a folder below /run that belongs to the resource. It may not exist yet.
+func (c *Call) RunFolder() string { return pidRoot + "/" + c.Type + "/" + c.Instance() }
+
+// Shortage returns the lack of memory, processes or descriptors that this action has met so far, or nil.
+func (c *Call) Shortage() error {
+	if c.uncertainty == nil {
+		return nil
+	}
+	return c.uncertainty.cause()
+}
+
 // inOwnCgroup reports whether rgmanager has put this agent, a program, into a
 // control group as a whole, with all that it starts.
 func (c *Call) inOwnCgroup() bool {
@@ -408,9 +430,9 @@ func (c *Call) Find(name string) (string, error) {
 	return "", Fail(NotInstalled, "no program %s in %s; install the package that has it", name, Path)
 }
 
-// read returns the text of a file, or "" if it cannot be read. If that is because of a
+// ReadText returns the text of a file, or "" if it cannot be read. If that is because of a
 // shortage, recordingFS has recorded it.
-func (c *Call) read(file string) string {
+func (c *Call) ReadText(file string) string {
 	text, err := c.Env.FS.ReadFile(file)
 	if err != nil {
 		return ""
@@ -418,15 +440,16 @@ func (c *Call) read(file string) string {
 	return string(text)
 }
 
-// write replaces a file, and makes its folder if it is missing.
-func (c *Call) write(file, text string, mode fs.FileMode) error {
+// WriteText replaces a file, and makes its folder if it is missing.
+func (c *Call) WriteText(file, text string, mode fs.FileMode) error {
 	if err := c.Env.FS.MkdirAll(path.Dir(file), 0o755); err != nil {
 		return err
 	}
 	return c.Env.FS.WriteFile(file, []byte(text), mode)
 }
 
-func (c *Call) exists(file string) bool {
+// Exists reports whether a file is known to be there.
+func (c *Call) Exists(file string) bool {
 	_, err := c.Env.FS.Stat(file)
 	return err == nil
 }

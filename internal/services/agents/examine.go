@@ -131,11 +131,11 @@ func (n Newcomer) examineMount(ctx context.Context, c *Call, m mounter) (uuid st
 	}
 	held := func(point string) bool {
 		return slices.ContainsFunc(n.Held, func(h string) bool {
-			return path.IsAbs(h) && c.resolveMountPoint(h, mounts) == point
+			return path.IsAbs(h) && c.ResolveMountPoint(h, mounts) == point
 		})
 	}
 	point := m.mountPoint(c, mounts)
-	if x := mountAt(mounts, point); x != nil && m.kind == "fs" && !held(point) {
+	if x := MountAt(mounts, point); x != nil && m.kind == "fs" && !held(point) {
 		return "", fmt.Errorf("%s is mounted at %s; run umount %[2]s, or choose another mount point", x.Source, point)
 	}
 	if !m.onDisk(c) {

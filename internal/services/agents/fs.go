@@ -126,19 +126,19 @@ func (m mounter) validateWithDisks(ctx context.Context, c *Call) error {
 func (m mounter) validate(c *Call) error {
 	point := c.Param("mountpoint")
 	if !path.IsAbs(point) {
-		return c.misconfigured("parameter mountpoint of %s is %q; it must begin with /", c.Instance(), point)
+		return c.Misconfigured("parameter mountpoint of %s is %q; it must begin with /", c.Instance(), point)
 	}
 	if t := c.Param("fstype"); t != "" && !slices.Contains(m.types, t) {
-		return c.misconfigured("parameter fstype of %s is %q; it must be one of %s",
+		return c.Misconfigured("parameter fstype of %s is %q; it must be one of %s",
 			c.Instance(), t, strings.Join(m.types, ", "))
 	}
 	if o := c.Param("options"); strings.ContainsFunc(o, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
-		return c.misconfigured("parameter options of %s is %q; it must be mount options separated by commas, "+
+		return c.Misconfigured("parameter options of %s is %q; it must be mount options separated by commas, "+
 			"without blanks", c.Instance(), o)
 	}
 	if m.kind == "netfs" {
 		if h := c.Param("host"); strings.HasPrefix(h, "-") || strings.ContainsAny(h, " \t\n") {
-			return c.misconfigured("parameter host of %s is %q; it must be a name or address", c.Instance(), h)
+			return c.Misconfigured("parameter host of %s is %q; it must be a name or address", c.Instance(), h)
 		}
 		return nil
 	}
@@ -149,7 +149,7 @@ func (m mounter) validate(c *Call) error {
 	if c.Param("fstype") == "tmpfs" && !strings.HasPrefix(d, "-") {
 		return nil
 	}
-	return c.misconfigured("parameter device of %s is %q; it must be a path, LABEL= or UUID=", c.Instance(), d)
+	return c.Misconfigured("parameter device of %s is %q; it must be a path, LABEL= or UUID=", c.Instance(), d)
 }
 
 // isOurMount reports whether a mount is of the resource's file system.
@@ -170,7 +170,7 @@ func (m mounter) findMount(c *Call, device string) (here *Mount, elsewhere strin
 		return nil, "", false, err
 	}
 	point := m.mountPoint(c, mounts)
-	if x := mountAt(mounts, point); x != nil {
+	if x := MountAt(mounts, point); x != nil {
 		if m.isOurMount(c, x, device, point) {
 			return x, "", false, nil
 		}
@@ -187,7 +187,7 @@ func (m mounter) findMount(c *Call, device string) (here *Mount, elsewhere strin
 // mountPoint is the mount point as the kernel has it. What is mounted there is not
 // looked at: while its server or device is gone, that would hang.
 func (m mounter) mountPoint(c *Call, mounts []Mount) string {
-	return c.resolveMountPoint(c.Param("mountpoint"), mounts)
+	return c.ResolveMountPoint(c.Param("mountpoint"), mounts)
 }
 
 func (m mounter) start(ctx context.Context, c *Call) error {
@@ -214,7 +214,7 @@ func (m mounter) mount(ctx context.Context, c *Call) error {
 		return err
 	}
 	place := m.mountPoint(c, mounts)
-	if x := mountAt(mounts, place); x != nil && m.recordedDevice(c, mounts, x) != "" {
+	if x := MountAt(mounts, place); x != nil && m.recordedDevice(c, mounts, x) != "" {
 		c.Debugf("%s already mounted on %s", x.Source, place)
 		return m.checkWritable(c, x)
 	}
@@ -355,7 +355,7 @@ func fsck(ctx context.Context, c *Call, device, fstype string) error {
 	log := "/var/log/cluster/" + path.Base(device) + ".fsck.log"
 	// fsck(8): 0 no errors, 1 errors corrected.
 	if o.TimedOut || o.Signal != 0 || o.ExitCode > 1 {
-		_ = c.write(log, o.Text+"\n", 0o600)
+		_ = c.WriteText(log, o.Text+"\n", 0o600)
 		_, _ = c.Exec(ctx, QueryLimit, "blockdev", "--flushbufs", device)
 		return Fail(Generic, "'fsck -p %s' failed, error=%d; check %s for errors", device, o.ExitCode, log)
 	}
@@ -406,7 +406,7 @@ func (m mounter) stop(ctx context.Context, c *Call) error {
 	if m.skipsStop(c) {
 		return nil
 	}
-	c.warn(detachClients(ctx, c))
+	c.Warn(detachClients(ctx, c))
 	records, err := m.mountsToStop(ctx, c)
 	if err != nil {
 		return err
@@ -440,7 +440,7 @@ func (m mounter) release(ctx context.Context, c *Call, n mountRecord) error {
 		return m.failStop(ctx, c)
 	}
 	if err := c.Env.FS.Remove(mountRecordFile(n.device)); !isMissing(err) {
-		c.warn(err)
+		c.Warn(err)
 	}
 	return nil
 }
@@ -498,7 +498,7 @@ func (m mounter) unmountAll(ctx context.Context, c *Call, v userFinder, point st
 		if c.Bool("force_unmount") {
 			m.killUsers(ctx, c, v.withBlockers(list), list[len(list)-1].mount, try)
 			if x := stuck.mount; x != nil && strings.HasPrefix(x.Type, "nfs") {
-				c.warn(c.ExecChecked(ctx, umountLimit, "umount", "-f", noCanonicalize, x.Point))
+				c.Warn(c.ExecChecked(ctx, umountLimit, "umount", "-f", noCanonicalize, x.Point))
 			}
 		}
 		m.awaitUnmount(ctx, c, v, stuck.description, logged)

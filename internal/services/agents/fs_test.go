@@ -352,11 +352,11 @@ func TestPlace(t *testing.T) {
 		"/": "/", "/x//y/": "/x/y", "/abs/z": "/x/y/z", "/rel": "/x/y", "/up": "/", "/loop": "/loop",
 		"/host/y": "/x/y", "/none/x": "/none/x",
 	} {
-		if got := c.resolveMountPoint(name, nil); got != want {
+		if got := c.ResolveMountPoint(name, nil); got != want {
 			t.Errorf("%s is %s, want %s", name, got, want)
 		}
 	}
-	if got := c.resolveMountPoint("/abs/z", []Mount{{Point: "/abs"}}); got != "/abs/z" {
+	if got := c.ResolveMountPoint("/abs/z", []Mount{{Point: "/abs"}}); got != "/abs/z" {
 		t.Errorf("with a mount on it /abs is %s", got)
 	}
 }

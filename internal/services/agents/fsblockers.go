@@ -44,12 +44,12 @@ type blockerScan struct {
 func (m Machine) newBlockerScan(c *Call) (*blockerScan, error) {
 	table, err := Mounts(c)
 	s := &blockerScan{Machine: m, table: table, seen: map[*Mount]bool{}}
-	for line := range strings.Lines(c.read("/proc/swaps")) {
+	for line := range strings.Lines(c.ReadText("/proc/swaps")) {
 		if f := strings.Fields(line); len(f) > 0 && path.IsAbs(f[0]) {
 			s.swaps = append(s.swaps, platform.UnescapePath(f[0]))
 		}
 	}
-	for line := range strings.Lines(c.read("/var/lib/nfs/etab")) { // "PATH<tab>CLIENT(OPTIONS)"
+	for line := range strings.Lines(c.ReadText("/var/lib/nfs/etab")) { // "PATH<tab>CLIENT(OPTIONS)"
 		dir, _, _ := strings.Cut(line, "\t")
 		s.exports = append(s.exports, platform.UnescapePath(dir))
 	}
@@ -57,7 +57,7 @@ func (m Machine) newBlockerScan(c *Call) (*blockerScan, error) {
 		if !strings.HasPrefix(name, "loop") {
 			continue
 		}
-		if file := c.read(sysBlock + name + "/loop/backing_file"); file != "" {
+		if file := c.ReadText(sysBlock + name + "/loop/backing_file"); file != "" {
 			s.loops = append(s.loops, [2]string{"/dev/" + name, strings.TrimSuffix(file, "\n")})
 		}
 	}
@@ -176,7 +176,7 @@ func (s *blockerScan) addLoop(device, file string) {
 // mountContaining returns the mount that a file is on, by its path alone, or nil.
 func mountContaining(mounts []Mount, file string) *Mount {
 	for ; path.IsAbs(file); file = path.Dir(file) {
-		if x := mountAt(mounts, file); x != nil || file == "/" {
+		if x := MountAt(mounts, file); x != nil || file == "/" {
 			return x
 		}
 	}
@@ -213,7 +213,7 @@ func (v userFinder) leftoverBlockers(c *Call, point string) []blocker {
 		if u.What == copyOnly && c.isSpared(u) {
 			s.found = append(s.found,
 				blocker{description: fmt.Sprintf("the copy of the mount that process %d (%s) has", u.PID, u.Command),
-					command: unmount(procFile(u.PID, "ns/mnt"), "--lazy", u.Path)})
+					command: unmount(ProcFile(u.PID, "ns/mnt"), "--lazy", u.Path)})
 		}
 	}
 	for _, x := range s.table {

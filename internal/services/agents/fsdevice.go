@@ -162,7 +162,7 @@ func (c *Call) udevDevices(link string) (found []string) {
 		found = append(found, real)
 	}
 	for _, name := range c.listFolder(sysBlock) {
-		record := "\n" + c.read("/run/udev/data/b"+c.deviceNumber(name))
+		record := "\n" + c.ReadText("/run/udev/data/b"+c.deviceNumber(name))
 		if strings.Contains(record, "\nS:"+strings.TrimPrefix(link, "/dev/")+"\n") {
 			found = append(found, "/dev/"+name)
 		}
@@ -218,7 +218,7 @@ func (m mounter) chooseDisk(c *Call, found []disk) (string, error) {
 func (c *Call) kernelName(device string) string {
 	if mapped, ok := strings.CutPrefix(device, "/dev/mapper/"); ok {
 		for _, name := range c.listFolder(sysBlock) {
-			if c.read(sysBlock+name+"/dm/name") == mapped+"\n" {
+			if c.ReadText(sysBlock+name+"/dm/name") == mapped+"\n" {
 				return name
 			}
 		}
@@ -228,7 +228,7 @@ func (c *Call) kernelName(device string) string {
 
 // wholeDisk is the kernel's name of the disk that has a partition, or else name.
 func (c *Call) wholeDisk(name string) string {
-	if !c.exists(sysBlock + name + "/partition") {
+	if !c.Exists(sysBlock + name + "/partition") {
 		return name
 	}
 	return path.Base(path.Dir(c.realPath(sysBlock + name)))
@@ -249,11 +249,11 @@ func (c *Call) devicesAbove(name string) (above []string) {
 // a copy. It is "" for other devices: names that vendors make up need not be unique.
 func (c *Call) worldWideName(device string) string {
 	name := path.Base(device)
-	wwid := c.read(sysBlock + c.wholeDisk(name) + "/device/wwid")
+	wwid := c.ReadText(sysBlock + c.wholeDisk(name) + "/device/wwid")
 	if !strings.HasPrefix(wwid, "naa.") && !strings.HasPrefix(wwid, "eui.") {
 		return ""
 	}
-	return wwid + c.read(sysBlock+name+"/partition")
+	return wwid + c.ReadText(sysBlock+name+"/partition")
 }
 
 // checkUnambiguous is for the checks before a service that works is stopped: it fails if a
@@ -283,7 +283,7 @@ func mountRecordFile(device string) string { return mountRecordFolder + url.Path
 func (m mounter) recordMount(c *Call, device, point string) mountRecord {
 	n := mountRecord{device, point, m.source(c)}
 	text := strings.Join([]string{c.Instance(), n.point, n.source, c.diskIdentity(device), ""}, "\n")
-	if err := c.write(mountRecordFile(device), text, 0o644); err != nil {
+	if err := c.WriteText(mountRecordFile(device), text, 0o644); err != nil {
 		c.Warnf("note that %s is mounted: %v", device, err)
 	}
 	return n
@@ -294,7 +294,7 @@ func (m mounter) recordMount(c *Call, device, point string) mountRecord {
 func (c *Call) diskIdentity(device string) string {
 	dir := sysBlock + c.wholeDisk(c.kernelName(device))
 	// diskseq exists since Linux 5.15.
-	return strings.TrimSpace(cmp.Or(c.read(dir+"/diskseq"), c.read(dir+"/dm/uuid"), c.read(dir+"/device/wwid")))
+	return strings.TrimSpace(cmp.Or(c.ReadText(dir+"/diskseq"), c.ReadText(dir+"/dm/uuid"), c.ReadText(dir+"/device/wwid")))
 }
 
 // mountRecords lists what the resource has mounted. Its device or its mount point may have
@@ -303,7 +303,7 @@ func (m mounter) mountRecords(c *Call, mounts []Mount) (out []mountRecord) {
 	point := m.mountPoint(c, mounts)
 	for _, file := range c.listFolder(mountRecordFolder) {
 		device, err := url.PathUnescape(file)
-		lines := strings.Split(c.read(mountRecordFolder+file), "\n")
+		lines := strings.Split(c.ReadText(mountRecordFolder+file), "\n")
 		if err != nil || len(lines) < 4 || lines[0] != c.Instance() {
 			continue
 		}
@@ -362,7 +362,7 @@ func (m mounter) currentMount(ctx context.Context, c *Call) (here *Mount, device
 	if err != nil {
 		return nil, "", err
 	}
-	here = mountAt(mounts, m.mountPoint(c, mounts))
+	here = MountAt(mounts, m.mountPoint(c, mounts))
 	if here == nil {
 		return nil, "", Fail(NotRunning, "%s: %s is not mounted on %s",
 			c.Instance(), m.source(c), c.Param("mountpoint"))
@@ -390,7 +390,7 @@ func (m mounter) mountsToStop(ctx context.Context, c *Call) ([]mountRecord, erro
 		return nil, err
 	}
 	point, records := m.mountPoint(c, mounts), m.mountRecords(c, mounts)
-	x := mountAt(mounts, point)
+	x := MountAt(mounts, point)
 	if x == nil ||
 		slices.ContainsFunc(records, func(n mountRecord) bool { return m.mountedOn(c, mounts, n.device, point) }) {
 		return records, nil
@@ -403,7 +403,7 @@ func (m mounter) mountsToStop(ctx context.Context, c *Call) ([]mountRecord, erro
 	source := c.realPath(x.Source)
 	if device == "" && m.onDisk(c) && path.IsAbs(source) {
 		diskGone := err != nil && c.checkBlockDevice(source, NotInstalled) != nil
-		if diskGone || c.read(mountRecordFile(source)) == c.Instance()+"\n" {
+		if diskGone || c.ReadText(mountRecordFile(source)) == c.Instance()+"\n" {
 			device = source
 		}
 	}
@@ -418,8 +418,8 @@ func (m mounter) mountsToStop(ctx context.Context, c *Call) ([]mountRecord, erro
 // disk of a btrfs, or the path that an NFS server has led to.
 func (m mounter) correctRecord(c *Call, device string) {
 	mounts, _ := Mounts(c) // if this fails, the configured name still counts
-	if x := mountAt(mounts, m.mountPoint(c, mounts)); x != nil && !m.isOurMount(c, x, device, x.Point) {
-		c.warn(c.Env.FS.Remove(mountRecordFile(device)))
+	if x := MountAt(mounts, m.mountPoint(c, mounts)); x != nil && !m.isOurMount(c, x, device, x.Point) {
+		c.Warn(c.Env.FS.Remove(mountRecordFile(device)))
 		device = x.Source
 		if m.onDisk(c) {
 			device = c.realPath(device)

@@ -124,7 +124,7 @@ func parseAddress(c *Call) (address, error) {
 	text := strings.TrimSpace(c.Param("address"))
 	if text == "" {
 		return address{},
-			c.misconfigured("%s: no parameter \"address\": an IPv4 or IPv6 address, with or without /bits",
+			c.Misconfigured("%s: no parameter \"address\": an IPv4 or IPv6 address, with or without /bits",
 				c.Instance())
 	}
 	a := address{bits: -1, prefer: c.Param("prefer_interface")}
@@ -138,16 +138,16 @@ func parseAddress(c *Call) (address, error) {
 	}
 	if err != nil || a.Zone() != "" || a.Is4In6() || a.IsUnspecified() || a.IsMulticast() {
 		return address{},
-			c.misconfigured("parameter address of %s is %q; it must be an IPv4 or IPv6 address of one host, "+
+			c.Misconfigured("parameter address of %s is %q; it must be an IPv4 or IPv6 address of one host, "+
 				"with or without /bits", c.Instance(), text)
 	}
 	family := c.Param("family")
 	switch {
 	case family == "inet" && !a.Is4(), family == "inet6" && !a.Is6():
-		return address{}, c.misconfigured("parameter family of %s is %s, but %v is %s",
+		return address{}, c.Misconfigured("parameter family of %s is %s, but %v is %s",
 			c.Instance(), family, a.Addr, a.family())
 	case family != "" && family != "inet" && family != "inet6":
-		return address{}, c.misconfigured("parameter family of %s is %q; it must be inet or inet6",
+		return address{}, c.Misconfigured("parameter family of %s is %q; it must be inet or inet6",
 			c.Instance(), family)
 	}
 	return a, nil
@@ -219,9 +219,9 @@ func (ip *ipAgent) start(ctx context.Context, c *Call) error {
 
 // afterAdd makes a new address known. Nothing in it fails the start.
 func (ip *ipAgent) afterAdd(ctx context.Context, c *Call, net Net, l *platform.Link, a address, p netip.Prefix) {
-	c.warn(ip.announceAddress(ctx, c, net, l, a, p))
+	c.Warn(ip.announceAddress(ctx, c, net, l, a, p))
 	if c.Bool("update_source") {
-		c.warn(net.PreferSource(l.Index, p))
+		c.Warn(net.PreferSource(l.Index, p))
 	}
 	ip.wakeRdisc(ctx, c, a)
 }
@@ -349,7 +349,7 @@ func formatMAC(hw []byte) string { return strings.ReplaceAll(fmt.Sprintf("% x", 
 func (ip *ipAgent) stop(ctx context.Context, c *Call) error {
 	a, err := parseAddress(c)
 	if err != nil {
-		return neverStarted(c, err)
+		return NeverStarted(c, err)
 	}
 	pause, err := sleepTime(c)
 	if err != nil {
@@ -378,7 +378,7 @@ func (ip *ipAgent) stop(ctx context.Context, c *Call) error {
 		removed = true
 	}
 	if err := c.Env.FS.Remove(a.recordFile()); !isMissing(err) {
-		c.warn(err)
+		c.Warn(err)
 	}
 	if !removed {
 		c.Debugf("%s is not configured", a.Text())
@@ -474,7 +474,7 @@ func (ip *ipAgent) checkPresent(
 		c.Debugf("Local ping to %v succeeded", a.Addr)
 	}
 	if c.Bool("arp_refresh") {
-		c.warn(net.Announce(l, a.Addr))
+		c.Warn(net.Announce(l, a.Addr))
 	}
 	return nil
 }
@@ -504,7 +504,7 @@ func (ip *ipAgent) reorderAddresses(c *Call, net Net, state *platform.Network, h
 	c.Noticef("%v came before %v, the interface's own address, and was the source of what this node sends; "+
 		"putting it behind", have.Prefix.Addr(), own)
 	for _, p := range before {
-		c.warn(net.Remove(have.Link, p))
+		c.Warn(net.Remove(have.Link, p))
 	}
 	var faults []error
 	for _, p := range before {

@@ -102,7 +102,7 @@ func (a address) recordFile() string { return pidRoot + "/addresses/" + a.Addr.S
 // recordLink writes recordFile. It is a symbolic link, because that is complete at once and waits for no disk.
 func (a address) recordLink(c *Call, l *platform.Link) {
 	_ = c.Env.FS.Remove(a.recordFile()) // if this fails, so does the link
-	c.warn(cmp.Or(c.Env.FS.MkdirAll(path.Dir(a.recordFile()), 0o755), c.Env.FS.Symlink(l.Name, a.recordFile())))
+	c.Warn(cmp.Or(c.Env.FS.MkdirAll(path.Dir(a.recordFile()), 0o755), c.Env.FS.Symlink(l.Name, a.recordFile())))
 }
 
 // owns reports whether an entry is the resource's. The same address may be somebody
@@ -149,14 +149,14 @@ func (a address) isMisplaced(n *platform.Network, have platform.LinkAddr) bool {
 func allowTakeover(c *Call, n *platform.Network, l *platform.Link, a address) {
 	card, err := qeth.Find(c.Env.FS, n, l, a.Addr)
 	if card == nil {
-		c.warn(err)
+		c.Warn(err)
 		return
 	}
 	if why, fix := card.Obstacle(); why != "" {
 		c.Warnf("%s; %s", why, fix)
 	}
 	done, err := card.Allow(c.Env.FS)
-	c.warn(err)
+	c.Warn(err)
 	if done {
 		c.Infof("Allowed %s to take over %v", card.Interface, a.Addr)
 	}

@@ -33,7 +33,7 @@ const (
 // version 1, servers of an older release) the environment tells, which some
 // servers write over.
 func (c *Call) ownsProcess(pid int) (mine, sure bool) {
-	group := c.cgroupOf(procFile(pid, ""))
+	group := c.cgroupOf(ProcFile(pid, ""))
 	if name := cgroupResource(group); name != "" {
 		return name == c.cgroupName(), true
 	}
@@ -42,7 +42,7 @@ func (c *Call) ownsProcess(pid int) (mine, sure bool) {
 		return true, true
 	}
 	root := ""
-	for v := range strings.SplitSeq(c.read(procFile(pid, "environ")), "\x00") {
+	for v := range strings.SplitSeq(c.ReadText(ProcFile(pid, "environ")), "\x00") {
 		if name, ok := strings.CutPrefix(v, instanceVariable); ok {
 			mine, sure = name == c.Instance() || c.Type == "ocf" && name == c.Name, true
 		} else if r, ok := strings.CutPrefix(v, rootVariable+"="); ok {
@@ -55,7 +55,7 @@ func (c *Call) ownsProcess(pid int) (mine, sure bool) {
 // inContainer reports whether a process lives in a container: that is another machine,
 // which may have resources of the same names (pid_namespaces(7)).
 func (c *Call) inContainer(pid int) bool {
-	theirs, err := c.Env.FS.Readlink(procFile(pid, "ns/pid"))
+	theirs, err := c.Env.FS.Readlink(ProcFile(pid, "ns/pid"))
 	if err != nil {
 		return false
 	}
@@ -80,7 +80,7 @@ func cgroupResource(group string) string {
 }
 
 // cgroupOf is the control group of a process (cgroups(7), version 2), or "".
-func (c *Call) cgroupOf(dir string) string { return platform.Cgroup(c.read(dir + "cgroup")) }
+func (c *Call) cgroupOf(dir string) string { return platform.Cgroup(c.ReadText(dir + "cgroup")) }
 
 // resourceProcesses lists the processes in the control group of the resource.
 func (c *Call) resourceProcesses() []int {
@@ -134,7 +134,7 @@ func (c *Call) endLeftovers(ctx context.Context, kill Kill, wait time.Duration) 
 	if len(left) == 0 {
 		return true
 	}
-	defer c.removeCgroup(c.cgroupOf(procFile(left[0], "")))
+	defer c.removeCgroup(c.cgroupOf(ProcFile(left[0], "")))
 	if c.Poll(ctx, pollInterval, wait, func() bool { return len(c.resourceProcesses()) == 0 }) {
 		return true
 	}

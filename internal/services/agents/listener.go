@@ -89,13 +89,13 @@ func dialable(at netip.AddrPort) netip.AddrPort {
 // listeners are the lines, in fields, of a table of sockets that are listening
 // sockets of a process (proc(5), /proc/net/tcp and /proc/net/unix).
 func listeners(c *Call, pid int, table string) [][]string {
-	entries, err := c.Env.FS.ReadDir(procFile(pid, "fd"))
+	entries, err := c.Env.FS.ReadDir(ProcFile(pid, "fd"))
 	if err != nil {
 		return nil
 	}
 	own := map[string]bool{}
 	for _, e := range entries {
-		if to, err := c.Env.FS.Readlink(procFile(pid, "fd/"+e.Name())); err == nil {
+		if to, err := c.Env.FS.Readlink(ProcFile(pid, "fd/"+e.Name())); err == nil {
 			if inode, ok := strings.CutPrefix(to, "socket:["); ok {
 				own[strings.TrimSuffix(inode, "]")] = true
 			}
@@ -107,7 +107,7 @@ func listeners(c *Call, pid int, table string) [][]string {
 		state, value, inode = 3, "00010000", 6
 	}
 	var out [][]string
-	for line := range strings.Lines(c.read(procFile(pid, table))) {
+	for line := range strings.Lines(c.ReadText(ProcFile(pid, table))) {
 		if f := strings.Fields(line); len(f) > inode && f[state] == value && own[f[inode]] {
 			out = append(out, f)
 		}

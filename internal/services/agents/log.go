@@ -34,8 +34,8 @@ func (c *Call) Errorf(format string, args ...any) { c.logf(slog.LevelError, form
 // Alertf logs a problem that needs immediate attention.
 func (c *Call) Alertf(format string, args ...any) { c.logf(platform.LevelAlert, format, args...) }
 
-// warn logs an error that does not fail the action, if there is one.
-func (c *Call) warn(err error) {
+// Warn logs an error that does not fail the action, if there is one.
+func (c *Call) Warn(err error) {
 	if err != nil {
 		c.Warnf("%v", err)
 	}

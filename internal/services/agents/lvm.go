@@ -347,7 +347,7 @@ func (l lvmAgent) runOrRepair(
 	}
 	c.Warnf("%v; removing the missing disks from the mirrors of %s", err, c.Param("vg_name"))
 	reduce := slices.Concat(options, []string{"--removemissing", "--mirrorsonly", "--force", c.Param("vg_name")})
-	c.warn(c.ExecChecked(ctx, ActionLimit, "vgreduce", reduce...))
+	c.Warn(c.ExecChecked(ctx, ActionLimit, "vgreduce", reduce...))
 	return c.ExecChecked(ctx, ActionLimit, program, args...)
 }
 
@@ -358,12 +358,12 @@ func (l lvmAgent) recordClaim(c *Call, g *volumeGroup) error {
 	if c.Param("lv_name") == "" || !g.hasOnlyResource() {
 		return nil
 	}
-	return c.write(claimedFile(c), "", 0o644)
+	return c.WriteText(claimedFile(c), "", 0o644)
 }
 
 // stopTarget is what a stop deactivates, and the program that does it.
 func (l lvmAgent) stopTarget(c *Call) (program, what string) {
-	if c.exists(claimedFile(c)) {
+	if c.Exists(claimedFile(c)) {
 		return "vgchange", c.Param("vg_name")
 	}
 	return l.changeProgram(c), l.name(c)
@@ -381,10 +381,10 @@ func (l lvmAgent) mappedVolumes(c *Call) []string {
 	var out []string
 	for _, e := range entries {
 		dir := "/sys/class/block/" + e.Name() + "/dm/"
-		if !strings.HasPrefix(c.read(dir+"uuid"), "LVM-") {
+		if !strings.HasPrefix(c.ReadText(dir+"uuid"), "LVM-") {
 			continue
 		}
-		n := strings.TrimSpace(c.read(dir + "name"))
+		n := strings.TrimSpace(c.ReadText(dir + "name"))
 		rest, ok := strings.CutPrefix(n, group+"-")
 		if ok && !strings.HasPrefix(rest, "-") && (volume == "" || rest == volume) {
 			out = append(out, n)
@@ -484,11 +484,11 @@ func (l lvmAgent) stop(ctx context.Context, c *Call) error {
 		err = Fail(BadArguments, "%s names no volume group", c.Instance())
 	}
 	if err != nil {
-		return neverStarted(c, err)
+		return NeverStarted(c, err)
 	}
 	g, err := l.readGroup(ctx, c)
 	if err == nil {
-		c.warn(l.recordClaim(c, g)) // a person or the boot may have activated it
+		c.Warn(l.recordClaim(c, g)) // a person or the boot may have activated it
 		err = l.deactivate(ctx, c, g)
 	}
 	why := "LVM has left them"
@@ -501,7 +501,7 @@ func (l lvmAgent) stop(ctx context.Context, c *Call) error {
 		return err
 	}
 	if err := c.Env.FS.Remove(claimedFile(c)); !errors.Is(err, fs.ErrNotExist) {
-		c.warn(err)
+		c.Warn(err)
 	}
 	if err != nil {
 		c.Infof("%v; no volume of it is active", err)

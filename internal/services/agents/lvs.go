@@ -90,7 +90,7 @@ func loadIPVS(ctx context.Context, c *Call) error {
 
 // setIPVS writes one of the kernel's settings, unless it has that value.
 func setIPVS(c *Call, name, value string) error {
-	if slices.Equal(strings.Fields(c.read(ipvsSettings+name)), strings.Fields(value)) {
+	if slices.Equal(strings.Fields(c.ReadText(ipvsSettings+name)), strings.Fields(value)) {
 		return nil
 	}
 	f, err := c.Env.FS.OpenFile(ipvsSettings+name, os.O_WRONLY|os.O_TRUNC, 0)
@@ -114,7 +114,7 @@ func (lvsAgent) validate(ctx context.Context, c *Call) error {
 	if b.virtual.At.Addr().Is6() {
 		setting = "net.ipv6.conf.all.forwarding"
 	}
-	if b.nat && strings.TrimSpace(c.read("/proc/sys/"+strings.ReplaceAll(setting, ".", "/"))) == "0" {
+	if b.nat && strings.TrimSpace(c.ReadText("/proc/sys/"+strings.ReplaceAll(setting, ".", "/"))) == "0" {
 		return Fail(NotInstalled, "%s uses NAT, but this node does not forward packets; set %s=1 in /etc/sysctl.d",
 			c.Instance(), setting)
 	}
@@ -170,13 +170,13 @@ func recordServers(c *Call, table IPVS, v platform.VirtualServer) error {
 	for _, s := range servers {
 		fmt.Fprintln(&text, s.At)
 	}
-	return c.write(serversFile(v), text.String(), 0o600)
+	return c.WriteText(serversFile(v), text.String(), 0o600)
 }
 
 // restoreDraining adds the servers of the last stop that are no longer configured, with the weight 0. The kernel
 // still ties their connections to them, and would drop those packets while they are not in the table.
 func restoreDraining(c *Call, table IPVS, b balancer) error {
-	for word := range strings.FieldsSeq(c.read(serversFile(b.virtual))) {
+	for word := range strings.FieldsSeq(c.ReadText(serversFile(b.virtual))) {
 		at, err := netip.ParseAddrPort(word)
 		if err != nil || indexOfServer(b.servers, at) >= 0 {
 			continue
@@ -201,7 +201,7 @@ func setVirtual(c *Call, table IPVS, v platform.VirtualServer) error {
 func (a lvsAgent) stop(_ context.Context, c *Call) error {
 	v, err := parseVirtual(c)
 	if err != nil {
-		return neverStarted(c, err)
+		return NeverStarted(c, err)
 	}
 	if loaded, err := hasIPVS(c); !loaded {
 		return err
@@ -215,7 +215,7 @@ func (a lvsAgent) stop(_ context.Context, c *Call) error {
 		return err
 	}
 	c.Infof("Removing the virtual server %v", v.At)
-	c.warn(recordServers(c, table, v))
+	c.Warn(recordServers(c, table, v))
 	return table.Remove(v)
 }
 

@@ -192,7 +192,7 @@ func TestLVS_ChangeInPlace(t *testing.T) {
 	if *d.virtual != want || !d.servers[0].NAT {
 		t.Errorf("the kernel has %+v with %+v, want %+v with NAT", d.virtual, d.servers, want)
 	}
-	if got := lvsCall(t, env).read(ipvsSettings + "expire_quiescent_template"); got != "1\n" {
+	if got := lvsCall(t, env).ReadText(ipvsSettings + "expire_quiescent_template"); got != "1\n" {
 		t.Errorf("expire_quiescent_template is %q: clients would stay with a failed server", got)
 	}
 }
@@ -267,7 +267,7 @@ func TestLVS_Backup(t *testing.T) {
 			t.Errorf("%s: error %v, sync (-want +got):\n%s", step.name, err, diff)
 		}
 	}
-	if got := lvsCall(t, env).read(ipvsSettings + "sync_threshold"); got != "0 0\n" {
+	if got := lvsCall(t, env).ReadText(ipvsSettings + "sync_threshold"); got != "0 0\n" {
 		t.Errorf("sync_threshold is %q: the kernel would not tell of quiet connections", got)
 	}
 }

@@ -42,7 +42,7 @@ type paramReader struct {
 // require records a fault of a parameter unless ok.
 func (p *paramReader) require(ok bool, name, allowed string) {
 	if !ok && p.err == nil {
-		p.err = p.c.misconfigured("parameter %s of %s is %q; it must be %s",
+		p.err = p.c.Misconfigured("parameter %s of %s is %q; it must be %s",
 			name, p.c.Instance(), p.c.Param(name), allowed)
 	}
 }
@@ -100,7 +100,7 @@ func parseBalancer(c *Call) (balancer, error) {
 	for _, word := range words {
 		s, fault := b.parseServer(word)
 		if fault != "" {
-			return balancer{}, c.misconfigured("parameter servers of %s has %q: %s", c.Instance(), word, fault)
+			return balancer{}, c.Misconfigured("parameter servers of %s has %q: %s", c.Instance(), word, fault)
 		}
 		b.servers = append(b.servers, s)
 	}

@@ -59,8 +59,8 @@ type Kind struct {
 	New     func(Machine) *Agent
 }
 
-// Kinds are our resource agents, sorted by the names of their programs. They are
-// static data: nothing runs at the start of a process.
+// Kinds are the resource agents of this package; package catalog has all. They are static data: nothing runs at the
+// start of a process.
 var Kinds = []Kind{
 	{"apache", "an Apache HTTP server", func(m Machine) *Agent { return Apache(m.Kill, m.Client) }},
 	{"clusterfs", "a cluster file system", ClusterFS},
@@ -77,7 +77,6 @@ var Kinds = []Kind{
 	{"ocf", "an OCF agent", func(m Machine) *Agent { return OCFAgent(m.Kill) }},
 	{"ping", "the connection to other hosts", Ping},
 	{"postgres-8", "a PostgreSQL server", func(m Machine) *Agent { return Postgres(m.Kill, m.Client) }},
-	{"postgres", "a replicated PostgreSQL server", ReplicatedPostgres},
 	{"promote", "the promoted role of a service with copies", func(Machine) *Agent { return Promote() }},
 	{"samba", "a Samba file server", func(m Machine) *Agent { return Samba(m.Kill, m.Client) }},
 	{"script", "run an init script", func(m Machine) *Agent { return Script(m.Kill) }},

@@ -50,8 +50,8 @@ func hasOption(list, option string) bool {
 	return slices.Contains(strings.Split(list, ","), option)
 }
 
-// mountAt returns the mount that is seen at a place, the last one there, or nil.
-func mountAt(mounts []Mount, point string) *Mount {
+// MountAt returns the mount that is seen at a place, the last one there, or nil.
+func MountAt(mounts []Mount, point string) *Mount {
 	for i := range slices.Backward(mounts) {
 		if mounts[i].Point == point {
 			return &mounts[i]
@@ -76,9 +76,9 @@ func (c *Call) realPath(name string) string {
 // many as the kernel follows, path_resolution(7).
 const maxSymlinks = 40
 
-// resolveMountPoint resolves the symlinks of a mount point as realPath does, but never asks
+// ResolveMountPoint resolves the symlinks of a mount point as realPath does, but never asks
 // for anything that is mounted: that is a folder, and may not answer.
-func (c *Call) resolveMountPoint(name string, mounts []Mount) string {
+func (c *Call) ResolveMountPoint(name string, mounts []Mount) string {
 	root := strings.TrimSuffix(c.Env.FS.Path("/"), "/")
 	done, links := "/", 0
 	for rest := path.Clean(name); rest != ""; {
@@ -88,7 +88,7 @@ func (c *Call) resolveMountPoint(name string, mounts []Mount) string {
 			continue
 		}
 		next := path.Join(done, elem) // ".." is the folder above, because done has no links
-		if elem == ".." || mountAt(mounts, next) != nil {
+		if elem == ".." || MountAt(mounts, next) != nil {
 			done = next
 			continue
 		}
@@ -123,7 +123,7 @@ func (c *Call) sameDevice(m *Mount, device string) bool {
 
 // deviceNumber is "major:minor" of a block device, or "".
 func (c *Call) deviceNumber(device string) string {
-	return strings.TrimSpace(c.read(sysBlock + path.Base(device) + "/dev"))
+	return strings.TrimSpace(c.ReadText(sysBlock + path.Base(device) + "/dev"))
 }
 
 // User is a process that keeps a file system busy.
@@ -174,7 +174,7 @@ func (v userFinder) allUsers(c *Call) []User {
 		if p.PID == v.PID {
 			continue
 		}
-		space, err := c.Env.FS.Readlink(procFile(p.PID, "ns/mnt"))
+		space, err := c.Env.FS.Readlink(ProcFile(p.PID, "ns/mnt"))
 		if err != nil {
 			space = here
 		}
@@ -182,7 +182,7 @@ func (v userFinder) allUsers(c *Call) []User {
 		if !known {
 			file := mountTable
 			if space != here {
-				file = procFile(p.PID, "mountinfo")
+				file = ProcFile(p.PID, "mountinfo")
 			}
 			all, _ := readMounts(c, file) // of one that has ended there is none
 			for i := range all {
@@ -219,7 +219,7 @@ func (v userFinder) logUsers(c *Call, what string) bool {
 // boundSockets maps what /proc/PID/fd shows of a UNIX socket to its file, proc_net(5).
 func (c *Call) boundSockets() map[string]string {
 	out := map[string]string{}
-	for line := range strings.Lines(c.read("/proc/net/unix")) {
+	for line := range strings.Lines(c.ReadText("/proc/net/unix")) {
 		// Num RefCount Protocol Flags Type St Inode Path
 		if f := strings.Fields(line); len(f) > 7 && path.IsAbs(f[7]) {
 			out["socket:["+f[6]+"]"] = strings.Join(f[7:], " ")
@@ -234,7 +234,7 @@ func (c *Call) findUse(pid int, mounts []Mount, sockets map[string]string) (what
 	if len(mounts) == 0 {
 		return "", "", false
 	}
-	dir := procFile(pid, "")
+	dir := ProcFile(pid, "")
 	inside := func(p string) bool {
 		return slices.ContainsFunc(mounts, func(m Mount) bool { return isUnder(m.Point, p) })
 	}
@@ -259,7 +259,7 @@ func (c *Call) findUse(pid int, mounts []Mount, sockets map[string]string) (what
 		}
 	}
 	// address perms offset dev inode path
-	for line := range strings.Lines(c.read(dir + "maps")) {
+	for line := range strings.Lines(c.ReadText(dir + "maps")) {
 		f := strings.Fields(line)
 		if len(f) >= 6 && strings.HasPrefix(f[5], "/") && inside(strings.Join(f[5:], " ")) {
 			return "mapped", f[5], true
@@ -279,12 +279,12 @@ func (v userFinder) findDetachedUse(c *Call, pid int) (what, where string, ok bo
 		return "", "", false
 	}
 	names := []string{"cwd", "root", "exe"}
-	fds, _ := c.Env.FS.ReadDir(procFile(pid, "fd"))
+	fds, _ := c.Env.FS.ReadDir(ProcFile(pid, "fd"))
 	for _, fd := range fds {
 		names = append(names, "fd/"+fd.Name())
 	}
 	for _, name := range names {
-		file := procFile(pid, name)
+		file := ProcFile(pid, name)
 		p, err := c.Env.FS.Readlink(file)
 		switch {
 		case err != nil || !strings.HasPrefix(p, "/"):
@@ -304,7 +304,7 @@ func (v userFinder) findDetachedUse(c *Call, pid int) (what, where string, ok bo
 
 // mountID reads "mnt_id:" of a file in /proc/PID/fdinfo, or -1.
 func (c *Call) mountID(file string) int {
-	for line := range strings.Lines(c.read(file)) {
+	for line := range strings.Lines(c.ReadText(file)) {
 		if v, ok := strings.CutPrefix(line, "mnt_id:"); ok {
 			if n, err := strconv.Atoi(strings.TrimSpace(v)); err == nil {
 				return n

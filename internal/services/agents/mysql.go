@@ -102,7 +102,7 @@ func (m mysql) start(ctx context.Context, c *Call) error {
 	if err := m.chownPIDFolder(ctx, c, set.options); err != nil {
 		return err
 	}
-	p, gone, log, err := startInBackground(ctx, c, platform.Cmd{
+	p, gone, log, err := StartInBackground(ctx, c, platform.Cmd{
 		Path: set.program, Args: append(args, set.options...), Dir: c.Env.FS.Path("/"),
 		Env: environ(),
 	})
@@ -112,7 +112,7 @@ func (m mysql) start(ctx context.Context, c *Call) error {
 	if err == nil {
 		err = s.awaitReady(ctx, c, set.startup, gone)
 		if err != nil && !gone() {
-			c.warn(p.Signal(os.Kill)) // MariaDB hangs when it is told to end while it starts, so the stop would fail
+			c.Warn(p.Signal(os.Kill)) // MariaDB hangs when it is told to end while it starts, so the stop would fail
 		}
 	}
 	if err != nil {
@@ -152,7 +152,7 @@ func chownFolder(ctx context.Context, c *Call, dir, user string) error {
 
 // isUser reports whether /etc/passwd has the user.
 func isUser(c *Call, user string) bool {
-	text, err := readLimited(c, "/etc/passwd", maxServerConf)
+	text, err := ReadLimited(c, "/etc/passwd", maxServerConf)
 	return err == nil && user != "" && strings.Contains("\n"+string(text), "\n"+user+":")
 }
 
@@ -172,7 +172,7 @@ func (m mysql) runningSafePID(c *Call, s *server) int {
 		return 0
 	}
 	// Its number may be another program's by now.
-	line := c.read(procFile(pid, "cmdline"))
+	line := c.ReadText(ProcFile(pid, "cmdline"))
 	if !strings.Contains(line, "safe\x00") || !strings.Contains(line, path.Base(s.pidFile)) {
 		return 0
 	}

@@ -273,7 +273,7 @@ func (n nfsClient) lookup(ctx context.Context, c *Call, cached bool) (string, er
 	if cached && file != "" {
 		if info, err := c.Env.FS.Stat(file); err == nil {
 			age := c.Env.Clock.Now().Sub(info.ModTime())
-			if text, err := readLimited(c, file, outputSize); err == nil && age >= 0 && age < cacheAge {
+			if text, err := ReadLimited(c, file, outputSize); err == nil && age >= 0 && age < cacheAge {
 				return n.exportedAs(ctx, c, parseExports(string(text))), nil
 			}
 		}
@@ -283,7 +283,7 @@ func (n nfsClient) lookup(ctx context.Context, c *Call, cached bool) (string, er
 		return "", err
 	}
 	if cached && file != "" {
-		if err := c.write(file, table, 0o600); err != nil {
+		if err := c.WriteText(file, table, 0o600); err != nil {
 			c.Warnf("Cache the export table: %v", err)
 		}
 	}

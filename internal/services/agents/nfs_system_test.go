@@ -48,7 +48,7 @@ func lockSurvives(t *testing.T, server *realResource) {
 	states, _ := filepath.Glob(nfsControl + "/clients/*/states")
 	// With a delegation, the client keeps the lock to itself.
 	if !slices.ContainsFunc(states, func(f string) bool {
-		return regexp.MustCompile("type: (lock|deleg)").MatchString(call().read(f))
+		return regexp.MustCompile("type: (lock|deleg)").MatchString(call().ReadText(f))
 	}) {
 		t.Errorf("the server has no lock after the move; its clients: %q", states)
 	}
@@ -88,7 +88,7 @@ func TestReal_NFSClientList(t *testing.T) {
 	if Alive(call(), statd[0].PID) {
 		t.Error("rpc.statd goes on after stop")
 	}
-	if text := call().read(mountTable); strings.Contains(text, " /var/lib/nfs/") {
+	if text := call().ReadText(mountTable); strings.Contains(text, " /var/lib/nfs/") {
 		t.Errorf("the state is still mounted:\n%s", text)
 	}
 	server.want(OK, "stop")
@@ -154,7 +154,7 @@ func TestReal_NFSNotice(t *testing.T) {
 	}
 	for _, server := range []string{"192.0.2.99", "2001:db8::99"} {
 		platformtest.Eventually(t, "the notice of "+server, func() error {
-			if heard := c.read("/tmp/room/heard"); !strings.Contains(heard, "sm-notify "+server+" "+webIP4+" 4711") {
+			if heard := c.ReadText("/tmp/room/heard"); !strings.Contains(heard, "sm-notify "+server+" "+webIP4+" 4711") {
 				return fmt.Errorf("rpc.statd has heard %q", heard)
 			}
 			return nil

@@ -119,7 +119,7 @@ func newNFSNode(t *testing.T) *nfsNode {
 	return n
 }
 
-func (n *nfsNode) read(file string) string { return (&Call{Env: n.Env.Env}).read(file) }
+func (n *nfsNode) read(file string) string { return (&Call{Env: n.Env.Env}).ReadText(file) }
 
 func (n *nfsNode) names(dir string) string {
 	entries, _ := n.FS.ReadDir(dir)

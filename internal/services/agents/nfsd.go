@@ -64,7 +64,7 @@ func systemDaemons(c *Call, names ...string) []Process {
 		if !slices.Contains(names, p.Command) || !Alive(c, p.PID) || c.inContainer(p.PID) {
 			return true
 		}
-		exe, err := c.Env.FS.Readlink(procFile(p.PID, "exe"))
+		exe, err := c.Env.FS.Readlink(ProcFile(p.PID, "exe"))
 		if err != nil {
 			return false // a thread of the kernel has none
 		}
@@ -102,10 +102,10 @@ func nfsCheck(c *Call, code int, names ...string) (err error) {
 // nfsThreads is the number of the server's threads in this network namespace. The
 // kernel does not answer while a stop of the server waits for a dead disk.
 func nfsThreads(c *Call) int {
-	text, ok := withLimit(c, QueryLimit, func() string { return c.read(nfsControl + "/threads") })
+	text, ok := withLimit(c, QueryLimit, func() string { return c.ReadText(nfsControl + "/threads") })
 	if !ok {
 		err := fmt.Errorf("the kernel does not say within %v whether the NFS server runs", QueryLimit)
-		c.warn(platform.NoAnswer(err))
+		c.Warn(platform.NoAnswer(err))
 	}
 	n, _ := strconv.Atoi(strings.TrimSpace(text)) // there is no such file without the server's module
 	return n
@@ -140,7 +140,7 @@ func (n nfsd) withLock(ctx context.Context, c *Call, f func() error) error {
 	if err != nil {
 		return err
 	}
-	c.warn(made.Close())
+	c.Warn(made.Close())
 	var release func()
 	limit := c.Budget(nfsLimit)
 	locked := c.Poll(ctx, pollInterval, limit, func() bool {
@@ -155,7 +155,7 @@ func (n nfsd) withLock(ctx context.Context, c *Call, f func() error) error {
 	return f()
 }
 
-func hasSystemd(c *Call) bool { return c.exists("/run/systemd/system") }
+func hasSystemd(c *Call) bool { return c.Exists("/run/systemd/system") }
 
 // holdUnits keeps a shutdown from stopping the server while the addresses of its services are up.
 func (n nfsd) holdUnits(ctx context.Context, c *Call) {
@@ -170,10 +170,10 @@ func (n nfsd) stopUnits(ctx context.Context, c *Call, names []string) {
 	ctx, cancel := context.WithTimeout(ctx, c.Budget(nfsLimit))
 	defer cancel()
 	if slices.Contains(names, kernelServer) {
-		c.warn(n.Units.Release(ctx, nfsUnits[kernelServer]))
+		c.Warn(n.Units.Release(ctx, nfsUnits[kernelServer]))
 	}
 	for _, name := range names {
-		c.warn(n.Units.Stop(ctx, nfsUnits[name]))
+		c.Warn(n.Units.Stop(ctx, nfsUnits[name]))
 	}
 }
 
@@ -226,12 +226,12 @@ func (nfsd) startByHand(ctx context.Context, c *Call, names []string) error {
 	if slices.Contains(names, statDaemon) {
 		steps = append(steps, append([]string{statDaemon, "--no-notify"}, statdOptions(c)...))
 	}
-	if !c.exists(nfsControl + "/threads") {
+	if !c.Exists(nfsControl + "/threads") {
 		steps = append(steps, []string{"mount", "-t", "nfsd", "nfsd", nfsControl})
 	}
 	if slices.Contains(names, clientDaemon) {
-		if !c.exists(pipeFolder + "/nfsd") {
-			c.warn(c.Env.FS.MkdirAll(pipeFolder, 0o755))
+		if !c.Exists(pipeFolder + "/nfsd") {
+			c.Warn(c.Env.FS.MkdirAll(pipeFolder, 0o755))
 			steps = append(steps, []string{"mount", "-t", "rpc_pipefs", "sunrpc", pipeFolder})
 		}
 		steps = append(steps, []string{clientDaemon, "-p", pipeFolder})
@@ -299,7 +299,7 @@ func (nfsd) setThreads(ctx context.Context, c *Call, count int) error {
 	if count > 0 {
 		words = append(words, strconv.Itoa(count))
 	}
-	if scope := c.read(scopeFile); scope != "" {
+	if scope := c.ReadText(scopeFile); scope != "" {
 		words = append([]string{"unshare", "--uts", "sh", "-c", `echo "$0" >/proc/sys/kernel/hostname && exec "$@"`,
 			scope}, words...)
 	}
@@ -310,7 +310,7 @@ func (nfsd) setThreads(ctx context.Context, c *Call, count int) error {
 // client its first lock (rpc.statd(8), "High-availability callouts").
 func statdOptions(c *Call) (options []string) {
 	callouts := []string{"/usr/share/cluster/nfsserver.sh", "/usr/lib/ocf/resource.d/haobox/nfsserver"}
-	if i := slices.IndexFunc(callouts, c.exists); i >= 0 {
+	if i := slices.IndexFunc(callouts, c.Exists); i >= 0 {
 		options = []string{"-H", c.Env.FS.Path(callouts[i])}
 	} else {
 		c.Warnf("nfsserver.sh is not installed, so clients of NFS version 3 lose their locks if this node fails")
@@ -330,21 +330,21 @@ func (nfsd) prepareStatd(ctx context.Context, c *Call) (outdated []string, err e
 	}
 	options := strings.Join(statdOptions(c), " ")
 	for _, p := range systemDaemons(c, statDaemon) {
-		if strings.Contains(strings.ReplaceAll(c.read(procFile(p.PID, "cmdline")), "\x00", " "), options+" ") {
+		if strings.Contains(strings.ReplaceAll(c.ReadText(ProcFile(p.PID, "cmdline")), "\x00", " "), options+" ") {
 			return nil, nil
 		}
 		outdated = []string{statDaemon}
 	}
 	text := "# Written by haobox; see nfsserver.sh(8).\n[Service]\nExecStart=\nExecStart=" + program + " " +
 		options + "\n"
-	if !hasSystemd(c) || c.read(statdDropIn) == text {
+	if !hasSystemd(c) || c.ReadText(statdDropIn) == text {
 		return outdated, nil
 	}
-	if err := c.write(statdDropIn, text, 0o644); err != nil {
+	if err := c.WriteText(statdDropIn, text, 0o644); err != nil {
 		return nil, err
 	}
 	if err := c.ExecChecked(ctx, c.Budget(nfsLimit), "systemctl", "daemon-reload"); err != nil {
-		c.warn(c.Env.FS.Remove(statdDropIn)) // so that the next start tries again
+		c.Warn(c.Env.FS.Remove(statdDropIn)) // so that the next start tries again
 		return nil, err
 	}
 	return outdated, nil
@@ -377,7 +377,7 @@ func stateFolder(c *Call, top, dir string) (*os.Root, error) {
 // isBound reports whether something is mounted on a folder below varNFS.
 func isBound(c *Call, dir string) bool {
 	mounts, err := Mounts(c)
-	return err == nil && mountAt(mounts, c.Env.FS.Path(path.Join(c.realPath(varNFS), dir))) != nil
+	return err == nil && MountAt(mounts, c.Env.FS.Path(path.Join(c.realPath(varNFS), dir))) != nil
 }
 
 // bindState mounts the folder from, below top, on a folder below varNFS. All of varNFS
@@ -391,7 +391,7 @@ func bindState(ctx context.Context, c *Call, top, from, dir string) error {
 		if err != nil {
 			return err
 		}
-		c.warn(root.Close())
+		c.Warn(root.Close())
 	}
 	source, target := c.Env.FS.Path(path.Join(top, from)), c.Env.FS.Path(path.Join(varNFS, dir))
 	labelLike(ctx, c, path.Join(varNFS, dir), path.Join(top, from))

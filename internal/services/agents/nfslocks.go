@@ -85,7 +85,7 @@ func clientsIn(list *os.Root, dir string) (names []string, err error) {
 
 // statdFolder is where rpc.statd keeps its own list, "sm": Debian and RHEL differ.
 func statdFolder(c *Call) string {
-	if c.exists(varNFS + "/statd/sm") {
+	if c.Exists(varNFS + "/statd/sm") {
 		return varNFS + "/statd"
 	}
 	return varNFS
@@ -141,7 +141,7 @@ func attachClients(ctx context.Context, c *Call, top, dir string) error {
 	if err != nil {
 		return err
 	}
-	c.warn(former.Close())
+	c.Warn(former.Close())
 	var watched []string
 	if nfsThreads(c) > 0 {
 		watched = statdClients(c) // rpc.statd does not report them again
@@ -163,7 +163,7 @@ func attachClients(ctx context.Context, c *Call, top, dir string) error {
 		return fmt.Errorf("read the list of NFS clients in %s: %w", path.Join(top, dir), err)
 	}
 	forgetList(c)
-	if err := c.write(pendingFolder+"/"+listName(c), strings.Join(names, "\n"), 0o600); err != nil {
+	if err := c.WriteText(pendingFolder+"/"+listName(c), strings.Join(names, "\n"), 0o600); err != nil {
 		return err
 	}
 	// rpc.statd runs as the owner of its own list, who may have another number on each node.
@@ -203,7 +203,7 @@ func saveClients(c *Call, list string) error {
 		return err
 	}
 	// Other nodes use the list of a cluster file system at the same time.
-	if strings.HasPrefix(list, "clusterfs:") || !c.exists(notifiedFolder+"/"+list) || inGrace(c) {
+	if strings.HasPrefix(list, "clusterfs:") || !c.Exists(notifiedFolder+"/"+list) || inGrace(c) {
 		return nil
 	}
 	former, err := stateFolder(c, varNFS, dir+"/"+formerClients)
@@ -223,12 +223,12 @@ func detachClients(ctx context.Context, c *Call) error {
 	if !slices.Contains(attachedNames(c), listName(c)) {
 		return nil
 	}
-	c.warn(saveClients(c, listName(c)))
+	c.Warn(saveClients(c, listName(c)))
 	forgetList(c)
 	return unbindState(ctx, c, attachedList(c))
 }
 
-func inGrace(c *Call) bool { return strings.HasPrefix(c.read(lockdGrace), "N") }
+func inGrace(c *Call) bool { return strings.HasPrefix(c.ReadText(lockdGrace), "N") }
 
 // awaitedClients lists who may reclaim locks on this node.
 func awaitedClients(c *Call) []string { return listedClients(c, pendingFolder, notifiedFolder) }
@@ -237,7 +237,7 @@ func listedClients(c *Call, folders ...string) (names []string) {
 	for _, dir := range folders {
 		entries, _ := c.Env.FS.ReadDir(dir) // it is missing until it is needed
 		for _, e := range entries {
-			names = append(names, strings.Fields(c.read(dir+"/"+e.Name()))...)
+			names = append(names, strings.Fields(c.ReadText(dir+"/"+e.Name()))...)
 		}
 	}
 	slices.Sort(names)
@@ -247,7 +247,7 @@ func listedClients(c *Call, folders ...string) (names []string) {
 // stateNumbers returns the number of the last grace period, and that of one which begins
 // now. A client ignores a notice with the number that it saw last, whichever node sends it.
 func stateNumbers(c *Call) (last, now int64) {
-	last, _ = strconv.ParseInt(c.read(graceFile), 10, 32) // 0 before the first one
+	last, _ = strconv.ParseInt(c.ReadText(graceFile), 10, 32) // 0 before the first one
 	return last, max(c.Env.Clock.Now().Unix()-stateEpoch, 0)*2 + 1
 }
 
@@ -255,7 +255,7 @@ func stateNumbers(c *Call) (last, now int64) {
 func recordGracePeriod(c *Call, own []string) error {
 	last, now := stateNumbers(c)
 	number := strconv.FormatInt(max(now, last+2)|1, 10)
-	err := errors.Join(c.write(ownClients, strings.Join(own, "\n"), 0o600), c.write(graceFile, number, 0o600))
+	err := errors.Join(c.WriteText(ownClients, strings.Join(own, "\n"), 0o600), c.WriteText(graceFile, number, 0o600))
 	if err != nil {
 		return err
 	}
@@ -263,7 +263,7 @@ func recordGracePeriod(c *Call, own []string) error {
 	switch awaited := awaitedClients(c); {
 	case len(awaited) == 0 && inGrace(c):
 		// The kernel ends the period of version 4 by itself, when all clients have reclaimed.
-		c.warn(writeKernelFile(c, lockdGrace, "Y"))
+		c.Warn(writeKernelFile(c, lockdGrace, "Y"))
 	case len(awaited) > 0 && !inGrace(c) && mountsVersion3(c):
 		c.Errorf("%d clients of NFS version 3 cannot reclaim their locks: this node has NFS mounts of its own, "+
 			"which keep lockd from a new grace period; mount them with nolock or version 4", len(awaited))
@@ -286,7 +286,7 @@ func (n nfsd) restart(ctx context.Context, c *Call) error {
 	}
 	own := statdClients(c)
 	if inGrace(c) {
-		own = append(own, strings.Fields(c.read(ownClients))...) // they may not be back yet
+		own = append(own, strings.Fields(c.ReadText(ownClients))...) // they may not be back yet
 	}
 	net, err := n.Net()
 	if err != nil {
@@ -325,9 +325,9 @@ func notifyClients(
 	if len(clients) == 0 || len(servers) == 0 || state == 0 || !inGrace(c) {
 		return nil
 	}
-	servers = slices.Concat(servers, strings.Fields(c.read(nameFile)))
+	servers = slices.Concat(servers, strings.Fields(c.ReadText(nameFile)))
 	if root, err := c.Env.FS.OpenRoot(path.Dir(dir)); err == nil {
-		c.warn(errors.Join(root.RemoveAll(name), root.Close()))
+		c.Warn(errors.Join(root.RemoveAll(name), root.Close()))
 	}
 	root, err := stateFolder(c, varNFS, noticeFolders+"/"+name)
 	if err != nil {
@@ -363,7 +363,7 @@ func notifyClients(
 func (n nfsd) withNFSLocks(ip *Agent) *Agent {
 	start, stop := ip.Start, ip.Stop
 	ip.Start = func(ctx context.Context, c *Call) error {
-		if !c.Bool("nfslock") && !(c.exists(graceFile) && (inGrace(c) || len(listedClients(c, pendingFolder)) > 0)) {
+		if !c.Bool("nfslock") && !(c.Exists(graceFile) && (inGrace(c) || len(listedClients(c, pendingFolder)) > 0)) {
 			return start(ctx, c)
 		}
 		return n.withLock(ctx, c, func() error { return n.addAddress(ctx, c, start) })
@@ -373,7 +373,7 @@ func (n nfsd) withNFSLocks(ip *Agent) *Agent {
 		// On a cluster file system, the locks of this node would be in the way of the next.
 		if a, bad := parseAddress(c); err == nil && bad == nil && c.Bool("nfslock") && nfsThreads(c) > 0 {
 			unlockErr := writeKernelFile(c, nfsControl+"/unlock_ip", a.Addr.String())
-			c.warn(errors.Join(unlockErr, c.write(stateUsedFile, "", 0o600)))
+			c.Warn(errors.Join(unlockErr, c.WriteText(stateUsedFile, "", 0o600)))
 		}
 		return err
 	}
@@ -394,7 +394,7 @@ func (n nfsd) addAddress(ctx context.Context, c *Call, start Action) error {
 		return start(ctx, c) // its clients have their locks here
 	}
 	last, now := stateNumbers(c)
-	fresh := inGrace(c) && last > 0 && !c.exists(stateUsedFile) &&
+	fresh := inGrace(c) && last > 0 && !c.Exists(stateUsedFile) &&
 		max(now-last, last-now)/2 < int64(graceFresh/time.Second)
 	if c.Bool("nfslock") && !fresh && len(awaitedClients(c))+len(statdClients(c)) > 0 && nfsThreads(c) > 0 {
 		c.Infof("Restarting the NFS server, so that the clients of %v can reclaim their locks", a.Addr)
@@ -426,7 +426,7 @@ func (n nfsd) addAddress(ctx context.Context, c *Call, start Action) error {
 	}
 	pending, _ := c.Env.FS.ReadDir(pendingFolder) // it is missing without lists
 	for _, e := range pending {
-		c.warn(c.Env.FS.Rename(pendingFolder+"/"+e.Name(), notifiedFolder+"/"+e.Name()))
+		c.Warn(c.Env.FS.Rename(pendingFolder+"/"+e.Name(), notifiedFolder+"/"+e.Name()))
 	}
 	return nil
 }
@@ -460,7 +460,7 @@ func (m mounter) releaseNFS(ctx context.Context, c *Call, here *Mount) {
 	if m.kind == "netfs" || here.Type == "btrfs" && !c.Bool("nfslock") || nfsThreads(c) == 0 {
 		return
 	}
-	c.warn(writeKernelFile(c, nfsControl+"/unlock_filesystem", here.Point))
+	c.Warn(writeKernelFile(c, nfsControl+"/unlock_filesystem", here.Point))
 	// Before Linux 6.9 that frees only the locks of version 3.
 	if (c.Bool("nfslock") || c.Bool("force_unmount") || c.Bool("nfsrestart")) && openInVersion4(c, here) {
 		nfsd{m.Machine}.restartToFree(ctx, c, here)
@@ -475,12 +475,12 @@ func openInVersion4(c *Call, here *Mount) bool {
 	}
 	clients, _ := c.Env.FS.ReadDir(nfsControl + "/clients") // it is there since Linux 5.3
 	return slices.ContainsFunc(clients, func(e fs.DirEntry) bool {
-		return strings.Contains(c.read(nfsControl+"/clients/"+e.Name()+"/states"),
+		return strings.Contains(c.ReadText(nfsControl+"/clients/"+e.Name()+"/states"),
 			fmt.Sprintf(`superblock: "%02x:%02x:`, major, minor))
 	})
 }
 
 func (n nfsd) restartToFree(ctx context.Context, c *Call, here *Mount) {
 	c.Warnf("Restarting the NFS server to free %s", here.Point)
-	c.warn(n.withLock(ctx, c, func() error { return n.restart(ctx, c) }))
+	c.Warn(n.withLock(ctx, c, func() error { return n.restart(ctx, c) }))
 }

@@ -38,7 +38,7 @@ db.execute("COMMIT")
 `
 
 func inVersion4Grace(c *Call) bool {
-	return nfsThreads(c) > 0 && strings.HasPrefix(c.read(version4Grace), "N")
+	return nfsThreads(c) > 0 && strings.HasPrefix(c.ReadText(version4Grace), "N")
 }
 
 // watchReclaims starts the process, which goes on after this one has ended.
@@ -62,8 +62,8 @@ func reclaimers(c *Call) (ids []string) {
 	clients, _ := c.Env.FS.ReadDir(nfsControl + "/clients") // it is there since Linux 5.3
 	for _, e := range clients {
 		dir := nfsControl + "/clients/" + e.Name()
-		info := c.read(dir + "/info")
-		if !strings.Contains(info, "\nminor version: 0\n") || c.read(dir+"/states") == "" {
+		info := c.ReadText(dir + "/info")
+		if !strings.Contains(info, "\nminor version: 0\n") || c.ReadText(dir+"/states") == "" {
 			continue
 		}
 		_, name, _ := strings.Cut(info, "\nname: ")
@@ -78,7 +78,7 @@ func reclaimers(c *Call) (ids []string) {
 // recordReclaims is the action recordAction.
 func (n nfsd) recordReclaims(ctx context.Context, c *Call) (err error) {
 	python := "python3"
-	if _, err := c.Find(python); err != nil && c.exists("/usr/libexec/platform-python") {
+	if _, err := c.Find(python); err != nil && c.Exists("/usr/libexec/platform-python") {
 		python = "/usr/libexec/platform-python" // RHEL 8
 	}
 	done := map[string]bool{}

@@ -122,7 +122,7 @@ func (n nfsServer) takeOver(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	return c.write(scopeFile, scope, 0o600)
+	return c.WriteText(scopeFile, scope, 0o600)
 }
 
 // scope returns the server scope, which the first start chooses. A client of version 4.1 reclaims
@@ -170,7 +170,7 @@ func (n nfsServer) serve(ctx context.Context, c *Call) error {
 			return err
 		}
 		if len(trackers) == 0 || trackerHasOpen(c, "/nfsd/cld") ||
-			!strings.Contains(c.read(nfsControl+"/versions"), "+4") {
+			!strings.Contains(c.ReadText(nfsControl+"/versions"), "+4") {
 			break
 		}
 		if try == trackerTries {
@@ -189,15 +189,15 @@ func (n nfsServer) serve(ctx context.Context, c *Call) error {
 	if err := recordGracePeriod(c, nil); err != nil {
 		return err
 	}
-	return c.write(nameFile, c.Param("krbhost"), 0o600)
+	return c.WriteText(nameFile, c.Param("krbhost"), 0o600)
 }
 
 // trackerHasOpen reports whether nfsdcld has a file open whose name has this end.
 func trackerHasOpen(c *Call, end string) bool {
 	for _, p := range systemDaemons(c, clientDaemon) {
-		files, _ := c.Env.FS.ReadDir(procFile(p.PID, "fd")) // it may have ended
+		files, _ := c.Env.FS.ReadDir(ProcFile(p.PID, "fd")) // it may have ended
 		for _, f := range files {
-			name, err := c.Env.FS.Readlink(procFile(p.PID, "fd/"+f.Name()))
+			name, err := c.Env.FS.Readlink(ProcFile(p.PID, "fd/"+f.Name()))
 			if err == nil && strings.HasSuffix(name, end) {
 				return true
 			}
@@ -223,7 +223,7 @@ func (n nfsServer) stop(ctx context.Context, c *Call) error {
 
 func (n nfsServer) releaseServer(ctx context.Context, c *Call) error {
 	for _, list := range attachedNames(c) {
-		c.warn(saveClients(c, list))
+		c.Warn(saveClients(c, list))
 	}
 	trackers, _ := clientTracking(c)
 	daemons := append([]string{kernelServer, mountDaemon}, trackers...)
@@ -233,7 +233,7 @@ func (n nfsServer) releaseServer(ctx context.Context, c *Call) error {
 		// The node's own mounts need rpc.statd. They also keep lockd running, with the locks of our clients.
 		for _, m := range mounts {
 			if strings.HasPrefix(m.Source, "/dev/") {
-				c.warn(writeKernelFile(c, nfsControl+"/unlock_filesystem", m.Point))
+				c.Warn(writeKernelFile(c, nfsControl+"/unlock_filesystem", m.Point))
 			}
 		}
 	}
@@ -266,7 +266,7 @@ func (n nfsServer) status(_ context.Context, c *Call) error {
 // checkState checks that a start has come to its end, and that the state is still in its place.
 func (nfsServer) checkState(c *Call) error {
 	_, folders := clientTracking(c)
-	if !c.exists(nameFile) || slices.ContainsFunc(folders, func(dir string) bool { return !isBound(c, dir) }) {
+	if !c.Exists(nameFile) || slices.ContainsFunc(folders, func(dir string) bool { return !isBound(c, dir) }) {
 		return Fail(Generic, "%s: the NFS server does not run with the state of the service", c.Instance())
 	}
 	return nil

@@ -90,7 +90,7 @@ func ocfAgent(c *Call) (resource.OCFAgent, error) {
 	a, ok := resource.ParseOCFAgent(c.Param("agent"))
 	if !ok {
 		return a,
-			c.misconfigured("parameter agent of %s is %q; "+
+			c.Misconfigured("parameter agent of %s is %q; "+
 				"it must be PROVIDER:TYPE, the name of a file %s/resource.d/PROVIDER/TYPE",
 				c.Instance(), c.Param("agent"), resource.OCFRoot)
 	}

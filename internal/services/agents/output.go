@@ -11,12 +11,12 @@ import (
 // ExitReason begins the line in which an OCF agent says why it fails (OCF resource agent API 1.1, "Output").
 const ExitReason = "ocf-exit-reason:"
 
-// outputFile is where the output of a resource's server goes.
-func outputFile(typ, name string) string {
+// OutputFile is where the output of a resource's server goes.
+func OutputFile(typ, name string) string {
 	return logRoot + "/" + typ + "/" + typ + ":" + strings.ReplaceAll(name, "/", "_") + ".log"
 }
 
-// openOutput opens an outputFile for appending.
+// openOutput opens an OutputFile for appending.
 func openOutput(fs platform.FS, file string) (platform.File, error) {
 	if err := fs.MkdirAll(path.Dir(file), 0o755); err != nil {
 		return nil, err
@@ -27,7 +27,7 @@ func openOutput(fs platform.FS, file string) (platform.File, error) {
 // LateOutput returns the platform.Cmd.LateOutput for the programs of a resource.
 func LateOutput(fs platform.FS, typ, name string) func() platform.File {
 	return func() platform.File {
-		f, err := openOutput(fs, outputFile(typ, name))
+		f, err := openOutput(fs, OutputFile(typ, name))
 		if err != nil {
 			return nil // the server matters more than its output
 		}

@@ -30,7 +30,7 @@ func Ping(m Machine) *Agent {
 		Validate: func(_ context.Context, c *Call) error {
 			hosts := strings.Fields(c.Param("hosts"))
 			if len(hosts) == 0 || !alphanumeric(strings.Join(hosts, ""), ".:-_%") {
-				return c.misconfigured("parameter hosts of %s is %q; it must be addresses or host names with "+
+				return c.Misconfigured("parameter hosts of %s is %q; it must be addresses or host names with "+
 					"blanks between them", c.Instance(), c.Param("hosts"))
 			}
 			return nil
@@ -39,7 +39,7 @@ func Ping(m Machine) *Agent {
 			if err := pingHosts(ctx, c, m); err != nil {
 				return err
 			}
-			return c.write(marker(c), "", 0o644)
+			return c.WriteText(marker(c), "", 0o644)
 		},
 		Stop: func(_ context.Context, c *Call) error {
 			if err := c.Env.FS.Remove(marker(c)); !errors.Is(err, fs.ErrNotExist) {
@@ -48,7 +48,7 @@ func Ping(m Machine) *Agent {
 			return nil
 		},
 		Status: func(ctx context.Context, c *Call) error {
-			if !c.exists(marker(c)) {
+			if !c.Exists(marker(c)) {
 				return Fail(NotRunning, "%s is not started", c.Instance())
 			}
 			return pingHosts(ctx, c, m)

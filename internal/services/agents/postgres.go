@@ -73,7 +73,7 @@ func lockFile(c *Call, file string) (lines [lockState + 1]string) {
 // checkPostgresState spares the server's log a line for each question during a recovery.
 // Before version 10, postmaster.pid has no state.
 func checkPostgresState(c *Call, pid int) error {
-	switch state := strings.TrimSpace(lockFile(c, procFile(pid, "cwd/postmaster.pid"))[lockState]); state {
+	switch state := strings.TrimSpace(lockFile(c, ProcFile(pid, "cwd/postmaster.pid"))[lockState]); state {
 	case "starting", "standby", "stopping":
 		return fmt.Errorf("its state in postmaster.pid is %q", state)
 	}
@@ -102,7 +102,7 @@ func (p postgres) processesInData(c *Call, s *server, dir string) []int {
 		if !s.runsProgram(c, pid) || !Alive(c, pid) {
 			return false
 		}
-		cwd, err := c.Env.FS.Stat(procFile(pid, "cwd"))
+		cwd, err := c.Env.FS.Stat(ProcFile(pid, "cwd"))
 		return err == nil && os.SameFile(cwd, data)
 	})
 }
@@ -166,7 +166,7 @@ func (p postgres) settings(c *Call, at postgresLayout) (set settings, err error)
 // installed side by side, or else /usr/bin/postmaster or postgres.
 func (p postgres) program(c *Call, data string) (string, error) {
 	choices := []string{"/usr/bin/postmaster", "/usr/bin/postgres"}
-	text, err := readLimited(c, path.Join(data, "PG_VERSION"), 64)
+	text, err := ReadLimited(c, path.Join(data, "PG_VERSION"), 64)
 	if v := strings.TrimSpace(string(text)); strings.Trim(v, "0123456789.") == "" && v != "" {
 		choices = append([]string{"/usr/lib/postgresql/" + v + "/bin/postgres", "/usr/pgsql-" + v + "/bin/postgres",
 			"/usr/lib/postgresql" + v + "/bin/postgres"}, choices...)
@@ -201,14 +201,14 @@ func (p postgres) start(ctx context.Context, c *Call) error {
 	if err := chownFolder(ctx, c, path.Dir(s.pidFile), user); err != nil {
 		return err
 	}
-	if !c.exists(postgresSockets) { // pg_ctlcluster(1) makes it too
+	if !c.Exists(postgresSockets) { // pg_ctlcluster(1) makes it too
 		err := c.Env.FS.MkdirAll(postgresSockets, 0o755)
 		if err == nil {
-			c.warn(chownFolder(ctx, c, postgresSockets, user))
+			c.Warn(chownFolder(ctx, c, postgresSockets, user))
 		}
 	}
-	logs := path.Dir(outputFile(c.Type, c.Name))
-	c.warn(c.Env.FS.MkdirAll(logs, 0o755))
+	logs := path.Dir(OutputFile(c.Type, c.Name))
+	c.Warn(c.Env.FS.MkdirAll(logs, 0o755))
 	labelLike(ctx, c, at.config, to)
 	labelLike(ctx, c, postgresSockets, path.Dir(s.pidFile))
 	labelLike(ctx, c, "/var/log/postgresql", logs)
@@ -218,7 +218,7 @@ func (p postgres) start(ctx context.Context, c *Call) error {
 	// runuser starts the program itself; su would put a shell in between.
 	args := append([]string{"runuser", "-u", user, "--", set.program, "-c", "config_file=" + c.Env.FS.Path(to)},
 		set.options...)
-	_, gone, log, err := startInBackground(ctx, c, platform.Cmd{
+	_, gone, log, err := StartInBackground(ctx, c, platform.Cmd{
 		Path: "runuser", Args: args, Dir: c.Env.FS.Path("/"),
 		Env: append(environ(), "PGSYSCONFDIR=/etc/postgresql-common"),
 	})
@@ -245,7 +245,7 @@ func postgresConf(c *Call, from string, ips []netip.Addr, pid string) string {
 }
 
 func (p postgres) stop(ctx context.Context, c *Call) error {
-	return p.server(c).stop(ctx, c, stopStep{sigINT, stopWait(c, shutdownWait)}, stopStep{SIGQUIT, postgresAbort})
+	return p.server(c).stop(ctx, c, stopStep{SIGINT, stopWait(c, shutdownWait)}, stopStep{SIGQUIT, postgresAbort})
 }
 
 func (p postgres) status(_ context.Context, c *Call) error {

@@ -54,7 +54,7 @@ func findPostgres(c *Call) (at postgresLayout) {
 // configOf is the configuration in a folder, or else that of Debian's cluster with its data there.
 func configOf(c *Call, dir string) string {
 	own := path.Join(dir, "postgresql.conf")
-	if c.exists(own) {
+	if c.Exists(own) {
 		return own
 	}
 	for _, file := range clusterConfigs(c) {
@@ -68,7 +68,7 @@ func configOf(c *Call, dir string) string {
 // onlyCluster lists the configuration of Debian's cluster, if there is exactly one. With
 // Red Hat's folder on the machine, the database may be on a disk that is not mounted.
 func onlyCluster(c *Call) []string {
-	if found := clusterConfigs(c); len(found) == 1 && !c.exists("/var/lib/pgsql") {
+	if found := clusterConfigs(c); len(found) == 1 && !c.Exists("/var/lib/pgsql") {
 		return found
 	}
 	return nil
@@ -101,7 +101,7 @@ func postgresValue(c *Call, setting, file string, nesting int, files *int) (last
 	if nesting < 0 || *files < 0 {
 		return ""
 	}
-	text, _ := readLimited(c, file, maxServerConf) // the server says what is wrong with it
+	text, _ := ReadLimited(c, file, maxServerConf) // the server says what is wrong with it
 	for line := range strings.Lines(string(text)) {
 		m := postgresSetting().FindStringSubmatch(line)
 		if m == nil {

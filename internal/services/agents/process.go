@@ -12,7 +12,7 @@ import (
 // Signals that agents send; the numbers are the same on every Linux.
 const (
 	SIGHUP   = 1
-	sigINT   = 2
+	SIGINT   = 2
 	SIGQUIT  = 3
 	SIGKILL  = 9
 	SIGTERM  = 15
@@ -34,7 +34,7 @@ type Process struct {
 func Processes(c *Call) []Process {
 	var out []Process
 	for _, pid := range c.pids(func(int) bool { return true }) {
-		if comm, err := c.Env.FS.ReadFile(procFile(pid, "comm")); err == nil {
+		if comm, err := c.Env.FS.ReadFile(ProcFile(pid, "comm")); err == nil {
 			out = append(out, Process{PID: pid, Command: strings.TrimRight(string(comm), "\n")})
 		}
 	}
@@ -93,8 +93,8 @@ func hasEnded(c *Call, dir string) bool {
 // member of the cluster: one of our own, corosync, Pacemaker or systemd, and not that
 // of a container. No stop ends it.
 func (c *Call) isVital(pid int) bool {
-	exe, err := c.Env.FS.Readlink(procFile(pid, "exe"))
-	if err != nil || c.procStatus(pid, "Uid") != "0 0 0 0" || strings.Contains(c.procStatus(pid, "NSpid"), " ") {
+	exe, err := c.Env.FS.Readlink(ProcFile(pid, "exe"))
+	if err != nil || c.ProcStatus(pid, "Uid") != "0 0 0 0" || strings.Contains(c.ProcStatus(pid, "NSpid"), " ") {
 		return false
 	}
 	own, err := c.Env.FS.Readlink(selfProgram)
@@ -107,9 +107,9 @@ func (c *Call) isVital(pid int) bool {
 // isSpared reports whether force_unmount leaves a process alive: a vital one, or another unit of the
 // node that has no more than a copy of the mount. systemd gives one to each unit with a sandbox.
 func (c *Call) isSpared(u User) bool {
-	group := c.read(procFile(u.PID, "cgroup"))
-	return c.isVital(u.PID) || u.What == copyOnly && !strings.Contains(c.procStatus(u.PID, "NSpid"), " ") &&
-		systemService.MatchString(group) && group != c.read("/proc/self/cgroup")
+	group := c.ReadText(ProcFile(u.PID, "cgroup"))
+	return c.isVital(u.PID) || u.What == copyOnly && !strings.Contains(c.ProcStatus(u.PID, "NSpid"), " ") &&
+		systemService.MatchString(group) && group != c.ReadText("/proc/self/cgroup")
 }
 
 // systemService matches the control group of a unit. What rgmanager starts is in groups below its own.
@@ -118,14 +118,14 @@ var systemService = regexp.MustCompile(`(?m):/system\.slice/([^/]+\.slice/)*[^/]
 // runsAsPerson reports whether a process runs as the user of a person, by the usual
 // numbers (login.defs(5), UID_MIN and UID_MAX).
 func (c *Call) runsAsPerson(pid int) bool {
-	user, _, _ := strings.Cut(c.procStatus(pid, "Uid"), " ")
+	user, _, _ := strings.Cut(c.ProcStatus(pid, "Uid"), " ")
 	n, err := strconv.Atoi(user)
 	return err == nil && n >= 1000 && n <= 60000
 }
 
-// procStatus is a line of /proc/PID/status with single blanks, or "".
-func (c *Call) procStatus(pid int, key string) string {
-	_, rest, _ := strings.Cut(c.read(procFile(pid, "status")), "\n"+key+":")
+// ProcStatus is a line of /proc/PID/status with single blanks, or "".
+func (c *Call) ProcStatus(pid int, key string) string {
+	_, rest, _ := strings.Cut(c.ReadText(ProcFile(pid, "status")), "\n"+key+":")
 	line, _, _ := strings.Cut(rest, "\n")
 	return strings.Join(strings.Fields(line), " ")
 }

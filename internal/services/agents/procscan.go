@@ -86,7 +86,7 @@ func (s *ProcessScanner) runRound(c *Call, r *scanRound) *processTable {
 func (c *Call) scanProcesses() *processTable {
 	p := &processTable{byCgroup: map[string][]int{}}
 	p.ungrouped = c.pids(func(pid int) bool {
-		group := c.cgroupOf(procFile(pid, ""))
+		group := c.cgroupOf(ProcFile(pid, ""))
 		if name := cgroupResource(group); name != "" {
 			p.byCgroup[name] = append(p.byCgroup[name], pid)
 		}

@@ -21,7 +21,7 @@ func (f listedFS) ReadDir(name string) ([]fs.DirEntry, error) {
 
 // censusCall is a call for script:web on a machine where that resource has the process 100.
 func censusCall(m machine, s *ProcessScanner) *Call {
-	m.file(procFile(100, "cgroup"), "0::/x/"+platform.GroupPrefix+"script:web\n")
+	m.file(ProcFile(100, "cgroup"), "0::/x/"+platform.GroupPrefix+"script:web\n")
 	return &Call{Env: m.env.Env, Type: "script", Name: "web", Scanner: s, uncertainty: &uncertainty{}}
 }
 
@@ -34,7 +34,7 @@ func TestScanner_NoScanFromBefore(t *testing.T) {
 		if s.next != nil {
 			t.Fatal("others can join a look that has begun")
 		}
-		m.file(procFile(101, "cgroup"), m.read(procFile(100, "cgroup")))
+		m.file(ProcFile(101, "cgroup"), m.read(ProcFile(100, "cgroup")))
 		if got := s.scan(second).byCgroup["script:web"]; !slices.Equal(got, []int{100, 101}) {
 			t.Errorf("the second call finds %v", got)
 		}

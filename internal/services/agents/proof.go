@@ -142,13 +142,13 @@ func (c *Call) stoppedAttribute() string { return "haobox-" + c.Type + "-" + c.N
 // may keep this node's mark. rgmanager needs no word, because it can ask.
 func (c *Call) setStoppedAttribute(ctx context.Context) {
 	if c.underPacemaker() {
-		c.warn(c.ExecChecked(ctx, QueryLimit, "attrd_updater", "-n", c.stoppedAttribute(), "-p", "-U", "stopped"))
+		c.Warn(c.ExecChecked(ctx, QueryLimit, "attrd_updater", "-n", c.stoppedAttribute(), "-p", "-U", "stopped"))
 	}
 }
 
 // clearStoppedAttribute undoes setStoppedAttribute.
 func (c *Call) clearStoppedAttribute(ctx context.Context) {
 	if c.underPacemaker() {
-		c.warn(c.ExecChecked(ctx, QueryLimit, "attrd_updater", "-n", c.stoppedAttribute(), "-p", "-D"))
+		c.Warn(c.ExecChecked(ctx, QueryLimit, "attrd_updater", "-n", c.stoppedAttribute(), "-p", "-D"))
 	}
 }

@@ -163,10 +163,10 @@ func (s *server) workDone(c *Call) (sum int64) {
 		return pid == main || slices.Contains(left, pid) || mine && s.runsProgram(c, pid)
 	}) {
 		// utime, stime, and those of the children that have ended.
-		if f := platform.StatFields(c.read(procFile(pid, "stat"))); len(f) > 14 {
+		if f := platform.StatFields(c.ReadText(ProcFile(pid, "stat"))); len(f) > 14 {
 			sum += number(f[11]) + number(f[12]) + number(f[13]) + number(f[14])
 		}
-		for line := range strings.Lines(c.read(procFile(pid, "io"))) {
+		for line := range strings.Lines(c.ReadText(ProcFile(pid, "io"))) {
 			if key, value, _ := strings.Cut(line, ":"); key == "read_bytes" || key == "write_bytes" {
 				sum += number(value) / workBytes
 			}

@@ -21,9 +21,9 @@ import (
 // listen lets a process listen on a TCP port of all addresses.
 func (m machine) listen(pid, port int) {
 	m.t.Helper()
-	m.file(procFile(pid, "net/tcp"), fmt.Sprintf("0: 00000000:%04X 00000000:0000 0A 0:0 0:0 0 0 0 9\n", port))
-	m.file(procFile(pid, "fd/0"), "")
-	if err := os.Symlink("socket:[9]", filepath.Join(m.env.Root, procFile(pid, "fd/3"))); err != nil {
+	m.file(ProcFile(pid, "net/tcp"), fmt.Sprintf("0: 00000000:%04X 00000000:0000 0A 0:0 0:0 0 0 0 9\n", port))
+	m.file(ProcFile(pid, "fd/0"), "")
+	if err := os.Symlink("socket:[9]", filepath.Join(m.env.Root, ProcFile(pid, "fd/3"))); err != nil {
 		m.t.Fatal(err)
 	}
 }
@@ -232,8 +232,8 @@ func TestPostgres_Unlock(t *testing.T) {
 		m.file(socket, tc.socket)
 		c := &Call{Env: m.env.Env, uncertainty: &uncertainty{err: tc.doubt}}
 		if err := (postgres{}).removeStaleLocks(c,
-			"/data"); !errors.Is(err, tc.doubt) || fmt.Sprint(c.exists(pid), c.exists(socket)) != tc.want {
-			t.Errorf("%s: %v; the files exist: %v %v, want %s", tc.name, err, c.exists(pid), c.exists(socket), tc.want)
+			"/data"); !errors.Is(err, tc.doubt) || fmt.Sprint(c.Exists(pid), c.Exists(socket)) != tc.want {
+			t.Errorf("%s: %v; the files exist: %v %v, want %s", tc.name, err, c.Exists(pid), c.Exists(socket), tc.want)
 		}
 	}
 }

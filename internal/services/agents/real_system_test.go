@@ -4,7 +4,6 @@ package agents
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"net"
 	"net/netip"
@@ -16,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/internal/services/agents/agentstest"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 	netprobe "github.com/haobox/haobox/platform/probe"
@@ -24,99 +23,25 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// The tests here run the servers that Debian ships. Each test has network,
-// mount and process namespaces of its own: this binary starts itself again in
-// them, with insideVariable set.
-const insideVariable = "HAOBOX_TEST_INSIDE"
+// The tests here run the servers that Debian ships.
+var (
+	inside   = agentstest.Inside
+	enter    = agentstest.Enter
+	sh       = agentstest.Run
+	private  = agentstest.Private
+	put      = agentstest.Put
+	appendTo = agentstest.AppendTo
+	until    = agentstest.Until
+	pidOf    = agentstest.PIDOf
+)
+
+const insideVariable = agentstest.InsideVariable
 
 // Addresses of the service "web" inside.
 const (
 	webIP4 = "192.0.2.10"
 	webIP6 = "2001:db8::10"
 )
-
-// inside reports whether the test runs in its namespaces; if not, it has run
-// there when inside returns. bin needs the haobox binary in there.
-func inside(t *testing.T, bin bool) bool {
-	t.Helper()
-	if os.Getenv(insideVariable) != "" {
-		return true
-	}
-	testskip.IfForeign(t, "needs the servers of the build machine")
-	testskip.IfShort(t, "starts real servers")
-	t.Parallel()
-	enter(t, bin)
-	return false
-}
-
-// enter runs the test again in its namespaces.
-func enter(t *testing.T, bin bool) {
-	t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	vars := append(os.Environ(), insideVariable+"=1")
-	if bin {
-		vars = append(vars, "HAOBOX_TEST_BINARY="+cmdtest.Build(t))
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-	// The shell is the first process in there: it reaps what servers leave.
-	cmd := exec.CommandContext(ctx, "unshare", "-m", "-n", "-u", "-p", "-f", "--mount-proc", "--kill-child",
-		"sh", "-c", `"$0" "$@"; exit $?`, self, "-test.run=^"+t.Name()+"$", "-test.count=1", "-test.v",
-		"-test.timeout=15m")
-	cmd.Env = vars
-	out, err := cmd.CombinedOutput()
-	if bytes.Contains(out, []byte("=== ATTR  "+t.Name()+" failure timeout\n")) {
-		platformtest.TimedOut(t, "in its namespaces:\n%s", out)
-	}
-	if err != nil || !bytes.Contains(out, []byte("--- PASS: "+t.Name())) {
-		t.Errorf("in its namespaces: %v\n%s", err, out)
-	} else {
-		t.Logf("%s", out)
-	}
-}
-
-// sh runs a program of the test's set-up.
-func sh(t *testing.T, name string, args ...string) string {
-	t.Helper()
-	out, err := exec.Command(name, args...).CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
-	}
-	return string(out)
-}
-
-// private puts an empty file system over folders.
-func private(t *testing.T, dirs ...string) {
-	t.Helper()
-	for _, d := range dirs {
-		if err := os.MkdirAll(d, 0o755); err != nil {
-			t.Fatal(err)
-		}
-		sh(t, "mount", "-t", "tmpfs", "-o", "mode=755", "none", d)
-	}
-}
-
-func put(t *testing.T, name, text string) {
-	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func appendTo(t *testing.T, name, text string) {
-	t.Helper()
-	old, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	put(t, name, string(old)+text)
-}
 
 // user makes a user and its group, if they are not there, for this test alone.
 func user(t *testing.T, name string, id int) {
@@ -240,7 +165,7 @@ func call() *Call { return &Call{Env: host.Env()} }
 func running(names ...string) []int {
 	var out []int
 	for _, p := range Processes(call()) {
-		exe, _ := os.Readlink(procFile(p.PID, "exe"))
+		exe, _ := os.Readlink(ProcFile(p.PID, "exe"))
 		for _, n := range names {
 			if filepath.Base(exe) == n && Alive(call(), p.PID) {
 				out = append(out, p.PID)
@@ -250,37 +175,10 @@ func running(names ...string) []int {
 	return out
 }
 
-// until waits for a condition.
-func until(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	const patience = 4 * time.Minute // for a busy machine
-	end := time.Now().Add(patience)
-	for !done() {
-		if time.Now().After(end) {
-			platformtest.TimedOut(t, "after %v still not: %s", patience, what)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-}
-
-// pidOf reads a pid file.
-func pidOf(t *testing.T, file string) int {
-	t.Helper()
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pid
-}
-
 // catches reports whether a process has a handler for a signal: one that has just
 // started may not yet.
 func catches(pid, signal int) bool {
-	text, err := os.ReadFile(procFile(pid, "status"))
+	text, err := os.ReadFile(ProcFile(pid, "status"))
 	if err != nil {
 		return false
 	}
@@ -886,7 +784,7 @@ func TestReal_Named(t *testing.T) {
 // statusUID is the effective user of a process.
 func statusUID(t *testing.T, pid int) string {
 	t.Helper()
-	text, err := os.ReadFile(procFile(pid, "status"))
+	text, err := os.ReadFile(ProcFile(pid, "status"))
 	if err != nil {
 		t.Fatal(err)
 	}

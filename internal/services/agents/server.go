@@ -64,19 +64,19 @@ type settings struct {
 }
 
 // serverAgent returns the agent of a server. Its actions only run for a resource whose
-// name has passed checkName; start runs after verify.
+// name has passed CheckName; start runs after verify.
 func serverAgent(typ string, verify, start, stop, status Action) *Agent {
 	return &Agent{
 		Type: typ, Start: start, InProcess: (*Call).isStatusCheck,
 		Validate: func(ctx context.Context, c *Call) error { return verifyServer(ctx, c, verify) },
 		Stop: func(ctx context.Context, c *Call) error {
-			if err := checkName(c); err != nil {
-				return neverStarted(c, err)
+			if err := CheckName(c); err != nil {
+				return NeverStarted(c, err)
 			}
 			return stop(ctx, c)
 		},
 		Status: func(ctx context.Context, c *Call) error {
-			if err := checkName(c); err != nil {
+			if err := CheckName(c); err != nil {
 				return err
 			}
 			return status(ctx, c)
@@ -84,8 +84,8 @@ func serverAgent(typ string, verify, start, stop, status Action) *Agent {
 	}
 }
 
-// checkName checks that the resource's name is safe in paths and configuration files.
-func checkName(c *Call) error {
+// CheckName checks that the resource's name is safe in paths and configuration files.
+func CheckName(c *Call) error {
 	bad := func(r rune) bool { return unicode.IsControl(r) || strings.ContainsRune("/\\\"'%$\ufffd", r) }
 	if c.Name == "" {
 		return Fail(BadArguments, "no name for the %s resource", c.Type)
@@ -100,7 +100,7 @@ func checkName(c *Call) error {
 // verifyServer checks what every server needs, and then calls verify.
 func verifyServer(ctx context.Context, c *Call, verify Action) error {
 	c.Debugf("Verifying Configuration Of %s", c.Instance())
-	if err := checkName(c); err != nil {
+	if err := CheckName(c); err != nil {
 		return err
 	}
 	if c.Param("service_name") == "" && c.Dialect != OCF { // Pacemaker has no services
@@ -142,11 +142,11 @@ func (s *server) isServer(c *Call, pid int) bool {
 
 // runsProgram reports whether a process runs one of the server's programs.
 func (s *server) runsProgram(c *Call, pid int) bool {
-	exe, err := c.Env.FS.Readlink(procFile(pid, "exe"))
+	exe, err := c.Env.FS.Readlink(ProcFile(pid, "exe"))
 	return err == nil && slices.Contains(s.programs, path.Base(strings.TrimSuffix(exe, " (deleted)")))
 }
 
-func procFile(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
+func ProcFile(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
 
 // leftovers lists processes of the server whose main process has ended: those of its
 // programs that belong to the resource or are in its process group, and its own.
@@ -181,7 +181,7 @@ func (s *server) findMain(c *Call) int {
 	}
 	parents := make([]int, len(left))
 	for i, pid := range left {
-		parents[i] = platform.ParentPID(c.read(procFile(pid, "stat"))) // 0: it has ended
+		parents[i] = platform.ParentPID(c.ReadText(ProcFile(pid, "stat"))) // 0: it has ended
 	}
 	for i, pid := range left {
 		if slices.Contains(parents, pid) && !slices.Contains(left, parents[i]) {
@@ -197,7 +197,7 @@ func processGroupMembers(c *Call, group int) []int {
 		return nil
 	}
 	return c.pids(func(pid int) bool {
-		f := platform.StatFields(c.read(procFile(pid, "stat")))
+		f := platform.StatFields(c.ReadText(ProcFile(pid, "stat")))
 		return len(f) > 2 && f[2] == strconv.Itoa(group) && Alive(c, pid)
 	})
 }
@@ -392,8 +392,8 @@ func stopWait(c *Call, def time.Duration) time.Duration {
 	return d
 }
 
-// neverStarted logs an error that would have prevented any start, and lets the stop succeed.
-func neverStarted(c *Call, err error) error {
+// NeverStarted logs an error that would have prevented any start, and lets the stop succeed.
+func NeverStarted(c *Call, err error) error {
 	c.Warnf("%v; so it was never started", err)
 	return nil
 }
@@ -408,10 +408,10 @@ func shutdownWaitOf(c *Call, def time.Duration) (time.Duration, error) {
 	return d, err
 }
 
-// startInBackground starts a program that stays, in its own process group, with its
+// StartInBackground starts a program that stays, in its own process group, with its
 // output appended to a file below /var/log/cluster. gone reports whether it has
 // ended; nothing stops it when the action ends.
-func startInBackground(
+func StartInBackground(
 	ctx context.Context, c *Call, cmd platform.Cmd,
 ) (p platform.Process, gone func() bool, log string, err error) {
 	real, err := c.Find(cmd.Path)
@@ -419,7 +419,7 @@ func startInBackground(
 		return nil, nil, "", err
 	}
 	cmd.Path = real
-	log = outputFile(c.Type, c.Name)
+	log = OutputFile(c.Type, c.Name)
 	// A file and no pipe, because the program outlives its reader.
 	f, err := openOutput(c.Env.FS, log)
 	if err != nil {
@@ -443,7 +443,7 @@ func startInBackground(
 
 // lastLogged is the last line of a file that is not blank, for messages.
 func lastLogged(c *Call, name string) string {
-	text := c.read(name)
+	text := c.ReadText(name)
 	lines := Output{Text: text[max(0, len(text)-4096):]}.Lines()
 	if len(lines) == 0 {
 		return ""

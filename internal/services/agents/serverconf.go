@@ -31,11 +31,11 @@ func isMissing(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
 // clusterFile is the cluster.conf that the node runs with: that of rgmanager
 // may be older than the file, and its addresses are the ones that are up.
-func clusterFile(c *Call) string { return config.RunningFile(c.Env.Getenv, c.exists) }
+func clusterFile(c *Call) string { return config.RunningFile(c.Env.Getenv, c.Exists) }
 
 func readCluster(c *Call) (*xmldoc.Document, error) {
 	file := clusterFile(c)
-	text, err := readLimited(c, file, xmldoc.MaxSize)
+	text, err := ReadLimited(c, file, xmldoc.MaxSize)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func (c *Call) unmountedPoint() string {
 	}
 	for _, e := range subtree(doc.Root) {
 		point := strings.TrimSuffix(e.Get("mountpoint"), "/")
-		if path.IsAbs(point) && mountAt(mounts, c.resolveMountPoint(point, mounts)) == nil {
+		if path.IsAbs(point) && MountAt(mounts, c.ResolveMountPoint(point, mounts)) == nil {
 			for _, p := range c.Params {
 				if p.Name != "mountpoint" && (p.Value == point || strings.HasPrefix(p.Value, point+"/")) {
 					return point
@@ -148,10 +148,10 @@ func (c *Call) unmountedPoint() string {
 	return ""
 }
 
-// readLimited reads a file that is not longer than limit bytes.
+// ReadLimited reads a file that is not longer than limit bytes.
 // It uses ReadFile, not platform.ReadAtMost: recordingFS does not see the errors of
 // an open file.
-func readLimited(c *Call, name string, limit int64) ([]byte, error) {
+func ReadLimited(c *Call, name string, limit int64) ([]byte, error) {
 	info, err := c.Env.FS.Stat(name)
 	if err != nil {
 		return nil, err
@@ -167,7 +167,7 @@ func readLimited(c *Call, name string, limit int64) ([]byte, error) {
 
 // readServerConf reads a server's own configuration.
 func readServerConf(c *Call, name string) (string, error) {
-	text, err := readLimited(c, name, maxServerConf)
+	text, err := ReadLimited(c, name, maxServerConf)
 	if err != nil {
 		return "", Fail(BadArguments, "read the configuration of %s: %w", c.Instance(), err)
 	}
@@ -237,7 +237,7 @@ func checksum(text string) string {
 // the source, if it may hold passwords (see inheritedMode).
 func generate(c *Call, file, from, text string, mode fs.FileMode) error {
 	c.Debugf("Checking: SHA1 checksum of config file %s", file)
-	old, err := readLimited(c, file, maxServerConf)
+	old, err := ReadLimited(c, file, maxServerConf)
 	if err != nil && !isMissing(err) {
 		return Fail(Generic, "read the generated configuration: %w", err)
 	}
@@ -264,8 +264,8 @@ func generate(c *Call, file, from, text string, mode fs.FileMode) error {
 // labelLike gives a file, or a folder with all in it, the SELinux label of another one. A server
 // with a domain of its own may use nothing else. It does nothing without SELinux, or without that other one.
 func labelLike(ctx context.Context, c *Call, other, file string) {
-	if c.exists("/sys/fs/selinux/enforce") && c.exists(other) {
-		c.warn(c.ExecChecked(ctx, QueryLimit, "chcon", "-R", "--reference="+c.Env.FS.Path(other), "--",
+	if c.Exists("/sys/fs/selinux/enforce") && c.Exists(other) {
+		c.Warn(c.ExecChecked(ctx, QueryLimit, "chcon", "-R", "--reference="+c.Env.FS.Path(other), "--",
 			c.Env.FS.Path(file)))
 	}
 }
@@ -316,7 +316,7 @@ func (c *Call) isDefault(param string) bool {
 
 // mayExist reports whether a file exists, or may exist on a file system of cluster.conf.
 func (c *Call) mayExist(file string) bool {
-	if c.exists(file) {
+	if c.Exists(file) {
 		return true
 	}
 	doc, err := readCluster(c)

@@ -58,10 +58,10 @@ func (m machine) read(name string) string {
 // process makes a process; state is that of proc_pid_stat(5).
 func (m machine) process(pid int, exe, state string, group int) {
 	m.t.Helper()
-	m.file(procFile(pid, "stat"),
+	m.file(ProcFile(pid, "stat"),
 		fmt.Sprintf("%d (x) y) %s 1 %d %d 0 -1 0 0 0 0 0 0 0 0 0 20 0 1 0 4711 0\n", pid, state, group, group))
-	m.file(procFile(pid, "comm"), "x\n")
-	if err := os.Symlink(exe, filepath.Join(m.env.Root, procFile(pid, "exe"))); err != nil {
+	m.file(ProcFile(pid, "comm"), "x\n")
+	if err := os.Symlink(exe, filepath.Join(m.env.Root, ProcFile(pid, "exe"))); err != nil {
 		m.t.Fatal(err)
 	}
 }
@@ -306,12 +306,12 @@ func TestClear(t *testing.T) {
 		74: "0::/user.slice/user-1000.slice/user@1000.service/haobox:script:a%2Fb",
 	} {
 		m.process(pid, "/bin/x", "S", pid)
-		m.file(procFile(pid, "cgroup"), group+"\n")
-		m.file(procFile(pid, "environ"), "OCF_RESOURCE_INSTANCE=script:a/b\x00")
+		m.file(ProcFile(pid, "cgroup"), group+"\n")
+		m.file(ProcFile(pid, "environ"), "OCF_RESOURCE_INSTANCE=script:a/b\x00")
 	}
 	// A container's are another machine's.
 	m.process(76, "/bin/x", "S", 76)
-	m.file(procFile(76, "cgroup"), mine+"\n")
+	m.file(ProcFile(76, "cgroup"), mine+"\n")
 	for pid, ns := range map[string]string{"self": "pid:[1]", "70": "pid:[1]", "76": "pid:[2]"} {
 		dir := filepath.Join(m.env.Root, "proc", pid, "ns")
 		if err := errors.Join(os.MkdirAll(dir, 0o755), os.Symlink(ns, filepath.Join(dir, "pid"))); err != nil {
@@ -324,7 +324,7 @@ func TestClear(t *testing.T) {
 		m.gone(pid)
 		if next < 83 { // it has a successor
 			m.process(next, "/bin/x", "S", next)
-			m.file(procFile(next, "cgroup"), mine+"\n")
+			m.file(ProcFile(next, "cgroup"), mine+"\n")
 			next++
 		}
 		return nil
@@ -439,7 +439,7 @@ func TestPostgres_Leftovers(t *testing.T) {
 			}
 			m.process(pid, exe, "S", pid)
 			if err := os.Symlink(filepath.Join(m.env.Root, dir),
-				filepath.Join(m.env.Root, procFile(pid, "cwd"))); err != nil {
+				filepath.Join(m.env.Root, ProcFile(pid, "cwd"))); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -469,7 +469,7 @@ func TestBackground_GroupOfTheNode(t *testing.T) {
 		return platform.Result{}, nil
 	}}}
 	c := &Call{Env: m.env.Env, Type: "mysql", Name: "db"}
-	if _, _, _, err := startInBackground(t.Context(), c,
+	if _, _, _, err := StartInBackground(t.Context(), c,
 		platform.Cmd{Path: "/usr/sbin/mysqld", Args: []string{"mysqld"}}); err != nil {
 		t.Fatal(err)
 	}
@@ -485,7 +485,7 @@ func TestCheckName(t *testing.T) {
 		"": false, "../x": false, "a/b": false, `a"b`: false, "a'b": false, `a\b`: false, "a%b": false, "${x}": false,
 		"a\nb": false, "a\x00b": false, "a\xffb": false, strings.Repeat("x", 201): false,
 	} {
-		err := checkName(&Call{Type: "apache", Name: name})
+		err := CheckName(&Call{Type: "apache", Name: name})
 		if (err == nil) != ok {
 			t.Errorf("name %q: %v", name, err)
 		}

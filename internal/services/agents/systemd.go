@@ -81,7 +81,7 @@ func (s systemdAgent) unit(c *Call) (string, error) {
 	name := c.Param("unit")
 	// systemd.unit(5): letters, digits and ":-_.\@", at most 255 characters.
 	if name == "" || len(name) > 240 || strings.HasPrefix(name, "-") || !alphanumeric(name, `:-_.\@`) {
-		return "", c.misconfigured("parameter unit of %s is %q; it must be the name of a unit of systemd",
+		return "", c.Misconfigured("parameter unit of %s is %q; it must be the name of a unit of systemd",
 			c.Instance(), name)
 	}
 	return UnitName(name), nil
@@ -229,7 +229,7 @@ func (s systemdAgent) runJobs(
 
 func (s systemdAgent) stop(ctx context.Context, c *Call) error {
 	if _, err := s.unit(c); err != nil {
-		return neverStarted(c, err)
+		return NeverStarted(c, err)
 	}
 	f, err := s.family(ctx, c)
 	if Code(err) == NotInstalled {

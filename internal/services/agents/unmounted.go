@@ -13,7 +13,7 @@ func BlamesLocalFiles(env platform.Env, complaint string, folders []string) bool
 	c := &Call{Env: env}
 	absent := make([]Mount, len(folders))
 	for i, f := range folders {
-		absent[i].Point = c.resolveMountPoint(f, nil)
+		absent[i].Point = c.ResolveMountPoint(f, nil)
 	}
 	named := false
 	for _, word := range strings.FieldsFunc(complaint, func(r rune) bool {
@@ -23,7 +23,7 @@ func BlamesLocalFiles(env platform.Env, complaint string, folders []string) bool
 			continue
 		}
 		named = true
-		file := c.resolveMountPoint(strings.TrimRight(word, "."), absent) + "/"
+		file := c.ResolveMountPoint(strings.TrimRight(word, "."), absent) + "/"
 		for _, a := range absent {
 			point := strings.TrimSuffix(a.Point, "/") + "/"
 			if strings.HasPrefix(file, point) || strings.HasPrefix(point, file) {

@@ -169,7 +169,7 @@ func (g *guest) findXML() error {
 			continue
 		}
 		for _, f := range []string{path.Join(dir, g.c.Param("name")), path.Join(dir, g.c.Param("name")+".xml")} {
-			text, err := readLimited(g.c, f, maxServerConf)
+			text, err := ReadLimited(g.c, f, maxServerConf)
 			if err != nil {
 				continue
 			}
@@ -269,7 +269,7 @@ func (g *guest) qemuPID() int {
 			!strings.HasPrefix(p.Command, "CPU ") {
 			continue
 		}
-		line := g.c.read(procFile(p.PID, "cmdline"))
+		line := g.c.ReadText(ProcFile(p.PID, "cmdline"))
 		if g.c.runsAsPerson(p.PID) {
 			continue
 		}
@@ -361,7 +361,7 @@ func (v vm) start(ctx context.Context, c *Call) error {
 func (g *guest) boot(ctx context.Context) error {
 	c := g.c
 	limit := c.Budget(ActionLimit)
-	if snap := g.snapshot(); snap != "" && c.exists(snap) {
+	if snap := g.snapshot(); snap != "" && c.Exists(snap) {
 		c.Infof("Restoring virtual machine %s from %s", c.Name, snap)
 		o, err := g.virsh(ctx, limit, "restore", "--file", c.Env.FS.Path(snap))
 		if err != nil {
@@ -408,7 +408,7 @@ func (v vm) stop(ctx context.Context, c *Call) error {
 	g, err := v.connect(ctx, c)
 	switch {
 	case Code(err) == BadArguments:
-		return neverStarted(c, err)
+		return NeverStarted(c, err)
 	case Code(err) == NotInstalled && (&guest{c: c}).qemuPID() == 0:
 		c.Warnf("%v; virtual machine %s has no process here", err, c.Name)
 		return nil

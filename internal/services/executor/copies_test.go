@@ -91,7 +91,7 @@ func (a *actor) runCopy(call resource.Call, exit int) (end executor.AgentEnded, 
 	end.Exit = exit
 	switch call.Action {
 	case "start", resource.ActionDemote:
-		end.Report.Position = "0/1"
+		end.Report.Position = &resource.Position{System: "1", History: []resource.Timeline{{ID: 1}}, End: 1}
 		if exit == 0 {
 			c.status[key], c.follows[key] = 0, ""
 		}
@@ -107,7 +107,7 @@ func (a *actor) runCopy(call resource.Call, exit int) (end executor.AgentEnded, 
 			end.Exit = resource.ExitNotRunning
 		}
 	case resource.ActionPromote:
-		c.status[key], c.follows[key], detail = resource.ExitPromoted, "", facts.Standby // also if it fails
+		c.status[key], c.follows[key], detail = resource.ExitPromoted, "", facts.SyncStandby // also if it fails
 		for _, other := range a.p.names {
 			if other != a.name && c.status[id+" "+other] == resource.ExitPromoted && facts.PromotedMax == 1 {
 				detail += " WHILE " + other + " IS PROMOTED"
@@ -118,7 +118,7 @@ func (a *actor) runCopy(call resource.Call, exit int) (end executor.AgentEnded, 
 			c.follows[key] = facts.Primary
 		}
 		if detail == "" {
-			end.Report.Position = "end-of-" + a.name
+			end.Report.Position = &resource.Position{System: "1", History: []resource.Timeline{{ID: 1}}, End: 1}
 		}
 	case resource.ActionFollowers:
 		for _, node := range a.p.names {
@@ -127,7 +127,7 @@ func (a *actor) runCopy(call resource.Call, exit int) (end executor.AgentEnded, 
 			}
 		}
 	case resource.ActionSync:
-		if detail = facts.Standby; detail != "" && !streams(detail) {
+		if detail = facts.SyncStandby; detail != "" && !streams(detail) {
 			end.Exit = 1
 		}
 	case resource.ActionNotify:

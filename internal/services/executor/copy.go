@@ -77,7 +77,12 @@ func (c *Core) describeCopy(l *localService) *resource.Copy {
 	for i := range c.conf.policy.Services {
 		p := &c.conf.policy.Services[i]
 		if p.CopyOf == l.family {
-			x.Nodes, copies = append(x.Nodes, p.Name[len(l.family)+1:]), p.Copies
+			node := p.Name[len(l.family)+1:]
+			host := node
+			if n := c.conf.current.Config.Node(node); n != nil {
+				host = n.Host()
+			}
+			x.Nodes, x.Hosts, copies = append(x.Nodes, node), append(x.Hosts, host), p.Copies
 		}
 		promotes := slices.ContainsFunc(p.Roles, func(r state.Role) bool { return r.Of == l.family })
 		if promotes && (p.Copies <= 0 || x.PromotedMax < p.Copies) {

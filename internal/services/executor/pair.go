@@ -86,7 +86,7 @@ func (e *errand) becomePrimary(r *state.Record) AgentEnded {
 		// Once there is a new pair, the switchover cannot go back. So the disk is tried first.
 		saves := c.saves
 		c.do(SaveSettings{Settings: c.settings})
-		end := e.call(l.synchronous(), resource.ActionReach, func(x *resource.Copy) { x.Position = position })
+		end := e.call(l.synchronous(), resource.ActionReach, func(x *resource.Copy) { x.Position, _ = resource.ParsePosition(position) })
 		if end.Exit != 0 {
 			return end
 		}
@@ -163,7 +163,7 @@ func (c *Core) tellPair(l *localService, r *state.Record) {
 // resign says that this node knows that it has no right (rule 2).
 func (c *Core) resign(r *state.Record) {
 	pair := c.st.PairOf(r)
-	if pair.Standby == c.st.NodeName(c.self.Node) && c.st.SyncState(r) == state.Unsynced && !c.pairUntold(r) {
+	if pair.SyncStandby == c.st.NodeName(c.self.Node) && c.st.SyncState(r) == state.Unsynced && !c.pairUntold(r) {
 		c.broadcast(state.PairMsg{Op: state.PairResign, Pair: pair})
 	}
 }
@@ -171,20 +171,20 @@ func (c *Core) resign(r *state.Record) {
 // lead takes the next step of a primary.
 func (c *Core) lead(l *localService, r *state.Record) {
 	pair, want := c.pair(l.family), c.wantedStandby(l, r)
-	standby := c.st.NodeNamed(pair.Standby)
+	standby := c.st.NodeNamed(pair.SyncStandby)
 	off := standby != nil && c.provenOff(standby.ID) // rule 3, while the ring stands still
 	agreed := !c.pairUntold(r) && c.owns(r)
 	switch {
 	case pair.Primary != c.st.NodeName(c.self.Node):
 		// It was found running, or a person has promoted it against what an absent node knew.
 		c.savePair(l, "")
-	case pair.Standby != "" && (off || agreed && c.st.StandbyReleased(r)):
+	case pair.SyncStandby != "" && (off || agreed && c.st.StandbyReleased(r)):
 		c.savePair(l, "")
-	case pair.Standby != "" && agreed && want != standby && l.observed && c.st.SyncState(r) == state.Synced:
+	case pair.SyncStandby != "" && agreed && want != standby && l.observed && c.st.SyncState(r) == state.Synced:
 		c.broadcast(state.PairMsg{Op: state.PairRevoke, Pair: pair})
 	}
 	c.tellPair(l, r)
-	alone := c.savedInTime(l, r) && c.pair(l.family).Standby == ""
+	alone := c.savedInTime(l, r) && c.pair(l.family).SyncStandby == ""
 	if c.hasErrand(l) {
 		return
 	}
@@ -216,7 +216,7 @@ func (c *Core) savedInTime(l *localService, r *state.Record) bool {
 
 // wantedStandby returns the node that commits should wait for, or nil.
 func (c *Core) wantedStandby(l *localService, r *state.Record) *state.Node {
-	present := c.pair(l.family).Standby
+	present := c.pair(l.family).SyncStandby
 	fit := slices.DeleteFunc(slices.Clone(l.followers), func(f resource.Follower) bool {
 		n := c.st.NodeNamed(f.Node)
 		return n == nil || c.provenOff(n.ID) || f.Node != present && f.Lag > syncLag
@@ -252,7 +252,7 @@ func (c *Core) chooseStandby(l *localService, r *state.Record, standby *state.No
 	c.addErrand(c.routine(l), func(e *errand) {
 		was := l.waitsFor
 		l.waitKnown = false
-		end := e.call(l.synchronous(), resource.ActionSync, func(x *resource.Copy) { x.Standby = n.Name })
+		end := e.call(l.synchronous(), resource.ActionSync, func(x *resource.Copy) { x.SyncStandby = n.Name })
 		if e.canceled {
 			return
 		}
@@ -292,7 +292,7 @@ func (c *Core) observe(l *localService, r *state.Record) {
 		}
 		l.followers, l.observed = end.Report.Followers, true
 		l.misses++
-		standby := c.pair(l.family).Standby
+		standby := c.pair(l.family).SyncStandby
 		if slices.ContainsFunc(l.followers, func(f resource.Follower) bool { return f.Node == standby }) {
 			l.misses = 0
 		}
@@ -336,8 +336,8 @@ func (c *Core) follow(l *localService, r *state.Record) {
 			return
 		}
 		l.followedAt = c.now
-		if end.Report.Position != "" && c.MayAct() {
-			c.broadcast(state.PairMsg{Op: state.PairRests, Pair: c.pair(l.family), Position: end.Report.Position})
+		if end.Report.Position != nil && c.MayAct() {
+			c.broadcast(state.PairMsg{Op: state.PairRests, Pair: c.pair(l.family), Position: end.Report.Position.String()})
 		}
 		if end.Exit != 0 && !end.Unknown && l.started {
 			c.reportCheckFailed(l, state.OneLine(end.Reason))

@@ -71,12 +71,12 @@ func (e *errand) promote(role *localService) AgentEnded {
 		if end := e.becomePrimary(r); end.Exit != 0 {
 			return end
 		}
-		standby = c.pair(l.family).Standby
+		standby = c.pair(l.family).SyncStandby
 	}
 	l.promoted, l.mirror = true, mirror{}
 	for _, n := range l.tree.Promotables() {
 		c.log(platform.LevelNotice, role.name, "Promoting %s of %s", n.ID(), l.name)
-		end := e.call(n, resource.ActionPromote, func(x *resource.Copy) { x.Standby = standby })
+		end := e.call(n, resource.ActionPromote, func(x *resource.Copy) { x.SyncStandby = standby })
 		if end.Exit != 0 {
 			return end
 		}
@@ -128,8 +128,8 @@ func (e *errand) demote() AgentEnded {
 		case !demoted(end):
 			return failure("%s of %s is not demoted after its demotion: %s", n.ID(), l.name, end.Reason)
 		}
-		if first.Report.Position != "" && c.MayAct() {
-			c.broadcast(state.PairMsg{Op: state.PairDemoted, Pair: c.pair(l.family), Position: first.Report.Position})
+		if first.Report.Position != nil && c.MayAct() {
+			c.broadcast(state.PairMsg{Op: state.PairDemoted, Pair: c.pair(l.family), Position: first.Report.Position.Text()})
 		}
 	}
 	l.promoted = false

@@ -23,7 +23,7 @@ func rankByPreferAtStart(p *planner, _ *Service, out *Placement) {
 	p.keepPreferred(out, LessPreferredAtStart, func(s *Standing) uint32 { return s.PreferAtStart })
 }
 
-// rankByFollowers leaves the nodes that suit the services whose conditions name this one.
-func rankByFollowers(p *planner, _ *Service, out *Placement) {
-	p.keepBest(out, WorseForOthers, func(s *Standing) int64 { return int64(s.Followers) })
+// rankByDependents leaves the nodes that suit the services whose conditions name this one.
+func rankByDependents(p *planner, _ *Service, out *Placement) {
+	p.keepBest(out, WorseForOthers, func(s *Standing) int64 { return int64(s.Dependents) })
 }

@@ -80,7 +80,7 @@ type Service struct {
 	// Uses is what it takes of a node's capacity.
 	Uses []Use
 	// Standing rates a node, given the placements before this one in the plan. It must depend on nothing but its
-	// arguments and the replicated state. It is nil for a service without conditions, roles, capacity and followers.
+	// arguments and the replicated state. It is nil for a service without conditions, roles, capacity and dependents.
 	Standing func(id cluster.NodeID, earlier []Placement) Standing
 }
 
@@ -99,7 +99,7 @@ var (
 		refuseTried, tieCopy, scoreByDomain, keepExclusiveAlone, // which nodes may run it
 		judge, refuseUnmet, refuseIneligible, refuseFull,
 		rankByPrefer, rankByPromotionScore, rankByPreferAtStart, // which of them is the best
-		rankByScore, rankByFollowers, rankByLoad,
+		rankByScore, rankByDependents, rankByLoad,
 		keepHeir, takePreferred, // which one is taken instead of the best
 	}
 )

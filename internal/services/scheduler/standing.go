@@ -21,8 +21,8 @@ type Standing struct {
 	Score int64
 	// PreferAtStart is like Prefer, for the conditions that count only at a start.
 	PreferAtStart uint32
-	// Followers counts the services that could follow this one there, less those that would have to give way.
-	Followers int
+	// Dependents counts the services that could follow this one there, less those that would have to give way.
+	Dependents int
 }
 
 // judge asks for the standing of each node that is left.

@@ -93,23 +93,23 @@ func (s *State) setAttribute(q SetAttribute) api.Result {
 		c.Value = q.Value
 	}
 	s.cause = "attribute " + q.Name + " of " + cmp.Or(q.Node, "the cluster") + " changed"
-	followers := s.followers(attributeSubject + q.Name)
+	dependents := s.dependents(attributeSubject + q.Name)
 	var id cluster.NodeID
 	if q.Node != "" {
 		id = s.NodeNamed(q.Node).ID
 	}
-	before := make([]struct{ owner, node int64 }, len(followers))
-	for i, r := range followers {
+	before := make([]struct{ owner, node int64 }, len(dependents))
+	for i, r := range dependents {
 		before[i].owner, before[i].node = s.scoreOf(r, r.Owner), s.scoreOf(r, id)
 	}
 	table.Merge(c)
 	s.transient = slices.DeleteFunc(s.transient, func(c Setting) bool { return !c.On })
 	s.out.SettingsChanged = s.out.SettingsChanged || table == &s.Settings
-	for i, r := range followers {
+	for i, r := range dependents {
 		s.noteRise(r, id, before[i].node)
 		s.followScore(r, before[i].owner)
 	}
-	s.tell(changed, followers...)
+	s.tell(changed, dependents...)
 	return api.ResultOK
 }
 

@@ -47,8 +47,8 @@ func (s *State) standing(r *Record, o outlook) func(cluster.NodeID, []scheduler.
 		x.Prefer, x.PreferAtStart = ranks(p.Prefer), ranks(p.PreferAtStart)
 		x.Score, x.Ineligible = s.eligibility(r, id, o.caughtUp)
 		x.Free = s.free(r, id)
-		joining, leaving := s.countFollowers(r, id)
-		x.Followers, x.Crowded = joining-leaving, o.asHeir && leaving > 0
+		joining, leaving := s.countDependents(r, id)
+		x.Dependents, x.Crowded = joining-leaving, o.asHeir && leaving > 0
 		return x
 	}
 }
@@ -107,10 +107,10 @@ func (s *State) free(r *Record, id cluster.NodeID) []int64 {
 	return left
 }
 
-// countFollowers counts the services that require r and could run on a node, and those that would have to leave it.
-func (s *State) countFollowers(r *Record, id cluster.NodeID) (joining, leaving int) {
+// countDependents counts the services that require r and could run on a node, and those that would have to leave it.
+func (s *State) countDependents(r *Record, id cluster.NodeID) (joining, leaving int) {
 	family := s.PolicyOf(r).Family()
-	for _, f := range s.followers(family) {
+	for _, f := range s.dependents(family) {
 		p := s.PolicyOf(f)
 		together, apart := p.Required()
 		barred := func(c condition) bool { return c.Service != family && !s.holds(c, id, true, outlook{}, nil) }
@@ -129,7 +129,7 @@ func (s *State) countFollowers(r *Record, id cluster.NodeID) (joining, leaving i
 // Excluding returns the services of cluster.conf that must not run beside r.
 func (s *State) Excluding(r *Record) (all []string) {
 	family := s.PolicyOf(r).Family()
-	for _, f := range s.followers(family) {
+	for _, f := range s.dependents(family) {
 		if _, apart := s.PolicyOf(f).Required(); slices.Contains(apart, family) {
 			all = append(all, s.PolicyOf(f).Family())
 		}
@@ -154,7 +154,7 @@ func (s *State) Blocker(r *Record) *Record {
 		return nil
 	}
 	family := s.PolicyOf(r).Family()
-	for _, f := range s.followers(family) {
+	for _, f := range s.dependents(family) {
 		if f.Owner == 0 || s.OwnerLost(f) || s.Unmanaged(f) || s.index[f.Name] <= s.index[r.Name] {
 			continue
 		}
@@ -288,8 +288,8 @@ func (s *State) tell(what news, records ...*Record) {
 	}
 }
 
-// tellFollowers passes a change of a service on to those that it concerns.
-func (s *State) tellFollowers(r *Record, old Service) {
+// tellDependents passes a change of a service on to those that it concerns.
+func (s *State) tellDependents(r *Record, old Service) {
 	if !s.relations.inUse || old.State == r.State && old.Owner == r.Owner {
 		return
 	}
@@ -298,11 +298,11 @@ func (s *State) tellFollowers(r *Record, old Service) {
 	if isUp(old.State) != isUp(r.State) || isUp(r.State) && old.Owner != r.Owner {
 		what = changed
 	}
-	s.tell(what, s.followers(p.Family())...)
+	s.tell(what, s.dependents(p.Family())...)
 	if r.Owner != 0 || old.Owner == 0 {
 		return
 	}
-	for _, o := range s.followers(capacitySubject) {
+	for _, o := range s.dependents(capacitySubject) {
 		if len(p.Uses) > 0 && o != r {
 			s.tell(freed, o)
 		}
@@ -326,7 +326,7 @@ func (s *State) reconsider(r *Record) bool {
 	case r.State == api.ServiceStopped && !r.resting && (what == changed || r.RetryAt <= s.now):
 		s.startIfPossible(r)
 		if p := s.PolicyOf(r); p.Ordered && p.CopyOf != "" { // others may wait for a restart below it
-			s.tell(freed, s.followers(p.CopyOf)...)
+			s.tell(freed, s.dependents(p.CopyOf)...)
 		}
 	case r.State != api.ServiceStarted || what != changed || s.PolicyOf(r).CopyOf != "":
 		return true

@@ -47,7 +47,7 @@ func (s *State) lastOfMany(r *Record) bool {
 // needed reports whether a service on the same node requires a copy.
 func (s *State) needed(r *Record) bool {
 	family := s.PolicyOf(r).CopyOf
-	return slices.ContainsFunc(s.followers(family), func(f *Record) bool {
+	return slices.ContainsFunc(s.dependents(family), func(f *Record) bool {
 		together, _ := s.PolicyOf(f).Required()
 		return f.Owner == r.Owner && slices.Contains(together, family)
 	})

@@ -117,7 +117,7 @@ func (s *State) update(r *Record, change func()) {
 		s.out.Changes = append(s.out.Changes, ServiceChange{Old: old, New: r.Service})
 		if s.relations.inUse {
 			s.followOwner(r, old)
-			s.tellFollowers(r, old)
+			s.tellDependents(r, old)
 		}
 	}
 }

@@ -49,7 +49,7 @@ func (s *State) applyHeir(m HeirMsg) {
 	// After a failover every heir resigns. None of those messages may cost a look at all services.
 	s.out.NoneAffected = !slices.ContainsFunc(m, func(x HeirItem) bool { return x.Op != OpResign })
 	if slices.ContainsFunc(m, func(x HeirItem) bool { return x.Op == OpResign || x.Op == OpDismiss }) {
-		s.tell(freed, s.followers(capacitySubject)...) // an heir reserves its share
+		s.tell(freed, s.dependents(capacitySubject)...) // an heir reserves its share
 	}
 	for _, x := range m {
 		switch r := s.Records[x.Service]; {

@@ -26,8 +26,8 @@ type Pair struct {
 	Service string
 	// Counter is Setting.MadeAt. It is 0 before the first promotion.
 	Counter int64
-	// Primary and Standby are names of nodes. Standby is "" if the primary goes on alone.
-	Primary, Standby string
+	// Primary and SyncStandby are names of nodes. SyncStandby is "" if the primary goes on alone.
+	Primary, SyncStandby string
 }
 
 // Pair returns the pair of a service with copies.
@@ -39,7 +39,7 @@ func (t Settings) Pair(service string) Pair {
 
 // Setting returns the pair in the form in which it is saved.
 func (p Pair) Setting() Setting {
-	value := strings.TrimSpace(p.Primary + " " + p.Standby)
+	value := strings.TrimSpace(p.Primary + " " + p.SyncStandby)
 	return Setting{Name: p.Service, What: SettingPair, On: true, MadeAt: p.Counter, Value: value}
 }
 
@@ -124,10 +124,10 @@ func (s *State) NodeNamed(name string) *Node {
 // hasAllData reports whether a node is known to have every acknowledged commit.
 func (s *State) hasAllData(r *Record, id cluster.NodeID) bool {
 	switch pair := s.PairOf(r); s.NodeName(id) {
-	case pair.Standby:
+	case pair.SyncStandby:
 		return s.SyncState(r) == Synced
 	case pair.Primary:
-		return pair.Standby == "" || r.confirmed || s.NodeNamed(pair.Standby).Alive() // rule 4
+		return pair.SyncStandby == "" || r.confirmed || s.NodeNamed(pair.SyncStandby).Alive() // rule 4
 	}
 	return false
 }
@@ -141,7 +141,7 @@ func (s *State) Follows(r *Record, id cluster.NodeID) bool {
 // StandbyReleased reports whether commits may stop waiting for the standby of the pair (rule 2). It has resigned, or
 // its rgmanager has ended, and a new one has no right (rule 3).
 func (s *State) StandbyReleased(r *Record) bool {
-	n := s.NodeNamed(s.PairOf(r).Standby)
+	n := s.NodeNamed(s.PairOf(r).SyncStandby)
 	return s.SyncState(r) == Resigned || n == nil || s.isRemoved(n) ||
 		!n.Member && (n.Safe || n.GoneReason != cluster.Failed)
 }
@@ -166,7 +166,7 @@ func (s *State) PlanStandby(r *Record, followers []resource.Follower) cluster.No
 		x.Ineligible = !slices.Contains(fit, id)
 		return x
 	}
-	if n := s.NodeNamed(s.PairOf(r).Standby); n != nil {
+	if n := s.NodeNamed(s.PairOf(r).SyncStandby); n != nil {
 		service.Heir = n.ID
 	}
 	service.Preferred = r.Target
@@ -190,7 +190,7 @@ func (s *State) AwaitsStandby(r *Record) bool {
 		s.PolicyOf(r).Synchronous() == "" {
 		return false
 	}
-	return s.SyncState(r) != Synced || r.Target != 0 && s.PairOf(r).Standby != s.NodeName(r.Target)
+	return s.SyncState(r) != Synced || r.Target != 0 && s.PairOf(r).SyncStandby != s.NodeName(r.Target)
 }
 
 // PositionToReach returns what the owner must have before it is promoted, or "". That is the end of the last
@@ -221,7 +221,7 @@ func (s *State) applyPair(m PairMsg) {
 	for _, r := range s.Promoters(m.Pair.Service) {
 		current := s.PairOf(r) == m.Pair
 		fromOwner := r.Owner == s.from.Node && r.OwnerInstance == s.from.Instance
-		standby := s.NodeNamed(m.Pair.Standby)
+		standby := s.NodeNamed(m.Pair.SyncStandby)
 		set := func(to SyncState) {
 			r.sync, r.syncCounter = to, m.Pair.Counter
 			s.tell(changed, r)
@@ -258,7 +258,7 @@ func (s *State) forgetLife(r *Record, n *Node) {
 		return
 	}
 	switch pair := s.PairOf(r); n.Name {
-	case pair.Standby:
+	case pair.SyncStandby:
 		r.sync = Unsynced
 	case pair.Primary:
 		r.confirmed = false
@@ -294,7 +294,7 @@ func (m PairMsg) Encode(s Stamp) []byte {
 	w.Text(m.Pair.Service)
 	w.I64(m.Pair.Counter)
 	w.Text(m.Pair.Primary)
-	w.Text(m.Pair.Standby)
+	w.Text(m.Pair.SyncStandby)
 	w.U32(m.JoinSerial)
 	w.U32(m.Instance)
 	w.followers(m.Followers)
@@ -305,7 +305,7 @@ func (m PairMsg) Encode(s Stamp) []byte {
 func (r *reader) pairMsg() PairMsg {
 	m := PairMsg{PairOp(r.U8()), Pair{r.Text(), r.I64(), r.Text(), r.Text()}, r.U32(), r.U32(),
 		r.followers(), r.Text()}
-	if m.Op >= pairOpCount || len(m.Pair.Primary)+len(m.Pair.Standby) >= maxName {
+	if m.Op >= pairOpCount || len(m.Pair.Primary)+len(m.Pair.SyncStandby) >= maxName {
 		r.Fail("operation %d of a pair", m.Op)
 	}
 	return m

@@ -275,8 +275,8 @@ func (s *State) Members(family string) []*Record {
 // Promoters returns the service that promotes the copies of a service, or its copies.
 func (s *State) Promoters(family string) []*Record { return s.records(s.relations.promotedBy[family]) }
 
-// followers returns the services that name a subject.
-func (s *State) followers(subject string) []*Record { return s.records(s.relations.namedBy[subject]) }
+// dependents returns the services that name a subject.
+func (s *State) dependents(subject string) []*Record { return s.records(s.relations.namedBy[subject]) }
 
 func (s *State) records(names []string) (all []*Record) {
 	for _, name := range names {

@@ -187,7 +187,7 @@ func (s *State) waitForEligible(r *Record) api.Wait {
 	case pair.Primary == "":
 		w.Text = "waits until a person names the first primary"
 	case primary.Alive() && !s.hasAllData(r, primary.ID):
-		w.On = pair.Standby
+		w.On = pair.SyncStandby
 		w.Text = "waits for " + w.On + ", which was the synchronous standby and may have been promoted since"
 	default:
 		w.On = pair.Primary
@@ -217,8 +217,8 @@ func (s *State) Replication(r *Record) *api.Replication {
 	if x.Synchronous {
 		pair := s.Settings.Pair(p.Synchronous())
 		x.Primary = pair.Primary
-		if s.SyncState(r) == Synced && slices.Contains(x.Eligible, pair.Standby) {
-			x.Standby = pair.Standby
+		if s.SyncState(r) == Synced && slices.Contains(x.Eligible, pair.SyncStandby) {
+			x.SyncStandby = pair.SyncStandby
 		}
 		if r.State == api.ServiceStarted {
 			x.Followers = slices.Clone(r.Followers)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/catalog"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/services/runner"
@@ -24,7 +25,7 @@ const agentLookupTTL = time.Second
 func NativeAgents() (byType map[string]*agents.Agent, done func()) {
 	m, done := runner.AgentMachine(true)
 	byType = map[string]*agents.Agent{}
-	for _, k := range agents.Kinds {
+	for _, k := range catalog.Kinds() {
 		byType[k.Type] = k.New(m)
 	}
 	return byType, done

@@ -245,7 +245,7 @@ func roleMetrics(p *unixhttp.Metrics, services []api.Service) {
 		"Whether a standby has every acknowledged commit. Without one, no failover is possible.")
 	for _, g := range roles {
 		if g.Replication.Synchronous {
-			p.Sample(g.Replication.Standby != "", "service", g.Name)
+			p.Sample(g.Replication.SyncStandby != "", "service", g.Name)
 		}
 	}
 	p.Family("haobox_role_lag_bytes", "How much a standby does not have on its disk yet.")

@@ -1,6 +1,6 @@
 //go:build linux && system
 
-package agents
+package postgres
 
 import (
 	"cmp"
@@ -16,25 +16,26 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/pgsql"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// pgNode is a copy of a real database. The test plays rgmanager. HAOBOX_TEST_PGBIN names the programs of another
+// testNode is a copy of a real database. The test plays rgmanager. HAOBOX_TEST_PGBIN names the programs of another
 // version of PostgreSQL than the installed one.
-type pgNode struct {
+type testNode struct {
 	t                     *testing.T
-	agent                 *Agent
+	agent                 *agents.Agent
 	name, host, dir, data string
-	params                []Param
+	params                []agents.Param
 	// log and report are those of the last action.
 	log    *platformtest.Buffer
 	report resource.Report
 }
 
-func pgProgram(t *testing.T, name string) string {
+func testProgram(t *testing.T, name string) string {
 	t.Helper()
 	found, _ := filepath.Glob(cmp.Or(os.Getenv("HAOBOX_TEST_PGBIN"), "/usr/lib/postgresql/*/bin") + "/" + name)
 	if len(found) == 0 {
@@ -43,39 +44,40 @@ func pgProgram(t *testing.T, name string) string {
 	return found[len(found)-1]
 }
 
-// pgPair returns a primary with the table t, and its synchronous standby.
-func pgPair(t *testing.T) (a, b *pgNode) {
+// newPair returns a primary with the table t, and its synchronous standby.
+func newPair(t *testing.T) (a, b *testNode) {
 	t.Helper()
 	room(t)
 	private(t, "/run/postgresql")
 	put(t, "/etc/cluster/secrets/pg", `pass:w\ord`)
-	a, b = newPGNode(t, 1), newPGNode(t, 2)
+	a, b = newNode(t, 1), newNode(t, 2)
 	a.initdb()
-	a.want(OK, "start", resource.Copy{})
-	a.want(OK, "promote", resource.Copy{})
-	login, err := PostgresLoginSQL(`pass:w\ord`)
+	a.want(agents.OK, "start", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Copy{})
+	login, err := LoginSQL(`pass:w\ord`)
 	if err != nil {
 		t.Fatal(err)
 	}
 	a.sql(login + "; CREATE TABLE t (n int)")
-	b.want(NotRunning, "status", resource.Copy{})
-	b.want(OK, "start", resource.Copy{})
-	b.want(OK, "status", resource.Copy{})
-	b.want(Generic, "promote", resource.Copy{})
+	b.want(agents.NotRunning, "status", resource.Copy{})
+	b.want(agents.OK, "start", resource.Copy{})
+	b.want(agents.OK, "status", resource.Copy{})
+	b.want(agents.Generic, "promote", resource.Copy{})
 	b.says("has no data yet")
 	b.follows(a)
-	a.want(OK, "sync", resource.Copy{Standby: b.name})
+	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
 	return a, b
 }
 
-func newPGNode(t *testing.T, id int) *pgNode {
+func newNode(t *testing.T, id int) *testNode {
 	t.Helper()
-	n := &pgNode{t: t, name: fmt.Sprintf("%d-n.example", id), host: fmt.Sprintf("127.0.0.%d", id),
+	n := &testNode{t: t, name: fmt.Sprintf("%d-n.example", id), host: fmt.Sprintf("127.0.0.%d", id),
 		dir: fmt.Sprintf("/tmp/room/node %d", id)}
 	n.data = n.dir + "/data"
 	n.restartManager()
-	n.params = []Param{{"data", n.data}, {"password", "secret:pg"}, {"rebuild", "1"},
-		{"bindir", os.Getenv("HAOBOX_TEST_PGBIN")}}
+	n.params = []agents.Param{{Name: "data", Value: n.data}, {Name: "password", Value: "secret:pg"},
+		{Name: "rebuild", Value: "1"},
+		{Name: "bindir", Value: os.Getenv("HAOBOX_TEST_PGBIN")}}
 	private(t, n.dir)
 	sockets := fmt.Sprintf("/run/postgresql/%d", id)
 	sh(t, "install", "-d", "-o", "postgres", sockets)
@@ -85,24 +87,27 @@ func newPGNode(t *testing.T, id int) *pgNode {
 }
 
 // restartManager forgets what the agent remembers.
-func (n *pgNode) restartManager() {
-	n.agent = ReplicatedPostgres(Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: true})
+func (n *testNode) restartManager() {
+	n.agent = Agent(agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: true})
 }
 
-func (n *pgNode) initdb() {
+func (n *testNode) initdb() {
 	sh(n.t, "install", "-d", "-o", "postgres", "-m", "700", n.data)
-	sh(n.t, "runuser", "-u", "postgres", "--", pgProgram(n.t, "initdb"), "-N", "--wal-segsize=1", "--no-locale",
+	sh(n.t, "runuser", "-u", "postgres", "--", testProgram(n.t, "initdb"), "-N", "--wal-segsize=1", "--no-locale",
 		"--auth-local=peer", "--auth-host=reject", "-D", n.data)
 	appendTo(n.t, n.data+"/postgresql.conf", "include '../node.conf'\n")
 }
 
-func (n *pgNode) set(name, value string) { n.params = append([]Param{{name, value}}, n.params...) }
+func (n *testNode) set(name, value string) {
+	n.params = append([]agents.Param{{Name: name, Value: value}}, n.params...)
+}
 
-func (n *pgNode) do(ctx context.Context, action string, info resource.Copy) int {
+func (n *testNode) do(ctx context.Context, action string, info resource.Copy) int {
+	info.Hosts = []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"}
 	info.Node, info.Nodes, info.PromotedMax = n.name, []string{"1-n.example", "2-n.example", "3-n.example"}, 1
 	params := n.params[:len(n.params):len(n.params)]
 	for _, v := range info.Params(n.name) {
-		params = append(params, Param{v.Name, v.Value})
+		params = append(params, agents.Param{Name: v.Name, Value: v.Value})
 	}
 	c, err := n.agent.NewCallFor(host.Env(), action, 0, n.name, params)
 	if err != nil {
@@ -119,45 +124,45 @@ func (n *pgNode) do(ctx context.Context, action string, info resource.Copy) int 
 	return code
 }
 
-func (n *pgNode) want(code int, action string, info resource.Copy) {
+func (n *testNode) want(code int, action string, info resource.Copy) {
 	n.t.Helper()
 	if got := n.do(n.t.Context(), action, info); got != code {
-		text, _ := os.ReadFile(outputFile("postgres", n.name))
+		text, _ := os.ReadFile(agents.OutputFile("postgres", n.name))
 		n.t.Fatalf("%s on %s: status %d, want %d\n%s\n%s", action, n.name, got, code, n.log, text)
 	}
 }
 
-func (n *pgNode) says(text string) {
+func (n *testNode) says(text string) {
 	n.t.Helper()
 	if !strings.Contains(n.log.String(), text) {
 		n.t.Fatalf("%s does not say %q:\n%s", n.name, text, n.log)
 	}
 }
 
-func (n *pgNode) asPrimary() resource.Copy {
+func (n *testNode) asPrimary() resource.Copy {
 	return resource.Copy{Primary: n.name, PrimaryHost: n.host}
 }
 
 // lists reports whether the primary takes a node for a follower.
-func (n *pgNode) lists(standby *pgNode) bool {
-	n.want(OK, "followers", resource.Copy{})
+func (n *testNode) lists(standby *testNode) bool {
+	n.want(agents.OK, "followers", resource.Copy{})
 	return strings.Contains(fmt.Sprint(n.report.Followers), standby.name)
 }
 
 // follows calls follow until it has done its work, and waits for the primary's word.
-func (n *pgNode) follows(primary *pgNode) {
+func (n *testNode) follows(primary *testNode) {
 	n.t.Helper()
 	until(n.t, "follow has done its work", func() bool {
-		n.want(OK, "follow", primary.asPrimary())
+		n.want(agents.OK, "follow", primary.asPrimary())
 		return !strings.Contains(n.log.String(), "does not follow yet")
 	})
 	until(n.t, n.name+" streams", func() bool { return primary.lists(n) })
 }
 
-func (n *pgNode) connect() (conn *pgsql.Conn) {
+func (n *testNode) connect() (conn *pgsql.Conn) {
 	n.t.Helper()
 	c, _ := n.agent.NewCallFor(host.Env(), "status", 0, n.name, n.params)
-	conn, err := newPGCopy(Machine{AsUser: proc.As, IsRoot: true}, c).dial(n.t.Context())
+	conn, err := newInstance(agents.Machine{AsUser: proc.As, IsRoot: true}, c).dial(n.t.Context())
 	if err == nil {
 		_, err = conn.Query(n.t.Context(), "SET search_path = public")
 	}
@@ -167,7 +172,7 @@ func (n *pgNode) connect() (conn *pgsql.Conn) {
 	return conn
 }
 
-func (n *pgNode) sql(sql string) string {
+func (n *testNode) sql(sql string) string {
 	n.t.Helper()
 	conn := n.connect()
 	defer conn.Close()
@@ -179,7 +184,7 @@ func (n *pgNode) sql(sql string) string {
 }
 
 // has waits until the table has exactly these rows.
-func (n *pgNode) has(rows string) {
+func (n *testNode) has(rows string) {
 	n.t.Helper()
 	until(n.t, n.name+" has "+rows, func() bool {
 		return n.sql("SELECT string_agg(n::text, ' ' ORDER BY n) FROM t") == rows
@@ -187,7 +192,7 @@ func (n *pgNode) has(rows string) {
 }
 
 // blocked begins a commit, and returns when it waits for a standby. The channel has its result.
-func (n *pgNode) blocked(sql string) <-chan error {
+func (n *testNode) blocked(sql string) <-chan error {
 	n.t.Helper()
 	conn, done := n.connect(), make(chan error, 1)
 	go func() { _, err := conn.Query(n.t.Context(), sql); done <- err }()
@@ -201,48 +206,48 @@ func (n *pgNode) blocked(sql string) <-chan error {
 }
 
 // signal sends a signal to the processes of a kind.
-func (n *pgNode) signal(kind string, signal syscall.Signal) {
+func (n *testNode) signal(kind string, signal syscall.Signal) {
 	n.t.Helper()
 	pid := n.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = '" + kind + "'")
 	sh(n.t, "kill", fmt.Sprintf("-%d", signal), pid)
 }
 
 // crash ends the server as a power loss would, and stops the copy.
-func (n *pgNode) crash() {
+func (n *testNode) crash() {
 	n.t.Helper()
 	pid := pidOf(n.t, "/run/cluster/postgres/postgres:"+n.name+"/private/pid")
 	for _, pid := range proc.StopTree(pid) {
-		killed(n.t, pid, SIGKILL)
+		killed(n.t, pid, agents.SIGKILL)
 	}
-	n.want(NotRunning, "status", resource.Copy{})
-	n.want(OK, "stop", resource.Copy{})
+	n.want(agents.NotRunning, "status", resource.Copy{})
+	n.want(agents.OK, "stop", resource.Copy{})
 }
 
-func (n *pgNode) kept(kind string) []string {
+func (n *testNode) kept(kind string) []string {
 	found, _ := filepath.Glob(n.data + "." + kind + "-*")
 	return found
 }
 
-func (n *pgNode) switchTo(target *pgNode) {
+func (n *testNode) switchTo(target *testNode) {
 	n.t.Helper()
-	n.want(OK, "demote", resource.Copy{})
-	position := n.report.Position
-	n.want(OK, "status", resource.Copy{})
-	target.want(OK, "reach", resource.Copy{Position: position})
-	target.want(OK, "promote", resource.Copy{})
+	n.want(agents.OK, "demote", resource.Copy{})
+	position := *n.report.Position
+	n.want(agents.OK, "status", resource.Copy{})
+	target.want(agents.OK, "reach", resource.Copy{Position: position})
+	target.want(agents.OK, "promote", resource.Copy{})
 	target.want(resource.ExitPromoted, "status", resource.Copy{})
 }
 
 func TestReal_PostgresSwitchoverAndFailover(t *testing.T) {
-	if !inside(t, false) {
+	if !inside(t) {
 		return
 	}
-	a, b := pgPair(t)
+	a, b := newPair(t)
 	a.sql("INSERT INTO t VALUES (1)")
 	a.switchTo(b)
 	b.sql("INSERT INTO t VALUES (2)")
 	a.follows(b)
-	b.want(OK, "sync", resource.Copy{Standby: a.name})
+	b.want(agents.OK, "sync", resource.Copy{SyncStandby: a.name})
 	a.has("1 2")
 	if slots := a.sql("SELECT count(*) FROM pg_replication_slots"); slots != "0" || a.kept("*") != nil {
 		t.Errorf("after a switchover, the old primary has %s slots and the folders %q", slots, a.kept("*"))
@@ -258,41 +263,41 @@ func TestReal_PostgresSwitchoverAndFailover(t *testing.T) {
 		t.Fatal("a commit was acknowledged that the standby does not have")
 	}
 	until(t, "the standby tells where its data end", func() bool {
-		a.want(OK, "follow", resource.Copy{})
-		return a.report.Position == a.sql("SELECT pg_last_wal_replay_lsn()")+" on timeline 3"
+		a.want(agents.OK, "follow", resource.Copy{})
+		return a.report.Position != nil && a.report.Position.String() == a.sql("SELECT pg_last_wal_replay_lsn()")+" on timeline 3"
 	})
-	a.want(OK, "promote", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Copy{})
 	a.sql("INSERT INTO t VALUES (4)")
-	b.want(OK, "start", resource.Copy{})
-	b.want(OK, "status", resource.Copy{})
+	b.want(agents.OK, "start", resource.Copy{})
+	b.want(agents.OK, "status", resource.Copy{})
 	b.follows(a)
 	b.has("1 2 3 4")
 	saved, _ := filepath.Glob(b.data + ".diverged-*/00000002????????????????")
 	if len(saved) == 0 || b.kept("old") != nil {
 		t.Fatalf("after a rewind, the saved WAL is %q and the old data are %q", saved, b.kept("old"))
 	}
-	if out, _ := exec.Command(pgProgram(t, "pg_waldump"), saved[len(saved)-1]).Output(); !strings.Contains(string(out),
+	if out, _ := exec.Command(testProgram(t, "pg_waldump"), saved[len(saved)-1]).Output(); !strings.Contains(string(out),
 		"COMMIT") {
 		t.Errorf("the saved WAL has no commit:\n%s", out)
 	}
 
 	// A switchover fails, so the old primary is promoted again. It must not go on alone.
-	a.want(OK, "sync", resource.Copy{Standby: b.name})
-	b.want(OK, "follow", resource.Copy{})
-	a.want(OK, "demote", resource.Copy{})
-	b.want(Generic, "reach", resource.Copy{Position: a.report.Position})
-	a.want(OK, "follow", resource.Copy{})
-	a.want(OK, "promote", resource.Copy{Standby: b.name})
+	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	b.want(agents.OK, "follow", resource.Copy{})
+	a.want(agents.OK, "demote", resource.Copy{})
+	b.want(agents.Generic, "reach", resource.Copy{Position: *a.report.Position})
+	a.want(agents.OK, "follow", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Copy{SyncStandby: b.name})
 	commit := a.blocked("INSERT INTO t VALUES (5)")
 	b.follows(a)
-	a.want(OK, "sync", resource.Copy{Standby: b.name})
+	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
 	if err := <-commit; err != nil {
 		t.Fatal(err)
 	}
 	b.has("1 2 3 4 5")
-	for _, n := range []*pgNode{a, b} {
-		n.want(OK, "stop", resource.Copy{})
-		n.want(NotRunning, "status", resource.Copy{})
+	for _, n := range []*testNode{a, b} {
+		n.want(agents.OK, "stop", resource.Copy{})
+		n.want(agents.NotRunning, "status", resource.Copy{})
 	}
 	if left := running("postgres"); left != nil {
 		t.Errorf("processes %v are left", left)
@@ -300,36 +305,36 @@ func TestReal_PostgresSwitchoverAndFailover(t *testing.T) {
 }
 
 func TestReal_PostgresSync(t *testing.T) {
-	if !inside(t, false) {
+	if !inside(t) {
 		return
 	}
-	a, b := pgPair(t)
-	a.want(OK, "sync", resource.Copy{})
+	a, b := newPair(t)
+	a.want(agents.OK, "sync", resource.Copy{})
 
 	// The setting shows everywhere, but no commit waits until the checkpointer has read it.
 	a.signal("checkpointer", syscall.SIGSTOP)
-	a.want(Generic, "sync", resource.Copy{Standby: b.name})
+	a.want(agents.Generic, "sync", resource.Copy{SyncStandby: b.name})
 	a.says("do not wait yet")
 	a.signal("checkpointer", syscall.SIGCONT)
-	a.want(OK, "sync", resource.Copy{Standby: b.name})
+	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
 
 	b.signal("walreceiver", syscall.SIGSTOP)
 	commit := a.blocked("INSERT INTO t VALUES (1)")
 	a.restartManager()
 	a.want(resource.ExitPromoted, "status", resource.Copy{})
-	a.want(Generic, "sync", resource.Copy{Standby: b.name})
+	a.want(agents.Generic, "sync", resource.Copy{SyncStandby: b.name})
 	a.says("has not caught up")
 	a.set("min_copies", "2")
-	a.want(OK, "sync", resource.Copy{})
+	a.want(agents.OK, "sync", resource.Copy{})
 	second := a.blocked("INSERT INTO t VALUES (2)")
 	a.set("min_copies", "1")
-	a.want(OK, "sync", resource.Copy{})
+	a.want(agents.OK, "sync", resource.Copy{})
 	if err := cmp.Or(<-commit, <-second); err != nil {
 		t.Fatal(err)
 	}
 	b.signal("walreceiver", syscall.SIGCONT)
 	b.has("1 2")
-	a.want(OK, "sync", resource.Copy{Standby: b.name})
+	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
 
 	// What the administrator does to the settings ends the promise, and not only the waiting.
 	for _, setting := range []string{"synchronous_standby_names = ''", "synchronous_commit = local"} {
@@ -343,23 +348,23 @@ func TestReal_PostgresSync(t *testing.T) {
 	}
 
 	// A standby with a lower limit streams on, but could not be promoted.
-	a.want(OK, "demote", resource.Copy{})
+	a.want(agents.OK, "demote", resource.Copy{})
 	appendTo(t, a.dir+"/node.conf", "max_connections = 150\n")
-	a.want(OK, "promote", resource.Copy{})
-	b.want(OK, "follow", a.asPrimary())
-	until(t, "the standby fails", func() bool { return b.do(t.Context(), "status", resource.Copy{}) != OK })
+	a.want(agents.OK, "promote", resource.Copy{})
+	b.want(agents.OK, "follow", a.asPrimary())
+	until(t, "the standby fails", func() bool { return b.do(t.Context(), "status", resource.Copy{}) != agents.OK })
 	b.says("max_connections")
 }
 
 func TestReal_PostgresRebuild(t *testing.T) {
-	if !inside(t, false) {
+	if !inside(t) {
 		return
 	}
-	a, b := pgPair(t)
+	a, b := newPair(t)
 	refuses := func(why string) {
 		t.Helper()
 		b.set("rebuild", "0")
-		b.want(Generic, "follow", a.asPrimary())
+		b.want(agents.Generic, "follow", a.asPrimary())
 		b.says(why)
 		b.says(`set rebuild="1"`)
 		b.set("rebuild", "1")
@@ -373,14 +378,14 @@ func TestReal_PostgresRebuild(t *testing.T) {
 	// Both are promoted at one position, so they have the same history file.
 	a.switchTo(b)
 	b.sql("INSERT INTO t VALUES (-1)")
-	b.want(OK, "demote", resource.Copy{})
-	a.want(OK, "promote", resource.Copy{})
+	b.want(agents.OK, "demote", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Copy{})
 	a.sql("INSERT INTO t VALUES (1); CREATE TABLE more AS SELECT generate_series(1, 20000)")
 	refuses("is not that of")
 	b.has("1")
 
 	// The standby is away for longer than its slot allows.
-	b.want(OK, "stop", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Copy{})
 	appendTo(t, a.dir+"/node.conf", "wal_keep_size = 0\nmax_slot_wal_keep_size = 1MB\n")
 	a.sql("SELECT pg_reload_conf()")
 	until(t, "the slot is lost", func() bool {
@@ -389,17 +394,17 @@ func TestReal_PostgresRebuild(t *testing.T) {
 	})
 	appendTo(t, a.dir+"/node.conf", "wal_keep_size = 64MB\nmax_slot_wal_keep_size = 64MB\n")
 	a.sql("SELECT pg_reload_conf()")
-	b.want(OK, "start", resource.Copy{})
+	b.want(agents.OK, "start", resource.Copy{})
 	refuses("no longer has")
 	b.has("2")
 
 	// A rewind is killed.
-	a.want(OK, "sync", resource.Copy{Standby: b.name})
+	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
 	a.switchTo(b)
 	a.follows(b)
-	a.want(OK, "promote", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Copy{})
 	b.sql("INSERT INTO t VALUES (-2)")
-	b.want(OK, "demote", resource.Copy{})
+	b.want(agents.OK, "demote", resource.Copy{})
 	ctx, kill := context.WithCancel(t.Context())
 	defer kill()
 	go func() {
@@ -410,91 +415,91 @@ func TestReal_PostgresRebuild(t *testing.T) {
 		}
 	}()
 	b.do(ctx, "follow", a.asPrimary())
-	b.want(OK, "status", resource.Copy{})
-	b.want(Generic, "promote", resource.Copy{})
+	b.want(agents.OK, "status", resource.Copy{})
+	b.want(agents.Generic, "promote", resource.Copy{})
 	b.says("pg_rewind was broken off")
-	b.want(OK, "stop", resource.Copy{})
-	b.want(OK, "start", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Copy{})
+	b.want(agents.OK, "start", resource.Copy{})
 	refuses("pg_rewind was broken off")
 	b.has("2")
 }
 
 func TestReal_PostgresRefusals(t *testing.T) {
-	if !inside(t, false) {
+	if !inside(t) {
 		return
 	}
-	a, b := pgPair(t)
+	a, b := newPair(t)
 	for _, step := range [][2]string{
 		{"SELECT", "[]"}, {"REVOKE ALL ON FUNCTION pg_read_binary_file(text) FROM haobox", "may not call"},
 		{"ALTER ROLE haobox PASSWORD 'other'", "another password"}, {"ALTER ROLE haobox NOLOGIN", "may not log in"},
 	} {
 		a.sql(step[0])
-		found, err := ExaminePostgres(t.Context(), host.Env(), Machine{AsUser: proc.As, IsRoot: true}, a.name,
+		found, err := Examine(t.Context(), host.Env(), agents.Machine{AsUser: proc.As, IsRoot: true}, a.name,
 			a.params)
 		if err != nil || !strings.Contains(fmt.Sprint(found), step[1]) {
 			t.Errorf("after %s, doctor finds %q, %v", step[0], found, err)
 		}
 	}
-	login, _ := PostgresLoginSQL(`pass:w\ord`)
+	login, _ := LoginSQL(`pass:w\ord`)
 	a.sql(login)
-	c := newPGNode(t, 3)
+	c := newNode(t, 3)
 	c.set("rebuild", "0")
-	c.want(NotInstalled, "start", resource.Copy{})
+	c.want(agents.NotInstalled, "start", resource.Copy{})
 	c.says("is missing or empty")
 	c.set("rebuild", "1")
-	c.want(OK, "start", resource.Copy{})
-	c.want(OK, "follow", resource.Copy{Primary: "gone", PrimaryHost: "127.0.0.9"})
+	c.want(agents.OK, "start", resource.Copy{})
+	c.want(agents.OK, "follow", resource.Copy{Primary: "gone", PrimaryHost: "127.0.0.9"})
 	c.says("does not follow yet")
 	c.set("password", "wrong")
-	c.want(Generic, "follow", a.asPrimary())
+	c.want(agents.Generic, "follow", a.asPrimary())
 	c.says("refuses the login")
 	c.set("password", "secret:pg")
 	sh(t, "mount", "-o", "remount,size=2m", c.dir)
-	c.want(Generic, "follow", a.asPrimary())
+	c.want(agents.Generic, "follow", a.asPrimary())
 	c.says("No space left on device")
 	sh(t, "mount", "-o", "remount,size=200m", c.dir)
-	c.want(OK, "stop", resource.Copy{})
+	c.want(agents.OK, "stop", resource.Copy{})
 	c.initdb()
-	c.want(OK, "start", resource.Copy{})
-	c.want(Generic, "follow", a.asPrimary())
+	c.want(agents.OK, "start", resource.Copy{})
+	c.want(agents.Generic, "follow", a.asPrimary())
 	c.says("holds another database")
-	c.want(OK, "stop", resource.Copy{})
+	c.want(agents.OK, "stop", resource.Copy{})
 
 	// The server is one that somebody else has started, as a primary.
 	sh(t, "rm", c.data+"/standby.signal")
-	sh(t, "runuser", "-u", "postgres", "--", pgProgram(t, "pg_ctl"), "start", "-D", c.data, "-l", "/dev/null")
+	sh(t, "runuser", "-u", "postgres", "--", testProgram(t, "pg_ctl"), "start", "-D", c.data, "-l", "/dev/null")
 	c.want(resource.ExitFailedPromoted, "status", resource.Copy{})
-	c.want(OK, "start", resource.Copy{})
-	c.want(OK, "status", resource.Copy{})
-	c.want(OK, "stop", resource.Copy{})
+	c.want(agents.OK, "start", resource.Copy{})
+	c.want(agents.OK, "status", resource.Copy{})
+	c.want(agents.OK, "stop", resource.Copy{})
 	appendTo(t, c.dir+"/node.conf", "nonsense = 1\n")
-	c.want(Generic, "start", resource.Copy{})
+	c.want(agents.Generic, "start", resource.Copy{})
 	c.says("nonsense")
 
 	// A promotion that hangs may still end, so a demote must stop the server.
 	b.signal("startup", syscall.SIGSTOP)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if b.do(ctx, "promote", resource.Copy{}) == OK {
+	if b.do(ctx, "promote", resource.Copy{}) == agents.OK {
 		t.Error("promote has succeeded")
 	}
 	b.want(resource.ExitFailedPromoted, "status", resource.Copy{})
 	b.signal("startup", syscall.SIGCONT)
-	b.want(OK, "demote", resource.Copy{})
-	b.want(OK, "status", resource.Copy{})
+	b.want(agents.OK, "demote", resource.Copy{})
+	b.want(agents.OK, "status", resource.Copy{})
 
 	// The primary's disk is full.
-	a.want(OK, "sync", resource.Copy{})
+	a.want(agents.OK, "sync", resource.Copy{})
 	_ = exec.Command("sh", "-c", `mount -o remount,size=100m "$0" && cat /dev/zero >"$0/fill"`, a.dir).Run()
 	for conn := a.connect(); ; {
-		if _, err := conn.Query(t.Context(), pgWrite+"; SELECT pg_switch_wal()"); !pgsql.Usable(err) {
+		if _, err := conn.Query(t.Context(), emptyCommit+"; SELECT pg_switch_wal()"); !pgsql.Usable(err) {
 			break
 		}
 	}
-	until(t, "it has ended", func() bool { return a.do(t.Context(), "status", resource.Copy{}) == NotRunning })
+	until(t, "it has ended", func() bool { return a.do(t.Context(), "status", resource.Copy{}) == agents.NotRunning })
 	a.says("No space left on device")
-	a.want(OK, "stop", resource.Copy{})
+	a.want(agents.OK, "stop", resource.Copy{})
 	sh(t, "rm", a.dir+"/fill")
-	a.want(OK, "start", resource.Copy{})
-	a.want(OK, "promote", resource.Copy{})
+	a.want(agents.OK, "start", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Copy{})
 }

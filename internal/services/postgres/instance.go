@@ -1,6 +1,6 @@
 // This file has what all actions of the agent postgres share: its files, programs and sessions.
 
-package agents
+package postgres
 
 import (
 	"cmp"
@@ -18,88 +18,96 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pgsql"
 )
 
 const (
-	// PostgresLogin is the role with which standbys log in to the primary.
-	PostgresLogin = "haobox"
-	// pgOldest is the first version that changes primary_conninfo without a restart.
-	pgOldest = 13
-	// pgSlotPrefix begins the names of our replication slots.
-	pgSlotPrefix = "haobox_"
-	// pgMaxName is the longest name of a slot or a standby, in bytes (PostgreSQL documentation, "Limits").
-	pgMaxName = 63
-	// pgNobody is a synchronous standby that never comes: no node has a blank in its name.
-	pgNobody = "no standby"
-	// pgPause is between two looks at what a client waits for. Our choice.
-	pgPause = 2 * time.Millisecond
-	// pgLogTail is how much of the server's log is searched for the reason of a failure, in bytes. Our choice.
-	pgLogTail = 16 << 10
+	// Login is the role with which standbys log in to the primary.
+	Login = "haobox"
+	// oldestVersion is the first version that changes primary_conninfo without a restart.
+	oldestVersion = 13
+	// slotPrefix begins the names of our replication slots.
+	slotPrefix = "haobox_"
+	// maxName is the longest name of a slot or a standby, in bytes (PostgreSQL documentation, "Limits").
+	maxName = 63
+	// noStandby is a synchronous standby that never comes: no node has a blank in its name.
+	noStandby = "no standby"
+	// pollPause is between two looks at what a client waits for. Our choice.
+	pollPause = 2 * time.Millisecond
+	// logTail is how much of the server's log is searched for the reason of a failure, in bytes. Our choice.
+	logTail = 16 << 10
+	// pollInterval is the longest time between two looks at what a client waits for. Our choice.
+	pollInterval = 100 * time.Millisecond
+	// maxConf is the largest file of settings that is read, in bytes. Our choice.
+	maxConf = 4 << 20
+	// socketFolder is where the packages of Debian and Red Hat keep the server's sockets.
+	socketFolder = "/var/run/postgresql"
+)
+
+// These are lines of postmaster.pid, from 0 (PostgreSQL documentation, "Database File Layout").
+const (
+	lockPort    = 3
+	lockSockets = 4
+	lockState   = 7
 )
 
 // These are the states that the server's process does not tell. They are in a file of the run-time folder.
 const (
-	// pgResting is a started copy whose server is stopped on purpose, until a follow or a promote.
-	pgResting = "resting"
-	// pgPromoted is a server that was told to promote, whether it has done so or not.
-	pgPromoted = "promoted"
+	// stateResting is a started copy whose server is stopped on purpose, until a follow or a promote.
+	stateResting = "resting"
+	// statePromoted is a server that was told to promote, whether it has done so or not.
+	statePromoted = "promoted"
 )
 
-// pgCopy is one action on one resource of the type postgres.
-type pgCopy struct {
-	*Call
-	*pgMemory
-	m Machine
+// instance is one action on one resource of the type postgres.
+type instance struct {
+	*agents.Call
+	*memory
+	m agents.Machine
 	// data is the data folder, and run the run-time folder of the resource.
 	data, run string
 }
 
-// pgMemory is what a process remembers of a resource between two actions. An empty one is only slower.
-type pgMemory struct {
+// memory is what a process remembers of a resource between two actions. An empty one is only slower.
+type memory struct {
 	// session is open, or nil.
 	session *pgsql.Conn
 	// waits says that commits are proven to wait for a standby. It ends with the session.
 	waits bool
 	// behind has the standbys that lack WAL.
-	behind map[string]pgProgress
+	behind map[string]progress
 	// overridden says that the log has a line about a setting of ALTER SYSTEM.
 	overridden bool
 }
 
 // meta returns a field of resource.Copy.
-func (p pgCopy) meta(name string) string {
-	if p.Dialect == InProcess {
+func (p instance) meta(name string) string {
+	if p.Dialect == agents.InProcess {
 		return p.Param(resource.MetaPrefix + name)
 	}
 	return p.Env.Getenv("OCF_RESKEY_" + resource.MetaPrefix + name)
 }
 
-func (p pgCopy) confFile() string { return p.run + "/postgresql.conf" }
-func (p pgCopy) passFile() string { return p.run + "/private/pgpass" }
+func (p instance) confFile() string { return p.run + "/postgresql.conf" }
+func (p instance) passFile() string { return p.run + "/private/pgpass" }
 
-// server finds the processes. Those that work in the data folder count, whoever has started them.
-func (p pgCopy) server() *server {
-	s := &server{kill: p.m.Kill, pidFile: p.run + "/private/pid", programs: []string{"postgres", "postmaster"}}
-	s.extraProcesses = func(c *Call) []int { return postgres{}.processesInData(c, s, p.data) }
-	return s
+func (p instance) pidFile() string { return p.run + "/private/pid" }
+
+func (p instance) processes() agents.PostgresProcesses {
+	return agents.NewPostgresProcesses(p.Call, p.m.Kill, p.pidFile(), p.data)
 }
 
 // postmaster returns the main process of the server that we have started, or 0.
-func (p pgCopy) postmaster() int {
-	if pid, state := p.server().readPID(p.Call); state == pidAlive {
-		return pid
-	}
-	return 0
-}
+func (p instance) postmaster() int { return p.processes().Postmaster() }
 
-func (p pgCopy) state() string { return p.read(p.run + "/state") }
+func (p instance) state() string { return p.ReadText(p.run + "/state") }
 
-func (p pgCopy) setState(state string) error { return p.write(p.run+"/state", state, 0o644) }
+func (p instance) setState(state string) error { return p.WriteText(p.run+"/state", state, 0o644) }
 
 // owner returns the ids of the server's user. A process that is not root runs the server itself.
-func (p pgCopy) owner() (uid, gid int, err error) {
+func (p instance) owner() (uid, gid int, err error) {
 	if !p.m.IsRoot {
 		return os.Getuid(), os.Getgid(), nil
 	}
@@ -108,7 +116,7 @@ func (p pgCopy) owner() (uid, gid int, err error) {
 		return 0, 0, err
 	}
 	if err != nil || u.Uid == "0" {
-		return 0, 0, Fail(NotInstalled, "/etc/passwd has no user %q for %s; install PostgreSQL, or correct user",
+		return 0, 0, agents.Fail(agents.NotInstalled, "/etc/passwd has no user %q for %s; install PostgreSQL, or correct user",
 			p.Param("user"), p.Instance())
 	}
 	uid, _ = strconv.Atoi(u.Uid) // they are numbers on Linux
@@ -117,7 +125,7 @@ func (p pgCopy) owner() (uid, gid int, err error) {
 }
 
 // asOwner calls f with the rights of the server's user, who can put any link into its folders.
-func (p pgCopy) asOwner(f func() error) error {
+func (p instance) asOwner(f func() error) error {
 	uid, gid, err := p.owner()
 	if err != nil {
 		return err
@@ -126,9 +134,9 @@ func (p pgCopy) asOwner(f func() error) error {
 }
 
 // readData reads a small file of the data folder, or returns "".
-func (p pgCopy) readData(name string) (text string) {
+func (p instance) readData(name string) (text string) {
 	_ = p.asOwner(func() error {
-		b, err := readLimited(p.Call, path.Join(p.data, name), maxServerConf)
+		b, err := agents.ReadLimited(p.Call, path.Join(p.data, name), maxConf)
 		text = string(b)
 		return err
 	})
@@ -136,7 +144,7 @@ func (p pgCopy) readData(name string) (text string) {
 }
 
 // makeFolder makes a folder of the server's user, unless it is there.
-func (p pgCopy) makeFolder(dir string) error {
+func (p instance) makeFolder(dir string) error {
 	uid, gid, err := p.owner()
 	if err != nil {
 		return err
@@ -160,25 +168,27 @@ func (p pgCopy) makeFolder(dir string) error {
 }
 
 // hasData reports whether the data folder has anything in it. An error says that this is not known.
-func (p pgCopy) hasData() (bool, error) {
+func (p instance) hasData() (bool, error) {
 	entries, err := p.Env.FS.ReadDir(p.data)
-	if isMissing(err) {
+	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
 	}
 	return len(entries) > 0, err
 }
 
 // config returns the administrator's postgresql.conf.
-func (p pgCopy) config() string { return cmp.Or(p.Param("config_file"), configOf(p.Call, p.data)) }
+func (p instance) config() string {
+	return cmp.Or(p.Param("config_file"), agents.PostgresConfig(p.Call, p.data))
+}
 
 // binFolder returns the programs of a major version, or of the newest one for "".
-func (p pgCopy) binFolder(version string) (string, error) {
+func (p instance) binFolder(version string) (string, error) {
 	choices := []string{p.Param("bindir")}
 	if choices[0] == "" {
 		choices = nil
 		versions := []string{version}
 		const newest = 40 // far from today's
-		for v := newest; version == "" && v >= pgOldest; v-- {
+		for v := newest; version == "" && v >= oldestVersion; v-- {
 			versions = append(versions, strconv.Itoa(v))
 		}
 		for _, v := range versions {
@@ -188,16 +198,16 @@ func (p pgCopy) binFolder(version string) (string, error) {
 		choices = append(choices, "/usr/local/pgsql/bin", "/usr/bin")
 	}
 	for _, dir := range choices {
-		if p.exists(dir + "/pg_ctl") {
+		if p.Exists(dir + "/pg_ctl") {
 			return dir, nil
 		}
 	}
-	return "", Fail(NotInstalled, "no server of %s for %s; install it, or name the folder of pg_ctl in bindir",
+	return "", agents.Fail(agents.NotInstalled, "no server of %s for %s; install it, or name the folder of pg_ctl in bindir",
 		strings.TrimSpace("PostgreSQL "+version), p.Instance())
 }
 
 // version returns the major version of the data, or "".
-func (p pgCopy) version() string {
+func (p instance) version() string {
 	v := strings.TrimSpace(p.readData("PG_VERSION"))
 	if strings.Trim(v, "0123456789.") != "" {
 		return ""
@@ -207,16 +217,10 @@ func (p pgCopy) version() string {
 
 // command returns the command for one of PostgreSQL's programs, as the server's user. It runs in the control group of
 // the resource, so that a stop finds it even after a crash of rgmanager.
-func (p pgCopy) command(version, program string, args ...string) (platform.Cmd, error) {
+func (p instance) command(version, program string, args ...string) (platform.Cmd, error) {
 	dir, err := p.binFolder(version)
-	cmd := platform.Cmd{
-		Path: dir + "/" + program, Args: append([]string{p.Env.FS.Path(dir + "/" + program)}, args...), Dir: "/",
-		Env:          append(environ(), "PGPASSFILE="+p.Env.FS.Path(p.passFile())),
-		StartInGroup: !p.inOwnCgroup() && !p.isStatusCheck(), Limit: QueryLimit,
-	}
-	if root := p.root(); root != "" {
-		cmd.Env = append(cmd.Env, rootVariable+"="+root)
-	}
+	cmd := p.Command(dir+"/"+program, args...)
+	cmd.Env = append(cmd.Env, "PGPASSFILE="+p.Env.FS.Path(p.passFile()))
 	if p.m.IsRoot {
 		cmd.Path, cmd.Args = "runuser", append([]string{"runuser", "-u", p.Param("user"), "--"}, cmd.Args...)
 	}
@@ -224,7 +228,7 @@ func (p pgCopy) command(version, program string, args ...string) (platform.Cmd, 
 }
 
 // control returns the lines of pg_controldata by their labels.
-func (p pgCopy) control(ctx context.Context) (map[string]string, error) {
+func (p instance) control(ctx context.Context) (map[string]string, error) {
 	cmd, err := p.command(p.version(), "pg_controldata", p.Env.FS.Path(p.data))
 	if err != nil {
 		return nil, err
@@ -242,10 +246,10 @@ func (p pgCopy) control(ctx context.Context) (map[string]string, error) {
 }
 
 // dial opens a session on the socket that the server names itself.
-func (p pgCopy) dial(ctx context.Context) (conn *pgsql.Conn, err error) {
+func (p instance) dial(ctx context.Context) (conn *pgsql.Conn, err error) {
 	lock := strings.Split(p.readData("postmaster.pid"), "\n")
 	if len(lock) <= lockState || strings.TrimSpace(lock[lockState]) == "starting" {
-		return nil, errPostgresNotReady // a question would only fill its log
+		return nil, errNotReady // a question would only fill its log
 	}
 	if lock[lockSockets] == "" {
 		return nil, fmt.Errorf("the server in %s has no socket; set unix_socket_directories", p.data)
@@ -262,7 +266,7 @@ func (p pgCopy) dial(ctx context.Context) (conn *pgsql.Conn, err error) {
 	var refusal *pgsql.Error
 	switch refused := errors.As(err, &refusal); {
 	case refused && refusal.Code == "57P03": // cannot_connect_now
-		return nil, errPostgresNotReady
+		return nil, errNotReady
 	case refused && strings.HasPrefix(refusal.Code, "28"), errors.Is(err, pgsql.ErrPassword):
 		return nil, platform.NoAnswer(fmt.Errorf(`log in to the server in %s: %w; pg_hba.conf needs "local postgres `+
 			`%s peer"`, p.data, err, p.Param("user")))
@@ -272,10 +276,10 @@ func (p pgCopy) dial(ctx context.Context) (conn *pgsql.Conn, err error) {
 	return conn, err
 }
 
-var errPostgresNotReady = errors.New("the server takes no connections yet")
+var errNotReady = errors.New("the server takes no connections yet")
 
 // query runs SQL in the session, and opens one if need be. The statements must bear a repetition.
-func (p pgCopy) query(ctx context.Context, sql string) (rows [][]string, err error) {
+func (p instance) query(ctx context.Context, sql string) (rows [][]string, err error) {
 	for old := p.session != nil; ; old = false {
 		if p.session == nil {
 			if p.session, err = p.dial(ctx); err != nil {
@@ -294,7 +298,7 @@ func (p pgCopy) query(ctx context.Context, sql string) (rows [][]string, err err
 }
 
 // row is query for one row with so many columns. It returns that many also with an error.
-func (p pgCopy) row(ctx context.Context, columns int, sql string) ([]string, error) {
+func (p instance) row(ctx context.Context, columns int, sql string) ([]string, error) {
 	rows, err := p.query(ctx, sql)
 	if err == nil && (len(rows) != 1 || len(rows[0]) != columns) {
 		err = fmt.Errorf("the server in %s has answered with %d rows", p.data, len(rows))
@@ -306,33 +310,33 @@ func (p pgCopy) row(ctx context.Context, columns int, sql string) ([]string, err
 }
 
 // is asks for a truth value.
-func (p pgCopy) is(ctx context.Context, expression string) (bool, error) {
+func (p instance) is(ctx context.Context, expression string) (bool, error) {
 	row, err := p.row(ctx, 1, "SELECT "+expression)
 	return row[0] == "t", err
 }
 
 // await asks for a truth value until it is true, and reports whether that was within the limit.
-func (p pgCopy) await(ctx context.Context, limit time.Duration, expression string) (ok bool, err error) {
+func (p instance) await(ctx context.Context, limit time.Duration, expression string) (ok bool, err error) {
 	p.poll(ctx, limit, func() bool { ok, err = p.is(ctx, expression); return ok || err != nil })
 	return ok, err
 }
 
 // poll is Poll for what a client waits for. It looks often at first, and is never late by more than a tenth.
-func (p pgCopy) poll(ctx context.Context, limit time.Duration, done func() bool) bool {
+func (p instance) poll(ctx context.Context, limit time.Duration, done func() bool) bool {
 	for began := p.Env.Clock.Now(); !done(); {
 		waited := p.Env.Clock.Now().Sub(began)
-		if waited >= limit || p.Sleep(ctx, min(max(pgPause, waited/10), pollInterval)) != nil {
+		if waited >= limit || p.Sleep(ctx, min(max(pollPause, waited/10), pollInterval)) != nil {
 			return false
 		}
 	}
 	return true
 }
 
-func (p pgCopy) hangUp() {
+func (p instance) hangUp() {
 	if p.session != nil {
 		p.session.Close()
 	}
-	*p.pgMemory = pgMemory{}
+	*p.memory = memory{}
 }
 
 // confQuote returns a text as a value of postgresql.conf.
@@ -348,34 +352,34 @@ func slotName(node string) string {
 		}
 		return '_'
 	}, node)
-	const room = pgMaxName - len(pgSlotPrefix) - len("_12345678")
+	const room = maxName - len(slotPrefix) - len("_12345678")
 	if plain != node || len(plain) > room {
 		plain = fmt.Sprintf("%.*s_%08x", room, plain, crc32.ChecksumIEEE([]byte(node)))
 	}
-	return pgSlotPrefix + plain
+	return slotPrefix + plain
 }
 
 // standbyName returns the application_name of a node. PostgreSQL cuts such names short and ignores their case.
 func standbyName(node string) string {
-	if len(node) > pgMaxName || !alphanumeric(node, "-_.:") || node != strings.ToLower(node) {
+	if len(node) > maxName || strings.Trim(node, "abcdefghijklmnopqrstuvwxyz0123456789-_.:") != "" {
 		return slotName(node)
 	}
 	return node
 }
 
 // waitingFor returns the synchronous_standby_names for a node, or for none.
-func (p pgCopy) waitingFor(node string) string {
+func (p instance) waitingFor(node string) string {
 	switch {
 	case node != "":
 		return `"` + standbyName(node) + `"`
 	case p.Param("min_copies") == "2":
-		return `"` + pgNobody + `"`
+		return `"` + noStandby + `"`
 	}
 	return ""
 }
 
-// pgSettings are the settings that change while a server runs.
-type pgSettings struct{ conninfo, standbys string }
+// runSettings are the settings that change while a server runs.
+type runSettings struct{ conninfo, standbys string }
 
 func standbysLine(standbys string) string {
 	return "synchronous_standby_names = " + confQuote(standbys) + "\n"
@@ -383,12 +387,12 @@ func standbysLine(standbys string) string {
 
 // configure writes the file that the server starts with. It is in the run-time folder, so it needs no room on a disk,
 // and a boot leaves nothing of an old role.
-func (p pgCopy) configure(set pgSettings) error {
+func (p instance) configure(set runSettings) error {
 	slot := ""
 	if set.conninfo != "" {
 		slot = slotName(p.meta("on_node"))
 	}
-	return p.write(p.confFile(), fmt.Sprintf(`# Written by haobox for %s; see postgres.sh(8).
+	return p.WriteText(p.confFile(), fmt.Sprintf(`# Written by haobox for %s; see postgres.sh(8).
 # The included file may change these:
 listen_addresses = '*'
 max_slot_wal_keep_size = '10GB'
@@ -410,28 +414,28 @@ recovery_target_timeline = 'latest'
 primary_conninfo = %s
 primary_slot_name = '%s'
 %s`, p.Instance(), confQuote(p.Env.FS.Path(p.config())), confQuote(p.Env.FS.Path(p.data)),
-		confQuote(p.Env.FS.Path(p.server().pidFile)), confQuote(p.Param("port")), confQuote(set.conninfo), slot,
+		confQuote(p.Env.FS.Path(p.pidFile())), confQuote(p.Param("port")), confQuote(set.conninfo), slot,
 		standbysLine(set.standbys)), 0o644)
 }
 
-// pgReloadLimit is for the server to read its settings again. Our choice: it takes milliseconds.
-const pgReloadLimit = 2 * time.Second
+// reloadLimit is for the server to read its settings again. Our choice: it takes milliseconds.
+const reloadLimit = 2 * time.Second
 
 // reconfigure is configure for a running server. It returns when our own session has the settings.
-func (p pgCopy) reconfigure(ctx context.Context, set pgSettings) error {
+func (p instance) reconfigure(ctx context.Context, set runSettings) error {
 	inForce := "current_setting('primary_conninfo') = " + pgsql.Literal(set.conninfo) +
 		" AND current_setting('synchronous_standby_names') = " + pgsql.Literal(set.standbys)
-	before := p.read(p.confFile())
+	before := p.ReadText(p.confFile())
 	if err := p.configure(set); err != nil {
 		return err
 	}
-	if ok, _ := p.is(ctx, inForce); ok && before == p.read(p.confFile()) {
+	if ok, _ := p.is(ctx, inForce); ok && before == p.ReadText(p.confFile()) {
 		return nil
 	}
-	if err := p.m.Kill(p.postmaster(), SIGHUP); err != nil {
+	if err := p.m.Kill(p.postmaster(), agents.SIGHUP); err != nil {
 		return fmt.Errorf("reload the server in %s: %w", p.data, err)
 	}
-	if ok, err := p.await(ctx, pgReloadLimit, inForce); ok || err != nil {
+	if ok, err := p.await(ctx, reloadLimit, inForce); ok || err != nil {
 		return err
 	}
 	rows, _ := p.query(ctx, `SELECT format('%s, line %s: %s', sourcefile, sourceline,
@@ -443,15 +447,15 @@ func (p pgCopy) reconfigure(ctx context.Context, set pgSettings) error {
 }
 
 // lastWords returns why the server has ended, as far as its output tells. more are further marks of such a line.
-func (p pgCopy) lastWords(more ...string) string {
-	file := outputFile(p.Type, p.Name)
-	tail := make([]byte, pgLogTail)
+func (p instance) lastWords(more ...string) string {
+	file := agents.OutputFile(p.Type, p.Name)
+	tail := make([]byte, logTail)
 	n := 0
 	if f, err := p.Env.FS.Open(file); err == nil {
 		defer f.Close()
 		info, err := f.Stat()
 		if r, ok := f.(io.ReaderAt); ok && err == nil {
-			n, _ = r.ReadAt(tail, max(0, info.Size()-pgLogTail))
+			n, _ = r.ReadAt(tail, max(0, info.Size()-logTail))
 		}
 	}
 	text := string(tail[:n])

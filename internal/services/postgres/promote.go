@@ -1,6 +1,6 @@
 // This file has the actions of the agent postgres that decide which commits are safe (docs/adr/0102).
 
-package agents
+package postgres
 
 import (
 	"context"
@@ -11,30 +11,31 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pgsql"
 )
 
 // These limits are our choice.
 const (
-	// pgStallLimit is how long a standby may lack WAL without flushing any. rgmanager asks twice a second, and
+	// stallLimit is how long a standby may lack WAL without flushing any. rgmanager asks twice a second, and
 	// gives a standby up that is missing twice.
-	pgStallLimit = 450 * time.Millisecond
-	// pgSyncLimit is for each step of sync, and for reach.
-	pgSyncLimit = 2 * time.Second
-	// pgPromoteStall is how long a promotion may go on without replaying anything.
-	pgPromoteStall = 60 * time.Second
-	// pgReportInterval is between two lines in the log about something that takes long.
-	pgReportInterval = 10 * time.Second
-	// pgNudgeInterval is between two signals that wake a server which is to promote.
-	pgNudgeInterval = 100 * time.Millisecond
+	stallLimit = 450 * time.Millisecond
+	// syncLimit is for each step of sync, and for reach.
+	syncLimit = 2 * time.Second
+	// promoteStall is how long a promotion may go on without replaying anything.
+	promoteStall = 60 * time.Second
+	// reportInterval is between two lines in the log about something that takes long.
+	reportInterval = 10 * time.Second
+	// nudgeInterval is between two signals that wake a server which is to promote.
+	nudgeInterval = 100 * time.Millisecond
 )
 
-// pgWrite is a commit that writes WAL and changes no data.
-const pgWrite = "SELECT pg_logical_emit_message(true, 'haobox', ''::text)"
+// emptyCommit is a commit that writes WAL and changes no data.
+const emptyCommit = "SELECT pg_logical_emit_message(true, 'haobox', ''::text)"
 
-func (p pgCopy) promote(ctx context.Context) error {
-	set := pgSettings{standbys: p.waitingFor(p.meta("standby"))}
+func (p instance) promote(ctx context.Context) error {
+	set := runSettings{standbys: p.waitingFor(p.meta("sync_standby"))}
 	if p.postmaster() == 0 {
 		if err := p.unusable(); err != nil {
 			return err
@@ -48,12 +49,12 @@ func (p pgCopy) promote(ctx context.Context) error {
 	}
 	standby, err := p.is(ctx, "pg_is_in_recovery()")
 	if err == nil && !standby {
-		return p.setState(pgPromoted)
+		return p.setState(statePromoted)
 	}
 	if err := p.prepareForPromotion(ctx, set, err); err != nil {
 		return err
 	}
-	if err := p.setState(pgPromoted); err != nil {
+	if err := p.setState(statePromoted); err != nil {
 		return err
 	}
 	if _, err := p.query(ctx, "SELECT pg_promote(false)"); err != nil {
@@ -70,17 +71,17 @@ func (p pgCopy) promote(ctx context.Context) error {
 		return err
 	}
 	p.Noticef("The server in %s is the primary", p.data)
-	p.warn(p.configure(set)) // a primary ignores primary_conninfo, so this needs no reload
+	p.Warn(p.configure(set)) // a primary ignores primary_conninfo, so this needs no reload
 	go p.afterPromotion(context.WithoutCancel(ctx))
 	return nil
 }
 
 // prepareForPromotion sees to it that the first commit waits as it should. asked is the result of the last query.
-func (p pgCopy) prepareForPromotion(ctx context.Context, set pgSettings, asked error) error {
-	if asked != nil && !errors.Is(asked, errPostgresNotReady) && !platform.Unknown(asked) {
+func (p instance) prepareForPromotion(ctx context.Context, set runSettings, asked error) error {
+	if asked != nil && !errors.Is(asked, errNotReady) && !platform.Unknown(asked) {
 		return asked
 	}
-	if strings.HasSuffix(p.read(p.confFile()), standbysLine(set.standbys)) && set.standbys == p.waitingFor("") {
+	if strings.HasSuffix(p.ReadText(p.confFile()), standbysLine(set.standbys)) && set.standbys == p.waitingFor("") {
 		return nil // so it has been since the start
 	}
 	if asked != nil { // no reload could be proven
@@ -101,15 +102,15 @@ func (p pgCopy) prepareForPromotion(ctx context.Context, set pgSettings, asked e
 }
 
 // awaitPromotion waits as long as the replay advances.
-func (p pgCopy) awaitPromotion(ctx context.Context) (err error) {
+func (p instance) awaitPromotion(ctx context.Context) (err error) {
 	main, replayed := p.postmaster(), ""
 	advanced := p.Env.Clock.Now()
 	reported, nudged := advanced, advanced
-	p.poll(ctx, LongLimit, func() bool {
-		asking, cancel := context.WithTimeout(ctx, pgReportInterval)
+	p.poll(ctx, agents.LongLimit, func() bool {
+		asking, cancel := context.WithTimeout(ctx, reportInterval)
 		defer cancel()
 		row, _ := p.row(asking, 3, "SELECT pg_is_in_recovery(), pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn()")
-		if row[0] == "" && Alive(p.Call, main) {
+		if row[0] == "" && agents.Alive(p.Call, main) {
 			row[1] = p.startupTitle()
 		}
 		now := p.Env.Clock.Now()
@@ -117,21 +118,21 @@ func (p pgCopy) awaitPromotion(ctx context.Context) (err error) {
 		case row[0] == "f":
 			err = nil
 			return true
-		case !Alive(p.Call, main):
+		case !agents.Alive(p.Call, main):
 			err = fmt.Errorf("the server in %s has ended in its promotion: %s", p.data, p.lastWords("FATAL:"))
 			return true
 		case row[1] != replayed:
 			replayed, advanced = row[1], now
-		case now.Sub(advanced) > pgPromoteStall:
+		case now.Sub(advanced) > promoteStall:
 			err = fmt.Errorf("the promotion of the server in %s hangs: it has replayed nothing for %v; "+
-				"look at its disk and at %s", p.data, pgPromoteStall, outputFile(p.Type, p.Name))
+				"look at its disk and at %s", p.data, promoteStall, agents.OutputFile(p.Type, p.Name))
 			return true
-		case now.Sub(advanced) < time.Second && now.Sub(nudged) > pgNudgeInterval:
+		case now.Sub(advanced) < time.Second && now.Sub(nudged) > nudgeInterval:
 			// It may have gone to sleep for wal_retrieve_retry_interval after it has seen the request.
 			nudged = now
-			_ = p.m.Kill(main, SIGHUP)
+			_ = p.m.Kill(main, agents.SIGHUP)
 		}
-		if now.Sub(reported) > pgReportInterval {
+		if now.Sub(reported) > reportInterval {
 			reported = now
 			p.Warnf("The promotion of the server in %s goes on; it must still replay %d bytes", p.data,
 				parseLSN(row[2]).since(parseLSN(row[1])))
@@ -143,9 +144,9 @@ func (p pgCopy) awaitPromotion(ctx context.Context) (err error) {
 }
 
 // startupTitle returns what ps shows for the process that replays. It names the file that is being replayed.
-func (p pgCopy) startupTitle() string {
-	for _, pid := range p.server().extraProcesses(p.Call) {
-		if title := p.read(procFile(pid, "cmdline")); strings.Contains(title, " startup ") {
+func (p instance) startupTitle() string {
+	for _, pid := range p.processes().InData() {
+		if title := p.ReadText(agents.ProcFile(pid, "cmdline")); strings.Contains(title, " startup ") {
 			return title
 		}
 	}
@@ -154,10 +155,10 @@ func (p pgCopy) startupTitle() string {
 
 // afterPromotion does what no client should wait for. The slots keep WAL for nodes that are away, and pg_rewind needs
 // a checkpoint on the new timeline. If this fails, a standby makes its slot itself, and the checkpoint comes later.
-func (p pgCopy) afterPromotion(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, ActionLimit)
+func (p instance) afterPromotion(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, agents.ActionLimit)
 	defer cancel()
-	p.pgMemory = &pgMemory{} // the next action has the other one
+	p.memory = &memory{} // the next action has the other one
 	defer p.hangUp()
 	for node := range strings.FieldsSeq(p.meta("nodes")) {
 		if node != p.meta("on_node") {
@@ -174,42 +175,40 @@ func makeSlot(slot string) string {
 		"(SELECT FROM pg_replication_slots WHERE slot_name = '%[1]s');", slot)
 }
 
-func (p pgCopy) demote(ctx context.Context) error {
-	if p.postmaster() != 0 && p.state() != pgPromoted {
-		asking, cancel := context.WithTimeout(ctx, pgSyncLimit)
+func (p instance) demote(ctx context.Context) error {
+	if p.postmaster() != 0 && p.state() != statePromoted {
+		asking, cancel := context.WithTimeout(ctx, syncLimit)
 		defer cancel()
 		if standby, _ := p.is(asking, "pg_is_in_recovery()"); standby {
 			return nil
 		}
 	}
-	started := p.exists(p.run + "/state")
+	started := p.Exists(p.run + "/state")
 	if err := p.halt(ctx); err != nil {
 		return err
 	}
 	if !started {
 		return nil
 	}
-	if err := p.setState(pgResting); err != nil {
+	if err := p.setState(stateResting); err != nil {
 		return err
 	}
 	// The last record of a clean shutdown is its checkpoint. After any other end, there is no position to tell.
 	if control, err := p.control(ctx); err == nil && control["Database cluster state"] == "shut down" {
-		p.Report.Position = control["Latest checkpoint location"]
+		p.reportPosition(control, parseLSN(control["Latest checkpoint location"])+1)
 	}
 	return nil
 }
 
-func (p pgCopy) reach(ctx context.Context) error {
-	position := parseLSN(p.meta("position"))
-	if position == 0 {
-		return errors.New("the old primary has not shut down in order, so its last position is not known")
-	}
+func (p instance) reach(ctx context.Context) error {
+	wanted, _ := resource.ParsePosition(p.meta("position"))
+	position := lsn(wanted.End)
 	if err := p.unusable(); err != nil {
 		return err
 	}
 	// After a restart, less is received than replayed.
 	const has = "greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())"
-	ok, err := p.await(ctx, pgSyncLimit, fmt.Sprintf("%s > '%v'", has, position))
+	ok, err := p.await(ctx, syncLimit, fmt.Sprintf("%s >= '%v'", has, position))
 	if ok || err != nil {
 		return err
 	}
@@ -218,19 +217,19 @@ func (p pgCopy) reach(ctx context.Context) error {
 		p.data, row[0], position)
 }
 
-// pgProgress says since when a standby has stood at a position while it lacked WAL.
-type pgProgress struct {
+// progress says since when a standby has stood at a position while it lacked WAL.
+type progress struct {
 	flushed lsn
 	since   time.Time
 }
 
-// pgSenders joins our slots with the standbys that use them.
-const pgSenders = "pg_stat_get_wal_senders() w JOIN pg_get_replication_slots() s ON s.active_pid = w.pid"
+// sendersSQL joins our slots with the standbys that use them.
+const sendersSQL = "pg_stat_get_wal_senders() w JOIN pg_get_replication_slots() s ON s.active_pid = w.pid"
 
-func (p pgCopy) followers(ctx context.Context) error {
+func (p instance) followers(ctx context.Context) error {
 	// The views would also read the state of every session. A base backup streams too, but replays nothing.
 	rows, err := p.query(ctx, "SELECT s.slot_name, w.flush_lsn, w.replay_lsn, pg_current_wal_flush_lsn(), "+
-		"current_setting('synchronous_standby_names'), current_setting('synchronous_commit') FROM "+pgSenders+
+		"current_setting('synchronous_standby_names'), current_setting('synchronous_commit') FROM "+sendersSQL+
 		" WHERE w.state = 'streaming' AND w.flush_lsn IS NOT NULL AND w.replay_lsn IS NOT NULL")
 	if err != nil || len(rows) == 0 {
 		p.behind = nil
@@ -243,7 +242,7 @@ func (p pgCopy) followers(ctx context.Context) error {
 		p.overridden, p.waits = true, false
 		return nil // so no standby is taken for complete
 	}
-	now, behind := p.Env.Clock.Now(), map[string]pgProgress{}
+	now, behind := p.Env.Clock.Now(), map[string]progress{}
 	for _, node := range slices.Sorted(strings.FieldsSeq(p.meta("nodes"))) {
 		i := slices.IndexFunc(rows, func(row []string) bool { return row[0] == slotName(node) })
 		if i < 0 {
@@ -251,11 +250,11 @@ func (p pgCopy) followers(ctx context.Context) error {
 		}
 		flushed, replayed, end := parseLSN(rows[i][1]), parseLSN(rows[i][2]), parseLSN(rows[i][3])
 		if flushed < end {
-			behind[node] = pgProgress{flushed, now}
+			behind[node] = progress{flushed, now}
 			if before, ok := p.behind[node]; ok && before.flushed == flushed {
 				behind[node] = before
 			}
-			if now.Sub(behind[node].since) >= pgStallLimit {
+			if now.Sub(behind[node].since) >= stallLimit {
 				continue
 			}
 		}
@@ -267,21 +266,21 @@ func (p pgCopy) followers(ctx context.Context) error {
 }
 
 // checkPromise returns an error if the administrator's settings keep commits from waiting as we have told them.
-func (p pgCopy) checkPromise(standbys, commit string) error {
+func (p instance) checkPromise(standbys, commit string) error {
 	if commit != "on" && commit != "remote_apply" {
 		return fmt.Errorf("the server in %s has synchronous_commit = %s, so no standby is sure to have all commits; "+
 			"set it to on", p.data, commit)
 	}
-	if !strings.HasSuffix(p.read(p.confFile()), standbysLine(standbys)) {
+	if !strings.HasSuffix(p.ReadText(p.confFile()), standbysLine(standbys)) {
 		return fmt.Errorf("the server in %s has a synchronous_standby_names that is not the cluster's; "+
 			"end it with ALTER SYSTEM RESET, and reload", p.data)
 	}
 	return nil
 }
 
-func (p pgCopy) sync(ctx context.Context) error {
-	node := p.meta("standby")
-	set := pgSettings{standbys: p.waitingFor(node)}
+func (p instance) sync(ctx context.Context) error {
+	node := p.meta("sync_standby")
+	set := runSettings{standbys: p.waitingFor(node)}
 	if standby, err := p.is(ctx, "pg_is_in_recovery()"); err != nil || standby {
 		return errors.Join(err, fmt.Errorf("the server in %s is not a primary that answers", p.data))
 	}
@@ -298,13 +297,13 @@ func (p pgCopy) sync(ctx context.Context) error {
 	// Each sender has the setting for itself. One with the old setting would still let commits go.
 	ours := "w.state = 'streaming' AND s.slot_name = '" + slotName(node) + "'"
 	chosen := "(SELECT count(*) = 1 FROM pg_stat_get_wal_senders() WHERE sync_priority > 0) AND " +
-		"EXISTS (SELECT FROM " + pgSenders + " WHERE w.sync_priority > 0 AND " + ours + ")"
-	if ok, err := p.await(ctx, pgSyncLimit, chosen); !ok {
+		"EXISTS (SELECT FROM " + sendersSQL + " WHERE w.sync_priority > 0 AND " + ours + ")"
+	if ok, err := p.await(ctx, syncLimit, chosen); !ok {
 		return errors.Join(err, fmt.Errorf("%s does not stream from the server in %s", node, p.data))
 	}
 	// Every later commit waits for the node. Those that wait already go on only with its next report, so give it a
 	// record to report.
-	if _, err := p.query(ctx, "SET LOCAL synchronous_commit = local; "+pgWrite); err != nil {
+	if _, err := p.query(ctx, "SET LOCAL synchronous_commit = local; "+emptyCommit); err != nil {
 		return err
 	}
 	row, err := p.row(ctx, 3, "SELECT pg_current_wal_flush_lsn(), current_setting('synchronous_standby_names'), "+
@@ -315,8 +314,8 @@ func (p pgCopy) sync(ctx context.Context) error {
 	if err := p.checkPromise(row[1], row[2]); err != nil {
 		return err
 	}
-	ok, err := p.await(ctx, pgSyncLimit, fmt.Sprintf("EXISTS (SELECT FROM %s WHERE %s AND w.flush_lsn >= %s)",
-		pgSenders, ours, pgsql.Literal(row[0])))
+	ok, err := p.await(ctx, syncLimit, fmt.Sprintf("EXISTS (SELECT FROM %s WHERE %s AND w.flush_lsn >= %s)",
+		sendersSQL, ours, pgsql.Literal(row[0])))
 	if !ok {
 		return errors.Join(err, fmt.Errorf("%s has not caught up with the server in %s yet", node, p.data))
 	}
@@ -326,27 +325,27 @@ func (p pgCopy) sync(ctx context.Context) error {
 // proveWaiting returns when a commit was seen to wait. No commit reads synchronous_standby_names: they heed a flag
 // that the checkpointer sets, and that may be busy for long. The standby is one that never answers, so the caller must
 // name another one at once.
-func (p pgCopy) proveWaiting(ctx context.Context) error {
+func (p instance) proveWaiting(ctx context.Context) error {
 	probe, err := p.dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer probe.Close()
-	if err := p.reconfigure(ctx, pgSettings{standbys: `"` + pgNobody + `"`}); err != nil {
+	if err := p.reconfigure(ctx, runSettings{standbys: `"` + noStandby + `"`}); err != nil {
 		return err
 	}
 	probing, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		for p.Sleep(probing, pgPause) == nil {
-			if _, err := probe.Query(probing, "SET LOCAL synchronous_commit = on; "+pgWrite); err != nil {
+		for p.Sleep(probing, pollPause) == nil {
+			if _, err := probe.Query(probing, "SET LOCAL synchronous_commit = on; "+emptyCommit); err != nil {
 				return
 			}
 		}
 	}()
 	// A commit shows this event only while it sleeps in the queue. The next setting lets it go.
-	seen, err := p.await(ctx, pgSyncLimit,
+	seen, err := p.await(ctx, syncLimit,
 		fmt.Sprintf("EXISTS (SELECT FROM pg_stat_get_activity(%d) WHERE wait_event = 'SyncRep')", probe.PID))
 	cancel()
 	<-ended
@@ -358,14 +357,14 @@ func (p pgCopy) proveWaiting(ctx context.Context) error {
 }
 
 // release ends the wait for a standby, unless min_copies forbids that.
-func (p pgCopy) release(ctx context.Context, set pgSettings) error {
+func (p instance) release(ctx context.Context, set runSettings) error {
 	p.waits = p.waits && set.standbys != ""
 	if err := p.reconfigure(ctx, set); err != nil || set.standbys != "" {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, pgSyncLimit)
+	ctx, cancel := context.WithTimeout(ctx, syncLimit)
 	defer cancel()
-	if _, err := p.query(ctx, "SET LOCAL synchronous_commit = on; "+pgWrite); err != nil {
+	if _, err := p.query(ctx, "SET LOCAL synchronous_commit = on; "+emptyCommit); err != nil {
 		return fmt.Errorf("commits in %s still wait; a checkpoint may be under way: %w", p.data, err)
 	}
 	return nil

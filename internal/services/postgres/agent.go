@@ -1,4 +1,4 @@
-package agents
+package postgres
 
 import (
 	"context"
@@ -14,81 +14,84 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
 )
 
 // These limits are our choice.
 const (
-	// pgStartWait is how long a start waits for the first connection. A server may need longer, for its recovery or
+	// startWait is how long a start waits for the first connection. A server may need longer, for its recovery or
 	// for WAL that only a primary has. It counts as started all the same.
-	pgStartWait = 10 * time.Second
-	// pgAnswerLimit is how long a server may take to answer a check. It is below the timeout of status.
-	pgAnswerLimit = 25 * time.Second
-	// pgCheckpointLimit is how long a stop waits for the checkpoint that it asks for first.
-	pgCheckpointLimit = 10 * time.Second
-	// pgShutdownLimit is for a fast shutdown. With the other steps, it is below the timeout of stop.
-	pgShutdownLimit = 60 * time.Second
+	startWait = 10 * time.Second
+	// answerLimit is how long a server may take to answer a check. It is below the timeout of status.
+	answerLimit = 25 * time.Second
+	// checkpointLimit is how long a stop waits for the checkpoint that it asks for first.
+	checkpointLimit = 10 * time.Second
+	// shutdownLimit is for a fast shutdown. With the other steps, it is below the timeout of stop.
+	shutdownLimit = 60 * time.Second
+	// abortLimit is for an immediate shutdown. PostgreSQL kills its children after 5 s of it.
+	abortLimit = 10 * time.Second
 )
 
-// ReplicatedPostgres runs one copy of a PostgreSQL database with streaming replication (docs/adr/0102). It always
+// Agent runs one copy of a PostgreSQL database with streaming replication (docs/adr/0102). It always
 // starts as a standby. All actions run in rgmanager's process, and keep a session with the server.
-func ReplicatedPostgres(m Machine) *Agent {
-	var idle sync.Map // the *pgMemory of each resource on which no action runs
-	with := func(do func(pgCopy, context.Context) error) Action {
-		return func(ctx context.Context, c *Call) error {
-			if err := checkName(c); err != nil {
+func Agent(m agents.Machine) *agents.Agent {
+	var idle sync.Map // the *memory of each resource on which no action runs
+	with := func(do func(instance, context.Context) error) agents.Action {
+		return func(ctx context.Context, c *agents.Call) error {
+			if err := agents.CheckName(c); err != nil {
 				if c.Action == "stop" {
-					return neverStarted(c, err)
+					return agents.NeverStarted(c, err)
 				}
 				return err
 			}
-			p := newPGCopy(m, c)
+			p := newInstance(m, c)
 			key := c.Env.FS.Path(p.run) + "\n" + p.data
 			if kept, ok := idle.LoadAndDelete(key); ok {
-				p.pgMemory, _ = kept.(*pgMemory)
+				p.memory, _ = kept.(*memory)
 			}
 			defer func() {
-				if _, other := idle.LoadOrStore(key, p.pgMemory); other {
+				if _, other := idle.LoadOrStore(key, p.memory); other {
 					p.hangUp()
 				}
 			}()
 			return do(p, ctx)
 		}
 	}
-	return &Agent{
-		Type: "postgres", InProcess: always,
-		Validate: with(pgCopy.validate), Start: with(pgCopy.start), Stop: with(pgCopy.stop),
-		Status: with(pgCopy.status),
-		More: []NamedAction{
-			{Name: resource.ActionPromote, Do: with(pgCopy.promote)},
-			{Name: resource.ActionDemote, Do: with(pgCopy.demote)},
-			{Name: resource.ActionFollow, Do: with(pgCopy.follow)},
-			{Name: resource.ActionFollowers, Do: with(pgCopy.followers)},
-			{Name: resource.ActionSync, Do: with(pgCopy.sync)},
-			{Name: resource.ActionReach, Do: with(pgCopy.reach)},
+	return &agents.Agent{
+		Type: "postgres", InProcess: func(*agents.Call) bool { return true },
+		Validate: with(instance.validate), Start: with(instance.start), Stop: with(instance.stop),
+		Status: with(instance.status),
+		More: []agents.NamedAction{
+			{Name: resource.ActionPromote, Do: with(instance.promote)},
+			{Name: resource.ActionDemote, Do: with(instance.demote)},
+			{Name: resource.ActionFollow, Do: with(instance.follow)},
+			{Name: resource.ActionFollowers, Do: with(instance.followers)},
+			{Name: resource.ActionSync, Do: with(instance.sync)},
+			{Name: resource.ActionReach, Do: with(instance.reach)},
 		},
 	}
 }
 
-func newPGCopy(m Machine, c *Call) pgCopy {
-	p := pgCopy{Call: c, pgMemory: &pgMemory{}, m: m, run: pidRoot + "/" + c.Type + "/" + c.Instance()}
+func newInstance(m agents.Machine, c *agents.Call) instance {
+	p := instance{Call: c, memory: &memory{}, m: m, run: c.RunFolder()}
 	if path.IsAbs(c.Param("data")) {
 		p.data = path.Clean(c.Param("data"))
 	}
 	return p
 }
 
-func (p pgCopy) validate(context.Context) error {
+func (p instance) validate(context.Context) error {
 	for _, name := range []string{"data", "config_file", "bindir"} {
 		if v := p.Param(name); v != "" && (!path.IsAbs(v) || path.Clean(v) == "/") {
-			return p.misconfigured("%s of %s is %q; it must be an absolute path", name, p.Instance(), v)
+			return p.Misconfigured("%s of %s is %q; it must be an absolute path", name, p.Instance(), v)
 		}
 	}
 	if n, err := strconv.ParseUint(p.Param("port"), 10, 16); err != nil || n == 0 {
-		return p.misconfigured("port of %s is %q; it must be a number from 1 to 65535", p.Instance(), p.Param("port"))
+		return p.Misconfigured("port of %s is %q; it must be a number from 1 to 65535", p.Instance(), p.Param("port"))
 	}
 	if v := p.Param("min_copies"); v != "1" && v != "2" {
-		return p.misconfigured("min_copies of %s is %q; it must be 1 or 2", p.Instance(), v)
+		return p.Misconfigured("min_copies of %s is %q; it must be 1 or 2", p.Instance(), v)
 	}
 	if _, _, err := p.owner(); err != nil {
 		return err
@@ -101,48 +104,48 @@ func (p pgCopy) validate(context.Context) error {
 	number, _ := strconv.Atoi(version)
 	switch {
 	case !filled && !p.Bool("rebuild"):
-		return Fail(NotInstalled,
+		return agents.Fail(agents.NotInstalled,
 			`%s is missing or empty; mount its disk, or set rebuild="1" to copy the primary's data`, p.data)
 	case filled && version == "":
-		return Fail(NotInstalled, "%s is not a data folder that the user %s can read; correct data or user",
+		return agents.Fail(agents.NotInstalled, "%s is not a data folder that the user %s can read; correct data or user",
 			p.data, p.Param("user"))
-	case filled && number < pgOldest:
-		return Fail(NotInstalled, "%s is of PostgreSQL %s; replication needs %d or later", p.data, version, pgOldest)
+	case filled && number < oldestVersion:
+		return agents.Fail(agents.NotInstalled, "%s is of PostgreSQL %s; replication needs %d or later", p.data, version, oldestVersion)
 	}
 	if _, err := p.binFolder(version); err != nil {
 		return err
 	}
-	if file := p.config(); !p.exists(file) && (filled || path.Dir(file) != p.data) {
-		return Fail(NotInstalled, "%s has no %s; copy the folder with the primary's settings to this node, "+
+	if file := p.config(); !p.Exists(file) && (filled || path.Dir(file) != p.data) {
+		return agents.Fail(agents.NotInstalled, "%s has no %s; copy the folder with the primary's settings to this node, "+
 			"or correct config_file", p.Instance(), file)
 	}
 	return nil
 }
 
-func (p pgCopy) start(ctx context.Context) error {
+func (p instance) start(ctx context.Context) error {
 	if p.postmaster() != 0 {
 		return nil
 	}
 	if err := p.halt(ctx); err != nil {
 		return err
 	}
-	p.warn(p.endAutostart(ctx))
+	p.Warn(p.endAutostart(ctx))
 	if why := p.unusable(); why != nil {
 		if !p.Bool("rebuild") {
 			return why
 		}
 		p.Noticef("%s waits for a primary to copy its data from", p.Instance())
-		return p.setState(pgResting)
+		return p.setState(stateResting)
 	}
-	return p.launch(ctx, pgSettings{standbys: p.waitingFor("")})
+	return p.launch(ctx, runSettings{standbys: p.waitingFor("")})
 }
 
 // endAutostart keeps Debian's postgresql.service from starting this server, and leaves it the others
 // (pg_createcluster(1), "start.conf").
-func (p pgCopy) endAutostart(ctx context.Context) error {
+func (p instance) endAutostart(ctx context.Context) error {
 	file, changed := path.Dir(p.config())+"/start.conf", false
 	err := p.asOwner(func() error {
-		text, _ := readLimited(p.Call, file, maxServerConf) // other systems have none
+		text, _ := agents.ReadLimited(p.Call, file, maxConf) // other systems have none
 		manual := regexp.MustCompile(`(?m)^[ \t]*auto\b`).ReplaceAll(text, []byte("manual"))
 		changed = len(manual) != len(text)
 		if !changed {
@@ -154,36 +157,36 @@ func (p pgCopy) endAutostart(ctx context.Context) error {
 		return err
 	}
 	p.Noticef("Wrote manual into %s, because the cluster starts this server", file)
-	if !p.exists("/run/systemd/system") {
+	if !p.Exists("/run/systemd/system") {
 		return nil
 	}
-	return p.ExecChecked(ctx, QueryLimit, "systemctl", "daemon-reload")
+	return p.ExecChecked(ctx, agents.QueryLimit, "systemctl", "daemon-reload")
 }
 
 // unusable returns why no server may start in the data folder, or nil.
-func (p pgCopy) unusable() error {
+func (p instance) unusable() error {
 	switch filled, err := p.hasData(); {
 	case err != nil:
 		return err
 	case !filled:
 		return fmt.Errorf("%s has no data yet; it needs a primary to copy them from", p.data)
-	case p.exists(p.rewindMark()):
+	case p.Exists(p.rewindMark()):
 		return fmt.Errorf(`pg_rewind was broken off in %s, so its data are damaged; set rebuild="1" to copy the `+
 			`primary's, or restore them and remove %s`, p.data, p.rewindMark())
 	}
 	return nil
 }
 
-// pgOwnSettings finds those of our settings in postgresql.auto.conf that would break the replication.
-var pgOwnSettings = sync.OnceValue(func() *regexp.Regexp {
+// ownSettings finds those of our settings in postgresql.auto.conf that would break the replication.
+var ownSettings = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?im)^\s*(primary_conninfo|primary_slot_name|synchronous_standby_names|port|` +
 		`restore_command|recovery_target\w*|recovery_min_apply_delay|external_pid_file)\b`)
 })
 
 // launch starts the server as a standby. No process of the resource may be running.
-func (p pgCopy) launch(ctx context.Context, set pgSettings) error {
-	if m := pgOwnSettings().FindStringSubmatch(p.readData("postgresql.auto.conf")); m != nil {
-		return Fail(NotConfigured, "%s/postgresql.auto.conf sets %s, which belongs to the cluster; remove that line",
+func (p instance) launch(ctx context.Context, set runSettings) error {
+	if m := ownSettings().FindStringSubmatch(p.readData("postgresql.auto.conf")); m != nil {
+		return agents.Fail(agents.NotConfigured, "%s/postgresql.auto.conf sets %s, which belongs to the cluster; remove that line",
 			p.data, m[1])
 	}
 	if err := p.prepareStart(set); err != nil {
@@ -192,16 +195,16 @@ func (p pgCopy) launch(ctx context.Context, set pgSettings) error {
 	// pg_ctl makes the server a child of init, as rgmanager's watch of processes needs it. It hands -o to a shell.
 	file := "'" + strings.ReplaceAll(p.Env.FS.Path(p.confFile()), "'", `'\''`) + "'"
 	cmd, err := p.command(p.version(), "pg_ctl", "start", "-D", p.Env.FS.Path(path.Dir(p.config())),
-		"-o", "-c config_file="+file, "-t", strconv.Itoa(int(pgStartWait.Seconds())))
+		"-o", "-c config_file="+file, "-t", strconv.Itoa(int(startWait.Seconds())))
 	if err != nil {
 		return err
 	}
-	_, gone, _, err := startInBackground(ctx, p.Call, cmd)
+	_, gone, _, err := agents.StartInBackground(ctx, p.Call, cmd)
 	if err != nil {
 		return err
 	}
 	// The result of pg_ctl proves nothing: it succeeds for some standbys that have died.
-	p.poll(ctx, QueryLimit, gone)
+	p.poll(ctx, agents.QueryLimit, gone)
 	_, err = p.is(ctx, "true")
 	switch {
 	case ctx.Err() != nil:
@@ -209,35 +212,35 @@ func (p pgCopy) launch(ctx context.Context, set pgSettings) error {
 	case p.postmaster() == 0:
 		return fmt.Errorf("the server in %s does not start: %s", p.data, p.lastWords("FATAL:"))
 	case platform.Unknown(err):
-		return Fail(NotConfigured, "%s", err.Error()) // without a session, it could never be promoted
+		return agents.Fail(agents.NotConfigured, "%s", err.Error()) // without a session, it could never be promoted
 	case err != nil:
 		p.Noticef("The server in %s still recovers, and takes no connections yet", p.data)
 	}
 	return p.setState("")
 }
 
-func (p pgCopy) prepareStart(set pgSettings) error {
+func (p instance) prepareStart(set runSettings) error {
 	if err := p.configure(set); err != nil {
 		return err
 	}
 	if err := p.makeFolder(path.Dir(p.passFile())); err != nil {
 		return err
 	}
-	if p.m.IsRoot && !p.exists(postgresSockets) { // pg_ctlcluster(1) makes it too
-		p.warn(p.makeFolder(postgresSockets))
-		p.warn(p.asOwner(func() error { return os.Chmod(p.Env.FS.Path(postgresSockets), 0o755) }))
+	if p.m.IsRoot && !p.Exists(socketFolder) { // pg_ctlcluster(1) makes it too
+		p.Warn(p.makeFolder(socketFolder))
+		p.Warn(p.asOwner(func() error { return os.Chmod(p.Env.FS.Path(socketFolder), 0o755) }))
 	}
-	p.warn(p.asOwner(p.admitStandbys))
-	if err := p.asOwner(func() error { return postgres{}.removeStaleLocks(p.Call, p.data) }); err != nil {
+	p.Warn(p.asOwner(p.admitStandbys))
+	if err := p.asOwner(func() error { return p.processes().RemoveStaleLocks() }); err != nil {
 		return err
 	}
 	return p.markStandby()
 }
 
 // markStandby makes the next start that of a standby, whoever does it.
-func (p pgCopy) markStandby() error {
+func (p instance) markStandby() error {
 	return p.asOwner(func() error {
-		f, err := p.Env.FS.OpenFile(p.data+"/standby.signal", appendFlags, 0o600)
+		f, err := p.Env.FS.OpenFile(p.data+"/standby.signal", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 		if err != nil {
 			return err
 		}
@@ -245,35 +248,34 @@ func (p pgCopy) markStandby() error {
 	})
 }
 
-// pgAdmission lets the standbys in. pg_rewind needs an ordinary session.
-const pgAdmission = "# For the standbys; added by haobox. You may narrow the addresses to those of the nodes.\n" +
-	"host replication,postgres " + PostgresLogin + " all scram-sha-256\n"
+// admission lets the standbys in. pg_rewind needs an ordinary session.
+const admission = "# For the standbys; added by haobox. You may narrow the addresses to those of the nodes.\n" +
+	"host replication,postgres " + Login + " all scram-sha-256\n"
 
 // admitStandbys puts our login at the top of pg_hba.conf, unless a line names it.
-func (p pgCopy) admitStandbys() error {
-	files := postgresFiles
-	file := postgresValue(p.Call, "hba_file", p.config(), postgresNesting, &files)
+func (p instance) admitStandbys() error {
+	file := agents.PostgresSetting(p.Call, p.config(), "hba_file")
 	if file == "" {
 		file = path.Dir(p.config()) + "/pg_hba.conf"
 	}
-	text, err := readLimited(p.Call, file, maxServerConf)
+	text, err := agents.ReadLimited(p.Call, file, maxConf)
 	if err != nil {
 		return err
 	}
 	for line := range strings.Lines(string(text)) {
-		if f := strings.Fields(line); len(f) > 2 && strings.HasPrefix(f[0], "host") && f[2] == PostgresLogin {
+		if f := strings.Fields(line); len(f) > 2 && strings.HasPrefix(f[0], "host") && f[2] == Login {
 			return nil
 		}
 	}
-	if err := p.Env.FS.WriteFile(file, append([]byte(pgAdmission), text...), 0o640); err != nil {
-		return fmt.Errorf("add the login %s to %s: %w", PostgresLogin, file, err)
+	if err := p.Env.FS.WriteFile(file, append([]byte(admission), text...), 0o640); err != nil {
+		return fmt.Errorf("add the login %s to %s: %w", Login, file, err)
 	}
-	p.Noticef("Added the login %s to %s", PostgresLogin, file)
+	p.Noticef("Added the login %s to %s", Login, file)
 	return nil
 }
 
 // writePassword gives the password of our login to PostgreSQL's programs.
-func (p pgCopy) writePassword() error {
+func (p instance) writePassword() error {
 	password, err := secrets.Resolve(p.Env.FS, p.Param("password"))
 	if err != nil {
 		return err
@@ -281,15 +283,15 @@ func (p pgCopy) writePassword() error {
 	if err := p.makeFolder(path.Dir(p.passFile())); err != nil {
 		return err
 	}
-	line := "*:*:*:" + PostgresLogin + ":" + strings.NewReplacer(`\`, `\\`, ":", `\:`).Replace(password) + "\n"
+	line := "*:*:*:" + Login + ":" + strings.NewReplacer(`\`, `\\`, ":", `\:`).Replace(password) + "\n"
 	return p.asOwner(func() error { return p.Env.FS.WriteFile(p.passFile(), []byte(line), 0o600) })
 }
 
-func (p pgCopy) stop(ctx context.Context) error {
+func (p instance) stop(ctx context.Context) error {
 	if err := p.halt(ctx); err != nil {
 		return err
 	}
-	if err := p.Env.FS.Remove(p.run + "/state"); err != nil && !isMissing(err) {
+	if err := p.Env.FS.Remove(p.run + "/state"); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	_ = p.Env.FS.Remove(p.passFile()) // only follow makes one
@@ -297,20 +299,22 @@ func (p pgCopy) stop(ctx context.Context) error {
 }
 
 // halt ends all processes of the resource, and any other server in its data folder.
-func (p pgCopy) halt(ctx context.Context) error {
-	s := p.server()
+func (p instance) halt(ctx context.Context) error {
 	main := p.postmaster()
 	if main == 0 {
-		main = s.findMain(p.Call)
-	} else if p.state() == pgPromoted {
+		main = p.processes().Main()
+	} else if p.state() == statePromoted {
 		p.windDown(ctx)
 	}
 	p.hangUp()
 	if main != 0 {
 		p.Infof("Stopping the server in %s", p.data)
-		for _, step := range []stopStep{{sigINT, pgShutdownLimit}, {SIGQUIT, postgresAbort}} {
+		for _, step := range []struct {
+			signal int
+			wait   time.Duration
+		}{{agents.SIGINT, shutdownLimit}, {agents.SIGQUIT, abortLimit}} {
 			_ = p.m.Kill(main, step.signal) // what counts is whether it ends
-			if p.poll(ctx, step.wait, func() bool { return !Alive(p.Call, main) }) {
+			if p.poll(ctx, step.wait, func() bool { return !agents.Alive(p.Call, main) }) {
 				break
 			}
 			if ctx.Err() != nil {
@@ -319,80 +323,80 @@ func (p pgCopy) halt(ctx context.Context) error {
 			p.Warnf("The server in %s goes on %v after signal %d", p.data, step.wait, step.signal)
 		}
 	}
-	if !s.endLeftovers(ctx, p.Call, 0) || !p.endLeftovers(ctx, p.m.Kill, 0) {
+	if !p.processes().End(ctx) {
 		return fmt.Errorf("processes of %s do not end, even when killed; look at the disk of %s", p.Instance(), p.data)
 	}
-	_ = p.Env.FS.Remove(s.pidFile) // a server that ends in order removes it
+	_ = p.Env.FS.Remove(p.pidFile()) // a server that ends in order removes it
 	if main != 0 {
-		p.warn(p.markStandby())
+		p.Warn(p.markStandby())
 	}
 	return nil
 }
 
 // windDown makes the shutdown of a primary short. That writes a checkpoint, and waits for every standby that is
 // connected, even if it does not answer.
-func (p pgCopy) windDown(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, pgCheckpointLimit)
+func (p instance) windDown(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, checkpointLimit)
 	defer cancel()
 	row, err := p.row(ctx, 1, "CHECKPOINT; SELECT pg_current_wal_flush_lsn()")
 	if err != nil {
 		return // the shutdown will have to do
 	}
 	late := " FROM pg_stat_replication WHERE coalesce(flush_lsn, '0/0') < '" + parseLSN(row[0]).String() + "'"
-	if ok, _ := p.await(ctx, pgStallLimit, "count(*) = 0"+late); !ok {
+	if ok, _ := p.await(ctx, stallLimit, "count(*) = 0"+late); !ok {
 		_, err = p.query(ctx, "SELECT pg_terminate_backend(pid)"+late)
-		p.warn(err)
+		p.Warn(err)
 	}
 }
 
-func (p pgCopy) status(ctx context.Context) error {
-	state, failed := p.state(), Generic
-	if state == pgPromoted {
+func (p instance) status(ctx context.Context) error {
+	state, failed := p.state(), agents.Generic
+	if state == statePromoted {
 		failed = resource.ExitFailedPromoted
 	}
 	if p.postmaster() == 0 {
 		return p.statusWithoutServer(state)
 	}
-	asking, cancel := context.WithTimeout(ctx, pgAnswerLimit)
+	asking, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
 	row, err := p.row(asking, 2,
 		"SELECT pg_is_in_recovery(), CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END")
 	switch {
 	case platform.Unknown(err):
 		return err
-	case errors.Is(err, errPostgresNotReady) && state != pgPromoted && p.postmaster() != 0:
+	case errors.Is(err, errNotReady) && state != statePromoted && p.postmaster() != 0:
 		return nil // a standby in its recovery
 	case err != nil:
-		return Fail(failed, "the server in %s does not answer: %s", p.data, err.Error())
+		return agents.Fail(failed, "the server in %s does not answer: %s", p.data, err.Error())
 	case row[0] != "t":
-		return Quiet(resource.ExitPromoted)
-	case state == pgPromoted:
-		return Fail(failed, "the server in %s has not finished its promotion", p.data)
+		return agents.Quiet(resource.ExitPromoted)
+	case state == statePromoted:
+		return agents.Fail(failed, "the server in %s has not finished its promotion", p.data)
 	case row[1] == "t":
 		return p.checkLimits(ctx)
 	}
 	return nil
 }
 
-func (p pgCopy) statusWithoutServer(state string) error {
-	left := p.server().leftovers(p.Call, 0)
+func (p instance) statusWithoutServer(state string) error {
+	left := p.processes().All()
 	switch {
-	case len(left) > 0 && (state == pgPromoted || !p.exists(p.data+"/standby.signal")):
-		return Fail(resource.ExitFailedPromoted, "process %d works in %s, but not in a server that the cluster runs",
+	case len(left) > 0 && (state == statePromoted || !p.Exists(p.data+"/standby.signal")):
+		return agents.Fail(resource.ExitFailedPromoted, "process %d works in %s, but not in a server that the cluster runs",
 			left[0], p.data)
 	case len(left) > 0:
-		return Fail(Generic, "process %d works in %s, but not in a server that the cluster runs", left[0], p.data)
-	case state == pgResting:
+		return agents.Fail(agents.Generic, "process %d works in %s, but not in a server that the cluster runs", left[0], p.data)
+	case state == stateResting:
 		return nil
-	case p.exists(p.run + "/state"):
-		return Fail(NotRunning, "the server in %s has ended: %s", p.data, p.lastWords())
+	case p.Exists(p.run + "/state"):
+		return agents.Fail(agents.NotRunning, "the server in %s has ended: %s", p.data, p.lastWords())
 	}
-	return Quiet(NotRunning)
+	return agents.Quiet(agents.NotRunning)
 }
 
 // checkLimits fails if a standby has paused its replay because one of its limits is lower than the primary's. It still
 // streams then, but would die in a promotion.
-func (p pgCopy) checkLimits(ctx context.Context) error {
+func (p instance) checkLimits(ctx context.Context) error {
 	control, err := p.control(ctx)
 	if err != nil {
 		return platform.NoAnswer(err)

@@ -1,4 +1,4 @@
-package agents
+package postgres
 
 import (
 	"encoding/binary"

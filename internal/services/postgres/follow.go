@@ -1,6 +1,6 @@
 // This file makes a copy of the agent postgres follow the primary: as it is, after a rewind, or as a new copy.
 
-package agents
+package postgres
 
 import (
 	"cmp"
@@ -16,42 +16,43 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform/pgsql"
 )
 
 // These limits are our choice.
 const (
-	// pgConnectLimit is for a connection to the primary.
-	pgConnectLimit = 3 * time.Second
-	// pgFollowWait is for each thing that follow waits for. After it, the next follow goes on.
-	pgFollowWait = 5 * time.Second
-	// pgRestWait is for a standby that a reload has woken. It is short, because a promotion may be waiting.
-	pgRestWait = 100 * time.Millisecond
-	// pgCopyLimit is for a rewind or a base backup: the timeout of follow.
-	pgCopyLimit = 24 * time.Hour
-	// pgSample is how many bytes of WAL are compared with the primary's. Each record has a checksum.
-	pgSample = 4096
+	// connectLimit is for a connection to the primary.
+	connectLimit = 3 * time.Second
+	// followWait is for each thing that follow waits for. After it, the next follow goes on.
+	followWait = 5 * time.Second
+	// restWait is for a standby that a reload has woken. It is short, because a promotion may be waiting.
+	restWait = 100 * time.Millisecond
+	// copyLimit is for a rewind or a base backup: the timeout of follow.
+	copyLimit = 24 * time.Hour
+	// walSample is how many bytes of WAL are compared with the primary's. Each record has a checksum.
+	walSample = 4096
 )
 
-// pgIdle is true on a standby that has replayed all WAL that it can find.
-const pgIdle = "NOT EXISTS (SELECT FROM pg_stat_wal_receiver) AND EXISTS (SELECT FROM pg_stat_activity " +
+// idleSQL is true on a standby that has replayed all WAL that it can find.
+const idleSQL = "NOT EXISTS (SELECT FROM pg_stat_wal_receiver) AND EXISTS (SELECT FROM pg_stat_activity " +
 	"WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval')"
 
-// pgLaterError is an obstacle that a later follow may not meet.
-type pgLaterError struct{ error }
+// laterError is an obstacle that a later follow may not meet.
+type laterError struct{ error }
 
-func later(format string, args ...any) error { return pgLaterError{fmt.Errorf(format, args...)} }
+func later(format string, args ...any) error { return laterError{fmt.Errorf(format, args...)} }
 
-// pgRebuildError is why only a new copy of the data can follow the primary.
-type pgRebuildError struct{ error }
+// rebuildError is why only a new copy of the data can follow the primary.
+type rebuildError struct{ error }
 
 func needsRebuild(format string, args ...any) error {
-	return pgRebuildError{fmt.Errorf(format, args...)}
+	return rebuildError{fmt.Errorf(format, args...)}
 }
 
-// pgPrimary is the primary as a standby sees it.
-type pgPrimary struct {
+// upstream is the primary as a standby sees it.
+type upstream struct {
 	node, host string
 	// system is the system identifier, and version the major version.
 	system, version string
@@ -61,50 +62,60 @@ type pgPrimary struct {
 }
 
 // conninfo returns how this node logs in to the primary.
-func (p pgCopy) conninfo(host string) string {
+func (p instance) conninfo(host string) string {
 	quote := strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace
 	return fmt.Sprintf("host='%s' port=%s user=%s passfile='%s' connect_timeout=%d", quote(host), p.Param("port"),
-		PostgresLogin, quote(p.Env.FS.Path(p.passFile())), int(pgConnectLimit.Seconds()))
+		Login, quote(p.Env.FS.Path(p.passFile())), int(connectLimit.Seconds()))
 }
 
-func (p pgCopy) follow(ctx context.Context) error {
-	if p.state() == pgPromoted {
+func (p instance) follow(ctx context.Context) error {
+	if p.state() == statePromoted {
 		return fmt.Errorf("the server in %s is promoted, and cannot follow", p.data)
 	}
 	var err error
 	if node := p.meta("primary"); node == "" {
 		err = p.replicate(ctx, "")
-		p.Report.Position = p.restingPosition(ctx)
+		p.reportRestingPosition(ctx)
 	} else {
-		err = p.join(ctx, &pgPrimary{node: node, host: cmp.Or(p.meta("primary_host"), node)})
+		err = p.join(ctx, &upstream{node: node, host: cmp.Or(p.meta("primary_host"), node)})
 	}
-	if errors.As(err, &pgLaterError{}) && ctx.Err() == nil {
+	if errors.As(err, &laterError{}) && ctx.Err() == nil {
 		p.Warnf("%s does not follow yet: %v", p.Instance(), err)
 		return nil
 	}
 	return err
 }
 
-// restingPosition returns where the data of a standby end, or "" while it still receives or replays.
-func (p pgCopy) restingPosition(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, pgSyncLimit)
+// reportRestingPosition reports where the data of a standby end, unless it still receives or replays.
+func (p instance) reportRestingPosition(ctx context.Context) {
+	if p.unusable() != nil {
+		p.Report.Position = &resource.Position{}
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, syncLimit)
 	defer cancel()
-	if idle, _ := p.await(ctx, pgRestWait, pgIdle); !idle {
-		return ""
+	if idle, _ := p.await(ctx, restWait, idleSQL); !idle {
+		return
 	}
 	row, err := p.row(ctx, 1, "SELECT pg_last_wal_replay_lsn()")
-	if err != nil {
-		return ""
+	if control, unread := p.control(ctx); err == nil && unread == nil {
+		p.reportPosition(control, parseLSN(row[0]))
 	}
-	own := p.ownHistory().until(parseLSN(row[0]))
-	return fmt.Sprintf("%s on timeline %d", row[0], own[len(own)-1].id)
+}
+
+func (p instance) reportPosition(control map[string]string, end lsn) {
+	var all []resource.Timeline
+	for _, t := range p.ownHistory() {
+		all = append(all, resource.Timeline{ID: uint32(t.id), Begin: uint64(t.begin)})
+	}
+	p.Report.Position = new(resource.NewPosition(control["Database system identifier"], all, uint64(end)))
 }
 
 // replicate makes the server run with a primary_conninfo, if it has data to run on.
-func (p pgCopy) replicate(ctx context.Context, conninfo string) error {
-	set := pgSettings{conninfo, p.waitingFor("")}
+func (p instance) replicate(ctx context.Context, conninfo string) error {
+	set := runSettings{conninfo, p.waitingFor("")}
 	if p.postmaster() != 0 {
-		if err := p.reconfigure(ctx, set); !errors.Is(err, errPostgresNotReady) {
+		if err := p.reconfigure(ctx, set); !errors.Is(err, errNotReady) {
 			return err
 		}
 		return nil // it has got the signal
@@ -119,22 +130,22 @@ func (p pgCopy) replicate(ctx context.Context, conninfo string) error {
 }
 
 // rest stops the server, and what an earlier follow has left running. The copy still counts as started.
-func (p pgCopy) rest(ctx context.Context) error {
-	if err := p.setState(pgResting); err != nil {
+func (p instance) rest(ctx context.Context) error {
+	if err := p.setState(stateResting); err != nil {
 		return err
 	}
 	return p.halt(ctx)
 }
 
-func (p pgCopy) join(ctx context.Context, to *pgPrimary) error {
+func (p instance) join(ctx context.Context, to *upstream) error {
 	if err := p.writePassword(); err != nil {
 		return err
 	}
 	conninfo := p.conninfo(to.host) + " application_name=" + standbyName(p.meta("on_node"))
-	named := strings.Contains(p.read(p.confFile()), "\nprimary_conninfo = "+confQuote(conninfo)+"\n")
+	named := strings.Contains(p.ReadText(p.confFile()), "\nprimary_conninfo = "+confQuote(conninfo)+"\n")
 	if named && p.postmaster() != 0 {
 		streams, err := p.is(ctx, "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')")
-		if streams || errors.Is(err, errPostgresNotReady) && p.receives() {
+		if streams || errors.Is(err, errNotReady) && p.receives() {
 			return nil // wal_receiver_timeout ends a link that has stalled
 		}
 	}
@@ -142,7 +153,7 @@ func (p pgCopy) join(ctx context.Context, to *pgPrimary) error {
 		return err
 	}
 	err := p.align(ctx, to)
-	if errors.As(err, &pgRebuildError{}) {
+	if errors.As(err, &rebuildError{}) {
 		if !p.Bool("rebuild") {
 			return fmt.Errorf(`%s cannot follow %s: %w; set rebuild="1" to copy the primary's data and keep these `+
 				`under another name`, p.data, to.node, err)
@@ -158,20 +169,20 @@ func (p pgCopy) join(ctx context.Context, to *pgPrimary) error {
 	}
 	// The slots of its time as a primary would keep WAL forever.
 	_, _ = p.query(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "+
-		"WHERE starts_with(slot_name, '"+pgSlotPrefix+"') AND NOT active")
+		"WHERE starts_with(slot_name, '"+slotPrefix+"') AND NOT active")
 	p.Noticef("The server in %s follows %s", p.data, to.node)
 	return nil
 }
 
 // receives reports whether a server that takes no connections has a process that receives WAL.
-func (p pgCopy) receives() bool {
-	return slices.ContainsFunc(p.server().extraProcesses(p.Call), func(pid int) bool {
-		return strings.Contains(p.read(procFile(pid, "cmdline")), " streaming ")
+func (p instance) receives() bool {
+	return slices.ContainsFunc(p.processes().InData(), func(pid int) bool {
+		return strings.Contains(p.ReadText(agents.ProcFile(pid, "cmdline")), " streaming ")
 	})
 }
 
 // ask runs SQL on the primary, and returns the fields of the last row.
-func (p pgCopy) ask(ctx context.Context, to *pgPrimary, sql string) ([]string, error) {
+func (p instance) ask(ctx context.Context, to *upstream, sql string) ([]string, error) {
 	cmd, err := p.command(p.version(), "psql", "-XAtqw", "-v", "ON_ERROR_STOP=1", "-d",
 		p.conninfo(to.host)+" dbname=postgres options='-c search_path=pg_catalog'")
 	if err != nil {
@@ -190,14 +201,14 @@ func (p pgCopy) ask(ctx context.Context, to *pgPrimary, sql string) ([]string, e
 		"must be superuser"} {
 		if strings.Contains(o.Text, refusal) {
 			return nil, fmt.Errorf("%s refuses the login %s: %s; postgres.sh(8) shows what it needs", to.node,
-				PostgresLogin, o.Lines()[0])
+				Login, o.Lines()[0])
 		}
 	}
 	return nil, later("ask %s: %s", to.node, cmp.Or(o.OneLine(), o.ExitText()))
 }
 
 // meet learns what the primary has.
-func (p pgCopy) meet(ctx context.Context, to *pgPrimary) error {
+func (p instance) meet(ctx context.Context, to *upstream) error {
 	// The control file names the old timeline for a while. pg_walfile_name fails on a server that is not promoted.
 	const fields = 6
 	row, err := p.ask(ctx, to, `SELECT (pg_control_system()).system_identifier,
@@ -223,7 +234,7 @@ func (p pgCopy) meet(ctx context.Context, to *pgPrimary) error {
 
 // claimSlot makes sure that this node has a slot on the primary that it can use. The sender of its last life may still
 // hold it, and one that has passed its limit is lost for good.
-func (p pgCopy) claimSlot(ctx context.Context, to *pgPrimary) error {
+func (p instance) claimSlot(ctx context.Context, to *upstream) error {
 	slot := slotName(p.meta("on_node"))
 	ours := " FROM pg_replication_slots WHERE slot_name = '" + slot + "'"
 	_, err := p.ask(ctx, to, "SELECT pg_terminate_backend(active_pid)"+ours+" AND active;\n"+
@@ -234,13 +245,13 @@ func (p pgCopy) claimSlot(ctx context.Context, to *pgPrimary) error {
 
 // align makes the data a part of the primary's history. No WAL of the primary may arrive before that is proven: a
 // standby that is past the fork would answer with rows that are lost.
-func (p pgCopy) align(ctx context.Context, to *pgPrimary) error {
+func (p instance) align(ctx context.Context, to *upstream) error {
 	switch filled, err := p.hasData(); {
 	case err != nil:
 		return err
 	case !filled:
 		return needsRebuild("%s is empty", p.data)
-	case p.exists(p.rewindMark()):
+	case p.Exists(p.rewindMark()):
 		return needsRebuild("pg_rewind was broken off")
 	}
 	control, err := p.control(ctx)
@@ -277,7 +288,7 @@ func (p pgCopy) align(ctx context.Context, to *pgPrimary) error {
 }
 
 // endOfWAL returns where the local WAL ends. It leaves the copy without a source of more.
-func (p pgCopy) endOfWAL(ctx context.Context, control map[string]string) (lsn, error) {
+func (p instance) endOfWAL(ctx context.Context, control map[string]string) (lsn, error) {
 	if p.postmaster() == 0 && control["Database cluster state"] == "shut down" {
 		// The last record of a demoted primary is its checkpoint. No fork is inside a record.
 		return parseLSN(control["Latest checkpoint location"]) + 1, p.rest(ctx)
@@ -285,12 +296,12 @@ func (p pgCopy) endOfWAL(ctx context.Context, control map[string]string) (lsn, e
 	if err := p.replicate(ctx, ""); err != nil {
 		return 0, err
 	}
-	idle, err := p.await(ctx, pgFollowWait, pgIdle)
-	if errors.Is(err, errPostgresNotReady) {
+	idle, err := p.await(ctx, followWait, idleSQL)
+	if errors.Is(err, errNotReady) {
 		// Some servers need more WAL before they take connections. The control file is exact after a stop.
 		title := p.startupTitle()
 		if control["Database cluster state"] == "in archive recovery" &&
-			!p.poll(ctx, pgFollowWait, func() bool { return p.startupTitle() != title }) {
+			!p.poll(ctx, followWait, func() bool { return p.startupTitle() != title }) {
 			return p.endAfterStop(ctx)
 		}
 	}
@@ -301,7 +312,7 @@ func (p pgCopy) endOfWAL(ctx context.Context, control map[string]string) (lsn, e
 	return parseLSN(row[0]), err
 }
 
-func (p pgCopy) endAfterStop(ctx context.Context) (lsn, error) {
+func (p instance) endAfterStop(ctx context.Context) (lsn, error) {
 	if err := p.rest(ctx); err != nil {
 		return 0, err
 	}
@@ -310,7 +321,7 @@ func (p pgCopy) endAfterStop(ctx context.Context) (lsn, error) {
 }
 
 // walFiles lists the local WAL, sorted.
-func (p pgCopy) walFiles() (names []string) {
+func (p instance) walFiles() (names []string) {
 	entries, _ := p.Env.FS.ReadDir(p.data + "/pg_wal") // the server cannot start without it
 	for _, e := range entries {
 		names = append(names, e.Name())
@@ -319,7 +330,7 @@ func (p pgCopy) walFiles() (names []string) {
 }
 
 // ownHistory returns the history of the newest timeline that the data know. A standby heads for that one.
-func (p pgCopy) ownHistory() history {
+func (p instance) ownHistory() history {
 	for _, name := range slices.Backward(p.walFiles()) {
 		digits, found := strings.CutSuffix(name, ".history")
 		if id, err := strconv.ParseUint(digits, 16, 32); found && err == nil {
@@ -331,12 +342,12 @@ func (p pgCopy) ownHistory() history {
 
 // compareWAL checks that the primary still has its WAL from a position on, and the same bytes in front of it. Two
 // servers that were promoted at one position have the same history file, so only the bytes tell them apart.
-func (p pgCopy) compareWAL(ctx context.Context, to *pgPrimary, own history, at lsn) error {
+func (p instance) compareWAL(ctx context.Context, to *upstream, own history, at lsn) error {
 	offset := at % to.segment
 	if offset == 0 && at > 0 {
 		offset = to.segment
 	}
-	size := min(offset, pgSample)
+	size := min(offset, walSample)
 	read := func(at, offset, size lsn) string {
 		return fmt.Sprintf("encode(pg_read_binary_file(%s, %d, %d, true), 'hex')",
 			pgsql.Literal("pg_wal/"+to.history.walFile(at, to.segment)), uint64(offset), uint64(size))
@@ -367,22 +378,22 @@ func (p pgCopy) compareWAL(ctx context.Context, to *pgPrimary, own history, at l
 }
 
 // sibling returns a name beside the data folder, on the same disk even if that folder is a link.
-func (p pgCopy) sibling(suffix string) string { return p.resolveMountPoint(p.data, nil) + suffix }
+func (p instance) sibling(suffix string) string { return p.ResolveMountPoint(p.data, nil) + suffix }
 
 // rewindMark exists while pg_rewind may have left the data half changed. It would remove a file among them.
-func (p pgCopy) rewindMark() string { return p.sibling(".rewind/begun") }
+func (p instance) rewindMark() string { return p.sibling(".rewind/begun") }
 
 // keptName returns a new name for something that is put aside.
-func (p pgCopy) keptName(kind string) string {
+func (p instance) keptName(kind string) string {
 	name := p.sibling("." + kind + "-" + p.Env.Clock.Now().UTC().Format("20060102-150405"))
-	for p.exists(name) {
+	for p.Exists(name) {
 		name += "+"
 	}
 	return name
 }
 
 // move renames a folder beside the data folder, for good.
-func (p pgCopy) move(from, to string) error {
+func (p instance) move(from, to string) error {
 	parent, err := p.Env.FS.OpenRoot(path.Dir(from))
 	if err != nil {
 		return err
@@ -399,7 +410,7 @@ func (p pgCopy) move(from, to string) error {
 	return p.syncFolder(path.Dir(from))
 }
 
-func (p pgCopy) syncFolder(dir string) error {
+func (p instance) syncFolder(dir string) error {
 	f, err := p.Env.FS.Open(dir + "/.")
 	if err != nil {
 		return err
@@ -409,10 +420,10 @@ func (p pgCopy) syncFolder(dir string) error {
 }
 
 // rewind saves the WAL behind the fork, and then undoes it.
-func (p pgCopy) rewind(ctx context.Context, to *pgPrimary, fork lsn) error {
+func (p instance) rewind(ctx context.Context, to *upstream, fork lsn) error {
 	// pg_rewind before version 16 takes the primary's timeline from its last checkpoint.
 	done, err := false, error(nil)
-	p.Poll(ctx, time.Second, pgFollowWait, func() bool {
+	p.Poll(ctx, time.Second, followWait, func() bool {
 		var row []string
 		row, err = p.ask(ctx, to, "SELECT (pg_control_checkpoint()).timeline_id")
 		done = err == nil && row[0] == strconv.FormatUint(to.history[len(to.history)-1].id, 10)
@@ -437,7 +448,7 @@ func (p pgCopy) rewind(ctx context.Context, to *pgPrimary, fork lsn) error {
 	if err := p.asOwner(func() error { return p.Env.FS.WriteFile(p.rewindMark(), nil, 0o600) }); err != nil {
 		return err
 	}
-	cmd.Limit = pgCopyLimit
+	cmd.Limit = copyLimit
 	o, err := p.Run(ctx, cmd)
 	// It says how much it needs to copy before it changes anything.
 	if untouched := o.ExitCode > 0 && !strings.Contains(o.Text, "need to copy"); o.OK() || untouched {
@@ -459,7 +470,7 @@ func (p pgCopy) rewind(ctx context.Context, to *pgPrimary, fork lsn) error {
 }
 
 // saveWAL copies the history files, and the segments from the position of first on.
-func (p pgCopy) saveWAL(ctx context.Context, dir, first string) error {
+func (p instance) saveWAL(ctx context.Context, dir, first string) error {
 	if err := p.makeFolder(dir); err != nil {
 		return err
 	}
@@ -479,7 +490,7 @@ func (p pgCopy) saveWAL(ctx context.Context, dir, first string) error {
 }
 
 // saveFile copies a file of pg_wal, unless it is a segment that only waits to be used.
-func (p pgCopy) saveFile(name, dir string) error {
+func (p instance) saveFile(name, dir string) error {
 	from, err := os.Open(p.Env.FS.Path(p.data + "/pg_wal/" + name))
 	if err != nil {
 		return err
@@ -497,12 +508,12 @@ func (p pgCopy) saveFile(name, dir string) error {
 }
 
 // rebuild takes a base backup beside the data folder, and then exchanges the two.
-func (p pgCopy) rebuild(ctx context.Context, to *pgPrimary) error {
+func (p instance) rebuild(ctx context.Context, to *upstream) error {
 	if err := p.rest(ctx); err != nil {
 		return err
 	}
 	data, fresh := p.sibling(""), p.sibling(".incomplete")
-	if mounts, _ := Mounts(p.Call); mountAt(mounts, data) != nil {
+	if mounts, _ := agents.Mounts(p.Call); agents.MountAt(mounts, data) != nil {
 		return fmt.Errorf("%s is a mount point, so it cannot be rebuilt; keep the data in a folder below it", data)
 	}
 	if err := p.claimSlot(ctx, to); err != nil {
@@ -521,10 +532,10 @@ func (p pgCopy) rebuild(ctx context.Context, to *pgPrimary) error {
 			return err
 		}
 		p.Noticef("The old data of %s are in %s; remove that folder when you no longer need them", p.Instance(), kept)
-	} else if err := p.Env.FS.Remove(data); err != nil && !isMissing(err) {
+	} else if err := p.Env.FS.Remove(data); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if work := path.Dir(p.rewindMark()); p.exists(work) {
+	if work := path.Dir(p.rewindMark()); p.Exists(work) {
 		if err := p.move(work, p.keptName("diverged")); err != nil {
 			return err
 		}
@@ -536,7 +547,7 @@ func (p pgCopy) rebuild(ctx context.Context, to *pgPrimary) error {
 }
 
 // backUp fills a folder from the primary. What is in it is the rest of an earlier try.
-func (p pgCopy) backUp(ctx context.Context, to *pgPrimary, dir string) error {
+func (p instance) backUp(ctx context.Context, to *upstream, dir string) error {
 	empty := func() error {
 		entries, err := p.Env.FS.ReadDir(dir)
 		for _, e := range entries {
@@ -556,17 +567,17 @@ func (p pgCopy) backUp(ctx context.Context, to *pgPrimary, dir string) error {
 	if err != nil {
 		return err
 	}
-	cmd.Limit = pgCopyLimit
+	cmd.Limit = copyLimit
 	o, err := p.Run(ctx, cmd)
 	if err != nil || o.OK() || ctx.Err() != nil {
 		return cmp.Or(err, ctx.Err())
 	}
-	p.warn(p.asOwner(empty))
+	p.Warn(p.asOwner(empty))
 	why := o.ExitText()
 	if i := slices.IndexFunc(o.Lines(), func(l string) bool { return strings.Contains(l, "error:") }); i >= 0 {
 		why = o.Lines()[i]
 	}
-	if platform.Unknown(p.uncertainty.cause()) || strings.Contains(why, "connection to server") {
+	if p.Shortage() != nil || strings.Contains(why, "connection to server") {
 		return later("copy the data of %s: %s", to.node, why)
 	}
 	return fmt.Errorf("copy the data of %s to %s: %s; it is tried again when the copy starts", to.node, dir, why)

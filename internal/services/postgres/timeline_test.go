@@ -1,4 +1,4 @@
-package agents
+package postgres
 
 import (
 	"math"
@@ -58,7 +58,7 @@ func TestPostgres_Names(t *testing.T) {
 	long, seen := strings.Repeat("n", 70), map[string]bool{}
 	for _, node := range []string{"n1", "N1", "n-1", "n.1", "n_1", `n"1`, long + "1", long + "2"} {
 		for _, name := range []string{"slot " + slotName(node), "name " + strings.ToLower(standbyName(node))} {
-			if seen[name] || len(name[5:]) > pgMaxName || strings.Contains(name, `"`) {
+			if seen[name] || len(name[5:]) > maxName || strings.Contains(name, `"`) {
 				t.Errorf("%s gets the %s", node, name)
 			}
 			seen[name] = true

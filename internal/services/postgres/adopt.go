@@ -1,6 +1,6 @@
 // This file looks at a running server before the agent postgres takes charge of it.
 
-package agents
+package postgres
 
 import (
 	"context"
@@ -12,64 +12,65 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
 )
 
-// PostgresServer is a server that runs on this node, whoever has started it.
-type PostgresServer struct {
+// Server is a server that runs on this node, whoever has started it.
+type Server struct {
 	// Params are those that the agent needs for it, besides data and its defaults.
-	Params []Param
-	// Standby says that it takes no writes, and HasLogin that it has the role PostgresLogin.
+	Params []agents.Param
+	// Standby says that it takes no writes, and HasLogin that it has the role Login.
 	Standby, HasLogin bool
 	// Obstacles say why it should not be replicated as it is, and what to do.
 	Obstacles []string
 
-	own      pgCopy
-	verifier string // of the password of PostgresLogin
+	own      instance
+	verifier string // of the password of Login
 }
 
-// FindPostgresServer asks the server in a data folder about itself. The caller must call Close.
-func FindPostgresServer(ctx context.Context, env platform.Env, m Machine, data string) (*PostgresServer, error) {
-	c, err := ReplicatedPostgres(m).NewCallFor(env, "status", 0, "new", []Param{{"data", data}})
+// FindServer asks the server in a data folder about itself. The caller must call Close.
+func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data string) (*Server, error) {
+	c, err := Agent(m).NewCallFor(env, "status", 0, "new", []agents.Param{{Name: "data", Value: data}})
 	if err != nil {
 		return nil, err
 	}
 	c.Log = func(slog.Level, string) {}
-	s := &PostgresServer{own: newPGCopy(m, c)}
-	main := s.own.server().findMain(c)
+	s := &Server{own: newInstance(m, c)}
+	main := s.own.processes().Main()
 	if main == 0 {
 		return nil, fmt.Errorf("no PostgreSQL server runs in %s; start it, or run this on the node that has the "+
 			`database ("SHOW data_directory" names the folder)`, data)
 	}
-	uid, _, _ := strings.Cut(c.procStatus(main, "Uid"), " ")
+	uid, _, _ := strings.Cut(c.ProcStatus(main, "Uid"), " ")
 	if u, err := accounts.LookupId(uid); err == nil && m.IsRoot && u.Username != c.Param("user") {
-		s.Params = []Param{{"user", u.Username}}
+		s.Params = []agents.Param{{Name: "user", Value: u.Username}}
 		c.Params = append(c.Params, s.Params...)
 	}
-	ctx, cancel := context.WithTimeout(ctx, pgAnswerLimit)
+	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
 	row, err := s.own.row(ctx, 8, `SELECT pg_is_in_recovery(), EXISTS (SELECT FROM pg_roles WHERE rolname = '`+
-		PostgresLogin+`'), current_setting('port'), current_setting('config_file'),
+		Login+`'), current_setting('port'), current_setting('config_file'),
 		current_setting('max_wal_senders')::int >= 2 AND current_setting('max_replication_slots') <> '0',
 		current_setting('synchronous_commit') IN ('on', 'remote_apply'),
 		(SELECT source = 'default' OR setting ~ '\*|0\.0\.0\.0' FROM pg_settings WHERE name = 'listen_addresses'),
-		(SELECT rolpassword FROM pg_authid WHERE rolname = '`+PostgresLogin+`')`)
+		(SELECT rolpassword FROM pg_authid WHERE rolname = '`+Login+`')`)
 	if err != nil {
 		s.Close()
 		return nil, fmt.Errorf("ask the server in %s: %w", data, err)
 	}
 	s.Standby, s.HasLogin, s.verifier = row[0] == "t", row[1] == "t", row[7]
 	if row[2] != c.Param("port") {
-		s.Params = append(s.Params, Param{"port", row[2]})
+		s.Params = append(s.Params, agents.Param{Name: "port", Value: row[2]})
 	}
 	if file := path.Join("/", strings.TrimPrefix(row[3], env.FS.Path("/"))); path.Dir(file) != s.own.data {
-		s.Params = append(s.Params, Param{"config_file", file})
+		s.Params = append(s.Params, agents.Param{Name: "config_file", Value: file})
 	}
 	s.findObstacles(row[4] == "t", row[5] == "t", row[6] == "t")
 	return s, nil
 }
 
-func (s *PostgresServer) findObstacles(sends, waits, listens bool) {
+func (s *Server) findObstacles(sends, waits, listens bool) {
 	note := func(found bool, text string) {
 		if found {
 			s.Obstacles = append(s.Obstacles, text)
@@ -79,7 +80,7 @@ func (s *PostgresServer) findObstacles(sends, waits, listens bool) {
 		"settings, and restart it")
 	note(!waits, "its commits would not wait for a standby; set synchronous_commit = on")
 	note(!listens, "it would not listen on the service's address; set listen_addresses = '*', and restart it")
-	if m := pgOwnSettings().FindStringSubmatch(s.own.readData("postgresql.auto.conf")); m != nil {
+	if m := ownSettings().FindStringSubmatch(s.own.readData("postgresql.auto.conf")); m != nil {
 		note(true, "the cluster must set "+m[1]+"; run ALTER SYSTEM RESET "+m[1])
 	}
 	// Each unlogged table has such a file (PostgreSQL documentation, "Database File Layout").
@@ -91,35 +92,35 @@ func (s *PostgresServer) findObstacles(sends, waits, listens bool) {
 	}
 }
 
-// HasPassword reports whether the role PostgresLogin had this password when the server was found.
-func (s *PostgresServer) HasPassword(password string) bool { return verifies(s.verifier, password) }
+// HasPassword reports whether the role Login had this password when the server was found.
+func (s *Server) HasPassword(password string) bool { return verifies(s.verifier, password) }
 
-// SetLogin makes the role PostgresLogin, or gives it a new password.
-func (s *PostgresServer) SetLogin(ctx context.Context, password string) error {
-	sql, err := PostgresLoginSQL(password)
+// SetLogin makes the role Login, or gives it a new password.
+func (s *Server) SetLogin(ctx context.Context, password string) error {
+	sql, err := LoginSQL(password)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, pgAnswerLimit)
+	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
 	if _, err := s.own.query(ctx, sql); err != nil {
-		return fmt.Errorf("make the role %s in %s: %w", PostgresLogin, s.own.data, err)
+		return fmt.Errorf("make the role %s in %s: %w", Login, s.own.data, err)
 	}
 	return nil
 }
 
 // Close ends the session with the server.
-func (s *PostgresServer) Close() { s.own.hangUp() }
+func (s *Server) Close() { s.own.hangUp() }
 
-// ExaminePostgres returns what would keep a standby or an old primary from following the server of a resource. It
+// Examine returns what would keep a standby or an old primary from following the server of a resource. It
 // finds nothing if the cluster runs no server of it on this node.
-func ExaminePostgres(ctx context.Context, env platform.Env, m Machine, name string, params []Param) ([]string, error) {
-	c, err := ReplicatedPostgres(m).NewCallFor(env, "status", 0, name, params)
+func Examine(ctx context.Context, env platform.Env, m agents.Machine, name string, params []agents.Param) ([]string, error) {
+	c, err := Agent(m).NewCallFor(env, "status", 0, name, params)
 	if err != nil {
 		return nil, err
 	}
 	c.Log = func(slog.Level, string) {}
-	p := newPGCopy(m, c)
+	p := newInstance(m, c)
 	defer p.hangUp()
 	if p.postmaster() == 0 {
 		return nil, nil
@@ -133,8 +134,8 @@ func ExaminePostgres(ctx context.Context, env platform.Env, m Machine, name stri
 		current_setting('synchronous_commit') IN ('on', 'remote_apply'),
 		rolcanlogin AND rolreplication AND coalesce(rolvaliduntil > now(), true), rolpassword,
 		(SELECT bool_and(has_function_privilege(a.oid, f::regprocedure, 'EXECUTE'))
-			FROM regexp_split_to_table('`+pgRewindFunctions+`', '(?<=[)]), ') f)
-		FROM (SELECT) one LEFT JOIN pg_authid a ON rolname = '`+PostgresLogin+`'`)
+			FROM regexp_split_to_table('`+rewindFunctions+`', '(?<=[)]), ') f)
+		FROM (SELECT) one LEFT JOIN pg_authid a ON rolname = '`+Login+`'`)
 	if err != nil {
 		return nil, err
 	}
@@ -146,10 +147,10 @@ func ExaminePostgres(ctx context.Context, env platform.Env, m Machine, name stri
 	}
 	note(row[0] == "t", "pg_rewind needs full_page_writes, and data checksums or wal_log_hints")
 	note(row[1] == "t", "synchronous_commit is lower than on, so no standby can take over")
-	note(row[2] == "t", "the role "+PostgresLogin+" is missing, or may not log in for replication")
+	note(row[2] == "t", "the role "+Login+" is missing, or may not log in for replication")
 	if row[2] == "t" {
-		note(verifies(row[3], password), "the role "+PostgresLogin+" has another password than the cluster")
-		note(row[4] == "t", "the role "+PostgresLogin+" may not call the functions that pg_rewind needs")
+		note(verifies(row[3], password), "the role "+Login+" has another password than the cluster")
+		note(row[4] == "t", "the role "+Login+" may not call the functions that pg_rewind needs")
 	}
 	return found, nil
 }

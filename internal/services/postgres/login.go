@@ -1,4 +1,4 @@
-package agents
+package postgres
 
 import (
 	"crypto/hmac"
@@ -11,20 +11,20 @@ import (
 	"strings"
 )
 
-// pgRewindFunctions are what pg_rewind needs to run without a superuser (pg_rewind(1), "Notes").
-const pgRewindFunctions = "pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), " +
+// rewindFunctions are what pg_rewind needs to run without a superuser (pg_rewind(1), "Notes").
+const rewindFunctions = "pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), " +
 	"pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean)"
 
-// PostgresLoginSQL returns the statements that make PostgresLogin, or give it a new password. They have only the
+// LoginSQL returns the statements that make Login, or give it a new password. They have only the
 // verifier of the password, because a server may log them. The password must be ASCII.
-func PostgresLoginSQL(password string) (string, error) {
+func LoginSQL(password string) (string, error) {
 	const rounds = 4096 // PostgreSQL's scram_iterations
 	verifier, err := scramVerifier(password, []byte(rand.Text()), rounds)
 	return fmt.Sprintf(`SET LOCAL synchronous_commit = local;
 		DO 'BEGIN CREATE ROLE %[1]s; EXCEPTION WHEN duplicate_object THEN END';
 		ALTER ROLE %[1]s LOGIN REPLICATION PASSWORD '%s';
 		GRANT CONNECT ON DATABASE postgres TO %[1]s; GRANT EXECUTE ON FUNCTION %[3]s TO %[1]s`,
-		PostgresLogin, verifier, pgRewindFunctions), err
+		Login, verifier, rewindFunctions), err
 }
 
 // scramVerifier returns what a server keeps of a password (RFC 5803).

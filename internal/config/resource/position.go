@@ -1,0 +1,131 @@
+package resource
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// MaxTimelines is how many timelines a Position keeps of its history. Our choice: a copy that has missed more
+// promotions than that needs a rebuild anyway.
+const MaxTimelines = 64
+
+// Timeline is the part of a database's log that one primary has written, from its promotion on.
+type Timeline struct {
+	ID uint32 `json:"id"`
+	// Begin is the offset in the log at which it branches off its parent, in bytes.
+	Begin uint64 `json:"begin"`
+}
+
+// Position says which data a copy of a database holds. The zero value is a copy without usable data.
+type Position struct {
+	// System identifies the database, and is the same on all of its copies. It has no blanks.
+	System string `json:"system"`
+	// History has the last MaxTimelines timelines that lead to End, oldest first. It is empty only in the zero value.
+	History []Timeline `json:"history"`
+	// End is the offset in the log behind the last complete record, in bytes.
+	End uint64 `json:"end"`
+}
+
+// NewPosition returns a position whose history has no timeline that begins at end or later, except for the first.
+func NewPosition(system string, history []Timeline, end uint64) Position {
+	for len(history) > 1 && history[len(history)-1].Begin >= end {
+		history = history[:len(history)-1]
+	}
+	return Position{system, slices.Clone(history[max(0, len(history)-MaxTimelines):]), end}
+}
+
+// Empty reports whether the position is that of a copy without usable data.
+func (p Position) Empty() bool { return len(p.History) == 0 }
+
+// Timeline returns the timeline on which the data end, or the zero value if there are none.
+func (p Position) Timeline() Timeline {
+	if p.Empty() {
+		return Timeline{}
+	}
+	return p.History[len(p.History)-1]
+}
+
+// Tip returns the position without its earlier timelines. That is enough for the argument of Contains.
+func (p Position) Tip() Position {
+	if p.Empty() {
+		return Position{}
+	}
+	return Position{p.System, []Timeline{p.Timeline()}, p.End}
+}
+
+// Contains reports whether a copy at p has every commit of a copy at other.
+func (p Position) Contains(other Position) bool {
+	switch {
+	case other.Empty():
+		return true
+	case p.Empty() || p.System != other.System:
+		return false
+	}
+	i := slices.Index(p.History, other.Timeline())
+	switch {
+	case i < 0: // it may be in the part of the history that was cut off
+		return other.Timeline().ID < p.History[0].ID && other.End <= p.History[0].Begin
+	case i+1 < len(p.History):
+		return other.End <= p.History[i+1].Begin
+	}
+	return other.End <= p.End
+}
+
+// Equal reports whether two copies hold the same data.
+func (p Position) Equal(other Position) bool {
+	return p.System == other.System && p.End == other.End && p.Timeline() == other.Timeline()
+}
+
+// String returns the end as PostgreSQL writes it, "0/3000060 on timeline 3", or "no data".
+func (p Position) String() string {
+	if p.Empty() {
+		return "no data"
+	}
+	return fmt.Sprintf("%X/%X on timeline %d", p.End>>32, uint32(p.End), p.Timeline().ID)
+}
+
+// Text returns the form that ParsePosition reads: "SYSTEM END ID:BEGIN ...", with decimal numbers. It is "" for the
+// zero value.
+func (p Position) Text() string {
+	if p.Empty() {
+		return ""
+	}
+	return fmt.Sprint(p.System, " ", p.End, " ", TimelinesText(p.History))
+}
+
+// ParsePosition reads the result of Position.Text. It reports false for anything else.
+func ParsePosition(text string) (Position, bool) {
+	system, rest, _ := strings.Cut(text, " ")
+	digits, rest, _ := strings.Cut(rest, " ")
+	end, err := strconv.ParseUint(digits, 10, 64)
+	history, ok := ParseTimelines(rest)
+	if err != nil || !ok || len(history) == 0 {
+		return Position{}, text == ""
+	}
+	return Position{system, history, end}, true
+}
+
+// TimelinesText returns the form that ParseTimelines reads: "ID:BEGIN ID:BEGIN".
+func TimelinesText(all []Timeline) string {
+	words := make([]string, len(all))
+	for i, t := range all {
+		words[i] = fmt.Sprint(t.ID, ":", t.Begin)
+	}
+	return strings.Join(words, " ")
+}
+
+// ParseTimelines reads the result of TimelinesText for at most MaxTimelines. It reports false for anything else.
+func ParseTimelines(text string) (all []Timeline, ok bool) {
+	for word := range strings.FieldsSeq(text) {
+		first, second, _ := strings.Cut(word, ":")
+		id, err1 := strconv.ParseUint(first, 10, 32)
+		begin, err2 := strconv.ParseUint(second, 10, 64)
+		if err1 != nil || err2 != nil || len(all) == MaxTimelines {
+			return nil, false
+		}
+		all = append(all, Timeline{uint32(id), begin})
+	}
+	return all, true
+}
