@@ -53,3 +53,23 @@ complete() {
 	seen=$("$LAB" client "$LAB_DIR/shared/labtool" rows "$TMP/rows" "$NET.120:5432" "${SINCE:-0}" 2>&1) || wrong "after $1: $seen"
 	say "after $1: $seen"
 }
+
+# sql TEXT runs it as a client of the service's address.
+sql() { PGCONNECT_TIMEOUT=$((3 * slack)) timeout $((10 * slack)) "$LAB" client psql -XqAt -h "$NET.120" -U postgres -c "$1" 2>&1; }
+is_primary() { [ "$(sql "select pg_is_in_recovery()")" = f ]; }
+
+# page_commands HEADING prints "NODE COMMAND" for each command in that section of docs/postgres.md, with the lab's addresses and version.
+page_commands() {
+	awk -v heading="$1" '/^#+ / {on = substr($0, index($0, " ") + 1) == heading} on' "$SOURCE/docs/postgres.md" |
+		sed -nE 's/^    (n[0-9])# /\1 /p' | sed "s/10\.0\.0\./$NET./g; s|/15/|/$(basename "${DATA%/*}")/|g"
+}
+
+# follow_page HEADING types these commands. Questions get a yes.
+follow_page() {
+	local node command
+	page_commands "$1" | grep . >"$TMP/page" || wrong "docs/postgres.md has no commands under \"$1\""
+	while read -r -u 3 node command; do
+		say "$node# $command"
+		T=180 on "$node" bash -c "cd / && $command" <<<y || wrong "\"$command\" has failed"
+	done 3<"$TMP/page"
+}
