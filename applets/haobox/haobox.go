@@ -104,6 +104,7 @@ func (t tool) app() *cli.App {
 			t.migrate(),
 			t.node(),
 			t.plan(),
+			t.postgres(),
 			t.promote(),
 			t.qdisk(),
 			report.Command(env),

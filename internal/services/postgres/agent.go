@@ -361,6 +361,9 @@ func (p instance) status(ctx context.Context) error {
 	defer cancel()
 	row, err := p.row(asking, 2,
 		"SELECT pg_is_in_recovery(), CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END")
+	if err == nil {
+		p.inspect(asking, row[0] == "t")
+	}
 	switch {
 	case platform.Unknown(err):
 		return err
