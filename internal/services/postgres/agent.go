@@ -180,7 +180,7 @@ func (p instance) unusable() error {
 // ownSettings finds those of our settings in postgresql.auto.conf that would break the replication.
 var ownSettings = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?im)^\s*(primary_conninfo|primary_slot_name|synchronous_standby_names|port|` +
-		`restore_command|recovery_target\w*|recovery_min_apply_delay|external_pid_file)\b`)
+		`recovery_target\w*|recovery_min_apply_delay|external_pid_file)\b`)
 })
 
 // launch starts the server as a standby. No process of the resource may be running.
@@ -195,7 +195,7 @@ func (p instance) launch(ctx context.Context, set runSettings) error {
 	// pg_ctl makes the server a child of init, as rgmanager's watch of processes needs it. It hands -o to a shell.
 	file := "'" + strings.ReplaceAll(p.Env.FS.Path(p.confFile()), "'", `'\''`) + "'"
 	cmd, err := p.command(p.version(), "pg_ctl", "start", "-D", p.Env.FS.Path(path.Dir(p.config())),
-		"-o", "-c config_file="+file, "-t", strconv.Itoa(int(startWait.Seconds())))
+		"-o", "-c config_file="+file+withoutRestoreCommand, "-t", strconv.Itoa(int(startWait.Seconds())))
 	if err != nil {
 		return err
 	}
@@ -221,6 +221,9 @@ func (p instance) launch(ctx context.Context, set runSettings) error {
 
 func (p instance) prepareStart(set runSettings) error {
 	if err := p.configure(set); err != nil {
+		return err
+	}
+	if err := p.dropPlaceholders(); err != nil {
 		return err
 	}
 	if err := p.makeFolder(path.Dir(p.passFile())); err != nil {

@@ -169,7 +169,8 @@ func (p instance) join(ctx context.Context, to *upstream) error {
 	}
 	// The slots of its time as a primary would keep WAL forever.
 	_, _ = p.query(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "+
-		"WHERE starts_with(slot_name, '"+slotPrefix+"') AND NOT active")
+		"WHERE starts_with(slot_name, '"+slotPrefix+"') AND NOT active AND slot_name <> '"+archiveSlot+"'")
+	p.watchArchive(ctx)
 	p.Noticef("The server in %s follows %s", p.data, to.node)
 	return nil
 }
@@ -333,7 +334,7 @@ func (p instance) walFiles() (names []string) {
 func (p instance) ownHistory() history {
 	for _, name := range slices.Backward(p.walFiles()) {
 		digits, found := strings.CutSuffix(name, ".history")
-		if id, err := strconv.ParseUint(digits, 16, 32); found && err == nil {
+		if id, err := strconv.ParseUint(digits, 16, 32); found && err == nil && !p.isPlaceholder(id) {
 			return parseHistory(id, p.readData("pg_wal/"+name))
 		}
 	}

@@ -13,6 +13,7 @@ type inspection func(p instance, ctx context.Context, standby bool, found *resou
 // inspections run in each check, in this order.
 var inspections = []inspection{
 	// One on each line.
+	instance.inspectArchive,
 }
 
 // inspect sets Report.Health of a server that answers.

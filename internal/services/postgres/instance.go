@@ -408,7 +408,6 @@ port = %s
 hot_standby = on
 wal_log_hints = on
 restart_after_crash = off
-restore_command = ''
 recovery_min_apply_delay = 0
 recovery_target_timeline = 'latest'
 primary_conninfo = %s

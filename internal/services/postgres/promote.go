@@ -54,6 +54,7 @@ func (p instance) promote(ctx context.Context) error {
 	if err := p.prepareForPromotion(ctx, set, err); err != nil {
 		return err
 	}
+	p.reserveTimelines(ctx)
 	if err := p.setState(statePromoted); err != nil {
 		return err
 	}
@@ -72,6 +73,7 @@ func (p instance) promote(ctx context.Context) error {
 	}
 	p.Noticef("The server in %s is the primary", p.data)
 	p.Warn(p.configure(set)) // a primary ignores primary_conninfo, so this needs no reload
+	p.watchArchive(ctx)
 	go p.afterPromotion(context.WithoutCancel(ctx))
 	return nil
 }

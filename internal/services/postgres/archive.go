@@ -1,0 +1,529 @@
+// This file keeps the WAL archive whole across promotions, and reports what is wrong with it (docs/adr/0107).
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+)
+
+// These limits are our choice.
+const (
+	// archiveStall is how long the archiver may work on one file before it counts as stuck.
+	archiveStall = 30 * time.Second
+	// archiveWait is how long the check of a primary waits for a new look at its archive.
+	archiveWait = 100 * time.Millisecond
+	// archiveLookLimit is for one such look. The next one goes on where it has ended.
+	archiveLookLimit = 5 * time.Minute
+	// timelineInterval is between two questions of the primary for the timelines in the archive.
+	timelineInterval = time.Minute
+	// maxGap is how many missing files are listed.
+	maxGap = 10000
+)
+
+const (
+	// archivedFile is the file of the data folder that has an archived. Standbys copy the primary's.
+	archivedFile = "haobox_archived"
+	// gapFile lists the files that the archive may lack and the primary does not have. Standbys copy it too.
+	gapFile = "haobox_archive_gap"
+	// archiveSlot keeps the WAL that is not known to be archived. A standby would recycle it.
+	archiveSlot = slotPrefix + "_archive"
+	// statusFolder has a file for each complete file of WAL, whose name ends with archiveReady or archiveDone.
+	statusFolder = "pg_wal/archive_status/"
+	archiveReady = ".ready"
+	archiveDone  = ".done"
+)
+
+// archived says how far the archive is complete, except for the files of gapFile. The zero value says nothing.
+type archived struct {
+	// primary is the timeline of the primary whose statusFolder has all the rest.
+	primary uint64
+	// history is the timeline up to which the history files are archived, and next where the first segment begins
+	// that may not be.
+	history uint64
+	next    lsn
+	// taken is the last timeline that was seen in the archive.
+	taken uint64
+}
+
+const archivedFormat = "primary %d history %d next %d taken %d\n"
+
+func (a archived) String() string {
+	return fmt.Sprintf(archivedFormat, a.primary, a.history, uint64(a.next), a.taken)
+}
+
+func parseArchived(text string) (a archived) {
+	if _, err := fmt.Sscanf(text, archivedFormat, &a.primary, &a.history, &a.next, &a.taken); err != nil {
+		return archived{}
+	}
+	return a
+}
+
+// archiveSQL asks a primary for an archiveState. It lists statusFolder last, so that no file is taken for archived
+// that has become ready meanwhile.
+const archiveSQL = `SELECT encode(a, 'hex'), encode(g, 'hex'), left(pg_walfile_name(f), 8), f,
+	(pg_control_init()).bytes_per_wal_segment,
+	(SELECT concat(min(substr(n, 9, 16)) FILTER (WHERE n ~ '^[0-9A-F]{24}[.]ready$'), ':',
+		min(left(n, 8)) FILTER (WHERE n ~ '[.]history[.]ready$'))
+		FROM pg_ls_dir('` + statusFolder + `', false, false) n)
+	FROM pg_read_binary_file('` + archivedFile + `', 0, 1000, true) a,
+	pg_read_binary_file('` + gapFile + `', 0, 1000000, true) g, pg_current_wal_flush_lsn() f`
+
+const archiveColumns = 6
+
+// archiveState is what a primary knows about its archive.
+type archiveState struct {
+	// saved is its archivedFile, and now is how far its own archiver has got.
+	saved, now archived
+	gap        string
+	segment    lsn
+}
+
+func parseArchiveState(row []string) (s archiveState, err error) {
+	row = append(row, make([]string, archiveColumns)...)
+	saved, err1 := hex.DecodeString(row[0])
+	gap, err2 := hex.DecodeString(row[1])
+	id, err3 := strconv.ParseUint(row[2], 16, 32)
+	size, err4 := strconv.ParseUint(row[4], 10, 31)
+	if errors.Join(err1, err2, err3, err4) != nil || size == 0 {
+		return s, errors.New("the primary has given an answer that is not PostgreSQL's")
+	}
+	s = archiveState{saved: parseArchived(string(saved)), gap: string(gap), segment: lsn(size)}
+	end := parseLSN(row[3])
+	s.now = archived{primary: id, history: id, next: end - end%s.segment, taken: s.saved.taken}
+	segment, history, _ := strings.Cut(row[5], ":")
+	if len(segment) == walNameLength-timelineDigits {
+		s.now.next = min(s.now.next, segmentBegin(row[2]+segment, s.segment))
+	}
+	if waiting, err := strconv.ParseUint(history, 16, 32); err == nil {
+		s.now.history = min(id, waiting-1)
+	}
+	return s, nil
+}
+
+// segmentBegin returns the position in the name of a segment of that size.
+func segmentBegin(name string, size lsn) lsn {
+	high, _ := strconv.ParseUint(name[timelineDigits:2*timelineDigits], 16, 32) // isWALFile has checked the digits
+	low, _ := strconv.ParseUint(name[2*timelineDigits:walNameLength], 16, 32)
+	return lsn(high<<32) + lsn(low)*size
+}
+
+// archiveWatch is what this process knows about the archive of a resource. A look at it may hang on the archive, the
+// disk or the primary, so it runs beside the actions, one at a time.
+type archiveWatch struct {
+	// looking is held during a look, and guards the fields up to mu.
+	looking sync.Mutex
+	// oldest has been the next file to be archived from since on. conflict is one that the archive has with other bytes.
+	oldest, conflict string
+	since, asked     time.Time
+	// settled is the main process of a primary that has asked the archive about what the old one has left.
+	settled int
+
+	mu sync.Mutex
+	// problems are those of the server with that main process.
+	problems []resource.Problem
+	server   int
+}
+
+// archiveWatches has the *archiveWatch of each resource.
+var archiveWatches sync.Map
+
+func (p instance) archiveWatch() *archiveWatch {
+	kept, _ := archiveWatches.LoadOrStore(p.Env.FS.Path(p.run)+"\n"+p.data, &archiveWatch{})
+	w, _ := kept.(*archiveWatch)
+	return w
+}
+
+// inspectArchive reports what the last look at a primary's archive has found, and begins another one.
+func (p instance) inspectArchive(ctx context.Context, standby bool, found *resource.Health) {
+	if used, _ := p.is(ctx, "current_setting('archive_mode') <> 'off' OR "+
+		"EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '"+archiveSlot+"')"); !used {
+		return
+	}
+	ended := p.watchArchive(ctx)
+	if standby {
+		return
+	}
+	waiting, cancel := context.WithTimeout(ctx, archiveWait)
+	defer cancel()
+	select {
+	case <-ended:
+	case <-waiting.Done():
+	}
+	w, server := p.archiveWatch(), p.postmaster()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.server == server {
+		found.Problems = append(found.Problems, w.problems...)
+	}
+}
+
+// watchArchive begins a look at the archive, unless one is under way. The channel is closed at its end.
+func (p instance) watchArchive(ctx context.Context) <-chan struct{} {
+	w, ended := p.archiveWatch(), make(chan struct{})
+	if !w.looking.TryLock() {
+		close(ended)
+		return ended
+	}
+	call := *p.Call
+	call.Action = "status" // its programs are no part of the resource
+	p.Call, p.memory = &call, &memory{}
+	go func() {
+		defer close(ended)
+		defer w.looking.Unlock()
+		defer p.hangUp()
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), archiveLookLimit)
+		defer cancel()
+		if err := p.lookAtArchive(ctx, w); err != nil {
+			p.Debugf("Look at the archive of %s: %v", p.data, err) // the next check repeats it
+		}
+	}()
+	return ended
+}
+
+func (p instance) lookAtArchive(ctx context.Context, w *archiveWatch) error {
+	server := p.postmaster()
+	row, err := p.row(ctx, 2, "SELECT pg_is_in_recovery(), current_setting('archive_mode')")
+	switch {
+	case err != nil:
+		return err
+	case row[1] == "off":
+		_, err = p.query(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "+
+			"WHERE slot_name = '"+archiveSlot+"'")
+		return cmp.Or(err, p.writeData(archivedFile, ""), p.writeData(gapFile, ""))
+	case row[0] == "t":
+		return p.copyArchiveState(ctx)
+	}
+	s, err := p.recordArchived(ctx)
+	// What is known is told before the archive is asked, which may hang.
+	failed, unknown := p.judgeArchiver(ctx, w, server)
+	if err = cmp.Or(err, unknown); err != nil {
+		return err
+	}
+	if failed != "" {
+		err = p.unblockArchiver(ctx, w, failed, s.now.primary)
+	}
+	err = cmp.Or(err, p.recheckGap(ctx))
+	w.settled = server
+	if _, unknown = p.judgeArchiver(ctx, w, server); p.Env.Clock.Now().Sub(w.asked) < timelineInterval {
+		return cmp.Or(err, unknown)
+	}
+	w.asked = p.Env.Clock.Now()
+	s.now.taken, _ = p.lastTaken(ctx, max(s.now.primary, s.now.taken)) // a promotion asks again
+	if p.postmaster() != server {
+		return nil
+	}
+	return cmp.Or(err, unknown, p.saveArchived(ctx, s.now))
+}
+
+// copyArchiveState makes a standby learn how far its primary has archived.
+func (p instance) copyArchiveState(ctx context.Context) error {
+	server, node := p.postmaster(), p.meta("primary")
+	if streams, err := p.is(ctx, "EXISTS (SELECT FROM pg_stat_wal_receiver)"); !streams || node == "" {
+		return cmp.Or(err, p.keepWAL(ctx, 0))
+	}
+	asking, cancel := context.WithTimeout(ctx, connectLimit)
+	defer cancel()
+	row, err := p.ask(asking, &upstream{node: node, host: cmp.Or(p.meta("primary_host"), node)}, archiveSQL)
+	if err != nil {
+		return cmp.Or(p.keepWAL(ctx, 0), err)
+	}
+	s, err := parseArchiveState(row)
+	if err != nil || p.postmaster() != server || p.state() == statePromoted {
+		return err
+	}
+	if s.saved.primary != s.now.primary { // it does not archive, or has not taken over yet
+		s.now = s.saved
+	}
+	if s.gap != p.readData(gapFile) {
+		if err := p.writeData(gapFile, s.gap); err != nil {
+			return err
+		}
+	}
+	if s.now.primary == 0 {
+		return cmp.Or(p.writeData(archivedFile, ""), p.keepWAL(ctx, math.MaxUint64))
+	}
+	return p.saveArchived(ctx, s.now)
+}
+
+// saveArchived notes how far the archive is complete, and lets go of the WAL in front of that.
+func (p instance) saveArchived(ctx context.Context, a archived) error {
+	if a.String() != p.readData(archivedFile) {
+		if err := p.writeData(archivedFile, a.String()); err != nil {
+			return err
+		}
+	}
+	return p.keepWAL(ctx, a.next)
+}
+
+// keepWAL makes archiveSlot keep the WAL from a position on, as far as max_slot_wal_keep_size allows.
+func (p instance) keepWAL(ctx context.Context, from lsn) error {
+	const ours = " FROM pg_replication_slots WHERE slot_name = '" + archiveSlot + "'"
+	_, err := p.query(ctx, fmt.Sprintf(`SELECT pg_drop_replication_slot(slot_name)%[1]s AND restart_lsn IS NULL; %[2]s
+		SELECT pg_replication_slot_advance(slot_name, '%[3]v')%[1]s AND restart_lsn <
+		least('%[3]v', CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END)`,
+		ours, makeSlot(archiveSlot), from))
+	return err
+}
+
+// recordArchived notes how far the archiver of a primary has got. A new primary first gives it what the old one has
+// left.
+func (p instance) recordArchived(ctx context.Context) (archiveState, error) {
+	for taken := false; ; taken = true {
+		row, err := p.row(ctx, archiveColumns, archiveSQL)
+		if err != nil {
+			return archiveState{}, err
+		}
+		s, err := parseArchiveState(row)
+		switch {
+		case err != nil:
+			return s, err
+		case taken || s.saved.primary == 0 || s.saved.primary == s.now.primary:
+			return s, p.saveArchived(ctx, s.now)
+		}
+		if err := p.takeOverArchive(ctx, s); err != nil {
+			return s, fmt.Errorf("give the archiver the old primary's WAL: %w", err)
+		}
+	}
+}
+
+// takeOverArchive makes the files of earlier timelines ready that are not known to be archived, and all others done.
+// A standby calls each file done that it receives.
+func (p instance) takeOverArchive(ctx context.Context, s archiveState) error {
+	own := parseHistory(s.now.primary, p.readData("pg_wal/"+historyName(s.now.primary)))
+	fork := own[len(own)-1].begin
+	from := min(s.saved.next, fork)
+	if i := slices.IndexFunc(own, func(t timeline) bool { return t.id == s.saved.primary }); i >= 0 {
+		from = min(from, own.end(i))
+	}
+	var wanted, missing []string
+	for _, id := range p.historyFiles() {
+		if id > s.saved.history && id < s.now.primary && !p.isPlaceholder(id) {
+			wanted = append(wanted, historyName(id))
+		}
+	}
+	// The segment of the fork goes on under the new timeline.
+	for at := from - from%s.segment; at+s.segment <= fork; at += s.segment {
+		wanted = append(wanted, own.walFile(at, s.segment))
+	}
+	wanted = slices.Concat(p.withoutArchived(ctx, wanted), strings.Fields(s.gap))
+	slices.Sort(wanted)
+	files := p.walFiles()
+	for _, name := range files {
+		status := archiveDone
+		if _, found := slices.BinarySearch(wanted, name); found {
+			status = archiveReady
+		}
+		if isInherited(name, s.now.primary) && (len(name) == walNameLength || strings.HasSuffix(name, ".history")) {
+			if err := p.setArchiveStatus(name, status); err != nil {
+				return err
+			}
+		}
+	}
+	for _, name := range slices.Compact(wanted) {
+		if _, found := slices.BinarySearch(files, name); !found {
+			missing = append(missing, name)
+		}
+	}
+	if len(wanted) > len(missing) {
+		p.Noticef("Archiving the WAL of %s from %v on, which the old primary may not have archived", p.data, from)
+	}
+	defer p.wakeArchiver()
+	return cmp.Or(p.saveGap(missing), p.asOwner(func() error { return p.syncFolder(p.data + "/" + statusFolder) }))
+}
+
+// withoutArchived drops the first files if the archive has them and archive_command would refuse them. The old
+// primary has gone on since a standby last asked it. This spares each switchover a failure of the archiver.
+func (p instance) withoutArchived(ctx context.Context, names []string) []string {
+	if !strings.Contains(p.adminSetting("archive_command"), " ! -") {
+		return names
+	}
+	for ; len(names) > 0; names = names[1:] {
+		if _, same, _ := p.compareArchived(ctx, names[0]); !same { // the archiver will tell of a fault
+			break
+		}
+	}
+	return names
+}
+
+// compareArchived reports whether the archive has a file of pg_wal, and whether it has the same bytes.
+func (p instance) compareArchived(ctx context.Context, name string) (found, same bool, err error) {
+	found, err = p.fetch(ctx, name, func(file string) error {
+		same = samePrefix(file, p.Env.FS.Path(p.data+"/pg_wal/"+name), -1)
+		return nil
+	})
+	return found, same, err
+}
+
+// isInherited reports whether a file of pg_wal belongs to a timeline in front of the present one.
+func isInherited(name string, present uint64) bool {
+	id, err := strconv.ParseUint(name[:min(len(name), timelineDigits)], 16, 32)
+	return err == nil && len(name) > timelineDigits && id < present
+}
+
+// setArchiveStatus makes a file of pg_wal archiveReady or archiveDone.
+func (p instance) setArchiveStatus(name, status string) error {
+	file, other := p.data+"/"+statusFolder+name, archiveReady
+	if status == archiveReady {
+		other = archiveDone
+	}
+	return p.asOwner(func() error {
+		if err := p.Env.FS.Rename(file+other, file+status); !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+		f, err := p.Env.FS.OpenFile(file+status, os.O_WRONLY|os.O_CREATE, 0o600)
+		if err != nil {
+			return err
+		}
+		return f.Close()
+	})
+}
+
+// wakeArchiver ends the archiver's pause of a minute.
+func (p instance) wakeArchiver() {
+	for _, pid := range p.processes().InData() {
+		if strings.Contains(p.ReadText(agents.ProcFile(pid, "cmdline")), ": archiver") {
+			_ = p.m.Kill(pid, int(syscall.SIGUSR1)) // or it wakes by itself
+		}
+	}
+}
+
+// waitingFiles returns the files that are ready, in the order in which the archiver takes them.
+func (p instance) waitingFiles() []string {
+	var histories, others []string
+	entries, _ := p.Env.FS.ReadDir(p.data + "/" + statusFolder) // the server makes it
+	for _, e := range entries {
+		switch name, ready := strings.CutSuffix(e.Name(), archiveReady); {
+		case ready && strings.HasSuffix(name, ".history"):
+			histories = append(histories, name)
+		case ready:
+			others = append(others, name)
+		}
+	}
+	return append(histories, others...)
+}
+
+// judgeArchiver sets the problems of a primary, and returns the file on which its archiver fails, or "".
+func (p instance) judgeArchiver(ctx context.Context, w *archiveWatch, server int) (failed string, err error) {
+	row, err := p.row(ctx, 1, "SELECT last_failed_wal FROM pg_stat_archiver")
+	if err != nil {
+		return "", err
+	}
+	waiting, oldest, now := p.waitingFiles(), "", p.Env.Clock.Now()
+	if slices.Contains(waiting, row[0]) {
+		failed = row[0]
+	}
+	if waiting != nil {
+		oldest = strconv.Itoa(server) + " " + waiting[0]
+	}
+	if oldest != w.oldest {
+		w.oldest, w.since = oldest, now
+	}
+	var found []resource.Problem
+	note := func(kind, text, remedy string) {
+		found = append(found, resource.Problem{Kind: kind, Text: text, Remedy: remedy})
+	}
+	log := agents.OutputFile(p.Type, p.Name)
+	switch {
+	case failed != "" && failed == w.conflict:
+		note("archive-conflict", "cannot archive "+failed+", because the archive has another file of that name",
+			"move that file out of the archive; it is incomplete, or from another server")
+	case failed != "" && w.settled == server:
+		note("archive-failing", "cannot archive its WAL, so backups grow old and pg_wal fills up",
+			"repair the archive or archive_command; the server's log has the reason, see "+log)
+	case oldest != "" && now.Sub(w.since) >= archiveStall:
+		note("archive-stuck", fmt.Sprintf("has archived no WAL for %v or more, although some is waiting", archiveStall),
+			"see whether archive_command is set, and whether it hangs; see also "+log)
+	}
+	if gap := strings.Fields(p.readData(gapFile)); len(gap) > 0 && w.settled == server {
+		note("archive-gap", fmt.Sprintf("may have a gap in its WAL archive from %.24s to %.24s, which no older backup "+
+			"can be recovered across", gap[0], gap[len(gap)-1]),
+			"take a new backup, then remove "+p.data+"/"+gapFile+" on that node")
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.problems, w.server = found, server
+	return failed, nil
+}
+
+// unblockArchiver helps an archiver past the files that the old primary has archived after all, from failed on. The
+// command of PostgreSQL's manual refuses those for ever. Other files are never skipped: an archive_command may write
+// to more places than restore_command reads.
+func (p instance) unblockArchiver(ctx context.Context, w *archiveWatch, failed string, present uint64) error {
+	defer p.wakeArchiver()
+	waiting := p.waitingFiles()
+	w.conflict = ""
+	for _, name := range waiting[max(0, slices.Index(waiting, failed)):] {
+		found, same, err := p.compareArchived(ctx, name)
+		switch inherited := isInherited(name, present); {
+		case errors.Is(err, errNoArchive) && inherited:
+			return p.skipRefused(name, present)
+		case err == nil && found && !same:
+			w.conflict = name
+			return nil
+		case err != nil || !found || !inherited:
+			return err
+		}
+		if err := p.setArchiveStatus(name, archiveDone); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// skipRefused is for an archive that cannot be read. A file that it refuses, although it has taken the history of the
+// present timeline, is probably there already. It must not hold up all later ones, so it counts as a possible gap.
+func (p instance) skipRefused(name string, present uint64) error {
+	if !p.Exists(p.data + "/" + statusFolder + historyName(present) + archiveDone) {
+		return nil
+	}
+	if err := p.saveGap(append(strings.Fields(p.readData(gapFile)), name)); err != nil {
+		return err
+	}
+	return p.setArchiveStatus(name, archiveDone)
+}
+
+func (p instance) saveGap(names []string) error {
+	slices.Sort(names)
+	if len(names) > maxGap {
+		names = slices.Delete(names, maxGap-1, len(names)-1)
+	}
+	return p.writeData(gapFile, strings.Join(append(names, ""), "\n"))
+}
+
+// recheckGap takes the files off gapFile that the archive has after all, up to the first that it lacks.
+func (p instance) recheckGap(ctx context.Context) (err error) {
+	text := p.readData(gapFile)
+	names, n := strings.Fields(text), 0
+	for ; n < len(names) && isArchiveName(names[n]); n++ {
+		var found bool
+		if found, err = p.fetch(ctx, names[n], nil); !found || err != nil {
+			break
+		}
+	}
+	if n == 0 || text != p.readData(gapFile) { // a person may have removed it
+		return err
+	}
+	return p.saveGap(names[n:])
+}
+
+// isArchiveName reports whether a name has only the characters of the files that a server archives.
+func isArchiveName(name string) bool {
+	return !strings.ContainsFunc(name, func(r rune) bool {
+		return r != '.' && (r < '0' || r > '9') && (r < 'A' || r > 'F') && (r < 'a' || r > 'z')
+	})
+}
