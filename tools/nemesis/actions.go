@@ -23,6 +23,10 @@ const (
 	checked
 	needsDisk
 	needsDatabase
+	// needsPerson: the manual has a step for a person after it, see repairDatabase.
+	needsPerson
+	// hidesData: the node comes back with other data than it had.
+	hidesData
 	// optional: it is drawn only if an option names it.
 	optional
 )
@@ -48,7 +52,7 @@ func find(name string) *action {
 }
 
 var actions = slices.Concat(machineActions, daemonActions, operatorActions, serviceActions, configActions,
-	databaseActions)
+	databaseActions, storageActions)
 
 // suits says whether an action can happen to a kind of cluster.
 func (a *action) suits(cluster shape) bool {

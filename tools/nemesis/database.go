@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -20,10 +21,26 @@ const (
 	databasePackages = "postgresql"
 	// writePace is slower than in the benchmark, because the history of a whole run is read after each round.
 	writePace = "50ms"
+	// smallSegments makes files of 1 MB for the WAL. Each promotion leaves one, and the disks are in memory.
+	smallSegments = " --wal-segsize=1"
 )
 
 // roles stand for nodes in the line of a round with a database. A node has its role when the round begins.
 var roles = []string{"primary", "standby", "spare"}
+
+// databaseState is what a round with a database has besides.
+type databaseState struct {
+	// primary and standby are the nodes that had these roles when the round began.
+	primary, standby string
+	// ailing are the folders in /proc of the postmasters that the cluster has to end.
+	ailing []string
+	// hidden is the node whose data were hidden, at the time hiddenAt.
+	hidden   string
+	hiddenAt time.Time
+	// help has what the operator has done for the database, and rows what its clients have seen.
+	help []string
+	rows string
+}
 
 var databaseActions = []*action{
 	{"kill-postgres", "N", 3, needsDatabase, func(r *round, s step) { r.on(s.node(), "pkill -KILL -o -x postgres") }},
@@ -31,26 +48,43 @@ var databaseActions = []*action{
 		r.on(s.node(), "pkill -STOP -x postgres")
 		r.mend = append(r.mend, func() { r.on(s.node(), "pkill -CONT -x postgres") })
 	}},
+	{"hang-postmaster", "N", 2, needsDatabase, func(r *round, s step) { r.ail(s.node(), "STOP") }},
+	{"smart-shutdown", "N", 2, needsDatabase, func(r *round, s step) { r.ail(s.node(), "TERM") }},
 	{"stall-replication", "N", 8, needsDatabase, func(r *round, s step) {
 		r.on(s.node(), "nft 'add table ip stall; add chain ip stall out { type filter hook output priority 0; }; "+
 			"add rule ip stall out oifname eth0 ip daddr != "+r.lab.network+".200 tcp sport 5432 drop; "+
 			"add rule ip stall out oifname eth0 tcp dport 5432 drop'")
 		r.mend = append(r.mend, func() { r.on(s.node(), "nft delete table ip stall") })
 	}},
-	{"blackout", "", 1, needsDatabase | stalls, func(r *round, _ step) {
-		r.doom(r.shape.nodes()...)
-		for _, n := range r.shape.nodes() {
-			r.lab.do("crash", n)
-			r.away = append(r.away, n)
-		}
-	}},
+	{"blackout", "", 1, needsDatabase | stalls, func(r *round, _ step) { r.cutPower(r.shape.nodes()...) }},
+}
+
+// cutPower switches nodes off until the repair. z/VM reports nothing.
+func (r *round) cutPower(nodes ...string) {
+	r.doom(nodes...)
+	for _, n := range nodes {
+		r.lab.do("crash", n)
+		r.away = append(r.away, n)
+	}
+}
+
+// ail sends a postmaster a signal after which it takes no new connection. The sessions of the writer go on. The
+// repair does not end this fault: the cluster has to find it.
+func (r *round) ail(node, signal string) {
+	_, leader := r.lab.state(node)
+	pid, err := r.lab.exec(node, toolLimit, "p=$(head -n 1 "+dataFolder+"/postmaster.pid) && "+
+		"grep -qx postgres /proc/$p/comm && kill -"+signal+" $p && echo $p")
+	if err == nil {
+		r.ailing = append(r.ailing, "/proc/"+leader+"/root/proc/"+strings.TrimSpace(pid))
+	}
 }
 
 // addDatabase makes the first primary, and starts the writer.
 func (c *cluster) addDatabase(nodes int) error {
 	l := c.lab
 	address := l.network + databaseHost
-	if _, err := l.exec("n1", labLimit, "/lab/database promote"); err != nil {
+	if _, err := l.exec("n1", labLimit,
+		"/lab/database foreign"+smallSegments+" && /lab/database promote"+smallSegments); err != nil {
 		return fmt.Errorf("cannot make the database: %w", err)
 	}
 	args := []string{"--net=/run/netns/" + l.name + "-client", l.dir + "/shared/labtool", "write", l.dir + "/rows",
@@ -96,10 +130,10 @@ func (p plan) cast(primary, standby string) []step {
 // playDatabase is play for a cluster with a database. It leaves out the moves before and after, so that the faults
 // follow each other quickly. The history is judged also if the cluster has not recovered.
 func (r *round) playDatabase() error {
-	var primary, standby string
+	r.backUp()
 	if err := r.until(r.limit, func() error {
 		s, err := r.lab.status("n1")
-		if primary, standby = s.pair(); err == nil && standby == "" {
+		if r.primary, r.standby = s.pair(); err == nil && r.standby == "" {
 			return errors.New("the database has no heir")
 		}
 		return err
@@ -107,7 +141,7 @@ func (r *round) playDatabase() error {
 		return fmt.Errorf("beforehand %w", err)
 	}
 	drawn, began := r.steps, time.Now()
-	r.steps = r.cast(primary, standby)
+	r.steps = r.cast(r.primary, r.standby)
 	defer func() { r.steps = drawn }()
 	r.lab.remove("n?/expendable")
 	watch, power := len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
@@ -116,7 +150,10 @@ func (r *round) playDatabase() error {
 	err = cmp.Or(err, r.recover())
 	out, wrong := r.lab.run(r.lab.ctx, commandLimit, nil, r.lab.script, "client", r.lab.dir+"/shared/labtool", "rows",
 		r.lab.dir+"/rows", r.lab.network+databaseHost+":5432", fmt.Sprint(began.Unix()))
-	r.rows = fmt.Sprintf("primary %s, standby %s, %s", primary, standby, strings.Join(strings.Fields(out), " "))
+	r.rows = fmt.Sprintf("primary %s, standby %s, %s", r.primary, r.standby, strings.Join(strings.Fields(out), " "))
+	if r.help != nil {
+		r.rows += ", the operator: " + strings.Join(r.help, "; ")
+	}
 	if wrong != nil {
 		wrong = errors.New("the rows are not right")
 	}
@@ -127,6 +164,11 @@ func (r *round) playDatabase() error {
 // replicates is quiet for a database. All nodes name the same primary, which has the address, a standby on each other
 // node, and commits that are acknowledged.
 func (r *round) replicates() error {
+	for _, process := range r.ailing {
+		if _, err := os.Stat(process); err == nil {
+			return errors.New("a server that takes no connections still runs")
+		}
+	}
 	holder := readParts(r.lab.read("watch.log"))[r.lab.network+databaseHost]
 	for _, n := range r.shape.nodes() {
 		s, err := r.lab.status(n)

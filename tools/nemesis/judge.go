@@ -70,6 +70,7 @@ type status struct {
 		Name, Heir  string
 		Owner       string `json:"owner_name"`
 		StateName   string `json:"state_name"`
+		Wait        struct{ For string }
 		Replication *struct{ Followers []struct{} }
 	}
 }

@@ -177,3 +177,11 @@ func TestOracle_Silence(t *testing.T) {
 		}
 	}
 }
+
+// An answer that was on its way proves nothing about the data that a server has now.
+func TestJudge_AcknowledgedSince(t *testing.T) {
+	t.Parallel()
+	const history = "ll 6 90\nok 6 95 5\ncall 7 99\ncall 8 101\nok 7 102 6\n"
+	wantError(t, "an earlier write", acknowledgedSince(history, time.UnixMicro(100)), "no write")
+	wantError(t, "a later one", acknowledgedSince(history+"ok 8 103 7\n", time.UnixMicro(100)), "")
+}

@@ -190,6 +190,7 @@ func (l *lab) up(cluster shape) (conf, error) {
 	asked := []string{fmt.Sprint("SERVICES=", cluster.count+1)}
 	if cluster.database {
 		env, services, asked = append(env, "DATABASE=1"), "SERVICES=0", []string{"LAB_PACKAGES=" + databasePackages}
+		asked = append(asked, "LAB_OWN_DISKS="+dataDisk+" "+recordDisk)
 		for _, n := range cluster.nodes() { // Debian's own server would take the port
 			units := filepath.Join(l.dir, n, "upper/etc/systemd/system")
 			err := cmp.Or(os.MkdirAll(units, 0o755), os.Symlink(os.DevNull, units+"/postgresql.service"))
@@ -239,6 +240,7 @@ func (l *lab) save(folder string, nodes []string, since time.Time) {
 			"--no-pager", "-o", "short-precise", "--since", fmt.Sprint("@", since.Unix()))
 		files[n+".status"], _ = l.ask(n, toolLimit,
 			"exec 2>&1; haobox status; haobox status --json; fence_tool ls; systemctl list-jobs; "+
+				"cat "+recordFile+"; "+
 				"tail -n 200 /var/log/cluster/postgres/*")
 	}
 	for name, text := range files {

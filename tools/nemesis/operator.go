@@ -16,6 +16,8 @@ type operator struct {
 	// scene is what the lab has looked like since changed.
 	scene   string
 	changed time.Time
+	// unwell is when the database was first seen to need a person, or zero.
+	unwell time.Time
 }
 
 // attend does what is due, and says what is not yet well.
@@ -42,10 +44,15 @@ func (o *operator) attend() error {
 		o.cleanUp()
 		o.undo = slices.DeleteFunc(o.undo, func(line string) bool { return o.on(o.console(), line) == nil })
 		o.activateAgain()
+		o.repairDatabase()
 		o.tried = time.Now()
 	}
 	if len(o.undo) > 0 {
 		return fmt.Errorf("%q fails", o.undo[0])
+	}
+	// A token that was lost on the network is missed only later, and a fencing may follow.
+	if o.mustHeal && time.Since(o.repaired) < o.ringLimit() {
+		return errors.New("the token may still time out")
 	}
 	return o.well()
 }

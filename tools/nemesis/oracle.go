@@ -42,10 +42,13 @@ func (r *round) page(node string) (page, error) {
 	return p, err
 }
 
-// noticeLimit is how long a silent node may go unnoticed: the token, and the consensus timeout, which is 2 s longer.
-func (r *round) noticeLimit() time.Duration {
-	return 2*time.Duration(r.conf.number("token"))*time.Millisecond + 2*time.Second + grace*r.lab.slack
+// ringLimit is the time in which corosync makes a new ring: the token, and the consensus timeout, which is 2 s longer.
+func (r *round) ringLimit() time.Duration {
+	return 2*time.Duration(r.conf.number("token"))*time.Millisecond + 2*time.Second
 }
+
+// noticeLimit is how long a silent node may go unnoticed.
+func (r *round) noticeLimit() time.Duration { return r.ringLimit() + grace*r.lab.slack }
 
 // honest wants no node to say "good" while a service has not answered for longer than the cluster needs to notice
 // that.

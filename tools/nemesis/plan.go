@@ -153,11 +153,15 @@ const (
 	aChange  = 'C' // one of badChanges
 	aRank    = 'R' // which of the nodes that the judge names, counted round and round
 	aCrash   = 'H' // how that node is lost
+	anOutage = 'O' // one of outages
 )
 
 func choices(kind byte, cluster shape) []string {
 	if cluster.database && kind == aService {
 		return []string{database}
+	}
+	if kind == anOutage {
+		return outages
 	}
 	if cluster.database {
 		return roles[:cluster.count]
@@ -252,6 +256,9 @@ func senseless(a, b step) bool {
 	if change := a.arg(aChange); change == "member" || change == "address" {
 		// it is right to remove a node that has gone, and it does not come back
 		return b.node() != "" || b.name == "bad-stop"
+	}
+	if a.is(hidesData) && b.arg(anOutage) != "" {
+		return true // together they can remove every trace of a commit
 	}
 	// The operator could not take b back without its service.
 	return a.name == "remove-service" && b.is(lasts) && a.service() == b.service()

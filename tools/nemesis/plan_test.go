@@ -87,7 +87,7 @@ func TestPlan_Actions(t *testing.T) {
 
 func TestPlan_IsFair(t *testing.T) {
 	t.Parallel()
-	for _, cluster := range []shape{{2, true, false}, {3, false, false}} {
+	for _, cluster := range []shape{{2, true, false}, {3, false, false}, {2, false, true}} {
 		for _, p := range drawn(t, cluster, options{oracle: true, keep: "n1", with: []string{"change"}}) {
 			for i, s := range p.steps {
 				switch {
@@ -97,7 +97,7 @@ func TestPlan_IsFair(t *testing.T) {
 					t.Errorf("%q has a node as its own peer", p)
 				case s.name == "lose" && (p.has(hidden) || i != len(p.steps)-1):
 					t.Errorf("%q asks the judge about a fault that it cannot know", p)
-				case slices.ContainsFunc(p.steps, func(other step) bool { return senseless(s, other) }):
+				case slices.ContainsFunc(p.steps[:i], func(x step) bool { return senseless(s, x) || senseless(x, s) }):
 					t.Errorf("%q cannot be judged", p)
 				}
 			}

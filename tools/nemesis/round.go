@@ -37,6 +37,8 @@ type cluster struct {
 	// version is the highest that any file has had. activated has those that reached all nodes and were accepted.
 	version   int
 	activated sync.Map
+	// played counts the rounds with a database.
+	played int
 }
 
 // jobs counts what runs in the background.
@@ -66,9 +68,10 @@ type round struct {
 	mayFail map[string]bool
 	undo    []string
 	notes   []string
-	// mend ends faults at the repair. rows says what the clients of a database have seen.
-	mend []func()
-	rows string
+	// mend ends faults at the repair, which is at the time repaired.
+	mend     []func()
+	repaired time.Time
+	databaseState
 	// moved is the length of the watcher's log before the last move.
 	moved int
 	oracleState
@@ -227,6 +230,7 @@ func (r *round) repair() {
 	for _, mend := range r.mend {
 		mend()
 	}
+	r.repaired = time.Now()
 }
 
 // recover waits until the cluster is well with the round's configuration, and then with the first one.

@@ -1,0 +1,215 @@
+package main
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// This file has the faults of what the nodes of a database have on their disks, and what a person does after them.
+// None of the faults destroys a commit. The disks are changed from outside, so a node may be off meanwhile.
+
+const (
+	dataDisk   = "/srv"
+	dataFolder = dataDisk + "/pg"
+	recordDisk = "/var/lib/haobox"
+	recordFile = recordDisk + "/rgmanager.json"
+	// backUpEvery is the greatest age of old data and of an old record, in rounds.
+	backUpEvery = 6
+	// backUpAge is their least age. The record has the position of the data only from time to time.
+	backUpAge = 2 * time.Second
+	// hesitation is how long the operator sees that the database needs a person, before doing anything.
+	hesitation = 3 * time.Second
+)
+
+// outages are the ways in which a node is down while its disk changes, see whileDown.
+var outages = []string{"restart", "reset", "blackout", "cascade"}
+
+const (
+	changesRecord = needsDatabase | needsPerson | stalls
+	changesData   = changesRecord | hidesData
+)
+
+var storageActions = []*action{
+	{"lost-record", "NO", 2, changesRecord, changeRecord("rm -f $record")},
+	{"damaged-record", "NO", 2, changesRecord, changeRecord("truncate -s 100 $record")},
+	{"old-record", "NO", 3, changesRecord, changeRecord("cp record.backup $record")},
+	{"old-data", "NO", 4, changesData, hideData("")},
+	{"foreign-data", "NO", 2, changesData, hideData("rm -rf srv/backup && cp -a ../../shared/foreign srv/backup")},
+	{"full-data", "N", 2, needsDatabase | needsPerson, func(r *round, s step) {
+		r.fill(s.node(), dataDisk)
+		// A server notices it when it needs the next file of WAL.
+		r.start(r.primary, "timeout 5 psql -X -U postgres -c 'select pg_switch_wal()'")
+	}},
+	{"full-record", "N", 2, needsDatabase | needsPerson, func(r *round, s step) { r.fill(s.node(), recordDisk) }},
+	// The standby still streams into the file of WAL that it has, and cannot make the one of a new timeline.
+	{"failed-promotion", "", 3, needsDatabase | needsPerson, func(r *round, _ step) {
+		r.onDisks(r.standby, "chmod u-w srv/pg/pg_wal")
+		r.mend = append(r.mend, func() { r.onDisks(r.standby, "chmod u+w srv/*/pg_wal") })
+		r.operator("clusvcadm -r " + database + " -m " + r.standby)
+		r.sleep(again)
+	}},
+}
+
+// onDisks runs a line of shell in the folder below which the disks of a node are mounted.
+func (r *round) onDisks(node, line string) error {
+	out, err := r.lab.run(r.lab.ctx, toolLimit, []string{"record=." + recordFile},
+		"sh", "-c", `cd "$0" || exit; `+line, r.lab.dir+"/"+node+"/disks")
+	r.lab.log("disks of "+node+": "+line, out, err)
+	return err
+}
+
+func (r *round) fill(node, disk string) {
+	r.lab.do("fill", node, disk)
+	r.mend = append(r.mend, func() { r.lab.do("free", node, disk) })
+}
+
+// backUp removes what earlier rounds have put aside, and renews the copies that become old data and old records. With
+// the control file first and the WAL last, the copy of a running server is like the data after a crash.
+func (r *round) backUp() {
+	const renew = `[ -d srv/backup ] && exit 1; cp $record record.backup; cp -a srv/pg/global/pg_control srv/control
+		cp -a srv/pg srv/backup; cp -au srv/pg/pg_wal srv/backup; mv srv/control srv/backup/global/pg_control
+		rm -f srv/backup/postmaster.pid`
+	needed := slices.ContainsFunc(r.steps, func(s step) bool { return strings.HasPrefix(s.name, "old-") })
+	aside := "srv/hidden srv/shown srv/pg.old-* srv/pg.diverged-*"
+	if r.played++; r.played%backUpEvery == 0 && !needed {
+		aside += " srv/backup"
+	}
+	renewed := false
+	for _, n := range r.shape.nodes() {
+		renewed = r.onDisks(n, "rm -rf "+aside+"; "+renew) == nil || renewed
+	}
+	if renewed && needed {
+		r.sleep(backUpAge)
+	}
+}
+
+func changeRecord(line string) func(*round, step) {
+	return func(r *round, s step) { r.whileDown(s, func() { r.onDisks(s.node(), line) }) }
+}
+
+// hideData shows the folder srv/backup in the place of the data, as when their disk is not mounted.
+func hideData(prepare string) func(*round, step) {
+	return func(r *round, s step) {
+		if prepare != "" {
+			r.onDisks(s.node(), prepare)
+		}
+		r.whileDown(s, func() {
+			r.on(s.node(), "pkill -KILL -x postgres")
+			if r.onDisks(s.node(), "mv -T srv/pg srv/hidden && mv -T srv/backup srv/pg") == nil {
+				r.hidden, r.hiddenAt = s.node(), time.Now()
+			}
+		})
+	}
+}
+
+// whileDown makes a change while the rgmanager of the step's node does not run.
+func (r *round) whileDown(s step, change func()) {
+	switch s.arg(anOutage) {
+	case "restart":
+		r.signal(s.node(), "STOP", "haobox-rgmanager")
+		defer r.signal(s.node(), "KILL", "haobox-rgmanager")
+	case "reset":
+		r.doom(s.node())
+		r.lab.do("crash", s.node())
+		defer r.doom(s.node()) // a boot makes the watcher forget
+		defer r.lab.do("boot", s.node())
+	case "cascade": // the first primary does not know that another node has taken commits since
+		r.zvm("fault", "function=Image_Activate,target="+guest(r.primary)+",do=not-executed")
+		r.doom(r.primary)
+		if r.zvm("logoff", guest(r.primary)) == nil && r.zvm("wait", guest(r.primary), "OFF") == nil {
+			off := time.Now()
+			_ = r.until(r.ringLimit(), func() error { return acknowledgedSince(r.lab.tail("rows"), off) })
+		}
+		fallthrough
+	case "blackout":
+		r.cutPower(r.shape.nodes()...)
+	}
+	change()
+}
+
+// acknowledgedSince wants the writer's history to have a write that began after a time, and was acknowledged.
+func acknowledgedSince(history string, since time.Time) error {
+	later := map[string]bool{}
+	for line := range strings.Lines(history) {
+		switch f := strings.Fields(line); {
+		case len(f) == 3 && f[0] == "call":
+			at, _ := strconv.ParseInt(f[2], 10, 64)
+			later[f[1]] = at > since.UnixMicro()
+		case len(f) == 4 && f[0] == "ok" && later[f[1]]:
+			return nil
+		}
+	}
+	return errors.New("no write is acknowledged")
+}
+
+// rebuildAdvice finds the command with which haobox status asks for a new copy of the data.
+var rebuildAdvice = regexp.MustCompile(`haobox postgres rebuild [\w:-]+ n\d`)
+
+// repairDatabase does what the manual asks of a person, once all nodes are back. It never accepts a loss.
+func (o *operator) repairDatabase() {
+	if !o.shape.database {
+		return
+	}
+	s, err := o.lab.status(o.console())
+	if err != nil || slices.ContainsFunc(o.shape.nodes(), s.misses) || o.quiet() == nil {
+		o.unwell = time.Time{}
+		return
+	}
+	if o.unwell.IsZero() {
+		o.unwell = time.Now()
+	}
+	if time.Since(o.unwell) < hesitation {
+		return
+	}
+	o.unwell = time.Time{}
+	if primary, _ := s.pair(); primary != "" {
+		text, _ := o.lab.ask(primary, toolLimit, "haobox status --json")
+		if advice := rebuildAdvice.FindString(text); advice != "" && o.enter(advice+" --yes") {
+			return
+		}
+	}
+	for _, g := range s.Services {
+		switch name := strings.TrimPrefix(g.Name, "service:"); {
+		case name == database && g.Owner == "" && o.showData():
+			return
+		case g.Wait.For == "eligible": // haobox must refuse each node that lacks a commit
+			_ = slices.ContainsFunc(o.shape.nodes(), func(n string) bool {
+				return o.enter("haobox promote " + database + " " + n + " --yes")
+			})
+		case g.Wait.For == "retry" && o.has(needsPerson):
+			o.enter("haobox service start " + name + " --wait 10s")
+		}
+	}
+}
+
+// showData brings hidden data back, unless a primary has acknowledged a write without them. It says whether it did.
+func (o *operator) showData() bool {
+	if o.hidden == "" || acknowledgedSince(o.lab.read("rows"), o.hiddenAt) == nil {
+		o.hidden = ""
+		return false
+	}
+	name := database + "-data@" + o.hidden
+	if o.enter("haobox service stop "+name+" --yes") &&
+		o.onDisks(o.hidden, "mv -T srv/pg srv/shown && mv -T srv/hidden srv/pg") == nil {
+		o.help = append(o.help, "mounts the disk of "+o.hidden)
+		o.undo, o.hidden = append(o.undo, "haobox service start "+name), ""
+	}
+	return true
+}
+
+// enter types a command for the database, and says whether it has succeeded. If no fault explains the need for it,
+// the round's journals are kept.
+func (o *operator) enter(line string) bool {
+	if _, err := o.lab.exec(o.console(), commandLimit, line); err != nil {
+		return false
+	}
+	o.help = append(o.help, line)
+	if !o.has(needsPerson) {
+		o.notes = append(o.notes, "a person was needed")
+	}
+	return true
+}
