@@ -115,3 +115,44 @@ func TestLease_NoNeedlessDismissal(t *testing.T) {
 	r.ask(3, "restart", "web", 0)
 	r.wantState(3, "web started on 1, heir 2 revoked")
 }
+
+// A service that nobody runs could not start anywhere while its heir has a right.
+func TestLease_HeirOfAStoppedServiceIsDismissed(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 5)
+	r.fail(2)
+	r.ask(3, "stop", "web", 0)
+	r.wantState(3, "web stopped, heir 2")
+	r.wait(state.HeirLimit)
+	r.wantState(3, "web stopped")
+}
+
+func TestLease_NewcomerIsAnsweredAtOnce(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name    string
+		restart uint32
+		silence time.Duration
+		want    bool
+	}{
+		{"one lost heartbeat", 0, 2 * heartbeatEvery, false},
+		{"a longer silence", 0, 2*heartbeatEvery + 1, true},
+		{"a new process", 1, 0, true},
+	} {
+		r := withHeir(t, 3)
+		owner, heir := r.proc(1), r.proc(2).self
+		heir.Instance += c.restart
+		owner.now = owner.leases.received[2].at.Add(c.silence)
+		owner.takeHeartbeat(heir, state.HeartbeatMsg{})
+		if got := owner.leases.nextAt.IsZero(); got != c.want {
+			t.Errorf("%s: an answer is due at once: %t", c.name, got)
+		}
+	}
+}
+
+func TestLease_OnlyTheOwnerIsMissed(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.logOff(3)
+	r.wantLog(0, "has not answered this heir")
+}

@@ -1,0 +1,63 @@
+package state
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// In these tests node 1 has brought web.
+
+func TestAdoption_RunsTwice(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name, service string
+		node          int
+		do            func(w *world)
+		want          bool
+	}{
+		{"another node has it", "service:web", 2, func(*world) {}, true},
+		{"its owner joins again", "service:web", 1, func(*world) {}, false},
+		{"nobody has it", "service:web", 2, (*world).stopped, false},
+		{"it is unknown", "service:other", 2, func(*world) {}, false},
+		{"the cluster is only disarmed", "service:web", 2, (*world).disarm, false},
+	} {
+		w := newWorld(t)
+		w.st.DisarmedUntil = api.AdoptionEnd
+		c.do(w)
+		if got := w.st.runsTwice(w.st.Nodes[c.node-1], JoinMsg{Running: []string{c.service}}); got != c.want {
+			t.Errorf("%s: %t", c.name, got)
+		}
+	}
+}
+
+func TestAdoption_Refusals(t *testing.T) {
+	t.Parallel()
+	const open, unknown = "an adoption is open", "what runs on lnx2 is not adopted"
+	for _, c := range []struct {
+		name                 string
+		request              Request
+		joined, member, safe bool // of node 2
+		want                 string
+	}{
+		{"all have joined", Arm{}, true, true, false, ""},
+		{"one is off", Arm{}, false, false, true, ""},
+		{"one has gone, and is not known to be off", Arm{}, false, false, false, unknown},
+		{"one is back, and has not joined", Arm{}, false, true, true, unknown},
+		{"disarm", Disarm{}, true, true, false, open},
+		{"stop", NewServiceRequest("stop", "service:web", Options{}), true, true, false, open},
+		{"standby", Standby{2}, false, true, false, ""},
+	} {
+		w := newWorld(t)
+		n := w.st.Node(2)
+		n.Joined, n.Member, n.Safe = c.joined, c.member, c.safe
+		if got := w.st.AdoptionRefusal(c.request); got != "" {
+			t.Errorf("%s, without an adoption: %q", c.name, got)
+		}
+		w.st.DisarmedUntil = api.AdoptionEnd
+		if got := w.st.AdoptionRefusal(c.request); (got == "") != (c.want == "") || !strings.HasPrefix(got, c.want) {
+			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
