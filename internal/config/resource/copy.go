@@ -47,6 +47,8 @@ const (
 
 // Copy is what an agent learns about the copies of its service. Nodes have their names of cluster.conf.
 type Copy struct {
+	// Service is the service with the copies, as commands name it.
+	Service string
 	// Node is this node, and Nodes are all that may have a copy.
 	Node  string
 	Nodes []string
@@ -109,6 +111,7 @@ func (c *Copy) Params(resourceName string) (all []Resolved) {
 		add("true", "promotable")
 		add(strconv.Itoa(c.PromotedMax), "master_max", "promoted_max")
 		add("1", "master_node_max", "promoted_node_max")
+		add(c.Service, "service")
 		add(c.Primary, "primary")
 		add(c.PrimaryHost, "primary_host")
 		add(strings.Join(c.Hosts, " "), "hosts")

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -73,6 +74,7 @@ func (c *Core) describeCopy(l *localService) *resource.Copy {
 		return nil
 	}
 	x := &resource.Copy{Node: l.name[len(l.family)+1:], Probe: !l.possiblyRunning}
+	x.Service = strings.TrimPrefix(l.family, "service:")
 	copies := resource.AllCopies
 	for i := range c.conf.policy.Services {
 		p := &c.conf.policy.Services[i]

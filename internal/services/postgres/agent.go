@@ -103,7 +103,7 @@ func (p instance) validate(context.Context) error {
 	version := p.version()
 	number, _ := strconv.Atoi(version)
 	switch {
-	case !filled && !p.Bool("rebuild"):
+	case !filled && !p.Bool("rebuild") && !p.rebuildAsked():
 		return agents.Fail(agents.NotInstalled,
 			`%s is missing or empty; mount its disk, or set rebuild="1" to copy the primary's data`, p.data)
 	case filled && version == "":
@@ -130,8 +130,8 @@ func (p instance) start(ctx context.Context) error {
 		return err
 	}
 	p.Warn(p.endAutostart(ctx))
-	if why := p.unusable(); why != nil {
-		if !p.Bool("rebuild") {
+	if why := p.unusable(); why != nil || p.rebuildAsked() {
+		if !p.Bool("rebuild") && !p.rebuildAsked() {
 			return why
 		}
 		p.Noticef("%s waits for a primary to copy its data from", p.Instance())

@@ -16,7 +16,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform/pgsql"
 )
@@ -34,10 +33,6 @@ const (
 	// walSample is how many bytes of WAL are compared with the primary's. Each record has a checksum.
 	walSample = 4096
 )
-
-// idleSQL is true on a standby that has replayed all WAL that it can find.
-const idleSQL = "NOT EXISTS (SELECT FROM pg_stat_wal_receiver) AND EXISTS (SELECT FROM pg_stat_activity " +
-	"WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval')"
 
 // laterError is an obstacle that a later follow may not meet.
 type laterError struct{ error }
@@ -74,8 +69,7 @@ func (p instance) follow(ctx context.Context) error {
 	}
 	var err error
 	if node := p.meta("primary"); node == "" {
-		err = p.replicate(ctx, "")
-		p.reportRestingPosition(ctx)
+		err = p.followNobody(ctx)
 	} else {
 		err = p.join(ctx, &upstream{node: node, host: cmp.Or(p.meta("primary_host"), node)})
 	}
@@ -86,29 +80,13 @@ func (p instance) follow(ctx context.Context) error {
 	return err
 }
 
-// reportRestingPosition reports where the data of a standby end, unless it still receives or replays.
-func (p instance) reportRestingPosition(ctx context.Context) {
-	if p.unusable() != nil {
-		p.Report.Position = &resource.Position{}
-		return
+// followNobody leaves the server running without a primary, and reports where its data end.
+func (p instance) followNobody(ctx context.Context) error {
+	defer p.tellPosition(ctx) // also if the server does not start
+	if p.postmaster() != 0 {
+		return p.stopReceiving(ctx)
 	}
-	ctx, cancel := context.WithTimeout(ctx, syncLimit)
-	defer cancel()
-	if idle, _ := p.await(ctx, restWait, idleSQL); !idle {
-		return
-	}
-	row, err := p.row(ctx, 1, "SELECT pg_last_wal_replay_lsn()")
-	if control, unread := p.control(ctx); err == nil && unread == nil {
-		p.reportPosition(control, parseLSN(row[0]))
-	}
-}
-
-func (p instance) reportPosition(control map[string]string, end lsn) {
-	var all []resource.Timeline
-	for _, t := range p.ownHistory() {
-		all = append(all, resource.Timeline{ID: uint32(t.id), Begin: uint64(t.begin)})
-	}
-	p.Report.Position = new(resource.NewPosition(control["Database system identifier"], all, uint64(end)))
+	return p.replicate(ctx, "")
 }
 
 // replicate makes the server run with a primary_conninfo, if it has data to run on.
@@ -143,7 +121,7 @@ func (p instance) join(ctx context.Context, to *upstream) error {
 	}
 	conninfo := p.conninfo(to.host) + " application_name=" + standbyName(p.meta("on_node"))
 	named := strings.Contains(p.ReadText(p.confFile()), "\nprimary_conninfo = "+confQuote(conninfo)+"\n")
-	if named && p.postmaster() != 0 {
+	if named && p.postmaster() != 0 && !p.rebuildAsked() {
 		streams, err := p.is(ctx, "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')")
 		if streams || errors.Is(err, errNotReady) && p.receives() {
 			return nil // wal_receiver_timeout ends a link that has stalled
@@ -154,12 +132,13 @@ func (p instance) join(ctx context.Context, to *upstream) error {
 	}
 	err := p.align(ctx, to)
 	if errors.As(err, &rebuildError{}) {
-		if !p.Bool("rebuild") {
+		if !p.Bool("rebuild") && !p.rebuildAsked() {
 			return fmt.Errorf(`%s cannot follow %s: %w; set rebuild="1" to copy the primary's data and keep these `+
 				`under another name`, p.data, to.node, err)
 		}
 		p.Noticef("Copying the data of %s, because %v", to.node, err)
 		err = p.rebuild(ctx, to)
+		p.Report.Rebuilt = err == nil
 	}
 	if err != nil {
 		return err
@@ -167,6 +146,7 @@ func (p instance) join(ctx context.Context, to *upstream) error {
 	if err := p.replicate(ctx, conninfo); err != nil {
 		return err
 	}
+	p.endBlockers(ctx) // it connects only when it has replayed its own WAL
 	// The slots of its time as a primary would keep WAL forever.
 	_, _ = p.query(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "+
 		"WHERE starts_with(slot_name, '"+slotPrefix+"') AND NOT active AND slot_name <> '"+archiveSlot+"'")
@@ -182,10 +162,16 @@ func (p instance) receives() bool {
 	})
 }
 
-// ask runs SQL on the primary, and returns the fields of the last row.
+// ask runs SQL on the primary, and returns the fields of the last row. It uses one of the connections for
+// replication, because clients may hold all others.
 func (p instance) ask(ctx context.Context, to *upstream, sql string) ([]string, error) {
+	return p.askWith(ctx, to, "replication=database", sql)
+}
+
+// askWith is ask for any kind of connection.
+func (p instance) askWith(ctx context.Context, to *upstream, kind, sql string) ([]string, error) {
 	cmd, err := p.command(p.version(), "psql", "-XAtqw", "-v", "ON_ERROR_STOP=1", "-d",
-		p.conninfo(to.host)+" dbname=postgres options='-c search_path=pg_catalog'")
+		p.conninfo(to.host)+" dbname=postgres options='-c search_path=pg_catalog' "+kind)
 	if err != nil {
 		return nil, err
 	}
@@ -244,83 +230,6 @@ func (p instance) claimSlot(ctx context.Context, to *upstream) error {
 	return err
 }
 
-// align makes the data a part of the primary's history. No WAL of the primary may arrive before that is proven: a
-// standby that is past the fork would answer with rows that are lost.
-func (p instance) align(ctx context.Context, to *upstream) error {
-	switch filled, err := p.hasData(); {
-	case err != nil:
-		return err
-	case !filled:
-		return needsRebuild("%s is empty", p.data)
-	case p.Exists(p.rewindMark()):
-		return needsRebuild("pg_rewind was broken off")
-	}
-	control, err := p.control(ctx)
-	if err != nil {
-		return err
-	}
-	if own := control["Database system identifier"]; own != to.system {
-		return fmt.Errorf("%s holds another database than %s has (system identifier %s, not %s); "+
-			"move that folder away, or correct data", p.data, to.node, own, to.system)
-	}
-	end, err := p.endOfWAL(ctx, control)
-	if err != nil {
-		return err
-	}
-	if err := p.claimSlot(ctx, to); err != nil {
-		return err
-	}
-	own := p.ownHistory()
-	fork, twins := own.fork(to.history)
-	if twins || min(fork, end) > to.end {
-		return needsRebuild("it was promoted apart from %s, to a timeline of the same number", to.node)
-	}
-	if err := p.compareWAL(ctx, to, own, min(fork, end)); err != nil {
-		return err
-	}
-	// A timeline that the primary does not know would lead the standby astray, even one that it has not reached.
-	if end <= fork && slices.Contains(to.history, own[len(own)-1]) {
-		return nil
-	}
-	if end <= fork {
-		return needsRebuild("it has begun to follow a timeline that %s does not have", to.node)
-	}
-	return p.rewind(ctx, to, fork)
-}
-
-// endOfWAL returns where the local WAL ends. It leaves the copy without a source of more.
-func (p instance) endOfWAL(ctx context.Context, control map[string]string) (lsn, error) {
-	if p.postmaster() == 0 && control["Database cluster state"] == "shut down" {
-		// The last record of a demoted primary is its checkpoint. No fork is inside a record.
-		return parseLSN(control["Latest checkpoint location"]) + 1, p.rest(ctx)
-	}
-	if err := p.replicate(ctx, ""); err != nil {
-		return 0, err
-	}
-	idle, err := p.await(ctx, followWait, idleSQL)
-	if errors.Is(err, errNotReady) {
-		// Some servers need more WAL before they take connections. The control file is exact after a stop.
-		title := p.startupTitle()
-		if control["Database cluster state"] == "in archive recovery" &&
-			!p.poll(ctx, followWait, func() bool { return p.startupTitle() != title }) {
-			return p.endAfterStop(ctx)
-		}
-	}
-	if !idle {
-		return 0, later("the server in %s still replays its own WAL", p.data)
-	}
-	row, err := p.row(ctx, 1, "SELECT pg_last_wal_replay_lsn()")
-	return parseLSN(row[0]), err
-}
-
-func (p instance) endAfterStop(ctx context.Context) (lsn, error) {
-	if err := p.rest(ctx); err != nil {
-		return 0, err
-	}
-	control, err := p.control(ctx)
-	return parseLSN(control["Minimum recovery ending location"]), err
-}
-
 // walFiles lists the local WAL, sorted.
 func (p instance) walFiles() (names []string) {
 	entries, _ := p.Env.FS.ReadDir(p.data + "/pg_wal") // the server cannot start without it
@@ -341,11 +250,16 @@ func (p instance) ownHistory() history {
 	return parseHistory(1, "")
 }
 
-// compareWAL checks that the primary still has its WAL from a position on, and the same bytes in front of it. Two
-// servers that were promoted at one position have the same history file, so only the bytes tell them apart.
-func (p instance) compareWAL(ctx context.Context, to *upstream, own history, at lsn) error {
+// compareWAL reports whether the primary has the same bytes in front of a position, as far as both still have them,
+// and whether it still has its WAL from there on. Two servers that were promoted at one position have the same history
+// file, so only the bytes tell them apart.
+func (p instance) compareWAL(ctx context.Context, to *upstream, own holding, from lsn) (same, whole bool, err error) {
+	at := min(from, own.stop) // the padding of a segment tells nothing, and a standby may lack it
+	if at == 0 {
+		return false, false, nil // the histories have nothing in common
+	}
 	offset := at % to.segment
-	if offset == 0 && at > 0 {
+	if offset == 0 {
 		offset = to.segment
 	}
 	size := min(offset, walSample)
@@ -354,16 +268,16 @@ func (p instance) compareWAL(ctx context.Context, to *upstream, own history, at 
 			pgsql.Literal("pg_wal/"+to.history.walFile(at, to.segment)), uint64(offset), uint64(size))
 	}
 	row, err := p.ask(ctx, to, fmt.Sprintf("SELECT %s, %s IS NOT NULL OR pg_current_wal_flush_lsn() = '%v'",
-		read(at-1, offset-size, size), read(at, 0, 1), at))
+		read(at-1, offset-size, size), read(from, 0, 1), from))
 	if err != nil {
-		return err
+		return false, false, err
 	}
-	if len(row) != 2 || row[1] != "t" {
-		return needsRebuild("it needs WAL from %v on, which %s no longer has", at, to.node)
+	if len(row) != 2 {
+		return false, false, fmt.Errorf("%s has given an answer that is not PostgreSQL's", to.node)
 	}
 	local := make([]byte, size)
 	err = p.asOwner(func() error {
-		f, err := os.Open(p.Env.FS.Path(p.data + "/pg_wal/" + own.until(at).walFile(at-1, to.segment)))
+		f, err := os.Open(p.Env.FS.Path(p.data + "/pg_wal/" + own.history.until(at).walFile(at-1, to.segment)))
 		if err != nil {
 			return err
 		}
@@ -371,11 +285,7 @@ func (p instance) compareWAL(ctx context.Context, to *upstream, own history, at 
 		_, err = f.ReadAt(local, int64(offset-size))
 		return err
 	})
-	// A base backup ends with a switch to a new segment. It leaves the rest of the old one as zeros on both sides.
-	if err == nil && row[0] != "" && row[0] != hex.EncodeToString(local) {
-		return needsRebuild("its WAL in front of %v is not that of %s", at, to.node)
-	}
-	return nil
+	return err != nil || row[0] == "" || row[0] == hex.EncodeToString(local), row[1] == "t", nil
 }
 
 // sibling returns a name beside the data folder, on the same disk even if that folder is a link.
@@ -420,18 +330,13 @@ func (p instance) syncFolder(dir string) error {
 	return f.Sync()
 }
 
-// rewind saves the WAL behind the fork, and then undoes it.
-func (p instance) rewind(ctx context.Context, to *upstream, fork lsn) error {
-	// pg_rewind before version 16 takes the primary's timeline from its last checkpoint.
-	done, err := false, error(nil)
-	p.Poll(ctx, time.Second, followWait, func() bool {
-		var row []string
-		row, err = p.ask(ctx, to, "SELECT (pg_control_checkpoint()).timeline_id")
-		done = err == nil && row[0] == strconv.FormatUint(to.history[len(to.history)-1].id, 10)
-		return done || err != nil
-	})
-	if !done {
-		return cmp.Or(err, later("%s has not finished its first checkpoint", to.node))
+// rewind saves the WAL between the fork and its end, and then undoes it.
+func (p instance) rewind(ctx context.Context, to *upstream, end, fork lsn) error {
+	if err := p.replayOwn(ctx, end); err != nil {
+		return err
+	}
+	if err := p.awaitSource(ctx, to); err != nil {
+		return err
 	}
 	p.Noticef("The data in %s go on behind %v, where %s has taken over; rewinding them", p.data, fork, to.node)
 	if err := p.rest(ctx); err != nil {

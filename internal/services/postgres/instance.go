@@ -80,6 +80,8 @@ type memory struct {
 	behind map[string]progress
 	// overridden says that the log has a line about a setting of ALTER SYSTEM.
 	overridden bool
+	// confirmed has the last position that a primary has reported.
+	confirmed confirmed
 }
 
 // meta returns a field of resource.Copy.
@@ -409,7 +411,7 @@ hot_standby = on
 wal_log_hints = on
 restart_after_crash = off
 recovery_min_apply_delay = 0
-recovery_target_timeline = 'latest'
+`+targetsOff+`recovery_target_timeline = 'latest'
 primary_conninfo = %s
 primary_slot_name = '%s'
 %s`, p.Instance(), confQuote(p.Env.FS.Path(p.config())), confQuote(p.Env.FS.Path(p.data)),

@@ -30,6 +30,8 @@ type testNode struct {
 	agent                 *agents.Agent
 	name, host, dir, data string
 	params                []agents.Param
+	// abandoned are the timelines that rgmanager would let this copy give up.
+	abandoned []resource.Timeline
 	// log and report are those of the last action.
 	log    *platformtest.Buffer
 	report resource.Report
@@ -105,6 +107,7 @@ func (n *testNode) set(name, value string) {
 func (n *testNode) do(ctx context.Context, action string, info resource.Copy) int {
 	info.Hosts = []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"}
 	info.Node, info.Nodes, info.PromotedMax = n.name, []string{"1-n.example", "2-n.example", "3-n.example"}, 1
+	info.Service, info.Abandoned = "db-data", append(info.Abandoned, n.abandoned...)
 	params := n.params[:len(n.params):len(n.params)]
 	for _, v := range info.Params(n.name) {
 		params = append(params, agents.Param{Name: v.Name, Value: v.Value})
@@ -217,7 +220,8 @@ func (n *testNode) crash() {
 	n.t.Helper()
 	pid := pidOf(n.t, "/run/cluster/postgres/postgres:"+n.name+"/private/pid")
 	for _, pid := range proc.StopTree(pid) {
-		killed(n.t, pid, agents.SIGKILL)
+		_ = proc.Kill(pid, agents.SIGKILL) // a session may just have ended
+		until(n.t, "the process is gone", func() bool { return !alive(pid) })
 	}
 	n.want(agents.NotRunning, "status", resource.Copy{})
 	n.want(agents.OK, "stop", resource.Copy{})
@@ -233,9 +237,16 @@ func (n *testNode) switchTo(target *testNode) {
 	n.want(agents.OK, "demote", resource.Copy{})
 	position := *n.report.Position
 	n.want(agents.OK, "status", resource.Copy{})
-	target.want(agents.OK, "reach", resource.Copy{Position: position})
-	target.want(agents.OK, "promote", resource.Copy{})
-	target.want(resource.ExitPromoted, "status", resource.Copy{})
+	target.takeOver(n, position)
+}
+
+// takeOver promotes a copy that must have a position, and lets the old primary give up the rest of that timeline.
+func (n *testNode) takeOver(old *testNode, position resource.Position) {
+	n.t.Helper()
+	n.want(agents.OK, "reach", resource.Copy{Position: position})
+	old.abandoned = append(old.abandoned, n.report.Position.Timeline())
+	n.want(agents.OK, "promote", resource.Copy{})
+	n.want(resource.ExitPromoted, "status", resource.Copy{})
 }
 
 func TestReal_PostgresSwitchoverAndFailover(t *testing.T) {
@@ -262,11 +273,11 @@ func TestReal_PostgresSwitchoverAndFailover(t *testing.T) {
 	if <-unconfirmed == nil {
 		t.Fatal("a commit was acknowledged that the standby does not have")
 	}
-	until(t, "the standby tells where its data end", func() bool {
-		a.want(agents.OK, "follow", resource.Copy{})
-		return a.report.Position != nil && a.report.Position.String() == a.sql("SELECT pg_last_wal_replay_lsn()")+" on timeline 3"
-	})
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "follow", resource.Copy{})
+	if got, want := fmt.Sprint(a.report.Position), a.sql("SELECT pg_last_wal_replay_lsn()")+" on timeline 3"; got != want {
+		t.Fatalf("the standby reports %s, want %s", got, want)
+	}
+	a.takeOver(b, *a.report.Position)
 	a.sql("INSERT INTO t VALUES (4)")
 	b.want(agents.OK, "start", resource.Copy{})
 	b.want(agents.OK, "status", resource.Copy{})
@@ -379,9 +390,14 @@ func TestReal_PostgresRebuild(t *testing.T) {
 	a.switchTo(b)
 	b.sql("INSERT INTO t VALUES (-1)")
 	b.want(agents.OK, "demote", resource.Copy{})
+	twin := b.report.Position.Timeline()
 	a.want(agents.OK, "promote", resource.Copy{})
 	a.sql("INSERT INTO t VALUES (1); CREATE TABLE more AS SELECT generate_series(1, 20000)")
+	b.want(agents.Generic, "follow", a.asPrimary())
+	b.says("may hold acknowledged commits")
+	b.abandoned = []resource.Timeline{twin}
 	refuses("is not that of")
+	b.abandoned = nil
 	b.has("1")
 
 	// The standby is away for longer than its slot allows.
@@ -405,6 +421,7 @@ func TestReal_PostgresRebuild(t *testing.T) {
 	a.want(agents.OK, "promote", resource.Copy{})
 	b.sql("INSERT INTO t VALUES (-2)")
 	b.want(agents.OK, "demote", resource.Copy{})
+	b.abandoned = []resource.Timeline{b.report.Position.Timeline()}
 	ctx, kill := context.WithCancel(t.Context())
 	defer kill()
 	go func() {
@@ -415,6 +432,10 @@ func TestReal_PostgresRebuild(t *testing.T) {
 		}
 	}()
 	b.do(ctx, "follow", a.asPrimary())
+	b.abandoned = nil
+	if got := b.position("follow"); !got.Empty() {
+		t.Errorf("data that are half rewound report %v", got)
+	}
 	b.want(agents.OK, "status", resource.Copy{})
 	b.want(agents.Generic, "promote", resource.Copy{})
 	b.says("pg_rewind was broken off")

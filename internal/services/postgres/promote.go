@@ -51,9 +51,31 @@ func (p instance) promote(ctx context.Context) error {
 	if err == nil && !standby {
 		return p.setState(statePromoted)
 	}
-	if err := p.prepareForPromotion(ctx, set, err); err != nil {
+	if err != nil && !errors.Is(err, errNotReady) && !platform.Unknown(err) {
 		return err
 	}
+	own, held, err := p.replayAll(ctx, err == nil)
+	if err == nil && !held {
+		err = p.prepareForPromotion(ctx, set)
+	}
+	if err == nil {
+		err = p.leaveRecovery(ctx, own)
+	}
+	if err == nil && held {
+		err = p.reconfigure(ctx, set)
+	}
+	if err != nil {
+		return err
+	}
+	p.Noticef("The server in %s is the primary", p.data)
+	p.Warn(p.configure(set)) // a primary ignores primary_conninfo, so this needs no reload
+	p.watchArchive(ctx)
+	go p.afterPromotion(context.WithoutCancel(ctx))
+	return nil
+}
+
+// leaveRecovery promotes a standby that holds own.
+func (p instance) leaveRecovery(ctx context.Context, own holding) error {
 	p.reserveTimelines(ctx)
 	if err := p.setState(statePromoted); err != nil {
 		return err
@@ -68,29 +90,16 @@ func (p instance) promote(ctx context.Context) error {
 			return errors.Join(err, fmt.Errorf("promote the server in %s: %s", p.data, o.Summary()))
 		}
 	}
-	if err := p.awaitPromotion(ctx); err != nil {
+	if err := p.awaitReplay(ctx, own.end, true); err != nil {
 		return err
 	}
-	p.Noticef("The server in %s is the primary", p.data)
-	p.Warn(p.configure(set)) // a primary ignores primary_conninfo, so this needs no reload
-	p.watchArchive(ctx)
-	go p.afterPromotion(context.WithoutCancel(ctx))
-	return nil
+	return p.checkPromotion(ctx, own)
 }
 
-// prepareForPromotion sees to it that the first commit waits as it should. asked is the result of the last query.
-func (p instance) prepareForPromotion(ctx context.Context, set runSettings, asked error) error {
-	if asked != nil && !errors.Is(asked, errNotReady) && !platform.Unknown(asked) {
-		return asked
-	}
+// prepareForPromotion sees to it that the first commit waits as it should.
+func (p instance) prepareForPromotion(ctx context.Context, set runSettings) error {
 	if strings.HasSuffix(p.ReadText(p.confFile()), standbysLine(set.standbys)) && set.standbys == p.waitingFor("") {
 		return nil // so it has been since the start
-	}
-	if asked != nil { // no reload could be proven
-		if err := p.halt(ctx); err != nil {
-			return err
-		}
-		return p.launch(ctx, set)
 	}
 	if err := p.reconfigure(ctx, set); err != nil {
 		return err
@@ -100,48 +109,6 @@ func (p instance) prepareForPromotion(ctx context.Context, set runSettings, aske
 	// signals between two checkpoints.
 	p.hangUp()
 	_, err := p.query(ctx, "CHECKPOINT; CHECKPOINT")
-	return err
-}
-
-// awaitPromotion waits as long as the replay advances.
-func (p instance) awaitPromotion(ctx context.Context) (err error) {
-	main, replayed := p.postmaster(), ""
-	advanced := p.Env.Clock.Now()
-	reported, nudged := advanced, advanced
-	p.poll(ctx, agents.LongLimit, func() bool {
-		asking, cancel := context.WithTimeout(ctx, reportInterval)
-		defer cancel()
-		row, _ := p.row(asking, 3, "SELECT pg_is_in_recovery(), pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn()")
-		if row[0] == "" && agents.Alive(p.Call, main) {
-			row[1] = p.startupTitle()
-		}
-		now := p.Env.Clock.Now()
-		switch {
-		case row[0] == "f":
-			err = nil
-			return true
-		case !agents.Alive(p.Call, main):
-			err = fmt.Errorf("the server in %s has ended in its promotion: %s", p.data, p.lastWords("FATAL:"))
-			return true
-		case row[1] != replayed:
-			replayed, advanced = row[1], now
-		case now.Sub(advanced) > promoteStall:
-			err = fmt.Errorf("the promotion of the server in %s hangs: it has replayed nothing for %v; "+
-				"look at its disk and at %s", p.data, promoteStall, agents.OutputFile(p.Type, p.Name))
-			return true
-		case now.Sub(advanced) < time.Second && now.Sub(nudged) > nudgeInterval:
-			// It may have gone to sleep for wal_retrieve_retry_interval after it has seen the request.
-			nudged = now
-			_ = p.m.Kill(main, agents.SIGHUP)
-		}
-		if now.Sub(reported) > reportInterval {
-			reported = now
-			p.Warnf("The promotion of the server in %s goes on; it must still replay %d bytes", p.data,
-				parseLSN(row[2]).since(parseLSN(row[1])))
-		}
-		err = fmt.Errorf("the promotion of the server in %s has not ended", p.data)
-		return false
-	})
 	return err
 }
 
@@ -178,6 +145,15 @@ func makeSlot(slot string) string {
 }
 
 func (p instance) demote(ctx context.Context) error {
+	if err := p.endPromotion(ctx); err != nil {
+		return err
+	}
+	p.tellPosition(ctx)
+	return nil
+}
+
+// endPromotion stops the server, unless it is a standby that nobody has told to promote.
+func (p instance) endPromotion(ctx context.Context) error {
 	if p.postmaster() != 0 && p.state() != statePromoted {
 		asking, cancel := context.WithTimeout(ctx, syncLimit)
 		defer cancel()
@@ -192,31 +168,7 @@ func (p instance) demote(ctx context.Context) error {
 	if !started {
 		return nil
 	}
-	if err := p.setState(stateResting); err != nil {
-		return err
-	}
-	// The last record of a clean shutdown is its checkpoint. After any other end, there is no position to tell.
-	if control, err := p.control(ctx); err == nil && control["Database cluster state"] == "shut down" {
-		p.reportPosition(control, parseLSN(control["Latest checkpoint location"])+1)
-	}
-	return nil
-}
-
-func (p instance) reach(ctx context.Context) error {
-	wanted, _ := resource.ParsePosition(p.meta("position"))
-	position := lsn(wanted.End)
-	if err := p.unusable(); err != nil {
-		return err
-	}
-	// After a restart, less is received than replayed.
-	const has = "greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())"
-	ok, err := p.await(ctx, syncLimit, fmt.Sprintf("%s >= '%v'", has, position))
-	if ok || err != nil {
-		return err
-	}
-	row, _ := p.row(ctx, 1, "SELECT "+has)
-	return fmt.Errorf("the standby in %s has WAL up to %s, and lacks the old primary's last record at %v",
-		p.data, row[0], position)
+	return p.setState(stateResting)
 }
 
 // progress says since when a standby has stood at a position while it lacked WAL.
@@ -230,10 +182,14 @@ const sendersSQL = "pg_stat_get_wal_senders() w JOIN pg_get_replication_slots() 
 
 func (p instance) followers(ctx context.Context) error {
 	// The views would also read the state of every session. A base backup streams too, but replays nothing.
-	rows, err := p.query(ctx, "SELECT s.slot_name, w.flush_lsn, w.replay_lsn, pg_current_wal_flush_lsn(), "+
-		"current_setting('synchronous_standby_names'), current_setting('synchronous_commit') FROM "+sendersSQL+
-		" WHERE w.state = 'streaming' AND w.flush_lsn IS NOT NULL AND w.replay_lsn IS NOT NULL")
-	if err != nil || len(rows) == 0 {
+	rows, err := p.query(ctx, "SELECT s.slot_name, w.flush_lsn, w.replay_lsn, own, "+
+		"current_setting('synchronous_standby_names'), current_setting('synchronous_commit') "+
+		"FROM pg_current_wal_flush_lsn() own LEFT JOIN ("+sendersSQL+
+		") ON w.state = 'streaming' AND w.flush_lsn IS NOT NULL AND w.replay_lsn IS NOT NULL")
+	if flushed := flushedOnBoth(rows, p.meta("sync_standby")); flushed != 0 {
+		p.reportFlushed(ctx, flushed)
+	}
+	if err != nil || len(rows) == 0 || rows[0][0] == "" {
 		p.behind = nil
 		return err
 	}
@@ -265,6 +221,20 @@ func (p instance) followers(ctx context.Context) error {
 	}
 	p.behind, p.overridden = behind, false
 	return nil
+}
+
+// flushedOnBoth returns how far the rows of followers show the WAL to be on the disks of the primary and of its
+// synchronous standby, if it has one. It returns 0 if that standby does not stream.
+func flushedOnBoth(rows [][]string, standby string) lsn {
+	for _, row := range rows {
+		if standby == "" {
+			return parseLSN(row[3])
+		}
+		if row[0] == slotName(standby) {
+			return min(parseLSN(row[1]), parseLSN(row[3]))
+		}
+	}
+	return 0
 }
 
 // checkPromise returns an error if the administrator's settings keep commits from waiting as we have told them.

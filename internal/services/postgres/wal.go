@@ -1,0 +1,270 @@
+// This file finds the ends of records in WAL files. The layout is the same in PostgreSQL 13 to 18, in the byte order
+// of the machine (xlog_internal.h, xlogrecord.h and pg_control.h of the server's headers).
+
+package postgres
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"math"
+	"sync"
+)
+
+// These are sizes in bytes.
+const (
+	// pageHeader begins a page, and longPageHeader the first page of a segment.
+	pageHeader, longPageHeader = 24, 40
+	recordHeader               = 24
+	recordAlignment            = 8
+	// These are the extremes with which PostgreSQL can be built and set up.
+	minPage, maxPage, maxSegment = 1 << 10, 64 << 10, 1 << 30
+)
+
+// These are the offsets of the fields in the header of a page. The last three are only in a long one.
+const (
+	pageMagic, pageFlags, pageTimeline, pageAddress, pageRest = 0, 2, 4, 8, 16
+	pageSystem, pageSegmentSize, pagePageSize                 = 24, 32, 36
+)
+
+// These are the flags of a page.
+const (
+	// pageContinues says that it begins with the rest of a record.
+	pageContinues = 1
+	// pageOverwrites says that a crash has lost that rest, and that a new record is in its place.
+	pageOverwrites = 8
+)
+
+// These are the offsets of the fields in the header of a record.
+const recordLength, recordPrevious, recordInfo, recordManager, recordSum = 0, 8, 16, 17, 20
+
+// A record of walManager with the kind walSwitch uses up the rest of its segment.
+const walManager, walSwitch, kindMask = 0, 0x40, 0xF0
+
+// noLimit is behind all WAL.
+const noLimit = lsn(math.MaxUint64)
+
+var native = binary.NativeEndian
+
+var castagnoli = sync.OnceValue(func() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) })
+
+// walFormat is what all WAL files of a database have in common.
+type walFormat struct {
+	system        uint64
+	magic         uint16
+	page, segment lsn
+}
+
+// parseFormat reads the first bytes of a segment. It reports false if they are not a header.
+func parseFormat(header [longPageHeader]byte) (walFormat, bool) {
+	f := walFormat{native.Uint64(header[pageSystem:]), native.Uint16(header[pageMagic:]),
+		lsn(native.Uint32(header[pagePageSize:])), lsn(native.Uint32(header[pageSegmentSize:]))}
+	return f, f.page&(f.page-1) == 0 && f.segment&(f.segment-1) == 0 &&
+		minPage <= f.page && f.page <= min(maxPage, f.segment) && f.segment <= maxSegment
+}
+
+func roundUp(at, unit lsn) lsn { return (at + unit - 1) &^ (unit - 1) }
+
+// walReader reads the WAL along one history. The caller must call close.
+type walReader struct {
+	walFormat
+	history history
+	// data is the data folder. Its files must have ReadAt.
+	data fs.FS
+	// err is the first failure to read a file. No result counts after it. A missing or short file is only the end.
+	err error
+	// at is behind the last byte that was asked for, whether that was valid or not.
+	at lsn
+
+	file fs.File
+	name string
+	// buffer has the valid page at the position loaded, or is empty.
+	buffer []byte
+	loaded lsn
+}
+
+func (r *walReader) close() {
+	if r.file != nil {
+		_ = r.file.Close() // it was only read
+	}
+	r.file, r.name = nil, ""
+}
+
+// open makes file the segment that has a position, and reports whether there is one.
+func (r *walReader) open(at lsn) bool {
+	name := "pg_wal/" + r.history.walFile(at, r.segment)
+	if name == r.name || r.err != nil {
+		return r.err == nil
+	}
+	r.close()
+	file, err := r.data.Open(name)
+	if err == nil {
+		r.file, r.name = file, name
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		r.err = err
+	}
+	return err == nil
+}
+
+// load reads the page that begins at a position, and reports whether it belongs there. The server reuses old files,
+// even those of a timeline that it has left.
+func (r *walReader) load(page lsn) bool {
+	if len(r.buffer) > 0 && r.loaded == page {
+		return true
+	}
+	if cap(r.buffer) == 0 {
+		r.buffer = make([]byte, r.page)
+	}
+	b := r.buffer[:r.page]
+	r.buffer = b[:0]
+	if !r.open(page) {
+		return false
+	}
+	if err := readAt(r.file, b, int64(page%r.segment)); err != nil {
+		if !errors.Is(err, io.EOF) {
+			r.err = err
+		}
+		return false
+	}
+	written := r.history.until(page + 1)
+	if native.Uint16(b[pageMagic:]) != r.magic || lsn(native.Uint64(b[pageAddress:])) != page ||
+		uint64(native.Uint32(b[pageTimeline:])) != written[len(written)-1].id ||
+		page%r.segment == 0 && native.Uint64(b[pageSystem:]) != r.system {
+		return false
+	}
+	r.buffer, r.loaded = b, page
+	return true
+}
+
+func readAt(file fs.File, b []byte, offset int64) error {
+	random, ok := file.(io.ReaderAt)
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	_, err := random.ReadAt(b, offset)
+	return err
+}
+
+// content returns where the records of a page begin.
+func (r *walReader) content(page lsn) lsn {
+	if page%r.segment == 0 {
+		return page + longPageHeader
+	}
+	return page + pageHeader
+}
+
+// rest returns how many bytes are left of the record with which the loaded page begins.
+func (r *walReader) rest() lsn {
+	if native.Uint16(r.buffer[pageFlags:])&pageContinues == 0 {
+		return 0
+	}
+	return lsn(native.Uint32(r.buffer[pageRest:]))
+}
+
+// record is a complete record with the right checksum.
+type record struct {
+	// start is its first byte, stop is behind its last one, and end is where the server says that it ends.
+	start, stop, end lsn
+	manager          byte
+}
+
+// read returns the record at a position, or behind the page header there. follows judges its link to the record
+// before, which tells it from what a reused file had in that place.
+func (r *walReader) read(at lsn, follows func(start, previous lsn) bool) (rec record, ok bool) {
+	page := at - at%r.page
+	rec.start = max(at, r.content(page))
+	r.at = rec.start + recordAlignment
+	if at%recordAlignment != 0 || !r.load(page) || at == page && r.rest() != 0 {
+		return rec, false
+	}
+	length := lsn(native.Uint32(r.buffer[rec.start-page+recordLength:]))
+	if length < recordHeader {
+		return rec, false
+	}
+	var header [recordHeader]byte
+	var sum uint32
+	for done, from := lsn(0), rec.start; ; from = r.content(page) {
+		part := r.buffer[from-page : min(r.page, from-page+length-done)]
+		n := copy(header[min(done, recordHeader):], part)
+		r.at, done = from+lsn(n), done+lsn(len(part))
+		if n > 0 && done >= recordHeader && !follows(rec.start, lsn(native.Uint64(header[recordPrevious:]))) {
+			return rec, false
+		}
+		r.at, sum = from+lsn(len(part)), crc32.Update(sum, castagnoli(), part[n:])
+		if done == length {
+			break
+		}
+		page += r.page
+		r.at = r.content(page)
+		if !r.load(page) {
+			return rec, false
+		}
+		if r.rest() == 0 && native.Uint16(r.buffer[pageFlags:])&pageOverwrites != 0 {
+			return r.read(page, follows)
+		}
+		if r.rest() != length-done {
+			return rec, false
+		}
+	}
+	rec.stop, rec.end, rec.manager = r.at, roundUp(r.at, recordAlignment), header[recordManager]
+	if rec.manager == walManager && header[recordInfo]&kindMask == walSwitch {
+		rec.end = roundUp(rec.end, r.segment)
+	}
+	return rec, crc32.Update(sum, castagnoli(), header[:recordSum]) == native.Uint32(header[recordSum:])
+}
+
+// anyLink is for a position at which a record is known to begin.
+func anyLink(start, previous lsn) bool { return previous < start }
+
+// scan returns the last record that ends at limit or before, of the unbroken series from a position on.
+func (r *walReader) scan(from, limit lsn, follows func(start, previous lsn) bool) (last record, found bool) {
+	linked := func(_, previous lsn) bool { return previous == last.start }
+	for from < limit {
+		next, ok := r.read(from, follows)
+		if !ok || next.end > limit {
+			break
+		}
+		last, found, from, follows = next, true, next.end, linked
+	}
+	return last, found
+}
+
+// last is scan from a record shortly before near. It goes back no further than floor, where a record must begin.
+func (r *walReader) last(floor, near, limit lsn) (record, bool) {
+	// What is left in a reused file links to a position that is more than a segment back.
+	recent := func(start, previous lsn) bool { return previous < start && start-previous <= r.segment }
+	near -= near % r.page
+	for back := lsn(0); back < lsn(near.since(floor)) && back < math.MaxInt64; back = max(r.page, 2*back) {
+		page := near - back
+		if !r.load(page) {
+			continue
+		}
+		if first := roundUp(r.content(page)+r.rest(), recordAlignment); first < page+r.page {
+			if last, found := r.scan(first, limit, recent); found {
+				return last, true
+			}
+		}
+	}
+	return r.scan(floor, limit, anyLink)
+}
+
+// lastSegment returns the beginning of the last segment in the unbroken series behind a position, or that position.
+// The server completes and flushes each segment before it begins the next one.
+func (r *walReader) lastSegment(at lsn) lsn {
+	for next := at - at%r.segment + r.segment; next > at && r.load(next); next += r.segment {
+		at = next
+	}
+	return at
+}
+
+// flush makes sure that a record is on the disk. A server that has died may only have written it.
+func (r *walReader) flush(rec record) {
+	if !r.open(rec.stop - 1) {
+		return
+	}
+	if file, ok := r.file.(interface{ Sync() error }); ok {
+		r.err = file.Sync()
+	}
+}
