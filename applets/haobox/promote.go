@@ -11,8 +11,9 @@ func (t tool) promote() *cli.Command {
 	return &cli.Command{
 		Name: "promote", Usage: "name the primary of a service when no copy is known to have all data",
 		ArgsUsage: "SERVICE NODE",
-		Description: "SERVICE is the one with <promote>. You need this for the first primary, and when the node\n" +
-			"with the newest data is gone for good. It shows what is known, and asks before data may be lost.\n" +
+		Description: "SERVICE is the one with <promote>. You need this for the first primary, when the node with\n" +
+			"the newest data is gone for good, and when the data and the cluster's record disagree.\n" +
+			"It shows what each copy holds, and asks before data may be lost.\n" +
 			`For a switchover, run "haobox service move".`,
 		Flags: append(serviceFlags(""),
 			&cli.BoolFlag{Name: "accept-loss", Usage: "promote it although it may lack acknowledged data"}),

@@ -40,6 +40,11 @@
       <shortdesc lang="en">Copies that a commit needs</shortdesc>
       <content type="integer" default="1"/>
     </parameter>
+    <parameter name="remote" reconfig="1">
+      <longdesc lang="en">Nodes whose copies are never synchronous, and are promoted only by a person. Blanks separate the names.</longdesc>
+      <shortdesc lang="en">Nodes with a remote copy</shortdesc>
+      <content type="string"/>
+    </parameter>
     <parameter name="config_file">
       <longdesc lang="en">The postgresql.conf of the server. The default is the one in the data folder, or else that of Debian's cluster with these data.</longdesc>
       <shortdesc lang="en">Configuration file</shortdesc>

@@ -21,14 +21,36 @@ type Replication struct {
 	SyncStandby string `json:"standby,omitempty"`
 	// Followers are the standbys that receive the data. Their numbers are a few seconds old.
 	Followers []resource.Follower `json:"followers,omitempty"`
-	// Positions says where the data of the started copies end, while there is no primary.
-	Positions []Position `json:"positions,omitempty"`
+	// LastKnown is a position that the primary has reached with its synchronous standby, or "". It is a few seconds old.
+	LastKnown string `json:"last_known,omitempty"`
+	// Data has an entry for each copy.
+	Data []CopyData `json:"data,omitempty"`
 }
 
-// Position is the end of the data on a node, in the agent's own words.
-type Position struct {
+// CopyData is what is known of one copy of a synchronous resource.
+type CopyData struct {
 	Node string `json:"node"`
-	End  string `json:"end"`
+	// Remote says that it is never the synchronous standby, and that only a person promotes it.
+	Remote bool `json:"remote,omitempty"`
+	// Stale says that it is a standby that is cut off or lags, so that services which read from it have left it.
+	Stale bool `json:"stale,omitempty"`
+	// Holds is, while there is no primary, where its data end: "data up to 0/3000060 on timeline 2". It is "" if that
+	// is not known.
+	Holds string `json:"holds,omitempty"`
+	// Complete says that it can be promoted without Promote.AcceptLoss, because it holds all that is known to exist.
+	Complete bool `json:"complete,omitempty"`
+	// Health is what its last check has seen.
+	Health resource.Health `json:"health,omitzero"`
+}
+
+// On returns the entry of Data for a node, or the zero value.
+func (r *Replication) On(node string) CopyData {
+	for _, d := range r.Data {
+		if d.Node == node {
+			return d
+		}
+	}
+	return CopyData{}
 }
 
 // The values of Service.Role.
@@ -42,8 +64,8 @@ type Promote struct {
 	// Service is the service with <promote>, with or without its type.
 	Service string `json:"service"`
 	Node    string `json:"node"`
-	// AcceptLoss allows that for a node that may lack acknowledged commits. Without it, only the first promotion of a
-	// synchronous resource is allowed.
+	// AcceptLoss allows that for a node that may lack acknowledged commits. Without it, a synchronous resource is
+	// promoted only where it is CopyData.Complete.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 	// By names the person, for the logs.
 	By string `json:"by"`

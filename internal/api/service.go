@@ -158,6 +158,9 @@ const (
 	// WaitForEligible says that no started copy is known to have all data. On is the node that has it or knows who
 	// does. It is empty before the first promotion, and if an OCF agent has given no score. "haobox promote" ends it.
 	WaitForEligible Obstacle = "eligible"
+	// WaitForDecision says that the data of the copies and the record of their last primary disagree. On is that
+	// node. Replication.Data says what each copy holds. A repair of the data ends it, and so does "haobox promote".
+	WaitForDecision Obstacle = "decision"
 	// WaitForVacancy is a spare copy: enough others run. That is no problem, and has no On.
 	WaitForVacancy Obstacle = "vacancy"
 	// WaitForService has in On a service that must start or stop first.

@@ -336,6 +336,12 @@ func (k *relationChecker) synchronous(n *resource.Node) {
 	if x == nil {
 		return
 	}
+	for _, node := range x.Remote() {
+		if k.conf.Node(node) == nil {
+			k.err(x.Elem, "remote", "%s has the remote node %q, which is not in the cluster; correct the name", x.ID(),
+				clip(node))
+		}
+	}
 	others := slices.DeleteFunc(n.Promotables(), func(y *resource.Node) bool { return y == x })
 	switch {
 	case valueOf(n, "copies") == "":

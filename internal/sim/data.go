@@ -19,6 +19,7 @@ const linkDelay = 3 * time.Millisecond
 
 // timeline is the part of a log that one promotion has written.
 type timeline struct {
+	id   uint32
 	fork position // where it began
 }
 
@@ -47,9 +48,11 @@ type database struct {
 	// acked is the newest commit that a client was told of, and ackedAt is when.
 	acked   position
 	ackedAt time.Duration
-	// positions are those that demotions have reported. Report.Position is an index.
-	positions    []position
+	// timelines counts the promotions.
+	timelines    uint32
 	everPromoted bool
+	// misled says that a record or a copy has been damaged; see datadamage.go.
+	misled bool
 	// ambush says that the link of the next standby stalls as it is chosen, and that its primary dies then.
 	ambush bool
 }
@@ -68,6 +71,15 @@ type replica struct {
 	wroteAt  time.Duration
 	// stalledUntil is when its link carries data again. Until noticedAt, a primary still lists it as a follower.
 	stalledUntil, noticedAt time.Duration
+	// frozenUntil is when its disk writes again, and fullUntil when it has room for a promotion again. fullSeen says
+	// that a check notices the latter.
+	frozenUntil, fullUntil time.Duration
+	fullSeen               bool
+	// hidden is its real log while another one is shown, and foreign says that the other one is of another database.
+	hidden  *position
+	foreign bool
+	// refused says that its last follow has failed, to keep its data.
+	refused bool
 }
 
 // addDatabase adds a promotable resource, unless it is known.
@@ -116,14 +128,27 @@ func (r *replica) connected(p *replica) bool {
 
 // streams reports whether a standby receives the log of a primary.
 func (r *replica) streams(p *replica) bool {
-	return r.connected(p) && r.h.w.sim.Now() >= r.stalledUntil && p.log.has(r.log)
+	return r.connected(p) && r.h.w.sim.Now() >= r.stalledUntil && !r.frozen() && p.log.has(r.log)
+}
+
+func (r *replica) frozen() bool { return r.h.w.sim.Now() < r.frozenUntil }
+
+// report returns a log of this replica as Report.Position.
+func (r *replica) report(log position) *resource.Position {
+	var history []resource.Timeline
+	for t := log.line; t != nil; t = t.fork.line {
+		history = append(history, resource.Timeline{ID: t.id, Begin: uint64(t.fork.commits)})
+	}
+	history = append(history, resource.Timeline{ID: 1})
+	slices.Reverse(history)
+	return new(resource.NewPosition(strconv.FormatBool(r.foreign), history, uint64(log.commits)))
 }
 
 // flow lets the data of all databases move.
 func (w *world) flow() {
 	for _, d := range w.databases {
 		for _, p := range d.replicas {
-			if d.score == "" && p.promoted && p.runs() {
+			if d.score == "" && p.promoted && p.runs() && !p.frozen() {
 				p.write()
 			}
 		}
@@ -148,7 +173,7 @@ func (r *replica) write() {
 func (r *replica) send() {
 	for _, s := range r.db.replicas {
 		if s.streams(r) {
-			s.log = r.log
+			s.log, s.hidden = r.log, nil
 			if s == r.waitsFor {
 				r.acknowledge()
 			}
@@ -178,46 +203,65 @@ func (r *replica) promote(standby *replica) {
 			w.violation("two promoted", "%s is promoted on %s and on %s", d.family, o.h.name, r.h.name)
 		}
 	}
-	if !r.log.has(d.acked) {
+	if !r.log.has(d.acked) || r.foreign {
 		w.violation("lost commit", "%s is promoted on %s, which lacks acknowledged commits", d.family, r.h.name)
 	}
 	w.count("promotions")
 	w.line(r.h.id, true, platform.LevelInfo, "%s is promoted on %s", d.family, r.h.name)
 	r.promoted, r.source, d.everPromoted = true, nil, true
-	r.log.line = &timeline{fork: r.log}
+	d.timelines++
+	r.log = position{&timeline{d.timelines + 1, r.log}, r.log.commits + 1} // the record that ends the recovery
 	r.showRole()
 }
 
-// demote ends the promotion in order, and returns Report.Position.
-func (r *replica) demote() string {
+// demote ends the promotion in order.
+func (r *replica) demote() {
 	if r.promoted {
 		r.send()
 		r.promoted = false
 		r.showRole()
 	}
-	r.db.positions = append(r.db.positions, r.log)
-	return strconv.Itoa(len(r.db.positions) - 1)
 }
 
-// reaches reports whether the log has a Report.Position.
-func (r *replica) reaches(text string) bool {
-	i, err := strconv.Atoi(text)
-	return err == nil && i < len(r.db.positions) && r.log.has(r.db.positions[i])
-}
-
-// follow makes a standby follow a primary, or nobody. It throws away what that primary does not have.
-func (r *replica) follow(p *replica) {
+// follow makes a standby follow a primary, or nobody. It throws away what that primary does not have if the facts
+// allow that, and otherwise fails.
+func (r *replica) follow(facts *resource.Copy) (report resource.Report, ok bool) {
 	if r.promoted {
-		return
+		return report, true
 	}
+	p := r.db.on(facts.Primary)
 	r.source = p
-	if p == nil || !r.connected(p) || p.log.has(r.log) {
-		return
+	switch {
+	case p == nil:
+		report.Position = r.report(r.log)
+	case !r.connected(p) && r.foreign:
+		r.source = nil
+	case !r.connected(p):
+		return report, true
+	case facts.Rebuild:
+		r.h.w.count("rebuilds")
+		r.log, r.foreign, r.hidden, r.refused, report.Rebuilt = p.log, false, nil, false, true
+	case r.foreign, !p.log.has(r.log) && !slices.Contains(facts.Abandoned, r.report(r.log).Timeline()):
+		r.source, r.refused = nil, true
+		return report, false
+	case !p.log.has(r.log):
+		r.h.w.count("rewinds")
+		for !p.log.has(r.log) {
+			r.log = r.log.line.fork
+		}
 	}
-	r.h.w.count("rewinds")
-	for !p.log.has(r.log) {
-		r.log = r.log.line.fork
+	return report, true
+}
+
+// safePosition returns Report.Position of a primary.
+func (r *replica) safePosition(standby *replica) *resource.Position {
+	switch {
+	case standby == nil:
+		return r.report(r.log)
+	case !standby.foreign && standby.log.line == r.log.line:
+		return r.report(standby.log)
 	}
+	return nil
 }
 
 // followers returns Report.Followers of a primary.

@@ -115,26 +115,30 @@ func (r *replica) act(p *rgmanagerProcess, action string, facts *resource.Copy) 
 		if r.promoted {
 			end.Exit = resource.ExitPromoted
 		}
+		if d.score == "" {
+			end.Report.Health = r.health()
+		}
 		if d.score != "" && !hasScore(p.Core(), r) {
 			r.rate(p, 5)
 		}
+	case action == resource.ActionPromote && !r.promoted && d.w.sim.Now() < max(r.fullUntil, r.frozenUntil):
+		ok, r.source = false, nil
 	case action == resource.ActionPromote:
 		r.promote(d.on(facts.SyncStandby))
 	case action == resource.ActionDemote:
-		if position := r.demote(); d.score == "" {
-			end.Report.Position = &resource.Position{System: position, History: []resource.Timeline{{ID: 1}}}
+		r.demote()
+		if d.score == "" {
+			r.source, end.Report.Position = nil, r.report(r.log)
 		}
 	case action == resource.ActionFollow:
-		r.follow(d.on(facts.Primary))
-		if facts.Primary == "" {
-			end.Report.Position = &resource.Position{History: []resource.Timeline{{ID: 1}}, End: uint64(r.log.commits)}
-		}
+		end.Report, ok = r.follow(facts)
 	case action == resource.ActionReach:
-		ok = r.reaches(facts.Position.System)
+		end.Report.Position = r.report(r.log)
+		ok = end.Report.Position.Contains(facts.Position)
 	case !r.promoted:
 		ok = false
 	case action == resource.ActionFollowers:
-		end.Report.Followers = r.followers()
+		end.Report.Followers, end.Report.Position = r.followers(), r.safePosition(d.on(facts.SyncStandby))
 	case action == resource.ActionSync:
 		r.h.note("commits of %s on %s wait for %q", d.family, r.h.name, facts.SyncStandby)
 		r.waitsFor = d.on(facts.SyncStandby)
@@ -184,8 +188,8 @@ func (p *rgmanagerProcess) saveSettings(all []state.Setting) {
 		return
 	}
 	var now state.Settings
-	now.Merge(slices.DeleteFunc(slices.Clone(all), isPair)...)
-	now.Merge(slices.DeleteFunc(slices.Clone(h.savedSettings), func(c state.Setting) bool { return !isPair(c) })...)
+	now.Merge(slices.DeleteFunc(slices.Clone(all), isOfData)...)
+	now.Merge(slices.DeleteFunc(slices.Clone(h.savedSettings), func(c state.Setting) bool { return !isOfData(c) })...)
 	h.savedSettings, p.unsaved = now, all
 	if p.saving {
 		return
@@ -203,4 +207,6 @@ func (p *rgmanagerProcess) saveSettings(all []state.Setting) {
 	p.After(w.upTo(60*time.Millisecond), write)
 }
 
-func isPair(c state.Setting) bool { return c.What == state.SettingPair }
+func isOfData(c state.Setting) bool {
+	return c.What == state.SettingPair || c.What == state.SettingPosition
+}

@@ -31,6 +31,14 @@ var roleFaults = []struct {
 	{"failing disk and power loss", failDiskAndLosePower},
 	{"switchover", switchOver},
 	{"new score", newScore},
+	{"lost record", loseRecord},
+	{"old record", restoreRecord},
+	{"old data", hideData},
+	{"foreign data", showForeignData},
+	{"full disk", fillDisk},
+	{"frozen disk", freezeDisk},
+	{"storage pause", pauseStorage},
+	{"hung server", hangServer},
 }
 
 // roleFault makes one of roleFaults happen.
@@ -154,14 +162,15 @@ func newScore(r, _ *replica) {
 }
 
 // nameFirstPrimaries is the person who names the first primary of each synchronous resource, until that has worked.
-// Nobody ever accepts a loss.
+// They also attend to what mislead has done. Nobody ever accepts a real loss.
 func (w *world) nameFirstPrimaries() {
 	again := false
 	for _, d := range w.databases {
+		again = again || d.score == "" && (!d.everPromoted || d.misled || !w.faultsOver)
 		if d.score != "" || d.everPromoted {
+			d.attend()
 			continue
 		}
-		again = true
 		r := d.replicas[w.rng.IntN(len(d.replicas))]
 		if role := w.roleOn(r.h, d.family); role != nil && role.autostart && r.runs() {
 			w.sendRequest(r.h, state.Promote{Service: role.name, Node: r.h.id})

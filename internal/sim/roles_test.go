@@ -123,7 +123,7 @@ func TestRoles_FourRules(t *testing.T) {
 func TestRoles_Data(t *testing.T) {
 	t.Parallel()
 	_, counts := play(t, 6000, 80, roleSeeds(t, synchronousServices, restartingServices))
-	want := []string{"promotions", "rewinds", "takeovers"}
+	want := []string{"promotions", "rewinds", "takeovers", "rebuilds", "promotions on a person's word"}
 	for _, f := range roleFaults {
 		want = append(want, f.name)
 	}

@@ -404,6 +404,9 @@ func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
 	if r.Target, err = o.target(ctx, st, s.Name, node); err != nil {
 		return Result{}, err
 	}
+	if err := refuseSwitchover(s, node); err != nil {
+		return Result{}, err
+	}
 	if strings.HasPrefix(s.Name, "vm:") && r.Target != 0 {
 		r.Action = "migrate"
 	}

@@ -93,8 +93,24 @@ func refuseMove(st *api.Status, s *api.Service) error {
 	return fmt.Errorf(`a copy never moves; "haobox service stop %s@NODE" stops one`, shortName(id))
 }
 
-// Promote starts a service with <promote> on a node whose copy is not known to have all data. Without acceptLoss it
-// only names the first primary. It shows what is known, and asks before data may be lost.
+// refuseSwitchover says why rgmanager would refuse to move a primary to a node, if its data are the reason.
+func refuseSwitchover(s *api.Service, node string) error {
+	if s.Replication == nil {
+		return nil
+	}
+	d, name := s.Replication.On(node), shortName(s.Name)
+	switch why := cmp.Or(d.Health.Stalled, d.Health.Unfit); {
+	case d.Remote:
+		return fmt.Errorf(`the copy on %s is remote, so it is never synchronous; run "haobox service stop %s", and then `+
+			`"haobox promote %[2]s %[1]s"`, node, name)
+	case why != "":
+		return fmt.Errorf("%s stays on %s, because the copy on %s could not be promoted: %s", name, s.OwnerName, node, why)
+	}
+	return nil
+}
+
+// Promote starts a service with <promote> on a node whose copy is not known to have all data. Without acceptLoss that
+// copy must hold all that is known to exist. It shows what is known, and asks before data may be lost.
 func (o Operator) Promote(ctx context.Context, name, node string, acceptLoss bool) (Result, error) {
 	st, s, err := o.lookToAct(ctx, name, true)
 	if err != nil {
@@ -204,8 +220,13 @@ func KnownData(st *api.Status, s *api.Service) (lines []string) {
 		}
 		lines = append(lines, "Copies of "+shortName(name)+": "+strings.Join(states, "; ")+".")
 	}
-	for _, at := range data.Positions {
-		lines = append(lines, "The data on "+at.Node+" end at "+at.End+".")
+	if data.LastKnown != "" {
+		lines = append(lines, "The database is known to have reached "+data.LastKnown+".")
+	}
+	for _, d := range data.Data {
+		if d.Holds != "" {
+			lines = append(lines, d.Node+" holds "+d.Holds+".")
+		}
 	}
 	lines = append(lines, "Eligible now: "+cmp.Or(strings.Join(data.Eligible, ", "), "no node")+".")
 	if s.Wait.Text != "" {

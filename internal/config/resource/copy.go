@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -184,6 +185,12 @@ type Health struct {
 	Problems []Problem `json:"problems,omitempty"`
 	// Digests are of the settings that should be the same on all copies, sorted by name.
 	Digests []Digest `json:"digests,omitempty"`
+}
+
+// Equal reports whether two checks have seen the same.
+func (h Health) Equal(other Health) bool {
+	return h.Stalled == other.Stalled && h.Unfit == other.Unfit && h.NotReplaying == other.NotReplaying &&
+		slices.Equal(h.Problems, other.Problems) && slices.Equal(h.Digests, other.Digests)
 }
 
 // Problem is something about a running resource that status and alerts show.

@@ -191,6 +191,16 @@ func (n *Node) inStartOrder(visit func(*Node)) {
 // copies have all data. The agents of other promotable resources say that with promotion scores.
 func (n *Node) Synchronous() bool { return n.hasAction(ActionSync) }
 
+// Remote returns the nodes on which the copy of a synchronous resource is never the synchronous standby, and is
+// promoted only by a person.
+func (n *Node) Remote() []string {
+	if !n.Synchronous() {
+		return nil
+	}
+	nodes, _ := n.Value("remote")
+	return strings.Fields(nodes)
+}
+
 // ScoreAttribute returns the node attribute that has the promotion score of a resource. The name is Pacemaker's.
 func (n *Node) ScoreAttribute() string { return "master-" + n.Resource.Name() }
 

@@ -524,6 +524,7 @@ var builtinRules = [...]Rule{
 		{Name: "password", ContentType: "string", Short: "Password for the replication", Long: "The password of the role haobox, with which standbys log in to the primary. Write secret:NAME."},
 		{Name: "rebuild", Default: "0", HasDefault: true, ContentType: "boolean", Short: "Copy the primary's data when needed", Long: "Copy the primary's data if the folder is empty, or cannot follow the primary otherwise. The old folder is renamed and kept."},
 		{Name: "min_copies", Default: "1", HasDefault: true, ContentType: "integer", Short: "Copies that a commit needs", Long: "With 1, a primary without a standby goes on alone. With 2, its commits wait for one."},
+		{Name: "remote", Reconfig: true, ContentType: "string", Short: "Nodes with a remote copy", Long: "Nodes whose copies are never synchronous, and are promoted only by a person. Blanks separate the names."},
 		{Name: "config_file", ContentType: "string", Short: "Configuration file", Long: "The postgresql.conf of the server. The default is the one in the data folder, or else that of Debian's cluster with these data."},
 		{Name: "bindir", ContentType: "string", Short: "Folder of PostgreSQL's programs", Long: "The folder with pg_ctl and the other programs, if they are not where packages put them."},
 	}, Actions: []Action{

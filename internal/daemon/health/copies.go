@@ -32,6 +32,8 @@ type Copy struct {
 	Synchronous bool `json:"synchronous,omitempty"`
 	// Follower is set for a standby that receives the data, if rgmanager knows that.
 	Follower *resource.Follower `json:"follower,omitempty"`
+	// Remote is as in api.CopyData.
+	Remote bool `json:"remote,omitempty"`
 	// Unneeded says that it is stopped for no fault of its own.
 	Unneeded bool `json:"unneeded,omitempty"`
 	// Why is what ServiceRow.Why is for a service.
@@ -56,6 +58,8 @@ func (c Copy) Word() string {
 	switch {
 	case c.Synchronous:
 		return "synchronous standby"
+	case c.Follower != nil && c.Remote:
+		return "remote standby"
 	case c.Follower != nil:
 		return "standby"
 	}
@@ -131,7 +135,7 @@ func CopiesOf(st *api.Status, name string) (out []Copy) {
 	}
 	for _, g := range all {
 		c := Copy{Name: shortName(g.Name), Node: g.CopyOn, State: g.State.String(), Flags: g.Flags.Names(),
-			Role: g.Role, Unneeded: st.Unneeded(&g), Why: cmp.Or(g.Reason, g.Wait.Text)}
+			Role: g.Role, Remote: data.On(g.CopyOn).Remote, Unneeded: st.Unneeded(&g), Why: cmp.Or(g.Reason, g.Wait.Text)}
 		i := slices.IndexFunc(data.Followers, func(f resource.Follower) bool { return f.Node == g.CopyOn })
 		if i >= 0 && g.Role == api.RoleUnpromoted {
 			c.Follower, c.Synchronous = &data.Followers[i], data.SyncStandby == g.CopyOn
@@ -159,6 +163,8 @@ func FailoverOf(g *api.Service) *Failover {
 		return nil
 	}
 	switch {
+	case data.Synchronous && data.SyncStandby != "" && unfit(data.On(data.SyncStandby)) != "":
+		return &Failover{[]string{}, false, "a failover to " + data.SyncStandby + " would fail now"}
 	case data.Synchronous && data.SyncStandby != "":
 		return &Failover{[]string{data.SyncStandby}, true, "a failover to " + data.SyncStandby + " would lose no commit"}
 	case data.Synchronous:
@@ -188,7 +194,7 @@ func (j *serviceJudge) copiesRow(name string) ServiceRow {
 		}
 		own := j.row(g)
 		c.State, c.Why = own.State, own.Why()
-		c.Level = max(own.Level, j.judgeStream(g, c))
+		c.Level = max(own.Level, j.judgeStream(g, c), j.judgeData(g, c))
 		row.Level = max(row.Level, c.Level)
 		if own.Since.After(row.Since) {
 			row.Since = own.Since
@@ -242,8 +248,8 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 		row.Promotes = append(row.Promotes, shortName(name))
 	}
 	row.Failover = FailoverOf(&g)
-	if row.Failover == nil || !g.Replication.Synchronous || row.Failover.Lossless {
-		return
+	if row.Failover == nil || !g.Replication.Synchronous || g.Replication.SyncStandby != "" {
+		return // judgeData tells of a standby that is unfit
 	}
 	x := api.Problem{Level: api.LevelBad, Kind: KindNoFailover, Object: row.Name,
 		Text: row.Name + " has no synchronous standby: a failover is not possible now"}
@@ -290,6 +296,8 @@ func (j *serviceJudge) ofRelation(g api.Service) api.Problem {
 		x.Kind, x.Level, x.Remedy = KindWaitDependency, api.LevelBusy, `"haobox why `+shortName(on)+`" tells why`
 	case api.WaitForEligible:
 		x.Kind, x.Remedy = KindWaitEligible, eligibleRemedy(g)
+	case api.WaitForDecision:
+		x.Kind, x.Remedy = KindWaitDecision, decisionRemedy(g)
 	default:
 		x.Level, x.Kind = api.LevelBusy, KindChanging
 	}

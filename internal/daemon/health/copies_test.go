@@ -22,6 +22,13 @@ func TestCopies(t *testing.T) {
 		g.State, g.Owner, g.Role, g.Wait = api.ServiceStopped, 0, "", api.Wait{For: wait, On: on, Text: "waits"}
 	}
 	ocf := func(p parts) { *p.db.Replication = api.Replication{Copies: []string{"service:pg"}} }
+	seen := func(primary, standby api.CopyData) func(parts) {
+		primary.Node, standby.Node = "CNODE1", "CNODE2"
+		return func(p parts) { p.db.Replication.Data = []api.CopyData{primary, standby} }
+	}
+	sick := func(h resource.Health) api.CopyData { return api.CopyData{Health: h} }
+	settings := func(all ...resource.Digest) api.CopyData { return sick(resource.Health{Digests: all}) }
+	same, none := resource.Digest{Name: "fsync", Sum: 1}, api.CopyData{}
 	for _, tc := range []struct {
 		name           string
 		change         func(parts)
@@ -48,6 +55,24 @@ func TestCopies(t *testing.T) {
 		}, "2 wait-place pg@CNODE1, 1 wait-dependency db", "make site=east true"},
 		{"none is eligible", func(p parts) { stop(p.db, api.WaitForEligible, "CNODE1") },
 			"2 wait-eligible db", "haobox promote db NODE --accept-loss"},
+		{"data and record disagree", func(p parts) { stop(p.db, api.WaitForDecision, "CNODE1") },
+			"2 wait-decision db", "haobox promote db NODE --accept-loss"},
+		{"one copy holds everything", func(p parts) {
+			stop(p.db, api.WaitForDecision, "CNODE1")
+			seen(none, api.CopyData{Complete: true})(p)
+		}, "2 wait-decision db", `"haobox promote db CNODE2"`},
+		{"the standby is unfit", seen(none, sick(resource.Health{Unfit: "full"})), "2 standby-unfit pg@CNODE2",
+			"a failover to CNODE2 would fail now"},
+		{"the standby is stalled", seen(none, sick(resource.Health{Stalled: "frozen"})), "2 disk-stalled pg@CNODE2",
+			"Cannot lose CNODE1: the synchronous standby of db could not be promoted"},
+		{"the standby is stale", seen(none, api.CopyData{Stale: true}), "1 standby-stale pg@CNODE2", "lose no commit"},
+		{"the agent has problems", seen(sick(resource.Health{Problems: []resource.Problem{
+			{Kind: "archive", Text: "it fails", Remedy: "repair"}, {Kind: "slot", Text: "one", Minor: true},
+		}}), none), "2 archive pg@CNODE1, 1 slot pg@CNODE1", "pg@CNODE1: it fails"},
+		{"the settings differ", seen(settings(same, resource.Digest{Name: "b", Sum: 1}),
+			settings(resource.Digest{Name: "a"}, same, resource.Digest{Name: "b", Sum: 2})),
+			"1 settings-differ pg@CNODE2", "differs from the primary in a, b;"},
+		{"one has not reported its settings", seen(settings(same), none), "", "lose no commit"},
 	} {
 		f, old := well(), now.Add(-time.Hour)
 		f.Status.Services = []api.Service{

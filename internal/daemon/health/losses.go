@@ -81,8 +81,13 @@ func (f Facts) cannotLose(lost *api.Node) string {
 		return "fencing is not proven"
 	}
 	for _, g := range f.Status.Services {
-		if data := g.Replication; data != nil && data.Synchronous && data.SyncStandby == "" && g.Owner == lost.ID {
+		switch data := g.Replication; {
+		case data == nil || !data.Synchronous || g.Owner != lost.ID:
+			continue
+		case data.SyncStandby == "":
 			return shortName(g.Name) + " has no synchronous standby"
+		case unfit(data.On(data.SyncStandby)) != "":
+			return "the synchronous standby of " + shortName(g.Name) + " could not be promoted"
 		}
 	}
 	return lost.StrandedOnLoss

@@ -190,7 +190,7 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 	case api.WaitForCheck:
 		return bad(KindUnchecked, "look at the processes, descriptors and memory of "+on)
 	case api.WaitForCondition, api.WaitForCapacity, api.WaitForCopy, api.WaitForService, api.WaitForEligible,
-		api.WaitForVacancy:
+		api.WaitForDecision, api.WaitForVacancy:
 		return j.ofRelation(g)
 	}
 	return j.ofWork(g)

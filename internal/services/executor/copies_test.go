@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// copies are the resources of copies in a scenario, by "RESOURCE NODE". The data is the simulator's business.
+// copies are the resources of copies in a scenario, by "RESOURCE NODE".
 type copies struct {
 	// status is what a check gives. A resource without an entry is not running.
 	status map[string]int
@@ -21,11 +21,12 @@ type copies struct {
 	// settings are those on the disk of each node, and full has the nodes that cannot write them.
 	settings map[string][]state.Setting
 	full     map[string]bool
+	disks    map[string]*disk // data_test.go
 }
 
 func newCopies() copies {
 	return copies{map[string]int{}, map[string]string{}, map[string]bool{}, map[string][]state.Setting{},
-		map[string]bool{}}
+		map[string]bool{}, map[string]*disk{}}
 }
 
 // powerOff ends all resources of a node.
@@ -74,7 +75,7 @@ func (p *play) doCopies(w []string) bool {
 				fmt.Fprintf(&p.out, "    %s (%s %s): %s\n", s.Name, s.Wait.For, s.Wait.On, s.Wait.Text)
 			}
 			if s.Replication != nil {
-				fmt.Fprintf(&p.out, "    %s: %+v\n", s.Name, *s.Replication)
+				fmt.Fprintf(&p.out, "    %s: %s\n", s.Name, describe(s.Replication))
 			}
 		}
 	default:
@@ -91,7 +92,6 @@ func (a *actor) runCopy(call resource.Call, exit int) (end executor.AgentEnded, 
 	end.Exit = exit
 	switch call.Action {
 	case "start", resource.ActionDemote:
-		end.Report.Position = &resource.Position{System: "1", History: []resource.Timeline{{ID: 1}}, End: 1}
 		if exit == 0 {
 			c.status[key], c.follows[key] = 0, ""
 		}
@@ -117,9 +117,6 @@ func (a *actor) runCopy(call resource.Call, exit int) (end executor.AgentEnded, 
 		if detail = facts.Primary; exit == 0 {
 			c.follows[key] = facts.Primary
 		}
-		if detail == "" {
-			end.Report.Position = &resource.Position{System: "1", History: []resource.Timeline{{ID: 1}}, End: 1}
-		}
 	case resource.ActionFollowers:
 		for _, node := range a.p.names {
 			if streams(node) {
@@ -135,6 +132,9 @@ func (a *actor) runCopy(call resource.Call, exit int) (end executor.AgentEnded, 
 		detail = fmt.Sprintf("%s-%s promoted=%v demote=%v stop=%v start=%v promote=%v",
 			map[bool]string{false: "pre", true: "post"}[n.Post], n.Operation, n.Promoted, n.Demote, n.Stop, n.Start,
 			n.Promote)
+	}
+	if call.Node.Synchronous() {
+		detail = a.runData(call, &end, detail)
 	}
 	return end, detail
 }

@@ -18,6 +18,11 @@ type localCopy struct {
 	// confirmed a demotion since.
 	promoted bool
 	mirror   // pair.go
+	// rollback is set from when this node has made itself the primary of the pair until its promotion has succeeded.
+	rollback *rollback
+	// rebuilt says that the data were replaced as a person has asked, and that the request is still to be deleted.
+	rebuilt bool
+	checkup checkup // health.go
 }
 
 // nameHere returns the name that a service of cluster.conf has on this node.

@@ -152,5 +152,9 @@ func (e *errand) call(n *resource.Node, action string, change func(*resource.Cop
 	if change != nil {
 		change(call.Copy)
 	}
-	return e.run(call)
+	end := e.run(call)
+	if action == "status" {
+		e.core.noteHealth(e.copy, end)
+	}
+	return end
 }

@@ -230,7 +230,11 @@ const Group = "haobox:rgmanager"
 
 // SaveSettings saves the settings for Options.Settings of every later process, also after a boot.
 // It should be done before the actions that follow. What must not go on without it waits for SettingsSaved.
-type SaveSettings struct{ Settings []state.Setting }
+type SaveSettings struct {
+	Settings []state.Setting
+	// Background says that no action depends on it, so that none should wait for the disk.
+	Background bool
+}
 
 func (SaveSettings) isAction() {}
 

@@ -227,6 +227,7 @@ func (c *Core) agentEnded(ev AgentEnded) {
 	delete(c.jobs.running, ev.ID)
 	j, parallelQuery := r.job, r.step.Action == resource.CheckParallel
 	if j.service.family != "" && r.step.Action == "status" && !ev.Unknown && !j.abandoned {
+		c.noteHealth(j.service, ev)
 		ev.Exit = c.checkedCopy(j, r.step.Node, ev.Exit)
 	}
 	r.id, j.exit = 0, ev.Exit
@@ -303,7 +304,7 @@ func (c *Core) jobDone(j *job, res resource.Result) {
 		l.stoppedForShutdown = c.shutdown.requested
 		if ok {
 			l.possiblyRunning, l.started, l.stopFailed, l.leftToAdmin = false, false, false, false
-			l.promoted, l.mirror = false, mirror{}
+			l.promoted, l.mirror, l.checkup.seen = false, mirror{}, resource.Health{}
 		} else {
 			l.stopFailed, l.started = true, false
 		}

@@ -173,7 +173,11 @@ func (c *Core) saveSettings() {
 		}
 	}
 	if !slices.Equal(all, c.settings) {
+		c.do(SaveSettings{Settings: all, Background: slices.EqualFunc(all, c.settings, sameButForPosition)})
 		c.settings = all
-		c.do(SaveSettings{Settings: all})
 	}
+}
+
+func sameButForPosition(a, b state.Setting) bool {
+	return a == b || a.What == state.SettingPosition && b.What == state.SettingPosition && a.On && b.On
 }

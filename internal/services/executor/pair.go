@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -24,8 +25,8 @@ const (
 	syncLag = 16 << 20
 	// syncPause is the time after an attempt in which a standby did not catch up.
 	syncPause = 5 * time.Second
-	// followEvery is how often a standby that the primary does not list tries again.
-	followEvery = 5 * time.Second
+	// A standby lags when it has been cut off, or more than syncLag behind, for lagLimit. It then loses its readers.
+	lagLimit = 10 * time.Second
 	// SaveLimit is how long a promotion waits until its pair is on the disk.
 	SaveLimit = 10 * time.Second
 	// CatchUpLimit is how long a switchover waits until the next node is the synchronous standby.
@@ -34,23 +35,25 @@ const (
 
 // mirror is the state of a synchronous copy. Each start, promotion and demotion resets it.
 type mirror struct {
-	// These are for a primary.
-	waitsFor   string // the node that commits wait for, or ""
-	waitKnown  bool   // waitsFor is true; otherwise they may wait for any node
-	followers  []resource.Follower
-	observed   bool      // followers has been set
-	misses     int       // the answers in a row that have lacked the standby of the pair
-	observeAt  time.Time // when to ask for the followers next
-	tellAt     time.Time // when the others may hear of new numbers
-	syncAt     time.Time // no standby is chosen before
-	releaseAt  time.Time // a release that has failed is not repeated before
-	appointing *state.PairMsg
-	unsavedAt  time.Time // when to say that the pair is not on the disk
+	primary
+	standby // data.go
+}
 
-	// These are for a standby.
-	following     string    // the primary of the last follow, or ""
-	followedAt    time.Time // when that ended; zero before the first one
-	followsNobody bool      // a follow without a primary is under way, which a promotion need not break off
+// primary is the state of a synchronous copy that is promoted.
+type primary struct {
+	waitsFor  string // the node that commits wait for, or ""
+	waitKnown bool   // waitsFor is true; otherwise they may wait for any node
+	followers []resource.Follower
+	observed  bool // followers has been set
+	misses    int  // the answers in a row that have lacked the standby of the pair
+	// behindSince has the nodes that are cut off or far behind.
+	behindSince map[string]time.Time
+	observeAt   time.Time // when to ask for the followers next
+	tellAt      time.Time // when the others may hear of new numbers
+	syncAt      time.Time // no standby is chosen before
+	releaseAt   time.Time // a release that has failed is not repeated before
+	appointing  *state.PairMsg
+	unsavedAt   time.Time // when to say that the pair is not on the disk
 }
 
 // pair returns the newest pair that this node knows of.
@@ -61,9 +64,13 @@ func (c *Core) pair(family string) state.Pair {
 	return all.Pair(family)
 }
 
-// savePair makes the next pair, with this node as its primary, and has it saved.
-func (c *Core) savePair(l *localService, standby string) state.Pair {
-	next := c.pair(l.family).Next(c.now.Unix(), c.st.NodeName(c.self.Node), standby)
+// nextPair returns the next pair, with this node as its primary.
+func (c *Core) nextPair(l *localService, syncStandby string) state.Pair {
+	return c.pair(l.family).Next(c.now.Unix(), c.st.NodeName(c.self.Node), syncStandby)
+}
+
+// savePair has a new pair saved, and returns it.
+func (c *Core) savePair(next state.Pair) state.Pair {
 	c.settings = slices.Clone(c.settings)
 	c.settings.Merge(next.Setting())
 	c.do(SaveSettings{Settings: c.settings})
@@ -82,17 +89,17 @@ func (c *Core) pairUntold(r *state.Record) bool {
 // becomePrimary is the first half of a promotion. It changes nothing in the copy.
 func (e *errand) becomePrimary(r *state.Record) AgentEnded {
 	c, l := e.core, e.copy
-	if position := c.st.PositionToReach(r); position != "" && c.owns(r) {
-		// Once there is a new pair, the switchover cannot go back. So the disk is tried first.
-		saves := c.saves
+	position, switchover := c.st.PositionToReach(r)
+	saves := c.saves
+	if switchover { // With a new pair that is not on the disk, it could not go back. So the disk is tried first.
 		c.do(SaveSettings{Settings: c.settings})
-		end := e.call(l.synchronous(), resource.ActionReach, func(x *resource.Copy) { x.Position, _ = resource.ParsePosition(position) })
-		if end.Exit != 0 {
-			return end
-		}
-		if end := e.awaitDisk(func() bool { return c.saves > saves }); end.Exit != 0 {
-			return end
-		}
+	}
+	reached := e.call(l.synchronous(), resource.ActionReach, func(x *resource.Copy) { x.Position = position })
+	if reached.Exit != 0 {
+		return reached
+	}
+	if end := e.awaitDisk(func() bool { return !switchover || c.saves > saves }); end.Exit != 0 {
+		return end
 	}
 	self := c.st.NodeName(c.self.Node)
 	if !e.await(e.may) {
@@ -105,7 +112,9 @@ func (e *errand) becomePrimary(r *state.Record) AgentEnded {
 		return failure("the copy of %s is no longer known to have all data", l.family)
 	}
 	if pair.Primary != self {
-		c.savePair(l, "")
+		// Commits waited for this copy, so what others have beyond it on the old primary's timeline is unacknowledged.
+		l.rollback = &rollback{to: pair}
+		c.savePair(c.nextPair(l, "").Abandon(*cmp.Or(reached.Report.Position, &position)))
 	}
 	return e.awaitDisk(func() bool { return c.pairOnDisk(l.family) })
 }
@@ -130,9 +139,16 @@ func (c *Core) keepPairs() {
 			continue
 		}
 		r := roles[0]
+		own, role := c.st.Records[l.name], c.locals[r.Name]
+		if !l.promoted && !c.hasErrand(l) {
+			c.rollBack(l, r)
+		}
 		c.tellPair(l, r)
 		c.resign(r)
-		own, role := c.st.Records[l.name], c.locals[r.Name]
+		if l.started && c.owns(own) {
+			c.tellHolding(l, r, own)
+			c.tellHealth(l, own)
+		}
 		busy := l.job != nil && l.job.purpose != forStatus
 		if busy || !l.started || l.checkFailed || !c.owns(own) || c.shutdown.keepServices {
 			continue
@@ -142,17 +158,21 @@ func (c *Core) keepPairs() {
 			c.lead(l, r)
 		case !l.promoted && own.Task == state.NoTask && !c.st.Unmanaged(own) && !role.active():
 			c.follow(l, r)
+			c.answerStall(l, r)
 		}
 	}
 }
 
-// tellPair sends a pair that only this node knows. An appointment waits until it is on the disk (rule 4).
+// tellPair sends a pair that only this node knows. One that gives another node a right waits until it is on the disk
+// (rule 4).
 func (c *Core) tellPair(l *localService, r *state.Record) {
 	pair := c.pair(l.family)
 	if !c.pairUntold(r) {
 		return
 	}
 	switch a := l.appointing; {
+	case pair.Primary != c.st.NodeName(c.self.Node) && !c.pairOnDisk(l.family):
+		return
 	case a == nil || a.Pair != pair:
 		c.broadcast(state.PairMsg{Op: state.PairSaved, Pair: pair})
 	case c.pairOnDisk(l.family):
@@ -177,9 +197,9 @@ func (c *Core) lead(l *localService, r *state.Record) {
 	switch {
 	case pair.Primary != c.st.NodeName(c.self.Node):
 		// It was found running, or a person has promoted it against what an absent node knew.
-		c.savePair(l, "")
+		c.savePair(c.nextPair(l, ""))
 	case pair.SyncStandby != "" && (off || agreed && c.st.StandbyReleased(r)):
-		c.savePair(l, "")
+		c.savePair(c.nextPair(l, ""))
 	case pair.SyncStandby != "" && agreed && want != standby && l.observed && c.st.SyncState(r) == state.Synced:
 		c.broadcast(state.PairMsg{Op: state.PairRevoke, Pair: pair})
 	}
@@ -189,6 +209,8 @@ func (c *Core) lead(l *localService, r *state.Record) {
 		return
 	}
 	switch {
+	case c.st.StandbyWrites(r) && c.reached(l.checkup.answerAt):
+		c.confirmStall(l, r)
 	case alone && want != nil && agreed && !c.pairUntold(r) && !c.now.Before(l.syncAt):
 		c.chooseStandby(l, r, want)
 	case alone && (!l.waitKnown || l.waitsFor != "") && !c.now.Before(l.releaseAt):
@@ -248,7 +270,7 @@ func (c *Core) chooseStandby(l *localService, r *state.Record, standby *state.No
 	if standby != nil {
 		n = *standby
 	}
-	service := r.Name
+	service, life := r.Name, c.st.LifeOf(l.family, standby)
 	c.addErrand(c.routine(l), func(e *errand) {
 		was := l.waitsFor
 		l.waitKnown = false
@@ -269,9 +291,7 @@ func (c *Core) chooseStandby(l *localService, r *state.Record, standby *state.No
 			}
 		default:
 			l.waitsFor, l.waitKnown, l.misses = n.Name, true, 0
-			l.appointing = &state.PairMsg{
-				Op: state.PairAppoint, Pair: c.savePair(l, n.Name), JoinSerial: n.JoinSerial, Instance: n.Instance,
-			}
+			l.appointing = &state.PairMsg{Op: state.PairAppoint, Pair: c.savePair(c.nextPair(l, n.Name)), Life: life}
 			c.log(platform.LevelNotice, service, "%s is the synchronous standby of %s", n.Name, service)
 		}
 	})
@@ -281,7 +301,8 @@ func (c *Core) chooseStandby(l *localService, r *state.Record, standby *state.No
 func (c *Core) observe(l *localService, r *state.Record) {
 	service := r.Name
 	c.addErrand(c.routine(l), func(e *errand) {
-		end := e.call(l.synchronous(), resource.ActionFollowers, nil)
+		standby := c.pair(l.family).SyncStandby
+		end := e.call(l.synchronous(), resource.ActionFollowers, func(x *resource.Copy) { x.SyncStandby = standby })
 		l.observeAt = c.now.Add(observeEvery)
 		if end.Exit != 0 {
 			// A primary that has just failed must keep its standby: that node is about to be promoted.
@@ -292,59 +313,49 @@ func (c *Core) observe(l *localService, r *state.Record) {
 		}
 		l.followers, l.observed = end.Report.Followers, true
 		l.misses++
-		standby := c.pair(l.family).SyncStandby
 		if slices.ContainsFunc(l.followers, func(f resource.Follower) bool { return f.Node == standby }) {
 			l.misses = 0
 		}
-		r := c.st.Records[service]
-		if !c.owns(r) || slices.Equal(r.Followers, l.followers) {
-			return
-		}
-		sameNode := func(a, b resource.Follower) bool { return a.Node == b.Node }
-		if !slices.EqualFunc(r.Followers, l.followers, sameNode) || !c.now.Before(l.tellAt) {
-			l.tellAt = c.now.Add(lagEvery)
-			c.broadcast(state.PairMsg{Op: state.PairObserve, Pair: c.pair(l.family), Followers: l.followers})
+		if r := c.st.Records[service]; c.owns(r) {
+			c.tellObservation(l, r, *cmp.Or(end.Report.Position, &resource.Position{}))
 		}
 	})
 }
 
-// follow takes the next step of a standby.
-func (c *Core) follow(l *localService, r *state.Record) {
-	primary := c.describeCopy(l).Primary
-	if primary == "" && r.Owner != 0 {
-		return // nobody knows yet who it will be
+// tellObservation tells the others what the primary has seen: at once if decisions depend on it, and new numbers
+// every lagEvery.
+func (c *Core) tellObservation(l *localService, r *state.Record, position resource.Position) {
+	seen := state.Observation{Followers: l.followers, Lagging: c.lagging(l, r), Position: position.Tip()}
+	last := c.st.Settings.LastKnown(l.family)
+	if position.Empty() {
+		position = last
 	}
-	if c.hasErrand(l) {
-		if primary != l.following { // it may be waiting for a node that is gone
-			c.cancelErrands(func(e *errand) bool { return e.copy == l && e.routine && !l.followsNobody })
-		}
-		return
+	urgent := !state.SameNodes(r.Followers, seen.Followers) || !slices.Equal(r.Lagging, seen.Lagging) ||
+		position.Timeline() != last.Timeline()
+	changed := !slices.Equal(r.Followers, seen.Followers) || !position.Equal(last)
+	if urgent || changed && !c.now.Before(l.tellAt) {
+		l.tellAt = c.now.Add(lagEvery)
+		c.broadcast(state.PairMsg{Op: state.PairObserve, Pair: c.pair(l.family), Observation: seen})
 	}
-	settled := c.st.Follows(r, c.self.Node)
-	if primary == "" { // a person may have to choose by the positions
-		settled = c.st.Records[l.name].Position != "" || c.pair(l.family).Primary == ""
+}
+
+// lagging returns state.Observation.Lagging. A node that lagged under the last primary does so until it has caught up.
+func (c *Core) lagging(l *localService, r *state.Record) (nodes []string) {
+	before := l.behindSince
+	l.behindSince = map[string]time.Time{}
+	for _, x := range c.st.Members(l.family) {
+		id := c.st.PolicyOf(x).CopyOn
+		node := c.st.NodeName(id)
+		current := func(f resource.Follower) bool { return f.Node == node && f.Lag+f.Backlog <= syncLag }
+		if id == c.self.Node || slices.ContainsFunc(l.followers, current) {
+			continue
+		}
+		l.behindSince[node] = cmp.Or(before[node], c.now)
+		if slices.Contains(r.Lagging, node) || c.now.Sub(l.behindSince[node]) >= lagLimit {
+			nodes = append(nodes, node)
+		}
 	}
-	if primary == l.following && !l.followedAt.IsZero() && (settled || !c.reached(l.followedAt.Add(followEvery))) {
-		return
-	}
-	l.following, l.followedAt, l.followsNobody = primary, time.Time{}, primary == ""
-	facts := c.describeCopy(l)
-	c.addErrand(c.routine(l), func(e *errand) {
-		end := e.call(l.synchronous(), resource.ActionFollow, func(x *resource.Copy) { *x = *facts })
-		l.followsNobody = false
-		if e.canceled {
-			return
-		}
-		l.followedAt = c.now
-		if end.Report.Position != nil && c.MayAct() {
-			c.broadcast(state.PairMsg{Op: state.PairRests, Pair: c.pair(l.family), Position: end.Report.Position.String()})
-		}
-		if end.Exit != 0 && !end.Unknown && l.started {
-			c.reportCheckFailed(l, state.OneLine(end.Reason))
-			l.report.Code = state.CodeGiveUp
-			c.agenda.touched = append(c.agenda.touched, l)
-		}
-	})
+	return nodes
 }
 
 // awaitsStandby reports whether the stop of a switchover waits for the next node. After CatchUpLimit the service

@@ -216,12 +216,17 @@ func subject(m state.Message) string {
 	case state.HeartbeatMsg:
 		return "heartbeat"
 	case state.PairMsg:
-		if m.Op != state.PairDemoted {
-			return fmt.Sprint("pair ", m.Op, m.Pair.Service)
-		}
+		return fmt.Sprint("pair ", m.Op, m.Pair.Service)
+	case state.HoldingMsg:
+		return "holding " + m.Service
+	case state.HealthMsg:
+		return fmt.Sprint("health ", m.Stall, " ", m.Service)
 	case state.RequestMsg:
 		if m.ID == 0 && m.Request == (state.Arm{}) {
 			return "arm"
+		}
+		if q, ok := m.Request.(state.SetAttribute); ok && m.ID == 0 && q.Delete {
+			return "delete " + q.SettingName()
 		}
 	case state.HeirMsg:
 		if len(m) > 0 && (m[0].Op == state.OpAppoint || m[0].Op == state.OpRevoke) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -73,7 +72,8 @@ func (e *errand) promote(role *localService) AgentEnded {
 		}
 		standby = c.pair(l.family).SyncStandby
 	}
-	l.promoted, l.mirror = true, mirror{}
+	l.promoted, l.mirror, l.checkup.seen = true, mirror{}, resource.Health{}
+	l.notePosition(nil)
 	for _, n := range l.tree.Promotables() {
 		c.log(platform.LevelNotice, role.name, "Promoting %s of %s", n.ID(), l.name)
 		end := e.call(n, resource.ActionPromote, func(x *resource.Copy) { x.SyncStandby = standby })
@@ -81,7 +81,7 @@ func (e *errand) promote(role *localService) AgentEnded {
 			return end
 		}
 	}
-	l.mirror = mirror{waitsFor: standby, waitKnown: true}
+	l.primary, l.rollback = primary{waitsFor: standby, waitKnown: true}, nil
 	c.check(Check{Service: l.name}) // OCF agents rate the other copies in a check
 	return AgentEnded{}
 }
@@ -128,9 +128,7 @@ func (e *errand) demote() AgentEnded {
 		case !demoted(end):
 			return failure("%s of %s is not demoted after its demotion: %s", n.ID(), l.name, end.Reason)
 		}
-		if first.Report.Position != nil && c.MayAct() {
-			c.broadcast(state.PairMsg{Op: state.PairDemoted, Pair: c.pair(l.family), Position: first.Report.Position.Text()})
-		}
+		l.notePosition(first.Report.Position)
 	}
 	l.promoted = false
 	return AgentEnded{}

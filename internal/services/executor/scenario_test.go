@@ -43,7 +43,7 @@ import (
 //	update ATTRIBUTES               a new <rm>, up to "end"; then: config NODE...
 //	wait DURATION | show | why SERVICE | plan EVENT
 //
-// doCopies and doAdoption have further lines.
+// doCopies, doData and doAdoption have further lines.
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	goldentest.Scenarios(t, func(t *testing.T, text string) string {
@@ -291,7 +291,7 @@ func (p *play) do(w []string) {
 		}
 		return
 	default:
-		if !p.doCopies(w) && !p.doAdoption(w) {
+		if !p.doCopies(w) && !p.doData(w) && !p.doAdoption(w) {
 			p.t.Fatalf("unknown line %q", w)
 		}
 	}
@@ -406,7 +406,7 @@ func (p *play) start(name string) {
 	}
 	a.Daemon = rgmanager.New(a, executor.Options{})
 	a.RestoreSettings(slices.DeleteFunc(slices.Clone(p.copies.settings[name]), func(s state.Setting) bool {
-		return s.Value == "" && p.found == nil // the scenarios about other settings have the rig
+		return s.Value == "" && s.What != state.SettingPair && p.found == nil // the scenarios about other settings have the rig
 	}))
 	if p.found != nil {
 		a.SetAttributes(p.found.attributes)
@@ -509,7 +509,7 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 		if p.found != nil && x.Call.Copy == nil && exit == 0 {
 			exit = a.runFound(x.Call)
 		}
-		told = told && !x.Call.Probe
+		told = told && !x.Call.Probe && detail != repeated
 		check := slices.Contains([]string{"status", "validate-all", resource.ActionFollowers}, x.Call.Action)
 		if told && (!check || exit != 0 && exit != resource.ExitPromoted) && !strings.HasPrefix(id, "service:") {
 			what := strings.TrimSpace(x.Call.Action + " " + id + " " + detail)
@@ -525,6 +525,9 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 		absent := slices.ContainsFunc(x.UnmountedDirs, func(folder string) bool {
 			return strings.Contains(says, folder+"/")
 		})
+		if end.Reason != "" {
+			says = end.Reason
+		}
 		a.After(max(50*time.Millisecond, p.slow[id+" "+a.name]), func() {
 			ended(executor.AgentEnded{Exit: exit, Reason: says, Unknown: absent, Report: end.Report})
 		})
@@ -559,7 +562,7 @@ func (a *actor) Do(x executor.Action) {
 	case executor.SaveSettings:
 		if !p.copies.full[a.name] {
 			p.copies.settings[a.name] = x.Settings
-			a.Step(executor.SettingsSaved(x))
+			a.Step(executor.SettingsSaved{Settings: x.Settings})
 		}
 	case executor.HardDown:
 		p.copies.powerOff(a.name)

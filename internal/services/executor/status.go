@@ -176,5 +176,11 @@ func (c *Core) Copies(service string) (names []string) {
 	return names
 }
 
+// AwaitsHolding reports whether a stopped service may be able to start once a copy has said where its data end.
+func (c *Core) AwaitsHolding(service string) bool {
+	r := c.st.Records[service]
+	return r != nil && r.Owner == 0 && c.st.Unread(r) != "" && !c.st.PrimaryEligible(r)
+}
+
 // Attributes returns the node attributes.
 func (c *Core) Attributes() []api.Attribute { return c.st.Attributes() }

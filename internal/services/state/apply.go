@@ -75,6 +75,10 @@ func (s *State) dispatch(m Message, view cluster.View) {
 		s.applyValidated(m)
 	case PairMsg:
 		s.applyPair(m)
+	case HoldingMsg:
+		s.applyHolding(m)
+	case HealthMsg:
+		s.applyHealth(m)
 	}
 }
 

@@ -23,8 +23,8 @@ type outlook struct {
 	lost cluster.NodeID
 	// asHeir says that the service would start without the agreed order, so that no other can give way.
 	asHeir bool
-	// caughtUp takes the followers of a running primary for eligible: a switchover waits until they are.
-	caughtUp bool
+	// switchover asks where a running primary could move to: it waits until that standby has caught up.
+	switchover bool
 }
 
 // standing returns the function that rates nodes for a service, or nil if it needs none.
@@ -42,10 +42,12 @@ func (s *State) standing(r *Record, o outlook) func(cluster.NodeID, []scheduler.
 			}
 			return bits
 		}
-		unmet := slices.IndexFunc(p.Require, func(c condition) bool { return !s.holds(c, id, c.Not, o, earlier) })
+		unmet := slices.IndexFunc(p.Require, func(c condition) bool {
+			return !s.holds(c, id, c.Not, o, earlier) || s.readsStale(r, c, id)
+		})
 		x.Unmet = uint8(min(unmet+1, 255))
 		x.Prefer, x.PreferAtStart = ranks(p.Prefer), ranks(p.PreferAtStart)
-		x.Score, x.Ineligible = s.eligibility(r, id, o.caughtUp)
+		x.Score, x.Ineligible = s.eligibility(r, id, o.switchover)
 		x.Free = s.free(r, id)
 		joining, leaving := s.countDependents(r, id)
 		x.Dependents, x.Crowded = joining-leaving, o.asHeir && leaving > 0
@@ -137,11 +139,16 @@ func (s *State) Excluding(r *Record) (all []string) {
 	return all
 }
 
-// unmet returns a required condition that no longer holds where a service runs, or "".
+// unmet says which required condition no longer holds where a service runs, or returns "".
 func (s *State) unmet(r *Record) string {
 	for _, c := range s.PolicyOf(r).Require {
-		if !c.soft && !s.holds(c, r.Owner, false, outlook{}, nil) {
-			return c.String()
+		switch {
+		case c.soft:
+			continue
+		case !s.holds(c, r.Owner, false, outlook{}, nil):
+			return "the condition " + c.String() + " no longer holds on " + s.NodeName(r.Owner)
+		case s.readsStale(r, c, r.Owner):
+			return "the standby of " + c.Service + " on " + s.NodeName(r.Owner) + " is cut off or lags"
 		}
 	}
 	return ""

@@ -128,11 +128,16 @@ const maxReason = 200
 
 // OneLine makes one short line of what an agent printed: without control characters,
 // and of valid text, for terminals, XML and logs.
-func OneLine(s string) string {
+func OneLine(s string) string { return clip(s, maxReason) }
+
+// Paragraph is OneLine with room for some sentences.
+func Paragraph(s string) string { return clip(s, 3*maxReason) }
+
+func clip(s string, limit int) string {
 	s = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(s, "?"),
 		func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
-	if len(s) > maxReason {
-		s = strings.ToValidUTF8(s[:maxReason-3], "") + "..."
+	if len(s) > limit {
+		s = strings.ToValidUTF8(s[:limit-3], "") + "..."
 	}
 	return s
 }

@@ -399,7 +399,7 @@ func (s *State) stopIfUnwanted(r *Record) bool {
 	case !p.related() || s.Unmanaged(r):
 		return false
 	case s.unmet(r) != "":
-		s.cause = "the condition " + s.unmet(r) + " no longer holds on " + owner.Name
+		s.cause = s.unmet(r)
 	case s.idlesOnStandby(r), p.StopsOnStandby && p.CopyOf == "" && s.onStandby(r) && s.Place(r, 0).Node == 0:
 		s.cause = "node " + owner.Name + " is on standby"
 	case p.Copies > 0 && s.Spare(r) && s.lastOfMany(r):

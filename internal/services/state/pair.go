@@ -15,9 +15,9 @@ import (
 //
 //  1. Catch up first. A standby gets its right only when commits wait for it, and it has all earlier ones.
 //  2. Resign first. Commits stop waiting for it only when it has resigned, or can no longer use its right.
-//  3. The right ends with the life of the node. A node that joins has none.
+//  3. The right ends with the life of the copy. A node that joins has none, and neither has a copy that starts.
 //  4. Both must answer. A pair is on the primary's disk before it acts on it. A primary that has lost its state is
-//     promoted again only when its standby has said that there is no newer pair.
+//     promoted again only when the data of its standby show that there is no newer pair; see data.go.
 
 // Pair names the last primary of a service with copies, and the standby that its commits wait for. It is a Setting,
 // so every node saves it, and the highest counter wins.
@@ -28,25 +28,28 @@ type Pair struct {
 	Counter int64
 	// Primary and SyncStandby are names of nodes. SyncStandby is "" if the primary goes on alone.
 	Primary, SyncStandby string
+	// abandoned is the result of Abandoned, as resource.TimelinesText writes it.
+	abandoned string
 }
 
 // Pair returns the pair of a service with copies.
 func (t Settings) Pair(service string) Pair {
 	c := t.Get(SettingPair, service)
 	primary, standby, _ := strings.Cut(c.Value, " ")
-	return Pair{service, c.MadeAt, primary, standby}
+	return Pair{service, c.MadeAt, primary, standby, c.Abandoned}
 }
 
 // Setting returns the pair in the form in which it is saved.
 func (p Pair) Setting() Setting {
 	value := strings.TrimSpace(p.Primary + " " + p.SyncStandby)
-	return Setting{Name: p.Service, What: SettingPair, On: true, MadeAt: p.Counter, Value: value}
+	return Setting{Name: p.Service, What: SettingPair, On: value != "", MadeAt: p.Counter, Value: value,
+		Abandoned: p.abandoned}
 }
 
 // Next returns the pair that follows p. now is in Unix seconds. It matters only after "haobox promote", whose pair
 // should win against those that an absent node knows.
 func (p Pair) Next(now int64, primary, standby string) Pair {
-	return Pair{p.Service, max(now, p.Counter+1), primary, standby}
+	return Pair{p.Service, max(now, p.Counter+1), primary, standby, p.abandoned}
 }
 
 // SyncState says what the standby of a pair may do.
@@ -68,27 +71,28 @@ type Mirroring struct {
 	// sync is the state of the standby in the pair whose counter is syncCounter. That of any other pair is Unsynced.
 	sync        SyncState
 	syncCounter int64
-	// confirmed says that the primary of the pair has run the service, and that no other node has had it since.
-	confirmed bool
+	// confirmed is the primary of the pair if this state has seen it get the service, and otherwise 0 or an earlier
+	// one. continuous is the same node until its copy stops, so that its data are still those that it has served.
+	confirmed, continuous cluster.NodeID
+	// lentTo is another node that was given the service since, and may have made a pair that only it knows. It returns
+	// to 0 when that node reports its stop.
+	lentTo cluster.NodeID
 	// Followers are the standbys that the owner has last reported. A start clears them.
 	Followers []resource.Follower
-	// Position is where the data ended at the last demote, or "". A start that succeeds clears it. The record of
-	// a copy has it too: there it is where the data of that copy end while there is no primary.
-	Position string
+	// Lagging are the nodes whose copies have been cut off or far behind for a while, as the last owner has seen it.
+	Lagging []string
 }
 
 // PairOp is what a PairMsg says.
 type PairOp uint8
 
-// The operations. All but PairSaved, PairResign and PairRests come from the owner.
+// The operations. All but PairSaved and PairResign come from the owner.
 const (
 	PairSaved   PairOp = iota // the sender has this pair on its disk
 	PairAppoint               // the same, and its standby has caught up
 	PairRevoke                // the standby of this pair is to resign
 	PairResign                // the sender is the standby of this pair, and will not be promoted
-	PairObserve               // Followers is set
-	PairDemoted               // Position is set
-	PairRests                 // the sender's copy follows nobody, and Position is set
+	PairObserve               // Observation is set
 	pairOpCount
 )
 
@@ -96,10 +100,35 @@ const (
 type PairMsg struct {
 	Op   PairOp
 	Pair Pair
-	// JoinSerial and Instance say, for PairAppoint, which life of the standby has caught up.
+	// Life says, for PairAppoint, which life of the standby has caught up.
+	Life Life
+	Observation
+}
+
+// Life identifies one run of a copy, under one membership of its node. Epoch is that of the copy's record.
+type Life struct {
 	JoinSerial, Instance uint32
-	Followers            []resource.Follower
-	Position             string
+	Epoch                uint64
+}
+
+// Observation is what a primary has seen of the replication.
+type Observation struct {
+	Followers []resource.Follower
+	Lagging   []string
+	// Position is the next result of Settings.LastKnown. The zero value leaves that as it is.
+	Position resource.Position
+}
+
+// LifeOf returns the present life of a node's copy of a service. It is zero if that copy is not started.
+func (s *State) LifeOf(service string, n *Node) Life {
+	if !n.Alive() {
+		return Life{}
+	}
+	x := s.On(service, n.ID)
+	if x == nil || x.State != api.ServiceStarted {
+		return Life{}
+	}
+	return Life{n.JoinSerial, n.Instance, x.Epoch}
 }
 
 // PairOf returns the pair below a service that promotes a synchronous resource.
@@ -125,11 +154,21 @@ func (s *State) NodeNamed(name string) *Node {
 func (s *State) hasAllData(r *Record, id cluster.NodeID) bool {
 	switch pair := s.PairOf(r); s.NodeName(id) {
 	case pair.SyncStandby:
-		return s.SyncState(r) == Synced
+		return s.SyncState(r) == Synced && !s.isRemote(r, pair.SyncStandby)
 	case pair.Primary:
-		return pair.SyncStandby == "" || r.confirmed || s.NodeNamed(pair.SyncStandby).Alive() // rule 4
+		return s.doubtPrimary(r, id).For == ""
 	}
 	return false
+}
+
+// isRemote reports whether the copy on a node is never synchronous, and is promoted only by a person.
+func (s *State) isRemote(r *Record, node string) bool {
+	return slices.ContainsFunc(s.PolicyOf(r).Roles, func(role Role) bool { return slices.Contains(role.Remote, node) })
+}
+
+// RebuildWanted reports whether a person has asked to replace the data of a node's copy of a service.
+func (s *State) RebuildWanted(service, node string) bool {
+	return s.transient.Get(SettingAttribute, attributeKey(node, resource.RebuildAttribute(service))).On
 }
 
 // Follows reports whether the owner of a service has reported a node as its follower.
@@ -149,38 +188,44 @@ func (s *State) StandbyReleased(r *Record) bool {
 // PlanStandby returns the one of some followers that commits should wait for, or 0: the target of a switchover, or
 // else the node that would get the service. It keeps the present standby unless another node is better.
 func (s *State) PlanStandby(r *Record, followers []resource.Follower) cluster.NodeID {
-	family := s.PolicyOf(r).Synchronous()
-	var fit []cluster.NodeID
-	for _, f := range followers {
-		n := s.NodeNamed(f.Node)
-		if n.Alive() && n.ID != r.Owner && !n.Leaving {
-			if x := s.On(family, n.ID); x != nil && x.State == api.ServiceStarted && !s.OwnerLost(x) {
-				fit = append(fit, n.ID)
-			}
-		}
-	}
+	candidates := s.syncCandidates(r, followers)
 	service := s.configured(r, outlook{lost: r.Owner})
-	standing := service.Standing
-	service.Standing = func(id cluster.NodeID, earlier []scheduler.Placement) scheduler.Standing {
-		x := standing(id, earlier)
-		x.Ineligible = !slices.Contains(fit, id)
-		return x
-	}
+	service.Standing = ignoringData(service.Standing)
 	if n := s.NodeNamed(s.PairOf(r).SyncStandby); n != nil {
 		service.Heir = n.ID
 	}
 	service.Preferred = r.Target
-	nodes := s.schedulerNodesWithout(r.Owner)
+	nodes := slices.DeleteFunc(s.schedulerNodes(), func(n scheduler.Node) bool {
+		return !slices.Contains(candidates, n.ID)
+	})
 	for i := range nodes {
 		nodes[i].UpToDate = true // a new configuration is no reason to be without a standby
 	}
 	switch best := scheduler.Place(nodes, service, s.running()).Node; {
-	case best != 0 || len(fit) == 0:
+	case best != 0 || len(candidates) == 0:
 		return best
-	case slices.Contains(fit, service.Heir): // it cannot run the service now, but it keeps the data safe
+	case slices.Contains(candidates, service.Heir): // it cannot run the service now, but it keeps the data safe
 		return service.Heir
 	}
-	return fit[0]
+	return candidates[0]
+}
+
+// syncCandidates returns those of some followers that commits may wait for. One that could not be promoted still keeps
+// the data safe, so it is left out only if there is a better one.
+func (s *State) syncCandidates(r *Record, followers []resource.Follower) (all []cluster.NodeID) {
+	family := s.PolicyOf(r).Synchronous()
+	for _, f := range followers {
+		n := s.NodeNamed(f.Node)
+		if s.LifeOf(family, n) != (Life{}) && n.ID != r.Owner && !n.Leaving && !s.isRemote(r, n.Name) &&
+			!s.RebuildWanted(family, n.Name) {
+			all = append(all, n.ID)
+		}
+	}
+	unfit := func(id cluster.NodeID) bool { return s.unfit(r, id) }
+	if fit := slices.DeleteFunc(slices.Clone(all), unfit); len(fit) > 0 {
+		return fit
+	}
+	return all
 }
 
 // AwaitsStandby reports whether the owner must put off the stop of a relocation, because the next node has not caught
@@ -191,15 +236,6 @@ func (s *State) AwaitsStandby(r *Record) bool {
 		return false
 	}
 	return s.SyncState(r) != Synced || r.Target != 0 && s.PairOf(r).SyncStandby != s.NodeName(r.Target)
-}
-
-// PositionToReach returns what the owner must have before it is promoted, or "". That is the end of the last
-// primary's data, if a switchover can still go back there.
-func (s *State) PositionToReach(r *Record) string {
-	if r.origin == 0 || r.origin == r.Owner || !s.usable(s.Node(r.origin)) {
-		return ""
-	}
-	return r.Position
 }
 
 // mergePair takes a pair if it is newer, and reports whether it was.
@@ -229,61 +265,98 @@ func (s *State) applyPair(m PairMsg) {
 		switch {
 		case m.Op == PairResign && current && standby != nil && standby == s.sender():
 			set(Resigned)
-		case m.Op == PairRests:
-			if x := s.On(m.Pair.Service, s.from.Node); x != nil && r.Owner == 0 {
-				x.Position = m.Position
-			}
 		case !fromOwner:
 			continue
-		case m.Op == PairAppoint && newer && standby.Alive() && standby.Instance == m.Instance &&
-			standby.JoinSerial == m.JoinSerial:
+		case m.Op == PairSaved && newer && m.Pair.Primary == s.NodeName(r.Owner):
+			r.confirm()
+		case m.Op == PairAppoint && newer && m.Life != (Life{}) && m.Life == s.LifeOf(m.Pair.Service, standby):
 			set(Synced)
 		case m.Op == PairRevoke && current && s.SyncState(r) == Synced:
 			set(Unsynced)
 		case m.Op == PairObserve:
-			sameNode := func(a, b resource.Follower) bool { return a.Node == b.Node }
-			if !slices.EqualFunc(r.Followers, m.Followers, sameNode) {
-				s.tell(changed, r)
-			}
-			r.Followers = m.Followers
-		case m.Op == PairDemoted:
-			r.Position = m.Position
+			s.takeObservation(r, m.Observation)
 		}
 	}
 }
 
-// forgetLife takes back what was granted to an earlier life of a node that joins (rule 3).
-func (s *State) forgetLife(r *Record, n *Node) {
-	if s.PolicyOf(r).Synchronous() == "" {
-		return
+// takeObservation takes what the owner of a service has seen.
+func (s *State) takeObservation(r *Record, seen Observation) {
+	family := s.PolicyOf(r).Synchronous()
+	if !SameNodes(r.Followers, seen.Followers) {
+		s.tell(changed, r)
 	}
-	switch pair := s.PairOf(r); n.Name {
-	case pair.SyncStandby:
-		r.sync = Unsynced
-	case pair.Primary:
-		r.confirmed = false
+	if !slices.Equal(r.Lagging, seen.Lagging) {
+		s.tell(changed, s.dependents(family)...)
+	}
+	r.Followers, r.Lagging = seen.Followers, seen.Lagging
+	if !seen.Position.Empty() {
+		s.setLastKnown(family, seen.Position)
 	}
 }
 
-// followOwner keeps Mirroring in step with a change of the service.
+// SameNodes reports whether two lists of followers differ at most in their numbers.
+func SameNodes(a, b []resource.Follower) bool {
+	return slices.EqualFunc(a, b, func(a, b resource.Follower) bool { return a.Node == b.Node })
+}
+
+// confirm notes that the owner is the primary of the newest pair.
+func (r *Record) confirm() { r.confirmed, r.continuous, r.lentTo = r.Owner, r.Owner, 0 }
+
+// forgetLife takes back what was granted to an earlier life of a node that joins (rule 3).
+func (s *State) forgetLife(r *Record, n *Node) {
+	if s.PolicyOf(r).CopyOn == n.ID {
+		s.forgetCopy(r)
+	}
+	if r.confirmed == n.ID || r.lentTo == n.ID {
+		r.confirmed = 0
+	}
+}
+
+// forgetCopy forgets what was known of a copy, because it may have other data from now on (rule 3).
+func (s *State) forgetCopy(x *Record) {
+	p := s.PolicyOf(x)
+	x.Holding, x.Checkup = Holding{}, Checkup{stalls: x.stalls}
+	for _, r := range s.Promoters(p.CopyOf) {
+		if s.PairOf(r).SyncStandby == s.NodeName(p.CopyOn) && r.sync == Synced {
+			r.sync = Unsynced
+		}
+		if r.continuous == p.CopyOn {
+			r.continuous = 0
+		}
+		if s.PolicyOf(r).Synchronous() == p.CopyOf {
+			s.tell(freed, r) // it may have waited for this copy's answer
+		}
+	}
+}
+
+// followOwner keeps Mirroring, Holding and Checkup in step with a change of a service.
 func (s *State) followOwner(r *Record, old Service) {
 	if old.State == r.State && old.Owner == r.Owner {
 		return
 	}
-	family := s.PolicyOf(r).Synchronous()
-	if family == "" {
-		r.Position = ""
+	if s.PolicyOf(r).CopyOf != "" {
+		s.forgetCopy(r)
+	}
+	if s.PolicyOf(r).Synchronous() == "" {
 		return
 	}
-	switch r.State {
-	case api.ServiceStarting:
-		for _, x := range s.records(s.relations.copies[family]) {
-			x.Position = ""
+	for _, x := range s.copiesOf(r) {
+		if r.State == api.ServiceStarted || old.State == api.ServiceStarting && x.Owner == old.Owner {
+			x.Holding = Holding{}
 		}
+	}
+	if r.State == api.ServiceStarting {
 		r.Followers = nil
-		r.confirmed = r.confirmed && s.NodeName(r.Owner) == s.PairOf(r).Primary
-	case api.ServiceStarted:
-		r.Position, r.confirmed = "", s.NodeName(r.Owner) == s.PairOf(r).Primary
+	}
+	switch {
+	case r.State != api.ServiceStarting && r.State != api.ServiceStarted:
+		return
+	case s.NodeName(r.Owner) == s.PairOf(r).Primary:
+		r.confirm()
+	case r.lentTo != 0:
+		r.confirmed = 0
+	default:
+		r.lentTo = r.Owner
 	}
 }
 
@@ -295,16 +368,19 @@ func (m PairMsg) Encode(s Stamp) []byte {
 	w.I64(m.Pair.Counter)
 	w.Text(m.Pair.Primary)
 	w.Text(m.Pair.SyncStandby)
-	w.U32(m.JoinSerial)
-	w.U32(m.Instance)
+	w.Text(m.Pair.abandoned)
+	w.U32(m.Life.JoinSerial)
+	w.U32(m.Life.Instance)
+	w.U64(m.Life.Epoch)
 	w.followers(m.Followers)
-	w.Text(m.Position)
+	w.texts(m.Lagging)
+	w.Text(m.Position.Text())
 	return w.Bytes()
 }
 
 func (r *reader) pairMsg() PairMsg {
-	m := PairMsg{PairOp(r.U8()), Pair{r.Text(), r.I64(), r.Text(), r.Text()}, r.U32(), r.U32(),
-		r.followers(), r.Text()}
+	m := PairMsg{PairOp(r.U8()), Pair{r.Text(), r.I64(), r.Text(), r.Text(), r.Text()}, Life{r.U32(), r.U32(), r.U64()},
+		Observation{r.followers(), r.texts(), r.position()}}
 	if m.Op >= pairOpCount || len(m.Pair.Primary)+len(m.Pair.SyncStandby) >= maxName {
 		r.Fail("operation %d of a pair", m.Op)
 	}

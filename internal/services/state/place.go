@@ -49,7 +49,7 @@ func (s *State) configured(r *Record, o outlook) scheduler.Service {
 
 // schedulerService describes a service as it is now.
 func (s *State) schedulerService(r *Record) scheduler.Service {
-	service := s.configured(r, outlook{caughtUp: true})
+	service := s.configured(r, outlook{switchover: true})
 	service.Owner, service.Tried = r.Owner, r.Tried
 	return service
 }

@@ -160,7 +160,7 @@ func (p *planner) finish() {
 			continue
 		}
 		next, looker := p.nextTask()
-		if next == nil && p.err == nil && p.awaitMoves() {
+		if next == nil && p.err == nil && (p.playHolding() || p.awaitMoves()) {
 			continue
 		}
 		if next == nil || p.err != nil {
@@ -202,8 +202,21 @@ func (p *planner) playPair(r *Record) {
 		p.send(owner, PairMsg{Op: PairSaved, Pair: pair.Next(p.now, owner.Name, "")}.Encode(p.stamp()))
 	case st.AwaitsStandby(r) && next != nil:
 		p.send(owner, PairMsg{Op: PairAppoint, Pair: pair.Next(p.now, owner.Name, next.Name),
-			JoinSerial: next.JoinSerial, Instance: next.Instance}.Encode(p.stamp()))
+			Life: st.LifeOf(pair.Service, next)}.Encode(p.stamp()))
 	}
+}
+
+// playHolding lets a copy for which a stopped service waits say that it holds what the record knows, and reports
+// whether there was one.
+func (p *planner) playHolding() bool {
+	for _, r := range p.st.OrderedRecords() {
+		family := p.st.PolicyOf(r).Synchronous()
+		if n := p.st.NodeNamed(p.st.Unread(r)); r.Owner == 0 && n != nil {
+			p.send(n, HoldingMsg{family, Holding{true, new(p.st.Settings.LastKnown(family))}}.Encode(p.stamp()))
+			return true
+		}
+	}
+	return false
 }
 
 // nextTask returns a service whose task can be done, and for TaskProbe a node that looks.

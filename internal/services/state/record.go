@@ -86,6 +86,9 @@ type Record struct {
 	Service
 	Appointment
 	Mirroring
+	// Holding and Checkup are those of a started copy with a synchronous resource.
+	Holding Holding
+	Checkup
 
 	// OwnerInstance is the process of rgmanager that Owner had when it got the service. If the node has another
 	// process now, the owner counts as lost until that one has joined. It means nothing while Owner is 0.

@@ -55,6 +55,8 @@ type Role struct {
 	// Synchronous says that a Pair decides who is eligible. Otherwise the attributes in Scores do.
 	Synchronous bool
 	Scores      []string
+	// Remote are the nodes whose copies are never synchronous.
+	Remote []string
 }
 
 // related reports whether the service has any relations.
@@ -129,7 +131,7 @@ func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees m
 		role := Role{Of: name}
 		if tree := trees[name]; tree != nil {
 			for _, x := range tree.Promotables() {
-				role.Synchronous = role.Synchronous || x.Synchronous()
+				role.Synchronous, role.Remote = role.Synchronous || x.Synchronous(), append(role.Remote, x.Remote()...)
 				if !x.Synchronous() {
 					role.Scores = append(role.Scores, x.ScoreAttribute())
 				}
@@ -325,6 +327,7 @@ func (w *writer) relations(p *ServicePolicy) {
 		w.Text(role.Of)
 		w.Bool(role.Synchronous)
 		w.texts(role.Scores)
+		w.texts(role.Remote)
 	}
 }
 
@@ -341,7 +344,7 @@ func (r *reader) relations(p *ServicePolicy) {
 	}
 	p.After, p.Uses = r.texts(), r.uses()
 	for range r.Count(maxServices, 7) {
-		p.Roles = append(p.Roles, Role{r.Text(), r.Bool(), r.texts()})
+		p.Roles = append(p.Roles, Role{r.Text(), r.Bool(), r.texts(), r.texts()})
 	}
 }
 

@@ -38,13 +38,15 @@ func (Promote) String() string { return "promote" }
 // Subject implements ServiceRequest.
 func (q Promote) Subject() (string, cluster.NodeID) { return q.Service, q.Node }
 
-// eligibility returns the promotion score of a node, and whether the node must not be promoted. caughtUp is as in
-// outlook. A service without <promote> has the score 0 everywhere.
-func (s *State) eligibility(r *Record, id cluster.NodeID, caughtUp bool) (score int64, ineligible bool) {
+// eligibility returns the promotion score of a node, and whether the node must not be promoted. switchover is as
+// in outlook. A service without <promote> has the score 0 everywhere.
+func (s *State) eligibility(r *Record, id cluster.NodeID, switchover bool) (score int64, ineligible bool) {
 	for _, role := range s.PolicyOf(r).Roles {
-		soon := caughtUp && r.State == api.ServiceStarted && s.Follows(r, id)
-		if role.Synchronous && !soon && !s.hasAllData(r, id) {
-			ineligible = true
+		switch {
+		case role.Synchronous && switchover && r.State == api.ServiceStarted && id != r.Owner:
+			ineligible = ineligible || !s.mayBecomePrimary(r, id)
+		case role.Synchronous:
+			ineligible = ineligible || !s.hasAllData(r, id)
 		}
 		for _, name := range role.Scores {
 			text, _ := s.Attribute(id, name)
@@ -57,6 +59,23 @@ func (s *State) eligibility(r *Record, id cluster.NodeID, caughtUp bool) (score 
 		}
 	}
 	return score, ineligible
+}
+
+// mayBecomePrimary reports whether a running primary may begin a switchover to a node. In a failover the synchronous
+// standby is tried whatever its checks say, because there is nothing to lose.
+func (s *State) mayBecomePrimary(r *Record, id cluster.NodeID) bool {
+	return !s.unfit(r, id) && (s.hasAllData(r, id) || slices.Contains(s.syncCandidates(r, r.Followers), id))
+}
+
+// ignoringData returns a scheduler.Service.Standing that refuses no node for its data or its promotion score.
+func ignoringData(
+	standing func(cluster.NodeID, []scheduler.Placement) scheduler.Standing,
+) func(cluster.NodeID, []scheduler.Placement) scheduler.Standing {
+	return func(id cluster.NodeID, earlier []scheduler.Placement) scheduler.Standing {
+		x := standing(id, earlier)
+		x.Ineligible = false
+		return x
+	}
 }
 
 // Eligible reports whether the copies on a node may be promoted for a service now.
@@ -125,12 +144,7 @@ func (s *State) servePromote(r *Record, from requester, q Promote) (api.Result, 
 	}
 	r.resetAttempt()
 	service := s.configured(r, outlook{})
-	standing := service.Standing
-	service.Standing = func(id cluster.NodeID, earlier []scheduler.Placement) scheduler.Standing {
-		x := standing(id, earlier)
-		x.Ineligible = false
-		return x
-	}
+	service.Standing = ignoringData(service.Standing)
 	placement := scheduler.Place(s.schedulerNodes(), service, s.running())
 	if !s.DependencyMet(r) || placement.Refusal(q.Node) != scheduler.Fits {
 		return api.ResultDepend, true
@@ -147,21 +161,26 @@ func (s *State) servePromote(r *Record, from requester, q Promote) (api.Result, 
 // force makes a node eligible if the request is enough for that, and reports whether it was.
 func (s *State) force(r *Record, q Promote) bool {
 	family, name := s.PolicyOf(r).Synchronous(), s.NodeName(q.Node)
-	old := s.Settings.Pair(family)
-	first := family != "" && old.Primary == ""
-	if !first && !q.AcceptLoss {
-		return false
-	}
-	who := cmp.Or(q.RequestedBy, "somebody")
-	if first {
+	pair, who := s.Settings.Pair(family), cmp.Or(q.RequestedBy, "somebody")
+	switch complete := family != "" && s.complete(r, name); {
+	case complete && pair.Primary == "":
 		s.log(0, platform.LevelNotice, r, "%s names %s as the first primary of %s", who, name, r.Name)
-	} else {
+	case complete:
+		s.log(0, platform.LevelNotice, r, "%s promotes %s on %s, which holds all that the other copies hold",
+			who, r.Name, name)
+	case !q.AcceptLoss:
+		return false
+	default:
 		s.log(0, platform.LevelAlert, r, "%s promotes %s on %s, and accepts that acknowledged data may be lost",
 			who, r.Name, name)
+		if family != "" {
+			pair = s.acceptLoss(r, name)
+			s.setLastKnown(family, resource.Position{})
+		}
 	}
 	r.forced = q.Node
 	if family != "" {
-		s.mergePair(old.Next(s.now, name, ""))
+		s.mergePair(pair.Next(s.now, name, ""))
 	}
 	return true
 }
@@ -187,11 +206,9 @@ func (s *State) waitForEligible(r *Record) api.Wait {
 	case pair.Primary == "":
 		w.Text = "waits until a person names the first primary"
 	case primary.Alive() && !s.hasAllData(r, primary.ID):
-		w.On = pair.SyncStandby
-		w.Text = "waits for " + w.On + ", which was the synchronous standby and may have been promoted since"
+		return s.doubtPrimary(r, primary.ID)
 	default:
-		w.On = pair.Primary
-		w.Text = "waits for the copy on " + w.On + ", which was promoted last and may alone have the newest data"
+		return waitForCopy(pair.Primary, "which was promoted last and may alone have the newest data")
 	}
 	return w
 }
@@ -223,13 +240,28 @@ func (s *State) Replication(r *Record) *api.Replication {
 		if r.State == api.ServiceStarted {
 			x.Followers = slices.Clone(r.Followers)
 		}
-		for _, n := range s.Nodes {
-			if c := s.On(p.Synchronous(), n.ID); c != nil && c.Position != "" {
-				x.Positions = append(x.Positions, api.Position{Node: n.Name, End: c.Position})
-			}
+		x.Data = s.copyData(r)
+		if last := s.Settings.LastKnown(pair.Service); !last.Empty() {
+			x.LastKnown = last.String()
 		}
 	}
 	return x
+}
+
+// copyData returns api.Replication.Data.
+func (s *State) copyData(r *Record) (all []api.CopyData) {
+	for _, x := range s.copiesOf(r) {
+		node := s.NodeName(s.PolicyOf(x).CopyOn)
+		d := api.CopyData{Node: node, Remote: s.isRemote(r, node)}
+		if s.reachable(x) {
+			d.Health, d.Stale = x.Health, s.stale(s.PolicyOf(x).CopyOf, x.Owner)
+		}
+		if p := s.positionOn(r, node); p != nil {
+			d.Holds, d.Complete = s.describe(r, *p), !p.Empty() && s.complete(r, node)
+		}
+		all = append(all, d)
+	}
+	return all
 }
 
 // Role returns api.Service.Role of a service.

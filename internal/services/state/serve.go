@@ -513,7 +513,7 @@ func (s *State) NextOwner(q ServiceRequest, not []cluster.NodeID) (next cluster.
 	default:
 		return 0, false
 	}
-	return s.placeAfterStop(r, not, target, outlook{caughtUp: true}), true
+	return s.placeAfterStop(r, not, target, outlook{switchover: true}), true
 }
 
 // movable reports whether a service is running and a request may stop it now.

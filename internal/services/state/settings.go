@@ -29,13 +29,16 @@ const (
 	SettingFrozen   SettingKind = "frozen"
 	SettingStandby  SettingKind = "standby"
 	SettingDisarmed SettingKind = "disarmed"
-	// These came with RolesVersion, and are no decisions of people; see attribute.go and pair.go.
+	// These came with RolesVersion, and are no decisions of people; see attribute.go, pair.go and data.go.
 	SettingAttribute SettingKind = "attribute"
 	SettingPair      SettingKind = "pair"
+	SettingPosition  SettingKind = "position"
 )
 
 // hasValue reports whether settings of the kind have Setting.Value.
-func (k SettingKind) hasValue() bool { return k == SettingAttribute || k == SettingPair }
+func (k SettingKind) hasValue() bool {
+	return k == SettingAttribute || k == SettingPair || k == SettingPosition
+}
 
 // Setting is the last decision about whether a service is disabled or frozen, a node is on standby,
 // or the cluster is disarmed. One that was taken back stays, so that it wins against older copies.
@@ -53,8 +56,10 @@ type Setting struct {
 	Until int64 `json:"until,omitempty"`
 	// By is State.DisarmedBy as of the decision, and "" whenever Until is 0.
 	By string `json:"by,omitempty"`
-	// Value is that of an attribute or a pair.
+	// Value is that of an attribute, a pair or a position.
 	Value string `json:"value,omitempty"`
+	// Abandoned has the timelines of Pair.Abandoned. It is "" unless What is SettingPair.
+	Abandoned string `json:"abandoned,omitempty"`
 }
 
 // Settings is a table of settings, sorted by name and kind. Only Merge adds to it.
@@ -88,7 +93,7 @@ func (c Setting) supersedes(old Setting) bool {
 		return c.On
 	}
 	return cmp.Or(cmp.Compare(c.MadeAt, old.MadeAt), cmp.Compare(c.Until, old.Until), cmp.Compare(c.By, old.By),
-		cmp.Compare(c.Value, old.Value)) > 0
+		cmp.Compare(c.Value, old.Value), cmp.Compare(c.Abandoned, old.Abandoned)) > 0
 }
 
 // Merge adds settings, and replaces those that are older. The result does not depend on their order.
@@ -117,6 +122,9 @@ func (w *writer) settings(t Settings) {
 		if c.What.hasValue() && w.Version >= RolesVersion {
 			w.Text(c.Value)
 		}
+		if c.What == SettingPair && w.Version >= RolesVersion {
+			w.Text(c.Abandoned)
+		}
 	}
 }
 
@@ -128,6 +136,9 @@ func (r *reader) settings() (t Settings) {
 		}
 		if c.What.hasValue() && r.Version >= RolesVersion {
 			c.Value = r.Text()
+		}
+		if c.What == SettingPair && r.Version >= RolesVersion {
+			c.Abandoned = r.Text()
 		}
 		t.Merge(c)
 	}
@@ -215,7 +226,7 @@ func (s *State) keepDisabled(r *Record) bool {
 // forgetRemoved takes back the settings about services that have left the configuration.
 func (s *State) forgetRemoved() {
 	for _, c := range slices.Clone(s.Settings) {
-		ofData := c.What == SettingPair && s.Version >= RolesVersion // the data stays on the nodes
+		ofData := (c.What == SettingPair || c.What == SettingPosition) && s.Version >= RolesVersion // see forgetData
 		if r := s.Records[c.Name]; c.On && r != nil && r.Removed && !ofData {
 			s.recordSetting(c.What, c.Name, false)
 		}

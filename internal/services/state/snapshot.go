@@ -107,11 +107,18 @@ func (w *writer) record(r *Record, withTexts bool) {
 		w.I64(r.MoveAt)
 		w.Node(r.awaited)
 		w.Node(r.forced)
-		w.bits(r.resting, r.confirmed, r.rescored)
+		w.bits(r.resting, r.rescored)
 		w.U8(uint8(r.sync))
 		w.I64(r.syncCounter)
 		w.followers(r.Followers)
-		w.Text(r.Position)
+		w.texts(r.Lagging)
+		w.Node(r.confirmed)
+		w.Node(r.continuous)
+		w.Node(r.lentTo)
+		w.holding(r.Holding)
+		w.health(r.Health)
+		w.U64(r.stalls)
+		w.U64(r.writtenIn)
 	}
 	if w.Version >= TestVersion {
 		w.U32(r.failedAttempts)
@@ -147,8 +154,10 @@ func (r *reader) record() *Record {
 	x.Appointment = Appointment{r.Node(), r.Node(), r.Bool()}
 	if r.Version >= RolesVersion {
 		x.MoveAt, x.awaited, x.forced = r.I64(), r.Node(), r.Node()
-		r.bits(&x.resting, &x.confirmed, &x.rescored)
-		x.sync, x.syncCounter, x.Followers, x.Position = SyncState(r.U8()), r.I64(), r.followers(), r.Text()
+		r.bits(&x.resting, &x.rescored)
+		x.sync, x.syncCounter, x.Followers, x.Lagging = SyncState(r.U8()), r.I64(), r.followers(), r.texts()
+		x.confirmed, x.continuous, x.lentTo = r.Node(), r.Node(), r.Node()
+		x.Holding, x.Checkup = r.holding(), Checkup{r.health(), r.U64(), r.U64()}
 	}
 	if r.Version >= TestVersion {
 		x.failedAttempts = r.U32()

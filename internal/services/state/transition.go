@@ -141,6 +141,9 @@ func (s *State) stopDone(r *Record, ok bool) {
 		end = api.ServiceRecovering
 	}
 	r.LocationKnown, r.OwnerInstance = true, 0
+	if r.lentTo == owner { // it tells its pair before its report
+		r.lentTo = 0
+	}
 	if r.retriesFailedStop {
 		r.StopFailedOn = 0
 	}
@@ -259,5 +262,6 @@ func (s *State) dropRecord(r *Record) {
 	delete(s.news, r)
 	if family := s.familyByName(r.Name); s.Version >= RolesVersion { // its successors have waited for this
 		s.tell(changed, s.Members(family)...)
+		s.forgetData(family)
 	}
 }

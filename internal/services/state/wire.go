@@ -45,6 +45,8 @@ const (
 	cmdSurvey
 	cmdPair
 	cmdNotified
+	cmdHolding
+	cmdHealth
 )
 
 // Stamp is what every message begins with.
@@ -153,6 +155,10 @@ func (r *reader) message(cmd command) Message {
 		return r.pairMsg()
 	case cmd == cmdNotified && r.Version >= RolesVersion:
 		return NotifiedMsg{r.Text(), r.Text(), r.U64()}
+	case cmd == cmdHolding && r.Version >= RolesVersion:
+		return HoldingMsg{r.Text(), r.holding()}
+	case cmd == cmdHealth && r.Version >= RolesVersion:
+		return HealthMsg{r.Text(), r.health(), r.U64()}
 	}
 	r.Fail("an unknown type")
 	return nil

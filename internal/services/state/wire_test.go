@@ -54,12 +54,19 @@ func rolesMessages(at Stamp) [][]byte {
 	p := &Policy{Nodes: []policyNode{{1, "a", []config.Arg{{Name: "site", Value: "east"}}, uses}},
 		Services: []ServicePolicy{{Name: "service:d@a", Recovery: recoverFence, Depend: []string{"e", "f"},
 			Relations: Relations{"service:d", 1, -1, []condition{need}, []condition{{}}, []condition{need, {}},
-				[]string{"g"}, true, false, false, uses, []Role{{"h", true, []string{"i"}}}, false, true}}}}
+				[]string{"g"}, true, false, false, uses, []Role{{"h", true, []string{"i"}, []string{"j"}}},
+				false, true}}}}
 	attribute := api.Attribute{Node: "lnxa", Name: "n", Value: "o", Lifetime: "reboot"}
-	pair := Pair{"service:pg", 2, "a", "b"}
+	end := resource.Position{System: "7", History: []resource.Timeline{{ID: 2, Begin: 3}}, End: 8}
+	pair := Pair{"service:pg", 2, "a", "b", "1:0"}
 	return [][]byte{
 		ConfigMsg{p}.Encode(at), JoinMsg{Settings: Settings{pair.Setting()}, Boot: 3}.Encode(at),
-		PairMsg{PairAppoint, pair, 4, 5, []resource.Follower{{Node: "b", Lag: 6, Backlog: 7}}, "0/8"}.Encode(at),
+		PairMsg{PairAppoint, pair.Abandon(end), Life{4, 5, 6},
+			Observation{[]resource.Follower{{Node: "b", Lag: 6, Backlog: 7}}, []string{"c"}, end}}.Encode(at),
+		HoldingMsg{"service:pg", Holding{true, &end}}.Encode(at),
+		HealthMsg{"service:pg", resource.Health{Stalled: "s", Unfit: "u", NotReplaying: true,
+			Problems: []resource.Problem{{Kind: "k", Text: "t", Remedy: "r", Minor: true}},
+			Digests:  []resource.Digest{{Name: "n", Sum: 9}}}, 3}.Encode(at),
 		NotifiedMsg{"j", "k", 9}.Encode(at), RequestMsg{10, Promote{"l", 11, true, "m"}}.Encode(at),
 		RequestMsg{12, SetAttribute{Attribute: attribute}}.Encode(at),
 	}

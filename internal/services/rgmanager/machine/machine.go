@@ -229,7 +229,7 @@ func (m *machine) Do(a executor.Action) {
 	case executor.Save:
 		m.saveServices(a.Services)
 	case executor.SaveSettings:
-		m.saveSettings(a.Settings)
+		m.saveSettings(a)
 	case executor.Survey:
 		m.onSurvey(a)
 	case executor.HardDown:

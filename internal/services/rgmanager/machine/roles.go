@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 	"unicode"
 
 	"github.com/haobox/haobox/internal/api"
@@ -93,6 +94,7 @@ func (m *machine) promote(ctx context.Context, in *api.Promote) (any, error) {
 	if n == nil {
 		return api.Answer{Code: api.ResultNoNode, Text: api.ResultNoNode.String()}, nil
 	}
+	m.awaitHoldings(ctx, in.Service)
 	var name string
 	a, err := m.await(ctx, func(answer func(executor.Reply)) func() {
 		name = m.Core().FullName(in.Service)
@@ -115,6 +117,19 @@ func (m *machine) promote(ctx context.Context, in *api.Promote) (any, error) {
 		out.Unsaved = m.awaitSaved(ctx, name) // it has enabled the service
 	}
 	return out, err
+}
+
+// awaitHoldings waits until the copies below a service have said where their data end. Each does so within
+// executor.ReadLimit of its start, and the decision about a promotion needs these answers.
+func (m *machine) awaitHoldings(ctx context.Context, service string) {
+	const pollInterval = 50 * time.Millisecond // our choice
+	for waited := time.Duration(0); waited <= executor.ReadLimit; waited += pollInterval {
+		unread := make(chan bool, 1)
+		ask := func() error { unread <- m.Core().AwaitsHolding(m.Core().FullName(service)); return nil }
+		if m.whenManaging(ctx, ask) != nil || !<-unread || m.d.Env.Clock.Sleep(ctx, pollInterval) != nil {
+			return
+		}
+	}
 }
 
 // attributes answers with all node attributes.

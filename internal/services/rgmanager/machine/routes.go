@@ -189,6 +189,9 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 // requestOne carries out a request for a service or a copy, which has its full name.
 func (m *machine) requestOne(ctx context.Context, in *api.Request, name string) (api.Answer, error) {
 	o := state.Options{Node: in.Target, ByDomain: in.ByDomain, Force: in.Force}
+	if in.Action == "enable" {
+		m.awaitHoldings(ctx, name)
+	}
 	a, err := m.submit(ctx, state.NewServiceRequest(in.Action, name, o))
 	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: a.Owner, Reason: a.Reason}
 	if err == nil && slices.Contains([]string{"enable", "disable", "freeze", "unfreeze"}, in.Action) {

@@ -27,6 +27,7 @@ type settingsWriter struct {
 	writing *state.SavedSettings // what is being written; nil unless a write is under way
 	written chan error           // gets the result of that write
 	lastErr error                // the error of the last write, which the log has reported
+	urgent  bool                 // pending has a change that the daemon should wait for
 	saved   []state.Setting      // what the file has
 }
 
@@ -65,8 +66,9 @@ func (m *machine) loadAdoptedAttributes() (all []api.Attribute) {
 }
 
 // saveSettings saves the settings.
-func (m *machine) saveSettings(all []state.Setting) {
-	m.settings.pending = &state.SavedSettings{Cluster: m.Conf().Name, Settings: all}
+func (m *machine) saveSettings(a executor.SaveSettings) {
+	m.settings.pending = &state.SavedSettings{Cluster: m.Conf().Name, Settings: a.Settings}
+	m.settings.urgent = m.settings.urgent || !a.Background
 	m.writeSettings()
 }
 
@@ -77,15 +79,19 @@ func (m *machine) writeSettings() {
 	if x.pending == nil || x.writing != nil {
 		return
 	}
-	saved, written := x.pending, make(chan error, 1)
-	x.writing, x.written = saved, written
+	saved, written, urgent := x.pending, make(chan error, 1), x.urgent
+	x.writing, x.written, x.urgent = saved, written, false
 	go func() {
 		text, _ := json.MarshalIndent(saved, "", "\t")        // texts and numbers cannot fail
 		_ = files.MkdirAll(path.Dir(api.SettingsFile), 0o755) // the write reports it
-		written <- files.WriteFile(api.SettingsFile, append(text, '\n'), 0o644)
+		err := files.WriteFile(api.SettingsFile, append(text, '\n'), 0o644)
+		written <- err
+		if err == nil { // after a failure, the next refresh tries again
+			m.d.Loop.Post(m.writeSettings)
+		}
 	}()
-	if x.lastErr != nil {
-		return // the next refresh looks at the result
+	if x.lastErr != nil || !urgent {
+		return
 	}
 	late, stop := m.d.Env.Clock.After(settingsWriteLimit)
 	defer stop()

@@ -1,0 +1,81 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// The kinds of problems that the data of a copy show. Its agent names further ones.
+const (
+	KindWaitDecision   api.ProblemKind = "wait-decision"
+	KindDiskStalled    api.ProblemKind = "disk-stalled"
+	KindStandbyUnfit   api.ProblemKind = "standby-unfit"
+	KindStandbyStale   api.ProblemKind = "standby-stale"
+	KindSettingsDiffer api.ProblemKind = "settings-differ"
+)
+
+// unfit returns why the promotion of a copy would fail now, or "".
+func unfit(d api.CopyData) string { return cmp.Or(d.Health.Stalled, d.Health.Unfit) }
+
+// judgeData adds the problems that the checks of a synchronous copy have seen, and returns the worst level.
+func (j *serviceJudge) judgeData(g api.Service, c *Copy) (worst api.Level) {
+	i := slices.IndexFunc(j.f.Status.Services, func(role api.Service) bool {
+		return role.Replication != nil && slices.Contains(role.Replication.Copies, g.CopyOf)
+	})
+	if i < 0 || g.State != api.ServiceStarted {
+		return api.LevelGood
+	}
+	role := j.f.Status.Services[i]
+	add := func(level api.Level, kind api.ProblemKind, text, remedy string) {
+		j.add(api.Problem{Level: level, Kind: kind, Object: c.Name, Text: c.Name + text, Remedy: remedy})
+		worst = max(worst, level)
+	}
+	d := role.Replication.On(g.CopyOn)
+	switch {
+	case d.Health.Stalled != "":
+		add(api.LevelBad, KindDiskStalled, " is stalled: "+d.Health.Stalled, "look at the storage of "+d.Node)
+	case d.Health.Unfit != "":
+		add(api.LevelBad, KindStandbyUnfit, " could not be promoted: "+d.Health.Unfit, "repair that on "+d.Node)
+	case d.Stale && c.Follower != nil:
+		add(api.LevelBusy, KindStandbyStale, " is behind with its replay, so it serves no read address", "")
+	}
+	for _, p := range d.Health.Problems {
+		add(map[bool]api.Level{true: api.LevelBusy, false: api.LevelBad}[p.Minor], api.ProblemKind(p.Kind), ": "+p.Text,
+			p.Remedy)
+	}
+	if names := drift(d.Health.Digests, role.Replication.On(role.OwnerName).Health.Digests); names != nil {
+		add(api.LevelBusy, KindSettingsDiffer, " differs from the primary in "+strings.Join(names, ", "),
+			`"haobox postgres set" and "haobox postgres hba" change all copies`)
+	}
+	return worst
+}
+
+// drift returns the sorted names of the settings in which two copies differ. It is nil if either has reported none.
+func drift(a, b []resource.Digest) (names []string) {
+	if len(a) == 0 || len(b) == 0 {
+		return nil
+	}
+	for _, d := range slices.Concat(a, b) {
+		if !slices.Contains(a, d) || !slices.Contains(b, d) {
+			names = append(names, d.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// decisionRemedy names the commands that lead on when data and record disagree.
+func decisionRemedy(g api.Service) string {
+	data, name := *cmp.Or(g.Replication, &api.Replication{}), shortName(g.Name)
+	repair := "if a node has the wrong data, mount its disk and restart its copy; "
+	if i := slices.IndexFunc(data.Data, func(d api.CopyData) bool { return d.Complete && !d.Remote }); i >= 0 {
+		node := data.Data[i].Node
+		return repair + `or run "haobox promote ` + name + " " + node + `", because ` + node +
+			" holds all that is known to exist"
+	}
+	return repair + `if the newest data are gone for good, "haobox promote ` + name + ` NODE --accept-loss" goes on`
+}

@@ -1,0 +1,171 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+// This file has the faults after which a record or a copy is not what it seems, and the administrator who deals with
+// them. A story has at most one of them: nobody can tell that a record and the data that would refute it are both old.
+
+// mislead switches a host off and damages its disks, or does nothing if the story has had such a fault. Often the
+// others have failed a moment before, or fail with it.
+func (r *replica) mislead(primary *replica, damage func()) {
+	d, w := r.db, r.h.w
+	if d.score != "" || d.misled {
+		return
+	}
+	d.misled = true
+	strike := func() {
+		if w.faultsOver {
+			return
+		}
+		r.h.crash()
+		damage()
+		if w.chance(60) {
+			w.losePower()
+		}
+	}
+	if r == primary || w.chance(30) {
+		strike()
+		return
+	}
+	primary.h.dies()
+	w.soon(30*time.Second, strike)
+}
+
+func loseRecord(r, primary *replica) {
+	r.mislead(primary, func() { r.h.savedSettings = slices.DeleteFunc(slices.Clone(r.h.savedSettings), isOfData) })
+}
+
+// restoreRecord brings the present record back later. One in which this node goes on alone is left out: only a node
+// that may be absent could refute it (docs/adr/0106).
+func restoreRecord(r, primary *replica) {
+	old := slices.DeleteFunc(slices.Clone(r.h.savedSettings), func(c state.Setting) bool { return !isOfData(c) })
+	if pair := state.Settings(old).Pair(r.db.family); pair.Primary == r.h.name {
+		return
+	}
+	r.mislead(primary, func() {
+		all := state.Settings(slices.DeleteFunc(slices.Clone(r.h.savedSettings), isOfData))
+		all.Merge(old...)
+		r.h.savedSettings = all
+	})
+}
+
+// hideData shows an old copy in the place of the data, as a disk does that is not mounted.
+func hideData(r, primary *replica) {
+	if r.h.w.chance(60) {
+		r = primary
+	}
+	r.mislead(primary, func() {
+		known := state.Settings(r.h.savedSettings).LastKnown(r.db.family)
+		if known.End == 0 {
+			return
+		}
+		r.hidden = new(r.log)
+		r.log.commits = min(r.log.commits, int(known.End)-1-r.h.w.rng.IntN(int(known.End)))
+		for r.log.line != nil && r.log.line.fork.commits >= r.log.commits {
+			r.log.line = r.log.line.fork.line
+		}
+		r.source = nil
+	})
+}
+
+// showForeignData puts another database in the place of the data.
+func showForeignData(r, primary *replica) {
+	if r.h.w.chance(60) {
+		r = primary
+	}
+	r.mislead(primary, func() {
+		if !state.Settings(r.h.savedSettings).LastKnown(r.db.family).Empty() {
+			r.hidden, r.foreign, r.log, r.source = new(r.log), true, position{commits: r.log.commits + 1000}, nil
+		}
+	})
+}
+
+// fillDisk lets the promotions of a copy fail before they change anything, and moves the role there.
+func fillDisk(r, primary *replica) {
+	w := r.h.w
+	r.fullUntil, r.fullSeen = w.sim.Now()+w.noteFaultDuration(w.upTo(time.Minute)), w.chance(30)
+	[]func(){primary.h.dies, func() { switchOver(r, primary) }}[w.rng.IntN(2)]()
+}
+
+// freezeDisk stops the writes of one copy for a while. Its server still answers.
+func freezeDisk(r, primary *replica) {
+	w := r.h.w
+	if w.chance(70) {
+		r = primary
+	}
+	w.flow()
+	r.frozenUntil = w.sim.Now() + w.noteFaultDuration(w.upTo(time.Minute))
+}
+
+// pauseStorage stops the writes of all copies.
+func pauseStorage(r, _ *replica) {
+	w := r.h.w
+	w.flow()
+	until := w.sim.Now() + w.noteFaultDuration(w.upTo(time.Minute))
+	for _, o := range r.db.replicas {
+		o.frozenUntil = until + w.upTo(2*time.Second)
+	}
+}
+
+// hangServer leaves a server that fails its checks.
+func hangServer(_, primary *replica) {
+	if primary.runs() {
+		primary.h.set(primary.key, broken)
+	}
+}
+
+// health returns Report.Health.
+func (r *replica) health() *resource.Health {
+	var h resource.Health
+	if r.frozen() {
+		h.Stalled = "its disk is frozen"
+	}
+	if !r.promoted && r.fullSeen && r.h.w.sim.Now() < r.fullUntil {
+		h.Unfit = "its disk is full"
+	}
+	return &h
+}
+
+// attend is the administrator after mislead. They do at once what status calls safe. All else waits until the faults
+// have ended: then they mount the missing disk, or accept a loss on a node that they know to have lost nothing.
+func (d *database) attend() {
+	w := d.w
+	h := w.hosts[w.rng.IntN(len(w.hosts))]
+	role := w.roleOn(h, d.family)
+	if !d.misled || h.rgmanager == nil || role == nil {
+		return
+	}
+	all := h.rgmanager.Core().Report().Services
+	i := slices.IndexFunc(all, func(g api.Service) bool { return g.Name == role.name })
+	if i < 0 || all[i].Replication == nil {
+		return
+	}
+	g := all[i]
+	waits := g.Wait.For == api.WaitForDecision || g.Wait.For == api.WaitForEligible
+	for _, r := range d.replicas {
+		switch {
+		case waits && d.everPromoted && g.Replication.Primary != "" && g.Replication.On(r.h.name).Complete:
+			w.count("promotions on a person's word")
+			w.sendRequest(h, state.Promote{Service: role.name, Node: r.h.id})
+		case !w.faultsOver:
+			continue
+		case waits && r.hidden != nil:
+			r.h.crash()
+			r.log, r.hidden, r.foreign = *r.hidden, nil, false
+			w.soon(5*time.Second, r.h.boot)
+		case waits && !r.foreign && r.log.has(d.acked):
+			w.sendRequest(h, state.Promote{Service: role.name, Node: r.h.id, AcceptLoss: true})
+		case r.refused && g.State == api.ServiceStarted:
+			w.sendRequest(h, state.SetAttribute{Attribute: api.Attribute{
+				Node: r.h.name, Name: resource.RebuildAttribute(d.family), Value: "1", Lifetime: api.UntilReboot,
+			}})
+		}
+	}
+}
