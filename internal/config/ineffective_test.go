@@ -57,7 +57,7 @@ func TestGrammar_EffectOrWarning(t *testing.T) {
 		t.Fatalf("one file has two effects:\n%s\n%s", plain, again)
 	}
 	code := source(t, "../services/agents/*.go") + source(t, "../services/state/policy.go") +
-		source(t, "resource/relations.go")
+		source(t, "../services/postgres/*.go") + source(t, "resource/relations.go")
 	for _, a := range config.GrammarAttrs(rules) {
 		if a.Rule != nil && reaches(a, rules, code) {
 			continue

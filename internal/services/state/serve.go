@@ -354,6 +354,11 @@ func (s *State) enableWithoutNode(r *Record, q pendingRequest, placement schedul
 	if slices.ContainsFunc(placement.Candidates, scheduler.Candidate.Occupied) {
 		return api.ResultNotExclusive, true
 	}
+	if s.PolicyOf(r).Synchronous() != "" { // status then says which data it waits for
+		s.recordSetting(SettingDisabled, r.Name, false)
+		s.update(r, func() { r.State = api.ServiceStopped })
+		r.resting = false
+	}
 	return api.ResultNotRunnable, true
 }
 
