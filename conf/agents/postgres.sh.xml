@@ -59,8 +59,8 @@
   <actions>
     <action name="start" timeout="600"/>
     <action name="stop" timeout="120"/>
-    <action name="status" timeout="30" interval="10"/>
-    <action name="monitor" timeout="30" interval="10"/>
+    <action name="status" timeout="30" interval="3"/>
+    <action name="monitor" timeout="30" interval="3"/>
     <action name="promote" timeout="600"/>
     <action name="demote" timeout="120"/>
     <action name="follow" timeout="86400"/>

@@ -530,8 +530,8 @@ var builtinRules = [...]Rule{
 	}, Actions: []Action{
 		{Name: "start", Timeout: 600},
 		{Name: "stop", Timeout: 120},
-		{Name: "status", Timeout: 30, Interval: 10},
-		{Name: "monitor", Timeout: 30, Interval: 10},
+		{Name: "status", Timeout: 30, Interval: 3},
+		{Name: "monitor", Timeout: 30, Interval: 3},
 		{Name: "promote", Timeout: 600},
 		{Name: "demote", Timeout: 120},
 		{Name: "follow", Timeout: 86400},

@@ -1,6 +1,6 @@
 package agents
 
-import "context"
+import "slices"
 
 // PostgresProcesses finds the processes of one PostgreSQL server, for the agent in package postgres. Those that work
 // in the data folder count, whoever has started them.
@@ -34,9 +34,9 @@ func (p PostgresProcesses) InData() []int { return p.s.extraProcesses(p.c) }
 // All returns InData, and the processes of PostgreSQL in the control group of the resource, sorted.
 func (p PostgresProcesses) All() []int { return p.s.leftovers(p.c, 0) }
 
-// End ends All, and everything else that the resource has started. It reports whether they are gone.
-func (p PostgresProcesses) End(ctx context.Context) bool {
-	return p.s.endLeftovers(ctx, p.c, 0) && p.c.endLeftovers(ctx, p.s.kill, 0)
+// Members returns All, and everything else that the resource has started, sorted.
+func (p PostgresProcesses) Members() []int {
+	return slices.Compact(slices.Sorted(slices.Values(append(p.InData(), p.c.resourceProcesses()...))))
 }
 
 // RemoveStaleLocks removes the lock files of a server that has died. None may be working in the data folder.

@@ -23,20 +23,15 @@ const (
 	// startWait is how long a start waits for the first connection. A server may need longer, for its recovery or
 	// for WAL that only a primary has. It counts as started all the same.
 	startWait = 10 * time.Second
-	// answerLimit is how long a server may take to answer a check. It is below the timeout of status.
+	// answerLimit is how long a server may take to answer a command of a person.
 	answerLimit = 25 * time.Second
-	// checkpointLimit is how long a stop waits for the checkpoint that it asks for first.
-	checkpointLimit = 10 * time.Second
-	// shutdownLimit is for a fast shutdown. With the other steps, it is below the timeout of stop.
-	shutdownLimit = 60 * time.Second
-	// abortLimit is for an immediate shutdown. PostgreSQL kills its children after 5 s of it.
-	abortLimit = 10 * time.Second
 )
 
 // Agent runs one copy of a PostgreSQL database with streaming replication (docs/adr/0102). It always
 // starts as a standby. All actions run in rgmanager's process, and keep a session with the server.
 func Agent(m agents.Machine) *agents.Agent {
 	var idle sync.Map // the *memory of each resource on which no action runs
+	var watches sync.Map
 	with := func(do func(instance, context.Context) error) agents.Action {
 		return func(ctx context.Context, c *agents.Call) error {
 			if err := agents.CheckName(c); err != nil {
@@ -47,6 +42,8 @@ func Agent(m agents.Machine) *agents.Agent {
 			}
 			p := newInstance(m, c)
 			key := c.Env.FS.Path(p.run) + "\n" + p.data
+			watched, _ := watches.LoadOrStore(key, p.watch)
+			p.watch, _ = watched.(*watch)
 			if kept, ok := idle.LoadAndDelete(key); ok {
 				p.memory, _ = kept.(*memory)
 			}
@@ -55,6 +52,9 @@ func Agent(m agents.Machine) *agents.Agent {
 					p.hangUp()
 				}
 			}()
+			if err := p.awaitDisk(ctx); err != nil {
+				return err
+			}
 			return do(p, ctx)
 		}
 	}
@@ -74,7 +74,7 @@ func Agent(m agents.Machine) *agents.Agent {
 }
 
 func newInstance(m agents.Machine, c *agents.Call) instance {
-	p := instance{Call: c, memory: &memory{}, m: m, run: c.RunFolder()}
+	p := instance{Call: c, memory: &memory{}, watch: &watch{}, m: m, run: c.RunFolder()}
 	if path.IsAbs(c.Param("data")) {
 		p.data = path.Clean(c.Param("data"))
 	}
@@ -299,105 +299,6 @@ func (p instance) stop(ctx context.Context) error {
 	}
 	_ = p.Env.FS.Remove(p.passFile()) // only follow makes one
 	return nil
-}
-
-// halt ends all processes of the resource, and any other server in its data folder.
-func (p instance) halt(ctx context.Context) error {
-	main := p.postmaster()
-	if main == 0 {
-		main = p.processes().Main()
-	} else if p.state() == statePromoted {
-		p.windDown(ctx)
-	}
-	p.hangUp()
-	if main != 0 {
-		p.Infof("Stopping the server in %s", p.data)
-		for _, step := range []struct {
-			signal int
-			wait   time.Duration
-		}{{agents.SIGINT, shutdownLimit}, {agents.SIGQUIT, abortLimit}} {
-			_ = p.m.Kill(main, step.signal) // what counts is whether it ends
-			if p.poll(ctx, step.wait, func() bool { return !agents.Alive(p.Call, main) }) {
-				break
-			}
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-			p.Warnf("The server in %s goes on %v after signal %d", p.data, step.wait, step.signal)
-		}
-	}
-	if !p.processes().End(ctx) {
-		return fmt.Errorf("processes of %s do not end, even when killed; look at the disk of %s", p.Instance(), p.data)
-	}
-	_ = p.Env.FS.Remove(p.pidFile()) // a server that ends in order removes it
-	if main != 0 {
-		p.Warn(p.markStandby())
-	}
-	return nil
-}
-
-// windDown makes the shutdown of a primary short. That writes a checkpoint, and waits for every standby that is
-// connected, even if it does not answer.
-func (p instance) windDown(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, checkpointLimit)
-	defer cancel()
-	row, err := p.row(ctx, 1, "CHECKPOINT; SELECT pg_current_wal_flush_lsn()")
-	if err != nil {
-		return // the shutdown will have to do
-	}
-	late := " FROM pg_stat_replication WHERE coalesce(flush_lsn, '0/0') < '" + parseLSN(row[0]).String() + "'"
-	if ok, _ := p.await(ctx, stallLimit, "count(*) = 0"+late); !ok {
-		_, err = p.query(ctx, "SELECT pg_terminate_backend(pid)"+late)
-		p.Warn(err)
-	}
-}
-
-func (p instance) status(ctx context.Context) error {
-	state, failed := p.state(), agents.Generic
-	if state == statePromoted {
-		failed = resource.ExitFailedPromoted
-	}
-	if p.postmaster() == 0 {
-		return p.statusWithoutServer(state)
-	}
-	asking, cancel := context.WithTimeout(ctx, answerLimit)
-	defer cancel()
-	row, err := p.row(asking, 2,
-		"SELECT pg_is_in_recovery(), CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END")
-	if err == nil {
-		p.inspect(asking, row[0] == "t")
-	}
-	switch {
-	case platform.Unknown(err):
-		return err
-	case errors.Is(err, errNotReady) && state != statePromoted && p.postmaster() != 0:
-		return nil // a standby in its recovery
-	case err != nil:
-		return agents.Fail(failed, "the server in %s does not answer: %s", p.data, err.Error())
-	case row[0] != "t":
-		return agents.Quiet(resource.ExitPromoted)
-	case state == statePromoted:
-		return agents.Fail(failed, "the server in %s has not finished its promotion", p.data)
-	case row[1] == "t":
-		return p.checkLimits(ctx)
-	}
-	return nil
-}
-
-func (p instance) statusWithoutServer(state string) error {
-	left := p.processes().All()
-	switch {
-	case len(left) > 0 && (state == statePromoted || !p.Exists(p.data+"/standby.signal")):
-		return agents.Fail(resource.ExitFailedPromoted, "process %d works in %s, but not in a server that the cluster runs",
-			left[0], p.data)
-	case len(left) > 0:
-		return agents.Fail(agents.Generic, "process %d works in %s, but not in a server that the cluster runs", left[0], p.data)
-	case state == stateResting:
-		return nil
-	case p.Exists(p.run + "/state"):
-		return agents.Fail(agents.NotRunning, "the server in %s has ended: %s", p.data, p.lastWords())
-	}
-	return agents.Quiet(agents.NotRunning)
 }
 
 // checkLimits fails if a standby has paused its replay because one of its limits is lower than the primary's. It still

@@ -14,6 +14,7 @@ type inspection func(p instance, ctx context.Context, standby bool, found *resou
 var inspections = []inspection{
 	// One on each line.
 	instance.inspectArchive,
+	instance.inspectFitness,
 }
 
 // inspect sets Report.Health of a server that answers.

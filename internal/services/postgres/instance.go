@@ -65,7 +65,8 @@ const (
 type instance struct {
 	*agents.Call
 	*memory
-	m agents.Machine
+	watch *watch
+	m     agents.Machine
 	// data is the data folder, and run the run-time folder of the resource.
 	data, run string
 }
@@ -249,7 +250,10 @@ func (p instance) control(ctx context.Context) (map[string]string, error) {
 
 // dial opens a session on the socket that the server names itself.
 func (p instance) dial(ctx context.Context) (conn *pgsql.Conn, err error) {
-	lock := strings.Split(p.readData("postmaster.pid"), "\n")
+	lock, err := p.readLock(ctx)
+	if err != nil {
+		return nil, err
+	}
 	if len(lock) <= lockState || strings.TrimSpace(lock[lockState]) == "starting" {
 		return nil, errNotReady // a question would only fill its log
 	}
@@ -257,6 +261,7 @@ func (p instance) dial(ctx context.Context) (conn *pgsql.Conn, err error) {
 		return nil, fmt.Errorf("the server in %s has no socket; set unix_socket_directories", p.data)
 	}
 	socket := lock[lockSockets] + "/.s.PGSQL." + strings.TrimSpace(lock[lockPort])
+	p.watch.socket.Store(&socket)
 	err = p.asOwner(func() error {
 		conn, err = pgsql.Dial(ctx, socket, map[string]string{
 			"user": p.Param("user"), "database": "postgres", "application_name": "haobox agent",

@@ -148,7 +148,9 @@ func (p instance) demote(ctx context.Context) error {
 	if err := p.endPromotion(ctx); err != nil {
 		return err
 	}
-	p.tellPosition(ctx)
+	if !p.unsettled() {
+		p.tellPosition(ctx)
+	}
 	return nil
 }
 
@@ -162,7 +164,7 @@ func (p instance) endPromotion(ctx context.Context) error {
 		}
 	}
 	started := p.Exists(p.run + "/state")
-	if err := p.halt(ctx); err != nil {
+	if err := p.silence(ctx); err != nil {
 		return err
 	}
 	if !started {

@@ -1,0 +1,68 @@
+package postgres
+
+import (
+	"context"
+	"sync"
+)
+
+// task is work that nobody can break off, such as a write to a frozen disk. It runs in a goroutine that may outlive
+// its action. There is at most one, so they do not pile up. Safe for concurrent use.
+type task[T any] struct {
+	mu   sync.Mutex
+	last *attempt[T]
+}
+
+// attempt is one run of a task.
+type attempt[T any] struct {
+	state    T
+	done     chan struct{}
+	panicked any
+}
+
+// start begins an attempt, unless one is under way. It returns the one that runs.
+func (t *task[T]) start(work func(*T)) *attempt[T] {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.last == nil || t.last.ended() {
+		a := &attempt[T]{done: make(chan struct{})}
+		t.last = a
+		go func() {
+			defer close(a.done)
+			defer func() { a.panicked = recover() }()
+			work(&a.state)
+		}()
+	}
+	return t.last
+}
+
+// running returns the attempt that is under way, or nil.
+func (t *task[T]) running() *attempt[T] {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.last == nil || t.last.ended() {
+		return nil
+	}
+	return t.last
+}
+
+func (a *attempt[T]) ended() bool {
+	select {
+	case <-a.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// wait reports whether the attempt ends before ctx does.
+func (a *attempt[T]) wait(ctx context.Context) bool {
+	select {
+	case <-a.done:
+	case <-ctx.Done():
+	}
+	ended := a.ended()
+	if ended && a.panicked != nil {
+		panic(a.panicked) // rgmanager survives that only in the goroutine of an action
+	}
+	return ended
+}

@@ -1,0 +1,28 @@
+package volume
+
+import (
+	"fmt"
+
+	"golang.org/x/sys/unix"
+)
+
+// Device returns the device that a file is on, "major:minor", or "".
+func Device(file string) string {
+	var st unix.Stat_t
+	if unix.Stat(file, &st) != nil {
+		return ""
+	}
+	return fmt.Sprintf("%d:%d", unix.Major(st.Dev), unix.Minor(st.Dev))
+}
+
+// Room returns how many bytes an ordinary user can still write into new files of a folder.
+func Room(dir string) (uint64, error) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(dir, &st); err != nil {
+		return 0, fmt.Errorf("ask for the room in %s: %w", dir, err)
+	}
+	if st.Files > 0 && st.Ffree == 0 { // some file systems do not count their inodes
+		return 0, nil
+	}
+	return st.Bavail * uint64(st.Frsize), nil
+}
