@@ -225,6 +225,8 @@ func (a *adoption) promoteFirst(ctx context.Context) error {
 		switch {
 		case err != nil || answer.Code == api.ResultOK:
 			return err
+		case answer.Code == api.ResultNo:
+			return a.behind(ctx)
 		case answer.Code != api.ResultAgain || !a.Clock.Now().Before(deadline):
 			return fmt.Errorf("promote %s on %s: %s; repair that, and repeat this command", a.name, a.node,
 				cmp.Or(answer.Reason, answer.Text))
@@ -233,6 +235,17 @@ func (a *adoption) promoteFirst(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// behind is the error for a first primary that lacks what another copy holds.
+func (a *adoption) behind(ctx context.Context) error {
+	if st, s, err := a.look(ctx, a.id()); err == nil && s.Replication != nil {
+		for _, line := range KnownData(st, s) {
+			a.Progress(line)
+		}
+	}
+	return fmt.Errorf(`another copy of %s may hold commits that %s lacks, so none was promoted; run "haobox promote `+
+		`%[1]s NODE" for the node with the right data`, a.name, a.node)
 }
 
 // awaitStandbys waits until the copies of all nodes that take services stream, and one of them is synchronous.

@@ -89,6 +89,7 @@ func (s *State) applyConfig(p *Policy) {
 	}
 	s.setPolicy(p)
 	s.cause = fmt.Sprintf("configuration %d", p.Version)
+	s.forgetData()
 	for _, x := range p.Nodes {
 		s.ensureNode(x.ID).Name = x.Name
 	}

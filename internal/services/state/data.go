@@ -277,14 +277,15 @@ func (s *State) sendersCopy(service string) *Record {
 	return x
 }
 
-// forgetData forgets the record of a service whose last copy has left the configuration. Anything can happen to its
-// data now, so a service that gets its name later begins without a primary.
-func (s *State) forgetData(service string) {
-	pair := s.Settings.Pair(service)
-	left := slices.ContainsFunc(s.OrderedRecords(), func(x *Record) bool { return s.familyByName(x.Name) == service })
-	if pair.Primary != "" && !left {
-		s.mergePair(Pair{Service: service, Counter: pair.Counter}.Next(s.now, "", ""))
-		s.setLastKnown(service, resource.Position{})
+// forgetData forgets the pairs of the services with copies that a new policy adds, before these get their records.
+// Such a pair is that of an earlier service with the same name, and anything may have happened to the data since. When
+// the cluster starts, the policy comes before the settings of the nodes.
+func (s *State) forgetData() {
+	for _, c := range slices.Clone(s.Settings) {
+		if c.What == SettingPair && s.relations.copies[c.Name] != nil && s.Members(c.Name) == nil {
+			s.mergePair(Pair{Service: c.Name, Counter: c.MadeAt}.Next(s.now, "", ""))
+			s.setLastKnown(c.Name, resource.Position{})
+		}
 	}
 }
 

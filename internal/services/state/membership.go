@@ -194,6 +194,7 @@ func (s *State) applyJoin(m JoinMsg) {
 		mayRunAnywhere := r.Owner == 0 && (!r.LocationKnown || s.Adopting()) && r.State != api.ServiceFailed
 		if r.Owner == n.ID || mayRunAnywhere {
 			s.reconcile(r, n, m)
+			s.noteOwner(r)
 		}
 	}
 	s.placeServices(n.ID, mayTakeServices)

@@ -348,8 +348,13 @@ func (s *State) followOwner(r *Record, old Service) {
 	if r.State == api.ServiceStarting {
 		r.Followers = nil
 	}
+	s.noteOwner(r)
+}
+
+// noteOwner notes who has got a service that promotes a synchronous resource, or was found to run it.
+func (s *State) noteOwner(r *Record) {
 	switch {
-	case r.State != api.ServiceStarting && r.State != api.ServiceStarted:
+	case r.State != api.ServiceStarting && r.State != api.ServiceStarted, s.PolicyOf(r).Synchronous() == "":
 		return
 	case s.NodeName(r.Owner) == s.PairOf(r).Primary:
 		r.confirm()

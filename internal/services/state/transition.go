@@ -262,6 +262,5 @@ func (s *State) dropRecord(r *Record) {
 	delete(s.news, r)
 	if family := s.familyByName(r.Name); s.Version >= RolesVersion { // its successors have waited for this
 		s.tell(changed, s.Members(family)...)
-		s.forgetData(family)
 	}
 }
