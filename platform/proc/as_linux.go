@@ -12,7 +12,8 @@ import (
 // opens and the sockets that it connects, but not for other goroutines. f must not start a program. A process that
 // is not root just calls f.
 func As(uid, gid int, f func() error) error {
-	if os.Getuid() != 0 || uid == 0 {
+	// Inside another call, the thread has that user's rights already, and must keep them afterwards.
+	if os.Getuid() != 0 || os.Geteuid() != 0 || uid == 0 {
 		return f()
 	}
 	// The kernel keeps rights for each thread. Go's own functions would change those of all threads.

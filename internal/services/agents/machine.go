@@ -76,7 +76,9 @@ var Kinds = []Kind{
 	{"nfsserver", "the NFS server of the node", NFSServer},
 	{"ocf", "an OCF agent", func(m Machine) *Agent { return OCFAgent(m.Kill) }},
 	{"ping", "the connection to other hosts", Ping},
-	{"postgres-8", "a PostgreSQL server", func(m Machine) *Agent { return Postgres(m.Kill, m.Client) }},
+	{"postgres-8", "a PostgreSQL server", func(m Machine) *Agent {
+		return confineTo(m, "postmaster_user", Postgres(m.Kill, m.Client))
+	}},
 	{"promote", "the promoted role of a service with copies", func(Machine) *Agent { return Promote() }},
 	{"samba", "a Samba file server", func(m Machine) *Agent { return Samba(m.Kill, m.Client) }},
 	{"script", "run an init script", func(m Machine) *Agent { return Script(m.Kill) }},

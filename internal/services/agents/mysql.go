@@ -140,6 +140,9 @@ func chownFolder(ctx context.Context, c *Call, dir, user string) error {
 	if !isUser(c, user) {
 		return nil
 	}
+	if !RootsAlone(c.Env.FS, dir) {
+		return Fail(Generic, "give %s to user %s: others than root can write in a folder above it", dir, user)
+	}
 	o, err := c.Exec(ctx, QueryLimit, "chown", "--", user, c.Env.FS.Path(dir))
 	if err != nil {
 		return err

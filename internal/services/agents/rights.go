@@ -1,0 +1,164 @@
+// This file keeps root away from the paths that a server's user controls. That user can put a link anywhere in its
+// folders, and so lead root to any file.
+
+package agents
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	accounts "os/user"
+	"path"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// RootsAlone reports whether only root can change where an absolute name leads: every folder on the way belongs to
+// root, and nobody else may write in it. The file at the end may be anybody's, or missing. Since only root can change
+// the answer, it still holds when the caller acts on it.
+func RootsAlone(files platform.FS, name string) bool {
+	if strings.HasPrefix(name, "/proc/") || strings.HasPrefix(name, "/sys/") {
+		return true
+	}
+	done, rest := "/", name
+	for _, own := range []string{pidRoot, confRoot, logRoot} { // Some systems let a group write in /var/log.
+		if below, found := strings.CutPrefix(name, own+"/"); found {
+			done, rest = own, below
+		}
+	}
+	for links := 0; rest != ""; {
+		var elem string
+		elem, rest, _ = strings.Cut(rest, "/")
+		next := path.Join(done, elem)
+		if next == done {
+			continue
+		}
+		if !rootsEntry(files, done, next) {
+			return false
+		}
+		target, err := files.Readlink(next)
+		if err != nil { // no link, or not there
+			done = next
+			continue
+		}
+		links++
+		if links > maxSymlinks {
+			return false
+		}
+		if path.IsAbs(target) {
+			done = "/"
+		}
+		rest = target + "/" + rest
+	}
+	return true
+}
+
+// rootsEntry reports whether only root can make or replace a name in a folder.
+func rootsEntry(files platform.FS, dir, name string) bool {
+	const othersWrite = 0o022 // An ACL shows in the bits of the group.
+	folder, err := files.Stat(dir)
+	if err != nil || !isRoots(folder) {
+		return isMissing(err) // The folder above is root's, so only root can make it.
+	}
+	if folder.Mode()&othersWrite == 0 {
+		return true
+	}
+	entry, err := files.Lstat(name)
+	return folder.Mode()&fs.ModeSticky != 0 && err == nil && isRoots(entry)
+}
+
+// isRoots reports whether a file belongs to root. A process of another user has no rights to misuse, and stands in.
+func isRoots(info fs.FileInfo) bool {
+	st, ok := info.Sys().(*syscall.Stat_t)
+	return ok && (st.Uid == 0 || int(st.Uid) == os.Getuid())
+}
+
+// Confine returns a file system in which root reads, makes and removes only what is RootsAlone. It does the rest in
+// asUser, with the rights of a server's user. Stat, Lstat and Readlink stay root's, so that the user cannot hide its
+// processes from a stop. The result of OpenRoot has root's rights again: only read through it.
+//
+// A name that was read from a link or a file of the user can be RootsAlone, and still the user has chosen it. The
+// caller must use asUser for that itself.
+func Confine(files platform.FS, asUser func(func() error) error) platform.FS {
+	return confinedFS{files, asUser}
+}
+
+type confinedFS struct {
+	platform.FS
+	asUser func(func() error) error
+}
+
+// do calls f with the rights that fit all names.
+func (c confinedFS) do(f func() error, names ...string) error {
+	for _, name := range names {
+		if !RootsAlone(c.FS, name) {
+			return c.asUser(f)
+		}
+	}
+	return f()
+}
+
+// confined is do for a call with a result.
+func confined[T any](c confinedFS, name string, f func(string) (T, error)) (result T, err error) {
+	err = c.do(func() error { result, err = f(name); return err }, name)
+	return result, err
+}
+
+func (c confinedFS) Open(name string) (platform.File, error) { return confined(c, name, c.FS.Open) }
+func (c confinedFS) ReadFile(name string) ([]byte, error)    { return confined(c, name, c.FS.ReadFile) }
+func (c confinedFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	return confined(c, name, c.FS.ReadDir)
+}
+func (c confinedFS) OpenRoot(name string) (*os.Root, error) { return confined(c, name, c.FS.OpenRoot) }
+
+func (c confinedFS) OpenFile(name string, flag int, perm fs.FileMode) (platform.File, error) {
+	return confined(c, name, func(string) (platform.File, error) { return c.FS.OpenFile(name, flag, perm) })
+}
+
+func (c confinedFS) WriteFile(name string, data []byte, perm fs.FileMode) error {
+	return c.do(func() error { return c.FS.WriteFile(name, data, perm) }, name)
+}
+
+func (c confinedFS) Symlink(target, name string) error {
+	return c.do(func() error { return c.FS.Symlink(target, name) }, name)
+}
+
+func (c confinedFS) MkdirAll(name string, perm fs.FileMode) error {
+	return c.do(func() error { return c.FS.MkdirAll(name, perm) }, name)
+}
+
+func (c confinedFS) Rename(from, to string) error {
+	return c.do(func() error { return c.FS.Rename(from, to) }, from, to)
+}
+
+func (c confinedFS) Remove(name string) error {
+	return c.do(func() error { return c.FS.Remove(name) }, name)
+}
+
+// confineTo makes the actions of an agent use Confine, with the user that a parameter names.
+func confineTo(m Machine, param string, a *Agent) *Agent {
+	if !m.IsRoot {
+		return a
+	}
+	for _, action := range []*Action{&a.Validate, &a.Start, &a.Stop, &a.Status} {
+		do := *action
+		*action = func(ctx context.Context, c *Call) error {
+			u, err := accounts.Lookup(c.Param(param))
+			if platform.Unknown(err) {
+				return err
+			}
+			if err != nil { // No such user controls anything, and a start refuses the name.
+				return do(ctx, c)
+			}
+			uid, _ := strconv.Atoi(u.Uid) // they are numbers on Linux
+			gid, _ := strconv.Atoi(u.Gid)
+			own := *c
+			own.Env.FS = Confine(c.Env.FS, func(f func() error) error { return m.AsUser(uid, gid, f) })
+			return do(ctx, &own)
+		}
+	}
+	return a
+}
