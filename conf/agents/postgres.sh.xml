@@ -30,6 +30,26 @@
       <shortdesc lang="en">Password for the replication</shortdesc>
       <content type="string"/>
     </parameter>
+    <parameter name="sslmode">
+      <longdesc lang="en">How a standby checks the primary: prefer, require, verify-ca or verify-full. With verify-full, the certificate must have the name of the node.</longdesc>
+      <shortdesc lang="en">TLS for the replication</shortdesc>
+      <content type="string" default="prefer"/>
+    </parameter>
+    <parameter name="sslrootcert">
+      <longdesc lang="en">The file with the authorities that sign the certificates of the servers.</longdesc>
+      <shortdesc lang="en">Authorities for the replication</shortdesc>
+      <content type="string"/>
+    </parameter>
+    <parameter name="sslcert">
+      <longdesc lang="en">The certificate that a standby shows, if pg_hba.conf asks for one.</longdesc>
+      <shortdesc lang="en">Client certificate for the replication</shortdesc>
+      <content type="string"/>
+    </parameter>
+    <parameter name="sslkey">
+      <longdesc lang="en">The key of sslcert.</longdesc>
+      <shortdesc lang="en">Client key for the replication</shortdesc>
+      <content type="string"/>
+    </parameter>
     <parameter name="rebuild">
       <longdesc lang="en">Copy the primary's data if the folder is empty, or cannot follow the primary otherwise. The old folder is renamed and kept.</longdesc>
       <shortdesc lang="en">Copy the primary's data when needed</shortdesc>

@@ -68,7 +68,8 @@ type Copy struct {
 	// Abandoned are the timelines that a safe failover has left, or whose loss a person has accepted. What they have
 	// beyond the primary's history may be discarded.
 	Abandoned []Timeline
-	// Rebuild says that a person has asked to replace the data of this copy, whatever they are.
+	// Rebuild says that a person has asked to replace the data of this copy, whatever they are. A start then succeeds
+	// without looking at them.
 	Rebuild bool
 	// Notice is the change that is under way, or nil.
 	Notice *Notice

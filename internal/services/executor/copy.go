@@ -80,6 +80,7 @@ func (c *Core) describeCopy(l *localService) *resource.Copy {
 	}
 	x := &resource.Copy{Node: l.name[len(l.family)+1:], Probe: !l.possiblyRunning}
 	x.Service = strings.TrimPrefix(l.family, "service:")
+	x.Rebuild = c.st.RebuildWanted(l.family, x.Node)
 	copies := resource.AllCopies
 	for i := range c.conf.policy.Services {
 		p := &c.conf.policy.Services[i]

@@ -85,7 +85,9 @@ func (s *Server) findObstacles(sends, waits, listens bool) {
 	}
 	// Each unlogged table has such a file (PostgreSQL documentation, "Database File Layout").
 	for _, pattern := range []string{"/base/*/*_init", "/pg_tblspc/*/*/*/*_init"} {
-		if found, _ := filepath.Glob(s.own.Env.FS.Path(s.own.data) + pattern); found != nil {
+		var found []string
+		_ = s.own.asOwner(func() (err error) { found, err = filepath.Glob(s.own.Env.FS.Path(s.own.data) + pattern); return })
+		if found != nil {
 			note(true, "it has unlogged tables, which every start would empty; run ALTER TABLE ... SET LOGGED")
 			return
 		}

@@ -78,6 +78,9 @@ func newInstance(m agents.Machine, c *agents.Call) instance {
 	if path.IsAbs(c.Param("data")) {
 		p.data = path.Clean(c.Param("data"))
 	}
+	if m.IsRoot {
+		c.Env.FS = agents.Confine(c.Env.FS, p.asOwner)
+	}
 	return p
 }
 
@@ -94,6 +97,9 @@ func (p instance) validate(context.Context) error {
 		return p.Misconfigured("min_copies of %s is %q; it must be 1 or 2", p.Instance(), v)
 	}
 	if _, _, err := p.owner(); err != nil {
+		return err
+	}
+	if err := p.validateTLS(); err != nil || p.rebuildAsked() && !p.Report.Rebuilt {
 		return err
 	}
 	filled, err := p.hasData()
@@ -233,7 +239,7 @@ func (p instance) prepareStart(set runSettings) error {
 		p.Warn(p.makeFolder(socketFolder))
 		p.Warn(p.asOwner(func() error { return os.Chmod(p.Env.FS.Path(socketFolder), 0o755) }))
 	}
-	p.Warn(p.asOwner(p.admitStandbys))
+	p.Warn(p.admitNodes(context.Background(), false))
 	if err := p.asOwner(func() error { return p.processes().RemoveStaleLocks() }); err != nil {
 		return err
 	}
@@ -249,32 +255,6 @@ func (p instance) markStandby() error {
 		}
 		return f.Close()
 	})
-}
-
-// admission lets the standbys in. pg_rewind needs an ordinary session.
-const admission = "# For the standbys; added by haobox. You may narrow the addresses to those of the nodes.\n" +
-	"host replication,postgres " + Login + " all scram-sha-256\n"
-
-// admitStandbys puts our login at the top of pg_hba.conf, unless a line names it.
-func (p instance) admitStandbys() error {
-	file := agents.PostgresSetting(p.Call, p.config(), "hba_file")
-	if file == "" {
-		file = path.Dir(p.config()) + "/pg_hba.conf"
-	}
-	text, err := agents.ReadLimited(p.Call, file, maxConf)
-	if err != nil {
-		return err
-	}
-	for line := range strings.Lines(string(text)) {
-		if f := strings.Fields(line); len(f) > 2 && strings.HasPrefix(f[0], "host") && f[2] == Login {
-			return nil
-		}
-	}
-	if err := p.Env.FS.WriteFile(file, append([]byte(admission), text...), 0o640); err != nil {
-		return fmt.Errorf("add the login %s to %s: %w", Login, file, err)
-	}
-	p.Noticef("Added the login %s to %s", Login, file)
-	return nil
 }
 
 // writePassword gives the password of our login to PostgreSQL's programs.

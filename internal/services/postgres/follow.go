@@ -59,7 +59,7 @@ type upstream struct {
 // conninfo returns how this node logs in to the primary.
 func (p instance) conninfo(host string) string {
 	quote := strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace
-	return fmt.Sprintf("host='%s' port=%s user=%s passfile='%s' connect_timeout=%d", quote(host), p.Param("port"),
+	return fmt.Sprintf("%s port=%s user=%s passfile='%s' connect_timeout=%d", p.endpoint(host), p.Param("port"),
 		Login, quote(p.Env.FS.Path(p.passFile())), int(connectLimit.Seconds()))
 }
 
@@ -185,7 +185,7 @@ func (p instance) askWith(ctx context.Context, to *upstream, kind, sql string) (
 		return strings.Split(out[strings.LastIndex(out, "\n")+1:], "|"), nil
 	}
 	for _, refusal := range []string{"authentication failed", "pg_hba.conf", "permission denied", "no password",
-		"must be superuser"} {
+		"must be superuser", "certificate", "does not support SSL"} {
 		if strings.Contains(o.Text, refusal) {
 			return nil, fmt.Errorf("%s refuses the login %s: %s; postgres.sh(8) shows what it needs", to.node,
 				Login, o.Lines()[0])
@@ -288,9 +288,6 @@ func (p instance) compareWAL(ctx context.Context, to *upstream, own holding, fro
 	return err != nil || row[0] == "" || row[0] == hex.EncodeToString(local), row[1] == "t", nil
 }
 
-// sibling returns a name beside the data folder, on the same disk even if that folder is a link.
-func (p instance) sibling(suffix string) string { return p.ResolveMountPoint(p.data, nil) + suffix }
-
 // rewindMark exists while pg_rewind may have left the data half changed. It would remove a file among them.
 func (p instance) rewindMark() string { return p.sibling(".rewind/begun") }
 
@@ -301,24 +298,6 @@ func (p instance) keptName(kind string) string {
 		name += "+"
 	}
 	return name
-}
-
-// move renames a folder beside the data folder, for good.
-func (p instance) move(from, to string) error {
-	parent, err := p.Env.FS.OpenRoot(path.Dir(from))
-	if err != nil {
-		return err
-	}
-	defer parent.Close()
-	rename := func() error { return parent.Rename(path.Base(from), path.Base(to)) }
-	err = p.asOwner(rename)
-	if errors.Is(err, os.ErrPermission) {
-		err = rename()
-	}
-	if err != nil {
-		return err
-	}
-	return p.syncFolder(path.Dir(from))
 }
 
 func (p instance) syncFolder(dir string) error {
@@ -411,80 +390,4 @@ func (p instance) saveFile(name, dir string) error {
 	}
 	_, err = io.Copy(to, from)
 	return errors.Join(err, to.Sync(), to.Close())
-}
-
-// rebuild takes a base backup beside the data folder, and then exchanges the two.
-func (p instance) rebuild(ctx context.Context, to *upstream) error {
-	if err := p.rest(ctx); err != nil {
-		return err
-	}
-	data, fresh := p.sibling(""), p.sibling(".incomplete")
-	if mounts, _ := agents.Mounts(p.Call); agents.MountAt(mounts, data) != nil {
-		return fmt.Errorf("%s is a mount point, so it cannot be rebuilt; keep the data in a folder below it", data)
-	}
-	if err := p.claimSlot(ctx, to); err != nil {
-		return err
-	}
-	if err := p.backUp(ctx, to, fresh); err != nil {
-		return err
-	}
-	filled, err := p.hasData()
-	if err != nil {
-		return err
-	}
-	if filled {
-		kept := p.keptName("old")
-		if err := p.move(data, kept); err != nil {
-			return err
-		}
-		p.Noticef("The old data of %s are in %s; remove that folder when you no longer need them", p.Instance(), kept)
-	} else if err := p.Env.FS.Remove(data); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	if work := path.Dir(p.rewindMark()); p.Exists(work) {
-		if err := p.move(work, p.keptName("diverged")); err != nil {
-			return err
-		}
-	}
-	if err := p.move(fresh, data); err != nil {
-		return err
-	}
-	return p.validate(ctx)
-}
-
-// backUp fills a folder from the primary. What is in it is the rest of an earlier try.
-func (p instance) backUp(ctx context.Context, to *upstream, dir string) error {
-	empty := func() error {
-		entries, err := p.Env.FS.ReadDir(dir)
-		for _, e := range entries {
-			err = errors.Join(err, os.RemoveAll(p.Env.FS.Path(dir+"/"+e.Name())))
-		}
-		return err
-	}
-	if err := p.makeFolder(dir); err != nil {
-		return err
-	}
-	if err := p.asOwner(empty); err != nil {
-		return err
-	}
-	cmd, err := p.command(to.version, "pg_basebackup", "--no-password", "--checkpoint=fast", "--wal-method=stream",
-		"--no-manifest", "--no-clean", "--slot", slotName(p.meta("on_node")), "--pgdata", p.Env.FS.Path(dir),
-		"--dbname", p.conninfo(to.host))
-	if err != nil {
-		return err
-	}
-	cmd.Limit = copyLimit
-	o, err := p.Run(ctx, cmd)
-	if err != nil || o.OK() || ctx.Err() != nil {
-		return cmp.Or(err, ctx.Err())
-	}
-	p.Warn(p.asOwner(empty))
-	why := o.ExitText()
-	if i := slices.IndexFunc(o.Lines(), func(l string) bool { return strings.Contains(l, "error:") }); i >= 0 {
-		why = o.Lines()[i]
-	}
-	if p.Shortage() != nil || strings.Contains(why, "connection to server") {
-		return later("copy the data of %s: %s", to.node, why)
-	}
-	return fmt.Errorf("copy the data of %s to %s: %s; it is tried again when the copy starts", to.node, dir, why)
 }

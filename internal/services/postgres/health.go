@@ -15,6 +15,7 @@ var inspections = []inspection{
 	// One on each line.
 	instance.inspectArchive,
 	instance.inspectFitness,
+	instance.inspectAdmission,
 }
 
 // inspect sets Report.Health of a server that answers.

@@ -83,6 +83,8 @@ type memory struct {
 	overridden bool
 	// confirmed has the last position that a primary has reported.
 	confirmed confirmed
+	// admission is the last look at pg_hba.conf, or nil.
+	admission *admission
 }
 
 // meta returns a field of resource.Copy.
@@ -146,42 +148,13 @@ func (p instance) readData(name string) (text string) {
 	return text
 }
 
-// makeFolder makes a folder of the server's user, unless it is there.
-func (p instance) makeFolder(dir string) error {
-	uid, gid, err := p.owner()
-	if err != nil {
-		return err
-	}
-	err = p.asOwner(func() error { return p.Env.FS.MkdirAll(dir, 0o700) })
-	if !errors.Is(err, os.ErrPermission) {
-		return err
-	}
-	if err := p.Env.FS.MkdirAll(path.Dir(dir), 0o755); err != nil {
-		return err
-	}
-	parent, err := p.Env.FS.OpenRoot(path.Dir(dir))
-	if err != nil {
-		return err
-	}
-	defer parent.Close()
-	if err := parent.Mkdir(path.Base(dir), 0o700); err != nil {
-		return err
-	}
-	return parent.Lchown(path.Base(dir), uid, gid)
-}
-
-// hasData reports whether the data folder has anything in it. An error says that this is not known.
-func (p instance) hasData() (bool, error) {
-	entries, err := p.Env.FS.ReadDir(p.data)
-	if errors.Is(err, os.ErrNotExist) {
-		return false, nil
-	}
-	return len(entries) > 0, err
-}
-
 // config returns the administrator's postgresql.conf.
 func (p instance) config() string {
-	return cmp.Or(p.Param("config_file"), agents.PostgresConfig(p.Call, p.data))
+	file := p.Param("config_file")
+	if file == "" { // The server's user chooses what Debian's files include.
+		_ = p.asOwner(func() error { file = agents.PostgresConfig(p.Call, p.data); return nil })
+	}
+	return cmp.Or(file, p.data+"/postgresql.conf")
 }
 
 // binFolder returns the programs of a major version, or of the newest one for "".
@@ -222,6 +195,9 @@ func (p instance) version() string {
 // the resource, so that a stop finds it even after a crash of rgmanager.
 func (p instance) command(version, program string, args ...string) (platform.Cmd, error) {
 	dir, err := p.binFolder(version)
+	if err != nil && program == "psql" { // Any will do, and the data may be of a version that is gone.
+		dir, err = p.binFolder("")
+	}
 	cmd := p.Command(dir+"/"+program, args...)
 	cmd.Env = append(cmd.Env, "PGPASSFILE="+p.Env.FS.Path(p.passFile()))
 	if p.m.IsRoot {

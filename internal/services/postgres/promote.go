@@ -183,6 +183,7 @@ type progress struct {
 const sendersSQL = "pg_stat_get_wal_senders() w JOIN pg_get_replication_slots() s ON s.active_pid = w.pid"
 
 func (p instance) followers(ctx context.Context) error {
+	p.keepAdmitting(ctx) // A new node must not wait for the next check.
 	// The views would also read the state of every session. A base backup streams too, but replays nothing.
 	rows, err := p.query(ctx, "SELECT s.slot_name, w.flush_lsn, w.replay_lsn, own, "+
 		"current_setting('synchronous_standby_names'), current_setting('synchronous_commit') "+

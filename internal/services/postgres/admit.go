@@ -1,0 +1,234 @@
+// This file lets the nodes, and only them, log in to each other's servers.
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/host"
+)
+
+// admitInterval is between two looks at the names of the nodes and at the administrator's rules. Our choice: it is
+// just below the interval of status.
+const admitInterval = 9 * time.Second
+
+// sslModes are libpq's values of sslmode that use TLS if the server has it.
+var sslModes = []string{"prefer", "require", "verify-ca", "verify-full"}
+
+// hbaLock is held while a pg_hba.conf is read and written back.
+var hbaLock sync.Mutex
+
+// admission runs admitNodes in the background.
+type admission struct {
+	task task[error]
+	// run is the last one that was begun, with hosts and at the time began.
+	run   *attempt[error]
+	hosts string
+	began time.Time
+	// fault is the result of the last run that has ended.
+	fault error
+}
+
+// keepAdmitting brings pg_hba.conf of a running server up to date. No action waits for the name service or the disk.
+func (p instance) keepAdmitting(ctx context.Context) {
+	if p.admission == nil {
+		p.admission = &admission{}
+	}
+	a, now := p.admission, p.Env.Clock.Now()
+	if a.run != nil {
+		if !a.run.ended() || !a.run.wait(ctx) {
+			return
+		}
+		a.fault = a.run.state
+		if a.hosts == p.meta("hosts") && now.Sub(a.began) < admitInterval {
+			return
+		}
+	}
+	a.hosts, a.began = p.meta("hosts"), now
+	a.run = a.task.start(func(err *error) { *err = p.admitNodes(context.WithoutCancel(ctx), true) })
+}
+
+// inspectAdmission is the inspection that keeps pg_hba.conf up to date.
+func (p instance) inspectAdmission(ctx context.Context, _ bool, found *resource.Health) {
+	p.keepAdmitting(ctx)
+	if fault := p.admission.fault; fault != nil {
+		found.Problems = append(found.Problems, resource.Problem{Kind: "nodes-not-admitted", Minor: true,
+			Text: fault.Error(), Remedy: "repair that, or a standby may be refused; see postgres.sh(8)"})
+	}
+}
+
+// setting returns what the server's files say about a setting, or "". The server's user chooses these files.
+func (p instance) setting(name string) (value string) {
+	_ = p.asOwner(func() error {
+		value = cmp.Or(agents.PostgresSetting(p.Call, p.data+"/postgresql.auto.conf", name),
+			agents.PostgresSetting(p.Call, p.confFile(), name))
+		return nil
+	})
+	return value
+}
+
+// admitNodes puts our lines at the top of pg_hba.conf, and has a running server read them. Without refresh, it asks
+// the name service only about new nodes.
+func (p instance) admitNodes(ctx context.Context, refresh bool) error {
+	hosts := strings.Fields(p.meta("hosts"))
+	if len(hosts) == 0 {
+		return nil
+	}
+	file := cmp.Or(p.setting("hba_file"), path.Dir(p.config())+"/pg_hba.conf")
+	var text []byte
+	read := func() (err error) { text, err = agents.ReadLimited(p.Call, file, maxConf); return err }
+	if err := p.asOwner(read); err != nil {
+		return fmt.Errorf("cannot admit the nodes: %w", err)
+	}
+	_, known := splitHBA(string(text))
+	sources, unknown := p.findSources(ctx, hosts, known, refresh)
+	tls := slices.Contains([]string{"on", "true", "yes", "1"}, strings.ToLower(p.setting("ssl"))) ||
+		slices.Contains(sslModes[1:], p.Param("sslmode"))
+	changed := false
+	hbaLock.Lock()
+	defer hbaLock.Unlock()
+	err := p.asOwner(func() error {
+		if err := read(); err != nil {
+			return err
+		}
+		others, _ := splitHBA(string(text))
+		wanted := nodeBlock(sources, others, tls) + others
+		changed = wanted != string(text)
+		if !changed {
+			return nil
+		}
+		return p.Env.FS.WriteFile(file, []byte(wanted), 0o640)
+	})
+	if err != nil { // Its text has the name of a temporary file, which is new each time.
+		_, why, _ := strings.Cut(err.Error(), ": ")
+		return fmt.Errorf("cannot write the lines for the nodes into %s: %s", file, why)
+	}
+	if changed {
+		p.Noticef("Wrote the lines for the nodes into %s", file)
+	}
+	if main := p.postmaster(); changed && main != 0 {
+		_ = p.m.Kill(main, agents.SIGHUP) // A server that has just ended reads them at its start.
+	}
+	return unknown
+}
+
+// findSources returns the addresses from which the nodes may connect. A name that does not resolve keeps those that
+// are known. pg_hba.conf gets no names, because the server would then look up the address of every client.
+func (p instance) findSources(ctx context.Context, hosts []string, known []source, refresh bool) ([]source, error) {
+	var all []source
+	var unknown error
+	add := func(a netip.Addr, of string) {
+		a = a.Unmap().WithZone("")
+		if !slices.ContainsFunc(all, func(s source) bool { return s.address == a }) {
+			all = append(all, source{a, of})
+		}
+	}
+	for _, name := range hosts {
+		var found, before []netip.Addr
+		for _, s := range known {
+			if s.of == name {
+				before = append(before, s.address)
+			}
+		}
+		if refresh || before == nil {
+			found, _ = host.Addresses(ctx, p.Env.Runner, name) // No answer and no address are the same here.
+			slices.SortFunc(found, netip.Addr.Compare)
+		}
+		if len(found) == 0 {
+			found = before
+		}
+		if len(found) == 0 {
+			unknown = fmt.Errorf("cannot admit %s, because that name has no address", name)
+		}
+		for _, a := range found {
+			add(a, name)
+		}
+	}
+	// Linux connects to any address of 127.0.0.0/8 from the first one.
+	if slices.ContainsFunc(all, func(s source) bool { return s.address.Unmap().Is4() && s.address.IsLoopback() }) {
+		add(netip.AddrFrom4([4]byte{127, 0, 0, 1}), "(loopback)")
+	}
+	for _, a := range p.serviceSources(all) {
+		add(a, "(service)")
+	}
+	return all, unknown
+}
+
+// serviceSources returns the addresses of services that Linux may choose as the source of a connection to a node. It
+// does so for those in whose network a node is: always with IPv6, and with IPv4 if that network is smaller than that of
+// the node's own address.
+func (p instance) serviceSources(nodes []source) (all []netip.Addr) {
+	text, err := p.Env.FS.ReadFile(config.Path)
+	if err != nil {
+		return nil
+	}
+	doc, err := xmldoc.Parse(config.Path, text)
+	if err != nil {
+		return nil
+	}
+	doc.Root.Walk(func(e *xmldoc.Element) {
+		digits, _, _ := strings.Cut(e.Get("address"), "/")
+		a, err := netip.ParseAddr(digits)
+		if e.Name != "ip" || err != nil {
+			return
+		}
+		network, _ := netip.ParsePrefix(e.Get("address")) // Without a length, it gets that of the node's network.
+		if slices.ContainsFunc(nodes, func(s source) bool {
+			return a.Is6() && s.address.Is6() && !s.address.IsLoopback() || network.Contains(s.address)
+		}) {
+			all = append(all, a)
+		}
+	})
+	return all
+}
+
+// endpoint returns the part of a conninfo that says which server to reach, and how to check it. A certificate is
+// checked against the name of the node, also where cluster.conf has its address.
+func (p instance) endpoint(hostName string) string {
+	quote := strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace
+	text := "host='" + quote(hostName) + "'"
+	i := slices.Index(strings.Fields(p.meta("hosts")), hostName)
+	if nodes := strings.Fields(p.meta("nodes")); p.Param("sslmode") == "verify-full" && i >= 0 && i < len(nodes) {
+		if _, err := netip.ParseAddr(hostName); err == nil {
+			text = "host='" + quote(nodes[i]) + "' hostaddr='" + quote(hostName) + "'"
+		}
+	}
+	if mode := p.Param("sslmode"); slices.Contains(sslModes[1:], mode) {
+		text += " sslmode=" + mode + " gssencmode=disable" // With Kerberos, libpq would not look at sslmode.
+	}
+	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} {
+		if file := p.Param(name); file != "" {
+			text += " " + name + "='" + quote(p.Env.FS.Path(file)) + "'"
+		}
+	}
+	return text
+}
+
+// validateTLS checks the parameters of endpoint.
+func (p instance) validateTLS() error {
+	if mode := p.Param("sslmode"); !slices.Contains(sslModes, mode) {
+		return p.Misconfigured("sslmode of %s is %q; it must be one of %s", p.Instance(), mode, strings.Join(sslModes, ", "))
+	}
+	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} {
+		switch file := p.Param(name); {
+		case file != "" && (!path.IsAbs(file) || strings.HasPrefix(path.Clean(file), p.data+"/") && name != "sslrootcert"):
+			return p.Misconfigured("%s of %s is %q; it must be an absolute path outside the data folder, which a "+
+				"rebuild replaces", name, p.Instance(), file)
+		case file != "" && !p.Exists(file):
+			return agents.Fail(agents.NotInstalled, "%s has no %s; put it there, or correct %s", p.Instance(), file, name)
+		}
+	}
+	return nil
+}

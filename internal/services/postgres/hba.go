@@ -1,0 +1,128 @@
+// This file makes our lines of pg_hba.conf (PostgreSQL documentation, "The pg_hba.conf File").
+
+package postgres
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+const (
+	nodesBegin = "# BEGIN haobox nodes. The cluster rewrites this block; see postgres.sh(8).\n"
+	nodesEnd   = "# END haobox nodes\n"
+	// nodeMark is in each of our lines, so that no line of the administrator is lost, wherever it is put.
+	nodeMark = " # haobox: "
+	// Earlier builds wrote these two lines.
+	wideComment = "# For the standbys; added by haobox. You may narrow the addresses to those of the nodes.\n"
+	wideLine    = "host replication,postgres " + Login + " all scram-sha-256\n"
+)
+
+// source is an address from which a node connects, and the host that it belongs to.
+type source struct {
+	address netip.Addr
+	of      string
+}
+
+// splitHBA returns a pg_hba.conf without our lines, and the addresses that those admit.
+func splitHBA(text string) (others string, known []source) {
+	var rest strings.Builder
+	wide := strings.Contains(text, wideComment)
+	for line := range strings.Lines(text) {
+		rule, of, ours := strings.Cut(line, nodeMark)
+		if f := strings.Fields(rule); ours && len(f) > 3 {
+			if network, err := netip.ParsePrefix(f[3]); err == nil {
+				known = append(known, source{network.Addr(), strings.TrimSpace(of)})
+			}
+		}
+		if !ours && line != nodesBegin && line != nodesEnd && line != wideComment && (line != wideLine || !wide) {
+			rest.WriteString(line)
+		}
+	}
+	return rest.String(), known
+}
+
+// hbaRule is a line of the administrator for TCP: type, databases, users, address, and the method with its options.
+type hbaRule []string
+
+func parseHBA(text string) (all []hbaRule) {
+	for line := range strings.Lines(strings.NewReplacer("\\\n", "", `"`, "", ", ", ",").Replace(text)) {
+		line, _, _ = strings.Cut(line, "#")
+		if f := strings.Fields(line); len(f) > 4 && strings.HasPrefix(f[0], "host") {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// applies reports whether the rule may hold for Login at an address. What only the server can tell counts as a match.
+func (r hbaRule) applies(database string, from netip.Addr) bool {
+	names := func(field string, wanted ...string) bool {
+		return slices.ContainsFunc(strings.Split(field, ","), func(word string) bool {
+			return slices.Contains(wanted, word) || strings.HasPrefix(word, "@") || strings.HasPrefix(word, "/")
+		})
+	}
+	// "all" does not match physical replication, but what is asked of every database should not be less there.
+	if !names(r[1], database, "all") || !names(r[2], Login, "all") {
+		return false
+	}
+	network, err := netip.ParsePrefix(r[3])
+	return err != nil || network.Contains(from)
+}
+
+// certificate returns the value of clientcert that the rule amounts to, or "". We cannot use its map of names.
+func (r hbaRule) certificate() string {
+	has := func(prefix string) bool {
+		return slices.ContainsFunc(r[4:], func(word string) bool { return strings.HasPrefix(word, prefix) })
+	}
+	full := slices.Contains(r[4:], "cert") || has("clientcert=verify-full")
+	switch {
+	case full && !has("map=") && !has("clientname=DN"):
+		return "verify-full"
+	case full || has("clientcert=verify-ca") || has("clientcert=1"):
+		return "verify-ca"
+	}
+	return ""
+}
+
+// demands returns what the administrator's rules ask of Login at an address: TLS, and a value of clientcert.
+func demands(rules []hbaRule, from netip.Addr) (tls bool, certificate string) {
+	for _, database := range []string{"postgres", "replication"} {
+		secured := false
+		for _, r := range rules {
+			if !r.applies(database, from) {
+				continue
+			}
+			tls = tls || r[0] == "hostnossl" && slices.Contains(r[4:], "reject")
+			if r[0] == "hostssl" && !secured {
+				certificate = max(certificate, r.certificate()) // verify-full sorts last
+				// A rule for all databases does not end the search of a physical connection.
+				secured = database == "postgres" || slices.Contains(strings.Split(r[1], ","), database)
+			}
+		}
+	}
+	return tls, certificate
+}
+
+// nodeBlock returns the lines that go above those of the administrator. They ask for as much TLS as those do, and for
+// TLS itself if tls is set. pg_rewind needs the database postgres.
+func nodeBlock(sources []source, others string, tls bool) string {
+	rules, text := parseHBA(others), nodesBegin
+	for _, s := range sources {
+		kind, option := "host", ""
+		if refusesPlain, certificate := demands(rules, s.address); tls || refusesPlain {
+			kind = "hostssl"
+			if certificate != "" {
+				option = " clientcert=" + certificate
+			}
+		}
+		text += fmt.Sprintf("%s replication,postgres %s %v scram-sha-256%s%s%s\n", kind, Login,
+			netip.PrefixFrom(s.address, s.address.BitLen()), option, nodeMark, s.of)
+	}
+	// The role can read every file of the database, so a rule for all users must not let it in.
+	if !slices.ContainsFunc(rules, func(r hbaRule) bool { return slices.Contains(strings.Split(r[2], ","), Login) }) {
+		text += "host replication,all " + Login + " all reject" + nodeMark + "unless a line of yours names this role\n"
+	}
+	return text + nodesEnd
+}
