@@ -39,7 +39,7 @@ func (p instance) align(ctx context.Context, to *upstream) error {
 	case p.Exists(p.rewindMark()):
 		return needsRebuild("pg_rewind was broken off") // it began only because these data could be given up
 	}
-	own, err := p.settle(ctx)
+	own, err := p.settle(ctx, to)
 	if err != nil {
 		return err
 	}
@@ -59,17 +59,21 @@ func (p instance) align(ctx context.Context, to *upstream) error {
 }
 
 // settle returns what the data hold, and leaves them without a source of more.
-func (p instance) settle(ctx context.Context) (holding, error) {
+func (p instance) settle(ctx context.Context, to *upstream) (holding, error) {
 	if err := p.stopReceiving(ctx); err != nil {
 		return holding{}, err
 	}
 	own, err := p.holds(ctx)
-	if errors.Is(err, errCheckpoint) { // a backup that was restored gets its first WAL from the archive
-		if err = p.replicate(ctx, ""); err == nil {
-			p.poll(ctx, followWait, func() bool { own, err = p.holds(ctx); return err == nil })
+	var lacks missingWAL
+	if errors.As(err, &lacks) && lacks.backup != 0 {
+		// A backup that was restored without its WAL can get that from the primary, if it was taken on the way there.
+		own.system, own.history = lacks.system, to.history.until(lacks.at+1)
+		own.stop, own.end = lacks.backup, lacks.backup
+		if own.history[len(own.history)-1].id == lacks.timeline {
+			return own, nil
 		}
 	}
-	if errors.Is(err, errCheckpoint) || errors.Is(err, errControl) {
+	if errors.As(err, &lacks) || errors.Is(err, errControl) {
 		return own, p.refuse("%w", err)
 	}
 	return own, err

@@ -34,10 +34,7 @@ const (
 // These are the offsets of the fields in pg_control. Its checksum is at the end of what a version uses of controlSize.
 const controlSystem, controlCheckpoint, controlTimeline, controlFields, controlSize = 0, 32, 48, 56, 512
 
-var (
-	errControl    = errors.New("global/pg_control is damaged")
-	errCheckpoint = errors.New("pg_wal lacks the last checkpoint")
-)
+var errControl = errors.New("global/pg_control is damaged")
 
 // dataFolder opens the files of a data folder until its context ends. It does not wait for a named pipe.
 type dataFolder struct {
@@ -87,13 +84,20 @@ func readHead(data fs.FS, name string, limit int64) ([]byte, error) {
 type checkpoint struct {
 	system, timeline uint64
 	at               lsn
+	// backup is where the WAL of a backup begins that has never been started, or 0.
+	backup lsn
 }
+
+// missingWAL is the error for data without the WAL of their checkpoint.
+type missingWAL struct{ checkpoint }
+
+func (m missingWAL) Error() string { return fmt.Sprintf("pg_wal lacks the checkpoint at %v", m.at) }
 
 func parseControl(file []byte) (checkpoint, error) {
 	for size := controlFields; size+crc32.Size <= len(file); size += crc32.Size {
 		if crc32.Checksum(file[:size], castagnoli()) == native.Uint32(file[size:]) {
 			return checkpoint{native.Uint64(file[controlSystem:]), uint64(native.Uint32(file[controlTimeline:])),
-				lsn(native.Uint64(file[controlCheckpoint:]))}, nil
+				lsn(native.Uint64(file[controlCheckpoint:])), 0}, nil
 		}
 	}
 	return checkpoint{}, errControl
@@ -117,8 +121,9 @@ func readCheckpoint(data fs.FS) (checkpoint, error) {
 		if at, found := strings.CutPrefix(line, "CHECKPOINT LOCATION:"); found {
 			c.at = parseLSN(at)
 		}
-		_, name, _ := strings.Cut(line, "(file ")
-		if strings.HasPrefix(line, "START WAL LOCATION:") && isWALFile(name) {
+		start, name, _ := strings.Cut(line, "(file ")
+		if start, found := strings.CutPrefix(start, "START WAL LOCATION:"); found && isWALFile(name) {
+			c.backup = parseLSN(start)
 			c.timeline, _ = strconv.ParseUint(name[:timelineDigits], 16, 32) // isWALFile has checked the digits
 		}
 	}
@@ -126,7 +131,7 @@ func readCheckpoint(data fs.FS) (checkpoint, error) {
 }
 
 // readFormat takes the format from the first of the files in pg_wal that belongs to a database.
-func readFormat(data fs.FS, files []fs.DirEntry, system uint64) (walFormat, error) {
+func readFormat(data fs.FS, files []fs.DirEntry, c checkpoint) (walFormat, error) {
 	for _, file := range files {
 		if len(file.Name()) != walNameLength || !isWALFile(file.Name()) {
 			continue
@@ -137,11 +142,11 @@ func readFormat(data fs.FS, files []fs.DirEntry, system uint64) (walFormat, erro
 		}
 		var header [longPageHeader]byte
 		copy(header[:], head)
-		if format, ok := parseFormat(header); ok && format.system == system {
+		if format, ok := parseFormat(header); ok && format.system == c.system {
 			return format, nil
 		}
 	}
-	return walFormat{}, errCheckpoint
+	return walFormat{}, missingWAL{c}
 }
 
 // holding is what the WAL of a copy holds.
@@ -208,7 +213,7 @@ func readHolding(data fs.FS, replayed, received lsn) (holding, error) {
 	}
 	r := walReader{data: data}
 	defer r.close()
-	if r.walFormat, err = readFormat(data, files, c.system); err != nil {
+	if r.walFormat, err = readFormat(data, files, c); err != nil {
 		return holding{}, err
 	}
 	if r.history, err = readHistory(data, files, r.walFormat, c); err != nil {
@@ -217,7 +222,7 @@ func readHolding(data fs.FS, replayed, received lsn) (holding, error) {
 	floor := max(c.at, r.history[len(r.history)-1].begin)
 	last, found := r.last(floor, r.lastSegment(max(floor, replayed)), noLimit)
 	if !found {
-		return holding{}, cmp.Or(r.err, errCheckpoint)
+		return holding{}, cmp.Or[error](r.err, missingWAL{c})
 	}
 	if last.stop > received {
 		r.flush(last)
@@ -242,10 +247,8 @@ func (p instance) holds(ctx context.Context) (holding, error) {
 func (p instance) readHolding(ctx context.Context, replayed, received lsn) (holding, error) {
 	own, err := inData(ctx, p, readLimit, func(data fs.FS) (own holding, err error) {
 		for range readTries {
-			if own, err = readHolding(data, replayed, received); err == nil {
-				break
-			}
-			if !errors.Is(err, errControl) && !errors.Is(err, errCheckpoint) {
+			own, err = readHolding(data, replayed, received)
+			if !errors.Is(err, errControl) && !errors.As(err, &missingWAL{}) {
 				break // a second fsync would hide the failure of the first
 			}
 		}

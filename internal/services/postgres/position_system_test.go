@@ -43,7 +43,7 @@ func (n *testNode) confirmed(standby *testNode) resource.Position {
 // fillTo writes WAL so that the last record ends at an offset in a page, or in a segment.
 func (n *testNode) fillTo(offset, unit lsn) {
 	n.t.Helper()
-	// The last message is in one page. Its header has 55 bytes, and it is short enough to keep that.
+	// A short message has 52 bytes besides its text. The loop tries again if another record comes in between.
 	n.sql(fmt.Sprintf(`DO $$ DECLARE gap numeric; BEGIN LOOP
 		gap := (%d - (pg_logical_emit_message(false, 'x', '') - '0/0') %% %d + %[2]d) %% %[2]d;
 		IF gap BETWEEN 56 AND 200 THEN
@@ -79,7 +79,7 @@ func TestReal_PositionsAreExact(t *testing.T) {
 		return
 	}
 	a, b := newPair(t)
-	const shutdown = 120 + 120 // a stop writes two checkpoints, and more in between
+	const shutdown = 120 // about the size of a checkpoint record
 	for _, prepare := range []func(){
 		func() { a.fillTo(8192-shutdown/2, 8192) },
 		func() { a.fillTo(testSegment-shutdown/2, testSegment) },
@@ -317,6 +317,10 @@ func TestReal_PromotionFails(t *testing.T) {
 	sh(t, "sh", "-c", `echo 'hot_standby = off' >>"$0"`, b.data+"/postgresql.auto.conf")
 	b.want(agents.Generic, "promote", resource.Copy{})
 	b.says("but it had WAL up to " + stopped.String())
+	conf, _ := os.ReadFile("/run/cluster/postgres/postgres:" + b.name + "/postgresql.conf")
+	if !strings.HasSuffix(string(conf), standbysLine(`"`+noStandby+`"`)) {
+		t.Errorf("safety rule 21: commits would not have waited:\n%s", conf)
+	}
 	if got := b.position("demote"); stopped.Contains(got) {
 		t.Errorf("safety rule 21: a copy that has left its recovery reports %v, within %v", got, stopped)
 	}
@@ -376,4 +380,41 @@ func TestReal_RewindNeedsPermission(t *testing.T) {
 		a.want(agents.Generic, "follow", b.asPrimary())
 		a.says("haobox postgres rebuild")
 	}
+}
+
+// TestReal_UnusualStandbys: a backup without its WAL can follow, and a server without sessions can be promoted.
+func TestReal_UnusualStandbys(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	a, b := newPair(t)
+	b.want(agents.OK, "stop", resource.Copy{})
+	a.want(agents.OK, "sync", resource.Copy{})
+	sh(t, "find", b.data, "-mindepth", "1", "-delete")
+	sh(t, "runuser", "-u", "postgres", "--", testProgram(t, "pg_basebackup"), "-h", "/run/postgresql/1", "-X", "none",
+		"-c", "fast", "-N", "-D", b.data)
+	a.sql("INSERT INTO t VALUES (1)")
+	b.set("rebuild", "0")
+	b.want(agents.Generic, "reach", resource.Copy{})
+	b.says("lacks the checkpoint")
+	b.follows(a)
+	b.has("1")
+
+	// A standby that starts while a transaction has many subtransactions takes no connections until that ends.
+	a.reads("BEGIN;" + strings.Repeat("SAVEPOINT s; INSERT INTO t VALUES (-1);", 100))
+	a.sql("CHECKPOINT")
+	a.sql("INSERT INTO t VALUES (2)")
+	b.has("1 2")
+	b.sql("CHECKPOINT")
+	last := a.confirmed(b)
+	a.crash()
+	b.crash()
+	b.want(agents.OK, "start", resource.Copy{})
+	b.says("takes no connections yet")
+	b.takeOver(a, last)
+	b.sql("INSERT INTO t VALUES (3)")
+	b.has("1 2 3")
+	a.want(agents.OK, "start", resource.Copy{})
+	a.follows(b)
+	a.has("1 2 3")
 }

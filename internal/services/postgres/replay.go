@@ -177,7 +177,7 @@ func (p instance) replayAll(ctx context.Context, answers bool) (own holding, hel
 	if err := p.intact(own); err != nil {
 		return own, false, err
 	}
-	if answers {
+	if answers || p.awaitSessions(ctx) {
 		if err := p.awaitReplay(ctx, own.end, false); !errors.Is(err, errTarget) {
 			return own, false, err
 		}
@@ -188,10 +188,32 @@ func (p instance) replayAll(ctx context.Context, answers bool) (own holding, hel
 	if err := p.launch(ctx, runSettings{standbys: `"` + noStandby + `"`}); err != nil {
 		return own, false, err
 	}
-	if _, err := p.is(ctx, "true"); err != nil {
+	if !p.awaitSessions(ctx) {
 		return own, true, nil
 	}
 	return own, true, p.awaitReplay(ctx, own.end, false)
+}
+
+// awaitSessions waits for a server that takes no connections as long as its recovery advances, and reports whether it
+// answers then. A recovery from a crash cannot be promoted before it has read all of pg_wal.
+func (p instance) awaitSessions(ctx context.Context) bool {
+	title, advanced := "", p.Env.Clock.Now()
+	var err error
+	p.Poll(ctx, pollInterval, agents.LongLimit, func() bool {
+		if _, err = p.is(ctx, "true"); !errors.Is(err, errNotReady) || p.postmaster() == 0 {
+			return true
+		}
+		if now := p.startupTitle(); now != title {
+			title, advanced = now, p.Env.Clock.Now()
+		}
+		still := p.Env.Clock.Now().Sub(advanced)
+		if still < idleLimit {
+			return false
+		}
+		control, _ := p.control(ctx)
+		return control["Database cluster state"] == "in archive recovery" || still > promoteStall
+	})
+	return err == nil
 }
 
 // checkPromotion stops a new primary unless its history contains what it held before.

@@ -236,8 +236,7 @@ func (r *walReader) last(floor, near, limit lsn) (record, bool) {
 	// What is left in a reused file links to a position that is more than a segment back.
 	recent := func(start, previous lsn) bool { return previous < start && start-previous <= r.segment }
 	near -= near % r.page
-	for back := lsn(0); back < lsn(near.since(floor)) && back < math.MaxInt64; back = max(r.page, 2*back) {
-		page := near - back
+	for page := near; page > floor && (page == near || r.open(page)); page -= r.page {
 		if !r.load(page) {
 			continue
 		}
