@@ -125,12 +125,12 @@ func (p instance) replayOwn(ctx context.Context, end lsn) error {
 		if err == nil && !done {
 			_, err = p.urge(ctx)
 		}
-		return done || errors.Is(err, errTarget)
+		return done || errors.Is(err, errTarget) || errors.Is(err, errDelay)
 	})
 	switch {
 	case done:
 		return nil
-	case errors.Is(err, errTarget):
+	case errors.Is(err, errTarget), errors.Is(err, errDelay):
 		return cmp.Or(p.rest(ctx), later("the server in %s is started anew, because %v", p.data, err))
 	case errors.Is(err, errNotReady) && control["Database cluster state"] == "in archive recovery" &&
 		p.startupTitle() == title:

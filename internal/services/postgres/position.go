@@ -287,7 +287,7 @@ func (p instance) intact(own holding) error {
 	if !own.damaged {
 		return nil
 	}
-	return fmt.Errorf("the standby in %s has received WAL up to %v, but its files are damaged at %v; "+
+	return fmt.Errorf("the standby in %s has WAL up to %v, but its files are damaged at %v; "+
 		"promote another copy, and look at this disk", p.data, own.received, own.end)
 }
 

@@ -79,10 +79,10 @@ func TestReal_PositionsAreExact(t *testing.T) {
 		return
 	}
 	a, b := newPair(t)
-	const shutdown = 120 // about the size of a checkpoint record
+	const room = 64 // less than a checkpoint record needs
 	for _, prepare := range []func(){
-		func() { a.fillTo(8192-shutdown/2, 8192) },
-		func() { a.fillTo(testSegment-shutdown/2, testSegment) },
+		func() { a.fillTo(8192-room, 8192) },
+		func() { a.fillTo(testSegment-room, testSegment) },
 		func() { a.sql("SELECT pg_logical_emit_message(true, 'x', repeat('x', 3000000)), pg_switch_wal()") },
 	} {
 		prepare()
@@ -228,17 +228,39 @@ func TestReal_PromotionReplaysEverything(t *testing.T) {
 	b.follows(a)
 	a.sql("INSERT INTO t VALUES (100)")
 	b.has(rows[1:] + " 100")
-	sh(t, "runuser", "-u", "postgres", "--", testProgram(t, "pg_ctl"), "stop", "-D", b.data)
-	conf := "/run/cluster/postgres/postgres:" + b.name + "/postgresql.conf"
-	sh(t, "sed", "-i", "/^recovery_target_name/d; /^recovery_target_xid/a recovery_target_name = 'stop'", conf)
-	sh(t, "runuser", "-u", "postgres", "--", testProgram(t, "pg_ctl"), "start", "-D", b.data, "-l", "/dev/null",
-		"-o", "-c config_file="+conf)
+	b.restartWith("")
 	a.sql("SELECT pg_create_restore_point('stop')")
 	a.sql("INSERT INTO t VALUES (101)")
 	until(t, "the standby is at its target", func() bool { return b.sql("SELECT pg_is_wal_replay_paused()") == "t" })
 	a.switchTo(b)
 	b.sql("INSERT INTO t VALUES (102)")
 	b.has(rows[1:] + " 100 101 102")
+
+	a.follows(b)
+	a.sql("ALTER SYSTEM SET recovery_min_apply_delay = '1h'")
+	a.sql("SELECT pg_reload_conf()")
+	until(t, "the replay is delayed", func() bool {
+		b.sql(emptyCommit)
+		return a.sql("SELECT wait_event"+startupSQL) == "RecoveryApplyDelay"
+	})
+	b.sql("DELETE FROM t WHERE n > 0")
+	b.switchTo(a)
+	a.sql("INSERT INTO t VALUES (1)")
+	a.has("0 1")
+}
+
+func (n *testNode) confFile() string {
+	return "/run/cluster/postgres/postgres:" + n.name + "/postgresql.conf"
+}
+
+// restartWith starts a standby behind the agent's back, with the recovery target "stop" and further options.
+func (n *testNode) restartWith(options string) {
+	n.t.Helper()
+	sh(n.t, "runuser", "-u", "postgres", "--", testProgram(n.t, "pg_ctl"), "stop", "-D", n.data)
+	sh(n.t, "sed", "-i", "/^recovery_target_name/d; /^recovery_target_xid/a recovery_target_name = 'stop'",
+		n.confFile())
+	sh(n.t, "runuser", "-u", "postgres", "--", testProgram(n.t, "pg_ctl"), "start", "-D", n.data, "-l", "/dev/null",
+		"-o", "-c config_file="+n.confFile()+" "+options)
 }
 
 // overwrite damages the WAL of a copy.
@@ -308,7 +330,7 @@ func TestReal_PromotionFails(t *testing.T) {
 	b.follows(a)
 	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
 
-	// A server that takes no connections cannot show how far it has replayed. It is stopped after the promotion.
+	// A server that takes no connections cannot show how far it has replayed. So its WAL is read first.
 	a.sql("SELECT pg_switch_wal()")
 	at := write("SELECT pg_switch_wal()")
 	stopped = a.position("demote")
@@ -316,8 +338,19 @@ func TestReal_PromotionFails(t *testing.T) {
 	b.overwrite(stopped.Timeline().ID, at)
 	sh(t, "sh", "-c", `echo 'hot_standby = off' >>"$0"`, b.data+"/postgresql.auto.conf")
 	b.want(agents.Generic, "promote", resource.Copy{})
+	b.says("damaged at")
+	goesBack(stopped)
+	rebuild()
+
+	// Its recovery ends early all the same.
+	b.restartWith("-c hot_standby=off -c recovery_target_action=promote -c recovery_min_apply_delay=1h")
+	a.sql("INSERT INTO t VALUES (1)")
+	a.sql("SELECT pg_create_restore_point('stop')")
+	a.sql("INSERT INTO t VALUES (2)")
+	stopped = a.position("demote")
+	b.want(agents.Generic, "promote", resource.Copy{})
 	b.says("but it had WAL up to " + stopped.String())
-	conf, _ := os.ReadFile("/run/cluster/postgres/postgres:" + b.name + "/postgresql.conf")
+	conf, _ := os.ReadFile(b.confFile())
 	if !strings.HasSuffix(string(conf), standbysLine(`"`+noStandby+`"`)) {
 		t.Errorf("safety rule 21: commits would not have waited:\n%s", conf)
 	}
@@ -414,7 +447,4 @@ func TestReal_UnusualStandbys(t *testing.T) {
 	b.takeOver(a, last)
 	b.sql("INSERT INTO t VALUES (3)")
 	b.has("1 2 3")
-	a.want(agents.OK, "start", resource.Copy{})
-	a.follows(b)
-	a.has("1 2 3")
 }

@@ -54,10 +54,7 @@ func (p instance) promote(ctx context.Context) error {
 	if err != nil && !errors.Is(err, errNotReady) && !platform.Unknown(err) {
 		return err
 	}
-	own, held, err := p.replayAll(ctx, err == nil)
-	if err == nil && !held {
-		err = p.prepareForPromotion(ctx, set)
-	}
+	own, held, err := p.readyForPromotion(ctx, set)
 	if err == nil {
 		err = p.leaveRecovery(ctx, own)
 	}

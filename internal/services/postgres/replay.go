@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -63,8 +64,12 @@ func (p instance) endBlockers(ctx context.Context) {
 	}
 }
 
-// errTarget is the state of a server that was started with a recovery target. Only a restart clears that.
-var errTarget = errors.New("it has stopped at a recovery target")
+var (
+	// errTarget is the state of a server that was started with a recovery target. Only a restart clears that.
+	errTarget = errors.New("it has stopped at a recovery target")
+	// errDelay is the result of an ALTER SYSTEM. A promotion ends that wait.
+	errDelay = errors.New("it waits for recovery_min_apply_delay")
+)
 
 // targetsOff empties all recovery targets. The server refuses to empty one while another one is set, but of several
 // lines for one setting it applies only the last.
@@ -78,6 +83,9 @@ recovery_target_xid = ''
 // urge removes what holds up the replay. It reports whether the standby finds no more WAL.
 func (p instance) urge(ctx context.Context) (idle bool, err error) {
 	row, _ := p.row(ctx, 2, "SELECT pg_is_wal_replay_paused(), (SELECT wait_event"+startupSQL+")")
+	if row[1] == "RecoveryApplyDelay" {
+		return false, errDelay
+	}
 	if row[0] != "t" {
 		p.endBlockers(ctx)
 		return row[1] == "RecoveryRetrieveRetryInterval", nil
@@ -157,7 +165,10 @@ func (p instance) watchReplay(ctx context.Context, w *replayWatch) (done bool, e
 		return false, nil
 	}
 	idle, err := p.urge(ctx)
-	if !idle || w.promoting {
+	if w.promoting {
+		return false, nil
+	}
+	if !idle {
 		w.busy = now
 	}
 	if now.Sub(w.busy) > idleLimit {
@@ -167,38 +178,60 @@ func (p instance) watchReplay(ctx context.Context, w *replayWatch) (done bool, e
 	return false, err
 }
 
-// replayAll returns what a standby holds, once no promotion can acknowledge a commit without all of that. Usually it
-// has replayed everything by then. A server that cannot show that is started anew with commits that wait, and held
-// says so.
-func (p instance) replayAll(ctx context.Context, answers bool) (own holding, held bool, err error) {
-	if own, err = p.holds(ctx); err != nil {
+// readyForPromotion returns what a standby holds, once its promotion cannot acknowledge a commit without all of that.
+// Usually it has replayed everything by then. If it cannot show that, its WAL is read instead, and held says that
+// commits will wait until the caller applies set.
+func (p instance) readyForPromotion(ctx context.Context, set runSettings) (own holding, held bool, err error) {
+	why := p.awaitStandby(ctx)
+	if own, err = p.holds(ctx); err == nil {
+		err = p.intact(own)
+	}
+	if err != nil {
 		return own, false, err
 	}
-	if err := p.intact(own); err != nil {
-		return own, false, err
-	}
-	if answers || p.awaitSessions(ctx) {
-		if err := p.awaitReplay(ctx, own.end, false); !errors.Is(err, errTarget) {
-			return own, false, err
+	if why == nil {
+		why = p.awaitReplay(ctx, own.end, false)
+		if !errors.Is(why, errTarget) && !errors.Is(why, errDelay) {
+			if why == nil {
+				why = p.prepareForPromotion(ctx, set)
+			}
+			return own, false, why
 		}
 	}
-	if err := p.rest(ctx); err != nil {
+	if err := p.readAll(ctx, own); err != nil {
 		return own, false, err
 	}
-	if err := p.launch(ctx, runSettings{standbys: `"` + noStandby + `"`}); err != nil {
-		return own, false, err
-	}
-	if !p.awaitSessions(ctx) {
-		return own, true, nil
-	}
-	return own, true, p.awaitReplay(ctx, own.end, false)
+	return own, true, p.holdCommits(ctx, set, why)
 }
 
-// awaitSessions waits for a server that takes no connections as long as its recovery advances, and reports whether it
-// answers then. A recovery from a crash cannot be promoted before it has read all of pg_wal.
-func (p instance) awaitSessions(ctx context.Context) bool {
+// holdCommits makes the first commits after a promotion wait. why says why the replay is not known to be complete.
+func (p instance) holdCommits(ctx context.Context, set runSettings, why error) error {
+	hold := runSettings{standbys: `"` + noStandby + `"`}
+	switch {
+	case errors.Is(why, errDelay):
+		return p.prepareForPromotion(ctx, hold)
+	case errors.Is(why, errNotReady) && set.standbys == p.waitingFor(""):
+		// No reload can be proven without a session. That is too little only if commits must go on waiting.
+		if err := p.reconfigure(ctx, hold); !errors.Is(err, errNotReady) {
+			return err
+		}
+		return nil
+	}
+	p.Noticef("Starting the server in %s anew for its promotion: %v", p.data, why)
+	if err := p.rest(ctx); err != nil {
+		return err
+	}
+	if err := p.launch(ctx, hold); err != nil {
+		return err
+	}
+	_ = p.awaitStandby(ctx) // the promotion shows whether it is ready
+	return nil
+}
+
+// awaitStandby returns nil if the server answers. It waits for a recovery from a crash as long as that advances,
+// because pg_ctl refuses to promote before that has read all of pg_wal.
+func (p instance) awaitStandby(ctx context.Context) (err error) {
 	title, advanced := "", p.Env.Clock.Now()
-	var err error
 	p.Poll(ctx, pollInterval, agents.LongLimit, func() bool {
 		if _, err = p.is(ctx, "true"); !errors.Is(err, errNotReady) || p.postmaster() == 0 {
 			return true
@@ -206,14 +239,27 @@ func (p instance) awaitSessions(ctx context.Context) bool {
 		if now := p.startupTitle(); now != title {
 			title, advanced = now, p.Env.Clock.Now()
 		}
-		still := p.Env.Clock.Now().Sub(advanced)
-		if still < idleLimit {
-			return false
-		}
 		control, _ := p.control(ctx)
-		return control["Database cluster state"] == "in archive recovery" || still > promoteStall
+		return control["Database cluster state"] == "in archive recovery" ||
+			p.Env.Clock.Now().Sub(advanced) > promoteStall
 	})
-	return err == nil
+	return err
+}
+
+// readAll returns an error unless all records from the last checkpoint to the end of own are whole.
+func (p instance) readAll(ctx context.Context, own holding) error {
+	end, err := inData(ctx, p, agents.LongLimit, func(data fs.FS) (lsn, error) {
+		c, err := readCheckpoint(data)
+		r := walReader{walFormat: own.walFormat, history: own.history, data: data, err: err}
+		defer r.close()
+		last, _ := r.scan(c.at, noLimit, anyLink)
+		return max(last.end, c.at), r.err
+	})
+	if err != nil {
+		return fmt.Errorf("read the WAL in %s: %w", p.data, err)
+	}
+	own.received, own.end, own.damaged = own.end, end, end < own.end
+	return p.intact(own)
 }
 
 // checkPromotion stops a new primary unless its history contains what it held before.
