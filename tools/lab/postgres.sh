@@ -73,3 +73,20 @@ follow_page() {
 		T=180 on "$node" bash -c "cd / && $command" <<<y || wrong "\"$command\" has failed"
 	done 3<"$TMP/page"
 }
+
+# use_own_disks moves the data of both copies to the disks of LAB_OWN_DISKS=/srv. n1 is the primary before and after.
+use_own_disks() {
+	local n other
+	pair n1 n2 "the setup"
+	for n in n1 n2; do
+		other=n$((3 - ${n#n}))
+		T=90 on "$n" haobox service stop "db-data@$n" --yes
+		on "$n" sh -c 'cp -a /var/lib/postgresql /srv/pg && mount --bind /srv/pg /var/lib/postgresql' || wrong "$n has no disk"
+		T=90 on "$n" haobox service start "db-data@$n"
+		pair "$other" "$n" "the move to the disk"
+	done
+	mark
+}
+
+# freeze_disk -f|-u NODE freezes or thaws that disk.
+freeze_disk() { fsfreeze "$1" "$LAB_DIR/$2/disks/srv" || wrong "fsfreeze $1 has failed for $2"; }
