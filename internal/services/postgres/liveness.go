@@ -161,19 +161,20 @@ type activity struct {
 	state string
 	// used is its processor time.
 	used time.Duration
-	// sleeps counts how often it has gone to sleep. One that hangs never does that again.
-	sleeps string
+	// steps changes when it goes to sleep, or collects a child that has ended. One that hangs does neither.
+	steps string
 }
 
 func (p instance) activityOf(pid int) activity {
-	const utime, stime = 11, 12
+	const cminflt, utime, stime = 8, 11, 12
 	f := platform.StatFields(p.ReadText(agents.ProcFile(pid, "stat")))
 	if len(f) <= stime {
 		return activity{}
 	}
 	user, _ := strconv.ParseInt(f[utime], 10, 64)
 	system, _ := strconv.ParseInt(f[stime], 10, 64)
-	return activity{f[0], time.Duration(user+system) * tick, p.ProcStatus(pid, "voluntary_ctxt_switches")}
+	steps := p.ProcStatus(pid, "voluntary_ctxt_switches") + " " + f[cminflt]
+	return activity{f[0], time.Duration(user+system) * tick, steps}
 }
 
 func (a activity) stopped() bool { return a.state == "T" || a.state == "t" }
@@ -232,7 +233,7 @@ func (p instance) judgePostmaster(main int, before signs, diskAnswers bool) (sil
 	switch {
 	case now.stopped():
 		lost = round
-	case now.state == "" || !before.knocked || !diskAnswers || now.sleeps != before.postmaster.sleeps:
+	case now.state == "" || !before.knocked || !diskAnswers || now.steps != before.postmaster.steps:
 		return false, false
 	case now.state == "R": // only the time counts in which it had a processor
 		lost = min(round, now.used-before.postmaster.used)

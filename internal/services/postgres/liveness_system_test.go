@@ -216,6 +216,36 @@ func TestReal_PostgresOtherDisksHang(t *testing.T) {
 	}
 }
 
+func TestReal_PostgresCommitsDoNotEnd(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	var freeze func() func()
+	a := newPrimary(t, func(n *testNode) { freeze = n.moveToDisk(n.data + "/pg_wal") })
+
+	// A process is stopped while it writes the WAL for all others.
+	a.sql("INSERT INTO t VALUES (0)")
+	conn, thaw := a.connect(), freeze()
+	go func() { _, _ = conn.Query(t.Context(), "INSERT INTO t VALUES (1)") }()
+	writer := ""
+	until(t, "a process writes WAL", func() bool {
+		writer = a.sql("SELECT pid FROM pg_stat_activity WHERE wait_event_type = 'IO' AND wait_event ~* '^wal' LIMIT 1")
+		return writer != ""
+	})
+	sh(t, "kill", "-STOP", writer)
+	thaw()
+	until(t, "the primary is stalled", func() bool {
+		return strings.Contains(a.health(resource.ExitPromoted).Stalled, "stopped writing its WAL")
+	})
+	a.want(agents.OK, "demote", resource.Copy{})
+
+	// The file system gives up after an error of its disk.
+	sh(t, "sh", "-ec", `mount -o remount,ro "$(dirname "$(readlink "$0")")"`, a.data+"/pg_wal")
+	if unfit := a.health(agents.OK).Unfit; !strings.Contains(unfit, "read-only") {
+		t.Errorf("with a read-only pg_wal: %q", unfit)
+	}
+}
+
 func TestReal_PostgresArchiverHangs(t *testing.T) {
 	if !inside(t) {
 		return
