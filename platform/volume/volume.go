@@ -1,4 +1,4 @@
-// Package volume finds out whether the file system below a folder takes writes. Its calls wait as long as the disk does.
+// Package volume finds out whether the file system below a folder takes writes. Its calls may hang with the disk.
 package volume
 
 import (

@@ -34,8 +34,8 @@ const (
 	killLimit = 5 * time.Second
 )
 
-// halt ends all processes of the resource, and any other server in its data folder. If killed ones still wait for their
-// disk, the error is platform.Unknown, so that rgmanager tries again.
+// halt ends all processes of the resource, and any other server in its data folder. If killed ones still wait for
+// their disk, the error is platform.Unknown, so that rgmanager tries again.
 func (p instance) halt(ctx context.Context) error {
 	gone, err := p.end(ctx)
 	if gone || err != nil {
@@ -44,7 +44,8 @@ func (p instance) halt(ctx context.Context) error {
 	if p.stalled() == "" && p.poll(ctx, killLimit, func() bool { return len(p.processes().Members()) == 0 }) {
 		return p.Shortage()
 	}
-	return platform.NoAnswer(fmt.Errorf("killed processes of %s do not end; look at the disk of %s", p.Instance(), p.data))
+	return platform.NoAnswer(fmt.Errorf("killed processes of %s do not end; look at the disk of %s",
+		p.Instance(), p.data))
 }
 
 // silence is halt for a demotion. A killed process may still wait in the kernel. It never runs another instruction of
@@ -194,7 +195,8 @@ func (p instance) killAll(ctx context.Context) (gone bool, err error) {
 		return known
 	})
 	if !complete {
-		return false, fmt.Errorf("processes of %s cannot be killed; look at those that work in %s", p.Instance(), p.data)
+		return false, fmt.Errorf("processes of %s cannot be killed; look at those that work in %s",
+			p.Instance(), p.data)
 	}
 	return p.poll(ctx, abortLimit, none), p.Shortage()
 }
@@ -228,7 +230,8 @@ func (p instance) markStandbyInTime(ctx context.Context) {
 // awaitDisk keeps an action that changes the data away from a disk that is known to hang. It could not be broken off
 // there. It also lets the mark of an earlier halt be made first.
 func (p instance) awaitDisk(ctx context.Context) error {
-	if !slices.Contains([]string{"start", resource.ActionPromote, resource.ActionFollow, resource.ActionReach}, p.Action) {
+	needDisk := []string{"start", resource.ActionPromote, resource.ActionFollow, resource.ActionReach}
+	if !slices.Contains(needDisk, p.Action) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncLimit)

@@ -229,7 +229,8 @@ func TestReal_PostgresCommitsDoNotEnd(t *testing.T) {
 	go func() { _, _ = conn.Query(t.Context(), "INSERT INTO t VALUES (1)") }()
 	writer := ""
 	until(t, "a process writes WAL", func() bool {
-		writer = a.sql("SELECT pid FROM pg_stat_activity WHERE wait_event_type = 'IO' AND wait_event ~* '^wal' LIMIT 1")
+		writer = a.sql("SELECT pid FROM pg_stat_activity " +
+			"WHERE wait_event_type = 'IO' AND wait_event ~* '^wal' LIMIT 1")
 		return writer != ""
 	})
 	sh(t, "kill", "-STOP", writer)

@@ -49,7 +49,8 @@ func TestJudgePostmaster(t *testing.T) {
 			for i := 1; i <= int(hangLimit/round); i++ {
 				before := signs{postmaster: p.activityOf(7), knocked: !c.noKnock}
 				show(i)
-				if _, hung := p.judgePostmaster(7, before, !c.diskWaits); hung != (c.hung && i == int(hangLimit/round)) {
+				_, hung := p.judgePostmaster(7, before, !c.diskWaits)
+				if hung != (c.hung && i == int(hangLimit/round)) {
 					t.Fatalf("hung is %v in round %d", hung, i)
 				}
 			}
@@ -78,7 +79,8 @@ func TestJudgeDisk(t *testing.T) {
 			a.state.at.Store(&place{"/data", c.device})
 			rounds := 0
 			for ; p.stalled() == "" && rounds < 999; rounds++ {
-				before := signs{diskstats: fmt.Sprintf(stats, rounds, rounds/c.writeEvery), flushed: p.watch.seen.flushed}
+				before := signs{diskstats: fmt.Sprintf(stats, rounds, rounds/c.writeEvery)}
+				before.flushed = p.watch.seen.flushed
 				write("diskstats", stats, rounds+1, (rounds+1)/c.writeEvery)
 				p.watch.seen.flushed = lsn((rounds + 1) / c.flushEvery)
 				p.judgeDisk(a, before)

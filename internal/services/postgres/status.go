@@ -266,7 +266,8 @@ func (p instance) reportHealth(ctx context.Context, v verdict, standby bool) {
 		found.Unfit = "the agent cannot log in: " + v.err.Error()
 	case lockedOut:
 		found.Problems = append(found.Problems, resource.Problem{Kind: problemLogin,
-			Text: "does not let the agent in: " + v.err.Error(), Remedy: "without a login, it cannot get a new standby"})
+			Text:   "does not let the agent in: " + v.err.Error(),
+			Remedy: "correct that; until then it cannot change its synchronous standby"})
 	case waited >= standstillLimit && v.stalled == "":
 		found.Problems = append(found.Problems, resource.Problem{Kind: problemSlowLogin,
 			Text: "keeps new connections waiting", Remedy: "look at the load of the node, and at pg_locks"})
@@ -309,12 +310,12 @@ func (p instance) inspectInTime(ctx context.Context, standby bool) {
 
 func (p instance) statusWithoutServer(ctx context.Context, state string) error {
 	left := slices.DeleteFunc(p.processes().All(), p.dying)
+	const stray = "process %d works in %s, but not in a server that the cluster runs"
 	switch {
 	case len(left) > 0 && (state == statePromoted || !p.Exists(p.data+"/standby.signal")):
-		return agents.Fail(resource.ExitFailedPromoted, "process %d works in %s, but not in a server that the cluster runs",
-			left[0], p.data)
+		return agents.Fail(resource.ExitFailedPromoted, stray, left[0], p.data)
 	case len(left) > 0:
-		return agents.Fail(agents.Generic, "process %d works in %s, but not in a server that the cluster runs", left[0], p.data)
+		return agents.Fail(agents.Generic, stray, left[0], p.data)
 	case state == stateResting:
 		p.reportRestingHealth(ctx)
 		return nil
