@@ -133,8 +133,8 @@ func (p instance) join(ctx context.Context, to *upstream) error {
 	err := p.align(ctx, to)
 	if errors.As(err, &rebuildError{}) {
 		if !p.Bool("rebuild") && !p.rebuildAsked() {
-			return fmt.Errorf(`%s cannot follow %s: %w; set rebuild="1" to copy the primary's data and keep these `+
-				`under another name`, p.data, to.node, err)
+			return p.refuse(`%s cannot follow %s: %w; set rebuild="1" to have that repaired unasked`,
+				p.data, to.node, err)
 		}
 		p.Noticef("Copying the data of %s, because %v", to.node, err)
 		err = p.rebuild(ctx, to)
