@@ -8,6 +8,8 @@ func (t tool) postgres() *cli.Command {
 		Name: "postgres", Usage: "configure, rebuild, restore and upgrade a replicated PostgreSQL",
 		Subcommands: []*cli.Command{
 			// Sorted by name.
+			t.postgresHBA(),
+			t.postgresSet(),
 		},
 	}
 }

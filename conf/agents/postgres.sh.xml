@@ -75,12 +75,23 @@
       <shortdesc lang="en">Folder of PostgreSQL's programs</shortdesc>
       <content type="string"/>
     </parameter>
+    <parameter name="settings" reconfig="1">
+      <longdesc lang="en">Settings of PostgreSQL for all copies, such as work_mem=64MB log_line_prefix='%m %u '. They override postgresql.conf. A change restarts nothing.</longdesc>
+      <shortdesc lang="en">Settings for all copies</shortdesc>
+      <content type="string" default=""/>
+    </parameter>
+    <parameter name="hba" reconfig="1">
+      <longdesc lang="en">Lines for the end of pg_hba.conf on all copies, with semicolons between them. A change restarts nothing.</longdesc>
+      <shortdesc lang="en">Lines of pg_hba.conf for all copies</shortdesc>
+      <content type="string" default=""/>
+    </parameter>
   </parameters>
   <actions>
     <action name="start" timeout="600"/>
     <action name="stop" timeout="120"/>
     <action name="status" timeout="30" interval="3"/>
     <action name="monitor" timeout="30" interval="3"/>
+    <action name="reconfig" timeout="60"/>
     <action name="promote" timeout="600"/>
     <action name="demote" timeout="120"/>
     <action name="follow" timeout="86400"/>

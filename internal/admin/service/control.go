@@ -377,8 +377,8 @@ func (o Operator) Restart(ctx context.Context, name string) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if all := st.Copies(s.Name); all != nil {
-		return o.restartCopies(ctx, s.Name, all)
+	if st.Copies(s.Name) != nil {
+		return o.restartCopies(ctx, st, s.Name)
 	}
 	o.Progress(fmt.Sprintf("restarting %s on %s", shortName(s.Name), s.OwnerName))
 	if err := o.request(ctx, api.Request{Service: s.Name, Action: "restart", Force: o.Options.Force}); err != nil {

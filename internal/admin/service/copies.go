@@ -50,9 +50,15 @@ func (o Operator) startCopies(ctx context.Context, st *api.Status, id, node stri
 }
 
 // restartCopies restarts one copy after the other, and the promoted ones last.
-func (o Operator) restartCopies(ctx context.Context, id string, all []api.Service) (Result, error) {
+func (o Operator) restartCopies(ctx context.Context, st *api.Status, id string) (Result, error) {
+	if role := primaryService(st, id); role != nil && role.State == api.ServiceStarted {
+		if err := (rollingRestart{o, id, role.Name}).run(ctx); err != nil {
+			return Result{}, err
+		}
+		return o.proveRunning(ctx, id, 0, true)
+	}
 	for _, promoted := range []bool{false, true} {
-		for _, c := range all {
+		for _, c := range st.Copies(id) {
 			if c.State != api.ServiceStarted || (c.Role == api.RolePromoted) != promoted {
 				continue
 			}

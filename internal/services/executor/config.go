@@ -279,6 +279,8 @@ func (c *Core) updateDone(j *job, ok bool) {
 	case j.op == resource.CondStop:
 		l.tree, l.nextTree = l.nextTree, nil
 		c.begin(l, resource.CondStart, forUpdate, state.NoTask, "")
+	case l.family != "" && l.synchronous().Synchronous():
+		c.check(Check{Service: l.name}) // its Health tells whether new settings are in force
 	}
 }
 

@@ -60,10 +60,10 @@ func Agent(m agents.Machine) *agents.Agent {
 	}
 	return &agents.Agent{
 		Type: "postgres", InProcess: func(*agents.Call) bool { return true },
-		Validate: with(instance.validate), Start: with(instance.start), Stop: with(instance.stop),
-		Status: with(instance.status),
+		Validate: with(instance.validateAll), Start: with(instance.start), Stop: with(instance.stop),
+		Status: with(instance.status), Reload: with(instance.reload),
 		More: []agents.NamedAction{
-			{Name: resource.ActionPromote, Do: with(instance.promote)},
+			{Name: resource.ActionPromote, Do: with(instance.promoteWithLimits)},
 			{Name: resource.ActionDemote, Do: with(instance.demote)},
 			{Name: resource.ActionFollow, Do: with(instance.follow)},
 			{Name: resource.ActionFollowers, Do: with(instance.followers)},
@@ -189,8 +189,8 @@ var ownSettings = sync.OnceValue(func() *regexp.Regexp {
 		`recovery_target\w*|recovery_min_apply_delay|external_pid_file)\b`)
 })
 
-// launch starts the server as a standby. No process of the resource may be running.
-func (p instance) launch(ctx context.Context, set runSettings) error {
+// launchWith is one attempt of launch.
+func (p instance) launchWith(ctx context.Context, set runSettings, options string) error {
 	if m := ownSettings().FindStringSubmatch(p.readData("postgresql.auto.conf")); m != nil {
 		return agents.Fail(agents.NotConfigured, "%s/postgresql.auto.conf sets %s, which belongs to the cluster; remove that line",
 			p.data, m[1])
@@ -201,7 +201,7 @@ func (p instance) launch(ctx context.Context, set runSettings) error {
 	// pg_ctl makes the server a child of init, as rgmanager's watch of processes needs it. It hands -o to a shell.
 	file := "'" + strings.ReplaceAll(p.Env.FS.Path(p.confFile()), "'", `'\''`) + "'"
 	cmd, err := p.command(p.version(), "pg_ctl", "start", "-D", p.Env.FS.Path(path.Dir(p.config())),
-		"-o", "-c config_file="+file+withoutRestoreCommand, "-t", strconv.Itoa(int(startWait.Seconds())))
+		"-o", "-c config_file="+file+withoutRestoreCommand+options, "-t", strconv.Itoa(int(startWait.Seconds())))
 	if err != nil {
 		return err
 	}
@@ -278,26 +278,5 @@ func (p instance) stop(ctx context.Context) error {
 		return err
 	}
 	_ = p.Env.FS.Remove(p.passFile()) // only follow makes one
-	return nil
-}
-
-// checkLimits fails if a standby has paused its replay because one of its limits is lower than the primary's. It still
-// streams then, but would die in a promotion.
-func (p instance) checkLimits(ctx context.Context) error {
-	control, err := p.control(ctx)
-	if err != nil {
-		return platform.NoAnswer(err)
-	}
-	for _, limit := range [][2]string{
-		{"max_connections", "max_connections"}, {"max_worker_processes", "max_worker_processes"},
-		{"max_wal_senders", "max_wal_senders"}, {"max_prepared_transactions", "max_prepared_xacts"},
-		{"max_locks_per_transaction", "max_locks_per_xact"},
-	} {
-		need, _ := strconv.Atoi(control[limit[1]+" setting"])
-		if low, _ := p.is(ctx, fmt.Sprintf("current_setting('%s')::int < %d", limit[0], need)); low {
-			return fmt.Errorf("the standby in %s cannot replay: the primary has %s = %d; set at least that in %s",
-				p.data, limit[0], need, p.config())
-		}
-	}
 	return nil
 }

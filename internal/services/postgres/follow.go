@@ -119,7 +119,7 @@ func (p instance) join(ctx context.Context, to *upstream) error {
 	if err := p.writePassword(); err != nil {
 		return err
 	}
-	conninfo := p.conninfo(to.host) + " application_name=" + standbyName(p.meta("on_node"))
+	conninfo := p.conninfo(to.host) + " dbname=postgres application_name=" + standbyName(p.meta("on_node"))
 	named := strings.Contains(p.ReadText(p.confFile()), "\nprimary_conninfo = "+confQuote(conninfo)+"\n")
 	if named && p.postmaster() != 0 && !p.rebuildAsked() {
 		streams, err := p.is(ctx, "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')")
@@ -143,6 +143,7 @@ func (p instance) join(ctx context.Context, to *upstream) error {
 	if err != nil {
 		return err
 	}
+	p.dropStaleSlots(ctx, to)
 	if err := p.replicate(ctx, conninfo); err != nil {
 		return err
 	}

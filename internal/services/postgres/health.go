@@ -16,6 +16,9 @@ var inspections = []inspection{
 	instance.inspectArchive,
 	instance.inspectFitness,
 	instance.inspectAdmission,
+	instance.inspectDigests,
+	instance.inspectSettings,
+	instance.inspectSlots,
 }
 
 // inspect sets Report.Health of a server that answers.

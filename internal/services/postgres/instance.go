@@ -384,6 +384,7 @@ wal_sender_timeout = '10s'
 wal_receiver_timeout = '10s'
 wal_retrieve_retry_interval = '1s'
 include %s
+include_if_exists 'private/shared.conf'
 # It cannot change these:
 data_directory = %s
 external_pid_file = %s
@@ -397,7 +398,7 @@ primary_conninfo = %s
 primary_slot_name = '%s'
 %s`, p.Instance(), confQuote(p.Env.FS.Path(p.config())), confQuote(p.Env.FS.Path(p.data)),
 		confQuote(p.Env.FS.Path(p.pidFile())), confQuote(p.Param("port")), confQuote(set.conninfo), slot,
-		standbysLine(set.standbys)), 0o644)
+		p.logicalLines(set)+standbysLine(set.standbys)), 0o644)
 }
 
 // reloadLimit is for the server to read its settings again. Our choice: it takes milliseconds.

@@ -365,6 +365,9 @@ func TestReal_PostgresSync(t *testing.T) {
 	b.want(agents.OK, "follow", a.asPrimary())
 	until(t, "the standby fails", func() bool { return b.do(t.Context(), "status", resource.Copy{}) != agents.OK })
 	b.says("max_connections")
+	b.restartCopy()
+	b.follows(a)
+	b.shows("max_connections", "150")
 }
 
 func TestReal_PostgresRebuild(t *testing.T) {

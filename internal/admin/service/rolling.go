@@ -1,0 +1,156 @@
+// This file restarts the copies of a synchronous resource, while its primary stays available (docs/adr/0108).
+
+package service
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/postgres"
+)
+
+// rollingRestart is one restart of all copies of a service.
+type rollingRestart struct {
+	Operator
+	// id is the service with the copies, and role the one that promotes them.
+	id, role string
+}
+
+// run restarts the standbys, and then the primary. A standby cannot have a lower limit than its primary, so it holds
+// on to the old one. Then the primary restarts in place, and the standbys restart once more.
+func (r rollingRestart) run(ctx context.Context) error {
+	if err := r.restartStandbys(ctx, false); err != nil {
+		return err
+	}
+	st, err := r.awaitStandby(ctx)
+	if err != nil {
+		return err
+	}
+	doc, err := r.Cluster.Config(ctx)
+	if err != nil {
+		return err
+	}
+	d, err := find(doc, r.id)
+	if err != nil {
+		return err
+	}
+	lowers := slices.ContainsFunc(st.Copies(r.id), func(c api.Service) bool {
+		return c.Role != api.RolePromoted && pending(st, &c)
+	})
+	// The restart of the role restarts its server. That is all of most copies.
+	if !lowers || len(d.uses()) > 1 {
+		if st, err = r.restart(ctx, resource.CopyName(r.id, st.Service(r.role).OwnerName)); err != nil {
+			return err
+		}
+	}
+	if lowers || pending(st, st.Service(resource.CopyName(r.id, st.Service(r.role).OwnerName))) {
+		if _, err := r.restart(ctx, r.role); err != nil {
+			return err
+		}
+	}
+	if err := r.restartStandbys(ctx, true); err != nil {
+		return err
+	}
+	return r.proveNothingPending(ctx)
+}
+
+func pending(st *api.Status, c *api.Service) bool {
+	return c != nil && problemOf(checkOf(st, c), postgres.PendingRestart).Text != ""
+}
+
+// restartStandbys restarts one after the other. The synchronous one is last, so that another can take its place.
+func (r rollingRestart) restartStandbys(ctx context.Context, onlyPending bool) error {
+	st, role, err := r.look(ctx, r.role)
+	if err != nil {
+		return err
+	}
+	for _, synchronous := range []bool{false, true} {
+		for _, c := range st.Copies(r.id) {
+			if c.State != api.ServiceStarted || c.Role == api.RolePromoted || onlyPending && !pending(st, &c) ||
+				(c.CopyOn == role.Replication.SyncStandby) != synchronous {
+				continue
+			}
+			if err := r.awaitReplay(ctx, c.CopyOn, onlyPending); err != nil {
+				return err
+			}
+			if _, err := r.restart(ctx, c.Name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// awaitReplay waits, if needed, until a standby has replayed what the primary wrote at its start.
+func (r rollingRestart) awaitReplay(ctx context.Context, node string, needed bool) error {
+	_, err := r.awaitStatus(ctx, r.role, "waits for its standby on "+node, func(st *api.Status) bool {
+		role := st.Service(r.role)
+		return !needed || role != nil && slices.ContainsFunc(role.Replication.Followers,
+			func(f resource.Follower) bool { return f.Node == node && f.Lag+f.Backlog < replayedLag })
+	})
+	return err
+}
+
+// replayedLag is how many bytes a standby may be behind and count as up to date: one file of WAL. Our choice.
+const replayedLag = 16 << 20
+
+// restart restarts a copy or the role, and returns when a failover is possible again.
+func (r rollingRestart) restart(ctx context.Context, id string) (*api.Status, error) {
+	if _, err := r.Restart(ctx, id); err != nil {
+		return nil, err
+	}
+	return r.awaitStandby(ctx)
+}
+
+// awaitStandby waits until the primary runs, has a synchronous standby if any copy can be one, and all were checked.
+func (r rollingRestart) awaitStandby(ctx context.Context) (*api.Status, error) {
+	told := false
+	_, err := r.awaitStatus(ctx, r.role, "has no synchronous standby, so the restart has ended here",
+		func(st *api.Status) bool {
+			ready := r.ready(st)
+			if !ready && !told {
+				r.Progress(shortName(r.role) + " waits for a synchronous standby")
+			}
+			told = true
+			return ready
+		})
+	if err != nil {
+		return nil, err
+	}
+	st, err := r.awaitChecks(ctx, r.id, "is not checked yet", func(resource.Health) bool { return true })
+	if err == nil && !r.ready(st) {
+		err = fmt.Errorf(`%s has failed during the restart; see "haobox why %[1]s"`, shortName(r.role))
+	}
+	return st, err
+}
+
+func (r rollingRestart) ready(st *api.Status) bool {
+	role := st.Service(r.role)
+	if role == nil || role.State != api.ServiceStarted || role.Replication == nil {
+		return false
+	}
+	node := role.Replication.SyncStandby
+	if node != "" {
+		return slices.ContainsFunc(role.Replication.Followers, func(f resource.Follower) bool { return f.Node == node })
+	}
+	return !slices.ContainsFunc(st.Copies(r.id), func(c api.Service) bool {
+		return c.State.Running() && c.CopyOn != role.OwnerName && !role.Replication.On(c.CopyOn).Remote
+	})
+}
+
+func (r rollingRestart) proveNothingPending(ctx context.Context) error {
+	st, err := r.awaitStandby(ctx)
+	if err != nil {
+		return err
+	}
+	for _, c := range st.Copies(r.id) {
+		if p := problemOf(checkOf(st, &c), postgres.PendingRestart); p.Text != "" {
+			return fmt.Errorf("all copies were restarted, but %s %s; run CHECKPOINT on the primary, and repeat this",
+				shortName(c.Name), p.Text)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,247 @@
+// This file changes the settings and rules that all copies of a PostgreSQL database share (docs/adr/0108).
+
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/postgres"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// firstCheckWait is how long a started copy may go without a report of its server, before it counts as one whose
+// server does not run. Our choice: more than the interval of its checks.
+const firstCheckWait = 15 * time.Second
+
+// Shared is what cluster.conf has for all copies of a database.
+type Shared struct {
+	// Name is that of the service with the copies.
+	Name     string             `json:"name"`
+	Settings []postgres.Setting `json:"settings"`
+	// Rules are lines of pg_hba.conf.
+	Rules []string `json:"hba"`
+}
+
+// SharedResult is what a change of Shared has achieved.
+type SharedResult struct {
+	// Name is that of the service with the copies.
+	Name   string     `json:"name"`
+	Change api.Change `json:"change"`
+	// Copies is empty if the change was only checked.
+	Copies []SharedOnCopy `json:"copies"`
+}
+
+// SharedOnCopy says how far one copy has the shared settings and rules.
+type SharedOnCopy struct {
+	Node string `json:"node"`
+	// Running is false for a copy that takes them when its server starts.
+	Running bool `json:"running"`
+	// Pending names the settings that need a restart, in a sentence without its subject, or is "".
+	Pending string `json:"pending,omitempty"`
+}
+
+// sharedServer finds the <postgres> of a database, by the name of its copies or of their primary.
+func sharedServer(doc *xmldoc.Document, name string) (definition, *xmldoc.Element, error) {
+	d, err := find(doc, name)
+	if err != nil {
+		return d, nil, err
+	}
+	for _, copies := range append(d.promoted(), d) {
+		if servers := copies.uses("postgres"); len(servers) == 1 {
+			return copies, servers[0], nil
+		}
+	}
+	return d, nil, fmt.Errorf(`%s is no replicated PostgreSQL; "haobox service add --postgres" makes one`, d.name())
+}
+
+// ListShared returns the shared settings and rules of a database, without secrets.
+func (o Operator) ListShared(ctx context.Context, name string) (Shared, error) {
+	doc, err := o.Cluster.Config(ctx)
+	if err != nil {
+		return Shared{}, err
+	}
+	d, use, err := sharedServer(doc, name)
+	if err != nil {
+		return Shared{}, err
+	}
+	settings, err1 := postgres.ParseSettings(d.resolve(use).Get("settings"))
+	rules, err2 := postgres.ParseRules(d.resolve(use).Get("hba"))
+	list, redactor := Shared{d.name(), []postgres.Setting{}, []string{}}, config.RedactorOf(doc)
+	for _, s := range settings {
+		list.Settings = append(list.Settings, postgres.Setting{Name: s.Name, Value: redactor.Text(s.Value)})
+	}
+	for _, line := range rules {
+		list.Rules = append(list.Rules, redactor.Text(line))
+	}
+	return list, cmp.Or(err1, err2)
+}
+
+// SetShared takes words NAME=VALUE, and gives all copies of a database those settings. NAME= removes one.
+func (o Operator) SetShared(ctx context.Context, name string, words []string) (SharedResult, error) {
+	return o.changeShared(ctx, name, "settings", func(old string) (string, error) { return editSettings(old, words) })
+}
+
+func editSettings(old string, words []string) (string, error) {
+	all, err := postgres.ParseSettings(old)
+	if err != nil {
+		return "", fmt.Errorf(`%w; correct that with "haobox config edit"`, err)
+	}
+	for _, word := range words {
+		name, value, found := strings.Cut(word, "=")
+		s := postgres.Setting{Name: strings.ToLower(name), Value: value}
+		if quoted, err := postgres.ParseSettings(word); err == nil && len(quoted) == 1 {
+			s = quoted[0]
+		}
+		if back, err := postgres.ParseSettings(s.String()); !found || err != nil || back[0].Name != s.Name {
+			return "", fmt.Errorf("cannot read the setting %q; write NAME=VALUE, or NAME= to remove it", name)
+		}
+		at := slices.IndexFunc(all, func(other postgres.Setting) bool { return other.Name == s.Name })
+		switch {
+		case value == "":
+			all = slices.DeleteFunc(all, func(other postgres.Setting) bool { return other.Name == s.Name })
+		case s.Check() != nil:
+			return "", s.Check()
+		case at < 0:
+			all = append(all, s)
+		default:
+			all[at] = s
+		}
+	}
+	return postgres.FormatSettings(all), nil
+}
+
+// ChangeRules removes lines from the shared part of pg_hba.conf on all copies of a database, and appends others.
+func (o Operator) ChangeRules(ctx context.Context, name string, add, remove []string) (SharedResult, error) {
+	return o.changeShared(ctx, name, "hba", func(old string) (string, error) { return editRules(old, add, remove) })
+}
+
+func editRules(old string, add, remove []string) (string, error) {
+	all, err1 := postgres.ParseRules(old)
+	add, err2 := postgres.ParseRules(strings.Join(add, postgres.RuleSeparator))
+	remove, err3 := postgres.ParseRules(strings.Join(remove, postgres.RuleSeparator))
+	if err := cmp.Or(err1, err2, err3); err != nil {
+		return "", err
+	}
+	for _, line := range remove {
+		if !slices.Contains(all, line) { // a mistake must not look as if somebody was locked out
+			return "", fmt.Errorf(`cluster.conf has no line '%s'; "haobox postgres hba" lists those that it has`,
+				config.RedactValue("postgres", "hba", line))
+		}
+	}
+	all = slices.DeleteFunc(all, func(line string) bool { return slices.Contains(remove, line) })
+	for _, line := range add {
+		if !slices.Contains(all, line) {
+			all = append(all, line)
+		}
+	}
+	return strings.Join(all, postgres.RuleSeparator), nil
+}
+
+// changeShared edits an attribute of a <postgres>, and waits until all running copies have taken it.
+func (o Operator) changeShared(
+	ctx context.Context, name, attr string, edit func(old string) (string, error),
+) (result SharedResult, err error) {
+	var id string
+	var sum uint32
+	result.Change, err = o.change(ctx, new(Spec), o.Options.Check, func(doc *xmldoc.Document) error {
+		d, use, err := sharedServer(doc, name)
+		if err != nil {
+			return err
+		}
+		value, err := edit(d.resolve(use).Get(attr))
+		if err == nil {
+			err = d.update(use, []xmldoc.Attr{{Name: attr, Value: value}})
+		}
+		id, sum = d.id(), postgres.SharedSum(d.resolve(use).Get("settings"), d.resolve(use).Get("hba"))
+		return err
+	})
+	result.Name, result.Copies = shortName(id), []SharedOnCopy{}
+	if err != nil || o.Options.Check {
+		return result, err
+	}
+	taken := func(h resource.Health) bool {
+		return slices.Contains(h.Digests, resource.Digest{Name: postgres.SharedDigest, Sum: sum})
+	}
+	st, err := o.awaitChecks(ctx, id, "has not taken the change on all nodes", taken)
+	if err != nil {
+		return result, err
+	}
+	var faults []string
+	for _, c := range st.Copies(id) {
+		h := checkOf(st, &c)
+		result.Copies = append(result.Copies,
+			SharedOnCopy{Node: c.CopyOn, Running: taken(h), Pending: problemOf(h, postgres.PendingRestart).Text})
+		if p := problemOf(h, postgres.SettingsNotInForce); p.Text != "" {
+			faults = append(faults, shortName(c.Name)+" "+p.Text+"; "+p.Remedy)
+		}
+	}
+	if faults != nil {
+		err = errors.New("cluster.conf has the change, but " + strings.Join(faults, "; and "))
+	}
+	return result, err
+}
+
+// primaryService returns the service that promotes the synchronous copies of a service, or nil.
+func primaryService(st *api.Status, id string) *api.Service {
+	for i, s := range st.Services {
+		if s.Replication != nil && s.Replication.Synchronous && slices.Contains(s.Replication.Copies, id) {
+			return &st.Services[i]
+		}
+	}
+	return nil
+}
+
+// checkOf returns what the last check of a started copy has seen.
+func checkOf(st *api.Status, c *api.Service) resource.Health {
+	if role := primaryService(st, c.CopyOf); role != nil && c.State == api.ServiceStarted {
+		return role.Replication.On(c.CopyOn).Health
+	}
+	return resource.Health{}
+}
+
+// problemOf returns the first problem of a kind, or the zero value.
+func problemOf(h resource.Health, kind string) resource.Problem {
+	if i := slices.IndexFunc(h.Problems, func(p resource.Problem) bool { return p.Kind == kind }); i >= 0 {
+		return h.Problems[i]
+	}
+	return resource.Problem{}
+}
+
+// awaitChecks waits until the last check of each copy with a running server is good. what says what it is otherwise.
+func (o Operator) awaitChecks(
+	ctx context.Context, id, what string, good func(resource.Health) bool,
+) (*api.Status, error) {
+	began := o.Clock.Now()
+	return o.awaitStatus(ctx, id, what, func(st *api.Status) bool {
+		return !slices.ContainsFunc(st.Copies(id), func(c api.Service) bool {
+			if h := checkOf(st, &c); h.Digests != nil {
+				return !good(h)
+			}
+			return c.State.Running() && o.Clock.Now().Sub(began) < min(firstCheckWait, o.Wait/2)
+		})
+	})
+}
+
+// awaitStatus waits until done accepts the state of the cluster. what says how a service is until then.
+func (o Operator) awaitStatus(ctx context.Context, id, what string, done func(*api.Status) bool) (*api.Status, error) {
+	for deadline := o.Clock.Now().Add(o.Wait); ; {
+		st, err := o.status(ctx)
+		switch {
+		case err != nil || done(st):
+			return st, err
+		case !o.Clock.Now().Before(deadline):
+			return nil, o.timedOut(id, what)
+		case o.Clock.Sleep(ctx, lookPause) != nil:
+			return nil, fmt.Errorf("interrupted while %s %s; %w", shortName(id), what, errStillBusy)
+		}
+	}
+}

@@ -1,0 +1,122 @@
+// This file lets logical replication slots survive a failover (PostgreSQL documentation, "Logical Replication
+// Failover"), and warns of those that would not.
+
+package postgres
+
+import (
+	"context"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/platform/pgsql"
+)
+
+// slotSyncVersion is the first version whose standbys copy logical slots.
+const slotSyncVersion = 17
+
+// slotAtRisk is the kind of problem of a logical slot that a failover would lose.
+const slotAtRisk = "logical-slot"
+
+// logicalMark exists if the server was started so that it can have logical slots, and copy them.
+func (p instance) logicalMark() string { return p.run + "/logical" }
+
+// noteLogical sets or removes logicalMark for the next start.
+func (p instance) noteLogical() error {
+	version, _ := strconv.Atoi(p.version())
+	if version >= slotSyncVersion && strings.EqualFold(p.configured("wal_level"), "logical") {
+		return p.WriteText(p.logicalMark(), "", 0o644)
+	}
+	return os.RemoveAll(p.Env.FS.Path(p.logicalMark()))
+}
+
+// logicalLines returns the lines for configure. Subscribers wait for the same standby as commits do, so none is ahead
+// of a node that can take over. Without such a node they wait for nobody.
+func (p instance) logicalLines(set runSettings) string {
+	if !p.Exists(p.logicalMark()) {
+		return ""
+	}
+	slot := ""
+	for node := range strings.FieldsSeq(p.meta("nodes")) {
+		if p.waitingFor(node) == set.standbys {
+			slot = slotName(node)
+		}
+	}
+	return "hot_standby_feedback = on\nsync_replication_slots = " + strconv.FormatBool(set.conninfo != "") +
+		"\nsynchronized_standby_slots = " + confQuote(slot) + "\n"
+}
+
+// failoverSlots returns the names of the primary's slots that standbys should copy.
+func (p instance) failoverSlots(ctx context.Context, to *upstream) ([]string, error) {
+	row, err := p.ask(ctx, to, "SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots "+
+		"WHERE failover AND invalidation_reason IS NULL")
+	return strings.Fields(strings.Join(row, "")), err
+}
+
+// dropStaleSlots drops the slots that an old primary still has under the names of the new one's. Each of them would
+// keep it from copying any slot, and hold its WAL and the primary's dead rows.
+func (p instance) dropStaleSlots(ctx context.Context, to *upstream) {
+	slots, _ := p.Env.FS.ReadDir(p.data + "/pg_replslot") // a rewind and a rebuild leave none
+	foreign := func(e os.DirEntry) bool { return !strings.HasPrefix(e.Name(), slotPrefix) }
+	if !p.Exists(p.logicalMark()) || !slices.ContainsFunc(slots, foreign) || p.replicate(ctx, "") != nil {
+		return
+	}
+	const stale = " FROM pg_replication_slots WHERE failover AND NOT synced AND NOT active"
+	if found, _ := p.is(ctx, "EXISTS (SELECT"+stale+")"); !found {
+		return
+	}
+	names, err := p.failoverSlots(ctx, to)
+	if err == nil {
+		_, err = p.query(ctx, "SELECT pg_drop_replication_slot(slot_name)"+stale+" AND slot_name = ANY ("+
+			pgsql.Literal("{"+strings.Join(names, ",")+"}")+")")
+	}
+	p.Warn(err)
+}
+
+// inspectSlots warns of the logical slots that a failover would lose, and of those that an old primary has kept.
+func (p instance) inspectSlots(ctx context.Context, standby bool, found *resource.Health) {
+	warn := func(names []string, text, remedy string) {
+		if len(names) > 0 {
+			found.Problems = append(found.Problems, resource.Problem{Kind: slotAtRisk, Minor: true,
+				Text: text + ": " + strings.Join(names, ", "), Remedy: remedy})
+		}
+	}
+	// Older versions lack the columns.
+	rows, err := p.query(ctx, `SELECT slot_name, to_jsonb(s)->>'failover', to_jsonb(s)->>'synced',
+		to_jsonb(s)->>'invalidation_reason', current_setting('server_version_num')::int < 160000
+		FROM pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary ORDER BY 1`)
+	if err != nil {
+		return
+	}
+	slots := func(match func(failover, synced, invalid, old string) bool) (names []string) {
+		for _, row := range rows {
+			if match(row[1], row[2], row[3], row[4]) {
+				names = append(names, row[0])
+			}
+		}
+		return names
+	}
+	if !standby {
+		warn(slots(func(failover, _, _, _ string) bool { return failover == "" }),
+			"has logical slots that a failover or switchover loses", "PostgreSQL 17 and later can keep them")
+		warn(slots(func(failover, _, _, _ string) bool { return failover == "false" }),
+			"has logical slots that a failover or switchover loses",
+			"make them with failover = true, or set that with ALTER SUBSCRIPTION")
+		return
+	}
+	// From version 16 on, a standby may have slots of its own.
+	warn(slots(func(failover, synced, _, old string) bool { return old == "t" || failover == "true" && synced != "true" }),
+		"keeps WAL for logical slots from its time as the primary", "drop them there with pg_drop_replication_slot")
+	if p.meta("primary") == "" || !p.Exists(p.logicalMark()) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, syncLimit)
+	defer cancel()
+	wanted, _ := p.failoverSlots(ctx, &upstream{node: p.meta("primary"), host: p.meta("primary_host")})
+	ready := slots(func(_, synced, invalid, _ string) bool { return synced == "true" && invalid == "" })
+	warn(slices.DeleteFunc(wanted, func(name string) bool { return slices.Contains(ready, name) }),
+		"has not copied these logical slots yet, so a failover to it would lose them",
+		"wait until their subscribers have read on; the server's log has the reason")
+}

@@ -1,0 +1,142 @@
+// This file reads and writes the parameters settings and hba, which all copies of a database share (docs/adr/0108).
+
+package postgres
+
+import (
+	"fmt"
+	"hash/crc32"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"unicode"
+)
+
+// These are the names under which a check reports on the settings.
+const (
+	// SharedDigest names the digest of the parameters settings and hba that a copy has taken. SharedSum makes its sum.
+	SharedDigest = "the settings in cluster.conf"
+	// PendingRestart is the kind of problem of a server with settings that only a restart puts in force.
+	PendingRestart = "pending-restart"
+	// SettingsNotInForce is the kind of problem of a server that lacks a setting or a rule, even after a restart.
+	SettingsNotInForce = "settings-not-in-force"
+)
+
+// SharedSum returns the sum of SharedDigest for the values of the parameters settings and hba.
+func SharedSum(settings, hba string) uint32 {
+	return crc32.ChecksumIEEE([]byte(settings + "\n" + hba))
+}
+
+// Setting is one of PostgreSQL's settings.
+type Setting struct {
+	// Name is in lower case.
+	Name  string `json:"name"`
+	Value string `json:"value"`
+}
+
+// String returns NAME=VALUE, with the value in single quotes unless it is one word.
+func (s Setting) String() string {
+	if s.Value == "" || strings.ContainsAny(s.Value, " '") {
+		return s.Name + "='" + strings.ReplaceAll(s.Value, "'", "''") + "'"
+	}
+	return s.Name + "=" + s.Value
+}
+
+var settingWord = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^([A-Za-z_]\w*(?:\.[A-Za-z_]\w*)?)=(?:'((?:[^']|'')*)'|([^\s']+))(?:\s+|$)`)
+})
+
+// ParseSettings reads the parameter settings: results of Setting.String, with blanks between them. With an error, it
+// returns the settings in front of the fault.
+func ParseSettings(text string) (all []Setting, err error) {
+	for text = strings.TrimSpace(text); text != ""; {
+		m := settingWord().FindStringSubmatch(text)
+		if m == nil {
+			name, _, _ := strings.Cut(strings.Fields(text)[0], "=")
+			return all, fmt.Errorf("cannot read the settings from %q on; write NAME=VALUE or NAME='SOME WORDS'", name)
+		}
+		s := Setting{strings.ToLower(m[1]), strings.ReplaceAll(m[2], "''", "'") + m[3]}
+		if slices.ContainsFunc(all, func(other Setting) bool { return other.Name == s.Name }) {
+			return all, fmt.Errorf("the settings have %s twice; remove one", s.Name)
+		}
+		all, text = append(all, s), text[len(m[0]):]
+	}
+	return all, nil
+}
+
+// FormatSettings returns the text that ParseSettings reads.
+func FormatSettings(all []Setting) string {
+	words := make([]string, len(all))
+	for i, s := range all {
+		words[i] = s.String()
+	}
+	return strings.Join(words, " ")
+}
+
+// nodeSettings may differ between the nodes.
+var nodeSettings = []string{"listen_addresses", "unix_socket_directories", "hba_file", "ident_file", "config_file"}
+
+// clusterSettings are made by the agent, besides those that ownSettings finds.
+var clusterSettings = []string{
+	"data_directory", "hot_standby", "wal_log_hints", "restart_after_crash", "synchronized_standby_slots",
+}
+
+func belongsToCluster(name string) bool {
+	return slices.Contains(clusterSettings, name) || !strings.Contains(name, ".") && ownSettings().MatchString(name)
+}
+
+// Check refuses a setting that the cluster cannot work with. Only a server knows whether it is valid.
+func (s Setting) Check() error {
+	const fewestSenders = 2 // a base backup takes two
+	number, _ := strconv.Atoi(s.Value)
+	on := slices.Contains([]string{"on", "true", "yes", "1"}, strings.ToLower(s.Value))
+	switch {
+	case strings.ContainsFunc(s.Value, unicode.IsControl):
+		return fmt.Errorf("the value of %s has a control character; remove it", s.Name)
+	case belongsToCluster(s.Name):
+		return fmt.Errorf("%s belongs to the cluster; see postgres.sh(8)", s.Name)
+	case slices.Contains(nodeSettings, s.Name), slices.Contains([]string{"include", "include_dir",
+		"include_if_exists"}, s.Name):
+		return fmt.Errorf("%s belongs to each node; write it into the node's postgresql.conf", s.Name)
+	case s.Name == "synchronous_commit" && !on && s.Value != "remote_apply":
+		return fmt.Errorf("with %v, no standby could take over; lower it only for a role or a session", s)
+	case s.Name == "full_page_writes" && !on:
+		return fmt.Errorf("with %v, pg_rewind could not bring an old primary back; leave it on", s)
+	case (s.Name == "max_wal_senders" || s.Name == "max_replication_slots") && number < fewestSenders:
+		return fmt.Errorf("with %v, the primary could not feed its standbys; give at least %d", s, fewestSenders)
+	}
+	return nil
+}
+
+// RuleSeparator is between two lines of pg_hba.conf in the parameter hba.
+const RuleSeparator = "; "
+
+// ParseRules reads the parameter hba, and returns its lines with single blanks between their fields. Only a server
+// knows whether they are valid.
+func ParseRules(text string) (lines []string, err error) {
+	quoted := false
+	split := func(text string, at func(rune) bool) []string {
+		return strings.FieldsFunc(text, func(r rune) bool {
+			quoted = quoted != (r == '"')
+			return !quoted && at(r)
+		})
+	}
+	if strings.Count(text, `"`)%2 != 0 {
+		return nil, fmt.Errorf("a line for pg_hba.conf lacks a closing %c", '"')
+	}
+	for _, part := range split(text, func(r rune) bool { return r == ';' }) {
+		fields := split(part, unicode.IsSpace)
+		line := strings.Join(fields, " ")
+		switch {
+		case line == "":
+			continue
+		case fields[0] != "local" && !strings.HasPrefix(line, "host"):
+			return nil, fmt.Errorf("a line for pg_hba.conf begins with %q; it must begin with host or local", fields[0])
+		case strings.HasSuffix(line, `\`) || strings.ContainsFunc(line, unicode.IsControl):
+			return nil, fmt.Errorf("line %d for pg_hba.conf goes on in another line; write it as one", len(lines)+1)
+		}
+		lines = append(lines, line)
+	}
+	return lines, nil
+}
