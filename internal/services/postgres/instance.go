@@ -85,6 +85,8 @@ type memory struct {
 	confirmed confirmed
 	// admission is the last look at pg_hba.conf, or nil.
 	admission *admission
+	// slots is what a standby knows of the primary's logical slots, or nil.
+	slots *slotSurvey
 }
 
 // meta returns a field of resource.Copy.

@@ -55,6 +55,32 @@ func (p instance) failoverSlots(ctx context.Context, to *upstream) ([]string, er
 	return strings.Fields(strings.Join(row, "")), err
 }
 
+// slotSurvey asks for failoverSlots in the background.
+type slotSurvey struct {
+	task task[[]string]
+	// run is the last one that was begun, and names the result of the last one that has ended.
+	run   *attempt[[]string]
+	names []string
+}
+
+// wantedSlots returns failoverSlots as they were at an earlier check. So no check waits for the primary.
+func (p instance) wantedSlots(ctx context.Context) []string {
+	if p.slots == nil {
+		p.slots = &slotSurvey{}
+	}
+	s, call := p.slots, *p.Call
+	if s.run != nil && s.run.ended() && s.run.wait(ctx) {
+		s.names = s.run.state
+	}
+	p.Call = &call
+	s.run = s.task.start(func(names *[]string) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), followWait)
+		defer cancel()
+		*names, _ = p.failoverSlots(ctx, &upstream{node: p.meta("primary"), host: p.meta("primary_host")})
+	})
+	return slices.Clone(s.names)
+}
+
 // dropStaleSlots drops the slots that an old primary still has under the names of the new one's. Each of them would
 // keep it from copying any slot, and hold its WAL and the primary's dead rows.
 func (p instance) dropStaleSlots(ctx context.Context, to *upstream) {
@@ -112,11 +138,8 @@ func (p instance) inspectSlots(ctx context.Context, standby bool, found *resourc
 	if p.meta("primary") == "" || !p.Exists(p.logicalMark()) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, syncLimit)
-	defer cancel()
-	wanted, _ := p.failoverSlots(ctx, &upstream{node: p.meta("primary"), host: p.meta("primary_host")})
 	ready := slots(func(_, synced, invalid, _ string) bool { return synced == "true" && invalid == "" })
-	warn(slices.DeleteFunc(wanted, func(name string) bool { return slices.Contains(ready, name) }),
+	warn(slices.DeleteFunc(p.wantedSlots(ctx), func(name string) bool { return slices.Contains(ready, name) }),
 		"has not copied these logical slots yet, so a failover to it would lose them",
 		"wait until their subscribers have read on; the server's log has the reason")
 }

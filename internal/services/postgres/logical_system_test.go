@@ -51,7 +51,8 @@ func TestReal_PostgresLogicalSlots(t *testing.T) {
 		until(t, standby.name+" has the slot", func() bool {
 			primary.sql("SELECT pg_log_standby_snapshot()")
 			primary.sql(read)
-			return !lacks(standby, primary)
+			return standby.sql("SELECT synced AND NOT temporary FROM pg_replication_slots") == "t" &&
+				!lacks(standby, primary)
 		})
 	}
 	until(t, "it copies slots", func() bool {
@@ -60,9 +61,7 @@ func TestReal_PostgresLogicalSlots(t *testing.T) {
 	b.signal("slotsync worker", syscall.SIGSTOP)
 	a.sql("SELECT pg_create_logical_replication_slot('kept', 'test_decoding', failover => true)")
 	a.complains(slotAtRisk, "")
-	if !lacks(b, a) {
-		t.Fatalf("no warning of a slot that is not copied: %v", b.report.Health.Problems)
-	}
+	until(t, "a warning of the slot that is not copied", func() bool { return lacks(b, a) })
 	b.signal("slotsync worker", syscall.SIGCONT)
 	copies(b, a)
 	if got := differences(a, b); got != "" {

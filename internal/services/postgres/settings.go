@@ -285,28 +285,37 @@ func (p instance) takeRules(ctx context.Context) error {
 		return err
 	}
 	file := cmp.Or(p.configured("hba_file"), path.Dir(p.config())+"/pg_hba.conf")
-	var old []byte
-	err = p.asOwner(func() (err error) { old, err = agents.ReadLimited(p.Call, file, maxConf); return err })
-	if err != nil {
+	// edit reports whether the file lacks the rules.
+	edit := func(write bool) (differs bool, err error) {
+		hbaLock.Lock()
+		defer hbaLock.Unlock()
+		err = p.asOwner(func() error {
+			old, err := agents.ReadLimited(p.Call, file, maxConf)
+			if err != nil {
+				return err
+			}
+			text, err := withRules(string(old), rules)
+			differs = text != string(old)
+			if err != nil || !differs || !write {
+				return err
+			}
+			return p.Env.FS.WriteFile(file, []byte(text), 0o640)
+		})
+		if err != nil {
+			err = fmt.Errorf("write the rules to %s: %w", file, err)
+		}
+		return differs, err
+	}
+	differs, err := edit(false)
+	if err == nil && differs && len(rules) > 0 {
+		err = p.try(ctx, nil, rules)
+	}
+	if err != nil || !differs {
 		return err
 	}
-	text, err := withRules(string(old), rules)
-	if err != nil {
-		return fmt.Errorf("%s %w", file, err)
-	}
-	if text == string(old) {
-		return nil
-	}
-	if len(rules) > 0 {
-		if err := p.try(ctx, nil, rules); err != nil {
-			return err
-		}
-	}
-	if err := p.asOwner(func() error { return p.Env.FS.WriteFile(file, []byte(text), 0o640) }); err != nil {
-		return fmt.Errorf("write the rules to %s: %w", file, err)
-	}
-	p.Noticef("Wrote the rules of cluster.conf to %s", file)
-	return nil
+	p.Noticef("Writing the rules of cluster.conf to %s", file)
+	_, err = edit(true)
+	return err
 }
 
 // withRules returns the text of pg_hba.conf with these shared rules. They stay where they are, or go to the end: there
@@ -316,7 +325,7 @@ func withRules(text string, rules []string) (string, error) {
 	_, after, ended := strings.Cut(rest, rulesEnd)
 	switch {
 	case begun && !ended:
-		return "", fmt.Errorf("lacks the line %q; put it back", strings.TrimSpace(rulesEnd))
+		return "", fmt.Errorf("it lacks the line %q; put it back", strings.TrimSpace(rulesEnd))
 	case len(rules) == 0:
 		return before + after, nil
 	case before != "" && !strings.HasSuffix(before, "\n"):

@@ -37,7 +37,7 @@ type Setting struct {
 
 // String returns NAME=VALUE, with the value in single quotes unless it is one word.
 func (s Setting) String() string {
-	if s.Value == "" || strings.ContainsAny(s.Value, " '") {
+	if s.Value == "" || strings.ContainsAny(s.Value, " '\t\n\f\r") {
 		return s.Name + "='" + strings.ReplaceAll(s.Value, "'", "''") + "'"
 	}
 	return s.Name + "=" + s.Value
