@@ -90,6 +90,11 @@ func (s *State) positionOn(r *Record, node string) *resource.Position {
 	return x.Holding.Position
 }
 
+// agrees reports whether a copy is known to have data, and these contain the last known position. p may be nil.
+func (s *State) agrees(r *Record, p *resource.Position) bool {
+	return p != nil && !p.Empty() && p.Contains(s.Settings.LastKnown(s.PairOf(r).Service))
+}
+
 // Unread returns a node whose reachable copy has not said yet what it holds, or "".
 func (s *State) Unread(r *Record) string {
 	for _, x := range s.copiesOf(r) {
@@ -127,13 +132,13 @@ func (s *State) ahead(r *Record, own resource.Position) (all []resource.Position
 // doubtPrimary returns why the primary of the pair must not be promoted again now, or the zero value.
 func (s *State) doubtPrimary(r *Record, id cluster.NodeID) api.Wait {
 	pair := s.PairOf(r)
-	own, last := s.positionOn(r, pair.Primary), s.Settings.LastKnown(pair.Service)
+	own := s.positionOn(r, pair.Primary)
 	confirmed := r.confirmed == id && r.lentTo == 0
 	unchanged := confirmed && r.continuous == id
 	switch unread := s.Unread(r); {
 	case r.forced == id:
 		return api.Wait{}
-	case own != nil && (own.Empty() || !own.Contains(last) || s.ahead(r, *own) != nil):
+	case own != nil && (!s.agrees(r, own) || s.ahead(r, *own) != nil):
 		return s.disagreement(r)
 	case unchanged:
 		return api.Wait{}
@@ -155,7 +160,7 @@ func (s *State) doubtRecord(r *Record, own resource.Position) api.Wait {
 	switch {
 	case pair.SyncStandby != "" && standby == nil:
 		return waitForCopy(pair.SyncStandby, "which was the synchronous standby and may have been promoted since")
-	case pair.SyncStandby != "" && (standby.Empty() || !standby.Contains(last)):
+	case pair.SyncStandby != "" && !s.agrees(r, standby):
 		return s.disagreement(r)
 	case own.Timeline() != last.Timeline() && s.unseen(r) != "":
 		return waitForCopy(s.unseen(r), "which may have been promoted: the record is older than the data on "+pair.Primary)
@@ -199,21 +204,14 @@ func (s *State) describe(r *Record, p resource.Position) string {
 // complete reports whether a person may have a node promoted without accepting a loss.
 func (s *State) complete(r *Record, node string) bool {
 	pair, own := s.PairOf(r), s.positionOn(r, node)
-	switch last := s.Settings.LastKnown(pair.Service); {
+	switch {
 	case own == nil || s.Unread(r) != "" || s.ahead(r, *own) != nil:
 		return false
 	case pair.Primary == "":
 		return true
-	case own.Empty() || !own.Contains(last) || s.unseen(r) != "":
-		return false
-	default:
-		// The real data of either node may be on a disk that is not mounted, with commits that only they have.
-		shows := func(node string) bool {
-			p := s.positionOn(r, node)
-			return p != nil && !p.Empty() && p.Contains(last)
-		}
-		return shows(cmp.Or(pair.SyncStandby, pair.Primary))
 	}
+	// The real data of the pair may be on a disk that is not mounted, with commits that no other copy has.
+	return s.agrees(r, own) && s.unseen(r) == "" && s.agrees(r, s.positionOn(r, cmp.Or(pair.SyncStandby, pair.Primary)))
 }
 
 // acceptLoss returns the pair with all timelines abandoned that may have commits which a node lacks.
@@ -227,10 +225,10 @@ func (s *State) acceptLoss(r *Record, node string) Pair {
 // the end of the old primary's data, and that the service can still go back there.
 func (s *State) PositionToReach(r *Record) (p resource.Position, switchover bool) {
 	last := s.Settings.LastKnown(s.PairOf(r).Service)
-	if r.origin == 0 || r.origin == r.Owner || !s.usable(s.Node(r.origin)) {
+	if r.origin == r.Owner || !s.usable(s.Node(r.origin)) {
 		return last, false
 	}
-	if end := s.positionOn(r, s.NodeName(r.origin)); end != nil && end.Contains(last) {
+	if end := s.positionOn(r, s.NodeName(r.origin)); s.agrees(r, end) {
 		return end.Tip(), true
 	}
 	return last, false
@@ -241,7 +239,7 @@ func (s *State) PositionToReach(r *Record) (p resource.Position, switchover bool
 // that no other copy has.
 func (s *State) RollbackTo(r *Record, old Pair, own resource.Position) string {
 	p := s.positionOn(r, old.Primary)
-	if p == nil || own.Empty() || !own.Contains(s.Settings.LastKnown(old.Service)) || !p.Contains(own) {
+	if p == nil || !s.agrees(r, &own) || !p.Contains(own) {
 		return ""
 	}
 	return old.Primary
@@ -249,12 +247,11 @@ func (s *State) RollbackTo(r *Record, old Pair, own resource.Position) string {
 
 // applyHolding takes a HoldingMsg. The data of a copy that may be following a primary have no end to tell.
 func (s *State) applyHolding(m HoldingMsg) {
-	x, roles := s.sendersCopy(m.Service), s.Promoters(m.Service)
-	if x == nil || len(roles) == 0 || roles[0].State == api.ServiceStarted {
+	x, r := s.sendersCopy(m.Service)
+	if x == nil || r.State == api.ServiceStarted {
 		return
 	}
 	s.cause = s.NodeName(x.Owner) + " has read where its data end"
-	r := roles[0]
 	was := s.PrimaryEligible(r)
 	x.Holding = m.Holding
 	if !was && s.PrimaryEligible(r) { // any other answer is no reason to repeat a promotion that has just failed
@@ -268,23 +265,24 @@ func (s *State) PrimaryEligible(r *Record) bool {
 	return n != nil && s.hasAllData(r, n.ID)
 }
 
-// sendersCopy returns the started copy of a service that the sender of the message runs, or nil.
-func (s *State) sendersCopy(service string) *Record {
-	x := s.On(service, s.from.Node)
-	if x == nil || x.State != api.ServiceStarted || x.Owner != s.from.Node || x.OwnerInstance != s.from.Instance {
-		return nil
+// sendersCopy returns the started copy of a service that the sender of the message runs, and the service that promotes
+// it. Both are nil if there is no such copy.
+func (s *State) sendersCopy(service string) (x, role *Record) {
+	x = s.On(service, s.from.Node)
+	if x == nil || x.State != api.ServiceStarted || x.OwnerInstance != s.from.Instance || s.Promoters(service) == nil {
+		return nil, nil
 	}
-	return x
+	return x, s.Promoters(service)[0]
 }
 
 // forgetData forgets the pairs of the services with copies that a new policy adds, before these get their records.
 // Such a pair is that of an earlier service with the same name, and anything may have happened to the data since. When
 // the cluster starts, the policy comes before the settings of the nodes.
 func (s *State) forgetData() {
-	for _, c := range slices.Clone(s.Settings) {
-		if c.What == SettingPair && s.relations.copies[c.Name] != nil && s.Members(c.Name) == nil {
-			s.mergePair(Pair{Service: c.Name, Counter: c.MadeAt}.Next(s.now, "", ""))
-			s.setLastKnown(c.Name, resource.Position{})
+	for i := range s.Policy.Services {
+		if old := s.Settings.Pair(s.Policy.Services[i].CopyOf); old.Primary != "" && s.Members(old.Service) == nil {
+			s.mergePair(Pair{Service: old.Service, Counter: old.Counter}.Next(s.now, "", ""))
+			s.setLastKnown(old.Service, resource.Position{})
 		}
 	}
 }
@@ -315,8 +313,8 @@ func (r *reader) holding() (h Holding) {
 
 func (r *reader) position() resource.Position {
 	text := r.Text()
-	p, ok := resource.ParsePosition(text)
-	if !ok || p.Text() != text {
+	p, _ := resource.ParsePosition(text) // the zero value has another text
+	if p.Text() != text {
 		r.Fail("position %q", text)
 	}
 	return p

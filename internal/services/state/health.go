@@ -14,8 +14,6 @@ import (
 // Checkup is the result of the last check of a started copy.
 type Checkup struct {
 	Health resource.Health
-	// stalls counts how often Health.Stalled has begun. It outlasts a restart of the copy.
-	stalls uint64
 	// writtenIn is the stall of the primary in which this copy's disk was seen to work, or 0.
 	writtenIn uint64
 }
@@ -28,13 +26,14 @@ type HealthMsg struct {
 	Stall uint64
 }
 
-// Stall returns the number of the present stall of a primary's disk, or 0 if there is none.
+// Stall returns a number for the present stall of a primary's disk, or 0 if there is none. It changes when the disk of
+// another copy stalls too.
 func (s *State) Stall(r *Record) uint64 {
 	x := s.On(s.PolicyOf(r).Synchronous(), r.Owner)
 	if r.State != api.ServiceStarted || x == nil || x.Health.Stalled == "" {
 		return 0
 	}
-	return x.stalls
+	return r.stalls
 }
 
 // StandbyWrites reports whether the synchronous standby could take over, and has written to its disk since that of
@@ -69,7 +68,7 @@ func (s *State) readsStale(r *Record, c condition, id cluster.NodeID) bool {
 
 // applyHealth takes a HealthMsg.
 func (s *State) applyHealth(m HealthMsg) {
-	x := s.sendersCopy(m.Service)
+	x, r := s.sendersCopy(m.Service)
 	if x == nil {
 		return
 	}
@@ -78,15 +77,9 @@ func (s *State) applyHealth(m HealthMsg) {
 		s.tell(changed, s.dependents(m.Service)...)
 	}
 	if x.Health.Stalled == "" && m.Health.Stalled != "" {
-		for _, other := range s.Members(m.Service) { // so that the number is new also after a change of the primary
-			x.stalls = max(x.stalls, other.stalls)
-		}
-		x.stalls++
+		r.stalls++
 	}
 	x.writtenIn = max(x.writtenIn, m.Stall)
-	if m.Health.Stalled != "" {
-		x.writtenIn = 0
-	}
 	x.Health = m.Health
 }
 

@@ -81,6 +81,8 @@ type Mirroring struct {
 	Followers []resource.Follower
 	// Lagging are the nodes whose copies have been cut off or far behind for a while, as the last owner has seen it.
 	Lagging []string
+	// stalls counts how often the disk of any copy has begun to stall.
+	stalls uint64
 }
 
 // PairOp is what a PairMsg says.
@@ -315,7 +317,7 @@ func (s *State) forgetLife(r *Record, n *Node) {
 // forgetCopy forgets what was known of a copy, because it may have other data from now on (rule 3).
 func (s *State) forgetCopy(x *Record) {
 	p := s.PolicyOf(x)
-	x.Holding, x.Checkup = Holding{}, Checkup{stalls: x.stalls}
+	x.Holding, x.Checkup = Holding{}, Checkup{}
 	for _, r := range s.Promoters(p.CopyOf) {
 		if s.PairOf(r).SyncStandby == s.NodeName(p.CopyOn) && r.sync == Synced {
 			r.sync = Unsynced

@@ -157,7 +157,7 @@ func (r *reader) record() *Record {
 		r.bits(&x.resting, &x.rescored)
 		x.sync, x.syncCounter, x.Followers, x.Lagging = SyncState(r.U8()), r.I64(), r.followers(), r.texts()
 		x.confirmed, x.continuous, x.lentTo = r.Node(), r.Node(), r.Node()
-		x.Holding, x.Checkup = r.holding(), Checkup{r.health(), r.U64(), r.U64()}
+		x.Holding, x.Health, x.stalls, x.writtenIn = r.holding(), r.health(), r.U64(), r.U64()
 	}
 	if r.Version >= TestVersion {
 		x.failedAttempts = r.U32()

@@ -1,0 +1,312 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// TestData_AfterABoot: the record comes from a disk, and the copies say what they hold.
+func TestData_AfterABoot(t *testing.T) {
+	t.Parallel()
+	alone := func(d database) { d.alone() }
+	noPosition := func(d database) { d.st.setLastKnown(pg, resource.Position{}) }
+	abandoned := func(d database) { d.st.mergePair(d.pair().Abandon(positionOf(atNew)).Next(d.now, "a", "")) }
+	noRecord := func(d database) { noPosition(d); d.st.mergePair(d.pair().Next(d.now, "", "")) }
+	remote := func(d database) { d.alone(); d.role().Remote = []string{"c"} }
+	for _, tc := range []struct {
+		name            string
+		record          func(database)
+		a, b, c         string
+		wait            api.Obstacle
+		waitOn, allowed string // allowed are the nodes that a person may promote without accepting a loss
+	}{
+		{"all agree", nil, atRecord, atRecord, atOld, "", "", "ab"},
+		{"one has not answered", nil, atRecord, atRecord, "-", api.WaitForAgent, "c", ""},
+		{"a third copy is unreadable", nil, atRecord, atRecord, "?", "", "", ""},
+		{"the primary is unreadable", nil, "?", atRecord, atRecord, api.WaitForEligible, "a", ""},
+		{"the standby is unreadable", nil, atRecord, "?", atRecord, api.WaitForEligible, "b", ""},
+		{"the primary has old data", nil, atOld, atRecord, atOld, api.WaitForDecision, "a", "b"},
+		{"all have old data", alone, atOld, atOld, atOld, api.WaitForDecision, "a", ""},
+		{"a primary that was alone has old data", alone, atOld, atRecord, atOld, api.WaitForDecision, "a", ""},
+		{"the primary has no data", nil, atNothing, atRecord, atRecord, api.WaitForDecision, "a", "bc"},
+		{"the primary has another database", nil, atForeign, atRecord, atOld, api.WaitForDecision, "a", "b"},
+		{"the standby has old data", nil, atRecord, atOld, atOld, api.WaitForDecision, "a", ""},
+		{"the standby was promoted", nil, atNew, atChild, atNew, api.WaitForDecision, "a", "b"},
+		{"a third copy is ahead", nil, atRecord, atRecord, atNew, api.WaitForDecision, "a", "c"},
+		{"a third copy has another database", nil, atRecord, atRecord, atForeign, "", "", "ab"},
+		{"a copy is ahead on an abandoned timeline", abandoned, atRecord, atNew, atOld, "", "", "ab"},
+		{"the data are newer than the record", alone, atChild, atNew, "?", api.WaitForEligible, "c", ""},
+		{"a remote copy need not be seen", remote, atChild, atNew, "?", "", "", "a"},
+		{"no position and no data", func(d database) { alone(d); noPosition(d) }, atNothing, atNothing, atNothing,
+			api.WaitForDecision, "a", ""},
+		{"no position and an empty standby", noPosition, atNew, atNothing, atNew, api.WaitForDecision, "a", ""},
+		{"no record", noRecord, atNothing, atNew, atForeign, api.WaitForEligible, "", "bc"},
+		{"no record, and one has not answered", noRecord, atNew, atNew, "-", api.WaitForEligible, "", ""},
+		{"no record, and one is unreadable", noRecord, atNew, atOld, "?", api.WaitForEligible, "", "a"},
+	} {
+		d := newDatabase(t)
+		if tc.record != nil {
+			tc.record(d)
+		}
+		d.stop()
+		d.rejoin(nodeA)
+		d.rejoin(nodeB)
+		d.hold(tc.a, tc.b, tc.c)
+		var w api.Wait
+		if d.eligible() != "a" {
+			w = d.st.waitForEligible(d.r)
+		}
+		allowed := d.where(func(n *Node) bool { return d.st.complete(d.r, n.Name) })
+		if w.For != tc.wait || w.On != tc.waitOn || allowed != tc.allowed || w.For != "" && d.eligible() != "" {
+			t.Errorf("%s: %q are eligible, %q complete, and it waits for %+v", tc.name, d.eligible(), allowed, w)
+		}
+	}
+}
+
+func TestData_Primary(t *testing.T) {
+	t.Parallel()
+	// lend begins a switchover to b.
+	lend := func(d database) {
+		d.from(nodeC, RequestMsg{1, Relocate{Service: d.r.Name, Node: nodeB}})
+		d.done(d.r, true)
+	}
+	retry := func(d database) { // a's promotion fails, and so does that of every other node
+		d.alone()
+		d.ask("restart", d.r)
+		d.done(d.r, false)
+		d.done(d.r, true)
+	}
+	playCases(t, []databaseCase{
+		{"a copy that has kept running waits for nobody", "ab", func(d database) any { return d.stop().eligible() }},
+		{"but not against one that is ahead", "b", func(d database) any {
+			d.stop().hold(atRecord, "-", atNew)
+			return d.eligible()
+		}},
+		{"after its restart it must be read", "b", func(d database) any {
+			d.stop().restartCopy(nodeA)
+			return d.eligible()
+		}},
+		{"a standby need not confirm a pair that this state has seen", "ab", func(d database) any {
+			d.stop().restartCopy(nodeA)
+			d.hold(atRecord, "?", "?")
+			return d.eligible()
+		}},
+		{"the restart of another copy does not matter", "ab", func(d database) any {
+			d.stop().restartCopy(nodeC)
+			d.rejoin(nodeC)
+			return d.eligible()
+		}},
+		{"a copy that starts is waited for", "c", func(d database) any {
+			d.stop().ask("disable", d.copy(nodeC))
+			d.hold(atRecord, atRecord)
+			d.from(nodeC, RequestMsg{1, Enable{Service: d.copy(nodeC).Name}})
+			return d.st.Unread(d.r)
+		}},
+		{"what a lost node has said does not count", "<nil>", func(d database) any {
+			d.stop().hold("-", "-", atNew)
+			d.st.Node(nodeC).Member = false
+			return d.st.positionOn(d.r, "c")
+		}},
+		{"a primary that joins with the service stays confirmed", "ab", func(d database) any {
+			d.rejoin(nodeA)
+			return d.stop().eligible()
+		}},
+		{"while another node has the service, it may be the primary", "b", func(d database) any {
+			lend(d)
+			return d.eligible()
+		}},
+		{"after that node's report, it is not", "db starting on 1", func(d database) any {
+			lend(d)
+			d.done(d.r, false)
+			d.done(d.r, true)
+			return d.r.Summary()
+		}},
+		{"unless it has joined since", "0", func(d database) any {
+			lend(d)
+			d.rejoin(nodeB)
+			return d.r.confirmed
+		}},
+		{"or a further node has got the service", "0", func(d database) any {
+			lend(d)
+			d.st.update(d.r, func() { d.r.Owner = nodeC })
+			return d.r.confirmed
+		}},
+		{"a node that has made the pair knows that it is the newest", "b", func(d database) any {
+			lend(d)
+			d.from(nodeB, PairMsg{Op: PairSaved, Pair: d.pair().Next(d.now, "b", "")})
+			return d.eligible()
+		}},
+		{"a node that gives it away does not", "1", func(d database) any {
+			lend(d)
+			d.from(nodeB, PairMsg{Op: PairSaved, Pair: d.pair().Next(d.now, "a", "")})
+			return d.r.confirmed
+		}},
+		{"an answer does not repeat a promotion that has failed", "db stopped", func(d database) any {
+			retry(d)
+			d.hold(atRecord, atRecord, atRecord)
+			return d.r.Summary()
+		}},
+		{"unless it was missing", "db starting on 1 after c has read where its data end", func(d database) any {
+			retry(d)
+			d.restartCopy(nodeA)
+			d.hold(atRecord, atRecord, atRecord)
+			all := d.st.RecentDecisions()
+			return d.r.Summary() + " after " + all[len(all)-1].Cause
+		}},
+		{"a copy that stops is no longer waited for", "db starting on 1", func(d database) any {
+			d.alone()
+			d.stop().restartCopy(nodeA)
+			d.ask("enable", d.r)
+			d.hold(atRecord, atRecord)
+			d.from(nodeC, RequestMsg{1, Disable{d.copy(nodeC).Name}})
+			return d.r.Summary()
+		}},
+		{"a start ends what its node has said, and its success what all have", "<nil> true <nil>", func(d database) any {
+			d.alone()
+			d.stop().hold(atRecord, atRecord, atRecord)
+			d.from(nodeC, RequestMsg{1, Enable{Service: d.r.Name}})
+			d.done(d.r, false)
+			own, other := d.st.positionOn(d.r, "a"), d.st.positionOn(d.r, "b") != nil
+			d.done(d.r, true)
+			d.ask("enable", d.r)
+			return fmt.Sprint(own, " ", other, " ", d.st.positionOn(d.r, "b"))
+		}},
+		{"a text without a position", "disagree: the record has a as the last primary; a holds no data",
+			func(d database) any {
+				d.st.setLastKnown(pg, resource.Position{})
+				d.stop().hold(atNothing)
+				return d.st.disagreement(d.r).Text
+			}},
+	})
+}
+
+func TestData_Holding(t *testing.T) {
+	t.Parallel()
+	read := func(d database) any { return d.copy(nodeB).Holding.Read }
+	playCases(t, []databaseCase{
+		{"not beside a primary", "false", func(d database) any { d.hold("-", atNew); return read(d) }},
+		{"not from a copy that is stopping", "false", func(d database) any {
+			d.stop().from(nodeC, RequestMsg{1, Disable{d.copy(nodeB).Name}})
+			d.hold("-", atNew)
+			return read(d)
+		}},
+		{"not from another process", "false", func(d database) any {
+			d.stop().copy(nodeB).OwnerInstance++
+			d.hold("-", atNew)
+			return read(d)
+		}},
+		{"not for a service that nothing promotes", "false", func(d database) any {
+			d.from(nodeA, HoldingMsg{"service:none", Holding{Read: true}})
+			d.from(nodeA, HealthMsg{Service: "service:none"})
+			d.from(nodeA, HoldingMsg{d.r.Name, Holding{Read: true}})
+			return d.r.Holding.Read
+		}},
+		{"an answer differs from none", "false false true", func(d database) any {
+			some, none := Holding{true, new(positionOf(atNew))}, Holding{Read: true}
+			return fmt.Sprint(none.Equal(some), some.Equal(none), none.Equal(none))
+		}},
+		{"a position has one form", `position "7 01 1:0"`, func(d database) any {
+			w := newWriter(cmdHolding, d.stamp())
+			w.Text(pg)
+			w.bits(true, true)
+			w.Text("7 01 1:0")
+			_, _, err := d.st.Decode(w.Bytes())
+			return err
+		}},
+	})
+}
+
+func TestData_Record(t *testing.T) {
+	t.Parallel()
+	stamp := func(d database) int64 { return d.st.Settings.Get(SettingPosition, pg).MadeAt }
+	reach := func(d database) any { return fmt.Sprint(d.st.PositionToReach(d.r)) }
+	switchover := func(end string) func(database) any {
+		return func(d database) any {
+			d.from(nodeC, RequestMsg{1, Relocate{Service: d.r.Name, Node: nodeB}})
+			d.hold(end)
+			d.done(d.r, true)
+			return reach(d)
+		}
+	}
+	rollback := func(old, own string) func(database) any {
+		return func(d database) any {
+			d.stop().hold(old)
+			return d.st.RollbackTo(d.r, d.pair(), positionOf(own))
+		}
+	}
+	const last = "0/C8 on timeline 2 false"
+	playCases(t, []databaseCase{
+		{"the same position is not saved again, and none always is", "0 2", func(d database) any {
+			before := stamp(d)
+			d.observe(nil, "b", "c")
+			same := stamp(d) - before
+			d.st.setLastKnown(pg, resource.Position{})
+			d.st.setLastKnown(pg, resource.Position{})
+			return fmt.Sprint(same, stamp(d)-before)
+		}},
+		{"an observation without one changes nothing", "0/C8 on timeline 2", func(d database) any {
+			d.from(nodeA, PairMsg{Op: PairObserve, Pair: d.pair()})
+			return d.st.Settings.LastKnown(pg)
+		}},
+		{"a timeline is abandoned once", "[{2 100}]", func(database) any {
+			return Pair{}.Abandon(positionOf(atNew), resource.Position{}, positionOf(atOld)).Abandoned()
+		}},
+		{"the oldest ones are forgotten", "16 {2 0}", func(database) any {
+			var p Pair
+			for id := range maxAbandoned + 1 {
+				p = p.Abandon(positionOf(fmt.Sprint("7 1 ", id+1, ":0")))
+			}
+			return fmt.Sprint(len(p.Abandoned()), p.Abandoned()[0])
+		}},
+		{"a loss abandons all that is known", "[{3 250} {1 0} {2 100}] no data b", func(d database) any {
+			d.stop().hold("-", "7 50 1:0", atChild)
+			d.from(nodeC, RequestMsg{1, Promote{Service: d.r.Name, Node: nodeC + 1}})
+			d.restartCopy(nodeB)
+			d.hold("-", "7 50 1:0")
+			d.from(nodeC, RequestMsg{1, Promote{Service: d.r.Name, Node: nodeB, AcceptLoss: true}})
+			return fmt.Sprint(d.pair().Abandoned(), d.st.Settings.LastKnown(pg), " ", d.eligible())
+		}},
+		{"a person's word holds against an old answer", "c", func(d database) any {
+			d.stop().hold("-", "-", atNothing)
+			d.from(nodeC, RequestMsg{1, Promote{Service: d.r.Name, Node: nodeC, AcceptLoss: true}})
+			return d.eligible()
+		}},
+		{"a switchover reaches the old primary's end", "0/FA on timeline 2 true", switchover(atNew)},
+		{"or the record, if that is unreadable", last, switchover("?")},
+		{"or is behind it", last, switchover(atOld)},
+		{"or cannot take the service back", last, func(d database) any {
+			switchover(atNew)(d)
+			d.st.Node(nodeA).Leaving = true
+			return reach(d)
+		}},
+		{"the way back is no switchover", last, func(d database) any {
+			switchover(atNew)(d)
+			d.done(d.r, false)
+			d.done(d.r, true)
+			return reach(d)
+		}},
+		{"a rollback", "a", rollback(atNew, atRecord)},
+		{"none for a copy that has left recovery", "", rollback(atNew, atChild)},
+		{"none to a copy that is unreadable", "", rollback("?", atRecord)},
+		{"none from old data", "", rollback(atNew, atOld)},
+		{"none from no data", "", rollback(atNew, atNothing)},
+		{"a new policy keeps the record", "a b", func(d database) any {
+			p := databasePolicy()
+			p.Version++
+			d.from(nodeA, ConfigMsg{p})
+			return d.pair().Setting().Value
+		}},
+		{"a service that is added again has none", " false no data 0", func(d database) any {
+			old := d.st.Settings
+			d.st = New(Version)
+			d.st.Settings = old
+			d.st.setPolicy(databasePolicy(ServicePolicy{Name: "service:web"}))
+			d.st.forgetData()
+			c := d.st.Settings.Get(SettingPair, pg)
+			return fmt.Sprint(c.Value, " ", c.On, " ", d.st.Settings.LastKnown(pg), " ", d.st.Settings.Pair("").Counter)
+		}},
+	})
+}

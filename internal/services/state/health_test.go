@@ -1,0 +1,96 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+func (d database) check(id cluster.NodeID, h resource.Health) { d.from(id, HealthMsg{pg, h, 0}) }
+
+func TestHealth_Stall(t *testing.T) {
+	t.Parallel()
+	stalled, unfit := resource.Health{Stalled: "frozen"}, resource.Health{Unfit: "full"}
+	after := func(then func(database)) func(database) any {
+		return func(d database) any {
+			d.check(nodeA, stalled)
+			d.from(nodeB, HealthMsg{Service: pg, Stall: d.st.Stall(d.r)})
+			then(d)
+			return fmt.Sprint(d.st.Stall(d.r), d.st.StandbyWrites(d.r))
+		}
+	}
+	playCases(t, []databaseCase{
+		{"none", "0 false", func(d database) any { return fmt.Sprint(d.st.Stall(d.r), d.st.StandbyWrites(d.r)) }},
+		{"the standby has answered", "1 true", after(func(database) {})},
+		{"other news keep the answer", "1 true", after(func(d database) {
+			d.check(nodeA, resource.Health{Stalled: "still"})
+			d.check(nodeB, resource.Health{NotReplaying: true})
+		})},
+		{"the stall has ended", "0 false", after(func(d database) { d.check(nodeA, resource.Health{}) })},
+		{"a new stall needs a new answer", "2 false", after(func(d database) {
+			d.check(nodeA, resource.Health{})
+			d.check(nodeA, stalled)
+		})},
+		{"so does one of the standby", "2 false", after(func(d database) {
+			d.check(nodeB, stalled)
+			d.check(nodeB, resource.Health{})
+		})},
+		{"the standby is unfit", "1 false", after(func(d database) { d.check(nodeB, unfit) })},
+		{"the standby has no right", "1 false", after(func(d database) {
+			d.from(nodeA, PairMsg{Op: PairRevoke, Pair: d.pair()})
+		})},
+		{"the standby is lost", "1 false", after(func(d database) { d.st.Node(nodeB).Member = false })},
+		{"the standby has no copy", "1 false", after(func(d database) {
+			delete(d.st.Records, d.copy(nodeB).Name)
+			d.st.order = nil
+		})},
+		{"the primary has no copy", "0 false", after(func(d database) {
+			delete(d.st.Records, d.copy(nodeA).Name)
+			d.st.order = nil
+		})},
+		{"the primary is stopping", "0 false", after(func(d database) {
+			d.from(nodeC, RequestMsg{1, Disable{d.r.Name}})
+		})},
+		{"a stalled standby is unfit, and one without a copy is not", "true false", func(d database) any {
+			d.check(nodeB, stalled)
+			return fmt.Sprint(d.st.unfit(d.r, nodeB), d.st.unfit(d.r, nodeC+1))
+		}},
+	})
+}
+
+func TestHealth_Readers(t *testing.T) {
+	t.Parallel()
+	needs := condition{Condition: resource.Condition{Service: pg}}
+	apart := condition{Condition: resource.Condition{Service: "service:db", Not: true}}
+	reader := ServicePolicy{Name: "service:read", Autostart: true, Relations: Relations{Require: []condition{needs, apart}}}
+	paused := resource.Health{NotReplaying: true}
+	// left lets both standbys become stale, and then calls cure.
+	left := func(stale, cure func(database)) func(database) any {
+		return func(d database) any {
+			d.finish()
+			read := d.st.Records[reader.Name]
+			stale(d)
+			d.finish()
+			before := read.Summary()
+			cure(d)
+			all := d.st.RecentDecisions()
+			return before + ", " + read.Summary() + " after " + all[len(all)-1].Cause
+		}
+	}
+	playCases(t, []databaseCase{
+		{"lag", "read stopped, read starting on 2 after the standbys of service:pg changed", left(
+			func(d database) { d.observe([]string{"b", "c"}) }, func(d database) { d.observe([]string{"c"}) })},
+		{"no replay", "read stopped, read starting on 3 after the health of service:pg@c changed", left(
+			func(d database) { d.check(nodeB, paused); d.check(nodeC, paused) },
+			func(d database) { d.check(nodeC, resource.Health{}) })},
+		{"who is a reader", "true false false false false", func(d database) any {
+			d.observe([]string{"b", "node 4"})
+			read, not := d.st.Records[reader.Name], condition{Condition: resource.Condition{Service: pg, Not: true}}
+			return fmt.Sprint(d.st.readsStale(read, needs, nodeB), d.st.readsStale(read, not, nodeB),
+				d.st.readsStale(d.copy(nodeB), needs, nodeB), d.st.readsStale(d.r, needs, nodeB),
+				d.st.readsStale(read, needs, nodeC+1))
+		}},
+	}, reader)
+}

@@ -1,0 +1,234 @@
+package state
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/scheduler"
+)
+
+// TestPair_Right: only the messages of the right node, about the present pair, give or take the right of a standby.
+func TestPair_Right(t *testing.T) {
+	t.Parallel()
+	const unsynced, synced, resigned = "0", "1", "2"
+	after := func(do func(database)) func(database) any {
+		return func(d database) any { do(d); return d.st.SyncState(d.r) }
+	}
+	says := func(id cluster.NodeID, op PairOp, age int64) func(database) {
+		return func(d database) {
+			m := PairMsg{Op: op, Pair: d.pair(), Life: d.st.LifeOf(pg, d.st.Node(nodeB))}
+			m.Pair.Counter -= age
+			d.from(id, m)
+		}
+	}
+	revoked := func(then func(database)) func(database) {
+		return func(d database) { says(nodeA, PairRevoke, 0)(d); then(d) }
+	}
+	appointsAfter := func(meanwhile func(database)) func(database) {
+		return func(d database) { m := d.appointment(nodeC); meanwhile(d); d.from(nodeA, m) }
+	}
+	playCases(t, []databaseCase{
+		{"a revocation", unsynced, after(says(nodeA, PairRevoke, 0))},
+		{"of an old pair", synced, after(says(nodeA, PairRevoke, 1))},
+		{"of a pair that nobody has saved", synced, after(says(nodeA, PairRevoke, -1))},
+		{"from another node", synced, after(says(nodeC, PairRevoke, 0))},
+		{"from another process", synced, after(func(d database) { d.r.OwnerInstance++; says(nodeA, PairRevoke, 0)(d) })},
+		{"after the resignation", resigned, after(func(d database) {
+			says(nodeB, PairResign, 0)(d)
+			says(nodeA, PairRevoke, 0)(d)
+		})},
+		{"a resignation of an old pair", synced, after(says(nodeB, PairResign, 1))},
+		{"from another node", synced, after(says(nodeC, PairResign, 0))},
+		{"from a stranger, of a pair without a standby", unsynced, after(func(d database) {
+			d.alone()
+			d.send(&Node{ID: 9}, PairMsg{Op: PairResign, Pair: d.pair()}.Encode(d.stamp()))
+		})},
+		{"another message of the standby", synced, after(says(nodeB, PairSaved, 0))},
+		{"another message of the owner", synced, after(says(nodeA, PairSaved, 0))},
+		{"a new pair", unsynced, after(says(nodeA, PairSaved, -1))},
+		{"an appointment that comes again", unsynced, after(revoked(says(nodeA, PairAppoint, 0)))},
+		{"an appointment from another node", unsynced, after(says(nodeC, PairAppoint, -1))},
+		{"an appointment", synced, after(appointsAfter(func(database) {}))},
+		{"of a node that has joined since", unsynced, after(appointsAfter(func(d database) { d.rejoin(nodeC) }))},
+		{"of a node that is lost", unsynced, after(appointsAfter(func(d database) { d.st.Node(nodeC).Member = false }))},
+		{"of a copy that has restarted", unsynced, after(appointsAfter(func(d database) { d.restartCopy(nodeC) }))},
+		{"of a copy that was stopped all the time", unsynced, after(func(d database) {
+			d.ask("disable", d.copy(nodeC))
+			d.from(nodeA, d.appointment(nodeC))
+		})},
+		{"the standby joins", unsynced, after(func(d database) { d.rejoin(nodeB) })},
+		{"its copy restarts", unsynced, after(func(d database) { d.restartCopy(nodeB) })},
+		{"a resignation outlasts that", resigned, after(func(d database) {
+			says(nodeB, PairResign, 0)(d)
+			d.restartCopy(nodeB)
+		})},
+		{"a flag of its copy changes", synced, after(func(d database) { d.ask("freeze", d.copy(nodeB)) })},
+		{"another copy restarts", synced, after(func(d database) { d.restartCopy(nodeC) })},
+		{"a standby that has become remote has no right", "a", func(d database) any {
+			d.role().Remote = []string{"b"}
+			return d.eligible()
+		}},
+		{"a node without a copy has no life", "{0 0 0}", func(d database) any {
+			return d.st.LifeOf("service:none", d.st.Node(nodeB))
+		}},
+		{"a counter grows whatever the clock says", "5001 6000", func(database) any {
+			return fmt.Sprint(Pair{Counter: 5000}.Next(1, "", "").Counter, Pair{}.Next(6000, "", "").Counter)
+		}},
+	})
+}
+
+// TestPair_Released: commits go on without a standby only if it cannot use its right.
+func TestPair_Released(t *testing.T) {
+	t.Parallel()
+	with := func(change func(d database, b *Node)) func(database) any {
+		return func(d database) any { change(d, d.st.Node(nodeB)); return d.st.StandbyReleased(d.r) }
+	}
+	gone := func(why cluster.Reason, safe bool) func(database) any {
+		return with(func(_ database, b *Node) { b.Member, b.GoneReason, b.Safe = false, why, safe })
+	}
+	playCases(t, []databaseCase{
+		{"it works", "false", with(func(database, *Node) {})},
+		{"it is revoked", "false", with(func(d database, _ *Node) { d.from(nodeA, PairMsg{Op: PairRevoke, Pair: d.pair()}) })},
+		{"it has resigned", "true", with(func(d database, _ *Node) { d.from(nodeB, PairMsg{Op: PairResign, Pair: d.pair()}) })},
+		{"it has failed, and is not fenced", "false", gone(cluster.Failed, false)},
+		{"it is fenced", "true", gone(cluster.Failed, true)},
+		{"its rgmanager has ended", "true", gone(cluster.Died, false)},
+		{"it is not known", "true", with(func(_ database, b *Node) { b.Name = "other" })},
+		{"it is removed", "true", with(func(d database, b *Node) {
+			d.ask("disable", d.copy(nodeB))
+			b.Member, b.GoneReason, b.Safe = false, cluster.Failed, false
+			d.st.Policy.Nodes = append(d.st.Policy.Nodes[:1], d.st.Policy.Nodes[2])
+		})},
+	})
+}
+
+func TestPair_PlanStandby(t *testing.T) {
+	t.Parallel()
+	plan := func(followers string, change func(database)) func(database) any {
+		return func(d database) any {
+			change(d)
+			var all []resource.Follower
+			for node := range strings.FieldsSeq(followers) {
+				all = append(all, resource.Follower{Node: node})
+			}
+			return d.st.PlanStandby(d.r, all)
+		}
+	}
+	same, unfit := func(database) {}, resource.Health{Unfit: "full"}
+	standby := func(d database) { d.st.Node(nodeB).Standby, d.st.Node(nodeC).Standby = true, true }
+	playCases(t, []databaseCase{
+		{"nobody follows", "0", plan("", same)},
+		{"the owner and strangers are none", "0", plan("a x", same)},
+		{"the present one stays", "3", plan("b c", func(d database) { d.from(nodeA, d.appointment(nodeC)) })},
+		{"it does not follow", "3", plan("c", same)},
+		{"the target of a switchover", "3", plan("b c", func(d database) { d.r.Target = nodeC })},
+		{"also with an old configuration", "3", plan("b c", func(d database) {
+			d.r.Target, d.st.Node(nodeC).ConfigVersion = nodeC, 0
+		})},
+		{"it is leaving", "0", plan("b", func(d database) { d.st.Node(nodeB).Leaving = true })},
+		{"it is remote", "0", plan("b", func(d database) { d.role().Remote = []string{"b"} })},
+		{"it is unfit", "3", plan("b c", func(d database) { d.check(nodeB, unfit) })},
+		{"but the only one", "2", plan("b", func(d database) { d.check(nodeB, unfit) })},
+		{"none could run the service", "2", plan("c b", standby)},
+		{"and the present one does not follow", "3", plan("c", standby)},
+	})
+}
+
+func TestPair_Switchover(t *testing.T) {
+	t.Parallel()
+	awaits := func(target cluster.NodeID, change func(database)) func(database) any {
+		return func(d database) any {
+			d.from(nodeC, RequestMsg{1, Relocate{Service: d.r.Name, Node: target}})
+			change(d)
+			return d.st.AwaitsStandby(d.r)
+		}
+	}
+	same := func(database) {}
+	refusal := func(target cluster.NodeID, change func(database)) func(database) any {
+		return func(d database) any { change(d); return d.st.refusal(d.r, target) == scheduler.NotEligible }
+	}
+	playCases(t, []databaseCase{
+		{"to the synchronous standby", "false", awaits(nodeB, same)},
+		{"to any node", "false", awaits(0, same)},
+		{"to a follower", "true", awaits(nodeC, same)},
+		{"the standby has lost its right", "true", awaits(nodeB, func(d database) { d.rejoin(nodeB) })},
+		{"its stop is done", "false", awaits(nodeC, func(d database) { d.r.Task = NoTask })},
+		{"a recovery", "false", awaits(nodeC, func(d database) { d.r.State = api.ServiceRecoverable })},
+		{"a plain stop", "false", awaits(nodeC, func(d database) { d.r.AfterStop = AfterStopStay })},
+		{"an OCF role", "false", awaits(nodeC, func(d database) { d.role().Synchronous = false })},
+		{"not to a node that does not follow", "true", refusal(nodeC, func(d database) { d.observe(nil, "b") })},
+		{"unless it has all data", "false", refusal(nodeB, func(d database) { d.observe(nil) })},
+		{"a follower is not eligible for a start", "true", refusal(nodeC, func(d database) { d.stop() })},
+		{"a start forgets the followers", "[]", func(d database) any {
+			d.ask("restart", d.r)
+			return d.r.Followers
+		}},
+	})
+}
+
+func TestPair_Wire(t *testing.T) {
+	t.Parallel()
+	half := strings.Repeat("n", maxName/2)
+	decode := func(m PairMsg) func(database) any {
+		return func(d database) any { _, _, err := d.st.Decode(m.Encode(d.stamp())); return err != nil }
+	}
+	playCases(t, []databaseCase{
+		{"an unknown operation", "true", decode(PairMsg{Op: pairOpCount})},
+		{"names that fit into a setting", "false", decode(PairMsg{Pair: Pair{Primary: half, SyncStandby: half[1:]}})},
+		{"names that do not", "true", decode(PairMsg{Pair: Pair{Primary: half, SyncStandby: half}})},
+	})
+}
+
+// TestRole_Promote: a person's word overrides eligibility, and nothing else.
+func TestRole_Promote(t *testing.T) {
+	t.Parallel()
+	promote := func(id cluster.NodeID, change func(database)) func(database) any {
+		return func(d database) any {
+			change(d)
+			d.replies = nil
+			d.from(nodeA, RequestMsg{1, Promote{Service: d.r.Name, Node: id, AcceptLoss: true}})
+			if len(d.replies) == 0 {
+				return fmt.Sprint(d.r.Summary(), ", disabled ", d.st.disabled(d.r), ", tried ", d.r.Tried)
+			}
+			return int(d.replies[0].Result)
+		}
+	}
+	stopped := func(change func(database)) func(database) {
+		return func(d database) { change(d.stop()) }
+	}
+	is := func(r api.Result) string { return fmt.Sprint(int(r)) }
+	same := func(database) {}
+	playCases(t, []databaseCase{
+		{"the owner", is(api.ResultOK), promote(nodeA, same)},
+		{"another node", is(api.ResultAlreadyRunning), promote(nodeC, same)},
+		{"no node", is(api.ResultNoNode), promote(0, stopped(same))},
+		{"no role", is(api.ResultInvalid), promote(nodeC, func(d database) { d.st.PolicyOf(d.r).Roles = nil })},
+		{"it has failed", is(api.ResultFail), promote(nodeC, stopped(func(d database) { d.r.State = api.ServiceFailed }))},
+		{"a stop has failed", is(api.ResultFail), promote(nodeC, stopped(func(d database) { d.r.StopFailedOn = nodeA }))},
+		{"locked", is(api.ResultAgain), promote(nodeC, stopped(func(d database) { d.st.Locked = true }))},
+		{"an unfenced node may run the primary", is(api.ResultFencePending), promote(nodeC, stopped(func(d database) {
+			d.r.LocationKnown, d.st.Node(nodeB).ServicesKnown = false, false
+		}))},
+		{"the node is leaving", is(api.ResultNoNode), promote(nodeC, stopped(func(d database) {
+			d.st.Node(nodeC).Leaving = true
+		}))},
+		{"its copy is stopped", is(api.ResultDepend), promote(nodeC, stopped(func(d database) {
+			d.ask("disable", d.copy(nodeC))
+		}))},
+		{"a dependency is stopped", is(api.ResultDepend), promote(nodeC, stopped(func(d database) {
+			d.ask("disable", d.copy(nodeB))
+			d.st.PolicyOf(d.r).Depend = []string{d.copy(nodeB).Name}
+		}))},
+		{"all is well", "db starting on 3, disabled false, tried []", promote(nodeC, stopped(func(d database) {
+			d.r.Tried = []cluster.NodeID{nodeB}
+		}))},
+		{"an eligible node needs no word", "a b", func(d database) any {
+			promote(nodeA, stopped(same))(d)
+			return d.pair().Setting().Value
+		}},
+	})
+}
