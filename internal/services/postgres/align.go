@@ -22,7 +22,7 @@ func (p instance) rebuildAsked() bool { return p.meta("rebuild") == "true" }
 
 // refuse returns the error for data that only a person may give up.
 func (p instance) refuse(format string, args ...any) error {
-	return fmt.Errorf(`%w; to replace these data and keep them under another name, run "haobox postgres rebuild %s %s"`,
+	return fmt.Errorf(`%w; to put these data aside and copy the primary's, run "haobox postgres rebuild %s %s"`,
 		fmt.Errorf(format, args...), cmp.Or(p.meta("service"), "SERVICE"), p.meta("on_node"))
 }
 

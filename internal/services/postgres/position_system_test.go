@@ -47,7 +47,8 @@ func (n *testNode) fillTo(offset, unit lsn) {
 	n.sql(fmt.Sprintf(`DO $$ DECLARE gap numeric; BEGIN LOOP
 		gap := (%d - (pg_logical_emit_message(false, 'x', '') - '0/0') %% %d + %[2]d) %% %[2]d;
 		IF gap BETWEEN 56 AND 200 THEN
-			EXIT WHEN (pg_logical_emit_message(false, 'x', repeat('x', gap::int - 52)) - '0/0') %% %[2]d = %[1]d %% %[2]d;
+			EXIT WHEN (pg_logical_emit_message(false, 'x', repeat('x', gap::int - 52)) - '0/0') %% %[2]d
+				= %[1]d %% %[2]d;
 		ELSIF gap > 1000 THEN PERFORM pg_logical_emit_message(false, 'x', repeat('x', gap::int * 3 / 4));
 		END IF; END LOOP; END $$`, uint64(offset), uint64(unit)))
 }
@@ -146,7 +147,7 @@ func TestReal_PositionsAreExact(t *testing.T) {
 	a.crash()
 	b.signal("walreceiver", syscall.SIGCONT)
 	if end, _ := a.dumped(alone.Timeline()); !a.position("demote").Equal(alone) || end != lsn(alone.End) {
-		t.Errorf("after the crash, the data end at %v, and for pg_waldump at %v; want %v", a.report.Position, end, alone)
+		t.Errorf("the crash leaves %v, and for pg_waldump %v; want %v", a.report.Position, end, alone)
 	}
 	appendTo(t, a.dir+"/node.conf", "nonsense = 1\n")
 	a.want(agents.Generic, "follow", resource.Copy{})
