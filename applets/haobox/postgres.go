@@ -9,6 +9,7 @@ func (t tool) postgres() *cli.Command {
 		Subcommands: []*cli.Command{
 			// Sorted by name.
 			t.postgresHBA(),
+			t.postgresRestore(),
 			t.postgresSet(),
 		},
 	}

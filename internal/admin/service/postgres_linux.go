@@ -45,10 +45,12 @@ type adoption struct {
 	server *postgres.Server
 	// acted says that something besides cluster.conf has been changed.
 	acted bool
+	// copiesID is the service with the copies, if it has not the usual name.
+	copiesID string
 }
 
 func (a *adoption) id() string     { return "service:" + a.name }
-func (a *adoption) copies() string { return a.id() + copiesSuffix }
+func (a *adoption) copies() string { return cmp.Or(a.copiesID, a.id()+copiesSuffix) }
 func (a *adoption) secret() string { return "postgres-" + strings.ReplaceAll(a.name, ".", "-") }
 
 // AddPostgres replicates the server that runs in a data folder of this node. The service name is its primary, with

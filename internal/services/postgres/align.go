@@ -98,6 +98,8 @@ func (p instance) reconcile(ctx context.Context, to *upstream, own holding) erro
 		return needsRebuild("its WAL is not that of %s, although the timeline is", to.node)
 	case !contained && (twins || min(fork, own.end) > to.end):
 		return needsRebuild("it was promoted apart from %s, to a timeline of the same number", to.node)
+	case !complete && contained && slices.Contains(to.history, heading[len(heading)-1]):
+		return p.catchUp(ctx, to, own.end)
 	case !complete:
 		return needsRebuild("it needs WAL from %v on, which %s no longer has", min(fork, own.end), to.node)
 	case !contained:

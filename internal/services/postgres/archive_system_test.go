@@ -80,7 +80,8 @@ func (n *testNode) fill(row int) string {
 
 func isArchived(name string) bool {
 	_, err := os.Stat(testArchive + "/" + name)
-	return err == nil
+	backRest, _ := filepath.Glob(testArchive + "/archive/db/*/*/" + name + "-*.lz4")
+	return err == nil || backRest != nil
 }
 
 // archives waits until the archive has the files, and the primary finds nothing wrong.

@@ -81,7 +81,11 @@ func (p instance) shell(line, dir string, limit time.Duration) platform.Cmd {
 // fetch gets a file of the archive, and gives use its path. use runs as the server's user, and may be nil. An error
 // says that it is not known whether the archive has the file.
 func (p instance) fetch(ctx context.Context, name string, use func(file string) error) (found bool, err error) {
-	command := p.restoreCommand()
+	return p.fetchWith(ctx, p.restoreCommand(), name, use)
+}
+
+// fetchWith is fetch with a given restore_command.
+func (p instance) fetchWith(ctx context.Context, command, name string, use func(string) error) (bool, error) {
 	if command == "" {
 		return false, errNoArchive
 	}

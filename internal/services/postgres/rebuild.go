@@ -57,7 +57,9 @@ func (p instance) rebuild(ctx context.Context, to *upstream) error {
 	if err := p.claimSlot(ctx, to); err != nil {
 		return err
 	}
-	err = p.backUp(ctx, to, fresh, locations...)
+	if !p.clone(ctx, to, fresh, locations) {
+		err = p.backUp(ctx, to, fresh, locations...)
+	}
 	if err == nil {
 		err = p.putAside(ctx, fresh, locations)
 	}

@@ -1,0 +1,248 @@
+// This file recovers a backup in a folder of its own, with a server that no client reaches (docs/adr/0107).
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+)
+
+const (
+	// recoveryStall is how long such a server may stay at one segment. Our choice: its start syncs all files.
+	recoveryStall = 10 * time.Minute
+	// recoveryPause is between two looks at it. Our choice.
+	recoveryPause = 200 * time.Millisecond
+	// restoredSettings is the postgresql.auto.conf of a backup, while the server must not read it.
+	restoredSettings = "haobox_restored.conf"
+	autoConf         = "postgresql.auto.conf"
+)
+
+// settingsFiles may be in the data folder. A backup has old ones.
+var settingsFiles = []string{autoConf, "postgresql.conf", "pg_hba.conf", "pg_ident.conf"}
+
+// recovery is a backup beside the data of a copy. Its instance has that folder as its data.
+type recovery struct {
+	instance
+	live instance
+	// main is the main process of its server.
+	main int
+}
+
+func (p instance) newRecovery(dir string) *recovery {
+	r := &recovery{instance: p, live: p}
+	r.data, r.run, r.memory = dir, p.run+"/recovery", &memory{}
+	return r
+}
+
+// restore runs a command of the backup tool. replace has pairs of a placeholder and its value, besides %p.
+func (r *recovery) restore(ctx context.Context, command string, replace ...string) error {
+	replace = append(replace, "%%", "%", "%p", shellWord(r.Env.FS.Path(r.data)))
+	o, err := r.Run(ctx, r.shell(strings.NewReplacer(replace...).Replace(command), "/", copyLimit))
+	if err == nil && !o.OK() {
+		why := o.Summary()
+		for _, line := range o.Lines() {
+			if _, text, found := strings.Cut(line, "ERROR: "); found {
+				why = text
+				break
+			}
+		}
+		err = fmt.Errorf("the command that restores a backup to %s has failed: %s", r.data, why)
+	}
+	return cmp.Or(ctx.Err(), err)
+}
+
+// shellWord returns a text as one word of the shell.
+func shellWord(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+
+// examine returns the control file of the backup, unless its recovery would write to a folder of the present data.
+func (r *recovery) examine(ctx context.Context) (control map[string]string, err error) {
+	if r.version() == "" {
+		return nil, fmt.Errorf("%s has no database that the user %s can read", r.data, r.Param("user"))
+	}
+	if r.readData("tablespace_map") != "" {
+		return nil, fmt.Errorf("%s/tablespace_map leads to the present tablespaces; restore them to other folders, "+
+			"link those in pg_tblspc, and remove that file", r.data)
+	}
+	err = r.asOwner(func() error {
+		// The WAL would make a missing tablespace anew, where the present one is.
+		for _, link := range append(r.live.tablespaceLinks(), walFolder) {
+			present, unknown := r.Env.FS.Stat(r.live.data + "/" + link)
+			own, err := r.Env.FS.Stat(r.data + "/" + link)
+			if unknown == nil && (err != nil || os.SameFile(present, own)) {
+				return fmt.Errorf("the backup in %s has no %s of its own, so its recovery would change the present "+
+					"one; restore that to another folder", r.data, link)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return r.control(ctx)
+}
+
+// tablespaceLinks returns the links that lead to tablespaces, relative to the data folder.
+func (p instance) tablespaceLinks() (links []string) {
+	entries, _ := p.Env.FS.ReadDir(p.data + "/pg_tblspc") // without data there are none
+	for _, e := range entries {
+		if !e.IsDir() {
+			links = append(links, "pg_tblspc/"+e.Name())
+		}
+	}
+	return links
+}
+
+// archiveReader returns the restore_command for the recovery. That of the backup tool comes first, because it may
+// name the folder. The settings of the backup are put aside.
+func (r *recovery) archiveReader() (command string, err error) {
+	err = r.asOwner(func() error {
+		err := r.Env.FS.Rename(r.data+"/"+autoConf, r.data+"/"+restoredSettings)
+		command = agents.PostgresSetting(r.Call, r.data+"/"+restoredSettings, "restore_command")
+		if errors.Is(err, os.ErrNotExist) {
+			return nil
+		}
+		return err
+	})
+	return cmp.Or(command, r.live.restoreCommand()), err
+}
+
+// recoverySettings finds the lines that a backup tool adds to postgresql.auto.conf.
+var recoverySettings = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?im)^[ \t]*(restore_command|recovery_\w+|primary_\w+|archive_cleanup_command)\b.*\n?`)
+})
+
+// finish makes the recovered folder that of a standby. present returns one of settingsFiles as it is now, or "".
+func (r *recovery) finish(present func(name string) string) error {
+	var err error
+	for _, name := range settingsFiles {
+		text := present(name)
+		if text == "" && name == autoConf {
+			text = recoverySettings().ReplaceAllString(r.readData(restoredSettings), "")
+		}
+		if text != "" {
+			err = cmp.Or(err, r.writeData(name, text))
+		}
+	}
+	for _, name := range []string{restoredSettings, "recovery.signal", "postmaster.opts"} {
+		err = cmp.Or(err, r.writeData(name, ""))
+	}
+	return cmp.Or(err, r.markStandby())
+}
+
+// settings returns those of the server. It loads no libraries and runs no subscription, which could act on the world,
+// and it archives nothing. Without hot_standby, the limits in the WAL do not matter.
+func (r *recovery) settings(control map[string]string) string {
+	private := r.Env.FS.Path(path.Dir(r.pidFile()))
+	text := fmt.Sprintf(`data_directory = %s
+external_pid_file = %s
+hba_file = %s
+ident_file = '/dev/null'
+unix_socket_directories = %s
+listen_addresses = ''
+hot_standby = off
+autovacuum = off
+max_logical_replication_workers = 0
+restart_after_crash = off
+wal_log_hints = on
+wal_keep_size = '512MB'
+wal_retrieve_retry_interval = '1s'
+`, confQuote(r.Env.FS.Path(r.data)), confQuote(r.Env.FS.Path(r.pidFile())), confQuote(private+"/pg_hba.conf"),
+		confQuote(`"`+private+`"`))
+	for _, s := range [][2]string{
+		{"wal_level", "wal_level"}, {"track_commit_timestamp", "track_commit_timestamp"},
+		{"max_prepared_transactions", "max_prepared_xacts"}, {"max_locks_per_transaction", "max_locks_per_xact"},
+		{"max_replication_slots", ""},
+	} {
+		if value := cmp.Or(r.live.adminSetting(s[0]), control[s[1]+" setting"]); value != "" {
+			text += s[0] + " = " + confQuote(value) + "\n"
+		}
+	}
+	return text
+}
+
+// start starts the server with a file such as recovery.signal. The caller must call stop, also after an error.
+func (r *recovery) start(ctx context.Context, signal, settings string) error {
+	private := path.Dir(r.pidFile())
+	if err := r.makeFolder(private); err != nil {
+		return err
+	}
+	err := r.asOwner(func() error {
+		return cmp.Or(os.Chmod(r.Env.FS.Path(r.data), 0o700), r.processes().RemoveStaleLocks(),
+			r.Env.FS.WriteFile(private+"/postgresql.conf", []byte(settings), 0o600),
+			r.Env.FS.WriteFile(private+"/pg_hba.conf", []byte("local all all peer\n"), 0o600))
+	})
+	if err = cmp.Or(err, r.writeData("standby.signal", ""), r.writeData(signal, "\n")); err != nil {
+		return fmt.Errorf("prepare the recovery in %s: %w", r.data, err)
+	}
+	cmd, err := r.command(r.version(), "pg_ctl", "start", "-D", r.Env.FS.Path(r.data), "-t", "1",
+		"-o", "-c config_file="+shellWord(r.Env.FS.Path(private+"/postgresql.conf")))
+	if err != nil {
+		return err
+	}
+	_, gone, _, err := agents.StartInBackground(ctx, r.Call, cmd)
+	if err != nil {
+		return err
+	}
+	r.poll(context.WithoutCancel(ctx), agents.QueryLimit, gone) // so that stop finds the server
+	r.poll(ctx, time.Second, func() bool { r.main = r.postmaster(); return r.main != 0 })
+	return nil
+}
+
+var segmentInTitle = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[0-9A-F]{24}`) })
+
+// await waits as long as the server replays, until done says so or fails.
+func (r *recovery) await(ctx context.Context, done func() (bool, error)) error {
+	advanced := r.Env.Clock.Now()
+	for at, told := "", advanced; ; {
+		if !agents.Alive(r.Call, r.main) {
+			return fmt.Errorf("the recovery in %s has failed: %s", r.data, r.lastWords("FATAL:"))
+		}
+		if ok, err := done(); ok || err != nil {
+			return err
+		}
+		now := r.Env.Clock.Now()
+		if segment := segmentInTitle().FindString(r.startupTitle()); segment != "" && segment != at {
+			at, advanced = segment, now
+		}
+		if now.Sub(advanced) > recoveryStall {
+			return fmt.Errorf("the recovery in %s has not advanced for %v; see %s", r.data, recoveryStall,
+				agents.OutputFile(r.Type, r.Name))
+		}
+		if now.Sub(told) > reportInterval {
+			told = now
+			r.Noticef("The recovery in %s goes on, at the WAL file %s", r.data, cmp.Or(at, "of the backup"))
+		}
+		if err := r.Sleep(ctx, recoveryPause); err != nil {
+			return err
+		}
+	}
+}
+
+// stop ends every server in the folder, even after ctx has ended. It fails unless a fast shutdown was enough.
+func (r *recovery) stop(ctx context.Context) error {
+	r.hangUp()
+	ctx = context.WithoutCancel(ctx)
+	gone := func() bool { return len(r.processes().InData()) == 0 }
+	if main := r.postmaster(); main != 0 && !gone() {
+		_ = r.m.Kill(main, agents.SIGINT) // what counts is whether it ends
+		r.poll(ctx, shutdownLimit, gone)
+	}
+	if gone() {
+		return nil
+	}
+	for _, pid := range r.processes().InData() {
+		_ = r.m.Kill(pid, agents.SIGKILL)
+	}
+	r.poll(ctx, abortLimit, gone)
+	return fmt.Errorf("the server in %s has not ended in order", r.data)
+}

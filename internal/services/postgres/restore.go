@@ -1,0 +1,494 @@
+// This file has the steps of a point-in-time recovery that act on the files of one node (docs/adr/0107).
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// resumeLimit is how long the same request goes on with an unfinished restore. Our choice.
+	resumeLimit = 24 * time.Hour
+	// gapSearch is how many segments behind the end of a recovery are looked for in the archive. Our choice.
+	gapSearch = 16
+	// targetLayout is how PostgreSQL and the backup tools read a time.
+	targetLayout = "2006-01-02 15:04:05.999999-07:00"
+)
+
+// Target is where a recovery ends. The zero value is the end of the WAL.
+type Target struct {
+	// Kind is "time", "lsn" or "name", and Value is what PostgreSQL's recovery_target_KIND gets.
+	Kind, Value string
+	time        time.Time
+}
+
+// ParseTarget reads a time, an LSN, the name of a restore point, or "latest". A time without a zone is in local.
+func ParseTarget(text string, local *time.Location) (Target, error) {
+	switch {
+	case text == "latest":
+		return Target{}, nil
+	case regexp.MustCompile(`^[0-9A-Fa-f]{1,8}/[0-9A-Fa-f]{1,8}$`).MatchString(text):
+		return Target{Kind: "lsn", Value: parseLSN(text).String()}, nil
+	case text != "" && !unicode.IsDigit(rune(text[0])) && len(text) <= maxName &&
+		!strings.ContainsFunc(text, unicode.IsControl):
+		return Target{Kind: "name", Value: text}, nil
+	}
+	for _, clock := range []string{"15:04:05", "15:04"} {
+		for _, zone := range []string{"", "Z07:00", "Z07", "Z0700", " Z07:00", " Z0700"} {
+			t, err := time.ParseInLocation("2006-01-02 "+clock+zone, strings.Replace(text, "T", " ", 1), local)
+			if err == nil {
+				return Target{"time", t.Format(targetLayout), t}, nil
+			}
+		}
+	}
+	return Target{}, fmt.Errorf(`%q is no target; give a time such as "2026-03-01 14:30:00+01", an LSN, the name of `+
+		`a restore point, or latest`, text)
+}
+
+func (t Target) String() string { return cmp.Or(t.Value, "the end of the WAL") }
+
+// RestoreRequest says which backup is to be recovered, and how far.
+type RestoreRequest struct {
+	Target Target
+	// Timeline is the one that leads to Target, or 0 for that of the present data.
+	Timeline uint64
+	// Folder has a backup that a person has restored. Otherwise Command restores one, or else clone_command.
+	Folder, Command string
+}
+
+// Restored describes a recovered backup.
+type Restored struct {
+	// Fork is where its recovery has ended, and Timeline is the new one that begins there.
+	Fork     string
+	Timeline uint64
+	// LastCommit is the time of the last transaction that it has replayed, or the zero value.
+	LastCommit time.Time
+	// Installed says that it is in the data folder already, and Promoted that it has been the primary since.
+	Installed, Promoted bool
+}
+
+// These are the phases of a restore.
+const (
+	phaseRecovered = "recovered"
+	phaseAside     = "the present data are aside"
+	phaseInstalled = "installed"
+)
+
+// restoreState is what a repeated command needs to know.
+type restoreState struct {
+	Restored
+	// Request is a digest, because a command may have a password.
+	Request, Phase string
+	Time           time.Time
+	// Present is the timeline that the present data had.
+	Present uint64
+	// Links has where each tablespace belongs.
+	Links map[string]string
+}
+
+// Restore is a point-in-time recovery of the copy on this node. Only one may be at work for a resource.
+type Restore struct {
+	live    instance
+	backup  *recovery
+	request RestoreRequest
+	state   restoreState
+}
+
+// NewRestore returns the recovery for the resource of that name. say gets a line for each step.
+func NewRestore(
+	env platform.Env, m agents.Machine, name string, params []agents.Param, q RestoreRequest, say func(string),
+) (*Restore, error) {
+	var both [2]instance
+	// Under a name of its own, the server of the recovery is no process of the resource.
+	for i, suffix := range []string{"", "-restore"} {
+		c, err := Agent(m).NewCallFor(env, "status", 0, name+suffix, params)
+		if err != nil {
+			return nil, err
+		}
+		c.Log = func(level slog.Level, text string) {
+			if level > slog.LevelInfo {
+				say(text)
+			}
+		}
+		both[i] = newInstance(m, c)
+	}
+	r := &Restore{live: both[0], request: q}
+	r.backup = both[1].newRecovery(cmp.Or(q.Folder, r.folder()+"/data"))
+	r.backup.live = r.live
+	if q.Folder == "" {
+		r.request.Command = cmp.Or(q.Command, r.live.Param("clone_command"))
+	}
+	present, restored := r.live.sibling("")+"/", r.live.ResolveMountPoint(r.backup.data, nil)+"/"
+	switch {
+	case q.Folder == "" && r.request.Command == "":
+		return nil, errors.New("there is no backup to restore; give --command or --from, or set clone_command")
+	case strings.HasPrefix(restored, present) || strings.HasPrefix(present, restored):
+		return nil, fmt.Errorf("%s is not apart from the present data in %s; restore the backup to another folder",
+			r.backup.data, r.live.data)
+	}
+	return r, nil
+}
+
+func (r *Restore) folder() string    { return r.live.sibling(".restore") }
+func (r *Restore) stateFile() string { return r.folder() + "/state" }
+
+// LockFile returns the file, in a folder of root, that a caller should lock while it works.
+func (r *Restore) LockFile() string { return r.backup.run + ".lock" }
+
+// Folder returns where the backup is recovered.
+func (r *Restore) Folder() string { return r.backup.data }
+
+func (r *Restore) save(phase string) error {
+	r.state.Phase = phase
+	text, err := json.Marshal(r.state)
+	return cmp.Or(err, r.live.asOwner(func() error { return r.live.Env.FS.WriteFile(r.stateFile(), text, 0o600) }))
+}
+
+// presentTimeline returns the last timeline that the data folder knows.
+func (r *Restore) presentTimeline() uint64 {
+	own := r.live.ownHistory()
+	return own[len(own)-1].id
+}
+
+// resume reports whether an earlier command with the same request has left something to go on with.
+func (r *Restore) resume(request string) bool {
+	var s restoreState
+	err := r.live.asOwner(func() error {
+		text, err := agents.ReadLimited(r.live.Call, r.stateFile(), maxConf)
+		return cmp.Or(err, json.Unmarshal(text, &s))
+	})
+	if err != nil || s.Request != request {
+		return false
+	}
+	young, own := r.live.Env.Clock.Now().Sub(s.Time) < resumeLimit, r.live.ownHistory()
+	waiting := r.backup.readData("global/pg_control") != ""
+	r.state = s
+	if r.live.readData("global/pg_control") == "" && (s.Phase == phaseAside || s.Phase == phaseRecovered) {
+		return waiting
+	}
+	if s.Phase == phaseRecovered { // the end of the WAL may have moved on
+		return waiting && young && s.Present == r.presentTimeline() &&
+			(r.request.Target.Kind != "" || r.request.Folder != "")
+	}
+	r.state.Installed, r.state.Promoted = true, r.presentTimeline() != s.Timeline
+	return young && slices.Contains(own, timeline{s.Timeline, parseLSN(s.Fork)})
+}
+
+// Recover restores the backup beside the present data, and recovers it to the target. It changes nothing else.
+func (r *Restore) Recover(ctx context.Context) (Restored, error) {
+	defer r.live.hangUp()
+	q, b := r.request, r.backup
+	request := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, q.Target.Value, 0, q.Timeline, q.Folder, 0, q.Command)))
+	if r.resume(request) {
+		return r.state.Restored, nil
+	}
+	r.state = restoreState{Request: request, Present: r.presentTimeline()}
+	if b.postmaster() == 0 && len(b.processes().InData()) > 0 {
+		return Restored{}, fmt.Errorf("a server runs in %s; stop it", b.data)
+	}
+	b.Warn(b.stop(ctx)) // of a command that was killed
+	if err := cmp.Or(r.Finish(), b.makeFolder(r.folder())); err != nil {
+		return Restored{}, fmt.Errorf("make %s: %w", r.folder(), err)
+	}
+	var err error
+	if q.Folder == "" {
+		b.Noticef("restoring a backup to %s", b.data)
+		err = cmp.Or(b.asOwner(func() error { return b.Env.FS.MkdirAll(b.data, 0o700) }),
+			b.restore(ctx, q.Command, "%t", shellWord(q.Target.Value)))
+	}
+	if err == nil {
+		err = r.recover(ctx)
+	}
+	if err != nil {
+		b.Warn(r.Finish()) // it may have filled the disk of the running server
+		return Restored{}, err
+	}
+	r.state.Time = b.Env.Clock.Now()
+	return r.state.Restored, r.save(phaseRecovered)
+}
+
+func (r *Restore) recover(ctx context.Context) error {
+	b := r.backup
+	control, err := b.examine(ctx)
+	if err == nil {
+		err = r.checkAge(ctx, control)
+	}
+	if err != nil {
+		return err
+	}
+	present, _ := r.live.control(ctx) // there may be no data
+	related := present["Database system identifier"] == control["Database system identifier"]
+	reader, err := b.archiveReader()
+	if err != nil {
+		return err
+	}
+	settings, err := r.targetSettings(reader, related)
+	if err != nil {
+		return err
+	}
+	end := r.presentEnd(ctx)
+	b.Noticef("recovering it to %v", r.request.Target)
+	if err = b.start(ctx, "recovery.signal", b.settings(control)+settings); err == nil {
+		err = r.awaitTarget(ctx)
+	}
+	if err = cmp.Or(err, b.stop(ctx)); err != nil {
+		return err
+	}
+	if !related || r.request.Timeline != 0 {
+		end = 0
+	}
+	segment, _ := strconv.ParseUint(control["Bytes per WAL segment"], 10, 31)
+	if err := r.checkEnd(ctx, reader, end, lsn(max(segment, 1))); err != nil {
+		return err
+	}
+	return r.finishBackup(related)
+}
+
+// checkAge refuses a backup from after the target. A server may end its recovery at the first commit behind such a
+// backup, and call that the target.
+func (r *Restore) checkAge(ctx context.Context, control map[string]string) error {
+	b, target := r.backup, r.request.Target
+	if b.Exists(b.data+"/standby.signal") && control["Database cluster state"] == "shut down" {
+		return fmt.Errorf("the recovery in %s has ended already; restore the backup again", b.data)
+	}
+	late := target.Kind == "lsn" && parseLSN(target.Value) < parseLSN(control["Latest checkpoint location"])
+	begin := control["Latest checkpoint location"]
+	if target.Kind == "time" {
+		cmd, err := b.command(b.version(), "pg_controldata", b.Env.FS.Path(b.data))
+		if err != nil {
+			return err
+		}
+		cmd.Env = append(cmd.Env, "TZ=UTC")
+		o, err := b.Run(ctx, cmd)
+		_, text, _ := strings.Cut(o.Stdout, "Time of latest checkpoint:")
+		text, _, _ = strings.Cut(text, "\n")
+		made, unread := time.Parse(time.ANSIC, strings.TrimSpace(text))
+		if err = cmp.Or(err, unread); err != nil {
+			return fmt.Errorf("read the time of the backup in %s: %w", b.data, err)
+		}
+		late, begin = target.time.Before(made.Add(time.Second)), made.In(target.time.Location()).Format(targetLayout)
+	}
+	if late {
+		return fmt.Errorf("the backup in %s is from %s, which is not before %v; restore an older one", b.data, begin,
+			target)
+	}
+	return nil
+}
+
+// targetSettings returns the settings that lead to the target. related says that the present data are of the same
+// database. Then they name the timeline, and have the WAL that is not archived yet.
+func (r *Restore) targetSettings(reader string, related bool) (string, error) {
+	id, command := r.request.Timeline, "("+cmp.Or(reader, "false")+"\n)"
+	if related {
+		id = cmp.Or(id, r.state.Present)
+		wal := strings.ReplaceAll(shellWord(r.live.Env.FS.Path(r.live.data+"/pg_wal/")), "%", "%%")
+		command += " || { test -f " + wal + "%f && cp " + wal + "%f %p; }"
+		// In case the archive does not answer.
+		taken := parseArchived(r.live.readData(archivedFile)).taken
+		if err := r.backup.addPlaceholders(r.state.Present+1, taken); err != nil {
+			return "", err
+		}
+	}
+	text := "recovery_target_action = promote\nrestore_command = " + confQuote(command) + "\n"
+	if id != 0 {
+		text += fmt.Sprintf("recovery_target_timeline = '%d'\n", id)
+	}
+	if t := r.request.Target; t.Kind != "" {
+		text += "recovery_target_" + t.Kind + " = " + confQuote(t.Value) + "\n"
+	}
+	return text, nil
+}
+
+// presentEnd returns where the WAL of the running server ends, or 0.
+func (r *Restore) presentEnd(ctx context.Context) lsn {
+	own, _ := r.live.holds(ctx) // a restore is also for data that are damaged
+	return own.end
+}
+
+// awaitTarget returns when the server has left its recovery, and gives it the cluster's login.
+func (r *Restore) awaitTarget(ctx context.Context) error {
+	b := r.backup
+	var row []string
+	err := b.await(ctx, func() (done bool, err error) {
+		row, err = b.row(ctx, 1, "SELECT (extract(epoch FROM pg_last_xact_replay_timestamp()) * 1e6)::bigint")
+		if platform.Unknown(err) {
+			return false, err
+		}
+		return err == nil, nil
+	})
+	if err != nil && strings.Contains(err.Error(), "before configured recovery target") {
+		return fmt.Errorf(`the WAL ends before %v: nothing was committed later, or the archive lacks a file; `+
+			`"--to latest" takes all that there is; see %s`, r.request.Target, agents.OutputFile(b.Type, b.Name))
+	}
+	if err != nil {
+		return err
+	}
+	if micros, err := strconv.ParseInt(row[0], 10, 64); err == nil {
+		r.state.LastCommit = time.UnixMicro(micros)
+	}
+	// The backup may be older than the login, or than its password.
+	password, err := secrets.Resolve(b.Env.FS, b.Param("password"))
+	if err != nil {
+		return err
+	}
+	sql, err := LoginSQL(password)
+	if err == nil {
+		_, err = b.query(ctx, sql)
+	}
+	return err
+}
+
+// checkEnd proves that the recovery has ended at its target. present is where the WAL is known to go on to, or 0.
+// A recovery to the end of the WAL ends at a gap in the archive without an error.
+func (r *Restore) checkEnd(ctx context.Context, reader string, present, segment lsn) error {
+	b := r.backup
+	own := b.ownHistory()
+	last := own[len(own)-1]
+	r.state.Timeline, r.state.Fork = last.id, last.begin.String()
+	// Its last line says why the timeline before has ended.
+	reason := strings.TrimSpace(b.readData("pg_wal/" + historyName(last.id)))
+	if len(own) == 1 || strings.HasSuffix(reason, "no recovery target specified") != (r.request.Target.Kind == "") {
+		return fmt.Errorf("the recovery in %s has not ended at %v; restore the backup again", b.data, r.request.Target)
+	}
+	if r.request.Target.Kind != "" {
+		return nil
+	}
+	more := last.begin < present
+	for i := lsn(1); i <= gapSearch && !more && present == 0; i++ {
+		more, _ = b.fetchWith(ctx, reader, own[:len(own)-1].walFile(last.begin+i*segment, segment), nil)
+	}
+	if more {
+		return fmt.Errorf("the recovery has ended at %v, but the WAL goes on: the archive lacks a file; "+
+			"restore a later backup, or give an earlier target", last.begin)
+	}
+	return nil
+}
+
+// finishBackup gives the recovered folder the present settings, and says what its next promotion must archive.
+func (r *Restore) finishBackup(related bool) error {
+	b := r.backup
+	own := b.ownHistory()
+	last := own[len(own)-1]
+	record := archived{primary: last.id, history: last.id - 1, next: last.begin, taken: last.id}
+	if present := parseArchived(r.live.readData(archivedFile)); related && present.primary != 0 {
+		record.history, record.next = min(record.history, present.history), min(record.next, present.next)
+	}
+	r.state.Links = map[string]string{}
+	for _, link := range b.tablespaceLinks() {
+		if dir := r.live.linkTarget(link); dir != "" {
+			r.state.Links[link] = dir
+		}
+	}
+	return cmp.Or(b.addPlaceholders(2, last.id), b.finish(r.live.readData), b.writeData(archivedFile, record.String()),
+		b.writeData(gapFile, ""))
+}
+
+// Loss says in a sentence what the present data have and the recovered ones lack.
+func (r *Restore) Loss(ctx context.Context) string {
+	defer r.live.hangUp()
+	own, err := r.live.holds(ctx)
+	if err != nil {
+		return "What the present data hold is not known: " + err.Error() + "."
+	}
+	control, _ := r.backup.control(ctx) // then it counts as another database
+	if own.position().System != control["Database system identifier"] {
+		return "The present data are those of another database, and all of them are given up."
+	}
+	fork, _ := own.history.fork(r.backup.ownHistory())
+	return fmt.Sprintf("The present data end at %v. They have %d bytes of WAL that the recovered ones lack.",
+		own.position(), own.end.since(fork))
+}
+
+// Install exchanges the present data, which it keeps, for the recovered ones. The copy must be stopped. The end of ctx
+// does not interrupt it.
+func (r *Restore) Install(ctx context.Context) error {
+	ctx = context.WithoutCancel(ctx)
+	p, fresh := r.live, r.backup.data
+	switch {
+	case r.state.Installed:
+		return nil
+	case len(p.processes().InData()) > 0:
+		return fmt.Errorf("a server still runs in %s; stop it, and repeat this command", p.data)
+	case r.state.Phase == phaseRecovered && p.readData("global/pg_control") != "" &&
+		r.presentTimeline() >= r.state.Timeline && r.presentTimeline() != r.state.Present:
+		return fmt.Errorf("a promotion has taken timeline %d meanwhile; repeat this command", r.state.Timeline)
+	}
+	var locations []location
+	if dir := p.linkTarget(walFolder); dir != "" {
+		locations = append(locations, location{link: walFolder, dir: dir})
+	} else if dir := p.data + "/" + walFolder; p.apart(dir, p.data) {
+		locations = append(locations, location{link: walFolder, dir: dir})
+	}
+	for link, dir := range r.state.Links {
+		if path.Dir(link) == "pg_tblspc" {
+			locations = append(locations, location{link: link, dir: dir})
+		}
+	}
+	err := p.claimFolder(p.data)
+	if err == nil && r.state.Phase == phaseRecovered {
+		if err = p.putAside(ctx, fresh, locations); err == nil {
+			err = r.save(phaseAside)
+		}
+	}
+	if work := path.Dir(p.rewindMark()); err == nil && p.Exists(work) {
+		err = p.move(work, p.keptName("diverged"))
+	}
+	if err == nil {
+		err = p.install(ctx, fresh, locations)
+	}
+	if err != nil {
+		return fmt.Errorf("put the recovered data into %s: %w; repair that, and repeat this command", p.data, err)
+	}
+	return r.save(phaseInstalled)
+}
+
+// AwaitArchive returns when the primary on this node has archived all of its WAL, or at once if it archives none.
+func (r *Restore) AwaitArchive(ctx context.Context, limit time.Duration) error {
+	p := r.live
+	defer p.hangUp()
+	if off, err := p.is(ctx, "current_setting('archive_mode') = 'off'"); off || err != nil {
+		return err
+	}
+	row, err := p.row(ctx, 1, "SELECT pg_switch_wal() FROM pg_logical_emit_message(false, 'haobox', ''::text)")
+	if err != nil {
+		return err
+	}
+	if !p.poll(ctx, limit, func() bool {
+		state, _ := p.row(ctx, archiveColumns, archiveSQL) // the next look may succeed
+		s, err := parseArchiveState(state)
+		return err == nil && s.saved.primary == s.now.primary && s.now.history == s.now.primary &&
+			s.now.next >= parseLSN(row[0])
+	}) {
+		return cmp.Or(ctx.Err(), fmt.Errorf(`the new primary has not archived its WAL within %v; see "haobox status"`, limit))
+	}
+	p.Noticef("the archive has the WAL of the new timeline")
+	return nil
+}
+
+// Finish removes what the restore has kept beside the data for its own use.
+func (r *Restore) Finish() error {
+	p := r.live
+	err := p.asOwner(func() error {
+		return errors.Join(os.RemoveAll(p.Env.FS.Path(r.stateFile())), os.RemoveAll(p.Env.FS.Path(r.folder()+"/data")))
+	})
+	_ = p.Env.FS.Remove(r.folder()) // it may not be there
+	return err
+}
