@@ -164,6 +164,21 @@ func TestReal_PostgresArchiveAfterFailover(t *testing.T) {
 	c.reports("")
 }
 
+func TestReal_PostgresArchiveLibrary(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	a, b := newArchivingPair(t, "archive_library = basic_archive\nbasic_archive.archive_directory = '"+testArchive+"'\n")
+	a.archives(a.fill(1))
+	sh(t, "chmod", "0", testArchive)
+	late := a.fill(2)
+	a.reports("archive-failing")
+	a.crash()
+	sh(t, "chmod", "700", testArchive)
+	b.want(agents.OK, "promote", resource.Copy{})
+	b.archives(late)
+}
+
 // timelinesOf returns the history of a node as text.
 func timelinesOf(t *testing.T, n *testNode) (text string) {
 	t.Helper()

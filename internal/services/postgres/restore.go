@@ -140,7 +140,8 @@ func NewRestore(
 	switch {
 	case q.Folder == "" && r.request.Command == "":
 		return nil, errors.New("there is no backup to restore; give --command or --from, or set clone_command")
-	case strings.HasPrefix(restored, present) || strings.HasPrefix(present, restored):
+	case strings.HasPrefix(restored, present) || strings.HasPrefix(present, restored),
+		q.Folder != "" && strings.HasPrefix(restored, r.folder()+"/"):
 		return nil, fmt.Errorf("%s is not apart from the present data in %s; restore the backup to another folder",
 			r.backup.data, r.live.data)
 	}
