@@ -78,7 +78,7 @@ func (p instance) end(ctx context.Context) (gone bool, err error) {
 		return false, err
 	}
 	_ = p.Env.FS.Remove(p.pidFile()) // a server that ends in order removes it
-	p.watch.with(func() { p.watch.serverSigns = serverSigns{} })
+	p.watch.with(func() { p.watch.serverSigns = serverSigns{halted: true} })
 	if main != 0 {
 		p.markStandbyInTime(ctx)
 	}

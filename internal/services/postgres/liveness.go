@@ -62,6 +62,8 @@ type serverSigns struct {
 	flush, replay progress
 	// failed says that the last check found the server hung, stalled or shutting down.
 	failed bool
+	// halted says that no check has found the copy resting since the last halt.
+	halted bool
 }
 
 func (w *watch) with(f func()) {

@@ -239,6 +239,7 @@ func TestReal_PostgresCommitsDoNotEnd(t *testing.T) {
 		return strings.Contains(a.health(resource.ExitPromoted).Stalled, "stopped writing its WAL")
 	})
 	a.want(agents.OK, "demote", resource.Copy{})
+	a.health(agents.OK)
 
 	// The file system gives up after an error of its disk.
 	sh(t, "sh", "-ec", `mount -o remount,ro "$(dirname "$(readlink "$0")")"`, a.data+"/pg_wal")

@@ -325,11 +325,12 @@ func (p instance) statusWithoutServer(ctx context.Context, state string) error {
 	return agents.Quiet(agents.NotRunning)
 }
 
-// reportRestingHealth sets Report.Health of a copy whose server is stopped on purpose. A failover may be waiting for
-// this check to confirm a demotion, so it does not wait again for a disk that is known to hang.
+// reportRestingHealth sets Report.Health of a copy whose server is stopped on purpose. Clients wait for the first
+// check after a demotion, so that one does not write to the disk.
 func (p instance) reportRestingHealth(ctx context.Context) {
-	why := p.stalled()
-	if why == "" {
+	why, first := p.stalled(), false
+	p.watch.with(func() { first, p.watch.halted = p.watch.halted, false })
+	if why == "" && !first {
 		v := p.examine(ctx, 0)
 		why = cmp.Or(v.stalled, v.broken)
 	}
