@@ -9,8 +9,10 @@ func (t tool) postgres() *cli.Command {
 		Subcommands: []*cli.Command{
 			// Sorted by name.
 			t.postgresHBA(),
+			t.postgresRebuild(),
 			t.postgresRestore(),
 			t.postgresSet(),
+			t.postgresUpgrade(),
 		},
 	}
 }

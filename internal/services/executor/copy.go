@@ -22,6 +22,8 @@ type localCopy struct {
 	rollback *rollback
 	// rebuilt says that the data were replaced as a person has asked, and that the request is still to be deleted.
 	rebuilt bool
+	// rebuilding says that a follow is under way with Copy.Rebuild.
+	rebuilding bool
 	checkup checkup // health.go
 }
 

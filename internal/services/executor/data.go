@@ -98,7 +98,8 @@ func (c *Core) follow(l *localService, r *state.Record) {
 		return // nobody knows yet who it will be
 	}
 	if c.hasErrand(l) {
-		if primary != l.following { // it may be waiting for a node that is gone
+		// It may be waiting for a node that is gone, or for a rebuild that the person has taken back.
+		if primary != l.following || l.rebuilding && !facts.Rebuild {
 			c.cancelErrands(func(e *errand) bool { return e.copy == l && e.routine && !l.followsNobody })
 		}
 		return
@@ -110,12 +111,14 @@ func (c *Core) follow(l *localService, r *state.Record) {
 		return
 	}
 	l.following, l.followedAt, l.followsNobody = primary, time.Time{}, primary == ""
+	l.rebuilding = facts.Rebuild
 	if primary != "" {
 		l.position = nil
 	}
 	c.addErrand(c.routine(l), func(e *errand) {
 		end := e.call(l.synchronous(), resource.ActionFollow, func(x *resource.Copy) { *x = *facts })
 		l.followsNobody, l.rebuilt = false, l.rebuilt || facts.Rebuild && end.Report.Rebuilt
+		l.rebuilding = false
 		if e.canceled {
 			return
 		}

@@ -69,16 +69,6 @@ func (p instance) inspectAdmission(ctx context.Context, _ bool, found *resource.
 	}
 }
 
-// setting returns what the server's files say about a setting, or "". The server's user chooses these files.
-func (p instance) setting(name string) (value string) {
-	_ = p.asOwner(func() error {
-		value = cmp.Or(agents.PostgresSetting(p.Call, p.data+"/postgresql.auto.conf", name),
-			agents.PostgresSetting(p.Call, p.confFile(), name))
-		return nil
-	})
-	return value
-}
-
 // admitNodes puts our lines at the top of pg_hba.conf, and has a running server read them. Without refresh, it asks
 // the name service only about new nodes.
 func (p instance) admitNodes(ctx context.Context, refresh bool) error {
@@ -86,7 +76,7 @@ func (p instance) admitNodes(ctx context.Context, refresh bool) error {
 	if len(hosts) == 0 {
 		return nil
 	}
-	file := cmp.Or(p.setting("hba_file"), path.Dir(p.config())+"/pg_hba.conf")
+	file := cmp.Or(p.configured("hba_file"), path.Dir(p.config())+"/pg_hba.conf")
 	var text []byte
 	read := func() (err error) { text, err = agents.ReadLimited(p.Call, file, maxConf); return err }
 	if err := p.asOwner(read); err != nil {
@@ -94,7 +84,7 @@ func (p instance) admitNodes(ctx context.Context, refresh bool) error {
 	}
 	_, known := splitHBA(string(text))
 	sources, unknown := p.findSources(ctx, hosts, known, refresh)
-	tls := slices.Contains([]string{"on", "true", "yes", "1"}, strings.ToLower(p.setting("ssl"))) ||
+	tls := slices.Contains([]string{"on", "true", "yes", "1"}, strings.ToLower(p.configured("ssl"))) ||
 		slices.Contains(sslModes[1:], p.Param("sslmode"))
 	changed := false
 	hbaLock.Lock()

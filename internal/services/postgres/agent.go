@@ -99,8 +99,11 @@ func (p instance) validate(context.Context) error {
 	if _, _, err := p.owner(); err != nil {
 		return err
 	}
-	if err := p.validateTLS(); err != nil || p.rebuildAsked() && !p.Report.Rebuilt {
+	if err := p.validateTLS(); err != nil {
 		return err
+	}
+	if p.rebuildAsked() && !p.Report.Rebuilt {
+		return p.needConfig(false)
 	}
 	filled, err := p.hasData()
 	if err != nil {
@@ -121,6 +124,11 @@ func (p instance) validate(context.Context) error {
 	if _, err := p.binFolder(version); err != nil {
 		return err
 	}
+	return p.needConfig(filled)
+}
+
+// needConfig fails without a postgresql.conf. One in the data folder may still come with the data.
+func (p instance) needConfig(filled bool) error {
 	if file := p.config(); !p.Exists(file) && (filled || path.Dir(file) != p.data) {
 		return agents.Fail(agents.NotInstalled, "%s has no %s; copy the folder with the primary's settings to this node, "+
 			"or correct config_file", p.Instance(), file)

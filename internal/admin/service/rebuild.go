@@ -1,0 +1,242 @@
+// This file replaces the data of a standby with the primary's.
+
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+const (
+	// RebuildWait is how long a rebuild may take: the timeout of the action follow of the agent postgres.
+	RebuildWait = 24 * time.Hour
+	// rebuildReport is the time between two lines about a rebuild. Our choice.
+	rebuildReport = 10 * time.Second
+	// takeBackLimit is for taking a request back after a failure. Our choice.
+	takeBackLimit = 10 * time.Second
+)
+
+// Attributes reads and sets node attributes, as api.Client does.
+type Attributes interface {
+	Attributes(ctx context.Context) ([]api.Attribute, error)
+	SetAttribute(ctx context.Context, s api.SetAttribute) (api.Answer, error)
+}
+
+// replicated is a service that promotes a resource of the type postgres.
+type replicated struct {
+	// role and copies are the full names of the two services.
+	role, copies string
+	server       *xmldoc.Element
+}
+
+// findReplicated finds a database by the name of either of its services.
+func (o Operator) findReplicated(ctx context.Context, name string) (replicated, error) {
+	_, s, err := o.look(ctx, name)
+	if err != nil {
+		return replicated{}, err
+	}
+	doc, err := o.Cluster.Config(ctx)
+	if err != nil {
+		return replicated{}, err
+	}
+	for _, role := range definitions(doc) {
+		for _, copies := range role.promoted() {
+			if servers := copies.uses("postgres"); len(servers) == 1 && (role.id() == s.Name || copies.id() == s.Name) {
+				return replicated{role.id(), copies.id(), copies.resolve(servers[0])}, nil
+			}
+		}
+	}
+	return replicated{}, fmt.Errorf(`%s is no replicated PostgreSQL; see "haobox service list"`, shortName(s.Name))
+}
+
+// rebuilding is the rebuild of one standby.
+type rebuilding struct {
+	Operator
+	replicated
+	attributes Attributes
+	node       string
+}
+
+func (r rebuilding) id() string { return resource.CopyName(r.copies, r.node) }
+
+// RebuildPostgres asks, and has the data of a standby replaced. It returns when that streams from the primary.
+func (o Operator) RebuildPostgres(ctx context.Context, attributes Attributes, name, node string) (Result, error) {
+	db, err := o.findReplicated(ctx, name)
+	if err != nil {
+		return Result{}, err
+	}
+	r := rebuilding{o, db, attributes, node}
+	st, role, err := r.examine(ctx)
+	if err == nil {
+		_, err = o.target(ctx, st, db.copies, node)
+	}
+	if err == nil {
+		err = o.Confirm(r.question(st, role))
+	}
+	if err == nil {
+		err = r.run(ctx)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	return o.proveRunning(ctx, r.id(), 0, true)
+}
+
+// examine returns the state of the role, or why the copy cannot be rebuilt now.
+func (r rebuilding) examine(ctx context.Context) (*api.Status, *api.Service, error) {
+	st, role, err := r.lookToAct(ctx, r.role, true)
+	if err != nil {
+		return nil, nil, err
+	}
+	name, own, n := shortName(r.role), st.Service(r.id()), st.Node(r.node)
+	switch {
+	case own == nil:
+		err = fmt.Errorf(`%s has no copy on '%s'; "haobox service show %[1]s" lists them`, shortName(r.copies), r.node)
+	case n == nil || !n.Online || !n.RGManager:
+		err = fmt.Errorf(`%s takes no services now; "haobox status" says why`, r.node)
+	case role.OwnerName == r.node:
+		err = fmt.Errorf(`%s is the primary of %s, and only a standby can be rebuilt; run "haobox service move %[2]s" first`,
+			r.node, name)
+	case role.Owner == 0 || role.Replication == nil:
+		err = fmt.Errorf(`%s has no primary to copy the data from; see "haobox why %[1]s"`, name)
+	default:
+		err = hindrance(st, own, true)
+	}
+	return st, role, err
+}
+
+// question says what a rebuild replaces, and what that means for the clients.
+func (r rebuilding) question(st *api.Status, role *api.Service) string {
+	own, data := st.Service(r.id()), r.server.Get("data")
+	now := "is " + own.State.String()
+	switch {
+	case streams(role, r.node):
+		now = "streams from " + role.OwnerName
+	case own.State != api.ServiceStarted && own.Reason != "":
+		now += ": " + own.Reason
+	}
+	text := fmt.Sprintf("%s %s.\nThis replaces %s on %s with a copy of the data of %s. The old data are kept in "+
+		"%[3]s.old-TIME.\n", shortName(r.id()), now, data, r.node, role.OwnerName)
+	takesOver := func(f resource.Follower) bool { return f.Node != r.node && !role.Replication.On(f.Node).Remote }
+	if role.Replication.SyncStandby == r.node && !slices.ContainsFunc(role.Replication.Followers, takesOver) {
+		effect := "cannot fail over"
+		if r.server.Get("min_copies") == "2" {
+			effect += ", and its commits wait"
+		}
+		text += fmt.Sprintf("Warning: %s is the only synchronous standby. Until it is rebuilt, %s %s.\n", r.node,
+			shortName(r.role), effect)
+	}
+	return text + "Rebuild it?"
+}
+
+func streams(role *api.Service, node string) bool {
+	return slices.ContainsFunc(role.Replication.Followers, func(f resource.Follower) bool { return f.Node == node })
+}
+
+// run makes the request, and leaves none behind.
+func (r rebuilding) run(ctx context.Context) error {
+	_, _, err := r.examine(ctx) // The question may have been open for long.
+	if err != nil {
+		return err
+	}
+	err = r.setRequest(ctx, true)
+	if err == nil {
+		err = r.awaitData(ctx)
+	}
+	if err == nil {
+		return r.awaitStream(ctx)
+	}
+	if ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
+	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeBackLimit)
+	defer cancel()
+	if stays := r.setRequest(limited, false); stays != nil {
+		return fmt.Errorf("rebuild %s: %w; the request holds until %s boots: %w", shortName(r.id()), err, r.node, stays)
+	}
+	return fmt.Errorf("rebuild %s: %w; the request is taken back, and no data are deleted", shortName(r.id()), err)
+}
+
+func (r rebuilding) setRequest(ctx context.Context, on bool) error {
+	a, err := r.attributes.SetAttribute(ctx, api.SetAttribute{Delete: !on, Attribute: api.Attribute{
+		Node: r.node, Name: resource.RebuildAttribute(r.copies), Value: "1", Lifetime: api.UntilReboot,
+	}})
+	if err == nil && a.Code != api.ResultOK {
+		err = fmt.Errorf("rgmanager answers: %s", cmp.Or(a.Reason, a.Text))
+	}
+	return err
+}
+
+// requested reports whether the request is still there. rgmanager removes it when the data are replaced.
+func (r rebuilding) requested(ctx context.Context) (bool, error) {
+	all, err := r.attributes.Attributes(ctx)
+	return slices.ContainsFunc(all, func(a api.Attribute) bool {
+		return a.Node == r.node && a.Name == resource.RebuildAttribute(r.copies)
+	}), err
+}
+
+// awaitData starts the copy if need be, and waits until its data are replaced.
+func (r rebuilding) awaitData(ctx context.Context) error {
+	// A copy may still fail for its old data, in an action that began before the request.
+	const maxStarts = 2
+	began, starts := r.Clock.Now(), 0
+	for told := time.Duration(0); ; {
+		open, err := r.requested(ctx)
+		if err != nil {
+			return err
+		}
+		st, role, err := r.examine(ctx) // The request also ends when its node leaves.
+		if err != nil || !open {
+			return err
+		}
+		own, spent := st.Service(r.id()), r.Clock.Now().Sub(began)
+		switch down := own.State != api.ServiceStarted && busy(own) == ""; {
+		case down && starts < maxStarts && (spent < rebuildReport || told == 0):
+			starts++
+			if _, err := r.Start(ctx, r.id(), ""); err != nil && !errors.As(err, new(*downError)) {
+				return err
+			}
+		case down:
+			return errors.New(cmp.Or(own.Reason, own.Wait.Text, "the copy was stopped"))
+		case spent >= r.Wait:
+			return fmt.Errorf("it is not done after %v; give a longer --wait", r.Wait)
+		case spent >= told:
+			r.Progress(fmt.Sprintf("copying the data of %s to %s (%v so far)", role.OwnerName, r.node,
+				spent.Round(time.Second)))
+			told = spent + rebuildReport
+		}
+		if err := r.Clock.Sleep(ctx, lookPause); err != nil {
+			return err
+		}
+	}
+}
+
+// awaitStream waits until the copy has caught up, and a failover is possible if this copy can make it so.
+func (r rebuilding) awaitStream(ctx context.Context) error {
+	r.Progress("the data on " + r.node + " are replaced; waiting until it has caught up")
+	for deadline := r.Clock.Now().Add(r.Wait); ; {
+		st, role, err := r.examine(ctx)
+		if err != nil {
+			return err
+		}
+		switch own, data := st.Service(r.id()), role.Replication; {
+		case own.State != api.ServiceStarted && busy(own) == "":
+			return notRunning(own, own.Reason)
+		case streams(role, r.node) && (data.SyncStandby != "" || data.On(r.node).Remote):
+			return nil
+		case !r.Clock.Now().Before(deadline):
+			return r.timedOut(r.id(), "does not stream yet")
+		}
+		if err := r.Clock.Sleep(ctx, lookPause); err != nil {
+			return fmt.Errorf("interrupted while %s catches up; %w", shortName(r.id()), errStillBusy)
+		}
+	}
+}

@@ -1,0 +1,132 @@
+// This file makes the data for a new major version, with the tools of Debian.
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+// debianConfigs has the settings of Debian's clusters, in VERSION/NAME (pg_createcluster(1)).
+const debianConfigs = "/etc/postgresql/"
+
+// Upgrade is the major upgrade of the server of a resource on this node.
+type Upgrade struct {
+	// Data and Config are the data folder and the postgresql.conf of the new version.
+	Data, Config string
+
+	old, next         instance
+	from, to, cluster string
+}
+
+// NewUpgrade returns the upgrade of a resource to a major version, or why it would fail. It changes nothing.
+func NewUpgrade(env platform.Env, m agents.Machine, name string, params []agents.Param, version string) (*Upgrade, error) {
+	open := func(params []agents.Param) (instance, error) {
+		c, err := Agent(m).NewCallFor(env, "status", 0, name, params)
+		if err != nil {
+			return instance{}, err
+		}
+		c.Log = func(slog.Level, string) {}
+		return newInstance(m, c), nil
+	}
+	p, err := open(params)
+	if err != nil {
+		return nil, err
+	}
+	u := &Upgrade{old: p, from: p.version(), to: version, cluster: path.Base(path.Dir(p.config()))}
+	u.Config = debianConfigs + version + "/" + u.cluster + "/postgresql.conf"
+	u.Data = p.data + "-" + version
+	if at := strings.LastIndex(p.data, "/"+u.from+"/"); at >= 0 {
+		u.Data = p.data[:at] + "/" + version + p.data[at+len("/"+u.from):]
+	}
+	u.next, err = open([]agents.Param{{Name: "data", Value: u.Data}, {Name: "user", Value: p.Param("user")}})
+	if err != nil {
+		return nil, err
+	}
+	return u, u.check()
+}
+
+func (u *Upgrade) check() error {
+	p := u.old
+	from, _ := strconv.Atoi(u.from) // Data without a version are not Debian's.
+	to, err := strconv.Atoi(u.to)
+	filled, unknown := u.next.hasData()
+	switch {
+	case err != nil || to <= from:
+		return fmt.Errorf("%s is of PostgreSQL %s; name a later major version, not '%s'", p.data, u.from, u.to)
+	case p.config() != debianConfigs+u.from+"/"+u.cluster+"/postgresql.conf":
+		return fmt.Errorf("the settings of %s are not in %s%s, so pg_upgradecluster cannot upgrade it; postgres.sh(8) "+
+			"has the steps with pg_upgrade", p.data, debianConfigs, u.from)
+	case !p.Exists("/usr/lib/postgresql/" + u.to + "/bin/pg_upgrade"):
+		return fmt.Errorf("PostgreSQL %s is missing; install postgresql-%[1]s on all nodes", u.to)
+	case p.Exists(u.Config):
+		return fmt.Errorf(`this node has a cluster %s/%s already; if you do not need it, run "pg_dropcluster --stop %[1]s %s"`,
+			u.to, u.cluster)
+	case filled:
+		return fmt.Errorf("%s is not empty; move it away", u.Data)
+	}
+	return unknown
+}
+
+// Run copies the data of the stopped server to Data, and leaves no server running. The old data stay usable. say gets
+// the output.
+func (u *Upgrade) Run(ctx context.Context, say func(line string)) error {
+	p := u.old
+	if err := u.next.makeFolder(u.Data); err != nil {
+		return err
+	}
+	// pg_upgrade refuses a standby.
+	if err := p.Env.FS.Remove(p.data + "/standby.signal"); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	err := u.debian(ctx, say, "pg_upgradecluster", "--method=upgrade", "-v", u.to, u.from, u.cluster, p.Env.FS.Path(u.Data))
+	if ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
+	// It starts the new server for its hooks, and the old one after a failure.
+	ctx = context.WithoutCancel(ctx)
+	err = cmp.Or(err, p.halt(ctx), u.next.halt(ctx), p.markStandby())
+	if err != nil && p.Exists(u.Config) { // Nobody must take it for whole.
+		if left := u.debian(ctx, say, "pg_dropcluster", u.to, u.cluster); left != nil {
+			say(left.Error())
+		}
+	}
+	return err
+}
+
+// debian runs one of Debian's tools as the server's user, who controls the files that it reads.
+func (u *Upgrade) debian(ctx context.Context, say func(string), args ...string) error {
+	p, tool := u.old, args[0]
+	if p.m.IsRoot {
+		args = append([]string{"runuser", "-u", p.Param("user"), "--"}, args...)
+	}
+	program, err := p.Find(args[0])
+	if err != nil {
+		return err
+	}
+	why := ""
+	output := &agents.LineWriter{Line: func(line string) {
+		say(line)
+		if rest, found := strings.CutPrefix(line, "Error: "); found {
+			why = cmp.Or(why, rest)
+		}
+	}}
+	cmd := p.Command(program)
+	cmd.Args, cmd.Stdout, cmd.Stderr, cmd.Limit, cmd.StartInGroup = args, output, output, copyLimit, false
+	result, err := p.Env.Runner.Run(ctx, cmd)
+	output.Close()
+	if err == nil && !result.OK() {
+		err = fmt.Errorf("%s has failed: %s", tool, cmp.Or(why, "see its output"))
+	}
+	return err
+}
