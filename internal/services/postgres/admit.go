@@ -20,9 +20,8 @@ import (
 	"github.com/haobox/haobox/platform/host"
 )
 
-// admitInterval is between two looks at the names of the nodes and at the administrator's rules. Our choice: it is
-// just below the interval of status.
-const admitInterval = 9 * time.Second
+// admitInterval is between two looks at the names of the nodes and at the administrator's rules. Our choice.
+const admitInterval = 10 * time.Second
 
 // sslModes are libpq's values of sslmode that use TLS if the server has it.
 var sslModes = []string{"prefer", "require", "verify-ca", "verify-full"}
