@@ -212,7 +212,8 @@ func (p postgres) start(ctx context.Context, c *Call) error {
 	labelLike(ctx, c, at.config, to)
 	labelLike(ctx, c, postgresSockets, path.Dir(s.pidFile))
 	labelLike(ctx, c, "/var/log/postgresql", logs)
-	if err := p.removeStaleLocks(c, at.data); err != nil {
+	// The files of the user name both folders.
+	if err := asServerUser(c, func() error { return p.removeStaleLocks(c, at.data) }); err != nil {
 		return err
 	}
 	// runuser starts the program itself; su would put a shell in between.

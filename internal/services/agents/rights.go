@@ -138,6 +138,14 @@ func (c confinedFS) Remove(name string) error {
 	return c.do(func() error { return c.FS.Remove(name) }, name)
 }
 
+// asServerUser calls f with the rights of the user that confineTo has found, if it has.
+func asServerUser(c *Call, f func() error) error {
+	if files, ok := c.Env.FS.(confinedFS); ok {
+		return files.asUser(f)
+	}
+	return f()
+}
+
 // confineTo makes the actions of an agent use Confine, with the user that a parameter names.
 func confineTo(m Machine, param string, a *Agent) *Agent {
 	if !m.IsRoot {
