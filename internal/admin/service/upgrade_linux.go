@@ -150,15 +150,7 @@ func (u *upgrading) promoteNew(ctx context.Context) error {
 	if _, err := u.bringUp(ctx, resource.CopyName(u.copies, u.node), 0); err != nil {
 		return err
 	}
-	for deadline := u.Clock.Now().Add(u.Wait); ; {
-		a, err := u.promote(ctx, api.Promote{Service: u.role, Node: u.node, AcceptLoss: true, By: u.Options.By})
-		if err != nil || a.Code != api.ResultAgain || !u.Clock.Now().Before(deadline) {
-			return cmp.Or(err, PromoteError(a, shortName(u.role), u.node))
-		}
-		if err := u.Clock.Sleep(ctx, lookPause); err != nil {
-			return err
-		}
-	}
+	return (&restoration{Operator: u.Operator, role: u.role, node: u.node}).promoteRestored(ctx)
 }
 
 // rebuildStandbys rebuilds one standby after the other, and goes on after a failure.
