@@ -176,7 +176,7 @@ func (o *operator) repairDatabase() {
 		switch name := strings.TrimPrefix(g.Name, "service:"); {
 		case name == database && g.Owner == "" && o.showData():
 			return
-		case g.Wait.For == "eligible": // haobox must refuse each node that lacks a commit
+		case g.Wait.For == "eligible" || g.Wait.For == "decision": // haobox must refuse each node that lacks a commit
 			_ = slices.ContainsFunc(o.shape.nodes(), func(n string) bool {
 				return o.enter("haobox promote " + database + " " + n + " --yes")
 			})
