@@ -1,0 +1,94 @@
+package state
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+func setting(node, name, value string, lifetime api.Lifetime) SetAttribute {
+	return SetAttribute{Attribute: api.Attribute{Node: node, Name: name, Value: value, Lifetime: lifetime}}
+}
+
+func deleting(q SetAttribute) SetAttribute {
+	q.Delete = true
+	return q
+}
+
+// Each request meets the attribute x of lnx1, which has the value 1 in both lifetimes and was set in the same second.
+func TestAttribute_Requests(t *testing.T) {
+	t.Parallel()
+	const both = "lnx1/x=1 reboot, lnx1/x=1 forever"
+	longest := strings.Repeat("v", resource.MaxAttributeValue)
+	for _, c := range []struct {
+		name    string
+		request SetAttribute
+		result  api.Result
+		all     string
+		saved   bool
+	}{
+		{"a new value", setting("lnx1", "x", "2", api.Forever), api.ResultOK,
+			"lnx1/x=1 reboot, lnx1/x=2 forever", true},
+		{"the same value", setting("lnx1", "x", "1", api.Forever), api.ResultOK, both, false},
+		{"until a boot", setting("lnx1", "x", longest, api.UntilReboot), api.ResultOK,
+			"lnx1/x=" + longest + " reboot, lnx1/x=1 forever", false},
+		{"of the cluster", setting("", "y", "2", api.Forever), api.ResultOK, "/y=2 forever, " + both, true},
+		{"a deletion", deleting(setting("lnx1", "x", "1", api.Forever)), api.ResultOK, "lnx1/x=1 reboot", true},
+		{"nothing to delete", deleting(setting("lnx1", "y", "1", api.Forever)), api.ResultOK, both, false},
+		{"the cluster has no boot", setting("", "y", "2", api.UntilReboot), api.ResultInvalid, both, false},
+		{"a lifetime of cluster.conf", setting("lnx1", "y", "2", api.Configured), api.ResultInvalid, both, false},
+		{"an unknown node", setting("lnx9", "y", "2", api.Forever), api.ResultNoNode, both, false},
+		{"a bad name", setting("lnx1", "a b", "2", api.Forever), api.ResultInvalid, both, false},
+		{"a long value", setting("lnx1", "y", longest+"v", api.Forever), api.ResultInvalid, both, false},
+	} {
+		w := newWorld(t)
+		w.request(Standby{3}) // a setting of another kind
+		w.request(setting("lnx1", "x", "1", api.UntilReboot))
+		w.request(setting("lnx1", "x", "1", api.Forever))
+		w.st.out.SettingsChanged = false
+		result := w.st.setAttribute(c.request)
+		var all []string
+		for _, a := range w.st.Attributes() {
+			all = append(all, fmt.Sprintf("%s/%s=%s %s", a.Node, a.Name, a.Value, a.Lifetime))
+		}
+		if got := strings.Join(all, ", "); result != c.result || got != c.all || w.st.out.SettingsChanged != c.saved {
+			t.Errorf("%s: %v, %q, to be saved: %t", c.name, result, got, w.st.out.SettingsChanged)
+		}
+	}
+}
+
+func TestAttribute_Configured(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.st.Policy.Nodes[0].Attributes = []config.Arg{{Name: "a", Value: "1"}, {Name: "b", Value: "2"}}
+	if value, set := w.st.Attribute(1, "b"); value != "2" || !set || len(w.st.Attributes()) != 2 {
+		t.Errorf("b is %q, of %v", value, w.st.Attributes())
+	}
+	w.request(setting("", "c", "3", api.Forever))
+	w.request(deleting(setting("", "c", "3", api.Forever)))
+	if value, set := w.st.Attribute(1, "c"); value != "" || set {
+		t.Errorf("a deleted attribute is %q", value)
+	}
+}
+
+func TestAttribute_Room(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.st.transient.Merge(Setting{Name: "lnx3", What: SettingStandby, On: true, MadeAt: 1}) // it does not count
+	for i := range maxAttributes - 1 {
+		w.st.transient.Merge(Setting{Name: fmt.Sprintf("lnx2/a%04d", i), What: SettingAttribute, On: true, MadeAt: 1})
+	}
+	x, y := setting("lnx1", "x", "1", api.UntilReboot), setting("lnx1", "y", "1", api.UntilReboot)
+	for i, c := range []struct {
+		request SetAttribute
+		want    api.Result
+	}{{x, api.ResultOK}, {y, api.ResultFail}, {deleting(x), api.ResultOK}, {y, api.ResultOK}} {
+		if got := w.st.setAttribute(c.request); got != c.want {
+			t.Errorf("request %d: %v, want %v", i, got, c.want)
+		}
+	}
+}
