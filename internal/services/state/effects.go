@@ -122,22 +122,24 @@ func (s *State) update(r *Record, change func()) {
 	}
 }
 
-// maxReason bounds the reason of a failure in bytes, ours: a line of a terminal or
-// two.
-const maxReason = 200
+// maxReason bounds the reason of a failure in bytes, ours: a few lines of a terminal.
+const maxReason = 300
 
 // OneLine makes one short line of what an agent printed: without control characters,
 // and of valid text, for terminals, XML and logs.
 func OneLine(s string) string { return clip(s, maxReason) }
 
 // Paragraph is OneLine with room for some sentences.
-func Paragraph(s string) string { return clip(s, 3*maxReason) }
+func Paragraph(s string) string { return clip(s, 2*maxReason) }
 
+// clip leaves out the middle of a long text, because an error ends with what to do.
 func clip(s string, limit int) string {
 	s = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(s, "?"),
 		func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
 	if len(s) > limit {
-		s = strings.ToValidUTF8(s[:limit-3], "") + "..."
+		const gap = "..."
+		end := limit / 3
+		s = strings.ToValidUTF8(s[:limit-end-len(gap)]+gap+s[len(s)-end:], "")
 	}
 	return s
 }

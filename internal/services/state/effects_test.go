@@ -1,0 +1,17 @@
+package state
+
+import (
+	"strings"
+	"testing"
+	"unicode/utf8"
+)
+
+func TestOneLine_KeepsTheAdvice(t *testing.T) {
+	t.Parallel()
+	const what, advice = "the copy cannot follow: ", `; run "haobox postgres rebuild db n2"`
+	got := OneLine(what + strings.Repeat("ä", maxReason) + advice)
+	if !strings.HasPrefix(got, what) || !strings.HasSuffix(got, advice) || len(got) > maxReason ||
+		!utf8.ValidString(got) || OneLine(got) != got {
+		t.Errorf("%d bytes: %q", len(got), got)
+	}
+}
