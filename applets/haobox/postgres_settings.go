@@ -63,8 +63,8 @@ func (t tool) postgresHBA() *cli.Command {
 			if err != nil {
 				return err
 			}
-			text := cmp.Or(strings.Join(list.Rules, "\n"), "cluster.conf has no lines of pg_hba.conf for "+list.Name+".")
-			return t.result(c, list, text+"\n")
+			none := "cluster.conf has no lines of pg_hba.conf for " + list.Name + "."
+			return t.result(c, list, cmp.Or(strings.Join(list.Rules, "\n"), none)+"\n")
 		}),
 	}
 }
@@ -86,7 +86,8 @@ func (t tool) sharedResult(c *cli.Context) func(service.SharedResult, error) err
 			if !on.Running {
 				state = "gets it when its server starts"
 			} else if on.Pending != "" {
-				state, advice = on.Pending, fmt.Sprintf("Run \"haobox service restart %s\" when it suits you.\n", r.Name)
+				state = on.Pending
+				advice = fmt.Sprintf("Run \"haobox service restart %s\" when it suits you.\n", r.Name)
 			}
 			text += fmt.Sprintf("%s@%s %s.\n", r.Name, on.Node, state)
 		}

@@ -44,7 +44,7 @@ func Secret(element, attr string) bool {
 // hasHarmlessSuffix reports whether a name ends like those that say where a secret is or how to get it, not what it
 // is.
 func hasHarmlessSuffix(attr string) bool {
-	for _, end := range []string{"_path", "_file", "_script", "_timeout", "_version"} {
+	for _, end := range []string{"_path", "_file", "_script", "_timeout", "_version", "_encryption"} {
 		if strings.HasSuffix(attr, end) {
 			return true
 		}

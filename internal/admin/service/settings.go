@@ -152,6 +152,7 @@ func (o Operator) changeShared(
 ) (result SharedResult, err error) {
 	var id string
 	var sum uint32
+	var hasSecret bool
 	result.Change, err = o.change(ctx, new(Spec), o.Options.Check, func(doc *xmldoc.Document) error {
 		d, use, err := sharedServer(doc, name)
 		if err != nil {
@@ -161,9 +162,16 @@ func (o Operator) changeShared(
 		if err == nil {
 			err = d.update(use, []xmldoc.Attr{{Name: attr, Value: value}})
 		}
-		id, sum = d.id(), postgres.SharedSum(d.resolve(use).Get("settings"), d.resolve(use).Get("hba"))
+		server := d.resolve(use)
+		id, sum = d.id(), postgres.SharedSum(server.Get("settings"), server.Get("hba"))
+		hasSecret = slices.ContainsFunc(server.Attrs, func(a xmldoc.Attr) bool {
+			return config.RedactValue(server.Name, a.Name, a.Value) != a.Value
+		})
 		return err
 	})
+	if hasSecret && err == nil { // a trial gets no secrets
+		o.Progress("warning: the resource has a secret, so the nodes try the change only when they take it")
+	}
 	result.Name, result.Copies = shortName(id), []SharedOnCopy{}
 	if err != nil || o.Options.Check {
 		return result, err

@@ -3,6 +3,8 @@ package service
 import (
 	"strings"
 	"testing"
+
+	"github.com/haobox/haobox/internal/config"
 )
 
 func TestEditSettings(t *testing.T) {
@@ -26,6 +28,15 @@ func TestEditSettings(t *testing.T) {
 	} {
 		got, err := editSettings(tc.old, tc.words)
 		wantEdit(t, tc.name, got, err, tc.want)
+	}
+}
+
+// A setting that counts as a secret would keep the nodes from trying any change.
+func TestSettings_PasswordEncryptionIsNoSecret(t *testing.T) {
+	t.Parallel()
+	const text = "password_encryption=scram-sha-256"
+	if got := config.RedactValue("postgres", "settings", text); got != text {
+		t.Errorf("got %q", got)
 	}
 }
 

@@ -42,7 +42,8 @@ func (p instance) inspectDigests(ctx context.Context, _ bool, found *resource.He
 	}
 	for _, row := range rows {
 		if !mayDiffer(row[0]) {
-			found.Digests = append(found.Digests, resource.Digest{Name: row[0], Sum: crc32.ChecksumIEEE([]byte(row[1]))})
+			sum := crc32.ChecksumIEEE([]byte(row[1]))
+			found.Digests = append(found.Digests, resource.Digest{Name: row[0], Sum: sum})
 		}
 	}
 	taken, _, _ := strings.Cut(p.ReadText(p.takenFile()), "\n")
@@ -57,8 +58,9 @@ func (p instance) inspectDigests(ctx context.Context, _ bool, found *resource.He
 // but nothing clears that flag when the line is removed again.
 const faultsSQL = `WITH f AS MATERIALIZED (
 		SELECT *, lower(coalesce(name, substring(error, '"(.*)"'))) AS key FROM pg_file_settings)
-	SELECT CASE WHEN key IN (SELECT lower(name) FROM pg_settings WHERE pending_restart) THEN 'pending' ELSE 'wrong' END,
-		key, format('%%s, line %%s: %%s', sourcefile, sourceline, concat_ws(': ', name, error))
+	SELECT CASE WHEN key IN (SELECT lower(name) FROM pg_settings WHERE pending_restart)
+		THEN 'pending' ELSE 'wrong' END, key,
+	 format('%%s, line %%s: %%s', sourcefile, sourceline, concat_ws(': ', name, error))
 		FROM f WHERE error IS NOT NULL
 	UNION ALL SELECT 'overridden', a.key, b.sourcefile FROM f a JOIN f b ON b.key = a.key AND b.seqno > a.seqno
 		WHERE a.sourcefile = %s AND b.setting <> a.setting
@@ -72,7 +74,7 @@ func (p instance) inspectSettings(ctx context.Context, _ bool, found *resource.H
 	}
 	if _, why, _ := strings.Cut(p.ReadText(p.takenFile()), "\n"); why != "" {
 		report("lacks settings of cluster.conf: "+why,
-			`correct them with "haobox postgres set" or "haobox postgres hba", or repair the node and restart its copy`)
+			`correct them with "haobox postgres", or repair the node and restart its copy`)
 	}
 	rows, _ := p.query(ctx, fmt.Sprintf(faultsSQL, pgsql.Literal(p.Env.FS.Path(p.sharedFile()))))
 	byKind := map[string][]string{}

@@ -101,45 +101,40 @@ func (p instance) dropStaleSlots(ctx context.Context, to *upstream) {
 	p.Warn(err)
 }
 
+// slotsSQL sorts the logical slots into kinds. Versions before 17 lack the columns, and a standby can have slots of
+// its own from version 16 on.
+const slotsSQL = `SELECT slot_name, CASE
+		WHEN NOT pg_is_in_recovery() THEN coalesce('failover ' || (j->>'failover'), 'too old')
+		WHEN j->>'synced' = 'true' AND j->>'invalidation_reason' IS NULL THEN 'copied'
+		WHEN j->>'synced' = 'false' AND j->>'failover' = 'true' THEN 'stale'
+		WHEN current_setting('server_version_num')::int < 160000 THEN 'stale' END
+	FROM pg_replication_slots s, to_jsonb(s) j WHERE slot_type = 'logical' AND NOT temporary ORDER BY 1`
+
 // inspectSlots warns of the logical slots that a failover would lose, and of those that an old primary has kept.
 func (p instance) inspectSlots(ctx context.Context, standby bool, found *resource.Health) {
+	rows, err := p.query(ctx, slotsSQL)
+	if err != nil {
+		return
+	}
+	byKind := map[string][]string{}
+	for _, row := range rows {
+		byKind[row[1]] = append(byKind[row[1]], row[0])
+	}
 	warn := func(names []string, text, remedy string) {
 		if len(names) > 0 {
 			found.Problems = append(found.Problems, resource.Problem{Kind: slotAtRisk, Minor: true,
 				Text: text + ": " + strings.Join(names, ", "), Remedy: remedy})
 		}
 	}
-	// Older versions lack the columns.
-	rows, err := p.query(ctx, `SELECT slot_name, to_jsonb(s)->>'failover', to_jsonb(s)->>'synced',
-		to_jsonb(s)->>'invalidation_reason', current_setting('server_version_num')::int < 160000
-		FROM pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary ORDER BY 1`)
-	if err != nil {
-		return
+	const lost = "has logical slots that a failover or switchover loses"
+	warn(byKind["too old"], lost, "PostgreSQL 17 and later can keep them")
+	warn(byKind["failover false"], lost, "make them with failover = true, or set that with ALTER SUBSCRIPTION")
+	warn(byKind["stale"], "keeps WAL for logical slots from its time as the primary",
+		"drop them there with pg_drop_replication_slot")
+	if standby && p.meta("primary") != "" && p.Exists(p.logicalMark()) {
+		copied := func(name string) bool { return slices.Contains(byKind["copied"], name) }
+		warn(slices.DeleteFunc(p.wantedSlots(ctx), copied),
+			"has not copied these logical slots yet, so a failover to it would lose them",
+			"wait until their subscribers have read on; the server's log has the reason")
 	}
-	slots := func(match func(failover, synced, invalid, old string) bool) (names []string) {
-		for _, row := range rows {
-			if match(row[1], row[2], row[3], row[4]) {
-				names = append(names, row[0])
-			}
-		}
-		return names
-	}
-	if !standby {
-		warn(slots(func(failover, _, _, _ string) bool { return failover == "" }),
-			"has logical slots that a failover or switchover loses", "PostgreSQL 17 and later can keep them")
-		warn(slots(func(failover, _, _, _ string) bool { return failover == "false" }),
-			"has logical slots that a failover or switchover loses",
-			"make them with failover = true, or set that with ALTER SUBSCRIPTION")
-		return
-	}
-	// From version 16 on, a standby may have slots of its own.
-	warn(slots(func(failover, synced, _, old string) bool { return old == "t" || failover == "true" && synced != "true" }),
-		"keeps WAL for logical slots from its time as the primary", "drop them there with pg_drop_replication_slot")
-	if p.meta("primary") == "" || !p.Exists(p.logicalMark()) {
-		return
-	}
-	ready := slots(func(_, synced, invalid, _ string) bool { return synced == "true" && invalid == "" })
-	warn(slices.DeleteFunc(p.wantedSlots(ctx), func(name string) bool { return slices.Contains(ready, name) }),
-		"has not copied these logical slots yet, so a failover to it would lose them",
-		"wait until their subscribers have read on; the server's log has the reason")
 }

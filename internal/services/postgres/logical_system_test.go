@@ -56,7 +56,7 @@ func TestReal_PostgresLogicalSlots(t *testing.T) {
 		})
 	}
 	until(t, "it copies slots", func() bool {
-		return b.sql("SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'slotsync worker' AND datid > 0") == "1"
+		return b.sql("SELECT count(datid) FROM pg_stat_activity WHERE backend_type = 'slotsync worker'") == "1"
 	})
 	b.signal("slotsync worker", syscall.SIGSTOP)
 	a.sql("SELECT pg_create_logical_replication_slot('kept', 'test_decoding', failover => true)")

@@ -148,7 +148,8 @@ func TestReal_PostgresLimits(t *testing.T) {
 		n.reconfig("settings", low)
 		n.restartCopy()
 		n.shows("max_connections", "100")
-		n.complains(PendingRestart, "max_connections, max_locks_per_transaction, max_wal_senders, max_worker_processes")
+		n.complains(PendingRestart,
+			"max_connections, max_locks_per_transaction, max_wal_senders, max_worker_processes")
 	}
 	a.want(agents.OK, "promote", resource.Copy{})
 	a.shows("max_connections", "50")

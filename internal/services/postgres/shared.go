@@ -132,7 +132,7 @@ func ParseRules(text string) (lines []string, err error) {
 		case line == "":
 			continue
 		case fields[0] != "local" && !strings.HasPrefix(line, "host"):
-			return nil, fmt.Errorf("a line for pg_hba.conf begins with %q; it must begin with host or local", fields[0])
+			return nil, fmt.Errorf("a line for pg_hba.conf must begin with host or local, not with %q", fields[0])
 		case strings.HasSuffix(line, `\`) || strings.ContainsFunc(line, unicode.IsControl):
 			return nil, fmt.Errorf("line %d for pg_hba.conf goes on in another line; write it as one", len(lines)+1)
 		}
