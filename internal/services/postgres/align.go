@@ -133,7 +133,7 @@ func (p instance) replayOwn(ctx context.Context, end lsn) error {
 	case done:
 		return nil
 	case errors.Is(err, errTarget), errors.Is(err, errDelay):
-		return cmp.Or(p.rest(ctx), later("the server in %s is started anew, because %v", p.data, err))
+		return cmp.Or(p.rest(ctx), later("the server in %s is started again, because %v", p.data, err))
 	case errors.Is(err, errNotReady) && control["Database cluster state"] == "in archive recovery" &&
 		p.startupTitle() == title:
 		return nil // some servers need more WAL before they take connections

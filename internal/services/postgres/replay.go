@@ -217,7 +217,7 @@ func (p instance) holdCommits(ctx context.Context, set runSettings, why error) e
 		}
 		return nil
 	}
-	p.Noticef("Starting the server in %s anew for its promotion: %v", p.data, why)
+	p.Noticef("Starting the server in %s again for its promotion: %v", p.data, why)
 	if err := p.rest(ctx); err != nil {
 		return err
 	}
