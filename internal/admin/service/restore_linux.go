@@ -32,7 +32,9 @@ type restoration struct {
 
 // RestorePostgres recovers a backup on this node while the service goes on. Then it asks, and makes that the primary.
 // It returns when the standbys follow and the archive works. After a failure, the same call goes on.
-func (o Operator) RestorePostgres(ctx context.Context, env platform.Env, name string, q RestoreRequest) (Result, error) {
+func (o Operator) RestorePostgres(
+	ctx context.Context, env platform.Env, name string, q RestoreRequest,
+) (Result, error) {
 	r, err := o.newRestoration(ctx, env, name, q)
 	if err != nil {
 		return Result{}, err
@@ -118,8 +120,9 @@ func (o Operator) newRestoration(
 		}
 	}
 	m := agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: os.Geteuid() == 0}
-	r.Restore, err = postgres.NewRestore(env, m, server.Name(), params,
-		postgres.RestoreRequest{Target: target, Timeline: q.Timeline, Folder: q.Folder, Command: q.Command}, o.Progress)
+	r.Restore, err = postgres.NewRestore(env, m, server.Name(), params, postgres.RestoreRequest{
+		Target: target, Timeline: q.Timeline, Folder: q.Folder, Command: q.Command,
+	}, o.Progress)
 	return r, err
 }
 
@@ -148,8 +151,8 @@ func (r *restoration) confirm(ctx context.Context, got postgres.Restored) error 
 	if !got.Installed {
 		r.Progress(r.Loss(ctx))
 	}
-	err := r.Confirm(fmt.Sprintf("Warning: every later commit of %s is lost to its clients, on all nodes. The present "+
-		"data of %s are kept under another name.\nStop %[1]s, and start it with the recovered data?",
+	err := r.Confirm(fmt.Sprintf("Warning: every later commit of %s is lost to its clients, on all nodes. The "+
+		"present data of %s are kept under another name.\nStop %[1]s, and start it with the recovered data?",
 		shortName(r.role), r.node))
 	if err != nil && !got.Installed {
 		r.Progress("the recovered data stay in " + r.Folder() + " for the next call; remove them if there is none")
@@ -175,7 +178,7 @@ func (r *restoration) replace(ctx context.Context) error {
 		err = r.promoteRestored(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; %s may be stopped, and the same command goes on with the restore", err, shortName(r.role))
+		return fmt.Errorf("%w; %s may be stopped, and the same command goes on from here", err, shortName(r.role))
 	}
 	return nil
 }

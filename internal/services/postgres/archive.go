@@ -127,7 +127,7 @@ func segmentBegin(name string, size lsn) lsn {
 type archiveWatch struct {
 	// looking is held during a look, and guards the fields up to mu.
 	looking sync.Mutex
-	// oldest has been the next file to be archived from since on. conflict is one that the archive has with other bytes.
+	// oldest has been the next file to be archived from since on. The archive has conflict with other bytes.
 	oldest, conflict string
 	since, asked     time.Time
 	// settled is the main process of a primary that has asked the archive about what the old one has left.
@@ -446,12 +446,12 @@ func (p instance) judgeArchiver(ctx context.Context, w *archiveWatch, server int
 		note("archive-failing", "cannot archive its WAL, so backups grow old and pg_wal fills up",
 			"repair the archive or archive_command; the server's log has the reason, see "+log)
 	case oldest != "" && now.Sub(w.since) >= archiveStall:
-		note("archive-stuck", fmt.Sprintf("has archived no WAL for %v or more, although some is waiting", archiveStall),
+		note("archive-stuck", fmt.Sprintf("has WAL to archive, and has archived none for %v", archiveStall),
 			"see whether archive_command is set, and whether it hangs; see also "+log)
 	}
 	if gap := strings.Fields(p.readData(gapFile)); len(gap) > 0 && w.settled == server {
-		note("archive-gap", fmt.Sprintf("may have a gap in its WAL archive from %.24s to %.24s, which no older backup "+
-			"can be recovered across", gap[0], gap[len(gap)-1]),
+		note("archive-gap", fmt.Sprintf("may have a gap in its WAL archive from %.24s to %.24s, which no older "+
+			"backup can be recovered across", gap[0], gap[len(gap)-1]),
 			"take a new backup, then remove "+p.data+"/"+gapFile+" on that node")
 	}
 	w.mu.Lock()
@@ -461,7 +461,7 @@ func (p instance) judgeArchiver(ctx context.Context, w *archiveWatch, server int
 }
 
 // unblockArchiver helps an archiver past the files that the old primary has archived after all, from failed on. The
-// command of PostgreSQL's manual refuses those for ever. Other files are never skipped: an archive_command may write
+// command of PostgreSQL's manual refuses those forever. Other files are never skipped: an archive_command may write
 // to more places than restore_command reads.
 func (p instance) unblockArchiver(ctx context.Context, w *archiveWatch, failed string, present uint64) error {
 	defer p.wakeArchiver()

@@ -88,7 +88,7 @@ func isArchived(name string) bool {
 func (n *testNode) archives(names ...string) {
 	n.t.Helper()
 	for _, name := range names {
-		until(n.t, name+" is archived", func() bool { return isArchived(name) || n.problems(nil) == "" && isArchived(name) })
+		until(n.t, name+" is archived", func() bool { n.problems(nil); return isArchived(name) })
 	}
 	n.reports("")
 }
@@ -168,7 +168,8 @@ func TestReal_PostgresArchiveLibrary(t *testing.T) {
 	if !inside(t) {
 		return
 	}
-	a, b := newArchivingPair(t, "archive_library = basic_archive\nbasic_archive.archive_directory = '"+testArchive+"'\n")
+	a, b := newArchivingPair(t,
+		"archive_library = basic_archive\nbasic_archive.archive_directory = '"+testArchive+"'\n")
 	a.archives(a.fill(1))
 	sh(t, "chmod", "0", testArchive)
 	late := a.fill(2)

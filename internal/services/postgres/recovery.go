@@ -74,7 +74,7 @@ func (r *recovery) examine(ctx context.Context) (control map[string]string, err 
 			"link those in pg_tblspc, and remove that file", r.data)
 	}
 	err = r.asOwner(func() error {
-		// The WAL would make a missing tablespace anew, where the present one is.
+		// The WAL would make a missing tablespace again, where the present one is.
 		for _, link := range append(r.live.tablespaceLinks(), walFolder) {
 			present, unknown := r.Env.FS.Stat(r.live.data + "/" + link)
 			own, err := r.Env.FS.Stat(r.data + "/" + link)

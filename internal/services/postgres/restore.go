@@ -478,7 +478,8 @@ func (r *Restore) AwaitArchive(ctx context.Context, limit time.Duration) error {
 		return err == nil && s.saved.primary == s.now.primary && s.now.history == s.now.primary &&
 			s.now.next >= parseLSN(row[0])
 	}) {
-		return cmp.Or(ctx.Err(), fmt.Errorf(`the new primary has not archived its WAL within %v; see "haobox status"`, limit))
+		return cmp.Or(ctx.Err(),
+			fmt.Errorf(`the new primary has not archived its WAL within %v; see "haobox status"`, limit))
 	}
 	p.Noticef("the archive has the WAL of the new timeline")
 	return nil

@@ -42,8 +42,9 @@ func (n *testNode) forget(row int) {
 	n.t.Helper()
 	appendTo(n.t, n.dir+"/node.conf", "wal_keep_size = 0\n")
 	n.sql("SELECT pg_reload_conf()")
-	until(n.t, "no standby is connected", func() bool { return n.sql("SELECT count(*) FROM pg_stat_replication") == "0" })
-	n.sql("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name <> '" + archiveSlot + "'")
+	until(n.t, "no standby is left", func() bool { return n.sql("SELECT count(*) FROM pg_stat_replication") == "0" })
+	n.sql("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots " +
+		"WHERE slot_name <> '" + archiveSlot + "'")
 	name := n.fill(row)
 	until(n.t, name+" is gone", func() bool {
 		n.sql(emptyCommit + "; SELECT pg_switch_wal(); CHECKPOINT")
@@ -105,8 +106,8 @@ var lastBackup = RestoreRequest{Command: "echo >>" + testArchive + "/runs; " + b
 // restore recovers a backup, as a new command would.
 func (n *testNode) restore(to string, q RestoreRequest) (r *Restore, err error) {
 	if q.Target, err = ParseTarget(to, time.UTC); err == nil {
-		r, err = NewRestore(host.Env(), agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: true}, n.name, n.params,
-			q, func(line string) { n.t.Log(line) })
+		r, err = NewRestore(host.Env(), agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: true},
+			n.name, n.params, q, func(line string) { n.t.Log(line) })
 	}
 	if err == nil {
 		_, err = r.Recover(n.t.Context())
@@ -157,7 +158,8 @@ func TestReal_PostgresRestoreFromFolder(t *testing.T) {
 	a.want(agents.OK, "start", resource.Copy{})
 	a.want(agents.OK, "promote", resource.Copy{})
 	a.has("1 2")
-	if at := a.sql("SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE spcname = 'space'"); at != "/tmp/room/space" {
+	at := a.sql("SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE spcname = 'space'")
+	if at != "/tmp/room/space" {
 		t.Errorf("the tablespace is in %s", at)
 	}
 }
