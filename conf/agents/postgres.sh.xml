@@ -58,7 +58,7 @@
     <parameter name="clone_command" reconfig="1">
       <longdesc lang="en">A shell command that restores the last backup to the empty folder %p. A rebuild tries it before it copies the primary's data.</longdesc>
       <shortdesc lang="en">Command that restores a backup</shortdesc>
-      <content type="string"/>
+      <content type="string" default=""/>
     </parameter>
     <parameter name="min_copies">
       <longdesc lang="en">With 1, a primary without a standby goes on alone. With 2, its commits wait for one.</longdesc>

@@ -527,7 +527,7 @@ var builtinRules = [...]Rule{
 		{Name: "sslcert", ContentType: "string", Short: "Client certificate for the replication", Long: "The certificate that a standby shows, if pg_hba.conf asks for one."},
 		{Name: "sslkey", ContentType: "string", Short: "Client key for the replication", Long: "The key of sslcert."},
 		{Name: "rebuild", Default: "0", HasDefault: true, ContentType: "boolean", Short: "Copy the primary's data when needed", Long: "Copy the primary's data if the folder is empty, or cannot follow the primary otherwise. The old folder is renamed and kept."},
-		{Name: "clone_command", Reconfig: true, ContentType: "string", Short: "Command that restores a backup", Long: "A shell command that restores the last backup to the empty folder %p. A rebuild tries it before it copies the primary's data."},
+		{Name: "clone_command", Reconfig: true, HasDefault: true, ContentType: "string", Short: "Command that restores a backup", Long: "A shell command that restores the last backup to the empty folder %p. A rebuild tries it before it copies the primary's data."},
 		{Name: "min_copies", Default: "1", HasDefault: true, ContentType: "integer", Short: "Copies that a commit needs", Long: "With 1, a primary without a standby goes on alone. With 2, its commits wait for one."},
 		{Name: "remote", Reconfig: true, ContentType: "string", Short: "Nodes with a remote copy", Long: "Nodes whose copies are never synchronous, and are promoted only by a person. Blanks separate the names."},
 		{Name: "config_file", ContentType: "string", Short: "Configuration file", Long: "The postgresql.conf of the server. The default is the one in the data folder, or else that of Debian's cluster with these data."},

@@ -336,8 +336,9 @@ func (r *Restore) awaitTarget(ctx context.Context) error {
 		return err == nil, nil
 	})
 	if err != nil && strings.Contains(err.Error(), "before configured recovery target") {
-		return fmt.Errorf(`the WAL ends before %v: nothing was committed later, or the archive lacks a file; `+
-			`"--to latest" takes all that there is; see %s`, r.request.Target, agents.OutputFile(b.Type, b.Name))
+		return fmt.Errorf(`the WAL ends before %q: there is no such point after the backup, nothing was `+
+			`committed later, or the archive lacks a file; "--to latest" takes all that there is; see %s`,
+			r.request.Target, agents.OutputFile(b.Type, b.Name))
 	}
 	if err != nil {
 		return err
