@@ -30,8 +30,8 @@ func (t tool) postgresRebuild() *cli.Command {
 func (t tool) postgresUpgrade() *cli.Command {
 	return &cli.Command{
 		Name: "upgrade", Usage: "take the database to a new major version", ArgsUsage: "SERVICE VERSION",
-		Description: "Run it on the primary. It asks, stops the database, runs Debian's pg_upgradecluster, starts the new\n" +
-			"version, and rebuilds the standbys. The old data are kept. If the upgrade fails, they are started again.",
+		Description: "Run it on the primary. It asks, stops the database, runs Debian's pg_upgradecluster, starts\n" +
+			"the new version, and rebuilds the standbys. The old data are kept, and run again if the upgrade fails.",
 		Flags: serviceFlags(""),
 		Action: t.withOperator(2, 2, func(c *cli.Context, o service.Operator) error {
 			if t.server.cluster != nil {

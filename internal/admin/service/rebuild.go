@@ -49,7 +49,8 @@ func (o Operator) findReplicated(ctx context.Context, name string) (replicated, 
 	}
 	for _, role := range definitions(doc) {
 		for _, copies := range role.promoted() {
-			if servers := copies.uses("postgres"); len(servers) == 1 && (role.id() == s.Name || copies.id() == s.Name) {
+			servers := copies.uses("postgres")
+			if len(servers) == 1 && (role.id() == s.Name || copies.id() == s.Name) {
 				return replicated{role.id(), copies.id(), copies.resolve(servers[0])}, nil
 			}
 		}
@@ -103,8 +104,8 @@ func (r rebuilding) examine(ctx context.Context) (*api.Status, *api.Service, err
 	case n == nil || !n.Online || !n.RGManager:
 		err = fmt.Errorf(`%s takes no services now; "haobox status" says why`, r.node)
 	case role.OwnerName == r.node:
-		err = fmt.Errorf(`%s is the primary of %s, and only a standby can be rebuilt; run "haobox service move %[2]s" first`,
-			r.node, name)
+		err = fmt.Errorf(`%s is the primary of %s, and only a standby can be rebuilt; `+
+			`run "haobox service move %[2]s" first`, r.node, name)
 	case role.Owner == 0 || role.Replication == nil:
 		err = fmt.Errorf(`%s has no primary to copy the data from; see "haobox why %[1]s"`, name)
 	default:
@@ -160,7 +161,8 @@ func (r rebuilding) run(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeBackLimit)
 	defer cancel()
 	if stays := r.setRequest(limited, false); stays != nil {
-		return fmt.Errorf("rebuild %s: %w; the request holds until %s boots: %w", shortName(r.id()), err, r.node, stays)
+		return fmt.Errorf("rebuild %s: %w; the request holds until %s boots: %w",
+			shortName(r.id()), err, r.node, stays)
 	}
 	return fmt.Errorf("rebuild %s: %w; the request is taken back, and no data are deleted", shortName(r.id()), err)
 }

@@ -36,9 +36,9 @@ func (o Operator) UpgradePostgres(ctx context.Context, env platform.Env, name, v
 		return Result{}, err
 	}
 	name = shortName(u.role)
-	err = o.Confirm(fmt.Sprintf("This stops %s on all nodes while pg_upgradecluster copies %s to %s. Then it starts %[1]s "+
-		"with PostgreSQL %[4]s, and rebuilds the standbys. The old data are kept.\nUpgrade it?", name,
-		u.server.Get("data"), u.Data, version))
+	err = o.Confirm(fmt.Sprintf("This stops %s on all nodes while pg_upgradecluster copies %s to %s. "+
+		"Then it starts %[1]s with PostgreSQL %[4]s, and rebuilds the standbys. The old data are kept.\nUpgrade it?",
+		name, u.server.Get("data"), u.Data, version))
 	if err != nil {
 		return Result{}, err
 	}
@@ -53,8 +53,8 @@ func (o Operator) UpgradePostgres(ctx context.Context, env platform.Env, name, v
 		return Result{}, u.goBack(steady, err)
 	}
 	if err := u.promoteNew(steady); err != nil {
-		return Result{}, fmt.Errorf(`%w; then run "haobox promote %s %s --accept-loss", and rebuild the standbys`, err, name,
-			u.node)
+		return Result{}, fmt.Errorf(`%w; then run "haobox promote %s %s --accept-loss", and rebuild the standbys`,
+			err, name, u.node)
 	}
 	o.Progress(fmt.Sprintf("%s runs with PostgreSQL %s", name, version))
 	if err := u.rebuildStandbys(ctx, api.NewClient(env.FS)); err != nil {

@@ -24,7 +24,7 @@ type localCopy struct {
 	rebuilt bool
 	// rebuilding says that a follow is under way with Copy.Rebuild.
 	rebuilding bool
-	checkup checkup // health.go
+	checkup    checkup // health.go
 }
 
 // nameHere returns the name that a service of cluster.conf has on this node.

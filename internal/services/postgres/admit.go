@@ -156,8 +156,8 @@ func (p instance) findSources(ctx context.Context, hosts []string, known []sourc
 }
 
 // serviceSources returns the addresses of services that Linux may choose as the source of a connection to a node. It
-// does so for those in whose network a node is: always with IPv6, and with IPv4 if that network is smaller than that of
-// the node's own address.
+// does so for those in whose network a node is: always with IPv6, and with IPv4 if that network is smaller than that
+// of the node's own address.
 func (p instance) serviceSources(nodes []source) (all []netip.Addr) {
 	text, err := p.Env.FS.ReadFile(config.Path)
 	if err != nil {
@@ -208,15 +208,18 @@ func (p instance) endpoint(hostName string) string {
 // validateTLS checks the parameters of endpoint.
 func (p instance) validateTLS() error {
 	if mode := p.Param("sslmode"); !slices.Contains(sslModes, mode) {
-		return p.Misconfigured("sslmode of %s is %q; it must be one of %s", p.Instance(), mode, strings.Join(sslModes, ", "))
+		return p.Misconfigured("sslmode of %s is %q; it must be one of %s", p.Instance(), mode,
+			strings.Join(sslModes, ", "))
 	}
 	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} {
-		switch file := p.Param(name); {
-		case file != "" && (!path.IsAbs(file) || strings.HasPrefix(path.Clean(file), p.data+"/") && name != "sslrootcert"):
+		file := p.Param(name)
+		switch inside := strings.HasPrefix(path.Clean(file), p.data+"/"); {
+		case file != "" && (!path.IsAbs(file) || inside && name != "sslrootcert"):
 			return p.Misconfigured("%s of %s is %q; it must be an absolute path outside the data folder, which a "+
 				"rebuild replaces", name, p.Instance(), file)
 		case file != "" && !p.Exists(file):
-			return agents.Fail(agents.NotInstalled, "%s has no %s; put it there, or correct %s", p.Instance(), file, name)
+			return agents.Fail(agents.NotInstalled, "%s has no %s; put it there, or correct %s",
+				p.Instance(), file, name)
 		}
 	}
 	return nil

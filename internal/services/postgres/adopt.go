@@ -86,7 +86,10 @@ func (s *Server) findObstacles(sends, waits, listens bool) {
 	// Each unlogged table has such a file (PostgreSQL documentation, "Database File Layout").
 	for _, pattern := range []string{"/base/*/*_init", "/pg_tblspc/*/*/*/*_init"} {
 		var found []string
-		_ = s.own.asOwner(func() (err error) { found, err = filepath.Glob(s.own.Env.FS.Path(s.own.data) + pattern); return })
+		_ = s.own.asOwner(func() (err error) {
+			found, err = filepath.Glob(s.own.Env.FS.Path(s.own.data) + pattern)
+			return err
+		})
 		if found != nil {
 			note(true, "it has unlogged tables, which every start would empty; run ALTER TABLE ... SET LOGGED")
 			return

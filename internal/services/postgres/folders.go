@@ -28,7 +28,8 @@ func (p instance) makeFolder(dir string) error {
 		return err
 	}
 	if info, err := p.Env.FS.Lstat(dir); err == nil && info.IsDir() && !ownedBy(info, uid) {
-		_ = p.asOwner(func() error { return syscall.Rmdir(p.Env.FS.Path(dir)) }) // It may be full, or in root's folder.
+		// This fails if it is not empty, or in a folder of root.
+		_ = p.asOwner(func() error { return syscall.Rmdir(p.Env.FS.Path(dir)) })
 	}
 	if !p.m.IsRoot || !agents.RootsAlone(p.Env.FS, dir) {
 		return p.asOwner(func() error { return p.Env.FS.MkdirAll(dir, 0o700) })
@@ -78,7 +79,8 @@ func (p instance) hasData() (bool, error) {
 	if errors.Is(err, os.ErrPermission) && p.isBare() || errors.Is(err, os.ErrNotExist) {
 		return false, nil
 	}
-	return slices.ContainsFunc(names, func(name string) bool { return name != walFolder }) && !p.exchangeBrokenOff(), err
+	filled := slices.ContainsFunc(names, func(name string) bool { return name != walFolder })
+	return filled && !p.exchangeBrokenOff(), err
 }
 
 // isBare reports whether the data folder is one that root has made, and that has no database in it.

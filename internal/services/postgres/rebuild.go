@@ -230,7 +230,8 @@ func (p instance) putAside(ctx context.Context, fresh string, locations []locati
 			p.Warn(p.dropTransfer(t))
 		}
 		_ = p.Env.FS.Remove(kept) // root may have made it
-		return fmt.Errorf("keep the old data of %s in %s: %w; make room, or move them away yourself", p.data, kept, err)
+		return fmt.Errorf("keep the old data of %s in %s: %w; make room, or move them away yourself",
+			p.data, kept, err)
 	}
 	p.Noticef("The old data of %s go to %s; remove that when you no longer need them", p.Instance(), kept)
 	for i, t := range all {

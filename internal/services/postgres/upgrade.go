@@ -30,7 +30,9 @@ type Upgrade struct {
 }
 
 // NewUpgrade returns the upgrade of a resource to a major version, or why it would fail. It changes nothing.
-func NewUpgrade(env platform.Env, m agents.Machine, name string, params []agents.Param, version string) (*Upgrade, error) {
+func NewUpgrade(
+	env platform.Env, m agents.Machine, name string, params []agents.Param, version string,
+) (*Upgrade, error) {
 	open := func(params []agents.Param) (instance, error) {
 		c, err := Agent(m).NewCallFor(env, "status", 0, name, params)
 		if err != nil {
@@ -65,13 +67,13 @@ func (u *Upgrade) check() error {
 	case err != nil || to <= from:
 		return fmt.Errorf("%s is of PostgreSQL %s; name a later major version, not '%s'", p.data, u.from, u.to)
 	case p.config() != debianConfigs+u.from+"/"+u.cluster+"/postgresql.conf":
-		return fmt.Errorf("the settings of %s are not in %s%s, so pg_upgradecluster cannot upgrade it; postgres.sh(8) "+
-			"has the steps with pg_upgrade", p.data, debianConfigs, u.from)
+		return fmt.Errorf("the settings of %s are not in %s%s, so pg_upgradecluster cannot upgrade it; "+
+			"postgres.sh(8) has the steps with pg_upgrade", p.data, debianConfigs, u.from)
 	case !p.Exists("/usr/lib/postgresql/" + u.to + "/bin/pg_upgrade"):
 		return fmt.Errorf("PostgreSQL %s is missing; install postgresql-%[1]s on all nodes", u.to)
 	case p.Exists(u.Config):
-		return fmt.Errorf(`this node has a cluster %s/%s already; if you do not need it, run "pg_dropcluster --stop %[1]s %s"`,
-			u.to, u.cluster)
+		return fmt.Errorf(`this node has a cluster %s/%s already; if you do not need it, run `+
+			`"pg_dropcluster --stop %[1]s %s"`, u.to, u.cluster)
 	case filled:
 		return fmt.Errorf("%s is not empty; move it away", u.Data)
 	}
@@ -89,7 +91,8 @@ func (u *Upgrade) Run(ctx context.Context, say func(line string)) error {
 	if err := p.Env.FS.Remove(p.data + "/standby.signal"); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	err := u.debian(ctx, say, "pg_upgradecluster", "--method=upgrade", "-v", u.to, u.from, u.cluster, p.Env.FS.Path(u.Data))
+	err := u.debian(ctx, say, "pg_upgradecluster", "--method=upgrade", "-v", u.to, u.from, u.cluster,
+		p.Env.FS.Path(u.Data))
 	if ctx.Err() != nil {
 		err = errors.New("interrupted")
 	}
