@@ -22,11 +22,13 @@ type copies struct {
 	settings map[string][]state.Setting
 	full     map[string]bool
 	disks    map[string]*disk // data_test.go
+	// cost counts the actions, messages and saves of each node.
+	cost map[string]int
 }
 
 func newCopies() copies {
 	return copies{map[string]int{}, map[string]string{}, map[string]bool{}, map[string][]state.Setting{},
-		map[string]bool{}, map[string]*disk{}}
+		map[string]bool{}, map[string]*disk{}, map[string]int{}}
 }
 
 // powerOff ends all resources of a node.

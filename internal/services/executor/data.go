@@ -51,23 +51,16 @@ func (l *localService) notePosition(p *resource.Position) {
 
 // tellHolding says where the data of a started copy end, while there is no primary.
 func (c *Core) tellHolding(l *localService, r, own *state.Record) {
-	if r.State == api.ServiceStarted || own.State != api.ServiceStarted {
+	awaited := l.position == nil && r.Owner == 0
+	switch {
+	case !awaited:
 		l.readBy = time.Time{}
-		return
+	case l.readBy.IsZero():
+		l.readBy = c.now.Add(ReadLimit)
 	}
-	if l.position == nil {
-		if r.Owner != 0 || own.Holding.Read && own.Holding.Position == nil {
-			l.readBy = time.Time{}
-			return
-		}
-		if l.readBy.IsZero() {
-			l.readBy = c.now.Add(ReadLimit)
-		}
-		if !c.reached(l.readBy) {
-			return
-		}
-	}
-	if holding := (state.Holding{Read: true, Position: l.position}); !holding.Equal(own.Holding) {
+	holding := state.Holding{Read: true, Position: l.position}
+	if (l.position != nil && r.State != api.ServiceStarted || awaited && c.reached(l.readBy)) &&
+		!holding.Equal(own.Holding) {
 		c.broadcast(state.HoldingMsg{Service: l.family, Holding: holding})
 	}
 }
@@ -117,8 +110,7 @@ func (c *Core) follow(l *localService, r *state.Record) {
 	}
 	c.addErrand(c.routine(l), func(e *errand) {
 		end := e.call(l.synchronous(), resource.ActionFollow, func(x *resource.Copy) { *x = *facts })
-		l.followsNobody, l.rebuilt = false, l.rebuilt || facts.Rebuild && end.Report.Rebuilt
-		l.rebuilding = false
+		l.followsNobody, l.rebuilding, l.rebuilt = false, false, l.rebuilt || end.Report.Rebuilt
 		if e.canceled {
 			return
 		}

@@ -26,6 +26,9 @@ type disk struct {
 	record []state.Setting
 }
 
+// unknownExit makes a failure of a synchronous resource one that has found nothing out.
+const unknownExit = 75
+
 // repeated is the detail of an action that the golden file leaves out.
 const repeated = "again"
 
@@ -41,9 +44,15 @@ func (c copies) disk(node string) *disk {
 //	backup NODE                           of its data and its record
 //	data NODE old|none|foreign|swap       swap exchanges the data and their backup
 //	record NODE old|none
-//	health NODE [stalled|unfit|paused|problem|backlog|unreadable|early]...
+//	health NODE [stalled|unfit|paused|problem|flood|backlog|unreadable|early]...
 //	room NODE                             its settings can be written again
+//	cost &                                what the nodes have done since the last such line
 func (p *play) doData(w []string) bool {
+	if w[0] == "cost" {
+		fmt.Fprintln(&p.out, "   ", strings.TrimPrefix(fmt.Sprint(p.copies.cost), "map"))
+		clear(p.copies.cost)
+		return true
+	}
 	if len(w) < 2 || !slices.Contains(p.names, w[1]) {
 		return false
 	}
@@ -71,6 +80,10 @@ func (p *play) doData(w []string) bool {
 			d.health.Problems = []resource.Problem{{Kind: "archive", Text: "two\nlines", Remedy: "repair\tit"}}
 			d.health.Digests = []resource.Digest{{Name: "work\nmem", Sum: 1}}
 		}
+		if has("flood") {
+			d.health = resource.Health{Unfit: "two\nlines", Problems: make([]resource.Problem, 100),
+				Digests: make([]resource.Digest, 1000)}
+		}
 		d.backlog, d.unreadable, d.early = map[bool]uint64{true: 17 << 20}[has("backlog")], has("unreadable"), has("early")
 	default:
 		return false
@@ -92,10 +105,13 @@ func (a *actor) runData(call resource.Call, end *executor.AgentEnded, detail str
 	c, facts, key := a.p.copies, call.Copy, call.Node.ID()+" "+a.name
 	d := c.disk(a.name)
 	told := d.told
+	c.cost[a.name+" "+call.Action]++
 	if call.Action != "status" {
 		d.told = ""
 	}
 	switch primary := c.disk(facts.Primary); {
+	case end.Exit == unknownExit:
+		return detail
 	case call.Action == "status":
 		end.Report.Health = new(d.health)
 	case call.Action == resource.ActionPromote && !d.early:
@@ -153,6 +169,10 @@ func describe(r *api.Replication) string {
 		add(d.Node+" is remote", d.Remote)
 		add(d.Node+" is stale", d.Stale)
 		add(d.Node+":", d.Health.Stalled+d.Health.Unfit)
+		if h := d.Health; len(h.Digests) > 1 {
+			add(d.Node+" has problems and digests:", fmt.Sprint(len(h.Problems), len(h.Digests)))
+			continue
+		}
 		add(d.Node+" has", d.Health.Problems)
 		add(d.Node+" has", d.Health.Digests)
 	}

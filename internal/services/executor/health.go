@@ -36,7 +36,7 @@ type checkup struct {
 
 // noteHealth takes the end of any check of a copy.
 func (c *Core) noteHealth(l *localService, end AgentEnded) {
-	if end.Report.Health == nil || end.Exit != 0 && end.Exit != resource.ExitPromoted {
+	if end.Report.Health == nil {
 		return
 	}
 	h := *end.Report.Health
@@ -89,7 +89,7 @@ func (c *Core) savesWork(u *checkup) bool {
 
 // tellHealth says what the last check of a started copy has seen, if that is news.
 func (c *Core) tellHealth(l *localService, own *state.Record) {
-	if h := c.health(l); own.State == api.ServiceStarted && !h.Equal(own.Health) {
+	if h := c.health(l); !h.Equal(own.Health) {
 		c.broadcast(state.HealthMsg{Service: l.family, Health: h})
 	}
 }
@@ -104,7 +104,7 @@ func (c *Core) answerStall(l *localService, r *state.Record) {
 	c.addErrand(c.routine(l), func(e *errand) {
 		end := e.call(l.synchronous(), "status", nil)
 		u.answerAt = c.now.Add(answerEvery)
-		works := end.Exit == 0 && end.Report.Health != nil && !c.now.Before(u.stalledAt.Add(resumeGrace))
+		works := end.Report.Health != nil && !c.now.Before(u.stalledAt.Add(resumeGrace))
 		if works && c.MayAct() {
 			c.broadcast(state.HealthMsg{Service: l.family, Health: c.health(l), Stall: stall})
 		}
@@ -118,8 +118,8 @@ func (c *Core) confirmStall(l *localService, r *state.Record) {
 		end := e.call(l.synchronous(), "status", nil)
 		l.checkup.answerAt = c.now.Add(answerEvery)
 		r := c.st.Records[service] // the state may have been replaced
-		stalled := end.Exit == resource.ExitPromoted && end.Report.Health != nil && end.Report.Health.Stalled != ""
-		if stalled && !e.canceled && l.started && c.owns(r) && c.st.StandbyWrites(r) && c.st.Stall(r) == stall {
+		stalled := end.Report.Health != nil && end.Report.Health.Stalled != ""
+		if stalled && c.owns(r) && c.st.Stall(r) == stall && c.st.StandbyWrites(r) {
 			c.failCopy(l, end.Report.Health.Stalled+", while the disk of "+c.pair(l.family).SyncStandby+" works")
 		}
 	})

@@ -145,7 +145,7 @@ func (c *Core) keepPairs() {
 		}
 		c.tellPair(l, r)
 		c.resign(r)
-		if l.started && c.owns(own) {
+		if l.started && c.owns(own) && own.State == api.ServiceStarted {
 			c.tellHolding(l, r, own)
 			c.tellHealth(l, own)
 		}

@@ -1,6 +1,7 @@
 package executor_test
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -36,14 +37,14 @@ import (
 //	fail ACTION RESOURCE on NODE [with CODE [saying TEXT]] | mend
 //	break RESOURCE on NODE          its checks fail until it is started again
 //	short NODE | enough NODE        agents there find and do nothing, or work again
-//	slow DURATION RESOURCE on NODE  how long its agents take there
+//	slow DURATION RESOURCE on NODE  how long its agents take there; an action can stand for RESOURCE
 //	check SERVICE on NODE           a watcher asks for a check
 //	move GUEST NODE                 somebody moves or starts it by hand
 //	ask NODE WORD [SERVICE] [on NODE] [best] [for DURATION] [&]   & waits for nothing
 //	update ATTRIBUTES               a new <rm>, up to "end"; then: config NODE...
 //	wait DURATION | show | why SERVICE | plan EVENT
 //
-// doCopies, doData and doAdoption have further lines.
+// doCopies, doData and doAdoption have further lines. Most lines take 3 s, and none if they end with &.
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	goldentest.Scenarios(t, func(t *testing.T, text string) string {
@@ -143,7 +144,10 @@ func (p *play) parse(attrs, rm string) {
 }
 
 func (p *play) do(w []string) {
-	sim := p.sim
+	sim, pause := p.sim, 3*time.Second
+	if w[len(w)-1] == "&" && w[0] != "ask" {
+		w, pause = w[:len(w)-1], 0
+	}
 	switch w[0] {
 	case "nodes":
 		two := slices.Contains(w, "two_node")
@@ -295,7 +299,7 @@ func (p *play) do(w []string) {
 			p.t.Fatalf("unknown line %q", w)
 		}
 	}
-	sim.Run(3 * time.Second)
+	sim.Run(pause)
 }
 
 // logOff switches a node off, and lets a part of the token timeout pass.
@@ -446,6 +450,9 @@ func (a *actor) Engine() cluster.Engine {
 			late()
 		}
 		a.held = nil
+		if m, is := ev.(cluster.Message); is && m.From.Node == a.p.id(a.name) {
+			a.p.copies.cost[a.name+" message"]++
+		}
 		a.p.record.event(a, ev)
 		deliver(ev)
 	}}
@@ -525,10 +532,11 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 		absent := slices.ContainsFunc(x.UnmountedDirs, func(folder string) bool {
 			return strings.Contains(says, folder+"/")
 		})
-		if end.Reason != "" {
-			says = end.Reason
+		if x.Call.Node.Synchronous() {
+			says, absent = cmp.Or(end.Reason, says), exit == unknownExit
+			kill = func() { a.say(". %s %s is killed", x.Call.Action, id) }
 		}
-		a.After(max(50*time.Millisecond, p.slow[id+" "+a.name]), func() {
+		a.After(max(50*time.Millisecond, p.slow[id+" "+a.name], p.slow[x.Call.Action+" "+a.name]), func() {
 			ended(executor.AgentEnded{Exit: exit, Reason: says, Unknown: absent, Report: end.Report})
 		})
 		return kill
@@ -560,6 +568,7 @@ func (a *actor) Do(x executor.Action) {
 	case executor.Save:
 		p.kept[a.name] = x.Services
 	case executor.SaveSettings:
+		p.copies.cost[a.name+map[bool]string{false: " urgent save", true: " save"}[x.Background]]++
 		if !p.copies.full[a.name] {
 			p.copies.settings[a.name] = x.Settings
 			a.Step(executor.SettingsSaved{Settings: x.Settings})

@@ -126,7 +126,12 @@ func TestData_Primary(t *testing.T) {
 		}},
 		{"unless it has joined since", "0", func(d database) any {
 			lend(d)
-			d.rejoin(nodeB)
+			d.from(nodeB, JoinMsg{Serial: 2, ConfigVersion: 1})
+			return d.r.confirmed
+		}},
+		{"an old pair that the owner tells confirms nothing", "1", func(d database) any {
+			lend(d)
+			d.from(nodeB, PairMsg{Op: PairSaved, Pair: Pair{pg, 1, "b", "", ""}})
 			return d.r.confirmed
 		}},
 		{"or a further node has got the service", "0", func(d database) any {
@@ -148,6 +153,12 @@ func TestData_Primary(t *testing.T) {
 			retry(d)
 			d.hold(atRecord, atRecord, atRecord)
 			return d.r.Summary()
+		}},
+		{"nor does one that leaves the primary in doubt", "0", func(d database) any {
+			d.stop().restartCopy(nodeA)
+			d.st.from = d.st.Node(nodeA).Process()
+			d.st.applyHolding(HoldingMsg{pg, Holding{Read: true}})
+			return len(d.st.news)
 		}},
 		{"unless it was missing", "db starting on 1 after c has read where its data end", func(d database) any {
 			retry(d)

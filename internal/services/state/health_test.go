@@ -85,6 +85,11 @@ func TestHealth_Readers(t *testing.T) {
 		{"no replay", "read stopped, read starting on 3 after the health of service:pg@c changed", left(
 			func(d database) { d.check(nodeB, paused); d.check(nodeC, paused) },
 			func(d database) { d.check(nodeC, resource.Health{}) })},
+		{"other news of a copy are none for its readers", "0", func(d database) any {
+			d.st.from = d.st.Node(nodeB).Process()
+			d.st.applyHealth(HealthMsg{pg, resource.Health{Unfit: "full"}, 0})
+			return len(d.st.news)
+		}},
 		{"who is a reader", "true false false false false", func(d database) any {
 			d.observe([]string{"b", "node 4"})
 			read, not := d.st.Records[reader.Name], condition{Condition: resource.Condition{Service: pg, Not: true}}
@@ -94,3 +99,5 @@ func TestHealth_Readers(t *testing.T) {
 		}},
 	}, reader)
 }
+
+func healthOf(unfit string) resource.Health { return resource.Health{Unfit: unfit} }

@@ -223,7 +223,8 @@ func (s *State) syncCandidates(r *Record, followers []resource.Follower) (all []
 			all = append(all, n.ID)
 		}
 	}
-	unfit := func(id cluster.NodeID) bool { return s.unfit(r, id) }
+	// A stall is no reason: it may be that of all storage, and otherwise that standby soon stops following.
+	unfit := func(id cluster.NodeID) bool { return s.On(family, id).Health.Unfit != "" }
 	if fit := slices.DeleteFunc(slices.Clone(all), unfit); len(fit) > 0 {
 		return fit
 	}
@@ -269,7 +270,7 @@ func (s *State) applyPair(m PairMsg) {
 			set(Resigned)
 		case !fromOwner:
 			continue
-		case m.Op == PairSaved && newer && m.Pair.Primary == s.NodeName(r.Owner):
+		case m.Op == PairSaved && current && m.Pair.Primary == s.NodeName(r.Owner):
 			r.confirm()
 		case m.Op == PairAppoint && newer && m.Life != (Life{}) && m.Life == s.LifeOf(m.Pair.Service, standby):
 			set(Synced)
@@ -314,7 +315,8 @@ func (s *State) forgetLife(r *Record, n *Node) {
 	}
 }
 
-// forgetCopy forgets what was known of a copy, because it may have other data from now on (rule 3).
+// forgetCopy forgets what was known of a copy, because it may have other data from now on (rule 3). Of any other
+// service, nothing is known.
 func (s *State) forgetCopy(x *Record) {
 	p := s.PolicyOf(x)
 	x.Holding, x.Checkup = Holding{}, Checkup{}
@@ -325,9 +327,6 @@ func (s *State) forgetCopy(x *Record) {
 		if r.continuous == p.CopyOn {
 			r.continuous = 0
 		}
-		if s.PolicyOf(r).Synchronous() == p.CopyOf {
-			s.tell(freed, r) // it may have waited for this copy's answer
-		}
 	}
 }
 
@@ -336,12 +335,7 @@ func (s *State) followOwner(r *Record, old Service) {
 	if old.State == r.State && old.Owner == r.Owner {
 		return
 	}
-	if s.PolicyOf(r).CopyOf != "" {
-		s.forgetCopy(r)
-	}
-	if s.PolicyOf(r).Synchronous() == "" {
-		return
-	}
+	s.forgetCopy(r)
 	for _, x := range s.copiesOf(r) {
 		if r.State == api.ServiceStarted || old.State == api.ServiceStarting && x.Owner == old.Owner {
 			x.Holding = Holding{}

@@ -75,6 +75,16 @@ func TestPair_Right(t *testing.T) {
 		{"a node without a copy has no life", "{0 0 0}", func(d database) any {
 			return d.st.LifeOf("service:none", d.st.Node(nodeB))
 		}},
+		{"a saved pair appoints nobody", unsynced, after(func(d database) {
+			m := d.appointment(nodeC)
+			m.Op = PairSaved
+			m.Pair.Primary = "b"
+			d.from(nodeA, m)
+		})},
+		{"only an observation changes the followers", "2", func(d database) any {
+			says(nodeA, PairAppoint, 0)(d)
+			return len(d.r.Followers)
+		}},
 		{"a counter grows whatever the clock says", "5001 6000", func(database) any {
 			return fmt.Sprint(Pair{Counter: 5000}.Next(1, "", "").Counter, Pair{}.Next(6000, "", "").Counter)
 		}},
@@ -132,6 +142,7 @@ func TestPair_PlanStandby(t *testing.T) {
 		{"it is leaving", "0", plan("b", func(d database) { d.st.Node(nodeB).Leaving = true })},
 		{"it is remote", "0", plan("b", func(d database) { d.role().Remote = []string{"b"} })},
 		{"it is unfit", "3", plan("b c", func(d database) { d.check(nodeB, unfit) })},
+		{"a stall changes nothing", "2", plan("b c", func(d database) { d.check(nodeB, resource.Health{Stalled: "x"}) })},
 		{"but the only one", "2", plan("b", func(d database) { d.check(nodeB, unfit) })},
 		{"none could run the service", "2", plan("c b", standby)},
 		{"and the present one does not follow", "3", plan("c", standby)},
@@ -163,6 +174,17 @@ func TestPair_Switchover(t *testing.T) {
 		{"not to a node that does not follow", "true", refusal(nodeC, func(d database) { d.observe(nil, "b") })},
 		{"unless it has all data", "false", refusal(nodeB, func(d database) { d.observe(nil) })},
 		{"a follower is not eligible for a start", "true", refusal(nodeC, func(d database) { d.stop() })},
+		{"a new follower or standby is news, and new numbers are none", "true false true", func(d database) any {
+			news := func(m PairMsg) bool {
+				d.st.from = d.st.Node(nodeA).Process()
+				d.st.news = nil
+				d.st.applyPair(m)
+				return len(d.st.news) > 0
+			}
+			seen := PairMsg{Op: PairObserve, Observation: Observation{Followers: []resource.Follower{{Node: "b"}}}}
+			seen.Pair = d.pair()
+			return fmt.Sprint(news(seen), news(seen), news(PairMsg{Op: PairRevoke, Pair: d.pair()}))
+		}},
 		{"a start forgets the followers", "[]", func(d database) any {
 			d.ask("restart", d.r)
 			return d.r.Followers

@@ -112,7 +112,7 @@ func (s *State) followScore(r *Record, before int64) {
 	next, why := cluster.NodeID(0), "its agent has taken back the promotion score of "+s.NodeName(r.Owner)
 	if now >= 0 {
 		next = s.Place(r, 0).Node
-		if score, _ := s.eligibility(r, next, false); next == 0 || score <= now {
+		if score, _ := s.eligibility(r, next, false); score <= now {
 			return
 		}
 		why = "the promotion score of " + s.NodeName(r.Owner) + " has fallen below that of " + s.NodeName(next)
@@ -234,7 +234,7 @@ func (s *State) Replication(r *Record) *api.Replication {
 	if x.Synchronous {
 		pair := s.Settings.Pair(p.Synchronous())
 		x.Primary = pair.Primary
-		if s.SyncState(r) == Synced && slices.Contains(x.Eligible, pair.SyncStandby) {
+		if slices.Contains(x.Eligible, pair.SyncStandby) {
 			x.SyncStandby = pair.SyncStandby
 		}
 		if r.State == api.ServiceStarted {
