@@ -51,8 +51,11 @@ func (o Operator) RestorePostgres(
 	if got.Promoted {
 		o.Progress("an earlier call has restored " + shortName(r.role) + " to " + got.Fork + "; going on from there")
 		_, err = o.Start(ctx, r.role, "")
-	} else if err = r.confirm(ctx, got); err == nil {
-		err = r.replace(ctx)
+	} else {
+		err = r.confirm(ctx, got)
+		if err == nil {
+			err = r.replace(ctx)
+		}
 	}
 	if err == nil {
 		err = r.awaitFollowers(ctx)

@@ -100,8 +100,8 @@ func ParsePosition(text string) (Position, bool) {
 	system, rest, _ := strings.Cut(text, " ")
 	digits, rest, _ := strings.Cut(rest, " ")
 	end, err := strconv.ParseUint(digits, 10, 64)
-	history, ok := ParseTimelines(rest)
-	if err != nil || !ok || len(history) == 0 {
+	history, _ := ParseTimelines(rest) // it has none after an error
+	if err != nil || len(history) == 0 {
 		return Position{}, text == ""
 	}
 	return Position{system, history, end}, true

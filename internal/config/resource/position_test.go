@@ -26,6 +26,7 @@ func TestPosition_Contains(t *testing.T) {
 		{"itself", own, own, true},
 		{"no data", own, "", true},
 		{"no data lack everything", "", "7 1 1:0", false},
+		{"up to the first fork", "7 500 1:0 2:100", "7 100 1:0", true},
 		{"another database", own, "8 500 5:300", false},
 		{"one byte more", own, "7 501 5:300", false},
 		{"up to a fork", own, "7 300 3:200", true},
@@ -50,6 +51,9 @@ func TestPosition_Forms(t *testing.T) {
 		NewPosition("7", p.History, 100).Text(), NewPosition("7", p.History, 101).Text(),
 		NewPosition("7", p.History, 0).Text()}
 	want := []string{"1/2A on timeline 2", "7 4294967338 2:100", "no data", "", "7 100 1:0", "7 101 1:0 2:100", "7 0 1:0"}
+	if first := (Position{}).Timeline(); first.ID != 0 || (Position{System: "7"}).Contains(p) {
+		t.Errorf("no data have the timeline %v, or contain some", first)
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}

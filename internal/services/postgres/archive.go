@@ -219,7 +219,8 @@ func (p instance) lookAtArchive(ctx context.Context, w *archiveWatch) error {
 	}
 	err = cmp.Or(err, p.recheckGap(ctx))
 	w.settled = server
-	if _, unknown = p.judgeArchiver(ctx, w, server); p.Env.Clock.Now().Sub(w.asked) < timelineInterval {
+	_, unknown = p.judgeArchiver(ctx, w, server)
+	if p.Env.Clock.Now().Sub(w.asked) < timelineInterval {
 		return cmp.Or(err, unknown)
 	}
 	w.asked = p.Env.Clock.Now()

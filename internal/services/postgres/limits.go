@@ -60,7 +60,8 @@ func (p instance) launch(ctx context.Context, set runSettings) error {
 		}
 		// It may have replayed a record with higher limits.
 		tried := options
-		if options = p.launchOptions(ctx); options == tried {
+		options = p.launchOptions(ctx)
+		if options == tried {
 			return err
 		}
 		if err := p.halt(ctx); err != nil {

@@ -183,7 +183,8 @@ func (p instance) watchReplay(ctx context.Context, w *replayWatch) (done bool, e
 // commits will wait until the caller applies set.
 func (p instance) readyForPromotion(ctx context.Context, set runSettings) (own holding, held bool, err error) {
 	why := p.awaitStandby(ctx)
-	if own, err = p.holds(ctx); err == nil {
+	own, err = p.holds(ctx)
+	if err == nil {
 		err = p.intact(own)
 	}
 	if err != nil {
@@ -233,7 +234,8 @@ func (p instance) holdCommits(ctx context.Context, set runSettings, why error) e
 func (p instance) awaitStandby(ctx context.Context) (err error) {
 	title, advanced := "", p.Env.Clock.Now()
 	p.Poll(ctx, pollInterval, agents.LongLimit, func() bool {
-		if _, err = p.is(ctx, "true"); !errors.Is(err, errNotReady) || p.postmaster() == 0 {
+		_, err = p.is(ctx, "true")
+		if !errors.Is(err, errNotReady) || p.postmaster() == 0 {
 			return true
 		}
 		if now := p.startupTitle(); now != title {

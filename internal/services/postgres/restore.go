@@ -247,7 +247,8 @@ func (r *Restore) recover(ctx context.Context) error {
 	}
 	end := r.presentEnd(ctx)
 	b.Noticef("recovering it to %v", r.request.Target)
-	if err = b.start(ctx, "recovery.signal", b.settings(control)+settings); err == nil {
+	err = b.start(ctx, "recovery.signal", b.settings(control)+settings)
+	if err == nil {
 		err = r.awaitTarget(ctx)
 	}
 	if err = cmp.Or(err, b.stop(ctx)); err != nil {
@@ -446,7 +447,8 @@ func (r *Restore) Install(ctx context.Context) error {
 	}
 	err := p.claimFolder(p.data)
 	if err == nil && r.state.Phase == phaseRecovered {
-		if err = p.putAside(ctx, fresh, locations); err == nil {
+		err = p.putAside(ctx, fresh, locations)
+		if err == nil {
 			err = r.save(phaseAside)
 		}
 	}
