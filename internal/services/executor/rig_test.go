@@ -168,7 +168,7 @@ func (r *rig) runAgent(node string, a RunAgent) []Event {
 	_, name, _ := strings.Cut(a.Call.Node.ID(), ":")
 	line := node + a.Call.Action + " " + name
 	r.calls[line] = a
-	if a.Call.Action == "start" {
+	if a.Call.Action == "start" && a.Call.Copy == nil {
 		for other := range r.runs {
 			if other[3:] == name && other != node+name {
 				r.t.Errorf("%q while it runs on node %c; the log:\n%s", line, other[0], strings.Join(r.log, "\n"))

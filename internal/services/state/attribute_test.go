@@ -92,3 +92,13 @@ func TestAttribute_Room(t *testing.T) {
 		}
 	}
 }
+
+func TestAttribute_KeepsAnEarlierChangeDue(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.st.out.SettingsChanged = true
+	w.st.setAttribute(setting("lnx1", "x", "1", api.UntilReboot))
+	if !w.st.out.SettingsChanged {
+		t.Error("the settings would not be saved")
+	}
+}
