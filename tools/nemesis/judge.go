@@ -71,8 +71,28 @@ type status struct {
 		Owner       string `json:"owner_name"`
 		StateName   string `json:"state_name"`
 		Wait        struct{ For string }
-		Replication *struct{ Followers []struct{} }
+		Replication *replication
 	}
+}
+
+type replication struct {
+	Followers []struct{}
+	Data      []struct{ Node, Holds string }
+}
+
+// newest gives the node whose data go furthest on the highest timeline, if all have said what they hold.
+func (r *replication) newest() (node string) {
+	var furthest []int
+	for _, d := range r.Data {
+		var high, low, timeline int
+		if _, err := fmt.Sscanf(d.Holds, "data up to %X/%X on timeline %d", &high, &low, &timeline); err != nil {
+			return ""
+		}
+		if end := []int{timeline, high, low}; slices.Compare(end, furthest) > 0 {
+			node, furthest = d.Node, end
+		}
+	}
+	return node
 }
 
 func (s status) misses(node string) bool {

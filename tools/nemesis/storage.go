@@ -149,7 +149,7 @@ func acknowledgedSince(history string, since time.Time) error {
 // rebuildAdvice finds the command with which haobox status asks for a new copy of the data.
 var rebuildAdvice = regexp.MustCompile(`haobox postgres rebuild [\w:-]+ n\d`)
 
-// repairDatabase does what the manual asks of a person, once all nodes are back. It never accepts a loss.
+// repairDatabase does what the manual asks of a person, once all nodes are back. It never accepts a real loss.
 func (o *operator) repairDatabase() {
 	if !o.shape.database {
 		return
@@ -176,13 +176,24 @@ func (o *operator) repairDatabase() {
 		switch name := strings.TrimPrefix(g.Name, "service:"); {
 		case name == database && g.Owner == "" && o.showData():
 			return
-		case g.Wait.For == "eligible" || g.Wait.For == "decision": // haobox must refuse each node that lacks a commit
-			_ = slices.ContainsFunc(o.shape.nodes(), func(n string) bool {
-				return o.enter("haobox promote " + database + " " + n + " --yes")
-			})
+		case g.Wait.For == "eligible" || g.Wait.For == "decision":
+			o.promote(g.Replication)
 		case g.Wait.For == "retry" && o.has(needsPerson):
 			o.enter("haobox service start " + name + " --wait 10s")
 		}
+	}
+}
+
+// promote tries all nodes, so haobox must refuse each one that lacks a commit. It refuses all if an old primary has
+// WAL that it never sent, and the record of that failover is lost. The operator knows that no client was told of those
+// commits, and takes the newest timeline.
+func (o *operator) promote(known *replication) {
+	const command = "haobox promote " + database + " "
+	if slices.ContainsFunc(o.shape.nodes(), func(n string) bool { return o.enter(command + n + " --yes") }) {
+		return
+	}
+	if node := known.newest(); node != "" && o.has(needsPerson) && !o.has(hidesData) {
+		o.enter(command + node + " --yes --accept-loss")
 	}
 }
 
