@@ -68,7 +68,7 @@
     <parameter name="remote" reconfig="1">
       <longdesc lang="en">Nodes whose copies are never synchronous, and are promoted only by a person. Blanks separate the names.</longdesc>
       <shortdesc lang="en">Nodes with a remote copy</shortdesc>
-      <content type="string"/>
+      <content type="string" default=""/>
     </parameter>
     <parameter name="config_file">
       <longdesc lang="en">The postgresql.conf of the server. The default is the one in the data folder, or else that of Debian's cluster with these data.</longdesc>
