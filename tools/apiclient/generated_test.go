@@ -389,6 +389,25 @@ type Contact struct {
 	RunningVersion *int    `json:"running_version,omitempty"`
 }
 
+// CopyData CopyData is what is known of one copy of a synchronous resource.
+type CopyData struct {
+	// Complete Complete says that it can be promoted without Promote.AcceptLoss, because it holds all that is known to exist.
+	Complete *bool `json:"complete,omitempty"`
+
+	// Health Health is what a check of a running synchronous resource has seen. rgmanager tells all nodes whenever it changes, so its texts must not have counters or times that change with each check. They are single lines without secrets.
+	Health *ResourceHealth `json:"health,omitempty"`
+
+	// Holds Holds is, while there is no primary, where its data end: "data up to 0/3000060 on timeline 2". It is "" if that is not known.
+	Holds *string `json:"holds,omitempty"`
+	Node  string  `json:"node"`
+
+	// Remote Remote says that it is never the synchronous standby, and that only a person promotes it.
+	Remote *bool `json:"remote,omitempty"`
+
+	// Stale Stale says that it is a standby that is cut off or lags, so that services which read from it have left it.
+	Stale *bool `json:"stale,omitempty"`
+}
+
 // Daemon Daemon is a daemon of a node.
 type Daemon struct {
 	// Enabled Enabled says that it starts at boot.
@@ -692,6 +711,9 @@ type HealthCopy struct {
 	// Name Name is the name that commands take for it, such as "pg@n1".
 	Name string `json:"name"`
 	Node string `json:"node"`
+
+	// Remote Remote is as in api.CopyData.
+	Remote *bool `json:"remote,omitempty"`
 
 	// Role Role is as in api.Service.
 	Role  *string `json:"role,omitempty"`
@@ -1047,12 +1069,6 @@ type Plan struct {
 	Result *string `json:"result,omitempty"`
 }
 
-// Position Position is the end of the data on a node, in the agent's own words.
-type Position struct {
-	End  string `json:"end"`
-	Node string `json:"node"`
-}
-
 // Preferences Preferences changes the settings of the token's user. What is missing stays as it is.
 type Preferences struct {
 	CurrentPassword *string `json:"current_password,omitempty"`
@@ -1085,7 +1101,7 @@ type Problem struct {
 
 // Promote Promote is the body of POST /v1/promote: a person's word that a node may be promoted.
 type Promote struct {
-	// AcceptLoss AcceptLoss allows that for a node that may lack acknowledged commits. Without it, only the first promotion of a synchronous resource is allowed.
+	// AcceptLoss AcceptLoss allows that for a node that may lack acknowledged commits. Without it, a synchronous resource is promoted only where it is CopyData.Complete.
 	AcceptLoss *bool `json:"accept_loss,omitempty"`
 
 	// By By names the person, for the logs.
@@ -1166,19 +1182,22 @@ type Replication struct {
 	// Copies Copies are the full names of the services whose copies it promotes.
 	Copies []string `json:"copies"`
 
+	// Data Data has an entry for each copy.
+	Data *[]CopyData `json:"data,omitempty"`
+
 	// Eligible Eligible are the nodes besides the owner that could be promoted now.
 	Eligible []string `json:"eligible"`
 
 	// Followers Followers are the standbys that receive the data. Their numbers are a few seconds old.
 	Followers *[]ResourceFollower `json:"followers,omitempty"`
 
-	// Positions Positions says where the data of the started copies end, while there is no primary.
-	Positions *[]Position `json:"positions,omitempty"`
+	// LastKnown LastKnown is a position that the primary has reached with its synchronous standby, or "". It is a few seconds old.
+	LastKnown *string `json:"last_known,omitempty"`
 
 	// Primary Primary is the node that was promoted last, as far as is known. It is "" before the first promotion.
 	Primary *string `json:"primary,omitempty"`
 
-	// Standby Standby is the node that has every acknowledged commit, or "". Without one, no failover is possible.
+	// Standby SyncStandby is the node that has every acknowledged commit, or "". Without one, no failover is possible.
 	Standby *string `json:"standby,omitempty"`
 
 	// Synchronous Synchronous says that rgmanager chooses the synchronous standby, so that no eligible node lacks an acknowledged commit. Otherwise an OCF agent says who is eligible, and the fields below are empty.
@@ -1203,6 +1222,12 @@ type Request struct {
 	Target *int64 `json:"target,omitempty"`
 }
 
+// ResourceDigest Digest stands for the value of a setting, which may be a secret.
+type ResourceDigest struct {
+	Name string `json:"name"`
+	Sum  int64  `json:"sum"`
+}
+
 // ResourceFollower Follower is a standby as the primary sees it.
 type ResourceFollower struct {
 	// BacklogBytes Backlog is how many bytes it has, and must still replay before it can be promoted.
@@ -1211,6 +1236,37 @@ type ResourceFollower struct {
 	// LagBytes Lag is how many bytes the standby does not have on its disk yet.
 	LagBytes int64  `json:"lag_bytes"`
 	Node     string `json:"node"`
+}
+
+// ResourceHealth Health is what a check of a running synchronous resource has seen. rgmanager tells all nodes whenever it changes, so its texts must not have counters or times that change with each check. They are single lines without secrets.
+type ResourceHealth struct {
+	// Digests Digests are of the settings that should be the same on all copies, sorted by name.
+	Digests *[]ResourceDigest `json:"digests,omitempty"`
+
+	// NotReplaying NotReplaying says that the standby has stopped applying what it receives, so that its answers grow old.
+	NotReplaying *bool `json:"not_replaying,omitempty"`
+
+	// Problems Problems need a person, and no restart or failover.
+	Problems *[]ResourceProblem `json:"problems,omitempty"`
+
+	// Stalled Stalled says why writes to the resource's disk do not end, or is "". That alone is no failure, because the storage of all nodes may have paused. rgmanager fails a stalled primary over once the synchronous standby has written since, and the primary is still stalled after that.
+	Stalled *string `json:"stalled,omitempty"`
+
+	// Unfit Unfit says why a promotion of this standby would fail now, or is "".
+	Unfit *string `json:"unfit,omitempty"`
+}
+
+// ResourceProblem Problem is something about a running resource that status and alerts show.
+type ResourceProblem struct {
+	// Kind Kind is a fixed word for programs, such as "archive-failing".
+	Kind string `json:"kind"`
+
+	// Minor Minor says that it is only a warning, which leaves the exit status of "haobox status" at 0.
+	Minor  *bool   `json:"minor,omitempty"`
+	Remedy *string `json:"remedy,omitempty"`
+
+	// Text Text says what is wrong, and Remedy what to do. Status puts the name of the copy in front of Text.
+	Text string `json:"text"`
 }
 
 // Review Review is what the user's pending changes would do. Pages and the API share these changes.
