@@ -21,7 +21,8 @@ type Replication struct {
 	SyncStandby string `json:"standby,omitempty"`
 	// Followers are the standbys that receive the data. Their numbers are a few seconds old.
 	Followers []resource.Follower `json:"followers,omitempty"`
-	// LastKnown is a position that the primary has reached with its synchronous standby, or "". It is a few seconds old.
+	// LastKnown is a position that the primary has reached with its synchronous standby, or "". It is a few
+	// seconds old.
 	LastKnown string `json:"last_known,omitempty"`
 	// Data has an entry for each copy.
 	Data []CopyData `json:"data,omitempty"`

@@ -107,10 +107,11 @@ func refuseSwitchover(s *api.Service, node string) error {
 	d, name := s.Replication.On(node), shortName(s.Name)
 	switch why := cmp.Or(d.Health.Stalled, d.Health.Unfit); {
 	case d.Remote:
-		return fmt.Errorf(`the copy on %s is remote, so it is never synchronous; run "haobox service stop %s", and then `+
-			`"haobox promote %[2]s %[1]s"`, node, name)
+		return fmt.Errorf(`the copy on %s is remote, so it is never synchronous; run "haobox service stop %s", `+
+			`and then "haobox promote %[2]s %[1]s"`, node, name)
 	case why != "":
-		return fmt.Errorf("%s stays on %s, because the copy on %s could not be promoted: %s", name, s.OwnerName, node, why)
+		return fmt.Errorf("%s stays on %s, because the copy on %s could not be promoted: %s", name, s.OwnerName, node,
+			why)
 	}
 	return nil
 }

@@ -11,8 +11,9 @@ import (
 // docs/adr/0101 has the protocol.
 const (
 	// ActionPromote promotes the resource. It succeeds if that is so already. A synchronous resource goes on
-	// waiting for Copy.SyncStandby at each commit. If that is "", it waits for nobody, unless its settings forbid that.
-	// It fails, and acknowledges no commit, if its recovery has ended before the end of the log that it had received.
+	// waiting for Copy.SyncStandby at each commit. If that is "", it waits for nobody, unless its settings
+	// forbid that. It fails, and acknowledges no commit, if its recovery has ended before the end of the log that it
+	// had received.
 	ActionPromote = "promote"
 	// ActionDemote ends the promotion. It succeeds if that is so already. A synchronous resource sets Report.Position
 	// if it can read where its data end, also after a crash or a failed promotion.

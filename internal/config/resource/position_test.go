@@ -50,7 +50,8 @@ func TestPosition_Forms(t *testing.T) {
 	got := []string{p.String(), p.Tip().Text(), Position{}.String(), Position{}.Tip().Text(),
 		NewPosition("7", p.History, 100).Text(), NewPosition("7", p.History, 101).Text(),
 		NewPosition("7", p.History, 0).Text()}
-	want := []string{"1/2A on timeline 2", "7 4294967338 2:100", "no data", "", "7 100 1:0", "7 101 1:0 2:100", "7 0 1:0"}
+	want := []string{"1/2A on timeline 2", "7 4294967338 2:100", "no data", "", "7 100 1:0", "7 101 1:0 2:100",
+		"7 0 1:0"}
 	if first := (Position{}).Timeline(); first.ID != 0 || (Position{System: "7"}).Contains(p) {
 		t.Errorf("no data have the timeline %v, or contain some", first)
 	}

@@ -135,7 +135,8 @@ func CopiesOf(st *api.Status, name string) (out []Copy) {
 	}
 	for _, g := range all {
 		c := Copy{Name: shortName(g.Name), Node: g.CopyOn, State: g.State.String(), Flags: g.Flags.Names(),
-			Role: g.Role, Remote: data.On(g.CopyOn).Remote, Unneeded: st.Unneeded(&g), Why: cmp.Or(g.Reason, g.Wait.Text)}
+			Role: g.Role, Remote: data.On(g.CopyOn).Remote, Unneeded: st.Unneeded(&g),
+			Why: cmp.Or(g.Reason, g.Wait.Text)}
 		i := slices.IndexFunc(data.Followers, func(f resource.Follower) bool { return f.Node == g.CopyOn })
 		if i >= 0 && g.Role == api.RoleUnpromoted {
 			c.Follower, c.Synchronous = &data.Followers[i], data.SyncStandby == g.CopyOn
@@ -166,7 +167,8 @@ func FailoverOf(g *api.Service) *Failover {
 	case data.Synchronous && data.SyncStandby != "" && unfit(data.On(data.SyncStandby)) != "":
 		return &Failover{[]string{}, false, "a failover to " + data.SyncStandby + " would fail now"}
 	case data.Synchronous && data.SyncStandby != "":
-		return &Failover{[]string{data.SyncStandby}, true, "a failover to " + data.SyncStandby + " would lose no commit"}
+		return &Failover{[]string{data.SyncStandby}, true,
+			"a failover to " + data.SyncStandby + " would lose no commit"}
 	case data.Synchronous:
 		return &Failover{[]string{}, false, "a failover is not possible now"}
 	case len(data.Eligible) == 0: // Some agents give scores only once the promoted copy is gone.

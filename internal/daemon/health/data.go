@@ -44,8 +44,11 @@ func (j *serviceJudge) judgeData(g api.Service, c *Copy) (worst api.Level) {
 		add(api.LevelBusy, KindStandbyStale, " is behind with its replay, so it serves no read address", "")
 	}
 	for _, p := range d.Health.Problems {
-		add(map[bool]api.Level{true: api.LevelBusy, false: api.LevelBad}[p.Minor], api.ProblemKind(p.Kind), ": "+p.Text,
-			p.Remedy)
+		level := api.LevelBad
+		if p.Minor {
+			level = api.LevelBusy
+		}
+		add(level, api.ProblemKind(p.Kind), ": "+p.Text, p.Remedy)
 	}
 	if names := drift(d.Health.Digests, role.Replication.On(role.OwnerName).Health.Digests); names != nil {
 		add(api.LevelBusy, KindSettingsDiffer, " differs from the primary in "+strings.Join(names, ", "),

@@ -294,7 +294,8 @@ func (m mounter) recordMount(c *Call, device, point string) mountRecord {
 func (c *Call) diskIdentity(device string) string {
 	dir := sysBlock + c.wholeDisk(c.kernelName(device))
 	// diskseq exists since Linux 5.15.
-	return strings.TrimSpace(cmp.Or(c.ReadText(dir+"/diskseq"), c.ReadText(dir+"/dm/uuid"), c.ReadText(dir+"/device/wwid")))
+	return strings.TrimSpace(cmp.Or(c.ReadText(dir+"/diskseq"), c.ReadText(dir+"/dm/uuid"),
+		c.ReadText(dir+"/device/wwid")))
 }
 
 // mountRecords lists what the resource has mounted. Its device or its mount point may have

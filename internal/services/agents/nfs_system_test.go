@@ -154,7 +154,8 @@ func TestReal_NFSNotice(t *testing.T) {
 	}
 	for _, server := range []string{"192.0.2.99", "2001:db8::99"} {
 		platformtest.Eventually(t, "the notice of "+server, func() error {
-			if heard := c.ReadText("/tmp/room/heard"); !strings.Contains(heard, "sm-notify "+server+" "+webIP4+" 4711") {
+			if heard := c.ReadText("/tmp/room/heard"); !strings.Contains(heard,
+				"sm-notify "+server+" "+webIP4+" 4711") {
 				return fmt.Errorf("rpc.statd has heard %q", heard)
 			}
 			return nil

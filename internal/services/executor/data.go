@@ -76,7 +76,8 @@ func (c *Core) rollBack(l *localService, r *state.Record) {
 	}
 	old := l.rollback.to
 	if node := c.st.RollbackTo(r, old, *l.rollback.end); node != "" {
-		c.log(platform.LevelWarning, r.Name, "The promotion of %s has failed, and has changed no data; %s goes back to %s",
+		c.log(platform.LevelWarning, r.Name,
+			"The promotion of %s has failed, and has changed no data; %s goes back to %s",
 			l.name, r.Name, node)
 		old.Counter, l.rollback = pair.Counter, nil
 		c.savePair(old.Next(c.now.Unix(), node, ""))

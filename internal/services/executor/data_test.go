@@ -84,7 +84,8 @@ func (p *play) doData(w []string) bool {
 			d.health = resource.Health{Unfit: "two\nlines", Problems: make([]resource.Problem, 100),
 				Digests: make([]resource.Digest, 1000)}
 		}
-		d.backlog, d.unreadable, d.early = map[bool]uint64{true: 17 << 20}[has("backlog")], has("unreadable"), has("early")
+		d.backlog, d.unreadable, d.early = map[bool]uint64{true: 17 << 20}[has("backlog")], has("unreadable"),
+			has("early")
 	default:
 		return false
 	}

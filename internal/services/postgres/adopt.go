@@ -119,7 +119,9 @@ func (s *Server) Close() { s.own.hangUp() }
 
 // Examine returns what would keep a standby or an old primary from following the server of a resource. It
 // finds nothing if the cluster runs no server of it on this node.
-func Examine(ctx context.Context, env platform.Env, m agents.Machine, name string, params []agents.Param) ([]string, error) {
+func Examine(
+	ctx context.Context, env platform.Env, m agents.Machine, name string, params []agents.Param,
+) ([]string, error) {
 	c, err := Agent(m).NewCallFor(env, "status", 0, name, params)
 	if err != nil {
 		return nil, err

@@ -116,10 +116,12 @@ func (p instance) validate(context.Context) error {
 		return agents.Fail(agents.NotInstalled,
 			`%s is missing or empty; mount its disk, or set rebuild="1" to copy the primary's data`, p.data)
 	case filled && version == "":
-		return agents.Fail(agents.NotInstalled, "%s is not a data folder that the user %s can read; correct data or user",
+		return agents.Fail(agents.NotInstalled,
+			"%s is not a data folder that the user %s can read; correct data or user",
 			p.data, p.Param("user"))
 	case filled && number < oldestVersion:
-		return agents.Fail(agents.NotInstalled, "%s is of PostgreSQL %s; replication needs %d or later", p.data, version, oldestVersion)
+		return agents.Fail(agents.NotInstalled, "%s is of PostgreSQL %s; replication needs %d or later", p.data,
+			version, oldestVersion)
 	}
 	if _, err := p.binFolder(version); err != nil {
 		return err
@@ -130,8 +132,9 @@ func (p instance) validate(context.Context) error {
 // needConfig fails without a postgresql.conf. One in the data folder may still come with the data.
 func (p instance) needConfig(filled bool) error {
 	if file := p.config(); !p.Exists(file) && (filled || path.Dir(file) != p.data) {
-		return agents.Fail(agents.NotInstalled, "%s has no %s; copy the folder with the primary's settings to this node, "+
-			"or correct config_file", p.Instance(), file)
+		return agents.Fail(agents.NotInstalled,
+			"%s has no %s; copy the folder with the primary's settings to this node, "+
+				"or correct config_file", p.Instance(), file)
 	}
 	return nil
 }
@@ -200,7 +203,8 @@ var ownSettings = sync.OnceValue(func() *regexp.Regexp {
 // launchWith is one attempt of launch.
 func (p instance) launchWith(ctx context.Context, set runSettings, options string) error {
 	if m := ownSettings().FindStringSubmatch(p.readData("postgresql.auto.conf")); m != nil {
-		return agents.Fail(agents.NotConfigured, "%s/postgresql.auto.conf sets %s, which belongs to the cluster; remove that line",
+		return agents.Fail(agents.NotConfigured,
+			"%s/postgresql.auto.conf sets %s, which belongs to the cluster; remove that line",
 			p.data, m[1])
 	}
 	if err := p.prepareStart(set); err != nil {

@@ -123,7 +123,8 @@ func (p instance) owner() (uid, gid int, err error) {
 		return 0, 0, err
 	}
 	if err != nil || u.Uid == "0" {
-		return 0, 0, agents.Fail(agents.NotInstalled, "/etc/passwd has no user %q for %s; install PostgreSQL, or correct user",
+		return 0, 0, agents.Fail(agents.NotInstalled,
+			"/etc/passwd has no user %q for %s; install PostgreSQL, or correct user",
 			p.Param("user"), p.Instance())
 	}
 	uid, _ = strconv.Atoi(u.Uid) // they are numbers on Linux
@@ -180,7 +181,8 @@ func (p instance) binFolder(version string) (string, error) {
 			return dir, nil
 		}
 	}
-	return "", agents.Fail(agents.NotInstalled, "no server of %s for %s; install it, or name the folder of pg_ctl in bindir",
+	return "", agents.Fail(agents.NotInstalled,
+		"no server of %s for %s; install it, or name the folder of pg_ctl in bindir",
 		strings.TrimSpace("PostgreSQL "+version), p.Instance())
 }
 

@@ -274,7 +274,8 @@ func TestReal_PostgresSwitchoverAndFailover(t *testing.T) {
 		t.Fatal("a commit was acknowledged that the standby does not have")
 	}
 	a.want(agents.OK, "follow", resource.Copy{})
-	if got, want := fmt.Sprint(a.report.Position), a.sql("SELECT pg_last_wal_replay_lsn()")+" on timeline 3"; got != want {
+	want := a.sql("SELECT pg_last_wal_replay_lsn()") + " on timeline 3"
+	if got := fmt.Sprint(a.report.Position); got != want {
 		t.Fatalf("the standby reports %s, want %s", got, want)
 	}
 	a.takeOver(b, *a.report.Position)
@@ -287,8 +288,8 @@ func TestReal_PostgresSwitchoverAndFailover(t *testing.T) {
 	if len(saved) == 0 || b.kept("old") != nil {
 		t.Fatalf("after a rewind, the saved WAL is %q and the old data are %q", saved, b.kept("old"))
 	}
-	if out, _ := exec.Command(testProgram(t, "pg_waldump"), saved[len(saved)-1]).Output(); !strings.Contains(string(out),
-		"COMMIT") {
+	out, _ := exec.Command(testProgram(t, "pg_waldump"), saved[len(saved)-1]).Output()
+	if !strings.Contains(string(out), "COMMIT") {
 		t.Errorf("the saved WAL has no commit:\n%s", out)
 	}
 

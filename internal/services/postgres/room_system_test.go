@@ -3,7 +3,6 @@
 package postgres
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -12,7 +11,6 @@ import (
 	"github.com/haobox/haobox/internal/services/agents/agentstest"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
-	"github.com/haobox/haobox/platform/proc"
 )
 
 var (
@@ -52,13 +50,4 @@ func running(program string) (pids []int) {
 		}
 	}
 	return pids
-}
-
-// killed sends a signal and waits for the end of the process.
-func killed(t *testing.T, pid, signal int) {
-	t.Helper()
-	if err := proc.Kill(pid, signal); err != nil {
-		t.Fatal(err)
-	}
-	until(t, fmt.Sprintf("process %d is gone", pid), func() bool { return !alive(pid) })
 }

@@ -143,7 +143,8 @@ func (s *State) doubtPrimary(r *Record, id cluster.NodeID) api.Wait {
 	case unchanged:
 		return api.Wait{}
 	case unread != "":
-		return api.Wait{For: api.WaitForAgent, On: unread, Text: "waits until " + unread + " has read where its data end"}
+		return api.Wait{For: api.WaitForAgent, On: unread,
+			Text: "waits until " + unread + " has read where its data end"}
 	case own == nil:
 		return waitForCopy(pair.Primary, "which was promoted last and may alone have the newest data")
 	case confirmed:
@@ -163,7 +164,8 @@ func (s *State) doubtRecord(r *Record, own resource.Position) api.Wait {
 	case pair.SyncStandby != "" && !s.agrees(r, standby):
 		return s.disagreement(r)
 	case own.Timeline() != last.Timeline() && s.unseen(r) != "":
-		return waitForCopy(s.unseen(r), "which may have been promoted: the record is older than the data on "+pair.Primary)
+		return waitForCopy(s.unseen(r),
+			"which may have been promoted: the record is older than the data on "+pair.Primary)
 	}
 	return api.Wait{}
 }
@@ -211,7 +213,8 @@ func (s *State) complete(r *Record, node string) bool {
 		return true
 	}
 	// The real data of the pair may be on a disk that is not mounted, with commits that no other copy has.
-	return s.agrees(r, own) && s.unseen(r) == "" && s.agrees(r, s.positionOn(r, cmp.Or(pair.SyncStandby, pair.Primary)))
+	return s.agrees(r, own) && s.unseen(r) == "" &&
+		s.agrees(r, s.positionOn(r, cmp.Or(pair.SyncStandby, pair.Primary)))
 }
 
 // acceptLoss returns the pair with all timelines abandoned that may have commits which a node lacks.

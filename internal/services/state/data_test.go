@@ -175,16 +175,17 @@ func TestData_Primary(t *testing.T) {
 			d.from(nodeC, RequestMsg{1, Disable{d.copy(nodeC).Name}})
 			return d.r.Summary()
 		}},
-		{"a start ends what its node has said, and its success what all have", "<nil> true <nil>", func(d database) any {
-			d.alone()
-			d.stop().hold(atRecord, atRecord, atRecord)
-			d.from(nodeC, RequestMsg{1, Enable{Service: d.r.Name}})
-			d.done(d.r, false)
-			own, other := d.st.positionOn(d.r, "a"), d.st.positionOn(d.r, "b") != nil
-			d.done(d.r, true)
-			d.ask("enable", d.r)
-			return fmt.Sprint(own, " ", other, " ", d.st.positionOn(d.r, "b"))
-		}},
+		{"a start ends what its node has said, and its success what all have", "<nil> true <nil>",
+			func(d database) any {
+				d.alone()
+				d.stop().hold(atRecord, atRecord, atRecord)
+				d.from(nodeC, RequestMsg{1, Enable{Service: d.r.Name}})
+				d.done(d.r, false)
+				own, other := d.st.positionOn(d.r, "a"), d.st.positionOn(d.r, "b") != nil
+				d.done(d.r, true)
+				d.ask("enable", d.r)
+				return fmt.Sprint(own, " ", other, " ", d.st.positionOn(d.r, "b"))
+			}},
 		{"a text without a position", "disagree: the record has a as the last primary; a holds no data",
 			func(d database) any {
 				d.st.setLastKnown(pg, resource.Position{})
@@ -317,7 +318,8 @@ func TestData_Record(t *testing.T) {
 			d.st.setPolicy(databasePolicy(ServicePolicy{Name: "service:web"}))
 			d.st.forgetData()
 			c := d.st.Settings.Get(SettingPair, pg)
-			return fmt.Sprint(c.Value, " ", c.On, " ", d.st.Settings.LastKnown(pg), " ", d.st.Settings.Pair("").Counter)
+			return fmt.Sprint(c.Value, " ", c.On, " ", d.st.Settings.LastKnown(pg), " ",
+				d.st.Settings.Pair("").Counter)
 		}},
 	})
 }

@@ -113,7 +113,8 @@ func (w *writer) health(h resource.Health) {
 func (r *reader) health() resource.Health {
 	h := resource.Health{Stalled: r.Text(), Unfit: r.Text(), NotReplaying: r.Bool()}
 	for range r.Count(resource.MaxProblems, 7) {
-		h.Problems = append(h.Problems, resource.Problem{Kind: r.Text(), Text: r.Text(), Remedy: r.Text(), Minor: r.Bool()})
+		h.Problems = append(h.Problems, resource.Problem{Kind: r.Text(), Text: r.Text(), Remedy: r.Text(),
+			Minor: r.Bool()})
 	}
 	for range r.Count(resource.MaxDigests, 6) {
 		h.Digests = append(h.Digests, resource.Digest{Name: r.Text(), Sum: r.U32()})

@@ -64,7 +64,8 @@ func TestHealth_Readers(t *testing.T) {
 	t.Parallel()
 	needs := condition{Condition: resource.Condition{Service: pg}}
 	apart := condition{Condition: resource.Condition{Service: "service:db", Not: true}}
-	reader := ServicePolicy{Name: "service:read", Autostart: true, Relations: Relations{Require: []condition{needs, apart}}}
+	reader := ServicePolicy{Name: "service:read", Autostart: true,
+		Relations: Relations{Require: []condition{needs, apart}}}
 	paused := resource.Health{NotReplaying: true}
 	// left lets both standbys become stale, and then calls cure.
 	left := func(stale, cure func(database)) func(database) any {

@@ -380,7 +380,8 @@ func (m PairMsg) Encode(s Stamp) []byte {
 }
 
 func (r *reader) pairMsg() PairMsg {
-	m := PairMsg{PairOp(r.U8()), Pair{r.Text(), r.I64(), r.Text(), r.Text(), r.Text()}, Life{r.U32(), r.U32(), r.U64()},
+	m := PairMsg{PairOp(r.U8()), Pair{r.Text(), r.I64(), r.Text(), r.Text(), r.Text()},
+		Life{r.U32(), r.U32(), r.U64()},
 		Observation{r.followers(), r.texts(), r.position()}}
 	if m.Op >= pairOpCount || len(m.Pair.Primary)+len(m.Pair.SyncStandby) >= maxName {
 		r.Fail("operation %d of a pair", m.Op)

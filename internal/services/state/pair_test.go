@@ -36,7 +36,10 @@ func TestPair_Right(t *testing.T) {
 		{"of an old pair", synced, after(says(nodeA, PairRevoke, 1))},
 		{"of a pair that nobody has saved", synced, after(says(nodeA, PairRevoke, -1))},
 		{"from another node", synced, after(says(nodeC, PairRevoke, 0))},
-		{"from another process", synced, after(func(d database) { d.r.OwnerInstance++; says(nodeA, PairRevoke, 0)(d) })},
+		{"from another process", synced, after(func(d database) {
+			d.r.OwnerInstance++
+			says(nodeA, PairRevoke, 0)(d)
+		})},
 		{"after the resignation", resigned, after(func(d database) {
 			says(nodeB, PairResign, 0)(d)
 			says(nodeA, PairRevoke, 0)(d)
@@ -54,7 +57,8 @@ func TestPair_Right(t *testing.T) {
 		{"an appointment from another node", unsynced, after(says(nodeC, PairAppoint, -1))},
 		{"an appointment", synced, after(appointsAfter(func(database) {}))},
 		{"of a node that has joined since", unsynced, after(appointsAfter(func(d database) { d.rejoin(nodeC) }))},
-		{"of a node that is lost", unsynced, after(appointsAfter(func(d database) { d.st.Node(nodeC).Member = false }))},
+		{"of a node that is lost", unsynced,
+			after(appointsAfter(func(d database) { d.st.Node(nodeC).Member = false }))},
 		{"of a copy that has restarted", unsynced, after(appointsAfter(func(d database) { d.restartCopy(nodeC) }))},
 		{"of a copy that was stopped all the time", unsynced, after(func(d database) {
 			d.ask("disable", d.copy(nodeC))
@@ -102,8 +106,12 @@ func TestPair_Released(t *testing.T) {
 	}
 	playCases(t, []databaseCase{
 		{"it works", "false", with(func(database, *Node) {})},
-		{"it is revoked", "false", with(func(d database, _ *Node) { d.from(nodeA, PairMsg{Op: PairRevoke, Pair: d.pair()}) })},
-		{"it has resigned", "true", with(func(d database, _ *Node) { d.from(nodeB, PairMsg{Op: PairResign, Pair: d.pair()}) })},
+		{"it is revoked", "false", with(func(d database, _ *Node) {
+			d.from(nodeA, PairMsg{Op: PairRevoke, Pair: d.pair()})
+		})},
+		{"it has resigned", "true", with(func(d database, _ *Node) {
+			d.from(nodeB, PairMsg{Op: PairResign, Pair: d.pair()})
+		})},
 		{"it has failed, and is not fenced", "false", gone(cluster.Failed, false)},
 		{"it is fenced", "true", gone(cluster.Failed, true)},
 		{"its rgmanager has ended", "true", gone(cluster.Died, false)},
@@ -142,7 +150,8 @@ func TestPair_PlanStandby(t *testing.T) {
 		{"it is leaving", "0", plan("b", func(d database) { d.st.Node(nodeB).Leaving = true })},
 		{"it is remote", "0", plan("b", func(d database) { d.role().Remote = []string{"b"} })},
 		{"it is unfit", "3", plan("b c", func(d database) { d.check(nodeB, unfit) })},
-		{"a stall changes nothing", "2", plan("b c", func(d database) { d.check(nodeB, resource.Health{Stalled: "x"}) })},
+		{"a stall changes nothing", "2", plan("b c",
+			func(d database) { d.check(nodeB, resource.Health{Stalled: "x"}) })},
 		{"but the only one", "2", plan("b", func(d database) { d.check(nodeB, unfit) })},
 		{"none could run the service", "2", plan("c b", standby)},
 		{"and the present one does not follow", "3", plan("c", standby)},
@@ -229,8 +238,10 @@ func TestRole_Promote(t *testing.T) {
 		{"another node", is(api.ResultAlreadyRunning), promote(nodeC, same)},
 		{"no node", is(api.ResultNoNode), promote(0, stopped(same))},
 		{"no role", is(api.ResultInvalid), promote(nodeC, func(d database) { d.st.PolicyOf(d.r).Roles = nil })},
-		{"it has failed", is(api.ResultFail), promote(nodeC, stopped(func(d database) { d.r.State = api.ServiceFailed }))},
-		{"a stop has failed", is(api.ResultFail), promote(nodeC, stopped(func(d database) { d.r.StopFailedOn = nodeA }))},
+		{"it has failed", is(api.ResultFail),
+			promote(nodeC, stopped(func(d database) { d.r.State = api.ServiceFailed }))},
+		{"a stop has failed", is(api.ResultFail),
+			promote(nodeC, stopped(func(d database) { d.r.StopFailedOn = nodeA }))},
 		{"locked", is(api.ResultAgain), promote(nodeC, stopped(func(d database) { d.st.Locked = true }))},
 		{"an unfenced node may run the primary", is(api.ResultFencePending), promote(nodeC, stopped(func(d database) {
 			d.r.LocationKnown, d.st.Node(nodeB).ServicesKnown = false, false

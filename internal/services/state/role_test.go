@@ -64,7 +64,8 @@ func TestRole_Scores(t *testing.T) {
 		}},
 		{"a person's word is for one node, and makes no record", "c 0 0", func(d database) any {
 			d.scored().stop().from(nodeC, RequestMsg{1, Promote{Service: d.r.Name, Node: nodeC, AcceptLoss: true}})
-			return fmt.Sprint(d.eligible(), " ", d.st.Settings.count(SettingPair), d.st.Settings.count(SettingPosition))
+			return fmt.Sprint(d.eligible(), " ", d.st.Settings.count(SettingPair),
+				d.st.Settings.count(SettingPosition))
 		}},
 		{"it falls below another", "stopping to 2 []: the promotion score of a has fallen below that of b",
 			falls("0", "5", "1")},
@@ -107,14 +108,15 @@ func TestRole_Shown(t *testing.T) {
 		{"an OCF role", "[service:pg] [b] / 0.", shown(func(d database) {
 			d.scored("1", "1", "1").ask("disable", d.copy(nodeC))
 		})},
-		{"what a lost copy has said is not shown, and one without data is not complete", "true false", func(d database) any {
-			d.check(nodeC, healthOf("full"))
-			d.st.mergePair(d.pair().Next(d.now, "", ""))
-			lose(d, nodeC)
-			d.stop().hold(atNothing, atNothing)
-			x := d.st.Replication(d.r)
-			return fmt.Sprint(x.On("c").Health.Unfit == "", x.On("a").Complete)
-		}},
+		{"what a lost copy has said is not shown, and one without data is not complete", "true false",
+			func(d database) any {
+				d.check(nodeC, healthOf("full"))
+				d.st.mergePair(d.pair().Next(d.now, "", ""))
+				lose(d, nodeC)
+				d.stop().hold(atNothing, atNothing)
+				x := d.st.Replication(d.r)
+				return fmt.Sprint(x.On("c").Health.Unfit == "", x.On("a").Complete)
+			}},
 		{"the roles of copies", "promoted/unpromoted//", func(d database) any {
 			d.ask("disable", d.copy(nodeC))
 			return d.st.Role(d.copy(nodeA)) + "/" + d.st.Role(d.copy(nodeB)) + "/" + d.st.Role(d.copy(nodeC)) + "/" +
@@ -134,7 +136,8 @@ func TestRole_Shown(t *testing.T) {
 			d.stop().st.Node(nodeA).Standby = true
 		})},
 		{"an eligible node is lost", "eligible a", wait(func(d database) { d.alone(); lose(d.stop(), nodeA) })},
-		{"the primary is no node", "eligible x", wait(func(d database) { d.stop().st.mergePair(d.pair().Next(d.now, "x", "")) })},
+		{"the primary is no node", "eligible x",
+			wait(func(d database) { d.stop().st.mergePair(d.pair().Next(d.now, "x", "")) })},
 		{"the copy with a score is stopped", "eligible ", wait(func(d database) {
 			d.scored("1").stop().ask("disable", d.copy(nodeA))
 		})},
