@@ -47,6 +47,7 @@ func (c copies) powerOff(node string) {
 //	promote SERVICE NODE [accept-loss]
 //	stall NODE | flow NODE             the replication to that node
 //	rogue RESOURCE on NODE             somebody promotes it by hand
+//	demote RESOURCE on NODE            or demotes it
 //	full NODE                          its settings cannot be written
 //	waits                              what the services wait for, and their data
 func (p *play) doCopies(w []string) bool {
@@ -69,6 +70,8 @@ func (p *play) doCopies(w []string) bool {
 		p.copies.stalled[w[1]] = w[0] == "stall"
 	case "rogue":
 		p.copies.status[w[1]+" "+w[3]] = resource.ExitPromoted
+	case "demote":
+		p.copies.status[w[1]+" "+w[3]] = 0
 	case "full":
 		p.copies.full[w[1]] = true
 	case "waits":

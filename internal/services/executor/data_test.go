@@ -16,8 +16,9 @@ import (
 type disk struct {
 	at     resource.Position
 	health resource.Health
-	// backlog is what it has not replayed, unreadable hides at, and early lets a failed promotion change nothing.
-	backlog           uint64
+	// lag is what it lacks and backlog what it has not replayed, both in bytes.
+	// unreadable hides at, and early lets a failed promotion change nothing.
+	lag, backlog      uint64
 	unreadable, early bool
 	// told is at as of the last follow without a primary, until any other action.
 	told string
@@ -44,7 +45,7 @@ func (c copies) disk(node string) *disk {
 //	backup NODE                           of its data and its record
 //	data NODE old|none|foreign|swap       swap exchanges the data and their backup
 //	record NODE old|none
-//	health NODE [stalled|unfit|paused|problem|flood|backlog|unreadable|early]...
+//	health NODE [stalled|unfit|paused|problem|flood|lag|backlog|unreadable|early]...
 //	room NODE                             its settings can be written again
 //	cost &                                what the nodes have done since the last such line
 func (p *play) doData(w []string) bool {
@@ -84,8 +85,10 @@ func (p *play) doData(w []string) bool {
 			d.health = resource.Health{Unfit: "two\nlines", Problems: make([]resource.Problem, 100),
 				Digests: make([]resource.Digest, 1000)}
 		}
-		d.backlog, d.unreadable, d.early = map[bool]uint64{true: 17 << 20}[has("backlog")], has("unreadable"),
-			has("early")
+		size := func(word string) uint64 { // WORD is one byte beyond the limit, and "small-WORD" is at it
+			return map[bool]uint64{true: 16<<20 + 1}[has(word)] + map[bool]uint64{true: 16 << 20}[has("small-"+word)]
+		}
+		d.lag, d.backlog, d.unreadable, d.early = size("lag"), size("backlog"), has("unreadable"), has("early")
 	default:
 		return false
 	}
@@ -129,7 +132,7 @@ func (a *actor) runData(call resource.Call, end *executor.AgentEnded, detail str
 			end.Report.Position = &safe
 		}
 		for i, f := range end.Report.Followers {
-			end.Report.Followers[i].Backlog = c.disk(f.Node).backlog
+			end.Report.Followers[i].Lag, end.Report.Followers[i].Backlog = c.disk(f.Node).lag, c.disk(f.Node).backlog
 		}
 	case call.Action == resource.ActionDemote, call.Action == resource.ActionFollow && facts.Primary == "":
 		if !d.unreadable {
