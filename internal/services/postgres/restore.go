@@ -77,12 +77,13 @@ type RestoreRequest struct {
 // Restored describes a recovered backup.
 type Restored struct {
 	// Fork is where its recovery has ended, and Timeline is the new one that begins there.
-	Fork     string
-	Timeline uint64
+	Fork     string `json:"fork"`
+	Timeline uint64 `json:"timeline"`
 	// LastCommit is the time of the last transaction that it has replayed, or the zero value.
-	LastCommit time.Time
+	LastCommit time.Time `json:"last_commit"`
 	// Installed says that it is in the data folder already, and Promoted that it has been the primary since.
-	Installed, Promoted bool
+	Installed bool `json:"installed"`
+	Promoted  bool `json:"promoted"`
 }
 
 // These are the phases of a restore.
@@ -96,12 +97,13 @@ const (
 type restoreState struct {
 	Restored
 	// Request is a digest, because a command may have a password.
-	Request, Phase string
-	Time           time.Time
+	Request string    `json:"request"`
+	Phase   string    `json:"phase"`
+	Time    time.Time `json:"time"`
 	// Present is the timeline that the present data had.
-	Present uint64
+	Present uint64 `json:"present"`
 	// Links has where each tablespace belongs.
-	Links map[string]string
+	Links map[string]string `json:"links"`
 }
 
 // Restore is a point-in-time recovery of the copy on this node. Only one may be at work for a resource.
