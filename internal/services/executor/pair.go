@@ -107,8 +107,7 @@ func (e *errand) becomePrimary(r *state.Record) AgentEnded {
 	}
 	r = c.st.Records[r.Name] // the state may have been replaced
 	pair := c.pair(l.family)
-	tookOver := pair.Primary == self && r != nil && c.pairUntold(r)
-	if r == nil || !tookOver && (c.pairUntold(r) || !c.st.Eligible(r, c.self.Node)) {
+	if r == nil || !c.mayBePrimary(r) {
 		return failure("the copy of %s is no longer known to have all data", l.family)
 	}
 	if pair.Primary != self {
@@ -117,6 +116,15 @@ func (e *errand) becomePrimary(r *state.Record) AgentEnded {
 		c.savePair(c.nextPair(l, "").Abandon(*cmp.Or(reached.Report.Position, &position)))
 	}
 	return e.awaitDisk(func() bool { return c.pairOnDisk(l.family) })
+}
+
+// mayBePrimary reports whether this node is eligible by the newest pair that it knows. If only it knows that pair, it
+// has made it: as an heir whose first promotion has failed, or to give the role back.
+func (c *Core) mayBePrimary(r *state.Record) bool {
+	if c.pairUntold(r) {
+		return c.pair(c.st.PolicyOf(r).Synchronous()).Primary == c.st.NodeName(c.self.Node)
+	}
+	return c.st.Eligible(r, c.self.Node)
 }
 
 // awaitDisk waits until settings are saved, but at most for SaveLimit.
@@ -200,7 +208,7 @@ func (c *Core) lead(l *localService, r *state.Record) {
 		c.savePair(c.nextPair(l, ""))
 	case pair.SyncStandby != "" && (off || agreed && c.st.StandbyReleased(r)):
 		c.savePair(c.nextPair(l, ""))
-	case pair.SyncStandby != "" && agreed && want != standby && l.observed && c.st.SyncState(r) == state.Synced:
+	case agreed && want != standby && l.observed && c.st.SyncState(r) == state.Synced:
 		c.broadcast(state.PairMsg{Op: state.PairRevoke, Pair: pair})
 	}
 	c.tellPair(l, r)
@@ -211,7 +219,7 @@ func (c *Core) lead(l *localService, r *state.Record) {
 	switch {
 	case c.st.StandbyWrites(r) && c.reached(l.checkup.answerAt):
 		c.confirmStall(l, r)
-	case alone && want != nil && agreed && !c.pairUntold(r) && !c.now.Before(l.syncAt):
+	case alone && want != nil && c.owns(r) && !c.pairUntold(r) && !c.now.Before(l.syncAt):
 		c.chooseStandby(l, r, want)
 	case alone && (!l.waitKnown || l.waitsFor != "") && !c.now.Before(l.releaseAt):
 		c.chooseStandby(l, r, nil)
@@ -243,7 +251,7 @@ func (c *Core) wantedStandby(l *localService, r *state.Record) *state.Node {
 		n := c.st.NodeNamed(f.Node)
 		return n == nil || c.provenOff(n.ID) || f.Node != present && f.Lag > syncLag
 	})
-	if present != "" && l.misses > 0 && l.misses < missesToRevoke {
+	if l.misses < missesToRevoke {
 		fit = append(fit, resource.Follower{Node: present})
 	}
 	return c.st.Node(c.st.PlanStandby(r, fit))

@@ -19,9 +19,8 @@ import (
 func (c *Core) runPromote(r *run) {
 	j, family := r.job, r.step.Node.Promotes()
 	l := c.copyOf(family)
-	missing := l == nil
-	if missing {
-		l = &localService{}
+	if l == nil {
+		l = &localService{initDone: true} // nothing of it runs
 	}
 	action := r.step.Action
 	if action != "status" {
@@ -32,11 +31,11 @@ func (c *Core) runPromote(r *run) {
 	}
 	c.addErrand(&errand{copy: l, served: r, may: func() bool { return c.permitted(j) }}, func(e *errand) {
 		switch {
-		case action == "stop" && (missing || l.stoppedForSure()):
+		case action == "stop" && l.stoppedForSure():
 			e.ended = AgentEnded{}
 		case action == "stop":
 			e.ended = e.demoteOrStop()
-		case missing || !l.started:
+		case !l.started:
 			e.ended = failure("the copy of %s is not running here", family)
 		case action == "start":
 			e.ended = e.promote(j.service)

@@ -1,0 +1,500 @@
+package executor
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+const pgFamily = "service:pg"
+
+// bench is node 1 of a cluster with a database, in a condition that a test sets by hand. No other node reacts.
+type bench struct {
+	*Core
+	t       *testing.T
+	l, role *localService
+	r, own  *state.Record
+	// results has the results of an action, in turn. The last one repeats, and without any it succeeds.
+	results map[string][]AgentEnded
+	// during runs while the agent of an action does.
+	during map[string]func()
+}
+
+func at(end uint64) *resource.Position {
+	return &resource.Position{System: "1", History: []resource.Timeline{{ID: 1}}, End: end}
+}
+
+// newBench returns a bench on which the role runs on primary, and standby is synchronous.
+func newBench(t *testing.T, primary, standby cluster.NodeID) *bench {
+	t.Helper()
+	c := newRig(t, 3, `<service name="pg" copies="all"><postgres name="main" data="/srv/pg"/></service>`+
+		`<service name="db"><promote service="pg"/></service>`).proc(1).Core
+	t.Cleanup(c.Close)
+	b := &bench{c, t, c.copyOf(pgFamily), c.local("service:db"), c.st.Records["service:db"], c.st.On(pgFamily, 1),
+		map[string][]AgentEnded{}, map[string]func(){}}
+	b.give(primary, api.ServiceStarted)
+	b.hear(primary, state.PairMsg{Op: state.PairSaved, Pair: b.st.PairOf(b.r).Next(1, b.st.NodeName(primary), "")})
+	b.hear(primary, state.PairMsg{Op: state.PairAppoint, Life: b.st.LifeOf(pgFamily, b.st.Node(standby)),
+		Pair: b.st.PairOf(b.r).Next(1, b.st.NodeName(primary), b.st.NodeName(standby))})
+	b.settings, b.onDisk = slices.Clone(b.st.Settings), slices.Clone(b.st.Settings)
+	b.l.mirror, b.l.checkup = mirror{}, checkup{probedAt: b.now, saves: -1}
+	b.role.tree = b.conf.tree[b.role.name]
+	if name := b.st.NodeName(standby); primary == 1 {
+		b.l.promoted, b.role.started, b.role.possiblyRunning = true, true, true
+		b.l.waitsFor, b.l.waitKnown, b.l.observed, b.l.observeAt = name, true, true, b.now.Add(time.Hour)
+		b.l.followers = []resource.Follower{{Node: name}}
+	}
+	clear(b.inFlight)
+	return b
+}
+
+// give sets the owner and the state of the role.
+func (b *bench) give(owner cluster.NodeID, to api.ServiceState) {
+	b.r.Owner, b.r.State, b.r.OwnerInstance = owner, to, cmp.Or(b.st.Node(owner), &state.Node{}).Instance
+}
+
+// hear applies a message of a node.
+func (b *bench) hear(id cluster.NodeID, m state.Message) {
+	b.t.Helper()
+	if _, err := b.st.Apply(b.st.Node(id).Process(), b.engine.view, m.Encode(b.stamp())); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// knows makes a pair that only this node knows of. It is on the disk.
+func (b *bench) knows(primary, standby string) {
+	b.savePair(b.pair(pgFamily).Next(1, primary, standby))
+	b.onDisk, b.out = b.settings, nil
+}
+
+// run lets the errands work. It returns the agents and saves in their order, and then the kinds of the messages.
+func (b *bench) run() string {
+	var did []string
+	for b.advanceErrands(); len(b.out) > 0; b.advanceErrands() {
+		a := b.out[0]
+		b.out = b.out[1:]
+		switch a := a.(type) {
+		case SaveSettings:
+			did, b.onDisk, b.saves = append(did, "save"), a.Settings, b.saves+1
+		case RunAgent:
+			x, action := a.Call.Copy, a.Call.Action
+			did = append(did, strings.TrimSpace(action+" "+x.SyncStandby))
+			if do := b.during[action]; do != nil {
+				do()
+			}
+			var end AgentEnded
+			if all := b.results[action]; len(all) > 0 {
+				end, b.results[action] = all[0], all[min(1, len(all)-1):]
+			}
+			e := b.errandOf(a.ID)
+			e.runID, e.ended = 0, end
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(b.inFlight)) {
+		key = strings.NewReplacer("pair 0", "saved", "pair 1", "appoint", "pair 2", "revoke", "pair 3", "resign",
+			"pair 4", "observe", pgFamily, "").Replace(key)
+		did = append(did, "tell "+strings.Fields(key)[0])
+	}
+	return strings.Join(did, ", ")
+}
+
+// keep takes one step of keepPairs.
+func (b *bench) keep() string {
+	b.keepPairs()
+	return b.run()
+}
+
+// errand runs a function as an errand, and returns what it has done and its exit status.
+func (b *bench) errand(do func(*errand) AgentEnded) string {
+	end := AgentEnded{Exit: -1}
+	b.addErrand(b.routine(b.l), func(e *errand) { end = do(e) })
+	return strings.TrimSpace(fmt.Sprint(b.run(), " => ", end.Exit, " ", end.Reason))
+}
+
+func (b *bench) cancel() { b.cancelErrands(func(*errand) bool { return true }) }
+
+func (b *bench) fails(action string, exits ...int) {
+	for _, exit := range exits {
+		b.results[action] = append(b.results[action],
+			AgentEnded{Exit: max(exit, -exit), Unknown: exit < 0, Reason: fmt.Sprint(action, exit)})
+	}
+}
+
+// benchCase is a story on a new bench. want is its result, or with "..." at the end the beginning of that.
+type benchCase struct {
+	name, want string
+	play       func(b *bench) any
+}
+
+func playBench(t *testing.T, primary, standby cluster.NodeID, all []benchCase) {
+	t.Helper()
+	for _, tc := range all {
+		got := fmt.Sprint(tc.play(newBench(t, primary, standby)))
+		if head, cut := strings.CutSuffix(tc.want, "..."); got != tc.want && !(cut && strings.HasPrefix(got, head)) {
+			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
+		}
+	}
+}
+
+// keeps returns the story in which keepPairs follows a change.
+func keeps(change func(*bench)) func(*bench) any {
+	return func(b *bench) any { change(b); return b.keep() }
+}
+
+func TestPair_Primary(t *testing.T) {
+	t.Parallel()
+	due := func(then func(*bench)) func(*bench) any {
+		return keeps(func(b *bench) { b.l.observeAt = time.Time{}; b.l.tellAt = b.now.Add(time.Hour); then(b) })
+	}
+	lost := func(b *bench) { b.l.followers, b.l.misses = nil, missesToRevoke }
+	alone := func(b *bench) {
+		b.knows("n1", "")
+		b.hear(1, state.PairMsg{Op: state.PairSaved, Pair: b.pair(pgFamily)})
+		b.l.waitsFor = ""
+	}
+	// sees lets the primary observe a position, after the state has heard of another one.
+	sees := func(known, seen *resource.Position) func(*bench) any {
+		return due(func(b *bench) {
+			followers := []resource.Follower{{Node: "n2"}}
+			b.hear(1, state.PairMsg{Op: state.PairObserve, Pair: b.pair(pgFamily),
+				Observation: state.Observation{Followers: followers, Position: *known}})
+			b.results[resource.ActionFollowers] = []AgentEnded{{Report: resource.Report{Followers: followers,
+				Position: seen}}}
+		})
+	}
+	const observes = "followers n2, tell observe"
+	playBench(t, 1, 2, []benchCase{
+		{"it observes", "followers n2", due(func(*bench) {})},
+		{"not during a job", "", due(func(b *bench) { b.l.job = &job{purpose: forRepair} })},
+		{"not with a copy that is not started", "", due(func(b *bench) { b.l.started = false })},
+		{"or is another process's", "", due(func(b *bench) { b.own.OwnerInstance++ })},
+		{"or is not promoted", "", due(func(b *bench) { b.l.promoted = false })},
+		{"or without a role", "", due(func(b *bench) { delete(b.locals, b.role.name) })},
+		{"not while rgmanager ends", "", due(func(b *bench) { b.shutdown.keepServices = true })},
+		{"nothing is told after it has left", "", due(func(b *bench) { b.knows("n1", ""); b.shutdown.left = true })},
+		{"a position that has grown can wait", "followers n2", sees(at(5), at(6))},
+		{"so can none", "followers n2", sees(at(5), nil)},
+		{"a new timeline cannot", observes,
+			sees(at(5), &resource.Position{System: "1", History: []resource.Timeline{{ID: 2, Begin: 5}}, End: 6})},
+		{"an observation that is broken off asks for no check", "false", func(b *bench) any {
+			b.l.checkNow, b.during[resource.ActionFollowers] = false, b.cancel
+			b.fails(resource.ActionFollowers, 1)
+			due(func(*bench) {})(b)
+			return b.l.checkNow
+		}},
+		{"a standby that is lost is revoked", "tell revoke", keeps(lost)},
+		{"not by a node that the state does not know as the owner", "", keeps(func(b *bench) {
+			lost(b)
+			b.r.OwnerInstance++
+		})},
+		{"a primary that the pair does not name makes a new one", "save, tell saved", keeps(func(b *bench) {
+			b.hear(2, state.PairMsg{Op: state.PairSaved, Pair: b.pair(pgFamily).Next(1, "n3", "")})
+		})},
+		{"alone, it chooses a standby", "sync n2, save", keeps(alone)},
+		{"not while the others know an older pair", "tell saved",
+			keeps(func(b *bench) { alone(b); b.knows("n1", "") })},
+		{"or another owner", "", keeps(func(b *bench) { alone(b); b.r.OwnerInstance++ })},
+		{"not one that is proven off, or unknown", "", keeps(func(b *bench) {
+			alone(b)
+			b.l.followers = append(b.l.followers, resource.Follower{Node: "stranger"})
+			b.heirs.offProofs[2] = MemberProvenOff{Node: 2, Ring: b.engine.ring}
+		})},
+		{"a choice that is broken off appoints nobody", "sync n2", keeps(func(b *bench) {
+			alone(b)
+			b.during[resource.ActionSync] = b.cancel
+		})},
+		{"lag and backlog add up, and count after lagLimit", "[] [n2 n3]", func(b *bench) any {
+			b.l.followers = []resource.Follower{{Node: "n2", Lag: syncLag, Backlog: 1}}
+			first := b.lagging(b.l, b.r)
+			b.now = b.now.Add(lagLimit)
+			return fmt.Sprint(first, b.lagging(b.l, b.r))
+		}},
+		{"a switchover waits for its target, and then stays", "true true 1 false", func(b *bench) any {
+			b.r.Task, b.r.State, b.r.AfterStop, b.r.Target = state.TaskStop, api.ServiceStopping,
+				state.AfterStopRelocate, 3
+			b.r.Epoch, b.agenda.dueAt, b.agenda.touched = 9, b.now.Add(time.Hour), nil
+			waits := b.awaitsStandby(b.role, b.r)
+			due := b.agenda.dueAt.Equal(b.now.Add(CatchUpLimit))
+			b.now = b.now.Add(CatchUpLimit)
+			b.awaitsStandby(b.role, b.r)
+			b.role.started = false
+			return fmt.Sprint(waits, due, len(b.agenda.touched), b.awaitsStandby(b.role, b.r))
+		}},
+	})
+}
+
+func TestPair_Stall(t *testing.T) {
+	t.Parallel()
+	stalled := resource.Health{Stalled: "frozen"}
+	stall := func(b *bench) {
+		b.hear(b.r.Owner, state.HealthMsg{Service: pgFamily})
+		b.hear(b.r.Owner, state.HealthMsg{Service: pgFamily, Health: stalled})
+	}
+	answered := func(b *bench) { stall(b); b.hear(2, state.HealthMsg{Service: pgFamily, Stall: b.st.Stall(b.r)}) }
+	fails := func(meanwhile func(*bench)) func(*bench) any {
+		return func(b *bench) any {
+			answered(b)
+			b.results["status"] = []AgentEnded{{Exit: resource.ExitPromoted,
+				Report: resource.Report{Health: &stalled}}}
+			b.during["status"] = func() { meanwhile(b) }
+			b.confirmStall(b.l, b.r)
+			b.run()
+			return b.l.checkFailed
+		}
+	}
+	playBench(t, 1, 2, []benchCase{
+		{"it is confirmed", "true", fails(func(*bench) {})},
+		{"the answer is to a later stall", "false", fails(answered)},
+		{"the standby has become unfit", "false", fails(func(b *bench) {
+			b.hear(2, state.HealthMsg{Service: pgFamily, Health: resource.Health{Unfit: "full"}})
+		})},
+		{"the role has gone", "false", fails(func(b *bench) { b.r.OwnerInstance++ })},
+	})
+	playBench(t, 2, 1, []benchCase{
+		{"a standby that was paused does not answer", "status", func(b *bench) any {
+			stall(b)
+			b.results["status"] = []AgentEnded{{Report: resource.Report{Health: &resource.Health{}}}}
+			b.during["status"] = func() { b.pause.active = true }
+			b.answerStall(b.l, b.r)
+			return b.run()
+		}},
+	})
+}
+
+func TestPair_Standby(t *testing.T) {
+	t.Parallel()
+	revoked := func(b *bench) { b.hear(2, state.PairMsg{Op: state.PairRevoke, Pair: b.st.PairOf(b.r)}) }
+	stopped := func(b *bench) { b.give(0, api.ServiceStopped); b.l.position, b.l.followedAt = at(5), b.now }
+	// failed lets the promotion of this node have failed, beside an old primary that holds as much.
+	failed := func(then func(*bench)) func(*bench) any {
+		return func(b *bench) any {
+			stopped(b)
+			b.hear(2, state.HoldingMsg{Service: pgFamily, Holding: state.Holding{Read: true, Position: at(5)}})
+			b.l.rollback = &rollback{to: b.pair(pgFamily), end: at(5)}
+			b.knows("n1", "")
+			then(b)
+			b.keepPairs()
+			return fmt.Sprint(b.pair(pgFamily).Primary, " ", b.l.rollback != nil)
+		}
+	}
+	wantRebuild := func(b *bench) {
+		b.hear(2, state.RequestMsg{Request: state.SetAttribute{Attribute: api.Attribute{
+			Node: "n1", Name: resource.RebuildAttribute(pgFamily), Value: "1", Lifetime: api.UntilReboot}}})
+		b.knows("n2", "")
+	}
+	playBench(t, 2, 1, []benchCase{
+		{"it follows", "follow", keeps(func(*bench) {})},
+		{"not while it is promoted", "", keeps(func(b *bench) { b.l.promoted = true })},
+		{"or its role may be running", "", keeps(func(b *bench) { b.role.possiblyRunning = true })},
+		{"the state may know a newer pair than the disk", "n2", func(b *bench) any {
+			b.settings = nil
+			return b.pair(pgFamily).Primary
+		}},
+		{"it resigns", "follow, tell resign", keeps(revoked)},
+		{"not from a pair that it has left", "follow, tell saved",
+			keeps(func(b *bench) { revoked(b); b.knows("n1", "") })},
+		{"it says what it holds", "tell holding", keeps(stopped)},
+		{"not before its start has ended", "", keeps(func(b *bench) { stopped(b); b.l.started = false })},
+		{"or for another process", "", keeps(func(b *bench) { stopped(b); b.own.OwnerInstance++ })},
+		{"it knows that while it looks again, and not while it follows", "true false", func(b *bench) any {
+			b.give(0, api.ServiceStopped)
+			b.l.position = at(5)
+			b.results[resource.ActionFollow] = []AgentEnded{{Report: resource.Report{Position: at(5)}}}
+			b.follow(b.l, b.r)
+			looking := b.l.position != nil
+			b.run()
+			b.give(2, api.ServiceStarted)
+			b.keep()
+			return fmt.Sprint(looking, b.l.position != nil)
+		}},
+		{"a new primary ends only the follow of this copy", "[true false false]", func(b *bench) any {
+			return b.canceledBy(func() { b.follow(b.l, b.r) })
+		}},
+		{"a follow that fails during a stop reports nothing", "false", func(b *bench) any {
+			b.fails(resource.ActionFollow, 1)
+			b.during[resource.ActionFollow] = func() { b.l.started = false }
+			b.keep()
+			return b.l.checkFailed
+		}},
+		{"a rebuild needs a primary", "false", func(b *bench) any {
+			wantRebuild(b)
+			b.give(0, api.ServiceStopped)
+			b.follow(b.l, b.r)
+			return b.l.rebuilding
+		}},
+		{"and happens once", "false true", func(b *bench) any {
+			wantRebuild(b)
+			b.l.rebuilt = true
+			b.follow(b.l, b.r)
+			again := b.l.rebuilding
+			b.run()
+			return fmt.Sprint(again, b.l.rebuilt)
+		}},
+		{"a rollback", "n2 false", failed(func(*bench) {})},
+		{"none while the copy may be promoted", "n1 true", failed(func(b *bench) { b.l.promoted = true })},
+		{"or is being promoted again", "n1 true",
+			failed(func(b *bench) { b.addErrand(b.routine(b.l), func(*errand) {}) })},
+		{"none after another node has got the pair", "n3 false", failed(func(b *bench) { b.knows("n3", "") })},
+	})
+}
+
+// canceledBy says which errands a function cancels: a routine one of the copy, another one, and one of another copy.
+func (b *bench) canceledBy(do func()) (canceled []bool) {
+	all := []*errand{b.routine(b.l), {copy: b.l}, b.routine(&localService{})}
+	for _, e := range all {
+		b.addErrand(e, func(*errand) {})
+	}
+	do()
+	for _, e := range all {
+		canceled = append(canceled, e.canceled)
+	}
+	return canceled
+}
+
+func TestRole_Promotion(t *testing.T) {
+	t.Parallel()
+	promotes := func(meanwhile func(*bench)) func(*bench) any {
+		return func(b *bench) any {
+			b.give(1, api.ServiceStarting)
+			b.during[resource.ActionReach] = func() { meanwhile(b) }
+			return b.errand(func(e *errand) AgentEnded { return e.promote(b.role) })
+		}
+	}
+	const refused = "=> 1 the copy of service:pg is no longer known..."
+	playBench(t, 2, 1, []benchCase{
+		{"the pair is saved first", "reach, save, promote => 0", promotes(func(*bench) {})},
+		{"the right has ended meanwhile", "reach " + refused, promotes(func(b *bench) {
+			b.hear(1, state.PairMsg{Op: state.PairRevoke, Pair: b.pair(pgFamily)})
+		})},
+		{"it has given the pair away", "reach " + refused, promotes(func(b *bench) { b.knows("n2", "") })},
+		{"it has made the pair as an heir", "reach, promote => 0", promotes(func(b *bench) {
+			b.hear(1, state.PairMsg{Op: state.PairRevoke, Pair: b.pair(pgFamily)})
+			b.knows("n1", "")
+		})},
+		{"the role has been removed", "reach " + refused, promotes(func(b *bench) { delete(b.st.Records, b.r.Name) })},
+		{"it is broken off", "reach => 1 cannot save...", promotes(func(b *bench) { b.cancel() })},
+		{"the node is paused, and then it is broken off", "reach => -1 n2", func(b *bench) any {
+			did := promotes(func(b *bench) { b.pause.active = true })(b)
+			b.cancel()
+			return fmt.Sprint(did, " ", b.run(), b.pair(pgFamily).Primary)
+		}},
+		{"it is broken off at once", "=> 1 the promotion was broken off", func(b *bench) any {
+			return b.errand(func(e *errand) AgentEnded { b.cancel(); return e.promote(b.role) })
+		}},
+		{"the role has left before", "=> 1 service:db has left the configuration", func(b *bench) any {
+			delete(b.st.Records, b.r.Name)
+			return promotes(nil)(b)
+		}},
+		{"an OCF agent has no pair", "promote => 0", func(b *bench) any {
+			b.st.PolicyOf(b.r).Roles[0].Synchronous = false
+			return promotes(nil)(b)
+		}},
+		{"the end of the data is not known after an attempt", "true", func(b *bench) any {
+			b.fails(resource.ActionPromote, 1)
+			promotes(func(b *bench) {
+				b.l.rollback = &rollback{end: at(5)}
+				b.knows("n1", "")
+			})(b)
+			return b.l.rollback.end == nil
+		}},
+	})
+}
+
+func TestRole_Demotion(t *testing.T) {
+	t.Parallel()
+	const promoted, unknown = resource.ExitPromoted, -1
+	// demotes ends the first action with one status, and the checks with others. A negative one has found nothing out.
+	demotes := func(change func(*bench), first int, checks ...int) func(*bench) any {
+		return func(b *bench) any {
+			b.fails(resource.ActionDemote, first)
+			b.fails("status", checks...)
+			b.l.checkNow = false
+			change(b)
+			return fmt.Sprint(b.errand((*errand).demote), "; check ", b.l.checkNow)
+		}
+	}
+	same, probe := func(*bench) {}, func(b *bench) { b.l.promoted = false }
+	unstarted := func(b *bench) { b.l.promoted, b.l.possiblyRunning = false, false }
+	checks := func(exit int) func(*bench) any {
+		return func(b *bench) any {
+			b.l.promoted, b.l.checkNow = false, false
+			b.fails("status", exit)
+			return fmt.Sprint(b.errand((*errand).checkPromoted), "; ", b.l.promoted, b.l.checkNow)
+		}
+	}
+	const done = "demote, status => 0; check false"
+	playBench(t, 1, 2, []benchCase{
+		{"it fails, and has worked", done, demotes(same, 1, 0)},
+		{"it fails", "demote, status => 1 demote1...", demotes(same, 1, promoted)},
+		{"it lies", "demote, status => 1 postgres:main of service:pg@n1 is not demoted...",
+			demotes(same, 0, promoted)},
+		{"it stops the server", "demote, status => 0; check true", demotes(same, 0, resource.ExitNotRunning)},
+		{"the check finds nothing out", "demote, status => 1 status-1...", demotes(same, 0, unknown)},
+		{"nothing was promoted", "status => 0...", demotes(probe, 0, 0)},
+		{"something was", "status, " + done, demotes(probe, 0, promoted, 0)},
+		{"that is not known", "status, " + done, demotes(probe, 0, -resource.ExitNotRunning, 0)},
+		{"the agent is missing, and never ran", "status => 0...", demotes(unstarted, 0, resource.ExitNotInstalled)},
+		{"it is missing now", "status, " + done, demotes(probe, 0, resource.ExitNotInstalled, 0)},
+		{"it never ran, but is promoted", "status, " + done, demotes(unstarted, 0, promoted, 0)},
+		{"a stop that fails gives its reason", "demote, status, stop, stop => 1 stop1", func(b *bench) any {
+			b.fails("status", promoted)
+			b.fails("stop", 1, 0)
+			return b.errand((*errand).demoteOrStop)
+		}},
+		{"one that is broken off stops nothing", "demote => 1 postgres:main of...", func(b *bench) any {
+			b.during[resource.ActionDemote] = b.cancel
+			return b.errand((*errand).demoteOrStop)
+		}},
+		{"a check finds it promoted", "status => 0; true false", checks(promoted)},
+		{"or failed", "status => 9 status9; false true", checks(resource.ExitFailedPromoted)},
+	})
+}
+
+// TestRole_StandsInForAnAgent: the actions of a <promote> whose copy is stopped or missing, or has other work.
+func TestRole_StandsInForAnAgent(t *testing.T) {
+	t.Parallel()
+	begin := func(b *bench, action string) *errand {
+		step := &resource.Step{Call: resource.Call{Node: b.role.tree.Children[0], Action: action}}
+		b.runPromote(&run{job: &job{service: b.role}, step: step})
+		e := b.errands.all[len(b.errands.all)-1]
+		e.served, e.ended = nil, AgentEnded{Exit: -1}
+		return e
+	}
+	does := func(action string, change func(*bench)) func(*bench) any {
+		return func(b *bench) any {
+			change(b)
+			e := begin(b, action)
+			return strings.TrimSpace(fmt.Sprint(b.run(), " => ", e.ended.Exit, " ", e.ended.Reason))
+		}
+	}
+	missing := func(b *bench) { b.conf.copies = nil }
+	stopped := func(b *bench) { b.l.started, b.l.possiblyRunning = false, false }
+	const notRunning = "=> 1 the copy of service:pg is not running here"
+	playBench(t, 1, 2, []benchCase{
+		{"a stop without a copy", "=> 0", does("stop", missing)},
+		{"with a stopped one", "=> 0", does("stop", stopped)},
+		{"with one that nobody has looked at", "demote, status => 0", does("stop", func(b *bench) {
+			stopped(b)
+			b.l.initDone = false
+		})},
+		{"a start without a copy", notRunning, does("start", missing)},
+		{"with a stopped one", notRunning, does("start", stopped)},
+		{"another action", fmt.Sprint("=> ", unimplemented), does("migrate", func(*bench) {})},
+		{"a start ends the routine of its copy", "[true false false]", func(b *bench) any {
+			return b.canceledBy(func() { begin(b, "start") })
+		}},
+		{"but not a look at its data", "[false false false]", func(b *bench) any {
+			b.l.followsNobody = true
+			return b.canceledBy(func() { begin(b, "start") })
+		}},
+	})
+}
