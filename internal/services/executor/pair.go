@@ -249,9 +249,9 @@ func (c *Core) wantedStandby(l *localService, r *state.Record) *state.Node {
 	present := c.pair(l.family).SyncStandby
 	fit := slices.DeleteFunc(slices.Clone(l.followers), func(f resource.Follower) bool {
 		n := c.st.NodeNamed(f.Node)
-		return n == nil || c.provenOff(n.ID) || f.Node != present && f.Lag > syncLag
+		return n == nil || c.provenOff(n.ID) || f.Lag > syncLag
 	})
-	if l.misses < missesToRevoke {
+	if l.misses < missesToRevoke { // however far it lags
 		fit = append(fit, resource.Follower{Node: present})
 	}
 	return c.st.Node(c.st.PlanStandby(r, fit))
