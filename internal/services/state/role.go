@@ -162,7 +162,7 @@ func (s *State) servePromote(r *Record, from requester, q Promote) (api.Result, 
 func (s *State) force(r *Record, q Promote) bool {
 	family, name := s.PolicyOf(r).Synchronous(), s.NodeName(q.Node)
 	pair, who := s.Settings.Pair(family), cmp.Or(q.RequestedBy, "somebody")
-	switch complete := family != "" && s.complete(r, name); {
+	switch complete := s.complete(r, name); {
 	case complete && pair.Primary == "":
 		s.log(0, platform.LevelNotice, r, "%s names %s as the first primary of %s", who, name, r.Name)
 	case complete:

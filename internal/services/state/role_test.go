@@ -67,6 +67,9 @@ func TestRole_Scores(t *testing.T) {
 			return fmt.Sprint(d.eligible(), " ", d.st.Settings.count(SettingPair),
 				d.st.Settings.count(SettingPosition))
 		}},
+		{"without a score, a person must accept the loss", "false", func(d database) any {
+			return d.st.force(d.scored().stop().r, Promote{Service: d.r.Name, Node: nodeC})
+		}},
 		{"it falls below another", "stopping to 2 []: the promotion score of a has fallen below that of b",
 			falls("0", "5", "1")},
 		{"it falls to another", "started to 0 [3]", falls("1", "5", "1")},
@@ -117,10 +120,10 @@ func TestRole_Shown(t *testing.T) {
 				x := d.st.Replication(d.r)
 				return fmt.Sprint(x.On("c").Health.Unfit == "", x.On("a").Complete)
 			}},
-		{"the roles of copies", "promoted/unpromoted//", func(d database) any {
+		{"the roles of copies", "promoted/unpromoted//.", func(d database) any {
 			d.ask("disable", d.copy(nodeC))
 			return d.st.Role(d.copy(nodeA)) + "/" + d.st.Role(d.copy(nodeB)) + "/" + d.st.Role(d.copy(nodeC)) + "/" +
-				d.st.Role(d.r)
+				d.st.Role(d.r) + "."
 		}},
 		{"a copy whose role is stopping", "unpromoted", func(d database) any {
 			d.from(nodeC, RequestMsg{1, Disable{d.r.Name}})
@@ -136,6 +139,11 @@ func TestRole_Shown(t *testing.T) {
 			d.stop().st.Node(nodeA).Standby = true
 		})},
 		{"an eligible node is lost", "eligible a", wait(func(d database) { d.alone(); lose(d.stop(), nodeA) })},
+		{"the primary has all data, but another role has no score", "eligible a", wait(func(d database) {
+			d.alone()
+			p := d.stop().st.PolicyOf(d.r)
+			p.Roles = append(p.Roles, Role{Of: pg, Scores: []string{"none"}})
+		})},
 		{"the primary is no node", "eligible x",
 			wait(func(d database) { d.stop().st.mergePair(d.pair().Next(d.now, "x", "")) })},
 		{"the copy with a score is stopped", "eligible ", wait(func(d database) {
