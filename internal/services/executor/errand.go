@@ -116,7 +116,7 @@ func (c *Core) reached(t time.Time) bool {
 // await waits until something is true. It reports false if the errand is canceled first.
 func (e *errand) await(done func() bool) bool {
 	for !e.canceled && !done() {
-		e.canceled = !e.yield(struct{}{}) || e.canceled
+		e.yield(struct{}{}) // Close cancels an errand before it stops it
 	}
 	return !e.canceled
 }
@@ -131,7 +131,6 @@ func (e *errand) run(call resource.Call) AgentEnded {
 	c.do(RunAgent{ID: e.runID, Service: e.copy.name, Call: call, FailureExpected: call.Probe || call.Copy.Probe})
 	for e.runID != 0 {
 		if !e.yield(struct{}{}) {
-			e.canceled = true
 			return AgentEnded{Exit: 1}
 		}
 	}

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 
@@ -163,5 +164,154 @@ func TestCopy_AboutToStop(t *testing.T) {
 		if got := p.aboutToStop(l); got != c.want {
 			t.Errorf("%s: %t", c.name, got)
 		}
+	}
+}
+
+func TestCopy_Relations(t *testing.T) {
+	t.Parallel()
+	const more = `<service name="far" copies="all" domain="only1"/>` +
+		`<service name="db" copies="all"><promote service="data"/></service>`
+	for _, c := range []struct {
+		name, want string
+		change     func([]state.ServicePolicy)
+	}{
+		{"a role needs its copy", "[service:data]", func([]state.ServicePolicy) {}},
+		{"not one that comes later", "[]", slices.Reverse[[]state.ServicePolicy]},
+		{"nor itself", "[]", func(all []state.ServicePolicy) {
+			for _, p := range all {
+				for i := range p.Require {
+					p.Require[i].Service = p.Family()
+				}
+			}
+		}},
+	} {
+		p := newRig(t, 3, twoAgents+more+web).proc(2)
+		plain, role := p.local("service:web"), p.copyOf("service:db")
+		plain.needs = []string{"service:data"} // from an older configuration
+		c.change(p.conf.policy.Services)
+		p.indexRelations(&resource.Set{Tree: slices.Collect(maps.Values(p.conf.tree))})
+		if got := fmt.Sprint(role.needs); got != c.want || plain.needs != nil {
+			t.Errorf("%s: it needs %s, and web needs %v", c.name, got, plain.needs)
+		}
+		if len(p.conf.copies) != 2 || !slices.Equal(p.conf.needy, []*localService{role}) {
+			t.Errorf("%s: %d copies, and %d services that need others", c.name, len(p.conf.copies), len(p.conf.needy))
+		}
+	}
+}
+
+// The state may still name nodes and services that the configuration of this node has lost.
+func TestCopy_OutOfTheConfiguration(t *testing.T) {
+	t.Parallel()
+	r, l := withCopies(t, twoAgents+promoter)
+	p := r.proc(1)
+	conf, db := p.conf.current.Config, p.st.Records["service:db"]
+	conf.Node("n2").Address = "192.0.2.2"
+	all := p.conf.policy.Services
+	all[slices.IndexFunc(all, func(x state.ServicePolicy) bool { return x.Name == "service:data@n3" })].Name += "x"
+	db.State, db.Owner = api.ServiceStarted, 9
+	if x := p.describeCopy(l); !slices.Equal(x.Hosts, []string{"n1", "192.0.2.2", "n3x"}) || x.Primary != "" {
+		t.Errorf("the agents are told %+v", x)
+	}
+	role := p.local("service:db")
+	role.possiblyRunning, role.tree = true, p.conf.tree[role.name]
+	if p.roleOf(l) != role || p.roleOf(&localService{localCopy: localCopy{family: "service:other"}}) != nil {
+		t.Error("the role belongs to the wrong copy")
+	}
+	delete(p.st.Records, role.name)
+	if p.checkedCopy(&job{service: l}, resourcesOf(l)[0], resource.ExitPromoted); !l.promoted {
+		t.Error("the copy below a role that still runs here does not count as promoted")
+	}
+	p.self.Node = 9
+	if got := p.nameHere(l.tree); got != resource.CopyName(l.family, p.opt.Name) {
+		t.Errorf("a node that was removed calls its copy %s", got)
+	}
+	if role.tree, l.tree = nil, nil; p.roleOf(l) != nil || p.copyOf(l.family) != nil {
+		t.Error("a service without a tree was found")
+	}
+}
+
+// TestCopy_AwaitsOthers: what a job of a promoted copy waits for, and what it breaks off.
+func TestCopy_AwaitsOthers(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name          string
+		op            resource.Op
+		change        func(p *proc, l *localService)
+		demoted, wait bool
+	}{
+		{"a repair of something else", resource.CondStop, func(*proc, *localService) {}, false, false},
+		{"a repair of the promoted resource", resource.CondStop,
+			func(_ *proc, l *localService) { resourcesOf(l)[0].NeedStop = true }, true, true},
+		{"or of its parent", resource.CondStop, func(_ *proc, l *localService) { l.tree.NeedStop = true }, true, true},
+		{"a service that needs this very copy stops first", resource.Stop, func(p *proc, l *localService) {
+			role := p.local("service:db")
+			role.needs, role.job = []string{l.name}, &job{op: resource.Stop}
+		}, false, true},
+		{"it does not wait for itself", resource.Stop, func(p *proc, l *localService) {
+			l.needs, l.job, p.conf.needy = []string{l.name}, &job{op: resource.Stop}, []*localService{l}
+		}, true, true},
+	} {
+		r, l := withCopies(t, twoAgents+promoter)
+		p, j, foreign := r.proc(1), &job{service: l, op: c.op}, &errand{copy: &localService{}}
+		l.promoted = true
+		p.addErrand(foreign, func(*errand) {})
+		c.change(p, l)
+		if wait := p.awaitsOthers(j); wait != c.wait || j.demoted != c.demoted || foreign.canceled {
+			t.Errorf("%s: waits %t, demotes %t, cancels another copy's errand %t",
+				c.name, wait, j.demoted, foreign.canceled)
+		}
+		p.Close()
+	}
+}
+
+// TestErrand_Call: what the agent of an errand is told, and what counts of its answer.
+func TestErrand_Call(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		action                              string
+		enforce, probe                      bool
+		runs, enforced, mayFail, notesStall bool
+	}{
+		{action: "status", runs: true, notesStall: true},
+		{action: "status", enforce: true, probe: true, runs: true, enforced: true, mayFail: true, notesStall: true},
+		{action: resource.ActionDemote, runs: true, enforced: true},
+		{action: "unknown"},
+	} {
+		b := newBench(t, 1, 2)
+		n := b.l.tree.Promotables()[0]
+		n.EnforceTimeouts, b.l.possiblyRunning, b.out = c.enforce, !c.probe, nil
+		b.results[c.action] = []AgentEnded{{Report: resource.Report{Health: &resource.Health{Stalled: "it hangs"}}}}
+		b.addErrand(b.routine(b.l), func(e *errand) { e.call(n, c.action, nil) })
+		b.advanceErrands()
+		var a RunAgent
+		if len(b.out) > 0 {
+			a, _ = b.out[0].(RunAgent)
+		}
+		b.run()
+		if (a.ID != 0) != c.runs || a.Call.Enforced != c.enforced || a.FailureExpected != c.mayFail ||
+			(b.l.checkup.seen.Stalled != "") != c.notesStall {
+			t.Errorf("%+v: the call is %+v, and the health %+v", c, a, b.l.checkup.seen)
+		}
+	}
+}
+
+func TestErrand_Ends(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, 1, 2)
+	b.out = nil
+	var ends []int
+	for range 2 {
+		b.addErrand(b.routine(b.l), func(e *errand) {
+			ends = append(ends, e.call(b.l.tree.Promotables()[0], resource.ActionDemote, nil).Exit)
+		})
+	}
+	b.advanceErrands()
+	b.cancel()
+	if len(b.out) != 2 {
+		t.Errorf("one agent should be run and killed, and no other: %+v", b.out)
+	}
+	b.Close()
+	if b.advanceErrands() || !slices.Equal(ends, []int{1}) {
+		t.Errorf("after Close, an errand goes on, or its agent counts as done: %v", ends)
 	}
 }
