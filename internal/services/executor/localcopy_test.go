@@ -208,7 +208,8 @@ func TestCopy_OutOfTheConfiguration(t *testing.T) {
 	conf.Node("n2").Address = "192.0.2.2"
 	all := p.conf.policy.Services
 	all[slices.IndexFunc(all, func(x state.ServicePolicy) bool { return x.Name == "service:data@n3" })].Name += "x"
-	db.State, db.Owner = api.ServiceStarted, 9
+	owner := p.st.Node(3)
+	owner.ID, db.State, db.Owner, db.OwnerInstance = 9, api.ServiceStarted, 9, owner.Instance
 	if x := p.describeCopy(l); !slices.Equal(x.Hosts, []string{"n1", "192.0.2.2", "n3x"}) || x.Primary != "" {
 		t.Errorf("the agents are told %+v", x)
 	}
