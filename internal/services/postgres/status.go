@@ -296,9 +296,9 @@ func (p instance) inspectInTime(ctx context.Context, standby bool) {
 			x.health = own.Report.Health
 		}
 	})
-	ctx, cancel := context.WithTimeout(ctx, inspectLimit+round)
+	limited, cancel := context.WithTimeout(ctx, inspectLimit+round)
 	defer cancel()
-	if !a.wait(ctx) {
+	if !a.wait(limited) {
 		go func() { <-a.done; own.hangUp() }()
 		return
 	}
