@@ -80,6 +80,10 @@ type replica struct {
 	foreign bool
 	// refused says that its last follow has failed, to keep its data.
 	refused bool
+	// relapsed says that it has promoted itself at relapsedAt, after a demotion. No cluster can prevent that, so only
+	// its checks know.
+	relapsed   bool
+	relapsedAt time.Duration
 }
 
 // addDatabase adds a promotable resource, unless it is known.
@@ -113,6 +117,9 @@ func (d *database) on(node string) *replica {
 	}
 	return nil
 }
+
+// service returns the name of the copy.
+func (r *replica) service() string { return resource.CopyName(r.db.family, r.h.name) }
 
 // runs reports whether the server does anything now.
 func (r *replica) runs() bool {
@@ -193,7 +200,7 @@ func (r *replica) acknowledge() {
 // promote promotes a server that runs.
 func (r *replica) promote(standby *replica) {
 	d, w := r.db, r.h.w
-	r.waitsFor = standby
+	r.waitsFor, r.relapsed = standby, false
 	if r.promoted {
 		return
 	}
@@ -216,6 +223,7 @@ func (r *replica) promote(standby *replica) {
 
 // demote ends the promotion in order.
 func (r *replica) demote() {
+	r.relapsed = false
 	if r.promoted {
 		r.send()
 		r.promoted = false

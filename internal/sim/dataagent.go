@@ -49,7 +49,8 @@ func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 			role.mayRunOn[h.id] = true
 		}
 		d, fails := r.troubles(a.Service, action)
-		acts := !fails || w.chance(50)
+		flaw := h.strike(a)
+		acts := (!fails || w.chance(50)) && flaw.Manner.hasEffect()
 		p.After(w.upTo(d), func() {
 			if over {
 				return
@@ -58,7 +59,9 @@ func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 			if acts {
 				result = r.act(p, action, &facts)
 				w.flow()
+				h.undoLater(flaw, w.service(a.Service), r.key, r.undo(action))
 			}
+			result.Exit = flaw.exit(result.Exit)
 			switch {
 			case fails:
 				result = executor.AgentEnded{Exit: 1}
@@ -112,7 +115,7 @@ func (r *replica) act(p *rgmanagerProcess, action string, facts *resource.Copy) 
 	case !r.runs():
 		ok = action == resource.ActionDemote
 	case action == "status":
-		if r.promoted {
+		if r.promoted || r.relapsed {
 			end.Exit = resource.ExitPromoted
 		}
 		if d.score == "" {
@@ -171,7 +174,7 @@ func hasScore(c *executor.Core, r *replica) bool {
 
 // changed takes a new condition of the server. One that starts is never promoted.
 func (r *replica) changed(c condition) {
-	r.promoted = false
+	r.promoted, r.relapsed = false, false
 	r.showRole()
 	if p := r.h.rgmanager; p != nil && r.db.score != "" && (c == up || c == down) {
 		p.After(0, func() { r.rate(p, map[condition]int{up: 5}[c]) })

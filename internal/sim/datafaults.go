@@ -189,7 +189,7 @@ func (w *world) mayPromote(st *executor.Status, s *service, id cluster.NodeID) b
 			continue
 		}
 		for _, r := range d.replicas {
-			of := w.service(r.key[:len(r.key)-len(d.part)-1])
+			of := w.service(r.service())
 			if d.score != "" && r.h.id == id && (r.h.rgmanager == nil || !hasScore(r.h.rgmanager.Core(), r)) ||
 				d.score == "" && of.allows(r.h.id) && (!s.allows(r.h.id) || !w.fits(st, s, r.h)) {
 				return false

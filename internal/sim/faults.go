@@ -143,7 +143,13 @@ func (w *world) fault() {
 	}
 	h, s := w.anyHost(), w.anyService()
 	w.faults++
+	w.disturbedAt = w.sim.Now()
+	w.mendOldDefects()
 	switch {
+	case w.cfg.RandomDefects > 0 && w.chance(w.cfg.RandomDefects):
+		w.randomDefect(h, s)
+	case w.cfg.ByHand > 0 && w.chance(w.cfg.ByHand):
+		w.switchByHand(s, h)
 	case w.disk != nil && w.chance(diskFaults):
 		w.disk.Fault(w.disk.Members[w.rng.IntN(len(w.disk.Members))])
 	case len(w.databases) > 0 && w.chance(roleFaultShare):
@@ -585,10 +591,13 @@ func (w *world) sendRequest(h *host, r state.Request) {
 			switch r.(type) {
 			case state.Freeze:
 				s.leftToPeople = s.leftToPeople || s.name == service
+			case state.Disable:
+				s.userDisable = s.userDisable || s.name == service
 			case state.Disarm:
 				s.leftToPeople = true
 			}
 		}
+		w.disturbedAt = w.sim.Now()
 		w.line(h.id, true, platform.LevelInfo, "somebody on %s asks to %s %s", h.name, r, service)
 		p.Submit(r, w.recordRequest(p, r))
 	}

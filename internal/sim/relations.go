@@ -73,7 +73,7 @@ func (w *world) hasRoom(h *host, s *service, there func(*service) bool) bool {
 func (w *world) holds(c resource.Condition, h *host) bool {
 	if c.Service != "" {
 		return c.Not != slices.ContainsFunc(w.services, func(o *service) bool {
-			return o.family == c.Service && o.node == h.id
+			return o.family == c.Service && (o.node == h.id || o.clients.servedOn == h.id)
 		})
 	}
 	value, set := "", false

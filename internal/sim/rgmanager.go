@@ -128,7 +128,7 @@ func (p *rgmanagerProcess) Services(c *config.Config) (*resource.Set, []config.L
 func (p *rgmanagerProcess) Stepped() {
 	p.wake++
 	n := p.wake
-	sick := false
+	sick := p.h.w.cfg.hasDefects()
 	for _, c := range p.h.parts {
 		sick = sick || c == broken
 	}
@@ -218,6 +218,7 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 		end(10*time.Millisecond, func() int { return 1 }, true)
 		return
 	}
+	flaw := h.strike(a)
 	starts := a.Call.Action == "start" || a.Call.Action == "recover" // in place, after a check that failed
 	switch a.Call.Action {
 	case "start", "recover":
@@ -242,7 +243,7 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 		}
 	case "status":
 		d = w.upTo(30 * time.Millisecond)
-		if c := h.parts[key]; c != up {
+		if h.parts[key] != up && !h.leftovers[key] {
 			exit = 7
 		}
 	}
@@ -252,13 +253,12 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 	end(d, func() int {
 		switch {
 		case starts && exit == 0:
-			h.set(key, up)
+			h.started(flaw, s, key)
 		case a.Call.Action == "stop" && exit == 0:
-			h.set(key, down)
-			s.settle(h)
+			h.stopped(flaw, s, key)
 		case a.Call.Action == "migrate" && !h.migrated(s, a.Call.Target):
 			return 150 // it still runs here
 		}
-		return exit
+		return flaw.exit(exit)
 	}, false)
 }

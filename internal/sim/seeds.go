@@ -23,6 +23,11 @@ func (c Config) Check() error {
 	case len(c.Conf.Set(c.Rules).Tree) == 0:
 		return fmt.Errorf("it has no services: %w", ErrNothing)
 	}
+	for _, d := range c.Defects {
+		if err := d.check(c); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

@@ -26,6 +26,13 @@ type service struct {
 	policy    string
 	mayRunOn  map[cluster.NodeID]bool // where it may run, as far as anybody can know
 
+	members      []string      // the resources that can have a defect
+	vital        []string      // the keys of the resources that its clients need
+	noticeLimit  time.Duration // how long its checks need to find a failure
+	hardRecovery bool
+	sensor       bool // its start is a measurement, which is repeated on purpose
+	clients      clients
+
 	node       cluster.NodeID // where it runs wholly, 0 for nowhere
 	last       cluster.NodeID
 	since      time.Duration // of the present state
@@ -34,6 +41,8 @@ type service struct {
 	stats      ServiceStats
 	keepOnAdd  bool // not stopped when rgmanager starts
 	userStop   bool // a person has asked to stop it
+	// userDisable says that a person has asked to disable it.
+	userDisable bool
 	// leftToPeople says that it was frozen or disarmed, or that a stop of it has failed. Nobody waits for it then.
 	leftToPeople bool
 }
@@ -91,6 +100,7 @@ func (w *world) loadService(set *resource.Set, n *resource.Node, name string) *s
 			}
 		}
 	})
+	s.loadMembers(n)
 	s.domain = nil
 	if v, ok := n.Value("domain"); ok {
 		s.domain = set.Domain(v)
@@ -160,6 +170,9 @@ func (s *service) settle(h *host) {
 		}
 	}
 	delete(s.mayRunOn, h.id)
+	for _, key := range s.keys {
+		delete(h.starts, key)
+	}
 }
 
 // checkStart checks the rules that must hold whenever a resource of a service starts.
@@ -255,21 +268,24 @@ func (w *world) checkLiveness(st *executor.Status, limit time.Duration) {
 	}
 }
 
-// hasEligibleNode reports whether some node may run a stopped service. An exclusive service needs a node for
-// itself. With central processing it may take the node of a weaker one, which has a larger number.
+// hasEligibleNode reports whether some node may run a stopped service.
 func (w *world) hasEligibleNode(st *executor.Status, s *service) bool {
-	return slices.ContainsFunc(w.hosts, func(h *host) bool {
-		if !s.allows(h.id) || !w.fits(st, s, h) || !w.mayPromote(st, s, h.id) {
+	return slices.ContainsFunc(w.hosts, func(h *host) bool { return w.eligible(st, s, h) })
+}
+
+// eligible reports whether a node may run a service. An exclusive service needs a node for itself. With central
+// processing it may take the node of a weaker one, which has a larger number.
+func (w *world) eligible(st *executor.Status, s *service, h *host) bool {
+	if !s.allows(h.id) || !w.fits(st, s, h) || !w.mayPromote(st, s, h.id) {
+		return false
+	}
+	return !slices.ContainsFunc(st.Services, func(x api.Service) bool {
+		o := w.service(x.Name)
+		if o == nil || o == s || o.only != 0 || s.only != 0 || x.State != api.ServiceStarted || x.Owner != h.id {
 			return false
 		}
-		return !slices.ContainsFunc(st.Services, func(x api.Service) bool {
-			o := w.service(x.Name)
-			if o == nil || o == s || o.only != 0 || s.only != 0 || x.State != api.ServiceStarted || x.Owner != h.id {
-				return false
-			}
-			weaker := w.cfg.Conf.RM.CentralProcessing && o.exclusive > s.exclusive
-			return s.exclusive > 0 && !weaker || s.exclusive == 0 && o.exclusive > 0
-		})
+		weaker := w.cfg.Conf.RM.CentralProcessing && o.exclusive > s.exclusive
+		return s.exclusive > 0 && !weaker || s.exclusive == 0 && o.exclusive > 0
 	})
 }
 
@@ -277,6 +293,9 @@ func (w *world) hasEligibleNode(st *executor.Status, s *service) bool {
 func (w *world) observe() {
 	now := w.elapsed()
 	for _, s := range w.services {
+		if w.cfg.hasDefects() {
+			w.observeClients(s)
+		}
 		var at cluster.NodeID
 		for _, h := range w.hosts {
 			if !h.poweredOn || w.sim.Frozen(h.id) {

@@ -74,6 +74,13 @@ type Config struct {
 	// Blackouts is how many of a hundred faults are these: a person decides something, and
 	// all nodes may lose their power just then.
 	Blackouts int
+	// Defects begin with the faults, and end only after the services have been judged with them.
+	Defects []Defect
+	// RandomDefects is how many of a hundred faults are the beginning of a random Defect.
+	RandomDefects int
+	// ByHand is how many of a hundred faults are these: a person freezes a service or disarms the
+	// cluster, moves the service without rgmanager, and hands it back.
+	ByHand int
 	// Releases gives each daemon that starts a random release, as in an update that goes
 	// back and forth: it knows only the protocol versions of that release.
 	Releases bool
@@ -161,7 +168,9 @@ type world struct {
 	doubts            *int // while it is set, violations are only counted there
 	healedAt          time.Duration
 	decisions         []*decision
-	story             *story // nil when a user's configuration is simulated
+	defects           []*defect     // those of Config.Defects come first
+	disturbedAt       time.Duration // of the last fault or request
+	story             *story        // nil when a user's configuration is simulated
 	// skipped is how much of the story's time skipTo has left out. Nothing is skipped before faultEnd, nor until
 	// the cluster has been healthy for failureMemory.
 	skipped, faultEnd, failureMemory time.Duration
@@ -259,14 +268,24 @@ func (w *world) play() {
 	}
 	start := 20 * time.Second
 	end := start + w.cfg.Faults
-	w.sim.At(start, func() { w.nextFault(end) })
+	w.sim.At(start, func() {
+		for _, d := range w.cfg.Defects {
+			w.addDefect(d)
+		}
+		w.nextFault(end)
+	})
+	if w.cfg.hasDefects() {
+		w.watchStatus(0)
+	}
 	w.run(end)
 	if w.res.Stopped {
 		return
 	}
 	w.repair()
+	w.endure()
 	w.settle()
 	w.checkRecovered()
+	w.countGreen()
 	if len(w.res.Violations) > 0 {
 		w.dump()
 	}

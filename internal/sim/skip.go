@@ -84,13 +84,13 @@ func (w *world) settle() {
 }
 
 // recovered reports whether the cluster is at rest, and checkRecovered has nothing to say.
-func (w *world) recovered() bool {
-	if !w.healthy() {
-		return false
-	}
+func (w *world) recovered() bool { return w.healthy() && w.passes(w.checkRecovered) }
+
+// passes reports whether a check finds no violation, and records none.
+func (w *world) passes(check func()) bool {
 	doubts := 0
 	w.doubts = &doubts
-	w.checkRecovered()
+	check()
 	w.doubts = nil
 	return doubts == 0
 }

@@ -30,6 +30,9 @@ const exitViolated = 3
 // of 292 years holds with all that comes behind it.
 const maxHours = 1000000
 
+// defectShare of a hundred faults are defects, with --agents. Ours: a month has some dozens then.
+const defectShare = 20
+
 type tool struct {
 	env platform.Env
 }
@@ -52,6 +55,9 @@ func Command(env platform.Env) *cli.Command {
 			&cli.Float64Flag{Name: "hours", Value: 720, Usage: "`HOURS` with faults in each run"},
 			&cli.DurationFlag{Name: "every", Value: 4 * time.Hour, Usage: "mean `TIME` between faults of the cluster"},
 			&cli.BoolFlag{Name: "people", Usage: "people restart daemons and move services, too"},
+			&cli.BoolFlag{Name: "agents", Usage: "resource agents fail for good and lie, too"},
+			&cli.StringSliceFlag{Name: "defect",
+				Usage: "play with a `DEFECT` such as \"start of script:web fails on n1\"; may be repeated"},
 			&cli.Uint64Flag{Name: "seed", Usage: "run this `SEED` alone"},
 			&cli.BoolFlag{Name: "trace", Usage: "print what happened, with --seed"},
 			&cli.StringFlag{Name: "svg", Usage: "draw what happened into `FILE`, with --seed"},
@@ -158,6 +164,9 @@ func (t tool) readConfig(c *cli.Context) (sim.Config, error) {
 		Faults: time.Duration(c.Float64("hours") * float64(time.Hour)),
 		Every:  c.Duration("every"), Calm: !c.Bool("people"), Trace: c.IsSet("seed"), Together: true,
 		Fencing: true, Events: 10}
+	if err := addDefects(c, &cfg); err != nil {
+		return cfg, err
+	}
 	if err := cfg.Check(); err != nil {
 		return cfg, cmdline.Fail("haobox simulate: %s: %v", file, err)
 	}
@@ -167,6 +176,21 @@ func (t tool) readConfig(c *cli.Context) (sim.Config, error) {
 			"%v (ccs_config_validate prints all faults)\n", report.Issues[i])
 	}
 	return cfg, nil
+}
+
+// addDefects adds the faults of --agents and --defect.
+func addDefects(c *cli.Context, cfg *sim.Config) error {
+	if c.Bool("agents") {
+		cfg.RandomDefects = defectShare
+	}
+	for _, text := range c.StringSlice("defect") {
+		d, err := sim.ParseDefect(text)
+		if err != nil {
+			return exit.Errorf(cmdline.ExitUsage, "haobox simulate: %v", err)
+		}
+		cfg.Defects = append(cfg.Defects, d)
+	}
+	return nil
 }
 
 func draw(file string, conf *config.Config, r *sim.Result) error {

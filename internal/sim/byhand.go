@@ -1,0 +1,105 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+// handLimit is how long work by hand takes, and how long the cluster has afterwards to find out about it. No other
+// fault happens meanwhile.
+const handLimit = 45 * time.Second
+
+// switchByHand has an administrator freeze a service or disarm the cluster, move the service with its own tools, and
+// hand it back. All rules hold throughout, and the service must stay where it was put.
+func (w *world) switchByHand(s *service, to *host) {
+	from := w.host(s.node)
+	if from == nil || from == to || !w.mayMoveByHand(s, to) {
+		return
+	}
+	leave, resume := w.handOver(s)
+	w.noFaultsUntil = w.sim.Now() + w.noteFaultDuration(3*handLimit)
+	w.sendAll(from, leave)
+	w.sim.After(w.between(2*time.Second, handLimit/2), func() {
+		if s.node == from.id && w.healthyBut() {
+			w.moveByHand(s, from, to)
+		}
+	})
+	w.sim.After(w.between(handLimit/2, handLimit), func() {
+		at := s.node
+		w.sendAll(w.anyHost(), resume)
+		w.sim.After(handLimit, func() { w.checkAccepted(s, at == to.id, to) })
+	})
+}
+
+// mayMoveByHand reports whether the cluster is at rest, and its rules have nothing against a service on a host.
+func (w *world) mayMoveByHand(s *service, to *host) bool {
+	if s.only != 0 || s.keepOnAdd || len(w.defects) > 0 || !w.healthy() {
+		return false
+	}
+	st := to.rgmanager.Core().Status()
+	unusual := func(x api.Service) bool { return x.Flags != 0 || x.State != api.ServiceStarted }
+	if st.Locked || st.DisarmedUntil != 0 || slices.ContainsFunc(st.Services, unusual) || !w.eligible(&st, s, to) {
+		return false
+	}
+	return !slices.ContainsFunc(w.databases, func(d *database) bool {
+		return slices.Contains(s.Promotes, d.family) && (d.score == "" || !d.on(to.name).runs())
+	}) && !slices.ContainsFunc(w.services, func(o *service) bool { return o.avoids(s) && o.touches(to) })
+}
+
+// healthyBut reports whether the cluster is healthy, apart from the work by hand.
+func (w *world) healthyBut() bool {
+	return !w.partitioned && !slices.ContainsFunc(w.hosts, func(h *host) bool { return !h.ready() })
+}
+
+// handOver returns the requests that take a service from the cluster, and those that give it back.
+func (w *world) handOver(s *service) (leave, resume []state.Request) {
+	if w.chance(40) {
+		w.count("moves while disarmed")
+		return []state.Request{state.Disarm{Until: w.now().Add(time.Hour).Unix()}}, []state.Request{state.Arm{}}
+	}
+	w.count("moves while frozen")
+	for _, o := range w.services {
+		if o == s || slices.Contains(s.Promotes, o.family) {
+			leave = append(leave, state.Freeze{Service: o.name})
+			resume = append(resume, state.Unfreeze{Service: o.name})
+		}
+	}
+	w.rng.Shuffle(len(resume), func(i, k int) { resume[i], resume[k] = resume[k], resume[i] })
+	return leave, resume
+}
+
+func (w *world) sendAll(h *host, requests []state.Request) {
+	for _, r := range requests {
+		w.sendRequest(h, r)
+	}
+}
+
+// moveByHand moves the resources of a service, and the promotion of its copies.
+func (w *world) moveByHand(s *service, from, to *host) {
+	from.note("somebody moves %s from %s to %s by hand", s.name, from.name, to.name)
+	for _, d := range w.databases {
+		if slices.Contains(s.Promotes, d.family) {
+			d.on(from.name).demote()
+			d.on(to.name).promote(nil)
+		}
+	}
+	from.migrated(s, to.name)
+}
+
+// checkAccepted checks that a service is still where a person has put it, unless it prefers another node.
+func (w *world) checkAccepted(s *service, moved bool, to *host) {
+	if !moved || s.domain != nil || len(s.Prefer) > 0 || !w.healthyBut() {
+		return
+	}
+	w.count("accepted moves")
+	st := to.rgmanager.Core().Status()
+	if s.node != to.id || !slices.ContainsFunc(st.Services, func(x api.Service) bool {
+		return x.Name == s.name && x.Owner == to.id && x.State == api.ServiceStarted
+	}) {
+		w.violation("looks first", "%s was moved to %s by hand, and is not started there %v later",
+			s.name, to.name, handLimit)
+	}
+}

@@ -1,0 +1,366 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/services/executor"
+)
+
+// This file has what the clients of a service see, and the rules that hold while defects last. All limits are ours.
+
+const (
+	// peopleLimit is when people have undone what people did, after the other faults have ended (repair).
+	peopleLimit = 5 * time.Minute
+	// loopWindow and loopLimit say what a loop is: so many starts, promotions or demotions of one resource on one
+	// node, with no fault or request between them. Retries that begin at once and back off to a minute need half.
+	loopWindow = 5 * time.Minute
+	loopLimit  = 24
+	// shownRepeats is how many of those the status may keep quiet about.
+	shownRepeats = 3
+	// statusGrace is how long the status may be 0 for an outage that checks have had time to find: a service that is
+	// starting or stopping needs no person.
+	statusGrace = time.Minute
+	// statusEvery is how often somebody asks for the status. It shares no factor with the usual intervals.
+	statusEvery = 1700 * time.Millisecond
+)
+
+// clients is what the clients of a service see.
+type clients struct {
+	// servedOn is where all resources run that the service cannot do without, or 0. since is when that changed.
+	servedOn cluster.NodeID
+	since    time.Duration
+	// troubledSince is the beginning of the first outage since the service was last steady.
+	troubledSince time.Duration
+	// actedAt is when an agent last began to change something.
+	actedAt time.Duration
+	repeats []*repeat
+}
+
+// repeat has the times at which one action of one resource began on one host, within loopWindow.
+type repeat struct {
+	h            *host
+	part, action string
+	at           []time.Duration
+}
+
+// loadMembers notes what the rules of this file need to know about the resources of a service.
+func (s *service) loadMembers(top *resource.Node) {
+	s.members, s.vital, s.noticeLimit, s.hardRecovery = nil, nil, 0, top.HardRecovery()
+	top.All(func(n *resource.Node) {
+		if n.Resource.Rule.Type == "service" || !slices.Contains(s.parts, n.ID()) {
+			return
+		}
+		if slices.Contains(s.checked, n.ID()) && checkInterval(n) > 0 {
+			s.members = append(s.members, n.ID())
+		}
+		if !below(n, func(x *resource.Node) bool { return x.NonCritical }) {
+			s.vital = append(s.vital, s.name+"/"+n.ID())
+		}
+		s.noticeLimit = max(s.noticeLimit, time.Duration(n.MaxFailures+1)*checkInterval(n))
+	})
+	s.sensor = !slices.ContainsFunc(s.members, func(part string) bool { return !strings.HasPrefix(part, "ping:") })
+}
+
+// below reports whether something is true of a resource, or of one above it.
+func below(n *resource.Node, is func(*resource.Node) bool) bool {
+	return n != nil && (is(n) || below(n.Parent, is))
+}
+
+// checkInterval returns the shortest interval of the checks of a resource, or 0 if it has none.
+func checkInterval(n *resource.Node) (least time.Duration) {
+	for _, a := range n.Actions {
+		d := time.Duration(a.Interval) * time.Second
+		if a.Name == "status" && d > 0 && (least == 0 || d < least) {
+			least = d
+		}
+	}
+	return least
+}
+
+// steadyAfter is the time after which a defect would have ended a service that runs.
+func (s *service) steadyAfter() time.Duration { return s.noticeLimit + 2*holdLimit }
+
+// observeClients follows where a service serves.
+func (w *world) observeClients(s *service) {
+	var at cluster.NodeID
+	for _, h := range w.hosts {
+		lacks := func(key string) bool { return h.parts[key] != up }
+		if h.running() && s.touches(h) && !slices.ContainsFunc(s.vital, lacks) {
+			at = h.id
+		}
+	}
+	c, now := &s.clients, w.sim.Now()
+	if at == c.servedOn {
+		return
+	}
+	if w.steady(s) {
+		c.troubledSince = now
+	}
+	c.servedOn, c.since = at, now
+}
+
+// steady reports whether a service serves, and has done so for long.
+func (w *world) steady(s *service) bool {
+	return s.clients.servedOn != 0 && w.sim.Now()-s.clients.since >= s.steadyAfter()
+}
+
+// noteAction takes the beginning of an action, and checks that it is not part of a loop.
+func (h *host) noteAction(s *service, part, action string) {
+	w, c, now := h.w, &s.clients, h.w.sim.Now()
+	if !slices.Contains([]string{"start", "recover", "stop", actionPromote, actionDemote}, action) {
+		return
+	}
+	h.changes[s.name+"/"+part]++
+	c.actedAt = now
+	if action == "stop" || !slices.Contains(s.members, part) {
+		return
+	}
+	i := slices.IndexFunc(c.repeats, func(r *repeat) bool { return r.h == h && r.part == part && r.action == action })
+	if i < 0 {
+		i, c.repeats = len(c.repeats), append(c.repeats, &repeat{h: h, part: part, action: action})
+	}
+	r := c.repeats[i]
+	r.at = append(w.recent(r.at), now)
+	if len(r.at) > loopLimit && !s.sensor {
+		w.violation("backs off", "%s runs the %s of %s %d times in %v", h.name, action, part, len(r.at),
+			(now - r.at[0]).Round(time.Second))
+	}
+}
+
+// recent returns the times within loopWindow that follow the last fault and the last request.
+func (w *world) recent(times []time.Duration) []time.Duration {
+	from := max(w.sim.Now()-loopWindow, w.disturbedAt)
+	return slices.DeleteFunc(times, func(t time.Duration) bool { return t < from })
+}
+
+// watchStatus checks now and then what "haobox status" would say on any node.
+func (w *world) watchStatus(round int) {
+	w.sim.After(statusEvery, func() { w.watchStatus(round + 1) })
+	h := w.hosts[round%len(w.hosts)]
+	if !h.ready() || !slices.ContainsFunc(w.services, func(s *service) bool {
+		return w.overdue(s) || w.repeated(s) != nil
+	}) {
+		return
+	}
+	st := h.rgmanager.Core().Report()
+	page := h.judge(st)
+	for _, x := range st.Services {
+		s := w.service(x.Name)
+		if s == nil {
+			continue
+		}
+		if w.overdue(s) && w.wanted(&st, s, x) {
+			w.count("statuses in an outage")
+			if page.Level != api.LevelBad {
+				w.violation("green means served", "the status on %s is 0, and calls %s %s, which has not served "+
+					"steadily for %v", h.name, s.name, x.State, (w.sim.Now() - s.clients.troubledSince).Round(time.Second))
+			}
+		}
+		if r := w.repeated(s); r != nil {
+			w.count("statuses in a loop")
+			w.checkShown(h, &st, page, s, r)
+		}
+	}
+}
+
+// overdue reports whether a service is down, and the cluster has had the time to find out that this does not pass.
+func (w *world) overdue(s *service) bool {
+	c := &s.clients
+	since := max(c.troubledSince, w.disturbedAt, w.faultEnd)
+	return s.autostart && c.servedOn == 0 && w.sim.Now()-since > s.noticeLimit+statusGrace && !w.blind(s)
+}
+
+// blind reports whether a check hides that a resource of a service is broken.
+func (w *world) blind(s *service) bool {
+	return slices.ContainsFunc(w.defects, func(d *defect) bool {
+		return d.blinds() && slices.ContainsFunc(w.hosts, func(h *host) bool {
+			return h.parts[s.name+"/"+d.Resource] == broken && (d.Node == "" || d.Node == h.name)
+		})
+	})
+}
+
+// wanted reports whether people and the configuration want a service to run.
+func (w *world) wanted(st *executor.Status, s *service, x api.Service) bool {
+	switch {
+	case x.Flags&api.FlagFrozen != 0 || st.Locked:
+		return false
+	case x.State == api.ServiceDisabled:
+		return !s.userDisable && !w.cfg.Conf.RM.CentralProcessing
+	case x.State == api.ServiceStopped:
+		return w.hasEligibleNode(st, s)
+	}
+	return true
+}
+
+// repeated returns an action of a service that the cluster goes on repeating, or nil.
+func (w *world) repeated(s *service) *repeat {
+	for _, r := range s.clients.repeats {
+		r.at = w.recent(r.at)
+		if n := len(r.at); n > shownRepeats && w.sim.Now()-r.at[n-1] < holdLimit && !s.sensor {
+			return r
+		}
+	}
+	return nil
+}
+
+// checkShown checks that the status has a count of failures for a service whose action is repeated. The count may be
+// that of a service that it goes up and down with.
+func (w *world) checkShown(h *host, st *executor.Status, page *health.Page, s *service, r *repeat) {
+	for _, x := range st.Services {
+		o := w.service(x.Name)
+		if o != nil && (o == s || s.relatesTo(o) || o.relatesTo(s)) && showsFailures(page, x) {
+			return
+		}
+	}
+	w.violation("loops are shown", "%s has run the %s of %s %d times, and the status on %s counts no failure",
+		r.h.name, r.action, r.part, len(r.at), h.name)
+}
+
+// showsFailures reports whether a page says how often a service has failed.
+func showsFailures(page *health.Page, x api.Service) bool {
+	return slices.ContainsFunc(page.Problems, func(p api.Problem) bool {
+		return p.Object == strings.TrimPrefix(x.Name, "service:") && strings.Contains(p.Text, " times")
+	})
+}
+
+// judge returns the page of "haobox status" for what rgmanager reports. It assumes that fencing is in order, so that
+// only the services can spoil the verdict.
+func (h *host) judge(st executor.Status) *health.Page {
+	f := health.Facts{Now: h.w.now(), Domain: api.FenceDomain{Joined: true}, Status: &api.Status{
+		Quorate: st.Quorate, Local: h.id, GroupMember: true, Locked: st.Locked, ConfigVersion: st.ConfigVersion,
+		Services: st.Services,
+	}}
+	if st.DisarmedUntil != 0 {
+		f.Status.DisarmedUntil = time.Unix(st.DisarmedUntil, 0)
+	}
+	for _, n := range st.Nodes {
+		f.Status.Nodes = append(f.Status.Nodes, api.Node{
+			ID: n.ID, Name: n.Name, Local: n.ID == h.id, Online: slices.Contains(h.rgmanager.ring.members, n.ID),
+			RGManager: n.RGManager, Joining: n.Joining, Standby: n.Standby,
+		})
+		f.Nodes = append(f.Nodes, api.FenceNode{ID: n.ID, Name: n.Name, State: api.NodeMember})
+	}
+	return health.Judge(f)
+}
+
+// countGreen counts a run that ends with status 0. If none did, the rule about the status would say nothing.
+func (w *world) countGreen() {
+	if h := w.hosts[0]; w.cfg.hasDefects() && h.ready() && h.judge(h.rgmanager.Core().Report()).Level != api.LevelBad {
+		w.count("green ends")
+	}
+}
+
+// endure lets the cluster live with its defects after all other faults have ended, and then mends them.
+func (w *world) endure() {
+	if len(w.defects) == 0 {
+		return
+	}
+	w.run(w.elapsed() + peopleLimit + loopWindow)
+	var slowest time.Duration
+	for _, s := range w.services {
+		slowest = max(slowest, s.steadyAfter())
+	}
+	limit := w.cfg.Settle + time.Duration(shownRepeats*len(w.hosts))*slowest
+	for end := w.elapsed() + limit; w.elapsed() < end && !w.res.Stopped && !w.passes(w.checkEndured); {
+		w.run(w.elapsed() + healthCheckInterval)
+	}
+	w.checkEndured()
+	w.mendDefects(0)
+}
+
+// checkEndured checks that every service runs for which a node without a defect is left.
+func (w *world) checkEndured() {
+	if i := slices.IndexFunc(w.hosts, func(h *host) bool { return !h.ready() }); i >= 0 {
+		w.violation("back again", "%s is not a working member while defects last", w.hosts[i].name)
+		return
+	}
+	st := w.hosts[0].rgmanager.Core().Status()
+	for _, x := range st.Services {
+		s := w.service(x.Name)
+		if s == nil || !s.autostart || w.blind(s) || w.leftToPolicy(s, x) {
+			continue
+		}
+		at := w.host(s.clients.servedOn)
+		if at != nil && (w.steady(s) || w.worksOn(&st, s, at)) {
+			continue
+		}
+		if i := slices.IndexFunc(w.hosts, func(h *host) bool { return w.worksOn(&st, s, h) }); i >= 0 {
+			w.violation("runs elsewhere", "%s is %s and does not serve, although it could on %s",
+				s.name, x.StateName, w.hosts[i].name)
+		}
+	}
+	for _, d := range w.databases {
+		for _, r := range d.replicas {
+			if s := w.service(r.service()); r.relapsed && w.sim.Now()-r.relapsedAt > s.steadyAfter() &&
+				stateOf(&st, s.name) == api.ServiceStarted {
+				w.violation("two promoted", "%s has promoted itself on %s, and stays so", d.part, r.h.name)
+			}
+		}
+	}
+}
+
+// leftToPolicy reports whether the configuration says that a service waits for a person now.
+func (w *world) leftToPolicy(s *service, x api.Service) bool {
+	switch x.State {
+	case api.ServiceDisabled:
+		return strings.HasSuffix(s.policy, "disable") || s.userDisable
+	case api.ServiceFailed:
+		return !s.hardRecovery || !w.canFence(x.LastOwner)
+	}
+	return false
+}
+
+// canFence reports whether the other nodes can fence a node, and have quorum without it.
+func (w *world) canFence(id cluster.NodeID) bool {
+	conf := w.conf()
+	votes := conf.DeviceVotes()
+	for _, n := range conf.Nodes {
+		if n.ID != int(id) {
+			votes += n.Votes
+		}
+	}
+	n := conf.NodeByID(int(id))
+	return n != nil && len(n.Methods) > 0 && votes >= conf.Quorum(votes)
+}
+
+// worksOn reports whether a service may run on a host, and would stay up there.
+func (w *world) worksOn(st *executor.Status, s *service, h *host) bool {
+	for _, d := range w.databases {
+		if !slices.Contains(s.Promotes, d.family) {
+			continue
+		}
+		if d.score == "" {
+			return false // only the pair knows who has the data
+		}
+		if h.hasDefect(d.part, actionPromote) {
+			return false
+		}
+	}
+	if slices.ContainsFunc(s.members, func(part string) bool { return h.hasDefect(part, actionStart, actionCheck) }) {
+		return false
+	}
+	return w.eligible(st, s, h) && !slices.ContainsFunc(w.services, func(o *service) bool {
+		restless := w.sim.Now()-o.clients.actedAt < o.steadyAfter() || w.blind(o)
+		return o != s && s.relatesTo(o) && (o.only == 0 || o.only == h.id) && restless
+	})
+}
+
+// hasDefect reports whether one of some actions keeps a resource from running on a host.
+func (h *host) hasDefect(part string, actions ...string) bool {
+	return slices.ContainsFunc(h.w.defects, func(d *defect) bool {
+		return d.affects(h, part) && slices.Contains(actions, d.Action) && !d.blinds() && !d.Once
+	})
+}
+
+// relatesTo reports whether the place of a service depends on what another one does.
+func (s *service) relatesTo(o *service) bool {
+	return slices.Contains(s.Depend, o.family) || slices.Contains(s.Promotes, o.family) ||
+		slices.ContainsFunc(s.Require, func(c resource.Condition) bool { return c.Service == o.family }) ||
+		s.exclusive+o.exclusive > 0 || len(s.Uses) > 0 && len(o.Uses) > 0
+}

@@ -1,0 +1,272 @@
+package sim
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
+)
+
+// This file lets defects appear, strike and end. clients.go has the rules that hold meanwhile.
+
+const (
+	// holdLimit is how long an effect lasts that does not hold. Ours: less than the usual interval of a check.
+	holdLimit = 15 * time.Second
+	// maxDefects is how many random defects there are at a time. With more, little could run anywhere.
+	maxDefects = 3
+)
+
+// defect is a Defect in a run.
+type defect struct {
+	Defect
+	since time.Duration // of the story
+	spent bool          // it was to strike once, and has
+	// watched says that rgmanager hears at once when the effect ends, as it does of a process.
+	watched bool
+}
+
+// hasDefects reports whether defects and work by hand may happen in the run.
+func (c Config) hasDefects() bool { return len(c.Defects)+c.RandomDefects+c.ByHand > 0 }
+
+// affects reports whether the defect may still strike a resource on a host.
+func (d *defect) affects(h *host, part string) bool {
+	return !d.spent && d.Resource == part && (d.Node == "" || d.Node == h.name)
+}
+
+// actionsOf returns the actions of a resource that can have a defect.
+func (w *world) actionsOf(part string) []string {
+	if !slices.ContainsFunc(w.services, func(s *service) bool { return slices.Contains(s.members, part) }) {
+		return nil
+	}
+	actions := []string{actionStart, actionRestart, actionStop, actionCheck}
+	if slices.ContainsFunc(w.databases, func(d *database) bool { return d.part == part }) {
+		actions = append(actions, actionPromote, actionDemote)
+	}
+	return actions
+}
+
+// randomDefect gives a resource of a service a defect, mostly where it runs.
+func (w *world) randomDefect(h *host, s *service) {
+	if len(s.members) == 0 || len(w.defects) >= maxDefects+len(w.cfg.Defects) {
+		return
+	}
+	d := Defect{Resource: pick(w, s.members), Once: w.chance(20)}
+	actions := append(w.actionsOf(d.Resource), actionStart)
+	d.Action = pick(w, actions)
+	if slices.Contains(actions, actionPromote) && w.chance(40) {
+		d.Action = actionPromote
+	}
+	d.Manner = pick(w, manners(d.Action))
+	if _, at := w.placeOf(d); at != nil && w.chance(75) {
+		h = at
+	}
+	if w.chance(70) {
+		d.Node = h.name
+	}
+	// Nobody can tell what an action has done if the check lies, too.
+	if !slices.ContainsFunc(w.defects, func(o *defect) bool {
+		return o.Resource == d.Resource && (o.blinds() || d.blinds())
+	}) {
+		w.addDefect(d)
+	}
+}
+
+func pick[T any](w *world, all []T) T { return all[w.rng.IntN(len(all))] }
+
+// placeOf returns a service and a host on which a defect would strike next, or nil.
+func (w *world) placeOf(d Defect) (*service, *host) {
+	for _, s := range w.services {
+		h := w.host(s.clients.servedOn)
+		if h == nil || !slices.Contains(s.members, d.Resource) || d.Node != "" && d.Node != h.name {
+			continue
+		}
+		r := h.replica(s.name + "/" + d.Resource)
+		if d.Action != actionPromote && d.Action != actionDemote || r != nil && r.promoted {
+			return s, h
+		}
+	}
+	return nil, nil
+}
+
+// addDefect lets a defect begin, and something happen that needs its action.
+func (w *world) addDefect(d Defect) {
+	w.line(0, true, platform.LevelInfo, "from now on: %s", d)
+	w.defects = append(w.defects, &defect{Defect: d, since: w.elapsed(), watched: w.chance(50)})
+	w.noteFaultDuration(peopleLimit)
+	s, h := w.placeOf(d)
+	if s == nil {
+		return
+	}
+	key := s.name + "/" + d.Resource
+	switch {
+	case d.Action == actionCheck && d.Manner == Fails:
+		return // the next check is enough
+	case d.Action == actionPromote:
+		h.note("%s on %s is no longer promoted", d.Resource, h.name)
+		h.replica(key).demote()
+	case d.Action == actionDemote:
+		w.sendRequest(h, state.Relocate{Service: w.roleOn(h, s.family).name})
+	case d.Action == actionStop && w.chance(50):
+		w.sendRequest(h, state.Relocate{Service: s.name})
+	case h.parts[key] == up:
+		h.note("%s of %s fails", d.Resource, s.name)
+		h.set(key, broken)
+	}
+}
+
+// strike returns how an action that begins now goes wrong.
+func (h *host) strike(a executor.RunAgent) *defect {
+	w, part := h.w, a.Call.Node.ID()
+	if !w.cfg.hasDefects() {
+		return &defect{}
+	}
+	key := a.Service + "/" + part
+	h.noteAction(w.service(a.Service), part, a.Call.Action)
+	for _, d := range w.defects {
+		if d.affects(h, part) && h.exposes(d, key, a.Call.Action) {
+			d.spent = d.Once
+			w.count(d.Action + " " + string(d.Manner))
+			h.note("the %s of %s %s on %s", d.Action, part, d.Manner, h.name)
+			return d
+		}
+	}
+	return &defect{}
+}
+
+// exposes reports whether an action of an agent is that of a defect, and has something to do.
+func (h *host) exposes(d *defect, key, action string) bool {
+	switch action {
+	case "start", "recover":
+		return d.Action == actionStart || d.Action == actionRestart && h.starts[key] > 0
+	case "stop":
+		return d.Action == actionStop && h.parts[key] != down
+	case "status":
+		return d.Action == actionCheck && h.parts[key] == map[Manner]condition{Fails: up, DoesNothing: broken}[d.Manner]
+	case actionDemote:
+		r := h.replica(key)
+		return d.Action == actionDemote && r != nil && (r.promoted || r.relapsed)
+	}
+	return d.Action == action
+}
+
+// exit returns the exit status of an action that would have returned another.
+func (d *defect) exit(sound int) int {
+	switch {
+	case d.Manner.reportsFailure():
+		return 1
+	case d.Manner == DoesNothing:
+		return 0
+	}
+	return sound
+}
+
+// undoLater calls undo soon if the effect of an action does not hold, unless the resource gets another action first.
+func (h *host) undoLater(d *defect, s *service, key string, undo func()) {
+	if d.Manner != DoesNotHold {
+		return
+	}
+	serial := h.changes[key]
+	h.After(h.w.upTo(pick(h.w, []time.Duration{time.Second, holdLimit})), func() {
+		if h.changes[key] != serial || !slices.Contains(h.w.defects, d) {
+			return
+		}
+		h.note("the %s of %s on %s is undone", d.Action, d.Resource, h.name)
+		undo()
+		if p := h.rgmanager; p != nil && d.watched {
+			p.Step(executor.Check{Service: s.name, Resource: d.Resource})
+		}
+	})
+}
+
+// started ends the start of a resource.
+func (h *host) started(d *defect, s *service, key string) {
+	delete(h.leftovers, key)
+	if !d.Manner.hasEffect() {
+		return
+	}
+	h.starts[key]++
+	h.set(key, up)
+	h.undoLater(d, s, key, func() { h.set(key, broken) })
+}
+
+// stopped ends the stop of a resource. What runs on after a stop that has returned 0 is a leftover: rgmanager must
+// trust its agents in that (safety rule 10), so the rules know nothing of it. Only a check finds it.
+func (h *host) stopped(d *defect, s *service, key string) {
+	s.leftToPeople = s.leftToPeople || d.Manner.reportsFailure()
+	if d.Manner == Fails {
+		return
+	}
+	leave := func() { h.leftovers[key] = true }
+	delete(h.leftovers, key)
+	if h.parts[key] == up && h.replica(key) == nil {
+		h.undoLater(d, s, key, leave)
+		if d.Manner == DoesNothing {
+			leave()
+		}
+	}
+	h.set(key, down)
+	s.settle(h)
+}
+
+// undo returns the function that ends the effect of a promotion or demotion.
+func (r *replica) undo(action string) func() {
+	if action == actionPromote {
+		return r.demote
+	}
+	return func() { r.relapsed, r.relapsedAt = r.runs(), r.h.w.sim.Now() }
+}
+
+// mendOldDefects is the administrator in a long run, who has repaired a random defect by the next fault.
+func (w *world) mendOldDefects() {
+	given := len(w.cfg.Defects)
+	if len(w.defects) > given && w.elapsed()-w.defects[given].since > w.cfg.Settle {
+		w.mendDefects(given)
+	}
+}
+
+// mendDefects ends all defects but the first few, and has the services started that wait for a person.
+func (w *world) mendDefects(keep int) {
+	w.line(0, true, platform.LevelInfo, "somebody repairs the defects")
+	w.defects, w.disturbedAt = w.defects[:keep], w.sim.Now()
+	for _, h := range w.hosts {
+		clear(h.leftovers)
+	}
+	// A disable repeats a failed stop. Services that stop in order need a round each.
+	for i := range 6 {
+		w.sim.After(w.noteFaultDuration(time.Duration(i)*20*time.Second), w.reviveServices)
+	}
+}
+
+// reviveServices takes each service that has failed, or lacks a part, one step towards running.
+func (w *world) reviveServices() {
+	i := slices.IndexFunc(w.hosts, (*host).ready)
+	if i < 0 {
+		return
+	}
+	h := w.hosts[i]
+	for _, x := range h.rgmanager.Core().Status().Services {
+		s := w.service(x.Name)
+		switch {
+		case s == nil || !s.autostart:
+			continue
+		case x.State == api.ServiceFailed && w.stopsWork(s, cmp.Or(w.host(x.LastOwner), h)):
+			w.sendRequest(h, state.Disable{Service: x.Name})
+		case x.State == api.ServiceDisabled:
+			w.sendRequest(h, state.Enable{Service: x.Name, ByDomain: true})
+		case x.Flags&api.FlagPartial != 0:
+			w.sendRequest(h, state.Convalesce{Service: x.Name})
+		}
+	}
+}
+
+// stopsWork reports whether a person can be sure that a service ends on a host when it is disabled.
+func (w *world) stopsWork(s *service, h *host) bool {
+	return w.faultsOver && len(w.defects) == 0 || !slices.ContainsFunc(w.hosts, s.touches) && h.ready()
+}
+
+// ready reports whether the host's rgmanager is a working member.
+func (h *host) ready() bool { return h.running() && h.rgmanager != nil && h.rgmanager.Core().Ready() }
