@@ -47,7 +47,9 @@ type Config struct {
 	Cman    Cman
 	Totem   Totem
 	// Quorumd is nil without a quorum disk.
-	Quorumd      *Quorumd
+	Quorumd *Quorumd
+	// Qdevice is nil without a quorum device on the network.
+	Qdevice      *Qdevice
 	FenceDaemon  FenceDaemon
 	FenceDevices []FenceDevice
 	DLM          DLM
@@ -311,18 +313,24 @@ func (c *Config) NodeVotes() int {
 	return sum
 }
 
-// DeviceVotes returns the votes of the quorum disk, 0 without one.
+// DeviceVotes returns the votes of the quorum disk or of Qdevice, 0 without one.
 func (c *Config) DeviceVotes() int {
-	if c.Quorumd == nil {
-		return 0
+	switch {
+	case c.Quorumd != nil:
+		return c.Quorumd.Votes
+	case c.Qdevice != nil:
+		return c.Qdevice.Votes
 	}
-	return c.Quorumd.Votes
+	return 0
 }
 
-// ExpectedVotes returns the configured number, else the sum of the nodes' votes.
+// ExpectedVotes returns the configured number, else the sum of the votes of the nodes and of Qdevice.
 func (c *Config) ExpectedVotes() int {
 	if c.Cman.ExpectedVotes > 0 {
 		return c.Cman.ExpectedVotes
+	}
+	if c.Qdevice != nil {
+		return c.NodeVotes() + c.Qdevice.Votes
 	}
 	return c.NodeVotes()
 }

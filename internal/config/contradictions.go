@@ -30,9 +30,11 @@ func (v *validator) contradictions() {
 	v.nodes(c)
 	v.votes(c)
 	v.quorumDisk(c)
+	v.qdevice(c)
 	v.network(c)
 	v.fencing(c)
 	v.fenceQdisk(c)
+	v.fenceSBD(c)
 	v.fenceIBMZ(c)
 	v.alerts(c)
 	v.namedSecrets(c)
@@ -132,7 +134,7 @@ func (v *validator) votes(c *Config) {
 	if c.Cman.TwoNode {
 		v.twoNode(c, cman)
 	}
-	if len(c.Nodes) == 2 && !c.Cman.TwoNode && c.Quorumd == nil {
+	if len(c.Nodes) == 2 && !c.Cman.TwoNode && c.Quorumd == nil && c.Qdevice == nil {
 		v.warn(c.Doc.Root, "", "two nodes without two_node and without a quorum disk: "+
 			"when one fails the other loses quorum and everything stops")
 	}
@@ -144,12 +146,12 @@ func (v *validator) votes(c *Config) {
 		v.warn(cman, "expected_votes",
 			"expected_votes is %d, but all nodes and the quorum disk have %d votes together: "+
 				"it is never reached, and quorum is %d", want, all, c.Quorum(all))
-	case counted && want < all:
+	case counted && want < all && c.Qdevice == nil: // With one, that is an error where it matters.
 		v.warn(cman, "expected_votes",
 			"expected_votes is %d, but all nodes and the quorum disk have %d votes together: "+
 				"parts of the cluster could each have quorum for themselves", want, all)
 	}
-	if c.Cman.ExpectedVotes == 0 && c.DeviceVotes() > 0 && !c.Cman.TwoNode {
+	if c.Cman.ExpectedVotes == 0 && c.Quorumd != nil && c.DeviceVotes() > 0 && !c.Cman.TwoNode {
 		v.warn(c.Quorumd.Elem, "",
 			"expected_votes is not set: it counts the nodes alone (%d), without the %d votes of the quorum disk",
 			c.NodeVotes(), c.DeviceVotes())

@@ -117,6 +117,7 @@ func Decode(doc *xmldoc.Document) *Config {
 	decodeCman(c, root)
 	decodeTotem(c, root)
 	decodeQuorumd(c, root)
+	decodeQdevice(c, root)
 	fd := reader{root.Child("fence_daemon")}
 	c.FenceDaemon = FenceDaemon{
 		PostJoinDelay: fd.sec("post_join_delay", defaultPostJoinDelay),

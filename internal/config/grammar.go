@@ -145,7 +145,8 @@ func newGrammar(rules resource.Rules) *grammar {
 			{name: "config_version", typ: natural, required: true},
 		},
 		children: append(append(append(
-			one("cman", "totem", "quorumd", "fence_daemon", "fence_xvmd", "dlm", "gfs_controld", "group", "logging"),
+			one("cman", "totem", "quorumd", "qdevice", "fence_daemon", "fence_xvmd", "dlm", "gfs_controld", "group",
+				"logging"),
 			many("uidgid")...), childDef{def: "clusternodes", required: true}), one("fencedevices", "rm", "clvmd")...),
 	})
 	g.addCore()
@@ -201,6 +202,7 @@ func (g *grammar) addCore() {
 			[]attrDef{{name: "watchdog_timeout", typ: ranged, max: maxWatchdog}}),
 		children: many("heuristic"),
 	})
+	g.add("qdevice", qdeviceDef())
 	g.add("heuristic",
 		&elemDef{
 			attrs: slices.Concat([]attrDef{{name: "program", typ: nonEmpty, required: true}},

@@ -24,7 +24,7 @@ import (
 // everything has each element of the grammar, and each resource with an attribute that does nothing.
 const everything = `<cluster name="c" config_version="1">
 <cman><multicast/><altmulticast/></cman><totem token="30000"><interface/></totem>
-<quorumd label="q"><heuristic program="true"/></quorumd>
+<quorumd label="q"><heuristic program="true"/></quorumd><qdevice host="q"/>
 <fence_daemon/><fence_xvmd/><group/><clvmd/><gfs_controld/><uidgid/>
 <dlm><lockspace name="l"><master name="a"/></lockspace></dlm>
 <logging><logging_daemon name="corosync" to_syslog="no"/>

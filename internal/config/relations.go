@@ -28,7 +28,7 @@ func (c *Config) NewWord() (word string) {
 func newWord(e *xmldoc.Element) string {
 	var attrs []string
 	switch e.Name {
-	case "promote", "postgres", "ping", "attribute":
+	case "promote", "postgres", "ping", "attribute", "qdevice":
 		return "<" + e.Name + ">"
 	case "clusternode":
 		attrs = []string{"capacity"}

@@ -250,6 +250,8 @@ func (in *inspector) checkCorosync(ctx context.Context) ([]api.Problem, error) {
 	}
 	if !localnode.KeepsCorosyncConf(in.env) {
 		differences = append(differences, running.Differences(in.conf)...)
+	} else {
+		differences = append(differences, running.QdeviceDifferences(in.conf)...)
 	}
 	found := selfcheck.Corosync(in.node.Name, differences)
 	if !running.Secret() {

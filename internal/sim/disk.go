@@ -59,6 +59,8 @@ func diskSetups(c *config.Config) (all []quorumdisk.Setup, why string) {
 func diskAssumptions(c *config.Config) []string {
 	setups, why := diskSetups(c)
 	switch {
+	case c.Qdevice != nil:
+		return []string{"the quorum device and its votes are left out: corosync-qnetd is not simulated"}
 	case why != "":
 		return []string{"the quorum disk and its votes are left out: " + why}
 	case setups == nil:

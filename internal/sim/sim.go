@@ -230,7 +230,7 @@ func (w *world) build() {
 		sc.Token, sc.Consensus, sc.LinkUp = w.story.token, 0, w.story.token/2
 	}
 	setups, why := diskSetups(c)
-	if c.Cman.ExpectedVotes > 0 && (c.Quorumd == nil || why == "") {
+	if c.Cman.ExpectedVotes > 0 && c.Qdevice == nil && (c.Quorumd == nil || why == "") {
 		sc.Expected = c.Cman.ExpectedVotes
 	}
 	if setups != nil {

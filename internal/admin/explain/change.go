@@ -39,7 +39,7 @@ func fenced(c *config.Config, n config.Node) bool {
 // spareNodes is how many nodes may fail while the quorum disk works.
 func spareNodes(c *config.Config) (most int) {
 	for _, x := range quorum(c).Cases {
-		if x.Quorate && x.Disk == (c.Quorumd != nil) {
+		if x.Quorate && x.Disk == (c.Quorumd != nil || c.Qdevice != nil) {
 			most = x.Down
 		}
 	}

@@ -88,6 +88,8 @@ type Quorum struct {
 	Quorum      int    `json:"quorum"`
 	TwoNode     bool   `json:"two_node"`
 	Cases       []Case `json:"cases"`
+	// Qnetd is the host of a quorum device on the network. DiskVotes and Case.Disk are about that then.
+	Qnetd string `json:"qnetd,omitempty"`
 }
 
 // Case describes the effect of a given number of failed nodes.
@@ -289,6 +291,11 @@ func quorum(c *config.Config) Quorum {
 		Cases: []Case{}}
 	if c.Cman.ExpectedVotes > 0 {
 		q.ExpectedWhy = "expected_votes of cman"
+	} else if c.Qdevice != nil {
+		q.ExpectedWhy += " and of the quorum device"
+	}
+	if c.Qdevice != nil {
+		q.Qnetd = c.Qdevice.Host
 	}
 	votes := make([]int, len(c.Nodes))
 	for i, n := range c.Nodes {
@@ -304,7 +311,7 @@ func quorum(c *config.Config) Quorum {
 		add := func(disk bool, total int) {
 			q.Cases = append(q.Cases, Case{Down: down, Disk: disk, Votes: total, Quorate: total >= q.Quorum})
 		}
-		if c.Quorumd != nil {
+		if c.Quorumd != nil || c.Qdevice != nil {
 			add(true, left+c.DeviceVotes())
 		}
 		add(false, left)

@@ -70,8 +70,12 @@ func (t printer) nodes(p *Page) {
 func (t printer) quorum(p *Page) {
 	q := p.Quorum
 	t.head("Quorum")
-	t.line("  Expected votes: %d (%s). The nodes have %d, the quorum disk has %d.",
-		q.Expected, q.ExpectedWhy, q.NodeVotes, q.DiskVotes)
+	device := "disk"
+	if q.Qnetd != "" {
+		device = "device at " + q.Qnetd
+	}
+	t.line("  Expected votes: %d (%s). The nodes have %d, the quorum %s has %d.",
+		q.Expected, q.ExpectedWhy, q.NodeVotes, device, q.DiskVotes)
 	if q.TwoNode {
 		t.line("  Two-node mode: one vote is quorum. A node that loses the other one fences it and continues.")
 	} else {
@@ -79,10 +83,10 @@ func (t printer) quorum(p *Page) {
 	}
 	for _, c := range q.Cases {
 		disk := ""
-		if p.Disk != nil {
-			disk = ", disk counts"
+		if p.Disk != nil || q.Qnetd != "" {
+			disk = ", " + device + " counts"
 			if !c.Disk {
-				disk = ", disk does not count"
+				disk = ", " + device + " does not count"
 			}
 		}
 		verdict := "quorate"

@@ -525,6 +525,9 @@ func (t *translation) nodes() {
 // rest names the other sections of the file that Pacemaker does not get.
 func (t *translation) rest() {
 	root := t.conf.Doc.Root
+	if t.conf.Qdevice != nil {
+		t.note("<qdevice> belongs to corosync.conf: keep that file, and enable corosync-qdevice.service")
+	}
 	if t.conf.Quorumd != nil {
 		t.note("<quorumd> has no counterpart: use corosync's quorum device, or sbd")
 	}

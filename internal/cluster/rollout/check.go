@@ -105,6 +105,7 @@ func (n *Node) PlanAlone(ctx context.Context, old, next *config.Config) (confcha
 
 // liveCluster returns what confchange.Compare needs to know. The result has no members if no cluster runs here.
 func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live confchange.Cluster, err error) {
+	live.Kept = localnode.KeepsCorosyncConf(n.Env)
 	if next.Quorumd != nil {
 		live.DiskFault = errors.New("this program cannot check <quorumd>")
 		if n.QuorumDisk != nil {

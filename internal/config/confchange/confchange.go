@@ -119,7 +119,9 @@ type Cluster struct {
 	CutOff bool
 	// Needed is how many votes make quorum now.
 	Needed int
-	// DiskAlive is true while qdiskd is alive on this node.
+	// Kept is true if the administrator maintains corosync.conf.
+	Kept bool
+	// DiskAlive is true while qdiskd or corosync-qdevice is alive on this node.
 	DiskAlive bool
 	// DiskFault is why qdiskd would not start with the new file. It is nil if it would, or if the file has no disk.
 	DiskFault error
@@ -203,6 +205,7 @@ func Compare(old, next *config.Config, live Cluster) Plan {
 		c.nodes()
 		c.network()
 		c.disk()
+		c.qdevice()
 		c.votes()
 		c.secrets()
 	}

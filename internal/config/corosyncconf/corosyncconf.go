@@ -357,11 +357,16 @@ func (t *translator) quorum() {
 	cman := t.c.Doc.Root.Child("cman")
 	two := t.c.Cman.TwoNode || t.o.TwoNode
 	expected := cmp.Or(t.o.Expected, t.c.Cman.ExpectedVotes)
+	if t.c.Qdevice != nil { // corosync would leave the written votes of the device out.
+		expected = cmp.Or(expected, t.c.ExpectedVotes())
+	}
 	t.section("quorum", func() {
 		t.key("provider", "corosync_votequorum")
 		switch {
 		case two && t.c.Quorumd != nil:
 			t.fatal(cman.AttrPos("two_node"), "two_node and a quorum disk exclude each other: remove two_node")
+		case two && t.c.Qdevice != nil:
+			t.fatal(cman.AttrPos("two_node"), "two_node and a quorum device exclude each other: remove two_node")
 		case two && len(t.c.Nodes) != 2:
 			t.fatal(cman.AttrPos("two_node"), "two_node is set but there are not 2 nodes in cluster.conf")
 		case two && slices.ContainsFunc(t.c.Nodes, func(n config.Node) bool { return n.Votes != 1 }):
@@ -390,6 +395,23 @@ func (t *translator) quorum() {
 				t.key("sync_timeout", q.SyncTimeout().Milliseconds())
 			})
 		}
+		if q := t.c.Qdevice; q != nil { // The validator refuses it beside a disk.
+			t.qdevice(q)
+		}
+	})
+}
+
+func (t *translator) qdevice(q *config.Qdevice) {
+	t.section("device", func() {
+		t.key("model", "net")
+		t.key("votes", q.Votes)
+		t.section("net", func() {
+			t.key("host", q.Host)
+			t.key("port", q.Port)
+			t.key("algorithm", q.Algorithm)
+			t.key("tls", q.TLS)
+			t.key("tie_breaker", q.TieBreaker)
+		})
 	})
 }
 

@@ -90,6 +90,29 @@ func (r Running) Differences(c *config.Config) (out []string) {
 	return out
 }
 
+// QdeviceDifferences returns what is not as <qdevice> says. Health relies on that element, so these count also where
+// the administrator maintains corosync.conf.
+func (r Running) QdeviceDifferences(c *config.Config) (out []string) {
+	q, has := c.Qdevice, r["quorum.device.model"] == "net"
+	switch {
+	case has && q == nil:
+		return []string{"it has a quorum device, but there is no <qdevice>"}
+	case !has && q != nil:
+		return []string{"it lacks the quorum device"}
+	case !has:
+		return nil
+	}
+	for _, x := range [][3]string{ // key, corosync's default, wanted value
+		{"quorum.device.net.host", "unset", q.Host}, {"quorum.device.net.algorithm", config.QdeviceFFSplit, q.Algorithm},
+		{"quorum.device.votes", strconv.Itoa(c.NodeVotes() - 1), strconv.Itoa(q.Votes)},
+	} {
+		if have := cmp.Or(r[x[0]], x[1]); have != x[2] {
+			out = append(out, fmt.Sprintf("%s is %s instead of %s", x[0], have, x[2]))
+		}
+	}
+	return out
+}
+
 // settings returns what Translate writes into the sections totem, quorum and quorum.device.
 func settings(c *config.Config) map[string]string {
 	text, _ := Translate(c, Options{HaveKey: true})

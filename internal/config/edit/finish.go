@@ -50,7 +50,7 @@ func fitTwoNode(old, doc *xmldoc.Document) string {
 		doc.Root.Child("cman").RemoveAttr("two_node")
 		doc.Root.Child("cman").RemoveAttr("expected_votes")
 		return "two_node and expected_votes were removed, because the cluster no longer has two nodes"
-	case !conf.Cman.TwoNode && nodes == 2 && conf.NodeVotes() == 2 && conf.Quorumd == nil:
+	case !conf.Cman.TwoNode && nodes == 2 && conf.NodeVotes() == 2 && conf.Quorumd == nil && conf.Qdevice == nil:
 		return `with two nodes, one alone has no quorum; ` +
 			`if no third one follows, run "ccs --setcman two_node=1 expected_votes=1"`
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // FitVotes makes two_node and expected_votes fit the nodes that doc has now. Call it after adding or removing one.
-// Two nodes with a vote each and no quorum disk get two_node. All other clusters expect the sum of their votes.
+// Two nodes with a vote each and no quorum device get two_node. All other clusters expect the sum of their votes.
 func FitVotes(doc *xmldoc.Document) {
 	conf := config.Decode(doc)
 	cman := doc.Root.Child("cman")
@@ -19,7 +19,7 @@ func FitVotes(doc *xmldoc.Document) {
 	case conf.Quorumd != nil:
 		cman.RemoveAttr("two_node")
 		cman.SetAttr("expected_votes", strconv.Itoa(conf.NodeVotes()+conf.DeviceVotes()))
-	case len(conf.Nodes) == 2 && conf.Nodes[0].Votes == 1 && conf.Nodes[1].Votes == 1:
+	case conf.Qdevice == nil && len(conf.Nodes) == 2 && conf.Nodes[0].Votes == 1 && conf.Nodes[1].Votes == 1:
 		cman.SetAttr("two_node", "1")
 		cman.SetAttr("expected_votes", "1")
 	default:

@@ -189,7 +189,7 @@ func (e *editor) balanceVotes() {
 	switch {
 	case conf.Quorumd != nil:
 		expected = strconv.Itoa(conf.NodeVotes() + conf.DeviceVotes())
-	case len(conf.Nodes) == 2 && conf.NodeVotes() == 2:
+	case len(conf.Nodes) == 2 && conf.NodeVotes() == 2 && conf.Qdevice == nil:
 		twoNode, expected = "1", "1"
 	}
 	if cman := element(e.doc.Root, "cman"); cman.Get("two_node") != twoNode || cman.Get("expected_votes") != expected {

@@ -319,8 +319,8 @@ func (c Cluster) checkWithout(ctx context.Context, d departure) (notes []string,
 	}
 	next = config.Decode(doc) // It has a new version now.
 	live := confchange.Cluster{
-		Members: d.remaining(), Quorate: true, Needed: d.engine.Needed, DiskAlive: next.Quorumd != nil,
-		Systemd: systemd.Running(),
+		Members: d.remaining(), Quorate: true, Needed: d.engine.Needed, Systemd: systemd.Running(),
+		DiskAlive: next.Quorumd != nil || next.Qdevice != nil && d.engine.DeviceVotes > 0,
 	}
 	if next.Quorumd != nil {
 		live.DiskFault = c.QuorumDisk.CheckSettings(next)

@@ -86,9 +86,8 @@ func refusal(c *cib.CIB) error {
 		return errors.New(`the cluster is in maintenance: finish that work, and end it with ` +
 			`"crm_attribute --name maintenance-mode --delete"`)
 	}
-	if c.Properties.Bool("have-watchdog", false) {
-		return errors.New("the cluster uses sbd, which may reset a node when Pacemaker ends: " +
-			"remove sbd first, or move with a stop of the cluster")
+	if c.WatchdogOnly() {
+		return errors.New("the cluster uses sbd without a disk, which needs Pacemaker: " + cib.WatchdogOnlySteps)
 	}
 	for _, n := range c.Nodes {
 		if cib.IsTrue(n.Attributes["maintenance"]) || cib.IsTrue(n.Transient["maintenance"]) {

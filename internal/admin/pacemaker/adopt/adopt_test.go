@@ -62,6 +62,7 @@ func TestRefusal(t *testing.T) {
 		"<nil>":                         {properties: "maintenance-mode=false have-watchdog=false"},
 		"the cluster is in maintenance": {properties: "maintenance-mode=yes"},
 		"the cluster uses sbd":          {properties: "have-watchdog=true"},
+		"<nil":                          {properties: "have-watchdog=true", resource: `<primitive id="s" class="stonith" type="external/sbd"/>`},
 		"node n2 is in maintenance":     {permanent: "maintenance=on"},
 		"resource dlm runs DLM":         {resource: dlm},
 		"node n2 is not online":         {crmd: "offline"},

@@ -47,14 +47,11 @@ var properties = func() map[string]habit {
 		"stop-orphan-actions":    {"true", "a check that is removed from the file ends"},
 		"enable-acl":             {"false", `give people their rights with "haobox trust"`},
 		"shutdown-lock":          {"false", "the services of a node that shuts down always move"},
-		"have-watchdog":          {"false", "haobox does not use sbd; its quorum disk can use the watchdog"},
 		"node-health-strategy":   {"none", "health attributes count only where require names them"},
 		"placement-strategy": {
 			"default utilization", "of the nodes with room, the one with the fewest services is taken",
 		},
-		"stonith-watchdog-timeout": {"false", "haobox does not take sbd's watchdog as a proof; see fence_qdisk(8)"},
 	}
-	all["fencing-watchdog-timeout"] = all["stonith-watchdog-timeout"]
 	// These are Pacemaker's own notes, or are read elsewhere in this package.
 	for _, name := range strings.Fields(`dc-version cluster-infrastructure last-lrm-refresh expected-quorum-votes
 		cluster-name symmetric-cluster stonith-enabled fencing-enabled stonith-action fencing-action stonith-timeout
@@ -96,7 +93,7 @@ func (m *importer) cluster() *tag {
 		if v.Name == "priority-fencing-delay" && cib.Score(v.Value) > 0 {
 			root.add("fence_daemon", "fence_race", "services", "fence_race_delay", seconds(v.Value))
 			m.differs(v.Elem, "the side with more services fences first, whatever their priority")
-		} else if !m.account(properties, v) && !slices.Contains(m.ResourceDefaults, v) {
+		} else if !m.sbdProperty(v) && !m.account(properties, v) && !slices.Contains(m.ResourceDefaults, v) {
 			m.differs(v.Elem, `left out: if an agent reads it, set it with "haobox attribute set"`)
 		}
 	}
@@ -224,6 +221,7 @@ func (m *importer) corosync(root *tag) {
 	carried := strings.Fields(`totem.version totem.cluster_name totem.token totem.token_coefficient totem.consensus
 		quorum.provider quorum.two_node quorum.expected_votes nodelist.node.name nodelist.node.nodeid
 		nodelist.node.ring0_addr nodelist.node.ring1_addr`)
+	carried = append(carried, qdeviceKeys...)
 	corosyncconf.Walk(m.opt.Corosync, func(string) {}, func(section, key, value string) {
 		name := section + "." + key
 		if _, seen := values[name]; seen || key == "" {
@@ -252,6 +250,7 @@ func (m *importer) corosync(root *tag) {
 	} else if votes := values["quorum.expected_votes"]; votes != "" {
 		root.add("cman", "expected_votes", votes)
 	}
+	m.qdevice(root, values)
 	if m.opt.Corosync != nil {
 		number := func(key string, otherwise int) int {
 			return cib.Score(cmp.Or(values[key], strconv.Itoa(otherwise)))

@@ -279,6 +279,31 @@ func TestImport(t *testing.T) {
 			},
 			`<device name="pdu" port="4"/> <device name="zvm" port="A"/>.*Differs.*by its name.*devices of both`,
 		},
+		"a delay behind fence_kdump, and one behind a power device": {
+			cluster{
+				resources: `<primitive id="k" class="stonith" type="fence_kdump"/>` +
+					`<primitive id="p" class="stonith" type="fence_x">(pcmk_delay_base=n1:17s)</primitive>` +
+					`<primitive id="q" class="stonith" type="fence_x">(pcmk_delay_base=4)</primitive>`,
+				more: `<fencing-topology><fencing-level id="l1" index="1" target="n1" devices="k"/>` +
+					`<fencing-level id="l2" index="2" target="n1" devices="zvm,p"/>` +
+					`<fencing-level id="l3" index="3" target="n1" devices="q"/></fencing-topology>`,
+			},
+			`<fence delay="17">.*Differs.*pcmk_delay_base of p [^:]*: fenced waits before fence_kdump
+			pcmk_delay_base of q [^:]*: left out for n1`,
+		},
+		"two limits, and unfencing as a parameter": {
+			cluster{resources: `<primitive id="f" class="stonith" type="fence_x">` +
+				`(pcmk_reboot_timeout=30 pcmk_off_timeout=90 provides=unfencing)</primitive>`},
+			`<unfence> <device name="f".*agent_limit="90".*Differs.*pcmk_reboot_timeout of f [^:]*: a device has one`,
+		},
+		"sbd with disks": {
+			cluster{
+				properties: "have-watchdog=true stonith-timeout=5", resources: `<primitive id="s" class="stonith" ` +
+					`type="external/sbd">(sbd_device=/dev/A;/dev/B crashdump=1 pcmk_host_map=n1:one)</primitive>`,
+			},
+			`<device name="s" port="one"/>.*<fencedevice name="s" agent="fence_sbd" devices="/dev/A,/dev/B"/>
+			Differs.*loses most of its sbd disks.*crashdump of s`,
+		},
 		"sbd's watchdog is no device": {
 			cluster{resources: `<primitive id="watchdog" class="stonith" type="fence_watchdog"/>`},
 			`port="A"/> </method> </fence>.*Differs.*primitive watchdog [^:]*: left out`,

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -68,26 +69,23 @@ func (m *importer) fenceDevice(list *tag, r *cib.Resource) bool {
 		return false
 	}
 	if r.Type == "fence_watchdog" {
-		m.differs(r.Elem, "left out: haobox does not take sbd's watchdog as a proof; see fence_qdisk(8)")
+		m.differs(r.Elem, "left out: sbd's watchdog alone proves nothing without Pacemaker; see docs/sbd.md")
 		return false
 	}
 	t := list.add("fencedevice", "name", r.ID, "agent", r.Type)
 	m.same(r.Elem, "<fencedevice>")
+	if r.IsSBD() {
+		m.sbdDevice(t, r)
+		return true
+	}
 	if !strings.HasPrefix(r.Type, "fence_") {
 		t.set("agent", "fence_legacy", "plugin", r.Type)
 		m.differs(r.Elem, "a plugin of cluster-glue needs Pacemaker's fence_legacy: keep that installed")
 	}
-	if strings.HasSuffix(r.Type, "sbd") {
-		m.differs(r.Elem, "sbd must run without Pacemaker, which has not been tried: see fence_qdisk(8)")
-	}
 	for _, v := range r.Params.Effective() {
 		switch {
-		case m.account(fenceOptions, v):
+		case m.pacemakersOption(v):
 			continue
-		case strings.HasPrefix(v.Name, "pcmk_") || v.Name == "priority" || v.Name == "stonith-timeout":
-			m.differs(v.Elem, "left out: fenced tries the methods in their order until one succeeds")
-		case v.Name == "provides":
-			continue // see methods
 		case v.Value == inCibsecret:
 			m.refuse(v.Elem, `cibsecret keeps its value: store it with "haobox secret set", and write secret:NAME`)
 		case !isName(v.Name) || v.Name == "name" || v.Name == "agent":
@@ -96,9 +94,70 @@ func (m *importer) fenceDevice(list *tag, r *cib.Resource) bool {
 			t.set(v.Name, v.Value)
 		}
 	}
-	t.set("agent_limit", seconds(cmp.Or(r.Params.Get("pcmk_reboot_timeout", "pcmk_off_timeout"),
-		m.Properties.Get("fencing-timeout", "stonith-timeout"))))
+	m.agentLimit(t, r)
 	return true
+}
+
+// pacemakersOption accounts for a parameter that Pacemaker reads itself. It reports false for one of the agent.
+func (m *importer) pacemakersOption(v cib.Value) bool {
+	if m.account(fenceOptions, v) || v.Name == "provides" { // see methods
+		return true
+	}
+	own := strings.HasPrefix(v.Name, "pcmk_") || v.Name == "priority" || v.Name == "stonith-timeout"
+	if own {
+		m.differs(v.Elem, "left out: fenced tries the methods in their order until one succeeds")
+	}
+	return own
+}
+
+// agentLimit writes the one limit of a device. Of Pacemaker's two it takes the longer, so that no fencing is cut short.
+func (m *importer) agentLimit(t *tag, r *cib.Resource) {
+	names := []string{"pcmk_reboot_timeout", "pcmk_off_timeout"}
+	var longest time.Duration
+	for _, name := range names {
+		longest = max(longest, duration(cmp.Or(r.Params.Get(name), m.Properties.Get("fencing-timeout", "stonith-timeout"))))
+	}
+	t.set("agent_limit", formatSeconds(longest))
+	for _, v := range r.Params.Effective() {
+		if slices.Contains(names, v.Name) && duration(v.Value) != longest {
+			m.differs(v.Elem, "a device has one limit for all actions: %s s", formatSeconds(longest))
+		}
+	}
+}
+
+func duration(text string) time.Duration {
+	d, _ := cib.Interval(text) // Pacemaker ignores what it cannot read, too.
+	return d
+}
+
+// delay returns how long fenced waits before it fences a node. Pacemaker waits before each device, and fenced only
+// before the first method. So the delays of the first level count, or of the one behind fence_kdump, which cannot
+// fence a node that is alive.
+func (m *importer) delay(n *cib.Node, levels [][]*cib.Resource) (sum time.Duration) {
+	counts := true
+	for i, level := range levels {
+		for _, r := range level {
+			for _, v := range r.Params.Effective() {
+				text, found := perNode(v.Value, n)
+				if !found && !strings.Contains(v.Value, ":") {
+					text = v.Value
+				}
+				switch d := duration(text); {
+				case v.Name != "pcmk_delay_base" || d == 0:
+					continue
+				case !counts:
+					m.differs(v.Elem, "left out for %s: fenced waits only before the first method", n.Name)
+				case i > 0:
+					m.differs(v.Elem, "fenced waits before fence_kdump, and not after it")
+					sum += d
+				default:
+					sum += d
+				}
+			}
+		}
+		counts = counts && slices.ContainsFunc(level, func(r *cib.Resource) bool { return r.Type == "fence_kdump" })
+	}
+	return sum
 }
 
 // In a list of perNode, a backslash makes the next character an ordinary one.
@@ -202,23 +261,23 @@ func excludes(r *cib.Resource, n *cib.Node) bool {
 func (m *importer) methods(node *tag, n *cib.Node, devices []*cib.Resource) {
 	levels := m.levels(n, devices)
 	if len(levels) == 0 {
+		text := `no device can fence it: add one with "pcs stonith create"`
+		if m.WatchdogOnly() {
+			text = "only sbd's watchdog fences it, and that needs Pacemaker: " + cib.WatchdogOnlySteps
+		}
 		if m.Fencing() {
-			m.addRow(Row{Verdict: Refused, What: describe(n.Elem), Fencing: true,
-				Text: `no device can fence it: add one with "pcs stonith create"`})
+			m.addRow(Row{Verdict: Refused, What: describe(n.Elem), Fencing: true, Text: text})
 		}
 		return
 	}
 	fence, unfence := node.add("fence"), &tag{name: "unfence"}
-	delays := levels[0][0].Params.Get("pcmk_delay_base")
-	if delay, found := perNode(delays, n); found || strings.Contains(delays, ":") {
-		delays = delay
-	}
-	fence.set("delay", seconds(delays))
+	fence.set("delay", formatSeconds(m.delay(n, levels)))
 	for i, level := range levels {
 		method := fence.add("method", "name", strconv.Itoa(i+1))
 		for _, r := range level {
 			m.use(method, r, n)
-			if r.Meta.Get("provides") == "unfencing" || r.Type == "fence_scsi" || r.Type == "fence_mpath" {
+			provides := cmp.Or(r.Meta.Get("provides"), r.Params.Get("provides"))
+			if provides == "unfencing" || r.Type == "fence_scsi" || r.Type == "fence_mpath" {
 				m.use(unfence, r, n).set("action", "on")
 			}
 		}
@@ -234,7 +293,7 @@ func (m *importer) use(parent *tag, r *cib.Resource, n *cib.Node) *tag {
 	port, mapped := perNode(r.Params.Get("pcmk_host_map"), n)
 	argument := cmp.Or(r.Params.Get("pcmk_host_argument"), "port")
 	// These agents read nodename, which fenced always sends.
-	byName := r.Type == "fence_kdump" || !strings.HasPrefix(r.Type, "fence_")
+	byName := r.Type == "fence_kdump" || r.IsSBD() || !strings.HasPrefix(r.Type, "fence_")
 	fixed := r.Params.Get(argument)
 	if argument == "port" || argument == "plug" { // two names of one parameter
 		fixed = r.Params.Get("port", "plug")
@@ -247,7 +306,8 @@ func (m *importer) use(parent *tag, r *cib.Resource, n *cib.Node) *tag {
 		off(m.Properties.Get("fencing-action", "stonith-action")) {
 		t.set("action", "off")
 	}
-	if r.Params.Get("pcmk_host_list", "pcmk_host_map", "hostlist", "hostname") == "" {
+	// Each node checks for itself that it has a slot on the disks of sbd.
+	if r.Params.Get("pcmk_host_list", "pcmk_host_map", "hostlist", "hostname") == "" && !r.IsSBD() {
 		m.differs(r.Elem, "it names no nodes, and is taken to reach all: check the <fence> of each")
 	}
 	return t

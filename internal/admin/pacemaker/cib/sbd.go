@@ -1,0 +1,20 @@
+package cib
+
+import "slices"
+
+// WatchdogOnlySteps says how a cluster gets from sbd without a disk to fencing that works without Pacemaker.
+const WatchdogOnlySteps = `add a fence device with "pcs stonith create", and set stonith-watchdog-timeout to 0; ` +
+	`then, node by node: standby, "systemctl disable sbd" or give sbd a disk, restart the cluster there, unstandby ` +
+	`(docs/sbd.md)`
+
+// IsSBD reports whether a primitive is a fence device that writes poison pills to the disks of sbd.
+func (r *Resource) IsSBD() bool {
+	return r.IsFenceDevice() && (r.Type == "fence_sbd" || r.Type == "external/sbd")
+}
+
+// WatchdogOnly reports whether the nodes run sbd, although no fence device uses a disk of it.
+func (c *CIB) WatchdogOnly() bool {
+	return c.Properties.Bool("have-watchdog", false) && !slices.ContainsFunc(c.Primitives(), func(r *Resource) bool {
+		return r.IsSBD() && ParseRole(r.Meta.Get("target-role")) != Stopped
+	})
+}

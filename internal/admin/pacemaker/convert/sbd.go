@@ -1,0 +1,62 @@
+package convert
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config"
+)
+
+// sbdOptions are the parameters of fence_sbd and external/sbd that our agent does not have.
+var sbdOptions = func() map[string]habit {
+	const waits = "left out: the agent waits as long as the header of the disk says"
+	all := map[string]habit{
+		"crashdump": {"false", "the node is reset without a crash dump"},
+		"method":    {"cycle", "the node is reset; for a power-off, give the device action=\"off\""},
+	}
+	for _, name := range strings.Fields(`timeout_bypass power_timeout pcmk_reboot_timeout pcmk_off_timeout`) {
+		all[name] = habit{differs: waits}
+	}
+	return all
+}()
+
+// sbdDevice writes a device that sends poison pills. Both agents of Pacemaker become ours: docs/adr/0113.
+func (m *importer) sbdDevice(t *tag, r *cib.Resource) {
+	t.set("agent", config.AgentSBD)
+	m.differs(r.Elem, "sbd keeps running, but without Pacemaker it resets a node that loses most of its sbd disks, "+
+		"even one with quorum; see docs/sbd.md")
+	for _, v := range r.Params.Effective() {
+		switch {
+		case v.Name == "devices" || v.Name == "sbd_device":
+			t.set("devices", strings.Join(config.SBDDevices(v.Value), ","))
+		case m.account(sbdOptions, v):
+			continue
+		case slices.Contains([]string{"delay", "port", "plug", "sbd_path"}, v.Name):
+			t.set(v.Name, v.Value)
+		case !m.pacemakersOption(v):
+			m.differs(v.Elem, "left out: the agent of haobox has no such parameter")
+		}
+	}
+}
+
+// sbdProperty accounts for a property about sbd. It reports false for all others.
+func (m *importer) sbdProperty(v cib.Value) bool {
+	switch v.Name {
+	case "have-watchdog":
+		if m.WatchdogOnly() {
+			m.differs(v.Elem, "sbd without a disk needs Pacemaker, and must be switched off: see docs/sbd.md")
+		} else {
+			m.kept(v.Elem)
+		}
+	case "stonith-watchdog-timeout", "fencing-watchdog-timeout":
+		if cib.Score(v.Value) == 0 {
+			m.kept(v.Elem)
+		} else {
+			m.differs(v.Elem, "left out: a node is never taken to be off just because its watchdog has had time")
+		}
+	default:
+		return false
+	}
+	return true
+}

@@ -1,0 +1,65 @@
+package config
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// AgentSBD is the fence agent that writes a poison pill to the disks of sbd(8).
+const AgentSBD = "fence_sbd"
+
+// SBDSlot is where AgentSBD writes a node's poison pill.
+type SBDSlot struct {
+	// Devices is empty if cluster.conf leaves them to the settings of sbd.
+	Devices []string
+	// Name is that of the slot.
+	Name string
+}
+
+// SBDDevices splits a list of devices, as fence_sbd or sbd's own settings have it.
+func SBDDevices(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(",; \t", r) })
+}
+
+// SBDSlots returns the slots that the methods of a node write to. n may be nil.
+func (c *Config) SBDSlots(n *Node) (all []SBDSlot) {
+	if n == nil {
+		return nil
+	}
+	for _, m := range n.Methods {
+		for _, d := range m.Devices {
+			if c.agent(d) != AgentSBD {
+				continue
+			}
+			var devices, port string
+			for _, a := range slices.Concat(d.Args, c.FenceDevice(d.Name).Args) { // The agent takes the last.
+				switch a.Name {
+				case "devices":
+					devices = a.Value
+				case "port", "plug":
+					port = a.Value
+				}
+			}
+			all = append(all, SBDSlot{Devices: SBDDevices(devices), Name: cmp.Or(port, n.Name)})
+		}
+	}
+	return all
+}
+
+// fenceSBD checks the devices that run AgentSBD.
+func (v *validator) fenceSBD(c *Config) {
+	for _, n := range c.Nodes {
+		for _, m := range n.Methods {
+			for _, d := range m.Devices {
+				if c.agent(d) == AgentSBD && c.arg(d, "verify") == "1" {
+					v.err(d.Elem, "verify", `fence_sbd never has the status "off", so the method would always fail: `+
+						"remove verify")
+				}
+			}
+		}
+		if q := c.Quorumd; q != nil && q.Watchdog == firstWatchdog && c.SBDSlots(&n) != nil {
+			v.warn(n.Elem, "", "qdiskd and sbd cannot share %s: give one of them another watchdog", q.Watchdog)
+		}
+	}
+}
