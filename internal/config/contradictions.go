@@ -458,11 +458,8 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 			v.domainHasNode(c, set, n, d)
 		}
 		r, _ := n.Value("recovery")
-		if !slices.Contains([]string{"", "restart", "relocate", "disable", "restart-disable", "fence"},
-			strings.ToLower(r)) {
-			v.add(Warning, n.Elem, "recovery", "unknown recovery policy: it counts as restart",
-				"restart, relocate, disable, restart-disable, fence", r)
-		}
+		v.recoveryPolicy(n.Elem, "recovery", r)
+		n.All(func(x *resource.Node) { v.recoveryPolicy(x.Elem, "__recovery", x.Recovery) })
 		if n.HardRecovery() &&
 			(len(c.Nodes) < 2 || !slices.ContainsFunc(c.Nodes, func(x Node) bool { return len(x.Methods) > 0 })) {
 			v.warn(n.Elem, "hardrecovery", "hardrecovery has no effect without a fence method and a second node")
@@ -522,6 +519,14 @@ func (v *validator) addresses(set *resource.Set) {
 		default:
 			seen[a] = r
 		}
+	}
+}
+
+// recoveryPolicy checks the value of an attribute that names a recovery policy.
+func (v *validator) recoveryPolicy(e *xmldoc.Element, attr, value string) {
+	known := []string{"restart", "relocate", "disable", "restart-disable", "fence"}
+	if value != "" && !slices.Contains(known, strings.ToLower(value)) {
+		v.add(Warning, e, attr, "unknown recovery policy: it counts as restart", strings.Join(known, ", "), value)
 	}
 }
 

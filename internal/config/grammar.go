@@ -347,7 +347,7 @@ func (g *grammar) addResources() {
 // occurrence returns the attributes of a place in the tree (rgmanager(8)).
 func occurrence() []attrDef {
 	return text("__independent_subtree", "__enforce_timeouts", "__max_failures", "__failure_expire_time",
-		"__max_restarts", "__restart_expire_time")
+		"__max_restarts", "__restart_expire_time", "__recovery")
 }
 
 // topLevel returns the types that stand directly below <rm>.

@@ -26,6 +26,9 @@ func (c *Config) NewWord() (word string) {
 }
 
 func newWord(e *xmldoc.Element) string {
+	if e.Has("__recovery") {
+		return "__recovery"
+	}
 	var attrs []string
 	switch e.Name {
 	case "promote", "postgres", "ping", "attribute", "qdevice":

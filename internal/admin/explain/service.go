@@ -146,12 +146,19 @@ func checks(n *resource.Node) []string {
 	return out
 }
 
+// ownsPolicy reports whether a resource has a recovery policy of its own.
+func ownsPolicy(n *resource.Node) bool { return n.Recovery != "" && !n.NonCritical }
+
 func mark(n *resource.Node) string {
 	limit := ""
 	if n.MaxRestarts > 0 {
 		limit = fmt.Sprintf(", at most %s in %s", plural(n.MaxRestarts, "restart"), durationText(n.RestartWindow))
 	}
 	switch {
+	case ownsPolicy(n) && n.MaxRestarts == 0:
+		return "recovery policy " + n.Recovery
+	case ownsPolicy(n):
+		return "independent: restarted in place" + limit + ", then recovery policy " + n.Recovery
 	case n.NonCritical:
 		return "non-critical: the service keeps running without it" + limit
 	case n.Independent:
@@ -173,9 +180,11 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 		case x.NonCritical:
 			add(x.ID()+" fails",
 				"it is restarted in place; over its limit it is stopped and the service keeps running without it")
+		case ownsPolicy(x) && x.MaxRestarts == 0:
+			add(x.ID()+" fails", "the whole service is recovered, with the policy "+x.Recovery)
 		case x.Independent:
-			add(x.ID()+" fails",
-				"it is restarted in place with what is below it; the rest of the service is not touched")
+			add(x.ID()+" fails", "it is restarted in place with what is below it; the rest of the service is "+
+				"not touched; if that fails or does not hold, the service moves")
 		}
 	})
 	if s.Copies != "" {

@@ -150,7 +150,7 @@ func deltaNodes(old, now []*Node) {
 			case needsReconfig:
 				r.NeedStart, r.Reconfig = true, true
 			case unchanged:
-				r.State = l.State
+				r.State, r.leftOut = l.State, l.leftOut
 			default:
 				continue
 			}

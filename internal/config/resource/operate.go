@@ -96,6 +96,10 @@ type Shell struct {
 	NoStatus func() bool
 	// Target is the node to migrate to.
 	Target string
+	// LeaveOut lets a start go on without the independent subtrees that fail; see Node.Lack.
+	LeaveOut bool
+	// NoRecover keeps a failed check from running the agent's action recover.
+	NoRecover bool
 }
 
 // Operate applies op to every occurrence of target in the tree, and to what is
@@ -142,6 +146,8 @@ type Operation struct {
 	next   func() ([]Step, bool)
 	stop   func()
 	result Result
+	// recovery is walk.recovery at the end.
+	recovery string
 }
 
 // BeginNode begins an operation on one resource group. Shell.Run is not used.
@@ -161,6 +167,7 @@ func BeginNode(op Op, n *Node, sh Shell) *Operation {
 		}
 		w.sh.Run = func(c Call) int { return w.runAll([]Call{c})[0].Exit }
 		o.result = w.group(n, op)
+		o.recovery = w.recovery
 	})
 	return o
 }
@@ -170,6 +177,9 @@ func (o *Operation) Next() ([]Step, bool) { return o.next() }
 
 // Result is valid after Next returned false.
 func (o *Operation) Result() Result { return o.result }
+
+// Recovery returns Node.Recovery of the subtree that has made a status check fail, or "".
+func (o *Operation) Recovery() string { return o.recovery }
 
 // Close ends an operation early: the remaining calls count as failed.
 func (o *Operation) Close() { o.stop() }
@@ -183,6 +193,8 @@ type walk struct {
 	runAll func([]Call) []Step
 	// exits holds the results of the batch that has just run.
 	exits map[*Node]int
+	// recovery is set once a subtree has passed its failure to the service, past the subtrees around it.
+	recovery string
 }
 
 func (w *walk) note(kind Kind, text string) {
@@ -305,6 +317,9 @@ func (w *walk) node(n *Node, op Op) Result {
 			return w.stop(n)
 		}
 	case CondStart:
+		if n.State == Disabled {
+			return 0
+		}
 		if n.NeedStart {
 			w.note(KindNote, "Node "+n.ID()+" - CONDSTART")
 			if n.Reconfig {
@@ -331,8 +346,17 @@ func (w *walk) start(n *Node, op Op, action string, fresh bool) Result {
 	if fresh && n.Independent {
 		n.restarts = nil
 	}
+	res := w.startAll(n, op, action)
+	if res&Failure != 0 && w.sh.LeaveOut && n.mayBeLeftOut() {
+		return w.leaveOut(n)
+	}
+	return res
+}
+
+// startAll is start without the exceptions for subtrees.
+func (w *walk) startAll(n *Node, op Op, action string) Result {
 	exit := w.run(n, action, 0)
-	n.NeedStart, n.Reconfig = false, false
+	n.NeedStart, n.Reconfig, n.leftOut = false, false, false
 	if exit != 0 {
 		if exit != ExitNotInstalled {
 			n.State = Failed
@@ -405,14 +429,14 @@ func (w *walk) stop(n *Node) Result {
 // status checks the node, then what is below.
 func (w *walk) status(n *Node) Result {
 	if n.State == Disabled {
-		return w.children(n, Status)
+		return 0
 	}
 	if w.check(n) != 0 {
 		return w.failed(n, true)
 	}
 	n.State, n.NeedStop = Started, false
 	res := w.children(n, Status)
-	if res&Failure != 0 {
+	if res&Failure != 0 && w.recovery == "" {
 		res = res&^Failure | w.failed(n, false)
 	}
 	return res
@@ -421,6 +445,7 @@ func (w *walk) status(n *Node) Result {
 // failed marks what a failure of the node itself (own) or below it calls for, and returns its result.
 func (w *walk) failed(n *Node, own bool) Result {
 	if !n.Independent {
+		w.recovery = n.Recovery
 		return Failure
 	}
 	now := w.now()
@@ -428,14 +453,14 @@ func (w *walk) failed(n *Node, own bool) Result {
 	n.restarts = recent(n.restarts, now, n.RestartWindow)
 	reached := counts && len(n.restarts) >= n.MaxRestarts
 	switch {
-	case !n.NonCritical && reached:
-		n.restarts = nil
+	case !n.NonCritical && (reached || !counts && n.Recovery != ""):
+		n.restarts, w.recovery = nil, n.Recovery
 		return Failure
 	case n.NonCritical && (!counts || reached):
 		if own { // after a failure below it the counter stays. [quirk]
 			n.restarts = nil
 		}
-		n.All(func(x *Node) { x.State, x.NeedStop, x.Quiesce = Failed, true, true })
+		n.All(func(x *Node) { x.State, x.NeedStop, x.Quiesce, x.leftOut = Failed, true, true, false })
 		return Recoverable | Partial
 	}
 	if counts {
@@ -477,7 +502,7 @@ func (w *walk) check(n *Node) int {
 			exit = 0
 		}
 	}
-	if exit != 0 && n.hasAction("recover") {
+	if exit != 0 && n.hasAction("recover") && !w.sh.NoRecover {
 		recovered := w.run(n, "recover", 0) == 0
 		if recovered {
 			exit = 0

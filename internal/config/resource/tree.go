@@ -18,8 +18,7 @@ const (
 	Stopped State = iota
 	Started
 	Failed
-	// Disabled is a non-critical subtree that was stopped after a failure and
-	// stays stopped.
+	// Disabled is a subtree that was stopped after a failure, and that its service runs without.
 	Disabled
 )
 
@@ -46,6 +45,9 @@ type Node struct {
 	// MadeCritical is true if the occurrence asks to be non-critical in vain, because the resource is used elsewhere
 	// too.
 	MadeCritical bool
+	// Recovery replaces the recovery policy of the service for a failure that this subtree does not repair in place.
+	// It is in lower case, or "".
+	Recovery string
 	// EnforceTimeouts is true if the agent is ended when its action's timeout is over.
 	EnforceTimeouts bool
 	// MaxFailures status failures within FailureWindow are tolerated; without
@@ -69,6 +71,7 @@ type Node struct {
 	xpath         string
 	use           *use        // shared with the same occurrence before a reload
 	inOrder       bool        // CondStart keeps the order of Start: a server needs an address that starts
+	leftOut       bool        // with Disabled: it is to be started again
 	replaced      bool        // a node of a newer tree shares use
 	failures      []time.Time // the failed checks that were tolerated within FailureWindow
 	restarts      []time.Time // the restarts in place within RestartWindow
@@ -466,6 +469,7 @@ func (s *Set) readOccurrence(n *Node) {
 	if v, ok := n.Elem.Attr("__enforce_timeouts"); ok {
 		n.EnforceTimeouts = strings.EqualFold(v, "yes") || Atoi(v) > 0
 	}
+	n.Recovery = strings.ToLower(n.Elem.Get("__recovery"))
 	n.MaxFailures, n.FailureWindow = counter(n.Elem, "__max_failures", "__failure_expire_time")
 	if n.Independent {
 		n.MaxRestarts, n.RestartWindow = counter(n.Elem, "__max_restarts", "__restart_expire_time")

@@ -1,0 +1,127 @@
+package resource
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// A service can run without an independent subtree that does not start. This file says when, and what is missing
+// then. docs/adr/0109 has the reasons.
+
+// Lack says which independent subtrees of a service do not run. It is zero if all do.
+type Lack struct {
+	// Subtrees has the IDs of their top resources, separated by commas.
+	Subtrees string
+	// Critical counts their resources that are not in a non-critical subtree.
+	Critical uint16
+	// Retried says that one of them is to be started again. The others wait for a person.
+	Retried bool
+	// Essential says that the rest of the service must not run without them, or would be of no use.
+	Essential bool
+}
+
+// Lack returns what the service n runs without.
+func (n *Node) Lack() Lack { return n.lack(false) }
+
+// Damage is like Lack, but includes the subtrees that a status check has marked for a repair.
+func (n *Node) Damage() Lack { return n.lack(true) }
+
+func (n *Node) lack(marked bool) (l Lack) {
+	var names []string
+	serves := false
+	var visit func(x *Node, critical bool)
+	visit = func(x *Node, critical bool) {
+		critical = critical && !x.NonCritical
+		if x.State != Disabled && !(marked && x.State == Failed && x.NeedStop) {
+			serves = serves || x != n && !x.isStorageOrAddress()
+			for _, c := range x.Children {
+				visit(c, critical)
+			}
+			return
+		}
+		names = append(names, x.ID())
+		l.Retried = l.Retried || x.leftOut || x.NeedStart
+		l.Essential = l.Essential || critical && !x.mayBeLeftOut()
+		if critical {
+			x.All(func(*Node) { l.Critical++ })
+		}
+	}
+	visit(n, true)
+	l.Subtrees, l.Essential = strings.Join(names, ", "), l.Essential || l.Critical > 0 && !serves
+	return l
+}
+
+// isStorageOrAddress reports whether a resource is of no use to clients without a server.
+func (n *Node) isStorageOrAddress() bool {
+	return slices.Contains([]string{"lvm", "drbd", "fs", "clusterfs", "netfs", "bind-mount", "ip"},
+		n.Resource.Rule.Type)
+}
+
+// mayBeLeftOut reports whether the start of a service may go on when that of the subtree n has failed. A role is
+// nothing without its promotion, and a server must not start without the storage and addresses that come before it.
+func (n *Node) mayBeLeftOut() bool {
+	if !n.Independent || len(n.Promotables()) > 0 {
+		return false
+	}
+	promotes, provides := false, false
+	n.All(func(x *Node) {
+		promotes, provides = promotes || x.Promotes() != "", provides || x.isStorageOrAddress()
+	})
+	if promotes || n.NonCritical || !provides {
+		return !promotes
+	}
+	var last *Node
+	n.Parent.inStartOrder(func(x *Node) { last = x })
+	for last != nil && last != n {
+		last = last.Parent
+	}
+	return last == n
+}
+
+// leaveOut stops a subtree whose start has failed. The result is Failure only if that stop fails too.
+func (w *walk) leaveOut(n *Node) Result {
+	w.note(KindWarning, "Subtree "+n.ID()+" did not start, and is left out")
+	delete(w.exits, n) // that was its start
+	n.Quiesce, n.leftOut = true, true
+	return w.stop(n) & Failure
+}
+
+// LeaveOut makes the next CondStop leave out the subtrees that a status check has marked for a restart.
+func (n *Node) LeaveOut() {
+	n.All(func(x *Node) {
+		if x.NeedStop && x.NeedStart {
+			x.Quiesce, x.leftOut = true, true
+		}
+	})
+}
+
+// Readmit makes the next CondStart start the subtrees that were left out.
+func (n *Node) Readmit() {
+	n.All(func(x *Node) {
+		if x.State == Disabled && x.leftOut {
+			x.All(func(y *Node) { y.State, y.NeedStart = Stopped, true })
+		}
+	})
+}
+
+// rareCheck is the interval above which PassedSince does not wait for a check. Ours: the agents' own intervals are
+// at most five minutes, except for the hourly check of a service itself, which looks at nothing.
+const rareCheck = 10 * time.Minute
+
+// PassedSince reports whether each resource that runs has passed a check at or after t.
+func (n *Node) PassedSince(t time.Time) bool {
+	passed := true
+	n.All(func(x *Node) {
+		checked, recent := false, false
+		for i, a := range x.Actions {
+			if a.Name == "status" && a.Interval > 0 && time.Duration(a.Interval)*time.Second <= rareCheck {
+				checked, recent = true, recent || !x.checkedAt[i].Before(t)
+			}
+		}
+		if x.State != Disabled && checked && (!recent || x.lastExit != 0 || x.unknownChecks > 0) {
+			passed = false
+		}
+	})
+	return passed
+}
