@@ -73,6 +73,8 @@ const (
 	EventFenceAttempted EventKind = "fence-attempted"
 	// EventServiceChanged says that a service has another state. It has a Transition.
 	EventServiceChanged EventKind = "service-changed"
+	// EventServiceRepaired says that a part of a started service has failed, and is put right in place.
+	EventServiceRepaired EventKind = "service-repaired"
 	// EventPromotionForced says that a person has had Service promoted on Node, and accepts the loss of data.
 	EventPromotionForced EventKind = "promotion-forced"
 	// EventProblemBegan says that a problem has needed a person for some time. It has a Problem.
@@ -124,6 +126,8 @@ type Event struct {
 	DisarmedUntil time.Time `json:"-"`
 	// Transition is set for EventServiceChanged.
 	Transition Transition `json:"-"`
+	// Failures is set for EventServiceChanged and EventServiceRepaired.
+	Failures Failures `json:"-"`
 	// Attempt is set for EventFenceAttempted.
 	Attempt *FenceAttempt `json:"-"`
 	// Problem is set for EventProblemBegan and EventProblemEnded.

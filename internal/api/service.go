@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -22,6 +23,12 @@ type Service struct {
 	LastOwner cluster.NodeID `json:"last_owner"`
 	// Restarts counts the restarts in a row after failures.
 	Restarts uint32 `json:"restarts"`
+	// Failures is zero unless the service has failed within FailureMemory.
+	Failures Failures `json:"failures,omitzero"`
+	// Missing names the subtrees that a service with FlagPartial runs without. Release 0.1.0 leaves it empty.
+	Missing string `json:"missing,omitempty"`
+	// RetryAt is when the service, or what it runs without, is next tried. It is zero if that waits for an event.
+	RetryAt time.Time `json:"retry_at,omitzero"`
 	// Transition is when the state last changed, in whole seconds. It is zero if it never has.
 	Transition time.Time `json:"transition"`
 	// OwnerName is the name of Owner.
@@ -43,6 +50,32 @@ type Service struct {
 	Role string `json:"role,omitempty"`
 	// Replication is set for a service with <promote>.
 	Replication *Replication `json:"replication,omitempty"`
+}
+
+// FailureMemory is how long a service must be without a failure for its count to begin again. Ours.
+const FailureMemory = time.Hour
+
+// Failures counts the checks, starts, stops, repairs, promotions and demotions of a service that have failed.
+type Failures struct {
+	Count uint32 `json:"count"`
+	// Since is the time of the first of them, and Last that of the last, in whole seconds.
+	Since time.Time `json:"since"`
+	Last  time.Time `json:"last"`
+	// Repeating says that recoveries have failed or have not held, and that none has held since.
+	Repeating bool `json:"repeating,omitempty"`
+	// Disabled says that the recovery policy has disabled the service, and that no person has answered that yet.
+	Disabled bool `json:"disabled,omitempty"`
+}
+
+// String returns "once", "twice", "3 times" and so on.
+func (f Failures) String() string {
+	switch f.Count {
+	case 1:
+		return "once"
+	case 2:
+		return "twice"
+	}
+	return fmt.Sprint(f.Count, " times")
 }
 
 // ServiceState is the state of a service, with rgmanager's numbers.
@@ -86,7 +119,7 @@ type ServiceFlags uint32
 const (
 	// FlagFrozen means that the service is neither checked nor moved.
 	FlagFrozen ServiceFlags = 1
-	// FlagPartial means that a non-critical resource of it has failed.
+	// FlagPartial means that it runs without some of its independent subtrees.
 	FlagPartial ServiceFlags = 2
 )
 
@@ -141,10 +174,12 @@ const (
 	WaitForExclusive Obstacle = "exclusive"
 	// WaitForConfig is a node that lacks the configuration. On is empty while that is still normal.
 	WaitForConfig Obstacle = "configuration"
-	// WaitForRetry ends after state.RetryAfter, and has no On.
+	// WaitForRetry ends at Service.RetryAt, and has no On.
 	WaitForRetry Obstacle = "retry"
 	// WaitForAgent is a start, stop or change that is under way.
 	WaitForAgent Obstacle = "agent"
+	// WaitForRepair is a restart of subtrees that is under way. They do not serve meanwhile.
+	WaitForRepair Obstacle = "repair"
 	// WaitForResource has in On the service that must first stop a resource. Only the owner knows of it.
 	WaitForResource Obstacle = "resource"
 	// WaitForCheck is a check that finds nothing out. Only the owner knows of it.

@@ -111,6 +111,15 @@ func (w *Why) Text(zone *time.Location) string {
 	if w.Service.Heir != "" {
 		fmt.Fprintf(&b, "Its heir is %s, which takes over as soon as the owner is proven off.\n", w.Service.Heir)
 	}
+	if w.Service.Missing != "" {
+		fmt.Fprintf(&b, "It runs without %s.\n", w.Service.Missing)
+	}
+	if f := w.Service.Failures; f.Count > 1 {
+		fmt.Fprintf(&b, "It has failed %s since %s.\n", f, f.Since.In(zone).Format(time.DateTime))
+	}
+	if !w.Service.RetryAt.IsZero() {
+		fmt.Fprintf(&b, "The next attempt is at %s.\n", w.Service.RetryAt.In(zone).Format(time.DateTime))
+	}
 	if w.Service.Reason != "" {
 		fmt.Fprintf(&b, "It failed last on %s\n", w.Service.Reason)
 	}

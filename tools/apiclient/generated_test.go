@@ -646,6 +646,21 @@ type Examination struct {
 	Node     string           `json:"node"`
 }
 
+// Failures Failures counts the checks, starts, stops, repairs, promotions and demotions of a service that have failed.
+type Failures struct {
+	Count int64 `json:"count"`
+
+	// Disabled Disabled says that the recovery policy has disabled the service, and that no person has answered that yet.
+	Disabled *bool     `json:"disabled,omitempty"`
+	Last     time.Time `json:"last"`
+
+	// Repeating Repeating says that recoveries have failed or have not held, and that none has held since.
+	Repeating *bool `json:"repeating,omitempty"`
+
+	// Since Since is the time of the first of them, and Last that of the last, in whole seconds.
+	Since time.Time `json:"since"`
+}
+
 // FenceCheck FenceCheck asks the fence devices now. Nothing is switched off.
 type FenceCheck struct {
 	// Insist Insist sends a password even if the device has refused it. That may lock the account.
@@ -788,10 +803,13 @@ type HealthServiceRow struct {
 
 	// Failover Failover says what would become of a started service with <promote> if its node failed now.
 	Failover *HealthFailover `json:"failover,omitempty"`
-	Flags    *[]string       `json:"flags,omitempty"`
-	Level    string          `json:"level"`
-	Name     string          `json:"name"`
-	Node     *string         `json:"node,omitempty"`
+
+	// Failures Failures is api.Failures.Count if the service has failed more than once, and otherwise 0.
+	Failures *int64    `json:"failures,omitempty"`
+	Flags    *[]string `json:"flags,omitempty"`
+	Level    string    `json:"level"`
+	Name     string    `json:"name"`
+	Node     *string   `json:"node,omitempty"`
 
 	// Promotes Promotes names the services whose copies it promotes. Failover is set while it is known to run.
 	Promotes *[]string `json:"promotes,omitempty"`
@@ -1299,7 +1317,10 @@ type Service struct {
 	// CopyOf CopyOf is the full name of the service in cluster.conf if this is one of its copies, and otherwise "". Name is then as resource.CopyName makes it, and CopyOn is the one node that can run it.
 	CopyOf *string `json:"copy_of,omitempty"`
 	CopyOn *string `json:"copy_on,omitempty"`
-	Flags  int64   `json:"flags"`
+
+	// Failures Failures counts the checks, starts, stops, repairs, promotions and demotions of a service that have failed.
+	Failures *Failures `json:"failures,omitempty"`
+	Flags    int64     `json:"flags"`
 
 	// Heir Heir is the node that starts the service as soon as its owner is proven off, or "".
 	Heir *string `json:"heir,omitempty"`
@@ -1309,6 +1330,9 @@ type Service struct {
 
 	// LastOwnerName LastOwnerName is the name of LastOwner.
 	LastOwnerName *string `json:"last_owner_name,omitempty"`
+
+	// Missing Missing names the subtrees that a service with FlagPartial runs without. Release 0.1.0 leaves it empty.
+	Missing *string `json:"missing,omitempty"`
 
 	// Name Name is the full name, with the type: "service:web".
 	Name string `json:"name"`
@@ -1327,6 +1351,9 @@ type Service struct {
 
 	// Restarts Restarts counts the restarts in a row after failures.
 	Restarts int64 `json:"restarts"`
+
+	// RetryAt RetryAt is when the service, or what it runs without, is next tried. It is zero if that waits for an event.
+	RetryAt *time.Time `json:"retry_at,omitempty"`
 
 	// Role Role is RolePromoted or RoleUnpromoted for a started copy that a <promote> names, and otherwise "".
 	Role *string `json:"role,omitempty"`

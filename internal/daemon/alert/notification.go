@@ -60,6 +60,8 @@ func KindOf(e api.Event) config.EventKind {
 		return config.ProblemEnded
 	case api.EventPromotionForced:
 		return config.PromotionForced
+	case api.EventServiceRepaired:
+		return config.ServiceRecovering
 	case api.EventServiceChanged:
 		return kindOfTransition(e.Transition)
 	}
@@ -143,6 +145,9 @@ func serviceText(kind config.EventKind, e api.Event) string {
 	node, reason := cmp.Or(e.Node, "its node"), ""
 	if e.Detail != "" {
 		reason = ": " + e.Detail
+	}
+	if e.Failures.Count > 1 {
+		reason = fmt.Sprintf(" (it has failed %s)%s", e.Failures, reason)
 	}
 	switch kind {
 	case config.ServiceStarted:

@@ -201,7 +201,7 @@ func (j *serviceJudge) copiesRow(name string) ServiceRow {
 		if own.Since.After(row.Since) {
 			row.Since = own.Since
 		}
-		row.Promotes = own.Promotes
+		row.Promotes, row.Failures = own.Promotes, row.Failures+own.Failures
 		if own.Waits != "" && row.Waits == "" {
 			row.Waits, row.Reason, row.Remedy = c.Node+": "+own.Waits, own.Reason, own.Remedy
 		}

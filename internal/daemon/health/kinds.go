@@ -18,6 +18,7 @@ const (
 	KindRival          api.ProblemKind = "rival"
 	KindServiceFailed  api.ProblemKind = "service-failed"
 	KindServiceDown    api.ProblemKind = "service-down"
+	KindServiceFailing api.ProblemKind = "service-failing"
 	KindServiceFrozen  api.ProblemKind = "service-frozen"
 	KindServicePartial api.ProblemKind = "service-partial"
 	KindServiceSlow    api.ProblemKind = "service-slow"

@@ -77,6 +77,8 @@ type ServiceRow struct {
 	Since time.Time `json:"since"`
 	// Reason is why it failed last.
 	Reason string `json:"reason,omitempty"`
+	// Failures is api.Failures.Count if the service has failed more than once, and otherwise 0.
+	Failures uint32 `json:"failures,omitempty"`
 	// Waits says what it waits for, and Remedy what ends that.
 	Waits  string `json:"waits,omitempty"`
 	Remedy string `json:"remedy,omitempty"`

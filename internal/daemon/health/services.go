@@ -19,10 +19,14 @@ const (
 
 func shortName(service string) string { return strings.TrimPrefix(service, "service:") }
 
-// Why joins what a service waits for, why it failed last, and the remedy.
+// Why joins what a service waits for, how often and why it has failed, and the remedy.
 func (g ServiceRow) Why() string {
+	count := ""
+	if g.Failures > 0 {
+		count = "has failed " + api.Failures{Count: g.Failures}.String()
+	}
 	return strings.Join(
-		slices.DeleteFunc([]string{g.Waits, g.Reason, g.Remedy}, func(s string) bool { return s == "" }), "; ")
+		slices.DeleteFunc([]string{g.Waits, count, g.Reason, g.Remedy}, func(s string) bool { return s == "" }), "; ")
 }
 
 // serviceJudge judges the services. Thousands of them may wait for one thing, which is then one problem.
@@ -104,6 +108,10 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 			fmt.Sprintf(`"haobox why %s" tells why, and "haobox service start %[1]s" starts it`, name))
 	case g.State == api.ServiceRecovering || g.State == api.ServiceRecoverable || g.State == api.ServiceChecking:
 		report(api.LevelBad, KindServiceDown, row.Since, "is "+row.State, `"haobox why `+name+`" tells why`)
+	case g.Failures.Disabled:
+		row.Reason = g.Reason
+		report(api.LevelBad, KindServiceDown, g.Transition, "has failed, and its recovery policy has disabled it",
+			fmt.Sprintf(`"haobox service start %s" starts it, and "haobox service stop %[1]s" leaves it so`, name))
 	case g.State != api.ServiceStarted: // disabled, as somebody wanted it
 		row.Level = api.LevelBusy
 	}
@@ -112,11 +120,29 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 			`"clusvcadm -U `+name+`" ends that`)
 	}
 	if g.Flags&api.FlagPartial != 0 {
-		report(api.LevelBad, KindServicePartial, time.Time{}, "runs without some of its resources",
-			`"clusvcadm -c `+name+`" starts them again`)
+		row.Reason = g.Reason
+		text, remedy := lackOf(g)
+		report(api.LevelBad, KindServicePartial, time.Time{}, text, remedy)
+	}
+	if g.Failures.Count > 1 && g.State != api.ServiceDisabled {
+		row.Failures = g.Failures.Count
+	}
+	if g.Failures.Repeating {
+		report(api.LevelBad, KindServiceFailing, g.Failures.Since,
+			"has failed "+g.Failures.String()+", and no recovery has held", `"haobox why `+name+`" tells why`)
 	}
 	j.judgeFailover(g, &row)
 	return row
+}
+
+// lackOf returns the text and the remedy for a service that runs without some subtrees.
+func lackOf(g api.Service) (text, remedy string) {
+	name := shortName(g.Name)
+	text = "runs without " + cmp.Or(g.Missing, "some of its resources")
+	if g.RetryAt.IsZero() && g.Wait.For != api.WaitForRepair {
+		return text, `"clusvcadm -c ` + name + `" starts them again`
+	}
+	return text, `repair the cause, then "haobox service start ` + name + `" tries at once`
 }
 
 // waits adds the problem of a service that waits.
@@ -187,6 +213,8 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 		return bad(KindWaitPlace, `"cman_tool version -r" gives `+on+" the configuration")
 	case api.WaitForRetry:
 		return bad(KindWaitRetry, `repair the cause, then "haobox service start `+name+`" tries at once`)
+	case api.WaitForRepair:
+		return bad(KindServiceDown, `"haobox why `+name+`" tells what failed`)
 	case api.WaitForCheck:
 		return bad(KindUnchecked, "look at the processes, descriptors and memory of "+on)
 	case api.WaitForCondition, api.WaitForCapacity, api.WaitForCopy, api.WaitForService, api.WaitForEligible,

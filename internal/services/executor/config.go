@@ -275,7 +275,7 @@ func (c *Core) updateDone(j *job, ok bool) {
 	switch l := j.service; {
 	case !ok:
 		l.nextTree = nil
-		c.reportCheckFailed(l, j.reason)
+		c.reportFailure(l, j.reason, "")
 	case j.op == resource.CondStop:
 		l.tree, l.nextTree = l.nextTree, nil
 		c.begin(l, resource.CondStart, forUpdate, state.NoTask, "")

@@ -203,6 +203,7 @@ func (c *Core) checkedCopy(j *job, n *resource.Node, exit int) int {
 		c.log(platform.LevelAlert, l.name, "%s of %s is promoted, and the cluster did not do that; it is demoted",
 			n.ID(), l.name)
 		c.addErrand(&errand{copy: l, may: c.MayAct}, func(e *errand) { e.demoteOrStop() })
+		j.recovered, j.reason = true, n.ID()+" was promoted, and the cluster did not do that"
 	}
 	return 0
 }

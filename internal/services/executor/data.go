@@ -154,6 +154,6 @@ func (c *Core) rebuildWanted(l *localService) bool {
 
 // failCopy reports a failure of a copy that no check of its own has found.
 func (c *Core) failCopy(l *localService, reason string) {
-	c.reportCheckFailed(l, state.OneLine(reason))
+	c.reportFailure(l, state.OneLine(reason), "")
 	c.agenda.touched = append(c.agenda.touched, l)
 }

@@ -27,6 +27,7 @@
 //	validate.go      takes requests, and has the next node validate a service before it is stopped
 //	work.go          picks the next job for each service
 //	jobs.go          runs the agents of a job
+//	repair.go        reports failed checks, and repairs subtrees
 //	unknown.go       repeats agents that have found nothing out
 //	probe.go         checks whether a virtual machine runs here
 //	copy.go          this node's copy of a service

@@ -16,7 +16,7 @@ type purpose uint8
 const (
 	forTask     purpose = iota // the state says so
 	forStatus                  // a check
-	forRepair                  // inline recovery: condstop, condstart
+	forRepair                  // a repair that the state does not know of: only beside release 0.1.0
 	forInit                    // nothing should run here
 	forAdopt                   // check of what a former process left
 	forDisowned                // it is no longer ours to run
@@ -45,6 +45,7 @@ type job struct {
 	reason    string
 	abandoned bool   // the job was abandoned, and its agents were told to end
 	held      bool   // it is in jobTable.held
+	recovered bool   // it is a check, and has had an agent run its action recover
 	demoted   bool   // it is a stop of a copy, and has had it demoted
 	epoch     uint64 // local.epoch when the job began
 }
@@ -125,6 +126,7 @@ func (c *Core) begin(l *localService, op resource.Op, why purpose, t state.Task,
 		l.tree.All(func(n *resource.Node) { n.Quiesce, n.NeedStart = false, false })
 	}
 	sh := resource.Shell{Now: func() time.Time { return c.now }, Target: target,
+		LeaveOut: c.countsFailures(), NoRecover: c.st.LastChance(l.name),
 		Note: func(kind resource.Kind, text string) {
 			if kind == resource.KindWarning {
 				c.log(platform.LevelWarning, l.name, "%s", text)
@@ -231,6 +233,7 @@ func (c *Core) agentEnded(ev AgentEnded) {
 		ev.Exit = c.checkedCopy(j, r.step.Node, ev.Exit)
 	}
 	r.id, j.exit = 0, ev.Exit
+	j.recovered = j.recovered || r.step.Action == "recover"
 	if ev.Exit != 0 && !ev.Unknown && !parallelQuery {
 		j.reason = state.OneLine(ev.Reason)
 	}
@@ -321,6 +324,12 @@ func (c *Core) jobDone(j *job, res resource.Result) {
 // takeResult acts on the result of a job that ran to its end.
 func (c *Core) takeResult(j *job, res resource.Result) {
 	l, ok := j.service, res&resource.Failure == 0
+	if ok && l.tree != nil && j.op != resource.Stop && j.op != resource.Status && l.tree.Lack().Essential {
+		ok = false
+	}
+	if l.tree != nil && l.tree.Lack().Retried && j.reason != "" && j.op != resource.Status {
+		l.leftOutFor = j.reason
+	}
 	switch j.purpose {
 	case forTask:
 		c.taskDone(j, ok)
@@ -335,7 +344,7 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 		}
 		l.checkFailed = !ok
 	case forRepair:
-		c.repairDone(j, res)
+		c.repairAloneDone(j, ok)
 	case forInit:
 		l.initDone = true
 		l.stopFailed = l.stopFailed && l.possiblyRunning // a failure counts only if something may be running
@@ -376,48 +385,14 @@ func (c *Core) taskDone(j *job, ok bool) {
 			l.tree.State = resource.Stopped
 		}
 	case state.TaskConvalesce:
-		if ok {
-			c.log(platform.LevelInfo, l.name, "Repair of %s was successful", l.name)
-		} else {
-			c.log(platform.LevelWarning, l.name, "Failed to repair %s", l.name)
+		if c.continueRepair(j, ok) {
+			return
 		}
 	}
 	c.queueReport(l, state.ReportDone, j.epoch, ok, j.exit)
 	if !ok {
 		l.report.Reason = j.reason
-	}
-}
-
-// statusDone reports a failed check, or begins to repair the failed parts.
-func (c *Core) statusDone(j *job, res resource.Result) {
-	switch l := j.service; {
-	case res&resource.Failure != 0:
-		c.reportCheckFailed(l, j.reason)
-	case res&resource.Recoverable != 0:
-		c.log(platform.LevelWarning, l.name, "Some independent resources in %s failed; Attempting inline recovery",
-			l.name)
-		l.partial = res & resource.Partial
-		c.begin(l, resource.CondStop, forRepair, state.NoTask, "")
-	}
-}
-
-// repairDone takes an inline recovery from its stop to its start, and to its end.
-func (c *Core) repairDone(j *job, res resource.Result) {
-	l, ok := j.service, res&resource.Failure == 0
-	l.partial |= res & resource.Partial
-	switch {
-	case j.op == resource.CondStop && !ok:
-		c.log(platform.LevelWarning, l.name, "Inline recovery of %s failed", l.name)
-		c.reportCheckFailed(l, j.reason)
-	case j.op == resource.CondStop:
-		c.begin(l, resource.CondStart, forRepair, state.NoTask, "")
-	default:
-		// Whether it came up is seen by the next check.
-		c.log(platform.LevelNotice, l.name, "Inline recovery of %s complete", l.name)
-		if l.partial != 0 {
-			c.log(platform.LevelNotice, l.name, "Note: Some non-critical resources were stopped during recovery.")
-			c.log(platform.LevelNotice, l.name, "Run 'clusvcadm -c %s' to restore them to operation.", l.name)
-			c.queueReport(l, state.ReportPartial, l.epoch, true, 0)
-		}
+	} else if j.task == state.TaskStart || j.task == state.TaskConvalesce {
+		l.addLack()
 	}
 }

@@ -81,8 +81,8 @@ func TestJobs_Repair(t *testing.T) {
 	}{
 		{"the stop fails", independent, "1: stop a",
 			[]string{"1: status a", "1: stop a", "1: stop b", "1: stop a", "1: stop web"}, "web failed"},
-		{"a failed start is left to the next check", independent, "1: start a",
-			[]string{"1: status a", "1: stop a", "1: start a"}, "web started on 1"},
+		{"a subtree that starts nowhere is left out", independent, "1: start a",
+			[]string{"1: status a", "1: stop a", "1: start a", "1: stop a"}, "web started on 1"},
 		{"all of it starts after a failure of both parts", optional, "1: status b",
 			[]string{"1: status a", "1: status b", "1: stop b", "1: stop a", "1: stop web", "1: start web",
 				"1: start a", "1: start b"},

@@ -32,12 +32,13 @@ type localService struct {
 	checkFailed    bool            // a check has failed, and the state does not show it yet
 	checkFailedAt  time.Time       // when that check failed
 
-	checkNow       bool            // a watcher wants a check at once
-	checkDueAt     time.Time       // when the next check is due; zero if that has to be worked out
-	partial        resource.Result // says whether the present inline recovery has left resources stopped
-	unchecked      string          // the resource whose checks find nothing out, or ""
-	uncheckedSince time.Time       // when that began
-	alarmed        bool            // the log has an alert about it
+	checkNow       bool      // a watcher wants a check at once
+	checkDueAt     time.Time // when the next check is due; zero if that has to be worked out
+	leftOutFor     string    // what the agent said whose start has left a subtree out
+	proof          proof     // repair.go
+	unchecked      string    // the resource whose checks find nothing out, or ""
+	uncheckedSince time.Time // when that began
+	alarmed        bool      // the log has an alert about it
 
 	localCopy              // copy.go
 	needs        []string  // the services that must run here as long as this one does
@@ -128,7 +129,13 @@ func (c *Core) reportCheckFailed(l *localService, reason string) {
 	l.checkFailed, l.checkFailedAt = true, c.now
 	c.queueReport(l, state.ReportCheckFailed, l.epoch, false, 0)
 	l.report.Reason = reason
-	if r := c.st.Records[l.name]; r != nil && c.st.PolicyOf(r).FencesOnFailure() && c.mayBeFenced() {
+}
+
+// reportFailure tells the cluster that a service needs its recovery policy, or that of one of its resources.
+func (c *Core) reportFailure(l *localService, reason, recovery string) {
+	c.reportCheckFailed(l, reason)
+	l.report.Recovery = recovery
+	if r := c.st.Records[l.name]; r != nil && c.st.PolicyOf(r).FencesOnFailure(recovery) && c.mayBeFenced() {
 		l.report.Code = state.CodeFence
 	}
 }

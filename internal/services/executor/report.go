@@ -162,13 +162,14 @@ func (c *Core) waitToStart(r *state.Record) api.Wait {
 	if s.PolicyOf(r).Sensor {
 		return api.Wait{For: api.WaitForRetry, Text: "no host answers, and it is tried again every few seconds"}
 	}
-	return api.Wait{For: api.WaitForRetry, On: "", Text: "no node could start it, and it is tried again every minute"}
+	return api.Wait{For: api.WaitForRetry, Text: "no node could start it, and it is tried again within a minute"}
 }
 
 // waitForAgent names the agent if it runs on this node.
 func (c *Core) waitForAgent(r *state.Record) api.Wait {
 	l, self := c.locals[r.Name], c.st.NodeName(c.self.Node)
-	if l != nil && l.job != nil && len(l.job.runs) > 0 && (l.job.purpose == forTask || l.job.purpose == forUpdate) {
+	if l != nil && l.job != nil && len(l.job.runs) > 0 && r.Task != state.TaskConvalesce &&
+		(l.job.purpose == forTask || l.job.purpose == forUpdate) {
 		step := l.job.runs[0].step
 		if giver := c.formerHolder(step.Node); giver != nil && l.job.runs[0].waitLogged {
 			return api.Wait{For: api.WaitForResource, On: giver.name,
@@ -186,6 +187,8 @@ func (c *Core) waitForAgent(r *state.Record) api.Wait {
 	case len(r.PendingProbes) > 0:
 		return api.Wait{For: api.WaitForAgent, On: c.st.NodeName(r.PendingProbes[0]),
 			Text: "is being looked for on " + c.st.NodeNames(r.PendingProbes)}
+	case r.Task == state.TaskConvalesce:
+		return api.Wait{For: api.WaitForRepair, On: c.st.NodeName(r.Owner), Text: "a part of it is being repaired"}
 	case r.Task != state.NoTask:
 		return api.Wait{
 			For: api.WaitForAgent, On: c.st.NodeName(r.Owner),

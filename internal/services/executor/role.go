@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -133,7 +134,7 @@ func (e *errand) demote() AgentEnded {
 	return AgentEnded{}
 }
 
-// demoteOrStop stops the copy if it cannot be demoted. Its next check then has it recovered.
+// demoteOrStop stops the copy if it cannot be demoted. That counts as a failure of the copy.
 func (e *errand) demoteOrStop() AgentEnded {
 	c, l := e.core, e.copy
 	end := e.demote()
@@ -141,6 +142,7 @@ func (e *errand) demoteOrStop() AgentEnded {
 		return end
 	}
 	c.log(platform.LevelErr, l.name, "%s could not be demoted, so it is stopped: %s", l.name, end.Reason)
+	why := "it could not be demoted: " + end.Reason
 	stopped := resource.OperateNode(resource.Stop, l.tree, resource.Shell{Run: func(call resource.Call) int {
 		call.Copy = c.describeCopy(l)
 		x := e.run(call)
@@ -150,6 +152,9 @@ func (e *errand) demoteOrStop() AgentEnded {
 		return x.Exit
 	}})
 	c.check(Check{Service: l.name})
+	if l.started && l.report.Kind == state.NoReport {
+		c.failCopy(l, why)
+	}
 	if stopped&resource.Failure != 0 {
 		return end
 	}

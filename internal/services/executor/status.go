@@ -42,6 +42,10 @@ func (c *Core) Status() Status {
 			Owner: r.Owner, OwnerName: name(r.Owner), LastOwner: r.LastOwner, LastOwnerName: name(r.LastOwner),
 			Restarts: r.Restarts, Reason: r.FailureReason, Heir: name(r.Heir),
 			CopyOf: s.PolicyOf(r).CopyOf, CopyOn: name(s.PolicyOf(r).CopyOn), Role: s.Role(r),
+			Failures: s.FailuresOf(r, c.now.Unix()), Missing: r.Lack.Subtrees,
+		}
+		if r.RetryAt != 0 && r.RetryAt == r.DueAt() && g.Failures.Count > 0 {
+			g.RetryAt = time.Unix(r.RetryAt, 0).UTC()
 		}
 		if r.StateChangedAt != 0 {
 			g.Transition = time.Unix(r.StateChangedAt, 0).UTC()

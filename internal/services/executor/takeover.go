@@ -272,6 +272,7 @@ func (c *Core) finishTakeover(l *localService, r *state.Record) {
 		l.epoch = r.Epoch
 		c.queueReport(l, state.ReportDone, r.Epoch, true, 0)
 		l.report.Reason = t.String()
+		l.addLack()
 		c.endTakeover(l)
 	case l.stopFailed:
 		l.epoch = r.Epoch

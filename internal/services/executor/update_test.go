@@ -65,15 +65,16 @@ func TestUpdate_Rolling(t *testing.T) {
 			}
 		}
 	}
+	const firstPause = 10 * time.Second
 	install(1, state.TestVersion)
 	install(2, state.TestVersion)
-	want("beside an older node", state.Version, state.RetryAfter)
+	want("beside an older node", state.Version, firstPause)
 	install(3, state.TestVersion)
-	want("with all updated", state.TestVersion, state.RetryAfter/2)
+	want("with all updated", state.TestVersion, firstPause/2)
 	install(2, state.TestVersion)
-	want("after the new field came in a snapshot", state.TestVersion, state.RetryAfter)
+	want("after the new field came in a snapshot", state.TestVersion, firstPause)
 	install(3, state.Version)
-	want("with one node back", state.Version, state.RetryAfter)
+	want("with one node back", state.Version, firstPause)
 	install(3, state.TestVersion)
-	want("after all have forgotten the new field", state.TestVersion, state.RetryAfter/2)
+	want("after all have forgotten the new field", state.TestVersion, firstPause/2)
 }

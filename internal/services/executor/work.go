@@ -195,7 +195,9 @@ func (c *Core) reportWanted(l *localService, r *state.Record) bool {
 	case state.ReportCheckFailed, state.ReportChanged:
 		return !c.st.Unmanaged(r)
 	case state.ReportPartial:
-		return r.Flags&api.FlagPartial == 0
+		return c.lackUntold(l.report.Lack, r)
+	case state.ReportHeld:
+		return r.AwaitsProof()
 	}
 	return true
 }
@@ -275,8 +277,7 @@ func (c *Core) beginTask(l *localService, r *state.Record) {
 	case state.TaskMigrate:
 		c.begin(l, resource.Migrate, forTask, r.Task, c.st.NodeName(r.Target))
 	case state.TaskConvalesce:
-		c.log(platform.LevelInfo, l.name, "Repairing %s", l.name)
-		c.begin(l, resource.Convalesce, forTask, r.Task, "")
+		c.beginRepair(l, r)
 	}
 }
 
@@ -307,6 +308,7 @@ func (c *Core) monitor(l *localService, r *state.Record) {
 			l.checkDueAt = c.now.Add(24 * time.Hour)
 		}
 	}
+	c.reportOutcome(l, r)
 	if l.checkNow || !c.now.Before(l.checkDueAt) {
 		l.checkNow = false
 		c.begin(l, resource.Status, forStatus, state.NoTask, "")

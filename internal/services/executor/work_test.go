@@ -33,7 +33,7 @@ func TestWork_WantedReports(t *testing.T) {
 		{"started", func(*state.Record) {},
 			[]state.ReportKind{state.ReportCheckFailed, state.ReportPartial, state.ReportChanged}},
 		{"frozen", func(r *state.Record) { r.Flags = api.FlagFrozen }, []state.ReportKind{state.ReportPartial}},
-		{"partly failed", func(r *state.Record) { r.Flags = api.FlagPartial },
+		{"partly failed", func(r *state.Record) { r.Flags, r.Lack.Subtrees = api.FlagPartial, "script:a" },
 			[]state.ReportKind{state.ReportCheckFailed, state.ReportChanged}},
 		{"busy", func(r *state.Record) { r.Task = state.TaskConvalesce }, []state.ReportKind{state.ReportDone}},
 		{"not started", func(r *state.Record) { r.State = api.ServiceRecoverable }, nil},
@@ -48,6 +48,7 @@ func TestWork_WantedReports(t *testing.T) {
 		for _, cmd := range []state.ReportKind{state.ReportDone, state.ReportCheckFailed, state.ReportPartial,
 			state.ReportChanged, state.ReportProbed} {
 			p.queueReport(l, cmd, started.Epoch, true, 0)
+			l.report.Lack.Subtrees = "script:a"
 			if p.reportWanted(l, &r) != slices.Contains(tc.want, cmd) || p.reportWanted(l, nil) {
 				t.Errorf("%s: report %d is wanted: %v", tc.name, cmd, p.reportWanted(l, &r))
 			}

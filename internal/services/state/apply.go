@@ -109,6 +109,9 @@ func (s *State) applyConfig(p *Policy) {
 			s.out.Changes = append(s.out.Changes, ServiceChange{New: r.Service})
 		}
 		r.Removed = false
+		if r.State == api.ServiceStopped {
+			r.forgive() // the change may be the repair
+		}
 	}
 	for _, r := range s.OrderedRecords() {
 		if _, ok := s.index[r.Name]; !ok {
@@ -154,7 +157,7 @@ func (s *State) applyValidated(m ValidatedMsg) {
 	}
 }
 
-// applyRetry considers the stopped services whose RetryAt has come.
+// applyRetry considers the services whose RetryAt or MoveAt has come.
 func (s *State) applyRetry() {
 	s.cause = "retry"
 	for _, r := range s.OrderedRecords() {
@@ -163,6 +166,9 @@ func (s *State) applyRetry() {
 			if r.RetryAt <= s.now {
 				r.RetryAt = 0
 			}
+		}
+		if r.RetryAt != 0 && r.RetryAt <= s.now && r.Lack.Retried && r.Task == NoTask {
+			s.retrySubtrees(r)
 		}
 		if r.MoveAt != 0 && r.MoveAt <= s.now && r.State == api.ServiceStarted && r.Task == NoTask {
 			s.moveIfSteady(r)
@@ -179,11 +185,11 @@ func (s *State) applyReport(m ReportMsg) {
 	if s.isolated(r) {
 		s.out.SoleAffected = r
 	}
-	if text := OneLine(m.Reason); !m.OK && text != "" {
+	if text := OneLine(m.Reason); (!m.OK || m.Lack.Retried) && text != "" {
 		r.FailureReason, s.agentReason = s.NodeName(r.Owner)+": "+text, ": "+text
 	}
 	switch {
-	case m.Code == CodeFence && s.fencingHelps(r, m.Kind):
+	case m.Code == CodeFence && s.fencingHelps(r, m):
 		s.fenceOwner(r)
 	case m.Kind == ReportDone && m.Code == CodeStays && r.Task == TaskStop && s.PolicyOf(r).Synchronous() != "":
 		s.stay(r)
@@ -199,23 +205,16 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 	switch m.Kind {
 	case ReportCheckFailed:
 		if r.Task == NoTask && !s.Unmanaged(r) {
-			s.cause = "status check of " + r.Name + " failed" + s.agentReason
-			if s.beginProbes(r, 0) {
-				return
-			}
-			switch {
-			case s.PolicyOf(r).CopyOf != "" && (m.Code == CodeGiveUp || s.PolicyOf(r).Sensor):
-				s.addDecision(Decision{
-					Service: r.Name, From: r.State, To: api.ServiceStopped, Why: "it is tried again later",
-				})
-				r.Tried = []cluster.NodeID{r.Owner}
-				s.stop(r, AfterStopRelocate, api.ServiceRecoverable)
-			default:
-				s.stop(r, AfterStopRecover, api.ServiceRecoverable)
-			}
+			s.checkFailed(r, m)
 		}
 	case ReportPartial:
-		s.update(r, func() { r.Flags |= api.FlagPartial })
+		if s.Version < RolesVersion {
+			s.update(r, func() { r.Flags |= api.FlagPartial })
+		} else if r.Task == NoTask {
+			s.noteLack(r, m.Lack)
+		}
+	case ReportHeld:
+		s.held(r)
 	case ReportChanged:
 		if r.Task == NoTask && !s.Unmanaged(r) {
 			s.cause = "its configuration changed"

@@ -50,7 +50,7 @@ func (s *State) standing(r *Record, o outlook) func(cluster.NodeID, []scheduler.
 		x.Score, x.Ineligible = s.eligibility(r, id, o.switchover)
 		x.Free = s.free(r, id)
 		joining, leaving := s.countDependents(r, id)
-		x.Dependents, x.Crowded = joining-leaving, o.asHeir && leaving > 0
+		x.Dependents, x.Crowded = joining-leaving, o.asHeir && leaving > 0 || s.stuckBeside(r, id)
 		return x
 	}
 }
@@ -155,7 +155,8 @@ func (s *State) unmet(r *Record) string {
 }
 
 // Blocker returns a service that must stop before the owner begins the task of r, or nil. It is always one that comes
-// later in the order of the services, so no two wait for each other. Nobody waits for one that is left to a person.
+// later in the order of the services, so no two wait for each other. Nobody waits for one that is left to a person;
+// see stuckBeside.
 func (s *State) Blocker(r *Record) *Record {
 	if !s.relations.inUse || r.Task != TaskStart && r.Task != TaskStop {
 		return nil
@@ -359,7 +360,8 @@ func (s *State) betterNode(r *Record) cluster.NodeID {
 	if len(p.Prefer) > 0 {
 		service := s.schedulerService(r)
 		best := scheduler.Place(s.schedulerNodes(), service, s.running()).Node
-		if best != 0 && service.Standing(best, nil).Prefer > service.Standing(r.Owner, nil).Prefer {
+		if best != 0 && !slices.Contains(r.brokenNodes(), best) &&
+			service.Standing(best, nil).Prefer > service.Standing(r.Owner, nil).Prefer {
 			return best
 		}
 	}

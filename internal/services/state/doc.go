@@ -33,6 +33,8 @@
 //	place.go         asks the scheduler where
 //	transition.go    what follows a start, a stop or a migration
 //	recovery.go      what follows a failure
+//	failure.go       how often a service has failed, and how long it pauses
+//	subtree.go       a failure of a part of a service
 //	hardrecovery.go  a node that cannot stop a service is fenced
 //	probe.go         a virtual machine may have been moved by hand
 //	heir.go          who may take a service over before corosync notices a failure

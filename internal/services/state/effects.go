@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -109,6 +110,9 @@ func (s *State) logNode(at, about cluster.NodeID, level slog.Level, format strin
 func (s *State) update(r *Record, change func()) {
 	old := r.Service
 	change()
+	if r.Flags&api.FlagPartial == 0 {
+		r.Lack = resource.Lack{}
+	}
 	s.moveLoad(r, old.Owner)
 	if old != r.Service {
 		if old.State != r.State {

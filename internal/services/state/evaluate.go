@@ -118,6 +118,7 @@ const (
 	configPending                   // it is new, and its failover domain lacks the configuration
 	predecessorBusy                 // another service must start or stop first
 	enoughCopies                    // it is a copy, and enough others run
+	backingOff                      // it has failed again and again on all nodes that may run it
 )
 
 // startObstacle returns the first obstacle of a service. It changes nothing.
@@ -137,6 +138,8 @@ func (s *State) startObstacle(r *Record) startObstacle {
 		return predecessorBusy
 	case s.Spare(r):
 		return enoughCopies
+	case s.backsOff(r):
+		return backingOff
 	}
 	return noObstacle
 }
@@ -418,7 +421,6 @@ func (s *State) MissingDependency(r *Record) string {
 	return "needs " + name + ", which is not started"
 }
 
-// RetryAfter is how long a service waits that no node could start, before it
-// is tried again without any other reason. Ours; rgmanager waits for the next
-// change of members.
+// RetryAfter is the longest that a service waits which no node could start, before it is tried again without any
+// other reason. Ours; rgmanager waits for the next change of members.
 const RetryAfter = 60 * time.Second

@@ -183,6 +183,7 @@ func (s *State) applyJoin(m JoinMsg) {
 	}
 	if n.boot != 0 && n.boot != m.Boot {
 		s.endAttributes(n)
+		s.forgiveNode(n.ID)
 	}
 	n.boot = m.Boot
 	s.mergeSettings(m.Settings)

@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // Message is what a member sends to all. Every member applies every message, in the same order.
@@ -70,9 +71,10 @@ const (
 	NoReport          ReportKind = iota // never sent
 	ReportDone                          // the task has ended
 	ReportCheckFailed                   // a status check has failed
-	ReportPartial                       // non-critical resources were left stopped
+	ReportPartial                       // the service runs without other subtrees than the record says
 	ReportChanged                       // the service needs a restart for its new configuration
 	ReportProbed                        // the sender has checked whether it runs the virtual machine
+	ReportHeld                          // all checks pass, HoldTime after the last start or repair
 	reportCount
 )
 
@@ -84,6 +86,8 @@ const (
 	CodeGiveUp = -3
 	// CodeStays in the report of a stop says that it has not begun, because the next node did not catch up.
 	CodeStays = -4
+	// CodeRecovered in the report of a failed check says that the sender has put it right already.
+	CodeRecovered = -5
 )
 
 // ReportMsg tells the cluster what agents have done with a service, or found out about it.
@@ -98,6 +102,11 @@ type ReportMsg struct {
 	Code int32
 	// Reason is the last error line of the agent that failed. With OK, an heir says here how long its takeover took.
 	Reason string
+	// Lack is what the service runs without after a start or a repair. For a failed check, it is set if a repair of
+	// those subtrees would do. Lack and Recovery came with RolesVersion.
+	Lack resource.Lack
+	// Recovery is the recovery policy of the resource whose check has failed, or "" for that of the service.
+	Recovery string
 }
 
 // RequestMsg carries a request.

@@ -90,11 +90,21 @@ func (m ReportMsg) Encode(s Stamp) []byte {
 	w.Bool(m.OK)
 	w.U32(uint32(m.Code))
 	w.Text(m.Reason)
+	if w.Version >= RolesVersion {
+		w.lack(m.Lack)
+		w.Text(m.Recovery)
+	}
 	return w.Bytes()
 }
 
 func (r *reader) reportMsg() ReportMsg {
-	m := ReportMsg{ReportKind(r.U8()), r.Text(), r.U64(), r.Bool(), int32(r.U32()), r.Text()}
+	m := ReportMsg{
+		Kind: ReportKind(r.U8()), Service: r.Text(), Epoch: r.U64(), OK: r.Bool(), Code: int32(r.U32()),
+		Reason: r.Text(),
+	}
+	if r.Version >= RolesVersion {
+		m.Lack, m.Recovery = r.lack(), r.Text()
+	}
 	if m.Kind == NoReport || m.Kind >= reportCount {
 		r.Fail("report %d", m.Kind)
 	}

@@ -51,7 +51,7 @@ func (p *planner) failure(plan *Forecast, what string) error {
 	}
 	plan.Event = "a status check of " + r.Name + " fails"
 	owner, report := st.Node(r.Owner), ReportMsg{Kind: ReportCheckFailed, Service: r.Name, Epoch: r.Epoch}
-	if st.PolicyOf(r).FencesOnFailure() {
+	if st.PolicyOf(r).FencesOnFailure("") {
 		report.Code = CodeFence
 	}
 	p.send(owner, report.Encode(p.stamp()))

@@ -59,6 +59,8 @@ type ServicePolicy struct {
 	MaxRestarts int
 	// RestartExpire is how many seconds a restart counts. It is 0 for forever.
 	RestartExpire int
+	// OwnRestarts is the highest __max_restarts of its subtrees. It came with RolesVersion.
+	OwnRestarts int
 	// Priority orders the starts of central processing, the lowest number first. It is 0 if it is not set.
 	Priority int
 	// Domain is the name of the failover domain, or "". A domain that does not exist counts as none.
@@ -66,8 +68,16 @@ type ServicePolicy struct {
 	Relations
 }
 
-// FencesOnFailure reports whether a failed check is a reason to fence the node.
-func (p *ServicePolicy) FencesOnFailure() bool { return p.Recovery == recoverFence }
+// FencesOnFailure reports whether a failed check is a reason to fence the node. own is ReportMsg.Recovery.
+func (p *ServicePolicy) FencesOnFailure(own string) bool { return p.recovery(own) == recoverFence }
+
+// recovery returns the policy for a failure of a resource that has the policy own, which may be "".
+func (p *ServicePolicy) recovery(own string) recovery {
+	if own != "" {
+		return parseRecovery(own)
+	}
+	return p.Recovery
+}
 
 type policyNode struct {
 	ID         cluster.NodeID
@@ -155,6 +165,7 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 			Migratory: !n.HasChildren() && n.Resource.Rule.HasAction("migrate"),
 		}
 		s.Ordered, s.StopsOnStandby = strings.EqualFold(get("depend_mode"), "ordered"), get("on_standby") == "stop"
+		n.All(func(x *resource.Node) { s.OwnRestarts = max(s.OwnRestarts, x.MaxRestarts) })
 		s.relate(n, set.Relations(n), trees)
 		for _, x := range p.expand(s) {
 			if x.CopyOf == "" || trees[x.Name] == nil { // the validator refuses a service with the name of a copy
@@ -215,6 +226,7 @@ func (w *writer) policy(p *Policy) {
 		w.U32(uint32(int32(s.Priority)))
 		w.Text(s.Domain)
 		if w.Version >= RolesVersion {
+			w.U32(uint32(s.OwnRestarts))
 			w.relations(s)
 		}
 	}
@@ -256,6 +268,7 @@ func (r *reader) policy() *Policy {
 		s.DependSoft, s.MaxRestarts, s.RestartExpire = r.Bool(), int(r.U32()), int(r.U32())
 		s.Priority, s.Domain = int(int32(r.U32())), r.Text()
 		if r.Version >= RolesVersion {
+			s.OwnRestarts = int(r.U32())
 			r.relations(&s)
 		}
 		if s.Name == "" || seen[s.Name] || s.Recovery > last {

@@ -116,6 +116,7 @@ func (s *State) continueAfterProbes(r *Record) {
 	switch {
 	case target == 0:
 		// What follows its stop need not look again.
+		s.countFailedCheck(r, wholeService)
 		s.stop(r, AfterStopRecover, api.ServiceRecoverable)
 	case r.Removed:
 		s.dropRecord(r)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // Service is the part of a Record that users see. Every change of it goes through State.update, and is published
@@ -25,10 +26,12 @@ type Service struct {
 	LastOwner cluster.NodeID
 	// Restarts counts the starts in a row that followed a failure. Any other start resets it to 0.
 	Restarts uint32
+	// Failures counts the failed checks, starts and stops since FailingSince; see failure.go.
+	Failures uint32
 	// StateChangedAt is when State last changed, in Unix seconds. It is 0 while it has never changed; see isNew.
 	StateChangedAt int64
 	// Flags has api.FlagFrozen as a person has set it, and api.FlagPartial while the owner runs the service without
-	// some non-critical resources.
+	// some independent subtrees.
 	Flags api.ServiceFlags
 }
 
@@ -71,7 +74,7 @@ const (
 //	recovering         TaskProbe       0      the same, during a recovery
 //	starting           TaskStart       set
 //	started            NoTask          set    it is at rest
-//	started            TaskConvalesce  set    the owner repairs its non-critical resources
+//	started            TaskConvalesce  set    the owner repairs subtrees, as Repair says
 //	started            TaskProbe       set    a virtual machine is looked for after a failed check
 //	migrating          TaskMigrate     set    Owner is the source, and Target the destination
 //	stopping           TaskStop        set
@@ -89,6 +92,13 @@ type Record struct {
 	// Holding and Checkup are those of a started copy with a synchronous resource.
 	Holding Holding
 	Checkup
+	Series
+	// Lack is what the owner runs the service without. It is zero without api.FlagPartial.
+	Lack resource.Lack
+	// Repair says what TaskConvalesce is for.
+	Repair Repair
+	// ownRecovery replaces the recovery policy after the present stop, or is "".
+	ownRecovery string
 
 	// OwnerInstance is the process of rgmanager that Owner had when it got the service. If the node has another
 	// process now, the owner counts as lost until that one has joined. It means nothing while Owner is 0.
@@ -131,7 +141,8 @@ type Record struct {
 	// Tried are the nodes that the attempt does not use again. It is empty outside of an attempt.
 	Tried []cluster.NodeID
 	// RetryAt is when a stopped service that could not start is considered again, in Unix seconds. It is 0 if the
-	// service waits for an event instead. A start clears it.
+	// service waits for an event instead. For a started service, it is when the subtrees that were left out are tried
+	// again. A start clears it.
 	RetryAt int64
 	// MoveAt is when a started service moves to a better node if nothing changes until then, in Unix seconds, or 0.
 	MoveAt int64
@@ -202,6 +213,8 @@ func (r *Record) DueAt() int64 {
 	switch {
 	case r.Task == NoTask && r.State == api.ServiceStopped:
 		return r.RetryAt
+	case r.Task == NoTask && r.Lack.Retried && r.RetryAt != 0 && (r.MoveAt == 0 || r.RetryAt < r.MoveAt):
+		return r.RetryAt
 	case r.Task == NoTask && r.State == api.ServiceStarted:
 		return r.MoveAt
 	}
@@ -220,7 +233,7 @@ func (r *Record) resetAttempt() {
 	r.origin = 0
 	r.backAtOrigin = false
 	r.Tried = nil
-	r.retriesFailedStop = false
+	r.retriesFailedStop, r.ownRecovery = false, ""
 	r.AfterStop = AfterStopStay
 }
 

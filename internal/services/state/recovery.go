@@ -10,6 +10,32 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// checkFailed takes the next step after a failed status check.
+func (s *State) checkFailed(r *Record, m ReportMsg) {
+	s.cause = "status check of " + r.Name + " failed" + s.agentReason
+	switch p := s.PolicyOf(r); {
+	case m.Code == CodeRecovered && !s.LastChance(r.Name):
+		s.countFailedCheck(r, wholeService)
+		s.addDecision(Decision{
+			Service: r.Name, From: r.State, To: r.State, Why: "it was put right in place" + r.ordinal(),
+		})
+		r.Epoch++ // the report is taken
+		r.FailureReason = ""
+	case m.Lack.Subtrees != "":
+		s.subtreesFailed(r, m.Lack)
+	case s.beginProbes(r, 0):
+		return
+	case p.CopyOf != "" && (m.Code == CodeGiveUp || p.Sensor):
+		s.countFailedCheck(r, wholeService)
+		s.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopped, Why: "it is tried again later"})
+		s.leaveOwner(r)
+	default:
+		s.countFailedCheck(r, wholeService)
+		r.ownRecovery = m.Recovery
+		s.stop(r, AfterStopRecover, api.ServiceRecoverable)
+	}
+}
+
 // recoverStopped runs the events for a failed service, and then its recovery policy.
 func (s *State) recoverStopped(r *Record, owner cluster.NodeID) {
 	if s.Policy.Central && !r.Removed {
@@ -39,21 +65,28 @@ func (s *State) recover(r *Record, owner cluster.NodeID) {
 		s.dropRecord(r)
 		return
 	}
+	policy, exhausted := p.recovery(r.ownRecovery), s.exhausted(r, owner)
+	why := "recovery policy " + policy.String() + r.ordinal()
 	r.resetAttempt()
-	policy, why := p.Recovery, "recovery policy "+p.Recovery.String()
 	if policy == recoverFence { // fencing would not have helped
 		policy = recoverRestart
+	}
+	if exhausted {
+		s.giveUpOn(r, owner)
 	}
 	if policy == recoverRestart || policy == recoverRestartDisable {
 		r.restartTimes = slices.DeleteFunc(r.restartTimes, func(t int64) bool {
 			return p.RestartExpire > 0 && s.now-t >= int64(p.RestartExpire)
 		})
-		exceeded := p.MaxRestarts != 0 && len(r.restartTimes) >= p.MaxRestarts
+		limited := p.MaxRestarts != 0 && len(r.restartTimes) >= p.MaxRestarts
+		exceeded := limited || exhausted
 		switch {
 		case exceeded && policy == recoverRestartDisable:
 			s.log(owner, platform.LevelNotice, r, "Restart threshold for %s exceeded; disabling", r.Name)
 			policy = recoverDisable
-			why += fmt.Sprintf(", and max_restarts is %d", p.MaxRestarts)
+			if limited {
+				why += fmt.Sprintf(", and max_restarts is %d", p.MaxRestarts)
+			}
 		case exceeded:
 			s.log(owner, platform.LevelNotice, r, "Restart threshold for %s exceeded; attempting to relocate", r.Name)
 			policy = recoverRelocate
@@ -72,7 +105,9 @@ func (s *State) recover(r *Record, owner cluster.NodeID) {
 	case policy == recoverRelocate:
 		r.restartTimes = nil
 		r.Tried = []cluster.NodeID{owner}
-		if s.Policy.Central {
+		if exhausted {
+			r.Tried = r.brokenNodes()
+		} else if s.Policy.Central {
 			r.Tried, r.origin = nil, owner // the last owner comes last
 		}
 		s.startOnNextNode(r)
@@ -165,12 +200,15 @@ func (s *State) startOnNextNode(r *Record) {
 	s.giveUpStart(r, res, "no node could start it", placement.Candidates)
 }
 
-// giveUpStart ends an attempt without success. The service stays stopped until something changes or RetryAfter has
-// passed.
+// giveUpStart ends an attempt without success. The service stays stopped until something changes or its pause is
+// over.
 func (s *State) giveUpStart(r *Record, res api.Result, why string, all []scheduler.Candidate) {
 	was := r.State
 	s.update(r, func() { r.State = api.ServiceStopped })
 	s.countFailedAttempt(r)
+	if len(r.Tried) > 0 {
+		r.endRound()
+	}
 	r.RetryAt = s.now + s.retryDelay(r)
 	if s.PolicyOf(r).CopyOf != "" && len(r.Tried) > 0 {
 		why, all = "a copy does not move, and is tried again later", nil
@@ -227,6 +265,7 @@ func (s *State) markFailed(r *Record, res api.Result) {
 		Service: r.Name, From: was, To: api.ServiceFailed,
 		Why: "could not be stopped on " + s.NodeName(owner) + s.agentReason,
 	})
+	defer s.cancelStartsBeside(r)
 	s.replyToRequester(r, res)
 	r.resetAttempt()
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
@@ -724,7 +725,7 @@ func TestRules_Events(t *testing.T) {
 			"web recoverable on 1; db stopping on 2"},
 		{"only with central processing, too", db(false, api.ServiceRecoverable, (*world).checkFails),
 			"web recoverable on 1; db started on 2"},
-		{"a flag is no event", db(true, api.ServiceStarted, func(w *world) { w.says(1, ReportPartial, ReportMsg{}) }),
+		{"a flag is no event", db(true, api.ServiceStarted, func(w *world) { w.says(1, ReportPartial, partial) }),
 			"web started on 1, partial; db started on 2"},
 		{"what the policy does is one", func(w *world) {
 			w.add("x", 0, ServicePolicy{Exclusive: 2})
@@ -748,7 +749,7 @@ func TestRules_Isolated(t *testing.T) {
 	} {
 		w := newWorld(t)
 		change(w)
-		w.says(1, ReportPartial, ReportMsg{})
+		w.says(1, ReportPartial, partial)
 		if (w.st.out.SoleAffected != nil) != (name == "") {
 			t.Errorf("%q: only web is looked at: %v", name, name != "")
 		}
@@ -797,7 +798,7 @@ func TestRules_IgnoredCommands(t *testing.T) {
 			same + ", frozen"},
 		{"of a busy one", busy(ReportCheckFailed), same + ", busy"},
 		{"a change of a busy one", busy(ReportChanged), same + ", busy"},
-		{"news of one that is not started", func(w *world) { w.ask("stop", 0); w.says(1, ReportPartial, ReportMsg{}) },
+		{"news of one that is not started", func(w *world) { w.ask("stop", 0); w.says(1, ReportPartial, partial) },
 			"web stopping on 1"},
 		{"a repeated command finishes what was left", func(w *world) {
 			w.st.Node(1).Leaving, w.st.settled = true, false
@@ -829,3 +830,6 @@ func TestRules_Configuration(t *testing.T) {
 		}, "web started on 1, asks [3]"},
 	})
 }
+
+// partial is the report of a service that runs without a non-critical resource.
+var partial = ReportMsg{Lack: resource.Lack{Subtrees: "script:extra"}}

@@ -216,6 +216,9 @@ func (s *State) begin(r *Record, q pendingRequest) (res api.Result, done bool) {
 	if s.Unmanaged(r) {
 		return api.ResultFrozen, true
 	}
+	if _, moves := q.request.(Relocate); q.from.Node != 0 && (r.Owner == 0 || moves) {
+		r.forgive() // a person may have repaired it
+	}
 	switch req := q.request.(type) {
 	case Enable:
 		return s.serveEnable(r, q.from, req)
@@ -288,7 +291,7 @@ func (s *State) serveConvalesce(r *Record, q pendingRequest) (api.Result, bool) 
 		return api.ResultAlreadyRunning, true
 	}
 	r.serving = q
-	s.assignTask(r, TaskConvalesce)
+	s.repair(r, RepairAll)
 	return 0, false
 }
 
@@ -297,6 +300,8 @@ func (s *State) serveEnable(r *Record, from requester, q Enable) (api.Result, bo
 	case r.State == api.ServiceFailed:
 		s.log(from.Node, platform.LevelErr, r, "#43: Service %s has failed; can not start.", r.Name)
 		return api.ResultFail, true
+	case r.Lack.Retried:
+		return s.serveConvalesce(r, pendingRequest{from, q})
 	case r.State == api.ServiceMigrating || r.State.Running() || r.State == api.ServiceStopping ||
 		r.State == api.ServiceChecking:
 		s.recordSetting(SettingDisabled, r.Name, false) // a node that is away may have saved otherwise

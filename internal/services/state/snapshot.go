@@ -119,6 +119,7 @@ func (w *writer) record(r *Record, withTexts bool) {
 		w.health(r.Health)
 		w.U64(r.stalls)
 		w.U64(r.writtenIn)
+		w.failures(r)
 	}
 	if w.Version >= TestVersion {
 		w.U32(r.failedAttempts)
@@ -158,6 +159,7 @@ func (r *reader) record() *Record {
 		x.sync, x.syncCounter, x.Followers, x.Lagging = SyncState(r.U8()), r.I64(), r.followers(), r.texts()
 		x.confirmed, x.continuous, x.lentTo = r.Node(), r.Node(), r.Node()
 		x.Holding, x.Health, x.stalls, x.writtenIn = r.holding(), r.health(), r.U64(), r.U64()
+		r.failures(x)
 	}
 	if r.Version >= TestVersion {
 		x.failedAttempts = r.U32()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/platform"
 )
@@ -68,59 +69,69 @@ func (s *State) taskDone(r *Record, m ReportMsg) {
 	s.cause, r.Task, r.taskCause = r.taskCause, NoTask, ""
 	switch t {
 	case TaskStart:
-		if m.OK && m.Reason != "" { // an heir says how long it took
+		if m.OK && m.Reason != "" && !m.Lack.Retried { // an heir says how long it took
 			s.addDecision(
 				Decision{
 					Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner, Why: OneLine(m.Reason),
 				})
 		}
-		s.startDone(r, m.OK)
+		s.startDone(r, m.OK, m.Lack)
 	case TaskStop:
 		s.stopDone(r, m.OK)
 	case TaskMigrate:
 		s.migrateDone(r, m.OK, int(m.Code))
 	case TaskConvalesce:
-		if m.OK {
-			s.update(r, func() { r.Flags &^= api.FlagPartial })
-			s.replyToRequester(r, api.ResultOK)
-		} else {
-			s.replyToRequester(r, api.ResultFail)
-		}
+		s.repairDone(r, m)
 	}
 }
 
 // startDone takes the end of a start. After a failure the service is stopped, and the next node is tried.
-func (s *State) startDone(r *Record, ok bool) {
-	if ok {
-		home := r.backAtOrigin
-		r.LocationKnown, r.RetryAt = true, 0
-		s.startCount++
-		r.startSerial = s.startCount
-		s.update(r, func() { r.State = api.ServiceStarted })
-		s.log(r.Owner, platform.LevelNotice, r, "Service %s started", r.Name)
-		if r.origin != 0 && r.origin != r.Owner {
-			s.log(r.origin, platform.LevelNotice, r, "Service %s is now running on member %d", r.Name, r.Owner)
-		}
-		s.notify(r, after, TaskStart, r.Owner)
-		if len(s.PolicyOf(r).Prefer) > 0 && r.serving.request == nil && !home {
-			s.tell(changed, r) // its conditions may have changed during the start
-		}
-		res := api.ResultOK
-		if home && r.serving.request != nil {
-			res = api.ResultRestored
-		}
-		s.replyToRequester(r, res)
-		r.FailureReason = ""
-		r.resetAttempt()
-		s.startDependents(r)
-		if !home && s.onStandby(r) && !s.Unmanaged(r) { // since it began to start
-			s.moveAway(r)
-		}
-		return
-	}
-	s.log(r.Owner, platform.LevelWarning, r, "#68: Failed to start %s; return value: 1", r.Name)
-	s.cause = "start of " + r.Name + " on " + s.NodeName(r.Owner) + " failed" + s.agentReason
+func (s *State) startDone(r *Record, ok bool, lack resource.Lack) {
 	r.LocationKnown = true
+	switch {
+	case !ok:
+		s.log(r.Owner, platform.LevelWarning, r, "#68: Failed to start %s; return value: 1", r.Name)
+		s.cause = "start of " + r.Name + " on " + s.NodeName(r.Owner) + " failed" + s.agentReason
+		s.countFailedStart(r, wholeService)
+		s.leaveOwner(r)
+		return
+	case lack.Retried:
+		s.cause = "start of " + lack.Subtrees + " on " + s.NodeName(r.Owner) + " failed" + s.agentReason
+		s.countFailedStart(r, lack.Critical)
+		if s.moveForSubtrees(r, lack) {
+			return
+		}
+	}
+	home := r.backAtOrigin
+	s.startCount++
+	r.startSerial = s.startCount
+	s.update(r, func() { r.State = api.ServiceStarted })
+	s.log(r.Owner, platform.LevelNotice, r, "Service %s started", r.Name)
+	if r.origin != 0 && r.origin != r.Owner {
+		s.log(r.origin, platform.LevelNotice, r, "Service %s is now running on member %d", r.Name, r.Owner)
+	}
+	s.notify(r, after, TaskStart, r.Owner)
+	if len(s.PolicyOf(r).Prefer) > 0 && r.serving.request == nil && !home {
+		s.tell(changed, r) // its conditions may have changed during the start
+	}
+	res := api.ResultOK
+	switch {
+	case lack.Critical > 0:
+		res = api.ResultFail
+	case home && r.serving.request != nil:
+		res = api.ResultRestored
+	}
+	s.replyToRequester(r, res)
+	s.noteLack(r, lack)
+	r.resetAttempt()
+	s.startDependents(r)
+	if !home && s.onStandby(r) && !s.Unmanaged(r) { // since it began to start
+		s.moveAway(r)
+	}
+}
+
+// leaveOwner stops a service that does not start on its owner, so that the next node is tried.
+func (s *State) leaveOwner(r *Record) {
 	r.Tried = append(r.Tried, r.Owner)
 	s.stop(r, AfterStopRelocate, api.ServiceRecoverable)
 }
@@ -130,6 +141,7 @@ func (s *State) stopDone(r *Record, ok bool) {
 	defer func() { r.probed = false }()
 	owner, recovering := r.Owner, r.State == api.ServiceRecoverable
 	if !ok {
+		s.countFailure(r)
 		s.stopFailed(r)
 		return
 	}
@@ -146,6 +158,10 @@ func (s *State) stopDone(r *Record, ok bool) {
 	}
 	if r.retriesFailedStop {
 		r.StopFailedOn = 0
+		_, apart := s.PolicyOf(r).Required()
+		for _, family := range apart { // they may have waited for this node
+			s.tell(freed, s.Members(family)...)
+		}
 	}
 	s.update(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, end; r.Flags &^= api.FlagPartial })
 	s.log(owner, platform.LevelNotice, r, "Service %s is %s", r.Name, end)
@@ -163,6 +179,7 @@ func (s *State) stopDone(r *Record, ok bool) {
 			Decision{Service: r.Name, From: api.ServiceStopping, To: end, Why: "stopped on " + s.NodeName(owner)})
 		s.replyToRequester(r, api.ResultOK)
 		r.FailureReason = ""
+		r.forgive()
 		r.resetAttempt()
 	case AfterStopEvaluate:
 		r.resetAttempt()

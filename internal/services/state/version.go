@@ -44,8 +44,8 @@ func (s *State) countFailedAttempt(r *Record) {
 
 // retryDelay returns how many seconds a service waits after an attempt in which no node could start it.
 func (s *State) retryDelay(r *Record) int64 {
-	delay := int64(RetryAfter.Seconds())
-	if r.rescored {
+	delay := r.pause()
+	if r.rescored && r.rounds < impatientRounds {
 		return rescoredRetry
 	}
 	if s.PolicyOf(r).Sensor {

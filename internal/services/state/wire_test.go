@@ -35,8 +35,12 @@ func messages(t testing.TB) [][]byte {
 		ConfigMsg{Policy: p}.Encode(at(1002)), ConfigLoadedMsg{1, p.Sum}.Encode(at(1003)),
 		SafeMsg{2, 8, true}.Encode(at(1004)),
 		AssumeIdleMsg{Node: 2}.Encode(at(1005)),
-		ReportMsg{ReportDone, "service:web", 3, true, 150, ""}.Encode(at(1006)),
-		ReportMsg{ReportCheckFailed, "service:web", 3, false, 0, "why"}.Encode(at(1006)),
+		ReportMsg{
+			Kind: ReportDone, Service: "service:web", Epoch: 3, OK: true, Code: 150, Reason: "",
+		}.Encode(at(1006)),
+		ReportMsg{
+			Kind: ReportCheckFailed, Service: "service:web", Epoch: 3, OK: false, Code: 0, Reason: "why",
+		}.Encode(at(1006)),
 		RequestMsg{5, Relocate{Service: "service:web", Node: 2}}.Encode(at(1007)),
 		LeavingMsg{}.Encode(at(1008)), RetryMsg{}.Encode(at(1009)), PingMsg{Serial: 3}.Encode(at(1010)),
 		HeirMsg{{OpAppoint, "service:web", 2}, {OpClaim, "service:web", 0}}.Encode(at(1011)),
@@ -367,8 +371,12 @@ func wireOf(version uint8) string {
 		ConfigMsg{Policy: p}.Encode(at(-28)), ConfigLoadedMsg{29, 30}.Encode(at(31)),
 		SafeMsg{32, 33, true}.Encode(at(34)),
 		AssumeIdleMsg{Node: 36}.Encode(at(35)),
-		ReportMsg{ReportDone, strings.Repeat("x", maxName+1), 37, true, -38, "why"}.Encode(at(39)),
-		ReportMsg{ReportProbed, "service:s", 40, false, 41, ""}.Encode(at(42)),
+		ReportMsg{
+			Kind: ReportDone, Service: strings.Repeat("x", maxName+1), Epoch: 37, OK: true, Code: -38, Reason: "why",
+		}.Encode(at(39)),
+		ReportMsg{
+			Kind: ReportProbed, Service: "service:s", Epoch: 40, OK: false, Code: 41, Reason: "",
+		}.Encode(at(42)),
 		request.Encode(at(43)), LeavingMsg{}.Encode(at(44)), RetryMsg{}.Encode(at(45)),
 		PingMsg{Serial: 47}.Encode(at(46)),
 		ValidateMsg{96, one, "a"}.Encode(at(97)), ValidatedMsg{98, one, "a", true, "b"}.Encode(at(99)),

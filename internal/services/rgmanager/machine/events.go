@@ -24,6 +24,7 @@ import (
 // publishTransition publishes that a service has another state.
 func (m *machine) publishTransition(c executor.Changed) {
 	if c.Old.State == c.New.State {
+		m.publishRepair(c)
 		return
 	}
 	e := transitionEvent(m.Now(), c)
@@ -34,6 +35,21 @@ func (m *machine) publishTransition(c executor.Changed) {
 		e.Reporter = !m.retries.repeats(e, st.Services) && e.Reporter
 	}
 	m.d.Events.Publish(e)
+}
+
+// publishRepair publishes a failure after which a service is still started. One that repeats is a problem, which has
+// its own alert.
+func (m *machine) publishRepair(c executor.Changed) {
+	if c.Old.Failures == c.New.Failures || !m.ready || !m.alerts.Configured() {
+		return
+	}
+	st := m.Core().Status()
+	g := (&api.Status{Services: st.Services}).Service(c.New.Name)
+	if g != nil && c.New.State == api.ServiceStarted && g.State == api.ServiceStarted && !g.Failures.Repeating {
+		e := api.Event{Time: m.Now(), Kind: api.EventServiceRepaired, Service: g.Name}
+		addOwner(&e, c, st)
+		m.d.Events.Publish(e)
+	}
 }
 
 // retryFilter has the copies that a failure has stopped, and whose alert for that is out. The zero value is ready
@@ -80,7 +96,7 @@ func addOwner(e *api.Event, c executor.Changed, st executor.Status) {
 	e.Reporter = reporter == st.Self
 	for _, s := range st.Services {
 		if s.Name == e.Service {
-			e.Detail = s.Reason
+			e.Detail, e.Failures = s.Reason, s.Failures
 		}
 	}
 }

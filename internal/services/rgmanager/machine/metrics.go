@@ -198,6 +198,7 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 	for _, g := range st.Services {
 		p.Sample(g.Restarts, "service", g.Name)
 	}
+	failureMetrics(p, st.Services)
 	roleMetrics(p, st.Services)
 	p.Family("haobox_service_transitions_total", "Transitions of a service into a state, as this node saw them.")
 	for _, k := range sortedKeys(m.transitions) {
@@ -226,6 +227,22 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 }
 
 // roleMetrics adds what only copies and roles have.
+func failureMetrics(p *unixhttp.Metrics, services []api.Service) {
+	p.Family("haobox_service_failures",
+		"Failed checks, starts and stops of a service. It returns to 0 after an hour without one.")
+	for _, g := range services {
+		p.Sample(g.Failures.Count, "service", g.Name)
+	}
+	p.Family("haobox_service_failing", "Whether a service fails again and again, and no recovery has held.")
+	for _, g := range services {
+		p.Sample(g.Failures.Repeating, "service", g.Name)
+	}
+	p.Family("haobox_service_partial", "Whether a service runs without some of its resources.")
+	for _, g := range services {
+		p.Sample(g.Flags&api.FlagPartial != 0, "service", g.Name)
+	}
+}
+
 func roleMetrics(p *unixhttp.Metrics, services []api.Service) {
 	p.Family("haobox_copy_promoted", "Whether a copy is promoted. Each copy has this, with its service and its node.")
 	var roles []api.Service

@@ -1,0 +1,276 @@
+package state
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/platform"
+)
+
+// An action counts by its result. Whatever fails or does not hold is counted here, for the service and its node:
+// a check, a start, a stop, and so a repair, a promotion and a demotion. The counts choose the next step of the
+// recovery policy, and the pause before the next attempt. Release 0.1.0 has none. docs/adr/0109 has the reasons.
+
+// HoldTime is how long after a start or a repair the checks must still pass for it to have held. Ours: twice the
+// time after which Nomad takes a task to be healthy.
+const HoldTime = 20 * time.Second
+
+const (
+	// usualStreak is the failure at which a service leaves a node where nothing holds. Ours: Pacemaker's most common
+	// migration-threshold. A limit in cluster.conf raises it, up to longestStreak.
+	usualStreak   = 3
+	longestStreak = 10
+	// firstPause is how many seconds a service waits after the first round in which it failed on all nodes. Each
+	// round doubles it, up to RetryAfter. Ours.
+	firstPause = 10
+	// impatientRounds is the round from which on news of other services no longer end a pause. Ours.
+	impatientRounds = 3
+	// wholeService is nodeFailures.size for a failure that is not confined to subtrees.
+	wholeService = math.MaxUint16
+)
+
+// Series describes the failures of a service that belong together. It is zero before the first one.
+type Series struct {
+	// FailingSince is the time of the first failure that Service.Failures counts, and FailedAt that of the last, in
+	// Unix seconds. The count begins again after api.FailureMemory without a failure.
+	FailingSince, FailedAt int64
+	// rounds counts the pauses since the service has last held.
+	rounds uint8
+	// failedOn has the nodes where it has failed since then.
+	failedOn []nodeFailures
+}
+
+// nodeFailures describes the failures of a service on one node.
+type nodeFailures struct {
+	node cluster.NodeID
+	// streak counts the failed checks in a row that followed a start or a repair which had not held.
+	streak uint8
+	// size is how many critical resources the failures concern, or wholeService.
+	size uint16
+	// broken says that the node is not tried again in this round.
+	broken bool
+}
+
+// on returns the failures on a node, or nil.
+func (f *Series) on(id cluster.NodeID) *nodeFailures {
+	if i := slices.IndexFunc(f.failedOn, func(x nodeFailures) bool { return x.node == id }); i >= 0 {
+		return &f.failedOn[i]
+	}
+	return nil
+}
+
+// streakOn returns nodeFailures.streak of a node.
+func (f *Series) streakOn(id cluster.NodeID) int {
+	if x := f.on(id); x != nil {
+		return int(x.streak)
+	}
+	return 0
+}
+
+// brokenNodes returns the nodes that are not tried again in this round.
+func (f *Series) brokenNodes() (all []cluster.NodeID) {
+	for _, x := range f.failedOn {
+		if x.broken {
+			all = append(all, x.node)
+		}
+	}
+	return all
+}
+
+// endRound notes that no node is left. After the pause, each gets one more chance.
+func (f *Series) endRound() {
+	for i := range f.failedOn {
+		f.failedOn[i].broken = false
+	}
+	f.lengthenPause()
+}
+
+func (f *Series) lengthenPause() {
+	if len(f.failedOn) > 0 && f.rounds < math.MaxUint8 {
+		f.rounds++
+	}
+}
+
+// pause returns how many seconds a service waits before its next attempt.
+func (f *Series) pause() int64 {
+	longest := int64(RetryAfter.Seconds())
+	if f.rounds == 0 {
+		return longest
+	}
+	return min(int64(firstPause)<<min(f.rounds-1, 8), longest)
+}
+
+// forgive gives all nodes a new chance. The count that people see stays.
+func (f *Series) forgive() { f.rounds, f.failedOn = 0, nil }
+
+// forgiveNode gives a node that has booted a new chance for all services.
+func (s *State) forgiveNode(id cluster.NodeID) {
+	for _, r := range s.Records {
+		r.failedOn = slices.DeleteFunc(r.failedOn, func(x nodeFailures) bool { return x.node == id })
+	}
+}
+
+// countFailure counts a failure on the owner, and returns the entry of that node.
+func (s *State) countFailure(r *Record) *nodeFailures {
+	if s.Version < RolesVersion {
+		return &nodeFailures{}
+	}
+	count := r.Failures
+	if count == 0 || s.now-r.FailedAt >= int64(api.FailureMemory.Seconds()) {
+		count, r.FailingSince = 0, s.now
+	}
+	r.FailedAt = s.now
+	s.update(r, func() { r.Failures = count + 1 })
+	if r.on(r.Owner) == nil {
+		r.failedOn = append(r.failedOn, nodeFailures{node: r.Owner})
+	}
+	return r.on(r.Owner)
+}
+
+// countFailedStart counts a start or a repair that has left so many critical resources stopped.
+func (s *State) countFailedStart(r *Record, size uint16) {
+	x := s.countFailure(r)
+	x.size, x.broken = size, size > 0
+}
+
+// countFailedCheck counts a failed check that concerns so many critical resources.
+func (s *State) countFailedCheck(r *Record, size uint16) {
+	x := s.countFailure(r)
+	if size == 0 {
+		return // it never moves the service
+	}
+	if size > x.size { // it is not to blame for the failures of a smaller part
+		x.size, x.streak = size, 0
+	}
+	x.streak = min(x.streak+1, longestStreak)
+}
+
+// streakLimit returns the failure in a row at which a service leaves its node.
+func (s *State) streakLimit(r *Record) int {
+	p := s.PolicyOf(r)
+	return min(max(usualStreak, p.MaxRestarts+1, p.OwnRestarts+1), longestStreak)
+}
+
+// exhausted reports whether a service has failed so often in a row on a node that it is not restarted there.
+func (s *State) exhausted(r *Record, id cluster.NodeID) bool {
+	return r.streakOn(id) >= s.streakLimit(r)
+}
+
+// LastChance reports whether the next failure of a service on its owner is no longer put right in place.
+func (s *State) LastChance(service string) bool {
+	r := s.Records[service]
+	return r != nil && r.streakOn(r.Owner)+1 >= s.streakLimit(r)
+}
+
+// giveUpOn leaves a node out of this round, because the service does not hold there.
+func (s *State) giveUpOn(r *Record, id cluster.NodeID) {
+	r.on(id).broken = true
+	s.cause = fmt.Sprintf("%s has failed %d times in a row on %s", r.Name, r.streakOn(id), s.NodeName(id))
+	s.log(id, platform.LevelWarning, r, "Service %s", s.cause)
+}
+
+// backsOff reports whether a stopped service must sit out its pause, whatever other services do.
+func (s *State) backsOff(r *Record) bool {
+	if r.rounds < impatientRounds || r.RetryAt <= s.now || s.PolicyOf(r).Sensor {
+		return false
+	}
+	service := s.schedulerService(r)
+	for _, x := range r.failedOn {
+		service.Tried = append(slices.Clip(service.Tried), x.node)
+	}
+	return scheduler.Place(s.schedulerNodes(), service, s.running()).Node == 0
+}
+
+// AwaitsProof reports whether the owner has to say when the service has held.
+func (r *Record) AwaitsProof() bool {
+	if r.Lack.Retried {
+		return r.streakOn(r.Owner) > 0
+	}
+	return len(r.failedOn) > 0 || r.rounds > 0
+}
+
+// held takes the owner's word that what runs of a service has held.
+func (s *State) held(r *Record) {
+	if !r.Lack.Retried {
+		r.forgive()
+	} else if x := r.on(r.Owner); x != nil {
+		x.streak = 0
+	}
+}
+
+// ordinal returns " (failure 3)" or the like for the text of a decision, and "" for a first failure.
+func (r *Record) ordinal() string {
+	if r.Failures < 2 {
+		return ""
+	}
+	return fmt.Sprintf(" (failure %d)", r.Failures)
+}
+
+// repeats returns api.Failures.Repeating. The first pause is none: the wait of the service tells of that.
+func (r *Record) repeats() bool {
+	switch {
+	case r.Owner == 0 && r.Task == NoTask:
+		return r.rounds > 1 && r.State == api.ServiceStopped && r.RetryAt != 0
+	case r.streakOn(r.Owner) > 1:
+		return true
+	case r.State == api.ServiceStarted:
+		return r.rounds > 1 && r.Lack.Retried
+	}
+	return r.rounds > 0
+}
+
+// FailuresOf returns what people are shown of the failures of a service. now is in Unix seconds.
+func (s *State) FailuresOf(r *Record, now int64) api.Failures {
+	repeats := r.repeats() && !s.PolicyOf(r).Sensor
+	disabled := r.State == api.ServiceDisabled && len(r.failedOn) > 0
+	if r.Failures == 0 || !repeats && !disabled && now-r.FailedAt >= int64(api.FailureMemory.Seconds()) {
+		return api.Failures{}
+	}
+	return api.Failures{
+		Count: r.Failures, Since: time.Unix(r.FailingSince, 0).UTC(), Last: time.Unix(r.FailedAt, 0).UTC(),
+		Repeating: repeats, Disabled: disabled,
+	}
+}
+
+func (w *writer) lack(l resource.Lack) {
+	w.Text(l.Subtrees)
+	w.U16(l.Critical)
+	w.bits(l.Retried, l.Essential)
+}
+
+func (r *reader) lack() resource.Lack {
+	l := resource.Lack{Subtrees: r.Text(), Critical: r.U16()}
+	r.bits(&l.Retried, &l.Essential)
+	return l
+}
+
+func (w *writer) failures(r *Record) {
+	w.U32(r.Failures)
+	w.I64(r.FailingSince)
+	w.I64(r.FailedAt)
+	w.U8(r.rounds)
+	w.Count(len(r.failedOn))
+	for _, x := range r.failedOn {
+		w.Node(x.node)
+		w.U8(x.streak)
+		w.U16(x.size)
+		w.Bool(x.broken)
+	}
+	w.lack(r.Lack)
+	w.U8(uint8(r.Repair))
+	w.Text(r.ownRecovery)
+}
+
+func (r *reader) failures(x *Record) {
+	x.Failures, x.FailingSince, x.FailedAt, x.rounds = r.U32(), r.I64(), r.I64(), r.U8()
+	for range r.Count(maxNodes, 8) {
+		x.failedOn = append(x.failedOn, nodeFailures{r.Node(), r.U8(), r.U16(), r.Bool()})
+	}
+	x.Lack, x.Repair, x.ownRecovery = r.lack(), Repair(r.U8()), r.Text()
+}

@@ -1,0 +1,145 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/platform"
+)
+
+// A failure of an independent subtree is repaired in place. If that does not help, the service moves to a node that
+// may run more of it. If there is none, it runs without the subtree, which is tried again after growing pauses.
+
+// Repair says what the owner has to do with the subtrees of a started service.
+type Repair uint8
+
+// The repairs.
+const (
+	RepairAll      Repair = iota // start all that the service runs without, as a person has asked
+	RepairFailed                 // restart those whose checks have failed, and start those that were left out
+	RepairLeaveOut               // stop those whose checks have failed, and leave them out
+)
+
+// repair gives the owner that task.
+func (s *State) repair(r *Record, what Repair) {
+	r.Repair, r.RetryAt = what, 0
+	s.assignTask(r, TaskConvalesce)
+}
+
+// subtreesFailed takes the next step after a failed check that is confined to subtrees.
+func (s *State) subtreesFailed(r *Record, damage resource.Lack) {
+	size := damage.Critical
+	if size == r.Lack.Critical { // those were left out before
+		size = 0
+	}
+	s.countFailedCheck(r, size)
+	what, why := RepairFailed, "restarts only "+damage.Subtrees
+	if !damage.Retried {
+		why = "stops only " + damage.Subtrees
+	}
+	if size > 0 && s.exhausted(r, r.Owner) {
+		s.giveUpOn(r, r.Owner)
+		if damage.Essential {
+			s.stop(r, AfterStopRecover, api.ServiceRecoverable)
+			return
+		}
+		if s.moveForSubtrees(r, damage) {
+			return
+		}
+		what, why = RepairLeaveOut, "stops only "+damage.Subtrees
+	}
+	s.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Node: r.Owner, Why: why + r.ordinal()})
+	s.repair(r, what)
+}
+
+// repairDone takes the end of TaskConvalesce.
+func (s *State) repairDone(r *Record, m ReportMsg) {
+	asked := r.Repair == RepairAll
+	res := api.ResultOK
+	if !m.OK || m.Lack.Subtrees != "" {
+		res = api.ResultFail
+	}
+	s.replyToRequester(r, res)
+	if !m.OK && s.Version < RolesVersion {
+		return
+	}
+	if !m.OK || m.Lack.Retried && r.Repair != RepairLeaveOut {
+		s.cause = "repair of " + r.Name + " on " + s.NodeName(r.Owner) + " failed" + s.agentReason
+	}
+	switch {
+	case !m.OK && !s.Unmanaged(r):
+		s.countFailedStart(r, wholeService)
+		s.leaveOwner(r)
+		return
+	case !m.OK:
+		return // the next check finds it
+	case m.Lack.Retried && r.Repair != RepairLeaveOut:
+		s.countFailedStart(r, m.Lack.Critical)
+		if !asked && s.moveForSubtrees(r, m.Lack) {
+			return
+		}
+	}
+	s.noteLack(r, m.Lack)
+}
+
+// moveForSubtrees stops a service that lacks critical subtrees if another node may run more of it, and reports
+// whether it did. Those nodes come first where it has not failed yet, and then those where less has failed.
+func (s *State) moveForSubtrees(r *Record, lack resource.Lack) bool {
+	if lack.Critical == 0 || s.Locked || s.Unmanaged(r) || s.disablesAfterStart(r) || !s.DependencyMet(r) {
+		return false
+	}
+	tried := append(r.brokenNodes(), r.Tried...)
+	if s.placeAfterStop(r, tried, 0, outlook{}) == 0 {
+		tried = slices.DeleteFunc(tried, func(id cluster.NodeID) bool {
+			x := r.on(id)
+			return x != nil && x.size < lack.Critical || x == nil && id == r.origin
+		})
+	}
+	if s.placeAfterStop(r, tried, 0, outlook{}) == 0 {
+		return false
+	}
+	s.addDecision(Decision{
+		Service: r.Name, From: r.State, To: api.ServiceRecoverable, Why: "another node may run " + lack.Subtrees,
+	})
+	// If no node can start more, it comes back.
+	if r.origin != 0 && !slices.Contains(tried, r.origin) {
+		r.backAtOrigin = true
+	} else {
+		r.origin, r.backAtOrigin = r.Owner, false
+	}
+	r.Tried = tried
+	s.leaveOwner(r)
+	return true
+}
+
+// noteLack records what a started service runs without, and when that is tried again.
+func (s *State) noteLack(r *Record, lack resource.Lack) {
+	s.update(r, func() { r.Flags, r.Lack = withFlag(r.Flags, api.FlagPartial, lack.Subtrees != ""), lack })
+	r.RetryAt = 0
+	if !lack.Retried {
+		r.FailureReason = ""
+		if x := r.on(r.Owner); x != nil {
+			x.broken = false
+		}
+		return
+	}
+	r.lengthenPause()
+	r.RetryAt = s.now + r.pause()
+	s.log(r.Owner, platform.LevelWarning, r, "Service %s runs without %s, which is tried again in %d s",
+		r.Name, lack.Subtrees, r.pause())
+	s.addDecision(Decision{
+		Service: r.Name, From: api.ServiceStarted, To: api.ServiceStarted, Node: r.Owner,
+		Why: "runs without " + lack.Subtrees + r.ordinal(),
+	})
+}
+
+// retrySubtrees tries the subtrees again that were left out, when their pause is over.
+func (s *State) retrySubtrees(r *Record) {
+	if s.Unmanaged(r) || s.Locked || s.OwnerLost(r) {
+		r.RetryAt = s.now + r.pause()
+		return
+	}
+	s.repair(r, RepairFailed)
+}
