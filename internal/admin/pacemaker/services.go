@@ -276,6 +276,10 @@ func (s *service) recovery() string { return strings.ToLower(s.get("recovery")) 
 // limit returns the limit of the service, or of one of its resources.
 func (s *service) limit(n *resource.Node) (l limit) {
 	switch {
+	case n.Recovery == "relocate" && !n.NonCritical:
+		l.failures = n.MaxRestarts + 1
+	case n.Recovery == "restart" && !n.Independent && s.recovery() == "relocate":
+		return s.restartLimit()
 	case n.Independent && !n.NonCritical && n.MaxRestarts == 0:
 		return l // it is restarted in place forever
 	case n.NonCritical:
@@ -288,17 +292,40 @@ func (s *service) limit(n *resource.Node) (l limit) {
 		return limit{1, retryAfter}
 	case s.recovery() == "relocate":
 		return limit{failures: 1}
-	case resource.Atoi(s.get("max_restarts")) > 0:
-		l.failures = resource.Atoi(s.get("max_restarts")) + 1
+	default:
+		return s.restartLimit()
 	}
-	window := int(n.RestartWindow / time.Second)
-	if n == s.Node {
-		window = resource.ParseTime(s.get("restart_expire_time"))
+	if n.RestartWindow > 0 && n.RestartWindow < neverExpires {
+		l.expire = seconds(int(n.RestartWindow / time.Second))
 	}
-	if window > 0 {
+	return l
+}
+
+// neverExpires is the __restart_expire_time that stands for no failure-timeout.
+const neverExpires = 365 * 24 * time.Hour
+
+// restartLimit returns the limit of the policy restart.
+func (s *service) restartLimit() (l limit) {
+	if n := resource.Atoi(s.get("max_restarts")); n > 0 {
+		l.failures = n + 1
+	}
+	if window := resource.ParseTime(s.get("restart_expire_time")); window > 0 {
 		l.expire = seconds(window)
 	}
 	return l
+}
+
+// recoveryOf returns the recovery policy that answers the first failure of a resource, or "" for a restart in place.
+func (s *service) recoveryOf(n *resource.Node) string {
+	switch {
+	case n == s.Node:
+		return s.recovery()
+	case n.Recovery != "" && n.MaxRestarts == 0 && !n.NonCritical:
+		return n.Recovery
+	case n.Independent:
+		return ""
+	}
+	return s.recoveryOf(n.Parent)
 }
 
 // isSensor reports whether the service only says which nodes reach the network.
@@ -463,9 +490,7 @@ func (t *translation) monitors(s *service, n *resource.Node, promotable bool) (a
 			op.attrs.add("interval", seconds(a.Interval))
 			op.attrs.add("timeout", t.timeout(n, a))
 			op.attrs.add("role", role)
-			if !within(n, isIndependent) {
-				op.attrs.add("on-fail", map[string]string{"disable": "stop", "fence": "fence"}[s.recovery()])
-			}
+			op.attrs.add("on-fail", map[string]string{"disable": "stop", "fence": "fence"}[s.recoveryOf(n)])
 			all = append(all, op)
 		}
 	}

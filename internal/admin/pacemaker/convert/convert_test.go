@@ -367,7 +367,7 @@ func TestImport(t *testing.T) {
 		},
 		"a member that has the node fenced": {
 			cluster{resources: `<group id="g"><dummy a/><dummy b on-fail="fence"/><dummy x/></group>`},
-			`Differs \(2\) primitive a [^:]*: its failure fences the node`,
+			`name="b"[^>]* __independent_subtree="1" __recovery="fence"`,
 		},
 		"a member that stays stopped": {
 			cluster{resources: `<dummy a on-fail="stop"/><dummy b/>`, constraints: bWithA},
