@@ -61,15 +61,13 @@ func (n *Node) isStorageOrAddress() bool {
 // mayBeLeftOut reports whether the start of a service may go on when that of the subtree n has failed. A role is
 // nothing without its promotion, and a server must not start without the storage and addresses that come before it.
 func (n *Node) mayBeLeftOut() bool {
-	if !n.Independent || len(n.Promotables()) > 0 {
+	if !n.Independent || n.holdsRole {
 		return false
 	}
-	promotes, provides := false, false
-	n.All(func(x *Node) {
-		promotes, provides = promotes || x.Promotes() != "", provides || x.isStorageOrAddress()
-	})
-	if promotes || n.NonCritical || !provides {
-		return !promotes
+	provides := false
+	n.All(func(x *Node) { provides = provides || x.isStorageOrAddress() })
+	if n.NonCritical || !provides {
+		return true
 	}
 	var last *Node
 	n.Parent.inStartOrder(func(x *Node) { last = x })
@@ -77,6 +75,31 @@ func (n *Node) mayBeLeftOut() bool {
 		last = last.Parent
 	}
 	return last == n
+}
+
+// markRoles sets Node.holdsRole.
+func (s *Set) markRoles() {
+	mark := func(n *Node) {
+		for ; n != nil; n = n.Parent {
+			n.holdsRole = true
+		}
+	}
+	promoted := map[string]bool{}
+	for _, top := range s.Tree {
+		top.All(func(n *Node) {
+			if n.Promotes() != "" {
+				promoted[n.Promotes()] = true
+				mark(n)
+			}
+		})
+	}
+	for _, top := range s.Tree {
+		if promoted[top.ID()] {
+			for _, n := range top.Promotables() {
+				mark(n)
+			}
+		}
+	}
 }
 
 // leaveOut stops a subtree whose start has failed. The result is Failure only if that stop fails too.

@@ -72,6 +72,7 @@ type Node struct {
 	use           *use        // shared with the same occurrence before a reload
 	inOrder       bool        // CondStart keeps the order of Start: a server needs an address that starts
 	leftOut       bool        // with Disabled: it is to be started again
+	holdsRole     bool        // it is a <promote>, or what one acts on, or has such a resource inside
 	replaced      bool        // a node of a newer tree shares use
 	failures      []time.Time // the failed checks that were tolerated within FailureWindow
 	restarts      []time.Time // the restarts in place within RestartWindow
@@ -238,6 +239,7 @@ func LoadDelta(first, rules Rules, cluster *xmldoc.Element) *Set {
 	if rm != nil {
 		s.loadResources(rm)
 		s.Tree = s.build(nil, rm, "/cluster/rm")
+		s.markRoles()
 		s.loadDomains(rm, cluster)
 	}
 	s.loadEvents(rm, cluster)
