@@ -198,7 +198,9 @@ func (r *revision) carryOut(ctx context.Context) (result Result, change api.Chan
 	default:
 		result, err = r.proveRunning(ctx, s.Name, 0, true)
 	}
-	if down := new(downError); errors.As(err, &down) && down.state != api.ServiceFailed && !r.Options.Force {
+	down := new(downError)
+	worse := errors.As(err, &down) && (down.missing == "" || s.Flags&api.FlagPartial == 0)
+	if worse && down.state != api.ServiceFailed && !r.Options.Force {
 		err = r.takeBack(ctx, change.Version, down)
 	}
 	return result, change, err

@@ -150,6 +150,8 @@ func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) erro
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s %s: %s", r.Action, shortName(r.Service), why)
+	case s.Flags&api.FlagPartial != 0 && a.Code == api.ResultFail:
+		return notRunning(s, cmp.Or(a.Reason, s.Reason))
 	case s.State == api.ServiceStarted && a.Reason == "" && a.Code == api.ResultRestored:
 		return fmt.Errorf(`%s still runs on %s: no other node can take it; see "haobox why %[1]s"`,
 			shortName(s.Name), s.OwnerName)
@@ -162,19 +164,29 @@ func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) erro
 	return notRunning(s, cmp.Or(a.Reason, s.Reason, s.Wait.Text, a.Text))
 }
 
-// downError says that a service does not run, and that the cluster has given up for now.
+// downError says that a service, or a part of it, does not run, and that the cluster has given up for now.
 type downError struct {
 	name, why string
 	state     api.ServiceState
+	// missing is what a started service runs without, and node is where it runs.
+	missing, node string
 }
 
 func (e *downError) Error() string {
+	if e.missing != "" {
+		return fmt.Sprintf(`%s runs on %s without %s: %s; repair that, then run "haobox service start %[1]s"`,
+			e.name, e.node, e.missing, e.why)
+	}
 	return fmt.Sprintf(`%s does not run (it is %v): %s; repair that, then run "haobox service start %[1]s"`,
 		e.name, e.state, e.why)
 }
 
 func notRunning(s *api.Service, why string) error {
-	return &downError{shortName(s.Name), cmp.Or(why, `"haobox why" has the reason`), s.State}
+	e := &downError{name: shortName(s.Name), why: cmp.Or(why, `"haobox why" has the reason`), state: s.State}
+	if s.Flags&api.FlagPartial != 0 {
+		e.missing, e.node = cmp.Or(s.Missing, "a part that has failed"), s.OwnerName
+	}
+	return e
 }
 
 // busy says what a service is in the middle of, or returns "".
@@ -225,8 +237,7 @@ func (o Operator) proveRunning(ctx context.Context, id string, node cluster.Node
 	case s.State != api.ServiceStarted:
 		return Result{}, notRunning(s, cmp.Or(s.Reason, s.Wait.Text))
 	case s.Flags&api.FlagPartial != 0:
-		return Result{}, fmt.Errorf(`%s runs on %s without a part that has failed; see "haobox why %[1]s"`,
-			shortName(id), s.OwnerName)
+		return Result{}, notRunning(s, s.Reason)
 	case node != 0 && s.Owner != node:
 		return Result{}, fmt.Errorf(`%s runs on %s, not on the node that you asked for; "haobox why %[1]s" says why`,
 			shortName(id), s.OwnerName)

@@ -139,6 +139,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 
 		health.KindServiceFailed:  all(onService("Clear and Start", "start"), onService("Clear", "disable"), f.why),
 		health.KindServiceDown:    all(f.revive, f.why),
+		health.KindServiceFailing: all(f.why, logs),
 		health.KindServiceFrozen:  onService("Unfreeze", "unfreeze"),
 		health.KindServicePartial: all(onService("Start the Rest", "convalesce"), f.why),
 		health.KindServiceSlow:    all(f.why, logs),

@@ -278,6 +278,7 @@ func (c *Core) updateDone(j *job, ok bool) {
 		c.reportFailure(l, j.reason, "")
 	case j.op == resource.CondStop:
 		l.tree, l.nextTree = l.nextTree, nil
+		l.tree.Readmit() // the change may be their repair
 		c.begin(l, resource.CondStart, forUpdate, state.NoTask, "")
 	case l.family != "" && l.synchronous().Synchronous():
 		c.check(Check{Service: l.name}) // its Health tells whether new settings are in force

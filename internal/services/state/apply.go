@@ -211,7 +211,7 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 		if s.Version < RolesVersion {
 			s.update(r, func() { r.Flags |= api.FlagPartial })
 		} else if r.Task == NoTask {
-			s.noteLack(r, m.Lack)
+			s.lackChanged(r, m.Lack)
 		}
 	case ReportHeld:
 		s.held(r)

@@ -114,6 +114,15 @@ func (s *State) moveForSubtrees(r *Record, lack resource.Lack) bool {
 	return true
 }
 
+// lackChanged takes the news that a change of the configuration has started subtrees, or has failed to.
+func (s *State) lackChanged(r *Record, lack resource.Lack) {
+	if lack.Retried {
+		s.cause = "start of " + lack.Subtrees + " on " + s.NodeName(r.Owner) + " failed" + s.agentReason
+		s.countFailedStart(r, lack.Critical)
+	}
+	s.noteLack(r, lack)
+}
+
 // noteLack records what a started service runs without, and when that is tried again.
 func (s *State) noteLack(r *Record, lack resource.Lack) {
 	s.update(r, func() { r.Flags, r.Lack = withFlag(r.Flags, api.FlagPartial, lack.Subtrees != ""), lack })
