@@ -221,3 +221,20 @@ func TestFailures_APolicyThatDisablesIsAProblem(t *testing.T) {
 		t.Error("a person has answered, and it is still a problem")
 	}
 }
+
+// The state gives a service to a node whose claim of another service is still on its way.
+func TestTakeover_CancelsAStartBesideIt(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web+`<service name="test" domain="only2" require="!service:web" autostart="0"/>`)
+	r.watch()
+	r.wantState(1, "web started on 1, heir 2", "test disabled")
+	r.proc(2).deaf = true
+	r.ask(3, "enable", "test", 2)
+	r.logOff(1)
+	r.hear(2)
+	r.fail(1)
+	r.fence(1)
+	if r.count("2: start web") != 1 || r.count("2: start test") != 0 {
+		t.Errorf("the cores did %q", r.did)
+	}
+}

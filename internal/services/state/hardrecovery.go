@@ -55,11 +55,16 @@ func (s *State) stuckBeside(r *Record, id cluster.NodeID) bool {
 	})
 }
 
-// cancelStartsBeside sends the services on whose starts have waited in vain for r to give way.
-func (s *State) cancelStartsBeside(r *Record) {
+// cancelStartsBeside takes back the starts that wait on a node where r runs and will not give way: it could not be
+// stopped there, or an heir has started it.
+func (s *State) cancelStartsBeside(r *Record, id cluster.NodeID) {
+	if !s.relations.inUse {
+		return
+	}
 	for _, o := range s.OrderedRecords() {
-		if o.Task == TaskStart && o.Owner == r.StopFailedOn && !s.OwnerLost(o) && s.excludes(r, o) {
-			s.cause = r.Name + " could not be stopped on " + s.NodeName(o.Owner)
+		if o.Task == TaskStart && o.Owner == id && !s.OwnerLost(o) &&
+			(s.excludes(o, r) || r.Owner == 0 && s.excludes(r, o)) {
+			s.cause = r.Name + " is on " + s.NodeName(id)
 			s.addDecision(Decision{
 				Service: o.Name, From: o.State, To: api.ServiceRecoverable, Why: "the two must not run on one node",
 			})

@@ -110,6 +110,7 @@ func (s *State) applyClaim(r *Record) {
 	})
 	r.Appointment, r.OwnerInstance, r.LocationKnown, r.RetryAt = Appointment{}, n.Instance, true, 0
 	s.assignTask(r, TaskStart)
+	s.cancelStartsBeside(r, n.ID)
 }
 
 // releaseGoneHeirs ends the sender's appointments of heirs whose rgmanager has ended. Such an heir

@@ -265,7 +265,7 @@ func (s *State) markFailed(r *Record, res api.Result) {
 		Service: r.Name, From: was, To: api.ServiceFailed,
 		Why: "could not be stopped on " + s.NodeName(owner) + s.agentReason,
 	})
-	defer s.cancelStartsBeside(r)
+	defer s.cancelStartsBeside(r, owner)
 	s.replyToRequester(r, res)
 	r.resetAttempt()
 }
