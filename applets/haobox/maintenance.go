@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/exit"
 )
@@ -77,10 +78,12 @@ func (t tool) disarm() *cli.Command {
 		Description: "For work on switches, storage or z/VM. Services run on as they are, also without quorum; " +
 			"nobody checks, starts or\n" +
 			"stops them, and no node is fenced. It ends by itself, or with \"haobox arm\". " +
-			"What is still missing then is fenced.",
+			"What is still missing then is fenced.\n" +
+			"A move that is under way is finished, and the command waits for that.",
 		Flags: []cli.Flag{
 			&cli.DurationFlag{Name: "for", Value: defaultDisarm, Usage: "how long, at most a week (168h)"},
 			&cli.StringFlag{Name: "reason", Usage: "why, for the logs and for who looks at the cluster"},
+			moveLimitFlag("how long to wait for services that are moving"),
 		},
 		Action: func(c *cli.Context) error {
 			length := c.Duration("for")
@@ -112,6 +115,8 @@ func (t tool) arm() *cli.Command {
 	return &cli.Command{
 		Name:  "arm",
 		Usage: "end \"disarm\": fence and recover again",
+		Description: "All nodes first look what runs, and what was moved or promoted by hand stays there.\n" +
+			"\"haobox plan arm\" says what will happen.",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox arm: '%s' is an unexpected argument", c.Args().First())
@@ -134,7 +139,18 @@ func (t tool) setDisarmed(c *cli.Context, in api.Disarm, done string) error {
 	if err != nil {
 		return cmdline.Fail("%s%s", prefix, strings.ReplaceAll(err.Error(), "\n", "\n"+prefix))
 	}
+	operator := service.Operator{Cluster: cluster, Clock: t.env.Clock, Progress: t.progress}
+	var left error
+	if in.Seconds > 0 {
+		operator.Wait = c.Duration("wait")
+		left = operator.AwaitMoves(c.Context)
+	} else {
+		left = operator.Undecided(c.Context)
+	}
 	errs := []error{cmdline.Print(t.env.Stdout, done)}
+	if left != nil {
+		errs = append(errs, errors.New(prefix+strings.ReplaceAll(left.Error(), "\n", "\n"+prefix)))
+	}
 	for _, text := range unsaved {
 		errs = append(errs, errors.New(prefix+text))
 	}

@@ -58,6 +58,7 @@ func (t tool) service() *cli.Command {
 					return t.serviceResult(c)(o.Move(c.Context, c.Args().First(), c.Args().Get(1)))
 				}),
 			},
+			t.serviceFreeze(), t.serviceThaw(), t.serviceRefresh(),
 			t.serviceSet(),
 			{
 				Name: "remove", Usage: "stop a service, and take it out of the cluster", ArgsUsage: "NAME",

@@ -29,7 +29,7 @@ type Request struct {
 	// Service is a name with or without its type: "service:web" or "web".
 	Service string `json:"service"`
 	// Action is "enable", "disable", "stop", "restart", "relocate",
-	// "migrate", "freeze", "unfreeze" or "convalesce".
+	// "migrate", "freeze", "unfreeze", "refresh" or "convalesce".
 	Action string `json:"action"`
 	// Target is the preferred node, 0 for none.
 	Target cluster.NodeID `json:"target,omitempty"`

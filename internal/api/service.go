@@ -164,6 +164,8 @@ const (
 	WaitForUnlock Obstacle = "lock"
 	WaitForThaw   Obstacle = "frozen"
 	WaitForArming Obstacle = "disarmed"
+	// WaitForRefresh is a service that the cluster leaves as it is because of what a refresh has found.
+	WaitForRefresh Obstacle = "refresh"
 	// WaitForCleanup is a node on which an adoption has left the service alone. Only that node says so.
 	WaitForCleanup Obstacle = "cleanup"
 	// WaitForDependency has a service in On.

@@ -1224,7 +1224,7 @@ type Replication struct {
 
 // Request Request is the body of POST /v1/request: something to do with a service.
 type Request struct {
-	// Action Action is "enable", "disable", "stop", "restart", "relocate", "migrate", "freeze", "unfreeze" or "convalesce".
+	// Action Action is "enable", "disable", "stop", "restart", "relocate", "migrate", "freeze", "unfreeze", "refresh" or "convalesce".
 	Action string `json:"action"`
 
 	// ByDomain ByDomain lets the failover domain choose the node (clusvcadm -e -F).

@@ -89,7 +89,7 @@ func hindrance(st *api.Status, s *api.Service, starts bool) error {
 	case !st.DisarmedUntil.IsZero():
 		return errors.New(`the cluster is disarmed, and neither starts nor stops services; run "haobox arm" first`)
 	case s != nil && s.Flags&api.FlagFrozen != 0:
-		return fmt.Errorf(`%s is frozen; run "clusvcadm -U %[1]s" first`, shortName(s.Name))
+		return fmt.Errorf(`%s is frozen; run "haobox service thaw %[1]s" first`, shortName(s.Name))
 	case starts && st.Locked:
 		return errors.New(`services are locked, so that none starts; run "clusvcadm -u" first`)
 	}
@@ -197,7 +197,8 @@ func busy(s *api.Service) string {
 	switch {
 	case !slices.Contains(atRest, s.State):
 		return strings.TrimSuffix(fmt.Sprintf("is %v on %s", s.State, s.OwnerName), " on ")
-	case slices.Contains(passing, s.Wait.For), s.State == api.ServiceStarted && s.Wait.For != "":
+	case slices.Contains(passing, s.Wait.For),
+		s.State == api.ServiceStarted && s.Wait.For != "" && s.Wait.For != api.WaitForRefresh:
 		return "waits: " + s.Wait.Text
 	}
 	return ""

@@ -593,6 +593,14 @@ func (n *Node) Adopt() {
 	})
 }
 
+// Release counts n and what is below it as stopped here: a status check saw that, and somebody else has stopped it.
+func (n *Node) Release() {
+	n.All(func(x *Node) {
+		x.setUser(false)
+		x.State = Stopped
+	})
+}
+
 // Recheck makes the shallowest status check of n due at once, because something
 // was seen to change.
 func (n *Node) Recheck() {

@@ -186,6 +186,8 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 		return bad(KindWaitPerson, `"haobox arm" does that`)
 	case api.WaitForCleanup:
 		return bad(KindWaitPerson, `clean up by hand, or give it back with "haobox import --undo"`)
+	case api.WaitForRefresh:
+		return bad(KindServiceDown, `"haobox service refresh `+name+`" looks again`)
 	case api.WaitForUnlock:
 		return bad(KindWaitPerson, `"clusvcadm -u" does that`)
 	case api.WaitForThaw:

@@ -1,8 +1,6 @@
 package executor
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -23,11 +21,11 @@ const lookAgainAfter = 5 * time.Second
 
 // adoption is this node's search for what runs.
 type adoption struct {
-	serial  uint32                        // the attempt to join that the checks belong to
-	round   int                           // counts the rounds of checks
-	pending int                           // how many services are still being checked in this round
-	found   map[*resource.Node]AgentEnded // the results of this round; nil between two rounds
-	againAt time.Time                     // when the next round begins
+	serial  uint32    // the attempt to join that the checks belong to
+	round   int       // counts the rounds of checks
+	pending int       // how many services are still being checked in this round
+	found   findings  // the results of this round; nil between two rounds
+	againAt time.Time // when the next round begins
 	// leftAlone says, by service, what has kept this node from joining after the last round.
 	leftAlone map[string]string
 }
@@ -69,7 +67,7 @@ func (c *Core) adoptAll() bool {
 func (c *Core) beginSearch() {
 	a := &c.adoption
 	c.offerAttributes()
-	a.serial, a.pending, a.found = c.join.serial, 0, map[*resource.Node]AgentEnded{}
+	a.serial, a.pending, a.found = c.join.serial, 0, findings{}
 	a.round++
 	round, found := a.round, a.found
 	for _, l := range c.sortedLocals() {
@@ -98,90 +96,33 @@ func (c *Core) offerAttributes() {
 	}
 }
 
-// resourcesOf returns the resources of a service, without the service itself.
-func resourcesOf(l *localService) (all []*resource.Node) {
-	if l.tree != nil {
-		l.tree.All(func(n *resource.Node) {
-			if n.Resource.Rule.Type != "service" {
-				all = append(all, n)
-			}
-		})
-	}
-	return all
-}
-
-// probe checks a resource of which nobody knows whether it runs.
-func (e *errand) probe(n *resource.Node) AgentEnded {
-	call, has := n.CallFor("status")
-	if !has {
-		return failure("its agent has no check")
-	}
-	call.Probe, call.Copy = true, e.core.describeCopy(e.copy)
-	if call.Copy != nil {
-		call.Copy.Probe = true
-	}
-	return e.run(call)
-}
-
 // adoptService takes over what the checks have found of a service. It returns why that is left alone, or "".
 func (c *Core) adoptService(l *localService) string {
-	var running, stopped []string
-	var unclear string
-	l.promoted = false
-	for _, n := range resourcesOf(l) {
-		switch end := c.foundOf(n); {
-		case !end.Unknown && (end.Exit == 0 || end.Exit == resource.ExitPromoted):
-			running = append(running, n.ID())
-			l.promoted = l.promoted || end.Exit != 0 && len(c.st.Promoters(l.family)) > 0
-		case !end.Unknown && (end.Exit == resource.ExitNotRunning || end.Exit == resource.ExitNotInstalled):
-			stopped = append(stopped, n.ID())
-		default:
-			unclear = cmp.Or(unclear, fmt.Sprintf("the check of %s has failed (%s)", n.ID(),
-				cmp.Or(state.OneLine(end.Reason), fmt.Sprint("status ", end.Exit))))
-		}
-	}
-	l.initDone, l.possiblyRunning = true, running != nil || unclear != ""
-	l.started = running != nil && stopped == nil && unclear == ""
-	l.checkNow = l.started
-	if l.started {
-		l.tree.All(func(n *resource.Node) { n.State = resource.Started; n.Recheck() })
-		l.tree.Adopt()
+	found := c.adoption.found
+	x := c.takeInventory(found, resourcesOf(l))
+	l.promoted = len(c.st.Promoters(l.family)) > 0 &&
+		slices.ContainsFunc(x.running, func(n *resource.Node) bool { return c.foundOf(found, n).Exit != 0 })
+	l.initDone, l.possiblyRunning, l.started, l.checkNow = true, x.running != nil || x.unclear != nil, false, false
+	if x.running != nil && x.stopped == nil && x.unclear == nil {
+		l.takeOver()
 	}
 	here := "is left alone on " + c.st.NodeName(c.self.Node) + ": "
 	switch other := c.st.OtherOwner(l.name, c.me()); {
-	case unclear != "":
-		return here + unclear
-	case running != nil && stopped != nil:
-		return here + "it is half started, with " + strings.Join(running, ", ") + " and without " +
-			strings.Join(stopped, ", ")
-	case running != nil && other != "":
+	case x.unclear != nil:
+		return here + c.describeFailure(found, x.unclear[0])
+	case x.running != nil && x.stopped != nil:
+		return here + "it is half started, with " + joinIDs(x.running) + " and without " + joinIDs(x.stopped)
+	case x.running != nil && other != "":
 		return here + "it also runs on " + other
 	}
 	return ""
 }
 
-// foundOf returns the result of the check of a resource. A <promote> runs if the local copy is promoted.
-func (c *Core) foundOf(n *resource.Node) AgentEnded {
-	if n.Promotes() == "" {
-		end, checked := c.adoption.found[n]
-		end.Unknown = end.Unknown || !checked
-		return end
+// joinIDs returns the IDs of some resources, separated by commas.
+func joinIDs(all []*resource.Node) string {
+	ids := make([]string, len(all))
+	for i, n := range all {
+		ids[i] = n.ID()
 	}
-	var all []*resource.Node
-	if l := c.copyOf(n.Promotes()); l != nil {
-		all = l.tree.Promotables()
-	}
-	promoted := 0
-	for _, x := range all {
-		if c.adoption.found[x].Exit == resource.ExitPromoted {
-			promoted++
-		}
-	}
-	switch promoted {
-	case 0:
-		return AgentEnded{Exit: resource.ExitNotRunning}
-	case len(all):
-		return AgentEnded{}
-	}
-	return failure("only a part of the copy is promoted")
+	return strings.Join(ids, ", ")
 }

@@ -185,7 +185,7 @@ func TestAdoption_WhatCannotBeChecked(t *testing.T) {
 		cluster.Joined))...)
 	p := r.proc(1)
 	n := *resourcesOf(p.copyOf("service:data"))[0]
-	if !p.foundOf(&n).Unknown {
+	if !p.foundOf(nil, &n).Unknown {
 		t.Error("a resource that came after the search began counts as checked")
 	}
 	n.Actions = nil
@@ -193,7 +193,7 @@ func TestAdoption_WhatCannotBeChecked(t *testing.T) {
 		t.Errorf("a resource without a check: %+v", end)
 	}
 	p.conf.copies = nil
-	if end := p.foundOf(resourcesOf(p.local("service:db"))[0]); end.Exit != resource.ExitNotRunning {
+	if end := p.foundOf(nil, resourcesOf(p.local("service:db"))[0]); end.Exit != resource.ExitNotRunning {
 		t.Errorf("a <promote> on a node without the copy: %+v", end)
 	}
 }

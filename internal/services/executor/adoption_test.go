@@ -50,7 +50,8 @@ func (p *play) doAdoption(w []string) bool {
 	return true
 }
 
-// runFound plays an agent that remembers where its resource runs. No resource may start while it runs elsewhere.
+// runFound plays an agent that remembers where its resource runs. After an adoption, no resource may start while it
+// runs elsewhere. Without one, only probes use that memory.
 func (a *actor) runFound(call resource.Call) (exit int) {
 	id, status := call.Node.ID(), a.p.copies.status
 	runsOn := func(node string) bool {
@@ -58,16 +59,17 @@ func (a *actor) runFound(call resource.Call) (exit int) {
 		return runs
 	}
 	switch {
-	case strings.HasPrefix(id, "service:"):
+	case strings.HasPrefix(id, "service:"), a.p.found == nil && strings.HasPrefix(id, "vm:"):
 		return 0
 	case call.Action == "start":
-		if slices.ContainsFunc(a.p.names, func(node string) bool { return node != a.name && runsOn(node) }) {
+		elsewhere := slices.ContainsFunc(a.p.names, func(node string) bool { return node != a.name && runsOn(node) })
+		if elsewhere && a.p.found != nil {
 			a.p.t.Errorf("safety rule: %s starts on %s while it runs on another node", id, a.name)
 		}
 		status[id+" "+a.name] = 0
 	case call.Action == "stop":
 		delete(status, id+" "+a.name)
-	case call.Action == "status" && !runsOn(a.name):
+	case call.Action == "status" && !runsOn(a.name) && (call.Probe || a.p.found != nil):
 		return resource.ExitNotRunning
 	}
 	return 0

@@ -24,6 +24,8 @@ type localCopy struct {
 	rebuilt bool
 	// rebuilding says that a follow is under way with Copy.Rebuild.
 	rebuilding bool
+	// owesFollow says that a switchover has gone on during a disarm, and that the copy does not follow its new primary yet.
+	owesFollow bool
 	checkup    checkup // health.go
 }
 
@@ -199,7 +201,8 @@ func (c *Core) checkedCopy(j *job, n *resource.Node, exit int) int {
 		return exit
 	}
 	l.promoted = true
-	if role == nil && j.purpose == forStatus && !slices.ContainsFunc(c.st.Promoters(l.family), c.st.Unmanaged) {
+	tolerated := func(r *state.Record) bool { return c.st.Unmanaged(r) || c.owns(r) && r.Task == state.TaskStart }
+	if role == nil && j.purpose == forStatus && !slices.ContainsFunc(c.st.Promoters(l.family), tolerated) {
 		c.log(platform.LevelAlert, l.name, "%s of %s is promoted, and the cluster did not do that; it is demoted",
 			n.ID(), l.name)
 		c.addErrand(&errand{copy: l, may: c.MayAct}, func(e *errand) { e.demoteOrStop() })

@@ -84,6 +84,14 @@ func (c *Core) rollBack(l *localService, r *state.Record) {
 	}
 }
 
+// mayFollow reports whether the cluster looks after the replication to a standby. A switchover that a disarm lets
+// finish includes the first follow of the new primary.
+func (c *Core) mayFollow(l *localService, r, own *state.Record) bool {
+	followed := l.following == c.st.NodeName(r.Owner) && !l.followedAt.IsZero()
+	l.owesFollow = l.owesFollow && (r.Finishing || !followed && r.State == api.ServiceStarted)
+	return r.Refresh.Phase == state.NoRefresh && (!c.st.Unmanaged(own) || l.owesFollow && own.Flags&api.FlagFrozen == 0)
+}
+
 // follow takes the next step of a standby.
 func (c *Core) follow(l *localService, r *state.Record) {
 	facts := c.describeCopy(l)

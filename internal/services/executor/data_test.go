@@ -42,6 +42,7 @@ func (c copies) disk(node string) *disk {
 // doData plays the lines that are about the data of a synchronous resource, and reports whether it was one:
 //
 //	commit NODE                           the server there writes
+//	branch NODE                           it begins a timeline, as when it is promoted by hand
 //	backup NODE                           of its data and its record
 //	data NODE old|none|foreign|swap       swap exchanges the data and their backup
 //	record NODE old|none
@@ -62,6 +63,10 @@ func (p *play) doData(w []string) bool {
 	case "commit":
 		d.at.End += 0x100
 		p.replicate(w[1])
+	case "branch":
+		history := append(slices.Clone(d.at.History), resource.Timeline{ID: d.at.Timeline().ID + 1, Begin: d.at.End})
+		d.at, d.early = resource.Position{System: d.at.System, History: history, End: d.at.End + 0x10}, true
+		delete(p.copies.follows, "postgres:main "+w[1])
 	case "backup":
 		d.backup, d.record = d.at, p.copies.settings[w[1]]
 	case "data":

@@ -26,6 +26,7 @@ const (
 	forTakeover                // a start as the heir
 	forRetry                   // a stop that has failed before
 	forRelease                 // nothing must run here when this node has left
+	forStray                   // a refresh has found it here, where it should not run
 )
 
 // job is an operation on the tree of a service, on its way.
@@ -361,6 +362,8 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 				"Service %s still cannot be stopped here: %s; repair that, or this node reboots if it loses quorum",
 				l.name, j.reason)
 		}
+	case forStray:
+		c.strayStopped(j, ok)
 	case forUpdate:
 		c.updateDone(j, ok)
 	}

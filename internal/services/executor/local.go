@@ -56,6 +56,7 @@ type localService struct {
 	stopOnLoss     bool      // it migrated here unnoticed, and must be stopped because quorum was lost
 	probeEpoch     uint64    // Record.Epoch of the last probe that the cluster has asked for
 	probeStartedAt time.Time // when that probe began
+	search         *search   // the last probes for a refresh, or nil
 }
 
 // local returns what this node knows about a service, and adds an entry if there is none.

@@ -112,8 +112,11 @@ func (e *errand) becomePrimary(r *state.Record) AgentEnded {
 	}
 	if pair.Primary != self {
 		// Commits waited for this copy, so what others have beyond it on the old primary's timeline is unacknowledged.
+		if reached.Report.Position != nil && !l.promoted { // a copy that was promoted by hand has left that timeline
+			position = *reached.Report.Position
+		}
 		l.rollback = &rollback{to: pair}
-		c.savePair(c.nextPair(l, "").Abandon(*cmp.Or(reached.Report.Position, &position)))
+		c.savePair(c.nextPair(l, "").Abandon(position))
 	}
 	return e.awaitDisk(func() bool { return c.pairOnDisk(l.family) })
 }
@@ -151,6 +154,7 @@ func (c *Core) keepPairs() {
 		if !l.promoted && !c.hasErrand(l) {
 			c.rollBack(l, r)
 		}
+		l.owesFollow = r.Finishing || l.owesFollow && !l.promoted
 		c.tellPair(l, r)
 		c.resign(r)
 		if l.started && c.owns(own) && own.State == api.ServiceStarted {
@@ -164,7 +168,7 @@ func (c *Core) keepPairs() {
 		switch {
 		case role != nil && role.started && l.promoted:
 			c.lead(l, r)
-		case !l.promoted && own.Task == state.NoTask && !c.st.Unmanaged(own) && !role.active():
+		case !l.promoted && own.Task == state.NoTask && c.mayFollow(l, r, own) && !role.active():
 			c.follow(l, r)
 			c.answerStall(l, r)
 		}

@@ -43,6 +43,10 @@ func (c *Core) waitsForJoiners(l *localService, r *state.Record) bool {
 
 // runProbe runs the probe that the cluster has asked this node for.
 func (c *Core) runProbe(l *localService, r *state.Record) {
+	if r.Refresh.Asking() {
+		c.runRefresh(l, r)
+		return
+	}
 	if l.probeEpoch == r.Epoch || l.report.Kind != state.NoReport {
 		return
 	}

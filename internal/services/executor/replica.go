@@ -284,6 +284,9 @@ func (c *Core) takeEffects(e state.Effects) {
 		}
 		c.do(Changed(x))
 	}
+	for _, r := range e.Refreshed {
+		c.takeRefreshed(r)
+	}
 	for _, n := range e.Notices {
 		c.takeNotice(n)
 	}

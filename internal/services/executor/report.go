@@ -74,6 +74,8 @@ func (c *Core) wait(r *state.Record) api.Wait {
 		return api.Wait{For: api.WaitForQuorum, On: "", Text: "waits for quorum"}
 	case r.Owner != 0 && (c.away(r.Owner) || s.OwnerLost(r)):
 		return c.waitForOwner(r)
+	case r.Refresh.Doubt != "" && (r.Task == state.NoTask || r.Refresh.Asking()):
+		return api.Wait{For: api.WaitForRefresh, Text: r.Refresh.Doubt}
 	case r.WaitsForHeir():
 		return c.waitForHeir(r)
 	case r.Task == state.NoTask && r.Owner == 0:
@@ -189,6 +191,8 @@ func (c *Core) waitForAgent(r *state.Record) api.Wait {
 			Text: "is being looked for on " + c.st.NodeNames(r.PendingProbes)}
 	case r.Task == state.TaskConvalesce:
 		return api.Wait{For: api.WaitForRepair, On: c.st.NodeName(r.Owner), Text: "a part of it is being repaired"}
+	case r.Refresh.Asking():
+		return api.Wait{For: api.WaitForAgent, On: self, Text: "waits until related services have been looked for"}
 	case r.Task != state.NoTask:
 		return api.Wait{
 			For: api.WaitForAgent, On: c.st.NodeName(r.Owner),

@@ -183,6 +183,9 @@ func (r *rig) runAgent(node string, a RunAgent) []Event {
 		r.running[line] = a.ID
 		return nil
 	}
+	if a.Call.Probe && a.Call.Copy == nil && !r.runs[node+name] && r.proc(cluster.NodeID(node[0]-'0')).Ready() {
+		return []Event{AgentEnded{ID: a.ID, Exit: 7}} // for a refresh
+	}
 	return []Event{r.ended(line, a.ID)}
 }
 

@@ -72,9 +72,13 @@ func (e *errand) promote(role *localService) AgentEnded {
 		}
 		standby = c.pair(l.family).SyncStandby
 	}
+	byHand := l.promoted
 	l.promoted, l.mirror, l.checkup.seen = true, mirror{}, resource.Health{}
 	l.notePosition(nil)
 	for _, n := range l.tree.Promotables() {
+		if byHand && !n.Synchronous() && e.call(n, "status", nil).Exit == resource.ExitPromoted {
+			continue
+		}
 		c.log(platform.LevelNotice, role.name, "Promoting %s of %s", n.ID(), l.name)
 		end := e.call(n, resource.ActionPromote, func(x *resource.Copy) { x.SyncStandby = standby })
 		if end.Exit != 0 {

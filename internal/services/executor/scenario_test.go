@@ -390,6 +390,7 @@ func (p *play) ask(w []string) {
 		"idle":    state.AssumeIdle{Node: o.Node, RequestedBy: subject},
 		"standby": state.Standby{Node: o.Node}, "active": state.EndStandby{Node: o.Node},
 		"disarm": state.Disarm{RequestedBy: subject, Until: until}, "arm": state.Arm{},
+		"preview": state.Preview{},
 	}[w[1]]
 	if r == nil {
 		r = state.NewServiceRequest(w[1], a.Core().FullName(subject), o)
@@ -514,7 +515,7 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 			end, detail = a.runCopy(x.Call, exit)
 			exit = end.Exit
 		}
-		if p.found != nil && x.Call.Copy == nil && exit == 0 {
+		if x.Call.Copy == nil && exit == 0 {
 			exit = a.runFound(x.Call)
 		}
 		told = told && !x.Call.Probe && detail != repeated

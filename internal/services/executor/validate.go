@@ -326,7 +326,9 @@ func (c *Core) client(ev Client) {
 	if isAttribute && c.current() && !c.engine.lost && !c.shutdown.left {
 		res = api.ResultOK // agents write in their stops, also before a join and after the loss of quorum
 	}
-	if res == api.ResultOK && (isAttribute || isPromote) && c.st.Version < state.RolesVersion {
+	_, isRefresh := ev.Request.(state.Refresh)
+	isRefresh = isRefresh || ev.Request == state.Preview{}
+	if res == api.ResultOK && (isAttribute || isPromote || isRefresh) && c.st.Version < state.RolesVersion {
 		res = api.ResultInvalid
 	}
 	idle, isIdle := ev.Request.(state.AssumeIdle)

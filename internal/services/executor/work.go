@@ -17,7 +17,9 @@ type agenda struct {
 	dueAt   time.Time       // when to look at every service again
 	touched []*localService // look at these in this step
 	probes  []*localService // virtual machines that were probed for less than ProbeLimit ago
-	allowed bool            // this node was allowed to work in the last step
+	// searching are the services that are being probed for a refresh.
+	searching []*localService
+	allowed   bool // this node was allowed to work in the last step
 }
 
 // note puts every service on the agenda, unless an event is about a single one.
@@ -68,6 +70,7 @@ func (c *Core) work() {
 	}
 	c.adoptNextConfig()
 	c.expireProbes()
+	c.dropOldSearches()
 	c.keepPairs()
 	c.updateHeirs()
 	if c.agenda.all || !c.now.Before(c.agenda.dueAt) {

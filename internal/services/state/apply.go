@@ -160,6 +160,7 @@ func (s *State) applyValidated(m ValidatedMsg) {
 // applyRetry considers the services whose RetryAt or MoveAt has come.
 func (s *State) applyRetry() {
 	s.cause = "retry"
+	s.retryRefreshes(false)
 	for _, r := range s.OrderedRecords() {
 		if r.RetryAt != 0 && r.RetryAt <= s.now && r.State == api.ServiceStopped && r.Task == NoTask {
 			s.startIfPossible(r)

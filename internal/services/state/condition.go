@@ -163,7 +163,7 @@ func (s *State) Blocker(r *Record) *Record {
 	}
 	family := s.PolicyOf(r).Family()
 	for _, f := range s.dependents(family) {
-		if f.Owner == 0 || s.OwnerLost(f) || s.Unmanaged(f) || s.index[f.Name] <= s.index[r.Name] {
+		if f.Owner == 0 || s.OwnerLost(f) || s.Unmanaged(f) && f.Task == NoTask || s.index[f.Name] <= s.index[r.Name] {
 			continue
 		}
 		p := s.PolicyOf(f)

@@ -37,6 +37,9 @@
 //	subtree.go       a failure of a part of a service
 //	hardrecovery.go  a node that cannot stop a service is fenced
 //	probe.go         a virtual machine may have been moved by hand
+//	refresh.go       after a freeze or a disarm, all nodes are asked what runs
+//	verdict.go       what follows from their answers
+//	disarm.go        a disarm lets moves finish
 //	heir.go          who may take a service over before corosync notices a failure
 //	relations.go     which services name each other, and their order
 //	condition.go     conditions, capacity, and who waits for whom

@@ -30,6 +30,8 @@ type Effects struct {
 	// NoneAffected says that the last message has affected no service, apart from those in Resigned. That is
 	// common: every member reports each view and each node that is off.
 	NoneAffected bool
+	// Refreshed are the services whose refreshes have ended with a decision.
+	Refreshed []*Record
 	// Resigned are the services whose heirs have resigned with the last message.
 	Resigned []*Record
 }

@@ -22,6 +22,7 @@ const (
 // concerns no single node.
 func (s *State) placeServices(id cluster.NodeID, change availability) {
 	up := change == mayTakeServices
+	s.retryRefreshes(true)
 	if s.Locked || !slices.ContainsFunc(s.Nodes, s.usable) {
 		return
 	}
@@ -307,13 +308,20 @@ func (s *State) startDependents(r *Record) {
 // at each.
 func (s *State) isolated(r *Record) bool {
 	return s.settled && !s.Policy.Central && !s.dependedOn[r.Name] && !r.Removed && len(r.Queue) == 0 &&
+		r.Refresh.Phase == NoRefresh &&
 		!s.PolicyOf(r).related() && len(s.relations.namedBy[r.Name]) == 0
 }
 
 // settle does what follows from the state by itself, until nothing does.
 func (s *State) settle() {
 	defer func() { clear(s.news) }()
+	if s.DisarmedUntil != 0 {
+		defer s.endFinishing()
+	}
 	rounds := len(s.Records) + 2
+	if s.Version >= RolesVersion {
+		rounds += refreshRounds
+	}
 	if s.relations.inUse {
 		rounds *= 4 // news need rounds of their own
 	}
@@ -347,6 +355,10 @@ func (s *State) settle() {
 
 // settleService does the next thing that follows from the state for one service, and reports whether there was any.
 func (s *State) settleService(r *Record) bool {
+	refreshed := s.advanceRefresh(r)
+	if refreshed {
+		return true
+	}
 	if r.Task != NoTask || s.OwnerLost(r) {
 		return false
 	}
@@ -368,7 +380,7 @@ func (s *State) settleService(r *Record) bool {
 		s.cause = q.from.cause(q.request)
 		res, done := s.serve(r, q)
 		if done {
-			s.reply(q.from, Reply{Result: res, Owner: r.Owner})
+			s.reply(q.from, r.answer(res))
 		}
 		return true
 	}

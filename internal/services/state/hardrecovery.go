@@ -18,7 +18,7 @@ import (
 func (s *State) fencingHelps(r *Record, m ReportMsg) bool {
 	failedStop := m.Kind == ReportDone && r.Task == TaskStop
 	failedCheck := m.Kind == ReportCheckFailed && r.Task == NoTask && s.PolicyOf(r).FencesOnFailure(m.Recovery)
-	if !failedStop && !failedCheck || r.retriesFailedStop || s.Unmanaged(r) || s.Locked ||
+	if !failedStop && !failedCheck || r.retriesFailedStop || s.Unmanaged(r) || r.Finishing || s.Locked ||
 		slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Member && !n.Joined }) {
 		return false
 	}

@@ -112,6 +112,8 @@ type planner struct {
 	view    cluster.View
 	replies []Reply
 	err     error
+	// before has the records of the real state if its preview counts, and is nil otherwise.
+	before map[string]*Record
 }
 
 func (p *planner) send(n *Node, b []byte) {
@@ -168,13 +170,30 @@ func (p *planner) finish() {
 		}
 		p.playPair(next)
 		if next.Task == TaskProbe {
-			p.send(looker, ReportMsg{Kind: ReportProbed, Service: next.Name, Epoch: next.Epoch}.Encode(p.stamp()))
+			p.send(looker, ReportMsg{
+				Kind: ReportProbed, Service: next.Name, Epoch: next.Epoch, Code: int32(p.sighting(next, looker.ID)),
+			}.Encode(p.stamp()))
 			continue
 		}
 		p.send(p.st.Node(next.Owner),
 			ReportMsg{Kind: ReportDone, Service: next.Name, Epoch: next.Epoch, OK: true}.Encode(p.stamp()))
 	}
 	p.err = fmt.Errorf("no end after %d steps: %w", planSteps, ErrPlan)
+}
+
+// sighting returns what a node would answer to a refresh: what it has said in a preview, or else what the record says.
+func (p *planner) sighting(r *Record, id cluster.NodeID) Sighting {
+	switch before := p.before[r.Name]; {
+	case !r.Refresh.Asking():
+		return SeenUnknown // the probe for a guest has no sighting
+	case r.Refresh.Phase == RefreshClearing:
+		return SeenStopped
+	case before != nil && before.Refresh.preview && !before.Refresh.unasked(id):
+		return before.Refresh.on(id)
+	case id == r.Owner:
+		return SeenWhole
+	}
+	return SeenNothing
 }
 
 // awaitMoves lets the time pass until preferences are steady, and reports whether any service waits for that.
@@ -282,7 +301,10 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	case "kill", "leave", "standby":
 		err = run.nodeEvent(p, asker, word, what)
 	case "arm":
-		p.Event = "somebody arms the cluster"
+		p.Event, run.before = "somebody arms the cluster", s.Records
+		if slices.ContainsFunc(s.OrderedRecords(), s.lacksPreview) {
+			p.Assumed += ", and where a node has not answered, nothing was changed by hand"
+		}
 		run.send(asker, RequestMsg{1, Arm{}}.Encode(run.stamp()))
 	case "fail":
 		err = run.failure(p, what)

@@ -69,26 +69,24 @@ func (s *State) applyProbed(m ReportMsg) {
 		return
 	}
 	r.PendingProbes = slices.DeleteFunc(r.PendingProbes, func(id cluster.NodeID) bool { return id == n.ID })
-	if m.OK {
-		s.adoptFoundGuest(r, n)
-		return
+	switch {
+	case r.Refresh.Asking():
+		s.takeSighting(r, n.ID, m.Code)
+	case m.OK:
+		s.cause = r.Name + " was looked for"
+		s.endProbes(r)
+		s.adopt(r, n)
+		s.startDependents(r)
+	default:
+		s.continueAfterProbes(r)
 	}
-	s.continueAfterProbes(r)
 }
 
-// adoptFoundGuest makes the node on which a probe has found a virtual machine its owner.
-func (s *State) adoptFoundGuest(r *Record, n *Node) {
-	was, owner := r.State, r.Owner
-	s.cause = r.Name + " was looked for"
-	s.endProbes(r)
+// adopt makes the node on which a probe has found a service its owner.
+func (s *State) adopt(r *Record, n *Node) {
+	was := r.State
 	s.log(n.ID, platform.LevelNotice, r, "Service %s is found running on member %d", r.Name, n.ID)
-	s.update(r, func() {
-		if owner != 0 {
-			r.LastOwner = owner
-		}
-		r.State, r.Owner, r.Restarts = api.ServiceStarted, n.ID, 0
-		r.Flags &^= api.FlagPartial
-	})
+	s.update(r, func() { r.setOwner(n.ID, api.ServiceStarted) })
 	s.startCount++
 	r.OwnerInstance, r.LocationKnown, r.RetryAt, r.StopFailedOn, r.startSerial = n.Instance, true, 0, 0, s.startCount
 	s.addDecision(Decision{
@@ -97,7 +95,6 @@ func (s *State) adoptFoundGuest(r *Record, n *Node) {
 	})
 	s.replyToRequester(r, api.ResultOK)
 	r.resetAttempt()
-	s.startDependents(r)
 }
 
 // continueAfterProbes starts or recovers a virtual machine once all probes have failed to find it.
@@ -135,14 +132,20 @@ func (s *State) continueAfterProbes(r *Record) {
 	}
 }
 
-func (s *State) endProbes(r *Record) { r.Task, r.PendingProbes, r.startAfterProbes = NoTask, nil, 0 }
+// endProbes ends a TaskProbe. A refresh that is broken off begins again.
+func (s *State) endProbes(r *Record) {
+	r.Task, r.PendingProbes, r.startAfterProbes = NoTask, nil, 0
+	if r.Refresh.Asking() {
+		r.Refresh.Phase = RefreshDue
+	}
+}
 
 // dropLostProbes stops waiting for the probes of nodes that have gone. One that has failed may run the virtual machine
 // until it is known to be off or joins again. For one that has left in order, or whose rgmanager has ended, the answer
 // is no.
 func (s *State) dropLostProbes() {
 	for _, r := range s.OrderedRecords() {
-		if r.Task != TaskProbe {
+		if r.Task != TaskProbe || r.Refresh.Asking() {
 			continue
 		}
 		before := len(r.PendingProbes)

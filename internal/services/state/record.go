@@ -76,6 +76,7 @@ const (
 //	started            NoTask          set    it is at rest
 //	started            TaskConvalesce  set    the owner repairs subtrees, as Repair says
 //	started            TaskProbe       set    a virtual machine is looked for after a failed check
+//	started, stopped   TaskProbe       any    the record is refreshed
 //	migrating          TaskMigrate     set    Owner is the source, and Target the destination
 //	stopping           TaskStop        set
 //	recoverable        TaskStop        set    the stop follows a failed start or check
@@ -165,7 +166,7 @@ type Record struct {
 	// without that limit, and is cleared when the service is disabled or its recovery policy relocates it.
 	restartTimes []int64
 
-	// PendingProbes are the nodes that have yet to say whether they run the virtual machine, sorted. It is empty
+	// PendingProbes are the nodes that have yet to say whether they run the service, sorted. It is empty
 	// unless Task is TaskProbe.
 	PendingProbes []cluster.NodeID
 	// startAfterProbes is the node that starts the virtual machine if no probe finds it. It is 0 if the probes follow
@@ -174,6 +175,11 @@ type Record struct {
 	// probed says that all probes have just failed to find the virtual machine, so that the next start needs none.
 	// It outlasts a message only during the stop that follows a failed check.
 	probed bool
+
+	// Refresh is the state of the probes that follow a time in which nobody has looked at the service.
+	Refresh RefreshState
+	// Finishing says that the service may still be started although the cluster is disarmed; see letMovesFinish.
+	Finishing bool
 
 	// serving is the request that gets its reply when the work under way has ended. It is zero if there is none.
 	serving pendingRequest
@@ -211,6 +217,8 @@ func (r *Record) stopsForGood() bool {
 // DueAt returns when a RetryMsg is due for the service, in Unix seconds, or 0.
 func (r *Record) DueAt() int64 {
 	switch {
+	case r.Refresh.Phase == RefreshUndecided:
+		return r.Refresh.retryAt
 	case r.Task == NoTask && r.State == api.ServiceStopped:
 		return r.RetryAt
 	case r.Task == NoTask && r.Lack.Retried && r.RetryAt != 0 && (r.MoveAt == 0 || r.RetryAt < r.MoveAt):

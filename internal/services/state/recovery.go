@@ -168,7 +168,7 @@ func (s *State) startOnNextNode(r *Record) {
 	case r.Removed:
 		s.dropRecord(r)
 		return
-	case s.Locked, s.DisarmedUntil != 0:
+	case s.Locked, s.DisarmedUntil != 0 && !r.Finishing:
 		s.giveUpStart(r, api.ResultAgain, "services are locked", nil)
 		return
 	case !s.DependencyMet(r):

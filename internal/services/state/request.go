@@ -174,6 +174,8 @@ func NewServiceRequest(action, service string, o Options) ServiceRequest {
 		return Freeze{service}
 	case "unfreeze":
 		return Unfreeze{service}
+	case "refresh":
+		return Refresh{service}
 	case "convalesce":
 		return Convalesce{service}
 	}

@@ -26,6 +26,8 @@ const (
 	requestArm
 	requestSetAttribute
 	requestPromote
+	requestRefresh
+	requestPreview
 )
 
 func (q Enable) write(w *writer) {
@@ -199,6 +201,10 @@ func (r *reader) optionalRequest() Request {
 		return SetAttribute{Attribute: a, Delete: r.Bool()}
 	case kind == requestPromote && r.Version >= RolesVersion:
 		return Promote{r.Text(), r.Node(), r.Bool(), r.Text()}
+	case kind == requestRefresh && r.Version >= RolesVersion:
+		return Refresh{r.Text()}
+	case kind == requestPreview && r.Version >= RolesVersion:
+		return Preview{}
 	}
 	r.Fail("request %d", kind)
 	return nil

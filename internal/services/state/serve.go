@@ -27,9 +27,18 @@ func (s *State) request(from requester, q Request) {
 	}
 	a := Reply{Result: res}
 	if r := s.Records[name]; r != nil {
-		a.Owner = r.Owner
+		a = r.answer(res)
 	}
 	s.reply(from, a)
+}
+
+// answer returns the reply to a request that has ended at once.
+func (r *Record) answer(res api.Result) Reply {
+	a := Reply{Result: res, Owner: r.Owner}
+	if res == api.ResultFrozen && r.Refresh.Phase == RefreshUndecided {
+		a.Reason = "it " + r.Refresh.Doubt
+	}
+	return a
 }
 
 // serveCluster serves a request that is not about one service.
@@ -54,6 +63,8 @@ func (s *State) serveCluster(from requester, q Request) api.Result {
 		s.setDisarmed(q.Until, q.RequestedBy)
 	case Arm:
 		s.setDisarmed(0, "")
+	case Preview:
+		s.preview()
 	case SetAttribute:
 		return s.setAttribute(q)
 	}
@@ -77,10 +88,19 @@ func (s *State) route(r *Record, q pendingRequest) (res api.Result, done bool) {
 			s.failBack(r, failback.Node, true)
 		}
 		return 0, false
-	case r.Task != NoTask:
+	case r.Task != NoTask && !(r.Refresh.Asking() && len(r.Queue) == 0 && needsNoAgent(q.request)):
 		return r.enqueue(q)
 	}
 	return s.serve(r, q)
+}
+
+// needsNoAgent reports whether a request can be served during a refresh.
+func needsNoAgent(q ServiceRequest) bool {
+	switch q.(type) {
+	case Freeze, Unfreeze, Refresh:
+		return true
+	}
+	return false
 }
 
 // enqueue makes a request wait for a busy service, or refuses it.
@@ -169,11 +189,16 @@ func (s *State) markDisarmed(until int64, by string) (armed bool) {
 	s.DisarmedUntil, s.DisarmedBy = until, by
 	switch {
 	case until != 0:
+		if was == 0 {
+			s.letMovesFinish()
+		}
 		s.log(0, platform.LevelWarning, nil, "Disarmed until %s: rgmanager does nothing about failures (%s)",
 			time.Unix(until, 0).UTC().Format(time.RFC3339), by)
 	case was != 0:
 		s.log(0, platform.LevelNotice, nil, "Armed: rgmanager looks after the services again")
 		s.cause, armed = "rgmanager is armed again", true
+		s.endFinishing()
+		s.refreshAll()
 	}
 	return armed
 }
@@ -212,8 +237,16 @@ func (s *State) begin(r *Record, q pendingRequest) (res api.Result, done bool) {
 		return s.serveFreeze(r, true), true
 	case Unfreeze:
 		return s.serveFreeze(r, false), true
+	case Refresh:
+		s.refresh(r)
+		return api.ResultOK, true
 	}
-	if s.Unmanaged(r) {
+	switch promote, isPromote := q.request.(Promote); {
+	case s.LeftAlone(r) || s.DisarmedUntil != 0:
+		return api.ResultFrozen, true
+	case s.Unmanaged(r) && isPromote:
+		return s.acceptPromoted(r, promote), true
+	case s.Unmanaged(r) && q.request != (Disable{r.Name}): // with that, a person takes an undecided service over
 		return api.ResultFrozen, true
 	}
 	if _, moves := q.request.(Relocate); q.from.Node != 0 && (r.Owner == 0 || moves) {
@@ -251,11 +284,20 @@ func (s *State) serveFreeze(r *Record, freeze bool) api.Result {
 		return api.ResultAgain
 	}
 	s.recordSetting(SettingFrozen, r.Name, freeze)
-	s.update(r, func() { r.Flags = withFlag(r.Flags, api.FlagFrozen, freeze) })
+	s.setFrozen(r, freeze)
 	if !freeze && r.State == api.ServiceStopped {
+		r.resting = false
 		s.startIfPossible(r)
 	}
 	return api.ResultOK
+}
+
+// setFrozen sets or clears api.FlagFrozen. A thaw is followed by a refresh.
+func (s *State) setFrozen(r *Record, freeze bool) {
+	if !freeze && r.Flags&api.FlagFrozen != 0 {
+		s.refresh(r)
+	}
+	s.update(r, func() { r.Flags = withFlag(r.Flags, api.FlagFrozen, freeze) })
 }
 
 func (s *State) serveRestart(r *Record, from requester, q Restart) (api.Result, bool) {

@@ -64,7 +64,7 @@ func TestRequests(t *testing.T) {
 		{"standby", send(Standby{2}, stopped), "web starting on 3; = Success | node lnx2 is on standby: best node"},
 		{"of an unknown node", send(Standby{7}), runs + noNode},
 		{"arm", send(Arm{}, stopped, (*world).disarm),
-			"web starting on 3; = Success | rgmanager is armed again: best node"},
+			"web stopped, asks [1 2 3]; = Success"},
 
 		{"start", ask("start", 2, stopped), "web starting on 2"},
 		{"enable on a node that leaves", ask("enable", 3, stopped, leaving3), "web stopped" + noNode},

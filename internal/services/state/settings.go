@@ -175,7 +175,7 @@ func (s *State) mergeSettings(saved Settings) {
 	}
 	for _, r := range s.OrderedRecords() {
 		if c := s.Settings.Get(SettingFrozen, r.Name); c.MadeAt != 0 && c.On != (r.Flags&api.FlagFrozen != 0) {
-			s.update(r, func() { r.Flags ^= api.FlagFrozen })
+			s.setFrozen(r, c.On)
 			s.addDecision(Decision{Service: r.Name, From: r.State, Why: "a saved decision freezes or unfreezes it"})
 		}
 		if before.Get(SettingDisabled, r.Name).On && !s.disabled(r) && s.PolicyOf(r).Autostart {

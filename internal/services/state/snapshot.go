@@ -120,6 +120,8 @@ func (w *writer) record(r *Record, withTexts bool) {
 		w.U64(r.stalls)
 		w.U64(r.writtenIn)
 		w.failures(r)
+		w.refreshState(&r.Refresh, withTexts)
+		w.Bool(r.Finishing)
 	}
 	if w.Version >= TestVersion {
 		w.U32(r.failedAttempts)
@@ -160,6 +162,7 @@ func (r *reader) record() *Record {
 		x.confirmed, x.continuous, x.lentTo = r.Node(), r.Node(), r.Node()
 		x.Holding, x.Health, x.stalls, x.writtenIn = r.holding(), r.health(), r.U64(), r.U64()
 		r.failures(x)
+		x.Refresh, x.Finishing = r.refreshState(), r.Bool()
 	}
 	if r.Version >= TestVersion {
 		x.failedAttempts = r.U32()

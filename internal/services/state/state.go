@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
@@ -130,8 +129,8 @@ func (s *State) NodeName(id cluster.NodeID) string {
 	return fmt.Sprintf("node%d", id)
 }
 
-// Unmanaged reports whether rgmanager leaves a service alone, because it is frozen or the cluster is disarmed.
-func (s *State) Unmanaged(r *Record) bool { return r.Flags&api.FlagFrozen != 0 || s.DisarmedUntil != 0 }
+// Unmanaged reports whether rgmanager leaves a service alone, because a person wants that, or until its refresh ends.
+func (s *State) Unmanaged(r *Record) bool { return s.LeftAlone(r) || r.Refresh.Phase != NoRefresh }
 
 // OwnerLost reports whether the owner has gone or has to join again. The service may
 // still be running there.

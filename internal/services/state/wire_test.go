@@ -73,6 +73,7 @@ func rolesMessages(at Stamp) [][]byte {
 			Digests:  []resource.Digest{{Name: "n", Sum: 9}}}, 3}.Encode(at),
 		NotifiedMsg{"j", "k", 9}.Encode(at), RequestMsg{10, Promote{"l", 11, true, "m"}}.Encode(at),
 		RequestMsg{12, SetAttribute{Attribute: attribute}}.Encode(at),
+		RequestMsg{13, Refresh{"n"}}.Encode(at), RequestMsg{14, Preview{}}.Encode(at),
 	}
 }
 

@@ -197,6 +197,9 @@ func (m *machine) requestOne(ctx context.Context, in *api.Request, name string) 
 	if err == nil && slices.Contains([]string{"enable", "disable", "freeze", "unfreeze"}, in.Action) {
 		out.Unsaved = m.awaitSaved(ctx, name)
 	}
+	if err == nil && in.Action == "unfreeze" {
+		m.awaitRefresh(ctx, name, refreshWait)
+	}
 	return out, err
 }
 
@@ -289,7 +292,11 @@ func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
 	if in.Seconds > 0 {
 		req = state.Disarm{RequestedBy: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds)}
 	}
-	return m.submitAndSave(ctx, req, "")
+	a, err := m.submitAndSave(ctx, req, "")
+	if err == nil && in.Seconds == 0 {
+		m.awaitRefresh(ctx, "", refreshWait)
+	}
+	return a, err
 }
 
 // submitAndSave is submitForAnswer for a setting. It also waits until the settings of subject are saved.
@@ -359,6 +366,9 @@ func (m *machine) decisions(all []state.Decision) (out []api.Decision) {
 
 // plan answers what would happen after an event.
 func (m *machine) plan(ctx context.Context, in *api.PlanRequest) (any, error) {
+	if err := m.preview(ctx, in.Event); err != nil {
+		return nil, err
+	}
 	var out api.Plan
 	err := m.whenManaging(ctx, func() error {
 		p, err := m.Core().Plan(in.Event, m.d.Env.Clock.Now())

@@ -1,0 +1,187 @@
+// This file has the commands that begin and end a time in which the cluster leaves services alone.
+
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// withCopies returns a service or its copies, and the copies that it promotes, in the order of their starts.
+func withCopies(st *api.Status, s *api.Service) (all []api.Service) {
+	if all = st.Copies(s.Name); all == nil {
+		all = []api.Service{*s}
+	}
+	if x := all[0].Replication; x != nil {
+		for _, family := range x.Copies {
+			all = slices.Concat(st.Copies(family), all)
+		}
+	}
+	return all
+}
+
+// Freeze makes the cluster leave a service as it is. A role takes its copies along.
+func (o Operator) Freeze(ctx context.Context, name string) (Result, error) {
+	return o.setFrozen(ctx, name, true)
+}
+
+// Thaw ends a Freeze, and waits until the cluster has taken over what it finds.
+func (o Operator) Thaw(ctx context.Context, name string) (Result, error) {
+	return o.setFrozen(ctx, name, false)
+}
+
+func (o Operator) setFrozen(ctx context.Context, name string, freeze bool) (Result, error) {
+	st, s, err := o.look(ctx, name)
+	if err != nil {
+		return Result{}, err
+	}
+	all, action, changed := withCopies(st, s), "unfreeze", false
+	if freeze { // a role is never looked after without its copies
+		action = "freeze"
+		slices.Reverse(all)
+	}
+	for _, x := range all {
+		if x.State == api.ServiceFailed {
+			return Result{}, fmt.Errorf(`%s has failed; run "haobox service stop %[1]s" first`, shortName(x.Name))
+		}
+	}
+	for _, x := range all {
+		if (x.Flags&api.FlagFrozen != 0) == freeze {
+			continue
+		}
+		if err := o.request(ctx, api.Request{Service: x.Name, Action: action}); err != nil {
+			return Result{}, err
+		}
+		changed = true
+	}
+	if freeze {
+		return Result{Name: shortName(s.Name), Changed: changed, State: "frozen", Node: s.OwnerName}, nil
+	}
+	result, err := o.awaitRefresh(ctx, s.Name)
+	result.Changed = changed
+	return result, err
+}
+
+// Refresh has all nodes probe for a service, and waits until the cluster has taken over what they find.
+func (o Operator) Refresh(ctx context.Context, name string) (Result, error) {
+	_, s, err := o.look(ctx, name)
+	switch {
+	case err != nil:
+		return Result{}, err
+	case s.State == api.ServiceDisabled || s.State == api.ServiceFailed:
+		return Result{}, fmt.Errorf(`%s is %v, so the cluster does not look for it; run "haobox service start %[1]s"`,
+			shortName(s.Name), s.State)
+	}
+	o.Progress("looking for " + shortName(s.Name) + " on all nodes")
+	if err := o.request(ctx, api.Request{Service: s.Name, Action: "refresh"}); err != nil {
+		return Result{}, err
+	}
+	result, err := o.awaitRefresh(ctx, s.Name)
+	result.Changed = result.State != s.State.String() || result.Node != s.OwnerName
+	return result, err
+}
+
+// RefreshAll is Refresh for all services that the cluster looks after.
+func (o Operator) RefreshAll(ctx context.Context) (results []Result, err error) {
+	st, err := o.status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var errs []error
+	for _, s := range st.Services {
+		if s.State == api.ServiceDisabled || s.State == api.ServiceFailed || st.Unneeded(&s) {
+			continue
+		}
+		result, err := o.Refresh(ctx, s.Name)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		results = append(results, result)
+	}
+	return results, errors.Join(errs...)
+}
+
+// awaitRefresh waits until a service and its copies are at rest. It fails if the cluster could not take one over, or
+// if the service should run and does not.
+func (o Operator) awaitRefresh(ctx context.Context, id string) (Result, error) {
+	st, s, err := o.look(ctx, id)
+	if err != nil {
+		return Result{}, err
+	}
+	for _, x := range withCopies(st, s) {
+		if s, err = o.settle(ctx, x.Name); err != nil {
+			return Result{}, err
+		}
+		if s.Wait.For == api.WaitForRefresh {
+			return Result{}, fmt.Errorf("%s %s", shortName(s.Name), s.Wait.Text)
+		}
+	}
+	st, s, err = o.look(ctx, id)
+	switch {
+	case err != nil:
+		return Result{}, err
+	case s.State != api.ServiceStarted && s.State != api.ServiceDisabled && hindrance(st, s, true) == nil:
+		return Result{}, notRunning(s, s.Wait.Text)
+	}
+	return resultOf(s, true), nil
+}
+
+// Undecided returns an error for each service that is not frozen, and that the cluster has not taken over.
+func (o Operator) Undecided(ctx context.Context) error {
+	st, err := o.Cluster.Status(ctx)
+	if err != nil {
+		return nil //nolint:nilerr // a cluster without rgmanager can be armed
+	}
+	var errs []error
+	for _, s := range st.Services {
+		if s.Wait.For == api.WaitForRefresh && s.Flags&api.FlagFrozen == 0 {
+			errs = append(errs, fmt.Errorf("%s %s", shortName(s.Name), s.Wait.Text))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// moving reports whether the cluster is stopping or starting a service.
+func moving(s api.Service) bool {
+	return s.State != api.ServiceStarted && busy(&s) != "" &&
+		!slices.Contains([]api.Obstacle{api.WaitForOwner, api.WaitForNode, api.WaitForQuorum}, s.Wait.For)
+}
+
+// AwaitMoves waits for the moves that a disarm lets finish. It fails if one of them leaves its service down.
+func (o Operator) AwaitMoves(ctx context.Context) error {
+	var moved []string
+	for {
+		st, err := o.Cluster.Status(ctx)
+		if err != nil && moved == nil {
+			return nil //nolint:nilerr // a cluster without rgmanager can be disarmed, and moves nothing
+		}
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(st.Services, moving)
+		if i < 0 {
+			return leftDown(st, moved)
+		}
+		moved = append(moved, st.Services[i].Name)
+		if _, err := o.settle(ctx, st.Services[i].Name); err != nil {
+			return err
+		}
+	}
+}
+
+// leftDown returns an error for each of some services that waits for the end of a disarm.
+func leftDown(st *api.Status, names []string) error {
+	var errs []error
+	for _, s := range st.Services {
+		if slices.Contains(names, s.Name) && (s.State == api.ServiceFailed || s.State == api.ServiceStopped) {
+			errs = append(errs, fmt.Errorf(`%s is %v, and stays down while the cluster is disarmed; see "haobox why %[1]s"`,
+				shortName(s.Name), s.State))
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,42 @@
+//go:build linux
+
+package machine
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+)
+
+const (
+	// refreshWait is how long the answer to a thaw or to "haobox arm" waits for the probes, so that the next command of
+	// a script sees their result. Our choice: short, because fenced is armed only afterwards.
+	refreshWait = 5 * time.Second
+	// previewWait is the same for "haobox plan arm". It ends before the client gives up.
+	previewWait = unixhttp.DefaultLimit - refreshWait
+)
+
+// awaitRefresh waits until no node is asked about a service, or for "" about any, but at most for limit.
+func (m *machine) awaitRefresh(ctx context.Context, service string, limit time.Duration) {
+	const pollInterval = 20 * time.Millisecond // our choice
+	for end := m.d.Env.Clock.Now().Add(limit); m.d.Env.Clock.Now().Before(end); {
+		asking := make(chan bool, 1)
+		ask := func() error { asking <- m.Core().Refreshing(service); return nil }
+		if m.whenManaging(ctx, ask) != nil || !<-asking || m.d.Env.Clock.Sleep(ctx, pollInterval) != nil {
+			return
+		}
+	}
+}
+
+// preview has the nodes say what runs, if a plan depends on that.
+func (m *machine) preview(ctx context.Context, event string) error {
+	if strings.TrimSpace(event) != "arm" {
+		return nil
+	}
+	_, err := m.submit(ctx, state.Preview{}) // after a refusal, the plan says that it goes by the records
+	m.awaitRefresh(ctx, "", previewWait)
+	return err
+}

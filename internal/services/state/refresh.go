@@ -1,0 +1,293 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// While a service is frozen or the cluster is disarmed, people may start, stop and promote it by hand. So its record
+// is refreshed afterwards: all members probe for it, and it stays unmanaged until they have answered. This file asks
+// and collects, verdict.go decides, and docs/adr/0110 has the reasons.
+
+// refreshRounds is how many more rounds settle may need for a refresh: it begins, ends, and has consequences.
+const refreshRounds = 4
+
+// Refresh has a service probed for on all nodes, and its record corrected. The reply does not wait for that.
+type Refresh struct{ Service string }
+
+// Preview has all services of a disarmed cluster probed for. It corrects nothing: only Forecast uses the answers.
+type Preview struct{}
+
+func (Refresh) String() string { return "refresh" }
+func (Preview) String() string { return "preview" }
+
+// Subject implements ServiceRequest.
+func (q Refresh) Subject() (string, cluster.NodeID) { return q.Service, 0 }
+
+// Sighting is what a node has found of a service. It is ReportMsg.Code of the answer to a refresh.
+type Sighting uint8
+
+// The sightings. Those from SeenFault to SeenWhole say that something may be running, each more than the one before.
+const (
+	SeenUnknown     Sighting = iota // a check has found nothing out in time, or the node was not asked
+	SeenNothing                     // no resource runs
+	SeenFault                       // no resource is known to run, but a check has failed
+	SeenPart                        // some resources run
+	SeenPromoted                    // the same, and each <promote> is among them
+	SeenWhole                       // all resources run
+	SeenStopped                     // the node was told to stop what it had found, and has done so
+	SeenUnstoppable                 // that stop has failed
+	sightingCount
+)
+
+// RefreshPhase says how far the refresh of a record has come.
+type RefreshPhase uint8
+
+// The phases.
+const (
+	NoRefresh        RefreshPhase = iota
+	RefreshDue                    // it begins when the service has no task, and no owner that is lost
+	RefreshProbing                // Record.PendingProbes probe, or it waits for the probes of related services
+	RefreshClearing               // Record.PendingProbes stop what they should not run
+	RefreshUndecided              // the answers allow no safe decision, so the nodes are asked again later
+	refreshPhaseCount
+)
+
+// RefreshState is the part of a Record that its refresh uses.
+type RefreshState struct {
+	Phase RefreshPhase
+	// Doubt says why the last refresh has left the record as it was, or is "". Nothing is decided on it.
+	Doubt string
+	// preview says that the answers are only kept.
+	preview bool
+	// retryAt is when RefreshUndecided ends, in Unix seconds.
+	retryAt int64
+	// seen has the answers, in the order of their arrival. After a preview they stay.
+	seen []nodeSighting
+}
+
+type nodeSighting struct {
+	node cluster.NodeID
+	what Sighting
+}
+
+// Asking reports whether the task of the record is the TaskProbe of a refresh.
+func (x *RefreshState) Asking() bool { return x.Phase == RefreshProbing || x.Phase == RefreshClearing }
+
+// on returns what a node has found.
+func (x *RefreshState) on(id cluster.NodeID) Sighting {
+	if i := slices.IndexFunc(x.seen, func(y nodeSighting) bool { return y.node == id }); i >= 0 {
+		return x.seen[i].what
+	}
+	return SeenUnknown
+}
+
+// refresh makes the refresh of a service due, together with that of its copies and roles.
+func (s *State) refresh(r *Record) {
+	families := []string{s.PolicyOf(r).Family()}
+	for i := 0; i < len(families); i++ {
+		var linked []string
+		for _, x := range s.Members(families[i]) {
+			s.makeDue(x, false)
+			x.Refresh.Doubt = "" // who has asked waits for new answers
+			if s.refreshable(x) {
+				x.forgive() // a person may have repaired it
+			}
+			for _, role := range s.PolicyOf(x).Roles {
+				linked = append(linked, role.Of)
+			}
+		}
+		for _, x := range s.Promoters(families[i]) {
+			linked = append(linked, s.PolicyOf(x).Family())
+		}
+		for _, name := range linked {
+			if !slices.Contains(families, name) {
+				families = append(families, name)
+			}
+		}
+	}
+}
+
+// refreshAll follows the end of a disarm. A frozen service has its turn when it is thawed.
+func (s *State) refreshAll() {
+	for _, r := range s.OrderedRecords() {
+		if r.Flags&api.FlagFrozen == 0 {
+			s.refresh(r)
+		}
+	}
+}
+
+// preview serves a Preview.
+func (s *State) preview() {
+	for _, r := range s.OrderedRecords() {
+		if s.LeftAlone(r) && r.Task == NoTask && r.Refresh.Phase == NoRefresh {
+			s.makeDue(r, true)
+		}
+	}
+}
+
+// lacksPreview reports whether the end of a disarm would refresh a record that no preview has all answers for.
+func (s *State) lacksPreview(r *Record) bool {
+	return s.DisarmedUntil != 0 && s.refreshable(r) && (!r.Refresh.preview || r.Refresh.Phase != NoRefresh)
+}
+
+// makeDue has one record refreshed. Answers that were given before do not count.
+func (s *State) makeDue(r *Record, preview bool) {
+	if s.Version < RolesVersion || !s.refreshable(r) {
+		return
+	}
+	if r.Refresh.Asking() {
+		s.endProbes(r)
+	}
+	r.Refresh = RefreshState{Phase: RefreshDue, Doubt: r.Refresh.Doubt, preview: preview}
+}
+
+// refreshable reports whether the cluster looks after a service. A disabled or failed one belongs to a person, and a
+// sensor has nothing that could be left running.
+func (s *State) refreshable(r *Record) bool {
+	return r.State != api.ServiceDisabled && r.State != api.ServiceFailed && !r.Removed && !s.PolicyOf(r).Sensor
+}
+
+// advanceRefresh takes the next step of a refresh that needs no answer, and reports whether there was one.
+func (s *State) advanceRefresh(r *Record) bool {
+	switch x := &r.Refresh; {
+	case x.Phase == NoRefresh || s.OwnerLost(r) || s.viewPending:
+		return false
+	case x.Asking():
+		r.PendingProbes = slices.DeleteFunc(r.PendingProbes, func(id cluster.NodeID) bool { return !s.Node(id).Alive() })
+		return len(r.PendingProbes) == 0 && s.concludeRefresh(r)
+	case r.Task != NoTask:
+		return false
+	case !s.refreshable(r):
+		r.Refresh = RefreshState{}
+		return true
+	case x.Phase == RefreshUndecided:
+		return false
+	}
+	r.Refresh.seen = nil
+	s.askNodes(r, RefreshProbing, s.workingHosts(r))
+	return true
+}
+
+// mayHost reports whether a service could have been started on a node by hand.
+func (s *State) mayHost(r *Record, id cluster.NodeID) bool {
+	only := s.PolicyOf(r).CopyOn
+	return only == 0 || only == id
+}
+
+// workingHosts returns the working members that a refresh asks.
+func (s *State) workingHosts(r *Record) (ids []cluster.NodeID) {
+	for _, n := range s.Nodes {
+		if n.Alive() && s.mayHost(r, n.ID) {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+// askNodes begins a phase in which some nodes have to answer.
+func (s *State) askNodes(r *Record, phase RefreshPhase, ids []cluster.NodeID) {
+	r.Refresh.Phase, r.PendingProbes = phase, ids
+	s.assignTask(r, TaskProbe)
+}
+
+// takeSighting takes the answer of a node. advanceRefresh goes on when all have answered.
+func (s *State) takeSighting(r *Record, id cluster.NodeID, code int32) {
+	what := SeenUnknown
+	if code > 0 && code < int32(sightingCount) {
+		what = Sighting(code)
+	}
+	x := &r.Refresh
+	x.seen = append(slices.DeleteFunc(x.seen, func(y nodeSighting) bool { return y.node == id }), nodeSighting{id, what})
+	s.out.NoneAffected = len(r.PendingProbes) > 0
+}
+
+// retryRefreshes asks again where a refresh is undecided: for all services, or for those whose time has come.
+func (s *State) retryRefreshes(all bool) {
+	for _, r := range s.OrderedRecords() {
+		if r.Refresh.Phase == RefreshUndecided && (all || r.Refresh.retryAt <= s.now) {
+			s.makeDue(r, false)
+		}
+	}
+}
+
+// neighbours returns the services that r names, and those that name it, and its other copies.
+func (s *State) neighbours(r *Record) []*Record {
+	p := s.PolicyOf(r)
+	all := slices.Concat(s.Members(p.Family()), s.namers(r))
+	for _, name := range p.leaders() {
+		all = append(all, s.Members(name)...)
+	}
+	return all
+}
+
+// namers returns the services that name r.
+func (s *State) namers(r *Record) (all []*Record) {
+	if s.relations.inUse || !s.dependedOn[r.Name] {
+		return s.dependents(s.PolicyOf(r).Family())
+	}
+	for _, o := range s.OrderedRecords() {
+		if slices.Contains(s.PolicyOf(o).Depend, r.Name) {
+			all = append(all, o)
+		}
+	}
+	return all
+}
+
+// refreshGroup returns the related services whose refreshes end together with that of r, in their order. It returns
+// nil while one of them waits for an answer.
+func (s *State) refreshGroup(r *Record) (group []*Record) {
+	visited := map[*Record]bool{r: true}
+	for queue := []*Record{r}; len(queue) > 0; queue = queue[1:] {
+		switch x := queue[0]; {
+		case s.OwnerLost(x):
+			break // it is refreshed later, and nothing starts it until then
+		case x.Refresh.Phase == RefreshDue && x.Task == NoTask, x.Refresh.Asking() && len(x.PendingProbes) > 0:
+			return nil
+		case x.Refresh.Asking():
+			group = append(group, x)
+		}
+		for _, o := range s.neighbours(queue[0]) {
+			if !visited[o] {
+				visited[o], queue = true, append(queue, o)
+			}
+		}
+	}
+	slices.SortFunc(group, func(a, b *Record) int { return s.index[a.Name] - s.index[b.Name] })
+	return group
+}
+
+func (q Refresh) write(w *writer) {
+	w.U8(requestRefresh)
+	w.Text(q.Service)
+}
+
+func (Preview) write(w *writer) { w.U8(requestPreview) }
+
+func (w *writer) refreshState(x *RefreshState, withTexts bool) {
+	w.U8(uint8(x.Phase))
+	w.Bool(x.preview)
+	w.I64(x.retryAt)
+	w.Count(len(x.seen))
+	for _, y := range x.seen {
+		w.Node(y.node)
+		w.U8(uint8(y.what))
+	}
+	if withTexts {
+		w.Text(x.Doubt)
+	}
+}
+
+func (r *reader) refreshState() RefreshState {
+	x := RefreshState{Phase: RefreshPhase(r.U8()), preview: r.Bool(), retryAt: r.I64()}
+	for range r.Count(maxNodes, 5) {
+		x.seen = append(x.seen, nodeSighting{r.Node(), Sighting(r.U8())})
+	}
+	x.Doubt = r.Text()
+	if x.Phase >= refreshPhaseCount {
+		r.Fail("phase %d of a refresh", x.Phase)
+	}
+	return x
+}

@@ -1,0 +1,289 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/platform"
+)
+
+// This file decides what follows from the answers of a refresh:
+//
+//   - A service stays on its owner if it runs there. Otherwise it belongs to the one node where it was found.
+//   - What was found on other nodes is stopped first.
+//   - Nothing is started or promoted while a node that may run the service has not answered.
+
+// verdict is what the answers about one service call for.
+type verdict struct {
+	// keeper is the node on which the service runs or is promoted, and stays. It is 0 if there is none.
+	keeper cluster.NodeID
+	// strays are the nodes that have to stop it first.
+	strays []cluster.NodeID
+	// doubt says why nothing may be done, or is "".
+	doubt string
+}
+
+// concludeRefresh acts on the answers about a service and those related to it. It reports false if some are missing.
+func (s *State) concludeRefresh(r *Record) bool {
+	if r.Refresh.preview {
+		s.endProbes(r)
+		r.Refresh.Phase = NoRefresh
+		return true
+	}
+	group := slices.DeleteFunc(s.refreshGroup(r), func(x *Record) bool { return x.Refresh.preview })
+	verdicts := make([]verdict, len(group))
+	for i, x := range slices.Backward(group) { // the order of stops
+		s.cause = x.taskCause
+		if slices.ContainsFunc(s.workingHosts(x), x.Refresh.unasked) { // it has joined since
+			s.makeDue(x, false)
+			return true
+		}
+		verdicts[i] = s.judge(x)
+		if verdicts[i].doubt == "" && len(verdicts[i].strays) > 0 {
+			s.clearStrays(x, verdicts[i])
+			return true
+		}
+	}
+	// All records are corrected before anything is started by them.
+	next := make([]func(), len(group))
+	for i, x := range group {
+		s.cause = x.taskCause
+		next[i] = s.correct(x, verdicts[i])
+	}
+	for _, do := range next {
+		do()
+	}
+	return len(group) > 0
+}
+
+// unasked reports whether a node has given no answer.
+func (x *RefreshState) unasked(id cluster.NodeID) bool {
+	return !slices.ContainsFunc(x.seen, func(y nodeSighting) bool { return y.node == id })
+}
+
+// where returns the nodes whose answers are between two sightings, sorted.
+func (x *RefreshState) where(least, most Sighting) (ids []cluster.NodeID) {
+	for _, y := range x.seen {
+		if least <= y.what && y.what <= most {
+			ids = append(ids, y.node)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// foundOn returns the nodes on which a service could stay: those that run all of it, or have promoted it. If there is
+// none, it is the one node that runs a part of it, unless that is the owner or the part lacks its promotion.
+func (s *State) foundOn(r *Record) []cluster.NodeID {
+	p := s.PolicyOf(r)
+	found := r.Refresh.where(SeenPromoted, SeenWhole)
+	parts := r.Refresh.where(SeenPart, SeenWhole)
+	if len(parts) == 1 && parts[0] != r.Owner && len(p.Roles) == 0 {
+		found = parts
+	}
+	return slices.DeleteFunc(found, func(id cluster.NodeID) bool {
+		return id != r.Owner && (!s.Node(id).Alive() || !s.Policy.Domain(p.Domain).Allows(id))
+	})
+}
+
+// judge returns the verdict about a service. It changes nothing.
+func (s *State) judge(r *Record) (v verdict) {
+	x, found := &r.Refresh, s.foundOn(r)
+	switch {
+	case slices.Contains(found, r.Owner):
+		v.keeper = r.Owner
+	case len(found) == 1:
+		v.keeper = found[0]
+	case len(found) > 1:
+		return verdict{doubt: "runs on " + s.NodeNames(found) + "; stop it by hand on all of them but one"}
+	}
+	v.strays = slices.DeleteFunc(x.where(SeenFault, SeenWhole), func(id cluster.NodeID) bool {
+		return id == v.keeper || id == r.Owner && v.keeper == 0
+	})
+	if v.keeper != 0 && x.on(r.Owner) == SeenNothing && !s.LeftAlone(r) {
+		v.strays = append(v.strays, r.Owner) // only a stop removes all that a start has left
+		slices.Sort(v.strays)
+	}
+	v.doubt = s.doubtOf(r, v)
+	return v
+}
+
+// doubtOf returns why a verdict must not be carried out now, or "".
+func (s *State) doubtOf(r *Record, v verdict) string {
+	x, keeper := &r.Refresh, s.NodeName(v.keeper)
+	whole, moves := x.on(v.keeper) == SeenWhole, v.keeper != 0 && v.keeper != r.Owner
+	silent := slices.DeleteFunc(s.silentHosts(r), func(id cluster.NodeID) bool {
+		if id == r.Owner {
+			return !moves // its checks go on
+		}
+		return whole // so nothing has to be started
+	})
+	gone := func(id cluster.NodeID) bool { return !s.Node(id).Alive() }
+	switch stuck := x.where(SeenUnstoppable, SeenUnstoppable); {
+	case len(stuck) > 0:
+		return "cannot be stopped on " + s.NodeNames(stuck) + ", where it should not run; stop it there by hand"
+	case len(silent) > 0:
+		return "may run on " + s.NodeNames(silent) + ", where it could not be checked; repair or fence that node"
+	case slices.ContainsFunc(v.strays, gone):
+		return "was found on " + s.NodeNames(v.strays) + ", where rgmanager has ended since"
+	case moves && s.PolicyOf(r).Synchronous() != "" && !s.Eligible(r, v.keeper):
+		return fmt.Sprintf(`is promoted on %s, which may lack acknowledged commits; stop that server, `+
+			`or keep it with "haobox promote %s %[1]s --accept-loss"`, keeper, strings.TrimPrefix(r.Name, "service:"))
+	case !s.LeftAlone(r):
+		return ""
+	case moves && (len(v.strays) > 0 || s.needsStart(r, v.keeper)):
+		return "was found on " + keeper + ", and moves there when the cluster looks after it again"
+	case len(v.strays) > 0:
+		return "was found on " + s.NodeNames(v.strays) + ", and is stopped there when the cluster looks after it again"
+	case r.Owner != 0 && !whole && x.on(r.Owner) != SeenUnknown:
+		return "does not run properly on " + s.NodeName(r.Owner) + ", and is recovered when the cluster looks after it again"
+	}
+	return ""
+}
+
+// silentHosts returns the nodes that may run a service, and have not said whether they do. Where the number of copies
+// is limited, the nodes of the other copies count too.
+func (s *State) silentHosts(r *Record) (ids []cluster.NodeID) {
+	p := s.PolicyOf(r)
+	for _, n := range s.Nodes {
+		x := r
+		if p.Copies > 0 {
+			x = s.On(p.CopyOf, n.ID)
+		}
+		switch {
+		case x == nil || !s.mayHost(x, n.ID):
+			continue
+		case n.Alive() && x.Refresh.Phase != NoRefresh && x.Refresh.on(n.ID) == SeenUnknown,
+			!n.Alive() && (n.Member || !n.ServicesKnown || s.IsOwnerOrHeir(n.ID)):
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+// needsStart reports whether a node where a service was found has to start it too. That start adds the resources that
+// are missing, and makes the node the primary of the pair.
+func (s *State) needsStart(r *Record, id cluster.NodeID) bool {
+	return r.Refresh.on(id) != SeenWhole || s.PolicyOf(r).Synchronous() != ""
+}
+
+// clearStrays has a service stopped where it should not run.
+func (s *State) clearStrays(r *Record, v verdict) {
+	why := "it was found on " + s.NodeNames(v.strays) + ", and is stopped there first"
+	level := platform.LevelWarning
+	switch twice := r.Refresh.where(SeenPromoted, SeenWhole); {
+	case len(twice) > 1:
+		why, level = "it runs on "+s.NodeNames(twice)+", and is stopped on "+s.NodeNames(v.strays), platform.LevelAlert
+	case v.keeper != 0:
+		why = "it was found on " + s.NodeName(v.keeper) + ", so what is left on " + s.NodeNames(v.strays) + " is stopped"
+	}
+	s.log(s.LowestMember(), level, r, "Service %s: %s", r.Name, why)
+	s.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Why: why})
+	s.askNodes(r, RefreshClearing, v.strays)
+}
+
+// correct ends a refresh, and gives the record the owner of the verdict. It returns what is to be done next.
+func (s *State) correct(r *Record, v verdict) (next func()) {
+	s.endProbes(r)
+	s.tell(freed, s.namers(r)...)
+	if v.doubt != "" {
+		s.leaveUndecided(r, v.doubt)
+		return func() {}
+	}
+	atOwner, start, cause := r.Refresh.on(r.Owner), s.needsStart(r, v.keeper), s.cause
+	r.Refresh = RefreshState{}
+	s.out.Refreshed = append(s.out.Refreshed, r)
+	moves := v.keeper != 0 && v.keeper != r.Owner
+	switch {
+	case moves && start:
+		s.update(r, func() { r.setOwner(0, api.ServiceStopped) })
+	case moves:
+		s.adopt(r, s.Node(v.keeper))
+	}
+	return func() {
+		s.cause = cause
+		switch {
+		case moves && start:
+			r.AfterStop, r.Target = AfterStopRelocate, 0
+			s.startOn(r, v.keeper, "it was found there, though rgmanager did not start it")
+		case moves:
+			s.startDependents(r)
+			s.resume(r)
+		case r.Owner != 0 && v.keeper == 0 && atOwner != SeenUnknown:
+			s.recoverMissing(r, atOwner)
+		default:
+			s.resume(r)
+		}
+	}
+}
+
+// setOwner gives a record another owner, or none. It must be called inside of State.update.
+func (r *Record) setOwner(id cluster.NodeID, state api.ServiceState) {
+	if r.Owner != 0 {
+		r.LastOwner = r.Owner
+	}
+	r.State, r.Owner, r.Restarts = state, id, 0
+	r.Flags &^= api.FlagPartial
+}
+
+// leaveUndecided keeps a service unmanaged, and says why.
+func (s *State) leaveUndecided(r *Record, doubt string) {
+	x := &r.Refresh
+	if doubt = OneLine(doubt); doubt != x.Doubt {
+		s.log(s.LowestMember(), platform.LevelWarning, r, "Service %s %s", r.Name, doubt)
+		s.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Why: "it " + doubt})
+	}
+	x.Phase, x.Doubt, x.retryAt = RefreshUndecided, doubt, s.now+int64(RetryAfter.Seconds())
+	if s.LeftAlone(r) {
+		x.Phase, x.retryAt = NoRefresh, 0 // the next one follows the thaw
+	}
+}
+
+// recoverMissing deals with a started service that runs properly nowhere.
+func (s *State) recoverMissing(r *Record, atOwner Sighting) {
+	p, decision := s.PolicyOf(r), Decision{Service: r.Name, From: r.State, To: api.ServiceRecoverable}
+	switch owner := s.NodeName(r.Owner); {
+	case s.Spare(r):
+		decision.To, decision.Why = api.ServiceStopping, "another copy runs in its place"
+		s.addDecision(decision)
+		s.stop(r, AfterStopEvaluate, api.ServiceStopping)
+	case atOwner == SeenPart && len(p.Roles) == 0: // the check knows which parts are repaired in place
+		decision.To, decision.Why = r.State, "a part of it does not run on "+owner+"; it is checked at once"
+		s.addDecision(decision)
+	default:
+		decision.Why = "it no longer runs on " + owner + ", and was not found on another node"
+		s.addDecision(decision)
+		r.probed = p.Migratory
+		s.stop(r, AfterStopRecover, api.ServiceRecoverable)
+	}
+}
+
+// resume does what was put off while a service was unmanaged.
+func (s *State) resume(r *Record) {
+	switch {
+	case r.Task != NoTask || s.Unmanaged(r) || s.Locked || r.resting:
+		return
+	case r.State == api.ServiceStopped:
+		s.startIfPossible(r)
+	case s.relations.inUse:
+		s.tell(changed, r)
+	case s.onStandby(r):
+		s.moveAway(r)
+	}
+}
+
+// acceptPromoted serves a Promote for a service whose refresh is undecided. A person may accept a synchronous copy that
+// was promoted by hand.
+func (s *State) acceptPromoted(r *Record, q Promote) api.Result {
+	switch {
+	case s.PolicyOf(r).Synchronous() == "" || q.Node == r.Owner || s.judge(r).keeper != q.Node || q.Node == 0:
+		return api.ResultFrozen
+	case !s.Eligible(r, q.Node) && !s.force(r, q):
+		return api.ResultNo
+	}
+	s.refresh(r)
+	return api.ResultOK
+}
