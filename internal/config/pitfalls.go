@@ -72,6 +72,7 @@ var pitfalls = []pitfall{
 	{"consensus", "corosync.conf(5)", (*pitfallFinder).consensusShort},
 	{"token-short", "corosync.conf(5)", (*pitfallFinder).tokenShort},
 	{"server-before-address", rhBehavior, (*pitfallFinder).serverBeforeAddress},
+	{"ocf-starts-last", "ocf.sh(8)", (*pitfallFinder).ocfStartsLast},
 	{"balancer-address", "lvs.sh(8)", (*pitfallFinder).balancerAddress},
 	{"no-force-unmount", rhOverview, (*pitfallFinder).noForceUnmount},
 	{"volume-unmanaged", "https://access.redhat.com/articles/3071171", (*pitfallFinder).volumeUnmanaged},

@@ -86,6 +86,10 @@ func TestPitfalls(t *testing.T) {
 		"server-before-address": {rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m"><apache name="a"/>` +
 			`</fs><ip address="10.0.0.1"/></service>`),
 			rm(`<service name="s"><apache name="a"/><ip address="10.0.0.1"/></service>`)},
+		"ocf-starts-last": {
+			rm(`<service name="s"><ocf name="d" agent="heartbeat:Filesystem"/><script name="a" file="/a"/></service>`),
+			rm(`<service name="s"><ocf name="d" agent="heartbeat:Filesystem"><script name="a" file="/a"/></ocf>` +
+				`</service>`)},
 		"balancer-address": {
 			rm(`<service name="s"><ip address="10.0.0.1/24">` +
 				`<lvs name="l" address="10.0.0.1" port="80" servers="10.0.0.2"/></ip></service>`),
