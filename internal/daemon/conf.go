@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -20,6 +19,7 @@ import (
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/proc"
+	"github.com/haobox/haobox/platform/reserve"
 )
 
 // lockPath keeps a second process of a command away. Other users cannot open it.
@@ -31,7 +31,10 @@ func Lock(env platform.Env, name string) (release func(), holder int, err error)
 	if err := env.FS.MkdirAll(RunDir, 0o755); err != nil {
 		return nil, 0, fmt.Errorf("make the folder %s: %w", RunDir, err)
 	}
-	release, holder, err = proc.Lock(env.FS.Path(lockPath(name)))
+	err = reserve.Use(env.FS, func() (err error) {
+		release, holder, err = proc.Lock(env.FS.Path(lockPath(name)))
+		return err
+	})
 	if err != nil {
 		err = fmt.Errorf("cannot open/create lock file %s: %w", lockPath(name), err)
 	}
@@ -103,15 +106,18 @@ func (d *Daemon) firstConfig() error {
 
 // take makes c the running configuration.
 func (d *Daemon) take(c *config.Config, write bool) error {
+	unkept := false
 	if write {
 		if err := revision.Record(d.Env.FS, d.Env.Clock.Now(), d.Conf(), c); err != nil {
 			d.Log.Warnf("keep version %d for \"haobox config history\": %v", c.Version, err)
 		}
-		if err := d.Env.FS.MkdirAll(path.Dir(config.RunningPath), 0o755); err != nil {
+		err := d.keepRunning(c)
+		if err != nil && (d.Conf() != nil || !platform.Full(err)) {
 			return err
 		}
-		if err := d.Env.FS.WriteFile(config.RunningPath, c.Doc.Bytes(), 0o600); err != nil {
-			return fmt.Errorf("keep the running configuration: %w", err)
+		if err != nil { // A node whose daemons stay away is fenced.
+			d.Log.Errorf("%v; starting all the same, but free some space in /run", err)
+			unkept = true
 		}
 	}
 	var id fileID
@@ -119,7 +125,7 @@ func (d *Daemon) take(c *config.Config, write bool) error {
 		id = fileID{info.Size(), info.ModTime()}
 	}
 	d.mu.Lock()
-	d.conf, d.seen = c, id
+	d.conf, d.seen, d.unkept = c, id, unkept
 	all := d.onReload
 	d.mu.Unlock()
 	d.Log.Configure(c)
@@ -164,6 +170,7 @@ func (d *Daemon) reload() error {
 // wrote. It costs one stat(2) if there is none; call it before decisions that
 // depend on the configuration.
 func (d *Daemon) Refresh() {
+	d.keepRunningLate()
 	info, err := d.Env.FS.Stat(config.RunningPath)
 	d.mu.Lock()
 	same := err != nil || d.seen == fileID{info.Size(), info.ModTime()}

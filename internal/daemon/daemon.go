@@ -54,6 +54,7 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
+	"github.com/haobox/haobox/platform/reserve"
 	"github.com/haobox/haobox/platform/syslog"
 	"github.com/haobox/haobox/platform/systemd"
 	"github.com/haobox/haobox/platform/transport"
@@ -122,6 +123,8 @@ type Daemon struct {
 	onStop   []func()
 	err      error
 	stopped  bool
+	// unkept is true while conf could not be written to config.RunningPath.
+	unkept bool
 }
 
 // Run runs a daemon until Stop is called. start is called in the loop. SIGHUP
@@ -188,24 +191,18 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 		return err
 	}
 	defer release()
+	reserve.Create(d.Env.FS)
 
 	d.Log = NewLog(d.Env, d.cfg)
 	defer d.Log.Close()
 	if err := d.firstConfig(); err != nil {
 		return err
 	}
-	l, err := transport.Listen(ctx,
-		transport.Endpoint{Scheme: transport.Unix, Host: d.Env.FS.Path(api.Daemon(d.cfg.Name).Socket())}, nil)
+	l, err := Listen(ctx, d.Env, api.Daemon(d.cfg.Name).Socket())
 	if err != nil {
 		return fmt.Errorf("open the control socket: %w", err)
 	}
-	// For people and scripts: nothing of ours reads it.
-	pidFile := "/run/" + d.cfg.Name + ".pid"
-	if err := d.Env.FS.WriteFile(pidFile, fmt.Appendln(nil, os.Getpid()), 0o644); err != nil {
-		l.Close()
-		return fmt.Errorf("write the pid file: %w", err)
-	}
-	defer func() { _ = d.Env.FS.Remove(pidFile) }()
+	defer d.writePIDFile()()
 	d.HandleFunc("GET /v1/dump", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Write(d.Log.Dump())

@@ -13,9 +13,32 @@ import (
 // next process: a JSON array of api.SavedService. It must not survive a boot.
 const SavedServicesFile = RunDir + "/rgmanager.services"
 
-// AnyServiceSaved reports whether SavedServicesFile lists a service, or cannot be examined. It needs no
+// outdatedFile exists while SavedServicesFile could not be replaced. It is empty, so it needs no room.
+const outdatedFile = SavedServicesFile + ".outdated"
+
+// SaveServices replaces SavedServicesFile. If that fails, it marks the old list as outdated.
+func SaveServices(files platform.FS, text []byte) error {
+	err := files.WriteFile(SavedServicesFile, text, 0o600)
+	if err != nil {
+		_ = files.WriteFile(outdatedFile, nil, 0o600) // the caller reports the first error
+		return err
+	}
+	_ = files.Remove(outdatedFile) // it is rarely there
+	return nil
+}
+
+// SavedServicesOutdated reports whether the last SaveServices has failed.
+func SavedServicesOutdated(files platform.FS) bool {
+	_, err := files.Stat(outdatedFile)
+	return err == nil
+}
+
+// AnyServiceSaved reports whether SavedServicesFile lists a service, or may lack one. It needs no
 // file descriptor.
 func AnyServiceSaved(files platform.FS) bool {
+	if SavedServicesOutdated(files) {
+		return true
+	}
 	info, err := files.Stat(SavedServicesFile)
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)

@@ -57,8 +57,7 @@ func ServeUnconfined(ctx context.Context, env platform.Env, newNode func(platfor
 	if err := env.FS.MkdirAll(RunDir, 0o755); err != nil {
 		return fmt.Errorf("make the folder %s: %w", RunDir, err)
 	}
-	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(api.Agents.Socket())},
-		nil)
+	l, err := Listen(ctx, env, api.Agents.Socket())
 	if err != nil {
 		return fmt.Errorf("open the control socket: %w", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/reserve"
 )
 
 // rooted is the real file system below a folder.
@@ -31,10 +32,23 @@ func NewRunFS(root, run string) platform.FS {
 	return rooted{root, run}
 }
 
+// belowRun returns the rest of a name that begins with /run or /var/run.
+func belowRun(name string) (rest string, ok bool) {
+	rest, ok = strings.CutPrefix(strings.TrimPrefix(filepath.Clean("/"+name), "/var"), "/run")
+	return rest, ok && (rest == "" || rest[0] == '/')
+}
+
+// create calls a function that makes a file. If that is in /run and finds no room, it gets some from the reserve.
+func (r rooted) create(name string, f func() error) error {
+	if _, ok := belowRun(name); ok {
+		return reserve.Use(r, f)
+	}
+	return f()
+}
+
 func (r rooted) Path(name string) string {
 	if r.run != "" {
-		clean := strings.TrimPrefix(filepath.Clean("/"+name), "/var")
-		if rest, ok := strings.CutPrefix(clean, "/run"); ok && (rest == "" || rest[0] == '/') {
+		if rest, ok := belowRun(name); ok {
 			return filepath.Join(r.run, rest)
 		}
 	}
@@ -48,6 +62,9 @@ func (r rooted) Open(name string) (platform.File, error) { return r.OpenFile(nam
 
 func (r rooted) OpenFile(name string, flag int, perm fs.FileMode) (platform.File, error) {
 	f, err := os.OpenFile(r.Path(name), flag, perm)
+	if platform.Full(err) {
+		err = r.create(name, func() (err error) { f, err = os.OpenFile(r.Path(name), flag, perm); return err })
+	}
 	if err != nil {
 		return nil, err // not a typed nil inside the interface
 	}
@@ -57,7 +74,11 @@ func (r rooted) OpenFile(name string, flag int, perm fs.FileMode) (platform.File
 func (r rooted) ReadFile(name string) ([]byte, error) { return os.ReadFile(r.Path(name)) }
 
 func (r rooted) WriteFile(name string, data []byte, perm fs.FileMode) error {
-	p := r.Path(name)
+	return r.create(name, func() error { return replaceFile(r.Path(name), data, perm) })
+}
+
+// replaceFile writes a file in one step.
+func replaceFile(p string, data []byte, perm fs.FileMode) error {
 	if old, err := os.Lstat(p); err == nil && old.Mode().IsRegular() {
 		perm &= old.Mode()
 	}
@@ -87,10 +108,14 @@ func (r rooted) Stat(name string) (fs.FileInfo, error)      { return os.Stat(r.P
 func (r rooted) Lstat(name string) (fs.FileInfo, error)     { return os.Lstat(r.Path(name)) }
 func (r rooted) ReadDir(name string) ([]fs.DirEntry, error) { return os.ReadDir(r.Path(name)) }
 func (r rooted) Readlink(name string) (string, error)       { return os.Readlink(r.Path(name)) }
-func (r rooted) Symlink(target, name string) error          { return os.Symlink(target, r.Path(name)) }
 func (r rooted) Rename(from, to string) error               { return os.Rename(r.Path(from), r.Path(to)) }
 func (r rooted) Remove(name string) error                   { return os.Remove(r.Path(name)) }
 func (r rooted) OpenRoot(name string) (*os.Root, error)     { return os.OpenRoot(r.Path(name)) }
+
+func (r rooted) Symlink(target, name string) error {
+	return r.create(name, func() error { return os.Symlink(target, r.Path(name)) })
+}
+
 func (r rooted) MkdirAll(name string, perm fs.FileMode) error {
-	return os.MkdirAll(r.Path(name), perm)
+	return r.create(name, func() error { return os.MkdirAll(r.Path(name), perm) })
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
+	"github.com/haobox/haobox/platform/reserve"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -72,8 +73,10 @@ func localListener(ctx context.Context, env platform.Env) (net.Listener, error) 
 	if err := env.FS.MkdirAll("/var/run", 0o755); err != nil {
 		return nil, err
 	}
-	return transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(api.ModclusterdSocket)},
-		nil)
+	at := transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(api.ModclusterdSocket)}
+	var l net.Listener
+	err := reserve.Use(env.FS, func() (err error) { l, err = transport.Listen(ctx, at, nil); return err })
+	return l, err
 }
 
 // leaveRoot is for a start by hand.

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/reserve"
 )
 
 // ErrRunning is why a node is not wiped.
@@ -85,7 +86,7 @@ func findCopies(env platform.Env, cluster string, homes []string) (c copies, err
 		case conf != nil:
 			continue // It belongs to another cluster.
 		case strings.HasPrefix(name, state+"/"), strings.HasPrefix(name, secrets.Dir+"/"),
-			strings.HasPrefix(name, run+"/") && path.Ext(name) != ".lock",
+			strings.HasPrefix(name, run+"/") && path.Ext(name) != ".lock" && dir != reserve.Folder+"/",
 			name == "/etc/cluster/fence-ca.pem", name == corosyncconf.KeepPath,
 			strings.Contains(base, "cluster.conf"), // a damaged copy, or an editor's
 			dir == "/etc/corosync/" && strings.Contains(base, "authkey"):

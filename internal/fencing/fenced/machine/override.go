@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/platform/proc"
+	"github.com/haobox/haobox/platform/reserve"
 )
 
 // overridePause is the least time between two reads of the pipe. Ours: it protects against a writer that floods it.
@@ -29,7 +30,8 @@ func (m *machine) setOverride(open bool) {
 		return
 	}
 	_ = m.d.Env.FS.MkdirAll(path.Dir(file), 0o755)
-	pipe, err := proc.MakeFIFO(m.d.Env.FS.Path(file))
+	var pipe *proc.FIFO
+	err := reserve.Use(m.d.Env.FS, func() (err error) { pipe, err = proc.MakeFIFO(m.d.Env.FS.Path(file)); return err })
 	if err != nil {
 		m.d.Errorf("no manual override: %v", err)
 		return

@@ -78,7 +78,7 @@ func arm(
 	setup.Watchdog = w.Timeout()
 	err = setup.Validate()
 	if err == nil {
-		err = d.Env.FS.WriteFile(armedPath, []byte(setup.Watchdog.String()), 0o644)
+		err = recordArmed(d.Env.FS, setup.Watchdog)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("arm the watchdog %s: %w", path, errors.Join(err, w.Stop()))
@@ -95,16 +95,34 @@ func arm(
 	return armed{w, d.Env.FS}, nil
 }
 
+// recordArmed writes armedPath. In a full /run it is a symlink with the same text, which needs no block.
+func recordArmed(files platform.FS, timeout time.Duration) error {
+	err := files.WriteFile(armedPath, []byte(timeout.String()), 0o644)
+	if platform.Full(err) {
+		return files.Symlink(timeout.String(), armedPath)
+	}
+	return err
+}
+
+// readArmed returns the text that recordArmed has written.
+func readArmed(files platform.FS) (string, error) {
+	if link, err := files.Readlink(armedPath); err == nil {
+		return link, nil
+	}
+	text, err := files.ReadFile(armedPath)
+	return string(text), err
+}
+
 // awaitReset waits for a watchdog that the last daemon left armed. systemd starts the next
 // daemon sooner than most watchdogs expire, and opening the device would call off the reset.
 func awaitReset(ctx context.Context, d *daemon.Daemon) error {
-	text, err := d.Env.FS.ReadFile(armedPath)
+	text, err := readArmed(d.Env.FS)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	var timeout time.Duration
 	if err == nil {
-		timeout, err = time.ParseDuration(string(text))
+		timeout, err = time.ParseDuration(text)
 	}
 	if err != nil {
 		return fmt.Errorf("find out from %s whether the watchdog is armed: %w; remove the file", armedPath, err)

@@ -5,12 +5,15 @@ package machine
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -106,5 +109,24 @@ func TestArm_Softdog(t *testing.T) {
 		if err != nil || setup.HardWatchdog == software || strings.Contains(said, "is softdog") != software {
 			t.Errorf("softdog %v: a proof %v, %v; it says %s", software, setup.HardWatchdog, err, said)
 		}
+	}
+}
+
+// noBlocks is a file system without a free block.
+type noBlocks struct{ platform.FS }
+
+func (noBlocks) WriteFile(string, []byte, fs.FileMode) error { return syscall.ENOSPC }
+
+// TestArm_FullRun: the watchdog is armed, and the next daemon knows it.
+func TestArm_FullRun(t *testing.T) {
+	t.Parallel()
+	d, clock := bare(t, nil)
+	d.Env.FS = noBlocks{d.Env.FS}
+	setup := oneNode()
+	_, err := arm(d, "/dev/watchdog", &setup, func(string, time.Duration) (watchdog, error) {
+		return &dog{timeout: 15 * time.Second}, nil
+	})
+	if err := errors.Join(err, awaitReset(t.Context(), d)); err != nil || clock.Slept != 20*time.Second {
+		t.Errorf("it waits for %v: %v", clock.Slept, err)
 	}
 }

@@ -135,6 +135,9 @@ func (m *machine) join(e cluster.Engine) error {
 	var saved []api.SavedService
 	if !m.o.StrictExit {
 		saved = m.loadServices()
+		if daemon.SavedServicesOutdated(m.d.Env.FS) {
+			m.unsaved = append([]api.SavedService{}, saved...) // so that the mark goes when there is room
+		}
 	}
 	m.eventLog.Share(e)
 	m.RestoreSettings(m.loadSettings())
@@ -347,7 +350,7 @@ func (m *machine) saveServices(saved []api.SavedService) {
 	}
 	text, err := json.Marshal(saved)
 	if err == nil {
-		err = m.d.Env.FS.WriteFile(daemon.SavedServicesFile, text, 0o600)
+		err = daemon.SaveServices(m.d.Env.FS, text)
 	}
 	m.unsaved = nil
 	if err != nil {

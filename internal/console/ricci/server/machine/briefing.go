@@ -13,7 +13,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/platform/transport"
 )
 
 const (
@@ -27,7 +26,7 @@ const (
 // briefModclusterd opens the socket for modclusterd's user alone. Without it ricci still works.
 func (m *machine) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
 	path := m.env.FS.Path(modclusterd.BriefingSocket)
-	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: path}, nil)
+	l, err := daemon.Listen(ctx, m.env, modclusterd.BriefingSocket)
 	if err != nil {
 		d.Warnf("open the socket for modclusterd: %v", err)
 		return

@@ -13,7 +13,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/transport"
 )
 
 const (
@@ -88,7 +87,7 @@ func workerListener(ctx context.Context, env platform.Env, name string) (net.Lis
 		return nil, err
 	}
 	path := env.FS.Path(workerSocket)
-	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: path}, nil)
+	l, err := daemon.Listen(ctx, env, workerSocket)
 	if err == nil {
 		if err = os.Chown(path, uid, -1); err != nil {
 			l.Close()
