@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"errors"
 	"fmt"
 
 	"golang.org/x/sys/unix"
@@ -25,4 +26,11 @@ func Room(dir string) (uint64, error) {
 		return 0, nil
 	}
 	return st.Bavail * uint64(st.Frsize), nil
+}
+
+// IsShutDown reports whether the file system of a folder has given up after an error. ext4 still answers stat(2) from
+// its cache then, but refuses to look up an extended attribute.
+func IsShutDown(dir string) bool {
+	_, err := unix.Getxattr(dir, "user.haobox", nil)
+	return errors.Is(err, unix.EIO)
 }

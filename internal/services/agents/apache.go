@@ -198,7 +198,7 @@ func (a apache) status(ctx context.Context, c *Call) error {
 		// down for that would make a warning an outage.
 		c.Warn(verifyServer(ctx, c, a.verify))
 	}
-	if err := s.monitor(c); err != nil {
+	if err := s.monitor(ctx, c); err != nil {
 		return err
 	}
 	if c.Depth >= 10 {

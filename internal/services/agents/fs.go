@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/platform"
+	disks "github.com/haobox/haobox/platform/volume"
 )
 
 // checkInUse calls DeviceInUse, and waits for inUseLimit at most.
@@ -772,8 +773,14 @@ func (m mounter) status(ctx context.Context, c *Call) error {
 }
 
 // checkWritable fails for a mount that is read-only against the configuration: the kernel
-// does that after an error of the device.
+// does that after an error of the device. A recent ext4 stays "rw" then, and shows another option.
 func (m mounter) checkWritable(c *Call, here *Mount) error {
+	for _, state := range []string{"emergency_ro", "shutdown"} {
+		if hasOption(here.Options, state) {
+			return Fail(Generic, "%s: %s has the state %s; see the kernel's log for errors of %s",
+				c.Instance(), here.Point, state, here.Source)
+		}
+	}
 	o := c.Param("options")
 	if !here.ReadOnly || hasOption(o, "ro") || hasOption(o, "spectator") {
 		return nil
@@ -792,6 +799,9 @@ func (m mounter) checkAccess(_ context.Context, c *Call) error {
 	}
 	if !info.IsDir() {
 		return Fail(noDirectory, "%v", info.Mode().Type())
+	}
+	if m.kind == "fs" && disks.IsShutDown(c.Env.FS.Path(point)) {
+		return Fail(readFailed, "the file system is shut down; see the kernel's log")
 	}
 	if c.Depth < 10 {
 		return nil

@@ -98,7 +98,7 @@ func (f *fsCase) want(code int, action string, depth int, more ...string) {
 func here() Machine {
 	return Machine{
 		Kill: proc.Kill, TryLock: proc.Hold, Reboot: func() error { return os.ErrPermission }, PID: os.Getpid(),
-		Parent:      os.Getppid(),
+		Parent: os.Getppid(), IsRoot: true,
 		DeviceInUse: blockdev.Held, DeviceOfFile: func(file string) string { return blockdev.FileOn(file).String() },
 	}
 }

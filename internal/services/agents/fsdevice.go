@@ -406,6 +406,11 @@ func (m mounter) mountsToStop(ctx context.Context, c *Call) ([]mountRecord, erro
 		diskGone := err != nil && c.checkBlockDevice(source, NotInstalled) != nil
 		if diskGone || c.ReadText(mountRecordFile(source)) == c.Instance()+"\n" {
 			device = source
+		} else if err != nil && len(records) == 0 {
+			device, err = m.confirmByTag(ctx, c, source)
+			if err != nil {
+				return nil, err
+			}
 		}
 	}
 	if device == "" {
@@ -413,6 +418,24 @@ func (m mounter) mountsToStop(ctx context.Context, c *Call) ([]mountRecord, erro
 		return records, nil
 	}
 	return append(records, m.recordMount(c, device, point)), nil
+}
+
+// confirmByTag returns the mounted device if it has the configured label or UUID, and "" if it has another. A search
+// for that name which finds nothing is no proof: blkid also skips a disk that it cannot read.
+func (m mounter) confirmByTag(ctx context.Context, c *Call, mounted string) (string, error) {
+	key, value, link := splitTag(m.source(c))
+	if link == "" {
+		return "", nil
+	}
+	out, err := c.Query(ctx, QueryLimit, "blkid", "-p", "-o", "value", "-s", key, mounted)
+	if err != nil {
+		return "", Fail(Generic, "%s: cannot tell whether %s on %s is its file system: %w; unmount it",
+			c.Instance(), mounted, c.Param("mountpoint"), err)
+	}
+	if strings.TrimSuffix(out, "\n") != value {
+		return "", nil
+	}
+	return mounted, nil
 }
 
 // correctRecord corrects the record after a mount for which the kernel has another name: another

@@ -107,6 +107,7 @@ func (c *Call) stopProgram(
 ) error {
 	defer c.Scanner.announceStop()()
 	wait := exitWait
+	c.resume(kill, c.cgroupMembers()...)
 	if cannotRun == nil {
 		err := run(ctx, c, "stop")
 		if err != nil && Code(err) != NotInstalled {

@@ -29,6 +29,9 @@ const (
 	// udev may have a volume open for a moment after it was unmounted. Our choice.
 	lvmRetries = 10
 	lvmPause   = 500 * time.Millisecond
+	// volumeSuspendedLimit is how long a volume may be suspended. Our choice: taking a snapshot suspends it until
+	// its file system has written its cache.
+	volumeSuspendedLimit = 30 * time.Second
 	// claimedDir has a file for each resource with lv_name that has a group for itself. Its stop
 	// must also deactivate the volume's pool and snapshots, even if LVM no longer finds them.
 	claimedDir = "/run/cluster/lvm/"
@@ -219,6 +222,27 @@ func (l lvmAgent) checkAllActive(c *Call, g *volumeGroup) error {
 	for _, name := range l.neededVolumes(c, g) {
 		if !slices.Contains(active, name) {
 			return Fail(Generic, "HA LVM:  Logical volume %s/%s is not active", c.Param("vg_name"), name)
+		}
+	}
+	return nil
+}
+
+// checkServes fails for a needed volume that is active, but takes no reads and writes.
+func (l lvmAgent) checkServes(ctx context.Context, c *Call, g *volumeGroup) error {
+	needed := l.neededVolumes(c, g)
+	for _, v := range g.volumes {
+		if !slices.Contains(needed, v.name) {
+			continue
+		}
+		name := c.Param("vg_name") + "/" + v.name
+		if v.attr[4] == 'd' || v.attr[4] == 'i' || v.attr[8] == 'F' { // it has no live table, or its pool has failed
+			return Fail(Generic, "HA LVM:  %s is broken (attributes %.10s); see lvs(8) and the kernel's log",
+				name, v.attr)
+		}
+		suspended := sysBlock + c.kernelName(c.realPath("/dev/"+name)) + "/dm/suspended"
+		limit := min(volumeSuspendedLimit, c.Budget(volumeSuspendedLimit))
+		if !c.Poll(ctx, lvmPause, limit, func() bool { return c.ReadText(suspended) != "1\n" }) {
+			return Fail(Generic, `HA LVM:  %s has been suspended for %v; "dmsetup resume" continues it`, name, limit)
 		}
 	}
 	return nil
@@ -548,6 +572,9 @@ func (l lvmAgent) status(ctx context.Context, c *Call) error {
 		}
 	}
 	if err := l.checkAllActive(c, g); err != nil {
+		return err
+	}
+	if err := l.checkServes(ctx, c, g); err != nil {
 		return err
 	}
 	for _, name := range l.neededVolumes(c, g) {

@@ -84,5 +84,5 @@ var Kinds = []Kind{
 	{"script", "run an init script", func(m Machine) *Agent { return Script(m.Kill) }},
 	{"service", "a group of resources", func(Machine) *Agent { return Service() }},
 	{"systemd", "a unit of systemd", func(m Machine) *Agent { return Systemd(m.Units, m.Kill) }},
-	{"vm", "a virtual machine of libvirt", func(m Machine) *Agent { return VM(m.IsRoot) }},
+	{"vm", "a virtual machine of libvirt", VM},
 }

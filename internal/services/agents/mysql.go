@@ -230,6 +230,6 @@ func (m mysql) stopSafe(ctx context.Context, c *Call, s *server, wait time.Durat
 	c.Poll(ctx, pollInterval, signalWait, func() bool { return len(processGroupMembers(c, pid)) == 0 })
 }
 
-func (m mysql) status(_ context.Context, c *Call) error {
-	return m.server(c).monitor(c)
+func (m mysql) status(ctx context.Context, c *Call) error {
+	return m.server(c).monitor(ctx, c)
 }

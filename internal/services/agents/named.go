@@ -161,6 +161,6 @@ func (n named) stop(ctx context.Context, c *Call) error {
 	return n.server(c).stop(ctx, c, stopStep{SIGTERM, stopWait(c, namedWait)})
 }
 
-func (n named) status(_ context.Context, c *Call) error {
-	return n.server(c).monitor(c)
+func (n named) status(ctx context.Context, c *Call) error {
+	return n.server(c).monitor(ctx, c)
 }

@@ -36,8 +36,8 @@ func NFSExport(m Machine) *Agent {
 		},
 		// The clients below have been unexported, and other services may use the server.
 		Stop: nothing,
-		Status: func(_ context.Context, c *Call) error {
-			return nfsCheck(c, NotRunning, nfsDaemons...)
+		Status: func(ctx context.Context, c *Call) error {
+			return nfsCheck(ctx, c, NotRunning, nfsDaemons...)
 		},
 		Recover:     func(ctx context.Context, c *Call) error { return n.repair(ctx, c, nfsDaemons...) },
 		StoppedCode: Generic,
@@ -210,7 +210,7 @@ func (n nfsClient) stop(ctx context.Context, c *Call) error {
 	}
 	name, err := n.lookup(ctx, c, false)
 	if err != nil {
-		if Code(err) == NotInstalled || nfsThreads(c) == 0 {
+		if nfsThreads(c) == 0 {
 			return nil // nobody serves it
 		}
 		return err

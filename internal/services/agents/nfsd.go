@@ -90,13 +90,31 @@ func nfsRunning(c *Call, names ...string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(missing, name) })
 }
 
-// nfsCheck fails with a code if one of the daemons does not run.
-func nfsCheck(c *Call, code int, names ...string) (err error) {
+// nfsCheck fails with a code if one of the daemons does not run. A suspended one is a generic failure.
+func nfsCheck(ctx context.Context, c *Call, code int, names ...string) (err error) {
 	for _, name := range nfsMissing(c, names...) {
 		c.logNotRunning("NFS daemon %s is not running.", name)
 		err = Quiet(code)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	for _, pid := range nfsPrograms(c, names) {
+		if err := c.checkNotSuspended(ctx, pid); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nfsPrograms lists the processes of these daemons, without the kernel's threads.
+func nfsPrograms(c *Call, names []string) (pids []int) {
+	for _, p := range systemDaemons(c, names...) {
+		if p.Command != kernelServer {
+			pids = append(pids, p.PID)
+		}
+	}
+	return pids
 }
 
 // nfsThreads is the number of the server's threads in this network namespace. The
@@ -105,7 +123,7 @@ func nfsThreads(c *Call) int {
 	text, ok := withLimit(c, QueryLimit, func() string { return c.ReadText(nfsControl + "/threads") })
 	if !ok {
 		err := fmt.Errorf("the kernel does not say within %v whether the NFS server runs", QueryLimit)
-		c.Warn(platform.NoAnswer(err))
+		c.Warn(c.uncertainty.record(platform.NoAnswer(err))) // so that 0 proves no stop
 	}
 	n, _ := strconv.Atoi(strings.TrimSpace(text)) // there is no such file without the server's module
 	return n
@@ -252,6 +270,7 @@ func (n nfsd) stop(ctx context.Context, c *Call, names ...string) error {
 	if len(names) == 0 {
 		return nil
 	}
+	c.resume(n.Kill, nfsPrograms(c, names)...)
 	if hasSystemd(c) {
 		n.stopUnits(ctx, c, names)
 	}
@@ -279,6 +298,7 @@ func (n nfsd) repair(ctx context.Context, c *Call, names ...string) error {
 			// Clients must not reach a new server before its exports are back.
 			return Fail(Generic, "%s: the NFS server has stopped; the whole service must restart", c.Instance())
 		}
+		c.resume(n.Kill, nfsPrograms(c, names)...)
 		return n.start(ctx, c, nfsMissing(c, names...)...)
 	})
 }

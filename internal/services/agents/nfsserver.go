@@ -251,7 +251,7 @@ func (n nfsServer) releaseServer(ctx context.Context, c *Call) error {
 	return detachClients(ctx, c)
 }
 
-func (n nfsServer) status(_ context.Context, c *Call) error {
+func (n nfsServer) status(ctx context.Context, c *Call) error {
 	if !n.ownsServer(c) {
 		c.logNotRunning("NFS Server %s is not running.", c.Name)
 		return Quiet(NotRunning)
@@ -260,7 +260,7 @@ func (n nfsServer) status(_ context.Context, c *Call) error {
 		return err
 	}
 	trackers, _ := clientTracking(c)
-	return nfsCheck(c, Generic, slices.Concat(nfsDaemons, trackers)...)
+	return nfsCheck(ctx, c, Generic, slices.Concat(nfsDaemons, trackers)...)
 }
 
 // checkState checks that a start has come to its end, and that the state is still in its place.

@@ -41,12 +41,10 @@ func OCFAgent(kill Kill) *Agent {
 		return func(ctx context.Context, c *Call) error { return o.run(ctx, c, word) }
 	}
 	return &Agent{
-		Type:  "ocf",
-		Start: action("start"),
-		Stop: func(ctx context.Context, c *Call) error {
-			return c.stopProgram(ctx, kill, o.validate(ctx, c), o.run)
-		},
-		Status:   action("monitor"),
+		Type:     "ocf",
+		Start:    o.start,
+		Stop:     func(ctx context.Context, c *Call) error { return o.stop(ctx, c, kill) },
+		Status:   o.monitor,
 		Reload:   action("reload"),
 		Validate: o.validate,
 		More: []NamedAction{
@@ -212,8 +210,6 @@ func (c *Call) ocfResult(word, typ string, o Output) error {
 		return Fail(code, "%s: %s has failed while promoted (%d)%s", c.Instance(), typ, o.ExitCode, o.reasonSuffix())
 	case word == "promote" && o.ExitCode == Unimplemented:
 		return Fail(Unimplemented, `%s: %s cannot be promoted; give the resource promotable="0"`, c.Instance(), typ)
-	case word == "stop" && o.ExitCode == NotRunning:
-		return nil
 	case word == "reload" && o.ExitCode == Unimplemented:
 		return nil
 	case word == "monitor" && o.ExitCode == NotRunning:

@@ -249,6 +249,6 @@ func (p postgres) stop(ctx context.Context, c *Call) error {
 	return p.server(c).stop(ctx, c, stopStep{SIGINT, stopWait(c, shutdownWait)}, stopStep{SIGQUIT, postgresAbort})
 }
 
-func (p postgres) status(_ context.Context, c *Call) error {
-	return p.server(c).monitor(c)
+func (p postgres) status(ctx context.Context, c *Call) error {
+	return p.server(c).monitor(ctx, c)
 }

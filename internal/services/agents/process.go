@@ -16,6 +16,7 @@ const (
 	SIGQUIT  = 3
 	SIGKILL  = 9
 	SIGTERM  = 15
+	sigCONT  = 18
 	sigWINCH = 28
 )
 

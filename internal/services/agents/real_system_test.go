@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -510,7 +511,12 @@ func TestReal_ApacheDetails(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	l.want(OK, "status")
+	l.want(Generic, "status")
+	l.says("stopped by a signal")
+	// Now only its workers hang.
+	if err := proc.Kill(pidOf(t, "/run/cluster/apache/apache:T.pid"), cont); err != nil {
+		t.Fatal(err)
+	}
 	if got := l.run(false, 10, "status"); got != Generic {
 		t.Errorf("a server that does not answer has status %d at depth 10\n%s", got, l.out)
 	}
@@ -1029,7 +1035,8 @@ func TestReal_VM(t *testing.T) {
 <devices><emulator>/usr/bin/qemu-system-s390x</emulator></devices></domain>
 `)
 	r := realResource{
-		t: t, agent: VM(true), params: []string{"name=g1", "path=/none:/tmp/room/guests", "RGMANAGER_meta_timeout=15"},
+		t: t, agent: VM(here()),
+		params: []string{"name=g1", "path=/none:/tmp/room/guests", "RGMANAGER_meta_timeout=15"},
 	}
 	qemu := func() []int { return running("qemu-system-s390x") }
 	r.want(NotRunning, "status")
@@ -1045,6 +1052,11 @@ func TestReal_VM(t *testing.T) {
 	sh(t, "virsh", "-c", "qemu:///system", "suspend", "g1")
 	r.want(OK, "status")
 	sh(t, "virsh", "-c", "qemu:///system", "resume", "g1")
+	if err := proc.Kill(first[0], int(syscall.SIGSTOP)); err != nil {
+		t.Fatal(err)
+	}
+	r.want(Generic, "status")
+	r.says("stopped by a signal")
 	killed(t, first[0], SIGKILL)
 	until(t, "libvirt knows that the guest is gone", func() bool { return r.run(false, 0, "status") == NotRunning })
 	r.want(OK, "start")
@@ -1099,9 +1111,10 @@ func TestReal_VM(t *testing.T) {
 	r.want(OK, "status")
 	r.says("running without libvirt")
 	r.want(OK, "start")
-	r.want(Generic, "stop")
-	for _, p := range qemu() {
-		killed(t, p, SIGKILL)
+	r.params = append(r.params, "RGMANAGER_meta_timeout=1")
+	r.want(OK, "stop")
+	if left := qemu(); len(left) > 0 {
+		t.Errorf("processes of the guest after a stop without libvirt: %v", left)
 	}
 	// Now nothing is known, and a second guest is not risked.
 	r.want(Generic, "status")
@@ -1130,7 +1143,7 @@ func TestReal_VMTestDriver(t *testing.T) {
 	defer func() { in.Close(); _ = hold.Wait() }()
 	fmt.Fprintln(in, "list")
 	until(t, "virsh is connected", func() bool { return strings.Contains(said.String(), "running") })
-	r := realResource{t: t, agent: VM(true), params: []string{"name=test", "hypervisor_uri=test+unix:///default"}}
+	r := realResource{t: t, agent: VM(here()), params: []string{"name=test", "hypervisor_uri=test+unix:///default"}}
 	until(t, "the driver's guest is there", func() bool { return r.run(false, 0, "status") == OK })
 	r.want(OK, "stop")
 	r.want(NotRunning, "status")

@@ -81,7 +81,7 @@ func (s samba) start(ctx context.Context, c *Call) error {
 	}
 	c.Infof("Starting Service %s", c.Instance())
 	for _, d := range want {
-		if d.monitor(c) == nil {
+		if d.checkExists(c) == nil {
 			c.Errorf("Checking Non-Existence of PID File %s [%s] > Failed - PID File Exists For %s",
 				d.pidFile, c.Instance(), c.Instance())
 			return Quiet(Generic)
@@ -175,9 +175,9 @@ func (s samba) awaitListening(ctx context.Context, c *Call, d *server, ips []net
 	return d.awaitReady(ctx, c, startLimit, nil)
 }
 
-func (s samba) status(_ context.Context, c *Call) error {
+func (s samba) status(ctx context.Context, c *Call) error {
 	daemons := s.daemons(c)
-	if err := daemons[0].monitor(c); err != nil {
+	if err := daemons[0].monitor(ctx, c); err != nil {
 		// With one of two alive it is not cleanly stopped.
 		if _, state := daemons[1].readPID(c); Code(err) == NotRunning && state == pidAlive {
 			return Quiet(Generic)
@@ -187,7 +187,7 @@ func (s samba) status(_ context.Context, c *Call) error {
 	if text, err := readServerConf(c, generatedFile(c, "smb.conf")); err == nil && noNetBIOS(text) {
 		return nil
 	}
-	if err := daemons[1].monitor(c); err != nil {
+	if err := daemons[1].monitor(ctx, c); err != nil {
 		c.Errorf("Monitoring Service %s > nmbd Is Not Running", c.Instance())
 		return Quiet(Generic)
 	}

@@ -18,7 +18,12 @@ func Script(kill Kill) *Agent {
 		Stop: func(ctx context.Context, c *Call) error {
 			return c.stopProgram(ctx, kill, checkScript(c, c.Param("file")), runScript)
 		},
-		Status:   func(ctx context.Context, c *Call) error { return runScript(ctx, c, "status") },
+		Status: func(ctx context.Context, c *Call) error {
+			if err := runScript(ctx, c, "status"); err != nil {
+				return err
+			}
+			return c.checkNotSuspended(ctx, c.cgroupMembers()...) // most scripts only ask whether they exist
+		},
 		Validate: func(_ context.Context, c *Call) error { return checkScript(c, c.Param("file")) },
 		// It waits for a program that can be killed, nothing else.
 		InProcess: always,

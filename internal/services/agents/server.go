@@ -203,8 +203,17 @@ func processGroupMembers(c *Call, group int) []int {
 }
 
 // monitor is status without the configuration: the pid file and its process. It
-// looks at the run-time folder and at /proc alone, which cannot block.
-func (s *server) monitor(c *Call) error {
+// looks at the run-time folder and at the kernel's tables alone, which cannot block.
+func (s *server) monitor(ctx context.Context, c *Call) error {
+	if err := s.checkExists(c); err != nil {
+		return err
+	}
+	pid, _ := s.readPID(c)
+	return c.checkNotSuspended(ctx, pid)
+}
+
+// checkExists fails unless the pid file names the server's process.
+func (s *server) checkExists(c *Call) error {
 	c.Debugf("Monitoring Service %s", c.Instance())
 	pid, state := s.readPID(c)
 	if state == pidAlive {
@@ -229,7 +238,7 @@ func (s *server) monitor(c *Call) error {
 // beginStart opens a start: done is true if that is all, because of an error or because the
 // server runs already. Then it has to answer within the limit: its first start may have been cut off.
 func (s *server) beginStart(ctx context.Context, c *Call, limit time.Duration) (done bool, err error) {
-	if s.monitor(c) != nil {
+	if s.checkExists(c) != nil {
 		err = s.prepare(ctx, c)
 		return err != nil, err
 	}
@@ -304,6 +313,9 @@ func (s *server) stop(ctx context.Context, c *Call, steps ...stopStep) error {
 		c.Infof("Stopping Service %s", inst)
 	}
 	pid, main := s.processToStop(c)
+	if c.suspension([]int{main}) != "" {
+		c.resume(s.kill, append(s.leftovers(c, main), main)...)
+	}
 	if err := s.escalate(ctx, c, main, steps); err != nil {
 		return err
 	}

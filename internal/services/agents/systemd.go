@@ -248,6 +248,7 @@ func (s systemdAgent) stop(ctx context.Context, c *Call) error {
 		return nil
 	}
 	c.Infof("Stopping %s", unit)
+	s.resume(ctx, c, f)
 	limit, set := unitLimit(c, "stop_timeout")
 	end := c.Env.Clock.Now().Add(limit)
 	if err := s.stopJobs(ctx, c, f, limit); err != nil && !errors.Is(err, errUnitLate) {
@@ -343,7 +344,7 @@ func (s systemdAgent) status(ctx context.Context, c *Call) error {
 		if c.Bool(resource.MetaPrefix + "probe") { // Somebody else has started it, so no start has held it.
 			holdUnit(ctx, c, s.units, f.Unit.Name, unitNames(f.Parts))
 		}
-		return nil
+		return checkUnitsNotSuspended(ctx, c, f)
 	}
 	ctx, cancel := context.WithTimeout(ctx, stateLimit)
 	defer cancel()
@@ -356,6 +357,29 @@ func (s systemdAgent) status(ctx context.Context, c *Call) error {
 	}
 	// It is starting again, stopping or half stopped: it does not work now, and needs a stop.
 	return Fail(Generic, "%s: %s", c.Instance(), unitState(u))
+}
+
+// checkUnitsNotSuspended fails for a needed unit whose processes cannot run. systemd calls it active.
+func checkUnitsNotSuspended(ctx context.Context, c *Call, f *Family) error {
+	for _, u := range f.needed() {
+		if err := c.checkNotSuspended(ctx, u.Processes...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resume lets the units run again whose processes are suspended. systemd refuses to stop a unit that it has frozen.
+func (s systemdAgent) resume(ctx context.Context, c *Call, f *Family) {
+	for _, u := range f.Members() {
+		if c.suspension(u.Processes) == "" {
+			continue
+		}
+		if c.frozenCgroup(u.Processes[0]) != "" {
+			c.Warn(c.ExecChecked(ctx, stateLimit, "systemctl", "thaw", "--", u.Name))
+		}
+		c.resume(s.kill, u.Processes...)
+	}
 }
 
 func (s systemdAgent) reload(ctx context.Context, c *Call) error {

@@ -67,6 +67,8 @@ is() { [ "$(systemctl is-active $1)" = $2 ]; }
 		{"a target with a unit that leaves a child",
 			`agent start all.target; await sh -c '[ $(pgrep -cfx "sleep 1003") = 2 ]'
 			agent stop all.target; gone 1003; is systemd-journald active`},
+		{"a unit that is stopped by a signal", `agent start app; await runs 1004; systemctl kill -s STOP app
+			if agent status app; then false; fi; agent stop app; gone 1004`},
 		{"a socket stops and starts with its unit", `systemctl enable --now app.socket; agent start app; agent stop app
 			is app.socket inactive; agent start app; is app.socket active`},
 		{"doctor names the rivals", `systemctl enable postgresql apache2; HAOBOX_NODE=n1 haobox doctor | tee /run/said

@@ -28,10 +28,9 @@ const (
 // goes on where it was; rgmanager then leaves it there.
 const migrateUncertain = 150
 
-// VM runs a guest of libvirt, through virsh. root says whether the process is
-// root.
-func VM(root bool) *Agent {
-	v := vm{root}
+// VM runs a guest of libvirt, through virsh.
+func VM(m Machine) *Agent {
+	v := vm{m.IsRoot, m.Kill}
 	return &Agent{
 		Type: "vm", Validate: v.validate, Start: v.start, Stop: v.stop, Status: v.status,
 		Recover: nothing,
@@ -43,7 +42,10 @@ func VM(root bool) *Agent {
 	}
 }
 
-type vm struct{ root bool }
+type vm struct {
+	root bool
+	kill Kill
+}
 
 // guest is a validated guest.
 type guest struct {
@@ -58,7 +60,12 @@ type guest struct {
 
 // virsh runs one command of virsh.
 func (g *guest) virsh(ctx context.Context, limit time.Duration, args ...string) (Output, error) {
-	return g.c.Exec(ctx, limit, "virsh", append([]string{"-q", "-c", g.uri, "--"}, args...)...)
+	return g.c.Exec(ctx, limit, "virsh", g.args(args...)...)
+}
+
+// args returns the arguments of virsh for one command.
+func (g *guest) args(command ...string) []string {
+	return append([]string{"-q", "-c", g.uri, "--"}, command...)
 }
 
 func (v vm) validate(ctx context.Context, c *Call) error {
@@ -193,52 +200,6 @@ func (v vm) guestForAction(ctx context.Context, c *Call) (*guest, error) {
 	return g, err
 }
 
-// vmState is what is known of a guest.
-type vmState uint8
-
-const (
-	vmUnknown vmState = iota
-	vmRunning
-	vmPaused
-	vmOff
-	vmOther // libvirt names a state that is neither up nor down
-	vmGone  // libvirt does not answer, and the guest has no process here
-)
-
-// state asks libvirt, and if it does not answer looks for the guest's process.
-func (g *guest) state(ctx context.Context) (vmState, string) {
-	o, err := g.virsh(ctx, QueryLimit, "domstate", "--domain", g.c.Param("name"))
-	if err != nil {
-		return vmUnknown, err.Error()
-	}
-	text := strings.ToLower(o.Text)
-	if o.OK() {
-		switch s := strings.TrimSpace(strings.ToLower(o.Stdout)); s {
-		case "running", "idle", "no state", "blocked":
-			return vmRunning, s
-		case "paused":
-			return vmPaused, s
-		case "shut off":
-			return vmOff, s
-		default:
-			return vmOther, s
-		}
-	}
-	if strings.Contains(text, "failed to get domain") || strings.Contains(text, "domain not found") ||
-		strings.Contains(text, "no domain with") {
-		return vmOff, "unknown to libvirt"
-	}
-	if g.kind == "qemu" {
-		if pid := g.qemuPID(); pid != 0 {
-			return vmRunning, "running without libvirt"
-		}
-		if noLibvirt(o) {
-			return vmGone, "without a process, and libvirt does not answer"
-		}
-	}
-	return vmUnknown, o.LastLine()
-}
-
 // noLibvirt reports whether virsh failed because libvirt did not answer: it is
 // being restarted, or it is too busy.
 func noLibvirt(o Output) bool {
@@ -260,48 +221,23 @@ func unknownIfNoLibvirt(o Output, err error) error {
 	return err
 }
 
-// qemuPID finds QEMU's process of the guest: its argument after -name is the
-// guest, alone or as guest=NAME. It is 0 if there is none. People's processes do not
-// count: they can have any argument.
-func (g *guest) qemuPID() int {
-	for _, p := range Processes(g.c) {
-		if !strings.HasPrefix(p.Command, "qemu") && !strings.HasPrefix(p.Command, "kvm") &&
-			!strings.HasPrefix(p.Command, "CPU ") {
-			continue
-		}
-		line := g.c.ReadText(ProcFile(p.PID, "cmdline"))
-		if g.c.runsAsPerson(p.PID) {
-			continue
-		}
-		words := strings.Split(line, "\x00")
-		for i, w := range words[:max(len(words)-1, 0)] {
-			if w != "-name" {
-				continue
-			}
-			name, _, _ := strings.Cut(words[i+1], ",")
-			if name == g.c.Param("name") || name == "guest="+g.c.Param("name") {
-				return p.PID
-			}
-		}
-	}
-	return 0
-}
-
 func (v vm) status(ctx context.Context, c *Call) error {
 	g, err := v.guestForAction(ctx, c)
 	if err != nil {
 		return err
 	}
-	switch s, text := g.state(ctx); s {
-	case vmRunning, vmPaused:
-		c.Debugf("Virtual machine %s is %s", c.Name, text)
+	s, text := g.state(ctx)
+	c.Debugf("Virtual machine %s is %s", c.Name, text)
+	switch s {
 	case vmOff:
-		c.Debugf("Virtual machine %s is %s", c.Name, text)
 		return Quiet(NotRunning)
-	case vmOther, vmGone:
+	case vmGone:
 		return Fail(Generic, "Virtual machine %s is %s", c.Name, text)
-	default:
-		return platform.NoAnswer(Fail(Generic, "Virtual machine %s: indeterminate status: %s", c.Name, text))
+	case vmPaused:
+		c.Warnf("Virtual machine %s is %s, and serves nobody until it is resumed", c.Name, text)
+	}
+	if err := g.checkServes(ctx, s, text); err != nil {
+		return err
 	}
 	if c.Depth >= 10 {
 		return g.runStatusProgram(ctx)
@@ -331,10 +267,10 @@ func (v vm) start(ctx context.Context, c *Call) error {
 		return err
 	}
 	switch s, text := g.state(ctx); s {
-	case vmRunning, vmPaused:
+	case vmRunning, vmPaused, vmFaulty:
 		c.Infof("Virtual machine %s is already %s", c.Name, text)
-		return nil
-	case vmUnknown, vmGone:
+		return g.checkServes(ctx, s, text)
+	case vmUnknown, vmGone, vmLost:
 		// A second instance would ruin its disk.
 		return platform.NoAnswer(Fail(Generic,
 			"Virtual machine %s is not started, because it is not known whether it runs: %s", c.Name, text))
@@ -360,28 +296,16 @@ func (v vm) start(ctx context.Context, c *Call) error {
 // boot restores the guest from its snapshot, or starts it.
 func (g *guest) boot(ctx context.Context) error {
 	c := g.c
-	limit := c.Budget(ActionLimit)
-	if snap := g.snapshot(); snap != "" && c.Exists(snap) {
-		c.Infof("Restoring virtual machine %s from %s", c.Name, snap)
-		o, err := g.virsh(ctx, limit, "restore", "--file", c.Env.FS.Path(snap))
-		if err != nil {
-			return err
-		}
-		if !o.OK() {
-			return unknownIfNoLibvirt(o,
-				Fail(Generic, "restore virtual machine %s from %s: %s", c.Name, snap, o.LastLine()))
-		}
-		if err := c.Env.FS.Remove(snap); err != nil {
-			return Fail(Generic, "remove the snapshot of %s, which is used up: %w", c.Name, err)
-		}
-		return nil
+	g.discardManagedSave(ctx)
+	if restored, err := g.restore(ctx); restored || err != nil {
+		return err
 	}
-	args := []string{"start", "--domain", c.Param("name")}
+	args := []string{"start", "--domain", c.Param("name"), "--force-boot"} // even if the managed save has stayed
 	if g.xml != "" {
 		args = []string{"create", "--file", c.Env.FS.Path(g.xml)}
 	}
 	c.Infof("Starting virtual machine %s", c.Name)
-	o, err := g.virsh(ctx, limit, args...)
+	o, err := g.virsh(ctx, c.Budget(ActionLimit), args...)
 	if err != nil {
 		return err
 	}
@@ -391,25 +315,10 @@ func (g *guest) boot(ctx context.Context) error {
 	return nil
 }
 
-// snapshot is the file that a stop saves the guest to: the parameter, or a file
-// of the guest's name in the folder that the parameter names.
-func (g *guest) snapshot() string {
-	snap := g.c.Param("snapshot")
-	if !path.IsAbs(snap) {
-		return ""
-	}
-	if info, err := g.c.Env.FS.Stat(snap); err == nil && info.IsDir() {
-		return path.Join(snap, g.c.Param("name"))
-	}
-	return snap
-}
-
 func (v vm) stop(ctx context.Context, c *Call) error {
 	g, err := v.connect(ctx, c)
-	switch {
-	case Code(err) == BadArguments:
-		return NeverStarted(c, err)
-	case Code(err) == NotInstalled && (&guest{c: c}).qemuPID() == 0:
+	switch code := Code(err); {
+	case (code == BadArguments || code == NotInstalled) && (&guest{c: c}).qemuPID() == 0:
 		c.Warnf("%v; virtual machine %s has no process here", err, c.Name)
 		return nil
 	case err != nil:
@@ -417,61 +326,90 @@ func (v vm) stop(ctx context.Context, c *Call) error {
 	}
 	s, text := g.state(ctx)
 	switch s {
-	case vmOff, vmGone:
+	case vmOff:
+		g.discardManagedSave(ctx)
+		return nil
+	case vmGone:
 		return nil
 	case vmUnknown:
 		return platform.NoAnswer(
 			Fail(Generic, "Virtual machine %s: it is not known whether it runs: %s", c.Name, text))
 	}
-	if snap := g.snapshot(); snap != "" {
-		c.Infof("Saving virtual machine %s to %s", c.Name, snap)
-		o, err := g.virsh(ctx, c.Budget(ActionLimit), "save", "--domain", c.Param("name"), "--file",
-			c.Env.FS.Path(snap))
-		if err == nil && o.OK() {
-			if s, _ := g.state(ctx); s == vmOff {
-				return nil
-			}
-		}
-		c.Warnf("Save virtual machine %s: %s (%v); it is shut down instead", c.Name, o.LastLine(), err)
+	if g.isLocalQEMU() {
+		c.resume(v.kill, g.qemuProcesses()...)
 	}
-	return g.shutDown(ctx, s == vmPaused)
-}
-
-// shutDown asks the guest to shut down, and destroys it if it does not. A paused guest
-// cannot be asked.
-func (g *guest) shutDown(ctx context.Context, paused bool) error {
-	c := g.c
-	wait := vmWait
-	if c.Timeout > 0 {
-		wait = c.Timeout
-		if c.Dialect == OCF {
-			wait = c.Timeout / 2 // Pacemaker insists: half is for destroy
-		}
-	}
-	off := func() bool { s, _ := g.state(ctx); return s == vmOff || s == vmGone }
-	if !paused {
-		c.Infof("Shutting down virtual machine %s", c.Name)
-		o, err := g.virsh(ctx, QueryLimit, "shutdown", "--domain", c.Param("name"))
-		if err != nil {
-			return err
-		}
-		if !o.OK() {
-			c.Warnf("Shut down virtual machine %s: %s", c.Name, o.LastLine())
-		}
-		if c.Poll(ctx, vmPoll, wait, off) {
+	if snap := g.snapshot(); snap != "" && (s == vmRunning || s == vmPaused) {
+		err := g.save(ctx, snap)
+		if err == nil {
 			return nil
 		}
+		c.Warnf("Save virtual machine %s: %v; it is shut down instead", c.Name, err)
+	}
+	wait := g.shutdownWait()
+	if s == vmRunning { // no other guest can be asked
+		if g.shutDown(ctx, wait) {
+			return nil
+		}
+		text = "still running after " + wait.String()
 	}
 	if c.Bool("no_kill") {
-		return Fail(Generic, "Virtual machine %s did not shut down within %v, and no_kill forbids to destroy it",
-			c.Name, wait)
+		return Fail(Generic, "Virtual machine %s did not shut down (%s), and no_kill forbids to destroy it",
+			c.Name, text)
+	}
+	return g.destroy(ctx, v.kill, min(wait, vmWait))
+}
+
+// shutdownWait is how long the guest may take to shut down.
+func (g *guest) shutdownWait() time.Duration {
+	switch {
+	case g.c.Timeout <= 0:
+		return vmWait
+	case g.c.Dialect == OCF:
+		return g.c.Timeout / 2 // Pacemaker insists: half is for destroy
+	}
+	return g.c.Timeout
+}
+
+// isOff reports whether the guest is proven to be off.
+func (g *guest) isOff(ctx context.Context) bool {
+	s, _ := g.state(ctx)
+	return s == vmOff || s == vmGone
+}
+
+// shutDown asks the guest to shut down, and reports whether it has. It repeats the request until libvirt takes it:
+// libvirtd may be restarting.
+func (g *guest) shutDown(ctx context.Context, wait time.Duration) bool {
+	c := g.c
+	c.Infof("Shutting down virtual machine %s", c.Name)
+	asked, warned := false, false
+	return c.Poll(ctx, vmPoll, wait, func() bool {
+		if !asked {
+			err := c.ExecChecked(ctx, QueryLimit, "virsh", g.args("shutdown", "--domain", c.Param("name"))...)
+			if !warned {
+				c.Warn(err)
+			}
+			asked, warned = err == nil, true
+		}
+		return g.isOff(ctx)
+	})
+}
+
+// destroy ends the guest at once. If libvirt cannot do that, the agent sends the same signals to QEMU itself.
+func (g *guest) destroy(ctx context.Context, kill Kill, wait time.Duration) error {
+	c := g.c
+	if err := ctx.Err(); err != nil {
+		return err
 	}
 	c.Warnf("Destroying virtual machine %s", c.Name)
 	o, err := g.virsh(ctx, QueryLimit, "destroy", "--domain", c.Param("name"))
 	if err != nil {
 		return err
 	}
-	if c.Poll(ctx, vmPoll, min(wait, vmWait), off) {
+	if !o.OK() && g.isLocalQEMU() && ctx.Err() == nil {
+		c.Warnf("libvirt cannot destroy %s: %s", c.Name, o.LastLine())
+		c.terminate(ctx, kill, g.qemuProcesses)
+	}
+	if c.Poll(ctx, vmPoll, wait, func() bool { return g.isOff(ctx) }) {
 		return nil
 	}
 	return unknownIfNoLibvirt(o, Fail(Generic, "Virtual machine %s could not be destroyed: %s", c.Name, o.LastLine()))
@@ -545,10 +483,10 @@ func (g *guest) migrateArgs(target string) ([]string, error) {
 func (g *guest) migrateError(ctx context.Context, target string, o Output) error {
 	c := g.c
 	code := Generic
-	if strings.Contains(o.Text, "does not exist") || strings.Contains(o.Text, "Domain not found") ||
-		strings.Contains(o.Text, "failed to get domain") {
+	switch s, text := g.state(ctx); {
+	case s == vmOff && text == unknownToLibvirt:
 		code = NotConfigured
-	} else if s, _ := g.state(ctx); c.Dialect != OCF && (s == vmRunning || s == vmPaused) {
+	case c.Dialect != OCF && (s == vmRunning || s == vmPaused):
 		code = migrateUncertain
 	}
 	return Fail(code, "migrate virtual machine %s to %s: %s", c.Name, target, o.Summary())

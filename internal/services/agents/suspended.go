@@ -1,0 +1,109 @@
+// This file finds processes that exist but cannot run: a signal has stopped them, or their control group is frozen.
+
+package agents
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// suspendedLimit is how long a process may stay suspended before that counts as a failure. Our choice: tools such as
+// cpulimit(1) stop a process for a fraction of a second.
+const suspendedLimit = 2 * time.Second
+
+// cgroupMounts are where systemd mounts version 2 of control groups: alone, or beside version 1.
+var cgroupMounts = [...]string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"}
+
+// readCgroup returns the name and the text of a file of a control group, or "" twice.
+func (c *Call) readCgroup(group, name string) (file, text string) {
+	for _, mount := range cgroupMounts {
+		file = path.Join(mount, group, name)
+		if text = c.ReadText(file); group != "" && text != "" {
+			return file, text
+		}
+	}
+	return "", ""
+}
+
+// stoppedBySignal reports whether a process waits for SIGCONT. One that a debugger holds has another state.
+func (c *Call) stoppedBySignal(pid int) bool {
+	f := platform.StatFields(c.ReadText(ProcFile(pid, "stat")))
+	return len(f) > 0 && f[0] == "T"
+}
+
+// frozenCgroup returns the folder of the control group of a process if that is frozen, or "".
+func (c *Call) frozenCgroup(pid int) string {
+	file, events := c.readCgroup(c.cgroupOf(ProcFile(pid, "")), "cgroup.events")
+	if !strings.Contains(events, "frozen 1") {
+		return ""
+	}
+	return path.Dir(file)
+}
+
+// suspension says why the processes of one server cannot run, or returns "". Only those count whose parent is not
+// among them, and all of these must be suspended: a user can stop a job in a login session, or leave one behind.
+func (c *Call) suspension(pids []int) (why string) {
+	for _, pid := range pids {
+		switch stat := c.ReadText(ProcFile(pid, "stat")); {
+		case stat == "" || slices.Contains(pids, platform.ParentPID(stat)):
+			continue
+		case c.stoppedBySignal(pid):
+			why = fmt.Sprintf("process %d is stopped by a signal", pid)
+		case c.frozenCgroup(pid) != "":
+			why = fmt.Sprintf("the control group of process %d is frozen", pid)
+		default:
+			return ""
+		}
+	}
+	return why
+}
+
+// checkNotSuspended fails if the processes of one server stay suspended for suspendedLimit.
+func (c *Call) checkNotSuspended(ctx context.Context, pids ...int) error {
+	var why string
+	if c.Poll(ctx, pollInterval, suspendedLimit, func() bool { why = c.suspension(pids); return why == "" }) {
+		return nil
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return Fail(Generic, "%s cannot serve: %s; freeze a service before you suspend its processes", c.Instance(), why)
+}
+
+// resume lets suspended processes run again, so that they can obey a stop.
+func (c *Call) resume(kill Kill, pids ...int) {
+	for _, pid := range pids {
+		if group := c.frozenCgroup(pid); group != "" {
+			c.Warnf("Thawing the control group of process %d", pid)
+			c.Warn(writeKernelFile(c, group+"/cgroup.freeze", "0"))
+		}
+		if c.stoppedBySignal(pid) {
+			c.Warnf("Sending SIGCONT to process %d, which is stopped", pid)
+			_ = kill(pid, sigCONT) // it may have ended
+		}
+	}
+}
+
+// cgroupMembers lists the processes that this manager has started for the resource. Unlike resourceProcesses it
+// needs no scan, so each check can afford it. It is empty without version 2 of control groups.
+func (c *Call) cgroupMembers() (pids []int) {
+	_, text := c.readCgroup(c.cgroupOf("/proc/self/"),
+		platform.GroupPrefix+url.PathEscape(c.cgroupName())+"/cgroup.procs")
+	for word := range strings.FieldsSeq(text) {
+		if pid, err := strconv.Atoi(word); err == nil && pid > 1 && !c.isOutputCopier(pid) {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// isOutputCopier reports whether a process is the tee(1) that takes the late output of a server.
+func (c *Call) isOutputCopier(pid int) bool { return c.ReadText(ProcFile(pid, "comm")) == "tee\n" }
