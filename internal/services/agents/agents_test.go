@@ -25,7 +25,8 @@ func all() []*Agent {
 	return []*Agent{
 		Script(kill), Service(), Apache(kill, nil), MySQL(kill, nil), Postgres(kill, nil), BIND(kill, nil),
 		Samba(kill, nil),
-		NFSServer(Machine{TryLock: proc.Hold}), NFSExport(Machine{TryLock: proc.Hold}), NFSClient(nil), VM(Machine{IsRoot: true}),
+		NFSServer(Machine{TryLock: proc.Hold}), NFSExport(Machine{TryLock: proc.Hold}), NFSClient(nil),
+		VM(Machine{IsRoot: true}),
 		FS(Machine{}), ClusterFS(Machine{}), NetFS(Machine{}), LVM(Machine{}), Systemd(&units{}, kill), OCFAgent(kill),
 		LVS(Machine{}), Ping(Machine{}),
 		IP(func() (Net, error) { return &wire{}, nil }, kill),
