@@ -128,8 +128,15 @@ func (h *host) noteAction(s *service, part, action string) {
 	r := c.repeats[i]
 	r.at = append(w.recent(r.at), now)
 	if len(r.at) > loopLimit && !s.sensor {
-		w.violation("backs off", "%s runs the %s of %s %d times in %v", h.name, action, part, len(r.at),
+		w.lastingViolation("backs off", "%s runs the %s of %s %d times in %v", h.name, action, part, len(r.at),
 			(now - r.at[0]).Round(time.Second))
+	}
+}
+
+// lastingViolation is violation for a rule that stays broken. The timeline has only its beginning.
+func (w *world) lastingViolation(rule, format string, args ...any) {
+	if !w.seen[rule] {
+		w.violation(rule, format, args...)
 	}
 }
 
@@ -158,7 +165,7 @@ func (w *world) watchStatus(round int) {
 		if w.overdue(s) && w.wanted(&st, s, x) {
 			w.count("statuses in an outage")
 			if page.Level != api.LevelBad {
-				w.violation("green means served", "the status on %s is 0, and calls %s %s, which has not served "+
+				w.lastingViolation("green means served", "the status on %s is 0, and calls %s %s, which has not served "+
 					"steadily for %v", h.name, s.name, x.State, (w.sim.Now() - s.clients.troubledSince).Round(time.Second))
 			}
 		}
@@ -218,7 +225,7 @@ func (w *world) checkShown(h *host, st *executor.Status, page *health.Page, s *s
 			return
 		}
 	}
-	w.violation("loops are shown", "%s has run the %s of %s %d times, and the status on %s counts no failure",
+	w.lastingViolation("loops are shown", "%s has run the %s of %s %d times, and the status on %s counts no failure",
 		r.h.name, r.action, r.part, len(r.at), h.name)
 }
 

@@ -50,8 +50,10 @@ func (d draw) group(name, attrs string) string {
 
 // role returns copies, and the service that promotes one of them.
 func (d draw) role() string {
-	server := d.oneOf(`<ocf name="r" agent="ocf:pacemaker:Stateful"`, `<ocf name="r" agent="ocf:pacemaker:Stateful"`,
-		`<postgres name="r" data="/srv/pg"`)
+	server := `<ocf name="r" agent="ocf:pacemaker:Stateful"`
+	if d.IntN(8) == 0 { // it costs ten times as much
+		server = `<postgres name="r" data="/srv/pg"`
+	}
 	return fmt.Sprintf(`<service name="data" copies="all"%s>%s%s/></service>`+
 		`<service name="db"%s><promote service="data">%s</promote></service>`,
 		d.oneOf("", "", ` hardrecovery="1"`), server, d.oneOf("", "", ` __independent_subtree="1"`), d.policy(),
@@ -76,24 +78,41 @@ func (d draw) services() string {
 	return all
 }
 
-// defectSeed runs a seed on a random configuration. Half of the seeds have few faults but defects.
-func defectSeed(t testing.TB, rules resource.Rules, seed uint64, trace bool) *Result {
+// randomCluster returns a run on a random configuration of two or three nodes. With trace it logs the services.
+func randomCluster(t testing.TB, rules resource.Rules, seed uint64, trace bool) Config {
 	d := draw{rand.New(rand.NewPCG(seed, 0))}
 	services := d.services()
 	if trace {
 		t.Log(strings.ReplaceAll(services, "<service", "\n<service"))
 	}
-	cfg := Config{
-		Conf: roleScene(t, 2+d.IntN(2), services).conf, Rules: rules, Seed: seed, Trace: trace, Hasty: true,
-		Faults: time.Minute, Every: 10 * time.Second, RandomDefects: 35,
-	}
-	if seed%2 == 0 {
-		cfg.Every, cfg.RandomDefects = 30*time.Second, 100
-	}
+	cfg := Config{Conf: roleScene(t, 2+d.IntN(2), services).conf, Rules: rules, Seed: seed, Trace: trace, Hasty: true}
 	if seed%5 == 0 {
 		cfg.Fencing, cfg.Events = true, 25
 	}
-	return Run(cfg)
+	return cfg
+}
+
+// defectSeeds returns the function that runs a seed with defects. Half of the seeds have no other faults.
+func defectSeeds(t testing.TB) func(seed uint64, trace bool) *Result {
+	rules := resource.Builtin()
+	return func(seed uint64, trace bool) *Result {
+		cfg := randomCluster(t, rules, seed, trace)
+		cfg.Faults, cfg.Every, cfg.RandomDefects = time.Minute, 10*time.Second, 35
+		if seed%2 == 0 {
+			cfg.Every, cfg.RandomDefects = 30*time.Second, 100
+		}
+		return Run(cfg)
+	}
+}
+
+// handSeeds returns the function that runs a seed with moves by hand.
+func handSeeds(t testing.TB) func(seed uint64, trace bool) *Result {
+	rules := resource.Builtin()
+	return func(seed uint64, trace bool) *Result {
+		cfg := randomCluster(t, rules, seed, trace)
+		cfg.Faults, cfg.Every, cfg.ByHand = 4*time.Minute, 15*time.Second, 90
+		return Run(cfg)
+	}
 }
 
 // TestDefects lets the actions of random configurations fail for good, and lie.
@@ -102,8 +121,7 @@ func TestDefects(t *testing.T) {
 	if *allSeeds == 0 && *oneSeed < 0 {
 		return
 	}
-	rules := resource.Builtin()
-	play(t, 4000, 60, func(seed uint64, trace bool) *Result { return defectSeed(t, rules, seed, trace) })
+	play(t, 4000, 30, defectSeeds(t))
 }
 
 // TestByHand lets an administrator move services and roles while they are frozen, or the cluster is disarmed.
@@ -112,17 +130,5 @@ func TestByHand(t *testing.T) {
 	if *allSeeds == 0 && *oneSeed < 0 {
 		return
 	}
-	rules := resource.Builtin()
-	play(t, 2000, 30, func(seed uint64, trace bool) *Result {
-		d := draw{rand.New(rand.NewPCG(seed, 1))}
-		services := d.services()
-		if trace {
-			t.Log(strings.ReplaceAll(services, "<service", "\n<service"))
-		}
-		return Run(Config{
-			Conf: roleScene(t, 2+d.IntN(2), services).conf, Rules: rules, Seed: seed, Trace: trace, Hasty: true,
-			Faults: 5 * time.Minute, Every: 20 * time.Second, ByHand: 85, Fencing: seed%3 == 0,
-			Events: 25 * int(1-min(seed%3, 1)),
-		})
-	})
+	play(t, 2000, 20, handSeeds(t))
 }

@@ -302,8 +302,9 @@ func (w *world) observe() {
 				continue
 			}
 			all := len(s.parts) > 0
-			for _, key := range s.keys {
-				all = all && h.parts[key] == up
+			for i, key := range s.keys {
+				// A <service> runs nothing itself. It stays stopped when its resources are repaired after a demotion.
+				all = all && (h.parts[key] == up || i == 0 && len(s.members) > 0 && s.members[0] != s.parts[0])
 			}
 			if all {
 				at = h.id
