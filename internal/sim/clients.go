@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/services/executor"
 )
 
-// This file has what the clients of a service see, and the rules that hold while defects last. All limits are ours.
+// This file has what the clients of a service see, and the rules about loops and the status. All limits are ours.
 
 const (
 	// peopleLimit is when people have undone what people did, after the other faults have ended (repair).
@@ -64,6 +64,7 @@ func (s *service) loadMembers(top *resource.Node) {
 		}
 		s.noticeLimit = max(s.noticeLimit, time.Duration(n.MaxFailures+1)*checkInterval(n))
 	})
+	s.loadExtras(top)
 	s.sensor = !slices.ContainsFunc(s.members, func(part string) bool { return !strings.HasPrefix(part, "ping:") })
 }
 
@@ -116,8 +117,7 @@ func (h *host) noteAction(s *service, part, action string) {
 	if !slices.Contains([]string{"start", "recover", "stop", actionPromote, actionDemote}, action) {
 		return
 	}
-	h.changes[s.name+"/"+part]++
-	c.actedAt = now
+	h.changedAt[s.name+"/"+part], c.actedAt = now, now
 	if action == "stop" || !slices.Contains(s.members, part) {
 		return
 	}
@@ -171,7 +171,7 @@ func (w *world) watchStatus(round int) {
 		}
 		if r := w.repeated(s); r != nil {
 			w.count("statuses in a loop")
-			w.checkShown(h, &st, page, s, r)
+			w.checkShown(h, page, s, r)
 		}
 	}
 }
@@ -218,22 +218,17 @@ func (w *world) repeated(s *service) *repeat {
 
 // checkShown checks that the status has a count of failures for a service whose action is repeated. The count may be
 // that of a service that it goes up and down with.
-func (w *world) checkShown(h *host, st *executor.Status, page *health.Page, s *service, r *repeat) {
-	for _, x := range st.Services {
-		o := w.service(x.Name)
-		if o != nil && (o == s || s.relatesTo(o) || o.relatesTo(s)) && showsFailures(page, x) {
+func (w *world) checkShown(h *host, page *health.Page, s *service, r *repeat) {
+	for _, row := range page.Services {
+		counted := func(o *service) bool {
+			return strings.TrimPrefix(o.family, "service:") == row.Name && (o == s || s.relatesTo(o) || o.relatesTo(s))
+		}
+		if row.Failures > 0 && slices.ContainsFunc(w.services, counted) {
 			return
 		}
 	}
 	w.lastingViolation("loops are shown", "%s has run the %s of %s %d times, and the status on %s counts no failure",
 		r.h.name, r.action, r.part, len(r.at), h.name)
-}
-
-// showsFailures reports whether a page says how often a service has failed.
-func showsFailures(page *health.Page, x api.Service) bool {
-	return slices.ContainsFunc(page.Problems, func(p api.Problem) bool {
-		return p.Object == strings.TrimPrefix(x.Name, "service:") && strings.Contains(p.Text, " times")
-	})
 }
 
 // judge returns the page of "haobox status" for what rgmanager reports. It assumes that fencing is in order, so that
@@ -261,113 +256,4 @@ func (w *world) countGreen() {
 	if h := w.hosts[0]; w.cfg.hasDefects() && h.ready() && h.judge(h.rgmanager.Core().Report()).Level != api.LevelBad {
 		w.count("green ends")
 	}
-}
-
-// endure lets the cluster live with its defects after all other faults have ended, and then mends them.
-func (w *world) endure() {
-	if len(w.defects) == 0 {
-		return
-	}
-	w.run(w.elapsed() + peopleLimit + loopWindow)
-	var slowest time.Duration
-	for _, s := range w.services {
-		slowest = max(slowest, s.steadyAfter())
-	}
-	limit := w.cfg.Settle + time.Duration(shownRepeats*len(w.hosts))*slowest
-	for end := w.elapsed() + limit; w.elapsed() < end && !w.res.Stopped && !w.passes(w.checkEndured); {
-		w.run(w.elapsed() + healthCheckInterval)
-	}
-	w.checkEndured()
-	w.mendDefects(0)
-}
-
-// checkEndured checks that every service runs for which a node without a defect is left.
-func (w *world) checkEndured() {
-	if i := slices.IndexFunc(w.hosts, func(h *host) bool { return !h.ready() }); i >= 0 {
-		w.violation("back again", "%s is not a working member while defects last", w.hosts[i].name)
-		return
-	}
-	st := w.hosts[0].rgmanager.Core().Status()
-	for _, x := range st.Services {
-		s := w.service(x.Name)
-		if s == nil || !s.autostart || w.blind(s) || w.leftToPolicy(s, x) {
-			continue
-		}
-		at := w.host(s.clients.servedOn)
-		if at != nil && (w.steady(s) || w.worksOn(&st, s, at)) {
-			continue
-		}
-		if i := slices.IndexFunc(w.hosts, func(h *host) bool { return w.worksOn(&st, s, h) }); i >= 0 {
-			w.violation("runs elsewhere", "%s is %s and does not serve, although it could on %s",
-				s.name, x.StateName, w.hosts[i].name)
-		}
-	}
-	for _, d := range w.databases {
-		for _, r := range d.replicas {
-			if s := w.service(r.service()); r.relapsed && w.sim.Now()-r.relapsedAt > s.steadyAfter() &&
-				stateOf(&st, s.name) == api.ServiceStarted {
-				w.violation("two promoted", "%s has promoted itself on %s, and stays so", d.part, r.h.name)
-			}
-		}
-	}
-}
-
-// leftToPolicy reports whether the configuration says that a service waits for a person now.
-func (w *world) leftToPolicy(s *service, x api.Service) bool {
-	switch x.State {
-	case api.ServiceDisabled:
-		return strings.HasSuffix(s.policy, "disable") || s.userDisable
-	case api.ServiceFailed:
-		return !s.hardRecovery || !w.canFence(x.LastOwner)
-	}
-	return false
-}
-
-// canFence reports whether the other nodes can fence a node, and have quorum without it.
-func (w *world) canFence(id cluster.NodeID) bool {
-	conf := w.conf()
-	votes := conf.DeviceVotes()
-	for _, n := range conf.Nodes {
-		if n.ID != int(id) {
-			votes += n.Votes
-		}
-	}
-	n := conf.NodeByID(int(id))
-	return n != nil && len(n.Methods) > 0 && votes >= conf.Quorum(votes)
-}
-
-// worksOn reports whether a service may run on a host, and would stay up there.
-func (w *world) worksOn(st *executor.Status, s *service, h *host) bool {
-	for _, d := range w.databases {
-		if !slices.Contains(s.Promotes, d.family) {
-			continue
-		}
-		if d.score == "" {
-			return false // only the pair knows who has the data
-		}
-		if h.hasDefect(d.part, actionPromote) {
-			return false
-		}
-	}
-	if slices.ContainsFunc(s.members, func(part string) bool { return h.hasDefect(part, actionStart, actionCheck) }) {
-		return false
-	}
-	return w.eligible(st, s, h) && !slices.ContainsFunc(w.services, func(o *service) bool {
-		restless := w.sim.Now()-o.clients.actedAt < o.steadyAfter() || w.blind(o)
-		return o != s && s.relatesTo(o) && (o.only == 0 || o.only == h.id) && restless
-	})
-}
-
-// hasDefect reports whether one of some actions keeps a resource from running on a host.
-func (h *host) hasDefect(part string, actions ...string) bool {
-	return slices.ContainsFunc(h.w.defects, func(d *defect) bool {
-		return d.affects(h, part) && slices.Contains(actions, d.Action) && !d.blinds() && !d.Once
-	})
-}
-
-// relatesTo reports whether the place of a service depends on what another one does.
-func (s *service) relatesTo(o *service) bool {
-	return slices.Contains(s.Depend, o.family) || slices.Contains(s.Promotes, o.family) ||
-		slices.ContainsFunc(s.Require, func(c resource.Condition) bool { return c.Service == o.family }) ||
-		s.exclusive+o.exclusive > 0 || len(s.Uses) > 0 && len(o.Uses) > 0
 }

@@ -33,7 +33,7 @@ func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 			if !over {
 				over = true
 				p.runningAgents--
-				ended(result)
+				ended(withReason(result))
 			}
 		}
 		kill = func() {

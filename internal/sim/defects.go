@@ -169,9 +169,9 @@ func (h *host) undoLater(d *defect, s *service, key string, undo func()) {
 	if d.Manner != DoesNotHold {
 		return
 	}
-	serial := h.changes[key]
+	began := h.changedAt[key]
 	h.After(h.w.upTo(pick(h.w, []time.Duration{time.Second, holdLimit})), func() {
-		if h.changes[key] != serial || !slices.Contains(h.w.defects, d) {
+		if h.changedAt[key] != began || !slices.Contains(h.w.defects, d) {
 			return
 		}
 		h.note("the %s of %s on %s is undone", d.Action, d.Resource, h.name)

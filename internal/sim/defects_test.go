@@ -26,6 +26,7 @@ func (d draw) policy() string {
 func (d draw) subtree() string {
 	return d.oneOf("", ` __independent_subtree="1"`, ` __independent_subtree="1"`, ` __independent_subtree="2"`,
 		` __independent_subtree="1" __max_restarts="2" __restart_expire_time="600"`,
+		` __independent_subtree="1" __recovery="relocate"`, ` __independent_subtree="1"`,
 		` __independent_subtree="2" __max_restarts="2" __restart_expire_time="600"`)
 }
 

@@ -25,12 +25,12 @@ type host struct {
 	diskFailsUntil  time.Duration   // no pair is saved before
 	replicas        []*replica
 	parts           map[string]condition
-	leftovers       map[string]bool // the parts that run although their stop has returned 0
-	starts          map[string]int  // how often each part was started since its service came here
-	changes         map[string]int  // how many actions of each part have begun, apart from checks
-	backlog         []func()        // what waits while it is frozen
-	paused          bool            // since its rgmanager was last stepped
-	offRing         uint64          // known to be off as of this ring; 0 for not
+	leftovers       map[string]bool          // the parts that run although their stop has returned 0
+	starts          map[string]int           // how often each part was started since its service came here
+	changedAt       map[string]time.Duration // when the last action of each part began, apart from checks
+	backlog         []func()                 // what waits while it is frozen
+	paused          bool                     // since its rgmanager was last stepped
+	offRing         uint64                   // known to be off as of this ring; 0 for not
 	offNow          bool
 	startFailsUntil map[string]time.Duration
 	stopFailsUntil  map[string]time.Duration
@@ -78,7 +78,7 @@ func (h *host) powerOn() {
 	h.poweredOn, h.offNow, h.offRing = true, false, 0
 	h.bootCount++
 	h.parts = map[string]condition{}
-	h.leftovers, h.starts, h.changes = map[string]bool{}, map[string]int{}, map[string]int{}
+	h.leftovers, h.starts, h.changedAt = map[string]bool{}, map[string]int{}, map[string]time.Duration{}
 	h.startFailsUntil = map[string]time.Duration{}
 	h.stopFailsUntil = map[string]time.Duration{}
 	h.slowUntil = map[string]time.Duration{}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"strconv"
 	"strings"
 	"time"
 
@@ -193,13 +194,21 @@ func (p *rgmanagerProcess) Agent(a executor.RunAgent) rgmanager.Agent {
 				if !over {
 					over = true
 					p.runningAgents--
-					ended(executor.AgentEnded{Exit: how(), Unknown: unknown})
+					ended(withReason(executor.AgentEnded{Exit: how(), Unknown: unknown}))
 				}
 			})
 		}
 		p.agent(a, end)
 		return func() { end(p.h.w.upTo(100*time.Millisecond), func() int { return 1 }, false) }
 	}
+}
+
+// withReason gives a failure a reason, as the runner does.
+func withReason(end executor.AgentEnded) executor.AgentEnded {
+	if end.Exit != 0 && end.Exit != resource.ExitPromoted {
+		end.Reason = "its agent returned " + strconv.Itoa(end.Exit)
+	}
+	return end
 }
 
 // agent runs a resource agent: end is called once, with how long it takes and what

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -22,14 +23,16 @@ type service struct {
 	checked   []string       // those of them with a status action
 	domain    *resource.Domain
 	autostart bool
-	exclusive int // 0 for not
-	policy    string
+	exclusive int                     // 0 for not
 	mayRunOn  map[cluster.NodeID]bool // where it may run, as far as anybody can know
 
 	members      []string      // the resources that can have a defect
 	vital        []string      // the keys of the resources that its clients need
 	noticeLimit  time.Duration // how long its checks need to find a failure
+	server       string        // its first server, or ""
+	extras       []string      // the members that the server can run without
 	hardRecovery bool
+	disables     bool // one of its recovery policies may disable it
 	sensor       bool // its start is a measurement, which is repeated on purpose
 	clients      clients
 
@@ -109,7 +112,8 @@ func (w *world) loadService(set *resource.Set, n *resource.Node, name string) *s
 	s.autostart = resource.Autostart(auto)
 	x, _ := n.Value("exclusive")
 	s.exclusive = resource.Exclusive(x)
-	s.policy, _ = n.Value("recovery")
+	policy, _ := n.Value("recovery")
+	s.disables = s.disables || strings.HasSuffix(strings.ToLower(policy), "disable")
 	return s
 }
 
