@@ -21,6 +21,9 @@ const (
 	// node, with no fault or request between them. Retries that begin at once and back off to a minute need half.
 	loopWindow = 5 * time.Minute
 	loopLimit  = 24
+	// resetWindow and resetLimit say the same of a node that has itself fenced: twice for each defect.
+	resetWindow = 20 * time.Minute
+	resetLimit  = 2 * maxDefects
 	// shownRepeats is how many of those the status may keep quiet about.
 	shownRepeats = 3
 	// statusGrace is how long the status may be 0 for an outage that checks have had time to find: a service that is
@@ -197,8 +200,8 @@ func (w *world) wanted(st *executor.Status, s *service, x api.Service) bool {
 	switch {
 	case x.Flags&api.FlagFrozen != 0 || st.Locked:
 		return false
-	case x.State == api.ServiceDisabled:
-		return !s.userDisable && !w.cfg.Conf.RM.CentralProcessing
+	case x.State == api.ServiceDisabled: // when all daemons have ended, nobody knows who has disabled it
+		return !s.userDisable && !w.cfg.Conf.RM.CentralProcessing && w.onlyDefects()
 	case x.State == api.ServiceStopped:
 		return w.hasEligibleNode(st, s)
 	}
@@ -221,7 +224,7 @@ func (w *world) repeated(s *service) *repeat {
 func (w *world) checkShown(h *host, page *health.Page, s *service, r *repeat) {
 	for _, row := range page.Services {
 		counted := func(o *service) bool {
-			return strings.TrimPrefix(o.family, "service:") == row.Name && (o == s || s.relatesTo(o) || o.relatesTo(s))
+			return strings.TrimPrefix(o.family, "service:") == row.Name && w.linked(s, o)
 		}
 		if row.Failures > 0 && slices.ContainsFunc(w.services, counted) {
 			return
@@ -229,6 +232,29 @@ func (w *world) checkShown(h *host, page *health.Page, s *service, r *repeat) {
 	}
 	w.lastingViolation("loops are shown", "%s has run the %s of %s %d times, and the status on %s counts no failure",
 		r.h.name, r.action, r.part, len(r.at), h.name)
+}
+
+// linked reports whether two services are the same, or one depends on the other through at most one more.
+func (w *world) linked(s, o *service) bool {
+	near := func(a, b *service) bool { return a == b || a.relatesTo(b) || b.relatesTo(a) }
+	return slices.ContainsFunc(w.services, func(x *service) bool { return near(s, x) && near(x, o) })
+}
+
+// noteReset takes a node's own decision to go down, and checks that it is not part of a loop.
+func (h *host) noteReset() {
+	w := h.w
+	if len(w.defects) == 0 {
+		return
+	}
+	for _, s := range w.services {
+		s.clients.repeats = nil // those that follow are the reset's doing
+	}
+	from := max(w.sim.Now()-resetWindow, w.disturbedAt)
+	h.resets = append(slices.DeleteFunc(h.resets, func(t time.Duration) bool { return t < from }), w.sim.Now())
+	if len(h.resets) > resetLimit {
+		w.lastingViolation("backs off", "%s has itself fenced %d times in %v", h.name, len(h.resets),
+			(w.sim.Now() - h.resets[0]).Round(time.Second))
+	}
 }
 
 // judge returns the page of "haobox status" for what rgmanager reports. It assumes that fencing is in order, so that

@@ -57,11 +57,8 @@ func (w *world) checkEndured() {
 
 // checkElsewhere checks that a service serves if a node without its defects is left.
 func (w *world) checkElsewhere(st *executor.Status, s *service, x api.Service) {
-	if at := w.host(s.clients.servedOn); at != nil && (w.steady(s) || w.worksOn(st, s, at, s.needed())) {
-		return
-	}
-	if h := w.nodeFor(st, s, s.needed(), nil); h != nil {
-		w.violation("runs elsewhere", "%s is %s and does not serve, although it could on %s",
+	if h := w.nodeFor(st, s, s.needed(), nil); h != nil && !w.steady(s) {
+		w.violation("runs elsewhere", "%s is %s and does not serve steadily, although it could on %s",
 			s.name, x.StateName, h.name)
 	}
 }
@@ -115,7 +112,7 @@ func (s *service) needed() []string {
 // checkUnfenced checks that a service with hardrecovery, which could not be stopped on a host, keeps nothing from
 // running. Other faults may have made it unsafe to fence.
 func (w *world) checkUnfenced(st *executor.Status, s *service, h *host) {
-	if !s.hardRecovery || h == nil || !w.canFence(h.id) || w.cfg.RandomDefects < 100 {
+	if !s.hardRecovery || h == nil || !w.canFence(h.id) || !w.onlyDefects() {
 		return
 	}
 	if other := w.nodeFor(st, s, s.needed(), h); other != nil && len(s.Require)+len(s.Depend)+len(s.Promotes) == 0 {
@@ -128,6 +125,9 @@ func (w *world) checkUnfenced(st *executor.Status, s *service, h *host) {
 		}
 	}
 }
+
+// onlyDefects reports whether the run has no other faults.
+func (w *world) onlyDefects() bool { return w.cfg.RandomDefects == 100 }
 
 // checkRelapses checks that no copy stays promoted that has promoted itself.
 func (w *world) checkRelapses(st *executor.Status) {
@@ -177,7 +177,11 @@ func (w *world) worksOn(st *executor.Status, s *service, h *host, parts []string
 			return false
 		}
 	}
-	if slices.ContainsFunc(parts, func(part string) bool { return h.hasDefect(part, actionStart, actionCheck) }) {
+	actions := []string{actionStart, actionCheck}
+	if s.touches(h) { // what runs is not stopped on the chance that the rest starts then
+		actions = append(actions, actionRestart)
+	}
+	if slices.ContainsFunc(parts, func(part string) bool { return h.hasDefect(part, actions...) }) {
 		return false
 	}
 	return w.eligible(st, s, h) && !slices.ContainsFunc(w.services, func(o *service) bool {

@@ -28,6 +28,7 @@ type host struct {
 	leftovers       map[string]bool          // the parts that run although their stop has returned 0
 	starts          map[string]int           // how often each part was started since its service came here
 	changedAt       map[string]time.Duration // when the last action of each part began, apart from checks
+	resets          []time.Duration          // when it went down by itself
 	backlog         []func()                 // what waits while it is frozen
 	paused          bool                     // since its rgmanager was last stepped
 	offRing         uint64                   // known to be off as of this ring; 0 for not

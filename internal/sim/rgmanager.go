@@ -168,6 +168,7 @@ func (p *rgmanagerProcess) Do(a executor.Action) {
 		p.saveSettings(a.Settings)
 	case executor.HardDown:
 		w.count("resets")
+		h.noteReset()
 		h.off("it went down by itself: " + a.Reason)
 		h.bootLater()
 	}
