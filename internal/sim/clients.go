@@ -40,6 +40,10 @@ type clients struct {
 	since    time.Duration
 	// troubledSince is the beginning of the first outage since the service was last steady.
 	troubledSince time.Duration
+	// triedOn are the hosts that have started it since then, in their present boot. movedAt is when the last of them
+	// did so first: nothing speaks against a new node until its checks have run.
+	triedOn []*host
+	movedAt time.Duration
 	// actedAt is when an agent last began to change something.
 	actedAt time.Duration
 	repeats []*repeat
@@ -104,7 +108,7 @@ func (w *world) observeClients(s *service) {
 		return
 	}
 	if w.steady(s) {
-		c.troubledSince = now
+		c.troubledSince, c.triedOn = now, []*host{w.host(c.servedOn)}
 	}
 	c.servedOn, c.since = at, now
 }
@@ -123,6 +127,9 @@ func (h *host) noteAction(s *service, part, action string) {
 	h.changedAt[s.name+"/"+part], c.actedAt = now, now
 	if action == "stop" || !slices.Contains(s.members, part) {
 		return
+	}
+	if !slices.Contains(c.triedOn, h) {
+		c.triedOn, c.movedAt = append(c.triedOn, h), now
 	}
 	i := slices.IndexFunc(c.repeats, func(r *repeat) bool { return r.h == h && r.part == part && r.action == action })
 	if i < 0 {
@@ -183,7 +190,13 @@ func (w *world) watchStatus(round int) {
 func (w *world) overdue(s *service) bool {
 	c := &s.clients
 	since := max(c.troubledSince, w.disturbedAt, w.faultEnd)
-	return s.autostart && c.servedOn == 0 && w.sim.Now()-since > s.noticeLimit+statusGrace && !w.blind(s)
+	limit := s.noticeLimit + statusGrace
+	if !s.autostart || c.servedOn != 0 || w.sim.Now()-since <= limit || w.blind(s) {
+		return false
+	}
+	return !slices.ContainsFunc(w.services, func(o *service) bool {
+		return w.sim.Now()-o.clients.movedAt <= o.noticeLimit+statusGrace && w.linked(s, o)
+	})
 }
 
 // blind reports whether a check hides that a resource of a service is broken.
@@ -248,6 +261,7 @@ func (h *host) noteReset() {
 	}
 	for _, s := range w.services {
 		s.clients.repeats = nil // those that follow are the reset's doing
+		s.clients.triedOn = slices.DeleteFunc(s.clients.triedOn, func(o *host) bool { return o == h })
 	}
 	from := max(w.sim.Now()-resetWindow, w.disturbedAt)
 	h.resets = append(slices.DeleteFunc(h.resets, func(t time.Duration) bool { return t < from }), w.sim.Now())

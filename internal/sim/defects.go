@@ -255,7 +255,8 @@ func (w *world) reviveServices() {
 			continue
 		case x.State == api.ServiceFailed && w.stopsWork(s, cmp.Or(w.host(x.LastOwner), h)):
 			w.sendRequest(h, state.Disable{Service: x.Name})
-		case x.State == api.ServiceDisabled:
+		case x.State == api.ServiceDisabled,
+			x.State == api.ServiceStopped && x.Failures.Count > 0 && w.res.Counts["resets"] > 1: // it may be barred
 			w.sendRequest(h, state.Enable{Service: x.Name, ByDomain: true})
 		case x.Flags&api.FlagPartial != 0:
 			w.sendRequest(h, state.Convalesce{Service: x.Name})

@@ -45,8 +45,8 @@ func (w *world) checkEndured() {
 			continue
 		case x.State == api.ServiceFailed:
 			w.checkUnfenced(&st, s, w.host(x.LastOwner))
-		case s.disables && x.Flags&api.FlagPartial != 0: // such a policy moves nothing
-			w.checkWithoutExtras(&st, s)
+		case s.disables && x.Flags&api.FlagPartial != 0:
+			continue // such a policy moves nothing
 		case x.State != api.ServiceDisabled || !s.disables && !s.userDisable:
 			w.checkElsewhere(&st, s, x)
 			w.checkWithoutExtras(&st, s)
