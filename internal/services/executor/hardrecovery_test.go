@@ -81,3 +81,28 @@ func TestHardRecovery_OneAtATime(t *testing.T) {
 	r.want("1: reboot")
 	r.wantState(3, "web stopping on 1", "db failed")
 }
+
+// A node is not fenced again and again for a service that never holds there, until a person asks for that node.
+func TestHardRecovery_NotAgainAndAgain(t *testing.T) {
+	t.Parallel()
+	r := fenceable(t, hardWeb)
+	r.fails["1: start web"], r.fails["2: start web"], r.fails["3: start web"] = true, true, true
+	r.ask(3, "restart", "web", 0)
+	reboots := 0
+	for range 6 {
+		if slices.Contains(r.did, "1: reboot") {
+			reboots, r.did = reboots+1, nil
+			r.fail(1)
+			r.fence(1)
+			r.boot(1)
+		}
+		r.wait(state.RetryAfter)
+	}
+	if reboots != 2 {
+		t.Errorf("node 1 was fenced %d times, want 2", reboots)
+	}
+	r.wantState(2, "web stopped")
+	clear(r.fails)
+	r.ask(3, "enable", "web", 1)
+	r.wantState(2, "web started on 1")
+}

@@ -60,6 +60,7 @@ const (
 	LowerScore
 	LessPreferredAtStart
 	WorseForOthers
+	FencedTwice
 )
 
 var verdictTexts = [...]string{
@@ -85,6 +86,7 @@ var verdictTexts = [...]string{
 	LowerScore:           "has a lower promotion score",
 	LessPreferredAtStart: "does not meet the preference for a start",
 	WorseForOthers:       "is worse for the services that name this one",
+	FencedTwice:          "was fenced for it twice within an hour",
 }
 
 // String returns the verdict as a phrase about a node, or "?" for one of a later release.

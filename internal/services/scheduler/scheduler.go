@@ -69,6 +69,8 @@ type Service struct {
 	Owner cluster.NodeID
 	// Tried are the nodes that must not get the service this time.
 	Tried []cluster.NodeID
+	// Barred are the nodes that were fenced for the service twice in vain.
+	Barred []cluster.NodeID
 	// Heir is the node that was chosen in advance to take the service over, or 0.
 	Heir cluster.NodeID
 	// Preferred is the node that a request names, or 0.
@@ -96,7 +98,7 @@ type serviceRule func(*planner, *Service, *Placement)
 var (
 	nodeRules    = []nodeRule{checkMembership, checkStandby, checkConfiguration}
 	serviceRules = []serviceRule{
-		refuseTried, tieCopy, scoreByDomain, keepExclusiveAlone, // which nodes may run it
+		refuseTried, tieCopy, refuseBarred, scoreByDomain, keepExclusiveAlone, // which nodes may run it
 		judge, refuseUnmet, refuseIneligible, refuseFull,
 		rankByPrefer, rankByPromotionScore, rankByPreferAtStart, // which of them is the best
 		rankByScore, rankByDependents, rankByLoad,

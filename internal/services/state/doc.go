@@ -36,6 +36,7 @@
 //	failure.go       how often a service has failed, and how long it pauses
 //	subtree.go       a failure of a part of a service
 //	hardrecovery.go  a node that cannot stop a service is fenced
+//	bar.go           and is not fenced for it again and again
 //	probe.go         a virtual machine may have been moved by hand
 //	refresh.go       after a freeze or a disarm, all nodes are asked what runs
 //	verdict.go       what follows from their answers

@@ -44,6 +44,8 @@ type Series struct {
 	rounds uint8
 	// failedOn has the nodes where it has failed since then.
 	failedOn []nodeFailures
+	// fencings outlive both; see bar.go.
+	fencings []fencing
 }
 
 // nodeFailures describes the failures of a service on one node.
@@ -55,6 +57,8 @@ type nodeFailures struct {
 	size uint16
 	// broken says that the node is not tried again in this round.
 	broken bool
+	// lapsed says that a start or a repair there has not held. It outlasts the streak, which a retry begins anew.
+	lapsed bool
 }
 
 // on returns the failures on a node, or nil.
@@ -149,6 +153,7 @@ func (s *State) countFailedCheck(r *Record, size uint16) {
 		x.size, x.streak = size, 0
 	}
 	x.streak = min(x.streak+1, longestStreak)
+	x.lapsed = x.lapsed || x.streak > 1
 }
 
 // streakLimit returns the failure in a row at which a service leaves its node.
@@ -192,13 +197,14 @@ func (r *Record) AwaitsProof() bool {
 	if r.Lack.Retried {
 		return r.streakOn(r.Owner) > 0
 	}
-	return len(r.failedOn) > 0 || r.rounds > 0
+	return len(r.failedOn) > 0 || r.rounds > 0 || r.wasFenced(r.Owner)
 }
 
 // held takes the owner's word that what runs of a service has held.
 func (s *State) held(r *Record) {
 	if !r.Lack.Retried {
 		r.forgive()
+		r.forgetFencing(r.Owner)
 	} else if x := r.on(r.Owner); x != nil {
 		x.streak = 0
 	}
@@ -217,7 +223,7 @@ func (r *Record) repeats() bool {
 	switch {
 	case r.Owner == 0 && r.Task == NoTask:
 		return r.rounds > 1 && r.State == api.ServiceStopped && r.RetryAt != 0
-	case r.streakOn(r.Owner) > 1:
+	case r.on(r.Owner) != nil && r.on(r.Owner).lapsed:
 		return true
 	case r.State == api.ServiceStarted:
 		return r.rounds > 1 && r.Lack.Retried
@@ -260,8 +266,9 @@ func (w *writer) failures(r *Record) {
 		w.Node(x.node)
 		w.U8(x.streak)
 		w.U16(x.size)
-		w.Bool(x.broken)
+		w.bits(x.broken, x.lapsed)
 	}
+	w.fencings(r.fencings)
 	w.lack(r.Lack)
 	w.U8(uint8(r.Repair))
 	w.Text(r.ownRecovery)
@@ -270,7 +277,10 @@ func (w *writer) failures(r *Record) {
 func (r *reader) failures(x *Record) {
 	x.Failures, x.FailingSince, x.FailedAt, x.rounds = r.U32(), r.I64(), r.I64(), r.U8()
 	for range r.Count(maxNodes, 8) {
-		x.failedOn = append(x.failedOn, nodeFailures{r.Node(), r.U8(), r.U16(), r.Bool()})
+		f := nodeFailures{node: r.Node(), streak: r.U8(), size: r.U16()}
+		r.bits(&f.broken, &f.lapsed)
+		x.failedOn = append(x.failedOn, f)
 	}
+	x.fencings = r.fencings()
 	x.Lack, x.Repair, x.ownRecovery = r.lack(), Repair(r.U8()), r.Text()
 }

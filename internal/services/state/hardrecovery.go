@@ -77,6 +77,7 @@ func (s *State) cancelStartsBeside(r *Record, id cluster.NodeID) {
 func (s *State) fenceOwner(r *Record) {
 	n := s.Node(r.Owner)
 	s.countFailure(r)
+	s.noteFencing(r)
 	n.Joined, s.out.SoleAffected, s.out.ToFence = false, nil, r
 	if r.Task == NoTask {
 		s.cause = "status check of " + r.Name + " failed" + s.agentReason

@@ -33,11 +33,11 @@ func (s *State) schedulerNodesWithout(lost cluster.NodeID) []scheduler.Node {
 	return slices.DeleteFunc(s.schedulerNodes(), func(n scheduler.Node) bool { return n.ID == lost })
 }
 
-// configured describes a service by its configuration alone, as one that runs nowhere.
+// configured describes a service by its configuration and its barred nodes, as one that runs nowhere.
 // It leaves the dependency out: that says when a service may start, not where.
 func (s *State) configured(r *Record, o outlook) scheduler.Service {
 	p := s.PolicyOf(r)
-	service := scheduler.Service{Name: r.Name, Exclusive: p.Exclusive}
+	service := scheduler.Service{Name: r.Name, Exclusive: p.Exclusive, Barred: s.barredNodes(r)}
 	if s.relations.inUse {
 		service.Copy, service.Only, service.Uses, service.Standing = p.CopyOf != "", p.CopyOn, p.Uses, s.standing(r, o)
 	}
@@ -224,6 +224,8 @@ func (s *State) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 			w.For, w.On = api.WaitForStandby, name
 		case c.Verdict == scheduler.OtherConfig:
 			w.For, w.On = api.WaitForConfig, name
+		case c.Verdict == scheduler.FencedTwice:
+			w.For, w.On = api.WaitForRetry, ""
 		case c.Occupied():
 			w.For, w.On = api.WaitForExclusive, name
 		case s.relations.copies[condition] != nil:

@@ -251,6 +251,7 @@ func (s *State) begin(r *Record, q pendingRequest) (res api.Result, done bool) {
 	}
 	if _, moves := q.request.(Relocate); q.from.Node != 0 && (r.Owner == 0 || moves) {
 		r.forgive() // a person may have repaired it
+		r.fencings = nil
 	}
 	switch req := q.request.(type) {
 	case Enable:
