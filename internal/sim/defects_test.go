@@ -119,10 +119,12 @@ func handSeeds(t testing.TB) func(seed uint64, trace bool) *Result {
 // TestDefects lets the actions of random configurations fail for good, and lie.
 func TestDefects(t *testing.T) {
 	t.Parallel()
-	if *allSeeds == 0 && *oneSeed < 0 {
-		return
+	_, counts := play(t, 4000, 40, defectSeeds(t))
+	for _, name := range []string{"green ends", "statuses in an outage", "statuses in a loop"} {
+		if counts[name] == 0 {
+			t.Errorf("%q never happened: the seeds do not test it", name)
+		}
 	}
-	play(t, 4000, 30, defectSeeds(t))
 }
 
 // TestByHand lets an administrator move services and roles while they are frozen, or the cluster is disarmed.
