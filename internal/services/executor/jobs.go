@@ -42,7 +42,8 @@ type job struct {
 	// one shortage does not cost the whole limit for each resource.
 	spentRetries retries
 	exit         int // of the last agent
-	// reason is what the last agent that failed had to say.
+	// culprit is the resource of the last agent that failed, and reason is what that agent had to say.
+	culprit   string
 	reason    string
 	abandoned bool   // the job was abandoned, and its agents were told to end
 	held      bool   // it is in jobTable.held
@@ -236,7 +237,7 @@ func (c *Core) agentEnded(ev AgentEnded) {
 	r.id, j.exit = 0, ev.Exit
 	j.recovered = j.recovered || r.step.Action == "recover"
 	if ev.Exit != 0 && !ev.Unknown && !parallelQuery {
-		j.reason = state.OneLine(ev.Reason)
+		j.culprit, j.reason = r.step.Node.ID(), state.OneLine(ev.Reason)
 	}
 	if j.abandoned {
 		c.closeIfIdle(j)

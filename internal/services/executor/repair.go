@@ -38,7 +38,10 @@ func (c *Core) statusDone(j *job, res resource.Result) {
 	case j.recovered && c.countsFailures():
 		c.reportCheckFailed(l, j.reason)
 		l.report.Code = state.CodeRecovered
+	default:
+		return
 	}
+	j.service.report.Resource = state.OneLine(j.culprit)
 }
 
 // forReport shortens the names of what is missing, so that they fit into a message.

@@ -153,6 +153,19 @@ func TestFailures_WhatHasHeldDoesNotCount(t *testing.T) {
 	}
 }
 
+func TestFailures_EachResourceHasItsStreak(t *testing.T) {
+	t.Parallel()
+	for _, subtree := range []string{"", critical} {
+		r := newRig(t, 2, chain("", subtree, subtree))
+		for _, name := range []string{"ip", "db", "exporter", "ip", "db", "exporter"} {
+			r.once(name)
+		}
+		r.wantState(1, "web started on 1")
+		r.once("db")
+		r.wantState(1, "web started on 2")
+	}
+}
+
 func TestFailures_LimitsOfTheFile(t *testing.T) {
 	t.Parallel()
 	const five = `__max_restarts="5" __restart_expire_time="1y" `

@@ -31,6 +31,8 @@ const (
 	firstPause = 10
 	// impatientRounds is the round from which on news of other services no longer end a pause. Ours.
 	impatientRounds = 3
+	// maxCulprits bounds nodeFailures.culprits. Ours: enough for some resources that fail in turn.
+	maxCulprits = 8 * longestStreak
 	// wholeService is nodeFailures.size for a failure that is not confined to subtrees.
 	wholeService = math.MaxUint16
 )
@@ -51,7 +53,9 @@ type Series struct {
 // nodeFailures describes the failures of a service on one node.
 type nodeFailures struct {
 	node cluster.NodeID
-	// streak counts the failed checks in a row that followed a start or a repair which had not held.
+	// culprits has the resource of each check that has failed since the service last held, oldest first.
+	culprits []string
+	// streak says how often the last of them is in that list.
 	streak uint8
 	// size is how many critical resources the failures concern, or wholeService.
 	size uint16
@@ -143,16 +147,20 @@ func (s *State) countFailedStart(r *Record, size uint16) {
 	x.size, x.broken = size, size > 0
 }
 
-// countFailedCheck counts a failed check that concerns so many critical resources.
-func (s *State) countFailedCheck(r *Record, size uint16) {
+// countFailedCheck counts a failed check of the resource culprit, which concerns so many critical resources. Each
+// resource has its own streak: three servers that die once each are no reason to leave a node.
+func (s *State) countFailedCheck(r *Record, culprit string, size uint16) {
 	x := s.countFailure(r)
 	if size == 0 {
 		return // it never moves the service
 	}
-	if size > x.size { // it is not to blame for the failures of a smaller part
-		x.size, x.streak = size, 0
+	x.culprits = append(x.culprits[max(0, len(x.culprits)+1-maxCulprits):], culprit)
+	x.size, x.streak = size, 0
+	for _, other := range x.culprits {
+		if other == culprit {
+			x.streak++
+		}
 	}
-	x.streak = min(x.streak+1, longestStreak)
 	x.lapsed = x.lapsed || x.streak > 1
 }
 
@@ -206,7 +214,7 @@ func (s *State) held(r *Record) {
 		r.forgive()
 		r.forgetFencing(r.Owner)
 	} else if x := r.on(r.Owner); x != nil {
-		x.streak = 0
+		x.culprits, x.streak = nil, 0
 	}
 }
 
@@ -264,6 +272,7 @@ func (w *writer) failures(r *Record) {
 	w.Count(len(r.failedOn))
 	for _, x := range r.failedOn {
 		w.Node(x.node)
+		w.texts(x.culprits)
 		w.U8(x.streak)
 		w.U16(x.size)
 		w.bits(x.broken, x.lapsed)
@@ -277,7 +286,7 @@ func (w *writer) failures(r *Record) {
 func (r *reader) failures(x *Record) {
 	x.Failures, x.FailingSince, x.FailedAt, x.rounds = r.U32(), r.I64(), r.I64(), r.U8()
 	for range r.Count(maxNodes, 8) {
-		f := nodeFailures{node: r.Node(), streak: r.U8(), size: r.U16()}
+		f := nodeFailures{node: r.Node(), culprits: r.texts(), streak: r.U8(), size: r.U16()}
 		r.bits(&f.broken, &f.lapsed)
 		x.failedOn = append(x.failedOn, f)
 	}

@@ -103,9 +103,11 @@ type ReportMsg struct {
 	// Reason is the last error line of the agent that failed. With OK, an heir says here how long its takeover took.
 	Reason string
 	// Lack is what the service runs without after a start or a repair. For a failed check, it is set if a repair of
-	// those subtrees would do. Lack and Recovery came with RolesVersion.
+	// those subtrees would do. It and the fields below came with RolesVersion.
 	Lack resource.Lack
-	// Recovery is the recovery policy of the resource whose check has failed, or "" for that of the service.
+	// Resource is the ID of the resource whose check has failed, or "" if that is not known.
+	Resource string
+	// Recovery is the recovery policy of that resource, or "" for that of the service.
 	Recovery string
 }
 

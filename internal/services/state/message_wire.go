@@ -92,6 +92,7 @@ func (m ReportMsg) Encode(s Stamp) []byte {
 	w.Text(m.Reason)
 	if w.Version >= RolesVersion {
 		w.lack(m.Lack)
+		w.Text(m.Resource)
 		w.Text(m.Recovery)
 	}
 	return w.Bytes()
@@ -103,7 +104,7 @@ func (r *reader) reportMsg() ReportMsg {
 		Reason: r.Text(),
 	}
 	if r.Version >= RolesVersion {
-		m.Lack, m.Recovery = r.lack(), r.Text()
+		m.Lack, m.Resource, m.Recovery = r.lack(), r.Text(), r.Text()
 	}
 	if m.Kind == NoReport || m.Kind >= reportCount {
 		r.Fail("report %d", m.Kind)

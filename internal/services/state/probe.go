@@ -113,7 +113,7 @@ func (s *State) continueAfterProbes(r *Record) {
 	switch {
 	case target == 0:
 		// What follows its stop need not look again.
-		s.countFailedCheck(r, wholeService)
+		s.countFailedCheck(r, r.Name, wholeService)
 		s.stop(r, AfterStopRecover, api.ServiceRecoverable)
 	case r.Removed:
 		s.dropRecord(r)

@@ -15,22 +15,22 @@ func (s *State) checkFailed(r *Record, m ReportMsg) {
 	s.cause = "status check of " + r.Name + " failed" + s.agentReason
 	switch p := s.PolicyOf(r); {
 	case m.Code == CodeRecovered && !s.LastChance(r.Name):
-		s.countFailedCheck(r, wholeService)
+		s.countFailedCheck(r, m.Resource, wholeService)
 		s.addDecision(Decision{
 			Service: r.Name, From: r.State, To: r.State, Why: "it was put right in place" + r.ordinal(),
 		})
 		r.Epoch++ // the report is taken
 		r.FailureReason = ""
 	case m.Lack.Subtrees != "":
-		s.subtreesFailed(r, m.Lack)
+		s.subtreesFailed(r, m.Resource, m.Lack)
 	case s.beginProbes(r, 0):
 		return
 	case p.CopyOf != "" && (m.Code == CodeGiveUp || p.Sensor):
-		s.countFailedCheck(r, wholeService)
+		s.countFailedCheck(r, m.Resource, wholeService)
 		s.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopped, Why: "it is tried again later"})
 		s.leaveOwner(r)
 	default:
-		s.countFailedCheck(r, wholeService)
+		s.countFailedCheck(r, m.Resource, wholeService)
 		r.ownRecovery = m.Recovery
 		s.stop(r, AfterStopRecover, api.ServiceRecoverable)
 	}

@@ -29,12 +29,12 @@ func (s *State) repair(r *Record, what Repair) {
 }
 
 // subtreesFailed takes the next step after a failed check that is confined to subtrees.
-func (s *State) subtreesFailed(r *Record, damage resource.Lack) {
+func (s *State) subtreesFailed(r *Record, culprit string, damage resource.Lack) {
 	size := damage.Critical
 	if size == r.Lack.Critical { // those were left out before
 		size = 0
 	}
-	s.countFailedCheck(r, size)
+	s.countFailedCheck(r, culprit, size)
 	what, why := RepairFailed, "restarts only "+damage.Subtrees
 	if !damage.Retried {
 		why = "stops only " + damage.Subtrees
