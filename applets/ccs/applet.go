@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/urfave/cli/v2"
 
@@ -351,8 +352,9 @@ func (t *tool) create(place string, old *xmldoc.Document, name string) (*xmldoc.
 		return nil, fail("ccs: %s already exists: -i replaces it", place)
 	}
 	doc := config.Create(place, name, 0, false, "")
-	if i := slices.IndexFunc(config.Validate(doc, config.Options{}).Issues,
-		func(i config.Issue) bool { return i.Class == config.Schema }); i >= 0 {
+	malformed := func(i config.Issue) bool { return i.Class == config.Schema }
+	if slices.ContainsFunc(config.Validate(doc, config.Options{}).Issues, malformed) ||
+		utf8.RuneCountInString(name) > config.ShortClusterName {
 		return nil, fail("ccs: no cluster can be called '%s': a name has 1 to 15 characters", name)
 	}
 	if old != nil {

@@ -72,8 +72,10 @@ func (d *elemDef) attr(name string) *attrDef {
 
 // The limits of names and votes.
 const (
-	// maxClusterName is the longest cluster name in characters (cman(5)).
-	maxClusterName = 15
+	// MaxClusterName is the longest cluster name in characters: the kernel's DLM has 64 bytes for it, with the end mark.
+	MaxClusterName = 63
+	// ShortClusterName is the longest one that cman(5) and release 0.1.0 take.
+	ShortClusterName = 15
 	// maxAltNames is how many further links a node can have: knet has eight
 	// (corosync.conf(5), linknumber).
 	maxAltNames = 7
@@ -141,7 +143,7 @@ func newGrammar(rules resource.Rules) *grammar {
 	g := &grammar{defs: map[string]*elemDef{}, rules: rules}
 	g.add("cluster", &elemDef{
 		attrs: []attrDef{
-			{name: "name", typ: shortText, max: maxClusterName, required: true},
+			{name: "name", typ: shortText, max: MaxClusterName, required: true},
 			{name: "config_version", typ: natural, required: true},
 		},
 		children: append(append(append(

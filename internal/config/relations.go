@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -31,6 +32,10 @@ func newWord(e *xmldoc.Element) string {
 	}
 	var attrs []string
 	switch e.Name {
+	case "cluster":
+		if e.Parent == nil && utf8.RuneCountInString(e.Get("name")) > ShortClusterName {
+			return "a cluster name of more than 15 characters"
+		}
 	case "promote", "postgres", "ping", "attribute", "qdevice":
 		return "<" + e.Name + ">"
 	case "clusternode":
@@ -147,7 +152,8 @@ func (k *relationChecker) syntax(n *resource.Node) {
 		_, err := resource.ParseConditions(valueOf(n, attr))
 		if err != nil {
 			k.add(Contradiction, n.Elem, attr, clip(err.Error()),
-				"service:NAME, vm:NAME, ATTRIBUTE or ATTRIBUTE=VALUE, each with or without ! in front")
+				"service:NAME, vm:NAME, ATTRIBUTE, ATTRIBUTE=VALUE, or any(A,B) or all(A,B) of attributes, "+
+					"each with or without ! in front")
 		}
 	}
 	_, err := resource.ParseAmounts(valueOf(n, "uses"))

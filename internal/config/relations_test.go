@@ -155,4 +155,9 @@ func TestNewWord(t *testing.T) {
 			t.Errorf("%s %s: got %q, want %q", tc.node, tc.rm, got, tc.want)
 		}
 	}
+	for name, isNew := range map[string]bool{"fifteen-letters": false, "sixteen-letters-": true} {
+		if got := Decode(Create("", name, 0, false, "")).NewWord(); (got != "") != isNew {
+			t.Errorf("the cluster %s: got %q", name, got)
+		}
+	}
 }

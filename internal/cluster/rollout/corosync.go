@@ -20,12 +20,11 @@ import (
 
 // The limits of the overrides, from cman_tool(8) and cman(5).
 const (
-	maxVotes       = 255
-	maxExpected    = 1 << 16
-	maxPort        = 65535
-	maxNodeID      = 4096
-	maxNodeName    = 65
-	maxClusterName = 15
+	maxVotes    = 255
+	maxExpected = 1 << 16
+	maxPort     = 65535
+	maxNodeID   = 4096
+	maxNodeName = 65
 )
 
 // writeCorosync writes corosync.conf for the node named local, unless the administrator maintains it.
@@ -105,8 +104,8 @@ func (op *operation) applyOverrides(conf *config.Config, o *corosyncconf.Options
 	}
 	name, node := cmp.Or(given.ClusterName, getenv("CMAN_CLUSTER_NAME")), conf.Node(o.Local)
 	switch {
-	case len(name) > maxClusterName:
-		return fmt.Errorf("%w. It must be %d characters or fewer", errLongClusterName, maxClusterName)
+	case len(name) > config.ShortClusterName && name != conf.Name:
+		return fmt.Errorf("%w. It must be %d characters or fewer", errLongClusterName, config.ShortClusterName)
 	case name != "" && name != conf.Name:
 		return fmt.Errorf("the cluster is called %s in %s, and no daemon would work in %s: change the name there",
 			conf.Name, op.file(), name)
