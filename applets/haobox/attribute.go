@@ -54,8 +54,12 @@ func (t tool) listAttributes(c *cli.Context) error {
 	if err != nil {
 		return failed(c, err)
 	}
+	waiting, err := t.waitingAttributes(c)
+	if err != nil {
+		return failed(c, err)
+	}
 	if len(all) == 0 {
-		return t.result(c, []api.Attribute{}, "No attribute is set.\n")
+		return t.result(c, []api.Attribute{}, "No attribute is set.\n"+waiting)
 	}
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
@@ -64,7 +68,24 @@ func (t tool) listAttributes(c *cli.Context) error {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", cmp.Or(a.Node, "(cluster)"), a.Name, a.Lifetime, a.Value)
 	}
 	_ = table.Flush() // a strings.Builder takes everything
-	return t.result(c, all, text.String())
+	return t.result(c, all, text.String()+waiting)
+}
+
+// waitingAttributes returns a line for each change that waits for the delay of its attribute.
+func (t tool) waitingAttributes(c *cli.Context) (string, error) {
+	all, err := t.daemons().Dampenings(c.Context)
+	var text strings.Builder
+	for _, d := range all {
+		for _, x := range d.Waiting {
+			what := fmt.Sprintf("becomes %q", x.Value)
+			if x.Delete {
+				what = "is removed"
+			}
+			fmt.Fprintf(&text, "%s of %s %s in %d s, unless it changes again on a node.\n", d.Name, x.Node, what,
+				max(d.DueAt-t.env.Clock.Now().Unix(), 0))
+		}
+	}
+	return text.String(), err
 }
 
 // namedAttribute returns name and node of the attribute on a command line with so many operands.

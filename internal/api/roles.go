@@ -100,6 +100,9 @@ type SetAttribute struct {
 	Attribute
 	// Delete removes the attribute of that lifetime. It succeeds if there is none.
 	Delete bool `json:"delete,omitempty"`
+	// Dampened lets the change wait for the delay of the attribute, if it has one; see Dampening. Otherwise it counts
+	// at once.
+	Dampened bool `json:"dampened,omitempty"`
 	// AwaitSaved also waits until this node has saved the change, and sets Answer.Unsaved if it cannot. OCF agents
 	// leave it out: a slow disk must not fail their checks.
 	AwaitSaved bool `json:"await_saved,omitempty"`
@@ -110,7 +113,7 @@ func (c Client) Attributes(ctx context.Context) ([]Attribute, error) {
 	return get[[]Attribute](ctx, c, RGManager, "/v1/attributes")
 }
 
-// SetAttribute changes a node attribute. When it returns ResultOK, Attributes has the change.
+// SetAttribute changes a node attribute. When it returns ResultOK, Attributes or Dampenings has the change.
 func (c Client) SetAttribute(ctx context.Context, s SetAttribute) (Answer, error) {
 	return post[Answer](ctx, c, RGManager, "/v1/attributes", s)
 }

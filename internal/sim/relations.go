@@ -76,15 +76,19 @@ func (w *world) holds(c resource.Condition, h *host) bool {
 			return o.family == c.Service && (o.node == h.id || o.clients.servedOn == h.id)
 		})
 	}
-	value, set := "", false
-	if h.rgmanager != nil {
-		for _, a := range h.rgmanager.Core().Attributes() {
-			if a.Name == c.Attribute && a.Node == h.name && !set {
-				value, set = a.Value, true
+	return c.Holds(func(name string) (string, bool) {
+		if name == resource.NodeNameAttribute {
+			return h.name, true
+		}
+		if h.rgmanager != nil {
+			for _, a := range h.rgmanager.Core().Attributes() {
+				if a.Name == name && a.Node == h.name {
+					return a.Value, true
+				}
 			}
 		}
-	}
-	return c.Not != (set && (value == c.Value || c.Value == "" && value != "0"))
+		return "", false
+	})
 }
 
 // fits reports whether the relations of a stopped service let it start on a host. A failed service may be anywhere.

@@ -59,6 +59,8 @@ func conditionsText(list []resource.Condition, between string) string {
 		switch {
 		case c.Service != "":
 			texts[i] = c.Service + is + "started"
+		case c.Combination != "":
+			texts[i] = combinationText(c)
 		case c.Value != "":
 			texts[i] = c.Attribute + is + c.Value
 		case c.Not:
@@ -68,6 +70,17 @@ func conditionsText(list []resource.Condition, between string) string {
 		}
 	}
 	return strings.Join(texts, between)
+}
+
+func combinationText(c resource.Condition) string {
+	parts, between := c.Combination.Parts(), " or "
+	if c.Combination.NeedsAll() != c.Not {
+		between = " and "
+	}
+	for i := range parts {
+		parts[i].Not = parts[i].Not != c.Not
+	}
+	return "(" + conditionsText(parts, between) + ")"
 }
 
 // copyFailure says what follows a failed check of a copy.

@@ -253,6 +253,14 @@ func (t *translation) place(s *service) {
 func (t *translation) condition(s *service, x step, c resource.Condition, score int) {
 	other := t.find(c.Service)
 	switch {
+	case c.Combination != "":
+		name := "prefers-"
+		if score == infinity {
+			name, score, c.Not = "needs-", -infinity, !c.Not
+		}
+		for _, tests := range disjointCases(c) {
+			t.locate(x, name+c.Attributes()[0], score, rule{"and", tests})
+		}
 	case c.Service == "" && score == infinity: // a score of INFINITY would forbid no node
 		c.Not = !c.Not
 		t.locate(x, "needs-"+c.Attribute, -infinity, attributeRule(c))
@@ -292,6 +300,41 @@ func attributeRule(c resource.Condition) rule {
 		return rule{"and", []expression{test("defined", ""), test("ne", "0")}}
 	}
 	return rule{"or", []expression{test("not_defined", ""), test("eq", "0")}}
+}
+
+// disjointCases returns lists of tests. Where a condition on attributes holds, all tests of exactly one list do. So each
+// list can be a constraint of its own, and no rule is nested, which crm cannot write.
+func disjointCases(c resource.Condition) (cases [][]expression) {
+	if c.Combination == "" {
+		r := attributeRule(c)
+		switch {
+		case r.join != "or":
+			return [][]expression{r.tests}
+		case c.Value != "": // "ne" is also true without the attribute
+			return [][]expression{r.tests[1:]}
+		}
+		return [][]expression{r.tests[:1], r.tests[1:]}
+	}
+	both := func(a, b [][]expression) (all [][]expression) {
+		for _, x := range a {
+			for _, y := range b {
+				all = append(all, slices.Concat(x, y))
+			}
+		}
+		return all
+	}
+	// undecided are the cases in which the parts so far leave the answer open.
+	undecided, all := [][]expression{nil}, c.Combination.NeedsAll()
+	for _, part := range c.Combination.Parts() {
+		deciding := part
+		deciding.Not, part.Not = part.Not != all, part.Not == all
+		cases = append(cases, both(undecided, disjointCases(deciding))...)
+		undecided = both(undecided, disjointCases(part))
+	}
+	if all != c.Not {
+		return undecided
+	}
+	return cases
 }
 
 // relate adds what a service waits for, and what waits for it.

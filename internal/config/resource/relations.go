@@ -19,7 +19,9 @@ type Condition struct {
 	Not bool
 	// Service is "type:name" in a condition about a service, and otherwise "".
 	Service string
-	// Attribute is the name of a node attribute if Service is "".
+	// Combination joins several conditions on attributes, or is "".
+	Combination Combination
+	// Attribute is the name of a node attribute if Service and Combination are "".
 	Attribute string
 	// Value is what that attribute must be. With "" it must be set, and not be 0.
 	Value string
@@ -27,7 +29,7 @@ type Condition struct {
 
 // String returns the condition as cluster.conf has it.
 func (c Condition) String() string {
-	text := c.Service + c.Attribute
+	text := c.Service + string(c.Combination) + c.Attribute
 	if c.Value != "" {
 		text += "=" + c.Value
 	}
@@ -40,21 +42,28 @@ func (c Condition) String() string {
 // ParseConditions reads a list with blanks between its words. With an error it still returns the good words.
 func ParseConditions(list string) (all []Condition, err error) {
 	for _, word := range strings.Fields(list) {
-		rest, not := strings.CutPrefix(word, "!")
-		name, value, hasValue := strings.Cut(rest, "=")
-		typ, service, isService := strings.Cut(name, ":")
-		switch {
+		switch c, ok := parseCondition(word); {
 		case len(all) == MaxConditions:
 			return all, fmt.Errorf("there are more than %d conditions", MaxConditions)
-		case isService && !hasValue && service != "" && (typ == "service" || typ == "vm"):
-			all = append(all, Condition{Not: not, Service: name})
-		case !isService && IsAttributeName(name) && hasValue == (value != ""):
-			all = append(all, Condition{Not: not, Attribute: name, Value: value})
+		case ok:
+			all = append(all, c)
 		default:
 			err = fmt.Errorf("%q is not a condition", word)
 		}
 	}
 	return all, err
+}
+
+func parseCondition(word string) (c Condition, ok bool) {
+	rest, not := strings.CutPrefix(word, "!")
+	name, value, hasValue := strings.Cut(rest, "=")
+	switch typ, service, isService := strings.Cut(name, ":"); {
+	case isService:
+		return Condition{Not: not, Service: name}, !hasValue && service != "" && (typ == "service" || typ == "vm")
+	case IsAttributeName(name):
+		return Condition{Not: not, Attribute: name, Value: value}, hasValue == (value != "")
+	}
+	return Condition{Not: not, Combination: Combination(rest)}, Combination(rest).Parts() != nil
 }
 
 // Limits of node attributes, in bytes. Our choice: the longest values of OCF agents are lists of MariaDB's positions.

@@ -32,6 +32,9 @@ func (c *Core) housekeeping() {
 		c.broadcast(state.RequestMsg{Request: state.Arm{}})
 	}
 	c.awaitUnknownNodes()
+	if at := c.st.AttributesDueAt(); at != 0 && at <= c.now.Unix() {
+		c.broadcast(state.RetryMsg{})
+	}
 	for _, r := range c.st.OrderedRecords() {
 		if at := r.DueAt(); at != 0 && at <= c.now.Unix() {
 			c.broadcast(state.RetryMsg{})
@@ -85,6 +88,9 @@ func (c *Core) housekeepingDue(next *earliest) {
 			if at := r.DueAt(); at != 0 {
 				next.add(time.Unix(at+1, 0))
 			}
+		}
+		if at := c.st.AttributesDueAt(); at != 0 {
+			next.add(time.Unix(max(at, c.now.Unix()+1), 0))
 		}
 		if c.opt.AssumeIdle > 0 && len(c.st.UnknownNodes()) > 0 {
 			next.add(c.now.Add(time.Second))

@@ -188,3 +188,6 @@ func (c *Core) AwaitsHolding(service string) bool {
 
 // Attributes returns the node attributes.
 func (c *Core) Attributes() []api.Attribute { return c.st.Attributes() }
+
+// Dampenings returns the delays of the node attributes.
+func (c *Core) Dampenings() []api.Dampening { return c.st.Dampenings() }

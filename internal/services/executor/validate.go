@@ -322,6 +322,8 @@ type received struct {
 func (c *Core) client(ev Client) {
 	res := c.requestRefusal()
 	_, isAttribute := ev.Request.(state.SetAttribute)
+	_, isDampen := ev.Request.(state.Dampen)
+	isAttribute = isAttribute || isDampen
 	_, isPromote := ev.Request.(state.Promote)
 	if isAttribute && c.current() && !c.engine.lost && !c.shutdown.left {
 		res = api.ResultOK // agents write in their stops, also before a join and after the loss of quorum

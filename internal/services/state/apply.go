@@ -159,6 +159,7 @@ func (s *State) applyValidated(m ValidatedMsg) {
 
 // applyRetry considers the services whose RetryAt or MoveAt has come.
 func (s *State) applyRetry() {
+	s.releaseDue()
 	s.cause = "retry"
 	s.retryRefreshes(false)
 	for _, r := range s.OrderedRecords() {

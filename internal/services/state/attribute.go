@@ -30,6 +30,9 @@ func attributeKey(node, name string) string { return node + "/" + name }
 
 // Attribute returns the value of an attribute that counts for a node.
 func (s *State) Attribute(id cluster.NodeID, name string) (value string, set bool) {
+	if name == resource.NodeNameAttribute {
+		return s.NodeName(id), true
+	}
 	key := attributeKey(s.NodeName(id), name)
 	for _, table := range []Settings{s.transient, s.Settings} {
 		if c := table.Get(SettingAttribute, key); c.On {
@@ -76,41 +79,65 @@ func (s *State) setAttribute(q SetAttribute) api.Result {
 	} else if q.Lifetime != api.Forever {
 		return api.ResultInvalid
 	}
-	key := attributeKey(q.Node, q.Name)
-	old := table.Get(SettingAttribute, key)
+	c := api.AttributeChange{Node: q.Node, Delete: q.Delete}
+	if !q.Delete {
+		c.Value = q.Value
+	}
+	isNew := !q.Delete && table.Get(SettingAttribute, q.SettingName()).MadeAt == 0
 	switch {
 	case q.Node != "" && s.NodeNamed(q.Node) == nil:
 		return api.ResultNoNode
 	case !resource.IsAttributeName(q.Name) || len(q.Value) > resource.MaxAttributeValue:
 		return api.ResultInvalid
-	case old.On != q.Delete && (q.Delete || old.Value == q.Value):
-		return api.ResultOK
-	case old.MadeAt == 0 && table.count(SettingAttribute) >= maxAttributes:
+	case isNew && table.count(SettingAttribute) >= maxAttributes:
 		return api.ResultFail
+	case !s.hold(q, c) && differs(*table, q.Name, c):
+		s.changeAttribute(table, q.Name, c)
 	}
-	c := Setting{Name: key, What: SettingAttribute, On: !q.Delete, MadeAt: max(s.now, old.MadeAt+1)}
-	if c.On {
-		c.Value = q.Value
+	return api.ResultOK
+}
+
+// differs reports whether a change would change a table.
+func differs(table Settings, name string, c api.AttributeChange) bool {
+	old := table.Get(SettingAttribute, attributeKey(c.Node, name))
+	return old.On == c.Delete || old.Value != c.Value
+}
+
+// changeAttribute changes an attribute on some nodes at once: no service sees only a part of that.
+func (s *State) changeAttribute(table *Settings, name string, changes ...api.AttributeChange) {
+	var owners []string
+	ids := make([]cluster.NodeID, len(changes))
+	for i, c := range changes {
+		owners = append(owners, cmp.Or(c.Node, "the cluster"))
+		if n := s.NodeNamed(c.Node); n != nil {
+			ids[i] = n.ID
+		}
 	}
-	s.cause = "attribute " + q.Name + " of " + cmp.Or(q.Node, "the cluster") + " changed"
-	dependents := s.dependents(attributeSubject + q.Name)
-	var id cluster.NodeID
-	if q.Node != "" {
-		id = s.NodeNamed(q.Node).ID
-	}
-	before := make([]struct{ owner, node int64 }, len(dependents))
+	s.cause = "attribute " + name + " of " + strings.Join(owners, ", ") + " changed"
+	dependents := s.dependents(attributeSubject + name)
+	before := make([]map[cluster.NodeID]int64, len(dependents))
 	for i, r := range dependents {
-		before[i].owner, before[i].node = s.scoreOf(r, r.Owner), s.scoreOf(r, id)
+		before[i] = map[cluster.NodeID]int64{r.Owner: s.scoreOf(r, r.Owner)}
+		for _, id := range ids {
+			before[i][id] = s.scoreOf(r, id)
+		}
 	}
-	table.Merge(c)
+	for _, c := range changes {
+		key := attributeKey(c.Node, name)
+		table.Merge(Setting{
+			Name: key, What: SettingAttribute, On: !c.Delete, Value: c.Value,
+			MadeAt: max(s.now, table.Get(SettingAttribute, key).MadeAt+1),
+		})
+	}
 	s.transient = slices.DeleteFunc(s.transient, func(c Setting) bool { return !c.On })
 	s.out.SettingsChanged = s.out.SettingsChanged || table == &s.Settings
 	for i, r := range dependents {
-		s.noteRise(r, id, before[i].node)
-		s.followScore(r, before[i].owner)
+		for _, id := range ids {
+			s.noteRise(r, id, before[i][id])
+		}
+		s.followScore(r, before[i][r.Owner])
 	}
 	s.tell(changed, dependents...)
-	return api.ResultOK
 }
 
 // endAttributes removes the attributes of a node that last until a boot.
@@ -118,6 +145,9 @@ func (s *State) endAttributes(n *Node) {
 	s.transient = slices.DeleteFunc(s.transient, func(c Setting) bool {
 		return strings.HasPrefix(c.Name, attributeKey(n.Name, ""))
 	})
+	for _, d := range s.dampenings {
+		d.forget(n.Name)
+	}
 }
 
 func (t Settings) count(what SettingKind) (n int) {

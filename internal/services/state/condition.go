@@ -59,8 +59,7 @@ func (s *State) standing(r *Record, o outlook) func(cluster.NodeID, []scheduler.
 // A negated one counts until the end of its stop.
 func (s *State) holds(c condition, id cluster.NodeID, early bool, o outlook, earlier []scheduler.Placement) bool {
 	if c.Service == "" {
-		v, set := s.Attribute(id, c.Attribute)
-		return c.Not != (set && (v == c.Value || c.Value == "" && v != "0"))
+		return c.Holds(func(name string) (string, bool) { return s.Attribute(id, name) })
 	}
 	x := s.On(c.Service, id)
 	if x == nil {

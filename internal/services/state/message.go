@@ -126,7 +126,7 @@ type LeavingMsg struct{}
 // quorum cannot hand its services over, and one that leaves in order is not fenced, so nothing else would free them.
 type ReleaseMsg []string
 
-// RetryMsg says that Record.RetryAt of some service has come.
+// RetryMsg says that Record.RetryAt of some service has come, or State.AttributesDueAt.
 type RetryMsg struct{}
 
 // PingMsg proves to a node that was paused that it is still a member, by coming back.

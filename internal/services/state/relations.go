@@ -242,8 +242,8 @@ func newRelationIndex(p *Policy) relationIndex {
 		}
 		subjects := s.leaders()
 		for _, c := range slices.Concat(s.Require, s.Prefer) {
-			if c.Service == "" {
-				subjects = append(subjects, attributeSubject+c.Attribute)
+			for _, name := range c.Attributes() {
+				subjects = append(subjects, attributeSubject+name)
 			}
 		}
 		for _, role := range s.Roles {
@@ -314,9 +314,9 @@ func (w *writer) relations(p *ServicePolicy) {
 	for _, list := range [][]condition{p.Require, p.Prefer, p.PreferAtStart} {
 		w.Count(len(list))
 		for _, c := range list {
-			w.bits(c.Not, c.soft)
+			w.bits(c.Not, c.soft, c.Combination != "")
 			w.Text(c.Service)
-			w.Text(c.Attribute)
+			w.Text(c.Attribute + string(c.Combination))
 			w.Text(c.Value)
 		}
 	}
@@ -337,8 +337,12 @@ func (r *reader) relations(p *ServicePolicy) {
 	for _, list := range []*[]condition{&p.Require, &p.Prefer, &p.PreferAtStart} {
 		for range r.Count(maxServices, 7) {
 			var c condition
-			r.bits(&c.Not, &c.soft)
+			var combined bool
+			r.bits(&c.Not, &c.soft, &combined)
 			c.Service, c.Attribute, c.Value = r.Text(), r.Text(), r.Text()
+			if combined {
+				c.Attribute, c.Combination = "", resource.Combination(c.Attribute)
+			}
 			*list = append(*list, c)
 		}
 	}

@@ -28,6 +28,7 @@ const (
 	requestPromote
 	requestRefresh
 	requestPreview
+	requestDampen
 )
 
 func (q Enable) write(w *writer) {
@@ -130,7 +131,7 @@ func (q SetAttribute) write(w *writer) {
 	w.Text(q.Name)
 	w.Text(q.Value)
 	w.Text(string(q.Lifetime))
-	w.Bool(q.Delete)
+	w.bits(q.Delete, q.Dampened)
 }
 
 func (q Promote) write(w *writer) {
@@ -198,7 +199,11 @@ func (r *reader) optionalRequest() Request {
 	switch {
 	case kind == requestSetAttribute && r.Version >= RolesVersion:
 		a := api.Attribute{Node: r.Text(), Name: r.Text(), Value: r.Text(), Lifetime: api.Lifetime(r.Text())}
-		return SetAttribute{Attribute: a, Delete: r.Bool()}
+		q := SetAttribute{Attribute: a}
+		r.bits(&q.Delete, &q.Dampened)
+		return q
+	case kind == requestDampen && r.Version >= RolesVersion:
+		return Dampen{Name: r.Text(), Seconds: r.I64()}
 	case kind == requestPromote && r.Version >= RolesVersion:
 		return Promote{r.Text(), r.Node(), r.Bool(), r.Text()}
 	case kind == requestRefresh && r.Version >= RolesVersion:

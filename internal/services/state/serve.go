@@ -67,6 +67,8 @@ func (s *State) serveCluster(from requester, q Request) api.Result {
 		s.preview()
 	case SetAttribute:
 		return s.setAttribute(q)
+	case Dampen:
+		return s.dampen(q)
 	}
 	return api.ResultOK
 }

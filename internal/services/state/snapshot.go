@@ -49,6 +49,7 @@ func (s *State) write(withTexts bool) []byte {
 	w.settings(s.Settings)
 	if w.Version >= RolesVersion {
 		w.settings(s.transient)
+		w.dampenings(s.dampenings)
 	}
 	if !withTexts {
 		return w.Bytes()
@@ -246,7 +247,7 @@ func Restore(b []byte, newest uint8) (*State, error) {
 	s.DisarmedUntil = r.I64()
 	s.Settings = r.settings()
 	if r.Version >= RolesVersion {
-		s.transient = r.settings()
+		s.transient, s.dampenings = r.settings(), r.dampenings()
 	}
 	s.DisarmedBy = r.Text()
 	for range r.Count(MaxHistory, 36) {

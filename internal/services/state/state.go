@@ -30,6 +30,8 @@ type State struct {
 	Settings Settings
 	// transient has the node attributes that end with a boot.
 	transient Settings
+	// dampenings has the delays of those attributes, each name once, in the order in which they were first set.
+	dampenings []*dampening
 	// Ring is the sequence number of the ring of the last ViewMsg. It is 0 before the first one.
 	Ring uint64
 	// beganAt is the time of the first ViewMsg, in Unix seconds. It is 0 before, and never changes after.

@@ -72,8 +72,9 @@ func rolesMessages(at Stamp) [][]byte {
 			Problems: []resource.Problem{{Kind: "k", Text: "t", Remedy: "r", Minor: true}},
 			Digests:  []resource.Digest{{Name: "n", Sum: 9}}}, 3}.Encode(at),
 		NotifiedMsg{"j", "k", 9}.Encode(at), RequestMsg{10, Promote{"l", 11, true, "m"}}.Encode(at),
-		RequestMsg{12, SetAttribute{Attribute: attribute}}.Encode(at),
 		RequestMsg{13, Refresh{"n"}}.Encode(at), RequestMsg{14, Preview{}}.Encode(at),
+		RequestMsg{12, SetAttribute{Attribute: attribute, Dampened: true}}.Encode(at),
+		RequestMsg{13, Dampen{"p", 14}}.Encode(at),
 	}
 }
 

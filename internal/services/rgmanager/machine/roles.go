@@ -141,6 +141,24 @@ func (m *machine) attributes(r *http.Request) (any, error) {
 	return <-all, nil
 }
 
+// dampenings answers with the delays of the node attributes.
+func (m *machine) dampenings(r *http.Request) (any, error) {
+	all := make(chan []api.Dampening, 1)
+	if err := m.whenManaging(r.Context(), func() error { all <- m.Core().Dampenings(); return nil }); err != nil {
+		return nil, err
+	}
+	return <-all, nil
+}
+
+// dampen sets the delay of a node attribute.
+func (m *machine) dampen(ctx context.Context, in *api.Dampen) (any, error) {
+	if in.Name != "" && !resource.IsAttributeName(in.Name) || in.Seconds < 0 || in.Seconds > api.MaxDampening {
+		return nil, unixhttp.Refuse(http.StatusBadRequest,
+			fmt.Errorf("a delay needs the name of an attribute, and has 0 to %d seconds", api.MaxDampening))
+	}
+	return m.submitForAnswer(ctx, state.Dampen(*in))
+}
+
 // setAttribute changes a node attribute.
 func (m *machine) setAttribute(ctx context.Context, in *api.SetAttribute) (any, error) {
 	var err error

@@ -32,6 +32,8 @@ func (m *machine) registerRoutes() {
 	m.d.HandleFunc("POST /v1/promote", unixhttp.Take(m.promote))
 	m.d.HandleFunc("GET /v1/attributes", unixhttp.Answer(m.attributes))
 	m.d.HandleFunc("POST /v1/attributes", unixhttp.Take(m.setAttribute))
+	m.d.HandleFunc("GET /v1/attributes/dampenings", unixhttp.Answer(m.dampenings))
+	m.d.HandleFunc("POST /v1/attributes/dampenings", unixhttp.Take(m.dampen))
 	m.d.HandleFunc("POST /v1/lock", unixhttp.Take(m.lock))
 	m.d.HandleFunc("POST /v1/idle", unixhttp.Take(m.idle))
 	m.d.HandleFunc("GET /v1/changeover", unixhttp.Answer(m.changeover))

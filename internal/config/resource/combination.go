@@ -1,0 +1,85 @@
+package resource
+
+import (
+	"slices"
+	"strings"
+)
+
+// NodeNameAttribute is the attribute that every node has by itself. Its value is the name of the node.
+const NodeNameAttribute = "#uname"
+
+// MaxCombined is how many attributes one Combination may test. Our choice: an export writes up to 2^n rules for it.
+const MaxCombined = 8
+
+// Combination joins conditions on node attributes, as in "any(a,!b)" and "all(site=east,any(a,b))". It is kept as
+// text, so that conditions can be compared.
+type Combination string
+
+// Combine returns the condition that holds where one of some conditions does, or with all set, where each does.
+func Combine(all bool, parts []Condition) Condition {
+	if len(parts) == 1 {
+		return parts[0]
+	}
+	words := make([]string, len(parts))
+	for i, c := range parts {
+		words[i] = c.String()
+	}
+	join := "any("
+	if all {
+		join = "all("
+	}
+	return Condition{Combination: Combination(join + strings.Join(words, ",") + ")")}
+}
+
+// NeedsAll reports whether all parts must hold. Otherwise one is enough.
+func (c Combination) NeedsAll() bool { return strings.HasPrefix(string(c), "all(") }
+
+// Parts returns the conditions that it joins, or nil if it is malformed.
+func (c Combination) Parts() (parts []Condition) {
+	join, rest, _ := strings.Cut(string(c), "(")
+	if join != "any" && join != "all" || !strings.HasSuffix(rest, ")") || strings.Count(rest, ",") >= MaxCombined {
+		return nil
+	}
+	depth, from := 0, 0
+	for i, r := range rest {
+		last := i == len(rest)-1
+		switch {
+		case depth == 0 && (r == ',' || last):
+			part, ok := parseCondition(rest[from:i])
+			if !ok || part.Service != "" || strings.ContainsAny(part.Value, "(,)") {
+				return nil
+			}
+			parts, from = append(parts, part), i+1
+		case r == '(':
+			depth++
+		case r == ')':
+			depth--
+		}
+	}
+	if from != len(rest) || len(parts) < 2 {
+		return nil
+	}
+	return parts
+}
+
+// Attributes returns the names of the node attributes that a condition tests.
+func (c Condition) Attributes() (names []string) {
+	if c.Attribute != "" {
+		return []string{c.Attribute}
+	}
+	for _, part := range c.Combination.Parts() {
+		names = append(names, part.Attributes()...)
+	}
+	return names
+}
+
+// Holds reports whether a condition on attributes is true for a node. value looks up the attributes of that node.
+func (c Condition) Holds(value func(name string) (text string, set bool)) bool {
+	if c.Combination == "" {
+		v, set := value(c.Attribute)
+		return c.Not != (set && (v == c.Value || c.Value == "" && v != "0"))
+	}
+	all := c.Combination.NeedsAll()
+	decided := slices.ContainsFunc(c.Combination.Parts(), func(x Condition) bool { return x.Holds(value) != all })
+	return c.Not != (decided != all)
+}
