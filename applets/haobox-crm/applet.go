@@ -102,11 +102,16 @@ func explain(ctx context.Context, env platform.Env, args []string) error {
 func (t command) refuse(ctx context.Context, format string, args ...any) error {
 	text := fmt.Sprintf("%s: %s; haobox has only the part of this command that haobox-crm(8) describes", t.name,
 		fmt.Sprintf(format, args...))
+	t.log(ctx, text)
+	return exit.Errorf(exitUsage, "%s", text)
+}
+
+// log writes a warning into rgmanager's log, if an agent is the caller.
+func (t command) log(ctx context.Context, text string) {
 	if resource := t.env.Getenv("OCF_RESOURCE_INSTANCE"); resource != "" {
 		line := api.LogLine{Severity: platform.Severity(platform.LevelWarning), Text: "[ocf:" + resource + "] " + text}
 		_ = t.rgmanager.WithLimit(logLimit).Log(ctx, api.RGManager, line) // standard error has it in any case
 	}
-	return exit.Errorf(exitUsage, "%s", text)
 }
 
 func (t command) unreachable(err error) error {

@@ -8,11 +8,15 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -94,7 +98,7 @@ func (t command) attribute(c *cli.Context, name, section string) (err error) {
 		return t.refuse(c.Context, "there is no lifetime or section %q", section)
 	}
 	if c.Bool("delete") || c.IsSet("update") {
-		return t.write(c.Context, api.SetAttribute{Attribute: a, Delete: c.Bool("delete")})
+		return t.write(c.Context, api.SetAttribute{Attribute: a, Delete: c.Bool("delete"), Dampened: true})
 	}
 	all, err := t.named(c.Context, name)
 	if err != nil {
@@ -119,15 +123,17 @@ func (t command) attrdUpdater() *cli.App {
 		Flags: []cli.Flag{
 			valueFlag("the attribute's `NAME`", "name", "n"),
 			valueFlag("the `NODE`, by default this one", "node", "N"),
-			valueFlag("set the attribute to `VALUE`", "update", "U", "v", "update-both", "B"),
-			switchFlag("print the attribute; this is the default", "query", "Q"),
+			valueFlag("set the attribute to `VALUE`", "update", "U", "v"),
+			valueFlag("set the attribute to `VALUE`, and its delay", "update-both", "B"),
+			switchFlag("set only its delay", "update-delay", "Y"),
+			valueFlag("changes count when all nodes have been steady for this `TIME`", "delay", "d"),
+			switchFlag("print the attribute, also if it waits; this is the default", "query", "Q"),
 			switchFlag("print it for all nodes", "all", "A"),
 			switchFlag("remove the attribute", "delete", "D"),
-			switchFlag("do nothing: all writes are stored at once", "refresh", "R"),
-			switchFlag("ignored", "private", "p"),
+			switchFlag("let all waiting changes count now", "refresh", "R"),
+			switchFlag("do not delay the change", "private", "p"),
 			switchFlag("ignored", "quiet", "q"),
-			valueFlag("`LIFETIME` is ignored", "lifetime", "l"),
-			valueFlag("`SECONDS` is ignored", "delay", "d"),
+			valueFlag("`LIFETIME` is ignored, as by Pacemaker", "lifetime", "l"),
 			valueFlag("`SET` is ignored", "set", "s"),
 		},
 		Action: t.updateAttribute,
@@ -135,26 +141,84 @@ func (t command) attrdUpdater() *cli.App {
 }
 
 func (t command) updateAttribute(c *cli.Context) error {
-	name := c.String("name")
+	name, writes := c.String("name"), c.Bool("delete") || c.IsSet("update") || c.IsSet("update-both")
 	switch {
 	case c.Bool("refresh"):
-		return nil
+		return t.dampen(c.Context, api.Dampen{})
 	case name == "":
 		return t.refuse(c.Context, "give --name")
+	case (c.IsSet("update-both") || c.Bool("update-delay")) && !c.IsSet("delay"):
+		return t.refuse(c.Context, "give --delay")
 	}
 	node, err := t.node(c.Context, c.String("node"))
 	if err != nil {
 		return err
 	}
-	if c.Bool("delete") || c.IsSet("update") {
-		a := api.Attribute{Node: node, Name: name, Value: c.String("update"), Lifetime: api.UntilReboot}
-		return t.write(c.Context, api.SetAttribute{Attribute: a, Delete: c.Bool("delete")})
+	if !writes && !c.Bool("update-delay") {
+		return t.printLatest(c, node, name)
+	}
+	err = t.setDelay(c, name)
+	if err != nil || !writes {
+		return err
+	}
+	value := cmp.Or(c.String("update"), c.String("update-both"))
+	return t.write(c.Context, api.SetAttribute{
+		Attribute: api.Attribute{Node: node, Name: name, Value: value, Lifetime: api.UntilReboot},
+		Delete:    c.Bool("delete"), Dampened: !c.Bool("private"),
+	})
+}
+
+// setDelay gives an attribute the delay of the command line, if that has one. Only --update-both and --update-delay
+// change a delay that is set already.
+func (t command) setDelay(c *cli.Context, name string) error {
+	if c.String("delay") == "" {
+		return nil
+	}
+	delay, valid := cib.Timeout(c.String("delay"))
+	want := api.Dampen{Name: name, Seconds: int64((delay + time.Second - 1) / time.Second)}
+	if !valid || want.Seconds < 0 || want.Seconds > api.MaxDampening {
+		return t.refuse(c.Context, "the delay %q is not a time of up to a day, such as 5s", c.String("delay"))
+	}
+	has, err := t.dampening(c.Context, name)
+	if err != nil || has.Dampen == want || has.Name != "" && !c.IsSet("update-both") && !c.Bool("update-delay") {
+		return err
+	}
+	return t.dampen(c.Context, want)
+}
+
+// dampening returns that of an attribute, or the zero value.
+func (t command) dampening(ctx context.Context, name string) (api.Dampening, error) {
+	all, err := t.rgmanager.Dampenings(ctx)
+	if err != nil {
+		return api.Dampening{}, t.unreachable(err)
+	}
+	if i := slices.IndexFunc(all, func(d api.Dampening) bool { return d.Name == name }); i >= 0 {
+		return all[i], nil
+	}
+	return api.Dampening{}, nil
+}
+
+func (t command) dampen(ctx context.Context, d api.Dampen) error {
+	answer, err := t.rgmanager.Dampen(ctx, d)
+	return t.changed("the delay of "+cmp.Or(d.Name, "the attributes"), answer, err)
+}
+
+// printLatest prints what was last written, whether it counts yet or not.
+func (t command) printLatest(c *cli.Context, node, name string) error {
+	d, err := t.dampening(c.Context, name) // first, so that a change which stops waiting meanwhile is not missed
+	if err != nil {
+		return err
 	}
 	all, err := t.named(c.Context, name)
 	if err != nil {
 		return err
 	}
 	all = slices.DeleteFunc(all, func(a api.Attribute) bool { return a.Lifetime != api.UntilReboot })
+	for _, x := range d.Waiting {
+		all = append(slices.DeleteFunc(all, func(a api.Attribute) bool { return a.Node == x.Node }),
+			api.Attribute{Node: x.Node, Value: x.Value, Lifetime: api.UntilReboot})
+	}
+	slices.SortFunc(all, func(a, b api.Attribute) int { return cmp.Compare(a.Node, b.Node) })
 	if len(all) == 0 {
 		return exit.Errorf(exitNoAttribute, "%s: no node has the attribute %s", t.name, name)
 	}
@@ -171,12 +235,39 @@ func (t command) updateAttribute(c *cli.Context) error {
 }
 
 // named returns the attributes of one name.
-func (t command) named(ctx context.Context, name string) ([]api.Attribute, error) {
+func (t command) named(ctx context.Context, name string) (all []api.Attribute, err error) {
+	s := &api.Status{}
+	if name == standby || name == maintenanceMode {
+		s, err = t.status(ctx)
+		if err != nil {
+			return nil, err
+		}
+	}
+	all, err = t.attributes(ctx, s)
+	return slices.DeleteFunc(all, func(a api.Attribute) bool { return a.Name != name }), err
+}
+
+// attributes returns all attributes that count, and in front of them those that stand for a status.
+func (t command) attributes(ctx context.Context, s *api.Status) ([]api.Attribute, error) {
 	all, err := t.rgmanager.Attributes(ctx)
 	if err != nil {
 		return nil, t.unreachable(err)
 	}
-	return slices.DeleteFunc(all, func(a api.Attribute) bool { return a.Name != name }), nil
+	return append(ofStatus(s), all...), nil
+}
+
+// valuesOf returns the values that a node has with one of some lifetimes. Of each name it takes the first.
+func valuesOf(all []api.Attribute, node string, lifetimes ...api.Lifetime) (values []config.Arg) {
+	for _, a := range all {
+		if a.Lifetime == api.Configured {
+			a.Lifetime = api.Forever
+		}
+		known := slices.ContainsFunc(values, func(v config.Arg) bool { return v.Name == a.Name })
+		if a.Node == node && slices.Contains(lifetimes, a.Lifetime) && !known {
+			values = append(values, config.Arg{Name: a.Name, Value: a.Value})
+		}
+	}
+	return values
 }
 
 // valueOf returns the value for a node and lifetime. Pacemaker counts those of the configuration as Forever.
@@ -190,12 +281,23 @@ func valueOf(all []api.Attribute, node string, lifetime api.Lifetime) (value str
 }
 
 func (t command) write(ctx context.Context, s api.SetAttribute) error {
+	switch {
+	case isOrder(s.Attribute):
+		return t.obey(ctx, s)
+	case s.Value == "value++" || strings.HasPrefix(s.Value, "value+="):
+		return t.refuse(ctx, "it cannot add to the attribute %s", s.Name)
+	}
 	answer, err := t.rgmanager.SetAttribute(ctx, s)
+	return t.changed("the attribute "+s.Name, answer, err)
+}
+
+// changed returns the error of a request to change something.
+func (t command) changed(what string, answer api.Answer, err error) error {
 	switch {
 	case err != nil:
 		return t.unreachable(err)
 	case answer.Code != api.ResultOK:
-		return cmdline.Fail("%s: change the attribute %s: %s", t.name, s.Name, cmp.Or(answer.Reason, answer.Refusal()))
+		return cmdline.Fail("%s: change %s: %s", t.name, what, cmp.Or(answer.Reason, answer.Refusal()))
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -70,7 +71,9 @@ func (t command) printNodes(c *cli.Context) error {
 
 // primitive is an <ocf> resource, with the records of its service: one, or one for each copy.
 type primitive struct {
-	name, agent        string
+	name               string
+	agent              resource.OCFAgent
+	params             []config.Arg
 	copies, promotable bool
 	records            []api.Service
 }
@@ -114,7 +117,7 @@ func (t command) primitives(ctx context.Context) (*api.Status, []primitive, erro
 		service.All(func(n *resource.Node) {
 			if a, ok := resource.ParseOCFAgent(n.Resource.Value("agent")); ok && n.Resource.Rule.Type == "ocf" {
 				all = append(all, primitive{
-					name: n.Resource.Name(), agent: "ocf:" + a.Provider + ":" + a.Type, records: records,
+					name: n.Resource.Name(), agent: a, params: agentParams(n.Resource), records: records,
 					copies:     service.Copies() != 0,
 					promotable: slices.Contains(promoted, service.ID()) && slices.Contains(service.Promotables(), n),
 				})
@@ -122,6 +125,17 @@ func (t command) primitives(ctx context.Context) (*api.Status, []primitive, erro
 		})
 	}
 	return s, all, nil
+}
+
+// agentParams returns the parameters that an <ocf> resource has for its agent.
+func agentParams(r *resource.Resource) (all []config.Arg) {
+	own := resource.Builtin().Find("ocf")
+	for _, a := range r.Elem.Attrs {
+		if own.Param(a.Name) == nil && !strings.HasPrefix(a.Name, "__") {
+			all = append(all, config.Arg{Name: strings.TrimPrefix(a.Name, resource.OCFPrefix), Value: a.Value})
+		}
+	}
+	return all
 }
 
 func (t command) crmResource() *cli.App {
@@ -154,7 +168,8 @@ func (t command) printResource(c *cli.Context) error {
 		return exit.Errorf(exitNoSuchObject, "%s: no service has an <ocf> resource %s", t.name, name)
 	case asksNotify && all[i].copies:
 		return t.printf("true\n")
-	case asksNotify:
+	case asksNotify: // Pacemaker also succeeds
+		fmt.Fprintf(t.env.Stderr, "Attribute 'notify' not found for '%s'\n", name)
 		return nil
 	}
 	var text strings.Builder
@@ -177,22 +192,72 @@ func (t command) printResource(c *cli.Context) error {
 	return t.printf("%s", &text)
 }
 
+// sections says which parts crm_mon prints.
+type sections map[string]bool
+
+// sectionNames has the parts that each word of --include and --exclude stands for. We have no bans and no tickets, so
+// those are complete without a part.
+var sectionNames = map[string]string{
+	"dc": "dc", "options": "options", "maint-mode": "options", "summary": "dc options", "nodes": "nodes",
+	"resources": "resources", "attributes": "attributes", "bans": "", "tickets": "",
+	"all": allSections, "default": allSections,
+}
+
+const allSections = "dc options nodes resources attributes"
+
+// choose includes or excludes a list of sections. It fails if one is to be included that we do not have.
+func (s sections) choose(list string, include bool) error {
+	for word := range strings.SplitSeq(list, ",") {
+		parts, known := sectionNames[word]
+		switch {
+		case word == "none" && include:
+			clear(s)
+		case !known && include:
+			return fmt.Errorf("there is no section %q", word)
+		}
+		for part := range strings.FieldsSeq(parts) {
+			s[part] = include
+		}
+	}
+	return nil
+}
+
 func (t command) crmMon() *cli.App {
+	chosen := sections{}
+	fault := chosen.choose("default", true)
+	list := func(name, short string, include bool) cli.Flag {
+		return &cmdline.FuncFlag{Name: name, Aliases: []string{short}, Arg: "SECTIONS", Usage: name + " these sections",
+			Set: func(words string) error { fault = cmp.Or(fault, chosen.choose(words, include)); return nil }}
+	}
 	return &cli.App{
-		Usage: "print nodes and OCF resources as XML, for OCF agents",
+		Usage: "print nodes, attributes and OCF resources as XML, for OCF agents",
 		Flags: []cli.Flag{
 			valueFlag("`FORMAT` must be xml", "output-as"),
 			switchFlag("the older form of the XML", "as-xml", "X"),
+			list("include", "I", true), list("exclude", "U", false),
 			switchFlag("ignored: it always prints once", "one-shot", "1"),
 			switchFlag("ignored: it always prints stopped resources", "inactive", "r"),
 		},
-		Action: t.printCluster,
+		Action: func(c *cli.Context) error {
+			if fault != nil {
+				return t.refuse(c.Context, "%v", fault)
+			}
+			return t.printCluster(c, chosen)
+		},
 	}
+}
+
+// leader returns the node that stands in for Pacemaker's designated controller: the first with rgmanager.
+func leader(s *api.Status) api.Node {
+	if i := slices.IndexFunc(s.Nodes, func(n api.Node) bool { return n.RGManager }); i >= 0 {
+		return s.Nodes[i]
+	}
+	return api.Node{ID: s.Local, Name: s.NodeName(s.Local)}
 }
 
 // printCluster prints what agents search line by line. So each element has its own line, and the attributes have
 // Pacemaker's order. That is also why those that never change are there.
-func (t command) printCluster(c *cli.Context) error {
+func (t command) printCluster(c *cli.Context, chosen sections) error {
 	root, version := "pacemaker-result", `api-version="2.25"`
 	if c.Bool("as-xml") {
 		root, version = "crm_mon", `version="`+agents.PacemakerVersion+`"`
@@ -203,18 +268,56 @@ func (t command) printCluster(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	attributes, err := t.attributes(c.Context, s)
+	if err != nil {
+		return err
+	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "<%s %s>\n  <nodes>\n", root, version)
+	section := func(name string, wanted bool, write func()) {
+		if wanted {
+			fmt.Fprintf(&b, "  <%s>\n", name)
+			write()
+			fmt.Fprintf(&b, "  </%s>\n", name)
+		}
+	}
+	section("summary", chosen["dc"] || chosen["options"], func() { writeSummary(&b, s, chosen) })
+	section("nodes", chosen["nodes"], func() { writeNodes(&b, s) })
+	section("resources", chosen["resources"], func() {
+		for _, p := range all {
+			p.writeXML(&b)
+		}
+	})
+	section("node_attributes", chosen["attributes"], func() { writeAttributes(&b, s, attributes) })
+	return t.printf("<%s %s>\n%s</%[1]s>\n", root, version, &b)
+}
+
+func writeSummary(b *strings.Builder, s *api.Status, chosen sections) {
+	if dc := leader(s); chosen["dc"] {
+		fmt.Fprintf(b, `    <current_dc present="true" version="%s" name="%s" id="%d" with_quorum="%t"/>`+"\n",
+			agents.PacemakerVersion, html.EscapeString(dc.Name), dc.ID, s.Quorate)
+	}
+	if chosen["options"] {
+		fmt.Fprintf(b, `    <cluster_options stonith-enabled="true" symmetric-cluster="true" no-quorum-policy="stop" `+
+			`maintenance-mode="%t"/>`+"\n", !s.DisarmedUntil.IsZero())
+	}
+}
+
+func writeNodes(b *strings.Builder, s *api.Status) {
 	for _, n := range s.Nodes {
-		fmt.Fprintf(&b, `    <node name="%s" id="%d" online="%t" standby="%t" standby_onfail="false" `+
-			`maintenance="false" pending="false" unclean="false" shutdown="false" type="member"/>`+"\n",
-			html.EscapeString(n.Name), n.ID, n.RGManager || n.Local, n.Standby)
+		fmt.Fprintf(b, `    <node name="%s" id="%d" online="%t" standby="%t" standby_onfail="false" `+
+			`maintenance="false" pending="false" unclean="false" shutdown="false" is_dc="%t" type="member"/>`+"\n",
+			html.EscapeString(n.Name), n.ID, n.RGManager || n.Local, n.Standby, n.ID == leader(s).ID)
 	}
-	b.WriteString("  </nodes>\n  <resources>\n")
-	for _, p := range all {
-		p.writeXML(&b)
+}
+
+func writeAttributes(b *strings.Builder, s *api.Status, all []api.Attribute) {
+	for _, n := range s.Nodes {
+		fmt.Fprintf(b, `    <node name="%s">`+"\n", html.EscapeString(n.Name))
+		for _, v := range valuesOf(all, n.Name, api.UntilReboot, api.Forever) {
+			fmt.Fprintf(b, `      <attribute name="%s" value="%s"/>`+"\n", v.Name, html.EscapeString(v.Value))
+		}
+		b.WriteString("    </node>\n")
 	}
-	return t.printf("%s  </resources>\n</%s>\n", &b, root)
 }
 
 func (p primitive) writeXML(b *strings.Builder) {
@@ -227,8 +330,8 @@ func (p primitive) writeXML(b *strings.Builder) {
 	for _, r := range p.records {
 		role := p.role(r)
 		fmt.Fprintf(b, `%s<resource id="%s" resource_agent="%s" role="%s" active="%t" orphaned="false" `+
-			`blocked="false" managed="%t" failed="%t" failure_ignored="false" `, indent, name, p.agent, role,
-			role != "Stopped", r.Flags&api.FlagFrozen == 0,
+			`blocked="false" managed="%t" failed="%t" failure_ignored="false" `, indent, name,
+			"ocf:"+p.agent.Provider+":"+p.agent.Type, role, role != "Stopped", r.Flags&api.FlagFrozen == 0,
 			r.State == api.ServiceFailed || r.State == api.ServiceRecoverable)
 		if role == "Stopped" {
 			b.WriteString(`nodes_running_on="0"/>` + "\n")
@@ -236,21 +339,5 @@ func (p primitive) writeXML(b *strings.Builder) {
 		}
 		fmt.Fprintf(b, `nodes_running_on="1">`+"\n"+`%[1]s  <node name="%s" id="%d" cached="true"/>`+
 			"\n%[1]s</resource>\n", indent, html.EscapeString(r.OwnerName), r.Owner)
-	}
-}
-
-// cibadmin prints an empty configuration. Agents only hand it to crm_mon, which ignores it.
-func (t command) cibadmin() *cli.App {
-	return &cli.App{
-		Usage: "print an empty configuration for OCF agents",
-		Flags: []cli.Flag{switchFlag("print it", "query", "Q")},
-		Action: func(c *cli.Context) error {
-			if !c.Bool("query") {
-				return t.refuse(c.Context, "give --query")
-			}
-			return t.printf(
-				"<cib crm_feature_set=%q validate-with=\"none\">\n  <configuration/>\n  <status/>\n</cib>\n",
-				agents.FeatureSet)
-		},
 	}
 }

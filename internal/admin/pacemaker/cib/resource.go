@@ -24,7 +24,7 @@ type Resource struct {
 	Elem *xmldoc.Element
 	ID   string
 	Kind Kind
-	// Parent is nil at the top. A clone has one child, and a bundle is not read further.
+	// Parent is nil at the top. A clone has one child unless it is Numbered, and a bundle is not read further.
 	Parent   *Resource
 	Children []*Resource
 	// Class, Provider and Type name the agent of a primitive.
@@ -38,6 +38,10 @@ type Resource struct {
 	Ops []Op
 	// Promotable says that a clone has roles.
 	Promotable bool
+	// Numbered says that a clone has a child for each of its instances. Instance is the number of the one that a
+	// resource belongs to.
+	Numbered bool
+	Instance int
 }
 
 // Op is an operation of a primitive.
@@ -118,6 +122,9 @@ func (c *CIB) readResources() {
 	for _, e := range c.Configuration.Child("resources").Elements() {
 		if r := c.readResource(e, nil, defaults); r != nil {
 			c.Resources = append(c.Resources, r)
+			if r.Kind == Clone {
+				c.number(r)
+			}
 		}
 	}
 }

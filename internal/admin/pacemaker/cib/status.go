@@ -48,6 +48,14 @@ func IsBookkeeping(name string) bool {
 	return slices.ContainsFunc(bookkeeping, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
+// IsProperty reports whether a name is one of the cluster properties that change what Pacemaker does to resources.
+func IsProperty(name string) bool {
+	return strings.HasPrefix(name, "stonith-") || strings.HasPrefix(name, "fencing-") ||
+		slices.Contains(strings.Fields(`maintenance-mode no-quorum-policy stop-all-resources symmetric-cluster
+		start-failure-is-fatal startup-fencing shutdown-lock node-health-strategy placement-strategy last-lrm-refresh
+		priority-fencing-delay`), name)
+}
+
 func (c *CIB) readStatus() {
 	for _, e := range c.Doc.Root.Child("status").ChildrenNamed("node_state") {
 		i := slices.IndexFunc(c.Nodes, func(n *Node) bool {
@@ -71,7 +79,7 @@ func (c *CIB) readStatus() {
 		n.Standby = n.Standby || IsTrue(n.Transient["standby"])
 		for _, history := range e.Child("lrm").Child("lrm_resources").ChildrenNamed("lrm_resource") {
 			id, _, _ := strings.Cut(history.Get("id"), ":") // the number of a clone's instance
-			if r := c.resources[id]; r != nil && r.Kind == Primitive && n.Online {
+			if r := cmp.Or(c.resources[history.Get("id")], c.resources[id]); r != nil && r.Kind == Primitive && n.Online {
 				c.readHistory(r, n, history)
 			}
 		}

@@ -1,0 +1,85 @@
+//go:build linux
+
+// This file has the attributes that are orders to Pacemaker. To store one would report success, and do nothing.
+
+package haoboxcrm
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
+)
+
+const (
+	// terminate is the node attribute that has a node fenced.
+	terminate = "terminate"
+	// standby is a node attribute, and maintenanceMode a property, that we can answer from the status.
+	standby, maintenanceMode = "standby", "maintenance-mode"
+)
+
+// isOrder reports whether Pacemaker itself acts on an attribute.
+func isOrder(a api.Attribute) bool {
+	if a.Node == "" {
+		return cib.IsProperty(a.Name)
+	}
+	return slices.Contains([]string{terminate, standby, "maintenance", "shutdown"}, a.Name) ||
+		strings.HasPrefix(a.Name, "fail-count-") || strings.HasPrefix(a.Name, "last-failure-")
+}
+
+// obey carries out the change of such an attribute, or refuses it.
+func (t command) obey(ctx context.Context, s api.SetAttribute) error {
+	switch {
+	case s.Name != terminate:
+		return t.refuse(ctx, "%s is an order to Pacemaker, which an agent cannot give here", s.Name)
+	case s.Delete || !cib.IsTrue(s.Value) && cib.Score(s.Value) <= 0:
+		return nil // no such request is ever pending
+	}
+	return t.fence(ctx, s.Node)
+}
+
+// fence returns when a node is off. Like Pacemaker, it fences nobody without quorum.
+func (t command) fence(ctx context.Context, node string) error {
+	s, err := t.status(ctx)
+	switch {
+	case err != nil:
+		return err
+	case !s.Quorate:
+		return t.fail(ctx, "%s is not fenced, because this node has no quorum", node)
+	case !s.DisarmedUntil.IsZero():
+		return t.fail(ctx, `%s is not fenced, because the cluster is disarmed; "fence_node %[1]s" does it anyway`, node)
+	}
+	t.log(ctx, t.name+": the attribute terminate asks to fence "+node)
+	r, err := ondemand.RunNode(ctx, t.env, ondemand.NodeRequest{Node: node})
+	switch {
+	case err != nil:
+		return t.fail(ctx, "fence %s: %v", node, err)
+	case !r.Result.OK:
+		return t.fail(ctx, `%s; "fence_node -vv %s" shows why`, r.Summary(), node)
+	}
+	return nil
+}
+
+// fail returns the error for something that was not done, and logs it for the same reason as refuse.
+func (t command) fail(ctx context.Context, format string, args ...any) error {
+	err := cmdline.Fail(t.name+": "+format, args...)
+	t.log(ctx, err.Error())
+	return err
+}
+
+// ofStatus returns the attributes with which Pacemaker would show a status.
+func ofStatus(s *api.Status) (all []api.Attribute) {
+	if !s.DisarmedUntil.IsZero() {
+		all = append(all, api.Attribute{Name: maintenanceMode, Value: "true", Lifetime: api.Forever})
+	}
+	for _, n := range s.Nodes {
+		if n.Standby {
+			all = append(all, api.Attribute{Node: n.Name, Name: standby, Value: "on", Lifetime: api.Forever})
+		}
+	}
+	return all
+}
