@@ -35,7 +35,7 @@ func native() []applet.Entry {
 		{Applet: &haoboxcrm.Applet, Aliases: agents.PacemakerCommands()}, // linked in agents.CommandFolder
 		{Applet: &fencetools.AckManual, Links: []string{"sbin/fence_ack_manual"}},
 		{Applet: &fencetools.Check, Links: []string{"sbin/fence_check"}},
-		{Applet: &fencetools.Domain, Links: []string{"sbin/fence_domain"}},
+		{Applet: &fencetools.Domain, Links: []string{"sbin/fence_domain"}, Aliases: []string{agents.DLMFenceCommand}},
 		{Applet: &fencetools.History, Links: []string{"sbin/fence_history"}},
 		{Applet: &fencetools.Node, Links: []string{"sbin/fence_node"}},
 		{Applet: &fencetools.Qdisk, Links: []string{"sbin/fence_qdisk"}},

@@ -8,6 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/haobox/haobox/internal/admin/storage"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // dlmScript starts the real dlm_controld in namespaces, with the "fence_all"
@@ -17,7 +20,7 @@ import (
 // of the numbers in /proc/misc; that of the locks it also waits for, and once
 // there is something it reads whole requests and blocks in the middle of one. So
 // that one is a device that is open and never has anything to read: the master
-// of a terminal. $1 is the node's folder, $2 haobox.
+// of a terminal. $1 is the node's folder, $2 haobox, $3 the agent for dlm.conf, if any.
 const dlmScript = `exec >"$1/dlm.log" 2>&1
 set -e
 mkdir "$1/dev" "$1/agents"
@@ -39,17 +42,22 @@ mount -t tmpfs tmpfs /sys/kernel
 mkdir -p /sys/kernel/config/dlm/cluster/comms /sys/kernel/config/dlm/cluster/spaces /sys/kernel/dlm
 mkdir -p /etc/dlm
 mount -t tmpfs tmpfs /etc/dlm
-printf 'enable_fencing=1\nenable_startup_fencing=0\nenable_plock=0\npost_join_delay=1\nfence_all %s\n' \
-	"$1/agents/fence_domain" >/etc/dlm/dlm.conf
+printf 'enable_fencing=1\nenable_startup_fencing=0\nenable_plock=0\npost_join_delay=1\n%s\n' \
+	"${3:+fence_all $1/agents/$3}" >/etc/dlm/dlm.conf
 ln -s "$2" "$1/agents/fence_domain"
-export HAOBOX_ROOT="$1/root" HAOBOX_RUN="$1/run"
+export PATH="$1/agents:$PATH" HAOBOX_ROOT="$1/root" HAOBOX_RUN="$1/run"
 exec dlm_controld -D
 `
 
 // dlmControld: dlm_controld 4 leaves fencing to fenced. A node dies, the lock
 // manager asks fence_domain and is told when the guest is off, which fenced does
 // once.
-func dlmControld(t *testing.T, l *lab) {
+func dlmControld(t *testing.T, l *lab) { dlmFences(t, l, "fence_domain") }
+
+// dlmAdopted: so does one that was started as under Pacemaker, when it has got the relay of an adoption.
+func dlmAdopted(t *testing.T, l *lab) { dlmFences(t, l, "") }
+
+func dlmFences(t *testing.T, l *lab, agent string) {
 	log := func(id int) string {
 		text, _ := os.ReadFile(filepath.Join(l.Nodes[id-1].Dir, "dlm.log"))
 		return string(text)
@@ -78,12 +86,18 @@ func dlmControld(t *testing.T, l *lab) {
 		t.Fatal(err)
 	}
 	for _, n := range l.Nodes {
-		n.Daemon(fmt.Sprintf("exec unshare --mount sh %s %s %s", script, n.Dir, l.bin))
+		n.Daemon(fmt.Sprintf("exec unshare --mount sh %s %s %s %s", script, n.Dir, l.bin, agent))
 	}
 	for _, n := range l.Nodes {
 		status(int(n.ID), "all three are members", func(s string) bool {
 			return line(s, 1)[2] == "M" && line(s, 2)[2] == "M" && line(s, 3)[2] == "M"
 		})
+	}
+	for _, n := range l.Nodes {
+		relay := storage.DLMRelayScript(n.Dir + "/agents/fence_domain")
+		if err := platformtest.WriteFile(n.Dir+"/agents/dlm_stonith", string(relay), 0o755); err != nil {
+			t.Fatal(err)
+		}
 	}
 	l.Nodes[2].Kill()
 	for _, id := range []int{1, 2} {
@@ -97,7 +111,7 @@ func dlmControld(t *testing.T, l *lab) {
 		"n3"); err != nil || strings.Count(out, `"how":"agent"`) != 1 {
 		t.Errorf("n3 is fenced once by fenced, not by each of the two: %v\n%s", err, out)
 	}
-	if text := log(1); !strings.Contains(text, "fence_all "+l.Nodes[0].Dir+"/agents/fence_domain") ||
+	if text := log(1); agent != "" && !strings.Contains(text, "fence_all "+l.Nodes[0].Dir+"/agents/"+agent) ||
 		!strings.Contains(text, "result 0 exit status") {
 		t.Errorf("dlm_controld of node 1 has not asked fence_domain:\n%s", text)
 	}

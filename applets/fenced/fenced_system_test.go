@@ -269,7 +269,7 @@ func TestKernel_Fencing(t *testing.T) {
 		run  func(*testing.T, *lab)
 	}{{"crash and freeze", crashAndFreeze}, {"partition, and two at once", partitionAndTwoAtOnce},
 		{"wrong password", wrongPasswordIsCorrected}, {"the next master takes over", theNextMasterTakesOver},
-		{"dlm_controld", dlmControld}} {
+		{"dlm_controld", dlmControld}, {"an adopted dlm_controld", dlmAdopted}} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			tc.run(t, newLab(t, bin))

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/pacemaker/convert"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -130,6 +131,10 @@ func (t tool) readCIB(name string) (*cib.CIB, error) {
 // convert imports a CIB with the agents of this machine. corosync names the corosync.conf, or is "".
 func (t tool) convert(ctx context.Context, source *cib.CIB, corosync string, native bool) (*convert.Result, error) {
 	options := convert.Options{Native: native, OCF: localnode.OCF(ctx, t.env)}
+	options.Script = func(a resource.OCFAgent) []byte {
+		text, _ := t.env.FS.ReadFile(a.File()) // Result.Missing names an agent that is not there.
+		return text
+	}
 	if corosync != "" {
 		text, err := config.Read(t.env.FS, corosync)
 		if err != nil {

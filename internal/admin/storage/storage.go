@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path"
 	"regexp"
 	"strings"
@@ -20,7 +19,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/proc"
 )
 
 const (
@@ -55,22 +53,18 @@ func rewrite(env platform.Env, file string, change func(old string) (string, err
 // WriteDLMConf makes dlm_controld leave fencing to fenced. It fails if a file of the administrator, or a
 // dlm_controld that runs already, does otherwise.
 func WriteDLMConf(_ context.Context, env platform.Env, conf *config.Config) error {
-	agent := "/usr/sbin/fence_domain"
-	if self, err := os.Executable(); err == nil && path.Base(path.Dir(self)) == "sbin" { // below any prefix
-		agent = path.Join(path.Dir(self), "fence_domain")
-	}
+	agent := FenceDomain()
 	return rewrite(env, DLMConf, func(old string) (string, error) {
 		foreign := !strings.HasPrefix(old, pacemaker.DLMHeader) &&
 			regexp.MustCompile(`(?m)^\s*[^#\s]`).MatchString(old)
 		uses := pacemaker.DLMUsesFenced(old)
-		pid, _ := proc.LockHolder(env.FS.Path(dlmPID))
 		switch {
 		case foreign && uses:
 			return old, nil
 		case foreign:
 			return "", fmt.Errorf("%s does not leave fencing to fenced: "+
 				"remove the file, or add 'enable_startup_fencing=0' and 'fence_all %s'", DLMConf, agent)
-		case pid != 0 && !uses: // Debian starts it when it is installed
+		case DLMProcess(env.FS) != 0 && !uses: // Debian starts it when it is installed
 			return "", errors.New("dlm_controld is already running, and does not use fenced: " +
 				"run 'systemctl stop dlm', then try again")
 		}

@@ -51,6 +51,22 @@ func TestOCF_Statuses(t *testing.T) {
 	}
 }
 
+// A dlm_controld must not begin while it is unknown whether absent nodes are off.
+func TestOCF_DLMNeedsFenced(t *testing.T) {
+	t.Parallel()
+	env, read := ocfRig(t, "")
+	const folder = resource.OCFRoot + "/resource.d/test/"
+	if err := env.FS.Rename(folder+"a", folder+DLMAgent); err != nil {
+		t.Fatal(err)
+	}
+	start := do(t, env, OCFAgent(nil), InProcess, "start", 0, "agent=test:controld")
+	check := do(t, env, OCFAgent(nil), InProcess, "status", 0, "agent=test:controld")
+	_, err := env.FS.Readlink(CommandFolder + "/" + DLMFenceCommand)
+	if start != Generic || check != OK || read("calls") != "monitor\n" || err != nil {
+		t.Errorf("start %d, check %d, calls %q, link: %v", start, check, read("calls"), err)
+	}
+}
+
 func TestOCF_NotifyOnlyIfListed(t *testing.T) {
 	t.Parallel()
 	for actions, want := range map[string]string{

@@ -75,7 +75,7 @@ func (f *commandFolder) make(files platform.FS) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	ours := PacemakerCommands()
+	ours := append([]string{DLMFenceCommand}, PacemakerCommands()...)
 	last, _ := files.Readlink(path.Join(CommandFolder, ours[len(ours)-1]))
 	if last == self && changed.Equal(f.linked) {
 		return nil

@@ -40,7 +40,11 @@ func forgetRunning(c *Call) {
 }
 
 func (o *ocf) start(ctx context.Context, c *Call) error {
-	err := o.run(ctx, c, "start")
+	err := c.awaitFencing(ctx)
+	if err != nil {
+		return err
+	}
+	err = o.run(ctx, c, "start")
 	if err == nil {
 		recordRunning(c)
 	}

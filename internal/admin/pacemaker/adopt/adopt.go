@@ -94,12 +94,6 @@ func refusal(c *cib.CIB) error {
 			return fmt.Errorf("node %s is in maintenance: finish that work, and remove its attribute", n.Name)
 		}
 	}
-	for _, r := range primitives(c) {
-		if r.Class == "ocf" && r.Type == "controld" {
-			return fmt.Errorf("resource %s runs DLM, which fences through Pacemaker: move with a stop of the cluster",
-				r.ID)
-		}
-	}
 	return c.Unsettled()
 }
 

@@ -59,12 +59,11 @@ func TestRefusal(t *testing.T) {
 	t.Parallel()
 	const dlm = `<clone id="c"><primitive id="dlm" class="ocf" provider="pacemaker" type="controld"/></clone>`
 	for want, k := range map[string]cluster{
-		"<nil>":                         {properties: "maintenance-mode=false have-watchdog=false"},
+		"<nil>":                         {properties: "maintenance-mode=false have-watchdog=false", resource: dlm},
 		"the cluster is in maintenance": {properties: "maintenance-mode=yes"},
 		"the cluster uses sbd":          {properties: "have-watchdog=true"},
 		"<nil":                          {properties: "have-watchdog=true", resource: `<primitive id="s" class="stonith" type="external/sbd"/>`},
 		"node n2 is in maintenance":     {permanent: "maintenance=on"},
-		"resource dlm runs DLM":         {resource: dlm},
 		"node n2 is not online":         {crmd: "offline"},
 	} {
 		if got := fmt.Sprint(refusal(k.parse(t))); !strings.HasPrefix(got, want) {

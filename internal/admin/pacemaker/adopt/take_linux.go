@@ -107,7 +107,7 @@ func (r *run) agree(ctx context.Context, importer Importer) error {
 
 // getReady checks all that can be checked beforehand. Then it saves the plan, and tells the other nodes.
 func (r *run) getReady(ctx context.Context, c *cib.CIB, importer Importer) error {
-	err := cmp.Or(refusal(c), r.checkMachine(ctx, c), r.checkKillMode(ctx))
+	err := cmp.Or(refusal(c), r.checkMachine(ctx, c), r.checkKillMode(ctx), checkHandlers(r.Env.FS))
 	if err != nil {
 		return err
 	}
@@ -255,7 +255,7 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 		return errors.New("the maintenance has ended, so Pacemaker must not stop")
 	}
 	r.Sayf("stopping Pacemaker on this node; the resources keep running")
-	err = r.checkKillMode(ctx)
+	err = cmp.Or(r.checkKillMode(ctx), r.relayDLM())
 	if err != nil {
 		return err
 	}

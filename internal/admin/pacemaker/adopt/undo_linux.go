@@ -118,7 +118,7 @@ func (r *run) restorePacemaker(ctx context.Context) error {
 	for _, f := range revisions {
 		files = append(files, path.Join(revision.Dir, f.Name()))
 	}
-	err = r.remove(files...)
+	err = cmp.Or(r.remove(files...), r.endRelay())
 	if err != nil {
 		return err
 	}

@@ -27,9 +27,6 @@ func (m *importer) supported(r *cib.Resource) bool {
 	switch agent := r.Provider + ":" + r.Type; {
 	case agent == "pacemaker:remote" || r.Meta.Get("remote-node") != "":
 		m.refuse(r.Elem, "haobox has no remote or guest nodes: make the node a member of corosync")
-	case agent == "pacemaker:controld":
-		r.Elem.Walk(m.overridden)
-		m.differs(r.Elem, "left out: the unit haobox-dlm starts DLM before all services; see docs/gfs2.md")
 	case !slices.Contains([]string{"ocf", "systemd", "service", "lsb"}, r.Class):
 		m.refuse(r.Elem, "haobox runs no agents of the class %q: use an OCF agent or a systemd unit", r.Class)
 	default:
@@ -99,8 +96,10 @@ func (m *importer) primitive(parent *tag, x *item) *tag {
 		for _, v := range params {
 			t.set(v.Name, v.Value)
 		}
-	case !m.opt.Native || !m.native(t, x):
+	case !m.opt.Native || r.Top().Numbered || !m.native(t, x):
 		m.ocf(t, r, params)
+		writeInstance(t, r)
+		m.calls(r)
 	}
 	if r.Class == "service" {
 		m.differs(r.Elem, "it is taken to be a systemd unit; use <script> for a file in /etc/init.d")

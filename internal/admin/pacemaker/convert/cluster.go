@@ -2,12 +2,14 @@ package convert
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
 )
@@ -68,18 +70,15 @@ var properties = func() map[string]habit {
 	return all
 }()
 
-// maxClusterName is the longest name that cluster.conf(5) allows.
-const maxClusterName = 15
-
 // cluster returns the root element, with the nodes.
 func (m *importer) cluster() *tag {
 	id := corosyncconf.IdentityOf(m.opt.Corosync)
 	root := &tag{name: "cluster"}
 	root.set("name", cmp.Or(id.Cluster, m.Properties.Get("cluster-name"), "cluster"), "config_version", "1")
-	if name := root.get("name"); len(name) > maxClusterName {
-		root.set("name", strings.ToValidUTF8(name[:maxClusterName], ""))
-		m.addRow(Row{Verdict: Refused, What: "the name of the cluster",
-			Text: "it has more than 15 characters: shorten it, which needs a restart of corosync on all nodes"})
+	if name := []rune(root.get("name")); len(name) > config.MaxClusterName {
+		root.set("name", string(name[:config.MaxClusterName]))
+		m.addRow(Row{Verdict: Refused, What: "the name of the cluster", Text: fmt.Sprintf("it has more than %d "+
+			"characters: shorten it, which needs a restart of corosync on all nodes", config.MaxClusterName)})
 	}
 	for _, n := range m.Nodes {
 		if n.Remote {

@@ -8,10 +8,13 @@
 //	fencing.go   fence devices and levels
 //	item.go      what can run: a primitive, or the promoted role of a clone
 //	location.go  scores of nodes, and rules on their attributes
+//	rule.go      rules on several attributes
 //	service.go   which items share a service, and how they are nested
+//	instance.go  numbered clones
 //	relation.go  colocations and orders between services
 //	recovery.go  what follows a failure
 //	agent.go     the element of a primitive
+//	calls.go     what agents ask of Pacemaker in vain
 //	tag.go       the text of the file
 package convert
 
@@ -30,6 +33,8 @@ type Options struct {
 	Native bool
 	// OCF returns the metadata of an agent, or nil if it is not installed. If it is nil, nobody looks.
 	OCF func(resource.OCFAgent) *resource.Rule
+	// Script returns the file of an agent, or nil if it is not installed. If it is nil, nobody looks.
+	Script func(resource.OCFAgent) []byte
 }
 
 // Result is a cluster.conf, and the account of it.
@@ -65,6 +70,8 @@ type importer struct {
 	// names has the names of the services, in small letters.
 	names  map[string]bool
 	agents map[resource.OCFAgent]*resource.Rule
+	// unserved has the calls of each agent that would fail.
+	unserved map[resource.OCFAgent][]string
 }
 
 // Import converts a configuration. What it cannot convert is in the rows, so it has no error.
@@ -73,6 +80,7 @@ func Import(c *cib.CIB, opt Options) *Result {
 		CIB: c, opt: opt, ledger: ledger{notes: map[*xmldoc.Element][]note{}}, names: map[string]bool{},
 		primitives: map[*cib.Resource]*item{}, roles: map[*cib.Resource]*item{},
 		agents: map[resource.OCFAgent]*resource.Rule{}, result: Result{Members: map[string]Member{}},
+		unserved: map[resource.OCFAgent][]string{},
 	}
 	for _, f := range c.Faults {
 		m.refuse(f.Elem, "%s", f.Text)

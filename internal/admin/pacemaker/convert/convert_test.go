@@ -387,7 +387,59 @@ func TestImport(t *testing.T) {
 		"no fencing, in the newer word": {
 			cluster{properties: "stonith-enabled=true fencing-enabled=false"}, `Refused \(1\).*pcs stonith create`,
 		},
-		"a long name": {cluster{properties: "cluster-name=sixteen-letters-"}, `Refused \(1\).*more than 15`},
+		"a long name": {cluster{properties: "cluster-name=sixteen-letters-"}, `<cluster name="sixteen-letters-"`},
+		"a name that DLM has no room for": {
+			cluster{properties: "cluster-name=" + strings.Repeat("x", 64)}, `Refused \(1\).*more than 63`,
+		},
+		"numbered instances": {
+			cluster{resources: `<clone id="c">{globally-unique=true clone-node-max=2}<dummy a/></clone>`},
+			`name="a-2" prefer_at_start="!service:a-0 !service:a-1"[^>]*> <ocf name="a:2"[^>]* param_CRM_meta_clone="2"
+			Differs.*number stays 3.*clone-node-max of c.*more instances`,
+		},
+		"numbered groups, one on a node": {
+			cluster{resources: `<clone id="c">{globally-unique=true clone-max=2}<group id="g">` + ab + `</group></clone>`},
+			`name="g-1" require="!service:g-0"[^>]*> <ocf name="a:1"[^>]*> (<action[^>]*> )*<ocf name="b:1"`,
+		},
+		"a tie to any numbered instance": {
+			cluster{resources: `<clone id="c">{globally-unique=true}<dummy a/></clone><dummy b/>`, constraints: bWithA},
+			`Refused \(1\) rsc_colocation with.*any one instance`,
+		},
+		"a stop before a promotion": {
+			cluster{resources: ab + stateful, constraints: colocation(`rsc="a" with-rsc="b" score="-INFINITY"`) +
+				`<rsc_colocation id="ip" rsc="b" with-rsc="c" with-rsc-role="Promoted" score="2000"/>` +
+				order(`first="a" first-action="stop" then="c" then-action="promote"`)},
+			`name="a" require="!service:b !service:c-promoted".*Differs.*a never runs with c-promoted`,
+		},
+		"a stop before the promotion of a stranger": {
+			cluster{
+				resources:   ab + stateful,
+				constraints: order(`first="a" first-action="stop" then="c" then-action="promote"`),
+			},
+			`Refused \(1\) rsc_order then`,
+		},
+		"DRBD's fence handler": {
+			cluster{resources: `<primitive id="r" class="ocf" provider="linbit" type="drbd"/>`}, `Differs.*crm-fence-peer`,
+		},
+		"a ban by two attributes": {
+			cluster{resources: ab, constraints: strings.Replace(rule("-INFINITY",
+				`<e net1" operation="not_defined"/><e net2" operation="eq" value="down"/>`), `"or"`, `"and"`, 1)},
+			`name="a" require="!all\(!net1,net2=down\)".*Differs.*opposite answer where net1 is 0`,
+		},
+		"a preference by two attributes": {
+			cluster{resources: ab, constraints: rule("50",
+				`<e role" operation="eq" value="x"/><e role" operation="eq" value="y"/><e up" operation="eq" value="1"/>`)},
+			`name="a" prefer="any\(any\(role=x,role=y\),up=1\)"`,
+		},
+		"a ban by the name and an attribute": {
+			cluster{resources: ab, constraints: strings.Replace(rule("-INFINITY",
+				`<e #uname" operation="ne" value="n1"/><e state" operation="ne" value="sync"/>`), `"or"`, `"and"`, 1)},
+			`name="a" require="!all\(!#uname=n1,!state=sync\)"`,
+		},
+		"a comparison that no condition can say": {
+			cluster{resources: ab, constraints: rule("50",
+				`<e load" operation="gt" value="5"/><e up" operation="eq" value="1"/>`)},
+			`Refused \(1\) rsc_location where`,
+		},
 		"what haobox does not have": {
 			cluster{
 				resources: ab + `<bundle id="bundle"/><clone id="c">{clone-node-max=2}<dummy x/></clone>` +
@@ -429,6 +481,19 @@ func TestImport_Agents(t *testing.T) {
 	if r.Refused() || !strings.Contains(string(r.Conf), ` state="/s" param_extra="1"`) ||
 		strings.Join(r.Missing, " ") != "x:y" {
 		t.Errorf("missing: %v\n%s%s", r.Missing, r.Conf, r.Text())
+	}
+}
+
+func TestImport_UnservedCalls(t *testing.T) {
+	t.Parallel()
+	script := `# crm_standby is not used
+${HA_SBIN_DIR}/crm_resource -r "$id" --ban || stonith_admin --reboot "$node"
+$CIBADMIN -o constraints -C -X "$xml"
+crm_resource --locate -r "$id" | grep -q x; cibadmin -Ql; crm_attribute -n standby-lag -G`
+	r := Import(parse(t, cluster{resources: ab}.xml()),
+		Options{Script: func(resource.OCFAgent) []byte { return []byte(script) }})
+	if !strings.Contains(r.Text(), "can call cibadmin -C, crm_resource --ban, stonith_admin, which") {
+		t.Error(r.Text())
 	}
 }
 

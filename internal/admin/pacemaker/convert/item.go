@@ -83,8 +83,12 @@ func refusal(r *cib.Resource) string {
 		return "haobox has no bundles: run the container as a systemd unit, or with ocf:heartbeat:podman"
 	case len(r.Primitives()) > maxNested && isChain(r.Primitives()[0].Parent):
 		return "cluster.conf cannot nest so many resources: split the group"
-	case r.Kind == cib.Clone && !fences && r.Meta.Bool("globally-unique", perNode > 1):
-		return "copies are all alike, and a node has one: make a resource of each instance"
+	case r.Kind != cib.Clone || fences || r.Numbered:
+		return ""
+	case r.Meta.Bool("globally-unique", false):
+		return "only up to 32 instances of OCF agents without roles can be numbered: make a resource of each"
+	case r.Meta.Bool("globally-unique", perNode > 1):
+		return "Pacemaker 2 and 3 disagree on whether its instances are numbered: set globally-unique"
 	}
 	return ""
 }
@@ -116,7 +120,7 @@ func (m *importer) readItem(r *cib.Resource) {
 	}
 	x := m.addItem(&item{res: r, frozen: !r.Meta.Bool("is-managed", true) || r.Meta.Bool("maintenance", false)})
 	x.stopped = cib.ParseRole(r.Meta.Get("target-role")) == cib.Stopped
-	if clone := r.Top(); clone.Kind == cib.Clone {
+	if clone := r.Unit(); clone.Kind == cib.Clone {
 		n := cib.Score(cmp.Or(clone.Meta.Get("clone-max"), "INFINITY"))
 		x.copies, x.stopped = m.copies(n), x.stopped || n <= 0
 	}
@@ -182,6 +186,12 @@ func (m *importer) named(r *cib.Resource, promoted bool, which end) []*item {
 	}
 	all := m.members(r)
 	switch {
+	case r.Numbered:
+		all = nil
+		for _, instance := range r.Children {
+			all = append(all, m.named(instance, false, which)...)
+		}
+		return all
 	case len(all) < 2 || !isChain(all[0].res.Parent):
 		return all
 	case which == head:
@@ -205,6 +215,9 @@ func groupOption(group *cib.Resource, name string) bool {
 func (x *item) stickiness() int {
 	if x.role {
 		return 0
+	}
+	if x.res.Top().Numbered { // that is the default of a clone
+		return cib.Score(cmp.Or(x.res.Meta.Get("resource-stickiness"), "1"))
 	}
 	return cib.Score(x.res.Meta.Get("resource-stickiness"))
 }

@@ -121,18 +121,11 @@ func (m *importer) health() {
 }
 
 // alternatives splits a ban with "or" into one for each attribute.
-func alternatives(l cib.Location) (all []cib.Rule) {
+func alternatives(l cib.Location) []cib.Rule {
 	if !l.Rule.Any || l.Score > -cib.Infinity {
 		return []cib.Rule{l.Rule}
 	}
-	for _, part := range l.Rule.Rules {
-		i := slices.IndexFunc(all, func(r cib.Rule) bool { return slices.Equal(subjects(r), subjects(part)) })
-		if i < 0 {
-			i, all = len(all), append(all, cib.Rule{Any: true})
-		}
-		all[i].Rules = append(all[i].Rules, part)
-	}
-	return all
+	return byAttribute(l.Rule)
 }
 
 // subjects returns the attributes of a rule that can change while the cluster runs, each once.
@@ -158,6 +151,11 @@ func (m *importer) locate(x *item, l cib.Location, rule cib.Rule) {
 		names = append(names, l.ScoreAttribute)
 	}
 	if len(names) == 1 && m.wishFor(x, l, rule, names[0]) {
+		return
+	}
+	// A preference by attributes that only people set is written out, because its score adds up with the others.
+	fixed := l.Score > -cib.Infinity && !slices.ContainsFunc(names, func(n string) bool { return !m.isPermanent(n) })
+	if len(names) > 0 && !fixed && m.combinedWish(x, l, rule) {
 		return
 	}
 	for _, name := range names {
@@ -205,11 +203,15 @@ func withValue(name, value string) *cib.Node {
 	return &cib.Node{Attributes: map[string]string{name: value}}
 }
 
+// isTestable reports whether a condition can ask for an attribute.
+func isTestable(name string) bool {
+	own := strings.HasPrefix(name, "#") && !strings.HasPrefix(name, "#health") // Pacemaker computes those
+	return !own && resource.IsAttributeName(name) && !strings.Contains(name, ":")
+}
+
 // wishFor gives an item the condition that means what a rule on one attribute means. There may be none.
 func (m *importer) wishFor(x *item, l cib.Location, rule cib.Rule, name string) bool {
-	own := strings.HasPrefix(name, "#") && !strings.HasPrefix(name, "#health") // Pacemaker computes those
-	if own || !resource.IsAttributeName(name) || strings.Contains(name, ":") ||
-		slices.ContainsFunc(rule.Attributes(), func(other string) bool { return other != name }) {
+	if !isTestable(name) || slices.ContainsFunc(rule.Attributes(), func(other string) bool { return other != name }) {
 		return false
 	}
 	if l.ScoreAttribute != "" {

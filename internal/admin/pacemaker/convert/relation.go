@@ -34,6 +34,7 @@ func (m *importer) relate() {
 			m.order(o, all)
 		}
 	}
+	m.spread()
 	colocations := slices.Clone(m.Colocations)
 	slices.SortStableFunc(colocations, func(a, b cib.Colocation) int {
 		return max(b.Score, -b.Score) - max(a.Score, -a.Score)
@@ -181,6 +182,10 @@ func (m *importer) colocation(c cib.Colocation) {
 	case c.DependentRole == cib.Unpromoted, unpromoted && (role == nil || c.Score < 0):
 		m.refuse(c.Elem, "a condition cannot say this of unpromoted copies: name the promoted role, or none")
 		return
+	case c.Score == cib.Infinity && c.Primary.Numbered:
+		m.refuse(c.Elem, "a condition cannot ask for any one instance of %s: give the constraint a finite score",
+			c.Primary.ID)
+		return
 	case c.Score == cib.Infinity && !unpromoted:
 		return
 	case c.DependentRole == cib.Promoted && !c.Dependent.Top().Promotable,
@@ -247,6 +252,9 @@ func (m *importer) orders() []sequence {
 		if ofRole(o.FirstAction) && !o.First.Top().Promotable || ofRole(o.ThenAction) && !o.Then.Top().Promotable {
 			m.differs(o.Elem, "left out: it names the promotion of a resource without roles, so it orders nothing")
 			continue
+		}
+		if mandatory && up && o.First.Numbered {
+			m.differs(o.Elem, "%s needs all instances of %s, and not only one", o.Then.ID, o.First.ID)
 		}
 		if o.Kind == "Serialize" {
 			m.differs(o.Elem, "it orders starts only, and only in this direction")
@@ -390,21 +398,70 @@ func (m *importer) markers(of *service, n int) []*service {
 // handOver converts an order between a start and a stop. Conditions bring one: a service leaves a node before one
 // starts that it excludes, and after one has started that it only avoids.
 func (m *importer) handOver(o cib.Order) {
-	first := m.named(o.First, ofRole(o.FirstAction), head)[0].service
-	then := m.named(o.Then, ofRole(o.ThenAction), head)[0].service
-	avoids := func(w wish) bool { return w.condition == resource.Condition{Not: true, Service: first.id()} }
-	switch up := isUpward(o.FirstAction); {
-	case up && slices.ContainsFunc(then.prefer, avoids):
-		then.comesFrom(o.Elem)
-		m.same(o.Elem, "prefer of service %s moves it only then", then.name)
-	case !up && slices.Contains(first.require, resource.Condition{Not: true, Service: then.id()}):
+	for _, first := range m.named(o.First, ofRole(o.FirstAction), head) {
+		for _, then := range m.named(o.Then, ofRole(o.ThenAction), head) {
+			if isUpward(o.FirstAction) {
+				m.startThenStop(first.service, then.service, o)
+			} else {
+				m.stopThenStart(first, then.service, o)
+			}
+		}
+	}
+}
+
+func (m *importer) startThenStop(first, then *service, o cib.Order) {
+	if !slices.ContainsFunc(then.prefer, func(w wish) bool { return w.condition == first.absence() }) {
+		m.noHandOver(o)
+		return
+	}
+	then.comesFrom(o.Elem)
+	m.same(o.Elem, "prefer of service %s moves it only then", then.name)
+}
+
+// stopThenStart lets an item leave a node before a service starts there. If it is kept apart only from what goes with
+// that service, such as the address of a promoted database, it is now also kept apart from the service itself.
+func (m *importer) stopThenStart(x *item, then *service, o cib.Order) {
+	first := x.service
+	between := slices.IndexFunc(m.services, func(s *service) bool {
+		return first.excludes(s) && (s.goesWith(then) || then.goesWith(s))
+	})
+	switch {
+	case first.excludes(then):
 		first.comesFrom(o.Elem)
 		m.same(o.Elem, "require of service %s stops it first", first.name)
-	case o.Kind == "Mandatory":
-		m.refuse(o.Elem, "haobox has no order between a start and a stop: keep the two apart with a colocation")
+	case then.excludes(first):
+		then.comesFrom(o.Elem)
+		m.same(o.Elem, "require of service %s waits for that stop", then.name)
+	case between >= 0 && first.follow(then):
+		m.require(x, then.absence(), o.Elem)
+		m.differs(o.Elem, "%s never runs with %s, as it never does with %s; so it stops first",
+			first.name, then.name, m.services[between].name)
 	default:
+		m.noHandOver(o)
+	}
+}
+
+func (m *importer) noHandOver(o cib.Order) {
+	if o.Kind == "Mandatory" {
+		m.refuse(o.Elem, "haobox has no order between a start and a stop: keep the two apart with a colocation")
+	} else {
 		m.differs(o.Elem, "left out: haobox has no order between a start and a stop")
 	}
+}
+
+// absence returns the condition that holds where a service does not run.
+func (s *service) absence() resource.Condition {
+	return resource.Condition{Not: true, Service: s.id()}
+}
+
+// excludes reports whether a service never runs where another one does.
+func (s *service) excludes(other *service) bool { return slices.Contains(s.require, other.absence()) }
+
+// goesWith reports whether a service needs another one on its node, or moves to it.
+func (s *service) goesWith(other *service) bool {
+	there := resource.Condition{Service: other.id()}
+	return s.needs(other) && other.copies() == "" ||
+		slices.ContainsFunc(s.prefer, func(w wish) bool { return w.condition == there })
 }
 
 // writeRelations writes what a service says about nodes and other services.

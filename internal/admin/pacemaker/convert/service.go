@@ -85,7 +85,8 @@ func (m *importer) groupLinks(option string) (all []link) {
 func (m *importer) ties() []link {
 	all := m.groupLinks("collocated")
 	for _, c := range m.Colocations {
-		if c.Score == cib.Infinity && c.DependentRole != cib.Unpromoted && c.PrimaryRole != cib.Unpromoted {
+		if c.Score == cib.Infinity && c.DependentRole != cib.Unpromoted && c.PrimaryRole != cib.Unpromoted &&
+			!c.Primary.Numbered {
 			all = append(all, m.colocated(c)...)
 		}
 	}
@@ -177,8 +178,8 @@ func (m *importer) newName(s *service) string {
 		name = strings.TrimSuffix(s.items[i].res.ID, "-clone") + "-promoted"
 	}
 	for _, x := range s.items {
-		if x.res.Parent != nil && m.members(x.res.Top())[0] == x {
-			name = x.res.Top().ID
+		if x.res.Parent != nil && m.members(x.res.Unit())[0] == x {
+			name = x.res.Unit().ID
 			break
 		}
 	}
