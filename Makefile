@@ -182,6 +182,7 @@ test-long: tools ## as root: what takes too long for CI; run it before you finis
 	go test -count=1 -timeout 0 ./internal/sim -long
 	go test -count=1 -timeout 0 ./internal/sim/disksim -seeds 20000
 	go test -count=1 -timeout 0 ./internal/sim/clustersim ./internal/sim/phasim -seeds 400
+	go test -count=1 -timeout 0 -tags system -run TestVendors ./internal/admin/pacemaker/adopt -all
 	bash -c '. tools/lab/agents.sh && tools/lab/lab base' # beforehand: it would use up the time limit of a case
 	bash -c '. tools/lab/adopt.sh && tools/lab/lab base'
 	tools/lab/run -2 -j 2 -o bin/lab $(notdir $(wildcard tools/lab/cases/*))
