@@ -72,7 +72,7 @@ func (d *elemDef) attr(name string) *attrDef {
 
 // The limits of names and votes.
 const (
-	// MaxClusterName is the longest cluster name in characters: the kernel's DLM has 64 bytes for it, with the end mark.
+	// MaxClusterName is the longest cluster name in characters: the kernel's DLM has 64 bytes, with the NUL.
 	MaxClusterName = 63
 	// ShortClusterName is the longest one that cman(5) and release 0.1.0 take.
 	ShortClusterName = 15

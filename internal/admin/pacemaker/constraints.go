@@ -302,8 +302,8 @@ func attributeRule(c resource.Condition) rule {
 	return rule{"or", []expression{test("not_defined", ""), test("eq", "0")}}
 }
 
-// disjointCases returns lists of tests. Where a condition on attributes holds, all tests of exactly one list do. So each
-// list can be a constraint of its own, and no rule is nested, which crm cannot write.
+// disjointCases returns lists of tests. Where a condition on attributes holds, all tests of exactly one list do. So
+// each list can be a constraint of its own, and no rule is nested, which crm cannot write.
 func disjointCases(c resource.Condition) (cases [][]expression) {
 	if c.Combination == "" {
 		r := attributeRule(c)

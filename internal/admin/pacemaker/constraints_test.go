@@ -27,7 +27,8 @@ func TestDisjointCases(t *testing.T) {
 			return !cib.Rule{Attribute: e.attribute, Operation: e.operation, Value: e.value}.Holds(n)
 		}
 		for _, c := range conditions {
-			holding := slices.DeleteFunc(disjointCases(c), func(x []expression) bool { return slices.ContainsFunc(x, fails) })
+			holding := slices.DeleteFunc(disjointCases(c),
+				func(x []expression) bool { return slices.ContainsFunc(x, fails) })
 			if len(holding) > 1 || len(holding) == 1 != c.Holds(n.Attribute) {
 				t.Errorf("%s with %v: these hold: %v", c, n.Attributes, holding)
 			}

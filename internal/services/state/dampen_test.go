@@ -43,7 +43,9 @@ func TestDampen(t *testing.T) {
 	}{
 		"a change waits":  {func(w *world) { w.pings("lnx1", "0"); w.after(30) }, "111"},
 		"and then counts": {func(w *world) { w.pings("lnx1", "0"); w.after(31) }, "011"},
-		"a short silence": {func(w *world) { w.pings("lnx1", "0"); w.after(8); w.pings("lnx1", "1"); w.after(60) }, "111"},
+		"a short silence": {
+			func(w *world) { w.pings("lnx1", "0"); w.after(8); w.pings("lnx1", "1"); w.after(60) }, "111",
+		},
 		"a repeated value does not prolong the wait": {
 			func(w *world) {
 				w.pings("lnx1", "0")

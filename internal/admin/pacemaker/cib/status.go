@@ -79,7 +79,8 @@ func (c *CIB) readStatus() {
 		n.Standby = n.Standby || IsTrue(n.Transient["standby"])
 		for _, history := range e.Child("lrm").Child("lrm_resources").ChildrenNamed("lrm_resource") {
 			id, _, _ := strings.Cut(history.Get("id"), ":") // the number of a clone's instance
-			if r := cmp.Or(c.resources[history.Get("id")], c.resources[id]); r != nil && r.Kind == Primitive && n.Online {
+			r := cmp.Or(c.resources[history.Get("id")], c.resources[id])
+			if r != nil && r.Kind == Primitive && n.Online {
 				c.readHistory(r, n, history)
 			}
 		}

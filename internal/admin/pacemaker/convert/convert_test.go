@@ -397,7 +397,8 @@ func TestImport(t *testing.T) {
 			Differs.*number stays 3.*clone-node-max of c.*more instances`,
 		},
 		"numbered groups, one on a node": {
-			cluster{resources: `<clone id="c">{globally-unique=true clone-max=2}<group id="g">` + ab + `</group></clone>`},
+			cluster{resources: `<clone id="c">{globally-unique=true clone-max=2}<group id="g">` + ab +
+				`</group></clone>`},
 			`name="g-1" require="!service:g-0"[^>]*> <ocf name="a:1"[^>]*> (<action[^>]*> )*<ocf name="b:1"`,
 		},
 		"a tie to any numbered instance": {
@@ -418,7 +419,8 @@ func TestImport(t *testing.T) {
 			`Refused \(1\) rsc_order then`,
 		},
 		"DRBD's fence handler": {
-			cluster{resources: `<primitive id="r" class="ocf" provider="linbit" type="drbd"/>`}, `Differs.*crm-fence-peer`,
+			cluster{resources: `<primitive id="r" class="ocf" provider="linbit" type="drbd"/>`},
+			`Differs.*crm-fence-peer`,
 		},
 		"a ban by two attributes": {
 			cluster{resources: ab, constraints: strings.Replace(rule("-INFINITY",
@@ -427,7 +429,8 @@ func TestImport(t *testing.T) {
 		},
 		"a preference by two attributes": {
 			cluster{resources: ab, constraints: rule("50",
-				`<e role" operation="eq" value="x"/><e role" operation="eq" value="y"/><e up" operation="eq" value="1"/>`)},
+				`<e role" operation="eq" value="x"/><e role" operation="eq" value="y"/>`+
+					`<e up" operation="eq" value="1"/>`)},
 			`name="a" prefer="any\(any\(role=x,role=y\),up=1\)"`,
 		},
 		"a ban by the name and an attribute": {
