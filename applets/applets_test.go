@@ -50,7 +50,8 @@ func TestApplets_Table(t *testing.T) {
 		if e.Run == nil {
 			t.Errorf("%s: no Run", e.Name)
 		}
-		if len(e.Links) == 0 && e.Name != "haobox-crm" { // its links would hide the commands of Pacemaker
+		// Their links would hide the commands of Pacemaker.
+		if len(e.Links) == 0 && e.Name != "haobox-crm" && e.Name != "haobox-fence-sbd" {
 			t.Errorf("%s: no place to install a link at", e.Name)
 		}
 	}

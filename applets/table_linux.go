@@ -39,6 +39,7 @@ func native() []applet.Entry {
 		{Applet: &fencetools.History, Links: []string{"sbin/fence_history"}},
 		{Applet: &fencetools.Node, Links: []string{"sbin/fence_node"}},
 		{Applet: &fencetools.Qdisk, Links: []string{"sbin/fence_qdisk"}},
+		{Applet: &fencetools.SBD, Aliases: []string{"fence_sbd"}}, // A link would take the agent from Pacemaker.
 		{Applet: &fencetools.Tool, Links: []string{"sbin/fence_tool"}},
 		{Applet: &fenced.Applet, Links: []string{"sbin/fenced"}},
 		{Applet: &haoboxsnmp.Applet, Aliases: []string{haoboxsnmp.TrapName},

@@ -60,8 +60,11 @@ type Node struct {
 	Master bool `json:"master,omitempty"`
 	// Worker marks the other such nodes then.
 	Worker bool `json:"worker,omitempty"`
-	// QDisk marks the quorum disk.
+	// QDisk marks the quorum disk, or the quorum device on the network.
 	QDisk bool `json:"qdisk,omitempty"`
+	// Qnetd is the host of that quorum device, and DeviceVote marks the members that have its votes.
+	Qnetd      string `json:"qnetd,omitempty"`
+	DeviceVote bool   `json:"device_vote,omitempty"`
 	// Votes are those that the node has while it is online.
 	Votes int `json:"votes,omitempty"`
 	// Joining says that the node's rgmanager runs, but is not a working member.
@@ -86,6 +89,7 @@ func FromCluster(s cluster.Status, cfg *config.Config) *Status {
 			Votes: n.Votes,
 		}
 		if cfg != nil {
+			x.DeviceVote = cfg.Qdevice != nil && x.Online && n.DeviceVote
 			if c := cfg.NodeByID(int(n.ID)); c != nil {
 				x.Name = c.Name
 			} else {
@@ -103,7 +107,12 @@ func FromCluster(s cluster.Status, cfg *config.Config) *Status {
 			}
 		}
 	}
-	if s.DeviceName != "" {
+	if cfg != nil && cfg.Qdevice != nil { // The engine does not know it while corosync-qdevice is not running.
+		own, _ := s.Node(s.Local)
+		out.Nodes = append(out.Nodes, Node{
+			Name: "Qdevice", Online: own.DeviceVote, QDisk: true, Qnetd: cfg.Qdevice.Host, Votes: cfg.Qdevice.Votes,
+		})
+	} else if s.DeviceName != "" {
 		out.Nodes = append(out.Nodes,
 			Node{Name: s.DeviceName, Online: s.DeviceVotes > 0, QDisk: true, Votes: s.DeviceVotes})
 	}

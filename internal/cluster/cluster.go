@@ -284,6 +284,8 @@ type NodeStatus struct {
 	Node
 	State NodeState
 	Votes int
+	// DeviceVote says that corosync's quorum device votes on that node.
+	DeviceVote bool
 	// Expected is what this node holds as expected votes, 0 if unknown.
 	Expected int
 	// Addresses are those of its links.

@@ -24,7 +24,7 @@ type NodeStatus struct {
 
 // askDisk returns what qdiskd says, or nil if there is no quorum device or no answer.
 func askDisk(ctx context.Context, env platform.Env, limit time.Duration, st *api.Status) *api.DiskStatus {
-	if st == nil || !slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.QDisk }) {
+	if st == nil || !slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.QDisk && n.Qnetd == "" }) {
 		return nil
 	}
 	disk, err := api.NewClient(env.FS).WithLimit(limit).DiskStatus(ctx)

@@ -108,6 +108,7 @@ type inspector struct {
 	file               []api.Problem
 	corosync, programs costlyCheck
 	rings              []int
+	waitForAll         bool
 	dead               []api.DeadLink
 }
 
@@ -126,11 +127,12 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 	r := api.NodeReport{Node: node, Version: conf.Version, Sum: in.sum, LPAR: in.lpar(conf)}
 	r.Problems = slices.Concat(in.watchFile(now, changed), old, in.checkDisk(ctx), in.checkAlerts(),
 		selfcheck.SecretsMissing(node, secrets.Missing(files, in.secrets)),
-		selfcheck.Devices(node, in.devices()), selfcheck.Rivals(node, notedRivals(files)))
+		selfcheck.Devices(node, in.devices()), selfcheck.Rivals(node, notedRivals(files)),
+		sbdProblems(files, conf, node))
 	if localnode.OnCorosync(in.env) {
 		seen := [...]any{conf, fileStampOf(files, corosyncconf.Path)}
 		found := in.corosync.problems(now, seen, func() ([]api.Problem, error) { return in.checkCorosync(ctx) })
-		r.Problems = append(r.Problems, found...)
+		r.Problems = slices.Concat(r.Problems, found, in.checkQdevice(ctx))
 		in.checkLinks(ctx)
 		r.Links = slices.Clone(in.dead)
 	}
@@ -239,7 +241,7 @@ func (in *inspector) checkCorosync(ctx context.Context) ([]api.Problem, error) {
 	if err != nil {
 		return nil, err
 	}
-	in.rings = running.Links()
+	in.rings, in.waitForAll = running.Links(), running["quorum.wait_for_all"] == "1"
 	var differences []string
 	for _, d := range m.Differences {
 		differences = append(differences, d.Text)

@@ -115,6 +115,10 @@ func (r *reporter) step(ev cluster.Event) {
 	if r.board.Step(ev) {
 		r.send()
 	}
+	err := noteUnguarded(r.d.Env.FS, r.board.Reports())
+	if err != nil {
+		r.d.Errorf("note which nodes run without sbd: %v", err)
+	}
 	if _, lost := ev.(cluster.Lost); lost {
 		r.group = nil
 	}

@@ -32,7 +32,7 @@ func checkDaemons(f *Facts, r *report) string {
 		case health.KindConfigNotInForce, health.KindAlertMissing, health.KindSecretMissing,
 			health.KindProgramReplaced:
 			return x.Object == self
-		case health.KindRival:
+		case health.KindRival, health.KindUnguarded:
 			return true
 		case health.KindNoSecretKey:
 			return !f.Options.HaveKey

@@ -98,6 +98,8 @@ type Facts struct {
 
 	// Reports holds what the nodes say about themselves.
 	Reports []api.NodeReport
+	// SBD is nil unless a fence method of this node relies on sbd.
+	SBD *SBD
 	// Replaced lists the daemons of this machine whose program was replaced.
 	Replaced []string
 
@@ -224,6 +226,8 @@ var checks = []struct {
 	{"quorum-disk", checkQuorumDisk},
 	{"disk-links", checkDiskLinks},
 	{"watchdog", checkWatchdog},
+	{"sbd", checkSBD},
+	{"qdevice", checkQdevice},
 	{"selinux", checkSELinux},
 }
 

@@ -105,7 +105,7 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 		{"lvm", diskLimit + machineLimit, e.volumes}, {"ssi", fenceLimit + zvmLimit, login.after(zvmLimit, e.ssi)},
 		{"disk-links", fenceLimit + diskLimit + zvmLimit, login.after(diskLimit+zvmLimit, e.diskLinks)},
 		{"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
-		{"resources", machineLimit, e.resources}, {"daemons", machineLimit, e.daemons},
+		{"resources", machineLimit, e.resources}, {"daemons", machineLimit, e.daemons}, {"sbd", diskLimit, e.sbd},
 	})
 	return f, ctx.Err()
 }

@@ -170,6 +170,8 @@ func addVotes(ctx context.Context, v *corosync.VoteQuorum, ns *cluster.NodeStatu
 		switch {
 		case err == nil:
 			ns.Votes, ns.Expected = int(info.Votes), int(info.Expected)
+			const voting = corosync.FlagDeviceAlive | corosync.FlagDeviceCasts
+			ns.DeviceVote = info.Flags&voting == voting
 			if info.State == corosync.NodeLeaving {
 				ns.State = cluster.NodeLeaving
 			}

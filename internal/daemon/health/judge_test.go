@@ -54,6 +54,12 @@ func TestLosses(t *testing.T) {
 			f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true, Online: true, Votes: 1})
 		}
 	}
+	qdevice := func(first, second bool) func(*Facts) {
+		return func(f *Facts) {
+			f.Status.Quorum, f.Status.Nodes[0].DeviceVote, f.Status.Nodes[1].DeviceVote = 2, first, second
+			f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "Qdevice", QDisk: true, Qnetd: "q", Votes: 1})
+		}
+	}
 	away := func(l api.Level) func(*Facts) {
 		return func(f *Facts) {
 			f.Reports = []api.NodeReport{{Problems: []api.Problem{{Level: l, Kind: KindSSIMemberAway, Object: "z"}}}}
@@ -75,6 +81,16 @@ func TestLosses(t *testing.T) {
 			"Cannot lose CNODE1: " + noDisk},
 		{"a disk that does not vote", disk(&api.DiskStatus{Visible: []int{1, 2}}), 0, noDisk},
 		{"a silent qdiskd", disk(nil), 0, noDisk},
+		{"a quorum device", qdevice(true, true), 2, both},
+		{"a quorum device that the other lacks", qdevice(true, false), 1,
+			"Can lose CNODE2. Cannot lose CNODE1: the others need the quorum device"},
+		{"a quorum device that is away", qdevice(false, false), 0, "the others need the quorum device"},
+		{"a vote without a connection", func(f *Facts) {
+			qdevice(true, true)(f)
+			f.Reports = []api.NodeReport{{Problems: []api.Problem{QdeviceNotVoting("q", "CNODE2")}}}
+		}, 1, "Cannot lose CNODE1: the others need the quorum device"},
+		{"no sbd", func(f *Facts) { f.Reports = []api.NodeReport{{Problems: []api.Problem{Unguarded("CNODE1", "")}}} },
+			1, "Cannot lose CNODE1: sbd does not guard it"},
 		{"alone", func(f *Facts) { f.Status.Nodes[1].Online = false }, 0,
 			"Cannot lose CNODE1: it is the only member."},
 		{"no quorum", func(f *Facts) { f.Status.Quorate = false }, 0, "no quorum"},

@@ -17,7 +17,7 @@ func (p *Page) judgeLosses(f Facts) {
 	all := p.cannotLoseAny(f)
 	for i := range p.Nodes {
 		row := &p.Nodes[i]
-		row.Proven = !f.sketch && f.proven(row.Name)
+		row.Proven = !f.sketch && f.proven(row.Name) && !f.reported(KindUnguarded, row.Name)
 		if row.State != "online" {
 			continue
 		}
@@ -77,6 +77,8 @@ func (f Facts) cannotLose(lost *api.Node) string {
 		return "it is the only member"
 	case why != "":
 		return why
+	case f.reported(KindUnguarded, lost.Name):
+		return "sbd does not guard it"
 	case !f.proven(lost.Name):
 		return "fencing is not proven"
 	}
@@ -106,7 +108,12 @@ func (f Facts) othersOf(lost []string) (others int) {
 // quorumWithout says why the members beside some nodes would have no quorum, or returns "".
 func (f Facts) quorumWithout(lost []string) string {
 	votes, disk, reach := 0, 0, diskWorks(f.Disk)
+	qdevice, allHaveIt := 0, true
 	for _, n := range f.Status.Nodes {
+		if n.Qnetd != "" {
+			qdevice = n.Votes
+			continue
+		}
 		if !n.Online || slices.Contains(lost, n.Name) {
 			continue
 		}
@@ -114,13 +121,16 @@ func (f Facts) quorumWithout(lost []string) string {
 			disk = n.Votes
 		} else {
 			votes += n.Votes
+			allHaveIt = allHaveIt && n.DeviceVote && !f.reported(KindQdeviceNotVoting, n.Name)
 			reach = reach && (n.Local || slices.Contains(f.Disk.Visible, int(n.ID)))
 		}
 	}
 	switch needed := f.Status.Quorum; {
-	case votes+disk < needed:
-		return fmt.Sprintf("the others have only %d of the %d votes for quorum", votes+disk, needed)
-	case votes < needed && !reach:
+	case votes+disk+qdevice < needed:
+		return fmt.Sprintf("the others have only %d of the %d votes for quorum", votes+disk+qdevice, needed)
+	case votes < needed && qdevice > 0 && !allHaveIt:
+		return "the others need the quorum device, and it does not vote on all of them"
+	case votes < needed && qdevice == 0 && !reach:
 		return "the others need the quorum disk, and it does not work on every node"
 	}
 	return ""

@@ -299,7 +299,11 @@ func (p *Page) judgeNodes(f Facts) {
 			running[g.Owner]++
 		}
 	}
+	p.Problems = append(p.Problems, Qdevice(st)...)
 	for _, n := range st.Nodes {
+		if n.Qnetd != "" {
+			continue
+		}
 		if n.QDisk {
 			// A disk that is being added gets its votes in the last step.
 			if (!n.Online || f.Disk != nil && !diskWorks(f.Disk)) && (n.Votes > 0 || !f.activating()) {

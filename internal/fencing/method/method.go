@@ -495,7 +495,7 @@ func CutsOffForGood(agent string) bool {
 	// ports of a fabric
 	case "fence_brocade", "fence_cisco_mds", "fence_ifmib", "fence_mcdata", "fence_sanbox2", "fence_vixel",
 		"fence_scsi", "fence_mpath", // reservations of disks
-		config.AgentQdisk, // It cannot switch on.
+		config.AgentQdisk, config.AgentSBD, // They cannot switch on.
 		"fence_kdump", "fence_compute", "fence_legacy":
 		return true
 	}
@@ -505,7 +505,7 @@ func CutsOffForGood(agent string) bool {
 // Builtin reports whether a fence agent is an applet of this binary, by its name.
 func Builtin(agent string) bool {
 	switch path.Base(agent) {
-	case "fence_zvm", "fence_zvmip", config.AgentLPAR, config.AgentHostLPAR:
+	case "fence_zvm", "fence_zvmip", config.AgentLPAR, config.AgentHostLPAR, config.AgentSBD:
 		return true
 	}
 	return path.Base(agent) == config.AgentQdisk
@@ -774,6 +774,9 @@ func (r *Run) limit(d config.Device) time.Duration {
 	}
 	if fd, q := r.conf.FenceDevice(d.Name), r.conf.Quorumd; q != nil && path.Base(fd.Agent) == config.AgentQdisk {
 		return max(r.opt.AgentLimit, config.QdiskFenceLimit(q.WatchdogTimeout))
+	}
+	if path.Base(r.conf.FenceDevice(d.Name).Agent) == config.AgentSBD {
+		return maxAgentLimit // The agent has its limits from the disks.
 	}
 	return r.opt.AgentLimit
 }

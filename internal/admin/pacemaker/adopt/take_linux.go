@@ -144,7 +144,7 @@ func (r *run) checkMachine(ctx context.Context, c *cib.CIB) error {
 	if own != nil {
 		return setup.Taken(r.Env, own)
 	}
-	units, err := systemd.Manager{}.Describe(ctx, pacemakerUnit, "sbd.service", "dlm.service")
+	units, err := systemd.Manager{}.Describe(ctx, pacemakerUnit, "dlm.service")
 	if err != nil {
 		return fmt.Errorf("ask systemd for the units of the cluster: %w", err)
 	}
@@ -160,6 +160,9 @@ func (r *run) checkMachine(ctx context.Context, c *cib.CIB) error {
 		file := resource.OCFAgent{Provider: p.Provider, Type: p.Type}.File()
 		if p.IsFenceDevice() {
 			file = "/usr/sbin/" + p.Type
+		}
+		if p.IsSBD() || p.Type == "fence_watchdog" { // haobox has its own agent, or leaves it out.
+			continue
 		}
 		if _, err := r.Env.FS.Stat(file); err != nil && (p.Class == "ocf" || p.IsFenceDevice()) {
 			return fmt.Errorf("the agent of %s is not installed on this node: install %s", p.ID, file)
@@ -197,7 +200,8 @@ func (r *run) checkPlan(ctx context.Context) error {
 	if conf.Node(r.progress.Node) == nil {
 		return fmt.Errorf("corosync.conf has no node %s: give each node the name that Pacemaker uses", r.progress.Node)
 	}
-	return localnode.CheckIdentity(ctx, r.Env, conf, corosync.Config{Limit: localnode.CallLimit})
+	return cmp.Or(localnode.CheckIdentity(ctx, r.Env, conf, corosync.Config{Limit: localnode.CallLimit}),
+		r.checkSBD(ctx, conf), r.checkSBDDisks(ctx))
 }
 
 // commit opens the adoption for all nodes, unless the cluster has changed during the wait.
@@ -255,6 +259,10 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 		return errors.New("the maintenance has ended, so Pacemaker must not stop")
 	}
 	r.Sayf("stopping Pacemaker on this node; the resources keep running")
+	err = r.checkSBDDisks(ctx)
+	if err != nil {
+		return err
+	}
 	err = cmp.Or(r.checkKillMode(ctx), r.relayDLM())
 	if err != nil {
 		return err

@@ -123,7 +123,11 @@ func (r *run) restorePacemaker(ctx context.Context) error {
 		return err
 	}
 	r.Sayf("starting Pacemaker, in maintenance")
-	return r.commands(ctx, "systemctl unmask "+pacemakerUnit, "systemctl start "+pacemakerUnit)
+	err = r.commands(ctx, "systemctl unmask "+pacemakerUnit, "systemctl start "+pacemakerUnit)
+	if err != nil {
+		return err
+	}
+	return r.restoreQdevice(ctx)
 }
 
 // endMaintenance takes the next step towards the end of the maintenance. It returns what that still waits for.

@@ -116,6 +116,10 @@ func (m *machine) start(ctx context.Context) error {
 	m.d.Infof("Waiting for CMAN to start")
 	go func() {
 		e, err := m.d.OpenEngine(ctx, engineLimit)
+		if err == nil && m.awaitSBD(ctx, e.Local().Name) != nil {
+			e.Close() // The daemon is ending.
+			return
+		}
 		m.d.Loop.Post(func() {
 			if err == nil {
 				err = m.join(e)

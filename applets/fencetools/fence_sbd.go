@@ -1,0 +1,106 @@
+//go:build linux
+
+// This file is our fence_sbd. It has sbd(8) write the poison pill: docs/adr/0113.
+
+package fencetools
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/version"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sbd"
+)
+
+// SBD answers to fence_sbd. That file and its manual page stay the distribution's, for Pacemaker.
+var SBD = applet.Applet{
+	Name: "haobox-fence-sbd", Section: 8, Class: applet.Agent,
+	Summary: "fence a node with a poison pill on the disks of sbd",
+	Run:     runSBD,
+}
+
+var sbdOptions = slices.Concat([]agentproto.Option{
+	{Name: "action", Aliases: []string{"option"}, Long: "action", Short: "o", Arg: "action", Default: agentproto.Reboot,
+		Required: true, Summary: "What to do"},
+	{Name: "plug", Deprecated: []string{"port"}, Long: "plug", Short: "n", Arg: "slot",
+		Summary: "Name of the node's slot"},
+	{Name: "nodename", Internal: true, Summary: "Name of the node in cluster.conf, as fenced passes it"},
+	{Name: "devices", Long: "devices", Arg: "list", Summary: "The disks, with commas; the default is SBD_DEVICE"},
+	{Name: "sbd_path", Long: "sbd-path", Arg: "path", Summary: "The program sbd"},
+	{Name: "delay", Long: "delay", Arg: "seconds", Kind: agentproto.Seconds, Default: "0",
+		Summary: "How long to wait before the node is fenced"},
+}, agentproto.LogOptions, agentproto.HelpOptions)
+
+func runSBD(ctx context.Context, env platform.Env, args []string) error {
+	frame := agentproto.Frame{Version: version.String(), Description: agentproto.Description{
+		Name: config.AgentSBD, Short: "Fence agent for the disks of sbd and the node's own watchdog",
+		Long: "fence_sbd writes a poison pill to the node's slot, and waits until the node has read it " +
+			"or its watchdog has reset it.",
+		URL: agentproto.URL, Options: sbdOptions,
+	}}
+	run := func(line *agentproto.CommandLine) error {
+		return exit.With(frame.Run(env, line, func(action string, v *agentproto.Values, log *agentproto.Log) int {
+			return sbdAction(ctx, env, action, v, log)
+		}))
+	}
+	if len(args) == 1 {
+		return run(nil)
+	}
+	return parseAgentLine(ctx, env, sbdOptions, args, run)
+}
+
+// sbdAction carries out an action, and returns the exit status.
+func sbdAction(ctx context.Context, env platform.Env, action string, v *agentproto.Values, log *agentproto.Log) int {
+	slot, node := cmp.Or(v.Text("plug"), v.Text("nodename")), cmp.Or(v.Text("nodename"), v.Text("plug"))
+	if slot == "" && agentproto.NeedsPlug(action) {
+		return log.Usage(&agentproto.UsageError{Text: "Failed: You have to enter the name of a node"})
+	}
+	client, devices := sbd.Client{Env: env, Program: v.Text("sbd_path")}, config.SBDDevices(v.Text("devices"))
+	if len(devices) == 0 {
+		devices = sbd.Configured(env.FS)
+	}
+	var err error
+	switch {
+	case action == agentproto.ValidateAll, action == agentproto.On: // sbd clears its slot when it starts.
+		return agentproto.ExitOK
+	case action == agentproto.Monitor:
+		_, err = client.Read(ctx, devices)
+	case !agentproto.NeedsPlug(action):
+		err = errors.New(`this agent has no list of nodes; see "sbd list"`)
+	case daemon.Unguarded(env.FS, node):
+		err = fmt.Errorf("by its last report, sbd does not guard %s, so a poison pill would prove nothing", node)
+	case action == agentproto.Status: // The last message in a slot says nothing about the node, so it is never "off".
+		_, err = client.Reach(ctx, devices, slot)
+	default:
+		err = sendPill(ctx, client, devices, slot, action, v)
+	}
+	if err != nil {
+		log.Fail(fmt.Sprintf("Failed: %s: %v", action, err), "")
+		return agentproto.ExitFailed
+	}
+	if action == agentproto.Monitor {
+		return agentproto.ExitOK
+	}
+	text, _ := agentproto.Result(action, true, false)
+	return agentproto.Print(env, text+"\n")
+}
+
+func sendPill(ctx context.Context, c sbd.Client, devices []string, slot, action string, v *agentproto.Values) error {
+	err := c.Env.Clock.Sleep(ctx, v.Duration("delay"))
+	if err != nil {
+		return err
+	}
+	if action == agentproto.Off {
+		return c.Send(ctx, devices, slot, "off")
+	}
+	return c.Send(ctx, devices, slot, "reset")
+}

@@ -1,0 +1,44 @@
+package doctor
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/health"
+)
+
+// SBD is what this node's sbd does, if a fence method of the node relies on it.
+type SBD struct {
+	// Fault says why a poison pill might not end this node, or is "".
+	Fault string
+	// Enabled says that the unit starts with corosync.
+	Enabled bool
+}
+
+// checkSBD checks that a poison pill ends this node, and the others as far as they report it.
+func checkSBD(f *Facts, r *report) string {
+	r.problems(Problem, slices.DeleteFunc(health.Reported(f.Reports), func(x api.Problem) bool {
+		return x.Kind != health.KindUnguarded
+	}))
+	switch s := f.SBD; {
+	case s == nil:
+		return ""
+	case !s.Enabled:
+		r.addSafe(Problem, "sbd does not start with corosync, so this node gets no services after a boot",
+			"systemctl enable sbd")
+	case s.Fault != "" && f.Status == nil:
+		r.add(Warning, "sbd cannot be checked while corosync is not running", "")
+	case s.Fault != "":
+		r.problems(Problem, []api.Problem{health.Unguarded(here, s.Fault)})
+	}
+	return "sbd watches the slot of this node, and has a watchdog"
+}
+
+// checkQdevice checks that all members have the votes of the quorum device on the network.
+func checkQdevice(f *Facts, r *report) string {
+	if f.Conf == nil || f.Conf.Qdevice == nil || f.Status == nil {
+		return ""
+	}
+	r.problems(Problem, health.Qdevice(api.FromCluster(*f.Status, f.Conf)))
+	return "all members have the votes of " + f.Conf.Qdevice.Host
+}

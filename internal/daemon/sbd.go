@@ -1,0 +1,129 @@
+//go:build linux
+
+// A poison pill proves nothing unless its victim runs sbd with a watchdog (docs/adr/0113). rgmanager checks that, for
+// fenced lacks the rights. fenced tells the other nodes, and they keep the last word of each node for fence_sbd.
+
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"path"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sbd"
+)
+
+const (
+	// sbdFaultFile says why sbd does not guard this node. It is missing if it does, or need not.
+	sbdFaultFile = RunDir + "/rgmanager.sbd"
+	// unguardedDir has a file for each node whose last report had that fault. It outlives a boot.
+	unguardedDir = "/var/lib/haobox/without-sbd"
+)
+
+// CheckSBD returns why a poison pill might not end this node, whose name it gets. It returns nil if no fence method of
+// the node sends one.
+func CheckSBD(ctx context.Context, env platform.Env, conf *config.Config, node string) error {
+	for _, s := range conf.SBDSlots(conf.Node(node)) {
+		devices := s.Devices
+		if len(devices) == 0 {
+			devices = sbd.Configured(env.FS)
+		}
+		err := sbd.Client{Env: env}.Guards(ctx, devices, s.Name)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// SBDWatch repeats CheckSBD cheaply, and puts the result into the node's report. The zero value is ready.
+type SBDWatch struct {
+	// good names the process and the slots that have passed. They are not checked again: a daemon that loses its
+	// disks resets the node, and the others must be able to rely on that.
+	good string
+}
+
+// Look returns the fault, or nil.
+func (w *SBDWatch) Look(ctx context.Context, env platform.Env, conf *config.Config, node string) (fault error) {
+	seen := "no sbd"
+	if slots := conf.SBDSlots(conf.Node(node)); slots != nil {
+		seen = fmt.Sprint(sbd.Daemon(env.FS), slots)
+	}
+	if seen == w.good {
+		return nil
+	}
+	fault = CheckSBD(ctx, env, conf, node)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case fault != nil:
+		w.good = ""
+		if notedSBDFault(env.FS) == fault.Error() {
+			return fault
+		}
+		err := env.FS.WriteFile(sbdFaultFile, []byte(fault.Error()), 0o600)
+		if err != nil {
+			_ = env.FS.WriteFile(sbdFaultFile, nil, 0o600) // An empty file fits on a full disk.
+		}
+		return fault
+	}
+	err := env.FS.Remove(sbdFaultFile)
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		w.good = seen
+	}
+	return nil
+}
+
+// notedSBDFault returns what SBDWatch has found, or "".
+func notedSBDFault(files platform.FS) string {
+	_, err := files.Stat(sbdFaultFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return ""
+	}
+	text, _ := files.ReadFile(sbdFaultFile)
+	if len(text) == 0 {
+		return "rgmanager.log says why"
+	}
+	return string(text)
+}
+
+// sbdProblems is the part of the node's report.
+func sbdProblems(files platform.FS, conf *config.Config, node string) []api.Problem {
+	if conf.SBDSlots(conf.Node(node)) == nil {
+		return nil
+	}
+	if fault := notedSBDFault(files); fault != "" {
+		return []api.Problem{health.Unguarded(node, fault)}
+	}
+	return nil
+}
+
+func unguardedFile(node string) string { return path.Join(unguardedDir, "node-"+url.PathEscape(node)) }
+
+// Unguarded reports whether a node's last word was that a poison pill might not end it, or if that cannot be found out.
+func Unguarded(files platform.FS, node string) bool {
+	_, err := files.Stat(unguardedFile(node))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// noteUnguarded keeps what the reports say about sbd. What it knows of nodes without a report stays.
+func noteUnguarded(files platform.FS, reports []api.NodeReport) (err error) {
+	for _, r := range reports {
+		says := slices.ContainsFunc(r.Problems, func(x api.Problem) bool { return x.Kind == health.KindUnguarded })
+		switch noted := Unguarded(files, r.Node); {
+		case says && !noted:
+			err = errors.Join(err, files.MkdirAll(unguardedDir, 0o755), files.WriteFile(unguardedFile(r.Node), nil, 0o644))
+		case noted && !says:
+			err = errors.Join(err, files.Remove(unguardedFile(r.Node)))
+		}
+	}
+	return err
+}

@@ -1,0 +1,140 @@
+package sbd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// Unit is the daemon's unit. It starts and stops only with corosync's.
+	Unit = "sbd.service"
+	// pidFile is the one that the unit names.
+	pidFile = "/run/sbd.pid"
+)
+
+// ErrNotRunning means that there is no daemon.
+var ErrNotRunning = errors.New("sbd is not running")
+
+// Daemon returns the id of the process that feeds the watchdog, or "".
+func Daemon(files platform.FS) string {
+	text, _ := files.ReadFile(pidFile) // Without it, no process has that title.
+	pid := strings.TrimSpace(string(text))
+	if pid == "" || !strings.HasPrefix(title(files, pid), "sbd: inquisitor") {
+		return ""
+	}
+	return pid
+}
+
+// title returns what ps(1) shows of a process, or "".
+func title(files platform.FS, pid string) string {
+	text, _ := files.ReadFile(path.Join("/proc", pid, "cmdline"))
+	first, _, _ := strings.Cut(string(text), "\x00")
+	return first
+}
+
+// Guards returns nil if a message to a slot of these devices ends this machine, whether it can read it or not. It
+// needs the rights of root.
+func (c Client) Guards(ctx context.Context, devices []string, slot string) error {
+	files := c.Env.FS
+	pid := Daemon(files)
+	if pid == "" {
+		return ErrNotRunning
+	}
+	timeout, err := watchdogOf(files, pid)
+	if err != nil {
+		return err
+	}
+	disks, err := c.Read(ctx, devices)
+	if err != nil {
+		return err
+	}
+	watched, err := watchers(files, pid)
+	if err != nil {
+		return err
+	}
+	// With further disks, it could outlive the loss of those that have the message.
+	for _, own := range Configured(files) {
+		if !slices.ContainsFunc(devices, func(d string) bool { return sameDevice(files, d, own) }) {
+			return fmt.Errorf("SBD_DEVICE has %s, but the fence device has not", own)
+		}
+	}
+	for _, d := range disks {
+		number, err := d.Slot(slot)
+		reads := func(w watcher) bool { return w.slot == number && sameDevice(files, w.device, d.Path) }
+		switch {
+		case err != nil:
+			return err
+		case !slices.ContainsFunc(watched, reads):
+			return fmt.Errorf("sbd does not watch the slot %s on %s", slot, d.Path)
+		case timeout >= d.Delivery():
+			return fmt.Errorf("the watchdog takes %v, but %s lets the others wait only %v", timeout, d.Path, d.Delivery())
+		}
+	}
+	return nil
+}
+
+// watchdogOf returns the timeout of the watchdog that a process has open. It is 0 if the kernel does not tell.
+func watchdogOf(files platform.FS, pid string) (time.Duration, error) {
+	folder := path.Join("/proc", pid, "fd")
+	open, err := files.ReadDir(folder)
+	if err != nil {
+		return 0, fmt.Errorf("look for the watchdog of sbd: %w", err)
+	}
+	for _, fd := range open {
+		target, _ := files.Readlink(path.Join(folder, fd.Name())) // It may be closed by now.
+		number, is := strings.CutPrefix(target, "/dev/watchdog")
+		if !is {
+			continue
+		}
+		if number == "" {
+			number = "0"
+		}
+		text, _ := files.ReadFile("/sys/class/watchdog/watchdog" + number + "/timeout")
+		seconds, _ := strconv.Atoi(strings.TrimSpace(string(text)))
+		return time.Duration(seconds) * time.Second, nil
+	}
+	return 0, errors.New("sbd runs without a watchdog")
+}
+
+// watcher is a process that reads a slot.
+type watcher struct {
+	device string
+	slot   int
+}
+
+// watchers looks only at the children of the daemon: any user can give a process such a title.
+func watchers(files platform.FS, daemon string) (all []watcher, err error) {
+	processes, err := files.ReadDir("/proc")
+	if err != nil {
+		return nil, fmt.Errorf("look for the watchers of sbd: %w", err)
+	}
+	pattern := regexp.MustCompile(`^sbd: watcher: (\S+) - slot: (\d{1,3})\b`)
+	for _, p := range processes {
+		m := pattern.FindStringSubmatch(title(files, p.Name()))
+		if m == nil {
+			continue
+		}
+		status, _ := files.ReadFile(path.Join("/proc", p.Name(), "status")) // It may have ended.
+		if strings.Contains(string(status), "\nPPid:\t"+daemon+"\n") {
+			slot, _ := strconv.Atoi(m[2]) // These are a few digits.
+			all = append(all, watcher{m[1], slot})
+		}
+	}
+	return all, nil
+}
+
+func sameDevice(files platform.FS, a, b string) bool {
+	x, errA := files.Stat(a)
+	y, errB := files.Stat(b)
+	return a == b || errA == nil && errB == nil && os.SameFile(x, y)
+}

@@ -1,0 +1,172 @@
+// Package sbd talks to the program sbd(8), and looks at its daemon. It knows sbd only from its manual page and from
+// runs of version 1.5.2, and never touches a disk itself.
+package sbd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// commandLimit bounds a run of sbd, apart from msgwait. Our choice: sbd gives each read or write 3 s.
+	commandLimit = 30 * time.Second
+	// maxOutput is how many bytes of its output are read. A list of all 255 slots has less.
+	maxOutput = 64 << 10
+)
+
+// settingsFiles are those of SUSE and Red Hat, and of Debian.
+var settingsFiles = []string{"/etc/sysconfig/sbd", "/etc/default/sbd"}
+
+// Client runs the program.
+type Client struct {
+	Env platform.Env
+	// Program is "" for the sbd of PATH.
+	Program string
+}
+
+// Disk is what a device says.
+type Disk struct {
+	Path string
+	// Watchdog and MsgWait are the timeouts of its header.
+	Watchdog, MsgWait time.Duration
+	// Slots has the number of each slot by its name.
+	Slots map[string]int
+}
+
+// Delivery returns how long after a message its receiver is certainly gone. "sbd create" takes a msgwait that is
+// shorter than the watchdog's timeout, although sbd(8) asks for twice that.
+func (d Disk) Delivery() time.Duration { return max(d.MsgWait, 2*d.Watchdog) }
+
+// Configured returns SBD_DEVICE of this machine's settings. It is empty if there are none.
+func Configured(files platform.FS) []string {
+	for _, name := range settingsFiles {
+		text, _ := files.ReadFile(name) // The next one may be there.
+		all := regexp.MustCompile(`(?m)^[ \t]*SBD_DEVICE=(.*)$`).FindAllSubmatch(text, -1)
+		if all != nil {
+			separates := func(r rune) bool { return strings.ContainsRune("; \t\r\"'", r) }
+			return strings.FieldsFunc(string(all[len(all)-1][1]), separates)
+		}
+	}
+	return nil
+}
+
+// Read returns the disks that can be read. It fails unless they are a majority, as a message does.
+func (c Client) Read(ctx context.Context, devices []string) ([]Disk, error) {
+	if len(devices) == 0 {
+		return nil, errors.New("no disk is named, neither by devices nor by SBD_DEVICE")
+	}
+	disks, faults := make([]Disk, len(devices)), make([]error, len(devices))
+	var reads sync.WaitGroup
+	for i, device := range devices {
+		reads.Go(func() { disks[i], faults[i] = c.read(ctx, device) })
+	}
+	reads.Wait()
+	var good []Disk
+	for i, d := range disks {
+		if faults[i] == nil {
+			good = append(good, d)
+		}
+	}
+	if 2*len(good) <= len(devices) {
+		return nil, cmp.Or(faults...)
+	}
+	return good, nil
+}
+
+func (c Client) read(ctx context.Context, device string) (Disk, error) {
+	d := Disk{Path: device, Slots: map[string]int{}}
+	header, err := c.run(ctx, commandLimit, []string{device}, "dump")
+	if err != nil {
+		return d, err
+	}
+	for name, to := range map[string]*time.Duration{"watchdog": &d.Watchdog, "msgwait": &d.MsgWait} {
+		m := regexp.MustCompile(`(?m)^Timeout \(` + name + `\) *: *(\d{1,6})$`).FindStringSubmatch(header)
+		if m == nil {
+			return d, fmt.Errorf("the header of %s has no timeout %s", device, name)
+		}
+		seconds, _ := strconv.Atoi(m[1]) // These are a few digits.
+		*to = time.Duration(seconds) * time.Second
+	}
+	list, err := c.run(ctx, commandLimit, []string{device}, "list")
+	for _, m := range regexp.MustCompile(`(?m)^(\d{1,3})\t([^\t]+)\t`).FindAllStringSubmatch(list, -1) {
+		d.Slots[strings.ToLower(m[2])], _ = strconv.Atoi(m[1])
+	}
+	return d, err
+}
+
+// Slot returns the number of a slot. sbd ignores the case of its name.
+func (d Disk) Slot(name string) (int, error) {
+	number, has := d.Slots[strings.ToLower(name)]
+	if !has {
+		return 0, fmt.Errorf("%s has no slot %s: sbd uses the host name, so give the device that as its port",
+			d.Path, name)
+	}
+	return number, nil
+}
+
+// Reach returns the disks that can be read, or why a message to a slot would fail.
+func (c Client) Reach(ctx context.Context, devices []string, slot string) ([]Disk, error) {
+	disks, err := c.Read(ctx, devices)
+	found := 0
+	for _, d := range disks {
+		_, missing := d.Slot(slot)
+		if missing == nil {
+			found++
+		}
+		err = cmp.Or(err, missing)
+	}
+	if 2*found > len(devices) {
+		return disks, nil
+	}
+	return nil, err
+}
+
+// Send writes a message such as "reset" to a slot. It returns nil when the receiver is gone, if it has run sbd with a
+// watchdog.
+func (c Client) Send(ctx context.Context, devices []string, slot, message string) error {
+	disks, err := c.Reach(ctx, devices, slot)
+	if err != nil {
+		return err
+	}
+	var needed time.Duration
+	waited := disks[0].MsgWait
+	for _, d := range disks {
+		needed, waited = max(needed, d.Delivery()), min(waited, d.MsgWait)
+	}
+	_, err = c.run(ctx, needed+commandLimit, devices, "message", slot, message)
+	if err != nil {
+		return err
+	}
+	return c.Env.Clock.Sleep(ctx, needed-waited)
+}
+
+func (c Client) run(ctx context.Context, limit time.Duration, devices []string, words ...string) (string, error) {
+	program := cmp.Or(c.Program, "sbd")
+	args := []string{program}
+	for _, device := range devices {
+		args = append(args, "-d", device)
+	}
+	args = append(args, words...)
+	out, complaint := platform.Head{Limit: maxOutput}, platform.Head{Limit: 300}
+	res, err := c.Env.Runner.Run(ctx,
+		platform.Cmd{Path: program, Args: args, Stdout: &out, Stderr: &complaint, Limit: limit})
+	switch {
+	case err == nil && res.TimedOut:
+		err = fmt.Errorf("it has not ended in %v", limit)
+	case err == nil && !res.OK():
+		err = errors.New(cmp.Or(strings.Join(strings.Fields(complaint.String()), " "), "it has failed"))
+	}
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", strings.Join(args, " "), err)
+	}
+	return out.String(), nil
+}
