@@ -120,7 +120,8 @@ func noteUnguarded(files platform.FS, reports []api.NodeReport) (err error) {
 		says := slices.ContainsFunc(r.Problems, func(x api.Problem) bool { return x.Kind == health.KindUnguarded })
 		switch noted := Unguarded(files, r.Node); {
 		case says && !noted:
-			err = errors.Join(err, files.MkdirAll(unguardedDir, 0o755), files.WriteFile(unguardedFile(r.Node), nil, 0o644))
+			err = errors.Join(err, files.MkdirAll(unguardedDir, 0o755),
+				files.WriteFile(unguardedFile(r.Node), nil, 0o644))
 		case noted && !says:
 			err = errors.Join(err, files.Remove(unguardedFile(r.Node)))
 		}

@@ -77,7 +77,8 @@ func (c Client) Guards(ctx context.Context, devices []string, slot string) error
 		case !slices.ContainsFunc(watched, reads):
 			return fmt.Errorf("sbd does not watch the slot %s on %s", slot, d.Path)
 		case timeout >= d.Delivery():
-			return fmt.Errorf("the watchdog takes %v, but %s lets the others wait only %v", timeout, d.Path, d.Delivery())
+			return fmt.Errorf("the watchdog takes %v, but %s lets the others wait only %v",
+				timeout, d.Path, d.Delivery())
 		}
 	}
 	return nil

@@ -31,7 +31,7 @@ func TestSend(t *testing.T) {
 		env := platformtest.NewEnv(t)
 		env.Runner.Programs = map[string]platformtest.Program{"sbd": {Do: fakeSBD}}
 		err := sbd.Client{Env: env.Env}.Send(t.Context(), strings.Fields(tc.devices), "n2", "reset")
-		sent := slices.ContainsFunc(env.Runner.Started(), func(args []string) bool { return slices.Contains(args, "reset") })
+		sent := slices.Contains(slices.Concat(env.Runner.Started()...), "reset")
 		waited := env.Clock.Now().Sub(platformtest.Epoch)
 		if (err == nil) != (tc.fault == "") || !strings.Contains(fmt.Sprint(err), tc.fault) || waited != tc.further ||
 			err == nil && !sent {
