@@ -85,7 +85,8 @@ func (v *validator) qdevice(c *Config) {
 			v.err(n.Elem, "votes", "the quorum device counts nodes, so each needs 1 vote and not %d", n.Votes)
 		}
 	}
-	if q.TieBreaker != "lowest" && q.TieBreaker != "highest" && c.NodeByID(reader{q.Elem}.num("tie_breaker", 0)) == nil {
+	named := c.NodeByID(reader{q.Elem}.num("tie_breaker", 0))
+	if q.TieBreaker != "lowest" && q.TieBreaker != "highest" && named == nil {
 		v.err(q.Elem, "tie_breaker", `tie_breaker must be "lowest", "highest" or the nodeid of a node`)
 	}
 }

@@ -103,7 +103,8 @@ func (r Running) QdeviceDifferences(c *config.Config) (out []string) {
 		return nil
 	}
 	for _, x := range [][3]string{ // key, corosync's default, wanted value
-		{"quorum.device.net.host", "unset", q.Host}, {"quorum.device.net.algorithm", config.QdeviceFFSplit, q.Algorithm},
+		{"quorum.device.net.host", "unset", q.Host},
+		{"quorum.device.net.algorithm", config.QdeviceFFSplit, q.Algorithm},
 		{"quorum.device.votes", strconv.Itoa(c.NodeVotes() - 1), strconv.Itoa(q.Votes)},
 	} {
 		if have := cmp.Or(r[x[0]], x[1]); have != x[2] {

@@ -115,7 +115,8 @@ func (m *importer) agentLimit(t *tag, r *cib.Resource) {
 	names := []string{"pcmk_reboot_timeout", "pcmk_off_timeout"}
 	var longest time.Duration
 	for _, name := range names {
-		longest = max(longest, duration(cmp.Or(r.Params.Get(name), m.Properties.Get("fencing-timeout", "stonith-timeout"))))
+		limit := cmp.Or(r.Params.Get(name), m.Properties.Get("fencing-timeout", "stonith-timeout"))
+		longest = max(longest, duration(limit))
 	}
 	t.set("agent_limit", formatSeconds(longest))
 	for _, v := range r.Params.Effective() {
