@@ -179,7 +179,7 @@ func (w *world) watchStatus(round int) {
 					"steadily for %v", h.name, s.name, x.State, (w.sim.Now() - s.clients.troubledSince).Round(time.Second))
 			}
 		}
-		if r := w.repeated(s); r != nil {
+		if r := w.repeated(s); r != nil && x.State != api.ServiceDisabled {
 			w.count("statuses in a loop")
 			w.checkShown(h, page, s, r)
 		}
@@ -216,7 +216,8 @@ func (w *world) wanted(st *executor.Status, s *service, x api.Service) bool {
 	case x.State == api.ServiceDisabled: // when all daemons have ended, nobody knows who has disabled it
 		return !s.userDisable && !w.cfg.Conf.RM.CentralProcessing && w.onlyDefects()
 	case x.State == api.ServiceStopped:
-		return w.hasEligibleNode(st, s)
+		rests := func(n executor.NodeStatus) bool { return n.Standby && n.ID == s.only }
+		return !slices.ContainsFunc(st.Nodes, rests) && w.hasEligibleNode(st, s)
 	}
 	return true
 }

@@ -130,8 +130,10 @@ func TestDefects(t *testing.T) {
 // TestByHand lets an administrator move services and roles while they are frozen, or the cluster is disarmed.
 func TestByHand(t *testing.T) {
 	t.Parallel()
-	if *allSeeds == 0 && *oneSeed < 0 {
-		return
+	_, counts := play(t, 2000, 20, handSeeds(t))
+	for _, name := range []string{"moves while frozen", "moves while disarmed", "accepted moves"} {
+		if counts[name] == 0 {
+			t.Errorf("%q never happened: the seeds do not test it", name)
+		}
 	}
-	play(t, 2000, 20, handSeeds(t))
 }
