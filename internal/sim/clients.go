@@ -175,8 +175,9 @@ func (w *world) watchStatus(round int) {
 		if w.overdue(s) && w.wanted(&st, s, x) {
 			w.count("statuses in an outage")
 			if page.Level != api.LevelBad {
-				w.lastingViolation("green means served", "the status on %s is 0, and calls %s %s, which has not served "+
-					"steadily for %v", h.name, s.name, x.State, (w.sim.Now() - s.clients.troubledSince).Round(time.Second))
+				w.lastingViolation("green means served",
+					"the status on %s is 0, and calls %s %s, which has not served steadily for %v",
+					h.name, s.name, x.State, (w.sim.Now() - s.clients.troubledSince).Round(time.Second))
 			}
 		}
 		if r := w.repeated(s); r != nil && x.State != api.ServiceDisabled {

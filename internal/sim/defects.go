@@ -145,7 +145,7 @@ func (h *host) exposes(d *defect, key, action string) bool {
 	case "stop":
 		return d.Action == actionStop && h.parts[key] != down
 	case "status":
-		return d.Action == actionCheck && h.parts[key] == map[Manner]condition{Fails: up, DoesNothing: broken}[d.Manner]
+		return d.blinds() && h.parts[key] == broken || d.Action == actionCheck && !d.blinds() && h.parts[key] == up
 	case actionDemote:
 		r := h.replica(key)
 		return d.Action == actionDemote && r != nil && (r.promoted || r.relapsed)

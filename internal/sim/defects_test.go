@@ -17,7 +17,8 @@ func (d draw) oneOf(all ...string) string { return all[d.IntN(len(all))] }
 
 // policy returns the attributes of a service that say what happens after a failure.
 func (d draw) policy() string {
-	return d.oneOf("", "", ` recovery="relocate"`, ` recovery="relocate"`, ` max_restarts="2" restart_expire_time="600"`,
+	return d.oneOf("", "", ` recovery="relocate"`, ` recovery="relocate"`,
+		` max_restarts="2" restart_expire_time="600"`,
 		` recovery="restart-disable" max_restarts="2" restart_expire_time="600"`, ` recovery="disable"`) +
 		d.oneOf("", "", ` hardrecovery="1"`)
 }

@@ -71,7 +71,7 @@ func (w *world) checkWithoutExtras(st *executor.Status, s *service) {
 	}) {
 		return
 	}
-	rest := slices.DeleteFunc(slices.Clone(s.members), func(part string) bool { return slices.Contains(s.extras, part) })
+	rest := slices.DeleteFunc(slices.Clone(s.members), func(id string) bool { return slices.Contains(s.extras, id) })
 	if h := w.nodeFor(st, s, rest, nil); h != nil {
 		w.violation("runs without", "%s of %s does not run steadily, although it could on %s",
 			s.server, s.name, h.name)
