@@ -153,7 +153,8 @@ func (r *run) checkMachine(ctx context.Context, c *cib.CIB) error {
 	}
 	for _, u := range units[1:] {
 		if u.Up() {
-			return fmt.Errorf("%s runs, and needs Pacemaker: move with a stop of the cluster", u.Name)
+			return fmt.Errorf("%s runs, and needs Pacemaker: hand DLM over to the resource controld first, "+
+				"node by node; see docs/adopt.md", u.Name)
 		}
 	}
 	for _, p := range primitives(c) {
