@@ -215,7 +215,8 @@ func serviceCode(s health.ServiceRow, wait api.Obstacle) int {
 	switch {
 	case s.State == api.ServiceFailed.String():
 		return failed
-	case started && !slices.Contains([]api.Obstacle{api.WaitForQuorum, api.WaitForOwner, api.WaitForCheck}, wait):
+	case started && !slices.Contains(
+		[]api.Obstacle{api.WaitForQuorum, api.WaitForOwner, api.WaitForCheck, api.WaitForRefresh}, wait):
 		return running
 	}
 	return stopped

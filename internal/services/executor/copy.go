@@ -24,7 +24,7 @@ type localCopy struct {
 	rebuilt bool
 	// rebuilding says that a follow is under way with Copy.Rebuild.
 	rebuilding bool
-	// owesFollow says that a switchover has gone on during a disarm, and that the copy does not follow its new primary yet.
+	// owesFollow says that a switchover has gone on during a disarm, and the copy has yet to follow its primary.
 	owesFollow bool
 	checkup    checkup // health.go
 }

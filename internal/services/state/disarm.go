@@ -11,7 +11,19 @@ import (
 
 // LeftAlone reports whether a person wants a service left as it is: it is frozen, or the cluster is disarmed.
 func (s *State) LeftAlone(r *Record) bool {
-	return r.Flags&api.FlagFrozen != 0 || s.DisarmedUntil != 0 && (!r.Finishing || r.State == api.ServiceStarted)
+	return r.frozen() || s.DisarmedUntil != 0 && (!r.Finishing || r.State == api.ServiceStarted) ||
+		s.relations.inUse && slices.ContainsFunc(s.PolicyOf(r).Roles, s.copiesFrozen)
+}
+
+func (r *Record) frozen() bool { return r.Flags&api.FlagFrozen != 0 }
+
+// copiesFrozen reports whether all copies below a role are frozen. A promotion would then act on what a person is
+// working on, so the role counts as frozen too.
+func (s *State) copiesFrozen(role Role) bool {
+	names := s.relations.copies[role.Of]
+	return names != nil && !slices.ContainsFunc(names, func(name string) bool {
+		return s.Records[name] == nil || !s.Records[name].frozen()
+	})
 }
 
 // letMovesFinish marks the services that are being stopped or started, and the stopped ones that wait for those.

@@ -113,7 +113,7 @@ func (s *State) refresh(r *Record) {
 // refreshAll follows the end of a disarm. A frozen service has its turn when it is thawed.
 func (s *State) refreshAll() {
 	for _, r := range s.OrderedRecords() {
-		if r.Flags&api.FlagFrozen == 0 {
+		if !r.frozen() {
 			s.refresh(r)
 		}
 	}
@@ -122,7 +122,7 @@ func (s *State) refreshAll() {
 // preview serves a Preview.
 func (s *State) preview() {
 	for _, r := range s.OrderedRecords() {
-		if s.LeftAlone(r) && r.Task == NoTask && r.Refresh.Phase == NoRefresh {
+		if s.DisarmedUntil != 0 && r.Task == NoTask && r.Refresh.Phase == NoRefresh {
 			s.makeDue(r, true)
 		}
 	}
@@ -156,7 +156,7 @@ func (s *State) advanceRefresh(r *Record) bool {
 	case x.Phase == NoRefresh || s.OwnerLost(r) || s.viewPending:
 		return false
 	case x.Asking():
-		r.PendingProbes = slices.DeleteFunc(r.PendingProbes, func(id cluster.NodeID) bool { return !s.Node(id).Alive() })
+		r.PendingProbes = slices.DeleteFunc(r.PendingProbes, s.gone)
 		return len(r.PendingProbes) == 0 && s.concludeRefresh(r)
 	case r.Task != NoTask:
 		return false
@@ -170,6 +170,9 @@ func (s *State) advanceRefresh(r *Record) bool {
 	s.askNodes(r, RefreshProbing, s.workingHosts(r))
 	return true
 }
+
+// gone reports whether a node is no working member.
+func (s *State) gone(id cluster.NodeID) bool { return !s.Node(id).Alive() }
 
 // mayHost reports whether a service could have been started on a node by hand.
 func (s *State) mayHost(r *Record, id cluster.NodeID) bool {
@@ -200,7 +203,8 @@ func (s *State) takeSighting(r *Record, id cluster.NodeID, code int32) {
 		what = Sighting(code)
 	}
 	x := &r.Refresh
-	x.seen = append(slices.DeleteFunc(x.seen, func(y nodeSighting) bool { return y.node == id }), nodeSighting{id, what})
+	x.seen = slices.DeleteFunc(x.seen, func(y nodeSighting) bool { return y.node == id })
+	x.seen = append(x.seen, nodeSighting{id, what})
 	s.out.NoneAffected = len(r.PendingProbes) > 0
 }
 

@@ -297,7 +297,7 @@ func (s *State) serveFreeze(r *Record, freeze bool) api.Result {
 
 // setFrozen sets or clears api.FlagFrozen. A thaw is followed by a refresh.
 func (s *State) setFrozen(r *Record, freeze bool) {
-	if !freeze && r.Flags&api.FlagFrozen != 0 {
+	if !freeze && r.frozen() {
 		s.refresh(r)
 	}
 	s.update(r, func() { r.Flags = withFlag(r.Flags, api.FlagFrozen, freeze) })

@@ -85,7 +85,7 @@ func (s *State) foundOn(r *Record) []cluster.NodeID {
 		found = parts
 	}
 	return slices.DeleteFunc(found, func(id cluster.NodeID) bool {
-		return id != r.Owner && (!s.Node(id).Alive() || !s.Policy.Domain(p.Domain).Allows(id))
+		return id != r.Owner && (s.gone(id) || !s.Policy.Domain(p.Domain).Allows(id))
 	})
 }
 
@@ -121,13 +121,12 @@ func (s *State) doubtOf(r *Record, v verdict) string {
 		}
 		return whole // so nothing has to be started
 	})
-	gone := func(id cluster.NodeID) bool { return !s.Node(id).Alive() }
 	switch stuck := x.where(SeenUnstoppable, SeenUnstoppable); {
 	case len(stuck) > 0:
 		return "cannot be stopped on " + s.NodeNames(stuck) + ", where it should not run; stop it there by hand"
 	case len(silent) > 0:
 		return "may run on " + s.NodeNames(silent) + ", where it could not be checked; repair or fence that node"
-	case slices.ContainsFunc(v.strays, gone):
+	case slices.ContainsFunc(v.strays, s.gone):
 		return "was found on " + s.NodeNames(v.strays) + ", where rgmanager has ended since"
 	case moves && s.PolicyOf(r).Synchronous() != "" && !s.Eligible(r, v.keeper):
 		return fmt.Sprintf(`is promoted on %s, which may lack acknowledged commits; stop that server, `+
@@ -139,7 +138,8 @@ func (s *State) doubtOf(r *Record, v verdict) string {
 	case len(v.strays) > 0:
 		return "was found on " + s.NodeNames(v.strays) + ", and is stopped there when the cluster looks after it again"
 	case r.Owner != 0 && !whole && x.on(r.Owner) != SeenUnknown:
-		return "does not run properly on " + s.NodeName(r.Owner) + ", and is recovered when the cluster looks after it again"
+		return "does not run properly on " + s.NodeName(r.Owner) +
+			", and is recovered when the cluster looks after it again"
 	}
 	return ""
 }
@@ -178,7 +178,8 @@ func (s *State) clearStrays(r *Record, v verdict) {
 	case len(twice) > 1:
 		why, level = "it runs on "+s.NodeNames(twice)+", and is stopped on "+s.NodeNames(v.strays), platform.LevelAlert
 	case v.keeper != 0:
-		why = "it was found on " + s.NodeName(v.keeper) + ", so what is left on " + s.NodeNames(v.strays) + " is stopped"
+		why = fmt.Sprintf("it was found on %s, so what is left on %s is stopped",
+			s.NodeName(v.keeper), s.NodeNames(v.strays))
 	}
 	s.log(s.LowestMember(), level, r, "Service %s: %s", r.Name, why)
 	s.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Why: why})
