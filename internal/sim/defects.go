@@ -97,6 +97,10 @@ func (w *world) addDefect(d Defect) {
 	w.line(0, true, platform.LevelInfo, "from now on: %s", d)
 	w.defects = append(w.defects, &defect{Defect: d, since: w.elapsed(), watched: w.chance(50)})
 	w.noteFaultDuration(peopleLimit)
+	for _, data := range w.databases {
+		// Two such promotions in a row may leave timelines between which a person must choose.
+		data.misled = data.misled || data.part == d.Resource && d.Action == actionPromote && d.Manner == DoesNotHold
+	}
 	s, h := w.placeOf(d)
 	if s == nil {
 		return

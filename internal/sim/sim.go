@@ -408,6 +408,11 @@ func (w *world) dump() {
 	for _, h := range w.hosts {
 		if h.rgmanager != nil {
 			w.line(h.id, true, platform.LevelDebug, "%s", h.rgmanager.Core().Dump())
+			for _, x := range h.rgmanager.Core().Report().Services {
+				if x.Wait.For != "" {
+					w.line(h.id, true, platform.LevelDebug, "%s: %s", x.Name, x.Wait.Text)
+				}
+			}
 		}
 	}
 }
