@@ -20,7 +20,7 @@
 //	condition.go      the node where the conditions of prefer hold wins
 //	promotion.go      then the best promotion score
 //	condition.go      then the conditions of prefer_at_start
-//	score.go          then the best score of the failover domain
+//	score.go          then the best score of the failover domain, and its best priority
 //	condition.go      then the node that suits the services that name this one
 //	load.go           then the node with the fewest services, then the highest number
 //	heir.go           an heir stays unless another node has a better score
@@ -60,6 +60,9 @@ type Service struct {
 	Name string
 	// Domain is the failover domain, or nil for none.
 	Domain *Domain
+	// ByPriority says that the priorities also choose among the nodes that are not the best. In release 0.1.0, as in
+	// rgmanager, they do not.
+	ByPriority bool
 	// Exclusive is 0 for a service that shares its node. Otherwise, the lower the number,
 	// the stronger its claim to a node.
 	Exclusive int
@@ -101,7 +104,7 @@ var (
 		refuseTried, tieCopy, refuseBarred, scoreByDomain, keepExclusiveAlone, // which nodes may run it
 		judge, refuseUnmet, refuseIneligible, refuseFull,
 		rankByPrefer, rankByPromotionScore, rankByPreferAtStart, // which of them is the best
-		rankByScore, rankByDependents, rankByLoad,
+		rankByScore, rankByPriority, rankByDependents, rankByLoad,
 		keepHeir, takePreferred, // which one is taken instead of the best
 	}
 )

@@ -11,3 +11,19 @@ func TestScore(t *testing.T) {
 			want: 2, verdicts: []Verdict{LowerPriority, Fits, LowerPriority}},
 	})
 }
+
+func TestRankByPriority(t *testing.T) {
+	t.Parallel()
+	checkPlacements(t, []placeCase{
+		{
+			name:    "the second node follows the first",
+			service: Service{Domain: ordered(1, 2, 3), Tried: ids{1}, ByPriority: true},
+			want:    2, verdicts: []Verdict{TriedBefore, Fits, LowerPriority},
+		},
+		{
+			name:    "but not in release 0.1.0",
+			service: Service{Domain: ordered(1, 2, 3), Tried: ids{1}},
+			want:    3, verdicts: []Verdict{TriedBefore, BusierNode, Fits},
+		},
+	})
+}

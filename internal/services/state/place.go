@@ -38,6 +38,7 @@ func (s *State) schedulerNodesWithout(lost cluster.NodeID) []scheduler.Node {
 func (s *State) configured(r *Record, o outlook) scheduler.Service {
 	p := s.PolicyOf(r)
 	service := scheduler.Service{Name: r.Name, Exclusive: p.Exclusive, Barred: s.barredNodes(r)}
+	service.ByPriority = s.Version >= RolesVersion
 	if s.relations.inUse {
 		service.Copy, service.Only, service.Uses, service.Standing = p.CopyOf != "", p.CopyOn, p.Uses, s.standing(r, o)
 	}
