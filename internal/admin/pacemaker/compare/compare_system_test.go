@@ -25,14 +25,12 @@ func importGuide(t *testing.T, name string) (*cib.CIB, *convert.Result) {
 func TestCheck_Guides(t *testing.T) {
 	t.Parallel()
 	for name, different := range map[string]string{
-		"scratch": "", "paf": "", "apache": "", "nfs": "", "ensa2": "",
-		// Only ASCS itself has a threshold of 1 there, but a service has one recovery policy.
-		"ensa1": "rh2_vip_ascs20 rh2_fs_ascs20",
+		"scratch": "", "paf": "", "apache": "", "nfs": "", "ensa2": "", "ensa1": "",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, imported := importGuide(t, name)
-			report := must(Check(t.Context(), host.Env(), c, imported))(t)
+			report := must(check(t.Context(), host.Env(), c, imported, question.lasts))(t)
 			var got []string
 			for _, a := range report.Answers {
 				if a.Outcome == Different {
@@ -46,6 +44,17 @@ func TestCheck_Guides(t *testing.T) {
 	}
 }
 
+// TestCheck_LastingFaults asks all questions about one guide. Its differences are shown with the lines of the import.
+func TestCheck_LastingFaults(t *testing.T) {
+	t.Parallel()
+	c, imported := importGuide(t, "paf")
+	report := must(Check(t.Context(), host.Env(), c, imported))(t)
+	if text := report.Text(); !report.Clean() || !strings.Contains(text, "does not hold") ||
+		!strings.Contains(text, "] resources: a node where a resource has failed is not banned") {
+		t.Errorf("want a clean check, with a listed difference:\n%s", text)
+	}
+}
+
 // TestCheck_FindsAFault spoils the result of an import. One point for our node must not hide that.
 func TestCheck_FindsAFault(t *testing.T) {
 	t.Parallel()
@@ -53,12 +62,15 @@ func TestCheck_FindsAFault(t *testing.T) {
 		{"ensa2", ` prefer="!service:`, ` prefer="service:`, "nothing happens"},
 		{"apache", ` hardrecovery="1"`, ` recovery="fence"`, "stays up"},
 		{"scratch", ` hardrecovery="1"`, ` recovery="relocate"`, "ClusterIP fails on"},
+		{"apache", ` hardrecovery="1"`, ``, "and cannot stop"},
+		{"apache", ` __independent_subtree="1"`, ``, "(restarted)"},
 	} {
 		t.Run(tc.guide, func(t *testing.T) {
 			t.Parallel()
 			c, imported := importGuide(t, tc.guide)
 			imported.Conf = bytes.ReplaceAll(imported.Conf, []byte(tc.old), []byte(tc.new))
-			report := must(Check(t.Context(), host.Env(), c, imported))(t)
+			skip := func(q question) bool { return q.lasts() && !strings.HasSuffix(q.text, tc.want) }
+			report := must(check(t.Context(), host.Env(), c, imported, skip))(t)
 			if report.Clean() || !strings.Contains(report.Text(), tc.want) {
 				t.Errorf("want a row for %q:\n%s", tc.want, report.Text())
 			}

@@ -15,9 +15,11 @@ import (
 // haobox answers with the code that rgmanager decides with.
 type haobox struct {
 	members map[string]convert.Member
-	// primitives has the IDs in each service, and resources the nodes of the tree.
+	// primitives has the IDs in each service, and ids the ID of each resource of cluster.conf.
 	primitives map[string][]string
-	resources  map[convert.Member]*resource.Node
+	ids        map[string]string
+	conf       *config.Config
+	scene      state.Scene
 	// rest is the state after haobox has taken over.
 	rest *state.State
 	now  int64
@@ -32,14 +34,10 @@ func newHaobox(nodes []*cib.Node, imported *convert.Result, running cib.Placemen
 	conf := config.Decode(doc)
 	set, _ := conf.Services(resource.Builtin()) // one with a fault does not run, and the table shows that
 	h := &haobox{
-		members: imported.Members, primitives: map[string][]string{}, resources: map[convert.Member]*resource.Node{},
-		now: now,
+		members: imported.Members, primitives: map[string][]string{}, ids: map[string]string{}, conf: conf, now: now,
 	}
 	for id, m := range h.members {
-		h.primitives[m.Service] = append(h.primitives[m.Service], id)
-	}
-	for _, top := range set.Tree {
-		top.All(func(n *resource.Node) { h.resources[convert.Member{Service: top.ID(), Resource: n.ID()}] = n })
+		h.primitives[m.Service], h.ids[m.Resource] = append(h.primitives[m.Service], id), id
 	}
 	policy := state.NewPolicy(conf, set)
 	scene := state.Scene{Running: map[string][]string{}, Standby: imported.Standby, Frozen: imported.Frozen}
@@ -55,6 +53,7 @@ func newHaobox(nodes []*cib.Node, imported *convert.Result, running cib.Placemen
 			}
 		}
 	}
+	h.scene = scene
 	h.rest, err = state.Imagine(policy, scene, now)
 	return h, err
 }
@@ -72,72 +71,30 @@ func (h *haobox) runs(s *state.ServicePolicy, node string, running cib.Placement
 		!slices.ContainsFunc(s.Roles, func(role state.Role) bool { return missing(role.Of, true) })
 }
 
-// answer is what runs after an event.
-type answer struct {
-	runs cib.Placement
-	// fenced says that a failed check has had its node fenced.
-	fenced bool
-}
-
-func (h *haobox) answer(q question) (answer, error) {
-	var event string
+// answer returns where an event ends. The state alone decides what follows from the loss of a node. When an action
+// fails, the node that runs it has a say, too.
+func (h *haobox) answer(e event) (answer, error) {
+	var words string
 	switch {
-	case q.down != "":
-		event = "kill " + q.down
-	case q.standby != "":
-		event = "standby " + q.standby
-	case q.fails != nil:
-		member := h.members[q.fails.ID]
-		r := h.rest.On(member.Service, h.rest.NodeNamed(q.at).ID)
-		if r == nil || r.State != api.ServiceStarted || h.rest.Unmanaged(r) {
-			break
+	case len(e.faults) > 0:
+		r, err := h.rehearse()
+		defer r.close()
+		if err != nil {
+			return answer{}, err
 		}
-		if stopped, contained := contain(h.resources[member]); contained {
-			return answer{runs: h.without(member.Service, stopped, q.at)}, nil
-		}
-		event = "fail " + r.Name
-	}
-	if event == "" {
+		return r.play(e)
+	case e.down != "":
+		words = "kill " + e.down
+	case e.standby != "":
+		words = "standby " + e.standby
+	default:
 		return answer{runs: h.placement(h.rest)}, nil
 	}
-	forecast, err := h.rest.Forecast(event, 0, h.now)
+	forecast, err := h.rest.Forecast(words, 0, h.now)
 	if err != nil {
 		return answer{}, err
 	}
-	return answer{h.placement(forecast.After), q.fails != nil && !forecast.After.NodeNamed(q.at).Joined}, nil
-}
-
-// contain reports whether the first failure of a resource is dealt with inside its service. stopped is the subtree
-// that is then left stopped, or nil.
-func contain(failed *resource.Node) (stopped *resource.Node, contained bool) {
-	if failed != nil && failed.MaxFailures > 0 && failed.FailureWindow > 0 {
-		return nil, true
-	}
-	for n := failed; n != nil; n = n.Parent {
-		if n.NonCritical {
-			return n, true
-		}
-		if n.Independent {
-			return nil, true
-		}
-	}
-	return nil, false
-}
-
-// without returns the placement at rest without a subtree of a service on a node. subtree may be nil.
-func (h *haobox) without(service string, subtree *resource.Node, node string) cib.Placement {
-	all := h.placement(h.rest)
-	for _, id := range h.primitives[service] {
-		for n := h.resources[h.members[id]]; n != nil; n = n.Parent {
-			if n == subtree {
-				all[id] = slices.DeleteFunc(all[id], func(p cib.Place) bool { return p.Node == node })
-			}
-		}
-		if len(all[id]) == 0 {
-			delete(all, id)
-		}
-	}
-	return all
+	return answer{runs: h.placement(forecast.After)}, nil
 }
 
 func (h *haobox) placement(s *state.State) cib.Placement {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/md5"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
@@ -24,8 +26,6 @@ import (
 const (
 	// simulateLimit bounds one run of crm_simulate. Ours: the largest CIB among Pacemaker's tests takes some seconds.
 	simulateLimit = 2 * time.Minute
-	// maxTransitions is how often Pacemaker is asked again until nothing changes. Ours: it seldom needs a third time.
-	maxTransitions = 5
 	// assumedScore is the promotion score of all copies of an agent that has not given any yet.
 	assumedScore = "10"
 	// featureSet is that of Pacemaker 2.0. Without one, crm_simulate 2.1.5 ignores the fail counts.
@@ -41,10 +41,23 @@ type pacemaker struct {
 	nodes []*cib.Node
 	// folder has the files of crm_simulate, which hold passwords.
 	folder string
+	// now is the Unix time of all failures. It is in the future, so that none expires while the check runs.
+	now string
+	// known has the []action for the SHA-256 of each CIB so far. The questions about one primitive begin alike.
+	known sync.Map
+}
+
+// action is a step of a transition. It has a verb if it does something to a primitive, or is "stonith" for a node.
+type action struct {
+	id, verb string
+	spot
+	// after has the IDs of the actions that it waits for.
+	after []string
 }
 
 func newPacemaker(env platform.Env, c *cib.CIB, imported *convert.Result) (*pacemaker, error) {
 	p := &pacemaker{CIB: c, env: env, imported: imported}
+	p.now = strconv.FormatInt(env.Clock.Now().AddDate(0, 1, 0).Unix(), 10)
 	for _, n := range c.Nodes {
 		x := *n
 		x.Transient = maps.Clone(n.Transient)
@@ -102,33 +115,22 @@ func (p *pacemaker) close() {
 	_ = p.env.FS.Remove(p.folder)
 }
 
-// settle lets Pacemaker go on from a placement until nothing changes. The arguments are those of transition.
-func (p *pacemaker) settle(ctx context.Context, q question, from, favoured cib.Placement) (cib.Placement, error) {
-	for range maxTransitions {
-		next, _, err := p.transition(ctx, q, from, favoured, false)
-		if err != nil || equal(next, from) {
-			return next, err
-		}
-		from = next
+// schedule returns the transition that Pacemaker's scheduler computes for a CIB, and how long crm_simulate took.
+func (p *pacemaker) schedule(ctx context.Context, scene []byte) ([]action, time.Duration, error) {
+	sum := sha256.Sum256(scene)
+	if graph, known := p.known.Load(sum); known {
+		return graph.([]action), 0, nil
 	}
-	return from, nil
-}
-
-// transition returns where the primitives run after one transition, and how long crm_simulate took. The places in
-// favoured get one point more. fresh says that the failure of the question has not been recovered yet.
-func (p *pacemaker) transition(ctx context.Context, q question, from, favoured cib.Placement, fresh bool) (
-	cib.Placement, time.Duration, error,
-) {
 	name := path.Join(p.folder, rand.Text())
 	defer func() { _, _ = p.env.FS.Remove(name), p.env.FS.Remove(name+".out") }()
-	err := p.env.FS.WriteFile(name, p.scene(q, from, favoured, fresh), 0o600)
+	err := p.env.FS.WriteFile(name, scene, 0o600)
 	if err != nil {
 		return nil, 0, fmt.Errorf("cannot write a file for crm_simulate: %w; set TMPDIR", err)
 	}
 	var complaint bytes.Buffer
 	file := p.env.FS.Path(name)
 	result, err := p.env.Runner.Run(ctx, platform.Cmd{
-		Path: "crm_simulate", Args: []string{"crm_simulate", "--xml-file", file, "-S", "-Q", "-O", file + ".out"},
+		Path: "crm_simulate", Args: []string{"crm_simulate", "--xml-file", file, "-R", "-Q", "-G", file + ".out"},
 		// Version 2.1.5 keeps its working copy in that folder.
 		Env:    append(p.env.Environ(), "CIB_shadow_dir="+p.env.FS.Path(p.folder)),
 		Stderr: &complaint, Limit: simulateLimit,
@@ -149,16 +151,44 @@ func (p *pacemaker) transition(ctx context.Context, q question, from, favoured c
 	if err != nil {
 		return nil, 0, fmt.Errorf("cannot read the answer of crm_simulate: %w", err)
 	}
-	after, err := cib.Parse("the answer of crm_simulate", text)
+	graph, err := xmldoc.Parse("the answer of crm_simulate", text)
 	if err != nil {
 		return nil, 0, err
 	}
-	maps.DeleteFunc(after.Running, func(id string, _ []cib.Place) bool { return p.imported.Members[id].Service == "" })
-	return after.Running, result.Elapsed, nil
+	actions := p.readGraph(graph.Root)
+	p.known.Store(sum, actions)
+	return actions, result.Elapsed, nil
 }
 
-// scene returns the CIB for a transition.
-func (p *pacemaker) scene(q question, from, favoured cib.Placement, fresh bool) []byte {
+// readGraph returns the actions of a transition graph.
+func (p *pacemaker) readGraph(graph *xmldoc.Element) (all []action) {
+	for _, synapse := range graph.ChildrenNamed("synapse") {
+		var after []string
+		for _, trigger := range synapse.Child("inputs").Elements() {
+			for _, e := range trigger.Elements() {
+				after = append(after, e.Get("id"))
+			}
+		}
+		for _, e := range synapse.Child("action_set").Elements() {
+			a := action{e.Get("id"), e.Get("operation"), spot{e.Child("primitive").Get("id"), e.Get("on_node")}, after}
+			if p.Resource(a.resource) == nil {
+				a.resource, _, _ = strings.Cut(a.resource, ":") // the number of a clone's instance
+			}
+			switch {
+			case e.Name == "pseudo_event", e.Child("attributes").Get("CRM_meta_stonith_action") == "on":
+				a.verb = ""
+			case a.verb == "migrate_from":
+				a.verb = "start"
+			}
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// scene returns the CIB for the next transition.
+func (c *controller) scene() []byte {
+	p := c.pacemaker
 	root := xmldoc.NewElement("cib", "validate-with", cmp.Or(p.Doc.Root.Get("validate-with"), "none"),
 		"crm_feature_set", featureSet, "admin_epoch", "0", "epoch", "1", "num_updates", "0", "have-quorum", "1")
 	configuration := root.Append(p.Configuration.Clone())
@@ -182,26 +212,18 @@ func (p *pacemaker) scene(q question, from, favoured cib.Placement, fresh bool) 
 		pairs(settings.Append(xmldoc.NewElement("cluster_property_set", "id", "haobox-properties")), properties)
 	}
 	if constraints := configuration.Child("constraints"); constraints != nil {
-		p.favour(constraints, favoured)
+		p.favour(constraints, c.favoured)
 	}
 	status := root.Append(xmldoc.NewElement("status"))
 	for _, n := range p.nodes {
-		// After the first transition, a node that was fenced for the failure has nothing left.
-		fenced := q.fails != nil && n.Name == q.at && !fresh && p.fences(q.fails)
-		if n.Name == q.down || fenced {
+		if c.off[n.Name] {
 			status.Append(xmldoc.NewElement("node_state", "id", n.ID, "uname", n.Name,
 				"in_ccm", "false", "crmd", "offline", "join", "down", "expected", "down"))
 		} else {
-			p.nodeState(status, n, q, from, fresh)
+			c.nodeState(status, n)
 		}
 	}
 	return xmldoc.New("", root).Bytes()
-}
-
-// fences reports whether a failed check of a primitive has its node fenced.
-func (p *pacemaker) fences(r *cib.Resource) bool {
-	return p.Fencing() &&
-		slices.ContainsFunc(r.Monitors(), func(o cib.Op) bool { return o.Settings.Get("on-fail") == "fence" })
 }
 
 // pairs adds values to a block.
@@ -239,53 +261,51 @@ func (p *pacemaker) favour(constraints *xmldoc.Element, places cib.Placement) {
 }
 
 // nodeState writes an online node with its attributes, and the history of what runs there.
-func (p *pacemaker) nodeState(status *xmldoc.Element, n *cib.Node, q question, from cib.Placement, fresh bool) {
+func (c *controller) nodeState(status *xmldoc.Element, n *cib.Node) {
 	state := status.Append(xmldoc.NewElement("node_state", "id", n.ID, "uname", n.Name,
 		"in_ccm", "true", "crmd", "online", "join", "member", "expected", "member"))
 	attributes := maps.Clone(n.Transient)
 	delete(attributes, "maintenance")
-	if n.Name == q.standby {
+	if c.standby[n.Name] {
 		attributes["standby"] = "on"
 	}
-	now := strconv.FormatInt(p.env.Clock.Now().Unix(), 10)
 	histories := state.Append(xmldoc.NewElement("lrm", "id", n.ID)).Append(xmldoc.NewElement("lrm_resources"))
-	for _, r := range p.Primitives() {
-		i := slices.IndexFunc(from[r.ID], func(at cib.Place) bool { return at.Node == n.Name })
-		failed := r == q.fails && n.Name == q.at
-		if i < 0 && !failed {
+	for _, r := range c.Primitives() {
+		h := c.histories[spot{r.ID, n.Name}]
+		if h == nil {
 			continue
 		}
-		history := histories.Append(xmldoc.NewElement("lrm_resource", "id", r.ID, "class", r.Class, "type", r.Type))
+		entry := histories.Append(xmldoc.NewElement("lrm_resource", "id", r.ID, "class", r.Class, "type", r.Type))
 		if r.Provider != "" {
-			history.SetAttr("provider", r.Provider)
+			entry.SetAttr("provider", r.Provider)
 		}
-		record := func(suffix, action string, call int, interval time.Duration, got, expected int) *xmldoc.Element {
-			key := fmt.Sprintf("%d:1:%d:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx", call, expected)
-			return history.Append(xmldoc.NewElement("lrm_rsc_op", "id", r.ID+suffix, "operation", action,
-				"operation_key", fmt.Sprintf("%s_%s_%d", r.ID, action, interval.Milliseconds()),
-				"call-id", strconv.Itoa(call), "rc-code", strconv.Itoa(got), "op-status", "0",
-				"interval", strconv.FormatInt(interval.Milliseconds(), 10), "last-rc-change", now,
-				"transition-key", key, "transition-magic", fmt.Sprintf("0:%d;%s", got, key)))
+		entry.Append(h.last.element(r, "_last_0", c.now))
+		if h.failure.call != 0 {
+			entry.Append(h.failure.element(r, "_last_failure_0", c.now))
 		}
-		action, expected, got := "stop", 0, 1
-		if i >= 0 && from[r.ID][i].Promoted {
-			action, expected, got = "promote", 8, 9
-		} else if i >= 0 {
-			action = "start"
-		}
-		record("_last_0", action, 2, 0, 0, 0).SetAttr("op-digest", digest(r))
-		if failed {
-			interval, call := monitorInterval(r, action == "promote"), 1
-			if fresh { // it is the last thing that has happened
-				call = 3
-			}
-			record("_last_failure_0", "monitor", call, interval, got, expected)
-			key := fmt.Sprintf("%s#monitor_%d", r.ID, interval.Milliseconds())
-			attributes["fail-count-"+key], attributes["last-failure-"+key] = "1", now
+		for key, count := range h.counts {
+			key = r.ID + "#" + key
+			attributes["fail-count-"+key], attributes["last-failure-"+key] = strconv.Itoa(count), c.now
 		}
 	}
 	block := state.Append(xmldoc.NewElement("transient_attributes", "id", n.ID))
 	pairs(block.Append(xmldoc.NewElement("instance_attributes", "id", "haobox-status-"+n.ID)), attributes)
+}
+
+// key names an operation as the fail counts do.
+func (o operation) key() string { return fmt.Sprintf("%s_%d", o.action, o.interval.Milliseconds()) }
+
+// element returns an operation of a primitive as the status has it. now is a Unix time.
+func (o operation) element(r *cib.Resource, suffix, now string) *xmldoc.Element {
+	key := fmt.Sprintf("%d:1:%d:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx", o.call, o.expected)
+	e := xmldoc.NewElement("lrm_rsc_op", "id", r.ID+suffix, "operation", o.action, "operation_key", r.ID+"_"+o.key(),
+		"call-id", strconv.Itoa(o.call), "rc-code", strconv.Itoa(o.got), "op-status", "0",
+		"interval", strconv.FormatInt(o.interval.Milliseconds(), 10), "last-rc-change", now,
+		"transition-key", key, "transition-magic", fmt.Sprintf("0:%d;%s", o.got, key))
+	if o.interval == 0 {
+		e.SetAttr("op-digest", digest(r))
+	}
+	return e
 }
 
 // digest returns what the history of a primitive has if its parameters have not changed since the start. With

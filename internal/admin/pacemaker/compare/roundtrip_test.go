@@ -108,8 +108,9 @@ func TestRoundTrip(t *testing.T) {
 			if len(start) != len(x.before.Members) || len(start) == 0 {
 				t.Fatalf("not all resources run: %v", start)
 			}
-			for _, q := range ask(x.exported, x.after, start) {
-				was, is := must(before.answer(q))(t).runs, must(after.answer(q))(t).runs
+			for _, q := range slices.DeleteFunc(ask(x.exported, x.after, start), question.lasts) {
+				was, is := must(before.answer(q.event))(t), must(after.answer(q.event))(t)
+				was.restarted, is.restarted = nil, nil // an export does not keep what restarts together
 				for _, d := range differences(x.exported, was, is) {
 					t.Errorf("if %s, %s: %s before, and %s after", q.text, d.Resource, d.Pacemaker, d.Haobox)
 				}

@@ -13,6 +13,7 @@
 //	instance.go  numbered clones
 //	relation.go  colocations and orders between services
 //	recovery.go  what follows a failure
+//	gap.go       the differences that the check can see
 //	agent.go     the element of a primitive
 //	calls.go     what agents ask of Pacemaker in vain
 //	tag.go       the text of the file
@@ -50,6 +51,10 @@ type Result struct {
 	Frozen, Standby []string
 	// Missing has the agents that Options.OCF does not know, as "provider:type".
 	Missing []string
+
+	// announced and items are for Announcement.
+	announced []announcement
+	items     []*item
 }
 
 // Member is the place of a primitive in cluster.conf. Both names are "type:name".
@@ -94,6 +99,8 @@ func Import(c *cib.CIB, opt Options) *Result {
 	if len(m.services) > 0 {
 		m.writeServices(root.add("rm"))
 	}
+	m.bans()
+	m.result.items = m.items
 	m.rest()
 	root.comment = "Imported from Pacemaker. The comments name the elements of its CIB."
 	m.validate(root.bytes())

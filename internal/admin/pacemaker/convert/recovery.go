@@ -6,7 +6,11 @@ import (
 	"strconv"
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config/resource"
 )
+
+// longestStreak is the most failures in a row that rgmanager allows on one node (docs/adr/0109).
+const longestStreak = 10
 
 // threshold returns after how many failures an item leaves its node, or cib.Infinity.
 func (x *item) threshold() int {
@@ -80,12 +84,46 @@ func (m *importer) recovery(t *tag, s *service, roots []*item) {
 	if len(counted) > 1 {
 		m.differs(counted[0].res.Elem, "its failures count together with those of %s", counted[1])
 	}
-	if resources := m.Doc.Root.Child("configuration").Child("resources"); resources != nil {
-		m.differs(resources, "a node where a resource has failed is not banned: it is tried again when no other is left")
-		m.differs(resources, "a resource that fails 3 times in a row, each soon after its start, leaves its node or "+
-			"pauses; a higher migration-threshold raises that to at most 10")
-	}
 	m.hardRecovery(t, s)
+}
+
+// bans accounts for what Pacemaker does with its fail counts, and haobox with its pauses.
+func (m *importer) bans() {
+	if len(m.items) == 0 {
+		return
+	}
+	e := m.Configuration.Child("resources")
+	const notBanned = "a node where a resource has failed is not banned: a copy is started there again after a pause, " +
+		"and a service may come back to it"
+	m.announce(e, gap{Banned, anyItem, anyPlace}, notBanned)
+	m.announce(e, gap{anyFailure, func(x *item) bool { return x.threshold() < cib.Infinity }, RunsMore}, notBanned)
+	m.announce(e, gap{LostRole, func(x *item) bool { return x.threshold() > longestStreak }, anyPlace},
+		"a resource that fails 3 times in a row, each soon after its start, leaves its node or pauses; "+
+			"a higher migration-threshold raises that to at most %d", longestStreak)
+	const retried = "a resource that starts on no node is tried again after pauses, which can restart what is tied " +
+		"to it, and displace what must be apart from it; the rest of its service may end on another node"
+	m.announce(e, gap{StartsNowhere, anyItem, Restarts | Moves}, retried)
+	m.announce(e, gap{StartsNowhere, m.displaces, RunsLess}, retried)
+}
+
+// displaces reports whether another service must give way to that of an item.
+func (m *importer) displaces(x *item) bool {
+	return slices.ContainsFunc(m.services, func(s *service) bool {
+		return slices.Contains(s.require, resource.Condition{Not: true, Service: x.service.id()})
+	})
+}
+
+// leavesInPlace accounts for a colocation between two services. In Pacemaker, a node that is banned for the dependent
+// item also counts against the other one.
+func (m *importer) leavesInPlace(l link, score int) {
+	influence := cib.Bool(l.elem.Get("influence"), l.from.res.Meta.Bool("critical", true))
+	from, to := l.from.service, l.to.service
+	switch g := (gap{anyFailure, from.has, anyPlace}); {
+	case score < 0 && score > -cib.Infinity:
+		m.announce(l.elem, g, "if %s fails on all other nodes, it runs beside %s, which does not move", from.name, to.name)
+	case influence && l.to.copies != "all" && score > 0:
+		m.announce(l.elem, g, "if %s fails on its node for good, that does not move %s", from.name, to.name)
+	}
 }
 
 // hardRecovery writes what follows a failed stop.
@@ -100,15 +138,27 @@ func (m *importer) hardRecovery(t *tag, s *service) {
 	}
 	hard := !slices.ContainsFunc(s.items, blocks)
 	t.set("hardrecovery", flag(hard))
-	if hard && len(slices.DeleteFunc(s.scores(), func(score int) bool { return score < 0 })) == 1 {
-		m.differs(s.items[0].res.Elem,
+	if hard && s.hasOneNode() {
+		m.announce(s.items[0].res.Elem, gap{FailedStop, s.has, anyPlace | Fences},
 			"no other node may run it, so a failed stop fences the node only if another service waits for that stop")
 	}
 	for _, x := range s.items {
 		if !hard && !x.role && !blocks(x) {
-			m.differs(x.res.Elem, "a failed stop does not fence the node, as for the others in service %s", s.name)
+			m.announce(x.res.Elem, gap{FailedStop, x.is, anyPlace | Fences},
+				"a failed stop does not fence the node, as for the others in service %s", s.name)
+		}
+		if blocks(x) {
+			m.announce(x.res.Elem, gap{FailedStop, x.is, anyPlace},
+				"after a failed stop, service %s waits for a person; the rest of it stops, and what needs it", s.name)
 		}
 	}
+}
+
+// hasOneNode reports whether all nodes but one are banned for a service, or its copies may only run with a single one.
+func (s *service) hasOneNode() bool {
+	single := func(x *service) bool { return x.copies() == "" && s.needs(x) }
+	return s.copies() != "" && slices.ContainsFunc(s.leaders, single) ||
+		len(slices.DeleteFunc(s.scores(), func(score int) bool { return score < 0 })) == 1
 }
 
 // neverExpires stands for no failure-timeout, because __max_restarts needs a time.
@@ -125,18 +175,22 @@ func (m *importer) subtree(t *tag, x *item, whole bool) {
 		return
 	case x.onFail() == "stop":
 		t.set("__independent_subtree", "2")
-		m.differs(x.res.Elem, "if it does not start, the others run without it, and do not try another node")
+		m.announce(x.res.Elem, gap{FailedStart | StartsNowhere, x.holds, anyPlace},
+			"if it does not start, the others run without it, and do not try another node")
 		if m.neededOutside(x) {
-			m.differs(x.res.Elem, "after its failure, only what is inside it stops, and not all that needs it")
+			m.announce(x.res.Elem, gap{anyFailure, x.holds, RunsMore | Restarts},
+				"after its failure, only what is inside it stops, and not all that needs it")
 		}
 	case x.concernsService():
 		if !ignored && (x.policy() != "restart" || x.belowOtherPolicy()) {
 			t.set("__recovery", x.policy())
 		}
 		if !ignored && x.policy() == "restart" {
-			m.differs(x.res.Elem, "its failure restarts more of service %s than what is inside it", x.service.name)
+			m.announce(x.res.Elem, gap{FailedCheck, x.is, Restarts},
+				"its failure restarts more of service %s than what is inside it", x.service.name)
 		}
-		m.differs(x.res.Elem, "if it starts on no node, all of service %s stays stopped", x.service.name)
+		m.announce(x.res.Elem, gap{StartsNowhere, x.is, RunsLess},
+			"if it starts on no node, all of service %s stays stopped", x.service.name)
 	default:
 		m.independent(t, x, ignored)
 	}
@@ -160,7 +214,8 @@ func (m *importer) independent(t *tag, x *item, ignored bool) {
 			"__recovery", "relocate")
 	}
 	if m.neededOutside(x) {
-		m.differs(x.res.Elem, "if it starts on no node, the services that must run with it run without it")
+		m.announce(x.res.Elem, gap{StartsNowhere, x.is, RunsMore},
+			"if it starts on no node, the services that must run with it run without it")
 	}
 }
 
@@ -190,7 +245,7 @@ func (m *importer) accountOnFail(x *item, o cib.Op, v cib.Value) {
 	case v.Value != x.onFail():
 		m.differs(v.Elem, "all checks of a resource have one answer to a failure, the strictest")
 	case otherAnswers[v.Value] != "":
-		m.differs(v.Elem, "%s", otherAnswers[v.Value])
+		m.announce(v.Elem, gap{FailedCheck | LostRole, x.is, anyPlace}, "%s", otherAnswers[v.Value])
 	default:
 		m.kept(v.Elem)
 	}

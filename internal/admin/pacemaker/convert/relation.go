@@ -24,9 +24,10 @@ func (m *importer) relate() {
 	for _, t := range m.ties() {
 		m.tie(t)
 		from, to := t.from.service, t.to.service
-		orders := func(o sequence) bool { return o.from.service == from && o.to.service == to }
+		orders := func(o sequence) bool { return o.mandatory && o.from.service == from && o.to.service == to }
 		if from != to && !from.promotes(t.to) && !slices.ContainsFunc(all, orders) {
-			m.differs(t.elem, "%s also starts after %s, and restarts with it", from.name, to.name)
+			m.announce(t.elem, gap{anyFailure, to.reliesOn, Restarts},
+				"%s also starts after %s, and restarts with it", from.name, to.name)
 		}
 	}
 	for _, o := range all {
@@ -137,8 +138,10 @@ func (m *importer) tie(t link) {
 		m.same(t.elem, "service %s promotes it", from.name)
 	case from.follow(to):
 		m.require(t.from, resource.Condition{Service: to.id()}, t.elem)
+		m.leavesInPlace(t, cib.Infinity)
 		if pulls(t) {
-			m.differs(t.elem, "the bans and preferences of %s do not move %s", from.name, to.name)
+			m.announce(t.elem, gap{anyFailure, to.reliesOn, Moves | RunsLess},
+				"the bans and preferences of %s do not move %s", from.name, to.name)
 		}
 	default:
 		m.refuseCircle(t)
@@ -215,6 +218,7 @@ func (m *importer) lean(l link, score int) {
 		m.same(l.elem, "no effect on %s", from.name)
 	case from.follow(to):
 		m.addWish(l.from, wish{there, score, l.elem})
+		m.leavesInPlace(l, score)
 	case score == -cib.Infinity:
 		if !slices.Contains(to.require, apart) {
 			m.differs(l.elem, "%s gives way, not %s, because of their other constraints", to.name, from.name)
@@ -308,12 +312,15 @@ func (m *importer) orderWithin(o sequence, all []sequence) {
 	}
 	switch {
 	case o.to.role && !o.stops && m.onlyAddresses(o.from.res.Top()) && slices.ContainsFunc(all, outlives):
-		m.differs(o.elem, "the address starts just before the promotion, so that it can stop after the demotion")
+		m.announce(o.elem, gap{FailedCheck, o.from.is, Restarts | RunsLess}, "the address starts just before the "+
+			"promotion, so that it can stop after the demotion; the role restarts with it, and does not run without it")
+		m.announce(o.elem, gap{FailedCheck | LostRole, s.reliesOn, Restarts}, "the address restarts with the role")
 	case !o.to.startsAfter(o.from):
 		o.from.after = addOnce(o.from.after, o.to)
 		m.same(o.elem, "service %s", s.name)
 		if o.starts && !(o.mandatory && o.stops) {
-			m.differs(o.elem, "%s also stops before %s, and restarts with it", o.from, o.to)
+			m.announce(o.elem, gap{anyFailure, s.reliesOn, Restarts},
+				"%s also stops before %s, and restarts with it", o.from, o.to)
 		}
 	case o.starts && o.mandatory:
 		m.refuse(o.elem, "%s and %s would wait for each other: remove one of the orders", o.from, o.to)
@@ -368,11 +375,12 @@ func (m *importer) orderBetween(o sequence) {
 	case to.copies() == "" || interleaved && n == 1:
 		m.same(o.elem, "depend=%q of service %s", to.name, from.name)
 	case everywhere && n == 1:
-		m.differs(o.elem, "%s needs the copy of %s on its own node, and no other", from.name, to.name)
+		m.announce(o.elem, gap{anyFailure, to.reliesOn, Restarts | RunsLess | Moves},
+			"%s needs the copy of %s on its own node, and no other", from.name, to.name)
 	default:
 		needed = m.markers(to, n)
-		m.differs(o.elem, "%s depends on empty services that run with copies of %s, and restarts when one moves",
-			from.name, to.name)
+		m.announce(o.elem, gap{anyFailure, to.reliesOn, Restarts},
+			"%s depends on empty services that run with copies of %s, and restarts when one moves", from.name, to.name)
 	}
 	o.from.bound, o.to.awaited = true, o.to.awaited || o.stops
 	for _, x := range needed {
@@ -506,12 +514,17 @@ func (m *importer) writeRelations(t *tag, s *service) {
 
 // widened accounts for conditions of one item that now hold for others, which ran without it.
 func (m *importer) widened(s *service) {
+	if own := slices.DeleteFunc(slices.Clone(s.items), func(x *item) bool { return x.follows }); len(own) > 1 {
+		m.announce(own[0].res.Elem, gap{anyFailure, s.reliesOn, anyPlace},
+			"%s and %s do not need each other, but now restart and move together, in service %s", own[0], own[1], s.name)
+	}
 	if !slices.ContainsFunc(s.items, func(x *item) bool { return x.bound && x.follows }) {
 		return
 	}
 	for _, x := range s.items {
 		if !x.follows {
-			m.differs(x.res.Elem, "it runs only while the conditions of all of service %s hold", s.name)
+			m.announce(x.res.Elem, gap{anyFailure, s.reliesOn, Restarts | Moves | RunsLess},
+				"it runs only while the conditions of all of service %s hold", s.name)
 		}
 	}
 }
