@@ -1,7 +1,7 @@
 # "make check CHECKS=lint" runs this for Linux, for AIX and for tools. The import rules are in deps_test.go.
 version: "2"
 run:
-  build-tags: [system, browser]
+  build-tags: [system, browser, lab]
 linters:
   default: none
   enable: [forbidigo, govet, ineffassign, lll, nolintlint, staticcheck, unused]

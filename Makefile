@@ -160,7 +160,7 @@ clean: ## remove bin and dist
 
 # The targets below need root and Debian packages. They run in tools/cleanroom, which has them.
 IN_CLEANROOM := test-system test-long test-tools test-race test-kernel test-guest test-browser test-gfs2 test-ocf \
-	check lab lab-all nemesis vmlab mainframe mainframe-packages bench lab-bench
+	check lab lab-all nemesis oracle vmlab mainframe mainframe-packages bench lab-bench
 .PHONY: $(IN_CLEANROOM)
 
 ifndef HAOBOX_CLEANROOM
@@ -187,6 +187,7 @@ test-long: tools ## as root: what takes too long for CI; run it before you finis
 	bash -c '. tools/lab/adopt.sh && tools/lab/lab base'
 	tools/lab/run -2 -j 2 -o bin/lab $(notdir $(wildcard tools/lab/cases/*))
 	$(MAKE) nemesis
+	$(MAKE) oracle
 	tools/vmlab/run
 	$(MAKE) test-kernel KERNEL_TESTS=./... KERNEL_SKIP=
 	$(MAKE) test-gfs2
@@ -252,6 +253,9 @@ lab-all: tools ## as root: all cases of docs/faults.md three times, and all pair
 
 nemesis: tools ## as root: random faults on booted clusters, round after round; NEMESIS has its options
 	bin/tools/nemesis $(NEMESIS)
+
+oracle: tools ## as root: 200 random stories on booted nodes, under Pacemaker 3 and under haobox; ORACLE has its options
+	tools/lab/oracle $(ORACLE)
 
 vmlab: ## as root: cases on virtual machines with kernels of their own: LVM, NFS, watchdogs; VMLAB names some
 	tools/vmlab/run $(VMLAB)
