@@ -356,10 +356,12 @@ func (m *machine) saveServices(saved []api.SavedService) {
 	if err == nil {
 		err = daemon.SaveServices(m.d.Env.FS, text)
 	}
+	if err != nil && m.unsaved == nil {
+		m.d.Errorf("keep the list of services for the next process: %v; trying again", err)
+	}
 	m.unsaved = nil
 	if err != nil {
 		m.unsaved = saved
-		m.d.Errorf("keep the list of services for the next process: %v; trying again", err)
 	}
 }
 
