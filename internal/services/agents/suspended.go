@@ -26,7 +26,8 @@ var cgroupMounts = [...]string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"}
 func (c *Call) readCgroup(group, name string) (file, text string) {
 	for _, mount := range cgroupMounts {
 		file = path.Join(mount, group, name)
-		if text = c.ReadText(file); group != "" && text != "" {
+		text = c.ReadText(file)
+		if group != "" && text != "" {
 			return file, text
 		}
 	}
