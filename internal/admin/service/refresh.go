@@ -13,7 +13,8 @@ import (
 
 // withCopies returns a service or its copies, and the copies that it promotes, in the order of their starts.
 func withCopies(st *api.Status, s *api.Service) (all []api.Service) {
-	if all = st.Copies(s.Name); all == nil {
+	all = st.Copies(s.Name)
+	if all == nil {
 		all = []api.Service{*s}
 	}
 	if x := all[0].Replication; x != nil {

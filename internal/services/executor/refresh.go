@@ -211,7 +211,8 @@ func (e *errand) probeAll(all []*resource.Node, found findings) {
 	promoted := slices.ContainsFunc(promotables, func(n *resource.Node) bool {
 		return found[n].Exit == resource.ExitPromoted || found[n].Exit == resource.ExitFailedPromoted
 	})
-	if promoted = promoted || l.promoted && len(x.unclear) > 0; promoted != l.promoted {
+	promoted = promoted || l.promoted && len(x.unclear) > 0
+	if promoted != l.promoted {
 		l.promoted, l.mirror, l.rollback = promoted, mirror{}, nil
 	}
 }

@@ -233,7 +233,8 @@ func (r *Record) setOwner(id cluster.NodeID, state api.ServiceState) {
 // leaveUndecided keeps a service unmanaged, and says why.
 func (s *State) leaveUndecided(r *Record, doubt string) {
 	x := &r.Refresh
-	if doubt = OneLine(doubt); doubt != x.Doubt {
+	doubt = OneLine(doubt)
+	if doubt != x.Doubt {
 		s.log(s.LowestMember(), platform.LevelWarning, r, "Service %s %s", r.Name, doubt)
 		s.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Why: "it " + doubt})
 	}
