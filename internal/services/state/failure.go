@@ -61,7 +61,7 @@ type nodeFailures struct {
 	size uint16
 	// broken says that the node is not tried again in this round.
 	broken bool
-	// lapsed says that a start or a repair there has not held. It outlasts the streak, which a retry begins anew.
+	// lapsed says that a start or a repair there has not held. It outlasts the streak, which a retry begins again.
 	lapsed bool
 }
 
