@@ -78,6 +78,7 @@ func healthy(t *testing.T) *Facts {
 		SSI:      []SSI{{Device: "ZVM", Summary: "all joined"}},
 		Reports:  []api.NodeReport{{ID: 1, Node: "cnode1"}, {ID: 2, Node: "cnode2"}},
 		Watchdog: &Watchdog{Min: 15 * time.Second, Max: time.Hour},
+		SBD:      &SBD{Enabled: true},
 		SELinux:  "enforcing", Label: "system_u:object_r:bin_t:s0", Program: "/usr/sbin/haobox",
 	}
 }
@@ -86,7 +87,8 @@ func TestJudge_Healthy(t *testing.T) {
 	t.Parallel()
 	all := Judge(healthy(t))
 	text := Text(all)
-	if Worst(all) != OK || len(all) != len(checks) || !strings.HasSuffix(text, "\n\nNothing is wrong.\n") {
+	// The check qdevice has no row beside a quorum disk.
+	if Worst(all) != OK || len(all) != len(checks)-1 || !strings.HasSuffix(text, "\n\nNothing is wrong.\n") {
 		t.Errorf("%d checks of a healthy node gave:\n%s", len(checks), text)
 	}
 	if want := "quorum-disk  /dev/dasde1 with the label QDISK\n"; !strings.Contains(text, want) {

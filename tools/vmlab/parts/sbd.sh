@@ -31,7 +31,8 @@ import_on_both() {
 	local before
 	before=$(sbd_lives)
 	T=600 on n1 "haobox import $1" >"$TMP/import.n1" 2>&1 &
-	T=600 on n2 "haobox import $1" >"$TMP/import.n2" 2>&1 && wait $! || wrong "expected $1 to work, seen: $(tail -n 5 "$TMP"/import.*)"
+	T=600 on n2 "haobox import $1" >"$TMP/import.n2" 2>&1 || wrong "expected $1 to work, seen: $(tail -n 5 "$TMP"/import.*)"
+	wait $! || wrong "expected $1 to work, seen: $(tail -n 5 "$TMP"/import.*)"
 	[ "$(sbd_lives)" = "$before" ] || wrong "expected $1 to leave sbd and its watchdog alone: $before, seen $(sbd_lives)"
 	has_address n1 || wrong "expected the address on n1 after $1"
 	say "haobox import $1 is done"
