@@ -208,7 +208,8 @@ func (c *Core) reportWanted(l *localService, r *state.Record) bool {
 // outdated reports whether the state has moved on, so that a job is no longer useful.
 func (c *Core) outdated(j *job, r *state.Record) bool {
 	if c.owns(r) {
-		return j.purpose == forStatus && r.Task != state.NoTask
+		// A check that is broken off counts as failed, and a repair would not make up for that as a stop does.
+		return j.purpose == forStatus && r.Task != state.NoTask && r.Task != state.TaskConvalesce
 	}
 	return j.purpose == forTask && j.op != resource.Stop
 }
