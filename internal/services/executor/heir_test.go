@@ -45,7 +45,7 @@ func TestHeir_Exclusive(t *testing.T) {
 // Two owners have named the same heir, and fail together.
 func TestHeir_ExclusiveAmongTakeovers(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 5, `<service name="db" domain="d" exclusive="1"/><service name="web" domain="d"/>`)
+	r := newRig(t, 5, `<service name="db" domain="d" exclusive="1"/><service name="web"/>`)
 	r.proc(1).deaf, r.proc(5).deaf = true, true // or they would revoke
 	r.say(1, state.HeirMsg{{Op: state.OpAppoint, Service: "service:db", Heir: 3}}.Encode)
 	r.say(5, aboutWeb(state.OpAppoint, 3))
