@@ -123,7 +123,8 @@ func (s *story) primitive(id, onFail string, promotable bool, meta ...string) st
 		onFail, s.fencer = "fence", id
 	}
 	op := func(name string, interval int, more string) string {
-		return fmt.Sprintf(`<op id="%s-%s-%d" name="%[2]s" interval="%[3]d" timeout="120"%s/>`, id, name, interval, more)
+		return fmt.Sprintf(`<op id="%s-%s-%d" name="%[2]s" interval="%[3]d" timeout="120"%s/>`,
+			id, name, interval, more)
 	}
 	ops := op("start", 0, "") + op("stop", 0, ` on-fail="`+stop+`"`) +
 		op("monitor", storyInterval, ` on-fail="`+onFail+`"`)
@@ -174,7 +175,8 @@ func (s *story) colocate(id, with, score, more string) {
 
 func (s *story) order(first, action, then string) {
 	s.constraints += fmt.Sprintf(
-		`<rsc_order id="%s-after" first="%s" first-action="%s" then="%[1]s" then-action="start"/>`+"\n", then, first, action)
+		`<rsc_order id="%s-after" first="%s" first-action="%s" then="%[1]s" then-action="start"/>`+"\n",
+		then, first, action)
 }
 
 // cibOf returns the CIB of some stories. Pacemaker sees the load of the whole computer, and must not slow down for it.
@@ -190,7 +192,8 @@ func cibOf(stories []*story) []byte {
 				scores = append(scores, fmt.Sprintf("master-%s=%d", s.id("db"), 100*(1+(i+int(s.seed))%3)))
 			}
 		}
-		nodes += fmt.Sprintf(`<node id="%d" uname="%s">%s</node>`, i+1, name, block("instance_attributes", name, scores...))
+		nodes += fmt.Sprintf(`<node id="%d" uname="%s">%s</node>`,
+			i+1, name, block("instance_attributes", name, scores...))
 	}
 	return fmt.Appendf(nil, `<cib validate-with="pacemaker-3.7" admin_epoch="1" epoch="%d" num_updates="0">
 <configuration><crm_config>%s</crm_config><nodes>%s</nodes>
@@ -397,7 +400,8 @@ func (s *story) tell(b *batch, scenes []scene, ours []answer, found []Difference
 	for _, id := range s.parts {
 		r := b.cib.Resource(id)
 		fmt.Fprintf(&text, "%s: threshold %q, on-fail %s, critical %q, a failed stop blocks: %v\n", id,
-			r.Meta.Get("migration-threshold"), r.Monitors()[0].Settings.Get("on-fail"), r.Meta.Get("critical"), s.blocks[id])
+			r.Meta.Get("migration-threshold"), r.Monitors()[0].Settings.Get("on-fail"),
+			r.Meta.Get("critical"), s.blocks[id])
 	}
 	text.WriteString(s.constraints)
 	for act := range ours {

@@ -93,8 +93,8 @@ func (m *importer) bans() {
 		return
 	}
 	e := m.Configuration.Child("resources")
-	const notBanned = "a node where a resource has failed is not banned: a copy is started there again after a pause, " +
-		"and a service may come back to it"
+	const notBanned = "a node where a resource has failed is not banned: a copy is started there again after a " +
+		"pause, and a service may come back to it"
 	m.announce(e, gap{Banned, anyItem, anyPlace}, notBanned)
 	m.announce(e, gap{anyFailure, func(x *item) bool { return x.threshold() < cib.Infinity }, RunsMore}, notBanned)
 	m.announce(e, gap{LostRole, func(x *item) bool { return x.threshold() > longestStreak }, anyPlace},
@@ -120,7 +120,8 @@ func (m *importer) leavesInPlace(l link, score int) {
 	from, to := l.from.service, l.to.service
 	switch g := (gap{anyFailure, from.has, anyPlace}); {
 	case score < 0 && score > -cib.Infinity:
-		m.announce(l.elem, g, "if %s fails on all other nodes, it runs beside %s, which does not move", from.name, to.name)
+		m.announce(l.elem, g, "if %s fails on all other nodes, it runs beside %s, which does not move",
+			from.name, to.name)
 	case influence && l.to.copies != "all" && score > 0:
 		m.announce(l.elem, g, "if %s fails on its node for good, that does not move %s", from.name, to.name)
 	}
@@ -210,8 +211,8 @@ func (m *importer) independent(t *tag, x *item, ignored bool) {
 	case x.policy() != "restart":
 		t.set("__recovery", x.policy())
 	case x.limited():
-		t.set("__max_restarts", strconv.Itoa(x.threshold()-1), "__restart_expire_time", cmp.Or(x.expiry(), neverExpires),
-			"__recovery", "relocate")
+		t.set("__max_restarts", strconv.Itoa(x.threshold()-1),
+			"__restart_expire_time", cmp.Or(x.expiry(), neverExpires), "__recovery", "relocate")
 	}
 	if m.neededOutside(x) {
 		m.announce(x.res.Elem, gap{StartsNowhere, x.is, RunsMore},

@@ -516,7 +516,8 @@ func (m *importer) writeRelations(t *tag, s *service) {
 func (m *importer) widened(s *service) {
 	if own := slices.DeleteFunc(slices.Clone(s.items), func(x *item) bool { return x.follows }); len(own) > 1 {
 		m.announce(own[0].res.Elem, gap{anyFailure, s.reliesOn, anyPlace},
-			"%s and %s do not need each other, but now restart and move together, in service %s", own[0], own[1], s.name)
+			"%s and %s do not need each other, but now restart and move together, in service %s",
+			own[0], own[1], s.name)
 	}
 	if !slices.ContainsFunc(s.items, func(x *item) bool { return x.bound && x.follows }) {
 		return
