@@ -49,8 +49,9 @@ var listeners = []struct{ file, what, fuzz, strangers string }{
 
 // noListeners are the files and folders that need no row, and why.
 var noListeners = map[string]string{
-	"platform/transport": "it opens what its callers ask for",
-	"platform/iucv":      "the same",
+	"platform/transport":          "it opens what its callers ask for",
+	"platform/iucv":               "the same",
+	"internal/daemon/runfiles.go": "the same",
 	"platform/netif/neighbours.go": "it reads ARP and NDP for a moment, and accepts nothing; " +
 		"FuzzDecodeARP and FuzzDecodeNDP",
 	"internal/cluster/rollout/search.go": "it notes who sends packets for a moment, and decodes none",
@@ -60,9 +61,9 @@ var noListeners = map[string]string{
 }
 
 var (
-	listening = regexp.MustCompile(`(?m)\b(net|tls|transport|iucv|vsock|activation|unix|syscall)\.` +
+	listening = regexp.MustCompile(`(?m)\b(net|tls|transport|iucv|vsock|activation|unix|syscall|daemon)\.` +
 		`(Listen\w*|FileListener|FilePacketConn)\(|` +
-		`\bnet\.ListenConfig\b|\.ListenAndServe\w*\(|^Listen\w+=`)
+		`:= Listen\(ctx, [\w.]*[eE]nv,|\bnet\.ListenConfig\b|\.ListenAndServe\w*\(|^Listen\w+=`)
 	testFunc = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)\(`)
 )
 

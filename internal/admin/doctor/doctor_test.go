@@ -33,8 +33,8 @@ const conf = `<cluster name="Z" config_version="4">
   <rm>
     <service name="web">
       <fs name="data" device="LABEL=web" mountpoint="/srv" fstype="xfs" force_unmount="1"/>
-      <ocf name="db" agent="heartbeat:pgsql"/>
       <script name="app" file="/etc/init.d/app"/>
+      <ocf name="db" agent="heartbeat:pgsql"/>
     </service>
   </rm>
 </cluster>

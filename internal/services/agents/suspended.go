@@ -70,7 +70,11 @@ func (c *Call) suspension(pids []int) (why string) {
 // checkNotSuspended fails if the processes of one server stay suspended for suspendedLimit.
 func (c *Call) checkNotSuspended(ctx context.Context, pids ...int) error {
 	var why string
-	if c.Poll(ctx, pollInterval, suspendedLimit, func() bool { why = c.suspension(pids); return why == "" }) {
+	awake := func() bool {
+		why = c.suspension(pids)
+		return why == ""
+	}
+	if c.Poll(ctx, pollInterval, suspendedLimit, awake) {
 		return nil
 	}
 	if ctx.Err() != nil {
