@@ -978,6 +978,8 @@ type NewUser struct {
 
 // Node Node is a member of the cluster, a node of its configuration, or the quorum disk.
 type Node struct {
+	DeviceVote *bool `json:"device_vote,omitempty"`
+
 	// Estranged Estranged says that the engine knows the node, and the configuration does not.
 	Estranged *bool `json:"estranged,omitempty"`
 	Id        int64 `json:"id"`
@@ -995,8 +997,11 @@ type Node struct {
 	// Online Online says that the node is a member of the cluster, or that the quorum disk votes.
 	Online bool `json:"online"`
 
-	// Qdisk QDisk marks the quorum disk.
+	// Qdisk QDisk marks the quorum disk, or the quorum device on the network.
 	Qdisk *bool `json:"qdisk,omitempty"`
+
+	// Qnetd Qnetd is the host of that quorum device, and DeviceVote marks the members that have its votes.
+	Qnetd *string `json:"qnetd,omitempty"`
 
 	// Rgmanager RGManager says that the node's rgmanager is a working member.
 	Rgmanager *bool `json:"rgmanager,omitempty"`
