@@ -214,7 +214,11 @@ func (s *State) Predecessor(r *Record) *Record {
 	}
 	// Without this wait, a service would take any node when the cluster starts, and move a moment later.
 	firstStart := func(x *Record) bool { return x.Task == TaskStart && x.LastOwner == 0 && s.PolicyOf(x).CopyOf != "" }
-	for _, c := range slices.Concat(p.Prefer, p.PreferAtStart) {
+	conditions := slices.Concat(p.Prefer, p.PreferAtStart)
+	if d := s.Policy.Domain(p.Domain); r.LastOwner == 0 && d != nil && d.Ordered && p.CopyOf == "" && p.Roles == nil {
+		conditions = append(conditions, p.Require...)
+	}
+	for _, c := range conditions {
 		if x := earlier(c.Service, firstStart); x != nil {
 			return x
 		}

@@ -116,9 +116,40 @@ func (b *batch) underHaobox(t *testing.T, x *tally, scenes []scene, files string
 	m.everywhere(nil, "systemctl start --no-block haobox-cluster.target")
 	m.idle = func(string) bool { return true }
 	m.await("haobox to start something", func() bool { return len(m.files("up")) > 0 })
+	m.arrange(b, scenes[0].end)
 	m.standby, m.resume = "haobox standby %s || true", "haobox standby --off %s"
 	b.replay(t, x, scenes, func(s scene, left []*story) answer { return m.play(s.event, left, &s.end) })
 	writeFile(t, files+"/acts", []byte(m.acts))
+}
+
+// arrange gives haobox the cluster that Pacemaker had before the first fault, as an adoption would.
+func (m *machines) arrange(b *batch, start answer) {
+	for _, n := range b.cib.Nodes {
+		script := "set -e"
+		for _, score := range n.Permanent {
+			script += fmt.Sprintf("; haobox attribute set %s %s", score.Name, score.Value)
+		}
+		m.on(n.Name, nil, script)
+	}
+	ours := m.play(event{}, b.stories, nil)
+	m.on("n1", nil, "haobox disarm --for 10m")
+	script := "cd /lab/oracle; rm -f up/* promoted/*\n"
+	for id, places := range ours.runs {
+		for _, p := range places {
+			script += fmt.Sprintf("echo %s %s stop >>trace\n", id, p.Node)
+		}
+	}
+	for id, places := range start.runs {
+		for _, p := range places {
+			script += fmt.Sprintf(": >up/%s.%s; echo %[1]s %[2]s start >>trace\n", id, p.Node)
+			if p.Promoted {
+				script += fmt.Sprintf(": >promoted/%s.%s; echo %[1]s %[2]s promote >>trace\n", id, p.Node)
+			}
+		}
+	}
+	m.on("n1", []byte(script), "sh")
+	m.look()
+	m.on("n1", nil, "haobox arm")
 }
 
 // machines are the booted nodes. No boot starts the cluster, so a node that was fenced stays away.
