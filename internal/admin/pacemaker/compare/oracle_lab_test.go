@@ -106,6 +106,11 @@ func (b *batch) underPacemaker(t *testing.T, files string) []scene {
 	m.on("n1", b.text, "cibadmin --replace --xml-pipe")
 	m.standby, m.resume = "crm_standby -N %s -v on", "crm_standby -N %s -D"
 	scenes := b.record(func(e event) answer { return m.play(e, b.stories, nil) })
+	for _, n := range storyNodes { // It then forgets failures, and is no oracle.
+		if m.succeeds(n, "journalctl -b | grep -q S_RECOVERY") {
+			t.Fatalf("Pacemaker's controller on %s has restarted; repeat this on a computer with less load", n)
+		}
+	}
 	writeFile(t, files+"/acts", []byte(m.acts))
 	return scenes
 }

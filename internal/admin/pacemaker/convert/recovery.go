@@ -171,10 +171,6 @@ func (m *importer) subtree(t *tag, x *item, whole bool) {
 	if ignored { // Two failures within a second would count, and checks are further apart.
 		t.set("__max_failures", "2", "__failure_expire_time", "1")
 	}
-	if x.onFail() == "stop" {
-		m.announce(x.res.Elem, gap{FailedCheck, x.is, Restarts | Moves | RunsLess},
-			"it stays stopped after a failed check; Pacemaker 3.0.0 may start it again if it was found not running")
-	}
 	switch {
 	case whole:
 		return
