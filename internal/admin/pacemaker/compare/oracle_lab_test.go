@@ -28,6 +28,8 @@ const (
 	calm     = (storyInterval + 2) * time.Second
 	patience = 15 * time.Second
 	actLimit = 2 * time.Minute
+	// fencePatience is patience for a story with a fencing: haobox waits until corosync has missed the node.
+	fencePatience = time.Minute
 )
 
 // labCorosync has a token timeout that a busy computer keeps.
@@ -314,6 +316,9 @@ func (m *machines) play(e event, stories []*story, expected *answer) (end answer
 			unseen, _ := filepath.Glob(m.path("unseen", s.id("*"))) // nobody checks what a failed stop has left
 			if len(unseen) > 0 || expected != nil && p.now != fmt.Sprint(s.own(*expected)) {
 				wait = patience
+			}
+			if wait == patience && s.fences() {
+				wait = fencePatience
 			}
 			if time.Since(p.since) >= wait {
 				p.kept = p.now
