@@ -27,8 +27,8 @@ var (
 const (
 	// fencingEvery is the distance between the seeds of stories in which a node is fenced. They play alone.
 	fencingEvery = 25
-	// batchSize is how many others play at once.
-	batchSize = 48
+	// batchSize is how many others play at once. With 48, Pacemaker ends its own daemons as unresponsive on two cores.
+	batchSize = 16
 	// storyInterval is that of the monitors, in seconds.
 	storyInterval = 3
 )
