@@ -21,7 +21,7 @@ import (
 // unknownText stands for a part of a message that only the running program knows.
 const unknownText = "\x00"
 
-// TestAdvice_CommandsExist checks the command lines in all messages of the Go sources against the help of the commands.
+// TestAdvice_CommandsExist checks the command lines in all messages of the Go sources against the commands' help.
 func TestAdvice_CommandsExist(t *testing.T) {
 	t.Parallel()
 	c, checked := newAdviceChecker(t), 0

@@ -29,8 +29,8 @@ var SBD = applet.Applet{
 }
 
 var sbdOptions = slices.Concat([]agentproto.Option{
-	{Name: "action", Aliases: []string{"option"}, Long: "action", Short: "o", Arg: "action", Default: agentproto.Reboot,
-		Required: true, Summary: "What to do"},
+	{Name: "action", Aliases: []string{"option"}, Long: "action", Short: "o", Arg: "action",
+		Default: agentproto.Reboot, Required: true, Summary: "What to do"},
 	{Name: "plug", Deprecated: []string{"port"}, Long: "plug", Short: "n", Arg: "slot",
 		Summary: "Name of the node's slot"},
 	{Name: "nodename", Internal: true, Summary: "Name of the node in cluster.conf, as fenced passes it"},

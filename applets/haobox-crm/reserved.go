@@ -51,7 +51,8 @@ func (t command) fence(ctx context.Context, node string) error {
 	case !s.Quorate:
 		return t.fail(ctx, "%s is not fenced, because this node has no quorum", node)
 	case !s.DisarmedUntil.IsZero():
-		return t.fail(ctx, `%s is not fenced, because the cluster is disarmed; "fence_node %[1]s" does it anyway`, node)
+		return t.fail(ctx, `%s is not fenced, because the cluster is disarmed; "fence_node %[1]s" does it anyway`,
+			node)
 	}
 	t.log(ctx, t.name+": the attribute terminate asks to fence "+node)
 	r, err := ondemand.RunNode(ctx, t.env, ondemand.NodeRequest{Node: node})

@@ -226,8 +226,9 @@ func (t command) crmMon() *cli.App {
 	chosen := sections{}
 	fault := chosen.choose("default", true)
 	list := func(name, short string, include bool) cli.Flag {
-		return &cmdline.FuncFlag{Name: name, Aliases: []string{short}, Arg: "SECTIONS", Usage: name + " these sections",
-			Set: func(words string) error { fault = cmp.Or(fault, chosen.choose(words, include)); return nil }}
+		return &cmdline.FuncFlag{Name: name, Aliases: []string{short}, Arg: "SECTIONS",
+			Usage: name + " these sections",
+			Set:   func(words string) error { fault = cmp.Or(fault, chosen.choose(words, include)); return nil }}
 	}
 	return &cli.App{
 		Usage: "print nodes, attributes and OCF resources as XML, for OCF agents",

@@ -35,7 +35,8 @@ func (t tool) serviceThaw() *cli.Command {
 func (t tool) serviceRefresh() *cli.Command {
 	return &cli.Command{
 		Name: "refresh", Usage: "look on all nodes where a service runs, or all of them", ArgsUsage: "[NAME]",
-		Description: "The cluster takes over what it finds. While the service is frozen or the cluster is disarmed,\n" +
+		Description: "The cluster takes over what it finds. " +
+			"While the service is frozen or the cluster is disarmed,\n" +
 			"that starts and stops nothing.",
 		Flags: serviceFlags(""),
 		Action: t.withOperator(0, 1, func(c *cli.Context, o service.Operator) error {

@@ -8,8 +8,8 @@ import (
 
 // ocfLike has, for the OCF agents that others build on, the resource type whose place in a start they need.
 var ocfLike = map[string]string{
-	"LVM": "lvm", "LVM-activate": "lvm", "drbd": "lvm", "Raid1": "lvm", "mdraid": "lvm", "iscsi": "lvm", "crypt": "lvm",
-	"ZFS": "lvm", "Filesystem": "fs", "IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ip",
+	"LVM": "lvm", "LVM-activate": "lvm", "drbd": "lvm", "Raid1": "lvm", "mdraid": "lvm", "iscsi": "lvm",
+	"crypt": "lvm", "ZFS": "lvm", "Filesystem": "fs", "IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ip",
 }
 
 // startLevel returns the level at which a resource starts its children of a type, or 0.

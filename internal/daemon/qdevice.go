@@ -22,7 +22,8 @@ func (in *inspector) checkQdevice(ctx context.Context) []api.Problem {
 	out := platform.Head{Limit: 16 << 10}
 	// Its exit status is 0 without a connection too. Whatever fails, there is no such line.
 	_, _ = in.env.Runner.Run(ctx, platform.Cmd{
-		Path: "corosync-qdevice-tool", Args: []string{"corosync-qdevice-tool", "-s"}, Stdout: &out, Limit: inspectLimit,
+		Path: "corosync-qdevice-tool", Args: []string{"corosync-qdevice-tool", "-s"}, Stdout: &out,
+		Limit: inspectLimit,
 	})
 	if regexp.MustCompile(`(?m)^State:\s+Connected$`).MatchString(out.String()) {
 		return nil

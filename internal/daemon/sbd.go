@@ -108,7 +108,7 @@ func sbdProblems(files platform.FS, conf *config.Config, node string) []api.Prob
 
 func unguardedFile(node string) string { return path.Join(unguardedDir, "node-"+url.PathEscape(node)) }
 
-// Unguarded reports whether a node's last word was that a poison pill might not end it, or if that cannot be found out.
+// Unguarded reports whether a node's last word was that a poison pill might not end it, or if that is unknown.
 func Unguarded(files platform.FS, node string) bool {
 	_, err := files.Stat(unguardedFile(node))
 	return !errors.Is(err, fs.ErrNotExist)

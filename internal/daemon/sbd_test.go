@@ -5,7 +5,6 @@ package daemon
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -46,7 +45,7 @@ func withSBD(t *testing.T, changed map[string]string) (*platformtest.Env, *confi
 	env.Runner.Programs = map[string]platformtest.Program{"sbd": {
 		Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
 			text, err := env.FS.ReadFile("/" + cmd.Args[len(cmd.Args)-1])
-			io.WriteString(cmd.Stdout, string(text))
+			cmd.Stdout.Write(text)
 			return platform.Result{}, err
 		},
 	}}

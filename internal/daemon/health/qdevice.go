@@ -33,7 +33,8 @@ func QdeviceNotVoting(host, node string) api.Problem {
 	return api.Problem{
 		Level: api.LevelBad, Kind: KindQdeviceNotVoting, Object: node,
 		Text: "the quorum device at " + host + " does not vote on " + node,
-		Remedy: `check corosync-qnetd on ` + host + `; on the node, "corosync-qdevice-tool -s" shows the connection, ` +
+		Remedy: `check corosync-qnetd on ` + host + `; on the node, ` +
+			`"corosync-qdevice-tool -s" shows the connection, ` +
 			`and "systemctl restart corosync-qdevice" asks for the vote again`,
 	}
 }

@@ -195,7 +195,8 @@ func TestVM_Snapshot(t *testing.T) {
 				h.file(tc.changed, "written on another node")
 			}
 			calls := h.want(OK, "start", "snapshot=/snap")
-			if strings.Contains(calls, "-- save") != tc.saves || strings.Contains(calls, "-- restore") != tc.restores ||
+			if strings.Contains(calls, "-- save") != tc.saves ||
+				strings.Contains(calls, "-- restore") != tc.restores ||
 				strings.Contains(calls, "--force-boot") == tc.restores {
 				t.Errorf("want a save %v and a restore %v:\n%s", tc.saves, tc.restores, calls)
 			}

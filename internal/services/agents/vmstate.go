@@ -141,7 +141,8 @@ func namesGuest(args []string, name string) bool {
 	for i, value := range args[1:] {
 		first, _, _ := strings.Cut(strings.ReplaceAll(value, ",,", "\x00"), ",")
 		first = strings.TrimPrefix(strings.ReplaceAll(first, "\x00", ","), "guest=")
-		if name != "" && (args[i] == "-name" && first == name || args[i] == "-uuid" && strings.EqualFold(value, name)) {
+		if name != "" &&
+			(args[i] == "-name" && first == name || args[i] == "-uuid" && strings.EqualFold(value, name)) {
 			return true
 		}
 	}

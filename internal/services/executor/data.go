@@ -89,7 +89,8 @@ func (c *Core) rollBack(l *localService, r *state.Record) {
 func (c *Core) mayFollow(l *localService, r, own *state.Record) bool {
 	followed := l.following == c.st.NodeName(r.Owner) && !l.followedAt.IsZero()
 	l.owesFollow = l.owesFollow && (r.Finishing || !followed && r.State == api.ServiceStarted)
-	return r.Refresh.Phase == state.NoRefresh && (!c.st.Unmanaged(own) || l.owesFollow && own.Flags&api.FlagFrozen == 0)
+	return r.Refresh.Phase == state.NoRefresh &&
+		(!c.st.Unmanaged(own) || l.owesFollow && own.Flags&api.FlagFrozen == 0)
 }
 
 // follow takes the next step of a standby.

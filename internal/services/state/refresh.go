@@ -245,13 +245,13 @@ func (s *State) namers(r *Record) (all []*Record) {
 func (s *State) refreshGroup(r *Record) (group []*Record) {
 	visited := map[*Record]bool{r: true}
 	for queue := []*Record{r}; len(queue) > 0; queue = queue[1:] {
-		switch x := queue[0]; {
-		case s.OwnerLost(x):
-			break // it is refreshed later, and nothing starts it until then
-		case x.Refresh.Phase == RefreshDue && x.Task == NoTask, x.Refresh.Asking() && len(x.PendingProbes) > 0:
-			return nil
-		case x.Refresh.Asking():
-			group = append(group, x)
+		if x := queue[0]; !s.OwnerLost(x) { // otherwise it is refreshed later, and nothing starts it until then
+			if x.Refresh.Phase == RefreshDue && x.Task == NoTask || x.Refresh.Asking() && len(x.PendingProbes) > 0 {
+				return nil
+			}
+			if x.Refresh.Asking() {
+				group = append(group, x)
+			}
 		}
 		for _, o := range s.neighbours(queue[0]) {
 			if !visited[o] {

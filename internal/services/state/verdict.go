@@ -277,8 +277,8 @@ func (s *State) resume(r *Record) {
 	}
 }
 
-// acceptPromoted serves a Promote for a service whose refresh is undecided. A person may accept a synchronous copy that
-// was promoted by hand.
+// acceptPromoted serves a Promote for a service whose refresh is undecided. A person may accept a synchronous copy
+// that was promoted by hand.
 func (s *State) acceptPromoted(r *Record, q Promote) api.Result {
 	switch {
 	case s.PolicyOf(r).Synchronous() == "" || q.Node == r.Owner || s.judge(r).keeper != q.Node || q.Node == 0:

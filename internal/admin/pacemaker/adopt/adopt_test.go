@@ -62,9 +62,11 @@ func TestRefusal(t *testing.T) {
 		"<nil>":                         {properties: "maintenance-mode=false have-watchdog=false", resource: dlm},
 		"the cluster is in maintenance": {properties: "maintenance-mode=yes"},
 		"the cluster uses sbd":          {properties: "have-watchdog=true"},
-		"<nil":                          {properties: "have-watchdog=true", resource: `<primitive id="s" class="stonith" type="external/sbd"/>`},
-		"node n2 is in maintenance":     {permanent: "maintenance=on"},
-		"node n2 is not online":         {crmd: "offline"},
+		"<nil": {
+			properties: "have-watchdog=true", resource: `<primitive id="s" class="stonith" type="external/sbd"/>`,
+		},
+		"node n2 is in maintenance": {permanent: "maintenance=on"},
+		"node n2 is not online":     {crmd: "offline"},
 	} {
 		if got := fmt.Sprint(refusal(k.parse(t))); !strings.HasPrefix(got, want) {
 			t.Errorf("got %q, want %q", got, want)

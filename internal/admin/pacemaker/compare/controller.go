@@ -14,8 +14,8 @@ import (
 const maxTransitions = 5 + 2*maxLostRoles
 
 // controller does what Pacemaker's controller does between two runs of the scheduler: it carries out a transition in
-// the world, runs the monitors, and keeps the history and the fail counts. "crm_simulate -S" cannot stand in: there, no
-// monitor looks at a result, and a failed start does not ban the node.
+// the world, runs the monitors, and keeps the history and the fail counts. "crm_simulate -S" cannot stand in: there,
+// no monitor looks at a result, and a failed start does not ban the node.
 type controller struct {
 	*pacemaker
 	world     *world

@@ -35,7 +35,8 @@ var (
 			`refresh|restart|fail|wait|force-\w+|list[\w-]*|query-xml[\w-]*|(?:set|delete)-parameter))\b`),
 		regexp.MustCompile(`(?i:\b(cibadmin))\b[^|;]*?\s(-[ACDEMPRU]|` +
 			`--(?:create|modify|replace|delete|patch|xpath))\b`),
-		regexp.MustCompile(`(?i:\b(crm_attribute))\b[^|;]*?\s(-z|--utilization|(?:-n|--name)[ =]"?standby)(?:["\s]|$)`),
+		regexp.MustCompile(
+			`(?i:\b(crm_attribute))\b[^|;]*?\s(-z|--utilization|(?:-n|--name)[ =]"?standby)(?:["\s]|$)`),
 	}
 )
 

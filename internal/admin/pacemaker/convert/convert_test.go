@@ -402,7 +402,8 @@ func TestImport(t *testing.T) {
 			`name="g-1" require="!service:g-0"[^>]*> <ocf name="a:1"[^>]*> (<action[^>]*> )*<ocf name="b:1"`,
 		},
 		"a tie to any numbered instance": {
-			cluster{resources: `<clone id="c">{globally-unique=true}<dummy a/></clone><dummy b/>`, constraints: bWithA},
+			cluster{resources: `<clone id="c">{globally-unique=true}<dummy a/></clone><dummy b/>`,
+				constraints: bWithA},
 			`Refused \(1\) rsc_colocation with.*any one instance`,
 		},
 		"a stop before a promotion": {

@@ -110,7 +110,7 @@ func (m *importer) pacemakersOption(v cib.Value) bool {
 	return own
 }
 
-// agentLimit writes the one limit of a device. Of Pacemaker's two it takes the longer, so that no fencing is cut short.
+// agentLimit writes the one limit of a device. Of Pacemaker's two it takes the longer, so no fencing is cut short.
 func (m *importer) agentLimit(t *tag, r *cib.Resource) {
 	names := []string{"pcmk_reboot_timeout", "pcmk_off_timeout"}
 	var longest time.Duration

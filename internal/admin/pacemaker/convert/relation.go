@@ -313,7 +313,8 @@ func (m *importer) orderWithin(o sequence, all []sequence) {
 	switch {
 	case o.to.role && !o.stops && m.onlyAddresses(o.from.res.Top()) && slices.ContainsFunc(all, outlives):
 		m.announce(o.elem, gap{FailedCheck, o.from.is, Restarts | RunsLess}, "the address starts just before the "+
-			"promotion, so that it can stop after the demotion; the role restarts with it, and does not run without it")
+			"promotion, so that it can stop after the demotion; the role restarts with it, "+
+			"and does not run without it")
 		m.announce(o.elem, gap{FailedCheck | LostRole, s.reliesOn, Restarts}, "the address restarts with the role")
 	case !o.to.startsAfter(o.from):
 		o.from.after = addOnce(o.from.after, o.to)

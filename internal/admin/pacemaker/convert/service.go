@@ -249,7 +249,8 @@ func (m *importer) nest(s *service) (roots []*item) {
 		}
 		x.parent.children = append(x.parent.children, x)
 		if !x.startsAfter(x.parent) {
-			m.announce(x.res.Elem, gap{anyFailure, func(y *item) bool { return x.parent.isIn(y) }, Restarts | RunsLess},
+			m.announce(x.res.Elem,
+				gap{anyFailure, func(y *item) bool { return x.parent.isIn(y) }, Restarts | RunsLess},
 				"%s now comes after %s, and restarts with it", x, x.parent)
 		}
 	}
