@@ -219,6 +219,11 @@ func (m *importer) lean(l link, score int) {
 	case from.follow(to):
 		m.addWish(l.from, wish{there, score, l.elem})
 		m.leavesInPlace(l, score)
+		if score == -cib.Infinity && len(m.nodes) > 2 {
+			either := func(x *item) bool { return from.has(x) || to.has(x) }
+			m.announce(l.elem, gap{anyFailure, either, Restarts | Moves},
+				"%s takes its best node, and %s gives way; Pacemaker may choose a free node", to.name, from.name)
+		}
 	case score == -cib.Infinity:
 		if !slices.Contains(to.require, apart) {
 			m.differs(l.elem, "%s gives way, not %s, because of their other constraints", to.name, from.name)
