@@ -61,6 +61,10 @@ func (x *item) concernsService() bool {
 	return x.awaited || x.role || x.res.Top().Promotable || slices.ContainsFunc(x.children, (*item).concernsService)
 }
 
+// disablesAlone reports whether the first item of a service needs "disable" as its own policy. As that of the service,
+// it would also keep a failed start of the others from trying the next node.
+func (x *item) disablesAlone() bool { return x.policy() == "disable" && len(x.children) > 0 && !x.role }
+
 // limited reports whether an item leaves its node after some restarts.
 func (x *item) limited() bool { return x.threshold() > 1 && x.threshold() < cib.Infinity }
 
@@ -70,7 +74,7 @@ func (x *item) expiry() string { return seconds(x.res.Meta.Get("failure-timeout"
 // recovery writes the recovery policy of a service. It is that of the item that all others are inside.
 func (m *importer) recovery(t *tag, s *service, roots []*item) {
 	s.recovery = "restart"
-	if len(roots) == 1 && roots[0].policy() != s.recovery {
+	if len(roots) == 1 && roots[0].policy() != s.recovery && !roots[0].disablesAlone() {
 		s.recovery = roots[0].policy()
 		t.set("recovery", s.recovery)
 	}
@@ -172,6 +176,8 @@ func (m *importer) subtree(t *tag, x *item, whole bool) {
 		t.set("__max_failures", "2", "__failure_expire_time", "1")
 	}
 	switch {
+	case whole && x.disablesAlone():
+		t.set("__recovery", x.policy())
 	case whole:
 		return
 	case x.onFail() == "stop":
