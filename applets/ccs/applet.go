@@ -351,7 +351,7 @@ func (t *tool) create(place string, old *xmldoc.Document, name string) (*xmldoc.
 	if old != nil && !t.has("ignore") {
 		return nil, fail("ccs: %s already exists: -i replaces it", place)
 	}
-	doc := config.Create(place, name, 0, false, "")
+	doc := edit.Create(place, name, 0, false, "")
 	malformed := func(i config.Issue) bool { return i.Class == config.Schema }
 	if slices.ContainsFunc(config.Validate(doc, config.Options{}).Issues, malformed) ||
 		utf8.RuneCountInString(name) > config.ShortClusterName {
@@ -375,7 +375,8 @@ func (t *tool) change(
 	if now, err = config.Parse(old.Name, now.Bytes()); err != nil {
 		return nil, "", fail("ccs: the changed configuration cannot be read: %v", err)
 	}
-	fault, open, warnings := config.IssuesOfEdit(old, now)
+	issues := edit.NewIssues(old, now, config.Options{})
+	fault, open, warnings := issues.Fault, issues.Open, issues.Warnings
 	switch {
 	case fault != nil && !t.has("ignore"):
 		return nil, "",

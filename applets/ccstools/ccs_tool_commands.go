@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -72,7 +73,7 @@ func (t *toolCmd) commands() []*cli.Command {
 			Flags: editFlags(str("start", "n", "count from `START` (1)"),
 				str("multicast", "m", "also set the multicast `ADDRESS`"), boolean("verbose", "v", "print the ids"))},
 	}
-	for _, k := range config.Kinds() {
+	for _, k := range edit.Kinds() {
 		list = append(list,
 			&cli.Command{
 				Name: "del" + k.Word, Usage: "delete a " + k.What, ArgsUsage: "NAME", Action: t.remove(k),
@@ -94,11 +95,8 @@ func (t *toolCmd) addNode(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return t.edit(c, func(doc *xmldoc.Document) error {
-		return config.AddNode(doc,
-			config.NewNode{Name: c.Args().First(), ID: c.String("nodeid"), Votes: c.String("votes"),
-				AltName: c.String("altname"), Fence: c.String("fence"), FenceArgs: more})
-	})
+	return t.edit(c, edit.ToolNode{Name: c.Args().First(), ID: c.String("nodeid"), Votes: c.String("votes"),
+		AltName: c.String("altname"), Fence: c.String("fence"), FenceArgs: more}.Add)
 }
 
 // addPlain adds a thing whose first words are its name and these attributes;
@@ -123,7 +121,7 @@ func (t *toolCmd) addPlain(word string, attrs ...string) cli.ActionFunc {
 			return err
 		}
 		return t.edit(c, func(doc *xmldoc.Document) error {
-			_, err := config.KindOf(word).Add(doc, words[0], append(args, more...))
+			_, err := edit.KindOf(word).Add(doc, words[0], append(args, more...))
 			return err
 		})
 	}
@@ -140,18 +138,18 @@ func (t *toolCmd) addDomain(c *cli.Context) error {
 				flags = append(flags, config.Arg{Name: f, Value: "1"})
 			}
 		}
-		e, err := config.KindOf("fdomain").Add(doc, c.Args().First(), flags)
+		e, err := edit.KindOf("fdomain").Add(doc, c.Args().First(), flags)
 		if err != nil {
 			return err
 		}
 		for _, word := range c.Args().Tail() {
-			config.AddDomainNode(e, word)
+			edit.AddDomainNode(e, word)
 		}
 		return nil
 	})
 }
 
-func (t *toolCmd) remove(k config.Kind) cli.ActionFunc {
+func (t *toolCmd) remove(k edit.Kind) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		if c.NArg() != 1 {
 			return toolUsage(c)
@@ -173,7 +171,7 @@ func (t *toolCmd) create(c *cli.Context) error {
 		return exit.Errorf(toolExitFailed, "ccs_tool create: -n needs a number of nodes from 0 to 255, not '%s'",
 			c.String("nodes"))
 	}
-	doc := config.Create(file, c.Args().First(), nodes, c.Bool("two-node"), c.String("fence"))
+	doc := edit.Create(file, c.Args().First(), nodes, c.Bool("two-node"), c.String("fence"))
 	for _, i := range config.Validate(doc, config.Options{}).Issues {
 		if i.Class == config.Schema {
 			return exit.Errorf(toolExitFailed, "ccs_tool create: %s: %s", i.Path, i.Text)
@@ -189,12 +187,12 @@ func (t *toolCmd) addNodeIDs(c *cli.Context) error {
 			c.String("start"))
 	}
 	return t.edit(c, func(doc *xmldoc.Document) error {
-		config.AddNodeIDs(doc, start, func(node string, id int) {
+		edit.AddNodeIDs(doc, start, func(n config.Node) {
 			if c.Bool("verbose") {
-				fmt.Fprintf(t.env.Stdout, "Node %s now has id %d\n", node, id)
+				fmt.Fprintf(t.env.Stdout, "Node %s now has id %d\n", n.Name, n.ID)
 			}
 		})
-		if !config.SetMulticast(doc, c.String("multicast")) {
+		if !edit.SetMulticast(doc, c.String("multicast")) {
 			fmt.Fprintln(t.env.Stderr,
 				"WARNING: this configuration has no multicast address: it follows from the name of the cluster.")
 			fmt.Fprintln(t.env.Stderr, "WARNING: use -m to set one if another cluster of that name is on the network.")

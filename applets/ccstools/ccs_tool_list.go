@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -86,7 +87,7 @@ func lsFence(l listing) {
 func lsService(l listing) {
 	l.header()
 	fmt.Fprintln(l.out, "Name                             Autostart Exclusive Recovery")
-	for _, e := range config.KindOf("service").List(l.Doc) {
+	for _, e := range edit.KindOf("service").List(l.Doc) {
 		autostart, recovery := 0, "restart"
 		if resource.Autostart(e.Get("autostart")) {
 			autostart = 1
@@ -105,8 +106,8 @@ func lsResource(word, first, second, attr string) func(listing) {
 	return func(l listing) {
 		l.header()
 		fmt.Fprintf(l.out, "%-32s %s\n", first, second)
-		for _, e := range config.KindOf(word).List(l.Doc) {
-			fmt.Fprintf(l.out, "%-32s %s\n", config.KindOf(word).Name(e), e.Get(attr))
+		for _, e := range edit.KindOf(word).List(l.Doc) {
+			fmt.Fprintf(l.out, "%-32s %s\n", edit.KindOf(word).Name(e), e.Get(attr))
 			l.properties(e, "name", "address", attr)
 		}
 	}
@@ -115,7 +116,7 @@ func lsResource(word, first, second, attr string) func(listing) {
 func lsDomains(l listing) {
 	l.header()
 	fmt.Fprintln(l.out, "Name                             Ordered Restricted Nofailback Nodes")
-	for _, e := range config.KindOf("fdomain").List(l.Doc) {
+	for _, e := range edit.KindOf("fdomain").List(l.Doc) {
 		var nodes []string
 		for _, n := range e.ChildrenNamed("failoverdomainnode") {
 			s := n.Get("name")

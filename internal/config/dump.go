@@ -14,7 +14,7 @@ import (
 func Loaded(doc *xmldoc.Document, hostname string) *xmldoc.Document {
 	doc = doc.Clone()
 	c := Decode(doc)
-	cman := ensure(doc.Root, "cman")
+	cman := doc.Root.Ensure("cman")
 	if nodename := c.LocalNode(hostname); nodename != "" {
 		cman.SetAttr("nodename", nodename)
 	}

@@ -156,7 +156,7 @@ func TestNewWord(t *testing.T) {
 		}
 	}
 	for name, isNew := range map[string]bool{"fifteen-letters": false, "sixteen-letters-": true} {
-		if got := Decode(Create("", name, 0, false, "")).NewWord(); (got != "") != isNew {
+		if got := Decode(xmldoc.New("", xmldoc.NewElement("cluster", "name", name))).NewWord(); (got != "") != isNew {
 			t.Errorf("the cluster %s: got %q", name, got)
 		}
 	}

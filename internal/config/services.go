@@ -21,7 +21,7 @@ func (r *Report) FirstFatal() *Issue { return r.firstFatal }
 func (v *validator) firstFatal() *Issue {
 	for _, i := range v.issues {
 		placement := i.elem.Name == "attribute" || i.elem.Name == "clusternode" && i.attr == "capacity"
-		if i.Class != Warning && !placement && !slices.Contains(nonFatalSections, i.section().Name) {
+		if i.Class != Warning && !placement && !slices.Contains(nonFatalSections, i.Section()) {
 			i.place(xmldoc.Paths{})
 			return &i
 		}
@@ -32,13 +32,13 @@ func (v *validator) firstFatal() *Issue {
 // Joinable reports whether a node may join the cluster with this file.
 func (r *Report) Joinable() bool { return r.FirstFatal() == nil }
 
-// section returns the child of the document's root that has the issue, or the root.
-func (i *Issue) section() *xmldoc.Element {
+// Section returns the name of the root's child that has the issue, such as "rm", or that of the root.
+func (i Issue) Section() string {
 	e := i.elem
 	for e.Parent != nil && e.Parent.Parent != nil {
 		e = e.Parent
 	}
-	return e
+	return e.Name
 }
 
 // LeftOut is a service or a virtual machine that does not run because of a

@@ -51,6 +51,9 @@ type Issue struct {
 	ignored bool
 }
 
+// Element returns the element that has the issue.
+func (i Issue) Element() *xmldoc.Element { return i.elem }
+
 // place fills in Path and Pos. That costs time, so it is done only for the issues that are shown.
 func (i *Issue) place(paths xmldoc.Paths) {
 	i.Path, i.Pos = paths.Of(i.elem), i.elem.Pos()
@@ -137,6 +140,9 @@ func Validate(doc *xmldoc.Document, opt Options) *Report {
 	return &Report{v.shownIssues(), v.firstFatal()}
 }
 
+// AllIssues returns the issues that Validate finds, also those beyond MaxIssues.
+func AllIssues(doc *xmldoc.Document, opt Options) []Issue { return placed(check(doc, opt).issues) }
+
 // check finds all issues, in the order of the file.
 func check(doc *xmldoc.Document, opt Options) *validator {
 	if opt.Rules == nil {
@@ -166,6 +172,10 @@ func (v *validator) shownIssues() []Issue {
 		list = append(list[:MaxIssues:MaxIssues],
 			Issue{Class: class, elem: v.doc.Root, Text: fmt.Sprintf("%d more faults are not shown", left)})
 	}
+	return placed(list)
+}
+
+func placed(list []Issue) []Issue {
 	paths := xmldoc.Paths{}
 	for i := range list {
 		list[i].place(paths)

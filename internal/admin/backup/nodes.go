@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -40,12 +41,8 @@ func keepNodes(saved, present *config.Config) (doc *xmldoc.Document, notes []str
 		return doc, nil
 	}
 	keepVotes(doc, present)
-	for _, domain := range doc.Root.Child("rm").Child("failoverdomains").ChildrenNamed("failoverdomain") {
-		for _, member := range domain.ChildrenNamed("failoverdomainnode") {
-			if slices.Contains(gone, member.Get("name")) {
-				domain.Remove(member)
-			}
-		}
+	for _, name := range gone {
+		edit.LeaveDomains(doc, name)
 	}
 	if added != nil {
 		notes = append(notes, fmt.Sprintf("the backup lacks %s; what the cluster has of that stays",
@@ -75,12 +72,7 @@ func keepVotes(doc *xmldoc.Document, present *config.Config) {
 	for _, n := range config.Decode(doc).Nodes {
 		copyAttr(n.Elem, present.Node(n.Name).Elem, "votes")
 	}
-	cman := child(doc.Root, "cman")
-	copyAttr(cman, present.Doc.Root.Child("cman"), "two_node")
-	copyAttr(cman, present.Doc.Root.Child("cman"), "expected_votes")
-	if len(cman.Attrs)+len(cman.Nodes) == 0 {
-		doc.Root.Remove(cman)
-	}
+	edit.SetVotes(doc, edit.VotesOf(present))
 	if disk := doc.Root.Child("quorumd"); disk != nil {
 		doc.Root.Remove(disk)
 	}

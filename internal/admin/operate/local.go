@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -147,8 +148,7 @@ func (l Local) describe(a rollout.Applied) (change api.Change) {
 		return change
 	}
 	change.Changed, change.Differences, change.Notes = true, a.Plan.Differences, a.Plan.Notes()
-	_, _, warnings := config.IssuesOfEdit(a.Old.Doc, a.New.Doc)
-	for _, w := range warnings {
+	for _, w := range edit.NewIssues(a.Old.Doc, a.New.Doc, config.Options{}).Warnings {
 		change.Notes = append(change.Notes, a.New.Redactor().Text(w.String()))
 	}
 	change.Diff = Diff(a.Old.Doc, a.New.Doc)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -100,36 +101,28 @@ func hasComments(e *xmldoc.Element) bool {
 
 // nodeIDs numbers nodes: RHEL 4 did without.
 func (g *migration) nodeIDs(*config.Config) {
-	config.AddNodeIDs(g.doc, 1, func(name string, id int) {
-		for _, e := range below(g.doc.Root, "clusternodes/clusternode") {
-			if e.Get("name") == name {
-				g.addRow(Changed, e, "clusternode "+name, "every node needs a nodeid",
-					fmt.Sprintf("nodeid=%q", strconv.Itoa(id)), "")
-			}
-		}
+	edit.AddNodeIDs(g.doc, 1, func(n config.Node) {
+		g.addRow(Changed, n.Elem, "clusternode "+n.Name, "every node needs a nodeid",
+			fmt.Sprintf("nodeid=%q", strconv.Itoa(n.ID)), "")
 	})
 }
 
 // votes repairs a two_node that contradicts the rest.
 func (g *migration) votes(c *config.Config) {
-	cman := g.doc.Root.Child("cman")
-	if !c.Cman.TwoNode {
+	if !edit.RepairTwoNode(g.doc) {
 		return
 	}
-	switch all := c.NodeVotes() + c.DeviceVotes(); {
+	const removed = "two_node and expected_votes removed: every node counts"
+	switch cman, fit := g.doc.Root.Child("cman"), edit.VotesFor(c); {
 	case c.Quorumd != nil:
-		cman.RemoveAttr("two_node")
-		cman.SetAttr("expected_votes", strconv.Itoa(all))
 		g.addRow(Changed, cman, "cman",
 			"two_node beside a quorum disk: one vote would be quorum, whatever the disk says",
-			fmt.Sprintf("expected_votes=%q without two_node", strconv.Itoa(all)), "")
+			fmt.Sprintf("expected_votes=%q without two_node", strconv.Itoa(fit.Expected)), "")
 	case len(c.Nodes) != 2:
-		cman.RemoveAttr("two_node")
-		cman.RemoveAttr("expected_votes")
-		g.addRow(Changed, cman, "cman", fmt.Sprintf("two_node with %s", count(len(c.Nodes), "node")),
-			"two_node and expected_votes removed: every node counts", "")
-	case c.Cman.ExpectedVotes > 1:
-		cman.SetAttr("expected_votes", "1")
+		g.addRow(Changed, cman, "cman", "two_node with "+count(len(c.Nodes), "node"), removed, "")
+	case !fit.TwoNode:
+		g.addRow(Changed, cman, "cman", "two_node is for two nodes with one vote each and no other", removed, "")
+	default:
 		g.addRow(Changed, cman, "cman", "expected_votes is 1 with two_node", `expected_votes="1"`, "")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/suggest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -496,7 +497,7 @@ func (s *Spec) checkEdit(old, now *xmldoc.Document) error {
 	if slices.ContainsFunc(s.resources, func(e *xmldoc.Element) bool { return ruleOf(e.Name) == nil }) {
 		return nil
 	}
-	if fault, _, _ := config.IssuesOfEdit(old, now); fault != nil {
+	if fault := edit.NewIssues(old, now, config.Options{}).Fault; fault != nil {
 		return errors.New(fault.Message())
 	}
 	return nil

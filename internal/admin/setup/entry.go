@@ -108,17 +108,21 @@ func (p Passwords) set(e *xmldoc.Element, a config.Arg, secret string) {
 	e.SetAttr(a.Name, a.Value)
 }
 
-// element returns the clusternode of an entry, without fencing.
-func (e Entry) element(id int) *xmldoc.Element {
-	return xmldoc.NewElement("clusternode", "name", e.Name, "nodeid", strconv.Itoa(id), "address", e.Address)
+// addTo adds the node of an entry, without fencing.
+func (e Entry) addTo(doc *xmldoc.Document, id int) (*xmldoc.Element, error) {
+	return edit.AddNode(doc, e.Name, config.Arg{Name: "nodeid", Value: strconv.Itoa(id)},
+		config.Arg{Name: "address", Value: e.Address})
 }
 
 // firstConf returns the cluster.conf of a cluster with one node. e.FenceArgs are the options of its fence device.
 func firstConf(name, agent string, e Entry) (*xmldoc.Document, Passwords, error) {
 	doc := xmldoc.New(config.Path, xmldoc.NewElement("cluster", "name", name, "config_version", "0"))
 	doc.Root.Append(xmldoc.NewElement("totem", "knet_ping_interval", pingInterval))
-	doc.Root.Append(xmldoc.NewElement("clusternodes")).Append(e.element(1)).
-		Append(xmldoc.NewElement("fence")).Append(xmldoc.NewElement("method", "name", deviceName))
+	node, err := e.addTo(doc, 1)
+	if err != nil {
+		return nil, nil, err
+	}
+	node.Append(xmldoc.NewElement("fence")).Append(xmldoc.NewElement("method", "name", deviceName))
 	device := doc.Root.Append(xmldoc.NewElement("fencedevices")).
 		Append(xmldoc.NewElement("fencedevice", "name", deviceName, "agent", agent))
 	passwords := Passwords{}
@@ -130,7 +134,7 @@ func firstConf(name, agent string, e Entry) (*xmldoc.Document, Passwords, error)
 		use = append(use, "port="+spell(e.Guest, agent))
 	}
 	// This adds the unfencing that some agents need, and makes the version 1.
-	_, err := edit.Find("addfenceinst").Edit(doc, use)
+	_, err = edit.Find("addfenceinst").Edit(doc, use)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -167,7 +171,10 @@ func AddNode(doc *xmldoc.Document, e Entry, like string) (Passwords, error) {
 	if rings := len(model.Elem.ChildrenNamed("altname")); rings != len(e.AltNames) {
 		return nil, fmt.Errorf("the nodes have %d further rings: give --altname once for each", rings)
 	}
-	node := model.Elem.Parent.Append(e.element(id))
+	node, err := e.addTo(doc, id)
+	if err != nil {
+		return nil, err
+	}
 	for _, name := range e.AltNames {
 		node.Append(xmldoc.NewElement("altname", "name", name))
 	}
@@ -246,22 +253,15 @@ func checkOwnFencing(conf *config.Config, name string) error {
 }
 
 // Withdraw undoes AddNode, if doc has that node. before is the configuration that it was added to.
-func Withdraw(doc *xmldoc.Document, e Entry, before *config.Config) {
-	conf := config.Decode(doc)
-	node := conf.Node(e.Name)
+func Withdraw(doc *xmldoc.Document, e Entry, before *config.Config) error {
+	node := config.Decode(doc).Node(e.Name)
 	if node == nil || node.Address != e.Address {
-		return
+		return nil
 	}
-	node.Elem.Parent.Remove(node.Elem)
-	for _, d := range conf.FenceDevices {
-		if strings.HasSuffix(d.Name, "-"+e.Name) && before.FenceDevice(d.Name) == nil {
-			d.Elem.Parent.Remove(d.Elem)
-		}
-	}
-	edit.FitVotes(doc)
+	err := edit.RemoveNode(doc, e.Name)
 	// Two nodes may have done without two_node on purpose.
-	if now := config.Decode(doc); now.Cman.TwoNode && len(before.Nodes) == 2 && !before.Cman.TwoNode {
-		doc.Root.Child("cman").RemoveAttr("two_node")
-		doc.Root.Child("cman").RemoveAttr("expected_votes")
+	if err == nil && config.Decode(doc).Cman.TwoNode && len(before.Nodes) == 2 && !before.Cman.TwoNode {
+		edit.SetVotes(doc, edit.VotesOf(before))
 	}
+	return err
 }

@@ -80,7 +80,9 @@ func TestAddNode(t *testing.T) {
 			if !conf.Cman.TwoNode || node.ID != 2 || !config.Validate(doc, config.Options{}).Valid() {
 				t.Errorf("this is no cluster of two nodes:\n%s", doc.Bytes())
 			}
-			Withdraw(doc, e, config.Decode(before))
+			if err := Withdraw(doc, e, config.Decode(before)); err != nil {
+				t.Fatal(err)
+			}
 			if diff := cmp.Diff(string(config.Dump(before)), string(config.Dump(doc))); diff != "" {
 				t.Errorf("after Withdraw (-want +got):\n%s", diff)
 			}
@@ -122,7 +124,9 @@ func TestGrowth(t *testing.T) {
 		}
 		check("the addition", doc, next)
 		back := next.Clone()
-		Withdraw(back, e, config.Decode(doc))
+		if err := Withdraw(back, e, config.Decode(doc)); err != nil {
+			t.Fatal(err)
+		}
 		check("the withdrawal", next, back)
 		doc = next
 	}

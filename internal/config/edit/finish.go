@@ -21,15 +21,16 @@ type Result struct {
 // Finish increments the version of doc, which is old after an edit. It refuses an edit that brings a fault; faults
 // that were there stay. Only a file that was invalid may get a contradiction, for a later edit to repair.
 func Finish(old, doc *xmldoc.Document) (Result, error) {
-	note := fitTwoNode(old, doc)
+	note := votesNote(old, doc)
 	config.Bump(doc)
 	// The document is read again, so that each issue has its place in the new file.
 	again, err := config.Parse(doc.Name, doc.Bytes())
 	if err != nil {
 		return Result{}, fmt.Errorf("the changed file cannot be read: %w", err)
 	}
-	fault, open, _ := config.IssuesOfEdit(old, again)
-	if open != nil && config.Validate(old, config.Options{}).Valid() {
+	issues := NewIssues(old, again, config.Options{})
+	fault, open := issues.Fault, issues.Open
+	if fault == nil && open != nil && config.Validate(old, config.Options{}).Valid() {
 		fault = open
 	}
 	if fault != nil {
@@ -38,19 +39,16 @@ func Finish(old, doc *xmldoc.Document) (Result, error) {
 	return Result{VotesNote: note, Unresolved: open}, nil
 }
 
-// fitTwoNode removes two_node when an edit leaves another number of nodes, because no command
+// votesNote removes two_node when an edit leaves another number of nodes, because no command
 // of ccs_tool can. It returns what the user must know about the votes, or "".
-func fitTwoNode(old, doc *xmldoc.Document) string {
+func votesNote(old, doc *xmldoc.Document) string {
 	conf := config.Decode(doc)
-	nodes := len(conf.Nodes)
-	switch {
+	switch nodes := len(conf.Nodes); {
 	case nodes == len(config.Decode(old).Nodes):
 		return ""
-	case conf.Cman.TwoNode && nodes != 2:
-		doc.Root.Child("cman").RemoveAttr("two_node")
-		doc.Root.Child("cman").RemoveAttr("expected_votes")
+	case nodes != 2 && RepairTwoNode(doc):
 		return "two_node and expected_votes were removed, because the cluster no longer has two nodes"
-	case !conf.Cman.TwoNode && nodes == 2 && conf.NodeVotes() == 2 && conf.Quorumd == nil && conf.Qdevice == nil:
+	case !conf.Cman.TwoNode && VotesFor(conf).TwoNode:
 		return `with two nodes, one alone has no quorum; ` +
 			`if no third one follows, run "ccs --setcman two_node=1 expected_votes=1"`
 	}

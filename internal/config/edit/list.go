@@ -24,16 +24,16 @@ func (c *Command) Show(doc *xmldoc.Document, args []string) (string, error) {
 	case "getversion":
 		return root.Get("config_version") + "\n", nil
 	case "lsnodes":
-		for _, n := range childrenOf(root.Child("clusternodes")) {
+		for _, n := range root.Child("clusternodes").Elements() {
 			p.line(0, n.Get("name"), append(p.attrs(n, "nodeid", "", "votes", "1"), p.names("altname", n)...))
 		}
 	case "lsfencedev":
-		for _, d := range childrenOf(root.Child("fencedevices")) {
+		for _, d := range root.Child("fencedevices").Elements() {
 			p.line(0, d.Get("name"), p.attrs(d, "name"))
 		}
 	case "lsfenceinst":
 		known := len(words) == 0
-		for _, n := range childrenOf(root.Child("clusternodes")) {
+		for _, n := range root.Child("clusternodes").Elements() {
 			if len(words) == 0 || words[0] == n.Get("name") {
 				known = true
 				p.fencing(n)
@@ -43,14 +43,14 @@ func (c *Command) Show(doc *xmldoc.Document, args []string) (string, error) {
 			return "", refuse("node %s does not exist in %s", words[0], doc.Name)
 		}
 	case "lsfailoverdomain":
-		for _, d := range childrenOf(root.Child("rm").Child("failoverdomains")) {
+		for _, d := range root.Child("rm").Child("failoverdomains").Elements() {
 			p.line(0, d.Get("name"), p.attrs(d, "restricted", "0", "ordered", "0", "nofailback", "0"))
 			for _, n := range d.Elements() {
 				p.line(1, n.Get("name"), p.attrs(n))
 			}
 		}
 	case "lsservices":
-		for _, s := range childrenOf(root.Child("rm")) {
+		for _, s := range root.Child("rm").Elements() {
 			if s.Name != "failoverdomains" && s.Name != "resources" {
 				p.tree(0, s.Name, s)
 			}
@@ -132,7 +132,7 @@ func (p *printer) fencing(node *xmldoc.Element) {
 			p.line(2, d.Get("name"), p.attrs(d))
 		}
 	}
-	for _, m := range childrenOf(node.Child("fence")) {
+	for _, m := range node.Child("fence").Elements() {
 		use(m.Get("name"), m)
 	}
 	if u := node.Child("unfence"); u != nil {
@@ -205,7 +205,7 @@ func FenceAgent(name string, metadata []byte) (Agent, error) {
 		return Agent{}, err
 	}
 	a := Agent{Name: name, Short: doc.Root.Get("shortdesc")}
-	for _, p := range childrenOf(doc.Root.Child("parameters")) {
+	for _, p := range doc.Root.Child("parameters").Elements() {
 		short := ""
 		if d := p.Child("shortdesc"); d != nil {
 			short = strings.Join(strings.Fields(d.Text()), " ")

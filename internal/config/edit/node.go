@@ -3,59 +3,120 @@ package edit
 import (
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
+// AddNode adds a node without fencing, and returns its element. Unless attrs have a nodeid, it gets the lowest free
+// one. The votes stay as they are, because ccs and ccs_tool leave them to the user; all others call FitVotes next.
+func AddNode(doc *xmldoc.Document, name string, attrs ...config.Arg) (*xmldoc.Element, error) {
+	conf := config.Decode(doc)
+	if conf.Node(name) != nil {
+		return nil, refuse("node %s already exists in %s", name, doc.Name)
+	}
+	e := doc.Root.Ensure("clusternodes").Append(xmldoc.NewElement("clusternode"))
+	err := setAttrs(e, append([]config.Arg{{Name: "name", Value: name}}, attrs...))
+	if e.Get("nodeid") == "" {
+		e.SetAttr("nodeid", strconv.Itoa(freeID(conf, 1)))
+	}
+	return e, err
+}
+
+// freeID returns the lowest node id from start on that no node has.
+func freeID(conf *config.Config, start int) int {
+	for conf.NodeByID(start) != nil {
+		start++
+	}
+	return start
+}
+
+// AddNodeIDs gives an id to every node without one, counting from start and leaving out those in use. It calls given
+// for each.
+func AddNodeIDs(doc *xmldoc.Document, start int, given func(node config.Node)) {
+	conf, next := config.Decode(doc), max(start, 1)
+	for _, n := range conf.Nodes {
+		if n.ID > 0 {
+			continue
+		}
+		n.ID = freeID(conf, next)
+		n.Elem.SetAttr("nodeid", strconv.Itoa(n.ID))
+		next = n.ID + 1
+		given(n)
+	}
+}
+
 // RemoveNode removes a node with its places in failover domains and the fence devices that only it uses, and makes
-// the votes fit. It refuses if a service would be left without a node that may run it.
+// the votes fit. It refuses, and leaves doc as it is, if services would be left without a node that may run them.
 func RemoveNode(doc *xmldoc.Document, name string) error {
-	node := config.Decode(doc).Node(name)
+	conf := config.Decode(doc)
+	node := conf.Node(name)
 	if node == nil {
 		return nil // Somebody else was faster.
 	}
-	rm := doc.Root.Child("rm")
-	for _, domain := range childrenOf(rm.Child("failoverdomains")) {
-		members := domain.ChildrenNamed("failoverdomainnode")
-		other := func(e *xmldoc.Element) bool { return e.Get("name") != name }
-		if len(members) == 0 || slices.ContainsFunc(members, other) {
-			continue
-		}
-		for _, service := range childrenOf(rm) {
-			if service.Get("domain") == domain.Get("name") && isRestricted(doc, domain) {
-				return fmt.Errorf("only %s may run %s: add another node to the failover domain %s, "+
-					"or remove the service first", name, service.Get("name"), domain.Get("name"))
-			}
-		}
-	}
-	_, err := Find("rmnode").Edit(doc, []string{name})
+	err := checkLastNode(conf, node)
 	if err != nil {
 		return err
 	}
-	used := devicesOf(doc.Root.Child("clusternodes"))
-	for _, device := range childrenOf(doc.Root.Child("fencedevices")) {
-		if slices.Contains(devicesOf(node.Elem), device.Get("name")) && !slices.Contains(used, device.Get("name")) {
-			doc.Root.Child("fencedevices").Remove(device)
+	node.Elem.Parent.Remove(node.Elem)
+	LeaveDomains(doc, name)
+	for _, d := range conf.FenceDevices {
+		users := usersOf(conf, d.Name)
+		if len(users) == 1 && users[0] == name {
+			d.Elem.Parent.Remove(d.Elem)
 		}
 	}
 	FitVotes(doc)
 	return nil
 }
 
-func isRestricted(doc *xmldoc.Document, domain *xmldoc.Element) bool {
-	return slices.ContainsFunc(config.Decode(doc).Set(resource.Builtin()).Domains, func(d resource.Domain) bool {
-		return d.Name == domain.Get("name") && d.Restricted
-	})
+// checkLastNode names the services that only this node may run.
+func checkLastNode(conf *config.Config, node *config.Node) error {
+	var services, domains []string
+	set := conf.Set(resource.Builtin())
+	for _, top := range set.Tree {
+		name, _ := top.Value("domain")
+		d := set.Domain(name)
+		if d == nil || !d.Restricted {
+			continue
+		}
+		members := slices.DeleteFunc(slices.Clone(d.Nodes), func(n resource.DomainNode) bool { return n.ID < 0 })
+		if len(members) == 1 && members[0].Name == node.Name {
+			services, domains = append(services, top.Resource.Name()), append(domains, d.Name)
+		}
+	}
+	if services == nil {
+		return nil
+	}
+	slices.Sort(domains)
+	return fmt.Errorf("only %s may run %s: add another node to the failover domain %s, or remove the service first",
+		node.Name, strings.Join(services, ", "), strings.Join(slices.Compact(domains), ", "))
 }
 
-// devicesOf returns the names of the fence devices that are used below an element.
-func devicesOf(e *xmldoc.Element) (names []string) {
-	e.Walk(func(x *xmldoc.Element) {
-		if x.Name == "device" {
-			names = append(names, x.Get("name"))
+// LeaveDomains removes a node from all failover domains.
+func LeaveDomains(doc *xmldoc.Document, node string) {
+	for _, d := range KindOf("fdomain").List(doc) {
+		for _, member := range d.ChildrenNamed("failoverdomainnode") {
+			if member.Get("name") == node {
+				d.Remove(member)
+			}
 		}
-	})
-	return names
+	}
+}
+
+// usersOf returns the names of the nodes that a fence device fences or unfences.
+func usersOf(conf *config.Config, device string) (nodes []string) {
+	for _, n := range conf.Nodes {
+		uses := slices.Clone(n.Unfence)
+		for _, m := range n.Methods {
+			uses = append(uses, m.Devices...)
+		}
+		if slices.ContainsFunc(uses, func(d config.Device) bool { return d.Name == device }) {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
 }

@@ -16,15 +16,16 @@ func TestRemoveNode(t *testing.T) {
 <clusternode name="b" nodeid="2"><fence><method name="m"><device name="pdu"/><device name="own"/></method></fence>
 </clusternode><clusternode name="c" nodeid="3"/></clusternodes><fencedevices><fencedevice name="pdu" agent="x"/>
 <fencedevice name="own" agent="x"/><fencedevice name="spare" agent="x"/></fencedevices><rm><failoverdomains>
-<failoverdomain name="d" restricted="1"><failoverdomainnode name="c"/></failoverdomain>
+<failoverdomain name="d" restricted="1"><failoverdomainnode name="c"/><failoverdomainnode name="gone"/>
+</failoverdomain>
 <failoverdomain name="e"><failoverdomainnode name="b"/></failoverdomain></failoverdomains>
-<service name="db" domain="d"/><service name="web" domain="e"/></rm></cluster>`
+<service name="db" domain="d"/><vm name="guest" domain="D"/><service name="web" domain="e"/></rm></cluster>`
 	doc, err := config.Parse("cluster.conf", []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
 	err = RemoveNode(doc, "c")
-	if err == nil || !strings.Contains(err.Error(), "only c may run db") {
+	if err == nil || !strings.Contains(err.Error(), "only c may run db, guest:") || string(doc.Bytes()) != text {
 		t.Errorf("the last node of a restricted domain: %v", err)
 	}
 	err = RemoveNode(doc, "b")

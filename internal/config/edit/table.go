@@ -37,8 +37,8 @@ func Commands() []Command {
 		{Name: "stop", Help: "stop it there; its services move"},
 
 		{Name: "lsnodes", Help: "list the nodes"},
-		{Name: "addnode", Args: "NODE [--nodeid ID] [--votes VOTES] " + attributes, Help: "add a node", action: add,
-			path: node + "1", message: "Node $1 added.", finish: assignID},
+		{Name: "addnode", Args: "NODE [--nodeid ID] [--votes VOTES] " + attributes, Help: "add a node",
+			action: custom, message: "Node $1 added.", finish: addNode},
 		{Name: "rmnode", Args: "NODE", Help: "remove a node, also from its failover domains", action: remove,
 			path: node + "1", finish: leaveDomains},
 		{Name: "addalt", Args: "NODE ALTNAME " + attributes, Help: "set a node's name on the second ring", action: set,
@@ -146,70 +146,36 @@ func setVersion(x *editor) error {
 	return nil
 }
 
-// assignID gives a new node the lowest free id.
-func assignID(x *editor) error {
-	if x.e.Get("nodeid") != "" {
-		return nil
-	}
-	var used []int
-	for _, n := range x.e.Parent.ChildrenNamed("clusternode") {
-		used = append(used, resource.Atoi(n.Get("nodeid")))
-	}
-	id := 1
-	for slices.Contains(used, id) {
-		id++
-	}
-	x.e.SetAttr("nodeid", strconv.Itoa(id))
-	return nil
+func addNode(x *editor) error {
+	_, err := AddNode(x.doc, x.words[0], x.attrs...)
+	return err
 }
 
-// leaveDomains removes a node from the failover domains.
 func leaveDomains(x *editor) error {
-	for _, d := range childrenOf(x.doc.Root.Child("rm").Child("failoverdomains")) {
-		for _, n := range d.ChildrenNamed("failoverdomainnode") {
-			if n.Get("name") == x.words[0] {
-				d.Remove(n)
-			}
-		}
-	}
+	LeaveDomains(x.doc, x.words[0])
 	return nil
 }
 
 // refuseIfUsed refuses to remove a fence device that fences a node.
 func refuseIfUsed(x *editor) error {
-	for _, n := range childrenOf(x.doc.Root.Child("clusternodes")) {
-		for _, way := range n.Elements() { // fence, with methods, and unfence
-			for _, m := range append(way.Elements(), way) {
-				for _, d := range m.ChildrenNamed("device") {
-					if d.Get("name") == x.words[0] && !x.c.Ignore {
-						return refuse("node %s uses the fence device %s: stop that with --rmfenceinst or "+
-							"--rmunfenceinst first, or use -i", n.Get("name"), x.words[0])
-					}
-				}
-			}
-		}
-	}
-	return nil
-}
-
-// childrenOf returns the children of an element that may be missing.
-func childrenOf(e *xmldoc.Element) []*xmldoc.Element {
-	if e == nil {
+	users := usersOf(config.Decode(x.doc), x.words[0])
+	if users == nil || x.c.Ignore {
 		return nil
 	}
-	return e.Elements()
+	return refuse("node %s uses the fence device %s: stop that with --rmfenceinst or --rmunfenceinst first, or use -i",
+		users[0], x.words[0])
 }
 
 // unfence lets a device unfence the node as well, if it is one that cuts nodes off
 // from their disks.
 func unfence(x *editor) error {
 	node, name := x.e.Parent.Parent.Parent, x.words[0]
-	cuts := slices.ContainsFunc(childrenOf(x.doc.Root.Child("fencedevices")), func(d *xmldoc.Element) bool {
+	cuts := slices.ContainsFunc(x.doc.Root.Child("fencedevices").Elements(), func(d *xmldoc.Element) bool {
 		a := path.Base(d.Get("agent"))
 		return d.Get("name") == name && (a == "fence_scsi" || a == "fence_mpath")
 	})
 	if x.c.NoUnfence || !cuts ||
-		slices.ContainsFunc(childrenOf(node.Child("unfence")), func(d *xmldoc.Element) bool {
+		slices.ContainsFunc(node.Child("unfence").Elements(), func(d *xmldoc.Element) bool {
 			return d.Get("name") == name
 		}) {
 		return nil
@@ -228,7 +194,7 @@ func unfence(x *editor) error {
 
 // subservice adds a resource to a service, or removes one.
 func subservice(x *editor) error {
-	i := slices.IndexFunc(childrenOf(x.doc.Root.Child("rm")), func(s *xmldoc.Element) bool {
+	i := slices.IndexFunc(x.doc.Root.Child("rm").Elements(), func(s *xmldoc.Element) bool {
 		return (s.Name == "service" || s.Name == "vm") && s.Get("name") == x.words[0]
 	})
 	if i < 0 {
@@ -363,7 +329,7 @@ func expertMove(x *editor) error {
 	if err != nil {
 		return x.nothingAt(place, err)
 	}
-	siblings := childrenOf(e.Parent)
+	siblings := e.Parent.Elements()
 	step := map[string]int{"up": -1, "down": 1}[way]
 	to := slices.Index(siblings, e) + step
 	if step == 0 || to < 0 || to >= len(siblings) {

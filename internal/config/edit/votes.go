@@ -7,26 +7,74 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// FitVotes makes two_node and expected_votes fit the nodes that doc has now. Call it after adding or removing one.
-// Two nodes with a vote each and no quorum device get two_node. All other clusters expect the sum of their votes.
-func FitVotes(doc *xmldoc.Document) {
-	conf := config.Decode(doc)
+// Votes are the attributes two_node and expected_votes of <cman>. The zero value leaves both out, so that the cluster
+// expects the votes of all nodes and of a quorum device.
+type Votes struct {
+	TwoNode  bool
+	Expected int
+}
+
+// VotesOf returns the Votes that a configuration has.
+func VotesOf(conf *config.Config) Votes { return Votes{conf.Cman.TwoNode, conf.Cman.ExpectedVotes} }
+
+// VotesFor returns the Votes that fit the nodes of a configuration. Two nodes with a vote each and no quorum device
+// get two_node. All other clusters expect the sum of their votes.
+func VotesFor(conf *config.Config) Votes {
+	switch {
+	case conf.Quorumd != nil:
+		return Votes{Expected: conf.NodeVotes() + conf.DeviceVotes()}
+	case conf.Qdevice == nil && len(conf.Nodes) == 2 && conf.Nodes[0].Votes == 1 && conf.Nodes[1].Votes == 1:
+		return Votes{TwoNode: true, Expected: 1}
+	}
+	return Votes{}
+}
+
+// Args returns the two attributes. One that is to be left out has the value "", as "ccs --expset" takes it.
+func (v Votes) Args() []config.Arg {
+	args := []config.Arg{{Name: "two_node"}, {Name: "expected_votes"}}
+	if v.TwoNode {
+		args[0].Value = "1"
+	}
+	if v.Expected > 0 {
+		args[1].Value = strconv.Itoa(v.Expected)
+	}
+	return args
+}
+
+// FitVotes makes two_node and expected_votes fit the nodes that doc has now. Call it after a change of the nodes, of
+// their votes or of the quorum disk.
+func FitVotes(doc *xmldoc.Document) { SetVotes(doc, VotesFor(config.Decode(doc))) }
+
+// SetVotes writes two_node and expected_votes. It removes a <cman> that has nothing else to say.
+func SetVotes(doc *xmldoc.Document, v Votes) {
 	cman := doc.Root.Child("cman")
 	if cman == nil {
 		cman = doc.Root.Prepend(xmldoc.NewElement("cman"))
 	}
-	switch {
-	case conf.Quorumd != nil:
-		cman.RemoveAttr("two_node")
-		cman.SetAttr("expected_votes", strconv.Itoa(conf.NodeVotes()+conf.DeviceVotes()))
-	case conf.Qdevice == nil && len(conf.Nodes) == 2 && conf.Nodes[0].Votes == 1 && conf.Nodes[1].Votes == 1:
-		cman.SetAttr("two_node", "1")
-		cman.SetAttr("expected_votes", "1")
-	default:
-		cman.RemoveAttr("two_node")
-		cman.RemoveAttr("expected_votes")
-	}
+	v.write(cman)
 	if len(cman.Attrs)+len(cman.Nodes) == 0 {
 		doc.Root.Remove(cman)
 	}
+}
+
+func (v Votes) write(cman *xmldoc.Element) {
+	for _, a := range v.Args() {
+		if a.Value == "" {
+			cman.RemoveAttr(a.Name)
+		} else {
+			cman.SetAttr(a.Name, a.Value)
+		}
+	}
+}
+
+// RepairTwoNode makes the votes fit if doc has a two_node that contradicts the rest, and reports whether it did. It
+// is for the old tools, which leave all other votes, and <cman> itself, to the user.
+func RepairTwoNode(doc *xmldoc.Document) bool {
+	conf := config.Decode(doc)
+	fit := VotesFor(conf)
+	if !conf.Cman.TwoNode || fit.TwoNode && conf.Cman.ExpectedVotes <= 1 {
+		return false
+	}
+	fit.write(doc.Root.Child("cman"))
+	return true
 }

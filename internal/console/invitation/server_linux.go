@@ -283,8 +283,7 @@ func (v *visit) add(ctx context.Context, e setup.Entry) (withdraw func() error, 
 			return nil
 		}
 		err := change("haobox join: "+e.Name+" has not come", func(doc *xmldoc.Document) error {
-			setup.Withdraw(doc, e, before)
-			return nil
+			return setup.Withdraw(doc, e, before)
 		})
 		if err != nil {
 			return fmt.Errorf(`%s stays in cluster.conf: %w; join again, or run "haobox node remove %[1]s"`,

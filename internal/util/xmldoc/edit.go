@@ -81,6 +81,14 @@ func (e *Element) Append(c *Element) *Element {
 	return c
 }
 
+// Ensure returns the first child with a name. It appends one if there is none.
+func (e *Element) Ensure(name string) *Element {
+	if c := e.Child(name); c != nil {
+		return c
+	}
+	return e.Append(NewElement(name))
+}
+
 // Prepend adds c as the first child of e and returns c.
 func (e *Element) Prepend(c *Element) *Element {
 	if len(e.Elements()) == 0 {

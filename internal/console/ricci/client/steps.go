@@ -6,7 +6,7 @@ import (
 	"encoding/base64"
 	"slices"
 
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -167,7 +167,7 @@ func Standby(name string, on bool) Step {
 
 // NewConfig returns version 1 of a cluster with one vote for each node.
 func NewConfig(cluster string, nodes []string) *xmldoc.Document {
-	doc := config.Create("cluster.conf", cluster, len(nodes), len(nodes) == 2, "")
+	doc := edit.Create("cluster.conf", cluster, len(nodes), len(nodes) == 2, "")
 	for i, e := range doc.Root.Child("clusternodes").Elements() {
 		e.SetAttr("name", nodes[i])
 	}

@@ -1,0 +1,83 @@
+package edit
+
+import (
+	"fmt"
+	"regexp"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Issues are what the validator finds after an edit, and did not find before it.
+type Issues struct {
+	// All has all of them, in the order of the file.
+	All []config.Issue
+	// Fault is the first one for which the edit must be refused, or nil. A contradiction is that only within what
+	// the edit has changed of the services, because a cluster of two becomes one of three step by step.
+	Fault *config.Issue
+	// Open is the first of the other contradictions, which a later edit has to repair, or nil.
+	Open *config.Issue
+	// Warnings are those that are legal but dangerous.
+	Warnings []config.Issue
+}
+
+// NewIssues returns the issues that an edit has added. old and changed are the document before and after it.
+func NewIssues(old, changed *xmldoc.Document, opt config.Options) (issues Issues) {
+	unchanged := map[string]bool{}
+	old.Root.Walk(func(e *xmldoc.Element) { unchanged[startTag(e)] = true })
+	// Of several issues with the same words, the old ones are those of the elements that are as they were.
+	had, has := config.AllIssues(old, opt), config.AllIssues(changed, opt)
+	had, has = cancel(had, has, func(i config.Issue) string { return words(i) + startTag(i.Element()) })
+	_, issues.All = cancel(had, has, words)
+	for _, i := range issues.All {
+		switch {
+		case i.Class == config.Warning:
+			issues.Warnings = append(issues.Warnings, i)
+		case i.Class == config.Schema || i.Section() == "rm" && !unchanged[startTag(i.Element())]:
+			issues.Fault = first(issues.Fault, i)
+		default:
+			issues.Open = first(issues.Open, i)
+		}
+	}
+	return issues
+}
+
+func first(earlier *config.Issue, i config.Issue) *config.Issue {
+	if earlier != nil {
+		return earlier
+	}
+	return &i
+}
+
+// cancel pairs the issues of two lists that have the same key, and returns those that are left of each.
+func cancel(a, b []config.Issue, key func(config.Issue) string) (restA, restB []config.Issue) {
+	without := func(list, others []config.Issue) (rest []config.Issue) {
+		count := map[string]int{}
+		for _, i := range others {
+			count[key(i)]++
+		}
+		for _, i := range list {
+			count[key(i)]--
+			if count[key(i)] < 0 {
+				rest = append(rest, i)
+			}
+		}
+		return rest
+	}
+	return without(a, b), without(b, a)
+}
+
+// lineNumber matches what an edit further up changes in the text of an issue.
+var lineNumber = regexp.MustCompile(`\bline \d+`)
+
+// words returns what an issue says, wherever it stands.
+func words(i config.Issue) string { return lineNumber.ReplaceAllString(i.Text, "") + "\x00" + i.Found }
+
+// startTag returns the name of an element with its attributes.
+func startTag(e *xmldoc.Element) string {
+	tag := e.Name
+	for _, a := range e.Attrs {
+		tag += fmt.Sprintf(" %s=%q", a.Name, a.Value)
+	}
+	return tag
+}

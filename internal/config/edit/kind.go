@@ -1,0 +1,190 @@
+// This file has the edits of ccs_tool(8).
+
+package edit
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// setAll sets attributes of a new element. One that it has already is what the
+// command was told to make.
+func setAll(e *xmldoc.Element, more []config.Arg) error {
+	for _, a := range more {
+		if is, ok := e.Attr(a.Name); ok && is != a.Value {
+			return refuse("%s=%s: the %s is '%s' already", a.Name, a.Value, a.Name, is)
+		}
+		e.SetAttr(a.Name, a.Value)
+	}
+	return nil
+}
+
+// ToolNode has the options of "ccs_tool addnode".
+type ToolNode struct {
+	Name, ID, Votes, AltName string
+	// Fence is the fence device of its method "single", "" for none.
+	Fence string
+	// FenceArgs are attributes of its use.
+	FenceArgs []config.Arg
+}
+
+// Add adds the node, or refuses in the words of the original.
+func (n ToolNode) Add(doc *xmldoc.Document) error {
+	conf := config.Decode(doc)
+	id, _ := strconv.Atoi(n.ID) // The validator reports what is no number.
+	switch {
+	case n.ID == "":
+		return refuse("nodeid not specified")
+	case strings.ContainsFunc(n.Name, unicode.IsSpace):
+		return refuse("'%s' has a blank: a node name is that of a host", n.Name)
+	case conf.Node(n.Name) == nil && id > 0 && conf.NodeByID(id) != nil:
+		return refuse("nodeid %s already in use", n.ID)
+	case conf.Node(n.Name) == nil && n.Fence != "" && conf.FenceDevice(n.Fence) == nil:
+		return refuse("fence type '%s' not known", n.Fence)
+	}
+	e, err := AddNode(doc, n.Name, config.Arg{Name: "votes", Value: cmp.Or(n.Votes, "1")},
+		config.Arg{Name: "nodeid", Value: n.ID})
+	if err != nil {
+		return err
+	}
+	if n.AltName != "" {
+		e.Append(xmldoc.NewElement("altname", "name", n.AltName))
+	}
+	if n.Fence == "" {
+		return nil
+	}
+	return setAll(addSingleMethod(e, n.Fence), n.FenceArgs)
+}
+
+// addSingleMethod gives a node a fence method with one device, and returns the use of that device.
+func addSingleMethod(node *xmldoc.Element, device string) *xmldoc.Element {
+	method := node.Append(xmldoc.NewElement("fence")).Append(xmldoc.NewElement("method", "name", "single"))
+	return method.Append(xmldoc.NewElement("device", "name", device))
+}
+
+// Kind is a sort of thing that ccs_tool adds and deletes.
+type Kind struct {
+	// Word is what ccs_tool calls it: "node", "fence", "service", ...
+	Word string
+	// What is its name in messages.
+	What string
+	elem string
+	attr string
+	path []string
+}
+
+// Kinds returns the kinds that have a delete command.
+func Kinds() []Kind {
+	return []Kind{
+		{"node", "node", "clusternode", "name", []string{"clusternodes"}},
+		{"fence", "fence device", "fencedevice", "name", []string{"fencedevices"}},
+		{"service", "service", "service", "name", []string{"rm"}},
+		{"script", "script", "script", "name", []string{"rm", "resources"}},
+		{"ip", "ip", "ip", "address", []string{"rm", "resources"}},
+		{"fs", "file system", "fs", "name", []string{"rm", "resources"}},
+		{"fdomain", "failover domain", "failoverdomain", "name", []string{"rm", "failoverdomains"}},
+	}
+}
+
+// KindOf returns the one of Kinds that has this word.
+func KindOf(word string) Kind {
+	all := Kinds()
+	return all[slices.IndexFunc(all, func(k Kind) bool { return k.Word == word })]
+}
+
+// List returns the elements of a kind in the file.
+func (k Kind) List(doc *xmldoc.Document) []*xmldoc.Element {
+	parent := doc.Root
+	for _, p := range k.path {
+		parent = parent.Child(p)
+	}
+	return parent.ChildrenNamed(k.elem)
+}
+
+// find returns the first element of the kind whose attribute has the value, or nil.
+func (k Kind) find(doc *xmldoc.Document, attr, value string) *xmldoc.Element {
+	for _, e := range k.List(doc) {
+		if e.Get(attr) == value {
+			return e
+		}
+	}
+	return nil
+}
+
+// Name returns what identifies an element of the kind.
+func (k Kind) Name(e *xmldoc.Element) string { return e.Get(k.attr) }
+
+// Add adds an element of the kind.
+func (k Kind) Add(doc *xmldoc.Document, name string, more []config.Arg) (*xmldoc.Element, error) {
+	if k.find(doc, k.attr, name) != nil {
+		return nil, refuse("%s %s already exists in %s", k.What, name, doc.Name)
+	}
+	parent := doc.Root
+	for _, p := range k.path {
+		parent = parent.Ensure(p)
+	}
+	e := parent.Append(xmldoc.NewElement(k.elem, k.attr, name))
+	return e, setAll(e, more)
+}
+
+// Delete removes an element of the kind.
+func (k Kind) Delete(doc *xmldoc.Document, name string) error {
+	e := k.find(doc, k.attr, name)
+	if e == nil {
+		return refuse("%s %s does not exist in %s", k.What, name, doc.Name)
+	}
+	e.Parent.Remove(e)
+	return nil
+}
+
+// Create returns the skeleton of a file, version 1. nodes is how many nodes
+// it gets, names to be changed; twoNode sets two_node and expected_votes.
+func Create(file, name string, nodes int, twoNode bool, agent string) *xmldoc.Document {
+	root := xmldoc.NewElement("cluster", "name", name, "config_version", "1")
+	doc := xmldoc.New(file, root)
+	if twoNode {
+		SetVotes(doc, Votes{TwoNode: true, Expected: 1})
+		nodes = 2
+	}
+	root.Ensure("clusternodes")
+	for i := 1; i <= nodes; i++ {
+		n, _ := AddNode(doc, fmt.Sprintf("node%d", i), config.Arg{Name: "votes", Value: "1"}) // The name is new.
+		if agent != "" {
+			addSingleMethod(n, "fence1")
+		}
+	}
+	devices := root.Append(xmldoc.NewElement("fencedevices"))
+	if agent != "" {
+		devices.Append(xmldoc.NewElement("fencedevice", "name", "fence1", "agent", agent))
+	}
+	rm := root.Append(xmldoc.NewElement("rm"))
+	rm.Append(xmldoc.NewElement("failoverdomains"))
+	rm.Append(xmldoc.NewElement("resources"))
+	return doc
+}
+
+// AddDomainNode adds a member to a failover domain, given as NAME or
+// NAME:PRIORITY.
+func AddDomainNode(domain *xmldoc.Element, word string) {
+	name, priority, has := strings.Cut(word, ":")
+	e := domain.Append(xmldoc.NewElement("failoverdomainnode", "name", name))
+	if has {
+		e.SetAttr("priority", priority)
+	}
+}
+
+// SetMulticast sets the multicast address if addr is not "", and reports
+// whether the file has one.
+func SetMulticast(doc *xmldoc.Document, addr string) bool {
+	if addr != "" {
+		doc.Root.Ensure("cman").Ensure("multicast").SetAttr("addr", addr)
+	}
+	return doc.Root.Child("cman").Child("multicast").Get("addr") != ""
+}
