@@ -294,7 +294,11 @@ func (t *tool) open(c *edit.Command) (*store, error) {
 	}
 	p.read = func() (*xmldoc.Document, error) { return t.readFile(file, replaces) }
 	p.write = func(_, now *xmldoc.Document) error {
-		if err := assemble.Rollout(t.env).CheckEdit(t.ctx, file, now); err != nil {
+		warn := func(line string) { t.warn("%s", line) }
+		if t.has("sync") {
+			warn = nil // approve has done that.
+		}
+		if err := assemble.Rollout(t.env).CheckEdit(t.ctx, file, now, warn); err != nil {
 			return fail("ccs: %v", err)
 		}
 		if err := config.Write(t.env.FS, file, now.Bytes()); err != nil {

@@ -83,10 +83,7 @@ func (t *tool) openHost(replaces bool) (*store, error) {
 			if old != nil {
 				more = append(more, ricci.Int(ricci.Replaces, config.Decode(old).Version))
 			}
-			if err := s.SetConfig(now, more...); err != nil {
-				return fail("ccs: %v", err)
-			}
-			return nil
+			return t.setConfig(s, now, more)
 		},
 	}, nil
 }
@@ -106,8 +103,46 @@ func (t *tool) send(_, now *xmldoc.Document) error {
 		return err
 	}
 	defer s.Close()
-	if err := s.SetConfig(now, t.changeCluster()...); err != nil {
+	return t.setConfig(s, now, t.changeCluster())
+}
+
+// setConfig stores a file on a host. Unless approve has done so, it warns of what the preflight finds.
+func (t *tool) setConfig(s *client.Session, doc *xmldoc.Document, more []ricci.Var) error {
+	if err := s.SetConfig(doc, more...); err != nil {
 		return fail("ccs: %v", err)
+	}
+	if !t.has("sync") {
+		problems, _ := s.Preflight(doc) // The activation asks again.
+		t.warnOf(problems)
+	}
+	return nil
+}
+
+func (t *tool) warnOf(problems []string) {
+	for _, problem := range problems {
+		t.warn("%s%s", rollout.Unactivatable, problem)
+	}
+}
+
+// preflight has a member try a file on all nodes. A problem is a refusal with --activate, and otherwise a warning.
+func (t *tool) preflight(doc *xmldoc.Document, v rollout.CheckResults) error {
+	members := v.RunningAnotherFile()
+	if members == nil {
+		return nil
+	}
+	var problems []string
+	_ = t.ricci(doc).With(t.ctx, members[0], func(s *client.Session) (err error) { // The activation asks again.
+		problems, err = s.Preflight(doc)
+		return err
+	})
+	switch {
+	case problems == nil || !t.has("activate"):
+		t.warnOf(problems)
+	case t.has("ignore"):
+		t.client.Force = true
+		t.warn("warning: %s", strings.Join(problems, "; "))
+	default:
+		return fail("ccs: nothing was changed, because %s; or -i activates it anyway", strings.Join(problems, "; "))
 	}
 	return nil
 }
@@ -137,6 +172,9 @@ func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 		return nil,
 			fail("ccs: nothing was changed, because %d of %d nodes could not be asked: "+
 				"mend that, or -i goes on without them", silent, len(all))
+	}
+	if err := t.preflight(doc, v); err != nil {
+		return nil, err
 	}
 	for _, line := range v.Notes() {
 		t.warn("%s", line)

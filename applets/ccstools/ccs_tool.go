@@ -148,7 +148,8 @@ func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
 		_, err := t.env.Stdout.Write(doc.Bytes())
 		return err
 	}
-	if err := assemble.Rollout(t.env).CheckEdit(c.Context, out, doc); err != nil {
+	warn := func(line string) { fmt.Fprintln(t.env.Stderr, "ccs_tool:", line) }
+	if err := assemble.Rollout(t.env).CheckEdit(c.Context, out, doc, warn); err != nil {
 		return exit.Errorf(toolExitFailed, "ccs_tool: %v", err)
 	}
 	err := edit.Save(t.env.FS, out, doc)

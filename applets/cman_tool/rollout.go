@@ -99,9 +99,10 @@ func (t *tool) rolloutOptions() rollout.Options {
 			Votes: t.set["v"], Expected: t.set["e"], Port: t.set["p"], NodeID: t.set["N"], TwoNode: t.has("2"),
 		},
 		Progress: func(n rollout.Notice) {
-			if n.Kind == rollout.Finding {
+			switch n.Kind {
+			case rollout.Finding:
 				fmt.Fprintln(t.env.Stderr, n.Text)
-			} else {
+			case rollout.Info:
 				t.warn(n.Text)
 			}
 		},

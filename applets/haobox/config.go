@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -19,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -27,7 +29,7 @@ func checkFlag() cli.Flag {
 }
 
 func forceFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "force", Usage: "go on although a node finds that a new resource cannot run there"}
+	return &cli.BoolFlag{Name: "force", Usage: "go on although a node cannot run a resource or be fenced, and do not take the change back"}
 }
 
 // apply is "haobox apply FILE".
@@ -65,7 +67,7 @@ func (t tool) config() *cli.Command {
 			sub("history", " ", "list who has changed the configuration, when and how",
 				t.onCluster(0, 0, t.configHistory)),
 			sub("undo", "[VERSION]", "take back the last change, or go back to a version",
-				t.onCluster(0, 1, t.undoConfig), checkFlag(), yesFlag()),
+				t.onCluster(0, 1, t.undoConfig), checkFlag(), forceFlag(), yesFlag()),
 		},
 		Action: func(c *cli.Context) error { return usage(c, "say show, edit, diff, history or undo") },
 	}
@@ -110,7 +112,6 @@ func (t tool) applyFile(c *cli.Context, cluster operate.Cluster) error {
 	}
 	o := t.applyOptions(c)
 	o.Check, o.Progress = c.Bool("check"), t.progress
-	o.TryServices, o.Force = true, c.Bool("force")
 	whole, err := filepath.Abs(name)
 	host, noHost := t.env.Hostname()
 	if err == nil && noHost == nil && name != "-" {
@@ -124,7 +125,18 @@ func (t tool) applyFile(c *cli.Context, cluster operate.Cluster) error {
 	if err != nil {
 		return err
 	}
-	return t.result(c, change, changeText(change)+outcomeText(change, o.Check))
+	return t.changeResult(c, change, changeText(change)+outcomeText(change, o.Check))
+}
+
+// changeResult prints the result of a change. It fails if a new service does not start, unless the change was forced.
+func (t tool) changeResult(c *cli.Context, change api.Change, text string) error {
+	err := t.result(c, change, text)
+	if err != nil || change.NotStarted == nil || c.Bool("force") {
+		return err
+	}
+	return fmt.Errorf(`version %d is in force, but %s does not start: "haobox why %s" says why, and `+
+		`"haobox config undo" takes the change back`, change.Version, strings.Join(change.NotStarted, ", "),
+		change.NotStarted[0])
 }
 
 // changeText shows the difference of a change, and what follows from it.
@@ -266,13 +278,23 @@ func (t tool) configHistory(c *cli.Context, cluster operate.Cluster) error {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "VERSION\tTIME\tBY\tON\tCOMMAND")
-	for _, r := range all {
+	row := func(version string, o confchange.Origin, result string) {
 		at := "-"
-		if !r.Time.IsZero() {
-			at = r.Time.In(cmdline.Zone(t.env)).Format(time.DateTime)
+		if !o.Time.IsZero() {
+			at = o.Time.In(cmdline.Zone(t.env)).Format(time.DateTime)
 		}
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", r.Version, at, cmp.Or(r.By, "-"), cmp.Or(r.Node, "-"),
-			cmp.Or(r.Command, "-"))
+		command := cmp.Or(o.Command, "-")
+		if o.Forced {
+			command += " (forced)"
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", version, at, cmp.Or(o.By, "-"), cmp.Or(o.Node, "-"),
+			strings.TrimSuffix(command+"; "+result, "; "))
+	}
+	for _, r := range all {
+		for _, secret := range slices.Backward(r.Secrets) {
+			row("-", secret, "")
+		}
+		row(strconv.Itoa(r.Version), r.Origin, r.Result)
 	}
 	_ = table.Flush() // It writes to memory.
 	return t.result(c, append([]api.Revision{}, all...), text.String())
@@ -296,5 +318,5 @@ func (t tool) undoConfig(c *cli.Context, cluster operate.Cluster) error {
 	if err != nil {
 		return err
 	}
-	return t.result(c, change, reviewedText(c, change))
+	return t.changeResult(c, change, reviewedText(c, change))
 }

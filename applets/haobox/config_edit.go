@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -63,7 +64,7 @@ func (t tool) editConfig(c *cli.Context, cluster operate.Cluster) error {
 	if err != nil {
 		return err
 	}
-	return t.result(c, change, outcomeText(change, false))
+	return t.changeResult(c, change, outcomeText(change, false))
 }
 
 // run opens the editor until the cluster takes the file, or the person gives up.
@@ -74,6 +75,9 @@ func (e *editing) run() (change api.Change, err error) {
 			return change, err
 		}
 		change, err = e.apply()
+		if change.RolledBack {
+			e.base.Root.SetAttr("config_version", strconv.Itoa(change.Version)) // It is in force again.
+		}
 		_, declined := errors.AsType[*exit.Error](err)
 		if err == nil || declined || errors.Is(err, errCannotMerge) || e.c.Bool("yes") || e.c.Err() != nil {
 			return change, err
@@ -103,7 +107,6 @@ func (e *editing) apply() (api.Change, error) {
 			return api.Change{}, err
 		}
 		o := e.applyOptions(e.c)
-		o.TryServices, o.Force = true, e.c.Bool("force")
 		o.Base = config.Decode(e.base).Version
 		if !confchange.Differs(e.base, doc) {
 			return api.Change{Version: o.Base}, nil

@@ -85,5 +85,7 @@ func (t tool) local() operate.Local {
 // applyOptions say who changes the configuration with this command.
 func (t tool) applyOptions(c *cli.Context) api.ApplyOptions {
 	words := append([]string{c.Command.HelpName}, c.Args().First())
-	return api.ApplyOptions{By: t.requester(), Reason: strings.TrimSpace(strings.Join(words, " "))}
+	return api.ApplyOptions{
+		By: t.requester(), Reason: strings.TrimSpace(strings.Join(words, " ")), Force: c.Bool("force"),
+	}
 }

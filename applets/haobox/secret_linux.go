@@ -14,8 +14,8 @@ import (
 
 // secret is "haobox secret".
 func (t tool) secret() *cli.Command {
-	sub := func(name, args, usage string, action cli.ActionFunc) *cli.Command {
-		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Action: action, Flags: []cli.Flag{jsonFlag()}}
+	sub := func(name, args, usage string, action cli.ActionFunc, flags ...cli.Flag) *cli.Command {
+		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Action: action, Flags: append(flags, jsonFlag())}
 	}
 	return &cli.Command{
 		Name:        "secret",
@@ -23,7 +23,7 @@ func (t tool) secret() *cli.Command {
 		Description: `cluster.conf names a secret in place of a password: passwd="secret:NAME".`,
 		Subcommands: []*cli.Command{
 			sub("set", "NAME", "ask for the value, or read it from standard input, and give it to all nodes",
-				t.changeSecret),
+				t.changeSecret, &cli.BoolFlag{Name: "force", Usage: "keep a value that a fence device refuses"}),
 			sub("list", " ", "show which nodes have which secret, and whether they agree", t.listSecrets),
 			sub("remove", "NAME", "remove a secret that is not in use from all nodes", t.changeSecret),
 		},
@@ -39,6 +39,7 @@ func (t tool) changeSecret(c *cli.Context) (err error) {
 		return cmdline.UsageError(c, errors.New(verb+" takes one name, and never a value"), true)
 	}
 	change, done := secrets.Change{Name: c.Args().First(), Remove: verb == "remove"}, "removed"
+	change.By, change.Force = t.requester(), c.Bool("force")
 	if err := secrets.CheckName(change.Name); err != nil {
 		return cmdline.UsageError(c, err, true)
 	}

@@ -39,6 +39,21 @@ type StepRequest struct {
 	Order confchange.Order `json:"order"`
 }
 
+// LeadRequest asks "haobox agents" or fenced to carry out a change of the configuration.
+type LeadRequest struct {
+	// Env is the environment of the process that asks, as KEY=value.
+	Env     []string           `json:"env"`
+	Request confchange.Request `json:"request"`
+}
+
+// LeadNews is a line of the answer to a LeadRequest. The last one has the Outcome, and the others a Text.
+type LeadNews struct {
+	// Kind is a rollout.NoticeKind.
+	Kind    int                 `json:"kind,omitempty"`
+	Text    string              `json:"text,omitempty"`
+	Outcome *confchange.Outcome `json:"outcome,omitempty"`
+}
+
 // FileRequest asks "haobox agents" to check or to store the cluster.conf that a member has sent.
 type FileRequest struct {
 	// Env is the environment of the daemon that asks, as KEY=value.

@@ -1,6 +1,13 @@
 package api
 
-import "github.com/haobox/haobox/internal/config/confchange"
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/confchange"
+)
 
 // ApplyOptions say how a cluster.conf is brought into force.
 type ApplyOptions struct {
@@ -9,10 +16,14 @@ type ApplyOptions struct {
 	Base int `json:"base,omitempty"`
 	// Check changes nothing, and only finds out what would change.
 	Check bool `json:"check,omitempty"`
-	// TryServices has all nodes check the resources that are new or changed, and take their units over: see Trial.
+	// TryServices has no effect: each change tries its services. Clients of release 0.1.0 send it.
 	TryServices bool `json:"try_services,omitempty"`
-	// Force goes on although that finds a problem.
+	// Force goes on although the preflight finds a problem, and does not roll back.
 	Force bool `json:"force,omitempty"`
+	// Wait bounds the wait for the services, in nanoseconds. With 0 it is 5 minutes.
+	Wait time.Duration `json:"wait,omitempty"`
+	// SkipNew does not wait for the services that the change adds. The caller does that.
+	SkipNew bool `json:"skip_new,omitempty"`
 	// By is the user who asks, and Reason the command, for the history.
 	By     string `json:"by,omitempty"`
 	Reason string `json:"reason,omitempty"`
@@ -29,6 +40,12 @@ type Change struct {
 	Differences []confchange.Difference `json:"differences,omitempty"`
 	// Interruptions say which services stop or restart.
 	Interruptions []string `json:"interruptions,omitempty"`
+	// Problems are the reasons for which the preflight refuses the file. ApplyOptions.Force overrides them.
+	Problems []string `json:"problems,omitempty"`
+	// RolledBack says that a service did not run with the file, so that the old one is in force again.
+	RolledBack bool `json:"rolled_back,omitempty"`
+	// NotStarted are the new services that have failed to start. They stay in the configuration. Notes has the reasons.
+	NotStarted []string `json:"not_started,omitempty"`
 	// Notes are the other consequences that a person should know.
 	Notes []string `json:"notes,omitempty"`
 	// Diff has the changed lines of the file with a few around them. Each begins with "+", "-" or a blank.
@@ -37,3 +54,17 @@ type Change struct {
 
 // Revision is a version of the configuration that has been in force, with who has activated it.
 type Revision = confchange.Revision
+
+// Busy says what a service is in the middle of, such as "is starting on n1". It is "" for one that is at rest.
+func (g *Service) Busy() string {
+	atRest := []ServiceState{ServiceStarted, ServiceStopped, ServiceDisabled, ServiceFailed}
+	passing := []Obstacle{WaitForAgent, WaitForConfig, WaitForResource, WaitForLease, WaitForService}
+	switch {
+	case !slices.Contains(atRest, g.State):
+		return strings.TrimSuffix(fmt.Sprintf("is %v on %s", g.State, g.OwnerName), " on ")
+	case slices.Contains(passing, g.Wait.For),
+		g.State == ServiceStarted && g.Wait.For != "" && g.Wait.For != WaitForRefresh:
+		return "waits: " + g.Wait.Text
+	}
+	return ""
+}

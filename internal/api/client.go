@@ -152,8 +152,8 @@ func send(ctx context.Context, c Client, d Daemon, path string, in any) error {
 
 // watch calls each with every object of a stream, until the daemon ends the stream, each returns
 // an error, or ctx is done.
-func watch[T any](ctx context.Context, c Client, d Daemon, path string, each func(T) error) error {
-	return c.Raw(d).Lines(ctx, path, func(line []byte) error {
+func watch[T any](ctx context.Context, c Client, d Daemon, method, path string, in any, each func(T) error) error {
+	return c.Raw(d).Exchange(ctx, method, path, in, func(line []byte) error {
 		var v T
 		if err := json.Unmarshal(line, &v); err != nil {
 			return fmt.Errorf("read what %s says: %w", d, err)

@@ -32,3 +32,9 @@ func (c Client) RolloutStep(ctx context.Context, r StepRequest) (confchange.Answ
 func (c Client) RolloutFile(ctx context.Context, r FileRequest) (confchange.Receipt, error) {
 	return post[confchange.Receipt](ctx, c, Agents, "/v1/rollout/file", r)
 }
+
+// LeadChange has a daemon carry out a change of the configuration, and calls each with all that it says. The change
+// goes on if the call ends after the preflight.
+func (c Client) LeadChange(ctx context.Context, d Daemon, r LeadRequest, each func(LeadNews)) error {
+	return watch(ctx, c, d, "POST", "/v1/rollout/lead", r, func(news LeadNews) error { each(news); return nil })
+}

@@ -2,6 +2,8 @@ package api
 
 import (
 	"context"
+	"net/url"
+	"strconv"
 
 	"github.com/haobox/haobox/internal/config/secrets"
 )
@@ -19,7 +21,7 @@ func (c Client) FenceNodes(ctx context.Context) ([]FenceNode, error) {
 // WatchFenceNodes calls each with all nodes, and then with every node that changes. It returns when
 // each returns an error, fenced ends the stream, or ctx is done.
 func (c Client) WatchFenceNodes(ctx context.Context, each func(FenceNode) error) error {
-	return watch(ctx, c, Fenced, "/v1/events", each)
+	return watch(ctx, c, Fenced, "GET", "/v1/events", nil, each)
 }
 
 // FenceHistory returns the operations that the fence domain remembers, oldest first.
@@ -30,7 +32,7 @@ func (c Client) FenceHistory(ctx context.Context) ([]FenceOp, error) {
 // WatchFenceHistory calls each with all of FenceHistory, and then with every new operation. It
 // returns as WatchFenceNodes does.
 func (c Client) WatchFenceHistory(ctx context.Context, each func(FenceOp) error) error {
-	return watch(ctx, c, Fenced, "/v1/history?follow=1", each)
+	return watch(ctx, c, Fenced, "GET", "/v1/history?follow=1", nil, each)
 }
 
 // JoinFenceDomain makes fenced join the fence domain. It does not wait for that.
@@ -93,5 +95,6 @@ func (c Client) NodeReports(ctx context.Context) ([]NodeReport, error) {
 // ChangeSecret sets or removes a named secret on all members, and returns who has which secrets
 // then. The zero change only asks.
 func (c Client) ChangeSecret(ctx context.Context, change secrets.Change) (secrets.Survey, error) {
-	return post[secrets.Survey](ctx, c, Fenced, "/v1/secrets", change)
+	query := url.Values{"by": {change.By}, "force": {strconv.FormatBool(change.Force)}}
+	return post[secrets.Survey](ctx, c, Fenced, "/v1/secrets?"+query.Encode(), change)
 }

@@ -15,7 +15,7 @@ func (c Client) Status(ctx context.Context) (*Status, error) {
 // WatchStatus calls changed at once, and again whenever Status may have changed. A slow caller
 // gets one call for many changes. It returns when rgmanager ends or ctx is done.
 func (c Client) WatchStatus(ctx context.Context, changed func()) error {
-	return watch(ctx, c, RGManager, "/v1/changes", func(struct{}) error {
+	return watch(ctx, c, RGManager, "GET", "/v1/changes", nil, func(struct{}) error {
 		changed()
 		return nil
 	})

@@ -5,10 +5,12 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"runtime/debug"
 	"strings"
@@ -21,17 +23,119 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
 // RolloutClient asks the daemons of this node what package rollout needs to know.
-type RolloutClient struct{ client api.Client }
+type RolloutClient struct {
+	client  api.Client
+	environ func() []string
+}
 
 // NewRolloutClient returns the rollout.Daemons of this node.
 func NewRolloutClient(env platform.Env) RolloutClient {
-	return RolloutClient{api.NewClient(env.FS).WithLimit(rollout.AskLimit)}
+	return RolloutClient{api.NewClient(env.FS).WithLimit(rollout.AskLimit), env.Environ}
+}
+
+// Lead has "haobox agents" carry out a change, or else a fenced that has no sandbox.
+func (c RolloutClient) Lead(
+	ctx context.Context, r confchange.Request, progress func(rollout.NoticeKind, string),
+) (outcome confchange.Outcome, err error) {
+	for _, d := range []api.Daemon{api.Agents, api.Fenced} {
+		ended := false
+		err = c.client.LeadChange(ctx, d, api.LeadRequest{Env: c.environ(), Request: r}, func(news api.LeadNews) {
+			if news.Outcome != nil {
+				outcome, ended = *news.Outcome, true
+			} else {
+				progress(rollout.NoticeKind(news.Kind), news.Text)
+			}
+		})
+		refusal, refused := errors.AsType[*unixhttp.Error](err)
+		switch {
+		case ended:
+			return outcome, nil
+		case !api.IsNotRunning(err) && (!refused || refusal.Status != http.StatusNotFound):
+			return outcome, fmt.Errorf("wait for the result from %s: %w", d, cmp.Or(err, io.ErrUnexpectedEOF))
+		}
+	}
+	return outcome, rollout.ErrDaemonNotRunning
+}
+
+// serveLead is the other end of RolloutClient.Lead.
+func serveLead(env platform.Env, node *rollout.Node) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var q api.LeadRequest
+		body, err := io.ReadAll(r.Body) // The server notices that a client has gone only after that.
+		if err == nil {
+			err = json.Unmarshal(body, &q)
+		}
+		if err != nil {
+			unixhttp.Fail(w, http.StatusBadRequest, fmt.Errorf("read the request's JSON: %w", err))
+			return
+		}
+		leader := *node
+		leader.Env = withEnviron(env, q.Env)
+		// A client that has stopped reading must not hold up the change.
+		news, told := make(chan api.LeadNews, maxNews+1), make(chan struct{})
+		go func() {
+			defer close(told)
+			write := unixhttp.Stream(w)
+			for line := range news {
+				_ = write(line) // The client has gone.
+			}
+		}()
+		outcome := leader.Lead(r.Context(), q.Request, func(n rollout.Notice) {
+			if len(news) < maxNews {
+				news <- api.LeadNews{Kind: int(n.Kind), Text: n.Text}
+			}
+		})
+		news <- api.LeadNews{Outcome: &outcome}
+		close(news)
+		<-told
+		if !q.Request.Resume {
+			go debug.FreeOSMemory()
+		}
+	}
+}
+
+// maxNews is how many lines wait for a client of serveLead. Later ones are dropped. Our choice.
+const maxNews = 4096
+
+// ServeChanges lets this daemon lead changes of the configuration, unless it has a sandbox.
+func (d *Daemon) ServeChanges() {
+	if d.Env.Getenv(confinedVariable) == "" {
+		d.HandleFunc("POST /v1/rollout/lead", serveLead(d.Env, d.cfg.Rollout))
+	}
+}
+
+// ChangeSecret is rollout.Node.ChangeSecret. The fence agents run outside the sandbox.
+func (d *Daemon) ChangeSecret(ctx context.Context, c secrets.Change, commit func() error) error {
+	node := *d.cfg.Rollout
+	node.Env = Unconfined(d)
+	return node.ChangeSecret(ctx, c, commit)
+}
+
+// superviseChange sees to it that a change that is pending on this node gets finished. It does not wait.
+func (d *Daemon) superviseChange() {
+	select {
+	case d.changeDue <- struct{}{}:
+	default: // One look is due already.
+	}
+}
+
+// superviseChanges serves superviseChange until ctx ends.
+func (d *Daemon) superviseChanges(ctx context.Context) {
+	for {
+		d.cfg.Rollout.Supervise(ctx, func(line string) { d.Log.Warnf("%s", line) })
+		select {
+		case <-d.changeDue:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // Refresh makes a daemon look for a new running configuration, and returns the version that it uses then.
@@ -135,6 +239,7 @@ func (d *Daemon) serveOrders(e cluster.Engine) {
 			func(ctx context.Context, c api.Client) (confchange.Answer, error) {
 				return c.RolloutStep(ctx, api.StepRequest{Env: d.Env.Environ(), Order: order})
 			})
+		d.superviseChange()
 		if err != nil {
 			answer.Error = "the step has failed there: " + err.Error()
 		}
@@ -159,6 +264,7 @@ func (d *Daemon) FileHandler(topic string) channel.Handler {
 			func(ctx context.Context, c api.Client) (confchange.Receipt, error) {
 				return c.RolloutFile(ctx, api.FileRequest{Env: d.Env.Environ(), Topic: topic, File: file})
 			})
+		d.superviseChange()
 		if err != nil {
 			return nil, fmt.Errorf("the check of the file has failed there: %w", err)
 		}
@@ -202,6 +308,7 @@ func withFullRights[T any](
 
 // handleRollout adds the other end of withFullRights to the routes of "haobox agents".
 func handleRollout(mux *http.ServeMux, env platform.Env, newNode func(platform.Env) *rollout.Node) {
+	mux.HandleFunc("POST /v1/rollout/lead", serveLead(env, newNode(env)))
 	mux.HandleFunc("POST /v1/rollout/step", takeLarge(func(ctx context.Context, q api.StepRequest) any {
 		return newNode(withEnviron(env, q.Env)).Step(ctx, q.Order)
 	}))

@@ -129,6 +129,7 @@ func (d *Daemon) take(c *config.Config, write bool) error {
 	all := d.onReload
 	d.mu.Unlock()
 	d.Log.Configure(c)
+	d.superviseChange()
 	for _, f := range all {
 		d.Loop.Post(func() { f(c) })
 	}

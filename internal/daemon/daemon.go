@@ -113,6 +113,7 @@ type Daemon struct {
 	systemdQueue   syslog.Queue[string]
 	status         atomic.Value // the newest, a string
 	stop           context.CancelFunc
+	changeDue      chan struct{}
 	busy           int // see Busy; it belongs to the loop
 
 	mu       sync.Mutex
@@ -160,6 +161,7 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 	cfg.EndLimit = cmp.Or(cfg.EndLimit, EndLimit)
 	cfg.Rollout = cmp.Or(cfg.Rollout, &rollout.Node{Env: env, Daemons: NewRolloutClient(env)})
 	d := &Daemon{Env: env, cfg: cfg, Loop: newLoop(env.Clock), mux: http.NewServeMux(), releaseStarter: ready}
+	d.changeDue = make(chan struct{}, 1)
 	d.systemdQueue.Write = func(state string) { _, _ = sd.SdNotify(false, state) }
 	d.systemdQueue.Lost = func(int) string { return "" }
 	if err := d.run(ctx, start); err != nil {
@@ -221,6 +223,7 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 	}()
 
 	go d.signals(ctx, signals)
+	go d.superviseChanges(ctx)
 	d.Loop.Post(func() {
 		if err := start(ctx, d); err != nil {
 			d.Stop(err)

@@ -72,6 +72,8 @@ func ServeUnconfined(ctx context.Context, env platform.Env, newNode func(platfor
 		unixhttp.Reply(w, runUnconfined(r.Context(), env.Runner, q))
 	})
 	handleRollout(mux, env, newNode)
+	// A change that this process led before it was restarted may be pending on no other node.
+	go newNode(env).Supervise(ctx, func(line string) { fmt.Fprintln(env.Stderr, line) })
 	ownProgram()
 	mux.HandleFunc("GET /v1/replaced", func(w http.ResponseWriter, _ *http.Request) {
 		unixhttp.Reply(w, Replaced(env))

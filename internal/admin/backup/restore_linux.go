@@ -168,7 +168,7 @@ func withoutSecrets(doc *xmldoc.Document, names []string) *xmldoc.Document {
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range slices.Clone(e.Attrs) {
 			if name, named := secrets.Named(a.Value); named && slices.Contains(names, name) {
-				e.SetAttr(a.Name, "the-secret-comes-back")
+				e.SetAttr(a.Name, secrets.Unknown)
 			}
 		}
 	})

@@ -35,7 +35,7 @@ func ApplyFile(
 			// Who applies the same file again and again loses nothing, and need not follow the version.
 			sameFile := last.From == from && last.By == o.By && last.Command == o.Reason &&
 				strings.Contains(o.Reason, ":/")
-			if !sameFile {
+			if !sameFile && last.Version != from {
 				return api.Change{Version: o.Base, Diff: Diff(now, file)}, fmt.Errorf(
 					"%w: the file was made from version %d, and version %d%s is in force", ErrOutdated, from, o.Base,
 					madeBy(last))
@@ -48,9 +48,11 @@ func ApplyFile(
 	}
 }
 
-// lastChange returns the revision of the version in force. It has only that version if the history lacks it.
+// lastChange returns the revision of the last change that was not rolled back. It has only a version if the history
+// lacks it.
 func lastChange(ctx context.Context, c Cluster, inForce int) (api.Revision, error) {
 	all, err := c.History(ctx)
+	all, inForce = withoutRollbacks(all, inForce)
 	for _, r := range all {
 		if r.Version == inForce {
 			return r, err
@@ -78,6 +80,7 @@ func Previous(ctx context.Context, c Cluster, inForce int) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	all, inForce = withoutRollbacks(all, inForce)
 	if len(all) < 2 || all[0].Version != inForce {
 		return 0, fmt.Errorf("this node has no configuration from before version %d", inForce)
 	}
@@ -86,4 +89,14 @@ func Previous(ctx context.Context, c Cluster, inForce int) (int, error) {
 			"use another node, or name the version", all[1].Version, inForce)
 	}
 	return all[1].Version, nil
+}
+
+// withoutRollbacks drops the newest changes that were rolled back from a history, with their rollbacks. It also returns
+// the version that then stands for the one in force.
+func withoutRollbacks(all []api.Revision, inForce int) ([]api.Revision, int) {
+	for len(all) > 2 && all[0].Version == inForce && all[1].Version == inForce-1 && all[1].RolledBack &&
+		all[1].Replaces == all[2].Version {
+		all, inForce = all[2:], all[2].Version
+	}
+	return all, inForce
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -61,13 +62,6 @@ func (l Local) Config(context.Context) (*xmldoc.Document, error) {
 	return conf.Doc, nil
 }
 
-// luci and ccs store a file first, and then activate it. Apply gives them pendingAttempts pauses for that, before it
-// takes their file for an edit that somebody has left. Both are our choice.
-const (
-	pendingAttempts = 3
-	pendingPause    = 500 * time.Millisecond
-)
-
 // maxReason bounds a name or a command in the history, in bytes. Our choice.
 const maxReason = 200
 
@@ -81,81 +75,101 @@ func (l Local) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptio
 		return api.Change{}, fmt.Errorf(`%s has "***" in place of a secret: write the secret there, `+
 			`or begin with "haobox config show --secrets"`, where)
 	}
-	options := rollout.ApplyOptions{Base: o.Base, Check: o.Check, Origin: confchange.Origin{
+	r := confchange.Request{Base: o.Base, Check: o.Check, Wait: o.Wait, Origin: confchange.Origin{
 		By: fold.Short(o.By, maxReason), Command: fold.Short(config.RedactorOf(doc).Text(o.Reason), maxReason),
+		Forced: o.Force,
 	}}
-	if o.Progress != nil {
-		options.Progress = func(n rollout.Notice) { o.Progress(n.Text) }
+	if o.Progress == nil {
+		o.Progress = func(string) {}
 	}
-	var notes []string
-	if o.TryServices {
-		options.Accepted = func(ctx context.Context, conf *config.Config) (err error) {
-			notes, err = l.tryServices(ctx, conf.Doc, o)
-			return err
-		}
+	outcome, err := l.Node.Apply(ctx, doc, r, func(n rollout.Notice) { o.Progress(n.Text) })
+	change, added := l.describe(outcome)
+	if err == nil && outcome.Activated && !o.SkipNew {
+		err = l.awaitNew(ctx, added, o, &change)
 	}
-	applied, err := l.Node.Apply(ctx, doc, options)
-	for attempt := 0; errors.Is(err, rollout.ErrPendingEdit) && attempt < pendingAttempts; attempt++ {
-		if l.Env.Clock.Sleep(ctx, pendingPause) != nil {
-			break
-		}
-		applied, err = l.Node.Apply(ctx, doc, options)
-	}
-	incomplete, begun := errors.AsType[*rollout.IncompleteError](err)
-	if begun {
-		err = fmt.Errorf(`version %d is activated, but not in use everywhere: %w; see "haobox status"`,
-			incomplete.Version, incomplete.Reason)
-	}
-	change := l.describe(applied)
-	change.Notes = append(change.Notes, notes...)
 	return change, err
 }
 
-// tryServices has the nodes check the new resources of doc. Unless o says Check, they also take their units over.
-// It returns what a person should know of that.
-func (l Local) tryServices(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptions) ([]string, error) {
-	if o.Progress != nil && !o.Check {
-		o.Progress("checking new resources on all nodes, and taking their units over")
-	}
-	trial := api.Trial{Config: string(doc.Bytes()), TakeOver: !o.Check, Force: o.Force}
-	result, err := l.daemons().TryServices(ctx, trial)
-	if api.IsNotRunning(err) {
-		return []string{"warning: no resource is checked, because rgmanager does not run on this node"}, nil
-	}
+// describe returns an outcome for people, and the full names of the services that it adds.
+func (l Local) describe(o confchange.Outcome) (change api.Change, added []string) {
+	oldDoc, err := config.Parse("cluster.conf", o.Old)
 	if err != nil {
-		return nil, fmt.Errorf("check the new resources: %w", err)
+		return change, nil // No cluster runs.
 	}
-	var notes []string
-	for _, line := range result.Warnings {
-		notes = append(notes, "warning: "+line)
+	old := config.Decode(oldDoc)
+	change.Version = old.Version
+	doc, err := config.Parse("cluster.conf", o.New)
+	if err != nil {
+		return change, nil // The file says the same.
 	}
-	for _, line := range result.Steps {
-		if o.Check {
-			notes = append(notes, "this will "+line)
-		} else {
-			notes = append(notes, "done: "+line)
+	next := config.Decode(doc)
+	change = api.Change{
+		Changed: true, Version: next.Version, Differences: o.Plan.Differences, Diff: Diff(oldDoc, doc),
+		Notes: o.Plan.Notes(), Problems: o.Problems, RolledBack: o.RolledBack,
+	}
+	if o.RolledBack {
+		change.Version++
+	}
+	for _, w := range edit.NewIssues(oldDoc, doc, config.Options{}).Warnings {
+		change.Notes = append(change.Notes, next.Redactor().Text(w.String()))
+	}
+	change.Notes = append(change.Notes, o.Notes...)
+	if l.Interruptions != nil {
+		change.Interruptions = l.Interruptions(old, next)
+	}
+	before := old.Set(resource.Builtin())
+	for _, top := range next.Set(resource.Builtin()).Tree {
+		if before.TopLevel(top.Resource.Rule.Type, top.Resource.Name()) == nil {
+			added = append(added, top.ID())
 		}
 	}
-	return notes, result.Err()
+	return change, added
 }
 
-func (l Local) describe(a rollout.Applied) (change api.Change) {
-	if a.New == nil {
-		return change
+// startPause is the time between two looks at new services. Our choice.
+const startPause = 100 * time.Millisecond
+
+// awaitNew waits until new services are at rest, and adds those that have failed to change. That is no part of the
+// transaction: nothing that ran is lost, and a first start may take long.
+func (l Local) awaitNew(ctx context.Context, added []string, o api.ApplyOptions, change *api.Change) error {
+	limit := cmp.Or(o.Wait, rollout.DefaultWait)
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for told := ""; len(added) > 0; {
+		st, err := l.Status(ctx)
+		if api.IsNotRunning(err) || err == nil && !st.Quorate {
+			return nil // The preflight has warned of that.
+		}
+		waits := "rgmanager does not answer"
+		added = slices.DeleteFunc(added, func(id string) bool {
+			if err != nil {
+				return false
+			}
+			s := st.Summary(id)
+			switch {
+			case s != nil && s.Busy() != "":
+				waits = status.Short(id) + " " + s.Busy()
+				return false
+			case s != nil && s.State != api.ServiceStarted && s.Reason != "":
+				change.NotStarted = append(change.NotStarted, status.Short(id))
+				change.Notes = append(change.Notes,
+					fmt.Sprintf("warning: the new service %s does not start: %s", status.Short(id), s.Reason))
+			}
+			return true
+		})
+		if len(added) == 0 {
+			break
+		}
+		if l.Env.Clock.Sleep(ctx, startPause) != nil {
+			return fmt.Errorf(`version %d is in force, but %s; the cluster goes on with it: see "haobox status"`,
+				change.Version, waits)
+		}
+		if waits != told {
+			told = waits
+			o.Progress(waits)
+		}
 	}
-	change.Version = a.New.Version
-	if !a.Changed() {
-		return change
-	}
-	change.Changed, change.Differences, change.Notes = true, a.Plan.Differences, a.Plan.Notes()
-	for _, w := range edit.NewIssues(a.Old.Doc, a.New.Doc, config.Options{}).Warnings {
-		change.Notes = append(change.Notes, a.New.Redactor().Text(w.String()))
-	}
-	change.Diff = Diff(a.Old.Doc, a.New.Doc)
-	if l.Interruptions != nil {
-		change.Interruptions = l.Interruptions(a.Old, a.New)
-	}
-	return change
+	return nil
 }
 
 // Diff returns the lines of api.Change.Diff. They have no passwords and no comments, and ignore config_version.

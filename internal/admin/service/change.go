@@ -21,7 +21,7 @@ func (o Operator) change(
 	ctx context.Context, spec *Spec, check bool, edit func(*xmldoc.Document) error,
 ) (api.Change, error) {
 	options := o.Options
-	options.Check, options.TryServices = check, true
+	options.Check, options.Wait, options.SkipNew = check, o.Wait, true
 	change, err := operate.Change(ctx, o.Cluster, options, func(doc *xmldoc.Document) error {
 		old := doc.Clone()
 		if err := edit(doc); err != nil {
@@ -88,10 +88,6 @@ type revision struct {
 	spec *Spec
 	// service is its state at the beginning.
 	service *api.Service
-	// before is the configuration that the last edit began with.
-	before *xmldoc.Document
-	// newStorage says that the last edit has changed the storage of the service.
-	newStorage bool
 	// after is the service as the last edit has left it.
 	after Info
 }
@@ -101,10 +97,8 @@ func (r *revision) edit(doc *xmldoc.Document) error {
 	if err != nil {
 		return err
 	}
-	storage := d.storage()
-	r.before = doc.Clone()
 	err = r.spec.edit(d)
-	r.newStorage, r.after = d.storage() != storage, d.info()
+	r.after = d.info()
 	return err
 }
 
@@ -152,12 +146,8 @@ func (r *revision) interruptions(plan api.Change) (lines []string) {
 	if s.State != api.ServiceStarted || !plan.Changed {
 		return nil
 	}
-	if r.newStorage {
-		lines = []string{"this restarts all of " + name + ", perhaps on another node, because its storage changes"}
-	} else {
-		for _, line := range plan.Interruptions {
-			lines = append(lines, strings.TrimSuffix(line, " if it runs"))
-		}
+	for _, line := range plan.Interruptions {
+		lines = append(lines, strings.TrimSuffix(line, " if it runs"))
 	}
 	// With each new configuration, rgmanager looks for better nodes.
 	mayMove := r.spec.prefer != nil || r.spec.domainAttrs != nil || !r.after.Stays
@@ -168,66 +158,21 @@ func (r *revision) interruptions(plan api.Change) (lines []string) {
 	return lines
 }
 
-// carryOut makes the change. Whatever fails, it tries to leave a service running that ran before.
+// carryOut makes the change. The cluster takes it back if the service ran, and does not with the change.
 func (r *revision) carryOut(ctx context.Context) (result Result, change api.Change, err error) {
-	s, name := r.service, shortName(r.service.Name)
-	ran := s.State == api.ServiceStarted
-	if ran && r.newStorage {
-		// rgmanager would take the disk from under the server. After "stop", unlike "disable", it starts the service
-		// by itself with the new configuration, even if this process is killed.
-		r.Progress(fmt.Sprintf("stopping %s on %s", name, s.OwnerName))
-		err = r.request(ctx, api.Request{Service: s.Name, Action: "stop"})
-	}
-	if err == nil {
-		change, err = r.change(ctx, r.spec, false, r.edit)
-	}
+	change, err = r.change(ctx, r.spec, false, r.edit)
 	if err != nil {
-		if ran && r.newStorage {
-			err = errors.Join(err, r.resume(context.WithoutCancel(ctx)))
-		}
 		return Result{}, change, err
 	}
-	now, err := r.settle(ctx, s.Name)
-	switch {
-	case err != nil:
+	if r.service.State == api.ServiceStarted {
+		result, err = r.proveRunning(ctx, r.service.Name, 0, true)
+		return result, change, err
+	}
+	now, err := r.settle(ctx, r.service.Name)
+	if err != nil {
 		return Result{}, change, err
-	case !ran:
-		return resultOf(now, true), change, nil
-	case now.State == api.ServiceStopped && now.Reason == "":
-		result, err = r.bringUp(ctx, s.Name, 0)
-	default:
-		result, err = r.proveRunning(ctx, s.Name, 0, true)
 	}
-	down := new(downError)
-	worse := errors.As(err, &down) && (down.missing == "" || s.Flags&api.FlagPartial == 0)
-	if worse && down.state != api.ServiceFailed && !r.Options.Force {
-		err = r.takeBack(ctx, change.Version, down)
-	}
-	return result, change, err
-}
-
-// resume starts the service again after a change that has failed.
-func (r *revision) resume(ctx context.Context) error {
-	r.Progress("starting " + shortName(r.service.Name) + " again")
-	_, err := r.bringUp(ctx, r.service.Name, 0)
-	return err
-}
-
-// takeBack restores the configuration from before a version with which the service does not start.
-func (r *revision) takeBack(ctx context.Context, version int, down *downError) error {
-	r.Progress(down.name + " does not start, so the change is taken back")
-	options := r.Options
-	options.Base, options.Reason = version, options.Reason+" (taken back)"
-	_, err := r.Cluster.Apply(ctx, r.before, options)
-	if err != nil {
-		return errors.Join(down, fmt.Errorf("take the change back: %w", err))
-	}
-	back, err := r.bringUp(ctx, r.service.Name, 0)
-	if err != nil {
-		return errors.Join(fmt.Errorf("the change is taken back, because of this: %s", down.why), err)
-	}
-	return fmt.Errorf("%s does not start with the change: %s; it runs on %s again, with its old settings",
-		down.name, down.why, back.Node)
+	return resultOf(now, true), change, nil
 }
 
 // Remove asks, stops a service, and takes it out of the configuration. A service that cannot be stopped stays in it.
@@ -275,7 +220,9 @@ func (o Operator) Remove(ctx context.Context, name string) (Result, error) {
 	change, err = o.change(ctx, new(Spec), false, edit)
 	for _, id := range slices.Backward(stopped) {
 		if was := st.Summary(id); err != nil && was.State.Running() {
-			err = errors.Join(err, (&revision{Operator: o, service: was}).resume(context.WithoutCancel(ctx)))
+			o.Progress("starting " + shortName(id) + " again")
+			_, failure := o.bringUp(context.WithoutCancel(ctx), id, 0)
+			err = errors.Join(err, failure)
 		}
 	}
 	result.State = "removed"

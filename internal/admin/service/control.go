@@ -189,21 +189,6 @@ func notRunning(s *api.Service, why string) error {
 	return e
 }
 
-// busy says what a service is in the middle of, or returns "".
-func busy(s *api.Service) string {
-	atRest := []api.ServiceState{api.ServiceStarted, api.ServiceStopped, api.ServiceDisabled, api.ServiceFailed}
-	passing := []api.Obstacle{api.WaitForAgent, api.WaitForConfig, api.WaitForResource, api.WaitForLease,
-		api.WaitForService}
-	switch {
-	case !slices.Contains(atRest, s.State):
-		return strings.TrimSuffix(fmt.Sprintf("is %v on %s", s.State, s.OwnerName), " on ")
-	case slices.Contains(passing, s.Wait.For),
-		s.State == api.ServiceStarted && s.Wait.For != "" && s.Wait.For != api.WaitForRefresh:
-		return "waits: " + s.Wait.Text
-	}
-	return ""
-}
-
 // settle waits until a service is at rest, and returns its state.
 func (o Operator) settle(ctx context.Context, id string) (*api.Service, error) {
 	deadline, told := o.Clock.Now().Add(o.Wait), ""
@@ -212,7 +197,7 @@ func (o Operator) settle(ctx context.Context, id string) (*api.Service, error) {
 		if err != nil {
 			return nil, err
 		}
-		what := busy(s)
+		what := s.Busy()
 		if what == "" {
 			return s, nil
 		}

@@ -114,14 +114,6 @@ func (d definition) otherUser(use *xmldoc.Element) string {
 	return ""
 }
 
-// storage returns a text that changes with the storage of the service.
-func (d definition) storage() (text string) {
-	for _, use := range d.uses(storageTypes...) {
-		text += fmt.Sprintln(use.Name, attributes(d.resolve(use)))
-	}
-	return text
-}
-
 // attributes returns those of an element, without secrets.
 func attributes(e *xmldoc.Element) map[string]string {
 	all := map[string]string{}

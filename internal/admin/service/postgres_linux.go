@@ -259,7 +259,7 @@ func (a *adoption) awaitStandbys(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if s.Replication == nil || s.State != api.ServiceStarted && busy(s) == "" {
+		if s.Replication == nil || s.State != api.ServiceStarted && s.Busy() == "" {
 			return notRunning(s, cmp.Or(s.Reason, s.Wait.Text))
 		}
 		missing, err := a.missingStandbys(ctx, st, s, tried)
@@ -307,7 +307,7 @@ func (a *adoption) missingStandbys(
 			continue
 		}
 		missing = append(missing, c.CopyOn)
-		if c.State == api.ServiceStarted || busy(c) != "" {
+		if c.State == api.ServiceStarted || c.Busy() != "" {
 			continue
 		}
 		if tried[c.CopyOn] {

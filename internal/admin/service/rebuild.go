@@ -200,7 +200,7 @@ func (r rebuilding) awaitData(ctx context.Context) error {
 			return err
 		}
 		own, spent := st.Service(r.id()), r.Clock.Now().Sub(began)
-		switch down := own.State != api.ServiceStarted && busy(own) == ""; {
+		switch down := own.State != api.ServiceStarted && own.Busy() == ""; {
 		case down && starts < maxStarts && (spent < rebuildReport || told == 0):
 			starts++
 			if _, err := r.Start(ctx, r.id(), ""); err != nil && !errors.As(err, new(*downError)) {
@@ -230,7 +230,7 @@ func (r rebuilding) awaitStream(ctx context.Context) error {
 			return err
 		}
 		switch own, data := st.Service(r.id()), role.Replication; {
-		case own.State != api.ServiceStarted && busy(own) == "":
+		case own.State != api.ServiceStarted && own.Busy() == "":
 			return notRunning(own, own.Reason)
 		case streams(role, r.node) && (data.SyncStandby != "" || data.On(r.node).Remote):
 			return nil

@@ -149,7 +149,7 @@ func (o Operator) Undecided(ctx context.Context) error {
 
 // moving reports whether the cluster is stopping or starting a service.
 func moving(s api.Service) bool {
-	return s.State != api.ServiceStarted && busy(&s) != "" &&
+	return s.State != api.ServiceStarted && s.Busy() != "" &&
 		!slices.Contains([]api.Obstacle{api.WaitForOwner, api.WaitForNode, api.WaitForQuorum}, s.Wait.For)
 }
 

@@ -138,6 +138,23 @@ func followSecrets(files platform.FS, conf *config.Config) error {
 	return err
 }
 
+// Amend changes what is known of a version that is kept.
+func Amend(files platform.FS, version int, change func(*confchange.Revision)) error {
+	text, err := files.ReadFile(file(version))
+	if err != nil {
+		return err
+	}
+	var h head
+	line, conf, _ := bytes.Cut(text, []byte("\n"))
+	err = json.Unmarshal(line, &h)
+	if err != nil {
+		return err
+	}
+	change(&h.Revision)
+	line, _ = json.Marshal(h) // It has just been read.
+	return files.WriteFile(file(version), slices.Concat(line, []byte("\n"), conf), 0o600)
+}
+
 func keep(files platform.FS, conf *config.Config, r confchange.Revision) error {
 	text := conf.Doc.Bytes()
 	kept, err := files.ReadFile(file(r.Version))

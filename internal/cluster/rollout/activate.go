@@ -29,85 +29,81 @@ const (
 	loadLimit = 30 * time.Second
 )
 
-// leading lets a process lead one activation at a time: corosync admits a process to a group only once.
-// It holds a value while one is under way.
-var leading = make(chan struct{}, 1)
-
-// takeLead waits until no other activation of this process is under way, or ctx ends.
-func takeLead(ctx context.Context) (release func(), err error) {
-	select {
-	case leading <- struct{}{}:
-		return func() { <-leading }, nil
-	case <-ctx.Done():
-		return nil, fmt.Errorf("another activation is under way on this node: %w", ctx.Err())
+// Activate has the cluster change to this node's cluster.conf. It returns nil when corosync, the daemons and the services
+// of all members use the file.
+//
+// The steps up to and including confchange.Write are reversible: after a failure there, they are undone, and the
+// cluster runs as before. See ErrAlreadyInForce, ErrInvalid, ErrNotSent and ErrInterrupted. After the failure of a later
+// step, only some members may use the file.
+func (n *Node) Activate(ctx context.Context, o ActivateOptions) error {
+	r := confchange.Request{Stored: true, Origin: o.Origin, Unchecked: o.Validation != RefuseFaults}
+	r.Origin.Forced = r.Origin.Forced || r.Unchecked
+	r.File, _ = config.Read(n.Env.FS, n.file()) // The transaction says what is wrong with the file.
+	if o.SendWith != nil || o.Validation == ReportFaults {
+		// Only this process can ask the person for a password, and has the certificate for ricci.
+		op := n.begin(o.Options)
+		op.sendWith, r.Check = o.SendWith, true
+		_, err := op.transact(ctx, r)
+		if err != nil {
+			return err
+		}
+		r.Check, r.Announced = false, true
 	}
-}
-
-// AwaitActivation waits until this process leads no activation, or ctx ends. A daemon calls it before it ends:
-// an activation that is cut off may leave qdiskd stopped or with old settings, which a second one does not mend.
-func AwaitActivation(ctx context.Context) error {
-	release, err := takeLead(ctx)
-	if err == nil {
-		release()
+	if o.Validation == ReportFaults {
+		o.Validation = IgnoreFaults // They have been reported.
+	}
+	outcome, err := n.submit(ctx, r, o.Options)
+	for _, line := range outcome.Notes {
+		n.begin(o.Options).notify(Info, line)
 	}
 	return err
 }
 
-// Activate brings this node's cluster.conf into force on all members. It returns nil when corosync, the daemons
-// and the services of all members use the file.
-//
-// The steps up to and including confchange.Write are reversible: after a failure there, they are undone, and the
-// cluster runs as before. See ErrAlreadyInForce, ErrInvalid, ErrNotSent, *RefusedError and *localnode.ConnectError.
-// A later step cannot be undone. Its failure is an *IncompleteError, and only some members may use the file then.
-func (n *Node) Activate(ctx context.Context, o ActivateOptions) error {
-	release, err := takeLead(ctx)
-	if err != nil {
-		return notReloading(err)
-	}
-	defer release()
-	a := &activation{operation: n.begin(o.Options)}
-	wanted, _ := a.loadOwn() // makePlan says what is wrong with the file.
-	endTurn, err := a.takeTurn(ctx)
+// activateStored is the transaction for a file that the members have as their cluster.conf.
+func (t *transaction) activateStored(ctx context.Context) error {
+	a, err := t.newActivation(ctx)
 	if err != nil {
 		return err
 	}
-	defer endTurn()
 	err = a.makePlan(ctx)
 	if err != nil {
 		return err
 	}
-	if wanted != nil && !confchange.Same(wanted.Doc, a.conf.Doc) {
+	wanted, err := config.Parse(a.file(), t.request.File)
+	if err == nil && !confchange.Same(wanted, a.conf.Doc) {
 		return notReloading(fmt.Errorf("%w, and replaced %s: make your change again", ErrOutdated, a.file()))
 	}
-	a.origin = a.stamp(o.Origin)
 	if len(a.plan.Differences) == 0 && len(a.behind(ctx, a.before)) == 0 {
 		a.plan.Steps = []confchange.Step{confchange.Settle} // An earlier activation may have given up waiting.
-		err = a.lead(ctx)
-		if err != nil {
-			return err
-		}
-		return ErrAlreadyInForce
+		return cmp.Or(a.lead(ctx), ErrAlreadyInForce)
 	}
-	local, _ := a.before.Node(a.before.Local)
-	err = a.checkJoined(ctx, local.Name)
+	err = a.checkJoined(ctx, a.origin.Node)
 	if err != nil {
 		return a.refuse(err)
 	}
-	_, err = a.translate(ctx, a.conf, local.Name, localnode.Crypto(n.Env))
+	_, err = a.translate(ctx, a.conf, a.origin.Node, localnode.Crypto(a.Env))
 	if err != nil {
 		return err
 	}
-	a.announce()
-	if o.SendWith != nil {
-		err = a.send(ctx, o.SendWith)
-		if err != nil {
-			return err
-		}
+	old, _ := a.loadRunning() // It is nil if no daemon has run yet.
+	err = t.preflight(ctx, old, a.conf)
+	if err != nil {
+		return a.refuse(err)
 	}
-	return a.lead(ctx)
+	if !t.request.Announced {
+		a.announce()
+	}
+	switch {
+	case t.sendWith != nil:
+		return a.send(ctx, t.sendWith)
+	case t.request.Check:
+		return nil
+	}
+	a.terms = t.terms()
+	return t.carryOut(ctx, a, old)
 }
 
-// activation is one call of Activate or Apply.
+// activation takes the members to one version. A transaction has two if it rolls back.
 type activation struct {
 	*operation
 	// conf is the new configuration, and plan what this node makes of it.
@@ -116,8 +112,15 @@ type activation struct {
 	// before is the cluster at the beginning.
 	before cluster.Status
 	origin confchange.Origin
-	// proposed is true for Apply: the members have checked and kept the file before the first order.
+	// from is the config_version of the file from which conf was made, or 0.
+	from int
+	// terms is nil if the activation belongs to a change that is pending already.
+	terms    *confchange.Terms
+	rollback bool
+	// proposed says that the members have checked and kept the file before the first order.
 	proposed bool
+	// prepare, unless it is nil, is called when all members have agreed. Its error is a refusal.
+	prepare func() error
 
 	// order has what all orders of this activation share.
 	order   confchange.Order
@@ -130,10 +133,6 @@ func (a *activation) refuse(reason error) error { return &RefusedError{File: a.f
 
 // makePlan reads cluster.conf and checks it against the running cluster.
 func (a *activation) makePlan(ctx context.Context) (err error) {
-	a.before, err = localnode.Status(ctx, a.Env)
-	if err != nil {
-		return err
-	}
 	a.conf, err = a.loadOwn()
 	if err != nil {
 		return err
@@ -246,7 +245,7 @@ func (a *activation) lead(ctx context.Context) error {
 	if reversible > 0 {
 		err = a.makeReady(ctx, a.plan.Steps[:reversible])
 		if err != nil {
-			a.undoAll(context.WithoutCancel(ctx))
+			a.undoAll(ctx)
 			return a.refuse(err)
 		}
 	}
@@ -260,9 +259,12 @@ func (a *activation) lead(ctx context.Context) error {
 // makeReady has the other members check the file, and does the steps that can be undone.
 func (a *activation) makeReady(ctx context.Context, steps []confchange.Step) (err error) {
 	if !a.proposed {
-		a.order.Sum, a.order.Origin = a.sum(a.conf), a.origin
-		saveErr := a.saveNext(a.conf, announcement(a.order))
+		a.order.Sum, a.order.Origin, a.order.Terms = a.sum(a.conf), a.origin, a.terms
+		saveErr := a.keepStored(ctx, a.conf, a.plan, a.order)
 		err = cmp.Or(saveErr, a.do(ctx, confchange.Check, a.withoutLocal(a.nodes)...))
+	}
+	if err == nil && a.prepare != nil {
+		err = a.prepare()
 	}
 	for _, step := range steps {
 		if err == nil {
@@ -284,10 +286,8 @@ func (a *activation) commit(ctx context.Context, steps []confchange.Step) (err e
 	for _, step := range steps {
 		var stepErr error
 		switch step {
-		case confchange.Take: // It is short, and an interruption here would leave the members with different files.
-			stepErr = a.do(context.WithoutCancel(ctx), step, a.nodes...)
 		case confchange.Reload:
-			stepErr = a.reloadCorosync(context.WithoutCancel(ctx))
+			stepErr = a.reloadCorosync(ctx)
 		case confchange.RestartDisk:
 			stepErr = a.restartDisk(ctx)
 		default:

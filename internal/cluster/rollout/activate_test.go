@@ -14,19 +14,17 @@ import (
 // Who waits for another activation of the process gives up with its context, and goes on when that one has ended.
 func TestActivate_WaitsForTheLead(t *testing.T) {
 	t.Parallel()
-	release, err := takeLead(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	leading <- struct{}{}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	for _, err := range []error{new(Node).Activate(ended, ActivateOptions{}), AwaitActivation(ended)} {
+	_, waited := new(Node).begin(Options{}).takeTurn(ended, true)
+	for _, err := range []error{waited, AwaitActivation(ended)} {
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("during another activation: %v", err)
 		}
 	}
-	release()
-	err = AwaitActivation(t.Context())
+	<-leading
+	err := AwaitActivation(t.Context())
 	if err != nil {
 		t.Errorf("after it: %v", err)
 	}

@@ -40,115 +40,167 @@ const (
 	actTake action = "take"
 	// actSettle waits until the daemons and the services use the running configuration.
 	actSettle action = "settle"
+	// actEnd ends the change that has led to a version, with its result.
+	actEnd action = "end"
+	// actSecret adds the change of a secret to the history.
+	actSecret action = "secret"
 )
 
 type proposal struct {
 	Action action `json:"action"`
 	confchange.Revision
+	Terms *confchange.Terms `json:"terms,omitempty"`
+	// Rollback lets the file replace an edit that is not in force. That stays as cluster.conf.old.
+	Rollback bool `json:"rollback,omitempty"`
 }
 
-// Apply gives doc the next version, has all members check it, and brings it into force. No cluster.conf is written
-// before all have agreed, so a refusal leaves nothing behind. A doc that says what is in force changes nothing, but
-// completes an activation that was cut off. See ErrOutdated, ErrPendingEdit, *IncompleteError and
-// *localnode.ConnectError. The result is filled in as far as it is known, also with an error.
-func (n *Node) Apply(ctx context.Context, doc *xmldoc.Document, o ApplyOptions) (Applied, error) {
-	release, err := takeLead(ctx)
+// Apply gives doc the next version, and has the cluster change to it. No cluster.conf is written before all members have
+// agreed, so a refusal leaves nothing behind. A doc that says what is in force changes nothing, but completes an
+// activation that was cut off. See ErrOutdated, ErrPendingEdit and ErrInterrupted.
+func (n *Node) Apply(
+	ctx context.Context, doc *xmldoc.Document, r confchange.Request, progress func(Notice),
+) (confchange.Outcome, error) {
+	r.File, r.Name = doc.Bytes(), doc.Name
+	return n.submit(ctx, r, Options{Progress: progress})
+}
+
+// apply is the transaction for a file that no node has.
+func (t *transaction) apply(ctx context.Context) error {
+	doc, err := config.Parse(t.request.Name, t.request.File)
 	if err != nil {
-		return Applied{}, err
+		return err
 	}
-	defer release()
-	a := &activation{operation: n.begin(Options{Progress: o.Progress}), proposed: true}
-	endTurn, err := a.takeTurn(ctx)
+	a, err := t.newActivation(ctx)
 	if err != nil {
-		return Applied{}, err
+		return err
 	}
-	defer endTurn()
-	a.before, err = localnode.Status(ctx, a.Env)
+	old, err := t.loadRunning()
 	if err != nil {
-		return Applied{}, err
+		return fmt.Errorf("%w; start haobox-cluster.target on this node", err)
 	}
-	old, err := a.loadRunning()
-	if err != nil {
-		return Applied{}, fmt.Errorf("%w; start haobox-cluster.target on this node", err)
+	t.outcome.Old, a.from = old.Doc.Bytes(), config.Decode(doc).Version
+	if t.request.Base != 0 && t.request.Base != old.Version {
+		return ErrOutdated
 	}
-	result := Applied{Old: old, New: old}
-	if o.Base != 0 && o.Base != old.Version {
-		return result, ErrOutdated
+	if a.from <= old.Version && !confchange.Differs(old.Doc, doc) {
+		return inPlainWords(t.confirm(ctx, a, old))
 	}
-	local, _ := a.before.Node(a.before.Local)
-	r := confchange.Revision{Version: old.Version, From: config.Decode(doc).Version, Origin: a.stamp(o.Origin)}
-	if r.From > old.Version || confchange.Differs(old.Doc, doc) {
-		doc = doc.Clone()
-		r.Version = max(old.Version+1, r.From)
-		doc.Root.SetAttr("config_version", strconv.Itoa(r.Version))
-		result.New = config.Decode(doc)
-	}
-	a.conf = result.New
-	if result.Changed() {
-		err = cmp.Or(a.firstFault(ctx, a.conf.Doc), a.checkJoined(ctx, local.Name))
+	a.conf, a.terms = withVersion(doc, max(old.Version+1, a.from)), t.terms()
+	t.outcome.New = a.conf.Doc.Bytes()
+	err = cmp.Or(a.firstFault(ctx, a.conf.Doc), a.checkJoined(ctx, a.origin.Node))
+	switch {
+	case err != nil:
+		return err
+	case t.request.Check:
+		t.outcome.Plan, err = a.propose(ctx, a.proposal(actCheck))
 		if err != nil {
-			return result, err
-		}
-	}
-	accepted := func(err error) error {
-		if err != nil || o.Accepted == nil || !result.Changed() {
 			return err
 		}
-		return o.Accepted(ctx, a.conf)
+		return t.preflight(ctx, old, a.conf)
 	}
-	needed := result.Changed()
-	if o.Check || !needed {
-		a.plan, err = a.propose(ctx, proposal{actCheck, r})
-		result.Plan = a.plan
-		needed = len(a.plan.Differences) > 0 || localnode.OnCorosync(a.Env) && a.behind(ctx, a.before) != nil
-		if err != nil || o.Check {
-			return result, accepted(err)
+	err = a.keepAndThen(ctx, func() error {
+		err := t.preflight(ctx, old, a.conf)
+		if err != nil {
+			return err
 		}
-		if !needed { // An earlier activation may have given up waiting.
-			return result, a.settle(ctx, r, nil)
-		}
-		a.infof("version %d is not in force on all members yet; completing that", r.Version)
-		r = revision.Get(a.Env.FS, r.Version)
+		a.notify(Stage, fmt.Sprintf("all members accept version %d; activating it, and waiting for the services",
+			a.conf.Version))
+		return t.carryOut(ctx, a, old)
+	})
+	t.outcome.Plan = a.plan
+	return inPlainWords(err)
+}
+
+func (t *transaction) terms() *confchange.Terms {
+	return &confchange.Terms{Wait: cmp.Or(t.request.Wait, DefaultWait)}
+}
+
+// confirm makes sure that all members use the running configuration.
+func (t *transaction) confirm(ctx context.Context, a *activation, running *config.Config) (err error) {
+	a.conf = running
+	a.plan, err = a.propose(ctx, a.proposal(actCheck))
+	t.outcome.Plan = a.plan
+	switch {
+	case err != nil || t.request.Check:
+		return err
+	case len(a.plan.Differences) == 0 && (!localnode.OnCorosync(a.Env) || a.behind(ctx, a.before) == nil):
+		return a.settle(ctx, nil) // An earlier activation may have given up waiting.
 	}
-	a.plan, err = a.propose(ctx, proposal{actKeep, r})
-	result.Plan = a.plan
-	err = accepted(err)
+	a.infof("version %d is not in force on all members yet; completing that", running.Version)
+	return a.complete(context.WithoutCancel(ctx), running, nil)
+}
+
+// complete takes all members through the steps for this node's running configuration. steps are those of the activation
+// that was cut off, or nil.
+func (a *activation) complete(ctx context.Context, running *config.Config, steps []confchange.Step) error {
+	r := revision.Get(a.Env.FS, running.Version)
+	a.conf, a.origin, a.from = running, r.Origin, r.From
+	return a.keepAndThen(ctx, func() error {
+		if steps != nil {
+			a.plan.Steps = steps
+		}
+		return a.bringIntoForce(ctx)
+	})
+}
+
+func withVersion(doc *xmldoc.Document, version int) *config.Config {
+	doc.Root.SetAttr("config_version", strconv.Itoa(version))
+	return config.Decode(doc)
+}
+
+// inPlainWords replaces the errors that have the words of cman.
+func inPlainWords(err error) error {
+	refusal, refused := errors.AsType[*RefusedError](err)
+	incomplete, begun := errors.AsType[*IncompleteError](err)
+	switch {
+	case refused && error(refusal) == err:
+		return refusal.Reason // No node has a file to correct.
+	case begun && error(incomplete) == err:
+		return fmt.Errorf(`version %d is activated, but not in use everywhere: %w; see "haobox status"`,
+			incomplete.Version, incomplete.Reason)
+	}
+	return err
+}
+
+func (a *activation) proposal(do action) proposal {
+	r := confchange.Revision{Version: a.conf.Version, From: a.from, Origin: a.origin}
+	return proposal{Action: do, Revision: r, Terms: a.terms, Rollback: a.rollback}
+}
+
+// keepAndThen has all members check and keep the file, and then calls next. They drop the file after a failure.
+func (a *activation) keepAndThen(ctx context.Context, next func() error) (err error) {
+	a.proposed = true
+	a.plan, err = a.propose(ctx, a.proposal(actKeep))
 	if err == nil {
-		err = a.bringIntoForce(ctx, r)
+		err = next()
 	}
 	if err != nil {
-		_, _ = a.propose(context.WithoutCancel(ctx), proposal{actDrop, r}) // What stays is in /run, and expires.
+		_, _ = a.propose(context.WithoutCancel(ctx), a.proposal(actDrop)) // What stays is in /run, and expires.
 	}
-	refusal, refused := errors.AsType[*RefusedError](err)
-	if refused {
-		err = refusal.Reason // No node has a file to correct.
-	}
-	return result, err
+	return err
 }
 
-// stamp adds the time and this node to an origin.
-func (a *activation) stamp(o confchange.Origin) confchange.Origin {
-	local, _ := a.before.Node(a.before.Local)
-	o.Time, o.Node = a.Env.Clock.Now().UTC(), local.Name
-	return o
-}
-
-// bringIntoForce takes the members, who all keep the file, through the steps.
-func (a *activation) bringIntoForce(ctx context.Context, r confchange.Revision) error {
-	a.infof("all members accept version %d; activating it, and waiting for the services", r.Version)
-	if localnode.OnCorosync(a.Env) {
+// bringIntoForce takes the members through the steps.
+func (a *activation) bringIntoForce(ctx context.Context) error {
+	if localnode.OnCorosync(a.Env) || !a.proposed {
 		return a.lead(ctx)
 	}
-	_, err := a.propose(context.WithoutCancel(ctx), proposal{actTake, r})
-	return a.settle(ctx, r, err)
+	if a.prepare != nil {
+		err := a.prepare()
+		if err != nil {
+			return err
+		}
+	}
+	_, err := a.propose(ctx, a.proposal(actTake))
+	return a.settle(ctx, err)
 }
 
 // settle waits until all members use their running configuration. earlier is the error of the step before, or nil.
-func (a *activation) settle(ctx context.Context, r confchange.Revision, earlier error) error {
-	_, err := a.propose(ctx, proposal{actSettle, r})
+func (a *activation) settle(ctx context.Context, earlier error) error {
+	_, err := a.propose(ctx, a.proposal(actSettle))
 	err = cmp.Or(earlier, err)
 	if err != nil {
-		return &IncompleteError{Version: r.Version, Reason: err}
+		return &IncompleteError{Version: a.conf.Version, Reason: err}
 	}
 	return nil
 }
@@ -240,8 +292,15 @@ func (n *Node) receiveProposal(ctx context.Context, request []byte) (plan confch
 		plan.KnowsNewWords = unreadable == nil && config.Decode(doc).NewWord() != ""
 		return plan, err
 	case actDrop:
-		n.dropNext()
+		n.withdraw(p.Version)
 		return plan, nil
+	case actEnd:
+		n.record(p.Revision)
+		return plan, nil
+	case actSecret:
+		return plan, revision.Amend(n.Env.FS, p.Version, func(r *confchange.Revision) {
+			r.Secrets = append(r.Secrets[max(0, len(r.Secrets)+1-revision.Most):], p.Origin)
+		})
 	case actTake, actSettle:
 		if p.Action == actSettle || !localnode.OnCorosync(n.Env) {
 			return plan, n.stepAlone(ctx, p)
@@ -281,13 +340,18 @@ func (n *Node) checkProposal(ctx context.Context, p proposal, file []byte) (plan
 		return plan, err
 	}
 	defer release()
-	if n.hasPendingEdit(running, doc) {
+	if !p.Rollback && n.hasPendingEdit(running, doc) {
 		return plan, ErrPendingEdit
 	}
 	if p.Action == actCheck {
 		return plan, nil
 	}
-	return plan, n.saveNext(config.Decode(doc), revision.Announcement{Revision: p.Revision, Proposed: true})
+	next := config.Decode(doc)
+	err = n.saveNext(next, revision.Announcement{Revision: p.Revision, Proposed: true})
+	if err != nil {
+		return plan, err
+	}
+	return plan, n.agree(ctx, next, plan.Steps, p.Origin, p.Terms)
 }
 
 // hasPendingEdit reports whether next would replace something in cluster.conf that was never in force.
@@ -308,7 +372,7 @@ func (n *Node) stepAlone(ctx context.Context, p proposal) error {
 		return err
 	}
 	if p.Action == actSettle {
-		return await(ctx, n.Env.Clock, func() string { return n.unsettled(ctx, running) })
+		return n.awaitSettled(ctx, running)
 	}
 	next, err := n.load(NextPath, "checked configuration")
 	if err != nil {

@@ -1,13 +1,16 @@
-// Package rollout is how a cluster.conf reaches all nodes and comes into force. Every command and daemon that
-// does a part of that calls this package; see docs/adr/0062 and docs/adr/0081.
+// Package rollout is how the configuration of a cluster changes. Every command and daemon that does a part of that calls
+// this package; see docs/adr/0062, docs/adr/0081 and docs/adr/0115.
 //
-// A change goes through three stages:
+// A change is one transaction, which a daemon leads (Node.Lead):
 //
-//  1. Check. Each node says what its running cluster makes of the file: Node.Plan here, CheckOn for other nodes.
-//  2. Store. If no node refuses, each writes it as its cluster.conf: Node.Store here, StoreOn for other nodes.
-//  3. Activate. One member leads all members through the steps of the plan: Node.Activate here, ActivateOn for
-//     a machine outside the cluster. Each member does its part in Node.Step.
+//  1. Plan. Each member says what its running cluster makes of the file: Node.Plan.
+//  2. Preflight. The nodes try the resources and the fence devices that change: Safeguards.
+//  3. Activate. The leader takes all members through the steps of the plan. Each does its part in Node.Step.
+//  4. Verify. The services that ran before must run again. If one does not, the old file is activated once more.
 //
-// Node.Send is stages 1 and 2 from a node. It uses the members' channel where it can, and a Transport otherwise.
-// A node that was down meanwhile fetches the file before its corosync starts: Node.PrepareBoot.
+// Each member keeps a Pending record meanwhile, and finishes the change if the leader is gone: Node.Supervise.
+//
+// There are three entries. Node.Apply takes a file that no node has. Node.Activate takes the one that the commands of
+// RHEL 6 have stored on the nodes beforehand, with Node.Store, Node.Send, or CheckOn and StoreOn. Node.ChangeSecret
+// takes a secret. A node that was down meanwhile fetches the file before its corosync starts: Node.PrepareBoot.
 package rollout

@@ -36,7 +36,44 @@ var (
 	ErrOutdated = errors.New("somebody else has changed the configuration meanwhile")
 	// ErrPendingEdit means that Apply would replace an edit of a node's cluster.conf, which would be lost.
 	ErrPendingEdit = errors.New("has an edit of cluster.conf that is not in force")
+	// ErrInterrupted means that the caller has stopped waiting.
+	ErrInterrupted = errors.New("interrupted; " + goesOn)
 )
+
+const goesOn = `the cluster finishes a change that it has begun, and takes it back if a service does not start: ` +
+	`"haobox config history" has the result, and "haobox config undo" takes back one that has worked`
+
+// codes are the errors that keep their identity on the way from a daemon, by their confchange.Outcome.Code.
+var codes = map[string]error{
+	"outdated": ErrOutdated, "in force": ErrAlreadyInForce, "pending edit": ErrPendingEdit, "invalid": ErrInvalid,
+}
+
+func codeOf(err error) string {
+	for code, known := range codes {
+		if errors.Is(err, known) {
+			return code
+		}
+	}
+	return ""
+}
+
+// errorOf returns the error of an outcome, or nil.
+func errorOf(o confchange.Outcome) error {
+	if o.Error == "" {
+		return nil
+	}
+	return reportedError{o.Error, codes[o.Code]}
+}
+
+// reportedError is the error of another process. kind may be nil.
+type reportedError struct {
+	text string
+	kind error
+}
+
+func (e reportedError) Error() string { return e.text }
+
+func (e reportedError) Unwrap() error { return e.kind }
 
 // notReloading is the error of an activation that has not begun.
 func notReloading(reason error) error { return fmt.Errorf("%w, %w", errNotReloading, reason) }

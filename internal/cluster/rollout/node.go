@@ -21,17 +21,24 @@ type Node struct {
 	Daemons Daemons
 	// QuorumDisk may be nil. A running cluster then takes no file that has a quorum disk.
 	QuorumDisk QuorumDisk
+	// Safeguards may be nil. A change is then neither tried nor verified.
+	Safeguards Safeguards
 	// Interruptions describes, a line each, the services that a change restarts or stops. It may be nil.
 	Interruptions func(old, next *config.Config) []string
 	// OnStored is called when Store has written conf. previous is the time of the replaced file. It may be nil.
 	OnStored func(conf *config.Config, previous time.Time)
 }
 
+// DefaultWait bounds the wait for the services after a change. Our choice: enough for most databases.
+const DefaultWait = 5 * time.Minute
+
 // ErrDaemonNotRunning is the error of each method of Daemons if the daemon that it asks is not running.
 var ErrDaemonNotRunning = errors.New("the daemon is not running")
 
 // Daemons asks the daemons of this node. Each call has a limit of its own.
 type Daemons interface {
+	// Lead has a daemon call Node.Lead, and waits as long as that takes.
+	Lead(ctx context.Context, r confchange.Request, progress func(NoticeKind, string)) (confchange.Outcome, error)
 	// Refresh makes a daemon look for a new running configuration, and returns the version that it uses then.
 	Refresh(ctx context.Context, daemon string) (version int, err error)
 	// Changeover returns the version that rgmanager uses, or 0, and the services that have not changed over to it.
@@ -84,31 +91,6 @@ type ActivateOptions struct {
 	Origin confchange.Origin
 }
 
-// ApplyOptions are the options of Apply.
-type ApplyOptions struct {
-	// Base, unless it is 0, is the version that must be in force.
-	Base int
-	// Check stops when all members have checked the file.
-	Check bool
-	// Accepted, if it is not nil, gets a changed file that all members accept, also with Check. No other change can
-	// come in between. Its error is a refusal.
-	Accepted func(ctx context.Context, conf *config.Config) error
-	// Origin says who asks, and with which command.
-	Origin confchange.Origin
-	// Progress may be nil.
-	Progress func(Notice)
-}
-
-// Applied is the result of Apply.
-type Applied struct {
-	// Old was in force before, and New is in force afterwards, or would be. Both are nil if no cluster runs.
-	Old, New *config.Config
-	Plan     confchange.Plan
-}
-
-// Changed reports whether the file differs from the one that was in force.
-func (a Applied) Changed() bool { return a.Old != a.New }
-
 // Validation says what happens to a cluster.conf that has faults (cman_tool -D).
 type Validation int
 
@@ -143,4 +125,6 @@ const (
 	Info NoticeKind = iota
 	// Finding is a fault that names its own place: a line of a file, or a node.
 	Finding
+	// Stage tells how far the operation is. The old commands do not print it.
+	Stage
 )

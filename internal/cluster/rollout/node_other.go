@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -16,9 +17,12 @@ func (*Node) Plan(context.Context, *xmldoc.Document) (confchange.Plan, error) {
 }
 
 // Apply fails: a cluster runs only on Linux.
-func (*Node) Apply(context.Context, *xmldoc.Document, ApplyOptions) (Applied, error) {
-	return Applied{}, errors.ErrUnsupported
+func (*Node) Apply(context.Context, *xmldoc.Document, confchange.Request, func(Notice)) (confchange.Outcome, error) {
+	return confchange.Outcome{}, errors.ErrUnsupported
 }
+
+// Preflight finds nothing: a cluster runs only on Linux.
+func (*Node) Preflight(context.Context, *config.Config) Findings { return Findings{} }
 
 // Activate fails: a cluster runs only on Linux.
 func (*Node) Activate(context.Context, ActivateOptions) error { return errors.ErrUnsupported }

@@ -15,6 +15,8 @@ import (
 type operation struct {
 	*Node
 	Options
+	// sendWith, unless it is nil, sends this node's cluster.conf to the others once it has passed the preflight.
+	sendWith TransportFactory
 	// resolved caches the addresses of each name, so that one operation sees one answer.
 	resolved sync.Map
 }

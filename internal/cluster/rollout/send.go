@@ -39,6 +39,8 @@ type SendOptions struct {
 	RequireAll bool
 	// Transport reaches the hosts that the members' channel does not.
 	Transport TransportFactory
+	// Warn, unless it is nil, gets each problem of the preflight.
+	Warn func(line string)
 }
 
 // Sent is the result of Send.
@@ -83,6 +85,11 @@ func (n *Node) Send(ctx context.Context, o SendOptions) (Sent, error) {
 	unreached := errors.Join(checked.Errors...)
 	if unreached != nil && o.RequireAll {
 		return Sent{}, unreached
+	}
+	if o.Warn != nil {
+		for _, problem := range n.Preflight(ctx, conf).Problems {
+			o.Warn(Unactivatable + problem)
+		}
 	}
 	hosts = checked.Reached()
 	stored, errs := StoreOn(ctx, channelFirst{n.tellMembers(ctx, hosts, StoreTopic, text), fallback}, hosts, doc)

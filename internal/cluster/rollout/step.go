@@ -76,11 +76,17 @@ func (op *operation) checkOwn(ctx context.Context, order confchange.Order) error
 	if !bytes.Equal(op.sum(conf), order.Sum) {
 		return fmt.Errorf("its %s has version %d too, but other content; %s", op.file(), conf.Version, remedy)
 	}
-	return op.saveNext(conf, announcement(order))
+	return op.keepStored(ctx, conf, plan, order)
 }
 
-func announcement(order confchange.Order) revision.Announcement {
-	return revision.Announcement{Revision: confchange.Revision{Version: order.Version, Origin: order.Origin}}
+// keepStored keeps this node's cluster.conf for the steps that follow the check.
+func (n *Node) keepStored(ctx context.Context, conf *config.Config, plan confchange.Plan, o confchange.Order) error {
+	r := confchange.Revision{Version: o.Version, Origin: o.Origin}
+	err := n.saveNext(conf, revision.Announcement{Revision: r})
+	if err != nil {
+		return err
+	}
+	return n.agree(ctx, conf, plan.Steps, o.Origin, o.Terms)
 }
 
 // check returns what the running cluster makes of a file. invalid is the error for a file with faults.
@@ -113,6 +119,7 @@ func (op *operation) advance(ctx context.Context, order confchange.Order) error 
 		conf = running
 	}
 	if order.Step == confchange.Undo {
+		defer op.withdraw(order.Version)
 		return op.undo(ctx, local.Name, running, conf)
 	}
 	if conf == nil || conf.Version < order.Version {
@@ -126,7 +133,7 @@ func (op *operation) advance(ctx context.Context, order confchange.Order) error 
 	case confchange.StartDisk, confchange.AwaitDisk, confchange.RestartDisk:
 		return op.diskStep(ctx, order.Step, conf, status)
 	case confchange.Settle:
-		return await(ctx, op.Env.Clock, func() string { return op.unsettled(ctx, conf) })
+		return op.awaitSettled(ctx, conf)
 	}
 	return fmt.Errorf("this release of haobox does not know the step %q: update it", order.Step)
 }
@@ -208,6 +215,15 @@ func (n *Node) diskMissing(ctx context.Context, conf *config.Config, s cluster.S
 		return "the quorum disk has no master"
 	}
 	return ""
+}
+
+// awaitSettled waits until the daemons and the services of this node use conf.
+func (n *Node) awaitSettled(ctx context.Context, conf *config.Config) error {
+	err := await(ctx, n.Env.Clock, func() string { return n.unsettled(ctx, conf) })
+	if err == nil {
+		n.settled(conf.Version)
+	}
+	return err
 }
 
 // unsettled says what does not use the file yet, or returns "".

@@ -183,7 +183,8 @@ func (n *Node) OwnCluster(ctx context.Context) *config.Config {
 }
 
 // CheckEdit returns why an editor must not write doc to a file, or nil. Only this node's cluster.conf is checked.
-func (n *Node) CheckEdit(ctx context.Context, file string, doc *xmldoc.Document) error {
+// warn, unless it is nil, gets each problem of the preflight: the next edit may correct it.
+func (n *Node) CheckEdit(ctx context.Context, file string, doc *xmldoc.Document, warn func(line string)) error {
 	if path.Clean(file) != n.file() && !sameFile(n.Env.FS, file, n.file()) {
 		return nil
 	}
@@ -192,8 +193,16 @@ func (n *Node) CheckEdit(ctx context.Context, file string, doc *xmldoc.Document)
 	if err != nil {
 		return fmt.Errorf("nothing was changed, because the running cluster cannot take it: %w", err)
 	}
+	if warn != nil {
+		for _, problem := range n.Preflight(ctx, config.Decode(doc)).Problems {
+			warn(Unactivatable + problem)
+		}
+	}
 	return n.checkNoProposal()
 }
+
+// Unactivatable goes before each problem of the preflight in a command that only stores the file.
+const Unactivatable = "warning: this cannot be activated as it is: "
 
 func sameFile(files platform.FS, a, b string) bool {
 	x, errA := files.Stat(a)

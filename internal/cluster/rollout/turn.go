@@ -6,6 +6,7 @@ package rollout
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -19,11 +20,54 @@ import (
 // turnGroup is the group of the engine in which a process is alone while it has the turn.
 const turnGroup = "haobox:turn"
 
-// takeTurn waits until no other process of the cluster activates a configuration, and keeps the others waiting until
-// release is called or this process ends. All members see the joins of a group in the same order, so of two that
-// join, at least one finds the other there. That one leaves, and tries again. The caller has the lead.
-func (op *operation) takeTurn(ctx context.Context) (release func(), err error) {
-	e, err := op.openEngine(ctx)
+// errTurnTaken is the answer to somebody who does not wait for the turn.
+var errTurnTaken = errors.New("another change is under way")
+
+// leading holds a value while this process has the turn, or asks for it.
+var leading = make(chan struct{}, 1)
+
+// AwaitActivation waits until this process leads no change, or ctx ends. A daemon calls it before it ends, so that the
+// other members need not finish the change.
+func AwaitActivation(ctx context.Context) error {
+	select {
+	case leading <- struct{}{}:
+		<-leading
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("a change is under way on this node: %w", ctx.Err())
+	}
+}
+
+// takeTurn keeps all others in the cluster from changing the configuration until release is called or this process
+// ends. If it is somebody else's turn, it waits, or without wait returns errTurnTaken.
+func (op *operation) takeTurn(ctx context.Context, wait bool) (release func(), err error) {
+	select {
+	case leading <- struct{}{}:
+	default:
+		if !wait {
+			return nil, errTurnTaken
+		}
+		op.infof("waiting for a change that is under way on this node")
+		limited, cancel := context.WithTimeout(ctx, queueLimit)
+		defer cancel()
+		select {
+		case leading <- struct{}{}:
+		case <-limited.Done():
+			return nil, fmt.Errorf("wait for the change that is under way on this node: %w", limited.Err())
+		}
+	}
+	leave, err := op.joinAlone(ctx, wait)
+	if err != nil {
+		<-leading
+		return nil, err
+	}
+	return func() { leave(); <-leading }, nil
+}
+
+// joinAlone makes this process the only member of turnGroup. All members see the joins of a group in the same order, so
+// of two that join, at least one finds the other there. That one leaves, and tries again.
+func (op *operation) joinAlone(ctx context.Context, wait bool) (leave func(), err error) {
+	e, err := op.openEngine(context.WithoutCancel(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -41,6 +85,9 @@ func (op *operation) takeTurn(ctx context.Context) (release func(), err error) {
 		if err == nil && other < 0 {
 			leave := caller.Stay()
 			return func() { leave(); e.Close() }, nil
+		}
+		if err == nil && !wait {
+			err = errTurnTaken
 		}
 		if err == nil {
 			where := nodeName(ctx, e, caller.Members[other].Node)

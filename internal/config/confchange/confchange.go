@@ -75,6 +75,8 @@ type Plan struct {
 	Differences []Difference `json:"differences,omitempty"`
 	// Steps follow Check. They must not be done if Err is not nil.
 	Steps []Step `json:"steps,omitempty"`
+	// Problems are those of the preflight. They are filled in only for a client of ricci that asks for them.
+	Problems []string `json:"problems,omitempty"`
 	// KnowsNewWords is set if the file has a config.Config.NewWord. So it is missing in the plan of release 0.1.0.
 	KnowsNewWords bool `json:"knows_new_words,omitempty"`
 }

@@ -11,6 +11,8 @@ type Order struct {
 	Sum []byte `json:"sum,omitempty"`
 	// Origin says who activates the file. Only Check uses it.
 	Origin Origin `json:"origin,omitzero"`
+	// Terms is nil unless the step is Check.
+	Terms *Terms `json:"terms,omitempty"`
 	// Unchecked lets an invalid file pass (cman_tool -D).
 	Unchecked bool `json:"unchecked,omitempty"`
 	// Limit bounds the step.

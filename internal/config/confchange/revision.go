@@ -10,6 +10,8 @@ type Origin struct {
 	Node string `json:"node,omitempty"`
 	// Command is what the person has run, without secrets.
 	Command string `json:"command,omitempty"`
+	// Forced says that the person wanted the change whatever the preflight finds, and without a rollback.
+	Forced bool `json:"forced,omitempty"`
 }
 
 // Revision is a version of the configuration that has been in force.
@@ -20,4 +22,10 @@ type Revision struct {
 	// From is the config_version of the file from which it was made, or 0.
 	From int `json:"from,omitempty"`
 	Origin
+	// Result is "" unless the services did not all run with this version. It then says why, and what was done.
+	Result string `json:"result,omitempty"`
+	// RolledBack says that the next version has taken this one back.
+	RolledBack bool `json:"rolled_back,omitempty"`
+	// Secrets are the changes of named secrets while this version was in force, the oldest first.
+	Secrets []Origin `json:"secrets,omitempty"`
 }

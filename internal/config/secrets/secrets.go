@@ -25,6 +25,8 @@ const (
 	Dir = "/etc/cluster/secrets"
 	// Prefix begins a value in cluster.conf that names a secret.
 	Prefix = "secret:"
+	// Unknown stands in a file that is only checked for the value of a secret that no node has yet. No device gets it.
+	Unknown = "the-secret-comes-back"
 	// MaxValue is the longest value in bytes: half of what a fence agent gets in all (fenced(8)).
 	MaxValue = 2048
 	// maxName is the longest name in bytes. Ours.
@@ -149,6 +151,10 @@ type Change struct {
 	Name   string `json:"name,omitempty"`
 	Value  string `json:"value,omitempty"`
 	Remove bool   `json:"remove,omitempty"`
+	// By is who asks, for the history. Force keeps a value that a fence device refuses. Both travel beside the JSON,
+	// because release 0.1.0 refuses keys that it does not know.
+	By    string `json:"-"`
+	Force bool   `json:"-"`
 }
 
 // Apply makes a change on this node. It wins over all that the node has, whatever the clock

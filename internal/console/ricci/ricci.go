@@ -46,6 +46,10 @@ const Replaces = "replaces"
 // version for the same cluster. Who sends a file to all nodes may have been away.
 const KeepNewer = "keep_newer"
 
+// Force is a boolean of set_cluster_version and of set_cluster.conf: the file comes into force whatever the preflight
+// finds, and is not rolled back.
+const Force = "force"
+
 // ChangeCluster is a third one, a boolean: a person wants this node to take the file of another cluster.
 const ChangeCluster = "change_cluster"
 

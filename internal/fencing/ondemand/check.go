@@ -125,7 +125,7 @@ func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (
 	wasMember := c.isMember(ctx, n)
 	entries := runner.Runner{Env: c.env, Passwords: &c.passwords}.RunAll(ctx, run, actions).Result.Entries
 	proof := method.ProofOfStatus(c.conf, n, entries, wasMember && c.isMember(ctx, n))
-	result := MethodResult{Node: n.Name, Method: number, Failed: !proof.Works()}
+	result := MethodResult{Node: n.Name, Method: number, Failed: !proof.Works(), Refused: proof.Failure() != nil}
 	for i, e := range entries {
 		if proof.Answers[i].Outcome == api.OutcomeWorks {
 			continue

@@ -25,6 +25,8 @@ type MethodResult struct {
 	Skipped bool
 	// Failed says that the method would not fence the node.
 	Failed bool
+	// Refused says that a device has failed, and is not merely one that cannot be asked.
+	Refused bool
 	// Faults are the devices that did not work.
 	Faults []DeviceFault
 }

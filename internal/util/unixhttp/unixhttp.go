@@ -217,26 +217,34 @@ func refusal(method, path string, status int, text []byte) *Error {
 	return &Error{Status: status, Text: e.Error}
 }
 
+// newRequest returns a request whose body is in as JSON, or empty if in is nil.
+func newRequest(ctx context.Context, method, path string, in any) (*http.Request, error) {
+	var body io.Reader
+	if in != nil {
+		text, err := json.Marshal(in)
+		if err != nil {
+			return nil, err
+		}
+		body = bytes.NewReader(text)
+	}
+	// The host is not used: Dial knows where to.
+	req, err := http.NewRequestWithContext(ctx, method, "http://daemon"+path, body)
+	if err == nil {
+		req.Close = true
+	}
+	return req, err
+}
+
 // Do sends in as JSON, if it is not nil, and decodes the answer into out, if
 // that is not nil. A *[]byte gets the answer as it is. An answer of the daemon that
 // is an error is an *Error.
 func (c *Client) Do(ctx context.Context, method, path string, in, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, c.limit())
 	defer cancel()
-	var body io.Reader
-	if in != nil {
-		text, err := json.Marshal(in)
-		if err != nil {
-			return err
-		}
-		body = bytes.NewReader(text)
-	}
-	// The host is not used: Dial knows where to.
-	req, err := http.NewRequestWithContext(ctx, method, "http://daemon"+path, body)
+	req, err := newRequest(ctx, method, path, in)
 	if err != nil {
 		return err
 	}
-	req.Close = true
 	conn, err := c.Dial(ctx)
 	if err != nil {
 		return err
@@ -283,21 +291,25 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 	return nil
 }
 
-// maxLine bounds a line of a stream: our choice.
-const maxLine = 1 << 20
+// maxLine bounds a line of a stream. Our choice: two of the largest cluster.conf fit, in base64.
+const maxLine = 24 << 20
 
 // Lines requests path, whose answer is a stream of JSON objects, one a line,
 // and calls each with every line until the daemon ends the stream, each gives
 // an error, or ctx is done. Limit bounds only the time until the answer
 // begins: a stream may be silent for days.
 func (c *Client) Lines(ctx context.Context, path string, each func(line []byte) error) error {
+	return c.Exchange(ctx, "GET", path, nil, each)
+}
+
+// Exchange is Lines for any method. It sends in as JSON, if it is not nil.
+func (c *Client) Exchange(ctx context.Context, method, path string, in any, each func(line []byte) error) error {
 	begin, cancel := context.WithTimeout(ctx, c.limit())
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, "GET", "http://daemon"+path, nil)
+	req, err := newRequest(ctx, method, path, in)
 	if err != nil {
 		return err
 	}
-	req.Close = true
 	conn, err := c.Dial(begin)
 	if err != nil {
 		return err
@@ -328,7 +340,7 @@ func (c *Client) Lines(ctx context.Context, path string, each func(line []byte) 
 	}
 	if resp.StatusCode >= 400 {
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, maxBody))
-		return refusal("GET", path, resp.StatusCode, text)
+		return refusal(method, path, resp.StatusCode, text)
 	}
 	lines := bufio.NewScanner(resp.Body)
 	lines.Buffer(nil, maxLine)

@@ -37,7 +37,9 @@ const (
 // a certificate that somebody has checked. The key also lets the client in. Without it, a
 // node that does not know the client's certificate wants the password of its user ricci, once.
 type Dialer struct {
-	Env platform.Env
+	// Force makes Activate go on whatever the preflight finds.
+	Force bool
+	Env   platform.Env
 	// Dir has cacert.pem and privkey.pem, the client's certificate; "" is ~/.ccs,
 	// where they are made if they are missing.
 	Dir string

@@ -16,8 +16,8 @@ import (
 )
 
 // Check returns what the cluster that runs on the node makes of a file. It changes nothing.
-func (s *Session) Check(doc *xmldoc.Document) (p confchange.Plan, err error) {
-	a, err := s.do(callLimit, checkRequest(doc))
+func (s *Session) Check(doc *xmldoc.Document, more ...ricci.Var) (p confchange.Plan, err error) {
+	a, err := s.do(callLimit, ricci.Run(Module, CheckConf, append(more, ricci.XML("cluster.conf", doc.Root))...))
 	if err == nil {
 		p, err = budgets[CheckConf].plan(a.Batch)
 	}
@@ -25,6 +25,15 @@ func (s *Session) Check(doc *xmldoc.Document) (p confchange.Plan, err error) {
 		return p, fmt.Errorf("ask ricci on %s to check the file: %w", s.Host, err)
 	}
 	return p, nil
+}
+
+// WithPreflight is a boolean of CheckConf that asks for confchange.Plan.Problems.
+const WithPreflight = "preflight"
+
+// Preflight returns why the services or the fence devices of a file would not work in the running cluster.
+func (s *Session) Preflight(doc *xmldoc.Document) (problems []string, err error) {
+	plan, err := s.Check(doc, ricci.Bool(WithPreflight, true))
+	return plan.Problems, err
 }
 
 // NodeTransport returns how a node reaches the others through their ricci. certs is the folder of the certificate
@@ -57,7 +66,11 @@ func (d *Dialer) Store(ctx context.Context, host string, doc *xmldoc.Document) e
 // Activate has a host activate the version that it has stored. It makes Dialer a rollout.Activator.
 func (d *Dialer) Activate(ctx context.Context, host string, version int) (everywhere bool, err error) {
 	err = d.With(ctx, host, func(s *Session) error {
-		vars, err := s.Call("set_cluster_version", ricci.Int("version", version))
+		in := []ricci.Var{ricci.Int("version", version)}
+		if d.Force {
+			in = append(in, ricci.Bool(ricci.Force, true))
+		}
+		vars, err := s.Call("set_cluster_version", in...)
 		everywhere, _ = vars.Bool(Everywhere)
 		return err
 	})

@@ -64,7 +64,7 @@ const (
 func functions() []function {
 	return append([]function{
 		{"cluster", "get_cluster.conf", readOnly, shortLimit, (*Worker).getConf},
-		{"cluster", "set_cluster.conf", idempotent, 5 * time.Minute, (*Worker).setConf},
+		{"cluster", "set_cluster.conf", idempotent, serviceLimit, (*Worker).setConf},
 		{"cluster", "set_cluster_version", idempotent, serviceLimit, (*Worker).setVersion},
 		{"cluster", "status", readOnly, shortLimit, (*Worker).clusterStatus},
 		{"cluster", "start_node", idempotent, serviceLimit, (*Worker).startNode},
@@ -220,7 +220,8 @@ func (w *Worker) setConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 		return nil, err
 	}
 	if propagate, _ := in.Bool("propagate"); propagate {
-		return nil, w.activate(ctx, doc)
+		_, err = w.activate(ctx, doc, in)
+		return nil, err
 	}
 	return nil, nil
 }
@@ -254,25 +255,44 @@ func (w *Worker) setVersion(ctx context.Context, in ricci.Vars) (ricci.Vars, err
 	if conf.Version != n {
 		return nil, fmt.Errorf("this node has version %d of cluster.conf, not %d", conf.Version, n)
 	}
-	return ricci.Vars{ricci.Bool(client.Everywhere, !w.Embedded)}, w.activate(ctx, conf.Doc)
+	everywhere, err := w.activate(ctx, conf.Doc, in)
+	return ricci.Vars{ricci.Bool(client.Everywhere, everywhere)}, err
 }
 
-// activate has the cluster use doc, which is this node's cluster.conf. It succeeds if that is so already.
-func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document) error {
+// activate has the cluster use doc, which is this node's cluster.conf. It succeeds if that is so already. everywhere is
+// false if only this node has taken the file.
+func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document, in ricci.Vars) (everywhere bool, err error) {
 	origin := originOf(ctx)
+	origin.Forced, _ = in.Bool(ricci.Force)
 	if w.Embedded {
-		origin.Time = w.Env.Clock.Now().UTC()
-		r := confchange.Revision{Version: config.Decode(doc).Version, Origin: origin}
-		_ = revision.Announce(w.Env.FS, revision.Announcement{Revision: r}) // It is only for the history.
-		defer revision.Withdraw(w.Env.FS)
-		daemons := w.daemons(QuestionLimit)
-		return cmp.Or(daemons.Reload(ctx, api.Fenced), daemons.Reload(ctx, api.RGManager))
+		return w.activateEmbedded(ctx, doc, origin)
 	}
-	err := w.Rollout.Activate(ctx, rollout.ActivateOptions{Origin: origin})
+	err = w.Rollout.Activate(ctx, rollout.ActivateOptions{Origin: origin})
 	if err == nil || errors.Is(err, rollout.ErrAlreadyInForce) && w.runs(doc) {
-		return nil
+		return true, nil
 	}
-	return asCommand("cman_tool", err)
+	return true, asCommand("cman_tool", err)
+}
+
+// activateEmbedded is activate for the embedded engine, whose daemons take no orders. If its members cannot talk to each
+// other, as without a key or without fenced, each node reloads by itself.
+func (w *Worker) activateEmbedded(
+	ctx context.Context, doc *xmldoc.Document, origin confchange.Origin,
+) (everywhere bool, err error) {
+	version := config.Decode(doc).Version
+	running, err := config.Load(w.Env.FS, config.RunningPath)
+	if err == nil && running.Version < version {
+		outcome, err := w.Rollout.Apply(ctx, doc, confchange.Request{Base: running.Version, Origin: origin}, nil)
+		if outcome.Activated || outcome.Problems != nil {
+			return true, err
+		}
+	}
+	origin.Time = w.Env.Clock.Now().UTC()
+	r := confchange.Revision{Version: version, Origin: origin}
+	_ = revision.Announce(w.Env.FS, revision.Announcement{Revision: r}) // It is only for the history.
+	defer revision.Withdraw(w.Env.FS)
+	daemons := w.daemons(QuestionLimit)
+	return false, cmp.Or(daemons.Reload(ctx, api.Fenced), daemons.Reload(ctx, api.RGManager))
 }
 
 // runs reports whether doc is the running configuration of this node.

@@ -129,6 +129,10 @@ func (w *Worker) checkConf(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 	if err != nil {
 		return nil, err
 	}
+	wanted, _ := in.Bool(client.WithPreflight)
+	if wanted && len(plan.Differences) > 0 {
+		plan.Problems = w.Rollout.Preflight(ctx, config.Decode(doc)).Problems
+	}
 	return asJSON(plan)
 }
 

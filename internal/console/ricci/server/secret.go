@@ -15,7 +15,9 @@ func (w *Worker) setSecret(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 	if err := secrets.CheckName(c.Name); err != nil {
 		return nil, err
 	}
-	s, err := w.daemons(QuestionLimit).ChangeSecret(ctx, c)
+	c.By = originOf(ctx).By
+	c.Force, _ = in.Bool(ricci.Force)
+	s, err := w.daemons(shortLimit).ChangeSecret(ctx, c)
 	if err != nil {
 		return nil, err
 	}

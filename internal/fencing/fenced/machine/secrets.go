@@ -84,7 +84,7 @@ func (m *machine) shareSecrets() {
 	} else {
 		m.After(firstSyncLimit, fresh)
 	}
-	m.d.HandleFunc("POST /v1/secrets", unixhttp.Take(m.changeSecret))
+	m.d.HandleFunc("POST /v1/secrets", unixhttp.Answer(m.changeSecret))
 	m.d.OnReload(func(*config.Config) { m.secrets.request() })
 	m.secrets.request()
 	go func() {
@@ -219,19 +219,32 @@ func (m *machine) takeSecrets(_ context.Context, _ string, payload []byte) ([]by
 }
 
 // changeSecret serves "haobox secret" and ricci. Without a change, it only says who has what.
-func (m *machine) changeSecret(ctx context.Context, c *secrets.Change) (any, error) {
-	s, err := m.exchangeSecrets(ctx) // The change must be newer than all that the members have.
+func (m *machine) changeSecret(r *http.Request) (any, error) {
+	var c secrets.Change
+	err := unixhttp.Read(r, &c)
 	if err != nil {
-		return nil, unixhttp.Refuse(http.StatusConflict, err)
+		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
-	if *c == (secrets.Change{}) {
-		return s, nil
+	ctx := r.Context()
+	s, err := m.exchangeSecrets(ctx) // The change must be newer than all that the members have.
+	if err != nil || c == (secrets.Change{}) {
+		return s, unixhttp.Refuse(http.StatusConflict, err)
 	}
+	c.By, c.Force = r.URL.Query().Get("by"), r.URL.Query().Get("force") == "true"
+	err = m.d.ChangeSecret(ctx, c, func() (err error) {
+		s, err = m.commitSecret(context.WithoutCancel(ctx), c)
+		return err
+	})
+	return s, unixhttp.Refuse(http.StatusConflict, err)
+}
+
+// commitSecret makes a change on this node, and gives it to the members.
+func (m *machine) commitSecret(ctx context.Context, c secrets.Change) (s secrets.Survey, err error) {
 	m.secrets.files.Lock()
-	err = secrets.Apply(m.d.Env.FS, m.Now(), *c, daemon.UsedSecrets(m.d.Env))
+	err = secrets.Apply(m.d.Env.FS, m.Now(), c, daemon.UsedSecrets(m.d.Env))
 	m.secrets.files.Unlock()
 	if err != nil {
-		return nil, unixhttp.Refuse(http.StatusConflict, err)
+		return s, err
 	}
 	m.secretChanged(c.Name, "on this node")
 	s, err = m.exchangeSecrets(ctx)
@@ -239,7 +252,7 @@ func (m *machine) changeSecret(ctx context.Context, c *secrets.Change) (any, err
 		m.secrets.request()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("only this node has the change so far: %w", err)
+		return s, fmt.Errorf("only this node has the change so far: %w", err)
 	}
 	return s, nil
 }

@@ -24,6 +24,7 @@ type ChannelUser interface {
 
 // hearMembers serves the members' channel until the daemon ends.
 func (m *machine) hearMembers() {
+	m.d.ServeChanges()
 	topics := map[string]channel.Handler{
 		rollout.CheckTopic:   m.d.FileHandler(rollout.CheckTopic),
 		rollout.StoreTopic:   m.d.FileHandler(rollout.StoreTopic),

@@ -50,6 +50,11 @@ func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 	if a.ProvenOffOwner != "" {
 		j.Environ = append(j.Environ, agents.OffVariable+"="+a.ProvenOffOwner)
 	}
+	var status *runner.Job
+	if j.Action == "start" && j.Type == "script" {
+		status = new(runner.FromCall(resource.Call{Node: a.Call.Node, Action: "status", Copy: a.Call.Copy,
+			Timeout: statusLimit, Enforced: true}, resource.AgentDir))
+	}
 	return func(ended func(executor.AgentEnded)) (kill func()) {
 		ctx, cancel := context.WithCancel(m.runs.ctx)
 		done := func() {}
@@ -62,7 +67,7 @@ func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 				m.d.Loop.Post(func() { done(); m.Requeue(a.ID) })
 				return
 			}
-			res := m.runs.runner.Run(ctx, j)
+			res := m.runAgent(ctx, a.Service, j, status)
 			m.d.Loop.Post(func() {
 				done()
 				m.metrics.observeAgent(j.Type, j.Action, res)

@@ -52,6 +52,7 @@ type machine struct {
 	engine   cluster.Engine
 	rules    resource.Rules
 	runs     agentRuns
+	change   unverifiedChange
 	watch    *resourceWatch
 	surveys  surveys
 	lvs      lvsBackup

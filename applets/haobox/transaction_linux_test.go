@@ -1,0 +1,186 @@
+package haobox
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/haobox/haobox/internal/util/cmdtest"
+)
+
+// testScript notes each start. Its name says what goes wrong: "late" fails once the file /go exists.
+const testScript = `#!/bin/sh
+on=$HAOBOX_ROOT/${0##*/}.on
+case ${0##*/}.$1 in
+late.start) echo >>$HAOBOX_ROOT/tried; until [ -e $HAOBOX_ROOT/go ]; do sleep 0.05; done; echo out of order; exit 1 ;;
+dies.start) ;;
+*.start) : >$on ;;
+*.stop) rm -f $on ;;
+*.status) test -e $on ;;
+esac
+`
+
+const threeToChange = `<cluster name="c" config_version="1">
+<fence_daemon clean_start="1" fence_race="none"/>
+<clusternodes>%s</clusternodes>
+<fencedevices><fencedevice name="d" agent="fence_test" passwd="secret:fence"/></fencedevices>
+<rm><failoverdomains><failoverdomain name="n2" ordered="1">
+<failoverdomainnode name="n2" priority="1"/><failoverdomainnode name="n3" priority="2"/>
+</failoverdomain></failoverdomains>
+<service name="web" domain="n2"><script name="web" file="/good"/></service>
+<service name="off" autostart="0"/></rm>
+</cluster>
+`
+
+// fenceAgent knows one password.
+const fenceAgent = `#!/bin/sh
+grep -qx 'passw[or]*d=right' || { echo wrong password; exit 1; }
+`
+
+// threeNodes is a cluster whose service runs on n2. n3 has the hub of the engine.
+type threeNodes struct {
+	conf       string
+	n1, n2, n3 changeable
+	// first are the daemons of n1.
+	first []*cmdtest.Daemon
+}
+
+func startThree(t *testing.T) (c threeNodes) {
+	t.Helper()
+	var entries string
+	for i := 1; i <= 3; i++ {
+		entries += fmt.Sprintf(`<clusternode name="n%d" nodeid="%[1]d"><fence><method name="m">`+
+			`<device name="d" port="n%[1]d"/></method></fence></clusternode>`, i)
+	}
+	c.conf = fmt.Sprintf(threeToChange, entries)
+	nodes := cmdtest.Nodes(t, c.conf, "n3", "n2", "n1")
+	for _, n := range nodes {
+		n.Vars["USER"] = "fred"
+		n.Write("/etc/corosync/authkey", key)
+		err := os.Chmod(filepath.Join(n.Root, "/etc/corosync/authkey"), 0o400)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.Write("/etc/cluster/secrets/fence", "right")
+		n.Write("/usr/sbin/fence_test", fenceAgent)
+		for _, name := range []string{"/good", "/late", "/dies"} {
+			n.Write(name, strings.ReplaceAll(testScript, "$HAOBOX_ROOT", n.Root))
+		}
+		c.first = []*cmdtest.Daemon{n.Start("fenced", "-D", "--join")}
+	}
+	nodes[0].Await("wait state none members 1 2 3", "fence_tool", "ls")
+	nodes[1].Start("rgmanager", "-f")
+	nodes[0].Start("rgmanager", "-f")
+	c.first = append(c.first, nodes[2].Start("rgmanager", "-f"))
+	c.n3, c.n2, c.n1 = changeable{nodes[0], t}, changeable{nodes[1], t}, changeable{nodes[2], t}
+	c.n1.Await("service:web n2 started", "clustat", "-s", "web")
+	c.n3.Await("service:web n2 started", "clustat", "-s", "web")
+	return c
+}
+
+// applyLate begins to give the service a script that fails, and returns when that has been called.
+func (c threeNodes) applyLate(t *testing.T) (signal func(syscall.Signal), wait func() string) {
+	t.Helper()
+	var out strings.Builder
+	cmd := c.n1.Command("haobox", "apply", "-")
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(strings.Replace(c.conf, "/good", "/late", 1)), &out, &out
+	err := cmd.Start()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Process.Kill() }) // It has mostly ended.
+	cmdtest.Eventually(t, func() error { _, err := os.Stat(c.n2.Root + "/tried"); return err })
+	return func(s syscall.Signal) { _ = cmd.Process.Signal(s) }, func() string {
+		if cmd.Wait() == nil {
+			t.Errorf("apply has the status 0:\n%s", &out)
+		}
+		return out.String()
+	}
+}
+
+// awaitRollback lets the start fail, and checks that the service runs as before.
+func (c threeNodes) awaitRollback(t *testing.T) {
+	t.Helper()
+	c.n2.Write("/go", "")
+	c.n3.Await("rolled back", "haobox", "config", "history")
+	c.n3.run(0, "", "config history", "web does not start with the change", "out of order", "(taken back)")
+	c.n3.Await("started", "clustat", "-s", "web")
+	if got := inForce(c.n2, c.n3); !strings.Contains(got, "/good") || !strings.Contains(got, `version="3"`) {
+		t.Errorf("after the rollback:\n%s", got)
+	}
+}
+
+func TestTransaction_RollsBack(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	_, wait := c.applyLate(t)
+	c.awaitRollback(t)
+	if out := wait(); !strings.Contains(out, "it runs on n2 again, with its old settings") {
+		t.Errorf("apply says:\n%s", out)
+	}
+	if tried := c.n1.read("/tried") + c.n2.read("/tried") + c.n3.read("/tried"); tried != "\n" {
+		t.Errorf("the clients have waited for %d failed starts, want one", len(tried))
+	}
+	// The file of version 1 is not outdated by that. A start that does not last is no start.
+	c.n1.run(1, strings.Replace(c.conf, "/good", "/dies", 1), "apply -", "its status check fails", "runs on n2 again")
+	// A service that waits for one that is stopped has not failed, but is down all the same.
+	c.n1.run(1, "", "service set web depend=service:off --yes", "web does not start with the change", "again")
+	c.n1.run(1, "", "config undo --yes", "no configuration from before version 1")
+	for _, n := range []changeable{c.n1, c.n3} {
+		n.Write("/go", "")
+	}
+	added := strings.Replace(c.conf, "</rm>", `<service name="new"><script name="new" file="/late"/></service></rm>`, 1)
+	c.n1.run(1, added, "apply -", "the new service new does not start", "version 8 is in force")
+	c.n1.run(0, strings.Replace(c.conf, "/good", "/late", 1), "apply - --overwrite --force", "because it was forced")
+	c.n3.run(0, "", "config history", "(forced); web does not run")
+}
+
+func TestTransaction_OutlivesItsClient(t *testing.T) {
+	t.Parallel()
+	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGSTOP} {
+		t.Run(sig.String(), func(t *testing.T) {
+			t.Parallel()
+			c := startThree(t)
+			signal, wait := c.applyLate(t)
+			signal(sig)
+			if sig == syscall.SIGINT {
+				if out := wait(); !strings.Contains(out, "interrupted; the cluster finishes") {
+					t.Errorf("apply says:\n%s", out)
+				}
+			}
+			c.awaitRollback(t)
+		})
+	}
+}
+
+func TestTransaction_OutlivesItsLeader(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	_, wait := c.applyLate(t)
+	for _, d := range c.first {
+		d.Signal(syscall.SIGKILL)
+	}
+	if out := wait(); !strings.Contains(out, "haobox config history") {
+		t.Errorf("apply says:\n%s", out)
+	}
+	c.awaitRollback(t)
+}
+
+func TestTransaction_TriesSecrets(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	c.n1.run(1, "S3CRET\n", "secret set fence", "keeps its value", "cannot be fenced", "wrong password", "--force")
+	if got := c.n1.read("/etc/cluster/secrets/fence") + c.n2.read("/etc/cluster/secrets/fence"); got != "rightright" {
+		t.Errorf("the nodes have %q", got)
+	}
+	c.n1.run(0, "S3CRET\n", "secret set other")
+	c.n1.run(1, strings.Replace(c.conf, "secret:fence", "secret:other", 1), "apply -", "cannot be fenced")
+	c.n1.run(0, "S3CRET\n", "secret set fence --force", "fence is set on")
+	// A device that fails already stands in the way of nothing else.
+	c.n1.run(0, strings.Replace(c.conf, `port="n1"`, `port="n1" delay="5"`, 1), "apply -", "changed: version 2")
+	c.n2.run(0, "right\n", "secret set fence")
+	c.n3.run(0, "", "config history", "fred  n2  haobox secret set fence\n2 ", "haobox secret set fence (forced)")
+}

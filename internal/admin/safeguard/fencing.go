@@ -1,0 +1,121 @@
+//go:build linux
+
+package safeguard
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// tryFenceDevices asks the devices whose arguments or secret change for the status of their nodes. It stops at the first
+// that fails, so that a wrong password is sent only once. The failure is a warning if the node is no member: its guest
+// may not exist now.
+func tryFenceDevices(ctx context.Context, env platform.Env, c rollout.Candidate) (problems, warnings []string) {
+	conf := changedMethods(c)
+	nodes := slices.DeleteFunc(slices.Clone(conf.Nodes), func(n config.Node) bool { return n.Methods == nil })
+	if len(nodes) == 0 || !conf.FenceDaemon.Prove {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, ondemand.CheckLimit)
+	defer cancel()
+	domain, _ := api.NewClient(env.FS).FenceDomain(ctx) // Without fenced, no node is known to be a member.
+	checker := ondemand.NewChecker(env, conf, ondemand.CheckOptions{Trial: true, Drivers: hypervisor.Drivers()})
+	for _, member := range []bool{true, false} {
+		for _, node := range nodes {
+			isMember := func(x api.DomainNode) bool { return x.Name == node.Name && x.Member }
+			if slices.ContainsFunc(domain.Nodes, isMember) != member {
+				continue
+			}
+			fault := tryNode(ctx, checker, conf, &node)
+			switch {
+			case fault != "" && member:
+				return []string{fault}, nil
+			case fault != "":
+				return nil, []string{fault}
+			}
+		}
+	}
+	return nil, nil
+}
+
+// tryNode returns why a method of a node would not fence it, or "". An agent that has no status is no fault.
+func tryNode(ctx context.Context, checker *ondemand.Checker, conf *config.Config, node *config.Node) (fault string) {
+	err := checker.CheckNode(ctx, node, func(r ondemand.MethodResult) {
+		if r.Refused && fault == "" {
+			why := conf.Redactor().Text(cmp.Or(r.Reason(), "its agent has failed"))
+			fault = fmt.Sprintf("%s cannot be fenced by the method %s with this change: %s; correct the device or "+
+				"its password", node.Name, node.Methods[r.Method-1].Name, why)
+		}
+	})
+	if err != nil && fault == "" {
+		return fmt.Sprintf("the fence devices of %s have not answered: %v", node.Name, err)
+	}
+	return fault
+}
+
+// changedMethods returns the new configuration with only those fence methods that have to be tried, and with the new
+// value in the place of a secret that changes.
+func changedMethods(c rollout.Candidate) *config.Config {
+	conf := config.Decode(c.New.Doc.Clone())
+	if c.Secret.Name != "" {
+		conf.Doc.Root.Walk(func(e *xmldoc.Element) {
+			for _, a := range e.Attrs {
+				if a.Value == secrets.Prefix+c.Secret.Name {
+					e.SetAttr(a.Name, c.Secret.Value)
+				}
+			}
+		})
+		conf = config.Decode(conf.Doc)
+	}
+	for i := range conf.Nodes {
+		node, was := &conf.Nodes[i], c.Old.Node(conf.Nodes[i].Name)
+		// A new node's machine need not exist yet. One that is cut off from its disks is off until it unfences itself.
+		if was == nil || node.Unfence != nil {
+			node.Methods = nil
+			continue
+		}
+		var known [][]config.Arg
+		for _, m := range was.Methods {
+			known = append(known, argumentsOf(c.Old, m)...)
+		}
+		var changed []config.Method
+		for _, m := range node.Methods {
+			all := argumentsOf(conf, m)
+			isNew := func(args []config.Arg) bool {
+				return !slices.ContainsFunc(known, func(old []config.Arg) bool { return slices.Equal(old, args) })
+			}
+			unknown := func(a config.Arg) bool { return a.Value == secrets.Unknown }
+			if slices.ContainsFunc(all, isNew) && !slices.ContainsFunc(slices.Concat(all...), unknown) {
+				changed = append(changed, m)
+			}
+		}
+		node.Methods = changed
+	}
+	return conf
+}
+
+// argumentsOf returns what the agent of each device of a method gets, sorted, and without what cannot make it fail.
+func argumentsOf(conf *config.Config, m config.Method) (all [][]config.Arg) {
+	for _, d := range m.Devices {
+		args := slices.Clone(d.Args)
+		device := conf.FenceDevice(d.Name)
+		if device != nil {
+			args = append(args, device.Args...)
+		}
+		args = slices.DeleteFunc(args, func(a config.Arg) bool { return a.Name == "delay" })
+		slices.SortStableFunc(args, func(a, b config.Arg) int { return cmp.Compare(a.Name, b.Name) })
+		all = append(all, args)
+	}
+	return all
+}

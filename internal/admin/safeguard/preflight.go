@@ -1,0 +1,106 @@
+//go:build linux
+
+package safeguard
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// Checks are the rollout.Safeguards of a node. They ask its daemons, and run its fence agents.
+type Checks struct{}
+
+// Preflight implements rollout.Safeguards.
+func (Checks) Preflight(ctx context.Context, env platform.Env, c rollout.Candidate) (f rollout.Findings) {
+	if touchesServices(c.Old, c.New) {
+		f = tryResources(ctx, env, c)
+		f.Problems = append(f.Problems, stranded(c.Old, c.New)...)
+	}
+	if f.Problems == nil || c.Force {
+		problems, warnings := tryFenceDevices(ctx, env, c)
+		f.Problems, f.Warnings = append(f.Problems, problems...), append(f.Warnings, warnings...)
+	}
+	if c.Force {
+		f.Problems, f.Warnings = nil, append(f.Problems, f.Warnings...)
+	}
+	return f
+}
+
+// touchesServices reports whether two files differ in anything that decides what runs where.
+func touchesServices(old, next *config.Config) bool {
+	text := func(conf *config.Config, name string) []byte {
+		e := conf.Doc.Root.Child(name)
+		if e == nil {
+			return nil
+		}
+		return config.Dump(xmldoc.New("", e.Clone()))
+	}
+	return slices.ContainsFunc([]string{"rm", "clusternodes"}, func(name string) bool {
+		return !bytes.Equal(text(old, name), text(next, name))
+	})
+}
+
+// tryResources has all nodes check the resources that are new or changed.
+func tryResources(ctx context.Context, env platform.Env, c rollout.Candidate) rollout.Findings {
+	unchecked := func(why string) rollout.Findings {
+		return rollout.Findings{Warnings: []string{"no resource is checked, because " + why}}
+	}
+	if len(c.New.Doc.Root.Child("rm").Elements()) == 0 {
+		return rollout.Findings{}
+	}
+	daemons := api.NewClient(env.FS)
+	st, err := daemons.Status(ctx)
+	switch {
+	case api.IsNotRunning(err):
+		return unchecked("rgmanager does not run on this node")
+	case err == nil && (!st.Quorate || st.Error != ""):
+		return unchecked("rgmanager is not a working member on this node")
+	}
+	result, err := daemons.TryServices(ctx, api.Trial{Config: string(c.New.Doc.Bytes()), Force: c.Force})
+	refusal, refused := errors.AsType[*unixhttp.Error](err)
+	switch {
+	case refused && refusal.Status == http.StatusNotFound:
+		return unchecked("the rgmanager of this node is of an older release")
+	case err != nil:
+		return rollout.Findings{Problems: []string{"check the new resources: " + err.Error()}}
+	}
+	return rollout.Findings{Problems: result.Problems, Warnings: result.Warnings, Steps: result.Steps}
+}
+
+// TakeOver implements rollout.Safeguards.
+func (Checks) TakeOver(ctx context.Context, env platform.Env, c rollout.Candidate) ([]string, error) {
+	trial := api.Trial{Config: string(c.New.Doc.Bytes()), TakeOver: true, Force: c.Force}
+	result, err := api.NewClient(env.FS).TryServices(ctx, trial)
+	if err != nil {
+		return nil, fmt.Errorf("take the units of the new resources over: %w", err)
+	}
+	return result.Steps, result.Err()
+}
+
+// stranded names the services that may run on some node now, and on none after the change.
+func stranded(old, next *config.Config) (problems []string) {
+	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
+	hasNode := func(conf *config.Config, set *resource.Set, top *resource.Node) bool {
+		return slices.ContainsFunc(conf.Nodes, func(n config.Node) bool { return set.Allows(top, n.Name) })
+	}
+	for _, top := range after.Tree {
+		was := before.TopLevel(top.Resource.Rule.Type, top.Resource.Name())
+		if was != nil && !hasNode(next, after, top) && hasNode(old, before, was) {
+			problems = append(problems, "no node would be left that may run "+top.ID()+
+				"; add one to its failover domain, or remove the service")
+		}
+	}
+	return problems
+}

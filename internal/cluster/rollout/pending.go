@@ -1,0 +1,134 @@
+//go:build linux
+
+// This file has the record with which each member can finish a change whose leader is gone; see docs/adr/0115.
+
+package rollout
+
+import (
+	"context"
+	"encoding/json"
+	"math/rand/v2"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/revision"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// pendingPath holds the Pending change. It is in /run: after a boot, nobody knows what has happened meanwhile.
+	pendingPath = "/run/haobox/change.json"
+	// pendingLimit is the age at which a change is no longer finished. Our choice: a person has stepped in by then.
+	pendingLimit = 30 * time.Minute
+	// resumePause is the shortest time between two looks for the leader of a change. Our choice: most changes end
+	// within it.
+	resumePause = 2 * time.Second
+)
+
+// Pending is a change that this node has agreed to, and that has no result yet.
+type Pending struct {
+	Version int               `json:"version"`
+	Origin  confchange.Origin `json:"origin"`
+	confchange.Terms
+	// Old is the file that a rollback brings back.
+	Old []byte `json:"old"`
+	// Steps are those of the activation. They are nil once this node has done them all.
+	Steps    []confchange.Step `json:"steps,omitempty"`
+	Services []Expectation     `json:"services,omitempty"`
+}
+
+// ReadPending returns the change that is under way on this node, if there is one.
+func ReadPending(env platform.Env) (p Pending, found bool) {
+	info, err := env.FS.Stat(pendingPath)
+	if err != nil || env.Clock.Now().Sub(info.ModTime()).Abs() > pendingLimit+DefaultWait {
+		return p, false
+	}
+	text, err := env.FS.ReadFile(pendingPath)
+	if err != nil || json.Unmarshal(text, &p) != nil {
+		return Pending{}, false
+	}
+	return p, true
+}
+
+// agree records a change that this node has checked. A leader that sends no terms looks after the change alone.
+func (n *Node) agree(
+	ctx context.Context, next *config.Config, steps []confchange.Step, by confchange.Origin, terms *confchange.Terms,
+) error {
+	old, _ := n.loadRunning() // It is nil if no daemon has run yet.
+	if terms == nil || old == nil || old.Version >= next.Version {
+		return nil
+	}
+	p := Pending{Version: next.Version, Origin: by, Terms: *terms, Old: old.Doc.Bytes(), Steps: steps}
+	if n.Safeguards != nil {
+		p.Services = n.Safeguards.Expect(ctx, n.Env, old, next)
+	}
+	return n.savePending(p)
+}
+
+func (n *Node) savePending(p Pending) error {
+	text, _ := json.Marshal(p) // It has only texts and numbers.
+	return n.write(pendingPath, text, 0o600)
+}
+
+// settled notes that this node has done all steps of a version. That ends the change unless services are to be verified.
+func (n *Node) settled(version int) {
+	p, found := ReadPending(n.Env)
+	switch {
+	case !found || p.Version != version:
+		return
+	case p.Services == nil:
+		n.endPending(version)
+	default:
+		p.Steps = nil
+		_ = n.savePending(p) // The steps are then repeated, which does no harm.
+	}
+}
+
+// endPending forgets the change that leads to a version.
+func (n *Node) endPending(version int) {
+	p, found := ReadPending(n.Env)
+	if found && p.Version == version {
+		_ = n.Env.FS.Remove(pendingPath) // What stays is verified once more.
+	}
+}
+
+// record ends a change, and puts its result into the history unless that is a plain success.
+func (n *Node) record(end confchange.Revision) {
+	n.endPending(end.Version)
+	if end.Result != "" {
+		_ = revision.Amend(n.Env.FS, end.Version, func(r *confchange.Revision) { // It is only for people.
+			r.Result, r.RolledBack = end.Result, end.RolledBack
+		})
+	}
+}
+
+// withdraw takes back what this node has kept for a version that has not come into force here.
+func (n *Node) withdraw(version int) {
+	n.dropNext()
+	running, _ := n.loadRunning()
+	if running == nil || running.Version < version {
+		n.endPending(version)
+	}
+}
+
+// Supervise returns when no change is pending on this node, or ctx ends. If the leader of the change has gone, it has
+// the change finished. report gets the result of that, if there is something to say.
+func (n *Node) Supervise(ctx context.Context, report func(line string)) {
+	last := ""
+	for {
+		_, found := ReadPending(n.Env)
+		if !found || n.Env.Clock.Sleep(ctx, resumePause+rand.N(resumePause/2)) != nil {
+			return
+		}
+		_, found = ReadPending(n.Env)
+		if !found {
+			return
+		}
+		_, err := n.submit(ctx, confchange.Request{Resume: true}, Options{Progress: func(n Notice) { report(n.Text) }})
+		if err != nil && err.Error() != last && ctx.Err() == nil {
+			last = err.Error()
+			report("finish the last change: " + last)
+		}
+	}
+}

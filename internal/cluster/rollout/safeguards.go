@@ -1,0 +1,80 @@
+package rollout
+
+import (
+	"context"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/platform"
+)
+
+// Safeguards look at the services and the fence devices before and after a change. Package admin/safeguard has them.
+type Safeguards interface {
+	// Preflight tries on the nodes what a change adds or alters. It changes nothing.
+	Preflight(ctx context.Context, env platform.Env, c Candidate) Findings
+	// TakeOver does the steps that Preflight has found, and returns those that are done.
+	TakeOver(ctx context.Context, env platform.Env, c Candidate) ([]string, error)
+	// Expect returns the services that run now, and that a change could take down.
+	Expect(ctx context.Context, env platform.Env, old, next *config.Config) []Expectation
+	// Stop stops those services that cannot change while they run. Verify starts them again.
+	Stop(ctx context.Context, env platform.Env, v Verification) error
+	// Verify waits until the services run, or one of them has failed.
+	Verify(ctx context.Context, env platform.Env, v Verification) Verdict
+}
+
+// Candidate is a change that is not made yet.
+type Candidate struct {
+	// Old is in force. New is the same if only a secret changes.
+	Old, New *config.Config
+	// Secret is zero unless a secret changes.
+	Secret secrets.Change
+	// Force makes a warning of each problem.
+	Force bool
+}
+
+// Findings are the result of a preflight. Each text is one line without secrets, and names the nodes.
+type Findings struct {
+	// Problems say what would not work, and what to do.
+	Problems []string
+	// Warnings are no reason to refuse the change.
+	Warnings []string
+	// Steps say which units have to be stopped or disabled first.
+	Steps []string
+}
+
+// Expectation is a service, or a copy of one, that ran before a change and has to run after it.
+type Expectation struct {
+	// Service is the full name.
+	Service string `json:"service"`
+	// Failures is how many of its failures were counted before.
+	Failures uint32 `json:"failures,omitempty"`
+	// Partial says that it ran without some of its subtrees.
+	Partial bool `json:"partial,omitempty"`
+	// Changed says that its own resources change. Its first failure then counts against the change.
+	Changed bool `json:"changed,omitempty"`
+	// NeedsStop says that all of it has to stop before the change.
+	NeedsStop bool `json:"needs_stop,omitempty"`
+}
+
+// Verification is the argument of Safeguards.Verify.
+type Verification struct {
+	Services []Expectation
+	// Limit bounds the wait.
+	Limit time.Duration
+	// Restore says that the old configuration is in force again. Failures so far do not count then, and what they
+	// have left stopped is started.
+	Restore bool
+	// Progress gets a line for each thing that is waited for.
+	Progress func(line string)
+}
+
+// Verdict is the result of a Verification.
+type Verdict struct {
+	// Down is the short name of a service that does not run, or "". Reason says why.
+	Down, Reason string
+	// Unknown is why there is no verdict, or nil. It wraps ErrDaemonNotRunning if this node has no rgmanager.
+	Unknown error
+	// Nodes has the node of each service that runs, by its short name.
+	Nodes map[string]string
+}

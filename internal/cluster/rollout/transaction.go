@@ -1,0 +1,313 @@
+//go:build linux
+
+// This file has the one way in which the configuration of a running cluster changes: plan, preflight, activate, verify,
+// and roll back if that fails. See docs/adr/0115.
+
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+)
+
+// transaction is one change. Its process has the turn from its beginning to its end.
+type transaction struct {
+	*operation
+	request confchange.Request
+	outcome confchange.Outcome
+	// pending is this node's record of the change, from the moment at which all members have agreed.
+	pending Pending
+	// steps are the units to take over.
+	steps []string
+}
+
+// submit has a daemon of this node carry out a request, and waits for the outcome. Only without a daemon does this
+// process do it. Either way, the members finish a change that has begun, whatever becomes of its leader.
+func (n *Node) submit(ctx context.Context, r confchange.Request, o Options) (confchange.Outcome, error) {
+	if r.Check || o.Overrides != (Overrides{}) {
+		return n.begin(o).transact(ctx, r)
+	}
+	outcome, err := n.Daemons.Lead(ctx, r, n.begin(o).notify)
+	switch {
+	case errors.Is(err, ErrDaemonNotRunning):
+		return n.begin(o).transact(ctx, r)
+	case err != nil && ctx.Err() != nil:
+		return outcome, ErrInterrupted
+	case err != nil:
+		return outcome, fmt.Errorf("%w; %s", err, goesOn)
+	}
+	return outcome, errorOf(outcome)
+}
+
+// Lead carries out a request in this process, which is a daemon. The end of ctx stops it only up to the preflight.
+func (n *Node) Lead(ctx context.Context, r confchange.Request, progress func(Notice)) confchange.Outcome {
+	o := Options{Progress: progress}
+	if r.Unchecked {
+		o.Validation = IgnoreFaults
+	}
+	outcome, err := n.begin(o).transact(ctx, r)
+	if err != nil {
+		outcome.Error, outcome.Code = err.Error(), codeOf(err)
+	}
+	return outcome
+}
+
+func (op *operation) transact(ctx context.Context, r confchange.Request) (confchange.Outcome, error) {
+	endTurn, err := op.takeTurn(ctx, !r.Resume)
+	if errors.Is(err, errTurnTaken) {
+		return confchange.Outcome{}, nil // The change has a leader.
+	}
+	if err != nil {
+		return confchange.Outcome{}, err
+	}
+	defer endTurn()
+	if !r.Check {
+		op.resume(context.WithoutCancel(ctx))
+	}
+	t := &transaction{operation: op, request: r}
+	switch {
+	case r.Stored:
+		err = t.activateStored(ctx)
+	case !r.Resume:
+		err = t.apply(ctx)
+	}
+	return t.outcome, err
+}
+
+// newActivation begins an activation in the cluster as it is now.
+func (t *transaction) newActivation(ctx context.Context) (a *activation, err error) {
+	a = &activation{operation: t.operation}
+	a.before, err = localnode.Status(ctx, t.Env)
+	local, _ := a.before.Node(a.before.Local)
+	a.origin = t.request.Origin
+	a.origin.Time, a.origin.Node = t.Env.Clock.Now().UTC(), local.Name
+	return a, err
+}
+
+// preflight returns why next must not come into force, or nil. old may be nil.
+func (t *transaction) preflight(ctx context.Context, old, next *config.Config) error {
+	if t.Safeguards == nil || old == nil {
+		return nil
+	}
+	f := t.Safeguards.Preflight(ctx, t.Env, Candidate{Old: old, New: next, Force: t.request.Origin.Forced})
+	t.outcome.Problems, t.steps = f.Problems, f.Steps
+	t.note("warning: ", f.Warnings...)
+	if t.request.Check {
+		t.note("this will ", f.Steps...)
+	}
+	return cmp.Or(ctx.Err(), f.err())
+}
+
+func (f Findings) err() error {
+	if f.Problems == nil {
+		return nil
+	}
+	return errors.New(strings.Join(f.Problems, "\n"))
+}
+
+func (t *transaction) note(prefix string, lines ...string) {
+	for _, line := range lines {
+		t.outcome.Notes = append(t.outcome.Notes, prefix+line)
+	}
+}
+
+// carryOut activates a file that has passed the preflight, and verifies the result. Nothing interrupts it.
+func (t *transaction) carryOut(ctx context.Context, a *activation, old *config.Config) error {
+	ctx = context.WithoutCancel(ctx)
+	a.prepare = func() error { return t.prepare(ctx, old, a.conf) }
+	err := a.bringIntoForce(ctx)
+	_, incomplete := errors.AsType[*IncompleteError](err)
+	if err != nil && !incomplete {
+		return errors.Join(err, t.restore(ctx))
+	}
+	t.outcome.Activated = true
+	if t.pending.Services == nil {
+		return err
+	}
+	return t.conclude(ctx, err)
+}
+
+// prepare is the last thing before a file that all members have agreed to comes into force.
+func (t *transaction) prepare(ctx context.Context, old, next *config.Config) error {
+	p, found := ReadPending(t.Env)
+	if found && p.Version == next.Version {
+		t.pending = p
+	}
+	if t.steps != nil {
+		t.infof("taking the units of the new resources over on all nodes")
+		done, err := t.Safeguards.TakeOver(ctx, t.Env, Candidate{Old: old, New: next, Force: t.request.Origin.Forced})
+		t.note("done: ", done...)
+		if err != nil {
+			return err
+		}
+	}
+	if t.pending.Services == nil {
+		return nil
+	}
+	return t.Safeguards.Stop(ctx, t.Env, t.verification(false))
+}
+
+func (t *transaction) verification(restore bool) Verification {
+	return Verification{
+		Services: t.pending.Services, Limit: t.pending.Wait, Restore: restore,
+		Progress: func(line string) { t.notify(Stage, line) },
+	}
+}
+
+func (t *transaction) verify(ctx context.Context, restore bool) Verdict {
+	if t.pending.Services == nil || t.Safeguards == nil {
+		return Verdict{}
+	}
+	return t.Safeguards.Verify(ctx, t.Env, t.verification(restore))
+}
+
+// restore starts again what was stopped for a change that has not come into force.
+func (t *transaction) restore(ctx context.Context) error {
+	t.pending.Services = slices.DeleteFunc(t.pending.Services, func(e Expectation) bool { return !e.NeedsStop })
+	if len(t.pending.Services) == 0 {
+		return nil
+	}
+	return t.verify(ctx, true).err()
+}
+
+func (v Verdict) err() error {
+	if v.Down == "" {
+		return v.Unknown
+	}
+	return fmt.Errorf(`%s does not run: %s; repair that, then run "haobox service start %[1]s"`, v.Down, v.Reason)
+}
+
+// conclude verifies a change that is in force, rolls it back if need be, and tells all members the result. incomplete
+// is the error of the activation, or nil.
+func (t *transaction) conclude(ctx context.Context, incomplete error) (err error) {
+	v, result := t.verify(ctx, false), ""
+	switch {
+	case errors.Is(v.Unknown, ErrDaemonNotRunning):
+		t.endPending(t.pending.Version)
+		return fmt.Errorf("version %d is in force, but rgmanager has ended on this node; %s", t.pending.Version, goesOn)
+	case v.Unknown != nil:
+		err = fmt.Errorf("version %d is in force, but %w", t.pending.Version, v.Unknown)
+		result = "not verified: " + v.Unknown.Error()
+	case v.Down != "" && t.pending.Origin.Forced:
+		t.note("warning: ", v.Down+" does not run with the change, which stays because it was forced: "+v.Reason)
+		err, result = incomplete, v.Down+" does not run: "+v.Reason
+	case v.Down != "":
+		result, err = t.rollBack(ctx, v)
+	default:
+		err = incomplete
+	}
+	t.end(ctx, result)
+	return err
+}
+
+// rollBack brings the old file into force as the next version, and waits until the services run with it.
+func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, err error) {
+	t.infof("%s does not start, so the change is taken back", v.Down)
+	cause := fmt.Sprintf("%s does not start with the change: %s", v.Down, v.Reason)
+	err = t.activateOld(ctx)
+	_, incomplete := errors.AsType[*IncompleteError](err)
+	if err != nil && !incomplete {
+		return "not rolled back: " + cause, fmt.Errorf(`%s; take the change back: %w; then run "haobox config undo"`,
+			cause, err)
+	}
+	t.outcome.RolledBack = true
+	back := t.verify(ctx, true)
+	err = cmp.Or(back.err(), err)
+	if err != nil {
+		return "rolled back: " + cause, fmt.Errorf("%s; the change is taken back, but %w", cause, err)
+	}
+	return "rolled back: " + cause,
+		fmt.Errorf("%s; it runs on %s again, with its old settings", cause, cmp.Or(back.Nodes[v.Down], "its node"))
+}
+
+func (t *transaction) activateOld(ctx context.Context) error {
+	doc, err := config.Parse("the last configuration", t.pending.Old)
+	if err != nil {
+		return err
+	}
+	a, err := t.newActivation(ctx)
+	if err != nil {
+		return err
+	}
+	a.conf, a.rollback = withVersion(doc, t.pending.Version+1), true
+	a.origin.By, a.origin.Command = t.pending.Origin.By, strings.TrimSpace(t.pending.Origin.Command+" (taken back)")
+	return a.keepAndThen(ctx, func() error { return a.bringIntoForce(ctx) })
+}
+
+// end tells all members that the change is over. One that misses this verifies the change once more.
+func (t *transaction) end(ctx context.Context, result string) {
+	r := confchange.Revision{Version: t.pending.Version, Result: result, RolledBack: t.outcome.RolledBack}
+	a, err := t.newActivation(ctx)
+	if err != nil {
+		t.record(r)
+		return
+	}
+	_, _ = a.propose(ctx, proposal{Action: actEnd, Revision: r})
+}
+
+// resume finishes a change that has no result although nobody leads it. The caller has the turn.
+func (op *operation) resume(ctx context.Context) {
+	p, found := ReadPending(op.Env)
+	running, _ := op.loadRunning()
+	if !found || running == nil {
+		return
+	}
+	t := &transaction{operation: op, pending: p}
+	a, err := t.newActivation(ctx)
+	if err != nil || !a.before.Quorate && running.Version >= p.Version {
+		return // The part of the cluster that has quorum does it.
+	}
+	old, err := config.Parse("the last configuration", p.Old)
+	switch {
+	case running.Version < p.Version:
+		// A member that has taken the file after all proposes it again.
+		op.infof("version %d from %s has not come into force here; dropping it", p.Version, p.Origin.Node)
+		next, _ := op.load(NextPath, "checked configuration")
+		err = op.undo(ctx, a.origin.Node, running, cmp.Or(next, running))
+		op.withdraw(p.Version)
+		err = errors.Join(err, t.restore(ctx))
+	case running.Version == p.Version:
+		op.infof("finishing the change to version %d, which %s began", p.Version, p.Origin.Node)
+		err = nil
+		if p.Steps != nil {
+			err = a.complete(ctx, running, p.Steps)
+		}
+		err = t.conclude(ctx, err)
+	case running.Version == p.Version+1 && err == nil && !confchange.SaysMore(old, running.Doc):
+		op.infof("finishing the rollback of version %d", p.Version)
+		err = a.complete(ctx, running, nil)
+		err = errors.Join(err, t.verify(ctx, true).err())
+		t.outcome.RolledBack = true
+		t.end(ctx, "rolled back")
+	default:
+		op.endPending(p.Version)
+	}
+	if err != nil {
+		op.notify(Info, err.Error())
+	}
+}
+
+// Preflight returns what speaks against a file, for a command that stores it without activating it. The result is
+// empty if no cluster runs on this node.
+func (n *Node) Preflight(ctx context.Context, next *config.Config) Findings {
+	old, err := n.loadRunning()
+	if err != nil || n.Safeguards == nil || old.Name != next.Name {
+		return Findings{}
+	}
+	_, _, err = n.Daemons.Victims(ctx)
+	if errors.Is(err, ErrDaemonNotRunning) {
+		_, _, err = n.Daemons.Changeover(ctx)
+	}
+	if errors.Is(err, ErrDaemonNotRunning) {
+		return Findings{} // The running copy outlives a cluster.
+	}
+	return n.Safeguards.Preflight(ctx, n.Env, Candidate{Old: old, New: next})
+}

@@ -1,0 +1,51 @@
+package confchange
+
+import "time"
+
+// Request asks a daemon to carry out a change of the configuration; see docs/adr/0115.
+type Request struct {
+	// File is the new cluster.conf, and Name what messages call it.
+	File []byte `json:"file,omitempty"`
+	Name string `json:"name,omitempty"`
+	// Stored says that File is the cluster.conf of all members already, and has its version.
+	Stored bool `json:"stored,omitempty"`
+	// Resume asks for no new change, but for the end of one that its leader has left unfinished.
+	Resume bool `json:"resume,omitempty"`
+	// Base, unless it is 0, is the version that must be in force.
+	Base int `json:"base,omitempty"`
+	// Check stops after the preflight.
+	Check bool `json:"check,omitempty"`
+	// Unchecked lets an invalid file pass (cman_tool -D).
+	Unchecked bool `json:"unchecked,omitempty"`
+	// Announced says that the person has been told what the change interrupts.
+	Announced bool `json:"announced,omitempty"`
+	// Wait bounds the wait for the services. With 0 it is the default of the node.
+	Wait   time.Duration `json:"wait,omitempty"`
+	Origin Origin        `json:"origin"`
+}
+
+// Outcome is what has become of a Request. It is filled in as far as it is known, also after a failure.
+type Outcome struct {
+	// Old is the file that was in force before. New is the one that was asked for, with its version. New is empty if
+	// it says the same, and both are if no cluster runs.
+	Old []byte `json:"old,omitempty"`
+	New []byte `json:"new,omitempty"`
+	// Plan is what the members make of the file.
+	Plan Plan `json:"plan"`
+	// Problems are the reasons for which the preflight has refused the file.
+	Problems []string `json:"problems,omitempty"`
+	// Notes are the warnings, and what was done to units.
+	Notes []string `json:"notes,omitempty"`
+	// Activated says that the new file has come into force. RolledBack says that the old one then did so again.
+	Activated  bool `json:"activated,omitempty"`
+	RolledBack bool `json:"rolled_back,omitempty"`
+	// Error is "" after a success. Code names the errors that programs tell apart, and is otherwise "".
+	Error string `json:"error,omitempty"`
+	Code  string `json:"code,omitempty"`
+}
+
+// Terms make a member keep what it needs to finish a change without its leader. Release 0.1.0 sends none.
+type Terms struct {
+	// Wait bounds the wait for the services.
+	Wait time.Duration `json:"wait"`
+}
