@@ -29,7 +29,9 @@ func checkFlag() cli.Flag {
 }
 
 func forceFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "force", Usage: "go on although a node cannot run a resource or be fenced, and do not take the change back"}
+	return &cli.BoolFlag{
+		Name: "force", Usage: "go on although a node cannot run a resource or be fenced, and do not roll back",
+	}
 }
 
 // apply is "haobox apply FILE".

@@ -15,7 +15,8 @@ import (
 // secret is "haobox secret".
 func (t tool) secret() *cli.Command {
 	sub := func(name, args, usage string, action cli.ActionFunc, flags ...cli.Flag) *cli.Command {
-		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Action: action, Flags: append(flags, jsonFlag())}
+		flags = append(flags, jsonFlag())
+		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Action: action, Flags: flags}
 	}
 	return &cli.Command{
 		Name:        "secret",

@@ -132,7 +132,8 @@ func TestTransaction_RollsBack(t *testing.T) {
 	for _, n := range []changeable{c.n1, c.n3} {
 		n.Write("/go", "")
 	}
-	added := strings.Replace(c.conf, "</rm>", `<service name="new"><script name="new" file="/late"/></service></rm>`, 1)
+	added := strings.Replace(c.conf, "</rm>",
+		`<service name="new"><script name="new" file="/late"/></service></rm>`, 1)
 	c.n1.run(1, added, "apply -", "the new service new does not start", "version 8 is in force")
 	c.n1.run(0, strings.Replace(c.conf, "/good", "/late", 1), "apply - --overwrite --force", "because it was forced")
 	c.n3.run(0, "", "config history", "(forced); web does not run")

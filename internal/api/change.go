@@ -44,7 +44,8 @@ type Change struct {
 	Problems []string `json:"problems,omitempty"`
 	// RolledBack says that a service did not run with the file, so that the old one is in force again.
 	RolledBack bool `json:"rolled_back,omitempty"`
-	// NotStarted are the new services that have failed to start. They stay in the configuration. Notes has the reasons.
+	// NotStarted are the new services that have failed to start. They stay in the configuration. Notes has the
+	// reasons.
 	NotStarted []string `json:"not_started,omitempty"`
 	// Notes are the other consequences that a person should know.
 	Notes []string `json:"notes,omitempty"`

@@ -22,6 +22,8 @@ func Rollout(env platform.Env) *rollout.Node {
 		QuorumDisk:    device.Checker{FS: env.FS},
 		Safeguards:    safeguard.Checks{},
 		Interruptions: safeguard.Interruptions,
-		OnStored:      func(conf *config.Config, previous time.Time) { server.FollowInvitations(env.FS, conf, previous) },
+		OnStored: func(conf *config.Config, previous time.Time) {
+			server.FollowInvitations(env.FS, conf, previous)
+		},
 	}
 }

@@ -91,8 +91,8 @@ func Previous(ctx context.Context, c Cluster, inForce int) (int, error) {
 	return all[1].Version, nil
 }
 
-// withoutRollbacks drops the newest changes that were rolled back from a history, with their rollbacks. It also returns
-// the version that then stands for the one in force.
+// withoutRollbacks drops the newest changes that were rolled back from a history, with their rollbacks. It also
+// returns the version that then stands for the one in force.
 func withoutRollbacks(all []api.Revision, inForce int) ([]api.Revision, int) {
 	for len(all) > 2 && all[0].Version == inForce && all[1].Version == inForce-1 && all[1].RolledBack &&
 		all[1].Replaces == all[2].Version {

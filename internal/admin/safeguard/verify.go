@@ -30,12 +30,13 @@ const (
 // Stop implements rollout.Safeguards. rgmanager would take the disk from under the server. After "stop", unlike
 // "disable", it starts the service by itself with the next configuration.
 func (Checks) Stop(ctx context.Context, env platform.Env, v rollout.Verification) error {
+	daemons := api.NewClient(env.FS).WithLimit(v.Limit)
 	for _, e := range v.Services {
 		if !e.NeedsStop {
 			continue
 		}
 		v.Progress("stopping " + short(e.Service) + ", because its storage changes")
-		a, err := api.NewClient(env.FS).WithLimit(v.Limit).Request(ctx, api.Request{Service: e.Service, Action: "stop"})
+		a, err := daemons.Request(ctx, api.Request{Service: e.Service, Action: "stop"})
 		if err == nil && a.Code != api.ResultOK {
 			err = errors.New(cmp.Or(a.Reason, a.Text))
 		}
@@ -70,7 +71,7 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v rollout.Verificati
 			return l.verdict
 		case limited.Err() != nil:
 			return rollout.Verdict{Unknown: fmt.Errorf(
-				`after %v, %s; the cluster goes on with it: see "haobox status", or give a longer --wait`, v.Limit, l.waits)}
+				`after %v, %s; the cluster goes on with it: see "haobox status"`, v.Limit, l.waits)}
 		case now.Sub(answered) > silenceLimit:
 			return rollout.Verdict{Unknown: fmt.Errorf(`%s: see "haobox status"`, l.waits)}
 		case l.waits != told:
@@ -166,8 +167,8 @@ func (w *watch) remedy(s *api.Service) string {
 	return ""
 }
 
-// serviceFor returns the service that stands for one from before the change, or nil if that is removed. It may have got
-// copies, or lost them.
+// serviceFor returns the service that stands for one from before the change, or nil if that is removed. It may have
+// got copies, or lost them.
 func serviceFor(st *api.Status, name string) *api.Service {
 	s := st.Summary(name)
 	configured, _, isCopy := strings.Cut(name, "@")

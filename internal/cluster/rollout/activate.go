@@ -29,12 +29,12 @@ const (
 	loadLimit = 30 * time.Second
 )
 
-// Activate has the cluster change to this node's cluster.conf. It returns nil when corosync, the daemons and the services
-// of all members use the file.
+// Activate has the cluster change to this node's cluster.conf. It returns nil when corosync, the daemons and the
+// services of all members use the file.
 //
 // The steps up to and including confchange.Write are reversible: after a failure there, they are undone, and the
-// cluster runs as before. See ErrAlreadyInForce, ErrInvalid, ErrNotSent and ErrInterrupted. After the failure of a later
-// step, only some members may use the file.
+// cluster runs as before. See ErrAlreadyInForce, ErrInvalid, ErrNotSent and ErrInterrupted. After the failure of a
+// later step, only some members may use the file.
 func (n *Node) Activate(ctx context.Context, o ActivateOptions) error {
 	r := confchange.Request{Stored: true, Origin: o.Origin, Unchecked: o.Validation != RefuseFaults}
 	r.Origin.Forced = r.Origin.Forced || r.Unchecked

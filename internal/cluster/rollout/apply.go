@@ -54,8 +54,8 @@ type proposal struct {
 	Rollback bool `json:"rollback,omitempty"`
 }
 
-// Apply gives doc the next version, and has the cluster change to it. No cluster.conf is written before all members have
-// agreed, so a refusal leaves nothing behind. A doc that says what is in force changes nothing, but completes an
+// Apply gives doc the next version, and has the cluster change to it. No cluster.conf is written before all members
+// have agreed, so a refusal leaves nothing behind. A doc that says what is in force changes nothing, but completes an
 // activation that was cut off. See ErrOutdated, ErrPendingEdit and ErrInterrupted.
 func (n *Node) Apply(
 	ctx context.Context, doc *xmldoc.Document, r confchange.Request, progress func(Notice),
@@ -130,8 +130,8 @@ func (t *transaction) confirm(ctx context.Context, a *activation, running *confi
 	return a.complete(context.WithoutCancel(ctx), running, nil)
 }
 
-// complete takes all members through the steps for this node's running configuration. steps are those of the activation
-// that was cut off, or nil.
+// complete takes all members through the steps for this node's running configuration. steps are those of the
+// activation that was cut off, or nil.
 func (a *activation) complete(ctx context.Context, running *config.Config, steps []confchange.Step) error {
 	r := revision.Get(a.Env.FS, running.Version)
 	a.conf, a.origin, a.from = running, r.Origin, r.From

@@ -1,5 +1,5 @@
-// Package rollout is how the configuration of a cluster changes. Every command and daemon that does a part of that calls
-// this package; see docs/adr/0062, docs/adr/0081 and docs/adr/0115.
+// Package rollout is how the configuration of a cluster changes. Every command and daemon that does a part of that
+// calls this package; see docs/adr/0062, docs/adr/0081 and docs/adr/0115.
 //
 // A change is one transaction, which a daemon leads (Node.Lead):
 //

@@ -71,7 +71,8 @@ func (n *Node) savePending(p Pending) error {
 	return n.write(pendingPath, text, 0o600)
 }
 
-// settled notes that this node has done all steps of a version. That ends the change unless services are to be verified.
+// settled notes that this node has done all steps of a version. That ends the change unless services are to be
+// verified.
 func (n *Node) settled(version int) {
 	p, found := ReadPending(n.Env)
 	switch {

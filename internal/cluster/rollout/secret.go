@@ -26,8 +26,8 @@ func (n *Node) ChangeSecret(ctx context.Context, c secrets.Change, commit func()
 	if n.Safeguards != nil && !c.Remove {
 		f := n.Safeguards.Preflight(ctx, n.Env, Candidate{Old: running, New: running, Secret: c, Force: c.Force})
 		if f.Problems != nil {
-			return fmt.Errorf(`the secret %s keeps its value, because %w; or "haobox secret set --force" sets it anyway`,
-				c.Name, f.err())
+			return fmt.Errorf(`the secret %s keeps its value, because %w; `+
+				`or "haobox secret set --force" sets it anyway`, c.Name, f.err())
 		}
 	}
 	err = ctx.Err()

@@ -1,7 +1,7 @@
 //go:build linux
 
-// This file has the one way in which the configuration of a running cluster changes: plan, preflight, activate, verify,
-// and roll back if that fails. See docs/adr/0115.
+// This file has the one way in which the configuration of a running cluster changes: plan, preflight, activate,
+// verify, and roll back if that fails. See docs/adr/0115.
 
 package rollout
 
@@ -192,7 +192,8 @@ func (t *transaction) conclude(ctx context.Context, incomplete error) (err error
 	switch {
 	case errors.Is(v.Unknown, ErrDaemonNotRunning):
 		t.endPending(t.pending.Version)
-		return fmt.Errorf("version %d is in force, but rgmanager has ended on this node; %s", t.pending.Version, goesOn)
+		return fmt.Errorf("version %d is in force, but rgmanager has ended on this node; %s",
+			t.pending.Version, goesOn)
 	case v.Unknown != nil:
 		err = fmt.Errorf("version %d is in force, but %w", t.pending.Version, v.Unknown)
 		result = "not verified: " + v.Unknown.Error()

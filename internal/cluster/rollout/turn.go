@@ -64,8 +64,8 @@ func (op *operation) takeTurn(ctx context.Context, wait bool) (release func(), e
 	return func() { leave(); <-leading }, nil
 }
 
-// joinAlone makes this process the only member of turnGroup. All members see the joins of a group in the same order, so
-// of two that join, at least one finds the other there. That one leaves, and tries again.
+// joinAlone makes this process the only member of turnGroup. All members see the joins of a group in the same order,
+// so of two that join, at least one finds the other there. That one leaves, and tries again.
 func (op *operation) joinAlone(ctx context.Context, wait bool) (leave func(), err error) {
 	e, err := op.openEngine(context.WithoutCancel(ctx))
 	if err != nil {

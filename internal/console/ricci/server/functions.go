@@ -259,8 +259,8 @@ func (w *Worker) setVersion(ctx context.Context, in ricci.Vars) (ricci.Vars, err
 	return ricci.Vars{ricci.Bool(client.Everywhere, everywhere)}, err
 }
 
-// activate has the cluster use doc, which is this node's cluster.conf. It succeeds if that is so already. everywhere is
-// false if only this node has taken the file.
+// activate has the cluster use doc, which is this node's cluster.conf. It succeeds if that is so already. everywhere
+// is false if only this node has taken the file.
 func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document, in ricci.Vars) (everywhere bool, err error) {
 	origin := originOf(ctx)
 	origin.Forced, _ = in.Bool(ricci.Force)
@@ -274,8 +274,8 @@ func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document, in ricci.Va
 	return true, asCommand("cman_tool", err)
 }
 
-// activateEmbedded is activate for the embedded engine, whose daemons take no orders. If its members cannot talk to each
-// other, as without a key or without fenced, each node reloads by itself.
+// activateEmbedded is activate for the embedded engine, whose daemons take no orders. If its members cannot talk to
+// each other, as without a key or without fenced, each node reloads by itself.
 func (w *Worker) activateEmbedded(
 	ctx context.Context, doc *xmldoc.Document, origin confchange.Origin,
 ) (everywhere bool, err error) {

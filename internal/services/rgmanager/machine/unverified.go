@@ -31,9 +31,9 @@ type unverifiedChange struct {
 	failed sync.Map
 }
 
-// runAgent runs a job. If it is the start of a service that a pending change alters, it is looked at more closely. After
-// a failure, the next job of that service waits for the rollback: the clients would otherwise wait for the same start
-// on each node.
+// runAgent runs a job. If it is the start of a service that a pending change alters, it is looked at more closely.
+// After a failure, the next job of that service waits for the rollback: the clients would otherwise wait for the same
+// start on each node.
 func (m *machine) runAgent(ctx context.Context, service string, j runner.Job, status *runner.Job) runner.Result {
 	version, failed := m.change.failed.Load(service)
 	if failed && j.Action == "stop" {
@@ -58,8 +58,8 @@ func (m *machine) runAgent(ctx context.Context, service string, j runner.Job, st
 	return res
 }
 
-// confirmStart makes a failure of the start of a script that then says that it is not running. Our own agents and those
-// of OCF prove their starts.
+// confirmStart makes a failure of the start of a script that then says that it is not running. Our own agents and
+// those of OCF prove their starts.
 func (m *machine) confirmStart(ctx context.Context, start runner.Result, status runner.Job) runner.Result {
 	status.ExpectFailure = true
 	for began := m.d.Env.Clock.Now(); ; {
@@ -77,7 +77,8 @@ func (m *machine) confirmStart(ctx context.Context, start runner.Result, status 
 
 // awaitRollback returns when this node uses a later version, when the change has ended, or after rollbackLimit.
 func (m *machine) awaitRollback(ctx context.Context, service string, version int) {
-	m.d.Infof("Service %s has failed with version %d: waiting up to %v for the rollback", service, version, rollbackLimit)
+	m.d.Infof("Service %s has failed with version %d: waiting up to %v for the rollback",
+		service, version, rollbackLimit)
 	ctx, cancel := context.WithTimeout(ctx, rollbackLimit)
 	defer cancel()
 	for {

@@ -7,6 +7,7 @@
     argv: >-
       {{ [haobox_program, 'apply', '--json', '-']
          + (['--check'] if ansible_check_mode else [])
+         + (['--force'] if haobox_force | bool else [])
          + (['--overwrite'] if haobox_overwrite | bool else []) }}
     stdin: "{{ haobox_config | default('') }}"
   register: haobox_apply
@@ -16,7 +17,7 @@
   changed_when: false
   failed_when: false
 
-- name: Stop if the cluster has refused it
+- name: Stop if the cluster has refused it or rolled it back
   ansible.builtin.fail:
     msg: >-
       {{ 'Set haobox_config to the text of cluster.conf.' if haobox_config is undefined
