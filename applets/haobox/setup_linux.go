@@ -13,6 +13,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/invitation"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -255,5 +257,25 @@ func (t tool) runJoin(c *cli.Context) (err error) {
 	default:
 		text += "It has no fence device: add one with \"haobox config edit\".\n"
 	}
+	if r.Started {
+		var warning string
+		r.Lacks, warning = t.shortfalls(c, r.Node)
+		text += warning
+	}
 	return t.result(c, r, text)
+}
+
+// shortfalls returns what this node lacks for the services that it may have to take, and the lines that say so.
+func (t tool) shortfalls(c *cli.Context, node string) (lacks []api.Shortfall, warning string) {
+	lacks, known := status.Shortfalls(c.Context, t.env)
+	if !known {
+		return nil, "It is not known yet whether " + node + " could start the services: see \"haobox status\".\n"
+	}
+	for _, x := range lacks {
+		warning += "Warning: " + x.On(node) + ".\n"
+	}
+	if warning != "" {
+		warning += "Until that is fixed, " + node + " cannot take over. \"haobox status\" shows when it is ready.\n"
+	}
+	return lacks, warning
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/services/rgmanager/machine"
+	"github.com/haobox/haobox/internal/services/runner"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -33,7 +34,8 @@ const daemonVariable = "RGMANAGER_TEST_DAEMON"
 func TestMain(m *testing.M) {
 	// Started by rgmanager: one of our agents as a child.
 	if typ, ok := strings.CutSuffix(filepath.Base(os.Args[0]), ".sh"); ok {
-		native, _ := machine.NativeAgents()
+		access, _ := runner.AgentMachine(true)
+		native := machine.NativeAgents(access)
 		os.Exit(native[typ].Main(context.Background(), host.Env(), os.Args))
 	}
 	if os.Getenv(daemonVariable) == "1" {

@@ -71,6 +71,10 @@ type Node struct {
 	Joining bool `json:"joining,omitempty"`
 	// StrandedOnLoss says which service would stay down after the loss of the node. It is "" if none would.
 	StrandedOnLoss string `json:"strands,omitempty"`
+	// Lacks is what the node lacks for the services that it may have to take.
+	Lacks []Shortfall `json:"lacks,omitempty"`
+	// Checking says that the node's rgmanager has just started, and has not checked that yet.
+	Checking bool `json:"checking,omitempty"`
 }
 
 // FromCluster returns the part of a Status that does not need rgmanager: the nodes of the

@@ -12,6 +12,8 @@ type Why struct {
 	Service Service `json:"service"`
 	// Decisions are those that led to it, oldest first.
 	Decisions []Decision `json:"decisions"`
+	// Unready says what the nodes lack to start the service, one sentence for each shortfall.
+	Unready []string `json:"unready,omitempty"`
 	// Error says why rgmanager does not give the state of the service. Service then has only its name.
 	Error string `json:"error,omitempty"`
 }
@@ -110,6 +112,9 @@ func (w *Why) Text(zone *time.Location) string {
 	}
 	if w.Service.Heir != "" {
 		fmt.Fprintf(&b, "Its heir is %s, which takes over as soon as the owner is proven off.\n", w.Service.Heir)
+	}
+	for _, line := range w.Unready {
+		fmt.Fprintf(&b, "Not ready: %s.\n", line)
 	}
 	if w.Service.Missing != "" {
 		fmt.Fprintf(&b, "It runs without %s.\n", w.Service.Missing)

@@ -66,6 +66,8 @@ type Result struct {
 	Started bool `json:"started"`
 	// Proven says that the node has fence devices, and that they know it as a machine that runs.
 	Proven bool `json:"fencing_proven"`
+	// Lacks is what a node that has joined lacks for the services that it may have to take.
+	Lacks []api.Shortfall `json:"lacks,omitempty"`
 }
 
 // ResultOf describes a node of conf. If it has started, its fencing must have been proven.

@@ -138,6 +138,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindAlertUndelivered: all(f.testAlerts, alerts),
 		health.KindNoReport:         f.openNode,
 		health.KindRival:            f.doctor,
+		health.KindNotReady:         all(f.openNode, logs),
 
 		health.KindServiceFailed:  all(onService("Clear and Start", "start"), onService("Clear", "disable"), f.why),
 		health.KindServiceDown:    all(f.revive, f.why),

@@ -65,6 +65,8 @@ type Node struct {
 	Proven bool `json:"fencing_proven"`
 	// CannotLose says why the cluster would not survive the loss of this member.
 	CannotLose string `json:"cannot_lose,omitempty"`
+	// Lacks is what the node lacks for the services that it may have to take.
+	Lacks []api.Shortfall `json:"lacks,omitempty"`
 }
 
 // ServiceRow is how a page shows an api.Service: judged, and in words.
@@ -285,7 +287,9 @@ func (p *Page) judgeRivals(all []api.Finding) {
 		if x.Verdict == api.SeverityUnknown {
 			level = api.LevelBusy // a node that really hangs is soon reported as offline
 		}
-		p.addProblem(level, KindRival, x.Node, x.Text, x.Fix)
+		if !p.namesAlready(x.Text) {
+			p.addProblem(level, KindRival, x.Node, x.Text, x.Fix)
+		}
 	}
 }
 
@@ -315,7 +319,7 @@ func (p *Page) judgeNodes(f Facts) {
 		}
 		row := Node{
 			Name: n.Name, Local: n.Local, State: "offline", Fencing: string(f.fenceState(n.Name)),
-			Level: p.judgeNode(f, n),
+			Level: p.judgeNode(f, n), Lacks: n.Lacks,
 		}
 		if n.Online {
 			row.State = "online"
@@ -362,6 +366,10 @@ func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
 		state != api.NodeVictim {
 		report(api.LevelBad, KindFencedDown, n.Name+" is not in the fence domain",
 			startDaemon("fenced", n.Name)+`, or "fence_tool join" if it runs`)
+	}
+	if len(n.Lacks) > 0 {
+		level, text, remedy := notReady(n)
+		report(level, KindNotReady, text, remedy)
 	}
 	if n.Standby {
 		report(api.LevelBusy, KindNodeStandby, n.Name+" is on standby and gets no services",

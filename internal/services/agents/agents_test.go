@@ -276,6 +276,24 @@ func TestLog_Dialects(t *testing.T) {
 	}
 }
 
+func TestScript_Interpreter(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]int{
+		"#!/bin/sh -e\n": OK, "#! /usr/bin/env sh\n": OK, "#!/usr/bin/env -S a b\n": OK, "exit 0\n": OK,
+		"#!/no/such/shell\n": NotInstalled, "#!/bin/sh\r\n": NotInstalled, "#!/usr/bin/env no-such-shell": NotInstalled,
+	} {
+		env := platformtest.NewEnv(t)
+		if err := os.WriteFile(filepath.Join(env.Root, "s"), []byte(text), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		c := &Call{Env: env.Env, Type: "script", Name: "s", Action: "validate-all",
+			Params: []Param{{"name", "s"}, {"file", "/s"}}}
+		if got := Script(nil).Do(t.Context(), c); got != want {
+			t.Errorf("%q: status %d, want %d", text, got, want)
+		}
+	}
+}
+
 func TestScript_Checks(t *testing.T) {
 	t.Parallel()
 	env := platformtest.NewEnv(t)

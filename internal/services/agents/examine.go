@@ -1,4 +1,5 @@
-// This file looks at a node before the cluster takes charge of a resource (docs/adr/0087). It changes nothing.
+// This file looks at a node before the cluster takes charge of a resource (docs/adr/0087), and from then on while the
+// resource runs elsewhere (docs/adr/0118). It changes nothing.
 
 package agents
 
@@ -23,7 +24,7 @@ const (
 	examineWait   = 100 * time.Millisecond
 )
 
-// Newcomer is a resource that the cluster does not run yet.
+// Newcomer is a resource that does not run on this node yet.
 type Newcomer struct {
 	Type, Name string
 	Params     []Param
@@ -33,13 +34,32 @@ type Newcomer struct {
 	OnVolume bool
 	// Nodes are the names of all nodes.
 	Nodes []string
+	// Active says that the resource is in the running configuration. Its address and its disk are the cluster's, so
+	// they need not be free.
+	Active bool
+	// LateDisks says that a missing disk proves nothing, because something that starts earlier may provide it.
+	// LateNetworks says the same of interfaces.
+	LateDisks, LateNetworks bool
 }
+
+// MayProvide reports whether the start of a resource of this type may bring disks or interfaces that nobody can name.
+func MayProvide(kind string) bool {
+	known := slices.ContainsFunc(Kinds, func(k Kind) bool { return k.Type == kind })
+	return !known || slices.Contains([]string{"script", "ocf", "systemd", "promote"}, kind)
+}
+
+// programFolders hold only what is installed on each node, so no service mounts anything there.
+var programFolders = strings.Split(Path+":/usr/local/bin:/usr/local/sbin:/etc/init.d:/etc/rc.d/init.d", ":")
+
+// ProgramFolders returns the folders into which programs and init scripts are installed.
+func ProgramFolders() []string { return slices.Clone(programFolders) }
 
 // Examine returns why the resource could not start on this node, or would take what somebody else uses. For a file
 // system it also returns the UUID, which must be the same on all nodes.
 func (n Newcomer) Examine(ctx context.Context, env platform.Env, m Machine) (uuid string, err error) {
 	i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.Type == n.Type })
-	if i < 0 {
+	hasDisk := slices.Contains([]string{"lvm", "fs", "clusterfs"}, n.Type)
+	if i < 0 || n.Type == "service" || n.LateDisks && hasDisk || n.LateNetworks && n.Type == "ip" {
 		return "", nil
 	}
 	c, err := Kinds[i].New(m).NewCallFor(env, "validate-all", 0, n.Name, n.Params)
@@ -50,12 +70,26 @@ func (n Newcomer) Examine(ctx context.Context, env platform.Env, m Machine) (uui
 	switch n.Type {
 	case "ip":
 		err = n.examineAddress(ctx, c, m)
+	case "script":
+		err = examineScript(c)
+	case "ocf":
+		err = checkOCFAgent(c)
 	case "lvm":
 		_, err = ExamineLVM(ctx, env, m, n.Params, n.Nodes)
 	case "fs", "clusterfs", "netfs":
 		return n.examineMount(ctx, c, mounter{Machine: m, kind: n.Type})
 	}
 	return "", err
+}
+
+// examineScript checks a script that no resource can bring. validate-all is not asked behind a resource that may.
+func examineScript(c *Call) error {
+	file := c.Param("file")
+	info, err := c.Env.FS.Lstat(file)
+	if !slices.Contains(programFolders, path.Dir(file)) || err == nil && !info.Mode().IsRegular() {
+		return nil // A link may lead to the service's own disk.
+	}
+	return checkScript(c, file)
 }
 
 func (n Newcomer) examineAddress(ctx context.Context, c *Call, m Machine) error {
@@ -69,6 +103,12 @@ func (n Newcomer) examineAddress(ctx context.Context, c *Call, m Machine) error 
 	}
 	state, err := net.State()
 	if err != nil {
+		return err
+	}
+	if n.Active {
+		if a.find(c, state) == nil {
+			_, _, err = chooseLink(state, a, monitorLink(c))
+		}
 		return err
 	}
 	// The cluster's own address answers, of course.
@@ -135,11 +175,14 @@ func (n Newcomer) examineMount(ctx context.Context, c *Call, m mounter) (uuid st
 		})
 	}
 	point := m.mountPoint(c, mounts)
-	if x := MountAt(mounts, point); x != nil && m.kind == "fs" && !held(point) {
+	if x := MountAt(mounts, point); x != nil && m.kind == "fs" && !held(point) && !n.Active {
 		return "", fmt.Errorf("%s is mounted at %s; run umount %[2]s, or choose another mount point", x.Source, point)
 	}
 	if !m.onDisk(c) {
 		return "", nil
+	}
+	if _, _, link := splitTag(m.source(c)); n.Active && link != "" && c.realPath(link) != link {
+		return examineContent(ctx, c, m.kind, c.realPath(link)) // udev's link spares the look at all disks.
 	}
 	found, err := m.findDisks(ctx, c, NotInstalled)
 	switch {
@@ -155,7 +198,7 @@ func (n Newcomer) examineMount(ctx context.Context, c *Call, m mounter) (uuid st
 		return "", err
 	}
 	uuid, err = examineContent(ctx, c, m.kind, device)
-	if err != nil || m.kind != "fs" {
+	if err != nil || m.kind != "fs" || n.Active {
 		return uuid, err
 	}
 	if i := slices.IndexFunc(mounts, func(x Mount) bool { return c.sameDevice(&x, device) }); i >= 0 {

@@ -95,7 +95,8 @@ func ocfAgent(c *Call) (resource.OCFAgent, error) {
 	return a, nil
 }
 
-func (o *ocf) validate(ctx context.Context, c *Call) error {
+// checkOCFAgent tells why the agent of a resource cannot be run.
+func checkOCFAgent(c *Call) error {
 	a, err := ocfAgent(c)
 	if err != nil {
 		return err
@@ -109,6 +110,13 @@ func (o *ocf) validate(ctx context.Context, c *Call) error {
 		return err
 	case !info.Mode().IsRegular() || info.Mode().Perm()&0o111 == 0:
 		return Fail(NotInstalled, "%s: %s is not an executable file", c.Instance(), file)
+	}
+	return nil
+}
+
+func (o *ocf) validate(ctx context.Context, c *Call) error {
+	if err := checkOCFAgent(c); err != nil {
+		return err
 	}
 	if c.Action == "validate-all" && !IsNo(c.Param("validate")) {
 		return o.run(ctx, c, "validate-all")

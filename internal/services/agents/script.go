@@ -3,7 +3,12 @@ package agents
 import (
 	"context"
 	"errors"
+	"io"
 	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/config/resource"
 )
@@ -24,7 +29,7 @@ func Script(kill Kill) *Agent {
 			}
 			return c.checkNotSuspended(ctx, c.cgroupMembers()...) // most scripts only ask whether they exist
 		},
-		Validate: func(_ context.Context, c *Call) error { return checkScript(c, c.Param("file")) },
+		Validate: validateScript,
 		// It waits for a program that can be killed, nothing else.
 		InProcess: always,
 	}
@@ -82,6 +87,46 @@ func checkScript(c *Call, file string) error {
 		return Fail(Permission, "%s: %s is not executable; chmod +x it", c.Instance(), file)
 	}
 	return nil
+}
+
+func validateScript(_ context.Context, c *Call) error {
+	file := c.Param("file")
+	if err := checkScript(c, file); err != nil || c.Action != "validate-all" {
+		return err // A start finds out by itself whether the interpreter works.
+	}
+	if missing := missingInterpreter(c, file); missing != "" {
+		return Fail(NotInstalled, "%s: the interpreter of %s is missing: there is no %q", c.Instance(), file, missing)
+	}
+	return nil
+}
+
+// shebangSize is how much of a script Linux reads to find its interpreter: execve(2), "Interpreter scripts".
+const shebangSize = 256
+
+// missingInterpreter returns the program that the first line of a script names if that does not exist, or "".
+func missingInterpreter(c *Call, file string) string {
+	f, err := c.Env.FS.Open(file)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	head, _ := io.ReadAll(io.LimitReader(f, shebangSize)) // What cannot be read names no interpreter.
+	line, _, _ := strings.Cut(string(head), "\n")
+	line, isScript := strings.CutPrefix(line, "#!")
+	words := strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == '\t' })
+	// The kernel knows nothing of HAOBOX_ROOT.
+	exists := func(name string) bool { _, err := os.Stat(name); return !errors.Is(err, fs.ErrNotExist) }
+	switch {
+	case !isScript || len(words) == 0:
+		return ""
+	case !exists(words[0]):
+		return words[0]
+	case path.Base(words[0]) != "env" || len(words) != 2 || strings.ContainsAny(words[1], "/=") || words[1][0] == '-':
+		return ""
+	case !slices.ContainsFunc(strings.Split(Path, ":"), func(dir string) bool { return exists(dir + "/" + words[1]) }):
+		return words[1]
+	}
+	return ""
 }
 
 // Environ is the environment for programs that are agents themselves: what

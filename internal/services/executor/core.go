@@ -41,6 +41,8 @@ type Core struct {
 	unsaved bool               // this step may need a Save
 	saveAt  int                // where in out that belongs
 
+	readiness state.Readiness // what this node lacks; see readiness.go
+
 	settings state.Settings // as of the last SaveSettings
 	onDisk   state.Settings // as of the last SettingsSaved
 	saves    int            // counts those events
@@ -155,6 +157,8 @@ func (c *Core) take(ev Event) {
 		c.client(ev)
 	case ConfirmInactive:
 		c.confirmInactive(ev)
+	case ReadinessChecked:
+		c.takeReadiness(ev)
 	case Survey:
 		c.sendSurvey(ev)
 	case Shutdown:
@@ -269,6 +273,7 @@ func (c *Core) react() {
 		c.sendView()
 		c.sendSafeNodes()
 		c.sendConfig()
+		c.sendReadiness()
 		c.advanceJoin()
 		c.housekeeping()
 	}

@@ -25,6 +25,7 @@
 //	pause.go         proves that the node is still a member after a pause
 //	emergency.go     stops everything when corosync or quorum is lost
 //	validate.go      takes requests, and has the next node validate a service before it is stopped
+//	readiness.go     tells the others what this node lacks for the services that it may have to take
 //	work.go          picks the next job for each service
 //	jobs.go          runs the agents of a job
 //	repair.go        reports failed checks, and repairs subtrees

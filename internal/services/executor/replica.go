@@ -219,6 +219,8 @@ func subject(m state.Message) string {
 		return fmt.Sprint("pair ", m.Op, m.Pair.Service)
 	case state.HoldingMsg:
 		return "holding " + m.Service
+	case state.Readiness:
+		return "readiness"
 	case state.HealthMsg:
 		return fmt.Sprint("health ", m.Stall, " ", m.Service)
 	case state.RequestMsg:

@@ -31,6 +31,9 @@ func (c *Core) Report() Status {
 	}
 	for i, n := range s.Nodes {
 		st.Nodes[i].Joining, st.Nodes[i].StrandedOnLoss = n.Member && !n.Joined, s.StrandedByLossOf(n)
+		if n.Alive() {
+			st.Nodes[i].Readiness = n.Readiness
+		}
 	}
 	return st
 }

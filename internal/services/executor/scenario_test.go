@@ -44,7 +44,7 @@ import (
 //	update ATTRIBUTES               a new <rm>, up to "end"; then: config NODE...
 //	wait DURATION | show | why SERVICE | plan EVENT
 //
-// doCopies, doData and doAdoption have further lines. Most lines take 3 s, and none if they end with &.
+// doCopies, doData, doAdoption and doReadiness have further lines. Most lines take 3 s, and none if they end with &.
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	goldentest.Scenarios(t, func(t *testing.T, text string) string {
@@ -295,7 +295,7 @@ func (p *play) do(w []string) {
 		}
 		return
 	default:
-		if !p.doCopies(w) && !p.doData(w) && !p.doAdoption(w) {
+		if !p.doCopies(w) && !p.doData(w) && !p.doAdoption(w) && !p.doReadiness(w) {
 			p.t.Fatalf("unknown line %q", w)
 		}
 	}

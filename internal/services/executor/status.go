@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // Status is the state as of the last step.
@@ -156,6 +157,8 @@ type NodeStatus struct {
 	// service would stay down after its loss, "" for none. Only Report sets them.
 	Joining        bool
 	StrandedOnLoss string
+	// Readiness is what a working member lacks. Only Report sets it.
+	Readiness state.Readiness
 }
 
 // byName sorts services as clustat does.

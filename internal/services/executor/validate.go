@@ -66,6 +66,9 @@ type validationRun struct {
 	calls []RunAgent // left to be run
 	run   uint64     // the one under way
 	until time.Time
+	// rechecks is how many more checks of readiness must find something missing before the answer is no. It is 0 while
+	// calls are left.
+	rechecks int
 }
 
 // validateAndSend has the node that would start a service validate it, if a request would stop it. Other requests are
@@ -164,6 +167,10 @@ func (c *Core) takeValidated(from cluster.Member, m state.ValidatedMsg) {
 
 // runNextValidation runs the next validate-all, or says that there is no objection.
 func (c *Core) runNextValidation(t *validationRun) {
+	if len(t.calls) == 0 && len(c.readiness.Of(t.Service)) > 0 {
+		t.rechecks = 2 // The first may have begun before a repair.
+		return
+	}
 	if len(t.calls) == 0 {
 		c.answerValidation(t, true, "")
 		return

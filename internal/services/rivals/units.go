@@ -20,16 +20,13 @@ var bootTargets = []string{
 // checkUnits examines the units of the claims.
 func (s *inspection) checkUnits(ctx context.Context, claims []Claim) error {
 	if !s.Units.Running() {
-		for _, c := range claims {
-			if c.Required {
-				s.add(api.SeverityProblem, nil, "", "%s cannot start on %s, which does not run systemd",
-					c.Resource, s.Name)
-			}
+		for i := range claims {
+			s.reportNoSystemd(&claims[i])
 		}
 		return nil
 	}
-	if _, err := s.Env.FS.Stat("/run/systemd/system"); err != nil {
-		return nil // the node has a root of its own, and the machine's units are not its own
+	if !s.ownsUnits() {
+		return nil
 	}
 	describe := cached(s.Units.Describe)
 	type claimed struct {
@@ -60,6 +57,52 @@ func (s *inspection) checkUnits(ctx context.Context, claims []Claim) error {
 		}
 	}
 	return nil
+}
+
+// MissingUnits returns, by resource, why the units of some required claims could not be started. It leaves out what
+// it cannot find out.
+func (n Node) MissingUnits(ctx context.Context, claims []Claim) map[string]api.Finding {
+	if len(claims) == 0 {
+		return nil
+	}
+	names := make([]string, len(claims))
+	for i, c := range claims {
+		names[i] = c.Units[0]
+	}
+	units := make([]platform.Unit, len(claims))
+	running := n.Units.Running()
+	if running {
+		var err error
+		if units, err = n.Units.Describe(ctx, names...); err != nil || !n.ownsUnits() {
+			return nil
+		}
+	}
+	missing := map[string]api.Finding{}
+	for i := range claims {
+		s := &inspection{Node: n}
+		if running {
+			s.checkInstalled(&claims[i], &units[i])
+		} else {
+			s.reportNoSystemd(&claims[i])
+		}
+		for _, x := range s.all {
+			missing[claims[i].Resource] = x.Finding
+		}
+	}
+	return missing
+}
+
+// ownsUnits reports whether the machine's units are those of the node. They are not if it has a root of its own.
+func (n Node) ownsUnits() bool {
+	_, err := n.Env.FS.Stat("/run/systemd/system")
+	return err == nil
+}
+
+// reportNoSystemd reports a claim that needs systemd, which is not running.
+func (s *inspection) reportNoSystemd(c *Claim) {
+	if c.Required {
+		s.add(api.SeverityProblem, nil, "", "%s cannot start on %s, which does not run systemd", c.Resource, s.Name)
+	}
 }
 
 // cached returns a Describe that asks systemd about each unit only once.

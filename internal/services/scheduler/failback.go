@@ -1,10 +1,14 @@
 package scheduler
 
-import "github.com/haobox/haobox/internal/cluster"
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
 
 // ShouldFailBack reports whether a running service should move to a node: no rule refuses it, and the conditions of
 // prefer rate it higher than the owner. If they rate both alike, the failover domain must prefer it, and its promotion
-// score must not be lower.
+// score must not be lower. A service that works does not move to a node that lacks something for it.
 func ShouldFailBack(nodes []Node, service Service, running Running, id cluster.NodeID) bool {
 	var there, here Standing
 	if service.Standing != nil {
@@ -12,7 +16,7 @@ func ShouldFailBack(nodes []Node, service Service, running Running, id cluster.N
 	}
 	better := there.Prefer > here.Prefer ||
 		there.Prefer == here.Prefer && there.Score >= here.Score && DomainPrefers(nodes, service, id)
-	if !better {
+	if !better || slices.Contains(service.Unready, id) {
 		return false
 	}
 	placement := Place(nodes, service, running)

@@ -61,6 +61,7 @@ const (
 	LessPreferredAtStart
 	WorseForOthers
 	FencedTwice
+	NotReady
 )
 
 var verdictTexts = [...]string{
@@ -87,6 +88,7 @@ var verdictTexts = [...]string{
 	LessPreferredAtStart: "does not meet the preference for a start",
 	WorseForOthers:       "is worse for the services that name this one",
 	FencedTwice:          "was fenced for it twice within an hour",
+	NotReady:             "lacks something that the service needs",
 }
 
 // String returns the verdict as a phrase about a node, or "?" for one of a later release.
@@ -100,7 +102,7 @@ func (v Verdict) String() string {
 // Eligible reports whether the node may run the service, even if another one is better.
 func (c Candidate) Eligible() bool {
 	switch c.Verdict {
-	case Fits, LessPreferred, LowerScore, LessPreferredAtStart, LowerPriority, WorseForOthers, BusierNode:
+	case Fits, NotReady, LessPreferred, LowerScore, LessPreferredAtStart, LowerPriority, WorseForOthers, BusierNode:
 		return true
 	}
 	return false

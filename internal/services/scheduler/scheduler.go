@@ -17,7 +17,8 @@
 //	condition.go      the conditions of require must hold
 //	promotion.go      a copy must be eligible to be promoted
 //	capacity.go       the service must fit
-//	condition.go      the node where the conditions of prefer hold wins
+//	readiness.go      a node that lacks nothing for the service wins
+//	condition.go      then the node where the conditions of prefer hold
 //	promotion.go      then the best promotion score
 //	condition.go      then the conditions of prefer_at_start
 //	score.go          then the best score of the failover domain, and its best priority
@@ -74,6 +75,8 @@ type Service struct {
 	Tried []cluster.NodeID
 	// Barred are the nodes that were fenced for the service twice in vain.
 	Barred []cluster.NodeID
+	// Unready are the nodes that lack something for the service. They are the last choice.
+	Unready []cluster.NodeID
 	// Heir is the node that was chosen in advance to take the service over, or 0.
 	Heir cluster.NodeID
 	// Preferred is the node that a request names, or 0.
@@ -103,7 +106,7 @@ var (
 	serviceRules = []serviceRule{
 		refuseTried, tieCopy, refuseBarred, scoreByDomain, keepExclusiveAlone, // which nodes may run it
 		judge, refuseUnmet, refuseIneligible, refuseFull,
-		rankByPrefer, rankByPromotionScore, rankByPreferAtStart, // which of them is the best
+		rankByReadiness, rankByPrefer, rankByPromotionScore, rankByPreferAtStart, // which of them is the best
 		rankByScore, rankByPriority, rankByDependents, rankByLoad,
 		keepHeir, takePreferred, // which one is taken instead of the best
 	}

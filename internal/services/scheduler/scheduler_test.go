@@ -116,7 +116,7 @@ func TestPlacement_Refusal(t *testing.T) {
 // A later release may send a verdict that this one does not know.
 func TestVerdict_String(t *testing.T) {
 	t.Parallel()
-	last, next := FencedTwice.String(), (FencedTwice + 1).String()
+	last, next := NotReady.String(), (NotReady + 1).String()
 	if last == "?" || next != "?" {
 		t.Errorf("%q, %q", last, next)
 	}

@@ -79,6 +79,8 @@ func (s *State) dispatch(m Message, view cluster.View) {
 		s.applyHolding(m)
 	case HealthMsg:
 		s.applyHealth(m)
+	case Readiness:
+		s.applyReadiness(m)
 	}
 }
 

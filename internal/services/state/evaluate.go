@@ -241,6 +241,11 @@ func (s *State) moveAway(r *Record) {
 			Service: r.Name, From: r.State, To: r.State,
 			Why: "no other node may run it: it stays on " + s.NodeName(r.Owner) + ", which is on standby",
 		})
+	case len(s.Node(best).Readiness.Of(r.Name)) > 0 && !s.PolicyOf(r).StopsOnStandby:
+		s.addDecision(Decision{
+			Service: r.Name, From: r.State, To: r.State,
+			Why: "it stays on " + s.NodeName(r.Owner) + ", which is on standby: " + s.Node(best).doubtAbout(r),
+		})
 	case s.PolicyOf(r).Migratory:
 		s.addDecision(Decision{
 			Service: r.Name, From: r.State, To: api.ServiceMigrating, Node: best,
@@ -256,7 +261,8 @@ func (s *State) moveAway(r *Record) {
 // be stopped for that moves only once the node has validated it.
 func (s *State) failBack(r *Record, id cluster.NodeID, validated bool) {
 	if !s.shouldFailBack(r, id) {
-		if s.PolicyOf(r).related() && scheduler.DomainPrefers(s.schedulerNodes(), s.schedulerService(r), id) {
+		mayBecomeFit := s.PolicyOf(r).related() || s.unready(r, id)
+		if mayBecomeFit && scheduler.DomainPrefers(s.schedulerNodes(), s.schedulerService(r), id) {
 			r.awaited = id
 		}
 		return

@@ -42,6 +42,8 @@ type Node struct {
 	ConfigVersion uint64
 	// ConfigSum is Policy.Sum of that file. The node gets services only while both agree with State.Policy.
 	ConfigSum uint64
+	// Readiness is what the process has last said that it lacks. It means nothing for a node that is not a member.
+	Readiness Readiness
 	// boot is JoinMsg.Boot of the node's last join. A new process does not reset it.
 	boot uint64
 }

@@ -33,12 +33,12 @@ func (s *State) schedulerNodesWithout(lost cluster.NodeID) []scheduler.Node {
 	return slices.DeleteFunc(s.schedulerNodes(), func(n scheduler.Node) bool { return n.ID == lost })
 }
 
-// configured describes a service by its configuration and its barred nodes, as one that runs nowhere.
+// configured describes a service by its configuration and its barred and unready nodes, as one that runs nowhere.
 // It leaves the dependency out: that says when a service may start, not where.
 func (s *State) configured(r *Record, o outlook) scheduler.Service {
 	p := s.PolicyOf(r)
 	service := scheduler.Service{Name: r.Name, Exclusive: p.Exclusive, Barred: s.barredNodes(r)}
-	service.ByPriority = s.Version >= RolesVersion
+	service.ByPriority, service.Unready = s.Version >= RolesVersion, s.unreadyNodes(r)
 	if s.relations.inUse {
 		service.Copy, service.Only, service.Uses, service.Standing = p.CopyOf != "", p.CopyOn, p.Uses, s.standing(r, o)
 	}
@@ -272,6 +272,9 @@ func (s *State) StrandedByLossOf(lost *Node) string {
 			return r.Name + " " + s.MissingDependency(r)
 		case placements[i].Node == 0:
 			return "no other node may run " + r.Name
+		}
+		if doubt := s.Node(placements[i].Node).doubtAbout(r); doubt != "" {
+			return doubt
 		}
 	}
 	return ""

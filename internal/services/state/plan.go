@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -112,6 +113,8 @@ type planner struct {
 	view    cluster.View
 	replies []Reply
 	err     error
+	// failedStart says why the first start has failed that was played as a failure, or is "".
+	failedStart string
 	// before has the records of the real state if its preview counts, and is nil otherwise.
 	before map[string]*Record
 }
@@ -175,10 +178,21 @@ func (p *planner) finish() {
 			}.Encode(p.stamp()))
 			continue
 		}
-		p.send(p.st.Node(next.Owner),
-			ReportMsg{Kind: ReportDone, Service: next.Name, Epoch: next.Epoch, OK: true}.Encode(p.stamp()))
+		p.send(p.st.Node(next.Owner), p.outcome(next).Encode(p.stamp()))
 	}
 	p.err = fmt.Errorf("no end after %d steps: %w", planSteps, ErrPlan)
+}
+
+// outcome returns the report that the owner of a service would send for its task. Only the start on a node that lacks
+// something for the service fails.
+func (p *planner) outcome(r *Record) ReportMsg {
+	report := ReportMsg{Kind: ReportDone, Service: r.Name, Epoch: r.Epoch, OK: true}
+	owner := p.st.Node(r.Owner)
+	if lacks := owner.Readiness.Of(r.Name); len(lacks) > 0 && r.Task == TaskStart {
+		report.OK, report.Reason = false, lacks[0].Text
+		p.failedStart = cmp.Or(p.failedStart, lacks[0].On(owner.Name))
+	}
+	return report
 }
 
 // sighting returns what a node would answer to a refresh: what it has said in a preview, or else what the record says.
@@ -271,7 +285,8 @@ type Forecast struct {
 }
 
 // Forecast plays an event of PlanUsage on a copy of the state, with the code that would decide. The node self asks,
-// at the Unix time now. Every start and stop is taken to succeed, and fencing too. Errors wrap ErrPlan.
+// at the Unix time now. Every start and stop is taken to succeed, and fencing too, except for a start on a node that
+// lacks something for it. Errors wrap ErrPlan.
 func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecast, error) {
 	st, err := Restore(s.Snapshot(), s.newest)
 	if err != nil {
@@ -317,6 +332,9 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	run.finish()
 	if run.err != nil {
 		return nil, run.err
+	}
+	if run.failedStart != "" {
+		p.Assumed += ", except that " + run.failedStart
 	}
 	for _, r := range run.replies {
 		p.Result = r.Result.String()

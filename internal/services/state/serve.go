@@ -372,6 +372,9 @@ func (s *State) enable(r *Record, from requester, q Enable) (api.Result, bool) {
 	if p := s.PolicyOf(r); target == 0 && !q.ByDomain && len(p.Roles)+len(p.Prefer)+len(p.PreferAtStart) == 0 {
 		target = from.Node
 	}
+	if q.Node == 0 && s.unready(r, target) { // Nobody has asked for that node.
+		target = 0
+	}
 	placement := s.Place(r, target)
 	if target != 0 {
 		switch placement.Refusal(target) {

@@ -39,6 +39,7 @@ func (s *State) write(withTexts bool) []byte {
 		w.U64(n.ConfigSum)
 		if w.Version >= RolesVersion {
 			w.U64(n.boot)
+			w.readiness(n.Readiness)
 		}
 	}
 	w.Count(len(s.Records))
@@ -230,6 +231,7 @@ func Restore(b []byte, newest uint8) (*State, error) {
 		n.GoneRing, n.GoneReason, n.ConfigVersion, n.ConfigSum = r.U64(), cluster.Reason(r.U8()), r.U64(), r.U64()
 		if r.Version >= RolesVersion {
 			n.boot = r.U64()
+			n.Readiness = r.readiness()
 		}
 		if n.ID == 0 || s.Node(n.ID) != nil {
 			r.Fail("node %d", n.ID)

@@ -47,6 +47,7 @@ const (
 	cmdNotified
 	cmdHolding
 	cmdHealth
+	cmdReadiness
 )
 
 // Stamp is what every message begins with.
@@ -159,6 +160,8 @@ func (r *reader) message(cmd command) Message {
 		return HoldingMsg{r.Text(), r.holding()}
 	case cmd == cmdHealth && r.Version >= RolesVersion:
 		return HealthMsg{r.Text(), r.health(), r.U64()}
+	case cmd == cmdReadiness && r.Version >= RolesVersion:
+		return r.readiness()
 	}
 	r.Fail("an unknown type")
 	return nil

@@ -71,6 +71,7 @@ func rolesMessages(at Stamp) [][]byte {
 		HealthMsg{"service:pg", resource.Health{Stalled: "s", Unfit: "u", NotReplaying: true,
 			Problems: []resource.Problem{{Kind: "k", Text: "t", Remedy: "r", Minor: true}},
 			Digests:  []resource.Digest{{Name: "n", Sum: 9}}}, 3}.Encode(at),
+		Readiness{true, []api.Shortfall{{Service: "service:s", Resource: "r", Text: "t"}}}.Encode(at),
 		NotifiedMsg{"j", "k", 9}.Encode(at), RequestMsg{10, Promote{"l", 11, true, "m"}}.Encode(at),
 		RequestMsg{13, Refresh{"n"}}.Encode(at), RequestMsg{14, Preview{}}.Encode(at),
 		RequestMsg{12, SetAttribute{Attribute: attribute, Dampened: true}}.Encode(at),

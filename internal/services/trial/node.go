@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -50,6 +51,8 @@ type Node struct {
 	Rules   resource.Rules
 	// Validate runs validate-all of a resource. It returns why the agent objects, or "".
 	Validate func(ctx context.Context, call executor.RunAgent) string
+	// Room returns how many bytes can still be written into a folder.
+	Room func(folder string) (uint64, error)
 }
 
 // candidate is a service that this node may have to run.
@@ -58,6 +61,17 @@ type candidate struct {
 	top *resource.Node
 	// fresh has the IDs of the resources that are new to this node.
 	fresh map[string]bool
+	// active says that the service is part of the running configuration. All its resources are checked then.
+	active bool
+	// validations and newcomers are its checks, in the order of a start.
+	validations []executor.RunAgent
+	newcomers   []newcomer
+}
+
+// newcomer is a resource with what its agent needs to examine it.
+type newcomer struct {
+	agents.Newcomer
+	node *resource.Node
 }
 
 // Answer checks the services of a question on this node, or takes their units over.
@@ -92,7 +106,8 @@ func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 	results := make([][]api.Finding, len(candidates))
 	var all sync.WaitGroup
 	for i, c := range candidates {
-		all.Go(func() { results[i] = n.examine(ctx, c, held) })
+		c.prepare(held, nil)
+		all.Go(func() { results[i] = n.try(ctx, c) })
 	}
 	all.Wait()
 	if ctx.Err() != nil {
@@ -132,49 +147,96 @@ func (n Node) held(services []string) (held []string) {
 	return held
 }
 
-// examine checks the new resources of a service with their agents.
-func (n Node) examine(ctx context.Context, c candidate, held []string) (found []api.Finding) {
-	refused := map[string]bool{}
+// try checks the new resources of a service.
+func (n Node) try(ctx context.Context, c candidate) (found []api.Finding) {
+	for _, x := range n.examine(ctx, c, func(_ check, run func() string) string { return run() }) {
+		f := api.Finding{Verdict: identity, Text: x.resource.Resource.Value("device"), Fix: x.uuid}
+		if x.why != "" {
+			text := fmt.Sprintf("%s cannot start on %s: %s", x.resource.ID(), n.Name, x.why)
+			f = api.Finding{Verdict: api.SeverityProblem, Text: text}
+		}
+		found = append(found, f)
+	}
+	return found
+}
+
+// check is one of the two checks of a resource: its agent's validate-all, or agents.Newcomer.Examine.
+type check struct {
+	resource   *resource.Node
+	validation bool
+}
+
+// outcome says why a resource could not start, or else has the UUID of its file system.
+type outcome struct {
+	resource  *resource.Node
+	why, uuid string
+}
+
+// examine checks the resources of a service with their agents. Each check goes through recall, which may know its
+// result: why the resource could not start, or "".
+func (n Node) examine(ctx context.Context, c candidate, recall func(check, func() string) string) (found []outcome) {
+	wanted := func(x *resource.Node) bool {
+		refused := slices.ContainsFunc(found, func(o outcome) bool { return o.resource.ID() == x.ID() && o.why != "" })
+		return (c.active || c.fresh[x.ID()]) && !refused && !slices.Contains(c.Masked, x.ID())
+	}
 	refuse := func(x *resource.Node, why string) {
 		why = strings.ReplaceAll(strings.TrimPrefix(why, "["+x.Resource.Rule.Type+"] "), x.ID()+": ", "")
-		refused[x.ID()] = true
-		found = append(found, api.Finding{
-			Verdict: api.SeverityProblem, Text: fmt.Sprintf("%s cannot start on %s: %s", x.ID(), n.Name, why),
-		})
+		found = append(found, outcome{resource: x, why: why})
 	}
-	wanted := func(x *resource.Node) bool {
-		return c.fresh[x.ID()] && !refused[x.ID()] && !slices.Contains(c.Masked, x.ID())
-	}
-	for _, call := range executor.Validations(c.top, false) {
-		if !wanted(call.Call.Node) {
+	for _, call := range c.validations {
+		x := call.Call.Node
+		if !wanted(x) {
 			continue
 		}
-		if why := n.Validate(ctx, call); why != "" {
-			refuse(call.Call.Node, why)
+		if why := recall(check{x, true}, func() string { return n.Validate(ctx, call) }); why != "" {
+			refuse(x, why)
 		}
 	}
-	onVolume := false
-	c.top.All(func(x *resource.Node) { onVolume = onVolume || x.Resource.Rule.Type == "lvm" })
-	c.top.All(func(x *resource.Node) {
-		if !wanted(x) {
-			return
+	for _, x := range c.newcomers {
+		if !wanted(x.node) {
+			continue
 		}
-		newcomer := agents.Newcomer{
-			Type: x.Resource.Rule.Type, Name: x.Resource.Name(), Held: held, OnVolume: onVolume, Nodes: c.Nodes,
+		var uuid string
+		why := recall(check{x.node, false}, func() string {
+			var err error
+			uuid, err = x.Examine(ctx, n.Env, n.Machine)
+			if err == nil || c.active && (platform.Unknown(err) || ctx.Err() != nil) {
+				return ""
+			}
+			return err.Error()
+		})
+		if why != "" {
+			refuse(x.node, why)
+		} else if uuid != "" {
+			found = append(found, outcome{resource: x.node, uuid: uuid})
 		}
+	}
+	return found
+}
+
+// prepare lists the checks of a service. held is as in agents.Newcomer. borrowed are the folders in which other
+// services may provide what this one needs.
+func (c *candidate) prepare(held, borrowed []string) {
+	c.validations = executor.Validations(c.top, false)
+	for i := range c.validations {
+		c.validations[i].UnmountedDirs = append(c.validations[i].UnmountedDirs, borrowed...)
+	}
+	next := agents.Newcomer{Held: held, Nodes: c.Nodes, Active: c.active, LateDisks: c.active && borrowed != nil}
+	c.top.All(func(x *resource.Node) { next.OnVolume = next.OnVolume || x.Resource.Rule.Type == "lvm" })
+	resource.OperateNode(resource.Validate, c.top, resource.Shell{Run: func(call resource.Call) int {
+		x := call.Node
+		next.Type, next.Name, next.Params = x.Resource.Rule.Type, x.Resource.Name(), nil
 		for _, v := range x.Values() {
 			if !v.Null {
-				newcomer.Params = append(newcomer.Params, agents.Param{Name: v.Name, Value: v.Value})
+				next.Params = append(next.Params, agents.Param{Name: v.Name, Value: v.Value})
 			}
 		}
-		uuid, err := newcomer.Examine(ctx, n.Env, n.Machine)
-		if err != nil {
-			refuse(x, err.Error())
-		} else if uuid != "" {
-			found = append(found, api.Finding{Verdict: identity, Text: x.Resource.Value("device"), Fix: uuid})
+		c.newcomers = append(c.newcomers, newcomer{next, x})
+		if c.active && agents.MayProvide(next.Type) {
+			next.LateDisks, next.LateNetworks = true, true
 		}
-	})
-	return found
+		return 0
+	}})
 }
 
 // answerForUnits returns the rivals of the claims, and the steps that end them. With takeOver it does those steps.

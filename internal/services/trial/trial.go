@@ -1,7 +1,8 @@
 // Package trial checks on all nodes the resources that a new cluster.conf adds or changes, before it is in force. It
 // also takes their units over: it stops them, and disables them at boot (docs/adr/0087).
 //
-// One rgmanager calls Run. It sends each Question to all members, whose Node answers it.
+// One rgmanager calls Run. It sends each Question to all members, whose Node answers it. Afterwards a Watch on each
+// node repeats the same checks, for as long as the services are configured (docs/adr/0118).
 package trial
 
 import (

@@ -21,14 +21,13 @@ import (
 // checks of a moment look for it once.
 const agentLookupTTL = time.Second
 
-// NativeAgents makes our own agents, by resource type. done frees what they share.
-func NativeAgents() (byType map[string]*agents.Agent, done func()) {
-	m, done := runner.AgentMachine(true)
-	byType = map[string]*agents.Agent{}
+// NativeAgents makes our own agents, by resource type.
+func NativeAgents(m agents.Machine) map[string]*agents.Agent {
+	byType := map[string]*agents.Agent{}
 	for _, k := range catalog.Kinds() {
 		byType[k.Type] = k.New(m)
 	}
-	return byType, done
+	return byType
 }
 
 // startsProcesses are the actions after which a resource may have new processes to watch.
@@ -36,6 +35,7 @@ var startsProcesses = []string{"start", resource.ActionPromote, resource.ActionD
 
 // agentRuns has the resource agents that run. They outlive the daemon's context, until endAgents.
 type agentRuns struct {
+	machine agents.Machine
 	runner  runner.Runner
 	ctx     context.Context
 	cancel  context.CancelFunc

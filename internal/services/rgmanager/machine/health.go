@@ -143,6 +143,13 @@ func healthMetrics(page *unixhttp.Metrics, p *health.Page) {
 			page.Sample(n.CannotLose == "", "node", n.Name)
 		}
 	}
+	page.Family("haobox_node_lacks",
+		"1 for each resource that a node could not start. Without a service, it has no space for the cluster's state.")
+	for _, n := range p.Nodes {
+		for _, x := range n.Lacks {
+			page.Sample(1, "node", n.Name, "service", x.Service, "resource", x.Resource)
+		}
+	}
 	page.Family("haobox_can_lose_zvm",
 		"Whether the cluster would survive the loss of a z/VM system now. haobox status says why not.")
 	for _, s := range p.Systems {

@@ -64,6 +64,8 @@ type machine struct {
 	alerts   *daemon.Alerts
 	health   *healthWatch
 
+	readiness readinessWatch
+
 	// ready says that the daemon has been a working member, and has told systemd so.
 	ready bool
 	// unsaved is the list of services that could not be written for the next process, or nil.
@@ -77,7 +79,7 @@ type machine struct {
 func newMachine(d *daemon.Daemon, o Options) *machine {
 	m := &machine{
 		d: d, o: o, metrics: newMetrics(), health: newHealthWatch(),
-		surveys: surveys{asked: map[uint64]chan executor.Survey{}},
+		surveys: surveys{asked: map[uint64]chan executor.Survey{}}, readiness: readinessWatch{stopTimer: func() {}},
 	}
 	m.Daemon = rgmanager.New(m, executor.Options{SkipInit: o.SkipInit, Debug: true})
 	return m
@@ -95,11 +97,12 @@ func (m *machine) start(ctx context.Context) error {
 			m.engine.Close()
 		}
 	})
-	native, closeAgents := NativeAgents()
+	var closeAgents func()
+	m.runs.machine, closeAgents = runner.AgentMachine(true)
 	m.lvs.keeper.Open = runner.OpenIPVS
 	m.runs.ctx, m.runs.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	m.d.OnStop(m.endAgents)
-	m.runs.runner = runner.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: native,
+	m.runs.runner = runner.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: NativeAgents(m.runs.machine),
 		LookupTTL: agentLookupTTL, Log: m.logAgent}
 	var err error
 	if m.watch, err = newResourceWatch(m); err != nil {
@@ -148,6 +151,7 @@ func (m *machine) join(e cluster.Engine) error {
 	m.RestoreSettings(m.loadSettings())
 	m.SetAttributes(m.loadAdoptedAttributes())
 	m.SetBoot(m.loadBoot())
+	m.Step(executor.ReadinessChecked{Checking: true}) // It waits for Start, and so comes before the join.
 	if err := m.Start(saved); err != nil {
 		return err
 	}
@@ -267,6 +271,7 @@ func (m *machine) evict(reason string) {
 // Stepped publishes the decisions, and tells systemd when the daemon works.
 func (m *machine) Stepped() {
 	m.publishDecisions()
+	m.checkNewReadiness()
 	if m.lvs.resources != m.Resources() {
 		m.lvs.resources = m.Resources()
 		m.keepLVSBackup()

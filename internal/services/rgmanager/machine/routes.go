@@ -145,6 +145,7 @@ func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
 			if out.Nodes[i].ID == n.ID && !out.Nodes[i].QDisk {
 				out.Nodes[i].RGManager, out.Nodes[i].Standby = n.RGManager, n.Standby
 				out.Nodes[i].Joining, out.Nodes[i].StrandedOnLoss = n.Joining, n.StrandedOnLoss
+				out.Nodes[i].Lacks, out.Nodes[i].Checking = n.Readiness.Shortfalls, n.Readiness.Checking
 				out.Nodes[i].Worker = n.RGManager && conf.RM.CentralProcessing
 			}
 		}
@@ -325,7 +326,7 @@ func (m *machine) why(r *http.Request) (any, error) {
 		name := m.Core().FullName(asked)
 		for _, g := range m.Core().Report().Services {
 			if g.Name == name {
-				out.Service, live = g, m.decisionEvents(m.Core().Why(name))
+				out.Service, out.Unready, live = g, m.Core().Unready(name), m.decisionEvents(m.Core().Why(name))
 				return nil
 			}
 		}

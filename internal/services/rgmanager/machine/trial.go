@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/services/trial"
 	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform/volume"
 )
 
 // trial has all members check the services that a new configuration adds or changes.
@@ -55,12 +56,7 @@ func (m *machine) askTrial(ctx context.Context, q trial.Question) (map[string][]
 func (m *machine) answerTrial(s executor.Survey) {
 	conf, name := m.d.Conf(), m.Name()
 	go func() {
-		machine, done := runner.AgentMachine(false)
-		defer done()
-		node := trial.Node{
-			Node: rivals.ThisNode(m.d.Env, name), Machine: machine, Rules: m.rules,
-			Current: conf.Set(m.rules.Clone()), Validate: m.validateForTrial,
-		}
+		node := m.trialNode(conf, name, &m.runs.runner)
 		var q trial.Question
 		if err := json.Unmarshal([]byte(s.Trial), &q); err != nil {
 			s.Findings = []api.Finding{{Verdict: api.SeverityUnknown, Text: name + " cannot read the question"}}
@@ -79,13 +75,23 @@ func (m *machine) answerTrial(s executor.Survey) {
 	}()
 }
 
-// validateForTrial implements trial.Node.Validate.
-func (m *machine) validateForTrial(ctx context.Context, call executor.RunAgent) string {
-	j := runner.FromCall(call.Call, resource.AgentDir)
-	j.ExpectFailure, j.Unmounted = true, call.UnmountedDirs
-	res := m.runs.runner.Run(ctx, j)
-	if !executor.Objects(res.Exit, res.Unknown) {
-		return ""
+// trialNode returns this node for the checks of package trial. Any goroutine.
+func (m *machine) trialNode(conf *config.Config, name string, r *runner.Runner) trial.Node {
+	return trial.Node{
+		Node: rivals.ThisNode(m.d.Env, name), Machine: m.runs.machine, Rules: m.rules,
+		Current: conf.Set(m.rules.Clone()), Validate: validateWith(r), Room: volume.Room,
 	}
-	return cmp.Or(state.OneLine(res.Reason), fmt.Sprintf("validate-all has the exit status %d", res.Exit))
+}
+
+// validateWith returns a trial.Node.Validate that uses a runner.
+func validateWith(r *runner.Runner) func(context.Context, executor.RunAgent) string {
+	return func(ctx context.Context, call executor.RunAgent) string {
+		j := runner.FromCall(call.Call, resource.AgentDir)
+		j.ExpectFailure, j.Unmounted = true, call.UnmountedDirs
+		res := r.Run(ctx, j)
+		if !executor.Objects(res.Exit, res.Unknown || res.Canceled) {
+			return ""
+		}
+		return cmp.Or(state.OneLine(res.Reason), fmt.Sprintf("validate-all has the exit status %d", res.Exit))
+	}
 }

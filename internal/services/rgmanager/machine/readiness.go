@@ -1,0 +1,79 @@
+//go:build linux
+
+package machine
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/runner"
+	"github.com/haobox/haobox/internal/services/trial"
+)
+
+const (
+	// readinessEvery is the pause between two checks of what this node could start. Our choice: two of them fit into
+	// the minute within which a node reports what is wrong with it.
+	readinessEvery = 25 * time.Second
+	// readinessAfterFinding is the pause while something is missing. Our choice: a person waits to see the repair.
+	readinessAfterFinding = 3 * time.Second
+)
+
+// readinessWatch keeps checking whether this node could start the services that it may have to take (docs/adr/0118).
+// It belongs to the loop.
+type readinessWatch struct {
+	// conf is the configuration of the last check, and watch was made for it. Both are nil before the first one.
+	conf  *config.Config
+	watch *trial.Watch
+	// checking says that a check is under way. Only one is at a time.
+	checking bool
+	// stopTimer cancels the next periodic check.
+	stopTimer func()
+}
+
+// checkNewReadiness checks at once when this node has joined, or has another configuration.
+func (m *machine) checkNewReadiness() {
+	if m.Core().Config() != m.readiness.conf && m.Core().Ready() {
+		m.checkReadiness()
+	}
+}
+
+// checkReadiness runs one check outside the loop, and schedules the next.
+func (m *machine) checkReadiness() {
+	r := &m.readiness
+	if r.checking {
+		return
+	}
+	r.stopTimer()
+	conf, services, name, watch := m.Core().Config(), m.Core().ServicesToCheck(), m.Name(), r.watch
+	if conf != r.conf {
+		watch = nil
+	}
+	r.conf, r.checking = conf, true
+	go func() {
+		if watch == nil {
+			watch = trial.NewWatch(m.trialNode(conf, name, m.quietRunner()))
+		}
+		var nodes []string
+		for _, n := range conf.Nodes {
+			nodes = append(nodes, n.Name)
+		}
+		found := watch.Check(m.ctx, services, nodes)
+		m.d.Loop.Post(func() {
+			pause := readinessEvery
+			if len(found) > 0 {
+				pause = readinessAfterFinding
+			}
+			r.watch, r.checking, r.stopTimer = watch, false, m.d.Loop.After(pause, m.checkReadiness)
+			m.Step(executor.ReadinessChecked{Shortfalls: found})
+		})
+	}()
+}
+
+// quietRunner returns a runner that logs nothing. The core logs each shortfall once.
+func (m *machine) quietRunner() *runner.Runner {
+	return &runner.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: m.runs.runner.Native,
+		LookupTTL: agentLookupTTL, Log: func(runner.Job, slog.Level, string) {}}
+}

@@ -1,0 +1,161 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Every node keeps checking whether it could start the services that it may have to take, and tells the others what
+// it lacks. Such a node is the last choice for a service, but is never ruled out (docs/adr/0118).
+
+// Readiness is the result of a node's last check. As a message, it sets Node.Readiness of its sender. The zero value
+// says that nothing is known to be missing.
+type Readiness struct {
+	// Checking says that the first check of this process has not ended yet.
+	Checking bool
+	// Shortfalls are sorted by their services. A service may have several.
+	Shortfalls []api.Shortfall
+}
+
+// describedShortfalls is how many shortfalls of a node keep their texts. Our choice: more than fit on a screen. A
+// network that thousands of services need must not make the message too large.
+const describedShortfalls = 50
+
+// NewReadiness returns the result of a check in the form in which it arrives at the other nodes.
+func NewReadiness(found []api.Shortfall) Readiness {
+	all := slices.Clone(found)
+	slices.SortStableFunc(all, func(a, b api.Shortfall) int { return strings.Compare(a.Service, b.Service) })
+	for i := range all {
+		all[i].Resource, all[i].Text = OneLine(all[i].Resource), Paragraph(all[i].Text)
+		if i >= describedShortfalls {
+			all[i].Resource, all[i].Text = "", ""
+		}
+	}
+	all = slices.Compact(all)
+	return Readiness{Shortfalls: all[:min(len(all), maxServices)]}
+}
+
+// Equal reports whether two results say the same.
+func (x Readiness) Equal(y Readiness) bool {
+	return x.Checking == y.Checking && slices.Equal(x.Shortfalls, y.Shortfalls)
+}
+
+// Of returns the shortfalls that name a service. With "" it returns those that affect all services.
+func (x Readiness) Of(service string) []api.Shortfall {
+	first, _ := slices.BinarySearchFunc(x.Shortfalls, service, func(s api.Shortfall, name string) int {
+		return strings.Compare(s.Service, name)
+	})
+	end := first
+	for end < len(x.Shortfalls) && x.Shortfalls[end].Service == service {
+		end++
+	}
+	return x.Shortfalls[first:end:end]
+}
+
+// affecting returns all shortfalls that affect a service.
+func (x Readiness) affecting(r *Record) []api.Shortfall {
+	if len(x.Shortfalls) == 0 {
+		return nil
+	}
+	return slices.Concat(x.Of(r.Name), x.Of(""))
+}
+
+// unready reports whether a node lacks something for a service. id may be 0.
+func (s *State) unready(r *Record, id cluster.NodeID) bool {
+	n := s.Node(id)
+	return n != nil && len(n.Readiness.affecting(r)) > 0
+}
+
+// unreadyNodes returns the nodes that are the last choice for a service. Where agents choose the copy to promote,
+// there are none: the copy on a ready node may have less data.
+func (s *State) unreadyNodes(r *Record) (ids []cluster.NodeID) {
+	for _, n := range s.Nodes {
+		if len(n.Readiness.affecting(r)) > 0 {
+			ids = append(ids, n.ID)
+		}
+	}
+	if slices.ContainsFunc(s.PolicyOf(r).Roles, func(x Role) bool { return !x.Synchronous }) {
+		return nil
+	}
+	return ids
+}
+
+// Unready describes what the working members lack for a service, one sentence for each shortfall.
+func (s *State) Unready(r *Record) (lines []string) {
+	for _, n := range s.Nodes {
+		if !n.Alive() || !s.Policy.Domain(s.PolicyOf(r).Domain).Allows(n.ID) {
+			continue
+		}
+		for _, x := range n.Readiness.affecting(r) {
+			lines = append(lines, x.On(n.Name))
+		}
+	}
+	return lines
+}
+
+// doubtAbout says why the node cannot be counted on to start a service, or returns "".
+func (n *Node) doubtAbout(r *Record) string {
+	if lacks := n.Readiness.affecting(r); len(lacks) > 0 {
+		return lacks[0].On(n.Name)
+	}
+	if n.Readiness.Checking {
+		return n.Name + " is still checking whether it could start the services"
+	}
+	return ""
+}
+
+// applyReadiness takes the result of a node's check, and does what has waited for a repair there.
+func (s *State) applyReadiness(m Readiness) {
+	n := s.sender()
+	if n == nil {
+		return
+	}
+	before := n.Readiness
+	n.Readiness = m
+	if len(before.Shortfalls) == 0 || s.Locked || !s.usable(n) {
+		return
+	}
+	s.cause = n.Name + " has become ready"
+	for _, r := range s.OrderedRecords() {
+		repaired := len(before.affecting(r)) > 0 && len(m.affecting(r)) == 0
+		switch {
+		case !repaired || r.Task != NoTask || s.Unmanaged(r):
+			continue
+		case r.State == api.ServiceStopped && r.RetryAt != 0:
+			r.forgive()
+			s.startIfPossible(r)
+		case s.onStandby(r):
+			s.moveAway(r)
+		case r.awaited == n.ID:
+			s.failBack(r, n.ID, false)
+		}
+	}
+}
+
+// Encode implements Message.
+func (x Readiness) Encode(s Stamp) []byte {
+	w := newWriter(cmdReadiness, s)
+	w.readiness(x)
+	return w.Bytes()
+}
+
+func (w *writer) readiness(x Readiness) {
+	w.Bool(x.Checking)
+	w.Count(len(x.Shortfalls))
+	for _, s := range x.Shortfalls {
+		w.Text(s.Service)
+		w.Text(s.Resource)
+		w.Text(s.Text)
+	}
+}
+
+func (r *reader) readiness() Readiness {
+	x := Readiness{Checking: r.Bool()}
+	for range r.Count(maxServices, 6) {
+		x.Shortfalls = append(x.Shortfalls, api.Shortfall{Service: r.Text(), Resource: r.Text(), Text: r.Text()})
+	}
+	return x
+}
