@@ -30,7 +30,8 @@ PACKAGES              ?= ./...
 BENCHFLAGS            ?=
 # make lab: the cases that CI runs; tools/lab/cases has them all.
 LAB                   ?= update-by-node boot-after-new-configuration tutorial first-start-2s \
-	relocate-during-failover event-panic orderly-shutdown restart-fenced change-a-running-cluster fencing-is-proven
+	relocate-during-failover event-panic orderly-shutdown restart-fenced change-a-running-cluster fencing-is-proven \
+	change-loses-its-leader
 # Options of tools/nemesis: make nemesis NEMESIS='-n 2q,5 -m 60'.
 NEMESIS               ?= -n 2,2q,3,4,5 -r 100
 # make vmlab: cases of tools/vmlab/cases; all of them without a name.

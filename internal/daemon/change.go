@@ -65,7 +65,7 @@ func (c RolloutClient) Lead(
 }
 
 // serveLead is the other end of RolloutClient.Lead.
-func serveLead(env platform.Env, node *rollout.Node) http.HandlerFunc {
+func serveLead(env platform.Env, newNode func(platform.Env) *rollout.Node) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var q api.LeadRequest
 		body, err := io.ReadAll(r.Body) // The server notices that a client has gone only after that.
@@ -76,8 +76,6 @@ func serveLead(env platform.Env, node *rollout.Node) http.HandlerFunc {
 			unixhttp.Fail(w, http.StatusBadRequest, fmt.Errorf("read the request's JSON: %w", err))
 			return
 		}
-		leader := *node
-		leader.Env = withEnviron(env, q.Env)
 		// A client that has stopped reading must not hold up the change.
 		news, told := make(chan api.LeadNews, maxNews+1), make(chan struct{})
 		go func() {
@@ -87,7 +85,7 @@ func serveLead(env platform.Env, node *rollout.Node) http.HandlerFunc {
 				_ = write(line) // The client has gone.
 			}
 		}()
-		outcome := leader.Lead(r.Context(), q.Request, func(n rollout.Notice) {
+		outcome := newNode(withEnviron(env, q.Env)).Lead(r.Context(), q.Request, func(n rollout.Notice) {
 			if len(news) < maxNews {
 				news <- api.LeadNews{Kind: int(n.Kind), Text: n.Text}
 			}
@@ -107,15 +105,20 @@ const maxNews = 4096
 // ServeChanges lets this daemon lead changes of the configuration, unless it has a sandbox.
 func (d *Daemon) ServeChanges() {
 	if d.Env.Getenv(confinedVariable) == "" {
-		d.HandleFunc("POST /v1/rollout/lead", serveLead(d.Env, d.cfg.Rollout))
+		d.HandleFunc("POST /v1/rollout/lead", serveLead(d.Env, d.rolloutIn))
 	}
 }
 
 // ChangeSecret is rollout.Node.ChangeSecret. The fence agents run outside the sandbox.
 func (d *Daemon) ChangeSecret(ctx context.Context, c secrets.Change, commit func() error) error {
+	return d.rolloutIn(Unconfined(d)).ChangeSecret(ctx, c, commit)
+}
+
+// rolloutIn returns this node's part in a rollout, with other surroundings.
+func (d *Daemon) rolloutIn(env platform.Env) *rollout.Node {
 	node := *d.cfg.Rollout
-	node.Env = Unconfined(d)
-	return node.ChangeSecret(ctx, c, commit)
+	node.Env = env
+	return &node
 }
 
 // superviseChange sees to it that a change that is pending on this node gets finished. It does not wait.
@@ -308,7 +311,7 @@ func withFullRights[T any](
 
 // handleRollout adds the other end of withFullRights to the routes of "haobox agents".
 func handleRollout(mux *http.ServeMux, env platform.Env, newNode func(platform.Env) *rollout.Node) {
-	mux.HandleFunc("POST /v1/rollout/lead", serveLead(env, newNode(env)))
+	mux.HandleFunc("POST /v1/rollout/lead", serveLead(env, newNode))
 	mux.HandleFunc("POST /v1/rollout/step", takeLarge(func(ctx context.Context, q api.StepRequest) any {
 		return newNode(withEnviron(env, q.Env)).Step(ctx, q.Order)
 	}))

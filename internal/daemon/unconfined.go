@@ -73,7 +73,9 @@ func ServeUnconfined(ctx context.Context, env platform.Env, newNode func(platfor
 	})
 	handleRollout(mux, env, newNode)
 	// A change that this process led before it was restarted may be pending on no other node.
-	go newNode(env).Supervise(ctx, func(line string) { fmt.Fprintln(env.Stderr, line) })
+	if _, pending := rollout.ReadPending(env); pending {
+		go newNode(env).Supervise(ctx, func(line string) { fmt.Fprintln(env.Stderr, line) })
+	}
 	ownProgram()
 	mux.HandleFunc("GET /v1/replaced", func(w http.ResponseWriter, _ *http.Request) {
 		unixhttp.Reply(w, Replaced(env))
