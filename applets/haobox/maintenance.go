@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -27,7 +28,7 @@ func (t tool) standby() *cli.Command {
 			"That lasts until --off, even if the node restarts.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "off", Usage: "the node may run services again"},
-			moveLimitFlag("how long to wait until the services have moved"), jsonFlag(),
+			moveLimitFlag("how long to wait until the services have moved"), yesFlag(), jsonFlag(),
 		},
 		Action: t.putOnStandby,
 	}
@@ -54,6 +55,10 @@ func (t tool) putOnStandby(c *cli.Context) error {
 	done := " may run services again.\n"
 	if on {
 		done = " is on standby and runs no services.\n"
+		err = t.confirmStandby(c, cluster, node)
+	}
+	if err != nil {
+		return err
 	}
 	unsaved, err := cluster.Standby(c.Context, node, on, c.Duration("wait"))
 	if err != nil {
@@ -65,6 +70,17 @@ func (t tool) putOnStandby(c *cli.Context) error {
 		err = errors.Join(err, errors.New(c.Command.HelpName+": "+unsaved))
 	}
 	return cmdline.FailAll([]error{err})
+}
+
+// confirmStandby asks if services on other nodes are interrupted. A node without rgmanager has none to hand over.
+func (t tool) confirmStandby(c *cli.Context, cluster operate.Cluster, node string) error {
+	st, err := cluster.Status(c.Context)
+	if err != nil || !st.Quorate || st.Node(node) == nil || !st.Node(node).RGManager {
+		return nil // The request says what is wrong.
+	}
+	ask := func(question string) error { return t.confirm(c, question) }
+	return service.Operator{Cluster: cluster, Progress: t.progress, Confirm: ask}.
+		ConfirmOthers(c.Context, "standby", node)
 }
 
 // defaultDisarm is how long "disarm" lasts if nobody says. Our choice.

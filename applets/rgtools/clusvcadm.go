@@ -189,6 +189,7 @@ func (t *clusvcadmCmd) request() error {
 		fmt.Fprintln(t.out, err)
 		return exit.With(clusvcadmExitError)
 	}
+	t.warnOfOthers(in, r.Node)
 	io.WriteString(t.out, r.Attempt())
 	in.ByDomain, in.Force = t.byDomain, t.force
 	a, err := t.client(requestLimit).Request(t.ctx, in)
@@ -205,6 +206,14 @@ func (t *clusvcadmCmd) request() error {
 		return cmp.Or(err, exit.With(clusvcadmExitError))
 	}
 	return err
+}
+
+// warnOfOthers names the other services that a request interrupts. The original asks no question.
+func (t *clusvcadmCmd) warnOfOthers(in api.Request, node string) {
+	plan, _ := t.client(statusLimit).Plan(t.ctx, in.Action+" "+in.Service+" "+node) // The request says what is wrong.
+	if warning := api.WarningOf(plan, nil); warning != "" {
+		fmt.Fprintln(t.env.Stderr, "clusvcadm: warning:", warning)
+	}
 }
 
 // report prints rgmanager's answer and turns it into an exit status.

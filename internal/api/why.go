@@ -65,6 +65,45 @@ type Plan struct {
 	After []Service `json:"after"`
 	// Decisions are those that would be made, in order.
 	Decisions []Decision `json:"decisions"`
+	// Others are the running services that the event interrupts besides those that it is about.
+	Others []Interrupted `json:"others,omitempty"`
+}
+
+// Interrupted is a running service that an event stops, restarts or moves.
+type Interrupted struct {
+	// Service is the full name of the service.
+	Service string `json:"service"`
+	// From is the node that runs it now.
+	From string `json:"from"`
+	// To is the node that runs it afterwards, or "" if none does.
+	To string `json:"to,omitempty"`
+}
+
+func (x Interrupted) String() string {
+	name := strings.TrimPrefix(x.Service, "service:")
+	switch x.To {
+	case "":
+		return name + " stops on " + x.From
+	case x.From:
+		return name + " restarts on " + x.From
+	}
+	return name + " moves from " + x.From + " to " + x.To
+}
+
+// WarningOf says which other services a plan interrupts, or that it has failed with err. The result is a sentence
+// without its full stop, or "" if there are none.
+func WarningOf(p Plan, err error) string {
+	if err != nil {
+		return "could not find out which other services this interrupts: " + err.Error()
+	}
+	if len(p.Others) == 0 {
+		return ""
+	}
+	texts := make([]string, len(p.Others))
+	for i, x := range p.Others {
+		texts[i] = x.String()
+	}
+	return "this also interrupts other services: " + strings.Join(texts, ", ")
 }
 
 // PlanRequest is the body of POST /v1/plan: "kill CNODE1".
@@ -186,6 +225,11 @@ func (p *Plan) Text() string {
 	}
 	if len(p.After) == 0 {
 		b.WriteString("  no service changes its place\n")
+	}
+	for _, x := range p.Others {
+		if x.From == x.To {
+			fmt.Fprintf(&b, "  %v\n", x)
+		}
 	}
 	if len(p.Decisions) > 0 {
 		b.WriteString("\nThe decisions:\n")

@@ -212,7 +212,7 @@ func (o Operator) Remove(ctx context.Context, name string) (Result, error) {
 	}
 	stopped := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return st.Summary(id) == nil })
 	for _, id := range stopped {
-		_, err = o.Stop(ctx, id)
+		_, err = o.stop(ctx, id)
 		if err != nil && (!o.Options.Force || errors.Is(err, errStillBusy)) {
 			return Result{}, err
 		}

@@ -334,8 +334,31 @@ func (o Operator) clear(ctx context.Context, s *api.Service) error {
 	return fmt.Errorf("%w; if you are sure that nothing of it runs, give --force", err)
 }
 
-// Stop stops a service, and keeps it stopped until somebody starts it.
+// ConfirmOthers asks the person if an event of "haobox plan" interrupts other services than those that it is about,
+// or if the cluster cannot tell.
+func (o Operator) ConfirmOthers(ctx context.Context, event ...string) error {
+	warning := api.WarningOf(o.Cluster.Predict(ctx, strings.Join(event, " ")))
+	if warning == "" {
+		return nil
+	}
+	o.Progress("warning: " + warning)
+	return o.Confirm("Go on?")
+}
+
+// Stop stops a service, and keeps it stopped until somebody starts it. It asks first if others stop with it.
 func (o Operator) Stop(ctx context.Context, name string) (Result, error) {
+	_, s, err := o.lookToAct(ctx, name, false)
+	if err == nil {
+		err = o.ConfirmOthers(ctx, "disable", s.Name)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	return o.stop(ctx, name)
+}
+
+// stop is Stop for a caller that has asked its own question.
+func (o Operator) stop(ctx context.Context, name string) (Result, error) {
 	_, s, err := o.lookToAct(ctx, name, false)
 	if err != nil {
 		return Result{}, err
@@ -368,8 +391,21 @@ func (o Operator) lookRunning(ctx context.Context, name string) (*api.Status, *a
 	return st, s, err
 }
 
-// Restart stops a service and starts it again, on the same node if that works.
+// Restart stops a service and starts it again, on the same node if that works. It asks first if that interrupts
+// others.
 func (o Operator) Restart(ctx context.Context, name string) (Result, error) {
+	_, s, err := o.lookRunning(ctx, name)
+	if err == nil {
+		err = o.ConfirmOthers(ctx, "restart", s.Name)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	return o.restartNow(ctx, name)
+}
+
+// restartNow is Restart without the question.
+func (o Operator) restartNow(ctx context.Context, name string) (Result, error) {
 	st, s, err := o.lookRunning(ctx, name)
 	if err != nil {
 		return Result{}, err
@@ -385,7 +421,7 @@ func (o Operator) Restart(ctx context.Context, name string) (Result, error) {
 }
 
 // Move brings a service to a node, or to the best other one if node is "". A virtual machine migrates to a node that
-// is named.
+// is named. It asks first if that interrupts other services.
 func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
 	st, s, err := o.lookRunning(ctx, name)
 	if err == nil {
@@ -406,6 +442,10 @@ func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
 	}
 	if strings.HasPrefix(s.Name, "vm:") && r.Target != 0 {
 		r.Action = "migrate"
+	}
+	err = o.ConfirmOthers(ctx, r.Action, s.Name, node)
+	if err != nil {
+		return Result{}, err
 	}
 	o.Progress(fmt.Sprintf("moving %s from %s to %s", shortName(s.Name), s.OwnerName, cmp.Or(node, "another node")))
 	if err := o.request(ctx, r); err != nil {

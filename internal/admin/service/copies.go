@@ -62,7 +62,7 @@ func (o Operator) restartCopies(ctx context.Context, st *api.Status, id string) 
 			if c.State != api.ServiceStarted || (c.Role == api.RolePromoted) != promoted {
 				continue
 			}
-			if _, err := o.Restart(ctx, c.Name); err != nil {
+			if _, err := o.restartNow(ctx, c.Name); err != nil {
 				return Result{}, err
 			}
 		}

@@ -166,9 +166,9 @@ func (r *restoration) confirm(ctx context.Context, got postgres.Restored) error 
 // replace stops the service and this node's copy, and starts both with the recovered data.
 func (r *restoration) replace(ctx context.Context) error {
 	own := resource.CopyName(r.copies, r.node)
-	_, err := r.Stop(ctx, r.role)
+	_, err := r.stop(ctx, r.role)
 	if err == nil {
-		_, err = r.Stop(ctx, own)
+		_, err = r.stop(ctx, own)
 	}
 	if err == nil {
 		err = r.Install(ctx)

@@ -99,7 +99,7 @@ const replayedLag = 16 << 20
 
 // restart restarts a copy or the role, and returns when a failover is possible again.
 func (r rollingRestart) restart(ctx context.Context, id string) (*api.Status, error) {
-	if _, err := r.Restart(ctx, id); err != nil {
+	if _, err := r.restartNow(ctx, id); err != nil {
 		return nil, err
 	}
 	return r.awaitStandby(ctx)

@@ -105,7 +105,7 @@ func (o Operator) newUpgrading(ctx context.Context, env platform.Env, name, vers
 // convert stops all servers, and makes the data of the new version.
 func (u *upgrading) convert(ctx context.Context) error {
 	for _, id := range []string{u.role, u.copies} {
-		if _, err := u.Stop(ctx, id); err != nil {
+		if _, err := u.stop(ctx, id); err != nil {
 			return err
 		}
 	}

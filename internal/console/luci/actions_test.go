@@ -91,6 +91,17 @@ func TestActions(t *testing.T) {
 	}
 }
 
+// TestActions_NameOthers: a button asks first if it interrupts another service.
+func TestActions_NameOthers(t *testing.T) {
+	c := newConsole(t)
+	const dependent = `<service name="app" require="service:web"/></rm>`
+	c.manage(strings.Replace(sample("c", "n1", "n2"), "</rm>", dependent, 1), "n1", "n2")
+	b := c.as(root)
+	b.open("/cluster/c/services/app").awaits("Running on n1")
+	b.open("/cluster/c/services/web").awaits("Relocate to n2").click("Relocate to n2").sees("app moves from n1 to n2")
+	b.click("Cancel", "Disable").sees("app stops on n1")
+}
+
 // TestRelocate_StartsNoProcess: between the click and rgmanager, which runs the agents, nobody starts a process.
 func TestRelocate_StartsNoProcess(t *testing.T) {
 	c := newConsole(t)

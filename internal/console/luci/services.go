@@ -99,6 +99,27 @@ func (r *request) serviceWarning(verb string, names []string) string {
 	return ""
 }
 
+// othersWarning names the other services that a button interrupts, in sentences with a blank in front of each.
+func (r *request) othersWarning(verb, node string, names []string) (text string) {
+	if r.confirmed("") || r.state.status.Limited { // RHEL 6 has no plans.
+		return ""
+	}
+	for _, name := range names {
+		word := verb
+		switch v := r.state.row(name); {
+		case v.State != "started" || verb == "start" && v.Copies != nil:
+			continue
+		case verb == "start":
+			word = "relocate"
+		}
+		plan, err := callContact(r, client.CallPlan, word+" "+exactName(r.state.conf.Doc, name)+" "+node)
+		if warning := api.WarningOf(plan, err); warning != "" {
+			text += " " + capital(r.redact(warning)) + "."
+		}
+	}
+	return text
+}
+
 func (r *request) serviceAction() error {
 	names, err := r.selected(func(name string) bool {
 		return findService(r.state.conf.Doc, groupOf(r.state.conf, name)) != nil
@@ -130,7 +151,8 @@ func (r *request) serviceAction() error {
 		}
 	}
 	title := strings.TrimSuffix(capital(verb)+" "+strings.Join(names, ", ")+" → "+node, " → ")
-	if warning := r.serviceWarning(verb, names); warning != "" && !r.confirmed("") {
+	warning := strings.TrimSpace(r.serviceWarning(verb, names) + r.othersWarning(verb, node, how.Services))
+	if warning != "" && !r.confirmed("") {
 		return r.confirm(&page{Title: title + "?", Tab: "services",
 			Form: &form{Intro: warning, Button: capital(verb), Back: r.back("services")}}, "")
 	}

@@ -22,6 +22,8 @@ type Plan struct {
 	Assumed string
 	// Result is the answer to a request.
 	Result string
+	// Others are the running services that the event interrupts besides those that it is about.
+	Others []api.Interrupted
 }
 
 // Plan works out what would happen after an event, without doing it.
@@ -30,7 +32,7 @@ func (c *Core) Plan(event string, now time.Time) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{Event: f.Event, Decisions: f.Decisions, Assumed: f.Assumed, Result: f.Result}
+	p := &Plan{Event: f.Event, Decisions: f.Decisions, Assumed: f.Assumed, Result: f.Result, Others: f.Others}
 	other := &Core{st: f.After, self: c.self, rep: c.rep}
 	p.compare(c.Status(), other.Status())
 	return p, nil

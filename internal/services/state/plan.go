@@ -28,6 +28,11 @@ func (p *planner) nodeEvent(plan *Forecast, asker *Node, word, what string) erro
 	if !n.Alive() {
 		return fmt.Errorf("rgmanager is not running on a node %q: %w", what, ErrPlan)
 	}
+	for _, r := range p.st.OrderedRecords() {
+		if r.Owner == n.ID {
+			p.subjects = append(p.subjects, r)
+		}
+	}
 	switch word {
 	case "standby":
 		plan.Event = n.Name + " is put on standby"
@@ -50,7 +55,7 @@ func (p *planner) failure(plan *Forecast, what string) error {
 	if r == nil || r.State != api.ServiceStarted || st.OwnerLost(r) {
 		return fmt.Errorf("no service %q is started: %w", what, ErrPlan)
 	}
-	plan.Event = "a status check of " + r.Name + " fails"
+	plan.Event, p.subjects = "a status check of "+r.Name+" fails", []*Record{r}
 	owner, report := st.Node(r.Owner), ReportMsg{Kind: ReportCheckFailed, Service: r.Name, Epoch: r.Epoch}
 	if st.PolicyOf(r).FencesOnFailure("") {
 		report.Code = CodeFence
@@ -81,6 +86,10 @@ func (p *planner) request(plan *Forecast, asker *Node, word, what string) error 
 		q = NewServiceRequest(word, service, Options{Node: n.ID})
 	}
 	plan.Event = "somebody asks to " + word + " " + service + st.destination(q)
+	p.subjects = st.Members(service)
+	if word == "restart" { // Whoever restarts all copies means the promoted one too.
+		p.subjects = append(p.subjects, st.Promoters(service)...)
+	}
 	if copies := st.relations.copies[service]; copies != nil {
 		for _, name := range copies {
 			p.send(asker, RequestMsg{1, NewServiceRequest(word, name, Options{})}.Encode(p.stamp()))
@@ -117,6 +126,50 @@ type planner struct {
 	failedStart string
 	// before has the records of the real state if its preview counts, and is nil otherwise.
 	before map[string]*Record
+	// subjects are the services that the event is about, and stopped those for which finish has played a stop.
+	subjects, stopped []*Record
+}
+
+// newPlanner returns a planner for a copy of the state.
+func (s *State) newPlanner(now int64) (*planner, error) {
+	st, err := Restore(s.Snapshot(), s.newest)
+	if err != nil {
+		return nil, err
+	}
+	p := &planner{st: st, now: now, view: cluster.View{Ring: cluster.RingID{Seq: st.Ring}}}
+	for _, n := range st.Nodes {
+		if n.Member {
+			p.view.Members = append(p.view.Members, n.Process())
+		}
+	}
+	return p, nil
+}
+
+// others returns the services that are up in s, and that a finished plan has stopped besides its subjects. Those that
+// would also stop without the event are left out.
+func (s *State) others(run *planner, now int64) (all []api.Interrupted) {
+	for _, r := range s.OrderedRecords() {
+		after := run.st.Records[r.Name]
+		if isUp(r.State) && slices.Contains(run.stopped, after) && !slices.Contains(run.subjects, after) {
+			x := api.Interrupted{Service: r.Name, From: s.NodeName(r.Owner)}
+			if after.State == api.ServiceStarted {
+				x.To = s.NodeName(after.Owner)
+			}
+			all = append(all, x)
+		}
+	}
+	if all == nil {
+		return nil
+	}
+	idle, err := s.newPlanner(now)
+	if err != nil {
+		return all
+	}
+	idle.finish()
+	return slices.DeleteFunc(all, func(x api.Interrupted) bool {
+		r := idle.st.Records[x.Service]
+		return slices.Contains(idle.stopped, r) && r.Owner == run.st.Records[x.Service].Owner
+	})
 }
 
 func (p *planner) send(n *Node, b []byte) {
@@ -172,6 +225,9 @@ func (p *planner) finish() {
 			return
 		}
 		p.playPair(next)
+		if next.Task == TaskStop {
+			p.stopped = append(p.stopped, next)
+		}
 		if next.Task == TaskProbe {
 			p.send(looker, ReportMsg{
 				Kind: ReportProbed, Service: next.Name, Epoch: next.Epoch, Code: int32(p.sighting(next, looker.ID)),
@@ -280,6 +336,8 @@ type Forecast struct {
 	Result string
 	// Decisions are those that would be made, in order.
 	Decisions []Decision
+	// Others are the running services that the event interrupts besides those that it is about.
+	Others []api.Interrupted
 	// After is the state that would result.
 	After *State
 }
@@ -288,10 +346,11 @@ type Forecast struct {
 // at the Unix time now. Every start and stop is taken to succeed, and fencing too, except for a start on a node that
 // lacks something for it. Errors wrap ErrPlan.
 func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecast, error) {
-	st, err := Restore(s.Snapshot(), s.newest)
+	run, err := s.newPlanner(now)
 	if err != nil {
 		return nil, err
 	}
+	st := run.st
 	word, what, _ := strings.Cut(strings.TrimSpace(event), " ")
 	what = strings.TrimSpace(what)
 	if (what == "") != (word == "arm") {
@@ -305,12 +364,6 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	}
 	if asker == nil {
 		return nil, fmt.Errorf("%q: no rgmanager is a working member: %w", event, ErrPlan)
-	}
-	run := planner{st: st, now: now, view: cluster.View{Ring: cluster.RingID{Seq: st.Ring}}}
-	for _, n := range st.Nodes {
-		if n.Member {
-			run.view.Members = append(run.view.Members, n.Process())
-		}
 	}
 	switch word {
 	case "kill", "leave", "standby":
@@ -336,6 +389,7 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	if run.failedStart != "" {
 		p.Assumed += ", except that " + run.failedStart
 	}
+	p.Others = s.others(run, now)
 	for _, r := range run.replies {
 		p.Result = r.Result.String()
 	}

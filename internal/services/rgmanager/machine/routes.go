@@ -380,7 +380,7 @@ func (m *machine) plan(ctx context.Context, in *api.PlanRequest) (any, error) {
 		}
 		out = api.Plan{
 			Event: p.Event, Assumed: p.Assumed, Result: p.Result,
-			Before: p.Before, After: p.After, Decisions: m.decisions(p.Decisions),
+			Before: p.Before, After: p.After, Decisions: m.decisions(p.Decisions), Others: p.Others,
 		}
 		return nil
 	})
