@@ -8,8 +8,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/config/edit"
 )
 
 func moveLimitFlag(usage string) cli.Flag {
@@ -22,11 +24,11 @@ func (t tool) node() *cli.Command {
 		return []cli.Flag{jsonFlag(), yesFlag(), moveLimitFlag("how long to wait until the services have moved")}
 	}
 	return &cli.Command{
-		Name: "node", Usage: "list the nodes, put one on standby, remove or replace it", HideHelpCommand: true,
+		Name: "node", Usage: "list the nodes, put one on standby, rename, remove or replace it", HideHelpCommand: true,
 		Subcommands: []*cli.Command{{
 			Name: "list", Usage: "print each node with its state, its fencing and its services",
 			Flags: []cli.Flag{jsonFlag()}, Action: t.listNodes,
-		}, t.standby(), {
+		}, t.standby(), t.nodeSet(), {
 			Name: "remove", Usage: "take a node out of the cluster for good", ArgsUsage: "NODE",
 			Description: "Run it on a node that stays. A running NODE hands its services over, leaves, and loses\n" +
 				"its configuration, key and secrets. The votes follow, and the cluster gets a new key.",
@@ -37,6 +39,32 @@ func (t tool) node() *cli.Command {
 				"machine. The last line is the command to run there.",
 			Flags: flags(), Action: t.replaceNode,
 		}},
+	}
+}
+
+// nodeSet is "haobox node set".
+func (t tool) nodeSet() *cli.Command {
+	var to edit.Identity
+	return &cli.Command{
+		Name: "set", Usage: "give a node another address or name", ArgsUsage: "NODE",
+		Description: "Stop the cluster on NODE first, and run this on a member. NODE takes it when it starts.\n" +
+			"Without options, the members look its names up again, as is needed after a change of /etc/hosts.",
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "name", Usage: "its new host `NAME`", Destination: &to.Name},
+			&cli.StringFlag{Name: "address", Usage: "its new IP `ADDRESS`", Destination: &to.Address},
+			&cmdline.FuncFlag{Name: "altname", Arg: "ADDRESS", Usage: "its address on a further ring; once for each",
+				Set: cmdline.NeverFails(func(name string) { to.AltNames = append(to.AltNames, name) })},
+			checkFlag(), jsonFlag(),
+		},
+		Action: t.onCluster(1, 1, func(c *cli.Context, cluster operate.Cluster) error {
+			o := t.applyOptions(c)
+			o.Check, o.Progress = c.Bool("check"), t.progress
+			change, err := operate.SetNode(c.Context, cluster, c.Args().First(), to, o)
+			if err != nil {
+				return err
+			}
+			return t.result(c, change, changeText(change)+outcomeText(change, o.Check))
+		}),
 	}
 }
 

@@ -12,8 +12,10 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/suggest"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 const (
@@ -38,6 +40,20 @@ func FindNode(conf *config.Config, name string) (*config.Node, error) {
 		hint = `; "haobox node list" shows them`
 	}
 	return nil, fmt.Errorf("'%s' is not a node of the cluster%s", name, hint)
+}
+
+// SetNode gives a node another name or other addresses. With a zero to, the members look its names up again.
+func SetNode(ctx context.Context, c Cluster, node string, to edit.Identity, o api.ApplyOptions) (api.Change, error) {
+	return Change(ctx, c, o, func(doc *xmldoc.Document) error {
+		_, err := FindNode(config.Decode(doc), node)
+		if err != nil {
+			return err
+		}
+		if to.Name+to.Address == "" && to.AltNames == nil {
+			config.Bump(doc) // Each new version makes corosync look the names up.
+		}
+		return edit.SetIdentity(doc, node, to)
+	})
 }
 
 // NodeRow is a node as "haobox node list" shows it.

@@ -79,7 +79,7 @@ func changedMethods(c rollout.Candidate) *config.Config {
 		conf = config.Decode(conf.Doc)
 	}
 	for i := range conf.Nodes {
-		node, was := &conf.Nodes[i], c.Old.Node(conf.Nodes[i].Name)
+		node, was := &conf.Nodes[i], c.Old.NodeByID(conf.Nodes[i].ID)
 		// A new node's machine need not exist yet. One that is cut off from its disks is off until it unfences itself.
 		if was == nil || node.Unfence != nil {
 			node.Methods = nil
@@ -96,7 +96,8 @@ func changedMethods(c rollout.Candidate) *config.Config {
 				return !slices.ContainsFunc(known, func(old []config.Arg) bool { return slices.Equal(old, args) })
 			}
 			unknown := func(a config.Arg) bool { return a.Value == secrets.Unknown }
-			if slices.ContainsFunc(all, isNew) && !slices.ContainsFunc(slices.Concat(all...), unknown) {
+			differs := was.Name != node.Name || slices.ContainsFunc(all, isNew) // Each agent gets the node's name.
+			if differs && !slices.ContainsFunc(slices.Concat(all...), unknown) {
 				changed = append(changed, m)
 			}
 		}

@@ -77,7 +77,8 @@ func TestChangedMethods(t *testing.T) {
 		{`port="N2"`, `port="N3"`, "", []string{"n2 a"}},
 		{`port="N2"`, `port="N2" delay="5"`, "", nil},
 		{`passwd="x"`, `passwd="` + secrets.Unknown + `"`, "", nil},
-		{`clusternode name="n2"`, `clusternode name="n3"`, "", nil},
+		{`clusternode name="n2"`, `clusternode name="n3"`, "", []string{"n3 a"}},
+		{`name="n2" nodeid="2"`, `name="n3" nodeid="3"`, "", nil},
 		{"n1", "n1", "vm", []string{"n1 a", "n2 a"}},
 		{"n1", "n1", "other", nil},
 	} {

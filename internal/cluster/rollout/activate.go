@@ -260,6 +260,7 @@ func (a *activation) lead(ctx context.Context) error {
 func (a *activation) makeReady(ctx context.Context, steps []confchange.Step) (err error) {
 	if !a.proposed {
 		a.order.Sum, a.order.Origin, a.order.Terms = a.sum(a.conf), a.origin, a.terms
+		a.order.Plan = &confchange.Plan{Steps: a.plan.Steps, Absent: a.plan.Absent}
 		saveErr := a.keepStored(ctx, a.conf, a.plan, a.order)
 		err = cmp.Or(saveErr, a.do(ctx, confchange.Check, a.withoutLocal(a.nodes)...))
 	}

@@ -221,8 +221,8 @@ func (n *Node) firstFault(ctx context.Context, doc *xmldoc.Document) error {
 	return fmt.Errorf("%w: %s", ErrInvalid, text)
 }
 
-// propose has all members act, this one included. It returns this node's plan, or if that has no differences, one
-// that has.
+// propose has all members act, this one included. It returns this node's plan, or one that has more steps, or
+// differences where this one has none.
 func (a *activation) propose(ctx context.Context, p proposal) (plan confchange.Plan, err error) {
 	request, err := json.Marshal(p)
 	if err != nil {
@@ -248,7 +248,8 @@ func (a *activation) propose(ctx context.Context, p proposal) (plan confchange.P
 			refuseIfOld(&receipt.Plan, host, word)
 		}
 		checked.Plans, err = append(checked.Plans, receipt.Plan), cmp.Or(err, fault)
-		if plan.Steps == nil || len(plan.Differences) == 0 && len(receipt.Plan.Differences) > 0 {
+		longer := len(receipt.Plan.Steps) > len(plan.Steps)
+		if longer || len(plan.Differences) == 0 && len(receipt.Plan.Differences) > 0 {
 			plan = receipt.Plan
 		}
 	}

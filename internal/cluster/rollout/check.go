@@ -59,6 +59,10 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 	if err != nil || len(live.Members) == 0 {
 		return plan, err
 	}
+	live.Moves, live.Absent, err = n.begin(Options{}).findMoves(ctx, old, next, live.Members)
+	if err != nil {
+		return plan, err
+	}
 	plan = confchange.Compare(old, next, live)
 	n.checkNewWords(ctx, &plan, next)
 	if plan.Err() == nil && len(plan.Differences) > 0 && localnode.OnCorosync(n.Env) {
@@ -129,7 +133,8 @@ func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live 
 	_, noDLM := n.Env.FS.Stat(dlmPath)
 	named := next.NamedSecrets()
 	live = confchange.Cluster{
-		Quorate: status.Quorate, Needed: status.Needed, DiskAlive: status.DeviceVotes > 0, DiskFault: live.DiskFault,
+		Quorate: status.Quorate, Needed: status.Needed, DiskAlive: status.DeviceVotes > 0,
+		Kept: live.Kept, DiskFault: live.DiskFault,
 		Corosync: match.Differences, KeyChanges: n.keyChanges(old, next), DLM: noDLM == nil,
 		MissingSecrets: secrets.Missing(n.Env.FS, named),
 		NoKey:          named != nil && localnode.SecretKey(n.Env, next) == nil,
@@ -194,8 +199,8 @@ func (n *Node) checkAddresses(ctx context.Context, plan *confchange.Plan, old, n
 	local, _ := localnode.LocalName(n.Env, old) // If the host has another name, corosync reports a missing address.
 	isLocal := func(a netip.Addr) bool { return slices.Contains(host.Local(), a.Unmap()) }
 	for _, node := range next.Nodes {
-		for _, name := range ringNames(&node) {
-			if slices.Contains(ringNames(old.Node(node.Name)), name) {
+		for _, name := range corosyncconf.RingNames(&node) {
+			if slices.Contains(corosyncconf.RingNames(old.Node(node.Name)), name) {
 				continue
 			}
 			found, _ := host.Addresses(ctx, n.Env.Runner, name) // No answer is the same as no address.

@@ -50,7 +50,7 @@ func (op *operation) rewriteCorosync(ctx context.Context, conf *config.Config, l
 func (op *operation) translate(
 	ctx context.Context, conf *config.Config, local string, crypto corosyncconf.Crypto,
 ) ([]byte, error) {
-	o := corosyncconf.Options{Local: local, Crypto: crypto}
+	o := corosyncconf.Options{Local: local, Crypto: crypto, Detached: op.detached}
 	err := op.applyOverrides(conf, &o)
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform/host"
 )
 
@@ -48,18 +49,6 @@ func (op *operation) localName(ctx context.Context, conf *config.Config) (string
 			"correct /etc/hosts or the interfaces", name)
 	}
 	return name, nil
-}
-
-// ringNames returns the names of a node on all rings. n may be nil.
-func ringNames(n *config.Node) (names []string) {
-	if n == nil {
-		return nil
-	}
-	names = []string{n.Host()}
-	for _, e := range n.Elem.ChildrenNamed("altname") {
-		names = append(names, e.Get("name"))
-	}
-	return names
 }
 
 // resolution is what is known about a name.
@@ -117,7 +106,7 @@ func (op *operation) resolveAll(ctx context.Context, conf *config.Config) (map[s
 	var names []string
 	nodeOf := map[string]string{}
 	for _, n := range conf.Nodes {
-		for _, name := range ringNames(&n) {
+		for _, name := range corosyncconf.RingNames(&n) {
 			if name != "" && nodeOf[name] == "" {
 				names, nodeOf[name] = append(names, name), n.Name
 			}

@@ -19,6 +19,8 @@ type operation struct {
 	sendWith TransportFactory
 	// resolved caches the addresses of each name, so that one operation sees one answer.
 	resolved sync.Map
+	// detached is corosyncconf.Options.Detached.
+	detached []int
 }
 
 func (n *Node) begin(o Options) *operation { return &operation{Node: n, Options: o} }

@@ -6,6 +6,7 @@ package rollout
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -122,24 +123,24 @@ func (p *preparation) replaceSample(ctx context.Context) error {
 
 // configure finds the cluster's configuration, and makes corosync.conf and the running configuration of it.
 func (p *preparation) configure(ctx context.Context) error {
-	conf, fromFile, err := p.initialConfig(ctx)
+	own, fromFile, err := p.initialConfig(ctx)
 	if err != nil {
 		return err
 	}
-	local, err := p.localName(ctx, conf)
-	if err != nil {
-		return err
+	// A machine that has got another name or address is only in the file of the others.
+	local, misfit := p.localName(ctx, own)
+	conf, crypto, err := p.agree(ctx, own, local, fromFile)
+	if err != nil || conf == own && misfit != nil {
+		return cmp.Or(misfit, err)
 	}
-	conf, crypto, err := p.agree(ctx, conf, local, fromFile)
-	if err != nil {
-		return err
+	if conf != own {
+		local, err = p.findAgain(ctx, own.Node(local), conf)
 	}
-	if conf.Node(local) == nil {
+	if err != nil {
 		if !p.reloading {
 			p.forgetCluster()
 		}
-		return fmt.Errorf("node %s is no longer in the cluster's configuration, which has version %d",
-			local, conf.Version)
+		return err
 	}
 	err = p.refuseWrongLPAR(conf, local)
 	if err != nil {
@@ -163,6 +164,23 @@ func (p *preparation) configure(ctx context.Context) error {
 		}
 	}
 	return p.saveRunning(nil, conf)
+}
+
+// findAgain returns the name of this machine in the file of the others. was is its node in its own file, or nil.
+func (p *preparation) findAgain(ctx context.Context, was *config.Node, conf *config.Config) (string, error) {
+	local, err := p.localName(ctx, conf)
+	if was == nil || conf.Node(was.Name) != nil {
+		return local, err
+	}
+	switch now := conf.NodeByID(was.ID); {
+	case now == nil:
+		return "", fmt.Errorf("node %s is no longer in the cluster's configuration, which has version %d",
+			was.Name, conf.Version)
+	case now.Name != local:
+		return "", fmt.Errorf("node %s is no longer in the cluster's configuration, which has %s in its place; "+
+			"if that is this machine, give it that host name and the address %s", was.Name, now.Name, now.Host())
+	}
+	return local, nil
 }
 
 // refuseWrongLPAR keeps a guest out of the cluster if the others would ask the HMC about another partition.

@@ -70,6 +70,9 @@ func (op *operation) checkOwn(ctx context.Context, order confchange.Order) error
 	plan, err := op.check(ctx, conf, fmt.Errorf("its %w: run ccs_config_validate there", ErrInvalid))
 	// A check that has run out of time may have missed something, and the leader no longer waits for it.
 	err = cmp.Or(err, plan.Err(), ctx.Err())
+	if err == nil && order.Plan != nil {
+		err = confchange.CheckLeader(order.Origin.Node, *order.Plan, plan)
+	}
 	if err != nil {
 		return err
 	}
@@ -128,6 +131,8 @@ func (op *operation) advance(ctx context.Context, order confchange.Order) error 
 	switch order.Step {
 	case confchange.Write:
 		return op.rewriteCorosync(ctx, conf, local.Name)
+	case confchange.Detach, confchange.AwaitAddresses:
+		return op.addressStep(ctx, order.Step, conf, status)
 	case confchange.Take:
 		return op.handToDaemons(ctx, running, conf)
 	case confchange.StartDisk, confchange.AwaitDisk, confchange.RestartDisk:

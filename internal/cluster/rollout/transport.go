@@ -76,7 +76,7 @@ func (v CheckResults) Refusal() error {
 		}
 	}
 	if texts == nil {
-		return nil
+		return confchange.CheckMoves(v.Hosts, v.Plans)
 	}
 	return errors.New("the running cluster cannot take it: " + strings.Join(texts, "; "))
 }

@@ -64,6 +64,10 @@ const (
 	Take Step = "hand the file to the daemons"
 	// Reload makes corosync load its file. One member does it for all.
 	Reload Step = "reload corosync"
+	// Detach writes a corosync.conf without the ids of the nodes that get other addresses.
+	Detach Step = "detach the old addresses"
+	// AwaitAddresses waits until corosync has the new addresses.
+	AwaitAddresses Step = "wait for the new addresses"
 	// RestartDisk restarts qdiskd, on one member after the other.
 	RestartDisk Step = "restart qdiskd"
 	// Settle waits until the daemons and the services use the file.
@@ -79,6 +83,8 @@ type Plan struct {
 	Problems []string `json:"problems,omitempty"`
 	// KnowsNewWords is set if the file has a config.Config.NewWord. So it is missing in the plan of release 0.1.0.
 	KnowsNewWords bool `json:"knows_new_words,omitempty"`
+	// Absent is Cluster.Absent. It is missing in the plan of release 0.1.0.
+	Absent []string `json:"absent,omitempty"`
 }
 
 // Err returns all refusals in one line, or nil.
@@ -129,6 +135,10 @@ type Cluster struct {
 	DiskFault error
 	// Corosync are the differences between corosync and the new file.
 	Corosync []corosyncconf.Difference
+	// Moves are the addresses that corosync has, and that the new file or the name service has changed.
+	Moves []Move
+	// Absent says for each node of the new file that is no member at which addresses this node would look for it.
+	Absent []string
 	// KeyChanges is true if the new file makes this node encrypt with another key, or with none.
 	KeyChanges bool
 	// DLM is true while dlm_controld runs on this node.
@@ -185,17 +195,19 @@ func Raise(file, running int) string {
 // Compare returns what it takes to get from the running configuration old to next.
 func Compare(old, next *config.Config, live Cluster) Plan {
 	c := &comparison{old: old, next: next, live: live}
-	c.Steps = []Step{Write, Take, Reload, Settle}
+	c.Steps, c.Absent = []Step{Write, Take, Reload, Settle}, live.Absent
 	for _, d := range live.Corosync {
 		// Another name is found below, with a better remedy.
 		if d.Grave && old.Name == next.Name {
-			c.Refuse(d.Text, "a member keeps its name and its id; stop the cluster on that node first")
+			c.Refuse(d.Text, "a member keeps its name and its id; "+stopFirst("that node"))
 		}
 	}
-	if c.Err() != nil || Same(old.Doc, next.Doc) {
+	if c.Err() != nil {
 		return c.Plan
 	}
 	switch {
+	case Same(old.Doc, next.Doc):
+		c.addresses() // The name service may have changed.
 	case next.Version <= old.Version:
 		c.Refuse(NotNewer, "the file "+Raise(next.Version, old.Version))
 	case live.CutOff:
@@ -208,6 +220,7 @@ func Compare(old, next *config.Config, live Cluster) Plan {
 		c.network()
 		c.disk()
 		c.qdevice()
+		c.addresses()
 		c.votes()
 		c.secrets()
 	}
@@ -244,8 +257,6 @@ func (c *comparison) nodes() {
 		switch now := c.next.Node(was.Name); {
 		case now == nil || now.ID != was.ID:
 			c.removed(was, now)
-		case now.Address != was.Address: // corosync refuses a reload that gives an id another address
-			c.Refuse("node "+was.Name+" gets another address", inTwoChanges)
 		case !c.member(was.ID):
 			c.add(Live, "node "+was.Name+" is not a member",
 				fmt.Sprintf("it takes version %d from the members when it starts", c.next.Version))
@@ -264,12 +275,15 @@ func (c *comparison) nodes() {
 // removed judges a node that leaves the file, or gets another name or id. now may be nil.
 func (c *comparison) removed(was config.Node, now *config.Node) {
 	what, other := "node "+was.Name+" is removed", c.next.NodeByID(was.ID)
+	renamed := now == nil && other != nil
 	if now != nil {
 		what = fmt.Sprintf("node %s gets the id %d", was.Name, now.ID)
-	} else if other != nil {
-		what = fmt.Sprintf("node %s is replaced by %s", was.Name, other.Name)
+	} else if renamed {
+		what = fmt.Sprintf("node %s is renamed to %s", was.Name, other.Name)
 	}
 	switch {
+	case c.member(was.ID) && renamed:
+		c.Refuse(what+", but it is a member", stopFirst(was.Name))
 	case c.member(was.ID):
 		c.Refuse(what+", but it is a member",
 			`run "systemctl disable --now haobox-cluster.target" there first, which moves its services`)
@@ -278,19 +292,15 @@ func (c *comparison) removed(was config.Node, now *config.Node) {
 			`wait for that, or switch it off and run "haobox fence confirm `+was.Name+`"`)
 	case !c.live.Quorate:
 		c.Refuse(what+", but it may run in a part of the cluster that has quorum", regainQuorum)
-	case now != nil || other != nil: // corosync refuses a reload that gives an id another address
+	case now != nil: // What the daemons know of a node goes by its id.
 		c.Refuse(what, inTwoChanges)
+	case renamed && c.live.Alone:
+		c.steps(what, "", true)
+	case renamed:
+		c.add(Live, what, "it needs that host name when it starts")
 	default:
 		c.add(Live, what, "")
 	}
-}
-
-// rings returns the further names of a node.
-func rings(n *config.Node) (names []string) {
-	for _, e := range n.Elem.ChildrenNamed("altname") {
-		names = append(names, e.Get("name"))
-	}
-	return names
 }
 
 // network compares links, ports and keys. corosync adds and removes links, but changes none.
@@ -305,8 +315,8 @@ func (c *comparison) network() {
 			c.add(Live, what+" is added", "")
 		case ring >= len(now):
 			c.add(Live, what+" is removed", "")
-		case was[ring] != now[ring] || c.readdressed(ring):
-			c.Refuse(what+" gets another address or port", inTwoChanges)
+		case was[ring] != now[ring]:
+			c.Refuse(what+" gets another port", inTwoChanges)
 		}
 	}
 	active := func(conf *config.Config, links int) bool { return links > 1 && conf.Totem.RRPMode == "active" }
@@ -324,16 +334,4 @@ func (c *comparison) network() {
 	} else {
 		c.add(Live, "keyfile or secauth changes, and the key in use stays", "")
 	}
-}
-
-// readdressed reports whether a node has another name on a ring.
-func (c *comparison) readdressed(ring int) bool {
-	return slices.ContainsFunc(c.old.Nodes, func(was config.Node) bool {
-		now := c.next.Node(was.Name)
-		if now == nil {
-			return false
-		}
-		a, b := rings(&was), rings(now)
-		return ring <= min(len(a), len(b)) && a[ring-1] != b[ring-1]
-	})
 }

@@ -52,6 +52,9 @@ func TestCompare(t *testing.T) {
 	}
 	plain := disk(3, ">")
 	members := func(ids ...int) func(*Cluster) { return func(c *Cluster) { c.Members = ids } }
+	moves := func(id, ring int, ids ...int) func(*Cluster) {
+		return func(c *Cluster) { c.Members, c.Moves = ids, []Move{{id, ring, "10.0.0.3", "10.0.0.33"}} }
+	}
 	minority := func(c *Cluster) { c.Members, c.Quorate = []int{1}, false }
 	for _, tc := range []struct {
 		name           string
@@ -81,11 +84,22 @@ func TestCompare(t *testing.T) {
 			Refused, "swapped"},
 
 		{"a member is removed", "", three, pair, two, nil, Refused, "c is removed, but it is a member"},
-		{"a member is renamed", "", three, "", "a 1,b 2,x 3", nil, Refused, "c is replaced by x, but it is a member"},
+		{"a member is renamed", "", three, "", "a 1,b 2,x 3", nil, Refused,
+			`c is renamed to x, but it is a member: stop the cluster on c first; see "Change the address`},
 		{"a member gets an id", "", three, "", "a 1,b 2,c 4", nil, Refused, "gets the id 4, but it is a member"},
 		{"a stopped node is removed", "", three, pair, two, members(1, 2), Live, "c is removed"},
 		{"one of four is removed", "", four, "", three, members(1, 2, 3), Live, "3 of 3 votes"},
-		{"a stopped node is renamed", "", three, "", "a 1,b 2,x 3", members(1, 2), Refused, inTwoChanges},
+		{"a stopped node is renamed", "", three, "", "a 1,b 2,x 3", members(1, 2), Live, "c is renamed to x"},
+		{"a stopped node gets an id", "", three, "", "a 1,b 2,c 4", members(1, 2), Refused, inTwoChanges},
+		{"a victim is renamed", "", three, "", "a 1,b 2,x 3",
+			func(c *Cluster) { c.Members, c.Unfenced = []int{1, 2}, []int{3} }, Refused, "haobox fence confirm c"},
+		{"a minority renames a node", "", three, "", "a 1,b 2,x 3", minority, Refused, "may run in a part"},
+		{"a stopped node gets an address", "", three, "", three, moves(3, 0, 1, 2), Steps,
+			"daemons detach the old addresses reload corosync write corosync.conf reload corosync wait for the new"},
+		{"a member gets an address", "", three, "", three, moves(3, 0, 1, 2, 3), Refused,
+			"c gets the address 10.0.0.33 instead of 10.0.0.3, but it is a member"},
+		{"one daemon gets an address", "", three, "", `a 1,b 2,c 3 address="10.0.0.33"`,
+			func(c *Cluster) { c.Members, c.Alone = []int{1, 2}, true }, Refused, "by itself"},
 		{"a victim is removed", "", three, pair, two, func(c *Cluster) {
 			c.Members, c.Unfenced = []int{1, 2}, []int{3}
 		},
@@ -111,9 +125,9 @@ func TestCompare(t *testing.T) {
 
 		{"a ring is added", pair, two, pair, ringed, nil, Live, "ring 1 (altname) is added"},
 		{"a ring is removed", pair, ringed, pair, two, nil, Live, "ring 1 (altname) is removed"},
-		{"a ring moves", pair, ringed, pair, strings.Replace(ringed, "b2", "b3", 1), nil, Refused, "another address"},
+		{"a ring moves", pair, ringed, pair, ringed, moves(2, 1, 1), Steps, "on ring 1"},
 		{"a ring gets a port", pair, ringed, pair, strings.Replace(ringed, `"a2"`, `"a2" port="99"`, 1), nil,
-			Refused, "or port"},
+			Refused, "another port"},
 		{"rrp_mode", pair, ringed, pair + `<totem rrp_mode="active"/>`, ringed, nil, Refused, "rrp_mode"},
 
 		{"a disk is added", pair, two, plain, two, nil,
@@ -164,6 +178,26 @@ func TestCompare_Versions(t *testing.T) {
 			Compare(file(t, 2, "", "a 1"), file(t, tc.version, tc.body, "a 1"), Cluster{})); got != tc.want {
 			t.Errorf("version %d with %q: %q, want %q", tc.version, tc.body, got, tc.want)
 		}
+	}
+}
+
+func TestCheckMoves(t *testing.T) {
+	t.Parallel()
+	at := func(address string, steps ...Step) Plan {
+		return Plan{Steps: steps, Absent: []string{"c at " + address}}
+	}
+	for want, other := range map[string]Plan{
+		"<nil>":                 at("10.0.0.33", Write), // It has started since the name service changed.
+		"b has c at 10.0.0.3; ": at("10.0.0.3", Write),
+		"update haobox there":   {Steps: []Step{Write}},
+	} {
+		err := CheckMoves([]string{"a", "b", "c"}, []Plan{at("10.0.0.33", Detach), other, {}})
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	if CheckLeader("a", at("10.0.0.33", Write), at("10.0.0.33", Detach)) == nil {
+		t.Error("a member accepts a leader that does not detach the node")
 	}
 }
 

@@ -13,6 +13,8 @@ type Order struct {
 	Origin Origin `json:"origin,omitzero"`
 	// Terms is nil unless the step is Check.
 	Terms *Terms `json:"terms,omitempty"`
+	// Plan has the Steps and Absent of the leader. It is nil unless the step is Check.
+	Plan *Plan `json:"plan,omitempty"`
 	// Unchecked lets an invalid file pass (cman_tool -D).
 	Unchecked bool `json:"unchecked,omitempty"`
 	// Limit bounds the step.

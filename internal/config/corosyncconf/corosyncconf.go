@@ -39,6 +39,8 @@ const (
 	maxLinks = 8
 	// defaultPort is that of cman(5) and corosync.conf(5).
 	defaultPort = 5405
+	// lastStandIn is the first id that is tried for Options.Detached. knet's ids have 16 bits.
+	lastStandIn = 65000
 )
 
 // Ours reports whether a corosync.conf was made by Translate.
@@ -63,6 +65,9 @@ type Options struct {
 	// Local is the node that Votes is for.
 	Local string
 	Votes int
+	// Detached are the ids of nodes that are listed under unused ids. A running corosync takes another address for
+	// an id only after a reload without that id. Leaving the nodes out would lower the quorum.
+	Detached []int
 }
 
 // Note is a remark for the administrator.
@@ -316,7 +321,7 @@ func Ports(c *config.Config) []int {
 
 func (t *translator) nodelist() {
 	links := t.links()
-	seen := map[int]bool{}
+	seen, standIn := map[int]bool{}, lastStandIn
 	t.section("nodelist", func() {
 		for _, n := range t.c.Nodes {
 			id, votes := n.ID, n.Votes
@@ -334,6 +339,12 @@ func (t *translator) nodelist() {
 					id, config.MaxDiskNode)
 			}
 			seen[id] = true
+			if slices.Contains(t.o.Detached, id) {
+				for t.c.NodeByID(standIn) != nil {
+					standIn--
+				}
+				id, standIn = standIn, standIn-1
+			}
 			t.section("node", func() {
 				t.key("ring0_addr", t.address(n.Host()))
 				for i, alt := range altnames(n) {

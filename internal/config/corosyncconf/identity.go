@@ -126,8 +126,8 @@ func (c *comparison) differ(grave bool, format string, args ...any) {
 	*list = append(*list, Difference{fmt.Sprintf(format, args...), grave})
 }
 
-// linksOf returns the names of a node on all its links. n may be nil.
-func linksOf(n *config.Node) (out []string) {
+// RingNames returns the name or address of a node on each ring. n may be nil.
+func RingNames(n *config.Node) (out []string) {
 	if n == nil {
 		return nil
 	}
@@ -141,7 +141,7 @@ func linksOf(n *config.Node) (out []string) {
 // toResolve returns the names whose addresses the comparison needs.
 func (c *comparison) toResolve(id Identity) (names []string) {
 	for _, n := range id.Nodes {
-		own := linksOf(c.conf.NodeByID(n.ID))
+		own := RingNames(c.conf.NodeByID(n.ID))
 		plain := func(l string) bool { return own == nil || slices.Contains(own, l) }
 		names = append(names, slices.DeleteFunc(slices.Clone(n.Links), plain)...)
 	}
@@ -149,7 +149,7 @@ func (c *comparison) toResolve(id Identity) (names []string) {
 		return nil
 	}
 	for i := range c.conf.Nodes {
-		names = append(names, linksOf(&c.conf.Nodes[i])...)
+		names = append(names, RingNames(&c.conf.Nodes[i])...)
 	}
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
@@ -174,7 +174,7 @@ func (c *comparison) addresses(name string) (out []netip.Addr) {
 
 // reaches reports whether one of corosync's links is known to lead to a node of cluster.conf.
 func (c *comparison) reaches(links []string, n *config.Node) bool {
-	for _, name := range linksOf(n) {
+	for _, name := range RingNames(n) {
 		shared := func(a netip.Addr) bool { return slices.Contains(c.addresses(name), a) }
 		leads := func(l string) bool {
 			return strings.EqualFold(l, name) || slices.ContainsFunc(c.addresses(l), shared)
@@ -240,8 +240,11 @@ func (c *comparison) links(n Node, own *config.Node) {
 	}
 	unknown := func(name string) bool { return len(c.addresses(name)) == 0 }
 	links := strings.Join(n.Links, "/")
+	known := !slices.ContainsFunc(slices.Concat(n.Links, RingNames(own)), unknown)
 	switch {
-	case !slices.ContainsFunc(slices.Concat(n.Links, linksOf(own)), unknown):
+	case known && own.Address != "":
+		c.differ(false, "node %s has the address %s in corosync and %s in cluster.conf", own.Name, links, own.Address)
+	case known:
 		c.differ(false, "node %s has the address %s in corosync, but its name stands for %v",
 			own.Name, links, c.addresses(own.Name)[0])
 	case n.Name == "":

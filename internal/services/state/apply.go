@@ -89,11 +89,15 @@ func (s *State) applyConfig(p *Policy) {
 	if p.Version < s.Policy.Version || p.Version == s.Policy.Version && len(s.Policy.Nodes) > 0 {
 		return
 	}
+	before := s.Policy
 	s.setPolicy(p)
 	s.cause = fmt.Sprintf("configuration %d", p.Version)
 	s.forgetData()
 	for _, x := range p.Nodes {
 		s.ensureNode(x.ID).Name = x.Name
+		if was := before.node(x.ID).Name; was != "" && was != x.Name && s.Version >= RolesVersion {
+			s.renameSettings(was, x.Name)
+		}
 	}
 	for _, n := range s.Nodes {
 		// A node that nobody has seen yet went, if at all, before this ring.

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -105,5 +106,55 @@ func TestImagine_Failure(t *testing.T) {
 				t.Errorf("got %q, want %q", got, tc.want)
 			}
 		})
+	}
+}
+
+// TestForecast_Others: a plan names the running services that stop, restart or move with its subject, and no others.
+func TestForecast_Others(t *testing.T) {
+	t.Parallel()
+	const copies = `<service name="fs" copies="all"><ocf name="x" agent="heartbeat:x"/></service>`
+	for _, tc := range []struct{ services, event, want string }{
+		{`<service name="db"/><service name="app"/>`, "disable db", "[]"},
+		{`<service name="db"/><service name="app" depend="service:db"/>`, "disable app", "[]"},
+		{`<service name="db"/><service name="app" depend="service:db"/>`, "disable db", "[app stops on n2]"},
+		{`<service name="db"/><service name="app" depend="service:db" depend_mode="soft"/>`, "stop db", "[]"},
+		{`<service name="db"/><service name="app" require="service:db"/>`, "restart db", "[app restarts on n2]"},
+		{`<service name="db"/><service name="app" require="service:db"/>`, "relocate db n1",
+			"[app moves from n2 to n1]"},
+		{`<service name="db"/><service name="app" require="service:db"/>`, "standby n2", "[]"},
+		{copies + `<service name="app" require="service:fs"/>`, "disable fs", "[app stops on n2]"},
+		{copies + `<service name="app" require="service:fs"/>`, "disable fs@n1", "[]"},
+		{`<service name="db"/><service name="app" prefer="#uname=n1"/>`, "restart db", "[]"},
+	} {
+		f, err := imagine(t, tc.services).Forecast(tc.event, 1, 1000)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(f.Others); got != tc.want {
+			t.Errorf("%s with %s: got %s, want %s", tc.event, tc.services, got, tc.want)
+		}
+	}
+}
+
+// TestRename: what is recorded under the name of a node follows it, also against the old copy that the node brings.
+func TestRename(t *testing.T) {
+	t.Parallel()
+	s := imagine(t, `<service name="fs" copies="all"><ocf name="x" agent="heartbeat:x"/></service>`)
+	saved := Settings{
+		chosen("n2", SettingStandby, true, 1), chosen("service:fs@n2", SettingDisabled, true, 1),
+		{Name: "n2/site", What: SettingAttribute, On: true, MadeAt: 1, Value: "east"},
+		Pair{Service: "service:fs", Counter: 1, Primary: "n2", SyncStandby: "n1"}.Setting(),
+	}
+	s.Settings.Merge(saved...)
+	next := *s.Policy
+	next.Version, next.Nodes, next.Services = 2, slices.Clone(next.Nodes), slices.Clone(next.Services)
+	next.Nodes[1].Name, next.Services[1].Name = "x2", "service:fs@x2"
+	s.applyConfig(&next)
+	s.mergeSettings(saved)
+	site, _ := s.Attribute(2, "site")
+	got := fmt.Sprintln(s.Node(2).Standby, site, s.Records["service:fs@x2"].State,
+		s.Settings.Pair("service:fs").Primary, s.Settings.Get(SettingStandby, "n2").On)
+	if want := "true east disabled x2 false\n"; got != want {
+		t.Errorf("got %swant %s", got, want)
 	}
 }

@@ -3,8 +3,10 @@ package state
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -221,6 +223,44 @@ func (s *State) keepDisabled(r *Record) bool {
 		return false
 	}
 	return true
+}
+
+// renameSettings moves what is recorded under the name of a node to its new name. The node is not a member.
+func (s *State) renameSettings(was, now string) {
+	for _, c := range slices.Clone(s.Settings) {
+		moved := c
+		attribute, ofNode := strings.CutPrefix(c.Name, attributeKey(was, ""))
+		family, ofCopy := strings.CutSuffix(c.Name, resource.CopyName("", was))
+		switch {
+		case !c.On:
+			continue
+		case c.What == SettingPair:
+			s.renameInPair(s.Settings.Pair(c.Name), was, now)
+			continue
+		case c.What == SettingStandby && c.Name == was:
+			moved.Name = now
+		case c.What == SettingAttribute && ofNode:
+			moved.Name = attributeKey(now, attribute)
+		case (c.What == SettingDisabled || c.What == SettingFrozen) && ofCopy:
+			moved.Name = resource.CopyName(family, now)
+		default:
+			continue
+		}
+		moved.MadeAt = max(s.now, s.Settings.Get(c.What, moved.Name).MadeAt+1)
+		s.Settings.Merge(moved)
+		s.recordSetting(c.What, c.Name, false)
+	}
+}
+
+// renameInPair gives a node of a pair its new name, so that nobody waits for the old one. The owner of a role makes
+// its own next pair.
+func (s *State) renameInPair(p Pair, was, now string) {
+	names := []string{p.Primary, p.SyncStandby}
+	i := slices.Index(names, was)
+	if i >= 0 && !slices.ContainsFunc(s.Promoters(p.Service), func(r *Record) bool { return r.Owner != 0 }) {
+		names[i] = now
+		s.Settings.Merge(p.Next(s.now, names[0], names[1]).Setting())
+	}
 }
 
 // forgetRemoved takes back the settings about services that have left the configuration.

@@ -1,0 +1,107 @@
+// This file judges other names and addresses for the nodes; see docs/adr/0119.
+
+package confchange
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+)
+
+// Move is another address for a node on one ring.
+type Move struct {
+	// ID is that of the node.
+	ID, Ring int
+	// From and To are addresses, or names if nobody has looked them up. From is "" if corosync has none.
+	From, To string
+}
+
+func (m Move) text(node string) string {
+	text := fmt.Sprintf("node %s gets the address %s", node, m.To)
+	if m.From != "" {
+		text += " instead of " + m.From
+	}
+	if m.Ring > 0 {
+		text += fmt.Sprintf(" on ring %d", m.Ring)
+	}
+	return text
+}
+
+// stopFirst is the remedy for a member that is to get another name or address.
+func stopFirst(node string) string {
+	return "stop the cluster on " + node + ` first; see "Change the address or name of a node" in cluster.conf(5)`
+}
+
+// moves returns the addresses that change. If nobody has looked the names up, each other name counts.
+func (c *comparison) moves() (all []Move) {
+	if !c.live.Alone && !c.live.Kept {
+		return c.live.Moves
+	}
+	for _, n := range c.next.Nodes {
+		was, now := corosyncconf.RingNames(c.old.NodeByID(n.ID)), corosyncconf.RingNames(&n)
+		for ring := range min(len(was), len(now)) {
+			if was[ring] != now[ring] {
+				all = append(all, Move{n.ID, ring, was[ring], now[ring]})
+			}
+		}
+	}
+	return all
+}
+
+// addresses judges the moves. corosync refuses a reload that gives an id another address, so that takes two.
+func (c *comparison) addresses() {
+	detaches := false
+	for _, m := range c.moves() {
+		node := c.next.NodeByID(m.ID)
+		if node == nil {
+			continue
+		}
+		what := m.text(node.Name)
+		switch {
+		case c.live.Kept:
+			c.add(Live, what, "")
+		case c.member(m.ID):
+			c.Refuse(what+", but it is a member", "undo that in cluster.conf or /etc/hosts, or "+stopFirst(node.Name))
+		default:
+			c.steps(what, "corosync reloads twice, and the node joins with that address when it starts", true)
+			detaches = true
+		}
+	}
+	if detaches {
+		reload := slices.Index(c.Steps, Reload)
+		c.Steps = slices.Replace(c.Steps, reload, reload+1, Detach, Reload, Write, Reload, AwaitAddresses)
+	}
+}
+
+// CheckMoves fails if a node gets another address, and the members would not look for it at the same one: nodes that
+// hear only some of the others break the ring again and again. plans are those of hosts, in their order.
+func CheckMoves(hosts []string, plans []Plan) error {
+	first := slices.IndexFunc(plans, func(p Plan) bool { return slices.Contains(p.Steps, Detach) })
+	if first < 0 {
+		return nil
+	}
+	for i, p := range plans {
+		switch {
+		case p.Steps == nil || slices.Equal(p.Absent, plans[first].Absent): // Only a member has steps.
+			continue
+		case p.Absent == nil:
+			return fmt.Errorf("%s cannot give another node a new address: update haobox there", hosts[i])
+		}
+		return fmt.Errorf("the members disagree on an address: %s has %s, and %s has %s; "+
+			"correct /etc/hosts or the name service on all nodes", hosts[first],
+			strings.Join(plans[first].Absent, ", "), hosts[i], strings.Join(p.Absent, ", "))
+	}
+	return nil
+}
+
+// CheckLeader is CheckMoves for a member that takes the steps of the leader, whatever its own plan has.
+func CheckLeader(host string, leader, own Plan) error {
+	if slices.Contains(own.Steps, Detach) && !slices.Contains(leader.Steps, Detach) &&
+		slices.Equal(own.Absent, leader.Absent) {
+		return errors.New("its corosync still has the old address of a node: activate the file there")
+	}
+	return CheckMoves([]string{host, "that node"}, []Plan{leader, own})
+}
