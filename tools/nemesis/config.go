@@ -72,8 +72,8 @@ var configActions = []*action{
 	{"totem", "", 1, 0, func(r *round, _ step) { r.configure(r.conf.set("token", r.conf.number("token")+1000)) }},
 	{"fence-values", "", 1, 0, func(r *round, _ step) { r.configure(r.conf.fenceValues()) }},
 	{"typo", "", 1, 0, func(r *round, _ step) {
-		r.configure(r.conf.replace(`passwd="SECRET"`, `passwd="SECERT"`))
 		r.typo = true
+		r.configure(r.conf.replace(`passwd="SECRET"`, `passwd="SECERT"`))
 	}},
 	{"change", "C", 4, optional | hidden, (*round).tempt},
 }
@@ -127,11 +127,15 @@ func (r *round) spread(c conf) bool {
 // configure gives a file the next version, copies it and activates it. If that fails anywhere, the operator does it
 // again after the repair. If it does not, all nodes must come to use the file without any help.
 func (r *round) configure(c conf) {
-	r.version++
+	r.version += 2 // The one between is that of a rollback.
 	r.conf = c.set("config_version", r.version)
 	copied, version := r.spread(r.conf), r.version
+	command := activate
+	if r.typo {
+		command += " -Dwarn" // The preflight would refuse it.
+	}
 	r.busy.Go(func() {
-		if _, err := r.lab.exec(r.console(), commandLimit, activate); err == nil && copied {
+		if _, err := r.lab.exec(r.console(), commandLimit, command); err == nil && copied {
 			r.activated.Store(version, true)
 		}
 	})
@@ -142,7 +146,7 @@ func (r *round) configure(c conf) {
 func (r *round) tempt(s step) {
 	c := r.conf.spoil(s.arg(aChange), r.shape, r.lab.network)
 	if s.arg(aChange) != "same-version" {
-		r.version++
+		r.version += 2
 		c = c.set("config_version", r.version)
 	}
 	copied := r.spread(c)
