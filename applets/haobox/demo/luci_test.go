@@ -172,7 +172,8 @@ func (v visit) maintenance() {
 	v.check(n.Run(v.ctx, client.RestartService("reports"), client.DisableService("reports"),
 		client.StartService("reports", "BILLING2")))
 	v.until("the service has moved", n.runs("reports", "BILLING2"))
-	if proofs, err := n.CheckFencing(v.ctx); len(proofs) != 2 || !proofs[1].OK || proofs[1].Node != "BILLING2" ||
+	all, err := client.CallProve.On(v.ctx, n.Client, client.ProofOrder{})
+	if proofs := client.DeviceProofs(all); len(proofs) != 2 || !proofs[1].OK || proofs[1].Node != "BILLING2" ||
 		proofs[1].Device != "ZVMPOWER" {
 		v.Errorf("the proofs: %+v, %v", proofs, err)
 	}
@@ -200,8 +201,9 @@ func (v visit) repair() {
 	v.check(err)
 	doc.Root.SetAttr("config_version", "2")
 	doc.Root.Child("fencedevices").Child("fencedevice").SetAttr("login", "CMANAGER")
-	v.check(n.Run(v.ctx, client.SetConfig(doc, 1), client.Activate(2)))
-	// ARCHIVE2 comes back with the old z/VM user, so it could not fence ARCHIVE1. luci would send it the file, too.
+	apply := client.CallApply.Step("applying", client.Application{Text: doc.Bytes()})
+	v.check(n.Run(v.ctx, apply))
+	// ARCHIVE2 comes back with the old z/VM user, so it could not fence ARCHIVE1. luci offers "Activate Version 2".
 	v.until("ARCHIVE2 is back", func() bool {
 		conn, err := net.Dial("tcp", fmt.Sprintf("%s32:%d", v.network, ricci.Port))
 		return err == nil && conn.Close() == nil &&
@@ -209,7 +211,7 @@ func (v visit) repair() {
 				return x.Name == "ARCHIVE2" && x.Fencing == "member"
 			})
 	})
-	v.check(v.node(32).Run(v.ctx, client.SetConfig(doc, 1), client.Activate(2)))
+	v.check(n.Run(v.ctx, apply))
 	v.until("ARCHIVE has recovered", func() bool { return n.good() && n.status.Load().RunningVersion == 2 })
 }
 

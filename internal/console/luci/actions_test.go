@@ -117,7 +117,8 @@ func TestRelocate_StartsNoProcess(t *testing.T) {
 	if after := children(); after != before || !nodes[1].Runs("web") {
 		t.Errorf("before the relocation:\n%s\nafter it:\n%s", before, after)
 	}
-	if asked := nodes[0].Asked() + nodes[1].Asked(); !strings.Contains(asked, "haobox/relocate_service") {
+	asked := nodes[0].Asked() + nodes[1].Asked()
+	if !strings.Contains(asked, `haobox/cluster_request name="relocate web on node 2"`) {
 		t.Errorf("no node was asked to relocate:\n%s", asked)
 	}
 

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -238,16 +237,6 @@ func (r *request) listFenceHistory(none) ([]api.FenceOp, error) {
 	return ask(r, r.state.contact, (*client.Client).FenceHistory)
 }
 
-// runningConfig returns the cluster.conf that is in force, or in a cluster that is stopped the newest one.
-func (r *request) runningConfig() (*xmldoc.Document, error) {
-	if p := r.state.contact; p == nil || !p.status.Member {
-		var doc *xmldoc.Document
-		err := r.withConfig(func(_ *peer, base *xmldoc.Document) error { doc = base; return nil })
-		return doc, err
-	}
-	return parseAnswer(callContact(r, client.CallConfig, none{}))
-}
-
 // parseAnswer reads a cluster.conf that a node has sent.
 func parseAnswer(text []byte, err error) (*xmldoc.Document, error) {
 	if err != nil {
@@ -261,32 +250,20 @@ func parseAnswer(text []byte, err error) (*xmldoc.Document, error) {
 }
 
 func (r *request) getConfig(none) (webapi.Config, error) {
-	doc, err := r.runningConfig()
+	b, err := r.c.basis(r.Context())
 	if err != nil {
 		return webapi.Config{}, err
 	}
-	return webapi.Config{Version: versionOf(doc), XML: r.maskedText(doc)}, nil
+	return webapi.Config{Version: versionOf(b.doc), XML: r.maskedText(b.doc)}, nil
 }
 
-func (r *request) getVersion(none) (webapi.Config, error) {
-	n, _ := strconv.Atoi(r.PathValue("name"))
-	_, doc, err := r.c.version(n)
-	if err != nil {
-		return webapi.Config{}, errNotFound
-	}
-	return webapi.Config{Version: n, XML: r.maskedText(doc)}, nil
-}
-
-func (r *request) listRevisions(none) ([]api.Revision, error) {
-	return callContact(r, client.CallHistory, none{})
-}
+func (r *request) listRevisions(none) ([]api.Revision, error) { return r.history() }
 
 func (r *request) getRevision(none) (webapi.Config, error) {
-	n, err := strconv.Atoi(r.PathValue("name"))
-	if err != nil {
-		return webapi.Config{}, errNotFound
+	n, doc, err := r.namedRevision()
+	if _, missing := errors.AsType[client.Refusal](err); missing {
+		err = &webapi.Error{Kind: webapi.NotFound, Text: r.redact(err.Error())}
 	}
-	doc, err := parseAnswer(callContact(r, client.CallRevision, n))
 	if err != nil {
 		return webapi.Config{}, err
 	}
@@ -295,10 +272,15 @@ func (r *request) getRevision(none) (webapi.Config, error) {
 
 // applyConfig has a member do what "haobox apply" does there.
 func (r *request) applyConfig(in webapi.Application) (api.Change, error) {
-	base, err := r.runningConfig()
+	b, err := r.c.basis(r.Context())
 	if err != nil {
 		return api.Change{}, err
 	}
+	if b.stopped {
+		return api.Change{}, errors.New("the cluster is not running on any node that luci reaches; " +
+			"start it, or change its file in luci with Review and Apply")
+	}
+	base := b.doc
 	if in.Base != 0 && in.Base != versionOf(base) {
 		return api.Change{}, operate.ErrOutdated
 	}
@@ -309,35 +291,26 @@ func (r *request) applyConfig(in webapi.Application) (api.Change, error) {
 	if !slices.Equal(nodeNames(base), nodeNames(doc)) && !r.may(access.ChangeNodes) {
 		return api.Change{}, fmt.Errorf("change the list of nodes: %w", errForbidden)
 	}
-	// The checks and the masks above are for this version.
-	in.Base, in.By, in.Reason = versionOf(base), r.user.Name, quoted(cmp.Or(in.Reason, "luci's API"), maxQuoted)
+	in.By, in.Reason = r.user.Name, quoted(cmp.Or(in.Reason, "luci's API"), maxQuoted)
 	r.action = "Check a configuration: " + in.Reason
 	var details []string
 	if !in.Check {
-		r.action, details = "Apply a configuration: "+in.Reason, diffLines(base, doc)
+		r.action, details = applyVerb(in.Force)+" a configuration: "+in.Reason, diffLines(base, doc)
 	}
 	if err := r.record(details...); err != nil {
 		return api.Change{}, err
 	}
-	change, err := r.applyOnContact(doc, in.ApplyOptions)
+	var change api.Change
+	if in.Check {
+		change, err = b.check(r.Context(), doc, in.ApplyOptions)
+		err = withoutSecretsOf(err, base, doc)
+	} else {
+		change, err = r.submit(submission{basis: b, next: doc, options: in.ApplyOptions})
+	}
 	if err != nil && change.Changed {
 		shown, _ := r.withoutSecrets(change) // If that fails, the error goes without the change.
 		refused, _ := shown.(*api.Change)
 		return change, &webapi.Error{Kind: kindOf(err), Text: r.redact(err.Error()), Change: refused}
-	}
-	return change, err
-}
-
-// applyOnContact applies doc, and notes the new version in luci's history under the user's name.
-func (r *request) applyOnContact(doc *xmldoc.Document, o api.ApplyOptions) (api.Change, error) {
-	if err := r.c.writing.take(r.Context()); err != nil {
-		return api.Change{}, err
-	}
-	defer r.c.writing.release()
-	change, err := callContact(r, client.CallApply, client.Application{Text: doc.Bytes(), Options: o})
-	if err == nil && change.Changed && !o.Check {
-		doc.Root.SetAttr("config_version", strconv.Itoa(change.Version))
-		r.c.setConfig(doc, "", version{User: r.user.Name, Title: o.Reason})
 	}
 	return change, err
 }
@@ -352,14 +325,11 @@ func diffLines(base, doc *xmldoc.Document) (lines []string) {
 }
 
 func (r *request) listVersions(none) (all []webapi.Version, err error) {
-	for _, n := range r.c.versions() {
-		var v version
-		if err := r.s.load(r.c.versionsFolder(), strconv.Itoa(n), &v); err != nil {
-			v.Title = sentence(err)
-		}
-		all = append(all, webapi.Version{Version: n, Time: v.Time, User: v.User, Title: v.Title})
+	history, err := r.history()
+	for _, v := range slices.Backward(history) {
+		all = append(all, webapi.Version{Version: v.Version, Time: v.Time, User: v.By, Title: v.Command})
 	}
-	return all, nil
+	return all, err
 }
 
 func (r *request) listResourceTypes(none) ([]edit.Agent, error) {
@@ -377,18 +347,19 @@ func (r *request) getFenceAgent(none) (*edit.Agent, error) {
 }
 
 func (r *request) reviewPending(none) (out webapi.Review, err error) {
-	changes, base := r.pending(), r.state.conf.Doc
+	changes := r.pending()
 	if len(changes) == 0 {
 		return out, nil
 	}
 	for _, c := range changes {
 		out.Changes = append(out.Changes, webapi.PendingChange{ID: c.ID, Title: c.Title})
 	}
-	next := r.proposal(base, changes)
-	all := slices.Concat(next.findings, r.checkOnNodes(next.doc), r.effects(base, next.doc))
-	out.Notices, out.Diff = apiNotices(all), diffLines(base, next.doc)
-	if firstBad(all) == nil {
-		out.Reviewed = r.s.seal("review", next.digest)
+	v := r.review(changes)
+	out.Notices, out.Diff = apiNotices(slices.Concat(v.findings, v.verdict, v.effects)), diffLines(v.base, v.doc)
+	if !v.refused() {
+		out.Reviewed = r.s.seal("review", v.digest)
+	} else if v.forcible {
+		out.Refused = r.s.seal("review", v.digest)
 	}
 	return out, nil
 }

@@ -73,20 +73,17 @@ type apiCall struct {
 
 	mu sync.Mutex
 	// tasks are those that the request has started. Each channel gets its task when that has ended.
-	tasks map[string]chan task
+	tasks map[string]<-chan task
 }
 
-type apiCallKey struct{}
-
-// noteTask tells a request to the API of a task that it has started. Call ended with the task when that has ended.
-func noteTask(ctx context.Context, id string) (ended func(task)) {
-	end := make(chan task, 1)
-	if call, ok := ctx.Value(apiCallKey{}).(*apiCall); ok {
-		call.mu.Lock()
-		defer call.mu.Unlock()
-		call.tasks[id] = end
+// noteTask tells a request to the API of a task that it has started. end gets the task when that has ended.
+func (call *apiCall) noteTask(id string, end <-chan task) {
+	if call == nil {
+		return
 	}
-	return func(t task) { end <- t }
+	call.mu.Lock()
+	defer call.mu.Unlock()
+	call.tasks[id] = end
 }
 
 // withAPI serves the API, and leaves all other addresses to pages.
@@ -99,8 +96,9 @@ func (s *Server) withAPI(pages http.Handler) http.Handler {
 	handle := func(pattern string, o operation) {
 		to := o.page()
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, req *http.Request) {
-			call := &apiCall{tasks: map[string]chan task{}}
-			(&request{Request: req, w: w, s: s, status: http.StatusOK, api: call}).handleCall(o, to)
+			call := &apiCall{tasks: map[string]<-chan task{}}
+			(&request{Request: req, w: w, s: s, status: http.StatusOK, api: call, connection: req.Context()}).
+				handleCall(o, to)
 		})
 	}
 	for _, o := range operations() {
@@ -160,7 +158,7 @@ func (r *request) dispatchCall(o operation, to route) error {
 		ctx, cancel = context.WithTimeout(r.s.ctx, actionLimit)
 		defer cancel()
 	}
-	r.Request = r.WithContext(client.WithUser(context.WithValue(ctx, apiCallKey{}, r.api), r.user.Name))
+	r.Request = r.WithContext(client.WithUser(ctx, r.user.Name))
 	serve := to.serve
 	to.serve = func(r *request) error { return r.serveCall(o, to, serve) }
 	if err := inTurn(to).serve(r); err != nil || o.run != nil {
@@ -169,7 +167,7 @@ func (r *request) dispatchCall(o operation, to route) error {
 	return r.awaitTasks()
 }
 
-// serveCall reads the input, and runs the operation. It has its turn, because a body may be large.
+// serveCall reads the input, and runs the operation. It has its turn, and the body has arrived.
 func (r *request) serveCall(o operation, to route, page func(*request) error) (err error) {
 	in := reflect.New(o.in)
 	if err := r.readInput(in); err != nil && to.pattern != "/" {
@@ -202,8 +200,6 @@ func jsonName(f reflect.StructField) (name string, optional bool) {
 func (r *request) readInput(in reflect.Value) error {
 	query := r.URL.Query()
 	if r.posted() {
-		// The wait for a turn may have used up the time.
-		_ = http.NewResponseController(r.w).SetReadDeadline(r.s.now().Add(readLimit))
 		body := json.NewDecoder(http.MaxBytesReader(r.w, r.Body, webapi.MaxBody))
 		body.DisallowUnknownFields()
 		if err := body.Decode(in.Interface()); err != nil && err != io.EOF {
@@ -369,7 +365,7 @@ func kindOf(err error) webapi.ErrorKind {
 		return webapi.Outdated
 	case is(errTokenGuessing, errGuessing, errRelaying):
 		return webapi.TooMany
-	case is(errNoNode, errBusy, errAccountUnknown):
+	case is(errNoNode, errBusy, errAccountUnknown, errStillRunning):
 		return webapi.Unavailable
 	}
 	return webapi.Failed
@@ -393,7 +389,7 @@ func (r *request) describeFailure() *webapi.Error {
 // and programs need them so. "xml" has been masked already, and "event" repeats what the user has asked.
 var verbatimKeys = []string{
 	"name", "node", "nodes", "cluster", "service", "object", "owner_name", "state", "level", "id", "xml", "event",
-	"reviewed", "fingerprint",
+	"reviewed", "refused", "fingerprint",
 }
 
 // withoutSecrets returns a copy of an answer in whose texts the secrets of the request's cluster are masked.

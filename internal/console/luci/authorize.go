@@ -27,6 +27,13 @@ func (r *request) authorize(needs access.Permission) error {
 // may reports whether the request's user has a permission, for the cluster in the address if there is one.
 func (r *request) may(p access.Permission) bool { return r.user.may(p, r.PathValue("cluster")) }
 
+// onlyViews reports whether the request's user can change nothing in the cluster.
+func (r *request) onlyViews() bool {
+	return !slices.ContainsFunc([]access.Permission{
+		access.RunSomeService, access.RunNodes, access.Configure, access.ChangeNodes, access.RemoveCluster,
+	}, r.may)
+}
+
 // mayRunService reports whether the request's user may start, stop and move a service group.
 func (r *request) mayRunService(name string) bool {
 	return r.may(access.RunServices) || r.may(access.RunService(name)) ||

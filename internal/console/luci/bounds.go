@@ -5,12 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -96,7 +101,7 @@ func measure(doc *xmldoc.Document) (elements, parts int) {
 // a node with ever new versions keeps neither the disk nor a processor busy.
 func (c *cluster) refresh(of *peer) time.Duration {
 	const restForPart = 20 * time.Microsecond // 2 s after the largest file
-	_, doc, err := c.fetch(c.ctx)
+	doc, err := c.fetch(of, configKey(of.status))
 	c.s.warn("read the cluster.conf of "+c.name, err)
 	if _, is := errors.AsType[oversize](err); is || errors.Is(err, ricci.ErrLimit) {
 		text := fmt.Sprintf("Version %d of the configuration is not shown. %s", of.status.ConfigVersion, sentence(err))
@@ -122,24 +127,6 @@ func (s *snapshot) refusal() []notice {
 		return []notice{{bad, s.refused.text}}
 	}
 	return nil
-}
-
-// maxVersionBytes bounds the files of a cluster's versions.
-const maxVersionBytes = 64 << 20
-
-// versionsThatFit returns how many of the newest versions may stay.
-func (c *cluster) versionsThatFit() (n int) {
-	total := int64(0)
-	for _, v := range slices.Backward(c.versions()) {
-		if info, err := c.s.Env.FS.Stat(c.s.file(c.versionsFolder(), strconv.Itoa(v))); err == nil {
-			total += info.Size()
-		}
-		if n == maxVersions || n > 0 && total > maxVersionBytes {
-			break
-		}
-		n++
-	}
-	return n
 }
 
 // withoutLists returns a copy of a peer without the lists in its status. A slow page must not
@@ -203,14 +190,19 @@ const (
 	// admissionLimit bounds the wait for places. It outlasts one examination by the doctor.
 	admissionLimit = doctorLimit + askLimit
 
+	// maxUploads is how many requests for a cluster may have more than maxBody in memory.
+	maxUploads = 2
+
 	errBusy = refusal("luci is busy with other pages of this cluster; try again later")
 )
 
 // admission bounds how many requests for one cluster run at a time. They take their places in the order in which they
-// come.
-type admission struct{ queue, places slots }
+// come. gathering is held for doctor and logs, which keep the answers of all nodes.
+type admission struct{ queue, places, gathering slots }
 
-func newAdmission() admission { return admission{make(slots, 1), make(slots, admissionPlaces)} }
+func newAdmission() admission {
+	return admission{make(slots, 1), make(slots, admissionPlaces), make(slots, 1)}
+}
 
 // enter takes places until it has as many as it needs, which may change meanwhile. Call leave also after an error.
 func (d admission) enter(ctx context.Context, need func() int) (leave func(), err error) {
@@ -238,8 +230,11 @@ func extraPlaces(doc *xmldoc.Document) int {
 	return max(parts, elements*partsOfElement) / partsOfPlace
 }
 
-// inTurn makes the requests for a cluster wait for their turn. Viewers and those who post
-// have an admission each, so a viewer cannot hold up an operator. Other clusters never wait.
+// inTurn makes the requests for a cluster wait for their turn. Other clusters never wait.
+//
+// A viewer cannot hold up an operator. All requests of users who may only view the cluster have their own admission
+// and their own connections to the nodes. The other users have one admission for pages and one for actions.
+// Nobody has a place while a body is on its way.
 func inTurn(to route) route {
 	serve, ends := to.serve, func(end string) bool { return strings.HasSuffix(to.pattern, end) }
 	gathers, least := ends("/logs") || ends("/doctor"), 1
@@ -251,36 +246,71 @@ func inTurn(to route) route {
 		if c == nil {
 			return serve(r)
 		}
+		d := c.reading
+		if r.onlyViews() {
+			d, r.Request = c.viewing, r.WithContext(client.AsViewer(r.Context()))
+		} else if r.posted() {
+			d = c.posting
+		}
 		r.state = nil // who waits keeps no old file in memory
-		leave, err := r.awaitTurn(gathers, least)
-		defer leave()
+		leave, err := r.awaitTurn(d, gathers, least)
+		r.leaveTurn = sync.OnceFunc(leave)
+		defer r.leaveTurn()
 		r.state = c.snapshot()
 		if err != nil {
-			return errBusy
+			return err
 		}
 		return serve(r)
 	}
 	return to
 }
 
-func (r *request) awaitTurn(gathers bool, least int) (leave func(), err error) {
+// awaitTurn receives the body, and then takes places. Call leave also after an error.
+func (r *request) awaitTurn(d admission, gathers bool, least int) (leave func(), err error) {
 	ctx, cancel := context.WithTimeout(r.Context(), admissionLimit)
 	defer cancel()
-	c, d := r.c, r.c.viewing
-	if r.posted() {
-		d = c.posting
+	release, err := r.receiveBody(ctx)
+	if err != nil {
+		return release, err
 	}
-	need := func() int {
+	if gathers { // These have no body.
+		if d.gathering.take(ctx) != nil {
+			return release, errBusy
+		}
+		release = d.gathering.release
+	}
+	c := r.c
+	up, err := d.enter(ctx, func() int {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return max(least, 1+c.extraPlaces)
+	})
+	if err != nil {
+		err = errBusy
 	}
-	if !gathers {
-		return d.enter(ctx, need)
+	return func() { up(); release() }, err
+}
+
+// receiveBody reads the body of a POST into memory. Only who may configure can send more than maxBody. Call release
+// also after an error. If a read fails, the handler gets that error when it reads again.
+func (r *request) receiveBody(ctx context.Context) (release func(), err error) {
+	release = func() {}
+	if !r.posted() {
+		return release, nil
 	}
-	if err := c.gathering.take(ctx); err != nil {
-		return func() {}, err
+	var body bytes.Buffer
+	rest := r.Body
+	r.Body = io.NopCloser(io.MultiReader(&body, rest))
+	_, err = io.CopyN(&body, rest, maxBody+1)
+	switch {
+	case err != nil: // It has ended, or has failed.
+		return release, nil
+	case !r.may(access.Configure):
+		return release, invalid(fmt.Errorf("the request has more than %d KiB", maxBody>>10))
+	case r.c.uploading.take(ctx) != nil:
+		return release, errBusy
 	}
-	up, err := d.enter(ctx, need)
-	return func() { up(); c.gathering.release() }, err
+	_ = http.NewResponseController(r.w).SetReadDeadline(r.s.now().Add(readLimit)) // The wait has used up time.
+	_, _ = io.CopyN(&body, rest, webapi.MaxBody)
+	return r.c.uploading.release, nil
 }

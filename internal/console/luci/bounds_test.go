@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"runtime"
 	"strconv"
 	"strings"
@@ -134,13 +133,15 @@ func multiplying() (*xmldoc.Document, map[string]string) {
 		"status": `,"services":[{"name":"web","reason":"` + long + `"}],"problems":[` + times(2000, "{},") +
 			`{}],"nodes":[` +
 			times(maxNodes-1, `{"name":"n#","state":"online"},`) + `{}]`,
-		"timeline":      "[" + times(500, `{"node":"x#","kind":"#"},`) + `{"text":"` + long + `"}]`,
-		"why":           `{"decisions":[{"candidates":[` + times(5000, "{},") + `{"node":"` + long + `"}]}]}`,
-		"plan":          `{"decisions":[` + strings.Repeat("null,", 100_000) + `{}]}`,
-		"doctor":        "[" + times(3000, `{"text":"#"},`) + "{}]",
-		"fence_history": "[" + times(3000, "{},") + "{}]",
-		"fence_proofs": "[" + times(maxNodes, `{"node":"n#","device":"d"},`) +
-			`{"node":"n0","device":"d","detail":"` + long + `"}]`,
+		"timeline": "[" + times(500, `{"node":"x#","kind":"#"},`) + `{"text":"` + long + `"}]`,
+		"cluster_why": `{"value":{"service":{"decisions":[{"candidates":[` + times(5000, "{},") +
+			`{"node":"` + long + `"}]}]}}}`,
+		"cluster_plan":    `{"value":{"decisions":[` + strings.Repeat("null,", 100_000) + `{}]}}`,
+		"cluster_history": `{"value":[` + times(3000, `{"version":#},`) + `{"command":"` + long + `"}]}`,
+		"doctor":          "[" + times(3000, `{"text":"#"},`) + "{}]",
+		"fence_history":   "[" + times(3000, "{},") + "{}]",
+		"cluster_proofs": `{"value":[` + times(maxNodes, `{"name":"n#"},`) +
+			`{"name":"n0","proof":{"answers":[{"device":"d","outcome":"failed","detail":"` + long + `"}]}}]}`,
 		"fence_agent": `{"params":[` + times(5000, "{},") + "{}]}",
 		"resource_agents": `{"x":"<resource-agent name='x'><parameters>` + parameters +
 			`</parameters></resource-agent>"}`,
@@ -190,46 +191,51 @@ func TestHostileNode_Memory(t *testing.T) {
 	b.awaits("Version 3", "!not shown")
 }
 
-func TestVersions_BoundedOnDisk(t *testing.T) {
-	c := newConsole(t)
-	k := &cluster{s: c.Server, name: "c"}
-	for n := range 4 {
-		check(t, c.save(k.versionsFolder(), strconv.Itoa(n), version{}))
-		check(t, os.Truncate(c.Env.FS.Path(c.file(k.versionsFolder(), strconv.Itoa(n))), maxVersionBytes/2))
-	}
-	if n := k.versionsThatFit(); n != 2 {
-		t.Errorf("%d versions stay", n)
-	}
-}
-
-// TestInTurn counts the requests for one cluster that run while all of them hang.
+// TestInTurn counts the requests for one cluster that run while all of them hang. A viewer takes no place of an
+// operator, whatever the method, and a body that does not come takes none at all.
 func TestInTurn(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		pattern     string
-		extra, want int
-	}{{"/nodes", 0, admissionPlaces}, {"/nodes", 1, admissionPlaces / 2}, {"/nodes", 99, 1}, {"/logs", 0, 1},
-		{"/versions/{name}", 0, 1}} {
+		role, method, pattern string
+		slowBody              bool
+		extra, want           int
+	}{
+		{"viewer", "GET", "/nodes", false, 0, admissionPlaces},
+		{"viewer", "GET", "/nodes", false, 1, admissionPlaces / 2},
+		{"viewer", "GET", "/nodes", false, 99, 1},
+		{"viewer", "GET", "/logs", false, 0, 1},
+		{"viewer", "GET", "/versions/{name}", false, 0, 1},
+		{"viewer", "POST", "/dismiss", false, 0, admissionPlaces},
+		{"viewer", "POST", "/dismiss", true, 0, 0},
+		{"owner", "POST", "/upload", true, 0, 0},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := &cluster{
-				view: &snapshot{}, extraPlaces: tc.extra, gathering: make(slots, 1), viewing: newAdmission(),
-				posting: newAdmission(),
+				view: &snapshot{}, extraPlaces: tc.extra,
+				viewing: newAdmission(), reading: newAdmission(), posting: newAdmission(),
 			}
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
+			slow, _ := io.Pipe()
+			defer slow.Close()
 			var running atomic.Int64
-			start := func(method, pattern string) int {
+			start := func(role, method, pattern string, slowBody bool) int {
 				to := inTurn(
 					route{pattern: pattern, serve: func(*request) error { running.Add(1); <-ctx.Done(); return nil }})
-				go to.serve(&request{Request: httptest.NewRequestWithContext(ctx, method, "/", nil), c: c})
+				req := httptest.NewRequestWithContext(ctx, method, "/", nil)
+				if slowBody {
+					req.Body = slow
+				}
+				go to.serve(&request{Request: req, c: c, user: &user{Role: role}})
 				synctest.Wait()
 				return int(running.Load())
 			}
 			for range 20 {
-				start("GET", tc.pattern)
+				start(tc.role, tc.method, tc.pattern, tc.slowBody)
 			}
-			if got := start("POST", "/apply"); got != tc.want+1 {
-				t.Errorf("%+v: %d run, with the operator", tc, got)
+			start("operator", "GET", "/logs", false)
+			if got := start("operator", "POST", "/service-action", false); got != tc.want+2 {
+				t.Errorf("%+v: %d run, with two of the operator", tc, got)
 			}
 		})
 	}

@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -94,6 +92,8 @@ type change struct {
 	Restore string `json:"restore,omitempty"`
 	// Uploaded says that a user has sent that text, and may not know what has changed since.
 	Uploaded bool `json:"uploaded,omitempty"`
+	// Failed says that an Apply with this change has failed.
+	Failed bool `json:"failed,omitempty"`
 }
 
 // replay returns a copy of the document with the change in it.
@@ -183,17 +183,16 @@ func (e *editor) update(sections ...*section) {
 	}
 }
 
-// balanceVotes sets two_node and expected_votes to fit the nodes and the quorum disk.
-func (e *editor) balanceVotes() {
-	conf, twoNode, expected := config.Decode(e.doc), "", ""
-	switch {
-	case conf.Quorumd != nil:
-		expected = strconv.Itoa(conf.NodeVotes() + conf.DeviceVotes())
-	case len(conf.Nodes) == 2 && conf.NodeVotes() == 2 && conf.Qdevice == nil:
-		twoNode, expected = "1", "1"
+// fitVotes records what edit.FitVotes does, as a command.
+func (e *editor) fitVotes() {
+	var args []string
+	for _, a := range edit.VotesFor(config.Decode(e.doc)).Args() {
+		if element(e.doc.Root, "cman").Get(a.Name) != a.Value {
+			args = append(args, a.Name+"="+a.Value)
+		}
 	}
-	if cman := element(e.doc.Root, "cman"); cman.Get("two_node") != twoNode || cman.Get("expected_votes") != expected {
-		e.ccs("expset", "/cluster/cman", "two_node="+twoNode, "expected_votes="+expected)
+	if args != nil {
+		e.ccs("expset", append([]string{"/cluster/cman"}, args...)...)
 	}
 }
 
@@ -264,23 +263,4 @@ func placeOf(e *xmldoc.Element) string {
 		return fmt.Sprintf("%s[%d]", place, slices.Index(siblings, e)+1)
 	}
 	return place
-}
-
-// newIssues returns what the validator finds in doc and did not find in base.
-func newIssues(base, doc *xmldoc.Document, rules resource.Rules) (issues []config.Issue) {
-	key := func(i config.Issue) string {
-		text, _, _ := strings.Cut(i.Text, " line ") // edits move lines
-		return text + i.Found
-	}
-	known := map[string]int{}
-	for _, i := range config.Validate(base, config.Options{Rules: rules}).Issues {
-		known[key(i)]++
-	}
-	for _, i := range config.Validate(doc, config.Options{Rules: rules}).Issues {
-		known[key(i)]--
-		if known[key(i)] < 0 {
-			issues = append(issues, i)
-		}
-	}
-	return issues
 }

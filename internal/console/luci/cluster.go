@@ -44,9 +44,9 @@ type record struct {
 	Nodes []Node `json:"nodes"`
 	// Pending are the changes of each user that wait for Apply.
 	Pending map[string][]change `json:"pending,omitempty"`
-	// MissedVersions is the version that each node has missed.
-	MissedVersions map[string]int `json:"owed,omitempty"`
-	Tasks          []task         `json:"tasks,omitempty"`
+	// Stored is the last version that luci has given to the nodes while the cluster was stopped.
+	Stored int    `json:"stored,omitempty"`
+	Tasks  []task `json:"tasks,omitempty"`
 	// DrillLeader is the node that has led the newest drill.
 	DrillLeader string `json:"drill_leader,omitempty"`
 }
@@ -67,13 +67,12 @@ type cluster struct {
 	ctx     context.Context
 	stop    context.CancelFunc
 	changes signal
-	// writing is held while luci reads or replaces the nodes' cluster.conf.
-	writing slots
-	// gathering is held for doctor and logs, which keep the answers of all nodes.
-	gathering slots
+	// fetching is held while conf is replaced by what a node has.
+	fetching slots
 	// These bound the cluster's memory; see bounds.go.
-	viewing, posting admission
-	allowance        *client.Allowance
+	viewing, reading, posting admission
+	uploading                 slots
+	allowance                 *client.Allowance
 
 	// The matrix has its own lock: all pages need mu for their side bar.
 	matrixMu sync.Mutex
@@ -101,7 +100,7 @@ const (
 	askLimit = 10 * time.Second
 	// retryPause is between attempts to reach a node.
 	retryPause = 2 * time.Second
-	// maintenanceInterval is between attempts to fetch or deliver a cluster.conf.
+	// maintenanceInterval is between attempts to fetch a cluster.conf.
 	maintenanceInterval = 5 * time.Second
 	// rulesLifetime is how soon luci sees a newly installed resource agent.
 	rulesLifetime = 5 * time.Minute
@@ -136,9 +135,9 @@ func (s *Server) scan() {
 // open reads a cluster's file and watches its nodes. If the file is damaged, the
 // cluster shows up without nodes, so that somebody notices.
 func (s *Server) open(name string) *cluster {
-	c := &cluster{s: s, name: name, writing: make(slots, 1), gathering: make(slots, 1),
-		viewing: newAdmission(), posting: newAdmission(), allowance: client.NewAllowance(),
-		record: record{Name: name, Pending: map[string][]change{}, MissedVersions: map[string]int{}}}
+	c := &cluster{s: s, name: name, fetching: make(slots, 1), uploading: make(slots, maxUploads),
+		viewing: newAdmission(), reading: newAdmission(), posting: newAdmission(), allowance: client.NewAllowance(),
+		record: record{Name: name, Pending: map[string][]change{}}}
 	s.warn("open cluster "+name, s.load("clusters", name, &c.record))
 	c.conf = config.Decode(c.lastKnown())
 	c.extraPlaces = extraPlaces(c.conf.Doc)
@@ -214,17 +213,16 @@ func (c *cluster) watch(ctx context.Context, p *peer) {
 	}
 }
 
-// maintainConfig keeps luci's copy of cluster.conf fresh, and serves nodes that missed a version.
+// maintainConfig keeps luci's copy of cluster.conf fresh.
 func (c *cluster) maintainConfig() {
-	for c.writing.take(c.ctx) == nil {
+	for c.fetching.take(c.ctx) == nil {
 		_, change := c.changes.peek()
 		state, rest := c.snapshot(), time.Duration(0)
 		if p := state.source(); p != nil && configKey(p.status) != state.confKey && state.refusal() == nil {
 			rest = c.refresh(p)
 		}
-		c.catchUp()
 		c.dropFinishedSetups()
-		c.writing.release()
+		c.fetching.release()
 		if rest > 0 {
 			c.s.await(c.ctx, nil, rest)
 		}
@@ -237,36 +235,54 @@ func (c *cluster) maintainConfig() {
 
 func configKey(s *status.Status) string { return strconv.Itoa(s.ConfigVersion) + " " + s.ConfigSum }
 
-const errNoNode = refusal("luci cannot contact any node of this cluster; check that ricci is running there")
+const (
+	errNoNode       = refusal("luci cannot contact any node of this cluster; check that ricci is running there")
+	errNotConnected = refusal("the node is not connected to luci; open it and choose Connect")
+)
 
-// fetch reads the newest cluster.conf that a node has. The caller holds c.writing.
-func (c *cluster) fetch(ctx context.Context) (*peer, *xmldoc.Document, error) {
-	p := c.snapshot().source()
+// fetch makes the cluster.conf of a node the one that pages show. key is its configKey, or "" if that is not
+// known. The caller holds c.fetching.
+func (c *cluster) fetch(p *peer, key string) (*xmldoc.Document, error) {
+	doc, err := c.fileOf(c.ctx, p)
+	if err == nil {
+		c.setConfig(doc, key)
+	}
+	return doc, err
+}
+
+// reload is fetch after a change, which the next page must show although the node's status may not have it yet.
+func (c *cluster) reload(node string) {
+	if c.fetching.take(c.ctx) != nil {
+		return
+	}
+	defer c.fetching.release()
+	_, err := c.fetch(c.snapshot().peer(node), "")
+	c.s.warn("read the cluster.conf of "+c.name, err)
+}
+
+// fileOf reads the cluster.conf of a node. p may be nil.
+func (c *cluster) fileOf(ctx context.Context, p *peer) (*xmldoc.Document, error) {
 	if p == nil {
-		return nil, nil, errNoNode
+		return nil, errNoNode
 	}
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
 	doc, err := p.client.Config(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if doc == nil || doc.Root.Get("name") != c.name {
-		return nil, nil, fmt.Errorf("node %s does not have the cluster.conf of %s", p.Name, c.name)
+		return nil, fmt.Errorf("node %s does not have the cluster.conf of %s", p.Name, c.name)
 	}
-	if err := checkSize(doc); err != nil {
-		return nil, nil, err
-	}
-	c.setConfig(doc, configKey(p.status), version{})
-	return p, doc, nil
+	return doc, checkSize(doc)
 }
 
-// setConfig makes doc the configuration that pages show, and adds it to the history.
-func (c *cluster) setConfig(doc *xmldoc.Document, key string, v version) {
+// setConfig makes doc the configuration that pages show, also after a restart of luci.
+func (c *cluster) setConfig(doc *xmldoc.Document, key string) {
 	doc.Name = "cluster.conf"
 	conf := config.Decode(doc)
 	c.endServiceGrants(doc)
-	c.s.warn("keep a version of "+c.name, c.saveVersion(conf, v))
+	c.s.warn("keep the cluster.conf of "+c.name, c.saveLastSeen(doc))
 	c.update(func() { c.conf, c.confKey, c.refused, c.extraPlaces = conf, key, refusedConf{}, extraPlaces(doc) })
 }
 

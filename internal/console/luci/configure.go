@@ -245,7 +245,7 @@ func (r *request) qdiskDialog(root *xmldoc.Element) *dialog {
 		switch {
 		case !wanted.on() && wanted.changed():
 			e.ccs("setquorumd")
-			e.balanceVotes()
+			e.fitVotes()
 			return "Remove the quorum disk"
 		case !wanted.on() && (byLabel || byPath):
 			e.fail(errors.New(`choose "Use a Quorum Disk", or clear the device`))
@@ -255,7 +255,7 @@ func (r *request) qdiskDialog(root *xmldoc.Element) *dialog {
 			e.update(device, score, dog)
 			e.setHeuristics(rows)
 			if wanted.changed() || score.get("votes").changed() {
-				e.balanceVotes()
+				e.fitVotes()
 			}
 		}
 		return "Configure the quorum disk"

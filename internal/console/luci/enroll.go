@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -327,9 +328,9 @@ func (r *request) enroll(p *page, known []Node, done func([]*candidate) (next st
 }
 
 // takeOwnership gives the user every permission for a cluster that they have brought.
-func (r *request) takeOwnership(c *cluster, doc *xmldoc.Document, v version) error {
+func (r *request) takeOwnership(c *cluster, doc *xmldoc.Document) error {
 	r.SetPathValue("cluster", c.name) // for the audit log
-	c.setConfig(doc, "", v)
+	c.setConfig(doc, "")
 	if r.may(access.Administer) {
 		return nil
 	}
@@ -338,9 +339,6 @@ func (r *request) takeOwnership(c *cluster, doc *xmldoc.Document, v version) err
 		return nil
 	})
 }
-
-// maxClusterName is in characters (cman(5)).
-const maxClusterName = 15
 
 func (r *request) createPage() error {
 	in := r.earlierInputs()
@@ -354,8 +352,8 @@ func (r *request) createPage() error {
 	}
 	return r.enroll(p, in.Nodes, func(all []*candidate) (string, error) {
 		name := head.get("cluster_name").Value
-		if len(name) > maxClusterName {
-			return "", fmt.Errorf("the cluster name has more than %d characters", maxClusterName)
+		if len(name) > config.ShortClusterName {
+			return "", fmt.Errorf("the cluster name has more than %d characters", config.ShortClusterName)
 		}
 		if err := belongTo("", all); err != nil {
 			return "", err
@@ -378,7 +376,7 @@ func (r *request) createPage() error {
 			return "", err
 		}
 		doc := client.NewConfig(name, names)
-		if err := r.takeOwnership(c, doc, version{User: r.user.Name, Title: "Create the cluster"}); err != nil {
+		if err := r.takeOwnership(c, doc); err != nil {
 			return "", err
 		}
 		r.setUp(c, doc, all, o.with(choices))
@@ -399,7 +397,7 @@ func (r *request) importPage() error {
 		if len(all) < len(nodeNames(doc)) {
 			next += "connect"
 		}
-		return next, r.takeOwnership(c, doc, version{})
+		return next, r.takeOwnership(c, doc)
 	})
 }
 
@@ -425,140 +423,12 @@ func (r *request) connectPage() error {
 	})
 }
 
-func (r *request) addNodesPage() error {
-	choices := setupSection(setup{})
-	p := &page{Title: "Add Nodes to Cluster", Tab: "nodes",
-		Lead: "This takes effect at once. Give each new node a fence method afterwards.",
-		Form: &form{Sections: []*section{{}, choices}, Button: "Add Nodes", Back: r.url("nodes")}}
-	return r.enroll(p, make([]Node, 1), func(all []*candidate) (string, error) {
-		if err := belongTo("", all); err != nil {
-			return "", err
-		}
-		return r.url("nodes"), r.withConfig(func(source *peer, base *xmldoc.Document) error {
-			return r.addNodes(source, base, all, choices)
-		})
-	})
-}
-
-func (r *request) addNodes(source *peer, base *xmldoc.Document, all []*candidate, choices *section) error {
-	key, err := source.client.Key(r.Context())
-	if err != nil && !errors.Is(err, client.ErrUnsupported) {
-		return err
-	}
-	e := &editor{doc: base.Clone()}
-	for _, n := range all {
-		if r.state.member(n.Name) {
-			return fmt.Errorf("the cluster already has a member named %s", n.Name)
-		}
-		if !slices.Contains(nodeNames(base), n.Name) { // a reinstalled node is there already
-			e.ccs("addnode", n.Name)
-		}
-	}
-	if err := r.publishNodes(source, base, e); err != nil {
-		return err
-	}
-	if err := r.c.store(func(rec *record) { rec.connect(all) }); err != nil {
-		return err
-	}
-	r.setUp(r.c, e.doc, all, setup{Key: key}.with(choices))
-	return nil
-}
-
-// publishNodes publishes a changed list of nodes.
-func (r *request) publishNodes(source *peer, base *xmldoc.Document, e *editor) error {
-	if len(e.commands) == 0 {
-		return nil
-	}
-	e.balanceVotes()
-	e.ccs("setversion", strconv.Itoa(r.c.nextVersion(base)))
-	if e.err != nil {
-		return e.err
-	}
-	if err := r.record(script(source.Host, []change{{Commands: e.commands}})...); err != nil {
-		return err
-	}
-	return r.publish(source, base, e.doc, r.action)
-}
-
-func (r *request) deleteNodes() error {
-	names, err := r.selectedNodes()
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		if state := r.state.nodeState(name); r.state.member(name) || state.Level == unknown {
-			return fmt.Errorf("node %s must be stopped before it is deleted, but its status is %q; "+
-				"choose Leave Cluster first", name, state.Text)
-		}
-		if r.state.unfenced(name) {
-			return fmt.Errorf("node %s has not been fenced and may still run services; "+
-				"wait, or switch it off and choose Confirm It Is Off on its page", name)
-		}
-	}
-	if len(names) == len(r.state.conf.Nodes) {
-		return r.deleteCluster(names)
-	}
-	if !r.confirmed("") {
-		return r.confirm(&page{Title: "Delete " + list(names) + "?", Tab: "nodes",
-			Form: &form{Button: "Delete", Back: r.url("nodes"),
-				Intro: "The nodes are removed from cluster.conf and from its failover domains. " +
-					"They lose their copies of the " +
-					"cluster's secrets and all trust, and the cluster gets a new key."}}, "")
-	}
-	r.action = "Delete nodes " + strings.Join(names, ", ")
-	if err := r.record(); err != nil {
-		return err
-	}
-	err = r.withConfig(func(source *peer, base *xmldoc.Document) error {
-		e := &editor{doc: base.Clone()}
-		for _, name := range names {
-			e.ccs("rmnode", name)
-		}
-		return r.publishNodes(source, base, e)
-	})
-	if err == nil {
-		err = r.purge(names)
-	}
-	if err != nil {
-		return err
-	}
-	return r.redirect(r.url("nodes"))
-}
-
-func (r *request) deleteCluster(names []string) error {
-	if !r.may(access.RemoveCluster) {
-		return errForbidden
-	}
-	if !r.confirmed(r.c.name) {
-		return r.confirm(
-			&page{Title: "Delete the whole cluster?", Tab: "nodes", Form: &form{Button: "Delete", Back: r.url("nodes"),
-				Intro: "All nodes lose their cluster.conf, and luci deletes its history. This cannot be undone."}},
-			r.c.name)
-	}
-	r.action = "Delete the cluster"
-	if err := r.record("its nodes are " + strings.Join(names, ", ")); err != nil {
-		return err
-	}
-	if err := r.purge(names); err != nil {
-		return err
-	}
-	return r.unregisterCluster("/cluster/")
-}
-
-// purge ends all trust in nodes, and removes them from luci.
-func (r *request) purge(names []string) error {
-	r.revokeDeletedNodes(names)
-	return r.c.store(func(rec *record) {
-		rec.Nodes = slices.DeleteFunc(rec.Nodes, func(n Node) bool { return slices.Contains(names, n.Name) })
-	})
-}
-
 func (r *request) removeCluster() error {
 	if !r.confirmed("") {
 		return r.confirm(
 			&page{Title: "Remove " + r.c.name + " from luci?", Form: &form{Button: "Remove", Back: "/cluster/",
 				Intro: "The cluster keeps running, and no longer trusts luci. " +
-					"luci forgets its nodes, its history, and " +
+					"luci forgets its nodes, and " +
 					"everybody's permissions and pending changes for it."}}, "")
 	}
 	r.action = "Remove the cluster from luci"
@@ -586,7 +456,7 @@ func (r *request) unregisterCluster(next string) (err error) {
 	s.mu.Unlock()
 	c.update(func() {
 		c.stop()
-		err = errors.Join(c.prune(0), s.Env.FS.Remove(s.file("clusters", c.name)))
+		err = errors.Join(c.forgetSeen(""), s.Env.FS.Remove(s.file("clusters", c.name)))
 	})
 	if err != nil {
 		return err

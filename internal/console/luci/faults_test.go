@@ -10,12 +10,14 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/nodetest"
+	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -47,10 +49,14 @@ func TestTwoEditors(t *testing.T) {
 	ann.click("Apply").sees("look at it again", `max_restarts of service group web from "3" to "5"`)
 	n.has(t, `max_restarts="5"`)
 
-	// An edit by hand counts, even without a new version.
-	n.Write(config.Path, strings.Replace(n.file(), `"me"`, `"hand"`, 1))
-	ann.click("Apply").sees("look at it again").apply()
-	n.has(t, `max_restarts="4"`, `login="hand"`)
+	// An edit by hand is not lost, even without a new version.
+	active := n.file()
+	n.Write(config.Path, strings.Replace(active, `odd=`, `hand="1" odd=`, 1))
+	ann.click("Apply").sees("Your changes are kept", "haobox apply")
+	n.has(t, `max_restarts="5"`, `hand="1"`)
+	n.Write(config.Path, active)
+	ann.apply()
+	n.has(t, `max_restarts="4"`)
 
 	// What somebody has deleted cannot be changed; other changes stay.
 	ann.editWeb(restarts, "6").click("Submit", "Resources", "Delete: share")
@@ -65,24 +71,91 @@ func TestTwoEditors(t *testing.T) {
 	})
 }
 
-func TestNodeDown_CatchesUpAfterRestartOfLuci(t *testing.T) {
+// TestApply_ThroughTheCluster: the members pass a change on themselves, and have its history. The preflight refuses
+// what "haobox apply" refuses, unless the user forces it.
+func TestApply_ThroughTheCluster(t *testing.T) {
 	c := newConsole(t)
 	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")
 	n1, n2 := nodes[0], nodes[1]
 	n2.StopListener()
-	b := c.as(root).awaits("cannot reach node n2").editWeb(restarts, "3").click("Submit", "Review and Apply").
-		sees("n2 is out of reach")
-	b.apply().sees("Node n2 does not have version 2 yet").editWeb(restarts, "4").click("Submit")
-	c.stop()
-	n2.has(t, `config_version="1"`)
-	// The node that is behind answers first.
-	n1.StopListener()
-	n2.StartListener()
-	c.start(c.Options)
-	n2.has(t, `config_version="2"`, `max_restarts="3"`)
+	b := c.as(root).awaits("cannot reach node n2").editWeb(restarts, "3").click("Submit").apply()
 	n2.uses(t, 2)
-	n1.StartListener()
-	c.as(root).click("c").awaits("Healthy", "1 change not applied")
+	if history := n1.Run("haobox", "config", "history"); !holds(history, []string{"luci: Change service group web"}) {
+		t.Errorf("the history:\n%s", history)
+	}
+	b.open("/cluster/c/versions").sees("Version 1", "Version 2", "luci: Change service group web")
+	if kept := c.stored(c.cluster("c").lastSeenFolder()); !slices.Equal(kept, []string{"2"}) {
+		t.Errorf("luci keeps the versions %q", kept)
+	}
+
+	typo := strings.Replace(n1.file(), "/etc/init.d/web", "/etc/init.d/wbe", 1)
+	check(t, c.cluster("c").store(func(r *record) { r.Pending[root] = []change{{ID: "1", Restore: typo}} }))
+	b.open("/cluster/c/review").sees("cannot be applied", "wbe")
+	b.post(strings.Replace(b.target("Apply Anyway"), "force=1", "", 1), nil).sees("wbe", "Your changes are kept")
+	b.click("Apply Anyway").sees("Force the change?")
+	n1.has(t, "!wbe")
+	if !n1.Runs("web") {
+		t.Error("a refused change has stopped the service")
+	}
+	b.click("Apply Anyway")
+	n2.has(t, "wbe")
+}
+
+// TestApply_OutlivesLuci stops luci while the cluster works on a change.
+func TestApply_OutlivesLuci(t *testing.T) {
+	c := newConsole(t)
+	nodes := run(install(t, sample("c", "n1"), "n1"))
+	var hiding atomic.Bool
+	nodes[0].Tamper(func(request *xmldoc.Element) {
+		if request.Get("function") == string(ricci.BatchReport) && hiding.Load() {
+			request.SetAttr("function", "none")
+		}
+	}, func(*xmldoc.Element) {})
+	c.add(nodes)
+	hiding.Store(true)
+	b := c.as(root).editWeb(restarts, "3").click("Submit", "Review and Apply")
+	go b.client.PostForm(b.address(b.target("Apply")), nil)
+	c.as(root).open("/cluster/c/review").awaits("still applying your changes")
+	c.stop()
+	hiding.Store(false)
+	c.start(c.Options)
+	c.finished()
+	c.as(root).open("/cluster/c/review").sees("no pending changes")
+	nodes[0].uses(t, 2)
+}
+
+// TestApply_Stopped: where no daemon runs, each node that answers takes the file.
+func TestApply_Stopped(t *testing.T) {
+	c := newConsole(t)
+	nodes := c.manageStopped(sample("c", "n1", "n2", "n3"), "n1", "n2", "n3")
+	nodes[2].StopListener()
+	b := c.as(root).awaits("cannot reach node n3").editWeb(restarts, "3").click("Submit", "Review and Apply")
+	b.sees("The cluster is stopped", "n3 is out of reach").apply().sees("n3 does not have version 2")
+	nodes[0].has(t, `config_version="2"`, `max_restarts="3"`)
+	nodes[1].has(t, `config_version="2"`, `max_restarts="3"`)
+	nodes[2].StartListener()
+	b.open("/cluster/c/").awaits("Activate Version 2").click("Activate Version 2")
+	nodes[2].has(t, `config_version="2"`, `max_restarts="3"`)
+}
+
+// TestDeleteNode_AsTheCommand: luci has the refusals and the plan of "haobox node remove".
+func TestDeleteNode_AsTheCommand(t *testing.T) {
+	c := newConsole(t)
+	conf := strings.NewReplacer("</rm>", `<service name="batch" domain="big"/></rm>`, "</failoverdomains>",
+		`<failoverdomain name="big" restricted="1"><failoverdomainnode name="n2"/></failoverdomain></failoverdomains>`)
+	nodes := install(t, conf.Replace(sample("c", "n1", "n2")), "n1", "n2")
+	n1, n2 := run(nodes[:1])[0], nodes[1]
+	c.add(nodes)
+	b := c.as(root).post("/cluster/c/delete-nodes?name=n2", url.Values{"confirmed": {"1"}}).sees("may run batch")
+	b.open("/cluster/c/services").click("Delete: batch").apply()
+	b.post("/cluster/c/delete-nodes?name=n2", nil).sees("n2 is removed from cluster.conf, with its fence entry")
+	n1.has(t, `"n2"`)
+	b.click("Delete").sees("Node n2 is deleted", "Change the passwords", "!still has secrets", "!may still trust")
+	n1.has(t, `!"n2"`, "!two_node")
+	n2.has(t, "!cluster")
+	if c.cluster("c").snapshot().peer("n2") != nil {
+		t.Error("luci still talks to n2")
+	}
 }
 
 // TestReview_Classes: the review shows what the running cluster makes of a change, and offers no Apply for one that it
@@ -92,7 +165,7 @@ func TestReview_Classes(t *testing.T) {
 	n := c.manage(sample("c", "n1"), "n1")[0]
 	b := c.as(root).editWeb(restarts, "3").click("Submit", "Review and Apply").sees("Live: <rm> changes")
 	b.click("Configure").fill("port", "5415").click("Review and Apply")
-	b.sees("Refused: the port changes from 5405 to 5415", "cannot be applied")
+	b.sees("Refused: the port changes from 5405 to 5415", "cannot be applied", "!Apply Anyway")
 	n.has(t, "!5415")
 }
 
@@ -118,8 +191,9 @@ func TestOlderRelease(t *testing.T) {
 	nodes[0].Age()
 	n := c.add(nodes)[0]
 	b := c.as(root).click("c", "Nodes").sees("Cluster Member", "older release")
-	b.editWeb(restarts, "3").click("Submit").apply().crawl()
-	n.has(t, `max_restarts="3"`)
+	b.editWeb(restarts, "3").click("Submit", "Review and Apply").
+		sees("needs a newer release", "cannot be applied").crawl()
+	n.has(t, "!max_restarts")
 }
 
 // crawl opens every page that links lead to. load looks for secrets and markup.
@@ -167,7 +241,7 @@ func lie(answer *xmldoc.Element) {
 				"nodes":[{"name":"n1","state":"online"},
 				{"name":"\"'><blink>/?#","state":"online","fencing":"<blink>"}],
 				"services":[{"name":"\"'><blink>/?#","state":"failed","level":"bad","reason":`+why+`}]}`)
-		case "timeline", "why", "plan", "fence_history":
+		case "timeline", "cluster_why", "cluster_plan", "cluster_history", "fence_history":
 			v.Parent.Parent.Append(xmldoc.NewElement("API_error", "description", "<blink>no daemon"))
 			v.Parent.Rename("nothing")
 		}
@@ -227,7 +301,7 @@ func TestAddAndDeleteNodes(t *testing.T) {
 	b.click("Overview").sees("no fencing for n2").click("Nodes")
 	n2.has(t, `name="n2" nodeid="2"`, `two_node="1"`)
 	c.settle("c", func(s *status.Status) bool { return s.Member && s.Votes == 2 })
-	b.fill("Select n2", "on").click("Delete").sees("must be stopped")
+	b.fill("Select n1", "on", "Select n2", "on").click("Delete").sees("must be stopped")
 	b.click("Nodes").fill("Select n1", "on", "Select n2", "on").click("Leave Cluster", "Leave Cluster").
 		awaits("!leaving")
 	c.settle("c", func(s *status.Status) bool { return !s.Member })

@@ -356,7 +356,7 @@ func (r *request) checkFencing() error {
 	if err := r.record(); err != nil {
 		return err
 	}
-	if err := by.client.Run(r.Context(), client.ProveFencing(insist)); err != nil {
+	if _, err := client.CallProve.On(r.Context(), by.client, client.ProofOrder{Insist: insist}); err != nil {
 		return err
 	}
 	r.notify(idle, "%s has asked the fence devices.", by.Name)

@@ -474,6 +474,13 @@ func (b *browser) click(labels ...string) *browser {
 	return b
 }
 
+// target returns the address to which a button posts.
+func (b *browser) target(label string) string {
+	b.t.Helper()
+	n := b.find(b.doc, label, "button")
+	return cmp.Or(attr(n, "formaction"), attr(b.formOf(n), "action"))
+}
+
 // sees checks that the page has each text, or lacks it if it begins with "!".
 func (b *browser) sees(texts ...string) *browser {
 	b.t.Helper()

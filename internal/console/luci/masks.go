@@ -10,7 +10,6 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/luci/access"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -61,23 +60,16 @@ func (r *request) maskedText(doc *xmldoc.Document) string {
 }
 
 // unmask reads a cluster.conf that a user has sent, and replaces the masks of maskedText by the secrets of base, or
-// of a version that luci or a node keeps. It refuses a mask that it cannot replace, so that no password is lost.
+// of a version in the history. It refuses a mask that it cannot replace, so that no password is lost.
 func (r *request) unmask(base *xmldoc.Document, text string) (*xmldoc.Document, error) {
 	doc, err := r.unmaskFrom(text, base)
 	if _, unknown := err.(unknownMask); !unknown {
 		return doc, err
 	}
 	// A file that was read before a password was changed would bring the old one back, as it would without masks.
-	for _, n := range slices.Backward(r.c.versions()) {
-		if _, old, damaged := r.c.version(n); damaged == nil {
-			if doc, err := r.unmaskFrom(text, base, old); err == nil {
-				return doc, nil
-			}
-		}
-	}
-	revisions, _ := callContact(r, client.CallHistory, none{}) // Without them, err says what to do.
+	revisions, _ := r.history() // Without them, err says what to do.
 	for _, v := range revisions[:min(len(revisions), maxRevisions)] {
-		if old, missing := parseAnswer(callContact(r, client.CallRevision, v.Version)); missing == nil {
+		if old, missing := r.revision(v.Version); missing == nil {
 			if doc, err := r.unmaskFrom(text, base, old); err == nil {
 				return doc, nil
 			}

@@ -308,7 +308,7 @@ func (r *request) nodeDialog(_, node *xmldoc.Element) (*dialog, error) {
 	d := newDialog("Properties of "+nameOf(node), func(e *editor) string {
 		e.update(s, delay)
 		if s.get("votes").changed() {
-			e.balanceVotes()
+			e.fitVotes()
 		}
 		return "Change " + describe(node)
 	}, s, delay)

@@ -26,6 +26,10 @@ type request struct {
 	c *cluster
 	// state is what luci knew of that cluster when the request got its turn.
 	state *snapshot
+	// leaveTurn gives up the request's places in the cluster's admission before it ends.
+	leaveTurn func()
+	// connection ends when the client has gone. The context of a POST outlives it.
+	connection context.Context
 	// repeatedBytes counts the bytes of the page's links.
 	repeatedBytes atomic.Int64
 	// action describes for the audit log what the request does. It is "" for one that only looks.

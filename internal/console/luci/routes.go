@@ -106,7 +106,8 @@ func (s *Server) handler() http.Handler {
 	for _, to := range routes() {
 		to = inTurn(to)
 		mux.HandleFunc(to.pattern, func(w http.ResponseWriter, req *http.Request) {
-			(&request{Request: req, w: w, s: s, status: http.StatusOK, nonce: rand.Text()}).handle(to)
+			(&request{Request: req, w: w, s: s, status: http.StatusOK, nonce: rand.Text(), connection: req.Context()}).
+				handle(to)
 		})
 	}
 	return http.NewCrossOriginProtection().Handler(limitBodies(mux))

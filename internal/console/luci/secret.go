@@ -7,6 +7,8 @@ func (r *request) secretPage() error {
 	s := &section{Fields: []field{
 		{Name: "name", Label: "Name", Required: true, Help: "In use: " + list(r.state.conf.NamedSecrets()) + "."},
 		{Name: "value", Label: "Value", Kind: secret, Required: true},
+		{Name: "force", Label: "Force the Change", Kind: checkbox,
+			Help: "The cluster then takes the value even if a fence device refuses it."},
 	}}
 	p := &page{Title: "Set a Secret", Tab: "fences",
 		Form: &form{Sections: []*section{s}, Button: "Set", Back: r.url("fences")},
@@ -20,11 +22,15 @@ func (r *request) secretPage() error {
 		if r.state.contact == nil {
 			return "", errNoNode
 		}
+		force := s.get("force").on()
 		r.action = "Set the secret " + name
+		if force {
+			r.action += " with force"
+		}
 		if err := r.record(); err != nil {
 			return "", err
 		}
-		if err := r.state.contact.client.SetSecret(r.Context(), name, s.get("value").Value); err != nil {
+		if err := r.state.contact.client.SetSecret(r.Context(), name, s.get("value").Value, force); err != nil {
 			return "", err
 		}
 		r.notify(good, "The secret %s is set. Nodes that are down get it when they join.", name)

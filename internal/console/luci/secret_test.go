@@ -35,9 +35,10 @@ var planted = strings.NewReplacer(`<logging to_syslog="no"/>`, `<logging to_sysl
 func blab(answer *xmldoc.Element) {
 	const said = "refused fence-hush and mysql-hush; curl -u a:other-hush"
 	results := map[string]any{
-		"doctor":        []map[string]string{{"verdict": "problem", "text": said, "fix": said}},
-		"timeline":      []status.Mark{{Text: said, Why: said}},
-		"fence_proofs":  []api.DeviceProof{{Device: "zvm", Node: "n1", Detail: said}},
+		"doctor":   []map[string]string{{"verdict": "problem", "text": said, "fix": said}},
+		"timeline": []status.Mark{{Text: said, Why: said}},
+		"cluster_proofs": client.Reply[[]api.ProofStatus]{Value: []api.ProofStatus{{Name: "n1", Proof: &api.Proof{
+			Answers: []api.DeviceAnswer{{Device: "zvm", Outcome: api.OutcomeFailed, Detail: said}}}}}},
 		"fence_history": []map[string]string{{"detail": said}},
 		"status": json.RawMessage(
 			`{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"config_version":1,

@@ -14,6 +14,7 @@
 //	bounds.go                      how much memory a cluster may take
 //	enroll.go                      the only way for a node to become known
 //	form.go change.go apply.go     from a form to ccs commands to a new cluster.conf
+//	transaction.go membership.go   how the cluster gets a new cluster.conf, or loses and gains nodes
 //	overview.go matrix.go timeline.go logs.go diagnosis.go   the pages that explain
 //	events.go update.go            how a page follows its cluster
 //	fencing.go services.go configure.go nodes.go   the tabs and their forms

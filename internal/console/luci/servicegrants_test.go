@@ -77,7 +77,7 @@ func TestServiceGrants_End(t *testing.T) {
 	configure := func(groups string) {
 		k.setConfig(
 			must(config.Parse("", []byte(`<cluster name="c" config_version="1"><rm>`+groups+`</rm></cluster>`))),
-			"", version{})
+			"")
 	}
 	has := func(when string, want ...access.Permission) {
 		t.Helper()

@@ -61,7 +61,11 @@ func (s *snapshot) serviceStep(verb, name, node string) (step client.Step, err e
 	switch verb {
 	case "start", "relocate":
 		if running && !s.status.Limited {
-			return client.RelocateService(name, node), nil
+			to := 0
+			if n := s.conf.Node(node); n != nil {
+				to = n.ID
+			}
+			return client.RelocateService(name, to), nil
 		}
 		return client.StartService(name, node), nil
 	case "migrate":

@@ -58,8 +58,10 @@ func (r *request) setUpNode(c *cluster, doc *xmldoc.Document, name string, o set
 	steps = steps[max(0, slices.IndexFunc(steps, func(s client.Step) bool { return s.Text == from })):]
 	t := c.newTask(r.user.Name, fmt.Sprintf("Creating node %s for cluster %s", name, c.name), steps)
 	t.Node, t.Setup = name, &o
-	err := c.launch(r.Context(), t, c.snapshot().peer(name), steps)
-	if err != nil {
+	end, err := c.launch(r.Context(), t, c.snapshot().peer(name), steps)
+	if err == nil {
+		r.api.noteTask(t.ID, end)
+	} else {
 		t.Error = sentence(err)
 		c.s.warn("keep a task", c.store(func(rec *record) { rec.addTask(t) }))
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -26,10 +25,9 @@ type snapshot struct {
 	// contact is the node with the best view, which gets luci's questions. It is nil if none answers.
 	contact *peer
 	// status is the view of that node, or an empty one.
-	status         *status.Status
-	services       map[string]health.ServiceRow
-	missedVersions map[string]int
-	tasks          []task
+	status   *status.Status
+	services map[string]health.ServiceRow
+	tasks    []task
 }
 
 // summary is a cluster in a list of clusters.
@@ -69,8 +67,7 @@ func (c *cluster) snapshot() *snapshot {
 	}
 	s := &snapshot{
 		conf: c.conf, confKey: c.confKey, status: &status.Status{},
-		missedVersions: maps.Clone(c.record.MissedVersions),
-		tasks:          slices.Clone(c.record.Tasks),
+		tasks: slices.Clone(c.record.Tasks),
 	}
 	s.count, _ = c.changes.peek()
 	s.refused = c.refused
@@ -187,13 +184,10 @@ func (s *snapshot) problem(l level, kind api.ProblemKind, object, format string,
 func (s *snapshot) checkContact(name string) {
 	switch p := s.peer(name); {
 	case p == nil:
-		s.problem(busy, kindNotConnected, name, "Node %s is not connected to luci and gets no changes.", name)
+		s.problem(busy, kindNotConnected, name, "Node %s is not connected to luci.", name)
 	case errors.Is(p.err, client.ErrCertificate):
 		s.problem(bad, kindNotConnected, name, "Node %s shows a different certificate, so luci does not talk to it. "+
 			"If it was reinstalled, connect it again.", name)
-	case s.missedVersions[name] > 0:
-		s.problem(busy, kindSilent, name, "Node %s has missed version %d of the configuration. "+
-			"luci sends it as soon as the node takes it.", name, s.missedVersions[name])
 	case p.err != nil:
 		s.problem(busy, kindSilent, name, "luci cannot reach node %s. The node's page says why.", name)
 	case p.status != nil && s.confKey != "" && s.refusal() == nil && !s.settingUp(name):
@@ -205,6 +199,8 @@ func (s *snapshot) checkContact(name string) {
 func (s *snapshot) checkVersion(p *peer) {
 	name := p.Name
 	switch {
+	case s.status.Member && !p.status.Member && p.status.ConfigVersion < s.conf.Version:
+		return // It gets the cluster's version when it joins.
 	case p.status.ConfigVersion != s.conf.Version:
 		s.problem(busy, kindDrifted, name, "Node %s has version %d of the configuration, not %d.",
 			name, p.status.ConfigVersion, s.conf.Version)

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// file is where a user, a cluster or a version is kept: one JSON file each.
+// file is where a user, a cluster or its last cluster.conf is kept: one JSON file each.
 func (s *Server) file(folder, name string) string {
 	return path.Join(s.Dir, folder, url.PathEscape(name)+".json")
 }

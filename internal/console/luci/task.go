@@ -31,6 +31,10 @@ type task struct {
 	// Again is nil in a task that cannot be tried again, and in one that has a Setup.
 	Again *again `json:"again,omitempty"`
 	Setup *setup `json:"setup,omitempty"`
+	// Transaction is nil unless the task changes the configuration.
+	Transaction *transaction `json:"transaction,omitempty"`
+	// results are the answers of the steps when the task has ended. They are not kept.
+	results []ricci.Vars
 }
 
 // again is the request that has begun a task. To try again is to send it again, so the same permission, question and
@@ -63,9 +67,11 @@ func (c *cluster) newTask(user, title string, steps []client.Step) task {
 func (r *request) startTask(title string, p *peer, how again, steps ...client.Step) error {
 	t := r.c.newTask(r.user.Name, title, steps)
 	t.Again = &how
-	if err := r.c.launch(r.Context(), t, p, steps); err != nil {
+	end, err := r.c.launch(r.Context(), t, p, steps)
+	if err != nil {
 		return err
 	}
+	r.api.noteTask(t.ID, end)
 	for _, old := range r.state.tasks {
 		if old.ID == r.FormValue("again") && old.Error != "" && old.Again != nil && old.Again.Path == how.Path &&
 			r.tryAgainButton(old) != nil {
@@ -82,28 +88,34 @@ func (rec *record) addTask(t task) {
 	}), t)
 }
 
-// launch hands the steps of a task to a node, and follows them in the background.
-func (c *cluster) launch(ctx context.Context, t task, p *peer, steps []client.Step) (err error) {
+// launch hands the steps of a task to a node, and follows them in the background. The channel gets the result of
+// follow.
+func (c *cluster) launch(ctx context.Context, t task, p *peer, steps []client.Step) (<-chan task, error) {
 	if p == nil {
-		return errNoNode
+		return nil, errNoNode
 	}
 	if len(c.snapshot().tasks) >= maxTasks {
-		return errors.New("this cluster has too many tasks; wait for them, and dismiss those that have failed")
+		return nil, errors.New("this cluster has too many tasks; wait for them, and dismiss those that have failed")
 	}
-	t.Node = p.Name
-	if t.Batch, err = p.client.Start(ctx, steps...); err != nil {
-		return fmt.Errorf("%s: %w", t.Title, err)
+	batch, err := p.client.Start(ctx, steps...)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", t.Title, err)
 	}
-	return c.store(func(r *record) {
+	t.Node, t.Batch = p.Name, batch
+	end := make(chan task, 1)
+	err = c.store(func(r *record) {
 		r.addTask(t)
-		ended := noteTask(ctx, t.ID)
-		c.s.workers.Go(func() { ended(c.follow(t)) })
+		c.s.workers.Go(func() { end <- c.follow(t) })
 	})
+	if err != nil {
+		err = fmt.Errorf("node %s is working on it, but luci cannot note that: %w; see the node's log", p.Name, err)
+	}
+	return end, err
 }
 
 // follow returns when the task has ended, or luci no longer follows it. The result has an Error unless it has worked.
 func (c *cluster) follow(t task) task {
-	for pause := firstPoll; t.Error == ""; pause = min(pause*3/2, retryPause) {
+	for pause := firstPoll; t.Error == ""; pause = min(pause*5/4, retryPause) {
 		if !c.s.await(c.ctx, nil, pause) {
 			t.Error = "The result is unknown: luci no longer follows the task."
 			return t
@@ -111,6 +123,8 @@ func (c *cluster) follow(t task) task {
 		p := c.progress(t)
 		step, note := max(0, min(p.Step, len(t.Steps)-1)), c.drillNote(t)
 		if p.Done {
+			t.results = p.Results
+			c.conclude(t, p)
 			c.s.audit(auditEntry{User: t.User, Cluster: c.name, Action: "Finished: " + t.Title}, p.Err)
 			if p.Err == nil {
 				c.s.warn("forget a task", c.dropTask(t.ID))
@@ -124,6 +138,7 @@ func (c *cluster) follow(t task) task {
 		c.s.warn("keep a task", c.store(func(r *record) {
 			if i := slices.IndexFunc(r.Tasks, func(o task) bool { return o.ID == t.ID }); i >= 0 {
 				r.Tasks[i] = t
+				r.Tasks[i].results = nil
 			}
 		}))
 	}
@@ -134,7 +149,7 @@ func (c *cluster) follow(t task) task {
 func (c *cluster) progress(t task) client.Progress {
 	lost := client.Progress{
 		Step: t.Step, Done: true,
-		Err: fmt.Errorf("the result is unknown: node %s has not reported it; see the node's log", t.Node),
+		Err: fmt.Errorf("the result is unknown: node %s has not reported it; see History and Logs", t.Node),
 	}
 	node := c.snapshot().peer(t.Node)
 	if node == nil {

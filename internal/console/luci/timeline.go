@@ -66,14 +66,14 @@ func (r *request) timelinePage() error {
 	}))
 	from, to := r.window(p, len(entries))
 	entries = entries[len(entries)-to : len(entries)-from]
-	marks, ids, versions := make([]mark, len(entries)), map[string]bool{}, r.c.versions()
+	marks, ids := make([]mark, len(entries)), map[string]bool{}
 	for i, e := range entries {
 		marks[i] = entryMark(e)
 		for ids[marks[i].ID] {
 			marks[i].ID += "x"
 		}
 		ids[marks[i].ID] = true
-		if slices.Contains(versions, e.Version) {
+		if e.Version > 0 {
 			marks[i].Href = r.link("versions", strconv.Itoa(e.Version)).Href
 		}
 	}

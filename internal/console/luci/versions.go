@@ -1,67 +1,43 @@
 package luci
 
 import (
-	"bytes"
-	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
 	"slices"
 	"strconv"
-	"time"
+	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// version is a cluster.conf that luci has written or seen. User is empty for the latter.
-type version struct {
-	Time  time.Time `json:"time"`
-	User  string    `json:"user,omitempty"`
-	Title string    `json:"title,omitempty"`
-	Text  string    `json:"text"`
+// This file shows the cluster's history. luci keeps only the cluster.conf that it has seen last.
+
+// lastSeen is that file. Pages show it until a node answers.
+type lastSeen struct {
+	Text string `json:"text"`
 }
 
-// maxVersions are kept for each cluster.
-const maxVersions = 50
+// lastSeenFolder has the file under the number of its version. Release 0.1.0 kept older ones there, too.
+func (c *cluster) lastSeenFolder() string { return "versions/" + url.PathEscape(c.name) + ".d" }
 
-func (c *cluster) versionsFolder() string { return "versions/" + url.PathEscape(c.name) + ".d" }
-
-// versions returns the numbers of the kept versions, lowest first.
-func (c *cluster) versions() (numbers []int) {
-	for _, name := range c.s.stored(c.versionsFolder()) {
-		if n, err := strconv.Atoi(name); err == nil {
-			numbers = append(numbers, n)
-		}
-	}
-	slices.Sort(numbers)
-	return numbers
-}
-
-// nextVersion is a number that no file has had, not even on a node that is down now.
-func (c *cluster) nextVersion(base *xmldoc.Document) int {
-	return slices.Max(append(c.versions(), versionOf(base))) + 1
-}
-
-func (c *cluster) version(n int) (v version, doc *xmldoc.Document, err error) {
-	err = c.s.load(c.versionsFolder(), strconv.Itoa(n), &v)
-	if err == nil {
-		doc, err = config.Parse("cluster.conf", []byte(v.Text))
-	}
-	if err == nil {
-		err = checkSize(doc) // an older luci may have kept it
-	}
-	return v, doc, err
-}
-
-// lastKnown is what pages show until a node answers.
+// lastKnown returns the file that luci has seen last, or else one that only names the nodes.
 func (c *cluster) lastKnown() *xmldoc.Document {
-	for _, n := range slices.Backward(c.versions()) {
-		if _, doc, err := c.version(n); err == nil {
-			return doc
-		}
+	newest := 0
+	for _, name := range c.s.stored(c.lastSeenFolder()) {
+		n, _ := strconv.Atoi(name)
+		newest = max(newest, n)
+	}
+	var seen lastSeen
+	err := c.s.load(c.lastSeenFolder(), strconv.Itoa(newest), &seen)
+	if doc, err := parseAnswer([]byte(seen.Text), err); err == nil {
+		return doc
 	}
 	root := xmldoc.NewElement("cluster", "name", c.name)
 	nodes := root.Append(xmldoc.NewElement("clusternodes"))
@@ -71,60 +47,118 @@ func (c *cluster) lastKnown() *xmldoc.Document {
 	return xmldoc.New("cluster.conf", root)
 }
 
-// saveVersion adds a version to the history, unless it is there.
-func (c *cluster) saveVersion(conf *config.Config, v version) error {
-	if _, old, err := c.version(conf.Version); c.ctx.Err() != nil ||
-		err == nil && bytes.Equal(config.Dump(old), config.Dump(conf.Doc)) {
+// saveLastSeen replaces the file that luci has seen last.
+func (c *cluster) saveLastSeen(doc *xmldoc.Document) error {
+	if c.ctx.Err() != nil { // a removed cluster must not come back
 		return nil
 	}
-	v.Time, v.Text = c.s.now(), string(conf.Doc.Bytes())
-	return errors.Join(c.s.save(c.versionsFolder(), strconv.Itoa(conf.Version), v), c.prune(c.versionsThatFit()))
+	name := strconv.Itoa(max(0, versionOf(doc)))
+	if err := c.s.save(c.lastSeenFolder(), name, lastSeen{string(doc.Bytes())}); err != nil {
+		return err
+	}
+	return c.forgetSeen(name)
 }
 
-// prune removes all but the newest versions.
-func (c *cluster) prune(keep int) (err error) {
-	all := c.versions()
-	for _, n := range all[:max(0, len(all)-keep)] {
-		err = errors.Join(err, c.s.Env.FS.Remove(c.s.file(c.versionsFolder(), strconv.Itoa(n))))
+// forgetSeen removes the files that luci has seen, except the one with the name keep.
+func (c *cluster) forgetSeen(keep string) (err error) {
+	for _, name := range c.s.stored(c.lastSeenFolder()) {
+		if name != keep {
+			err = errors.Join(err, c.s.Env.FS.Remove(c.s.file(c.lastSeenFolder(), name)))
+		}
 	}
 	return err
 }
 
-func (r *request) versionsPage() error {
-	table := &card{Head: []string{"Version", "Time", "User", "Change"}}
-	for _, n := range slices.Backward(r.c.versions()) {
-		var v version
-		if err := r.s.load(r.c.versionsFolder(), strconv.Itoa(n), &v); err != nil {
-			v.Title = sentence(err)
-		}
-		link := r.link("versions", strconv.Itoa(n))
-		link.Text = "Version " + link.Text
-		table.add(link, cell{Text: timestamp(v.Time)}, cell{Text: v.User},
-			cell{Text: cmp.Or(v.Title, "Made outside this luci")})
+// history returns the versions that have been active, the newest first.
+func (r *request) history() ([]api.Revision, error) {
+	return ask(r, r.state.contact, func(c *client.Client, ctx context.Context) ([]api.Revision, error) {
+		return client.CallHistory.On(ctx, c, none{})
+	})
+}
+
+// revision returns a version of the history. If the node lacks the one that pages show, it returns that.
+func (r *request) revision(n int) (*xmldoc.Document, error) {
+	doc, err := parseAnswer(ask(r, r.state.contact, func(c *client.Client, ctx context.Context) ([]byte, error) {
+		return client.CallRevision.On(ctx, c, n)
+	}))
+	if err != nil && n > 0 && n == r.state.conf.Version {
+		return r.state.conf.Doc, nil
 	}
-	return r.show(
-		&page{Title: "History", Lead: fmt.Sprintf("luci keeps up to %d versions of cluster.conf.", maxVersions),
-			Notices: r.state.refusal(), Buttons: r.fileButtons(),
-			Tab: r.configureTab(), Sub: r.configureTabs("versions"), Cards: []*card{table}})
+	return doc, err
+}
+
+// namedRevision returns the version in the address.
+func (r *request) namedRevision() (n int, doc *xmldoc.Document, err error) {
+	n, _ = strconv.Atoi(r.PathValue("name"))
+	if n < 1 {
+		return n, nil, errNotFound
+	}
+	doc, err = r.revision(n)
+	return n, doc, err
+}
+
+func (r *request) versionsPage() error {
+	table := &card{Head: []string{"Version", "Time", "User", "Change", "Result"}}
+	p := &page{Title: "History", Lead: `The nodes keep this history. "haobox config history" shows the same.`,
+		Notices: r.state.refusal(), Buttons: r.fileButtons(),
+		Tab: r.configureTab(), Sub: r.configureTabs("versions"), Cards: []*card{table}}
+	all, err := r.history()
+	if err != nil {
+		p.Notices = append(p.Notices, notice{unknown, "The history cannot be read. " + r.redact(sentence(err))})
+	}
+	n := r.state.conf.Version
+	if n > 0 && !slices.ContainsFunc(all, func(v api.Revision) bool { return v.Version == n }) {
+		all = slices.Insert(all, 0, api.Revision{Version: n, Origin: confchange.Origin{Command: "The newest file"}})
+	}
+	for _, v := range paginate(r, p, all) {
+		link, when := r.link("versions", strconv.Itoa(v.Version)), cell{}
+		link.Text = "Version " + link.Text
+		if !v.Time.IsZero() {
+			when.Text = timestamp(v.Time)
+		}
+		table.add(link, when, cell{Text: r.redact(v.By), Note: v.Node}, r.changeCell(v), r.resultCell(v))
+	}
+	return r.show(p)
+}
+
+// changeCell says what has made a version, and which secrets were changed while it was active.
+func (r *request) changeCell(v api.Revision) cell {
+	var later []string
+	for _, o := range v.Secrets {
+		later = append(later, fmt.Sprintf("%s: %s (%s)", timestamp(o.Time), o.Command, o.By))
+	}
+	return cell{Text: r.redact(v.Command), Note: r.redact(strings.Join(later, "; "))}
+}
+
+func (r *request) resultCell(v api.Revision) cell {
+	c := cell{Note: r.redact(v.Result)}
+	switch {
+	case v.RolledBack:
+		c.Level, c.Text = bad, "Rolled back"
+	case v.Forced:
+		c.Level, c.Text = busy, "Forced"
+	}
+	return c
 }
 
 func (r *request) versionPage() error {
-	n, _ := strconv.Atoi(r.PathValue("name"))
-	v, doc, err := r.c.version(n)
-	if err != nil {
-		return errNotFound
+	n, doc, err := r.namedRevision()
+	p := &page{Title: fmt.Sprint("Version ", n), Tab: r.configureTab(), Sub: r.configureTabs("versions")}
+	if errors.Is(err, errNotFound) {
+		return err
 	}
-	p := &page{
-		Title: fmt.Sprint("Version ", n), Lead: v.Title, Tab: r.configureTab(), Sub: r.configureTabs("versions"),
+	if err != nil {
+		p.Notices = []notice{{unknown, r.redact(sentence(err))}}
+		return r.show(p)
 	}
 	if n != r.state.conf.Version {
 		p.Buttons = r.ifPermitted(access.Configure, button{Label: "Restore This Version", Post: r.URL.EscapedPath()})
 	}
-	all := r.c.versions()
-	if i := slices.Index(all, n); i > 0 {
-		if _, old, err := r.c.version(all[i-1]); err == nil {
-			p.Cards = append(p.Cards,
-				&card{Title: fmt.Sprint("Changes Since Version ", all[i-1]), Lines: difference(old, doc)})
+	all, _ := r.history() // Without it, the page has only the file.
+	if i := slices.IndexFunc(all, func(v api.Revision) bool { return v.Version < n }); i >= 0 {
+		if old, err := r.revision(all[i].Version); err == nil {
+			title := fmt.Sprint("Changes Since Version ", all[i].Version)
+			p.Cards = []*card{{Title: title, Lines: difference(old, doc)}}
 		}
 	}
 	lines := confchange.Listing(config.RedactorOf(doc, r.state.conf.Doc), doc.Root, "")
@@ -133,15 +167,14 @@ func (r *request) versionPage() error {
 }
 
 func (r *request) restoreVersion() error {
-	n, _ := strconv.Atoi(r.PathValue("name"))
-	v, _, err := r.c.version(n)
+	n, doc, err := r.namedRevision()
 	if err != nil {
-		return errNotFound
+		return err
 	}
 	if len(r.pending()) > 0 {
 		return errors.New("restoring would replace your pending changes; apply or discard them first")
 	}
-	if err := r.queue(change{Title: fmt.Sprint("Restore version ", n), Restore: v.Text}); err != nil {
+	if err := r.queue(change{Title: fmt.Sprint("Restore version ", n), Restore: string(doc.Bytes())}); err != nil {
 		return err
 	}
 	return r.redirect(r.url("review"))

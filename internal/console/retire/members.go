@@ -41,6 +41,8 @@ type Result struct {
 	Changed bool `json:"changed"`
 	// Wiped are the nodes that have removed the cluster's files.
 	Wiped []string `json:"wiped"`
+	// Done says how the trust has ended, for a console.
+	Done []string `json:"-"`
 	// Notes say what a person should know.
 	Notes []string `json:"notes,omitempty"`
 	// Left says what is not done, and how to do it. The command has failed unless it is empty.

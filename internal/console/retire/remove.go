@@ -444,7 +444,7 @@ func (c Cluster) endTrust(ctx context.Context, what trust.RevocationRequest, r *
 	if err != nil {
 		return fmt.Errorf("end the trust in %s: %w; then repeat this command", what.Nodes[0], err)
 	}
-	r.Left, r.Passwords = report.Left, report.Change
+	r.Done, r.Left, r.Passwords = report.Done, report.Left, report.Change
 	for _, m := range report.Missed {
 		if !slices.Contains(what.Nodes, m.Node) {
 			r.Notes = append(r.Notes, fmt.Sprintf("%s learns of the revocation when it next joins: %s", m.Node, m.Why))

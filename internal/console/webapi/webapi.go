@@ -391,6 +391,8 @@ type Review struct {
 	Diff []string `json:"diff,omitempty"`
 	// Reviewed is what applyPending needs. It is missing if the changes cannot be applied.
 	Reviewed string `json:"reviewed,omitempty"`
+	// Refused takes its place if the cluster's preflight refuses the changes. applyPending takes it with force.
+	Refused string `json:"refused,omitempty"`
 }
 
 // PendingChange waits until its user applies it.
@@ -402,6 +404,27 @@ type PendingChange struct {
 // Reviewed applies the pending changes, if they are still those of a Review.
 type Reviewed struct {
 	Reviewed string `json:"reviewed" form:"reviewed"`
+	Forcing
+	Confirmation
+}
+
+// Forcing overrides the cluster's preflight. It needs the permission to configure.
+type Forcing struct {
+	// Force goes on despite the preflight, and does not roll back a change that fails.
+	Force bool `json:"force,omitempty" form:"force"`
+}
+
+// NewNodes adds nodes to a cluster.
+type NewNodes struct {
+	Setup
+	Forcing
+}
+
+// Removal deletes nodes.
+type Removal struct {
+	Nodes []string `json:"nodes" form:"name"`
+	Forcing
+	Confirmation
 }
 
 // Discard drops pending changes.
@@ -415,6 +438,7 @@ type Discard struct {
 type Secret struct {
 	Name  string `json:"name" form:"name"`
 	Value string `json:"value" form:"value"`
+	Forcing
 }
 
 // NodeName names a node.

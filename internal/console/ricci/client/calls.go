@@ -1,10 +1,12 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/operate"
@@ -12,9 +14,11 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Call is a method of operate.Cluster as a function of Module. Its argument and its result travel as JSON.
+// Call is the one typed way to administer a cluster through ricci: a method of operate.Cluster, or the work of
+// another command of haobox, as a function of Module. Its argument and its result travel as JSON.
 type Call[In, Out any] struct {
 	// Name is that of the function.
 	Name string
@@ -22,7 +26,8 @@ type Call[In, Out any] struct {
 	Describe func(In) string
 }
 
-// These are the calls that luci's API passes on. "get_" makes the node log who has asked.
+// These are the calls. "get_" makes the node log who has asked. Release 0.1.0 lacks CallPromote, CallStore and
+// CallRemove.
 var (
 	CallStatus   = Call[struct{}, *api.Status]{Name: "cluster_status"}
 	CallPage     = Call[struct{}, *health.Page]{Name: "cluster_page"}
@@ -32,13 +37,20 @@ var (
 	CallHistory  = Call[struct{}, []api.Revision]{Name: "cluster_history"}
 	CallRevision = Call[int, []byte]{Name: "get_cluster_revision"}
 
-	CallRequest = Call[api.Request, api.Answer]{"cluster_request",
-		func(r api.Request) string { return r.Action + " " + r.Service }}
+	CallRequest = Call[api.Request, api.Answer]{"cluster_request", func(r api.Request) string {
+		return strings.TrimSuffix(fmt.Sprintf("%s %s on node %d", r.Action, r.Service, r.Target), " on node 0")
+	}}
 	CallPromote = Call[api.Promote, api.Answer]{"cluster_promote", func(p api.Promote) string {
 		return fmt.Sprintf("%s on %s, accept loss: %t", p.Service, p.Node, p.AcceptLoss)
 	}}
 	CallApply = Call[Application, api.Change]{"cluster_apply", func(a Application) string {
-		return fmt.Sprintf("after version %d, check only: %t", a.Options.Base, a.Options.Check)
+		return fmt.Sprintf("after version %d, check only: %t, force: %t",
+			a.Options.Base, a.Options.Check, a.Options.Force)
+	}}
+	CallStore = Call[StoreOrder, struct{}]{"cluster_store",
+		func(o StoreOrder) string { return fmt.Sprint("after version ", o.Replaces) }}
+	CallRemove = Call[RemovalOrder, Removal]{"cluster_remove", func(o RemovalOrder) string {
+		return fmt.Sprintf("%s, check only: %t, force: %t", o.Node, o.Options.Check, o.Options.Force)
 	}}
 	CallProofs  = Call[struct{}, []api.ProofStatus]{Name: "cluster_proofs"}
 	CallProve   = Call[ProofOrder, []api.ProofStatus]{"cluster_prove", func(o ProofOrder) string { return o.Node }}
@@ -65,6 +77,41 @@ type Application struct {
 	Options api.ApplyOptions `json:"options"`
 }
 
+// MarshalJSON also asks for the preflight, which a node of release 0.1.0 leaves out otherwise.
+func (a Application) MarshalJSON() ([]byte, error) {
+	type plain Application
+	a.Options.TryServices = true
+	return json.Marshal(plain(a))
+}
+
+// StoreOrder is the argument of CallStore, which replaces the cluster.conf of a node where the cluster is stopped.
+type StoreOrder struct {
+	Text []byte `json:"text"`
+	// Replaces is the version that the node must have. With 0 it may have any that is not newer.
+	Replaces int `json:"replaces,omitempty"`
+}
+
+// RemovalOrder is the argument of CallRemove, which is "haobox node remove". With Options.Check, it ends where that
+// command asks its question.
+type RemovalOrder struct {
+	Node    string           `json:"node"`
+	Options api.ApplyOptions `json:"options"`
+}
+
+// Removal is the result of CallRemove.
+type Removal struct {
+	// Plan says in sentences what the removal does.
+	Plan []string `json:"plan,omitempty"`
+	// Wiped says that the node has removed the cluster's files.
+	Wiped bool `json:"wiped,omitempty"`
+	// Done says how the trust has ended, Notes what a person should know, and Left what a person still has to do.
+	Done  []string `json:"done,omitempty"`
+	Notes []string `json:"notes,omitempty"`
+	Left  []string `json:"left,omitempty"`
+	// Passwords names those that the node has known, without their values.
+	Passwords []string `json:"passwords,omitempty"`
+}
+
 // Reply is the result of a Call. A method may return a value together with an error.
 type Reply[Out any] struct {
 	Value Out    `json:"value"`
@@ -73,30 +120,96 @@ type Reply[Out any] struct {
 	Outdated bool `json:"outdated,omitempty"`
 }
 
+// Refusal is the error that the method of a Call has returned. Any other error leaves its result unknown.
+type Refusal string
+
+func (r Refusal) Error() string { return string(r) }
+
 // On has a node carry out the call, and waits for its result.
 func (f Call[In, Out]) On(ctx context.Context, c *Client, in In) (out Out, err error) {
-	text, err := json.Marshal(in)
-	if err != nil {
-		return out, err
-	}
 	var vars ricci.Vars
-	if argument := ricci.String(Result, string(text)); f.Describe == nil {
-		vars, err = c.ask(ctx, Module, f.Name, argument)
+	if f.Describe == nil {
+		vars, err = c.ask(ctx, Module, f.Name, f.arguments(in)...)
 	} else {
-		vars, err = c.call(ctx, runLimit, ricci.Run(Module, f.Name, argument, ricci.String("name", f.Describe(in))))
+		vars, err = c.call(ctx, runLimit, ricci.Run(Module, f.Name, f.arguments(in)...))
 	}
 	if err != nil {
 		return out, err
 	}
-	var reply Reply[Out]
-	if err := (budget{perNode: maxAnswer}).decode(vars, &reply); err != nil {
-		return out, c.withAddress(err)
+	return f.Result(vars)
+}
+
+func (f Call[In, Out]) arguments(in In) []ricci.Var {
+	text, _ := json.Marshal(in) // The arguments have nothing that cannot be encoded.
+	vars := []ricci.Var{ricci.String(Result, string(text))}
+	if f.Describe != nil { // A node of release 0.1.0 logs this.
+		vars = append(vars, ricci.String("name", f.Describe(in)))
 	}
+	return vars
+}
+
+// OrFail is an argument of a Call. If it is true, a call that has a Failure ends its batch, and loses its value.
+const OrFail = "or_fail"
+
+// Step returns the call as a step of a batch, which outlives the connection. text says what it does.
+func (f Call[In, Out]) Step(text string, in In) Step {
+	// A change that is refused still says what it would have done.
+	return step(text, Module, f.Name, append(f.arguments(in), ricci.Bool(OrFail, f.Name != CallApply.Name))...)
+}
+
+// Result reads what a node has answered to the call.
+func (f Call[In, Out]) Result(vars ricci.Vars) (out Out, err error) {
+	var reply Reply[Out]
+	b, named := budgets[f.Name]
+	if !named {
+		b = budget{perNode: maxAnswer}
+	}
+	err = b.decode(vars, &reply)
 	switch {
+	case err != nil:
+		return out, err
 	case reply.Outdated:
 		return reply.Value, operate.ErrOutdated
 	case reply.Error != "":
-		return reply.Value, errors.New(shorten(reply.Error))
+		return reply.Value, Refusal(shorten(reply.Error))
 	}
 	return reply.Value, nil
+}
+
+// Failure returns why a step has not worked although its function has a result, or nil. Only a Call can fail so.
+func Failure(function string, result ricci.Vars) (err error) {
+	switch function {
+	case CallApply.Name:
+		_, err = CallApply.Result(result)
+	case CallRemove.Name:
+		_, err = CallRemove.Result(result)
+	case CallStandby.Name:
+		err = unlessSaved(CallStandby.Result(result))
+	case CallRequest.Name:
+		err = refusalOf(CallRequest.Result(result))
+	}
+	return err
+}
+
+func unlessSaved(unsaved string, err error) error {
+	if unsaved != "" {
+		return errors.New(shorten(unsaved))
+	}
+	return err
+}
+
+func refusalOf(a api.Answer, err error) error {
+	if err == nil && a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning {
+		err = errors.New(shorten(cmp.Or(a.Reason, a.Code.String())))
+	}
+	return unlessSaved(a.Unsaved, err)
+}
+
+// Store replaces the cluster.conf of a node where the cluster is stopped. replaces is as in StoreOrder.
+func (c *Client) Store(ctx context.Context, doc *xmldoc.Document, replaces int) error {
+	_, err := CallStore.On(ctx, c, StoreOrder{Text: doc.Bytes(), Replaces: replaces})
+	if errors.Is(err, ErrUnsupported) { // Release 0.1.0 has only the function of RHEL 6.
+		return c.Run(ctx, SetConfig(doc, replaces))
+	}
+	return err
 }

@@ -8,7 +8,7 @@
 //
 //	c := &client.Client{Address: "cnode1:11111", Certificate: &own, Fingerprint: pinned, Dial: dial, Clock: clock}
 //	err := c.Watch(ctx, func(s *client.Status) { show(s) })
-//	err = c.Run(ctx, client.RelocateService("web", "cnode2"))
+//	err = c.Run(ctx, client.RelocateService("web", 2))
 //
 // Everything that a node answers is untrusted text. Service names have no
 // "service:" prefix; virtual machines keep their "vm:". See docs/adr/0044.
@@ -44,8 +44,8 @@ const (
 	// ricci's own limits are a minute and, for services, half an hour.
 	askLimit = 70 * time.Second
 	runLimit = 31 * time.Minute
-	// maxCalls questions run at a time, and as many other requests: somebody who only
-	// looks cannot hold up an operator. Watch takes one more connection.
+	// maxCalls questions of viewers run at a time, as many questions of others, and as many other requests:
+	// somebody who only looks cannot hold up an operator. Watch takes one more connection.
 	maxCalls = 3
 	// maxNodes bounds the nodes that a hostile one can claim. Pages grow with nodes
 	// times services.
@@ -82,8 +82,8 @@ type Client struct {
 	// Allowance, if set, is shared with the clients of the cluster's other nodes.
 	Allowance *Allowance
 
-	once             sync.Once
-	questions, calls chan struct{}
+	once                      sync.Once
+	viewing, questions, calls chan struct{}
 }
 
 // waitError says why a wait was given up: the caller has cancelled ctx, or a limit is over.
@@ -196,6 +196,7 @@ func (c *Client) Do(ctx context.Context, r *ricci.Request) (*ricci.Answer, error
 }
 
 func (c *Client) makeSlots() {
+	c.viewing = make(chan struct{}, maxCalls)
 	c.questions, c.calls = make(chan struct{}, maxCalls), make(chan struct{}, maxCalls)
 }
 
@@ -209,6 +210,9 @@ func (c *Client) do(ctx context.Context, limit time.Duration, r *ricci.Request) 
 func (c *Client) queue(
 	ctx context.Context, slots chan struct{}, limit time.Duration, r *ricci.Request,
 ) (*ricci.Answer, error) {
+	if isViewer(ctx) {
+		slots = c.viewing
+	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	select {
@@ -217,7 +221,7 @@ func (c *Client) queue(
 		return nil, c.withAddress(fmt.Errorf("waiting for earlier requests: %w", waitError(ctx)))
 	}
 	life := ctx
-	if slots == c.questions {
+	if slots != c.calls {
 		life = context.WithoutCancel(ctx)
 	}
 	var a *ricci.Answer

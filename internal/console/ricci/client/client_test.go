@@ -106,7 +106,7 @@ func TestClient_AbandonedQuestions(t *testing.T) {
 		return ricci.Module{}
 	})
 	for range maxCalls {
-		ctx, cancel := context.WithCancel(t.Context())
+		ctx, cancel := context.WithCancel(AsViewer(t.Context()))
 		giveUp <- cancel
 		if _, err := c.Doctor(ctx); !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
@@ -115,7 +115,10 @@ func TestClient_AbandonedQuestions(t *testing.T) {
 	if err := c.Run(t.Context(), StartService("web", "")); err != nil {
 		t.Errorf("the operator: %v", err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	if _, err := c.Daemons(t.Context()); err != nil {
+		t.Errorf("a page of the operator: %v", err)
+	}
+	ctx, cancel := context.WithTimeout(AsViewer(t.Context()), 100*time.Millisecond)
 	defer cancel()
 	if _, err := c.Doctor(ctx); !strings.Contains(fmt.Sprint(err), "earlier requests") {
 		t.Errorf("one more question: %v", err)

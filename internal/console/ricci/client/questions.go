@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -68,11 +69,11 @@ func (c *Client) Timeline(ctx context.Context) (events []status.Mark, err error)
 
 // Why returns the decisions that brought a service where it is.
 func (c *Client) Why(ctx context.Context, service string) (*api.Why, error) {
-	var why api.Why
-	if err := c.askJSON(ctx, &why, "why", ricci.String("servicename", service)); err != nil {
-		return nil, err
+	e, err := CallWhy.On(ctx, c, service)
+	if err == nil && e.Service == nil {
+		err = fmt.Errorf("rgmanager knows no service %s", service)
 	}
-	return &why, nil
+	return e.Service, err
 }
 
 // Plan is what would happen after an event.
@@ -90,8 +91,8 @@ type Move struct{ Service, From, To, State, Why string }
 // Plan asks rgmanager about an event in the words of "haobox plan", such as
 // "kill CNODE1". Nothing is done.
 func (c *Client) Plan(ctx context.Context, event string) (*Plan, error) {
-	var p api.Plan
-	if err := c.askJSON(ctx, &p, "plan", ricci.String("event", event)); err != nil {
+	p, err := CallPlan.On(ctx, c, event)
+	if err != nil {
 		return nil, err
 	}
 	owner := func(g api.Service) string {
@@ -128,18 +129,27 @@ func (c *Client) FenceHistory(ctx context.Context) (ops []api.FenceOp, err error
 }
 
 // FenceProofs returns what the devices have answered last, with the configuration that runs now.
-func (c *Client) FenceProofs(ctx context.Context) (proofs []api.DeviceProof, err error) {
-	err = c.askJSON(ctx, &proofs, "fence_proofs")
-	return proofs, err
+func (c *Client) FenceProofs(ctx context.Context) ([]api.DeviceProof, error) {
+	all, err := CallProofs.On(ctx, c, struct{}{})
+	return DeviceProofs(all), err
 }
 
-// CheckFencing has the node check its fence devices. A device that fails is a Proof, not
-// an error.
-func (c *Client) CheckFencing(ctx context.Context) ([]api.DeviceProof, error) {
-	if err := c.Run(ctx, ProveFencing(false)); err != nil {
-		return nil, err
+// DeviceProofs returns those answers of fence devices that count.
+func DeviceProofs(all []api.ProofStatus) (proofs []api.DeviceProof) {
+	for _, s := range all {
+		if s.Proof == nil || s.ConfigChanged {
+			continue
+		}
+		for _, a := range s.Proof.Answers {
+			if a.Failed() || a.Outcome == api.OutcomeWorks && !s.Expired && !s.SelfChecked {
+				proofs = append(proofs, api.DeviceProof{
+					Time: s.Proof.Time, Node: s.Name, Method: a.Method, Device: a.Device,
+					OK: !a.Failed(), Detail: a.Detail,
+				})
+			}
+		}
 	}
-	return c.FenceProofs(ctx)
+	return proofs
 }
 
 // LogLine is a line that a cluster daemon logged.

@@ -36,13 +36,7 @@ func Unlock() Step { return step("unlocking the services", Module, "unlock") }
 
 // ConvalesceService starts the stopped resources of a service that runs without them.
 func ConvalesceService(name string) Step {
-	return step("repairing "+name, Module, "convalesce_service", service(name))
-}
-
-// ProveFencing has the node ask all fence devices. A device that fails is a proof, not an error. With insist, a
-// password is sent even if the device has refused it.
-func ProveFencing(insist bool) Step {
-	return step("checking fence devices", Module, "fence_check", ricci.Bool("insist", insist))
+	return CallRequest.Step("repairing "+name, api.Request{Action: "convalesce", Service: name})
 }
 
 func daemonNamed(name string) ricci.Var {

@@ -6,6 +6,9 @@ import (
 	"encoding/base64"
 	"slices"
 
+	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -31,8 +34,13 @@ func batch(steps []Step, async bool) *ricci.Request {
 
 // Run has the node do the steps in order, and waits. The first failure ends it.
 func (c *Client) Run(ctx context.Context, steps ...Step) error {
-	_, err := c.call(ctx, runLimit, batch(steps, false))
-	return err
+	a, err := c.do(ctx, runLimit, batch(steps, false))
+	if err != nil {
+		return err
+	}
+	var p Progress
+	p.end(a.Batch)
+	return p.Err
 }
 
 // Start is Run without the wait. The node continues after a reboot.
@@ -53,6 +61,25 @@ type Progress struct {
 	Step, Steps int
 	Done        bool
 	Err         error
+	// Results has the answers of the steps of a batch that is Done. Call.Result reads them.
+	Results []ricci.Vars
+}
+
+// end takes the results of a batch that has ended.
+func (p *Progress) end(b *ricci.Batch) {
+	_, p.Err = results(b)
+	if b == nil {
+		return
+	}
+	for i, m := range b.Modules {
+		for _, r := range m.Responses {
+			p.Results = append(p.Results, r.Vars)
+			if p.Err == nil {
+				p.Err = Failure(r.Function, r.Vars)
+				p.Step = i
+			}
+		}
+	}
 }
 
 // Progress asks about a batch of Start. A node reports the end only once; after
@@ -75,7 +102,7 @@ func (c *Client) Progress(ctx context.Context, id int) (Progress, error) {
 		p.Step-- // a reboot is marked as done before it begins
 	}
 	if p.Done {
-		_, p.Err = results(a.Batch)
+		p.end(a.Batch)
 	}
 	return p, nil
 }
@@ -91,12 +118,6 @@ func SetConfig(doc *xmldoc.Document, replaces int) Step {
 	return step("writing the configuration", "cluster", "set_cluster.conf", in...)
 }
 
-// Activate makes a member use a version that SetConfig wrote. It does nothing
-// where that version is active.
-func Activate(version int) Step {
-	return step("activating the configuration", "cluster", "set_cluster_version", ricci.Int("version", version))
-}
-
 func service(name string) ricci.Var { return ricci.String("servicename", name) }
 func node(name string) ricci.Var    { return ricci.String("nodename", name) }
 
@@ -105,9 +126,10 @@ func StartService(name, on string) Step {
 	return step("starting "+name, "cluster", "start_service", service(name), node(on))
 }
 
-// RelocateService stops a service that runs, and starts it on another node. to may be "".
-func RelocateService(name, to string) Step {
-	return step("relocating "+name, Module, "relocate_service", service(name), node(to))
+// RelocateService stops a service that runs, and starts it on another node. to is the id of that node, or 0.
+func RelocateService(name string, to int) Step {
+	request := api.Request{Action: "relocate", Service: name, Target: cluster.NodeID(to)}
+	return CallRequest.Step("relocating "+name, request)
 }
 
 // MigrateService moves a virtual machine while it runs.
@@ -127,11 +149,10 @@ func DisableService(name string) Step {
 
 // FreezeService makes rgmanager leave a service alone, or ends that.
 func FreezeService(name string, on bool) Step {
-	text := "freezing "
-	if !on {
-		text = "unfreezing "
+	if on {
+		return CallRequest.Step("freezing "+name, api.Request{Action: "freeze", Service: name})
 	}
-	return step(text+name, Module, "freeze_service", service(name), ricci.Bool("on", on))
+	return CallRequest.Step("unfreezing "+name, api.Request{Action: "unfreeze", Service: name})
 }
 
 // StartNode joins the cluster, now and at each boot.
@@ -162,7 +183,7 @@ func Standby(name string, on bool) Step {
 	if !on {
 		text = "ending the standby of "
 	}
-	return step(text+name, Module, "standby", node(name), ricci.Bool("on", on))
+	return CallStandby.Step(text+name, StandbyOrder{Node: name, On: on, Limit: maintenance.DefaultMoveLimit})
 }
 
 // NewConfig returns version 1 of a cluster with one vote for each node.

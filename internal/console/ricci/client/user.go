@@ -20,6 +20,13 @@ func userOf(ctx context.Context) string {
 	return name
 }
 
+type viewerKey struct{}
+
+// AsViewer marks the requests of somebody who may only look. They wait for each other, and nobody waits for them.
+func AsViewer(ctx context.Context) context.Context { return context.WithValue(ctx, viewerKey{}, true) }
+
+func isViewer(ctx context.Context) bool { return ctx.Value(viewerKey{}) != nil }
+
 // localUser names the person who runs this command, for the node's log.
 func (d *Dialer) localUser() string {
 	name := "uid " + strconv.Itoa(os.Getuid())

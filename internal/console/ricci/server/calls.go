@@ -1,4 +1,5 @@
-// This file offers operate.Cluster to luci, which passes it on to its API.
+// This file offers operate.Cluster to luci, for its pages and its API. A new way to administer a cluster is a row
+// here, and no function of its own.
 
 package server
 
@@ -10,15 +11,23 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-func callFunctions() []function {
+// typedCall is a client.Call as this node offers it.
+type typedCall struct {
+	function
+	// describe says what the call acts on. It is nil for a call that changes nothing.
+	describe func(ricci.Vars) string
+}
+
+func typedCalls() []typedCall {
 	type local = operate.Local
-	return []function{
+	return []typedCall{
 		offer(client.CallStatus, withoutArgument(local.Status)),
 		offer(client.CallPage, withoutArgument(local.Page)),
 		offer(client.CallWhy, local.Why),
@@ -46,7 +55,56 @@ func callFunctions() []function {
 			}
 			return l.Apply(ctx, doc, in.Options)
 		}),
+		offerOwn(client.CallStore, (*Worker).storeStopped),
+		offerOwn(client.CallRemove, (*Worker).removeNode),
 	}
+}
+
+func callFunctions() []function {
+	all := formerFunctions()
+	for _, call := range typedCalls() {
+		all = append(all, call.function)
+	}
+	return all
+}
+
+// describeCall is describeArguments for any function. Of a typed call it describes the argument itself, and not
+// what the client says about it.
+func describeCall(c ricci.Call) string {
+	for _, call := range typedCalls() {
+		if call.name == c.Function && call.describe != nil {
+			return " name=" + quote(call.describe(c.Vars))
+		}
+	}
+	return describeArguments(c.Vars)
+}
+
+func (w *Worker) local() operate.Local { return operate.Local{Node: w.Rollout} }
+
+func (w *Worker) removeNode(ctx context.Context, o client.RemovalOrder) (client.Removal, error) {
+	return w.Node.RemoveNode(ctx, o)
+}
+
+// storeStopped replaces cluster.conf where no daemon could carry out a change. The node uses it at its next start.
+func (w *Worker) storeStopped(ctx context.Context, o client.StoreOrder) (none struct{}, err error) {
+	doc, err := config.Parse("cluster.conf", o.Text)
+	if err != nil {
+		return none, err
+	}
+	_, err = w.daemons(QuestionLimit).FenceDomain(ctx)
+	if !api.IsNotRunning(err) {
+		return none, errors.New("the cluster is not stopped on this node; apply the change when the node is a member")
+	}
+	release, err := w.LockConfig(ctx)
+	if err != nil {
+		return none, err
+	}
+	defer release()
+	options := rollout.StoreOptions{KeepNewer: true}
+	if o.Replaces != 0 {
+		options.Replaces = &o.Replaces
+	}
+	return none, w.Rollout.Store(ctx, doc, options)
 }
 
 func asText(doc *xmldoc.Document, err error) ([]byte, error) {
@@ -62,20 +120,37 @@ func withoutArgument[Out any](
 	return func(l operate.Local, ctx context.Context, _ struct{}) (Out, error) { return method(l, ctx) }
 }
 
-// offer returns the function for a call.
+// offer offers a method of operate.Local.
 func offer[In, Out any](
 	call client.Call[In, Out], method func(operate.Local, context.Context, In) (Out, error),
-) function {
-	f := function{module: client.Module, name: call.Name, kind: readOnly, limit: shortLimit}
+) typedCall {
+	return offerOwn(call, func(w *Worker, ctx context.Context, in In) (Out, error) {
+		return method(w.local(), ctx, in)
+	})
+}
+
+// offerOwn offers a method of the worker.
+func offerOwn[In, Out any](
+	call client.Call[In, Out], method func(*Worker, context.Context, In) (Out, error),
+) typedCall {
+	read := func(vars ricci.Vars) (in In, err error) {
+		err = json.Unmarshal([]byte(vars.String(client.Result)), &in)
+		return in, err
+	}
+	f := typedCall{function: function{module: client.Module, name: call.Name, kind: readOnly, limit: shortLimit}}
 	if call.Describe != nil {
 		f.kind, f.limit = atMostOnce, serviceLimit
+		f.describe = func(vars ricci.Vars) string {
+			in, _ := read(vars) // Such a call is refused.
+			return call.Describe(in)
+		}
 	}
 	f.run = func(w *Worker, ctx context.Context, vars ricci.Vars) (ricci.Vars, error) {
-		var in In
-		if err := json.Unmarshal([]byte(vars.String(client.Result)), &in); err != nil {
+		in, err := read(vars)
+		if err != nil {
 			return nil, fmt.Errorf("read the argument: %w", err)
 		}
-		out, err := method(operate.Local{Node: w.Rollout}, ctx, in)
+		out, err := method(w, ctx, in)
 		reply := client.Reply[Out]{Value: out, Outdated: errors.Is(err, operate.ErrOutdated)}
 		if err != nil {
 			reply.Error = err.Error()
@@ -83,7 +158,11 @@ func offer[In, Out any](
 		if err != nil && call.Describe != nil { // The function has a result, so the log will call it done.
 			w.Log.Infof("%s has failed: %v", call.Name, err)
 		}
-		return asJSON(reply)
+		result, err := asJSON(reply)
+		if orFail, _ := vars.Bool(client.OrFail); orFail && err == nil {
+			err = client.Failure(call.Name, result)
+		}
+		return result, err
 	}
 	return f
 }

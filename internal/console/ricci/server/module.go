@@ -11,7 +11,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"time"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/admin/status"
@@ -37,9 +36,8 @@ type Node interface {
 	Facts(ctx context.Context) health.Facts
 	// Doctor returns what "haobox doctor" finds.
 	Doctor(ctx context.Context) ([]doctor.Finding, error)
-	// CheckFencing asks all fence devices for their status, and gives fenced the results. A device that fails is
-	// an error. With insist, it also sends a password that the device has refused.
-	CheckFencing(ctx context.Context, insist bool) error
+	// RemoveNode does what "haobox node remove" does.
+	RemoveNode(ctx context.Context, o client.RemovalOrder) (client.Removal, error)
 	// NewKey has the running cluster switch to a new key.
 	NewKey(ctx context.Context) (rollout.KeyChange, error)
 	// TestAlert sends a test event to an alert of conf.
@@ -57,19 +55,12 @@ func consoleFunctions() []function {
 	return []function{
 		{m, "status", readOnly, shortLimit, (*Worker).liveStatus},
 		{m, "timeline", readOnly, shortLimit, (*Worker).timeline},
-		{m, "why", readOnly, shortLimit, (*Worker).why},
-		{m, "plan", readOnly, shortLimit, (*Worker).plan},
 		{m, client.CheckConf, readOnly, shortLimit, (*Worker).checkConf},
 		{m, "doctor", readOnly, shortLimit, (*Worker).doctor},
 		{m, "fence_history", readOnly, shortLimit, (*Worker).fenceHistory},
-		{m, "fence_proofs", readOnly, shortLimit, (*Worker).fenceProofs},
-		{m, "fence_check", idempotent, 10 * time.Minute, (*Worker).fenceCheck},
 		{m, "fence_agents", readOnly, shortLimit, (*Worker).fenceAgents},
 		{m, "fence_agent", readOnly, shortLimit, (*Worker).fenceAgent},
 		{m, "resource_agents", readOnly, shortLimit, (*Worker).resourceAgents},
-		{m, "relocate_service", idempotent, serviceLimit, (*Worker).relocateService},
-		{m, "freeze_service", idempotent, shortLimit, (*Worker).freezeService},
-		{m, "standby", idempotent, serviceLimit, (*Worker).standby},
 		{m, "set_secret", idempotent, shortLimit, (*Worker).setSecret},
 		{m, "get_key", readOnly, shortLimit, (*Worker).getKey},
 		{m, "set_key", idempotent, shortLimit, (*Worker).setKey},
@@ -112,14 +103,6 @@ func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error)
 	return asJSON(events)
 }
 
-func (w *Worker) why(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	return relay(w.daemons(QuestionLimit).Why(ctx, in.String("servicename")))
-}
-
-func (w *Worker) plan(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	return relay(w.daemons(QuestionLimit).Plan(ctx, in.String("event")))
-}
-
 func (w *Worker) checkConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	doc, err := confOf(in)
 	if err != nil {
@@ -150,53 +133,6 @@ func (w *Worker) history(daemon api.Daemon, conf *config.Config) history.Source 
 
 func (w *Worker) doctor(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
 	return relay(w.Node.Doctor(ctx))
-}
-
-func (w *Worker) fenceProofs(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
-	proofs, err := w.proofs(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return asJSON(proofs)
-}
-
-// proofs asks fenced for the answers that count.
-func (w *Worker) proofs(ctx context.Context) (proofs []api.DeviceProof, err error) {
-	all, err := w.daemons(QuestionLimit).Proofs(ctx)
-	for _, s := range all {
-		if s.Proof == nil || s.ConfigChanged {
-			continue
-		}
-		for _, a := range s.Proof.Answers {
-			if a.Failed() || a.Outcome == api.OutcomeWorks && !s.Expired && !s.SelfChecked {
-				proofs = append(proofs,
-					api.DeviceProof{Time: s.Proof.Time, Node: s.Name, Method: a.Method, Device: a.Device,
-						OK: !a.Failed(), Detail: a.Detail})
-			}
-		}
-	}
-	return proofs, err
-}
-
-// fenceCheck checks the fence devices, also if this node is not the fence master. It
-// succeeds if there are new proofs, good or bad.
-func (w *Worker) fenceCheck(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	domain, err := w.daemons(QuestionLimit).FenceDomain(ctx)
-	if err == nil && len(domain.Victims) > 0 {
-		return nil,
-			errors.New("a node is being fenced, and a check could delay that; " +
-				"the fence history shows what the devices answer")
-	}
-	before, err := w.proofs(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("check the fence devices: fenced keeps the results: %w", err)
-	}
-	insist, _ := in.Bool("insist")
-	err = asCommand("fence_check", w.Node.CheckFencing(ctx, insist))
-	if after, _ := w.proofs(ctx); !slices.Equal(before, after) {
-		return nil, nil
-	}
-	return nil, err
 }
 
 func (w *Worker) fenceAgents(context.Context, ricci.Vars) (ricci.Vars, error) {

@@ -38,7 +38,6 @@ func remedyFunctions() []function {
 		{m, "confirm_off", atMostOnce, shortLimit, (*Worker).confirmOff},
 		{m, "assume_idle", atMostOnce, shortLimit, (*Worker).assumeIdle},
 		{m, "unlock", idempotent, shortLimit, (*Worker).unlock},
-		{m, "convalesce_service", idempotent, serviceLimit, serviceAction("convalesce")},
 		{m, "join_fence_domain", idempotent, shortLimit, (*Worker).joinFenceDomain},
 		{m, "restart_daemons", atMostOnce, shortLimit, (*Worker).restartDaemons},
 		{m, "restore_conf", idempotent, shortLimit, (*Worker).restoreConf},

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -57,15 +56,6 @@ func readPlacement(action string, in ricci.Vars) (r operate.ServiceRequest, err 
 		r.Node, err = name(in, "nodename")
 	}
 	return r, err
-}
-
-// relocateService moves a service that runs.
-func (w *Worker) relocateService(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	r, err := readPlacement("relocate", in)
-	if err != nil {
-		return nil, err
-	}
-	return nil, w.request(ctx, r)
 }
 
 // startService starts a service. One that has failed is disabled first, which says that somebody has looked after
@@ -132,38 +122,4 @@ func (w *Worker) migrateService(ctx context.Context, in ricci.Vars) (ricci.Vars,
 	}
 	r.Service = "vm:" + strings.TrimPrefix(r.Service, "vm:")
 	return nil, w.request(ctx, r)
-}
-
-func (w *Worker) freezeService(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	action := "unfreeze"
-	if on, _ := in.Bool("on"); on {
-		action = "freeze"
-	}
-	return serviceAction(action)(w, ctx, in)
-}
-
-func (w *Worker) standby(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	node, err := name(in, "nodename")
-	if err != nil {
-		return nil, err
-	}
-	on, _ := in.Bool("on")
-	return nil, asCommand("haobox: haobox standby", w.setStandby(ctx, node, on))
-}
-
-func (w *Worker) setStandby(ctx context.Context, name string, on bool) error {
-	node, err := maintenance.FindNode(ctx, w.Env, name)
-	if err != nil {
-		return err
-	}
-	var unsaved string
-	if on {
-		unsaved, err = maintenance.BeginStandby(ctx, w.Env, node, maintenance.DefaultMoveLimit)
-	} else {
-		unsaved, err = maintenance.EndStandby(ctx, w.Env, node)
-	}
-	if unsaved != "" {
-		return errors.New(unsaved)
-	}
-	return err
 }

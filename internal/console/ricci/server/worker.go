@@ -354,7 +354,7 @@ func (w *Worker) run(ctx context.Context, j *job) {
 		for _, c := range m.Requests {
 			f := find(m.Name, c.Function)
 			var a ricci.Response
-			what := describeArguments(c.Vars)
+			what := describeCall(c)
 			if f != nil && f.kind != readOnly {
 				w.Log.Infof("batch %d: %s: %s%s: begins; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
 			}

@@ -147,9 +147,9 @@ func TestWorker_ServiceErrors(t *testing.T) {
 		}
 	}
 	compare(serviceAction("disable"), ricci.Vars{service("ghost")}, "clusvcadm", "-d", "ghost")
-	compare((*Worker).relocateService, ricci.Vars{service("web")}, "clusvcadm", "-r", "web")
-	compare((*Worker).relocateService, ricci.Vars{service("web"), node}, "clusvcadm", "-r", "web", "-m", "zz")
-	compare((*Worker).standby, ricci.Vars{node}, "haobox", "standby", "--off", "zz")
+	compare(formerRelocate, ricci.Vars{service("web")}, "clusvcadm", "-r", "web")
+	compare(formerRelocate, ricci.Vars{service("web"), node}, "clusvcadm", "-r", "web", "-m", "zz")
+	compare(formerStandby, ricci.Vars{node}, "haobox", "standby", "--off", "zz")
 	n.Run("clusvcadm", "-l")
 	compare(serviceAction("restart"), ricci.Vars{service("web")}, "clusvcadm", "-R", "web")
 }

@@ -13,6 +13,8 @@ import (
 	"sync"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
+	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -21,7 +23,9 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/clustertrust"
 	"github.com/haobox/haobox/internal/console/modclusterd"
+	"github.com/haobox/haobox/internal/console/retire"
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -39,8 +43,6 @@ type machine struct {
 	rollout *rollout.Node
 	// examinations has an element for each run of the doctor that has not ended.
 	examinations chan struct{}
-	// checkingFences is held while the fence devices are checked. A lock file would not exclude its own process.
-	checkingFences sync.Mutex
 }
 
 func newMachine(env platform.Env, node *rollout.Node) *machine {
@@ -84,6 +86,28 @@ func (m *machine) endExamination(questions *sync.WaitGroup) {
 // Revoke ends trusts on all members.
 func (m *machine) Revoke(ctx context.Context, what trust.RevocationRequest) (trust.Report, error) {
 	return clustertrust.Cluster{Env: m.env, Rollout: m.rollout}.Revoke(ctx, what)
+}
+
+// RemoveNode does what "haobox node remove" does. The client has asked its user, or only wants the plan.
+func (m *machine) RemoveNode(ctx context.Context, o client.RemovalOrder) (out client.Removal, err error) {
+	errChecked := errors.New("only checked")
+	c := retire.Cluster{
+		Local: operate.Local{Node: m.rollout}, Progress: func(string) {}, MoveLimit: maintenance.DefaultMoveLimit,
+		Confirm: func(plan []string) error {
+			out.Plan = plan
+			if o.Options.Check {
+				return errChecked
+			}
+			return nil
+		},
+	}
+	r, err := c.Remove(ctx, o.Node, o.Options)
+	if errors.Is(err, errChecked) {
+		return out, nil
+	}
+	out.Wiped, out.Passwords = len(r.Wiped) > 0, r.Passwords
+	out.Done, out.Notes, out.Left = r.Done, r.Notes, r.Left
+	return out, err
 }
 
 // Name returns this node's name in conf, or "".

@@ -1,0 +1,280 @@
+package luci
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// This file adds and deletes nodes, with the edits and the checks of "haobox join" and "haobox node remove".
+
+func (r *request) addNodesPage() error {
+	choices := setupSection(setup{})
+	choices.Fields = append(choices.Fields, r.forceField()...)
+	p := &page{Title: "Add Nodes to Cluster", Tab: "nodes",
+		Lead: "This takes effect at once. Give each new node a fence method afterwards.",
+		Form: &form{Sections: []*section{{}, choices}, Button: "Add Nodes", Back: r.url("nodes")}}
+	return r.enroll(p, make([]Node, 1), func(all []*candidate) (string, error) {
+		if err := belongTo("", all); err != nil {
+			return "", err
+		}
+		return r.url("nodes"), r.addNodes(all, choices)
+	})
+}
+
+func (r *request) addNodes(all []*candidate, choices *section) error {
+	b, err := r.c.basis(r.Context())
+	if err != nil {
+		return err
+	}
+	key, err := b.node.client.Key(r.Context())
+	if err != nil && !errors.Is(err, client.ErrUnsupported) {
+		return err
+	}
+	doc := b.doc.Clone()
+	for _, n := range all {
+		if r.state.member(n.Name) {
+			return fmt.Errorf("the cluster already has a member named %s", n.Name)
+		}
+		if slices.Contains(nodeNames(b.doc), n.Name) { // It was reinstalled.
+			continue
+		}
+		if _, err := edit.AddNode(doc, n.Name); err != nil {
+			return err
+		}
+		edit.FitVotes(doc)
+	}
+	if len(nodeNames(doc)) > len(nodeNames(b.doc)) {
+		if err := r.submitNodes(b, doc); errors.Is(err, errStillRunning) {
+			return fmt.Errorf("%w; then add the nodes again", err)
+		} else if err != nil {
+			return err
+		}
+		doc, err = r.c.fileOf(r.Context(), b.node) // The cluster has chosen the version.
+		if err != nil {
+			return fmt.Errorf("read the new configuration: %w; add the nodes again", err)
+		}
+	}
+	if err := r.c.store(func(rec *record) { rec.connect(all) }); err != nil {
+		return err
+	}
+	r.setUp(r.c, doc, all, setup{Key: key}.with(choices))
+	return nil
+}
+
+// submitNodes applies a changed list of nodes.
+func (r *request) submitNodes(b basis, doc *xmldoc.Document) error {
+	force, err := r.forced()
+	if err != nil {
+		return err
+	}
+	if err := r.record(diffLines(b.doc, doc)...); err != nil {
+		return err
+	}
+	return r.submitAndTell(submission{basis: b, next: doc, wait: longWait,
+		options: api.ApplyOptions{Force: force, Reason: "luci: " + r.action}})
+}
+
+func (r *request) deleteNodes() error {
+	names, err := r.selectedNodes()
+	switch {
+	case err != nil:
+		return err
+	case len(names) == len(r.state.conf.Nodes):
+		err = r.checkStopped(names)
+		if err != nil {
+			return err
+		}
+		return r.deleteCluster(names)
+	case r.state.status.Member:
+		return r.removeNodes(names)
+	}
+	return r.removeStopped(names)
+}
+
+// checkStopped refuses nodes that are not known to be out of the cluster.
+func (r *request) checkStopped(names []string) error {
+	for _, name := range names {
+		if state := r.state.nodeState(name); r.state.member(name) || state.Level == unknown {
+			return fmt.Errorf("node %s must be stopped before it is deleted, but its status is %q; "+
+				"choose Leave Cluster first", name, state.Text)
+		}
+	}
+	return nil
+}
+
+// confirmRemoval asks before nodes are deleted. plan says in sentences what will happen.
+func (r *request) confirmRemoval(names, plan []string, more []field) error {
+	c := &card{Title: "What Will Happen"}
+	for _, text := range plan {
+		c.Notices = append(c.Notices, notice{busy, r.redact(text)})
+	}
+	p := &page{Title: "Delete " + list(names) + "?", Tab: "nodes", Cards: []*card{c},
+		Form: &form{Button: "Delete", Back: r.url("nodes")}}
+	if more != nil {
+		p.Form.Sections = []*section{{Fields: more}}
+	}
+	return r.confirm(p, "")
+}
+
+// planRemoval has a member that stays check the removal of each node, and returns that member and its plan.
+func (r *request) planRemoval(names []string) (by *peer, plan []string, err error) {
+	err = errors.New("no member that stays answers; start one, or stop the cluster on all nodes")
+	for _, by := range r.state.peers {
+		if by.status == nil || !by.status.Member || slices.Contains(names, by.Name) {
+			continue
+		}
+		plan, err = planRemovalOn(r.Context(), by, names)
+		if !errors.Is(err, client.ErrUnsupported) {
+			return by, plan, withoutSecretsOf(err, r.state.conf.Doc)
+		}
+		err = fmt.Errorf(`the release of haobox on the members is too old to delete a node for luci; `+
+			`update them, or run "haobox node remove %s" on %s`, names[0], by.Name)
+	}
+	return nil, nil, err
+}
+
+func planRemovalOn(ctx context.Context, by *peer, names []string) (plan []string, err error) {
+	for _, name := range names {
+		order := client.RemovalOrder{Node: name, Options: api.ApplyOptions{Check: true}}
+		removal, err := client.CallRemove.On(ctx, by.client, order)
+		if err != nil {
+			return nil, fmt.Errorf("cannot delete %s: %w", name, err)
+		}
+		plan = append(plan, removal.Plan...)
+	}
+	return plan, nil
+}
+
+// removeNodes has a member of the running cluster do "haobox node remove" for one node after the other.
+func (r *request) removeNodes(names []string) error {
+	force, err := r.forced()
+	if err != nil {
+		return err
+	}
+	by, plan, err := r.planRemoval(names)
+	if err != nil {
+		return err
+	}
+	if !r.confirmed("") {
+		return r.confirmRemoval(names, plan, r.forceField())
+	}
+	r.action = "Delete nodes " + strings.Join(names, ", ")
+	if err := r.record(append(plan, fmt.Sprint("force=", force))...); err != nil {
+		return err
+	}
+	var steps []client.Step
+	for _, name := range names {
+		o := api.ApplyOptions{Force: force, By: r.user.Name, Reason: "luci: Delete node " + name}
+		steps = append(steps, client.CallRemove.Step("deleting "+name, client.RemovalOrder{Node: name, Options: o}))
+	}
+	results, failure := r.transact(r.action, by, transaction{Nodes: names}, longWait, steps...)
+	for i, result := range results[:min(len(results), len(names))] {
+		if removal, err := client.CallRemove.Result(result); err == nil {
+			r.finishRemoval(names[i], by, removal)
+		}
+	}
+	if err := r.unlessStillRunning(failure); err != nil {
+		return err
+	}
+	return r.redirect(r.url("nodes"))
+}
+
+// finishRemoval tells the user the result of a removal.
+func (r *request) finishRemoval(name string, by *peer, removal client.Removal) {
+	r.notify(good, "Node %s is deleted.", name)
+	for _, note := range removal.Notes {
+		r.notify(busy, "%s", r.redact(sentence(errors.New(note))))
+	}
+	if p := r.state.peer(name); p != nil {
+		r.dismissMachine(p, by, removal.Wiped)
+	}
+	for _, text := range removal.Done {
+		r.notify(good, "%s", r.redact(sentence(errors.New(text))))
+	}
+	for _, text := range removal.Left {
+		r.failure = errors.New(r.redact(text))
+		r.notify(bad, `Left to do on %s, with "haobox node remove %s": %s.`, by.Name, name, r.failure)
+	}
+	if len(removal.Passwords) > 0 {
+		r.notify(busy, "Change the passwords that %s has known: %s.", name, strings.Join(removal.Passwords, "; "))
+	}
+}
+
+// dismissMachine does what the members cannot: luci reaches a node where the cluster is stopped, so it can wipe that,
+// and it knows the certificates of the machine.
+func (r *request) dismissMachine(p, by *peer, wiped bool) {
+	ids := []string{p.Fingerprint}
+	if !wiped && p.reachable() == nil {
+		r.notify(idle, "luci still reaches %s, and wipes it itself.", p.Name)
+		ids = r.wipe(p.Name)
+	}
+	if err := r.revoke([]string{by.Name}, ids, nil); err != nil {
+		r.failure = err
+		r.notify(bad, "The other nodes may still trust %s; see the tab Trust. %s", p.Name, sentence(err))
+	}
+}
+
+// removeStopped deletes nodes from a stopped cluster, where "haobox node remove" cannot work. It makes the same edit.
+func (r *request) removeStopped(names []string) error {
+	if err := r.checkStopped(names); err != nil {
+		return err
+	}
+	b, err := r.c.basis(r.Context())
+	if err != nil {
+		return err
+	}
+	doc := b.doc.Clone()
+	for _, name := range names {
+		if err := edit.RemoveNode(doc, name); err != nil {
+			return fmt.Errorf("cannot delete %s: %w", name, err)
+		}
+	}
+	if !r.confirmed("") {
+		return r.confirmRemoval(names, []string{
+			"The nodes are removed from cluster.conf, with their fence entries and their places in failover domains.",
+			"They lose their copies of the cluster's secrets and all trust, and the cluster gets a new key."}, nil)
+	}
+	r.action = "Delete nodes " + strings.Join(names, ", ")
+	if err := r.submitNodes(b, doc); err != nil {
+		return err
+	}
+	if err := r.purge(names); err != nil {
+		return err
+	}
+	return r.redirect(r.url("nodes"))
+}
+
+func (r *request) deleteCluster(names []string) error {
+	if !r.may(access.RemoveCluster) {
+		return errForbidden
+	}
+	if !r.confirmed(r.c.name) {
+		return r.confirm(
+			&page{Title: "Delete the whole cluster?", Tab: "nodes", Form: &form{Button: "Delete", Back: r.url("nodes"),
+				Intro: "All nodes lose their cluster.conf and its history. This cannot be undone."}},
+			r.c.name)
+	}
+	r.action = "Delete the cluster"
+	if err := r.record("its nodes are " + strings.Join(names, ", ")); err != nil {
+		return err
+	}
+	if err := r.purge(names); err != nil {
+		return err
+	}
+	return r.unregisterCluster("/cluster/")
+}
+
+// purge ends all trust in nodes, and removes them from luci.
+func (r *request) purge(names []string) error {
+	r.revokeDeletedNodes(names)
+	return r.c.store(func(rec *record) { rec.forget(names) })
+}

@@ -1,0 +1,297 @@
+package luci
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// This file hands changes of the configuration to the cluster. A member carries each one out as the transaction of
+// "haobox apply", and luci follows it as a task. See docs/adr/0116.
+
+// basis is the configuration on which a change builds, and the node that is to get the change.
+type basis struct {
+	doc  *xmldoc.Document
+	node *peer
+	// stopped says that no node that answers is a member. doc is then the newest file, and otherwise the active one.
+	stopped bool
+}
+
+// basis asks a node. What luci has seen earlier may be out of date.
+func (c *cluster) basis(ctx context.Context) (b basis, err error) {
+	state := c.snapshot()
+	if !state.status.Member {
+		b.node, b.stopped = state.source(), true
+		b.doc, err = c.fileOf(ctx, b.node)
+		return b, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	b.node = state.contact
+	b.doc, err = parseAnswer(client.CallConfig.On(ctx, b.node.client, none{}))
+	if err != nil {
+		err = fmt.Errorf("ask %s for the active configuration: %w", b.node.Name, err)
+	}
+	return b, err
+}
+
+// checkLimit bounds the plan and the preflight, for which agents run on all nodes. Our choice.
+const checkLimit = 2 * time.Minute
+
+// check returns what the running cluster would do with doc, or its refusal. It changes nothing.
+func (b basis) check(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptions) (api.Change, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkLimit)
+	defer cancel()
+	o.Base, o.Check = versionOf(b.doc), true
+	return client.CallApply.On(ctx, b.node.client, client.Application{Text: doc.Bytes(), Options: o})
+}
+
+// transaction is what luci has to note when a task has changed the configuration. It is kept with the task, so
+// neither a browser that leaves nor a restart of luci loses it.
+type transaction struct {
+	// Changes are the IDs of the user's pending changes that the task applies.
+	Changes []string `json:"changes,omitempty"`
+	// Sum is the contentSum of the new configuration.
+	Sum string `json:"sum,omitempty"`
+	// Nodes has the node that each step removes.
+	Nodes []string `json:"nodes,omitempty"`
+}
+
+// contentSum stands for what a configuration says, whatever its version.
+func contentSum(doc *xmldoc.Document) string {
+	doc = doc.Clone()
+	doc.Root.RemoveAttr("config_version")
+	return fmt.Sprintf("%x", sha256.Sum256(config.Dump(doc)))
+}
+
+// conclude notes the end of a task. A change may be active although its task has failed: a new service has not
+// started, or the answer is lost. Its user must not be asked to apply it again.
+func (c *cluster) conclude(t task, end client.Progress) {
+	if t.Transaction == nil {
+		return
+	}
+	c.reload(t.Node)
+	applied := end.Err == nil || contentSum(c.snapshot().conf.Doc) == t.Transaction.Sum
+	removed := t.Transaction.Nodes
+	if end.Err != nil {
+		removed = removed[:max(0, min(end.Step, len(removed)))]
+	}
+	c.s.warn("note the end of a change", c.store(func(rec *record) {
+		rec.forget(removed)
+		rec.settle(t.User, t.Transaction.Changes, applied)
+	}))
+}
+
+// forget removes nodes from luci.
+func (rec *record) forget(names []string) {
+	rec.Nodes = slices.DeleteFunc(rec.Nodes, func(n Node) bool { return slices.Contains(names, n.Name) })
+}
+
+// settle drops some pending changes of a user, or unless drop is set marks them as failed. The others stay.
+func (rec *record) settle(user string, ids []string, drop bool) {
+	var left []change
+	for _, c := range rec.Pending[user] {
+		meant := slices.Contains(ids, c.ID)
+		c.Failed = c.Failed || meant
+		if !meant || !drop {
+			left = append(left, c)
+		}
+	}
+	rec.Pending[user] = left
+	if left == nil {
+		delete(rec.Pending, user)
+	}
+}
+
+// These limits of the wait for a transaction are ours. The task goes on afterwards.
+const (
+	// pageWait stays below the 60 s for which reverse proxies wait by default.
+	pageWait = 45 * time.Second
+	// longWait is for the API, and for a page that has more to do afterwards.
+	longWait = actionLimit - time.Minute
+
+	errStillRunning = refusal("the cluster is still working on it, and the result is not known yet; " +
+		"luci shows it as a task until it has ended, and the history has the result")
+)
+
+// transact has a member carry out steps, and waits for their end. It returns the answers that there are.
+// A failure stays on all pages as a task, unless the user is still there to be told.
+func (r *request) transact(
+	title string, on *peer, what transaction, wait time.Duration, steps ...client.Step,
+) ([]ricci.Vars, error) {
+	t := r.c.newTask(r.user.Name, title, steps)
+	t.Transaction = &what
+	end, err := r.c.launch(r.Context(), t, on, steps)
+	if err != nil {
+		return nil, err
+	}
+	r.leaveTurn()
+	if r.api != nil {
+		wait = longWait
+	}
+	over, stop := r.s.Env.Clock.After(wait)
+	defer stop()
+	select {
+	case t = <-end:
+	case <-over:
+		r.api.noteTask(t.ID, end)
+		return nil, errStillRunning
+	}
+	if t.Error == "" {
+		return t.results, nil
+	}
+	if r.connection.Err() == nil {
+		r.s.warn("forget a task", r.c.dropTask(t.ID))
+	}
+	return t.results, errors.New(strings.TrimSuffix(t.Error, "."))
+}
+
+// submission is a new configuration on its way to the cluster.
+type submission struct {
+	basis
+	next    *xmldoc.Document
+	options api.ApplyOptions
+	// changes are the IDs of the pending changes that next is made of.
+	changes []string
+	wait    time.Duration
+}
+
+// submit makes a configuration that of the cluster. With a refusal, the Change still says what was asked for.
+func (r *request) submit(s submission) (api.Change, error) {
+	if s.stopped {
+		return r.storeOnNodes(s)
+	}
+	o := s.options
+	o.Base, o.By, o.Reason = versionOf(s.doc), r.user.Name, quoted(o.Reason, maxQuoted)
+	step := client.CallApply.Step("applying the change", client.Application{Text: s.next.Bytes(), Options: o})
+	what := transaction{Changes: s.changes, Sum: contentSum(s.next)}
+	results, err := r.transact("Apply: "+strings.TrimPrefix(o.Reason, "luci: "), s.node, what, s.wait, step)
+	if len(results) == 0 {
+		return api.Change{}, cmp.Or(err, fmt.Errorf("node %s has reported no result; see History", s.node.Name))
+	}
+	change, refusal := client.CallApply.Result(results[0])
+	if errors.Is(refusal, operate.ErrOutdated) {
+		return change, refusal
+	}
+	return change, withoutSecretsOf(err, s.doc, s.next)
+}
+
+// withoutSecretsOf takes the secrets of some configurations out of an error, which may quote an agent.
+func withoutSecretsOf(err error, docs ...*xmldoc.Document) error {
+	if err == nil {
+		return nil
+	}
+	if text := config.RedactorOf(docs...).Text(err.Error()); text != err.Error() {
+		return errors.New(text)
+	}
+	return err
+}
+
+// nextStored is the version for a changed file of a stopped cluster. A node that is down may have luci's last one.
+func (c *cluster) nextStored(base, next *xmldoc.Document) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return max(versionOf(base)+1, c.record.Stored+1, versionOf(next))
+}
+
+// storeOnNodes is submit for a stopped cluster, where no daemon can pass a file on. The node with the newest file
+// goes first, and refuses if somebody else was faster. After that the change counts.
+func (r *request) storeOnNodes(s submission) (api.Change, error) {
+	doc := s.next.Clone()
+	if s.next != s.doc {
+		doc.Root.SetAttr("config_version", strconv.Itoa(r.c.nextStored(s.doc, doc)))
+	}
+	change := api.Change{Changed: true, Version: versionOf(doc)}
+	if err := s.node.client.Store(r.Context(), doc, versionOf(s.doc)); err != nil {
+		return api.Change{}, withoutSecretsOf(err, s.doc, doc)
+	}
+	others := slices.DeleteFunc(nodeNames(s.doc), func(name string) bool {
+		return name == s.node.Name || !slices.Contains(nodeNames(doc), name)
+	})
+	for i, err := range inParallel(len(others), func(i int) error {
+		p := r.state.peer(others[i])
+		if p == nil {
+			return errNotConnected
+		}
+		if err := p.reachable(); err != nil {
+			return err
+		}
+		return p.client.Store(r.Context(), doc, 0)
+	}) {
+		if err != nil {
+			r.action += "; missed by " + others[i]
+			change.Notes = append(change.Notes, fmt.Sprintf("node %s does not have version %d, so start %s first: %v",
+				others[i], change.Version, s.node.Name, err))
+		}
+	}
+	r.c.reload(s.node.Name)
+	r.s.warn("note the end of a change", r.c.store(func(rec *record) {
+		rec.Stored = change.Version
+		rec.settle(r.user.Name, s.changes, true)
+	}))
+	return change, nil
+}
+
+// submitAndTell is submit for a page.
+func (r *request) submitAndTell(s submission) error {
+	change, err := r.submit(s)
+	switch {
+	case err != nil:
+		return err
+	case s.stopped:
+		r.notify(good, "Version %d is applied. The cluster is stopped, and uses it when it starts.", change.Version)
+	case change.Changed:
+		r.notify(good, "Version %d is applied.", change.Version)
+	default:
+		r.notify(good, "Version %d is applied already: the configuration is identical.", change.Version)
+	}
+	for _, note := range change.Notes {
+		r.notify(busy, "%s", sentence(withoutSecretsOf(errors.New(note), s.doc, s.next)))
+	}
+	return nil
+}
+
+// unlessStillRunning returns err. A transaction that goes on is no failure, so for that it leaves a notice.
+func (r *request) unlessStillRunning(err error) error {
+	if !errors.Is(err, errStillRunning) {
+		return err
+	}
+	r.action += "; still running"
+	r.notify(busy, "%s", sentence(err))
+	return nil
+}
+
+// forceWarning says what it means to force a change.
+const forceWarning = "The cluster then ignores what its checks find, and does not roll the change back if it fails. " +
+	"Services may stop, and stay down."
+
+// forceField lets a form force its change. It is for those who may configure.
+func (r *request) forceField() []field {
+	if !r.may(access.Configure) {
+		return nil
+	}
+	return []field{{Name: "force", Label: "Force the Change", Kind: checkbox, Help: forceWarning}}
+}
+
+// forced reports whether the user wants to force a change, and refuses one who may not.
+func (r *request) forced() (bool, error) {
+	force := r.FormValue("force") != ""
+	if force && !r.may(access.Configure) {
+		return false, errForbidden
+	}
+	return force, nil
+}
