@@ -68,7 +68,7 @@ const (
 )
 
 // hasAdministrator reports whether root is no longer needed. What cannot be read may be an administrator's record.
-func (s *Server) hasAdministrator() bool {
+func (s *accountStore) hasAdministrator() bool {
 	if _, err := s.Env.FS.ReadDir(path.Join(s.Dir, "users")); err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
@@ -79,7 +79,7 @@ func (s *Server) hasAdministrator() bool {
 }
 
 // admit gives a user the groups of an origin, and says why the user may not be logged in.
-func (s *Server) admit(u *user, o *origin) error {
+func (s *accountStore) admit(u *user, o *origin) error {
 	u.origin, u.groups = o, s.groupsOf(o)
 	switch {
 	case u.Locked:
@@ -93,7 +93,7 @@ func (s *Server) admit(u *user, o *origin) error {
 }
 
 // addMember writes the record of a group's member at the first login. It holds the preferences, and a lock.
-func (s *Server) addMember(u *user) error {
+func (s *accountStore) addMember(u *user) error {
 	if !u.Member || u.Salt != "" {
 		return nil
 	}
@@ -112,7 +112,7 @@ func (s *Server) addMember(u *user) error {
 
 // verify finds out whether a name and a password may log in. An error means that it could not.
 // The system sees a password only if it would open luci, so luci is not a place to try those of other accounts.
-func (s *Server) verify(ctx context.Context, name, password string) (u *user, right bool, failure error) {
+func (s *accountStore) verify(ctx context.Context, name, password string) (u *user, right bool, failure error) {
 	u, err := s.user(name)
 	ofSystem := func(entry string) bool { return strings.HasPrefix(entry, systemGroup) }
 	if errors.Is(err, fs.ErrNotExist) && slices.ContainsFunc(s.stored("users"), ofSystem) {
@@ -140,7 +140,7 @@ func (s *Server) verify(ctx context.Context, name, password string) (u *user, ri
 }
 
 // userOf returns the user of a login. If the user may no longer be logged in, it ends the login and returns nil.
-func (s *Server) userOf(l *login) *user {
+func (s *accountStore) userOf(l *login) *user {
 	u, err := s.user(l.user)
 	if err != nil || u.Salt != l.salt {
 		return nil
@@ -153,7 +153,7 @@ func (s *Server) userOf(l *login) *user {
 }
 
 // endLogins ends the logins that match, and returns their number.
-func (s *Server) endLogins(match func(*login) bool) int {
+func (s *accountStore) endLogins(match func(*login) bool) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := len(s.logins)
@@ -161,14 +161,14 @@ func (s *Server) endLogins(match func(*login) bool) int {
 	return before - len(s.logins)
 }
 
-func (s *Server) endLogin(l *login, why error) {
+func (s *accountStore) endLogin(l *login, why error) {
 	if s.endLogins(func(other *login) bool { return other == l }) > 0 {
 		s.audit(auditEntry{User: l.user, From: l.from, Action: "Logged out by luci: " + why.Error()}, nil)
 	}
 }
 
 // openLogins returns the logins that are valid.
-func (s *Server) openLogins() []*login {
+func (s *accountStore) openLogins() []*login {
 	s.endLogins(s.expired)
 	s.mu.Lock()
 	all := slices.Collect(maps.Values(s.logins))
@@ -176,7 +176,7 @@ func (s *Server) openLogins() []*login {
 	return slices.DeleteFunc(all, func(l *login) bool { return s.userOf(l) == nil })
 }
 
-func (s *Server) watchLogins(ctx context.Context) {
+func (s *accountStore) watchLogins(ctx context.Context) {
 	for s.Env.Clock.Sleep(ctx, recheckInterval) == nil {
 		s.workers.Go(func() { s.recheck(ctx) })
 	}
@@ -184,7 +184,7 @@ func (s *Server) watchLogins(ctx context.Context) {
 
 // recheck asks whoever has confirmed a login whether that is still true.
 // It asks the system once for all logins of an account.
-func (s *Server) recheck(ctx context.Context) {
+func (s *accountStore) recheck(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, recheckLimit)
 	defer cancel()
 	s.validTokens() // It removes those that have ended.
@@ -214,7 +214,7 @@ func (s *Server) recheck(ctx context.Context) {
 
 // recheckLogin ends a login whose account has changed. No answer is neither good nor bad, until
 // unconfirmedLimit.
-func (s *Server) recheckLogin(l *login, ask func() (Account, error)) {
+func (s *accountStore) recheckLogin(l *login, ask func() (Account, error)) {
 	now, err := ask()
 	s.mu.Lock()
 	first := err != nil && l.unconfirmedSince.IsZero()
@@ -252,7 +252,7 @@ func (a Account) changeSince(before Account) error {
 }
 
 // expiry is when a login ends unless it is used again. The caller holds Server.mu.
-func (s *Server) expiry(l *login) time.Time {
+func (s *accountStore) expiry(l *login) time.Time {
 	ends := []time.Time{l.usedAt.Add(s.Idle), l.beganAt.Add(loginLimit)}
 	if !l.validUntil.IsZero() {
 		ends = append(ends, l.validUntil)
@@ -260,14 +260,14 @@ func (s *Server) expiry(l *login) time.Time {
 	return slices.MinFunc(ends, time.Time.Compare)
 }
 
-func (r *request) loginsPage() error {
+func (r accountPages) loginsPage() error {
 	all := slices.DeleteFunc(r.s.openLogins(), func(l *login) bool {
 		return !matches(r.FormValue("q"), l.user, l.from)
 	})
 	slices.SortFunc(all, func(a, b *login) int { return b.beganAt.Compare(a.beganAt) })
 	table := &card{Head: []string{"User", "Since", "By", "From", "Until, If Not Used", ""}}
 	p := &page{Title: "Logins", Sub: adminTabs("/logins"), Search: "Find a login", Cards: []*card{table}}
-	for _, l := range paginate(r, p, all) {
+	for _, l := range paginate(r.request, p, all) {
 		who, by := cell{Text: l.user, Href: userURL(l.user)}, cell{Text: l.by}
 		if l == r.login {
 			who.Note = "This browser"
@@ -288,7 +288,7 @@ func (r *request) loginsPage() error {
 }
 
 // endLoginsAction ends one login of a user, or all of them.
-func (r *request) endLoginsAction() error {
+func (r accountPages) endLoginsAction() error {
 	name, id := r.FormValue("user"), r.FormValue("login")
 	r.action = "End all logins of " + name
 	if id != "" {

@@ -20,7 +20,7 @@ func adminTabs(current string) []button {
 
 func userURL(name string) string { return "/admin/users/" + url.PathEscape(name) }
 
-func (r *request) usersPage() error {
+func (r accountPages) usersPage() error {
 	table := &card{Head: []string{"User or Group", "Role", "Own Permissions For", "Login"}}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(r.s.stored("users"), root)))) {
 		u, err := r.s.user(name)
@@ -39,7 +39,7 @@ func (r *request) usersPage() error {
 }
 
 // loginMethod says how a user logs in.
-func (s *Server) loginMethod(u *user) cell {
+func (s *accountStore) loginMethod(u *user) cell {
 	kind, _, _ := strings.Cut(u.Name, ":")
 	way := cell{Text: bySystem}
 	switch {
@@ -67,7 +67,7 @@ func (u *user) takePassword(f *field) error {
 	return u.setPassword(f.Value)
 }
 
-func (r *request) addUserPage() error {
+func (r accountPages) addUserPage() error {
 	s := &section{Fields: []field{{Name: "name", Label: "User to Add", Required: true},
 		{Name: "password", Label: "Password (optional)", Kind: secret,
 			Help: "Leave it empty to use the password of the system account with this name."}}}
@@ -103,7 +103,7 @@ func permissionSection(title, prefix string, all []option, has []access.Permissi
 }
 
 // grant applies the boxes that were changed, and notes them for the audit log.
-func (r *request) grant(s *section, has []access.Permission) []access.Permission {
+func (r accountPages) grant(s *section, has []access.Permission) []access.Permission {
 	for _, f := range s.Fields {
 		if !f.changed() {
 			continue
@@ -119,7 +119,7 @@ func (r *request) grant(s *section, has []access.Permission) []access.Permission
 }
 
 // userPage is figure 6 of the manual.
-func (r *request) userPage() error {
+func (r accountPages) userPage() error {
 	u, err := r.s.user(r.PathValue("name"))
 	if err != nil {
 		return errNotFound
@@ -152,7 +152,7 @@ func (r *request) userPage() error {
 	if len(names) > maxSidebar {
 		p.Search = "Find a cluster"
 	}
-	for _, name := range paginate(r, p,
+	for _, name := range paginate(r.request, p,
 		slices.DeleteFunc(names, func(name string) bool { return !matches(r.FormValue("q"), name) })) {
 		boxes := permissionSection(name, name+".", clusterPermissions, u.Clusters[name])
 		p.Form.Sections = append(p.Form.Sections, r.s.withServices(boxes, u.Clusters[name]))
@@ -185,7 +185,7 @@ func (r *request) userPage() error {
 	})
 }
 
-func (r *request) deleteUser() error {
+func (r accountPages) deleteUser() error {
 	name := r.PathValue("name")
 	if name == root || r.user.administersBy(name) {
 		return errors.New("you cannot delete root, yourself, or a group that makes you an administrator")
@@ -217,7 +217,7 @@ func (r *request) deleteUser() error {
 	return r.redirect("/admin")
 }
 
-func (r *request) preferencesPage() error {
+func (r accountPages) preferencesPage() error {
 	s := &section{Fields: []field{
 		{Name: "theme", Label: "Appearance", Kind: radio, Value: r.user.Theme,
 			Options: []option{{"", "Follow the system"}, {"light", "Light"}, {"dark", "Dark"}}},
@@ -238,7 +238,7 @@ func (r *request) preferencesPage() error {
 				return "", err
 			}
 			if s.get("password").on() {
-				if _, err := r.checkPassword(r.user.Name, s.get("current").Value); err != nil {
+				if _, err := r.signIn().checkPassword(r.user.Name, s.get("current").Value); err != nil {
 					return "", err
 				}
 			}
@@ -249,7 +249,7 @@ func (r *request) preferencesPage() error {
 		})
 }
 
-func (r *request) aboutPage() error {
+func (r accountPages) aboutPage() error {
 	table := &card{Head: []string{"Property", "Value"}}
 	table.add(cell{Text: "Release"}, cell{Text: release.String()})
 	table.add(cell{Text: "Licence"}, cell{Text: "Apache-2.0", Note: "with Idiomorph (0BSD)"})

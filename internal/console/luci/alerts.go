@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-func (r *request) alertsPage() error {
+func (r configPages) alertsPage() error {
 	table := &card{Head: []string{"Name", "Sends To", "Events", ""}}
 	p := &page{Title: "Alerts", Tab: r.configureTab(), Sub: r.configureTabs("alerts"), Live: true,
 		Lead:  "The cluster tells a webhook or a program what happens. A test goes out from every node.",
@@ -63,7 +63,7 @@ func alertSection(kind string, e *xmldoc.Element) *section {
 	return bind(labelOf(alertKinds, kind), "", e, withRest(fields, e)...)
 }
 
-func (r *request) addAlertDialog(_, _ *xmldoc.Element) (*dialog, error) {
+func (r configPages) addAlertDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	const title = "Add Alert"
 	if labelOf(alertKinds, r.chosen()) == "" {
 		return r.chooser(title, "Receiver", "-- Select a Receiver --", alertKinds), nil
@@ -76,7 +76,7 @@ func (r *request) addAlertDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	}, s), nil
 }
 
-func (r *request) alertDialog(_, at *xmldoc.Element) (*dialog, error) {
+func (r configPages) alertDialog(_, at *xmldoc.Element) (*dialog, error) {
 	if at.Has("program") {
 		return updateDialog(at, alertSection("program", at)), nil
 	}
@@ -84,7 +84,7 @@ func (r *request) alertDialog(_, at *xmldoc.Element) (*dialog, error) {
 }
 
 // testAlerts has each node, or the one named "node", send a test to each alert, or to the one named "name".
-func (r *request) testAlerts() error {
+func (r configPages) testAlerts() error {
 	name, only := r.FormValue("name"), r.FormValue("node")
 	nodes := slices.DeleteFunc(nodeNames(r.state.conf.Doc), func(n string) bool { return n != cmp.Or(only, n) })
 	if len(nodes) == 0 {

@@ -26,11 +26,11 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-func (r *request) getAbout(none) (webapi.About, error) {
+func (r accountPages) getAbout(none) (webapi.About, error) {
 	return webapi.About{Release: release.String(), Token: r.api.token.Token}, nil
 }
 
-func (r *request) listUsers(none) (all []webapi.User, err error) {
+func (r accountPages) listUsers(none) (all []webapi.User, err error) {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(r.s.stored("users"), root)))) {
 		u, err := r.s.user(name)
 		if err != nil {
@@ -52,8 +52,8 @@ func (r *request) listUsers(none) (all []webapi.User, err error) {
 	return all, nil
 }
 
-func changePermissions(give bool) func(*request, webapi.Permissions) (webapi.Outcome, error) {
-	return func(r *request, in webapi.Permissions) (out webapi.Outcome, err error) {
+func changePermissions(give bool) func(accountPages, webapi.Permissions) (webapi.Outcome, error) {
+	return func(r accountPages, in webapi.Permissions) (out webapi.Outcome, err error) {
 		name := r.PathValue("name")
 		administers := func(word string) bool { _, p := readWord(word); return p == string(access.Administer) }
 		if !give && r.user.administersBy(name) && slices.ContainsFunc(in.Permissions, administers) {
@@ -67,7 +67,7 @@ func changePermissions(give bool) func(*request, webapi.Permissions) (webapi.Out
 	}
 }
 
-func (r *request) listLogins(none) (all []webapi.Login, err error) {
+func (r accountPages) listLogins(none) (all []webapi.Login, err error) {
 	for _, l := range r.s.openLogins() {
 		all = append(all, webapi.Login{ID: l.id, User: l.user, From: l.from, By: l.by, Since: l.beganAt})
 	}
@@ -75,7 +75,7 @@ func (r *request) listLogins(none) (all []webapi.Login, err error) {
 	return all, nil
 }
 
-func (r *request) listAudit(in webapi.AuditQuery) (all []auditEntry, err error) {
+func (r accountPages) listAudit(in webapi.AuditQuery) (all []auditEntry, err error) {
 	const most = 1000
 	r.s.countRefusals(true)
 	found := 0
@@ -89,7 +89,7 @@ func (r *request) listAudit(in webapi.AuditQuery) (all []auditEntry, err error) 
 	return all, err
 }
 
-func (r *request) listClusters(in webapi.Search) (all []webapi.ClusterSummary, err error) {
+func (r clusterAnswers) listClusters(in webapi.Search) (all []webapi.ClusterSummary, err error) {
 	for _, s := range r.visible() {
 		if !matches(in.Words, s.words...) {
 			continue
@@ -106,7 +106,7 @@ func (r *request) listClusters(in webapi.Search) (all []webapi.ClusterSummary, e
 
 // callContact has the node with the best view carry out a call. It does not use what luci has seen earlier: a
 // program asks right after its change.
-func callContact[In, Out any](r *request, call client.Call[In, Out], in In) (out Out, err error) {
+func callContact[In, Out any](r *clusterScope, call client.Call[In, Out], in In) (out Out, err error) {
 	if err := r.state.contact.reachable(); err != nil {
 		return out, err
 	}
@@ -114,7 +114,9 @@ func callContact[In, Out any](r *request, call client.Call[In, Out], in In) (out
 }
 
 // changeContact is callContact for a call that changes something. It records the action first.
-func changeContact[In, Out any](r *request, action string, call client.Call[In, Out], in In) (out Out, err error) {
+func changeContact[In, Out any](
+	r *clusterScope, action string, call client.Call[In, Out], in In,
+) (out Out, err error) {
 	r.action = action
 	if err := r.record(); err != nil {
 		return out, err
@@ -126,25 +128,25 @@ func changeContact[In, Out any](r *request, action string, call client.Call[In, 
 	return out, err
 }
 
-func (r *request) getHealth(none) (*health.Page, error) {
-	return callContact(r, client.CallPage, none{})
+func (r clusterAnswers) getHealth(none) (*health.Page, error) {
+	return callContact(r.clusterScope, client.CallPage, none{})
 }
 
-func (r *request) getStatus(none) (*api.Status, error) {
-	return callContact(r, client.CallStatus, none{})
+func (r clusterAnswers) getStatus(none) (*api.Status, error) {
+	return callContact(r.clusterScope, client.CallStatus, none{})
 }
 
-func (r *request) getWhy(in webapi.Subject) (why.Explanation, error) {
-	return callContact(r, client.CallWhy, in.Subject)
+func (r clusterAnswers) getWhy(in webapi.Subject) (why.Explanation, error) {
+	return callContact(r.clusterScope, client.CallWhy, in.Subject)
 }
 
-func (r *request) getPlan(in api.PlanRequest) (api.Plan, error) {
-	return callContact(r, client.CallPlan, in.Event)
+func (r clusterAnswers) getPlan(in api.PlanRequest) (api.Plan, error) {
+	return callContact(r.clusterScope, client.CallPlan, in.Event)
 }
 
-func (r *request) getTimeline(none) ([]status.Mark, error) { return r.marks() }
+func (r clusterAnswers) getTimeline(none) ([]status.Mark, error) { return r.marks() }
 
-func (r *request) getLogs(in webapi.LogQuery) (out webapi.Logs, err error) {
+func (r clusterAnswers) getLogs(in webapi.LogQuery) (out webapi.Logs, err error) {
 	if in.Minutes < 0 || in.Minutes > 24*60 {
 		return out, invalid(errors.New("minutes must be from 1 to 1440"))
 	}
@@ -156,7 +158,7 @@ func (r *request) getLogs(in webapi.LogQuery) (out webapi.Logs, err error) {
 	return out, nil
 }
 
-func (r *request) getDoctor(none) ([]webapi.Examination, error) {
+func (r clusterAnswers) getDoctor(none) ([]webapi.Examination, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), doctorLimit)
 	defer cancel()
 	all := make([]webapi.Examination, len(r.state.peers))
@@ -175,7 +177,7 @@ func (r *request) getDoctor(none) ([]webapi.Examination, error) {
 	return all, nil
 }
 
-func (r *request) listTasks(none) (all []webapi.Task, err error) {
+func (r clusterAnswers) listTasks(none) (all []webapi.Task, err error) {
 	for _, t := range r.state.tasks {
 		all = append(all, webapi.Task{
 			ID: t.ID, Title: t.Title, User: t.User, Node: t.Node, Began: t.Began,
@@ -185,7 +187,7 @@ func (r *request) listTasks(none) (all []webapi.Task, err error) {
 	return all, nil
 }
 
-func (r *request) serviceRequest(in api.Request) (api.Answer, error) {
+func (r clusterAnswers) serviceRequest(in api.Request) (api.Answer, error) {
 	exists := func(name string) bool {
 		return findService(r.state.conf.Doc, groupOf(r.state.conf, status.Short(name))) != nil
 	}
@@ -200,14 +202,14 @@ func (r *request) serviceRequest(in api.Request) (api.Answer, error) {
 		r.action = action
 		return api.Answer{}, errForbidden
 	}
-	a, err := changeContact(r, action, client.CallRequest, in)
+	a, err := changeContact(r.clusterScope, action, client.CallRequest, in)
 	if err == nil && a.Code != api.ResultOK {
 		r.action += ": " + a.Text
 	}
 	return a, err
 }
 
-func (r *request) listContacts(none) (all []webapi.Contact, err error) {
+func (r clusterAnswers) listContacts(none) (all []webapi.Contact, err error) {
 	for _, p := range r.state.peers {
 		c := webapi.Contact{Name: p.Name, Host: p.Host, Port: p.Port, Fingerprint: p.Fingerprint}
 		if s := p.status; s != nil {
@@ -221,7 +223,7 @@ func (r *request) listContacts(none) (all []webapi.Contact, err error) {
 	return all, nil
 }
 
-func (r *request) listDaemons(none) (all []webapi.Daemon, err error) {
+func (r clusterAnswers) listDaemons(none) (all []webapi.Daemon, err error) {
 	p := r.state.peer(r.PathValue("name"))
 	if p == nil {
 		return nil, errNotFound
@@ -233,7 +235,7 @@ func (r *request) listDaemons(none) (all []webapi.Daemon, err error) {
 	return all, err
 }
 
-func (r *request) listFenceHistory(none) ([]api.FenceOp, error) {
+func (r clusterAnswers) listFenceHistory(none) ([]api.FenceOp, error) {
 	return ask(r, r.state.contact, (*client.Client).FenceHistory)
 }
 
@@ -249,7 +251,7 @@ func parseAnswer(text []byte, err error) (*xmldoc.Document, error) {
 	return doc, checkSize(doc)
 }
 
-func (r *request) getConfig(none) (webapi.Config, error) {
+func (r clusterAnswers) getConfig(none) (webapi.Config, error) {
 	b, err := r.c.basis(r.Context())
 	if err != nil {
 		return webapi.Config{}, err
@@ -257,9 +259,9 @@ func (r *request) getConfig(none) (webapi.Config, error) {
 	return webapi.Config{Version: versionOf(b.doc), XML: r.maskedText(b.doc)}, nil
 }
 
-func (r *request) listRevisions(none) ([]api.Revision, error) { return r.history() }
+func (r clusterAnswers) listRevisions(none) ([]api.Revision, error) { return r.history() }
 
-func (r *request) getRevision(none) (webapi.Config, error) {
+func (r clusterAnswers) getRevision(none) (webapi.Config, error) {
 	n, doc, err := r.namedRevision()
 	if _, missing := errors.AsType[client.Refusal](err); missing {
 		err = &webapi.Error{Kind: webapi.NotFound, Text: r.redact(err.Error())}
@@ -271,7 +273,7 @@ func (r *request) getRevision(none) (webapi.Config, error) {
 }
 
 // applyConfig has a member do what "haobox apply" does there.
-func (r *request) applyConfig(in webapi.Application) (api.Change, error) {
+func (r clusterAnswers) applyConfig(in webapi.Application) (api.Change, error) {
 	b, err := r.c.basis(r.Context())
 	if err != nil {
 		return api.Change{}, err
@@ -308,7 +310,7 @@ func (r *request) applyConfig(in webapi.Application) (api.Change, error) {
 		change, err = r.submit(submission{basis: b, next: doc, options: in.ApplyOptions})
 	}
 	if err != nil && change.Changed {
-		shown, _ := r.withoutSecrets(change) // If that fails, the error goes without the change.
+		shown, _ := r.forAPI().withoutSecrets(change) // If that fails, the error goes without the change.
 		refused, _ := shown.(*api.Change)
 		return change, &webapi.Error{Kind: kindOf(err), Text: r.redact(err.Error()), Change: refused}
 	}
@@ -324,7 +326,7 @@ func diffLines(base, doc *xmldoc.Document) (lines []string) {
 	return lines
 }
 
-func (r *request) listVersions(none) (all []webapi.Version, err error) {
+func (r clusterAnswers) listVersions(none) (all []webapi.Version, err error) {
 	history, err := r.history()
 	for _, v := range slices.Backward(history) {
 		all = append(all, webapi.Version{Version: v.Version, Time: v.Time, User: v.By, Title: v.Command})
@@ -332,21 +334,21 @@ func (r *request) listVersions(none) (all []webapi.Version, err error) {
 	return all, err
 }
 
-func (r *request) listResourceTypes(none) ([]edit.Agent, error) {
+func (r clusterAnswers) listResourceTypes(none) ([]edit.Agent, error) {
 	return edit.Resources(r.rules()), nil
 }
 
-func (r *request) listFenceAgents(none) ([]string, error) {
+func (r clusterAnswers) listFenceAgents(none) ([]string, error) {
 	return ask(r, r.state.contact, (*client.Client).FenceAgentNames)
 }
 
-func (r *request) getFenceAgent(none) (*edit.Agent, error) {
+func (r clusterAnswers) getFenceAgent(none) (*edit.Agent, error) {
 	return ask(r, r.state.contact, func(c *client.Client, ctx context.Context) (*edit.Agent, error) {
 		return c.FenceAgent(ctx, r.PathValue("name"))
 	})
 }
 
-func (r *request) reviewPending(none) (out webapi.Review, err error) {
+func (r clusterAnswers) reviewPending(none) (out webapi.Review, err error) {
 	changes := r.pending()
 	if len(changes) == 0 {
 		return out, nil
@@ -364,14 +366,14 @@ func (r *request) reviewPending(none) (out webapi.Review, err error) {
 	return out, nil
 }
 
-func (r *request) proposeFile(in webapi.Proposal) (webapi.Review, error) {
+func (r clusterAnswers) proposeFile(in webapi.Proposal) (webapi.Review, error) {
 	if err := r.queueFile("a file through the API", in.XML); err != nil {
 		return webapi.Review{}, err
 	}
 	return r.reviewPending(none{})
 }
 
-func (r *request) listTrusts(none) (webapi.Trusts, error) {
+func (r clusterAnswers) listTrusts(none) (webapi.Trusts, error) {
 	all, silent := r.trusts()
 	return webapi.Trusts{Trusts: all, Notices: apiNotices(silent)}, nil
 }

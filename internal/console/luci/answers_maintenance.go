@@ -19,7 +19,7 @@ import (
 func invalid(err error) error { return &webapi.Error{Kind: webapi.Invalid, Text: err.Error()} }
 
 // checkNode refuses a name that is neither "" nor that of a node.
-func (r *request) checkNode(name string) error {
+func (r *clusterScope) checkNode(name string) error {
 	if name != "" && r.state.conf.Node(name) == nil {
 		return invalid(fmt.Errorf("the cluster has no node %.80q", name))
 	}
@@ -29,7 +29,7 @@ func (r *request) checkNode(name string) error {
 // maxStandbyWait lets the node say which services have not moved before actionLimit is over.
 const maxStandbyWait = actionLimit - 20*time.Second
 
-func (r *request) setStandby(in webapi.StandbyRequest) (out webapi.Outcome, err error) {
+func (r clusterAnswers) setStandby(in webapi.StandbyRequest) (out webapi.Outcome, err error) {
 	if err := r.checkNode(in.Node); err != nil {
 		return out, err
 	}
@@ -40,26 +40,26 @@ func (r *request) setStandby(in webapi.StandbyRequest) (out webapi.Outcome, err 
 	if in.On {
 		action = "Standby: "
 	}
-	unsaved, err := changeContact(r, action+in.Node, client.CallStandby, order)
+	unsaved, err := changeContact(r.clusterScope, action+in.Node, client.CallStandby, order)
 	if unsaved != "" {
 		err = errors.Join(err, errors.New(unsaved))
 	}
 	return out, err
 }
 
-func (r *request) listFenceProofs(none) ([]api.ProofStatus, error) {
-	return callContact(r, client.CallProofs, none{})
+func (r clusterAnswers) listFenceProofs(none) ([]api.ProofStatus, error) {
+	return callContact(r.clusterScope, client.CallProofs, none{})
 }
 
-func (r *request) proveFencing(in webapi.FenceCheck) ([]api.ProofStatus, error) {
+func (r clusterAnswers) proveFencing(in webapi.FenceCheck) ([]api.ProofStatus, error) {
 	if err := r.checkNode(in.Node); err != nil {
 		return nil, err
 	}
 	action := fmt.Sprintf("Check the fence devices; node=%s; also with refused passwords: %t", in.Node, in.Insist)
-	return changeContact(r, action, client.CallProve, client.ProofOrder(in))
+	return changeContact(r.clusterScope, action, client.CallProve, client.ProofOrder(in))
 }
 
-func (r *request) disarmFor(in webapi.Disarming) (out webapi.Outcome, err error) {
+func (r clusterAnswers) disarmFor(in webapi.Disarming) (out webapi.Outcome, err error) {
 	d := api.Disarm{Seconds: in.Seconds, By: r.requester()}
 	if in.Reason != "" {
 		d.By += ": " + in.Reason
@@ -76,7 +76,7 @@ func (r *request) disarmFor(in webapi.Disarming) (out webapi.Outcome, err error)
 }
 
 // admitDrill makes the checks of drillPage, and returns the node that is to lead the drill.
-func (r *request) admitDrill(q *api.DrillRequest) (*peer, error) {
+func (r clusterAnswers) admitDrill(q *api.DrillRequest) (*peer, error) {
 	if !r.may(access.RunServices) || q.URL != "" && !r.may(access.Configure) {
 		return nil, errForbidden
 	}
@@ -94,7 +94,7 @@ func (r *request) admitDrill(q *api.DrillRequest) (*peer, error) {
 	return leader, nil
 }
 
-func (r *request) planDrill(q api.DrillRequest) (api.Drill, error) {
+func (r clusterAnswers) planDrill(q api.DrillRequest) (api.Drill, error) {
 	leader, err := r.admitDrill(&q)
 	if err != nil {
 		return api.Drill{}, err
@@ -103,7 +103,7 @@ func (r *request) planDrill(q api.DrillRequest) (api.Drill, error) {
 }
 
 // beginDrill does not wait for the task. It lets the drill fence no other node than the one that the user has named.
-func (r *request) beginDrill(in webapi.DrillStart) (out webapi.Outcome, err error) {
+func (r clusterAnswers) beginDrill(in webapi.DrillStart) (out webapi.Outcome, err error) {
 	q := in.DrillRequest
 	leader, err := r.admitDrill(&q)
 	if err != nil {
@@ -126,6 +126,6 @@ func (r *request) beginDrill(in webapi.DrillStart) (out webapi.Outcome, err erro
 	return out, err
 }
 
-func (r *request) getDrill(none) (webapi.DrillState, error) {
+func (r clusterAnswers) getDrill(none) (webapi.DrillState, error) {
 	return webapi.DrillState{Running: r.state.runningDrill() != nil, Drill: r.lastDrill()}, nil
 }

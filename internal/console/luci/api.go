@@ -48,11 +48,11 @@ func action[In any](id, pattern, summary string, pages ...string) operation {
 }
 
 // typed is an operation with a handler of its own.
-func typed[In, Out any](
-	id, pattern, summary string, run func(*request, In) (Out, error), pages ...string,
+func typed[H handler[H], In, Out any](
+	id, pattern, summary string, run func(H, In) (Out, error), pages ...string,
 ) operation {
 	return operation{id, pattern, summary, pages, reflect.TypeFor[In](), reflect.TypeFor[Out](),
-		func(r *request, in any) (any, error) { return run(r, *in.(*In)) }}
+		func(r *request, in any) (any, error) { return run(as[H](r), *in.(*In)) }}
 }
 
 // download is an operation whose page sends a file.
@@ -96,9 +96,9 @@ func (s *Server) withAPI(pages http.Handler) http.Handler {
 	handle := func(pattern string, o operation) {
 		to := o.page()
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, req *http.Request) {
-			call := &apiCall{tasks: map[string]<-chan task{}}
-			(&request{Request: req, w: w, s: s, status: http.StatusOK, api: call, connection: req.Context()}).
-				handleCall(o, to)
+			r := s.newRequest(w, req)
+			r.api = &apiCall{tasks: map[string]<-chan task{}}
+			apiRequest{r}.handleCall(o, to)
 		})
 	}
 	for _, o := range operations() {
@@ -114,7 +114,7 @@ func (s *Server) withAPI(pages http.Handler) http.Handler {
 	})
 }
 
-func (r *request) handleCall(o operation, to route) {
+func (r apiRequest) handleCall(o operation, to route) {
 	h := r.w.Header()
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -138,15 +138,15 @@ func (r *request) handleCall(o operation, to route) {
 }
 
 // dispatchCall is dispatch for the API.
-func (r *request) dispatchCall(o operation, to route) error {
-	if err := r.identifyByToken(); err != nil {
+func (r apiRequest) dispatchCall(o operation, to route) error {
+	if err := r.signIn().identifyByToken(); err != nil {
 		return err
 	}
 	if place, ok := r.Context().Value(placeKey{}).(*gate.Conn); ok {
 		place.Known(r.user.Name)
 	}
 	err := r.authorize(to.needs)
-	if err == nil && r.posted() && r.user.limit != "" && (r.c == nil || r.user.limit == "viewer") {
+	if err == nil && r.posted() && r.user.limit != "" && (r.scope.c == nil || r.user.limit == "viewer") {
 		err = errForbidden // These need no permission, but a limit is meant to keep a token from them.
 	}
 	if err != nil {
@@ -160,15 +160,15 @@ func (r *request) dispatchCall(o operation, to route) error {
 	}
 	r.Request = r.WithContext(client.WithUser(ctx, r.user.Name))
 	serve := to.serve
-	to.serve = func(r *request) error { return r.serveCall(o, to, serve) }
-	if err := inTurn(to).serve(r); err != nil || o.run != nil {
+	to.serve = func(*request) error { return r.serveCall(o, to, serve) }
+	if err := inTurn(to).serve(r.request); err != nil || o.run != nil {
 		return err
 	}
 	return r.awaitTasks()
 }
 
 // serveCall reads the input, and runs the operation. It has its turn, and the body has arrived.
-func (r *request) serveCall(o operation, to route, page func(*request) error) (err error) {
+func (r apiRequest) serveCall(o operation, to route, page func(*request) error) (err error) {
 	in := reflect.New(o.in)
 	if err := r.readInput(in); err != nil && to.pattern != "/" {
 		return r.noteRefusal(to, &webapi.Error{Kind: webapi.Invalid, Text: "read the request: " + err.Error()})
@@ -180,9 +180,9 @@ func (r *request) serveCall(o operation, to route, page func(*request) error) (e
 		return err
 	}
 	if o.run == nil {
-		return page(r)
+		return page(r.request)
 	}
-	answer, err := o.run(r, in.Interface())
+	answer, err := o.run(r.request, in.Interface())
 	if err == nil {
 		r.api.answer, err = r.withoutSecrets(answer)
 	}
@@ -197,7 +197,7 @@ func jsonName(f reflect.StructField) (name string, optional bool) {
 
 // readInput reads the body or the query into the struct that in points to. It refuses what it does not know: a
 // mistyped "check" must not apply a change.
-func (r *request) readInput(in reflect.Value) error {
+func (r apiRequest) readInput(in reflect.Value) error {
 	query := r.URL.Query()
 	if r.posted() {
 		body := json.NewDecoder(http.MaxBytesReader(r.w, r.Body, webapi.MaxBody))
@@ -269,7 +269,7 @@ func fillForm(to url.Values, in reflect.Value) {
 }
 
 // answerWith is show for the API. A page with a form is a question or a refusal; any other is a result.
-func (r *request) answerWith(p *page) error {
+func (r apiRequest) answerWith(p *page) error {
 	for _, n := range p.Notices {
 		r.notify(n.Level, "%s", n.Text)
 	}
@@ -308,7 +308,7 @@ func (r *request) answerWith(p *page) error {
 }
 
 // awaitTasks waits until the tasks of an action have ended, or actionLimit is over.
-func (r *request) awaitTasks() (err error) {
+func (r apiRequest) awaitTasks() (err error) {
 	out := webapi.Outcome{Notices: r.noticesSoFar()}
 	for id, end := range r.api.tasks {
 		select {
@@ -327,7 +327,7 @@ func (r *request) awaitTasks() (err error) {
 	return err
 }
 
-func (r *request) noticesSoFar() []webapi.Notice {
+func (r apiRequest) noticesSoFar() []webapi.Notice {
 	if r.login == nil {
 		return nil
 	}
@@ -372,7 +372,7 @@ func kindOf(err error) webapi.ErrorKind {
 }
 
 // describeFailure returns the body for r.failure, and sets the status.
-func (r *request) describeFailure() *webapi.Error {
+func (r apiRequest) describeFailure() *webapi.Error {
 	e, ok := errors.AsType[*webapi.Error](r.failure)
 	if !ok {
 		e = &webapi.Error{Kind: kindOf(r.failure), Text: r.failure.Error()}
@@ -393,7 +393,7 @@ var verbatimKeys = []string{
 }
 
 // withoutSecrets returns a copy of an answer in whose texts the secrets of the request's cluster are masked.
-func (r *request) withoutSecrets(answer any) (any, error) {
+func (r apiRequest) withoutSecrets(answer any) (any, error) {
 	text, err := json.Marshal(answer)
 	if err != nil {
 		return nil, err
@@ -403,8 +403,8 @@ func (r *request) withoutSecrets(answer any) (any, error) {
 		return nil, err
 	}
 	hide := func(text string) string { return text }
-	if r.state != nil {
-		hide = r.redact
+	if r.scope.state != nil {
+		hide = r.scope.redact
 	}
 	tidy(copied, hide)
 	return copied.Interface(), nil

@@ -24,7 +24,7 @@ const (
 )
 
 // pending returns the user's changes that wait for Apply.
-func (r *request) pending() []change { return r.c.pending(r.user.Name) }
+func (r *clusterScope) pending() []change { return r.c.pending(r.user.Name) }
 
 func (c *cluster) pending(user string) []change {
 	c.mu.Lock()
@@ -33,14 +33,14 @@ func (c *cluster) pending(user string) []change {
 }
 
 // draft is the configuration with the user's pending changes. Do not edit it.
-func (r *request) draft() *xmldoc.Document {
+func (r *clusterScope) draft() *xmldoc.Document {
 	doc, _ := replay(r.state.conf.Doc, r.pending())
 	return doc
 }
 
 // propose adds what submit does to the pending changes. It refuses values that the grammar
 // forbids. Contradictions wait for the review: the next form may resolve them.
-func (r *request) propose(draft *xmldoc.Document, submit func(*editor) (title string)) error {
+func (r *clusterScope) propose(draft *xmldoc.Document, submit func(*editor) (title string)) error {
 	e := &editor{doc: draft.Clone()}
 	title := submit(e)
 	if e.err != nil {
@@ -65,7 +65,7 @@ func (r *request) propose(draft *xmldoc.Document, submit func(*editor) (title st
 	return r.queue(change{Title: title, Commands: e.commands})
 }
 
-func (r *request) queue(c change) error {
+func (r *clusterScope) queue(c change) error {
 	if len(r.pending()) >= maxPending {
 		return errors.New("you have too many pending changes; apply or discard them first")
 	}
@@ -91,7 +91,7 @@ func titles(changes []change) string {
 	return strings.Join(out, "; ")
 }
 
-func (r *request) discard() error {
+func (r configPages) discard() error {
 	id := r.FormValue("change")
 	gone := slices.DeleteFunc(r.pending(), func(c change) bool { return id != "" && c.ID != id })
 	if len(gone) > 1 && !r.confirmed("") {
@@ -116,7 +116,7 @@ type proposal struct {
 	digest string
 }
 
-func (r *request) proposal(base *xmldoc.Document, changes []change) *proposal {
+func (r *clusterScope) proposal(base *xmldoc.Document, changes []change) *proposal {
 	doc, findings := replay(base, changes)
 	if !slices.Equal(nodeNames(base), nodeNames(doc)) {
 		findings = append(findings,
@@ -191,7 +191,7 @@ type review struct {
 func (v *review) refused() bool { return firstBad(slices.Concat(v.findings, v.verdict)) != nil }
 
 // review has the cluster plan the changes and run its preflight, as "haobox apply --check" does.
-func (r *request) review(changes []change) *review {
+func (r *clusterScope) review(changes []change) *review {
 	b, err := r.c.basis(r.Context())
 	if err != nil {
 		b.doc = r.state.conf.Doc
@@ -263,7 +263,7 @@ func (v *review) take(change api.Change, err error) {
 }
 
 // applying reports whether the cluster is working on changes of the user.
-func (r *request) applying() bool {
+func (r *clusterScope) applying() bool {
 	return slices.ContainsFunc(r.state.tasks, func(t task) bool {
 		return t.Error == "" && t.User == r.user.Name && t.Transaction != nil && t.Transaction.Changes != nil
 	})
@@ -271,7 +271,7 @@ func (r *request) applying() bool {
 
 const errApplying = refusal("the cluster is still applying your changes; wait for the result")
 
-func (r *request) reviewPage() error {
+func (r configPages) reviewPage() error {
 	p, changes := &page{Title: "Review and Apply", Tab: "review"}, r.pending()
 	switch {
 	case r.applying():
@@ -311,7 +311,7 @@ func (r *request) reviewPage() error {
 }
 
 // reviewButtons returns what the user can do after a review, in words and as buttons.
-func (r *request) reviewButtons(v *review) (lead string, all []button) {
+func (r configPages) reviewButtons(v *review) (lead string, all []button) {
 	reviewed := r.s.seal("review", v.digest)
 	lead = "These changes cannot be applied. Correct or discard what the checks have found."
 	all = []button{{Label: "Discard All", Post: r.url("discard")}}
@@ -326,7 +326,7 @@ func (r *request) reviewButtons(v *review) (lead string, all []button) {
 	return lead, all
 }
 
-func (r *request) apply() error {
+func (r configPages) apply() error {
 	force := r.FormValue("force") != ""
 	if force && !r.confirmed("") {
 		return r.confirm(&page{Title: "Force the change?", Tab: "review",
@@ -344,7 +344,7 @@ func (r *request) apply() error {
 	return r.redirect(r.url(""))
 }
 
-func (r *request) applyPending(force bool) error {
+func (r *clusterScope) applyPending(force bool) error {
 	if r.applying() {
 		return errApplying
 	}
@@ -376,7 +376,7 @@ func applyVerb(force bool) string {
 }
 
 // syncNodes applies the newest file that a node has. That also completes an activation which was cut off.
-func (r *request) syncNodes() error {
+func (r configPages) syncNodes() error {
 	b, err := r.c.basis(r.Context())
 	if err != nil {
 		return err

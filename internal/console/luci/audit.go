@@ -239,7 +239,7 @@ func (r *request) noteRefusal(to route, err error) error {
 }
 
 // countRefusals writes the counts of the refusals that were folded: those that are due, or all.
-func (s *Server) countRefusals(all bool) {
+func (s *site) countRefusals(all bool) {
 	for _, folder := range []*fold.Folder[auditEntry]{s.auditLog.users, s.auditLog.strangers} {
 		due, _ := folder.Due(s.now())
 		if all {
@@ -253,7 +253,7 @@ func (s *Server) countRefusals(all bool) {
 }
 
 // audit writes what has happened, and can no longer be refused.
-func (s *Server) audit(e auditEntry, result error) {
+func (s *site) audit(e auditEntry, result error) {
 	if result != nil {
 		e.Error = quoted(result.Error(), maxOutcome)
 	}
@@ -262,7 +262,7 @@ func (s *Server) audit(e auditEntry, result error) {
 }
 
 // command writes an action of the command line, does it, and writes the outcome.
-func (s *Server) command(action string, do func() (cluster string, err error)) error {
+func (s *site) command(action string, do func() (cluster string, err error)) error {
 	e := auditEntry{ID: newAuditID(), Step: beginStep, From: "command line", Action: action}
 	_, err := s.writeAudit(e)
 	if err != nil {
@@ -275,7 +275,7 @@ func (s *Server) command(action string, do func() (cluster string, err error)) e
 }
 
 // Record is command for an action that concerns no single cluster. It does nothing if it cannot write the audit log.
-func (s *Server) Record(action string, do func() error) error {
+func (s *site) Record(action string, do func() error) error {
 	return s.command(action, func() (string, error) { return "", do() })
 }
 
@@ -304,7 +304,7 @@ func (e auditEntry) row() []cell {
 	return []cell{{Text: timestamp(e.Time)}, {Text: e.User, Note: e.From}, {Text: e.Cluster}, action, result}
 }
 
-func (r *request) auditPage() error {
+func (r accountPages) auditPage() error {
 	r.s.countRefusals(true)
 	table := &card{Head: []string{"Time", "User", "Cluster", "Action", "Result"}}
 	p := &page{Title: "Audit Log", Sub: adminTabs("/audit"), Search: "Search the audit log", Cards: []*card{table},
@@ -327,7 +327,7 @@ func (r *request) auditPage() error {
 	return r.show(p)
 }
 
-func (r *request) auditDownload() error {
+func (r accountPages) auditDownload() error {
 	r.s.countRefusals(true)
 	r.w.Header().Set("Content-Type", "application/jsonl")
 	r.w.Header().Set("Content-Disposition", "attachment")

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"net/http/httptest"
 	"os"
 	"slices"
@@ -77,21 +76,21 @@ func (d *auditor) call(name string, to route, method, address, form string) *htt
 	if name != "" {
 		u := must(d.user(name))
 		u.origin = &origin{by: byLuci}
-		(&request{Request: req, w: w, s: d.Server}).beginLogin(u)
+		d.newRequest(w, req).signIn().beginLogin(u)
 		req.AddCookie(w.Result().Cookies()[0])
 		w = httptest.NewRecorder()
 	}
 	if rest, in := strings.CutPrefix(req.URL.Path, "/cluster/"); in {
 		req.SetPathValue("cluster", strings.Split(rest, "/")[0])
 	}
-	(&request{Request: req, w: w, s: d.Server, status: http.StatusOK}).handle(to)
+	d.newRequest(w, req).handle(to)
 	return w
 }
 
 func (d *auditor) file() string { text, _ := d.disk.ReadFile(d.auditFile()); return string(text) }
 
 func (d *auditor) page(query string) string {
-	return d.call(root, route{"GET /admin/audit", access.Administer, (*request).auditPage}, "GET",
+	return d.call(root, route{"GET /admin/audit", access.Administer, servedBy(accountPages.auditPage)}, "GET",
 		"/admin/audit?"+query,
 		"").Body.String()
 }
@@ -160,7 +159,7 @@ func TestAudit_FullDisk(t *testing.T) {
 	}
 	login := func(r *request) error {
 		r.action = "Log in"
-		r.beginLogin(&user{Name: root, origin: &origin{}})
+		r.signIn().beginLogin(&user{Name: root, origin: &origin{}})
 		return nil
 	}
 	d.call("", route{"/login", access.Public, login}, "POST", "/", "")

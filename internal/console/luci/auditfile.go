@@ -35,11 +35,11 @@ const (
 	auditStamp = ".20060102-150405.000"
 )
 
-func (s *Server) auditFile() string { return path.Join(s.Dir, auditName) }
+func (s *site) auditFile() string { return path.Join(s.Dir, auditName) }
 
 // writeAudit sends an entry to the system's log, and appends it to the file. It returns
 // the bytes that the file has grown by.
-func (s *Server) writeAudit(e auditEntry) (int, error) {
+func (s *site) writeAudit(e auditEntry) (int, error) {
 	e.Time = s.now()
 	var line bytes.Buffer
 	encoder := json.NewEncoder(&line)
@@ -55,7 +55,7 @@ func (s *Server) writeAudit(e auditEntry) (int, error) {
 }
 
 // toJournal logs a line with fields to search by. A long one comes in parts.
-func (s *Server) toJournal(e auditEntry, line string) {
+func (s *site) toJournal(e auditEntry, line string) {
 	log := s.Env.Log.With(platform.FieldsKey, true)
 	for field := range slices.Chunk(
 		[]string{"id", e.ID, "step", e.Step, "user", e.User, "from", e.From, "cluster", e.Cluster,
@@ -74,7 +74,7 @@ func (s *Server) toJournal(e auditEntry, line string) {
 	}
 }
 
-func (s *Server) appendAudit(line []byte, sync bool) (n int, err error) {
+func (s *site) appendAudit(line []byte, sync bool) (n int, err error) {
 	s.auditLog.file.Lock()
 	defer s.auditLog.file.Unlock()
 	name := s.auditFile()
@@ -108,7 +108,7 @@ func (s *Server) appendAudit(line []byte, sync bool) (n int, err error) {
 }
 
 // syncFolder makes the name of a new file last.
-func (s *Server) syncFolder() error {
+func (s *site) syncFolder() error {
 	dir, err := s.Env.FS.Open(s.Dir)
 	if err != nil {
 		return err
@@ -117,7 +117,7 @@ func (s *Server) syncFolder() error {
 }
 
 // rotateAudit gives the file a name of its own, and deletes those that are too old.
-func (s *Server) rotateAudit() error {
+func (s *site) rotateAudit() error {
 	old, err := s.oldAudits()
 	if err != nil {
 		return err
@@ -136,7 +136,7 @@ func (s *Server) rotateAudit() error {
 }
 
 // oldAudits returns the files that rotateAudit has named, oldest first.
-func (s *Server) oldAudits() (names []string, err error) {
+func (s *site) oldAudits() (names []string, err error) {
 	files, err := s.Env.FS.ReadDir(s.Dir)
 	for _, f := range files {
 		if _, err := time.Parse(auditName+auditStamp, f.Name()); err == nil {
@@ -148,7 +148,7 @@ func (s *Server) oldAudits() (names []string, err error) {
 
 // eachAudit passes the files of the audit log to read, one after the other, until that
 // returns an error. io.EOF only ends it.
-func (s *Server) eachAudit(newestFirst bool, read func(io.Reader) error) error {
+func (s *site) eachAudit(newestFirst bool, read func(io.Reader) error) error {
 	s.auditLog.file.Lock() // a rotation between these two would hide a file
 	names, listErr := s.oldAudits()
 	current, err := s.Env.FS.Open(s.auditFile())
@@ -187,7 +187,7 @@ func (s *Server) eachAudit(newestFirst bool, read func(io.Reader) error) error {
 }
 
 // copyAudit writes all files, oldest first.
-func (s *Server) copyAudit(to io.Writer) error {
+func (s *site) copyAudit(to io.Writer) error {
 	return s.eachAudit(false, func(f io.Reader) error {
 		_, err := io.Copy(to, f)
 		return err
@@ -196,7 +196,7 @@ func (s *Server) copyAudit(to io.Writer) error {
 
 // searchAudit calls found with each action that contains the words, newest first, until
 // that returns false. It joins the lines of an action, and holds one file in memory.
-func (s *Server) searchAudit(ctx context.Context, words string, found func(auditEntry) (more bool)) error {
+func (s *site) searchAudit(ctx context.Context, words string, found func(auditEntry) (more bool)) error {
 	later := joiner{}
 	return s.eachAudit(true, func(f io.Reader) error {
 		text, err := io.ReadAll(f)

@@ -16,7 +16,7 @@ func (r *request) authorize(needs access.Permission) error {
 		if c == nil || !r.may(access.View) {
 			return errNotFound
 		}
-		r.c, r.state = c, c.snapshot()
+		r.scope.c, r.scope.state = c, c.snapshot()
 	}
 	if !r.may(needs) {
 		return errForbidden
@@ -28,14 +28,14 @@ func (r *request) authorize(needs access.Permission) error {
 func (r *request) may(p access.Permission) bool { return r.user.may(p, r.PathValue("cluster")) }
 
 // onlyViews reports whether the request's user can change nothing in the cluster.
-func (r *request) onlyViews() bool {
+func (r *clusterScope) onlyViews() bool {
 	return !slices.ContainsFunc([]access.Permission{
 		access.RunSomeService, access.RunNodes, access.Configure, access.ChangeNodes, access.RemoveCluster,
 	}, r.may)
 }
 
 // mayRunService reports whether the request's user may start, stop and move a service group.
-func (r *request) mayRunService(name string) bool {
+func (r *clusterScope) mayRunService(name string) bool {
 	return r.may(access.RunServices) || r.may(access.RunService(name)) ||
 		r.state != nil && r.may(access.RunService(groupOf(r.state.conf, name)))
 }

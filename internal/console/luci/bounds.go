@@ -242,21 +242,21 @@ func inTurn(to route) route {
 		least = admissionPlaces/2 + 1 // old files may be larger than the present one
 	}
 	to.serve = func(r *request) error {
-		c := r.c
+		c := r.scope.c
 		if c == nil {
 			return serve(r)
 		}
 		d := c.reading
-		if r.onlyViews() {
+		if r.scope.onlyViews() {
 			d, r.Request = c.viewing, r.WithContext(client.AsViewer(r.Context()))
 		} else if r.posted() {
 			d = c.posting
 		}
-		r.state = nil // who waits keeps no old file in memory
-		leave, err := r.awaitTurn(d, gathers, least)
-		r.leaveTurn = sync.OnceFunc(leave)
-		defer r.leaveTurn()
-		r.state = c.snapshot()
+		r.scope.state = nil // who waits keeps no old file in memory
+		leave, err := r.scope.awaitTurn(d, gathers, least)
+		r.scope.leaveTurn = sync.OnceFunc(leave)
+		defer r.scope.leaveTurn()
+		r.scope.state = c.snapshot()
 		if err != nil {
 			return err
 		}
@@ -266,7 +266,7 @@ func inTurn(to route) route {
 }
 
 // awaitTurn receives the body, and then takes places. Call leave also after an error.
-func (r *request) awaitTurn(d admission, gathers bool, least int) (leave func(), err error) {
+func (r *clusterScope) awaitTurn(d admission, gathers bool, least int) (leave func(), err error) {
 	ctx, cancel := context.WithTimeout(r.Context(), admissionLimit)
 	defer cancel()
 	release, err := r.receiveBody(ctx)
@@ -293,7 +293,7 @@ func (r *request) awaitTurn(d admission, gathers bool, least int) (leave func(),
 
 // receiveBody reads the body of a POST into memory. Only who may configure can send more than maxBody. Call release
 // also after an error. If a read fails, the handler gets that error when it reads again.
-func (r *request) receiveBody(ctx context.Context) (release func(), err error) {
+func (r *clusterScope) receiveBody(ctx context.Context) (release func(), err error) {
 	release = func() {}
 	if !r.posted() {
 		return release, nil

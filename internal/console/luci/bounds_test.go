@@ -226,7 +226,9 @@ func TestInTurn(t *testing.T) {
 				if slowBody {
 					req.Body = slow
 				}
-				go to.serve(&request{Request: req, c: c, user: &user{Role: role}})
+				r := (*Server)(nil).newRequest(nil, req)
+				r.scope.c, r.user = c, &user{Role: role}
+				go to.serve(r)
 				synctest.Wait()
 				return int(running.Load())
 			}

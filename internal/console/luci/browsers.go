@@ -30,7 +30,7 @@ const (
 
 // loadBrowserKey returns the key that signs tokens, and makes it if needed. If the disk
 // fails, the key that comes with the error still serves this process.
-func (s *Server) loadBrowserKey() (key string, err error) {
+func (s *accountStore) loadBrowserKey() (key string, err error) {
 	err = s.load("keys", "browsers", &key)
 	if err == nil && key != "" {
 		return key, nil
@@ -42,7 +42,7 @@ func (s *Server) loadBrowserKey() (key string, err error) {
 	return key, err
 }
 
-func (s *Server) sign(name, text string) string {
+func (s *accountStore) sign(name, text string) string {
 	key, _ := s.browserKey() // Serve has logged the error
 	mac := hmac.New(sha256.New, []byte(key))
 	fmt.Fprintf(mac, "%q %s", canonicalName(name), text)
@@ -58,7 +58,7 @@ func browserCookie(name string) string {
 	return fmt.Sprintf("__Host-browser-%x", sum[:4])
 }
 
-func (s *Server) passwordKind(name string) string {
+func (s *accountStore) passwordKind(name string) string {
 	salt := ""
 	if u, err := s.user(name); err == nil {
 		salt = u.Salt
@@ -66,14 +66,14 @@ func (s *Server) passwordKind(name string) string {
 	return s.sign(name, "salt "+salt)
 }
 
-func (s *Server) browserToken(name, kind string, life time.Duration) string {
+func (s *accountStore) browserToken(name, kind string, life time.Duration) string {
 	text := fmt.Sprint(rand.Text(), ".", s.now().Add(life).Unix(), ".", kind)
 	return text + "." + s.sign(name, text)
 }
 
 // knownBrowser returns the Client and Group of a gate.Attempt, or nothing for a bad token.
 // Browsers from before a new password are a group of their own: one may be a thief's.
-func (s *Server) knownBrowser(name, token string) (client, group string) {
+func (s *accountStore) knownBrowser(name, token string) (client, group string) {
 	part := strings.SplitN(token, ".", 4)
 	if len(part) != 4 || !hmac.Equal([]byte(part[3]), []byte(s.sign(name, strings.Join(part[:3], ".")))) {
 		return "", ""
@@ -89,20 +89,20 @@ func (s *Server) knownBrowser(name, token string) (client, group string) {
 	return part[0], "former"
 }
 
-func (r *request) setBrowserCookie(name, token string) {
+func (r signIn) setBrowserCookie(name, token string) {
 	http.SetCookie(r.w,
 		&http.Cookie{Name: browserCookie(name), Value: token, MaxAge: int(browserTokenLifetime.Seconds()),
 			Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
 }
 
 // rememberBrowser follows a login with the right password for name.
-func (r *request) rememberBrowser(name string) {
+func (r signIn) rememberBrowser(name string) {
 	r.setBrowserCookie(name, r.s.browserToken(name, r.s.passwordKind(name), browserTokenLifetime))
 }
 
 // Unlock returns the path of a link that makes a new browser a known one for a user, for
 // UnlockLifetime. The user still needs the password. The server need not be this process.
-func (s *Server) Unlock(name string) (link string, err error) {
+func (s *accountStore) Unlock(name string) (link string, err error) {
 	if err := checkName("user", name); err != nil {
 		return "", err
 	}
@@ -117,7 +117,7 @@ func (s *Server) Unlock(name string) (link string, err error) {
 }
 
 // unlockPage takes no other kind of token, or a link could replace a good one with one that is used up.
-func (r *request) unlockPage() error {
+func (r signIn) unlockPage() error {
 	name, token := r.FormValue("user"), r.FormValue("token")
 	if _, group := r.s.knownBrowser(name, token); !strings.HasPrefix(group, unlocked) {
 		r.status = http.StatusForbidden

@@ -29,7 +29,7 @@ type Node struct {
 
 func (n Node) address() string { return net.JoinHostPort(n.Host, strconv.Itoa(n.Port)) }
 
-func (s *Server) client(n Node, cluster string) *client.Client {
+func (s *fleet) client(n Node, cluster string) *client.Client {
 	return &client.Client{
 		Address: n.address(), Certificate: s.Certificate, Fingerprint: n.Fingerprint, Cluster: cluster, Dial: s.Dial,
 		Clock: s.Env.Clock,
@@ -62,7 +62,7 @@ type peer struct {
 
 // cluster is a cluster that luci watches.
 type cluster struct {
-	s       *Server
+	s       *fleet
 	name    string
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -106,15 +106,15 @@ const (
 	rulesLifetime = 5 * time.Minute
 )
 
-func (s *Server) cluster(name string) *cluster {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *fleet) cluster(name string) *cluster {
+	s.clustersMu.Lock()
+	defer s.clustersMu.Unlock()
 	return s.clusters[name]
 }
 
-func (s *Server) allClusters() (all []*cluster) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *fleet) allClusters() (all []*cluster) {
+	s.clustersMu.Lock()
+	defer s.clustersMu.Unlock()
 	for _, c := range s.clusters {
 		all = append(all, c)
 	}
@@ -122,7 +122,7 @@ func (s *Server) allClusters() (all []*cluster) {
 }
 
 // scan opens the clusters whose files are new.
-func (s *Server) scan() {
+func (s *fleet) scan() {
 	s.enrolling.Lock()
 	defer s.enrolling.Unlock()
 	for _, name := range s.stored("clusters") {
@@ -134,7 +134,7 @@ func (s *Server) scan() {
 
 // open reads a cluster's file and watches its nodes. If the file is damaged, the
 // cluster shows up without nodes, so that somebody notices.
-func (s *Server) open(name string) *cluster {
+func (s *fleet) open(name string) *cluster {
 	c := &cluster{s: s, name: name, fetching: make(slots, 1), uploading: make(slots, maxUploads),
 		viewing: newAdmission(), reading: newAdmission(), posting: newAdmission(), allowance: client.NewAllowance(),
 		record: record{Name: name, Pending: map[string][]change{}}}
@@ -151,8 +151,8 @@ func (s *Server) open(name string) *cluster {
 		})
 		s.workers.Go(c.maintainConfig)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.clustersMu.Lock()
+	defer s.clustersMu.Unlock()
 	s.clusters[name] = c
 	return c
 }
@@ -287,7 +287,7 @@ func (c *cluster) setConfig(doc *xmldoc.Document, key string) {
 }
 
 // rules returns the resource types of the cluster's nodes, or else luci's own.
-func (r *request) rules() resource.Rules {
+func (r *clusterScope) rules() resource.Rules {
 	c := r.c
 	c.mu.Lock()
 	rules, fresh := c.rules, r.s.now().Sub(c.rulesReadAt) < rulesLifetime
@@ -308,7 +308,9 @@ func (r *request) rules() resource.Rules {
 }
 
 // ask puts a question to a node, unless it is known to be silent. p may be nil.
-func ask[T any](r *request, p *peer, question func(*client.Client, context.Context) (T, error)) (answer T, err error) {
+func ask[T any](
+	r interface{ Context() context.Context }, p *peer, question func(*client.Client, context.Context) (T, error),
+) (answer T, err error) {
 	if err := p.reachable(); err != nil {
 		return answer, err
 	}

@@ -14,14 +14,14 @@ import (
 )
 
 // configureTab is where the tab Configure leads. Who may not edit can read the file.
-func (r *request) configureTab() string {
+func (r clusterPage) configureTab() string {
 	if r.may(access.Configure) {
 		return "configure/general"
 	}
 	return "versions"
 }
 
-func (r *request) configureTabs(current string) []button {
+func (r clusterPage) configureTabs(current string) []button {
 	forms := tabs(r.url(""), current,
 		[]option{{"configure/general", "General"}, {"configure/fence", "Fence Daemon"},
 			{"configure/network", "Network"}, {"configure/ring", "Redundant Ring"}, {"configure/qdisk", "QDisk"},
@@ -30,7 +30,7 @@ func (r *request) configureTabs(current string) []button {
 		tabs(r.url(""), current, []option{{"alerts", "Alerts"}, {"versions", "History"}})...)
 }
 
-func (r *request) configurePage() error {
+func (r configPages) configurePage() error {
 	doc, name := r.draft(), r.PathValue("name")
 	build := map[string]func(root *xmldoc.Element) *dialog{"general": generalDialog, "fence": fenceDaemonDialog,
 		"network": networkDialog,
@@ -175,7 +175,7 @@ func ringDialog(root *xmldoc.Element) *dialog {
 const maxHeuristics = 10
 
 // heuristicRows has a row for each heuristic, and empty ones for new heuristics.
-func (r *request) heuristicRows(disk *xmldoc.Element) (rows []*section) {
+func (r configPages) heuristicRows(disk *xmldoc.Element) (rows []*section) {
 	add := func(prefix string, e *xmldoc.Element) {
 		row := bind(fmt.Sprint("Heuristic ", len(rows)+1), prefix, e, field{Attr: "program", Label: "Path to Program"},
 			field{Attr: "interval", Label: "Interval", Kind: number},
@@ -216,7 +216,7 @@ func (e *editor) setHeuristics(rows []*section) {
 }
 
 // qdiskDialog is figure 35 of the manual.
-func (r *request) qdiskDialog(root *xmldoc.Element) *dialog {
+func (r configPages) qdiskDialog(root *xmldoc.Element) *dialog {
 	exists := root.Child("quorumd") != nil
 	use := &section{
 		Fields: []field{
@@ -272,7 +272,7 @@ func loggers() []option {
 	return all
 }
 
-func (r *request) loggingDialog(root *xmldoc.Element) *dialog {
+func (r configPages) loggingDialog(root *xmldoc.Element) *dialog {
 	const priorities = "emerg alert crit err warning notice info debug"
 	at, who := element(root, "logging"), cmp.Or(labelOf(loggers(), r.chosen()), loggers()[0].Label)
 	daemon, subsystem, _ := strings.Cut(who, ":")

@@ -12,7 +12,7 @@ import (
 // doctorLimit bounds the checks on a node. They include the fence devices.
 const doctorLimit = time.Minute
 
-func (r *request) doctorPage() error {
+func (r overviewPages) doctorPage() error {
 	ctx, cancel := context.WithTimeout(r.Context(), doctorLimit)
 	defer cancel()
 	peers := r.state.peers

@@ -6,7 +6,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-func (r *request) domainsPage() error {
+func (r servicePages) domainsPage() error {
 	root := r.draft().Root
 	table := &card{Head: []string{"Name", "Members", "Prioritized", "Restricted", "No Failback", "Used By", ""}}
 	users := usage(root)
@@ -31,7 +31,7 @@ func (r *request) domainsPage() error {
 }
 
 // domainDialog is figure 25 of the manual.
-func (r *request) domainDialog(root, domain *xmldoc.Element) (*dialog, error) {
+func (r servicePages) domainDialog(root, domain *xmldoc.Element) (*dialog, error) {
 	isNew := domain == root
 	if isNew {
 		domain = xmldoc.NewElement("failoverdomain")

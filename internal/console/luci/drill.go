@@ -47,7 +47,7 @@ func (c *cluster) drillNote(t task) string {
 }
 
 // drillButton leads to the form for a drill, which needs the permissions for nodes and for services.
-func (r *request) drillButton(label string, query ...string) []button {
+func (r clusterPage) drillButton(label string, query ...string) []button {
 	if !r.may(access.RunServices) || r.state.runningDrill() != nil {
 		return nil
 	}
@@ -55,7 +55,7 @@ func (r *request) drillButton(label string, query ...string) []button {
 }
 
 // lastDrill returns the newest drill that this luci has started, or nil if its node does not have it any longer.
-func (r *request) lastDrill() *api.Drill {
+func (r *clusterScope) lastDrill() *api.Drill {
 	r.c.mu.Lock()
 	leader := r.c.record.DrillLeader
 	r.c.mu.Unlock()
@@ -63,7 +63,7 @@ func (r *request) lastDrill() *api.Drill {
 	return d
 }
 
-func (r *request) drillsPage() error {
+func (r maintenancePages) drillsPage() error {
 	p := &page{Title: "Drills", Live: true, Buttons: r.drillButton("Run a Drill"),
 		Lead: "A drill moves a service, kills it and has its node fenced, while a client asks it. That proves that " +
 			"this cluster recovers, and shows how long it takes."}
@@ -96,7 +96,7 @@ func (r *request) drillsPage() error {
 	return r.show(p)
 }
 
-func (r *request) drillCard(d *api.Drill) *card {
+func (r maintenancePages) drillCard(d *api.Drill) *card {
 	c := &card{Title: "Last Drill: " + d.Service, Notices: []notice{{good, "It has passed."}}}
 	switch {
 	case !d.Done:
@@ -111,7 +111,7 @@ func (r *request) drillCard(d *api.Drill) *card {
 }
 
 // drillSection takes its first values from the address.
-func (r *request) drillSection() *section {
+func (r maintenancePages) drillSection() *section {
 	query := r.URL.Query()
 	service := field{Name: "service", Label: "Service Group", Required: true, Value: query.Get("service"),
 		Options: []option{{"", "-- Select a Service Group --"}}}
@@ -140,7 +140,7 @@ func (r *request) drillSection() *section {
 }
 
 // drillRequest reads a drillSection. With all steps, the drill leaves out one that does not fit the service.
-func (r *request) drillRequest(s *section) (api.DrillRequest, error) {
+func (r maintenancePages) drillRequest(s *section) (api.DrillRequest, error) {
 	q := api.DrillRequest{
 		Service: s.get("service").Value, Node: s.get("node").Value, URL: s.get("url").Value, By: r.requester(),
 	}
@@ -161,7 +161,7 @@ func (r *request) drillRequest(s *section) (api.DrillRequest, error) {
 }
 
 // drillLeader returns a member that is not the victim. A leader is never fenced, so luci's own machine comes first.
-func (r *request) drillLeader(victim string) *peer {
+func (r *clusterScope) drillLeader(victim string) *peer {
 	short := func(name string) string { name, _, _ = strings.Cut(strings.ToLower(name), "."); return name }
 	if host, err := r.s.Env.Hostname(); err == nil {
 		for _, p := range r.state.peers {
@@ -175,7 +175,7 @@ func (r *request) drillLeader(victim string) *peer {
 }
 
 // drillPage shows the form, then the plan that a node has made of it, and starts the drill when that is confirmed.
-func (r *request) drillPage() error {
+func (r maintenancePages) drillPage() error {
 	if !r.may(access.RunServices) {
 		return errForbidden
 	}
@@ -211,7 +211,7 @@ func (r *request) drillPage() error {
 }
 
 // confirmDrill puts the victim into the form, so the drill fences no other node than the one that the user has typed.
-func (r *request) confirmDrill(plan api.Drill) error {
+func (r maintenancePages) confirmDrill(plan api.Drill) error {
 	r.PostForm.Set("node", plan.Victim)
 	steps := &card{Title: "What Will Happen"}
 	for _, text := range plan.Plan {
@@ -225,7 +225,7 @@ func (r *request) confirmDrill(plan api.Drill) error {
 		Form: &form{Intro: intro, Button: "Run the Drill", Back: r.url("drills")}}, plan.Victim)
 }
 
-func (r *request) startDrill(leader *peer, q api.DrillRequest) error {
+func (r clusterPage) startDrill(leader *peer, q api.DrillRequest) error {
 	if t := r.state.runningDrill(); t != nil {
 		return fmt.Errorf("%s has started a drill that is still under way; wait for its end", t.User)
 	}
@@ -247,7 +247,7 @@ func (r *request) startDrill(leader *peer, q api.DrillRequest) error {
 	return r.c.store(func(rec *record) { rec.DrillLeader = leader.Name })
 }
 
-func (r *request) stopDrill() error {
+func (r maintenancePages) stopDrill() error {
 	t := r.state.runningDrill()
 	if t == nil {
 		return errors.New("no drill that luci has started is under way")
@@ -256,7 +256,7 @@ func (r *request) stopDrill() error {
 		"The drill ends its step, and puts the service back.", client.StopDrill())
 }
 
-func (r *request) forgetDrills() error {
+func (r maintenancePages) forgetDrills() error {
 	name := r.FormValue("name")
 	if findService(r.state.conf.Doc, name) == nil {
 		return fmt.Errorf("the cluster has no service group %.80q", name)

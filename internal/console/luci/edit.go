@@ -35,7 +35,7 @@ func updateDialog(e *xmldoc.Element, sections ...*section) *dialog {
 }
 
 // chooser asks for the parameter "type", and comes back to the same address.
-func (r *request) chooser(title, label, prompt string, options []option) *dialog {
+func (r clusterPage) chooser(title, label, prompt string, options []option) *dialog {
 	d := newDialog(title, nil,
 		&section{
 			Fields: []field{
@@ -48,7 +48,7 @@ func (r *request) chooser(title, label, prompt string, options []option) *dialog
 }
 
 // chosen is the answer to chooser.
-func (r *request) chosen() string { return r.URL.Query().Get("type") }
+func (r clusterPage) chosen() string { return r.URL.Query().Get("type") }
 
 // roleOf says what an element is to the forms: its name, or "resource".
 func roleOf(e *xmldoc.Element) string {
@@ -66,35 +66,42 @@ type dialogKind struct {
 	make            func(r *request, root, at *xmldoc.Element) (*dialog, error)
 }
 
+// dialogBy makes a method of a handler the make of a dialogKind.
+func dialogBy[H handler[H]](
+	method func(h H, root, at *xmldoc.Element) (*dialog, error),
+) func(r *request, root, at *xmldoc.Element) (*dialog, error) {
+	return func(r *request, root, at *xmldoc.Element) (*dialog, error) { return method(as[H](r), root, at) }
+}
+
 func dialogKinds() []dialogKind {
 	return []dialogKind{
-		{"node", "clusternode", "nodes", (*request).nodeDialog},
-		{"attribute", "clusternode", "nodes", (*request).attributeDialog},
-		{"attribute", "attribute", "nodes", (*request).attributeDialog},
-		{"method", "clusternode", "nodes", (*request).addMethodDialog},
-		{"instance", "method", "nodes", (*request).addInstanceDialog},
-		{"instance", "clusternode", "nodes", (*request).addInstanceDialog},
-		{"instance", "device", "nodes", (*request).instanceDialog},
-		{"fence", "cluster", "fences", (*request).addDeviceDialog},
-		{"fence", "fencedevice", "fences", (*request).deviceDialog},
-		{"domain", "cluster", "failovers", (*request).domainDialog},
-		{"domain", "failoverdomain", "failovers", (*request).domainDialog},
-		{"resource", "cluster", "resources", (*request).addResourceDialog},
-		{"resource", "resource", "resources", (*request).resourceDialog},
-		{"child", "service", "services", (*request).addResourceDialog},
-		{"child", "resource", "services", (*request).addResourceDialog},
-		{"service", "cluster", "services", (*request).addServiceDialog},
-		{"database", "cluster", "services", (*request).addDatabaseDialog},
-		{"service", "service", "services", (*request).serviceDialog},
-		{"service", "vm", "services", (*request).serviceDialog},
-		{"alert", "cluster", "alerts", (*request).addAlertDialog},
-		{"alert", "alert", "alerts", (*request).alertDialog},
+		{"node", "clusternode", "nodes", dialogBy(nodePages.nodeDialog)},
+		{"attribute", "clusternode", "nodes", dialogBy(nodePages.attributeDialog)},
+		{"attribute", "attribute", "nodes", dialogBy(nodePages.attributeDialog)},
+		{"method", "clusternode", "nodes", dialogBy(nodePages.addMethodDialog)},
+		{"instance", "method", "nodes", dialogBy(nodePages.addInstanceDialog)},
+		{"instance", "clusternode", "nodes", dialogBy(nodePages.addInstanceDialog)},
+		{"instance", "device", "nodes", dialogBy(nodePages.instanceDialog)},
+		{"fence", "cluster", "fences", dialogBy(nodePages.addDeviceDialog)},
+		{"fence", "fencedevice", "fences", dialogBy(nodePages.deviceDialog)},
+		{"domain", "cluster", "failovers", dialogBy(servicePages.domainDialog)},
+		{"domain", "failoverdomain", "failovers", dialogBy(servicePages.domainDialog)},
+		{"resource", "cluster", "resources", dialogBy(servicePages.addResourceDialog)},
+		{"resource", "resource", "resources", dialogBy(servicePages.resourceDialog)},
+		{"child", "service", "services", dialogBy(servicePages.addResourceDialog)},
+		{"child", "resource", "services", dialogBy(servicePages.addResourceDialog)},
+		{"service", "cluster", "services", dialogBy(servicePages.addServiceDialog)},
+		{"database", "cluster", "services", dialogBy(servicePages.addDatabaseDialog)},
+		{"service", "service", "services", dialogBy(servicePages.serviceDialog)},
+		{"service", "vm", "services", dialogBy(servicePages.serviceDialog)},
+		{"alert", "cluster", "alerts", dialogBy(configPages.addAlertDialog)},
+		{"alert", "alert", "alerts", dialogBy(configPages.alertDialog)},
 	}
 }
 
 // target finds the element of the parameter "at". Only places that placeOf makes are
 // valid: others could ask for a password, one guess at a time.
-func (r *request) target(doc *xmldoc.Document) (*xmldoc.Element, error) {
+func (r clusterPage) target(doc *xmldoc.Document) (*xmldoc.Element, error) {
 	at := cmp.Or(r.URL.Query().Get("at"), "/cluster")
 	if e, err := config.Find(doc, at); err == nil && placeOf(e) == at {
 		return e, nil
@@ -103,7 +110,7 @@ func (r *request) target(doc *xmldoc.Document) (*xmldoc.Element, error) {
 }
 
 // home returns the tab and the page that show an element. The root has none.
-func (r *request) home(e *xmldoc.Element) (tab, href string) {
+func (r clusterPage) home(e *xmldoc.Element) (tab, href string) {
 	for ; e != nil; e = e.Parent {
 		switch roleOf(e) {
 		case "clusternode":
@@ -119,7 +126,7 @@ func (r *request) home(e *xmldoc.Element) (tab, href string) {
 	return "", ""
 }
 
-func (r *request) editPage() error {
+func (r configPages) editPage() error {
 	doc := r.draft()
 	at, err := r.target(doc)
 	if err != nil {
@@ -129,7 +136,7 @@ func (r *request) editPage() error {
 		if kind.name != r.PathValue("name") || kind.role != roleOf(at) {
 			continue
 		}
-		d, err := kind.make(r, doc.Root, at)
+		d, err := kind.make(r.request, doc.Root, at)
 		if err != nil {
 			return err
 		}
@@ -144,7 +151,7 @@ func (r *request) editPage() error {
 	return errNotFound
 }
 
-func (r *request) serveDialog(p *page, doc *xmldoc.Document, d *dialog) error {
+func (r clusterPage) serveDialog(p *page, doc *xmldoc.Document, d *dialog) error {
 	p.Title, p.Form = d.title, &d.form
 	if d.submit == nil || r.PostForm.Has("more") {
 		r.read(p.Form)
@@ -157,25 +164,25 @@ func (r *request) serveDialog(p *page, doc *xmldoc.Document, d *dialog) error {
 }
 
 // addButton opens a dialog for something new.
-func (r *request) addButton(dialog string) []button {
+func (r clusterPage) addButton(dialog string) []button {
 	return r.ifPermitted(access.Configure, button{Label: "Add", Style: "primary", Href: r.url("edit/" + dialog)})
 }
 
-func (r *request) dialogButton(label, dialog string, e *xmldoc.Element) button {
+func (r clusterPage) dialogButton(label, dialog string, e *xmldoc.Element) button {
 	return button{Label: label, Of: nameOf(e), Href: r.url("edit/"+dialog, "at", placeOf(e))}
 }
 
-func (r *request) deleteButton(label string, e *xmldoc.Element) button {
+func (r clusterPage) deleteButton(label string, e *xmldoc.Element) button {
 	return button{Label: label, Of: nameOf(e), Style: "danger", Post: r.url("delete", "at", placeOf(e))}
 }
 
 // rowButtons are Edit and Delete.
-func (r *request) rowButtons(dialog string, e *xmldoc.Element) []button {
+func (r clusterPage) rowButtons(dialog string, e *xmldoc.Element) []button {
 	return r.ifPermitted(access.Configure, r.dialogButton("Edit", dialog, e), r.deleteButton("Delete", e))
 }
 
 // branchButtons adds Up, Down and Remove to the buttons of an element in a tree.
-func (r *request) branchButtons(e *xmldoc.Element, buttons ...button) []button {
+func (r clusterPage) branchButtons(e *xmldoc.Element, buttons ...button) []button {
 	siblings := e.Parent.Elements()
 	for i, way := range []string{"up", "down"} {
 		if siblings[i*(len(siblings)-1)] != e {
@@ -187,7 +194,7 @@ func (r *request) branchButtons(e *xmldoc.Element, buttons ...button) []button {
 }
 
 // editElement proposes a change that needs no form. The review is its confirmation.
-func (r *request) editElement(edit func(*editor, *xmldoc.Element) string) error {
+func (r configPages) editElement(edit func(*editor, *xmldoc.Element) string) error {
 	doc := r.draft()
 	at, err := r.target(doc)
 	if err != nil {
@@ -204,14 +211,14 @@ func (r *request) editElement(edit func(*editor, *xmldoc.Element) string) error 
 	return r.redirect(back)
 }
 
-func (r *request) moveElement() error {
+func (r configPages) moveElement() error {
 	return r.editElement(func(e *editor, at *xmldoc.Element) string {
 		e.ccs("expmove", placeOf(at), r.FormValue("way"))
 		return "Move " + describe(at) + " " + r.FormValue("way")
 	})
 }
 
-func (r *request) deleteElement() error {
+func (r configPages) deleteElement() error {
 	return r.editElement(func(e *editor, at *xmldoc.Element) string {
 		users := usage(e.doc.Root)[describe(at)]
 		if len(users) > 0 && (at.Name == "failoverdomain" || at.Parent.Name == "resources") {

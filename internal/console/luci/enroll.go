@@ -40,7 +40,7 @@ func forEach(all []*candidate, f func(*candidate) error) error {
 }
 
 // greet reads the certificates. It sends nothing.
-func (s *Server) greet(ctx context.Context, all []*candidate) error {
+func (s *fleet) greet(ctx context.Context, all []*candidate) error {
 	if len(all) == 0 {
 		return errors.New("name at least one node")
 	}
@@ -68,21 +68,21 @@ func (s *Server) greet(ctx context.Context, all []*candidate) error {
 
 // authenticate sends the passwords that a user has typed. own is the cluster that the nodes are for, or nil
 // for a new one.
-func (s *Server) authenticate(ctx context.Context, user string, all []*candidate, own *cluster) error {
+func (s *fleet) authenticate(ctx context.Context, user string, all []*candidate, own *cluster) error {
 	return forEach(all, func(n *candidate) error {
 		if s.isEnrolledElsewhere(n.Node, own) {
 			return errors.New("luci already knows this machine as a node of a cluster; " +
 				"if its setup has failed, open that cluster to try again or give up; " +
 				"to add a missing node, choose Connect on its page")
 		}
-		hello, err := s.relayPassword(ctx, user, s.client(n.Node, ""), n)
+		hello, err := s.accounts.relayPassword(ctx, user, s.client(n.Node, ""), n)
 		n.cluster = hello.Cluster
 		return err
 	})
 }
 
 // isEnrolledElsewhere reports whether the machine is known in another cluster, or by another name.
-func (s *Server) isEnrolledElsewhere(n Node, own *cluster) bool {
+func (s *fleet) isEnrolledElsewhere(n Node, own *cluster) bool {
 	return slices.ContainsFunc(s.allClusters(), func(c *cluster) bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -122,7 +122,7 @@ func (rec *record) connect(all []*candidate) {
 }
 
 // register adds a cluster to luci.
-func (s *Server) register(name string, all []*candidate) (*cluster, error) {
+func (s *fleet) register(name string, all []*candidate) (*cluster, error) {
 	if err := checkName("cluster", name); err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func (s *Server) register(name string, all []*candidate) (*cluster, error) {
 		return nil, fmt.Errorf("luci already manages a cluster named %s", name)
 	}
 	// Somebody may have removed the file of an earlier cluster by hand.
-	if err := s.endGrants(name, "an earlier cluster had this name",
+	if err := s.accounts.endGrants(name, "an earlier cluster had this name",
 		func(access.Permission) bool { return true }); err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (s *Server) register(name string, all []*candidate) (*cluster, error) {
 }
 
 // importNodes registers the cluster that authenticated nodes belong to.
-func (s *Server) importNodes(ctx context.Context, all []*candidate) (*cluster, *xmldoc.Document, error) {
+func (s *fleet) importNodes(ctx context.Context, all []*candidate) (*cluster, *xmldoc.Document, error) {
 	doc, err := s.client(all[0].Node, "").Config(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -164,7 +164,7 @@ func (s *Server) importNodes(ctx context.Context, all []*candidate) (*cluster, *
 // Import adds an existing cluster to the state folder and returns its name. password is
 // that of the user ricci on all nodes. A node with a Fingerprint must show that
 // certificate. For the others, Import trusts the one that they show, and fills it in.
-func (s *Server) Import(ctx context.Context, nodes []Node, password string) (name string, err error) {
+func (s *fleet) Import(ctx context.Context, nodes []Node, password string) (name string, err error) {
 	var all []*candidate
 	for _, n := range nodes {
 		all = append(all, &candidate{Node: n, password: password})
@@ -176,7 +176,7 @@ func (s *Server) Import(ctx context.Context, nodes []Node, password string) (nam
 	return name, err
 }
 
-func (s *Server) importAll(ctx context.Context, nodes []Node, all []*candidate) (name string, err error) {
+func (s *fleet) importAll(ctx context.Context, nodes []Node, all []*candidate) (name string, err error) {
 	s.scan()
 	if err := s.greet(ctx, all); err != nil {
 		return "", err
@@ -203,7 +203,7 @@ func describeNodes(all []*candidate) string {
 }
 
 // enrolDetails are the certificates and the choices of a form with nodes, for the audit log.
-func (r *request) enrolDetails(f *form, all []*candidate) (details []string) {
+func (r memberPages) enrolDetails(f *form, all []*candidate) (details []string) {
 	for _, n := range all {
 		details = append(details, n.Name+" has the certificate "+n.Fingerprint)
 	}
@@ -221,7 +221,7 @@ func (r *request) enrolDetails(f *form, all []*candidate) (details []string) {
 }
 
 // nodeRows are the rows of figure 8 of the manual, with the original's field names.
-func (r *request) nodeRows(known []Node) (rows []*section) {
+func (r memberPages) nodeRows(known []Node) (rows []*section) {
 	n := len(known)
 	for n < maxRows && r.PostForm.Has(fmt.Sprint("hostname", n)) {
 		n++
@@ -268,7 +268,7 @@ func candidates(rows []*section, samePassword bool) (all []*candidate, err error
 
 // trusted reports whether the user has seen exactly these certificates. If not, it puts
 // them on the page.
-func (r *request) trusted(p *page, all []*candidate) bool {
+func (r memberPages) trusted(p *page, all []*candidate) bool {
 	seen := true
 	table := &card{Title: "Are These Your Nodes?", Head: []string{"Node", "SHA-256 Fingerprint"},
 		Help:  "No password has been sent yet. Compare each fingerprint with the output of this command on the node.",
@@ -288,7 +288,7 @@ func (r *request) trusted(p *page, all []*candidate) bool {
 
 // enroll serves a form with a row for each node, after the form's first section. It
 // calls done when the user has accepted the certificates and the nodes the passwords.
-func (r *request) enroll(p *page, known []Node, done func([]*candidate) (next string, err error)) error {
+func (r memberPages) enroll(p *page, known []Node, done func([]*candidate) (next string, err error)) error {
 	head, rows := p.Form.Sections[0], r.nodeRows(known)
 	head.Fields = append(head.Fields,
 		field{Name: "allSameCheckBox", Label: "Use the Same Password for All Nodes", Kind: checkbox,
@@ -328,7 +328,7 @@ func (r *request) enroll(p *page, known []Node, done func([]*candidate) (next st
 }
 
 // takeOwnership gives the user every permission for a cluster that they have brought.
-func (r *request) takeOwnership(c *cluster, doc *xmldoc.Document) error {
+func (r memberPages) takeOwnership(c *cluster, doc *xmldoc.Document) error {
 	r.SetPathValue("cluster", c.name) // for the audit log
 	c.setConfig(doc, "")
 	if r.may(access.Administer) {
@@ -340,7 +340,7 @@ func (r *request) takeOwnership(c *cluster, doc *xmldoc.Document) error {
 	})
 }
 
-func (r *request) createPage() error {
+func (r memberPages) createPage() error {
 	in := r.earlierInputs()
 	head := &section{Fields: []field{
 		{Name: "cluster_name", Label: "Cluster Name", Value: in.Name, Required: true, Help: "Up to 15 characters."},
@@ -384,7 +384,7 @@ func (r *request) createPage() error {
 	})
 }
 
-func (r *request) importPage() error {
+func (r memberPages) importPage() error {
 	p := &page{Title: "Add Existing Cluster",
 		Lead: "Name one node as cluster.conf does. luci then asks for the others.",
 		Form: &form{Sections: []*section{{}}, Button: "Connect", Back: "/cluster/"}}
@@ -403,7 +403,7 @@ func (r *request) importPage() error {
 
 // connectPage is for nodes that luci knows only from cluster.conf, and for a node with
 // a new address or certificate.
-func (r *request) connectPage() error {
+func (r memberPages) connectPage() error {
 	var known []Node
 	for _, name := range nodeNames(r.state.conf.Doc) {
 		if p := r.state.peer(name); p == nil {
@@ -423,7 +423,7 @@ func (r *request) connectPage() error {
 	})
 }
 
-func (r *request) removeCluster() error {
+func (r memberPages) removeCluster() error {
 	if !r.confirmed("") {
 		return r.confirm(
 			&page{Title: "Remove " + r.c.name + " from luci?", Form: &form{Button: "Remove", Back: "/cluster/",
@@ -441,7 +441,7 @@ func (r *request) removeCluster() error {
 
 // unregisterCluster removes the cluster from luci, and leads to the page next. Permissions go first: another
 // cluster may get the same name.
-func (r *request) unregisterCluster(next string) (err error) {
+func (r memberPages) unregisterCluster(next string) (err error) {
 	s, c := r.s, r.c
 	s.enrolling.Lock()
 	defer s.enrolling.Unlock()
@@ -451,9 +451,9 @@ func (r *request) unregisterCluster(next string) (err error) {
 			return err
 		}
 	}
-	s.mu.Lock()
+	s.clustersMu.Lock()
 	delete(s.clusters, c.name)
-	s.mu.Unlock()
+	s.clustersMu.Unlock()
 	c.update(func() {
 		c.stop()
 		err = errors.Join(c.forgetSeen(""), s.Env.FS.Remove(s.file("clusters", c.name)))

@@ -39,7 +39,7 @@ func (g *signal) peek() (int, <-chan struct{}) {
 }
 
 // await waits for a change, but no longer than limit. It returns false if ctx ends.
-func (s *Server) await(ctx context.Context, change <-chan struct{}, limit time.Duration) bool {
+func (s *site) await(ctx context.Context, change <-chan struct{}, limit time.Duration) bool {
 	over, stop := s.Env.Clock.After(limit)
 	defer stop()
 	select {
@@ -74,7 +74,7 @@ func (r *request) events() error {
 	out := http.NewResponseController(r.w)
 	_ = out.SetReadDeadline(time.Time{})
 	for seen := r.FormValue("since"); ; seen = "" {
-		loggedIn := r.identify() // It reads the user's permissions again.
+		loggedIn := r.signIn().identify() // It reads the user's permissions again.
 		if !loggedIn || name != "" && !r.user.may(access.View, name) {
 			break
 		}

@@ -84,7 +84,7 @@ func TestApply_ThroughTheCluster(t *testing.T) {
 		t.Errorf("the history:\n%s", history)
 	}
 	b.open("/cluster/c/versions").sees("Version 1", "Version 2", "luci: Change service group web")
-	if kept := c.stored(c.cluster("c").lastSeenFolder()); !slices.Equal(kept, []string{"2"}) {
+	if kept := c.stored(lastSeenFolder("c")); !slices.Equal(kept, []string{"2"}) {
 		t.Errorf("luci keeps the versions %q", kept)
 	}
 
@@ -95,7 +95,7 @@ func TestApply_ThroughTheCluster(t *testing.T) {
 	b.click("Apply Anyway").sees("Force the change?")
 	n1.has(t, "!wbe")
 	if !n1.Runs("web") {
-		t.Error("a refused change has stopped the service")
+		t.Errorf("a refused change has stopped the service:\n%s", n1.Read("/rgmanager.err"))
 	}
 	b.click("Apply Anyway")
 	n2.has(t, "wbe")
@@ -266,7 +266,7 @@ func TestLoginEndsDuringForm(t *testing.T) {
 		fill("SNA Authorized User Name", "late", "SNA Authorized User Password", "late-hush")
 	c.clock.ahead.Add(int64(DefaultIdle + 1))
 	b.click("Submit").sees("nothing you typed is lost").login(root, "wrong").login(root, userPassword).
-		click("Send the Form").apply()
+		click("Send the Form").force()
 	n.has(t, `login="late" passwd="late-hush"`)
 }
 

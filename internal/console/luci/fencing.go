@@ -93,7 +93,7 @@ func isParamOf(p edit.Param, instance bool) bool {
 }
 
 // fenceFields are the fields of e, a fence device or an instance of one.
-func (r *request) fenceFields(agent string, e *xmldoc.Element) []field {
+func (r nodePages) fenceFields(agent string, e *xmldoc.Element) []field {
 	instance := e.Name == "device"
 	fields := zvmFields(agent, instance)
 	for i, f := range fields {
@@ -127,11 +127,11 @@ func nameField(label string, e *xmldoc.Element) field {
 	return field{Attr: "name", Label: label, Required: true, Fixed: e.Parent != nil}
 }
 
-func (r *request) deviceSection(agent string, e *xmldoc.Element) *section {
+func (r nodePages) deviceSection(agent string, e *xmldoc.Element) *section {
 	return bind(fenceType(agent), "", e, append([]field{nameField("Name", e)}, r.fenceFields(agent, e)...)...)
 }
 
-func (r *request) addDeviceDialog(_, _ *xmldoc.Element) (*dialog, error) {
+func (r nodePages) addDeviceDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	const title = "Add Fence Device"
 	agent := r.chosen()
 	if agent == "" {
@@ -153,11 +153,11 @@ func (r *request) addDeviceDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	}, s), checkName("fence agent", agent)
 }
 
-func (r *request) deviceDialog(_, at *xmldoc.Element) (*dialog, error) {
+func (r nodePages) deviceDialog(_, at *xmldoc.Element) (*dialog, error) {
 	return updateDialog(at, r.deviceSection(at.Get("agent"), at)), nil
 }
 
-func (r *request) addMethodDialog(_, node *xmldoc.Element) (*dialog, error) {
+func (r nodePages) addMethodDialog(_, node *xmldoc.Element) (*dialog, error) {
 	s := bind("", "", xmldoc.NewElement("method"), field{Attr: "name", Label: "Method Name", Required: true})
 	return newDialog("Add Fence Method to Node", func(e *editor) string {
 		e.add("addmethod", "fence method", s, nameOf(node))
@@ -170,7 +170,7 @@ func deviceLabel(device *xmldoc.Element) string {
 }
 
 // addInstanceDialog adds a device to a method, or to the unfencing of a node.
-func (r *request) addInstanceDialog(root, at *xmldoc.Element) (*dialog, error) {
+func (r nodePages) addInstanceDialog(root, at *xmldoc.Element) (*dialog, error) {
 	const title = "Add Fence Device (Instance)"
 	devices := element(root, "fencedevices")
 	device := named(devices, r.chosen())
@@ -199,7 +199,7 @@ func (r *request) addInstanceDialog(root, at *xmldoc.Element) (*dialog, error) {
 	}, s), nil
 }
 
-func (r *request) instanceDialog(root, at *xmldoc.Element) (*dialog, error) {
+func (r nodePages) instanceDialog(root, at *xmldoc.Element) (*dialog, error) {
 	device := named(element(root, "fencedevices"), nameOf(at))
 	if device == nil {
 		return nil, fmt.Errorf("there is no fence device %s; add it, or remove this instance", nameOf(at))
@@ -224,7 +224,7 @@ func nodesUsing(doc *xmldoc.Document, device string) (names []string) {
 }
 
 // methodsCard is the editor for the fencing of a node.
-func (r *request) methodsCard(node *xmldoc.Element) *card {
+func (r nodePages) methodsCard(node *xmldoc.Element) *card {
 	c := &card{Title: "Fence Devices", Help: "Methods are tried in this order. A method works if all its devices do.",
 		Buttons: r.ifPermitted(access.Configure, r.dialogButton("Add Fence Method", "method", node),
 			r.dialogButton("Add Unfencing", "instance", node))}
@@ -254,13 +254,13 @@ func (r *request) methodsCard(node *xmldoc.Element) *card {
 }
 
 // proofs returns what the fence devices have answered. All members know the same.
-func (r *request) proofs() []api.DeviceProof {
+func (r *clusterScope) proofs() []api.DeviceProof {
 	proofs, _ := ask(r, r.state.contact, (*client.Client).FenceProofs) // a node that does not answer proves nothing
 	return proofs
 }
 
 // proofCell is good only if the device has been proven for each of the nodes.
-func (r *request) proofCell(proofs []api.DeviceProof, device string, nodes ...string) cell {
+func (r nodePages) proofCell(proofs []api.DeviceProof, device string, nodes ...string) cell {
 	c, open := cell{Level: idle, Text: "Not used"}, slices.Clone(nodes)
 	for _, p := range proofs {
 		if p.Device != device || !slices.Contains(nodes, p.Node) {
@@ -280,7 +280,7 @@ func (r *request) proofCell(proofs []api.DeviceProof, device string, nodes ...st
 	return c
 }
 
-func (r *request) fencesPage() error {
+func (r nodePages) fencesPage() error {
 	doc, proofs := r.draft(), r.proofs()
 	table := &card{Head: []string{"Name", "Fence Type", "Nodes Using", "Last Proof", ""}}
 	for _, d := range element(doc.Root, "fencedevices").Elements() {
@@ -296,7 +296,7 @@ func (r *request) fencesPage() error {
 			r.addButton("fence"))})
 }
 
-func (r *request) fenceHistory() *card {
+func (r nodePages) fenceHistory() *card {
 	ops, err := ask(r, r.state.contact, (*client.Client).FenceHistory)
 	if err != nil {
 		return &card{Title: "Fence History", Notices: []notice{{unknown, sentence(err)}}}
@@ -318,7 +318,7 @@ func (r *request) fenceHistory() *card {
 	return c
 }
 
-func (r *request) fencePage() error {
+func (r nodePages) fencePage() error {
 	doc, name := r.draft(), r.PathValue("name")
 	device := named(element(doc.Root, "fencedevices"), name)
 	if device == nil {
@@ -338,7 +338,7 @@ func (r *request) fencePage() error {
 }
 
 // checkFencing asks all fence devices. No node can prove its own fencing, so "node" names one that should not ask.
-func (r *request) checkFencing() error {
+func (r nodePages) checkFencing() error {
 	by, insist := cmp.Or(r.state.otherMember(r.FormValue("node")), r.state.contact), r.FormValue("insist") != ""
 	if by == nil {
 		return errNoNode

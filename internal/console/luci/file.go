@@ -30,12 +30,12 @@ func limitBodies(h http.Handler) http.Handler {
 }
 
 // fileButtons are at the top of the history.
-func (r *request) fileButtons() []button {
+func (r configPages) fileButtons() []button {
 	return append(append(r.offer("Download", "cluster.conf"),
 		r.offer("Download with Passwords", "cluster-with-passwords.conf")...), r.offer("Upload", "upload")...)
 }
 
-func (r *request) sendConfig(what, text string) error {
+func (r configPages) sendConfig(what, text string) error {
 	conf := r.state.conf
 	if conf.Version == 0 {
 		return errors.New("luci has not seen the configuration of this cluster yet")
@@ -49,15 +49,15 @@ func (r *request) sendConfig(what, text string) error {
 	return nil
 }
 
-func (r *request) downloadConfig() error {
+func (r configPages) downloadConfig() error {
 	return r.sendConfig("without passwords", r.maskedText(r.state.conf.Doc))
 }
 
-func (r *request) downloadWholeConfig() error {
+func (r configPages) downloadWholeConfig() error {
 	return r.sendConfig("with its passwords", webapi.XML(r.state.conf.Doc))
 }
 
-func (r *request) uploadPage() error {
+func (r configPages) uploadPage() error {
 	s := &section{Fields: []field{{Name: "file", Label: "cluster.conf", Kind: upload,
 		Help: "Passwords that a download from this luci has replaced by " + masked + " come back by themselves."}}}
 	p := &page{Title: "Upload a Configuration", Tab: r.configureTab(), Sub: r.configureTabs("versions"),
@@ -73,7 +73,7 @@ func (r *request) uploadPage() error {
 }
 
 // queueFile makes a whole cluster.conf the pending change.
-func (r *request) queueFile(name, text string) error {
+func (r *clusterScope) queueFile(name, text string) error {
 	if len(r.pending()) > 0 {
 		return errors.New("a file would replace your pending changes; apply or discard them first")
 	}
@@ -88,7 +88,7 @@ func (r *request) queueFile(name, text string) error {
 }
 
 // uploadedFile reads the field "file". It keeps nothing on the disk, because the file may have passwords.
-func (r *request) uploadedFile() (name, text string, err error) {
+func (r configPages) uploadedFile() (name, text string, err error) {
 	const errNoFile = refusal("choose a file")
 	parts, err := r.MultipartReader()
 	if err != nil {

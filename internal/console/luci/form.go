@@ -184,9 +184,10 @@ func (r *request) read(f *form) bool {
 	for _, s := range f.Sections {
 		for i := range s.Fields {
 			x := &s.Fields[i]
-			if x.Attr != "" && x.Attr != "name" && x.Kind == "" && x.Options == nil && !x.Fixed && r.state != nil {
+			if x.Attr != "" && x.Attr != "name" && x.Kind == "" && x.Options == nil && !x.Fixed &&
+				r.scope.state != nil {
 				// a password of the cluster may stand in it; unchanged fields are never written
-				x.Value = r.redact(x.Value)
+				x.Value = r.scope.redact(x.Value)
 			}
 			x.Was = x.Value
 			if !r.posted() || x.Fixed {

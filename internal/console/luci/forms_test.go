@@ -40,7 +40,7 @@ func TestManual(t *testing.T) {
 	}
 	b.click("Review and Apply").sees("--addfencedev ZVMPOWER agent=fence_zvmip ipaddr=vm login=CMANAGER passwd='***'")
 	n1.has(t, "!ZVMPOWER")
-	b.apply()
+	b.sees("CNODE1 cannot be fenced").force() // There is no z/VM.
 	n1.uses(t, 2)
 	n2.uses(t, 2)
 

@@ -44,7 +44,7 @@ func checkEntry(name string) error {
 }
 
 // groupsOf reads the records of the groups that an origin names. A damaged one gives nothing.
-func (s *Server) groupsOf(o *origin) (groups []*user) {
+func (s *accountStore) groupsOf(o *origin) (groups []*user) {
 	if len(o.account.Groups) == 0 {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (u *user) administersBy(name string) bool {
 		slices.ContainsFunc(u.groups, func(g *user) bool { return g.Name == name && g.may(access.Administer, "") })
 }
 
-func (r *request) addGroupPage() error {
+func (r accountPages) addGroupPage() error {
 	s := &section{Fields: []field{
 		{Name: "name", Label: "Group to Add", Required: true,
 			Help: "Its members can log in once it has a permission."},
@@ -98,7 +98,7 @@ func (r *request) addGroupPage() error {
 
 // Grant gives permissions to a user or a group, or with give false takes them away. A word is
 // admin, create_cluster, import_cluster, a role, or CLUSTER.PERMISSION. Only a group is added if needed.
-func (s *Server) Grant(name string, words []string, give bool) error {
+func (s *accountStore) Grant(name string, words []string, give bool) error {
 	return s.Record(grantAction(name, words, give), func() error { return s.grant(name, words, give) })
 }
 
@@ -107,7 +107,7 @@ func grantAction(name string, words []string, give bool) string {
 	return fmt.Sprintf("%s %s: %s", action, name, strings.Join(words, " "))
 }
 
-func (s *Server) grant(name string, words []string, give bool) error {
+func (s *accountStore) grant(name string, words []string, give bool) error {
 	err := s.updateUser(name, give && isGroup(name), func(u *user) error {
 		for _, word := range words {
 			if err := s.grantWord(u, word, give); err != nil {
@@ -153,7 +153,7 @@ func (u *user) holds(word string) bool {
 		(u.may(access.Permission(p), cluster) || single && u.may(access.RunServices, cluster))
 }
 
-func (s *Server) grantWord(u *user, word string, give bool) error {
+func (s *accountStore) grantWord(u *user, word string, give bool) error {
 	cluster, p := readWord(word)
 	service, single := access.Permission(p).Service()
 	switch {
@@ -181,6 +181,7 @@ func (s *Server) grantWord(u *user, word string, give bool) error {
 }
 
 // hasService reports whether the last known cluster.conf of a cluster has a service group that can be given singly.
-func (s *Server) hasService(name, service string) bool {
-	return grantable((&cluster{s: s, name: name}).lastKnown())[service]
+func (s *accountStore) hasService(name, service string) bool {
+	doc, err := s.readLastSeen(name)
+	return err == nil && grantable(doc)[service]
 }

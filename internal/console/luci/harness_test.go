@@ -503,6 +503,12 @@ func (b *browser) apply() *browser {
 	return b.open("/cluster/c/review").click("Apply").sees("is applied")
 }
 
+// force is apply for a change that the preflight refuses.
+func (b *browser) force() *browser {
+	b.t.Helper()
+	return b.open("/cluster/c/review").click("Apply Anyway", "Apply Anyway").sees("is applied")
+}
+
 // enter fills in the row of a node.
 func (b *browser) enter(row int, m machine, password string) *browser {
 	b.t.Helper()

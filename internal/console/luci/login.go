@@ -41,7 +41,7 @@ type login struct {
 	notices []notice
 }
 
-func (s *Server) expired(l *login) bool { return s.now().After(s.expiry(l)) }
+func (s *accountStore) expired(l *login) bool { return s.now().After(s.expiry(l)) }
 
 // loginKey is a hash, so the time that a lookup takes says nothing about cookies.
 func (r *request) loginKey() (key [sha256.Size]byte) {
@@ -57,7 +57,7 @@ func (r *request) background() bool {
 }
 
 // identify sets r.user and r.login, and reports whether the login is valid.
-func (r *request) identify() bool {
+func (r signIn) identify() bool {
 	r.s.mu.Lock()
 	l := r.s.logins[r.loginKey()]
 	valid := l != nil && !r.s.expired(l)
@@ -76,7 +76,7 @@ func (r *request) identify() bool {
 	return true
 }
 
-func (r *request) setCookie(value string, maxAge int) {
+func (r signIn) setCookie(value string, maxAge int) {
 	http.SetCookie(r.w,
 		&http.Cookie{
 			Name: cookieName, Value: value, MaxAge: maxAge, Path: "/", Secure: true, HttpOnly: true,
@@ -84,7 +84,7 @@ func (r *request) setCookie(value string, maxAge int) {
 		})
 }
 
-func (r *request) beginLogin(u *user) {
+func (r signIn) beginLogin(u *user) {
 	token, now := rand.Text(), r.s.now()
 	r.user, r.login = u, &login{
 		origin: u.origin, id: rand.Text(), from: r.RemoteAddr, user: u.Name, salt: u.Salt, beganAt: now, usedAt: now,
@@ -97,7 +97,7 @@ func (r *request) beginLogin(u *user) {
 	r.setCookie(token, 0)
 }
 
-func (r *request) logout() error {
+func (r signIn) logout() error {
 	if r.identify() {
 		r.action = "Log out"
 	}
@@ -114,7 +114,7 @@ const (
 )
 
 // checkPassword limits guesses, and does the work of a check for unknown users, too.
-func (r *request) checkPassword(name, password string) (*user, error) {
+func (r signIn) checkPassword(name, password string) (*user, error) {
 	guess, done, err := r.beginGuess(name)
 	if err != nil {
 		return nil, err
@@ -138,7 +138,7 @@ type loginView struct{ Name, Next, Resume, Error, OIDC string }
 
 // askLogin answers a request without a valid login. A form travels with the login
 // page, so nothing typed is lost.
-func (r *request) askLogin() error {
+func (r signIn) askLogin() error {
 	next := r.URL.RequestURI()
 	switch {
 	case r.background():
@@ -155,7 +155,7 @@ func (r *request) askLogin() error {
 	return r.redirect("/login?next=" + url.QueryEscape(next))
 }
 
-func (r *request) showLogin(v loginView) error {
+func (r signIn) showLogin(v loginView) error {
 	v.OIDC = r.s.oidcLink(v.Next)
 	if v.Resume != "" {
 		v.OIDC = r.s.oidcLink("") // in another tab
@@ -175,7 +175,7 @@ func localPath(to string) string {
 	return to
 }
 
-func (r *request) loginPage() error {
+func (r signIn) loginPage() error {
 	v := loginView{
 		Name: r.PostFormValue("username"), Next: localPath(r.FormValue("next")), Resume: r.PostFormValue("form"),
 	}
@@ -205,7 +205,7 @@ func (r *request) loginPage() error {
 }
 
 // resume puts back the form that askLogin has sealed.
-func (r *request) resume() (err error) {
+func (r signIn) resume() (err error) {
 	if !r.PostForm.Has("resume") {
 		return nil
 	}
@@ -220,11 +220,11 @@ func (r *request) resume() (err error) {
 
 // seal encrypts a text that a page carries for luci, with a key that lives as long as
 // the process. Only unseal with the same purpose opens it.
-func (s *Server) seal(purpose, text string) string {
+func (s *site) seal(purpose, text string) string {
 	return base64.RawURLEncoding.EncodeToString(s.cipher.Seal(nil, nil, []byte(text), []byte(purpose)))
 }
 
-func (s *Server) unseal(purpose, sealed string) (string, bool) {
+func (s *site) unseal(purpose, sealed string) (string, bool) {
 	raw, err := base64.RawURLEncoding.DecodeString(sealed)
 	if err == nil {
 		raw, err = s.cipher.Open(nil, nil, raw, []byte(purpose))

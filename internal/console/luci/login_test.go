@@ -138,7 +138,7 @@ func TestLogin_SavedForm(t *testing.T) {
 	// Some handlers read the query and the form as one.
 	r := &request{s: c.Server, Request: &http.Request{URL: must(url.Parse("/x")), Form: url.Values{},
 		PostForm: url.Values{"resume": {c.seal("form /x", "do=start")}}}}
-	check(t, r.resume())
+	check(t, r.signIn().resume())
 	if r.FormValue("do") != "start" {
 		t.Errorf("the form is %v", r.Form)
 	}
@@ -264,7 +264,7 @@ func TestServe_ActionsOutliveTheBrowser(t *testing.T) {
 	gone, leave := context.WithCancel(t.Context())
 	leave()
 	for method, want := range map[string]error{"GET": context.Canceled, "POST": nil} {
-		r := &request{s: c.Server, Request: must(http.NewRequestWithContext(gone, method, "/", http.NoBody))}
+		r := c.newRequest(nil, must(http.NewRequestWithContext(gone, method, "/", http.NoBody)))
 		r.AddCookie(b.client.Jar.Cookies(b.at)[0])
 		if err := r.dispatch(
 			route{"/a", access.LoggedIn, func(r *request) error { return r.Context().Err() }}); !errors.Is(err, want) {

@@ -17,7 +17,7 @@ type logLine struct {
 
 // logLines returns what the nodes have logged within age, newest first. words must all be in a line, and node is ""
 // for all nodes. The notices say what is missing.
-func (r *request) logLines(age time.Duration, words, node string) (lines []logLine, missing []notice) {
+func (r *clusterScope) logLines(age time.Duration, words, node string) (lines []logLine, missing []notice) {
 	peers := slices.DeleteFunc(slices.Clone(r.state.peers), func(p *peer) bool { return node != "" && p.Name != node })
 	logs := make([]client.Log, len(peers))
 	errs := inParallel(len(peers), func(i int) (err error) {
@@ -65,7 +65,7 @@ func (r *request) logLines(age time.Duration, words, node string) (lines []logLi
 // tints is the number of colours that luci.css has for the names of nodes.
 const tints = 6
 
-func (r *request) logsPage() error {
+func (r overviewPages) logsPage() error {
 	ages := []option{{"10m", "10 Minutes"}, {"1h", "1 Hour"}, {"5h", "5 Hours"}, {"24h", "1 Day"}}
 	age, words, node := r.FormValue("age"), r.FormValue("q"), r.FormValue("node")
 	if labelOf(ages, age) == "" {
@@ -93,7 +93,7 @@ func (r *request) logsPage() error {
 	}
 	lines, missing := r.logLines(must(time.ParseDuration(age)), words, node)
 	var rows []row
-	for _, l := range paginate(r, p, lines) {
+	for _, l := range paginate(r.request, p, lines) {
 		rows = append(rows, row{l, r.url("logs", "age", age, "q", words, "node", l.Node),
 			slices.Index(r.state.peers, r.state.peer(l.Node)) % tints})
 	}

@@ -20,7 +20,7 @@ import (
 func (s *snapshot) disarmed() bool { return s.countProblems(health.KindDisarmed) > 0 }
 
 // clusterButtons are those at the top of the overview.
-func (r *request) clusterButtons() []button {
+func (r clusterPage) clusterButtons() []button {
 	var all []button
 	if r.state.status.Member && !r.state.disarmed() {
 		all = r.offer("Disarm", "disarm")
@@ -32,7 +32,7 @@ func (r *request) clusterButtons() []button {
 func (r *request) requester() string { return r.user.Name + " in luci" }
 
 // runOn records an action, has a node do it, and tells the user when it is done.
-func (r *request) runOn(p *peer, action, done string, step client.Step) error {
+func (r *clusterScope) runOn(p *peer, action, done string, step client.Step) error {
 	if err := p.reachable(); err != nil {
 		return err
 	}
@@ -48,14 +48,14 @@ func (r *request) runOn(p *peer, action, done string, step client.Step) error {
 }
 
 // runAndReturn is runOn for a button.
-func (r *request) runAndReturn(p *peer, action, done string, step client.Step) error {
+func (r maintenancePages) runAndReturn(p *peer, action, done string, step client.Step) error {
 	if err := r.runOn(p, action, done, step); err != nil {
 		return err
 	}
 	return r.redirect(r.back(""))
 }
 
-func (r *request) disarmPage() error {
+func (r maintenancePages) disarmPage() error {
 	longest := int(api.MaxDisarm / time.Minute)
 	s := &section{Fields: []field{
 		{Name: "minutes", Label: "Minutes", Kind: number, Required: true, Value: "60",
@@ -91,7 +91,7 @@ func (r *request) disarmPage() error {
 }
 
 // arm asks first if that will get a node fenced.
-func (r *request) arm() error {
+func (r maintenancePages) arm() error {
 	missing := slices.DeleteFunc(nodeNames(r.state.conf.Doc), func(n string) bool { return !r.state.unfenced(n) })
 	if len(missing) > 0 && !r.confirmed("") {
 		return r.confirm(&page{Title: "Arm the cluster?", Form: &form{Button: "Arm", Back: r.back(""),
@@ -101,11 +101,11 @@ func (r *request) arm() error {
 		client.Disarm(api.Disarm{By: r.requester()}))
 }
 
-func (r *request) unlockServices() error {
+func (r maintenancePages) unlockServices() error {
 	return r.runAndReturn(r.state.contact, "Unlock the services", "Services may start again.", client.Unlock())
 }
 
-func (r *request) newKey() error {
+func (r maintenancePages) newKey() error {
 	if !r.confirmed("") {
 		return r.confirm(&page{Title: "Make a new key?", Form: &form{Button: "Make a Key", Back: r.back(""),
 			Intro: "All nodes switch to a new secret key, without a pause. Each of them must be a member."}}, "")
@@ -114,7 +114,7 @@ func (r *request) newKey() error {
 }
 
 // connectedNode returns the node that the parameter "name" names.
-func (r *request) connectedNode() (*peer, error) {
+func (r *clusterScope) connectedNode() (*peer, error) {
 	name := r.FormValue("name")
 	if p := r.state.peer(name); p != nil {
 		return p, p.reachable()
@@ -122,7 +122,7 @@ func (r *request) connectedNode() (*peer, error) {
 	return nil, fmt.Errorf("luci is not connected to a node %.80q; choose Connect on the node's page", name)
 }
 
-func (r *request) restoreFile() error {
+func (r maintenancePages) restoreFile() error {
 	p, err := r.connectedNode()
 	if err != nil {
 		return err
@@ -137,7 +137,7 @@ func (r *request) restoreFile() error {
 		client.RestoreConfig())
 }
 
-func (r *request) reportPage() error {
+func (r maintenancePages) reportPage() error {
 	table := &card{Head: []string{"Node", "Status", ""}}
 	for _, name := range nodeNames(r.state.conf.Doc) {
 		get := cell{Note: "luci cannot reach it"}
@@ -161,7 +161,7 @@ func (r *request) attachment(name, mediaType string, size int) io.Writer {
 	return r.w
 }
 
-func (r *request) downloadReport() error {
+func (r maintenancePages) downloadReport() error {
 	p, err := r.connectedNode()
 	if err != nil {
 		return err

@@ -22,13 +22,13 @@ var (
 
 // maskOf returns what stands for a secret at one kind of place of this cluster. Without luci's key, it is of no use
 // for a guess.
-func (r *request) maskOf(place, secret string) string {
+func (r *clusterScope) maskOf(place, secret string) string {
 	const length = 12
 	return masked + "#" + r.s.sign("", fmt.Sprintf("mask %q %q %q", r.c.name, place, secret))[:length]
 }
 
 // maskValues masks the attributes of doc that have a secret, and returns their values by their masks.
-func (r *request) maskValues(doc *xmldoc.Document, tagged bool) map[string]string {
+func (r *clusterScope) maskValues(doc *xmldoc.Document, tagged bool) map[string]string {
 	hide, values := config.RedactorOf(doc, r.state.conf.Doc), map[string]string{}
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range slices.Clone(e.Attrs) {
@@ -48,7 +48,7 @@ func (r *request) maskValues(doc *xmldoc.Document, tagged bool) map[string]strin
 
 // maskedText returns a cluster.conf without passwords, and without comments: people write passwords there, too.
 // For a user who may configure, each mask has a tag by which unmask finds the secret, wherever it has moved.
-func (r *request) maskedText(doc *xmldoc.Document) string {
+func (r *clusterScope) maskedText(doc *xmldoc.Document) string {
 	doc, tagged := doc.Clone(), r.may(access.Configure)
 	r.maskValues(doc, tagged)
 	return comment.ReplaceAllStringFunc(webapi.XML(doc), func(text string) string {
@@ -61,7 +61,7 @@ func (r *request) maskedText(doc *xmldoc.Document) string {
 
 // unmask reads a cluster.conf that a user has sent, and replaces the masks of maskedText by the secrets of base, or
 // of a version in the history. It refuses a mask that it cannot replace, so that no password is lost.
-func (r *request) unmask(base *xmldoc.Document, text string) (*xmldoc.Document, error) {
+func (r *clusterScope) unmask(base *xmldoc.Document, text string) (*xmldoc.Document, error) {
 	doc, err := r.unmaskFrom(text, base)
 	if _, unknown := err.(unknownMask); !unknown {
 		return doc, err
@@ -89,7 +89,7 @@ func (u unknownMask) Error() string {
 		"or read the configuration again", string(u), masked)
 }
 
-func (r *request) unmaskFrom(text string, sources ...*xmldoc.Document) (*xmldoc.Document, error) {
+func (r *clusterScope) unmaskFrom(text string, sources ...*xmldoc.Document) (*xmldoc.Document, error) {
 	comments, values, plain := map[string]string{}, map[string]string{}, map[string]bool{}
 	for _, source := range sources {
 		for _, c := range comment.FindAllString(webapi.XML(source), -1) {

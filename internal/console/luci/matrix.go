@@ -60,7 +60,7 @@ const (
 var viewOptions = []string{"q", "only", "sort", "form"}
 
 // overviewURL is the address of the overview as it is shown now, with other values for some names.
-func (r *request) overviewURL(query ...string) string {
+func (r overviewPages) overviewURL(query ...string) string {
 	for _, name := range viewOptions {
 		set := false
 		for pair := range slices.Chunk(query, 2) {
@@ -74,18 +74,18 @@ func (r *request) overviewURL(query ...string) string {
 }
 
 // whatIf is the address of the overview with a question.
-func (r *request) whatIf(verb, service, node string) string {
+func (r overviewPages) whatIf(verb, service, node string) string {
 	return r.overviewURL("if", verb, "service", service, "node", node)
 }
 
 // viewURL is the address that changes one of viewOptions. It keeps the question.
-func (r *request) viewURL(name, value string) string {
+func (r overviewPages) viewURL(name, value string) string {
 	return r.overviewURL(name, value,
 		"if", r.FormValue("if"), "service", r.FormValue("service"), "node", r.FormValue("node"))
 }
 
 // matrix is made once for each configuration, when somebody first looks.
-func (r *request) matrix() *explain.Matrix {
+func (r overviewPages) matrix() *explain.Matrix {
 	r.c.matrixMu.Lock()
 	defer r.c.matrixMu.Unlock()
 	if r.c.matrixOf != r.state.conf {
@@ -95,7 +95,7 @@ func (r *request) matrix() *explain.Matrix {
 }
 
 // matrixView returns one page of the matrix. moves are those of a what-if.
-func (r *request) matrixView(p *page, moves map[string]client.Move) *matrixView {
+func (r overviewPages) matrixView(p *page, moves map[string]client.Move) *matrixView {
 	m := r.matrix()
 	form := r.FormValue("form")
 	if form != "roomy" && form != "compact" {
@@ -130,13 +130,13 @@ func (r *request) matrixView(p *page, moves map[string]client.Move) *matrixView 
 		rows, v.Empty = troubled, "None of these services has a problem."
 	}
 	r.sortRows(m, rows, moves)
-	for _, row := range paginate(r, p, rows) {
+	for _, row := range paginate(r.request, p, rows) {
 		v.Rows = append(v.Rows, r.matrixRow(v, row, moves))
 	}
 	return v
 }
 
-func (r *request) matrixChoice(label, name, current string, all ...option) matrixChoice {
+func (r overviewPages) matrixChoice(label, name, current string, all ...option) matrixChoice {
 	c := matrixChoice{Label: label, Links: tabs("", current, all)}
 	for i := range c.Links {
 		c.Links[i].Href = r.viewURL(name, all[i].Value) + "#matrix"
@@ -144,7 +144,7 @@ func (r *request) matrixChoice(label, name, current string, all ...option) matri
 	return c
 }
 
-func (r *request) matrixColumns(m *explain.Matrix) (columns []matrixColumn) {
+func (r overviewPages) matrixColumns(m *explain.Matrix) (columns []matrixColumn) {
 	owned := map[string]int{}
 	for _, v := range r.state.services {
 		for _, node := range v.Nodes() {
@@ -180,7 +180,7 @@ func commonDomain(nodes []explain.Column) (domain string) {
 }
 
 // matchingRows applies the filter. The name of a node selects the services that it has, so n1 does not find n10.
-func (r *request) matchingRows(m *explain.Matrix) []explain.Row {
+func (r overviewPages) matchingRows(m *explain.Matrix) []explain.Row {
 	query := strings.TrimSpace(r.FormValue("q"))
 	isNode := r.state.conf.Node(query) != nil
 	return slices.DeleteFunc(slices.Clone(m.Rows), func(row explain.Row) bool {
@@ -193,7 +193,7 @@ func (r *request) matchingRows(m *explain.Matrix) []explain.Row {
 }
 
 // sortRows sorts as the user has chosen. By urgency, a service that only starts or stops keeps its place.
-func (r *request) sortRows(m *explain.Matrix, rows []explain.Row, moves map[string]client.Move) {
+func (r overviewPages) sortRows(m *explain.Matrix, rows []explain.Row, moves map[string]client.Move) {
 	rank, order := make(map[string]int, len(rows)), r.FormValue("sort")
 	for _, row := range rows {
 		_, moving := moves[row.Name]
@@ -234,7 +234,7 @@ func ordinal(n int) string {
 	return strconv.Itoa(n) + []string{"th", "st", "nd", "rd"}[n%10]
 }
 
-func (r *request) matrixRow(m *matrixView, row explain.Row, moves map[string]client.Move) matrixRow {
+func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[string]client.Move) matrixRow {
 	v, state, move := r.state.services[row.Name], r.state.serviceState(row.Name), moves[row.Name]
 	out := matrixRow{
 		ID: elementID(row.Name), Name: row.Name, Href: r.whatIf("fail", row.Name, ""),

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -16,7 +17,7 @@ import (
 
 // This file adds and deletes nodes, with the edits and the checks of "haobox join" and "haobox node remove".
 
-func (r *request) addNodesPage() error {
+func (r memberPages) addNodesPage() error {
 	choices := setupSection(setup{})
 	choices.Fields = append(choices.Fields, r.forceField()...)
 	p := &page{Title: "Add Nodes to Cluster", Tab: "nodes",
@@ -30,7 +31,7 @@ func (r *request) addNodesPage() error {
 	})
 }
 
-func (r *request) addNodes(all []*candidate, choices *section) error {
+func (r memberPages) addNodes(all []*candidate, choices *section) error {
 	b, err := r.c.basis(r.Context())
 	if err != nil {
 		return err
@@ -71,7 +72,7 @@ func (r *request) addNodes(all []*candidate, choices *section) error {
 }
 
 // submitNodes applies a changed list of nodes.
-func (r *request) submitNodes(b basis, doc *xmldoc.Document) error {
+func (r memberPages) submitNodes(b basis, doc *xmldoc.Document) error {
 	force, err := r.forced()
 	if err != nil {
 		return err
@@ -83,7 +84,7 @@ func (r *request) submitNodes(b basis, doc *xmldoc.Document) error {
 		options: api.ApplyOptions{Force: force, Reason: "luci: " + r.action}})
 }
 
-func (r *request) deleteNodes() error {
+func (r memberPages) deleteNodes() error {
 	names, err := r.selectedNodes()
 	switch {
 	case err != nil:
@@ -101,7 +102,7 @@ func (r *request) deleteNodes() error {
 }
 
 // checkStopped refuses nodes that are not known to be out of the cluster.
-func (r *request) checkStopped(names []string) error {
+func (r memberPages) checkStopped(names []string) error {
 	for _, name := range names {
 		if state := r.state.nodeState(name); r.state.member(name) || state.Level == unknown {
 			return fmt.Errorf("node %s must be stopped before it is deleted, but its status is %q; "+
@@ -112,7 +113,7 @@ func (r *request) checkStopped(names []string) error {
 }
 
 // confirmRemoval asks before nodes are deleted. plan says in sentences what will happen.
-func (r *request) confirmRemoval(names, plan []string, more []field) error {
+func (r memberPages) confirmRemoval(names, plan []string, more []field) error {
 	c := &card{Title: "What Will Happen"}
 	for _, text := range plan {
 		c.Notices = append(c.Notices, notice{busy, r.redact(text)})
@@ -126,7 +127,7 @@ func (r *request) confirmRemoval(names, plan []string, more []field) error {
 }
 
 // planRemoval has a member that stays check the removal of each node, and returns that member and its plan.
-func (r *request) planRemoval(names []string) (by *peer, plan []string, err error) {
+func (r memberPages) planRemoval(names []string) (by *peer, plan []string, err error) {
 	err = errors.New("no member that stays answers; start one, or stop the cluster on all nodes")
 	for _, by := range r.state.peers {
 		if by.status == nil || !by.status.Member || slices.Contains(names, by.Name) {
@@ -155,7 +156,7 @@ func planRemovalOn(ctx context.Context, by *peer, names []string) (plan []string
 }
 
 // removeNodes has a member of the running cluster do "haobox node remove" for one node after the other.
-func (r *request) removeNodes(names []string) error {
+func (r memberPages) removeNodes(names []string) error {
 	force, err := r.forced()
 	if err != nil {
 		return err
@@ -189,13 +190,16 @@ func (r *request) removeNodes(names []string) error {
 }
 
 // finishRemoval tells the user the result of a removal.
-func (r *request) finishRemoval(name string, by *peer, removal client.Removal) {
+func (r memberPages) finishRemoval(name string, by *peer, removal client.Removal) {
 	r.notify(good, "Node %s is deleted.", name)
 	for _, note := range removal.Notes {
 		r.notify(busy, "%s", r.redact(sentence(errors.New(note))))
 	}
 	if p := r.state.peer(name); p != nil {
 		r.dismissMachine(p, by, removal.Wiped)
+	}
+	if r.failure == nil && len(removal.Left) == 0 {
+		r.notify(good, "The trust in %s has ended on all nodes that are members.", name)
 	}
 	for _, text := range removal.Done {
 		r.notify(good, "%s", r.redact(sentence(errors.New(text))))
@@ -211,20 +215,27 @@ func (r *request) finishRemoval(name string, by *peer, removal client.Removal) {
 
 // dismissMachine does what the members cannot: luci reaches a node where the cluster is stopped, so it can wipe that,
 // and it knows the certificates of the machine.
-func (r *request) dismissMachine(p, by *peer, wiped bool) {
+func (r memberPages) dismissMachine(p, by *peer, wiped bool) {
 	ids := []string{p.Fingerprint}
 	if !wiped && p.reachable() == nil {
 		r.notify(idle, "luci still reaches %s, and wipes it itself.", p.Name)
 		ids = r.wipe(p.Name)
 	}
-	if err := r.revoke([]string{by.Name}, ids, nil); err != nil {
+	left, err := ask(r, by, (*client.Client).Trusts)
+	ids = slices.DeleteFunc(ids, func(id string) bool {
+		return !slices.ContainsFunc(left, func(t trust.Trust) bool { return t.ID == id })
+	})
+	if len(ids) > 0 {
+		err = r.revoke([]string{by.Name}, ids, nil)
+	}
+	if err != nil {
 		r.failure = err
 		r.notify(bad, "The other nodes may still trust %s; see the tab Trust. %s", p.Name, sentence(err))
 	}
 }
 
 // removeStopped deletes nodes from a stopped cluster, where "haobox node remove" cannot work. It makes the same edit.
-func (r *request) removeStopped(names []string) error {
+func (r memberPages) removeStopped(names []string) error {
 	if err := r.checkStopped(names); err != nil {
 		return err
 	}
@@ -253,7 +264,7 @@ func (r *request) removeStopped(names []string) error {
 	return r.redirect(r.url("nodes"))
 }
 
-func (r *request) deleteCluster(names []string) error {
+func (r memberPages) deleteCluster(names []string) error {
 	if !r.may(access.RemoveCluster) {
 		return errForbidden
 	}
@@ -274,7 +285,7 @@ func (r *request) deleteCluster(names []string) error {
 }
 
 // purge ends all trust in nodes, and removes them from luci.
-func (r *request) purge(names []string) error {
+func (r *clusterScope) purge(names []string) error {
 	r.revokeDeletedNodes(names)
 	return r.c.store(func(rec *record) { rec.forget(names) })
 }

@@ -54,7 +54,7 @@ func (v nodeVerb) destroysData() bool {
 }
 
 // nodeButtons act on one node, or with "" on the ticked ones.
-func (r *request) nodeButtons(node string, verbs ...string) (out []button) {
+func (r clusterPage) nodeButtons(node string, verbs ...string) (out []button) {
 	for _, v := range nodeVerbs {
 		if slices.Contains(verbs, v.name) {
 			out = append(out,
@@ -67,11 +67,11 @@ func (r *request) nodeButtons(node string, verbs ...string) (out []button) {
 	return r.ifPermitted(access.RunNodes, out...)
 }
 
-func (r *request) selectedNodes() ([]string, error) {
+func (r *clusterScope) selectedNodes() ([]string, error) {
 	return r.selected(func(name string) bool { return r.state.conf.Node(name) != nil })
 }
 
-func (r *request) nodeAction() error {
+func (r nodePages) nodeAction() error {
 	i := slices.IndexFunc(nodeVerbs, func(v nodeVerb) bool { return v.name == r.FormValue("do") })
 	names, err := r.selectedNodes()
 	if i < 0 || err != nil {
@@ -114,7 +114,7 @@ func (r *request) nodeAction() error {
 
 // signsOfLife asks nodes that are said to be off. It refuses one on which the cluster runs, and warns of one that
 // answers: it may have booted since somebody switched it off.
-func (r *request) signsOfLife(names []string) (warnings []notice, err error) {
+func (r nodePages) signsOfLife(names []string) (warnings []notice, err error) {
 	const limit = 3 * time.Second // ours; a node that is off must not hold up its confirmation for long
 	ctx, cancel := context.WithTimeout(r.Context(), limit)
 	defer cancel()
@@ -154,7 +154,7 @@ func (s *snapshot) otherMember(name string) *peer {
 	return nil
 }
 
-func (r *request) startNodeTask(v nodeVerb, name string) error {
+func (r nodePages) startNodeTask(v nodeVerb, name string) error {
 	on, steps := r.state.peer(name), []client.Step{client.StartNode()}
 	switch v.name {
 	case "reboot":
@@ -189,7 +189,7 @@ func (r *request) startNodeTask(v nodeVerb, name string) error {
 }
 
 // uptimeAndHost returns a node's uptime, as DD:HH:MM:SS, and its host.
-func (r *request) uptimeAndHost(name string) (uptime, host cell) {
+func (r nodePages) uptimeAndHost(name string) (uptime, host cell) {
 	p := r.state.peer(name)
 	switch {
 	case p == nil:
@@ -203,7 +203,7 @@ func (r *request) uptimeAndHost(name string) (uptime, host cell) {
 	return uptime, cell{Text: p.Host, Note: "haobox " + cmp.Or(p.status.Release, "of an older release")}
 }
 
-func (r *request) nodesPage() error {
+func (r nodePages) nodesPage() error {
 	table := &card{Head: []string{"", "Node Name", "Node ID", "Votes", "Status", "Uptime", "Hostname"},
 		Buttons: append(r.nodeButtons("", "reboot", "join", "leave"),
 			r.ifPermitted(access.ChangeNodes,
@@ -217,7 +217,7 @@ func (r *request) nodesPage() error {
 		Buttons: r.ifPermitted(access.ChangeNodes, button{Label: "Add", Style: "primary", Href: r.url("add-nodes")})})
 }
 
-func (r *request) nodePage() error {
+func (r nodePages) nodePage() error {
 	doc, name := r.draft(), r.PathValue("name")
 	node := named(element(doc.Root, "clusternodes"), name)
 	if node == nil {
@@ -255,7 +255,7 @@ func (r *request) nodePage() error {
 		}})
 }
 
-func (r *request) propertiesCard(node *xmldoc.Element) *card {
+func (r nodePages) propertiesCard(node *xmldoc.Element) *card {
 	c := &card{Title: "Properties", Half: true, Head: []string{"Property", "Value"},
 		Buttons: append(r.ifPermitted(access.Configure, r.dialogButton("Update Properties", "node", node)),
 			r.ifPermitted(access.ChangeNodes,
@@ -274,7 +274,7 @@ func (r *request) propertiesCard(node *xmldoc.Element) *card {
 	return c
 }
 
-func (r *request) daemonsCard(name string) *card {
+func (r nodePages) daemonsCard(name string) *card {
 	c, p := &card{Title: "Cluster Daemons", Half: true}, r.state.peer(name)
 	daemons, err := ask(r, p, (*client.Client).Daemons)
 	if p == nil {
@@ -295,7 +295,7 @@ func (r *request) daemonsCard(name string) *card {
 	return c
 }
 
-func (r *request) nodeDialog(_, node *xmldoc.Element) (*dialog, error) {
+func (r nodePages) nodeDialog(_, node *xmldoc.Element) (*dialog, error) {
 	s := bind("", "", node, field{Attr: "votes", Label: "Number of votes", Kind: number, Default: "1"},
 		field{Attr: "capacity", Label: "Capacity",
 			Help: "What its service groups may use together, such as memory=64 cpu=8."},

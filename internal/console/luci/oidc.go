@@ -98,7 +98,7 @@ func (g httpsOnly) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 // provider asks at the first need, so a provider that is down does not keep luci from starting.
-func (s *Server) provider() (*provider, error) {
+func (s *accountStore) provider() (*provider, error) {
 	rp, o := &s.relying, s.OIDC
 	rp.discovering.Lock()
 	defer rp.discovering.Unlock()
@@ -131,14 +131,14 @@ type flow struct {
 }
 
 // setFlow sets a cookie that is not strict, because the browser comes back from another site.
-func (r *request) setFlow(value string, maxAge int) {
+func (r signIn) setFlow(value string, maxAge int) {
 	http.SetCookie(r.w, &http.Cookie{Name: flowCookie, Value: value, MaxAge: maxAge, Path: "/",
 		Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode})
 }
 
 // oidcLink begins a login. It has the host of the way back, which must get the cookie.
 // It is a link, because the policy of the pages lets no form lead to another site.
-func (s *Server) oidcLink(next string) string {
+func (s *accountStore) oidcLink(next string) string {
 	if s.OIDC == nil {
 		return ""
 	}
@@ -151,7 +151,7 @@ const (
 	errProvider = refusal("the login with OpenID Connect did not work; luci's log says why")
 )
 
-func (r *request) beginOIDC() error {
+func (r signIn) beginOIDC() error {
 	if r.s.OIDC == nil {
 		return r.showLogin(loginView{Error: sentence(errNoOIDC)})
 	}
@@ -168,7 +168,7 @@ func (r *request) beginOIDC() error {
 }
 
 // refuseOIDC shows the login page. Strangers get here at will, so few of them reach the log, and none the audit log.
-func (r *request) refuseOIDC(f flow, why error) error {
+func (r signIn) refuseOIDC(f flow, why error) error {
 	shown := errProvider
 	errors.As(why, &shown)
 	if shown != errNoFlow {
@@ -184,7 +184,7 @@ func (r *request) refuseOIDC(f flow, why error) error {
 	return r.showLogin(loginView{Next: localPath(f.Next), Error: sentence(shown)})
 }
 
-func (r *request) finishOIDC() error {
+func (r signIn) finishOIDC() error {
 	if r.s.OIDC == nil {
 		return r.beginOIDC()
 	}
@@ -210,7 +210,7 @@ func (r *request) finishOIDC() error {
 }
 
 // redeem turns the provider's answer into a user who may log in.
-func (r *request) redeem(f flow) (*user, error) {
+func (r signIn) redeem(f flow) (*user, error) {
 	s := r.s
 	if r.Form.Has("error") {
 		return nil, fmt.Errorf("the provider says %s %s", r.FormValue("error"), r.FormValue("error_description"))
@@ -271,7 +271,7 @@ func withoutBody(err error) error {
 
 // useNonce reports whether a nonce is used for the first time. A provider should take a code only once, but need not
 // be relied on.
-func (s *Server) useNonce(nonce string) bool {
+func (s *accountStore) useNonce(nonce string) bool {
 	rp := &s.relying
 	rp.mu.Lock()
 	defer rp.mu.Unlock()
@@ -385,7 +385,7 @@ func refuses(no *oauth2.RetrieveError) bool {
 
 // subjectsUser returns the user with this issuer and subject, or a new one. The name is only a label.
 // It is chosen once, and is never that of another user.
-func (s *Server) subjectsUser(subject, name string) (*user, error) {
+func (s *accountStore) subjectsUser(subject, name string) (*user, error) {
 	taken := s.stored("users")
 	for _, other := range taken {
 		if !strings.HasPrefix(other, oidcUser) {

@@ -28,13 +28,13 @@ func (r *request) visible() (all []*snapshot) {
 }
 
 // clustersPage begins a page that lists clusters, and returns those that it shows.
-func (r *request) clustersPage(title string, all []*snapshot) (*page, []*snapshot) {
+func (r overviewPages) clustersPage(title string, all []*snapshot) (*page, []*snapshot) {
 	p := &page{Title: title, Live: true, Search: "Find a cluster, node or service",
 		Buttons: append(
 			r.ifPermitted(access.ImportCluster, button{Label: "Add", Of: "an existing cluster", Href: "/import"}),
 			r.ifPermitted(access.CreateCluster,
 				button{Label: "Create", Of: "a new cluster", Style: "primary", Href: "/create"})...)}
-	return p, paginate(r, p,
+	return p, paginate(r.request, p,
 		slices.DeleteFunc(slices.Clone(all), func(s *snapshot) bool { return !matches(r.FormValue("q"), s.words...) }))
 }
 
@@ -53,7 +53,7 @@ func goodIf(ok bool, otherwise level) level {
 	return otherwise
 }
 
-func (r *request) homePage() error {
+func (r overviewPages) homePage() error {
 	all := r.visible()
 	p, shown := r.clustersPage("Homebase", all)
 	var healthy, joined, nodes, running, services int
@@ -74,7 +74,7 @@ func (r *request) homePage() error {
 	return r.show(p)
 }
 
-func (r *request) managePage() error {
+func (r overviewPages) managePage() error {
 	p, shown := r.clustersPage("Manage Clusters", r.visible())
 	table := &card{
 		Head: []string{"Cluster Name", "Status", "Votes", "Expected Votes", "Minimum Quorum", "Nodes Joined", ""},
@@ -140,7 +140,7 @@ func (s *snapshot) fencingTile() tile {
 	return tile{"Fencing", fraction(proven, len(s.Nodes)), "nodes have proven fencing", level}
 }
 
-func (r *request) overviewPage() error {
+func (r overviewPages) overviewPage() error {
 	p := &page{Title: "Overview", Live: true, template: "overview", Buttons: r.clusterButtons()}
 	plan, moves := r.whatIfCard()
 	if len(moves) > 0 { // the reasons go below, so that the cells stay in sight
@@ -157,7 +157,7 @@ var questions = []option{{"kill", "fails"}, {"leave", "leaves"}, {"standby", "go
 	{"fail", "fails"}, {"relocate", "moves"}, {"disable", "is disabled"}, {"enable", "starts"}}
 
 // whatIfCard answers the question in the address; it is nil without one.
-func (r *request) whatIfCard() (*card, map[string]client.Move) {
+func (r overviewPages) whatIfCard() (*card, map[string]client.Move) {
 	verb, service, node := r.FormValue("if"), r.FormValue("service"), r.FormValue("node")
 	if labelOf(questions, verb) == "" {
 		return nil, nil
@@ -214,7 +214,7 @@ func (s *snapshot) planWarnings(event string) (out []notice) {
 }
 
 // planCard asks rgmanager what it would do. The moves are by service.
-func (r *request) planCard(title, event string) (*card, map[string]client.Move) {
+func (r clusterPage) planCard(title, event string) (*card, map[string]client.Move) {
 	c, moves := &card{Title: title, Help: "Nothing has been changed."}, map[string]client.Move{}
 	plan, err := ask(r, r.state.contact, func(c *client.Client, ctx context.Context) (*client.Plan, error) {
 		return c.Plan(ctx, event)

@@ -178,20 +178,20 @@ func (r *request) frame(p *page) *frame {
 		f.Flash, r.login.notices = r.login.notices, nil
 		r.s.mu.Unlock()
 	}
-	if r.c == nil {
+	if r.scope.c == nil {
 		return f
 	}
-	f.Cluster, f.Tasks = &r.state.summary, r.shownTasks()
-	f.Events = address("/events", "cluster", r.c.name, "since", strconv.Itoa(r.state.count))
-	if n := len(r.pending()); n > 0 && p.Tab != "review" && p.Form == nil { // its link would drop what is typed
+	f.Cluster, f.Tasks = &r.scope.state.summary, as[clusterPage](r).shownTasks()
+	f.Events = address("/events", "cluster", r.scope.c.name, "since", strconv.Itoa(r.scope.state.count))
+	if n := len(r.scope.pending()); n > 0 && p.Tab != "review" && p.Form == nil { // its link would drop what is typed
 		f.Pending = count(n, "change")
 	}
-	f.Tabs = tabs(r.url(""), p.Tab,
+	f.Tabs = tabs(r.scope.url(""), p.Tab,
 		[]option{{"", "Overview"}, {"timeline", "Timeline"}, {"nodes", "Nodes"}, {"fences", "Fence Devices"},
 			{"failovers", "Failover Domains"}, {"resources", "Resources"}, {"services", "Service Groups"},
-			{r.configureTab(), "Configure"}, {"logs", "Logs"}, {"doctor", "Doctor"}})
+			{as[clusterPage](r).configureTab(), "Configure"}, {"logs", "Logs"}, {"doctor", "Doctor"}})
 	f.Tabs = append(f.Tabs,
-		r.ifPermitted(access.ChangeNodes, tabs(r.url(""), p.Tab, []option{{"trust", "Trust"}})...)...)
+		r.ifPermitted(access.ChangeNodes, tabs(r.scope.url(""), p.Tab, []option{{"trust", "Trust"}})...)...)
 	return f
 }
 
@@ -208,7 +208,7 @@ func tabs(prefix, current string, all []option) (out []button) {
 
 func (r *request) show(p *page) error {
 	if r.api != nil {
-		return r.answerWith(p)
+		return r.forAPI().answerWith(p)
 	}
 	if r.overflows(p) {
 		return errPageTooLarge
@@ -261,12 +261,12 @@ func address(path string, query ...string) string {
 func clusterURL(name string) string { return "/cluster/" + url.PathEscape(name) + "/" }
 
 // url is an address in the request's cluster.
-func (r *request) url(path string, query ...string) string {
+func (r *clusterScope) url(path string, query ...string) string {
 	return r.chargePage(address(clusterURL(r.c.name)+path, query...))
 }
 
 // link is a cell that leads to an entry of a tab.
-func (r *request) link(tab, name string) cell {
+func (r *clusterScope) link(tab, name string) cell {
 	return cell{Text: name, Href: r.url(tab + "/" + url.PathEscape(name))}
 }
 
@@ -378,7 +378,7 @@ func (r *request) ago(t time.Time) string {
 }
 
 // values lists the attributes of an element, without its name and without secrets.
-func (r *request) values(e *xmldoc.Element) string {
+func (r *clusterScope) values(e *xmldoc.Element) string {
 	var out []string
 	key, _ := identity(e)
 	for _, a := range e.Attrs {
@@ -390,4 +390,4 @@ func (r *request) values(e *xmldoc.Element) string {
 }
 
 // redact takes the cluster's secrets out of a text from its nodes. A search must come after it.
-func (r *request) redact(text string) string { return r.state.conf.Redactor().Text(text) }
+func (r *clusterScope) redact(text string) string { return r.state.conf.Redactor().Text(text) }

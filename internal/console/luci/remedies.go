@@ -36,7 +36,7 @@ const (
 )
 
 // problems returns the n worst problems with the buttons that the user may press, and a line for the rest.
-func (r *request) problems(n int) (out []problem) {
+func (r clusterPage) problems(n int) (out []problem) {
 	if r.FormValue("needs") == "all" {
 		n = maxProblems
 	}
@@ -57,7 +57,7 @@ func (r *request) problems(n int) (out []problem) {
 }
 
 // remedies returns the buttons for a problem. A kind of a newer release leads to the doctor.
-func (r *request) remedies(kind api.ProblemKind, object string) []button {
+func (r clusterPage) remedies(kind api.ProblemKind, object string) []button {
 	remedy := remedyTable()[kind]
 	if remedy == nil {
 		remedy = remedyFinder.doctor
@@ -67,7 +67,7 @@ func (r *request) remedies(kind api.ProblemKind, object string) []button {
 
 // remedyFinder finds buttons for the object of a problem.
 type remedyFinder struct {
-	*request
+	clusterPage
 	object string
 }
 
@@ -171,7 +171,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 
 // offer returns a button for an address of the cluster, or none if routes.go does not let the user go there. It is a
 // link unless the address only takes a POST.
-func (r *request) offer(label, path string, query ...string) []button {
+func (r clusterPage) offer(label, path string, query ...string) []button {
 	for _, to := range routes() {
 		method, found := strings.CutSuffix(to.pattern, "/cluster/{cluster}/"+path)
 		if !found || !r.may(to.needs) {
@@ -186,7 +186,7 @@ func (r *request) offer(label, path string, query ...string) []button {
 }
 
 // here is where a button of this page returns to. It is "" on a page that a POST has brought.
-func (r *request) here() string {
+func (r clusterPage) here() string {
 	if r.posted() {
 		return ""
 	}

@@ -50,10 +50,11 @@ func TestRemedies_EachKind(t *testing.T) {
 			t.Errorf("%s has no row in remedyTable", kind)
 		}
 		for _, role := range []string{"owner", "viewer"} {
-			r := &request{Request: httptest.NewRequest("GET", "/", nil), s: c.Server, user: &user{Role: role}}
+			r := c.newRequest(nil, httptest.NewRequest("GET", "/", nil))
+			r.user = &user{Role: role}
 			r.SetPathValue("cluster", "c")
 			check(t, r.authorize(access.View))
-			buttons := r.remedies(api.ProblemKind(kind), "n1")
+			buttons := as[clusterPage](r).remedies(api.ProblemKind(kind), "n1")
 			if len(buttons) == 0 && role == "owner" {
 				t.Errorf("%s has no button", kind)
 			}

@@ -2,6 +2,7 @@ package luci
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,7 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 )
 
-// request is one request with everything that luci knows about it.
+// request is one exchange with a browser or a program: who asks, what goes into the audit log, and how the answer is
+// sent. The types of handlers.go know what there is to ask for.
 type request struct {
 	*http.Request
 	w      http.ResponseWriter
@@ -22,12 +24,8 @@ type request struct {
 	login  *login
 	// api is nil unless the request is for the API. Its login then lasts for this request only.
 	api *apiCall
-	// c is the cluster that the address names, or nil.
-	c *cluster
-	// state is what luci knew of that cluster when the request got its turn.
-	state *snapshot
-	// leaveTurn gives up the request's places in the cluster's admission before it ends.
-	leaveTurn func()
+	// scope is the request as far as it concerns a cluster. It is never nil.
+	scope *clusterScope
 	// connection ends when the client has gone. The context of a POST outlives it.
 	connection context.Context
 	// repeatedBytes counts the bytes of the page's links.
@@ -38,6 +36,12 @@ type request struct {
 	failure error
 	// recorded is the last line that record has written.
 	recorded auditEntry
+}
+
+func (s *Server) newRequest(w http.ResponseWriter, req *http.Request) *request {
+	r := &request{Request: req, w: w, s: s, status: http.StatusOK, nonce: rand.Text(), connection: req.Context()}
+	r.scope = &clusterScope{request: r}
+	return r
 }
 
 // refusal is an error that can be a constant.
@@ -73,8 +77,8 @@ func (r *request) dispatch(to route) error {
 	if to.needs == access.Public {
 		return to.serve(r)
 	}
-	if !r.identify() {
-		return r.askLogin()
+	if !r.signIn().identify() {
+		return r.signIn().askLogin()
 	}
 	if err := r.authorize(to.needs); err != nil {
 		return r.noteRefusal(to, err)
@@ -85,7 +89,7 @@ func (r *request) dispatch(to route) error {
 		r.Request = r.WithContext(ctx)
 	}
 	r.Request = r.WithContext(client.WithUser(r.Context(), r.user.Name))
-	if err := r.resume(); err != nil {
+	if err := r.signIn().resume(); err != nil {
 		return err
 	}
 	if err := r.recordArrival(to); err != nil {

@@ -209,7 +209,7 @@ func resourceMenu(global []*xmldoc.Element, rules resource.Rules) (menu []option
 }
 
 // addResourceDialog adds a global resource, or one below a service or a resource.
-func (r *request) addResourceDialog(root, parent *xmldoc.Element) (*dialog, error) {
+func (r servicePages) addResourceDialog(root, parent *xmldoc.Element) (*dialog, error) {
 	title, global, rules := "Add Resource to Cluster", []*xmldoc.Element(nil), r.rules()
 	if parent != root {
 		title, global = "Add Resource to "+nameOf(parent), element(root, "rm", "resources").Elements()
@@ -243,7 +243,7 @@ func (r *request) addResourceDialog(root, parent *xmldoc.Element) (*dialog, erro
 
 // fillInDefaults enters the paths that a node's distribution has in place of those of the metadata. They go into
 // cluster.conf, so the review shows what the agent will use.
-func (r *request) fillInDefaults(kind string, s *section) {
+func (r servicePages) fillInDefaults(kind string, s *section) {
 	found, _ := ask(r, r.state.contact, (*client.Client).ResourceDefaults) // an older node leaves the form as it is
 	for attr, value := range found.Values[kind] {
 		s.get(attr).Value = value
@@ -265,7 +265,7 @@ func (e *editor) addResource(parent *xmldoc.Element, kind string, attrs []string
 	}
 }
 
-func (r *request) resourceDialog(_, at *xmldoc.Element) (*dialog, error) {
+func (r servicePages) resourceDialog(_, at *xmldoc.Element) (*dialog, error) {
 	rule, global := r.rules().Find(at.Name), at.Parent.Name == "resources"
 	typed, subtree := resourceSection(rule, at), bind("Recovery", "", at, subtreeFields...)
 	return newDialog("Edit "+resourceType(at.Name)+" "+nameOf(at), func(e *editor) string {
@@ -300,7 +300,7 @@ func usage(root *xmldoc.Element) map[string][]string {
 	return users
 }
 
-func (r *request) resourcesPage() error {
+func (r servicePages) resourcesPage() error {
 	root := r.draft().Root
 	table, users := &card{Head: []string{"Name", "Type", "In Use By", ""}}, usage(root)
 	p := &page{

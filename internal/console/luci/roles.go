@@ -61,7 +61,7 @@ func (s *snapshot) copyState(c health.Copy) cell {
 }
 
 // copiesCard is controlCard for a service group with copies.
-func (r *request) copiesCard(name string) *card {
+func (r servicePages) copiesCard(name string) *card {
 	v := r.state.services[name]
 	c := &card{Title: "Copies", Head: []string{"Node", "Status", "Replication", ""},
 		Help:    "A copy never moves. Start and Disable up here act on all copies.",
@@ -81,7 +81,7 @@ func (r *request) copiesCard(name string) *card {
 }
 
 // dataCards show the copies that a service group promotes, and whether a failover is possible.
-func (r *request) dataCards(name string) (out []*card) {
+func (r servicePages) dataCards(name string) (out []*card) {
 	v := r.state.services[name]
 	for _, group := range v.Promotes {
 		c := &card{Title: "Copies of " + group, Head: []string{"Node", "Status", "Replication"},
@@ -110,7 +110,7 @@ func (s *snapshot) hasProblem(kind api.ProblemKind, object string) bool {
 }
 
 // promoteButton is only for a service group that waits for an eligible copy.
-func (r *request) promoteButton(name, node string) []button {
+func (r servicePages) promoteButton(name, node string) []button {
 	if !r.mayRunService(name) || !r.state.hasProblem(health.KindWaitEligible, name) {
 		return nil
 	}
@@ -119,7 +119,7 @@ func (r *request) promoteButton(name, node string) []button {
 }
 
 // promote sends rgmanager a person's word, if the user may run that service group.
-func (r *request) promote(in api.Promote) (api.Answer, error) {
+func (r clusterAnswers) promote(in api.Promote) (api.Answer, error) {
 	name := status.Short(in.Service)
 	action := quoted(fmt.Sprintf("Promote %s on %s", name, in.Node), maxQuoted)
 	if in.AcceptLoss {
@@ -137,7 +137,7 @@ func (r *request) promote(in api.Promote) (api.Answer, error) {
 		return api.Answer{}, err
 	}
 	in.Service, in.By = "service:"+name, r.user.Name+" in luci"
-	a, err := changeContact(r, action, client.CallPromote, in)
+	a, err := changeContact(r.clusterScope, action, client.CallPromote, in)
 	if err == nil && a.Code != api.ResultOK {
 		r.action += ": " + a.Text
 	}
@@ -145,7 +145,7 @@ func (r *request) promote(in api.Promote) (api.Answer, error) {
 }
 
 // promoteAction shows what is known of the data, and promotes when the user has confirmed that.
-func (r *request) promoteAction() error {
+func (r servicePages) promoteAction() error {
 	name, node := r.FormValue("name"), r.FormValue("node")
 	if !r.mayRunService(name) {
 		r.action = quoted("Promote "+name, maxQuoted)
@@ -154,7 +154,7 @@ func (r *request) promoteAction() error {
 	if r.state.conf.Node(node) == nil {
 		return fmt.Errorf("the cluster has no node %.80q", node)
 	}
-	st, err := callContact(r, client.CallStatus, none{})
+	st, err := callContact(r.clusterScope, client.CallStatus, none{})
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func (r *request) promoteAction() error {
 		return r.confirm(&page{Title: "Promote " + name + " on " + node + "?", Tab: "services", Cards: []*card{known},
 			Form: &form{Intro: warning, Button: "Promote", Back: r.back("services")}}, word)
 	}
-	a, err := r.promote(api.Promote{Service: name, Node: node, AcceptLoss: !first})
+	a, err := as[clusterAnswers](r.request).promote(api.Promote{Service: name, Node: node, AcceptLoss: !first})
 	if err = cmp.Or(err, service.PromoteError(a, name, node)); err != nil {
 		return errors.New(r.redact(err.Error()))
 	}
@@ -185,7 +185,7 @@ func (r *request) promoteAction() error {
 }
 
 // addDatabaseDialog adds the copies of a PostgreSQL and their role in one change: neither is valid alone.
-func (r *request) addDatabaseDialog(_, _ *xmldoc.Element) (*dialog, error) {
+func (r servicePages) addDatabaseDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	s := &section{Fields: []field{
 		{Name: "name", Label: "Service Name", Required: true, Help: "The primary runs where this service group runs."},
 		{Name: "copies", Label: "Name of the Copies", Required: true, Help: "A service group with all servers."},
@@ -227,7 +227,7 @@ func (e *editor) removePromoted(role *xmldoc.Element) {
 }
 
 // attributesCard has what conditions can ask of a node, as far as cluster.conf says it.
-func (r *request) attributesCard(node *xmldoc.Element) *card {
+func (r nodePages) attributesCard(node *xmldoc.Element) *card {
 	c := &card{Title: "Attributes", Half: true, Head: []string{"Name", "Value", ""},
 		Help:    "The conditions of a service group can ask for them, such as site=east.",
 		Buttons: r.ifPermitted(access.Configure, r.dialogButton("Add Attribute", "attribute", node))}
@@ -237,7 +237,7 @@ func (r *request) attributesCard(node *xmldoc.Element) *card {
 	return c
 }
 
-func (r *request) attributeDialog(_, at *xmldoc.Element) (*dialog, error) {
+func (r nodePages) attributeDialog(_, at *xmldoc.Element) (*dialog, error) {
 	fields := []field{
 		{Attr: "name", Label: "Name", Required: true, check: func(f *field) string {
 			if resource.IsAttributeName(f.Value) {
@@ -258,7 +258,7 @@ func (r *request) attributeDialog(_, at *xmldoc.Element) (*dialog, error) {
 }
 
 // fillCopyCell shows the copy of a service group in a cell of the matrix.
-func (r *request) fillCopyCell(c *matrixCell, x health.Copy, moves map[string]client.Move, href string) {
+func (r overviewPages) fillCopyCell(c *matrixCell, x health.Copy, moves map[string]client.Move, href string) {
 	state := r.state.copyState(x)
 	switch move, moving := moves[x.Name]; {
 	case moving && move.To == "":

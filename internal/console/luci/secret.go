@@ -3,7 +3,7 @@ package luci
 import "github.com/haobox/haobox/internal/config/secrets"
 
 // secretPage sets a named secret. luci keeps no copy, and no node hands one out to it.
-func (r *request) secretPage() error {
+func (r configPages) secretPage() error {
 	s := &section{Fields: []field{
 		{Name: "name", Label: "Name", Required: true, Help: "In use: " + list(r.state.conf.NamedSecrets()) + "."},
 		{Name: "value", Label: "Value", Kind: secret, Required: true},

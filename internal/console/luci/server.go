@@ -4,6 +4,7 @@
 // Where to look:
 //
 //	routes.go request.go           every address with the permission that it needs, and the way of a request
+//	handlers.go                    the types that serve a request: accounts, the model of a cluster, pages
 //	authorize.go access/           who may do what
 //	login.go user.go admin.go      logins, users, and the pages that manage them
 //	account.go group.go oidc.go    who a user is, and for how long
@@ -65,36 +66,53 @@ type Options struct {
 
 // Server is the console. It is safe for concurrent use.
 type Server struct {
-	Options
+	*site
+	*accountStore
+	*fleet
 	templates *template.Template
-	cipher    cipher.AEAD
-	hashing   slots
-	relying   relyingParty
-	// changes fires when any cluster changes.
-	changes signal
-	sent    sentPages
-	// workers are the goroutines of all clusters.
-	workers sync.WaitGroup
+	sent      sentPages
+	room      gate.Room
+}
 
+// site is what all parts of luci share: its state folder, its audit log and its lifetime.
+type site struct {
+	Options
 	auditLog *auditLog
+	cipher   cipher.AEAD
+	// ctx ends with Serve. Before Serve it is nil, and no cluster is watched.
+	ctx context.Context
+	// workers are the goroutines that end with ctx.
+	workers sync.WaitGroup
+}
 
-	room    gate.Room
+// accountStore has the users, groups, logins and tokens. It knows clusters only by their names.
+type accountStore struct {
+	*site
 	guesses gate.Guesses
 	// hashingKnown is hashing for known browsers, which strangers cannot fill.
-	hashingKnown slots
-	browserKey   func() (string, error)
-
-	tokens tokenState
-
+	hashing, hashingKnown slots
+	browserKey            func() (string, error)
+	relying               relyingParty
+	tokens                tokenState
+	// usersMu is held while the file of a user changes.
 	usersMu sync.Mutex
+
+	mu     sync.Mutex
+	logins map[[sha256.Size]byte]*login
+}
+
+// fleet has the clusters that luci watches.
+type fleet struct {
+	*site
+	// accounts lose their permissions for what no longer exists.
+	accounts *accountStore
+	// changes fires when any cluster changes.
+	changes signal
 	// enrolling is held while clusters or nodes are added or removed.
 	enrolling sync.Mutex
 
-	mu sync.Mutex
-	// ctx ends with Serve. Before Serve it is nil, and no cluster is watched.
-	ctx      context.Context
-	clusters map[string]*cluster
-	logins   map[[sha256.Size]byte]*login
+	clustersMu sync.Mutex
+	clusters   map[string]*cluster
 }
 
 // These limits of the web server are ours.
@@ -122,19 +140,24 @@ func must[T any](v T, err error) T {
 // New returns a server that does nothing until one of its methods is called.
 func New(o Options) *Server {
 	key := sha256.Sum256([]byte(rand.Text()))
+	shared := &site{
+		Options: o, auditLog: newAuditLog(), cipher: must(cipher.NewGCMWithRandomNonce(must(aes.NewCipher(key[:])))),
+	}
+	accounts := &accountStore{
+		site: shared, hashing: make(slots, strangersHashing), hashingKnown: make(slots, knownHashing),
+		relying: relyingParty{exchanges: make(slots, maxExchanges), usedNonces: map[string]time.Time{}},
+		logins:  map[[sha256.Size]byte]*login{},
+	}
 	s := &Server{
-		Options: o, hashing: make(slots, strangersHashing), hashingKnown: make(slots, knownHashing),
-		auditLog:  newAuditLog(),
-		relying:   relyingParty{exchanges: make(slots, maxExchanges), usedNonces: map[string]time.Time{}},
-		cipher:    must(cipher.NewGCMWithRandomNonce(must(aes.NewCipher(key[:])))),
+		site: shared, accountStore: accounts,
+		fleet:     &fleet{site: shared, accounts: accounts, clusters: map[string]*cluster{}},
 		templates: must(template.ParseFS(embedded, "templates/*.html")),
-		clusters:  map[string]*cluster{}, logins: map[[sha256.Size]byte]*login{},
 	}
 	s.room.Shared, s.browserKey = o.Proxies.Has, sync.OnceValues(s.loadBrowserKey)
 	return s
 }
 
-func (s *Server) now() time.Time { return s.Env.Clock.Now() }
+func (s *site) now() time.Time { return s.Env.Clock.Now() }
 
 // Serve watches the clusters and answers browsers on l, with TLS, until ctx
 // ends; then it returns nil. Call it once, and not after Import.

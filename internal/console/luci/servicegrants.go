@@ -71,7 +71,7 @@ func (s *Server) withServices(to *section, has []access.Permission) *section {
 }
 
 // grantServices is grant for that field. Names that the administrator has not touched stay as they are now.
-func (r *request) grantServices(f field, has []access.Permission) []access.Permission {
+func (r accountPages) grantServices(f field, has []access.Permission) []access.Permission {
 	was, now := serviceList(f.Was), serviceList(f.Value)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(was, now)))) {
 		on := slices.Contains(now, name)
@@ -97,7 +97,7 @@ func (c *cluster) endServiceGrants(doc *xmldoc.Document) {
 	if maps.Equal(before, after) {
 		return
 	}
-	err := c.s.endGrants(c.name, "the service group was removed", func(p access.Permission) bool {
+	err := c.s.accounts.endGrants(c.name, "the service group was removed", func(p access.Permission) bool {
 		name, ok := p.Service()
 		return ok && !(before[name] && after[name])
 	})
@@ -105,7 +105,7 @@ func (c *cluster) endServiceGrants(doc *xmldoc.Document) {
 }
 
 // endGrants takes some permissions for a cluster from everybody, and says so in the audit log.
-func (s *Server) endGrants(cluster, why string, ends func(access.Permission) bool) (err error) {
+func (s *accountStore) endGrants(cluster, why string, ends func(access.Permission) bool) (err error) {
 	for _, name := range s.stored("users") {
 		u, damaged := s.user(name)
 		if damaged != nil || !slices.ContainsFunc(u.Clusters[cluster], ends) {

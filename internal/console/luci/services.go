@@ -39,7 +39,7 @@ func findService(doc *xmldoc.Document, name string) *xmldoc.Element {
 func autostarts(e *xmldoc.Element) bool { return isTrue(cmp.Or(e.Get("autostart"), "1")) }
 
 // serviceButtons act on one service group, or with "" on the ticked ones.
-func (r *request) serviceButtons(name, node string, verbs ...string) (out []button) {
+func (r clusterPage) serviceButtons(name, node string, verbs ...string) (out []button) {
 	if !r.mayRunService(name) && (name != "" || !r.may(access.RunSomeService)) {
 		return nil
 	}
@@ -86,7 +86,7 @@ func (s *snapshot) serviceStep(verb, name, node string) (step client.Step, err e
 }
 
 // serviceWarning is what the user has to confirm, or "".
-func (r *request) serviceWarning(verb string, names []string) string {
+func (r servicePages) serviceWarning(verb string, names []string) string {
 	clears := slices.Contains([]string{"start", "relocate", "disable"}, verb)
 	for _, name := range names {
 		if clears && r.state.row(name).State == "failed" {
@@ -104,7 +104,7 @@ func (r *request) serviceWarning(verb string, names []string) string {
 }
 
 // othersWarning names the other services that a button interrupts, in sentences with a blank in front of each.
-func (r *request) othersWarning(verb, node string, names []string) (text string) {
+func (r servicePages) othersWarning(verb, node string, names []string) (text string) {
 	if r.confirmed("") || r.state.status.Limited { // RHEL 6 has no plans.
 		return ""
 	}
@@ -116,7 +116,7 @@ func (r *request) othersWarning(verb, node string, names []string) (text string)
 		case verb == "start":
 			word = "relocate"
 		}
-		plan, err := callContact(r, client.CallPlan, word+" "+exactName(r.state.conf.Doc, name)+" "+node)
+		plan, err := callContact(r.clusterScope, client.CallPlan, word+" "+exactName(r.state.conf.Doc, name)+" "+node)
 		if warning := api.WarningOf(plan, err); warning != "" {
 			text += " " + capital(r.redact(warning)) + "."
 		}
@@ -124,7 +124,7 @@ func (r *request) othersWarning(verb, node string, names []string) (text string)
 	return text
 }
 
-func (r *request) serviceAction() error {
+func (r servicePages) serviceAction() error {
 	names, err := r.selected(func(name string) bool {
 		return findService(r.state.conf.Doc, groupOf(r.state.conf, name)) != nil
 	})
@@ -173,14 +173,14 @@ func (r *request) serviceAction() error {
 }
 
 // draftState is serviceState for a group that may exist only in the user's changes.
-func (r *request) draftState(name string) cell {
+func (r servicePages) draftState(name string) cell {
 	if _, known := r.state.services[name]; !known && findService(r.state.conf.Doc, name) == nil {
 		return cell{Level: idle, Text: "Not applied yet"}
 	}
 	return r.state.serviceState(name)
 }
 
-func (r *request) servicesPage() error {
+func (r servicePages) servicesPage() error {
 	table := &card{
 		Head:    []string{"", "Name", "Status", "Last Change", "Autostart", "Failover Domain", ""},
 		Buttons: r.serviceButtons("", "", "start", "restart", "disable"),
@@ -204,7 +204,7 @@ func (r *request) servicesPage() error {
 	return r.show(p)
 }
 
-func (r *request) servicePage() error {
+func (r servicePages) servicePage() error {
 	doc, name := r.draft(), groupOf(r.state.conf, r.PathValue("name"))
 	e := findService(doc, name)
 	if e == nil {
@@ -229,7 +229,7 @@ func (r *request) servicePage() error {
 }
 
 // moveVerbs are the ways to bring a service group to another node.
-func (r *request) moveVerbs(name string) []string {
+func (r servicePages) moveVerbs(name string) []string {
 	switch {
 	case r.state.services[name].State != "started":
 		return []string{"start"}
@@ -240,7 +240,7 @@ func (r *request) moveVerbs(name string) []string {
 }
 
 // controlCard is figure 31 of the manual: start a service group on a chosen node.
-func (r *request) controlCard(name string) *card {
+func (r servicePages) controlCard(name string) *card {
 	v, verbs := r.state.services[name], []string{"start", "disable", "freeze"}
 	if v.Copies != nil {
 		return r.copiesCard(name)
@@ -269,7 +269,7 @@ func (r *request) controlCard(name string) *card {
 	return c
 }
 
-func (r *request) whyCard(name string) *card {
+func (r servicePages) whyCard(name string) *card {
 	c := &card{Title: "Why"}
 	why, err := ask(r, r.state.contact, func(c *client.Client, ctx context.Context) (*api.Why, error) {
 		return c.Why(ctx, name)
@@ -285,7 +285,7 @@ func (r *request) whyCard(name string) *card {
 }
 
 // treeCard is the editor for the resources of a service group.
-func (r *request) treeCard(doc *xmldoc.Document, service *xmldoc.Element) *card {
+func (r servicePages) treeCard(doc *xmldoc.Document, service *xmldoc.Element) *card {
 	order := map[*xmldoc.Element]int{}
 	if top := config.Decode(doc).Set(r.rules().Clone()).TopLevel("service", nameOf(service)); top != nil {
 		numberStarts(top, order)
@@ -313,7 +313,7 @@ func numberStarts(n *resource.Node, order map[*xmldoc.Element]int) {
 	}
 }
 
-func (r *request) branches(parent *xmldoc.Element, order map[*xmldoc.Element]int) (out []branch) {
+func (r servicePages) branches(parent *xmldoc.Element, order map[*xmldoc.Element]int) (out []branch) {
 	for _, e := range parent.Elements() {
 		if r.isTooLarge() {
 			break
@@ -337,7 +337,7 @@ func (r *request) branches(parent *xmldoc.Element, order map[*xmldoc.Element]int
 }
 
 // serviceSection is figure 26 of the manual.
-func (r *request) serviceSection(root, e *xmldoc.Element) *section {
+func (r servicePages) serviceSection(root, e *xmldoc.Element) *section {
 	s := &section{Fields: withRest(ruleFields(cmp.Or(r.rules().Find(e.Name), resource.Builtin().Find(e.Name))), e)}
 	*s.get("name") = nameField("Service Name", e)
 	domain := s.get("domain")
@@ -348,7 +348,7 @@ func (r *request) serviceSection(root, e *xmldoc.Element) *section {
 	return bind("", "", e, s.Fields...)
 }
 
-func (r *request) addServiceDialog(root, _ *xmldoc.Element) (*dialog, error) {
+func (r servicePages) addServiceDialog(root, _ *xmldoc.Element) (*dialog, error) {
 	kind, d := "service", newDialog("Add Service Group to Cluster", nil)
 	d.Intro = "You add its resources on the next page."
 	if r.chosen() == "vm" {
@@ -365,6 +365,6 @@ func (r *request) addServiceDialog(root, _ *xmldoc.Element) (*dialog, error) {
 	return d, nil
 }
 
-func (r *request) serviceDialog(root, at *xmldoc.Element) (*dialog, error) {
+func (r servicePages) serviceDialog(root, at *xmldoc.Element) (*dialog, error) {
 	return updateDialog(at, r.serviceSection(root, at)), nil
 }

@@ -47,13 +47,13 @@ func (o setup) with(s *section) setup {
 }
 
 // setUp starts the task that makes each node a member.
-func (r *request) setUp(c *cluster, doc *xmldoc.Document, all []*candidate, o setup) {
+func (r *clusterScope) setUp(c *cluster, doc *xmldoc.Document, all []*candidate, o setup) {
 	r.failure = forEach(all, func(n *candidate) error { return r.setUpNode(c, doc, n.Name, o, "") })
 }
 
 // setUpNode begins at the step with the text from, or else at the first one. If the node does not take the task, that
 // leaves a failed one.
-func (r *request) setUpNode(c *cluster, doc *xmldoc.Document, name string, o setup, from string) error {
+func (r *clusterScope) setUpNode(c *cluster, doc *xmldoc.Document, name string, o setup, from string) error {
 	steps := client.Setup(doc, client.SetupOptions(o))
 	steps = steps[max(0, slices.IndexFunc(steps, func(s client.Step) bool { return s.Text == from })):]
 	t := c.newTask(r.user.Name, fmt.Sprintf("Creating node %s for cluster %s", name, c.name), steps)
@@ -94,7 +94,7 @@ func (c *cluster) dropFinishedSetups() {
 }
 
 // setupButtons are the ways out of a failed setup.
-func (r *request) setupButtons(t task) []button {
+func (r clusterPage) setupButtons(t task) []button {
 	return slices.Concat(
 		r.ifPermitted(access.ChangeNodes,
 			button{Label: "Try Again", Of: t.Node, Style: "primary", Post: r.url("setup", "name", t.Node)}),
@@ -102,7 +102,7 @@ func (r *request) setupButtons(t task) []button {
 }
 
 // giveUpButton deletes a cluster that has never run. Of one that runs, it deletes the node.
-func (r *request) giveUpButton(t task) []button {
+func (r clusterPage) giveUpButton(t task) []button {
 	if r.state.Joined == 0 && r.state.canBeGivenUp() && r.may(access.ChangeNodes) {
 		return r.offer("Give Up", "give-up")
 	}
@@ -116,7 +116,7 @@ func (s *snapshot) canBeGivenUp() bool {
 
 // setupPage tries the failed setups again, or only that of the node "name". With the same choices, each goes on at
 // the step that has failed.
-func (r *request) setupPage() error {
+func (r memberPages) setupPage() error {
 	only := r.URL.Query().Get("name")
 	failed := slices.DeleteFunc(r.state.unfinished(), func(t task) bool { return t.Node != cmp.Or(only, t.Node) })
 	p := &page{Title: "Finish the Setup", Tab: "nodes", Lead: "No node has a setup that has failed."}
@@ -159,7 +159,7 @@ func (r *request) setupPage() error {
 }
 
 // keyInUse returns the key of the members, or nil. Somebody may have changed it since a setup has failed.
-func (r *request) keyInUse() ([]byte, error) {
+func (r *clusterScope) keyInUse() ([]byte, error) {
 	if !r.state.status.Member {
 		return nil, nil
 	}
@@ -179,7 +179,7 @@ type createInputs struct {
 
 // earlierInputs returns what giveUp has put into the address, or those of an empty form. They are sealed, so that no
 // link can choose the hosts that get a password.
-func (r *request) earlierInputs() createInputs {
+func (r memberPages) earlierInputs() createInputs {
 	var in createInputs
 	if text, ok := r.s.unseal("create", r.URL.Query().Get("inputs")); ok && json.Unmarshal([]byte(text), &in) == nil {
 		return in
@@ -188,7 +188,7 @@ func (r *request) earlierInputs() createInputs {
 }
 
 // giveUp undoes a Create that has failed, and opens its form again.
-func (r *request) giveUp() error {
+func (r memberPages) giveUp() error {
 	if !r.may(access.ChangeNodes) { // as for the deletion of all nodes
 		return errForbidden
 	}

@@ -12,11 +12,11 @@ import (
 )
 
 // file is where a user, a cluster or its last cluster.conf is kept: one JSON file each.
-func (s *Server) file(folder, name string) string {
+func (s *site) file(folder, name string) string {
 	return path.Join(s.Dir, folder, url.PathEscape(name)+".json")
 }
 
-func (s *Server) load(folder, name string, to any) error {
+func (s *site) load(folder, name string, to any) error {
 	text, err := s.Env.FS.ReadFile(s.file(folder, name))
 	if err != nil {
 		return err
@@ -27,7 +27,7 @@ func (s *Server) load(folder, name string, to any) error {
 	return nil
 }
 
-func (s *Server) save(folder, name string, value any) error {
+func (s *site) save(folder, name string, value any) error {
 	text, err := json.MarshalIndent(value, "", "\t")
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func (s *Server) save(folder, name string, value any) error {
 }
 
 // stored returns the names in a folder, sorted.
-func (s *Server) stored(folder string) (names []string) {
+func (s *site) stored(folder string) (names []string) {
 	entries, err := s.Env.FS.ReadDir(path.Join(s.Dir, folder))
 	if !errors.Is(err, fs.ErrNotExist) {
 		s.warn("list "+folder, err)
@@ -54,7 +54,7 @@ func (s *Server) stored(folder string) (names []string) {
 }
 
 // warn logs an error that no user is waiting for. It ignores nil.
-func (s *Server) warn(attempt string, err error) {
+func (s *site) warn(attempt string, err error) {
 	if err != nil {
 		s.Env.Log.Warn(attempt + ": " + err.Error())
 	}

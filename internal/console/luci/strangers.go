@@ -33,7 +33,7 @@ func onlyHTTP1() *http.Protocols {
 // and Host to what the client has used, and tells the Room whom the connection serves.
 func (s *Server) classifyConnection(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		r := &request{Request: req.WithContext(req.Context()), s: s}
+		r := signIn{&request{Request: req.WithContext(req.Context()), s: s}}
 		scheme := r.behindProxy()
 		place := r.Context().Value(placeKey{}).(*gate.Conn)
 		if name := r.loginName(); name != "" {
@@ -51,7 +51,7 @@ func (s *Server) classifyConnection(next http.Handler) http.Handler {
 }
 
 // behindProxy believes the headers of a trusted proxy, and returns the browser's scheme.
-func (r *request) behindProxy() (scheme string) {
+func (r signIn) behindProxy() (scheme string) {
 	peer := gate.Address(r.RemoteAddr)
 	if !r.s.Proxies.Has(peer) {
 		return "https"
@@ -72,7 +72,7 @@ func (r *request) behindProxy() (scheme string) {
 
 // loginName returns whose login the request has, or "". It is enough for a place in the
 // Room; only identify gives access.
-func (r *request) loginName() string {
+func (r signIn) loginName() string {
 	r.s.mu.Lock()
 	defer r.s.mu.Unlock()
 	if l := r.s.logins[r.loginKey()]; l != nil && !r.s.expired(l) {
@@ -97,7 +97,7 @@ const (
 
 // beginGuess returns errGuessing, or waits until the password for name may be checked. The
 // caller calls done after the check, and refunds a guess that was right.
-func (r *request) beginGuess(name string) (guess *gate.Guess, done func(), err error) {
+func (r signIn) beginGuess(name string) (guess *gate.Guess, done func(), err error) {
 	attempt := gate.Attempt{Account: name, From: gate.Address(r.RemoteAddr)}
 	if c, err := r.Cookie(browserCookie(name)); err == nil {
 		attempt.Client, attempt.Group = r.s.knownBrowser(name, c.Value)
@@ -124,7 +124,7 @@ func (r *request) beginGuess(name string) (guess *gate.Guess, done func(), err e
 
 // relayPassword sends ricci the password that a user has typed. ricci sees only luci, so luci
 // keeps one user from using up the guesses of all.
-func (s *Server) relayPassword(
+func (s *accountStore) relayPassword(
 	ctx context.Context, user string, node *client.Client, n *candidate,
 ) (ricci.Hello, error) {
 	guess := s.guesses.Relay(user, n.Fingerprint, s.now())

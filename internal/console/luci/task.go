@@ -64,7 +64,7 @@ func (c *cluster) newTask(user, title string, steps []client.Step) task {
 }
 
 // startTask hands steps to a node. The new task takes the place of the failed one that the user is trying again.
-func (r *request) startTask(title string, p *peer, how again, steps ...client.Step) error {
+func (r clusterPage) startTask(title string, p *peer, how again, steps ...client.Step) error {
 	t := r.c.newTask(r.user.Name, title, steps)
 	t.Again = &how
 	end, err := r.c.launch(r.Context(), t, p, steps)
@@ -177,7 +177,7 @@ type shownTask struct {
 	Buttons []button
 }
 
-func (r *request) shownTasks() (all []shownTask) {
+func (r clusterPage) shownTasks() (all []shownTask) {
 	for _, t := range r.state.tasks {
 		shown := shownTask{task: t}
 		if t.unfinished() {
@@ -195,7 +195,7 @@ func (r *request) shownTasks() (all []shownTask) {
 	return all
 }
 
-func (r *request) tryAgainButton(t task) []button {
+func (r clusterPage) tryAgainButton(t task) []button {
 	if t.Again == nil || t.isDrill() && !r.may(access.RunServices) {
 		return nil
 	}
@@ -209,9 +209,9 @@ func (r *request) tryAgainButton(t task) []button {
 	return of(t.Title, r.offer("Try Again", t.Again.Path, query...))
 }
 
-func (r *request) mayDismiss(t task) bool { return t.User == r.user.Name || r.may(access.RunNodes) }
+func (r clusterPage) mayDismiss(t task) bool { return t.User == r.user.Name || r.may(access.RunNodes) }
 
-func (r *request) dismissTask() error {
+func (r clusterPage) dismissTask() error {
 	for _, t := range r.state.tasks {
 		if t.ID != r.FormValue("task") || t.Error == "" {
 			continue
@@ -234,10 +234,12 @@ func (r *request) dismissTask() error {
 }
 
 // back is the page that the request wants to return to, or else a tab.
-func (r *request) back(tab string) string { return localPath(cmp.Or(r.FormValue("back"), r.url(tab))) }
+func (r *clusterScope) back(tab string) string {
+	return localPath(cmp.Or(r.FormValue("back"), r.url(tab)))
+}
 
 // selected returns the name in the address, or else the ticked rows. All must exist.
-func (r *request) selected(exists func(name string) bool) ([]string, error) {
+func (r *clusterScope) selected(exists func(name string) bool) ([]string, error) {
 	names := r.URL.Query()["name"]
 	if names == nil {
 		names = r.PostForm["name"]

@@ -13,7 +13,7 @@ import (
 )
 
 // marks returns the cluster's events without its secrets, oldest first. They come from the histories of the nodes.
-func (r *request) marks() ([]status.Mark, error) {
+func (r *clusterScope) marks() ([]status.Mark, error) {
 	marks, err := ask(r, r.state.contact, (*client.Client).Timeline)
 	for i, e := range marks {
 		marks[i].Text, marks[i].Why = r.redact(e.Text), r.redact(e.Why)
@@ -48,7 +48,7 @@ const (
 	drawnMarks = 40
 )
 
-func (r *request) timelinePage() error {
+func (r overviewPages) timelinePage() error {
 	p := &page{
 		Title: "Timeline", Lead: "What happened to the nodes, the services and the configuration, and why.",
 		Tab: "timeline", Live: true, Search: "Find a node, service or person",
@@ -118,7 +118,7 @@ func entryMark(e status.Entry) mark {
 }
 
 // diagram arranges marks by node and time. In a large cluster, only the nodes with the latest events have a lane.
-func (r *request) diagram(entries []status.Entry, marks []mark) (lanes []string, moments []*moment) {
+func (r overviewPages) diagram(entries []status.Entry, marks []mark) (lanes []string, moments []*moment) {
 	nodes := nodeNames(r.state.conf.Doc)
 	if len(nodes) <= maxLanes {
 		lanes = slices.Clone(nodes)

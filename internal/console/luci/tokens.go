@@ -81,7 +81,7 @@ type checkedAccount struct {
 	answeredAt, askedAt time.Time
 }
 
-func (s *Server) token(id string) (*token, error) {
+func (s *accountStore) token(id string) (*token, error) {
 	t := &token{}
 	if len(id) != tokenIDLength || checkName("token", id) != nil {
 		return nil, fs.ErrNotExist
@@ -90,7 +90,7 @@ func (s *Server) token(id string) (*token, error) {
 }
 
 // whyEnded returns why a token will never work again, as far as luci's own files tell, or nil.
-func (s *Server) whyEnded(t *token) error {
+func (s *accountStore) whyEnded(t *token) error {
 	u, err := s.user(t.User)
 	_, orphan := s.token(t.Parent)
 	switch {
@@ -111,7 +111,7 @@ func (s *Server) whyEnded(t *token) error {
 }
 
 // endToken removes a token, and says why in the audit log.
-func (s *Server) endToken(t *token, why error) {
+func (s *accountStore) endToken(t *token, why error) {
 	err := s.Env.FS.Remove(s.file("tokens", t.ID))
 	if !errors.Is(err, fs.ErrNotExist) {
 		s.audit(auditEntry{User: t.User, Action: fmt.Sprintf("Token %s has ended: %v", t.ID, why)}, err)
@@ -119,7 +119,7 @@ func (s *Server) endToken(t *token, why error) {
 }
 
 // validTokens removes the tokens that have ended, and returns the others, oldest first.
-func (s *Server) validTokens() (all []*token) {
+func (s *accountStore) validTokens() (all []*token) {
 	for _, id := range s.stored("tokens") {
 		if t, err := s.token(id); err == nil { // A damaged file opens nothing.
 			all = append(all, t)
@@ -139,7 +139,7 @@ func (s *Server) validTokens() (all []*token) {
 
 // newToken makes a token for a user whose origin is known. parent is the token that asks, or nil. record is
 // called with the action before the token is saved.
-func (s *Server) newToken(
+func (s *accountStore) newToken(
 	u *user, parent *token, in webapi.TokenRequest, record func(action string) error,
 ) (webapi.NewToken, error) {
 	days := cmp.Or(in.Days, defaultTokenDays)
@@ -188,7 +188,7 @@ func (s *Server) newToken(
 
 // bearerToken returns the token whose secret the request has. Wrong ones are limited as wrong passwords are. The
 // address from which a token has last worked counts as a known browser does, so strangers cannot lock it out.
-func (r *request) bearerToken() (*token, error) {
+func (r signIn) bearerToken() (*token, error) {
 	scheme, secret, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
 		return nil, errNoToken
@@ -219,7 +219,7 @@ func (r *request) bearerToken() (*token, error) {
 }
 
 // identifyByToken is identify for the API. It never looks at a cookie.
-func (r *request) identifyByToken() error {
+func (r signIn) identifyByToken() error {
 	t, err := r.bearerToken()
 	if err != nil {
 		return err
@@ -249,7 +249,7 @@ func (r *request) identifyByToken() error {
 }
 
 // originOf finds out what a login of the user would know about the account now.
-func (s *Server) originOf(ctx context.Context, u *user) (*origin, error) {
+func (s *accountStore) originOf(ctx context.Context, u *user) (*origin, error) {
 	if u.Hash != nil {
 		return &origin{by: byLuci}, nil
 	}
@@ -271,7 +271,7 @@ func (s *Server) originOf(ctx context.Context, u *user) (*origin, error) {
 
 // recentAccount asks the system about an account once in recheckInterval. If the system does not answer, its last
 // answer counts for unconfirmedLimit, as it does for a login.
-func (s *Server) recentAccount(ctx context.Context, name string) (Account, error) {
+func (s *accountStore) recentAccount(ctx context.Context, name string) (Account, error) {
 	state := &s.tokens
 	state.asking.Lock()
 	defer state.asking.Unlock()
@@ -298,7 +298,7 @@ func (s *Server) recentAccount(ctx context.Context, name string) (Account, error
 
 // forgetAccount makes the next token of a user ask the system. An answer from before a new password would end a
 // token that was made after it.
-func (s *Server) forgetAccount(name string) {
+func (s *accountStore) forgetAccount(name string) {
 	s.tokens.asking.Lock()
 	defer s.tokens.asking.Unlock()
 	delete(s.tokens.accounts, name)
@@ -313,7 +313,7 @@ func (u *user) withinLimit(p access.Permission, cluster string) bool {
 }
 
 // ownTokens returns the tokens of the request's user, or for an administrator those of all users.
-func (r *request) ownTokens() (all []webapi.Token) {
+func (r accountPages) ownTokens() (all []webapi.Token) {
 	for _, t := range r.s.validTokens() {
 		if t.User == r.user.Name || r.may(access.Administer) {
 			all = append(all, t.Token)
@@ -322,7 +322,7 @@ func (r *request) ownTokens() (all []webapi.Token) {
 	return all
 }
 
-func (r *request) makeToken(in webapi.TokenRequest) (webapi.NewToken, error) {
+func (r accountPages) makeToken(in webapi.TokenRequest) (webapi.NewToken, error) {
 	var parent *token
 	if r.api != nil {
 		parent = r.api.token
@@ -334,7 +334,7 @@ func (r *request) makeToken(in webapi.TokenRequest) (webapi.NewToken, error) {
 	})
 }
 
-func (r *request) tokensPage() error {
+func (r accountPages) tokensPage() error {
 	s := &section{Title: "New Token", Fields: []field{
 		{Name: "name", Label: "What It Is For", Required: true},
 		{Name: "days", Label: "Days Until It Expires", Kind: number, Value: strconv.Itoa(defaultTokenDays)},
@@ -357,7 +357,7 @@ func (r *request) tokensPage() error {
 		}
 	}
 	table := &card{Title: "Tokens in Force", Head: []string{"Name", "User", "Rights", "Expires", "Last Used", ""}}
-	for _, t := range paginate(r, p, r.ownTokens()) {
+	for _, t := range paginate(r.request, p, r.ownTokens()) {
 		r.s.tokens.mu.Lock()
 		use, used := r.s.tokens.uses[t.ID]
 		r.s.tokens.mu.Unlock()
@@ -373,7 +373,7 @@ func (r *request) tokensPage() error {
 	return r.show(p)
 }
 
-func (r *request) revokeToken() error {
+func (r accountPages) revokeToken() error {
 	all := r.ownTokens()
 	i := slices.IndexFunc(all, func(t webapi.Token) bool { return t.ID == r.FormValue("id") })
 	if i < 0 {
@@ -391,7 +391,9 @@ func (r *request) revokeToken() error {
 }
 
 // AddToken makes a token for a user who could log in with a password. The server need not be this process.
-func (s *Server) AddToken(ctx context.Context, name string, in webapi.TokenRequest) (made webapi.NewToken, err error) {
+func (s *accountStore) AddToken(
+	ctx context.Context, name string, in webapi.TokenRequest,
+) (made webapi.NewToken, err error) {
 	err = s.Record("Make a token for "+name, func() error {
 		u, err := s.user(name)
 		if err != nil || !takesPassword(name) {
@@ -414,7 +416,7 @@ func (s *Server) AddToken(ctx context.Context, name string, in webapi.TokenReque
 }
 
 // Tokens returns the tokens of all users that are in force, oldest first.
-func (s *Server) Tokens() (all []webapi.Token) {
+func (s *accountStore) Tokens() (all []webapi.Token) {
 	for _, t := range s.validTokens() {
 		all = append(all, t.Token)
 	}
@@ -422,7 +424,7 @@ func (s *Server) Tokens() (all []webapi.Token) {
 }
 
 // RevokeToken ends a token, and those that it has made.
-func (s *Server) RevokeToken(id string) error {
+func (s *accountStore) RevokeToken(id string) error {
 	t, err := s.token(id)
 	if errors.Is(err, fs.ErrNotExist) {
 		return errors.New("no token has this ID; --list-tokens lists them") // It may be the secret, given by mistake.

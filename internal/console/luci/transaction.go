@@ -130,7 +130,7 @@ const (
 
 // transact has a member carry out steps, and waits for their end. It returns the answers that there are.
 // A failure stays on all pages as a task, unless the user is still there to be told.
-func (r *request) transact(
+func (r *clusterScope) transact(
 	title string, on *peer, what transaction, wait time.Duration, steps ...client.Step,
 ) ([]ricci.Vars, error) {
 	t := r.c.newTask(r.user.Name, title, steps)
@@ -171,7 +171,7 @@ type submission struct {
 }
 
 // submit makes a configuration that of the cluster. With a refusal, the Change still says what was asked for.
-func (r *request) submit(s submission) (api.Change, error) {
+func (r *clusterScope) submit(s submission) (api.Change, error) {
 	if s.stopped {
 		return r.storeOnNodes(s)
 	}
@@ -210,7 +210,7 @@ func (c *cluster) nextStored(base, next *xmldoc.Document) int {
 
 // storeOnNodes is submit for a stopped cluster, where no daemon can pass a file on. The node with the newest file
 // goes first, and refuses if somebody else was faster. After that the change counts.
-func (r *request) storeOnNodes(s submission) (api.Change, error) {
+func (r *clusterScope) storeOnNodes(s submission) (api.Change, error) {
 	doc := s.next.Clone()
 	if s.next != s.doc {
 		doc.Root.SetAttr("config_version", strconv.Itoa(r.c.nextStored(s.doc, doc)))
@@ -247,7 +247,7 @@ func (r *request) storeOnNodes(s submission) (api.Change, error) {
 }
 
 // submitAndTell is submit for a page.
-func (r *request) submitAndTell(s submission) error {
+func (r *clusterScope) submitAndTell(s submission) error {
 	change, err := r.submit(s)
 	switch {
 	case err != nil:
@@ -266,7 +266,7 @@ func (r *request) submitAndTell(s submission) error {
 }
 
 // unlessStillRunning returns err. A transaction that goes on is no failure, so for that it leaves a notice.
-func (r *request) unlessStillRunning(err error) error {
+func (r *clusterScope) unlessStillRunning(err error) error {
 	if !errors.Is(err, errStillRunning) {
 		return err
 	}
@@ -280,7 +280,7 @@ const forceWarning = "The cluster then ignores what its checks find, and does no
 	"Services may stop, and stay down."
 
 // forceField lets a form force its change. It is for those who may configure.
-func (r *request) forceField() []field {
+func (r clusterPage) forceField() []field {
 	if !r.may(access.Configure) {
 		return nil
 	}
@@ -288,7 +288,7 @@ func (r *request) forceField() []field {
 }
 
 // forced reports whether the user wants to force a change, and refuses one who may not.
-func (r *request) forced() (bool, error) {
+func (r *clusterScope) forced() (bool, error) {
 	force := r.FormValue("force") != ""
 	if force && !r.may(access.Configure) {
 		return false, errForbidden

@@ -13,7 +13,7 @@ import (
 )
 
 // trusts asks all nodes whom they trust. The notices name those that did not say.
-func (r *request) trusts() (all []trust.Trust, silent []notice) {
+func (r *clusterScope) trusts() (all []trust.Trust, silent []notice) {
 	names := nodeNames(r.state.conf.Doc)
 	lists := make([][]trust.Trust, len(names))
 	errs := inParallel(len(names), func(i int) (err error) {
@@ -34,15 +34,15 @@ func (r *request) trusts() (all []trust.Trust, silent []notice) {
 	return all, silent
 }
 
-func (r *request) ownID() string { return trust.ID(r.s.Certificate.Certificate[0]) }
+func (r *clusterScope) ownID() string { return trust.ID(r.s.Certificate.Certificate[0]) }
 
-func (r *request) trustPage() error {
+func (r memberPages) trustPage() error {
 	all, silent := r.trusts()
 	table := &card{Head: []string{"Who", "From", "Since", "By", "Until", "Nodes", ""}}
 	p := &page{Title: "Trust", Tab: "trust", Notices: silent, Cards: []*card{table},
 		Lead: "Each of these amounts to root on the nodes. A name is what a certificate claims; " +
 			"the address is what the node saw."}
-	for _, t := range paginate(r, p, all) {
+	for _, t := range paginate(r.request, p, all) {
 		who, since, action := trust.Clean(t.Who()), "", cell{Note: "this console"}
 		if !t.Since.IsZero() {
 			since = t.Since.Local().Format(trust.Stamp)
@@ -59,7 +59,7 @@ func (r *request) trustPage() error {
 	return r.show(p)
 }
 
-func (r *request) revokeTrust() error {
+func (r memberPages) revokeTrust() error {
 	id := r.FormValue("id")
 	if id == r.ownID() {
 		return errors.New("this is luci's own certificate; remove the cluster from luci to end that trust")
@@ -91,7 +91,7 @@ func (r *request) revokeTrust() error {
 
 // revoke has one of the nodes named in by do it for all, and tells the user the result.
 // luci itself informs the nodes that the members' channel does not reach.
-func (r *request) revoke(by, ids, nodes []string) error {
+func (r *clusterScope) revoke(by, ids, nodes []string) error {
 	state := r.c.snapshot()
 	var first *peer
 	for _, name := range by {
@@ -138,7 +138,7 @@ func (r *request) revoke(by, ids, nodes []string) error {
 }
 
 // wipe removes all that a deleted node has of the cluster, and returns the IDs of its certificates.
-func (r *request) wipe(name string) (ids []string) {
+func (r *clusterScope) wipe(name string) (ids []string) {
 	const most = 3 // its own, and those of root's ccs
 	var report trust.Report
 	p, err := r.state.peer(name), error(errNotConnected)
@@ -172,7 +172,7 @@ func (r *request) wipe(name string) (ids []string) {
 }
 
 // revokeDeletedNodes wipes deleted nodes, and has those that stay revoke them.
-func (r *request) revokeDeletedNodes(names []string) {
+func (r *clusterScope) revokeDeletedNodes(names []string) {
 	ids := make([][]string, len(names))
 	inParallel(len(names), func(i int) error { ids[i] = r.wipe(names[i]); return nil })
 	stay := slices.DeleteFunc(nodeNames(r.state.conf.Doc), func(name string) bool {
@@ -189,7 +189,7 @@ func (r *request) revokeDeletedNodes(names []string) {
 }
 
 // endOwnTrust ends luci's trust on all nodes of the cluster.
-func (r *request) endOwnTrust() {
+func (r *clusterScope) endOwnTrust() {
 	peers := r.state.peers
 	away := slices.ContainsFunc(peers, func(p *peer) bool { return p.status == nil })
 	for i, err := range inParallel(len(peers), func(i int) error {

@@ -105,7 +105,7 @@ func checkName(what, name string) error {
 }
 
 // user returns fs.ErrNotExist for a user whom nobody has added.
-func (s *Server) user(name string) (*user, error) {
+func (s *accountStore) user(name string) (*user, error) {
 	u := &user{Name: name, Clusters: map[string][]access.Permission{}}
 	err := s.load("users", name, u)
 	if name == root && errors.Is(err, fs.ErrNotExist) {
@@ -115,7 +115,7 @@ func (s *Server) user(name string) (*user, error) {
 }
 
 // updateUser changes a user. With create, the user need not exist yet.
-func (s *Server) updateUser(name string, create bool, change func(*user) error) error {
+func (s *accountStore) updateUser(name string, create bool, change func(*user) error) error {
 	if err := checkEntry(name); err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (s *Server) updateUser(name string, create bool, change func(*user) error) 
 
 // SetPassword gives a user a password that luci keeps, and adds the user if needed.
 // With admin the user becomes an administrator and is unlocked; without, the permissions stay.
-func (s *Server) SetPassword(name, password string, admin bool) error {
+func (s *accountStore) SetPassword(name, password string, admin bool) error {
 	change := func(u *user) error {
 		if name == root && s.hasAdministrator() {
 			return errRoot

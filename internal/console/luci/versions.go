@@ -25,18 +25,23 @@ type lastSeen struct {
 }
 
 // lastSeenFolder has the file under the number of its version. Release 0.1.0 kept older ones there, too.
-func (c *cluster) lastSeenFolder() string { return "versions/" + url.PathEscape(c.name) + ".d" }
+func lastSeenFolder(cluster string) string { return "versions/" + url.PathEscape(cluster) + ".d" }
 
-// lastKnown returns the file that luci has seen last, or else one that only names the nodes.
-func (c *cluster) lastKnown() *xmldoc.Document {
+// readLastSeen returns the file that luci has seen last of a cluster.
+func (s *site) readLastSeen(cluster string) (*xmldoc.Document, error) {
 	newest := 0
-	for _, name := range c.s.stored(c.lastSeenFolder()) {
+	for _, name := range s.stored(lastSeenFolder(cluster)) {
 		n, _ := strconv.Atoi(name)
 		newest = max(newest, n)
 	}
 	var seen lastSeen
-	err := c.s.load(c.lastSeenFolder(), strconv.Itoa(newest), &seen)
-	if doc, err := parseAnswer([]byte(seen.Text), err); err == nil {
+	err := s.load(lastSeenFolder(cluster), strconv.Itoa(newest), &seen)
+	return parseAnswer([]byte(seen.Text), err)
+}
+
+// lastKnown returns the file that luci has seen last, or else one that only names the nodes.
+func (c *cluster) lastKnown() *xmldoc.Document {
+	if doc, err := c.s.readLastSeen(c.name); err == nil {
 		return doc
 	}
 	root := xmldoc.NewElement("cluster", "name", c.name)
@@ -53,7 +58,7 @@ func (c *cluster) saveLastSeen(doc *xmldoc.Document) error {
 		return nil
 	}
 	name := strconv.Itoa(max(0, versionOf(doc)))
-	if err := c.s.save(c.lastSeenFolder(), name, lastSeen{string(doc.Bytes())}); err != nil {
+	if err := c.s.save(lastSeenFolder(c.name), name, lastSeen{string(doc.Bytes())}); err != nil {
 		return err
 	}
 	return c.forgetSeen(name)
@@ -61,23 +66,23 @@ func (c *cluster) saveLastSeen(doc *xmldoc.Document) error {
 
 // forgetSeen removes the files that luci has seen, except the one with the name keep.
 func (c *cluster) forgetSeen(keep string) (err error) {
-	for _, name := range c.s.stored(c.lastSeenFolder()) {
+	for _, name := range c.s.stored(lastSeenFolder(c.name)) {
 		if name != keep {
-			err = errors.Join(err, c.s.Env.FS.Remove(c.s.file(c.lastSeenFolder(), name)))
+			err = errors.Join(err, c.s.Env.FS.Remove(c.s.file(lastSeenFolder(c.name), name)))
 		}
 	}
 	return err
 }
 
 // history returns the versions that have been active, the newest first.
-func (r *request) history() ([]api.Revision, error) {
+func (r *clusterScope) history() ([]api.Revision, error) {
 	return ask(r, r.state.contact, func(c *client.Client, ctx context.Context) ([]api.Revision, error) {
 		return client.CallHistory.On(ctx, c, none{})
 	})
 }
 
 // revision returns a version of the history. If the node lacks the one that pages show, it returns that.
-func (r *request) revision(n int) (*xmldoc.Document, error) {
+func (r *clusterScope) revision(n int) (*xmldoc.Document, error) {
 	doc, err := parseAnswer(ask(r, r.state.contact, func(c *client.Client, ctx context.Context) ([]byte, error) {
 		return client.CallRevision.On(ctx, c, n)
 	}))
@@ -88,7 +93,7 @@ func (r *request) revision(n int) (*xmldoc.Document, error) {
 }
 
 // namedRevision returns the version in the address.
-func (r *request) namedRevision() (n int, doc *xmldoc.Document, err error) {
+func (r *clusterScope) namedRevision() (n int, doc *xmldoc.Document, err error) {
 	n, _ = strconv.Atoi(r.PathValue("name"))
 	if n < 1 {
 		return n, nil, errNotFound
@@ -97,7 +102,7 @@ func (r *request) namedRevision() (n int, doc *xmldoc.Document, err error) {
 	return n, doc, err
 }
 
-func (r *request) versionsPage() error {
+func (r configPages) versionsPage() error {
 	table := &card{Head: []string{"Version", "Time", "User", "Change", "Result"}}
 	p := &page{Title: "History", Lead: `The nodes keep this history. "haobox config history" shows the same.`,
 		Notices: r.state.refusal(), Buttons: r.fileButtons(),
@@ -110,7 +115,7 @@ func (r *request) versionsPage() error {
 	if n > 0 && !slices.ContainsFunc(all, func(v api.Revision) bool { return v.Version == n }) {
 		all = slices.Insert(all, 0, api.Revision{Version: n, Origin: confchange.Origin{Command: "The newest file"}})
 	}
-	for _, v := range paginate(r, p, all) {
+	for _, v := range paginate(r.request, p, all) {
 		link, when := r.link("versions", strconv.Itoa(v.Version)), cell{}
 		link.Text = "Version " + link.Text
 		if !v.Time.IsZero() {
@@ -122,7 +127,7 @@ func (r *request) versionsPage() error {
 }
 
 // changeCell says what has made a version, and which secrets were changed while it was active.
-func (r *request) changeCell(v api.Revision) cell {
+func (r configPages) changeCell(v api.Revision) cell {
 	var later []string
 	for _, o := range v.Secrets {
 		later = append(later, fmt.Sprintf("%s: %s (%s)", timestamp(o.Time), o.Command, o.By))
@@ -130,7 +135,7 @@ func (r *request) changeCell(v api.Revision) cell {
 	return cell{Text: r.redact(v.Command), Note: r.redact(strings.Join(later, "; "))}
 }
 
-func (r *request) resultCell(v api.Revision) cell {
+func (r configPages) resultCell(v api.Revision) cell {
 	c := cell{Note: r.redact(v.Result)}
 	switch {
 	case v.RolledBack:
@@ -141,7 +146,7 @@ func (r *request) resultCell(v api.Revision) cell {
 	return c
 }
 
-func (r *request) versionPage() error {
+func (r configPages) versionPage() error {
 	n, doc, err := r.namedRevision()
 	p := &page{Title: fmt.Sprint("Version ", n), Tab: r.configureTab(), Sub: r.configureTabs("versions")}
 	if errors.Is(err, errNotFound) {
@@ -166,7 +171,7 @@ func (r *request) versionPage() error {
 	return r.show(p)
 }
 
-func (r *request) restoreVersion() error {
+func (r configPages) restoreVersion() error {
 	n, doc, err := r.namedRevision()
 	if err != nil {
 		return err
