@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file gives a running corosync other addresses for nodes that are no members; see docs/adr/0119.
+// This file gives a running corosync other addresses for nodes that are off; see docs/adr/0119.
 
 package rollout
 

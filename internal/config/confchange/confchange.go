@@ -137,7 +137,7 @@ type Cluster struct {
 	Corosync []corosyncconf.Difference
 	// Moves are the addresses that corosync has, and that the new file or the name service has changed.
 	Moves []Move
-	// Absent says for each node of the new file that is no member at which addresses this node would look for it.
+	// Absent has each node of the new file that is not a member, with the addresses at which this node would call it.
 	Absent []string
 	// KeyChanges is true if the new file makes this node encrypt with another key, or with none.
 	KeyChanges bool
